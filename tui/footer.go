@@ -92,22 +92,26 @@ func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 // footerButtons returns as many key hints as fit. The hints start with help and quit, followed by the
 // keys of the current screen.
 func (m *Model) footerButtons() (hints []button) {
-	t, space := m.ctx.Theme, m.w
 	local := m.router.localKeys()
 	global := m.activeKeys(nil)
-	for i, b := range slices.Concat(global[:2], local, global[2:]) {
+	helpAndQuit, others := global[:2], global[2:]
+
+	space := m.w
+	for i, b := range slices.Concat(helpAndQuit, local, others) {
 		if !b.InFooter || m.ctx.DisabledReason(b) != "" {
 			continue
 		}
-		if _, overridden := local.Find(b.Keys[0]); overridden && (i < 2 || i >= 2+len(local)) {
+		isLocal := i >= len(helpAndQuit) && i < len(helpAndQuit)+len(local)
+		if _, overridden := local.Find(b.Keys[0]); overridden && !isLocal {
 			continue
 		}
-		text := " " + b.Key() + " " + t.Paint(style.Dim, cmp.Or(b.FooterLabel, b.Label)) + " "
+		label := m.ctx.Theme.Paint(style.Dim, cmp.Or(b.FooterLabel, b.Label))
+		text := " " + b.Key() + " " + label + " "
 		space -= component.Width(text)
 		if space <= 0 {
 			break
 		}
-		hints = append(hints, button{text, b})
+		hints = append(hints, button{text: text, binding: b})
 	}
 	return hints
 }

@@ -27,7 +27,8 @@ func (m *Model) renderHeader() string {
 	glyph, label, role := describeHealth(t, s)
 	health := t.Paint(role, glyph) + " " + t.Paint(style.Strong, t.Paint(role, label))
 	replicas := t.Paint(style.Dim, formatQuorum(s))
-	if !s.Quorum.OK && s.Health != data.HealthUndetermined && s.Health != data.HealthStarting {
+	quorumKnown := s.Health != data.HealthUndetermined && s.Health != data.HealthStarting
+	if quorumKnown && !s.Quorum.OK {
 		replicas = t.Paint(style.Bad, formatQuorum(s))
 	}
 	unusual := describeUnusual(t, s)
@@ -35,20 +36,23 @@ func (m *Model) renderHeader() string {
 	rates, rate := formatRates(m.ctx.Frame)
 	clock := t.Paint(style.Dim, s.At.Format(time.TimeOnly))
 	playback := m.playback.Badge()
+
 	left := func(parts ...string) string { return " " + joinParts(parts) + "  " }
 	right := func(parts ...string) string { return joinParts(append(parts, playback)) + " " }
-	return component.FitSpread(m.w,
-		[2]string{left(product, name, mode, health, replicas, unusual, title), right(rates, clock)},
-		[2]string{left(product, name, mode, health, replicas, unusual), right(rates, clock)},
-		[2]string{left(product, name, mode, health, replicas, unusual), right(rate, clock)},
-		[2]string{left(product, name, mode, health, replicas), right(rate, clock)},
-		[2]string{left(product, name, mode, health, replicas), right(clock)},
-		[2]string{left(name, mode, health, replicas), right(clock)},
-		[2]string{left(name, mode, health, replicas), playback},
-		[2]string{left(mode, health, replicas), playback},
-		[2]string{left(health, replicas), right(clock)},
-		[2]string{left(health, replicas), playback},
-		[2]string{left(health), playback})
+	longestFirst := [][2]string{
+		{left(product, name, mode, health, replicas, unusual, title), right(rates, clock)},
+		{left(product, name, mode, health, replicas, unusual), right(rates, clock)},
+		{left(product, name, mode, health, replicas, unusual), right(rate, clock)},
+		{left(product, name, mode, health, replicas), right(rate, clock)},
+		{left(product, name, mode, health, replicas), right(clock)},
+		{left(name, mode, health, replicas), right(clock)},
+		{left(name, mode, health, replicas), playback},
+		{left(mode, health, replicas), playback},
+		{left(health, replicas), right(clock)},
+		{left(health, replicas), playback},
+		{left(health), playback},
+	}
+	return component.FitSpread(m.w, longestFirst...)
 }
 
 // joinParts joins the parts of the header that are not empty.
@@ -133,12 +137,13 @@ func (m *Model) modeBadge() string {
 // summaryLine returns the health, leader and quorum in one line, for very small terminals.
 func summaryLine(f page.Frame) string {
 	s, t := f.Snap, f.Theme
-	g, label, role := describeHealth(t, s)
+	glyph, label, role := describeHealth(t, s)
+	short := t.Paint(role, glyph)
+	health := t.Paint(role, glyph+" "+label)
 	if s.Health == data.HealthUndetermined {
-		return component.Fit(f.W, t.Paint(role, g+" "+label), t.Paint(role, g))
+		return component.Fit(f.W, health, short)
 	}
 	leader := cmp.Or(s.Leader, "no leader")
-	return component.Fit(f.W,
-		t.Paint(role, g+" "+label)+" "+leader+fmt.Sprintf(" %d/%d", s.Quorum.Have, s.Quorum.Replicas),
-		t.Paint(role, g+" "+label), t.Paint(role, g))
+	full := fmt.Sprintf("%s %s %d/%d", health, leader, s.Quorum.Have, s.Quorum.Replicas)
+	return component.Fit(f.W, full, health, short)
 }

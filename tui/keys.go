@@ -22,24 +22,40 @@ const (
 // activeKeys returns all active bindings in display order. The help and quit bindings come first,
 // and the current screen's bindings follow the search keys.
 func (m *Model) activeKeys(local keymap.Map) keymap.Map {
+	helpAndQuit := keymap.Map{
+		{
+			Keys:     []string{"?"},
+			Label:    "help",
+			Help:     "show or hide this help",
+			InFooter: true,
+			Run:      m.openHelp,
+		},
+		{
+			Keys:     []string{"q"},
+			Label:    "quit",
+			Help:     "quit (a demo asks for confirmation)",
+			InFooter: true,
+			Run:      m.requestQuit,
+		},
+	}
+	terminalKeys := keymap.Map{
+		{
+			Keys:  []string{"ctrl+l"},
+			Label: "redraw",
+			Help:  "redraw the screen",
+			Run:   func() tea.Cmd { return tea.ClearScreen },
+		},
+		{
+			Keys:  []string{"ctrl+z"},
+			Label: "suspend",
+			Help:  "suspend the console; nodes keep running",
+			Run:   m.suspendToShell,
+		},
+	}
+
 	state := m.router.currentState()
 	return slices.Concat(
-		keymap.Map{
-			{
-				Keys:     []string{"?"},
-				Label:    "help",
-				Help:     "show or hide this help",
-				InFooter: true,
-				Run:      m.openHelp,
-			},
-			{
-				Keys:     []string{"q"},
-				Label:    "quit",
-				Help:     "quit (a demo asks for confirmation)",
-				InFooter: true,
-				Run:      m.requestQuit,
-			},
-		}.WithTopic("general"),
+		helpAndQuit.WithTopic("general"),
 		m.navigationKeys(state).WithTopic("navigation"),
 		m.router.problemKeys().WithTopic("navigation"),
 		m.searchKeys(state).WithTopic("search"),
@@ -49,20 +65,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 		m.playback.KeyMap().WithTopic("playback"),
 		m.router.collectKeys(keymap.Global),
 		m.movementKeys().WithTopic("cursor"),
-		keymap.Map{
-			{
-				Keys:  []string{"ctrl+l"},
-				Label: "redraw",
-				Help:  "redraw the screen",
-				Run:   func() tea.Cmd { return tea.ClearScreen },
-			},
-			{
-				Keys:  []string{"ctrl+z"},
-				Label: "suspend",
-				Help:  "suspend the console; nodes keep running",
-				Run:   m.suspendToShell,
-			},
-		}.WithTopic("general"),
+		terminalKeys.WithTopic("general"),
 	)
 }
 

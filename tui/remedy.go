@@ -40,16 +40,17 @@ func (r *router) openProblem() *problem.Problem {
 // returns nil if no problem is open or the terminal is too small.
 func (r *router) renderRemedy(h int) []string {
 	ctx := r.ctx
-	t, w := ctx.Theme, ctx.W-4
 	if r.problem == nil || h < tabBarHeight || ctx.W < minWidth {
 		return nil
 	}
+	t, w := ctx.Theme, ctx.W-4
 	label := component.CutMiddle(r.problem.Label, w/2, t.Glyphs.Ellipsis)
 	p := r.openProblem()
 	if p == nil {
-		return component.Box{Title: t.Paint(style.Good, t.Glyphs.OK+" "+label), Alarm: style.Good, Pad: true}.
-			Render(t, []string{"The problem is no longer reported. Press esc to go back."}, ctx.W, 3)
+		box := component.Box{Title: t.Paint(style.Good, t.Glyphs.OK+" "+label), Alarm: style.Good, Pad: true}
+		return box.Render(t, []string{"The problem is no longer reported. Press esc to go back."}, ctx.W, 3)
 	}
+
 	role := page.SeverityRole(p.Severity)
 	box := component.Box{
 		Title: t.Paint(role, p.Severity.Label()) + " " + t.Paint(style.Strong, label),
@@ -64,21 +65,39 @@ func (r *router) renderRemedy(h int) []string {
 		lines = lines[:min(len(lines), 3)]
 	}
 	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Next: "), p.Action, w)...)
+
 	keys := "esc back"
 	if command := ctx.ProblemCommand(p); command != "" {
 		keys = copyCommandKey + " copy command  " + keys
-		for _, l := range strings.Split(ansi.Hardwrap(strings.Join(textfmt.Wrap("$ "+command, w), "\n"), w, true), "\n") {
-			lines = append(lines, t.Paint(style.Strong, l))
-		}
+		lines = append(lines, commandLines(t, command, w)...)
 	}
-	remedy := remedyKeys[p.Kind]
-	if b, ok := r.localKeys().Find(remedy.key); ok && ctx.DisabledReason(b) == "" {
-		box.Footer = t.Paint(style.Focus, remedy.key+" "+remedy.effect) + "  "
-	} else if ctx.Launched && ctx.Hints.ActionMenu != "" {
-		box.Footer = t.Paint(style.Focus, ctx.Hints.ActionMenu+" actions") + "  "
+	if hint := r.remedyKeyHint(p); hint != "" {
+		box.Footer = t.Paint(style.Focus, hint) + "  "
 	}
 	box.Footer += t.Paint(style.Dim, keys)
 	return box.Render(t, lines, ctx.W, min(len(lines)+2, bodyHeight(h)/2))
+}
+
+// commandLines draws a shell command in lines of w cells. It also breaks the words that are longer than a line.
+func commandLines(t style.Theme, command string, w int) []string {
+	wrapped := strings.Join(textfmt.Wrap("$ "+command, w), "\n")
+	lines := strings.Split(ansi.Hardwrap(wrapped, w, true), "\n")
+	for i := range lines {
+		lines[i] = t.Paint(style.Strong, lines[i])
+	}
+	return lines
+}
+
+// remedyKeyHint names the key that helps with a problem on the current screen, or returns "".
+func (r *router) remedyKeyHint(p *problem.Problem) string {
+	remedy := remedyKeys[p.Kind]
+	if b, ok := r.localKeys().Find(remedy.key); ok && r.ctx.DisabledReason(b) == "" {
+		return remedy.key + " " + remedy.effect
+	}
+	if r.ctx.Launched && r.ctx.Hints.ActionMenu != "" {
+		return r.ctx.Hints.ActionMenu + " actions"
+	}
+	return ""
 }
 
 // copyCommandKey copies the shell command of the open problem.

@@ -62,8 +62,16 @@ func (s *suspension) runSignals(ctx context.Context, signals <-chan os.Signal, s
 	for {
 		select {
 		case sig := <-signals:
-			if sig == unix.SIGTSTP && s.requestStop() || sig == unix.SIGCONT && !s.stopPending.CompareAndSwap(true, false) {
-				send(suspendMsg{})
+			switch sig {
+			case unix.SIGTSTP:
+				if s.requestStop() {
+					send(suspendMsg{})
+				}
+			case unix.SIGCONT:
+				stoppedItself := s.stopPending.CompareAndSwap(true, false)
+				if !stoppedItself {
+					send(suspendMsg{})
+				}
 			}
 		case <-ctx.Done():
 			return

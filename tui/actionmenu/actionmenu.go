@@ -215,11 +215,20 @@ func (m *Menu) disabledReason(v data.Verb, target string) string {
 // Offers reports whether the menu can run the named action on at least one node now.
 func (m *Menu) Offers(action string) bool {
 	live := m.ctx.Live
-	return live != nil && m.ctx.ReadOnly == "" && slices.ContainsFunc(m.verbs(), func(v data.Verb) bool {
-		return v.Name == action && slices.ContainsFunc(live.Nodes, func(n data.Node) bool {
-			return m.disabledReason(v, n.ID) == ""
-		})
-	})
+	if live == nil || m.ctx.ReadOnly != "" {
+		return false
+	}
+	for _, v := range m.verbs() {
+		if v.Name != action {
+			continue
+		}
+		for i := range live.Nodes {
+			if m.disabledReason(v, live.Nodes[i].ID) == "" {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Restarting reports whether a restart or a rolling restart is waiting for an attached cluster.
@@ -250,7 +259,11 @@ func (m *Menu) showProgress() tea.Cmd {
 		return nil
 	}
 	for _, e := range slices.Backward(m.ctx.Live.Events) {
-		if e.Kind == data.KindProgress && (e.At.After(m.progressAt) || e.At.Equal(m.progressAt) && m.ctx.Status.Text == "") {
+		if e.Kind != data.KindProgress {
+			continue
+		}
+		repeat := e.At.Equal(m.progressAt) && m.ctx.Status.Text == ""
+		if e.At.After(m.progressAt) || repeat {
 			m.progressAt = e.At
 			return m.ctx.Status.Info(e.Text + m.ctx.Theme.Glyphs.Ellipsis)
 		}

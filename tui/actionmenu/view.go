@@ -66,7 +66,7 @@ func (m *Menu) footer(rows []row) string {
 	switch {
 	case m.second:
 		return "↑↓ select  pgdn next group  ←→ target  y copy  esc back"
-	case !m.ctx.Launched && len(rows) > 0 && rows[0].Label == data.ActionKill:
+	case !m.ctx.Launched && startsWithKill(rows):
 		return "↑↓ select  ←→ target  +/- kill delay  y copy  esc close"
 	}
 	return "↑↓ select  ←→ target  y copy  esc close"
@@ -75,11 +75,16 @@ func (m *Menu) footer(rows []row) string {
 // unavailableLines says why the first level of an attached cluster lacks the actions that take the
 // target out of service. It returns nil if they are listed.
 func (m *Menu) unavailableLines(t style.Theme, rows []row, w int) []string {
-	if m.second || m.ctx.Launched || len(rows) > 0 && rows[0].Label == data.ActionKill {
+	if m.second || m.ctx.Launched || startsWithKill(rows) {
 		return nil
 	}
 	text := "Some actions are unavailable: " + m.allRows()[0].Disabled + "."
 	return append(component.Paragraph(t, style.Text, "", text, w), "")
+}
+
+// startsWithKill reports whether the first row is the action that kills a node.
+func startsWithKill(rows []row) bool {
+	return len(rows) > 0 && rows[0].Label == data.ActionKill
 }
 
 // detail returns the shell command of an action, or the description of another row.

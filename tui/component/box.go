@@ -54,31 +54,38 @@ func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 	return append(out, b.renderBottom(t, edge, role, inner))
 }
 
-func (b Box) renderTop(t style.Theme, e style.Border, role style.Role, inner int) string {
+// renderTop draws the top border with the title, and with b.Right if it fits.
+func (b Box) renderTop(t style.Theme, border style.Border, role style.Role, inner int) string {
 	title := b.Title
 	if b.Focus && (b.Title != "" || b.Right != "") {
 		title += " " + t.Paint(style.Focus, t.Glyphs.Cursor)
 	}
 	title = Cut(title, inner-4, t.Glyphs.Ellipsis)
-	if Width(title) == 0 {
-		return t.Paint(role, e.TL+repeat(e.H, inner)+e.TR)
+	titleWidth := Width(title)
+	if titleWidth == 0 {
+		return t.Paint(role, border.TL+repeat(border.H, inner)+border.TR)
 	}
-	rest := inner - 3 - Width(title)
-	if b.Right == "" || Width(title)+Width(b.Right)+7 > inner {
-		return t.Paint(role, e.TL+e.H) + " " + title + " " + t.Paint(role, repeat(e.H, rest)+e.TR)
+
+	leftCorner := t.Paint(role, border.TL+border.H)
+	rest := inner - 3 - titleWidth
+	if b.Right == "" || titleWidth+Width(b.Right)+7 > inner {
+		rule := t.Paint(role, repeat(border.H, rest)+border.TR)
+		return leftCorner + " " + title + " " + rule
 	}
-	rest -= Width(b.Right) + 3
-	return t.Paint(role, e.TL+e.H) + " " + title + " " + t.Paint(role, repeat(e.H, rest)) +
-		" " + b.Right + " " + t.Paint(role, e.H+e.TR)
+	rule := t.Paint(role, repeat(border.H, rest-Width(b.Right)-3))
+	rightCorner := t.Paint(role, border.H+border.TR)
+	return leftCorner + " " + title + " " + rule + " " + b.Right + " " + rightCorner
 }
 
-func (b Box) renderBottom(t style.Theme, e style.Border, role style.Role, inner int) string {
-	foot := Cut(b.Footer, inner-4, t.Glyphs.Ellipsis)
-	if Width(foot) == 0 {
-		return t.Paint(role, e.BL+repeat(e.H, inner)+e.BR)
+// renderBottom draws the bottom border with the footer.
+func (b Box) renderBottom(t style.Theme, border style.Border, role style.Role, inner int) string {
+	footer := Cut(b.Footer, inner-4, t.Glyphs.Ellipsis)
+	if Width(footer) == 0 {
+		return t.Paint(role, border.BL+repeat(border.H, inner)+border.BR)
 	}
-	rest := inner - 3 - Width(foot)
-	return t.Paint(role, e.BL+repeat(e.H, rest)) + " " + foot + " " + t.Paint(role, e.H+e.BR)
+	rule := t.Paint(role, border.BL+repeat(border.H, inner-3-Width(footer)))
+	rightCorner := t.Paint(role, border.H+border.BR)
+	return rule + " " + footer + " " + rightCorner
 }
 
 func repeat(s string, n int) string { return strings.Repeat(s, max(0, n)) }

@@ -124,9 +124,12 @@ func Bar(t style.Theme, role style.Role, share float64, w int) string {
 	if math.IsNaN(share) {
 		share = 0
 	}
+	share = min(1, max(0, share))
+
 	// The theme sets the color, because progress would choose it for the process's own terminal.
 	bar := progress.Model{Width: inner, Full: []rune(t.Glyphs.Block)[0], Empty: ' '}
-	return t.Paint(style.Dim, t.Glyphs.BarLeft) + t.Paint(role, bar.ViewAs(min(1, max(0, share)))) + t.Paint(style.Dim, t.Glyphs.BarRight)
+	filled := t.Paint(role, bar.ViewAs(share))
+	return t.Paint(style.Dim, t.Glyphs.BarLeft) + filled + t.Paint(style.Dim, t.Glyphs.BarRight)
 }
 
 // Trend reports whether the last 24 values are rising (1) or falling (-1), by comparing the means

@@ -70,14 +70,16 @@ func isUnprintable(r rune) bool {
 
 // sgrLength returns the length of the SGR sequence at the start of s, or 0 if there is none.
 func sgrLength(s string) int {
-	if len(s) < 3 || s[0] != 0x1b || s[1] != '[' {
+	if !strings.HasPrefix(s, "\x1b[") {
 		return 0
 	}
 	for i := 2; i < len(s); i++ {
-		switch c := s[i]; {
-		case c == 'm':
+		c := s[i]
+		if c == 'm' {
 			return i + 1
-		case c != ';' && (c < '0' || c > '9'):
+		}
+		isDigit := '0' <= c && c <= '9'
+		if !isDigit && c != ';' {
 			return 0
 		}
 	}

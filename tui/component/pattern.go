@@ -78,7 +78,10 @@ func (p Pattern) Cut(s string, w int, tail string) string {
 	if at == nil {
 		return short
 	}
-	before := Width(s[:at[0]])
-	rest := ansi.TruncateLeft(s, max(0, before-max(0, w-Width(s[at[0]:at[1]])-2*Width(tail))/2), "")
+
+	// Center the match between two tails.
+	before, match := s[:at[0]], s[at[0]:at[1]]
+	margin := max(0, w-Width(match)-2*Width(tail)) / 2
+	rest := ansi.TruncateLeft(s, max(0, Width(before)-margin), "")
 	return Cut(tail+rest, w, tail)
 }

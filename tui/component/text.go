@@ -44,7 +44,8 @@ func simpleWidth(s string) (n int, ok bool) {
 			continue
 		}
 		r, size := utf8.DecodeRuneInString(s[i:])
-		if (r < '─' || r > '▟') && !strings.ContainsRune(narrowSymbols, r) { // the range covers box drawing and block elements
+		boxOrBlock := '─' <= r && r <= '▟'
+		if !boxOrBlock && !strings.ContainsRune(narrowSymbols, r) {
 			return 0, false
 		}
 		n++

@@ -108,10 +108,15 @@ func findAttachedVerb(action string) (Verb, bool) {
 // MissingRole returns why the console's credentials do not allow an action that needs a role, or ""
 // if they do. It also returns "" until a node has reported the role of the console.
 func (s *Snapshot) MissingRole(need string) string {
+	if s.Launched {
+		return ""
+	}
+	neededRank := slices.Index(roles, need)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if has := slices.Index(roles, n.Status.CallerRole); !s.Launched && n.Fresh == Fresh && has >= 0 && has < slices.Index(roles, need) {
-			return fmt.Sprintf("your role is %s, and this needs the role %s", roles[has], need)
+		rank := slices.Index(roles, n.Status.CallerRole)
+		if n.Fresh == Fresh && rank >= 0 && rank < neededRank {
+			return fmt.Sprintf("your role is %s, and this needs the role %s", roles[rank], need)
 		}
 	}
 	return ""

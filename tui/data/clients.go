@@ -28,23 +28,28 @@ func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 	if st.Clients.Revision == 0 { // the node does not serve clients
 		return
 	}
+
 	changes := adminapi.ConnectionChanges{Epoch: st.Epoch}
-	if st.Epoch != cursor.epoch || st.Clients.Revision > cursor.revision {
-		if st.State != adminapi.StateServing || st.Epoch == cursor.epoch && s.cfg.Now().Before(cursor.due) {
+	newEpoch := st.Epoch != cursor.epoch
+	if newEpoch || st.Clients.Revision > cursor.revision {
+		if st.State != adminapi.StateServing {
 			return
 		}
-		var err error
-		changes, err = p.fetchClients(ctx, st)
-		delay := time.Duration(len(changes.Connections)) * time.Second / clientsPerSecond
-		if err != nil {
-			delay = clientsRetry
+		if !newEpoch && s.cfg.Now().Before(cursor.due) {
+			return
 		}
+		fetched, err := p.fetchClients(ctx, st)
+		if err != nil {
+			cursor.due = s.cfg.Now().Add(clientsRetry)
+			return
+		}
+		delay := time.Duration(len(fetched.Connections)) * time.Second / clientsPerSecond
 		cursor.due = s.cfg.Now().Add(delay)
-		if err != nil {
-			return
-		}
-		cursor.epoch, cursor.revision, changes = changes.Epoch, changes.Revision, Sanitized(changes)
+		cursor.epoch = fetched.Epoch
+		cursor.revision = fetched.Revision
+		changes = Sanitized(fetched)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.clients.Observe(st.Now, changes)

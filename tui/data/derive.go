@@ -82,7 +82,8 @@ func (s *Snapshot) linkNodeData() {
 // findLeader sets s.Epoch to the newest known epoch and s.Leader to that epoch's leader. It ignores
 // nodes that are down, paused or have an expired status.
 func (s *Snapshot) findLeader() {
-	s.Leader, s.Epoch = "", s.Tree.Epoch
+	s.Leader = ""
+	s.Epoch = s.Tree.Epoch
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.Fresh == Fresh {
 			s.Epoch = max(s.Epoch, n.Status.Epoch)
@@ -90,10 +91,11 @@ func (s *Snapshot) findLeader() {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.Fresh != Fresh && n.Fresh != Stale || n.Status.Role != adminapi.RoleLeader || n.isStopped() {
+		hasStatus := n.Fresh == Fresh || n.Fresh == Stale
+		if !hasStatus || n.isStopped() {
 			continue
 		}
-		if n.Status.Epoch >= s.Epoch {
+		if n.Status.Role == adminapi.RoleLeader && n.Status.Epoch >= s.Epoch {
 			s.Leader = n.ID
 		}
 	}
@@ -107,15 +109,20 @@ func (p *Process) Stopped() bool {
 	return p != nil && (p.State == ProcessExited || p.State == ProcessPaused)
 }
 
+// deriveNode sets the lag and the state of a node. The leader must be known.
 func (s *Snapshot) deriveNode(n *Node) {
-	n.LagBytes, n.LagSeconds = math.NaN(), math.NaN()
-	if l := s.LeaderNode(); l != nil && l != n && l.Fresh == Fresh {
-		n.Follower = l.Status.FollowerByID(n.ID)
-		s.deriveLag(n, l.Status.Positions.Append)
+	n.LagBytes = math.NaN()
+	n.LagSeconds = math.NaN()
+	leader := s.LeaderNode()
+	if leader != nil && leader != n && leader.Fresh == Fresh {
+		n.Follower = leader.Status.FollowerByID(n.ID)
+		s.deriveLag(n, leader.Status.Positions.Append)
 	}
-	n.StaleLeader = n.Fresh == Fresh && n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader
+
+	fresh := n.Fresh == Fresh
+	n.StaleLeader = fresh && n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader
 	n.State = s.stateOf(n)
-	n.NoSession = n.Fresh == Fresh && n.hasLostZooKeeper() && s.ZooKeeperUp()
+	n.NoSession = fresh && n.hasLostZooKeeper() && s.ZooKeeperUp()
 }
 
 // hasLostZooKeeper reports whether the node's last status lacks a ZooKeeper connection that it should have.
@@ -138,6 +145,7 @@ func (s *Snapshot) deriveLag(n *Node, leaderEnd uint64) {
 	}
 }
 
+// stateOf combines a node's process, its status and the election state into the state to display.
 func (s *Snapshot) stateOf(n *Node) State {
 	if n.Drill != nil {
 		return StateDown
@@ -149,33 +157,42 @@ func (s *Snapshot) stateOf(n *Node) State {
 		case ProcessPaused:
 			return StatePaused
 		}
-		if n.Fresh != Fresh && n.Status.PID != 0 && n.Status.PID != p.PID && s.At.Sub(p.Since) < time.Second {
-			return StateStarting // the status is that of the previous process
+		fromPreviousProcess := n.Status.PID != 0 && n.Status.PID != p.PID
+		justStarted := s.At.Sub(p.Since) < time.Second
+		if n.Fresh != Fresh && fromPreviousProcess && justStarted {
+			return StateStarting
 		}
 	}
 	if n.Fresh == Never || n.Fresh == Unknown {
-		switch {
-		case n.Process != nil && n.Process.State == ProcessStarting,
-			n.Process != nil && n.Fresh == Never:
-			return StateStarting
-		case n.Admin == "" && s.Tree.Up(), n.Failure == adminapi.NodePortClosed && s.lacksSession(n):
-			return StateDown // the port is closed and the ZooKeeper session has ended
-		case n.Failure.IsRejection():
-			return StateRejected
-		}
-		return StateUnknown
+		return s.stateWithoutStatus(n)
 	}
-	if s.Tree.Up() && s.Tree.Phase == "elected" && s.Tree.Leader == n.ID &&
-		s.Tree.Epoch > n.Status.Epoch && n.Status.Role != adminapi.RoleLeader {
+
+	elected := s.Tree.Up() && s.Tree.Phase == "elected" && s.Tree.Leader == n.ID
+	reportsLeader := n.Status.Role == adminapi.RoleLeader
+	switch {
+	case elected && s.Tree.Epoch > n.Status.Epoch && !reportsLeader:
 		return StateElected
-	}
-	if n.StaleLeader {
+	case n.StaleLeader:
 		return StateStaleLeader
-	}
-	if n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader {
+	case reportsLeader && n.ID != s.Leader:
 		return StateUnknown // the node has not responded since a newer epoch began
 	}
 	return roleState(n)
+}
+
+// stateWithoutStatus returns the state of a node that has never responded, or whose status has expired.
+func (s *Snapshot) stateWithoutStatus(n *Node) State {
+	switch {
+	case n.Process != nil && (n.Process.State == ProcessStarting || n.Fresh == Never):
+		return StateStarting
+	case n.Admin == "" && s.Tree.Up():
+		return StateDown
+	case n.Failure == adminapi.NodePortClosed && s.lacksSession(n):
+		return StateDown // the port is closed and the ZooKeeper session has ended
+	case n.Failure.IsRejection():
+		return StateRejected
+	}
+	return StateUnknown
 }
 
 // roleState maps the role and state that a node reports to a State.
@@ -252,32 +269,39 @@ func (s *Snapshot) deriveQuorum() {
 // labelHealth selects the label for the condition of the cluster. It adds only what the console itself
 // knows: whether its data is current, and whether a failover is in progress.
 func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
-	answered := 0
-	fresh := 0
-	responding := 0
+	var anyAnswered, anyFresh, anyResponding bool
 	for i := range s.Nodes {
-		if s.Nodes[i].isResponding() {
-			responding++
+		n := &s.Nodes[i]
+		if n.isResponding() {
+			anyResponding = true
 		}
-		if !s.Nodes[i].SeenAt.IsZero() {
-			answered++
+		if !n.SeenAt.IsZero() {
+			anyAnswered = true
 		}
-		if s.Nodes[i].Fresh == Fresh {
-			fresh++
+		if n.Fresh == Fresh {
+			anyFresh = true
 		}
 	}
+	if !anyAnswered {
+		if s.Launched {
+			return HealthStarting
+		}
+		if len(s.Nodes) == 0 || slices.ContainsFunc(s.Nodes, Node.awaitsFirstResponse) {
+			return HealthUnknown
+		}
+	}
+
 	// The condition is outdated if it depends on a stale status.
-	outdated := fresh == 0 && responding > 0 || h.Leader != nil && leader != nil && leader.Fresh != Fresh
+	allStale := anyResponding && !anyFresh
+	leaderStale := h.Leader != nil && leader != nil && leader.Fresh != Fresh
+	outdated := allStale || leaderStale
+	leaderUnknown := outdated || h.LeaderID == ""
 	switch {
-	case answered == 0 && s.Launched:
-		return HealthStarting
-	case answered == 0 && (len(s.Nodes) == 0 || slices.ContainsFunc(s.Nodes, Node.awaitsFirstResponse)):
-		return HealthUnknown
 	case h.Condition == problem.Undetermined:
 		return HealthUndetermined
 	case h.Condition == problem.Inquorate && !outdated:
 		return HealthNoQuorum
-	case h.Condition != problem.Inquorate && (outdated || h.LeaderID == "") && s.ActiveFailover() != nil:
+	case h.Condition != problem.Inquorate && leaderUnknown && s.ActiveFailover() != nil:
 		return HealthFailover
 	case outdated: // the cluster may be running but unreachable
 		return HealthUnreachable
@@ -303,7 +327,11 @@ func isZooKeeperOutage(p problem.Problem) bool {
 
 // isNonMember reports whether a node is neither a registered member nor in the process of joining.
 func (s *Snapshot) isNonMember(n *Node) bool {
-	return len(s.Tree.Registered) > 0 && !slices.Contains(s.Tree.Registered, n.ID) && !n.State.Leads() && !n.State.Follows()
+	if n.State.Leads() || n.State.Follows() {
+		return false
+	}
+	registered := s.Tree.Registered
+	return len(registered) > 0 && !slices.Contains(registered, n.ID)
 }
 
 // ZooKeeperUp reports whether the console can reach ZooKeeper. If the console has no ZooKeeper
@@ -318,7 +346,10 @@ func (s *Snapshot) ZooKeeperUp() bool {
 // ZooKeeperUnobserved reports whether the console cannot reach ZooKeeper, but has no evidence that
 // ZooKeeper is down.
 func (s *Snapshot) ZooKeeperUnobserved() bool {
-	return !s.Launched && !s.ZooKeeperUp() && (s.Condition == problem.Undetermined || s.anyNodeHasSession())
+	if s.Launched || s.ZooKeeperUp() {
+		return false
+	}
+	return s.Condition == problem.Undetermined || s.anyNodeHasSession()
 }
 
 func (s *Snapshot) anyNodeHasSession() bool {
@@ -342,17 +373,24 @@ func (s *Snapshot) ActiveFailover() *failover.Run {
 		return nil
 	}
 	if r.Served() {
-		if !s.Ledger.OK || s.Ledger.Sent == 0 || s.At.Sub(r.Promoted) > firstReceiptTimeout {
+		loadRunning := s.Ledger.OK && s.Ledger.Sent > 0
+		if !loadRunning || s.At.Sub(r.Promoted) > firstReceiptTimeout {
 			return nil
 		}
 		return r
 	}
+
 	l := s.LeaderNode()
-	if l != nil && !l.isResponding() && s.Condition.Serves() && s.Epoch > r.EpochBefore {
+	if l == nil {
+		return r
+	}
+	newEpochServes := s.Condition.Serves() && s.Epoch > r.EpochBefore
+	if newEpochServes && !l.isResponding() {
 		return nil // the console does not receive the events of the new leader
 	}
-	if l != nil && l.Fresh == Fresh && l.State == StateLeader &&
-		l.Status.Epoch <= r.EpochBefore && (r.FalseAlarm() || s.At.Sub(r.Fault) > firstReceiptTimeout) {
+	oldLeaderServes := l.Fresh == Fresh && l.State == StateLeader && l.Status.Epoch <= r.EpochBefore
+	timedOut := s.At.Sub(r.Fault) > firstReceiptTimeout
+	if oldLeaderServes && (r.FalseAlarm() || timedOut) {
 		return nil
 	}
 	return r

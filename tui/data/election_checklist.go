@@ -37,26 +37,33 @@ func (s *Snapshot) Checklist() []Check {
 	if s.Tree.Foreign {
 		return s.checklistActiveMQ()
 	}
-	l := s.LeaderNode()
+	unknownStatus := Check{Name: "status", State: CheckUnknown, Text: s.DegradedReason}
 	if s.Health == HealthUndetermined {
-		return []Check{{"status", CheckUnknown, s.DegradedReason}}
+		return []Check{unknownStatus}
 	}
-	if l != nil && !l.isResponding() && s.Condition.Serves() {
-		return []Check{
-			s.checkZooKeeper(),
-			{"elected", CheckDone, fmt.Sprintf("%s leads epoch %d", l.ID, s.Epoch)},
-			{"status", CheckUnknown, s.DegradedReason},
+	l := s.LeaderNode()
+	if l == nil {
+		return s.checklistElection()
+	}
+	if !l.isResponding() && s.Condition.Serves() {
+		elected := Check{Name: "elected", State: CheckDone, Text: fmt.Sprintf("%s leads epoch %d", l.ID, s.Epoch)}
+		return []Check{s.checkZooKeeper(), elected, unknownStatus}
+	}
+	if l.Fresh == Fresh {
+		switch {
+		case s.Condition.Serves():
+			return s.checklistServing(l)
+		case s.Condition == problem.Inquorate:
+			return s.checklistNoQuorum(l)
+		case s.Condition == problem.Stalled:
+			return append(s.checklistServing(l), Check{Name: "sends", State: CheckWaiting, Text: l.Status.Reason})
 		}
 	}
-	if l != nil && l.Fresh == Fresh && s.Condition.Serves() {
-		return s.checklistServing(l)
-	}
-	if l != nil && l.Fresh == Fresh && s.Condition == problem.Inquorate {
-		return s.checklistNoQuorum(l)
-	}
-	if l != nil && l.Fresh == Fresh && s.Condition == problem.Stalled {
-		return append(s.checklistServing(l), Check{"sends", CheckWaiting, l.Status.Reason})
-	}
+	return s.checklistElection()
+}
+
+// checklistElection returns the steps of a pending election.
+func (s *Snapshot) checklistElection() []Check {
 	size := max(1, s.Quorum.Size)
 	checks := []Check{
 		s.checkZooKeeper(),
@@ -88,13 +95,15 @@ func (s *Snapshot) WhyLeader(l *Node) string {
 // it describes the result of the pending election. If no leader can be elected, the text includes
 // the recovery steps and the boolean result is true.
 func (s *Snapshot) NextLeader() (text string, bad bool) {
+	if s.Tree.Foreign || s.Tree.Epoch == 0 {
+		return "", false
+	}
+	switch s.Health {
+	case HealthUnknown, HealthStarting, HealthUndetermined:
+		return "", false
+	}
+
 	var f Forecast
-	if s.Tree.Foreign || s.Health == HealthUnknown || s.Health == HealthStarting || s.Tree.Epoch == 0 {
-		return "", false
-	}
-	if s.Health == HealthUndetermined {
-		return "", false
-	}
 	if l := s.LeaderNode(); l != nil && l.State == StateLeader {
 		f = s.Forecast(ActionKill, l.ID)
 		text = "If " + l.ID + " fails, " + f.Outcome
@@ -127,19 +136,22 @@ func (s *Snapshot) BlockingCondition() string {
 
 func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
+	members := fmt.Sprintf("%s, quorum size %d", textfmt.Count(q.Replicas, "replica"), q.Size)
+	inSync := fmt.Sprintf("%d of %d nodes in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))
 	checks := []Check{
 		s.checkZooKeeper(),
-		{"members", CheckDone, fmt.Sprintf("%s, quorum size %d", textfmt.Count(q.Replicas, "replica"), q.Size)},
-		{"elected", CheckDone, fmt.Sprintf("%s leads epoch %d", l.ID, l.Status.Epoch)},
-		{"promoted", CheckDone, l.ID + " committed its first record"},
-		{"quorum", CheckDone, fmt.Sprintf("%d of %d nodes in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))},
+		{Name: "members", State: CheckDone, Text: members},
+		{Name: "elected", State: CheckDone, Text: fmt.Sprintf("%s leads epoch %d", l.ID, l.Status.Epoch)},
+		{Name: "promoted", State: CheckDone, Text: l.ID + " committed its first record"},
+		{Name: "quorum", State: CheckDone, Text: inSync},
 	}
 	if s.Health == HealthDegraded {
-		checks = append(checks, Check{"degraded", CheckUnknown, s.DegradedReason})
+		checks = append(checks, Check{Name: "degraded", State: CheckUnknown, Text: s.DegradedReason})
 	}
 	for i := range s.Nodes { // explain why each non-member was rejected
-		if n := &s.Nodes[i]; s.isNonMember(n) && n.Fresh == Fresh && n.Status.Reason != "" {
-			checks = append(checks, Check{n.ID, CheckUnknown, n.Status.Reason})
+		n := &s.Nodes[i]
+		if s.isNonMember(n) && n.Fresh == Fresh && n.Status.Reason != "" {
+			checks = append(checks, Check{Name: n.ID, State: CheckUnknown, Text: n.Status.Reason})
 		}
 	}
 	return checks
@@ -170,8 +182,12 @@ func describeTolerance(n int) string {
 // electionRule explains why an epoch's leader won. It returns "" if the election was not observed.
 func (s *Snapshot) electionRule(epoch uint64) string {
 	for i := len(s.Events) - 1; i >= 0; i-- {
-		if e := &s.Events[i]; e.Kind == adminapi.KindElected && e.Epoch == epoch && e.Fields["rule"] != "" {
-			return election.Rule(e.Fields["rule"]).Explain()
+		e := &s.Events[i]
+		if e.Kind != adminapi.KindElected || e.Epoch != epoch {
+			continue
+		}
+		if rule := e.Fields["rule"]; rule != "" {
+			return election.Rule(rule).Explain()
 		}
 	}
 	return ""
@@ -238,17 +254,20 @@ func (s *Snapshot) checkSuspicion(size int) Check {
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
 func (s *Snapshot) hasNewLeader() bool {
-	if s.Tree.Phase != "elected" || slices.ContainsFunc(s.Tree.Members, func(m Member) bool { return m.Suspect >= s.Tree.Epoch }) {
+	tree := &s.Tree
+	if tree.Phase != "elected" || tree.Leader == "" {
 		return false
 	}
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.Fresh == Fresh && n.Status.Epoch >= s.Tree.Epoch && n.Status.Leader != "" {
+		n := &s.Nodes[i]
+		knowsLeader := n.Status.Epoch >= tree.Epoch && n.Status.Leader != ""
+		if n.Fresh == Fresh && knowsLeader {
 			return false
 		}
 	}
-	return s.Tree.Leader != "" && slices.ContainsFunc(s.Tree.Members, func(m Member) bool {
-		return m.Sealed >= s.Tree.Epoch
-	})
+	suspected := slices.ContainsFunc(tree.Members, func(m Member) bool { return m.Suspect >= tree.Epoch })
+	sealed := slices.ContainsFunc(tree.Members, func(m Member) bool { return m.Sealed >= tree.Epoch })
+	return sealed && !suspected
 }
 
 func (s *Snapshot) checkSealed(size int) Check {

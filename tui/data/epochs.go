@@ -26,35 +26,46 @@ type Epoch struct {
 
 // Epochs returns the observed epochs, newest first.
 func (s *Snapshot) Epochs() []Epoch {
-	var out []Epoch
-	for i := range s.Events {
-		e := &s.Events[i]
-		if e.Kind != adminapi.KindServing || slices.ContainsFunc(out, func(o Epoch) bool { return o.Number == e.Epoch }) {
-			continue
+	var epochs []Epoch
+	add := func(number uint64, leader string, from time.Time) {
+		listed := slices.ContainsFunc(epochs, func(e Epoch) bool { return e.Number == number })
+		if !listed {
+			epochs = append(epochs, Epoch{Number: number, Leader: leader, From: from, Gap: -1})
 		}
-		out = append(out, Epoch{Number: e.Epoch, Leader: e.Node, From: e.At, Gap: -1})
+	}
+	for i := range s.Events {
+		if e := &s.Events[i]; e.Kind == adminapi.KindServing {
+			add(e.Epoch, e.Node, e.At)
+		}
 	}
 	for _, r := range s.Failovers { // add the epochs whose events were lost when their leader restarted
-		if r.Epoch > 0 && r.Epoch < s.Epoch && !r.Promoted.IsZero() && !slices.ContainsFunc(out, func(o Epoch) bool { return o.Number == r.Epoch }) {
-			out = append(out, Epoch{Number: r.Epoch, Leader: r.LeaderAfter, From: r.Promoted, Gap: -1})
+		isPast := r.Epoch > 0 && r.Epoch < s.Epoch
+		if isPast && !r.Promoted.IsZero() {
+			add(r.Epoch, r.LeaderAfter, r.Promoted)
 		}
 	}
-	slices.SortFunc(out, func(a, b Epoch) int { return cmp.Compare(a.Number, b.Number) })
-	for i := range out {
+	slices.SortFunc(epochs, func(a, b Epoch) int { return cmp.Compare(a.Number, b.Number) })
+
+	for i := range epochs {
+		e := &epochs[i]
 		for _, r := range s.Failovers {
-			if r.EpochBefore == out[i].Number && !r.FalseAlarm() {
-				out[i].To, out[i].EndedBy = r.Fault, r.Cause
+			if r.FalseAlarm() {
+				continue
 			}
-			if r.Epoch == out[i].Number && !r.FalseAlarm() {
-				out[i].Gap = out[i].From.Sub(r.Fault)
+			if r.EpochBefore == e.Number {
+				e.To = r.Fault
+				e.EndedBy = r.Cause
+			}
+			if r.Epoch == e.Number {
+				e.Gap = e.From.Sub(r.Fault)
 			}
 		}
-		if i+1 < len(out) && out[i].To.IsZero() {
-			out[i].To = out[i+1].From
+		if i+1 < len(epochs) && e.To.IsZero() {
+			e.To = epochs[i+1].From
 		}
 	}
-	slices.Reverse(out)
-	return out
+	slices.Reverse(epochs)
+	return epochs
 }
 
 // Lengths in bytes at which the texts of a ballot are cut. Valid texts are not longer.
@@ -103,10 +114,14 @@ func (s *Snapshot) MessagesBehind(bytes float64) float64 {
 		return 0
 	}
 	l := s.LeaderNode()
-	if l == nil || l.InRate <= 0 || l.ByteRate <= 0 || math.IsNaN(bytes) {
+	if l == nil || math.IsNaN(bytes) {
 		return -1
 	}
-	return bytes / (l.ByteRate / l.InRate)
+	if l.InRate <= 0 || l.ByteRate <= 0 {
+		return -1
+	}
+	bytesPerMessage := l.ByteRate / l.InRate
+	return bytes / bytesPerMessage
 }
 
 // EventRange returns the log positions in an event's fields "from" and "to", in ascending order.

@@ -109,40 +109,42 @@ func (s *Snapshot) CurrentForecast() (f Forecast) {
 
 // setOutcome simulates an election and sets the Outcome, Candidates and Recovery fields.
 func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, target string) {
-	r := s.forecasts.simulate(sit)
-	out := r.outcomes
-	if out[0].Leader == "" && s.InIncident() { // the reason and the recovery steps would solve the exercise
+	result := s.forecasts.simulate(sit)
+	first := result.outcomes[0]
+	if first.Leader == "" && s.InIncident() { // the reason and the recovery steps would solve the exercise
 		f.Outcome = "no node can serve clients (the exercise hides the reason)"
 		return
 	}
-	if out[0].Leader == "" {
-		f.Recovery = s.describeRecovery(r.recoveries, action, target)
+	if first.Leader == "" {
+		f.Recovery = s.describeRecovery(result.recoveries, action, target)
 		f.Outcome = "no leader can be elected: "
-		if l := s.LeaderNode(); l != nil && l.ID != target && l.State.Leads() {
+		l := s.LeaderNode()
+		if l != nil && l.ID != target && l.State.Leads() {
 			f.Outcome = l.ID + " remains leader but cannot commit: "
 			f.startsWithID = true
 		}
-		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), out[0].OperatorAction, describeVoterCount(sit))
+		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), first.OperatorAction, describeVoterCount(sit))
 		return
 	}
-	for _, o := range out {
+
+	for _, o := range result.outcomes {
 		f.Candidates = append(f.Candidates, o.Leader)
 	}
-	first := f.Candidates[0]
+	favorite := f.Candidates[0]
 	all := strings.Join(f.Candidates, " or ")
 	f.startsWithID = true
 	switch {
-	case out[0].Rule == "":
-		f.Outcome = first + " is already the leader"
-	case len(out) == 1:
-		f.Outcome = first + " becomes leader because " + out[0].Rule.Explain()
+	case first.Rule == "":
+		f.Outcome = favorite + " is already the leader"
+	case len(result.outcomes) == 1:
+		f.Outcome = favorite + " becomes leader because " + first.Rule.Explain()
 	case sit.Busy:
 		f.startsWithID = false
 		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)",
-			all, first, describeTieBreak(out[0].Rule))
+			all, favorite, describeTieBreak(first.Rule))
 	default:
 		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first",
-			all, first, describeTieBreak(out[0].Rule))
+			all, favorite, describeTieBreak(first.Rule))
 	}
 }
 
@@ -172,37 +174,51 @@ func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) st
 	if !sit.ZooKeeper {
 		out = append(out, "ZooKeeper is unreachable")
 	}
-	alone := map[string]bool{} // nodes that are isolated from all other nodes
-	for _, n := range sit.Nodes {
-		alone[n.ID] = len(sit.Nodes) > 2 && !slices.ContainsFunc(sit.Nodes, func(m forecast.Node) bool {
-			return m.ID != n.ID && !sit.Partitioned(n.ID, m.ID)
-		})
-	}
+	isolated := isolatedNodes(sit)
 	for i, n := range sit.Nodes {
-		inc, voter := sit.Cluster.Members[n.ID]
+		incarnation, voter := sit.Cluster.Members[n.ID]
+		if n.ID == target || !voter {
+			continue
+		}
 		switch {
-		case n.ID == target || !voter:
 		case n.Down:
 			out = append(out, n.ID+" "+s.downReason(n.ID))
-		case alone[n.ID]:
+		case isolated[n.ID]:
 			out = append(out, n.ID+" is isolated")
 		case n.ZooKeeperUnreachable && sit.ZooKeeper:
 			out = append(out, n.ID+" cannot reach ZooKeeper")
-		case inc != n.Incarnation:
+		case incarnation != n.Incarnation:
 			out = append(out, n.ID+" has a new disk and cannot vote yet")
 		case n.Halted:
 			out = append(out, n.ID+" cannot apply its log")
 		case n.UnhealthyReason != "" && !n.Damaged: // a corrupt log is reported through Outcome.OperatorAction instead
 			out = append(out, n.ID+" is temporarily ineligible ("+n.UnhealthyReason+")")
 		default:
-			for _, m := range sit.Nodes[i+1:] {
-				if m.ID != target && !m.Down && !alone[m.ID] && sit.Partitioned(n.ID, m.ID) {
-					out = append(out, n.ID+" and "+m.ID+" cannot reach each other")
+			for _, peer := range sit.Nodes[i+1:] {
+				available := peer.ID != target && !peer.Down && !isolated[peer.ID]
+				if available && sit.Partitioned(n.ID, peer.ID) {
+					out = append(out, n.ID+" and "+peer.ID+" cannot reach each other")
 				}
 			}
 		}
 	}
 	return strings.Join(out, ", ")
+}
+
+// isolatedNodes returns the IDs of the nodes that reach no other node. With only two nodes, a partition
+// isolates neither.
+func isolatedNodes(sit forecast.Situation) map[string]bool {
+	if len(sit.Nodes) <= 2 {
+		return nil
+	}
+	isolated := map[string]bool{}
+	for _, n := range sit.Nodes {
+		reachesPeer := slices.ContainsFunc(sit.Nodes, func(peer forecast.Node) bool {
+			return peer.ID != n.ID && !sit.Partitioned(n.ID, peer.ID)
+		})
+		isolated[n.ID] = !reachesPeer
+	}
+	return isolated
 }
 
 // downReason describes why a node is not running, for example "is paused".
@@ -230,34 +246,36 @@ func (s *Snapshot) describeRecovery(ways [][]forecast.Remedy, action, target str
 	if len(ways) == 0 {
 		return ""
 	}
-	verbs, nodes := map[string]bool{}, map[string]bool{}
+	verbs := map[string]bool{}
+	nodes := map[string]bool{}
 	var texts []string
-	for _, set := range ways {
-		text, last := "", ""
-		for _, r := range set {
+	for _, way := range ways {
+		var steps []string
+		lastVerb := ""
+		for _, r := range way {
 			verb, name := s.describeRemedy(r, action, target)
-			verbs[verb], nodes[name] = true, true
-			switch {
-			case text == "":
-				text = verb + " " + name
-			case verb == last:
-				text += " and " + name
-			default:
-				text += " and " + verb + " " + name
+			verbs[verb] = true
+			nodes[name] = true
+			if verb == lastVerb {
+				steps = append(steps, name)
+			} else {
+				steps = append(steps, verb+" "+name)
 			}
-			last = verb
+			lastVerb = verb
 		}
-		texts = append(texts, text)
+		texts = append(texts, strings.Join(steps, " and "))
 	}
+
 	size := len(ways[0])
-	if size > 1 && len(verbs) == 1 && len(ways) > 1 && len(ways) == binomial(len(nodes), size) {
-		return fmt.Sprintf("%s any %d of %s", sortedKeys(verbs)[0], size, strings.Join(sortedKeys(nodes), ", "))
+	if size <= 1 {
+		return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], " or ")
 	}
-	between := " or "
-	if size > 1 {
-		between = ", or "
+	anySubsetWorks := len(ways) > 1 && len(ways) == binomial(len(nodes), size)
+	if anySubsetWorks && len(verbs) == 1 {
+		verb := sortedKeys(verbs)[0]
+		return fmt.Sprintf("%s any %d of %s", verb, size, strings.Join(sortedKeys(nodes), ", "))
 	}
-	return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], between)
+	return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], ", or ")
 }
 
 // binomial returns the binomial coefficient "n choose k".
@@ -271,16 +289,23 @@ func binomial(n, k int) int {
 
 // describeRemedy returns the verb and the target of a recovery step, such as "start" and "n1".
 func (s *Snapshot) describeRemedy(r forecast.Remedy, action, target string) (verb, name string) {
-	n := s.NodeByID(r.Node)
 	switch {
 	case r.Node == "":
 		return "start", "ZooKeeper"
 	case r.Heal:
 		return "heal", r.Node
-	case r.Node == target && action == ActionPause, r.Node != target && n != nil && n.State == StatePaused:
+	case r.Node == target && action == ActionPause:
 		return "resume", r.Node
-	case r.Node != target && n != nil && n.State == StateUnknown:
-		return "reconnect", r.Node
+	case r.Node == target:
+		return "start", r.Node
+	}
+	if n := s.NodeByID(r.Node); n != nil {
+		switch n.State {
+		case StatePaused:
+			return "resume", r.Node
+		case StateUnknown:
+			return "reconnect", r.Node
+		}
 	}
 	return "start", r.Node
 }

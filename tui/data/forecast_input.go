@@ -18,31 +18,36 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 
 // situation converts the snapshot to the input of the election simulator.
 func (s *Snapshot) situation() forecast.Situation {
-	v := s.electionView()
-	sit := forecast.Situation{
-		ZooKeeper: s.ZooKeeperUp() || s.ZooKeeperUnobserved(),
-		Exists:    v.Exists,
-		Cluster:   v.Cluster,
-		Cut:       map[forecast.Route]bool{},
-	}
-	var err error
-	sit.Policy, err = quorum.Parse(s.syncPolicy())
+	view := s.electionView()
+	policy, err := quorum.Parse(s.syncPolicy())
 	if err != nil {
-		sit.Policy = quorum.Default
+		policy = quorum.Default
 	}
 	leader := s.LeaderNode()
-	sit.Busy = leader != nil && leader.ByteRate > 0
+	sit := forecast.Situation{
+		ZooKeeper: s.ZooKeeperUp() || s.ZooKeeperUnobserved(),
+		Exists:    view.Exists,
+		Cluster:   view.Cluster,
+		Policy:    policy,
+		Busy:      leader != nil && leader.ByteRate > 0,
+		Cut:       map[forecast.Route]bool{},
+	}
 	for i := range s.Nodes {
-		sit.Nodes = append(sit.Nodes, s.forecastNode(&s.Nodes[i], v, leader))
+		sit.Nodes = append(sit.Nodes, s.forecastNode(&s.Nodes[i], view, leader))
 	}
 	normalizePositions(sit.Nodes)
+
 	for _, l := range s.Links {
 		if l.Kind == LinkReplication && l.Cut {
 			sit.Cut[forecast.Route{From: l.From, To: l.To}] = true
 		}
 	}
-	for _, m := range v.Members { // assume a partition if a member suspects a healthy leader
-		if leader != nil && m.Suspect == v.Cluster.Epoch && m.Suspect != 0 && leader.State == StateLeader && m.Node != leader.ID {
+	if leader == nil || leader.State != StateLeader {
+		return sit
+	}
+	for _, m := range view.Members { // assume a partition if a member suspects a healthy leader
+		suspectsLeader := m.Suspect != 0 && m.Suspect == view.Cluster.Epoch
+		if suspectsLeader && m.Node != leader.ID {
 			sit.Cut[forecast.Route{From: m.Node, To: leader.ID}] = true
 		}
 	}
@@ -173,8 +178,13 @@ func (s *Snapshot) electionView() election.View {
 	return v
 }
 
+// isDisconnectedFromZooKeeper reports whether the node says that it has lost ZooKeeper, or all of its
+// links to ZooKeeper are cut.
 func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
-	cut, links := 0, 0
+	if n.Fresh == Fresh && n.hasLostZooKeeper() {
+		return true
+	}
+	var links, cut int
 	for _, l := range s.Links {
 		if l.Kind == LinkZooKeeper && l.From == n.ID {
 			links++
@@ -183,7 +193,7 @@ func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
 			}
 		}
 	}
-	return links > 0 && cut == links || n.Fresh == Fresh && n.hasLostZooKeeper()
+	return links > 0 && cut == links
 }
 
 // situationAfter returns the simulator input for the state after an action on the given target.

@@ -19,7 +19,8 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 	var stalls []time.Duration
 	for i := range s.Failovers {
 		r := &s.Failovers[i]
-		if r.Action == action && !r.Compound && r.Heard && r.Automatic() {
+		onlyThisAction := r.Action == action && !r.Compound
+		if onlyThisAction && r.Heard && r.Automatic() {
 			stalls = append(stalls, r.Outage())
 		}
 	}

@@ -21,8 +21,10 @@ type series struct {
 }
 
 func (s *series) push(v float64) {
-	if n := s.maxLen(); len(s.values) >= 2*n { // trim rarely, because trimming copies the slice
-		s.values = append(make([]float64, 0, 2*n), s.values[len(s.values)-n+1:]...)
+	limit := s.maxLen()
+	if len(s.values) >= 2*limit { // trim rarely, because trimming copies the slice
+		newest := s.values[len(s.values)-limit+1:]
+		s.values = append(make([]float64, 0, 2*limit), newest...)
 	}
 	s.values = append(s.values, v)
 }
@@ -197,24 +199,31 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 	l.at = now
 }
 
+// addSample records the counters of a queue and returns its row, with rates and a steady backlog.
 func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {
-	p.samples = append(p.samples, queueSample{at, q.Enqueued, q.Consumed})
-	for len(p.samples) > 2 && at.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
+	p.samples = append(p.samples, queueSample{at: at, enqueued: q.Enqueued, consumed: q.Consumed})
+	for len(p.samples) > samplesMax {
+		p.samples = p.samples[1:]
+	}
+	for len(p.samples) > 2 && at.Sub(p.samples[1].at) >= rateWindow {
 		p.samples = p.samples[1:]
 	}
 	if trendDue {
 		p.trend.push(float64(q.Depth))
 	}
+
 	row := QueueRow{Queue: q, InRate: -1, OutRate: -1, Trend: p.trend.list()}
 	first := p.samples[0]
 	last := p.samples[len(p.samples)-1]
-	dt := last.at.Sub(first.at).Seconds()
-	if dt > 0 && last.enqueued >= first.enqueued && last.consumed >= first.consumed {
-		row.InRate = float64(last.enqueued-first.enqueued) / dt
-		row.OutRate = float64(last.consumed-first.consumed) / dt
+	seconds := last.at.Sub(first.at).Seconds()
+	countersReset := last.enqueued < first.enqueued || last.consumed < first.consumed
+	if seconds > 0 && !countersReset {
+		row.InRate = float64(last.enqueued-first.enqueued) / seconds
+		row.OutRate = float64(last.consumed-first.consumed) / seconds
 	}
 	row.InRate = p.in.Rate(at, row.InRate)
 	row.OutRate = p.out.Rate(at, row.OutRate)
+
 	depth := p.depth.Backlog(at, q.Depth, row.OutRate, q.OldestMS)
 	if depth != p.shown.depth || !row.InTransit() {
 		p.shown = queueContent{depth: q.Depth, bytes: q.Bytes, unacked: q.Unacked}

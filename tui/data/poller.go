@@ -126,27 +126,23 @@ const rateWindow = 1500 * time.Millisecond
 // samplesMax limits the number of stored samples, in case a node's clock stops.
 const samplesMax = 64
 
+// recordStatus stores a polled status and updates the node's rates.
 func (p *poller) recordStatus(st adminapi.Status) {
 	s := p.source
 	now := s.cfg.Now()
+
 	s.mu.Lock()
-	restarted := !p.seenAt.IsZero() && (p.status.PID != st.PID || !p.status.StartedAt.Equal(st.StartedAt))
-	returned := !p.seenAt.IsZero() && p.overdue(now) > s.cfg.UnknownAfter
-	stateChanged := p.status.Role != st.Role || p.status.State != st.State
-	if restarted || p.status.Role != st.Role || p.status.State == adminapi.StatePromoting {
+	seenBefore := !p.seenAt.IsZero()
+	sameProcess := p.status.PID == st.PID && p.status.StartedAt.Equal(st.StartedAt)
+	restarted := seenBefore && !sameProcess
+	returned := seenBefore && p.overdue(now) > s.cfg.UnknownAfter
+	roleChanged := p.status.Role != st.Role
+	stateChanged := roleChanged || p.status.State != st.State
+	if restarted || roleChanged || p.status.State == adminapi.StatePromoting {
 		p.samples = nil // the counters also count the old records that a follower or a new leader applies
 	}
 	p.recordCommit(&st, now)
-	p.samples = append(p.samples, sample{
-		at:       st.Now,
-		cpu:      st.Process.CPUSeconds,
-		enqueued: st.Counters.Enqueued,
-		consumed: st.Counters.Consumed,
-		appended: st.Positions.Append,
-	})
-	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow || len(p.samples) > samplesMax {
-		p.samples = p.samples[1:]
-	}
+	p.appendSample(&st)
 	p.updateRates(now)
 	st.Sends.ConfirmMS = p.confirm.Latency(now, st.Sends.ConfirmMS)
 	p.status = st
@@ -158,12 +154,37 @@ func (p *poller) recordStatus(st adminapi.Status) {
 		p.id = st.Node
 	}
 	s.mu.Unlock()
+
 	if restarted || returned {
 		sleep.Wake(p.reconnect)
 	}
 	if stateChanged {
 		sleep.Wake(s.wake)
 	}
+}
+
+// appendSample records the counters of a status, and drops the samples that the rates no longer need.
+// The caller must hold the source's mutex.
+func (p *poller) appendSample(st *adminapi.Status) {
+	p.samples = append(p.samples, sample{
+		at:       st.Now,
+		cpu:      st.Process.CPUSeconds,
+		enqueued: st.Counters.Enqueued,
+		consumed: st.Counters.Consumed,
+		appended: st.Positions.Append,
+	})
+	for len(p.samples) > samplesMax {
+		p.samples = p.samples[1:]
+	}
+	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow {
+		p.samples = p.samples[1:]
+	}
+}
+
+// lastActive returns when the node last responded, or else when the poller was added. The caller must
+// hold the source's mutex.
+func (p *poller) lastActive() time.Time {
+	return cmp.Or(p.seenAt, p.addedAt)
 }
 
 // recordCommit updates p.commit from a status that is about to replace p.status. A node that has just

@@ -47,12 +47,16 @@ func (s *Snapshot) hasZooKeeperError() bool { return !s.Tree.Derived && s.Tree.E
 // visibleProblems returns the problems to display. It returns nil while a demo starts, and until the
 // first request to each node has finished.
 func (s *Snapshot) visibleProblems(list []problem.Problem) []problem.Problem {
-	anyFailed := slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Error != "" })
-	starting := s.Launched && !anyFailed && (s.Epoch == 0 || s.Health == HealthStarting)
-	if starting || len(s.Nodes) == 0 && !s.hasZooKeeperError() {
+	if len(s.Nodes) == 0 && !s.hasZooKeeperError() {
 		return nil
 	}
-	if !s.Launched && slices.ContainsFunc(s.Nodes, Node.awaitsFirstResponse) {
+	if s.Launched {
+		anyFailed := slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Error != "" })
+		starting := s.Epoch == 0 || s.Health == HealthStarting
+		if starting && !anyFailed {
+			return nil
+		}
+	} else if slices.ContainsFunc(s.Nodes, Node.awaitsFirstResponse) {
 		return nil
 	}
 	return list
@@ -94,7 +98,11 @@ func symptomOf(h problem.Health) []problem.Problem {
 // isResponding reports whether the node's last status still applies. One slow response does not make
 // a node unreachable.
 func (n *Node) isResponding() bool {
-	return (n.Fresh == Fresh || n.Fresh == Stale && n.Failure != adminapi.NodePortClosed) && !n.isStopped()
+	if n.isStopped() {
+		return false
+	}
+	slow := n.Fresh == Stale && n.Failure != adminapi.NodePortClosed
+	return n.Fresh == Fresh || slow
 }
 
 // absenceOf returns the reason why the console has no current status of a node.
@@ -120,12 +128,15 @@ func (s *Snapshot) lacksSession(n *Node) bool {
 // hasJustFailed reports whether a failover from a leader that does not respond has just begun. Events
 // arrive before the polled statuses of the followers show their broken links.
 func (s *Snapshot) hasJustFailed(leader string) bool {
-	r := s.LastFailover()
 	n := s.NodeByID(leader)
-	if r == nil || n == nil || n.isResponding() {
+	if n == nil || n.isResponding() {
 		return false
 	}
-	return r.LeaderBefore == leader && !r.Served() && s.At.Sub(r.Fault) <= firstReceiptTimeout
+	r := s.LastFailover()
+	if r == nil || r.LeaderBefore != leader {
+		return false
+	}
+	return !r.Served() && s.At.Sub(r.Fault) <= firstReceiptTimeout
 }
 
 func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {

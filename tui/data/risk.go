@@ -35,10 +35,13 @@ func effectOf(action string) fault.Effect {
 // canVote reports whether a node can take part in an election. While ZooKeeper is down, it reports
 // whether the node can take part in a replication quorum.
 func (s *Snapshot) canVote(n *Node) bool {
-	if disk, own := s.electionView().Cluster.Members[n.ID], n.Status.Incarnation; disk != "" && own != "" && disk != own {
-		return false // the node has a new disk that is not registered yet
+	registered := s.electionView().Cluster.Members[n.ID]
+	reported := n.Status.Incarnation
+	hasNewDisk := registered != "" && reported != "" && registered != reported
+	if hasNewDisk || !n.State.Alive() {
+		return false
 	}
-	return n.State.Alive() && (!s.ZooKeeperUp() || !s.isDisconnectedFromZooKeeper(n))
+	return !s.ZooKeeperUp() || !s.isDisconnectedFromZooKeeper(n)
 }
 
 // VotersAfter returns the number of nodes that can vote after an action is applied to target.

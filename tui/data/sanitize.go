@@ -44,14 +44,13 @@ func sanitizeValue(v reflect.Value) {
 		}
 	case reflect.Pointer:
 		if !v.IsNil() {
-			own := reflect.New(v.Type().Elem())
-			own.Elem().Set(v.Elem())
-			sanitizeValue(own.Elem())
-			v.Set(own)
+			v.Set(sanitizedCopy(v.Elem()).Addr())
 		}
 	case reflect.Slice:
-		if k := v.Type().Elem().Kind(); k >= reflect.Bool && k <= reflect.Complex128 || v.IsNil() {
-			return // nil and numeric slices contain no strings
+		elem := v.Type().Elem().Kind()
+		numeric := elem >= reflect.Bool && elem <= reflect.Complex128
+		if numeric || v.IsNil() {
+			return // the slice contains no strings
 		}
 		own := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(own, v)
@@ -65,13 +64,16 @@ func sanitizeValue(v reflect.Value) {
 		}
 		own := reflect.MakeMapWithSize(v.Type(), v.Len())
 		for key, value := range v.Seq2() {
-			pair := [2]reflect.Value{reflect.New(key.Type()).Elem(), reflect.New(value.Type()).Elem()}
-			pair[0].Set(key)
-			pair[1].Set(value)
-			sanitizeValue(pair[0])
-			sanitizeValue(pair[1])
-			own.SetMapIndex(pair[0], pair[1])
+			own.SetMapIndex(sanitizedCopy(key), sanitizedCopy(value))
 		}
 		v.Set(own)
 	}
+}
+
+// sanitizedCopy returns an addressable, sanitized copy of v.
+func sanitizedCopy(v reflect.Value) reflect.Value {
+	own := reflect.New(v.Type()).Elem()
+	own.Set(v)
+	sanitizeValue(own)
+	return own
 }

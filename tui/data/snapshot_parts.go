@@ -44,7 +44,10 @@ type Link struct {
 }
 
 // Faulty reports whether the link is blocked, delayed or throttled.
-func (l Link) Faulty() bool { return l.Cut || l.Delay > 0 || l.Rate > 0 && !l.CatchUp }
+func (l Link) Faulty() bool {
+	throttled := l.Rate > 0 && !l.CatchUp
+	return l.Cut || l.Delay > 0 || throttled
+}
 
 // ZKServer is the status that a ZooKeeper server reports for the srvr command.
 type ZKServer struct {

@@ -257,23 +257,33 @@ func (s *Source) removeFormerNodes() {
 	now := s.cfg.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	members := s.memberIDs(now)
+	membersFromZooKeeper := s.mu.tree.Error == "" && len(s.mu.tree.Registered) > 0
 	for address, p := range s.mu.pollers {
 		announced := slices.ContainsFunc(s.mu.tree.Members, func(m Member) bool { return m.Admin == address })
-		if announced || now.Sub(cmp.Or(p.seenAt, p.addedAt)) <= s.cfg.UnknownAfter {
+		if announced || now.Sub(p.lastActive()) <= s.cfg.UnknownAfter {
 			continue
 		}
 		// Without ZooKeeper, an address that has never responded may belong to any member.
-		identified := !p.seenAt.IsZero() || p.id != address || s.mu.tree.Error == "" && len(s.mu.tree.Registered) > 0
-		former := identified && len(members) > 0 && !slices.Contains(members, p.id)
-		for _, other := range s.mu.pollers {
-			former = former || other.id == p.id && cmp.Or(other.seenAt, other.addedAt).After(cmp.Or(p.seenAt, p.addedAt))
-		}
-		if former {
+		identified := !p.seenAt.IsZero() || p.id != address || membersFromZooKeeper
+		left := identified && len(members) > 0 && !slices.Contains(members, p.id)
+		if left || s.hasNewerAddress(p) {
 			p.stop()
 			delete(s.mu.pollers, address)
 		}
 	}
+}
+
+// hasNewerAddress reports whether another poller of the same node was active more recently than p.
+// The caller must hold s.mu.
+func (s *Source) hasNewerAddress(p *poller) bool {
+	for _, other := range s.mu.pollers {
+		if other.id == p.id && other.lastActive().After(p.lastActive()) {
+			return true
+		}
+	}
+	return false
 }
 
 // memberIDs returns the members according to ZooKeeper, or else according to a leader with a quorum.
@@ -283,14 +293,17 @@ func (s *Source) memberIDs(now time.Time) []string {
 		return t.Registered
 	}
 	for _, p := range s.mu.pollers {
-		if st := &p.status; st.Role == adminapi.RoleLeader && st.Quorum.OK && now.Sub(p.seenAt) <= s.cfg.StaleAfter {
-			ids := append([]string{st.Node}, st.Quorum.Missing...)
-			for _, f := range st.Followers {
-				ids = append(ids, f.Node)
-			}
-			if len(ids) >= st.Quorum.Replicas {
-				return ids
-			}
+		st := &p.status
+		leadsQuorum := st.Role == adminapi.RoleLeader && st.Quorum.OK
+		if !leadsQuorum || now.Sub(p.seenAt) > s.cfg.StaleAfter {
+			continue
+		}
+		ids := append([]string{st.Node}, st.Quorum.Missing...)
+		for _, f := range st.Followers {
+			ids = append(ids, f.Node)
+		}
+		if len(ids) >= st.Quorum.Replicas {
+			return ids
 		}
 	}
 	return nil

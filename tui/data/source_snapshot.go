@@ -119,9 +119,14 @@ func (p *poller) nodeState(now time.Time) Node {
 // leader.
 func (s *Snapshot) alignLeaderPositions() {
 	for i := range s.Nodes {
-		f := &s.Nodes[i].Status
-		if l := s.NodeByID(f.Leader); l != nil && l.Status.Epoch == f.Epoch && f.State == adminapi.StateInSync {
-			l.Status.Positions.Append = max(l.Status.Positions.Append, f.Positions.Append)
+		follower := &s.Nodes[i].Status
+		if follower.State != adminapi.StateInSync {
+			continue
+		}
+		leader := s.NodeByID(follower.Leader)
+		if leader != nil && leader.Status.Epoch == follower.Epoch {
+			positions := &leader.Status.Positions
+			positions.Append = max(positions.Append, follower.Positions.Append)
 		}
 	}
 }
@@ -170,23 +175,31 @@ func (s *Source) sampleSeries(snap *Snapshot) {
 	defer s.mu.Unlock()
 	if snap.At.Sub(s.mu.sampled) >= s.cfg.Refresh*9/10 {
 		s.mu.sampled = snap.At
-		in, out := math.NaN(), math.NaN()
-		if l := snap.LeaderNode(); l != nil && l.Fresh == Fresh && l.InRate >= 0 && l.OutRate >= 0 {
-			in, out = l.InRate, l.OutRate
-			s.mu.logSpan.observe(l.ByteRate)
-		} else if l == nil {
-			in, out = 0, 0 // without a leader the rates are zero, not unknown
-		}
-		s.mu.rates.in.push(in)
-		s.mu.rates.out.push(out)
+		s.sampleRates(snap.LeaderNode())
 		for _, p := range s.mu.pollers {
 			if n := snap.NodeByID(p.id); n != nil {
 				p.lag.push(n.LagBytes)
 			}
 		}
 	}
-	snap.InRate, snap.OutRate = s.mu.rates.in.list(), s.mu.rates.out.list()
+	snap.InRate = s.mu.rates.in.list()
+	snap.OutRate = s.mu.rates.out.list()
 	snap.LogSpan = uint64(s.mu.logSpan.bytes)
+}
+
+// sampleRates appends the leader's rates to the series, or NaN if they are unknown. Without a leader,
+// the rates are zero. The caller must hold s.mu.
+func (s *Source) sampleRates(leader *Node) {
+	in, out := math.NaN(), math.NaN()
+	switch {
+	case leader == nil:
+		in, out = 0, 0
+	case leader.Fresh == Fresh && leader.InRate >= 0 && leader.OutRate >= 0:
+		in, out = leader.InRate, leader.OutRate
+		s.mu.logSpan.observe(leader.ByteRate)
+	}
+	s.mu.rates.in.push(in)
+	s.mu.rates.out.push(out)
 }
 
 // treeFromStatuses builds a Tree from the ZooKeeper session details that the nodes report. It is
@@ -224,8 +237,10 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 // sanitizeRuns removes control characters from the failovers' strings. It copies the slice only if
 // a string changes.
 func sanitizeRuns(runs []failover.Run) []failover.Run {
+	isClean := func(s string) bool { return component.Clean(s) == s }
 	for i := range runs {
-		if r := &runs[i]; component.Clean(r.Cause) != r.Cause || component.Clean(r.LeaderBefore) != r.LeaderBefore || component.Clean(r.LeaderAfter) != r.LeaderAfter {
+		r := &runs[i]
+		if !isClean(r.Cause) || !isClean(r.LeaderBefore) || !isClean(r.LeaderAfter) {
 			return Sanitized(runs)
 		}
 	}

@@ -115,7 +115,11 @@ func (s State) Alive() bool {
 
 // Leads reports whether the node has the leader role, even if it cannot serve clients.
 func (s State) Leads() bool {
-	return s == StateLeader || s == StatePromoting || s == StateNoQuorum || s == StateStalled || s == StateHalted || s == StateStaleLeader
+	switch s {
+	case StateLeader, StatePromoting, StateNoQuorum, StateStalled, StateHalted, StateStaleLeader:
+		return true
+	}
+	return false
 }
 
 // Follows reports whether the node is connected or connecting to a leader.

@@ -21,7 +21,9 @@ type Steady struct {
 
 // observe adds a measurement and returns the value to show. A change beyond tolerance is shown at once.
 func (s *Steady) observe(now time.Time, value, tolerance float64) float64 {
-	if value == s.shown || math.Abs(value-s.shown) > tolerance || now.Sub(s.measuredAt) >= holdTime {
+	largeChange := math.Abs(value-s.shown) > tolerance
+	heldLongEnough := now.Sub(s.measuredAt) >= holdTime
+	if value == s.shown || largeChange || heldLongEnough {
 		s.shown = value
 		s.measuredAt = now
 	}

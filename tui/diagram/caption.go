@@ -21,15 +21,18 @@ import (
 // Caption explains the current picture in at most h rows of f.W cells. The most important statements
 // come first, and statements that do not fit are omitted.
 func Caption(f page.Frame, h int) []string {
-	c := &caption{Frame: f, t: f.Theme, s: f.Snap, h: h}
-	switch s := f.Snap; {
+	s := f.Snap
+	c := &caption{Frame: f, t: f.Theme, s: s, h: h}
+	anyResponded := slices.ContainsFunc(s.Nodes, func(n data.Node) bool { return !n.SeenAt.IsZero() })
+	switch {
 	case s.Tree.Foreign:
 		c.add(style.Dim, "ActiveMQ cluster: only the election state is available; press 2.")
-	case !slices.ContainsFunc(s.Nodes, func(n data.Node) bool { return !n.SeenAt.IsZero() }):
+	case !anyResponded:
 		c.add(style.Dim, "No node has responded yet.")
 	case s.Health == data.HealthUndetermined:
 		c.add(style.Warn, "This console cannot tell whether clients are served. The diagram shows the last known logs.")
-	case s.InIncident(): // an explanation would solve the exercise
+	case s.InIncident():
+		return nil // an explanation would solve the exercise
 	default:
 		c.addObstacle()
 		for i := range s.Nodes {
@@ -38,8 +41,9 @@ func Caption(f page.Frame, h int) []string {
 		c.addTakeover()
 		c.addDivergence()
 		c.addNormalOperation()
-		if q := s.Ledger.PausedQueue; q != "" && s.Leader != "" && len(c.lines) < 2 {
-			c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(q)+" at times, to show queue depth.")
+		paused := s.Ledger.PausedQueue
+		if paused != "" && s.Leader != "" && len(c.lines) < 2 {
+			c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(paused)+" at times, to show queue depth.")
 		}
 	}
 	return c.lines
@@ -68,12 +72,17 @@ type caption struct {
 
 // add appends a wrapped text if it fits. The first text is truncated instead.
 func (c *caption) add(role style.Role, text string) {
-	lines := component.Paragraph(c.t, role, " ", text, c.W-2)
-	if len(c.lines) == 0 && len(lines) > c.h && c.h > 0 {
-		lines = lines[:c.h]
-		lines[c.h-1] = component.Cut(lines[c.h-1], c.W-2, "") + c.t.Glyphs.Ellipsis
+	if text == "" {
+		return
 	}
-	if text != "" && len(c.lines)+len(lines) <= c.h {
+	lines := component.Paragraph(c.t, role, " ", text, c.W-2)
+	isFirst := len(c.lines) == 0
+	if isFirst && c.h > 0 && len(lines) > c.h {
+		lines = lines[:c.h]
+		last := c.h - 1
+		lines[last] = component.Cut(lines[last], c.W-2, "") + c.t.Glyphs.Ellipsis
+	}
+	if len(c.lines)+len(lines) <= c.h {
 		c.lines = append(c.lines, lines...)
 	}
 }
@@ -120,41 +129,76 @@ func (c *caption) addCatchUp(n *data.Node) {
 	if !n.State.Follows() {
 		return
 	}
-	done := func(kind string) *adminapi.Event {
-		return newestEvent(c.s, captionDuration, func(e *adminapi.Event) bool {
-			return e.Kind == kind && cmp.Or(e.Fields["follower"], e.Node) == n.ID && !e.At.Before(n.Status.StartedAt)
-		})
-	}
-	if f := n.Follower; f != nil && f.CatchUp != nil && f.CatchUp.To > f.CatchUp.From {
-		c.addProgress(n, f.CatchUp)
+	if f := n.Follower; f != nil && f.CatchUp != nil {
+		if f.CatchUp.To > f.CatchUp.From {
+			c.addProgress(n, f.CatchUp)
+		}
 	}
 	c.addLimit(n)
-	if e := done(adminapi.KindTruncated); e != nil {
-		if from, to := data.EventRange(e); to > from {
-			size := component.Bytes(float64(to - from))
-			c.add(style.Text, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, size))
+	c.addTruncation(n)
+	c.addRejoin(n)
+}
+
+// recentEvent returns the newest recent event of a kind about a follower's current process, or nil.
+func (c *caption) recentEvent(n *data.Node, kind string) *adminapi.Event {
+	return newestEvent(c.s, captionDuration, func(e *adminapi.Event) bool {
+		if e.Kind != kind || e.At.Before(n.Status.StartedAt) {
+			return false
 		}
+		return cmp.Or(e.Fields["follower"], e.Node) == n.ID
+	})
+}
+
+// addTruncation describes a follower that has recently truncated its log.
+func (c *caption) addTruncation(n *data.Node) {
+	e := c.recentEvent(n, adminapi.KindTruncated)
+	if e == nil {
+		return
 	}
-	if e := done(adminapi.KindCatchUp); e != nil && n.State == data.StateInSync && c.s.Leader != "" && e.Epoch == c.s.Epoch {
-		// A few missed records are worth a statement only after a restart. The size of a snapshot is unknown.
-		r := c.s.LastFailover()
-		restarted := r != nil && n.Status.StartedAt.After(r.Fault)
-		if from, to := data.EventRange(e); (restarted || to-from > page.LagFloor) && done(adminapi.KindSnapshotFinished) == nil {
-			size := component.Bytes(float64(to - from))
-			c.add(style.Text, fmt.Sprintf("%s rejoined as a follower, copied the %s that it missed, and is in sync.", n.ID, size))
-		}
+	if from, to := data.EventRange(e); to > from {
+		size := component.Bytes(float64(to - from))
+		c.add(style.Text, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, size))
+	}
+}
+
+// addRejoin describes a follower that has recently caught up with the current leader.
+func (c *caption) addRejoin(n *data.Node) {
+	if n.State != data.StateInSync || c.s.Leader == "" {
+		return
+	}
+	e := c.recentEvent(n, adminapi.KindCatchUp)
+	if e == nil || e.Epoch != c.s.Epoch {
+		return
+	}
+	if c.recentEvent(n, adminapi.KindSnapshotFinished) != nil {
+		return // the size of a snapshot is unknown
+	}
+
+	// A few missed records are worth a statement only after a restart.
+	r := c.s.LastFailover()
+	restarted := r != nil && n.Status.StartedAt.After(r.Fault)
+	from, to := data.EventRange(e)
+	if restarted || to-from > page.LagFloor {
+		size := component.Bytes(float64(to - from))
+		c.add(style.Text, fmt.Sprintf("%s rejoined as a follower, copied the %s that it missed, and is in sync.", n.ID, size))
 	}
 }
 
 // addProgress appends the progress bar of a catch-up.
 func (c *caption) addProgress(n *data.Node, p *adminapi.CatchUp) {
-	share := min(1, float64(p.Done-min(p.Done, p.From))/float64(p.To-p.From))
-	figures := component.Fill(fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n)), 13)
-	text := " " + component.Fit(c.W-25, n.ID+" copies the records that it missed from "+c.s.Leader, n.ID+" catches up") + " "
-	if len(c.lines) < c.h {
-		bar := component.Bar(c.t, style.Accent, share, max(0, min(30, c.W-component.Width(text+figures))))
-		c.lines = append(c.lines, text+bar+strings.TrimRight(figures, " "))
+	if len(c.lines) >= c.h {
+		return
 	}
+	copied := p.Done - min(p.Done, p.From)
+	share := min(1, float64(copied)/float64(p.To-p.From))
+	figures := fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n))
+	figures = component.Fill(figures, 13)
+
+	long := n.ID + " copies the records that it missed from " + c.s.Leader
+	text := " " + component.Fit(c.W-25, long, n.ID+" catches up") + " "
+	barWidth := min(30, c.W-component.Width(text+figures))
+	bar := component.Bar(c.t, style.Accent, share, max(0, barWidth))
+	c.lines = append(c.lines, text+bar+strings.TrimRight(figures, " "))
 }
 
 // addLimit states the limit that the demo has put on the link of a node.
@@ -173,24 +217,32 @@ func (c *caption) addLimit(n *data.Node) {
 // addTakeover explains the result of the last failover while it is recent, or its old leader is missing.
 func (c *caption) addTakeover() {
 	r := c.s.LastFailover()
-	if r == nil || !r.Served() || r.LeaderAfter != c.s.Leader || r.Epoch != c.s.Epoch {
+	if r == nil || !r.Served() {
 		return
 	}
-	if old := c.s.NodeByID(r.LeaderBefore); c.s.At.Sub(r.Fault.Add(r.Outage())) > captionDuration && (old == nil || old.State == data.StateInSync || old.ID == r.LeaderAfter) {
+	if r.LeaderAfter != c.s.Leader || r.Epoch != c.s.Epoch {
 		return
 	}
-	text := fmt.Sprintf("%s took over from %s in %s.", r.LeaderAfter, cmp.Or(r.LeaderBefore, "the old leader"), textfmt.Duration(r.Outage()))
+	endedAt := r.Fault.Add(r.Outage())
+	recent := c.s.At.Sub(endedAt) <= captionDuration
+	old := c.s.NodeByID(r.LeaderBefore)
+	oldIsMissing := old != nil && old.State != data.StateInSync && old.ID != r.LeaderAfter
+	if !recent && !oldIsMissing {
+		return
+	}
+
+	outage := textfmt.Duration(r.Outage())
+	text := fmt.Sprintf("%s took over from %s in %s.", r.LeaderAfter, cmp.Or(r.LeaderBefore, "the old leader"), outage)
 	if r.LeaderAfter == r.LeaderBefore {
-		text = fmt.Sprintf("%s leads again after %s.", r.LeaderAfter, textfmt.Duration(r.Outage()))
+		text = fmt.Sprintf("%s leads again after %s.", r.LeaderAfter, outage)
 	}
 	_, rule := data.Ballots(c.s.Events, r.Epoch)
-	switch rule {
-	case "":
-	case rules.RuleLongestLog:
+	switch {
+	case rule == rules.RuleLongestLog:
 		text += " It won because it had the longest log."
-	case rules.RuleJoinOrder:
+	case rule == rules.RuleJoinOrder:
 		text += " It won a tie because it had joined first."
-	default:
+	case rule != "":
 		text += " It won because " + rule.Explain() + "."
 	}
 	c.add(style.Text, text)

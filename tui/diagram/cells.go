@@ -276,7 +276,8 @@ func (d *drawing) legend(w int) string {
 	}
 	long := join("on disk", "in memory")
 	withEpochs := long
-	if len(d.epochs) > 0 && epochAt(d.logs.epochs, d.scale.starts[0]) != d.epochs[len(d.epochs)-1] {
+	showsOlderEpoch := len(d.epochs) > 0 && epochAt(d.logs.epochs, d.scale.starts[0]) != d.epochs[len(d.epochs)-1]
+	if showsOlderEpoch {
 		withEpochs += "  " + item(cellOnDisk, style.Dim, "older epoch")
 	}
 	return component.Fit(w, withEpochs, long, join("disk", "memory"), "")

@@ -40,25 +40,37 @@ var linkRoles = [...]style.Role{
 // linkTo returns the state of the link from the hub to a node. A link is up only if no end reports
 // otherwise.
 func (d *drawing) linkTo(hub, n *data.Node) linkState {
-	own := n.Status.Link
-	connected := n.Fresh == data.Fresh && own != nil && own.Connected && own.Leader == hub.ID
-	if n.Follower != nil {
-		connected = n.Follower.Connected
-	}
-	if hub.Fresh != data.Fresh && n.Fresh != data.Fresh && hub.State.Leads() && n.State.Follows() {
-		connected = true // another follower reports the link
-	}
+	connected := isConnected(hub, n)
 	fault := d.proxyBetween(hub.ID, n.ID)
 	isStopped := func(n *data.Node) bool { return n.Process.Stopped() || n.State == data.StateDown }
 	switch {
 	case d.s.Health == data.HealthUndetermined && !connected && n.State != data.StateDown:
 		return linkUnknown
-	case !connected || fault.Cut || isStopped(hub) || isStopped(n):
+	case !connected || fault.Cut:
+		return linkBroken
+	case isStopped(hub) || isStopped(n):
 		return linkBroken
 	case fault.Delay > 0 || fault.Rate > 0:
 		return linkSlow
 	}
 	return linkUp
+}
+
+// isConnected reports whether a node is connected to the hub. The leader's report takes precedence
+// over the node's own.
+func isConnected(hub, n *data.Node) bool {
+	neitherObserved := hub.Fresh != data.Fresh && n.Fresh != data.Fresh
+	if neitherObserved && hub.State.Leads() && n.State.Follows() {
+		return true // another follower reports the link
+	}
+	if n.Follower != nil {
+		return n.Follower.Connected
+	}
+	link := n.Status.Link
+	if n.Fresh != data.Fresh || link == nil {
+		return false
+	}
+	return link.Connected && link.Leader == hub.ID
 }
 
 // proxyBetween returns the demo's replication proxy from a follower to its leader, or the zero Link.

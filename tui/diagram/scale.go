@@ -78,7 +78,8 @@ func marksOf(all logs, from uint64, cells, waiting int) []mark {
 	beyondCommit := 0
 	add := func(position uint64, required bool) {
 		beyond := position > all.commit
-		full := len(positions) > cells || beyond && beyondCommit >= waiting && !required
+		waitingFull := beyond && !required && beyondCommit >= waiting
+		full := len(positions) > cells || waitingFull
 		if full || position < from || slices.Contains(positions, position) {
 			return
 		}
@@ -120,12 +121,17 @@ func middle(from, to uint64) uint64 { return from + (to-from)/2 }
 // the other marks do not fit otherwise. The first mark ends at cell 0.
 func spread(marks []mark, fixed, cells int) {
 	last := len(marks) - 1
-	marks[fixed].cell = max(fixed, min(marks[fixed].cell, cells-(last-fixed)))
+	// Mark i needs i cells for the marks before it, and must leave one cell for each mark after it.
+	highest := func(i int) int { return cells - (last - i) }
+
+	marks[fixed].cell = max(fixed, min(marks[fixed].cell, highest(fixed)))
 	for i := fixed + 1; i <= last; i++ {
-		marks[i].cell = min(max(marks[i].cell, marks[i-1].cell+1), cells-(last-i))
+		afterPrevious := max(marks[i].cell, marks[i-1].cell+1)
+		marks[i].cell = min(afterPrevious, highest(i))
 	}
 	for i := fixed - 1; i >= 0; i-- {
-		marks[i].cell = max(min(marks[i].cell, marks[i+1].cell-1), i)
+		beforeNext := min(marks[i].cell, marks[i+1].cell-1)
+		marks[i].cell = max(beforeNext, i)
 	}
 	marks[0].cell = 0
 }

@@ -22,14 +22,15 @@ const (
 	sessionActive
 )
 
+// sessionOf returns the state of a node's ZooKeeper session.
 func sessionOf(s *data.Snapshot, n *data.Node) session {
 	switch {
-	case s.ZooKeeperUnobserved() && !n.NoSession:
-		return sessionNone
-	case n.NoSession, n.Member != nil && (!s.ZooKeeperUp() || n.State == data.StateDown || n.State == data.StatePaused):
+	case n.NoSession:
 		return sessionLost
-	case n.Member == nil:
+	case n.Member == nil || s.ZooKeeperUnobserved():
 		return sessionNone
+	case !s.ZooKeeperUp() || n.State == data.StateDown || n.State == data.StatePaused:
+		return sessionLost
 	}
 	return sessionActive
 }
@@ -164,23 +165,29 @@ func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 	case session != sessionActive:
 		return d.t.Paint(style.Warn, "no session"), ""
 	}
+
+	width := d.zooKeeper - 3
 	ballot := d.election.ballotOf(n.ID)
 	if ballot != nil {
-		detail = d.election.compare(*ballot, d.zooKeeper-3)
+		detail = d.election.compare(*ballot, width)
 	}
 	tie := d.election.rule == rules.RuleJoinOrder || d.election.rule == rules.RuleWeight
-	if tie && tree.Leader == n.ID && detail != "" && d.pitch > 1 {
-		detail = component.Fit(d.zooKeeper-3, "tie: "+detail, detail)
+	wonTie := tie && tree.Leader == n.ID
+	if wonTie && detail != "" && d.pitch > 1 {
+		detail = component.Fit(width, "tie: "+detail, detail)
 	}
+
 	sealing := tree.Phase == string(rules.PhaseSealing)
+	elected := tree.Leader == n.ID && !sealing
+	voted := ballot != nil || m.Sealed == tree.Epoch
 	switch {
-	case tree.Leader == n.ID && !sealing && d.pitch == 1:
+	case elected && d.pitch == 1:
 		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" "+cmp.Or(detail, "elected")), ""
-	case tree.Leader == n.ID && !sealing:
+	case elected:
 		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" elected"), d.t.Paint(style.Good, detail)
 	case m.Suspect > 0 && m.Sealed <= m.Suspect:
 		return d.t.Paint(style.Warn, "suspects leader"), ""
-	case sealing && (ballot != nil || m.Sealed == tree.Epoch):
+	case sealing && voted:
 		return d.t.Paint(style.Accent, "voted"), detail
 	case ballot != nil:
 		return d.t.Paint(style.Dim, cmp.Or(detail, "voted")), ""

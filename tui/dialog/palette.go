@@ -68,13 +68,17 @@ func (e *Entry) rankMatch(query string, words []string) int {
 		}
 		return noMatch
 	}
+
 	text := name + " " + strings.ToLower(e.Keywords+" "+e.Help)
-	switch verb, _, _ := strings.Cut(name, " "); {
-	case slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }):
+	lacksWord := slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) })
+	verb, _, _ := strings.Cut(name, " ")
+	namesVerb := len(words) > 0 && verb == words[0]
+	switch {
+	case lacksWord:
 		return noMatch
 	case e.Kind == ViewEntry:
 		return describedView
-	case len(words) > 0 && verb == words[0] || slices.Contains(e.Aliases, phrase):
+	case namesVerb || slices.Contains(e.Aliases, phrase):
 		return exactAction
 	case len(words) == 0 || strings.HasPrefix(verb, words[0]):
 		return partialAction

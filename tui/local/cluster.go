@@ -130,9 +130,14 @@ func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 		At:   max(0, e.At.Sub(l.startedAt)).Round(100 * time.Millisecond),
 	}
 	out := data.NewActionEvent(e.At, e.Node, e.Text)
-	out.Seq, out.Fields[data.FieldVerb], out.Fields[data.FieldPlan] = e.Seq, f.Name, "--fault "+f.String()
-	if v, ok := data.VerbByName(f.Name); ok && (v.Scope == fault.ScopeCluster || f.Node != "") {
-		out.Fields[data.FieldCommand] = v.Command(l.cli, f.Node, "")
+	out.Seq = e.Seq
+	out.Fields[data.FieldVerb] = f.Name
+	out.Fields[data.FieldPlan] = "--fault " + f.String()
+
+	verb, known := data.VerbByName(f.Name)
+	hasTarget := verb.Scope == fault.ScopeCluster || f.Node != ""
+	if known && hasTarget {
+		out.Fields[data.FieldCommand] = verb.Command(l.cli, f.Node, "")
 	}
 	return out
 }
@@ -160,7 +165,9 @@ func (l *Cluster) Links() []data.Link {
 			Bytes:       p.Bytes,
 		}
 		if p.ReplyRate > 0 && p.Connections > 0 && !link.Faulty() {
-			link.Rate, link.CatchUp, link.CatchUpEnd = p.ReplyRate, true, l.c.CatchUpEnd(from)
+			link.Rate = p.ReplyRate
+			link.CatchUp = true
+			link.CatchUpEnd = l.c.CatchUpEnd(from)
 		}
 		out = append(out, link)
 	}

@@ -20,11 +20,15 @@ func SeverityRole(s problem.Severity) style.Role {
 // ProblemLink returns the link to the view that shows the cause of a problem.
 func (c *Context) ProblemLink(p *problem.Problem) Link {
 	l := Link{Screen: "election", Item: escape.Name(p.Name), Label: "cause and remedy", Problem: p}
+	causedByConsumer := p.Kind == problem.ConsumerStalled || p.Kind == problem.TopicBlocked
 	switch {
-	case p.Client != "" && c.Queues != nil && (p.Kind == problem.ConsumerStalled || p.Kind == problem.TopicBlocked):
-		l.Screen, l.Item = ClientsScreen, escape.Name(cmp.Or(p.Remote, p.Client))
+	case causedByConsumer && p.Client != "" && c.Queues != nil:
+		l.Screen = ClientsScreen
+		l.Item = escape.Name(cmp.Or(p.Remote, p.Client))
 	case p.Kind == problem.DeadLettering && p.Origin != "":
-		l.Screen, l.View, l.Group = QueueScreen, "dlq", escape.Name(p.Origin)
+		l.Screen = QueueScreen
+		l.View = "dlq"
+		l.Group = escape.Name(p.Origin)
 	case p.Kind == problem.FollowerLagging:
 		l.Screen = "replication"
 	case p.Kind == problem.RepeatedElections:
@@ -32,13 +36,16 @@ func (c *Context) ProblemLink(p *problem.Problem) Link {
 	case p.Object == problem.OnQueue, p.Kind == problem.QueueAlarm:
 		l.Screen = QueueScreen
 	case p.Object == problem.OnClient:
-		l.Screen, l.Item = ClientsScreen, "" // the client is usually not connected
+		l.Screen = ClientsScreen
+		l.Item = "" // the client is usually not connected
 	case p.Object == problem.OnTopic:
 		l.Screen = TopicsScreen
 	case p.Object == problem.OnTransaction:
-		l.Screen, l.View = QueueScreen, "transaction"
+		l.Screen = QueueScreen
+		l.View = "transaction"
 	case p.Object == problem.OnNode:
-		l.Screen, l.Details = LogsScreen, true
+		l.Screen = LogsScreen
+		l.Details = true
 	}
 	return l
 }
@@ -46,10 +53,14 @@ func (c *Context) ProblemLink(p *problem.Problem) Link {
 // ProblemCommand returns the shell command for a problem's next action, with the flags that select
 // this cluster. It returns "" if the problem has no command.
 func (c *Context) ProblemCommand(p *problem.Problem) string {
-	if c.CommandFlags == "" || !strings.HasPrefix(p.Command, "baton ") || p.Kind == problem.CertificateExpiry { // baton cert issue works offline
+	offline := p.Kind == problem.CertificateExpiry // baton cert issue needs no cluster
+	needsCluster := strings.HasPrefix(p.Command, "baton ") && !offline
+	if c.CommandFlags == "" || !needsCluster {
 		return p.Command
 	}
-	if verb, args, ok := strings.Cut(p.Command, " -- "); ok && !strings.Contains(verb, "'") {
+	// The flags must precede a "--", unless that is part of a quoted argument.
+	verb, args, found := strings.Cut(p.Command, " -- ")
+	if found && !strings.Contains(verb, "'") {
 		return verb + " " + c.CommandFlags + " -- " + args
 	}
 	return p.Command + " " + c.CommandFlags

@@ -18,7 +18,12 @@ type following struct {
 
 // ReplayFrame returns the displayed frame of this console's replay, or nil if there is no replay.
 func (c *Controller) ReplayFrame() *data.Snapshot {
-	if s := c.ctx.Snap; c.replay != nil || c.player != nil && s != nil && s.Playback != nil && s.Playback.Failover {
+	s := c.ctx.Snap
+	if c.replay != nil {
+		return s
+	}
+	showsFailover := s != nil && s.Playback != nil && s.Playback.Failover
+	if c.player != nil && showsFailover {
 		return s
 	}
 	return nil

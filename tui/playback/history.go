@@ -37,13 +37,14 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 	if s.Playback != nil {
 		return
 	}
-	e := entry{s, len(s.Queues) + 1 + len(s.Events)}
+	e := entry{Snapshot: s, rows: len(s.Queues) + 1 + len(s.Events)}
 	if n := len(h.recent); n > 0 {
 		last := h.recent[n-1]
 		if sharesEvents(last.Snapshot, s) {
 			e.rows -= len(s.Events)
 		}
-		if s.At.Sub(last.At) < minInterval && s.EventsTotal == last.EventsTotal {
+		replacesLast := s.At.Sub(last.At) < minInterval && s.EventsTotal == last.EventsTotal
+		if replacesLast {
 			h.rows -= last.rows
 			e.rows = max(e.rows, last.rows)
 			h.recent = h.recent[:n-1]
@@ -51,15 +52,25 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 	}
 	h.recent = append(h.recent, e)
 	h.rows += e.rows
+
 	evicted := 0
-	for n := len(h.recent); n-evicted > maxSnapshots || h.rows > maxRows && n-evicted > minSnapshots; evicted++ {
+	for exceedsLimits(len(h.recent)-evicted, h.rows) {
 		h.rows -= h.recent[evicted].rows
+		evicted++
 	}
 	if r := lastFinishedFailover(s); r != nil {
 		h.pinFailover(r, h.recent[:evicted])
 	}
 	clear(h.recent[:evicted])
 	h.recent = h.recent[evicted:]
+}
+
+// exceedsLimits reports whether a history of the given size must evict a snapshot.
+func exceedsLimits(snapshots, rows int) bool {
+	if snapshots > maxSnapshots {
+		return true
+	}
+	return rows > maxRows && snapshots > minSnapshots
 }
 
 // pinFailover retains the evicted snapshots of the given failover and drops those of older ones.
@@ -85,7 +96,13 @@ func (h *history) indexOf(s *data.Snapshot) int {
 
 // sharesEvents reports whether the events of two consecutive snapshots share a backing array.
 func sharesEvents(a, b *data.Snapshot) bool {
-	last := len(a.Events) - 1
-	same := len(b.Events) - 1 - int(b.EventsTotal-a.EventsTotal)
-	return b.EventsTotal >= a.EventsTotal && last >= 0 && same >= 0 && same < len(b.Events) && &a.Events[last] == &b.Events[same]
+	if len(a.Events) == 0 || b.EventsTotal < a.EventsTotal {
+		return false
+	}
+	added := int(b.EventsTotal - a.EventsTotal)
+	i := len(b.Events) - 1 - added // the index in b of the last event of a
+	if i < 0 || i >= len(b.Events) {
+		return false
+	}
+	return &a.Events[len(a.Events)-1] == &b.Events[i]
 }

@@ -108,15 +108,18 @@ func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
 	c.frozen = frozen
 	c.ctx.Snap = live
 	c.ctx.Now = c.now
-	c.ctx.Hints.Replay = ""
 	if frozen != nil {
-		c.ctx.Snap, c.ctx.Now = frozen, frozen.At
+		c.ctx.Snap = frozen
+		c.ctx.Now = frozen.At
 	}
 	c.ctx.Replay = explainReplay(c.ctx.Snap)
+	c.ctx.Hints.Replay = ""
 	if c.ctx.Snap.Playback == nil {
 		c.ctx.Hints.Replay = replayKey
 	}
-	if frozen != nil || c.ticking || live.Playback != nil || live.ActiveFailover() == nil {
+
+	showsLive := frozen == nil && live.Playback == nil
+	if !showsLive || c.ticking || live.ActiveFailover() == nil {
 		return nil
 	}
 	c.ticking = true

@@ -8,7 +8,6 @@ import (
 
 	"baton/node/adminapi/failover"
 	"baton/tui/data"
-	"baton/tui/keymap"
 	"baton/tui/recording"
 )
 
@@ -25,7 +24,9 @@ func (f frames) Snapshot(i int) (*data.Snapshot, error) { return f[i].Snapshot, 
 // failover ends one second after the new leader is promoted.
 func lastFinishedFailover(s *data.Snapshot) *failover.Run {
 	for i := len(s.Failovers) - 1; i >= 0; i-- {
-		if r := &s.Failovers[i]; r.Done() || !r.Promoted.IsZero() && s.At.Sub(r.Promoted) > time.Second {
+		r := &s.Failovers[i]
+		settled := !r.Promoted.IsZero() && s.At.Sub(r.Promoted) > time.Second
+		if r.Done() || settled {
 			return r
 		}
 	}
@@ -46,40 +47,64 @@ func isRunning(s *data.Snapshot, finished *failover.Run) bool {
 func (c *Controller) replayLastFailover() tea.Cmd {
 	live, status := c.ctx.Live, &c.ctx.Status
 	r := lastFinishedFailover(live)
+	if isRunning(live, r) {
+		justBegun := live.At.Sub(live.LastFailover().Fault) < maxReplayWait
+		if r == nil || justBegun {
+			c.replayWantedUntil = live.At.Add(maxReplayWait)
+			return status.Info("the failover is still in progress")
+		}
+	}
+	if r == nil {
+		text := "no failover to replay"
+		if c.ctx.OffersAction(data.ActionKill) {
+			text += "; select the leader and press x, then k to kill it"
+		}
+		return status.Info(text)
+	}
+
 	switch {
-	case isRunning(live, r) && (r == nil || live.At.Sub(live.LastFailover().Fault) < maxReplayWait):
-		c.replayWantedUntil = live.At.Add(maxReplayWait)
-		return status.Info("the failover is still in progress")
-	case r == nil:
-		return status.Info("no failover to replay" + keymap.Unless(!c.ctx.OffersAction(data.ActionKill), "; select the leader and press x, then k to kill it"))
 	case c.player != nil:
 		c.nav.BeginReplay(false)
 	case live.Playback != nil:
 		return status.Info("only the presenter can replay this recording")
 	default:
-		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool {
-			return !recording.InReplayWindow(r, e.At)
-		})
-		if len(seen) < 2 || seen[0].At.After(r.Fault) {
-			// The console started after the fault. Reconstruct the earlier state from the nodes' events.
-			before := recording.ReconstructBefore(live, *r)
-			if before == nil {
-				return status.Info("cannot replay: this console has no data from that failover")
-			}
-			seen = []entry{{Snapshot: before}, {Snapshot: live}}
+		frames := c.framesAround(r)
+		if frames == nil {
+			return status.Info("cannot replay: this console has no data from that failover")
 		}
 		status.Clear()
 		c.nav.BeginReplay(!c.Replaying())
 		c.following.active = false
-		c.replayed, c.replayFrames = *r, seen
+		c.replayed = *r
+		c.replayFrames = frames
 		c.replay = recording.NewPlayback(&c.replayFrames)
 	}
 	return c.adjustPlayback(func(f *recording.Playback) { f.ReplayFailover(*r) })
 }
 
+// framesAround returns the snapshots for the replay of a failover, or nil if the data is missing.
+func (c *Controller) framesAround(r *failover.Run) []entry {
+	frames := slices.Concat(c.history.pinned, c.history.recent)
+	frames = slices.DeleteFunc(frames, func(e entry) bool { return !recording.InReplayWindow(r, e.At) })
+	if len(frames) >= 2 && !frames[0].At.After(r.Fault) {
+		return frames
+	}
+
+	// The console started after the fault. Reconstruct the earlier state from the nodes' events.
+	before := recording.ReconstructBefore(c.ctx.Live, *r)
+	if before == nil {
+		return nil
+	}
+	return []entry{{Snapshot: before}, {Snapshot: c.ctx.Live}}
+}
+
 // extendReplay adds a live snapshot to a replay that started before the cluster had settled.
 func (c *Controller) extendReplay(s *data.Snapshot) {
-	if c.replay != nil && recording.InReplayWindow(&c.replayed, s.At) && s.At.After(c.replayFrames[len(c.replayFrames)-1].At) && len(c.replayFrames) < maxSnapshots+maxPinned {
+	if c.replay == nil || !recording.InReplayWindow(&c.replayed, s.At) {
+		return
+	}
+	last := c.replayFrames[len(c.replayFrames)-1]
+	if s.At.After(last.At) && len(c.replayFrames) < maxSnapshots+maxPinned {
 		c.replayFrames = append(c.replayFrames, entry{Snapshot: s})
 	}
 }

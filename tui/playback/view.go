@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"baton/node/adminapi/failover"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -80,28 +81,42 @@ func (c *Controller) Caption() string {
 // explainReplay returns one explanation for the state before the fault, and one for each phase that
 // the failover has reached. It returns nil unless a failover is replayed or played in slow motion.
 func explainReplay(s *data.Snapshot) []page.ReplayStep {
-	p, r := s.Playback, s.LastFailover()
-	if p == nil || !p.Failover && p.Speed >= 1 {
+	p := s.Playback
+	if p == nil {
 		return nil
 	}
-	serving := func(leader string, epoch uint64) []page.ReplayStep {
-		return []page.ReplayStep{{Text: fmt.Sprintf("%s is the leader of epoch %d.", leader, epoch)}}
-	}
-	switch current := s.ActiveFailover() != nil || r != nil && r.Served() && recording.InReplayWindow(r, s.At); {
-	case !current && p.Failover && s.Leader != "":
-		return serving(s.Leader, s.Epoch)
-	case !current:
+	if !p.Failover && p.Speed >= 1 {
 		return nil
 	}
+	r := s.LastFailover()
+	justEnded := r != nil && r.Served() && recording.InReplayWindow(r, s.At)
+	if justEnded || s.ActiveFailover() != nil {
+		return explainPhases(s, r)
+	}
+	if p.Failover && s.Leader != "" {
+		return []page.ReplayStep{leaderStep(s.Leader, s.Epoch)}
+	}
+	return nil
+}
+
+// leaderStep describes the state before a fault.
+func leaderStep(leader string, epoch uint64) page.ReplayStep {
+	return page.ReplayStep{Text: fmt.Sprintf("%s is the leader of epoch %d.", leader, epoch)}
+}
+
+// explainPhases explains the state before a failover, and each phase that it has reached in s.
+func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
 	old := r.LeaderBefore
 	next := r.LeaderAfter
 	epoch := max(r.Epoch, r.EpochBefore+1)
-	steps := serving(old, r.EpochBefore)
+	steps := []page.ReplayStep{leaderStep(old, r.EpochBefore)}
 	add := func(at time.Time, text string) {
 		if !at.IsZero() {
-			steps = append(steps, page.ReplayStep{Since: "+" + textfmt.Duration(max(0, at.Sub(r.Fault))), Text: text})
+			since := textfmt.Duration(max(0, at.Sub(r.Fault)))
+			steps = append(steps, page.ReplayStep{Since: "+" + since, Text: text})
 		}
 	}
+
 	switch {
 	case r.Planned:
 		add(r.Fault, r.Cause+". The leader starts the election itself.")
@@ -109,16 +124,21 @@ func explainReplay(s *data.Snapshot) []page.ReplayStep {
 		add(r.Fault, r.Cause+". No follower has detected the fault yet.")
 	}
 	add(r.Detected, fmt.Sprintf("A follower suspects that %s failed, and reports it in ZooKeeper.", old))
-	if r.Repaired.After(r.Fault) && !r.Repaired.After(s.At) && (r.Sealed.IsZero() || r.Repaired.Before(r.Sealed)) {
+
+	repaired := r.Repaired.After(r.Fault) && !r.Repaired.After(s.At)
+	beforeSeal := r.Sealed.IsZero() || r.Repaired.Before(r.Sealed)
+	if repaired && beforeSeal {
 		add(r.Repaired, "An operator repairs a fault, so that a quorum can form.")
 	}
 	add(r.Sealed, fmt.Sprintf("A quorum voted for epoch %d (sealed it), so %s can no longer commit.", epoch, old))
+
 	why := "no candidate has a newer log"
 	if _, rule := data.Ballots(s.Events, epoch); rule != "" {
 		why = rule.Explain()
 	}
 	add(r.Elected, next+" is elected because "+why+".")
 	add(r.Promoted, next+" committed a record and accepts clients. Producers reconnect.")
+
 	confirmed := "Sends are confirmed again."
 	if s.Ledger.OK && s.Ledger.Lost == 0 {
 		confirmed += " No confirmed message was lost."

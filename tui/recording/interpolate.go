@@ -46,19 +46,29 @@ const ReplayMargin = 2 * time.Second
 
 // InReplayWindow reports whether a time falls within the replay of a failover.
 func InReplayWindow(r *failover.Run, at time.Time) bool {
+	start := r.Fault.Add(-ReplayMargin)
+	if !at.After(start) {
+		return false
+	}
 	end := r.Promoted
 	if r.Done() {
 		end = r.FirstReceipt
 	}
-	return at.After(r.Fault.Add(-ReplayMargin)) && (end.IsZero() || at.Before(end.Add(ReplayMargin)))
+	return end.IsZero() || at.Before(end.Add(ReplayMargin))
 }
 
 // failoverAround returns the failover whose replay includes the given time, or nil. It prefers the
 // newest failover that has begun.
-func failoverAround(s *data.Snapshot, at time.Time) (found *failover.Run) {
+func failoverAround(s *data.Snapshot, at time.Time) *failover.Run {
+	var found *failover.Run
 	for i := range s.Failovers {
 		r := &s.Failovers[i]
-		if (r.Served() || r == s.ActiveFailover()) && InReplayWindow(r, at) && (found == nil || !r.Fault.After(at)) {
+		replayable := r.Served() || r == s.ActiveFailover()
+		if !replayable || !InReplayWindow(r, at) {
+			continue
+		}
+		begun := !r.Fault.After(at)
+		if found == nil || begun {
 			found = r
 		}
 	}

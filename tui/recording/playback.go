@@ -65,8 +65,11 @@ func (f *Playback) inReplay() bool {
 // shouldInterpolate reports whether the position is within the replayed failover, or whether
 // playback is in slow motion and events occurred shortly after the current frame.
 func (f *Playback) shouldInterpolate() bool {
+	if f.inReplay() {
+		return true
+	}
 	speed, _ := f.currentSpeed()
-	return f.inReplay() || speed < 1 && f.frames.EventCount(f.lookaheadFrame()) > f.frames.EventCount(f.frame)
+	return speed < 1 && f.frames.EventCount(f.lookaheadFrame()) > f.frames.EventCount(f.frame)
 }
 
 // maxEventDelay is the longest expected time for an event to reach the console.
@@ -105,11 +108,16 @@ func (f *Playback) Advance(by time.Duration) {
 	}
 	speed, until := f.currentSpeed()
 	to := f.now() + time.Duration(float64(by)*speed)
-	if f.segments == nil && f.frame < f.lastFrame() && f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap {
-		to = max(to, f.frames.Time(f.frame+1))
+	if f.segments == nil && f.frame < f.lastFrame() {
+		entersGap := f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap
+		if entersGap {
+			to = max(to, f.frames.Time(f.frame+1)) // skip to the next frame
+		}
 	}
 	f.Seek(min(to, until))
-	if f.frame == f.lastFrame() || f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end {
+
+	replayEnded := f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end
+	if f.frame == f.lastFrame() || replayEnded {
 		f.playing = false
 	}
 }

@@ -362,42 +362,14 @@ const trendMax = 60
 func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	f := r.frames[r.at]
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
-	var c counts
-	for name, to := range map[string]any{
-		"counts":    &c,
-		"tree":      &s.Tree,
-		"ledger":    &s.Ledger,
-		"processes": &s.Processes,
-		"failovers": &s.Failovers,
-		"servers":   &s.Servers,
-		"links":     &s.Links,
-		"lesson":    &s.Lesson,
-		"chains":    &s.Chains,
-	} {
-		if p, ok := r.parts[name]; ok && (ahead == 0 || name != "failovers") {
-			if err := json.Unmarshal(p.raw, to); err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
-			}
-		}
+	if err := r.decodeClusterParts(s, ahead == 0); err != nil {
+		return nil, err
 	}
-	s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, component.Clean(c.QueuesOf), c.QueuesAt, c.Launched
-	s.LogSpan = c.LogSpan
-	s.QueuesInterval = c.QueuesInterval
-	for name, p := range r.parts {
-		if !strings.HasPrefix(name, "node/") {
-			continue
-		}
-		n := data.Node{}
-		if err := json.Unmarshal(p.raw, &n); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		if n.ID == "" {
-			return nil, fmt.Errorf("the part %.40q has no node ID", name)
-		}
-		s.Nodes = append(s.Nodes, n)
+	if err := r.decodeNodeParts(s); err != nil {
+		return nil, err
 	}
-	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
 	*s = data.Sanitized(*s)
+
 	if ahead <= trendMax {
 		if p, ok := r.parts["queues"]; ok && r.queues == nil {
 			if err := json.Unmarshal(p.raw, &r.queues); err != nil {
@@ -418,6 +390,63 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	s.Derive()
 	r.updateTrends(s)
 	return s, nil
+}
+
+// decodeClusterParts decodes the current parts into s, except for the nodes and the queues.
+func (r *Recording) decodeClusterParts(s *data.Snapshot, withFailovers bool) error {
+	var c counts
+	targets := map[string]any{
+		"counts":    &c,
+		"tree":      &s.Tree,
+		"ledger":    &s.Ledger,
+		"processes": &s.Processes,
+		"failovers": &s.Failovers,
+		"servers":   &s.Servers,
+		"links":     &s.Links,
+		"lesson":    &s.Lesson,
+		"chains":    &s.Chains,
+	}
+	if !withFailovers {
+		delete(targets, "failovers")
+	}
+	for name, target := range targets {
+		p, ok := r.parts[name]
+		if !ok {
+			continue
+		}
+		if err := json.Unmarshal(p.raw, target); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+
+	s.Seq = c.Seq
+	s.EventsTotal = c.EventsAll
+	s.LogsTotal = c.LogsAll
+	s.QueuesFrom = component.Clean(c.QueuesOf)
+	s.QueuesAt = c.QueuesAt
+	s.Launched = c.Launched
+	s.LogSpan = c.LogSpan
+	s.QueuesInterval = c.QueuesInterval
+	return nil
+}
+
+// decodeNodeParts decodes the current parts of the nodes into s.Nodes, sorted by ID.
+func (r *Recording) decodeNodeParts(s *data.Snapshot) error {
+	for name, p := range r.parts {
+		if !strings.HasPrefix(name, "node/") {
+			continue
+		}
+		var n data.Node
+		if err := json.Unmarshal(p.raw, &n); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if n.ID == "" {
+			return fmt.Errorf("the part %.40q has no node ID", name)
+		}
+		s.Nodes = append(s.Nodes, n)
+	}
+	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
+	return nil
 }
 
 // updateTrends rebuilds the time series for sparklines, which recordings do not store.

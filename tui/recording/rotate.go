@@ -98,10 +98,13 @@ func (f *rotatingFile) startSegment() error {
 // checkPath returns an error if the user has moved the recording, and another file now has its path.
 func (f *rotatingFile) checkPath() error {
 	own, err := f.file.Stat()
-	if found, pathErr := os.Lstat(f.path); err == nil && pathErr == nil && !os.SameFile(own, found) {
+	if err != nil {
+		return err
+	}
+	if found, err := os.Lstat(f.path); err == nil && !os.SameFile(own, found) {
 		return errors.New("another file has replaced the recording")
 	}
-	return err
+	return nil
 }
 
 // rotate replaces the file with one that holds only the newest segments. After an error, the file is

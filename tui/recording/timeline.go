@@ -68,9 +68,12 @@ func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 // applyFault stops the old leader's process at the time of the fault. The supervisor reports a
 // killed or paused process slightly later.
 func (t *timeline) applyFault() {
+	if !t.begun || t.run.Planned {
+		return
+	}
 	now := t.s.ProcessByName(t.run.LeaderBefore)
 	later := t.after.ProcessByName(t.run.LeaderBefore)
-	if t.begun && !t.run.Planned && now != nil && now.Since.Before(t.run.Fault) && later.Stopped() {
+	if now != nil && now.Since.Before(t.run.Fault) && later.Stopped() {
 		*now = *later
 		now.Since = t.run.Fault
 	}
@@ -80,11 +83,14 @@ func (t *timeline) applyFault() {
 func (t *timeline) trackNode(n *data.Node, events []adminapi.Event) *participant {
 	p := &participant{Node: n, polled: n.Status, sealed: t.run.EpochBefore}
 	for i := range events {
-		if e := &events[i]; e.Node == n.ID && e.Kind != data.KindConsole {
+		e := &events[i]
+		if e.Node == n.ID && e.Kind != data.KindConsole {
 			p.applyEvent(e, &t.run)
 		}
 	}
-	if st := &n.Status; st.Role == adminapi.RoleFollower && st.Epoch > t.run.EpochBefore && st.State == adminapi.StateInSync {
+	st := &n.Status
+	followsNewLeader := st.Role == adminapi.RoleFollower && st.Epoch > t.run.EpochBefore
+	if followsNewLeader && st.State == adminapi.StateInSync {
 		p.stage = stageInSync
 	}
 	return p
@@ -150,24 +156,16 @@ func (t *timeline) apply() {
 func (t *timeline) boundStages() {
 	r := &t.run
 	elected := r.LeaderAfter != ""
-	for _, p := range t.nodes {
-		switch {
-		case p.stage > stageSealed && !elected && p.sealed == r.EpochBefore:
-			p.stage = stageOldEpoch // the status is newer than the events
-		case !elected:
+	if !elected {
+		for _, p := range t.nodes {
+			if p.stage > stageSealed && p.sealed == r.EpochBefore {
+				p.stage = stageOldEpoch // the status is newer than the events
+			}
 			p.stage = min(p.stage, stageSealed)
 		}
 	}
-	rank := func(p *participant) int {
-		switch p.ID {
-		case r.LeaderAfter:
-			return 100
-		case r.LeaderBefore:
-			return 10 * int(p.stage)
-		}
-		return 10*int(p.stage) + int(p.eventual) + 1
-	}
-	slices.SortStableFunc(t.nodes, func(a, b *participant) int { return rank(b) - rank(a) })
+
+	// The current phase implies that a number of nodes have reached a stage.
 	count, least := 0, stageOldEpoch
 	switch {
 	case r.Served():
@@ -177,6 +175,8 @@ func (t *timeline) boundStages() {
 	case !r.Detected.IsZero():
 		count, least = 1, stageElecting
 	}
+
+	slices.SortStableFunc(t.nodes, func(a, b *participant) int { return t.rank(b) - t.rank(a) })
 	for i, p := range t.nodes {
 		if i < count {
 			p.stage = max(p.stage, least)
@@ -184,10 +184,23 @@ func (t *timeline) boundStages() {
 		} else if least >= stageSealed && p.ID != r.LeaderBefore {
 			p.stage = max(p.stage, stageElecting) // the node can no longer follow the old leader
 		}
-		if p.stage > stageSealed || i < count && least == stageSealed {
+		inSealingQuorum := i < count && least == stageSealed
+		if p.stage > stageSealed || inSealingQuorum {
 			p.sealed = max(r.Epoch, r.EpochBefore+1)
 		}
 	}
+}
+
+// rank orders the nodes by their progress in the failover. The new leader has the highest rank, and the
+// old leader has the lowest rank of its stage.
+func (t *timeline) rank(p *participant) int {
+	switch p.ID {
+	case t.run.LeaderAfter:
+		return 100
+	case t.run.LeaderBefore:
+		return 10 * int(p.stage)
+	}
+	return 10*int(p.stage) + int(p.eventual) + 1
 }
 
 // setTree sets the election state in ZooKeeper.
@@ -229,11 +242,14 @@ const recentEvent = time.Second
 // because the status can be older than the fault or than a restart.
 func (t *timeline) setReachability(p *participant) {
 	later := cmp.Or(t.after.NodeByID(p.ID), p.Node)
+	respondsAfterFault := later.Fresh == data.Fresh && later.SeenAt.After(t.run.Fault)
+	hasRecentEvent := p.stage > stageOldEpoch && t.s.At.Sub(p.eventAt) < recentEvent
 	oldLeader := p.ID == t.run.LeaderBefore
+	failed := oldLeader && !t.run.Planned && !respondsAfterFault
 	switch {
-	case oldLeader && !t.begun, p.stage > stageOldEpoch && t.s.At.Sub(p.eventAt) < recentEvent:
+	case oldLeader && !t.begun, hasRecentEvent:
 		p.Fresh = data.Fresh
-	case oldLeader && t.s.ProcessByName(p.ID) == nil && !t.run.Planned && (later.Fresh != data.Fresh || !later.SeenAt.After(t.run.Fault)):
+	case failed && t.s.ProcessByName(p.ID) == nil:
 		p.Fresh = data.Unknown
 		p.Error = cmp.Or(later.Error, "no response")
 	case p.Fresh == data.Stale && p.Failure == adminapi.NodePortClosed:
@@ -249,29 +265,41 @@ func (t *timeline) setStatus(p *participant) {
 	if p.stage == stageOldEpoch && slices.Contains(bystanderRoles, st.Role) {
 		return
 	}
-	polled := p.polled
+
+	// Start from a node that waits for an election.
 	st.Role = adminapi.RoleElecting
 	st.State = adminapi.StateWaiting
 	st.Reason = ""
 	st.Followers = nil
-	st.Epoch, st.Leader, st.Sealed, st.Link = r.EpochBefore, "", p.sealed, &adminapi.Link{Leader: r.LeaderBefore}
-	switch process := t.s.ProcessByName(p.ID); {
+	st.Epoch = r.EpochBefore
+	st.Leader = ""
+	st.Sealed = p.sealed
+	st.Link = &adminapi.Link{Leader: r.LeaderBefore}
+
+	polled := p.polled
+	process := t.s.ProcessByName(p.ID)
+	restarted := process != nil && process.Since.After(r.Fault) && process.PID != polled.PID
+	switch {
 	case p.ID == r.LeaderAfter && r.Served():
 		t.setLeader(p, p.sealed, r.Done())
-	case p.stage == stageOldEpoch && process != nil && process.Since.After(r.Fault) && process.PID != polled.PID:
-		st.Role, st.Link = adminapi.RoleStarting, nil
+	case p.stage == stageOldEpoch && restarted:
+		st.Role = adminapi.RoleStarting
+		st.Link = nil
 	case p.stage == stageOldEpoch && p.ID == r.LeaderBefore:
 		t.setLeader(p, r.EpochBefore, !t.begun)
 	case p.stage == stageOldEpoch:
-		setFollower(st, &polled, r.LeaderBefore, r.EpochBefore, !isBehind(&polled, r.EpochBefore))
+		inSync := !isBehind(&polled, r.EpochBefore)
+		setFollower(st, &polled, r.LeaderBefore, r.EpochBefore, inSync)
 	case p.stage == stageLinkLost:
 		st.Role = adminapi.RoleFollower
 		st.State = adminapi.StateProbing
 		st.Leader = r.LeaderBefore
 	case p.stage > stageSealed && p.ID != r.LeaderAfter:
-		setFollower(st, &polled, r.LeaderAfter, p.sealed, p.stage == stageInSync && r.Served())
+		inSync := p.stage == stageInSync && r.Served()
+		setFollower(st, &polled, r.LeaderAfter, p.sealed, inSync)
 	case p.stage >= stageSealed:
-		st.State, st.Link = adminapi.StateSealed, nil
+		st.State = adminapi.StateSealed
+		st.Link = nil
 	case p.ID == r.LeaderBefore:
 		st.Link = nil
 	}
@@ -285,11 +313,7 @@ func (t *timeline) setLogs() {
 		if p.ID == t.run.LeaderAfter {
 			leader = p
 		}
-		if st := &p.Status; t.begun && p.final > 0 && (p.stage <= stageSealed || !t.run.Served() || !hasEpochAfter(st, t.run.EpochBefore)) {
-			endLogAt(st, p.final, t.run.EpochBefore) // the log did not grow after the fault
-		} else if i := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > t.run.EpochBefore }); i >= 0 && !t.run.Served() {
-			endLogAt(st, cmp.Or(p.final, st.Epochs[i].Start), t.run.EpochBefore)
-		}
+		t.trimLog(p)
 	}
 	if leader == nil || !t.run.Served() {
 		return
@@ -300,6 +324,21 @@ func (t *timeline) setLogs() {
 		st.Positions.Append++
 		st.Positions.Flush = st.Positions.Append
 		st.Positions.Commit = st.Positions.Append
+	}
+}
+
+// trimLog ends a node's log in the old epoch, unless the node has reached the new epoch.
+func (t *timeline) trimLog(p *participant) {
+	st := &p.Status
+	oldEpoch := t.run.EpochBefore
+	inNewEpoch := p.stage > stageSealed && t.run.Served() && hasEpochAfter(st, oldEpoch)
+	if t.begun && p.final > 0 && !inNewEpoch {
+		endLogAt(st, p.final, oldEpoch) // the log did not grow after the fault
+		return
+	}
+	newer := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > oldEpoch })
+	if newer >= 0 && !t.run.Served() {
+		endLogAt(st, cmp.Or(p.final, st.Epochs[newer].Start), oldEpoch)
 	}
 }
 
@@ -322,8 +361,11 @@ var bystanderRoles = []string{adminapi.RoleLearner, adminapi.RoleRefused, admina
 // setLeader makes a node the leader of an epoch. Its rates are zero unless it confirms sends.
 func (t *timeline) setLeader(p *participant, epoch uint64, confirms bool) {
 	st := &p.Status
-	if later := t.after.NodeByID(p.ID); later != nil && later.Status.Role == adminapi.RoleLeader && later.Status.Epoch == epoch && st.Clients.Connections == 0 && confirms {
-		st.Clients = later.Status.Clients
+	if confirms && st.Clients.Connections == 0 {
+		later := t.after.NodeByID(p.ID)
+		if later != nil && later.Status.Role == adminapi.RoleLeader && later.Status.Epoch == epoch {
+			st.Clients = later.Status.Clients
+		}
 	}
 	st.Role = adminapi.RoleLeader
 	st.State = adminapi.StateServing
@@ -354,7 +396,10 @@ func setFollower(st, polled *adminapi.Status, leader string, epoch uint64, inSyn
 
 // isBehind reports whether a status shows a follower that lags or catches up in the given epoch.
 func isBehind(st *adminapi.Status, epoch uint64) bool {
-	return st.Epoch == epoch && st.Link != nil && (st.State == adminapi.StateLagging || st.State == adminapi.StateCatchingUp)
+	if st.Epoch != epoch || st.Link == nil {
+		return false
+	}
+	return st.State == adminapi.StateLagging || st.State == adminapi.StateCatchingUp
 }
 
 // setFollowers sets the followers and the quorum of a leader from the states of the other nodes.

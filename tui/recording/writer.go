@@ -190,8 +190,14 @@ type counts struct {
 }
 
 // sameRows reports whether two non-empty slices share a backing array and have the same length.
-func sameRows(a, b []data.QueueRow) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }
+func sameRows(a, b []data.QueueRow) bool {
+	if len(a) == 0 || len(a) != len(b) {
+		return false
+	}
+	return &a[0] == &b[0]
+}
 
+// writeFrame writes the parts of a snapshot that have changed, or all parts in a key frame.
 func (w *Writer) writeFrame(s *data.Snapshot) error {
 	if w.file.segmentFull() {
 		if err := w.file.startSegment(); err != nil {
@@ -205,7 +211,35 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		Parts: map[string]json.RawMessage{},
 	}
 	w.frames++
-	now := map[string]any{
+
+	parts := w.collectParts(s, f.Key)
+	for name, part := range parts {
+		encoded, err := json.Marshal(part)
+		if err != nil {
+			return fmt.Errorf("cannot encode %s: %w", name, err)
+		}
+		if f.Key || !bytes.Equal(w.last[name], encoded) {
+			f.Parts[name] = encoded
+			w.last[name] = encoded
+		}
+	}
+	for name := range w.last {
+		_, present := parts[name]
+		optional := name == "queues" || name == "failovers"
+		if !present && !optional {
+			f.Parts[name] = json.RawMessage("null")
+			delete(w.last, name)
+		}
+	}
+	f.Events = w.newEvents(s)
+	f.Logs = w.newLogs(s)
+	return w.writeFrameLine(f)
+}
+
+// collectParts returns the parts of a snapshot by name. The queues and the failovers are large, so it
+// includes them only in a key frame or after a change.
+func (w *Writer) collectParts(s *data.Snapshot, keyFrame bool) map[string]any {
+	parts := map[string]any{
 		"tree":      s.Tree,
 		"ledger":    s.Ledger,
 		"processes": s.Processes,
@@ -213,34 +247,39 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		"links":     s.Links,
 		"lesson":    s.Lesson,
 		"chains":    s.Chains,
-		"counts":    counts{s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched, s.LogSpan, s.QueuesInterval},
+		"counts": counts{
+			Seq:            s.Seq,
+			EventsAll:      s.EventsTotal,
+			LogsAll:        s.LogsTotal,
+			QueuesOf:       s.QueuesFrom,
+			QueuesAt:       s.QueuesAt,
+			Launched:       s.Launched,
+			LogSpan:        s.LogSpan,
+			QueuesInterval: s.QueuesInterval,
+		},
 	}
 	for i := range s.Nodes {
-		now["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}
+		parts["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}
 	}
-	if f.Key || s.At.Sub(w.queues) >= max(time.Second, time.Duration(len(s.Queues))*time.Second/queuesPerSecond) && !sameRows(s.Queues, w.rows) {
-		w.queues, w.rows = s.At, s.Queues
-		now["queues"] = storedQueues(s.Queues)
+
+	queuesInterval := max(time.Second, time.Duration(len(s.Queues))*time.Second/queuesPerSecond)
+	queuesDue := s.At.Sub(w.queues) >= queuesInterval && !sameRows(s.Queues, w.rows)
+	if keyFrame || queuesDue {
+		w.queues = s.At
+		w.rows = s.Queues
+		parts["queues"] = storedQueues(s.Queues)
 	}
-	if f.Key || !reflect.DeepEqual(s.Failovers, w.failovers) { // comparing is cheap, because snapshots share the client lists
-		w.failovers, now["failovers"] = s.Failovers, s.Failovers
+	// Comparing is cheap, because snapshots share the client lists.
+	if keyFrame || !reflect.DeepEqual(s.Failovers, w.failovers) {
+		w.failovers = s.Failovers
+		parts["failovers"] = s.Failovers
 	}
-	for name, v := range now {
-		b, err := json.Marshal(v)
-		if err != nil {
-			return fmt.Errorf("cannot encode %s: %w", name, err)
-		}
-		if f.Key || !bytes.Equal(w.last[name], b) {
-			f.Parts[name], w.last[name] = b, b
-		}
-	}
-	for name := range w.last {
-		if _, ok := now[name]; !ok && name != "queues" && name != "failovers" {
-			f.Parts[name] = json.RawMessage("null")
-			delete(w.last, name)
-		}
-	}
-	f.Events, f.Logs = w.newEvents(s), w.newLogs(s)
+	return parts
+}
+
+// writeFrameLine encodes and writes a frame. While the line exceeds the limits of the format, it drops
+// the older half of the frame's events and log lines.
+func (w *Writer) writeFrameLine(f frameLine) error {
 	for {
 		line, err := json.Marshal(f)
 		if err != nil {
@@ -253,7 +292,8 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		if len(f.Events)+len(f.Logs) == 0 {
 			return err
 		}
-		f.Events, f.Logs = f.Events[(len(f.Events)+1)/2:], f.Logs[(len(f.Logs)+1)/2:] // keep the newer half
+		f.Events = f.Events[(len(f.Events)+1)/2:]
+		f.Logs = f.Logs[(len(f.Logs)+1)/2:]
 	}
 }
 

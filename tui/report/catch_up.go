@@ -35,7 +35,11 @@ func (j *rejoin) begin(e *adminapi.Event) {
 
 // notable reports whether the report lists the catch-up.
 func (j *rejoin) notable() bool {
-	return j.Leader != "" && (j.restarted || j.Snapshot || j.Truncated > 0 || j.To >= j.From+minCatchUp)
+	if j.Leader == "" {
+		return false
+	}
+	large := j.Snapshot || j.To >= j.From+minCatchUp
+	return large || j.restarted || j.Truncated > 0
 }
 
 // catchUps returns the catch-ups that began after the given time, sorted by their start. The events

@@ -57,18 +57,33 @@ func firstInSyncTime(run failover.Run, events []adminapi.Event) time.Time {
 
 const electionRuleText = "Among the nodes that sealed the epoch, the one with the newest log wins. Ties are broken by weight, then by join order."
 
+// The indexes of the phases in [failover.Run.Phases].
+const (
+	phaseDetected = iota
+	phaseSealed
+	phaseElected
+	phasePromoted
+	phaseFirstReceipt
+)
+
 // explainPhase returns the explanation of a failover phase, given its index in run.Phases.
 func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runreport.Failover) string {
-	if run.Phases()[phase].At < 0 && (phase > 0 || run.Served() && !run.Planned) {
+	missing := run.Phases()[phase].At < 0
+	if phase == phaseDetected { // a pending or planned failover is explained even without a detection
+		missing = missing && run.Served() && !run.Planned
+	}
+	if missing {
 		return explainMissingPhase(run, phase)
 	}
-	after := cmp.Or(run.LeaderAfter, "the elected node")
+
+	leader := cmp.Or(run.LeaderAfter, "the elected node")
+	epoch := max(run.Epoch, run.EpochBefore+1)
 	switch phase {
-	case 0:
+	case phaseDetected:
 		return explainDetection(run, events)
-	case 1:
+	case phaseSealed:
 		if len(f.Candidates) == 0 {
-			return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", max(run.Epoch, run.EpochBefore+1))
+			return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", epoch)
 		}
 		var positions []string
 		for _, b := range f.Candidates {
@@ -76,63 +91,73 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runrep
 		}
 		return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.",
 			run.Epoch, strings.Join(positions, ", "))
-	case 2:
+	case phaseElected:
 		if f.Rule == "" {
 			return electionRuleText
 		}
-		return fmt.Sprintf("%s won because %s. The result was stored in ZooKeeper.", after, f.Rule.Explain())
-	case 3:
-		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.",
-			after, max(run.Epoch, run.EpochBefore+1))
+		return fmt.Sprintf("%s won because %s. The result was stored in ZooKeeper.", leader, f.Rule.Explain())
+	case phasePromoted:
+		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.", leader, epoch)
 	}
 	if !run.Heard {
+		wait := textfmt.Duration(max(0, run.FirstReceipt.Sub(run.Promoted)))
 		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",
-			textfmt.Duration(max(0, run.FirstReceipt.Sub(run.Promoted))), after)
+			wait, leader)
 	}
 	return "A producer reconnected and its send was confirmed. This ends the outage for clients."
 }
 
-// explainMissingPhase returns the explanation of a phase that was not reached or not observed.
+// explainMissingPhase explains a phase that has no time, because it is pending or was not observed.
 func explainMissingPhase(run failover.Run, phase int) string {
-	next := max(run.Epoch, run.EpochBefore+1)
-	switch {
-	case run.Served() && phase == 4:
-		return "The new leader is ready, but no producer has sent a message yet."
-	case run.Served() && phase == 0:
-		return "No failure detection was needed, because the leader stepped down."
-	case run.Served():
+	if run.Served() {
+		switch phase {
+		case phaseFirstReceipt:
+			return "The new leader is ready, but no producer has sent a message yet."
+		case phaseDetected:
+			return "No failure detection was needed, because the leader stepped down."
+		}
 		return "The console did not observe this phase."
 	}
-	return []string{"",
-		fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", next),
-		electionRuleText,
-		fmt.Sprintf("The new leader must replicate the first record of epoch %d to a quorum.", next),
-		"The outage ends when the new leader confirms a send."}[phase]
+
+	next := max(run.Epoch, run.EpochBefore+1)
+	switch phase {
+	case phaseSealed:
+		return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", next)
+	case phaseElected:
+		return electionRuleText
+	case phasePromoted:
+		return fmt.Sprintf("The new leader must replicate the first record of epoch %d to a quorum.", next)
+	case phaseFirstReceipt:
+		return "The outage ends when the new leader confirms a send."
+	}
+	return ""
 }
 
 func explainDetection(run failover.Run, events []adminapi.Event) string {
-	detector := ""
-	for _, e := range events {
-		if e.Kind == adminapi.KindSuspected && e.Epoch == run.EpochBefore && !e.At.Before(run.Fault) {
-			detector = " " + e.Node + " detected the failure first."
-			break
-		}
-	}
 	verb := run.Action
-	if run.Planned && verb != "stop" && verb != "restart" {
-		verb = "transfer"
+	shutdown := verb == "stop" || verb == "restart"
+	if verb == "transfer" || (run.Planned && !shutdown) {
+		return "This was a planned transfer. The leader started the election after its successor had caught up."
 	}
+
+	var text string
 	switch verb {
 	case "kill":
-		return "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire." + detector
+		text = "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire."
 	case "pause", "cut":
-		return "The leader stopped responding. Followers suspect a leader after one election timeout without a heartbeat." + detector
+		text = "The leader stopped responding. Followers suspect a leader after one election timeout without a heartbeat."
 	case "stop", "restart":
-		return "On a clean shutdown, the leader transfers leadership before it closes its connections." + detector
-	case "transfer":
-		return "This was a planned transfer. The leader started the election after its successor had caught up."
+		text = "On a clean shutdown, the leader transfers leadership before it closes its connections."
 	case "wipe":
-		return "The leader was killed and its disk was erased. Its connections closed immediately." + detector
+		text = "The leader was killed and its disk was erased. Its connections closed immediately."
+	default:
+		text = "A follower lost its connection to the leader and could not reconnect."
 	}
-	return "A follower lost its connection to the leader and could not reconnect." + detector
+	for _, e := range events {
+		suspectsOldLeader := e.Kind == adminapi.KindSuspected && e.Epoch == run.EpochBefore
+		if suspectsOldLeader && !e.At.Before(run.Fault) {
+			return text + " " + e.Node + " detected the failure first."
+		}
+	}
+	return text
 }

@@ -29,43 +29,59 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		Health:    strings.ToLower(s.Health.Label()),
 		Lessons:   lessonsOf(s.Lesson),
 		Failovers: []runreport.Failover{},
-		Compared:  []runreport.ActionStats{},
-		Actions:   []runreport.Action{},
-		Nodes:     []runreport.Node{},
+		CatchUps:  catchUps(events, from),
+		Compared:  Compare(s.Failovers),
+		Actions:   actionsOf(events),
+		Nodes:     nodesOf(s),
 	}
-	if l := s.Ledger; l.OK {
-		r.Messages = &runreport.Messages{
-			Sent:       l.Sent,
-			Receipted:  l.Receipted,
-			Received:   l.Received,
-			Lost:       l.Lost,
-			Duplicates: l.Duplicates,
-			OutOfOrder: l.OutOfOrder,
-			InDoubt:    l.InDoubt,
-			Resent:     l.Resent,
-		}
-		if l.Lost > 0 {
-			r.Problems = append(r.Problems, english.Plural(int(l.Lost), "confirmed message was lost", "confirmed messages were lost"))
-		}
-		if l.Duplicates > 0 {
-			r.Problems = append(r.Problems, english.Plural(int(l.Duplicates), "message was delivered twice", "messages were delivered twice"))
-		}
+	if s.Ledger.OK {
+		addMessages(&r, s)
 	}
+
+	loadRunning := s.Ledger.OK && s.Ledger.Sent > 0
 	for _, run := range s.Failovers {
 		if run.FalseAlarm() {
 			continue
 		}
 		f := NewFailover(run, events)
 		r.Failovers = append(r.Failovers, f)
-		if !run.Done() && s.Ledger.OK && s.Ledger.Sent > 0 && s.At.Sub(run.Fault) > 10*time.Second {
+		overdue := !run.Done() && s.At.Sub(run.Fault) > 10*time.Second
+		if loadRunning && overdue {
 			r.Problems = append(r.Problems, fmt.Sprintf("no send was confirmed after failover %d (%s)", f.ID, f.Cause))
 		}
 	}
-	r.CatchUps = catchUps(events, from)
-	r.Compared = Compare(s.Failovers)
+	return r
+}
+
+// addMessages adds the load generator's counters to a report. Lost and duplicate messages are problems.
+func addMessages(r *runreport.Report, s *data.Snapshot) {
+	l := s.Ledger
+	r.Messages = &runreport.Messages{
+		Sent:       l.Sent,
+		Receipted:  l.Receipted,
+		Received:   l.Received,
+		Lost:       l.Lost,
+		Duplicates: l.Duplicates,
+		OutOfOrder: l.OutOfOrder,
+		InDoubt:    l.InDoubt,
+		Resent:     l.Resent,
+	}
+	if l.Lost > 0 {
+		text := english.Plural(int(l.Lost), "confirmed message was lost", "confirmed messages were lost")
+		r.Problems = append(r.Problems, text)
+	}
+	if l.Duplicates > 0 {
+		text := english.Plural(int(l.Duplicates), "message was delivered twice", "messages were delivered twice")
+		r.Problems = append(r.Problems, text)
+	}
+}
+
+// actionsOf returns the user's actions among the events. The result is never nil.
+func actionsOf(events []adminapi.Event) []runreport.Action {
+	actions := []runreport.Action{}
 	for _, e := range events {
 		if e.Kind == data.KindConsole {
-			r.Actions = append(r.Actions, runreport.Action{
+			actions = append(actions, runreport.Action{
 				At:      e.At,
 				Text:    data.ShortText(e),
 				Command: e.Fields[data.FieldCommand],
@@ -73,13 +89,19 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 			})
 		}
 	}
+	return actions
+}
+
+// nodesOf returns the final state of each node. The result is never nil.
+func nodesOf(s *data.Snapshot) []runreport.Node {
+	nodes := []runreport.Node{}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		state := n.State.Label()
 		if d := n.Detail(); d != "" {
 			state += ", " + d
 		}
-		r.Nodes = append(r.Nodes, runreport.Node{
+		nodes = append(nodes, runreport.Node{
 			ID:            n.ID,
 			State:         strings.ToLower(state),
 			Epoch:         n.Status.Epoch,
@@ -89,7 +111,7 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 			ChainHash:     n.Status.Chain.Hash,
 		})
 	}
-	return r
+	return nodes
 }
 
 // outageGroup is the ActionStats.Action of the failovers that waited for an operator.

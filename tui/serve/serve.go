@@ -63,9 +63,10 @@ func ValidateAddress(listen, authorizedKeys string) error {
 	if err != nil {
 		return fmt.Errorf("%w: listen address %q must be host:port: %w", ErrConfig, listen, err)
 	}
-	ip := net.ParseIP(host)
-	if loopback := host == "localhost" || ip != nil && ip.IsLoopback(); !loopback && authorizedKeys == "" {
-		return fmt.Errorf("%w: %s is reachable from other machines and requires authentication; provide an authorized keys file or listen on 127.0.0.1", ErrConfig, listen)
+	loopback := host == "localhost" || net.ParseIP(host).IsLoopback()
+	if !loopback && authorizedKeys == "" {
+		const remedy = "provide an authorized keys file or listen on 127.0.0.1"
+		return fmt.Errorf("%w: %s is reachable from other machines and requires authentication; %s", ErrConfig, listen, remedy)
 	}
 	return nil
 }

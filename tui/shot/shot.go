@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"html"
 	"strings"
+	"unicode"
 
 	"github.com/charmbracelet/x/ansi"
 )
@@ -82,25 +83,39 @@ func (d *drawing) drawTitleBar(w float64) {
 
 // drawRow draws each run of narrow characters with the same style as one text element. Wide
 // characters and block elements are placed separately to keep the grid aligned.
-func (d *drawing) drawRow(y int, r []cell) {
+func (d *drawing) drawRow(y int, cells []cell) {
 	x := 0
-	for i := 0; i < len(r); {
-		c := r[i]
-		j, w := i+1, c.width
-		for j < len(r) && c.width == 1 && r[j].style == c.style && r[j].width == 1 && continuesRun(c.text, r[j].text) {
-			w++
-			j++
-		}
-		d.drawRun(x, y, w, r[i:j])
+	for len(cells) > 0 {
+		n := runLength(cells)
+		w := n * cells[0].width
+		d.drawRun(x, y, w, cells[:n])
 		x += w
-		i = j
+		cells = cells[n:]
 	}
+}
+
+// runLength returns how many of the first cells form one SVG element. The slice must not be empty.
+func runLength(cells []cell) int {
+	first := cells[0]
+	if first.width != 1 {
+		return 1
+	}
+	for i := 1; i < len(cells); i++ {
+		c := cells[i]
+		if c.width != 1 || c.style != first.style || !continuesRun(first.text, c.text) {
+			return i
+		}
+	}
+	return len(cells)
 }
 
 // continuesRun reports whether two characters can be drawn in the same SVG element. Text can be
 // combined with any text. Block and line characters are combined only if they are identical.
 func continuesRun(first, next string) bool {
-	return first == next || !isGraphic(first) && !isGraphic(next)
+	if first == next {
+		return true
+	}
+	return !isGraphic(first) && !isGraphic(next)
 }
 
 func isGraphic(s string) bool {
@@ -150,12 +165,14 @@ func (d *drawing) drawRun(x, y, w int, cells []cell) {
 
 // escapeXML escapes s and replaces the characters that XML forbids with "?".
 func escapeXML(s string) string {
-	return html.EscapeString(strings.Map(func(r rune) rune {
-		if r < 0x20 || r == 0xfffe || r == 0xffff || r >= 0x7f && r < 0xa0 {
+	replaceForbidden := func(r rune) rune {
+		if unicode.IsControl(r) || r == 0xfffe || r == 0xffff {
 			return '?'
 		}
 		return r
-	}, strings.ToValidUTF8(s, "?")))
+	}
+	s = strings.ToValidUTF8(s, "?")
+	return html.EscapeString(strings.Map(replaceForbidden, s))
 }
 
 func svgAttributes(s sgr) string {

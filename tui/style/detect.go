@@ -67,6 +67,9 @@ func utf8Locale(env func(string) string) bool {
 // The last field is the background's palette index. Indexes 7 and 9 to 15 are light.
 func lightBackground(v string) bool {
 	fields := strings.Split(v, ";")
-	n, err := strconv.Atoi(fields[len(fields)-1])
-	return err == nil && (n == 7 || n >= 9 && n <= 15)
+	index, err := strconv.Atoi(fields[len(fields)-1])
+	if err != nil {
+		return false
+	}
+	return index == 7 || (index >= 9 && index <= 15)
 }

@@ -60,13 +60,20 @@ type decoder struct {
 
 // decode returns the messages that the input completes.
 func (d *decoder) decode(input []byte, now time.Time) []tea.Msg {
-	d.now, d.out = now, nil
-	if d.state == stateGround && now.Sub(d.escapeAt) < abandonTimeout && isSequenceTail(input) {
+	const afterEscape = "[O]PX^_\\" // the bytes that continue a sequence after ESC
+	d.now = now
+	d.out = nil
+	recentEscape := now.Sub(d.escapeAt) < abandonTimeout
+	switch {
+	case d.state == stateGround && recentEscape && isSequenceTail(input):
 		d.state = stateEscape // the network delayed the rest of a sequence
-	} else if d.state == stateEscape && len(input) > 0 && !strings.ContainsRune("[O]PX^_\\", rune(input[0])) {
-		d.emitEscape()
+	case d.state == stateEscape && len(input) > 0:
+		if !strings.ContainsRune(afterEscape, rune(input[0])) {
+			d.emitEscape()
+		}
 	}
 	d.escapeAt = time.Time{}
+
 	for _, b := range input {
 		d.step(b)
 	}
@@ -75,7 +82,10 @@ func (d *decoder) decode(input []byte, now time.Time) []tea.Msg {
 
 // isSequenceTail reports whether input looks like a control sequence without its ESC.
 func isSequenceTail(input []byte) bool {
-	return len(input) > 1 && input[0] == '[' && input[1] != '[' && input[1] != ']'
+	if len(input) < 2 || input[0] != '[' {
+		return false
+	}
+	return input[1] != '[' && input[1] != ']'
 }
 
 // timeout returns the length of the pause after which the caller must call expire, or 0 if no
@@ -145,7 +155,11 @@ func (d *decoder) step(b byte) {
 	case d.state == stateMouse:
 		d.pending = append(d.pending, b)
 		if len(d.pending) == 3 {
-			d.emitMouse(int(d.pending[0])-32, int(d.pending[1])-32, int(d.pending[2])-32, false)
+			const offset = 32 // the X10 encoding adds 32 to each value
+			button := int(d.pending[0]) - offset
+			x := int(d.pending[1]) - offset
+			y := int(d.pending[2]) - offset
+			d.emitMouse(button, x, y, false)
 		}
 	case d.state == stateLinuxFn:
 		d.enter(stateGround)
@@ -199,19 +213,22 @@ func (d *decoder) stepEscape(b byte) {
 	}
 }
 
+// stepSequence adds a byte to a control sequence, and handles the sequence after its final byte.
 func (d *decoder) stepSequence(b byte) {
 	if len(d.pending) <= maxSequence {
 		d.pending = append(d.pending, b)
 	}
+	final := '@' <= b && b <= '~'
 	// rxvt ends a shifted key with $, as in ESC [ 7 $. In other sequences, $ is not a final byte.
 	shifted := b == '$' && len(d.pending) <= 3 && d.pending[0] != '?'
-	if (b < '@' || b > '~') && !shifted {
+	if !final && !shifted {
 		return
 	}
+
 	sequence := string(d.pending)
 	d.enter(stateGround)
-	var button, x, y int
-	switch key, isKey := keys[sequence]; {
+	key, isKey := keys[sequence]
+	switch {
 	case isKey:
 		d.emit(tea.KeyMsg{Type: key})
 	case sequence == "200~":
@@ -221,6 +238,7 @@ func (d *decoder) stepSequence(b byte) {
 	case sequence == "[":
 		d.enter(stateLinuxFn)
 	case len(sequence) <= maxSequence && (b == 'M' || b == 'm'):
+		var button, x, y int
 		if _, err := fmt.Sscanf(sequence, "<%d;%d;%d", &button, &x, &y); err == nil {
 			d.emitMouse(button, x, y, b == 'm')
 		}
@@ -275,7 +293,10 @@ func (d *decoder) emitMouse(code, x, y int, released bool) {
 	const modifiers = 4 | 8 | 16 // shift, alt and ctrl
 	d.mouseAt = d.now
 	d.enter(stateGround)
-	if button, ok := mouseButtons[code&^modifiers]; ok && !released && x > 0 && y > 0 {
+	if released || x <= 0 || y <= 0 {
+		return
+	}
+	if button, ok := mouseButtons[code&^modifiers]; ok {
 		d.emit(tea.MouseMsg{X: x - 1, Y: y - 1, Button: button, Action: tea.MouseActionPress})
 	}
 }
@@ -307,6 +328,7 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 	if d.now.Sub(d.floodAt) >= burstTimeout {
 		d.floodSize = 0
 	}
+
 	var out []tea.Msg
 	flood := len(typed) > maxTypedRunes || d.floodSize > 0
 	if len(typed) > 1 && flood { // single key presses do not prolong the paste
@@ -316,9 +338,11 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 		out = append(out, tea.KeyMsg{Type: tea.KeyRunes, Runes: typed[:n], Paste: true})
 		d.floodSize += n
 	}
-	events, interrupts := 0, 0
+
+	var events, interrupts int
 	for _, msg := range msgs {
-		switch key, _ := msg.(tea.KeyMsg); {
+		key, _ := msg.(tea.KeyMsg)
+		switch {
 		case key.Type == tea.KeyCtrlC:
 			interrupts++
 			if interrupts > 2 { // the second one confirms quitting

@@ -20,7 +20,9 @@ func CatchingUp() *data.Snapshot {
 	s := Healthy()
 	s.Chains.Replicas = 2
 	n := &s.Nodes[2]
-	n.CPU, n.Status.StartedAt, n.Status.PID = 9, at.Add(-9*time.Second), 4790
+	n.CPU = 9
+	n.Status.StartedAt = at.Add(-9 * time.Second)
+	n.Status.PID = 4790
 	n.Status.State = adminapi.StateCatchingUp
 	n.Status.Positions.Append = position - 146_233
 	s.Processes[2].PID = 4790
@@ -60,14 +62,36 @@ func CatchingUp() *data.Snapshot {
 
 // killLeader marks n1 as killed. The ago argument is the time since the kill.
 func killLeader(s *data.Snapshot, ago time.Duration) {
+	killNode(s, 0, ago)
 	n := &s.Nodes[0]
-	n.Fresh, n.SeenAt, n.Error, n.Failure = data.Stale, at.Add(-ago), "connection refused", adminapi.NodePortClosed
-	n.CPU = -1
+	n.Fresh = data.Stale
 	n.InRate = -1
 	n.OutRate = -1
-	s.Processes[0].State, s.Processes[0].Since, s.Processes[0].Exit = data.ProcessExited, at.Add(-ago), "killed (SIGKILL)"
-	s.Tree.Members = s.Tree.Members[1:]
 	n.Lag = nil
+	s.Tree.Members = s.Tree.Members[1:]
+}
+
+// killNode marks the node with index i and its process as killed. The node's status has expired.
+func killNode(s *data.Snapshot, i int, ago time.Duration) {
+	n := &s.Nodes[i]
+	markUnreachable(n, ago, "connection refused")
+	n.Failure = adminapi.NodePortClosed
+	killProcess(&s.Processes[i], ago)
+}
+
+// killProcess marks a process as killed by SIGKILL.
+func killProcess(p *data.Process, ago time.Duration) {
+	p.State = data.ProcessExited
+	p.Since = at.Add(-ago)
+	p.Exit = "killed (SIGKILL)"
+}
+
+// markUnreachable expires the status of a node that last responded the given time ago.
+func markUnreachable(n *data.Node, ago time.Duration, cause string) {
+	n.Fresh = data.Unknown
+	n.SeenAt = at.Add(-ago)
+	n.CPU = -1
+	n.Error = cause
 }
 
 // Failover returns a cluster 71 ms after its leader was killed. The new leader is elected but not
@@ -169,7 +193,10 @@ func Partitioned() *data.Snapshot {
 // OneNode returns a cluster that has only a leader.
 func OneNode() *data.Snapshot {
 	s := Healthy()
-	s.Nodes, s.Processes, s.Links, s.Tree = s.Nodes[:1], []data.Process{s.Processes[0], s.Processes[3]}, nil, newTree(7, "elected", "n1", 1)
+	s.Nodes = s.Nodes[:1]
+	s.Processes = []data.Process{s.Processes[0], s.Processes[3]}
+	s.Links = nil
+	s.Tree = newTree(7, "elected", "n1", 1)
 	s.Nodes[0].Status.Quorum = adminapi.Quorum{Replicas: 1, Size: 1}
 	s.Events = s.Events[:4]
 	s.EventsTotal = 4
@@ -182,10 +209,8 @@ func OneNode() *data.Snapshot {
 func NoQuorum() *data.Snapshot {
 	s := Healthy()
 	for i := 1; i < 3; i++ {
-		n := &s.Nodes[i]
-		n.Fresh, n.SeenAt, n.CPU, n.Failure, n.Error = data.Unknown, at.Add(-4200*ms), -1, adminapi.NodePortClosed, "connection refused"
-		s.Processes[i].State, s.Processes[i].Since, s.Processes[i].Exit = data.ProcessExited, at.Add(-4200*ms), "killed (SIGKILL)"
-		n.Lag = append(constantSeries(220, 0), math.NaN(), math.NaN(), math.NaN(), math.NaN())
+		killNode(s, i, 4200*ms)
+		s.Nodes[i].Lag = append(constantSeries(220, 0), constantSeries(4, math.NaN())...)
 	}
 	s.Tree.Members = s.Tree.Members[:1]
 	makeLeader(s, 0, 7)
@@ -210,8 +235,11 @@ func ZooKeeperDown() *data.Snapshot {
 	for i := range s.Nodes {
 		s.Nodes[i].Status.ZooKeeper.Connected = false
 	}
-	s.Processes[3].State, s.Processes[3].Exit, s.Processes[3].Since = data.ProcessExited, "killed (SIGKILL)", at.Add(-6500*ms)
-	addEvents(s, "-6.5s zookeeper console.action kill zookeeper", "-6.4s n1 zk.disconnected lost the connection to ZooKeeper", "-6.4s n2 zk.disconnected lost the connection to ZooKeeper")
+	killProcess(&s.Processes[3], 6500*ms)
+	addEvents(s,
+		"-6.5s zookeeper console.action kill zookeeper",
+		"-6.4s n1 zk.disconnected lost the connection to ZooKeeper",
+		"-6.4s n2 zk.disconnected lost the connection to ZooKeeper")
 	return s
 }
 
@@ -219,13 +247,18 @@ func ZooKeeperDown() *data.Snapshot {
 func Paused() *data.Snapshot {
 	s := Healthy()
 	n := &s.Nodes[2]
-	n.Fresh, n.SeenAt, n.CPU, n.Error = data.Unknown, at.Add(-3600*ms), -1, "timed out"
-	s.Processes[2].State, s.Processes[2].Since = data.ProcessPaused, at.Add(-3600*ms)
+	markUnreachable(n, 3600*ms, "timed out")
+	s.Processes[2].State = data.ProcessPaused
+	s.Processes[2].Since = n.SeenAt
 	f := followerStatus(s, 0, "n3")
 	f.State = adminapi.StateLagging
 	f.LagBytes = new(uint64(1_120_000))
 	f.LagSeconds = new(3.6)
-	n.Lag = append(constantSeries(226, 0), 50e3, 130e3, 210e3, 290e3, 370e3, 450e3, 530e3, 610e3, 690e3, 770e3, 850e3, 930e3, 1010e3, 1120e3)
+	n.Lag = constantSeries(226, 0)
+	for i := range 13 {
+		n.Lag = append(n.Lag, 50e3+80e3*float64(i))
+	}
+	n.Lag = append(n.Lag, 1120e3)
 	s.Nodes[0].Status.Quorum.Have = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
 	addEvents(s, "-3.6s n3 console.action pause n3", "-2.6s n1 repl.follower_lost follower n3 disconnected")
@@ -235,11 +268,13 @@ func Paused() *data.Snapshot {
 // StaleLeader returns an attached cluster whose leader has stopped responding.
 func StaleLeader() *data.Snapshot {
 	s := Attached()
-	n := &s.Nodes[0]
-	n.Fresh, n.SeenAt, n.CPU, n.InRate, n.OutRate, n.Error = data.Stale, at.Add(-1700*ms), -1, -1, -1, "timed out"
-	s.QueuesAt = at.Add(-1700 * ms)
-	s.Nodes[2].Fresh, s.Nodes[2].SeenAt, s.Nodes[2].Error = data.Unknown, at.Add(-5200*ms), "timed out"
-	s.Nodes[2].CPU = -1
+	leader := &s.Nodes[0]
+	markUnreachable(leader, 1700*ms, "timed out")
+	leader.Fresh = data.Stale
+	leader.InRate = -1
+	leader.OutRate = -1
+	s.QueuesAt = leader.SeenAt
+	markUnreachable(&s.Nodes[2], 5200*ms, "timed out")
 	return s
 }
 
@@ -361,7 +396,10 @@ func Ensemble() *data.Snapshot {
 			Took:        600 * time.Microsecond,
 		}
 		if mode == "" {
-			p.State, p.PID, p.Exit, p.Since = data.ProcessExited, 0, "signal killed", at.Add(-7*time.Second)
+			p.State = data.ProcessExited
+			p.PID = 0
+			p.Exit = "signal killed"
+			p.Since = at.Add(-7 * time.Second)
 			server = data.ZKServer{
 				Address: address,
 				At:      at.Add(-9 * time.Second),

@@ -89,8 +89,10 @@ func logLine(ago time.Duration, source, level, text string) data.LogLine {
 // TwoFailovers returns a cluster after two failovers, with the events and logs of the second failover.
 func TwoFailovers() *data.Snapshot {
 	s := FailedOver()
-	s.Events, s.EventsTotal = nil, 0
-	at0 := 2 * time.Second
+	const faultAge = 2 * time.Second
+	fault := at.Add(-faultAge)
+
+	s.Events = nil
 	s.Events = append(s.Events,
 		adminapi.Event{
 			Seq:   1,
@@ -102,7 +104,7 @@ func TwoFailovers() *data.Snapshot {
 		},
 		adminapi.Event{
 			Seq:  2,
-			At:   at.Add(-at0),
+			At:   fault,
 			Node: "n1",
 			Kind: data.KindConsole,
 			Text: "you: kill n1",
@@ -115,18 +117,19 @@ func TwoFailovers() *data.Snapshot {
 		},
 		adminapi.Event{
 			Seq:   3,
-			At:    at.Add(-at0 + 12*ms),
+			At:    fault.Add(12 * ms),
 			Node:  "n2",
 			Kind:  adminapi.KindSuspected,
 			Epoch: 7,
 			Text:  "suspects leader n1: the replication connection failed",
 		})
 	s.EventsTotal = 3
-	addElection(s, at0-24*ms, 8, "n2", election.RuleLongestLog, "n2", "n3")
+
+	addElection(s, faultAge-24*ms, 8, "n2", election.RuleLongestLog, "n2", "n3")
 	s.Events = append(s.Events,
 		adminapi.Event{
 			Seq:   7,
-			At:    at.Add(-at0 + 66*ms),
+			At:    fault.Add(66 * ms),
 			Node:  "n2",
 			Kind:  adminapi.KindServing,
 			Epoch: 8,
@@ -134,7 +137,7 @@ func TwoFailovers() *data.Snapshot {
 		},
 		adminapi.Event{
 			Seq:   8,
-			At:    at.Add(-at0 + 71*ms),
+			At:    fault.Add(71 * ms),
 			Node:  "n3",
 			Kind:  adminapi.KindInSync,
 			Epoch: 8,
@@ -142,22 +145,24 @@ func TwoFailovers() *data.Snapshot {
 		},
 		adminapi.Event{
 			Seq:   9,
-			At:    at.Add(-at0 + 93*ms),
+			At:    fault.Add(93 * ms),
 			Node:  "n2",
 			Kind:  adminapi.KindFirstReceipt,
 			Epoch: 8,
 			Text:  "first send confirmed",
 		})
 	s.EventsTotal = 9
+
 	addLogs(s,
 		logLine(20*time.Second, "n1", data.LevelInfo, "joined election group  eid=0000000020"),
 		logLine(19*time.Second, "n1", data.LevelInfo, "accepting client connections  epoch=7 listen_stomp=127.0.0.1:61613"),
 		logLine(18*time.Second, "n2", data.LevelDebug, "append acknowledged  position=1040210"),
-		logLine(at0-12*ms, "n2", data.LevelWarn, `leader suspected  epoch=7 error="read tcp 127.0.0.1:40022->127.0.0.1:61619: connection reset by peer"`),
-		logLine(at0-20*ms, "n3", data.LevelWarn, "leader suspected  epoch=7"),
-		logLine(at0-33*ms, "n2", data.LevelInfo, "leader elected  epoch=8 leader=n2 reason=longest_log"),
-		logLine(at0-66*ms, "n2", data.LevelInfo, "accepting client connections  epoch=8 listen_stomp=127.0.0.1:61623"),
-		logLine(at0-80*ms, "n3", data.LevelInfo, "in sync with leader  epoch=8 leader=n2"),
+		logLine(faultAge-12*ms, "n2", data.LevelWarn,
+			`leader suspected  epoch=7 error="read tcp 127.0.0.1:40022->127.0.0.1:61619: connection reset by peer"`),
+		logLine(faultAge-20*ms, "n3", data.LevelWarn, "leader suspected  epoch=7"),
+		logLine(faultAge-33*ms, "n2", data.LevelInfo, "leader elected  epoch=8 leader=n2 reason=longest_log"),
+		logLine(faultAge-66*ms, "n2", data.LevelInfo, "accepting client connections  epoch=8 listen_stomp=127.0.0.1:61623"),
+		logLine(faultAge-80*ms, "n3", data.LevelInfo, "in sync with leader  epoch=8 leader=n2"),
 		logLine(time.Second, "zookeeper", data.LevelInfo, "session expired  session=0x1b timeout=4s"))
 	return s
 }
@@ -219,7 +224,9 @@ func LessonStepPassed() *data.Snapshot {
 	step.Guess = 1
 	step.Right = 1
 	step.Tally = []int{3, 11, 6}
-	step.Explain = "n2 became the leader, and producers waited 93 ms. The operating system closed the old leader's connections immediately. The followers could not reconnect, so they started an election without waiting for the ZooKeeper session to expire."
+	step.Explain = "n2 became the leader, and producers waited 93 ms. " +
+		"The operating system closed the old leader's connections immediately. " +
+		"The followers could not reconnect, so they started an election without waiting for the ZooKeeper session to expire."
 	for i := range step.Checks {
 		step.Checks[i].OK = true
 	}

@@ -197,7 +197,8 @@ func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	q := &l.Status.Quorum
 	q.Have, q.OK = 1, false
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; i != which && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {
+		n := &s.Nodes[i]
+		if i != which && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {
 			l.Status.Followers = append(l.Status.Followers, adminapi.Follower{
 				LagBytes:   new(uint64),
 				LagSeconds: new(float64),
@@ -308,7 +309,9 @@ func constantSeries(n int, v float64) []float64 { return slices.Repeat([]float64
 func waveSeries(n int, mean, swing float64) []float64 {
 	out := make([]float64, n)
 	for i := range out {
-		out[i] = mean + swing*math.Sin(float64(i)/9) + swing*0.4*math.Sin(float64(i)/2.3)
+		slow := swing * math.Sin(float64(i)/9)
+		fast := swing * 0.4 * math.Sin(float64(i)/2.3)
+		out[i] = mean + slow + fast
 	}
 	return out
 }

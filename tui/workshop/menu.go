@@ -30,15 +30,23 @@ type menuItem struct {
 // HandleKey implements [dialog.Dialog].
 func (d *menu) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
 	key := msg.String()
-	switch move, isMove := page.ListKeys[key]; {
-	case isMove:
+	if move, ok := page.ListKeys[key]; ok {
 		d.cursor.Move(move, len(d.items), s.H-4)
-	case len(d.targets) > 0 && (key == "left" || key == "right" || key == "tab"):
-		d.target = page.Cycle(d.target, 1, len(d.targets))
-	case key == "enter":
+		return nil
+	}
+	switch key {
+	case "left", "right", "tab":
+		if len(d.targets) > 0 {
+			d.target = page.Cycle(d.target, 1, len(d.targets))
+		}
+	case "enter":
 		s.Pop()
-		return d.onSelect(d.cursor.At, append(d.targets, "")[d.target])
-	case key == "esc" || key == "q":
+		target := ""
+		if d.target < len(d.targets) {
+			target = d.targets[d.target]
+		}
+		return d.onSelect(d.cursor.At, target)
+	case "esc", "q":
 		s.Pop()
 	}
 	return nil

@@ -15,34 +15,43 @@ import (
 func (m *Model) View() string {
 	t := m.cfg.Theme
 	seats := m.cfg.Room.Seats()
-	title := " " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", countTaken(seats), len(seats))
-	lines := []string{component.FitSpread(m.w, [2]string{title, m.cfg.Budget(len(seats)) + " "}, [2]string{title, ""})}
-	if a := m.cfg.SSHInfo; a != nil {
-		join := " " + t.Paint(style.Accent, a.Command)
-		key := t.Paint(style.Dim, " host key "+a.Fingerprint)
-		if component.Width(join)+component.Width(key) < m.w { // the host key fingerprint fits on the same line
-			join, key = join+" "+key, ""
-		}
-		lines = append(lines, join)
-		if key != "" {
-			lines = append(lines, key)
-		}
-	}
-	box := m.dialogs.View()
-	lines = lines[:max(0, min(len(lines), m.h-len(box)-1))]
-	height := m.h - len(lines) - len(box) - 1
+	dialogLines := m.dialogs.View()
+	available := m.h - len(dialogLines) - 1 // the rows above the dialog and the footer
+
+	lines := m.headerLines(countTaken(seats), len(seats))
+	lines = lines[:max(0, min(len(lines), available))]
+	height := available - len(lines)
+
 	details := m.detailLines(seats[m.cursor.At])
 	details = details[:min(len(details), max(2, height/2))]
-	rows := component.Table{Columns: columns, Cursor: m.cursor.At, Focus: true}
+	tb := component.Table{Columns: columns, Cursor: m.cursor.At, Focus: true}
 	for _, s := range seats {
-		rows.Rows = append(rows.Rows, m.seatCells(s))
+		tb.Rows = append(tb.Rows, m.seatCells(s))
 	}
-	table := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: box == nil}
-	shown := rows.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
-	lines = append(lines, table.Render(t, append(shown, details...), m.w, height)...)
-	lines = append(lines, box...)
+	table := tb.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
+	box := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: dialogLines == nil}
+
+	lines = append(lines, box.Render(t, append(table, details...), m.w, height)...)
+	lines = append(lines, dialogLines...)
 	lines = append(lines, m.footerLine())
 	return component.Finalize(t, lines, m.w, m.h)
+}
+
+// headerLines draws the title, and the SSH command that participants use to join.
+func (m *Model) headerLines(taken, seats int) []string {
+	t := m.cfg.Theme
+	title := " " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, seats)
+	title = component.FitSpread(m.w, [2]string{title, m.cfg.Budget(seats) + " "}, [2]string{title, ""})
+	info := m.cfg.SSHInfo
+	if info == nil {
+		return []string{title}
+	}
+	command := " " + t.Paint(style.Accent, info.Command)
+	hostKey := t.Paint(style.Dim, " host key "+info.Fingerprint)
+	if component.Width(command)+component.Width(hostKey) < m.w {
+		return []string{title, command + " " + hostKey}
+	}
+	return []string{title, command, hostKey}
 }
 
 // footerLine returns the status message, or else the keys. A dialog lists its own keys.

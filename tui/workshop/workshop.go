@@ -328,11 +328,17 @@ func (m *Model) openFaultMenu() tea.Cmd {
 // fitForecast omits the last paragraphs of a forecast if the confirmation dialog would be taller than
 // the screen.
 func (m *Model) fitForecast(paragraphs []string) []string {
-	unlimited := m.dialogs.Area
-	unlimited.H++
+	taller := m.dialogs.Area // an extra row reveals a dialog that would be cut
+	taller.H++
+	fits := func(text []string) bool {
+		confirm := dialog.Confirm{Question: dialog.Ask("", text...)}
+		return len(confirm.View(taller)) <= m.dialogs.H
+	}
+
 	text := paragraphs
-	for n := len(paragraphs) - 1; n > 0 && len((&dialog.Confirm{Question: dialog.Ask("", text...)}).View(unlimited)) > m.dialogs.H; n-- {
-		text = append(paragraphs[:n:n], "Enlarge the terminal to see "+textfmt.Count(len(paragraphs)-n, "more forecast")+".")
+	for n := len(paragraphs) - 1; n > 0 && !fits(text); n-- {
+		note := "Enlarge the terminal to see " + textfmt.Count(len(paragraphs)-n, "more forecast") + "."
+		text = append(paragraphs[:n:n], note)
 	}
 	return text
 }

@@ -289,12 +289,15 @@ func (m *model) updateRows() {
 	id := m.selectedClient().ID
 	filter := component.NewPattern(m.filter)
 	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(c adminapi.Connection) bool {
-		return m.view == consumerView && c.Subscriptions == 0 || m.view == producerView && c.Sent == 0 || !slices.ContainsFunc(searchFields(c), filter.Match)
+		return !m.isInView(c) || !slices.ContainsFunc(searchFields(c), filter.Match)
 	})
 	m.risky = 0
 	for _, c := range m.rows {
-		m.risky += min(1, len(c.RiskCodes()))
+		if len(c.RiskCodes()) > 0 {
+			m.risky++
+		}
 	}
+
 	if m.linked {
 		m.cursor.At = slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.Address == m.linkedAddress })
 		return
@@ -303,6 +306,17 @@ func (m *model) updateRows() {
 		m.cursor.At = i
 	}
 	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
+}
+
+// isInView reports whether the current view lists a client.
+func (m *model) isInView(c adminapi.Connection) bool {
+	switch m.view {
+	case consumerView:
+		return c.Subscriptions != 0
+	case producerView:
+		return c.Sent != 0
+	}
+	return true
 }
 
 // searchFields returns the texts that the filter searches.
@@ -324,21 +338,27 @@ func (m *model) selectedClient() (c adminapi.Connection) {
 
 // promptDisconnect asks how long to block reconnects, and then disconnects the selected client.
 func (m *model) promptDisconnect() tea.Cmd {
-	c, ctx, queues := m.selectedClient(), m.ctx, m.ctx.Queues
-	return ctx.OpenDialog(&dialog.Prompt{
+	c := m.selectedClient()
+	queues := m.ctx.Queues
+	submit := func(text string) tea.Cmd {
+		blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
+		if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {
+			return m.ctx.Status.Error(fmt.Sprintf("invalid duration %q: enter 0s to %s, such as 30s or 5m",
+				text, adminapi.MaxBlockDuration))
+		}
+		waiting := m.ctx.Status.Info("waiting for the leader" + m.ctx.Theme.Glyphs.Ellipsis)
+		disconnect := m.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
+			return disconnectMsg{name: clientName(c), err: queues.Disconnect(ctx, c.ID, blockFor)}
+		})
+		return tea.Batch(waiting, disconnect)
+	}
+	return m.ctx.OpenDialog(&dialog.Prompt{
 		Title: "disconnect " + clientName(c),
 		Input: dialog.NewInput("", 16),
-		Text:  fmt.Sprintf("The client's %s will be redelivered. Most clients reconnect immediately. To block reconnects, enter a duration such as 30s. Leave empty to allow them.", textfmt.Count(c.Unacked, "unacknowledged message")),
-		OnSubmit: func(text string) tea.Cmd {
-			blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
-			if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {
-				return ctx.Status.Error(fmt.Sprintf("invalid duration %q: enter 0s to %s, such as 30s or 5m",
-					text, adminapi.MaxBlockDuration))
-			}
-			return tea.Batch(ctx.Status.Info("waiting for the leader"+ctx.Theme.Glyphs.Ellipsis), ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
-				return disconnectMsg{clientName(c), queues.Disconnect(ctx, c.ID, blockFor)}
-			}))
-		},
+		Text: "The client's " + textfmt.Count(c.Unacked, "unacknowledged message") + " will be redelivered. " +
+			"Most clients reconnect immediately. " +
+			"To block reconnects, enter a duration such as 30s. Leave empty to allow them.",
+		OnSubmit: submit,
 	})
 }
 

@@ -14,8 +14,7 @@ import (
 // View implements [tea.Model].
 func (m *model) View() string {
 	t := m.ctx.Theme
-	w := m.ctx.W
-	h := m.ctx.H
+	w, h := m.ctx.W, m.ctx.H
 	box := component.Box{Title: t.Paint(style.Strong, "clients"), Focus: true}
 	if m.view == consumerView || m.view == producerView {
 		box.Title = t.Paint(style.Strong, m.view+"s")
@@ -27,19 +26,22 @@ func (m *model) View() string {
 		box.Title += t.Paint(style.Accent, "  /"+m.filter)
 	}
 	if text := m.placeholder(); text != "" {
-		return page.JoinLines(box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h))
+		lines := append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...)
+		return page.JoinLines(box.Render(t, lines, w, h))
 	}
+
 	box.Right = component.Grouped(uint64(len(m.rows))) + " listed"
 	if m.risky > 0 {
-		box.Right += t.Paint(style.Warn, fmt.Sprintf(", %s with risky settings", component.Grouped(uint64(m.risky))))
+		box.Right += t.Paint(style.Warn, ", "+component.Grouped(uint64(m.risky))+" with risky settings")
 	}
-	age := m.reload.AgeNote(t, m.ctx.Live.At)
-	if age != "" {
+	if age := m.reload.AgeNote(t, m.ctx.Live.At); age != "" {
 		box.Title += "  " + age
 	}
+
 	details := m.renderDetails(t, w-4)
-	rows := min(len(m.rows)+1, max(2, h/4, h-2-len(details)))
-	return page.JoinLines(box.Render(t, append(m.renderTable(t, w-2, rows), details...), w, h))
+	available := max(2, h/4, h-2-len(details))
+	table := m.renderTable(t, w-2, min(len(m.rows)+1, available))
+	return page.JoinLines(box.Render(t, append(table, details...), w, h))
 }
 
 // placeholder returns the text that replaces an empty table, or "" if there are rows.
@@ -126,30 +128,35 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 		return []string{"", t.Paint(style.Dim, "  no client is selected")}
 	}
 	c := m.selectedClient()
-	facts := []string{"", fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Address, c.Since.Format("15:04:05")),
-		fmt.Sprintf("  received %s   sent %s", component.Grouped(c.Delivered), component.Grouped(c.Sent))}
-	if a := c.Activity; c.Sent > 0 {
-		if a.Unconfirmed > 0 {
-			facts[2] += " (" + component.Grouped(a.Unconfirmed) + " unconfirmed)"
-		}
-		facts[2] = component.Cut(facts[2]+" to "+component.Clean(strings.Join(a.SendsTo, ", ")), w, t.Glyphs.Ellipsis)
-	}
+	connection := fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Address, c.Since.Format("15:04:05"))
 	if c.Unread > 0 {
-		facts[1] += "   unread " + component.Bytes(float64(c.Unread))
+		connection += "   unread " + component.Bytes(float64(c.Unread))
 	}
+	traffic := fmt.Sprintf("  received %s   sent %s", component.Grouped(c.Delivered), component.Grouped(c.Sent))
+	if c.Sent > 0 {
+		if c.Activity.Unconfirmed > 0 {
+			traffic += " (" + component.Grouped(c.Activity.Unconfirmed) + " unconfirmed)"
+		}
+		destinations := component.Clean(strings.Join(c.Activity.SendsTo, ", "))
+		traffic = component.Cut(traffic+" to "+destinations, w, t.Glyphs.Ellipsis)
+	}
+	facts := []string{"", connection, traffic}
 	if c.Symptom != "" {
 		facts = append(facts, t.Paint(style.Warn, "  ! problem: "+c.Symptom))
 	}
+
 	var risks []string
 	for _, r := range c.Risks() {
 		head := "  " + t.Paint(style.Warn, "! "+component.Pad(r.Code, 19))
-		if line := head + r.Explanation + " " + r.Remedy; component.Width(line) <= w {
+		line := head + r.Explanation + " " + r.Remedy
+		if component.Width(line) <= w {
 			risks = append(risks, line)
 		} else {
 			risks = append(risks, head+r.Explanation, "    "+t.Paint(style.Dim, "remedy: ")+r.Remedy)
 		}
 	}
-	return slices.Concat(facts, consumerLines(t, c, w, min(5, max(1, m.ctx.H-12-len(risks)))), risks)
+	consumerRows := min(5, max(1, m.ctx.H-12-len(risks)))
+	return slices.Concat(facts, consumerLines(t, c, w, consumerRows), risks)
 }
 
 // consumerLines describes up to limit of the client's consumers.

@@ -40,32 +40,42 @@ func memberRows(s *data.Snapshot) []row {
 func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
 	all := memberRows(f.Snap)
-	members := min(max(len(all), 2)+3, f.H)
+	membersHeight := min(max(len(all), 2)+3, f.H)
 	if f.Small() {
-		return append(v.renderMembers(all, f.W, members), v.renderChecklist(v.checklistLines(f.W), f.W, f.H-members)...)
+		members := v.renderMembers(all, f.W, membersHeight)
+		checklist := v.renderChecklist(v.checklistLines(f.W), f.W, f.H-membersHeight)
+		return append(members, checklist...)
 	}
-	members = min(members, f.H*2/5)
-	rest := f.H - members
-	decision := 9
-	events := 0
+
+	membersHeight = min(membersHeight, f.H*2/5)
+	rest := f.H - membersHeight
+	decisionHeight := 9
 	if f.H >= 30 || f.Snap.Tree.Foreign {
-		decision = 13
+		decisionHeight = 13
 	}
-	if rest-decision >= 15 {
-		events = (rest - decision) / 2
+	eventsHeight := 0
+	if rest-decisionHeight >= 15 {
+		eventsHeight = (rest - decisionHeight) / 2
 	}
-	rest -= events
+	rest -= eventsHeight
 
 	// The checklist pane grows to fit its text. The epoch table gets the remaining rows.
-	left := f.W * 3 / 5
-	right := f.W - left
-	lines := v.checklistLines(left)
-	checklist := upperPaneHeight(max(decision, len(lines)+2), rest)
-	decision = upperPaneHeight(decision, rest)
-	columns := component.JoinHorizontal([]int{left, right},
-		append(v.renderChecklist(lines, left, checklist), v.renderEpochs(left, rest-checklist)...),
-		append(v.renderDecision(all, right, decision), v.renderServers(right, rest-decision)...))
-	return slices.Concat(v.renderMembers(all, f.W, members), columns, v.renderEvents(f.W, events))
+	leftWidth := f.W * 3 / 5
+	lines := v.checklistLines(leftWidth)
+	checklistHeight := upperPaneHeight(max(decisionHeight, len(lines)+2), rest)
+	left := v.renderChecklist(lines, leftWidth, checklistHeight)
+	left = append(left, v.renderEpochs(leftWidth, rest-checklistHeight)...)
+
+	rightWidth := f.W - leftWidth
+	decisionHeight = upperPaneHeight(decisionHeight, rest)
+	right := v.renderDecision(all, rightWidth, decisionHeight)
+	right = append(right, v.renderServers(rightWidth, rest-decisionHeight)...)
+
+	return slices.Concat(
+		v.renderMembers(all, f.W, membersHeight),
+		component.JoinHorizontal([]int{leftWidth, rightWidth}, left, right),
+		v.renderEvents(f.W, eventsHeight),
+	)
 }
 
 // upperPaneHeight returns the height of the upper of two stacked panes. The upper pane gets the total
@@ -89,60 +99,92 @@ func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 // minStateWidth is the width of the longest common state, "FOLLOWER catching up", with its symbol.
 const minStateWidth = 22
 
+// renderMembers draws the pane with the members of the election group.
 func (v view) renderMembers(all []row, w, h int) []string {
-	tr := v.s.Tree
-	phase := cmp.Or(tr.Phase, "no election yet")
-	placeholder := "no members are registered"
-	if tr.Derived || tr.Error != "" {
-		phase = cmp.Or(tr.Phase, "phase unknown")
-		placeholder = "the members are unknown without a connection to ZooKeeper"
-	}
-	title := v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tr.Epoch, phase))
-	if tr.Foreign {
-		title = v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.AccentBadge, " ActiveMQ cluster, read-only ")
-	}
-	if tr.Leader != "" {
-		title += " " + v.t.Paint(style.Dim, tr.Leader)
-	}
-	right := ""
+	tree := &v.s.Tree
+	box := component.Box{Title: v.membersTitle(), Focus: true}
 	switch {
-	case tr.Error != "":
-		right = v.t.Paint(style.Bad, "as of "+tr.At.Format("15:04:05")+": "+component.Cut(tr.Error, 50, v.t.Glyphs.Ellipsis))
-	case tr.Derived:
-		right = v.t.Paint(style.Dim, "reported by the nodes")
+	case tree.Error != "":
+		cause := component.Cut(tree.Error, 50, v.t.Glyphs.Ellipsis)
+		box.Right = v.t.Paint(style.Bad, "as of "+tree.At.Format("15:04:05")+": "+cause)
+	case tree.Derived:
+		box.Right = v.t.Paint(style.Dim, "reported by the nodes")
 	}
+
+	if len(all) == 0 {
+		text := "no members are registered"
+		if tree.Derived || tree.Error != "" {
+			text = "the members are unknown without a connection to ZooKeeper"
+		}
+		return box.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, text), w-2)}, w, h)
+	}
+
+	if !tree.Foreign {
+		box.Footer = v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s",
+			v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tree.SessionMS)/1000))
+	}
+	tb := v.memberTable(all, w)
+	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+}
+
+// membersTitle names the ZooKeeper path, the epoch, the phase and the leader.
+func (v view) membersTitle() string {
+	tree := &v.s.Tree
+	phase := cmp.Or(tree.Phase, "no election yet")
+	if tree.Derived || tree.Error != "" {
+		phase = cmp.Or(tree.Phase, "phase unknown")
+	}
+	title := v.paintTitle(cmp.Or(tree.Path, "–"))
+	if tree.Foreign {
+		title += v.t.Paint(style.AccentBadge, " ActiveMQ cluster, read-only ")
+	} else {
+		title += v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tree.Epoch, phase))
+	}
+	if tree.Leader != "" {
+		title += " " + v.t.Paint(style.Dim, tree.Leader)
+	}
+	return title
+}
+
+// memberTable returns the table of members, with the columns that fit into a pane of w cells.
+func (v view) memberTable(all []row, w int) component.Table {
+	const stateColumn, epochColumn, firstSessionColumn = 1, 3, 6
 	tb := component.Table{
-		Columns: []component.Column{page.NodeColumn(v.s), {Title: "STATE"}, {Title: "LOG POSITION", Width: 13, Right: true},
-			{Title: "EPOCH", Width: 5, Right: true}, {Title: "SEALED", Width: 6, Right: true}, {Title: "SUSPECTS", Width: 8, Right: true},
-			znodeColumn(all), {Title: "SESSION", Width: 16}, {Title: "WEIGHT", Width: 6, Right: true}},
+		Columns: []component.Column{
+			page.NodeColumn(v.s),
+			{Title: "STATE"},
+			{Title: "LOG POSITION", Width: 13, Right: true},
+			{Title: "EPOCH", Width: 5, Right: true},
+			{Title: "SEALED", Width: 6, Right: true},
+			{Title: "SUSPECTS", Width: 8, Right: true},
+			znodeColumn(all),
+			{Title: "SESSION", Width: 16},
+			{Title: "WEIGHT", Width: 6, Right: true},
+		},
 		Cursor: min(v.cursor.At, len(all)-1),
 		Focus:  true,
-		Dim:    tr.Error != "",
+		Dim:    v.s.Tree.Error != "",
 	}
 	for _, r := range all {
 		tb.Rows = append(tb.Rows, v.memberRow(r))
 	}
-	for !tr.Foreign && len(tb.Columns) > 3 && tb.Widths(w - 2)[1] < minStateWidth {
+
+	if v.s.Tree.Foreign { // ActiveMQ has no epochs, so drop those columns
+		tb.Columns[0] = component.Column{Title: "MEMBER", Width: 12}
+		tb.Columns = slices.Delete(tb.Columns, epochColumn, firstSessionColumn)
+		for i := range tb.Rows {
+			tb.Rows[i] = slices.Delete(tb.Rows[i], epochColumn, firstSessionColumn)
+		}
+		return tb
+	}
+	for len(tb.Columns) > epochColumn && tb.Widths(w - 2)[stateColumn] < minStateWidth {
 		tb.Columns = tb.Columns[:len(tb.Columns)-1]
 	}
-	if tr.Foreign { // ActiveMQ has no epochs, so drop those columns
-		tb.Columns = append([]component.Column{{Title: "MEMBER", Width: 12}}, tb.Columns[1], tb.Columns[2], tb.Columns[6], tb.Columns[7], tb.Columns[8])
-		for i, r := range tb.Rows {
-			tb.Rows[i] = append(append([]string{}, r[:3]...), r[6:]...)
-		}
-	} else if w >= 132 { // put the spare width into an empty last column
-		tb.Columns[1].Width = 32
+	if w >= 132 { // put the spare width into an empty last column
+		tb.Columns[stateColumn].Width = 32
 		tb.Columns = append(tb.Columns, component.Column{})
 	}
-	box := component.Box{Title: title, Right: right, Focus: true}
-	if len(all) == 0 {
-		return box.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, placeholder), w-2)}, w, h)
-	}
-	if !tr.Foreign {
-		box.Footer = v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s",
-			v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tr.SessionMS)/1000))
-	}
-	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return tb
 }
 
 // znodeNumber returns the sequence number of a member's znode without leading zeros.
@@ -159,30 +201,14 @@ func znodeColumn(all []row) component.Column {
 	return c
 }
 
+// memberRow returns the cells of a member. A node without a session has only the first three.
 func (v view) memberRow(r row) []string {
-	word := v.t.Paint(style.Bad, v.t.Glyphs.Down+" no session")
-	switch n := v.s.NodeByID(r.node); {
-	case n != nil && (r.member != nil || n.State.Leads() || n.State.Follows()):
-		g, role := page.StateStyle(v.t, n.State)
-		text := n.StateText()
-		switch {
-		case r.member == nil && n.State != data.StateStaleLeader: // the node is running without a ZooKeeper session
-			text = n.State.Label() + " no session"
-			role = style.Warn
-		case n.ID == v.s.Tree.Leader && !n.State.Leads() && n.State != data.StateElected:
-			text += " " + v.t.Glyphs.Vote + " elected"
-		}
-		word = v.t.Paint(role, g+" "+text)
-	case r.member != nil && v.s.Tree.Foreign:
-		word = v.activeMQRole(r.member)
-	case r.member != nil:
-		word = v.t.Paint(style.Warn, v.t.Glyphs.Unknown+" "+cmp.Or(r.member.State, "–"))
-	}
-	if r.member == nil {
-		return []string{r.node, word, v.formatLogEnd(r.node)}
-	}
-	m := r.member
+	state := v.memberState(r)
 	position := v.formatLogEnd(r.node)
+	m := r.member
+	if m == nil {
+		return []string{r.node, state, position}
+	}
 	if m.Position >= 0 { // prefer the position published for the election
 		position = component.Grouped(uint64(m.Position))
 	}
@@ -195,7 +221,7 @@ func (v view) memberRow(r row) []string {
 	}
 	return []string{
 		m.Node,
-		word,
+		state,
 		position,
 		formatEpoch(m.Epoch),
 		formatEpoch(m.Sealed),
@@ -204,6 +230,32 @@ func (v view) memberRow(r row) []string {
 		m.Session,
 		strconv.Itoa(m.Weight),
 	}
+}
+
+// memberState returns the STATE cell. It prefers the node's own status to its znode.
+func (v view) memberState(r row) string {
+	n := v.s.NodeByID(r.node)
+	hasSession := r.member != nil
+	hasRole := n != nil && (n.State.Leads() || n.State.Follows())
+	switch {
+	case !hasSession && !hasRole:
+		return v.t.Paint(style.Bad, v.t.Glyphs.Down+" no session")
+	case n == nil && v.s.Tree.Foreign:
+		return v.activeMQRole(r.member)
+	case n == nil:
+		return v.t.Paint(style.Warn, v.t.Glyphs.Unknown+" "+cmp.Or(r.member.State, "–"))
+	}
+
+	glyph, role := page.StateStyle(v.t, n.State)
+	text := n.StateText()
+	switch {
+	case !hasSession && n.State != data.StateStaleLeader:
+		text = n.State.Label() + " no session"
+		role = style.Warn
+	case n.ID == v.s.Tree.Leader && !n.State.Leads() && n.State != data.StateElected:
+		text += " " + v.t.Glyphs.Vote + " elected"
+	}
+	return v.t.Paint(role, glyph+" "+text)
 }
 
 // formatLogEnd formats the node's last log position. It appends "?" if the value is stale.
@@ -243,17 +295,36 @@ func formatEpoch(n uint64) string {
 
 // renderChecklist draws the pane that explains why the leader was elected or why none exists.
 func (v view) renderChecklist(lines []string, w, h int) []string {
+	leader := v.s.LeaderNode()
+	blockedStates := []data.State{data.StateNoQuorum, data.StateStalled, data.StateHalted}
 	title, role := "why is there no leader?", style.Bad
-	if v.s.Tree.Foreign {
+	switch {
+	case v.s.Tree.Foreign:
 		title, role = "is there a master?", style.Text
-	} else if v.s.Health == data.HealthUndetermined {
+	case v.s.Health == data.HealthUndetermined:
 		title, role = "is there a leader?", style.Warn
-	} else if l := v.s.LeaderNode(); isServing(l) {
-		title, role = "why is "+l.ID+" the leader?", style.Text
-	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateStalled || l.State == data.StateHalted) {
-		title = "why is " + l.ID + " not serving?"
+	case isServing(leader):
+		title, role = "why is "+leader.ID+" the leader?", style.Text
+	case leader != nil && slices.Contains(blockedStates, leader.State):
+		title = "why is " + leader.ID + " not serving?"
 	}
-	return component.Box{Title: v.paintTitle(title), Alarm: role, Pad: true}.Render(v.t, lines, w, h)
+	box := component.Box{Title: v.paintTitle(title), Alarm: role, Pad: true}
+	return box.Render(v.t, lines, w, h)
+}
+
+// znodeContent is the part of a member's znode that the screen shows.
+type znodeContent struct {
+	Node     string `json:"node"`
+	Position int64  `json:"position"`
+	Weight   int    `json:"weight"`
+	Elected  string `json:"elected"`
+	Address  string `json:"address"`
+	Epoch    uint64 `json:"epoch"`
+	Sealed   uint64 `json:"sealed"`
+	Suspect  uint64 `json:"suspect"`
+	State    string `json:"state"`
+	Clients  string `json:"clients"`
+	Admin    string `json:"admin"`
 }
 
 func isServing(leader *data.Node) bool {
@@ -352,29 +423,35 @@ func (v view) renderDecision(all []row, w, h int) []string {
 	return box.Render(v.t, lines, w, h)
 }
 
+// renderZnode draws the znode of the selected member as JSON.
 func (v view) renderZnode(all []row, w, h int) []string {
 	box := component.Box{Title: v.paintTitle("znode"), Pad: true, Footer: v.t.Paint(style.Dim, "v election result")}
 	if v.cursor.At == page.NoRow {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no member is selected")}, w, h)
 	}
-	if len(all) == 0 || all[min(v.cursor.At, len(all)-1)].member == nil {
+	var m *data.Member
+	if len(all) > 0 {
+		m = all[min(v.cursor.At, len(all)-1)].member
+	}
+	if m == nil {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no znode: the node has no session")}, w, h)
 	}
-	m := all[min(v.cursor.At, len(all)-1)].member
+
 	box.Title = v.paintTitle("znode " + m.Eid)
-	b, err := json.MarshalIndent(struct {
-		Node     string `json:"node"`
-		Position int64  `json:"position"`
-		Weight   int    `json:"weight"`
-		Elected  string `json:"elected"`
-		Address  string `json:"address"`
-		Epoch    uint64 `json:"epoch"`
-		Sealed   uint64 `json:"sealed"`
-		Suspect  uint64 `json:"suspect"`
-		State    string `json:"state"`
-		Clients  string `json:"clients"`
-		Admin    string `json:"admin"`
-	}{m.Node, m.Position, m.Weight, m.Elected, m.Address, m.Epoch, m.Sealed, m.Suspect, m.State, m.Clients, m.Admin}, "", " ")
+	content := znodeContent{
+		Node:     m.Node,
+		Position: m.Position,
+		Weight:   m.Weight,
+		Elected:  m.Elected,
+		Address:  m.Address,
+		Epoch:    m.Epoch,
+		Sealed:   m.Sealed,
+		Suspect:  m.Suspect,
+		State:    m.State,
+		Clients:  m.Clients,
+		Admin:    m.Admin,
+	}
+	b, err := json.MarshalIndent(content, "", " ")
 	if err != nil {
 		return box.Render(v.t, []string{err.Error()}, w, h)
 	}
@@ -432,7 +509,20 @@ func (v view) renderEvents(w, h int) []string {
 	return box.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
 }
 
+// renderServers draws the pane with the ZooKeeper servers.
 func (v view) renderServers(w, h int) []string {
+	host := ""
+	if w < 60 { // omit the common host name, so that the ports stay visible
+		host = sharedHost(v.s.Servers)
+	}
+	box := component.Box{Title: v.paintTitle("zookeeper servers")}
+	if host != "" {
+		box.Title += v.t.Paint(style.Dim, "  at "+host)
+	}
+	if len(v.s.Servers) == 0 {
+		return box.Render(v.t, []string{v.t.Paint(style.Dim, "  server addresses unknown")}, w, h)
+	}
+
 	tb := component.Table{
 		Columns: []component.Column{
 			{Title: "SERVER"},
@@ -443,36 +533,26 @@ func (v view) renderServers(w, h int) []string {
 		},
 		Cursor: -1,
 	}
-	host := ""
-	title := v.paintTitle("zookeeper servers")
-	if w < 60 { // omit the common host name, so that the ports stay visible
-		host = sharedHost(v.s.Servers)
-	}
-	if host != "" {
-		title += v.t.Paint(style.Dim, "  at "+host)
-	}
 	for _, z := range v.s.Servers {
-		mode, role := z.Mode, style.Text
+		var mode, connections, znodes, latency string
 		switch {
 		case z.Error != "":
-			mode, role = v.t.Glyphs.Down+" down", style.Bad
+			mode = v.t.Paint(style.Bad, v.t.Glyphs.Down+" down")
 		case z.At.IsZero():
-			mode, role = v.t.Glyphs.Starting+" checking", style.Dim
+			mode = v.t.Paint(style.Dim, v.t.Glyphs.Starting+" checking")
+		default:
+			mode = v.t.Paint(style.Text, z.Mode)
+			connections = strconv.Itoa(z.Connections)
+			znodes = strconv.Itoa(z.NodeCount)
+			latency = latencyText(z.Took)
 		}
-		cells := []string{strings.TrimPrefix(z.Address, host), v.t.Paint(role, mode), "", "", ""}
-		if z.Error == "" && !z.At.IsZero() {
-			cells[2], cells[3], cells[4] = strconv.Itoa(z.Connections), strconv.Itoa(z.NodeCount), latencyText(z.Took)
-		}
-		for len(tb.Columns) > 2 && tb.Widths(w - 2)[0] < component.Width(cells[0]) { // drop columns until the address fits
+		address := strings.TrimPrefix(z.Address, host)
+		for len(tb.Columns) > 2 && tb.Widths(w - 2)[0] < component.Width(address) { // drop columns until the address fits
 			tb.Columns = tb.Columns[:len(tb.Columns)-1]
 		}
-		tb.Rows = append(tb.Rows, cells)
+		tb.Rows = append(tb.Rows, []string{address, mode, connections, znodes, latency})
 	}
-	lines := tb.Render(v.t, w-2, h-2)
-	if len(tb.Rows) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "  server addresses unknown")}
-	}
-	return component.Box{Title: title}.Render(v.t, lines, w, h)
+	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
 func latencyText(d time.Duration) string {

@@ -87,23 +87,27 @@ func (v view) clientTable(cursor, w, h int) []string {
 func (v view) renderClientDetails(cursor int) []string {
 	title := v.t.Paint(style.Strong, fmt.Sprintf("clients in failover #%d", v.r.ID)) + "  " + v.clientSummary()
 	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "←→ other failovers  esc back")}
-	i := v.r.Clients
-	if i == nil {
+	impact := v.r.Clients
+	if impact == nil {
 		return box.Render(v.t, nil, v.W, v.H)
 	}
 	details := []string{""}
-	for _, note := range i.Caveats() {
+	for _, note := range impact.Caveats() {
 		details = append(details, component.Paragraph(v.t, style.Dim, "  ", note, v.W-6)...)
 	}
-	if len(i.Clients) == 0 {
+	if len(impact.Clients) == 0 {
 		return box.Render(v.t, details, v.W, v.H)
 	}
-	cursor = min(cursor, len(i.Clients)-1)
-	for _, fact := range explainClient(i.Clients[cursor], v.r) {
-		details = append(details, component.WrapHanging("  "+v.t.Paint(style.Dim, component.Pad(fact[0], 13)), component.Cut(fact[1], 2*v.W, v.t.Glyphs.Ellipsis), v.W-4)...)
+
+	cursor = min(cursor, len(impact.Clients)-1)
+	for _, fact := range explainClient(impact.Clients[cursor], v.r) {
+		label := "  " + v.t.Paint(style.Dim, component.Pad(fact[0], 13))
+		text := component.Cut(fact[1], 2*v.W, v.t.Glyphs.Ellipsis)
+		details = append(details, component.WrapHanging(label, text, v.W-4)...)
 	}
-	rows := min(len(i.Clients)+1, max(v.H/3, v.H-2-len(details)))
-	return box.Render(v.t, append(v.clientTable(cursor, v.W-2, rows), details...), v.W, v.H)
+	available := max(v.H/3, v.H-2-len(details))
+	table := v.clientTable(cursor, v.W-2, min(len(impact.Clients)+1, available))
+	return box.Render(v.t, append(table, details...), v.W, v.H)
 }
 
 // explainClient returns the labels and texts that describe one client's results.

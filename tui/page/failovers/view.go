@@ -62,27 +62,36 @@ func (v view) renderWithClients() []string {
 	out := v.renderPhases(v.W, 9)
 	clients := v.r.Clients.Clients
 	if v.H >= 30 {
-		out = append(out, v.renderClientPane(v.W, min(len(clients)+borderAndHeader, v.H-len(out)-14))...)
+		pane := min(len(clients)+borderAndHeader, v.H-len(out)-14)
+		out = append(out, v.renderClientPane(v.W, pane)...)
 		return append(out, v.renderBelowPhases(v.H-len(out))...)
 	}
+
 	var counts []string
-	if l := v.s.Ledger; l.OK && !v.Small() {
-		line := fmt.Sprintf("confirmed %s  received %s  in doubt %s  lost %s", component.Grouped(l.Receipted), component.Grouped(l.Received), component.Grouped(l.InDoubt), v.lostText())
-		line = component.Fit(v.W-4, line+"  duplicates "+component.Grouped(l.Duplicates), line)
-		counts = component.Box{
-			Title: v.t.Paint(style.Strong, "message counts"),
-			Pad:   true,
-		}.Render(v.t, []string{line}, v.W, 3)
+	if v.s.Ledger.OK && !v.Small() {
+		counts = v.renderBriefCounts()
 	}
-	if i := slices.IndexFunc(clients, func(c failover.ClientImpact) bool { return c.Load }); i >= 0 {
-		clients = clients[:i]
+	firstLoadClient := slices.IndexFunc(clients, func(c failover.ClientImpact) bool { return c.Load })
+	if firstLoadClient >= 0 {
+		clients = clients[:firstLoadClient]
 	}
 	rest := v.H - len(out) - len(counts)
 	pane := len(clients) + borderAndHeader
 	if rest-pane < 3 { // the explanation does not fit
 		pane = rest
 	}
-	return slices.Concat(out, v.renderClientPane(v.W, pane), counts, v.renderReasons(v.reasonLines(v.W), v.W, rest-pane))
+	reasons := v.renderReasons(v.reasonLines(v.W), v.W, rest-pane)
+	return slices.Concat(out, v.renderClientPane(v.W, pane), counts, reasons)
+}
+
+// renderBriefCounts draws a pane with the message counts in one line.
+func (v view) renderBriefCounts() []string {
+	l := v.s.Ledger
+	line := fmt.Sprintf("confirmed %s  received %s  in doubt %s  lost %s",
+		component.Grouped(l.Receipted), component.Grouped(l.Received), component.Grouped(l.InDoubt), v.lostText())
+	line = component.Fit(v.W-4, line+"  duplicates "+component.Grouped(l.Duplicates), line)
+	box := component.Box{Title: v.t.Paint(style.Strong, "message counts"), Pad: true}
+	return box.Render(v.t, []string{line}, v.W, 3)
 }
 
 // renderBelowPhases draws the remaining panes in the given number of rows.
@@ -142,70 +151,102 @@ type view struct {
 
 // renderPhases draws the pane with the waterfall chart and the outcome of the failover.
 func (v view) renderPhases(w, h int) []string {
-	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.n)) + "  " + v.r.Cause + v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
-	right := v.t.Paint(style.Strong, v.rep.Outcome)
+	name := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.n))
+	at := v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
+	box := component.Box{Title: name + "  " + v.r.Cause + at, Focus: !v.embedded}
+
+	outcome := v.t.Paint(style.Strong, v.rep.Outcome)
 	if !v.r.Served() {
-		right = v.t.Paint(style.Accent, v.rep.Outcome)
+		outcome = v.t.Paint(style.Accent, v.rep.Outcome)
 	}
 	lines := v.waterfallRows(w - 2)
-	to := cmp.Or(v.r.LeaderAfter, v.t.Glyphs.Ellipsis)
-	leaders := " " + cmp.Or(v.r.LeaderBefore, "–") + " " + v.t.Glyphs.Arrow + " " + v.t.Paint(style.Good, to) + fmt.Sprintf("   epoch %d", v.r.EpochBefore)
-	if v.r.Epoch != 0 {
-		leaders += fmt.Sprintf(" %s %d", v.t.Glyphs.Arrow, v.r.Epoch)
+	fitsInBorder := component.Width(box.Title)+component.Width(outcome)+11 <= w
+	if fitsInBorder {
+		box.Right = outcome
+		lines = append(lines, "")
+	} else {
+		lines = append(lines, " "+outcome)
 	}
-	redundant := ""
-	if v.rep.RedundantMS != nil {
-		redundant = fmt.Sprintf("follower in sync after %.0f ms ", *v.rep.RedundantMS)
-	}
-	below := ""
-	if component.Width(title)+component.Width(right)+11 > w { // the outcome does not fit into the top border
-		below, right = " "+right, ""
-	}
-	lines = append(lines, below, component.FitSpread(w-2, [2]string{leaders, v.t.Paint(style.Dim, redundant)}, [2]string{leaders, ""}))
-	box := component.Box{Title: title, Right: right, Focus: !v.embedded}
-	if summary := v.clientSummary(); summary != "" && !v.embedded && !(hasApplicationClients(v.r.Clients) && v.H >= clientPaneHeight) {
+	lines = append(lines, v.leaderChangeLine(w-2))
+
+	hasClientPane := hasApplicationClients(v.r.Clients) && v.H >= clientPaneHeight
+	summary := v.clientSummary()
+	if summary != "" && !v.embedded && !hasClientPane {
 		box.Footer = v.t.Paint(style.Dim, "clients: ") + summary
 	}
 	return box.Render(v.t, lines, w, h)
 }
 
+// leaderChangeLine names the old and the new leader and epoch. If w cells suffice, it also says when a
+// follower was in sync again.
+func (v view) leaderChangeLine(w int) string {
+	arrow := v.t.Glyphs.Arrow
+	from := cmp.Or(v.r.LeaderBefore, "–")
+	to := v.t.Paint(style.Good, cmp.Or(v.r.LeaderAfter, v.t.Glyphs.Ellipsis))
+	change := fmt.Sprintf(" %s %s %s   epoch %d", from, arrow, to, v.r.EpochBefore)
+	if v.r.Epoch != 0 {
+		change += fmt.Sprintf(" %s %d", arrow, v.r.Epoch)
+	}
+	redundant := ""
+	if v.rep.RedundantMS != nil {
+		redundant = fmt.Sprintf("follower in sync after %.0f ms ", *v.rep.RedundantMS)
+	}
+	return component.FitSpread(w, [2]string{change, v.t.Paint(style.Dim, redundant)}, [2]string{change, ""})
+}
+
 // waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.
 func (v view) waterfallRows(w int) []string {
-	const name, took, since = 16, 12, 11
-	bar := max(4, w-name-took-since-3)
+	const nameWidth, tookWidth, sinceWidth = 13, 12, 11
+	barWidth := max(4, w-nameWidth-tookWidth-sinceWidth-6)
 	total := v.chartMillis()
 	running := v.r.Running()
+
 	var lines []string
-	before := 0.0
+	start := 0.0 // start and end of a phase, in milliseconds since the fault
 	for i, p := range v.rep.Phases {
-		at := before
-		length := ""
-		mark := v.t.Glyphs.OK
-		fill := v.t.Glyphs.Block
-		stamp := ""
+		name := component.Pad(p.Name, nameWidth)
+		var end float64
+		var mark, fill, took, since string
 		switch {
 		case p.AtMS != nil:
-			at, length, stamp = *p.AtMS, "+"+textfmt.DurationMillis(*p.TookMS), textfmt.DurationMillis(*p.AtMS)
+			end = *p.AtMS
+			mark = v.t.Glyphs.OK
+			fill = v.t.Glyphs.Block
+			took = "+" + textfmt.DurationMillis(*p.TookMS)
+			since = textfmt.DurationMillis(end)
 		case i == running:
-			at, length, mark, fill = total, textfmt.DurationMillis(total-before)+v.t.Glyphs.Ellipsis, v.t.Glyphs.Timer, "."
-			if !v.t.ASCII {
-				fill = "▒"
+			end = total
+			mark = v.t.Glyphs.Timer
+			fill = "▒"
+			if v.t.ASCII {
+				fill = "."
 			}
+			took = textfmt.DurationMillis(total-start) + v.t.Glyphs.Ellipsis
 		default:
-			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+component.Pad(p.Name, name-3)+component.PadLeft(v.missingPhaseText(i), took)))
+			missing := component.PadLeft(v.missingPhaseText(i), tookWidth)
+			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+name+missing))
 			continue
 		}
-		label := v.t.Paint(style.Accent, mark) + " " + component.Pad(p.Name, name-3)
-		times := component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since))
+
+		label := v.t.Paint(style.Accent, mark) + " " + name
+		times := component.PadLeft(took, tookWidth) + v.t.Paint(style.Dim, component.PadLeft(since, sinceWidth))
 		line := " " + label + times + "  "
-		if from, to := int(before/total*float64(bar)), int(at/total*float64(bar)); at <= total {
-			from = min(from, bar-1)
-			line += component.Fill("", from) + v.t.Paint(style.Accent, strings.Repeat(fill, min(max(to-from, 1), bar-from)))
+		if end <= total {
+			line += v.waterfallBar(fill, start/total, end/total, barWidth)
 		}
-		before = max(before, at)
 		lines = append(lines, line)
+		start = max(start, end)
 	}
 	return lines
+}
+
+// waterfallBar draws a bar of at least one cell in a chart of w cells. Its start and end are fractions
+// of the chart's width.
+func (v view) waterfallBar(fill string, start, end float64, w int) string {
+	from := min(int(start*float64(w)), w-1)
+	to := int(end * float64(w))
+	length := min(max(to-from, 1), w-from)
+	return component.Fill("", from) + v.t.Paint(style.Accent, strings.Repeat(fill, length))
 }
 
 // chartMillis returns the duration that the waterfall chart covers, in milliseconds.
@@ -337,6 +378,7 @@ func (v view) renderReasons(lines []string, w, h int) []string {
 	return box.Render(v.t, component.Scrolled(v.scroll, lines, h-2), w, h)
 }
 
+// renderTimeline draws the events around the fault, with their times relative to it.
 func (v view) renderTimeline(w, h int) []string {
 	if h < 3 {
 		return nil
@@ -349,10 +391,12 @@ func (v view) renderTimeline(w, h int) []string {
 		}
 		sign := "+"
 		if d < 0 {
-			sign, d = "-", -d
+			sign = "-"
 		}
-		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(d)), 12)) + "  " + component.Pad(e.Node, 9) + " "
+		offset := fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(d.Abs()))
+		head := v.t.Paint(style.Dim, component.PadLeft(offset, 12)) + "  " + component.Pad(e.Node, 9) + " "
 		lines = append(lines, component.WrapHanging(head, e.Text, w-3)...)
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}.Render(v.t, lines, w, h)
+	box := component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}
+	return box.Render(v.t, lines, w, h)
 }

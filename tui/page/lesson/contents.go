@@ -32,9 +32,11 @@ func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 
 // nextLesson returns the next available lesson that the user has not passed yet.
 func nextLesson(l *data.Lesson) (lesson.CatalogEntry, bool) {
-	from := 1 + slices.IndexFunc(l.Book, func(e lesson.CatalogEntry) bool { return e.Name == l.Name })
+	current := slices.IndexFunc(l.Book, func(e lesson.CatalogEntry) bool { return e.Name == l.Name })
 	for i := range l.Book {
-		if e := l.Book[(from+i)%len(l.Book)]; !e.Passed && e.Why == "" && e.Name != l.Name {
+		e := l.Book[(current+1+i)%len(l.Book)]
+		available := e.Why == ""
+		if available && !e.Passed && e.Name != l.Name {
 			return e, true
 		}
 	}
@@ -61,62 +63,75 @@ func (p *Page) visibleRows(f page.Frame, n int) int {
 
 // renderContents draws the table of contents and the description of the selected lesson.
 func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
-	t, all := f.Theme, catalogOf(l)
-	at := p.selectedRow(all)
-	passed := 0
-	title := 0
-	for _, e := range all {
-		title = max(title, component.Width(e.Title))
+	t, catalog := f.Theme, catalogOf(l)
+	cursor := p.selectedRow(catalog)
+	var passed, titleWidth int
+	for _, e := range catalog {
+		titleWidth = max(titleWidth, component.Width(e.Title))
 		if e.Passed {
 			passed++
 		}
 	}
-	show := p.visibleRows(f, len(all))
-	from := component.Scroll(at, show, len(all))
-	var lines []string
-	whole := f.W >= title+60 // the row is wide enough for the whole description
-	for i := from; i < min(len(all), from+show); i++ {
-		e := all[i]
-		mark := t.Paint(style.Dim, t.Glyphs.Pending)
-		role := style.Text
-		if e.Passed {
-			mark = t.Paint(style.Good, t.Glyphs.OK)
-		}
-		switch {
-		case i == at:
-			role = style.Focus
-		case e.Why != "":
-			role = style.Dim
-		}
-		line := component.CursorMark(t, i == at) + mark + " " + t.Paint(style.Dim, component.PadLeft(fmt.Sprint(i+1), 2)) + "  " + t.Paint(role, component.Pad(e.Title, title))
-		if f.W >= title+60 {
-			line += "  " + t.Paint(style.Dim, e.About)
-		}
-		whole = whole && (i != at || component.Width(line) <= f.W-4)
-		lines = append(lines, component.Cut(line, f.W-4, t.Glyphs.Ellipsis))
-	}
-	e := all[at]
-	lines = append(lines, t.Paint(style.Dim, describeHiddenRows(t, from, len(all)-from-show)))
+
 	inner := f.W - 4
-	if !whole || e.Why != "" {
-		lines = append(lines, textfmt.Wrap(e.About+".", inner)...)
+	visible := p.visibleRows(f, len(catalog))
+	from := component.Scroll(cursor, visible, len(catalog))
+	aboutInRows := f.W >= titleWidth+60
+	aboutShown := aboutInRows // the selected row shows the whole description
+	var lines []string
+	for i := from; i < min(len(catalog), from+visible); i++ {
+		line := contentsRow(t, catalog[i], i+1, titleWidth, i == cursor)
+		if aboutInRows {
+			line += "  " + t.Paint(style.Dim, catalog[i].About)
+		}
+		if i == cursor && component.Width(line) > inner {
+			aboutShown = false
+		}
+		lines = append(lines, component.Cut(line, inner, t.Glyphs.Ellipsis))
 	}
-	if e.Why != "" {
-		lines = append(lines, component.Paragraph(t, style.Strong, "", "Unavailable: "+e.Why, inner)...)
+	lines = append(lines, t.Paint(style.Dim, describeHiddenRows(t, from, len(catalog)-from-visible)))
+
+	selected := catalog[cursor]
+	if !aboutShown || selected.Why != "" {
+		lines = append(lines, textfmt.Wrap(selected.About+".", inner)...)
+	}
+	if selected.Why != "" {
+		lines = append(lines, component.Paragraph(t, style.Strong, "", "Unavailable: "+selected.Why, inner)...)
 	} else if l != nil && !l.Watched {
-		lines = append(lines, t.Paint(style.Focus, t.Glyphs.Cursor)+" "+t.Paint(style.Strong, "enter")+" repair all faults in this cluster and start the lesson")
+		key := t.Paint(style.Focus, t.Glyphs.Cursor) + " " + t.Paint(style.Strong, "enter")
+		lines = append(lines, key+" repair all faults in this cluster and start the lesson")
 	}
 	v := view{Page: p, Frame: f, t: t, s: f.Snap, l: l}
 	if audience := v.audienceLines(inner); len(audience) > 0 {
-		lines = append(append(lines, ""), audience...)
+		lines = append(lines, "")
+		lines = append(lines, audience...)
 	}
+
 	box := component.Box{
 		Title: t.Paint(style.Strong, "lessons"),
-		Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", passed, len(all))),
+		Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", passed, len(catalog))),
 		Focus: true,
 		Pad:   true,
 	}
 	return box.Render(t, lines, f.W, min(f.H, len(lines)+2))
+}
+
+// contentsRow draws the cursor, the mark, the number and the title of a lesson.
+func contentsRow(t style.Theme, e lesson.CatalogEntry, number, titleWidth int, selected bool) string {
+	mark := t.Paint(style.Dim, t.Glyphs.Pending)
+	if e.Passed {
+		mark = t.Paint(style.Good, t.Glyphs.OK)
+	}
+	role := style.Text
+	switch {
+	case selected:
+		role = style.Focus
+	case e.Why != "":
+		role = style.Dim
+	}
+	label := t.Paint(style.Dim, fmt.Sprintf("%2d", number))
+	title := t.Paint(role, component.Pad(e.Title, titleWidth))
+	return component.CursorMark(t, selected) + mark + " " + label + "  " + title
 }
 
 // describeHiddenRows returns the scroll mark of the list, or "" if all rows are visible.

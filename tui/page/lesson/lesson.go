@@ -91,13 +91,20 @@ func (p *Page) reportExercise() tea.Cmd {
 	if l == nil {
 		return nil
 	}
-	incident, wrong := p.incident, p.wrongActions
+	wasIncident := p.incident
+	newWrongAction := len(l.WrongActions) > p.wrongActions
 	p.incident = l.Incident
 	p.wrongActions = len(l.WrongActions)
-	switch {
-	case incident && len(l.WrongActions) > wrong:
+	if !wasIncident {
+		return nil
+	}
+	if newWrongAction {
 		return p.ctx.Status.Error(describeWrongActions(l))
-	case incident && !l.Incident && l.Step < len(l.Steps) && l.Steps[l.Step].Repair && l.Failed == "":
+	}
+	if l.Incident || l.Failed != "" {
+		return nil
+	}
+	if l.Step < len(l.Steps) && l.Steps[l.Step].Repair {
 		return p.ctx.Status.Info("the cluster has recovered; continue on the lesson screen")
 	}
 	return nil

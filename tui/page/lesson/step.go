@@ -106,22 +106,29 @@ func (v view) stepLines(w, h int) []string {
 	return p.fit(h - 2)
 }
 
+// addStep appends the current step, with its question, action, checks and result.
 func (p *textBuilder) addStep(s data.LessonStep) {
-	hint := p.showHint && s.Hint != "" && !s.Ready
+	showHint := p.showHint && s.Hint != "" && !s.Ready
+	hasQuestion := s.Ask != ""
+	showsAnswer := s.Ready && (hasQuestion || s.Repair)
+
 	p.addParagraph(rankRequired, style.Strong, s.Title)
 	p.addBlankLine()
-	if !s.Ready || s.Ask == "" && !s.Repair { // hide the introduction once the answer is shown
-		p.addParagraph(min(rankIf(s.Acted, rankRead), rankIf(hint, rankContext)), style.Text, s.Story)
+	if !showsAnswer {
+		rank := min(rankIf(s.Acted, rankRead), rankIf(showHint, rankContext))
+		p.addParagraph(rank, style.Text, s.Story)
 		p.addBlankLine()
 	}
 	p.addQuestion(s)
+
+	awaitsAnswer := hasQuestion && s.Guess < 0
 	switch {
 	case s.Do != "" && p.l.Watched:
 		p.addItem(rankRequired, p.t.Paint(style.Dim, p.t.Glyphs.Cursor), style.Text, "the trainer will "+s.Do)
-	case s.Do != "" && (s.Ask == "" || s.Guess >= 0):
+	case s.Do != "" && !awaitsAnswer:
 		p.addEnterHint(s.Do)
 	}
-	if s.Ask == "" || s.Acted || s.Ready { // the checks would give away the answer
+	if !hasQuestion || s.Acted || s.Ready { // the checks would give away the answer
 		p.addChecks(s)
 	}
 	if s.Repair && len(p.l.WrongActions) > 0 {
@@ -130,7 +137,7 @@ func (p *textBuilder) addStep(s data.LessonStep) {
 	if s.Ready {
 		p.addResult(s)
 	}
-	if hint {
+	if showHint {
 		p.addBlankLine()
 		p.addParagraph(rankRequired, style.Accent, "Hint: "+s.Hint)
 	}
@@ -154,26 +161,35 @@ func describeWrongActions(l *data.Lesson) string {
 
 // addSummary appends the result, the next lesson, and as many explanations as fit into the given rows.
 func (p *textBuilder) addSummary(rows int) {
-	score := p.l.Score()
-	if p.l.Passed() || p.l.Watched && len(p.l.WrongActions) == 0 {
+	wrong := p.l.WrongActions
+	watchedWithoutFault := p.l.Watched && len(wrong) == 0
+	if p.l.Passed() || watchedWithoutFault {
 		p.addItem(rankRequired, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Lesson complete. All checks passed.")
 	} else {
-		p.addItem(rankRequired, p.t.Paint(style.Bad, p.t.Glyphs.Down), style.Warn, "Lesson complete, but not passed. To pass, name the cause and take no wrong action.")
+		const text = "Lesson complete, but not passed. To pass, name the cause and take no wrong action."
+		p.addItem(rankRequired, p.t.Paint(style.Bad, p.t.Glyphs.Down), style.Warn, text)
 	}
-	if n := len(p.l.WrongActions); n > 0 {
-		p.addLines(rankRequired, component.Cut(component.Clean(textfmt.Count(n, "wrong action")+": "+strings.Join(p.l.WrongActions, ", ")), p.w, p.t.Glyphs.Ellipsis))
+	if len(wrong) > 0 {
+		text := textfmt.Count(len(wrong), "wrong action") + ": " + strings.Join(wrong, ", ")
+		p.addLines(rankRequired, component.Cut(component.Clean(text), p.w, p.t.Glyphs.Ellipsis))
 	}
-	if score.Asked > 0 {
+	if score := p.l.Score(); score.Asked > 0 {
 		p.addParagraph(rankRequired, style.Strong, fmt.Sprintf("Your score: %d of %d.", score.Right, score.Asked))
 	}
 	p.addBlankLine()
+
 	if e, ok := nextLesson(p.l); ok && !p.l.Watched {
 		p.addParagraph(rankRequired, style.Strong, "Next lesson: "+e.Title)
 		p.addEnterHint("start the next lesson")
 		p.addBlankLine()
 	}
-	for _, s := range p.l.Steps[min(1, len(p.l.Steps)):] { // the first step names the leader before the lesson
-		if text := component.Paragraph(p.t, style.Text, "", s.Explain, p.w); s.Explain != "" && len(p.lines)+len(text) <= rows {
+
+	for i, s := range p.l.Steps {
+		if i == 0 || s.Explain == "" { // the first step names the leader before the lesson
+			continue
+		}
+		text := component.Paragraph(p.t, style.Text, "", s.Explain, p.w)
+		if len(p.lines)+len(text) <= rows {
 			p.addLines(rankRequired, text...)
 			p.addBlankLine()
 		}
@@ -186,32 +202,47 @@ func (p *textBuilder) addQuestion(s data.LessonStep) {
 		return
 	}
 	p.addParagraph(rankRequired, style.Strong, s.Ask)
-	all := 0
-	for _, n := range s.Tally {
-		all += n
-	}
-	for i, c := range s.Choices {
+	for i, choice := range s.Choices {
 		mark, role := "  ", style.Text
 		if i == s.Guess {
 			mark, role = p.t.Glyphs.Cursor+" ", style.Focus
 		}
-		p.addItem(rankIf(s.Acted && i != s.Guess, rankRead), p.t.Paint(role, mark+string(rune('a'+i))+" "), role, c)
+		label := p.t.Paint(role, fmt.Sprintf("%s%c ", mark, 'a'+i))
+		p.addItem(rankIf(s.Acted && i != s.Guess, rankRead), label, role, choice)
 	}
-	if all > 0 {
-		line := p.t.Paint(style.Accent, "audience votes:")
-		for i, n := range s.Tally {
-			line += p.t.Paint(style.Strong, fmt.Sprintf("   %c %d", 'a'+i, n))
-		}
-		if s.Open {
-			line += p.t.Paint(style.Dim, "   r reveal")
-		}
+	p.addTally(s)
+	if !s.Ready {
+		p.addAnswerStatus(s)
+	}
+	if s.Trainer != "" {
+		p.addParagraph(rankRequired, style.Accent, "The trainer's answer: "+s.Trainer)
+	}
+	p.addBlankLine()
+}
+
+// addTally appends the votes of the audience, if there are any.
+func (p *textBuilder) addTally(s data.LessonStep) {
+	total := 0
+	line := p.t.Paint(style.Accent, "audience votes:")
+	for i, votes := range s.Tally {
+		total += votes
+		line += p.t.Paint(style.Strong, fmt.Sprintf("   %c %d", 'a'+i, votes))
+	}
+	if s.Open {
+		line += p.t.Paint(style.Dim, "   r reveal")
+	}
+	if total > 0 {
 		p.addLines(rankRequired, line)
 	}
+}
+
+// addAnswerStatus appends whether the user has answered the question, or can still do so.
+func (p *textBuilder) addAnswerStatus(s data.LessonStep) {
+	answered := s.Guess >= 0
 	switch {
-	case s.Ready:
-	case s.Guess < 0 && p.l.Watched && !s.Open:
+	case !answered && p.l.Watched && !s.Open:
 		p.addParagraph(rankRequired, style.Dim, "Voting is closed.")
-	case s.Guess < 0:
+	case !answered:
 		p.addParagraph(rankRequired, style.Accent, "Press the letter of your answer.")
 	case p.l.Watched && s.Open:
 		const text = "Vote recorded. You can change it until the trainer reveals the votes."
@@ -219,10 +250,6 @@ func (p *textBuilder) addQuestion(s data.LessonStep) {
 	default:
 		p.addItem(rankFinished, p.t.Paint(style.Dim, p.t.Glyphs.OK), style.Dim, "Answer recorded.")
 	}
-	if s.Trainer != "" {
-		p.addParagraph(rankRequired, style.Accent, "The trainer's answer: "+s.Trainer)
-	}
-	p.addBlankLine()
 }
 
 // addResult appends the correct answer and its explanation.

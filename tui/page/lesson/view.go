@@ -111,17 +111,21 @@ func (v view) renderStepList(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "steps")}.Render(v.t, lines, w, h)
 }
 
+// renderEvents draws the newest events since the lesson began.
 func (v view) renderEvents(w, h int) []string {
+	rows := h - 2
 	var lines []string
-	for _, e := range v.s.Events[max(0, len(v.s.Events)-(h-2)):] {
+	for _, e := range v.s.Events[max(0, len(v.s.Events)-rows):] {
 		if e.At.Before(v.l.Begun) {
 			continue
 		}
-		prefix := " " + v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, 4) + " "
+		at := v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))
+		prefix := " " + at + " " + component.Pad(e.Node, 4) + " "
 		lines = append(lines, component.WrapHanging(prefix, e.Text, w-2)...)
 	}
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, " none since the lesson began")}
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "events")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
+	box := component.Box{Title: v.t.Paint(style.Strong, "events")}
+	return box.Render(v.t, lines[max(0, len(lines)-rows):], w, h)
 }

@@ -24,26 +24,30 @@ type line struct {
 
 // lineCache caches the merged log lines of one snapshot.
 type lineCache struct {
+	key   cacheKey
+	lines []line
+}
+
+// cacheKey changes whenever the merged lines of a snapshot change.
+type cacheKey struct {
 	first        *data.LogLine
 	logs, events uint64
-	runs         int
-	lines        []line
+	runs         int // checksum of the finished failovers
 }
 
 // allLines returns the log lines, events and separators, sorted by time. The result is cached.
 func (p *Page) allLines(s *data.Snapshot) []line {
-	now := lineCache{logs: s.LogsTotal, events: s.EventsTotal}
+	key := cacheKey{logs: s.LogsTotal, events: s.EventsTotal}
 	if len(s.Logs) > 0 {
-		now.first = &s.Logs[0]
+		key.first = &s.Logs[0]
 	}
 	for i := range s.Failovers {
 		if s.Failovers[i].Served() {
-			now.runs += i + 1
+			key.runs += i + 1
 		}
 	}
-	if m := &p.cache; m.lines == nil || m.first != now.first || m.logs != now.logs || m.events != now.events || m.runs != now.runs {
-		now.lines = mergeLines(s)
-		p.cache = now
+	if p.cache.lines == nil || p.cache.key != key {
+		p.cache = lineCache{key: key, lines: mergeLines(s)}
 	}
 	return p.cache.lines
 }
@@ -60,7 +64,8 @@ func mergeLines(s *data.Snapshot) []line {
 		})
 	}
 	for i, e := range s.Events {
-		if len(s.Logs) > 0 && e.Kind != data.KindConsole && !strings.HasPrefix(e.Kind, "demo.") {
+		fromNode := e.Kind != data.KindConsole && !strings.HasPrefix(e.Kind, "demo.")
+		if fromNode && len(s.Logs) > 0 {
 			continue // the nodes' logs already contain their events
 		}
 		text := e.Text
@@ -113,15 +118,19 @@ func (p *Page) passesFilters(l line) bool {
 	return p.filter.String() == "" || p.showContext || p.matchesText(l)
 }
 
+// matchesText reports whether a text filter is set and matches l, with or without its source.
 func (p *Page) matchesText(l line) bool {
-	return p.filter.String() != "" && !l.separator && (p.filter.Match(l.text) || p.filter.Match(l.source+" "+l.text))
+	if p.filter.String() == "" || l.separator {
+		return false
+	}
+	return p.filter.Match(l.text) || p.filter.Match(l.source+" "+l.text)
 }
 
 // visibleLines returns the lines that pass the filters and the number of hidden lines. While the
 // view is paused, it omits newer lines.
 func (p *Page) visibleLines(s *data.Snapshot) (lines []line, hidden int) {
 	for _, l := range p.allLines(s) {
-		if p.paused && (l.at.After(p.pausedAt) || l.at.Equal(p.pausedAt) && l.seq > p.pausedSeq) {
+		if p.paused && l.isAfter(p.pausedAt, p.pausedSeq) {
 			break
 		}
 		if p.passesFilters(l) {
@@ -131,6 +140,14 @@ func (p *Page) visibleLines(s *data.Snapshot) (lines []line, hidden int) {
 		}
 	}
 	return lines, hidden
+}
+
+// isAfter reports whether l follows the line with the given time and sequence number.
+func (l line) isAfter(at time.Time, seq uint64) bool {
+	if l.at.Equal(at) {
+		return l.seq > seq
+	}
+	return l.at.After(at)
 }
 
 // filteredLines is like visibleLines, but includes lines that arrived during a pause.

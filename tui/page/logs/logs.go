@@ -193,20 +193,27 @@ func (p *Page) moveCursor(move page.MoveMsg, f page.Frame) {
 	}
 }
 
+// scrollBy moves the last visible line by step lines. The view is paused unless it reaches the end of the log.
 func (p *Page) scrollBy(step int, f page.Frame) {
 	wasPaused := p.paused
-	before, _ := p.visibleLines(f.Snap)
+	visible, _ := p.visibleLines(f.Snap)
 	p.paused = false
-	passing := p.filteredLines(f.Snap)
-	at := len(passing) - 1
-	if wasPaused {
-		at = len(before) - 1
+	lines := p.filteredLines(f.Snap)
+	if len(lines) == 0 {
+		return
 	}
-	at = max(min(at+step, len(passing)-1), min(len(passing)-1, f.H-3))
-	if len(passing) == 0 || at >= len(passing)-1 && step > 0 {
+
+	last := len(lines) - 1
+	bottom := last
+	if wasPaused {
+		bottom = len(visible) - 1
+	}
+	bottom = max(bottom+step, f.H-3) // keep the pane full
+	bottom = min(bottom, last)
+	if bottom == last && step > 0 {
 		return // resume automatic scrolling at the end of the log
 	}
-	p.pauseAt(passing[max(0, at)], f.Snap, wasPaused)
+	p.pauseAt(lines[max(0, bottom)], f.Snap, wasPaused)
 }
 
 func (p *Page) pauseAt(l line, s *data.Snapshot, wasPaused bool) {

@@ -16,84 +16,104 @@ import (
 
 // renderNodeDetails draws the pane with the full status of a node.
 func renderNodeDetails(f page.Frame, n *data.Node) []string {
-	t, st := f.Theme, n.Status
-	g, role := page.StateStyle(t, n.State)
+	t := f.Theme
+	glyph, role := page.StateStyle(t, n.State)
 	box := component.Box{
-		Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, g+" "+n.StateText()),
-		Right: t.Paint(style.Dim, "version "+st.Version),
+		Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, glyph+" "+n.StateText()),
+		Right: t.Paint(style.Dim, "version "+n.Status.Version),
 	}
-	age := page.StatusAgeNote(f, n)
-	if age != "" {
+	if age := page.StatusAgeNote(f, n); age != "" {
 		box.Title += "  " + age
 	}
-	w := f.W - 4
-	var lines []string
-	reasons := []string{st.Reason, n.Error}
+
+	reasons := []string{n.Status.Reason, n.Error}
 	if n.Process != nil && n.Process.Error != "" {
 		reasons = []string{"exited with an error: " + n.Process.Error}
 	}
-	for _, why := range reasons {
-		lines = append(lines, component.Paragraph(t, style.Warn, " ", why, w)...)
+	w := f.W - 4
+	var lines []string
+	for _, reason := range reasons {
+		lines = append(lines, component.Paragraph(t, style.Warn, " ", reason, w)...)
 	}
-	for _, fact := range nodeFields(f, n) {
-		lines = append(lines, component.WrapHanging(" "+t.Paint(style.Dim, component.Pad(fact[0], 11))+" ", fact[1], w+1)...)
+	for _, field := range nodeFields(f, n) {
+		label := " " + t.Paint(style.Dim, component.Pad(field[0], 11)) + " "
+		lines = append(lines, component.WrapHanging(label, field[1], w+1)...)
 	}
 	return box.Render(t, lines, f.W, min(len(lines)+2, f.H/2))
 }
 
 // nodeFields returns the label and value of each line in the node details.
 func nodeFields(f page.Frame, n *data.Node) [][2]string {
-	st := n.Status
 	if n.SeenAt.IsZero() {
 		return [][2]string{{"admin", n.Admin + " (no response yet)"}}
 	}
-	p := st.Positions
-	pr := st.Process
-	z := st.ZooKeeper
-	session := fmt.Sprintf("session %s, timeout %s, server %s, znode %s",
-		z.SessionID, textfmt.Duration(time.Duration(z.TimeoutMS)*time.Millisecond), z.Server, z.Eid)
-	if !z.Connected {
-		session = "not connected"
+	st := &n.Status
+	fields := [][2]string{
+		{"process", describeProcess(n, f.Snap.At.Location())},
+		{"addresses", describeAddresses(st.Addresses, n.Admin)},
+		{"epoch", fmt.Sprintf("%d, sealed %d; leader %s, sync %s", st.Epoch, st.Sealed, st.Leader, st.Sync)},
+		{"log", describeLog(st)},
+		{"disk", describeDisk(st)},
+		{"zookeeper", describeSession(st)},
 	}
+	if n.State.Leads() {
+		connections := textfmt.Count(st.Clients.Connections, "connection")
+		subscriptions := textfmt.Count(st.Clients.Subscriptions, "subscription")
+		fields = append(fields, [2]string{"clients", connections + ", " + subscriptions})
+	} else if st.Link != nil {
+		fields = append(fields, [2]string{"link", describeLink(n)})
+	}
+	return fields
+}
+
+func describeProcess(n *data.Node, zone *time.Location) string {
+	st := &n.Status
+	started := st.StartedAt.In(zone).Format("Jan 02 15:04:05")
+	memory := component.Bytes(float64(st.Process.RSSBytes))
 	cpu := ""
 	if n.CPU >= 0 {
 		cpu = fmt.Sprintf(", %.0f%% CPU", n.CPU)
 	}
-	out := [][2]string{
-		{
-			"process",
-			fmt.Sprintf("pid %d since %s, %s of memory%s, %d goroutines", st.PID, st.StartedAt.In(f.Snap.At.Location()).Format("Jan 02 15:04:05"), component.Bytes(float64(pr.RSSBytes)), cpu, pr.Goroutines),
-		},
-		{"addresses", describeAddresses(st.Addresses, n.Admin)},
-		{"epoch", fmt.Sprintf("%d, sealed %d; leader %s, sync %s", st.Epoch, st.Sealed, st.Leader, st.Sync)},
-		{
-			"log",
-			fmt.Sprintf("from %s to %s; on disk to %s, committed to %s, applied to %s", component.Grouped(p.Start), component.Grouped(p.Append), component.Grouped(p.Flush), component.Grouped(p.Commit), component.Grouped(p.Applied)),
-		},
-		{
-			"disk",
-			fmt.Sprintf("store %s, free %s of %s", component.Bytes(float64(pr.StoreBytes)), component.Bytes(float64(pr.DiskFree)), component.Bytes(float64(pr.DiskTotal))),
-		},
-		{"zookeeper", session},
+	return fmt.Sprintf("pid %d since %s, %s of memory%s, %d goroutines", st.PID, started, memory, cpu, st.Process.Goroutines)
+}
+
+func describeLog(st *adminapi.Status) string {
+	p := st.Positions
+	return fmt.Sprintf("from %s to %s; on disk to %s, committed to %s, applied to %s",
+		component.Grouped(p.Start),
+		component.Grouped(p.Append),
+		component.Grouped(p.Flush),
+		component.Grouped(p.Commit),
+		component.Grouped(p.Applied))
+}
+
+func describeDisk(st *adminapi.Status) string {
+	store := component.Bytes(float64(st.Process.StoreBytes))
+	free := component.Bytes(float64(st.Process.DiskFree))
+	total := component.Bytes(float64(st.Process.DiskTotal))
+	return fmt.Sprintf("store %s, free %s of %s", store, free, total)
+}
+
+func describeSession(st *adminapi.Status) string {
+	z := st.ZooKeeper
+	if !z.Connected {
+		return "not connected"
 	}
-	if l := st.Link; l != nil && !n.State.Leads() {
-		lag := component.Bytes(n.LagBytes)
-		if page.HasNormalLag(n) {
-			lag = "<1s"
-		}
-		link := fmt.Sprintf("to %s at %s, lag %s", l.Leader, l.Address, lag)
-		if !l.Connected {
-			link = "to " + l.Leader + " is down: " + l.Error
-		}
-		out = append(out, [2]string{"link", link})
+	timeout := textfmt.Duration(time.Duration(z.TimeoutMS) * time.Millisecond)
+	return fmt.Sprintf("session %s, timeout %s, server %s, znode %s", z.SessionID, timeout, z.Server, z.Eid)
+}
+
+// describeLink describes a follower's link to its leader. The link must not be nil.
+func describeLink(n *data.Node) string {
+	link := n.Status.Link
+	if !link.Connected {
+		return "to " + link.Leader + " is down: " + link.Error
 	}
-	if n.State.Leads() {
-		out = append(out, [2]string{
-			"clients",
-			textfmt.Count(st.Clients.Connections, "connection") + ", " + textfmt.Count(st.Clients.Subscriptions, "subscription"),
-		})
+	lag := component.Bytes(n.LagBytes)
+	if page.HasNormalLag(n) {
+		lag = "<1s"
 	}
-	return out
+	return fmt.Sprintf("to %s at %s, lag %s", link.Leader, link.Address, lag)
 }
 
 // describeAddresses lists a node's published addresses. `admin` is the address that the console uses.

@@ -14,44 +14,59 @@ import (
 )
 
 func (p *Page) render(f page.Frame) []string {
-	t := f.Theme
-	var head []string
-	if n := f.Snap.NodeByID(p.logSource); n != nil && p.showDetails && f.H >= 12 {
-		head = renderNodeDetails(f, n)
-		f.H -= len(head)
+	var details []string
+	node := f.Snap.NodeByID(p.logSource)
+	if node != nil && p.showDetails && f.H >= 12 {
+		details = renderNodeDetails(f, node)
+		f.H -= len(details)
 	}
+
 	lines, hidden := p.visibleLines(f.Snap)
 	if p.showContext && p.paused { // center the matching line vertically
 		rest := p.filteredLines(f.Snap)[len(lines):]
 		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
 	}
-	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  from "+levels[p.minLevel]+" up   source ") + cmp.Or(p.logSource, "all")
-	if p.filter.String() != "" {
-		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+p.filter.String()+`"`)
-	}
-	right := t.Paint(style.Dim, "following")
-	if p.paused {
-		total := f.Snap.LogsTotal + f.Snap.EventsTotal
-		right = t.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", total-min(p.totalAtPause, total)))
-	}
-	foot := textfmt.Count(len(lines), "line")
-	if hidden > 0 {
-		foot += fmt.Sprintf(", %d hidden", hidden)
-	}
-	if gone := f.Snap.LogsTotal - min(f.Snap.LogsTotal, uint64(len(f.Snap.Logs))); gone > 0 {
-		foot += fmt.Sprintf(", %d older or dropped", gone)
-	}
-	if len(f.Snap.Logs) == 0 {
-		foot = "events only; log files are on each host"
-	}
+
+	t := f.Theme
 	box := component.Box{
-		Title:  title,
-		Right:  right,
-		Footer: t.Paint(style.Dim, foot),
+		Title:  p.title(t),
+		Right:  t.Paint(style.Dim, "following"),
+		Footer: t.Paint(style.Dim, describeLineCounts(f.Snap, len(lines), hidden)),
 		Focus:  true,
 		Pad:    true,
 	}
-	return append(head, box.Render(t, p.renderLines(f, lines, box.Inner(f.W), f.H-2), f.W, f.H)...)
+	if p.paused {
+		total := f.Snap.LogsTotal + f.Snap.EventsTotal
+		added := total - min(p.totalAtPause, total)
+		box.Right = t.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", added))
+	}
+	body := p.renderLines(f, lines, box.Inner(f.W), f.H-2)
+	return append(details, box.Render(t, body, f.W, f.H)...)
+}
+
+// title names the active filters.
+func (p *Page) title(t style.Theme) string {
+	title := t.Paint(style.Strong, "logs")
+	title += t.Paint(style.Dim, "  from "+levels[p.minLevel]+" up   source ") + cmp.Or(p.logSource, "all")
+	if text := p.filter.String(); text != "" {
+		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+text+`"`)
+	}
+	return title
+}
+
+// describeLineCounts says how many lines are shown, hidden by the filters, and no longer in the snapshot.
+func describeLineCounts(s *data.Snapshot, shown, hidden int) string {
+	if len(s.Logs) == 0 {
+		return "events only; log files are on each host"
+	}
+	text := textfmt.Count(shown, "line")
+	if hidden > 0 {
+		text += fmt.Sprintf(", %d hidden", hidden)
+	}
+	if kept := uint64(len(s.Logs)); s.LogsTotal > kept {
+		text += fmt.Sprintf(", %d older or dropped", s.LogsTotal-kept)
+	}
+	return text
 }
 
 // renderLines draws the newest lines that fit into h rows.
@@ -71,27 +86,31 @@ func (p *Page) renderLines(f page.Frame, lines []line, w, h int) []string {
 	return out[max(0, len(out)-h):]
 }
 
-func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
+// renderLine draws one log line in rows of w cells. The source column is sourceWidth cells wide.
+func (p *Page) renderLine(f page.Frame, l line, sourceWidth, w int) []string {
 	t := f.Theme
 	if l.separator {
 		side := max(0, (w-component.Width(l.text)-2)/2)
 		rule := strings.Repeat(t.Glyphs.Border.H, side)
 		return []string{t.Paint(style.Accent, rule+" "+l.text+" "+rule)}
 	}
-	role := style.Dim
+
+	levelRole := style.Dim
 	switch l.level {
 	case data.LevelWarn:
-		role = style.Warn
+		levelRole = style.Warn
 	case data.LevelError:
-		role = style.Bad
+		levelRole = style.Bad
 	}
-	level := cmp.Or(l.level, "-")
-	stamp := style.Dim
-	if p.showContext && p.paused && l.at.Equal(p.pausedAt) && l.seq == p.pausedSeq {
-		stamp = style.Badge
+	timeRole := style.Dim
+	selected := p.paused && l.at.Equal(p.pausedAt) && l.seq == p.pausedSeq
+	if p.showContext && selected {
+		timeRole = style.Badge
 	}
-	at := t.Paint(stamp, l.at.Format("15:04:05.000"))
-	head := at + " " + component.Pad(l.source, names) + " " + t.Paint(role, component.Pad(level, 5)) + " "
+	at := t.Paint(timeRole, l.at.Format("15:04:05.000"))
+	level := t.Paint(levelRole, component.Pad(cmp.Or(l.level, "-"), 5))
+	head := at + " " + component.Pad(l.source, sourceWidth) + " " + level + " "
+
 	room := w - component.Width(head)
 	if !p.wrap || room < 20 {
 		return []string{head + p.paintMessage(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}

@@ -57,10 +57,12 @@ func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
 	}
 	head := v.t.Paint(style.Dim, e.At.Format(time.TimeOnly)+"  "+component.Pad(e.Node, names)) + "  "
 	lines := component.WrapHangingStyled(v.t, role, head, text, w)
-	if len(lines) > h {
-		lines = append(lines[:h-1], component.Cut(lines[h-1]+" "+strings.TrimSpace(lines[h]), w, v.t.Glyphs.Ellipsis))
+	if len(lines) <= h {
+		return lines
 	}
-	return lines
+	overlong := lines[h-1] + " " + strings.TrimSpace(lines[h])
+	lines[h-1] = component.Cut(overlong, w, v.t.Glyphs.Ellipsis)
+	return lines[:h]
 }
 
 // briefText returns the text of an event without log positions. The logs screen has

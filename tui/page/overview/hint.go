@@ -1,7 +1,7 @@
 package overview
 
 import (
-	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -65,48 +65,86 @@ func securityWarnings(s *data.Snapshot) string {
 
 // nextStep returns the instruction for the next step of the tour. The function key styles a key name.
 func (p *Page) nextStep(f page.Frame, key func(string) string) string {
-	s, r := f.Snap, f.Snap.LastFailover()
-	down := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.State == data.StateDown })
-	returning := slices.IndexFunc(s.Nodes, func(n data.Node) bool {
-		return n.State == data.StateStarting || n.State == data.StateProbing || n.State == data.StateCatchingUp || n.State == data.StateLearner
-	})
-	recovery := "" // what makes an election possible
-	if s.Leader == "" && r != nil {
-		recovery = s.CurrentForecast().Recovery
-	}
+	s := f.Snap
 	switch {
 	case s != p.ctx.Live:
 		return "press " + key("L") + " to return to the live view"
 	case s.InIncident():
-		return "find the cause, repair it with " + key(f.Hints.ActionMenu) + ", and press " + key("7") + " to return to the lesson"
+		return fmt.Sprintf("find the cause, repair it with %s, and press %s to return to the lesson", key(f.Hints.ActionMenu), key("7"))
 	case s.Lesson != nil && s.Lesson.Name != "":
 		return "press " + key("7") + " to continue the lesson"
 	case s.ActiveFailover() != nil && s.Quorum.OK && s.ZooKeeperUp():
 		return "watch the election"
-	case f.Hints.Undo != "" && r != nil && r.Served() && !p.replayed && len(s.Failovers) == 1 && s.Leader != "":
+	case f.Hints.Undo != "" && !p.replayed && survivedFirstFailover(s):
 		return "press " + key(f.Hints.Replay) + " to replay the failover in slow motion"
-	case recovery != "" && (f.Hints.Undo == "" || !strings.Contains(strings.ToLower(recovery), strings.ToLower(f.Hints.Undo))):
-		return "press " + key(f.Hints.ActionMenu) + " to " + recovery
-	case down >= 0 && len(s.Nodes) > 1 && f.Hints.Undo == "start "+s.Nodes[down].ID:
-		return "press " + key("U") + " to restart " + s.Nodes[down].ID + " and watch it catch up"
-	case f.Hints.Undo != "" && s.Health != data.HealthHealthy:
-		return "press " + key("U") + " to " + f.Hints.Undo
-	case s.Leader == "" && r == nil:
-		return "wait for the first election"
-	case returning >= 0:
-		return "watch the log of " + s.Nodes[returning].ID + " grow until the node is in sync"
-	case s.Health != data.HealthHealthy && hasRecentAction(s):
-		return "wait for the action to take effect"
-	case s.Health != data.HealthHealthy:
-		return "press " + key(f.Hints.ActionMenu) + " for the actions that repair the cluster"
-	case r != nil && s.Lesson != nil && len(s.Lesson.Book) > 0 && s.Lesson.Book[0].Why != "": // the lesson cannot run on this cluster
-		return "press " + key(f.Hints.ActionMenu) + " to try another fault"
-	case r != nil:
-		return "press " + key("7") + " to start the first lesson"
-	case cmp.Or(p.State().Node, s.Leader) != s.Leader:
-		return "select the leader " + s.Leader + " with " + key("up") + " or " + key("down") + " to kill it"
 	}
-	return "press " + key(f.Hints.ActionMenu) + " then " + key("k") + " then " + key("y") + " to kill the leader"
+	if step := repairStep(f, key); step != "" {
+		return step
+	}
+	return p.healthyStep(f, key)
+}
+
+// survivedFirstFailover reports whether the cluster has had exactly one failover and has a leader again.
+func survivedFirstFailover(s *data.Snapshot) bool {
+	return len(s.Failovers) == 1 && s.LastFailover().Served() && s.Leader != ""
+}
+
+// repairStep returns the instruction that leads back to a healthy cluster, or "" if none is needed.
+func repairStep(f page.Frame, key func(string) string) string {
+	s := f.Snap
+	undo := f.Hints.Undo
+	if s.Leader == "" && s.LastFailover() != nil {
+		recovery := s.CurrentForecast().Recovery // what makes an election possible
+		undoHelps := undo != "" && strings.Contains(strings.ToLower(recovery), strings.ToLower(undo))
+		if recovery != "" && !undoHelps {
+			return "press " + key(f.Hints.ActionMenu) + " to " + recovery
+		}
+	}
+
+	down := firstNodeIn(s, data.StateDown)
+	returning := firstNodeIn(s, data.StateStarting, data.StateProbing, data.StateCatchingUp, data.StateLearner)
+	healthy := s.Health == data.HealthHealthy
+	switch {
+	case down != nil && len(s.Nodes) > 1 && undo == "start "+down.ID:
+		return "press " + key("U") + " to restart " + down.ID + " and watch it catch up"
+	case undo != "" && !healthy:
+		return "press " + key("U") + " to " + undo
+	case s.Leader == "" && s.LastFailover() == nil:
+		return "wait for the first election"
+	case returning != nil:
+		return "watch the log of " + returning.ID + " grow until the node is in sync"
+	case !healthy && hasRecentAction(s):
+		return "wait for the action to take effect"
+	case !healthy:
+		return "press " + key(f.Hints.ActionMenu) + " for the actions that repair the cluster"
+	}
+	return ""
+}
+
+// firstNodeIn returns the first node that is in one of the states, or nil.
+func firstNodeIn(s *data.Snapshot, states ...data.State) *data.Node {
+	for i := range s.Nodes {
+		if slices.Contains(states, s.Nodes[i].State) {
+			return &s.Nodes[i]
+		}
+	}
+	return nil
+}
+
+// healthyStep returns the instruction for a healthy cluster: first kill the leader, and then start a lesson.
+func (p *Page) healthyStep(f page.Frame, key func(string) string) string {
+	s := f.Snap
+	if s.LastFailover() != nil {
+		firstLessonUnavailable := s.Lesson != nil && len(s.Lesson.Book) > 0 && s.Lesson.Book[0].Why != ""
+		if firstLessonUnavailable {
+			return "press " + key(f.Hints.ActionMenu) + " to try another fault"
+		}
+		return "press " + key("7") + " to start the first lesson"
+	}
+	if selected := p.State().Node; selected != "" && selected != s.Leader {
+		return fmt.Sprintf("select the leader %s with %s or %s to kill it", s.Leader, key("up"), key("down"))
+	}
+	return fmt.Sprintf("press %s then %s then %s to kill the leader", key(f.Hints.ActionMenu), key("k"), key("y"))
 }
 
 // actionDelay is the time within which an action, such as the start of a node, shows its effect.

@@ -40,25 +40,21 @@ type layout struct {
 	problemRows  []problemRow
 }
 
+// layoutOf divides the rows of the screen among its areas.
 func (p *Page) layoutOf(f page.Frame) layout {
 	var l layout
 	nodes := len(f.Snap.Nodes)
-	full := f.H + f.DialogRows
+	full := f.H + f.DialogRows // the diagram keeps its height while a dialog is open
 	limit := min(full/2+1, full/4+3*nodes, full-minRestHeight)
 	l.diagram.h = min(f.H, diagram.Height(nodes, limit))
+
 	gap := 0
 	if f.H >= airyHeight && f.H-l.diagram.h >= 2 {
 		gap = 1
 	}
 	rest := max(0, f.H-l.diagram.h-2*gap)
 	pane := p.currentPane(f)
-	switch {
-	case len(f.Replay) > 0 && rest < replayHeight+minQueuesHeight:
-	case f.H >= fullHeight:
-		l.queues.h = min(rest, minQueuesHeight)
-	case rest > minPaneHeight && pane != paneProblems && pane != paneEvents:
-		l.queues.h = max(minPaneHeight+1, rest-2)
-	}
+	l.queues.h = queuesHeight(f, pane == paneProblems || pane == paneEvents, rest)
 	p.layoutMiddle(&l, f, rest-l.queues.h)
 	if pane != paneEvents && l.queues.h > 0 {
 		l.growQueues(len(f.Snap.Queues))
@@ -67,12 +63,27 @@ func (p *Page) layoutOf(f page.Frame) layout {
 		gap = 1
 		l.events.h = 0
 	}
+
 	l.caption.y = l.diagram.end() + gap
 	l.hint.y = l.caption.end()
 	l.problems.y = l.hint.end() + gap
 	l.events.y = l.problems.end()
 	l.queues.y = l.events.end()
 	return l
+}
+
+// queuesHeight returns how many of the rows below the diagram are reserved for the queues. On a low
+// screen, a replay or a focused middle pane takes precedence.
+func queuesHeight(f page.Frame, middleFocused bool, rows int) int {
+	switch {
+	case len(f.Replay) > 0 && rows < replayHeight+minQueuesHeight:
+		return 0
+	case f.H >= fullHeight:
+		return min(rows, minQueuesHeight)
+	case rows > minPaneHeight && !middleFocused:
+		return max(minPaneHeight+1, rows-2)
+	}
+	return 0
 }
 
 // growQueues gives rows of the events to the queues, until all queues fit. It also gives them the rows

@@ -82,35 +82,46 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
-	p.replayed = p.replayed || len(p.ctx.Replay) > 0
+	if len(p.ctx.Replay) > 0 {
+		p.replayed = true
+	}
 	switch msg := msg.(type) {
 	case page.SnapshotMsg:
-		// Focus the first leader, because it is the usual target of actions.
-		s := p.ctx.Live
-		if at := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }); at >= 0 && !p.focusSet {
-			p.node, p.focusSet = at, true
-		}
-		// On an attached cluster, the problem list has the focus by default.
-		if !p.userFocused && !s.Launched && len(s.Problems) > 0 {
-			p.focusedPane = paneProblems
-		}
+		p.setDefaultFocus(p.ctx.Live)
 	case page.OpenMsg:
 		return p, p.openLink(page.Link(msg))
 	case page.MoveMsg:
 		p.moveFocus(msg, p.ctx.Frame)
 	case page.ClickMsg:
-		p.focusSet, p.userFocused = true, true
+		p.focusSet = true
+		p.userFocused = true
 		before := p.State().Link
-		if p.focusAt(msg.X, msg.Y, p.ctx.Frame) && msg.Repeat && before == p.State().Link {
+		hit := p.focusAt(msg.X, msg.Y, p.ctx.Frame)
+		if hit && msg.Repeat && before == p.State().Link {
 			return p, p.ctx.Open(before)
 		}
 	case page.FindMsg:
-		p.focusedPane, p.userFocused = paneQueues, true
+		p.focusedPane = paneQueues
+		p.userFocused = true
 		return p, p.queues.Update(p.ctx, msg)
 	default:
 		return p, p.queues.Update(p.ctx, msg)
 	}
 	return p, nil
+}
+
+// setDefaultFocus chooses the focus until the user has done so.
+func (p *Page) setDefaultFocus(s *data.Snapshot) {
+	// Focus the first leader, because it is the usual target of actions.
+	leader := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader })
+	if leader >= 0 && !p.focusSet {
+		p.node = leader
+		p.focusSet = true
+	}
+	// On an attached cluster, the problem list has the focus by default.
+	if !p.userFocused && !s.Launched && len(s.Problems) > 0 {
+		p.focusedPane = paneProblems
+	}
 }
 
 // openLink focuses the pane that a noun names.
@@ -198,7 +209,9 @@ func tabStops(f page.Frame) (out []tabStop) {
 }
 
 func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
-	p.focusSet, p.userFocused, p.focusedPane = true, true, p.currentPane(f)
+	p.focusedPane = p.currentPane(f)
+	p.focusSet = true
+	p.userFocused = true
 	switch move {
 	case page.NextPane:
 		p.nextPane(f, 1)
@@ -209,17 +222,23 @@ func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 	case page.Right:
 		p.cycleNode(f.Snap, 1)
 	default:
-		if p.focusedPane == paneEvents {
-			p.moveEvents(move, f)
-			return
+		p.moveInPane(move, f)
+	}
+}
+
+// moveInPane moves the cursor of the focused pane. Moving down from the last problem enters the queues.
+func (p *Page) moveInPane(move page.MoveMsg, f page.Frame) {
+	switch {
+	case p.focusedPane == paneEvents:
+		p.moveEvents(move, f)
+	case p.focusedPane == paneProblems:
+		moved := p.problems.moveCursor(move, f.Snap.Problems)
+		if !moved && move == page.Down {
+			p.moveInQueues(move, f)
 		}
-		if p.focusedPane == paneProblems && (p.problems.moveCursor(move, f.Snap.Problems) || move != page.Down) {
-			return
-		}
-		if p.focusedPane == paneNode && (move == page.Up || move == page.Down) {
-			p.moveNode(move, f.Snap)
-			return
-		}
+	case p.focusedPane == paneNode && (move == page.Up || move == page.Down):
+		p.moveNode(move, f.Snap)
+	default:
 		p.moveInQueues(move, f)
 	}
 }

@@ -58,21 +58,27 @@ func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []pro
 	cursor := l.cursorIn(list)
 	labelWidth := 0
 	for i := range list {
-		labelWidth = max(labelWidth, min(component.Width(list[i].Label), w/4))
+		labelWidth = max(labelWidth, component.Width(list[i].Label))
 	}
+	labelWidth = max(0, min(labelWidth, w/4))
+
 	render := func(i int) (out []problemRow) {
 		p := &list[i]
+		mark := component.CursorMark(t, focus && i == cursor)
+		severity := t.Paint(page.SeverityRole(p.Severity), p.Severity.Label())
 		label := component.Fill(component.CutMiddle(p.Label, labelWidth, t.Glyphs.Ellipsis), labelWidth)
-		head := component.CursorMark(t, focus && i == cursor) + t.Paint(page.SeverityRole(p.Severity), p.Severity.Label()) + " " + t.Paint(style.Strong, label) + " "
+		head := mark + severity + " " + t.Paint(style.Strong, label) + " "
 		lines := component.WrapHanging(head, p.Cause, w)
 		for _, line := range lines[:min(len(lines), maxCauseRows, h)] {
-			out = append(out, problemRow{line, i})
+			out = append(out, problemRow{text: line, index: i})
 		}
 		if len(out) < len(lines) {
 			out[len(out)-1].text += " " + t.Glyphs.Ellipsis
 		}
 		return out
 	}
+
+	// Add the selected problem and those above it, and then fill the remaining rows from below.
 	for i := cursor; i >= 0; i-- {
 		above := render(i)
 		if len(above)+len(rows) > h {

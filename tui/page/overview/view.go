@@ -60,10 +60,15 @@ func displayedFailover(s *data.Snapshot) *failover.Run {
 	if r := s.ActiveFailover(); r != nil {
 		return r
 	}
-	if r := s.LastFailover(); r != nil && r.Served() && s.At.Sub(r.Fault.Add(r.Outage())) < resultDuration {
-		return r
+	r := s.LastFailover()
+	if r == nil || !r.Served() {
+		return nil
 	}
-	return nil
+	endedAt := r.Fault.Add(r.Outage())
+	if s.At.Sub(endedAt) >= resultDuration {
+		return nil
+	}
+	return r
 }
 
 // caption returns at most h rows that explain the diagram. During a failover, a spare row lists its phases.
@@ -84,18 +89,23 @@ func phaseRow(f page.Frame, r *failover.Run) string {
 		role := style.Dim
 		at := ""
 		if p.At >= 0 {
-			mark, role, at = t.Glyphs.OK, style.Dim, " +"+textfmt.Duration(p.At)
+			mark = t.Glyphs.OK
+			at = " +" + textfmt.Duration(p.At)
 		} else if i == r.Running() {
-			mark, role = t.Glyphs.Timer, style.Accent
+			mark = t.Glyphs.Timer
+			role = style.Accent
 		}
-		plain = append(plain, t.Paint(role, mark+" "+p.Name))
-		timed = append(timed, plain[i]+t.Paint(style.Dim, at))
+		phase := t.Paint(role, mark+" "+p.Name)
+		plain = append(plain, phase)
+		timed = append(timed, phase+t.Paint(style.Dim, at))
 	}
+
 	elapsed := r.Outage()
 	if f.Snap.ActiveFailover() != nil {
 		elapsed = max(0, f.Now.Sub(r.Fault))
 	}
-	title := " " + t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID)) + " " + textfmt.Duration(elapsed) + " "
+	name := t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID))
+	title := " " + name + " " + textfmt.Duration(elapsed) + " "
 	return component.Fit(f.W, title+" "+strings.Join(timed, "  "), title+strings.Join(plain, " "), title)
 }
 

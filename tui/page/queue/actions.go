@@ -122,7 +122,9 @@ func (p *Page) confirmDelete() tea.Cmd {
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to delete")
 	}
-	return p.ctx.Confirm("delete "+textfmt.Count(len(refs), "message")+" from "+p.name, []string{"Deletion is permanent. Unacknowledged messages are kept."}, p.name, p.purgeAction("deleted", refs))
+	title := "delete " + textfmt.Count(len(refs), "message") + " from " + p.name
+	text := []string{"Deletion is permanent. Unacknowledged messages are kept."}
+	return p.ctx.Confirm(title, text, p.name, p.purgeAction("deleted", refs))
 }
 
 func (p *Page) confirmPurge() tea.Cmd {

@@ -193,15 +193,19 @@ func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 	p.countedAt = p.ctx.Live.At
 	p.countErr = ""
 	if err != nil {
-		p.countErr, p.counters = component.Clean(err.Error()), counters{} // the next snapshot repeats the count
+		p.countErr = component.Clean(err.Error())
+		p.counters = counters{} // the next snapshot repeats the count
 	}
+
 	p.selectWantedGroup()
 	p.wanted = deadletter.Filter{}
 	p.groupCursor.At = max(0, min(p.groupCursor.At, len(groups)-1))
-	if p.linkedOrigin != "" && len(groups) > 0 && groups[p.groupCursor.At].Origin != p.linkedOrigin {
-		p.groupCursor.At = slices.IndexFunc(groups, func(g *deadletter.Group) bool {
-			return g.Origin == p.linkedOrigin
-		})
+	if p.linkedOrigin == "" || len(groups) == 0 {
+		return
+	}
+	isLinked := func(g *deadletter.Group) bool { return g.Origin == p.linkedOrigin }
+	if !isLinked(groups[p.groupCursor.At]) {
+		p.groupCursor.At = slices.IndexFunc(groups, isLinked)
 	}
 }
 
@@ -250,6 +254,7 @@ func (v view) renderGroups(w, h int) []string {
 		return box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h)
 	}
 	box.Right = t.Paint(style.Dim, textfmt.Count(len(v.groups), "group")+" at "+v.countedAt.Format(time.TimeOnly))
+
 	g := v.selectedGroup()
 	details := []string{"", t.Paint(style.Dim, "no group is selected")}
 	if g != nil {
@@ -258,7 +263,9 @@ func (v view) renderGroups(w, h int) []string {
 		heading += t.Paint(style.Dim, "   last ") + v.dateTime(g.Last)
 		details = append([]string{"", heading}, v.failureLines(g.Letter, g.Cause, w-2)...)
 	}
-	rows := min(len(v.groups)+1, max(2, (h-2)/2, h-2-len(details)))
+
+	available := max(2, (h-2)/2, h-2-len(details))
+	rows := min(len(v.groups)+1, available)
 	first := component.Scroll(v.groupCursor.At, rows-1, len(v.groups))
 	tb := component.Table{
 		Cursor: v.groupCursor.At - first,

@@ -115,10 +115,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.MoveMsg:
 		p.moveCursor(msg)
 	case page.ClickMsg:
-		before := p.list.Link(p.ctx)
-		if p.name == "" && p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H) && msg.Repeat && before == p.list.Link(p.ctx) {
-			return p, p.ctx.Open(before)
-		}
+		return p, p.handleClick(msg)
 	case page.SnapshotMsg:
 		return p, p.reloadIfStale()
 	case browseMsg:
@@ -129,6 +126,19 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		return p, p.list.Update(p.ctx, msg)
 	}
 	return p, nil
+}
+
+// handleClick selects a row of the queue list. A repeated click on the selected row opens the queue.
+func (p *Page) handleClick(msg page.ClickMsg) tea.Cmd {
+	if p.name != "" {
+		return nil
+	}
+	before := p.list.Link(p.ctx)
+	hit := p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H)
+	if hit && msg.Repeat && before == p.list.Link(p.ctx) {
+		return p.ctx.Open(before)
+	}
+	return nil
 }
 
 // openLink shows the view or the queue that a link names. If the console cannot browse messages, it
@@ -312,7 +322,10 @@ func (p *Page) messageKeys() keymap.Map {
 // row shows the queue list instead of running the action.
 func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding {
 	b, _ := keys.Find(key)
-	b.Scope, b.Label, b.Help, b.Detail = keymap.Menu, label, help, b.Help
+	b.Scope = keymap.Menu
+	b.Label = label
+	b.Detail = b.Help
+	b.Help = help
 	if p.showGroups && key == "M" {
 		b.Run = p.confirmRetry
 	}
@@ -427,7 +440,9 @@ func (p *Page) applyResult(msg browseMsg) {
 	for i := range p.result.Messages {
 		m := &p.result.Messages[i]
 		p.letters = append(p.letters, deadletter.Describe(m))
-		m.Ref, m.ID, m.Headers = escape.Text(m.Ref), escape.Text(m.ID), slices.Clone(m.Headers)
+		m.Ref = escape.Text(m.Ref)
+		m.ID = escape.Text(m.ID)
+		m.Headers = slices.Clone(m.Headers)
 		for j, h := range m.Headers {
 			m.Headers[j] = adminapi.Header{Name: escape.Text(h.Name), Value: escape.Text(h.Value)}
 		}

@@ -38,10 +38,13 @@ func (d *traceDialog) HandleKey(s *dialog.Stack, _ tea.KeyMsg) tea.Cmd {
 // View implements [dialog.Dialog].
 func (d *traceDialog) View(a dialog.Area) []string {
 	t := a.Theme
-	lines := []string{d.ID + t.Paint(style.Dim, "   log position "+component.Grouped(d.Position)), ""}
+	heading := d.ID + t.Paint(style.Dim, "   log position "+component.Grouped(d.Position))
+	lines := []string{heading, ""}
 	for _, s := range d.Steps {
-		node := t.Paint(style.Strong, s.Node)
-		lines = append(lines, t.Paint(style.Accent, component.PadLeft(s.FormatTime(), 12))+"  "+component.Pad(node, 5)+" "+s.What)
+		at := t.Paint(style.Accent, component.PadLeft(s.FormatTime(), 12))
+		node := component.Pad(t.Paint(style.Strong, s.Node), 5)
+		lines = append(lines, at+"  "+node+" "+s.What)
 	}
-	return a.Render(a.Box("message trace", "times use each node's clock; press any key to close"), lines)
+	box := a.Box("message trace", "times use each node's clock; press any key to close")
+	return a.Render(box, lines)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/deadletter"
@@ -132,7 +133,27 @@ func (v view) scheduledText() string {
 		count, component.FormatTime(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
 }
 
+// renderMessageList draws the pane with the current page of messages.
 func (v view) renderMessageList(w, h int) []string {
+	keys := "n next  b back  C clients" + v.ctx.IfWritable("  Z pause  M move  D delete  P purge")
+	box := component.Box{
+		Title:  v.messageListTitle(),
+		Focus:  true,
+		Footer: v.t.Paint(style.Dim, keys),
+	}
+	if v.err != "" {
+		text := textfmt.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)
+		return box.Render(v.t, append([]string{""}, text...), w, h)
+	}
+	if len(v.result.Messages) == 0 && !v.waiting {
+		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  "+v.noMessagesText())}, w, h)
+	}
+	tb := v.messageTable(w)
+	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+}
+
+// messageListTitle names the active filters and the page.
+func (v view) messageListTitle() string {
 	title := v.t.Paint(style.Strong, "messages")
 	if v.group != nil {
 		title += v.t.Paint(style.Accent, " of group "+v.group.ID)
@@ -141,69 +162,78 @@ func (v view) renderMessageList(w, h int) []string {
 		title += v.t.Paint(style.Accent, "  search "+v.search)
 	}
 	if v.waiting {
-		title += v.t.Paint(style.Dim, "  loading"+v.t.Glyphs.Ellipsis)
-	} else {
-		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; messages are not consumed",
-			len(v.pageStarts), v.loadedAt.Format("15:04:05")))
+		return title + v.t.Paint(style.Dim, "  loading"+v.t.Glyphs.Ellipsis)
 	}
-	box := component.Box{
-		Title:  title,
-		Focus:  true,
-		Footer: v.t.Paint(style.Dim, "n next  b back  C clients"+v.ctx.IfWritable("  Z pause  M move  D delete  P purge")),
-	}
+	position := fmt.Sprintf("  page %d at %s; messages are not consumed", len(v.pageStarts), v.loadedAt.Format(time.TimeOnly))
+	return title + v.t.Paint(style.Dim, position)
+}
+
+// noMessagesText says why the current page is empty.
+func (v view) noMessagesText() string {
 	switch {
-	case v.err != "":
-		return box.Render(v.t, append([]string{""}, textfmt.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
-	case len(v.result.Messages) == 0 && v.result.Next != "" && !v.waiting:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matches on this page; press n to search the next page")}, w, h)
-	case len(v.result.Messages) == 0 && (v.search != "" || v.group != nil) && !v.waiting:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matching messages")}, w, h)
-	case len(v.result.Messages) == 0 && !v.waiting:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  the queue is empty")}, w, h)
+	case v.result.Next != "":
+		return "no matches on this page; press n to search the next page"
+	case v.search != "" || v.group != nil:
+		return "no matching messages"
 	}
+	return "the queue is empty"
+}
+
+// messageTable returns the table of the current page for a pane of w cells. For dead letters, the origin
+// and the reason replace the size and the state.
+func (v view) messageTable(w int) component.Table {
 	tb := component.Table{
 		Columns: []component.Column{
 			{Title: "SEQUENCE", Width: 10, Right: true},
 			{Title: "SENT", Width: 12},
-			{Title: "BYTES", Width: 5, Right: true},
-			{Title: "STATE", Width: 13},
-			{Title: "BODY"},
 		},
 		Cursor: v.cursor.At,
 		Focus:  true,
 	}
-	dead := v.hasDeadLetters()
-	if dead {
-		tb.Columns = []component.Column{tb.Columns[0], tb.Columns[1], {Title: "ORIGIN", Width: max(12, w/8)}, {Title: "REASON"}}
+	deadLetters := v.hasDeadLetters()
+	originWidth := max(12, w/8)
+	if deadLetters {
+		tb.Columns = append(tb.Columns,
+			component.Column{Title: "ORIGIN", Width: originWidth},
+			component.Column{Title: "REASON"})
 		if w >= 110 {
 			tb.Columns = append(tb.Columns, component.Column{Title: "BODY", Width: w / 4})
 		}
+	} else {
+		tb.Columns = append(tb.Columns,
+			component.Column{Title: "BYTES", Width: 5, Right: true},
+			component.Column{Title: "STATE", Width: 13},
+			component.Column{Title: "BODY"})
 	}
+
 	for i := range v.result.Messages {
 		m := &v.result.Messages[i]
-		state := "ready"
-		switch {
-		case m.Unacked:
-			state = "unacked"
-		case m.Redeliveries > 0:
-			state = fmt.Sprint("redelivered ", m.Redeliveries)
-		}
-		number := component.Grouped(m.Sequence)
+		sequence := component.Grouped(m.Sequence)
 		if v.marked[m.Ref] {
-			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
+			sequence = v.t.Paint(style.Accent, v.t.Glyphs.OK+sequence)
 		}
-		tb.Rows = append(tb.Rows, []string{
-			number,
-			m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000"),
-			component.Short(float64(m.BodySize)),
-			state,
-			previewBody(m),
-		})
-		if dead {
-			tb.Rows[i][2], tb.Rows[i][3] = v.originCell(v.letters[i], tb.Columns[2].Width), component.Clean(v.letters[i].Reason)
+		sent := m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000")
+		if deadLetters {
+			origin := v.originCell(v.letters[i], originWidth)
+			reason := component.Clean(v.letters[i].Reason)
+			tb.Rows = append(tb.Rows, []string{sequence, sent, origin, reason, previewBody(m)})
+		} else {
+			size := component.Short(float64(m.BodySize))
+			tb.Rows = append(tb.Rows, []string{sequence, sent, size, deliveryState(m), previewBody(m)})
 		}
 	}
-	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return tb
+}
+
+// deliveryState returns the text of a message's STATE column.
+func deliveryState(m *adminapi.Message) string {
+	switch {
+	case m.Unacked:
+		return "unacked"
+	case m.Redeliveries > 0:
+		return fmt.Sprint("redelivered ", m.Redeliveries)
+	}
+	return "ready"
 }
 
 // previewBytes is the length of the start of a body that the message list shows.
@@ -299,17 +329,19 @@ func formatBody(m adminapi.Message, form int) ([]byte, int) {
 	if m.Text != "" {
 		raw = []byte(m.Text)
 	}
-	var pretty bytes.Buffer
-	if form == formatAuto {
-		form = formatText
-		switch {
-		case nestingDepth(raw) <= maxIndentDepth && json.Valid(raw) && json.Indent(&pretty, raw, "", "  ") == nil:
-			raw = pretty.Bytes()
-		case m.Text == "" && len(m.Body) > 0:
-			form = formatHex
+	if form != formatAuto {
+		return raw, form
+	}
+	if nestingDepth(raw) <= maxIndentDepth && json.Valid(raw) {
+		var indented bytes.Buffer
+		if err := json.Indent(&indented, raw, "", "  "); err == nil {
+			return indented.Bytes(), formatText
 		}
 	}
-	return raw, form
+	if m.Text == "" && len(m.Body) > 0 {
+		return raw, formatHex
+	}
+	return raw, formatText
 }
 
 // maxIndentDepth is the deepest JSON that is indented. The size of indented JSON grows with the

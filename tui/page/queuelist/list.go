@@ -168,42 +168,59 @@ func (l *List) cursorRow(s *data.Snapshot) int {
 
 // refreshRows filters and sorts the queues of s, unless the cached rows are still valid.
 func (l *List) refreshRows(s *data.Snapshot) {
-	r := &l.rows
-	var of *data.QueueRow
+	var first *data.QueueRow
 	if len(s.Queues) > 0 {
-		of = &s.Queues[0]
+		first = &s.Queues[0]
 	}
-	if r.of == of && r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == l.Filter() {
+	cache := &l.rows
+	filter := l.Filter()
+	sameCount := cache.all == len(s.Queues)
+	sameOrder := cache.order == l.order && cache.reversed == l.reversed
+	sameQueues := sameCount && cache.of == first
+	if sameQueues && sameOrder && cache.filter == filter {
 		return
 	}
-	var before []row // reuse the previous order, because nearly sorted input sorts faster
-	if r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == "" && l.Filter() == "" {
-		before = r.shown
+	var previous []row // reuse the previous order, because nearly sorted input sorts faster
+	unfiltered := cache.filter == "" && filter == ""
+	if sameCount && sameOrder && unfiltered {
+		previous = cache.shown
 	}
-	r.of, r.all, r.order, r.reversed, r.filter = of, len(s.Queues), l.order, l.reversed, l.Filter()
-	r.shown = make([]row, 0, len(s.Queues))
-	r.longest = 0
-	r.longestStatus = 0
-	key := l.order.key
+
+	cache.of = first
+	cache.all = len(s.Queues)
+	cache.order = l.order
+	cache.reversed = l.reversed
+	cache.filter = filter
+	cache.shown = make([]row, 0, len(s.Queues))
+	cache.longest = 0
+	cache.longestStatus = 0
 	for i := range s.Queues {
-		if before != nil {
-			i = int(before[i].at)
+		at := i
+		if previous != nil {
+			at = int(previous[i].at)
 		}
-		q := &s.Queues[i]
+		q := &s.Queues[at]
 		label := q.Label()
 		if !l.filter.Match(label) {
 			continue
 		}
-		r.longest = max(r.longest, len(label))
-		r.longestStatus = max(r.longestStatus, len(problem.QueueStatus(q.Queue)))
-		x := row{key: float64(i), at: int32(i)} // Snapshot.Queues is sorted by name, so sorting by index sorts by name
-		if key != nil {
-			x.key = -key(q)
-		}
-		if l.reversed {
-			x.key = -x.key
-		}
-		r.shown = append(r.shown, x)
+		cache.longest = max(cache.longest, len(label))
+		cache.longestStatus = max(cache.longestStatus, len(problem.QueueStatus(q.Queue)))
+		cache.shown = append(cache.shown, row{key: l.sortKey(q, at), at: int32(at)})
 	}
-	slices.SortFunc(r.shown, func(a, b row) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.at, b.at)) })
+	slices.SortFunc(cache.shown, func(a, b row) int {
+		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.at, b.at))
+	})
+}
+
+// sortKey returns the ascending sort key of the queue with the given index in Snapshot.Queues.
+func (l *List) sortKey(q *data.QueueRow, index int) float64 {
+	key := float64(index) // Snapshot.Queues is sorted by name, so sorting by index sorts by name
+	if l.order.key != nil {
+		key = -l.order.key(q)
+	}
+	if l.reversed {
+		return -key
+	}
+	return key
 }

@@ -84,28 +84,36 @@ type Options struct {
 func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	t, s := f.Theme, f.Snap
 	l.refreshRows(s)
-	at := l.cursorRow(s)
-	n := len(l.rows.shown)
-	box := component.Box{Title: l.titleText(f, opts.Title, n), Focus: opts.Focus}
+	cursor := l.cursorRow(s)
+	count := len(l.rows.shown)
+
+	box := component.Box{Title: l.titleText(f, opts.Title, count), Focus: opts.Focus}
 	const borders = 11 // cells of the top border around the title and the texts, including the focus marker
-	for i := len(opts.Right) - 1; i >= 0 && component.Width(box.Title+strings.Join(opts.Right[i:], "  "))+borders <= w; i-- {
-		box.Right = strings.Join(opts.Right[i:], "  ")
+	for i := range slices.Backward(opts.Right) {
+		right := strings.Join(opts.Right[i:], "  ")
+		if component.Width(box.Title+right)+borders > w {
+			break
+		}
+		box.Right = right
 	}
-	tb, shown := l.newTable(t, box.Inner(w))
-	seen := max(0, h-3)
-	from := component.Scroll(at, seen, n)
-	tb.Cursor = at - from
+
+	tb, columns := l.newTable(t, box.Inner(w))
+	visible := max(0, h-3)
+	from := component.Scroll(cursor, visible, count)
+	tb.Cursor = cursor - from
 	tb.Focus = opts.Focus
 	tb.Dim = s.QueuesStale
 	widths := tb.Widths(box.Inner(w))
-	for _, r := range l.rows.shown[from:min(n, from+seen)] {
-		tb.Rows = append(tb.Rows, l.rowCells(t, s, &s.Queues[r.at], shown, widths))
+	for _, r := range l.rows.shown[from:min(count, from+visible)] {
+		tb.Rows = append(tb.Rows, l.rowCells(t, s, &s.Queues[r.at], columns, widths))
 	}
+
 	lines := tb.Render(t, box.Inner(w), h-2)
-	if n == 0 {
+	if count == 0 {
 		lines = append(lines, t.Paint(style.Dim, "  "+l.emptyText(s)))
-	} else if at != page.NoRow && opts.Focus {
-		box.Footer = footerText(t, &s.Queues[l.rows.shown[at].at])
+	} else if cursor != page.NoRow && opts.Focus {
+		selected := l.rows.shown[cursor]
+		box.Footer = footerText(t, &s.Queues[selected.at])
 	}
 	return box.Render(t, lines, w, h)
 }

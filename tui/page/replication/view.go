@@ -218,20 +218,23 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 		return v.t.Paint(style.Dim, component.Cut(v.linkText(n), w, v.t.Glyphs.Ellipsis))
 	}
 	c := f.CatchUp
+	copied := float64(c.Done - min(c.Done, c.From))
+	total := float64(c.To - min(c.To, c.From))
 	share := 1.0
-	if c.To > c.From {
-		share = float64(c.Done-min(c.Done, c.From)) / float64(c.To-c.From)
+	if total > 0 {
+		share = copied / total
 	}
-	text := fmt.Sprintf(" %3.0f%%  %s of %s at %s/s", 100*share, component.Bytes(float64(c.Done-min(c.Done, c.From))),
-		component.Bytes(float64(c.To-min(c.To, c.From))), component.Bytes(c.Rate))
+
+	text := fmt.Sprintf(" %3.0f%%  %s of %s at %s/s",
+		100*share, component.Bytes(copied), component.Bytes(total), component.Bytes(c.Rate))
 	switch {
 	case c.Stalled:
 		text += ", cannot catch up"
 	case c.ETASecs > 0:
 		text += ", about " + textfmt.Seconds(c.ETASecs) + " left"
 	}
-	bar := min(30, w-component.Width(text))
-	return component.Bar(v.t, style.Accent, share, max(0, bar)) + text
+	barWidth := min(30, w-component.Width(text))
+	return component.Bar(v.t, style.Accent, share, max(0, barWidth)) + text
 }
 
 // linkText describes the link of a follower. It returns "" if the follower is in sync and answers quickly.
@@ -303,31 +306,37 @@ func (v view) followerLines(leader *data.Node) (lines []string) {
 	return lines
 }
 
+// renderThroughput draws the pane with the faulty links and the leader's rates and counters.
 func (v view) renderThroughput(w, h int) []string {
-	lines := []string{v.t.Paint(style.Dim, "no leader")}
-	if l := v.s.LeaderNode(); l != nil {
-		p := l.Status.Positions
-		c := l.Status.Counters
-		label := func(text string) string { return v.t.Paint(style.Dim, component.Pad(text, 14)) }
-		rate := func(now float64, history []float64) string {
-			chart := component.Spark(v.t, history, max(0, w-26))
-			return component.Pad(component.Short(now)+"/s", 8) + v.t.Paint(style.Dim, chart)
-		}
-		lines = []string{
-			label("messages in") + rate(l.InRate, v.s.InRate),
-			label("messages out") + rate(l.OutRate, v.s.OutRate),
-			label("log growth") + component.Bytes(l.ByteRate) + "/s",
-			label("log size") + component.Bytes(float64(p.Append-min(p.Append, p.Start))),
-			label("batches") + component.Short(float64(c.Batches)),
-			label("flushes") + component.Short(float64(c.Flushes)),
-			label("commits") + component.Short(float64(c.Commits)),
+	var lines []string
+	for _, link := range v.s.Links {
+		if link.Kind == data.LinkReplication && link.Faulty() {
+			text := fmt.Sprintf("%s link %s %s %s: %s", v.t.Glyphs.Down, link.From, v.t.Glyphs.Arrow, link.To, link.FaultText())
+			lines = append(lines, v.t.Paint(style.Warn, text))
 		}
 	}
-	var faults []string
-	for _, k := range v.s.Links {
-		if k.Kind == data.LinkReplication && k.Faulty() {
-			faults = append(faults, v.t.Paint(style.Warn, v.t.Glyphs.Down+" link "+k.From+" "+v.t.Glyphs.Arrow+" "+k.To+": "+k.FaultText()))
-		}
+	box := component.Box{Title: v.paintTitle("throughput"), Pad: true}
+	leader := v.s.LeaderNode()
+	if leader == nil {
+		return box.Render(v.t, append(lines, v.t.Paint(style.Dim, "no leader")), w, h)
 	}
-	return component.Box{Title: v.paintTitle("throughput"), Pad: true}.Render(v.t, append(faults, lines...), w, h)
+
+	label := func(text string) string { return v.t.Paint(style.Dim, component.Pad(text, 14)) }
+	rate := func(now float64, history []float64) string {
+		chart := component.Spark(v.t, history, max(0, w-26))
+		return component.Pad(component.Short(now)+"/s", 8) + v.t.Paint(style.Dim, chart)
+	}
+	positions := leader.Status.Positions
+	logSize := positions.Append - min(positions.Append, positions.Start)
+	counters := leader.Status.Counters
+	lines = append(lines,
+		label("messages in")+rate(leader.InRate, v.s.InRate),
+		label("messages out")+rate(leader.OutRate, v.s.OutRate),
+		label("log growth")+component.Bytes(leader.ByteRate)+"/s",
+		label("log size")+component.Bytes(float64(logSize)),
+		label("batches")+component.Short(float64(counters.Batches)),
+		label("flushes")+component.Short(float64(counters.Flushes)),
+		label("commits")+component.Short(float64(counters.Commits)),
+	)
+	return box.Render(v.t, lines, w, h)
 }

@@ -17,28 +17,32 @@ import (
 // View implements [tea.Model].
 func (m *model) View() string {
 	t := m.ctx.Theme
-	w := m.ctx.W
-	h := m.ctx.H
+	w, h := m.ctx.W, m.ctx.H
 	box := component.Box{Title: t.Paint(style.Strong, "topics"), Focus: true}
 	if m.filter != "" {
 		box.Title += t.Paint(style.Accent, "  /"+m.filter)
 	}
 	if text := m.placeholder(); text != "" {
-		return page.JoinLines(box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h))
+		lines := append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...)
+		return page.JoinLines(box.Render(t, lines, w, h))
 	}
+
 	box.Right = component.Grouped(uint64(len(m.rows)))
 	if m.err != nil {
-		box.Right = t.Paint(style.Warn, "stale: "+component.Cut(component.Clean(m.err.Error()), max(8, w-40), t.Glyphs.Ellipsis))
+		cause := component.Cut(component.Clean(m.err.Error()), max(8, w-40), t.Glyphs.Ellipsis)
+		box.Right = t.Paint(style.Warn, "stale: "+cause)
 	}
-	age := m.reload.AgeNote(t, m.ctx.Live.At)
-	if age != "" {
+	if age := m.reload.AgeNote(t, m.ctx.Live.At); age != "" {
 		box.Title += "  " + age
 	}
+
 	if h < 12 {
 		return page.JoinLines(box.Render(t, m.renderTable(w-2, h-2), w, h))
 	}
-	top := min(len(m.rows)+3, h-max(7, h/3))
-	return page.JoinLines(append(box.Render(t, m.renderTable(w-2, top-2), w, top), m.renderDetails(w, h-top)...))
+	minDetailsHeight := max(7, h/3)
+	listHeight := min(len(m.rows)+3, h-minDetailsHeight)
+	list := box.Render(t, m.renderTable(w-2, listHeight-2), w, listHeight)
+	return page.JoinLines(append(list, m.renderDetails(w, h-listHeight)...))
 }
 
 // placeholder returns the text that replaces an empty table, or "" if there are rows.
@@ -115,26 +119,38 @@ func (m *model) isDropping(x adminapi.Topic) bool {
 // renderDetails draws the last drop and the subscriptions of the selected topic. The subscriptions
 // with the most dropped messages and the largest backlog come first.
 func (m *model) renderDetails(w, h int) []string {
-	t, x := m.ctx.Theme, m.selectedTopic()
+	t, topic := m.ctx.Theme, m.selectedTopic()
 	if m.cursor.At == page.NoRow {
 		box := component.Box{Title: t.Paint(style.Strong, "subscriptions")}
 		return box.Render(t, []string{t.Paint(style.Dim, "  no topic is selected")}, w, h)
 	}
-	box := component.Box{Title: t.Paint(style.Strong, "subscriptions of ") + component.CutMiddle(escape.Name(x.Name), max(8, w-26), t.Glyphs.Ellipsis)}
+	name := component.CutMiddle(escape.Name(topic.Name), max(8, w-26), t.Glyphs.Ellipsis)
+	box := component.Box{Title: t.Paint(style.Strong, "subscriptions of ") + name}
+
 	var lines []string
-	if d := x.LastDrop; d != nil {
+	if drop := topic.LastDrop; drop != nil {
 		role := style.Dim
-		if m.isDropping(x) {
+		if m.isDropping(topic) {
 			role = style.Warn
 		}
-		lines = component.Paragraph(t, role, "  ", component.Clean(fmt.Sprintf("Last drop %s ago, for %s: %s.",
-			textfmt.Age(m.ctx.Live.At, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)), w-6)
+		age := textfmt.Age(m.ctx.Live.At, drop.At)
+		text := fmt.Sprintf("Last drop %s ago, for %s: %s.", age, cmp.Or(drop.Subscriber, "all subscribers"), drop.Reason)
+		lines = component.Paragraph(t, role, "  ", component.Clean(text), w-6)
 	}
-	list := m.subscriptionsOf(x)
+
+	list := m.subscriptionsOf(topic)
 	if len(list) == 0 {
-		return box.Render(t, append(lines, t.Paint(style.Dim, "  no subscriptions; messages sent to this topic are discarded")), w, h)
+		lines = append(lines, t.Paint(style.Dim, "  no subscriptions; messages sent to this topic are discarded"))
+		return box.Render(t, lines, w, h)
 	}
 	box.Right = component.Grouped(uint64(len(list)))
+	tb := subscriptionTable(list[:min(len(list), h)], w)
+	lines = append(lines, tb.Render(t, w-2, h-2-len(lines))...)
+	return box.Render(t, lines, w, h)
+}
+
+// subscriptionTable returns the table of subscriptions for a pane of w cells.
+func subscriptionTable(list []subscription, w int) component.Table {
 	tb := component.Table{
 		Cursor: -1,
 		Columns: []component.Column{
@@ -145,11 +161,12 @@ func (m *model) renderDetails(w, h int) []string {
 			{Title: "SUBSCRIPTION"},
 		},
 	}
-	for _, s := range list[:min(len(list), h)] {
-		state, text := "offline", s.topic
+	for _, s := range list {
+		state := "offline"
 		if s.Connected {
 			state = "connected"
 		}
+		text := s.topic
 		if s.Durable != "" {
 			text = "durable " + s.Durable + ": " + text
 		}
@@ -164,7 +181,7 @@ func (m *model) renderDetails(w, h int) []string {
 			component.Clean(component.Prefix(text, 4*w)),
 		})
 	}
-	return box.Render(t, append(lines, tb.Render(t, w-2, h-2-len(lines))...), w, h)
+	return tb
 }
 
 // subscription pairs a topic subscription with its topic name or wildcard.
@@ -174,13 +191,16 @@ type subscription struct {
 }
 
 // subscriptionsOf returns the subscriptions that receive a topic's messages.
-func (m *model) subscriptionsOf(x adminapi.Topic) (list []subscription) {
-	_, err := destination.CheckName(x.Name) // wildcards do not match the combined entries
+func (m *model) subscriptionsOf(topic adminapi.Topic) (list []subscription) {
+	_, err := destination.CheckName(topic.Name) // wildcards do not match the combined entries
+	matchable := err == nil && !topic.Wildcard
 	for _, other := range m.all {
-		if other.Name == x.Name || err == nil && !x.Wildcard && other.Wildcard && destination.Matches(other.Name, x.Name) {
-			for i := range other.Subscriptions {
-				list = append(list, subscription{&other.Subscriptions[i], other.Name})
-			}
+		viaWildcard := matchable && other.Wildcard && destination.Matches(other.Name, topic.Name)
+		if other.Name != topic.Name && !viaWildcard {
+			continue
+		}
+		for i := range other.Subscriptions {
+			list = append(list, subscription{TopicSubscription: &other.Subscriptions[i], topic: other.Name})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b subscription) int {
