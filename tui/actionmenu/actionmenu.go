@@ -1,5 +1,10 @@
 // Package actionmenu implements the console's action menu, which injects faults and runs operator
 // actions. It asks for confirmation with a forecast, and can undo actions.
+//
+// [data.Verbs] lists the actions on a demo, and [data.AttachedVerbs] those on an attached cluster.
+// [data.Verb.Applicable] checks the target's state, and for an attached cluster also the role and the
+// quorum. The menu, the palette, the footer and the help omit an action that is refused. A screen that
+// suggests an action must first ask [page.Context.OffersAction].
 package actionmenu
 
 import (

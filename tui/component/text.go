@@ -1,6 +1,27 @@
 // Package component provides the drawing primitives of the console: boxes, tables, bars,
 // sparklines and text layout. All are functions from data to lines and keep no state. All
 // widths are in terminal cells.
+//
+// # Bubbles
+//
+// The console uses three components of github.com/charmbracelet/bubbles:
+//
+//   - textinput edits the text of prompts, the filter and the command palette.
+//   - viewport scrolls the help, the selected message and the explanation of a failover. The log screen
+//     does not use it, because a viewport holds all of its lines as text, and the screen formats only the
+//     visible ones of 5,000.
+//   - progress draws [Bar]. The bar is not animated, so an idle console needs no timer.
+//
+// The other components cannot replace the console's code:
+//
+//   - help does not report the position of each hint, which a click on the footer needs. Its full view has
+//     no headings, does not wrap text, and omits the columns that do not fit.
+//   - key has no action, scope, read-only rule or reason for a disabled key.
+//   - table cannot align numbers to the right or hide columns in a narrow terminal, and it counts color
+//     sequences as text.
+//   - list has its own keys, filter and pagination, but the root model implements these keys for all screens.
+//   - paginator needs the number of pages, but the admin API pages through a queue with a cursor.
+//   - spinner is not needed: the console shows the elapsed time of a pending operation, or "loading".
 package component
 
 import (

@@ -6,6 +6,30 @@
 //
 // A cluster is "launched" if this program started it as a demo, and "attached" otherwise. Snapshots
 // of a launched cluster include the process states and the load generator's counters.
+//
+// # Polling
+//
+// The status and the lists of a node are polled by separate goroutines, so a long list does not delay
+// the status. [ListInterval] limits a list's share of a slow link. Rejected requests are repeated with
+// a backoff; see [adminapi.BackOffWhenRejected].
+//
+// If the console cannot reach a node that other nodes report as connected, [Snapshot.Derive] takes
+// the node's state from them. The node's figures keep their age.
+//
+// # Displayed values
+//
+// [Steady] delays small changes of rates, and of backlogs that are only in transit. An unknown lag is
+// NaN, never 0.
+//
+// Snapshots contain no control characters. Queue names are escaped with escape.Name, and a Source
+// reverses this for requests. A network error is reduced to its cause, such as "timed out", with
+// textfmt.PlainError. Only log lines contain Go's own error messages.
+//
+// # On-call exercise
+//
+// While [Snapshot.InIncident] is true, Derive reduces the problems to one symptom, and forecasts omit
+// reasons and recovery steps. The demo cluster omits the fault from its events and links, and grades
+// each action with fault.Exercise.
 package data
 
 import (

@@ -4,6 +4,9 @@
 //
 // The picture is a pure function of a snapshot and a size. Its columns, from left to right, are the
 // clients, the nodes, the links, the logs and ZooKeeper. Each node keeps its rows, whatever its role is.
+//
+// The cells of all logs share one scale. The commit position has a fixed column, so that only the cells
+// beside it change in a healthy cluster.
 package diagram
 
 import (

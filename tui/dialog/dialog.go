@@ -1,5 +1,9 @@
 // Package dialog provides the modal dialogs that all screens share: confirmation, prompt, help,
 // explanation and command palette. A [Stack] holds the open dialogs.
+//
+// The top dialog is drawn at the bottom of the terminal, across its full width. The root model reduces
+// the height of the screen, so that no pane is cut. A dialog closes only in response to a key. Otherwise
+// the keys that the user types for it could reach the screen and run other actions.
 package dialog
 
 import (

@@ -1,5 +1,8 @@
 // Package style maps semantic roles to terminal attributes and glyphs. A [Theme] is a plain value
 // that never queries the terminal, so rendering is deterministic.
+//
+// Yellow and red mean trouble. Green marks the leader and what is confirmed. One accent color marks the
+// focus, the current epoch and progress. All other text is plain or dim.
 package style
 
 import "strings"

@@ -1,6 +1,8 @@
 // Package terminal protects a Bubble Tea program from its terminal. It limits the terminal size, and
 // it replaces the input decoder of Bubble Tea 1. That decoder reports the parts of a split escape
 // sequence as key presses, and waits indefinitely for the end of a paste.
+//
+// All events of one read are handled before the next frame is drawn.
 package terminal
 
 import (
