@@ -25,7 +25,9 @@ func (m *Model) saveReport() tea.Cmd {
 		return m.ctx.Status.Error("cannot export the report: " + err.Error())
 	}
 	return m.ctx.Save("report-"+s.At.Format("20060102-150405"),
-		page.File{Ext: "md", Content: []byte(r.Markdown())}, page.File{Ext: "json", Content: append(js, '\n')}, page.File{Ext: "svg", Content: m.renderSVG()})
+		page.File{Ext: "md", Content: []byte(r.Markdown())},
+		page.File{Ext: "json", Content: append(js, '\n')},
+		page.File{Ext: "svg", Content: m.renderSVG()})
 }
 
 // saveScreenshot saves the screen as SVG and as text.

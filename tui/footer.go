@@ -67,7 +67,8 @@ func (m *Model) footerNotice() string {
 	t, status := m.ctx.Theme, m.ctx.Status
 	switch {
 	case m.filter != nil:
-		return component.Spread(" "+t.Paint(style.Focus, filterKey)+m.filter.input.View(t), t.Paint(style.Dim, "enter apply  esc cancel "), m.w)
+		input := " " + t.Paint(style.Focus, filterKey) + m.filter.input.View(t)
+		return component.Spread(input, t.Paint(style.Dim, "enter apply  esc cancel "), m.w)
 	case status.IsError:
 		return t.Paint(style.Bad, component.Pad(" "+t.Glyphs.Down+" "+status.Text, m.w))
 	case status.Text != "":

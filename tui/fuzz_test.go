@@ -84,11 +84,10 @@ func (q hostileQueues) Browse(ctx context.Context, queue string, b adminapi.Brow
 		m := &p.Messages[i]
 		m.ID = q.text
 		m.Text = q.text[:min(len(q.text), max(b.Body, 0))]
-		m.Headers = append(slices.Repeat([]adminapi.Header{{Name: "a", Value: "b"}}, 5000*(i%2)), adminapi.Header{Name: q.text, Value: q.text},
-			adminapi.Header{Name: "original-destination", Value: q.text}, adminapi.Header{
-				Name:  "dlqDeliveryFailureCause",
-				Value: q.text,
-			})
+		m.Headers = slices.Repeat([]adminapi.Header{{Name: "a", Value: "b"}}, 5000*(i%2))
+		for _, name := range []string{q.text, "original-destination", "dlqDeliveryFailureCause"} {
+			m.Headers = append(m.Headers, adminapi.Header{Name: name, Value: q.text})
+		}
 	}
 	return p, err
 }

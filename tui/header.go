@@ -80,7 +80,8 @@ func describeUnusual(t style.Theme, s *data.Snapshot) string {
 func describeHealth(t style.Theme, s *data.Snapshot) (glyph, label string, role style.Role) {
 	glyph, role = page.HealthStyle(t, s.Health)
 	if s.Health == data.HealthHealthy && len(s.Problems) > 0 {
-		return "!", strings.ToUpper(textfmt.Count(problem.Total(s.Problems), "problem")), page.SeverityRole(s.Problems[0].Severity)
+		count := textfmt.Count(problem.Total(s.Problems), "problem")
+		return "!", strings.ToUpper(count), page.SeverityRole(s.Problems[0].Severity)
 	}
 	return glyph, s.Health.Label(), role
 }

@@ -239,12 +239,14 @@ func (m *Model) openExplanation() tea.Cmd {
 // goBack handles the esc key. In order of priority, it ends a replay, navigates back, or unfreezes
 // the display.
 func (m *Model) goBack() tea.Cmd {
-	if !m.playback.Replaying() {
-		if cmd, ok := m.router.goBack(); ok || !m.playback.Frozen() {
-			return cmd
-		}
+	if m.playback.Replaying() {
+		return m.playback.GoLive()
 	}
-	return m.playback.GoLive()
+	cmd, navigated := m.router.goBack()
+	if !navigated && m.playback.Frozen() {
+		return m.playback.GoLive()
+	}
+	return cmd
 }
 
 func (m *Model) toggleMouse() tea.Cmd {

@@ -161,8 +161,10 @@ func (m *Model) broadcast(msg tea.Msg) tea.Cmd {
 // setSize records the terminal size and derives the sizes of the body and the dialogs.
 func (m *Model) setSize(w, h int) {
 	w, h = terminal.LimitSize(w, h)
-	m.w, m.h = w, h
-	m.ctx.W, m.ctx.H = w, bodyHeight(h)
+	m.w = w
+	m.h = h
+	m.ctx.W = w
+	m.ctx.H = bodyHeight(h)
 	m.ctx.Dialogs.Area = dialog.Area{Theme: m.ctx.Theme, W: w, H: h}
 	if h > 12 { // leave the header and footer visible
 		m.ctx.Dialogs.H = h - 2
@@ -178,12 +180,16 @@ func (m *Model) handleInput(msg tea.KeyMsg) tea.Cmd {
 		}
 		return nil
 	}
+
+	// Once a key has opened the filter bar, the remaining characters go there together.
 	var cmds []tea.Cmd
 	for msg.Type == tea.KeyRunes && len(msg.Runes) > 1 && m.filter == nil {
-		cmds = append(cmds, m.handleKey(tea.KeyMsg{Type: tea.KeyRunes, Runes: msg.Runes[:1], Alt: msg.Alt}))
+		first := tea.KeyMsg{Type: tea.KeyRunes, Runes: msg.Runes[:1], Alt: msg.Alt}
+		cmds = append(cmds, m.handleKey(first))
 		msg.Runes = msg.Runes[1:]
 	}
-	return tea.Batch(append(cmds, m.handleKey(msg))...)
+	cmds = append(cmds, m.handleKey(msg))
+	return tea.Batch(cmds...)
 }
 
 // handleKey routes a key press to the filter bar, the top dialog, the current screen's bindings or the
@@ -222,32 +228,42 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 }
 
 func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {
+	if m.ctx.Snap == nil || m.ctx.Dialogs.Top() != nil {
+		return nil
+	}
 	switch {
-	case m.ctx.Snap == nil || m.ctx.Dialogs.Top() != nil:
 	case msg.Button == tea.MouseButtonWheelUp:
 		return m.router.sendToCurrent(page.Up)
 	case msg.Button == tea.MouseButtonWheelDown:
 		return m.router.sendToCurrent(page.Down)
-	case msg.Button != tea.MouseButtonLeft || msg.Action != tea.MouseActionPress:
-	case msg.Y == m.h-1:
-		if m.footerNotice() == "" {
-			return clickButton(m.ctx, m.footerButtons(), msg.X)
-		}
-	case msg.Y == m.h-2 && m.h >= tabBarHeight:
-		return clickButton(m.ctx, tabButtons(m.router), msg.X)
-	default:
-		click := page.ClickMsg{X: msg.X, Y: msg.Y - 1, Repeat: m.clicked}
-		m.clicked = true
-		return m.router.sendToCurrent(click)
+	case msg.Button == tea.MouseButtonLeft && msg.Action == tea.MouseActionPress:
+		return m.handleClick(msg.X, msg.Y)
 	}
 	return nil
+}
+
+// handleClick passes a click to the footer, the tab bar or the current screen.
+func (m *Model) handleClick(x, y int) tea.Cmd {
+	if y == m.h-1 {
+		if m.footerNotice() != "" {
+			return nil
+		}
+		return clickButton(m.ctx, m.footerButtons(), x)
+	}
+	if y == m.h-2 && m.h >= tabBarHeight {
+		return clickButton(m.ctx, tabButtons(m.router), x)
+	}
+	click := page.ClickMsg{X: x, Y: y - 1, Repeat: m.clicked}
+	m.clicked = true
+	return m.router.sendToCurrent(click)
 }
 
 // requestQuit quits the console. It asks for confirmation if quitting would stop a demo cluster or
 // interrupt a restart.
 func (m *Model) requestQuit() tea.Cmd {
 	if m.menu.Restarting() {
-		return m.confirmQuit("quit during a restart", "The current node still restarts. A rolling restart does not continue with the other nodes.")
+		const text = "The current node still restarts. A rolling restart does not continue with the other nodes."
+		return m.confirmQuit("quit during a restart", text)
 	}
 	running := 0
 	if live := m.ctx.Live; live != nil {
@@ -309,8 +325,9 @@ const minRowsAboveDialog = 6
 func (m *Model) renderLines() []string {
 	t := m.ctx.Theme
 	if m.ctx.Snap == nil {
-		return []string{" " + t.Paint(style.Strong, "baton") + "  " + m.cfg.Cluster, "",
-			"  " + t.Paint(style.Accent, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis + "  (press q to quit)"}
+		title := " " + t.Paint(style.Strong, "baton") + "  " + m.cfg.Cluster
+		status := t.Paint(style.Accent, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis
+		return []string{title, "", "  " + status + "  (press q to quit)"}
 	}
 	box := m.ctx.Dialogs.View()
 	if m.w < minWidth || m.h < minHeight {
@@ -319,6 +336,7 @@ func (m *Model) renderLines() []string {
 		}
 		return []string{summaryLine(m.ctx.Frame)}
 	}
+
 	lines := make([]string, m.h)
 	lines[0] = m.renderHeader()
 	if box == nil || m.ctx.H >= minRowsAboveDialog {

@@ -1,6 +1,7 @@
 package tui
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -48,30 +49,32 @@ func linkEntry(ctx *page.Context, kind dialog.EntryKind, name, help string, l pa
 // viewEntries returns an entry for each screen and each of its nouns. For a query of the form
 // "NOUN NAME", it also returns an entry that opens the view with the named object selected.
 func viewEntries(r *router, query string) []dialog.Entry {
-	var screens, nouns []dialog.Entry
 	first, item, _ := strings.Cut(query, " ")
+	first = strings.ToLower(first)
 	item = strings.TrimSpace(item)
+	phrase := first + "-" + strings.ToLower(item)
+
+	var screens, nouns []dialog.Entry
 	for i, b := range r.screenKeys() {
 		s := r.screens[i]
+		// A query such as "dead letter" is one noun, and does not name an object.
+		isPhrase := slices.ContainsFunc(s.Nouns, func(n string) bool { return strings.HasPrefix(n+"s", phrase) })
+		namesObject := item != "" && !isPhrase
+
 		for _, view := range append([]string{""}, s.Nouns...) {
-			noun := view
-			if view == "" {
-				noun = s.Name
-			}
+			noun := cmp.Or(view, s.Name)
 			link := page.Link{Screen: s.Name, View: view}
 			e := linkEntry(r.ctx, dialog.ViewEntry, noun, "open this view on the "+s.Name+" screen", link)
 			if view == "" {
-				e.Keys, e.Help = b.Keys, s.Help
+				e.Keys = b.Keys
+				e.Help = s.Help
 				screens = append(screens, e)
 			} else if query != "" {
 				e.Aliases = []string{strings.ReplaceAll(noun, "-", " "), strings.ReplaceAll(noun, "-", "")}
 				nouns = append(nouns, e)
 			}
-			isPhrase := slices.ContainsFunc(s.Nouns, func(n string) bool {
-				return strings.HasPrefix(n+"s", strings.ToLower(first+"-"+item))
-			})
-			link.Item = item
-			if item != "" && !isPhrase && dialog.IsNoun(strings.ToLower(first), noun) {
+			if namesObject && dialog.IsNoun(first, noun) {
+				link.Item = item
 				nouns = append(nouns, linkEntry(r.ctx, dialog.ObjectEntry, query, s.Name+" screen", link))
 			}
 		}
@@ -88,7 +91,8 @@ func objectEntries(ctx *page.Context, query string) (entries []dialog.Entry) {
 	}
 	for prefix, screen := range map[string]string{"/queue/": page.QueueScreen, "/topic/": page.TopicsScreen} {
 		if name, ok := strings.CutPrefix(query, prefix); ok {
-			return []dialog.Entry{linkEntry(ctx, dialog.ObjectEntry, query, strings.Trim(prefix, "/"), page.Link{Screen: screen, Item: name})}
+			link := page.Link{Screen: screen, Item: name}
+			return []dialog.Entry{linkEntry(ctx, dialog.ObjectEntry, query, strings.Trim(prefix, "/"), link)}
 		}
 	}
 	for i := range s.Nodes {
@@ -97,7 +101,8 @@ func objectEntries(ctx *page.Context, query string) (entries []dialog.Entry) {
 	}
 	for i := range s.Queues {
 		name := s.Queues[i].Name
-		entries = append(entries, linkEntry(ctx, dialog.ObjectEntry, name, "queue", page.Link{Screen: page.QueueScreen, Item: name}))
+		link := page.Link{Screen: page.QueueScreen, Item: name}
+		entries = append(entries, linkEntry(ctx, dialog.ObjectEntry, name, "queue", link))
 	}
 	return entries
 }

@@ -33,7 +33,8 @@ const homeScreen = 0
 
 func newRouter(ctx *page.Context, screens []page.Screen) *router {
 	r := &router{ctx: ctx, screens: screens}
-	ctx.Open, ctx.Show = r.openLink, r.showScreen
+	ctx.Open = r.openLink
+	ctx.Show = r.showScreen
 	for _, s := range screens {
 		r.pages = append(r.pages, s.New(ctx))
 	}
@@ -76,7 +77,8 @@ func (r *router) broadcast(msg tea.Msg) tea.Cmd {
 func (r *router) showScreen(name string) {
 	if i := slices.IndexFunc(r.screens, func(s page.Screen) bool { return s.Name == name }); i >= 0 {
 		r.setCurrent(i)
-		r.selected, r.history = true, nil
+		r.selected = true
+		r.history = nil
 	}
 }
 
@@ -99,7 +101,8 @@ func (r *router) openLink(l page.Link) tea.Cmd {
 	if r.ctx.Screen != l.Screen {
 		return nil
 	}
-	r.history, r.problem = trail, l.Problem
+	r.history = trail
+	r.problem = l.Problem
 	return r.sendToCurrent(page.OpenMsg(l))
 }
 
@@ -113,17 +116,19 @@ func (r *router) goBack() (cmd tea.Cmd, ok bool) {
 	if state.InDetail {
 		cmd = r.sendToCurrent(page.CloseMsg{})
 	}
-	switch n := len(r.history); {
-	case n > 0:
+	if n := len(r.history); n > 0 {
 		r.setCurrent(r.history[n-1])
 		r.history = r.history[:n-1]
-	case state.InDetail:
-	case r.current != homeScreen:
-		r.setCurrent(homeScreen)
-	default:
+		return cmd, true
+	}
+	if state.InDetail {
+		return cmd, true
+	}
+	if r.current == homeScreen {
 		return nil, false
 	}
-	return cmd, true
+	r.setCurrent(homeScreen)
+	return nil, true
 }
 
 // BeginReplay implements [playback.Navigator].

@@ -226,7 +226,8 @@ func (c *console) waitForExit(ctx context.Context, signals <-chan os.Signal, end
 
 // exitError returns the error for Run. An error from a background goroutine takes precedence.
 func (c *console) exitError(err error) error {
-	switch background := c.err.Load(); {
+	background := c.err.Load()
+	switch {
 	case background != nil:
 		return *background
 	case errors.Is(err, tea.ErrProgramPanic):
@@ -252,7 +253,8 @@ func (c *console) startGoroutine(f func()) {
 }
 
 func (c *console) reportError(err error) {
-	if c.err.CompareAndSwap(nil, &err) { // let waitForExit stop the program, because Kill races with Bubble Tea's input reader
+	// Let waitForExit stop the program, because Kill races with Bubble Tea's input reader.
+	if c.err.CompareAndSwap(nil, &err) {
 		c.failed <- struct{}{}
 	}
 }
@@ -298,13 +300,19 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 	}
 	cfg.Clipboard = out
 	cfg = cfg.withDefaults()
-	cfg.Remote, cfg.NoMouse = true, true
+	cfg.Remote = true
+	cfg.NoMouse = true
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
 	model := &commandLimiter{Model: newModel(ctx, cfg, screens)}
-	c.program = terminal.NewProgram(model, pacedReader{in}, tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
-		tea.WithOutput(out), tea.WithContext(ctx))
+	c.program = terminal.NewProgram(model, pacedReader{in},
+		tea.WithAltScreen(),
+		tea.WithFPS(10),
+		tea.WithoutSignalHandler(),
+		tea.WithOutput(out),
+		tea.WithContext(ctx))
+
 	newest := newMailbox[tea.WindowSizeMsg]()
 	go func() { // not waited for, because sizes stops only when the caller's context is done
 		for w, h := range sizes {
@@ -322,6 +330,7 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 			}
 		}
 	})
+
 	err := c.waitForExit(ctx, nil, c.startProgram(ctx))
 	cancel()
 	c.waitForGoroutines()

@@ -89,12 +89,13 @@ func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() key
 // target.
 func (m *Menu) OpenBinding(node string) keymap.Binding {
 	live := m.ctx.Live
+	hasTargets := live != nil && len(live.Targets()) > 0
 	return keymap.Binding{
 		Keys:     []string{OpenKey},
 		Label:    "actions",
 		Help:     "open the menu of faults and other actions",
 		InFooter: true,
-		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no nodes discovered yet")),
+		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(hasTargets, "no nodes discovered yet")),
 		Run: func() tea.Cmd {
 			m.target = cmp.Or(node, m.target)
 			m.second = false
@@ -239,22 +240,27 @@ func (m *Menu) Offers(action string) bool {
 // Restarting reports whether a restart or a rolling restart is waiting for an attached cluster.
 func (m *Menu) Restarting() bool { return m.restarting != request{} }
 
+// startAction closes the menu and runs an action in the background.
 func (m *Menu) startAction(v data.Verb, target string) tea.Cmd {
-	r := request{v.Name, target}
+	r := request{action: v.Name, target: target}
 	cluster := m.cluster
 	action := v.Request(m.killDelay)
 	timeout := actionTimeout
-	if !m.ctx.Launched && (v.Name == "restart" || v.Name == data.ActionRollingRestart) {
+	isRestart := v.Name == "restart" || v.Name == data.ActionRollingRestart
+	if isRestart && !m.ctx.Launched {
 		m.restarting = r
 		m.progressAt = m.ctx.Live.At
 		timeout = restartTimeout * time.Duration(len(m.ctx.Live.Nodes))
 	}
+
 	m.ctx.Dialogs.Clear()
-	return tea.Batch(m.ctx.Status.Info(r.String()+m.ctx.Theme.Glyphs.Ellipsis), m.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
+	status := m.ctx.Status.Info(r.String() + m.ctx.Theme.Glyphs.Ellipsis)
+	run := m.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
 		start := time.Now()
 		err := cluster.Do(ctx, action, target)
-		return doneMsg{r, time.Since(start), err}
-	}))
+		return doneMsg{request: r, took: time.Since(start), err: err}
+	})
+	return tea.Batch(status, run)
 }
 
 // showProgress shows the newest step of a restart in the status line. It repeats the step whenever the

@@ -55,12 +55,13 @@ func (m *Menu) allRows() (rows []row) {
 func (m *Menu) listRows() []row {
 	var first, second []row
 	for _, r := range m.allRows() {
-		switch {
-		case m.ctx.DisabledReason(r.Binding) != "":
-		case r.verb != nil && slices.Contains(firstLevel, r.verb.Name):
+		if m.ctx.DisabledReason(r.Binding) != "" {
+			continue
+		}
+		if r.verb != nil && slices.Contains(firstLevel, r.verb.Name) {
 			r.Topic = ""
 			first = append(first, r)
-		default:
+		} else {
 			second = append(second, r)
 		}
 	}
@@ -83,7 +84,8 @@ func (m *Menu) moreRow() row {
 		Label: "more actions",
 		Help:  help,
 		Run: func() tea.Cmd {
-			m.second, m.selected = !m.second, ""
+			m.second = !m.second
+			m.selected = ""
 			return nil
 		},
 	}}
@@ -96,7 +98,8 @@ func (m *Menu) cursorIn(rows []row) int {
 
 // HandleKey implements [dialog.Dialog].
 func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
-	switch k := key.String(); {
+	k := key.String()
+	switch {
 	case k == "esc" && m.second, k == moreKey:
 		return m.moreRow().Run()
 	case k == "esc", k == OpenKey, k == "q":

@@ -54,11 +54,11 @@ func (m *Menu) NextUndo() string {
 
 // recordAction updates the undo history after an action. Recording an action twice is harmless.
 func (m *Menu) recordAction(v data.Verb, target string) {
-	done := request{v.Name, target}
-	undo := request{v.Undo, target}
+	done := request{action: v.Name, target: target}
+	undo := request{action: v.Undo, target: target}
 	m.undo = slices.DeleteFunc(m.undo, func(s undoStep) bool { return s.request == done || s.request == undo })
 	if ok, _ := m.cluster.Can(v.Undo); ok && v.Undo != "" {
-		m.undo = append(m.undo, undoStep{undo, m.ctx.Live.At})
+		m.undo = append(m.undo, undoStep{request: undo, at: m.ctx.Live.At})
 	}
 }
 

@@ -99,11 +99,12 @@ func (m *Menu) detail(r row) string {
 func groupsLine(t style.Theme, rows []row, cursor int) string {
 	line := ""
 	for i, r := range rows {
-		switch {
-		case !startsGroup(rows, i):
-		case r.Topic == rows[cursor].Topic:
+		if !startsGroup(rows, i) {
+			continue
+		}
+		if r.Topic == rows[cursor].Topic {
 			line += " " + t.Paint(style.Focus, "["+r.Topic+"]")
-		default:
+		} else {
 			line += "  " + t.Paint(style.Dim, r.Topic) + " "
 		}
 	}

@@ -63,17 +63,20 @@ func Chart(t style.Theme, values []float64, w, h int, floor float64) []string {
 	return out
 }
 
-func chartCell(steps []string, v, top float64, floor, h int) string {
+// chartCell returns the glyph of a value in one row of a chart with h rows. Row 0 is the bottom row, and
+// top is the value that fills all rows.
+func chartCell(steps []string, v, top float64, row, h int) string {
 	if math.IsNaN(v) {
 		return " "
 	}
 	level := 0
 	if top > 0 && v > 0 {
-		level = max(1, int(math.Round(v/top*float64(h*len(steps)))))
+		levels := float64(h * len(steps))
+		level = max(1, int(math.Round(v/top*levels)))
 	}
-	level -= floor * len(steps)
+	level -= row * len(steps)
 	switch {
-	case level <= 0 && floor == 0:
+	case level <= 0 && row == 0:
 		return steps[0] // the baseline is always drawn
 	case level <= 0:
 		return " "
@@ -96,14 +99,15 @@ func Resample(values []float64, w int) []float64 {
 	return out
 }
 
+// maxKnown returns the largest value that is not NaN, or NaN if there is none.
 func maxKnown(values []float64) float64 {
-	m := math.NaN()
+	largest := math.NaN()
 	for _, v := range values {
-		if !math.IsNaN(v) && (math.IsNaN(m) || v > m) {
-			m = v
+		if math.IsNaN(largest) || v > largest {
+			largest = v
 		}
 	}
-	return m
+	return largest
 }
 
 // Peak returns the maximum value, ignoring NaN. It returns 0 if there is no finite maximum.

@@ -42,7 +42,8 @@ func keepTextAndColors(s string) string {
 	lastStyle, styles := "", 0 // styles counts the SGR sequences since the last reset
 	for i := 0; i < len(s); {
 		if n := sgrLength(s[i:]); n > 0 {
-			switch ends := s[i:i+n] == reset; {
+			ends := s[i:i+n] == reset
+			switch {
 			case !ends:
 				lastStyle, styles = s[i:i+n], styles+1
 				b.WriteString(lastStyle)

@@ -39,7 +39,8 @@ func NewPattern(text string) Pattern {
 		return p
 	}
 	if re, err := regexp.Compile("(?i)" + quoted + "|" + text); err == nil {
-		p.re, p.literal = re, false
+		p.re = re
+		p.literal = false
 	}
 	return p
 }

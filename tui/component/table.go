@@ -89,13 +89,14 @@ func (t Table) joinCells(cells []string, widths []int) string {
 // there is none.
 func (t Table) ColumnAt(w, x int) int {
 	from := cursorWidth
-	for i, n := range t.Widths(w) {
-		if n > 0 && x >= from && x < from+n {
+	for i, width := range t.Widths(w) {
+		if width <= 0 {
+			continue // the column is hidden
+		}
+		if from <= x && x < from+width {
 			return i
 		}
-		if n > 0 {
-			from += n + columnGap
-		}
+		from += width + columnGap
 	}
 	return -1
 }

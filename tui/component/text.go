@@ -115,11 +115,14 @@ func CutMiddle(s string, w int, tail string) string {
 	if width <= w || room < 3 {
 		return Cut(s, w, tail)
 	}
+	startWidth := room / 3
 	if len(s) == width { // fast path for one byte per cell
-		return s[:room/3] + tail + s[width-(room-room/3):]
+		endWidth := room - startWidth
+		return s[:startWidth] + tail + s[width-endWidth:]
 	}
-	head := ansi.Truncate(s, room/3, "")
-	return head + tail + ansi.TruncateLeft(s, width-(room-Width(head)), "")
+	start := ansi.Truncate(s, startWidth, "")
+	endWidth := room - Width(start)
+	return start + tail + ansi.TruncateLeft(s, width-endWidth, "")
 }
 
 // Pad truncates or pads s to exactly w cells, aligned to the left.

@@ -135,7 +135,8 @@ func (v Verb) checkAttached(s *Snapshot, target string) error {
 		}
 		reports = append(reports, r)
 	}
-	switch a, n := adminapi.AvailabilityOf(reports), s.NodeByID(target); {
+	a, n := adminapi.AvailabilityOf(reports), s.NodeByID(target)
+	switch {
 	case v.Scope == ScopeCluster:
 		return a.CheckRollingRestart()
 	case n == nil || n.Fresh != Fresh:

@@ -37,7 +37,8 @@ func (s *Snapshot) Derive() {
 	leader := s.LeaderNode()
 	fromLeader := leader != nil && leader.Fresh == Fresh && s.QueuesFrom == s.Leader
 	s.QueuesStale = !fromLeader || IsOverdue(s.At.Sub(s.QueuesAt), s.QueuesInterval)
-	s.Condition, s.DegradedReason = h.Condition, h.Reason
+	s.Condition = h.Condition
+	s.DegradedReason = h.Reason
 	s.Ensemble = h.ZooKeeper
 	s.Health = s.labelHealth(h, leader)
 	s.Problems = s.visibleProblems(h.Problems)
@@ -52,7 +53,8 @@ func (s *Snapshot) Derive() {
 // to other nodes.
 func (s *Snapshot) applyPeerReports(h problem.Health) {
 	for _, id := range h.Connected {
-		switch n := s.NodeByID(id); {
+		n := s.NodeByID(id)
+		switch {
 		case id == h.LeaderID:
 			s.Leader = id
 			n.State = StateLeader
@@ -134,14 +136,21 @@ func (n *Node) hasLostZooKeeper() bool {
 // connected to it, such as its failed predecessor. The lag is then measured from the node's last known
 // commit position, because its later records may be a divergent tail.
 func (s *Snapshot) deriveLag(n *Node, leaderEnd uint64) {
-	switch f, c := n.Follower, n.LastCommit; {
-	case f != nil && f.LagBytes != nil && f.LagSeconds != nil:
-		n.LagBytes, n.LagSeconds = float64(*f.LagBytes), *f.LagSeconds
-	case c.At.IsZero():
-	case c.Position < leaderEnd:
-		n.LagBytes, n.LagSeconds = float64(leaderEnd-c.Position), max(0, s.At.Sub(c.At).Seconds())
-	default:
-		n.LagBytes, n.LagSeconds = 0, 0
+	f := n.Follower
+	if f != nil && f.LagBytes != nil && f.LagSeconds != nil {
+		n.LagBytes = float64(*f.LagBytes)
+		n.LagSeconds = *f.LagSeconds
+		return
+	}
+	commit := n.LastCommit
+	if commit.At.IsZero() {
+		return
+	}
+	n.LagBytes = 0
+	n.LagSeconds = 0
+	if commit.Position < leaderEnd {
+		n.LagBytes = float64(leaderEnd - commit.Position)
+		n.LagSeconds = max(0, s.At.Sub(commit.At).Seconds())
 	}
 }
 
@@ -247,7 +256,8 @@ var followerStates = map[string]State{
 
 func (s *Snapshot) deriveQuorum() {
 	if l := s.LeaderNode(); l != nil && l.Fresh == Fresh {
-		s.Quorum, s.QuorumKnown = l.Status.Quorum, true
+		s.Quorum = l.Status.Quorum
+		s.QuorumKnown = true
 		return
 	}
 	q := adminapi.Quorum{Replicas: s.Tree.Replicas}
@@ -263,7 +273,8 @@ func (s *Snapshot) deriveQuorum() {
 	q.Replicas = cmp.Or(q.Replicas, len(s.Nodes))
 	q.Size = quorum.Size(q.Replicas)
 	q.OK = q.Have >= q.Size
-	s.Quorum, s.QuorumKnown = q, false
+	s.Quorum = q
+	s.QuorumKnown = false
 }
 
 // labelHealth selects the label for the condition of the cluster. It adds only what the console itself

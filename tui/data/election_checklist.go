@@ -237,7 +237,8 @@ func quorumCheck(name, text string, reached bool, missing []string) Check {
 
 func (s *Snapshot) checkMembers(size int) Check {
 	n, missing := s.countVoters(func(Member) bool { return true })
-	return quorumCheck("members", fmt.Sprintf("%d of %d present, %d required", n, max(s.Quorum.Replicas, n), size), n >= size, missing)
+	text := fmt.Sprintf("%d of %d present, %d required", n, max(s.Quorum.Replicas, n), size)
+	return quorumCheck("members", text, n >= size, missing)
 }
 
 func (s *Snapshot) checkSuspicion(size int) Check {
@@ -276,7 +277,8 @@ func (s *Snapshot) checkSealed(size int) Check {
 		return Check{"sealed", CheckWaiting, fmt.Sprintf("the election for epoch %d has not started", epoch+1)}
 	}
 	n, missing := s.countVoters(func(m Member) bool { return m.Sealed >= epoch })
-	return quorumCheck("sealed", fmt.Sprintf("%s sealed epoch %d, %d required", textfmt.Count(n, "node"), epoch, size), n >= size, missing)
+	text := fmt.Sprintf("%s sealed epoch %d, %d required", textfmt.Count(n, "node"), epoch, size)
+	return quorumCheck("sealed", text, n >= size, missing)
 }
 
 func (s *Snapshot) checkElected() Check {

@@ -95,28 +95,46 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 		Down:                 !n.State.isRunning(),
 		ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n),
 		Halted:               st.Halt != nil,
+		Damaged:              st.Storage.Corruption != "" && replicas > 1,
 	}
 	for _, m := range v.Members {
-		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper sequence numbers start at 0, the simulator's at 1
-			f.Sequence = m.Sequence + 1
+		sequence := m.Sequence + 1 // ZooKeeper sequence numbers start at 0, the simulator's at 1
+		if m.Node == n.ID && sequence >= f.Sequence {
+			f.Sequence = sequence
 			f.Weight = m.Weight
 			f.LastEpoch = max(m.LastEpoch, 0)
 			f.Loss = m.Loss
 		}
 	}
-	f.Damaged = st.Storage.Corruption != "" && f.Replicas > 1
 	if n.Member != nil {
 		f.UnhealthyReason = n.Member.Trouble
 	}
-	if n.SeenAt.IsZero() || st.Incarnation == "" {
+
+	neverSeen := n.SeenAt.IsZero()
+	if neverSeen || st.Incarnation == "" {
 		f.Incarnation = v.Cluster.Members[n.ID]
 	}
-	if n.SeenAt.IsZero() {
-		f.LastEpoch, f.Sealed = v.Cluster.Epoch, v.Cluster.Epoch
+	if neverSeen {
+		f.LastEpoch = v.Cluster.Epoch
+		f.Sealed = v.Cluster.Epoch
 	}
+	if !f.Down {
+		s.setForecastRole(&f, n)
+	}
+	// Ignore position differences caused by polling at different times.
+	if leader != nil && (n.State == StateInSync || neverSeen) {
+		f.End = record.Position(leader.Status.Positions.Append)
+		f.LastEpoch = record.Epoch(s.Epoch)
+	}
+	return f
+}
+
+// setForecastRole sets the epoch that a running node leads or follows. If the node does not respond,
+// its state comes from the reports of other nodes.
+func (s *Snapshot) setForecastRole(f *forecast.Node, n *Node) {
+	st := &n.Status
 	switch {
-	case f.Down:
-	case !n.isResponding() && n.State == StateLeader: // other nodes report the state
+	case !n.isResponding() && n.State == StateLeader:
 		f.Leading = record.Epoch(s.Epoch)
 		f.LastEpoch = f.Leading
 		f.Sealed = f.Leading
@@ -124,15 +142,12 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 		f.Following = record.Epoch(s.Epoch)
 		f.Sealed = f.Following
 	case st.Role == adminapi.RoleLeader:
-		f.Leading, f.End = record.Epoch(st.Epoch), record.Position(st.Positions.Append)
+		f.Leading = record.Epoch(st.Epoch)
 		f.LastEpoch = f.Leading
+		f.End = record.Position(st.Positions.Append)
 	case n.State.Follows() && st.Link != nil && st.Link.Connected:
 		f.Following = record.Epoch(st.Epoch)
 	}
-	if leader != nil && (n.State == StateInSync || n.SeenAt.IsZero()) { // ignore position differences caused by polling at different times
-		f.End, f.LastEpoch = record.Position(leader.Status.Positions.Append), record.Epoch(s.Epoch)
-	}
-	return f
 }
 
 // electionView returns the election state in ZooKeeper. If the tree has no View, it builds one from

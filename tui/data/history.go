@@ -31,8 +31,10 @@ func (s *series) push(v float64) {
 
 func (s *series) maxLen() int { return cmp.Or(s.limit, seriesMax) }
 
+// list returns the newest values. The result has no spare capacity, so appending to it is safe.
 func (s *series) list() []float64 {
-	return s.values[max(0, len(s.values)-s.maxLen()):len(s.values):len(s.values)]
+	from := max(0, len(s.values)-s.maxLen())
+	return slices.Clip(s.values[from:])
 }
 
 // logSpan computes Snapshot.LogSpan from samples of the log's growth rate.

@@ -58,7 +58,8 @@ func (p *poller) pollQueues(ctx context.Context, st adminapi.Status) {
 	if err != nil {
 		return // the snapshot shows the age of the last list
 	}
-	interval := ListInterval(time.Duration(len(queues))*time.Second/queuesPerSecond, now().Sub(begun))
+	minInterval := time.Duration(len(queues)) * time.Second / queuesPerSecond
+	interval := ListInterval(minInterval, now().Sub(begun))
 	p.queuesEpoch = st.Epoch
 	p.queuesDue = begun.Add(interval)
 	p.source.recordQueues(st, queues, interval)

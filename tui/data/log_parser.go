@@ -31,7 +31,8 @@ func parseLog(l *LogLine) {
 		}
 	default:
 		if m := zookeeperLine.FindStringSubmatch(l.Text); m != nil {
-			l.Level, l.Text = m[1], m[2]
+			l.Level = m[1]
+			l.Text = m[2]
 		}
 		return
 	}

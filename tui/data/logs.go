@@ -55,7 +55,8 @@ func (p *poller) runLogs(ctx context.Context) {
 		s.mu.Lock()
 		n := p.nodeState(s.cfg.Now())
 		s.mu.Unlock()
-		if n.Fresh != Fresh || deniedBy != nil && deniedBy.Equal(n.Status.StartedAt) {
+		denied := deniedBy != nil && deniedBy.Equal(n.Status.StartedAt)
+		if n.Fresh != Fresh || denied {
 			return
 		}
 		call, cancel := context.WithTimeout(ctx, ListTimeout)

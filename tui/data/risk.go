@@ -101,16 +101,22 @@ func (s *Snapshot) blackoutRisk() []string {
 func (s *Snapshot) powerLossRisk(nodes int) string {
 	policy := s.syncPolicy()
 	p, err := quorum.Parse(policy)
-	minority := nodes < s.Quorum.Size
-	switch {
-	case err != nil:
+	if err != nil {
 		return "Confirmed messages may be lost, depending on the sync policy. No node has reported its sync policy yet."
-	case p&quorum.QuorumDisk != 0, p&quorum.RemoteDisk != 0 && minority:
-		return "With " + policy + ", no confirmed message is lost, because messages are written to disk before they are confirmed."
-	case p&quorum.QuorumMem != 0 && minority:
-		return "With " + policy + ", no confirmed message is lost, because another node has a copy."
-	case p&(quorum.LocalDisk|quorum.RemoteDisk) != 0:
-		return "With " + policy + ", each confirmed message is on at least one disk. A message is lost if the next leader has no copy of it."
 	}
-	return "With " + policy + ", confirmed messages that are not yet on disk are lost."
+	requires := func(flag quorum.Policy) bool { return p&flag != 0 }
+	minority := nodes < s.Quorum.Size
+
+	var risk string
+	switch {
+	case requires(quorum.QuorumDisk), requires(quorum.RemoteDisk) && minority:
+		risk = "no confirmed message is lost, because messages are written to disk before they are confirmed."
+	case requires(quorum.QuorumMem) && minority:
+		risk = "no confirmed message is lost, because another node has a copy."
+	case requires(quorum.LocalDisk), requires(quorum.RemoteDisk):
+		risk = "each confirmed message is on at least one disk. A message is lost if the next leader has no copy of it."
+	default:
+		risk = "confirmed messages that are not yet on disk are lost."
+	}
+	return "With " + policy + ", " + risk
 }

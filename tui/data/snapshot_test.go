@@ -238,7 +238,9 @@ func TestQueryZKServer(t *testing.T) {
 		}()
 		return data.QueryZKServer(t.Context(), ln.Addr().String(), time.Minute)
 	}
-	s, err := answer("Zookeeper version: 3.8.0-1, built on x\nLatency min/avg/max: 0/0.35/9\nReceived: 6\nConnections: 4\nOutstanding: 1\nZxid: 0x100000002\nMode: follower\x1b[2J\nNode count: 12\n")
+	s, err := answer("Zookeeper version: 3.8.0-1, built on x\n" +
+		"Latency min/avg/max: 0/0.35/9\nReceived: 6\nConnections: 4\nOutstanding: 1\n" +
+		"Zxid: 0x100000002\nMode: follower\x1b[2J\nNode count: 12\n")
 	require.NoError(t, err)
 	require.Equal(t, []any{`follower\x1b[2J`, "3.8.0-1", 4, 12, 0.35, 1, "0x100000002"}, []any{
 		s.Mode,

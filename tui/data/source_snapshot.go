@@ -15,8 +15,10 @@ import (
 func (s *Source) Snapshot() *Snapshot {
 	snap := &Snapshot{Cluster: component.Clean(s.cfg.Cluster), Launched: s.cfg.Local != nil}
 	if local := s.cfg.Local; local != nil { // call Local without holding s.mu
-		snap.Processes, snap.Ledger = Sanitized(local.Processes()), local.Ledger()
-		snap.Failovers, snap.Links = local.Failovers(), local.Links()
+		snap.Processes = Sanitized(local.Processes())
+		snap.Ledger = local.Ledger()
+		snap.Failovers = local.Failovers()
+		snap.Links = local.Links()
 	}
 	s.collectState(snap)
 	if s.cfg.Lesson != nil {
@@ -94,7 +96,8 @@ func (p *poller) nodeState(now time.Time) Node {
 		LastCommit: p.commit,
 	}
 	refused := p.failure == adminapi.NodePortClosed
-	switch age := p.overdue(now); {
+	age := p.overdue(now)
+	switch {
 	case p.seenAt.IsZero():
 		n.Fresh = Never
 		return n
@@ -215,7 +218,8 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 		t.SessionMS = max(t.SessionMS, z.TimeoutMS)
 		t.Replicas = max(t.Replicas, n.Status.Quorum.Replicas)
 		if n.Status.Epoch > t.Epoch {
-			t.Epoch, t.Leader = n.Status.Epoch, n.Status.Leader
+			t.Epoch = n.Status.Epoch
+			t.Leader = n.Status.Leader
 		}
 		if z.Connected {
 			t.Server = z.Server

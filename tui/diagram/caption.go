@@ -90,7 +90,8 @@ func (c *caption) add(role style.Role, text string) {
 // addObstacle explains why sends are not confirmed.
 func (c *caption) addObstacle() {
 	s := c.s
-	switch l, r := s.LeaderNode(), s.ActiveFailover(); {
+	l, r := s.LeaderNode(), s.ActiveFailover()
+	switch {
 	case r != nil && !r.Served():
 		if forecast := s.CurrentForecast(); forecast.Recovery != "" {
 			c.add(style.Bad, "No leader can be elected. To recover, "+forecast.Recovery+".")

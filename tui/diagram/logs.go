@@ -58,6 +58,7 @@ func logsOf(s *data.Snapshot) logs {
 	if l := s.LeaderNode(); l != nil && l.Fresh == data.Fresh && l.State != data.StatePromoting {
 		all.commit = l.Status.Positions.Commit // from the same response as the followers' positions
 	}
+
 	all.oldest = all.commit
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
@@ -82,8 +83,9 @@ func logsOf(s *data.Snapshot) logs {
 // follower, the node's vote in a running election, or the node's own status.
 func logOf(s *data.Snapshot, n *data.Node) nodeLog {
 	own := n.Status.Positions
+	opened := own.Append > 0 || n.Status.Role != adminapi.RoleStarting
 	l := nodeLog{
-		known:   !n.SeenAt.IsZero() && (own.Append > 0 || n.Status.Role != adminapi.RoleStarting),
+		known:   !n.SeenAt.IsZero() && opened,
 		end:     own.Append,
 		flushed: own.Flush,
 		epochs:  n.Status.Epochs,
@@ -125,13 +127,14 @@ const cutDuration = 3 * time.Second
 func (all *logs) endOfEpoch(epoch uint64) (end uint64) {
 	for _, l := range all.nodes {
 		for i, e := range l.epochs {
-			switch {
-			case e.Epoch != epoch:
-			case i+1 < len(l.epochs):
-				end = max(end, min(l.end, l.epochs[i+1].Start))
-			default:
-				end = max(end, l.end)
+			if e.Epoch != epoch {
+				continue
 			}
+			ownEnd := l.end
+			if i+1 < len(l.epochs) {
+				ownEnd = min(ownEnd, l.epochs[i+1].Start)
+			}
+			end = max(end, ownEnd)
 		}
 	}
 	return end

@@ -50,7 +50,10 @@ func (c *Confirm) wordInput() *Input {
 }
 
 func (c *Confirm) isConfirmedBy(input string) bool {
-	return input == c.Word || input != "" && input == c.FullName
+	if input == c.Word {
+		return true
+	}
+	return c.FullName != "" && input == c.FullName
 }
 
 // HandleKey implements [Dialog].

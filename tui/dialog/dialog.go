@@ -2,7 +2,7 @@
 // explanation and command palette. A [Stack] holds the open dialogs.
 //
 // The top dialog is drawn at the bottom of the terminal, across its full width. The root model reduces
-// the height of the screen, so that no pane is cut. A dialog closes only in response to a key. Otherwise
+// the height of the screen, so that no pane is cut. A dialog never closes by itself. Otherwise
 // the keys that the user types for it could reach the screen and run other actions.
 package dialog
 

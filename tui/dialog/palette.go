@@ -124,25 +124,29 @@ func (p *Palette) updateMatches() {
 	words := strings.Fields(strings.ToLower(query))
 	var enabled, disabled [noMatch][]Entry
 	for _, e := range p.entries(query) {
-		switch rank := e.rankMatch(query, words); {
-		case rank == noMatch:
-		case e.Disabled == "":
+		rank := e.rankMatch(query, words)
+		if rank == noMatch {
+			continue
+		}
+		if e.Disabled == "" {
 			enabled[rank] = append(enabled[rank], e)
-		default:
+		} else {
 			disabled[rank] = append(disabled[rank], e)
 		}
 	}
-	p.matches = nil
+	p.matches = slices.Concat(enabled[:]...)
+
+	// The best rank with an entry decides the selection. A match of only the description selects nothing.
 	p.cursor = -1
 	p.refused = nil
-	for rank := range noMatch {
-		p.matches = append(p.matches, enabled[rank]...)
-		switch {
-		case rank >= describedAction || p.cursor >= 0 || p.refused != nil:
-		case len(p.matches) > 0:
+	for rank := range describedAction {
+		if len(enabled[rank]) > 0 {
 			p.cursor = 0
-		case len(disabled[rank]) > 0:
+			return
+		}
+		if len(disabled[rank]) > 0 {
 			p.refused = &disabled[rank][0]
+			return
 		}
 	}
 }
@@ -197,13 +201,15 @@ func (p *Palette) View(a Area) []string {
 		mark := "  "
 		text := name + "  " + t.Paint(style.Dim, e.Help)
 		if i == p.cursor {
-			mark, text = t.Paint(style.Focus, t.Glyphs.Cursor+" "), t.Paint(style.Strong, name)+"  "+e.Help
+			mark = t.Paint(style.Focus, t.Glyphs.Cursor+" ")
+			text = t.Paint(style.Strong, name) + "  " + e.Help
 		}
 		lines = append(lines, mark+text)
 	}
 	if len(all) == 0 && p.refused == nil {
 		lines = append(lines, t.Paint(style.Dim, "  no matches"))
 	}
+
 	keys := "↑↓ select  esc close"
 	switch {
 	case p.cursor >= 0 && all[p.cursor].Kind == ActionEntry:
@@ -211,7 +217,8 @@ func (p *Palette) View(a Area) []string {
 	case p.cursor >= 0:
 		keys = "enter open  " + keys
 	case p.refused != nil:
-		lines[1] = t.Paint(style.Accent, component.Cut("  "+p.refused.Name+" is unavailable: "+p.refused.Disabled, w, t.Glyphs.Ellipsis))
+		text := "  " + p.refused.Name + " is unavailable: " + p.refused.Disabled
+		lines[1] = t.Paint(style.Accent, component.Cut(text, w, t.Glyphs.Ellipsis))
 	case len(all) > 0:
 		lines[1] = t.Paint(style.Accent, "  no view has this name; press ↓ to select a related action")
 	}

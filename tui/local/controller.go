@@ -51,7 +51,8 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Respon
 	if err := c.Source.Do(ctx, v.Name, target); err != nil {
 		return a, err
 	}
-	a.Done, a.TookMS = true, time.Since(begun).Milliseconds()
+	a.Done = true
+	a.TookMS = time.Since(begun).Milliseconds()
 	return a, nil
 }
 

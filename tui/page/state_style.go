@@ -106,12 +106,15 @@ func LagTrend(t style.Theme, n *data.Node, recent []float64) string {
 // TimeLeft returns the estimated time until a follower is in sync, such as "~12s". It returns
 // "stalled" if the follower cannot catch up, and "" if there is no estimate.
 func TimeLeft(n *data.Node) string {
-	switch f := n.Follower; {
-	case f == nil || f.CatchUp == nil:
-	case f.CatchUp.Stalled:
+	if n.Follower == nil || n.Follower.CatchUp == nil {
+		return ""
+	}
+	c := n.Follower.CatchUp
+	switch {
+	case c.Stalled:
 		return "stalled"
-	case f.CatchUp.ETASecs > 0:
-		return "~" + textfmt.Seconds(f.CatchUp.ETASecs)
+	case c.ETASecs > 0:
+		return "~" + textfmt.Seconds(c.ETASecs)
 	}
 	return ""
 }

@@ -44,7 +44,8 @@ func (c *Controller) Follow(frame *data.Snapshot) (cmd tea.Cmd) {
 		c.nav.BeginReplay(true)
 		f.active = true
 	}
-	f.started, f.early = frame != nil, nil
+	f.started = frame != nil
+	f.early = nil
 	if f.active {
 		c.showSnapshot(frame) // a frozen display needs no timer
 	}

@@ -86,7 +86,8 @@ func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
 func (c *Controller) Update(msg tea.Msg) tea.Cmd {
 	switch msg := msg.(type) {
 	case TickMsg:
-		c.ticking, c.now = false, c.ctx.Live.At.Add(max(0, msg.At.Sub(c.receivedAt)))
+		c.ticking = false
+		c.now = c.ctx.Live.At.Add(max(0, msg.At.Sub(c.receivedAt)))
 		return c.showSnapshot(c.frozen)
 	case FrameMsg:
 		if c.replay == nil || msg.Generation != c.generation {
@@ -138,7 +139,8 @@ func (c *Controller) GoLive() tea.Cmd {
 		c.nav.EndReplay()
 	}
 	c.following.active = false
-	c.replay, c.replayFrames = nil, nil
+	c.replay = nil
+	c.replayFrames = nil
 	return c.showSnapshot(nil)
 }
 
@@ -252,16 +254,19 @@ func (c *Controller) adjustPlayback(change func(*recording.Playback)) tea.Cmd {
 	return c.showReplayFrame()
 }
 
+// stepSnapshot moves the display by step snapshots, in the replay or else in the recent history.
 func (c *Controller) stepSnapshot(step int) tea.Cmd {
 	c.following.active = false
-	all := c.history.recent
-	switch {
-	case c.hasPlayback():
+	if c.hasPlayback() {
 		return c.adjustPlayback(func(f *recording.Playback) { f.Step(step) })
-	case len(all) == 0:
+	}
+	recent := c.history.recent
+	if len(recent) == 0 {
 		return nil
 	}
-	return c.showSnapshot(all[max(0, min(c.history.indexOf(c.frozen)+step, len(all)-1))].Snapshot)
+	i := c.history.indexOf(c.frozen) + step
+	i = max(0, min(i, len(recent)-1))
+	return c.showSnapshot(recent[i].Snapshot)
 }
 
 func (c *Controller) stepEvent(step int) tea.Cmd {

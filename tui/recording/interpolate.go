@@ -23,16 +23,26 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s.Tree.Members = slices.Clone(before.Tree.Members)
 	s.Processes = processesAt(before, after, at)
 	s.Failovers = runsAt(after.Failovers, at)
-	n := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(at.Add(clockSlack)) })
-	s.Events, s.EventsTotal = after.Events[:n:n], after.EventsTotal-min(after.EventsTotal, uint64(len(after.Events)-n))
+
+	cutoff := at.Add(clockSlack)
+	events := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(cutoff) })
+	laterEvents := uint64(len(after.Events) - events)
+	s.Events = slices.Clip(after.Events[:events])
+	s.EventsTotal = after.EventsTotal - min(after.EventsTotal, laterEvents)
+
 	lines := len(after.Logs)
 	for lines > 0 && after.Logs[lines-1].At.After(at) {
 		lines--
 	}
-	s.Logs, s.LogsTotal = after.Logs[:lines:lines], after.LogsTotal-min(after.LogsTotal, uint64(len(after.Logs)-lines))
-	if slices.ContainsFunc(s.Events, func(e adminapi.Event) bool { return e.Kind == data.KindConsole && e.At.After(before.At) }) {
+	laterLines := uint64(len(after.Logs) - lines)
+	s.Logs = slices.Clip(after.Logs[:lines])
+	s.LogsTotal = after.LogsTotal - min(after.LogsTotal, laterLines)
+
+	isNewAction := func(e adminapi.Event) bool { return e.Kind == data.KindConsole && e.At.After(before.At) }
+	if slices.ContainsFunc(s.Events, isNewAction) {
 		s.Links = after.Links
 	}
+
 	if r := failoverAround(after, at); r != nil {
 		newTimeline(&s, after, *r).apply()
 	} else {

@@ -54,6 +54,7 @@ func measureJSON(text []byte) jsonSize {
 		case '{':
 			open = append(open, container{valueBytes: memberBytes})
 		case ',':
+			// The open container gets another value.
 		default:
 			continue
 		}

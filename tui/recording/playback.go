@@ -82,9 +82,10 @@ const maxLookahead = 8
 // lookaheadFrame returns the first frame that is late enough to contain all events up to the
 // playback position.
 func (f *Playback) lookaheadFrame() int {
-	by := f.now() + maxEventDelay
+	until := f.now() + maxEventDelay
+	limit := min(f.frame+maxLookahead, f.lastFrame())
 	n := min(f.frame+1, f.lastFrame())
-	for n < min(f.frame+maxLookahead, f.lastFrame()) && f.frames.Time(n) < by {
+	for n < limit && f.frames.Time(n) < until {
 		n++
 	}
 	return n
@@ -116,15 +117,15 @@ func (f *Playback) Advance(by time.Duration) {
 	}
 	f.Seek(min(to, until))
 
-	replayEnded := f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end
-	if f.frame == f.lastFrame() || replayEnded {
+	if f.frame == f.lastFrame() || f.replayEnded() {
 		f.playing = false
 	}
 }
 
 // NextUpdate returns the wall-clock time until the displayed snapshot changes.
 func (f *Playback) NextUpdate() time.Duration {
-	switch speed, _ := f.currentSpeed(); {
+	speed, _ := f.currentSpeed()
+	switch {
 	case !f.playing || f.frame == f.lastFrame():
 		return time.Hour
 	case f.shouldInterpolate():
@@ -151,14 +152,22 @@ func (f *Playback) pauseAt(frame int) {
 
 // Toggle pauses or resumes playback. At the last frame it restarts from the beginning.
 func (f *Playback) Toggle() {
-	switch {
-	case f.playing:
-	case f.frame == f.lastFrame():
-		f.frame, f.offset = 0, 0
-	case f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end:
-		f.segments = nil // the failover replay has ended; resume at normal speed
+	if f.playing {
+		f.playing = false
+		return
 	}
-	f.playing = !f.playing
+	if f.frame == f.lastFrame() {
+		f.frame = 0
+		f.offset = 0
+	} else if f.replayEnded() {
+		f.segments = nil // resume at normal speed
+	}
+	f.playing = true
+}
+
+// replayEnded reports whether the position has reached the end of a failover replay.
+func (f *Playback) replayEnded() bool {
+	return f.segments != nil && f.now() >= f.segments[len(f.segments)-1].end
 }
 
 // Step moves by a number of frames and pauses.
@@ -305,7 +314,8 @@ func (l *frameCache) loadFrame(frames Frames, i int) (*data.Snapshot, error) {
 
 func (l *frameCache) snapshotAt(frames Frames, at position) (*data.Snapshot, error) {
 	if at.frame < l.from || at.frame > l.from+len(l.snapshots) {
-		l.from, l.snapshots = at.frame, nil
+		l.from = at.frame
+		l.snapshots = nil
 	}
 	before, err := l.loadFrame(frames, at.frame)
 	if err != nil {

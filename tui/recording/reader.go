@@ -112,7 +112,8 @@ func decodeRecording(from io.Reader, memory int) (*Recording, error) {
 			r.Truncated = true
 		}
 	}
-	switch err := lines.Err(); {
+	err = lines.Err()
+	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		r.Truncated = true
 	case err != nil:
@@ -233,7 +234,8 @@ func (l *loader) skipOldest() bool {
 	}
 	last := l.frames[n-1]
 	l.frames = dropFirst(l.frames, n)
-	l.events, l.logs = dropFirst(l.events, last.events-l.skipped.events), dropFirst(l.logs, last.logs-l.skipped.logs)
+	l.events = dropFirst(l.events, last.events-l.skipped.events)
+	l.logs = dropFirst(l.logs, last.logs-l.skipped.logs)
 	l.skipped.events = last.events
 	l.skipped.logs = last.logs
 	l.Header.Rotated = true
@@ -312,7 +314,8 @@ func (r *Recording) affordsTrend(ahead int) bool {
 	}
 	size := 0
 	for name, p := range r.parts {
-		if name != "failovers" && (name != "queues" || ahead <= trendMax) {
+		skipped := name == "failovers" || (name == "queues" && ahead > trendMax)
+		if !skipped {
 			size += p.decoded
 		}
 	}
@@ -457,14 +460,16 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 	}
 	previous := r.series
 	r.series = make(map[string][]float64, len(previous)) // omit the series of deleted queues
-	row := func(name string, v float64, maxSamples int) []float64 {
-		row := previous[name]
+	extend := func(name string, v float64, maxSamples int) []float64 {
+		values := previous[name]
 		if sample {
-			row = append(slices.Clip(row[max(0, len(row)-maxSamples+1):]), v)
+			kept := values[max(0, len(values)-maxSamples+1):]
+			values = append(slices.Clip(kept), v)
 		}
-		r.series[name] = row
-		return row
+		r.series[name] = values
+		return values
 	}
+
 	in, out := 0.0, 0.0
 	if l := s.LeaderNode(); l != nil {
 		in, out = l.InRate, l.OutRate
@@ -472,12 +477,13 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 			in, out = math.NaN(), math.NaN()
 		}
 	}
-	s.InRate, s.OutRate = row("in", in, seriesMax), row("out", out, seriesMax)
+	s.InRate = extend("in", in, seriesMax)
+	s.OutRate = extend("out", out, seriesMax)
 	for i := range s.Nodes {
-		s.Nodes[i].Lag = row("lag/"+s.Nodes[i].ID, s.Nodes[i].LagBytes, seriesMax)
+		s.Nodes[i].Lag = extend("lag/"+s.Nodes[i].ID, s.Nodes[i].LagBytes, seriesMax)
 	}
 	for i := range s.Queues {
-		s.Queues[i].Trend = row("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), trendMax)
+		s.Queues[i].Trend = extend("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), trendMax)
 	}
 }
 

@@ -16,8 +16,8 @@ func TestLongRecordingKeepsNewestFrames(t *testing.T) {
 	zip := gzip.NewWriter(&file)
 	fmt.Fprintln(zip, `{"format":"baton recording","version":3}`)
 	for i := range frames {
-		fmt.Fprintf(zip, `{"t":%d,"key":%t,"parts":{"counts":{"Seq":%[1]d}},"events":[{"seq":%[1]d}],"logs":[{"Seq":%[1]d,"Text":%[3]q}]}`+"\n",
-			i, i%keyFrameInterval == 0, strings.Repeat("x", 1000))
+		const frame = `{"t":%d,"key":%t,"parts":{"counts":{"Seq":%[1]d}},"events":[{"seq":%[1]d}],"logs":[{"Seq":%[1]d,"Text":%[3]q}]}`
+		fmt.Fprintf(zip, frame+"\n", i, i%keyFrameInterval == 0, strings.Repeat("x", 1000))
 	}
 	require.NoError(t, zip.Close())
 	r, err := decodeRecording(&file, memory)

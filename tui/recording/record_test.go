@@ -287,8 +287,12 @@ func TestPlayer(t *testing.T) {
 // Any input must yield either an error or a recording whose frames can be displayed.
 func FuzzRead(f *testing.F) {
 	header := `{"format":"baton recording","version":3,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
-	f.Add(header + `{"t":0,"key":true,"parts":{"node/n1":{"ID":"n1"},"tree":{},"counts":{}}}` + "\n" + `{"t":5,"parts":{"node/n1":null}}` + "\n")
-	f.Add(header + `{"t":0,"key":true,"parts":{"queues":[{"name":"q"}],"failovers":[{}],"lesson":{"Steps":[{}]}},"events":[{"node":"\u001b[2J"}]}` + "\n")
+	f.Add(header +
+		`{"t":0,"key":true,"parts":{"node/n1":{"ID":"n1"},"tree":{},"counts":{}}}` + "\n" +
+		`{"t":5,"parts":{"node/n1":null}}` + "\n")
+	f.Add(header +
+		`{"t":0,"key":true,"parts":{"queues":[{"name":"q"}],"failovers":[{}],"lesson":{"Steps":[{}]}},` +
+		`"events":[{"node":"\u001b[2J"}]}` + "\n")
 	f.Fuzz(func(t *testing.T, lines string) {
 		if len(lines) > 64<<10 {
 			return

@@ -58,7 +58,8 @@ func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 		if p := s.ProcessByName(n.ID); !p.Stopped() {
 			now := t.trackNode(n, s.Events)
 			later := t.trackNode(n, after.Events)
-			now.eventual, now.final = later.stage, later.position
+			now.eventual = later.stage
+			now.final = later.position
 			t.nodes = append(t.nodes, now)
 		}
 	}
@@ -112,7 +113,8 @@ func (p *participant) applyEvent(e *adminapi.Event, r *failover.Run) {
 		p.stage = max(p.stage, stageElecting)
 	case adminapi.KindSealed:
 		if !old {
-			p.stage, p.sealed = stageSealed, e.Epoch
+			p.stage = stageSealed
+			p.sealed = e.Epoch
 			p.position, _ = strconv.ParseUint(e.Fields["position"], 10, 63)
 		}
 	case adminapi.KindFollowing, adminapi.KindLinkUp, adminapi.KindInSync:
@@ -147,7 +149,13 @@ func (t *timeline) apply() {
 		return
 	}
 	s.Health = data.HealthFailover
-	if running := slices.DeleteFunc(slices.Clone(t.nodes), func(p *participant) bool { return !p.State.Alive() }); len(running) < t.quorum.Size {
+	running := 0
+	for _, p := range t.nodes {
+		if p.State.Alive() {
+			running++
+		}
+	}
+	if running < t.quorum.Size {
 		s.Health = data.HealthNoQuorum
 	}
 }
@@ -216,22 +224,29 @@ func (t *timeline) setTree() {
 			tree.Leader = ""
 		}
 		for i := range tree.Members {
-			if m := &tree.Members[i]; m.Node == p.ID {
-				m.Sealed, m.Suspect = p.sealed, 0
-				m.Position = cmp.Or(int64(p.position), m.Position) // the position was parsed with 63 bits
-				if p.stage == stageElecting && p.ID != r.LeaderBefore {
-					m.Suspect = r.EpochBefore
-				}
+			m := &tree.Members[i]
+			if m.Node != p.ID {
+				continue
+			}
+			m.Sealed = p.sealed
+			m.Position = cmp.Or(int64(p.position), m.Position) // the position was parsed with 63 bits
+			m.Suspect = 0
+			if p.stage == stageElecting && p.ID != r.LeaderBefore {
+				m.Suspect = r.EpochBefore
 			}
 		}
 	}
 	if r.LeaderAfter != "" {
-		tree.Phase, tree.Leader = "elected", r.LeaderAfter
+		tree.Phase = "elected"
+		tree.Leader = r.LeaderAfter
 	}
-	if shown := t.s.LastFailover(); t.begun && tree.Epoch == r.EpochBefore {
-		shown.Epoch = 0
-	} else if t.begun {
-		shown.Epoch = tree.Epoch
+
+	if t.begun {
+		shown := t.s.LastFailover()
+		shown.Epoch = 0 // unknown until a node has sealed the new epoch
+		if tree.Epoch != r.EpochBefore {
+			shown.Epoch = tree.Epoch
+		}
 	}
 }
 
@@ -408,33 +423,16 @@ func (t *timeline) setFollowers(leader *participant) {
 	q.Have = 1
 	for i := range t.s.Nodes {
 		n := &t.s.Nodes[i]
-		running := n.Fresh == data.Fresh && slices.ContainsFunc(t.nodes, func(p *participant) bool { return p.Node == n })
-		f := &n.Status
-		follows := running && f.Role == adminapi.RoleFollower && f.Epoch == st.Epoch && f.Link.Connected
-		if follows && f.State == adminapi.StateInSync {
-			alignWithLeader(f, leader)
-		}
-		if follows {
-			link := adminapi.Follower{
-				Node:      n.ID,
-				State:     f.State,
-				Voter:     true,
-				Connected: true,
-				RTTMillis: t.roundTrip(leader.ID, n.ID),
-				Received:  f.Positions.Append,
-				Flushed:   f.Positions.Flush,
-				Next:      f.Positions.Append,
-			}
-			if f.State == adminapi.StateInSync { // otherwise Derive measures the lag from the commit position
-				link.LagBytes = new(st.Positions.Append - f.Positions.Append)
-				link.LagSeconds = new(float64)
-			}
-			st.Followers = append(st.Followers, link)
-		}
-		if follows && f.State == adminapi.StateInSync {
+		follows := t.follows(n, st.Epoch)
+		inSync := follows && n.Status.State == adminapi.StateInSync
+		if inSync {
+			alignWithLeader(&n.Status, leader)
 			q.Have++
 		} else if n != leader.Node {
 			q.Missing = append(q.Missing, n.ID)
+		}
+		if follows {
+			st.Followers = append(st.Followers, t.followerRecord(leader, n))
 		}
 	}
 	q.OK = q.Have >= q.Size
@@ -442,6 +440,36 @@ func (t *timeline) setFollowers(leader *participant) {
 		st.State = adminapi.StateNoQuorum
 	}
 	st.Quorum = q
+}
+
+// follows reports whether a node is running and connected to the leader of an epoch.
+func (t *timeline) follows(n *data.Node, epoch uint64) bool {
+	takesPart := slices.ContainsFunc(t.nodes, func(p *participant) bool { return p.Node == n })
+	if !takesPart || n.Fresh != data.Fresh {
+		return false
+	}
+	st := &n.Status
+	return st.Role == adminapi.RoleFollower && st.Epoch == epoch && st.Link.Connected
+}
+
+// followerRecord returns what the leader would report about a connected follower.
+func (t *timeline) followerRecord(leader *participant, n *data.Node) adminapi.Follower {
+	st := &n.Status
+	f := adminapi.Follower{
+		Node:      n.ID,
+		State:     st.State,
+		Voter:     true,
+		Connected: true,
+		RTTMillis: t.roundTrip(leader.ID, n.ID),
+		Received:  st.Positions.Append,
+		Flushed:   st.Positions.Flush,
+		Next:      st.Positions.Append,
+	}
+	if st.State == adminapi.StateInSync { // otherwise Derive measures the lag from the commit position
+		f.LagBytes = new(leader.Status.Positions.Append - st.Positions.Append)
+		f.LagSeconds = new(float64)
+	}
+	return f
 }
 
 // alignWithLeader gives an in-sync follower the log that the leader has recorded for it. If the

@@ -59,7 +59,8 @@ func findContradiction(s *data.Snapshot, final failover.Run) string {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		count[n.State]++
-		switch st := n.Status; {
+		st := n.Status
+		switch {
 		case !n.State.Alive():
 		case n.Fresh != data.Fresh || st.Reason != "":
 			return n.ID + " shows a polled status"
@@ -71,7 +72,9 @@ func findContradiction(s *data.Snapshot, final failover.Run) string {
 			return n.ID + " is in the new epoch before the election"
 		}
 	}
-	switch active := s.ActiveFailover() != nil; {
+	active := s.ActiveFailover() != nil
+	sealed := count[data.StateSealed] + count[data.StateElected] + count[data.StateProbing] + count[data.StateCatchingUp]
+	switch {
 	case !begun && (s.Leader != final.LeaderBefore || active):
 		return "the old leader does not lead before the fault"
 	case active && s.Health != data.HealthFailover && (s.Health != data.HealthNoQuorum || !final.WaitedForOperator()):
@@ -83,7 +86,7 @@ func findContradiction(s *data.Snapshot, final failover.Run) string {
 	case r.Served():
 	case r.LeaderAfter != "" && s.NodeByID(r.LeaderAfter).State != data.StateElected:
 		return "the chart shows an election, but the winner's card does not"
-	case !r.Sealed.IsZero() && (s.Leader != "" || count[data.StateSealed]+count[data.StateElected]+count[data.StateProbing]+count[data.StateCatchingUp] < s.Quorum.Size):
+	case !r.Sealed.IsZero() && (s.Leader != "" || sealed < s.Quorum.Size):
 		return "the chart shows a sealed epoch, but the cards do not"
 	case !r.Detected.IsZero() && r.Sealed.IsZero() && count[data.StateElecting]+count[data.StateSealed] == 0:
 		return "the chart shows a suspicion, but no card does"
@@ -220,8 +223,10 @@ func TestReplayOfSimulatedFailoversIsConsistent(t *testing.T) {
 	for range 100 / batontest.Stride(5) {
 		m := newSimulation(rng)
 		var frames fakeFrames
-		for at := m.run.Fault.Add(-900 * time.Millisecond); at.Before(m.run.FirstReceipt.Add(time.Second)); at = at.Add(100*time.Millisecond + m.delay(200*time.Millisecond)) {
+		at := m.run.Fault.Add(-900 * time.Millisecond)
+		for at.Before(m.run.FirstReceipt.Add(time.Second)) {
 			frames = append(frames, m.snapshot(at))
+			at = at.Add(100*time.Millisecond + m.delay(200*time.Millisecond))
 		}
 		checkReplay(t, frames, m.run)
 	}

@@ -68,7 +68,8 @@ func Create(cfg Config) (*Writer, error) {
 	if cfg.OnEnd == nil {
 		cfg.OnEnd = func(error) {}
 	}
-	cfg.Header.Magic, cfg.Header.Version = magic, Version
+	cfg.Header.Magic = magic
+	cfg.Header.Version = Version
 	if err := atomicfile.MkdirAll(filepath.Dir(cfg.Path)); err != nil {
 		return nil, fmt.Errorf("cannot create the recording: %w", err)
 	}

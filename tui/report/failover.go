@@ -55,7 +55,8 @@ func firstInSyncTime(run failover.Run, events []adminapi.Event) time.Time {
 	return time.Time{}
 }
 
-const electionRuleText = "Among the nodes that sealed the epoch, the one with the newest log wins. Ties are broken by weight, then by join order."
+const electionRuleText = "Among the nodes that sealed the epoch, the one with the newest log wins. " +
+	"Ties are broken by weight, then by join order."
 
 // The indexes of the phases in [failover.Run.Phases].
 const (

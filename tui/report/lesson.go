@@ -1,6 +1,8 @@
 package report
 
 import (
+	"slices"
+
 	"baton/demo/runreport"
 	"baton/tui/data"
 )
@@ -10,31 +12,31 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 	if l == nil {
 		return nil
 	}
-	var out []runreport.Lesson
-	for _, e := range append(l.Earlier[:len(l.Earlier):len(l.Earlier)], *l) {
+	var handouts []runreport.Lesson
+	for _, e := range append(slices.Clip(l.Earlier), *l) {
 		if e.Name == "" {
 			continue
 		}
-		h := runreport.Lesson{Name: e.Name, Title: e.Title, Failed: e.Failed, Steps: []runreport.LessonStep{}}
-		for _, s := range e.Steps[:max(0, min(e.Step+1, len(e.Steps)))] {
+		handout := runreport.Lesson{Name: e.Name, Title: e.Title, Failed: e.Failed, Steps: []runreport.LessonStep{}}
+		reached := max(0, min(e.Step+1, len(e.Steps)))
+		for _, s := range e.Steps[:reached] {
 			step := stepOf(s)
 			if s.Repair {
 				step.Wrong = e.WrongActions
 			}
-			h.Steps = append(h.Steps, step)
+			handout.Steps = append(handout.Steps, step)
 		}
-		out = append(out, h)
+		handouts = append(handouts, handout)
 	}
-	if len(out) > 0 {
-		for _, s := range l.Scores {
-			out[len(out)-1].Scores = append(out[len(out)-1].Scores, runreport.Score{
-				Name:  s.Name,
-				Right: s.Right,
-				Asked: s.Asked,
-			})
-		}
+	if len(handouts) == 0 {
+		return nil
 	}
-	return out
+
+	last := &handouts[len(handouts)-1]
+	for _, s := range l.Scores {
+		last.Scores = append(last.Scores, runreport.Score{Name: s.Name, Right: s.Right, Asked: s.Asked})
+	}
+	return handouts
 }
 
 func stepOf(s data.LessonStep) runreport.LessonStep {

@@ -50,7 +50,8 @@ type Config struct {
 
 // Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
-	if c.Hub == nil && c.Seats == nil || c.KeyFile == "" {
+	hasConsole := c.Hub != nil || c.Seats != nil
+	if !hasConsole || c.KeyFile == "" {
 		return fmt.Errorf("%w: a console and a host key file are required", ErrConfig)
 	}
 	return ValidateAddress(c.Listen, c.AuthorizedKeys)
@@ -257,7 +258,8 @@ func (s *Server) consoleConfig(user User, disconnect func(error)) (tui.Config, f
 	cfg.Notices = nil
 	if s.cfg.Course != nil {
 		voter := s.cfg.Course.Voter(user.ID(), user.Name)
-		cfg.Lesson, viewer.FilterLesson = voter, voter.FilterView
+		cfg.Lesson = voter
+		viewer.FilterLesson = voter.FilterView
 	}
 	cfg.ReadOnlyReason = "this console is read-only"
 	return cfg, func() {}, nil

@@ -16,7 +16,8 @@ type sgr struct {
 func (s *sgr) applySequence(params string) {
 	ps := parseParams(params)
 	for i := 0; i < len(ps); i++ {
-		switch p := ps[i]; {
+		p := ps[i]
+		switch {
 		case p == 38 || p == 48:
 			c, used := parseExtendedColour(ps[i+1:])
 			i += used
@@ -55,7 +56,8 @@ func (s *sgr) applyAttribute(p int) {
 	case 7:
 		s.reverse = true
 	case 22:
-		s.bold, s.faint = false, false
+		s.bold = false
+		s.faint = false
 	case 23:
 		s.italic = false
 	case 24:

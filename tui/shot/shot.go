@@ -201,7 +201,8 @@ func blockOf(s string) (block, bool) {
 	if len(r) != 1 {
 		return block{}, false
 	}
-	switch c := r[0]; {
+	c := r[0]
+	switch {
 	case c >= '▁' && c <= '█':
 		f := float64(c-'▁'+1) / 8
 		return block{0, 1 - f, 1, f, 1}, true

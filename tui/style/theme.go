@@ -75,7 +75,9 @@ func (t Theme) PaintAll(r Role, s string) string {
 	if code == "" || !strings.Contains(s, reset) {
 		return t.Paint(r, s)
 	}
-	return t.Paint(r, strings.TrimSuffix(strings.ReplaceAll(s, reset, reset+"\x1b["+code+"m"), "\x1b["+code+"m"))
+	resume := "\x1b[" + code + "m" // restores the role after each styled part
+	s = strings.ReplaceAll(s, reset, reset+resume)
+	return t.Paint(r, strings.TrimSuffix(s, resume))
 }
 
 func (t Theme) sgrCode(r Role) string {

@@ -183,7 +183,8 @@ func (d *decoder) stepGround(b byte) {
 	if !utf8.FullRune(d.pending) {
 		return
 	}
-	switch r, _ := utf8.DecodeRune(d.pending); {
+	r, _ := utf8.DecodeRune(d.pending)
+	switch {
 	case r == utf8.RuneError || unicode.IsControl(r):
 		d.enter(stateGround)
 	case r == ' ':

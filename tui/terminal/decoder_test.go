@@ -62,7 +62,9 @@ func decodeAll(t *testing.T, input ...any) (names []string) {
 const wheel = "\x1b[<64;72;15M"
 
 func TestSequencesCanBeSplitAtAnyByte(t *testing.T) {
-	const input = "a" + wheel + "\x1b[A日\x1b[200~xk\x03y\x1b[201~\x1bOB\x1b]11;rgb:0/0/0\x07\x1bP1$rq\x1b\\\x1b[M`!!\x1b[?1;2c\x1b[[A\r \x1b[6~\x1b[<0;1;1M\x1b[<0;1;1m"
+	const input = "a" + wheel + "\x1b[A日\x1b[200~xk\x03y\x1b[201~\x1bOB" +
+		"\x1b]11;rgb:0/0/0\x07\x1bP1$rq\x1b\\" +
+		"\x1b[M`!!\x1b[?1;2c\x1b[[A\r \x1b[6~\x1b[<0;1;1M\x1b[<0;1;1m"
 	want := []string{"a", "wheel up", "up", "日", "paste 4", "down", "wheel up", "f1", "enter", " ", "pgdown", "left press"}
 	for i := range len(input) {
 		require.Equal(t, want, decodeAll(t, input[:i], time.Millisecond, input[i:]), "split at %d", i)

@@ -221,7 +221,8 @@ func NoQuorum() *data.Snapshot {
 	l.Status.Counters.NoQuorumMS = 4200
 	l.Status.Quorum.Missing = []string{"n2", "n3"}
 	s.InRate = append(waveSeries(220, 1250, 90), constantSeries(17, 0)...)
-	s.Ledger.InDoubt, s.Ledger.Rate = 12, 0
+	s.Ledger.InDoubt = 12
+	s.Ledger.Rate = 0
 	addEvents(s, "-4.2s n2 console.action kill n2", "-4.1s n3 console.action kill n3",
 		"-4.0s n1 quorum.lost quorum lost: n2, n3 not in sync; sends are blocked")
 	return s
@@ -346,7 +347,8 @@ func Unsanitized() *data.Snapshot {
 		n.Error = evil
 		n.Status.Sync = evil
 		n.Status.Addresses[listener.STOMP] = evil
-		n.Status.Role, n.Status.State = adminapi.RoleElecting, evil
+		n.Status.Role = adminapi.RoleElecting
+		n.Status.State = evil
 	}
 	s.Nodes[1].ID = evil
 	s.Processes[2].Exit = evil

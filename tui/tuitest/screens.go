@@ -181,8 +181,9 @@ func Lesson() *data.Snapshot {
 				Guess:   -1,
 			},
 			{
-				Title:   "Kill the leader",
-				Story:   "The leader is killed with SIGKILL, so it cannot shut down cleanly. Its ZooKeeper session stays open until it expires several seconds later.",
+				Title: "Kill the leader",
+				Story: "The leader is killed with SIGKILL, so it cannot shut down cleanly. " +
+					"Its ZooKeeper session stays open until it expires several seconds later.",
 				Ask:     "How long will producers wait?",
 				Choices: []string{"not at all", "at most a few tenths of a second", "until the ZooKeeper session expires (4 s)"},
 				Right:   -1,
@@ -217,7 +218,8 @@ func Lesson() *data.Snapshot {
 func LessonStepPassed() *data.Snapshot {
 	s := TwoFailovers()
 	asked := Lesson()
-	s.Lesson, s.SSH = asked.Lesson, asked.SSH
+	s.Lesson = asked.Lesson
+	s.SSH = asked.SSH
 	step := &s.Lesson.Steps[1]
 	step.Do = ""
 	step.Ready = true

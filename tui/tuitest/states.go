@@ -195,7 +195,8 @@ func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	l.Status.Process.RSSBytes = 61 << 20
 	l.Status.Followers = nil
 	q := &l.Status.Quorum
-	q.Have, q.OK = 1, false
+	q.Have = 1
+	q.OK = false
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if i != which && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {

@@ -201,7 +201,8 @@ func (r *Room) occupySeat(number int, user serve.User) (*occupant, error) {
 		cancel()
 		return nil, fmt.Errorf("cannot create a cluster: %w", err)
 	}
-	o.cluster, o.hub = c, tui.NewHub(c.Source)
+	o.cluster = c
+	o.hub = tui.NewHub(c.Source)
 	o.wg.Go(func() { _ = o.hub.Run(ctx, func(*data.Snapshot) {}) }) // returns when ctx is canceled
 	o.wg.Go(func() {
 		if err := c.Start(); err != nil && ctx.Err() == nil {
@@ -235,7 +236,8 @@ func (o *occupant) disconnectLocked(cause error) {
 
 func (o *occupant) stateLocked() Seat {
 	s := o.seat
-	s.Connected, s.Snapshot = o.session != nil, o.hub.Last()
+	s.Connected = o.session != nil
+	s.Snapshot = o.hub.Last()
 	return s
 }
 

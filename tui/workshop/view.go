@@ -168,7 +168,8 @@ type answer struct {
 func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 	for i, s := range l.Steps[:min(l.Step+1, len(l.Steps))] {
 		a := answer{"?", s.Ask}
-		switch n := len(l.WrongActions); {
+		n := len(l.WrongActions)
+		switch {
 		case s.Repair && n > 0:
 			a = answer{
 				fmt.Sprintf("fix+%d", n),
@@ -181,7 +182,8 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 		case s.Guess >= 0:
 			a = answer{string(rune('a' + s.Guess)), s.Ask + " " + s.Choices[s.Guess]}
 		}
-		switch graded, right := l.Grade(i); {
+		graded, right := l.Grade(i)
+		switch {
 		case right:
 			a.mark = t.Paint(style.Good, a.mark+t.Glyphs.OK)
 		case graded:
@@ -196,7 +198,9 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 func (m *Model) detailLines(s Seat) (lines []string) {
 	t := m.cfg.Theme
 	if s.Problem != "" {
-		lines = component.Paragraph(t, style.Bad, "  ", fmt.Sprintf("seat %d: %s", s.Number, component.Clean(strings.Join(strings.Fields(s.Problem), " "))), m.w-4)
+		oneLine := strings.Join(strings.Fields(s.Problem), " ")
+		text := fmt.Sprintf("seat %d: %s", s.Number, component.Clean(oneLine))
+		lines = component.Paragraph(t, style.Bad, "  ", text, m.w-4)
 	}
 	if s.Snapshot != nil && s.Snapshot.Lesson != nil {
 		for i, a := range answersOf(t, s.Snapshot.Lesson) {

@@ -106,7 +106,8 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 }
 
 func (m *Model) setSize(w, h int) {
-	m.w, m.h = w, h
+	m.w = w
+	m.h = h
 	m.dialogs.Area = dialog.Area{Theme: m.cfg.Theme, W: w, H: max(2, h-2)}
 }
 
@@ -128,7 +129,8 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 		m.cursor.Move(move, len(m.cfg.Room.Seats()), m.h-6)
 		return nil
 	}
-	switch b, ok := m.keyMap().Find(key); {
+	b, ok := m.keyMap().Find(key)
+	switch {
 	case !ok:
 		return m.status.Info(keymap.KeyName(key) + " has no function here; press ? for help")
 	case b.Disabled != "":
@@ -144,7 +146,8 @@ func (m *Model) keyMap() keymap.Map {
 	seat := seats[m.cursor.At]
 	isFree := keymap.Unless(seat.Login != "", fmt.Sprintf("seat %d is free", seat.Number))
 	noneTaken := keymap.Unless(countTaken(seats) > 0, "no participant has logged in yet")
-	return slices.Concat(keymap.Map{
+
+	general := keymap.Map{
 		{
 			Keys:  []string{"?"},
 			Label: "help",
@@ -159,7 +162,8 @@ func (m *Model) keyMap() keymap.Map {
 			Help:  "stop all clusters and quit",
 			Run:   func() tea.Cmd { return m.openDialog(m.quitDialog) },
 		},
-	}.WithTopic("general"), keymap.Map{
+	}
+	selectedSeat := keymap.Map{
 		{
 			Keys:     []string{"enter"},
 			Label:    "watch",
@@ -181,7 +185,8 @@ func (m *Model) keyMap() keymap.Map {
 			Disabled: isFree,
 			Run:      func() tea.Cmd { return m.confirmReset(seat) },
 		},
-	}.WithTopic("selected seat"), keymap.Map{
+	}
+	allSeats := keymap.Map{
 		{Keys: []string{"a", "+"}, Label: "add seat", Help: "add a free seat", Run: m.addSeat},
 		{
 			Keys:     []string{"l"},
@@ -197,7 +202,12 @@ func (m *Model) keyMap() keymap.Map {
 			Disabled: noneTaken,
 			Run:      m.openFaultMenu,
 		},
-	}.WithTopic("all seats"))
+	}
+	return slices.Concat(
+		general.WithTopic("general"),
+		selectedSeat.WithTopic("selected seat"),
+		allSeats.WithTopic("all seats"),
+	)
 }
 
 func countTaken(seats []Seat) (n int) {
@@ -260,7 +270,8 @@ func (m *Model) watchSeat(s Seat) tea.Cmd {
 	if err != nil {
 		return m.status.Error(err.Error())
 	}
-	cfg.Theme, cfg.NoMouse = m.cfg.Theme, m.cfg.NoMouse
+	cfg.Theme = m.cfg.Theme
+	cfg.NoMouse = m.cfg.NoMouse
 	return tea.Exec(terminalFunc(func() error { return tui.Run(m.ctx, cfg) }), func(err error) tea.Msg { return resultMsg{err: err} })
 }
 

@@ -37,11 +37,13 @@ var Screen = page.Screen{
 	New:   func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
 }
 
-var explanation = dialog.Explanation{Title: "clients",
+var explanation = dialog.Explanation{
+	Title: "clients",
 	Text: "This screen lists the connections to the leader. Clients that are slow to acknowledge messages come " +
 		"first. RISKS names settings that can lose or duplicate messages, or prolong an outage. Select a " +
 		"client to see the remedies.",
-	Terms: []string{"unacked", "redelivered", "confirmed"}}
+	Terms: []string{"unacked", "redelivered", "confirmed"},
+}
 
 const (
 	// requestTimeout is the timeout for each request to the leader.

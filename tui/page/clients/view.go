@@ -46,7 +46,8 @@ func (m *model) View() string {
 
 // placeholder returns the text that replaces an empty table, or "" if there are rows.
 func (m *model) placeholder() string {
-	switch glyphs := m.ctx.Theme.Glyphs; {
+	glyphs := m.ctx.Theme.Glyphs
+	switch {
 	case m.ctx.Live.Playback != nil:
 		return "A recording has no client list. Press 5 to see the impact of each failover on the clients."
 	case m.ctx.Queues == nil:
@@ -93,7 +94,8 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 
 func tableRow(t style.Theme, c adminapi.Connection) []string {
 	subscriptions, risks := "", ""
-	switch codes := c.RiskCodes(); {
+	codes := c.RiskCodes()
+	switch {
 	case len(codes) == 1:
 		risks = t.Paint(style.Warn, codes[0])
 	case len(codes) > 1:

@@ -21,9 +21,12 @@ var Screen = page.Screen{
 	ShowFirst: func(s *data.Snapshot) bool { return s.Tree.Foreign },
 }
 
-var explanation = dialog.Explanation{Title: "election",
-	Text:  "This screen shows the leader and the rule that elected it. First, a quorum of nodes seals the new epoch. Among those nodes, the one with the newest log becomes leader.",
-	Terms: []string{"epoch", "sealed", "quorum", "suspected", "position", "session"}}
+var explanation = dialog.Explanation{
+	Title: "election",
+	Text: "This screen shows the leader and the rule that elected it. First, a quorum of nodes seals the new epoch. " +
+		"Among those nodes, the one with the newest log becomes leader.",
+	Terms: []string{"epoch", "sealed", "quorum", "suspected", "position", "session"},
+}
 
 // Page is the model of the screen.
 type Page struct {

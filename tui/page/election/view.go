@@ -336,7 +336,8 @@ func isServing(leader *data.Node) bool {
 func (v view) checklistLines(w int) (out []string) {
 	w = component.Box{Pad: true}.Inner(w)
 	text, bad := v.s.NextLeader()
-	switch l := v.s.LeaderNode(); {
+	l := v.s.LeaderNode()
+	switch {
 	case isServing(l):
 		out = component.Paragraph(v.t, style.Text, "", v.s.WhyLeader(l), w)
 	case text != "" && !bad: // otherwise, the prediction is the answer
@@ -361,34 +362,22 @@ func (v view) renderDecision(all []row, w, h int) []string {
 		return v.renderZnode(all, w, h)
 	}
 	if v.s.Tree.Foreign {
-		var lines []string
-		for _, p := range []string{
-			"The member with the lowest sequence number is the elector.",
-			"Without a master, each member publishes its log position. The elector chooses the member with the highest position.",
-			"The new master publishes its address. While a master exists, positions are -1 (not published).",
-			"ActiveMQ has no epochs, so it cannot fence a replaced master.",
-		} {
-			lines = append(lines, textfmt.Wrap(p, w-4)...)
-		}
-		box := component.Box{
-			Title:  v.paintTitle("ActiveMQ's election"),
-			Pad:    true,
-			Footer: v.t.Paint(style.Dim, "v raw znode"),
-		}
-		return box.Render(v.t, lines, w, h)
+		return v.renderActiveMQRules(w, h)
 	}
+
 	epoch := v.s.Tree.Epoch
 	ballots, rule := data.Ballots(v.s.Events, epoch)
 	title := v.paintTitle(fmt.Sprintf("election for epoch %d", epoch))
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
+		const summary = "A quorum seals the epoch. Among those nodes, the newest log wins. " +
+			"Tie-breaks: weight, then join order."
 		box.Pad = true
 		lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", box.Inner(w))
-		const rule = "A quorum seals the epoch. Among those nodes, the newest log wins. " +
-			"Tie-breaks: weight, then join order."
-		lines = append(lines, textfmt.Wrap(rule, box.Inner(w))...)
+		lines = append(lines, textfmt.Wrap(summary, box.Inner(w))...)
 		return box.Render(v.t, lines, w, h)
 	}
+
 	tb := component.Table{
 		Columns: []component.Column{
 			{Title: "NODE", Width: 4},
@@ -402,25 +391,53 @@ func (v view) renderDecision(all []row, w, h int) []string {
 		if b.Won {
 			name = v.t.Paint(style.Good, name+" "+v.t.Glyphs.Vote)
 		}
-		tb.Columns[0].Width = max(tb.Columns[0].Width, min(component.Width(name), w/4))
+		nameWidth := min(component.Width(name), w/4)
+		tb.Columns[0].Width = max(tb.Columns[0].Width, nameWidth)
 		tb.Rows = append(tb.Rows, []string{name, b.LastEpoch, component.GroupedText(b.Position)})
 	}
 	lines := tb.Render(v.t, w-2, len(ballots)+1)
 	if rule != "" {
 		lines = append(lines, "", "  "+v.t.Paint(style.Accent, page.RuleLabel(rule)))
 	}
-	why := "The newest log in a quorum has every committed record."
-	if slices.ContainsFunc(v.s.Tree.View.Members, func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }) {
-		why = "A node lost data. It rejects candidates behind its former log position."
-	} else if rule == rules.RuleJoinOrder {
-		why = "The logs were equal, so the node that joined first won."
-	} else if rule == rules.RuleWeight {
-		why = "The logs were equal, so the node with the highest weight won."
-	} else if rule == rules.RuleTransfer {
-		why = "The logs were equal, so the target of the transfer won."
-	}
-	lines = append(lines, component.Paragraph(v.t, style.Dim, "  ", why, w-5)...)
+	lines = append(lines, component.Paragraph(v.t, style.Dim, "  ", v.explainRule(rule), w-5)...)
 	return box.Render(v.t, lines, w, h)
+}
+
+// renderActiveMQRules draws the pane that explains how an ActiveMQ cluster elects its master.
+func (v view) renderActiveMQRules(w, h int) []string {
+	paragraphs := []string{
+		"The member with the lowest sequence number is the elector.",
+		"Without a master, each member publishes its log position. The elector chooses the member with the highest position.",
+		"The new master publishes its address. While a master exists, positions are -1 (not published).",
+		"ActiveMQ has no epochs, so it cannot fence a replaced master.",
+	}
+	var lines []string
+	for _, p := range paragraphs {
+		lines = append(lines, textfmt.Wrap(p, w-4)...)
+	}
+	box := component.Box{
+		Title:  v.paintTitle("ActiveMQ's election"),
+		Pad:    true,
+		Footer: v.t.Paint(style.Dim, "v raw znode"),
+	}
+	return box.Render(v.t, lines, w, h)
+}
+
+// explainRule says why the winner of the last election was chosen.
+func (v view) explainRule(rule rules.Rule) string {
+	lostData := func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }
+	if slices.ContainsFunc(v.s.Tree.View.Members, lostData) {
+		return "A node lost data. It rejects candidates behind its former log position."
+	}
+	switch rule {
+	case rules.RuleJoinOrder:
+		return "The logs were equal, so the node that joined first won."
+	case rules.RuleWeight:
+		return "The logs were equal, so the node with the highest weight won."
+	case rules.RuleTransfer:
+		return "The logs were equal, so the target of the transfer won."
+	}
+	return "The newest log in a quorum has every committed record."
 }
 
 // renderZnode draws the znode of the selected member as JSON.
@@ -484,10 +501,11 @@ func (v view) renderEpochs(w, h int) []string {
 	if len(tb.Rows) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "  no elections yet")}
 	}
-	return component.Box{
+	box := component.Box{
 		Title:  v.paintTitle("epochs"),
 		Footer: v.t.Paint(style.Dim, "[ ] step through history"),
-	}.Render(v.t, lines, w, h)
+	}
+	return box.Render(v.t, lines, w, h)
 }
 
 // renderEvents draws the ZooKeeper, election and console events.
@@ -565,16 +583,17 @@ func latencyText(d time.Duration) string {
 // sharedHost returns the host name that all servers have in common. It returns "" if the hosts
 // differ, if the host is an IPv6 address, or if there are fewer than two servers.
 func sharedHost(servers []data.ZKServer) string {
-	shared := ""
-	for i, z := range servers {
-		host, _, err := net.SplitHostPort(z.Address)
-		if err != nil || i > 0 && host != shared {
+	if len(servers) < 2 {
+		return ""
+	}
+	shared, _, err := net.SplitHostPort(servers[0].Address)
+	if err != nil || strings.Contains(shared, ":") {
+		return ""
+	}
+	for _, z := range servers[1:] {
+		if host, _, err := net.SplitHostPort(z.Address); err != nil || host != shared {
 			return ""
 		}
-		shared = host
-	}
-	if len(servers) < 2 || strings.Contains(shared, ":") {
-		return ""
 	}
 	return shared
 }

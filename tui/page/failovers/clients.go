@@ -18,7 +18,8 @@ func hasApplicationClients(i *failover.Impact) bool {
 
 // clientSummary returns the totals of the displayed failover, or "" while it is in progress.
 func (v view) clientSummary() string {
-	switch i := v.r.Clients; {
+	i := v.r.Clients
+	switch {
 	case !v.r.Served():
 		return ""
 	case i == nil:
@@ -113,9 +114,7 @@ func (v view) renderClientDetails(cursor int) []string {
 // explainClient returns the labels and texts that describe one client's results.
 func explainClient(c failover.ClientImpact, r failover.Run) (facts [][2]string) {
 	add := func(label, text string) {
-		if text != "" {
-			facts = append(facts, [2]string{label, text})
-		}
+		facts = append(facts, [2]string{label, text})
 	}
 	add("connection", strings.TrimSpace(c.Name+" "+c.Protocol)+" from "+c.Address)
 	switch {
@@ -132,14 +131,18 @@ func explainClient(c failover.ClientImpact, r failover.Run) (facts [][2]string) 
 	default:
 		add("match", "Certain: recognized by its client ID or connection ID.")
 	}
-	add("resent", map[failover.Accuracy]string{
-		failover.AtLeast: "The broker sees only the resends that it had already stored. It discards those copies.",
-		failover.Unknown: "The broker cannot count resends without a deduplication ID.",
-	}[c.Resent.Accuracy])
-	add("redelivered", map[failover.Accuracy]string{
-		failover.Exact:  "The client received no message from before the failover.",
-		failover.AtMost: "The client received this many messages from before the failover. The old leader may have delivered them too.",
-	}[c.Redelivered.Accuracy])
+	switch c.Resent.Accuracy {
+	case failover.AtLeast:
+		add("resent", "The broker sees only the resends that it had already stored. It discards those copies.")
+	case failover.Unknown:
+		add("resent", "The broker cannot count resends without a deduplication ID.")
+	}
+	switch c.Redelivered.Accuracy {
+	case failover.Exact:
+		add("redelivered", "The client received no message from before the failover.")
+	case failover.AtMost:
+		add("redelivered", "The client received this many messages from before the failover. The old leader may have delivered them too.")
+	}
 	for _, risk := range adminapi.DescribeRisks(c.Protocol, c.Risks) {
 		add("risk", risk.Code+": "+risk.Remedy)
 	}

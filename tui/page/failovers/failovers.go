@@ -33,13 +33,20 @@ var Screen = page.Screen{
 }
 
 // Explanation describes this screen and the failover pane of the overview.
-var Explanation = dialog.Explanation{Title: "failovers",
-	Text:  "This view shows each phase of a failover, from the fault to the first confirmed send. Press A to replay the last failover in slow motion.",
-	Terms: []string{"suspected", "sealed", "elected", "promoted", "confirmed", "in doubt"}}
+var Explanation = dialog.Explanation{
+	Title: "failovers",
+	Text: "This view shows each phase of a failover, from the fault to the first confirmed send. " +
+		"Press A to replay the last failover in slow motion.",
+	Terms: []string{"suspected", "sealed", "elected", "promoted", "confirmed", "in doubt"},
+}
 
-var impactExplanation = dialog.Explanation{Title: "client impact",
-	Text:  "This view lists the clients that were connected before the failover. The time to reconnect is measured from the start of the failover. A question mark means that the client has no stable ID, so the match is uncertain.",
-	Terms: []string{"in doubt", "redelivered"}}
+var impactExplanation = dialog.Explanation{
+	Title: "client impact",
+	Text: "This view lists the clients that were connected before the failover. " +
+		"The time to reconnect is measured from the start of the failover. " +
+		"A question mark means that the client has no stable ID, so the match is uncertain.",
+	Terms: []string{"in doubt", "redelivered"},
+}
 
 // Page is the model of the failover report screen.
 type Page struct {
@@ -77,7 +84,8 @@ func (p *Page) KeyMap() keymap.Map { return nil }
 // State implements [page.Page].
 func (p *Page) State() page.State {
 	state := page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport}
-	switch r, ok := p.selectedFailover(p.ctx.Snap); {
+	r, ok := p.selectedFailover(p.ctx.Snap)
+	switch {
 	case ok && p.showClients:
 		state.Title = "client impact"
 		state.Explanation = impactExplanation
@@ -95,9 +103,11 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	}
 	switch move {
 	case page.Left, page.PrevPane:
-		p.fromNewest, p.scroll.YOffset = p.fromNewest+1, 0
+		p.fromNewest = p.fromNewest + 1
+		p.scroll.YOffset = 0
 	case page.Right, page.NextPane:
-		p.fromNewest, p.scroll.YOffset = p.fromNewest-1, 0
+		p.fromNewest = p.fromNewest - 1
+		p.scroll.YOffset = 0
 	case page.Up:
 		p.scroll.ScrollUp(1)
 	case page.Down:
@@ -121,7 +131,8 @@ func (p *Page) selectedFailover(s *data.Snapshot) (failover.Run, bool) {
 	if len(all) == 0 {
 		return failover.Run{}, false
 	}
-	return all[len(all)-1-min(p.fromNewest, len(all)-1)], true
+	newest := len(all) - 1
+	return all[max(0, newest-p.fromNewest)], true
 }
 
 // selectedReport returns the report of the selected failover as plain text.

@@ -23,15 +23,16 @@ func (p *Page) render(f page.Frame) []string {
 	t := f.Theme
 	run, ok := p.selectedFailover(f.Snap)
 	if !ok {
-		lines := []string{"", "  No failovers yet.", "",
-			"  Every failover is timed automatically, regardless of its cause.", ""}
+		lines := []string{"", "  No failovers yet.", "", "  Every failover is timed automatically, regardless of its cause."}
 		if p.ctx.Launched && p.ctx.ReadOnly == "" {
-			lines = append(lines[:len(lines)-1], "  To cause a failover, press x and kill the leader, or press 7 for lessons.", "")
+			lines = append(lines, "  To cause a failover, press x and kill the leader, or press 7 for lessons.")
 		}
-		return component.Box{
+		lines = append(lines, "")
+		box := component.Box{
 			Title: t.Paint(style.Strong, "failovers"),
 			Focus: true,
-		}.Render(t, lines, f.W, min(f.H, len(lines)+2))
+		}
+		return box.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
 	v := view{
 		Frame:  f,
@@ -319,10 +320,11 @@ func (v view) renderCandidates(w, h int) []string {
 	if v.rep.Rule != "" {
 		lines = append(lines, "", v.t.Paint(style.Accent, page.RuleLabel(v.rep.Rule)))
 	}
-	return component.Box{
+	box := component.Box{
 		Title: v.t.Paint(style.Strong, "candidates and log positions"),
 		Pad:   true,
-	}.Render(v.t, lines, w, h)
+	}
+	return box.Render(v.t, lines, w, h)
 }
 
 func (v view) renderComparison(w, h int) []string {
@@ -338,27 +340,31 @@ func (v view) renderComparison(w, h int) []string {
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "no completed failovers")}
 	}
-	return component.Box{
+	box := component.Box{
 		Title: v.t.Paint(style.Strong, "by cause") + v.t.Paint(style.Dim, "  best / median / worst"),
 		Pad:   true,
-	}.Render(v.t, lines, w, h)
+	}
+	return box.Render(v.t, lines, w, h)
 }
 
 // reasonLines returns an explanation of each phase's duration.
 func (v view) reasonLines(w int) []string {
 	var lines []string
-	explain := func(i int, text string) {
-		lines = append(lines, component.WrapHanging(v.t.Paint(style.Dim, component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-4)...)
+	explain := func(phase int, text string) {
+		label := v.t.Paint(style.Dim, component.Pad(v.rep.Phases[phase].Name, 14)) + " "
+		lines = append(lines, component.WrapHanging(label, text, w-4)...)
 	}
-	running, waits := -1, ""
-	if v.isNewest() && v.r.Running() >= 0 { // list the phase in progress first
-		running, waits = v.r.Running(), v.s.BlockingCondition()
-	}
-	if waits != "" {
-		explain(running, waits)
+
+	// List the phase in progress first, with the condition that it waits for.
+	blocked := -1
+	if running := v.r.Running(); running >= 0 && v.isNewest() {
+		if condition := v.s.BlockingCondition(); condition != "" {
+			blocked = running
+			explain(blocked, condition)
+		}
 	}
 	for i, p := range v.rep.Phases {
-		if i != running || waits == "" {
+		if i != blocked {
 			explain(i, p.Why)
 		}
 	}

@@ -162,7 +162,9 @@ func (v view) audienceLines(w int) []string {
 	var out []string
 	if a := v.s.SSH; a != nil {
 		viewers := textfmt.Count(a.Viewers, "viewer")
-		out = append(out, component.Spread(v.t.Paint(style.Strong, a.Command), viewers, w), v.t.Paint(style.Dim, component.Cut("host key "+a.Fingerprint, w, v.t.Glyphs.Ellipsis)))
+		command := component.Spread(v.t.Paint(style.Strong, a.Command), viewers, w)
+		hostKey := component.Cut("host key "+a.Fingerprint, w, v.t.Glyphs.Ellipsis)
+		out = append(out, command, v.t.Paint(style.Dim, hostKey))
 	}
 	if v.l == nil {
 		return out

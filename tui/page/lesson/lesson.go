@@ -24,9 +24,12 @@ var Screen = page.Screen{
 	ShowFirst: inProgress,
 }
 
-var explanation = dialog.Explanation{Title: "lesson",
-	Text:  "Each step describes a situation and asks you to predict the result. The step then runs an action on the live cluster and checks the outcome.",
-	Terms: []string{"quorum", "confirmed", "in doubt"}}
+var explanation = dialog.Explanation{
+	Title: "lesson",
+	Text: "Each step describes a situation and asks you to predict the result. " +
+		"The step then runs an action on the live cluster and checks the outcome.",
+	Terms: []string{"quorum", "confirmed", "in doubt"},
+}
 
 // Page is the model of the lesson screen.
 type Page struct {
@@ -58,21 +61,21 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case page.MoveMsg:
 		if l := p.ctx.Snap.Lesson; p.showsContents(l) {
-			p.cursor.At = p.selectedRow(catalogOf(l))
+			catalog := catalogOf(l)
+			p.cursor.At = p.selectedRow(catalog)
 			p.cursorMoved = true
-			p.cursor.Move(msg, len(catalogOf(l)), max(1, p.ctx.H-4))
+			p.cursor.Move(msg, len(catalog), max(1, p.ctx.H-4))
 		}
 	case page.ClickMsg:
 		if l := p.ctx.Snap.Lesson; p.showsContents(l) && msg.Y > 0 {
-			n := len(catalogOf(l))
-			if i := component.Scroll(p.selectedRow(catalogOf(l)), p.visibleRows(p.ctx.Frame, n), n) + msg.Y - 1; i < n {
-				p.cursor.At, p.cursorMoved = i, true
-			}
+			p.selectVisibleRow(catalogOf(l), msg.Y-1)
 		}
 	case page.SnapshotMsg:
 		return p, p.reportExercise()
 	case page.OpenMsg:
-		p.contentsOpen = p.contentsOpen && msg.Item == "" // a link to a lesson shows that lesson
+		if msg.Item != "" { // a link to a lesson shows that lesson
+			p.contentsOpen = false
+		}
 	case doneMsg:
 		if msg.err != nil && !errors.Is(msg.err, lesson.ErrNoAction) {
 			return p, p.ctx.Status.Error(msg.err.Error())
@@ -83,6 +86,16 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 	}
 	return p, nil
+}
+
+// selectVisibleRow moves the cursor to a row of the contents, counted from the first visible one.
+func (p *Page) selectVisibleRow(catalog []lesson.CatalogEntry, row int) {
+	visible := p.visibleRows(p.ctx.Frame, len(catalog))
+	first := component.Scroll(p.selectedRow(catalog), visible, len(catalog))
+	if first+row < len(catalog) {
+		p.cursor.At = first + row
+		p.cursorMoved = true
+	}
 }
 
 // reportExercise shows the result of the learner's action in the status line, on any screen.
@@ -176,7 +189,8 @@ func (p *Page) State() page.State {
 }
 
 func (p *Page) toggleContents() tea.Cmd {
-	p.cursorMoved, p.contentsOpen = false, !p.contentsOpen && inProgress(p.ctx.Snap)
+	p.cursorMoved = false
+	p.contentsOpen = !p.contentsOpen && inProgress(p.ctx.Snap)
 	return nil
 }
 
@@ -196,7 +210,8 @@ func (p *Page) advanceLesson() tea.Cmd {
 	if l.Step >= len(l.Steps) || l.Failed != "" {
 		return status.Info("no lessons remain; the cluster keeps running")
 	}
-	switch step := l.Steps[l.Step]; {
+	step := l.Steps[l.Step]
+	switch {
 	case step.Ready:
 		lessons.Next()
 		return nil

@@ -255,14 +255,16 @@ func (p *textBuilder) addAnswerStatus(s data.LessonStep) {
 // addResult appends the correct answer and its explanation.
 func (p *textBuilder) addResult(s data.LessonStep) {
 	p.addBlankLine()
-	switch {
-	case s.Right < 0 || s.Right >= len(s.Choices):
-	case s.Guess == s.Right:
-		p.addItem(rankRequired, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Your answer is correct.")
-	case s.Guess >= 0:
-		p.addParagraph(rankRequired, style.Warn, fmt.Sprintf("Incorrect. The answer is %c: %s.", 'a'+s.Right, s.Choices[s.Right]))
-	default:
-		p.addParagraph(rankRequired, style.Text, fmt.Sprintf("The answer is %c: %s.", 'a'+s.Right, s.Choices[s.Right]))
+	if s.Right >= 0 && s.Right < len(s.Choices) {
+		answer := fmt.Sprintf("The answer is %c: %s.", 'a'+s.Right, s.Choices[s.Right])
+		switch {
+		case s.Guess == s.Right:
+			p.addItem(rankRequired, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Your answer is correct.")
+		case s.Guess >= 0:
+			p.addParagraph(rankRequired, style.Warn, "Incorrect. "+answer)
+		default:
+			p.addParagraph(rankRequired, style.Text, answer)
+		}
 	}
 	p.addParagraph(rankRequired, style.Text, s.Explain)
 	if !p.l.Watched {

@@ -35,13 +35,16 @@ func (p *Page) render(f page.Frame) []string {
 // renderDiagram draws the cluster in the rows that the step's text leaves free. The text is w cells
 // wide. The diagram takes at most half of the screen, and is omitted if not even its smallest form fits.
 func (v view) renderDiagram(w int) []string {
-	text := slices.DeleteFunc(v.stepLines(component.Box{Pad: true}.Inner(w), 0), func(line string) bool { return line == "" })
-	free := min(v.H, v.H+v.DialogRows-len(text)-2)
-	h := diagram.Height(len(v.s.Nodes), min(free, (v.H+v.DialogRows)/2))
+	inner := component.Box{Pad: true}.Inner(w)
+	text := slices.DeleteFunc(v.stepLines(inner, 0), func(line string) bool { return line == "" })
+	full := v.H + v.DialogRows
+	free := min(v.H, full-len(text)-2)
+	h := diagram.Height(len(v.s.Nodes), min(free, full/2))
 	if h > free {
 		return nil
 	}
-	return append(diagram.Render(v.Frame, h, diagram.Focus{}), diagram.CatchUpRows(v.Frame, min(2, free-h))...)
+	lines := diagram.Render(v.Frame, h, diagram.Focus{})
+	return append(lines, diagram.CatchUpRows(v.Frame, min(2, free-h))...)
 }
 
 // renderSide draws the panes beside the step in h rows, as far as they fit.
@@ -89,9 +92,12 @@ func (v view) renderMessageCounts(w, h int) []string {
 	if l.Lost > 0 {
 		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
 	}
+	sent := component.Grouped(l.Sent)
+	confirmed := component.Grouped(l.Receipted)
+	received := component.Grouped(l.Received)
 	lines := []string{
-		fmt.Sprintf(" sent %s   confirmed %s   received %s", component.Grouped(l.Sent), component.Grouped(l.Receipted), component.Grouped(l.Received)),
-		" lost " + lost + fmt.Sprintf("   duplicates %d   in doubt %d", l.Duplicates, l.InDoubt),
+		fmt.Sprintf(" sent %s   confirmed %s   received %s", sent, confirmed, received),
+		fmt.Sprintf(" lost %s   duplicates %d   in doubt %d", lost, l.Duplicates, l.InDoubt),
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "message counts")}.Render(v.t, lines, w, h)
 }

@@ -26,9 +26,12 @@ var Screen = page.Screen{
 	},
 }
 
-var explanation = dialog.Explanation{Title: "logs",
-	Text:  "This screen merges the logs of all processes by time. A horizontal line marks the end of a failover. Press / to search and n to see each match in context.",
-	Terms: []string{"suspected", "sealed", "promoted"}}
+var explanation = dialog.Explanation{
+	Title: "logs",
+	Text: "This screen merges the logs of all processes by time. A horizontal line marks the end of a failover. " +
+		"Press / to search and n to see each match in context.",
+	Terms: []string{"suspected", "sealed", "promoted"},
+}
 
 // Page is the model of the log screen.
 type Page struct {

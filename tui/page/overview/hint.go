@@ -24,10 +24,9 @@ func (p *Page) hint(f page.Frame) string {
 		if p.ctx.Live.Playback != nil {
 			return keys
 		}
-		return component.FitSpread(f.W, [2]string{
-			keys,
-			"press " + key("esc") + " to return to the live view ",
-		}, [2]string{keys, key("esc") + " live "})
+		long := "press " + key("esc") + " to return to the live view "
+		short := key("esc") + " live "
+		return component.FitSpread(f.W, [2]string{keys, long}, [2]string{keys, short})
 	}
 	warnings := securityWarnings(f.Snap)
 	if warnings != "" {

@@ -40,23 +40,36 @@ var Screen = page.Screen{
 }
 
 var explanations = []dialog.Explanation{
-	paneNode: {Title: "diagram",
+	paneNode: {
+		Title: "diagram",
 		Text: "The clients use the leader, which replicates its log to the followers. " +
 			"Each row shows the log of one node: a line for the history that all nodes share, and cells for the latest writes. " +
 			"A filled cell is on disk, and a hollow one only in memory. A dot is missing, and x is divergent. " +
 			"A check mark means that the writes above it are confirmed. " +
 			"A cell stands for one or more writes. A difference between two logs takes at least one cell.",
-		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"}},
-	paneTree: {Title: "zookeeper",
-		Text:  "This pane shows the election state that the nodes store in ZooKeeper. A node votes by sealing the new epoch and publishing the end of its log. Messages do not pass through ZooKeeper, so the leader keeps serving if ZooKeeper is down.",
-		Terms: []string{"epoch", "sealed", "elected", "suspected", "quorum", "session"}},
-	paneProblems: {Title: "problems",
-		Text:  "This pane lists the conditions that need attention, most important first. It needs no configuration, and baton status shows the same list. Press enter to open the cause of a problem and to see the next action. Press y to copy the command for that action.",
-		Terms: []string{"quorum", "in sync", "unacked", "dead letter"}},
+		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"},
+	},
+	paneTree: {
+		Title: "zookeeper",
+		Text: "This pane shows the election state that the nodes store in ZooKeeper. " +
+			"A node votes by sealing the new epoch and publishing the end of its log. " +
+			"Messages do not pass through ZooKeeper, so the leader keeps serving if ZooKeeper is down.",
+		Terms: []string{"epoch", "sealed", "elected", "suspected", "quorum", "session"},
+	},
+	paneProblems: {
+		Title: "problems",
+		Text: "This pane lists the conditions that need attention, most important first. " +
+			"It needs no configuration, and baton status shows the same list. " +
+			"Press enter to open the cause of a problem and to see the next action. " +
+			"Press y to copy the command for that action.",
+		Terms: []string{"quorum", "in sync", "unacked", "dead letter"},
+	},
 	paneQueues: queuelist.Explanation,
-	paneEvents: {Title: "events",
+	paneEvents: {
+		Title: "events",
 		Text:  "This pane lists the state changes of the nodes and your own actions, oldest first.",
-		Terms: []string{"suspected", "sealed", "elected", "promoted"}},
+		Terms: []string{"suspected", "sealed", "elected", "promoted"},
+	},
 }
 
 // Page is the model of the overview.
@@ -136,7 +149,8 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 	default:
 		p.focusedPane = paneNode
 		if i := slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == l.Item }); i >= 0 {
-			p.node, p.focusSet = i, true
+			p.node = i
+			p.focusSet = true
 		} else if l.Item != "" {
 			return p.ctx.Status.Info("there is no node " + l.Item)
 		}
@@ -175,7 +189,8 @@ func (p *Page) State() page.State {
 		s.Link = page.NodeLink(s.Node)
 		s.Selection = func() (string, string) { return "the node ID", s.Node }
 	case paneQueues:
-		s.Link, s.Selection = p.queues.Link(p.ctx), p.queues.Selection(p.ctx.Snap)
+		s.Link = p.queues.Link(p.ctx)
+		s.Selection = p.queues.Selection(p.ctx.Snap)
 	case paneTree:
 		s.Link = page.Link{Screen: "election", Label: "election"}
 	case paneEvents:
@@ -300,7 +315,8 @@ func (p *Page) focusAt(x, y int, f page.Frame) bool {
 	case l.diagram.contains(y):
 		hit := diagram.FocusAt(f, l.diagram.h, x, y)
 		if i := slices.IndexFunc(f.Snap.Nodes, func(n data.Node) bool { return n.ID == hit.Node }); i >= 0 {
-			p.focusedPane, p.node = paneNode, i
+			p.focusedPane = paneNode
+			p.node = i
 		} else if hit.ZooKeeper {
 			p.focusedPane = paneTree
 		}

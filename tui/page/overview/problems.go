@@ -111,8 +111,9 @@ func (v view) problemsPane(rows []problemRow, w, h int) []string {
 	if box.Focus {
 		box.Footer = v.t.Paint(style.Dim, "enter cause and remedy")
 	}
-	if first, last := rows[0].index, rows[len(rows)-1].index; last-first+1 < len(list) {
-		box.Right = v.t.Paint(style.Dim, fmt.Sprintf("%d more  ↑↓ scroll", len(list)-(last-first+1)))
+	shown := rows[len(rows)-1].index - rows[0].index + 1
+	if shown < len(list) {
+		box.Right = v.t.Paint(style.Dim, fmt.Sprintf("%d more  ↑↓ scroll", len(list)-shown))
 	}
 	lines := make([]string, len(rows))
 	for i, r := range rows {

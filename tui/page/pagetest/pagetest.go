@@ -108,7 +108,8 @@ func New(t *testing.T, screen page.Screen, state string, w, h int) *Driver {
 		Launched: snap.Launched,
 	}
 	if !snap.Launched {
-		ctx.ReadOnly, ctx.Hints.ActionMenu = "read only", ""
+		ctx.ReadOnly = "read only"
+		ctx.Hints.ActionMenu = ""
 	}
 	d := &Driver{t: t, page: screen.New(ctx), Context: ctx}
 	return d.Send(tea.BatchMsg{d.page.Init()}, page.SnapshotMsg{})

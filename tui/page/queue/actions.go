@@ -41,26 +41,33 @@ func (p *Page) startRequest(f func(context.Context, page.Queues) resultMsg) tea.
 func (p *Page) startChange(change func(context.Context, page.Queues) (string, error)) tea.Cmd {
 	p.ctx.Dialogs.Clear()
 	queues := p.ctx.Queues
-	return tea.Batch(p.ctx.Status.Info("waiting for the leader"+p.ctx.Theme.Glyphs.Ellipsis), p.ctx.Async(scanTimeout, func(ctx context.Context) tea.Msg {
+	waiting := p.ctx.Status.Info("waiting for the leader" + p.ctx.Theme.Glyphs.Ellipsis)
+	request := p.ctx.Async(scanTimeout, func(ctx context.Context) tea.Msg {
 		text, err := change(ctx, queues)
-		return resultMsg(func() tea.Cmd {
-			cmd := p.ctx.Status.Report(text, err)
-			p.counting = nil
-			if p.showGroups { // a pending count is outdated
-				cmd = tea.Batch(cmd, p.countGroups())
-			} else if p.name != "" {
-				cmd = tea.Batch(cmd, p.loadMessages(true))
-			}
-			return cmd
-		})
-	}))
+		return resultMsg(func() tea.Cmd { return p.finishChange(text, err) })
+	})
+	return tea.Batch(waiting, request)
+}
+
+// finishChange reports the result of a change and reloads the open queue.
+func (p *Page) finishChange(text string, err error) tea.Cmd {
+	status := p.ctx.Status.Report(text, err)
+	p.counting = nil // a pending count is outdated
+	switch {
+	case p.showGroups:
+		return tea.Batch(status, p.countGroups())
+	case p.name != "":
+		return tea.Batch(status, p.loadMessages(true))
+	}
+	return status
 }
 
 func (p *Page) promptSearch() tea.Cmd {
 	return p.ctx.OpenDialog(&dialog.Prompt{
 		Title: "search in " + p.name,
 		Input: dialog.NewInput(p.search, maxInputLength),
-		Text:  "Enter text to find in the ID, headers or body. To use a selector, type = first, for example: =amount > 100. Leave empty to show all messages.",
+		Text: "Enter text to find in the ID, headers or body. To use a selector, type = first, for example: =amount > 100. " +
+			"Leave empty to show all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			p.search = strings.TrimSpace(text)
 			return p.loadPage([]string{""})
@@ -94,27 +101,36 @@ func (p *Page) promptMove() tea.Cmd {
 	return p.ctx.OpenDialog(&dialog.Prompt{
 		Title: "move " + textfmt.Count(len(refs), "message") + " from " + name,
 		Input: dialog.NewInput("", maxInputLength),
-		Text:  "Enter the target queue, such as /queue/orders. Leave empty to return dead letters to their original queues. Type * first to move all messages.",
+		Text: "Enter the target queue, such as /queue/orders. " +
+			"Leave empty to return dead letters to their original queues. Type * first to move all messages.",
 		OnSubmit: func(text string) tea.Cmd {
-			move := adminapi.Move{Refs: refs}
-			if rest, all := strings.CutPrefix(text, "*"); all {
-				move, text = adminapi.Move{All: true}, rest
+			target, all := strings.CutPrefix(text, "*")
+			move := adminapi.Move{To: strings.TrimSpace(target), All: all}
+			if !all {
+				move.Refs = refs
 			}
-			move.To = strings.TrimSpace(text)
-			p.marked = nil
-			start := func() tea.Cmd {
-				return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-					progress, err := q.MoveMessages(ctx, name, move)
-					return formatProgress("moved", progress), err
-				})
-			}
-			if move.All && !p.ctx.Launched {
-				return p.ctx.Confirm("move all messages from "+name, []string{"The messages move to " + cmp.Or(move.To, "their original queues") + ".",
-					"This includes the messages that a search or a group hides."}, name, start)
-			}
-			return start()
+			return p.startMove(name, move)
 		},
 	})
+}
+
+// startMove moves messages out of a queue. On an attached cluster, it asks before it moves all of them.
+func (p *Page) startMove(queue string, move adminapi.Move) tea.Cmd {
+	p.marked = nil
+	start := func() tea.Cmd {
+		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+			progress, err := q.MoveMessages(ctx, queue, move)
+			return formatProgress("moved", progress), err
+		})
+	}
+	if !move.All || p.ctx.Launched {
+		return start()
+	}
+	text := []string{
+		"The messages move to " + cmp.Or(move.To, "their original queues") + ".",
+		"This includes the messages that a search or a group hides.",
+	}
+	return p.ctx.Confirm("move all messages from "+queue, text, queue, start)
 }
 
 func (p *Page) confirmDelete() tea.Cmd {
@@ -189,34 +205,44 @@ func (p *Page) saveMessages() tea.Cmd {
 	}
 	name, refs := p.name, p.selectedRefs()
 	return p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
-		var lines bytes.Buffer
-		missing := 0
-		for _, ref := range refs {
-			m, found, err := data.FetchMessage(ctx, q, name, ref)
-			switch {
-			case err != nil:
-			case !found:
-				missing++
-			case lines.Len() > maxExportBytes:
-				err = fmt.Errorf("the marked messages exceed %s; mark fewer messages", component.Bytes(maxExportBytes))
-			default:
-				err = json.NewEncoder(&lines).Encode(m)
-			}
-			if err != nil {
-				return func() tea.Cmd { return p.ctx.Status.Error("not saved: " + err.Error()) }
-			}
-		}
+		content, count, err := exportMessages(ctx, q, name, refs)
 		return func() tea.Cmd {
-			if lines.Len() == 0 {
+			if err != nil {
+				return p.ctx.Status.Error("not saved: " + err.Error())
+			}
+			if count == 0 {
 				return p.ctx.Status.Info("not saved: the messages are no longer in the queue")
 			}
 			file := "messages-" + p.ctx.Live.At.Format("20060102-150405")
-			if missing > 0 { // the other messages have left the queue
-				file += fmt.Sprintf("-%d-of-%d", len(refs)-missing, len(refs))
+			if count < len(refs) { // the other messages have left the queue
+				file += fmt.Sprintf("-%d-of-%d", count, len(refs))
 			}
-			return p.ctx.Save(file, page.File{Ext: "json", Content: lines.Bytes()})
+			return p.ctx.Save(file, page.File{Ext: "json", Content: content})
 		}
 	})
+}
+
+// exportMessages fetches messages and encodes each as one line of JSON. It skips the messages that have
+// left the queue, and returns the number of the others.
+func exportMessages(ctx context.Context, q page.Queues, queue string, refs []string) (content []byte, count int, err error) {
+	var lines bytes.Buffer
+	for _, ref := range refs {
+		m, found, err := data.FetchMessage(ctx, q, queue, ref)
+		if err != nil {
+			return nil, 0, err
+		}
+		if !found {
+			continue
+		}
+		if lines.Len() > maxExportBytes {
+			return nil, 0, fmt.Errorf("the marked messages exceed %s; mark fewer messages", component.Bytes(maxExportBytes))
+		}
+		if err := json.NewEncoder(&lines).Encode(m); err != nil {
+			return nil, 0, err
+		}
+		count++
+	}
+	return lines.Bytes(), count, nil
 }
 
 func formatProgress(verb string, p adminapi.Progress) string {

@@ -33,9 +33,12 @@ const (
 	shownCauseMax = 16 << 10
 )
 
-var groupsExplanation = dialog.Explanation{Title: "dead letters",
-	Text:  "This screen counts all messages of the queue by origin and reason. Reasons that differ only in numbers or IDs form one group, and # replaces the parts that differ.",
-	Terms: []string{"dead letter", "redelivered"}}
+var groupsExplanation = dialog.Explanation{
+	Title: "dead letters",
+	Text: "This screen counts all messages of the queue by origin and reason. " +
+		"Reasons that differ only in numbers or IDs form one group, and # replaces the parts that differ.",
+	Terms: []string{"dead letter", "redelivered"},
+}
 
 // triage is the state of the dead-letter groups of the open queue.
 type triage struct {
@@ -145,18 +148,26 @@ func (p *Page) browseGroup(g *deadletter.Group) tea.Cmd {
 	return p.loadPage([]string{""})
 }
 
+// selectedGroup returns the open group, or else the group under the cursor, or nil.
 func (p *Page) selectedGroup() *deadletter.Group {
-	if p.group != nil || len(p.groups) == 0 || p.groupCursor.At == page.NoRow {
+	if p.group != nil {
 		return p.group
+	}
+	if len(p.groups) == 0 || p.groupCursor.At == page.NoRow {
+		return nil
 	}
 	return p.groups[max(0, min(p.groupCursor.At, len(p.groups)-1))]
 }
 
+// selectWantedGroup moves the cursor to the first group that has the wanted ID or origin.
 func (p *Page) selectWantedGroup() {
-	if i := slices.IndexFunc(p.groups, func(g *deadletter.Group) bool {
-		return g.ID == p.wanted.Group || p.wanted.Origin != "" && g.Origin == p.wanted.Origin
-	}); i >= 0 {
-		p.groupCursor.At, p.wanted = i, deadletter.Filter{}
+	for i, g := range p.groups {
+		sameOrigin := p.wanted.Origin != "" && g.Origin == p.wanted.Origin
+		if g.ID == p.wanted.Group || sameOrigin {
+			p.groupCursor.At = i
+			p.wanted = deadletter.Filter{}
+			return
+		}
 	}
 }
 

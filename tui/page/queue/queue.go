@@ -35,9 +35,12 @@ var Screen = page.Screen{
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, list: queuelist.New()} },
 }
 
-var explanation = dialog.Explanation{Title: "queue",
-	Text:  "This screen lists the messages of one queue in delivery order. Browsing does not consume them. A message stays in the queue until a consumer acknowledges it.",
-	Terms: []string{"unacked", "redelivered", "dead letter", "position"}}
+var explanation = dialog.Explanation{
+	Title: "queue",
+	Text: "This screen lists the messages of one queue in delivery order. Browsing does not consume them. " +
+		"A message stays in the queue until a consumer acknowledges it.",
+	Terms: []string{"unacked", "redelivered", "dead letter", "position"},
+}
 
 const (
 	// requestTimeout is the timeout for each request to the leader.
@@ -164,7 +167,8 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 		p.list.Select(l.Item)
 		p.browser = browser{name: l.Item, pageStarts: []string{""}}
 		if l.Group != "" {
-			p.showGroups, p.wanted.Origin = true, escape.ParseName(strings.TrimPrefix(l.Group, "/queue/"))
+			p.showGroups = true
+			p.wanted.Origin = escape.ParseName(strings.TrimPrefix(l.Group, "/queue/"))
 			p.linkedOrigin = p.wanted.Origin
 			return p.countGroups()
 		}
@@ -369,7 +373,8 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 // loadMessages requests the current page of the open queue. If byUser is true, the title shows that a
 // request is pending.
 func (p *Page) loadMessages(byUser bool) tea.Cmd {
-	p.loading, p.waiting = true, byUser
+	p.loading = true
+	p.waiting = byUser
 	if q := p.ctx.Live.QueueByName(p.name); q != nil {
 		p.counters = countersOf(q)
 	}
@@ -407,14 +412,22 @@ func (p *Page) reloadIfStale() tea.Cmd {
 	if p.visibleQueue() == "" || p.ctx.Snap != live {
 		return nil
 	}
-	switch q := live.QueueByName(p.name); {
-	case q == nil || p.counters == countersOf(q):
-	case (p.showGroups || p.group != nil) && q.Depth > autoCountMax:
-	case p.showGroups:
+	q := live.QueueByName(p.name)
+	if q == nil || p.counters == countersOf(q) {
+		return nil
+	}
+	scansQueue := p.showGroups || p.group != nil
+	if scansQueue && q.Depth > autoCountMax {
+		return nil
+	}
+
+	if p.showGroups {
 		if !p.countedAt.IsZero() && live.At.Sub(p.countedAt) >= refreshInterval {
 			return p.countGroups()
 		}
-	case !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval:
+		return nil
+	}
+	if !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval {
 		return p.loadMessages(false)
 	}
 	return nil
@@ -436,7 +449,8 @@ func (p *Page) applyResult(msg browseMsg) {
 		return
 	}
 	selected, _ := p.selectedMessage()
-	p.result, p.letters = msg.result, nil
+	p.result = msg.result
+	p.letters = nil
 	for i := range p.result.Messages {
 		m := &p.result.Messages[i]
 		p.letters = append(p.letters, deadletter.Describe(m))
@@ -469,7 +483,8 @@ func (p *Page) previousPage() tea.Cmd {
 
 // loadPage replaces the stack of pagination cursors and loads the page for the last cursor.
 func (p *Page) loadPage(starts []string) tea.Cmd {
-	p.pageStarts, p.cursor = starts, page.Cursor{}
+	p.pageStarts = starts
+	p.cursor = page.Cursor{}
 	return p.loadMessages(true)
 }
 

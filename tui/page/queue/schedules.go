@@ -56,28 +56,50 @@ func (d *schedulesDialog) loadSchedules() tea.Cmd {
 }
 
 // HandleKey implements [dialog.Dialog].
-func (d *schedulesDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
-	k, ctx := key.String(), d.owner.ctx
-	switch move, isMove := page.ListKeys[k]; {
-	case isMove:
+func (d *schedulesDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
+	key := msg.String()
+	if move, ok := page.ListKeys[key]; ok {
 		d.cursor.Move(move, len(d.page.Schedules), s.LowerRows()-3)
-	case k == "r":
-		return d.loadSchedules()
-	case k != "d" && k != "D":
-		s.Pop()
-	case len(d.page.Schedules) == 0:
-	case ctx.ReadOnly != "":
-		s.Pop()
-		return ctx.Status.Error(ctx.ReadOnly)
-	case k == "d":
-		x := d.page.Schedules[d.cursor.At]
-		return d.confirmRemove(adminapi.ScheduleFilter{ID: x.ID}, x.ID, "delete the scheduled message for "+x.Destination, "This cancels all remaining deliveries ("+x.Recurrence()+").", x.ID)
-	case d.queue != "":
-		return d.confirmRemove(adminapi.ScheduleFilter{Queue: d.queue}, d.queue, "delete all scheduled messages for "+d.queue, "Messages that also have other destinations are kept.")
-	default:
-		return d.confirmRemove(adminapi.ScheduleFilter{All: true}, "delete all", "delete all scheduled messages", "This deletes the scheduled messages of every queue and topic.")
+		return nil
 	}
+	switch key {
+	case "r":
+		return d.loadSchedules()
+	case "d", "D":
+		if len(d.page.Schedules) == 0 {
+			return nil
+		}
+		if ctx := d.owner.ctx; ctx.ReadOnly != "" {
+			s.Pop()
+			return ctx.Status.Error(ctx.ReadOnly)
+		}
+		if key == "d" {
+			return d.confirmRemoveSelected()
+		}
+		return d.confirmRemoveAll()
+	}
+	s.Pop()
 	return nil
+}
+
+// confirmRemoveSelected asks before it deletes the selected scheduled message.
+func (d *schedulesDialog) confirmRemoveSelected() tea.Cmd {
+	selected := d.page.Schedules[d.cursor.At]
+	title := "delete the scheduled message for " + selected.Destination
+	text := "This cancels all remaining deliveries (" + selected.Recurrence() + ")."
+	return d.confirmRemove(adminapi.ScheduleFilter{ID: selected.ID}, selected.ID, title, text)
+}
+
+// confirmRemoveAll asks before it deletes the scheduled messages of the dialog's queue, or of all
+// destinations if the dialog has no queue.
+func (d *schedulesDialog) confirmRemoveAll() tea.Cmd {
+	if d.queue != "" {
+		title := "delete all scheduled messages for " + d.queue
+		const text = "Messages that also have other destinations are kept."
+		return d.confirmRemove(adminapi.ScheduleFilter{Queue: d.queue}, d.queue, title, text)
+	}
+	const text = "This deletes the scheduled messages of every queue and topic."
+	return d.confirmRemove(adminapi.ScheduleFilter{All: true}, "delete all", "delete all scheduled messages", text)
 }
 
 // confirmRemove asks before it deletes scheduled messages. On an attached cluster, the user must

@@ -14,7 +14,8 @@ import (
 
 // traceMessage sends a probe message and then shows its path through the cluster.
 func (p *Page) traceMessage() tea.Cmd {
-	return tea.Batch(p.ctx.Status.Info("tracing a test message"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+	waiting := p.ctx.Status.Info("tracing a test message" + p.ctx.Theme.Glyphs.Ellipsis)
+	request := p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		t, err := q.Trace(ctx)
 		return func() tea.Cmd {
 			if err != nil {
@@ -23,7 +24,8 @@ func (p *Page) traceMessage() tea.Cmd {
 			p.ctx.Status.Clear()
 			return p.ctx.OpenDialog(&traceDialog{t})
 		}
-	}))
+	})
+	return tea.Batch(waiting, request)
 }
 
 // traceDialog shows the steps of a traced message. Any key closes it.

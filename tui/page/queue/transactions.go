@@ -60,24 +60,32 @@ func (d *transactionsDialog) loadTransactions(selected string) tea.Cmd {
 }
 
 // HandleKey implements [dialog.Dialog].
-func (d *transactionsDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
-	k, ctx := key.String(), d.owner.ctx
-	switch move, isMove := page.ListKeys[k]; {
-	case isMove:
+func (d *transactionsDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
+	key := msg.String()
+	if move, ok := page.ListKeys[key]; ok {
 		d.cursor.Move(move, len(d.list), s.LowerRows()-3)
-	case k == "r":
-		return d.loadTransactions(d.selectedID())
-	case k != "c" && k != "b" && k != "y":
-		s.Pop()
-	case d.selectedID() == "":
-	case k == "y":
-		return ctx.Copy("the transaction ID", d.list[d.cursor.At].ID)
-	case ctx.ReadOnly != "":
-		s.Pop()
-		return ctx.Status.Error(ctx.ReadOnly)
-	default:
-		return d.confirmResolve(d.list[d.cursor.At], k == "c")
+		return nil
 	}
+	switch key {
+	case "r":
+		return d.loadTransactions(d.selectedID())
+	case "c", "b", "y":
+		if d.selectedID() == "" {
+			return nil
+		}
+		ctx := d.owner.ctx
+		selected := d.list[d.cursor.At]
+		if key == "y" {
+			return ctx.Copy("the transaction ID", selected.ID)
+		}
+		if ctx.ReadOnly != "" {
+			s.Pop()
+			return ctx.Status.Error(ctx.ReadOnly)
+		}
+		commit := key == "c"
+		return d.confirmResolve(selected, commit)
+	}
+	s.Pop()
 	return nil
 }
 
@@ -90,8 +98,10 @@ func (d *transactionsDialog) confirmResolve(x adminapi.Transaction, commit bool)
 		done = "committed"
 		effect = "This delivers %s and removes %s."
 	}
-	text := []string{fmt.Sprintf(effect, textfmt.Count(x.Sends, "sent message"), textfmt.Count(x.Acks, "acknowledged message")),
-		"The decision is permanent. It must match the decision of the transaction manager."}
+	text := []string{
+		fmt.Sprintf(effect, textfmt.Count(x.Sends, "sent message"), textfmt.Count(x.Acks, "acknowledged message")),
+		"The decision is permanent. It must match the decision of the transaction manager.",
+	}
 	return d.owner.ctx.Confirm(verb+" transaction "+x.ID, text, x.ID, func() tea.Cmd {
 		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 			return "transaction " + done, q.ResolveTransaction(ctx, x.ID, commit)
@@ -119,8 +129,14 @@ func (d *transactionsDialog) View(a dialog.Area) []string {
 	}
 	idWidth := tb.Widths(a.Inner())[0]
 	for _, x := range d.list {
-		tb.Rows = append(tb.Rows, []string{component.CutMiddle(x.ID, idWidth, t.Glyphs.Ellipsis),
-			textfmt.Duration(max(0, ctx.Live.At.Sub(x.Prepared.Time()))), strconv.Itoa(x.Sends), strconv.Itoa(x.Acks), x.Login})
+		age := max(0, ctx.Live.At.Sub(x.Prepared.Time()))
+		tb.Rows = append(tb.Rows, []string{
+			component.CutMiddle(x.ID, idWidth, t.Glyphs.Ellipsis),
+			textfmt.Duration(age),
+			strconv.Itoa(x.Sends),
+			strconv.Itoa(x.Acks),
+			x.Login,
+		})
 	}
 	return a.Render(box, tb.Render(t, a.Inner(), a.LowerRows()-2))
 }

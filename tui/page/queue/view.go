@@ -48,10 +48,12 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	if f.W >= 110 && !p.hasDeadLetters() { // reasons need the full width
 		right := f.W * 2 / 5
-		return append(head, component.JoinHorizontal([]int{f.W - right, right}, v.renderMessageList(f.W-right, rest), v.renderMessage(right, rest))...)
+		left := f.W - right
+		panes := component.JoinHorizontal([]int{left, right}, v.renderMessageList(left, rest), v.renderMessage(right, rest))
+		return append(head, panes...)
 	}
 	list := max(4, rest/2)
-	return append(append(head, v.renderMessageList(f.W, list)...), v.renderMessage(f.W, rest-list)...)
+	return slices.Concat(head, v.renderMessageList(f.W, list), v.renderMessage(f.W, rest-list))
 }
 
 type view struct {
@@ -63,7 +65,6 @@ type view struct {
 
 // renderStats draws the statistics of the open queue in at most h rows.
 func (v view) renderStats(w, h int) []string {
-	q := v.s.QueueByName(v.name)
 	age := page.QueuesAgeNote(v.Frame)
 	titleWidth := max(8, w-8)
 	if age != "" {
@@ -71,24 +72,31 @@ func (v view) renderStats(w, h int) []string {
 	}
 	box := component.Box{
 		Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, titleWidth, v.t.Glyphs.Ellipsis)),
+		Right: age,
 		Pad:   true,
 	}
-	box.Right = age
-	if q != nil {
-		oldest := page.OldestText(q.Depth, q.OutRate, q.OldestMS)
-		trend := v.t.Paint(style.Dim, component.Spark(v.t, q.Trend, min(30, max(0, w-70))))
-		lines := []string{
-			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), trend,
-				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
-			fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Unacked) + v.pausedText(q) + v.scheduledText(),
-			fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
-		}
-		if comparison := v.selectorLines(w - 4); comparison != nil {
-			lines = append(lines[:2], comparison...)
-		}
-		return box.Render(v.t, lines, w, min(len(lines)+2, h))
+	q := v.s.QueueByName(v.name)
+	if q == nil {
+		return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, min(5, h))
 	}
-	return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, min(5, h))
+
+	trendWidth := min(30, max(0, w-70))
+	backlog := fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s",
+		component.Grouped(q.Depth),
+		v.t.Paint(style.Dim, component.Spark(v.t, q.Trend, trendWidth)),
+		component.Short(q.InRate),
+		component.Short(q.OutRate),
+		page.OldestText(q.Depth, q.OutRate, q.OldestMS),
+		component.Bytes(float64(q.Bytes)))
+	consumers := fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Unacked)
+	lines := []string{backlog, consumers + v.pausedText(q) + v.scheduledText()}
+	if selectors := v.selectorLines(w - 4); selectors != nil {
+		lines = append(lines, selectors...)
+	} else {
+		totals := fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked))
+		lines = append(lines, totals)
+	}
+	return box.Render(v.t, lines, w, min(len(lines)+2, h))
 }
 
 // maxSelectorRows limits the rows for the selectors, and the rows for the headers below them.
@@ -96,18 +104,18 @@ const maxSelectorRows = 3
 
 // selectorLines shows the consumers' selectors above the headers of the first listed message. It
 // returns nil unless the selectors may prevent delivery.
-func (v view) selectorLines(w int) (lines []string) {
+func (v view) selectorLines(w int) []string {
 	if len(v.selectors) == 0 || len(v.result.Messages) == 0 {
 		return nil
 	}
-	for _, row := range [][2]string{
-		{"selector      ", strings.Join(v.selectors, "; ")},
-		{"first message ", v.result.Messages[0].DescribeHeaders(v.selectors)},
-	} {
-		wrapped := component.WrapHanging(v.t.Paint(style.Warn, row[0]), component.Clean(component.Prefix(row[1], previewBytes)), w)
-		lines = append(lines, wrapped[:min(len(wrapped), maxSelectorRows)]...)
+	wrap := func(label, text string) []string {
+		text = component.Clean(component.Prefix(text, previewBytes))
+		lines := component.WrapHanging(v.t.Paint(style.Warn, label), text, w)
+		return lines[:min(len(lines), maxSelectorRows)]
 	}
-	return lines
+	selectors := wrap("selector      ", strings.Join(v.selectors, "; "))
+	headers := wrap("first message ", v.result.Messages[0].DescribeHeaders(v.selectors))
+	return slices.Concat(selectors, headers)
 }
 
 // pausedText returns a notice if deliveries from the queue are paused.
@@ -258,12 +266,14 @@ func (v view) renderMessage(w, h int) []string {
 		return box.Render(v.t, nil, w, max(0, h))
 	}
 	box.Title = v.t.Paint(style.Strong, "message ") + component.Cut(m.ID, w-24, v.t.Glyphs.Ellipsis)
+
 	var lines []string
 	letter := v.letters[max(0, min(v.cursor.At, len(v.letters)-1))]
 	if letter.Kind != deadletter.Unknown {
 		lines = v.failureLines(letter, m.Header(deadletter.HeaderCause), box.Inner(w))
 	}
 	lines = append(lines, v.replicationLines(m)...)
+
 	facts := fmt.Sprintf("priority %d", m.Priority)
 	if !m.Persistent {
 		facts += "   non-persistent"
@@ -278,6 +288,7 @@ func (v view) renderMessage(w, h int) []string {
 		facts += fmt.Sprintf("   redelivered %d", m.Redeliveries)
 	}
 	lines = append(lines, facts)
+
 	for _, hd := range m.Headers {
 		if letter.Kind != deadletter.Unknown && slices.Contains(failureHeaders, hd.Name) {
 			continue // failureLines shows these headers
@@ -287,6 +298,7 @@ func (v view) renderMessage(w, h int) []string {
 		}
 		lines = append(lines, v.t.Paint(style.Dim, hd.Name+": ")+hd.Value)
 	}
+
 	lines = append(lines, "")
 	lines = append(lines, v.bodyLines(m, box.Inner(w))...)
 	if m.Truncated {
@@ -352,16 +364,16 @@ const maxIndentDepth = 20
 func nestingDepth(text []byte) (deepest int) {
 	depth, inString := 0, false
 	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
+		c := text[i]
+		switch {
 		case c == '\\':
 			i++
 		case c == '"':
 			inString = !inString
-		case inString:
-		case c == '[' || c == '{':
+		case !inString && (c == '[' || c == '{'):
 			depth++
 			deepest = max(deepest, depth)
-		case c == ']' || c == '}':
+		case !inString && (c == ']' || c == '}'):
 			depth--
 		}
 	}

@@ -18,10 +18,12 @@ import (
 )
 
 // Explanation describes the queue table.
-var Explanation = dialog.Explanation{Title: "queues",
+var Explanation = dialog.Explanation{
+	Title: "queues",
 	Text: "This table lists all queues on the leader, those with problems first. Click a column heading to sort " +
 		"by it. Press enter to browse a queue without consuming its messages.",
-	Terms: []string{"depth", "unacked", "oldest", "consumers"}}
+	Terms: []string{"depth", "unacked", "oldest", "consumers"},
+}
 
 // List holds the state of the table. Create it with [New].
 type List struct {
@@ -132,10 +134,13 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 func (l *List) Link(ctx *page.Context) page.Link {
 	name := l.Selected(ctx.Snap)
 	return page.Link{
-		Screen:   page.QueueScreen,
-		Item:     name,
-		Label:    "messages",
-		Disabled: cmp.Or(keymap.Unless(ctx.Queues != nil, "this console cannot browse messages"), keymap.Unless(name != "", "select a queue first")),
+		Screen: page.QueueScreen,
+		Item:   name,
+		Label:  "messages",
+		Disabled: cmp.Or(
+			keymap.Unless(ctx.Queues != nil, "this console cannot browse messages"),
+			keymap.Unless(name != "", "select a queue first"),
+		),
 	}
 }
 

@@ -61,16 +61,24 @@ func (l *List) newTable(t style.Theme, w int) (component.Table, []*column) {
 	var tb component.Table
 	for _, c := range shown {
 		title := c.title
-		switch {
-		case c != l.order:
-		case l.reversed != (c == nameColumn):
-			title += t.Glyphs.Rising
-		default:
-			title += t.Glyphs.Falling
+		if c == l.order {
+			title += l.sortGlyph(t)
 		}
 		tb.Columns = append(tb.Columns, component.Column{Title: title, Width: l.columnWidth(c), Right: !c.left})
 	}
 	return tb, shown
+}
+
+// sortGlyph returns the symbol of the sort direction. By default, only names are in ascending order.
+func (l *List) sortGlyph(t style.Theme) string {
+	ascending := l.order == nameColumn
+	if l.reversed {
+		ascending = !ascending
+	}
+	if ascending {
+		return t.Glyphs.Rising
+	}
+	return t.Glyphs.Falling
 }
 
 // Options controls how a list is drawn.
@@ -172,23 +180,32 @@ func (l *List) emptyText(s *data.Snapshot) string {
 // passed to [List.Render].
 func (l *List) Click(x, y int, f page.Frame, w, h int) bool {
 	l.refreshRows(f.Snap)
-	var box component.Box
 	if y == 1 {
-		tb, shown := l.newTable(f.Theme, box.Inner(w))
-		at := tb.ColumnAt(box.Inner(w), x-(w-box.Inner(w))/2)
-		switch {
-		case at < 0 || shown[at].word == "":
-		case shown[at] == l.order:
-			l.reversed = !l.reversed
-		default:
-			l.order, l.reversed = shown[at], false
-		}
+		l.clickHeading(x, f.Theme, w)
 		return false
 	}
 	if y < 2 || y >= h-1 {
 		return false
 	}
-	at := component.Scroll(l.cursorRow(f.Snap), h-3, len(l.rows.shown)) + y - 2
+	first := component.Scroll(l.cursorRow(f.Snap), h-3, len(l.rows.shown))
+	at := first + y - 2
 	l.selectRow(f.Snap, at)
 	return at < len(l.rows.shown)
+}
+
+// clickHeading sorts by the column at cell x of a box of w cells, or reverses the order of that column.
+func (l *List) clickHeading(x int, t style.Theme, w int) {
+	inner := component.Box{}.Inner(w)
+	border := (w - inner) / 2
+	tb, shown := l.newTable(t, inner)
+	at := tb.ColumnAt(inner, x-border)
+	if at < 0 || shown[at].word == "" {
+		return
+	}
+	if shown[at] == l.order {
+		l.reversed = !l.reversed
+		return
+	}
+	l.order = shown[at]
+	l.reversed = false
 }

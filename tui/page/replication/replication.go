@@ -22,9 +22,12 @@ var Screen = page.Screen{
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
-var explanation = dialog.Explanation{Title: "replication",
-	Text:  "This screen shows each node's position in the replicated log. By default, the leader confirms a send when a quorum has written the message to disk.",
-	Terms: []string{"position", "flushed", "commit", "applied", "lag", "catching up"}}
+var explanation = dialog.Explanation{
+	Title: "replication",
+	Text: "This screen shows each node's position in the replicated log. " +
+		"By default, the leader confirms a send when a quorum has written the message to disk.",
+	Terms: []string{"position", "flushed", "commit", "applied", "lag", "catching up"},
+}
 
 // Page is the model of the screen.
 type Page struct {

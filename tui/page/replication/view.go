@@ -28,7 +28,9 @@ func (p *Page) render(f page.Frame) []string {
 	facts := min(9, rest/2)
 	out = append(out, v.renderLagCharts(f.W, rest-facts)...)
 	half := f.W / 2
-	return append(out, component.JoinHorizontal([]int{half, f.W - half}, v.renderQuorum(half, facts), v.renderThroughput(f.W-half, facts))...)
+	left := v.renderQuorum(half, facts)
+	right := v.renderThroughput(f.W-half, facts)
+	return append(out, component.JoinHorizontal([]int{half, f.W - half}, left, right)...)
 }
 
 type view struct {
@@ -68,11 +70,12 @@ func (v view) renderPositions(w, h int) []string {
 			title += "  " + n.ID + " " + age
 		}
 	}
-	return component.Box{
+	box := component.Box{
 		Title:  title,
 		Focus:  true,
 		Footer: v.consistencyText(),
-	}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	}
+	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
 // narrowRow drops the less important columns on terminals narrower than 120 cells.
@@ -83,48 +86,59 @@ func narrowRow[T any](cells []T, w int) []T {
 	return slices.Concat(cells[:4], cells[6:8])
 }
 
+// nodeRow returns the cells of a node: its name, its state, four positions and three lag figures.
 func (v view) nodeRow(n *data.Node) []string {
-	g, role := page.StateStyle(v.t, n.State)
-	word := n.State.Label()
-	if d := n.Detail(); n.State == data.StateStaleLeader {
-		word += " " + d
-	} else if d != "" {
-		word = d
+	glyph, role := page.StateStyle(v.t, n.State)
+	state := n.State.Label()
+	detail := n.Detail()
+	if n.State == data.StateStaleLeader {
+		state += " " + detail
+	} else if detail != "" {
+		state = detail
 	}
-	cells := []string{n.ID, v.t.Paint(role, g+" "+word), "–", "–", "–", "–", "", "", ""}
+	cells := []string{n.ID, v.t.Paint(role, glyph+" "+state)}
 	if n.SeenAt.IsZero() {
-		return cells
+		return append(cells, "–", "–", "–", "–", "", "", "")
 	}
+
 	pos := n.Status.Positions
 	received, flushed := pos.Append, pos.Flush
-	if n.Follower != nil && n.Follower.Connected && n.Follower.Flushed > 0 { // prefer the position that the leader reports, because commits depend on it
-		received, flushed = n.Follower.Received, n.Follower.Flushed
+	// Prefer the positions that the leader reports, because commits depend on them.
+	if f := n.Follower; f != nil && f.Connected && f.Flushed > 0 {
+		received, flushed = f.Received, f.Flushed
 	}
 	mark := ""
 	if n.Fresh != data.Fresh {
 		mark = "?"
 	}
-	for i, p := range []uint64{received, flushed, pos.Commit, pos.Applied} {
-		cells[2+i] = component.Grouped(p) + mark
+	for _, p := range []uint64{received, flushed, pos.Commit, pos.Applied} {
+		cells = append(cells, component.Grouped(p)+mark)
 	}
+	return append(cells, v.lagCells(n)...)
+}
+
+// lagCells returns a node's lag in seconds, bytes and messages.
+func (v view) lagCells(n *data.Node) []string {
 	if n.State.Leads() {
-		return cells
+		return []string{"", "", ""}
 	}
 	if page.HasNormalLag(n) {
-		cells[6] = v.t.Paint(style.Dim, "<1s")
-		return cells
+		return []string{v.t.Paint(style.Dim, "<1s"), "", ""}
 	}
-	cells[6] = page.LagTrend(v.t, n, n.Lag) + " " + v.t.Paint(page.LagRole(n), textfmt.Seconds(n.LagSeconds))
-	cells[7] = v.t.Paint(page.LagRole(n), component.Bytes(n.LagBytes))
-	if m := v.s.MessagesBehind(n.LagBytes); m >= 0 {
-		cells[8] = component.Short(math.Ceil(m))
+	role := page.LagRole(n)
+	seconds := page.LagTrend(v.t, n, n.Lag) + " " + v.t.Paint(role, textfmt.Seconds(n.LagSeconds))
+	size := v.t.Paint(role, component.Bytes(n.LagBytes))
+	messages := ""
+	if behind := v.s.MessagesBehind(n.LagBytes); behind >= 0 {
+		messages = component.Short(math.Ceil(behind))
 	}
-	return cells
+	return []string{seconds, size, messages}
 }
 
 // consistencyText returns the result of comparing the replicas' logs.
 func (v view) consistencyText() string {
-	switch c := v.s.Chains; {
+	c := v.s.Chains
+	switch {
 	case c.Differ:
 		return v.t.Paint(style.Bad, "logs DIFFER at "+component.Grouped(c.Position))
 	case c.Replicas < 2:
@@ -174,38 +188,42 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	if h <= 0 {
 		return nil
 	}
-	floor := max(shared, page.LagFloor)
-	g, role := page.StateStyle(v.t, n.State)
-	head := v.t.Paint(role, g) + " " + component.Pad(n.ID, 4)
-	now := component.Bytes(n.LagBytes)
+	glyph, role := page.StateStyle(v.t, n.State)
+	head := v.t.Paint(role, glyph) + " " + component.Pad(n.ID, 4)
+	current := component.Bytes(n.LagBytes)
 	if n.LagBytes > 0 && n.LagSeconds > 0 {
-		now += ", " + textfmt.Seconds(n.LagSeconds)
+		current += ", " + textfmt.Seconds(n.LagSeconds)
 	}
-	top := "max " + component.Bytes(component.Peak(n.Lag))
 	lagRole := page.LagRole(n)
 	if page.HasNormalLag(n) {
-		now = ""
+		current = ""
 		lagRole = style.Dim
 	}
-	if component.Peak(n.Lag) <= page.LagFloor {
-		top = ""
-	}
-	bar := max(1, w-8-20)
+
+	minRange := max(shared, page.LagFloor)
+	chartWidth := max(1, w-8-20)
 	if h == 1 {
-		now = cmp.Or(page.TimeLeft(n), now) // the table shows the lag
-		return []string{head + " " + v.t.Paint(lagRole, strings.Join(component.Chart(v.t, n.Lag, bar, 1, floor), "")) + " " + component.PadLeft(now, 9)}
+		chart := strings.Join(component.Chart(v.t, n.Lag, chartWidth, 1, minRange), "")
+		figure := cmp.Or(page.TimeLeft(n), current) // the table shows the lag
+		return []string{head + " " + v.t.Paint(lagRole, chart) + " " + component.PadLeft(figure, 9)}
 	}
-	body := component.Chart(v.t, n.Lag, bar, h-1, floor)
+
+	peak := "max " + component.Bytes(component.Peak(n.Lag))
+	if component.Peak(n.Lag) <= page.LagFloor {
+		peak = ""
+	}
+	chart := component.Chart(v.t, n.Lag, chartWidth, h-1, minRange)
 	var out []string
-	for i, row := range body {
-		label, side := "       ", ""
+	for i, row := range chart {
+		var label, figure string
 		switch i {
 		case 0:
-			label, side = head+" ", v.t.Paint(style.Dim, top)
-		case len(body) - 1:
-			side = v.t.Paint(style.Strong, now)
+			label = head + " "
+			figure = v.t.Paint(style.Dim, peak)
+		case len(chart) - 1:
+			figure = v.t.Paint(style.Strong, current)
 		}
-		out = append(out, component.Pad(label, 7)+v.t.Paint(lagRole, component.Pad(row, bar))+" "+side)
+		out = append(out, component.Pad(label, 7)+v.t.Paint(lagRole, component.Pad(row, chartWidth))+" "+figure)
 	}
 	return append(out, "       "+v.catchUpLine(n, max(0, w-8)))
 }
@@ -321,7 +339,9 @@ func (v view) renderThroughput(w, h int) []string {
 		return box.Render(v.t, append(lines, v.t.Paint(style.Dim, "no leader")), w, h)
 	}
 
-	label := func(text string) string { return v.t.Paint(style.Dim, component.Pad(text, 14)) }
+	add := func(label, value string) {
+		lines = append(lines, v.t.Paint(style.Dim, component.Pad(label, 14))+value)
+	}
 	rate := func(now float64, history []float64) string {
 		chart := component.Spark(v.t, history, max(0, w-26))
 		return component.Pad(component.Short(now)+"/s", 8) + v.t.Paint(style.Dim, chart)
@@ -329,14 +349,12 @@ func (v view) renderThroughput(w, h int) []string {
 	positions := leader.Status.Positions
 	logSize := positions.Append - min(positions.Append, positions.Start)
 	counters := leader.Status.Counters
-	lines = append(lines,
-		label("messages in")+rate(leader.InRate, v.s.InRate),
-		label("messages out")+rate(leader.OutRate, v.s.OutRate),
-		label("log growth")+component.Bytes(leader.ByteRate)+"/s",
-		label("log size")+component.Bytes(float64(logSize)),
-		label("batches")+component.Short(float64(counters.Batches)),
-		label("flushes")+component.Short(float64(counters.Flushes)),
-		label("commits")+component.Short(float64(counters.Commits)),
-	)
+	add("messages in", rate(leader.InRate, v.s.InRate))
+	add("messages out", rate(leader.OutRate, v.s.OutRate))
+	add("log growth", component.Bytes(leader.ByteRate)+"/s")
+	add("log size", component.Bytes(float64(logSize)))
+	add("batches", component.Short(float64(counters.Batches)))
+	add("flushes", component.Short(float64(counters.Flushes)))
+	add("commits", component.Short(float64(counters.Commits)))
 	return box.Render(v.t, lines, w, h)
 }

@@ -28,8 +28,12 @@ var Screen = page.Screen{
 	New:   func(ctx *page.Context) page.Page { return &model{ctx: ctx} },
 }
 
-var explanation = dialog.Explanation{Title: "topics",
-	Text: "A topic copies each message to all of its subscribers. A non-durable subscriber that reads too slowly may miss messages, which DROPPED counts. Totals start at zero after each election."}
+var explanation = dialog.Explanation{
+	Title: "topics",
+	Text: "A topic copies each message to all of its subscribers. " +
+		"A non-durable subscriber that reads too slowly may miss messages, which DROPPED counts. " +
+		"Totals start at zero after each election.",
+}
 
 const (
 	// refreshInterval is the minimum time between automatic reloads of the list.
@@ -89,7 +93,8 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.updateRows()
 	case listMsg:
 		m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
-		m.loaded, m.err = true, msg.err
+		m.loaded = true
+		m.err = msg.err
 		if msg.err == nil {
 			m.all = msg.list
 			m.steadyList()

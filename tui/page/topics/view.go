@@ -47,7 +47,8 @@ func (m *model) View() string {
 
 // placeholder returns the text that replaces an empty table, or "" if there are rows.
 func (m *model) placeholder() string {
-	switch glyphs := m.ctx.Theme.Glyphs; {
+	glyphs := m.ctx.Theme.Glyphs
+	switch {
 	case len(m.rows) > 0:
 		return ""
 	case m.ctx.Queues == nil:
