@@ -1,5 +1,10 @@
 // Package actionmenu implements the console's action menu, which injects faults and runs operator
 // actions. It asks for confirmation with a forecast, and can undo actions.
+//
+// [data.Verbs] lists the actions on a demo, and [data.AttachedVerbs] those on an attached cluster.
+// [data.Verb.Applicable] checks the target's state, and for an attached cluster also the role and the
+// quorum. The menu, the palette, the footer and the help omit an action that is refused. A screen that
+// suggests an action must first ask [page.Context.OffersAction].
 package actionmenu
 
 import (
@@ -84,12 +89,13 @@ func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() key
 // target.
 func (m *Menu) OpenBinding(node string) keymap.Binding {
 	live := m.ctx.Live
+	hasTargets := live != nil && len(live.Targets()) > 0
 	return keymap.Binding{
 		Keys:     []string{OpenKey},
 		Label:    "actions",
 		Help:     "open the menu of faults and other actions",
 		InFooter: true,
-		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no nodes discovered yet")),
+		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(hasTargets, "no nodes discovered yet")),
 		Run: func() tea.Cmd {
 			m.target = cmp.Or(node, m.target)
 			m.second = false
@@ -215,32 +221,46 @@ func (m *Menu) disabledReason(v data.Verb, target string) string {
 // Offers reports whether the menu can run the named action on at least one node now.
 func (m *Menu) Offers(action string) bool {
 	live := m.ctx.Live
-	return live != nil && m.ctx.ReadOnly == "" && slices.ContainsFunc(m.verbs(), func(v data.Verb) bool {
-		return v.Name == action && slices.ContainsFunc(live.Nodes, func(n data.Node) bool {
-			return m.disabledReason(v, n.ID) == ""
-		})
-	})
+	if live == nil || m.ctx.ReadOnly != "" {
+		return false
+	}
+	for _, v := range m.verbs() {
+		if v.Name != action {
+			continue
+		}
+		for i := range live.Nodes {
+			if m.disabledReason(v, live.Nodes[i].ID) == "" {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Restarting reports whether a restart or a rolling restart is waiting for an attached cluster.
 func (m *Menu) Restarting() bool { return m.restarting != request{} }
 
+// startAction closes the menu and runs an action in the background.
 func (m *Menu) startAction(v data.Verb, target string) tea.Cmd {
-	r := request{v.Name, target}
+	r := request{action: v.Name, target: target}
 	cluster := m.cluster
 	action := v.Request(m.killDelay)
 	timeout := actionTimeout
-	if !m.ctx.Launched && (v.Name == "restart" || v.Name == data.ActionRollingRestart) {
+	isRestart := v.Name == "restart" || v.Name == data.ActionRollingRestart
+	if isRestart && !m.ctx.Launched {
 		m.restarting = r
 		m.progressAt = m.ctx.Live.At
 		timeout = restartTimeout * time.Duration(len(m.ctx.Live.Nodes))
 	}
+
 	m.ctx.Dialogs.Clear()
-	return tea.Batch(m.ctx.Status.Info(r.String()+m.ctx.Theme.Glyphs.Ellipsis), m.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
+	status := m.ctx.Status.Info(r.String() + m.ctx.Theme.Glyphs.Ellipsis)
+	run := m.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
 		start := time.Now()
 		err := cluster.Do(ctx, action, target)
-		return doneMsg{r, time.Since(start), err}
-	}))
+		return doneMsg{request: r, took: time.Since(start), err: err}
+	})
+	return tea.Batch(status, run)
 }
 
 // showProgress shows the newest step of a restart in the status line. It repeats the step whenever the
@@ -250,7 +270,11 @@ func (m *Menu) showProgress() tea.Cmd {
 		return nil
 	}
 	for _, e := range slices.Backward(m.ctx.Live.Events) {
-		if e.Kind == data.KindProgress && (e.At.After(m.progressAt) || e.At.Equal(m.progressAt) && m.ctx.Status.Text == "") {
+		if e.Kind != data.KindProgress {
+			continue
+		}
+		repeat := e.At.Equal(m.progressAt) && m.ctx.Status.Text == ""
+		if e.At.After(m.progressAt) || repeat {
 			m.progressAt = e.At
 			return m.ctx.Status.Info(e.Text + m.ctx.Theme.Glyphs.Ellipsis)
 		}

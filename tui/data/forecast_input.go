@@ -18,31 +18,36 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 
 // situation converts the snapshot to the input of the election simulator.
 func (s *Snapshot) situation() forecast.Situation {
-	v := s.electionView()
-	sit := forecast.Situation{
-		ZooKeeper: s.ZooKeeperUp() || s.ZooKeeperUnobserved(),
-		Exists:    v.Exists,
-		Cluster:   v.Cluster,
-		Cut:       map[forecast.Route]bool{},
-	}
-	var err error
-	sit.Policy, err = quorum.Parse(s.syncPolicy())
+	view := s.electionView()
+	policy, err := quorum.Parse(s.syncPolicy())
 	if err != nil {
-		sit.Policy = quorum.Default
+		policy = quorum.Default
 	}
 	leader := s.LeaderNode()
-	sit.Busy = leader != nil && leader.ByteRate > 0
+	sit := forecast.Situation{
+		ZooKeeper: s.ZooKeeperUp() || s.ZooKeeperUnobserved(),
+		Exists:    view.Exists,
+		Cluster:   view.Cluster,
+		Policy:    policy,
+		Busy:      leader != nil && leader.ByteRate > 0,
+		Cut:       map[forecast.Route]bool{},
+	}
 	for i := range s.Nodes {
-		sit.Nodes = append(sit.Nodes, s.forecastNode(&s.Nodes[i], v, leader))
+		sit.Nodes = append(sit.Nodes, s.forecastNode(&s.Nodes[i], view, leader))
 	}
 	normalizePositions(sit.Nodes)
+
 	for _, l := range s.Links {
 		if l.Kind == LinkReplication && l.Cut {
 			sit.Cut[forecast.Route{From: l.From, To: l.To}] = true
 		}
 	}
-	for _, m := range v.Members { // assume a partition if a member suspects a healthy leader
-		if leader != nil && m.Suspect == v.Cluster.Epoch && m.Suspect != 0 && leader.State == StateLeader && m.Node != leader.ID {
+	if leader == nil || leader.State != StateLeader {
+		return sit
+	}
+	for _, m := range view.Members { // assume a partition if a member suspects a healthy leader
+		suspectsLeader := m.Suspect != 0 && m.Suspect == view.Cluster.Epoch
+		if suspectsLeader && m.Node != leader.ID {
 			sit.Cut[forecast.Route{From: m.Node, To: leader.ID}] = true
 		}
 	}
@@ -90,28 +95,46 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 		Down:                 !n.State.isRunning(),
 		ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n),
 		Halted:               st.Halt != nil,
+		Damaged:              st.Storage.Corruption != "" && replicas > 1,
 	}
 	for _, m := range v.Members {
-		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper sequence numbers start at 0, the simulator's at 1
-			f.Sequence = m.Sequence + 1
+		sequence := m.Sequence + 1 // ZooKeeper sequence numbers start at 0, the simulator's at 1
+		if m.Node == n.ID && sequence >= f.Sequence {
+			f.Sequence = sequence
 			f.Weight = m.Weight
 			f.LastEpoch = max(m.LastEpoch, 0)
 			f.Loss = m.Loss
 		}
 	}
-	f.Damaged = st.Storage.Corruption != "" && f.Replicas > 1
 	if n.Member != nil {
 		f.UnhealthyReason = n.Member.Trouble
 	}
-	if n.SeenAt.IsZero() || st.Incarnation == "" {
+
+	neverSeen := n.SeenAt.IsZero()
+	if neverSeen || st.Incarnation == "" {
 		f.Incarnation = v.Cluster.Members[n.ID]
 	}
-	if n.SeenAt.IsZero() {
-		f.LastEpoch, f.Sealed = v.Cluster.Epoch, v.Cluster.Epoch
+	if neverSeen {
+		f.LastEpoch = v.Cluster.Epoch
+		f.Sealed = v.Cluster.Epoch
 	}
+	if !f.Down {
+		s.setForecastRole(&f, n)
+	}
+	// Ignore position differences caused by polling at different times.
+	if leader != nil && (n.State == StateInSync || neverSeen) {
+		f.End = record.Position(leader.Status.Positions.Append)
+		f.LastEpoch = record.Epoch(s.Epoch)
+	}
+	return f
+}
+
+// setForecastRole sets the epoch that a running node leads or follows. If the node does not respond,
+// its state comes from the reports of other nodes.
+func (s *Snapshot) setForecastRole(f *forecast.Node, n *Node) {
+	st := &n.Status
 	switch {
-	case f.Down:
-	case !n.isResponding() && n.State == StateLeader: // other nodes report the state
+	case !n.isResponding() && n.State == StateLeader:
 		f.Leading = record.Epoch(s.Epoch)
 		f.LastEpoch = f.Leading
 		f.Sealed = f.Leading
@@ -119,15 +142,12 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 		f.Following = record.Epoch(s.Epoch)
 		f.Sealed = f.Following
 	case st.Role == adminapi.RoleLeader:
-		f.Leading, f.End = record.Epoch(st.Epoch), record.Position(st.Positions.Append)
+		f.Leading = record.Epoch(st.Epoch)
 		f.LastEpoch = f.Leading
+		f.End = record.Position(st.Positions.Append)
 	case n.State.Follows() && st.Link != nil && st.Link.Connected:
 		f.Following = record.Epoch(st.Epoch)
 	}
-	if leader != nil && (n.State == StateInSync || n.SeenAt.IsZero()) { // ignore position differences caused by polling at different times
-		f.End, f.LastEpoch = record.Position(leader.Status.Positions.Append), record.Epoch(s.Epoch)
-	}
-	return f
 }
 
 // electionView returns the election state in ZooKeeper. If the tree has no View, it builds one from
@@ -173,8 +193,13 @@ func (s *Snapshot) electionView() election.View {
 	return v
 }
 
+// isDisconnectedFromZooKeeper reports whether the node says that it has lost ZooKeeper, or all of its
+// links to ZooKeeper are cut.
 func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
-	cut, links := 0, 0
+	if n.Fresh == Fresh && n.hasLostZooKeeper() {
+		return true
+	}
+	var links, cut int
 	for _, l := range s.Links {
 		if l.Kind == LinkZooKeeper && l.From == n.ID {
 			links++
@@ -183,7 +208,7 @@ func (s *Snapshot) isDisconnectedFromZooKeeper(n *Node) bool {
 			}
 		}
 	}
-	return links > 0 && cut == links || n.Fresh == Fresh && n.hasLostZooKeeper()
+	return links > 0 && cut == links
 }
 
 // situationAfter returns the simulator input for the state after an action on the given target.

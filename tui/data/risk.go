@@ -35,10 +35,13 @@ func effectOf(action string) fault.Effect {
 // canVote reports whether a node can take part in an election. While ZooKeeper is down, it reports
 // whether the node can take part in a replication quorum.
 func (s *Snapshot) canVote(n *Node) bool {
-	if disk, own := s.electionView().Cluster.Members[n.ID], n.Status.Incarnation; disk != "" && own != "" && disk != own {
-		return false // the node has a new disk that is not registered yet
+	registered := s.electionView().Cluster.Members[n.ID]
+	reported := n.Status.Incarnation
+	hasNewDisk := registered != "" && reported != "" && registered != reported
+	if hasNewDisk || !n.State.Alive() {
+		return false
 	}
-	return n.State.Alive() && (!s.ZooKeeperUp() || !s.isDisconnectedFromZooKeeper(n))
+	return !s.ZooKeeperUp() || !s.isDisconnectedFromZooKeeper(n)
 }
 
 // VotersAfter returns the number of nodes that can vote after an action is applied to target.
@@ -98,16 +101,22 @@ func (s *Snapshot) blackoutRisk() []string {
 func (s *Snapshot) powerLossRisk(nodes int) string {
 	policy := s.syncPolicy()
 	p, err := quorum.Parse(policy)
-	minority := nodes < s.Quorum.Size
-	switch {
-	case err != nil:
+	if err != nil {
 		return "Confirmed messages may be lost, depending on the sync policy. No node has reported its sync policy yet."
-	case p&quorum.QuorumDisk != 0, p&quorum.RemoteDisk != 0 && minority:
-		return "With " + policy + ", no confirmed message is lost, because messages are written to disk before they are confirmed."
-	case p&quorum.QuorumMem != 0 && minority:
-		return "With " + policy + ", no confirmed message is lost, because another node has a copy."
-	case p&(quorum.LocalDisk|quorum.RemoteDisk) != 0:
-		return "With " + policy + ", each confirmed message is on at least one disk. A message is lost if the next leader has no copy of it."
 	}
-	return "With " + policy + ", confirmed messages that are not yet on disk are lost."
+	requires := func(flag quorum.Policy) bool { return p&flag != 0 }
+	minority := nodes < s.Quorum.Size
+
+	var risk string
+	switch {
+	case requires(quorum.QuorumDisk), requires(quorum.RemoteDisk) && minority:
+		risk = "no confirmed message is lost, because messages are written to disk before they are confirmed."
+	case requires(quorum.QuorumMem) && minority:
+		risk = "no confirmed message is lost, because another node has a copy."
+	case requires(quorum.LocalDisk), requires(quorum.RemoteDisk):
+		risk = "each confirmed message is on at least one disk. A message is lost if the next leader has no copy of it."
+	default:
+		risk = "confirmed messages that are not yet on disk are lost."
+	}
+	return "With " + policy + ", " + risk
 }

@@ -15,8 +15,10 @@ import (
 func (s *Source) Snapshot() *Snapshot {
 	snap := &Snapshot{Cluster: component.Clean(s.cfg.Cluster), Launched: s.cfg.Local != nil}
 	if local := s.cfg.Local; local != nil { // call Local without holding s.mu
-		snap.Processes, snap.Ledger = Sanitized(local.Processes()), local.Ledger()
-		snap.Failovers, snap.Links = local.Failovers(), local.Links()
+		snap.Processes = Sanitized(local.Processes())
+		snap.Ledger = local.Ledger()
+		snap.Failovers = local.Failovers()
+		snap.Links = local.Links()
 	}
 	s.collectState(snap)
 	if s.cfg.Lesson != nil {
@@ -94,7 +96,8 @@ func (p *poller) nodeState(now time.Time) Node {
 		LastCommit: p.commit,
 	}
 	refused := p.failure == adminapi.NodePortClosed
-	switch age := p.overdue(now); {
+	age := p.overdue(now)
+	switch {
 	case p.seenAt.IsZero():
 		n.Fresh = Never
 		return n
@@ -119,9 +122,14 @@ func (p *poller) nodeState(now time.Time) Node {
 // leader.
 func (s *Snapshot) alignLeaderPositions() {
 	for i := range s.Nodes {
-		f := &s.Nodes[i].Status
-		if l := s.NodeByID(f.Leader); l != nil && l.Status.Epoch == f.Epoch && f.State == adminapi.StateInSync {
-			l.Status.Positions.Append = max(l.Status.Positions.Append, f.Positions.Append)
+		follower := &s.Nodes[i].Status
+		if follower.State != adminapi.StateInSync {
+			continue
+		}
+		leader := s.NodeByID(follower.Leader)
+		if leader != nil && leader.Status.Epoch == follower.Epoch {
+			positions := &leader.Status.Positions
+			positions.Append = max(positions.Append, follower.Positions.Append)
 		}
 	}
 }
@@ -170,23 +178,31 @@ func (s *Source) sampleSeries(snap *Snapshot) {
 	defer s.mu.Unlock()
 	if snap.At.Sub(s.mu.sampled) >= s.cfg.Refresh*9/10 {
 		s.mu.sampled = snap.At
-		in, out := math.NaN(), math.NaN()
-		if l := snap.LeaderNode(); l != nil && l.Fresh == Fresh && l.InRate >= 0 && l.OutRate >= 0 {
-			in, out = l.InRate, l.OutRate
-			s.mu.logSpan.observe(l.ByteRate)
-		} else if l == nil {
-			in, out = 0, 0 // without a leader the rates are zero, not unknown
-		}
-		s.mu.rates.in.push(in)
-		s.mu.rates.out.push(out)
+		s.sampleRates(snap.LeaderNode())
 		for _, p := range s.mu.pollers {
 			if n := snap.NodeByID(p.id); n != nil {
 				p.lag.push(n.LagBytes)
 			}
 		}
 	}
-	snap.InRate, snap.OutRate = s.mu.rates.in.list(), s.mu.rates.out.list()
+	snap.InRate = s.mu.rates.in.list()
+	snap.OutRate = s.mu.rates.out.list()
 	snap.LogSpan = uint64(s.mu.logSpan.bytes)
+}
+
+// sampleRates appends the leader's rates to the series, or NaN if they are unknown. Without a leader,
+// the rates are zero. The caller must hold s.mu.
+func (s *Source) sampleRates(leader *Node) {
+	in, out := math.NaN(), math.NaN()
+	switch {
+	case leader == nil:
+		in, out = 0, 0
+	case leader.Fresh == Fresh && leader.InRate >= 0 && leader.OutRate >= 0:
+		in, out = leader.InRate, leader.OutRate
+		s.mu.logSpan.observe(leader.ByteRate)
+	}
+	s.mu.rates.in.push(in)
+	s.mu.rates.out.push(out)
 }
 
 // treeFromStatuses builds a Tree from the ZooKeeper session details that the nodes report. It is
@@ -202,7 +218,8 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 		t.SessionMS = max(t.SessionMS, z.TimeoutMS)
 		t.Replicas = max(t.Replicas, n.Status.Quorum.Replicas)
 		if n.Status.Epoch > t.Epoch {
-			t.Epoch, t.Leader = n.Status.Epoch, n.Status.Leader
+			t.Epoch = n.Status.Epoch
+			t.Leader = n.Status.Leader
 		}
 		if z.Connected {
 			t.Server = z.Server
@@ -224,8 +241,10 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 // sanitizeRuns removes control characters from the failovers' strings. It copies the slice only if
 // a string changes.
 func sanitizeRuns(runs []failover.Run) []failover.Run {
+	isClean := func(s string) bool { return component.Clean(s) == s }
 	for i := range runs {
-		if r := &runs[i]; component.Clean(r.Cause) != r.Cause || component.Clean(r.LeaderBefore) != r.LeaderBefore || component.Clean(r.LeaderAfter) != r.LeaderAfter {
+		r := &runs[i]
+		if !isClean(r.Cause) || !isClean(r.LeaderBefore) || !isClean(r.LeaderAfter) {
 			return Sanitized(runs)
 		}
 	}

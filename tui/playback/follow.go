@@ -18,7 +18,12 @@ type following struct {
 
 // ReplayFrame returns the displayed frame of this console's replay, or nil if there is no replay.
 func (c *Controller) ReplayFrame() *data.Snapshot {
-	if s := c.ctx.Snap; c.replay != nil || c.player != nil && s != nil && s.Playback != nil && s.Playback.Failover {
+	s := c.ctx.Snap
+	if c.replay != nil {
+		return s
+	}
+	showsFailover := s != nil && s.Playback != nil && s.Playback.Failover
+	if c.player != nil && showsFailover {
 		return s
 	}
 	return nil
@@ -39,7 +44,8 @@ func (c *Controller) Follow(frame *data.Snapshot) (cmd tea.Cmd) {
 		c.nav.BeginReplay(true)
 		f.active = true
 	}
-	f.started, f.early = frame != nil, nil
+	f.started = frame != nil
+	f.early = nil
 	if f.active {
 		c.showSnapshot(frame) // a frozen display needs no timer
 	}

@@ -23,16 +23,26 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s.Tree.Members = slices.Clone(before.Tree.Members)
 	s.Processes = processesAt(before, after, at)
 	s.Failovers = runsAt(after.Failovers, at)
-	n := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(at.Add(clockSlack)) })
-	s.Events, s.EventsTotal = after.Events[:n:n], after.EventsTotal-min(after.EventsTotal, uint64(len(after.Events)-n))
+
+	cutoff := at.Add(clockSlack)
+	events := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(cutoff) })
+	laterEvents := uint64(len(after.Events) - events)
+	s.Events = slices.Clip(after.Events[:events])
+	s.EventsTotal = after.EventsTotal - min(after.EventsTotal, laterEvents)
+
 	lines := len(after.Logs)
 	for lines > 0 && after.Logs[lines-1].At.After(at) {
 		lines--
 	}
-	s.Logs, s.LogsTotal = after.Logs[:lines:lines], after.LogsTotal-min(after.LogsTotal, uint64(len(after.Logs)-lines))
-	if slices.ContainsFunc(s.Events, func(e adminapi.Event) bool { return e.Kind == data.KindConsole && e.At.After(before.At) }) {
+	laterLines := uint64(len(after.Logs) - lines)
+	s.Logs = slices.Clip(after.Logs[:lines])
+	s.LogsTotal = after.LogsTotal - min(after.LogsTotal, laterLines)
+
+	isNewAction := func(e adminapi.Event) bool { return e.Kind == data.KindConsole && e.At.After(before.At) }
+	if slices.ContainsFunc(s.Events, isNewAction) {
 		s.Links = after.Links
 	}
+
 	if r := failoverAround(after, at); r != nil {
 		newTimeline(&s, after, *r).apply()
 	} else {
@@ -46,19 +56,29 @@ const ReplayMargin = 2 * time.Second
 
 // InReplayWindow reports whether a time falls within the replay of a failover.
 func InReplayWindow(r *failover.Run, at time.Time) bool {
+	start := r.Fault.Add(-ReplayMargin)
+	if !at.After(start) {
+		return false
+	}
 	end := r.Promoted
 	if r.Done() {
 		end = r.FirstReceipt
 	}
-	return at.After(r.Fault.Add(-ReplayMargin)) && (end.IsZero() || at.Before(end.Add(ReplayMargin)))
+	return end.IsZero() || at.Before(end.Add(ReplayMargin))
 }
 
 // failoverAround returns the failover whose replay includes the given time, or nil. It prefers the
 // newest failover that has begun.
-func failoverAround(s *data.Snapshot, at time.Time) (found *failover.Run) {
+func failoverAround(s *data.Snapshot, at time.Time) *failover.Run {
+	var found *failover.Run
 	for i := range s.Failovers {
 		r := &s.Failovers[i]
-		if (r.Served() || r == s.ActiveFailover()) && InReplayWindow(r, at) && (found == nil || !r.Fault.After(at)) {
+		replayable := r.Served() || r == s.ActiveFailover()
+		if !replayable || !InReplayWindow(r, at) {
+			continue
+		}
+		begun := !r.Fault.After(at)
+		if found == nil || begun {
 			found = r
 		}
 	}

@@ -112,7 +112,8 @@ func decodeRecording(from io.Reader, memory int) (*Recording, error) {
 			r.Truncated = true
 		}
 	}
-	switch err := lines.Err(); {
+	err = lines.Err()
+	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		r.Truncated = true
 	case err != nil:
@@ -233,7 +234,8 @@ func (l *loader) skipOldest() bool {
 	}
 	last := l.frames[n-1]
 	l.frames = dropFirst(l.frames, n)
-	l.events, l.logs = dropFirst(l.events, last.events-l.skipped.events), dropFirst(l.logs, last.logs-l.skipped.logs)
+	l.events = dropFirst(l.events, last.events-l.skipped.events)
+	l.logs = dropFirst(l.logs, last.logs-l.skipped.logs)
 	l.skipped.events = last.events
 	l.skipped.logs = last.logs
 	l.Header.Rotated = true
@@ -312,7 +314,8 @@ func (r *Recording) affordsTrend(ahead int) bool {
 	}
 	size := 0
 	for name, p := range r.parts {
-		if name != "failovers" && (name != "queues" || ahead <= trendMax) {
+		skipped := name == "failovers" || (name == "queues" && ahead > trendMax)
+		if !skipped {
 			size += p.decoded
 		}
 	}
@@ -362,42 +365,14 @@ const trendMax = 60
 func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	f := r.frames[r.at]
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
-	var c counts
-	for name, to := range map[string]any{
-		"counts":    &c,
-		"tree":      &s.Tree,
-		"ledger":    &s.Ledger,
-		"processes": &s.Processes,
-		"failovers": &s.Failovers,
-		"servers":   &s.Servers,
-		"links":     &s.Links,
-		"lesson":    &s.Lesson,
-		"chains":    &s.Chains,
-	} {
-		if p, ok := r.parts[name]; ok && (ahead == 0 || name != "failovers") {
-			if err := json.Unmarshal(p.raw, to); err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
-			}
-		}
+	if err := r.decodeClusterParts(s, ahead == 0); err != nil {
+		return nil, err
 	}
-	s.Seq, s.EventsTotal, s.LogsTotal, s.QueuesFrom, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, component.Clean(c.QueuesOf), c.QueuesAt, c.Launched
-	s.LogSpan = c.LogSpan
-	s.QueuesInterval = c.QueuesInterval
-	for name, p := range r.parts {
-		if !strings.HasPrefix(name, "node/") {
-			continue
-		}
-		n := data.Node{}
-		if err := json.Unmarshal(p.raw, &n); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		if n.ID == "" {
-			return nil, fmt.Errorf("the part %.40q has no node ID", name)
-		}
-		s.Nodes = append(s.Nodes, n)
+	if err := r.decodeNodeParts(s); err != nil {
+		return nil, err
 	}
-	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
 	*s = data.Sanitized(*s)
+
 	if ahead <= trendMax {
 		if p, ok := r.parts["queues"]; ok && r.queues == nil {
 			if err := json.Unmarshal(p.raw, &r.queues); err != nil {
@@ -420,6 +395,63 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	return s, nil
 }
 
+// decodeClusterParts decodes the current parts into s, except for the nodes and the queues.
+func (r *Recording) decodeClusterParts(s *data.Snapshot, withFailovers bool) error {
+	var c counts
+	targets := map[string]any{
+		"counts":    &c,
+		"tree":      &s.Tree,
+		"ledger":    &s.Ledger,
+		"processes": &s.Processes,
+		"failovers": &s.Failovers,
+		"servers":   &s.Servers,
+		"links":     &s.Links,
+		"lesson":    &s.Lesson,
+		"chains":    &s.Chains,
+	}
+	if !withFailovers {
+		delete(targets, "failovers")
+	}
+	for name, target := range targets {
+		p, ok := r.parts[name]
+		if !ok {
+			continue
+		}
+		if err := json.Unmarshal(p.raw, target); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+
+	s.Seq = c.Seq
+	s.EventsTotal = c.EventsAll
+	s.LogsTotal = c.LogsAll
+	s.QueuesFrom = component.Clean(c.QueuesOf)
+	s.QueuesAt = c.QueuesAt
+	s.Launched = c.Launched
+	s.LogSpan = c.LogSpan
+	s.QueuesInterval = c.QueuesInterval
+	return nil
+}
+
+// decodeNodeParts decodes the current parts of the nodes into s.Nodes, sorted by ID.
+func (r *Recording) decodeNodeParts(s *data.Snapshot) error {
+	for name, p := range r.parts {
+		if !strings.HasPrefix(name, "node/") {
+			continue
+		}
+		var n data.Node
+		if err := json.Unmarshal(p.raw, &n); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if n.ID == "" {
+			return fmt.Errorf("the part %.40q has no node ID", name)
+		}
+		s.Nodes = append(s.Nodes, n)
+	}
+	slices.SortFunc(s.Nodes, func(a, b data.Node) int { return strings.Compare(a.ID, b.ID) })
+	return nil
+}
+
 // updateTrends rebuilds the time series for sparklines, which recordings do not store.
 func (r *Recording) updateTrends(s *data.Snapshot) {
 	sample := r.sampledAt.IsZero() || s.At.Sub(r.sampledAt) >= 200*time.Millisecond
@@ -428,14 +460,16 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 	}
 	previous := r.series
 	r.series = make(map[string][]float64, len(previous)) // omit the series of deleted queues
-	row := func(name string, v float64, maxSamples int) []float64 {
-		row := previous[name]
+	extend := func(name string, v float64, maxSamples int) []float64 {
+		values := previous[name]
 		if sample {
-			row = append(slices.Clip(row[max(0, len(row)-maxSamples+1):]), v)
+			kept := values[max(0, len(values)-maxSamples+1):]
+			values = append(slices.Clip(kept), v)
 		}
-		r.series[name] = row
-		return row
+		r.series[name] = values
+		return values
 	}
+
 	in, out := 0.0, 0.0
 	if l := s.LeaderNode(); l != nil {
 		in, out = l.InRate, l.OutRate
@@ -443,12 +477,13 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 			in, out = math.NaN(), math.NaN()
 		}
 	}
-	s.InRate, s.OutRate = row("in", in, seriesMax), row("out", out, seriesMax)
+	s.InRate = extend("in", in, seriesMax)
+	s.OutRate = extend("out", out, seriesMax)
 	for i := range s.Nodes {
-		s.Nodes[i].Lag = row("lag/"+s.Nodes[i].ID, s.Nodes[i].LagBytes, seriesMax)
+		s.Nodes[i].Lag = extend("lag/"+s.Nodes[i].ID, s.Nodes[i].LagBytes, seriesMax)
 	}
 	for i := range s.Queues {
-		s.Queues[i].Trend = row("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), trendMax)
+		s.Queues[i].Trend = extend("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), trendMax)
 	}
 }
 

@@ -58,7 +58,8 @@ func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 		if p := s.ProcessByName(n.ID); !p.Stopped() {
 			now := t.trackNode(n, s.Events)
 			later := t.trackNode(n, after.Events)
-			now.eventual, now.final = later.stage, later.position
+			now.eventual = later.stage
+			now.final = later.position
 			t.nodes = append(t.nodes, now)
 		}
 	}
@@ -68,9 +69,12 @@ func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 // applyFault stops the old leader's process at the time of the fault. The supervisor reports a
 // killed or paused process slightly later.
 func (t *timeline) applyFault() {
+	if !t.begun || t.run.Planned {
+		return
+	}
 	now := t.s.ProcessByName(t.run.LeaderBefore)
 	later := t.after.ProcessByName(t.run.LeaderBefore)
-	if t.begun && !t.run.Planned && now != nil && now.Since.Before(t.run.Fault) && later.Stopped() {
+	if now != nil && now.Since.Before(t.run.Fault) && later.Stopped() {
 		*now = *later
 		now.Since = t.run.Fault
 	}
@@ -80,11 +84,14 @@ func (t *timeline) applyFault() {
 func (t *timeline) trackNode(n *data.Node, events []adminapi.Event) *participant {
 	p := &participant{Node: n, polled: n.Status, sealed: t.run.EpochBefore}
 	for i := range events {
-		if e := &events[i]; e.Node == n.ID && e.Kind != data.KindConsole {
+		e := &events[i]
+		if e.Node == n.ID && e.Kind != data.KindConsole {
 			p.applyEvent(e, &t.run)
 		}
 	}
-	if st := &n.Status; st.Role == adminapi.RoleFollower && st.Epoch > t.run.EpochBefore && st.State == adminapi.StateInSync {
+	st := &n.Status
+	followsNewLeader := st.Role == adminapi.RoleFollower && st.Epoch > t.run.EpochBefore
+	if followsNewLeader && st.State == adminapi.StateInSync {
 		p.stage = stageInSync
 	}
 	return p
@@ -106,7 +113,8 @@ func (p *participant) applyEvent(e *adminapi.Event, r *failover.Run) {
 		p.stage = max(p.stage, stageElecting)
 	case adminapi.KindSealed:
 		if !old {
-			p.stage, p.sealed = stageSealed, e.Epoch
+			p.stage = stageSealed
+			p.sealed = e.Epoch
 			p.position, _ = strconv.ParseUint(e.Fields["position"], 10, 63)
 		}
 	case adminapi.KindFollowing, adminapi.KindLinkUp, adminapi.KindInSync:
@@ -141,7 +149,13 @@ func (t *timeline) apply() {
 		return
 	}
 	s.Health = data.HealthFailover
-	if running := slices.DeleteFunc(slices.Clone(t.nodes), func(p *participant) bool { return !p.State.Alive() }); len(running) < t.quorum.Size {
+	running := 0
+	for _, p := range t.nodes {
+		if p.State.Alive() {
+			running++
+		}
+	}
+	if running < t.quorum.Size {
 		s.Health = data.HealthNoQuorum
 	}
 }
@@ -150,24 +164,16 @@ func (t *timeline) apply() {
 func (t *timeline) boundStages() {
 	r := &t.run
 	elected := r.LeaderAfter != ""
-	for _, p := range t.nodes {
-		switch {
-		case p.stage > stageSealed && !elected && p.sealed == r.EpochBefore:
-			p.stage = stageOldEpoch // the status is newer than the events
-		case !elected:
+	if !elected {
+		for _, p := range t.nodes {
+			if p.stage > stageSealed && p.sealed == r.EpochBefore {
+				p.stage = stageOldEpoch // the status is newer than the events
+			}
 			p.stage = min(p.stage, stageSealed)
 		}
 	}
-	rank := func(p *participant) int {
-		switch p.ID {
-		case r.LeaderAfter:
-			return 100
-		case r.LeaderBefore:
-			return 10 * int(p.stage)
-		}
-		return 10*int(p.stage) + int(p.eventual) + 1
-	}
-	slices.SortStableFunc(t.nodes, func(a, b *participant) int { return rank(b) - rank(a) })
+
+	// The current phase implies that a number of nodes have reached a stage.
 	count, least := 0, stageOldEpoch
 	switch {
 	case r.Served():
@@ -177,6 +183,8 @@ func (t *timeline) boundStages() {
 	case !r.Detected.IsZero():
 		count, least = 1, stageElecting
 	}
+
+	slices.SortStableFunc(t.nodes, func(a, b *participant) int { return t.rank(b) - t.rank(a) })
 	for i, p := range t.nodes {
 		if i < count {
 			p.stage = max(p.stage, least)
@@ -184,10 +192,23 @@ func (t *timeline) boundStages() {
 		} else if least >= stageSealed && p.ID != r.LeaderBefore {
 			p.stage = max(p.stage, stageElecting) // the node can no longer follow the old leader
 		}
-		if p.stage > stageSealed || i < count && least == stageSealed {
+		inSealingQuorum := i < count && least == stageSealed
+		if p.stage > stageSealed || inSealingQuorum {
 			p.sealed = max(r.Epoch, r.EpochBefore+1)
 		}
 	}
+}
+
+// rank orders the nodes by their progress in the failover. The new leader has the highest rank, and the
+// old leader has the lowest rank of its stage.
+func (t *timeline) rank(p *participant) int {
+	switch p.ID {
+	case t.run.LeaderAfter:
+		return 100
+	case t.run.LeaderBefore:
+		return 10 * int(p.stage)
+	}
+	return 10*int(p.stage) + int(p.eventual) + 1
 }
 
 // setTree sets the election state in ZooKeeper.
@@ -203,22 +224,29 @@ func (t *timeline) setTree() {
 			tree.Leader = ""
 		}
 		for i := range tree.Members {
-			if m := &tree.Members[i]; m.Node == p.ID {
-				m.Sealed, m.Suspect = p.sealed, 0
-				m.Position = cmp.Or(int64(p.position), m.Position) // the position was parsed with 63 bits
-				if p.stage == stageElecting && p.ID != r.LeaderBefore {
-					m.Suspect = r.EpochBefore
-				}
+			m := &tree.Members[i]
+			if m.Node != p.ID {
+				continue
+			}
+			m.Sealed = p.sealed
+			m.Position = cmp.Or(int64(p.position), m.Position) // the position was parsed with 63 bits
+			m.Suspect = 0
+			if p.stage == stageElecting && p.ID != r.LeaderBefore {
+				m.Suspect = r.EpochBefore
 			}
 		}
 	}
 	if r.LeaderAfter != "" {
-		tree.Phase, tree.Leader = "elected", r.LeaderAfter
+		tree.Phase = "elected"
+		tree.Leader = r.LeaderAfter
 	}
-	if shown := t.s.LastFailover(); t.begun && tree.Epoch == r.EpochBefore {
-		shown.Epoch = 0
-	} else if t.begun {
-		shown.Epoch = tree.Epoch
+
+	if t.begun {
+		shown := t.s.LastFailover()
+		shown.Epoch = 0 // unknown until a node has sealed the new epoch
+		if tree.Epoch != r.EpochBefore {
+			shown.Epoch = tree.Epoch
+		}
 	}
 }
 
@@ -229,11 +257,14 @@ const recentEvent = time.Second
 // because the status can be older than the fault or than a restart.
 func (t *timeline) setReachability(p *participant) {
 	later := cmp.Or(t.after.NodeByID(p.ID), p.Node)
+	respondsAfterFault := later.Fresh == data.Fresh && later.SeenAt.After(t.run.Fault)
+	hasRecentEvent := p.stage > stageOldEpoch && t.s.At.Sub(p.eventAt) < recentEvent
 	oldLeader := p.ID == t.run.LeaderBefore
+	failed := oldLeader && !t.run.Planned && !respondsAfterFault
 	switch {
-	case oldLeader && !t.begun, p.stage > stageOldEpoch && t.s.At.Sub(p.eventAt) < recentEvent:
+	case oldLeader && !t.begun, hasRecentEvent:
 		p.Fresh = data.Fresh
-	case oldLeader && t.s.ProcessByName(p.ID) == nil && !t.run.Planned && (later.Fresh != data.Fresh || !later.SeenAt.After(t.run.Fault)):
+	case failed && t.s.ProcessByName(p.ID) == nil:
 		p.Fresh = data.Unknown
 		p.Error = cmp.Or(later.Error, "no response")
 	case p.Fresh == data.Stale && p.Failure == adminapi.NodePortClosed:
@@ -249,29 +280,41 @@ func (t *timeline) setStatus(p *participant) {
 	if p.stage == stageOldEpoch && slices.Contains(bystanderRoles, st.Role) {
 		return
 	}
-	polled := p.polled
+
+	// Start from a node that waits for an election.
 	st.Role = adminapi.RoleElecting
 	st.State = adminapi.StateWaiting
 	st.Reason = ""
 	st.Followers = nil
-	st.Epoch, st.Leader, st.Sealed, st.Link = r.EpochBefore, "", p.sealed, &adminapi.Link{Leader: r.LeaderBefore}
-	switch process := t.s.ProcessByName(p.ID); {
+	st.Epoch = r.EpochBefore
+	st.Leader = ""
+	st.Sealed = p.sealed
+	st.Link = &adminapi.Link{Leader: r.LeaderBefore}
+
+	polled := p.polled
+	process := t.s.ProcessByName(p.ID)
+	restarted := process != nil && process.Since.After(r.Fault) && process.PID != polled.PID
+	switch {
 	case p.ID == r.LeaderAfter && r.Served():
 		t.setLeader(p, p.sealed, r.Done())
-	case p.stage == stageOldEpoch && process != nil && process.Since.After(r.Fault) && process.PID != polled.PID:
-		st.Role, st.Link = adminapi.RoleStarting, nil
+	case p.stage == stageOldEpoch && restarted:
+		st.Role = adminapi.RoleStarting
+		st.Link = nil
 	case p.stage == stageOldEpoch && p.ID == r.LeaderBefore:
 		t.setLeader(p, r.EpochBefore, !t.begun)
 	case p.stage == stageOldEpoch:
-		setFollower(st, &polled, r.LeaderBefore, r.EpochBefore, !isBehind(&polled, r.EpochBefore))
+		inSync := !isBehind(&polled, r.EpochBefore)
+		setFollower(st, &polled, r.LeaderBefore, r.EpochBefore, inSync)
 	case p.stage == stageLinkLost:
 		st.Role = adminapi.RoleFollower
 		st.State = adminapi.StateProbing
 		st.Leader = r.LeaderBefore
 	case p.stage > stageSealed && p.ID != r.LeaderAfter:
-		setFollower(st, &polled, r.LeaderAfter, p.sealed, p.stage == stageInSync && r.Served())
+		inSync := p.stage == stageInSync && r.Served()
+		setFollower(st, &polled, r.LeaderAfter, p.sealed, inSync)
 	case p.stage >= stageSealed:
-		st.State, st.Link = adminapi.StateSealed, nil
+		st.State = adminapi.StateSealed
+		st.Link = nil
 	case p.ID == r.LeaderBefore:
 		st.Link = nil
 	}
@@ -285,11 +328,7 @@ func (t *timeline) setLogs() {
 		if p.ID == t.run.LeaderAfter {
 			leader = p
 		}
-		if st := &p.Status; t.begun && p.final > 0 && (p.stage <= stageSealed || !t.run.Served() || !hasEpochAfter(st, t.run.EpochBefore)) {
-			endLogAt(st, p.final, t.run.EpochBefore) // the log did not grow after the fault
-		} else if i := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > t.run.EpochBefore }); i >= 0 && !t.run.Served() {
-			endLogAt(st, cmp.Or(p.final, st.Epochs[i].Start), t.run.EpochBefore)
-		}
+		t.trimLog(p)
 	}
 	if leader == nil || !t.run.Served() {
 		return
@@ -300,6 +339,21 @@ func (t *timeline) setLogs() {
 		st.Positions.Append++
 		st.Positions.Flush = st.Positions.Append
 		st.Positions.Commit = st.Positions.Append
+	}
+}
+
+// trimLog ends a node's log in the old epoch, unless the node has reached the new epoch.
+func (t *timeline) trimLog(p *participant) {
+	st := &p.Status
+	oldEpoch := t.run.EpochBefore
+	inNewEpoch := p.stage > stageSealed && t.run.Served() && hasEpochAfter(st, oldEpoch)
+	if t.begun && p.final > 0 && !inNewEpoch {
+		endLogAt(st, p.final, oldEpoch) // the log did not grow after the fault
+		return
+	}
+	newer := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > oldEpoch })
+	if newer >= 0 && !t.run.Served() {
+		endLogAt(st, cmp.Or(p.final, st.Epochs[newer].Start), oldEpoch)
 	}
 }
 
@@ -322,8 +376,11 @@ var bystanderRoles = []string{adminapi.RoleLearner, adminapi.RoleRefused, admina
 // setLeader makes a node the leader of an epoch. Its rates are zero unless it confirms sends.
 func (t *timeline) setLeader(p *participant, epoch uint64, confirms bool) {
 	st := &p.Status
-	if later := t.after.NodeByID(p.ID); later != nil && later.Status.Role == adminapi.RoleLeader && later.Status.Epoch == epoch && st.Clients.Connections == 0 && confirms {
-		st.Clients = later.Status.Clients
+	if confirms && st.Clients.Connections == 0 {
+		later := t.after.NodeByID(p.ID)
+		if later != nil && later.Status.Role == adminapi.RoleLeader && later.Status.Epoch == epoch {
+			st.Clients = later.Status.Clients
+		}
 	}
 	st.Role = adminapi.RoleLeader
 	st.State = adminapi.StateServing
@@ -354,7 +411,10 @@ func setFollower(st, polled *adminapi.Status, leader string, epoch uint64, inSyn
 
 // isBehind reports whether a status shows a follower that lags or catches up in the given epoch.
 func isBehind(st *adminapi.Status, epoch uint64) bool {
-	return st.Epoch == epoch && st.Link != nil && (st.State == adminapi.StateLagging || st.State == adminapi.StateCatchingUp)
+	if st.Epoch != epoch || st.Link == nil {
+		return false
+	}
+	return st.State == adminapi.StateLagging || st.State == adminapi.StateCatchingUp
 }
 
 // setFollowers sets the followers and the quorum of a leader from the states of the other nodes.
@@ -363,33 +423,16 @@ func (t *timeline) setFollowers(leader *participant) {
 	q.Have = 1
 	for i := range t.s.Nodes {
 		n := &t.s.Nodes[i]
-		running := n.Fresh == data.Fresh && slices.ContainsFunc(t.nodes, func(p *participant) bool { return p.Node == n })
-		f := &n.Status
-		follows := running && f.Role == adminapi.RoleFollower && f.Epoch == st.Epoch && f.Link.Connected
-		if follows && f.State == adminapi.StateInSync {
-			alignWithLeader(f, leader)
-		}
-		if follows {
-			link := adminapi.Follower{
-				Node:      n.ID,
-				State:     f.State,
-				Voter:     true,
-				Connected: true,
-				RTTMillis: t.roundTrip(leader.ID, n.ID),
-				Received:  f.Positions.Append,
-				Flushed:   f.Positions.Flush,
-				Next:      f.Positions.Append,
-			}
-			if f.State == adminapi.StateInSync { // otherwise Derive measures the lag from the commit position
-				link.LagBytes = new(st.Positions.Append - f.Positions.Append)
-				link.LagSeconds = new(float64)
-			}
-			st.Followers = append(st.Followers, link)
-		}
-		if follows && f.State == adminapi.StateInSync {
+		follows := t.follows(n, st.Epoch)
+		inSync := follows && n.Status.State == adminapi.StateInSync
+		if inSync {
+			alignWithLeader(&n.Status, leader)
 			q.Have++
 		} else if n != leader.Node {
 			q.Missing = append(q.Missing, n.ID)
+		}
+		if follows {
+			st.Followers = append(st.Followers, t.followerRecord(leader, n))
 		}
 	}
 	q.OK = q.Have >= q.Size
@@ -397,6 +440,36 @@ func (t *timeline) setFollowers(leader *participant) {
 		st.State = adminapi.StateNoQuorum
 	}
 	st.Quorum = q
+}
+
+// follows reports whether a node is running and connected to the leader of an epoch.
+func (t *timeline) follows(n *data.Node, epoch uint64) bool {
+	takesPart := slices.ContainsFunc(t.nodes, func(p *participant) bool { return p.Node == n })
+	if !takesPart || n.Fresh != data.Fresh {
+		return false
+	}
+	st := &n.Status
+	return st.Role == adminapi.RoleFollower && st.Epoch == epoch && st.Link.Connected
+}
+
+// followerRecord returns what the leader would report about a connected follower.
+func (t *timeline) followerRecord(leader *participant, n *data.Node) adminapi.Follower {
+	st := &n.Status
+	f := adminapi.Follower{
+		Node:      n.ID,
+		State:     st.State,
+		Voter:     true,
+		Connected: true,
+		RTTMillis: t.roundTrip(leader.ID, n.ID),
+		Received:  st.Positions.Append,
+		Flushed:   st.Positions.Flush,
+		Next:      st.Positions.Append,
+	}
+	if st.State == adminapi.StateInSync { // otherwise Derive measures the lag from the commit position
+		f.LagBytes = new(leader.Status.Positions.Append - st.Positions.Append)
+		f.LagSeconds = new(float64)
+	}
+	return f
 }
 
 // alignWithLeader gives an in-sync follower the log that the leader has recorded for it. If the

@@ -50,7 +50,8 @@ type Config struct {
 
 // Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
-	if c.Hub == nil && c.Seats == nil || c.KeyFile == "" {
+	hasConsole := c.Hub != nil || c.Seats != nil
+	if !hasConsole || c.KeyFile == "" {
 		return fmt.Errorf("%w: a console and a host key file are required", ErrConfig)
 	}
 	return ValidateAddress(c.Listen, c.AuthorizedKeys)
@@ -63,9 +64,10 @@ func ValidateAddress(listen, authorizedKeys string) error {
 	if err != nil {
 		return fmt.Errorf("%w: listen address %q must be host:port: %w", ErrConfig, listen, err)
 	}
-	ip := net.ParseIP(host)
-	if loopback := host == "localhost" || ip != nil && ip.IsLoopback(); !loopback && authorizedKeys == "" {
-		return fmt.Errorf("%w: %s is reachable from other machines and requires authentication; provide an authorized keys file or listen on 127.0.0.1", ErrConfig, listen)
+	loopback := host == "localhost" || net.ParseIP(host).IsLoopback()
+	if !loopback && authorizedKeys == "" {
+		const remedy = "provide an authorized keys file or listen on 127.0.0.1"
+		return fmt.Errorf("%w: %s is reachable from other machines and requires authentication; %s", ErrConfig, listen, remedy)
 	}
 	return nil
 }
@@ -256,7 +258,8 @@ func (s *Server) consoleConfig(user User, disconnect func(error)) (tui.Config, f
 	cfg.Notices = nil
 	if s.cfg.Course != nil {
 		voter := s.cfg.Course.Voter(user.ID(), user.Name)
-		cfg.Lesson, viewer.FilterLesson = voter, voter.FilterView
+		cfg.Lesson = voter
+		viewer.FilterLesson = voter.FilterView
 	}
 	cfg.ReadOnlyReason = "this console is read-only"
 	return cfg, func() {}, nil

@@ -1,5 +1,8 @@
 // Package style maps semantic roles to terminal attributes and glyphs. A [Theme] is a plain value
 // that never queries the terminal, so rendering is deterministic.
+//
+// Yellow and red mean trouble. Green marks the leader and what is confirmed. One accent color marks the
+// focus, the current epoch and progress. All other text is plain or dim.
 package style
 
 import "strings"
@@ -72,7 +75,9 @@ func (t Theme) PaintAll(r Role, s string) string {
 	if code == "" || !strings.Contains(s, reset) {
 		return t.Paint(r, s)
 	}
-	return t.Paint(r, strings.TrimSuffix(strings.ReplaceAll(s, reset, reset+"\x1b["+code+"m"), "\x1b["+code+"m"))
+	resume := "\x1b[" + code + "m" // restores the role after each styled part
+	s = strings.ReplaceAll(s, reset, reset+resume)
+	return t.Paint(r, strings.TrimSuffix(s, resume))
 }
 
 func (t Theme) sgrCode(r Role) string {

@@ -15,34 +15,43 @@ import (
 func (m *Model) View() string {
 	t := m.cfg.Theme
 	seats := m.cfg.Room.Seats()
-	title := " " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", countTaken(seats), len(seats))
-	lines := []string{component.FitSpread(m.w, [2]string{title, m.cfg.Budget(len(seats)) + " "}, [2]string{title, ""})}
-	if a := m.cfg.SSHInfo; a != nil {
-		join := " " + t.Paint(style.Accent, a.Command)
-		key := t.Paint(style.Dim, " host key "+a.Fingerprint)
-		if component.Width(join)+component.Width(key) < m.w { // the host key fingerprint fits on the same line
-			join, key = join+" "+key, ""
-		}
-		lines = append(lines, join)
-		if key != "" {
-			lines = append(lines, key)
-		}
-	}
-	box := m.dialogs.View()
-	lines = lines[:max(0, min(len(lines), m.h-len(box)-1))]
-	height := m.h - len(lines) - len(box) - 1
+	dialogLines := m.dialogs.View()
+	available := m.h - len(dialogLines) - 1 // the rows above the dialog and the footer
+
+	lines := m.headerLines(countTaken(seats), len(seats))
+	lines = lines[:max(0, min(len(lines), available))]
+	height := available - len(lines)
+
 	details := m.detailLines(seats[m.cursor.At])
 	details = details[:min(len(details), max(2, height/2))]
-	rows := component.Table{Columns: columns, Cursor: m.cursor.At, Focus: true}
+	tb := component.Table{Columns: columns, Cursor: m.cursor.At, Focus: true}
 	for _, s := range seats {
-		rows.Rows = append(rows.Rows, m.seatCells(s))
+		tb.Rows = append(tb.Rows, m.seatCells(s))
 	}
-	table := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: box == nil}
-	shown := rows.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
-	lines = append(lines, table.Render(t, append(shown, details...), m.w, height)...)
-	lines = append(lines, box...)
+	table := tb.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
+	box := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: dialogLines == nil}
+
+	lines = append(lines, box.Render(t, append(table, details...), m.w, height)...)
+	lines = append(lines, dialogLines...)
 	lines = append(lines, m.footerLine())
 	return component.Finalize(t, lines, m.w, m.h)
+}
+
+// headerLines draws the title, and the SSH command that participants use to join.
+func (m *Model) headerLines(taken, seats int) []string {
+	t := m.cfg.Theme
+	title := " " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, seats)
+	title = component.FitSpread(m.w, [2]string{title, m.cfg.Budget(seats) + " "}, [2]string{title, ""})
+	info := m.cfg.SSHInfo
+	if info == nil {
+		return []string{title}
+	}
+	command := " " + t.Paint(style.Accent, info.Command)
+	hostKey := t.Paint(style.Dim, " host key "+info.Fingerprint)
+	if component.Width(command)+component.Width(hostKey) < m.w {
+		return []string{title, command + " " + hostKey}
+	}
+	return []string{title, command, hostKey}
 }
 
 // footerLine returns the status message, or else the keys. A dialog lists its own keys.
@@ -159,7 +168,8 @@ type answer struct {
 func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 	for i, s := range l.Steps[:min(l.Step+1, len(l.Steps))] {
 		a := answer{"?", s.Ask}
-		switch n := len(l.WrongActions); {
+		n := len(l.WrongActions)
+		switch {
 		case s.Repair && n > 0:
 			a = answer{
 				fmt.Sprintf("fix+%d", n),
@@ -172,7 +182,8 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 		case s.Guess >= 0:
 			a = answer{string(rune('a' + s.Guess)), s.Ask + " " + s.Choices[s.Guess]}
 		}
-		switch graded, right := l.Grade(i); {
+		graded, right := l.Grade(i)
+		switch {
 		case right:
 			a.mark = t.Paint(style.Good, a.mark+t.Glyphs.OK)
 		case graded:
@@ -187,7 +198,9 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 func (m *Model) detailLines(s Seat) (lines []string) {
 	t := m.cfg.Theme
 	if s.Problem != "" {
-		lines = component.Paragraph(t, style.Bad, "  ", fmt.Sprintf("seat %d: %s", s.Number, component.Clean(strings.Join(strings.Fields(s.Problem), " "))), m.w-4)
+		oneLine := strings.Join(strings.Fields(s.Problem), " ")
+		text := fmt.Sprintf("seat %d: %s", s.Number, component.Clean(oneLine))
+		lines = component.Paragraph(t, style.Bad, "  ", text, m.w-4)
 	}
 	if s.Snapshot != nil && s.Snapshot.Lesson != nil {
 		for i, a := range answersOf(t, s.Snapshot.Lesson) {

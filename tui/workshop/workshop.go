@@ -106,7 +106,8 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 }
 
 func (m *Model) setSize(w, h int) {
-	m.w, m.h = w, h
+	m.w = w
+	m.h = h
 	m.dialogs.Area = dialog.Area{Theme: m.cfg.Theme, W: w, H: max(2, h-2)}
 }
 
@@ -128,7 +129,8 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 		m.cursor.Move(move, len(m.cfg.Room.Seats()), m.h-6)
 		return nil
 	}
-	switch b, ok := m.keyMap().Find(key); {
+	b, ok := m.keyMap().Find(key)
+	switch {
 	case !ok:
 		return m.status.Info(keymap.KeyName(key) + " has no function here; press ? for help")
 	case b.Disabled != "":
@@ -144,7 +146,8 @@ func (m *Model) keyMap() keymap.Map {
 	seat := seats[m.cursor.At]
 	isFree := keymap.Unless(seat.Login != "", fmt.Sprintf("seat %d is free", seat.Number))
 	noneTaken := keymap.Unless(countTaken(seats) > 0, "no participant has logged in yet")
-	return slices.Concat(keymap.Map{
+
+	general := keymap.Map{
 		{
 			Keys:  []string{"?"},
 			Label: "help",
@@ -159,7 +162,8 @@ func (m *Model) keyMap() keymap.Map {
 			Help:  "stop all clusters and quit",
 			Run:   func() tea.Cmd { return m.openDialog(m.quitDialog) },
 		},
-	}.WithTopic("general"), keymap.Map{
+	}
+	selectedSeat := keymap.Map{
 		{
 			Keys:     []string{"enter"},
 			Label:    "watch",
@@ -181,7 +185,8 @@ func (m *Model) keyMap() keymap.Map {
 			Disabled: isFree,
 			Run:      func() tea.Cmd { return m.confirmReset(seat) },
 		},
-	}.WithTopic("selected seat"), keymap.Map{
+	}
+	allSeats := keymap.Map{
 		{Keys: []string{"a", "+"}, Label: "add seat", Help: "add a free seat", Run: m.addSeat},
 		{
 			Keys:     []string{"l"},
@@ -197,7 +202,12 @@ func (m *Model) keyMap() keymap.Map {
 			Disabled: noneTaken,
 			Run:      m.openFaultMenu,
 		},
-	}.WithTopic("all seats"))
+	}
+	return slices.Concat(
+		general.WithTopic("general"),
+		selectedSeat.WithTopic("selected seat"),
+		allSeats.WithTopic("all seats"),
+	)
 }
 
 func countTaken(seats []Seat) (n int) {
@@ -260,7 +270,8 @@ func (m *Model) watchSeat(s Seat) tea.Cmd {
 	if err != nil {
 		return m.status.Error(err.Error())
 	}
-	cfg.Theme, cfg.NoMouse = m.cfg.Theme, m.cfg.NoMouse
+	cfg.Theme = m.cfg.Theme
+	cfg.NoMouse = m.cfg.NoMouse
 	return tea.Exec(terminalFunc(func() error { return tui.Run(m.ctx, cfg) }), func(err error) tea.Msg { return resultMsg{err: err} })
 }
 
@@ -328,11 +339,17 @@ func (m *Model) openFaultMenu() tea.Cmd {
 // fitForecast omits the last paragraphs of a forecast if the confirmation dialog would be taller than
 // the screen.
 func (m *Model) fitForecast(paragraphs []string) []string {
-	unlimited := m.dialogs.Area
-	unlimited.H++
+	taller := m.dialogs.Area // an extra row reveals a dialog that would be cut
+	taller.H++
+	fits := func(text []string) bool {
+		confirm := dialog.Confirm{Question: dialog.Ask("", text...)}
+		return len(confirm.View(taller)) <= m.dialogs.H
+	}
+
 	text := paragraphs
-	for n := len(paragraphs) - 1; n > 0 && len((&dialog.Confirm{Question: dialog.Ask("", text...)}).View(unlimited)) > m.dialogs.H; n-- {
-		text = append(paragraphs[:n:n], "Enlarge the terminal to see "+textfmt.Count(len(paragraphs)-n, "more forecast")+".")
+	for n := len(paragraphs) - 1; n > 0 && !fits(text); n-- {
+		note := "Enlarge the terminal to see " + textfmt.Count(len(paragraphs)-n, "more forecast") + "."
+		text = append(paragraphs[:n:n], note)
 	}
 	return text
 }

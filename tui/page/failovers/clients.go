@@ -18,7 +18,8 @@ func hasApplicationClients(i *failover.Impact) bool {
 
 // clientSummary returns the totals of the displayed failover, or "" while it is in progress.
 func (v view) clientSummary() string {
-	switch i := v.r.Clients; {
+	i := v.r.Clients
+	switch {
 	case !v.r.Served():
 		return ""
 	case i == nil:
@@ -87,31 +88,33 @@ func (v view) clientTable(cursor, w, h int) []string {
 func (v view) renderClientDetails(cursor int) []string {
 	title := v.t.Paint(style.Strong, fmt.Sprintf("clients in failover #%d", v.r.ID)) + "  " + v.clientSummary()
 	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "←→ other failovers  esc back")}
-	i := v.r.Clients
-	if i == nil {
+	impact := v.r.Clients
+	if impact == nil {
 		return box.Render(v.t, nil, v.W, v.H)
 	}
 	details := []string{""}
-	for _, note := range i.Caveats() {
+	for _, note := range impact.Caveats() {
 		details = append(details, component.Paragraph(v.t, style.Dim, "  ", note, v.W-6)...)
 	}
-	if len(i.Clients) == 0 {
+	if len(impact.Clients) == 0 {
 		return box.Render(v.t, details, v.W, v.H)
 	}
-	cursor = min(cursor, len(i.Clients)-1)
-	for _, fact := range explainClient(i.Clients[cursor], v.r) {
-		details = append(details, component.WrapHanging("  "+v.t.Paint(style.Dim, component.Pad(fact[0], 13)), component.Cut(fact[1], 2*v.W, v.t.Glyphs.Ellipsis), v.W-4)...)
+
+	cursor = min(cursor, len(impact.Clients)-1)
+	for _, fact := range explainClient(impact.Clients[cursor], v.r) {
+		label := "  " + v.t.Paint(style.Dim, component.Pad(fact[0], 13))
+		text := component.Cut(fact[1], 2*v.W, v.t.Glyphs.Ellipsis)
+		details = append(details, component.WrapHanging(label, text, v.W-4)...)
 	}
-	rows := min(len(i.Clients)+1, max(v.H/3, v.H-2-len(details)))
-	return box.Render(v.t, append(v.clientTable(cursor, v.W-2, rows), details...), v.W, v.H)
+	available := max(v.H/3, v.H-2-len(details))
+	table := v.clientTable(cursor, v.W-2, min(len(impact.Clients)+1, available))
+	return box.Render(v.t, append(table, details...), v.W, v.H)
 }
 
 // explainClient returns the labels and texts that describe one client's results.
 func explainClient(c failover.ClientImpact, r failover.Run) (facts [][2]string) {
 	add := func(label, text string) {
-		if text != "" {
-			facts = append(facts, [2]string{label, text})
-		}
+		facts = append(facts, [2]string{label, text})
 	}
 	add("connection", strings.TrimSpace(c.Name+" "+c.Protocol)+" from "+c.Address)
 	switch {
@@ -128,14 +131,18 @@ func explainClient(c failover.ClientImpact, r failover.Run) (facts [][2]string) 
 	default:
 		add("match", "Certain: recognized by its client ID or connection ID.")
 	}
-	add("resent", map[failover.Accuracy]string{
-		failover.AtLeast: "The broker sees only the resends that it had already stored. It discards those copies.",
-		failover.Unknown: "The broker cannot count resends without a deduplication ID.",
-	}[c.Resent.Accuracy])
-	add("redelivered", map[failover.Accuracy]string{
-		failover.Exact:  "The client received no message from before the failover.",
-		failover.AtMost: "The client received this many messages from before the failover. The old leader may have delivered them too.",
-	}[c.Redelivered.Accuracy])
+	switch c.Resent.Accuracy {
+	case failover.AtLeast:
+		add("resent", "The broker sees only the resends that it had already stored. It discards those copies.")
+	case failover.Unknown:
+		add("resent", "The broker cannot count resends without a deduplication ID.")
+	}
+	switch c.Redelivered.Accuracy {
+	case failover.Exact:
+		add("redelivered", "The client received no message from before the failover.")
+	case failover.AtMost:
+		add("redelivered", "The client received this many messages from before the failover. The old leader may have delivered them too.")
+	}
 	for _, risk := range adminapi.DescribeRisks(c.Protocol, c.Risks) {
 		add("risk", risk.Code+": "+risk.Remedy)
 	}

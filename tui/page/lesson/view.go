@@ -35,13 +35,16 @@ func (p *Page) render(f page.Frame) []string {
 // renderDiagram draws the cluster in the rows that the step's text leaves free. The text is w cells
 // wide. The diagram takes at most half of the screen, and is omitted if not even its smallest form fits.
 func (v view) renderDiagram(w int) []string {
-	text := slices.DeleteFunc(v.stepLines(component.Box{Pad: true}.Inner(w), 0), func(line string) bool { return line == "" })
-	free := min(v.H, v.H+v.DialogRows-len(text)-2)
-	h := diagram.Height(len(v.s.Nodes), min(free, (v.H+v.DialogRows)/2))
+	inner := component.Box{Pad: true}.Inner(w)
+	text := slices.DeleteFunc(v.stepLines(inner, 0), func(line string) bool { return line == "" })
+	full := v.H + v.DialogRows
+	free := min(v.H, full-len(text)-2)
+	h := diagram.Height(len(v.s.Nodes), min(free, full/2))
 	if h > free {
 		return nil
 	}
-	return append(diagram.Render(v.Frame, h, diagram.Focus{}), diagram.CatchUpRows(v.Frame, min(2, free-h))...)
+	lines := diagram.Render(v.Frame, h, diagram.Focus{})
+	return append(lines, diagram.CatchUpRows(v.Frame, min(2, free-h))...)
 }
 
 // renderSide draws the panes beside the step in h rows, as far as they fit.
@@ -89,9 +92,12 @@ func (v view) renderMessageCounts(w, h int) []string {
 	if l.Lost > 0 {
 		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
 	}
+	sent := component.Grouped(l.Sent)
+	confirmed := component.Grouped(l.Receipted)
+	received := component.Grouped(l.Received)
 	lines := []string{
-		fmt.Sprintf(" sent %s   confirmed %s   received %s", component.Grouped(l.Sent), component.Grouped(l.Receipted), component.Grouped(l.Received)),
-		" lost " + lost + fmt.Sprintf("   duplicates %d   in doubt %d", l.Duplicates, l.InDoubt),
+		fmt.Sprintf(" sent %s   confirmed %s   received %s", sent, confirmed, received),
+		fmt.Sprintf(" lost %s   duplicates %d   in doubt %d", lost, l.Duplicates, l.InDoubt),
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "message counts")}.Render(v.t, lines, w, h)
 }
@@ -111,17 +117,21 @@ func (v view) renderStepList(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "steps")}.Render(v.t, lines, w, h)
 }
 
+// renderEvents draws the newest events since the lesson began.
 func (v view) renderEvents(w, h int) []string {
+	rows := h - 2
 	var lines []string
-	for _, e := range v.s.Events[max(0, len(v.s.Events)-(h-2)):] {
+	for _, e := range v.s.Events[max(0, len(v.s.Events)-rows):] {
 		if e.At.Before(v.l.Begun) {
 			continue
 		}
-		prefix := " " + v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, 4) + " "
+		at := v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))
+		prefix := " " + at + " " + component.Pad(e.Node, 4) + " "
 		lines = append(lines, component.WrapHanging(prefix, e.Text, w-2)...)
 	}
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, " none since the lesson began")}
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "events")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
+	box := component.Box{Title: v.t.Paint(style.Strong, "events")}
+	return box.Render(v.t, lines[max(0, len(lines)-rows):], w, h)
 }

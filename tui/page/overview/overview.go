@@ -40,23 +40,36 @@ var Screen = page.Screen{
 }
 
 var explanations = []dialog.Explanation{
-	paneNode: {Title: "diagram",
+	paneNode: {
+		Title: "diagram",
 		Text: "The clients use the leader, which replicates its log to the followers. " +
 			"Each row shows the log of one node: a line for the history that all nodes share, and cells for the latest writes. " +
 			"A filled cell is on disk, and a hollow one only in memory. A dot is missing, and x is divergent. " +
 			"A check mark means that the writes above it are confirmed. " +
 			"A cell stands for one or more writes. A difference between two logs takes at least one cell.",
-		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"}},
-	paneTree: {Title: "zookeeper",
-		Text:  "This pane shows the election state that the nodes store in ZooKeeper. A node votes by sealing the new epoch and publishing the end of its log. Messages do not pass through ZooKeeper, so the leader keeps serving if ZooKeeper is down.",
-		Terms: []string{"epoch", "sealed", "elected", "suspected", "quorum", "session"}},
-	paneProblems: {Title: "problems",
-		Text:  "This pane lists the conditions that need attention, most important first. It needs no configuration, and baton status shows the same list. Press enter to open the cause of a problem and to see the next action. Press y to copy the command for that action.",
-		Terms: []string{"quorum", "in sync", "unacked", "dead letter"}},
+		Terms: []string{"leader", "follower", "commit", "lag", "epoch", "in sync"},
+	},
+	paneTree: {
+		Title: "zookeeper",
+		Text: "This pane shows the election state that the nodes store in ZooKeeper. " +
+			"A node votes by sealing the new epoch and publishing the end of its log. " +
+			"Messages do not pass through ZooKeeper, so the leader keeps serving if ZooKeeper is down.",
+		Terms: []string{"epoch", "sealed", "elected", "suspected", "quorum", "session"},
+	},
+	paneProblems: {
+		Title: "problems",
+		Text: "This pane lists the conditions that need attention, most important first. " +
+			"It needs no configuration, and baton status shows the same list. " +
+			"Press enter to open the cause of a problem and to see the next action. " +
+			"Press y to copy the command for that action.",
+		Terms: []string{"quorum", "in sync", "unacked", "dead letter"},
+	},
 	paneQueues: queuelist.Explanation,
-	paneEvents: {Title: "events",
+	paneEvents: {
+		Title: "events",
 		Text:  "This pane lists the state changes of the nodes and your own actions, oldest first.",
-		Terms: []string{"suspected", "sealed", "elected", "promoted"}},
+		Terms: []string{"suspected", "sealed", "elected", "promoted"},
+	},
 }
 
 // Page is the model of the overview.
@@ -82,35 +95,46 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
-	p.replayed = p.replayed || len(p.ctx.Replay) > 0
+	if len(p.ctx.Replay) > 0 {
+		p.replayed = true
+	}
 	switch msg := msg.(type) {
 	case page.SnapshotMsg:
-		// Focus the first leader, because it is the usual target of actions.
-		s := p.ctx.Live
-		if at := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }); at >= 0 && !p.focusSet {
-			p.node, p.focusSet = at, true
-		}
-		// On an attached cluster, the problem list has the focus by default.
-		if !p.userFocused && !s.Launched && len(s.Problems) > 0 {
-			p.focusedPane = paneProblems
-		}
+		p.setDefaultFocus(p.ctx.Live)
 	case page.OpenMsg:
 		return p, p.openLink(page.Link(msg))
 	case page.MoveMsg:
 		p.moveFocus(msg, p.ctx.Frame)
 	case page.ClickMsg:
-		p.focusSet, p.userFocused = true, true
+		p.focusSet = true
+		p.userFocused = true
 		before := p.State().Link
-		if p.focusAt(msg.X, msg.Y, p.ctx.Frame) && msg.Repeat && before == p.State().Link {
+		hit := p.focusAt(msg.X, msg.Y, p.ctx.Frame)
+		if hit && msg.Repeat && before == p.State().Link {
 			return p, p.ctx.Open(before)
 		}
 	case page.FindMsg:
-		p.focusedPane, p.userFocused = paneQueues, true
+		p.focusedPane = paneQueues
+		p.userFocused = true
 		return p, p.queues.Update(p.ctx, msg)
 	default:
 		return p, p.queues.Update(p.ctx, msg)
 	}
 	return p, nil
+}
+
+// setDefaultFocus chooses the focus until the user has done so.
+func (p *Page) setDefaultFocus(s *data.Snapshot) {
+	// Focus the first leader, because it is the usual target of actions.
+	leader := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader })
+	if leader >= 0 && !p.focusSet {
+		p.node = leader
+		p.focusSet = true
+	}
+	// On an attached cluster, the problem list has the focus by default.
+	if !p.userFocused && !s.Launched && len(s.Problems) > 0 {
+		p.focusedPane = paneProblems
+	}
 }
 
 // openLink focuses the pane that a noun names.
@@ -125,7 +149,8 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 	default:
 		p.focusedPane = paneNode
 		if i := slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == l.Item }); i >= 0 {
-			p.node, p.focusSet = i, true
+			p.node = i
+			p.focusSet = true
 		} else if l.Item != "" {
 			return p.ctx.Status.Info("there is no node " + l.Item)
 		}
@@ -164,7 +189,8 @@ func (p *Page) State() page.State {
 		s.Link = page.NodeLink(s.Node)
 		s.Selection = func() (string, string) { return "the node ID", s.Node }
 	case paneQueues:
-		s.Link, s.Selection = p.queues.Link(p.ctx), p.queues.Selection(p.ctx.Snap)
+		s.Link = p.queues.Link(p.ctx)
+		s.Selection = p.queues.Selection(p.ctx.Snap)
 	case paneTree:
 		s.Link = page.Link{Screen: "election", Label: "election"}
 	case paneEvents:
@@ -198,7 +224,9 @@ func tabStops(f page.Frame) (out []tabStop) {
 }
 
 func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
-	p.focusSet, p.userFocused, p.focusedPane = true, true, p.currentPane(f)
+	p.focusedPane = p.currentPane(f)
+	p.focusSet = true
+	p.userFocused = true
 	switch move {
 	case page.NextPane:
 		p.nextPane(f, 1)
@@ -209,17 +237,23 @@ func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 	case page.Right:
 		p.cycleNode(f.Snap, 1)
 	default:
-		if p.focusedPane == paneEvents {
-			p.moveEvents(move, f)
-			return
+		p.moveInPane(move, f)
+	}
+}
+
+// moveInPane moves the cursor of the focused pane. Moving down from the last problem enters the queues.
+func (p *Page) moveInPane(move page.MoveMsg, f page.Frame) {
+	switch {
+	case p.focusedPane == paneEvents:
+		p.moveEvents(move, f)
+	case p.focusedPane == paneProblems:
+		moved := p.problems.moveCursor(move, f.Snap.Problems)
+		if !moved && move == page.Down {
+			p.moveInQueues(move, f)
 		}
-		if p.focusedPane == paneProblems && (p.problems.moveCursor(move, f.Snap.Problems) || move != page.Down) {
-			return
-		}
-		if p.focusedPane == paneNode && (move == page.Up || move == page.Down) {
-			p.moveNode(move, f.Snap)
-			return
-		}
+	case p.focusedPane == paneNode && (move == page.Up || move == page.Down):
+		p.moveNode(move, f.Snap)
+	default:
 		p.moveInQueues(move, f)
 	}
 }
@@ -281,7 +315,8 @@ func (p *Page) focusAt(x, y int, f page.Frame) bool {
 	case l.diagram.contains(y):
 		hit := diagram.FocusAt(f, l.diagram.h, x, y)
 		if i := slices.IndexFunc(f.Snap.Nodes, func(n data.Node) bool { return n.ID == hit.Node }); i >= 0 {
-			p.focusedPane, p.node = paneNode, i
+			p.focusedPane = paneNode
+			p.node = i
 		} else if hit.ZooKeeper {
 			p.focusedPane = paneTree
 		}

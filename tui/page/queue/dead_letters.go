@@ -33,9 +33,12 @@ const (
 	shownCauseMax = 16 << 10
 )
 
-var groupsExplanation = dialog.Explanation{Title: "dead letters",
-	Text:  "This screen counts all messages of the queue by origin and reason. Reasons that differ only in numbers or IDs form one group, and # replaces the parts that differ.",
-	Terms: []string{"dead letter", "redelivered"}}
+var groupsExplanation = dialog.Explanation{
+	Title: "dead letters",
+	Text: "This screen counts all messages of the queue by origin and reason. " +
+		"Reasons that differ only in numbers or IDs form one group, and # replaces the parts that differ.",
+	Terms: []string{"dead letter", "redelivered"},
+}
 
 // triage is the state of the dead-letter groups of the open queue.
 type triage struct {
@@ -145,18 +148,26 @@ func (p *Page) browseGroup(g *deadletter.Group) tea.Cmd {
 	return p.loadPage([]string{""})
 }
 
+// selectedGroup returns the open group, or else the group under the cursor, or nil.
 func (p *Page) selectedGroup() *deadletter.Group {
-	if p.group != nil || len(p.groups) == 0 || p.groupCursor.At == page.NoRow {
+	if p.group != nil {
 		return p.group
+	}
+	if len(p.groups) == 0 || p.groupCursor.At == page.NoRow {
+		return nil
 	}
 	return p.groups[max(0, min(p.groupCursor.At, len(p.groups)-1))]
 }
 
+// selectWantedGroup moves the cursor to the first group that has the wanted ID or origin.
 func (p *Page) selectWantedGroup() {
-	if i := slices.IndexFunc(p.groups, func(g *deadletter.Group) bool {
-		return g.ID == p.wanted.Group || p.wanted.Origin != "" && g.Origin == p.wanted.Origin
-	}); i >= 0 {
-		p.groupCursor.At, p.wanted = i, deadletter.Filter{}
+	for i, g := range p.groups {
+		sameOrigin := p.wanted.Origin != "" && g.Origin == p.wanted.Origin
+		if g.ID == p.wanted.Group || sameOrigin {
+			p.groupCursor.At = i
+			p.wanted = deadletter.Filter{}
+			return
+		}
 	}
 }
 
@@ -193,15 +204,19 @@ func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 	p.countedAt = p.ctx.Live.At
 	p.countErr = ""
 	if err != nil {
-		p.countErr, p.counters = component.Clean(err.Error()), counters{} // the next snapshot repeats the count
+		p.countErr = component.Clean(err.Error())
+		p.counters = counters{} // the next snapshot repeats the count
 	}
+
 	p.selectWantedGroup()
 	p.wanted = deadletter.Filter{}
 	p.groupCursor.At = max(0, min(p.groupCursor.At, len(groups)-1))
-	if p.linkedOrigin != "" && len(groups) > 0 && groups[p.groupCursor.At].Origin != p.linkedOrigin {
-		p.groupCursor.At = slices.IndexFunc(groups, func(g *deadletter.Group) bool {
-			return g.Origin == p.linkedOrigin
-		})
+	if p.linkedOrigin == "" || len(groups) == 0 {
+		return
+	}
+	isLinked := func(g *deadletter.Group) bool { return g.Origin == p.linkedOrigin }
+	if !isLinked(groups[p.groupCursor.At]) {
+		p.groupCursor.At = slices.IndexFunc(groups, isLinked)
 	}
 }
 
@@ -250,6 +265,7 @@ func (v view) renderGroups(w, h int) []string {
 		return box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h)
 	}
 	box.Right = t.Paint(style.Dim, textfmt.Count(len(v.groups), "group")+" at "+v.countedAt.Format(time.TimeOnly))
+
 	g := v.selectedGroup()
 	details := []string{"", t.Paint(style.Dim, "no group is selected")}
 	if g != nil {
@@ -258,7 +274,9 @@ func (v view) renderGroups(w, h int) []string {
 		heading += t.Paint(style.Dim, "   last ") + v.dateTime(g.Last)
 		details = append([]string{"", heading}, v.failureLines(g.Letter, g.Cause, w-2)...)
 	}
-	rows := min(len(v.groups)+1, max(2, (h-2)/2, h-2-len(details)))
+
+	available := max(2, (h-2)/2, h-2-len(details))
+	rows := min(len(v.groups)+1, available)
 	first := component.Scroll(v.groupCursor.At, rows-1, len(v.groups))
 	tb := component.Table{
 		Cursor: v.groupCursor.At - first,

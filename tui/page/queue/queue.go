@@ -35,9 +35,12 @@ var Screen = page.Screen{
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx, list: queuelist.New()} },
 }
 
-var explanation = dialog.Explanation{Title: "queue",
-	Text:  "This screen lists the messages of one queue in delivery order. Browsing does not consume them. A message stays in the queue until a consumer acknowledges it.",
-	Terms: []string{"unacked", "redelivered", "dead letter", "position"}}
+var explanation = dialog.Explanation{
+	Title: "queue",
+	Text: "This screen lists the messages of one queue in delivery order. Browsing does not consume them. " +
+		"A message stays in the queue until a consumer acknowledges it.",
+	Terms: []string{"unacked", "redelivered", "dead letter", "position"},
+}
 
 const (
 	// requestTimeout is the timeout for each request to the leader.
@@ -115,10 +118,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.MoveMsg:
 		p.moveCursor(msg)
 	case page.ClickMsg:
-		before := p.list.Link(p.ctx)
-		if p.name == "" && p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H) && msg.Repeat && before == p.list.Link(p.ctx) {
-			return p, p.ctx.Open(before)
-		}
+		return p, p.handleClick(msg)
 	case page.SnapshotMsg:
 		return p, p.reloadIfStale()
 	case browseMsg:
@@ -129,6 +129,19 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		return p, p.list.Update(p.ctx, msg)
 	}
 	return p, nil
+}
+
+// handleClick selects a row of the queue list. A repeated click on the selected row opens the queue.
+func (p *Page) handleClick(msg page.ClickMsg) tea.Cmd {
+	if p.name != "" {
+		return nil
+	}
+	before := p.list.Link(p.ctx)
+	hit := p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H)
+	if hit && msg.Repeat && before == p.list.Link(p.ctx) {
+		return p.ctx.Open(before)
+	}
+	return nil
 }
 
 // openLink shows the view or the queue that a link names. If the console cannot browse messages, it
@@ -154,7 +167,8 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 		p.list.Select(l.Item)
 		p.browser = browser{name: l.Item, pageStarts: []string{""}}
 		if l.Group != "" {
-			p.showGroups, p.wanted.Origin = true, escape.ParseName(strings.TrimPrefix(l.Group, "/queue/"))
+			p.showGroups = true
+			p.wanted.Origin = escape.ParseName(strings.TrimPrefix(l.Group, "/queue/"))
 			p.linkedOrigin = p.wanted.Origin
 			return p.countGroups()
 		}
@@ -312,7 +326,10 @@ func (p *Page) messageKeys() keymap.Map {
 // row shows the queue list instead of running the action.
 func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding {
 	b, _ := keys.Find(key)
-	b.Scope, b.Label, b.Help, b.Detail = keymap.Menu, label, help, b.Help
+	b.Scope = keymap.Menu
+	b.Label = label
+	b.Detail = b.Help
+	b.Help = help
 	if p.showGroups && key == "M" {
 		b.Run = p.confirmRetry
 	}
@@ -356,7 +373,8 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 // loadMessages requests the current page of the open queue. If byUser is true, the title shows that a
 // request is pending.
 func (p *Page) loadMessages(byUser bool) tea.Cmd {
-	p.loading, p.waiting = true, byUser
+	p.loading = true
+	p.waiting = byUser
 	if q := p.ctx.Live.QueueByName(p.name); q != nil {
 		p.counters = countersOf(q)
 	}
@@ -394,14 +412,22 @@ func (p *Page) reloadIfStale() tea.Cmd {
 	if p.visibleQueue() == "" || p.ctx.Snap != live {
 		return nil
 	}
-	switch q := live.QueueByName(p.name); {
-	case q == nil || p.counters == countersOf(q):
-	case (p.showGroups || p.group != nil) && q.Depth > autoCountMax:
-	case p.showGroups:
+	q := live.QueueByName(p.name)
+	if q == nil || p.counters == countersOf(q) {
+		return nil
+	}
+	scansQueue := p.showGroups || p.group != nil
+	if scansQueue && q.Depth > autoCountMax {
+		return nil
+	}
+
+	if p.showGroups {
 		if !p.countedAt.IsZero() && live.At.Sub(p.countedAt) >= refreshInterval {
 			return p.countGroups()
 		}
-	case !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval:
+		return nil
+	}
+	if !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval {
 		return p.loadMessages(false)
 	}
 	return nil
@@ -423,11 +449,14 @@ func (p *Page) applyResult(msg browseMsg) {
 		return
 	}
 	selected, _ := p.selectedMessage()
-	p.result, p.letters = msg.result, nil
+	p.result = msg.result
+	p.letters = nil
 	for i := range p.result.Messages {
 		m := &p.result.Messages[i]
 		p.letters = append(p.letters, deadletter.Describe(m))
-		m.Ref, m.ID, m.Headers = escape.Text(m.Ref), escape.Text(m.ID), slices.Clone(m.Headers)
+		m.Ref = escape.Text(m.Ref)
+		m.ID = escape.Text(m.ID)
+		m.Headers = slices.Clone(m.Headers)
 		for j, h := range m.Headers {
 			m.Headers[j] = adminapi.Header{Name: escape.Text(h.Name), Value: escape.Text(h.Value)}
 		}
@@ -454,7 +483,8 @@ func (p *Page) previousPage() tea.Cmd {
 
 // loadPage replaces the stack of pagination cursors and loads the page for the last cursor.
 func (p *Page) loadPage(starts []string) tea.Cmd {
-	p.pageStarts, p.cursor = starts, page.Cursor{}
+	p.pageStarts = starts
+	p.cursor = page.Cursor{}
 	return p.loadMessages(true)
 }
 

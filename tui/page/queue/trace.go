@@ -14,7 +14,8 @@ import (
 
 // traceMessage sends a probe message and then shows its path through the cluster.
 func (p *Page) traceMessage() tea.Cmd {
-	return tea.Batch(p.ctx.Status.Info("tracing a test message"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+	waiting := p.ctx.Status.Info("tracing a test message" + p.ctx.Theme.Glyphs.Ellipsis)
+	request := p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		t, err := q.Trace(ctx)
 		return func() tea.Cmd {
 			if err != nil {
@@ -23,7 +24,8 @@ func (p *Page) traceMessage() tea.Cmd {
 			p.ctx.Status.Clear()
 			return p.ctx.OpenDialog(&traceDialog{t})
 		}
-	}))
+	})
+	return tea.Batch(waiting, request)
 }
 
 // traceDialog shows the steps of a traced message. Any key closes it.
@@ -38,10 +40,13 @@ func (d *traceDialog) HandleKey(s *dialog.Stack, _ tea.KeyMsg) tea.Cmd {
 // View implements [dialog.Dialog].
 func (d *traceDialog) View(a dialog.Area) []string {
 	t := a.Theme
-	lines := []string{d.ID + t.Paint(style.Dim, "   log position "+component.Grouped(d.Position)), ""}
+	heading := d.ID + t.Paint(style.Dim, "   log position "+component.Grouped(d.Position))
+	lines := []string{heading, ""}
 	for _, s := range d.Steps {
-		node := t.Paint(style.Strong, s.Node)
-		lines = append(lines, t.Paint(style.Accent, component.PadLeft(s.FormatTime(), 12))+"  "+component.Pad(node, 5)+" "+s.What)
+		at := t.Paint(style.Accent, component.PadLeft(s.FormatTime(), 12))
+		node := component.Pad(t.Paint(style.Strong, s.Node), 5)
+		lines = append(lines, at+"  "+node+" "+s.What)
 	}
-	return a.Render(a.Box("message trace", "times use each node's clock; press any key to close"), lines)
+	box := a.Box("message trace", "times use each node's clock; press any key to close")
+	return a.Render(box, lines)
 }

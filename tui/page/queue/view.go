@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/deadletter"
@@ -47,10 +48,12 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	if f.W >= 110 && !p.hasDeadLetters() { // reasons need the full width
 		right := f.W * 2 / 5
-		return append(head, component.JoinHorizontal([]int{f.W - right, right}, v.renderMessageList(f.W-right, rest), v.renderMessage(right, rest))...)
+		left := f.W - right
+		panes := component.JoinHorizontal([]int{left, right}, v.renderMessageList(left, rest), v.renderMessage(right, rest))
+		return append(head, panes...)
 	}
 	list := max(4, rest/2)
-	return append(append(head, v.renderMessageList(f.W, list)...), v.renderMessage(f.W, rest-list)...)
+	return slices.Concat(head, v.renderMessageList(f.W, list), v.renderMessage(f.W, rest-list))
 }
 
 type view struct {
@@ -62,7 +65,6 @@ type view struct {
 
 // renderStats draws the statistics of the open queue in at most h rows.
 func (v view) renderStats(w, h int) []string {
-	q := v.s.QueueByName(v.name)
 	age := page.QueuesAgeNote(v.Frame)
 	titleWidth := max(8, w-8)
 	if age != "" {
@@ -70,24 +72,31 @@ func (v view) renderStats(w, h int) []string {
 	}
 	box := component.Box{
 		Title: v.t.Paint(style.Strong, component.CutMiddle(v.name, titleWidth, v.t.Glyphs.Ellipsis)),
+		Right: age,
 		Pad:   true,
 	}
-	box.Right = age
-	if q != nil {
-		oldest := page.OldestText(q.Depth, q.OutRate, q.OldestMS)
-		trend := v.t.Paint(style.Dim, component.Spark(v.t, q.Trend, min(30, max(0, w-70))))
-		lines := []string{
-			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), trend,
-				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
-			fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Unacked) + v.pausedText(q) + v.scheduledText(),
-			fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
-		}
-		if comparison := v.selectorLines(w - 4); comparison != nil {
-			lines = append(lines[:2], comparison...)
-		}
-		return box.Render(v.t, lines, w, min(len(lines)+2, h))
+	q := v.s.QueueByName(v.name)
+	if q == nil {
+		return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, min(5, h))
 	}
-	return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, min(5, h))
+
+	trendWidth := min(30, max(0, w-70))
+	backlog := fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s",
+		component.Grouped(q.Depth),
+		v.t.Paint(style.Dim, component.Spark(v.t, q.Trend, trendWidth)),
+		component.Short(q.InRate),
+		component.Short(q.OutRate),
+		page.OldestText(q.Depth, q.OutRate, q.OldestMS),
+		component.Bytes(float64(q.Bytes)))
+	consumers := fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Unacked)
+	lines := []string{backlog, consumers + v.pausedText(q) + v.scheduledText()}
+	if selectors := v.selectorLines(w - 4); selectors != nil {
+		lines = append(lines, selectors...)
+	} else {
+		totals := fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked))
+		lines = append(lines, totals)
+	}
+	return box.Render(v.t, lines, w, min(len(lines)+2, h))
 }
 
 // maxSelectorRows limits the rows for the selectors, and the rows for the headers below them.
@@ -95,18 +104,18 @@ const maxSelectorRows = 3
 
 // selectorLines shows the consumers' selectors above the headers of the first listed message. It
 // returns nil unless the selectors may prevent delivery.
-func (v view) selectorLines(w int) (lines []string) {
+func (v view) selectorLines(w int) []string {
 	if len(v.selectors) == 0 || len(v.result.Messages) == 0 {
 		return nil
 	}
-	for _, row := range [][2]string{
-		{"selector      ", strings.Join(v.selectors, "; ")},
-		{"first message ", v.result.Messages[0].DescribeHeaders(v.selectors)},
-	} {
-		wrapped := component.WrapHanging(v.t.Paint(style.Warn, row[0]), component.Clean(component.Prefix(row[1], previewBytes)), w)
-		lines = append(lines, wrapped[:min(len(wrapped), maxSelectorRows)]...)
+	wrap := func(label, text string) []string {
+		text = component.Clean(component.Prefix(text, previewBytes))
+		lines := component.WrapHanging(v.t.Paint(style.Warn, label), text, w)
+		return lines[:min(len(lines), maxSelectorRows)]
 	}
-	return lines
+	selectors := wrap("selector      ", strings.Join(v.selectors, "; "))
+	headers := wrap("first message ", v.result.Messages[0].DescribeHeaders(v.selectors))
+	return slices.Concat(selectors, headers)
 }
 
 // pausedText returns a notice if deliveries from the queue are paused.
@@ -132,7 +141,27 @@ func (v view) scheduledText() string {
 		count, component.FormatTime(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
 }
 
+// renderMessageList draws the pane with the current page of messages.
 func (v view) renderMessageList(w, h int) []string {
+	keys := "n next  b back  C clients" + v.ctx.IfWritable("  Z pause  M move  D delete  P purge")
+	box := component.Box{
+		Title:  v.messageListTitle(),
+		Focus:  true,
+		Footer: v.t.Paint(style.Dim, keys),
+	}
+	if v.err != "" {
+		text := textfmt.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)
+		return box.Render(v.t, append([]string{""}, text...), w, h)
+	}
+	if len(v.result.Messages) == 0 && !v.waiting {
+		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  "+v.noMessagesText())}, w, h)
+	}
+	tb := v.messageTable(w)
+	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+}
+
+// messageListTitle names the active filters and the page.
+func (v view) messageListTitle() string {
 	title := v.t.Paint(style.Strong, "messages")
 	if v.group != nil {
 		title += v.t.Paint(style.Accent, " of group "+v.group.ID)
@@ -141,69 +170,78 @@ func (v view) renderMessageList(w, h int) []string {
 		title += v.t.Paint(style.Accent, "  search "+v.search)
 	}
 	if v.waiting {
-		title += v.t.Paint(style.Dim, "  loading"+v.t.Glyphs.Ellipsis)
-	} else {
-		title += v.t.Paint(style.Dim, fmt.Sprintf("  page %d at %s; messages are not consumed",
-			len(v.pageStarts), v.loadedAt.Format("15:04:05")))
+		return title + v.t.Paint(style.Dim, "  loading"+v.t.Glyphs.Ellipsis)
 	}
-	box := component.Box{
-		Title:  title,
-		Focus:  true,
-		Footer: v.t.Paint(style.Dim, "n next  b back  C clients"+v.ctx.IfWritable("  Z pause  M move  D delete  P purge")),
-	}
+	position := fmt.Sprintf("  page %d at %s; messages are not consumed", len(v.pageStarts), v.loadedAt.Format(time.TimeOnly))
+	return title + v.t.Paint(style.Dim, position)
+}
+
+// noMessagesText says why the current page is empty.
+func (v view) noMessagesText() string {
 	switch {
-	case v.err != "":
-		return box.Render(v.t, append([]string{""}, textfmt.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
-	case len(v.result.Messages) == 0 && v.result.Next != "" && !v.waiting:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matches on this page; press n to search the next page")}, w, h)
-	case len(v.result.Messages) == 0 && (v.search != "" || v.group != nil) && !v.waiting:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no matching messages")}, w, h)
-	case len(v.result.Messages) == 0 && !v.waiting:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  the queue is empty")}, w, h)
+	case v.result.Next != "":
+		return "no matches on this page; press n to search the next page"
+	case v.search != "" || v.group != nil:
+		return "no matching messages"
 	}
+	return "the queue is empty"
+}
+
+// messageTable returns the table of the current page for a pane of w cells. For dead letters, the origin
+// and the reason replace the size and the state.
+func (v view) messageTable(w int) component.Table {
 	tb := component.Table{
 		Columns: []component.Column{
 			{Title: "SEQUENCE", Width: 10, Right: true},
 			{Title: "SENT", Width: 12},
-			{Title: "BYTES", Width: 5, Right: true},
-			{Title: "STATE", Width: 13},
-			{Title: "BODY"},
 		},
 		Cursor: v.cursor.At,
 		Focus:  true,
 	}
-	dead := v.hasDeadLetters()
-	if dead {
-		tb.Columns = []component.Column{tb.Columns[0], tb.Columns[1], {Title: "ORIGIN", Width: max(12, w/8)}, {Title: "REASON"}}
+	deadLetters := v.hasDeadLetters()
+	originWidth := max(12, w/8)
+	if deadLetters {
+		tb.Columns = append(tb.Columns,
+			component.Column{Title: "ORIGIN", Width: originWidth},
+			component.Column{Title: "REASON"})
 		if w >= 110 {
 			tb.Columns = append(tb.Columns, component.Column{Title: "BODY", Width: w / 4})
 		}
+	} else {
+		tb.Columns = append(tb.Columns,
+			component.Column{Title: "BYTES", Width: 5, Right: true},
+			component.Column{Title: "STATE", Width: 13},
+			component.Column{Title: "BODY"})
 	}
+
 	for i := range v.result.Messages {
 		m := &v.result.Messages[i]
-		state := "ready"
-		switch {
-		case m.Unacked:
-			state = "unacked"
-		case m.Redeliveries > 0:
-			state = fmt.Sprint("redelivered ", m.Redeliveries)
-		}
-		number := component.Grouped(m.Sequence)
+		sequence := component.Grouped(m.Sequence)
 		if v.marked[m.Ref] {
-			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
+			sequence = v.t.Paint(style.Accent, v.t.Glyphs.OK+sequence)
 		}
-		tb.Rows = append(tb.Rows, []string{
-			number,
-			m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000"),
-			component.Short(float64(m.BodySize)),
-			state,
-			previewBody(m),
-		})
-		if dead {
-			tb.Rows[i][2], tb.Rows[i][3] = v.originCell(v.letters[i], tb.Columns[2].Width), component.Clean(v.letters[i].Reason)
+		sent := m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000")
+		if deadLetters {
+			origin := v.originCell(v.letters[i], originWidth)
+			reason := component.Clean(v.letters[i].Reason)
+			tb.Rows = append(tb.Rows, []string{sequence, sent, origin, reason, previewBody(m)})
+		} else {
+			size := component.Short(float64(m.BodySize))
+			tb.Rows = append(tb.Rows, []string{sequence, sent, size, deliveryState(m), previewBody(m)})
 		}
 	}
-	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return tb
+}
+
+// deliveryState returns the text of a message's STATE column.
+func deliveryState(m *adminapi.Message) string {
+	switch {
+	case m.Unacked:
+		return "unacked"
+	case m.Redeliveries > 0:
+		return fmt.Sprint("redelivered ", m.Redeliveries)
+	}
+	return "ready"
 }
 
 // previewBytes is the length of the start of a body that the message list shows.
@@ -228,12 +266,14 @@ func (v view) renderMessage(w, h int) []string {
 		return box.Render(v.t, nil, w, max(0, h))
 	}
 	box.Title = v.t.Paint(style.Strong, "message ") + component.Cut(m.ID, w-24, v.t.Glyphs.Ellipsis)
+
 	var lines []string
 	letter := v.letters[max(0, min(v.cursor.At, len(v.letters)-1))]
 	if letter.Kind != deadletter.Unknown {
 		lines = v.failureLines(letter, m.Header(deadletter.HeaderCause), box.Inner(w))
 	}
 	lines = append(lines, v.replicationLines(m)...)
+
 	facts := fmt.Sprintf("priority %d", m.Priority)
 	if !m.Persistent {
 		facts += "   non-persistent"
@@ -248,6 +288,7 @@ func (v view) renderMessage(w, h int) []string {
 		facts += fmt.Sprintf("   redelivered %d", m.Redeliveries)
 	}
 	lines = append(lines, facts)
+
 	for _, hd := range m.Headers {
 		if letter.Kind != deadletter.Unknown && slices.Contains(failureHeaders, hd.Name) {
 			continue // failureLines shows these headers
@@ -257,6 +298,7 @@ func (v view) renderMessage(w, h int) []string {
 		}
 		lines = append(lines, v.t.Paint(style.Dim, hd.Name+": ")+hd.Value)
 	}
+
 	lines = append(lines, "")
 	lines = append(lines, v.bodyLines(m, box.Inner(w))...)
 	if m.Truncated {
@@ -299,17 +341,19 @@ func formatBody(m adminapi.Message, form int) ([]byte, int) {
 	if m.Text != "" {
 		raw = []byte(m.Text)
 	}
-	var pretty bytes.Buffer
-	if form == formatAuto {
-		form = formatText
-		switch {
-		case nestingDepth(raw) <= maxIndentDepth && json.Valid(raw) && json.Indent(&pretty, raw, "", "  ") == nil:
-			raw = pretty.Bytes()
-		case m.Text == "" && len(m.Body) > 0:
-			form = formatHex
+	if form != formatAuto {
+		return raw, form
+	}
+	if nestingDepth(raw) <= maxIndentDepth && json.Valid(raw) {
+		var indented bytes.Buffer
+		if err := json.Indent(&indented, raw, "", "  "); err == nil {
+			return indented.Bytes(), formatText
 		}
 	}
-	return raw, form
+	if m.Text == "" && len(m.Body) > 0 {
+		return raw, formatHex
+	}
+	return raw, formatText
 }
 
 // maxIndentDepth is the deepest JSON that is indented. The size of indented JSON grows with the
@@ -320,16 +364,16 @@ const maxIndentDepth = 20
 func nestingDepth(text []byte) (deepest int) {
 	depth, inString := 0, false
 	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
+		c := text[i]
+		switch {
 		case c == '\\':
 			i++
 		case c == '"':
 			inString = !inString
-		case inString:
-		case c == '[' || c == '{':
+		case !inString && (c == '[' || c == '{'):
 			depth++
 			deepest = max(deepest, depth)
-		case c == ']' || c == '}':
+		case !inString && (c == ']' || c == '}'):
 			depth--
 		}
 	}
