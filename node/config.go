@@ -236,7 +236,7 @@ func (c Config) Validate() error {
 	if _, err := policy.Like(c.Like); err != nil {
 		bad("--like: %w", err)
 	}
-	for _, x := range []struct {
+	sizes := []struct {
 		flag  string
 		value int64
 	}{
@@ -244,7 +244,8 @@ func (c Config) Validate() error {
 		{"scrub-rate", c.ScrubRate},
 		{"store-limit", c.StoreLimit},
 		{"compact-bytes", c.CompactBytes},
-	} {
+	}
+	for _, x := range sizes {
 		if x.value < 0 {
 			bad("invalid --%s %d: the value must not be negative", x.flag, x.value)
 		}
@@ -303,8 +304,7 @@ func (cfg Config) dialedZKServers() []string {
 // CheckZKPath returns an error unless path is a valid ZooKeeper path for a cluster.
 func CheckZKPath(path string) error {
 	if !strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/") || strings.Contains(path, "//") {
-		return fmt.Errorf("invalid --zk-path %q: the path must start with / and must not end with /, "+
-			"for example /baton", path)
+		return fmt.Errorf("invalid --zk-path %q: the path must start with / and must not end with /, for example /baton", path)
 	}
 	return nil
 }

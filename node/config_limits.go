@@ -40,11 +40,23 @@ func (l Limits) Within(memory int64) Limits {
 	if memory <= 0 || memory >= referenceMemory {
 		return l
 	}
-	for _, budget := range []*int64{&l.Server.BodyMemory, &l.Server.OutputMemory, &l.Broker.TransactionMemory,
-		&l.Broker.MemoryBytes, &l.Broker.ProposalBytes, &l.Broker.WaitingBytes, &l.Broker.ConnectionBytes} {
-		*budget = max(*budget>>20*(memory>>20)/(referenceMemory>>20)<<20, budgetMin)
+	budgets := []*int64{
+		&l.Server.BodyMemory,
+		&l.Server.OutputMemory,
+		&l.Broker.TransactionMemory,
+		&l.Broker.MemoryBytes,
+		&l.Broker.ProposalBytes,
+		&l.Broker.WaitingBytes,
+		&l.Broker.ConnectionBytes,
 	}
-	l.Broker.SelectorBytes = min(l.Broker.SelectorBytes, max(memory>>25, 1)<<20) // 1/32 of the memory
+	memoryMiB := memory >> 20
+	for _, budget := range budgets {
+		budgetMiB := *budget >> 20
+		scaledMiB := budgetMiB * memoryMiB / (referenceMemory >> 20)
+		*budget = max(scaledMiB<<20, budgetMin)
+	}
+	selectorMiB := max(memoryMiB/32, 1)
+	l.Broker.SelectorBytes = min(l.Broker.SelectorBytes, selectorMiB<<20)
 	l.Broker.TransactionBytes = min(l.Broker.TransactionBytes, l.Broker.TransactionMemory)
 	return l
 }
@@ -58,9 +70,15 @@ func (l Limits) Like(mode string) Limits {
 		return d
 	}
 	// Rounding gives the same limits to nodes whose memory sizes differ slightly.
-	fit := func(budget, maximum int64) int64 { return min(max(budget&^(16<<20-1), 16<<20), maximum) }
+	fit := func(budget, maximum int64) int64 {
+		const step = 16 << 20
+		rounded := max(budget/step*step, step)
+		return min(rounded, maximum)
+	}
+	bodyBudget := min(d.Server.BodyMemory/connector.BodyCopies, d.Server.OutputMemory/connector.OutputBodies)
+
 	s, b := &l.Server, &l.Broker
-	l.Body = cmp.Or(l.Body, fit(min(d.Server.BodyMemory/connector.BodyCopies, d.Server.OutputMemory/connector.OutputBodies), broker.BodyMax))
+	l.Body = cmp.Or(l.Body, fit(bodyBudget, broker.BodyMax))
 	b.TransactionBytes = cmp.Or(b.TransactionBytes, fit(d.Broker.TransactionMemory, broker.TransactionMax))
 	b.TransactionTimeout = cmp.Or(b.TransactionTimeout, broker.NoTimeout)
 	b.Transactions = cmp.Or(b.Transactions, 10_000)
@@ -101,7 +119,7 @@ func (l Limits) validate() (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	const count, size, duration = "a number", "a size in bytes", "a duration"
 	s, b := &l.Server, &l.Broker
-	for _, x := range []struct {
+	bounds := []struct {
 		flag, unit string
 		value      int64
 		maximum    int64 // 0 means no upper bound
@@ -134,7 +152,8 @@ func (l Limits) validate() (errs []error) {
 		{"connection-memory", size, b.ConnectionBytes, 0},
 		{"waiting-memory", size, b.WaitingBytes, 0},
 		{"selector-memory", size, b.SelectorBytes, 0},
-	} {
+	}
+	for _, x := range bounds {
 		switch {
 		case x.value < 0:
 			bad("--%s must not be negative: specify %s, or 0 for the default", x.flag, x.unit)
@@ -145,7 +164,8 @@ func (l Limits) validate() (errs []error) {
 	if b.TransactionTimeout < 0 {
 		bad("--transaction-timeout must not be negative: specify a duration, or 0 for no limit")
 	}
-	l = l.withDefaults()
+
+	l = l.withDefaults() // also changes *s and *b
 	if n := l.HeartBeatGrace; n < stompserver.HeartBeatGraceMin || n > stompserver.HeartBeatGraceMax {
 		bad("--heartbeat-grace is %d, but must be from %d to %d", n, stompserver.HeartBeatGraceMin, stompserver.HeartBeatGraceMax)
 	}

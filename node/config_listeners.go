@@ -58,15 +58,19 @@ func (c Config) advertisesOutboundIP() bool {
 
 // validateListeners returns an error for each invalid address and each unknown name in --plain.
 func (c Config) validateListeners() (errs []error) {
+	names := listener.Names()
 	for _, p := range c.Plain {
-		if names := listener.Names(); !slices.Contains(names, p) {
+		if !slices.Contains(names, p) {
 			errs = append(errs, fmt.Errorf("--plain: unknown port %q (valid ports: %s)", p, strings.Join(names, ", ")))
 		}
 	}
 	for _, id := range listener.All() {
-		errs = append(errs, checkHost(id.ListenKey(), c.Listen[id]), checkHost(id.AdvertiseKey(), c.Advertise[id]))
-		if a, required := c.listenAddress(id); required || a != "" && c.allowsPlaintext(id) {
-			errs = append(errs, c.checkListen(id, a))
+		errs = append(errs, checkHost(id.ListenKey(), c.Listen[id]))
+		errs = append(errs, checkHost(id.AdvertiseKey(), c.Advertise[id]))
+		address, required := c.listenAddress(id)
+		opensPlaintext := address != "" && c.allowsPlaintext(id)
+		if required || opensPlaintext {
+			errs = append(errs, c.checkListen(id, address))
 		}
 	}
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
@@ -89,22 +93,33 @@ func (c Config) checkListen(id listener.ID, addr string) error {
 	if err != nil {
 		return fmt.Errorf("invalid %s %q: expected host:port", name, addr)
 	}
-	ip := net.ParseIP(host)
-	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
-	switch {
-	case loopback, c.TLS != "" && !c.allowsPlaintext(id): // TLS clients need a certificate or a login
+	if host == "localhost" || net.ParseIP(host).IsLoopback() {
 		return nil
-	case !c.allowsPlaintext(id):
-		return fmt.Errorf("%s %s is reachable from the network but is not encrypted; create certificates with baton cluster init and pass their directory with --tls, "+
-			"or pass --plain %s if another layer encrypts the traffic", name, addr, id)
+	}
+
+	if !c.allowsPlaintext(id) {
+		if c.TLS != "" {
+			return nil // TLS clients need a certificate or a login
+		}
+		return fmt.Errorf(
+			"%s %s is reachable from the network but is not encrypted; "+
+				"create certificates with baton cluster init and pass their directory with --tls, "+
+				"or pass --plain %s if another layer encrypts the traffic",
+			name, addr, id)
+	}
+
+	const unauthenticated = "%s %s accepts plaintext connections from the network without authentication"
+	switch {
 	case c.Users != "" && id != listener.Repl: // another layer encrypts the traffic, and clients must log in
 		return nil
 	case id == listener.Repl && c.Token == "":
-		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a shared secret with --repl-token-file, or remove --plain repl", name, addr)
+		return fmt.Errorf(unauthenticated+"; set a shared secret with --repl-token-file, or remove --plain repl", name, addr)
 	case id == listener.Admin && c.AdminToken == "":
-		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication; set a token with --admin-token-file, or remove --plain admin", name, addr)
+		return fmt.Errorf(unauthenticated+"; set a token with --admin-token-file, or remove --plain admin", name, addr)
 	case id.Spec().Client:
-		return fmt.Errorf("%s %s accepts plaintext connections from the network without authentication, so any client could read every queue; set --users, or remove --plain %s to require client certificates", name, addr, id)
+		return fmt.Errorf(
+			unauthenticated+", so any client could read every queue; set --users, or remove --plain %s to require client certificates",
+			name, addr, id)
 	}
 	return nil
 }

@@ -39,7 +39,9 @@ func (n *Node) reportRefusedPeer(p repl.Refusal) {
 func (n *Node) reportRecovery() {
 	rec := n.store.Recovered()
 	p := n.store.Log().Positions()
-	text := fmt.Sprintf("recovered a log of %d bytes in %s", p.Append-p.Start, rec.Took.Round(time.Millisecond))
+	size := p.Append - p.Start
+	took := rec.Took.Round(time.Millisecond)
+	text := fmt.Sprintf("recovered a log of %d bytes in %s", size, took)
 	if rec.Log.TornBytes > 0 {
 		text += fmt.Sprintf("; truncated an incomplete write of %d bytes", rec.Log.TornBytes)
 	}
@@ -47,10 +49,12 @@ func (n *Node) reportRecovery() {
 		text += " (saved in " + rec.Log.TornCopy + ")"
 	}
 	if rec.MetaLost != "" {
-		n.events.Add(adminapi.KindCorruption, 0, "the META file is unusable; the node keeps its log and rejoins as a learner: "+rec.MetaLost)
+		problem := "the META file is unusable; the node keeps its log and rejoins as a learner: " + rec.MetaLost
+		n.events.Add(adminapi.KindCorruption, 0, problem)
 	}
 	if rec.Quarantined != "" {
-		n.events.Add(adminapi.KindCorruption, 0, "quarantined the corrupt log; waiting for a copy from the leader: "+rec.Quarantined)
+		problem := "quarantined the corrupt log; waiting for a copy from the leader: " + rec.Quarantined
+		n.events.Add(adminapi.KindCorruption, 0, problem)
 	}
 	if rec.LogLost {
 		text += "; the log was missing, so the node rejoins as a learner"
@@ -58,8 +62,8 @@ func (n *Node) reportRecovery() {
 	if rec.IndexRebuilt != "" {
 		text += "; the index was rebuilt: " + rec.IndexRebuilt
 	}
-	n.events.Add(adminapi.KindRecovered, uint64(p.Epoch), text, "append", fmt.Sprint(p.Append)).
-		Info("store opened", "bytes", p.Append-p.Start, "duration", rec.Took.Round(time.Millisecond))
+	log := n.events.Add(adminapi.KindRecovered, uint64(p.Epoch), text, "append", fmt.Sprint(p.Append))
+	log.Info("store opened", "bytes", size, "duration", took)
 }
 
 // logQuorumLost logs "quorum lost" once per outage. Both the leader and the election loop call it.
@@ -79,12 +83,14 @@ func (n *Node) logQuorumRestored(epoch uint64) {
 // reportIDClaim emits an event when another process tries to join with this node's ID. The argument
 // is the admin address of that process.
 func (n *Node) reportIDClaim(by string) {
-	if n.repeats.Allow("claim " + by) {
-		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()),
-			fmt.Sprintf("rejected another process (admin address %s) that tried to join as %s; give it a unique --id and --data-dir",
-				by, n.cfg.ID), "peer", n.cfg.ID).
-			Warn("another process tried to join with this node's ID; give it a unique --id and --data-dir", "remote", by)
+	if !n.repeats.Allow("claim " + by) {
+		return
 	}
+	text := fmt.Sprintf(
+		"rejected another process (admin address %s) that tried to join as %s; give it a unique --id and --data-dir",
+		by, n.cfg.ID)
+	log := n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()), text, "peer", n.cfg.ID)
+	log.Warn("another process tried to join with this node's ID; give it a unique --id and --data-dir", "remote", by)
 }
 
 // reportStart emits the event for the node's start, and one for each protocol that stays disabled
@@ -103,8 +109,9 @@ func (n *Node) reportStart() {
 	for _, id := range listener.All() {
 		if cfg.withholds(id) {
 			advice := fmt.Sprintf("use --tls, add %s to --plain, or set --%s none", id, id.ListenKey())
-			n.events.Add(adminapi.KindCertificates, 0, id.Spec().Title+" is disabled because it would be unencrypted; "+advice).
-				Warn("protocol disabled because it would be unencrypted", "protocol", id.Spec().Title, "advice", advice)
+			title := id.Spec().Title
+			log := n.events.Add(adminapi.KindCertificates, 0, title+" is disabled because it would be unencrypted; "+advice)
+			log.Warn("protocol disabled because it would be unencrypted", "protocol", title, "advice", advice)
 		}
 	}
 }

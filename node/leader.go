@@ -94,7 +94,9 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 		cancel()
 		return err
 	}
-	l.leader, l.admission = leader, n.applier.NewAdmission(n.cfg.QuorumTimeout, l.isServing)
+
+	l.leader = leader
+	l.admission = n.applier.NewAdmission(n.cfg.QuorumTimeout, l.isServing)
 	l.dedup = dedup.New(dedup.Config{
 		Window:       n.cfg.DedupWindow,
 		Count:        n.cfg.DedupCount,
@@ -104,13 +106,14 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 		AwaitApplied: l.awaitApplied,
 		Propose:      l.proposeAndWait,
 	})
+
 	r.leadership = l
 	n.server.SetLeader(leader)
 	n.state.setLeadership(l)
 	l.wg.Go(l.runProgress)
 	if r.Self.Donor {
-		n.events.Add(adminapi.KindCorruption, uint64(epoch), "this node is the temporary leader and accepts no clients while a node with an intact log copies its newest records").
-			Warn("leading without clients for log repair")
+		const text = "this node is the temporary leader and accepts no clients while a node with an intact log copies its newest records"
+		n.events.Add(adminapi.KindCorruption, uint64(epoch), text).Warn("leading without clients for log repair")
 		return nil
 	}
 	l.wg.Go(l.runServe)
@@ -161,8 +164,8 @@ func (r *role) StopLeading(why string) {
 	r.n.state.setLeadership(nil)
 	r.n.server.SetLeader(nil)
 	l.stop()
-	r.n.events.Add(adminapi.KindSteppedDown, uint64(l.epoch), fmt.Sprintf("stepped down as leader of epoch %d: %s", l.epoch, why)).
-		Info("leader stepped down", "reason", why)
+	text := fmt.Sprintf("stepped down as leader of epoch %d: %s", l.epoch, why)
+	r.n.events.Add(adminapi.KindSteppedDown, uint64(l.epoch), text).Info("leader stepped down", "reason", why)
 	r.electedEid = ""
 }
 
@@ -191,12 +194,16 @@ func (l *leadership) runServe() {
 	}
 	l.n.applier.Commit(l.leader.Commit())
 	for upTo := l.leader.Commit(); ; upTo = l.n.store.Log().Positions().Append {
+		ix := l.awaitIntactIndex()
+		if ix == nil || l.waitUntilResumed() != nil {
+			return // the leader is stepping down
+		}
 		// Proposals from before a suspension may still commit. Wait until they are applied, so that
 		// the new broker does not redeliver acknowledged messages.
-		ix := l.awaitIntactIndex()
-		if ix == nil || l.waitUntilResumed() != nil || l.n.applier.Wait(l.ctx, upTo) != nil {
+		if err := l.n.applier.Wait(l.ctx, upTo); err != nil {
 			return // the leader is stepping down, or runApplier reports the error
 		}
+
 		s, err := l.openService()
 		if ix.Corruption() != nil { // handleIndexCorruption may have run before the server existed
 			if err != nil {
@@ -270,15 +277,17 @@ func (l *leadership) openService() (*connector.Server, error) {
 	}
 	var b *broker.Broker
 	bc := l.brokerConfig(name)
-	if err := n.applier.BuildSink(func() (index.Sink, error) {
+	err = n.applier.BuildSink(func() (index.Sink, error) {
 		var err error
 		b, err = broker.New(bc)
 		return b, err
-	}); err != nil {
+	})
+	if err != nil {
 		closeClientPorts(listeners)
 		return nil, err
 	}
 	b.SubscribeDeclared(l.ctx)
+
 	epoch := uint64(l.epoch)
 	sc := connector.Config{
 		Broker:            b,
@@ -308,10 +317,12 @@ func (l *leadership) openService() (*connector.Server, error) {
 		s.Abort("this node is no longer the leader")
 		return s, nil
 	}
+
 	n.logQuorumRestored(epoch)
-	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s is accepting connections on %s in epoch %d",
-		n.cfg.ID, n.cfg.Listen[listener.STOMP], l.epoch), "leader", n.cfg.ID).
-		Info("accepting client connections", "listen_stomp", n.cfg.Listen[listener.STOMP])
+	address := n.cfg.Listen[listener.STOMP]
+	text := fmt.Sprintf("%s is accepting connections on %s in epoch %d", n.cfg.ID, address, l.epoch)
+	log := n.events.Add(adminapi.KindServing, epoch, text, "leader", n.cfg.ID)
+	log.Info("accepting client connections", "listen_stomp", address)
 	l.postToLoop(func(r *role) {}) // wakes the role loop to update the status
 	return s, nil
 }
@@ -348,10 +359,15 @@ func (l *leadership) currentService() (*broker.Broker, *connector.Server) {
 	return l.mu.broker, l.mu.server
 }
 
+// isServing reports whether this leader accepts clients.
 func (l *leadership) isServing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.server != nil && l.suspendReason.Load() == nil && l.abortReason.Load() == nil && l.n.store.Index().Corruption() == nil
+	if l.mu.server == nil {
+		return false
+	}
+	interrupted := l.suspendReason.Load() != nil || l.abortReason.Load() != nil
+	return !interrupted && l.n.store.Index().Corruption() == nil
 }
 
 // postToLoop runs a function in the role loop, unless the leader has stepped down by then.
@@ -363,53 +379,48 @@ func (l *leadership) postToLoop(f func(*role)) {
 	})
 }
 
+// leaderListener returns the callbacks of the replication leader. They emit events and notify the
+// role loop.
 func (l *leadership) leaderListener() repl.LeaderListener {
 	n, epoch := l.n, uint64(l.epoch)
 	return repl.LeaderListener{
 		Commit: n.applier.Commit,
 		FollowerAttached: func(f repl.FollowerAttached) {
 			n.guard.ReleaseStop(f.Node)
-			n.events.Add(adminapi.KindAttached, epoch, "follower "+f.Node+" connected", "follower", f.Node, "from", fmt.Sprint(f.From)).Info("follower connected")
+			text := "follower " + f.Node + " connected"
+			log := n.events.Add(adminapi.KindAttached, epoch, text, "follower", f.Node, "from", fmt.Sprint(f.From))
+			log.Info("follower connected")
 		},
 		FollowerLost: l.reportFollowerLost,
 		FollowerInSync: func(node string) {
-			n.events.Add(adminapi.KindInSync, epoch, "follower "+node+" is in sync", "follower", node).Info("follower in sync")
+			text := "follower " + node + " is in sync"
+			n.events.Add(adminapi.KindInSync, epoch, text, "follower", node).Info("follower in sync")
 		},
 		CatchUp: func(node string, from, to record.Position) {
-			n.events.Add(adminapi.KindCatchUp, epoch, fmt.Sprintf("follower %s is catching up: %d bytes behind", node, to-from), "follower", node,
-				"from", fmt.Sprint(from), "to", fmt.Sprint(to)).Info("follower catching up")
+			text := fmt.Sprintf("follower %s is catching up: %d bytes behind", node, to-from)
+			fields := []string{"follower", node, "from", fmt.Sprint(from), "to", fmt.Sprint(to)}
+			n.events.Add(adminapi.KindCatchUp, epoch, text, fields...).Info("follower catching up")
 		},
 		LearnerCaughtUp: func(node, incarnation string) {
 			l.postToLoop(func(r *role) { r.PromoteLearner(node, incarnation) })
 		},
 		Fenced: func(higher record.Epoch) {
-			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("epoch %d was fenced by the newer epoch %d", l.epoch, higher)).
-				Warn("stale leader fenced", "leader", n.cfg.ID, "stale_epoch", l.epoch)
+			text := fmt.Sprintf("epoch %d was fenced by the newer epoch %d", l.epoch, higher)
+			log := n.events.Add(adminapi.KindFenced, uint64(higher), text)
+			log.Warn("stale leader fenced", "leader", n.cfg.ID, "stale_epoch", l.epoch)
 			l.postToLoop(func(r *role) { r.StepDown(fmt.Sprintf("a follower sealed epoch %d", higher)) })
 		},
 		QuorumLost: func(missing []string) {
 			text := fmt.Sprintf("quorum lost: %s not in sync; sends are blocked", strings.Join(missing, ", "))
-			n.logQuorumLost(n.events.Add(adminapi.KindNoQuorum, epoch, text).With("missing", strings.Join(missing, ",")))
+			log := n.events.Add(adminapi.KindNoQuorum, epoch, text)
+			n.logQuorumLost(log.With("missing", strings.Join(missing, ",")))
 		},
 		QuorumRestored: func() {
 			n.events.Add(adminapi.KindQuorumBack, epoch, "quorum restored")
 			n.logQuorumRestored(epoch)
 		},
-		SnapshotStarted: func(e repl.SnapshotEvent) {
-			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("sending a snapshot (%s) to %s, starting at position %d: %s",
-				e, e.Node, e.Resumed, e.Reason),
-				"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)).Info("sending snapshot", "reason", e.Reason)
-		},
-		SnapshotFinished: func(e repl.SnapshotEvent, err error) {
-			fields := []string{"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)}
-			if err != nil {
-				n.events.Add(adminapi.KindSnapshotFinished, epoch, fmt.Sprintf("snapshot transfer to %s failed and will be retried: %v",
-					e.Node, textfmt.PlainError(err)), fields...).
-					Warn("snapshot transfer failed", "error", err)
-				return
-			}
-			n.events.Add(adminapi.KindSnapshotFinished, epoch, fmt.Sprintf("sent a snapshot (%s) to %s", e, e.Node), fields...).Info("snapshot sent")
-		},
+		SnapshotStarted:  l.reportSnapshotStarted,
+		SnapshotFinished: l.reportSnapshotFinished,
 		LogFailed: func(err error) {
 			n.handleLogError(err)
 			l.postToLoop(func(r *role) { r.LeaderFailed() })
@@ -417,10 +428,33 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 	}
 }
 
+// reportSnapshotStarted emits the event for the start of a snapshot transfer to a follower.
+func (l *leadership) reportSnapshotStarted(e repl.SnapshotEvent) {
+	text := fmt.Sprintf("sending a snapshot (%s) to %s, starting at position %d: %s", e, e.Node, e.Resumed, e.Reason)
+	fields := []string{"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)}
+	log := l.n.events.Add(adminapi.KindSnapshotStarted, uint64(l.epoch), text, fields...)
+	log.Info("sending snapshot", "reason", e.Reason)
+}
+
+// reportSnapshotFinished emits the event for the end of a snapshot transfer to a follower. err is
+// nil if the transfer succeeded.
+func (l *leadership) reportSnapshotFinished(e repl.SnapshotEvent, err error) {
+	epoch := uint64(l.epoch)
+	fields := []string{"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)}
+	if err != nil {
+		text := fmt.Sprintf("snapshot transfer to %s failed and will be retried: %v", e.Node, textfmt.PlainError(err))
+		l.n.events.Add(adminapi.KindSnapshotFinished, epoch, text, fields...).Warn("snapshot transfer failed", "error", err)
+		return
+	}
+	text := fmt.Sprintf("sent a snapshot (%s) to %s", e, e.Node)
+	l.n.events.Add(adminapi.KindSnapshotFinished, epoch, text, fields...).Info("snapshot sent")
+}
+
 // reportFollowerLost emits the event for a closed follower connection. It logs a warning, unless
 // the connection closed because the leadership is ending.
 func (l *leadership) reportFollowerLost(node string, err error) {
-	log := l.n.events.Add(adminapi.KindDetached, uint64(l.epoch), fmt.Sprintf("follower %s disconnected: %v", node, textfmt.PlainError(err)), "follower", node)
+	text := fmt.Sprintf("follower %s disconnected: %v", node, textfmt.PlainError(err))
+	log := l.n.events.Add(adminapi.KindDetached, uint64(l.epoch), text, "follower", node)
 	st := l.leader.Status()
 	if st.Transferring || l.leader.Err() != nil {
 		return

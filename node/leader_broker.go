@@ -114,9 +114,14 @@ func (l *leadership) awaitApplied() error {
 func (l *leadership) reportExpiredSubscription(x broker.ExpiredSubscription) {
 	text := fmt.Sprintf("durable subscription %q of client %q removed after %s offline; messages discarded: %d",
 		x.Name, x.ClientID, x.Timeout, x.Messages)
-	l.n.events.Add(adminapi.KindSubscriptionExpired, uint64(l.epoch), text,
-		"client", x.ClientID, "subscription", x.Name, "topic", x.Topic, "messages", strconv.FormatUint(x.Messages, 10)).
-		Warn("offline durable subscription removed", "offline_timeout", x.Timeout)
+	fields := []string{
+		"client", x.ClientID,
+		"subscription", x.Name,
+		"topic", x.Topic,
+		"messages", strconv.FormatUint(x.Messages, 10),
+	}
+	log := l.n.events.Add(adminapi.KindSubscriptionExpired, uint64(l.epoch), text, fields...)
+	log.Warn("offline durable subscription removed", "offline_timeout", x.Timeout)
 	l.n.audit.AddClient(adminapi.AuditEntry{
 		User:     "(offline-timeout)",
 		Verb:     "unsubscribe",

@@ -23,10 +23,12 @@ func (l *leadership) transferIfHalted() {
 		if h == nil {
 			continue
 		}
-		if to, ok := l.findFollowerPastHaltedBatch(h); ok {
-			if err := l.n.transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
-				l.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "leader halted", "error", err)
-			}
+		to, ok := l.findFollowerPastHaltedBatch(h)
+		if !ok {
+			continue
+		}
+		if err := l.n.transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
+			l.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "leader halted", "error", err)
 		}
 	}
 }
@@ -35,7 +37,8 @@ func (l *leadership) transferIfHalted() {
 // cannot apply.
 func (l *leadership) findFollowerPastHaltedBatch(h *adminapi.Halt) (string, bool) {
 	for _, f := range l.leader.Status().Followers {
-		if f.Voter && f.Connected && f.State == progress.InSync && uint64(f.Applied) > h.Position {
+		inSyncVoter := f.Voter && f.Connected && f.State == progress.InSync
+		if inSyncVoter && uint64(f.Applied) > h.Position {
 			return f.Node, true
 		}
 	}
@@ -59,19 +62,22 @@ func (n *Node) skipBatch(ctx context.Context, s adminapi.Skip) error {
 	case h == nil:
 		return refuse(fmt.Errorf("%w: %s is not halted", errNotHalted, n.cfg.ID))
 	case h.Skip() != s:
-		return refuse(fmt.Errorf("%w at position %d of epoch %d with checksum %08x: %s is halted at position %d of epoch %d with checksum %08x",
+		return refuse(fmt.Errorf(
+			"%w at position %d of epoch %d with checksum %08x: %s is halted at position %d of epoch %d with checksum %08x",
 			errNotHalted, s.Position, s.Epoch, s.Checksum, n.cfg.ID, h.Position, h.Epoch, h.Checksum))
 	}
 	if to, ok := l.findFollowerPastHaltedBatch(h); ok {
 		return refuse(fmt.Errorf("%w: %s has applied the batch and will become the leader; upgrade the other nodes to its version",
 			errNotHalted, to))
 	}
-	batch := record.NewBatch(32)
-	batch.Add(record.TypeSkip, record.Skip{
+
+	skip := record.Skip{
 		Position: record.Position(s.Position),
 		Epoch:    record.Epoch(s.Epoch),
 		BodyCRC:  s.Checksum,
-	}.AppendTo)
+	}
+	batch := record.NewBatch(32)
+	batch.Add(record.TypeSkip, skip.AppendTo)
 	err := l.proposeAndWait(batch)
 	if errors.Is(err, repl.ErrNoQuorum) {
 		return &admin.StatusError{Status: http.StatusServiceUnavailable, Code: "no_quorum", Err: err}

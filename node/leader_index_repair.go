@@ -17,8 +17,9 @@ const indexPollInterval = 10 * time.Millisecond
 // new index. The leader does not resign, because the other nodes may have the same damage.
 func (n *Node) handleIndexCorruption(err error) {
 	n.mail.post(func(r *role) {
-		n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), fmt.Sprintf("rebuilding the index from the log; no message is lost: %v", err)).
-			Error("index corruption detected; check the disk", "error", err)
+		text := fmt.Sprintf("rebuilding the index from the log; no message is lost: %v", err)
+		log := n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), text)
+		log.Error("index corruption detected; check the disk", "error", err)
 		n.applier.Wake()
 		if r.leadership != nil {
 			r.leadership.closeConnections()

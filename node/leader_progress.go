@@ -33,7 +33,8 @@ func (l *leadership) runProgress() {
 		case <-flushed:
 			sleep.For(l.ctx, progressAckDelay)
 		}
-		if _, changed := n.progress.Merge(l.flushedEnds()); changed && n.group.Snapshot().Connected {
+		_, changed := n.progress.Merge(l.flushedEnds())
+		if changed && n.group.Snapshot().Connected {
 			_, _ = n.progress.Sync(l.ctx) // the next periodic save retries a failed write
 			sleep.For(l.ctx, progressInterval-progressAckDelay)
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"baton/node/admin"
@@ -35,21 +36,28 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 
 func (n *Node) transferLeadership(ctx context.Context, to string, requested bool) error {
 	l, leader := n.state.currentLeadership()
-	if l == nil || !l.isServing() && n.halt.Current() == nil {
+	if l == nil {
+		return admin.NotLeader(leader)
+	}
+	servingOrHalted := l.isServing() || n.halt.Current() != nil
+	if !servingOrHalted {
 		return admin.NotLeader(leader)
 	}
 	if to == n.cfg.ID {
 		return fmt.Errorf("cannot transfer leadership: %s is already the leader", to)
 	}
+
 	chosen, err := l.leader.Transfer(ctx, to)
 	if err != nil {
 		return fmt.Errorf("cannot transfer leadership: %w", err)
 	}
-	n.events.Add(adminapi.KindTransfer, uint64(l.epoch), "transferring leadership to "+chosen, "to", chosen).Info("transferring leadership")
+	text := "transferring leadership to " + chosen
+	n.events.Add(adminapi.KindTransfer, uint64(l.epoch), text, "to", chosen).Info("transferring leadership")
 	if err := l.writeTransfer(ctx, chosen); err != nil {
 		l.leader.Resume()
 		return fmt.Errorf("cannot transfer leadership to %s: %w", chosen, err)
 	}
+
 	err = l.awaitSuccessor(ctx)
 	if requested { // mark it last, so that the ZooKeeper writes do not delay the election
 		n.markRequested(uint64(l.epoch))
@@ -67,11 +75,16 @@ func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	for {
 		view := znode.ViewOf(n.group.Snapshot())
 		c := view.Cluster
-		if !view.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != n.cfg.ID {
+		listedAsLeader := c.Epoch == l.epoch && c.Phase == election.PhaseElected && c.Leader == n.cfg.ID
+		if !view.Connected || !listedAsLeader {
 			return errors.New("ZooKeeper is unreachable or does not list this node as the leader")
 		}
-		err := n.group.WriteClusterNow(ctx, znode.ClusterData(election.NextElection(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
-		if !errors.Is(err, zkclient.ErrVersion) || !sleep.For(ctx, 5*time.Millisecond) {
+		next := election.NextElection(c, c.Epoch, chosen, rand.Text())
+		err := n.group.WriteClusterNow(ctx, znode.ClusterData(next), view.Version, view.Reads)
+		if !errors.Is(err, zkclient.ErrVersion) {
+			return err
+		}
+		if !sleep.For(ctx, 5*time.Millisecond) {
 			return err
 		}
 	}
@@ -82,10 +95,9 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 	n := l.n
 	for {
 		v := znode.ViewOf(n.group.Snapshot())
-		for _, m := range v.Members {
-			if c := v.Cluster; c.Epoch > l.epoch && c.Phase == election.PhaseElected && m.Node == c.Leader && m.Address != "" {
-				return nil
-			}
+		successorElected := v.Cluster.Epoch > l.epoch && v.Cluster.Phase == election.PhaseElected
+		if successorElected && leaderHasAddress(v) {
+			return nil
 		}
 		if v.Connected && v.CountVoters("") < quorum.Size(n.clusterSize()) {
 			return errors.New("too few members are running to elect a new leader")
@@ -94,6 +106,13 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 			return fmt.Errorf("the new leader did not start in time: %w", ctx.Err())
 		}
 	}
+}
+
+// leaderHasAddress reports whether the leader in v has published its replication address.
+func leaderHasAddress(v election.View) bool {
+	return slices.ContainsFunc(v.Members, func(m election.Member) bool {
+		return m.Node == v.Cluster.Leader && m.Address != ""
+	})
 }
 
 // transferBeforeStop transfers leadership during a graceful shutdown, if a follower is in sync.

@@ -193,9 +193,11 @@ func (n *Node) openComponents() (err error) {
 	go n.warnWhileDiskBlocks(opened)
 	progress := progressrecord.File{FS: n.disk, Dir: cfg.DataDir}
 	// After a membership change, only the progress record shows the size of the cluster.
-	if err := n.openStore(cfg.Replicas > 1 || len(progress.Read().Members) > 1); err != nil {
+	hasPeers := cfg.Replicas > 1 || len(progress.Read().Members) > 1
+	if err := n.openStore(hasPeers); err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
+
 	servers := cfg.dialedZKServers()
 	n.zk, err = zkclient.Connect(zkclient.Config{
 		Servers:        servers,
@@ -216,11 +218,14 @@ func (n *Node) openComponents() (err error) {
 		ClusterID: n.clusterID,
 		Logger:    cfg.Logger,
 	})
-	n.revocations, n.zkAuth, n.health = n.newRevoker(), n.newZKPassword(), n.newHealthMonitor()
+	n.revocations = n.newRevoker()
+	n.zkAuth = n.newZKPassword()
+	n.health = n.newHealthMonitor()
 	n.prober = n.newProber()
 	n.zkServers = n.newZKMonitor()
 	n.status = n.newStatusCollector()
 	n.guard = guard.New(n.status.Status, n.group.Snapshot)
+
 	n.server, err = repl.NewServer(repl.ServerConfig{
 		Listener:   n.certs.WrapListener(listener.Repl, replLn, n.revocations),
 		VerifyPeer: nodetls.VerifyPeer,
@@ -234,6 +239,7 @@ func (n *Node) openComponents() (err error) {
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
+
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(cfg.DataDir, cfg.ID, cfg.Logger)
 	n.admin = n.startAdmin(adminLn)
@@ -256,7 +262,8 @@ func (n *Node) openPorts() (replLn, adminLn net.Listener, err error) {
 		return nil, nil, err
 	}
 	n.bound = n.cfg.Listen
-	n.bound[listener.Repl], n.bound[listener.Admin] = replLn.Addr().String(), adminLn.Addr().String()
+	n.bound[listener.Repl] = replLn.Addr().String()
+	n.bound[listener.Admin] = adminLn.Addr().String()
 	var reachable listener.Addresses
 	for id, address := range n.bound {
 		reachable[id] = n.host.Advertise(address)
@@ -329,6 +336,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.revocations.Run(ctx) })
 	loops.Go(func() { hostnames.Run(ctx, n.hostNamesConfig()) })
 	loops.Go(func() { n.zkAuth.Run(ctx) })
+
 	var err error
 	select {
 	case <-n.stop.requested:
@@ -340,9 +348,10 @@ func (n *Node) Run(ctx context.Context) error {
 		n.announceExit()
 		n.transferBeforeStop()
 	}
+
 	cancel()
 	requested := err == nil
-	err = errors.Join(err, n.closeWithDiskTimeout(func() {
+	closeErr := n.closeWithDiskTimeout(func() {
 		if requested {
 			n.logClosed("crash history", n.faults.Close())
 		}
@@ -352,7 +361,8 @@ func (n *Node) Run(ctx context.Context) error {
 		defer cancel()
 		n.progress.Save(last)
 		n.close()
-	}))
+	})
+	err = errors.Join(err, closeErr)
 	if err == nil && n.stop.cause() == adminapi.CauseRestart {
 		return ErrRestart
 	}
@@ -382,7 +392,9 @@ func (n *Node) fail(err error) {
 // durableCommits reports whether the sync policy guarantees that a committed batch survives a power
 // failure and the election that follows.
 func (n *Node) durableCommits(hasPeers bool) bool {
-	return n.policy&quorum.QuorumDisk != 0 || n.policy&quorum.LocalDisk != 0 && !hasPeers
+	quorumDisk := n.policy&quorum.QuorumDisk != 0
+	localDisk := n.policy&quorum.LocalDisk != 0
+	return quorumDisk || (localDisk && !hasPeers)
 }
 
 // flushInterval returns how long a log flush may be delayed. It is zero if the sync policy requires

@@ -50,8 +50,9 @@ func (r restarter) Kill(delay time.Duration, announce func()) {
 	if r.stop.exiting.Load() { // a node that was told to stop must not return
 		return
 	}
-	r.events.Add(adminapi.KindStopping, 0, fmt.Sprintf("node killed for a drill; it starts again in %v", delay), "reason", adminapi.CauseKill, "delay", delay.String()).
-		Warn("node killed for a drill")
+	text := fmt.Sprintf("node killed for a drill; it starts again in %v", delay)
+	log := r.events.Add(adminapi.KindStopping, 0, text, "reason", adminapi.CauseKill, "delay", delay.String())
+	log.Warn("node killed for a drill")
 	r.beforeKill()
 	announce()
 	r.process.Kill(delay)

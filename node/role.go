@@ -90,17 +90,21 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 	if errors.Is(s.Err, group.ErrVersion) {
 		r.n.fail(fmt.Errorf("cannot join the cluster: %w", s.Err))
 	}
+
+	epoch := uint64(r.Self.Sealed)
+	listed := s.Self != ""
 	if s.Connected != r.snap.Connected { // package zkclient logs connection changes
 		if s.Connected {
-			r.n.events.Add(adminapi.KindZKConnected, uint64(r.Self.Sealed), "connected to ZooKeeper", "path", r.n.cfg.ZKPath)
+			r.n.events.Add(adminapi.KindZKConnected, epoch, "connected to ZooKeeper", "path", r.n.cfg.ZKPath)
 		} else {
-			r.n.events.Add(adminapi.KindZKLost, uint64(r.Self.Sealed), "lost the connection to ZooKeeper")
+			r.n.events.Add(adminapi.KindZKLost, epoch, "lost the connection to ZooKeeper")
 		}
 	}
-	if s.Self != "" && s.Self != r.snap.Self {
-		r.n.events.Add(adminapi.KindJoined, uint64(r.Self.Sealed), "joined the election group", "eid", s.Self).Info("joined election group")
+	if listed && s.Self != r.snap.Self {
+		r.n.events.Add(adminapi.KindJoined, epoch, "joined the election group", "eid", s.Self).Info("joined election group")
 		r.n.zkAuth.Wake() // publishes the admin address
 	}
+
 	if s.Cluster != nil && s.Cluster.Prefer == r.n.cfg.ID {
 		r.transferEpoch = record.Epoch(s.Cluster.Epoch)
 	}
@@ -112,10 +116,12 @@ func (r *role) observeZooKeeper(s group.Snapshot) {
 			r.n.state.markRequested(m.Data.Requested)
 		}
 	}
-	r.snap, r.listed = s, r.listed || s.Self != ""
+
+	r.snap = s
+	r.listed = r.listed || listed
 	r.n.revocations.Wake()
 	r.n.prober.Wake()
-	r.n.status.SetMember(s.Self != "")
+	r.n.status.SetMember(listed)
 	r.failIfSuperseded()
 	r.passViewToLoop()
 }
@@ -128,10 +134,12 @@ func (r *role) runIteration() time.Duration {
 			return claimInterval / 10
 		}
 	}
-	if why, ok := r.checkAddresses(); !ok && !r.joined {
+	why, ok := r.checkAddresses()
+	if !ok && !r.joined {
 		r.n.state.setStatus(r.waitingStatus(why))
 		return claimInterval / 10
 	}
+
 	_, diskReason := r.n.health.DiskProblem()
 	r.UnhealthyReason = cmp.Or(diskReason, r.n.revocations.OwnProblem())
 	r.transferToRestored()
@@ -140,6 +148,7 @@ func (r *role) runIteration() time.Duration {
 	if r.leadership != nil && r.FollowsStall() {
 		r.leadership.afterStall.Store(true)
 	}
+
 	r.n.size.Store(int32(r.Replicas()))
 	r.checkClusterSize()
 	r.checkElectionQuorum()
@@ -165,17 +174,27 @@ func (r *role) checkElectionQuorum() {
 
 // reportDecision emits an event when the election loop's decision has changed.
 func (r *role) reportDecision(d election.Decision) {
-	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
-		d.Reason = fmt.Sprintf("%s has a restored backup, but another cluster uses %s; it can join that cluster only if the cluster is empty, has a free member slot and has the same --replicas; "+
-			"otherwise, start it with another --zk-path and move its messages with baton queue migrate", r.Self.Node, r.n.cfg.ZKPath)
+	refused := d.Kind == election.Refuse
+	if refused && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
+		d.Reason = fmt.Sprintf(
+			"%s has a restored backup, but another cluster uses %s; "+
+				"it can join that cluster only if the cluster is empty, has a free member slot and has the same --replicas; "+
+				"otherwise, start it with another --zk-path and move its messages with baton queue migrate",
+			r.Self.Node, r.n.cfg.ZKPath)
 	}
+
 	if d.Suspect != 0 && d.Suspect != r.last.Suspect {
-		r.n.events.Add(adminapi.KindSuspected, uint64(d.Suspect),
-			fmt.Sprintf("suspects leader %s: %s", r.View.Cluster.Leader, d.SuspectReason)).
-			Warn("leader failure suspected", "leader", r.View.Cluster.Leader, "reason", d.SuspectReason)
+		leader := r.View.Cluster.Leader
+		text := fmt.Sprintf("suspects leader %s: %s", leader, d.SuspectReason)
+		log := r.n.events.Add(adminapi.KindSuspected, uint64(d.Suspect), text)
+		log.Warn("leader failure suspected", "leader", leader, "reason", d.SuspectReason)
 	}
-	if d.Kind == election.Refuse && r.last.Kind != election.Refuse || d.NeedsOperator && d.Reason != r.last.Reason {
-		r.n.events.Add(adminapi.KindRefused, uint64(r.View.Cluster.Epoch), d.Reason).Error("cannot join the cluster", "reason", d.Reason)
+
+	newRefusal := refused && r.last.Kind != election.Refuse
+	newOperatorTask := d.NeedsOperator && d.Reason != r.last.Reason
+	if newRefusal || newOperatorTask {
+		log := r.n.events.Add(adminapi.KindRefused, uint64(r.View.Cluster.Epoch), d.Reason)
+		log.Error("cannot join the cluster", "reason", d.Reason)
 	}
 	r.last = d
 }
@@ -205,9 +224,9 @@ func (r *role) Flush(end record.Position, then func(ok bool)) {
 	then(err == nil)
 	switch {
 	case err == nil:
-		r.n.events.Add(adminapi.KindSealed, epoch, fmt.Sprintf("sealed epoch %d; the log ends at position %d of epoch %d",
-			epoch, end, r.Self.LastEpoch),
-			"position", fmt.Sprint(end), "last_epoch", fmt.Sprint(r.Self.LastEpoch)).Info("epoch sealed")
+		text := fmt.Sprintf("sealed epoch %d; the log ends at position %d of epoch %d", epoch, end, r.Self.LastEpoch)
+		fields := []string{"position", fmt.Sprint(end), "last_epoch", fmt.Sprint(r.Self.LastEpoch)}
+		r.n.events.Add(adminapi.KindSealed, epoch, text, fields...).Info("epoch sealed")
 	case r.ctx.Err() == nil:
 		r.n.fail(fmt.Errorf("cannot flush the log before sealing epoch %d: %w", epoch, err))
 	}

@@ -22,19 +22,28 @@ type addressProblem struct {
 func (r *role) findAddressProblem() (why string, own bool) {
 	n := r.n
 	for _, m := range r.snap.Members {
-		d := m.Data
-		if d.Machine == "" || d.Machine == n.host.Machine || d.Node == n.cfg.ID || d.State == adminapi.RoleRefused {
+		peer := m.Data
+		onOtherMachine := peer.Machine != "" && peer.Machine != n.host.Machine
+		if !onOtherMachine || peer.Node == n.cfg.ID || peer.State == adminapi.RoleRefused {
 			continue
 		}
 		for _, id := range []listener.ID{listener.Admin, listener.Repl} {
-			if address := n.published[id]; host.IsLoopback(address) {
-				return fmt.Sprintf("%s runs on another host and cannot reach %s at %s; set --listen-%s to an address of this host, such as %s, or set --advertise-%s",
-					d.Node, n.cfg.ID, address, id, net.JoinHostPort(n.host.IP, portOf(address)), id), true
+			address := n.published[id]
+			if !host.IsLoopback(address) {
+				continue
 			}
+			example := net.JoinHostPort(n.host.IP, portOf(address))
+			why = fmt.Sprintf(
+				"%s runs on another host and cannot reach %s at %s; "+
+					"set --listen-%s to an address of this host, such as %s, or set --advertise-%s",
+				peer.Node, n.cfg.ID, address, id, example, id)
+			return why, true
 		}
-		if host.IsLoopback(d.Admin) {
-			why = fmt.Sprintf("%s runs on another host and advertises the loopback address %s; restart %s with --listen-admin and --listen-repl set to a reachable address",
-				d.Node, d.Admin, d.Node)
+		if host.IsLoopback(peer.Admin) {
+			why = fmt.Sprintf(
+				"%s runs on another host and advertises the loopback address %s; "+
+					"restart %s with --listen-admin and --listen-repl set to a reachable address",
+				peer.Node, peer.Admin, peer.Node)
 		}
 	}
 	return why, false

@@ -72,7 +72,10 @@ func (r *role) mayJoin() (reason string, ok bool) {
 // It ignores znodes below the given sequence number.
 func (r *role) findDuplicate(from uint64) (found group.Member, ok bool) {
 	for _, m := range r.snap.Members { // members are sorted by sequence number, so the last match is the newest
-		if m.Data.Node == r.n.cfg.ID && m.Data.State != adminapi.RoleRefused && m.Data.Process != r.n.process && m.Sequence >= from {
+		if m.Sequence < from || m.Data.State == adminapi.RoleRefused {
+			continue
+		}
+		if m.Data.Node == r.n.cfg.ID && m.Data.Process != r.n.process {
 			found, ok = m, true
 		}
 	}
@@ -83,54 +86,79 @@ func (r *role) findDuplicate(from uint64) (found group.Member, ok bool) {
 var errNotProbeable = errors.New("the process is not reachable from this host")
 
 // probeDuplicate checks in the background whether the process that created a member znode is alive.
-// That process is dead if this process now holds its admin port on the same machine.
 func (r *role) probeDuplicate(m group.Member) {
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
-		id := adminapi.Identity{}
-		err := error(syscall.ECONNREFUSED)
-		away := m.Data.Machine != "" && m.Data.Machine != n.host.Machine
-		switch {
-		case away && host.IsLoopback(m.Data.Admin):
-			err = errNotProbeable
-		case away || m.Data.Admin != n.published[listener.Admin]:
-			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
-			defer cancel()
-			holder := &adminapi.Client{Address: m.Data.Admin, HTTP: n.certs.PeerHTTP()}
-			id, err = holder.Identity(ctx)
-			if err == nil && id.Process == n.process {
-				err = errNotProbeable
-			}
-			if err == nil && id.Node == n.cfg.ID {
-				_ = holder.Claim(ctx, n.published[listener.Admin]) // this only informs the other process, which may deny the request
-			}
-		}
-		n.mail.post(func(r *role) { r.handleProbeResult(m, id.Node, err) })
+		node, err := n.identifyProcess(ctx, m.Data)
+		n.mail.post(func(r *role) { r.handleProbeResult(m, node, err) })
 	})
 }
 
+// identifyProcess returns the node ID of the process at the admin address of a member znode. It
+// returns ECONNREFUSED without a request if this process now holds that port on the same machine.
+func (n *Node) identifyProcess(ctx context.Context, d group.MemberData) (node string, err error) {
+	ownAddress := n.published[listener.Admin]
+	onOtherMachine := d.Machine != "" && d.Machine != n.host.Machine
+	if onOtherMachine && host.IsLoopback(d.Admin) {
+		return "", errNotProbeable
+	}
+	if !onOtherMachine && d.Admin == ownAddress {
+		return "", syscall.ECONNREFUSED
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+	defer cancel()
+	holder := &adminapi.Client{Address: d.Admin, HTTP: n.certs.PeerHTTP()}
+	id, err := holder.Identity(ctx)
+	if err != nil {
+		return id.Node, err
+	}
+	if id.Process == n.process {
+		return id.Node, errNotProbeable
+	}
+	if id.Node == n.cfg.ID {
+		_ = holder.Claim(ctx, ownAddress) // this only informs the other process, which may deny the request
+	}
+	return id.Node, nil
+}
+
+// handleProbeResult records the outcome of probeDuplicate for the member znode m. node is the ID of
+// the process that answered at the admin address of m.
 func (r *role) handleProbeResult(m group.Member, node string, err error) {
 	c := &r.claim
 	c.probing = false
-	id, was := r.n.cfg.ID, c.reason
-	switch {
-	case c.probed != m.Data.Process: // the probe result is about an earlier process
-		return
-	case errors.Is(err, syscall.ECONNREFUSED) || err == nil && node != id:
+	if c.probed != m.Data.Process {
+		return // the probe result is about an earlier process
+	}
+	id := r.n.cfg.ID
+	otherNodeAnswered := err == nil && node != id
+	if otherNodeAnswered || errors.Is(err, syscall.ECONNREFUSED) {
 		c.stale = true
 		return
+	}
+
+	previousReason := c.reason
+	switch {
 	case errors.Is(err, errNotProbeable):
-		c.reason = fmt.Sprintf("node ID %s is or was recently in use on another host (admin address %s); stop that process, or give this node a unique --id and --data-dir; "+
-			"this node joins when the znode %s expires in ZooKeeper", id, m.Data.Admin, m.Eid)
+		c.reason = fmt.Sprintf(
+			"node ID %s is or was recently in use on another host (admin address %s); "+
+				"stop that process, or give this node a unique --id and --data-dir; "+
+				"this node joins when the znode %s expires in ZooKeeper",
+			id, m.Data.Admin, m.Eid)
 	case err != nil:
-		c.reason = fmt.Sprintf("a previous process of %s (admin address %s) may still be running; waiting for its znode %s to expire in ZooKeeper", id, m.Data.Admin, m.Eid)
+		c.reason = fmt.Sprintf(
+			"a previous process of %s (admin address %s) may still be running; waiting for its znode %s to expire in ZooKeeper",
+			id, m.Data.Admin, m.Eid)
 	default:
 		c.lost = true
-		c.reason = fmt.Sprintf("node ID %s is in use by another process (admin address %s), so this process cannot join; restart it with an empty --data-dir, "+
-			"and either use a unique --id or stop the other process", id, m.Data.Admin)
+		c.reason = fmt.Sprintf(
+			"node ID %s is in use by another process (admin address %s), so this process cannot join; "+
+				"restart it with an empty --data-dir, and either use a unique --id or stop the other process",
+			id, m.Data.Admin)
 	}
-	if c.reason != was {
-		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), c.reason).Error("cannot join the cluster", "reason", c.reason)
+	if c.reason != previousReason {
+		log := r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), c.reason)
+		log.Error("cannot join the cluster", "reason", c.reason)
 	}
 }
 

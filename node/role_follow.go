@@ -23,8 +23,10 @@ func (r *role) Follow(s election.Step) bool {
 	if via := r.n.cfg.ReplVia[s.Leader]; via != "" {
 		address = via
 	}
-	r.n.events.Add(adminapi.KindFollowing, uint64(s.Epoch), fmt.Sprintf("following %s in epoch %d", s.Leader, s.Epoch), "leader", s.Leader).
-		Info("following leader", "remote", address)
+	text := fmt.Sprintf("following %s in epoch %d", s.Leader, s.Epoch)
+	log := r.n.events.Add(adminapi.KindFollowing, uint64(s.Epoch), text, "leader", s.Leader)
+	log.Info("following leader", "remote", address)
+
 	r.followGen++
 	f, err := repl.StartFollower(repl.FollowerConfig{
 		Identity: r.n.replIdentity(),
@@ -101,9 +103,8 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			post(func(r *role) { r.LinkIsUp() })
 		},
 		LinkLost: func(err error) {
-			n.events.Add(adminapi.KindLinkLost, epoch, fmt.Sprintf("lost the connection to leader %s: %v",
-				s.Leader, textfmt.PlainError(err)), "leader", s.Leader).
-				Warn("disconnected from leader", "error", err)
+			text := fmt.Sprintf("lost the connection to leader %s: %v", s.Leader, textfmt.PlainError(err))
+			n.events.Add(adminapi.KindLinkLost, epoch, text, "leader", s.Leader).Warn("disconnected from leader", "error", err)
 			n.recordLostLink(epoch)
 			post(func(r *role) { r.LinkIsLost() })
 		},
@@ -113,36 +114,39 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 		},
 		Commit: n.applier.Commit,
 		Truncated: func(from, to record.Position, tail record.Epoch) {
-			n.events.Add(adminapi.KindTruncated, epoch,
-				fmt.Sprintf("truncated uncommitted records of epoch %d from the log (positions %d to %d)", tail, from, to),
-				"from", fmt.Sprint(from), "to", fmt.Sprint(to)).Warn("uncommitted log tail truncated", "tail_epoch", tail)
+			text := fmt.Sprintf("truncated uncommitted records of epoch %d from the log (positions %d to %d)", tail, from, to)
+			log := n.events.Add(adminapi.KindTruncated, epoch, text, "from", fmt.Sprint(from), "to", fmt.Sprint(to))
+			log.Warn("uncommitted log tail truncated", "tail_epoch", tail)
 		},
 		InSync: func() {
 			n.events.Add(adminapi.KindInSync, epoch, "in sync with leader "+s.Leader, "leader", s.Leader).Info("in sync with leader")
 			post(func(r *role) { r.LinkIsInSync() })
 		},
 		SnapshotStarted: func(e repl.SnapshotEvent) {
-			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("receiving a snapshot (%s) from %s, starting at position %d",
-				e, s.Leader, e.Resumed),
-				"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed)).Info("receiving snapshot")
+			text := fmt.Sprintf("receiving a snapshot (%s) from %s, starting at position %d", e, s.Leader, e.Resumed)
+			fields := []string{"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed)}
+			n.events.Add(adminapi.KindSnapshotStarted, epoch, text, fields...).Info("receiving snapshot")
 		},
 		SnapshotReceived: func(e repl.SnapshotEvent) {
 			n.faults.ExcuseLink()
 			post(func(r *role) { r.installSnapshot(s, e) })
 		},
-		NoSpaceForSnapshot: func(e repl.SnapshotEvent) { post(func(r *role) { r.clearLogForSnapshot(s, e) }) },
+		NoSpaceForSnapshot: func(e repl.SnapshotEvent) {
+			post(func(r *role) { r.clearLogForSnapshot(s, e) })
+		},
 		Fenced: func(higher record.Epoch) {
-			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("leader %s of epoch %d was fenced by the newer epoch %d",
-				s.Leader, s.Epoch, higher)).
-				Info("stale leader fenced", "leader", s.Leader, "stale_epoch", s.Epoch)
+			text := fmt.Sprintf("leader %s of epoch %d was fenced by the newer epoch %d", s.Leader, s.Epoch, higher)
+			log := n.events.Add(adminapi.KindFenced, uint64(higher), text)
+			log.Info("stale leader fenced", "leader", s.Leader, "stale_epoch", s.Epoch)
 			post(func(r *role) { r.LinkIsDead() })
 		},
-		Refused: func(code wire.Code, text string) {
+		Refused: func(code wire.Code, reason string) {
 			if code == wire.CodeNotLeader {
 				return // this refusal is normal during a leader change
 			}
-			n.events.Add(adminapi.KindRefused, epoch, fmt.Sprintf("leader %s rejected this node: %s", s.Leader, text), "code", fmt.Sprint(code))
-			n.cfg.Logger.Error("rejected by leader", "epoch", epoch, "leader", s.Leader, "reason", text)
+			text := fmt.Sprintf("leader %s rejected this node: %s", s.Leader, reason)
+			n.events.Add(adminapi.KindRefused, epoch, text, "code", fmt.Sprint(code))
+			n.cfg.Logger.Error("rejected by leader", "epoch", epoch, "leader", s.Leader, "reason", reason)
 		},
 		LogFailed: n.handleLogError,
 	}
@@ -159,7 +163,8 @@ func (n *Node) recordLostLink(epoch uint64) {
 // verifyZooKeeper checks the ZooKeeper connection after the leader has failed. The connected server
 // may have failed with the leader's host, and an election needs a working connection.
 func (n *Node) verifyZooKeeper() {
-	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.ElectionTimeout/4) // a short timeout is enough, because a read needs no quorum
+	// A short timeout is enough, because a read needs no quorum.
+	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.ElectionTimeout/4)
 	defer cancel()
 	n.zk.Verify(ctx)
 }

@@ -74,24 +74,35 @@ func (r *role) checkClusterSize() {
 		current = r.Self.LoggedMembership
 	}
 	_, isMember := current.Members[r.Self.Node]
-	if !isMember || r.last.Kind == election.Refuse || r.Self.Replicas <= max(current.Replicas, len(current.Target)) {
+	plannedSize := max(current.Replicas, len(current.Target))
+	if !isMember || r.last.Kind == election.Refuse || r.Self.Replicas <= plannedSize {
 		r.sizeMismatch = nil
 		return
 	}
-	var newNodes []string
-	for _, m := range r.snap.Members {
-		if _, is := current.Members[m.Data.Node]; !is && m.Data.Replicas == r.Self.Replicas {
-			newNodes = append(newNodes, m.Data.Node)
-		}
-	}
-	slices.Sort(newNodes)
-	advice := fmt.Sprintf("%s was started with --replicas %d, but the cluster size is %d; to keep that size, restart it with --replicas %[3]d; "+
-		"to add members, start the new nodes and run: baton member add %s",
-		r.Self.Node, r.Self.Replicas, current.Replicas, cmp.Or(strings.Join(slices.Compact(newNodes), " "), "NODE..."))
+
+	newNodes := cmp.Or(strings.Join(r.nodesToAdd(current), " "), "NODE...")
+	advice := fmt.Sprintf(
+		"%s was started with --replicas %d, but the cluster size is %d; to keep that size, restart it with --replicas %[3]d; "+
+			"to add members, start the new nodes and run: baton member add %s",
+		r.Self.Node, r.Self.Replicas, current.Replicas, newNodes)
 	if r.sizeMismatch == nil || r.sizeMismatch.Advice != advice {
 		r.n.cfg.Logger.Warn("--replicas does not change the cluster size", "advice", advice)
 	}
 	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: current.Version == 0}
+}
+
+// nodesToAdd returns the sorted IDs of the running nodes that have the same --replicas as this
+// node, but are not members.
+func (r *role) nodesToAdd(current election.Membership) []string {
+	var nodes []string
+	for _, m := range r.snap.Members {
+		_, isMember := current.Members[m.Data.Node]
+		if !isMember && m.Data.Replicas == r.Self.Replicas {
+			nodes = append(nodes, m.Data.Node)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // LoggedMembership implements [election.Disk]. It returns the membership in the log's newest
@@ -123,31 +134,41 @@ type unappliedTail struct {
 // applier reports. It returns false if the log was trimmed or truncated during the scan.
 func (t *unappliedTail) scanToEnd(log *wal.Log, applied record.Position) bool {
 	p := log.Positions()
-	if from := max(applied, p.Start); t.epoch == 0 || t.end <= from || !t.stillInLog(log) {
+	from := max(applied, p.Start)
+	canResume := t.epoch != 0 && t.end > from && t.stillInLog(log)
+	if !canResume {
 		*t = unappliedTail{end: from}
 	}
 	for t.end < p.Written {
 		raw, err := log.Read(t.end, 1<<20)
-		if errors.Is(err, wal.ErrBelowStart) && log.Positions().Start > t.end || t.epoch != 0 && !t.stillInLog(log) {
+		trimmed := errors.Is(err, wal.ErrBelowStart) && log.Positions().Start > t.end
+		truncated := t.epoch != 0 && !t.stillInLog(log)
+		if trimmed || truncated {
 			*t = unappliedTail{}
 			return false
 		}
 		if err != nil || len(raw) == 0 {
 			break
 		}
-		for h, batch := range record.Batches(raw) {
-			t.epoch, t.end = h.Epoch, h.End()
-			for rec := range record.Records(batch) {
-				if rec.Type != record.TypeEpochStart {
-					continue
-				}
-				if e, err := record.ParseEpochStart(rec.Body); err == nil {
-					t.start = e
-				}
+		t.scanBatches(raw)
+	}
+	return true
+}
+
+// scanBatches advances the scan past the batches in raw, and keeps their last epoch-start record.
+func (t *unappliedTail) scanBatches(raw []byte) {
+	for h, batch := range record.Batches(raw) {
+		t.epoch = h.Epoch
+		t.end = h.End()
+		for rec := range record.Records(batch) {
+			if rec.Type != record.TypeEpochStart {
+				continue
+			}
+			if e, err := record.ParseEpochStart(rec.Body); err == nil {
+				t.start = e
 			}
 		}
 	}
-	return true
 }
 
 // stillInLog reports whether the scanned batches are still in log. Batches with the same epoch and

@@ -19,24 +19,27 @@ const presenceInterval = time.Second
 // repair it nor vote. The node still does not exit, because its open files may hold the only copy.
 func (n *Node) runPresenceCheck(ctx context.Context) {
 	var reported error
-	for pause := presenceInterval; sleep.For(ctx, pause); {
+	pause := presenceInterval
+	for sleep.For(ctx, pause) {
 		began := time.Now()
 		log := n.store.Log()
 		err := n.store.VerifyPresence()
 		if err == nil {
-			pause = min(max(presenceInterval, 100*time.Since(began)), 10*presenceInterval)
+			pause = max(presenceInterval, 100*time.Since(began))
+			pause = min(pause, 10*presenceInterval)
 			continue
 		}
 		if err != reported {
 			reported = err
-			n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), "data lost: "+err.Error()).
-				Error("data lost; the node accepts no more messages", "error", err)
+			logger := n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), "data lost: "+err.Error())
+			logger.Error("data lost; the node accepts no more messages", "error", err)
 		}
 		if !n.isRepairable(err) {
 			continue
 		}
 		n.mail.post(func(r *role) {
-			if r.follower != nil && r.Self.LinkUp && r.Self.Damaged == "" && n.store.Log() == log {
+			following := r.follower != nil && r.Self.LinkUp
+			if following && r.Self.Damaged == "" && n.store.Log() == log {
 				r.handleCorruption(err)
 			}
 		})

@@ -43,8 +43,9 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 		return err
 	})
 	if ok {
-		r.n.events.Add(adminapi.KindCorruption, uint64(r.n.sealedEpoch()), fmt.Sprintf("quarantined the log in %s: %s", moved, why)).
-			Warn("log quarantined", "dir", moved, "reason", why)
+		text := fmt.Sprintf("quarantined the log in %s: %s", moved, why)
+		log := r.n.events.Add(adminapi.KindCorruption, uint64(r.n.sealedEpoch()), text)
+		log.Warn("log quarantined", "dir", moved, "reason", why)
 	}
 	return ok
 }
@@ -53,7 +54,8 @@ func (r *role) Salvage() bool {
 	return r.replaceLog(func() error {
 		from, err := r.n.store.Salvage(r.ctx)
 		if from.Name != "" {
-			r.n.events.Add(adminapi.KindRecovered, uint64(r.n.sealedEpoch()), fmt.Sprintf("salvaged the intact part of the quarantined log %s, up to %v", from.Name, from.Usable))
+			text := fmt.Sprintf("salvaged the intact part of the quarantined log %s, up to %v", from.Name, from.Usable)
+			r.n.events.Add(adminapi.KindRecovered, uint64(r.n.sealedEpoch()), text)
 		}
 		return err
 	})
@@ -108,8 +110,9 @@ func (r *role) handleCorruption(err error) {
 
 func (r *role) markDamaged(err error) {
 	if r.Self.Damaged == "" {
-		r.n.events.Add(adminapi.KindCorruption, uint64(r.Self.Sealed), fmt.Sprintf("log corruption detected; requesting a snapshot from the leader: %v", err)).
-			Error("log corruption detected; requesting a snapshot", "error", err)
+		text := fmt.Sprintf("log corruption detected; requesting a snapshot from the leader: %v", err)
+		log := r.n.events.Add(adminapi.KindCorruption, uint64(r.Self.Sealed), text)
+		log.Error("log corruption detected; requesting a snapshot", "error", err)
 		r.n.logs.SetDamage(err.Error())
 	}
 	var after record.Position
@@ -148,8 +151,10 @@ func (n *Node) handleLogError(err error) {
 		return
 	}
 	if errors.Is(err, repl.ErrBelowCommit) {
-		n.fail(fmt.Errorf("this node has confirmed messages that the leader does not have: %w. "+
-			"Keep %s to recover them (see baton help disaster-recovery), and restart the node with a new, empty data directory", err, n.cfg.DataDir))
+		n.fail(fmt.Errorf(
+			"this node has confirmed messages that the leader does not have: %w. "+
+				"Keep %s to recover them (see baton help disaster-recovery), and restart the node with a new, empty data directory",
+			err, n.cfg.DataDir))
 		return
 	}
 	n.fail(fmt.Errorf("cannot write the log: %w", err))
@@ -168,8 +173,9 @@ func (n *Node) handleScrubError(log *wal.Log, err error) {
 	}
 	n.logs.SetDamage(err.Error())
 	if n.repeats.Allow(err.Error()) {
-		n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), fmt.Sprintf("the log is corrupt, and no other node has a copy: %v", err)).
-			Error("log corruption detected; no other node has a copy", "error", err)
+		text := fmt.Sprintf("the log is corrupt, and no other node has a copy: %v", err)
+		logger := n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), text)
+		logger.Error("log corruption detected; no other node has a copy", "error", err)
 	}
 }
 
@@ -190,8 +196,9 @@ func (l *leadership) handleReadError(err error) {
 		case len(l.followerSummary().InSync) > 0:
 			r.Resign(err.Error())
 		case r.n.repeats.Allow(err.Error()):
-			r.n.events.Add(adminapi.KindCorruption, uint64(l.epoch), fmt.Sprintf("%s cannot read some messages, but remains the leader because no follower is in sync: %v", r.n.cfg.ID, err)).
-				Error("cannot read messages, and no follower can take over", "error", err)
+			text := fmt.Sprintf("%s cannot read some messages, but remains the leader because no follower is in sync: %v", r.n.cfg.ID, err)
+			log := r.n.events.Add(adminapi.KindCorruption, uint64(l.epoch), text)
+			log.Error("cannot read messages, and no follower can take over", "error", err)
 		}
 	})
 }

@@ -29,12 +29,14 @@ func (n *Node) announceExit() {
 	if l == nil {
 		return
 	}
-	n.markRequested(uint64(l.epoch))
+	epoch := uint64(l.epoch)
+	n.markRequested(epoch)
 	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
 	defer cancel()
 	for sleep.For(ctx, time.Millisecond) {
 		s := n.group.Snapshot()
-		if !s.Connected || slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data.Requested >= uint64(l.epoch) }) {
+		stored := slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data.Requested >= epoch })
+		if stored || !s.Connected {
 			return
 		}
 	}

@@ -60,7 +60,11 @@ func (r *role) transferToRestored() {
 // adoptCluster makes a restored node a member of the empty cluster that will use its log.
 func (r *role) adoptCluster() {
 	c := r.View.Cluster
-	if !r.View.Connected || c.Forced.Incarnation != r.Self.Incarnation || c.ID == r.Self.ClusterID || !r.n.store.Meta().Restored() {
+	forcedFromThisNode := r.View.Connected && c.Forced.Incarnation == r.Self.Incarnation
+	if !forcedFromThisNode {
+		return
+	}
+	if c.ID == r.Self.ClusterID || !r.n.store.Meta().Restored() {
 		return
 	}
 	if err := r.n.store.AdoptCluster(c.ID); err != nil {
@@ -68,8 +72,9 @@ func (r *role) adoptCluster() {
 		return
 	}
 	r.Self.ClusterID = c.ID
-	r.n.events.Add(adminapi.KindRegistered, uint64(c.Epoch), "the empty cluster adopted the restored backup of this node", "member", r.Self.Node).
-		Info("cluster adopted the restored backup")
+	const text = "the empty cluster adopted the restored backup of this node"
+	log := r.n.events.Add(adminapi.KindRegistered, uint64(c.Epoch), text, "member", r.Self.Node)
+	log.Info("cluster adopted the restored backup")
 }
 
 // logIsUnused reports whether only epoch-start records were ever written to the log.

@@ -14,7 +14,7 @@ import (
 // role loop then reconnects to the leader.
 func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
 	n := r.n
-	if !r.InstallSnapshot(s.Epoch, func() bool {
+	install := func() bool {
 		began := time.Now()
 		if err := n.applier.ReplaceLog(e.End, n.store.Install); err != nil {
 			n.fail(fmt.Errorf("cannot install the snapshot from %s: %w", s.Leader, err))
@@ -22,11 +22,13 @@ func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
 		}
 		sleep.Wake(n.replaced)
 		n.logs.SetDamage("")
-		n.events.Add(adminapi.KindSnapshotFinished, uint64(s.Epoch),
-			fmt.Sprintf("installed a snapshot from %s (%s) in %s", s.Leader, e, time.Since(began).Round(time.Millisecond)),
-			"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
+		took := time.Since(began).Round(time.Millisecond)
+		text := fmt.Sprintf("installed a snapshot from %s (%s) in %s", s.Leader, e, took)
+		fields := []string{"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)}
+		n.events.Add(adminapi.KindSnapshotFinished, uint64(s.Epoch), text, fields...)
 		return true
-	}) {
+	}
+	if !r.InstallSnapshot(s.Epoch, install) {
 		n.cfg.Logger.Info("snapshot discarded because a newer epoch was sealed", "epoch", s.Epoch, "sealed", n.sealedEpoch())
 	}
 }
@@ -43,8 +45,10 @@ func (r *role) clearLogForSnapshot(s election.Step, e repl.SnapshotEvent) {
 			return false
 		}
 		sleep.Wake(n.replaced)
-		n.events.Add(adminapi.KindTruncated, uint64(s.Epoch), fmt.Sprintf("disk full: deleted the obsolete local log (ending at position %d) to make space for a snapshot (%s) from %s", end, e, s.Leader),
-			"from", "0", "to", fmt.Sprint(end))
+		text := fmt.Sprintf(
+			"disk full: deleted the obsolete local log (ending at position %d) to make space for a snapshot (%s) from %s",
+			end, e, s.Leader)
+		n.events.Add(adminapi.KindTruncated, uint64(s.Epoch), text, "from", "0", "to", fmt.Sprint(end))
 		return true
 	})
 }

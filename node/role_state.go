@@ -107,15 +107,19 @@ func (s *roleState) currentView() roleView {
 	s.mu.Lock()
 	v := s.view
 	s.mu.Unlock()
-	l, st := v.leadership, &v.status
+	l := v.leadership
 	if l == nil {
 		return v
 	}
 	if why := l.abortReason.Load(); why != nil {
-		st.role, st.state, st.reason, st.leader = adminapi.RoleElecting, adminapi.StateWaiting, *why, ""
+		v.status.role = adminapi.RoleElecting
+		v.status.state = adminapi.StateWaiting
+		v.status.reason = *why
+		v.status.leader = ""
 		v.leadership = nil
 	} else if why := l.suspendReason.Load(); why != nil {
-		st.state, st.reason = adminapi.StateNoQuorum, *why
+		v.status.state = adminapi.StateNoQuorum
+		v.status.reason = *why
 	}
 	return v
 }

@@ -85,7 +85,11 @@ const connectGrace = 2 * time.Second
 
 // isStarting reports whether a node without a role is on its way to its first member znode.
 func (r *role) isStarting(s roleStatus) bool {
-	return s.role == adminapi.RoleElecting && !r.listed && (r.snap.Connected || !r.joined && time.Since(r.began) < connectGrace)
+	if s.role != adminapi.RoleElecting || r.listed {
+		return false
+	}
+	stillConnecting := !r.joined && time.Since(r.began) < connectGrace
+	return r.snap.Connected || stillConnecting
 }
 
 func startingStatus(s roleStatus, why string) roleStatus {

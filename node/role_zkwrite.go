@@ -27,8 +27,8 @@ func (r *role) Write(s election.Step, then func(error)) {
 	case s.Kind == election.PromoteLearner:
 		ctx = r.leadership.ctx
 	case s.Kind == election.Elect && r.Self.Leading == 0:
-		n.events.Add(adminapi.KindQuorumSealed, uint64(s.Cluster.Epoch), fmt.Sprintf("a quorum has sealed epoch %d", s.Cluster.Epoch)).
-			Info("epoch sealed by a quorum")
+		text := fmt.Sprintf("a quorum has sealed epoch %d", s.Cluster.Epoch)
+		n.events.Add(adminapi.KindQuorumSealed, uint64(s.Cluster.Epoch), text).Info("epoch sealed by a quorum")
 	}
 	n.wg.Go(func() {
 		timed, cancel := context.WithTimeout(ctx, n.cfg.SessionTimeout)
@@ -57,25 +57,32 @@ func (r *role) Write(s election.Step, then func(error)) {
 	})
 }
 
+// reportWrite emits the event for a step that was written to ZooKeeper.
 func (r *role) reportWrite(s election.Step) {
 	epoch := uint64(s.Cluster.Epoch)
-	add := r.n.events.Add
+	events := r.n.events
 	switch s.Kind {
 	case election.CreateCluster:
-		add(adminapi.KindFormed, epoch, s.Reason, "cluster", s.Cluster.ID).Info("cluster state created in ZooKeeper", "reason", s.Reason)
+		log := events.Add(adminapi.KindFormed, epoch, s.Reason, "cluster", s.Cluster.ID)
+		log.Info("cluster state created in ZooKeeper", "reason", s.Reason)
 	case election.Register:
-		add(adminapi.KindRegistered, epoch, s.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation).Info("member registered")
+		log := events.Add(adminapi.KindRegistered, epoch, s.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation)
+		log.Info("member registered")
 	case election.PromoteLearner:
-		add(adminapi.KindRegistered, epoch, s.Reason, "member", s.Member, "incarnation", s.Cluster.Members[s.Member]).Info("learner promoted to voter")
+		log := events.Add(adminapi.KindRegistered, epoch, s.Reason, "member", s.Member, "incarnation", s.Cluster.Members[s.Member])
+		log.Info("learner promoted to voter")
 	case election.ChangeMembership:
-		logMembership(add(adminapi.KindRegistered, epoch, s.Reason), s.Cluster)
+		log := events.Add(adminapi.KindRegistered, epoch, s.Reason)
+		logMembership(log, s.Cluster)
 	case election.StartElection:
-		add(adminapi.KindSealing, epoch, fmt.Sprintf("started the election for epoch %d: %s", epoch, s.Reason)).Info("election started", "reason", s.Reason)
+		text := fmt.Sprintf("started the election for epoch %d: %s", epoch, s.Reason)
+		events.Add(adminapi.KindSealing, epoch, text).Info("election started", "reason", s.Reason)
 	case election.Elect:
-		r.electedEid = cmp.Or(r.newestZnodeOf(s.Cluster.Leader).Eid, r.electedEid)
-		add(adminapi.KindElected, epoch, fmt.Sprintf("%s elected leader for epoch %d: %s",
-			s.Cluster.Leader, epoch, s.Rule.Explain()), "leader", s.Cluster.Leader, "rule", string(s.Rule))
-		r.n.cfg.Logger.Info("leader elected", "epoch", epoch, "leader", s.Cluster.Leader, "reason", string(s.Rule))
+		leader := s.Cluster.Leader
+		r.electedEid = cmp.Or(r.newestZnodeOf(leader).Eid, r.electedEid)
+		text := fmt.Sprintf("%s elected leader for epoch %d: %s", leader, epoch, s.Rule.Explain())
+		events.Add(adminapi.KindElected, epoch, text, "leader", leader, "rule", string(s.Rule))
+		r.n.cfg.Logger.Info("leader elected", "epoch", epoch, "leader", leader, "reason", string(s.Rule))
 	}
 }
 

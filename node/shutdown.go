@@ -55,9 +55,12 @@ func (n *Node) closeWithDiskTimeout(closeAll func()) error {
 			return nil
 		case <-time.After(stopDiskTimeout):
 		}
-		if call := n.disk.Oldest(); call.Number != 0 && call.Number == before.Number {
+		call := n.disk.Oldest()
+		hung := call.Number != 0 && call.Number == before.Number
+		if hung {
 			n.forceDisconnect()
-			return fmt.Errorf("%s stopped without closing its store because a %s call on %s has not returned; no confirmed messages are lost; check the disk",
+			return fmt.Errorf(
+				"%s stopped without closing its store because a %s call on %s has not returned; no confirmed messages are lost; check the disk",
 				n.cfg.ID, call.Kind, call.Name)
 		}
 	}
