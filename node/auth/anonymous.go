@@ -68,7 +68,7 @@ func (g *Authenticator) verifyOptionalLogin(ctx context.Context, users *Users, u
 // admitAnonymous returns a copy of the anonymous user for one client. It returns nil if there is no
 // anonymous user, or if that user's settings exclude the client.
 func (u *Users) admitAnonymous(c anonymousClient) *User {
-	if u.anonymous == nil || c.hasCredentials && !u.anonymous.AcceptAnyLogin {
+	if u.anonymous == nil || (c.hasCredentials && !u.anonymous.AcceptAnyLogin) {
 		return nil
 	}
 	ranges := u.anonymous.Addresses

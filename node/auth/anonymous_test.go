@@ -157,15 +157,41 @@ func TestReloadAffectsOnlyExcludedAnonymousClients(t *testing.T) {
 		{Address: "10.0.0.1", Login: "admin"},
 		{Certified: "b"},
 	}
-	for after, want := range map[string][]bool{
-		"{name: b}, {name: a, anonymous: true, accept-any-login: true, send: [/queue/>]}":                          {true, true, true, true},
-		"{name: b}, {name: a, anonymous: true, accept-any-login: true, send: [/queue/q], addresses: [10.0.0.0/8]}": {true, false, true, true},
-		"{name: b}, {name: a, anonymous: true, send: [/queue/q]}":                                                  {true, true, false, true},
-		"{name: b}, {name: a, anonymous: true, accept-any-login: true}":                                            {false, false, false, true},
-		"{name: b}, {name: a, send: [/queue/q]}":                                                                   {false, false, false, true},
-		"{name: b, anonymous: true, accept-any-login: true, send: [/queue/q]}":                                     {false, false, false, false},
-		"{name: b}": {false, false, false, true},
-	} {
+	tests := []struct {
+		after string
+		want  []bool
+	}{
+		{
+			after: "{name: b}, {name: a, anonymous: true, accept-any-login: true, send: [/queue/>]}",
+			want:  []bool{true, true, true, true},
+		},
+		{
+			after: "{name: b}, {name: a, anonymous: true, accept-any-login: true, send: [/queue/q], addresses: [10.0.0.0/8]}",
+			want:  []bool{true, false, true, true},
+		},
+		{
+			after: "{name: b}, {name: a, anonymous: true, send: [/queue/q]}",
+			want:  []bool{true, true, false, true},
+		},
+		{
+			after: "{name: b}, {name: a, anonymous: true, accept-any-login: true}",
+			want:  []bool{false, false, false, true},
+		},
+		{
+			after: "{name: b}, {name: a, send: [/queue/q]}",
+			want:  []bool{false, false, false, true},
+		},
+		{
+			after: "{name: b, anonymous: true, accept-any-login: true, send: [/queue/q]}",
+			want:  []bool{false, false, false, false},
+		},
+		{
+			after: "{name: b}",
+			want:  []bool{false, false, false, true},
+		},
+	}
+	for _, test := range tests {
+		after, want := test.after, test.want
 		path := filepath.Join(t.TempDir(), "users.yaml")
 		require.NoError(t, os.WriteFile(path, []byte("users: [{name: b}, "+before+"]"), 0o600))
 		g, err := auth.Open(path, nil)

@@ -174,6 +174,7 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 	if g.bypassesThrottle(u, c, source) {
 		return nil
 	}
+
 	// Clients that repeat one outdated passcode take a single place in the queue of attempts.
 	unlockDuplicates, err := g.duplicates.lock(ctx, keyOf([3]string{network, c.Login, c.Passcode}))
 	if err != nil {
@@ -183,20 +184,21 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 	if g.bypassesThrottle(u, c, source) {
 		return nil
 	}
+
 	g.guesses.add(source)
 	unlock, err := g.attempts.lock(ctx, source)
 	if err != nil {
 		return err
 	}
 	begin := time.Now()
-	delay := time.Duration(0)
-	switch {
-	case g.verifyCached(u, c):
-	case users.maxRounds > 0:
-		err = g.verifySlow(ctx, users, u, c)
-		delay = slowFailureDelay
-	default:
-		err = ErrRefused
+	var delay time.Duration
+	if !g.verifyCached(u, c) {
+		if users.maxRounds > 0 {
+			err = g.verifySlow(ctx, users, u, c)
+			delay = slowFailureDelay
+		} else {
+			err = ErrRefused
+		}
 	}
 	if err == nil {
 		g.recordLogin(u.Name, c.Address) // lets the waiting duplicates bypass the throttle
@@ -205,6 +207,7 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 		unlock()
 		return err
 	}
+
 	if g.failures.add(keyOf(network)) > failuresBeforeThrottle {
 		delay = failureDelay
 	}
@@ -226,8 +229,13 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 // from a known address, and only while there are few guesses. Otherwise an attacker could detect
 // wrong guesses without waiting out the delay.
 func (g *Authenticator) bypassesThrottle(u *User, c Credentials, source throttleKey) bool {
-	return g.verifyCached(u, c) &&
-		(!u.hasChosenPasscode() || g.hasLoggedInFrom(u.Name, c.Address) && g.guesses.recent(source) < guessesBeforeBypassEnds)
+	if !g.verifyCached(u, c) {
+		return false
+	}
+	if !u.hasChosenPasscode() {
+		return true
+	}
+	return g.hasLoggedInFrom(u.Name, c.Address) && g.guesses.recent(source) < guessesBeforeBypassEnds
 }
 
 // dummyUser replaces an unknown user, so that the login takes as long as for a known user.
@@ -285,9 +293,11 @@ const maxLoggedName = 64
 
 func (g *Authenticator) refuseLogin(c Credentials, why string) error {
 	g.failed.Add(1)
-	if more, ok := g.refusedLog.Allow(time.Now()); ok {
+	if attrs, ok := g.refusedLog.Allow(time.Now()); ok {
 		name := cmp.Or(c.Certified, c.Login)
-		g.log.Warn("authentication failed", append(more, "login", name[:min(len(name), maxLoggedName)], "remote", c.Address, "reason", why)...)
+		name = name[:min(len(name), maxLoggedName)]
+		attrs = append(attrs, "login", name, "remote", c.Address, "reason", why)
+		g.log.Warn("authentication failed", attrs...)
 	}
 	if c.Certified == "" && c.Login == "" {
 		return noLoginError{}
@@ -297,10 +307,13 @@ func (g *Authenticator) refuseLogin(c Credentials, why string) error {
 
 // LogDenial logs a denied operation together with the user's closest matching rule.
 func (g *Authenticator) LogDenial(d *Denial, address string) {
-	if more, ok := g.deniedLog.Allow(time.Now()); ok {
-		if d.Closest != "" {
-			more = append(more, "closest_rule", d.Closest)
-		}
-		g.log.Warn("permission denied", append(more, "user", d.User, "operation", d.Verb, "destination", d.Destination.String(), "remote", address)...)
+	attrs, ok := g.deniedLog.Allow(time.Now())
+	if !ok {
+		return
 	}
+	if d.Closest != "" {
+		attrs = append(attrs, "closest_rule", d.Closest)
+	}
+	attrs = append(attrs, "user", d.User, "operation", d.Verb, "destination", d.Destination.String(), "remote", address)
+	g.log.Warn("permission denied", attrs...)
 }

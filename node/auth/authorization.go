@@ -22,7 +22,8 @@ type Denial struct {
 func (d *Denial) Error() string {
 	text := fmt.Sprintf("permission denied: user %s may not %s %s", d.User, d.Verb, d.Destination)
 	if d.Verb == verbBypass {
-		text += `; log in as a user that has the permission "bypass" for this destination in the users file, or use baton queue forward, which bypasses nothing`
+		text += `; log in as a user that has the permission "bypass" for this destination in the users file, ` +
+			`or use baton queue forward, which bypasses nothing`
 	}
 	return text
 }
@@ -140,9 +141,21 @@ func commonLevels(a, b string) (n int) {
 // RetainsAccessOf reports whether u has the same passcode as an earlier version of the user, and at
 // least the same role and permissions.
 func (u *User) RetainsAccessOf(earlier *User) bool {
-	lost := func(now, before []destination.Destination) bool {
-		return slices.ContainsFunc(before, func(d destination.Destination) bool { return !isCovered(now, d) })
+	if u.passcode != earlier.passcode || u.Role < earlier.Role {
+		return false
 	}
-	return u.passcode == earlier.passcode && u.Role >= earlier.Role &&
-		!lost(u.Send, earlier.Send) && !lost(u.Receive, earlier.Receive) && !lost(u.Delete, earlier.Delete) && !lost(u.Bypass, earlier.Bypass)
+	return coversAll(u.Send, earlier.Send) &&
+		coversAll(u.Receive, earlier.Receive) &&
+		coversAll(u.Delete, earlier.Delete) &&
+		coversAll(u.Bypass, earlier.Bypass)
+}
+
+// coversAll reports whether the rules cover each of the destinations.
+func coversAll(rules, destinations []destination.Destination) bool {
+	for _, d := range destinations {
+		if !isCovered(rules, d) {
+			return false
+		}
+	}
+	return true
 }

@@ -69,9 +69,12 @@ func (g *Authenticator) verifySlow(ctx context.Context, users *Users, u *User, c
 	if err != nil {
 		return err
 	}
-	if t := h.latest.Load(); !u.hasChosenPasscode() && t != nil && time.Since(t.at) < hashTimingLifetime {
+
+	timing := h.latest.Load()
+	haveTiming := timing != nil && time.Since(timing.at) < hashTimingLifetime
+	if !u.hasChosenPasscode() && haveTiming {
 		release()
-		time.Sleep(t.duration * time.Duration(len(c.passcodes()))) // like a hash, this ignores ctx
+		time.Sleep(timing.duration * time.Duration(len(c.passcodes()))) // like a hash, this ignores ctx
 	} else {
 		defer release()
 		for _, passcode := range c.passcodes() {
@@ -80,7 +83,7 @@ func (g *Authenticator) verifySlow(ctx context.Context, users *Users, u *User, c
 				g.cachePasscode(u, passcode)
 				return nil
 			}
-			h.latest.Store(&hashTiming{time.Since(begin), time.Now()})
+			h.latest.Store(&hashTiming{duration: time.Since(begin), at: time.Now()})
 		}
 	}
 	h.failures.add(name)

@@ -22,7 +22,8 @@ func (q *LogLimiter) Allow(now time.Time) (more []any, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if now.Sub(q.since) >= time.Minute {
-		q.since, q.n = now, 0
+		q.since = now
+		q.n = 0
 	}
 	if q.n >= logLinesPerMinute {
 		q.suppressed++

@@ -59,12 +59,14 @@ func (w *windowCounter) add(key throttleKey) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c, ok := w.counts[key]
-	if w.counts == nil || !ok && len(w.counts) >= maxCounters {
+	overflows := !ok && len(w.counts) >= maxCounters
+	if w.counts == nil || overflows {
 		w.counts = map[throttleKey]windowCount{}
 	}
 	c.last = time.Now()
 	if c.last.Sub(c.start) >= throttleWindow {
-		c.start, c.n = c.last, 0
+		c.start = c.last
+		c.n = 0
 	}
 	c.n++
 	w.counts[key] = c

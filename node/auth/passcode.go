@@ -71,29 +71,36 @@ func (s passcodeHash) String() string {
 }
 
 // errNotHashed omits the rejected value, which may be a plaintext passcode.
-var errNotHashed = errors.New("the passcode must be a password hash, not plain text; set it with \"baton user add\" or \"baton user passwd\"")
+var errNotHashed = errors.New(
+	"the passcode must be a password hash, not plain text; set it with \"baton user add\" or \"baton user passwd\"")
 
+// parsePasscodeHash parses "s1:SALT:HASH" or "p1:ROUNDS:SALT:HASH". SALT and HASH are in unpadded
+// base64url.
 func parsePasscodeHash(text string) (s passcodeHash, err error) {
 	kind, rest, _ := strings.Cut(text, ":")
-	switch kind {
-	case "s1":
-	case "p1":
+	if kind != "s1" && kind != "p1" {
+		return passcodeHash{}, errNotHashed
+	}
+	if kind == "p1" {
 		var rounds string
 		rounds, rest, _ = strings.Cut(rest, ":")
 		s.rounds, err = strconv.Atoi(rounds)
 		if err != nil || s.rounds < roundsMin || s.rounds > roundsMax {
 			return passcodeHash{}, fmt.Errorf("a p1 password hash must have %d to %d rounds", roundsMin, roundsMax)
 		}
-	default:
+	}
+
+	encodedSalt, encodedHash, _ := strings.Cut(rest, ":")
+	salt, err := base64.RawURLEncoding.DecodeString(encodedSalt)
+	if err != nil || len(salt) < saltBytes {
 		return passcodeHash{}, errNotHashed
 	}
-	salt, hash, _ := strings.Cut(rest, ":")
-	a, errA := base64.RawURLEncoding.DecodeString(salt)
-	b, errB := base64.RawURLEncoding.DecodeString(hash)
-	if errA != nil || errB != nil || len(a) < saltBytes || len(b) != sha256.Size {
+	hash, err := base64.RawURLEncoding.DecodeString(encodedHash)
+	if err != nil || len(hash) != sha256.Size {
 		return passcodeHash{}, errNotHashed
 	}
-	s.salt, s.hash = string(a), string(b)
+	s.salt = string(salt)
+	s.hash = string(hash)
 	return s, nil
 }
 
@@ -107,7 +114,9 @@ func (s passcodeHash) computeHash(passcode string) string {
 }
 
 func (s passcodeHash) verify(passcode string) bool {
-	return subtle.ConstantTimeCompare([]byte(s.computeHash(passcode)), []byte(s.hash)) == 1 && passcode != ""
+	hash := s.computeHash(passcode)
+	equal := subtle.ConstantTimeCompare([]byte(hash), []byte(s.hash)) == 1
+	return equal && passcode != ""
 }
 
 // deriveKey runs PBKDF2-SHA-256. It takes about 0.1 s with roundsNew iterations. Tests replace it.

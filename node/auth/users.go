@@ -132,6 +132,7 @@ func Parse(text []byte) (*Users, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	u := &Users{Digest: fileDigest(text), removed: removed, byName: map[string]*User{}}
 	for _, item := range file.Users {
 		x, err := parseUser(item.Fields)
@@ -155,6 +156,7 @@ func Parse(text []byte) (*Users, error) {
 		u.List = append(u.List, x)
 		u.maxRounds = max(u.maxRounds, x.passcode.rounds)
 	}
+
 	isolated := u.hasLogins()
 	for _, x := range u.List {
 		x.isolated = isolated
@@ -174,7 +176,9 @@ var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$`)
 // CheckName returns an error if name is not a valid user name.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
-		return fmt.Errorf("invalid user name %q: use 1 to 63 letters, digits, dots, dashes, underscores or @, starting with a letter or digit", name)
+		return fmt.Errorf(
+			"invalid user name %q: use 1 to 63 letters, digits, dots, dashes, underscores or @, starting with a letter or digit",
+			name)
 	}
 	return nil
 }

@@ -81,7 +81,9 @@ func Remove(text []byte, name string) ([]byte, error) {
 			key.FootComment = strings.TrimSpace(comments + "\n" + key.FootComment)
 		}
 		if len(list.Content) == 0 { // yaml/v3 misplaces "[]" after a key with a comment
-			list.Style, list.LineComment, key.LineComment = yaml.FlowStyle, key.LineComment+list.LineComment, ""
+			list.Style = yaml.FlowStyle
+			list.LineComment = key.LineComment + list.LineComment
+			key.LineComment = ""
 		}
 		return nil
 	})
@@ -96,7 +98,8 @@ func detachComments(n *yaml.Node) string {
 		comments = append(comments, detachComments(child))
 	}
 	comments = append(comments, n.FootComment)
-	n.HeadComment, n.FootComment = "", ""
+	n.HeadComment = ""
+	n.FootComment = ""
 	return strings.Join(slices.DeleteFunc(comments, func(c string) bool { return c == "" }), "\n")
 }
 
@@ -134,7 +137,8 @@ func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 			HeadComment: item.HeadComment,
 			Content:     []*yaml.Node{key, value, merge, item},
 		}
-		item.HeadComment, value.LineComment = "", ""
+		item.HeadComment = ""
+		value.LineComment = ""
 		return nil
 	})
 }
@@ -164,7 +168,8 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	if k < 0 || top.Content[k+1].Kind == yaml.AliasNode {
 		return nil, errors.New("line 1: the key \"users\" is missing")
 	}
-	if err := change(top.Content[k], top.Content[k+1], slices.IndexFunc(before.List, isNamed)); err != nil {
+	key, list := top.Content[k], top.Content[k+1]
+	if err := change(key, list, slices.IndexFunc(before.List, isNamed)); err != nil {
 		return nil, err
 	}
 	repairAliases(doc, map[*yaml.Node]bool{})
@@ -172,6 +177,7 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	if err != nil {
 		return nil, err
 	}
+
 	after, err := Parse(out)
 	if err != nil {
 		return nil, err
@@ -180,7 +186,9 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 		a.isolated = b.isolated // derived from the whole file, so any edit may change it
 		return reflect.DeepEqual(a, b)
 	}
-	if !slices.EqualFunc(slices.DeleteFunc(before.List, isNamed), slices.DeleteFunc(after.List, isNamed), equal) {
+	othersBefore := slices.DeleteFunc(before.List, isNamed)
+	othersAfter := slices.DeleteFunc(after.List, isNamed)
+	if !slices.EqualFunc(othersBefore, othersAfter, equal) {
 		return nil, errSideEffect
 	}
 	return out, nil

@@ -24,8 +24,10 @@ func checkRemovalComments(text []byte) error {
 	if at == nil {
 		return nil
 	}
-	return strictyaml.Errorf(1+bytes.Count(text[:at[0]], []byte("\n")), `the comment "# baton:removed NAME TIME" is not supported, `+
-		`and ignoring it would make the removed user's certificates valid again; replace it with the entry "NAME: TIME" under the top-level key "removed"`)
+	line := 1 + bytes.Count(text[:at[0]], []byte("\n"))
+	return strictyaml.Errorf(line,
+		`the comment "# baton:removed NAME TIME" is not supported, and ignoring it would make the removed user's certificates valid again; `+
+			`replace it with the entry "NAME: TIME" under the top-level key "removed"`)
 }
 
 // parseRemovals parses the value of the key "removed", which maps user names to removal times.
@@ -57,6 +59,7 @@ func RecordRemoval(text []byte, name string, at time.Time) ([]byte, error) {
 		return text, nil
 	}
 	before.removed[name] = at
+
 	doc, _ := strictyaml.Parse(text) // Parse has already validated the text
 	entries := ensureValue(doc.Content[0], "removed")
 	if entries.Kind != yaml.MappingNode { // the value is new, empty or an alias
@@ -64,7 +67,10 @@ func RecordRemoval(text []byte, name string, at time.Time) ([]byte, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(before.removed)) {
 		v := ensureValue(entries, name)
-		v.Kind, v.Tag, v.Alias, v.Value = yaml.ScalarNode, "", nil, before.removed[name].UTC().Format(time.RFC3339Nano)
+		v.Kind = yaml.ScalarNode
+		v.Tag = ""
+		v.Alias = nil
+		v.Value = before.removed[name].UTC().Format(time.RFC3339Nano)
 	}
 	repairAliases(doc, map[*yaml.Node]bool{})
 	out, err := encodeYAML(doc)
@@ -90,9 +96,11 @@ func (u *Users) Knows(name string) bool { return u.Find(name) != nil || !u.remov
 // CheckCertificate returns an error if a user certificate belongs to an earlier user with the same
 // name. The error text is safe to send to the client.
 func (u *Users) CheckCertificate(c revocation.Certificate) error {
-	if at, ok := u.removed[c.Name]; ok && u.Find(c.Name) != nil && !c.Issued.After(at) {
-		return fmt.Errorf("the certificate was revoked at %s, when user %s was removed; issue a new one with baton cert issue",
-			at.UTC().Format(time.RFC3339), c.Name)
+	removedAt, wasRemoved := u.removed[c.Name]
+	addedAgain := wasRemoved && u.Find(c.Name) != nil
+	if !addedAgain || c.Issued.After(removedAt) {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("the certificate was revoked at %s, when user %s was removed; issue a new one with baton cert issue",
+		removedAt.UTC().Format(time.RFC3339), c.Name)
 }

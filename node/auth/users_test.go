@@ -13,7 +13,10 @@ import (
 
 func TestParse(t *testing.T) {
 	_, kept := auth.NewPasscode()
-	good := "users:\n  - name: billing\n    passcode: " + kept + "\n    send: [/queue/invoices.>, /topic/audit]\n    receive: [/queue/orders.billing]\n  - {name: ann, role: operate}\n"
+	good := "users:\n  - name: billing\n    passcode: " + kept + "\n" +
+		"    send: [/queue/invoices.>, /topic/audit]\n" +
+		"    receive: [/queue/orders.billing]\n" +
+		"  - {name: ann, role: operate}\n"
 	u, err := auth.Parse([]byte(good))
 	require.NoError(t, err)
 	require.Len(t, u.List, 2)
@@ -64,7 +67,8 @@ func TestPasscodes(t *testing.T) {
 }
 
 func TestPermissions(t *testing.T) {
-	u, err := auth.Parse([]byte(`users: [{name: u, send: [/queue/in.>, /topic/news, /queue/a.*.c], receive: [/queue/out.*, /topic/prices.>, /queue/x.a, /queue/x.b]}]`))
+	u, err := auth.Parse([]byte(`users: [{name: u, send: [/queue/in.>, /topic/news, /queue/a.*.c], ` +
+		`receive: [/queue/out.*, /topic/prices.>, /queue/x.a, /queue/x.b]}]`))
 	require.NoError(t, err)
 	who := u.Find("u")
 	for _, c := range []struct{ send, receive, closest string }{

@@ -81,22 +81,37 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 	if err := cmp.Or(err, certFile.checkSyntax(), keyErr); err != nil {
 		return nil, err
 	}
+
 	list = rootsFirst(list)
 	a := &Authority{key: key, trust: newTrustStore(certPath, list)}
 	for _, c := range list { // a renewed or cross-signed CA has several certificates
 		if !matchesKey(c, key) {
 			continue
 		}
-		if chain := a.trust.findChain([]*x509.Certificate{c}, now); a.chain == nil || !now.Before(c.NotBefore) && firstToExpire(chain).NotAfter.After(a.Expiry()) {
+		chain := a.trust.findChain([]*x509.Certificate{c}, now)
+		if a.chain == nil {
+			a.chain = chain
+			continue
+		}
+		alreadyValid := !now.Before(c.NotBefore)
+		lastsLonger := firstToExpire(chain).NotAfter.After(a.Expiry())
+		if alreadyValid && lastsLonger {
 			a.chain = chain
 		}
 	}
 	if a.chain == nil {
-		return nil, fmt.Errorf("the private key %s does not match any certificate in %s; if it is the key of an intermediate CA, add that CA's certificate with: cat intermediate.crt >> %s", keyPath, certPath, escape.ShellQuote(certPath))
+		return nil, fmt.Errorf(
+			"the private key %s does not match any certificate in %s; "+
+				"if it is the key of an intermediate CA, add that CA's certificate with: cat intermediate.crt >> %s",
+			keyPath, certPath, escape.ShellQuote(certPath))
 	}
+
 	own := a.chain[0]
-	if !own.IsCA || own.KeyUsage != 0 && own.KeyUsage&x509.KeyUsageCertSign == 0 {
-		return nil, fmt.Errorf("the certificate %q in %s cannot sign certificates; a CA needs basicConstraints=CA:TRUE and keyUsage=keyCertSign", subjectOf(own), certPath)
+	usageAllowsSigning := own.KeyUsage == 0 || own.KeyUsage&x509.KeyUsageCertSign != 0
+	if !own.IsCA || !usageAllowsSigning {
+		return nil, fmt.Errorf(
+			"the certificate %q in %s cannot sign certificates; a CA needs basicConstraints=CA:TRUE and keyUsage=keyCertSign",
+			subjectOf(own), certPath)
 	}
 	for _, c := range a.chain {
 		if err := checkValidity(c, caPosition(c), now); err != nil {
@@ -104,6 +119,7 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 				caPosition(c), subjectOf(c), certPath, err)
 		}
 	}
+
 	if cluster == "" && len(own.URIs) == 1 && own.URIs[0].Scheme == scheme {
 		cluster = own.URIs[0].Host
 	}
@@ -146,6 +162,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
+
 	t := &x509.Certificate{
 		Subject: pkix.Name{
 			CommonName:   id,
@@ -171,6 +188,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 			t.DNSNames = append(t.DNSNames, h)
 		}
 	}
+
 	c, err := signCertificate(t, a.chain[0], own.Public(), a.key)
 	if err != nil {
 		return nil, nil, err

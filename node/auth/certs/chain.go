@@ -54,7 +54,9 @@ func newPool(list []*x509.Certificate) *x509.CertPool {
 // isRoot reports whether c is self-signed. A self-issued certificate that links a CA's old and new
 // key is not a root.
 func isRoot(c *x509.Certificate) bool {
-	return bytes.Equal(c.RawSubject, c.RawIssuer) && (len(c.AuthorityKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, c.SubjectKeyId))
+	selfIssued := bytes.Equal(c.RawSubject, c.RawIssuer)
+	sameKey := len(c.AuthorityKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, c.SubjectKeyId)
+	return selfIssued && sameKey
 }
 
 func caPosition(c *x509.Certificate) string {
@@ -82,49 +84,100 @@ func firstToExpire(chain []*x509.Certificate) *x509.Certificate {
 // in the CA file, because a peer that trusts only the root depends on it. Unlike
 // [x509.Certificate.Verify], the search continues past a trusted intermediate, as OpenSSL does.
 func (s trustStore) findChain(own []*x509.Certificate, now time.Time) (best []*x509.Certificate) {
-	isPresentedInstead := func(c *x509.Certificate) bool {
-		return !isRoot(c) && !slices.ContainsFunc(own, c.Equal) && slices.ContainsFunc(own, func(o *x509.Certificate) bool {
-			return !isRoot(o) && bytes.Equal(o.RawSubject, c.RawSubject) && bytes.Equal(o.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo)
-		})
-	}
-	rank := func(chain []*x509.Certificate) int {
-		switch {
-		case !slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
-			return slices.ContainsFunc(s.anchors, c.Equal)
-		}):
-			return 0
-		case slices.ContainsFunc(chain, func(c *x509.Certificate) bool { return now.Before(c.NotBefore) }):
-			return 1
-		case slices.ContainsFunc(chain, isPresentedInstead):
-			return 2
-		}
-		return 3
-	}
 	candidates := slices.Clone(s.anchors)
 	for _, c := range own[1:] {
-		// A verifier uses its own copy of a root, not the presented one.
-		if !slices.ContainsFunc(s.anchors, func(a *x509.Certificate) bool {
-			return a.Equal(c) || isRoot(a) && isRoot(c) && bytes.Equal(a.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo)
-		}) {
+		if !s.hasCopyOf(c) { // a verifier uses its own copy of a root, not the presented one
 			candidates = append(candidates, c)
 		}
 	}
-	var extend func(chain []*x509.Certificate)
-	extend = func(chain []*x509.Certificate) {
-		last := chain[len(chain)-1]
-		complete := true
-		for _, c := range candidates {
-			if !isRoot(last) && len(chain) < maxChainLength && bytes.Equal(last.RawIssuer, c.RawSubject) && !slices.ContainsFunc(chain, c.Equal) && last.CheckSignatureFrom(c) == nil {
-				complete = false
-				extend(append(slices.Clip(chain), c))
-			}
+
+	beatsBest := func(chain []*x509.Certificate) bool {
+		rank := s.rankChain(chain, own, now)
+		bestRank := s.rankChain(best, own, now)
+		if rank != bestRank {
+			return rank > bestRank
 		}
-		if complete && (best == nil || cmp.Or(rank(chain)-rank(best), firstToExpire(chain).NotAfter.Compare(firstToExpire(best).NotAfter)) > 0) {
+		return firstToExpire(chain).NotAfter.After(firstToExpire(best).NotAfter)
+	}
+	for _, chain := range completeChains(own[:1], candidates) {
+		if best == nil || beatsBest(chain) {
 			best = chain
 		}
 	}
-	extend(own[:1])
 	return best
+}
+
+// hasCopyOf reports whether the store contains c or, if c is a root, a root with the same key.
+func (s trustStore) hasCopyOf(c *x509.Certificate) bool {
+	return slices.ContainsFunc(s.anchors, func(anchor *x509.Certificate) bool {
+		bothRoots := isRoot(anchor) && isRoot(c)
+		return anchor.Equal(c) || (bothRoots && haveSameKey(anchor, c))
+	})
+}
+
+func haveSameKey(a, b *x509.Certificate) bool {
+	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
+}
+
+// completeChains returns all paths that start with chain and that no candidate can extend further.
+func completeChains(chain, candidates []*x509.Certificate) (complete [][]*x509.Certificate) {
+	for _, c := range candidates {
+		if canExtend(chain, c) {
+			longer := append(slices.Clip(chain), c)
+			complete = append(complete, completeChains(longer, candidates)...)
+		}
+	}
+	if len(complete) == 0 {
+		return [][]*x509.Certificate{chain}
+	}
+	return complete
+}
+
+// canExtend reports whether issuer can follow the last certificate of chain.
+func canExtend(chain []*x509.Certificate, issuer *x509.Certificate) bool {
+	last := chain[len(chain)-1]
+	if isRoot(last) || len(chain) >= maxChainLength {
+		return false
+	}
+	if !bytes.Equal(last.RawIssuer, issuer.RawSubject) || slices.ContainsFunc(chain, issuer.Equal) {
+		return false
+	}
+	return last.CheckSignatureFrom(issuer) == nil
+}
+
+// Ranks of a certification path, from worst to best.
+const (
+	rankUntrusted   = iota // the path contains no trusted certificate
+	rankNotYetValid        // the validity of a certificate starts in the future
+	rankUsesCopy           // the path uses the CA file's copy of a presented intermediate
+	rankPreferred
+)
+
+// rankChain returns the rank of a certification path. own holds the presented certificates.
+func (s trustStore) rankChain(chain, own []*x509.Certificate, now time.Time) int {
+	trusted := func(c *x509.Certificate) bool { return slices.ContainsFunc(s.anchors, c.Equal) }
+	notYetValid := func(c *x509.Certificate) bool { return now.Before(c.NotBefore) }
+	isCopy := func(c *x509.Certificate) bool { return isCopyOfIntermediate(c, own) }
+	switch {
+	case !slices.ContainsFunc(chain, trusted):
+		return rankUntrusted
+	case slices.ContainsFunc(chain, notYetValid):
+		return rankNotYetValid
+	case slices.ContainsFunc(chain, isCopy):
+		return rankUsesCopy
+	}
+	return rankPreferred
+}
+
+// isCopyOfIntermediate reports whether own lacks the intermediate c, but contains another one with
+// the same subject and key.
+func isCopyOfIntermediate(c *x509.Certificate, own []*x509.Certificate) bool {
+	if isRoot(c) || slices.ContainsFunc(own, c.Equal) {
+		return false
+	}
+	return slices.ContainsFunc(own, func(other *x509.Certificate) bool {
+		return !isRoot(other) && bytes.Equal(other.RawSubject, c.RawSubject) && haveSameKey(other, c)
+	})
 }
 
 // findExpiry returns the first expiry in the chain in use. path is the file that contains own.
@@ -144,7 +197,9 @@ func (s trustStore) findExpiry(path string, own []*x509.Certificate, now time.Ti
 type missingIssuerError struct{ store, issuer string }
 
 func (e missingIssuerError) Error() string {
-	return fmt.Sprintf("was not signed by the CA in %s, but by %q; either the CA is wrong, or that intermediate CA is missing from the certificate file", e.store, e.issuer)
+	return fmt.Sprintf(
+		"was not signed by the CA in %s, but by %q; either the CA is wrong, or that intermediate CA is missing from the certificate file",
+		e.store, e.issuer)
 }
 
 // verifyChain verifies a certificate chain, leaf first. It does not check names. The error text is
@@ -159,6 +214,7 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 	if err == nil {
 		return nil
 	}
+
 	// Find the cause by names only. The chain may come from an unauthenticated peer, so the work is
 	// bounded and includes no signature checks.
 	// An expired CA takes precedence over an expired leaf, because a new leaf would not help.
@@ -167,9 +223,13 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 	c := chain[0]
 	for range maxChainLength {
 		issuer := findIssuer(c, slices.Concat(s.anchors, chain[1:]), now)
-		if issuer == nil || isRoot(issuer) && !slices.Contains(s.anchors, issuer) {
+		untrustedRoot := issuer != nil && isRoot(issuer) && !slices.Contains(s.anchors, issuer)
+		if issuer == nil || untrustedRoot {
 			if unknown {
-				return missingIssuerError{cmp.Or(s.path, "the system trust store"), cmp.Or(c.Issuer.CommonName, c.Issuer.String())}
+				return missingIssuerError{
+					store:  cmp.Or(s.path, "the system trust store"),
+					issuer: cmp.Or(c.Issuer.CommonName, c.Issuer.String()),
+				}
 			}
 			break
 		}
@@ -188,13 +248,26 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 // findIssuer returns the candidate that c names as its issuer, or nil. It prefers a candidate that
 // is valid at now.
 func findIssuer(c *x509.Certificate, candidates []*x509.Certificate, now time.Time) (issuer *x509.Certificate) {
-	for _, x := range candidates {
-		sameKey := len(c.AuthorityKeyId) == 0 || len(x.SubjectKeyId) == 0 || bytes.Equal(c.AuthorityKeyId, x.SubjectKeyId)
-		if sameKey && bytes.Equal(c.RawIssuer, x.RawSubject) && (issuer == nil || checkValidity(issuer, caPosition(issuer), now) != nil) {
-			issuer = x
+	for _, candidate := range candidates {
+		if !namesIssuer(c, candidate) {
+			continue
+		}
+		issuer = candidate
+		if checkValidity(issuer, caPosition(issuer), now) == nil {
+			break
 		}
 	}
 	return issuer
+}
+
+// namesIssuer reports whether the issuer name of c matches the candidate. The key IDs must match
+// too, if both are present.
+func namesIssuer(c, candidate *x509.Certificate) bool {
+	haveKeyIDs := len(c.AuthorityKeyId) > 0 && len(candidate.SubjectKeyId) > 0
+	if haveKeyIDs && !bytes.Equal(c.AuthorityKeyId, candidate.SubjectKeyId) {
+		return false
+	}
+	return bytes.Equal(c.RawIssuer, candidate.RawSubject)
 }
 
 // expiredError means that a certificate of a chain has expired. Its Expiry has no File.
@@ -212,7 +285,8 @@ func (e expiredError) ExpiredCertificate() (position, subject string, at time.Ti
 func checkValidity(c *x509.Certificate, position string, now time.Time) error {
 	switch {
 	case now.Before(c.NotBefore):
-		return fmt.Errorf("is not valid until %s, but the current time is %s; check this host's clock", c.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		return fmt.Errorf("is not valid until %s, but the current time is %s; check this host's clock",
+			c.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	case now.After(c.NotAfter):
 		return expiredError{Expiry{At: c.NotAfter, Subject: subjectOf(c), Position: position}}
 	}
@@ -252,19 +326,28 @@ func verifyBrokerHost(c *x509.Certificate, host string) error {
 
 // hostMismatch returns the error for a server certificate that is not valid for a host.
 func hostMismatch(c *x509.Certificate, host string) error {
+	names := HostsOf(c)
 	if name, ok := NameOf(c); ok && name.Kind == Node {
-		return fmt.Errorf("the certificate of node %s is valid for %q, not for %s; connect to one of those names, or run \"baton cert issue %s %s --san %[3]s\" and deploy the new certificate",
-			escape.Name(name.ID), strings.Join(HostsOf(c), ", "), host, name.Cluster, escape.ShellQuote(name.ID))
+		return fmt.Errorf(
+			"the certificate of node %s is valid for %q, not for %s; "+
+				"connect to one of those names, or run \"baton cert issue %s %s --san %[3]s\" and deploy the new certificate",
+			escape.Name(name.ID), strings.Join(names, ", "), host, name.Cluster, escape.ShellQuote(name.ID))
 	}
+
 	san := "DNS:" + host
 	if net.ParseIP(host) != nil {
 		san = "IP:" + host
 	}
-	if names := HostsOf(c); len(names) > 0 {
-		return fmt.Errorf("the server's certificate is valid for %q, not for %s; connect to one of those names, or reissue the certificate with the subject alternative name %s", strings.Join(names, ", "), host, san)
+	if len(names) > 0 {
+		return fmt.Errorf(
+			"the server's certificate is valid for %q, not for %s; "+
+				"connect to one of those names, or reissue the certificate with the subject alternative name %s",
+			strings.Join(names, ", "), host, san)
 	}
-	return fmt.Errorf("the server's certificate has only the common name (CN) %q and no subject alternative name (SAN), so it is not valid for %s; "+
-		"reissue it with keytool -ext SAN=%[3]s or openssl req -addext subjectAltName=%[3]s", c.Subject.CommonName, host, san)
+	return fmt.Errorf(
+		"the server's certificate has only the common name (CN) %q and no subject alternative name (SAN), so it is not valid for %s; "+
+			"reissue it with keytool -ext SAN=%[3]s or openssl req -addext subjectAltName=%[3]s",
+		c.Subject.CommonName, host, san)
 }
 
 // HostsOf returns the DNS names and IP addresses for which a certificate is valid.

@@ -62,15 +62,19 @@ func NameOf(c *x509.Certificate) (found Name, ok bool) {
 		if u.Scheme != scheme {
 			continue
 		}
-		part := strings.Split(u.Path, "/")
-		if ok || len(part) != 3 {
+		if ok {
+			return Name{}, false // a second baton:// URI
+		}
+		parts := strings.Split(u.Path, "/") // the path is /KIND/ID
+		if len(parts) != 3 {
 			return Name{}, false
 		}
-		found = Name{Cluster: u.Host, Kind: Kind(part[1]), ID: part[2]}
-		ok = found.Validate() == nil && (found.Kind == Node || found.Kind == User || found.Kind == Server)
-		if !ok {
+		found = Name{Cluster: u.Host, Kind: Kind(parts[1]), ID: parts[2]}
+		knownKind := found.Kind == Node || found.Kind == User || found.Kind == Server
+		if !knownKind || found.Validate() != nil {
 			return Name{}, false
 		}
+		ok = true
 	}
 	return found, ok
 }

@@ -38,9 +38,11 @@ func readFileWith(read func(string) ([]byte, error), path string) (file, error) 
 	}
 	b, err := read(path)
 	if errors.Is(err, fs.ErrPermission) {
-		err = fmt.Errorf("%w; user ID %d must be able to read the file and enter its directory; as root, run: chown %[2]d %[3]s && chmod u+r %[3]s", err, os.Geteuid(), escape.ShellQuote(path))
+		err = fmt.Errorf(
+			"%w; user ID %d must be able to read the file and enter its directory; as root, run: chown %[2]d %[3]s && chmod u+r %[3]s",
+			err, os.Geteuid(), escape.ShellQuote(path))
 	}
-	return file{path, string(b)}, err
+	return file{path: path, text: string(b)}, err
 }
 
 var keystoreExtensions = []string{".p12", ".pfx", ".jks"}
@@ -58,8 +60,11 @@ func findKeystore(path string) file {
 
 // blocks returns the well-formed PEM blocks. Like OpenSSL, it ignores UTF-8 byte order marks.
 func (f file) blocks() (list []*pem.Block) {
-	for block, rest := pem.Decode([]byte(strings.ReplaceAll(f.text, utf8BOM, ""))); block != nil; block, rest = pem.Decode(rest) {
+	text := strings.ReplaceAll(f.text, utf8BOM, "")
+	block, rest := pem.Decode([]byte(text))
+	for block != nil {
 		list = append(list, block)
+		block, rest = pem.Decode(rest)
 	}
 	return list
 }
@@ -91,7 +96,8 @@ func (f file) parseCertificates() (list []*x509.Certificate, err error) {
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			if bytes.Contains(block.Bytes[:min(len(block.Bytes), 32)], []byte(oidPKCS7)) { // Microsoft CAs use this label for PKCS#7
+			head := block.Bytes[:min(len(block.Bytes), 32)]
+			if bytes.Contains(head, []byte(oidPKCS7)) { // Microsoft CAs use this label for PKCS#7
 				return nil, f.formatError("a PKCS#7 bundle", ".pem", "openssl pkcs7 -print_certs -in IN -out OUT")
 			}
 			return nil, fmt.Errorf("%s: cannot parse certificate %d: %w; request a new certificate from its issuer",
@@ -103,11 +109,14 @@ func (f file) parseCertificates() (list []*x509.Certificate, err error) {
 	case len(list) > 0:
 		return list, nil
 	case f.findBlock("CERTIFICATE REQUEST") != nil:
-		return nil, fmt.Errorf("%s is a certificate signing request (CSR), not a certificate; send it to your CA, and use the certificate that the CA returns", f.path)
+		return nil, fmt.Errorf(
+			"%s is a certificate signing request (CSR), not a certificate; send it to your CA, and use the certificate that the CA returns",
+			f.path)
 	case f.findBlock("PKCS7") != nil:
 		return nil, f.formatError("a PKCS#7 bundle", ".pem", "openssl pkcs7 -print_certs -in IN -out OUT")
 	case f.findBlock("TRUSTED CERTIFICATE") != nil:
-		return nil, f.formatError("in OpenSSL's TRUSTED CERTIFICATE format", ".pem", "openssl crl2pkcs7 -nocrl -certfile IN | openssl pkcs7 -print_certs -out OUT")
+		const command = "openssl crl2pkcs7 -nocrl -certfile IN | openssl pkcs7 -print_certs -out OUT"
+		return nil, f.formatError("in OpenSSL's TRUSTED CERTIFICATE format", ".pem", command)
 	}
 	return nil, f.explainContents(false)
 }
@@ -119,7 +128,8 @@ func (f file) parseKey() (crypto.Signer, error) {
 	case block == nil:
 		return nil, f.explainContents(true)
 	case block.Type == "ENCRYPTED "+pemPrivateKey, strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
-		return nil, f.formatError("an encrypted private key, and Baton cannot ask for its passphrase", ".key", "openssl pkey -in IN -out OUT")
+		const command = "openssl pkey -in IN -out OUT"
+		return nil, f.formatError("an encrypted private key, and Baton cannot ask for its passphrase", ".key", command)
 	case block.Type == "OPENSSH "+pemPrivateKey && bytes.Contains(block.Bytes, []byte("ssh-ed25519")):
 		return nil, fmt.Errorf("%s is an OpenSSH private key, not a TLS key; use the key with which the certificate was requested", f.path)
 	case block.Type == "OPENSSH "+pemPrivateKey:
@@ -127,7 +137,9 @@ func (f file) parseKey() (crypto.Signer, error) {
 	}
 	key, err := parseDERKey(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("%s: the private key is damaged or has an unsupported type (%w); use an RSA, Ed25519 or ECDSA (P-256, P-384, P-521) key", f.path, err)
+		return nil, fmt.Errorf(
+			"%s: the private key is damaged or has an unsupported type (%w); use an RSA, Ed25519 or ECDSA (P-256, P-384, P-521) key",
+			f.path, err)
 	}
 	return key, nil
 }
@@ -140,13 +152,14 @@ func parseDERKey(der []byte) (crypto.Signer, error) {
 		return key, nil
 	}
 	key, err := x509.ParsePKCS8PrivateKey(der)
-	if signer, ok := key.(crypto.Signer); ok && err == nil {
-		return signer, nil
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = errors.New("it cannot sign")
+	signer, ok := key.(crypto.Signer)
+	if !ok {
+		return nil, errors.New("it cannot sign")
 	}
-	return nil, err
+	return signer, nil
 }
 
 func matchesKey(c *x509.Certificate, key crypto.Signer) bool {
@@ -173,18 +186,22 @@ func (f file) explainContents(wantKey bool) error {
 		ext = ".key"
 		extract = "-nocerts -nodes"
 	}
+
 	head := f.text[:min(len(f.text), 32)]
 	isDER := strings.HasPrefix(head, "\x30")
 	_, certErr := x509.ParseCertificate([]byte(f.text))
 	_, requestErr := x509.ParseCertificateRequest([]byte(f.text))
 	_, keyErr := parseDERKey([]byte(f.text))
 	decoded, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(f.text))
-	found := ""
+
+	var found string
 	switch {
 	case strings.TrimSpace(f.text) == "":
 		return fmt.Errorf("%s is empty; copy the %s again", f.path, want)
 	case strings.HasPrefix(head, "\xfe\xed\xfe\xed"), strings.HasPrefix(head, "\xce\xce\xce\xce"):
-		return f.formatError("a Java keystore (JKS)", ext, "keytool -importkeystore -srckeystore IN -destkeystore OUT.p12 -deststoretype PKCS12 && openssl pkcs12 "+extract+" -in OUT.p12 -out OUT && rm OUT.p12")
+		command := "keytool -importkeystore -srckeystore IN -destkeystore OUT.p12 -deststoretype PKCS12" +
+			" && openssl pkcs12 " + extract + " -in OUT.p12 -out OUT && rm OUT.p12"
+		return f.formatError("a Java keystore (JKS)", ext, command)
 	case isDER && strings.Contains(head, "\x02\x01\x03\x30") && strings.Contains(head, oidPKCS7):
 		if strings.Contains(f.text, oidPKCS12RC2) {
 			extract += " -legacy"
@@ -236,7 +253,8 @@ func (f file) checkSyntax() error {
 	case strings.Count(f.text, pemBegin) == len(f.blocks()):
 		return nil
 	case strings.Contains(f.text, "-----"+pemBegin):
-		return f.formatError("missing a line break between two PEM blocks", ".pem", `(umask 077 && awk '{gsub(/----------/, "-----\n-----")} 1' IN > OUT)`)
+		const command = `(umask 077 && awk '{gsub(/----------/, "-----\n-----")} 1' IN > OUT)`
+		return f.formatError("missing a line break between two PEM blocks", ".pem", command)
 	case strings.Contains(f.text, " "+pemBegin), strings.Contains(f.text, "\t"+pemBegin):
 		return f.formatError("indented, which PEM does not allow", ".pem", "(umask 077 && sed 's/^[[:blank:]]*//' IN > OUT)")
 	}
@@ -252,13 +270,17 @@ func (f file) formatError(is, ext, command string, more ...string) error {
 	out := escape.ShellQuote(f.path + ".new")
 	action := "convert it with"
 	replace := fmt.Sprintf(" && mv %[1]s %[1]s.orig && mv %[2]s %[1]s", in, out)
-	if old := filepath.Ext(f.path); slices.Contains(keystoreExtensions, old) || old == ".p7b" || old == ".der" {
+	old := filepath.Ext(f.path)
+	denotesOtherFormat := slices.Contains(keystoreExtensions, old) || old == ".p7b" || old == ".der"
+	if denotesOtherFormat {
 		base := strings.TrimSuffix(f.path, old)
 		out = escape.ShellQuote(base + ext)
 		action = "use " + out + " instead, after you create it with"
 		replace = ""
 	}
-	return fmt.Errorf("%s is %s; %s: %s%s", f.path, is, action, strings.NewReplacer(append(more, "IN", in, "OUT", out)...).Replace(command), replace)
+	placeholders := append(more, "IN", in, "OUT", out)
+	command = strings.NewReplacer(placeholders...).Replace(command)
+	return fmt.Errorf("%s is %s; %s: %s%s", f.path, is, action, command, replace)
 }
 
 func encodeCertificates(list ...*x509.Certificate) (text []byte) {

@@ -29,8 +29,11 @@ func TestUnusableFiles(t *testing.T) {
 	)
 	suggestion := regexp.MustCompile(`(?:convert it with|create it with|; run): (.*)$`)
 	// The tools would prompt for these passwords on the terminal.
-	passwords := strings.NewReplacer("openssl pkey ", "openssl pkey -passin pass:secret ", "openssl pkcs8 ", "openssl pkcs8 -passin pass:secret ",
-		"openssl pkcs12 -no", "openssl pkcs12 -passin pass:secret -no", "-importkeystore", "-importkeystore -srcstorepass secret -deststorepass secret")
+	passwords := strings.NewReplacer(
+		"openssl pkey ", "openssl pkey -passin pass:secret ",
+		"openssl pkcs8 ", "openssl pkcs8 -passin pass:secret ",
+		"openssl pkcs12 -no", "openssl pkcs12 -passin pass:secret -no",
+		"-importkeystore", "-importkeystore -srcstorepass secret -deststorepass secret")
 	for _, c := range []struct {
 		name, damage, reason string
 		convertible          bool
@@ -60,7 +63,8 @@ func TestUnusableFiles(t *testing.T) {
 		{"legacy PKCS#12", pkcs12 + " -legacy && cp p12 tls.crt", "PKCS#12", true},
 		{
 			"JKS",
-			pkcs12 + " && rm tls.key && keytool -importkeystore -srckeystore p12 -srcstorepass secret -destkeystore tls.key -deststoretype JKS -deststorepass secret",
+			pkcs12 + " && rm tls.key && keytool -importkeystore -srckeystore p12 -srcstorepass secret" +
+				" -destkeystore tls.key -deststoretype JKS -deststorepass secret",
 			"Java keystore",
 			true,
 		},

@@ -120,9 +120,11 @@ func (k *Keys) verifyClient(h *bundle, s tls.ConnectionState, ask ClientAuth) er
 	if err := h.verifyChain(s.PeerCertificates, k.now(), x509.ExtKeyUsageClientAuth); err != nil {
 		return fmt.Errorf("the client's certificate %w", err)
 	}
+	if ask == OptionalCert {
+		return nil
+	}
 	name, ok := NameOf(s.PeerCertificates[0])
 	switch {
-	case ask == OptionalCert:
 	case !ok || name.Cluster != h.name.Cluster || name.Kind == Server:
 		return fmt.Errorf("the client's certificate was not issued for cluster %s", h.name.Cluster)
 	case ask == RequireNodeCert && name.Kind != Node:

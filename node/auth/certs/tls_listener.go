@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -108,7 +107,8 @@ func (c *Conn) handshakeOnce() error {
 				c.leaf.Store(new(Describe(chain[0])))
 			}
 		}
-		if c.err != nil && !errors.Is(c.err, io.EOF) && !errors.Is(c.err, net.ErrClosed) && c.port.Refused != nil {
+		closed := errors.Is(c.err, io.EOF) || errors.Is(c.err, net.ErrClosed)
+		if c.err != nil && !closed && c.port.Refused != nil {
 			c.port.Refused(c.Conn.RemoteAddr(), c.err)
 		}
 	})
@@ -185,13 +185,13 @@ func (e *HandshakeError) Unwrap() error { return e.Err }
 
 // isDisconnect reports whether a connection has closed, failed or timed out.
 func isDisconnect(err error) bool {
-	return errors.As(err, new(*os.SyscallError)) || slices.ContainsFunc([]error{
-		io.EOF,
-		io.ErrUnexpectedEOF,
-		net.ErrClosed,
-		os.ErrDeadlineExceeded,
-	},
-		func(end error) bool { return errors.Is(err, end) })
+	if _, ok := errors.AsType[*os.SyscallError](err); ok {
+		return true
+	}
+	return errors.Is(err, io.EOF) ||
+		errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, net.ErrClosed) ||
+		errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // handshake reads the first byte of a connection, and performs the TLS handshake if the client uses
@@ -202,30 +202,13 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 		return nil, err
 	}
 	begun := &peekedConn{Conn: nc, first: bytes.NewReader(first)}
-	switch {
-	case first[0] == FirstByte:
-		mine := &handshakeSlot{port: p}
-		defer mine.release()
-		begun.slot = mine
-		cfg := p.TLS.Clone()
-		cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			mine.acquire()
-			return p.TLS.GetConfigForClient(hello)
-		}
-		t := tls.Server(begun, cfg)
-		err := t.Handshake()
-		begun.slot = nil
-		if err == nil {
-			return t, nil
-		}
-		err = fmt.Errorf("TLS: %w", explainRejection(err, begun.tail))
-		if isDisconnect(err) {
-			return nil, err
-		}
-		return nil, &HandshakeError{Err: err}
-	case p.Plain:
+	if first[0] == FirstByte {
+		return p.handshakeTLS(begun)
+	}
+	if p.Plain {
 		return begun, nil
 	}
+
 	// Drain the input. Closing with unread data would reset the connection before the client reads
 	// the error message.
 	nc.SetDeadline(time.Now().Add(hintTimeout))
@@ -238,7 +221,32 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 		first, _ = io.ReadAll(io.LimitReader(begun, 4<<10))
 		io.CopyN(io.Discard, nc, 60<<10)
 	}
-	return nil, &HandshakeError{errors.New("the client did not use TLS, which this port requires"), first}
+	return nil, &HandshakeError{Err: errors.New("the client did not use TLS, which this port requires"), Plaintext: first}
+}
+
+// handshakeTLS performs the server side of a TLS handshake. It acquires a handshake slot only after
+// the ClientHello has arrived.
+func (p *Port) handshakeTLS(conn *peekedConn) (net.Conn, error) {
+	slot := &handshakeSlot{port: p}
+	defer slot.release()
+	conn.slot = slot
+	cfg := p.TLS.Clone()
+	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		slot.acquire()
+		return p.TLS.GetConfigForClient(hello)
+	}
+
+	t := tls.Server(conn, cfg)
+	err := t.Handshake()
+	conn.slot = nil
+	if err == nil {
+		return t, nil
+	}
+	err = fmt.Errorf("TLS: %w", explainRejection(err, conn.tail))
+	if isDisconnect(err) {
+		return nil, err
+	}
+	return nil, &HandshakeError{Err: err}
 }
 
 // peekedConn is a connection that replays the byte that was read for protocol detection.

@@ -29,14 +29,16 @@ func (f Files) readContents() (t contents, err error) {
 	if f.Read == nil {
 		f.Read = os.ReadFile
 	}
-	var errs [3]error
-	t.ca, errs[0] = readFileWith(f.Read, f.CA)
-	t.cert, errs[1] = readFileWith(f.Read, f.Cert)
-	t.key, errs[2] = readFileWith(f.Read, f.Key)
-	if err = cmp.Or(errs[:]...); !errors.Is(err, fs.ErrNotExist) {
+	var caErr, certErr, keyErr error
+	t.ca, caErr = readFileWith(f.Read, f.CA)
+	t.cert, certErr = readFileWith(f.Read, f.Cert)
+	t.key, keyErr = readFileWith(f.Read, f.Key)
+	err = cmp.Or(caErr, certErr, keyErr)
+	if !errors.Is(err, fs.ErrNotExist) {
 		return t, err
 	}
-	if err == errs[2] { // a keystore contains the key, so a missing key file is only a consequence
+
+	if err == keyErr { // a keystore contains the key, so a missing key file is only a consequence
 		if _, err := t.cert.parseCertificates(); err != nil {
 			return t, err
 		}
@@ -50,10 +52,13 @@ func (f Files) readContents() (t contents, err error) {
 // checkKeyMode returns an error if all users can access a private key file.
 func checkKeyMode(path string) error {
 	st, err := os.Stat(path) // follows symbolic links, which Kubernetes uses for Secrets
-	if err == nil && st.Mode().Perm()&0o007 != 0 {
-		return fmt.Errorf("the private key %s is world-readable (mode %#o); run: chmod o= %s", path, st.Mode().Perm(), escape.ShellQuote(path))
+	if err != nil {
+		return err
 	}
-	return err
+	if mode := st.Mode().Perm(); mode&0o007 != 0 {
+		return fmt.Errorf("the private key %s is world-readable (mode %#o); run: chmod o= %s", path, mode, escape.ShellQuote(path))
+	}
+	return nil
 }
 
 // bundle is a parsed and validated set of certificate files.
@@ -75,7 +80,8 @@ func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot load the CA certificate: %w", err)
 		}
-		if !slices.ContainsFunc(list, func(c *x509.Certificate) bool { return !now.After(c.NotAfter) }) {
+		unexpired := func(c *x509.Certificate) bool { return !now.After(c.NotAfter) }
+		if !slices.ContainsFunc(list, unexpired) {
 			return nil, fmt.Errorf("%s: the CA certificate %w, so all certificates that it signed are invalid; "+
 				`install the renewed CA certificate, or create a new CA with "baton cluster rotate-ca --offline"`,
 				t.ca.path, checkValidity(list[0], caPosition(list[0]), now))
@@ -85,6 +91,7 @@ func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
 	if t.cert.path == "" {
 		return h, nil
 	}
+
 	chain, pair, err := parseKeyPair(t.cert, t.key)
 	if chain != nil && node != "" {
 		err = cmp.Or(checkNodeName(t.cert.path, chain[0], node), err)
@@ -99,7 +106,8 @@ func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
 		}
 		return nil, err
 	}
-	h.certificate, h.expiry = pair, h.findExpiry(t.cert.path, chain, now)
+	h.certificate = pair
+	h.expiry = h.findExpiry(t.cert.path, chain, now)
 	h.name, _ = NameOf(chain[0])
 	return h, nil
 }
@@ -109,9 +117,14 @@ func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
 func parseKeyPair(cert, key file) ([]*x509.Certificate, *tls.Certificate, error) {
 	certPath := escape.ShellQuote(cert.path)
 	keyPath := escape.ShellQuote(key.path)
-	if cert.findBlock(pemCertificate) == nil && cert.findBlock(pemPrivateKey) != nil && key.findBlock(pemCertificate) != nil {
-		return nil, nil, fmt.Errorf("%s contains the private key and %s contains the certificate, so the files are swapped; run: mv %[3]s %[3]s.new && mv %[4]s %[3]s && mv %[3]s.new %[4]s", cert.path, key.path, certPath, keyPath)
+	certHoldsOnlyKey := cert.findBlock(pemCertificate) == nil && cert.findBlock(pemPrivateKey) != nil
+	if certHoldsOnlyKey && key.findBlock(pemCertificate) != nil {
+		return nil, nil, fmt.Errorf(
+			"%s contains the private key and %s contains the certificate, so the files are swapped; "+
+				"run: mv %[3]s %[3]s.new && mv %[4]s %[3]s && mv %[3]s.new %[4]s",
+			cert.path, key.path, certPath, keyPath)
 	}
+
 	chain, err := cert.parseCertificates()
 	if err != nil {
 		return nil, nil, err
@@ -120,13 +133,21 @@ func parseKeyPair(cert, key file) ([]*x509.Certificate, *tls.Certificate, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	switch i := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return matchesKey(c, signer) }); {
-	case i > 0:
-		return nil, nil, cert.formatError(fmt.Sprintf("in the wrong order: the certificate %q must come first, followed by its intermediate CAs", subjectOf(chain[i])), ".pem",
-			"openssl pkcs12 -export -in IN -inkey KEY -passout pass: | openssl pkcs12 -nokeys -passin pass: -out OUT", "KEY", keyPath)
-	case i < 0:
-		return chain, nil, fmt.Errorf("the private key %s does not match the certificate %s (%q); copy both files from the same directory, or %s", key.path, cert.path, subjectOf(chain[0]), renewalAdvice(chain[0]))
+
+	match := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return matchesKey(c, signer) })
+	if match > 0 {
+		problem := fmt.Sprintf(
+			"in the wrong order: the certificate %q must come first, followed by its intermediate CAs",
+			subjectOf(chain[match]))
+		const command = "openssl pkcs12 -export -in IN -inkey KEY -passout pass: | openssl pkcs12 -nokeys -passin pass: -out OUT"
+		return nil, nil, cert.formatError(problem, ".pem", command, "KEY", keyPath)
 	}
+	if match < 0 {
+		return chain, nil, fmt.Errorf(
+			"the private key %s does not match the certificate %s (%q); copy both files from the same directory, or %s",
+			key.path, cert.path, subjectOf(chain[0]), renewalAdvice(chain[0]))
+	}
+
 	pair := &tls.Certificate{PrivateKey: signer, Leaf: chain[0]}
 	for _, c := range chain {
 		pair.Certificate = append(pair.Certificate, c.Raw)
@@ -143,37 +164,53 @@ func renewalAdvice(leaf *x509.Certificate) string {
 
 // checkNodeName returns an error unless the certificate identifies the given node.
 func checkNodeName(path string, leaf *x509.Certificate, node string) error {
-	switch name, named := NameOf(leaf); {
-	case !named:
-		return fmt.Errorf("%s is not a node certificate: its subject alternative names must contain exactly one Baton URI, but its URIs are %q; "+
-			"request a certificate with subjectAltName=URI:baton://CLUSTER/node/%s, or create one with \"baton cluster init\"", path, leaf.URIs, node)
-	case name.Kind != Node || name.ID != node:
-		return fmt.Errorf("%s is for %s %s, but this is node %s; use the files of %[4]s, or issue new ones with: baton cert issue %[5]s %[4]s", path, name.Kind, name.ID, node, name.Cluster)
+	name, ok := NameOf(leaf)
+	if !ok {
+		return fmt.Errorf(
+			"%s is not a node certificate: its subject alternative names must contain exactly one Baton URI, but its URIs are %q; "+
+				"request a certificate with subjectAltName=URI:baton://CLUSTER/node/%s, or create one with \"baton cluster init\"",
+			path, leaf.URIs, node)
+	}
+	if name.Kind != Node || name.ID != node {
+		return fmt.Errorf(
+			"%s is for %s %s, but this is node %s; use the files of %[4]s, or issue new ones with: baton cert issue %[5]s %[4]s",
+			path, name.Kind, name.ID, node, name.Cluster)
 	}
 	return nil
 }
 
 // checkCertificate checks the chain and the key usage of the presented certificate.
 func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
-	path := h.contents.cert.path
 	leaf := chain[0]
-	renew := renewalAdvice(chain[0])
 	err := checkValidity(leaf, Leaf, now)
 	if h.roots != nil {
 		err = h.verifyChain(chain, now, x509.ExtKeyUsageAny)
 	}
-	if _, missing := errors.AsType[missingIssuerError](err); missing {
-		return fmt.Errorf("%s %w; copy the certificate and the CA certificate from the same directory, or append the intermediate with: cat intermediate.crt >> %s", path, err, escape.ShellQuote(path))
+	if err == nil {
+		return h.checkKeyUsage(chain, node, now)
 	}
+
+	path := h.contents.cert.path
+	_, isMissingIssuer := errors.AsType[missingIssuerError](err)
 	expired, isExpired := errors.AsType[expiredError](err)
 	switch {
-	case err == nil:
+	case isMissingIssuer:
+		return fmt.Errorf(
+			"%s %w; copy the certificate and the CA certificate from the same directory, "+
+				"or append the intermediate with: cat intermediate.crt >> %s",
+			path, err, escape.ShellQuote(path))
 	case isExpired && expired.Position == Leaf:
-		return fmt.Errorf("%s %w; %s", path, err, renew)
+		return fmt.Errorf("%s %w; %s", path, err, renewalAdvice(leaf))
 	case now.Before(leaf.NotBefore):
 		return fmt.Errorf("%s %w", path, err)
-	default:
-		return fmt.Errorf("%s %w; install a valid certificate chain from your CA", path, err)
+	}
+	return fmt.Errorf("%s %w; install a valid certificate chain from your CA", path, err)
+}
+
+// checkKeyUsage checks the extended key usage of a valid chain. node is empty for a client.
+func (h *bundle) checkKeyUsage(chain []*x509.Certificate, node string, now time.Time) error {
+	if h.roots == nil {
+		return nil
 	}
 	// A node needs both usages at startup. Otherwise a missing usage would go unnoticed until the
 	// node's role changes.
@@ -183,14 +220,18 @@ func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now ti
 		rule = "both serverAuth and clientAuth, because a node is both a TLS server and a TLS client"
 		usages = append(usages, x509.ExtKeyUsageServerAuth)
 	}
+
+	leaf := chain[0]
 	for _, usage := range usages {
-		if h.roots != nil && h.verifyChain(chain, now, usage) != nil {
-			culprit := "its extended key usage (EKU)"
-			if len(leaf.ExtKeyUsage) == 0 || slices.Contains(leaf.ExtKeyUsage, usage) {
-				culprit = "the extended key usage (EKU) of its CA"
-			}
-			return fmt.Errorf("%s must allow %s, but %s lacks %v; add that usage, or %s", path, rule, culprit, usage, renew)
+		if h.verifyChain(chain, now, usage) == nil {
+			continue
 		}
+		culprit := "its extended key usage (EKU)"
+		if len(leaf.ExtKeyUsage) == 0 || slices.Contains(leaf.ExtKeyUsage, usage) {
+			culprit = "the extended key usage (EKU) of its CA"
+		}
+		return fmt.Errorf("%s must allow %s, but %s lacks %v; add that usage, or %s",
+			h.contents.cert.path, rule, culprit, usage, renewalAdvice(leaf))
 	}
 	return nil
 }

@@ -93,13 +93,14 @@ func (c *Certificates) Reload() {
 		err = cmp.Or(err, zkErr)
 	}
 	if c.reloadErr.Set(err) {
-		c.cfg.Events.Add(adminapi.KindCertificates, 0, "cannot reload the certificates; the previous certificates remain in use: "+err.Error()).
-			Error("certificate reload failed; keeping the previous certificates", "error", err)
+		text := "cannot reload the certificates; the previous certificates remain in use: " + err.Error()
+		log := c.cfg.Events.Add(adminapi.KindCertificates, 0, text)
+		log.Error("certificate reload failed; keeping the previous certificates", "error", err)
 	}
 	if changed {
 		at := c.keys.Expiry().At
-		c.cfg.Events.Add(adminapi.KindCertificates, 0, "reloaded the certificates; they expire on "+at.Format(time.DateOnly)).
-			Info("certificates reloaded", "expires", at)
+		text := "reloaded the certificates; they expire on " + at.Format(time.DateOnly)
+		c.cfg.Events.Add(adminapi.KindCertificates, 0, text).Info("certificates reloaded", "expires", at)
 	}
 }
 
@@ -109,10 +110,11 @@ func (c *Certificates) WarnOfExpiry() {
 		return
 	}
 	s := c.Describe("")
-	if text := describeExpiry(s, "expires"); time.Until(s.Expires) < adminapi.ExpiryWarning && c.expiryWarned != text {
+	text := describeExpiry(s, "expires")
+	if time.Until(s.Expires) < adminapi.ExpiryWarning && c.expiryWarned != text {
 		c.expiryWarned = text
-		c.cfg.Events.Add(adminapi.KindCertificates, 0, text).
-			Warn("certificate expires soon", "file", s.File, "position", s.Position, "subject", s.Subject, "expires", s.Expires)
+		log := c.cfg.Events.Add(adminapi.KindCertificates, 0, text)
+		log.Warn("certificate expires soon", "file", s.File, "position", s.Position, "subject", s.Subject, "expires", s.Expires)
 	}
 }
 
@@ -130,22 +132,28 @@ func (c *Certificates) PortConfig(id listener.ID, r Revocations) *certs.Port {
 	if c.keys == nil {
 		return nil
 	}
-	ask, check := certs.OptionalCert, r.CheckClient
+	ask := certs.OptionalCert
+	check := r.CheckClient
 	var hint, httpHint []byte
 	switch {
 	case id.Spec().Client:
 		if !c.cfg.allowsPlaintext(id) && !c.cfg.HasUsers {
 			ask = certs.RequireClusterCert // without a users file, the certificate is the only authentication
 		}
-		hint, httpHint = []byte(id.Spec().TLSRequired), c.cfg.plaintextHTTPRefusal(id)
+		hint = []byte(id.Spec().TLSRequired)
+		httpHint = c.cfg.plaintextHTTPRefusal(id)
 	case id == listener.Repl:
-		ask, check = certs.RequireNodeCert, r.CheckPeer
-		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember,
-			Text: fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.Node)})
+		ask = certs.RequireNodeCert
+		check = r.CheckPeer
+		text := fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.Node)
+		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember, Text: text})
 	case id == listener.Admin:
-		hint = fmt.Appendf(nil, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"+`{"code":%q,"message":%q}`+"\n",
-			adminapi.CodeTLSRequired, "this port requires TLS; use https, or pass --ca to the baton command")
+		const header = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"
+		const message = "this port requires TLS; use https, or pass --ca to the baton command"
+		body := fmt.Sprintf(`{"code":%q,"message":%q}`, adminapi.CodeTLSRequired, message)
+		hint = []byte(header + body + "\n")
 	}
+
 	own, _ := c.keys.Name()
 	server := c.keys.ServerConfig(ask)
 	if id.Spec().WebSocket && ask == certs.OptionalCert {
@@ -187,13 +195,18 @@ func VerifyPeer(nc net.Conn, node string) error {
 
 // DialPeer returns the function that connects to the replication port of a node. `secure` means that
 // the node accepts TLS. `check` rejects a revoked certificate.
-func (c *Certificates) DialPeer(node string, secure bool, check func(net.Conn, revocation.Certificate) error) func(context.Context, string) (net.Conn, error) {
+func (c *Certificates) DialPeer(
+	node string, secure bool, check func(net.Conn, revocation.Certificate) error,
+) func(context.Context, string) (net.Conn, error) {
 	switch {
-	case c.keys == nil || !secure && c.cfg.allowsPlaintext(listener.Repl):
+	case c.keys == nil || (!secure && c.cfg.allowsPlaintext(listener.Repl)):
 		return func(ctx context.Context, address string) (net.Conn, error) { return resolver.Dial(ctx, "tcp", address) }
 	case !secure:
 		return func(context.Context, string) (net.Conn, error) {
-			return nil, fmt.Errorf("%s does not use TLS, but this node requires it; start %[1]s with --tls, or start this node with --plain repl until all nodes have certificates", node)
+			return nil, fmt.Errorf(
+				"%s does not use TLS, but this node requires it; "+
+					"start %[1]s with --tls, or start this node with --plain repl until all nodes have certificates",
+				node)
 		}
 	}
 	config := c.keys.NodeClientConfig(node)

@@ -77,7 +77,9 @@ var serialPattern = regexp.MustCompile(`^[0-9A-F]{1,64}$`)
 // ParseSerial normalizes a hexadecimal serial number to upper case without leading zeros. It accepts
 // the formats that OpenSSL prints.
 func ParseSerial(text string) (string, error) {
-	s := strings.TrimPrefix(strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(text)), "SERIAL="), "0X")
+	s := strings.ToUpper(strings.TrimSpace(text))
+	s = strings.TrimPrefix(s, "SERIAL=")
+	s = strings.TrimPrefix(s, "0X")
 	s = strings.ReplaceAll(s, ":", "")
 	if !serialPattern.MatchString(s) {
 		return "", fmt.Errorf("invalid serial number %.80q: use the hexadecimal number that \"openssl x509 -noout -serial\" prints", text)
@@ -132,7 +134,10 @@ func (l List) Merge(o List) List {
 		return cmp.Or(compareSubjects(a, b), b.RevokedAt.Compare(a.RevokedAt), b.Expires.Compare(a.Expires))
 	})
 	l.Entries = slices.CompactFunc(all, func(a, b Entry) bool { return compareSubjects(a, b) == 0 })
-	if mine, other := l.Membership, o.Membership; mine.ClusterID == "" || mine.ClusterID == other.ClusterID && mine.Version < other.Version {
+
+	mine, other := l.Membership, o.Membership
+	otherIsNewer := mine.ClusterID == other.ClusterID && mine.Version < other.Version
+	if mine.ClusterID == "" || otherIsNewer {
 		l.Membership = other
 	}
 	return l

@@ -94,7 +94,8 @@ func TestWithMembership(t *testing.T) {
 	} {
 		assert.NoError(t, l.WithMembership(m, t0).Check(n2), name)
 	}
-	readded := l.WithMembership(Membership{"c", 6, 0, onlyN1}, t0).WithMembership(Membership{"c", 7, 0, []string{"n1", "n2"}}, t0.Add(time.Hour))
+	withoutN2 := l.WithMembership(Membership{"c", 6, 0, onlyN1}, t0)
+	readded := withoutN2.WithMembership(Membership{"c", 7, 0, []string{"n1", "n2"}}, t0.Add(time.Hour))
 	assert.ErrorContains(t, readded.Check(n2), "node n2 was removed")
 	assert.NoError(t, readded.Check(Certificate{Node, "n2", "2", t0.Add(time.Second)}))
 	assert.Equal(t, readded, l.Merge(readded))

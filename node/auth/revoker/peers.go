@@ -53,12 +53,14 @@ func (v *Revoker) pollPeers(ctx context.Context) {
 			return
 		case <-time.After(peerPollInterval):
 		}
+
 		var requests sync.WaitGroup
 		for id, address := range *v.peers.Load() {
 			requests.Go(func() {
 				ctx, cancel := context.WithTimeout(ctx, peerPollInterval)
 				defer cancel()
-				if entries, err := (&adminapi.Client{Address: address, HTTP: client}).Revocations(ctx); err == nil {
+				peer := &adminapi.Client{Address: address, HTTP: client}
+				if entries, err := peer.Revocations(ctx); err == nil {
 					mu.Lock()
 					defer mu.Unlock()
 					lists[id] = entries
@@ -66,11 +68,13 @@ func (v *Revoker) pollPeers(ctx context.Context) {
 			})
 		}
 		requests.Wait()
+
 		var all revocation.List
 		for _, entries := range lists {
 			all = all.Merge(revocation.List{Entries: entries})
 		}
-		if old := v.fromPeers.Swap(&all); old != nil && old.Digest() != all.Digest() { // requests wait for the first result
+		old := v.fromPeers.Swap(&all)
+		if old != nil && old.Digest() != all.Digest() { // requests wait for the first result
 			v.cfg.CloseRejected()
 		}
 	}

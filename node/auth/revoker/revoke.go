@@ -42,6 +42,7 @@ func (v *Revoker) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (re
 	if err != nil || r.DryRun {
 		return result, err
 	}
+
 	err = v.syncWith(ctx, l)
 	v.apply(l) // also without ZooKeeper
 	if err != nil {
@@ -52,6 +53,7 @@ func (v *Revoker) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (re
 		result.Unconfirmed = slices.DeleteFunc(slices.Clone(l.Membership.Nodes), func(id string) bool { return id == v.cfg.Node })
 		return result, nil
 	}
+
 	// The znode of a node that has just crashed expires within this time.
 	ctx, cancel := context.WithTimeout(ctx, 2*v.cfg.Timeout)
 	defer cancel()
@@ -68,29 +70,34 @@ func (v *Revoker) completeEntry(r adminapi.Revoke) (e revocation.Entry, err erro
 	if v.cfg.Keys == nil {
 		return e, fmt.Errorf("node %s does not use TLS, so it accepts no certificates", v.cfg.Node)
 	}
-	if own, _ := v.cfg.Keys.Name(); r.Cluster != "" && r.Cluster != own.Cluster {
+	own, _ := v.cfg.Keys.Name()
+	if r.Cluster != "" && r.Cluster != own.Cluster {
 		return e, fmt.Errorf("the certificate belongs to cluster %q, but this is cluster %q; select the cluster with --cluster",
 			r.Cluster, own.Cluster)
 	}
+
 	// Certificates carry the time of the operator's clock, so the later of the two clocks applies.
 	e = revocation.Entry{Kind: r.Kind, Name: r.Name, RevokedAt: time.Now().UTC()}
-	if lead := r.RevokedAt.Sub(e.RevokedAt); lead > maxClockLead {
+	lead := r.RevokedAt.Sub(e.RevokedAt)
+	if lead > maxClockLead {
 		return e, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks", lead.Round(time.Second), v.cfg.Node)
-	} else if lead > 0 {
+	}
+	if lead > 0 {
 		e.RevokedAt = r.RevokedAt.UTC()
 	}
+
 	if r.Serial != "" {
 		e.Expires = r.Expires
 		e.Serial, err = revocation.ParseSerial(r.Serial)
-		if err != nil || e.Name == "" && e.Kind == "" {
+		onlySerial := e.Name == "" && e.Kind == ""
+		if err != nil || onlySerial {
 			return e, err
 		}
 	}
-	switch e.Kind {
-	case "":
+
+	if e.Kind == "" {
 		e.Kind, err = v.resolveKind(e.Name)
-	case revocation.Node, revocation.User:
-	default:
+	} else if e.Kind != revocation.Node && e.Kind != revocation.User {
 		err = fmt.Errorf("cannot revoke a certificate of the kind %.20q: use node or user", e.Kind)
 	}
 	if err == nil && znode.CheckID(e.Name) != nil {
@@ -106,9 +113,8 @@ func (v *Revoker) resolveKind(name string) (string, error) {
 	listed := func(kind string) bool {
 		return slices.ContainsFunc(l.Entries, func(e revocation.Entry) bool { return e.Kind == kind && e.Name == name })
 	}
-	isNode := listed(revocation.Node) || slices.Contains(l.Membership.Nodes, name) ||
-		slices.ContainsFunc(v.cfg.Group.Snapshot().Members, func(m group.Member) bool { return m.Data.Node == name })
-	isUser := listed(revocation.User) || v.cfg.Users != nil && v.cfg.Users.Users().Knows(name)
+	isNode := listed(revocation.Node) || slices.Contains(l.Membership.Nodes, name) || v.isRunning(name)
+	isUser := listed(revocation.User) || v.isInUsersFile(name)
 	switch {
 	case name == "":
 		return "", errors.New("the request needs a name or a serial number")
@@ -120,6 +126,30 @@ func (v *Revoker) resolveKind(name string) (string, error) {
 		return revocation.User, nil
 	}
 	return "", fmt.Errorf("unknown user or node %q; to revoke its certificates anyway, specify user/%[1]s or node/%[1]s", name)
+}
+
+// isRunning reports whether a node with the given ID has a member znode.
+func (v *Revoker) isRunning(id string) bool {
+	return newestZnodeOf(v.cfg.Group.Snapshot(), id) != nil
+}
+
+// isInUsersFile reports whether the users file contains the user or records the user's removal.
+func (v *Revoker) isInUsersFile(name string) bool {
+	return v.cfg.Users != nil && v.cfg.Users.Users().Knows(name)
+}
+
+// newestZnodeOf returns the data of a node's newest member znode, or nil. The znode of a refused
+// process does not replace an older one.
+func newestZnodeOf(snap group.Snapshot, id string) (newest *group.MemberData) {
+	for _, m := range snap.Members {
+		if m.Data.Node != id {
+			continue
+		}
+		if newest == nil || m.Data.State != adminapi.RoleRefused {
+			newest = &m.Data
+		}
+	}
+	return newest
 }
 
 // checkQuorum returns the running nodes whose certificate e revokes. It also returns an error if
@@ -140,8 +170,11 @@ func (v *Revoker) checkQuorum(e revocation.Entry) (inUse []string, err error) {
 	inUse = slices.Compact(inUse)
 	affectsMember := slices.ContainsFunc(inUse, func(id string) bool { return slices.Contains(l.Membership.Nodes, id) })
 	if snap.Cluster != nil && affectsMember && len(remaining) < quorum.Size(snap.Cluster.Replicas) {
-		err = adminapi.QuorumRiskError(fmt.Sprintf("refusing to revoke the certificate that %s uses: the cluster would lose quorum; "+
-			"install a new certificate first, and then revoke the old one with --file or --serial", strings.Join(inUse, ", ")))
+		text := fmt.Sprintf(
+			"refusing to revoke the certificate that %s uses: the cluster would lose quorum; "+
+				"install a new certificate first, and then revoke the old one with --file or --serial",
+			strings.Join(inUse, ", "))
+		err = adminapi.QuorumRiskError(text)
 	}
 	return inUse, err
 }
@@ -156,14 +189,10 @@ func (v *Revoker) sortByConfirmation(snap group.Snapshot) (enforced, pending, of
 	}
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
-		var newest *group.MemberData
-		for _, m := range snap.Members {
-			if m.Data.Node == id && (newest == nil || m.Data.State != adminapi.RoleRefused) {
-				newest = &m.Data
-			}
-		}
+		newest := newestZnodeOf(snap, id)
+		confirmed := newest != nil && (newest.Revocations == digest || newest.Revocations == digestWithoutTLS)
 		switch {
-		case id == v.cfg.Node || newest != nil && (newest.Revocations == digest || newest.Revocations == digestWithoutTLS):
+		case id == v.cfg.Node || confirmed:
 			enforced = append(enforced, id)
 		case newest == nil && snap.Connected:
 			offline = append(offline, id)

@@ -196,14 +196,21 @@ func (v *Revoker) runSave(ctx context.Context) {
 
 // runSync synchronizes the list after each change in ZooKeeper, and periodically, until ctx ends.
 func (v *Revoker) runSync(ctx context.Context) {
-	for v.cfg.Keys != nil {
+	if v.cfg.Keys == nil {
+		return
+	}
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-v.wake:
 		case <-time.After(retryInterval):
 		}
-		if err := v.Sync(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, zkclient.ErrDisconnected) && v.repeats.Allow("sync revocations") {
+		err := v.Sync(ctx)
+		if err == nil || ctx.Err() != nil || errors.Is(err, zkclient.ErrDisconnected) {
+			continue
+		}
+		if v.repeats.Allow("sync revocations") {
 			v.cfg.Logger.Warn("cannot synchronize the revocation list with ZooKeeper; retrying", "error", err)
 		}
 	}
@@ -225,9 +232,12 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 		if !snap.Connected {
 			return zkclient.ErrDisconnected
 		}
-		if id := v.cfg.ClusterID(); id != "" && snap.Cluster != nil && snap.Cluster.ClusterID != id {
+		id := v.cfg.ClusterID()
+		foreign := id != "" && snap.Cluster != nil && snap.Cluster.ClusterID != id
+		if foreign {
 			return errors.New("the ZooKeeper path belongs to another cluster")
 		}
+
 		data, version, err := v.cfg.Group.ReadRevocations(ctx)
 		if err != nil {
 			return err
@@ -240,8 +250,10 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 		if snap.Cluster == nil {
 			return nil
 		}
+
+		merged = stored.Merge(merged).Merge(added)
 		// A removal takes effect only after the conditional write, so all nodes use the same time.
-		merged = stored.Merge(merged).Merge(added).WithMembership(membershipOf(snap.Cluster), now).Prune(now)
+		merged = merged.WithMembership(membershipOf(snap.Cluster), now).Prune(now)
 		if sameList(merged, stored.Prune(now)) {
 			return nil
 		}
@@ -249,7 +261,8 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 		if err == nil {
 			err = v.cfg.Group.WriteRevocations(ctx, data, version)
 		}
-		if err != nil && !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {
+		conflict := errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists)
+		if err != nil && !conflict {
 			return err
 		}
 	}
@@ -290,9 +303,11 @@ func (v *Revoker) apply(l revocation.List) revocation.List {
 	if link := v.leaderLink.Load(); link != nil && v.CheckPeer(link.certificate) != nil {
 		link.conn.Close()
 	}
-	if digest := l.Digest(); v.digest.Swap(digest) != digest {
-		v.cfg.Events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("applied the revocation list (entries: %d)", len(l.Entries))).
-			Info("revocation list applied", "entries", len(l.Entries))
+	digest := l.Digest()
+	previous := v.digest.Swap(digest)
+	if previous != digest {
+		text := fmt.Sprintf("applied the revocation list (entries: %d)", len(l.Entries))
+		v.cfg.Events.Add(adminapi.KindCertificates, 0, text).Info("revocation list applied", "entries", len(l.Entries))
 		v.cfg.OnDigest()
 	}
 	return l
@@ -318,6 +333,7 @@ func (v *Revoker) CheckClient(c revocation.Certificate) error {
 		case <-time.After(left):
 		}
 	}
+
 	l := v.list.Load()
 	if err := l.Check(c); err != nil {
 		return err
@@ -327,10 +343,13 @@ func (v *Revoker) CheckClient(c revocation.Certificate) error {
 			return err
 		}
 	}
+
 	if c.Kind == revocation.User && v.cfg.Users != nil {
 		return v.cfg.Users.Users().CheckCertificate(c)
 	}
-	if members := l.Membership.Nodes; c.Kind == revocation.Node && c.Name != v.cfg.Node && len(members) > 0 && !slices.Contains(members, c.Name) {
+	members := l.Membership.Nodes
+	isOtherNode := c.Kind == revocation.Node && c.Name != v.cfg.Node
+	if isOtherNode && len(members) > 0 && !slices.Contains(members, c.Name) {
 		return fmt.Errorf("the certificate belongs to node %s, which is not a cluster member; use an operator's certificate", c.Name)
 	}
 	return nil
@@ -338,10 +357,11 @@ func (v *Revoker) CheckClient(c revocation.Certificate) error {
 
 // OwnProblem returns a description if this node's own certificate is revoked, and "" otherwise.
 func (v *Revoker) OwnProblem() string {
-	if keys := v.cfg.Keys; keys != nil && len(v.list.Load().Entries) > 0 {
-		if err := v.CheckPeer(keys.Describe()); err != nil {
-			return err.Error()
-		}
+	if v.cfg.Keys == nil || len(v.list.Load().Entries) == 0 {
+		return ""
+	}
+	if err := v.CheckPeer(v.cfg.Keys.Describe()); err != nil {
+		return err.Error()
 	}
 	return ""
 }

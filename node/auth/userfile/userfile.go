@@ -44,13 +44,13 @@ func (f *File) Reload() bool {
 	}
 	changed, err := f.auth.Reload()
 	if f.reloadErr.Set(err) {
-		f.events.Add(adminapi.KindUsers, 0, "cannot reload the users file; the previous users remain in effect: "+err.Error()).
-			Error("users file reload failed; keeping the previous users", "cause", err)
+		text := "cannot reload the users file; the previous users remain in effect: " + err.Error()
+		f.events.Add(adminapi.KindUsers, 0, text).Error("users file reload failed; keeping the previous users", "cause", err)
 	}
 	if changed {
 		u := f.auth.Users()
-		f.events.Add(adminapi.KindUsers, 0, fmt.Sprintf("reloaded the users file (users: %d)", len(u.List)), "digest", u.Digest).
-			Info("users file reloaded", "users", len(u.List))
+		text := fmt.Sprintf("reloaded the users file (users: %d)", len(u.List))
+		f.events.Add(adminapi.KindUsers, 0, text, "digest", u.Digest).Info("users file reloaded", "users", len(u.List))
 	}
 	return changed
 }

@@ -98,16 +98,25 @@ func (z *Reloader) check(ctx context.Context) {
 	if z.cfg.Leads() && err == nil {
 		granted, err := z.cfg.Group.RestrictACLs(ctx)
 		s.ACL = granted.Users()
-		if err != nil && !errors.Is(err, zkclient.ErrDisconnected) && !errors.Is(err, zkclient.ErrSessionExpired) {
+		outage := errors.Is(err, zkclient.ErrDisconnected) || errors.Is(err, zkclient.ErrSessionExpired)
+		if err != nil && !outage {
 			s.Problem = "cannot restrict the ZooKeeper ACLs: " + err.Error()
 		}
 	}
 	z.status.Store(&s)
+	z.reportChanges(old, &s)
+}
+
+// reportChanges emits events for a new problem and for changed ACLs.
+func (z *Reloader) reportChanges(old, s *adminapi.ZooKeeperAuth) {
 	if s.Problem != "" && s.Problem != old.Problem {
-		z.cfg.Events.Add(adminapi.KindZKPassword, 0, z.cfg.Node+" "+s.Problem).Error("ZooKeeper password check failed", "error", s.Problem)
+		log := z.cfg.Events.Add(adminapi.KindZKPassword, 0, z.cfg.Node+" "+s.Problem)
+		log.Error("ZooKeeper password check failed", "error", s.Problem)
 	}
-	if users := strings.Join(s.ACL, ","); s.ACL != nil && old.ACL != nil && !slices.Equal(s.ACL, old.ACL) {
-		z.cfg.Events.Add(adminapi.KindZKPassword, 0, "the ZooKeeper ACLs now name only "+users).Info("ZooKeeper ACLs changed", "users", users)
+	if s.ACL != nil && old.ACL != nil && !slices.Equal(s.ACL, old.ACL) {
+		users := strings.Join(s.ACL, ",")
+		log := z.cfg.Events.Add(adminapi.KindZKPassword, 0, "the ZooKeeper ACLs now name only "+users)
+		log.Info("ZooKeeper ACLs changed", "users", users)
 	}
 }
 
@@ -127,16 +136,22 @@ func (z *Reloader) reload(ctx context.Context) error {
 	if err != nil || slices.Equal(next, z.cfg.Client.Passwords()) {
 		return err
 	}
-	switch acl, err := z.cfg.Group.RootACL(ctx); {
-	case errors.Is(err, zkclient.ErrAuth), errors.Is(err, zkclient.ErrNoNode): // the node has no access to lose
-	case err != nil:
+
+	acl, err := z.cfg.Group.RootACL(ctx)
+	noAccessToLose := errors.Is(err, zkclient.ErrAuth) || errors.Is(err, zkclient.ErrNoNode)
+	if err != nil && !noAccessToLose {
 		return nil // the next check retries
-	case next.NamedIn(acl) == nil && !slices.Contains(next, z.cfg.Client.Passwords()[0]):
-		return fmt.Errorf("the ACL of %s names no password in the file; keep the previous password on the second line until all nodes have the new one", z.cfg.Path)
 	}
+	if err == nil && next.NamedIn(acl) == nil && !slices.Contains(next, z.cfg.Client.Passwords()[0]) {
+		return fmt.Errorf(
+			"the ACL of %s names no password in the file; keep the previous password on the second line until all nodes have the new one",
+			z.cfg.Path)
+	}
+
 	z.cfg.Client.SetPasswords(next)
 	users := strings.Join(next.Users(), ",")
-	z.cfg.Events.Add(adminapi.KindZKPassword, 0, "reloaded the ZooKeeper password file (users: "+users+")").Info("ZooKeeper password file reloaded", "users", users)
+	log := z.cfg.Events.Add(adminapi.KindZKPassword, 0, "reloaded the ZooKeeper password file (users: "+users+")")
+	log.Info("ZooKeeper password file reloaded", "users", users)
 	return nil
 }
 
