@@ -133,6 +133,7 @@ func (c *Client) runSessions() {
 			}
 			next = s
 		}
+
 		s := next
 		c.activateSession(s)
 		select {
@@ -140,6 +141,7 @@ func (c *Client) runSessions() {
 		case <-c.ctx.Done():
 			c.disconnectGracefully(s)
 		}
+
 		s.wg.Wait()
 		c.mu.Lock()
 		c.current = nil

@@ -53,13 +53,14 @@ func (c *Client) dialAny(ctx context.Context, addresses []string, tries int, fat
 				won <- s
 			}
 			errs[i] = err
-			if s != nil || fatal && isPermanent(err) {
+			if s != nil || (fatal && isPermanent(err)) {
 				cancel()
 			}
 		})
 	}
 	wg.Wait() // the wait is short, because cancel aborts dials and handshakes
 	close(won)
+
 	first := <-won
 	for s := range won {
 		s.discardUnstarted()
@@ -84,29 +85,36 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, f
 	if c.cfg.Secure {
 		timeout = secureTimeout
 	}
-	for n := 1; ; n++ {
+	for attempt := 1; ; attempt++ {
 		release, err := acquireDialSlot(ctx, address)
 		if err != nil {
 			return nil, err
 		}
-		late := time.AfterFunc(c.cfg.ConnectTimeout, release) // release the dial slot if the attempt hangs, so that other clients can dial
+		// Release the dial slot if the attempt hangs, so that other clients can dial.
+		late := time.AfterFunc(c.cfg.ConnectTimeout, release)
 		s, err := c.dialOnce(ctx, address, timeout)
 		late.Stop()
 		if err == nil {
 			release()
 			return s, nil
 		}
+
 		err = fmt.Errorf("cannot connect to %s: %w", address, err)
 		if errors.Is(err, errHandshakeTimeout) {
 			timeout = min(2*timeout, handshakeTimeoutMax)
 		}
 		c.recordDialError(err)
-		if tries > 0 && n >= tries || fatal && isPermanent(err) || ctx.Err() != nil {
+		exhausted := tries > 0 && attempt >= tries
+		permanent := fatal && isPermanent(err)
+		if exhausted || permanent || ctx.Err() != nil {
 			release()
 			return nil, err
 		}
-		next := min(max(time.Since(began)/8, c.cfg.InitialReconnectDelay), c.cfg.MaxReconnectDelay)
-		again := time.Now().Add(time.Duration(float64(next) * (0.75 + rand.Float64()/2)))
+
+		backoff := max(time.Since(began)/8, c.cfg.InitialReconnectDelay)
+		backoff = min(backoff, c.cfg.MaxReconnectDelay)
+		jitter := 0.75 + rand.Float64()/2
+		again := time.Now().Add(time.Duration(float64(backoff) * jitter))
 		if !sleep.For(ctx, time.Until(again)) {
 			// The dial was cancelled, usually because another address succeeded. Delay the release
 			// of the dial slot, because the next client would probably fail at this address too.
@@ -137,6 +145,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel = context.WithDeadline(ctx, began.Add(timeout))
 	defer cancel()
 	defer func() {
@@ -158,13 +167,15 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	if _, err := conn.Write(c.connectFrame(address)); err != nil {
 		return nil, err
 	}
+
 	frames := stomp.NewDecoder(conn, frameLimits)
 	f, err := frames.Next()
 	if err == nil && !stop() {
 		err = context.Cause(ctx)
 	}
-	switch alert, ok := errors.AsType[*net.OpError](err); {
-	case ok && alert.Op == remoteError: // TLS 1.3 reports a rejected certificate only after the handshake
+	alert, isOpError := errors.AsType[*net.OpError](err)
+	switch {
+	case isOpError && alert.Op == remoteError: // TLS 1.3 reports a rejected certificate only after the handshake
 		return nil, fmt.Errorf("%w: the client certificate is missing, or the broker rejected it (%w)", ErrUntrusted, err)
 	case err != nil:
 		return nil, err

@@ -23,7 +23,8 @@ func (c *Client) knownAddresses() []string {
 
 // findLeader dials all known addresses, and starts again whenever discovery finds a new one.
 func (c *Client) findLeader() (*session, error) {
-	if first := c.Connections() == 0; first || c.cfg.Discover == nil {
+	first := c.Connections() == 0
+	if first || c.cfg.Discover == nil {
 		return c.dialAny(c.ctx, c.cfg.Addresses, c.cfg.MaxReconnectAttempts, first)
 	}
 	for {
@@ -34,9 +35,9 @@ func (c *Client) findLeader() (*session, error) {
 			c.awaitNewAddress(ctx, known)
 		})
 		s, err := c.dialAny(ctx, known, c.cfg.MaxReconnectAttempts, false)
-		restart := s == nil && ctx.Err() != nil && c.ctx.Err() == nil
+		foundNewAddress := ctx.Err() != nil && c.ctx.Err() == nil
 		cancel()
-		if !restart {
+		if s != nil || !foundNewAddress {
 			return s, err
 		}
 	}

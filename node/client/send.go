@@ -38,12 +38,21 @@ func (c *Client) Send(ctx context.Context, destination, contentType string, body
 	if c.cfg.Resend {
 		headers = c.withDedupID(headers)
 	}
-	r, err := c.sendOnce(ctx, destination, contentType, body, headers)
+	m := outgoingMessage{destination: destination, contentType: contentType, body: body, headers: headers}
+	r, err := c.sendOnce(ctx, m)
 	r.Attempts = 1
 	if c.cfg.Resend && errors.Is(err, ErrInDoubt) {
-		return c.resendInDoubt(ctx, err, destination, contentType, body, headers)
+		return c.resendInDoubt(ctx, err, m)
 	}
 	return r, err
+}
+
+// outgoingMessage holds the arguments of [Client.Send].
+type outgoingMessage struct {
+	destination string
+	contentType string
+	body        []byte
+	headers     map[string]string
 }
 
 // withDedupID adds a generated DedupHeader to a copy of the headers, unless they already have one.
@@ -61,12 +70,12 @@ func (c *Client) withDedupID(headers map[string]string) map[string]string {
 
 // resendInDoubt resends a message until its outcome is known, ctx ends or the client is closed. The
 // headers must contain a DedupHeader. `doubt` is the error of the previous attempt.
-func (c *Client) resendInDoubt(ctx context.Context, doubt error, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
+func (c *Client) resendInDoubt(ctx context.Context, doubt error, m outgoingMessage) (Receipt, error) {
 	for attempts := 2; ctx.Err() == nil && c.ctx.Err() == nil; attempts++ {
 		if c.cfg.OnRetry != nil {
 			c.cfg.OnRetry(doubt)
 		}
-		r, err := c.sendOnce(ctx, destination, contentType, body, headers)
+		r, err := c.sendOnce(ctx, m)
 		r.Attempts = attempts
 		switch {
 		case err == nil:
@@ -93,8 +102,8 @@ func sendFrame(destination, contentType string, body []byte, headers map[string]
 	return f
 }
 
-func (c *Client) sendOnce(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) (r Receipt, err error) {
-	f := sendFrame(destination, contentType, body, headers)
+func (c *Client) sendOnce(ctx context.Context, m outgoingMessage) (r Receipt, err error) {
+	f := sendFrame(m.destination, m.contentType, m.body, m.headers)
 	err = c.withSession(ctx, func(s *session) error {
 		at, err := s.roundTrip(ctx, f)
 		if err == nil {
@@ -102,7 +111,7 @@ func (c *Client) sendOnce(ctx context.Context, destination, contentType string, 
 		}
 		return err
 	})
-	return r, sendError(destination, err)
+	return r, sendError(m.destination, err)
 }
 
 // withSession runs a send function on the current connection. If the connection ends before the
@@ -131,12 +140,15 @@ func sendError(destination string, err error) error {
 // SendAsync returns an error, nothing was sent and the callback is not called.
 //
 // SendAsync ignores [Config.Resend]. The caller must limit the number of unconfirmed messages.
-func (c *Client) SendAsync(ctx context.Context, destination, contentType string, body []byte, headers map[string]string, done func(error)) error {
+func (c *Client) SendAsync(
+	ctx context.Context, destination, contentType string, body []byte, headers map[string]string, done func(error),
+) error {
 	f := sendFrame(destination, contentType, body, headers)
-	return sendError(destination, c.withSession(ctx, func(s *session) error {
+	err := c.withSession(ctx, func(s *session) error {
 		_, err := s.sendWithReceipt(ctx, f, func(err error) { done(sendError(destination, err)) })
 		return err
-	}))
+	})
+	return sendError(destination, err)
 }
 
 // RefusedError is an ERROR frame from the server. It wraps [ErrRefused].

@@ -83,7 +83,9 @@ func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address st
 	s.lastFrame.Store(s.at.UnixNano())
 	s.version, _ = stomp.Negotiate(connected.Get("version")) // an unknown version is treated as 1.0
 	frames.Configure(s.version, frameLimits)
-	if server, err := stomp.ParseHeartBeat(connected.Get("heart-beat")); err == nil && c.cfg.HeartBeat > 0 {
+
+	server, err := stomp.ParseHeartBeat(connected.Get("heart-beat"))
+	if err == nil && c.cfg.HeartBeat > 0 {
 		if server.Offer > 0 {
 			s.beatIn = max(server.Offer, c.cfg.HeartBeat)
 		}
@@ -237,14 +239,7 @@ func (s *session) runWrite() {
 		case f := <-s.out:
 			buf = stomp.AppendFrame(buf[:0], s.version, f)
 		}
-		for more := true; more && len(buf) < outBytesMax; {
-			select {
-			case f := <-s.out:
-				buf = stomp.AppendFrame(buf, s.version, f)
-			default:
-				more = false
-			}
-		}
+		buf = s.appendQueued(buf)
 		for part := range slices.Chunk(buf, 2*outBytesMax) { // renew the deadline for each chunk of a large message
 			_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 			if _, err := s.conn.Write(part); err != nil {
@@ -256,4 +251,17 @@ func (s *session) runWrite() {
 			buf = nil
 		}
 	}
+}
+
+// appendQueued appends the queued frames to buf until it holds outBytesMax bytes. It does not block.
+func (s *session) appendQueued(buf []byte) []byte {
+	for len(buf) < outBytesMax {
+		select {
+		case f := <-s.out:
+			buf = stomp.AppendFrame(buf, s.version, f)
+		default:
+			return buf
+		}
+	}
+	return buf
 }

@@ -22,10 +22,8 @@ type Stream struct {
 const streamBytes = 64 << 20
 
 type streamMessage struct {
-	to, contentType string
-	body            []byte
-	headers         map[string]string
-	receipt         chan error
+	outgoingMessage
+	receipt chan error
 }
 
 // NewStream returns a stream. The window is the maximum number of unconfirmed messages and is at
@@ -43,11 +41,13 @@ func (t *Stream) Sent() int { return t.sent }
 // flight.
 func (t *Stream) Send(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) error {
 	m := &streamMessage{
-		to:          destination,
-		contentType: contentType,
-		body:        body,
-		headers:     t.c.withDedupID(headers),
-		receipt:     make(chan error, 1),
+		outgoingMessage: outgoingMessage{
+			destination: destination,
+			contentType: contentType,
+			body:        body,
+			headers:     t.c.withDedupID(headers),
+		},
+		receipt: make(chan error, 1),
 	}
 	for {
 		err := t.startSend(ctx, m)
@@ -74,7 +74,8 @@ func (t *Stream) startSend(ctx context.Context, m *streamMessage) (err error) {
 			return err
 		}
 	}
-	_, err = t.s.sendWithReceipt(ctx, sendFrame(m.to, m.contentType, m.body, m.headers), func(err error) { m.receipt <- err })
+	f := sendFrame(m.destination, m.contentType, m.body, m.headers)
+	_, err = t.s.sendWithReceipt(ctx, f, func(err error) { m.receipt <- err })
 	return err
 }
 
@@ -88,8 +89,9 @@ func (t *Stream) awaitReceipts(ctx context.Context, n int) error {
 		m := t.inFlight[0]
 		err := m.awaitReceipt(ctx)
 		if errors.Is(err, ErrInDoubt) && ctx.Err() == nil {
-			n, t.s = 0, nil
-			_, err = t.c.resendInDoubt(ctx, err, m.to, m.contentType, m.body, m.headers)
+			n = 0
+			t.s = nil
+			_, err = t.c.resendInDoubt(ctx, err, m.outgoingMessage)
 		}
 		t.inFlight = t.inFlight[1:]
 		t.bytes -= len(m.body)
@@ -125,7 +127,7 @@ func (t *Stream) drainAfterFailure(ctx context.Context, m *streamMessage, err er
 	t.inFlight = nil
 	t.bytes = 0
 	t.s = nil
-	err = fmt.Errorf("sending message %d to %s failed: %w", t.sent+1, m.to, err)
+	err = fmt.Errorf("sending message %d to %s failed: %w", t.sent+1, m.destination, err)
 	if stored+doubt > 0 {
 		err = fmt.Errorf("%w (later messages: %d stored, %d in doubt)", err, stored, doubt)
 	}

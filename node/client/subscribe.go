@@ -74,7 +74,9 @@ func WithHeader(name, value string) Option {
 // When a connection is lost, its buffered messages are discarded and the server redelivers them. In
 // [AckAuto] mode they are still passed to the handler. A handler in that mode must not send through
 // this client, because a full buffer would block the receipt.
-func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode, prefetch int, handler func(*Message), opts ...Option) (*Subscription, error) {
+func (c *Client) Subscribe(
+	ctx context.Context, destination string, mode AckMode, prefetch int, handler func(*Message), opts ...Option,
+) (*Subscription, error) {
 	if mode != AckAuto && mode != AckIndividual {
 		return nil, fmt.Errorf("unknown ack mode %q", mode)
 	}
@@ -97,6 +99,7 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 		o(sub)
 	}
 	sub.ctx, sub.cancel = context.WithCancel(c.ctx)
+
 	c.mu.Lock()
 	if c.ctx.Err() != nil || c.stopErr != nil {
 		err := c.stopErr
@@ -108,6 +111,7 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 	s := c.current
 	c.wg.Go(sub.runHandler)
 	c.mu.Unlock()
+
 	if s != nil {
 		sub.subscribeOn(s)
 	}

@@ -36,7 +36,9 @@ func ParseURI(s string) (Config, error) {
 	if _, err := parseURI(userInfoPattern.ReplaceAllString(s, "$1")); err != nil {
 		return Config{}, err
 	}
-	return Config{}, fmt.Errorf("%w: cannot parse the credentials; write stomp://USER:PASSWORD@HOST:PORT, and percent-encode special characters, such as %%2F for a slash", ErrURI)
+	return Config{}, fmt.Errorf(
+		"%w: cannot parse the credentials; write stomp://USER:PASSWORD@HOST:PORT, and percent-encode special characters, such as %%2F for a slash",
+		ErrURI)
 }
 
 // userInfoPattern matches a URI up to its last "@", and captures the text before the credentials.
@@ -47,9 +49,9 @@ func parseURI(s string) (Config, error) {
 	if failover {
 		list = strings.TrimPrefix(list, "//")
 	}
-	options := ""
-	if inner, bracket := strings.CutPrefix(list, "("); failover && bracket {
-		inner, after, closed := strings.Cut(inner, ")")
+	var options string
+	if failover && strings.HasPrefix(list, "(") {
+		inner, after, closed := strings.Cut(list[1:], ")")
 		if !closed {
 			return Config{}, fmt.Errorf("%w: the closing parenthesis of failover:(...) is missing", ErrURI)
 		}
@@ -61,6 +63,7 @@ func parseURI(s string) (Config, error) {
 	} else if failover || strings.Contains(list, "://") {
 		list, options, _ = strings.Cut(list, "?")
 	}
+
 	var c Config
 	if err := c.parseOptions(options); err != nil {
 		return Config{}, err
@@ -85,13 +88,15 @@ func (c *Config) addAddress(s string) error {
 	}
 	for _, scheme := range []string{"stomp+ssl://", "ssl://"} {
 		if rest, ok := cutScheme(s, scheme); ok {
-			s, secure = "stomp://"+rest, true
+			s = "stomp://" + rest
+			secure = true
 		}
 	}
 	if secure != c.Secure && len(c.Addresses) > 0 {
 		return fmt.Errorf("%w: the list mixes TLS and plain addresses; use the same scheme for all of them", ErrURI)
 	}
 	c.Secure = secure
+
 	if strings.Contains(s, "://") {
 		u, err := url.Parse(s)
 		switch {
@@ -119,8 +124,10 @@ func (c *Config) addAddress(s string) error {
 
 func checkAddress(a string) error {
 	host, port, err := net.SplitHostPort(a)
-	n, portErr := strconv.ParseUint(port, 10, 16)
-	if err != nil || portErr != nil || n == 0 || host == "" || strings.ContainsAny(host, " \t\r\n\x00/?#@") {
+	validHost := err == nil && host != "" && !strings.ContainsAny(host, " \t\r\n\x00/?#@")
+	number, err := strconv.ParseUint(port, 10, 16)
+	validPort := err == nil && number != 0
+	if !validHost || !validPort {
 		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, a)
 	}
 	return nil
@@ -178,5 +185,7 @@ func (c *Config) parseOption(name, value string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("%w: unknown option %q; the supported options are initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout, randomize", ErrURI, name)
+	return fmt.Errorf(
+		"%w: unknown option %q; the supported options are initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout, randomize",
+		ErrURI, name)
 }

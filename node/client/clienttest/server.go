@@ -127,7 +127,8 @@ func (s *Server) Mute(on bool) {
 func (s *Server) Refuse(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refuse, s.doubt = text, false
+	s.refuse = text
+	s.doubt = false
 }
 
 // RespondInDoubt is like [Server.Refuse], but the server stores each message and marks the ERROR as in
@@ -135,7 +136,8 @@ func (s *Server) Refuse(text string) {
 func (s *Server) RespondInDoubt(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refuse, s.doubt = text, text != ""
+	s.refuse = text
+	s.doubt = text != ""
 }
 
 // PauseDelivery pauses or resumes the delivery of messages.

@@ -78,13 +78,14 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		secure := resolver.TLSClient(nc, cfg.Address, cfg.TLS)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			nc.Close()
-			if _, network := errors.AsType[net.Error](err); !network && ctx.Err() == nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+			if ctx.Err() == nil && !isNetworkError(err) {
 				err = fmt.Errorf("%w: %w", errUntrusted, err)
 			}
 			return nil, fmt.Errorf("%s: %w", cfg.Address, err)
 		}
 		nc = secure
 	}
+
 	c := &Client{
 		cfg:       cfg,
 		id:        openwire.ConnectionID{Value: "ID:baton-" + rand.Text() + ":1"},
@@ -101,6 +102,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, fmt.Errorf("OpenWire handshake with %s failed: %w", cfg.Address, errors.Join(err, ctx.Err()))
 	}
 	go c.runRead()
+
 	err = c.Request(ctx, &openwire.ConnectionInfo{
 		ConnectionID:  c.id,
 		ClientID:      c.id.Value,
@@ -112,13 +114,20 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		err = fmt.Errorf("%w; %s", err, cfg.LoginHint)
 	}
 	if err == nil {
-		err = c.SendAsync(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: 1}}, nil)
+		session := openwire.SessionID{ConnectionID: c.id.Value, Value: 1}
+		err = c.SendAsync(&openwire.SessionInfo{SessionID: session}, nil)
 	}
 	if err != nil {
 		c.Close()
 		return nil, fmt.Errorf("cannot connect to %s: %w", cfg.Address, err)
 	}
 	return c, nil
+}
+
+// isNetworkError reports whether err comes from the network, or from a connection that has ended.
+func isNetworkError(err error) bool {
+	_, ok := errors.AsType[net.Error](err)
+	return ok || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // DialAny is like [Dial], but ignores cfg.Address and tries addresses in turn until one succeeds.
@@ -130,7 +139,8 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 	}
 	var last error
 	for {
-		for _, cfg.Address = range addresses {
+		for _, address := range addresses {
+			cfg.Address = address
 			attempt, cancel := ctx, func() {}
 			if len(addresses) > 1 {
 				attempt, cancel = context.WithTimeout(ctx, dialTimeout)
@@ -140,8 +150,7 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 			if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, errUntrusted) {
 				return c, err
 			}
-			end, ends := ctx.Deadline() // a dial can time out just before ctx.Err is set
-			if last == nil || ctx.Err() == nil && (!ends || time.Now().Before(end)) {
+			if last == nil || !hasEnded(ctx) {
 				last = err
 			}
 		}
@@ -149,6 +158,16 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 			return nil, last
 		}
 	}
+}
+
+// hasEnded reports whether ctx is done or past its deadline. A dial can time out just before
+// ctx.Err is set.
+func hasEnded(ctx context.Context) bool {
+	if ctx.Err() != nil {
+		return true
+	}
+	deadline, ok := ctx.Deadline()
+	return ok && !time.Now().Before(deadline)
 }
 
 // AckOf returns an individual acknowledgement for a delivery.
@@ -239,7 +258,8 @@ func (c *Client) SendAsync(cmd openwire.Command, done func(error)) error {
 	}
 	c.last++
 	b := cmd.Base()
-	b.CommandID, b.ResponseRequired = c.last, done != nil
+	b.CommandID = c.last
+	b.ResponseRequired = done != nil
 	c.out = openwire.Append(c.out[:0], cmd)
 	if done != nil {
 		c.waiting[c.last] = done

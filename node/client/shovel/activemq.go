@@ -31,11 +31,14 @@ const (
 	connectionAdvisories = "ActiveMQ.Advisory.Connection"
 	schedulerTopic       = "ActiveMQ.Scheduler.Management"
 	brokerStatistics     = "ActiveMQ.Statistics.Broker"
-	queueStatistics      = "ActiveMQ.Statistics.Destinationqueue://>" // has no trailing dot, because older ActiveMQ versions do not accept one
-	topicStatistics      = "ActiveMQ.Statistics.Destinationtopic://>"
+
+	// These names have no dot after "Destination", because older ActiveMQ versions do not accept one.
+	queueStatistics = "ActiveMQ.Statistics.Destinationqueue://>"
+	topicStatistics = "ActiveMQ.Statistics.Destinationtopic://>"
 )
 
-var errNoQueueList = errors.New("the source does not list its queues; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue")
+var errNoQueueList = errors.New(
+	"the source does not list its queues; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue")
 
 // catalog holds the names of a broker's queues and topics.
 type catalog struct {
@@ -55,17 +58,22 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 	selected := in.source.Queues
 	if slices.ContainsFunc(selected, destination.IsPattern) {
 		c, err = in.listByStatistics(ctx)
-		if !c.complete && (err == nil || errors.Is(err, openwireclient.ErrRefused)) {
+		connectionWorks := err == nil || errors.Is(err, openwireclient.ErrRefused)
+		if !c.complete && connectionWorks {
 			c, err = in.listByAdvisories(ctx)
 		}
 	}
 	c.topics = slices.DeleteFunc(c.topics, func(name string) bool { return strings.HasPrefix(name, systemPrefix) })
+
 	// Probes can be dead-lettered, and only a source that consumes all queues always removes them.
-	if err == nil && !c.complete && slices.Contains(selected, ">") && !in.client.Baton() {
+	mayProbe := slices.Contains(selected, ">") && !in.client.Baton()
+	if err == nil && !c.complete && mayProbe {
 		err = in.probeTopics(ctx, &c)
 	}
+
 	for _, name := range selected {
-		if first, _, _ := strings.Cut(name, "."); !destination.IsPattern(first) { // such a pattern can be the name of a wildcard queue
+		firstLevel, _, _ := strings.Cut(name, ".")
+		if !destination.IsPattern(firstLevel) { // such a pattern can be the name of a wildcard queue
 			c.queues = append(c.queues, name)
 		}
 	}
@@ -88,21 +96,25 @@ func (c catalog) topicsWithoutQueues() []string {
 // listByStatistics queries ActiveMQ's statistics plugin. Without the plugin, the catalog is empty.
 func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error) {
 	installed := false
-	if err := in.queryManagement(ctx, brokerStatistics, nil, func(*openwire.Message) { installed = true }); err != nil || !installed {
+	err = in.queryManagement(ctx, brokerStatistics, nil, func(*openwire.Message) { installed = true })
+	if err != nil || !installed {
 		return c, err
 	}
+
+	addDestination := func(m *openwire.Message) {
+		fields, _ := primitive.ParseMap(m.Content)
+		name, _ := fields.Get("destinationName").(string)
+		if queue, ok := strings.CutPrefix(name, "queue://"); ok {
+			c.queues = append(c.queues, queue)
+			return
+		}
+		topic, isTopic := strings.CutPrefix(name, "topic://")
+		if isTopic && fields.Get("consumerCount") != int64(0) { // the count includes offline durable subscribers
+			c.topics = append(c.topics, topic)
+		}
+	}
 	for _, topic := range []string{queueStatistics, topicStatistics} {
-		err := in.queryManagement(ctx, topic, nil, func(m *openwire.Message) {
-			fields, _ := primitive.ParseMap(m.Content)
-			name, _ := fields.Get("destinationName").(string)
-			if queue, ok := strings.CutPrefix(name, "queue://"); ok {
-				c.queues = append(c.queues, queue)
-			} else if topic, ok := strings.CutPrefix(name, "topic://"); ok && fields.Get("consumerCount") != int64(0) {
-				// consumerCount includes offline durable subscribers.
-				c.topics = append(c.topics, topic)
-			}
-		})
-		if err != nil {
+		if err := in.queryManagement(ctx, topic, nil, addDestination); err != nil {
 			return catalog{}, err
 		}
 	}
@@ -114,11 +126,12 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 // subscriber receives one advisory for each existing destination.
 func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
 	enabled := false // an advisory for this connection shows that advisories are enabled
-	for topic, names := range map[string]*[]string{
+	namesByTopic := map[string]*[]string{
 		connectionAdvisories: nil,
 		queueAdvisories:      &c.queues,
 		topicAdvisories:      &c.topics,
-	} {
+	}
+	for topic, names := range namesByTopic {
 		if topic == connectionAdvisories && in.client.Baton() { // Baton rejects the subscription
 			continue
 		}
@@ -128,10 +141,12 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 			visit: func(d *openwire.MessageDispatch) bool {
 				const added = 0
 				enabled = true
-				if d.Message != nil && names != nil {
-					if info, ok := d.Message.DataStructure.(*openwire.DestinationInfo); ok && info.OperationType == added {
-						*names = append(*names, info.Destination.PhysicalName)
-					}
+				if d.Message == nil || names == nil {
+					return false
+				}
+				info, ok := d.Message.DataStructure.(*openwire.DestinationInfo)
+				if ok && info.OperationType == added {
+					*names = append(*names, info.Destination.PhysicalName)
 				}
 				return false
 			},
@@ -177,6 +192,7 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 			return backlog, err
 		}
 	}
+
 	for _, queue := range c.queues {
 		count, err := in.countQueue(ctx, queue)
 		if err != nil {
@@ -184,6 +200,7 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 		}
 		backlog.Left = append(backlog.Left, browsedBacklog(queue, count)...)
 	}
+
 	scheduled, err := in.countScheduled(ctx)
 	if errors.Is(err, openwireclient.ErrRefused) {
 		backlog.addRefusedSchedule(in.source.Queues, err)
@@ -191,8 +208,11 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	}
 	backlog.Left = slices.Concat(backlog.Left, scheduled, uncountableBacklogs(c, in.source.Queues))
 	if topics := c.topicsWithoutQueues(); len(topics) > 0 {
-		backlog.Unchecked = append(backlog.Unchecked, fmt.Sprintf("No consumer queue was found for the topics %s. "+
-			"If one is a selector-aware virtual topic, ActiveMQ lists the queues of its wildcard consumers only after a restart.", summarizeNames(topics)))
+		note := fmt.Sprintf(
+			"No consumer queue was found for the topics %s. "+
+				"If one is a selector-aware virtual topic, ActiveMQ lists the queues of its wildcard consumers only after a restart.",
+			summarizeNames(topics))
+		backlog.Unchecked = append(backlog.Unchecked, note)
 	}
 	return backlog, err
 }
@@ -211,9 +231,16 @@ func (b *Backlog) addRefusedSchedule(selected []string, refusal error) {
 // migrate, but whose backlog ActiveMQ does not report.
 func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog) {
 	all := slices.Contains(selected, ">")
-	subscribed := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
-		return slices.Contains(c.unsubscribed, topic)
-	})
+	var subscribed, virtual []string
+	for _, topic := range c.topics {
+		if !slices.Contains(c.unsubscribed, topic) {
+			subscribed = append(subscribed, topic)
+		}
+		if c.mayHideQueues(topic, all) {
+			virtual = append(virtual, topic)
+		}
+	}
+
 	if len(subscribed) > 0 && all {
 		left = append(left, adminapi.Backlog{
 			Place:   "durable subscriptions to " + summarizeNames(subscribed),
@@ -221,14 +248,6 @@ func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog)
 			Reason:  "ActiveMQ does not report their backlog; let the subscribers consume it",
 		})
 	}
-	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
-		if probe := c.probes[topic]; probe.refused || len(probe.queues) > 0 {
-			return !probe.refused
-		}
-		isConsumerQueue := func(queue string) bool { return strings.HasSuffix(queue, "."+topic) }
-		isDefault := route.Default().Matches(destination.Destination{Kind: destination.Topic, Name: topic})
-		return !isDefault && !(all && slices.ContainsFunc(c.queues, isConsumerQueue))
-	})
 	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
 		left = append(left, adminapi.Backlog{
 			Place:   "queues of wildcard consumers of " + summarizeNames(virtual),
@@ -239,12 +258,35 @@ func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog)
 	return left
 }
 
+// mayHideQueues reports whether a topic may be a virtual topic with consumer queues that c lacks.
+// allSelected means that the source consumes all queues.
+func (c catalog) mayHideQueues(topic string, allSelected bool) bool {
+	probe := c.probes[topic]
+	if probe.refused {
+		return true
+	}
+	if len(probe.queues) > 0 {
+		return false
+	}
+	if route.Default().Matches(destination.Destination{Kind: destination.Topic, Name: topic}) {
+		return true
+	}
+	isConsumerQueue := func(queue string) bool { return strings.HasSuffix(queue, "."+topic) }
+	return allSelected && slices.ContainsFunc(c.queues, isConsumerQueue)
+}
+
 // coversConsumerGroups reports whether a broad pattern, such as Consumer.>, may match wildcard
 // queues. A pattern for the default virtual topics of one consumer group is not broad.
 func coversConsumerGroups(pattern string) bool {
+	if !destination.IsPattern(pattern) {
+		return false
+	}
 	levels := strings.Split(pattern, ".")
-	oneGroup := len(levels) > 3 && levels[0] == "Consumer" && !destination.IsPattern(levels[1]) && levels[2] == "VirtualTopic"
-	return destination.IsPattern(pattern) && !oneGroup && (levels[0] == "Consumer" || destination.IsPattern(levels[0]))
+	if levels[0] != "Consumer" {
+		return destination.IsPattern(levels[0])
+	}
+	oneGroup := len(levels) > 3 && !destination.IsPattern(levels[1]) && levels[2] == "VirtualTopic"
+	return !oneGroup
 }
 
 // summarizeNames joins the first five names and counts the rest.
@@ -281,9 +323,14 @@ func (in *inspector) countQueue(ctx context.Context, queue string) (count int, e
 func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlog, err error) {
 	counts := map[string]uint64{}
 	all := slices.Contains(in.source.Queues, ">")
-	err = in.queryManagement(ctx, schedulerTopic, primitive.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}, func(m *openwire.Message) {
+	isSelectedQueue := func(to openwire.Destination) bool {
+		names := strings.Split(to.PhysicalName, ",") // a composite destination has several names
+		return to.Kind == openwire.ActiveMQQueue && slices.ContainsFunc(names, in.source.selectsQueue)
+	}
+	browse := primitive.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}
+	err = in.queryManagement(ctx, schedulerTopic, browse, func(m *openwire.Message) {
 		to := m.OriginalDestination
-		if all || to.Kind == openwire.ActiveMQQueue && slices.ContainsFunc(strings.Split(to.PhysicalName, ","), in.source.selectsQueue) {
+		if all || isSelectedQueue(to) {
 			counts[to.String()]++
 		}
 	})

@@ -73,10 +73,12 @@ func (in *inspector) sendProbe(ctx context.Context, topic string) (queues []stri
 		synchronous: true,
 		requests:    []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, probe},
 		visit: func(d *openwire.MessageDispatch) bool {
-			if d.Message != nil {
-				if m, ok := d.Message.DataStructure.(*openwire.Message); ok && m.MessageID.ProducerID == producer {
-					queues = append(queues, m.Destination.PhysicalName)
-				}
+			if d.Message == nil {
+				return false
+			}
+			expired, ok := d.Message.DataStructure.(*openwire.Message)
+			if ok && expired.MessageID.ProducerID == producer {
+				queues = append(queues, expired.Destination.PhysicalName)
 			}
 			return false
 		},

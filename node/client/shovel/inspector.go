@@ -1,6 +1,7 @@
 package shovel
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"sync"
@@ -44,7 +45,8 @@ func (in *inspector) handleDelivery(d *openwire.MessageDispatch) {
 func (in *inspector) setHandler(id openwire.ConsumerID, handle func(*openwire.MessageDispatch)) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.active, in.handle = id, handle
+	in.active = id
+	in.handle = handle
 }
 
 // query describes a temporary consumer with which the inspector reads from a broker.
@@ -72,6 +74,7 @@ func (in *inspector) runQuery(ctx context.Context, q query) error {
 		}
 	})
 	defer in.setHandler(id, nil)
+
 	info := &openwire.ConsumerInfo{ConsumerID: id, Destination: q.from, Browser: q.browse, PrefetchSize: math.MaxInt32}
 	if q.browse {
 		info.PrefetchSize = browseLimit + 1 // one extra message marks the end of the queue
@@ -80,8 +83,11 @@ func (in *inspector) runQuery(ctx context.Context, q query) error {
 		if err := in.client.Request(ctx, info); err != nil {
 			return err
 		}
-		for i := 0; i < len(q.requests) && err == nil; i++ {
-			err = in.client.Request(ctx, q.requests[i])
+		for _, request := range q.requests {
+			err = in.client.Request(ctx, request)
+			if err != nil {
+				break
+			}
 		}
 		if err == nil && !q.synchronous {
 			select {
@@ -90,10 +96,8 @@ func (in *inspector) runQuery(ctx context.Context, q query) error {
 				return in.client.Err()
 			}
 		}
-		if removeErr := in.client.Request(ctx, &openwire.RemoveInfo{ObjectID: &id}); err == nil {
-			err = removeErr
-		}
-		return err
+		removeErr := in.client.Request(ctx, &openwire.RemoveInfo{ObjectID: &id})
+		return cmp.Or(err, removeErr)
 	})
 }
 
@@ -107,9 +111,11 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 	// Replies are never acknowledged, so each request needs a new queue.
 	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
 	// The response is ignored, because the query fails if the broker refuses the reply queue.
-	if err := c.SendAsync(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil {
+	create := &openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}
+	if err := c.SendAsync(create, func(error) {}); err != nil {
 		return err
 	}
+
 	message := func(sequence int64, to openwire.Destination) *openwire.Message {
 		return &openwire.Message{
 			Kind:        openwire.ActiveMQMessage,
@@ -121,7 +127,8 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 	}
 	request := message(1, topicNamed(topic))
 	end := message(2, replyTo)
-	request.ReplyTo, request.Properties = replyTo, primitive.AppendMap(nil, properties, false)
+	request.ReplyTo = replyTo
+	request.Properties = primitive.AppendMap(nil, properties, false)
 	return in.runQuery(ctx, query{
 		from:     replyTo,
 		requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},

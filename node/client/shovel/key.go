@@ -38,7 +38,8 @@ type recentKeys struct{ current, previous map[string]bool }
 
 func (r *recentKeys) add(key string) {
 	if r.current == nil || len(r.current) == recentKeysMin {
-		r.previous, r.current = r.current, map[string]bool{}
+		r.previous = r.current
+		r.current = map[string]bool{}
 	}
 	r.current[key] = true
 }

@@ -27,17 +27,19 @@ func Reaches(to, from string) bool {
 	})
 }
 
+// canReach reports whether a message sent to target can arrive at source, directly or through a
+// default virtual topic.
 func canReach(target, source destination.Destination) bool {
-	name := target.Name
-	if target.Kind == destination.Topic && source.Kind == destination.Queue {
-		group := "any"
-		if levels := strings.Split(source.Name, "."); len(levels) > 1 && !destination.IsPattern(levels[1]) {
-			group = levels[1]
-		}
-		name = "Consumer." + group + "." + name
-		return route.Default().Matches(target) && destination.Matches(source.Name, name)
+	if target.Kind != destination.Topic || source.Kind != destination.Queue {
+		return target.Kind == source.Kind && destination.Matches(source.Name, target.Name)
 	}
-	return target.Kind == source.Kind && destination.Matches(source.Name, name)
+	group := "any"
+	levels := strings.Split(source.Name, ".")
+	if len(levels) > 1 && !destination.IsPattern(levels[1]) {
+		group = levels[1]
+	}
+	consumerQueue := "Consumer." + group + "." + target.Name
+	return route.Default().Matches(target) && destination.Matches(source.Name, consumerQueue)
 }
 
 // SameSTOMPBroker reports whether two peers have the same broker ID or, without IDs, the same

@@ -46,7 +46,8 @@ func (e *Endpoint) dial(ctx context.Context, deliver func(*openwire.MessageDispa
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	cfg := e.Config
-	cfg.Deliver, cfg.Shovel = deliver, true
+	cfg.Deliver = deliver
+	cfg.Shovel = true
 	c, err := openwireclient.DialAny(ctx, e.Addresses, cfg)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)

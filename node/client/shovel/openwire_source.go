@@ -51,7 +51,8 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.conn, c.since = c, time.Now()
+	s.conn = c
+	c.since = time.Now()
 	queues := slices.Clone(s.Queues)
 	if !c.Baton() {
 		queues = append(queues, s.findWildcardQueues(ctx)...)
@@ -124,7 +125,8 @@ func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
 func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
 	c := s.conn
 	size := func(d *openwire.MessageDispatch) int { return len(d.Message.Content) + len(d.Message.Properties) }
-	for idle := afterOrNever(wait); len(batch) == 0; {
+	idle := afterOrNever(wait)
+	for len(batch) == 0 {
 		select {
 		case d := <-c.deliveries:
 			for _, d := range collectBatch(d, c.deliveries, openwireBatch, size) {

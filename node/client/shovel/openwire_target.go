@@ -81,7 +81,8 @@ func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy)
 	}
 	for _, x := range copies {
 		m := t.outgoingMessage(x, id)
-		if err := c.SendAsync(m, refused.recordAs(fmt.Sprintf("send message %s to %s", m.MessageID, x.Queue))); err != nil {
+		action := fmt.Sprintf("send message %s to %s", m.MessageID, x.Queue)
+		if err := c.SendAsync(m, refused.recordAs(action)); err != nil {
 			return err
 		}
 	}
@@ -100,7 +101,9 @@ func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy)
 func (t *OpenWireTarget) outgoingMessage(x OpenWireCopy, tx openwire.TransactionID) *openwire.Message {
 	m := *x.Message.Message
 	m.MessageID = openwire.ShovelMessageID(x.Key, m.MessageID.String())
-	m.Destination, m.ProducerID, m.TransactionID = queueNamed(x.Queue), t.client.ProducerID(1), tx
+	m.Destination = queueNamed(x.Queue)
+	m.ProducerID = t.client.ProducerID(1)
+	m.TransactionID = tx
 	m.RedeliveryCounter = max(m.RedeliveryCounter, x.Message.RedeliveryCounter)
 	m.OriginalTransactionID = openwire.TransactionID{}
 	m.TargetConsumerID = openwire.ConsumerID{}

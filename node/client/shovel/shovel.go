@@ -96,7 +96,8 @@ type Result struct {
 func Run[M any](ctx context.Context, source Source[M], target Target[M], opts Options) (Result, error) {
 	s := &shovel[M]{source: source, target: target, opts: opts, result: Result{ByQueue: map[string]int{}}}
 	err := s.run(ctx)
-	if err == nil && ctx.Err() != nil && opts.CheckOnCancel && !s.countReached() {
+	cancelled := err == nil && ctx.Err() != nil
+	if cancelled && opts.CheckOnCancel && !s.countReached() {
 		check, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkGrace)
 		defer cancel()
 		s.result.Backlog, err = s.checkBacklog(check)
@@ -191,7 +192,8 @@ func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 	}
 	err := s.source.Ack(ctx, stored)
 	if errors.Is(err, ErrAckInDoubt) {
-		s.ackInDoubt, err = true, nil
+		s.ackInDoubt = true
+		err = nil
 	}
 	return errors.Join(failure, err)
 }
@@ -201,18 +203,22 @@ func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 func (s *shovel[M]) selectUnstored(batch []Copy[M]) (fresh []Copy[M], err error) {
 	selected := map[string]bool{} // a batch that spans a reconnect can contain a copy twice
 	for _, c := range batch {
+		if s.stored.has(c.Key) || selected[c.Key] {
+			continue
+		}
 		switch {
-		case s.stored.has(c.Key) || selected[c.Key]:
 		case s.opts.Count > 0 && s.result.Stored+len(fresh) == s.opts.Count:
 			return fresh, nil
 		case c.Err != nil:
 			return fresh, c.Err
 		case s.stored.has(c.SentWith):
-			return fresh, fmt.Errorf("a forwarded message returned to %s, so messages would be forwarded in a loop; it %s: choose a target that has no route to the source", c.Queue, c.describeFate())
-		default:
-			selected[c.Key] = true
-			fresh = append(fresh, c)
+			return fresh, fmt.Errorf(
+				"a forwarded message returned to %s, so messages would be forwarded in a loop; "+
+					"it %s: choose a target that has no route to the source",
+				c.Queue, c.describeFate())
 		}
+		selected[c.Key] = true
+		fresh = append(fresh, c)
 	}
 	return fresh, nil
 }

@@ -61,9 +61,11 @@ type subscription struct {
 	unacked atomic.Int64
 }
 
-func (s *STOMPSource) subscribe(ctx context.Context, to string, mode client.AckMode, prefetch int, opts ...client.Option) (_ *subscription, err error) {
+func (s *STOMPSource) subscribe(
+	ctx context.Context, to string, mode client.AckMode, prefetch int, opts ...client.Option,
+) (_ *subscription, err error) {
 	sub := &subscription{messages: make(chan *client.Message), closed: make(chan struct{})}
-	sub.Subscription, err = s.Client.Subscribe(ctx, to, mode, prefetch, func(m *client.Message) {
+	handle := func(m *client.Message) {
 		if hasTopic(m.Destination) {
 			sub.unacked.Add(1)
 		}
@@ -71,7 +73,9 @@ func (s *STOMPSource) subscribe(ctx context.Context, to string, mode client.AckM
 		case sub.messages <- m:
 		case <-sub.closed:
 		}
-	}, append(opts, client.WithHeader(stomp.HeaderRelay, strconv.FormatBool(s.Relay)))...)
+	}
+	opts = append(opts, client.WithHeader(stomp.HeaderRelay, strconv.FormatBool(s.Relay)))
+	sub.Subscription, err = s.Client.Subscribe(ctx, to, mode, prefetch, handle, opts...)
 	if err != nil {
 		close(sub.closed)
 		return nil, err
@@ -88,14 +92,19 @@ func (sub *subscription) close() {
 func (s *STOMPSource) Close() {
 	if s.sub != nil {
 		s.sub.close()
-		s.sub, s.topicConnection = nil, 0
+		s.sub = nil
+		s.topicConnection = 0
 	}
 }
 
 // Loss returns an error if the subscription may have missed messages of a topic. Call it after
 // [Run] and before Close.
 func (s *STOMPSource) Loss() error {
-	if s.topicConnection != 0 && (s.Client.Server() == "" || s.Client.Connections() != s.topicConnection) {
+	if s.topicConnection == 0 {
+		return s.loss
+	}
+	interrupted := s.Client.Server() == "" || s.Client.Connections() != s.topicConnection
+	if interrupted {
 		s.recordLoss("the connection to the source was interrupted, for example by a failover or because this subscriber was too slow")
 	}
 	return s.loss
@@ -107,7 +116,8 @@ func (s *STOMPSource) recordLoss(reason string) {
 
 // checkReconnect records a possible message loss if a topic subscription has reconnected.
 func (s *STOMPSource) checkReconnect() {
-	if connection := s.Client.Connections(); s.topicConnection != 0 && connection != s.topicConnection {
+	connection := s.Client.Connections()
+	if s.topicConnection != 0 && connection != s.topicConnection {
 		s.warn(s.Loss().Error())
 		s.topicConnection = connection
 	}
@@ -148,12 +158,14 @@ func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPC
 			return nil, err
 		}
 	}
-	for connection := s.Client.Connections(); ; {
+	bodySize := func(m *client.Message) int { return len(m.Body) }
+	connection := s.Client.Connections()
+	for {
 		select {
 		case m := <-s.sub.messages:
 			s.checkReconnect()
 			var batch []STOMPCopy
-			for _, m := range collectBatch(m, s.sub.messages, stompBatch, func(m *client.Message) int { return len(m.Body) }) {
+			for _, m := range collectBatch(m, s.sub.messages, stompBatch, bodySize) {
 				batch = append(batch, stompCopy(m))
 			}
 			return batch, nil
@@ -196,7 +208,8 @@ func missingBody(m *client.Message) string {
 	// have the session number -1, can send them only with a transformation.
 	_, sized := m.Lookup("content-length")
 	textOnly := strings.Contains(m.ID, ":-1:") && m.Get("transformation") == ""
-	if len(m.Body) == 0 && !sized && !textOnly && isActiveMQ(m.Peer()) {
+	looksLikeEmptyText := len(m.Body) == 0 && !sized
+	if looksLikeEmptyText && !textOnly && isActiveMQ(m.Peer()) {
 		return "its body is empty, and ActiveMQ omits the body of a JMS map, stream, object or blob message over STOMP"
 	}
 	return ""
@@ -218,15 +231,18 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 			receipts <- err
 		}
 	}
+
 	var doubt error
 	for range copies {
 		select {
 		case err := <-receipts:
 			switch {
 			case err == nil:
-				s.ackFailures, s.ackError = 0, nil
+				s.ackFailures = 0
+				s.ackError = nil
 			case errors.Is(err, client.ErrInDoubt):
-				doubt, s.ackError = ErrAckInDoubt, err
+				doubt = ErrAckInDoubt
+				s.ackError = err
 			case errors.Is(err, client.ErrStale): // ErrStale does not include the reason why the connection ended
 				doubt = ErrAckInDoubt
 				s.ackError = cmp.Or(s.ackError, err)
@@ -253,7 +269,10 @@ func (s *STOMPSource) countAckFailure(connection int) error {
 	if s.ackFailures < ackFailureLimit {
 		return ErrAckInDoubt
 	}
-	return fmt.Errorf("the source confirmed no acknowledgement on %d consecutive connections, so messages remain there and may have been transferred more than once; check its logs, or use \"baton queue migrate\": %w",
+	return fmt.Errorf(
+		"the source confirmed no acknowledgement on %d consecutive connections, "+
+			"so messages remain there and may have been transferred more than once; "+
+			"check its logs, or use \"baton queue migrate\": %w",
 		s.ackFailures, s.ackError)
 }
 
@@ -264,6 +283,7 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 		s.recordLoss("the subscription ended before its backlog was transferred")
 	}
 	s.Close()
+
 	queues, _ := destination.Append(nil, s.Destination)
 	queues = slices.DeleteFunc(queues, func(d destination.Destination) bool { return d.Kind != destination.Queue })
 	var backlog Backlog
@@ -272,12 +292,13 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 		if err != nil {
 			return backlog, err
 		}
-		switch {
-		case peer.Shovel:
-		case isActiveMQ(peer) || strings.HasPrefix(strings.ToLower(peer.Software), "baton") && !q.Pattern:
+		if !peer.Shovel {
+			isBaton := strings.HasPrefix(strings.ToLower(peer.Software), "baton")
+			canBrowse := isActiveMQ(peer) || (isBaton && !q.Pattern)
+			if !canBrowse {
+				return Backlog{Unchecked: []string{"The source does not report whether messages are left."}}, nil
+			}
 			backlog.Unchecked = []string{"The source does not report scheduled messages over STOMP."}
-		default:
-			return Backlog{Unchecked: []string{"The source does not report whether messages are left."}}, nil
 		}
 		left, err := s.browseQueue(ctx, q)
 		if err != nil {
@@ -294,11 +315,13 @@ func (s *STOMPSource) browseQueue(ctx context.Context, q destination.Destination
 		return nil, err
 	}
 	defer sub.close()
-	for count, connection := 0, 0; ; {
+	var count, connection int
+	for {
 		select {
 		case m := <-sub.messages:
 			if m.Connection != connection { // the browser starts again after a failover
-				count, connection = 0, m.Connection
+				count = 0
+				connection = m.Connection
 			}
 			switch {
 			case m.Get("browser") == "end":

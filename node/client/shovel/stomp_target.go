@@ -47,16 +47,21 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	}
 	if !peer.Shovel && t.Warn != nil {
 		t.warnedIDs.Do(func() {
-			t.Warn(fmt.Sprintf("%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. \"baton queue migrate\" keeps both.",
+			t.Warn(fmt.Sprintf(
+				"%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. "+
+					"\"baton queue migrate\" keeps both.",
 				peer.Address, headerOriginalID, headerOriginalRedelivered))
 		})
 	}
 	if hasTopic(t.Destination) && t.Warn != nil {
 		t.warnedTopic.Do(func() { t.Warn(t.topicWarning(ctx)) })
 	}
+
 	stream := c.NewStream(len(copies) + 1) // the window exceeds the batch, so only Flush blocks
 	for _, x := range copies {
-		if err := stream.Send(ctx, t.Destination, x.Message.Get("content-type"), x.Message.Body, sendHeaders(x, peer.Shovel)); err != nil {
+		contentType := x.Message.Get("content-type")
+		headers := sendHeaders(x, peer.Shovel)
+		if err := stream.Send(ctx, t.Destination, contentType, x.Message.Body, headers); err != nil {
 			return stream.Sent(), err
 		}
 	}
@@ -68,10 +73,14 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 func (t *STOMPTarget) topicWarning(ctx context.Context) string {
 	for _, c := range t.Clients {
 		if peer, err := c.Peer(ctx); err == nil && !peer.Shovel {
-			return fmt.Sprintf("%s confirms messages to %s even if the topic has no subscriber. Messages are lost unless a subscriber receives them.", peer.Address, t.Destination)
+			return fmt.Sprintf(
+				"%s confirms messages to %s even if the topic has no subscriber. Messages are lost unless a subscriber receives them.",
+				peer.Address, t.Destination)
 		}
 	}
-	return fmt.Sprintf("Messages to %s are not stored for non-durable subscribers. Such a subscriber loses them if it is slow or disconnects.", t.Destination)
+	return fmt.Sprintf(
+		"Messages to %s are not stored for non-durable subscribers. Such a subscriber loses them if it is slow or disconnects.",
+		t.Destination)
 }
 
 // hasTopic reports whether a STOMP destination is a topic or a composite that includes one.
@@ -98,21 +107,19 @@ var (
 // sendHeaders returns the SEND headers for a copy. They depend on whether the target supports the
 // shovel extension.
 func sendHeaders(c STOMPCopy, extension bool) map[string]string {
-	m, headers := c.Message, map[string]string{}
+	m := c.Message
+	headers := map[string]string{}
 	setDefault := func(name, value string) {
 		if _, ok := headers[name]; !ok {
 			headers[name] = value
 		}
 	}
 	for _, h := range m.Headers {
-		switch {
-		case slices.Contains(deliveryHeaders, h.Name):
-		case slices.Contains(historyHeaders, h.Name) && !extension:
-		case strings.HasPrefix(h.Name, "AMQ_SCHEDULED_"): // a shoveled message is already due, so it must not be scheduled again
-		default:
+		if isForwarded(h.Name, extension) {
 			setDefault(h.Name, h.Value)
 		}
 	}
+
 	if strings.TrimSpace(headers["expires"]) == "0" {
 		delete(headers, "expires")
 	}
@@ -133,4 +140,16 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 	setDefault("persistent", "true") // ActiveMQ treats STOMP messages as non-persistent by default
 	headers[client.DedupHeader] = c.Key
 	return headers
+}
+
+// isForwarded reports whether a header of a received message belongs in its copy.
+func isForwarded(name string, extension bool) bool {
+	if slices.Contains(deliveryHeaders, name) {
+		return false
+	}
+	if slices.Contains(historyHeaders, name) && !extension {
+		return false
+	}
+	// A shoveled message is already due, so it must not be scheduled again.
+	return !strings.HasPrefix(name, "AMQ_SCHEDULED_")
 }

@@ -55,10 +55,12 @@ func (t WriterTarget[M]) writeCopies(copies []Copy[M]) (int, error) {
 }
 
 func syncRegularFile(w io.Writer) error {
-	if f, ok := w.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			return f.Sync()
-		}
+	f, ok := w.(*os.File)
+	if !ok {
+		return nil
 	}
-	return nil
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	return f.Sync()
 }
