@@ -73,16 +73,19 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 				a.Unreachable[p.To] = p.From
 			}
 		}
-		members = Membership{append(members.Nodes, n.Node), max(members.Size, s.Quorum.Replicas)}
+		members.Nodes = append(members.Nodes, n.Node)
+		members.Size = max(members.Size, s.Quorum.Replicas)
 		if s.Role == RoleLeader && (leader == nil || s.Epoch > leader.Epoch) {
 			leader = s
 		}
 	}
+
 	if leader == nil {
 		members.Nodes = slices.AppendSeq(members.Nodes, maps.Keys(a.Unavailable))
 	} else {
 		a.Leader = leader.Node
-		members = Membership{append([]string{leader.Node}, leader.Quorum.Missing...), leader.Quorum.Replicas}
+		members.Nodes = append([]string{leader.Node}, leader.Quorum.Missing...)
+		members.Size = leader.Quorum.Replicas
 		for _, f := range leader.Followers {
 			if f.Voter {
 				members.Nodes = append(members.Nodes, f.Node)
@@ -95,7 +98,8 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 			a.Unavailable[id] = cmp.Or(a.Unavailable[id], ReasonDown)
 		}
 	}
-	members.Nodes = slices.Compact(slices.Sorted(slices.Values(members.Nodes)))
+	slices.Sort(members.Nodes)
+	members.Nodes = slices.Compact(members.Nodes)
 	a.Memberships = []Membership{members}
 	return a
 }
@@ -107,8 +111,10 @@ func (a Availability) lacksQuorum(m Membership, except string, electing bool) (c
 	var list []string
 	available := 0
 	for _, id := range m.Nodes {
+		if id == except {
+			continue
+		}
 		switch why := a.Unavailable[id]; {
-		case id == except:
 		case why != "":
 			list = append(list, id+" "+why)
 		case electing && slices.Contains(a.NoSession, id):
@@ -185,12 +191,20 @@ func (a Availability) MembersAfter(join, leave []string) Membership {
 // no quorum. Joining nodes count as available, because the change waits for them. If the quorum is
 // already lost, the change is allowed, and waits for a quorum of both memberships.
 func (a Availability) CheckChange(join, leave []string) error {
-	removes := slices.ContainsFunc(leave, func(id string) bool { return slices.Contains(a.Memberships[0].Nodes, id) })
-	_, lost := a.lacksQuorum(a.Memberships[0], "", false)
+	current := a.Memberships[0]
+	removesMember := slices.ContainsFunc(leave, func(id string) bool { return slices.Contains(current.Nodes, id) })
+	_, alreadyLost := a.lacksQuorum(current, "", false)
 	after := a.MembersAfter(join, leave)
+	if !removesMember || alreadyLost || after.Size <= 0 {
+		return nil
+	}
+
 	a.Unavailable = maps.Clone(a.Unavailable)
-	maps.DeleteFunc(a.Unavailable, func(id, _ string) bool { return slices.Contains(join, id) })
-	if causes, lacks := a.lacksQuorum(after, "", slices.Contains(leave, a.Leader)); lacks && removes && !lost && after.Size > 0 {
+	for _, id := range join {
+		delete(a.Unavailable, id)
+	}
+	needsElection := slices.Contains(leave, a.Leader)
+	if causes, lacks := a.lacksQuorum(after, "", needsElection); lacks {
 		return QuorumRiskError(fmt.Sprintf("refusing to remove %s: the remaining members would have no quorum (%s)",
 			strings.Join(leave, ", "), causes))
 	}

@@ -14,7 +14,8 @@ func CompareChains(chains []Chain) Chains {
 		nodes int
 	}
 	points := map[uint64]point{}
-	differ, at := false, uint64(0)
+	var differ bool
+	var differAt uint64 // highest position with different hashes
 	for _, ch := range chains {
 		own := map[uint64]string{ch.Position: ch.Hash}
 		for _, c := range ch.Recent {
@@ -23,17 +24,20 @@ func CompareChains(chains []Chain) Chains {
 		for position, hash := range own {
 			p, known := points[position]
 			if known && p.hash != hash {
-				differ, at = true, max(at, position)
+				differ = true
+				differAt = max(differAt, position)
 			}
-			points[position] = point{hash, p.nodes + 1}
+			points[position] = point{hash: hash, nodes: p.nodes + 1}
 		}
 	}
 	if differ {
-		return Chains{Replicas: points[at].nodes, Position: at, Differ: true}
+		return Chains{Replicas: points[differAt].nodes, Position: differAt, Differ: true}
 	}
+
+	// Return the highest of the positions that the most replicas share.
 	var out Chains
 	for position, p := range points {
-		if p.nodes > out.Replicas || p.nodes == out.Replicas && position > out.Position {
+		if p.nodes > out.Replicas || (p.nodes == out.Replicas && position > out.Position) {
 			out = Chains{Replicas: p.nodes, Position: position}
 		}
 	}

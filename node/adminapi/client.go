@@ -103,7 +103,9 @@ func (e *UnreachableError) Error() string {
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
 // ErrUnsupported means that the node does not have the requested route.
-var ErrUnsupported = errors.New("this operation is not supported; check that the address is the admin port of a node, and that the node and this command have the same version")
+var ErrUnsupported = errors.New(
+	"this operation is not supported; " +
+		"check that the address is the admin port of a node, and that the node and this command have the same version")
 
 // CodeRetryLater is the [Error] code of a temporary failure. The caller may retry with the current
 // leader.
@@ -235,7 +237,7 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	}
 	req, err := http.NewRequestWithContext(ctx, method, u, body)
 	if err != nil {
-		return nil, &UnreachableError{c.Address, err}
+		return nil, &UnreachableError{Address: c.Address, Err: err}
 	}
 	if req.URL.Host != c.Address { // reject an address that would inject a URL path
 		return nil, fmt.Errorf("invalid admin address %q: expected host:port", c.Address)
@@ -243,44 +245,57 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
+
 	resp, err := cmp.Or(c.HTTP, anonymousClient).Do(req)
-	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // unwrap url.Error, whose text would repeat the address
-	}
-	if errors.Is(err, ErrCredentialsWithheld) {
-		return nil, err
-	}
-	if name := resolver.HostName(c.Address); name != "" && err == context.DeadlineExceeded && len(resolver.Cached(name).Addrs) == 0 {
-		err = fmt.Errorf("DNS lookup of %s: %w", name, err)
-	}
-	if errors.Is(err, http.ErrSchemeMismatch) {
-		err = errors.New("the node does not use TLS; use --zk instead of --cluster, and omit --ca")
-	}
 	if err != nil {
-		return nil, &UnreachableError{c.Address, err}
+		return nil, c.transportError(err)
 	}
 	if resp.StatusCode/100 == 2 {
 		return resp, nil
 	}
 	defer resp.Body.Close()
+	return nil, c.responseError(resp)
+}
+
+// transportError converts the error of a request that got no response.
+func (c *Client) transportError(err error) error {
+	if u, ok := errors.AsType[*url.Error](err); ok {
+		err = u.Err // unwrap url.Error, whose text would repeat the address
+	}
+	if errors.Is(err, ErrCredentialsWithheld) {
+		return err
+	}
+	name := resolver.HostName(c.Address)
+	if name != "" && err == context.DeadlineExceeded && len(resolver.Cached(name).Addrs) == 0 {
+		err = fmt.Errorf("DNS lookup of %s: %w", name, err)
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		err = errors.New("the node does not use TLS; use --zk instead of --cluster, and omit --ca")
+	}
+	return &UnreachableError{Address: c.Address, Err: err}
+}
+
+// responseError converts a response with a status other than 2xx. It does not close the body.
+func (c *Client) responseError(resp *http.Response) error {
 	b, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorSize))
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Message == "" {
 		e.Message = cmp.Or(string(bytes.TrimSpace(b)), strings.ToLower(http.StatusText(resp.StatusCode)))
 		if resp.StatusCode == http.StatusNotFound {
-			return nil, fmt.Errorf("node at %s: %w", c.Address, ErrUnsupported)
+			return fmt.Errorf("node at %s: %w", c.Address, ErrUnsupported)
 		}
 	}
-	if e.Code == CodeQuorumRisk {
-		return nil, QuorumRiskError(e.Message)
+
+	denied := resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
+	switch {
+	case e.Code == CodeQuorumRisk:
+		return QuorumRiskError(e.Message)
+	case e.Code == CodeRetryLater:
+		return fmt.Errorf("node at %s is %w: %s", c.Address, ErrRetryLater, e.Message)
+	case denied || e.Code == CodeTLSRequired:
+		return fmt.Errorf("%w by node at %s: %s", ErrDenied, c.Address, e.Message)
 	}
-	if e.Code == CodeRetryLater {
-		return nil, fmt.Errorf("node at %s is %w: %s", c.Address, ErrRetryLater, e.Message)
-	}
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Code == CodeTLSRequired {
-		return nil, fmt.Errorf("%w by node at %s: %s", ErrDenied, c.Address, e.Message)
-	}
-	return nil, fmt.Errorf("node at %s: %w", c.Address, &e)
+	return fmt.Errorf("node at %s: %w", c.Address, &e)
 }
 
 // Backup streams a backup file from the leader. The caller must close the reader, and should verify

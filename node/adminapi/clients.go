@@ -42,7 +42,8 @@ type Connection struct {
 
 // Activity describes the settings of a client and how it has used its connection so far.
 type Activity struct {
-	ConnectionID      string `json:"connection_id,omitempty"`      // OpenWire connection ID, which the failover transport keeps when it reconnects
+	// ConnectionID is the OpenWire connection ID, which the failover transport keeps when it reconnects.
+	ConnectionID      string `json:"connection_id,omitempty"`
 	FailoverTransport bool   `json:"failover_transport,omitempty"` // the OpenWire client uses a failover: URI
 	BrokerHeartbeatMS int64  `json:"broker_heartbeat_ms"`          // interval of the broker's heartbeats; 0 if the client requested none
 	ClientHeartbeats  bool   `json:"client_heartbeats"`            // the client sends heartbeats

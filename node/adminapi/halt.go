@@ -54,10 +54,14 @@ func (h *Halt) String() string {
 		}
 	}
 	if h.Newer {
-		return fmt.Sprintf("must be upgraded: a newer version wrote the batch at position %d of epoch %d (%s); the node still replicates, but cannot serve clients; do not skip the batch, because it may hold confirmed messages",
+		return fmt.Sprintf(
+			"must be upgraded: a newer version wrote the batch at position %d of epoch %d (%s); "+
+				"the node still replicates, but cannot serve clients; do not skip the batch, because it may hold confirmed messages",
 			h.Position, h.Epoch, what)
 	}
-	return fmt.Sprintf("cannot apply the batch at position %d of epoch %d (%s): %s; the node cannot serve clients until the batch is skipped; inspect and skip it with: %s",
+	return fmt.Sprintf(
+		"cannot apply the batch at position %d of epoch %d (%s): %s; "+
+			"the node cannot serve clients until the batch is skipped; inspect and skip it with: %s",
 		h.Position, h.Epoch, what, h.Error, h.Command)
 }
 

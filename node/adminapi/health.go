@@ -66,7 +66,7 @@ func DiffSettings(a, b string) (list []SettingDiff) {
 		if !y.Has(name) || slices.Equal(x[name], y[name]) {
 			continue
 		}
-		d := SettingDiff{name, firstMissing(x[name], y[name]), firstMissing(y[name], x[name])}
+		d := SettingDiff{Name: name, A: firstMissing(x[name], y[name]), B: firstMissing(y[name], x[name])}
 		if d.A == d.B { // the lists have the same entries in a different order
 			d.A = strings.Join(x[name], ", ")
 			d.B = strings.Join(y[name], ", ")

@@ -43,7 +43,9 @@ type Header struct {
 func (h Header) Time() (time.Time, bool) {
 	ms, err := strconv.ParseInt(h.Value, 10, 64)
 	t := time.UnixMilli(ms).UTC()
-	return t, err == nil && len(h.Value) == 13 && t.Year() >= 2010 && t.Year() < 2100
+	isTimestamp := err == nil && len(h.Value) == 13
+	inRange := 2010 <= t.Year() && t.Year() < 2100
+	return t, isTimestamp && inRange
 }
 
 // Message describes a message in a queue.

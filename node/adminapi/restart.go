@@ -126,11 +126,13 @@ func (c Cluster) RestartAll(ctx context.Context) (restarted []string, err error)
 	if err != nil {
 		return nil, err
 	}
-	for total := len(remaining); len(remaining) > 0; {
+	total := len(remaining)
+	for len(remaining) > 0 {
 		leader := AvailabilityOf(c.reports(ctx)).Leader // the leader can change between the steps
 		next := max(0, slices.IndexFunc(remaining, func(id string) bool { return id != leader }))
 		id := remaining[next]
-		if err := c.restartChecked(ctx, id, fmt.Sprintf(" (%d of %d)", len(restarted)+1, total)); err != nil {
+		step := fmt.Sprintf(" (%d of %d)", len(restarted)+1, total)
+		if err := c.restartChecked(ctx, id, step); err != nil {
 			return restarted, fmt.Errorf("%w; the rolling restart stopped after %d of %d nodes", err, len(restarted), total)
 		}
 		restarted = append(restarted, id)
@@ -153,6 +155,7 @@ func (c Cluster) restartChecked(ctx context.Context, id, step string) error {
 		return err
 	}
 	c.report(id, "restarting "+id+step)
+
 	deadline := time.Now().Add(c.ReturnTimeout)
 	returned := false
 	for {

@@ -79,10 +79,11 @@ var anonymousClient = NewHTTPClient(HTTPConfig{})
 // MaySendCredentials reports whether credentials may be sent to address, which is host:port. This
 // is true over verified TLS, for "localhost" and loopback IP addresses, and for c.Endpoints.
 func (c HTTPConfig) MaySendCredentials(address string) bool {
-	if c.TLS != nil && (!c.TLS.InsecureSkipVerify || c.TLS.VerifyConnection != nil) {
+	verifiesServer := c.TLS != nil && (!c.TLS.InsecureSkipVerify || c.TLS.VerifyConnection != nil)
+	if verifiesServer || host.IsLocal(address) {
 		return true
 	}
-	return host.IsLocal(address) || slices.ContainsFunc(c.Endpoints, func(e string) bool {
+	return slices.ContainsFunc(c.Endpoints, func(e string) bool {
 		return strings.EqualFold(e, address)
 	})
 }
@@ -114,14 +115,18 @@ func (t *authTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (t *authTransport) roundTripAnonymously(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodGet {
 		resp, err := t.base.RoundTrip(r)
-		if err != nil || resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden {
+		if err != nil {
 			return resp, err
+		}
+		if resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden {
+			return resp, nil
 		}
 		resp.Body.Close()
 	} else if r.Body != nil {
 		r.Body.Close()
 	}
-	return nil, fmt.Errorf("%w: credentials were not sent to %s because %w; use TLS (--ca), or pass --endpoints %[2]s if you trust that address",
+	return nil, fmt.Errorf(
+		"%w: credentials were not sent to %s because %w; use TLS (--ca), or pass --endpoints %[2]s if you trust that address",
 		ErrDenied, r.URL.Host, ErrCredentialsWithheld)
 }
 

@@ -24,7 +24,10 @@ type Filter struct {
 }
 
 func (f Filter) matches(l Letter) bool {
-	return (f.Origin == "" || f.Origin == l.Origin) && (f.Group == "" || f.Group == l.GroupID())
+	if f.Origin != "" && f.Origin != l.Origin {
+		return false
+	}
+	return f.Group == "" || f.Group == l.GroupID()
 }
 
 // A Group is the set of dead letters that have one origin and one reason. In its Reason, # replaces
@@ -54,11 +57,11 @@ const OtherGroup = "other"
 // Summarize reads the headers of all messages in a queue and returns the groups that match the
 // filter, largest first. It needs about ten bytes of memory per message.
 func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Group, error) {
-	byKey := map[string]*Group{}
-	var groups []*Group
+	var groups groupSet
 	var last *Group // group of the previous message, which often has an identical reason
 	var lastLetter Letter
-	for b := (adminapi.Browse{Limit: adminapi.BrowseLimitMax, Body: -1}); ; {
+	b := adminapi.Browse{Limit: adminapi.BrowseLimitMax, Body: -1}
+	for {
 		page, err := scanPage(ctx, from, queue, b)
 		if err != nil {
 			return nil, err
@@ -66,26 +69,11 @@ func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Gr
 		for i := range page.Messages {
 			m := &page.Messages[i]
 			if l := Describe(m); l != lastLetter {
-				lastLetter, last = l, nil
-				if !f.matches(l) {
-					continue
+				lastLetter = l
+				last = nil
+				if f.matches(l) {
+					last = groups.groupFor(l, m)
 				}
-				parts := splitReason(l.Reason)
-				key := groupKey(l.Origin, parts)
-				id := groupID(key)
-				if byKey[key] == nil && len(byKey) >= GroupsMax {
-					key = OtherGroup
-					id = OtherGroup
-					l = Letter{Kind: Unknown}
-					parts = []string{"other origins and reasons"}
-				}
-				last = byKey[key]
-				if last == nil {
-					last = &Group{ID: id, Letter: l, Cause: m.Header(HeaderCause), parts: parts}
-					byKey[key] = last
-					groups = append(groups, last)
-				}
-				last.maskDifferences(parts)
 			}
 			if last != nil {
 				last.addMessage(m)
@@ -96,11 +84,44 @@ func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Gr
 			break
 		}
 	}
-	for _, g := range groups {
+
+	for _, g := range groups.list {
 		g.Reason = strings.Join(g.parts, "")
 	}
-	slices.SortStableFunc(groups, func(a, b *Group) int { return cmp.Compare(b.Count, a.Count) })
-	return groups, nil
+	slices.SortStableFunc(groups.list, func(a, b *Group) int { return cmp.Compare(b.Count, a.Count) })
+	return groups.list, nil
+}
+
+// groupSet holds the groups of one queue. The zero value is an empty set.
+type groupSet struct {
+	byKey map[string]*Group
+	list  []*Group // in the order of creation
+}
+
+// groupFor returns the group of the message m, which l describes. It creates the group if needed.
+// Once the set has GroupsMax groups, all further kinds of messages share [OtherGroup].
+func (s *groupSet) groupFor(l Letter, m *adminapi.Message) *Group {
+	if s.byKey == nil {
+		s.byKey = map[string]*Group{}
+	}
+	parts := splitReason(l.Reason)
+	key := groupKey(l.Origin, parts)
+	id := groupID(key)
+	if s.byKey[key] == nil && len(s.byKey) >= GroupsMax {
+		key = OtherGroup
+		id = OtherGroup
+		l = Letter{Kind: Unknown}
+		parts = []string{"other origins and reasons"}
+	}
+
+	g := s.byKey[key]
+	if g == nil {
+		g = &Group{ID: id, Letter: l, Cause: m.Header(HeaderCause), parts: parts}
+		s.byKey[key] = g
+		s.list = append(s.list, g)
+	}
+	g.maskDifferences(parts)
+	return g
 }
 
 // scanPage reads one page. It fails if the cursor does not advance, because the scan would not end.
@@ -149,40 +170,47 @@ func Browse(ctx context.Context, from Browser, queue string, b adminapi.Browse, 
 	var result adminapi.Page
 	limit := cmp.Or(b.Limit, adminapi.BrowseLimit)
 	scan := b
-	scan.Limit, scan.Body = adminapi.BrowseLimitMax, -1
-	matches := func(m adminapi.Message) bool { return f.matches(Describe(&m)) }
+	scan.Limit = adminapi.BrowseLimitMax
+	scan.Body = -1
+	excluded := func(m adminapi.Message) bool { return !f.matches(Describe(&m)) }
 	for {
 		page, err := scanPage(ctx, from, queue, scan)
 		if err != nil {
 			return result, err
 		}
-		for list := page.Messages; len(list) > 0; {
+		list := page.Messages
+		for len(list) > 0 {
+			room := limit - len(result.Messages)
 			n := 0 // length of the next run of matching messages
-			for n < len(list) && len(result.Messages)+n < limit && matches(list[n]) {
+			for n < min(len(list), room) && !excluded(list[n]) {
 				n++
 			}
-			if n > 0 {
-				b.After, b.Limit = scan.After, n
-				run, err := from.Browse(ctx, queue, b)
-				if err != nil {
-					return result, err
-				}
-				// The queue may have changed since the scan, and the leader may return a shorter page.
-				result.Messages = append(result.Messages, slices.DeleteFunc(run.Messages, func(m adminapi.Message) bool { return !matches(m) })...)
-				if run.Next == "" || len(result.Messages) == limit {
-					result.Next = run.Next
-					return result, nil
-				}
-				n = 1 + slices.IndexFunc(list, func(m adminapi.Message) bool { return m.Ref == run.Next })
-				scan.After = run.Next
-				if n == 0 {
-					page.Next = run.Next
-					break
-				}
-			} else {
-				n, scan.After = 1, list[0].Ref
+			if n == 0 {
+				scan.After = list[0].Ref
+				list = list[1:]
+				continue
 			}
-			list = list[n:]
+
+			b.After = scan.After
+			b.Limit = n
+			run, err := from.Browse(ctx, queue, b)
+			if err != nil {
+				return result, err
+			}
+			// The queue may have changed since the scan, and the leader may return a shorter page.
+			result.Messages = append(result.Messages, slices.DeleteFunc(run.Messages, excluded)...)
+			if run.Next == "" || len(result.Messages) == limit {
+				result.Next = run.Next
+				return result, nil
+			}
+
+			scan.After = run.Next
+			last := slices.IndexFunc(list, func(m adminapi.Message) bool { return m.Ref == run.Next })
+			if last < 0 { // the scanned page is outdated, so scan again after the run
+				page.Next = run.Next
+				break
+			}
+			list = list[last+1:]
 		}
 		scan.After = page.Next
 		if scan.After == "" {
@@ -207,10 +235,12 @@ func Move(groups []*Group, move func(refs []string) (adminapi.Progress, error), 
 		p, err := move(batch)
 		total.Done += p.Done
 		if err != nil {
-			return total, fmt.Errorf("interrupted after at least %d of %d messages; no message is lost, so repeat the operation for the rest: %w", total.Done, total.Total, err)
+			return total, fmt.Errorf(
+				"interrupted after at least %d of %d messages; no message is lost, so repeat the operation for the rest: %w",
+				total.Done, total.Total, err)
 		}
-		if kept := uint64(len(batch)) - min(p.Done, uint64(len(batch))); kept > 0 {
-			total.Kept += kept
+		if requested := uint64(len(batch)); p.Done < requested {
+			total.Kept += requested - p.Done
 			total.Why = cmp.Or(p.Why, "some messages are no longer in the queue")
 		}
 		total.Finished = total.Done+total.Kept == total.Total

@@ -47,7 +47,12 @@ type Letter struct {
 // CanRetry reports whether the message can return from the given queue to an original queue. A dead
 // letter from a topic cannot.
 func (l Letter) CanRetry(queue string) bool {
-	return l.Origin != "" && l.Origin != queue && l.Origin[0] != '/' && !strings.Contains(l.Origin, ",")
+	if l.Origin == "" || l.Origin == queue {
+		return false
+	}
+	hasKindPrefix := strings.HasPrefix(l.Origin, "/") // such as /topic/
+	isComposite := strings.Contains(l.Origin, ",")
+	return !hasKindPrefix && !isComposite
 }
 
 // Limits in bytes. They bound the time and memory that one dead letter costs.
@@ -67,11 +72,13 @@ func Describe(m *adminapi.Message) Letter {
 	cause = strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "")
 	switch {
 	case cause == "":
-		l.Kind, l.Reason = Unknown, "no failure cause"
+		l.Kind = Unknown
+		l.Reason = "no failure cause"
 	case slices.Contains([]Kind{Nack, RedeliveryLimit, Expired, Schedule}, l.Kind):
 		l.Reason = cause
 	default:
-		l.Kind, l.Reason = Poison, describePoison(cause, m.Header(HeaderClient))
+		l.Kind = Poison
+		l.Reason = describePoison(cause, m.Header(HeaderClient))
 	}
 	return l
 }
@@ -99,27 +106,39 @@ var (
 // alternates between the two, and starts and ends with constant text.
 func splitReason(reason string) []string {
 	var parts []string
-	end := 0
+	previousEnd := 0
 	for _, at := range token.FindAllStringIndex(reason, -1) {
-		from, word := at[0], reason[at[0]:at[1]]
-		isHex := len(word) >= 6 && strings.Trim(word, "abcdefABCDEF") == ""
-		if !isHex && !strings.ContainsAny(word, "0123456789@:-") || strings.HasSuffix(word, "Exception") || strings.HasSuffix(word, "Error") {
+		start, end := at[0], at[1]
+		word := reason[start:end]
+		if !isValue(word) {
 			continue
 		}
 		if m := numberedName.FindStringSubmatch(word); m != nil {
-			from += len(m[1])
+			start += len(m[1])
 		}
-		if from >= 2 && reason[from-2:from] == " -" { // a negative number
-			from--
+		if strings.HasSuffix(reason[:start], " -") { // a negative number
+			start--
 		}
-		if between := reason[end:from]; len(parts) > 0 && len(between) == 1 && strings.Contains("-.,:_/+", between) {
-			parts[len(parts)-1] += reason[end:at[1]] // one value, such as 12.50 or an address
+
+		between := reason[previousEnd:start]
+		isSeparator := len(between) == 1 && strings.Contains("-.,:_/+", between)
+		if len(parts) > 0 && isSeparator {
+			parts[len(parts)-1] += reason[previousEnd:end] // one value, such as 12.50 or an address
 		} else {
-			parts = append(parts, between, reason[from:at[1]])
+			parts = append(parts, between, reason[start:end])
 		}
-		end = at[1]
+		previousEnd = end
 	}
-	return append(parts, reason[end:])
+	return append(parts, reason[previousEnd:])
+}
+
+// isValue reports whether a word of a reason is a number or an ID. The name of an exception is not.
+func isValue(word string) bool {
+	if strings.HasSuffix(word, "Exception") || strings.HasSuffix(word, "Error") {
+		return false
+	}
+	isHex := len(word) >= 6 && strings.Trim(word, "abcdefABCDEF") == ""
+	return isHex || strings.ContainsAny(word, "0123456789@:-")
 }
 
 // GroupID returns the ID of the letter's group: eight hexadecimal digits. Letters have the same ID

@@ -44,7 +44,7 @@ func (t *term) clients() []*client { return slices.Collect(maps.Values(t.conns))
 func (t *term) applyChanges(changes adminapi.ConnectionChanges) bool {
 	listed := make(map[connKey]bool, len(changes.Connections))
 	for _, c := range changes.Connections {
-		key := connKey{c.ID, c.Since.UnixNano()}
+		key := connKey{id: c.ID, since: c.Since.UnixNano()}
 		t.conns[key] = newClient(c)
 		listed[key] = true
 	}
@@ -134,7 +134,8 @@ func (h *ClientHistory) Annotate(runs []Run) []Run {
 	}
 	h.updateImpacts(runs)
 	runs = slices.Clone(runs)
-	retained, listed := map[uint64]*Impact{}, 0
+	retained := map[uint64]*Impact{}
+	listed := 0
 	for i, r := range slices.Backward(runs) {
 		impact := h.impacts[r.EpochBefore]
 		if impact == nil || !r.Served() {
@@ -143,9 +144,11 @@ func (h *ClientHistory) Annotate(runs []Run) []Run {
 		listed += len(impact.Clients)
 		if listed > listedMax && len(impact.Clients) > 0 {
 			totals := *impact
-			totals.Clients, impact = []ClientImpact{}, &totals
+			totals.Clients = []ClientImpact{}
+			impact = &totals
 		}
-		runs[i].Clients, retained[r.EpochBefore] = impact, impact
+		runs[i].Clients = impact
+		retained[r.EpochBefore] = impact
 	}
 	h.impacts = retained
 	return runs
@@ -163,21 +166,28 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 	for _, r := range runs {
 		impact := h.impacts[r.EpochBefore]
 		_, known := h.findTerm(r.EpochBefore)
+		isFinal := impact != nil && impact.Final
+		if isFinal || !r.Served() || r.EpochBefore >= newest.epoch {
+			continue
+		}
 		switch {
-		case !r.Served() || r.EpochBefore >= newest.epoch || impact != nil && impact.Final:
 		case impact != nil && (!known || newest.until.After(r.returnDeadline())):
 			final := *impact
-			final.Final, h.impacts[r.EpochBefore] = true, &final
+			final.Final = true
+			h.impacts[r.EpochBefore] = &final
 		case known:
 			tracked = append(tracked, r)
 			faults[r.EpochBefore] = r.Fault
 		}
 	}
+
 	delay := time.Duration(len(newest.conns)/matchedPerSecond) * time.Second
 	outdated := h.changed && newest.until.Sub(h.computedAt).Abs() >= delay
-	if len(tracked) == 0 || !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal) {
+	upToDate := !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal)
+	if len(tracked) == 0 || upToDate {
 		return
 	}
+
 	h.changed = false
 	h.computedAt = newest.until
 	h.faults = faults

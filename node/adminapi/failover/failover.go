@@ -5,7 +5,6 @@ package failover
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -78,7 +77,11 @@ func (r Run) Outage() time.Duration {
 // WaitedForOperator reports whether the outage ended only after a repair, such as the restart of a
 // node. The duration of such an outage says nothing about the speed of an automatic failover.
 func (r Run) WaitedForOperator() bool {
-	return r.Served() && r.Repaired.After(r.Fault) && r.Repaired.Before(r.Fault.Add(r.Outage()))
+	if !r.Served() {
+		return false
+	}
+	outageEnd := r.Fault.Add(r.Outage())
+	return r.Repaired.After(r.Fault) && r.Repaired.Before(outageEnd)
 }
 
 // Automatic reports whether the failover has finished without a repair.
@@ -87,7 +90,9 @@ func (r Run) Automatic() bool { return r.Served() && !r.WaitedForOperator() }
 // Median returns the median of a sorted, non-empty slice. For an even count, it returns the mean of
 // the two middle values.
 func Median[T ~int64 | ~float64](sorted []T) T {
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+	lower := sorted[(len(sorted)-1)/2]
+	upper := sorted[len(sorted)/2]
+	return (lower + upper) / 2
 }
 
 // Values of Run.Action for a failover whose fault was not passed to [Tracker.Fault]. A leader that
@@ -123,7 +128,7 @@ func (r Run) Running() (phase int) {
 		return -1
 	}
 	for i, p := range r.Phases() {
-		if p.At >= 0 || i == 0 && r.Planned {
+		if p.At >= 0 || (i == 0 && r.Planned) {
 			phase = i + 1
 		}
 	}
@@ -170,22 +175,24 @@ func (t *Tracker) Fault(at time.Time, action, cause, node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.cachedRuns = nil
-	if r := t.lastRun(); r != nil && r.FalseAlarm() && node == t.leader {
-		r.Action, r.Cause = action, cause
+
+	r := t.lastRun()
+	falseAlarm := r != nil && r.FalseAlarm()
+	inProgress := r != nil && !r.Served() && !falseAlarm
+	switch {
+	case falseAlarm && node == t.leader:
+		r.Action = action
+		r.Cause = cause
 		r.Fault = at
 		r.Detected = time.Time{}
 		r.Alarm = false
 		r.Planned = false
-		return
-	}
-	if r := t.lastRun(); r != nil && !r.Served() && !r.FalseAlarm() {
+	case inProgress:
 		r.Compound = true
 		if len(r.Cause) < causeMax {
-			r.Cause = fmt.Sprintf("%s, %s", r.Cause, cause)
+			r.Cause += ", " + cause
 		}
-		return
-	}
-	if t.epoch != 0 && node == t.leader {
+	case t.epoch != 0 && node == t.leader:
 		t.beginRun(at, action, cause)
 	}
 }
@@ -203,8 +210,14 @@ const repairDelayMin = 2 * time.Second
 
 // recordRepair records the first repair that happens more than delay after the last fault.
 func (t *Tracker) recordRepair(at time.Time, delay time.Duration) {
-	if r := t.lastRun(); r != nil && !r.Done() && at.Sub(r.Fault) > delay && !r.Repaired.After(r.Fault) {
-		r.Repaired, t.cachedRuns = at, nil
+	r := t.lastRun()
+	if r == nil || r.Done() {
+		return
+	}
+	alreadyRepaired := r.Repaired.After(r.Fault)
+	if !alreadyRepaired && at.Sub(r.Fault) > delay {
+		r.Repaired = at
+		t.cachedRuns = nil
 	}
 }
 
@@ -225,13 +238,15 @@ func (t *Tracker) Observe(e adminapi.Event) {
 	case adminapi.KindTransfer:
 		t.cachedRuns = nil
 		if r := t.observeIntent(e, e.Epoch, ActionTransfer, strings.TrimSpace("transfer to "+e.Fields["to"])); r != nil {
-			r.Planned, r.Detected = true, time.Time{}
+			r.Planned = true
+			r.Detected = time.Time{}
 		}
 	case adminapi.KindStarted, adminapi.KindZKConnected:
 		t.recordRepair(e.At, repairDelayMin)
 	case adminapi.KindFollowing:
 		if t.epoch == 0 { // learn the leader from a follower, because the leader's own events may be lost
-			t.leader, t.epoch = e.Fields["leader"], e.Epoch
+			t.leader = e.Fields["leader"]
+			t.epoch = e.Epoch
 		}
 	case adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt:
 		t.cachedRuns = nil
@@ -247,17 +262,18 @@ func (t *Tracker) Receipt(connected, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.lastRun()
-	switch {
-	case r == nil || r.FalseAlarm() || !connected.After(r.Fault):
-	case r.Promoted.IsZero():
+	if r == nil || r.FalseAlarm() || !connected.After(r.Fault) {
+		return
+	}
+	if r.Promoted.IsZero() {
 		if len(r.early) >= earlyMax {
 			r.early = r.early[1:]
 		}
 		r.early = append(r.early, at)
-	default:
-		if r.addReceipt(at) {
-			t.cachedRuns = nil
-		}
+		return
+	}
+	if r.addReceipt(at) {
+		t.cachedRuns = nil
 	}
 }
 
@@ -320,37 +336,48 @@ func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, action, cause st
 	return r
 }
 
+// observeSuspicion records that a node suspects the leader. It starts a failover, unless one is in
+// progress.
 func (t *Tracker) observeSuspicion(e adminapi.Event) {
 	if t.epoch == 0 {
 		return // the first election is not a failover
 	}
 	r := t.lastRun()
-	if r != nil && r.Planned && e.Epoch == r.EpochBefore {
+	concernsLastRun := r != nil && e.Epoch == r.EpochBefore
+	if concernsLastRun && r.Planned {
 		return // a transfer makes followers lose the old leader, which is expected
 	}
-	if e.Epoch < t.epoch { // a late event about an earlier leader
-		if r == nil || e.Epoch != r.EpochBefore || e.Epoch == 0 {
+
+	switch {
+	case e.Epoch < t.epoch: // a late event about an earlier leader
+		if !concernsLastRun || e.Epoch == 0 {
 			return
 		}
-	} else if r == nil || r.Served() || r.FalseAlarm() && e.At.Sub(r.Fault) > alarmMax {
-		if r != nil && r.FalseAlarm() && !r.Served() {
-			r.Fault, r.Detected = e.At, time.Time{}
-		} else {
-			r = t.beginRun(e.At, ActionSuspected, "suspected")
-			r.Alarm = true
-		}
+	case r == nil || r.Served():
+		r = t.beginRun(e.At, ActionSuspected, "suspected")
+		r.Alarm = true
+	case r.FalseAlarm() && e.At.Sub(r.Fault) > alarmMax: // the suspicion replaces an old false alarm
+		r.Fault = e.At
+		r.Detected = time.Time{}
 	}
-	if r.Detected.IsZero() || e.At.Before(r.Detected) && !e.At.Before(r.Fault) {
+
+	detectedEarlier := e.At.Before(r.Detected) && !e.At.Before(r.Fault)
+	if r.Detected.IsZero() || detectedEarlier {
 		r.Detected = e.At
 	}
 }
 
+// observePhase records a step of an election. It starts a failover if no suspicion preceded it.
 func (t *Tracker) observePhase(e adminapi.Event) {
 	r := t.lastRun()
-	if e.Epoch > t.epoch && t.epoch != 0 && (r == nil || r.Served() && r.Epoch < e.Epoch) {
+	replacesLeader := t.epoch != 0 && e.Epoch > t.epoch
+	needsNewRun := r == nil || (r.Served() && r.Epoch < e.Epoch)
+	if replacesLeader && needsNewRun {
 		r = t.beginRun(e.At, ActionElection, "election")
 	}
-	if r != nil && e.Epoch > r.EpochBefore && e.Epoch >= r.Epoch {
+
+	belongsToRun := r != nil && e.Epoch > r.EpochBefore && e.Epoch >= r.Epoch
+	if belongsToRun {
 		if e.Epoch > r.Epoch { // a later election supersedes a failed one
 			r.Epoch = e.Epoch
 			r.Sealed = time.Time{}
@@ -360,20 +387,27 @@ func (t *Tracker) observePhase(e adminapi.Event) {
 		}
 		r.setPhase(e)
 	}
+
 	if e.Kind == adminapi.KindServing && e.Epoch >= t.epoch {
-		t.leader, t.epoch = e.Node, e.Epoch
+		t.leader = e.Node
+		t.epoch = e.Epoch
 	}
 }
 
 // addReceipt records a monitored producer's receipt, and reports whether the failover changed.
-func (r *Run) addReceipt(at time.Time) bool {
-	first := !at.Before(r.Promoted) && (r.FirstReceipt.IsZero() || at.Before(r.FirstReceipt))
-	if first {
-		r.FirstReceipt = at
+func (r *Run) addReceipt(at time.Time) (changed bool) {
+	if at.Before(r.Promoted) {
+		return false
 	}
-	heard := !r.Heard && !at.Before(r.Promoted)
-	r.Heard = r.Heard || heard
-	return first || heard
+	if r.FirstReceipt.IsZero() || at.Before(r.FirstReceipt) {
+		r.FirstReceipt = at
+		changed = true
+	}
+	if !r.Heard {
+		r.Heard = true
+		changed = true
+	}
+	return changed
 }
 
 func (r *Run) setPhase(e adminapi.Event) {

@@ -68,7 +68,9 @@ func mergeReconnects(conns []*client) (merged []*client) {
 		key := c.identity
 		list := replaceable[key]
 		at := len(merged)
-		if i := slices.IndexFunc(list[:min(len(list), candidatesMax)], func(i int) bool { return c.stableID != "" || !merged[i].Closed.After(c.Since) }); i >= 0 {
+		candidates := list[:min(len(list), candidatesMax)]
+		canContinue := func(i int) bool { return c.stableID != "" || !merged[i].Closed.After(c.Since) }
+		if i := slices.IndexFunc(candidates, canContinue); i >= 0 {
 			at = list[i]
 			list = slices.Delete(list, i, i+1)
 			merged[at] = merged[at].continuedBy(c)
@@ -85,7 +87,8 @@ func mergeReconnects(conns []*client) (merged []*client) {
 
 // continuedBy returns a client that combines c with its next connection.
 func (c client) continuedBy(next *client) *client {
-	c.Closed, c.Sent = next.Closed, c.Sent+next.Sent
+	c.Closed = next.Closed
+	c.Sent += next.Sent
 	c.Activity.WithoutDedupID += next.Activity.WithoutDedupID
 	c.Activity.Deduplicated += next.Activity.Deduplicated
 	c.Activity.PossiblyRedelivered += next.Activity.PossiblyRedelivered
@@ -145,23 +148,25 @@ const candidatesMax = 64
 // nil. It first pairs equal identities. It then pairs anonymous clients with similar destinations,
 // because a client may not have used all of its destinations again.
 func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline time.Time) {
-	for _, pass := range []struct {
+	byIdentity := func(c *client) string { return c.identity }
+	byOrigin := func(c *client) string { return cmp.Or(c.stableID, c.origin) }
+	passes := []struct {
 		key     func(*client) string
 		accepts func(before, after *client) bool
 	}{
-		{func(c *client) string { return c.identity }, func(_, _ *client) bool { return true }},
-		{
-			func(c *client) string { return cmp.Or(c.stableID, c.origin) },
-			func(a, b *client) bool { return isSimilar(a, b) && sharesDestination(a, b) },
-		},
-		{func(c *client) string { return cmp.Or(c.stableID, c.origin) }, isSimilar},
-	} {
-		free := map[string][]int{}
+		{key: byIdentity, accepts: func(_, _ *client) bool { return true }},
+		{key: byOrigin, accepts: func(a, b *client) bool { return isSimilar(a, b) && sharesDestination(a, b) }},
+		{key: byOrigin, accepts: isSimilar},
+	}
+	for _, pass := range passes {
+		free := map[string][]int{} // indexes into arrivals, by key
 		for i, c := range arrivals {
 			if c != nil && c.Since.Before(deadline) {
-				free[pass.key(c)] = append(free[pass.key(c)], i)
+				key := pass.key(c)
+				free[key] = append(free[key], i)
 			}
 		}
+
 		for i := range matches {
 			m := &matches[i]
 			if m.after != nil {
@@ -169,13 +174,17 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 			}
 			key := pass.key(m.before)
 			list := free[key]
-			if at := slices.IndexFunc(list[:min(len(list), candidatesMax)], func(i int) bool { return pass.accepts(m.before, arrivals[i]) }); at >= 0 {
-				m.after = arrivals[list[at]]
-				m.epoch = epoch
-				arrivals[list[at]] = nil
-				copy(list[1:], list[:at])
-				free[key] = list[1:]
+			candidates := list[:min(len(list), candidatesMax)]
+			at := slices.IndexFunc(candidates, func(i int) bool { return pass.accepts(m.before, arrivals[i]) })
+			if at < 0 {
+				continue
 			}
+			m.after = arrivals[list[at]]
+			m.epoch = epoch
+			arrivals[list[at]] = nil
+			// Delete list[at] by moving the earlier elements, of which there are few.
+			copy(list[1:], list[:at])
+			free[key] = list[1:]
 		}
 	}
 }
@@ -183,16 +192,18 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 // isSimilar reports whether two anonymous clients of the same origin can be the same application. A
 // consumer subscribes as soon as it connects, but a producer may be idle for any length of time.
 func isSimilar(before, after *client) bool {
-	a, b := before.Activity, after.Activity
-	switch {
-	case before.settings != after.settings:
+	if before.settings != after.settings {
 		return false
-	case len(a.ReceivesFrom)+len(b.ReceivesFrom) > 0:
-		return overlaps(a.ReceivesFrom, b.ReceivesFrom) && (len(a.SendsTo) == 0 || len(b.SendsTo) == 0 || overlaps(a.SendsTo, b.SendsTo))
-	case len(b.SendsTo) == 0:
+	}
+	a, b := before.Activity, after.Activity
+	compatibleSends := len(a.SendsTo) == 0 || len(b.SendsTo) == 0 || overlaps(a.SendsTo, b.SendsTo)
+	if len(a.ReceivesFrom) > 0 || len(b.ReceivesFrom) > 0 {
+		return compatibleSends && overlaps(a.ReceivesFrom, b.ReceivesFrom)
+	}
+	if len(b.SendsTo) == 0 {
 		return after.isOpen()
 	}
-	return len(a.SendsTo) == 0 || overlaps(a.SendsTo, b.SendsTo)
+	return compatibleSends
 }
 
 func sharesDestination(a, b *client) bool {
@@ -202,9 +213,10 @@ func sharesDestination(a, b *client) bool {
 // overlaps reports whether two lists of destinations may have a common element. It returns true if
 // both lists have the maximum length, because they may be truncated.
 func overlaps(a, b []string) bool {
-	return min(len(a), len(b)) >= adminapi.DestinationsMax || slices.ContainsFunc(a, func(d string) bool {
-		return slices.Contains(b, d)
-	})
+	if min(len(a), len(b)) >= adminapi.DestinationsMax {
+		return true
+	}
+	return slices.ContainsFunc(a, func(d string) bool { return slices.Contains(b, d) })
 }
 
 // clientsMax is the maximum length of Impact.Clients.
@@ -224,9 +236,13 @@ func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 			out.SlowestMS = max(out.SlowestMS, textfmt.Millis(reconnect(m)))
 		}
 	}
+
 	slices.SortStableFunc(matches, func(a, b match) int {
-		if order := cmp.Or(compareBools(isLoad(a), isLoad(b)), compareBools(a.after != nil, b.after != nil)); order != 0 || a.after == nil {
+		if order := compareBools(isLoad(a), isLoad(b)); order != 0 {
 			return order
+		}
+		if a.after == nil || b.after == nil {
+			return compareBools(a.after != nil, b.after != nil)
 		}
 		return cmp.Compare(reconnect(b), reconnect(a))
 	})
@@ -237,8 +253,11 @@ func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 			c.Identical = n
 		}
 		if m.after != nil {
-			c.Returned, c.ReconnectMS, c.Epoch = true, new(textfmt.Millis(reconnect(m))), m.epoch
-			c.Resent, c.Redelivered = m.countResent(), m.countRedelivered()
+			c.Returned = true
+			c.ReconnectMS = new(textfmt.Millis(reconnect(m)))
+			c.Epoch = m.epoch
+			c.Resent = m.countResent()
+			c.Redelivered = m.countRedelivered()
 		}
 		out.Clients = append(out.Clients, c)
 	}

@@ -1,18 +1,18 @@
 package failover
 
 import (
-	"slices"
-
 	"baton/node/adminapi"
 )
 
 // IsRelevant reports whether [FromEvents] uses events of this kind.
 func IsRelevant(e adminapi.Event) bool {
-	return slices.Contains([]string{
-		adminapi.KindSuspected, adminapi.KindStopping, adminapi.KindTransfer, adminapi.KindFollowing, adminapi.KindSealed,
-		adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt, adminapi.KindInSync,
-		adminapi.KindStarted, adminapi.KindZKConnected,
-	}, e.Kind)
+	switch e.Kind {
+	case adminapi.KindSuspected, adminapi.KindStopping, adminapi.KindTransfer, adminapi.KindFollowing,
+		adminapi.KindSealed, adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing,
+		adminapi.KindFirstReceipt, adminapi.KindInSync, adminapi.KindStarted, adminapi.KindZKConnected:
+		return true
+	}
+	return false
 }
 
 // FromEvents reconstructs failovers from the nodes' events, which must be sorted by time.
@@ -27,14 +27,17 @@ func FromEvents(events []adminapi.Event) []Run {
 	observed := map[leadership]bool{}
 	for _, e := range events {
 		if e.Kind == adminapi.KindSealed || e.Kind == adminapi.KindServing {
-			observed[leadership{e.Node, e.Epoch}] = true
+			observed[leadership{node: e.Node, epoch: e.Epoch}] = true
 		}
 	}
+
 	var t Tracker
 	for _, e := range events {
-		if l := (leadership{e.Fields["leader"], e.Epoch}); e.Kind == adminapi.KindInSync && l.node != "" && !observed[l] {
+		l := leadership{node: e.Fields["leader"], epoch: e.Epoch}
+		if e.Kind == adminapi.KindInSync && l.node != "" && !observed[l] {
 			observed[l] = true
-			e.Kind, e.Node = adminapi.KindServing, l.node
+			e.Kind = adminapi.KindServing
+			e.Node = l.node
 		}
 		t.Observe(e)
 	}

@@ -31,27 +31,35 @@ type backlog struct {
 // observe takes a sample of a queue, and returns its symptom if the backlog grows steadily.
 func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom, growing bool) {
 	drained := q.Depth <= b.base+(b.peak-b.base)/drainedFraction
-	if b.peak == 0 || drained || b.peaks.count > 0 && now.Sub(b.peaks.last) > growthQuietPeriod {
+	stoppedGrowing := b.peaks.count > 0 && now.Sub(b.peaks.last) > growthQuietPeriod
+	if b.peak == 0 || drained || stoppedGrowing {
 		*b = backlog{base: q.Depth, peak: q.Depth}
 	}
 	if q.Depth > b.peak && q.Depth >= b.base+minBacklogMessages {
 		b.peak = q.Depth
 		if b.peaks.count == 0 {
-			b.enqueued, b.acked = q.Enqueued, q.Acked
+			b.enqueued = q.Enqueued
+			b.acked = q.Acked
 			b.consumed = q.Consumed
 		}
 		b.peaks.add(now)
 	}
-	if b.peaks.span() < max(backlogPeriod, backlogPauses*b.peaks.longestGap) || !b.peaks.continues(now) {
+	minSpan := max(backlogPeriod, backlogPauses*b.peaks.longestGap)
+	if b.peaks.span() < minSpan || !b.peaks.continues(now) {
 		return x, false
 	}
+
 	seconds := now.Sub(b.peaks.first).Seconds()
 	in := float64(q.Enqueued-b.enqueued) / seconds
 	removed := float64(q.Acked-b.acked) / seconds
-	// The rule for queues without consumers applies unless clients poll the queue.
-	if q.Consumers == 0 && removed == 0 || (in-removed)*seconds <= removed*minBacklogWork.Seconds() {
-		return x, false
+	if q.Consumers == 0 && removed == 0 {
+		return x, false // the rule for queues without consumers applies unless clients poll the queue
 	}
+	growth := (in - removed) * seconds
+	if growth <= removed*minBacklogWork.Seconds() {
+		return x, false // the consumers can remove this growth quickly
+	}
+
 	consumed := float64(q.Consumed-b.consumed) / seconds
 	return adminapi.Symptom{
 		Kind:     string(BacklogGrowing),

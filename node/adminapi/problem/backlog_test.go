@@ -67,7 +67,8 @@ func TestShrinkingBacklogIsNoProblem(t *testing.T) {
 	c := newCluster()
 	q := &adminapi.Queue{Name: "q", Consumers: 1}
 	c.runQueue(q, 100, steady(26), steady(5))
-	require.Equal(t, "WARN backlog-growing q | backlog growing for 1m21s: 1722 messages, growing by 21/s (26/s in, 4.9/s out, 1 consumer) | baton queue info q",
+	require.Equal(t,
+		"WARN backlog-growing q | backlog growing for 1m21s: 1722 messages, growing by 21/s (26/s in, 4.9/s out, 1 consumer) | baton queue info q",
 		describe(c.run(0, nil)))
 	for range 15 {
 		c.runQueue(q, 1, steady(3), steady(5))

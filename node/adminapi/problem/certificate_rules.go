@@ -77,6 +77,7 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	if holders[0] != n.Node {
 		return
 	}
+
 	text := "the " + which + " of " + joinList(holders)
 	if left > 0 {
 		text += " expires in " + formatValidity(left)
@@ -90,6 +91,7 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 		p.Severity = Warning
 	}
 	text += prefixed(": ", sec.File)
+
 	if len(holders) == 1 {
 		if left <= 0 && n.Node == f.leaderID() && f.replicas() > 1 {
 			p.Action += " Until then, stop " + n.Node + ", so that another node accepts the clients."
@@ -124,8 +126,10 @@ func (f *finder) addExpiredCA() {
 func (f *finder) nodesWithCA(ca adminapi.Security) (nodes []string) {
 	for _, n := range f.Nodes {
 		sec, left := f.certificateOf(n)
-		hasOtherProblem := sec.Revoked || sec.Problem != "" && (left > 0 || f.isNonMember(n))
-		if sec.ExpiringCA() == ca.ExpiringCA() && sec.Expires.Equal(ca.Expires) && !n.ExpectedDown && !hasOtherProblem {
+		sameCA := sec.ExpiringCA() == ca.ExpiringCA() && sec.Expires.Equal(ca.Expires)
+		unusable := sec.Problem != "" && (left > 0 || f.isNonMember(n))
+		hasOtherProblem := sec.Revoked || unusable
+		if sameCA && !n.ExpectedDown && !hasOtherProblem {
 			nodes = append(nodes, n.Node)
 		}
 	}

@@ -136,7 +136,7 @@ func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
 	})
 	var names []string
 	for i, x := range g.clients {
-		if i == maxNamedClients || i > 0 && x.count == 1 {
+		if i == maxNamedClients || (i > 0 && x.count == 1) {
 			names = append(names, "other clients")
 			break
 		}
@@ -159,12 +159,14 @@ func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
 
 // AddRefusal counts a refused operation.
 func (l *ClientLog) AddRefusal(now time.Time, r Refusal) {
-	groupOf(&l.refusals, refusalCause{r.Operation, r.Setting}).addEvent(now, r.Client.shortened(), shorten(r.Reason, maxReasonLength))
+	g := groupOf(&l.refusals, refusalCause{operation: r.Operation, setting: r.Setting})
+	g.addEvent(now, r.Client.shortened(), shorten(r.Reason, maxReasonLength))
 }
 
 // AddClose records that a client which had logged in has closed a connection of the given age.
 func (l *ClientLog) AddClose(now time.Time, c Client, age time.Duration) {
-	if age < shortConnection && (len(l.churn) < maxChurnHosts || l.churn[c.Host] != nil) {
+	hasRoom := len(l.churn) < maxChurnHosts || l.churn[c.Host] != nil
+	if age < shortConnection && hasRoom {
 		groupOf(&l.churn, c.Host).addEvent(now, c.shortened(), "")
 	}
 }
@@ -186,13 +188,15 @@ func (l *ClientLog) Symptoms(now time.Time) (list []adminapi.Symptom) {
 	maps.DeleteFunc(l.refusals, func(_ refusalCause, g *clientGroup) bool { return now.Sub(g.last) > quietPeriod })
 	for cause, g := range l.refusals {
 		rate := g.sampleRate(now)
-		if g.continues(now) && (cause.operation == Connections || g.count >= minRefusals && g.span() >= minRefusalSpan) {
+		persistent := g.count >= minRefusals && g.span() >= minRefusalSpan
+		if g.continues(now) && (cause.operation == Connections || persistent) {
 			x := g.describe(ClientsRefused, rate)
 			x.Operation = string(cause.operation)
 			x.Setting = cause.setting
 			list = append(list, x)
 		}
 	}
+
 	maps.DeleteFunc(l.churn, func(_ string, g *clientGroup) bool { return now.Sub(g.last) > churnPause })
 	for host, g := range l.churn {
 		rate := g.sampleRate(now)

@@ -50,7 +50,8 @@ func (f *finder) addRefusals(x adminapi.Symptom, age time.Duration) {
 		p.nodes = []string{f.leader.Node}
 	}
 	if Operation(x.Operation) == Connections {
-		p.Severity, p.Command = Critical, command("client list")
+		p.Severity = Critical
+		p.Command = command("client list")
 		p.Action = "Look for a client that leaks connections, or raise " + x.Setting + "."
 	}
 	f.add(p, age, state, fmt.Sprintf(": %s%s; %s", formatRate(x.Rate), prefixed(" from ", x.Client), why))
@@ -65,6 +66,7 @@ func (f *finder) addChurn(x adminapi.Symptom, age time.Duration) {
 		Command: command("client list") + " --watch",
 		Action:  "Make the client keep its connection, for example with a connection pool. If it reconnects after errors, read its log.",
 	}
-	f.add(p, age, "connection churn", fmt.Sprintf(": reconnects at %s from %s; %s lasted less than %s",
-		formatRate(x.Rate), x.Client, textfmt.Count(x.Messages, "connection"), textfmt.CoarseDuration(shortConnection)))
+	detail := fmt.Sprintf(": reconnects at %s from %s; %s lasted less than %s",
+		formatRate(x.Rate), x.Client, textfmt.Count(x.Messages, "connection"), textfmt.CoarseDuration(shortConnection))
+	f.add(p, age, "connection churn", detail)
 }

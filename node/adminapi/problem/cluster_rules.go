@@ -28,19 +28,21 @@ func (f *finder) checkCluster() {
 	}
 	if f.ZooKeeperUnreachable && len(f.Nodes) == 0 { // the state of the nodes is unknown
 		f.unavailable = Undetermined
-		f.add(Problem{
+		p := Problem{
 			Kind:     ZooKeeperLost,
 			Severity: Critical,
 			Object:   OnZooKeeper,
 			Degrades: true,
 			Command:  command("status"),
 			reason:   "ZooKeeper is unreachable",
-			Action:   "Restore ZooKeeper, or correct its address. To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host.",
-		},
-			unknownAge, "unreachable", "; the node addresses are unknown, but the cluster may still serve clients"+
-				prefixed("; ", f.ZooKeeperError))
+			Action: "Restore ZooKeeper, or correct its address. " +
+				"To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host.",
+		}
+		detail := "; the node addresses are unknown, but the cluster may still serve clients" + prefixed("; ", f.ZooKeeperError)
+		f.add(p, unknownAge, "unreachable", detail)
 		return
 	}
+
 	f.checkAvailability()
 	f.checkClientPartition()
 	f.checkReplicas()
@@ -104,6 +106,7 @@ func (f *finder) addNoQuorum(l *adminapi.Status) {
 		Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
 		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", l.Node, cause),
 	}
+
 	const networkFaults = " for a firewall, packet loss or a wrong MTU."
 	unreached, absent := f.splitMissingFollowers()
 	switch {
@@ -118,51 +121,63 @@ func (f *finder) addNoQuorum(l *adminapi.Status) {
 		p.Action = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."
 		p.Command = command("help disaster-recovery")
 	}
-	f.addOutage(p, max(time.Duration(l.Counters.NoQuorumMS)*time.Millisecond, f.age(NoLeader, "")), "no quorum", cause+"; sends are blocked")
+
+	withoutQuorum := time.Duration(l.Counters.NoQuorumMS) * time.Millisecond
+	age := max(withoutQuorum, f.age(NoLeader, ""))
+	f.addOutage(p, age, "no quorum", cause+"; sends are blocked")
 }
 
 // addNoLeader reports that no node leads yet, as a lost quorum if too few nodes can vote.
 func (f *finder) addNoLeader() {
 	p := Problem{Kind: NoLeader, Action: "Check that the nodes can reach each other and ZooKeeper."}
 	var down, disconnected []string
-	reachable, replicas := 0, f.replicas()
+	var reachable int
 	for _, n := range f.Nodes {
-		if s := n.Status; s == nil && n.Unreachable.IsRejection() {
+		s := n.Status
+		switch {
+		case s == nil && n.Unreachable.IsRejection():
 			reachable++
-		} else if s == nil || n.ExpectedDown {
+		case s == nil || n.ExpectedDown:
 			down = append(down, n.Node)
-		} else if !f.isNonMember(n) {
-			reachable, p.Command = reachable+1, logsCommand(n.Node)
+		case !f.isNonMember(n):
+			reachable++
+			p.Command = logsCommand(n.Node)
 			if !s.ZooKeeper.Connected && s.Role != adminapi.RoleStarting {
 				disconnected = append(disconnected, n.Node)
 			}
 		}
 	}
 	slices.Sort(down)
-	var cause string
+
+	replicas := f.replicas()
+	required := quorum.Size(replicas)
+	tolerated := replicas - required
 	p.reason = f.explainNoLeader()
+	cause := p.reason
 	f.unavailable = Leaderless
-	switch required := quorum.Size(replicas); {
-	case len(down) > replicas-required:
+	switch {
+	case len(down) > tolerated:
 		p.Kind = QuorumLost
 		p.Command = ""
 		p.Action = "Start or reconnect " + cmp.Or(strings.Join(down, " or "), "the nodes") + "."
 		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", reachable, replicas, required)
 	case f.Outage.Cause != "":
-		p.Kind, cause = QuorumLost, f.Outage.Cause
+		p.Kind = QuorumLost
+		cause = f.Outage.Cause
 	case f.leader != nil:
-		cause, f.unavailable = p.reason, Promoting
+		f.unavailable = Promoting
 	case reachable > 0 && len(disconnected) == reachable:
-		cause = "an election requires ZooKeeper"
 		p.Action = "Restore ZooKeeper."
-	case len(down)+len(disconnected) > replicas-required:
-		p.Kind, cause = QuorumLost, fmt.Sprintf("%d of %d nodes can vote, %d required", reachable-len(disconnected), replicas, required)
-	default:
-		cause = p.reason
+		cause = "an election requires ZooKeeper"
+	case len(down)+len(disconnected) > tolerated:
+		p.Kind = QuorumLost
+		cause = fmt.Sprintf("%d of %d nodes can vote, %d required", reachable-len(disconnected), replicas, required)
 	}
+
 	state := "no leader"
 	if p.Kind == QuorumLost {
-		state, f.unavailable = "no quorum", Inquorate
+		state = "no quorum"
+		f.unavailable = Inquorate
 	}
 	f.addOutage(p, f.age(NoLeader, ""), state, cause)
 }
@@ -178,7 +193,8 @@ func (f *finder) explainNoLeader() string {
 	}
 	why := "no reachable node is the leader"
 	for s := range f.members {
-		if s.Reason != "" && s.Halt == nil && s.DiskFault == "" && !hasLostZooKeeper(s) { // other rules report these causes
+		reportedElsewhere := s.Halt != nil || s.DiskFault != "" || hasLostZooKeeper(s)
+		if s.Reason != "" && !reportedElsewhere {
 			why = s.Reason
 		}
 	}
@@ -196,7 +212,10 @@ func (f *finder) explainNoLeader() string {
 
 // addOutage adds a critical problem of the cluster. If f.Outage has a remedy, it replaces the action.
 func (f *finder) addOutage(p Problem, age time.Duration, state, cause string) {
-	p.Severity, p.Object, p.Degrades, p.Command = Critical, OnCluster, true, cmp.Or(p.Command, command("member list"))
+	p.Severity = Critical
+	p.Object = OnCluster
+	p.Degrades = true
+	p.Command = cmp.Or(p.Command, command("member list"))
 	if remedy := f.Outage.Remedy; remedy != "" {
 		p.Action = strings.ToUpper(remedy[:1]) + remedy[1:] + "."
 	}
@@ -212,61 +231,92 @@ func hasLostZooKeeper(s *adminapi.Status) bool {
 	return !s.ZooKeeper.Connected && s.Role != adminapi.RoleStopping && s.Role != adminapi.RoleStarting
 }
 
+// checkZooKeeper reports an outage of ZooKeeper, or else each node that has lost its connection.
 func (f *finder) checkZooKeeper() {
 	var lost []*adminapi.Status
-	connected := false
+	anyConnected := false
 	for s := range f.statuses {
-		connected = connected || s.ZooKeeper.Connected
+		anyConnected = anyConnected || s.ZooKeeper.Connected
 		if hasLostZooKeeper(s) {
 			lost = append(lost, s)
 		}
 	}
+	if !anyConnected && len(lost) == 0 && f.unavailable == Undetermined {
+		return // checkAccess reports the cause
+	}
+
 	p := Problem{Kind: ZooKeeperLost, Object: OnZooKeeper, Degrades: true, Command: command("status --watch")}
-	switch {
-	case !connected && len(lost) == 0 && f.unavailable == Undetermined: // checkAccess reports the cause
-	case !connected && (len(lost) > 0 || f.ZooKeeperUnreachable):
-		age, servers := unknownAge, ""
-		for _, s := range lost { // the outage began when the last node lost its connection
-			if a := f.age(ZooKeeperLost, s.Node); a >= 0 && (age < 0 || a < age) && s.Now.Sub(s.StartedAt)-a > 2*time.Second {
-				age = a
-			}
-			servers, p.Command = " at "+strings.Join(s.ZooKeeper.Servers, ","), logsCommand(s.Node)
-		}
-		if age < 0 && len(lost) > 0 { // all nodes started during the outage
-			age = f.age(ZooKeeperLost, lost[0].Node)
-		}
-		p.Severity = Critical
-		p.Action = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
-		p.reason = "ZooKeeper is unreachable; failover is unavailable"
-		why := f.ZooKeeperError
-		for _, s := range lost {
-			why = cmp.Or(s.ZooKeeper.Error, why)
-			advice := adviseZooKeeperRejection(s)
-			if advice != "" {
-				p.Action = advice + " Do not restart the leader until then."
-				break
-			}
-		}
-		f.add(p, age, "unreachable", "; failover unavailable"+prefixed("; ", why))
+	if !anyConnected && (len(lost) > 0 || f.ZooKeeperUnreachable) {
+		f.addZooKeeperOutage(p, lost)
 		return
-	case f.ZooKeeperUnreachable:
+	}
+	if f.ZooKeeperUnreachable {
 		p.Action = "Check the ZooKeeper address and this host's connection to it."
 		p.reason = "ZooKeeper is unreachable from this host; failover is unavailable if the nodes lose it too"
-		f.add(p, unknownAge, "unreachable from this host", "; the nodes are still connected to it"+
-			prefixed("; ", f.ZooKeeperError))
+		detail := "; the nodes are still connected to it" + prefixed("; ", f.ZooKeeperError)
+		f.add(p, unknownAge, "unreachable from this host", detail)
 	}
 	for _, s := range lost {
-		effect := "; it cannot vote"
-		reason := s.Node + " cannot vote: no ZooKeeper session"
-		if s == f.leader && f.serves() {
-			effect = "; it serves clients but cannot transfer leadership"
-			reason = "leader " + s.Node + " has no ZooKeeper session" + effect
-		}
-		action := "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + "."
-		action = cmp.Or(adviseZooKeeperRejection(s), action)
-		f.addNode(Problem{Kind: ZooKeeperLost, Degrades: true, Action: action, reason: reason},
-			s.Node, "disconnected from ZooKeeper", effect+prefixed("; ", s.ZooKeeper.Error))
+		f.addLostSession(s)
 	}
+}
+
+// addZooKeeperOutage completes and adds the problem that no node is connected to ZooKeeper. lost
+// holds the nodes that report a lost connection, and may be empty.
+func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
+	var servers string
+	if len(lost) > 0 {
+		last := lost[len(lost)-1]
+		servers = " at " + strings.Join(last.ZooKeeper.Servers, ",")
+		p.Command = logsCommand(last.Node)
+	}
+	p.Severity = Critical
+	p.Action = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
+	p.reason = "ZooKeeper is unreachable; failover is unavailable"
+
+	why := f.ZooKeeperError
+	for _, s := range lost {
+		why = cmp.Or(s.ZooKeeper.Error, why)
+		if advice := adviseZooKeeperRejection(s); advice != "" {
+			p.Action = advice + " Do not restart the leader until then."
+			break
+		}
+	}
+	f.add(p, f.zooKeeperOutageAge(lost), "unreachable", "; failover unavailable"+prefixed("; ", why))
+}
+
+// zooKeeperOutageAge returns the time since the last of the nodes lost its connection, or unknownAge.
+func (f *finder) zooKeeperOutageAge(lost []*adminapi.Status) time.Duration {
+	age := unknownAge
+	for _, s := range lost {
+		lostFor := f.age(ZooKeeperLost, s.Node)
+		uptime := s.Now.Sub(s.StartedAt)
+		startedDuringOutage := uptime-lostFor <= 2*time.Second
+		if lostFor < 0 || startedDuringOutage {
+			continue
+		}
+		if age < 0 || lostFor < age {
+			age = lostFor
+		}
+	}
+	if age < 0 && len(lost) > 0 { // all nodes started during the outage
+		return f.age(ZooKeeperLost, lost[0].Node)
+	}
+	return age
+}
+
+// addLostSession reports a node that has lost ZooKeeper while other nodes are connected.
+func (f *finder) addLostSession(s *adminapi.Status) {
+	effect := "; it cannot vote"
+	reason := s.Node + " cannot vote: no ZooKeeper session"
+	if s == f.leader && f.serves() {
+		effect = "; it serves clients but cannot transfer leadership"
+		reason = "leader " + s.Node + " has no ZooKeeper session" + effect
+	}
+	action := "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + "."
+	action = cmp.Or(adviseZooKeeperRejection(s), action)
+	p := Problem{Kind: ZooKeeperLost, Degrades: true, Action: action, reason: reason}
+	f.addNode(p, s.Node, "disconnected from ZooKeeper", effect+prefixed("; ", s.ZooKeeper.Error))
 }
 
 // ZooKeeperAuthAdvice is the action for an ensemble that enforces another form of authentication.
@@ -288,7 +338,9 @@ func adviseZooKeeperRejection(s *adminapi.Status) string {
 // addNode adds a problem of a node. The default command shows the node's logs. A non-member never
 // degrades the cluster.
 func (f *finder) addNode(p Problem, node, state, detail string) {
-	p.Object, p.Name, p.Command = OnNode, node, cmp.Or(p.Command, logsCommand(node))
+	p.Object = OnNode
+	p.Name = node
+	p.Command = cmp.Or(p.Command, logsCommand(node))
 	if slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Node == node && f.isNonMember(n) }) {
 		p.Degrades = false
 	}
@@ -298,7 +350,8 @@ func (f *finder) addNode(p Problem, node, state, detail string) {
 // checkElections merges the elections that the nodes have observed, because a restarted node has
 // lost its history.
 func (f *finder) checkElections() {
-	ages, node := map[uint64]time.Duration{}, ""
+	ages := map[uint64]time.Duration{} // by epoch
+	var node string
 	for s := range f.statuses {
 		for _, e := range s.History.Elections {
 			ages[e.Epoch] = max(ages[e.Epoch], s.Now.Sub(e.At))
@@ -311,15 +364,17 @@ func (f *finder) checkElections() {
 	if len(ages) < electionsMin {
 		return
 	}
+
 	recent := slices.Sorted(maps.Values(ages))
-	f.add(Problem{
+	newest, oldest := recent[0], recent[len(recent)-1]
+	p := Problem{
 		Kind:    RepeatedElections,
 		Object:  OnCluster,
 		Command: logsCommand(node),
 		Action:  "Look for crashes, a stalled disk, an overloaded host or packet loss.",
-	},
-		recent[len(recent)-1], "repeated elections", fmt.Sprintf(": %d leader changes, the last %s ago",
-			len(recent), textfmt.CoarseDuration(recent[0])))
+	}
+	detail := fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), textfmt.CoarseDuration(newest))
+	f.add(p, oldest, "repeated elections", detail)
 }
 
 // checkPasswordRotation reports the nodes that have more than one ZooKeeper password.
@@ -332,13 +387,13 @@ func (f *finder) checkPasswordRotation() {
 	}
 	slices.Sort(nodes)
 	if len(nodes) > 0 {
-		f.add(Problem{
+		p := Problem{
 			Kind:    Configuration,
 			Object:  OnZooKeeper,
 			Command: command("cluster rotate-zk-password", "DIR") + " --finish",
 			Action:  "Finish the rotation. DIR is the directory that baton cluster init created.",
-		},
-			unknownAge, "password rotation in progress", ": the old password is still loaded on "+strings.Join(nodes, ", "))
+		}
+		f.add(p, unknownAge, "password rotation in progress", ": the old password is still loaded on "+strings.Join(nodes, ", "))
 	}
 }
 

@@ -70,7 +70,8 @@ func (f *finder) findCause(node string, effect Kind) *Problem {
 		return nil
 	}
 	for i, p := range f.list {
-		if slices.Contains(p.explains, effect) && (p.Name == node || slices.Contains(p.nodes, node)) {
+		affectsNode := p.Name == node || slices.Contains(p.nodes, node)
+		if affectsNode && slices.Contains(p.explains, effect) {
 			return &f.list[i]
 		}
 	}

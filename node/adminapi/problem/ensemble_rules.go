@@ -51,7 +51,7 @@ func (f *finder) countZooKeeperServers() Ensemble {
 				e.Serving++
 			}
 		}
-		if e.Serving > best.Serving || e.Serving == best.Serving && e.Servers > best.Servers {
+		if e.Serving > best.Serving || (e.Serving == best.Serving && e.Servers > best.Servers) {
 			best = e
 		}
 	}

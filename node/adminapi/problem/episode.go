@@ -28,9 +28,14 @@ type episodeMark struct {
 // add counts one event.
 func (e *episode) add(now time.Time) {
 	if e.count == 0 {
-		e.first, e.last, e.older.at, e.newer.at = now, now, now, now
+		e.first = now
+		e.last = now
+		e.older.at = now
+		e.newer.at = now
 	}
-	e.count, e.last, e.longestGap = e.count+1, now, max(e.longestGap, now.Sub(e.last))
+	e.count++
+	e.longestGap = max(e.longestGap, now.Sub(e.last))
+	e.last = now
 }
 
 // span returns the time from the first event to the last.
@@ -45,7 +50,8 @@ func (e *episode) continues(now time.Time) bool {
 // periodically.
 func (e *episode) sampleRate(now time.Time) float64 {
 	if now.Sub(e.newer.at) >= rateWindow {
-		e.older, e.newer = e.newer, episodeMark{now, e.count}
+		e.older = e.newer
+		e.newer = episodeMark{at: now, count: e.count}
 	}
 	return float64(e.count-e.older.count) / max(now.Sub(e.older.at), time.Second).Seconds()
 }

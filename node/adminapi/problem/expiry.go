@@ -95,7 +95,8 @@ func (e *expiry) advance(current expiryTotals) {
 	e.previous = current
 	removed := current.expired - e.newer.expired + current.consumed - e.newer.consumed
 	if now.Sub(e.newer.at) >= gracePeriod && removed >= 2*minExpired {
-		e.older, e.newer = e.newer, current
+		e.older = e.newer
+		e.newer = current
 	}
 }
 

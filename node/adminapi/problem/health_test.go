@@ -105,7 +105,12 @@ func TestClusterHealthAssessment(t *testing.T) {
 			n[2].Status.DiskFault = adminapi.DiskFull
 		}, problem.Healthy, ""},
 		"two nodes claim leadership": {func(n []adminapi.NodeReport) {
-			n[1].Status.Role, n[1].Status.State, n[1].Status.Leader, n[1].Status.Epoch, n[2].Status.Leader, n[2].Status.Epoch = adminapi.RoleLeader, serves, "n2", 4, "n2", 4
+			n[1].Status.Role = adminapi.RoleLeader
+			n[1].Status.State = serves
+			n[1].Status.Leader = "n2"
+			n[1].Status.Epoch = 4
+			n[2].Status.Leader = "n2"
+			n[2].Status.Epoch = 4
 		}, problem.Degraded, "n1 is a stale leader of epoch 3"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -44,7 +44,8 @@ func (l *LossLog) Add(now time.Time, x Loss) {
 		e = &lossEntry{Loss: x}
 		l.entries[key] = e
 	}
-	e.Target, e.Reason = x.Target, x.Reason
+	e.Target = x.Target
+	e.Reason = x.Reason
 	e.add(now)
 }
 
@@ -53,7 +54,9 @@ func (l *LossLog) Add(now time.Time, x Loss) {
 func (l *LossLog) Recent(now time.Time) (list []Loss) {
 	maps.DeleteFunc(l.entries, func(_ conditionKey, e *lossEntry) bool { return now.Sub(e.last) > quietPeriod })
 	for _, e := range l.entries {
-		e.Since, e.Messages, e.Rate = e.first, e.count, e.sampleRate(now)
+		e.Since = e.first
+		e.Messages = e.count
+		e.Rate = e.sampleRate(now)
 		list = append(list, e.Loss)
 	}
 	return list

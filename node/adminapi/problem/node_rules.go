@@ -52,7 +52,8 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 			why = "a newer version wrote it"
 		}
 		if !f.serves() { // otherwise checkReplicas gives the reason
-			p.Severity, p.reason = Critical, s.Node+" "+h.String()
+			p.Severity = Critical
+			p.reason = s.Node + " " + h.String()
 		}
 		f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", h.Position, why))
 	}
@@ -63,85 +64,119 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 	f.checkConfiguration(n)
 }
 
+// checkDisk reports a node whose disk has failed, is slow or is nearly full.
 func (f *finder) checkDisk(n adminapi.NodeReport) {
 	// A node with a stalled disk may report through ZooKeeper only.
+	s := n.Status
 	fault := n.DiskFault
-	if n.Status != nil {
-		fault = cmp.Or(n.Status.DiskFault, fault)
+	if s != nil {
+		fault = cmp.Or(s.DiskFault, fault)
 	}
-	space := Problem{
-		Kind:    DiskFilling,
-		Command: command("queue list --sort bytes --top 10"),
-		Action:  "Enlarge the volume, or drain the largest queues.",
-	}
-	slow := Problem{
-		Kind:    DiskSlow,
-		Command: command("trace"),
-		Action:  "Check the disk of " + n.Node + " and other processes that use it.",
-	}
-	switch {
-	case fault == adminapi.DiskDataLost:
+	switch fault {
+	case adminapi.DiskDataLost:
 		f.addDataLost(n)
 		return
-	case fault == adminapi.DiskFull:
-		space.Kind = DiskFull
-		space.Severity = Critical
-		space.Degrades = true
-		space.reason = "the disk of " + n.Node + " is full"
-		space.explains = diskEffects
-		f.addNode(space, n.Node, "disk full", "; the node cannot store messages")
+	case adminapi.DiskFull:
+		f.addDiskFull(n.Node)
 		return
-	case fault == adminapi.DiskUnresponsive:
-		slow.Severity = Critical
-		slow.Degrades = true
-		slow.Command = ""
-		slow.reason = "the disk of " + n.Node + " is unresponsive"
-		if n.DiskFault == fault {
-			slow.reason = cmp.Or(n.Trouble, slow.reason) // names the blocked call
-		}
-		slow.explains = diskEffects
-		f.addNode(slow, n.Node, "disk unresponsive", "; the node cannot store messages")
+	case adminapi.DiskUnresponsive:
+		f.addDiskUnresponsive(n)
 		return
-	case n.Trouble != "" && n.Status != nil && n.Status.Halt == nil && n.Status.Security.Problem == "": // other rules report a halt and a certificate
-		f.addNode(Problem{
+	}
+	if s == nil {
+		return
+	}
+
+	reportedElsewhere := s.Halt != nil || s.Security.Problem != ""
+	if n.Trouble != "" && !reportedElsewhere {
+		p := Problem{
 			Kind:     Configuration,
 			Degrades: true,
 			Action:   "Find the reason in the logs of " + n.Node + ".",
 			reason:   n.Node + ": " + n.Trouble,
-		}, n.Node, "unable to lead", ": "+n.Trouble)
-	}
-	s := n.Status
-	if s == nil {
-		return
+		}
+		f.addNode(p, n.Node, "unable to lead", ": "+n.Trouble)
 	}
 	for _, x := range s.History.Symptoms {
 		if Kind(x.Kind) == DiskSlow && x.Detail != "" {
-			slow.explains = []Kind{FollowerLagging}
-			f.addNode(slow, s.Node, "disk slow", ": "+x.Detail)
+			p := slowDiskProblem(n.Node)
+			p.explains = []Kind{FollowerLagging}
+			f.addNode(p, s.Node, "disk slow", ": "+x.Detail)
 		}
 	}
-	p, limit := s.Process, s.Usage.Store
-	disk := adminapi.Utilization{Used: int64(p.DiskTotal - p.DiskFree), Limit: int64(p.DiskTotal)}
-	hasLimit := limit.Limit > 0 && limit.Limit != int64(p.StoreBytes+p.DiskFree)
-	ample := uint64(ampleSpace)
-	if hasLimit && limit.Limit < ampleSpace/ampleLimits {
-		ample = ampleLimits * uint64(limit.Limit)
+	f.checkDiskSpace(s)
+}
+
+// diskSpaceProblem returns the fields that all problems of disk space start with.
+func diskSpaceProblem() Problem {
+	return Problem{
+		Kind:    DiskFilling,
+		Command: command("queue list --sort bytes --top 10"),
+		Action:  "Enlarge the volume, or drain the largest queues.",
 	}
+}
+
+// slowDiskProblem returns the fields that all problems of a slow disk start with.
+func slowDiskProblem(node string) Problem {
+	return Problem{
+		Kind:    DiskSlow,
+		Command: command("trace"),
+		Action:  "Check the disk of " + node + " and other processes that use it.",
+	}
+}
+
+func (f *finder) addDiskFull(node string) {
+	p := diskSpaceProblem()
+	p.Kind = DiskFull
+	p.Severity = Critical
+	p.Degrades = true
+	p.reason = "the disk of " + node + " is full"
+	p.explains = diskEffects
+	f.addNode(p, node, "disk full", "; the node cannot store messages")
+}
+
+func (f *finder) addDiskUnresponsive(n adminapi.NodeReport) {
+	p := slowDiskProblem(n.Node)
+	p.Severity = Critical
+	p.Degrades = true
+	p.Command = ""
+	p.reason = "the disk of " + n.Node + " is unresponsive"
+	if n.DiskFault == adminapi.DiskUnresponsive {
+		p.reason = cmp.Or(n.Trouble, p.reason) // names the blocked call
+	}
+	p.explains = diskEffects
+	f.addNode(p, n.Node, "disk unresponsive", "; the node cannot store messages")
+}
+
+// checkDiskSpace reports a disk that is nearly full, and a leader that is near --store-limit.
+func (f *finder) checkDiskSpace(s *adminapi.Status) {
+	process := s.Process
+	store := s.Usage.Store
+	disk := adminapi.Utilization{Used: int64(process.DiskTotal - process.DiskFree), Limit: int64(process.DiskTotal)}
+	hasLimit := store.Limit > 0 && store.Limit != int64(process.StoreBytes+process.DiskFree)
+	ample := uint64(ampleSpace)
+	if hasLimit && store.Limit < ampleSpace/ampleLimits {
+		ample = ampleLimits * uint64(store.Limit)
+	}
+	hasAmpleSpace := process.DiskFree >= max(ample, process.StoreBytes)
+
+	p := diskSpaceProblem()
 	switch {
-	case disk.Percent() >= fillingPercent && p.DiskFree < max(ample, p.StoreBytes):
-		f.addNode(space, s.Node, "disk nearly full", fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(p.DiskFree)))
-	case hasLimit && limit.Percent() >= fillingPercent && s == f.leader:
-		space.Action = "Drain the largest queues, or raise --store-limit."
+	case disk.Percent() >= fillingPercent && !hasAmpleSpace:
+		detail := fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(process.DiskFree))
+		f.addNode(p, s.Node, "disk nearly full", detail)
+	case hasLimit && store.Percent() >= fillingPercent && s == f.leader:
+		p.Action = "Drain the largest queues, or raise --store-limit."
 		state := "store nearly full"
-		detail := fmt.Sprintf(": %d%% of the %s limit used", limit.Percent(), formatBytes(uint64(limit.Limit)))
-		if limit.Used >= limit.Limit {
-			space.Severity = Critical
+		detail := fmt.Sprintf(": %d%% of the %s limit used", store.Percent(), formatBytes(uint64(store.Limit)))
+		if store.Used >= store.Limit {
 			state = "store full"
 			detail += "; producers are blocked"
-			space.Degrades = true
-			space.reason = "the store has reached --store-limit; producers are blocked"
+			p.Severity = Critical
+			p.Degrades = true
+			p.reason = "the store has reached --store-limit; producers are blocked"
 		}
-		f.addNode(space, s.Node, state, detail)
+		f.addNode(p, s.Node, state, detail)
 	}
 }
 
@@ -178,18 +213,22 @@ func (f *finder) addDataLost(n adminapi.NodeReport) {
 
 // checkApplyLag reports a leader whose committed messages do not reach the index, and therefore no consumer.
 func (f *finder) checkApplyLag(s *adminapi.Status) {
-	if lag := time.Duration(s.ApplyLagMS) * time.Millisecond; s == f.leader && s.Halt == nil && lag >= maxApplyLag {
-		p := Problem{
-			Kind:     ApplyLagging,
-			Severity: Critical,
-			Degrades: true,
-			Command:  logsCommand(s.Node),
-			Action:   "Check the CPU and the disk of " + s.Node + ". Producers wait until the index has caught up.",
-			reason:   "leader " + s.Node + " has not applied committed records for " + textfmt.CoarseDuration(lag) + "; delivery is delayed",
-		}
-		p.Object, p.Name = OnNode, s.Node
-		f.add(p, lag, "index behind the log", "; confirmed messages are not delivered yet")
+	lag := time.Duration(s.ApplyLagMS) * time.Millisecond
+	if s != f.leader || s.Halt != nil || lag < maxApplyLag {
+		return
 	}
+	reason := fmt.Sprintf("leader %s has not applied committed records for %s; delivery is delayed", s.Node, textfmt.CoarseDuration(lag))
+	p := Problem{
+		Kind:     ApplyLagging,
+		Severity: Critical,
+		Object:   OnNode,
+		Name:     s.Node,
+		Degrades: true,
+		Command:  logsCommand(s.Node),
+		Action:   "Check the CPU and the disk of " + s.Node + ". Producers wait until the index has caught up.",
+		reason:   reason,
+	}
+	f.add(p, lag, "index behind the log", "; confirmed messages are not delivered yet")
 }
 
 func (f *finder) checkDedupWindow(s *adminapi.Status) {
@@ -217,7 +256,9 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 			Action:   "Check the disk. The node copies the log from a leader.",
 		}
 		if p.Degrades {
-			p.Severity, p.Action, p.Command = Critical, "Transfer leadership, so that the node can copy an intact log.", command("cluster transfer-leader")
+			p.Severity = Critical
+			p.Action = "Transfer leadership, so that the node can copy an intact log."
+			p.Command = command("cluster transfer-leader")
 			p.reason = s.Node + " is the leader and has a corrupt log: " + why
 		}
 		p.explains = replicationEffects
@@ -258,9 +299,12 @@ func (f *finder) checkQuarantine(s *adminapi.Status) {
 }
 
 func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
+	a := s.ZooKeeper.Auth
+	if a == nil {
+		return
+	}
 	p := Problem{Kind: Configuration, Degrades: true}
-	switch a := s.ZooKeeper.Auth; {
-	case a == nil:
+	switch {
 	case a.Denied:
 		p.explains = passwordEffects
 		p.Action = "Copy the ZooKeeper password file from a healthy node. No restart is needed."
@@ -273,6 +317,7 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 	}
 }
 
+// checkConfiguration reports a node whose settings are invalid, or differ from those of the leader.
 func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	s, l := n.Status, f.leader
 	add := func(p Problem, text string) {
@@ -281,15 +326,16 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 		f.addNode(p, s.Node, "", text)
 	}
 	if m := s.SizeMismatch; m != nil {
-		add(Problem{
+		p := Problem{
 			Degrades: m.Degraded,
 			Action:   "Add members, or correct --replicas.",
 			Command:  command("member list"),
-		}, m.Advice)
+		}
+		add(p, m.Advice)
 	}
 	if u := s.Users; u != nil && u.Problem != "" {
-		add(Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."},
-			s.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
+		p := Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."}
+		add(p, s.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
 	}
 	if s.Link != nil && s.Link.WrongToken {
 		p := Problem{
@@ -305,22 +351,24 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	if l == nil {
 		return
 	}
+
 	if diffs := adminapi.DiffSettings(s.Settings, l.Settings); len(diffs) > 0 {
-		add(Problem{
-			Degrades: true,
-			Action:   "Give all nodes the same configuration and users file.",
-		}, describeDiffs(s.Node, l.Node, diffs))
+		p := Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."}
+		add(p, describeDiffs(s.Node, l.Node, diffs))
 	}
 	for _, leader := range f.Nodes {
-		off := (n.ClockOffset - leader.ClockOffset).Abs()
-		if leader.Status == l && off > maxClockSkew+max(n.Latency, leader.Latency) {
-			add(Problem{
+		if leader.Status != l {
+			continue
+		}
+		skew := (n.ClockOffset - leader.ClockOffset).Abs()
+		if skew > maxClockSkew+max(n.Latency, leader.Latency) {
+			p := Problem{
 				Kind:     ClockSkew,
 				Degrades: true,
 				Command:  "timedatectl status",
 				Action:   "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock.",
-			},
-				fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, off.Round(time.Second)))
+			}
+			add(p, fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, skew.Round(time.Second)))
 		}
 	}
 }

@@ -64,7 +64,8 @@ func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom
 		case ZooKeeperLost:
 			x.Name = s.Node
 		}
-		if i := slices.IndexFunc(t.onsets, func(old adminapi.Symptom) bool { return old.Kind == x.Kind && old.Name == x.Name }); i >= 0 {
+		same := func(old adminapi.Symptom) bool { return old.Kind == x.Kind && old.Name == x.Name }
+		if i := slices.IndexFunc(t.onsets, same); i >= 0 {
 			x.Since = t.onsets[i].Since
 		}
 		onsets = append(onsets, x)
@@ -130,7 +131,8 @@ func (l *ElectionLog) Observe(now time.Time, epoch uint64) {
 		kept := l.Recent[max(len(l.Recent)+1-maxElections, 0):]
 		l.Recent = append(slices.Clip(kept), adminapi.Election{Epoch: epoch, At: now, Previous: l.Leader})
 	}
-	l.previous, l.Epoch = l.Epoch, epoch
+	l.previous = l.Epoch
+	l.Epoch = epoch
 	l.dropRequested()
 }
 
@@ -144,7 +146,11 @@ func (l *ElectionLog) MarkRequested(epoch uint64) {
 // dropRequested removes the last leader change if it ended the epoch l.Requested.
 func (l *ElectionLog) dropRequested() {
 	last := len(l.Recent) - 1
-	if last >= 0 && l.Recent[last].Epoch == l.Epoch && l.previous <= l.Requested && l.Requested < l.Epoch {
+	if last < 0 || l.Recent[last].Epoch != l.Epoch {
+		return
+	}
+	endedRequested := l.previous <= l.Requested && l.Requested < l.Epoch
+	if endedRequested {
 		l.Recent = l.Recent[:last]
 	}
 }

@@ -22,13 +22,17 @@ func (f *finder) findWitness() (witness *adminapi.Status) {
 	}
 	for s := range f.members {
 		link := s.Link
-		if link == nil || !link.Connected || s.Epoch != f.Epoch || link.LastHeardMS > maxLeaderSilence.Milliseconds() {
+		hearsLeader := link != nil && link.Connected && link.LastHeardMS <= maxLeaderSilence.Milliseconds()
+		if !hearsLeader || s.Epoch != f.Epoch {
 			continue
 		}
 		leaderIsAbsent := slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool {
 			return n.Node == s.Leader && !mayBeRunning(n)
 		})
-		if !leaderIsAbsent && (witness == nil || s.State == adminapi.StateInSync) {
+		if leaderIsAbsent {
+			continue
+		}
+		if witness == nil || s.State == adminapi.StateInSync {
 			witness = s
 		}
 	}
@@ -209,6 +213,7 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 		ids = append(ids, n.Node)
 	}
 	failure := accessFailureOf(nodes[0].Unreachable)
+	rejected := nodes[0].Unreachable.IsRejection()
 	p := Problem{
 		Kind:    StatusUnavailable,
 		Object:  OnCluster,
@@ -217,7 +222,7 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 		id:      cause,
 		nodes:   ids,
 	}
-	if nodes[0].Unreachable.IsRejection() {
+	if rejected {
 		p.Command = command("help security")
 	}
 	names := joinList(ids)
@@ -227,6 +232,7 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 		p.Name = ids[0]
 		state = failure.state
 	}
+
 	var evidence string
 	switch leader := f.leaderID(); {
 	case f.leader == nil && slices.Contains(ids, leader):
@@ -235,7 +241,7 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 	case f.unavailable == Undetermined:
 		p.Degrades = true
 		evidence = "; the cluster may still serve clients"
-		if !nodes[0].Unreachable.IsRejection() {
+		if !rejected {
 			p.Action = "Check that the nodes are running. " + p.Action
 		}
 	case f.leader != nil:
@@ -243,7 +249,7 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 	case leader != "":
 		evidence = "; connected to the leader"
 	}
-	if f.ZooKeeperUnreachable && len(nodes) == len(f.Nodes) && !nodes[0].Unreachable.IsRejection() {
+	if f.ZooKeeperUnreachable && len(nodes) == len(f.Nodes) && !rejected {
 		evidence += "; ZooKeeper is not reachable either"
 	}
 	p.reason = names + ": " + failure.state + evidence

@@ -303,12 +303,13 @@ func (f *finder) findLeader() *adminapi.Status {
 // isNonMember reports whether a node is neither one of the members nor a leader, follower or
 // learner. It returns false if the members are unknown.
 func (f *finder) isNonMember(n adminapi.NodeReport) bool {
-	replicates := n.Status != nil && slices.Contains([]string{
-		adminapi.RoleLeader,
-		adminapi.RoleFollower,
-		adminapi.RoleLearner,
-	}, n.Status.Role)
-	return len(f.Members) > 0 && !slices.Contains(f.Members, n.Node) && !replicates
+	if n.Status != nil {
+		switch n.Status.Role {
+		case adminapi.RoleLeader, adminapi.RoleFollower, adminapi.RoleLearner:
+			return false
+		}
+	}
+	return len(f.Members) > 0 && !slices.Contains(f.Members, n.Node)
 }
 
 // serves reports whether the leader serves clients. It is valid after checkAvailability.
@@ -394,7 +395,10 @@ func (f *finder) age(kind Kind, name string) time.Duration {
 // statuses iterates over the nodes that have responded.
 func (f *finder) statuses(yield func(*adminapi.Status) bool) {
 	for _, n := range f.Nodes {
-		if n.Status != nil && !n.ExpectedDown && !yield(n.Status) {
+		if n.Status == nil || n.ExpectedDown {
+			continue
+		}
+		if !yield(n.Status) {
 			return
 		}
 	}
@@ -403,7 +407,10 @@ func (f *finder) statuses(yield func(*adminapi.Status) bool) {
 // members is like statuses, but omits non-members.
 func (f *finder) members(yield func(*adminapi.Status) bool) {
 	for _, n := range f.Nodes {
-		if n.Status != nil && !n.ExpectedDown && !f.isNonMember(n) && !yield(n.Status) {
+		if n.Status == nil || n.ExpectedDown || f.isNonMember(n) {
+			continue
+		}
+		if !yield(n.Status) {
 			return
 		}
 	}

@@ -229,7 +229,10 @@ func TestIncidents(t *testing.T) {
 		"one node without ZooKeeper": {once(func(c *cluster) { c.n2.ZooKeeper.Connected = false }),
 			"WARN zookeeper-unreachable n2 | disconnected from ZooKeeper for 40s; it cannot vote | baton node logs --tail 50 n2"},
 		"isolated follower": {once(func(c *cluster) {
-			c.n2.ZooKeeper.Connected, c.n2.Link.Connected, c.n2.Role, c.n2.Reason = false, false, adminapi.RoleElecting, "ZooKeeper is unreachable"
+			c.n2.ZooKeeper.Connected = false
+			c.n2.Link.Connected = false
+			c.n2.Role = adminapi.RoleElecting
+			c.n2.Reason = "ZooKeeper is unreachable"
 			c.loseSync(0, adminapi.Follower{})
 		}), "WARN zookeeper-unreachable n2 | disconnected from ZooKeeper for 40s; it cannot vote and does not replicate; " +
 			"one more failure loses quorum | baton node logs --tail 50 n2"},
@@ -256,7 +259,8 @@ func TestIncidents(t *testing.T) {
 		"full store": {once(func(c *cluster) {
 			c.n1.Usage.Store = adminapi.Utilization{Used: 10 << 20, Limit: 10 << 20}
 		}),
-			"CRIT disk-filling n1 | store full for 40s: 100% of the 10 MiB limit used; producers are blocked | baton queue list --sort bytes --top 10"},
+			"CRIT disk-filling n1 | store full for 40s: 100% of the 10 MiB limit used; producers are blocked | baton queue list --sort bytes --top 10",
+		},
 		"slow disk": {func(c *cluster, _ int) {
 			c.syncs.Count += 4
 			c.syncs.Total += 800 * time.Millisecond
@@ -279,7 +283,8 @@ func TestIncidents(t *testing.T) {
 				Position: "intermediate",
 			}
 		}),
-			`WARN certificate-expiry n2 | the intermediate CA certificate "CN=Issuing" of n2 expires in 10 days: tls.crt (reported for 40s) | baton help security`},
+			`WARN certificate-expiry n2 | the intermediate CA certificate "CN=Issuing" of n2 expires in 10 days: tls.crt (reported for 40s) | baton help security`,
+		},
 		"different settings": {once(func(c *cluster) { c.n1.Settings, c.n3.Settings = "users=1", "users=2" }),
 			"WARN configuration n3 | n3 and n1 have different settings: users is 2 on n3 and 1 on n1 | baton node logs --tail 50 n3"},
 		"three different settings": {once(func(c *cluster) {
@@ -425,7 +430,8 @@ func TestIncidents(t *testing.T) {
 				Sends:    2,
 			}}
 		}),
-			"WARN old-transaction xa:1:2:3 | transaction prepared for 40s: 2 messages waiting for commit or rollback | baton transaction list"},
+			"WARN old-transaction xa:1:2:3 | transaction prepared for 40s: 2 messages waiting for commit or rollback | baton transaction list",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster()
@@ -544,7 +550,8 @@ func TestOutageGivesRecoveryAdvice(t *testing.T) {
 }
 
 func TestUnknownNodesAreNotReportedAsLostQuorum(t *testing.T) {
-	require.Equal(t, "CRIT zookeeper-unreachable zookeeper | unreachable; the node addresses are unknown, but the cluster may still serve clients | baton status",
+	require.Equal(t,
+		"CRIT zookeeper-unreachable zookeeper | unreachable; the node addresses are unknown, but the cluster may still serve clients | baton status",
 		describe(problem.Find(problem.Cluster{Now: start, ZooKeeperUnreachable: true}).Problems))
 }
 
@@ -554,7 +561,9 @@ func TestFindLocal(t *testing.T) {
 	c.loseSync(0, adminapi.Follower{})
 	c.run(9, nil)
 	require.Empty(t, problem.FindLocal(c.n3), "a connected follower has a leader")
-	require.Equal(t, "WARN redundancy-lost n2 | disconnected from the leader for 9s; one more failure loses quorum | baton member list", describe(problem.FindLocal(c.n1)))
+	require.Equal(t,
+		"WARN redundancy-lost n2 | disconnected from the leader for 9s; one more failure loses quorum | baton member list",
+		describe(problem.FindLocal(c.n1)))
 }
 
 func TestFindLocalReportsANodeThatCannotLead(t *testing.T) {

@@ -32,6 +32,7 @@ func (f *finder) checkReplicas() {
 	for i, n := range f.Nodes {
 		reports[n.Node] = &f.Nodes[i]
 	}
+
 	var unsynced []string
 	excused := 0
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
@@ -49,6 +50,7 @@ func (f *finder) checkReplicas() {
 	if !f.serves() { // the outage is the reason
 		return
 	}
+
 	reason := strings.Join(unsynced, "; ")
 	if l == nil {
 		f.explain(reason)
@@ -57,14 +59,15 @@ func (f *finder) checkReplicas() {
 	if q := l.Quorum; q.Have+excused < q.Replicas {
 		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
 		if len(unsynced) == 0 && !f.anyLostData() {
-			f.add(Problem{
+			p := Problem{
 				Kind:     RedundancyLost,
 				Object:   OnCluster,
 				Degrades: true,
 				Action:   "Start the remaining nodes.",
 				Command:  command("member list"),
-			},
-				f.age(RedundancyLost, ""), fmt.Sprintf("only %d of %d replicas in sync", q.Have, q.Replicas), f.describeMargin())
+			}
+			state := fmt.Sprintf("only %d of %d replicas in sync", q.Have, q.Replicas)
+			f.add(p, f.age(RedundancyLost, ""), state, f.describeMargin())
 		}
 	}
 	f.explain(reason)
@@ -91,13 +94,7 @@ func (f *finder) lostDataOnQuorum(l *adminapi.Status) bool {
 // down". It returns "" for a member that is in sync. The report n is nil if the caller did not query
 // the member.
 func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
-	l := f.leader
-	var link adminapi.Follower // the leader's view
-	if l != nil {
-		if i := slices.IndexFunc(l.Followers, func(x adminapi.Follower) bool { return x.Node == id }); i >= 0 {
-			link = l.Followers[i]
-		}
-	}
+	link := f.leaderViewOf(id)
 	if n != nil && hasLostData(*n) { // checkDisk reports it
 		return ""
 	}
@@ -109,6 +106,7 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 	if why == "" {
 		return ""
 	}
+
 	p := Problem{
 		Kind:     RedundancyLost,
 		Object:   OnNode,
@@ -117,56 +115,92 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 		Command:  logsCommand(id),
 	}
 	age := f.age(RedundancyLost, id)
+	knownConnected := n != nil && f.isConnected(*n)
 	switch {
 	case publishedTrouble(n) != "":
-		p.Action, p.Command = "Correct the problem on the host of "+id+", and check that the node is running.", command("member list")
+		p.Action = "Correct the problem on the host of " + id + ", and check that the node is running."
+		p.Command = command("member list")
 		f.add(p, unknownAge, "not responding", "; its last report in ZooKeeper: "+n.Trouble)
-	case n != nil && f.isConnected(*n) && link.Connected && link.State != adminapi.StateInSync:
+	case knownConnected && link.Connected && link.State != adminapi.StateInSync:
 		f.addLag(p, age, link)
 		return "is " + link.State
-	case n != nil && f.isConnected(*n): // ZooKeeper does not list the node
+	case knownConnected: // ZooKeeper does not list the node
 		p.Kind = ZooKeeperLost
 		p.Action = "Check the connection from " + id + " to ZooKeeper."
 		f.add(p, unknownAge, "disconnected from ZooKeeper", "; it cannot vote")
 		return "has no ZooKeeper session"
 	case n != nil && n.Status == nil, n == nil && !link.Connected:
-		state := "disconnected from the leader"
-		if n != nil && !n.Unreachable.IsRejection() {
-			state = stateOf(*n)
-		}
-		if l == nil {
-			age = max(age, f.age(NoLeader, ""))
-		}
-		if seen := f.LastSeen[id]; !seen.IsZero() && f.Now.Sub(seen) >= time.Second {
-			age = max(age, f.Now.Sub(seen))
-		}
-		p.Action, p.Command = "Start or reconnect "+id+". If its host is lost, replace the member.", command("member list")
-		detail := f.describeMargin()
-		if n != nil && n.Unreachable == adminapi.NodeDown && n.Error != "" {
-			p.Action = "Correct the error, and start " + id + " again."
-			detail = ": " + n.Error + detail
-		}
-		f.add(p, age, state, detail)
+		f.addAbsentReplica(p, age, n)
 	case n != nil && n.Status.State == adminapi.StateStalled:
 		p.Action = "Wait until " + id + " rejoins. If it does not, check its CPU and its disk, and restart it."
 		f.add(p, age, "stuck after it resigned as leader", f.describeMargin())
 	case link.Connected:
 		f.addLag(p, age, link)
-	case n.Status.Role == adminapi.RoleStarting:
-		p.Action = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
-		f.add(p, age, "starting", f.describeMargin())
-	case n.Status.Link != nil && !n.Status.Link.Connected || n.Status.Role == adminapi.RoleElecting && n.Status.ZooKeeper.Connected:
-		p.Action = "Check that " + id + " can reach the leader at " + l.Addresses[listener.Repl] + "."
-		detail := f.describeMargin()
-		if n.Status.ZooKeeper.Connected { // otherwise the reason is the lost session, which is a separate problem
-			detail += prefixed("; ", n.Status.Reason)
-		}
-		f.add(p, age, "disconnected from leader "+l.Node, detail)
 	default:
-		p.Action = "Find the reason in the logs of " + id + "."
-		f.add(p, age, "not replicating", f.describeMargin()+"; it "+why)
+		f.addUnlinkedReplica(p, age, n.Status, why)
 	}
 	return why
+}
+
+// leaderViewOf returns the leader's status of a follower, or the zero value if there is none.
+func (f *finder) leaderViewOf(id string) adminapi.Follower {
+	if f.leader == nil {
+		return adminapi.Follower{}
+	}
+	for _, follower := range f.leader.Followers {
+		if follower.Node == id {
+			return follower
+		}
+	}
+	return adminapi.Follower{}
+}
+
+// addAbsentReplica completes and adds the problem of a member that has no status. The report n may
+// be nil.
+func (f *finder) addAbsentReplica(p Problem, age time.Duration, n *adminapi.NodeReport) {
+	id := p.Name
+	state := "disconnected from the leader"
+	if n != nil && !n.Unreachable.IsRejection() {
+		state = stateOf(*n)
+	}
+	if f.leader == nil {
+		age = max(age, f.age(NoLeader, ""))
+	}
+	if seen := f.LastSeen[id]; !seen.IsZero() && f.Now.Sub(seen) >= time.Second {
+		age = max(age, f.Now.Sub(seen))
+	}
+
+	p.Action = "Start or reconnect " + id + ". If its host is lost, replace the member."
+	p.Command = command("member list")
+	detail := f.describeMargin()
+	if n != nil && n.Unreachable == adminapi.NodeDown && n.Error != "" {
+		p.Action = "Correct the error, and start " + id + " again."
+		detail = ": " + n.Error + detail
+	}
+	f.add(p, age, state, detail)
+}
+
+// addUnlinkedReplica completes and adds the problem of a member that has the status s, but no
+// connection to the leader. why is the result of describeReplica.
+func (f *finder) addUnlinkedReplica(p Problem, age time.Duration, s *adminapi.Status, why string) {
+	id := p.Name
+	linkIsDown := s.Link != nil && !s.Link.Connected
+	seeksLeader := s.Role == adminapi.RoleElecting && s.ZooKeeper.Connected
+	detail := f.describeMargin()
+	switch {
+	case s.Role == adminapi.RoleStarting:
+		p.Action = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
+		f.add(p, age, "starting", detail)
+	case linkIsDown || seeksLeader:
+		p.Action = "Check that " + id + " can reach the leader at " + f.leader.Addresses[listener.Repl] + "."
+		if s.ZooKeeper.Connected { // otherwise the reason is the lost session, which is a separate problem
+			detail += prefixed("; ", s.Reason)
+		}
+		f.add(p, age, "disconnected from leader "+f.leader.Node, detail)
+	default:
+		p.Action = "Find the reason in the logs of " + id + "."
+		f.add(p, age, "not replicating", detail+"; it "+why)
+	}
 }
 
 // describeReplica explains why a member is not in sync, or returns "". The link is the leader's view
@@ -227,21 +261,23 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	p.recent = age < lagGrace
 	p.Kind = FollowerLagging
 	p.Action = "Check the disk of " + p.Name + " and its network link to the leader."
-	state, detail := "lagging", ": its position is unknown"
+	detail := ": its position is unknown"
 	if link.LagBytes != nil {
 		detail = ": " + formatBytes(*link.LagBytes) + " behind"
 	}
-	switch c := link.CatchUp; {
-	case c == nil:
-	case c.Stalled:
-		var cause string
-		cause, p.Action = diagnoseCatchUp(link)
+	c := link.CatchUp
+	switch {
+	case c != nil && c.Stalled:
+		cause, remedy := diagnoseCatchUp(link)
 		detail += " and cannot catch up: " + cause
-	case c.ETASecs > 0: // without an estimate, the lag may be growing
-		detail += ", catching up, about " + textfmt.CoarseDuration(time.Duration(c.ETASecs+1)*time.Second) + " left"
-		p.Action, p.Command = "Wait until "+p.Name+" is in sync. Do not restart another node until then.", command("status --watch")
+		p.Action = remedy
+	case c != nil && c.ETASecs > 0: // without an estimate, the lag may be growing
+		left := time.Duration(c.ETASecs+1) * time.Second
+		detail += ", catching up, about " + textfmt.CoarseDuration(left) + " left"
+		p.Action = "Wait until " + p.Name + " is in sync. Do not restart another node until then."
+		p.Command = command("status --watch")
 	}
-	f.add(p, age, state, detail+f.describeMargin())
+	f.add(p, age, "lagging", detail+f.describeMargin())
 }
 
 // diagnoseCatchUp returns the probable cause and the remedy for a follower that cannot catch up. It
@@ -252,10 +288,13 @@ func diagnoseCatchUp(link adminapi.Follower) (cause, remedy string) {
 		return "it accepts no data", "Check whether the disk of " + id + " is full or stalled, and whether its process is running."
 	}
 	rates := fmt.Sprintf("it copies %s/s while the log grows by %s/s", formatBytes(uint64(c.Rate)), formatBytes(uint64(c.Growth)))
-	if link.Flushed > 0 && link.Received-link.Flushed > link.Next-min(link.Next, link.Received) {
+	unflushed := link.Received - link.Flushed
+	unwritten := link.Next - min(link.Next, link.Received)
+	if link.Flushed > 0 && unflushed > unwritten {
 		return rates + " (slow disk)", "Give " + id + " a faster disk, or reduce the producers' load."
 	}
-	return rates + " (slow link or disk)", "Check the bandwidth from the leader to " + id + " and the disk of " + id + ", or reduce the producers' load."
+	remedy = "Check the bandwidth from the leader to " + id + " and the disk of " + id + ", or reduce the producers' load."
+	return rates + " (slow link or disk)", remedy
 }
 
 // checkPaths reports each node that other running nodes could not follow if it became the leader. Both
@@ -269,7 +308,8 @@ func (f *finder) checkPaths() {
 	}
 	for _, id := range slices.Sorted(maps.Keys(byTarget)) {
 		var from []string
-		path, recent := byTarget[id][0], true
+		path := byTarget[id][0]
+		recent := true
 		for _, p := range byTarget[id] {
 			from = append(from, p.From)
 			recent = recent && p.Recent
@@ -277,18 +317,20 @@ func (f *finder) checkPaths() {
 				path = p
 			}
 		}
-		from = slices.Compact(slices.Sorted(slices.Values(from)))
+		slices.Sort(from)
+		from = slices.Compact(from)
 		path.From = joinList(from)
-		f.addNode(Problem{
+		p := Problem{
 			Kind:     PeerUnreachable,
 			Degrades: true,
 			Command:  command("status --watch"),
 			reason:   path.String(),
 			recent:   recent,
 			nodes:    from,
-			Action:   "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. Otherwise check its advertised address and the network.",
-		},
-			id, "", path.String()+prefixed(": ", path.Error))
+			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. " +
+				"Otherwise check its advertised address and the network.",
+		}
+		f.addNode(p, id, "", path.String()+prefixed(": ", path.Error))
 	}
 }
 

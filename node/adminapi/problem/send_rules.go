@@ -37,11 +37,12 @@ func (f *finder) addStall(l *adminapi.Status) {
 func (f *finder) checkSendWait(l *adminapi.Status) {
 	wait := time.Duration(l.Sends.LongestWaitMS) * time.Millisecond
 	delaysAll := l.Sends.StalledMS >= adminapi.StallLimit.Milliseconds()
-	if wait < maxSendWait && !delaysAll || hasKnownDelay(l) {
+	slow := wait >= maxSendWait || delaysAll
+	if !slow || hasKnownDelay(l) {
 		return
 	}
 	detail := "a send has waited " + textfmt.CoarseDuration(wait) + " for its receipt"
-	f.add(Problem{
+	p := Problem{
 		Kind:     SendsStalled,
 		Object:   OnNode,
 		Name:     l.Node,
@@ -49,7 +50,8 @@ func (f *finder) checkSendWait(l *adminapi.Status) {
 		Action:   "Reduce the producers' load, or check the CPU, the disk and the network of " + l.Node + ".",
 		Command:  command("trace"),
 		reason:   detail,
-	}, unknownAge, "sends are slow", ": "+detail)
+	}
+	f.add(p, unknownAge, "sends are slow", ": "+detail)
 }
 
 // hasKnownDelay reports whether another rule explains why the leader's receipts are late.

@@ -3,7 +3,6 @@ package problem
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"baton/node/adminapi"
@@ -74,9 +73,10 @@ var workloadKinds = map[Kind]struct {
 
 // checkWorkload reports the leader's symptoms of destinations, transactions and clients.
 func (f *finder) checkWorkload(l *adminapi.Status) {
-	history := l.History
-	for _, x := range history.Symptoms {
-		switch kind, age := Kind(x.Kind), max(l.Now.Sub(x.Since), 0); {
+	for _, x := range l.History.Symptoms {
+		kind := Kind(x.Kind)
+		age := max(l.Now.Sub(x.Since), 0)
+		switch {
 		case kind == ClientsRefused:
 			f.addRefusals(x, age)
 		case kind == ConnectionChurn:
@@ -85,111 +85,169 @@ func (f *finder) checkWorkload(l *adminapi.Status) {
 			f.addSymptom(x, age)
 		}
 	}
+
 	for _, kind := range Kinds {
-		if n, w := history.Omitted[string(kind)], workloadKinds[kind]; n > 0 && w.object != "" {
-			f.add(Problem{
-				Kind:     kind,
-				Object:   w.object,
-				Label:    string(w.object) + "s",
-				Count:    n,
-				Degrades: kind == QueueAlarm,
-				reason:   fmt.Sprintf("%d more queues have alarms; see baton queue list", n),
-				Action:   "List all of them.",
-				Command:  command(string(w.object) + " list"),
-			}, unknownAge, fmt.Sprintf("%d more: %s", n, w.state), "")
+		omitted := l.History.Omitted[string(kind)]
+		w := workloadKinds[kind]
+		if omitted <= 0 || w.object == "" {
+			continue
 		}
+		p := Problem{
+			Kind:     kind,
+			Object:   w.object,
+			Label:    string(w.object) + "s",
+			Count:    omitted,
+			Degrades: kind == QueueAlarm,
+			reason:   fmt.Sprintf("%d more queues have alarms; see baton queue list", omitted),
+			Action:   "List all of them.",
+			Command:  command(string(w.object) + " list"),
+		}
+		f.add(p, unknownAge, fmt.Sprintf("%d more: %s", omitted, w.state), "")
 	}
 }
 
+// addSymptom adds the problem for a symptom of a destination or a transaction.
 func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
-	w := workloadKinds[Kind(x.Kind)]
 	p := Problem{
 		Kind:    Kind(x.Kind),
-		Object:  w.object,
+		Object:  workloadKinds[Kind(x.Kind)].object,
 		Name:    x.Name,
 		Client:  x.Client,
+		Remote:  x.Remote,
 		Origin:  x.Origin,
 		Command: command("queue info", x.Name),
 	}
-	p.Remote = x.Remote
 	if x.Connection != 0 {
 		p.Client = fmt.Sprint(x.Connection)
 	}
-	state, detail := w.state, ": "+x.Detail
 	switch p.Kind {
-	case QueueFull:
-		p.Action = "Drain the queue, or raise its limit."
+	case QueueAlarm:
+		p.Degrades = true
+		p.reason = "queue " + escape.Name(x.Name) + " " + x.Detail
+	case SchedulesWaiting:
+		p.Name = ""
+		p.Label = "schedules"
+	case OldTransaction:
+		p.Label = "xa:" + x.Name
+		if len(x.Name) > 12 {
+			p.Label = "xa:..." + x.Name[len(x.Name)-10:]
+		}
+	}
+
+	adviseSymptom(&p, x)
+	client, name, isSubscription := destination.ParseLabel(x.Name)
+	mayBeAbandoned := p.Kind == NoConsumers || p.Kind == QueueFull || p.Kind == QueueAlarm
+	if isSubscription && mayBeAbandoned {
+		p.Action += " If the subscription is abandoned, delete it: " + command("subscription delete", client, name)
+	}
+	state, detail := describeSymptom(x)
+	f.add(p, age, state, detail)
+}
+
+// describeSymptom returns the state and the detail of a symptom, as arguments for finder.add.
+func describeSymptom(x adminapi.Symptom) (state, detail string) {
+	state = workloadKinds[Kind(x.Kind)].state
+	detail = ": " + x.Detail
+	messages := textfmt.Count(x.Messages, "message")
+	switch Kind(x.Kind) {
 	case ConsumerStalled:
-		detail = fmt.Sprintf(": %s has %s (prefetch %d)", x.Client, textfmt.Count(x.Messages, "unacknowledged message"), x.Prefetch)
+		unacked := textfmt.Count(x.Messages, "unacknowledged message")
+		detail = fmt.Sprintf(": %s has %s (prefetch %d)", x.Client, unacked, x.Prefetch)
 		if x.Others > 0 {
 			detail += "; " + textfmt.Count(x.Others, "more stalled consumer")
 		}
-		p.Action, p.Command = "Check whether the client is still working. If it hangs, restart or disconnect it; its messages are then redelivered.", command("client disconnect", p.Client)
 	case DeadLettering:
-		from := "from " + escape.Name(x.Origin)
-		if x.Others > 0 {
-			from += " and " + textfmt.Count(x.Others, "other queue")
-		}
-		state, detail = "dead letters "+from+" ("+x.Detail+")", ": "+describeFlow(x)
-		p.Action, p.Command = "Inspect the dead letters. Fix the cause, then retry them.", command("queue dead-letters", x.Name)
 		if x.Origin == "" {
-			state, p.Action, p.Command = "discarding messages ("+x.Detail+")", "Fix the consumer. The queue's policy keeps no dead letters.", command("client list")
+			state = "discarding messages"
+		} else {
+			state = "dead letters from " + escape.Name(x.Origin)
+			if x.Others > 0 {
+				state += " and " + textfmt.Count(x.Others, "other queue")
+			}
 		}
+		state += " (" + x.Detail + ")"
+		detail = ": " + describeFlow(x)
 	case MessagesExpiring:
-		detail = ": " + x.Detail + ", " + formatRate(x.Rate)
-		p.Action = "Add consumers, speed them up, or check their selectors. Or give the messages a longer time to live."
+		detail += ", " + formatRate(x.Rate)
 	case QueuePaused:
-		detail = ": " + textfmt.Count(x.Messages, "message") + " waiting"
-		p.Action = "Resume delivery if the pause is no longer needed."
-		p.Command = command("queue resume", x.Name)
+		detail = ": " + messages + " waiting"
 	case NoConsumers:
-		detail = fmt.Sprintf(": %s, growing by %s", textfmt.Count(x.Messages, "message"), formatRate(x.Rate))
-		p.Action = "Start a consumer, or stop the producers."
+		detail = fmt.Sprintf(": %s, growing by %s", messages, formatRate(x.Rate))
 		if x.Detail != "" {
 			state = "not consumed"
-			detail = detail + "; " + x.Detail
-			p.Action = "Check the consumers and their selectors."
+			detail += "; " + x.Detail
 		}
 	case BacklogGrowing:
-		detail = fmt.Sprintf(": %s, growing by %s (%s, %s)", textfmt.Count(x.Messages, "message"), formatRate(x.Rate), x.Detail, textfmt.Count(x.Others, "consumer"))
-		p.Action = "Add consumers, speed them up, or slow down the producers. The policy limits.messages bounds the backlog."
-	case QueueAlarm:
-		p.Degrades, p.Action, p.reason = true, "Check the queue's consumers.", "queue "+escape.Name(x.Name)+" "+x.Detail
+		consumers := textfmt.Count(x.Others, "consumer")
+		detail = fmt.Sprintf(": %s, growing by %s (%s, %s)", messages, formatRate(x.Rate), x.Detail, consumers)
 	case DeadLettersWaiting:
-		detail = ": " + textfmt.Count(x.Messages, "message")
+		detail = ": " + messages
 		if x.Others > 0 {
 			detail += " here and in " + textfmt.Count(x.Others, "other queue")
 		}
 		detail += "; the store has reached --store-limit"
-		p.Action = "Consume or purge messages, or raise --store-limit. The dead letters then move by themselves."
 	case SchedulesWaiting:
 		detail = ": " + escape.Name(x.Name)
 		if x.Others > 0 {
 			detail += " and " + textfmt.Count(x.Others, "other destination")
 		}
 		detail += "; " + x.Detail
-		p.Name = ""
-		p.Label = "schedules"
+	case TopicBlocked:
+		detail = ": the backlog of subscriber " + x.Client + " is full"
+	case TopicDropping:
+		detail = " (" + x.Detail + "): " + describeFlow(x)
+	case OldTransaction:
+		state = "transaction prepared"
+		detail = ": " + messages + " waiting for commit or rollback"
+	}
+	return state, detail
+}
+
+// adviseSymptom sets p.Action for a symptom. It replaces p.Command if a more specific one exists.
+func adviseSymptom(p *Problem, x adminapi.Symptom) {
+	switch p.Kind {
+	case QueueFull:
+		p.Action = "Drain the queue, or raise its limit."
+	case ConsumerStalled:
+		p.Action = "Check whether the client is still working. If it hangs, restart or disconnect it; its messages are then redelivered."
+		p.Command = command("client disconnect", p.Client)
+	case DeadLettering:
+		if x.Origin == "" {
+			p.Action = "Fix the consumer. The queue's policy keeps no dead letters."
+			p.Command = command("client list")
+		} else {
+			p.Action = "Inspect the dead letters. Fix the cause, then retry them."
+			p.Command = command("queue dead-letters", x.Name)
+		}
+	case MessagesExpiring:
+		p.Action = "Add consumers, speed them up, or check their selectors. Or give the messages a longer time to live."
+	case QueuePaused:
+		p.Action = "Resume delivery if the pause is no longer needed."
+		p.Command = command("queue resume", x.Name)
+	case NoConsumers:
+		p.Action = "Start a consumer, or stop the producers."
+		if x.Detail != "" {
+			p.Action = "Check the consumers and their selectors."
+		}
+	case BacklogGrowing:
+		p.Action = "Add consumers, speed them up, or slow down the producers. The policy limits.messages bounds the backlog."
+	case QueueAlarm:
+		p.Action = "Check the queue's consumers."
+	case DeadLettersWaiting:
+		p.Action = "Consume or purge messages, or raise --store-limit. The dead letters then move by themselves."
+	case SchedulesWaiting:
 		p.Action = "Consume messages, raise the limit, or delete the schedule. Recurring messages skip the occurrences that they miss."
 		p.Command = command("schedule list")
 	case TopicBlocked:
-		detail = ": the backlog of subscriber " + x.Client + " is full"
-		p.Action, p.Command = "Speed up or disconnect the subscriber.", command("client disconnect", p.Client)
+		p.Action = "Speed up or disconnect the subscriber."
+		p.Command = command("client disconnect", p.Client)
 	case TopicDropping:
-		detail = " (" + x.Detail + "): " + describeFlow(x)
-		p.Action, p.Command = "Speed up the subscriber, or use a durable subscription.", command("client list")
+		p.Action = "Speed up the subscriber, or use a durable subscription."
+		p.Command = command("client list")
 	case OldTransaction:
-		p.Label = "xa:" + x.Name
-		if len(x.Name) > 12 {
-			p.Label = "xa:..." + x.Name[len(x.Name)-10:]
-		}
-		state, detail = "transaction prepared", ": "+textfmt.Count(x.Messages, "message")+" waiting for commit or rollback"
-		p.Action, p.Command = "Restart the transaction manager. If its log is lost, commit or roll back the transaction manually.", command("transaction list")
+		p.Action = "Restart the transaction manager. If its log is lost, commit or roll back the transaction manually."
+		p.Command = command("transaction list")
 	}
-	if client, name, ok := destination.ParseLabel(x.Name); ok && slices.Contains([]Kind{NoConsumers, QueueFull, QueueAlarm}, p.Kind) {
-		p.Action += " If the subscription is abandoned, delete it: " + command("subscription delete", client, name)
-	}
-	f.add(p, age, state, detail)
 }
 
 // describeFlow returns the number of affected messages, and their rate unless it is zero.

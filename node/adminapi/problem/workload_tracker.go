@@ -69,10 +69,14 @@ func (f *Findings) SymptomOf(object Object, names ...string) string {
 	return ""
 }
 
-// mark records that an object has a symptom.
+// mark records that an object has a symptom, unless it already has a more important one.
 func (f *Findings) mark(object Object, name string, kind Kind) {
-	key := objectKey{object, name}
-	if old := f.affected[key]; name != "" && (old == "" || slices.Index(Kinds, kind) < slices.Index(Kinds, old)) {
+	if name == "" {
+		return
+	}
+	key := objectKey{object: object, name: name}
+	old := f.affected[key]
+	if old == "" || slices.Index(Kinds, kind) < slices.Index(Kinds, old) {
 		f.affected[key] = kind
 	}
 }
@@ -118,7 +122,8 @@ func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition 
 	c.round = t.round
 	if value > c.value {
 		if t.now.Sub(c.lastChange) > growthQuietPeriod {
-			c.firstChange, c.firstValue = t.now, value
+			c.firstChange = t.now
+			c.firstValue = value
 		}
 		c.lastChange = t.now
 	}
@@ -128,10 +133,12 @@ func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition 
 
 // Observe takes a periodic sample and returns the current symptoms.
 func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
-	t.now, t.round = now, t.round+1
+	t.now = now
+	t.round++
 	if t.conditions == nil {
 		t.conditions = map[conditionKey]*condition{}
 	}
+
 	out := Findings{affected: map[objectKey]Kind{}}
 	expiring := t.observeExpiry(w.Queues)
 	losses := t.reportedLosses(w.Losses)
@@ -164,6 +171,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 			})
 		}
 	}
+
 	for _, x := range all {
 		out.mark(workloadKinds[Kind(x.Kind)].object, x.Name, Kind(x.Kind))
 		out.mark(OnClient, x.Remote, Kind(x.Kind))
@@ -176,11 +184,13 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	}
 	for i := range w.Queues {
 		q := &w.Queues[i]
-		if x, growing := t.observeBacklog(q); growing && out.SymptomOf(OnQueue, q.Name) == "" { // another symptom explains the growth better
+		x, growing := t.observeBacklog(q)
+		if growing && out.SymptomOf(OnQueue, q.Name) == "" { // another symptom explains the growth better
 			all = append(all, x)
 			out.mark(OnQueue, q.Name, BacklogGrowing)
 		}
 	}
+
 	for key, c := range t.conditions {
 		if c.round != t.round {
 			delete(t.conditions, key)
@@ -190,6 +200,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 	return out
 }
 
+// appendQueueSymptoms appends the symptoms that a queue has according to its own statistics.
 func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *adminapi.Queue, receivesDeadLetters bool) []adminapi.Symptom {
 	add := func(kind Kind, c *condition, rate float64, detail string) {
 		list = append(list, adminapi.Symptom{
@@ -209,39 +220,66 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 	}
 	if q.Full != "" {
 		c := t.hold(QueueFull, q.Name, q.Acked)
-		if age := t.now.Sub(c.since); age >= gracePeriod || min(age, t.now.Sub(c.lastChange)) >= stuckFullGracePeriod {
-			detail := q.Full
-			if q.BlockedProducers > 0 {
-				detail += "; " + textfmt.Count(q.BlockedProducers, "producer") + " blocked"
-			}
-			if q.Consumers == 0 {
-				detail += "; no consumers"
-			}
-			add(QueueFull, c, 0, detail)
+		fullFor := t.now.Sub(c.since)
+		stuckFor := min(fullFor, t.now.Sub(c.lastChange)) // time without an acknowledgement
+		if fullFor >= gracePeriod || stuckFor >= stuckFullGracePeriod {
+			add(QueueFull, c, 0, describeFullQueue(q))
 		}
 	}
-	// Consumers that receive nothing, for example because of their selectors, count as absent.
-	if idle := q.Consumers == 0 || q.Unacked == 0 && q.Waiting != ""; idle && q.Depth > 0 && !q.Paused && q.Full == "" {
-		c := t.hold(NoConsumers, q.Name, q.Depth)
-		limit := gracePeriod
-		if q.Acked != c.acked { // a consumer came and went between two samples
-			*c = condition{since: t.now, round: t.round, value: q.Depth, deadLetters: c.deadLetters}
+
+	if q.Paused || q.Full != "" || !isUnconsumed(q) {
+		return list
+	}
+	if c, growing := t.observeUnconsumed(q, receivesDeadLetters); growing {
+		var detail string
+		if q.Consumers > 0 {
+			detail = q.Waiting
 		}
-		c.acked = q.Acked
-		c.deadLetters = c.deadLetters || receivesDeadLetters
-		if q.Subscription != "" {
-			limit = durableGracePeriod
-		}
-		grown := c.lastChange.Sub(c.firstChange)
-		if !c.deadLetters && t.now.Sub(c.since) >= limit && grown >= growthPeriod && t.now.Sub(c.lastChange) <= growthQuietPeriod && q.Depth > c.firstValue {
-			detail := ""
-			if q.Consumers > 0 {
-				detail = q.Waiting
-			}
-			add(NoConsumers, c, float64(q.Depth-c.firstValue)/t.now.Sub(c.firstChange).Seconds(), detail)
-		}
+		rate := float64(q.Depth-c.firstValue) / t.now.Sub(c.firstChange).Seconds()
+		add(NoConsumers, c, rate, detail)
 	}
 	return list
+}
+
+// describeFullQueue returns the detail of the symptom QueueFull.
+func describeFullQueue(q *adminapi.Queue) string {
+	detail := q.Full
+	if q.BlockedProducers > 0 {
+		detail += "; " + textfmt.Count(q.BlockedProducers, "producer") + " blocked"
+	}
+	if q.Consumers == 0 {
+		detail += "; no consumers"
+	}
+	return detail
+}
+
+// isUnconsumed reports whether a queue has messages but no consumers. Consumers that receive
+// nothing, for example because of their selectors, count as absent.
+func isUnconsumed(q *adminapi.Queue) bool {
+	receiveNothing := q.Unacked == 0 && q.Waiting != ""
+	return q.Depth > 0 && (q.Consumers == 0 || receiveNothing)
+}
+
+// observeUnconsumed updates the condition of an unconsumed queue, and reports whether the queue has
+// grown for long enough to be a problem. A queue that has received dead letters is never a problem.
+func (t *WorkloadTracker) observeUnconsumed(q *adminapi.Queue, receivesDeadLetters bool) (c *condition, growing bool) {
+	c = t.hold(NoConsumers, q.Name, q.Depth)
+	if q.Acked != c.acked { // a consumer came and went between two samples
+		*c = condition{since: t.now, round: t.round, value: q.Depth, deadLetters: c.deadLetters}
+	}
+	c.acked = q.Acked
+	c.deadLetters = c.deadLetters || receivesDeadLetters
+
+	grace := gracePeriod
+	if q.Subscription != "" {
+		grace = durableGracePeriod
+	}
+	if c.deadLetters || t.now.Sub(c.since) < grace {
+		return c, false
+	}
+	grewLongEnough := c.lastChange.Sub(c.firstChange) >= growthPeriod
+	grewRecently := t.now.Sub(c.lastChange) <= growthQuietPeriod
+	return c, grewLongEnough && grewRecently && q.Depth > c.firstValue
 }
 
 // appendWaitingSchedules appends one symptom for all destinations whose scheduled messages have waited for
@@ -254,7 +292,8 @@ func (t *WorkloadTracker) appendWaitingSchedules(list, waiting []adminapi.Sympto
 			continue
 		}
 		destinations[x.Name] = true
-		if len(destinations) == 1 || cmp.Or(x.Since.Compare(oldest.Since), cmp.Compare(x.Name, oldest.Name)) < 0 {
+		order := cmp.Or(x.Since.Compare(oldest.Since), cmp.Compare(x.Name, oldest.Name))
+		if len(destinations) == 1 || order < 0 {
 			oldest = x
 		}
 	}
@@ -294,7 +333,8 @@ func (t *WorkloadTracker) appendWaitingDeadLetters(list []adminapi.Symptom, queu
 
 // observeBacklog returns the symptom of a queue whose backlog grows steadily.
 func (t *WorkloadTracker) observeBacklog(q *adminapi.Queue) (x adminapi.Symptom, growing bool) {
-	if q.Depth == 0 || q.Paused || q.Consumers == 0 && q.Acked == 0 {
+	neverConsumed := q.Consumers == 0 && q.Acked == 0
+	if q.Depth == 0 || q.Paused || neverConsumed {
 		return x, false
 	}
 	c := t.hold(BacklogGrowing, q.Name, 0)
@@ -331,7 +371,9 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 			Detail:   l.Reason,
 		}
 		if l.Target != "" {
-			x.Name, x.Origin, byTarget[l.Target] = l.Target, l.Name, len(list)
+			x.Name = l.Target
+			x.Origin = l.Name
+			byTarget[l.Target] = len(list)
 		}
 		list = append(list, x)
 	}
