@@ -219,6 +219,7 @@ func (c Config) Validate() error {
 	if c.DataDir == "" {
 		bad("--data-dir is required: set it to the directory for this node's data")
 	}
+
 	if len(c.ZK) == 0 {
 		bad("--zk is required: list the ZooKeeper servers as host:port,host:port")
 	}
@@ -236,6 +237,7 @@ func (c Config) Validate() error {
 	if _, err := policy.Like(c.Like); err != nil {
 		bad("--like: %w", err)
 	}
+
 	sizes := []struct {
 		flag  string
 		value int64
@@ -254,6 +256,7 @@ func (c Config) Validate() error {
 		bad("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative",
 			c.DedupWindow, c.DedupCount, c.DedupBytes)
 	}
+
 	errs = append(errs, c.Limits.validate()...)
 	if _, err := c.webSocketOrigins(); err != nil {
 		errs = append(errs, err)

@@ -59,7 +59,8 @@ func TestLimitsScaleDownForSmallMemory(t *testing.T) {
 		like := l
 		like.Body, like.Broker.TransactionBytes = 0, 0
 		require.Empty(t, like.Like("activemq").validate(), "%d MiB", mib)
-		total := l.Server.BodyMemory + l.Server.OutputMemory + l.Broker.TransactionMemory + l.Broker.MemoryBytes + l.Broker.ProposalBytes + l.Broker.WaitingBytes
+		total := l.Server.BodyMemory + l.Server.OutputMemory + l.Broker.TransactionMemory +
+			l.Broker.MemoryBytes + l.Broker.ProposalBytes + l.Broker.WaitingBytes
 		total += l.Broker.ConnectionBytes
 		require.LessOrEqual(t, total, max(mib/2, 7*32)<<20, "%d MiB", mib)
 	}

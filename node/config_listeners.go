@@ -128,7 +128,8 @@ func (c Config) checkListen(id listener.ID, addr string) error {
 func (c Config) webSocketOrigins() (*stompws.Origins, error) {
 	if !c.WebSocket {
 		if len(c.WebSocketOrigins) > 0 {
-			return nil, errors.New("--websocket-origins has no effect because WebSocket is disabled: set --websocket, or remove the origins")
+			return nil, errors.New(
+				"--websocket-origins has no effect because WebSocket is disabled: set --websocket, or remove the origins")
 		}
 		return nil, nil
 	}

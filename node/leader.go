@@ -236,7 +236,8 @@ func (l *leadership) closeService() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.earlier = totals
-	l.mu.broker, l.mu.server = nil, nil
+	l.mu.broker = nil
+	l.mu.server = nil
 }
 
 // brokerConfig returns the configuration of a new broker with the given name.
@@ -310,7 +311,8 @@ func (l *leadership) openService() (*connector.Server, error) {
 		return nil, err
 	}
 	l.mu.Lock()
-	l.mu.broker, l.mu.server = b, s
+	l.mu.broker = b
+	l.mu.server = s
 	l.mu.opened++
 	l.mu.Unlock()
 	if l.ctx.Err() != nil { // the leader may have been stopped while the server was being created

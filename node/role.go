@@ -59,14 +59,15 @@ func (n *Node) runRole(ctx context.Context) {
 		Max:       n.cfg.ElectionTimeout,
 		Heartbeat: n.cfg.ElectionTimeout / 10,
 	}
-	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, NewID: rand.Text}, r,
-		election.Self{
-			Node:        n.cfg.ID,
-			Incarnation: meta.Incarnation,
-			ClusterID:   meta.ClusterID,
-			Replicas:    n.cfg.Replicas,
-			Sealed:      meta.Sealed,
-		})
+	self := election.Self{
+		Node:        n.cfg.ID,
+		Incarnation: meta.Incarnation,
+		ClusterID:   meta.ClusterID,
+		Replicas:    n.cfg.Replicas,
+		Sealed:      meta.Sealed,
+	}
+	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, NewID: rand.Text}, r, self)
+
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {

@@ -59,7 +59,8 @@ func (r *role) mayJoin() (reason string, ok bool) {
 		return "", true
 	}
 	if !c.probing && time.Since(c.at) >= claimInterval {
-		c.probing, c.at = true, time.Now()
+		c.probing = true
+		c.at = time.Now()
 		r.probeDuplicate(holder)
 	}
 	if c.reason == "" {

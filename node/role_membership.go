@@ -33,6 +33,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	if err := n.revocations.Sync(ctx); err != nil {
 		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, err)
 	}
+
 	var wanted []string
 	done := make(chan error, 1)
 	l.postToLoop(func(r *role) {
@@ -142,8 +143,7 @@ func (t *unappliedTail) scanToEnd(log *wal.Log, applied record.Position) bool {
 	for t.end < p.Written {
 		raw, err := log.Read(t.end, 1<<20)
 		trimmed := errors.Is(err, wal.ErrBelowStart) && log.Positions().Start > t.end
-		truncated := t.epoch != 0 && !t.stillInLog(log)
-		if trimmed || truncated {
+		if trimmed || t.wasTruncated(log) {
 			*t = unappliedTail{}
 			return false
 		}
@@ -169,6 +169,11 @@ func (t *unappliedTail) scanBatches(raw []byte) {
 			}
 		}
 	}
+}
+
+// wasTruncated reports whether log has lost a batch that was already scanned.
+func (t *unappliedTail) wasTruncated(log *wal.Log) bool {
+	return t.epoch != 0 && !t.stillInLog(log)
 }
 
 // stillInLog reports whether the scanned batches are still in log. Batches with the same epoch and

@@ -37,7 +37,9 @@ func (r *role) passViewToLoop() {
 		key.newest = max(key.newest, m.Sequence)
 	}
 	v.Progress = c.evidence
-	if !v.Connected || c.done && c.key == key {
+
+	recordIsCurrent := c.done && c.key == key
+	if !v.Connected || recordIsCurrent {
 		r.SetView(v)
 		return
 	}
@@ -45,6 +47,7 @@ func (r *role) passViewToLoop() {
 		v.Connected = false
 		r.SetView(v)
 	}
+
 	if c.reading {
 		return
 	}

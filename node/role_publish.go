@@ -63,6 +63,7 @@ func (r *role) Publish(decision election.Decision) {
 			d.Address = secureScheme + r.n.published[listener.Repl]
 		}
 	}
+
 	switch {
 	case !r.joined:
 		r.n.group.Join(d)

@@ -72,7 +72,8 @@ func (s *roleState) setLeadership(l *leadership) {
 func (s *roleState) setFollower(f *repl.Follower, leader listener.Addresses) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.view.follower, s.view.leaderAt = f, leader
+	s.view.follower = f
+	s.view.leaderAt = leader
 }
 
 // currentLeadership returns this node's leadership, or nil if it does not lead. It also returns the ID of

@@ -39,7 +39,8 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 		s.leader = r.View.Cluster.Leader
 		s.epoch = uint64(r.Self.Following)
 	default:
-		s.state, s.reason = adminapi.StateWaiting, d.Reason
+		s.state = adminapi.StateWaiting
+		s.reason = d.Reason
 		if d.Kind == election.Elect || d.Kind == election.BecomeLeader { // these reasons are labels, not sentences
 			s.reason = "waiting for the elected leader to take over"
 		}
@@ -47,10 +48,12 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 			s.state = adminapi.StateSealed
 		}
 	}
+
 	if r.isStarting(s) {
 		return startingStatus(s, "joining the election group")
 	}
-	if !r.View.Connected && !(r.snap.Connected && r.progress.reading) {
+	readingProgress := r.snap.Connected && r.progress.reading
+	if !r.View.Connected && !readingProgress {
 		s.reason = "ZooKeeper is unreachable; failover is not possible until it returns"
 		if errors.Is(r.snap.Err, zkclient.ErrAuth) {
 			s.reason = r.Self.Node + " " + zkpassword.DeniedReason
@@ -70,6 +73,7 @@ func (r *role) waitingStatus(why string) roleStatus {
 	if r.claim.reason != "" || r.addressProblem.reported != "" {
 		s.role = adminapi.RoleRefused
 	}
+
 	if r.isStarting(s) {
 		if !r.snap.Connected {
 			why = "connecting to ZooKeeper"

@@ -30,6 +30,7 @@ func (r *role) Write(s election.Step, then func(error)) {
 		text := fmt.Sprintf("a quorum has sealed epoch %d", s.Cluster.Epoch)
 		n.events.Add(adminapi.KindQuorumSealed, uint64(s.Cluster.Epoch), text).Info("epoch sealed by a quorum")
 	}
+
 	n.wg.Go(func() {
 		timed, cancel := context.WithTimeout(ctx, n.cfg.SessionTimeout)
 		defer cancel()
@@ -42,6 +43,7 @@ func (r *role) Write(s election.Step, then func(error)) {
 		default:
 			err = n.group.WriteCluster(timed, znode.ClusterData(s.Cluster), version)
 		}
+
 		n.mail.post(func(r *role) {
 			switch {
 			case errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists):

@@ -130,7 +130,8 @@ func (n *Node) logClosed(what string, err error) {
 func (n *Node) warnWhileDiskBlocks(opened <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.ElectionTimeout)
 	defer tick.Stop()
-	for last := n.disk.Oldest(); ; {
+	last := n.disk.Oldest()
+	for {
 		select {
 		case <-opened:
 			return

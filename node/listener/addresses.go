@@ -16,9 +16,15 @@ type Addresses [count]string
 // the STOMP port is 0 or invalid, or if the resulting port is out of range.
 func (id ID) Derive(stomp string) string {
 	host, port, err := net.SplitHostPort(stomp)
-	n, perr := strconv.Atoi(port)
-	derived := n + table[id].Port - table[STOMP].Port
-	if err != nil || perr != nil || n == 0 || derived < 1 || derived > 65535 {
+	if err != nil {
+		return ""
+	}
+	stompPort, err := strconv.Atoi(port)
+	if err != nil || stompPort == 0 {
+		return ""
+	}
+	derived := stompPort + table[id].Port - table[STOMP].Port
+	if derived < 1 || derived > 65535 {
 		return ""
 	}
 	return net.JoinHostPort(host, strconv.Itoa(derived))

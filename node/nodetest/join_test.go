@@ -135,7 +135,8 @@ func TestNonMembersAreRefused(t *testing.T) {
 	t.Run("a non-member", func(t *testing.T) {
 		id := c.Add()
 		c.StartNodes(id)
-		require.Equal(t, "n4 is not a cluster member (members: n1, n2, n3); add it with baton member add n4, or baton member replace MEMBER --with n4", refused(id).Reason)
+		const reason = "n4 is not a cluster member (members: n1, n2, n3); add it with baton member add n4, or baton member replace MEMBER --with n4"
+		require.Equal(t, reason, refused(id).Reason)
 		healthyWithout(id)
 	})
 	t.Run("member with a different replica count", func(t *testing.T) {

@@ -46,7 +46,8 @@ func TestNodeRefusesClusterOfAnotherVersion(t *testing.T) {
 // The other node claims the ID of a member, and claims to be the leader.
 func TestMemberOfAnotherVersionIsIgnored(t *testing.T) {
 	c := nodetest.New(t, nodetest.Config{})
-	createZnode(t, c, "0", `{"id":"baton","version":4,"node_id":"n1","incarnation":"i","address":"tcp://127.0.0.1:1","epoch":50,"sealed":50}`,
+	createZnode(t, c, "0",
+		`{"id":"baton","version":4,"node_id":"n1","incarnation":"i","address":"tcp://127.0.0.1:1","epoch":50,"sealed":50}`,
 		zkclient.Ephemeral|zkclient.Sequential)
 	c.StartNodes(c.IDs()...)
 	require.Less(t, c.Status(c.Healthy()).Epoch, uint64(50))

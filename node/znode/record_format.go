@@ -27,7 +27,10 @@ func memberTooOldFor(s group.Snapshot, t record.Type) string {
 		return ""
 	}
 	for _, m := range s.Members {
-		if r, is := s.Cluster.Members[m.Data.Node]; is && r.Incarnation == m.Data.Incarnation && t > max(record.Type(m.Data.Format), record.BaselineType) {
+		registered, ok := s.Cluster.Members[m.Data.Node]
+		isMember := ok && registered.Incarnation == m.Data.Incarnation
+		newestType := max(record.Type(m.Data.Format), record.BaselineType)
+		if isMember && t > newestType {
 			return m.Data.Node
 		}
 	}

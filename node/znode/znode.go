@@ -21,68 +21,76 @@ const AddressScheme = "tcp://"
 // ViewOf converts a ZooKeeper snapshot to the input of the election rules.
 func ViewOf(s group.Snapshot) election.View {
 	v := election.View{Connected: s.Connected, Reads: s.Reads, Exists: s.Cluster != nil, Version: s.ClusterVersion}
-	if s.Cluster == nil && errors.Is(s.Err, group.ErrMalformed) {
+	if s.Cluster != nil {
+		v.Cluster = clusterOf(s.Cluster)
+	} else if errors.Is(s.Err, group.ErrMalformed) {
 		v.Connected = false // the cluster znode is malformed; wait instead of bootstrapping a new cluster
 	}
-	if s.Cluster != nil {
-		v.Cluster = election.Cluster{
-			ID:                s.Cluster.ClusterID,
-			Replicas:          s.Cluster.Replicas,
-			Members:           map[string]string{},
-			Epoch:             record.Epoch(s.Cluster.Epoch),
-			Phase:             election.Phase(s.Cluster.Phase),
-			Leader:            s.Cluster.Leader,
-			Prefer:            s.Cluster.Prefer,
-			Ballot:            s.Cluster.Ballot,
-			Restored:          s.Cluster.Restored,
-			MembershipVersion: s.Cluster.MembershipVersion,
-			Target:            s.Cluster.Target,
-		}
-		f := s.Cluster.Forced
-		v.Cluster.Forced = election.Forced{
-			Epoch:       record.Epoch(f.Epoch),
-			Incarnation: f.Incarnation,
-			End:         LogEndOf(f.End),
-			Salvage:     f.Salvage,
-		}
-		for node, m := range s.Cluster.Members {
-			v.Cluster.Members[node] = m.Incarnation
-		}
-		if o := s.Cluster.Outgoing; o != nil {
-			v.Cluster.Outgoing = election.Configuration{Replicas: o.Replicas, Members: map[string]string{}}
-			for node, m := range o.Members {
-				v.Cluster.Outgoing.Members[node] = m.Incarnation
-			}
-		}
-	}
 	for _, m := range s.Members {
-		d := m.Data
-		if d.Node == "" {
+		if m.Data.Node == "" {
 			continue // an ActiveMQ member under the same path
 		}
-		if d.State == adminapi.RoleRefused {
+		if m.Data.State == adminapi.RoleRefused {
 			continue // a refused process must not hide an active one with the same ID
 		}
-		e := election.Member{
-			Node:        d.Node,
-			Incarnation: d.Incarnation,
-			Sequence:    m.Sequence,
-			LastEpoch:   record.Epoch(d.Epoch),
-			Position:    d.Position,
-			Sealed:      record.Epoch(d.Sealed),
-			Ballot:      d.Ballot,
-			Suspect:     record.Epoch(d.Suspect),
-			Weight:      d.Weight,
-			Replicas:    d.Replicas,
-			Loss:        record.Loss{Known: LogEndOf(d.Loss.Known), Possible: LogEndOf(d.Loss.Possible)},
-		}
-		e.Unhealthy = d.Trouble != ""
-		e.Confirmed = record.Epoch(d.Confirmed)
-		e.Stall = election.Stall{Epoch: record.Epoch(d.Stall.Epoch), Count: d.Stall.Count}
-		e.Address = strings.TrimPrefix(d.Address, AddressScheme) // a tls:// prefix is kept, because Follow needs it
-		v.Members = append(v.Members, e)
+		v.Members = append(v.Members, memberOf(m))
 	}
 	return v
+}
+
+// clusterOf converts the content of the cluster znode.
+func clusterOf(d *group.ClusterData) election.Cluster {
+	c := election.Cluster{
+		ID:                d.ClusterID,
+		Replicas:          d.Replicas,
+		Members:           map[string]string{},
+		Epoch:             record.Epoch(d.Epoch),
+		Phase:             election.Phase(d.Phase),
+		Leader:            d.Leader,
+		Prefer:            d.Prefer,
+		Ballot:            d.Ballot,
+		Restored:          d.Restored,
+		MembershipVersion: d.MembershipVersion,
+		Target:            d.Target,
+		Forced: election.Forced{
+			Epoch:       record.Epoch(d.Forced.Epoch),
+			Incarnation: d.Forced.Incarnation,
+			End:         LogEndOf(d.Forced.End),
+			Salvage:     d.Forced.Salvage,
+		},
+	}
+	for node, m := range d.Members {
+		c.Members[node] = m.Incarnation
+	}
+	if d.Outgoing != nil {
+		c.Outgoing = election.Configuration{Replicas: d.Outgoing.Replicas, Members: map[string]string{}}
+		for node, m := range d.Outgoing.Members {
+			c.Outgoing.Members[node] = m.Incarnation
+		}
+	}
+	return c
+}
+
+// memberOf converts a member znode.
+func memberOf(m group.Member) election.Member {
+	d := m.Data
+	return election.Member{
+		Node:        d.Node,
+		Incarnation: d.Incarnation,
+		Sequence:    m.Sequence,
+		LastEpoch:   record.Epoch(d.Epoch),
+		Position:    d.Position,
+		Sealed:      record.Epoch(d.Sealed),
+		Ballot:      d.Ballot,
+		Suspect:     record.Epoch(d.Suspect),
+		Weight:      d.Weight,
+		Replicas:    d.Replicas,
+		Loss:        record.Loss{Known: LogEndOf(d.Loss.Known), Possible: LogEndOf(d.Loss.Possible)},
+		Unhealthy:   d.Trouble != "",
+		Confirmed:   record.Epoch(d.Confirmed),
+		Stall:       election.Stall{Epoch: record.Epoch(d.Stall.Epoch), Count: d.Stall.Count},
+		Address:     strings.TrimPrefix(d.Address, AddressScheme), // a tls:// prefix is kept, because Follow needs it
+	}
 }
 
 // LogEndOf converts a stored log end.

@@ -198,7 +198,8 @@ func (a *Applier) Run(ctx context.Context) error {
 		}
 		// If the applier is behind, some committed records have not reached the local log yet. Poll
 		// for them.
-		if wait := a.batchDelay(); behind || wait > 0 {
+		wait := a.batchDelay()
+		if behind || wait > 0 {
 			pause.Reset(max(wait, followerDelay))
 			select {
 			case <-ctx.Done():
@@ -257,10 +258,18 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 		a.mu.moved = nil
 	}
 	a.mu.Unlock()
-	if (was == nil) != (halt == nil) || halt != nil && was.Header != halt.Header {
+	if !sameHalt(was, halt) {
 		a.onHalt(halt)
 	}
 	return at < target, err
+}
+
+// sameHalt reports whether a and b are both nil, or refer to the same batch.
+func sameHalt(a, b *store.HaltError) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Header == b.Header
 }
 
 // Lag returns how long the applier has been working on the records that were committed when it last

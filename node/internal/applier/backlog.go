@@ -28,12 +28,13 @@ func (b *backlog) add(end record.Position, work record.Work) {
 		last.work += work
 		return
 	}
-	b.ranges = append(b.ranges, workRange{end, work})
+	b.ranges = append(b.ranges, workRange{end: end, work: work})
 }
 
 func (b *backlog) removeApplied(applied record.Position) {
 	for len(b.ranges) > 0 && b.ranges[0].end <= applied {
-		b.total, b.ranges = b.total-b.ranges[0].work, b.ranges[1:]
+		b.total -= b.ranges[0].work
+		b.ranges = b.ranges[1:]
 	}
 }
 

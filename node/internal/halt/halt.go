@@ -47,9 +47,9 @@ func (t *Tracker) Current() *adminapi.Halt { return t.current.Load() }
 func (t *Tracker) Update(e *store.HaltError) {
 	if e == nil {
 		was := t.current.Swap(nil)
-		t.cfg.Events.Add(adminapi.KindHaltCleared, was.Epoch, fmt.Sprintf("%s resumed applying the log after the batch at position %d",
-			t.cfg.Node, was.Position),
-			"position", fmt.Sprint(was.Position)).Info("node resumed applying the log")
+		text := fmt.Sprintf("%s resumed applying the log after the batch at position %d", t.cfg.Node, was.Position)
+		log := t.cfg.Events.Add(adminapi.KindHaltCleared, was.Epoch, text, "position", fmt.Sprint(was.Position))
+		log.Info("node resumed applying the log")
 		t.cfg.OnChange("")
 		return
 	}
@@ -60,8 +60,8 @@ func (t *Tracker) Update(e *store.HaltError) {
 	if !h.Newer { // an upgrade applies a newer batch without loss
 		attrs = append(attrs, "command", h.Command)
 	}
-	t.cfg.Events.Add(adminapi.KindHalted, h.Epoch, why, "position", fmt.Sprint(h.Position)).
-		Error("node halted: cannot apply a committed batch", attrs...)
+	log := t.cfg.Events.Add(adminapi.KindHalted, h.Epoch, why, "position", fmt.Sprint(h.Position))
+	log.Error("node halted: cannot apply a committed batch", attrs...)
 	t.cfg.OnChange(why)
 }
 

@@ -199,14 +199,23 @@ func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
 // progress. A disconnected follower counts only while commits are stalled, because this node's disk
 // may be blocking the connection.
 func (j *Evaluator) countHealthyPeers(s Observation, stuck bool) (count int, successor string) {
-	for _, o := range s.Peers {
-		able := o.Attached && (o.Flushed >= o.Sent || !j.isStuck(j.flushed[o.Node]))
-		if !o.Healthy || !able && (o.Attached || !stuck) {
+	for _, peer := range s.Peers {
+		if !peer.Healthy {
+			continue
+		}
+		if !peer.Attached {
+			if stuck {
+				count++
+			}
+			continue
+		}
+		keepsUp := peer.Flushed >= peer.Sent || !j.isStuck(j.flushed[peer.Node])
+		if !keepsUp {
 			continue
 		}
 		count++
-		if able && successor == "" {
-			successor = o.Node
+		if successor == "" {
+			successor = peer.Node
 		}
 	}
 	return count, successor

@@ -110,27 +110,33 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 	log := m.cfg.Store.Log()
 	positions := log.Positions()
 	m.lost = log.Lost()
-	m.refusedForLoss = m.lost != nil || m.refusedForLoss && !log.Full()
+	m.refusedForLoss = m.lost != nil || (m.refusedForLoss && !log.Full())
 	full := log.Full() || m.lost != nil
 	s := health.Observation{Call: call.Number, Full: full, Unflushed: positions.Append - positions.Flush}
 	if l == nil {
 		return s
 	}
+
 	snap := m.cfg.Group.Snapshot()
-	fit := map[string]bool{}
+	healthy := map[string]bool{}
 	if snap.Connected && snap.Cluster != nil {
 		s.Superseded = snap.Cluster.Epoch > uint64(l.Epoch())
 		for _, member := range snap.Members {
-			fit[member.Data.Node] = member.Data.Trouble == "" && snap.Cluster.Members[member.Data.Node].Incarnation == member.Data.Incarnation
+			d := member.Data
+			registered := snap.Cluster.Members[d.Node].Incarnation == d.Incarnation
+			healthy[d.Node] = registered && d.Trouble == ""
 		}
 	}
-	s.Leads, s.Commit, s.Append = true, l.Replication().Commit(), positions.Append
+
+	s.Leads = true
+	s.Commit = l.Replication().Commit()
+	s.Append = positions.Append
 	s.Quorum = quorum.Size(m.cfg.ClusterSize())
 	s.Confirmed = time.Unix(0, m.zkConfirmedAt.Load())
 	for _, f := range l.Replication().Status().Followers {
 		s.Peers = append(s.Peers, health.Peer{
 			Node:     f.Node,
-			Healthy:  fit[f.Node],
+			Healthy:  healthy[f.Node],
 			Attached: f.Voter && f.Connected,
 			Sent:     f.Next,
 			Flushed:  f.Flushed,
@@ -144,13 +150,13 @@ func (m *Monitor) describeVerdict(v health.Verdict, call vfs.Call) diskProblem {
 	switch {
 	case v.Stalled >= m.cfg.ElectionTimeout:
 		return diskProblem{
-			adminapi.DiskUnresponsive,
-			fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.cfg.Node, call.Kind, call.Name),
+			fault:  adminapi.DiskUnresponsive,
+			reason: fmt.Sprintf("the disk of %s is unresponsive: a %s call on %s has not returned", m.cfg.Node, call.Kind, call.Name),
 		}
 	case m.lost != nil:
-		return diskProblem{adminapi.DiskDataLost, m.cfg.Node + " has lost its data: " + describeLoss(m.lost)}
+		return diskProblem{fault: adminapi.DiskDataLost, reason: m.cfg.Node + " has lost its data: " + describeLoss(m.lost)}
 	case v.Full && !m.refusedForLoss:
-		return diskProblem{adminapi.DiskFull, "the disk of " + m.cfg.Node + " is full"}
+		return diskProblem{fault: adminapi.DiskFull, reason: "the disk of " + m.cfg.Node + " is full"}
 	}
 	return diskProblem{}
 }
@@ -210,10 +216,12 @@ func (m *Monitor) FilesProblem() string {
 // requires.
 func (m *Monitor) enforceVerdict(ctx context.Context, l Leader, v health.Verdict) {
 	if v.Resign {
-		l.Abort(fmt.Sprintf("%s (%s)", m.diskProblem().reason, max(v.Stalled, m.cfg.ElectionTimeout).Round(time.Millisecond)))
+		stalled := max(v.Stalled, m.cfg.ElectionTimeout).Round(time.Millisecond)
+		l.Abort(fmt.Sprintf("%s (%s)", m.diskProblem().reason, stalled))
 		return
 	}
-	if v.TransferTo != "" && time.Now().After(m.nextTransfer) && m.transferring.CompareAndSwap(false, true) {
+	transferDue := v.TransferTo != "" && time.Now().After(m.nextTransfer)
+	if transferDue && m.transferring.CompareAndSwap(false, true) {
 		m.nextTransfer = time.Now().Add(transferTimeouts * m.cfg.ElectionTimeout)
 		go m.transferTo(ctx, v.TransferTo)
 	}

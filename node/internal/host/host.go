@@ -34,8 +34,9 @@ func Detect(zk []string) Identity { return Identity{Machine: machineID(), IP: ou
 // elsewhere. Processes with the same ID share a loopback interface.
 func machineID() string {
 	name, _ := os.Hostname()
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if network, nerr := os.Readlink("/proc/self/ns/net"); err == nil && nerr == nil {
+	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	network, networkErr := os.Readlink("/proc/self/ns/net")
+	if bootErr == nil && networkErr == nil {
 		name = string(boot) + network
 	}
 	sum := sha256.Sum256([]byte(name))

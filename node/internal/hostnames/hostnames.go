@@ -30,7 +30,8 @@ func Wait(ctx context.Context, listen, zk []string, needsZK bool, log *slog.Logg
 	names := nameMonitor{log: log}
 	for {
 		names.check(slices.Concat(listen, zk)) // starts all lookups concurrently
-		if countResolved(listen) == len(listen) && (!needsZK || countResolved(zk) > 0) {
+		canListen := countResolved(listen) == len(listen)
+		if canListen && (!needsZK || countResolved(zk) > 0) {
 			return nil
 		}
 		if !sleep.For(ctx, nameCheckInterval/10) {
@@ -85,11 +86,16 @@ func Run(ctx context.Context, cfg Config) {
 // and this host no longer has that address. A DNS change alone never stops a node.
 func checkListenAddress(name, local string, addrs []netip.Addr) error {
 	bound, err := netip.ParseAddrPort(local)
-	if err != nil || len(addrs) == 0 || slices.Contains(addrs, bound.Addr()) || host.HasAddress(bound.Addr()) {
+	if err != nil {
+		return nil
+	}
+	ip := bound.Addr()
+	nameMoved := len(addrs) > 0 && !slices.Contains(addrs, ip)
+	if !nameMoved || host.HasAddress(ip) {
 		return nil
 	}
 	return fmt.Errorf("the address of %s changed from %s to %s; restart the node, or listen on 0.0.0.0 and advertise the name",
-		name, bound.Addr(), addrs[0])
+		name, ip, addrs[0])
 }
 
 // PrefetchMember resolves the names of a member that has just started. Its addresses may have

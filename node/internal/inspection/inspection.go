@@ -43,7 +43,8 @@ func (s *Inspector) SetDamage(why string) {
 	if why != "" && s.damage != "" {
 		return
 	}
-	s.damage, s.current = why, false
+	s.damage = why
+	s.current = false
 	s.changes++
 	sleep.Wake(s.wake)
 }
@@ -70,7 +71,8 @@ func (s *Inspector) Run(ctx context.Context) {
 		}
 		logs := inspectLogs(ctx, s.dir, names, known)
 		s.mu.Lock()
-		s.logs, s.current = logs, s.changes == changes
+		s.logs = logs
+		s.current = s.changes == changes
 		s.mu.Unlock()
 		select {
 		case <-ctx.Done():

@@ -43,34 +43,41 @@ func (p Placer) Run(ctx context.Context) {
 	if own == "" {
 		return
 	}
-	wanted := p.ViaTransfer
-	for asked := uint64(0); sleep.UntilTick(ctx, placementInterval); {
+	keepLeadership := p.ViaTransfer
+	var checkedAt uint64 // value of snap.Reads at the last completed check
+	for sleep.UntilTick(ctx, placementInterval) {
 		if p.AfterStall() {
 			return
 		}
 		snap := p.Snapshot()
-		if !p.IsServing() || !snap.Connected || snap.Reads == asked {
-			continue // already checked; a ZooKeeper election would have incremented snap.Reads
-		}
-		switch fourletter.QueryMode(ctx, own) {
-		case fourletter.ModeLeader:
-			if to := p.followerOnOtherMachine(snap); !wanted && (to == "" || !p.transferAway(ctx, to)) {
-				continue
-			}
-		case fourletter.ModeFollower, fourletter.ModeStandalone:
-			wanted = false
-		default:
+		if !p.IsServing() || !snap.Connected {
 			continue
 		}
-		asked = snap.Reads
+		if snap.Reads == checkedAt {
+			continue // a ZooKeeper election would have incremented snap.Reads
+		}
+
+		switch fourletter.QueryMode(ctx, own) {
+		case fourletter.ModeLeader:
+			to := p.followerOnOtherMachine(snap)
+			transferred := !keepLeadership && to != "" && p.transferAway(ctx, to)
+			if keepLeadership || transferred {
+				checkedAt = snap.Reads
+			}
+		case fourletter.ModeFollower, fourletter.ModeStandalone:
+			keepLeadership = false
+			checkedAt = snap.Reads
+		}
 	}
 }
 
 // followerOnOtherMachine returns a healthy, in-sync follower on another machine, or "".
 func (p Placer) followerOnOtherMachine(snap group.Snapshot) string {
-	ready := p.InSync()
+	inSync := p.InSync()
 	for _, m := range snap.Members {
-		if d := m.Data; d.Machine != "" && d.Machine != p.Machine && d.Trouble == "" && slices.Contains(ready, d.Node) {
+		d := m.Data
+		onOtherMachine := d.Machine != "" && d.Machine != p.Machine
+		if onOtherMachine && d.Trouble == "" && slices.Contains(inSync, d.Node) {
 			return d.Node
 		}
 	}

@@ -105,8 +105,16 @@ type target struct {
 func (p *Prober) listTargets() map[string]target {
 	targets := map[string]target{}
 	for _, m := range p.cfg.Snapshot().Members { // sorted by age
-		if d := m.Data; d.Node != "" && d.Node != p.cfg.Node && d.State != adminapi.RoleRefused {
-			targets[d.Node] = target{d.Node, d.Process, cmp.Or(p.cfg.Via[d.Node], d.Repl), d.Serial != "", d.Sealed > 0}
+		d := m.Data
+		if d.Node == "" || d.Node == p.cfg.Node || d.State == adminapi.RoleRefused {
+			continue
+		}
+		targets[d.Node] = target{
+			node:    d.Node,
+			process: d.Process,
+			address: cmp.Or(p.cfg.Via[d.Node], d.Repl),
+			secure:  d.Serial != "",
+			sealed:  d.Sealed > 0,
 		}
 	}
 	return targets
@@ -158,13 +166,18 @@ func (p *Prober) forgetOthers(targets map[string]target) {
 func (p *Prober) runProbes(ctx context.Context, t target) {
 	host := resolver.HostName(t.address)
 	defer resolver.Prefer(host, netip.Addr{})
-	for retry := firstRetry; ctx.Err() == nil; {
+	retry := firstRetry
+	for ctx.Err() == nil {
 		ip, err := p.probe(ctx, t)
 		resolver.Prefer(host, ip)
 		switch {
 		case ctx.Err() != nil:
+			return
 		case err == nil:
-			p.update(t.node, func(r *readiness.Probes) { r.Reached, r.Error = time.Now(), "" })
+			p.update(t.node, func(r *readiness.Probes) {
+				r.Reached = time.Now()
+				r.Error = ""
+			})
 			sleep.UntilTick(ctx, interval)
 			retry = firstRetry
 		default:

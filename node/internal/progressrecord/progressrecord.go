@@ -121,6 +121,7 @@ func (r *Record) Sync(ctx context.Context) (election.Progress, error) {
 		if err != nil && r.warnings.Allow(err.Error()) {
 			r.cfg.Logger.Warn("cannot read the progress record: a rollback of the data directory may go undetected", "error", err)
 		}
+
 		id := r.cfg.ClusterID()
 		snap := r.cfg.Group.Snapshot()
 		if id == "" {
@@ -130,12 +131,15 @@ func (r *Record) Sync(ctx context.Context) (election.Progress, error) {
 			stored.Members = nil
 		}
 		merged, _ := r.Merge(znode.ProgressOf(stored))
+
 		foreign := snap.Cluster != nil && snap.Cluster.ClusterID != id
-		if err != nil || foreign || !snap.Connected || maps.Equal(merged, znode.ProgressOf(stored)) {
+		writable := err == nil && !foreign && snap.Connected
+		if !writable || maps.Equal(merged, znode.ProgressOf(stored)) {
 			return merged, nil
 		}
 		err = r.cfg.Group.WriteProgress(ctx, znode.ProgressData(id, merged), version)
-		if !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {
+		conflict := errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists)
+		if !conflict {
 			return merged, nil // the next periodic save retries a failed write
 		}
 	}
@@ -147,7 +151,12 @@ func (r *Record) Save(ctx context.Context) {
 	if r.cfg.Group.Snapshot().Connected {
 		_, _ = r.Sync(ctx)
 	}
-	if known, _ := r.Merge(nil); !maps.Equal(known, r.saved) && r.cfg.File.write(znode.ProgressData(r.cfg.ClusterID(), known)) == nil {
+	known, _ := r.Merge(nil)
+	if maps.Equal(known, r.saved) {
+		return
+	}
+	data := znode.ProgressData(r.cfg.ClusterID(), known)
+	if err := r.cfg.File.write(data); err == nil {
 		r.saved = known
 	}
 }

@@ -118,21 +118,29 @@ func (t *Tracker) consumedRate(name string) float64 {
 // FillTopics sets InRate and OutRate of each topic.
 func (t *Tracker) FillTopics(topics []adminapi.Topic, now time.Time) {
 	base, ok := t.baseline()
-	for i := 0; ok && i < len(topics); i++ {
+	if !ok {
+		return
+	}
+	for i := range topics {
 		x := &topics[i]
-		x.InRate, x.OutRate = Counts{x.Published, x.Delivered}.ratesSince(base.Topics[x.Name], now.Sub(base.At))
+		current := Counts{In: x.Published, Out: x.Delivered}
+		x.InRate, x.OutRate = current.ratesSince(base.Topics[x.Name], now.Sub(base.At))
 	}
 }
 
 // FillConnections sets InRate and OutRate of each connection.
 func (t *Tracker) FillConnections(list []adminapi.Connection, now time.Time) {
 	base, ok := t.baseline()
-	for i := 0; ok && i < len(list); i++ {
+	if !ok {
+		return
+	}
+	for i := range list {
 		c := &list[i]
 		earlier := base.Connections[c.ID]
 		if c.Since.After(base.At) { // IDs start again in each leadership
 			earlier = Counts{}
 		}
-		c.InRate, c.OutRate = Counts{c.Sent, c.Delivered}.ratesSince(earlier, now.Sub(base.At))
+		current := Counts{In: c.Sent, Out: c.Delivered}
+		c.InRate, c.OutRate = current.ratesSince(earlier, now.Sub(base.At))
 	}
 }

@@ -39,7 +39,8 @@ type PathTracker struct {
 // because it cannot vote and its address is unknown.
 func (t *PathTracker) Observe(s *adminapi.Status, probes map[string]Probes) (broken []adminapi.BrokenPath, reason string) {
 	if s.Link != nil && s.Link.Since.After(t.connected) {
-		t.connected, t.verified = s.Link.Since, false
+		t.connected = s.Link.Since
+		t.verified = false
 	}
 	// The peers stop probing a node that ZooKeeper does not list, so missing probes then prove nothing.
 	listed := s.ZooKeeper.Connected && s.ZooKeeper.Eid != ""

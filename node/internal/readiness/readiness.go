@@ -66,21 +66,39 @@ func (t *Tracker) Observe(now time.Time, s Sample) {
 	if s.Connected.IsZero() {
 		return
 	}
-	if n := len(t.pending); n == 0 || s.Local >= s.LeaderCommit || s.LeaderTime.Sub(t.pending[n-1].LeaderTime) >= lagResolution {
+
+	if t.shouldKeep(s) {
 		t.pending = append(t.pending, s)
 	}
-	for ; len(t.pending) > 0; t.pending = t.pending[1:] {
-		if oldest := t.pending[0]; s.Local >= oldest.LeaderCommit {
-			t.reached = oldest.LeaderTime
-		} else if now.Sub(oldest.LeaderTime) <= unreadyLag+t.Slack {
-			break // an older state is discarded, because reaching it cannot make the follower ready
+	for len(t.pending) > 0 {
+		oldest := t.pending[0]
+		reached := s.Local >= oldest.LeaderCommit
+		// A sample that is too old is discarded, because reaching it cannot make the follower ready.
+		tooOld := now.Sub(oldest.LeaderTime) > unreadyLag+t.Slack
+		if !reached && !tooOld {
+			break
 		}
+		if reached {
+			t.reached = oldest.LeaderTime
+		}
+		t.pending = t.pending[1:]
 	}
+
 	limit := readyLag
 	if t.caughtUp && s.LeaderCommit <= s.Local+largeBacklog {
 		limit = unreadyLag
 	}
 	t.caughtUp = now.Sub(t.reached) <= limit+t.Slack
+}
+
+// shouldKeep reports whether s belongs in t.pending. A follower that lags keeps at most one sample
+// per lagResolution.
+func (t *Tracker) shouldKeep(s Sample) bool {
+	if len(t.pending) == 0 || s.Local >= s.LeaderCommit {
+		return true
+	}
+	newest := t.pending[len(t.pending)-1]
+	return s.LeaderTime.Sub(newest.LeaderTime) >= lagResolution
 }
 
 // Check returns why a node is not ready, or "" if it is ready. diskProblem reports any disk

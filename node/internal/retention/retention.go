@@ -77,12 +77,16 @@ func (t *Trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
+
 	// A finished transfer pins the log for its follower. The pin is obsolete once every follower has
 	// flushed the log that could be deleted. A follower that still installs a snapshot is at 0.
-	if need, leading := t.cfg.MinFollowerPosition(); !leading || need > 0 && need >= free {
+	slowest, leading := t.cfg.MinFollowerPosition()
+	allFlushed := slowest > 0 && slowest >= free
+	if !leading || allFlushed {
 		t.cfg.Snapshots.ReleaseFinished()
 	}
 	t.cancelSlowSnapshots(free)
+
 	to := t.retainFrom(free)
 	for limit := t.cfg.Store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
 		did, err := t.cfg.Store.Trim(ctx, limit)
@@ -137,13 +141,15 @@ func (t *Trimmer) reportTrim(did store.TrimResult, err error) {
 		if r.segments == 0 {
 			r.from = did.From
 		}
-		r.to, r.segments = did.To, r.segments+did.Segments
+		r.to = did.To
+		r.segments += did.Segments
 	}
 	if r.segments == 0 || time.Since(r.at) < trimReportInterval {
 		return
 	}
 	t.cfg.Logger.Info("log segments deleted", "segments", r.segments, "bytes", r.to-r.from, "from", r.from, "to", r.to)
-	r.segments, r.at = 0, time.Now()
+	r.segments = 0
+	r.at = time.Now()
 }
 
 // cancelSlowSnapshots limits the obsolete log that snapshots keep on disk. Otherwise a slow transfer

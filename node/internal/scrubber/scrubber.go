@@ -67,7 +67,7 @@ func (s Scrubber) verifyStore(ctx context.Context, log *wal.Log) error {
 		case errors.Is(err, wal.ErrBelowStart):
 			at = log.Positions().Start // retention deleted the segment
 			continue
-		case errors.Is(err, wal.ErrPosition) || err == nil && len(b) == 0:
+		case errors.Is(err, wal.ErrPosition), err == nil && len(b) == 0:
 			return nil // the log was truncated in the meantime
 		case err != nil:
 			return err

@@ -102,7 +102,10 @@ func (m *Monitor) Servers() []adminapi.ZooKeeperServer {
 func (m *Monitor) resolveTargets() []target {
 	var targets []target
 	add := func(t target) {
-		same := func(other target) bool { return other.name == t.name || t.address != "" && other.address == t.address }
+		same := func(other target) bool {
+			sameAddress := t.address != "" && other.address == t.address
+			return other.name == t.name || sameAddress
+		}
 		if !slices.ContainsFunc(targets, same) {
 			targets = append(targets, t)
 		}

@@ -34,15 +34,18 @@ func Parse(text string) (int64, error) {
 	if f, err := strconv.ParseFloat(number, 64); err == nil {
 		s = strconv.FormatFloat(f, 'f', -1, 64) + s[len(number):]
 	}
+
 	n, err := humanize.ParseBytes(s)
+	overflows := n > math.MaxInt64 || (err != nil && strings.HasPrefix(err.Error(), "too large"))
+	roundedToZero := n == 0 && strings.ContainsAny(s, "123456789") // 0 often means "no limit"
 	switch {
 	case strings.Contains(s, ","):
 		return 0, fmt.Errorf("%q is not a size: commas are not allowed; write 1.5GB or 1500MB", text)
 	case strings.HasPrefix(s, "-"):
 		return 0, fmt.Errorf("%q is not a size: it must not be negative", text)
-	case n > math.MaxInt64, err != nil && strings.HasPrefix(err.Error(), "too large"):
+	case overflows:
 		return 0, fmt.Errorf("%q is too large: a size must be less than 8EiB", text)
-	case err != nil, n == 0 && strings.ContainsAny(s, "123456789"): // rounding 0.5 down to 0 would often mean "no limit"
+	case err != nil, roundedToZero:
 		return 0, fmt.Errorf("%q is not a size: write a number of bytes, or use a unit as in 64MiB or 500MB", text)
 	}
 	return int64(n), nil

@@ -24,35 +24,32 @@ func Text(s string) string { return escapeExcept(s, "") }
 // Lines is like [Text], but keeps line feeds and tabs.
 func Lines(s string) string { return escapeExcept(s, "\n\t") }
 
+// escapeExcept escapes invalid bytes, excess combining marks, and the unsafe characters that are
+// not in keep.
 func escapeExcept(s, keep string) string {
-	var b []byte
-	copied, marks := 0, 0 // b holds the escaped form of s[:copied]
-	for i, size := 0, 0; i < len(s); i += size {
+	var b []byte // escaped form of s[:copied]
+	var copied int
+	var marks int // number of consecutive combining marks
+	for i := 0; i < len(s); {
 		if c := s[i]; c >= ' ' && c < 0x7f {
-			size, marks = 1, 0
+			marks = 0
+			i++
 			continue
 		}
-		var r rune
-		r, size = utf8.DecodeRuneInString(s[i:])
-		marks++
-		if !isMark(r) {
+		r, size := utf8.DecodeRuneInString(s[i:])
+		if isMark(r) {
+			marks++
+		} else {
 			marks = 0
 		}
 		invalid := r == utf8.RuneError && size == 1
-		if !invalid && marks <= maxMarks && (!IsUnsafe(r) || strings.ContainsRune(keep, r)) {
-			continue
+		unsafe := IsUnsafe(r) && !strings.ContainsRune(keep, r)
+		if invalid || unsafe || marks > maxMarks {
+			b = append(b, s[copied:i]...)
+			b = appendEscaped(b, r, s[i:i+size])
+			copied = i + size
 		}
-		b = append(b, s[copied:i]...)
-		copied = i + size
-		switch short := strings.IndexRune("\t\n\r", r); {
-		case short >= 0:
-			b = append(b, '\\', "tnr"[short])
-		case size == 1:
-			b = fmt.Appendf(b, `\x%02x`, s[i])
-		default:
-			quoted := strconv.QuoteRuneToASCII(r)
-			b = append(b, quoted[1:len(quoted)-1]...)
-		}
+		i += size
 	}
 	if b == nil {
 		return s
@@ -60,15 +57,47 @@ func escapeExcept(s, keep string) string {
 	return string(append(b, s[copied:]...))
 }
 
+// appendEscaped appends the escape sequence of r, which was decoded from the bytes in encoded.
+func appendEscaped(b []byte, r rune, encoded string) []byte {
+	switch {
+	case r == '\t':
+		return append(b, `\t`...)
+	case r == '\n':
+		return append(b, `\n`...)
+	case r == '\r':
+		return append(b, `\r`...)
+	case len(encoded) == 1:
+		return fmt.Appendf(b, `\x%02x`, encoded[0])
+	}
+	quoted := strconv.QuoteRuneToASCII(r)
+	return append(b, quoted[1:len(quoted)-1]...)
+}
+
 // IsUnsafe reports whether r can control a terminal, or can reorder or hide text.
 func IsUnsafe(r rune) bool {
 	switch {
-	case r < 0x200b:
-		return r < ' ' || r >= 0x7f && r < 0xa0 || r == 0x00ad || r == 0x061c
-	case r <= 0x206f:
-		return r <= 0x200f && !isJoiner(r) || r >= 0x2028 && r <= 0x202e || r >= 0x2060
+	case r < ' ': // C0 controls
+		return true
+	case r < 0x7f: // printable ASCII
+		return false
+	case r < 0xa0: // DEL and C1 controls
+		return true
+	case r == 0x00ad, r == 0x061c: // soft hyphen and Arabic letter mark
+		return true
+	case 0x200b <= r && r <= 0x200f: // zero-width characters and direction marks
+		return !isJoiner(r)
+	case 0x2028 <= r && r <= 0x202e: // line and paragraph separators, and direction overrides
+		return true
+	case 0x2060 <= r && r <= 0x206f: // word joiner, invisible operators and direction isolates
+		return true
+	case r == 0xfeff: // byte order mark
+		return true
+	case 0xfff9 <= r && r <= 0xfffb: // interlinear annotations
+		return true
+	case 0xe0000 <= r && r <= 0xe007f: // tags
+		return true
 	}
-	return r == 0xfeff || r >= 0xfff9 && r <= 0xfffb || r >= 0xe0000 && r <= 0xe007f
+	return false
 }
 
 func isJoiner(r rune) bool { return r == 0x200c || r == 0x200d }
@@ -84,10 +113,13 @@ func Name(s string) string {
 	}
 	var b strings.Builder
 	for i := range len(s) {
-		if _, n := decodeSequence(s[i:]); n > 0 || s[i] == '\t' || s[i] == '\n' || s[i] == '\r' {
-			fmt.Fprintf(&b, `\x%02x`, s[i])
+		c := s[i]
+		_, sequenceLength := decodeSequence(s[i:])
+		hasShortEscape := c == '\t' || c == '\n' || c == '\r'
+		if sequenceLength > 0 || hasShortEscape {
+			fmt.Fprintf(&b, `\x%02x`, c)
 		} else {
-			b.WriteByte(s[i])
+			b.WriteByte(c)
 		}
 	}
 	return Text(b.String())
@@ -114,12 +146,19 @@ func decodeSequence(s string) (text string, length int) {
 		return "", 0
 	}
 	r, isRune, rest, err := strconv.UnquoteChar(s, 0)
-	switch {
-	case err != nil:
-	case !isRune && (r >= utf8.RuneSelf || r == '\\' || IsUnsafe(r)):
-		return string([]byte{byte(r)}), len(s) - len(rest)
-	case isRune && (IsUnsafe(r) || isMark(r)):
-		return string(r), len(s) - len(rest)
+	if err != nil {
+		return "", 0
+	}
+	length = len(s) - len(rest)
+
+	if isRune { // \u or \U
+		if IsUnsafe(r) || isMark(r) {
+			return string(r), length
+		}
+		return "", 0
+	}
+	if r >= utf8.RuneSelf || r == '\\' || IsUnsafe(r) {
+		return string([]byte{byte(r)}), length
 	}
 	return "", 0
 }

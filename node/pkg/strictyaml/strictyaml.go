@@ -47,7 +47,8 @@ var placeholder = regexp.MustCompile(`\{(name|subscription)\}`)
 func checkPlaceholderQuotes(text []byte) error {
 	matches := placeholder.FindAllIndex(text, -1)
 	failsWithPrefix := func(end int) bool { // keeps the placeholders before the offset end
-		_, err := parseDocument(slices.Concat(text[:end], placeholder.ReplaceAll(text[end:], []byte("$1"))))
+		rest := placeholder.ReplaceAll(text[end:], []byte("$1"))
+		_, err := parseDocument(slices.Concat(text[:end], rest))
 		return err != nil
 	}
 	i := sort.Search(len(matches), func(i int) bool { return failsWithPrefix(matches[i][1]) })
@@ -55,8 +56,8 @@ func checkPlaceholderQuotes(text []byte) error {
 		return nil
 	}
 	start, end := matches[i][0], matches[i][1]
-	return Errorf(1+bytes.Count(text[:start], []byte("\n")), "YAML reads the braces of %s as a mapping: put the whole value in quotes",
-		text[start:end])
+	line := 1 + bytes.Count(text[:start], []byte("\n"))
+	return Errorf(line, "YAML reads the braces of %s as a mapping: put the whole value in quotes", text[start:end])
 }
 
 func parseDocument(text []byte) (*yaml.Node, error) {
@@ -92,13 +93,14 @@ func checkNode(n *yaml.Node, name string, top bool) error {
 		return Errorf(n.Line, "the YAML tag %s is not supported", tag)
 	}
 	for i, child := range n.Content {
+		isKey := i%2 == 0 // the content of a mapping alternates between keys and values
 		var err error
 		switch {
 		case n.Kind == yaml.SequenceNode:
 			err = checkNode(child, "a list item", false)
-		case i%2 == 0 && child.Kind != yaml.ScalarNode:
+		case isKey && child.Kind != yaml.ScalarNode:
 			err = Errorf(child.Line, "a key must be plain text")
-		case i%2 == 0:
+		case isKey:
 			err = checkNode(child, "a key", false)
 		case n.Content[i-1].ShortTag() == "!!merge" && !isMergeable(child):
 			err = Errorf(child.Line, "the merge key << needs a mapping or a list of mappings")
@@ -112,10 +114,21 @@ func checkNode(n *yaml.Node, name string, top bool) error {
 	return nil
 }
 
+// isMergeable reports whether n is a mapping or a list of mappings.
 func isMergeable(n *yaml.Node) bool {
-	notMapping := func(n *yaml.Node) bool { return cmp.Or(n.Alias, n).Kind != yaml.MappingNode }
-	return !notMapping(n) || n.Kind == yaml.SequenceNode && !slices.ContainsFunc(n.Content, notMapping)
+	if n.Kind != yaml.SequenceNode {
+		return isMapping(n)
+	}
+	for _, item := range n.Content {
+		if !isMapping(item) {
+			return false
+		}
+	}
+	return true
 }
+
+// isMapping reports whether n is a mapping or an alias of one.
+func isMapping(n *yaml.Node) bool { return cmp.Or(n.Alias, n).Kind == yaml.MappingNode }
 
 // translations replace the messages of yaml/v3 that name Go types. They also drop the quoted
 // value, which could be a secret.

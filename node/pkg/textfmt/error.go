@@ -85,7 +85,9 @@ func replaceCauses(message string, causes ...error) string {
 		plain := plainMessage(cause)
 		after := message[i+len(cause.Error()):]
 		if plain == timedOut && strings.Contains(before, timedOut) && strings.HasSuffix(before, ": ") {
-			before, plain = strings.TrimSuffix(before, ": "), "" // the wrapping error already names the cause
+			// The wrapping error already names the cause.
+			before = strings.TrimSuffix(before, ": ")
+			plain = ""
 		}
 		message = before + plain + after
 	}

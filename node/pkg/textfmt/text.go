@@ -25,7 +25,8 @@ func Wrap(text string, w int) []string {
 			lines[len(lines)-1] += " " + word
 			used += 1 + width
 		} else {
-			lines, used = append(lines, word), width
+			lines = append(lines, word)
+			used = width
 		}
 	}
 	return lines
