@@ -219,6 +219,7 @@ func (c Config) Validate() error {
 	if c.DataDir == "" {
 		bad("--data-dir is required: set it to the directory for this node's data")
 	}
+
 	if len(c.ZK) == 0 {
 		bad("--zk is required: list the ZooKeeper servers as host:port,host:port")
 	}
@@ -236,7 +237,8 @@ func (c Config) Validate() error {
 	if _, err := policy.Like(c.Like); err != nil {
 		bad("--like: %w", err)
 	}
-	for _, x := range []struct {
+
+	sizes := []struct {
 		flag  string
 		value int64
 	}{
@@ -244,7 +246,8 @@ func (c Config) Validate() error {
 		{"scrub-rate", c.ScrubRate},
 		{"store-limit", c.StoreLimit},
 		{"compact-bytes", c.CompactBytes},
-	} {
+	}
+	for _, x := range sizes {
 		if x.value < 0 {
 			bad("invalid --%s %d: the value must not be negative", x.flag, x.value)
 		}
@@ -253,6 +256,7 @@ func (c Config) Validate() error {
 		bad("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative",
 			c.DedupWindow, c.DedupCount, c.DedupBytes)
 	}
+
 	errs = append(errs, c.Limits.validate()...)
 	if _, err := c.webSocketOrigins(); err != nil {
 		errs = append(errs, err)
@@ -303,8 +307,7 @@ func (cfg Config) dialedZKServers() []string {
 // CheckZKPath returns an error unless path is a valid ZooKeeper path for a cluster.
 func CheckZKPath(path string) error {
 	if !strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/") || strings.Contains(path, "//") {
-		return fmt.Errorf("invalid --zk-path %q: the path must start with / and must not end with /, "+
-			"for example /baton", path)
+		return fmt.Errorf("invalid --zk-path %q: the path must start with / and must not end with /, for example /baton", path)
 	}
 	return nil
 }

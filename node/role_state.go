@@ -72,7 +72,8 @@ func (s *roleState) setLeadership(l *leadership) {
 func (s *roleState) setFollower(f *repl.Follower, leader listener.Addresses) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.view.follower, s.view.leaderAt = f, leader
+	s.view.follower = f
+	s.view.leaderAt = leader
 }
 
 // currentLeadership returns this node's leadership, or nil if it does not lead. It also returns the ID of
@@ -107,15 +108,19 @@ func (s *roleState) currentView() roleView {
 	s.mu.Lock()
 	v := s.view
 	s.mu.Unlock()
-	l, st := v.leadership, &v.status
+	l := v.leadership
 	if l == nil {
 		return v
 	}
 	if why := l.abortReason.Load(); why != nil {
-		st.role, st.state, st.reason, st.leader = adminapi.RoleElecting, adminapi.StateWaiting, *why, ""
+		v.status.role = adminapi.RoleElecting
+		v.status.state = adminapi.StateWaiting
+		v.status.reason = *why
+		v.status.leader = ""
 		v.leadership = nil
 	} else if why := l.suspendReason.Load(); why != nil {
-		st.state, st.reason = adminapi.StateNoQuorum, *why
+		v.status.state = adminapi.StateNoQuorum
+		v.status.reason = *why
 	}
 	return v
 }
