@@ -56,6 +56,13 @@ func TestSchedulesWithViewRole(t *testing.T) {
 	d.Send("T").Golden("schedules-view-role")
 }
 
+func TestScheduleDeletionNamesTheMessage(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	d.Context.Queues = &pagetest.Queues{}
+	view := d.Send("T", "d").View()
+	require.Regexp(t, `(?s)cancels all remaining deliveries.*n1-1-3.*Deletion is permanent`, view)
+}
+
 func TestVisibleQueueReloadsWhenStale(t *testing.T) {
 	d := pagetest.New(t, Screen, "healthy", 80, 24)
 	queues := &pagetest.Queues{}
