@@ -1,9 +1,13 @@
 package node
 
 import (
+	"net/url"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi"
@@ -27,7 +31,7 @@ func TestDifferentSettingsHaveBothValues(t *testing.T) {
 		return Config{Sync: sync, Policies: rules, Limits: Limits{Body: body}}.sharedSettings()
 	}
 	require.Equal(t, []adminapi.SettingDiff{
-		{Name: "destinations", A: "/queue/b limits.message-size=100", B: "/queue/b jms-prefetch=5"},
+		{Name: "destinations", A: "/queue/b limits.message-size=100B", B: "/queue/b jms-prefetch=5"},
 		{Name: "max-body", A: "1MiB", B: "2MiB"},
 		{Name: "sync", A: "local_mem", B: "quorum_disk"},
 	}, adminapi.DiffSettings(
@@ -109,4 +113,40 @@ func TestDifferentWebSocketSettingsAreReported(t *testing.T) {
 	require.Equal(t, []string{"websocket"}, differentSettings(settings(true), settings(false)))
 	require.Equal(t, []string{"websocket-origins"}, differentSettings(settings(true, a), settings(true, b)))
 	require.Empty(t, adminapi.DiffSettings(settings(true, a, b), settings(true, b, a)))
+}
+
+func TestSettingsNameThePolicyKeys(t *testing.T) {
+	for rule, want := range map[string]string{
+		"match: /queue/a, inactive-timeout: 1m":                "/queue/a inactive-timeout=1m0s",
+		"match: /topic/a, offline-timeout: 1m":                 "/topic/a offline-timeout=1m0s",
+		"match: /queue/a, redelivery: {poison-ack: redeliver}": "/queue/a redelivery.poison-ack=redeliver",
+		"match: /queue/a, dead-letter: {expiry: 1s}":           "/queue/a dead-letter.expiry=1s",
+		"match: /queue/a, dead-letter: {queue: 'DLQ.{name}'}":  "/queue/a dead-letter.queue=DLQ.{name}",
+		"match: /queue/a, limits: {wait: unlimited}":           "/queue/a limits.wait=unlimited",
+	} {
+		rules, err := policy.Parse([]byte("destinations: [{"+rule+"}]"), policy.Default())
+		require.NoError(t, err)
+		cfg := Config{Policies: rules}
+		settings, err := url.ParseQuery(cfg.sharedSettings())
+		require.NoError(t, err)
+		assert.Equal(t, want, settings.Get("destinations"))
+
+		_, setting, _ := strings.Cut(want, " ")
+		assert.Contains(t, cfg.describe().Destinations[0], setting)
+	}
+}
+
+// The compatibility mode changes some behaviour that has no policy key.
+func TestSettingsCoverTheCompatibilityMode(t *testing.T) {
+	require.Contains(t, differentSettings(Config{}.sharedSettings(), Config{Like: "activemq"}.sharedSettings()), "like")
+}
+
+func TestSettingsAreDocumentedKeys(t *testing.T) {
+	reference, err := os.ReadFile("../cmd/baton/docs/reference/configuration.md")
+	require.NoError(t, err)
+	settings, err := url.ParseQuery(Config{}.sharedSettings())
+	require.NoError(t, err)
+	for name := range settings {
+		assert.Regexp(t, "`"+name+"[`.]", string(reference))
+	}
 }

@@ -54,6 +54,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		"Sections":      settingSections(run),
 		"PolicyExample": policyExample(t, run),
 		"Policy":        policy.Default(),
+		"PolicyKeys":    policy.Keys(),
 		"Metrics":       describeMetrics(t),
 		"Routes":        describeRoutes(t),
 		"Import":        describeImport(),

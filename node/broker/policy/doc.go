@@ -2,7 +2,8 @@
 // alarms, slow subscribers and idle timeouts. It performs no I/O.
 //
 // A [Table] is a list of rules. The first rule that matches a destination applies, and settings
-// that it omits keep their defaults. In the node configuration file, rules look like this:
+// that it omits keep their defaults. [Keys] lists the settings. In the node configuration file, rules
+// look like this:
 //
 //	destinations:
 //	  - match: /queue/orders.>

@@ -17,8 +17,7 @@ const (
 
 // Policy holds the settings of one destination. Use [Table.Lookup] to get one.
 //
-// Nodes compare a description of their policies that includes the field names. Renaming a field would
-// report a configuration mismatch during a rolling upgrade.
+// [Keys] maps the keys of the configuration file to the fields.
 type Policy struct {
 	Redelivery Redelivery
 	DeadLetter DeadLetter

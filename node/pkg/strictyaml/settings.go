@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Setting is a top-level entry of a file whose keys are flag names.
+// Setting is an entry of a mapping whose keys the caller looks up, such as flag names.
 type Setting struct {
 	Key  string
 	Line int // line of the key
@@ -24,12 +24,23 @@ func Settings(text []byte) ([]Setting, error) {
 	if doc == nil {
 		return nil, err
 	}
+	return decodeSettings(doc.Content[0], text)
+}
+
+// SettingsOf is like [Settings] for a nested mapping in a file that [Unmarshal] has accepted. It
+// returns an error if n is neither a mapping nor an alias of one.
+func SettingsOf(n *yaml.Node) ([]Setting, error) {
+	return decodeSettings(cmp.Or(n.Alias, n), nil)
+}
+
+// decodeSettings returns the entries of a mapping. The text of the file may be nil.
+func decodeSettings(mapping *yaml.Node, text []byte) ([]Setting, error) {
 	var values map[string]yaml.Node
-	if err := doc.Decode(&values); err != nil {
+	if err := mapping.Decode(&values); err != nil {
 		return nil, translateError(err, text)
 	}
 	keyLines := map[string]int{} // a list or mapping starts on the line after its key
-	for pair := range slices.Chunk(doc.Content[0].Content, 2) {
+	for pair := range slices.Chunk(mapping.Content, 2) {
 		keyLines[pair[0].Value] = pair[0].Line
 	}
 	var settings []Setting
@@ -43,6 +54,16 @@ func Settings(text []byte) ([]Setting, error) {
 
 // Empty reports whether the key has nothing after its colon.
 func (s Setting) Empty() bool { return isEmpty(s.value) }
+
+// Nested returns the entries of the value, which must be a mapping.
+func (s Setting) Nested() ([]Setting, error) { return SettingsOf(s.value) }
+
+// Scalar returns the value, which must be neither a list nor a mapping.
+func (s Setting) Scalar() (Scalar, error) {
+	var value Scalar
+	err := value.UnmarshalYAML(s.value)
+	return value, err
+}
 
 // Text returns the value in command-line syntax. A list becomes "a,b" and a mapping becomes
 // "a=1,b=2". Nested lists and mappings are errors.
