@@ -178,14 +178,14 @@ func TestLessonsHeadless(t *testing.T) {
 			o := batonWithin(t, 3*patience, nil, "", args...)
 			require.Zero(t, o.code, "%s\n%s", o.stdout, o.stderr)
 			var got struct {
-				Held  bool
-				Steps []struct{ Checks []struct{ Held bool } }
+				Passed bool
+				Steps  []struct{ Checks []struct{ Passed bool } }
 			}
 			require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
-			require.True(t, got.Held)
+			require.True(t, got.Passed)
 			for _, s := range got.Steps {
 				for _, ch := range s.Checks {
-					require.True(t, ch.Held)
+					require.True(t, ch.Passed)
 				}
 			}
 		})
@@ -271,8 +271,8 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 		Failovers []struct {
 			Cause, Rule string
 			Phases      []struct {
-				Why  string
-				AtMS *float64 `json:"at_ms"`
+				Reason string
+				AtMS   *float64 `json:"at_ms"`
 			}
 			Candidates []any
 		}
@@ -292,7 +292,7 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 	require.Len(t, f.Phases, 5)
 	for _, p := range f.Phases {
 		require.NotNil(t, p.AtMS)
-		require.NotEmpty(t, p.Why)
+		require.NotEmpty(t, p.Reason)
 	}
 	require.NotEmpty(t, got.Actions)
 	require.Contains(t, got.Actions[0].CLI, "baton chaos kill n")

@@ -83,10 +83,10 @@ func (c CatchUpConfig) Validate() error {
 // CatchUpReport holds the results of [CatchUp]. Producer rates are in receipts per second.
 type CatchUpReport struct {
 	Follower string  `json:"follower"`
-	Bytes    uint64  `json:"bytes"`    // log bytes that the follower received until it was in sync
-	Behind   uint64  `json:"behind"`   // replication lag in bytes at the restart
-	StartMS  float64 `json:"start_ms"` // time from the restart until the follower connected
-	Seconds  float64 `json:"seconds"`  // time from connecting until the follower was in sync
+	Bytes    uint64  `json:"bytes"`            // log bytes that the follower received until it was in sync
+	Behind   uint64  `json:"behind"`           // replication lag in bytes at the restart
+	StartMS  float64 `json:"start_ms"`         // time from the restart until the follower connected
+	Seconds  float64 `json:"duration_seconds"` // time from connecting until the follower was in sync
 	Rate     float64 `json:"bytes_per_second"`
 	Samples  int     `json:"progress_samples"` // number of status polls that showed catch-up progress
 

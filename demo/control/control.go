@@ -61,6 +61,6 @@ type State struct {
 
 // ZKLocation locates a cluster in ZooKeeper. Its fields are the values of --zk and --zk-path.
 type ZKLocation struct {
-	ZooKeeper []string `json:"zookeeper"`
-	Path      string   `json:"zookeeper_path"`
+	ZooKeeper []string `json:"zk"`
+	Path      string   `json:"zk_path"`
 }

@@ -24,9 +24,9 @@ type LessonStep struct {
 	Guess       string   `json:"guess,omitempty"`    // answer that the learner or trainer predicted
 	Answer      string   `json:"answer,omitempty"`   // text of the correct choice
 	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
-	Did         string   `json:"did,omitempty"`
+	Did         string   `json:"action,omitempty"`
 	Wrong       []string `json:"wrong_actions,omitempty"` // actions that did not repair the hidden fault
-	Showed      []string `json:"showed"`
+	Showed      []string `json:"observed"`
 	Explanation string   `json:"explanation,omitempty"`
 }
 

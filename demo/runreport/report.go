@@ -91,7 +91,7 @@ type Phase struct {
 	Name   string   `json:"name"`
 	AtMS   *float64 `json:"at_ms,omitempty"`   // time since the fault
 	TookMS *float64 `json:"took_ms,omitempty"` // time since the previous phase
-	Why    string   `json:"why,omitempty"`
+	Why    string   `json:"reason,omitempty"`
 }
 
 // ActionStats summarizes the outage durations of all failovers that one action caused.

@@ -88,7 +88,7 @@ type Report struct {
 	Refusals   map[string]int       `json:"refusals"`  // number of ERROR frames by message text
 	Problems   []string             `json:"problems,omitempty"`
 	Violations []history.Violation  `json:"violations,omitempty"`
-	Again      string               `json:"again,omitempty"` // command-line flags that reproduce the failed round
+	Again      string               `json:"reproduce_flags,omitempty"` // command-line flags that reproduce the failed round
 }
 
 // ErrFailed is wrapped by [Report.Err] if a round failed.

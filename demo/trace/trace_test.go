@@ -108,9 +108,9 @@ func TestRunWaitsForSlowFollower(t *testing.T) {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			now := time.Now()
 			switch {
-			case r.URL.Path == "/v1/passage" && id == "n2" && (broker.Stats().Acked == 0 || asked.Add(1) < 20):
+			case r.URL.Path == "/v1/record-times" && id == "n2" && (broker.Stats().Acked == 0 || asked.Add(1) < 20):
 				_ = json.NewEncoder(w).Encode(adminapi.RecordTimes{Now: now})
-			case r.URL.Path == "/v1/passage":
+			case r.URL.Path == "/v1/record-times":
 				_ = json.NewEncoder(w).Encode(adminapi.RecordTimes{
 					Now:       now,
 					Leads:     id == "n1",

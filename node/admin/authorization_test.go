@@ -35,7 +35,7 @@ var needs = map[string]auth.Role{
 	"GET /v1/status":                           auth.View,
 	"GET /v1/queues":                           auth.View,
 	"GET /v1/topics":                           auth.View,
-	"GET /v1/passage":                          auth.View,
+	"GET /v1/record-times":                     auth.View,
 	"GET /v1/events":                           auth.View,
 	"GET /metrics":                             auth.View,
 	"GET /v1/clients/changes":                  auth.View,

@@ -334,7 +334,7 @@ func (s *Server) handleDisconnect(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "invalid connection ID %q: expected a number", r.PathValue("id"))
 		return
 	}
-	keepOut, err := queryInt(r, "keep-out-ms", 0, int(adminapi.MaxBlockDuration/time.Millisecond))
+	keepOut, err := queryInt(r, "keep_out_ms", 0, int(adminapi.MaxBlockDuration/time.Millisecond))
 	if err != nil {
 		badRequest(w, "%v", err)
 		return

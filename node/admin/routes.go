@@ -47,7 +47,7 @@ func (s *Server) routes() []route {
 		{"preview recovery", "POST /v1/recovery/preview", auth.View, inOwnLane(s.recoveryHandler(false))},
 		{"queues", "GET /v1/queues", auth.View, inOwnLane(s.handleQueues)},
 		{"topics", "GET /v1/topics", auth.View, inOwnLane(s.handleTopics)},
-		{"passage", "GET /v1/passage", auth.View, s.handleRecordTimes},
+		{"record times", "GET /v1/record-times", auth.View, s.handleRecordTimes},
 		{"events", "GET /v1/events", auth.View, s.handleEvents},
 		{"metrics", "GET /metrics", auth.View, inOwnLane(s.cfg.Metrics.ServeHTTP)},
 		{"clients", "GET /v1/clients", auth.View, inOwnLane(s.handleClients)},

@@ -43,7 +43,7 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 // position.
 func (c *Client) RecordTimes(ctx context.Context, position uint64) (RecordTimes, error) {
 	var p RecordTimes
-	return p, c.callJSON(ctx, http.MethodGet, "/v1/passage", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
+	return p, c.callJSON(ctx, http.MethodGet, "/v1/record-times", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
 }
 
 // Claim tells the node that another process wants to join with its ID, and passes the admin address

@@ -28,7 +28,7 @@ type Connection struct {
 
 	Unacked   int   `json:"unacknowledged"`    // delivered but unacknowledged messages
 	UnackedMS int64 `json:"unacknowledged_ms"` // age of the oldest unacknowledged delivery
-	Unread    int   `json:"unread"`            // bytes waiting to be written to the client
+	Unread    int   `json:"unread_bytes"`      // bytes waiting to be written to the client
 
 	// Consumers lists up to [ConsumersMax] subscriptions of the connection. Subscriptions is their
 	// total number.
@@ -122,7 +122,7 @@ func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, e
 // recognizes the client by its client ID, or else by its login, name and host address.
 func (c *Client) Disconnect(ctx context.Context, id uint64, keepOut time.Duration) error {
 	q := url.Values{}
-	setNumber(q, "keep-out-ms", keepOut.Milliseconds())
+	setNumber(q, "keep_out_ms", keepOut.Milliseconds())
 	return c.callJSON(ctx, http.MethodDelete, "/v1/clients/"+strconv.FormatUint(id, 10), q, nil)
 }
 

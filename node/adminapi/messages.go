@@ -68,7 +68,7 @@ type Message struct {
 	Text string `json:"text,omitempty"`
 	Body []byte `json:"body,omitempty"` // binary body; base64 in JSON
 	// Truncated is set if Text or Body holds only part of the body.
-	Truncated bool `json:"cut,omitempty"`
+	Truncated bool `json:"truncated,omitempty"`
 	// Opaque is set for a JMS body that has no plain form, such as that of an ObjectMessage. Text or
 	// Body then holds the body in its OpenWire encoding.
 	Opaque bool `json:"opaque,omitempty"`
@@ -125,7 +125,7 @@ type Publish struct {
 	Body      []byte    `json:"body,omitempty"` // binary body, base64 in JSON; cannot be combined with Text
 	Priority  *uint8    `json:"priority,omitempty"`
 	Expires   UnixMilli `json:"expires,omitempty"` // 0 means never
-	Transient bool      `json:"transient,omitempty"`
+	Transient bool      `json:"non_persistent,omitempty"`
 	DedupID   string    `json:"dedup_id,omitempty"` // deduplication ID
 }
 
@@ -138,7 +138,7 @@ type Progress struct {
 	Finished bool   `json:"finished,omitempty"`
 	Error    *Error `json:"error,omitempty"`
 	// Why explains why messages were skipped, if that is known.
-	Why string `json:"why,omitempty"`
+	Why string `json:"reason,omitempty"`
 }
 
 // Subscription is a durable subscription.

@@ -31,7 +31,7 @@ type Schedule struct {
 	// Text, Body and Truncated have the same meaning as in [Message].
 	Text      string `json:"text,omitempty"`
 	Body      []byte `json:"body,omitempty"`
-	Truncated bool   `json:"cut,omitempty"`
+	Truncated bool   `json:"truncated,omitempty"`
 }
 
 // Recurrence describes the recurrence in a few words. It returns "-" for a single delivery.

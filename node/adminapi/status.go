@@ -89,7 +89,7 @@ type Status struct {
 	Usage     Usage      `json:"usage"`
 	Security  Security   `json:"security"`
 	// Trouble is the reason why the node should not lead, as published in ZooKeeper. It is normally empty.
-	Trouble string `json:"trouble,omitempty"`
+	Trouble string `json:"unhealthy_reason,omitempty"`
 	// BrokenPaths lists the paths from and to this node that a leader change could need, but that do not work.
 	BrokenPaths []BrokenPath `json:"broken_paths,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
@@ -145,8 +145,8 @@ type Security struct {
 	File     string    `json:"file,omitempty"`
 	Subject  string    `json:"subject,omitempty"`
 	Position string    `json:"position,omitempty"`
-	Expires  time.Time `json:"ends,omitzero"`
-	Problem  string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
+	Expires  time.Time `json:"expires,omitzero"`
+	Problem  string    `json:"problem,omitempty"` // why the certificates must be replaced; empty if they are valid
 	Revoked  bool      `json:"revoked,omitempty"` // the node's own certificate is revoked
 	Cluster  string    `json:"cluster,omitempty"` // name of the cluster in the node's certificate
 	// Issuer is the CA that has signed the node's certificate, and Trusted lists the CAs in its ca.crt.
@@ -188,7 +188,7 @@ type Users struct {
 	Digest  string `json:"digest"` // hash of the file
 	Count   int    `json:"count"`
 	Refused uint64 `json:"refused"`           // failed logins since the process started
-	Problem string `json:"trouble,omitempty"` // error from the last reload of the file; empty on success
+	Problem string `json:"problem,omitempty"` // error from the last reload of the file; empty on success
 	// Anonymous is nil if the file has no anonymous user.
 	Anonymous *AnonymousAccess `json:"anonymous,omitempty"`
 }
@@ -415,7 +415,7 @@ type Clients struct {
 	BlockedBySubscribers int `json:"blocked_by_subscribers,omitempty"`
 	// EvictedSubscribers is the number of slow topic subscribers that were disconnected since this
 	// node became leader.
-	EvictedSubscribers uint64 `json:"evicted_subscribers,omitempty"`
+	EvictedSubscribers uint64 `json:"disconnected_subscribers,omitempty"`
 	// SelectorEvaluations counts the evaluations of a selector on a message since this node became
 	// leader. It excludes browsers.
 	SelectorEvaluations uint64 `json:"selector_evaluations,omitempty"`
@@ -490,9 +490,9 @@ type Process struct {
 	RSSBytes   uint64  `json:"rss_bytes"`
 	Goroutines int     `json:"goroutines"`
 	StoreBytes uint64  `json:"store_bytes"`
-	DiskFree   uint64  `json:"disk_free"`
-	DiskTotal  uint64  `json:"disk_total"`
-	LogDropped uint64  `json:"log_dropped"` // log lines dropped because the output was too slow
+	DiskFree   uint64  `json:"disk_free_bytes"`
+	DiskTotal  uint64  `json:"disk_size_bytes"`
+	LogDropped uint64  `json:"log_lines_dropped"` // log lines dropped because the output was too slow
 }
 
 // Queue holds the statistics of one queue. Only the leader reports Consumers, Unacked and the

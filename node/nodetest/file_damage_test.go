@@ -201,7 +201,7 @@ func newDamageFixture(t *testing.T, nodes int) *damageFixture {
 				require.NoError(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(f.copies[0], id, "log"))))
 			}
 			for _, name := range []string{"audit.jsonl", "log/spare-0.tmp"} {
-				require.NoError(t, os.WriteFile(filepath.Join(dir, name), fmt.Appendf(nil, `{"verb":"run %d"}`+"\n", i), 0o600))
+				require.NoError(t, os.WriteFile(filepath.Join(dir, name), fmt.Appendf(nil, `{"action":"run %d"}`+"\n", i), 0o600))
 			}
 		}
 	}

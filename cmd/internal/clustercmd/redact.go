@@ -21,7 +21,7 @@ var (
 	// closing quote.
 	logField = regexp.MustCompile(`([\w.-]+)=("(?:[^"\\]|\\.)*"?|\S*)|"([\w.-]+)":("(?:[^"\\]|\\.)*"?|[^,}]*)`)
 	// safeParameter matches the query parameters of the admin API that cannot quote a message.
-	safeParameter = regexp.MustCompile(`(^|[ &])(after|all|body|force|from|id|join|keep-out-ms|leave|limit|node|queue|to|until)=`)
+	safeParameter = regexp.MustCompile(`(^|[ &])(after|all|body|force|from|id|join|keep_out_ms|leave|limit|node|queue|to|until)=`)
 )
 
 // redactLogLine replaces the values of a log line that can quote a message or a secret.

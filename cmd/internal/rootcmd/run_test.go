@@ -68,7 +68,7 @@ func fakeDemo(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { ln.Close() })
 	go http.Serve(ln, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"zookeeper": ["127.0.0.1:9"], "zookeeper_path": "/demo"}`)
+		fmt.Fprint(w, `{"zk": ["127.0.0.1:9"], "zk_path": "/demo"}`)
 	}))
 }
 

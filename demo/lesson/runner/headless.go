@@ -27,7 +27,7 @@ type Config struct {
 type Outcome struct {
 	Name   string        `json:"lesson"`
 	Title  string        `json:"title"`
-	Held   bool          `json:"held"`
+	Held   bool          `json:"passed"`
 	Failed string        `json:"failed,omitempty"`
 	Steps  []StepOutcome `json:"steps"`
 	TookMS int64         `json:"took_ms"`
@@ -36,7 +36,7 @@ type Outcome struct {
 // StepOutcome is the result of one step.
 type StepOutcome struct {
 	Title   string         `json:"title"`
-	Did     string         `json:"did,omitempty"`
+	Did     string         `json:"action,omitempty"`
 	Checks  []CheckOutcome `json:"checks"`
 	Answer  string         `json:"answer,omitempty"` // text of the correct choice
 	Explain string         `json:"explanation,omitempty"`
@@ -45,7 +45,7 @@ type StepOutcome struct {
 // CheckOutcome is the result of one check.
 type CheckOutcome struct {
 	Text string `json:"text"`
-	Held bool   `json:"held"`
+	Held bool   `json:"passed"`
 }
 
 // Err returns nil if all steps passed, and an error that wraps [lesson.ErrFailed] otherwise.
