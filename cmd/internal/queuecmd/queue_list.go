@@ -33,7 +33,14 @@ var queueOrders = map[string]func(q *scheduledQueue) float64{
 	"duplicates":  func(q *scheduledQueue) float64 { return float64(q.Duplicates) },
 }
 
-const queueOrderNames = "name, depth, bytes, in, out, consumers, unacked, oldest, redelivered, expired, dead or duplicates"
+// queueTextOrders maps each other --sort column to its text. Text sorts in ascending order by default.
+var queueTextOrders = map[string]func(q *scheduledQueue) string{
+	"queue":  func(q *scheduledQueue) string { return q.Label() },
+	"status": func(q *scheduledQueue) string { return q.Status },
+	"note":   queueNote,
+}
+
+const queueOrderNames = "queue, depth, bytes, in, out, consumers, unacked, oldest, redelivered, expired, dead, duplicates, status or note"
 
 // queueList holds the flags and the state of baton queue list.
 type queueList struct {
@@ -59,7 +66,7 @@ queue info shows all values of one queue.`,
 			"  baton queue list --sort oldest --top 10\n" +
 			"  baton queue list --match billing --watch",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, ok := queueOrders[strings.TrimPrefix(l.sort, "-")]; !ok && strings.TrimPrefix(l.sort, "-") != "name" {
+			if column := strings.TrimPrefix(l.sort, "-"); queueOrders[column] == nil && queueTextOrders[column] == nil {
 				return cli.UsageError("--sort is %q: use %s, with a leading - to reverse the order", l.sort, queueOrderNames)
 			}
 			if l.top < 0 {
@@ -70,7 +77,7 @@ queue info shows all values of one queue.`,
 	}
 	cli.AddWatchFlag(c)
 	l.AddFlags(c)
-	c.Flags().StringVar(&l.sort, "sort", "name", "sort by `column`: "+queueOrderNames+"; numbers sort highest first, and a leading - reverses the order")
+	c.Flags().StringVar(&l.sort, "sort", "queue", "sort by `column`: "+queueOrderNames+"; numbers sort highest first, and a leading - reverses the order")
 	c.Flags().StringVar(&l.match, "match", "", "list only queues whose name contains this `text`, ignoring case")
 	c.Flags().IntVar(&l.top, "top", 0, "maximum number of queues; 0 means all")
 	return c
@@ -105,13 +112,13 @@ func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 		return !strings.Contains(strings.ToLower(q.Label()), want)
 	})
 	name, reverse := strings.CutPrefix(l.sort, "-")
-	key := queueOrders[name]
+	key, text := queueOrders[name], queueTextOrders[name]
 	slices.SortStableFunc(list, func(a, b scheduledQueue) int {
 		if reverse {
 			a, b = b, a
 		}
-		if key == nil {
-			return cmp.Compare(a.Label(), b.Label())
+		if text != nil {
+			return cmp.Compare(text(&a), text(&b))
 		}
 		return cmp.Compare(key(&b), key(&a))
 	})
@@ -140,26 +147,31 @@ func printQueues(out io.Writer, width int, list []scheduledQueue) error {
 	t := cli.NewFittedTable(out, width, "DUPLICATES", "NOTE", "REDELIVERED", "EXPIRED", "BYTES", "OLDEST", "DEAD", "IN/S", "OUT/S")
 	fmt.Fprintln(t, "QUEUE\tDEPTH\tBYTES\tIN/S\tOUT/S\tCONSUMERS\tUNACKED\tOLDEST\tREDELIVERED\tEXPIRED\tDEAD\tDUPLICATES\tSTATUS\tNOTE")
 	for _, q := range list {
-		var notes []string
-		if a := q.AlarmText(); a != "" {
-			notes = append(notes, "alarm: "+a)
-		}
-		if reason := cmp.Or(q.Blocked, q.Waiting); reason != "" {
-			notes = append(notes, reason)
-		}
-		if q.WaitingDeadLetters > 0 {
-			notes = append(notes, textfmt.Count(q.WaitingDeadLetters, "dead letter")+" waiting for space in the store")
-		}
-		if q.Scheduled > 0 {
-			next := "next is due"
-			wait := time.Until(q.ScheduledNext.Time()).Round(time.Second)
-			if wait > 0 {
-				next = "next in " + wait.String()
-			}
-			notes = append(notes, fmt.Sprintf("%d scheduled, %s (see: baton schedule list)", q.Scheduled, next))
-		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%.0f\t%d\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", q.Label(), q.Depth, q.Bytes, q.InRate, q.OutRate, q.Consumers, q.Unacked,
-			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, q.Status, escape.Text(strings.Join(notes, "; ")))
+			(time.Duration(q.OldestMS) * time.Millisecond).Round(time.Second), q.Redelivered, q.Expired, q.DeadLettered, q.Duplicates, q.Status, escape.Text(queueNote(&q)))
 	}
 	return t.Flush()
+}
+
+// queueNote returns the text of the column NOTE.
+func queueNote(q *scheduledQueue) string {
+	var notes []string
+	if a := q.AlarmText(); a != "" {
+		notes = append(notes, "alarm: "+a)
+	}
+	if reason := cmp.Or(q.Blocked, q.Waiting); reason != "" {
+		notes = append(notes, reason)
+	}
+	if q.WaitingDeadLetters > 0 {
+		notes = append(notes, textfmt.Count(q.WaitingDeadLetters, "dead letter")+" waiting for space in the store")
+	}
+	if q.Scheduled > 0 {
+		next := "next is due"
+		wait := time.Until(q.ScheduledNext.Time()).Round(time.Second)
+		if wait > 0 {
+			next = "next in " + wait.String()
+		}
+		notes = append(notes, fmt.Sprintf("%d scheduled, %s (see: baton schedule list)", q.Scheduled, next))
+	}
+	return strings.Join(notes, "; ")
 }

@@ -43,3 +43,14 @@ func TestQueueInfoShowsSelectorAboveHeaders(t *testing.T) {
 	require.NoError(t, info.print(&out))
 	require.Regexp(t, `(?s)Status: +NOT CONSUMED.*Consumer selectors: +region = 'eu'\nFirst message: +region: EU, a: \\x1b\n`, out.String())
 }
+
+func TestQueueListSortsByEveryHeading(t *testing.T) {
+	var out strings.Builder
+	require.NoError(t, printQueues(&out, 0, nil))
+	headings := strings.Fields(strings.ReplaceAll(strings.ToLower(out.String()), "/s", ""))
+	require.Equal(t, headings, strings.Fields(strings.NewReplacer(",", "", " or ", " ").Replace(queueOrderNames)))
+
+	for _, heading := range headings {
+		require.True(t, queueOrders[heading] != nil || queueTextOrders[heading] != nil, "--sort refuses %s", heading)
+	}
+}

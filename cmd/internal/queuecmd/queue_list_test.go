@@ -24,8 +24,8 @@ func TestQueueListFiltersAndSorts(t *testing.T) {
 		list queueList
 		want string
 	}{
-		{queueList{sort: "name"}, "Orders audit orders.eu payments"},
-		{queueList{sort: "-name", top: 1}, "payments"},
+		{queueList{sort: "queue"}, "Orders audit orders.eu payments"},
+		{queueList{sort: "-queue", top: 1}, "payments"},
 		{queueList{sort: "depth", top: 2}, "audit orders.eu"},
 		{queueList{sort: "-depth", match: "ORD"}, "Orders orders.eu"},
 		{queueList{sort: "oldest", match: "nobody"}, ""},
