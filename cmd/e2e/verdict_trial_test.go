@@ -62,7 +62,7 @@ func startTrial(t *testing.T, s scenario) *trial {
 		cfg.NodeArgs = []string{
 			"--segment-size", fmt.Sprint(trialSegmentSize),
 			"--compact-bytes", "1GiB", // the default depends on the segment size
-			"--scrub-pause", "2s",
+			"--scrub-interval", "2s",
 		}
 	})
 	c.SeedStorageFaults(batontest.Seed(t))

@@ -131,7 +131,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		"--config", file, "--segment-size", strconv.Itoa(segmentSize), "--compact-bytes",
 		strconv.Itoa(2 * segmentSize),
 		"--retain-bytes", "67108864", "--dedup-count", strconv.Itoa(dedupCount(cfg.Rate)),
-		"--scrub-rate", "67108864", "--scrub-pause", "5s",
+		"--scrub-rate", "67108864", "--scrub-interval", "5s",
 		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824",
 	}, cfg.Cluster.NodeArgs...)
 	cfg.Progress("starting the cluster")

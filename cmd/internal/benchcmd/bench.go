@@ -108,7 +108,7 @@ before, during and after the outage. The default run writes about 5 GB per node.
 	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers")
 	f.IntVar(&cfg.Load.Window, "window", 256, "maximum number of unconfirmed sends per producer")
 	f.BoolVar(&cfg.Consume, "consume", false, "run a consumer during the measurements")
-	f.Var(bytesize.Flag(&cfg.Load.BodySize, 1024), "size", "size of a message body")
+	f.Var(bytesize.Flag(&cfg.Load.BodySize, 1024), "body-size", "size of a message body")
 	addClusterFlags(f, &cfg.Cluster)
 	f.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data in this `directory` (default: a temporary one)")
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)

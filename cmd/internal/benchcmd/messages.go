@@ -51,7 +51,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	f := c.Flags()
 	f.Var((*cli.CommaList)(&b.plan.Workloads), "workload", "`workloads` to run (default: all that use one queue)")
 	b.plan.Sizes = []int{1024}
-	f.Var(&sizeList{sizes: &b.plan.Sizes}, "size", "one or more `sizes` of a message body")
+	f.Var(&sizeList{sizes: &b.plan.Sizes}, "body-size", "one or more `sizes` of a message body")
 	f.DurationVar(&b.plan.For, "for", 3*time.Second, "duration of one measurement")
 	f.IntVar(&b.plan.Rounds, "rounds", 3, "measurements per workload; the median is reported")
 	f.IntVar(&b.plan.Backlog, "backlog", 20000, "number of messages in the queue when consumers start")

@@ -194,7 +194,7 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 			sections = append(sections, section)
 			continue
 		}
-		if fs.Lookup(s.Key) == nil || s.Key == "config" || s.Key == "help" {
+		if !isConfigKey(fs, s.Key) {
 			return strictyaml.Errorf(s.Line, "unknown key %q", s.Key)
 		}
 		value, err := s.Text()

@@ -286,7 +286,7 @@ func SendCommand() *cobra.Command {
 	c.Flags().StringVar(&contentType, "content-type", "text/plain", "content `type` of the messages")
 	c.Flags().StringToStringVar(&headers, "header", nil, "message header as `name=value`; can be repeated")
 	c.Flags().IntVar(&window, "window", 1, "maximum number of unconfirmed messages")
-	c.Flags().BoolVar(&transient, "transient", false, "send non-persistent messages")
+	c.Flags().BoolVar(&transient, "non-persistent", false, "send non-persistent messages")
 	return c
 }
 

@@ -72,15 +72,16 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.Var(bytesize.Flag(&cfg.RetainBytes, node.DefaultRetainBytes), "retain-bytes", "maximum size of old log segments that the leader retains for lagging followers")
 		f.Var(bytesize.Flag(&cfg.CompactBytes, 0), "compact-bytes", "log size above which the log is compacted; 0 means 8 segments")
 		f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the store is scanned for corruption")
-		f.DurationVar(&cfg.ScrubInterval, "scrub-pause", time.Minute, "minimum time between the starts of two scans for corruption")
+		f.DurationVar(&cfg.ScrubInterval, "scrub-interval", time.Minute, "minimum time between the starts of two scans for corruption")
 	})
 	cli.FlagSection(c, "Resource limit flags", func() { s.limits = addLimitFlags(f, &cfg.Limits) })
-	cli.FlagSection(c, "Logging and testing flags", func() {
+	cli.FlagSection(c, "Logging flags", func() {
 		s.log.addFlags(c)
 		f.StringVar(&s.drillFile, "disk-drill", "", "`file` that injects disk faults while it contains "+
 			`{"full":true}, {"hangs":true} or {"sync_delay_ms":200}; a new value of {"power_loss":"TEXT"} kills the node and discards unsynced writes`)
 	})
 	addParentFlag(c, &s.parentFD)
+	cli.MarkInternal(f, "repl-via", "zk-via", "disk-drill") // the demo injects its faults with these flags
 }
 
 // listenerNames lists the names of all listeners as "a, b or c".

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"baton/cmd/internal/cli"
 	"baton/demo/supervisor"
 )
 
@@ -12,7 +13,7 @@ import (
 // processes.
 func addParentFlag(c *cobra.Command, fd *int) {
 	c.Flags().IntVar(fd, "parent-fd", 0, "stop when the pipe at this descriptor closes; baton demo sets it for its nodes")
-	_ = c.Flags().MarkHidden("parent-fd")
+	cli.MarkInternal(c.Flags(), "parent-fd")
 }
 
 // withParent returns a context that also ends when the parent process is gone.
