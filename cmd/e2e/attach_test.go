@@ -85,7 +85,7 @@ func TestAttachSelectsClusterAndShowsActiveMQStore(t *testing.T) {
 		create(p, "", 0)
 	}
 	create("/brokers/baton/cluster",
-		`{"version":3,"clusterId":"c","state":{"cluster_id":"c","replicas":3,"members":{},"epoch":0,"phase":"","leader":""}}`, 0)
+		`{"version":4,"clusterId":"c","state":{"cluster_id":"c","replicas":3,"members":{},"epoch":0,"phase":"","leader":""}}`, 0)
 	create("/brokers/old/0", `{"id":"default","container":null,"address":null,"position":-1,"weight":1,"elected":"0000000001"}`, zkclient.Ephemeral|zkclient.Sequential)
 	create("/brokers/old/0", `{"id":"default","container":null,"address":"tcp://10.0.0.2:61619","position":-1,"weight":1,"elected":null}`, zkclient.Ephemeral|zkclient.Sequential)
 

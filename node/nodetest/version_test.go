@@ -26,7 +26,7 @@ func createZnode(t *testing.T, c *nodetest.Cluster, name, data string, mode zkcl
 }
 
 func TestNodeRefusesClusterOfAnotherVersion(t *testing.T) {
-	const data = `{"version":4,"clusterId":"c","replicas":3,"members":{"n2":{"incarnation":"i"}}}`
+	const data = `{"version":5,"clusterId":"c","replicas":3,"members":{"n2":{"incarnation":"i"}}}`
 	c := nodetest.New(t, nodetest.Config{})
 	zk, path := createZnode(t, c, "cluster", data, zkclient.Persistent)
 	c.StartNodes("n1")
@@ -46,7 +46,7 @@ func TestNodeRefusesClusterOfAnotherVersion(t *testing.T) {
 // The other node claims the ID of a member, and claims to be the leader.
 func TestMemberOfAnotherVersionIsIgnored(t *testing.T) {
 	c := nodetest.New(t, nodetest.Config{})
-	createZnode(t, c, "0", `{"id":"baton","version":4,"node_id":"n1","incarnation":"i","address":"tcp://127.0.0.1:1","epoch":50,"sealed":50}`,
+	createZnode(t, c, "0", `{"id":"baton","version":5,"node_id":"n1","incarnation":"i","address":"tcp://127.0.0.1:1","epoch":50,"sealed":50}`,
 		zkclient.Ephemeral|zkclient.Sequential)
 	c.StartNodes(c.IDs()...)
 	require.Less(t, c.Status(c.Healthy()).Epoch, uint64(50))

@@ -24,7 +24,7 @@ const (
 
 // formatVersion is the version of the cluster znode and the member znodes. Nodes with different
 // versions never take part in the same election.
-const formatVersion = 3
+const formatVersion = 4
 
 // MemberData is the state that a member publishes in its znode. The first six fields have the same
 // order and meaning as in ActiveMQ. The other fields are specific to Baton.

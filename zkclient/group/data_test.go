@@ -27,7 +27,7 @@ func TestMemberJSON(t *testing.T) {
 	b, err := json.Marshal(d)
 	require.NoError(t, err)
 	require.Equal(t, `{"id":"c","container":null,"address":null,"position":42,"weight":1,"elected":null,`+
-		`"version":3,"node_id":"n1","incarnation":"x","epoch":3,"sealed":4,"suspect":3,"state":"follower","clients":"h:1","admin":"h:2"}`, string(b))
+		`"version":4,"node_id":"n1","incarnation":"x","epoch":3,"sealed":4,"suspect":3,"state":"follower","clients":"h:1","admin":"h:2"}`, string(b))
 	got, err := group.DecodeMember(b)
 	require.NoError(t, err)
 	require.Equal(t, d, got)
@@ -43,7 +43,7 @@ func TestMemberJSON(t *testing.T) {
 	require.ErrorIs(t, err, group.ErrMalformed)
 }
 
-const clusterZnode = `{"version":3,"clusterId":"k","state":{"cluster_id":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}}`
+const clusterZnode = `{"version":4,"clusterId":"k","state":{"cluster_id":"k","replicas":3,"members":{"n1":{"incarnation":"i1"}},"epoch":7,"phase":"elected","leader":"n1"}}`
 
 func TestClusterJSON(t *testing.T) {
 	c := clusterOf(7, "n1")
@@ -63,7 +63,7 @@ func TestClusterJSON(t *testing.T) {
 }
 
 func TestOtherFormatVersionIsRejected(t *testing.T) {
-	for _, version := range []string{``, `"version":4,`} {
+	for _, version := range []string{``, `"version":5,`} {
 		_, err := group.DecodeCluster([]byte(`{` + version + `"clusterId":"k","replicas":3}`))
 		require.ErrorIs(t, err, group.ErrVersion)
 		_, err = group.DecodeMember([]byte(`{` + version + `"id":"c","incarnation":"x"}`))

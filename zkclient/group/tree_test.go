@@ -231,7 +231,7 @@ func testForeign(t *testing.T, addr string) {
 	require.NoError(t, e.admin.Delete(ctx, e.path+"/00000000002", zkclient.AnyVersion))
 	e.until(o, "error cleared", func(s group.Snapshot) bool { return s.Err == nil })
 
-	_, err := e.admin.Create(ctx, e.path+"/0", []byte(`{"id":"localhost","version":4}`), zkclient.Ephemeral|zkclient.Sequential)
+	_, err := e.admin.Create(ctx, e.path+"/0", []byte(`{"id":"localhost","version":5}`), zkclient.Ephemeral|zkclient.Sequential)
 	require.NoError(t, err)
 	s = e.until(o, "incompatible member", func(s group.Snapshot) bool { return s.Incompatible == 1 })
 	require.NoError(t, s.Err)
@@ -242,7 +242,7 @@ func testForeign(t *testing.T, addr string) {
 	s = e.until(o, "malformed cluster node", func(s group.Snapshot) bool { return s.Err != nil })
 	require.Nil(t, s.Cluster)
 	_, err = e.admin.Set(ctx, e.path+"/cluster",
-		[]byte(`{"version":3,"clusterId":"x","state":{"cluster_id":"x","future":[1]}}`), zkclient.AnyVersion)
+		[]byte(`{"version":4,"clusterId":"x","state":{"cluster_id":"x","future":[1]}}`), zkclient.AnyVersion)
 	require.NoError(t, err)
 	e.until(o, "cluster node", func(s group.Snapshot) bool {
 		return s.Err == nil && s.Cluster != nil && s.Cluster.ClusterID == "x"
