@@ -34,7 +34,13 @@ type DeadLetter struct {
 // Accepts reports whether an undeliverable message goes to the dead-letter queue instead of being
 // dropped.
 func (d DeadLetter) Accepts(expired, persistent bool) bool {
-	return !d.Discard && (d.Expired || !expired) && (d.NonPersistent || persistent)
+	if d.Discard {
+		return false
+	}
+	if expired && !d.Expired {
+		return false
+	}
+	return persistent || d.NonPersistent
 }
 
 // Resolve returns d with Queue set to the dead-letter queue of one source. The source is the name of
@@ -45,12 +51,20 @@ func (d DeadLetter) Resolve(source, subscription string) DeadLetter {
 	if d.Shared == "" {
 		return d
 	}
-	name := strings.NewReplacer(placeholderName, source, placeholderSubscription, subscription).Replace(d.Queue)
-	pattern, err := destination.CheckName(name)
-	if err != nil || pattern && subscription != "" || strings.HasSuffix(name, " ") || subscription == "" && strings.Contains(d.Queue, placeholderSubscription) {
+	if subscription == "" && strings.Contains(d.Queue, placeholderSubscription) {
 		return d.UseShared()
 	}
-	d.Queue, d.Shared = name, ""
+
+	name := strings.NewReplacer(placeholderName, source, placeholderSubscription, subscription).Replace(d.Queue)
+	hasWildcards, err := destination.CheckName(name)
+	if err != nil || strings.HasSuffix(name, " ") {
+		return d.UseShared()
+	}
+	if hasWildcards && subscription != "" {
+		return d.UseShared()
+	}
+	d.Queue = name
+	d.Shared = ""
 	return d
 }
 
@@ -68,7 +82,10 @@ func (d DeadLetter) fitsTemplate(name string) bool {
 		return false
 	}
 	prefix, suffix, _ := splitTemplate(d.Queue)
-	return len(name) > len(prefix)+len(suffix) && strings.HasPrefix(name, prefix) && strings.HasSuffix(name, suffix)
+	if len(name) <= len(prefix)+len(suffix) {
+		return false // nothing remains for the placeholders
+	}
+	return strings.HasPrefix(name, prefix) && strings.HasSuffix(name, suffix)
 }
 
 // splitTemplate returns the text before the first placeholder and after the last one. ok is false
@@ -86,8 +103,11 @@ func (t Table) IsIndividualDeadLetterQueue(name string) bool {
 
 // IsDeadLetterQueue reports whether the rules send dead letters to a queue.
 func (t Table) IsDeadLetterQueue(name string) bool {
-	return t.Lookup(destination.Queue, name).DeadLetter.Queue == name || t.IsIndividualDeadLetterQueue(name) ||
-		slices.ContainsFunc(t, func(r Rule) bool { return r.Policy.DeadLetter.Queue == name })
+	ownPolicy := t.Lookup(destination.Queue, name)
+	if ownPolicy.DeadLetter.Queue == name || t.IsIndividualDeadLetterQueue(name) {
+		return true
+	}
+	return slices.ContainsFunc(t, func(r Rule) bool { return r.Policy.DeadLetter.Queue == name })
 }
 
 // DeletesExpiredDeadLetters reports whether a queue is an individual dead-letter queue whose own rule
@@ -95,13 +115,21 @@ func (t Table) IsDeadLetterQueue(name string) bool {
 // there instead of getting a second time to live in the shared queue. ActiveMQ also deletes them.
 func (t Table) DeletesExpiredDeadLetters(queue string) bool {
 	i := t.findRule(destination.Queue, queue)
-	return i >= 0 && t[i].Policy.DeadLetter.Shared != "" && t[i].Policy.DeadLetter.TTL > 0 && t.IsIndividualDeadLetterQueue(queue)
+	if i < 0 {
+		return false
+	}
+	own := &t[i].Policy.DeadLetter
+	hasTemplate := own.Shared != ""
+	return hasTemplate && own.TTL > 0 && t.IsIndividualDeadLetterQueue(queue)
 }
 
 // preventChain selects the shared queue if the source is itself a dead-letter queue. This prevents
 // names such as DLQ.DLQ.orders.
 func (t Table) preventChain(queue string, d DeadLetter) DeadLetter {
-	if d.Shared != "" && (queue == d.Shared || t.IsIndividualDeadLetterQueue(queue)) {
+	if d.Shared == "" {
+		return d
+	}
+	if queue == d.Shared || t.IsIndividualDeadLetterQueue(queue) {
 		return d.UseShared()
 	}
 	return d
@@ -109,7 +137,8 @@ func (t Table) preventChain(queue string, d DeadLetter) DeadLetter {
 
 // checkTemplate validates the placeholders of a rule for the given kind of destination.
 func checkTemplate(template string, kind destination.Kind) error {
-	if prefix, suffix, _ := splitTemplate(template); strings.Trim(prefix+suffix, ".") == "" {
+	prefix, suffix, _ := splitTemplate(template)
+	if strings.Trim(prefix+suffix, ".") == "" {
 		return fmt.Errorf("the dead-letter queue %q has no fixed prefix or suffix: use a name such as DLQ.{name} or {name}.DLQ", template)
 	}
 	if kind != destination.Topic && strings.Contains(template, placeholderSubscription) {

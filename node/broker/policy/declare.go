@@ -22,7 +22,8 @@ func ParseDeclared(text []byte) (list []destination.Destination, err error) {
 	for _, item := range file.Declare {
 		d, err := ParseMatch(item.Text)
 		if err != nil || d.Pattern {
-			return nil, strictyaml.Errorf(item.Line, "cannot declare %q: use one valid /queue/ or /topic/ name without wildcards, such as /queue/orders", item.Text)
+			return nil, strictyaml.Errorf(item.Line,
+				"cannot declare %q: use one valid /queue/ or /topic/ name without wildcards, such as /queue/orders", item.Text)
 		}
 		if !slices.Contains(list, d) {
 			list = append(list, d)

@@ -151,7 +151,8 @@ func Like(broker string) (Policy, error) {
 	case "":
 	case "activemq":
 		p.DeadLetter.Queue = "ActiveMQ.DLQ"
-		p.Redelivery.Nack, p.Redelivery.Max = NackDeadLetter, -1
+		p.Redelivery.Nack = NackDeadLetter
+		p.Redelivery.Max = -1
 		p.IgnorePriority = true
 		p.RemoveIdleGroups = true
 		p.DeadLetterTemporary = true
@@ -168,8 +169,11 @@ func (r Redelivery) DelayOf(n uint32) time.Duration {
 	if r.Delay == 0 {
 		return 0
 	}
-	d := float64(r.Delay) * math.Pow(max(r.Multiplier, 1), float64(max(n, 1)-1))
-	if longest := max(r.MaxDelay, r.Delay); d >= float64(longest) {
+	earlierRedeliveries := max(n, 1) - 1
+	factor := math.Pow(max(r.Multiplier, 1), float64(earlierRedeliveries))
+	d := float64(r.Delay) * factor
+	longest := max(r.MaxDelay, r.Delay)
+	if d >= float64(longest) {
 		return longest // also avoids overflow in the conversion to Duration
 	}
 	return time.Duration(d)
@@ -185,8 +189,9 @@ func (e Expiry) Deadline(now, requested int64) int64 {
 		requested = now + e.Default.Milliseconds()
 	}
 	if e.Max > 0 {
-		if last := now + e.Max.Milliseconds(); requested == 0 || requested > last {
-			requested = last
+		latest := now + e.Max.Milliseconds()
+		if requested == 0 || requested > latest {
+			requested = latest
 		}
 	}
 	return requested
@@ -233,7 +238,11 @@ func (t Table) Lookup(kind destination.Kind, name string) Policy {
 // findRule returns the index of the first rule that matches a destination, or -1.
 func (t Table) findRule(kind destination.Kind, name string) int {
 	for i := range t {
-		if m := &t[i].Match; m.Kind == kind && (m.Name == name || m.Pattern && destination.Matches(m.Name, name)) {
+		match := &t[i].Match
+		if match.Kind != kind {
+			continue
+		}
+		if match.Name == name || (match.Pattern && destination.Matches(match.Name, name)) {
 			return i
 		}
 	}

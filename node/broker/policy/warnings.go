@@ -17,22 +17,35 @@ var placeholderPattern = regexp.MustCompile(`\{[^{}]*\}`)
 func (t Table) Warnings() (list []string) {
 	for i, r := range t {
 		if lines := t[:i].findCover(r.Match); len(lines) > 0 {
-			earlier := "the rule on line " + lines[0] + " matches"
-			if len(lines) > 1 {
-				earlier = "the rules on lines " + strings.Join(lines, ", ") + " match"
-			}
-			list = append(list, fmt.Sprintf("line %d: the rule for %s never applies, because %s first: move it above line %s, or remove it",
-				r.Line, r.Match, earlier, lines[0]))
+			list = append(list, describeUnreachable(r, lines))
 		}
-		if name, ok := strings.CutPrefix(r.Policy.DeadLetter.Queue, "/queue/"); ok {
-			list = append(list, fmt.Sprintf("line %d: /queue/ is part of the dead-letter queue's name: use %q", r.Line, name))
+		list = append(list, r.deadLetterQueueWarnings()...)
+	}
+	return list
+}
+
+// describeUnreachable returns the warning for a rule that the rules on the given lines make useless.
+func describeUnreachable(r Rule, lines []string) string {
+	earlier := "the rule on line " + lines[0] + " matches"
+	if len(lines) > 1 {
+		earlier = "the rules on lines " + strings.Join(lines, ", ") + " match"
+	}
+	return fmt.Sprintf("line %d: the rule for %s never applies, because %s first: move it above line %s, or remove it",
+		r.Line, r.Match, earlier, lines[0])
+}
+
+// deadLetterQueueWarnings describes the probable mistakes in the name of the rule's dead-letter queue.
+func (r Rule) deadLetterQueueWarnings() (list []string) {
+	queue := r.Policy.DeadLetter.Queue
+	if name, ok := strings.CutPrefix(queue, "/queue/"); ok {
+		list = append(list, fmt.Sprintf("line %d: /queue/ is part of the dead-letter queue's name: use %q", r.Line, name))
+	}
+	for _, p := range placeholderPattern.FindAllString(queue, -1) {
+		if p == placeholderName || p == placeholderSubscription {
+			continue
 		}
-		for _, p := range placeholderPattern.FindAllString(r.Policy.DeadLetter.Queue, -1) {
-			if p != placeholderName && p != placeholderSubscription {
-				list = append(list, fmt.Sprintf("line %d: %s is not a placeholder, so it is part of the dead-letter queue's name: use %s or %s",
-					r.Line, p, placeholderName, placeholderSubscription))
-			}
-		}
+		list = append(list, fmt.Sprintf("line %d: %s is not a placeholder, so it is part of the dead-letter queue's name: use %s or %s",
+			r.Line, p, placeholderName, placeholderSubscription))
 	}
 	return list
 }
