@@ -73,7 +73,10 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 
 func (s *Server) hasToken(r *http.Request) bool {
 	got, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	return ok && s.cfg.Token != "" && subtle.ConstantTimeCompare([]byte(got), []byte(s.cfg.Token)) == 1
+	if !ok || s.cfg.Token == "" {
+		return false
+	}
+	return subtle.ConstantTimeCompare([]byte(got), []byte(s.cfg.Token)) == 1
 }
 
 // requireRole wraps a route's handler. It authenticates the caller, checks the role, and records
@@ -84,40 +87,60 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 			rt.handler(w, r)
 			return
 		}
-		out := &auditWriter{ResponseWriter: w}
-		who, err := s.authenticateRequest(r)
-		if err == nil {
-			defer s.trackRequest(rt, r)()
-			err = checkCertificate(r) // CloseRevoked may have run during the authentication
+
+		who, authErr := s.authenticateRequest(r)
+		if authErr == nil {
+			untrack := s.trackRequest(rt, r)
+			defer untrack()
+			authErr = checkCertificate(r) // CloseRevoked may have run during the authentication
 		}
-		if err == nil {
+		if authErr == nil {
 			connOf(r).setCaller(who)
 		}
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
-		switch {
-		case rt.role > auth.View && r.Header.Get("Origin") != "":
-			writeError(out, http.StatusForbidden, "cross_origin", "cross-origin admin requests are not allowed; omit the Origin header")
-		case err != nil:
-			s.writeUnauthorized(out, err.Error())
-		case !s.checkRole(out, r, rt.role):
-		default:
-			rt.handler(out, r)
-			if rt.changesState() && !out.dryRun {
-				s.auditRequest(rt.verb, r, out)
-			}
-			if out.then != nil {
-				_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
-				out.then()
-			}
+
+		out := &auditWriter{ResponseWriter: w}
+		if !s.admitRequest(out, r, rt, authErr) {
+			s.recordDenial(rt, r, out)
 			return
 		}
-		// Do not audit denials on routes that a console polls. A wrong token on the log route is
-		// audited, because that route could be used to guess the token.
-		if rt.role == auth.View || rt.pattern == logRoute && !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
-			s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "cause", out.failure)
-		} else if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
-			s.auditDenial(rt, r, out, more...)
+		rt.handler(out, r)
+		if rt.changesState() && !out.dryRun {
+			s.auditRequest(rt.verb, r, out)
 		}
+		if out.then != nil {
+			_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
+			out.then()
+		}
+	}
+}
+
+// admitRequest reports whether a request may use a route, given the result of its authentication. If
+// not, it writes the error response.
+func (s *Server) admitRequest(w http.ResponseWriter, r *http.Request, rt route, authErr error) bool {
+	if rt.role > auth.View && r.Header.Get("Origin") != "" {
+		writeError(w, http.StatusForbidden, "cross_origin", "cross-origin admin requests are not allowed; omit the Origin header")
+		return false
+	}
+	if authErr != nil {
+		s.writeUnauthorized(w, authErr.Error())
+		return false
+	}
+	return s.checkRole(w, r, rt.role)
+}
+
+// recordDenial adds a denied request to the audit log, unless a console polls its route. A wrong token
+// on the log route is audited, because that route could be used to guess the token.
+func (s *Server) recordDenial(rt route, r *http.Request, out *auditWriter) {
+	who := callerOf(r)
+	sentToken := strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ")
+	polled := rt.role == auth.View || (rt.pattern == logRoute && !sentToken)
+	if polled {
+		s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "cause", out.failure)
+		return
+	}
+	if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
+		s.auditDenial(rt, r, out, more...)
 	}
 }
 
@@ -159,7 +182,8 @@ func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Rol
 		writeError(w, http.StatusForbidden, "role", fmt.Sprintf("user %s has the role %s, but this operation requires the role %s",
 			who.name, who.role, need))
 	case s.cfg.Users == nil && tls:
-		writeError(w, http.StatusUnauthorized, "no_certificate", "authentication required; pass a client certificate with --cert, or the admin token with --token-file")
+		writeError(w, http.StatusUnauthorized, "no_certificate",
+			"authentication required; pass a client certificate with --cert, or the admin token with --token-file")
 	case s.cfg.Users == nil:
 		writeError(w, http.StatusUnauthorized, "wrong_token", "the admin token is missing or wrong; pass it with --token-file")
 	default:

@@ -150,15 +150,21 @@ func (b *bufferedResponse) Write(p []byte) (int, error) {
 		return 0, b.err
 	}
 	for rest := p; len(rest) > 0; {
-		if len(b.chunks) == 0 || len(b.chunks[len(b.chunks)-1]) == bufferChunk {
-			b.chunks = append(b.chunks, make([]byte, 0, bufferChunk))
-		}
-		last := &b.chunks[len(b.chunks)-1]
+		last := b.chunkWithSpace()
 		n := min(len(rest), bufferChunk-len(*last))
 		*last = append(*last, rest[:n]...)
 		rest = rest[n:]
 	}
 	return len(p), nil
+}
+
+// chunkWithSpace returns the last chunk. It adds a chunk if there is none, or if the last one is full.
+func (b *bufferedResponse) chunkWithSpace() *[]byte {
+	n := len(b.chunks)
+	if n == 0 || len(b.chunks[n-1]) == bufferChunk {
+		b.chunks = append(b.chunks, make([]byte, 0, bufferChunk))
+	}
+	return &b.chunks[len(b.chunks)-1]
 }
 
 func (b *bufferedResponse) send(w http.ResponseWriter) {

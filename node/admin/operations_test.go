@@ -49,7 +49,9 @@ func (f *fakeOperator) Publish(_ context.Context, queue string, m adminapi.Publi
 	return "ID-1", f.err
 }
 
-func (f *fakeOperator) Purge(_ context.Context, queue string, refs []string, tell func(adminapi.Progress)) (p adminapi.Progress, err error) {
+func (f *fakeOperator) Purge(
+	_ context.Context, queue string, refs []string, tell func(adminapi.Progress),
+) (p adminapi.Progress, err error) {
 	f.queue, f.refs = queue, refs
 	for _, p = range f.progress {
 		tell(p)

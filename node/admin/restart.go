@@ -37,9 +37,10 @@ func (s *Server) handleKill(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "the parameter delay must be a duration from 0s to %v", adminapi.MaxKillDelay)
 		return
 	}
-	if !s.refusedRestart(w, r) && !s.refusedStop(w, r) {
-		respondThen(w, func() { s.cfg.Restarter.Kill(delay, s.flushEvents) })
+	if s.refusedRestart(w, r) || s.refusedStop(w, r) {
+		return
 	}
+	respondThen(w, func() { s.cfg.Restarter.Kill(delay, s.flushEvents) })
 }
 
 // refusedRestart checks that the node would start again. If not, it writes the error response and

@@ -273,20 +273,26 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "the parameter after must be a number: the sequence number of the last event received")
 		return
 	}
+
 	rc := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	sent := new(atomic.Uint64)
 	s.streams.Store(sent, nil)
 	defer s.streams.Delete(sent)
+
 	for {
 		sent.Store(after)
 		ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second)
 		list, err := s.cfg.Events.After(ctx, after)
 		cancel()
-		if u := callerOf(r).user; r.Context().Err() != nil || u != nil && s.cfg.Users.Revalidate(u) == nil {
+		if r.Context().Err() != nil {
 			return
 		}
+		if user := callerOf(r).user; user != nil && s.cfg.Users.Revalidate(user) == nil {
+			return // the user's credentials are no longer valid
+		}
+
 		if err != nil {
 			fmt.Fprintf(w, ": %v\n\n", err)
 		}

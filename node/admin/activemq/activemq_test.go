@@ -174,7 +174,8 @@ func TestListAndVersion(t *testing.T) {
 	require.Contains(t, sendRequest(t, source(), "GET", "", ""), `"protocol":"7.2"`)
 	require.JSONEq(t, `{"request":{"type":"list"},"value":{"java.lang":"1","org.apache.activemq":"1"},"status":200}`,
 		sendRequest(t, source(), "GET", "/list?maxDepth=1", ""))
-	got := sendRequest(t, source(), "POST", "/", `{"type":"list","path":"org.apache.activemq/brokerName=localhost,destinationName=orders,destinationType=Queue,type=Broker/attr/QueueSize"}`)
+	const path = "org.apache.activemq/brokerName=localhost,destinationName=orders,destinationType=Queue,type=Broker/attr/QueueSize"
+	got := sendRequest(t, source(), "POST", "/", `{"type":"list","path":"`+path+`"}`)
 	require.Contains(t, got, `{"desc":"","rw":false,"type":"long"}`)
 	require.Contains(t, sendRequest(t, source(), "GET", "/list/nowhere", ""), `"status":404`)
 }

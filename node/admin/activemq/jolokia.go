@@ -185,11 +185,13 @@ func parsePath(path string) (request, error) {
 		q.Path = joinPath(parts)
 	case "read", "search":
 		if len(parts) == 0 {
-			return q, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid arguments in pathinfo /%s: the MBean name is missing", q.Type)
+			return q, jolokiaError(http.StatusBadRequest, illegalArgument,
+				"Invalid arguments in pathinfo /%s: the MBean name is missing", q.Type)
 		}
 		q.MBean = parts[0]
 		if len(parts) > 1 && q.Type == "read" {
-			q.Attribute, q.Path = splitAttributes(parts[1]), joinPath(parts[2:])
+			q.Attribute = splitAttributes(parts[1])
+			q.Path = joinPath(parts[2:])
 		}
 	}
 	return q, nil
@@ -208,40 +210,52 @@ func splitAttributes(text string) any {
 
 // handlePost returns the response to a POST body, which holds one request or a list of requests.
 func (v *view) handlePost(r *http.Request) any {
-	type form struct {
-		request
-		Attribute json.RawMessage            `json:"attribute"`
-		Config    map[string]json.RawMessage `json:"config"`
+	posted, isList, err := readPostedRequests(r.Body)
+	if err != nil || (!isList && len(posted) != 1) {
+		invalid := jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid JSON request (%v)", err)
+		return v.respondTo(request{}, invalid, nil)
 	}
-	b, err := io.ReadAll(io.LimitReader(r.Body, bodyMax+1))
-	if err == nil && len(b) > bodyMax {
-		err = fmt.Errorf("the body exceeds %d bytes", bodyMax)
+
+	responses := make([]any, 0, len(posted))
+	for _, p := range posted {
+		q := p.request
+		q.Type = strings.ToLower(q.Type)
+		q.Path = joinPath(splitPath(q.Path))
+		q.Attribute, err = attributeOf(p.Attribute)
+		responses = append(responses, v.respondTo(q, err, p.Config))
 	}
-	var forms []form
-	list := bytes.HasPrefix(bytes.TrimSpace(b), []byte("["))
-	if !list {
-		b = append(append([]byte("["), b...), ']')
+	if !isList {
+		return responses[0]
 	}
-	if err == nil {
-		err = checkRequestCount(b)
+	return responses
+}
+
+// postedRequest is one request in a POST body.
+type postedRequest struct {
+	request
+	Attribute json.RawMessage            `json:"attribute"`
+	Config    map[string]json.RawMessage `json:"config"`
+}
+
+// readPostedRequests decodes a POST body. isList is false if the body is not a JSON array.
+func readPostedRequests(body io.Reader) (posted []postedRequest, isList bool, err error) {
+	text, err := io.ReadAll(io.LimitReader(body, bodyMax+1))
+	if err != nil {
+		return nil, false, err
 	}
-	if err == nil {
-		err = json.Unmarshal(b, &forms)
+	if len(text) > bodyMax {
+		return nil, false, fmt.Errorf("the body exceeds %d bytes", bodyMax)
 	}
-	if err != nil || !list && len(forms) != 1 {
-		return v.respondTo(request{}, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid JSON request (%v)", err), nil)
+
+	isList = bytes.HasPrefix(bytes.TrimSpace(text), []byte("["))
+	if !isList {
+		text = slices.Concat([]byte("["), text, []byte("]"))
 	}
-	out := make([]any, 0, len(forms))
-	for _, f := range forms {
-		q := f.request
-		q.Type, q.Path = strings.ToLower(q.Type), joinPath(splitPath(q.Path))
-		q.Attribute, err = attributeOf(f.Attribute)
-		out = append(out, v.respondTo(q, err, f.Config))
+	if err := checkRequestCount(text); err != nil {
+		return nil, false, err
 	}
-	if !list {
-		return out[0]
-	}
-	return out
+	err = json.Unmarshal(text, &posted)
+	return posted, isList, err
 }
 
 // checkRequestCount returns an error unless b is a JSON list of at most requestsMax values.
@@ -264,7 +278,7 @@ func attributeOf(b json.RawMessage) (any, error) {
 	if err := json.Unmarshal(b, &all); err != nil {
 		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "attribute must be a name or a list of names")
 	}
-	if len(all) == 0 || len(all) == 1 && all[0] == "" {
+	if len(all) == 0 || slices.Equal(all, []string{""}) {
 		return nil, nil
 	}
 	return all, nil
@@ -276,23 +290,29 @@ func (v *view) respondTo(q request, err error, config map[string]json.RawMessage
 	if err == nil {
 		q.options, err = parseOptions(v.query, config)
 	}
-	var value any
-	known := err == nil
-	if known {
-		value, err = panics.Parse(v.executeRequest, &q) // recovery from a panic is safe, because the request changes no shared state
+	if err != nil {
+		return errorResponseOf(err)
 	}
+
+	// Recovery from a panic is safe, because the request changes no shared state.
+	value, err := panics.Parse(v.executeRequest, &q)
 	if names, ok := q.Attribute.([]string); ok && len(names) == 1 { // Jolokia echoes a single name without the list
 		q.Attribute = names[0]
 	}
-	if err == nil {
-		return response{Request: &q, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}
+	if err != nil {
+		failure := errorResponseOf(err)
+		if failure.Status != http.StatusBadRequest {
+			failure.Request = &q
+		}
+		return failure
 	}
-	no := &errorResponse{}
-	if !errors.As(err, &no) {
-		no = jolokiaError(http.StatusBadRequest, illegalArgument, "%v", err).(*errorResponse)
+	return response{Request: &q, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}
+}
+
+// errorResponseOf returns the response for an error. An error without a Jolokia status is a bad request.
+func errorResponseOf(err error) *errorResponse {
+	if failure, ok := errors.AsType[*errorResponse](err); ok {
+		return failure
 	}
-	if known && no.Status != http.StatusBadRequest {
-		no.Request = &q
-	}
-	return no
+	return jolokiaError(http.StatusBadRequest, illegalArgument, "%v", err).(*errorResponse)
 }

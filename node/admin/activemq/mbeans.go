@@ -134,7 +134,11 @@ func (b *mbeanBuilder) addDestination(kind string, d *destinationRow) {
 
 func (b *mbeanBuilder) addDurable(d *durableRow) {
 	o := b.addMBean("DurableSubscriptionView", func() map[string]any { return durableAttributes(d) },
-		"destinationType", "Topic", "destinationName", d.Destination, "endpoint", "Consumer", "clientId", d.ClientID, "consumerId", "Durable("+d.ClientID+":"+d.Name+")")
+		"destinationType", "Topic",
+		"destinationName", d.Destination,
+		"endpoint", "Consumer",
+		"clientId", d.ClientID,
+		"consumerId", "Durable("+d.ClientID+":"+d.Name+")")
 	list := "DurableTopicSubscribers"
 	if d.Consumers == 0 {
 		list = "InactiveDurableTopicSubscribers"
@@ -155,7 +159,11 @@ func (b *mbeanBuilder) addConsumer(c *adminapi.ConsumerDetails) {
 		name = strings.Join(c.Topics, ",")
 	}
 	o := b.addMBean(class, func() map[string]any { return consumerAttributes(c, name) },
-		"destinationType", kind, "destinationName", name, "endpoint", "Consumer", "clientId", c.Client, "consumerId", strconv.FormatUint(c.ID, 10))
+		"destinationType", kind,
+		"destinationName", name,
+		"endpoint", "Consumer",
+		"clientId", c.Client,
+		"consumerId", strconv.FormatUint(c.ID, 10))
 	b.lists[kind+"Subscribers"] = append(b.lists[kind+"Subscribers"], o)
 	for _, name := range c.Queues {
 		b.subscriptions["Queue"].Add(name, o)

@@ -66,11 +66,15 @@ func (n objectName) isPattern() bool { return n.more || strings.ContainsAny(n.St
 
 // matchesName reports whether an object name matches this pattern.
 func (n objectName) matchesName(name objectName) bool {
-	if !matchGlob(n.domain, name.domain) || len(n.keys) > len(name.keys) || len(n.keys) < len(name.keys) && !n.more {
+	if !matchGlob(n.domain, name.domain) {
 		return false
 	}
-	for key, value := range n.keys {
-		if has, ok := name.keys[key]; !ok || !matchGlob(value, has) {
+	if len(name.keys) > len(n.keys) && !n.more {
+		return false
+	}
+	for key, pattern := range n.keys {
+		value, ok := name.keys[key]
+		if !ok || !matchGlob(pattern, value) {
 			return false
 		}
 	}
@@ -80,19 +84,23 @@ func (n objectName) matchesName(name objectName) bool {
 // matchGlob reports whether text matches pattern, in which * matches any text and ? matches any
 // byte.
 func matchGlob(pattern, text string) bool {
-	star, from := -1, 0 // indexes for backtracking to the last *
-	p := 0
-	for t := 0; t < len(text); {
+	var p, t int // next byte of the pattern and of the text
+	star := -1   // index of the last * in the pattern
+	starEnd := 0 // end of the text that this * matches
+	for t < len(text) {
+		inPattern := p < len(pattern)
 		switch {
-		case p < len(pattern) && pattern[p] == '*':
-			star, from = p, t
+		case inPattern && pattern[p] == '*':
+			star = p
+			starEnd = t
 			p++
-		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == text[t]):
+		case inPattern && (pattern[p] == '?' || pattern[p] == text[t]):
 			p++
 			t++
-		case star >= 0:
-			from++
-			p, t = star+1, from
+		case star >= 0: // backtrack, and let the last * match one more byte
+			starEnd++
+			p = star + 1
+			t = starEnd
 		default:
 			return false
 		}

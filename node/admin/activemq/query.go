@@ -71,16 +71,20 @@ func (v *view) attributesOf(o *mbean) map[string]any {
 // loadMBeans builds the MBeans for the requested broker name, unless they are already loaded.
 func (v *view) loadMBeans(asked objectName) {
 	broker := asked.keys[brokerKey]
-	if broker == "" || strings.ContainsAny(broker, "*?") || broker == encodeNamePart(v.source.BrokerName) {
+	anyBroker := broker == "" || strings.ContainsAny(broker, "*?")
+	if anyBroker || broker == encodeNamePart(v.source.BrokerName) {
 		broker = v.source.BrokerName
 	}
-	if v.byName != nil && v.broker == broker {
-		return
-	}
 	if v.byName != nil {
+		if v.broker == broker {
+			return
+		}
 		v.left -= resultCost * len(v.all)
 	}
-	v.broker, v.all, v.byName = broker, v.source.buildMBeans(broker), map[string]*mbean{}
+
+	v.all = v.source.buildMBeans(broker)
+	v.broker = broker
+	v.byName = map[string]*mbean{}
 	for _, o := range v.all {
 		v.byName[o.name.String()] = o
 	}
@@ -124,13 +128,19 @@ func (v *view) executeRequest(q *request) (any, error) {
 	case "list":
 		return v.listMBeans(q)
 	case "read", "search":
+		return v.readOrSearch(q)
 	case "":
 		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "No type given")
 	case "exec", "write", "notification":
-		return nil, jolokiaError(http.StatusForbidden, "java.lang.SecurityException", "%s is not allowed: the Jolokia endpoint is read-only", q.Type)
+		return nil, jolokiaError(http.StatusForbidden, "java.lang.SecurityException",
+			"%s is not allowed: the Jolokia endpoint is read-only", q.Type)
 	default:
 		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "No type with name '%s' exists", q.Type)
 	}
+}
+
+// readOrSearch executes a request that names an MBean or a pattern.
+func (v *view) readOrSearch(q *request) (any, error) {
 	name, err := parseName(q.MBean)
 	if err != nil {
 		return nil, err
@@ -145,29 +155,34 @@ func (v *view) executeRequest(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if q.Type == "search" {
-		names := []string{}
-		for _, o := range found {
-			text := o.name.format(q.options.canonical)
-			err = v.chargeResult(text)
-			if err != nil {
-				return nil, err
-			}
-			names = append(names, text)
-		}
-		return names, nil
+		return v.listNames(found, q.options.canonical)
 	}
-	if !name.isPattern() {
-		if len(found) == 0 {
-			return nil, jolokiaError(http.StatusNotFound, noInstance, "%s", asked)
-		}
-		value, err := readAttributes(v.attributesOf(found[0]), q)
-		if err != nil {
+	if name.isPattern() {
+		return v.readAll(found, asked, q)
+	}
+	if len(found) == 0 {
+		return nil, jolokiaError(http.StatusNotFound, noInstance, "%s", asked)
+	}
+	value, err := readAttributes(v.attributesOf(found[0]), q)
+	if err != nil {
+		return nil, err
+	}
+	return value, v.chargeResult(value)
+}
+
+// listNames returns the names of MBeans as the result of a search.
+func (v *view) listNames(found []*mbean, canonical bool) ([]string, error) {
+	names := []string{}
+	for _, o := range found {
+		name := o.name.format(canonical)
+		if err := v.chargeResult(name); err != nil {
 			return nil, err
 		}
-		return value, v.chargeResult(value)
+		names = append(names, name)
 	}
-	return v.readAll(found, asked, q)
+	return names, nil
 }
 
 // readAttributes returns one of the attributes of an MBean, or a map if several are requested.
@@ -251,36 +266,48 @@ func selectSteps(value any, steps []string) (selected any, ok bool) {
 	if len(steps) == 0 {
 		return value, true
 	}
-	step, rest := steps[0], steps[1:]
 	switch in := value.(type) {
 	case map[string]any:
-		if next, ok := in[step]; ok {
-			return selectSteps(next, rest)
-		}
-		if step == "*" {
-			out := map[string]any{}
-			for key, next := range in {
-				if x, ok := selectSteps(next, rest); ok {
-					out[key] = x
-				}
-			}
-			return out, len(out) > 0 || len(in) == 0
-		}
+		return selectFromMap(in, steps[0], steps[1:])
 	case []any:
-		if i, err := strconv.Atoi(step); err == nil && i >= 0 && i < len(in) {
-			return selectSteps(in[i], rest)
-		}
-		if step == "*" {
-			out := []any{}
-			for _, next := range in {
-				if x, ok := selectSteps(next, rest); ok {
-					out = append(out, x)
-				}
-			}
-			return out, len(out) > 0 || len(in) == 0
-		}
+		return selectFromList(in, steps[0], steps[1:])
 	}
 	return nil, false
+}
+
+// selectFromMap implements selectSteps for a map, in which a step is a key.
+func selectFromMap(in map[string]any, step string, rest []string) (selected any, ok bool) {
+	if element, ok := in[step]; ok {
+		return selectSteps(element, rest)
+	}
+	if step != "*" {
+		return nil, false
+	}
+	out := map[string]any{}
+	for key, element := range in {
+		if value, ok := selectSteps(element, rest); ok {
+			out[key] = value
+		}
+	}
+	return out, len(out) > 0 || len(in) == 0
+}
+
+// selectFromList implements selectSteps for a list, in which a step is an index.
+func selectFromList(in []any, step string, rest []string) (selected any, ok bool) {
+	if step != "*" {
+		i, err := strconv.Atoi(step)
+		if err != nil || i < 0 || i >= len(in) {
+			return nil, false
+		}
+		return selectSteps(in[i], rest)
+	}
+	out := []any{}
+	for _, element := range in {
+		if value, ok := selectSteps(element, rest); ok {
+			out = append(out, value)
+		}
+	}
+	return out, len(out) > 0 || len(in) == 0
 }
 
 // listMBeans returns the metadata of all MBeans, keyed by domain and then by key properties.

@@ -69,14 +69,14 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 		if topics[name] == nil {
 			d := x.details.Topics[name]
 			topics[name] = &destinationRow{
-				adminapi.Queue{
+				Queue: adminapi.Queue{
 					Name:             name,
 					Enqueued:         d.Published,
 					Acked:            d.Delivered,
 					Expired:          d.Expired,
 					BlockedProducers: d.Blocked,
 				},
-				d,
+				Details: d,
 			}
 		}
 		return topics[name]
@@ -84,19 +84,23 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 	for name := range x.details.Topics {
 		findOrAdd(name)
 	}
+
 	var subscribed destination.Tree[struct{}]
 	for _, c := range x.details.Consumers {
 		for _, name := range c.Topics {
 			subscribed.Add(name, struct{}{})
 		}
 		// The unacknowledged messages of a composite or wildcard subscription have no single topic.
-		if len(c.Topics) == 1 && len(c.Queues) == 0 && topics[c.Topics[0]] != nil {
-			t := topics[c.Topics[0]]
+		if len(c.Topics) != 1 || len(c.Queues) > 0 {
+			continue
+		}
+		if t := topics[c.Topics[0]]; t != nil {
 			unacked := min(uint64(c.Unacked), t.Acked)
 			t.Unacked += int(unacked)
 			t.Acked -= unacked
 		}
 	}
+
 	for _, d := range x.durables {
 		subscribed.Add(d.Destination, struct{}{})
 		t := findOrAdd(d.Destination)
@@ -108,6 +112,7 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 		t.Redelivered += c.Redelivered
 		t.Expired += c.Expired
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[name]
 		for range subscribed.PatternsMatching(name) {

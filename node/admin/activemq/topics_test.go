@@ -89,7 +89,8 @@ func TestTopicsWithoutDurableSubscriptions(t *testing.T) {
 		"EnqueueCounter":      7,
 		"DequeueCounter":      1,
 	},
-		readValue[map[string]int](t, s, "/read/"+topic+"prices.eur,endpoint=Consumer,clientId=app,consumerId=1/PendingQueueSize,DispatchedQueueSize,EnqueueCounter,DequeueCounter"))
+		readValue[map[string]int](t, s, "/read/"+topic+"prices.eur,endpoint=Consumer,clientId=app,consumerId=1/"+
+			"PendingQueueSize,DispatchedQueueSize,EnqueueCounter,DequeueCounter"))
 
 	require.Contains(t, page(s.TopicPage), `<topic name="prices.eur">
 

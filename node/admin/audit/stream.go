@@ -51,8 +51,9 @@ func openStream(path string, log *slog.Logger, end <-chan struct{}) *stream {
 				s.addToList(c)
 			}
 		}
-		if p == path && len(text) > 0 && !bytes.HasSuffix(text, []byte{'\n'}) {
-			s.lines <- []byte{'\n'}
+		lastLineIncomplete := len(text) > 0 && !bytes.HasSuffix(text, []byte{'\n'})
+		if p == path && lastLineIncomplete {
+			s.lines <- []byte{'\n'} // the next entry must start on its own line
 		}
 	}
 	go s.runWrite()
@@ -114,10 +115,16 @@ func (s *stream) runWrite() {
 	}
 }
 
+// needsRotation reports whether n more bytes would make the audit file exceed its size limit.
+func (s *stream) needsRotation(n int) bool {
+	info, err := os.Stat(s.path)
+	return err == nil && info.Size()+int64(n) > fileMax
+}
+
 // appendLine appends a line to the audit file, which it opens or rotates if necessary. It returns
 // the open file for the next call.
 func (s *stream) appendLine(f *os.File, line []byte) (*os.File, error) {
-	if st, err := os.Stat(s.path); err == nil && st.Size()+int64(len(line)) > fileMax {
+	if s.needsRotation(len(line)) {
 		if err := os.Rename(s.path, rotatedPath(s.path)); err != nil {
 			return f, err
 		}

@@ -109,41 +109,32 @@ type recovery struct {
 
 // planRecovery chooses the log to recover from. It needs the status of every node in the snapshot.
 func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []adminapi.RecoveryNode) (r *recovery, err error) {
-	r = &recovery{running: map[string]adminapi.RecoveryNode{}, offers: map[string]election.Offer{}}
-	var running []group.Member
-	for _, m := range snap.Members {
-		i := slices.IndexFunc(nodes, func(s adminapi.RecoveryNode) bool { return s.Node == m.Data.Node })
-		if i < 0 && m.Data.Node != "" {
-			return nil, fmt.Errorf("%s is running, but the request lacks its status: check that its admin API is reachable", m.Data.Node)
-		}
-		// The znode of a killed process remains until its session expires.
-		if slices.ContainsFunc(nodes, func(s adminapi.RecoveryNode) bool {
-			return s.Node == m.Data.Node && s.Incarnation == m.Data.Incarnation
-		}) {
-			running = append(running, m)
-		}
+	snap.Members, err = runningMembers(snap.Members, nodes)
+	if err != nil {
+		return nil, err
 	}
-	snap.Members = running
-	r.view = znode.ViewOf(snap)
+	r = &recovery{
+		view:    znode.ViewOf(snap),
+		running: map[string]adminapi.RecoveryNode{},
+		offers:  map[string]election.Offer{},
+	}
 	if err := checkRecoveryNeeded(nodes, r.view); err != nil {
 		return nil, err
 	}
+
 	clusterID := ""
 	for _, s := range nodes {
-		switch {
-		case s.Role == adminapi.RoleRefused:
+		if s.Role == adminapi.RoleRefused {
 			continue
-		case s.Storage == nil:
-			return nil, fmt.Errorf("the status of %s does not describe its logs: send the complete status of each node", s.Node)
-		case !s.Storage.Surveyed:
-			return nil, fmt.Errorf("%s is still reading its logs: try again later", s.Node)
-		case s.ClusterID != "" && clusterID != "" && s.ClusterID != clusterID:
-			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop the nodes of the wrong cluster",
-				clusterID, s.ClusterID)
 		}
-		r.running[s.Node], r.offers[s.Node] = s, newestUsableLog(s.Storage)
+		if err := checkRecoveryNode(s, clusterID); err != nil {
+			return nil, err
+		}
+		r.running[s.Node] = s
+		r.offers[s.Node] = newestUsableLog(s.Storage)
 		clusterID = cmp.Or(clusterID, s.ClusterID)
 	}
+
 	r.next, r.chosen, err = election.Force(r.view, r.offers, cmp.Or(clusterID, rand.Text()), rand.Text())
 	if err != nil {
 		return nil, err
@@ -152,6 +143,39 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 		r.progress = znode.ProgressOf(progress)
 	}
 	return r, nil
+}
+
+// runningMembers returns the members whose process has reported its status. The znode of a killed
+// process remains until its session expires. It is an error if a member's node has no status at all.
+func runningMembers(members []group.Member, nodes []adminapi.RecoveryNode) (running []group.Member, err error) {
+	for _, m := range members {
+		sameNode := func(s adminapi.RecoveryNode) bool { return s.Node == m.Data.Node }
+		sameIncarnation := func(s adminapi.RecoveryNode) bool { return sameNode(s) && s.Incarnation == m.Data.Incarnation }
+		if m.Data.Node != "" && !slices.ContainsFunc(nodes, sameNode) {
+			return nil, fmt.Errorf("%s is running, but the request lacks its status: check that its admin API is reachable", m.Data.Node)
+		}
+		if slices.ContainsFunc(nodes, sameIncarnation) {
+			running = append(running, m)
+		}
+	}
+	return running, nil
+}
+
+// checkRecoveryNode returns an error if a recovery cannot use a node's status. clusterID is the cluster
+// of the nodes that were checked before, or "" if it is unknown.
+func checkRecoveryNode(s adminapi.RecoveryNode, clusterID string) error {
+	if s.Storage == nil {
+		return fmt.Errorf("the status of %s does not describe its logs: send the complete status of each node", s.Node)
+	}
+	if !s.Storage.Surveyed {
+		return fmt.Errorf("%s is still reading its logs: try again later", s.Node)
+	}
+	bothKnown := s.ClusterID != "" && clusterID != ""
+	if bothKnown && s.ClusterID != clusterID {
+		return fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop the nodes of the wrong cluster",
+			clusterID, s.ClusterID)
+	}
+	return nil
 }
 
 // checkPreview returns an error unless the plan matches the preview that the operator confirmed.
@@ -165,16 +189,16 @@ func (r *recovery) checkPreview(confirmed adminapi.RecoveryRequest) error {
 // checkRecoveryNeeded refuses a forced recovery of a cluster that does not need one.
 func checkRecoveryNeeded(nodes []adminapi.RecoveryNode, v election.View) error {
 	outage := election.Diagnose(v)
-	var l adminapi.RecoveryNode
+	var leader adminapi.RecoveryNode
 	for _, s := range nodes {
-		if s.Role == adminapi.RoleLeader && s.Epoch >= l.Epoch {
-			l = s
+		if s.Role == adminapi.RoleLeader && s.Epoch >= leader.Epoch {
+			leader = s
 		}
 	}
-	registered := slices.ContainsFunc(v.Members, func(m election.Member) bool { return m.Node == l.Node })
+	leaderHasZnode := slices.ContainsFunc(v.Members, func(m election.Member) bool { return m.Node == leader.Node })
 	switch {
-	case l.Node != "" && (!outage.Forcible || !registered):
-		return fmt.Errorf("recovery is not needed: %s is the leader in epoch %d and no data is lost", l.Node, l.Epoch)
+	case leader.Node != "" && (!outage.Forcible || !leaderHasZnode):
+		return fmt.Errorf("recovery is not needed: %s is the leader in epoch %d and no data is lost", leader.Node, leader.Epoch)
 	case outage.Forcible || !v.Exists:
 		return nil
 	case outage.Cause != "":
@@ -289,7 +313,8 @@ func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string
 		if newest.Position > end.Position && newest.Position != record.UnknownPosition {
 			size = fmt.Sprintf(" (%d bytes of log)", newest.Position-end.Position)
 		}
-		return fmt.Sprintf("Messages stored after this position are LOST, up to at least %v%s.\nMessages acknowledged by consumers in that range are delivered again.", newest, size)
+		return fmt.Sprintf("Messages stored after this position are LOST, up to at least %v%s.\n"+
+			"Messages acknowledged by consumers in that range are delivered again.", newest, size)
 	case len(down) > 0:
 		return "No loss is known. A node that is down may hold later messages, and those would be LOST."
 	}

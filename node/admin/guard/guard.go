@@ -45,17 +45,19 @@ func (g *Guard) ReserveStop(id string, force bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	a, leads := g.availability(status)
-	switch self := id == "" || id == status.Node; {
-	case self && !leads, force && !leads:
-		return nil
-	case !leads:
+	id = cmp.Or(id, status.Node)
+	if !leads {
+		if id == status.Node || force {
+			return nil
+		}
 		return adminapi.QuorumRiskError("refusing to stop " + id + ": the leader has just changed, so the quorum cannot be checked")
 	}
-	id = cmp.Or(id, status.Node)
+
 	if err := a.CheckStop(id); err != nil && !force {
 		return err
 	}
-	if slices.ContainsFunc(a.Memberships, func(m adminapi.Membership) bool { return slices.Contains(m.Nodes, id) }) {
+	isMember := slices.ContainsFunc(a.Memberships, func(m adminapi.Membership) bool { return slices.Contains(m.Nodes, id) })
+	if isMember {
 		if g.stopping == nil {
 			g.stopping = map[string]time.Time{}
 		}

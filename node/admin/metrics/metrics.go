@@ -24,7 +24,11 @@ type Source interface {
 // Handler serves GET /metrics in the Prometheus text format.
 func Handler(src Source) http.Handler {
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(collector{src, &seriesSet{}, &seriesSet{}}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	reg.MustRegister(
+		collector{src: src, queueSeries: &seriesSet{}, topicSeries: &seriesSet{}},
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	)
 	return promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
 }
 
@@ -33,7 +37,16 @@ type collector struct {
 	queueSeries, topicSeries *seriesSet
 }
 
-type description = prometheus.Desc
+// output sends the samples of one scrape.
+type output chan<- prometheus.Metric
+
+func (out output) gauge(d *prometheus.Desc, v float64, labels ...string) {
+	out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+}
+
+func (out output) counter(d *prometheus.Desc, v uint64, labels ...string) {
+	out <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
+}
 
 func newDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("baton_"+name, help, labels, nil)
@@ -41,46 +54,94 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 
 // Node metrics. They have no node label, because the scraper identifies the instance.
 var (
-	leader              = newDesc("leader", "Whether this node is the active leader (1) or not (0). A new leader reports 0 until its promotion is complete.")
-	usersStale          = newDesc("users_file_refused", "Whether the users file is invalid (1) or not (0). While it is invalid, the previous version remains in use.")
-	badLogins           = newDesc("logins_refused_total", "Total number of failed authentication attempts by clients and operators.")
-	halted              = newDesc("halted", "Whether this node is halted because it cannot apply its log (1) or not (0).")
-	quorumOK            = newDesc("quorum", "Whether a quorum of replicas is in sync (1) or not (0). Always 0 on followers.")
-	noQuorum            = newDesc("no_quorum_seconds", "Seconds since the leader lost its quorum, or 0 if it has a quorum.")
-	sendWait            = newDesc("send_wait_seconds", "Seconds for which the oldest accepted send has waited for its receipt, or 0 if none waits.")
-	epoch               = newDesc("epoch", "Epoch that this node leads or follows.")
-	sealed              = newDesc("sealed_epoch", "Highest epoch that this node has sealed. The node rejects leaders of older epochs.")
-	position            = newDesc("position_bytes", "Positions in the write-ahead log, by kind: start, checkpoint, applied, commit, flush or append.", "kind")
-	lagBytes            = newDesc("follower_lag_bytes", "Replication lag of the follower in bytes. Reported by the leader only, after the follower has connected to it.", "follower")
-	lagSeconds          = newDesc("follower_lag_seconds", "Seconds since the follower last had the leader's entire log, at most the age of the leadership. Reported together with baton_follower_lag_bytes.", "follower")
-	inSync              = newDesc("follower_in_sync", "Whether the follower is in sync (1) or not (0). Reported by the leader only.", "follower")
-	zkConnected         = newDesc("zookeeper_connected", "Whether this node is connected to ZooKeeper (1) or not (0).")
-	zkServers           = newDesc("zookeeper_servers", "Number of ZooKeeper servers that this node knows.")
-	zkServerUp          = newDesc("zookeeper_server_up", "Whether the server serves this node (1) or not (0).", "server")
-	zkExpiries          = newDesc("zookeeper_session_expiries_total", "Total number of expired ZooKeeper sessions.")
-	connections         = newDesc("client_connections", "Number of open client connections (STOMP and OpenWire).")
-	subs                = newDesc("client_subscriptions", "Number of active subscriptions (STOMP and OpenWire).")
-	rejectedConnections = newDesc("client_connections_refused_total", "Total number of client connections rejected by a connection limit since this node became leader.")
-	slowBlocked         = newDesc("topic_blocked_producers", "Number of producers blocked by a slow topic subscriber.")
-	slowEvicted         = newDesc("topic_subscribers_disconnected_total", "Total number of slow topic subscribers disconnected by policy since this node became leader.")
-	clientBytes         = newDesc("client_memory_bytes",
+	leader = newDesc("leader",
+		"Whether this node is the active leader (1) or not (0). A new leader reports 0 until its promotion is complete.")
+	usersStale = newDesc("users_file_refused",
+		"Whether the users file is invalid (1) or not (0). While it is invalid, the previous version remains in use.")
+	badLogins = newDesc("logins_refused_total",
+		"Total number of failed authentication attempts by clients and operators.")
+	halted = newDesc("halted",
+		"Whether this node is halted because it cannot apply its log (1) or not (0).")
+	quorumOK = newDesc("quorum",
+		"Whether a quorum of replicas is in sync (1) or not (0). Always 0 on followers.")
+	noQuorum = newDesc("no_quorum_seconds",
+		"Seconds since the leader lost its quorum, or 0 if it has a quorum.")
+	sendWait = newDesc("send_wait_seconds",
+		"Seconds for which the oldest accepted send has waited for its receipt, or 0 if none waits.")
+	epoch = newDesc("epoch",
+		"Epoch that this node leads or follows.")
+	sealed = newDesc("sealed_epoch",
+		"Highest epoch that this node has sealed. The node rejects leaders of older epochs.")
+	position = newDesc("position_bytes",
+		"Positions in the write-ahead log, by kind: start, checkpoint, applied, commit, flush or append.",
+		"kind")
+	lagBytes = newDesc("follower_lag_bytes",
+		"Replication lag of the follower in bytes. Reported by the leader only, after the follower has connected to it.",
+		"follower")
+	lagSeconds = newDesc("follower_lag_seconds",
+		"Seconds since the follower last had the leader's entire log, at most the age of the leadership. Reported together with baton_follower_lag_bytes.",
+		"follower")
+	inSync = newDesc("follower_in_sync",
+		"Whether the follower is in sync (1) or not (0). Reported by the leader only.",
+		"follower")
+	zkConnected = newDesc("zookeeper_connected",
+		"Whether this node is connected to ZooKeeper (1) or not (0).")
+	zkServers = newDesc("zookeeper_servers",
+		"Number of ZooKeeper servers that this node knows.")
+	zkServerUp = newDesc("zookeeper_server_up",
+		"Whether the server serves this node (1) or not (0).",
+		"server")
+	zkExpiries = newDesc("zookeeper_session_expiries_total",
+		"Total number of expired ZooKeeper sessions.")
+	connections = newDesc("client_connections",
+		"Number of open client connections (STOMP and OpenWire).")
+	subs = newDesc("client_subscriptions",
+		"Number of active subscriptions (STOMP and OpenWire).")
+	rejectedConnections = newDesc("client_connections_refused_total",
+		"Total number of client connections rejected by a connection limit since this node became leader.")
+	slowBlocked = newDesc("topic_blocked_producers",
+		"Number of producers blocked by a slow topic subscriber.")
+	slowEvicted = newDesc("topic_subscribers_disconnected_total",
+		"Total number of slow topic subscribers disconnected by policy since this node became leader.")
+	clientBytes = newDesc("client_memory_bytes",
 		"Memory used for clients in bytes, by use: connections, bodies, transactions, outputs, topics, proposals, waiting or selectors.",
 		"use")
-	evaluations    = newDesc("selector_evaluations_total", "Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
-	counter        = newDesc("messages_total", "Total number of messages, by event: enqueued, delivered, consumed, acked (consumed or otherwise removed), receipts, dropped, or unrouted (dropped by a forward-only route).", "event")
-	commits        = newDesc("store_events_total", "Total number of write-ahead log operations, by event: batch, flush or commit.", "event")
-	commitTime     = newDesc("commit_seconds", "Recent commit latency in seconds, from proposal to commit, by quantile. Reported by the leader only, after its first commit.", "quantile")
-	storeBytes     = newDesc("store_bytes", "Size of the data directory in bytes.")
-	logDropped     = newDesc("log_lines_dropped_total", "Total number of log lines dropped because the log output was too slow.")
-	certificate    = newDesc("certificate_expiry_seconds", "Expiry time of the certificate that expires first in this node's chain, in Unix seconds. The position is leaf, intermediate or root.", "file", "position", "subject")
-	diskSize       = newDesc("disk_size_bytes", "Size of the data directory's file system in bytes.")
-	buildInfo      = newDesc("build_info", "Always 1. The version label contains the Baton version of this node.", "version")
-	settingsHash   = newDesc("settings_hash", "Hash of the settings and the users that should be equal on all nodes.")
-	clock          = newDesc("time_seconds", "Current time on this node in Unix seconds. Message expiry and schedules use the leader's clock.")
-	replicas       = newDesc("replicas", "Number of members in the cluster.")
-	replicasInSync = newDesc("replicas_in_sync", "Number of in-sync replicas, including the leader. Always 0 on followers.")
-	problems       = newDesc("problems", "Number of problems that this node can see, by kind and severity. Only the leader reports the problems of followers, destinations and transactions.", "kind", "severity")
-	diskFree       = newDesc("disk_free_bytes", "Free space on the data directory's file system in bytes.")
+	evaluations = newDesc("selector_evaluations_total",
+		"Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
+	messageEvents = newDesc("messages_total",
+		"Total number of messages, by event: enqueued, delivered, consumed, acked (consumed or otherwise removed), receipts, dropped, or unrouted (dropped by a forward-only route).",
+		"event")
+	storeEvents = newDesc("store_events_total",
+		"Total number of write-ahead log operations, by event: batch, flush or commit.",
+		"event")
+	commitTime = newDesc("commit_seconds",
+		"Recent commit latency in seconds, from proposal to commit, by quantile. Reported by the leader only, after its first commit.",
+		"quantile")
+	storeBytes = newDesc("store_bytes",
+		"Size of the data directory in bytes.")
+	logDropped = newDesc("log_lines_dropped_total",
+		"Total number of log lines dropped because the log output was too slow.")
+	certificate = newDesc("certificate_expiry_seconds",
+		"Expiry time of the certificate that expires first in this node's chain, in Unix seconds. The position is leaf, intermediate or root.",
+		"file", "position", "subject")
+	diskSize = newDesc("disk_size_bytes",
+		"Size of the data directory's file system in bytes.")
+	buildInfo = newDesc("build_info",
+		"Always 1. The version label contains the Baton version of this node.",
+		"version")
+	settingsHash = newDesc("settings_hash",
+		"Hash of the settings and the users that should be equal on all nodes.")
+	clock = newDesc("time_seconds",
+		"Current time on this node in Unix seconds. Message expiry and schedules use the leader's clock.")
+	replicas = newDesc("replicas",
+		"Number of members in the cluster.")
+	replicasInSync = newDesc("replicas_in_sync",
+		"Number of in-sync replicas, including the leader. Always 0 on followers.")
+	problems = newDesc("problems",
+		"Number of problems that this node can see, by kind and severity. Only the leader reports the problems of followers, destinations and transactions.",
+		"kind", "severity")
+	diskFree = newDesc("disk_free_bytes",
+		"Free space on the data directory's file system in bytes.")
 )
 
 // Describe sends no descriptors, because the queues and followers change at run time. Prometheus
@@ -89,103 +150,111 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect reads the status and the queues once and sends all metrics.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
-	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
-	}
-	count := func(d *prometheus.Desc, v uint64, labels ...string) {
-		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(v), labels...)
-	}
+	out := output(ch)
 	s := c.src.Status()
-	gauge(leader, boolToFloat(s.Role == adminapi.RoleLeader && s.State != adminapi.StatePromoting && s.State != adminapi.StateHalted))
-	gauge(halted, boolToFloat(s.Halt != nil))
-	if s.Users != nil {
-		gauge(usersStale, boolToFloat(s.Users.Problem != ""))
-		count(badLogins, s.Users.Refused)
-	}
-	gauge(quorumOK, boolToFloat(s.Quorum.OK))
-	gauge(noQuorum, float64(s.Counters.NoQuorumMS)/1000)
-	gauge(epoch, float64(s.Epoch))
-	gauge(sealed, float64(s.Sealed))
-	for kind, p := range map[string]uint64{
-		"start":      s.Positions.Start,
-		"checkpoint": s.Positions.Checkpoint,
-		"applied":    s.Positions.Applied,
-		"commit":     s.Positions.Commit,
-		"flush":      s.Positions.Flush,
-		"append":     s.Positions.Append,
-	} {
-		gauge(position, float64(p), kind)
-	}
-	for _, f := range s.Followers {
-		if f.LagBytes != nil && f.LagSeconds != nil {
-			gauge(lagBytes, float64(*f.LagBytes), f.Node)
-			gauge(lagSeconds, *f.LagSeconds, f.Node)
-		}
-		gauge(inSync, boolToFloat(f.State == adminapi.StateInSync), f.Node)
-	}
-	collectZooKeeper(gauge, s.ZooKeeper)
-	count(zkExpiries, uint64(s.ZooKeeper.Expiries))
-	gauge(connections, float64(s.Clients.Connections))
-	gauge(subs, float64(s.Clients.Subscriptions))
-	count(rejectedConnections, s.Clients.Refused)
-	gauge(slowBlocked, float64(s.Clients.BlockedBySubscribers))
-	count(slowEvicted, s.Clients.EvictedSubscribers)
-	count(evaluations, s.Clients.SelectorEvaluations)
-	m := s.Clients.Memory
-	for use, v := range memoryByUse(m) {
-		gauge(clientBytes, float64(v), use)
-	}
-	for event, v := range map[string]uint64{
-		"enqueued":  s.Counters.Enqueued,
-		"acked":     s.Counters.Acked,
-		"consumed":  s.Counters.Consumed,
-		"delivered": s.Counters.Delivered,
-		"receipts":  s.Counters.Receipts,
-		"dropped":   s.Clients.Dropped,
-		"unrouted":  s.Clients.Unrouted,
-	} {
-		count(counter, v, event)
-	}
-	for event, v := range map[string]uint64{
-		"batch":  s.Counters.Batches,
-		"flush":  s.Counters.Flushes,
-		"commit": s.Counters.Commits,
-	} {
-		count(commits, v, event)
-	}
-	if s.Counters.CommitP99 > 0 {
-		gauge(commitTime, s.Counters.CommitP50/1000, "0.5")
-		gauge(commitTime, s.Counters.CommitP99/1000, "0.99")
-	}
-	gauge(sendWait, float64(s.Sends.LongestWaitMS)/1000)
-	gauge(storeBytes, float64(s.Process.StoreBytes))
-	if s.Security.TLS {
-		gauge(certificate, float64(s.Security.Expires.Unix()), s.Security.File, s.Security.Position, s.Security.Subject)
-	}
-	gauge(diskSize, float64(s.Process.DiskTotal))
-	gauge(buildInfo, 1, s.Version)
-	gauge(settingsHash, float64(crc32.ChecksumIEEE([]byte(s.Settings))))
-	gauge(clock, float64(s.Now.UnixMicro())/1e6)
-	gauge(replicas, float64(s.Quorum.Replicas))
-	gauge(replicasInSync, float64(s.Quorum.Have))
-	gauge(diskFree, float64(s.Process.DiskFree))
-	count(logDropped, s.Process.LogDropped)
-	collectProblems(gauge, &s)
-	c.collectQueues(gauge, count)
-	c.collectTopics(gauge, count)
+	collectNode(out, &s)
+	collectSecurity(out, &s)
+	collectReplication(out, &s)
+	collectStore(out, &s)
+	collectZooKeeper(out, s.ZooKeeper)
+	collectClients(out, &s)
+	collectProblems(out, &s)
+	c.collectQueues(out)
+	c.collectTopics(out)
 }
 
-func collectZooKeeper(gauge func(*prometheus.Desc, float64, ...string), z adminapi.ZooKeeper) {
-	gauge(zkConnected, boolToFloat(z.Connected))
-	gauge(zkServers, float64(len(z.Ensemble)))
+func collectNode(out output, s *adminapi.Status) {
+	inactive := s.State == adminapi.StatePromoting || s.State == adminapi.StateHalted
+	out.gauge(leader, boolToFloat(s.Role == adminapi.RoleLeader && !inactive))
+	out.gauge(halted, boolToFloat(s.Halt != nil))
+	out.gauge(buildInfo, 1, s.Version)
+	out.gauge(settingsHash, float64(crc32.ChecksumIEEE([]byte(s.Settings))))
+	out.gauge(clock, float64(s.Now.UnixMicro())/1e6)
+	out.counter(logDropped, s.Process.LogDropped)
+}
+
+func collectSecurity(out output, s *adminapi.Status) {
+	if s.Users != nil {
+		out.gauge(usersStale, boolToFloat(s.Users.Problem != ""))
+		out.counter(badLogins, s.Users.Refused)
+	}
+	if s.Security.TLS {
+		expires := float64(s.Security.Expires.Unix())
+		out.gauge(certificate, expires, s.Security.File, s.Security.Position, s.Security.Subject)
+	}
+}
+
+func collectReplication(out output, s *adminapi.Status) {
+	out.gauge(quorumOK, boolToFloat(s.Quorum.OK))
+	out.gauge(noQuorum, float64(s.Counters.NoQuorumMS)/1000)
+	out.gauge(replicas, float64(s.Quorum.Replicas))
+	out.gauge(replicasInSync, float64(s.Quorum.Have))
+	out.gauge(epoch, float64(s.Epoch))
+	out.gauge(sealed, float64(s.Sealed))
+
+	for _, f := range s.Followers {
+		if f.LagBytes != nil && f.LagSeconds != nil {
+			out.gauge(lagBytes, float64(*f.LagBytes), f.Node)
+			out.gauge(lagSeconds, *f.LagSeconds, f.Node)
+		}
+		out.gauge(inSync, boolToFloat(f.State == adminapi.StateInSync), f.Node)
+	}
+	if s.Counters.CommitP99 > 0 {
+		out.gauge(commitTime, s.Counters.CommitP50/1000, "0.5")
+		out.gauge(commitTime, s.Counters.CommitP99/1000, "0.99")
+	}
+}
+
+func collectStore(out output, s *adminapi.Status) {
+	out.gauge(position, float64(s.Positions.Start), "start")
+	out.gauge(position, float64(s.Positions.Checkpoint), "checkpoint")
+	out.gauge(position, float64(s.Positions.Applied), "applied")
+	out.gauge(position, float64(s.Positions.Commit), "commit")
+	out.gauge(position, float64(s.Positions.Flush), "flush")
+	out.gauge(position, float64(s.Positions.Append), "append")
+
+	out.counter(storeEvents, s.Counters.Batches, "batch")
+	out.counter(storeEvents, s.Counters.Flushes, "flush")
+	out.counter(storeEvents, s.Counters.Commits, "commit")
+
+	out.gauge(storeBytes, float64(s.Process.StoreBytes))
+	out.gauge(diskSize, float64(s.Process.DiskTotal))
+	out.gauge(diskFree, float64(s.Process.DiskFree))
+}
+
+func collectClients(out output, s *adminapi.Status) {
+	out.gauge(connections, float64(s.Clients.Connections))
+	out.gauge(subs, float64(s.Clients.Subscriptions))
+	out.counter(rejectedConnections, s.Clients.Refused)
+	out.gauge(slowBlocked, float64(s.Clients.BlockedBySubscribers))
+	out.counter(slowEvicted, s.Clients.EvictedSubscribers)
+	out.counter(evaluations, s.Clients.SelectorEvaluations)
+	out.gauge(sendWait, float64(s.Sends.LongestWaitMS)/1000)
+	for use, size := range memoryByUse(s.Clients.Memory) {
+		out.gauge(clientBytes, float64(size), use)
+	}
+
+	out.counter(messageEvents, s.Counters.Enqueued, "enqueued")
+	out.counter(messageEvents, s.Counters.Acked, "acked")
+	out.counter(messageEvents, s.Counters.Consumed, "consumed")
+	out.counter(messageEvents, s.Counters.Delivered, "delivered")
+	out.counter(messageEvents, s.Counters.Receipts, "receipts")
+	out.counter(messageEvents, s.Clients.Dropped, "dropped")
+	out.counter(messageEvents, s.Clients.Unrouted, "unrouted")
+}
+
+func collectZooKeeper(out output, z adminapi.ZooKeeper) {
+	out.gauge(zkConnected, boolToFloat(z.Connected))
+	out.gauge(zkServers, float64(len(z.Ensemble)))
+	out.counter(zkExpiries, uint64(z.Expiries))
 	for _, server := range z.Ensemble {
-		gauge(zkServerUp, boolToFloat(server.Serving), server.Address)
+		out.gauge(zkServerUp, boolToFloat(server.Serving), server.Address)
 	}
 }
 
 // collectProblems sends a series for every kind and severity, so that each series exists before its
 // first problem.
-func collectProblems(gauge func(*prometheus.Desc, float64, ...string), s *adminapi.Status) {
+func collectProblems(out output, s *adminapi.Status) {
 	found := problem.FindLocal(s)
 	for _, kind := range problem.Kinds {
 		for _, severity := range []problem.Severity{problem.Critical, problem.Warning} {
@@ -195,7 +264,7 @@ func collectProblems(gauge func(*prometheus.Desc, float64, ...string), s *admina
 					n += p.Count
 				}
 			}
-			gauge(problems, float64(n), string(kind), string(severity))
+			out.gauge(problems, float64(n), string(kind), string(severity))
 		}
 	}
 }

@@ -52,7 +52,8 @@ func (c *Collector) sampleNode(ctx context.Context) {
 func (c *Collector) sampleWorkload(ctx context.Context) {
 	var tracker problem.WorkloadTracker
 	var cache queueCache
-	for queues := 0; sleep.For(ctx, min(max(historyInterval, time.Duration(queues)*queueSampleBudget), maxWorkloadInterval)); {
+	queues := 0 // number of queues in the last sample
+	for sleep.For(ctx, workloadInterval(queues)) {
 		b, server, err := c.cfg.Roles.Service()
 		if last := c.history.workload.Load(); last != nil && last.broker != b {
 			c.history.workload.Store(nil)
@@ -63,15 +64,24 @@ func (c *Collector) sampleWorkload(ctx context.Context) {
 		if err != nil {
 			continue
 		}
+
 		w := b.Admin().Workload()
-		w.Queues, w.Clients = cache.readQueues(&c.cfg, b), server.Symptoms()
-		found := &workloadFindings{tracker.Observe(time.Now(), w), b}
-		if slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" }) {
+		w.Queues = cache.readQueues(&c.cfg, b)
+		w.Clients = server.Symptoms()
+		found := &workloadFindings{Findings: tracker.Observe(time.Now(), w), broker: b}
+		concernsClient := slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" })
+		if concernsClient {
 			identifyClients(found.Symptoms, server.Connections(""))
 		}
 		c.history.workload.Store(found)
 		queues = len(w.Queues)
 	}
+}
+
+// workloadInterval returns the time between two samples of a workload with the given number of queues.
+func workloadInterval(queues int) time.Duration {
+	interval := max(historyInterval, time.Duration(queues)*queueSampleBudget)
+	return min(interval, maxWorkloadInterval)
 }
 
 // A queueCache avoids repeated snapshots of many idle queues.
@@ -87,8 +97,18 @@ type queueCache struct {
 func (c *queueCache) readQueues(cfg *Config, b *broker.Broker) []adminapi.Queue {
 	applied, _ := cfg.Store.Applied()
 	subscriptions := b.Stats().Subscriptions
-	if len(c.queues) < minCachedQueues || time.Since(c.at) > maxQueueCacheAge || applied != c.applied || subscriptions != c.subscriptions || cfg.HasAgeAlarm {
-		*c = queueCache{b.Admin().Snapshot(), time.Now(), applied, subscriptions}
+	large := len(c.queues) >= minCachedQueues
+	recent := time.Since(c.at) <= maxQueueCacheAge
+	unchanged := applied == c.applied && subscriptions == c.subscriptions
+	if large && recent && unchanged && !cfg.HasAgeAlarm {
+		return c.queues
+	}
+
+	*c = queueCache{
+		queues:        b.Admin().Snapshot(),
+		at:            time.Now(),
+		applied:       applied,
+		subscriptions: subscriptions,
 	}
 	return c.queues
 }
@@ -96,20 +116,25 @@ func (c *queueCache) readQueues(cfg *Config, b *broker.Broker) []adminapi.Queue 
 // identifyClients names the client of each symptom so that baton client disconnect finds it.
 func identifyClients(symptoms []adminapi.Symptom, conns []adminapi.Connection) {
 	for i := range symptoms {
-		x := &symptoms[i]
-		at := slices.IndexFunc(conns, func(c adminapi.Connection) bool { return c.Address == x.Remote })
+		symptom := &symptoms[i]
+		at := slices.IndexFunc(conns, func(c adminapi.Connection) bool { return c.Address == symptom.Remote })
 		if at < 0 { // the client has left, or the symptom concerns no single connection
-			x.Client = cmp.Or(x.Client, x.Remote)
+			symptom.Client = cmp.Or(symptom.Client, symptom.Remote)
 			continue
 		}
-		name := conns[at].DisplayName()
-		x.Client = fmt.Sprintf("%.64s", cmp.Or(name, x.Remote))
-		if x.Client != name || slices.ContainsFunc(conns, func(c adminapi.Connection) bool {
-			return c.ID != conns[at].ID && (c.DisplayName() == name || fmt.Sprint(c.ID) == name)
-		}) {
-			x.Connection = conns[at].ID
+		id, name := conns[at].ID, conns[at].DisplayName()
+		symptom.Client = fmt.Sprintf("%.64s", cmp.Or(name, symptom.Remote))
+		if symptom.Client != name || namesOtherConnection(conns, name, id) {
+			symptom.Connection = id
 		}
 	}
+}
+
+// namesOtherConnection reports whether a name is also the name or the ID of a connection other than id.
+func namesOtherConnection(conns []adminapi.Connection, name string, id uint64) bool {
+	return slices.ContainsFunc(conns, func(c adminapi.Connection) bool {
+		return c.ID != id && (c.DisplayName() == name || fmt.Sprint(c.ID) == name)
+	})
 }
 
 // currentWorkload returns the last findings, or empty findings if the node does not serve clients.

@@ -38,43 +38,51 @@ func (c *Collector) Status() adminapi.Status {
 func (c *Collector) basicStatus(r Role) adminapi.Status {
 	cfg, parts := &c.cfg, &c.cfg.Parts
 	fault, reason := parts.DiskProblem()
-	if fault != "" && (r.Leadership == nil || r.Reason == "") {
+	leaderHasReason := r.Leadership != nil && r.Reason != ""
+	if fault != "" && !leaderHasReason {
 		r.Reason = reason // a disk problem takes precedence over other reasons
 	}
+
 	meta := cfg.Store.Meta()
 	size := parts.ClusterSize()
 	users := parts.Users()
 	s := adminapi.Status{
-		Node:        cfg.Node,
-		ClusterID:   meta.ClusterID,
-		Incarnation: meta.Incarnation,
-		Version:     cfg.Version,
-		PID:         os.Getpid(),
-		StartedAt:   cfg.Started,
-		Now:         time.Now(),
-		Role:        r.Role,
-		State:       r.State,
-		Reason:      r.Reason,
-		DiskFault:   fault,
-		Leader:      r.Leader,
-		Epoch:       r.Epoch,
-		Sealed:      uint64(meta.Sealed),
-		Addresses:   adminapi.Addresses(cfg.Addresses),
-		Sync:        cfg.Sync,
-		Settings:    cfg.Settings + "&users=" + url.QueryEscape(summarizeUsers(users)),
-		Quorum:      adminapi.Quorum{Replicas: size, Size: quorum.Size(size)},
-		ZooKeeper:   c.ZooKeeper(r.Eid),
-		Security:    parts.Security(),
+		Node:         cfg.Node,
+		ClusterID:    meta.ClusterID,
+		Incarnation:  meta.Incarnation,
+		Version:      cfg.Version,
+		PID:          os.Getpid(),
+		StartedAt:    cfg.Started,
+		Now:          time.Now(),
+		Role:         r.Role,
+		State:        r.State,
+		Reason:       r.Reason,
+		DiskFault:    fault,
+		Leader:       r.Leader,
+		Epoch:        r.Epoch,
+		Sealed:       uint64(meta.Sealed),
+		Addresses:    adminapi.Addresses(cfg.Addresses),
+		Sync:         cfg.Sync,
+		Settings:     cfg.Settings + "&users=" + url.QueryEscape(summarizeUsers(users)),
+		Quorum:       adminapi.Quorum{Replicas: size, Size: quorum.Size(size)},
+		ZooKeeper:    c.ZooKeeper(r.Eid),
+		Security:     parts.Security(),
+		Users:        users,
+		Storage:      parts.Storage(),
+		SizeMismatch: r.SizeMismatch,
+		Process:      c.sampler.latestSample(),
+		ApplyLagMS:   cfg.Applier.Lag().Milliseconds(),
 	}
-	s.Users, s.Storage, s.SizeMismatch = users, parts.Storage(), r.SizeMismatch
-	s.Process, s.ApplyLagMS = c.sampler.latestSample(), cfg.Applier.Lag().Milliseconds()
+
 	snapshot := cfg.Snapshot()
-	s.Peers, s.Stopping = znode.PeersOf(snapshot, cfg.Node), parts.Stopping()
+	s.Peers = znode.PeersOf(snapshot, cfg.Node)
+	s.Stopping = parts.Stopping()
 	for _, m := range snapshot.Members {
 		if m.Eid == r.Eid {
 			s.Trouble = m.Data.Trouble
 		}
 	}
+
 	c.addPositions(&s)
 	switch {
 	case r.Leadership != nil:
@@ -88,6 +96,7 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 		s.Link.Stomp = r.LeaderAt[listener.STOMP]
 		s.Link.Admin = r.LeaderAt[listener.Admin]
 	}
+
 	discountLostData(&s, cfg.Snapshot())
 	s.Usage = c.computeUsage(&s)
 	c.addHalt(&s)
@@ -104,31 +113,40 @@ func summarizeUsers(u *adminapi.Users) string {
 }
 
 // computeUsage fills in Status.Usage from the other fields of the status.
-func (c *Collector) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
-	l, m := c.cfg.MemoryLimits, s.Clients.Memory
-	for _, x := range []adminapi.Utilization{
-		{Used: m.Bodies, Limit: l.Bodies},
-		{Used: m.Outputs, Limit: l.Outputs},
-		{Used: m.Transactions, Limit: l.Transactions},
-		{Used: m.Topics, Limit: l.Topics},
-		{Used: m.Proposals, Limit: l.Proposals},
-		{Used: m.Waiting, Limit: l.Waiting},
-		{Used: m.Connections, Limit: l.Connections},
-	} {
-		if u.Memory.Limit == 0 || float64(x.Used)/float64(x.Limit) > float64(u.Memory.Used)/float64(u.Memory.Limit) {
-			u.Memory = x
+func (c *Collector) computeUsage(s *adminapi.Status) adminapi.Usage {
+	return adminapi.Usage{
+		Memory: c.fullestMemoryBudget(s.Clients.Memory),
+		Store:  c.storeUtilization(s.Process),
+	}
+}
+
+// fullestMemoryBudget returns the budget with the highest utilization.
+func (c *Collector) fullestMemoryBudget(used adminapi.ClientMemory) (fullest adminapi.Utilization) {
+	limits := c.cfg.MemoryLimits
+	budgets := []adminapi.Utilization{
+		{Used: used.Bodies, Limit: limits.Bodies},
+		{Used: used.Outputs, Limit: limits.Outputs},
+		{Used: used.Transactions, Limit: limits.Transactions},
+		{Used: used.Topics, Limit: limits.Topics},
+		{Used: used.Proposals, Limit: limits.Proposals},
+		{Used: used.Waiting, Limit: limits.Waiting},
+		{Used: used.Connections, Limit: limits.Connections},
+	}
+	ratio := func(u adminapi.Utilization) float64 { return float64(u.Used) / float64(u.Limit) }
+	for _, budget := range budgets {
+		if fullest.Limit == 0 || ratio(budget) > ratio(fullest) {
+			fullest = budget
 		}
 	}
-	u.Store.Limit = c.cfg.StoreLimit
-	if u.Store.Limit == 0 {
-		u.Store = adminapi.Utilization{
-			Used:  int64(s.Process.StoreBytes),
-			Limit: int64(s.Process.StoreBytes + s.Process.DiskFree),
-		}
-		return u
+	return fullest
+}
+
+// storeUtilization compares the store with its limit, or with the disk if it has no limit.
+func (c *Collector) storeUtilization(p adminapi.Process) adminapi.Utilization {
+	if c.cfg.StoreLimit == 0 {
+		return adminapi.Utilization{Used: int64(p.StoreBytes), Limit: int64(p.StoreBytes + p.DiskFree)}
 	}
-	u.Store.Used = int64(c.cfg.Store.Index().TotalLiveBytes())
-	return u
+	return adminapi.Utilization{Used: int64(c.cfg.Store.Index().TotalLiveBytes()), Limit: c.cfg.StoreLimit}
 }
 
 // RecordTimes returns when this node wrote, flushed, committed and applied the record at a log
