@@ -51,7 +51,7 @@ func TestQueueMetrics(t *testing.T) {
 	}}
 	text := scrape(t, metrics.Handler(src))
 	for _, line := range []string{
-		`depth{queue="q"} 1`, `bytes{queue="q"} 2`, `pending{queue="q"} 3`,
+		`depth{queue="q"} 1`, `bytes{queue="q"} 2`, `unacknowledged{queue="q"} 3`,
 		`consumers{queue="q"} 4`, `enqueued_total{queue="q"} 5`, `acked_total{queue="q"} 6`,
 		`oldest_seconds{queue="q"} 7`, `duplicates_total{queue="q"} 8`,
 		`redelivered_total{queue="q"} 9`, `expired_total{queue="q"} 10`,
