@@ -49,7 +49,9 @@ func (f *fakeOperator) Publish(_ context.Context, queue string, m adminapi.Publi
 	return "ID-1", f.err
 }
 
-func (f *fakeOperator) Purge(_ context.Context, queue string, refs []string, tell func(adminapi.Progress)) (p adminapi.Progress, err error) {
+func (f *fakeOperator) Purge(
+	_ context.Context, queue string, refs []string, tell func(adminapi.Progress),
+) (p adminapi.Progress, err error) {
 	f.queue, f.refs = queue, refs
 	for _, p = range f.progress {
 		tell(p)
@@ -173,7 +175,9 @@ func TestClientsAndPauses(t *testing.T) {
 	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
 	require.NoError(t, c.Disconnect(ctx, 1<<63, time.Minute))
 	require.Equal(t, []any{uint64(1 << 63), time.Minute}, []any{f.id, f.keepOut})
-	require.ErrorContains(t, c.Disconnect(ctx, 7, adminapi.MaxBlockDuration+time.Second), "expected a number from 0 to")
+	err = c.Disconnect(ctx, 7, adminapi.MaxBlockDuration+time.Second)
+	require.ErrorContains(t, err, "invalid keep_out_ms")
+	require.ErrorContains(t, err, "expected a number from 0 to")
 	require.NoError(t, c.PauseQueue(ctx, "a/b", true))
 	require.Equal(t, []any{"a/b", true}, []any{f.queue, f.paused})
 	require.NoError(t, c.PauseQueue(ctx, "q", false))

@@ -18,10 +18,8 @@ type queueColumn struct {
 	heading string
 	cell    func(q *scheduledQueue) any // printed with %v
 
-	// compare defines the order that --sort selects. It is nil if the column cannot be sorted.
+	// compare defines the order that --sort selects.
 	compare func(a, b scheduledQueue) int
-	// sortAs is the column's value of --sort, if that is not the heading in lower case.
-	sortAs string
 	// dropRank orders the columns that a narrow terminal omits, starting at 1. A column with rank 0 is
 	// omitted only if all its cells are zero.
 	dropRank int
@@ -34,7 +32,6 @@ var queueColumns = []queueColumn{
 		heading: "QUEUE",
 		cell:    func(q *scheduledQueue) any { return q.Label() },
 		compare: func(a, b scheduledQueue) int { return cmp.Compare(a.Label(), b.Label()) },
-		sortAs:  "name",
 	},
 	{
 		heading: "DEPTH",
@@ -51,14 +48,12 @@ var queueColumns = []queueColumn{
 		heading:  "IN/S",
 		cell:     func(q *scheduledQueue) any { return fmt.Sprintf("%.0f", q.InRate) },
 		compare:  func(a, b scheduledQueue) int { return cmp.Compare(b.InRate, a.InRate) },
-		sortAs:   "in",
 		dropRank: 8,
 	},
 	{
 		heading:  "OUT/S",
 		cell:     func(q *scheduledQueue) any { return fmt.Sprintf("%.0f", q.OutRate) },
 		compare:  func(a, b scheduledQueue) int { return cmp.Compare(b.OutRate, a.OutRate) },
-		sortAs:   "out",
 		dropRank: 9,
 	},
 	{
@@ -104,17 +99,19 @@ var queueColumns = []queueColumn{
 	{
 		heading: "STATUS",
 		cell:    func(q *scheduledQueue) any { return q.Status },
+		compare: func(a, b scheduledQueue) int { return cmp.Compare(a.Status, b.Status) },
 	},
 	{
 		heading:  "NOTE",
 		cell:     func(q *scheduledQueue) any { return queueNote(q) },
+		compare:  func(a, b scheduledQueue) int { return cmp.Compare(queueNote(&a), queueNote(&b)) },
 		dropRank: 2,
 	},
 }
 
-// sortName returns the value of --sort that selects the column.
+// sortName returns the value of --sort that selects the column: its heading in lower case, without a unit.
 func (c queueColumn) sortName() string {
-	return cmp.Or(c.sortAs, strings.ToLower(c.heading))
+	return strings.ToLower(strings.TrimSuffix(c.heading, "/S"))
 }
 
 // queueOrder returns the comparison function for a value of --sort, or nil if the value is unknown. A
@@ -122,7 +119,7 @@ func (c queueColumn) sortName() string {
 func queueOrder(sort string) func(a, b scheduledQueue) int {
 	name, reverse := strings.CutPrefix(sort, "-")
 	for _, c := range queueColumns {
-		if c.compare == nil || c.sortName() != name {
+		if c.sortName() != name {
 			continue
 		}
 		if reverse {
@@ -133,13 +130,11 @@ func queueOrder(sort string) func(a, b scheduledQueue) int {
 	return nil
 }
 
-// queueSortNames lists the values of --sort, as in "name, depth or bytes".
+// queueSortNames lists the values of --sort, as in "queue, depth or bytes".
 func queueSortNames() string {
 	var names []string
 	for _, c := range queueColumns {
-		if c.compare != nil {
-			names = append(names, c.sortName())
-		}
+		names = append(names, c.sortName())
 	}
 	last := len(names) - 1
 	return strings.Join(names[:last], ", ") + " or " + names[last]
