@@ -190,7 +190,7 @@ func TestExpiredCopyWaitsInAFullStore(t *testing.T) {
 		m.Deadline = time.Now().Add(time.Minute).UnixMilli()
 		require.NoError(t, c.sess.Send(destinations(t, "/queue/a,/queue/b"), m, "", ""))
 		c.fillStore(t, 10_000)
-		c.subscribe(t, "b", broker.Individual, 1) // a message in flight does not expire
+		c.subscribe(t, "b", broker.Individual, 1) // an unacknowledged message does not expire
 		batontest.AdvanceClock(2 * time.Minute)
 		require.Equal(t, 1, storedBodies(log))
 		require.Equal(t, 1, row(b, "a").WaitingDeadLetters)

@@ -254,10 +254,10 @@ func TestDeliveryListIsBounded(t *testing.T) {
 		d := c.next(t, 1)[0]
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
-		require.Less(t, sub.UnsettledSlots(), 100)
+		require.Less(t, sub.UnackedSlots(), 100)
 	}
 	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: old.Tag}, "", ""))
-	require.Zero(t, sub.UnsettledSlots())
+	require.Zero(t, sub.UnackedSlots())
 }
 
 func TestReadErrorStopsDelivery(t *testing.T) {

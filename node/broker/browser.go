@@ -70,7 +70,7 @@ func (w *browser) Settle(sets []*ackSet, ref Ref, _ queue.Settlement) ([]*ackSet
 	return sets, nil
 }
 
-func (w *browser) DeliveryState(uint64) (is, isNew bool) { return false, false }
+func (w *browser) DeliveryState(uint64) (unacked, awaitingAck bool) { return false, false }
 
 func (w *browser) AckWritten(uint64) {}
 

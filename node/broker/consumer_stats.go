@@ -57,7 +57,7 @@ func (p *queueConsumer) deliveryStats(queue string) (h consumerStats, is bool) {
 	if queue != "" && destination.Label(p.d.name) != queue {
 		return h, false
 	}
-	h.count, h.since = p.c.Unsettled()
+	h.count, h.since = p.c.Unacked()
 	h.delivered = p.c.Delivered()
 	return h, true
 }

@@ -22,8 +22,8 @@ func Dispatching(b *Broker, name string) bool {
 	return d.running
 }
 
-// UnsettledSlots returns the length of the delivery list, including settled slots.
-func (c *Subscription) UnsettledSlots() int {
+// UnackedSlots returns the length of the delivery list, including settled slots.
+func (c *Subscription) UnackedSlots() int {
 	p := c.from.(*queueConsumer)
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()

@@ -519,17 +519,17 @@ func (r *modelRun) callWithinLimits(c *modelClient, receipt string, f func() err
 // settle acks, nacks or rejects a random delivery.
 func (r *modelRun) settle(c *modelClient) {
 	k := c.consumer
-	if len(k.inFlight) == 0 || c.committing != nil {
+	if len(k.awaitingAck) == 0 || c.committing != nil {
 		return
 	}
-	to := 1 + r.rng.IntN(len(k.inFlight))
+	to := 1 + r.rng.IntN(len(k.awaitingAck))
 	from := 0
 	if k.mode == broker.Individual {
 		from = to - 1
 	}
-	list := slices.Clone(k.inFlight[from:to])
-	ref := broker.Ref{Tag: k.inFlight[to-1].tag}
-	k.inFlight = slices.Delete(k.inFlight, from, to)
+	list := slices.Clone(k.awaitingAck[from:to])
+	ref := broker.Ref{Tag: k.awaitingAck[to-1].tag}
+	k.awaitingAck = slices.Delete(k.awaitingAck, from, to)
 	switch n := r.rng.IntN(10); {
 	case k.mode == broker.Auto:
 		r.logf("%s has written %v", c.name, list)
@@ -686,8 +686,8 @@ func (r *modelRun) consumeAll() {
 	r.quiesce()
 	consume := func(c *modelClient, from modelFilter, durable string) {
 		r.startConsumer(c, from, durable, broker.Auto, modelBurst)
-		for r.quiesce(); len(c.consumer.inFlight) > 0; r.quiesce() {
-			for len(c.consumer.inFlight) > 0 {
+		for r.quiesce(); len(c.consumer.awaitingAck) > 0; r.quiesce() {
+			for len(c.consumer.awaitingAck) > 0 {
 				r.settle(c)
 			}
 		}

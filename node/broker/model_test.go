@@ -78,10 +78,10 @@ func (s *modelSend) matches(selector string) bool {
 type copyState uint8
 
 const (
-	copyWaiting   copyState = iota
-	copyInFlight            // delivered and unacknowledged
-	copyAcking              // a transaction or an uncommitted proposal has acknowledged the copy
-	copyAutoAcked           // written to a consumer in Auto mode; the broker removes the copy
+	copyWaiting     copyState = iota
+	copyAwaitingAck           // delivered, unacknowledged and not held by a transaction
+	copyAcking                // a transaction or an uncommitted proposal has acknowledged the copy
+	copyAutoAcked             // written to a consumer in Auto mode; the broker removes the copy
 )
 
 // A modelCopy is the copy of a message in one queue.
@@ -135,12 +135,12 @@ type modelGroup struct {
 }
 
 type modelConsumer struct {
-	name     string
-	queues   []*modelQueue
-	selector string // "" for a durable subscription, whose selector applies at the send
-	mode     broker.Mode
-	prefetch int
-	inFlight []*modelCopy // in delivery order
+	name        string
+	queues      []*modelQueue
+	selector    string // "" for a durable subscription, whose selector applies at the send
+	mode        broker.Mode
+	prefetch    int
+	awaitingAck []*modelCopy // in delivery order
 }
 
 // mayTake reports whether a copy is deliverable to the consumer, apart from its prefetch limit.
@@ -251,9 +251,9 @@ func (m *model) requeue(c *modelCopy) {
 // restore returns a copy to its consumer after a rollback.
 func (m *model) restore(c *modelCopy) {
 	k := c.consumer
-	c.state = copyInFlight
-	k.inFlight = append(k.inFlight, c)
-	slices.SortFunc(k.inFlight, func(x, y *modelCopy) int { return int(x.tag) - int(y.tag) })
+	c.state = copyAwaitingAck
+	k.awaitingAck = append(k.awaitingAck, c)
+	slices.SortFunc(k.awaitingAck, func(x, y *modelCopy) int { return int(x.tag) - int(y.tag) })
 }
 
 // removeConsumer requeues a consumer's copies and frees its groups. After a broken connection, the
@@ -268,11 +268,11 @@ func (m *model) removeConsumer(k *modelConsumer, broken bool) {
 			}
 		}
 		maps.DeleteFunc(q.groups, func(_ string, g *modelGroup) bool { return g.owner == k })
-		if i := slices.IndexFunc(k.inFlight, func(c *modelCopy) bool { return c.queue == q }); i >= 0 && broken && k.mode != broker.Auto {
-			k.inFlight[i].failures++
+		if i := slices.IndexFunc(k.awaitingAck, func(c *modelCopy) bool { return c.queue == q }); i >= 0 && broken && k.mode != broker.Auto {
+			k.awaitingAck[i].failures++
 		}
 	}
-	for _, c := range k.inFlight {
+	for _, c := range k.awaitingAck {
 		m.requeue(c)
 	}
 }
@@ -399,14 +399,14 @@ func (m *model) checkDelivery(k *modelConsumer, q *modelQueue, s storedCopy, tag
 		m.fatalf("group %s of %v belongs to %s", c.group, c, g.owner.name)
 	case g != nil && first:
 		m.fatalf("the broker has forgotten the owner of group %s", c.group)
-	case len(k.inFlight) >= k.prefetch:
+	case len(k.awaitingAck) >= k.prefetch:
 		m.fatalf("%v exceeds the prefetch limit of %s", c, k.name)
 	}
 	m.checkOrder(k, q, i, now)
-	c.state = copyInFlight
+	c.state = copyAwaitingAck
 	c.consumer = k
 	c.tag = tag
-	k.inFlight = append(k.inFlight, c)
+	k.awaitingAck = append(k.awaitingAck, c)
 	if c.group == "" {
 		return
 	}
@@ -448,7 +448,7 @@ func (m *model) markForgettableGroups() {
 			idle[g] = true
 		}
 		for _, c := range q.copies {
-			if c.state == copyInFlight || c.state == copyAcking {
+			if c.state == copyAwaitingAck || c.state == copyAcking {
 				delete(idle, c.deliveredIn)
 			}
 		}
@@ -471,7 +471,7 @@ func (m *model) checkProgress(now int64) {
 				m.fatalf("%v remains in %v, but must be dead-lettered", c, q)
 			}
 			for _, k := range m.consumers {
-				if len(k.inFlight) < k.prefetch && slices.Contains(k.queues, q) && k.mayTake(c, now) {
+				if len(k.awaitingAck) < k.prefetch && slices.Contains(k.queues, q) && k.mayTake(c, now) {
 					m.fatalf("%v remains in %v, although %s is ready, selects it, and no other consumer owns its group", c, q, k.name)
 				}
 			}

@@ -104,9 +104,9 @@ func (c *Subscription) startsWithObsoleteCopy(ref Ref) bool {
 	if !g.retries || ref.From == 0 {
 		return false
 	}
-	unsettled, inFlight := c.DeliveryState(ref.From)
-	if unsettled {
-		return !inFlight
+	unacked, awaitingAck := c.DeliveryState(ref.From)
+	if unacked {
+		return !awaitingAck
 	}
 	// A valid range can start with a message that has expired before its retry.
 	return !g.expired || ref.From <= g.requeuedUpTo
@@ -114,8 +114,8 @@ func (c *Subscription) startsWithObsoleteCopy(ref Ref) bool {
 
 // isHeld reports whether a transaction holds a delivery.
 func (c *Subscription) isHeld(tag uint64) bool {
-	unsettled, inFlight := c.DeliveryState(tag)
-	return unsettled && !inFlight
+	unacked, awaitingAck := c.DeliveryState(tag)
+	return unacked && !awaitingAck
 }
 
 // rejectGuarded dead-letters messages. It only requeues a range that has failed because it starts with an
@@ -223,8 +223,8 @@ func (t *transaction) addParticipant(sub *Subscription, ref Ref) {
 // guardRefused guards the deliveries of an ack or a nack that the named transaction has not accepted.
 // The client may send its next acknowledgement before it reads the error.
 func (o *openTransactions) guardRefused(name string, sub *Subscription, ref Ref) {
-	unsettled, _ := sub.DeliveryState(ref.Tag)
-	if !unsettled && !sub.options.ClientRedelivers {
+	unacked, _ := sub.DeliveryState(ref.Tag)
+	if !unacked && !sub.options.ClientRedelivers {
 		return
 	}
 	table, t := o.lockOwner(name)

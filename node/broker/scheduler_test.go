@@ -30,7 +30,7 @@ func (c *consumer) publishFor(t testing.TB, queue, body string, life time.Durati
 	require.NoError(t, c.sess.Flush())
 }
 
-// Cached, unread and deferred messages expire without a consumer. Messages in flight do not expire.
+// Cached, unread and deferred messages expire without a consumer. Unacknowledged messages do not expire.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()

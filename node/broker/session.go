@@ -205,7 +205,7 @@ func (s *Session) Flush() error {
 	return s.submitProposal(p, ops)
 }
 
-// submitProposal takes ownership of p and proposes it when the in-flight limits allow. The outcome
+// submitProposal takes ownership of p and proposes it when acquireWindow allows it. The outcome
 // of ops is reported to the client. Error: ErrClosed.
 func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 	p.appendAcks()

@@ -95,9 +95,9 @@ type Subscription struct {
 	}
 }
 
-// DeliveryState reports whether a delivery is unacknowledged. inFlight is false if an open
+// DeliveryState reports whether a delivery is unacknowledged. awaitingAck is false if an open
 // transaction has acked or nacked it. It must not be called from a [Client] method.
-func (s *Subscription) DeliveryState(tag uint64) (unsettled, inFlight bool) {
+func (s *Subscription) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
 	return s.from.DeliveryState(tag)
 }
 
@@ -117,7 +117,7 @@ type source interface {
 	// Settle acks or nacks the referenced messages and adds them to the given ack sets.
 	// Error: ErrUnknownMessage.
 	Settle(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error)
-	DeliveryState(tag uint64) (is, isNew bool)
+	DeliveryState(tag uint64) (unacked, awaitingAck bool)
 	// deliveryStats returns the statistics for one queue, or for all queues if the name is empty.
 	// It returns false if the source does not consume from that queue.
 	deliveryStats(queue string) (consumerStats, bool)
@@ -285,12 +285,12 @@ func (p *queueConsumer) Settle(sets []*ackSet, ref Ref, how queue.Settlement) ([
 	return groupByLevel(sets, p.d, list), err
 }
 
-// DeliveryState reports whether a delivery is still outstanding. The second result is false if an
+// DeliveryState reports whether a delivery is unacknowledged. awaitingAck is false if an
 // open transaction has already acked or nacked it.
-func (p *queueConsumer) DeliveryState(tag uint64) (is, isNew bool) {
+func (p *queueConsumer) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
-	return p.c.Has(tag), p.c.InFlight(tag)
+	return p.c.Has(tag), p.c.AwaitsAck(tag)
 }
 
 // Reserve implements queue.Credit.
@@ -310,7 +310,7 @@ func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 	p.releaseDeliveries(n)
 	if p.of != nil {
-		p.of.ReduceInFlight(n)
+		p.of.ReduceAwaitingAck(n)
 	}
 }
 

@@ -127,7 +127,7 @@ func (rows consumerRows) addQueue(q *queue.Queue, subscriber *SubscriberStatus) 
 			rows[sub.ID] = describeOptions(&sub)
 		}
 		row := rows[sub.ID]
-		unacked, _ := c.Unsettled()
+		unacked, _ := c.Unacked()
 		row.Delivered += c.Delivered()
 		row.Unacked += unacked
 		if subscriber != nil {

@@ -111,7 +111,7 @@ func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 func findStalled(q *queue.Queue, now time.Time, maxWarnings int) (list []stalledConsumer, anyUnacked bool) {
 	for _, c := range q.Consumers() {
 		p := c.Data.(Consumer)
-		unacked, oldest := c.Unsettled()
+		unacked, oldest := c.Unacked()
 		anyUnacked = anyUnacked || unacked > 0
 		stalled := p.StallDetector().observe(now, c.Delivered()-uint64(unacked), unacked, time.UnixMilli(oldest))
 		if stalled == 0 {

@@ -29,7 +29,7 @@ type Part[S any] interface {
 	// Settle acks or nacks messages and adds them to sets.
 	Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error)
 	// DeliveryState reports whether a delivery is unacknowledged, and whether no transaction holds it.
-	DeliveryState(tag uint64) (is, isNew bool)
+	DeliveryState(tag uint64) (unacked, awaitingAck bool)
 }
 
 // New returns a multiplexer without parts. It reads the subscription's limit from prefetch. cumulative is
@@ -51,8 +51,8 @@ type Mux[S any] struct {
 	cumulative bool
 	reserve    func(size int) bool
 
-	inFlight atomic.Int64 // unacknowledged messages of all parts
-	pulling  atomic.Bool  // a pull request allows one message beyond the prefetch
+	awaitingAck atomic.Int64 // unacknowledged messages of all parts that no transaction holds
+	pulling     atomic.Bool  // a pull request allows one message beyond the prefetch
 
 	// acking serializes AckWritten, so that a call cannot return while an earlier call is still
 	// settling its messages. It is acquired before a queue's lock.
@@ -123,11 +123,11 @@ func (n *Mux[S]) Resume() {
 	n.Wake()
 }
 
-// ReduceInFlight lowers the in-flight count by the given amount, which is negative after a
-// rollback. The caller holds a queue's lock, so the consumers of other queues are woken
-// asynchronously.
-func (n *Mux[S]) ReduceInFlight(less int) {
-	n.inFlight.Add(int64(-less))
+// ReduceAwaitingAck lowers the number of messages that await an ack by the given amount, which is
+// negative after a rollback. The caller holds a queue's lock, so the consumers of other queues are
+// woken asynchronously.
+func (n *Mux[S]) ReduceAwaitingAck(less int) {
+	n.awaitingAck.Add(int64(-less))
 	if less > 0 {
 		n.Wake()
 		return
@@ -138,7 +138,7 @@ func (n *Mux[S]) ReduceInFlight(less int) {
 }
 
 func (n *Mux[S]) freePrefetch() int {
-	free := max(int(n.prefetch.Load()-n.inFlight.Load()), 0)
+	free := max(int(n.prefetch.Load()-n.awaitingAck.Load()), 0)
 	if free == 0 && n.pulling.Load() {
 		return 1
 	}
@@ -239,12 +239,12 @@ func (n *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 		n.served = append(n.served, p)
 		n.mu.Unlock()
 	}
-	beyond := n.inFlight.Add(1) > n.prefetch.Load()
+	beyond := n.awaitingAck.Add(1) > n.prefetch.Load()
 	if beyond && !n.pulling.Swap(false) {
 		n.mu.Lock()
 		n.waiting = append(n.waiting, p)
 		n.mu.Unlock()
-		n.ReduceInFlight(1) // must follow the append to n.waiting, or a wakeup could be lost
+		n.ReduceAwaitingAck(1) // must follow the append to n.waiting, or a wakeup could be lost
 		return false
 	}
 	n.mu.Lock()
@@ -257,7 +257,7 @@ func (n *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 		if beyond {
 			n.pulling.Store(true)
 		}
-		n.ReduceInFlight(1)
+		n.ReduceAwaitingAck(1)
 	}
 	return has
 }
@@ -347,7 +347,7 @@ func (n *Mux[S]) findDelivery(ref queue.Ref) (delivery[S], error) {
 }
 
 // DeliveryState returns [Part.DeliveryState] for a tag of the subscription.
-func (n *Mux[S]) DeliveryState(tag uint64) (is, isNew bool) {
+func (n *Mux[S]) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
 	d, err := n.findDelivery(queue.Ref{Tag: tag})
 	if err != nil {
 		return false, false
@@ -388,7 +388,7 @@ func (n *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
 	var rest []delivery[S]
 	n.mu.Unlock() // a queue's lock precedes n.mu
 	for _, s := range list {
-		if is, _ := s.part.DeliveryState(s.tag); is {
+		if unacked, _ := s.part.DeliveryState(s.tag); unacked {
 			rest = append(rest, s)
 		}
 	}
@@ -433,7 +433,7 @@ func (n *Mux[S]) Close(upTo uint64) map[Part[S]]uint64 {
 		return nil
 	}
 	n.closed = true
-	n.inFlight.Add(math.MaxInt32) // stop deliveries from the remaining queues
+	n.awaitingAck.Add(math.MaxInt32) // stop deliveries from the remaining queues
 	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
 	tags := lastTags(n.order[:seen])
 	last := map[Part[S]]uint64{}

@@ -74,7 +74,7 @@ func withoutConsumer(list []*Consumer, c *Consumer) []*Consumer {
 	return list
 }
 
-// Pause stops or resumes delivery. Messages in flight are not recalled.
+// Pause stops or resumes delivery. Unacknowledged messages are not recalled.
 func (q *Queue) Pause(paused bool) {
 	q.paused = paused
 	for _, c := range q.consumers {
@@ -109,7 +109,7 @@ func (q *Queue) Unblock(c *Consumer) bool {
 }
 
 // chooseExclusive selects the active exclusive consumer. Other consumers may still acknowledge
-// their in-flight messages.
+// the messages that they have received.
 func (q *Queue) chooseExclusive() {
 	var chosen *Consumer
 	if i := slices.IndexFunc(q.consumers, func(c *Consumer) bool { return c.Exclusive }); i >= 0 {

@@ -19,7 +19,7 @@ type Credit interface {
 	// Reserve reserves capacity for a message of size bytes. If it returns false, the consumer is
 	// blocked until Queue.Unblock.
 	Reserve(c *Consumer, size int) bool
-	// Settled reports that n messages are no longer in flight. n is negative when a rollback
+	// Settled reports that n messages no longer await an ack. n is negative when a rollback
 	// restores messages.
 	Settled(c *Consumer, n int)
 }
@@ -28,7 +28,7 @@ type Credit interface {
 type Options struct {
 	Name       string // client name for dead-letter causes; may be empty
 	Credit     Credit
-	Prefetch   int              // maximum number of messages in flight
+	Prefetch   int              // maximum number of messages that await an ack
 	AckWindow  int              // maximum number of uncommitted acks
 	Cumulative bool             // an ack or nack also covers all earlier deliveries
 	Priority   int              // consumers with higher values are served first
@@ -52,19 +52,19 @@ type Consumer struct {
 	q        *Queue
 	attached bool // the consumer is attached to the queue
 
-	// unsettled lists deliveries in tag order. A slot without a message was already acked or
+	// unacked lists deliveries in tag order. A slot without a message was already acked or
 	// nacked. The list is compacted when its length exceeds twice the number of live slots plus 64.
 	// One old unacknowledged message therefore cannot make it grow without bound.
-	unsettled []slot
-	inFlight  int    // unacknowledged messages; exceeds Prefetch after a rollback
-	held      int    // number of messages held by open transactions
-	fresh     uint64 // lower bound for the tags of in-flight messages
-	acking    int    // number of messages whose ack is uncommitted
-	lastTag   uint64 // tag of the latest delivery; tags are consecutive
-	pulling   bool   // a pull request allows one message beyond Prefetch
-	ready     bool   // the consumer has started, and Credit has not blocked it
-	hasCredit bool   // the consumer can take a message now
-	turn      int    // round-robin position; stored in the first consumer of each priority
+	unacked     []slot
+	awaitingAck int    // unacknowledged messages that no transaction holds; exceeds Prefetch after a rollback
+	held        int    // number of messages held by open transactions
+	fresh       uint64 // lower bound for the tags of the messages that await an ack
+	acking      int    // number of messages whose ack is uncommitted
+	lastTag     uint64 // tag of the latest delivery; tags are consecutive
+	pulling     bool   // a pull request allows one message beyond Prefetch
+	ready       bool   // the consumer has started, and Credit has not blocked it
+	hasCredit   bool   // the consumer can take a message now
+	turn        int    // round-robin position; stored in the first consumer of each priority
 
 	groups list.List // message groups that the consumer owns
 	cursor selectorCursor
@@ -74,8 +74,8 @@ type Consumer struct {
 
 // consumerStats holds copies of a consumer's counters for readers that do not hold the queue's lock.
 type consumerStats struct {
-	unsettled atomic.Int64  // inFlight plus held
-	since     atomic.Int64  // delivery time of the oldest unsettled message
+	unacked   atomic.Int64  // awaitingAck plus held
+	since     atomic.Int64  // delivery time of the oldest unacknowledged message
 	delivered atomic.Uint64 // lastTag
 }
 
@@ -88,8 +88,8 @@ type slot struct {
 type Ref struct {
 	Tag uint64
 	ID  string // if not empty, the delivery must be unacknowledged and have this message ID
-	// UpTo selects a range of in-flight messages. The range starts at delivery tag From and ends at
-	// Tag. If ID is empty, the message at Tag does not have to be in flight.
+	// UpTo selects a range of unacknowledged messages. The range starts at delivery tag From and ends at
+	// Tag. If ID is empty, the message at Tag does not have to be unacknowledged.
 	UpTo bool
 	From uint64
 }
@@ -114,7 +114,7 @@ type Settlement struct {
 // appliesTo reports whether the settlement can be applied to m. An ack outside a transaction also
 // removes messages that an open transaction has acknowledged, unless KeepHeld is set.
 func (how Settlement) appliesTo(m *Message) bool {
-	return m.state == inFlight || m.state == held && how == Settlement{}
+	return m.state == awaitingAck || m.state == held && how == Settlement{}
 }
 
 // isRepeat reports whether the same transaction has already settled m in the same way.
@@ -122,22 +122,23 @@ func (how Settlement) isRepeat(m *Message) bool {
 	return how.Tx != 0 && m.tx == how.Tx && (m.state == heldNack) == how.Requeue
 }
 
-// Has reports whether a delivery is in flight or held by a transaction.
+// Has reports whether a delivery is unacknowledged. That includes a delivery that a transaction holds.
 func (c *Consumer) Has(tag uint64) bool {
 	i, found := c.searchTag(tag)
-	return found && c.unsettled[i].m != nil
+	return found && c.unacked[i].m != nil
 }
 
-// InFlight reports whether a delivery is unacknowledged and not held by a transaction.
-func (c *Consumer) InFlight(tag uint64) bool {
+// AwaitsAck reports whether a delivery is unacknowledged and not held by a transaction.
+func (c *Consumer) AwaitsAck(tag uint64) bool {
 	i, found := c.searchTag(tag)
-	return found && c.unsettled[i].m != nil && c.unsettled[i].m.state == inFlight
+	return found && c.unacked[i].m != nil && c.unacked[i].m.state == awaitingAck
 }
 
-// Unsettled returns the number of messages that are in flight or held by transactions. since is the
-// delivery time of the oldest one in Unix milliseconds. It may be called without the queue's lock.
-func (c *Consumer) Unsettled() (n int, since int64) {
-	n = int(c.stats.unsettled.Load())
+// Unacked returns the number of unacknowledged messages, including those that transactions hold.
+// since is the delivery time of the oldest one in Unix milliseconds. It may be called without the
+// queue's lock.
+func (c *Consumer) Unacked() (n int, since int64) {
+	n = int(c.stats.unacked.Load())
 	if n == 0 {
 		return 0, 0
 	}
@@ -148,28 +149,28 @@ func (c *Consumer) Unsettled() (n int, since int64) {
 // queue's lock.
 func (c *Consumer) Delivered() uint64 { return c.stats.delivered.Load() }
 
-// publishUnsettled updates the results of Unsettled. The first slot, if there is one, must have a
+// publishUnacked updates the results of Unacked. The first slot, if there is one, must have a
 // message.
-func (c *Consumer) publishUnsettled() {
-	if len(c.unsettled) > 0 && c.unsettled[0].m.since != c.stats.since.Load() {
-		c.stats.since.Store(c.unsettled[0].m.since)
+func (c *Consumer) publishUnacked() {
+	if len(c.unacked) > 0 && c.unacked[0].m.since != c.stats.since.Load() {
+		c.stats.since.Store(c.unacked[0].m.since)
 	}
-	c.stats.unsettled.Store(int64(c.inFlight + c.held))
+	c.stats.unacked.Store(int64(c.awaitingAck + c.held))
 }
 
 // Slots returns the length of the delivery list, including settled slots.
-func (c *Consumer) Slots() int { return len(c.unsettled) }
+func (c *Consumer) Slots() int { return len(c.unacked) }
 
 func (c *Consumer) searchTag(tag uint64) (int, bool) {
-	return slices.BinarySearchFunc(c.unsettled, tag, func(s slot, t uint64) int { return cmp.Compare(s.tag, t) })
+	return slices.BinarySearchFunc(c.unacked, tag, func(s slot, t uint64) int { return cmp.Compare(s.tag, t) })
 }
 
-// firstInFlight returns the index of the first in-flight slot, or the length of the list if there
-// is none.
-func (c *Consumer) firstInFlight() int {
+// firstAwaitingAck returns the index of the first slot that awaits an ack, or the length of the
+// list if there is none.
+func (c *Consumer) firstAwaitingAck() int {
 	i, _ := c.searchTag(c.fresh)
-	for ; i < len(c.unsettled); i++ {
-		if s := &c.unsettled[i]; s.m != nil && s.m.state == inFlight {
+	for ; i < len(c.unacked); i++ {
+		if s := &c.unacked[i]; s.m != nil && s.m.state == awaitingAck {
 			c.fresh = s.tag
 			return i
 		}
@@ -178,9 +179,9 @@ func (c *Consumer) firstInFlight() int {
 	return i
 }
 
-// findSlot returns the index of the unsettled delivery that ref identifies, or -1.
+// findSlot returns the index of the unacknowledged delivery that ref identifies, or -1.
 func (c *Consumer) findSlot(ref Ref) int {
-	if i, found := c.searchTag(ref.Tag); found && c.unsettled[i].m != nil && (ref.ID == "" || c.unsettled[i].m.ID == ref.ID) {
+	if i, found := c.searchTag(ref.Tag); found && c.unacked[i].m != nil && (ref.ID == "" || c.unacked[i].m.ID == ref.ID) {
 		return i
 	}
 	return -1
@@ -203,14 +204,14 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 		return min(first, i), i, nil
 	}
 	i := c.findSlot(ref)
-	if i < 0 || !how.appliesTo(c.unsettled[i].m) && !how.isRepeat(c.unsettled[i].m) {
+	if i < 0 || !how.appliesTo(c.unacked[i].m) && !how.isRepeat(c.unacked[i].m) {
 		return 0, 0, ErrUnknown
 	}
 	switch {
 	case !c.Cumulative:
 		return i, i + 1, nil
 	case how.Tx != 0: // skip settled messages, so that many acks in a transaction stay cheap
-		return min(c.firstInFlight(), i), i + 1, nil
+		return min(c.firstAwaitingAck(), i), i + 1, nil
 	}
 	return 0, i + 1, nil
 }
@@ -219,21 +220,21 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 // Messages acknowledged in a transaction no longer count toward the prefetch limit, so a
 // transaction can be larger than that limit.
 func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
-	list := make([]*Message, 0, min(to-from, c.inFlight+c.held))
-	flew := 0
+	list := make([]*Message, 0, min(to-from, c.awaitingAck+c.held))
+	answered := 0
 	for i := from; i < to; i++ {
-		m := c.unsettled[i].m
+		m := c.unacked[i].m
 		if m == nil || !how.appliesTo(m) {
 			continue
 		}
 		list = append(list, m)
-		if m.state == inFlight {
-			flew++
+		if m.state == awaitingAck {
+			answered++
 		} else {
 			c.held--
 		}
 		if how.Tx == 0 {
-			c.unsettled[i].m = nil
+			c.unacked[i].m = nil
 			continue
 		}
 		c.held++
@@ -242,57 +243,57 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 			m.state = heldNack
 		}
 	}
-	c.reduceInFlight(flew)
+	c.reduceAwaitingAck(answered)
 	return list
 }
 
-func (c *Consumer) reduceInFlight(n int) {
-	c.inFlight -= n
+func (c *Consumer) reduceAwaitingAck(n int) {
+	c.awaitingAck -= n
 	if n != 0 {
 		c.Credit.Settled(c, n)
 	}
 	n = 0
-	for n < len(c.unsettled) && c.unsettled[n].m == nil {
+	for n < len(c.unacked) && c.unacked[n].m == nil {
 		n++
 	}
-	c.unsettled = c.unsettled[n:]
-	if len(c.unsettled) == 0 {
-		c.unsettled = nil
+	c.unacked = c.unacked[n:]
+	if len(c.unacked) == 0 {
+		c.unacked = nil
 	}
-	if len(c.unsettled) > 2*(c.inFlight+c.held)+64 {
-		c.unsettled = slices.DeleteFunc(c.unsettled, func(s slot) bool { return s.m == nil })
+	if len(c.unacked) > 2*(c.awaitingAck+c.held)+64 {
+		c.unacked = slices.DeleteFunc(c.unacked, func(s slot) bool { return s.m == nil })
 	}
-	c.publishUnsettled()
+	c.publishUnacked()
 }
 
 func (c *Consumer) removeDelivery(m *Message) {
 	i, found := c.searchTag(m.tag)
-	if !found || c.unsettled[i].m != m {
+	if !found || c.unacked[i].m != m {
 		return
 	}
-	c.unsettled[i].m = nil
-	if m.state == inFlight {
-		c.reduceInFlight(1)
+	c.unacked[i].m = nil
+	if m.state == awaitingAck {
+		c.reduceAwaitingAck(1)
 	} else {
 		c.held--
-		c.reduceInFlight(0)
+		c.reduceAwaitingAck(0)
 	}
 }
 
 // addDelivery records a delivery at the time now, in Unix milliseconds.
 func (c *Consumer) addDelivery(m *Message, now int64) {
-	c.pulling = c.pulling && c.inFlight < c.Prefetch
+	c.pulling = c.pulling && c.awaitingAck < c.Prefetch
 	c.lastTag++
-	m.state = inFlight
+	m.state = awaitingAck
 	m.consumer = c
 	m.tag = c.lastTag
 	m.since = now
 	m.inBatch = false
 	m.level.addTracked(m)
-	c.unsettled = append(c.unsettled, slot{c.lastTag, m})
-	c.inFlight++
+	c.unacked = append(c.unacked, slot{c.lastTag, m})
+	c.awaitingAck++
 	c.stats.delivered.Store(c.lastTag)
-	c.publishUnsettled()
+	c.publishUnacked()
 	c.updateCredit()
 }
 
@@ -314,15 +315,15 @@ func (c *Consumer) updateCredit() {
 }
 
 func (c *Consumer) freePrefetch() int {
-	n := max(c.Prefetch-c.inFlight, 0)
+	n := max(c.Prefetch-c.awaitingAck, 0)
 	if c.pulling {
 		return max(n, 1)
 	}
 	return n
 }
 
-// SetPrefetch sets a consumer's limit on in-flight messages. Messages above the new limit are not
-// recalled.
+// SetPrefetch sets a consumer's limit on the messages that await an ack. Messages above the new limit
+// are not recalled.
 func (q *Queue) SetPrefetch(c *Consumer, n int) {
 	c.Prefetch = n
 	c.updateCredit()

@@ -260,7 +260,7 @@ func (m *groupModel) delivered(d queue.Delivery) {
 // checkProgress fails if the idle queue has a message that a consumer could take.
 func (m *groupModel) checkProgress() {
 	for _, c := range m.clients {
-		if n, _ := c.Unsettled(); n >= c.Prefetch {
+		if n, _ := c.Unacked(); n >= c.Prefetch {
 			continue
 		}
 		for _, x := range m.w.live {

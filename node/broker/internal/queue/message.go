@@ -11,7 +11,7 @@ type state uint8
 
 const (
 	waiting        state = iota // ready for delivery
-	inFlight                    // delivered and unacknowledged
+	awaitingAck                 // delivered, unacknowledged and not held by a transaction
 	held                        // acknowledged in an open transaction
 	heldNack                    // nacked in an open transaction
 	prepared                    // acknowledged in a prepared XA transaction

@@ -186,7 +186,7 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 func (q *Queue) removeTracked(m *Message) {
 	c := m.consumer
 	switch m.state {
-	case inFlight, held, heldNack, prepared:
+	case awaitingAck, held, heldNack, prepared:
 		c.removeDelivery(m)
 	case acking:
 		c.acking--

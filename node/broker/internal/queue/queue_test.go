@@ -157,7 +157,7 @@ func TestDeadLetterCauses(t *testing.T) {
 		cause string
 	}{
 		{"message expires before delivery", func(w *harness, c *client) { expired(w) }, "the message expired"},
-		{"message expires in flight and its consumer is removed", func(w *harness, c *client) {
+		{"unacknowledged message expires and its consumer is removed", func(w *harness, c *client) {
 			w.run(nil)
 			expired(w)
 			w.q.Remove(c.Consumer, queue.Left, queue.All, w.now)

@@ -188,9 +188,9 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 			back = append(back, m)
 			continue
 		}
-		m.state = inFlight
+		m.state = awaitingAck
 		c.held--
-		c.reduceInFlight(-1)
+		c.reduceAwaitingAck(-1)
 		c.fresh = min(c.fresh, m.tag)
 		c.updateCredit()
 	}
@@ -200,7 +200,7 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 // All is a delivery tag that is greater than every real tag.
 const All = math.MaxUint64
 
-// Remove detaches a consumer and requeues its in-flight messages. The given reason applies to
+// Remove detaches a consumer and requeues its unacknowledged messages. The given reason applies to
 // deliveries with tags up to upTo. Later deliveries are treated as never delivered. Messages held
 // by a transaction are not requeued, and block their groups until it ends. Remove returns false if
 // the consumer was already detached.
@@ -208,10 +208,10 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 	if !c.attached {
 		return false
 	}
-	list := c.settleSlots(0, len(c.unsettled), Settlement{Requeue: true})
-	inTransactions := c.unsettled
-	c.unsettled, c.held = nil, 0
-	c.publishUnsettled()
+	list := c.settleSlots(0, len(c.unacked), Settlement{Requeue: true})
+	inTransactions := c.unacked
+	c.unacked, c.held = nil, 0
+	c.publishUnacked()
 	q.detachConsumer(c, now)
 	for _, s := range inTransactions {
 		if s.m != nil && s.m.counted {
@@ -521,7 +521,7 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	case m.state == parked:
 		l.removeTracked(m)
 	default:
-		return nil, m.state == inFlight || m.state == held || m.state == heldNack || m.state == prepared
+		return nil, m.state == awaitingAck || m.state == held || m.state == heldNack || m.state == prepared
 	}
 	q.markDead(m)
 	return m, false
@@ -566,7 +566,7 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 		q.Return(m)
 	}
 	if m == nil || isParked {
-		return Dead{}, false // an in-flight message is checked again when it is requeued
+		return Dead{}, false // an unacknowledged message is checked again when it is requeued
 	}
 	cause, is := q.deadLetterCause(m, now, "")
 	if !is { // the system clock was set back
@@ -576,7 +576,7 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 }
 
 // noteDeadline records the expiry time of a requeued message, because the expiry scan may have
-// skipped the message while it was in flight.
+// skipped the message while it was unacknowledged.
 func (q *Queue) noteDeadline(m *Message) { q.noteExpiry(m.Deadline) }
 
 func (q *Queue) noteExpiry(deadline int64) {
