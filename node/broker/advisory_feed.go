@@ -40,7 +40,9 @@ func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err 
 	}
 	for _, d := range o.From {
 		if advisory.IsTopic(d) && len(advisory.Kinds(d)) == 0 {
-			return queueBinding{}, fmt.Errorf("%w: Baton publishes no advisories to %s; only the advisory topics Queue, Topic, TempQueue and TempTopic are supported; use the metrics or the admin API instead", ErrDestination, d.Name)
+			return queueBinding{}, fmt.Errorf(
+				"%w: Baton publishes no advisories to %s; only the advisory topics Queue, Topic, TempQueue and TempTopic are supported; use the metrics or the admin API instead",
+				ErrDestination, d.Name)
 		}
 	}
 	b.loadDirectory(kinds)
@@ -67,8 +69,11 @@ func (f *advisoryFeed) refill() {
 // hasSpace reports whether the queue takes another message. An empty queue always does, so that the feed
 // advances even if the topic memory is full. The caller holds f.mu.
 func (f *advisoryFeed) hasSpace() bool {
-	q := f.queue
-	return f.state != closed && (q.InMemoryCount() == 0 || q.Fits(queue.Demand{Messages: 1, Limit: advisoryPage}))
+	if f.state == closed {
+		return false
+	}
+	oneMore := queue.Demand{Messages: 1, Limit: advisoryPage}
+	return f.queue.InMemoryCount() == 0 || f.queue.Fits(oneMore)
 }
 
 // addPage converts up to advisoryPage events to messages while the queue has space. It disconnects a client

@@ -33,10 +33,14 @@ func (b *Broker) proposeAcks(list []*ackSet) bool {
 	p := &proposal.Proposal{}
 	addAckRecords(p, sets) // the acks bypass p.acks, because a refusal must not requeue the messages
 	o := b.term.Commit(context.Background(), p)
-	switch {
-	case o.End == Committed || o.Permanent:
+	if o.End == Committed || o.Permanent {
 		return true
-	case o.End == Deposed || !sleep.For(b.term.Context(), term.RetryInterval):
+	}
+	if o.End == Deposed {
+		return false
+	}
+
+	if !sleep.For(b.term.Context(), term.RetryInterval) {
 		return false
 	}
 	for _, a := range sets {

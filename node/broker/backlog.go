@@ -90,12 +90,14 @@ func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
 func (t *topicSubscriber) addToBacklog(p *publication, verdict selector.Verdict) {
 	l := t.backlogLimit(p)
 	l.Unfiltered = verdict == selector.Undecided
-	if !t.putMessage(p.Payload, l) {
+	overflowed := t.putMessage(p.Payload, l)
+	if !overflowed {
 		return
 	}
 	t.session.b.slow.evicted.Add(1)
 	t.logger().Warn("slow subscriber disconnected")
-	t.session.client.Evict(fmt.Sprintf("slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription", p.to))
+	reason := fmt.Sprintf("slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription", p.to)
+	t.session.client.Evict(reason)
 }
 
 func (t *topicSubscriber) logger() *slog.Logger {
@@ -158,7 +160,9 @@ func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 				})
 			}
 			c := &list[at]
-			c.Messages, c.Bytes, c.Limit = c.Messages+1, c.Bytes+p.Size, min(c.Limit, limit.Messages)
+			c.Messages++
+			c.Bytes += p.Size
+			c.Limit = min(c.Limit, limit.Messages)
 			c.publications = append(c.publications, p)
 		})
 	}
@@ -198,7 +202,10 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 	d := c.sub.backlog
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.state == closed || d.isFirstWaiter(w) && d.queue.Reserve(c.Demand) {
+	if d.state == closed {
+		return true
+	}
+	if d.isFirstWaiter(w) && d.queue.Reserve(c.Demand) {
 		return true
 	}
 	if w == nil {
@@ -278,7 +285,10 @@ func (w *waiter) ShouldRetry() bool {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.state == closed || d.isFirstWaiter(w) && d.queue.Fits(d.waiters[0].demand)
+	if d.state == closed {
+		return true
+	}
+	return d.isFirstWaiter(w) && d.queue.Fits(d.waiters[0].demand)
 }
 
 // findWaiter returns the position of w in d.waiters. The caller holds d.mu.
@@ -290,7 +300,10 @@ func (d *backlog) findWaiter(w *waiter) (int, bool) {
 
 // isFirstWaiter reports whether no waiter is ahead of w. The caller holds d.mu.
 func (d *backlog) isFirstWaiter(w *waiter) bool {
-	return len(d.waiters) == 0 || w != nil && w.ticket <= d.waiters[0].ticket
+	if len(d.waiters) == 0 {
+		return true
+	}
+	return w != nil && w.ticket <= d.waiters[0].ticket
 }
 
 // wakeWaiter wakes the first blocked sender if the backlog has enough space for it. The caller

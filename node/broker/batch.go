@@ -93,7 +93,9 @@ func addAckRecords(p *proposal.Proposal, sets []*ackSet) {
 			seqs[i] = m.Sequence
 		}
 		name := destination.Level(a.d.name, a.priority)
-		p.Add(record.TypeAck, record.Ack{Queue: name, Sequences: seqs}.AppendTo, 64+len(name)+6*len(seqs))
+		ack := record.Ack{Queue: name, Sequences: seqs}
+		sizeHint := 64 + len(name) + 6*len(seqs)
+		p.Add(record.TypeAck, ack.AppendTo, sizeHint)
 	}
 }
 
@@ -102,7 +104,8 @@ type batchContents messageBatch
 
 // End discards the in-memory messages of a failed batch, and settles the acknowledgements.
 func (p *batchContents) End(o Outcome) {
-	if o.End != Committed && !(o.End == InDoubt && p.publishInDoubt) {
+	publishes := o.End == Committed || (o.End == InDoubt && p.publishInDoubt)
+	if !publishes {
 		p.published = slices.DeleteFunc(p.published, func(x publication) bool {
 			if x.local && o.Proposed() {
 				return false

@@ -71,7 +71,9 @@ func (x *blockedSend) cancel() {
 const blockGrace = time.Second
 
 func (p *blockedSends) init(s *Session) {
-	p.s, p.changed, p.wake = s, sync.NewCond(&p.mu), make(chan struct{}, 1)
+	p.s = s
+	p.changed = sync.NewCond(&p.mu)
+	p.wake = make(chan struct{}, 1)
 }
 
 func (p *blockedSends) hasItems() bool { return p.count.Load() > 0 }
@@ -98,14 +100,24 @@ func (p *blockedSends) countKeys(x *blockedSend, by int) {
 	}
 }
 
+// isFull reports whether the buffer has no room for x. An empty buffer takes a send of any size.
 func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
-	return len(p.items) > 0 && (len(p.items) >= cfg.InFlight || p.bytes+x.bytesHeld > cfg.InFlightBytes)
+	if len(p.items) == 0 {
+		return false
+	}
+	tooMany := len(p.items) >= cfg.InFlight
+	tooLarge := p.bytes+x.bytesHeld > cfg.InFlightBytes
+	return tooMany || tooLarge
 }
 
 // newSend returns the blocked send of a transaction. The caller must pass it to addSend.
 func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
 	b := p.s.b
 	now := b.cfg.Now()
+	furtherDestinations := max(len(t.orderKeys)-1, 0)
+	usesLimitedStore := t.HasRecords() && b.cfg.StoreBytes > 0
+	// Without a time limit, the messages that a commit has consumed could keep the store full.
+	mayKeepStoreFull := t.wait == policy.Unlimited && t.hasSettlements()
 	return &blockedSend{
 		transaction: t,
 		op:          op,
@@ -113,10 +125,9 @@ func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
 		until:       now.Add(t.wait),
 		since:       now,
 		waiter:      b.newWaiter(p.wake),
-		bytesHeld:   t.Size() + CopyBytes*max(len(t.orderKeys)-1, 0) + op.extraBytes(),
-		needsStore:  len(t.reservations) > 0 || t.HasRecords() && b.cfg.StoreBytes > 0,
-		// Without a time limit, the messages that a commit has consumed could keep the store full.
-		needsClient: op.Kind == OpPrepare || t.wait == policy.Unlimited && len(t.heldAcks)+len(t.nacks) > 0,
+		bytesHeld:   t.Size() + CopyBytes*furtherDestinations + op.extraBytes(),
+		needsStore:  len(t.reservations) > 0 || usesLimitedStore,
+		needsClient: op.Kind == OpPrepare || mayKeepStoreFull,
 	}
 }
 
@@ -125,21 +136,29 @@ func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
 // is rejected if that wait times out or Config.WaitingBytes is exceeded. For a send with an unlimited
 // wait, see addUnlimited. Error: ErrClosed.
 func (p *blockedSends) addSend(x *blockedSend) error {
+	b := p.s.b
 	acks, acksTopic := p.s.hasAckingConsumers()
 	// A subscriber that fills its own backlog would wait forever. Its send stores nothing, and may fail.
-	if x.wait == policy.Unlimited && (x.HasRecords() || !acksTopic) {
+	mayBlockItself := acksTopic && !x.HasRecords()
+	if x.wait == policy.Unlimited && !mayBlockItself {
 		return p.addUnlimited(x)
 	}
 	p.s.endWideSend() // a full queue must not delay the wide sends of other sessions
-	needsStore := func(x *blockedSend) bool { return x.needsStore }
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.s.ctx.Err() == nil && p.isFull(&p.s.b.cfg, x) {
+	for p.s.ctx.Err() == nil && p.isFull(&b.cfg, x) {
 		// Only a topic subscriber's acks can free space in a subscriber backlog.
-		if !acksTopic && !(acks && (x.needsStore || slices.ContainsFunc(p.items, needsStore))) {
+		ownAcksCanUnblock := acksTopic || (acks && p.anyNeedsStore(x))
+		if !ownAcksCanUnblock {
 			p.changed.Wait()
-		} else if !p.waitWithinGrace() {
-			p.refuseUnlocked(x, limit.Errorf(limit.Fixed, "%w: this connection already has %d messages (%d bytes) blocked by flow control; send synchronously, or use a connection without consumers", ErrFull, len(p.items), p.bytes))
+			continue
+		}
+		if !p.waitWithinGrace() {
+			err := limit.Errorf(limit.Fixed,
+				"%w: this connection already has %d messages (%d bytes) blocked by flow control; send synchronously, or use a connection without consumers",
+				ErrFull, len(p.items), p.bytes)
+			p.refuseUnlocked(x, err)
 			return nil
 		}
 	}
@@ -147,13 +166,26 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 		p.abandonSend(x)
 		return ErrClosed
 	}
-	if all := p.s.b.waiting.Add(int64(x.bytesHeld)); all > p.s.b.cfg.WaitingBytes {
-		p.s.b.waiting.Add(int64(-x.bytesHeld))
-		p.refuseUnlocked(x, limit.Errorf("--waiting-memory", "%w: %d bytes of messages from all connections are already blocked by flow control; try again later", ErrFull, all-int64(x.bytesHeld)))
+
+	size := int64(x.bytesHeld)
+	total := b.waiting.Add(size)
+	if total > b.cfg.WaitingBytes {
+		b.waiting.Add(-size)
+		err := limit.Errorf("--waiting-memory",
+			"%w: %d bytes of messages from all connections are already blocked by flow control; try again later",
+			ErrFull, total-size)
+		p.refuseUnlocked(x, err)
 		return nil
 	}
 	p.appendSend(x)
 	return nil
+}
+
+// anyNeedsStore reports whether a full queue or a full store can block x or a buffered send. The caller
+// holds p.mu.
+func (p *blockedSends) anyNeedsStore(x *blockedSend) bool {
+	needsStore := func(send *blockedSend) bool { return send.needsStore }
+	return x.needsStore || slices.ContainsFunc(p.items, needsStore)
 }
 
 // appendSend adds a send that Broker.waiting already counts to the buffer. The caller holds p.mu.
@@ -335,25 +367,29 @@ func (p *blockedSends) runRetries() {
 // time of the next retry, or zero if no send is waiting.
 func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 	waiting := map[string]struct{}{} // destinations of sends that remain blocked
-	stays := func(key string) bool {
+	isWaiting := func(key string) bool {
 		_, ok := waiting[key]
 		return ok
 	}
 	for _, x := range items {
-		dead := p.s.ctx.Err() != nil || x.canceled.Load()
-		if !dead && slices.ContainsFunc(x.orderKeys, stays) {
+		if p.s.ctx.Err() != nil || x.canceled.Load() {
+			p.finishSend(x, errCanceled) // finishSend ignores the error if the session is aborted
+			p.removeSend(x)
+			continue
+		}
+		if slices.ContainsFunc(x.orderKeys, isWaiting) {
 			addKeys(waiting, x.orderKeys)
 			continue
 		}
-		err := errCanceled // finishSend ignores the error if the session is aborted
-		if !dead {
-			need := x.demand()
-			need.session = p.s
-			need.waiter = x.waiter
-			err = p.s.b.reserveCapacity(&x.Proposal, need)
-		}
+
+		need := x.demand()
+		need.session = p.s
+		need.waiter = x.waiter
+		err := p.s.b.reserveCapacity(&x.Proposal, need)
+
 		now := p.s.b.cfg.Now()
-		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {
+		retry := x.retryAt(err, now)
+		if err != nil && retry.After(now) {
 			addKeys(waiting, x.orderKeys)
 			if next.IsZero() || retry.Before(next) {
 				next = retry

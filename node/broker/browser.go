@@ -26,14 +26,15 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		return w, nil
 	}
 	for _, from := range o.From {
+		temporaryInComposite := from.Temporary() && len(o.From) > 1
 		switch {
-		case from.IsTopic() || o.Durable != "" || from.Temporary() && len(o.From) > 1:
+		case from.IsTopic() || o.Durable != "" || temporaryInComposite:
 			return nil, fmt.Errorf("%w: a browser requires queue names or patterns, or a single temporary queue", ErrDestination)
 		case from.Pattern:
-			w.queues = append(w.queues, s.b.wildcards.selectQueues(s.newQueuePattern(from))...)
+			matches := s.b.wildcards.selectQueues(s.newQueuePattern(from))
+			w.queues = append(w.queues, matches...)
 		case from.Kind == destination.Queue:
-			err := s.Durables.JoinGroup(from)
-			if err != nil {
+			if err := s.Durables.JoinGroup(from); err != nil {
 				return nil, err
 			}
 			w.queues = append(w.queues, from.Name)
@@ -136,8 +137,12 @@ func (c browseClient) Deliver(name string, m *record.Message, e Entry, tag uint6
 		redelivered, _ := message.RedeliveryFlags(m)
 		d.Redelivered = e.Redeliveries > 0 || redelivered
 	}
-	if from := c.sub.options.From; name != "" && (len(from) > 1 || from[0].Pattern) {
-		d.Destination = destination.QueueNamed(name).String()
+	if name != "" {
+		from := c.sub.options.From
+		spansQueues := len(from) > 1 || from[0].Pattern
+		if spansQueues {
+			d.Destination = destination.QueueNamed(name).String()
+		}
 	}
 	c.sub.client.Deliver(d)
 }

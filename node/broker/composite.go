@@ -60,13 +60,21 @@ func (n *composite) addPart(d *dispatcher, x compositeSource) bool {
 	n.attaching.Lock()
 	defer n.attaching.Unlock()
 	p := newQueueConsumer(n.sub, n, x.queueBinding)
-	p.d, p.wildcard, p.origin = d, x.Pattern && x.Kind == destination.Queue, originOf(x.Destination, d)
+	p.d = d
+	p.wildcard = x.isQueuePattern()
+	p.origin = originOf(x.Destination, d)
+
 	attached := true
 	n.Add(d.queue, p, func() { attached = p.tryAttach() })
 	if !attached {
 		n.Remove(d.queue)
 	}
 	return attached
+}
+
+// isQueuePattern reports whether the source is a queue name with wildcards.
+func (x compositeSource) isQueuePattern() bool {
+	return x.Kind == destination.Queue && x.Pattern
 }
 
 func (n *composite) detachQueues(why queue.Reason, upTo uint64) {

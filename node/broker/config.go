@@ -167,25 +167,41 @@ func (c Config) WithDefaults() Config {
 
 // Validate returns an error for the first invalid field.
 func (c Config) Validate() error {
-	if c.Proposer == nil || c.Index == nil || c.Messages == nil || c.IDPrefix == "" {
+	hasDependencies := c.Proposer != nil && c.Index != nil && c.Messages != nil
+	if !hasDependencies || c.IDPrefix == "" {
 		return errors.New("invalid broker configuration: Proposer, Index, Messages and IDPrefix are required")
 	}
-	if c.BatchBytes > record.MaxBatchSize/8 {
-		return fmt.Errorf("the batch size is %d bytes, but must not exceed %d", c.BatchBytes, record.MaxBatchSize/8)
+	const batchBytesMax = record.MaxBatchSize / 8
+	if c.BatchBytes > batchBytesMax {
+		return fmt.Errorf("the batch size is %d bytes, but must not exceed %d", c.BatchBytes, batchBytesMax)
 	}
 	if c.TransactionBytes > TransactionMax {
 		return fmt.Errorf("the maximum transaction size is %d bytes, but must not exceed %d", c.TransactionBytes, TransactionMax)
 	}
 	for _, r := range c.IDPrefix {
-		if r != '-' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') {
+		if !isIDPrefixChar(r) {
 			return fmt.Errorf("the message ID prefix %q contains %q; use only letters, digits and dashes", c.IDPrefix, r)
 		}
 	}
-	for _, group := range []any{c, c.Limits} {
-		for f, v := range reflect.ValueOf(group).Fields() {
-			if v.CanInt() && v.Int() < 0 {
-				return fmt.Errorf("the broker limit %s is %d, but must not be negative", f.Name, v.Int())
-			}
+	if err := checkNotNegative(c); err != nil {
+		return err
+	}
+	return checkNotNegative(c.Limits)
+}
+
+// isIDPrefixChar reports whether r is an ASCII letter, a digit or a dash.
+func isIDPrefixChar(r rune) bool {
+	isDigit := '0' <= r && r <= '9'
+	isLower := 'a' <= r && r <= 'z'
+	isUpper := 'A' <= r && r <= 'Z'
+	return isDigit || isLower || isUpper || r == '-'
+}
+
+// checkNotNegative returns an error for the first negative integer field of a struct.
+func checkNotNegative(limits any) error {
+	for field, value := range reflect.ValueOf(limits).Fields() {
+		if value.CanInt() && value.Int() < 0 {
+			return fmt.Errorf("the broker limit %s is %d, but must not be negative", field.Name, value.Int())
 		}
 	}
 	return nil

@@ -46,7 +46,8 @@ type consumerStats struct {
 }
 
 func (h *consumerStats) add(x consumerStats) {
-	if x.count > 0 && (h.count == 0 || x.since < h.since) {
+	isOlder := h.count == 0 || x.since < h.since
+	if x.count > 0 && isOlder {
 		h.since = x.since
 	}
 	h.count += x.count

@@ -106,7 +106,10 @@ func (d *dispatcher) afterChange() {
 
 // needsDispatch reports whether runDispatch must be started. The caller holds d.mu.
 func (d *dispatcher) needsDispatch() bool {
-	return !d.running && !d.held && d.state == active && d.queue.Ready()
+	if d.running || d.held {
+		return false
+	}
+	return d.state == active && d.queue.Ready()
 }
 
 // reportChanges passes the queue's events to its role, and updates the timer. The caller holds d.mu.

@@ -177,7 +177,11 @@ func (d *storedQueue) ConfirmIdle(keep bool) (levels []storage.Level, isIdle boo
 	if keep || d.isActive(levels) {
 		d.idleTimer.Restart()
 	}
-	if !d.idleTimer.HasExpired() || d.running || d.flow.pending.Load() != 0 {
+	if !d.idleTimer.HasExpired() {
+		return levels, false
+	}
+	hasReservations := d.flow.pending.Load() != 0
+	if d.running || hasReservations {
 		return levels, false
 	}
 	d.deletion = notDeleting
@@ -216,7 +220,10 @@ func (d *storedQueue) Status() management.QueueStatus {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.loadOldest()
-	s.Summary, s.Selectors, s.Redelivered, s.Stopped = d.queue.Summary(), d.queue.IndexStats(), d.queue.Redelivered, d.state == stopped
+	s.Summary = d.queue.Summary()
+	s.Selectors = d.queue.IndexStats()
+	s.Redelivered = d.queue.Redelivered
+	s.Stopped = d.state == stopped
 	s.Consumed = d.queue.Consumed
 	return s
 }

@@ -143,34 +143,40 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 	g := &c.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if how.Tx != 0 && c.startsWithObsoleteCopy(ref) {
+
+	inTransaction := how.Tx != 0
+	if inTransaction && c.startsWithObsoleteCopy(ref) {
 		return sets, ErrUnknownMessage
 	}
-	if how.Tx != 0 && c.options.ClientRedelivers && countAckedMessages(sets) == 0 && c.isHeld(ref.Tag) {
+	mayBeReprocessed := inTransaction && c.options.ClientRedelivers
+	if mayBeReprocessed && countAckedMessages(sets) == 0 && c.isHeld(ref.Tag) {
 		return sets, ErrUnknownMessage // the range ends with a message that another transaction has taken
 	}
+
 	guarded := Ref{UpTo: true, From: ref.From, Tag: min(g.upTo, ref.Tag)}
 	unproven := g.upTo != 0 && (ref.Tag > g.upTo || g.expired)
 	g.expired = false
 	g.retries = false
-	switch {
-	case !unproven:
-	case how.Tx != 0 && c.options.ClientRedelivers:
+	if unproven && mayBeReprocessed {
 		before := countAckedMessages(sets)
 		sets, _ = c.from.Settle(sets, guarded, how) // a range without a message ID cannot fail
 		if countAckedMessages(sets) > before {
 			return sets, ErrUnknownMessage
 		}
-	default:
+	} else if unproven {
 		_, _ = c.from.Settle(nil, guarded, queue.Settlement{Requeue: true, Release: true})
 	}
+
 	sets, err := c.from.Settle(sets, ref, how)
+	if err != nil {
+		return sets, err
+	}
 	// A client that redelivers one guarded message redelivers all of them.
 	passed := g.upTo <= ref.Tag || c.options.ClientRedelivers
-	if err == nil && ref.From <= g.upTo && passed {
+	if ref.From <= g.upTo && passed {
 		g.upTo = 0
 	}
-	return sets, err
+	return sets, nil
 }
 
 // RefByID returns the reference for an ack or a nack that names a delivery only by its message ID. After a
@@ -206,10 +212,10 @@ const failedParticipantsMax = 8
 // addParticipant records an ack or a nack of the transaction.
 func (t *transaction) addParticipant(sub *Subscription, ref Ref) {
 	i := slices.IndexFunc(t.participants, func(p participant) bool { return p.sub == sub })
-	if i < 0 && t.refused != nil && len(t.participants) >= failedParticipantsMax {
-		return
-	}
 	if i < 0 {
+		if t.refused != nil && len(t.participants) >= failedParticipantsMax {
+			return
+		}
 		i = len(t.participants)
 		t.participants = append(t.participants, participant{sub: sub})
 	}
@@ -247,11 +253,17 @@ type ending struct {
 }
 
 func (t *transaction) rollbackCauseFor(p participant) rollbackCause {
-	own, by := p.sub.session, t.ending.by
+	own := p.sub.session
+	endedBy := t.ending.by
+	sameProcess := false
+	if endedBy != nil {
+		process := endedBy.process.Load()
+		sameProcess = process != 0 && process == own.process.Load()
+	}
 	return rollbackCause{
 		byBroker:         !t.ending.ended,
-		sameSession:      by == own,
-		sameProcess:      by != nil && by.process.Load() != 0 && by.process.Load() == own.process.Load(),
+		sameSession:      endedBy == own,
+		sameProcess:      sameProcess,
 		requested:        t.ending.requested,
 		prepared:         t.ending.prepared,
 		clientRedelivers: p.sub.options.ClientRedelivers,

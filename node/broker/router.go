@@ -87,7 +87,9 @@ func (r *router) reset() {
 	r.staged.Reset()
 	r.fields = message.ReuseHeaders(r.fields)
 	r.message = record.Enqueue{}
-	r.targets, r.reservations, r.orderKeys = truncate(r.targets), truncate(r.reservations), truncate(r.orderKeys)
+	r.targets = truncate(r.targets)
+	r.reservations = truncate(r.reservations)
+	r.orderKeys = truncate(r.orderKeys)
 	r.wait = 0
 	r.copyBytes = 0
 	r.counted = 0
@@ -114,9 +116,13 @@ func (r *router) checkCopies() error {
 	}
 	switch {
 	case len(r.targets) > CopiesMax:
-		return limit.Errorf(limit.Fixed, "%w (it would be stored as more than %d copies, which is the limit for one send; send it to fewer destinations)", ErrMessageSize, CopiesMax)
+		return limit.Errorf(limit.Fixed,
+			"%w (it would be stored as more than %d copies, which is the limit for one send; send it to fewer destinations)",
+			ErrMessageSize, CopiesMax)
 	case r.copyBytes > CopyBytesMax:
-		return limit.Errorf(limit.Fixed, "%w (the destination names of its copies exceed %d bytes, which is the limit for one send; send it to fewer destinations)", ErrMessageSize, CopyBytesMax)
+		return limit.Errorf(limit.Fixed,
+			"%w (the destination names of its copies exceed %d bytes, which is the limit for one send; send it to fewer destinations)",
+			ErrMessageSize, CopyBytesMax)
 	}
 	return nil
 }
@@ -253,13 +259,18 @@ func (b *Broker) Prefetch(from []destination.Destination) (stomp, jms int) {
 // levelFor returns the name under which the log stores a queue's messages of one priority. It
 // returns the plain queue name if the queue's policy ignores priorities.
 func (b *Broker) levelFor(name string, priority uint8) string {
-	if b.cfg.Policies != nil && priority != destination.PriorityNormal {
-		d := b.queues.find(name)
-		if d != nil && d.policy.IgnorePriority || d == nil && b.policyOf(name).IgnorePriority {
-			return name
-		}
+	if b.cfg.Policies != nil && priority != destination.PriorityNormal && b.ignoresPriority(name) {
+		return name
 	}
 	return destination.Level(name, priority)
+}
+
+// ignoresPriority reports whether the policy of a queue ignores priorities. The queue need not be loaded.
+func (b *Broker) ignoresPriority(name string) bool {
+	if d := b.queues.find(name); d != nil {
+		return d.policy.IgnorePriority
+	}
+	return b.policyOf(name).IgnorePriority
 }
 
 // addTo adds the routed message and its reservations to the proposal. The hint is the expected
@@ -294,26 +305,30 @@ func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
 // addCopies adds m as a shared body with one reference per target. The cost per target does not depend
 // on the number of the producer's headers.
 func (r *router) addCopies(p *proposal.Proposal, m *record.Message, hint int) {
-	g := message.NewCopyGroup(len(r.targets))
+	group := message.NewCopyGroup(len(r.targets))
 	hasOriginal := message.HeaderIndex(m.Headers, failure.HeaderOrigin) >= 0
-	var origin []record.HeaderField
+	var origin []record.HeaderField // shared by consecutive targets with the same origin
+	var previous *target
 	for i := range r.targets {
 		t := &r.targets[i]
 		if hasOriginal {
 			t.original = ""
 		}
-		if i == 0 || t.topic != r.targets[i-1].topic || t.original != r.targets[i-1].original {
+		sameOrigin := previous != nil && t.topic == previous.topic && t.original == previous.original
+		if !sameOrigin {
 			origin = message.AppendWithOrigin(nil, t.topic, t.original, nil)
 		}
+		previous = t
+
 		headers := origin
 		if t.unfiltered {
 			headers = queue.MarkUnfiltered(slices.Clone(origin))
 		}
 		r.fillCopy(t, m, headers)
-		g.Add(r.message.Queue, &r.message.Message)
+		group.Add(r.message.Queue, &r.message.Message)
 	}
-	g.AppendShared(m.Headers)
-	g.Flush(p, hint)
+	group.AppendShared(m.Headers)
+	group.Flush(p, hint)
 }
 
 // fillCopy sets r.message to a target's copy of m, with the given headers.
@@ -395,7 +410,8 @@ func (r *router) listOrderKeys() []string {
 		add(r.targets[i].queue)
 	}
 	for i := range r.staged.published {
-		switch p := &r.staged.published[i]; {
+		p := &r.staged.published[i]
+		switch {
 		case p.tempQueue != nil:
 			add(p.tempQueue.name)
 		case p.tempTopic != nil:

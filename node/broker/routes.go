@@ -81,7 +81,13 @@ func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
 // joinsGroup reports whether a consumer of d belongs to the consumer group of that name. For a
 // migration, a pattern only selects the existing queues.
 func (s *Session) joinsGroup(d destination.Destination) bool {
-	return d.Kind == destination.Queue && !(d.Pattern && s.router.migrating) && len(s.b.cfg.Routes.Groups(d.Name)) > 0
+	if d.Kind != destination.Queue {
+		return false
+	}
+	if d.Pattern && s.router.migrating {
+		return false
+	}
+	return len(s.b.cfg.Routes.Groups(d.Name)) > 0
 }
 
 // routedOrigin returns the queue to which a retry would move m, and whether that queue has a route.

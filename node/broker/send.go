@@ -13,41 +13,67 @@ import (
 )
 
 // Send adds a message to the current batch or to the transaction tx. It atomically stores the
-// message for each queue and durable subscription. An empty m.ID is replaced by a generated ID. m.DedupID is
-// scoped to the session's user and to the destinations. Send does not retain m. Errors: ErrDestination, ErrMessageSize,
-// ErrTransaction, ErrClosed, and errors from [Permissions].
+// message for each queue and durable subscription. An empty m.ID is replaced by a generated ID.
+// m.DedupID is scoped to the session's user and to the destinations. Send does not retain m.
+//
+// Errors: ErrDestination, ErrMessageSize, ErrTransaction, ErrClosed, and errors from [Permissions].
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
 	s.b.sendWaits.Begin(&s.routing, s.b.cfg.Now())
 	defer s.b.sendWaits.End(&s.routing)
-	if err := s.user.MaySend(to); err != nil {
+
+	if err := s.admitSend(to); err != nil {
 		return s.FailTransaction(tx, err)
+	}
+
+	s.message = m // a session field avoids one allocation per frame
+	defer s.endSend()
+	if err := s.validateAndAssignID(to, &s.message); err != nil {
+		return s.FailTransaction(tx, err)
+	}
+
+	err := s.resolveTargets(to, &s.message)
+	if errors.Is(err, ErrNoTemporary) {
+		return err // the protocol decides whether the transaction fails
+	}
+	if err != nil {
+		return s.FailTransaction(tx, err)
+	}
+	if s.mandatory && !s.router.hasReceiver() {
+		return s.FailTransaction(tx, noReceiverError(to))
+	}
+	return s.addRouted(s.message, tx, receipt)
+}
+
+// admitSend checks that the client may send to the destinations. It then joins the consumer groups
+// that they name.
+func (s *Session) admitSend(to []destination.Destination) error {
+	if err := s.user.MaySend(to); err != nil {
+		return err
 	}
 	if s.router.migrating {
 		if err := s.mayMigrate(to); err != nil {
-			return s.FailTransaction(tx, err)
+			return err
 		}
 	}
 	for _, d := range to {
 		if err := s.Durables.JoinGroup(d); err != nil {
-			return s.FailTransaction(tx, err)
+			return err
 		}
 	}
-	s.message = m // a session field avoids one allocation per frame
-	defer func() { s.message = record.Message{} }()
-	defer s.router.reset()
-	if err := s.validateAndAssignID(to, &s.message); err != nil {
-		return s.FailTransaction(tx, err)
-	}
-	defer s.endWideSend()
-	if err := s.resolveTargets(to, &s.message); errors.Is(err, ErrNoTemporary) {
-		return err // the protocol decides whether the transaction fails
-	} else if err != nil {
-		return s.FailTransaction(tx, err)
-	}
-	if s.mandatory && !s.router.hasReceiver() {
-		return s.FailTransaction(tx, fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue", ErrDestination, destination.Join(to)))
-	}
-	return s.addRouted(s.message, tx, receipt)
+	return nil
+}
+
+// endSend releases everything that the session holds for the current message.
+func (s *Session) endSend() {
+	s.endWideSend()
+	s.router.reset()
+	s.message = record.Message{}
+}
+
+// noReceiverError returns the error for a mandatory message that nobody would receive.
+func noReceiverError(to []destination.Destination) error {
+	return fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue",
+		ErrDestination, destination.Join(to))
 }
 
 const (
@@ -61,21 +87,25 @@ const (
 // resolveTargets routes a message. A wide send waits until it may proceed, and holds no targets
 // meanwhile. The caller must call endWideSend. Errors: those of router.resolveTargets, and ErrClosed.
 func (s *Session) resolveTargets(to []destination.Destination, m *record.Message) error {
-	if err := s.router.resolveTargets(to, m); err != nil || s.router.copyBytes < wideSendBytes {
+	if err := s.router.resolveTargets(to, m); err != nil {
 		return err
+	}
+	if s.router.copyBytes < wideSendBytes {
+		return nil
 	}
 	s.wide = s.b.wideSends.TryAcquire(1)
 	if s.wide {
 		return nil
 	}
+
 	s.router.reset()
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	s.wide = s.b.wideSends.Acquire(s.ctx, 1) == nil
-	if !s.wide {
+	if err := s.b.wideSends.Acquire(s.ctx, 1); err != nil {
 		return ErrClosed
 	}
+	s.wide = true
 	return s.router.resolveTargets(to, m)
 }
 
@@ -130,9 +160,10 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 		}
 		r.reset()
 		s.endWideSend()
-		return s.addOp(Op{OpSend, receipt, true})
+		return s.addOp(Op{Kind: OpSend, Receipt: receipt, Local: true})
 	}
-	op := Op{OpSend, receipt, len(r.targets) == 0}
+
+	op := Op{Kind: OpSend, Receipt: receipt, Local: len(r.targets) == 0}
 	if s.blocked.hasItems() && s.blocked.blocksAny(r.listOrderKeys()) {
 		return s.blockRouted(m, op)
 	}
@@ -146,11 +177,15 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	if err != nil {
 		return err
 	}
+
 	r.reset() // free the targets, because a flush can block
-	if err := s.addOp(op); err != nil || !s.wide {
+	if err := s.addOp(op); err != nil {
 		return err
 	}
-	return s.Flush()
+	if s.wide {
+		return s.Flush()
+	}
+	return nil
 }
 
 // reserveOrBlock reports whether a transaction must block, because a destination is full or has an earlier

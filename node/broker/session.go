@@ -154,7 +154,7 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 		if _, err = s.settleInTransaction(tx, sub, ref, false); err != nil {
 			return err
 		}
-		return s.addOp(Op{OpAck, receipt, true})
+		return s.addOp(Op{Kind: OpAck, Receipt: receipt, Local: true})
 	}
 	s.current.acks, err = sub.settleGuarded(s.current.acks, ref, queue.Settlement{KeepHeld: ref.UpTo})
 	if err != nil {
@@ -163,7 +163,7 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 	if isRange(ref) {
 		sub.guard.rangeAcks.Add(1)
 	}
-	return s.addOp(Op{OpAck, receipt, false})
+	return s.addOp(Op{Kind: OpAck, Receipt: receipt})
 }
 
 // Nack returns a message to its queue. In Cumulative mode it also returns all earlier deliveries.
@@ -177,7 +177,7 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	} else if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true}); err != nil {
 		return err
 	}
-	return s.addOp(Op{OpNack, receipt, true})
+	return s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
 }
 
 func (s *Session) addOp(op Op) error {
@@ -229,17 +229,17 @@ func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 // then registers the pending answer. It returns false if the session is aborted.
 func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	s.mu.Lock()
-	for s.ctx.Err() == nil && len(s.mu.reports) > 0 &&
-		(s.mu.bytes+r.bytes > s.b.cfg.InFlightBytes || s.mu.count+len(r.ops) > s.b.cfg.InFlight ||
-			s.b.proposals.MustWait(s.mu.bytes, r.bytes)) {
+	for s.ctx.Err() == nil && s.isWindowFull(r) {
 		s.mu.changed.Wait()
 	}
 	s.mu.Unlock()
+
 	var err error
 	r.held, err = s.b.proposals.Acquire(s.ctx, r.bytes)
 	if err != nil {
 		return false
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
@@ -250,6 +250,17 @@ func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	s.mu.bytes += r.bytes
 	s.mu.count += len(r.ops)
 	return true
+}
+
+// isWindowFull reports whether the proposal of r must wait for earlier proposals of the session. The
+// caller holds s.mu.
+func (s *Session) isWindowFull(r *pendingAnswer) bool {
+	if len(s.mu.reports) == 0 {
+		return false
+	}
+	tooLarge := s.mu.bytes+r.bytes > s.b.cfg.InFlightBytes
+	tooMany := s.mu.count+len(r.ops) > s.b.cfg.InFlight
+	return tooLarge || tooMany || s.b.proposals.MustWait(s.mu.bytes, r.bytes)
 }
 
 // End records the outcome and reports all completed proposals to the client in submission order. It
@@ -277,7 +288,8 @@ const inlineCopiesMax = 4096
 // needsOwnGoroutine reports whether publishing on the proposer's goroutine could delay the receipts of
 // other clients.
 func (b *Broker) needsOwnGoroutine(published []publication) bool {
-	return int64(len(published))*b.subscriptions.Load() > inlineCopiesMax || b.mayEvaluateSelectors(published)
+	possibleCopies := int64(len(published)) * b.subscriptions.Load()
+	return possibleCopies > inlineCopiesMax || b.mayEvaluateSelectors(published)
 }
 
 // reportOutcomes publishes and answers the completed proposals at the start of s.mu.reports. The caller

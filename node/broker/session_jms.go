@@ -25,7 +25,7 @@ func (j JMS) Release(sub *Subscription, ref Ref, failures uint32, receipt string
 	if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
 		return err
 	}
-	return j.s.addOp(Op{OpNack, receipt, true})
+	return j.s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
 }
 
 // Expired is the cause to pass to Reject for a message whose time to live has elapsed.
@@ -39,7 +39,7 @@ func (j JMS) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
 	if err != nil {
 		return err
 	}
-	return j.s.addOp(Op{OpNack, receipt, true})
+	return j.s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
 }
 
 // UnsubscribeAt is like Unsubscribe, but takes the tag of the last delivery that the application
@@ -116,8 +116,11 @@ func (j JMS) CreateDestination(to []destination.Destination) error {
 // Errors: ErrInUse, ErrClosed, and errors from [Permissions] and the Proposer.
 func (j JMS) DeleteDestination(to []destination.Destination) error {
 	s := j.s
-	if err := s.user.MayDelete(to); err != nil || len(to) != 1 {
+	if err := s.user.MayDelete(to); err != nil {
 		return err
+	}
+	if len(to) != 1 {
+		return nil
 	}
 	if err := s.Drain(); err != nil {
 		return err

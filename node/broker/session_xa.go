@@ -40,22 +40,29 @@ func (x XA) Prepared() (ids []string) {
 // blocks it like a commit. It returns ErrTransaction after rolling the transaction back, or ErrClosed.
 func (x XA) Prepare(id, receipt string) (work bool, err error) {
 	s := x.s
-	if found, err := s.b.xa.AwaitPrepare(s.ctx, s.branch(id)); err != nil {
+	alreadyPrepared, err := s.b.xa.AwaitPrepare(s.ctx, s.branch(id))
+	if err != nil {
 		return false, err
-	} else if found {
-		return true, s.addOp(Op{OpPrepare, receipt, true})
 	}
+	if alreadyPrepared {
+		return true, s.addOp(Op{Kind: OpPrepare, Receipt: receipt, Local: true})
+	}
+
 	t, err := s.open.takeForCommit(id)
 	if err != nil {
 		return false, err
 	}
-	if !t.HasRecords() && len(t.published) == 0 && countAckedMessages(t.heldAcks)+countAckedMessages(t.nacks) == 0 {
+	hasOutput := t.HasRecords() || len(t.published) > 0
+	settled := countAckedMessages(t.heldAcks) + countAckedMessages(t.nacks)
+	if !hasOutput && settled == 0 {
 		t.End(proposal.Canceled)
 		return false, nil
 	}
+
 	x.CancelPrepare(id) // the client has reconnected and replayed the transaction
-	op := Op{OpPrepare, receipt, false}
-	if (t.HasRecords() || mayBlock(t.published)) && s.reserveOrBlock(t) {
+	op := Op{Kind: OpPrepare, Receipt: receipt}
+	needsCapacity := t.HasRecords() || mayBlock(t.published)
+	if needsCapacity && s.reserveOrBlock(t) {
 		blocked := s.blocked.newSend(t, op)
 		s.b.blockedPrepares.Store(t.branch, blocked)
 		return true, s.blocked.addSend(blocked)
@@ -97,7 +104,7 @@ func (x XA) Decide(id string, commit bool, receipt string) error {
 	if err != nil {
 		return cmp.Or(s.ctx.Err(), err)
 	}
-	return s.submitProposal(p, []Op{{OpDecide, receipt, false}})
+	return s.submitProposal(p, []Op{{Kind: OpDecide, Receipt: receipt}})
 }
 
 // Join opens an XA transaction that all sessions of the same login can use and end. It
@@ -111,7 +118,7 @@ func (x XA) Join(name, receipt string) error {
 			return err
 		}
 	}
-	return s.addOp(Op{OpBegin, receipt, true})
+	return s.addOp(Op{Kind: OpBegin, Receipt: receipt, Local: true})
 }
 
 // LimitReplayedBranch rolls back an open XA transaction after the timeout, unless it has ended by
@@ -127,7 +134,8 @@ func (x XA) LimitReplayedBranch(name string, timeout time.Duration) {
 	t.timer = time.AfterFunc(timeout, func() {
 		table.Lock()
 		defer table.Unlock()
-		if table.byName[name] != t || t.refused != nil || len(t.heldAcks)+len(t.nacks) > 0 {
+		ended := table.byName[name] != t || t.refused != nil
+		if ended || t.hasSettlements() {
 			return
 		}
 		err := limit.Errorf(limit.Fixed, "the XA branch ended around a failover and was not prepared within %s", timeout)

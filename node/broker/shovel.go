@@ -43,7 +43,8 @@ func (sh Shovel) EnableMigration() { sh.s.router.migrating = true }
 // Any client can request a migration, and a destination with neither needs no further permission.
 func (s *Session) mayMigrate(to []destination.Destination) error {
 	for _, d := range to {
-		if !s.b.cfg.Routes.Matches(d) && s.b.policyFor(d).Expiry == (policy.Expiry{}) {
+		bypasses := s.b.cfg.Routes.Matches(d) || s.b.policyFor(d).Expiry != (policy.Expiry{})
+		if !bypasses {
 			continue
 		}
 		if err := s.authorizeBypass(d); err != nil {

@@ -153,7 +153,11 @@ func (d *storedQueue) isUnused() bool {
 	if d.producers > 0 && d.deletion != requested { // a producer does not prevent a requested deletion
 		return false
 	}
-	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() || d.b.queues.declared[d.name] {
+	hasReservations := d.flow.pending.Load() != 0
+	if hasReservations || d.running {
+		return false
+	}
+	if !d.queue.Empty() || d.b.queues.declared[d.name] {
 		return false
 	}
 	for _, c := range d.queue.Consumers() {
@@ -167,7 +171,11 @@ func (d *storedQueue) isUnused() bool {
 // isActive reports whether the queue is paused or declared, or has messages, consumers or producers.
 // The caller holds d.mu.
 func (d *storedQueue) isActive(levels []storage.Level) bool {
-	return d.b.store.IsPaused(d.name) || d.b.queues.declared[d.name] || d.producers > 0 || len(d.queue.Consumers()) > 0 || storage.CountMessages(levels) > 0
+	if d.b.store.IsPaused(d.name) || d.b.queues.declared[d.name] {
+		return true
+	}
+	hasClients := d.producers > 0 || len(d.queue.Consumers()) > 0
+	return hasClients || storage.CountMessages(levels) > 0
 }
 
 // loadOldest loads the first index entry of each priority level while no dispatch is running. The

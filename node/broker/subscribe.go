@@ -115,19 +115,7 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 	o := sub.options
 	sub.openSelector()
 	if o.Durable != "" && !o.Browse {
-		held, err := s.Durables.Subscribe(durable.Options{
-			Name:     o.Durable,
-			Topics:   o.From,
-			Selector: o.Selector,
-			NoLocal:  o.NoLocal,
-		})
-		if err != nil {
-			return err
-		}
-		o.Selector = held.Selector // the durable subscription has reserved its memory
-		open := func() *dispatcher { return s.b.queues.open(held.Queue).dispatcher }
-		sub.from = newQueueConsumer(sub, nil, queueBinding{open: open, close: held.Release})
-		return nil
+		return s.openDurableSource(sub)
 	}
 	sub.selector.memory, err = s.b.selectorMemory.Reserve(o.Selector, len(o.From))
 	if err != nil {
@@ -137,6 +125,7 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 		sub.from, err = s.newBrowser(sub, o)
 		return err
 	}
+
 	claim, err := s.b.queueCount.reserveSources(o.From)
 	if err != nil {
 		return err
@@ -156,11 +145,31 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 		s.b.durables.RemoveMember(&sub.member)
 		return err
 	}
-	if len(parts) == 1 && (parts[0].Kind != destination.Queue || !parts[0].Pattern) {
+
+	if len(parts) == 1 && !parts[0].isQueuePattern() {
 		sub.from = newQueueConsumer(sub, nil, parts[0].queueBinding)
 	} else {
 		sub.from = newComposite(sub, parts)
 	}
+	return nil
+}
+
+// openDurableSource creates or resumes a durable subscription, and sets sub.from to a consumer of its
+// queue.
+func (s *Session) openDurableSource(sub *Subscription) error {
+	o := sub.options
+	held, err := s.Durables.Subscribe(durable.Options{
+		Name:     o.Durable,
+		Topics:   o.From,
+		Selector: o.Selector,
+		NoLocal:  o.NoLocal,
+	})
+	if err != nil {
+		return err
+	}
+	o.Selector = held.Selector // the durable subscription has reserved its memory
+	open := func() *dispatcher { return s.b.queues.open(held.Queue).dispatcher }
+	sub.from = newQueueConsumer(sub, nil, queueBinding{open: open, close: held.Release})
 	return nil
 }
 
@@ -170,14 +179,17 @@ func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err
 	firstTopic := slices.IndexFunc(o.From, isRegularTopic)
 	firstAdvisory := slices.IndexFunc(o.From, advisory.IsTopic)
 	for i, d := range o.From {
-		if isRegularTopic(d) && i != firstTopic || advisory.IsTopic(d) && i != firstAdvisory {
+		if isRegularTopic(d) && i != firstTopic {
 			continue
 		}
-		p, err := s.bindingFor(d, o)
+		if advisory.IsTopic(d) && i != firstAdvisory {
+			continue
+		}
+		binding, err := s.bindingFor(d, o)
 		if err != nil {
 			return nil, err
 		}
-		parts = append(parts, compositeSource{d, p})
+		parts = append(parts, compositeSource{Destination: d, queueBinding: binding})
 	}
 	return parts, nil
 }

@@ -80,21 +80,23 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 	p := publication{to: d}
 	switch t := contents.(type) {
 	case *temporaryTopic:
-		p.tempTopic, p.slow = t, t.slow
+		p.tempTopic = t
+		p.slow = t.slow
 		r.staged.Attach(r.b.topicStats.Temporary())
 	case *temporaryQueue:
-		has := false
+		reserved := false
 		t.Update(func(q *queue.Queue) {
-			has = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
+			reserved = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
 		})
-		if !has {
+		if !reserved {
 			kind := ErrDestination
 			if r.from == nil {
 				kind = ErrFull // a scheduled message waits
 			}
 			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", kind)
 		}
-		p.tempQueue, p.reserved = t, []*dispatcher{t.dispatcher}
+		p.tempQueue = t
+		p.reserved = []*dispatcher{t.dispatcher}
 	}
 	r.addPublication(p, m, "")
 	return nil
@@ -119,5 +121,5 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 	t := contents.(*temporaryTopic)
 	join := func(x *topicSubscriber) { t.subscribers.Add(temporaryTopicKey, x, o.Selector) }
 	leave := func(x *topicSubscriber) { t.subscribers.Remove(temporaryTopicKey, x, o.Selector) }
-	return s.newTopicBinding(t.name.Name, t.name, o, t, join, leave), nil
+	return s.newTopicBinding(t.name.Name, t.name, o, topicMembership{lock: t, join: join, leave: leave}), nil
 }

@@ -40,8 +40,10 @@ func (t *topicSubscriber) verdictFor(p *publication, m *topicindex.Selection) se
 	if t.options.NoLocal && t.session == p.from {
 		return selector.NoMatch
 	}
-	if slices.ContainsFunc(t.earlier, func(d destination.Destination) bool { return destination.Matches(d.Name, p.to.Name) }) {
-		return selector.NoMatch // overlapping patterns must not cause duplicates
+	for _, earlier := range t.earlier {
+		if destination.Matches(earlier.Name, p.to.Name) {
+			return selector.NoMatch // overlapping patterns must not cause duplicates
+		}
 	}
 	return m.Evaluate(t.options.Selector)
 }
@@ -184,33 +186,41 @@ func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 			s.b.directory.RemoveReference(x.topic)
 		}
 	}
-	return s.newTopicBinding(destination.Join(from), from[0], o, t, join, leave)
+	return s.newTopicBinding(destination.Join(from), from[0], o, topicMembership{lock: t, join: join, leave: leave})
 }
 
-// newTopicBinding creates a subscriber's in-memory queue. The join and leave callbacks run when the
-// binding is opened and closed, with the given lock held.
-func (s *Session) newTopicBinding(queueName string, topic destination.Destination, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
+// A topicMembership adds a subscriber to its topics and removes it again.
+type topicMembership struct {
+	lock  sync.Locker            // held during join and leave
+	join  func(*topicSubscriber) // runs when the binding is opened
+	leave func(*topicSubscriber) // runs when the binding is closed
+}
+
+// newTopicBinding creates a subscriber's in-memory queue.
+func (s *Session) newTopicBinding(queueName string, topic destination.Destination, o *SubscribeOptions, m topicMembership) queueBinding {
+	topicPolicy := s.b.cfg.Policies.Lookup(destination.Topic, topic.Name)
 	q := &backlog{}
-	q.dispatcher = s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic.Name), o.ClientRedelivers, q)
-	x := &topicSubscriber{
+	q.dispatcher = s.b.newMemoryQueue(queueName, topicPolicy, o.ClientRedelivers, q)
+	client := cmp.Or(s.user.ClientID, s.clientName, s.address, "a subscriber")
+	subscriber := &topicSubscriber{
 		backlog: q,
 		session: s,
 		options: o,
 		topic:   topic,
-		client:  fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName, s.address, "a subscriber")),
+		client:  fmt.Sprintf("%.64s", client),
 	}
-	q.subscriber = x
+	q.subscriber = subscriber
 	return queueBinding{
 		open: func() *dispatcher {
-			lock.Lock()
-			defer lock.Unlock()
-			join(x)
+			m.lock.Lock()
+			defer m.lock.Unlock()
+			m.join(subscriber)
 			return q.dispatcher
 		},
 		close: func() {
-			lock.Lock()
-			defer lock.Unlock()
-			leave(x)
+			m.lock.Lock()
+			defer m.lock.Unlock()
+			m.leave(subscriber)
 			q.discard()
 		},
 	}

@@ -143,7 +143,7 @@ func (s *Session) Begin(name, receipt string) error {
 	if err := s.open.beginTransaction(name, false); err != nil {
 		return err
 	}
-	return s.addOp(Op{OpBegin, receipt, true})
+	return s.addOp(Op{Kind: OpBegin, Receipt: receipt, Local: true})
 }
 
 func (o *openTransactions) beginTransaction(name string, shared bool) error {
@@ -193,7 +193,7 @@ func (s *Session) Commit(name, receipt string) error {
 	if err != nil {
 		return err
 	}
-	op := Op{OpCommit, receipt, false}
+	op := Op{Kind: OpCommit, Receipt: receipt}
 	if t.HasRecords() || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
 		if s.reserveOrBlock(t) {
 			return s.blocked.addSend(s.blocked.newSend(t, op))
@@ -225,7 +225,7 @@ func (s *Session) Rollback(name, receipt string) error {
 	}
 	t.ending.requested = true
 	t.End(proposal.Canceled)
-	return s.addOp(Op{OpRollback, receipt, true})
+	return s.addOp(Op{Kind: OpRollback, Receipt: receipt, Local: true})
 }
 
 // FailTransaction rolls back a transaction because one of its frames was rejected, and returns the
@@ -284,7 +284,8 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 func (t *transaction) checkSubscriberCopies() error {
 	size := int64(t.memory)
 	maxSize := t.b.cfg.TransactionBytes
-	if size+int64(len(t.published))*t.b.subscriptions.Load()*CopyBytes <= maxSize {
+	possibleCopies := int64(len(t.published)) * t.b.subscriptions.Load()
+	if size+possibleCopies*CopyBytes <= maxSize {
 		return nil
 	}
 	for i := range t.published {
@@ -299,7 +300,9 @@ func (t *transaction) checkSubscriberCopies() error {
 }
 
 func (b *Broker) transactionTooLarge(size int64) error {
-	return limit.Errorf("--max-transaction-size", "the transaction is too large (%d bytes, limit %d); each copy of a message counts as at least %d bytes", size, b.cfg.TransactionBytes, CopyBytes)
+	return limit.Errorf("--max-transaction-size",
+		"the transaction is too large (%d bytes, limit %d); each copy of a message counts as at least %d bytes",
+		size, b.cfg.TransactionBytes, CopyBytes)
 }
 
 // withTransaction calls f for an open transaction, and rolls the transaction back if f fails.
@@ -342,22 +345,34 @@ func AlreadyReported(err error) bool {
 
 // sendInTransaction adds the routed message to a transaction and charges its encoded size.
 func (s *Session) sendInTransaction(name string, m record.Message) error {
+	r := s.router
 	return s.open.withTransaction(name, func(t *transaction) error {
-		before := t.Size()
-		resources := s.router.staged.Resources()
-		t.orderKeys = append(t.orderKeys, s.router.listOrderKeys()...)
-		if err := s.router.addTo(t.messageBatch, m, 0); before > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
+		sizeBefore := t.Size()
+		resources := r.staged.Resources()
+		t.orderKeys = append(t.orderKeys, r.listOrderKeys()...)
+
+		err := r.addTo(t.messageBatch, m, 0)
+		if sizeBefore > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
 			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", s.b.cfg.TransactionBytes)
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
-		if err := t.reserveMemory(max(t.Size()-before+resources*resourceBytes, len(s.router.targets)*CopyBytes), 0); err != nil {
+
+		added := t.Size() - sizeBefore + resources*resourceBytes
+		minimum := len(r.targets) * CopyBytes
+		if err := t.reserveMemory(max(added, minimum), 0); err != nil {
 			return err
 		}
-		t.mergeReservations(s.router.reservations)
-		t.wait = max(t.wait, s.router.wait)
+		t.mergeReservations(r.reservations)
+		t.wait = max(t.wait, r.wait)
 		return nil
 	})
+}
+
+// hasSettlements reports whether the transaction has an ack or a nack.
+func (t *transaction) hasSettlements() bool {
+	return len(t.heldAcks) > 0 || len(t.nacks) > 0
 }
 
 // settleInTransaction adds an ack or nack to a transaction and returns the number of messages
@@ -461,16 +476,21 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 	consumes, _ := o.s.hasAckingConsumers()
 	o.Lock()
 	defer o.Unlock()
-	if o.byName[t.branch.Name] != t {
+	name := t.branch.Name
+	if o.byName[name] != t {
 		return
 	}
+
 	notify := consumes
 	if t.refused == nil {
-		notify = len(t.heldAcks)+len(t.nacks) > 0
-		cfg.Logger.Warn("transaction timed out and was rolled back", "transaction", t.branch.Name[:min(len(t.branch.Name), logsummary.ReasonMax)],
-			"user", t.branch.Login, "setting", "--transaction-timeout", "timeout", cfg.TransactionTimeout)
-		t.markFailed(limit.Errorf("--transaction-timeout", "the transaction timed out after %s",
-			cfg.TransactionTimeout), proposal.Abandoned)
+		notify = t.hasSettlements()
+		cfg.Logger.Warn("transaction timed out and was rolled back",
+			"transaction", name[:min(len(name), logsummary.ReasonMax)],
+			"user", t.branch.Login,
+			"setting", "--transaction-timeout",
+			"timeout", cfg.TransactionTimeout)
+		err := limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout)
+		t.markFailed(err, proposal.Abandoned)
 		t.timer.Reset(expiryGrace)
 	}
 	if notify && o.s.onExpiry != nil {

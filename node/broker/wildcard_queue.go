@@ -27,22 +27,35 @@ func (s *Session) newQueuePattern(d destination.Destination) queuePattern {
 // wildcard queue matches, because the client's permission covers only the pattern. A consumer group
 // does not receive from the wildcard queues of other groups, which hold copies of the same messages.
 func (p queuePattern) selects(queue string) bool {
-	return queue == p.name || destination.Matches(p.name, queue) && !(p.isGroup && destination.IsPattern(queue))
+	if queue == p.name {
+		return true
+	}
+	if p.isGroup && destination.IsPattern(queue) {
+		return false
+	}
+	return destination.Matches(p.name, queue)
 }
 
 // isQueueName reports whether a valid name denotes a single queue. A pattern does so if it names a
 // consumer group or an existing wildcard queue.
 func (b *Broker) isQueueName(name string) bool {
-	return !destination.IsPattern(name) || len(b.cfg.Routes.Groups(name)) > 0 || b.queues.find(name) != nil
+	if !destination.IsPattern(name) {
+		return true
+	}
+	namesGroup := len(b.cfg.Routes.Groups(name)) > 0
+	return namesGroup || b.queues.find(name) != nil
 }
 
 // checkWildcardSend returns ErrDestination if d is a pattern other than the name of a wildcard queue.
 // A migration keeps the queue names of its source, so it can create any wildcard queue.
 func (b *Broker) checkWildcardSend(d destination.Destination, migrating bool) error {
-	if d.Pattern && (d.Kind != destination.Queue || !migrating && !b.isQueueName(d.Name)) {
-		return fmt.Errorf("%w: wildcards are not allowed when sending, except in the consumer queue of a virtual topic", ErrDestination)
+	if !d.Pattern {
+		return nil
 	}
-	return nil
+	if d.Kind == destination.Queue && (migrating || b.isQueueName(d.Name)) {
+		return nil
+	}
+	return fmt.Errorf("%w: wildcards are not allowed when sending, except in the consumer queue of a virtual topic", ErrDestination)
 }
 
 // checkQueue returns ErrDestination unless name is the valid name of a single queue.
