@@ -114,12 +114,18 @@ type Settlement struct {
 // appliesTo reports whether the settlement can be applied to m. An ack outside a transaction also
 // removes messages that an open transaction has acknowledged, unless KeepHeld is set.
 func (how Settlement) appliesTo(m *Message) bool {
-	return m.state == awaitingAck || m.state == held && how == Settlement{}
+	if m.state == awaitingAck {
+		return true
+	}
+	isPlainAck := how == Settlement{}
+	return m.state == held && isPlainAck
 }
 
 // isRepeat reports whether the same transaction has already settled m in the same way.
 func (how Settlement) isRepeat(m *Message) bool {
-	return how.Tx != 0 && m.tx == how.Tx && (m.state == heldNack) == how.Requeue
+	sameTransaction := how.Tx != 0 && m.tx == how.Tx
+	wasNacked := m.state == heldNack
+	return sameTransaction && wasNacked == how.Requeue
 }
 
 // Has reports whether a delivery is unacknowledged. That includes a delivery that a transaction holds.
@@ -131,7 +137,12 @@ func (c *Consumer) Has(tag uint64) bool {
 // AwaitsAck reports whether a delivery is unacknowledged and not held by a transaction.
 func (c *Consumer) AwaitsAck(tag uint64) bool {
 	i, found := c.searchTag(tag)
-	return found && c.unacked[i].m != nil && c.unacked[i].m.state == awaitingAck
+	return found && c.unacked[i].awaitsAck()
+}
+
+// awaitsAck reports whether the slot has a message that no transaction holds.
+func (s slot) awaitsAck() bool {
+	return s.m != nil && s.m.state == awaitingAck
 }
 
 // Unacked returns the number of unacknowledged messages, including those that transactions hold.
@@ -170,7 +181,7 @@ func (c *Consumer) searchTag(tag uint64) (int, bool) {
 func (c *Consumer) firstAwaitingAck() int {
 	i, _ := c.searchTag(c.fresh)
 	for ; i < len(c.unacked); i++ {
-		if s := &c.unacked[i]; s.m != nil && s.m.state == awaitingAck {
+		if s := c.unacked[i]; s.awaitsAck() {
 			c.fresh = s.tag
 			return i
 		}
@@ -181,30 +192,30 @@ func (c *Consumer) firstAwaitingAck() int {
 
 // findSlot returns the index of the unacknowledged delivery that ref identifies, or -1.
 func (c *Consumer) findSlot(ref Ref) int {
-	if i, found := c.searchTag(ref.Tag); found && c.unacked[i].m != nil && (ref.ID == "" || c.unacked[i].m.ID == ref.ID) {
-		return i
+	i, found := c.searchTag(ref.Tag)
+	if !found {
+		return -1
 	}
-	return -1
+	m := c.unacked[i].m
+	if m == nil {
+		return -1
+	}
+	if ref.ID != "" && m.ID != ref.ID {
+		return -1
+	}
+	return i
 }
 
 // slotRange returns the range [from, to) of the slots that ref covers. Error: ErrUnknown.
 func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) {
 	if ref.UpTo {
-		i, found := c.searchTag(ref.Tag)
-		if ref.ID != "" {
-			i, found = c.findSlot(ref), true
-		}
-		first, _ := c.searchTag(ref.From)
-		if i < 0 {
-			return 0, 0, ErrUnknown
-		}
-		if found {
-			i++
-		}
-		return min(first, i), i, nil
+		return c.explicitSlotRange(ref)
 	}
 	i := c.findSlot(ref)
-	if i < 0 || !how.appliesTo(c.unacked[i].m) && !how.isRepeat(c.unacked[i].m) {
+	if i < 0 {
+		return 0, 0, ErrUnknown
+	}
+	if m := c.unacked[i].m; !how.appliesTo(m) && !how.isRepeat(m) {
 		return 0, 0, ErrUnknown
 	}
 	switch {
@@ -214,6 +225,19 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 		return min(c.firstAwaitingAck(), i), i + 1, nil
 	}
 	return 0, i + 1, nil
+}
+
+// explicitSlotRange is like slotRange, for a reference that has UpTo set.
+func (c *Consumer) explicitSlotRange(ref Ref) (from, to int, err error) {
+	if ref.ID != "" && c.findSlot(ref) < 0 {
+		return 0, 0, ErrUnknown
+	}
+	from, _ = c.searchTag(ref.From)
+	to, found := c.searchTag(ref.Tag)
+	if found {
+		to++
+	}
+	return min(from, to), to, nil
 }
 
 // settleSlots applies an ack or nack to the eligible messages in [from, to) and returns them.
@@ -247,23 +271,31 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 	return list
 }
 
+// reduceAwaitingAck records that n messages no longer await an ack. n is negative after a rollback.
 func (c *Consumer) reduceAwaitingAck(n int) {
 	c.awaitingAck -= n
 	if n != 0 {
 		c.Credit.Settled(c, n)
 	}
-	n = 0
-	for n < len(c.unacked) && c.unacked[n].m == nil {
-		n++
+	c.dropEmptySlots()
+	c.publishUnacked()
+}
+
+// dropEmptySlots removes the empty slots at the start of c.unacked. It removes the other empty slots
+// only when they are the majority.
+func (c *Consumer) dropEmptySlots() {
+	first := 0
+	for first < len(c.unacked) && c.unacked[first].m == nil {
+		first++
 	}
-	c.unacked = c.unacked[n:]
+	c.unacked = c.unacked[first:]
 	if len(c.unacked) == 0 {
 		c.unacked = nil
 	}
-	if len(c.unacked) > 2*(c.awaitingAck+c.held)+64 {
+	live := c.awaitingAck + c.held
+	if len(c.unacked) > 2*live+64 {
 		c.unacked = slices.DeleteFunc(c.unacked, func(s slot) bool { return s.m == nil })
 	}
-	c.publishUnacked()
 }
 
 func (c *Consumer) removeDelivery(m *Message) {
@@ -299,19 +331,30 @@ func (c *Consumer) addDelivery(m *Message, now int64) {
 
 // updateCredit recomputes c.hasCredit and the queue's withCredit count.
 func (c *Consumer) updateCredit() {
-	has := c.attached && !c.q.paused && (c.q.exclusive == nil || c.q.exclusive == c) && c.ready && c.freePrefetch() > 0 && c.acking < c.AckWindow
-	if has == c.hasCredit {
+	hasCredit := c.canTakeMessage()
+	if hasCredit == c.hasCredit {
 		return
 	}
-	c.hasCredit = has
+	c.hasCredit = hasCredit
 	switch {
 	case c.Selective:
 		c.wake()
-	case has:
+	case hasCredit:
 		c.q.withCredit++
 	default:
 		c.q.withCredit--
 	}
+}
+
+// canTakeMessage reports whether the state of the consumer and of its queue allows a delivery.
+func (c *Consumer) canTakeMessage() bool {
+	if !c.attached || !c.ready || c.q.paused {
+		return false
+	}
+	if c.q.exclusive != nil && c.q.exclusive != c {
+		return false
+	}
+	return c.freePrefetch() > 0 && c.acking < c.AckWindow
 }
 
 func (c *Consumer) freePrefetch() int {

@@ -21,8 +21,9 @@ type Work struct {
 
 // Idle reports whether there is nothing to do.
 func (w *Work) Idle() bool {
-	return len(w.Deliveries) == 0 && len(w.Reads) == 0 && w.Scan.Limit == 0 && w.SelectorScan == nil &&
-		w.Filtering == nil
+	hasMessages := len(w.Deliveries) > 0 || len(w.Reads) > 0
+	hasScan := w.Scan.Limit != 0 || w.SelectorScan != nil
+	return !hasMessages && !hasScan && w.Filtering == nil
 }
 
 // A Delivery is a message that was assigned to a consumer.
@@ -52,7 +53,10 @@ func newRead(m *Message) Read { return Read{m, m.Priority, m.Entry} }
 // Ready reports whether Next may return work. Once the queue is idle, only a change to the queue
 // can create more work.
 func (q *Queue) Ready() bool {
-	return q.withCredit > 0 && q.hasWork() || hasRunnable(&q.cheap) || hasRunnable(&q.costly)
+	if q.withCredit > 0 && q.hasWork() {
+		return true
+	}
+	return hasRunnable(&q.cheap) || hasRunnable(&q.costly)
 }
 
 func (q *Queue) hasWork() bool { return slices.ContainsFunc(q.levels, (*level).hasWork) }
@@ -95,10 +99,14 @@ func (q *Queue) assignMessages(now int64, w *Work) {
 // assignLevel assigns the messages of one priority level in order, and skips those whose group is
 // blocked. It returns true if no consumer without a selector can take any remaining message.
 func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
-	for passed, end := 0, l.assignableEnd(); l.hasWork(); {
+	passed := 0 // number of skipped messages at the start of l.waiting
+	end := l.assignableEnd()
+	for l.hasWork() {
 		if len(w.Deliveries) == stepMax || q.withCredit == 0 {
 			return false
 		}
+
+		// Scan the index if no assignable message is left in memory.
 		if passed == len(l.waiting) || l.waiting[passed].Sequence >= end {
 			if !q.needsScan(l) {
 				break
@@ -110,49 +118,66 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			if w.Scan.Limit > 0 {
 				return false
 			}
-			passed, end = 0, l.assignableEnd()
+			passed = 0
+			end = l.assignableEnd()
 			continue
 		}
+
+		if q.needsCaller(l, passed, w) {
+			return false
+		}
 		m := l.waiting[passed]
-		if m.content != nil {
-			m.readHeaders(m.content)
-		} else if !q.isBlocked(m) {
-			if len(w.Deliveries) == 0 {
-				w.Reads = q.pendingReads(l, passed)
-			}
-			return false
-		}
-		if m.unfiltered && m.content != nil {
-			if len(w.Deliveries) == 0 {
-				w.Filtering = q.beginFiltering(l.waiting[passed:])
-			}
-			return false
-		}
-		if cause, is := q.deadLetterCause(m, now, ""); is {
+		if cause, isDead := q.deadLetterCause(m, now, ""); isDead {
 			if !q.removeUndeliverable(m, cause) {
 				return false
 			}
 			continue
 		}
+
+		// The message goes to the owner of its group, or else to the next consumer.
 		c := q.ownerOf(m)
-		if c != nil && (q.isBlocked(m) || !c.reserveCredit(m.Size)) {
+		if c == nil {
+			c = q.nextConsumer(m.Size)
+			if c == nil {
+				return false
+			}
+		} else if q.isBlocked(m) || !c.reserveCredit(m.Size) {
 			if !q.cacheHasSpace(0) {
 				q.takeContent(m) // Loaded has exceeded the cache limit
 			}
 			passed++
 			continue
 		}
-		if c == nil {
-			c = q.nextConsumer(m.Size)
-			if c == nil {
-				return false
-			}
-		}
 		l.removeWaiting(passed)
 		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, nil, now))
 		if m.last { // the group's later messages may precede end
 			end = l.assignableEnd()
 		}
+	}
+	return true
+}
+
+// needsCaller reports whether the caller of Next must read or filter l.waiting[i] before it can be
+// assigned. It requests that work in w, unless w already has deliveries. It reads the headers of a
+// cached message.
+func (q *Queue) needsCaller(l *level, i int, w *Work) bool {
+	m := l.waiting[i]
+	if m.content == nil {
+		if q.isBlocked(m) {
+			return false
+		}
+		if len(w.Deliveries) == 0 {
+			w.Reads = q.pendingReads(l, i)
+		}
+		return true
+	}
+
+	m.readHeaders(m.content)
+	if !m.unfiltered {
+		return false
+	}
+	if len(w.Deliveries) == 0 {
+		w.Filtering = q.beginFiltering(l.waiting[i:])
 	}
 	return true
 }
@@ -229,13 +254,19 @@ func (q *Queue) pendingReads(l *level, i int) []Read {
 			credit += c.freePrefetch()
 		}
 	}
+	readsMax := max(min(credit, stepMax), 1)
+
 	var list []Read
-	for size := 0; i < len(l.waiting) && l.waiting[i].content == nil && !q.isBlocked(l.waiting[i]) && len(list) < max(min(credit, stepMax), 1); i++ {
-		size += l.waiting[i].Size
+	size := 0
+	for _, m := range l.waiting[i:] {
+		if m.content != nil || q.isBlocked(m) || len(list) == readsMax {
+			break
+		}
+		size += m.Size
 		if len(list) > 0 && !q.cacheHasSpace(size) {
 			break
 		}
-		list = append(list, newRead(l.waiting[i]))
+		list = append(list, newRead(m))
 	}
 	return list
 }
@@ -261,8 +292,12 @@ func (q *Queue) Due() (due time.Time) {
 	if x := q.oldestUnusedIndex(); x != nil {
 		due = x.expires
 	}
-	if len(q.deferred) > 0 && (due.IsZero() || q.deferred[0].until.Before(due)) {
-		due = q.deferred[0].until
+	if len(q.deferred) == 0 {
+		return due
+	}
+	redelivery := q.deferred[0].until
+	if due.IsZero() || redelivery.Before(due) {
+		return redelivery
 	}
 	return due
 }

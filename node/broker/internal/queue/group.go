@@ -221,9 +221,15 @@ func (q *Queue) removeIdle(g *group) {
 // because the share of a queue without traffic shrinks when other queues add groups.
 func (q *Queue) TrimGroups() {
 	var skipped spans
-	b, idle := q.cfg.GroupBudget, &q.groups.idle
-	for b.Used() > b.Max && int64(idle.Len())*b.queues.Load() > b.Max {
-		for _, x := range q.releaseGroup(idle.Front().Value.(*group)) {
+	budget := q.cfg.GroupBudget
+	idle := &q.groups.idle
+	for budget.Used() > budget.Max {
+		exceedsShare := int64(idle.Len())*budget.queues.Load() > budget.Max
+		if !exceedsShare {
+			break
+		}
+		oldest := idle.Front().Value.(*group)
+		for _, x := range q.releaseGroup(oldest) {
 			skipped.add(x)
 		}
 	}

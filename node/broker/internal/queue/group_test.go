@@ -243,7 +243,8 @@ func (m *groupModel) delivered(d queue.Delivery) {
 		require.Equal(m.w.t, owner == nil, d.First)
 	}
 	for k, x := range m.w.live {
-		if k.priority == d.Content.Priority && k.seq < record.Sequence(d.Position) && groupName(x) == group && m.with[x.ID] == nil && c.wants(x) {
+		isEarlier := k.priority == d.Content.Priority && k.seq < record.Sequence(d.Position)
+		if isEarlier && groupName(x) == group && m.with[x.ID] == nil && c.wants(x) {
 			m.w.t.Fatalf("%s was delivered before %s", d.Content.ID, x.ID)
 		}
 	}

@@ -53,8 +53,16 @@ func (l *level) hasWork() bool { return len(l.waiting) > 0 || l.next <= l.last }
 // hasUndeliveredFrom reports whether there may be an undelivered message with a sequence number of at least
 // s.
 func (l *level) hasUndeliveredFrom(s record.Sequence) bool {
+	if l.next <= l.last {
+		return true
+	}
 	n := len(l.waiting)
-	return l.next <= l.last || n > 0 && l.waiting[n-1].Sequence >= s
+	return n > 0 && l.waiting[n-1].Sequence >= s
+}
+
+// isUnused reports whether the level has no messages in memory and no scan in progress.
+func (l *level) isUnused() bool {
+	return len(l.waiting) == 0 && len(l.notWaiting) == 0 && l.removed == nil
 }
 
 func (l *level) removeWaiting(i int) { l.waiting = removeAt(l.waiting, i) }
@@ -83,7 +91,8 @@ func (l *level) resolveCandidate(m *Message) *Message {
 	if i, found := l.searchWaiting(m.Sequence); found {
 		return l.waiting[i]
 	}
-	if _, is := l.removed[m.Sequence]; is || m.Sequence < l.next {
+	_, wasRemoved := l.removed[m.Sequence]
+	if wasRemoved || m.Sequence < l.next {
 		return nil
 	}
 	return m
@@ -139,7 +148,8 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	}
 	var list []*Message
 	for _, e := range found {
-		if _, is := removed[e.Sequence]; !is && l.findMessage(e.Sequence) == nil {
+		_, wasRemoved := removed[e.Sequence]
+		if !wasRemoved && l.findMessage(e.Sequence) == nil {
 			m := newMessage(l, e)
 			m.inBatch = s.ahead
 			list = append(list, m)

@@ -56,7 +56,11 @@ func (l *level) assignableEnd() record.Sequence {
 // needsScan reports whether the index may have a message that a consumer without a selector can
 // take, given that all assignable messages are blocked.
 func (q *Queue) needsScan(l *level) bool {
-	return l.next <= l.last && (l.countDeliverable() < q.cfg.Window || l.firstMissing() <= l.last)
+	if l.next > l.last {
+		return false // the whole level is in memory
+	}
+	windowHasRoom := l.countDeliverable() < q.cfg.Window
+	return windowHasRoom || l.firstMissing() <= l.last
 }
 
 // nextScan returns the index scan that fills the window, or else the scan for the next batch of the

@@ -86,14 +86,18 @@ type Payload struct {
 // Fits reports whether an in-memory queue has the requested capacity. An empty queue accepts even a
 // request that exceeds its limits, because waiting would not help.
 func (q *Queue) Fits(d Demand) bool {
-	if n := q.countUndelivered() + q.reserved.messages; n > 0 && n+d.Messages > d.Limit && n+d.Messages-q.freePrefetch() > d.Limit {
+	count := q.countUndelivered() + q.reserved.messages
+	needed := count + d.Messages
+	tooMany := count > 0 && needed > d.Limit && needed-q.freePrefetch() > d.Limit
+	if tooMany {
 		return false
 	}
-	b, has := q.cfg.Memory.Budget, q.used+q.reserved.bytes
-	if has == 0 {
-		return b.Used() < b.Max
+	budget := q.cfg.Memory.Budget
+	bytes := q.used + q.reserved.bytes
+	if bytes == 0 {
+		return budget.Used() < budget.Max
 	}
-	return !b.exceedsShare(has + d.Bytes)
+	return !budget.exceedsShare(bytes + d.Bytes)
 }
 
 // Reserve reserves the requested capacity if it is available. The caller must later call Unreserve,
@@ -144,52 +148,69 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 		q.lost = append(q.lost, Drop{Cause: Cause{Text: disconnected}, Content: p.Content})
 		return false
 	}
-	m := p.Content
-	priority := m.Priority
+	content := p.Content
+	priority := content.Priority
 	if q.cfg.Policy.IgnorePriority {
 		priority = destination.PriorityNormal
 	}
 	l := q.ensureLevel(priority, 1)
-	q.indexMessage(l, l.last+1, m)
+	q.indexMessage(l, l.last+1, content)
 	l.last++
 	l.next = l.last + 1
-	x := newMessage(l, Entry{Sequence: l.last, Size: p.Size, Timestamp: m.Timestamp, Deadline: m.Deadline})
-	x.content = m
-	x.payload = p
-	x.droppable = limit.Action == policy.DropOldest
-	x.unfiltered = limit.Unfiltered
-	l.waiting = append(l.waiting, x)
+
+	m := newMessage(l, Entry{Sequence: l.last, Size: p.Size, Timestamp: content.Timestamp, Deadline: content.Deadline})
+	m.content = content
+	m.payload = p
+	m.droppable = limit.Action == policy.DropOldest
+	m.unfiltered = limit.Unfiltered
+	l.waiting = append(l.waiting, m)
+
 	q.used += p.Size
 	if p.users.Add(1) == 1 {
 		q.cfg.Memory.Budget.used.Add(int64(p.Size))
 	} else {
 		q.cfg.Memory.Budget.used.Add(entryBytes)
 	}
-	switch {
-	case limit.Action == policy.DropOldest:
-		q.trimBacklog(x, limit.Messages)
-	case limit.Action == policy.Disconnect && (q.overLimit(limit.Messages) || q.exceedsEmptyQueueLimit(x, limit.Messages)):
-		q.overflowed = true
-		for _, l := range q.levels {
-			for _, m := range l.waiting {
-				q.dropMessage(m, Cause{Text: disconnected})
-			}
-			l.waiting = nil
+
+	if limit.Action == policy.DropOldest {
+		q.trimBacklog(m, limit.Messages)
+	} else if limit.Action == policy.Disconnect {
+		if q.overLimit(limit.Messages) || q.exceedsEmptyQueueLimit(m, limit.Messages) {
+			q.overflow()
 		}
 	}
 	return q.overflowed
 }
 
+// overflow drops the whole backlog, and makes Put drop all later messages.
+func (q *Queue) overflow() {
+	q.overflowed = true
+	for _, l := range q.levels {
+		for _, m := range l.waiting {
+			q.dropMessage(m, Cause{Text: disconnected})
+		}
+		l.waiting = nil
+	}
+}
+
 // overLimit reports whether the backlog exceeds its limits and contains more than one message.
 func (q *Queue) overLimit(limit int) bool {
 	n := q.countUndelivered()
-	return n > 1 && (n-q.freePrefetch() > limit || q.cfg.Memory.Budget.exceedsShare(q.used))
+	if n <= 1 {
+		return false
+	}
+	tooMany := n-q.freePrefetch() > limit
+	return tooMany || q.cfg.Memory.Budget.exceedsShare(q.used)
 }
 
 // exceedsEmptyQueueLimit reports whether the newest message would exceed a limit even in an empty queue.
 func (q *Queue) exceedsEmptyQueueLimit(newest *Message, limit int) bool {
-	b := q.cfg.Memory.Budget
-	return 1-q.freePrefetch() > limit || b.Used()-int64(newest.Size) >= b.Max
+	if 1-q.freePrefetch() > limit {
+		return true
+	}
+	budget := q.cfg.Memory.Budget
+	usedByOthers := budget.Used() - int64(newest.Size)
+	return usedByOthers >= budget.Max
 }
 
 // trimBacklog drops messages until the backlog is within its limits, starting with the oldest
@@ -212,12 +233,16 @@ func (q *Queue) trimBacklog(newest *Message, limit int) {
 // It skips a priority level whose oldest message is not droppable or is the message to keep.
 func (q *Queue) dropOldest(keep *Message) bool {
 	for _, l := range slices.Backward(q.levels) {
-		if len(l.waiting) > 0 && l.waiting[0] != keep && l.waiting[0].droppable {
-			m := l.waiting[0]
-			l.removeWaiting(0)
-			q.dropMessage(m, Cause{Text: backlogFull})
-			return true
+		if len(l.waiting) == 0 {
+			continue
 		}
+		oldest := l.waiting[0]
+		if oldest == keep || !oldest.droppable {
+			continue
+		}
+		l.removeWaiting(0)
+		q.dropMessage(oldest, Cause{Text: backlogFull})
+		return true
 	}
 	return false
 }

@@ -125,7 +125,10 @@ func (m *model) remove(i int, why queue.Reason) {
 // isHeld reports whether a message is acking or held by a transaction, so that removing its
 // consumer does not requeue it.
 func (m *model) isHeld(id string) bool {
-	return slices.ContainsFunc(m.holds, func(h hold) bool { return h.ids[id] }) || slices.ContainsFunc(m.acking, func(list []*queue.Message) bool {
+	if slices.ContainsFunc(m.holds, func(h hold) bool { return h.ids[id] }) {
+		return true
+	}
+	return slices.ContainsFunc(m.acking, func(list []*queue.Message) bool {
 		return slices.ContainsFunc(list, func(x *queue.Message) bool { return x.ID == id })
 	})
 }

@@ -70,5 +70,8 @@ func (q *Queue) chargeSkipBudget(bytes int64) {
 // isParkingFull reports whether the queue must not produce further dead messages.
 func (q *Queue) isParkingFull() bool {
 	budget := q.cfg.SkipBudget
-	return len(q.parked) >= parkedMin && budget != nil && budget.used.Load() >= budget.Max
+	if len(q.parked) < parkedMin || budget == nil {
+		return false
+	}
+	return budget.used.Load() >= budget.Max
 }

@@ -47,7 +47,11 @@ const postingBytesMax = 2 * insertBytesMax
 
 // canExtend reports whether the offsets and the budget suffice for a full step of an index build.
 func (p *postings) canExtend(b *Budget, last record.Sequence) bool {
-	return b.Used()+postingBytesMax+selectorScanMax*32 <= b.Max && (p.bytes() == 0 || last-p.base <= offsetMask/2)
+	const stepBytesMax = postingBytesMax + selectorScanMax*32
+	if b.Used()+stepBytesMax > b.Max {
+		return false
+	}
+	return p.bytes() == 0 || last-p.base <= offsetMask/2
 }
 
 // add stores the key of a message after all stored ones. It returns false if there is no room.
@@ -93,37 +97,47 @@ func (p *postings) find(keys []shortKey, from record.Sequence, limit int, skip m
 	if offset > offsetMask {
 		return nil
 	}
+
 	// A long IN list needs many searches. Testing the next few postings is often enough.
-	tests, exhausted := len(keys), true
-	for v := range p.bySeq.from(offset << keyBits) {
-		offset = v >> keyBits
-		if tests == 0 || len(found) == limit {
+	testsLeft := len(keys)
+	exhausted := true
+	for posting := range p.bySeq.from(offset << keyBits) {
+		offset = posting >> keyBits
+		if testsLeft == 0 || len(found) == limit {
 			exhausted = false
 			break
 		}
-		tests--
-		if _, is := slices.BinarySearch(keys, shortKey(v&keyMask)); is && skip[p.base+record.Sequence(offset)] == nil {
-			found = append(found, p.base+record.Sequence(offset))
+		testsLeft--
+		seq := p.base + record.Sequence(offset)
+		_, hasKey := slices.BinarySearch(keys, shortKey(posting&keyMask))
+		if hasKey && skip[seq] == nil {
+			found = append(found, seq)
 		}
 	}
 	if exhausted || len(found) == limit {
 		return found
 	}
+
+	// Search for each key, and keep the lowest sequence numbers.
 	end := p.next
 	for _, key := range keys {
-		n := 0
-		for v := range p.byKey.from(uint64(key)<<offsetBits | offset) {
-			s := p.base + record.Sequence(v&offsetMask)
-			if shortKey(v>>offsetBits) != key || s >= end || n == limit {
+		matches := 0
+		start := uint64(key)<<offsetBits | offset
+		for posting := range p.byKey.from(start) {
+			hasKey := shortKey(posting>>offsetBits) == key
+			seq := p.base + record.Sequence(posting&offsetMask)
+			if !hasKey || seq >= end || matches == limit {
 				break
 			}
-			if skip[s] == nil {
-				found, n = append(found, s), n+1
+			if skip[seq] == nil {
+				found = append(found, seq)
+				matches++
 			}
 		}
 		if len(found) >= 2*limit {
 			slices.Sort(found)
-			found, end = found[:limit], found[limit-1]
+			found = found[:limit]
+			end = found[limit-1]
 		}
 	}
 	slices.Sort(found)

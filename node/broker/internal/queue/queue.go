@@ -131,29 +131,45 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	}
 	q.indexMessage(l, e.Sequence, content)
 	l.last = e.Sequence
+
+	isNext := e.Sequence == l.next && l.removed == nil
 	if l.findMessage(e.Sequence) != nil { // a scan found the message before the applier reported it
-		if e.Sequence == l.next && l.removed == nil {
+		if isNext {
 			l.next++
 		}
 		return
 	}
-	if e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.countDeliverable() >= q.cfg.Window {
+	if !isNext || q.isWindowFull(l) {
 		return // a later scan reads the message from the index
 	}
-	// Queues without consumers may use only a quarter of the cache.
-	soon := q.cacheHasSpace(cacheSize(e, content)) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4)
-	if !soon && len(l.waiting) > 0 {
+	caches := q.mayCacheNew(cacheSize(e, content))
+	if !caches && len(l.waiting) > 0 {
 		return // an idle queue keeps only its oldest entry, for Summary
 	}
+
 	m := newMessage(l, e)
 	l.next++
 	l.waiting = append(l.waiting, m)
-	if soon {
+	if caches {
 		own := *content
 		own.Body = q.cfg.CloneBody(own.Body)
 		own.Headers = slices.Clone(own.Headers)
 		q.cacheContent(m, &own)
 	}
+}
+
+// isWindowFull reports whether a level has at least Config.Window deliverable messages in memory.
+func (q *Queue) isWindowFull(l *level) bool {
+	return len(l.waiting) >= q.cfg.Window && l.countDeliverable() >= q.cfg.Window
+}
+
+// mayCacheNew reports whether the queue may cache a new message of size bytes. Queues without consumers
+// may use only a quarter of the cache.
+func (q *Queue) mayCacheNew(size int) bool {
+	if !q.cacheHasSpace(size) {
+		return false
+	}
+	return len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4
 }
 
 // Acked removes messages whose acknowledgement is committed. Unknown sequences are ignored.
@@ -168,7 +184,8 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 			l.removed[s] = struct{}{}
 		}
 		if m := l.notWaiting[s]; m != nil {
-			if m.state == acking && !m.unfiltered || m.state == prepared {
+			ackedByConsumer := m.state == acking && !m.unfiltered
+			if ackedByConsumer || m.state == prepared {
 				q.Consumed++
 			}
 			q.removeTracked(m)
@@ -221,14 +238,16 @@ func (q *Queue) Moved(priority uint8, s record.Sequence, at record.Position) {
 
 // DropLevel removes a priority level that was deleted from the index, unless it is still in use.
 func (q *Queue) DropLevel(priority uint8) {
-	if l := q.findLevel(priority); l != nil && l.removed == nil && len(l.waiting)+len(l.notWaiting) == 0 {
-		q.levels = slices.DeleteFunc(q.levels, func(x *level) bool { return x == l })
-		for _, x := range q.indexes {
-			q.dropPostings(x, l)
-		}
-		for _, c := range q.selective {
-			delete(c.cursor.levels, l)
-		}
+	l := q.findLevel(priority)
+	if l == nil || !l.isUnused() {
+		return
+	}
+	q.levels = slices.DeleteFunc(q.levels, func(x *level) bool { return x == l })
+	for _, x := range q.indexes {
+		q.dropPostings(x, l)
+	}
+	for _, c := range q.selective {
+		delete(c.cursor.levels, l)
 	}
 }
 
@@ -246,7 +265,11 @@ func cacheSize(e Entry, content *record.Message) int {
 }
 
 func (q *Queue) cacheHasSpace(size int) bool {
-	return q.cached+int64(size) <= q.cfg.CacheMax && q.cfg.Cache.used.Load()+int64(size) <= q.cfg.Cache.Max
+	if q.cached+int64(size) > q.cfg.CacheMax {
+		return false
+	}
+	shared := q.cfg.Cache
+	return shared.used.Load()+int64(size) <= shared.Max
 }
 
 func (q *Queue) cacheContent(m *Message, content *record.Message) {

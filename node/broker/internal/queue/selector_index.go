@@ -69,8 +69,11 @@ func (q *Queue) chooseIndex(f *selector.Filter) (*selectorIndex, []selector.Key)
 	if x := q.ensureIndex(f.Shape, compositeIndexesMax); x != nil {
 		return x, f.Keys
 	}
+	selectedKeys := func(part *selector.Filter) int {
+		return q.countSelectedKeys(part.Shape.Properties()[0])
+	}
 	part := slices.MaxFunc(f.Split(), func(a, b *selector.Filter) int {
-		return cmp.Compare(q.countSelectedKeys(a.Shape.Properties()[0]), q.countSelectedKeys(b.Shape.Properties()[0]))
+		return cmp.Compare(selectedKeys(a), selectedKeys(b))
 	})
 	return q.ensureIndex(part.Shape, indexesMax), part.Keys
 }
@@ -112,7 +115,10 @@ func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
 
 func (q *Queue) oldestUnusedIndex() (oldest *selectorIndex) {
 	for _, x := range q.indexes {
-		if len(x.consumers.list) == 0 && (oldest == nil || x.expires.Before(oldest.expires)) {
+		if len(x.consumers.list) > 0 {
+			continue
+		}
+		if oldest == nil || x.expires.Before(oldest.expires) {
 			oldest = x
 		}
 	}
@@ -287,7 +293,9 @@ func (q *Queue) unindexMessage(l *level, s record.Sequence) {
 // FindIndexed serves a browser. It returns up to limit sequence numbers at or after from whose
 // messages may match, including unacknowledged messages. No other message before next matches. If
 // next equals from, the index does not cover that position and the caller must scan.
-func (q *Queue) FindIndexed(f *selector.Filter, priority uint8, from record.Sequence, limit int) (found []record.Sequence, next record.Sequence) {
+func (q *Queue) FindIndexed(
+	f *selector.Filter, priority uint8, from record.Sequence, limit int,
+) (found []record.Sequence, next record.Sequence) {
 	l := q.findLevel(priority)
 	x := q.findIndex(f.Shape)
 	if l == nil || x == nil {

@@ -67,20 +67,24 @@ func (q *Queue) offerRequeued(m *Message) {
 	l := m.level
 	q.eachCandidate(m, func(c *Consumer) {
 		c.wake()
-		if c == q.examining && m.groupID != (groupID{}) && cmp.Or(q.ownerOf(m), c) == c {
-			c.cursor.resets++ // the running scan may deliver a later message of the group
+		isScanning := c == q.examining
+		if isScanning && m.groupID != (groupID{}) {
+			if owner := q.ownerOf(m); owner == nil || owner == c {
+				c.cursor.resets++ // the running scan may deliver a later message of the group
+			}
 		}
-		v := c.cursor.at(l)
-		if m.Sequence >= v.next && c != q.examining { // a running scan may be about to pass the message
+
+		cursor := c.cursor.at(l)
+		if m.Sequence >= cursor.next && !isScanning { // a running scan may be about to pass the message
 			return
 		}
-		if len(v.requeued) > 2*len(l.waiting)+selectorScanMax {
-			v.requeued = slices.DeleteFunc(v.requeued, func(s record.Sequence) bool {
-				_, is := l.searchWaiting(s)
-				return !is
+		if len(cursor.requeued) > 2*len(l.waiting)+selectorScanMax {
+			cursor.requeued = slices.DeleteFunc(cursor.requeued, func(s record.Sequence) bool {
+				_, isWaiting := l.searchWaiting(s)
+				return !isWaiting
 			})
 		}
-		v.addRequeued(m.Sequence)
+		cursor.addRequeued(m.Sequence)
 	})
 }
 
@@ -121,12 +125,20 @@ func popConsumer(list *[]*Consumer) *Consumer {
 // and costly consumers take turns, unless the costly ones must yield. idle is true if the queue has
 // no work for consumers without selectors.
 func (q *Queue) nextSelective(idle bool) *Consumer {
-	cheap := hasRunnable(&q.cheap)
-	if (q.yieldTurns == 0 && (q.costlyFirst || !cheap) || idle && !cheap) && hasRunnable(&q.costly) {
+	hasCheap := hasRunnable(&q.cheap)
+	mustYield := q.yieldTurns != 0
+	var costlyTurn bool
+	if hasCheap {
+		costlyTurn = q.costlyFirst && !mustYield
+	} else {
+		costlyTurn = idle || !mustYield
+	}
+
+	if costlyTurn && hasRunnable(&q.costly) {
 		q.costlyFirst = false
 		return popConsumer(&q.costly)
 	}
-	if !cheap {
+	if !hasCheap {
 		return nil
 	}
 	q.costlyFirst = true
@@ -301,12 +313,16 @@ func (k *SelectorScan) listRange(from record.Sequence) {
 // mergeNotWaiting merges the messages of l.notWaiting in [from, l.next) into a sorted list. Only
 // the first selectorScanMax+1 messages of the result are complete.
 func (l *level) mergeNotWaiting(list []*Message, from record.Sequence) []*Message {
-	for s, m := range l.notWaiting {
-		if s < from || s >= l.next || len(list) > selectorScanMax && s > list[selectorScanMax].Sequence {
+	for seq, m := range l.notWaiting {
+		if seq < from || seq >= l.next {
 			continue
 		}
-		i, _ := slices.BinarySearchFunc(list, s, bySequence)
-		list = slices.Insert(list[:min(len(list), selectorScanMax+1)], i, m)
+		if len(list) > selectorScanMax && seq > list[selectorScanMax].Sequence {
+			continue
+		}
+		i, _ := slices.BinarySearchFunc(list, seq, bySequence)
+		list = list[:min(len(list), selectorScanMax+1)]
+		list = slices.Insert(list, i, m)
 	}
 	return list
 }
@@ -378,12 +394,18 @@ func (k *SelectorScan) advanceCursor(v *levelCursor, remaining []Candidate) {
 
 // addKeys extends the consumer's index with the keys of the candidates.
 func (q *Queue) addKeys(k *SelectorScan) {
-	l, x := k.level, k.Consumer.cursor.index
-	p := x.postingsOf(l)
+	l := k.level
+	p := k.Consumer.cursor.index.postingsOf(l)
 	for i := range k.List {
-		e := &k.List[i]
-		live := l.notWaiting[e.Sequence] != nil || l.resolveCandidate(e.Message) != nil
-		if !e.Seen || e.Sequence >= p.next && !q.extendIndex(p, e.Sequence, e.Key, e.HasKey && live) {
+		candidate := &k.List[i]
+		if !candidate.Seen {
+			return
+		}
+		if candidate.Sequence < p.next {
+			continue
+		}
+		live := l.notWaiting[candidate.Sequence] != nil || l.resolveCandidate(candidate.Message) != nil
+		if !q.extendIndex(p, candidate.Sequence, candidate.Key, candidate.HasKey && live) {
 			return
 		}
 	}
@@ -408,7 +430,7 @@ func (q *Queue) deliverCandidates(k *SelectorScan, now int64, w *Work) []Candida
 			m.group.skipped.add(spanOf(m))
 			continue
 		}
-		if cause, is := q.deadLetterCause(m, now, ""); is {
+		if cause, isDead := q.deadLetterCause(m, now, ""); isDead {
 			q.removeUndeliverable(m, cause)
 			continue
 		}

@@ -110,7 +110,12 @@ func (q *Queue) Acking(list []*Message) []*Message {
 // heldBy reports whether the transaction still holds the message. The message may have been
 // requeued because a separate, non-transactional ack was refused.
 func (m *Message) heldBy(tx uint64) bool {
-	return (m.state == held || m.state == heldNack || m.state == prepared) && m.tx == tx
+	return m.inTransaction() && m.tx == tx
+}
+
+// inTransaction reports whether an open or prepared transaction has acked or nacked the message.
+func (m *Message) inTransaction() bool {
+	return m.state == held || m.state == heldNack || m.state == prepared
 }
 
 // AckHeld starts to commit a transaction's acks, and returns the messages whose ack must be
@@ -152,7 +157,10 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 // Load and before adding consumers. If content is not nil, the message also blocks its group.
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry, content *record.Message) *Message {
 	m := newMessage(q.ensureLevel(priority, e.Sequence+1), e)
-	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, q.ensurePlaceholder()
+	m.state = prepared
+	m.tx = tx
+	m.delivered = true
+	m.consumer = q.ensurePlaceholder()
 	m.level.addTracked(m)
 	if content != nil {
 		m.groupID, _ = groupOf(content)
@@ -183,7 +191,8 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 		}
 		c := m.consumer
 		freed := q.cfg.Memory != nil && m.payload == nil
-		if !c.attached || !toConsumers && !freed {
+		staysWithConsumer := c.attached && (toConsumers || freed)
+		if !staysWithConsumer {
 			c.removeDelivery(m)
 			back = append(back, m)
 			continue
@@ -240,16 +249,22 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		m.level.removeTracked(m)
 		q.settleGroup(m)
 		from := m.consumer
-		m.state, m.consumer = waiting, nil
-		m.delivered = m.delivered || why != Undelivered
-		counts := why == Refused || why == Seen || why == Lost && i == 0
-		if counts {
+		m.state = waiting
+		m.consumer = nil
+		if why != Undelivered {
+			m.delivered = true
+		}
+
+		mayHaveCrashed := why == Lost && i == 0
+		failed := why == Refused || why == Seen || mayHaveCrashed
+		if failed {
 			m.Redeliveries++
 			q.Redelivered++
 		}
+
 		reject := q.rejectionCause(m, why, poison)
-		if cause, is := q.deadLetterCause(m, now.UnixMilli(), reject); is {
-			if counts && !cause.Expired() {
+		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), reject); isDead {
+			if failed && !cause.Expired() {
 				cause.addFailure(why, from, poison != "")
 			}
 			q.deadLetter(m, cause)
@@ -262,10 +277,12 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 			}
 			continue
 		}
+
 		q.noteDeadline(m)
-		if counts {
+		if failed {
 			q.markCountDirty(m)
-			if delay := q.cfg.Policy.Redelivery.DelayOf(m.Redeliveries); delay > 0 && why == Refused {
+			delay := q.cfg.Policy.Redelivery.DelayOf(m.Redeliveries)
+			if delay > 0 && why == Refused {
 				q.deferUntil(m, now.Add(delay))
 				continue
 			}
@@ -278,10 +295,13 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 // rejectionCause returns the cause for dead-lettering m at once, or "" if the policy redelivers it.
 // m.Redeliveries must already include the failed delivery.
 func (q *Queue) rejectionCause(m *Message, why Reason, poison string) string {
-	switch r := &q.cfg.Policy.Redelivery; {
-	case poison == "" && why == Refused && r.Nack == policy.NackDeadLetter:
+	redelivery := &q.cfg.Policy.Redelivery
+	isPlainNack := poison == "" && why == Refused
+	if isPlainNack && redelivery.Nack == policy.NackDeadLetter {
 		return rejected
-	case poison != Expired && r.RedeliverPoison && !r.Exhausted(m.Redeliveries):
+	}
+	mayRedeliver := poison != Expired && redelivery.RedeliverPoison
+	if mayRedeliver && !redelivery.Exhausted(m.Redeliveries) {
 		return ""
 	}
 	return poison
@@ -340,7 +360,8 @@ func (q *Queue) makeWaiting(list []*Message) {
 // deadLetterCause reports whether m must be dead-lettered, and why. The reject argument is the
 // consumer's reason for rejecting the message, or "".
 func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bool) {
-	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
+	expired := m.Deadline != 0 && (now >= m.Deadline || reject == Expired)
+	if expired {
 		return Cause{Kind: failure.Expired, Text: Expired, Summary: "expired", Brief: "expired"}, true
 	}
 	if q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
@@ -349,8 +370,9 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 	if reject != "" {
 		return Cause{Kind: failure.Poison, Text: reject, Brief: "rejected"}, true
 	}
-	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Exhausted(m.Redeliveries) {
-		limit := fmt.Sprintf("redelivery limit (%d)", r.Max)
+	redelivery := &q.cfg.Policy.Redelivery
+	if m.Redeliveries > 0 && redelivery.Exhausted(m.Redeliveries) {
+		limit := fmt.Sprintf("redelivery limit (%d)", redelivery.Max)
 		return Cause{
 			Kind:    failure.RedeliveryLimit,
 			Text:    limit + " exceeded",
@@ -383,18 +405,20 @@ const LargeMessage = 1 << 10
 // their dead letters share one body.
 func (q *Queue) removeUndeliverable(m *Message, cause Cause) bool {
 	budget := q.cfg.SkipBudget
-	switch {
-	case cause.Expired() && m.Size >= LargeMessage && q.cfg.Memory == nil && budget != nil && budget.reserve(entryBytes):
+	isLargeAndStored := m.Size >= LargeMessage && q.cfg.Memory == nil
+	maySkip := cause.Expired() && isLargeAndStored && budget != nil
+	if maySkip && budget.reserve(entryBytes) {
 		q.removeIfWaiting(m)
 		q.takeContent(m)
 		m.state = skipped
 		m.level.addTracked(m)
-	case q.deadCount >= deadMax:
-		return false
-	default:
-		q.removeIfWaiting(m)
-		q.deadLetter(m, cause)
+		return true
 	}
+	if q.deadCount >= deadMax {
+		return false
+	}
+	q.removeIfWaiting(m)
+	q.deadLetter(m, cause)
 	return true
 }
 
@@ -488,7 +512,7 @@ func (q *Queue) Tick(now time.Time) {
 		q.deferred = removeAt(q.deferred, 0)
 		m.level.removeTracked(m)
 		m.state = waiting
-		if cause, is := q.deadLetterCause(m, now.UnixMilli(), ""); is {
+		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), ""); isDead {
 			q.deadLetter(m, cause)
 		} else {
 			q.makeWaiting([]*Message{m})
@@ -521,7 +545,7 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	case m.state == parked:
 		l.removeTracked(m)
 	default:
-		return nil, m.state == awaitingAck || m.state == held || m.state == heldNack || m.state == prepared
+		return nil, m.state == awaitingAck || m.inTransaction()
 	}
 	q.markDead(m)
 	return m, false
@@ -580,7 +604,10 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 func (q *Queue) noteDeadline(m *Message) { q.noteExpiry(m.Deadline) }
 
 func (q *Queue) noteExpiry(deadline int64) {
-	if deadline != 0 && (q.deadline == 0 || deadline < q.deadline) {
+	if deadline == 0 {
+		return
+	}
+	if q.deadline == 0 || deadline < q.deadline {
 		q.deadline = deadline
 	}
 }

@@ -45,25 +45,29 @@ func (s *sortedSet) from(v uint64) iter.Seq[uint64] {
 
 // insert adds a value that is not in the set.
 func (s *sortedSet) insert(v uint64) {
-	j, i := s.search(v)
-	if j == len(s.chunks) {
-		if j == 0 || len(s.chunks[j-1]) == chunkMax {
-			s.insertChunk(j, []uint64{v})
+	chunk, i := s.search(v)
+	if chunk == len(s.chunks) { // v is greater than all values
+		if chunk == 0 || len(s.chunks[chunk-1]) == chunkMax {
+			s.insertChunk(chunk, []uint64{v})
 			return
 		}
-		j, i = j-1, len(s.chunks[j-1])
+		chunk--
+		i = len(s.chunks[chunk])
 	}
-	if c := s.chunks[j]; len(c) == chunkMax {
-		s.insertChunk(j+1, c[chunkMax/2:])
-		s.chunks[j] = c[:chunkMax/2]
-		if i > chunkMax/2 {
-			j, i = j+1, i-chunkMax/2
+
+	if values := s.chunks[chunk]; len(values) == chunkMax { // split a full chunk
+		const half = chunkMax / 2
+		s.insertChunk(chunk+1, values[half:])
+		s.chunks[chunk] = values[:half]
+		if i > half {
+			chunk++
+			i -= half
 		}
 	}
-	if c := s.chunks[j]; len(c) == cap(c) {
-		s.resizeChunk(j, 2*cap(c))
+	if values := s.chunks[chunk]; len(values) == cap(values) {
+		s.resizeChunk(chunk, 2*cap(values))
 	}
-	s.chunks[j] = slices.Insert(s.chunks[j], i, v)
+	s.chunks[chunk] = slices.Insert(s.chunks[chunk], i, v)
 }
 
 // remove removes a value that is in the set.

@@ -34,7 +34,10 @@ func (q *Queue) Summary() Summary {
 				first = m
 			}
 		}
-		if first != nil && first.Timestamp > 0 && (s.Oldest == 0 || first.Timestamp < s.Oldest) {
+		if first == nil || first.Timestamp <= 0 {
+			continue
+		}
+		if s.Oldest == 0 || first.Timestamp < s.Oldest {
 			s.Oldest = first.Timestamp
 		}
 	}
@@ -97,7 +100,7 @@ func (c *Consumer) noCreditReason() string {
 // needed.
 func (q *Queue) OldestEntryScan() (Scan, bool) {
 	for _, l := range q.levels {
-		if len(l.waiting) == 0 && len(l.notWaiting) == 0 && l.next <= l.last && l.removed == nil {
+		if l.isUnused() && l.next <= l.last {
 			return l.beginScan(l.next, 1), true
 		}
 	}
@@ -123,7 +126,11 @@ func (q *Queue) SharingConsumers() []*Consumer { return q.sharing }
 // InUse reports whether a message is delivered and its ack is not yet committed.
 func (q *Queue) InUse(priority uint8, s record.Sequence) bool {
 	l := q.findLevel(priority)
-	return l != nil && l.notWaiting[s] != nil && l.notWaiting[s].consumer != nil
+	if l == nil {
+		return false
+	}
+	m := l.notWaiting[s]
+	return m != nil && m.consumer != nil
 }
 
 // HasUnsettled reports whether the removal of any message is in progress: it is delivered, held by

@@ -22,7 +22,10 @@ func MarkUnfiltered(headers []record.HeaderField) []record.HeaderField {
 }
 
 func isMarkedUnfiltered(m *record.Message) bool {
-	return len(m.Headers) > 1 && m.Headers[1].Name == headerUnfiltered && m.Headers[0].Name == jms.HeaderDestination
+	if len(m.Headers) < 2 {
+		return false
+	}
+	return m.Headers[1].Name == headerUnfiltered && m.Headers[0].Name == jms.HeaderDestination
 }
 
 // withoutUnfilteredMark returns m, or a copy of m without the mark.
