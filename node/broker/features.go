@@ -39,7 +39,8 @@ func (b *Broker) createFeatures() {
 		Policies:       cfg.Policies,
 		Max:            cfg.Durables,
 		OnExpired:      cfg.OnSubscriptionExpired,
-		SelectorMemory: b.selectorMemory}, queues, b.directory, b.idle)
+		SelectorMemory: b.selectorMemory,
+	}, queues, b.directory, b.idle)
 	b.monitor = management.NewMonitor(b.term, queues)
 	b.deadLetters = deadletter.NewMover(b.term, deadletter.Config{
 		Policies: cfg.Policies,
@@ -49,7 +50,7 @@ func (b *Broker) createFeatures() {
 	}, router)
 	b.scheduler = scheduler.New(b.term, router, router, b.deadLetters, cfg.CronZone)
 	b.xa = xa.NewTable(b.term, router, cfg.Prepared)
-	b.admin = management.NewAdmin(b.term, cfg.Policies, queues, topicAdapter{b}, router, management.Features{
+	features := management.Features{
 		Durables:         b.durables,
 		Scheduler:        b.scheduler,
 		XA:               b.xa,
@@ -59,7 +60,15 @@ func (b *Broker) createFeatures() {
 		Producers:        &b.producers,
 		SelectorMemory:   b.selectorMemory,
 		SelectorThrottle: b.selectorThrottle,
-	}, cfg.DecodedBodyMax)
+	}
+	b.admin = management.NewAdmin(b.term, management.AdminConfig{
+		Policies: cfg.Policies,
+		Queues:   queues,
+		Topics:   topicAdapter{b},
+		Router:   router,
+		Features: features,
+		BodyMax:  cfg.DecodedBodyMax,
+	})
 }
 
 func (b *Broker) startFeatures() {

@@ -51,14 +51,20 @@ func (u *Identity) HasFullAccess() bool {
 // Isolated reports whether the rules that protect users from each other apply to the client. They do
 // not apply in a broker without logins, even if a users file gives the client a name and permissions.
 func (u *Identity) Isolated() bool {
-	return u.Login != "" && (u.Permissions == nil || u.Permissions.Isolated())
+	if u.Login == "" {
+		return false
+	}
+	return u.Permissions == nil || u.Permissions.Isolated()
 }
 
 // MaySend returns an error unless the client may send to all of the destinations. No client
 // may send to an advisory topic.
 func (u *Identity) MaySend(to []destination.Destination) error {
-	if err := checkNotAdvisory(to); err != nil || u.Permissions == nil {
+	if err := checkNotAdvisory(to); err != nil {
 		return err
+	}
+	if u.Permissions == nil {
+		return nil
 	}
 	for _, d := range to {
 		if err := u.Permissions.MaySend(d); err != nil {

@@ -126,7 +126,8 @@ func (w *Browser) selects(name string, m *record.Message, e index.Entry) (select
 		Queue:        cmp.Or(name, w.Temporary),
 		Temporary:    w.Temporary != "",
 	})
-	return selected, err == nil && !w.stopped.Load() && !w.term.Ended()
+	stopped := err != nil || w.stopped.Load() || w.term.Ended()
+	return selected, !stopped
 }
 
 // unreservedMax is the size in bytes of the largest message that a browser keeps while it waits for its
@@ -242,7 +243,8 @@ func (w *Browser) waitForClient(size int, ahead uint64) bool {
 			return false
 		default:
 		}
-		if (ahead == 0 || w.shown < w.seen.Load()+ahead) && w.client.Reserve(size) {
+		belowLimit := ahead == 0 || w.shown < w.seen.Load()+ahead
+		if belowLimit && w.client.Reserve(size) {
 			return true
 		}
 		select {

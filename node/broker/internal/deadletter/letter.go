@@ -25,6 +25,7 @@ func Build(p *policy.DeadLetter, from string, m *record.Message, count uint32, c
 	if p.TTL > 0 {
 		dead.Deadline = now.Add(p.TTL).UnixMilli()
 	}
+
 	dead.Headers = make([]record.HeaderField, 0, len(deadLetterHeaders)+len(m.Headers))
 	add := func(name, value string) {
 		dead.Headers = append(dead.Headers, record.HeaderField{Name: name, Value: value})
@@ -49,8 +50,10 @@ func Build(p *policy.DeadLetter, from string, m *record.Message, count uint32, c
 	if m.Transient && message.HeaderIndex(m.Headers, jms.Header) < 0 { // jms.Plain adds this header to a JMS message
 		add(jms.HeaderPersistent, "true")
 	}
+
 	for _, h := range m.Headers { // the producer's headers come last, because only trailing headers can be shared
-		if h.Name != jms.HeaderDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {
+		describesDelivery := h.Name == jms.HeaderDestination || h.Name == jms.HeaderRedelivered
+		if !describesDelivery && !slices.Contains(deadLetterHeaders, h.Name) {
 			dead.Headers = append(dead.Headers, h)
 		}
 	}

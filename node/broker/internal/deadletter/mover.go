@@ -187,7 +187,13 @@ func (mv *Mover) proposeUpkeep(list []*Source) bool {
 		})
 	}
 	gather := mv.isSplittingCopies(dead)
-	return mv.proposeCounts(counts) && mv.removeDead(dead) && (!gather || sleep.For(mv.term.Context(), gatherDelay))
+	if !mv.proposeCounts(counts) || !mv.removeDead(dead) {
+		return false
+	}
+	if gather {
+		return sleep.For(mv.term.Context(), gatherDelay)
+	}
+	return true
 }
 
 // gatherDelay is how long dead letters are collected while several queues dead-letter the copies of large
@@ -206,12 +212,14 @@ func (mv *Mover) isSplittingCopies(dead []deadMessage) bool {
 	if x.Size < queue.LargeMessage {
 		return false
 	}
-	found, _ := mv.term.Store().Index().Scan(destination.Level(x.d.name, x.Priority), x.Sequence, 1) // an error only prevents the delay
+	level := destination.Level(x.d.name, x.Priority)
+	found, _ := mv.term.Store().Index().Scan(level, x.Sequence, 1) // an error only prevents the delay
 	if len(found) == 0 || found[0].BodyDistance == 0 {
 		return false
 	}
 	mv.lastShared = x.d
-	return previous != x.d || dead[0].d != dead[len(dead)-1].d
+	fromSeveralQueues := dead[0].d != dead[len(dead)-1].d
+	return previous != x.d || fromSeveralQueues
 }
 
 // redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.

@@ -31,8 +31,9 @@ type deadMessage struct {
 // queues if the policy keeps them. Copies of one message share their body there. removeDead returns
 // false if the leadership has ended.
 func (mv *Mover) removeDead(dead []deadMessage) bool {
-	p, now := &proposal.Proposal{}, mv.term.Now() // with one time, the copies of a message get the same headers
-	var group message.CopyGroup                   // dead letters of one message that are not in p yet
+	p := &proposal.Proposal{}
+	now := mv.term.Now()        // with one time, the copies of a message get the same headers
+	var group message.CopyGroup // dead letters of one message that are not in p yet
 	var sources []*deadMessage
 	names := 0 // size of the queue names that the group adds to the batch
 	for _, x := range sortByPosition(dead) {
@@ -40,9 +41,11 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 		if !ok {
 			continue
 		}
-		if !x.discarded && !group.Accepts(&letter.Message) || names > message.GroupHeadersMax {
+		needsNewGroup := !x.discarded && !group.Accepts(&letter.Message)
+		if needsNewGroup || names > message.GroupHeadersMax {
 			mv.addDeadLetters(p, &group, sources)
-			sources, names = sources[:0], 0
+			sources = sources[:0]
+			names = 0
 		}
 		if p.IsFull(proposal.BackgroundBytes) {
 			if mv.term.CommitBackground(p).End == proposal.Deposed {
@@ -56,12 +59,15 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 		}
 		group.Add(letter.Queue, &letter.Message)
 		sources = append(sources, x)
-		names = names + len(x.d.name) + len(letter.Queue)
+		names += len(x.d.name) + len(letter.Queue)
 	}
 	if len(sources) > 0 {
 		mv.addDeadLetters(p, &group, sources)
 	}
-	return p.Resources() == 0 || mv.term.CommitBackground(p).End != proposal.Deposed
+	if p.Resources() == 0 {
+		return true
+	}
+	return mv.term.CommitBackground(p).End != proposal.Deposed
 }
 
 // sortByPosition interleaves the messages of different queues in log order, which makes the
@@ -90,31 +96,46 @@ func sortByPosition(dead []deadMessage) []*deadMessage {
 // the message is discarded. ok is false if a late ack has already removed the message. readDead
 // reports an unreadable message through Queue.Stop.
 func (mv *Mover) readDead(x *deadMessage, now time.Time) (letter record.Enqueue, ok bool) {
-	d := x.d
-	var r queue.Read
-	there := false
-	d.queue.View(func(q *queue.Queue) { r, there = q.ReadDead(x.Dead) })
-	if !there {
+	source := x.d
+	var read queue.Read
+	exists := false
+	source.queue.View(func(q *queue.Queue) { read, exists = q.ReadDead(x.Dead) })
+	if !exists {
 		return letter, false
 	}
-	e, gone, err := mv.term.Store().Read(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
+	level := destination.Level(source.name, read.Priority)
+	stored, gone, err := mv.term.Store().Read(level, read.Sequence, read.Position)
 	if err != nil {
-		d.queue.Stop(err)
-	}
-	if gone || err != nil {
+		source.queue.Stop(err)
 		return letter, false
 	}
-	from, policy := mv.resolveDeadLetter(d, &e.Message)
-	x.discarded = !policy.Accepts(x.Expired(), !e.Message.Transient) || d.name == policy.Queue ||
-		x.Expired() && message.IsDeadLetter(&e.Message) && mv.cfg.Policies.DeletesExpiredDeadLetters(d.name)
+	if gone {
+		return letter, false
+	}
+
+	m := &stored.Message
+	from, policy := mv.resolveDeadLetter(source, m)
+	x.discarded = mv.discards(x, m, &policy)
 	if x.discarded {
 		return letter, true
 	}
 	x.target = policy.Queue
 	return record.Enqueue{
-		Queue:   mv.queues.Level(policy.Queue, e.Message.Priority),
-		Message: Build(&policy, from, &e.Message, r.Redeliveries, x.Cause, now),
+		Queue:   mv.queues.Level(policy.Queue, m.Priority),
+		Message: Build(&policy, from, m, read.Redeliveries, x.Cause, now),
 	}, true
+}
+
+// discards reports whether the dead message x, whose content is m, is deleted without a dead letter.
+func (mv *Mover) discards(x *deadMessage, m *record.Message, p *policy.DeadLetter) bool {
+	if !p.Accepts(x.Expired(), !m.Transient) {
+		return true
+	}
+	if x.d.name == p.Queue { // the message is already in its dead-letter queue
+		return true
+	}
+	isExpiredLetter := x.Expired() && message.IsDeadLetter(m)
+	return isExpiredLetter && mv.cfg.Policies.DeletesExpiredDeadLetters(x.d.name)
 }
 
 // resolveDeadLetter returns the original destination and the dead-letter policy of a message in the
@@ -130,8 +151,9 @@ func (mv *Mover) resolveDeadLetter(d *Source, m *record.Message) (from string, p
 		source = strings.TrimPrefix(from, destination.TopicPrefix)
 		subscription = client + ":" + name
 	}
-	if i := message.HeaderIndex(m.Headers, failure.HeaderOrigin); i >= 0 && mv.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
-		from = m.Headers[i].Value
+	origin := message.HeaderIndex(m.Headers, failure.HeaderOrigin)
+	if origin >= 0 && mv.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
+		from = m.Headers[origin].Value
 	}
 	return from, d.policy.DeadLetter.Resolve(source, subscription)
 }

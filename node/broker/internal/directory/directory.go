@@ -186,10 +186,12 @@ const (
 // beyond removedBytesMax. Its amortized cost per removal is constant. The caller holds h.mu.
 func (h *history) compactIfDue() {
 	events := *h.events.Load()
-	if h.removals < 64+(len(events)+len(h.cursors)+len(h.direct))/16 {
+	cost := len(events) + len(h.cursors) + len(h.direct)
+	if h.removals < 64+cost/16 {
 		return
 	}
 	h.removals = 0
+
 	discarded := h.last // number of the latest removal to discard
 	for _, c := range slices.Concat(h.cursors, h.direct) {
 		if c.watcher.Load() != nil {
@@ -210,6 +212,7 @@ func (h *history) compactIfDue() {
 			break
 		}
 	}
+
 	kept := slices.DeleteFunc(slices.Clone(events), func(x event) bool { return x.isRemovedBy(discarded) })
 	h.events.Store(&kept)
 }

@@ -204,7 +204,11 @@ func (w *Watcher) HasUnread() bool {
 	defer w.mu.Unlock()
 	current := w.viewer.identity.Load()
 	return slices.ContainsFunc(w.cursors, func(c *cursor) bool {
-		return c.previous != nil || c.identity != current || len(c.h.eventsAfter(c.read.Load())) > 0
+		if c.previous != nil || c.identity != current {
+			return true
+		}
+		unread := c.h.eventsAfter(c.read.Load())
+		return len(unread) > 0
 	})
 }
 

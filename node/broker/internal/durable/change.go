@@ -24,7 +24,9 @@ type pendingChange struct {
 // passSelector moves the selector to the subscription that the change has created, or releases it if d is
 // nil. The caller holds Table.mu.
 func (c *pendingChange) passSelector(d *subscription) {
-	if s := c.compiled.selector; d != nil && s != nil && s.String() == d.Selector {
+	s := c.compiled.selector
+	usesSelector := d != nil && s != nil && s.String() == d.Selector
+	if usesSelector {
 		d.compiled = c.compiled
 	} else {
 		c.compiled.memory.Release()
@@ -60,12 +62,13 @@ func (ds *Table) beginRemoval(id key) (*proposal.Proposal, error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	name := fmt.Sprintf("%q of client %q", id.name, cmp.Or(id.client, "-"))
+	groupHasMembers := id.client == "" && ds.members[id.name] > 0
 	switch {
 	case ds.byID[id] == nil:
 		return nil, fmt.Errorf("%w: %s", brokererr.ErrNoSubscription, name)
 	case ds.changes[id] != nil:
 		return nil, fmt.Errorf("%w: subscription %s is already being removed or changed", brokererr.ErrInUse, name)
-	case ds.inUse[id] || id.client == "" && ds.members[id.name] > 0:
+	case ds.inUse[id] || groupHasMembers:
 		return nil, fmt.Errorf("%w: subscription %s has an active consumer", brokererr.ErrInUse, name)
 	}
 	p := &proposal.Proposal{}

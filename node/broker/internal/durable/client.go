@@ -69,54 +69,73 @@ func (c *Client) Subscribe(o Options) (Hold, error) {
 	if err != nil {
 		return Hold{}, err
 	}
+	id := key{client: c.user.DurableID(), name: o.Name}
+	existing, err := c.acquire(id)
+	if err != nil {
+		return Hold{}, err
+	}
+	hold, err := c.subscribeAcquired(o, c.subscribeRecord(o, topics, existing), existing)
+	if err != nil {
+		c.table.release(id)
+	}
+	return hold, err
+}
+
+// subscribeRecord returns the record for a subscription. It keeps the equivalent fields of the existing
+// subscription, which may be nil. topics is the result of joinTopics.
+func (c *Client) subscribeRecord(o Options, topics string, existing *subscription) record.Subscribe {
 	want := record.Subscribe{ClientID: c.user.DurableID(), Name: o.Name, Destination: topics, NoLocal: o.NoLocal}
 	if o.Selector != nil {
 		want.Selector = o.Selector.String()
 	}
-	id := key{c.user.DurableID(), o.Name}
-	was, err := c.acquire(id)
-	if err != nil {
-		return Hold{}, err
+	if existing == nil {
+		if !c.user.Anonymous {
+			want.Owner = c.user.Login
+		}
+		return want
 	}
-	if was != nil {
-		want.Owner = was.Owner
-	} else if !c.user.Anonymous {
-		want.Owner = c.user.Login
-	}
+
+	want.Owner = existing.Owner
 	// The prefix depends on the protocol and the configuration. Its change must not delete messages.
-	if was != nil && selector.Condition(was.Selector) == selector.Condition(want.Selector) {
-		want.Selector = was.Selector
+	if selector.Condition(existing.Selector) == selector.Condition(want.Selector) {
+		want.Selector = existing.Selector
 	}
-	if was != nil && slices.Equal(topicSet(was.Destination), topicSet(want.Destination)) {
-		want.Destination = was.Destination // another order of the topics must not delete messages either
+	if slices.Equal(topicSet(existing.Destination), topicSet(want.Destination)) {
+		want.Destination = existing.Destination // another order of the topics must not delete messages either
 	}
+	return want
+}
+
+// subscribeAcquired stores a subscription that the client has acquired, and returns its hold. After an
+// error, the caller must release the subscription.
+func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *subscription) (hold Hold, err error) {
+	id := key{client: want.ClientID, name: want.Name}
 	compiled := o.Selector
 	if compiled != nil && compiled.String() != want.Selector {
 		compiled, err = selector.Parse(want.Selector)
 		if err != nil {
-			c.table.release(id)
 			return Hold{}, err
 		}
 	}
+
 	d, err := c.ensureSubscription(want, compiled)
 	isRefused := errors.Is(err, brokererr.ErrDestination) || errors.Is(err, brokererr.ErrFull)
 	if isGenerated(id.client) && !isRefused {
 		c.generated[id] = true
 	}
-	if err == nil && (was == nil || was.Subscribe != want) {
-		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
-	}
 	if err != nil {
-		c.table.release(id)
 		return Hold{}, err
 	}
-	hold := Hold{Queue: d.queue, Selector: d.compiled.selector, Release: func() { c.table.release(id) }}
+	if existing == nil || existing.Subscribe != want {
+		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
+	}
+
+	hold = Hold{Queue: d.queue, Selector: d.compiled.selector, Release: func() { c.table.release(id) }}
 	if !d.isUncompiled() {
 		return hold, nil
 	}
 	memory, err := c.table.cfg.SelectorMemory.ReserveStored(compiled, 0)
 	if err != nil {
-		c.table.release(id)
 		return Hold{}, err
 	}
 	hold.Selector = compiled
@@ -143,7 +162,9 @@ func joinTopics(from []destination.Destination) (string, error) {
 	}
 	list := strings.Join(names, ",")
 	if len(list) > destination.NameMax {
-		return "", limit.Errorf(limit.Fixed, "%w: the topic names of a durable subscription total %d bytes, limit %d; use a wildcard or several subscriptions", brokererr.ErrDestination, len(list), destination.NameMax)
+		return "", limit.Errorf(limit.Fixed,
+			"%w: the topic names of a durable subscription total %d bytes, limit %d; use a wildcard or several subscriptions",
+			brokererr.ErrDestination, len(list), destination.NameMax)
 	}
 	return list, nil
 }
@@ -199,12 +220,12 @@ func (c *Client) mayUseDurable(d *subscription) error {
 // ensureSubscription creates or replaces a subscription unless an identical one exists. It returns
 // the subscription after the record is applied. s is the compiled form of want.Selector, or nil.
 func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector) (*subscription, error) {
-	id := key{want.ClientID, want.Name}
+	id := key{client: want.ClientID, name: want.Name}
 	for {
 		c.table.mu.RLock()
 		d := c.table.byID[id]
 		change := c.table.changes[id]
-		n := c.table.weight
+		used := c.table.weight
 		c.table.mu.RUnlock()
 		if d != nil && change != nil { // the change may remove d
 			if err := c.awaitChange(change.done); err != nil {
@@ -215,36 +236,44 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 		if d != nil && d.Subscribe == want {
 			return d, nil
 		}
-		added := weightOf(want.Destination)
-		if d != nil {
-			added -= weightOf(d.Destination)
+
+		if err := c.table.checkRoom(&want, d, used); err != nil {
+			return nil, err
 		}
-		if added > 0 && n < c.table.cfg.Max && n+added > c.table.cfg.Max {
-			return nil, limit.Errorf("--max-durable-subscriptions",
-				"%w: the cluster has room for %d more durable subscriptions, and the topic names of this one count as %d; "+
-					"use fewer topics or levels", brokererr.ErrDestination, c.table.cfg.Max-n, added)
-		}
-		if added > 0 && n >= c.table.cfg.Max {
-			return nil, limit.Errorf("--max-durable-subscriptions",
-				"%w: the cluster already has the maximum of %d durable subscriptions; "+
-					"remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, n)
-		}
-		if d == nil {
-			err := c.table.queues.CheckRoom(queueName(&want, 0))
-			if err != nil {
-				return nil, err
-			}
-		}
-		memory, err := c.table.cfg.SelectorMemory.ReserveToStore(s, strings.Count(want.Destination, ",")+1)
+		topics := strings.Count(want.Destination, ",") + 1
+		memory, err := c.table.cfg.SelectorMemory.ReserveToStore(s, topics)
 		if err != nil {
 			return nil, err
 		}
 		compiled := compiledSelector{selector: s, memory: memory}
-		err = c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled)
-		if err != nil {
+		if err := c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// checkRoom returns an error if a new subscription would exceed the limit on durable subscriptions or on
+// queues. replaced may be nil. used is the total weight of the existing subscriptions.
+func (ds *Table) checkRoom(want *record.Subscribe, replaced *subscription, used int) error {
+	added := weightOf(want.Destination)
+	if replaced != nil {
+		added -= weightOf(replaced.Destination)
+	}
+	free := ds.cfg.Max - used
+	if added > 0 && free <= 0 {
+		return limit.Errorf("--max-durable-subscriptions",
+			"%w: the cluster already has the maximum of %d durable subscriptions; "+
+				"remove unused ones with \"baton subscription delete\"", brokererr.ErrDestination, used)
+	}
+	if added > 0 && added > free {
+		return limit.Errorf("--max-durable-subscriptions",
+			"%w: the cluster has room for %d more durable subscriptions, and the topic names of this one count as %d; "+
+				"use fewer topics or levels", brokererr.ErrDestination, free, added)
+	}
+	if replaced != nil {
+		return nil
+	}
+	return ds.queues.CheckRoom(queueName(want, 0))
 }
 
 // Delete deletes a durable subscription of this client, with its messages. Its consumer must be closed
@@ -262,7 +291,8 @@ func (c *Client) Delete(name string) error {
 	if d == nil {
 		return fmt.Errorf("%w: client %q has no durable subscription %q", brokererr.ErrDestination, id.client, id.name)
 	}
-	err = c.proposeRecord(id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, compiledSelector{})
+	removal := record.Unsubscribe{ClientID: id.client, Name: id.name}
+	err = c.proposeRecord(id, record.TypeUnsubscribe, removal.AppendTo, compiledSelector{})
 	if err == nil {
 		delete(c.generated, id)
 		c.session.Audit("unsubscribe", id.client+" "+id.name, nil)

@@ -46,8 +46,8 @@ func (ds *Table) runOrphanRemovals() {
 func (ds *Table) removeAll(ctx context.Context, list []key) (failed []key) {
 	for _, id := range list {
 		err := ds.Remove(ctx, id.client, id.name)
-		isGone := err == nil || errors.Is(err, brokererr.ErrNoSubscription) && !ds.existsOrChanges(id)
-		if !isGone {
+		wasGone := errors.Is(err, brokererr.ErrNoSubscription) && !ds.existsOrChanges(id)
+		if err != nil && !wasGone {
 			failed = append(failed, id)
 		}
 	}

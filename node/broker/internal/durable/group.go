@@ -116,7 +116,8 @@ func (c *Client) RegisterSelectors(m *Member, from []destination.Destination, s 
 		t.writes.Add(x)
 		// Accept the consumer even if the disk is full, because only consumers can free space.
 		// runWrites retries the write.
-		if err := t.term.Await(c.ctx, written).Err(); err != nil && !errors.Is(err, brokererr.ErrDiskFull) {
+		err = t.term.Await(c.ctx, written).Err()
+		if err != nil && !errors.Is(err, brokererr.ErrDiskFull) {
 			t.release(m.selectors)
 			m.selectors = nil
 			return err

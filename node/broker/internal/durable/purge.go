@@ -7,6 +7,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/internal/proposal"
+	"baton/store/index"
 	"baton/store/record"
 )
 
@@ -44,6 +45,7 @@ func (ds *Table) deleteQueue(queue string) bool {
 			return false
 		}
 	}
+
 	for priority := range uint8(10) {
 		name := destination.Level(queue, priority)
 		if _, ok := ds.term.Store().Index().Queue(name); !ok {
@@ -55,25 +57,32 @@ func (ds *Table) deleteQueue(queue string) bool {
 				ds.term.Fail(fmt.Errorf("cannot purge queue %q: %w", destination.Label(name), err))
 				return true // the next leader retries the purge
 			}
-			p := &proposal.Proposal{}
-			size := 64 + len(name) + 6*len(found)
-			if len(found) == 0 {
-				p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: name}.AppendTo, size)
-			} else {
-				ack := record.Ack{Queue: name}
-				for _, e := range found {
-					ack.Sequences = append(ack.Sequences, e.Sequence)
-				}
-				p.Add(record.TypeAck, ack.AppendTo, size)
-			}
-			o := ds.term.CommitBackground(p)
+			o := ds.term.CommitBackground(purgeProposal(name, found))
 			if o.End == proposal.Deposed {
 				return false
 			}
-			if o.Permanent || o.Stored() && len(found) == 0 {
+			deleted := o.Stored() && len(found) == 0
+			if deleted || o.Permanent {
 				break
 			}
 		}
 	}
 	return true
+}
+
+// purgeProposal returns a proposal that removes the entries from a priority level. If there are none, it
+// deletes the level.
+func purgeProposal(level string, entries []index.Entry) *proposal.Proposal {
+	p := &proposal.Proposal{}
+	sizeHint := 64 + len(level) + 6*len(entries)
+	if len(entries) == 0 {
+		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: level}.AppendTo, sizeHint)
+		return p
+	}
+	ack := record.Ack{Queue: level}
+	for _, e := range entries {
+		ack.Sequences = append(ack.Sequences, e.Sequence)
+	}
+	p.Add(record.TypeAck, ack.AppendTo, sizeHint)
+	return p
 }

@@ -78,7 +78,8 @@ func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscripti
 		inherit(x)
 	}
 	for _, d := range stored {
-		if d.ClientID == "" && !d.SelectorAware && slices.ContainsFunc(routes.Groups(d.Name), route.Group.SelectorAware) {
+		isUnawareGroup := d.ClientID == "" && !d.SelectorAware
+		if isUnawareGroup && slices.ContainsFunc(routes.Groups(d.Name), route.Group.SelectorAware) {
 			// The route has just become selector-aware, so the group's selectors are unknown.
 			inherit(&consumerSelector{selectorKey: selectorKey{queue: d.Name}})
 		}
@@ -176,7 +177,9 @@ func (t *selectorTable) runWrites() {
 
 // prepareWrites returns the proposal for the current state of the selectors, the channels that wait
 // for its outcome, and the selectors that it removes.
-func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal.Proposal, waiting []chan proposal.Outcome, removed []*consumerSelector) {
+func (t *selectorTable) prepareWrites(
+	list []*consumerSelector,
+) (p *proposal.Proposal, waiting []chan proposal.Outcome, removed []*consumerSelector) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p = &proposal.Proposal{}
@@ -188,12 +191,8 @@ func (t *selectorTable) prepareWrites(list []*consumerSelector) (p *proposal.Pro
 		if x.released {
 			removed = append(removed, x)
 		}
-		p.Add(record.TypeGroupSelector, record.GroupSelector{
-			ID:       x.id,
-			Queue:    x.queue,
-			Selector: x.text,
-			Released: x.released,
-		}.AppendTo, 512)
+		r := record.GroupSelector{ID: x.id, Queue: x.queue, Selector: x.text, Released: x.released}
+		p.Add(record.TypeGroupSelector, r.AppendTo, 512)
 	}
 	return p, waiting, removed
 }

@@ -176,19 +176,28 @@ func (d *subscription) isUncompiled() bool { return d.Selector != "" && d.compil
 
 // verdictFor reports whether the subscription receives a message.
 func (d *subscription) verdictFor(from *access.Identity, m *topicindex.Selection) selector.Verdict {
-	switch {
-	case d.NoLocal && from != nil && from.DurableID() == d.ClientID && (d.Owner == "" || d.Owner == from.Login):
+	if d.NoLocal && d.belongsTo(from) {
 		return selector.NoMatch
-	case d.isUncompiled():
+	}
+	if d.isUncompiled() {
 		return selector.Undecided
 	}
 	return m.Evaluate(d.compiled.selector)
 }
 
+// belongsTo reports whether a client, which may be nil, is the subscriber.
+func (d *subscription) belongsTo(client *access.Identity) bool {
+	if client == nil || client.DurableID() != d.ClientID {
+		return false
+	}
+	return d.Owner == "" || d.Owner == client.Login
+}
+
 // Subscribed applies a committed subscription. It replaces any with the same client ID and name.
 func (ds *Table) Subscribed(stored index.Subscription) {
 	d := ds.newSubscription(stored)
-	if old, _ := ds.swapSubscription(key{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
+	old, _ := ds.swapSubscription(key{client: d.ClientID, name: d.Name}, d)
+	if old != nil && old.queue != d.queue {
 		ds.SchedulePurge(old.queue)
 	}
 }

@@ -35,18 +35,26 @@ func (ds *Table) newOfflineTimer(d *subscription) *idle.Timer {
 
 // AddRemovalIfIdle implements idle.Removable.
 func (r durableRemover) AddRemovalIfIdle(p *proposal.Proposal) {
-	ds, id := r.ds, key{r.d.ClientID, r.d.Name}
+	ds := r.ds
+	id := key{client: r.d.ClientID, name: r.d.Name}
 	unsettled := ds.queues.HasUnsettled(r.d.queue)
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if ds.inUse[id] {
 		r.d.idleTimer.Restart()
 	}
-	if unsettled || ds.byID[id] != r.d || ds.changes[id] != nil || !r.d.idleTimer.HasExpired() {
+	if unsettled || !ds.hasTimedOutLocked(id, r.d) {
 		return
 	}
 	p.Add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 1024)
 	ds.beginChangeLocked(p, id, byTimeout)
+}
+
+// hasTimedOutLocked reports whether the idle timer of d has expired, and d is neither replaced nor being
+// changed. The caller holds ds.mu.
+func (ds *Table) hasTimedOutLocked(id key, d *subscription) bool {
+	isCurrent := ds.byID[id] == d && ds.changes[id] == nil
+	return isCurrent && d.idleTimer.HasExpired()
 }
 
 // reportExpiry reports a removed subscription with its backlog. It must run before the purge.
@@ -80,14 +88,15 @@ func (ds *Table) newGroupTimer(d *subscription) *idle.Timer {
 // AddRemovalIfIdle implements idle.Removable. It waits until the group's queue has been removed. A message
 // that arrives during the removal of the group stays in the queue.
 func (r groupRemover) AddRemovalIfIdle(p *proposal.Proposal) {
-	ds, id := r.ds, key{name: r.d.Name}
+	ds := r.ds
+	id := key{name: r.d.Name}
 	exists, active := ds.queues.Activity(id.name)
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if active || ds.members[id.name] > 0 {
 		r.d.idleTimer.Restart()
 	}
-	if exists || ds.byID[id] != r.d || ds.changes[id] != nil || !r.d.idleTimer.HasExpired() {
+	if exists || !ds.hasTimedOutLocked(id, r.d) {
 		return
 	}
 	p.Add(record.TypeUnsubscribe, record.Unsubscribe{Name: id.name}.AppendTo, 1024)

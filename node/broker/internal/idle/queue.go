@@ -46,7 +46,8 @@ func (r *Remover) NewQueueTimer(q Queue, name string, p *policy.Policy) *Timer {
 // timers. It does nothing if no rule has such a timeout.
 func (r *Remover) loadQueuesWithTimeout() {
 	rules := r.policies
-	if slices.ContainsFunc(rules, func(x policy.Rule) bool { return x.Match.Kind == destination.Queue && x.Policy.IdleTimeout > 0 }) {
+	hasQueueTimeout := func(x policy.Rule) bool { return x.Match.Kind == destination.Queue && x.Policy.IdleTimeout > 0 }
+	if slices.ContainsFunc(rules, hasQueueTimeout) {
 		r.queues.Load(func(name string) bool {
 			return !destination.Internal(name) && rules.Lookup(destination.Queue, name).IdleTimeout > 0
 		})

@@ -57,11 +57,17 @@ type Admin struct {
 	bodyMax  int
 }
 
-// NewAdmin returns the administration interface of a broker. policies may be nil. bodyMax is the size in
-// bytes up to which a body is decompressed.
-func NewAdmin(t *term.Term, policies policy.Table, queues Queues, topics Topics, router Router, f Features,
-	bodyMax int) *Admin {
-	return &Admin{t, policies, queues, topics, router, f, bodyMax}
+// NewAdmin returns the administration interface of a broker.
+func NewAdmin(t *term.Term, cfg AdminConfig) *Admin {
+	return &Admin{
+		term:     t,
+		policies: cfg.Policies,
+		queues:   cfg.Queues,
+		topics:   cfg.Topics,
+		router:   cfg.Router,
+		features: cfg.Features,
+		bodyMax:  cfg.BodyMax,
+	}
 }
 
 // storedName returns the name under which the log stores a queue. It differs from the given name
@@ -97,13 +103,25 @@ type messageRef struct {
 
 func (r messageRef) String() string { return fmt.Sprintf("%d-%d", r.priority, r.seq) }
 
+// parseRef parses a reference of the form PRIORITY-SEQUENCE. Error: ErrRef.
 func parseRef(s string) (messageRef, error) {
-	p, n, ok := strings.Cut(s, "-")
-	seq, err := strconv.ParseUint(n, 10, 64)
-	if !ok || err != nil || len(p) != 1 || p[0] < '0' || p[0] > '9' {
+	priority, sequence, _ := strings.Cut(s, "-")
+	isDigit := len(priority) == 1 && '0' <= priority[0] && priority[0] <= '9'
+	seq, err := strconv.ParseUint(sequence, 10, 64)
+	if !isDigit || err != nil {
 		return messageRef{}, fmt.Errorf("%q is %w", s, ErrRef)
 	}
-	return messageRef{p[0] - '0', record.Sequence(seq)}, nil
+	return messageRef{priority: priority[0] - '0', seq: record.Sequence(seq)}, nil
+}
+
+// AdminConfig holds the parts of the broker that an [Admin] uses.
+type AdminConfig struct {
+	Policies policy.Table // may be nil
+	Queues   Queues
+	Topics   Topics
+	Router   Router
+	Features Features
+	BodyMax  int // size in bytes up to which a body is decompressed
 }
 
 func parseRefs(texts []string) (refs []messageRef, err error) {
@@ -164,10 +182,12 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 			return nil
 		}
 		if message.IsUnrouted(&m, destination.QueueNamed(to)) {
-			w.skipMessage("some messages have not passed the routes of their original queue; use baton queue forward to route them, or specify that queue as the target")
+			w.skipMessage(
+				"some messages have not passed the routes of their original queue; use baton queue forward to route them, or specify that queue as the target")
 			return nil
 		}
 	}
+
 	before := w.p.Resources()
 	err = a.router.ReserveQueue(w.p, to)
 	if err != nil {
@@ -179,8 +199,10 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 		w.p.ReleaseSince(before)
 		return nil
 	}
+
 	message.UnmarkUnrouted(&m, destination.QueueNamed(to))
-	if i := message.HeaderIndex(m.Headers, jms.HeaderDestination); i >= 0 { // a message from a durable subscription becomes a queue message
+	// A message from a durable subscription becomes a queue message.
+	if i := message.HeaderIndex(m.Headers, jms.HeaderDestination); i >= 0 {
 		topic := m.Headers[i].Value
 		m.Headers = message.WithoutHeader(m.Headers, jms.HeaderDestination)
 		if message.HeaderIndex(m.Headers, failure.HeaderOrigin) < 0 {
@@ -241,7 +263,8 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 	if a.term.Store().IsPaused(stored) == paused {
 		return nil
 	}
-	if _, err := a.indexLevels(stored); err != nil && paused && a.queues.Find(stored) == nil {
+	_, err := a.indexLevels(stored)
+	if err != nil && paused && a.queues.Find(stored) == nil {
 		return err
 	}
 	p := &proposal.Proposal{}

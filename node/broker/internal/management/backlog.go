@@ -16,7 +16,9 @@ import (
 // messages that are scheduled for those queues. With relay and the pattern ">" it also includes
 // durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
 // the client has no permission to receive are omitted.
-func (a *Admin) CountBacklog(user *access.Identity, from []destination.Destination, selects func(queue string) bool, relay bool) ([]adminapi.Backlog, error) {
+func (a *Admin) CountBacklog(
+	user *access.Identity, from []destination.Destination, selects func(queue string) bool, relay bool,
+) ([]adminapi.Backlog, error) {
 	selected := func(d destination.Destination) bool {
 		return d.Kind == destination.Queue && selects(d.Name)
 	}
@@ -34,12 +36,15 @@ func (a *Admin) CountBacklog(user *access.Identity, from []destination.Destinati
 	if !relay {
 		return backlog, nil
 	}
+
 	all := slices.ContainsFunc(from, func(d destination.Destination) bool {
 		return d.Kind == destination.Queue && d.Name == ">"
 	})
 	scheduled := map[string]uint64{}
 	err := a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, x scheduler.Scheduled) bool {
-		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && x.VisibleTo(user) {
+		to, _ := destination.Append(nil, x.Plan.To)
+		isSelected := all || slices.ContainsFunc(to, selected)
+		if isSelected && x.VisibleTo(user) {
 			scheduled[x.Plan.To]++
 		}
 		return true

@@ -61,9 +61,8 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 		return page, err
 	}
 	defer want.memory.Release()
-	shown := 0
-	looked := 0
-	read := 0
+
+	var pageBytes, readBytes, examined int
 	deadline := a.term.Now().Add(pageTime)
 	for _, l := range levels {
 		if l.Priority > after.priority {
@@ -74,7 +73,8 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 			from = max(from, after.seq+1)
 		}
 		for {
-			list, err := a.term.Store().Index().Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
+			missing := o.Limit - len(page.Messages)
+			list, err := a.term.Store().Index().Scan(l.Name, from, want.scanSize(missing+1))
 			if err != nil {
 				return page, fmt.Errorf("cannot read queue %q: %w", destination.Label(name), err)
 			}
@@ -82,22 +82,24 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 				break
 			}
 			for _, e := range list {
-				full := len(page.Messages) == o.Limit || shown > browseBytes
-				late := looked > 0 && a.term.Now().After(deadline)
-				if full || late || read > searchBytes || looked == adminapi.BrowseSearch {
+				full := len(page.Messages) == o.Limit || pageBytes > browseBytes
+				late := examined > 0 && a.term.Now().After(deadline)
+				searchedEnough := readBytes > searchBytes || examined == adminapi.BrowseSearch
+				if full || late || searchedEnough {
 					page.Next = after.String()
 					return page, nil
 				}
 				from = e.Sequence + 1
-				after = messageRef{l.Priority, e.Sequence}
+				after = messageRef{priority: l.Priority, seq: e.Sequence}
 				m, ok, err := a.browseOne(name, l, e, o.Body, want)
 				if err != nil {
 					return page, err
 				}
-				looked, read = looked+1, read+e.Size
+				examined++
+				readBytes += e.Size
 				if ok {
 					page.Messages = append(page.Messages, m)
-					shown += shownBytes(&m)
+					pageBytes += shownBytes(&m)
 				}
 			}
 		}
@@ -165,9 +167,14 @@ func (s browseFilter) matchesSelector(p *jms.Properties) (bool, error) {
 
 // matchesText reports whether a converted message contains the search text.
 func (s browseFilter) matchesText(m *record.Message) bool {
-	has := func(text []byte) bool { return bytes.Contains(bytes.ToLower(text), s.text) }
-	return len(s.text) == 0 || has([]byte(m.ID)) || has(m.Body) ||
-		slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return has([]byte(h.Value)) })
+	if len(s.text) == 0 {
+		return true
+	}
+	contains := func(text []byte) bool { return bytes.Contains(bytes.ToLower(text), s.text) }
+	if contains([]byte(m.ID)) || contains(m.Body) {
+		return true
+	}
+	return slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return contains([]byte(h.Value)) })
 }
 
 // decodeForBrowse calls [jms.NewPreview] and recovers from panics, because the message body is untrusted
@@ -182,7 +189,9 @@ func decodeForBrowse(stored *record.Message, n, bodyMax int) (p jms.Preview, err
 
 // browseOne reads one message for Browse. ok is false if the message was removed or does not match
 // the filter.
-func (a *Admin) browseOne(name string, l storage.Level, e index.Entry, body int, want browseFilter) (out adminapi.Message, ok bool, err error) {
+func (a *Admin) browseOne(
+	name string, l storage.Level, e index.Entry, body int, want browseFilter,
+) (out adminapi.Message, ok bool, err error) {
 	got, gone, err := a.term.Store().Read(l.Name, e.Sequence, e.Position)
 	if err != nil || gone {
 		return out, false, err
@@ -233,10 +242,8 @@ func setBodyPreview(out *adminapi.Message, p jms.Preview, limit int) {
 	body := p.Message.Body
 	part := body[:min(len(body), limit)]
 	out.Truncated = len(part) < p.BodySize
-	for n := 1; out.Truncated && n < utf8.UTFMax && !utf8.Valid(part) && len(part) > n; n++ {
-		if text := part[:len(part)-n]; utf8.Valid(text) {
-			part = text // do not split a UTF-8 sequence
-		}
+	if out.Truncated {
+		part = trimPartialRune(part)
 	}
 	if utf8.Valid(part) && countJSONEscapes(part) <= escapesMax {
 		out.Text = string(part)
@@ -245,14 +252,27 @@ func setBodyPreview(out *adminapi.Message, p jms.Preview, limit int) {
 	out.Body = append([]byte(nil), part...)
 }
 
+// trimPartialRune removes an incomplete UTF-8 sequence from the end of b, if the rest is valid UTF-8 and
+// not empty. Otherwise it returns b.
+func trimPartialRune(b []byte) []byte {
+	for n := range min(utf8.UTFMax, len(b)) {
+		if text := b[:len(b)-n]; utf8.Valid(text) {
+			return text
+		}
+	}
+	return b
+}
+
 // escapesMax is the number of escapes above which a text is returned in base64. Each escape has six bytes.
 const escapesMax = 3 << 20
 
 // countJSONEscapes returns the number of ASCII characters that package json writes as Unicode escapes.
 func countJSONEscapes(text []byte) (n int) {
 	for _, c := range text {
-		isControl := c < ' ' && c != '\n' && c != '\r' && c != '\t'
-		if isControl || c == '<' || c == '>' || c == '&' {
+		hasShortEscape := c == '\n' || c == '\r' || c == '\t'
+		isControl := c < ' ' && !hasShortEscape
+		isHTML := c == '<' || c == '>' || c == '&'
+		if isControl || isHTML {
 			n++
 		}
 	}

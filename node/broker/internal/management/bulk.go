@@ -166,8 +166,11 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 	}
 	w := a.newBulkOperation(name)
 	visit := func(r messageRef, e index.Entry) error {
-		if err := add(w, r, e); err != nil || !w.isFull() {
+		if err := add(w, r, e); err != nil {
 			return err
+		}
+		if !w.isFull() {
+			return nil
 		}
 		err := w.commitBatch(ctx)
 		if err == nil && progress != nil {
@@ -182,8 +185,9 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 	} else {
 		err = a.visitAll(ctx, levels, visit)
 	}
-	if cerr := w.commitBatch(ctx); err == nil {
-		err = cerr
+	commitErr := w.commitBatch(ctx)
+	if err == nil {
+		err = commitErr
 	}
 	w.Finished = err == nil
 	return w.Progress, err

@@ -36,9 +36,8 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	if err := a.deleteEmptyQueue(ctx, name); err != nil {
 		return err
 	}
-	switch err := a.removeGroup(ctx, name); {
-	case errors.Is(err, brokererr.ErrInUse): // a new consumer keeps the group
-	case err != nil:
+	err := a.removeGroup(ctx, name)
+	if err != nil && !errors.Is(err, brokererr.ErrInUse) { // a new consumer keeps the group
 		return fmt.Errorf("the queue was deleted, but its consumer group may remain; remove it with \"baton subscription delete - %s\": %w",
 			name, err)
 	}
@@ -49,7 +48,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 func (a *Admin) checkUnscheduled(name string) error {
 	id := ""
 	err := a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, s scheduler.Scheduled) bool {
-		if is, _ := s.SendsTo(name); is {
+		if toQueue, _ := s.SendsTo(name); toQueue {
 			id = s.Message.ID
 		}
 		return id == ""
@@ -174,7 +173,8 @@ func (a *Admin) deleteWithMessages(name string, audit func(purged uint64, err er
 	if err := a.checkNoConsumers(name); err != nil {
 		return err
 	}
-	if levels, _ := a.term.Store().Levels(name); len(levels) == 0 && a.features.Durables.QueueOf("", name) == "" {
+	levels, _ := a.term.Store().Levels(name)
+	if len(levels) == 0 && a.features.Durables.QueueOf("", name) == "" {
 		return nil
 	}
 	if a.queues.HasWildcardConsumer(name) { // the queue of a group may not exist yet

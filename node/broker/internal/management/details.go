@@ -101,7 +101,10 @@ func (a *Admin) describeTopics(producers map[destination.Destination]int) map[st
 	}
 	for _, c := range a.features.TopicStats.Totals() {
 		if topic, exists := topics[c.Name]; exists {
-			topic.Published, topic.Expired, topic.Delivered, topic.Waits = c.Published, c.Expired, c.NonDurable, adminapi.Waits(c.Waits)
+			topic.Published = c.Published
+			topic.Expired = c.Expired
+			topic.Delivered = c.NonDurable
+			topic.Waits = adminapi.Waits(c.Waits)
 			topic.AverageSize = c.Bytes / max(c.Delivered, 1)
 			topics[c.Name] = topic
 		}

@@ -21,7 +21,9 @@ type storedMessage struct {
 
 // appendMatches searches the first lateMax messages of a priority level and appends those that
 // match.
-func appendMatches(st *storage.Reader, found []storedMessage, queue string, l storage.Level, match func(string, *record.Message) bool) ([]storedMessage, error) {
+func appendMatches(
+	st *storage.Reader, found []storedMessage, queue string, l storage.Level, match func(string, *record.Message) bool,
+) ([]storedMessage, error) {
 	list, err := st.Index().Scan(destination.Level(queue, l.Priority), l.Head, lateMax)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read queue %q: %w", destination.Label(queue), err)
@@ -32,7 +34,7 @@ func appendMatches(st *storage.Reader, found []storedMessage, queue string, l st
 			return nil, err
 		}
 		if !gone && match(queue, &m.Message) {
-			found = append(found, storedMessage{e, queue, l.Priority})
+			found = append(found, storedMessage{Entry: e, queue: queue, priority: l.Priority})
 		}
 	}
 	return found, nil

@@ -25,11 +25,11 @@ func (unloadedQueues) IsDeclared(string) bool       { return false }
 func TestBrowseRemoveAndDeleteQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	tm := log.Term(t)
-	a := management.NewAdmin(tm, nil, unloadedQueues{}, nil, nil, management.Features{
+	features := management.Features{
 		Durables:  durable.Load(tm, durable.Config{Routes: route.Default()}, nil, nil, nil),
 		Scheduler: scheduler.New(tm, nil, nil, nil, "UTC"),
-	},
-		1<<20)
+	}
+	a := management.NewAdmin(tm, management.AdminConfig{Queues: unloadedQueues{}, Features: features, BodyMax: 1 << 20})
 	for _, id := range []string{"a", "b"} {
 		log.Enqueue("q", record.Message{ID: id, Priority: destination.PriorityNormal})
 	}

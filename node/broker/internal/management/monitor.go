@@ -95,7 +95,10 @@ func (a *Admin) Workload() problem.Workload {
 				Name:   topicstats.ListedName(s.Topic),
 				Remote: s.Address,
 			})
-		} else if m.blocking.Delete(sub); sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
+			continue
+		}
+		m.blocking.Delete(sub)
+		if sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
 			m.NoteBlocking(sub)
 		}
 	}

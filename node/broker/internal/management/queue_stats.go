@@ -97,11 +97,14 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 		row.Consumed = s.Consumed
 		row.BlockedProducers = s.BlockedProducers
 		row.Blocked = s.BlockedBy
-		row.Full, row.DeadLetterQueue, row.Declared = describeFull(&d.Policy().Limits, &s, row), s.DeadLetterQueue, a.queues.IsDeclared(d.Name())
+		row.Full = describeFull(&d.Policy().Limits, &s, row)
+		row.DeadLetterQueue = s.DeadLetterQueue
+		row.Declared = a.queues.IsDeclared(d.Name())
 		if s.Oldest > 0 && row.Depth > 0 {
 			row.OldestMS = max(now-s.Oldest, 0)
 		}
-		for _, x := range d.Policy().Alarm.Evaluate(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers) {
+		age := time.Duration(row.OldestMS) * time.Millisecond
+		for _, x := range d.Policy().Alarm.Evaluate(row.Depth, age, row.Consumers) {
 			row.Alarms = append(row.Alarms, adminapi.Alarm(x))
 		}
 	})
@@ -112,9 +115,11 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 func describeFull(limits *policy.Limits, s *QueueStatus, row *adminapi.Queue) string {
 	depth := int64(row.Depth)
 	bytes := int64(row.Bytes)
-	refuses := s.BlockedProducers > 0 || s.RefusedAt > 0 && depth >= s.RefusedAt
+	stillAtRefusal := s.RefusedAt > 0 && depth >= s.RefusedAt
+	refuses := s.BlockedProducers > 0 || stillAtRefusal
+	refusesByCount := refuses && limits.Bytes == 0
 	switch {
-	case limits.Messages > 0 && (depth >= limits.Messages || refuses && limits.Bytes == 0):
+	case limits.Messages > 0 && (depth >= limits.Messages || refusesByCount):
 		return fmt.Sprintf("%d messages (limit %d)", depth, limits.Messages)
 	case limits.Bytes > 0 && (bytes >= limits.Bytes || refuses):
 		return fmt.Sprintf("%d bytes (limit %d)", bytes, limits.Bytes)

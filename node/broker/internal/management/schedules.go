@@ -24,7 +24,8 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		return page, err
 	}
 	page.Schedules = []adminapi.Schedule{} // an empty page is [] in JSON
-	last, bytes := after, 0
+	last := after
+	bytes := 0
 	deadline := a.term.Now().Add(pageTime)
 	bodyMax := a.bodyMax
 	if o.Body == 0 {
@@ -32,11 +33,13 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	}
 	var decodeErr error
 	err = a.features.Scheduler.ForEach(after, func(d index.Due, s scheduler.Scheduled) bool {
-		if is, _ := s.SendsTo(o.Queue); o.Queue != "" && !is {
+		toQueue, _ := s.SendsTo(o.Queue)
+		if o.Queue != "" && !toQueue {
 			return true
 		}
 		late := len(page.Schedules) > 0 && a.term.Now().After(deadline)
-		if len(page.Schedules) == o.Limit || bytes > browseBytes || late {
+		full := len(page.Schedules) == o.Limit || bytes > browseBytes
+		if full || late {
 			page.Next = fmt.Sprintf("%d-%d-%d", last.Deadline, last.QueueID, last.Sequence)
 			return false
 		}

@@ -54,7 +54,12 @@ func (s *StallDetector) observe(now time.Time, settled uint64, unacked int, olde
 	if unacked == 0 {
 		s.stalled = 0
 	}
-	if s.stalled < max(stallTimeout, s.timeout) || settled == 0 && s.stalled < firstStallTimeout {
+
+	timeout := max(stallTimeout, s.timeout)
+	if settled == 0 {
+		timeout = max(timeout, firstStallTimeout)
+	}
+	if s.stalled < timeout {
 		return 0
 	}
 	return s.stalled
@@ -72,7 +77,8 @@ type stalledConsumer struct {
 // reports whether any message is unacknowledged. Only one goroutine may call it.
 func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 	var symptoms []adminapi.Symptom
-	now, left := m.term.Now(), stallLinesMax
+	now := m.term.Now()
+	left := stallLinesMax
 	consumed := slices.DeleteFunc(m.queues.Loaded(), func(d Queue) bool { return countConsumers(d) == 0 })
 	slices.SortFunc(consumed, func(x, y Queue) int { return cmp.Compare(x.Name(), y.Name()) })
 	for _, d := range consumed {
@@ -86,8 +92,13 @@ func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 		for _, c := range list {
 			if c.warn {
 				left--
-				m.term.Logger().Warn("consumer stalled", "destination", destination.LogName(d.Name()), "client", c.sub.ClientName, "remote", c.sub.Address,
-					"unacked", c.unacked, "prefetch", c.sub.Prefetch, "stalled_for", c.stalled.Round(time.Second))
+				m.term.Logger().Warn("consumer stalled",
+					"destination", destination.LogName(d.Name()),
+					"client", c.sub.ClientName,
+					"remote", c.sub.Address,
+					"unacked", c.unacked,
+					"prefetch", c.sub.Prefetch,
+					"stalled_for", c.stalled.Round(time.Second))
 			}
 		}
 		c := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })

@@ -82,6 +82,8 @@ func (a *Admin) Topics() []adminapi.Topic {
 				})
 		}
 	}
+
+	// A topic also counts the subscribers of the wildcards that match it.
 	var wildcards destination.Tree[*adminapi.Topic]
 	for name, row := range rows {
 		if row.Wildcard {
@@ -91,7 +93,8 @@ func (a *Admin) Topics() []adminapi.Topic {
 	list := make([]adminapi.Topic, 0, len(rows))
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		row := *rows[name]
-		if !row.Wildcard && name != adminapi.TemporaryTopics && name != adminapi.OtherTopics {
+		isAggregate := name == adminapi.TemporaryTopics || name == adminapi.OtherTopics
+		if !row.Wildcard && !isAggregate {
 			for w := range wildcards.PatternsMatching(name) {
 				row.Subscribers += w.Subscribers
 				row.Durable += w.Durable

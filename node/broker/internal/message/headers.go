@@ -68,10 +68,14 @@ func AppendWithOrigin(dst []record.HeaderField, topic, original string, headers 
 
 // TopicOf returns the topic that a stored or in-memory copy was published to. m may be nil.
 func TopicOf(m *record.Message) (topic string, ok bool) {
-	if m == nil || len(m.Headers) == 0 || m.Headers[0].Name != jms.HeaderDestination {
+	if m == nil || len(m.Headers) == 0 {
 		return "", false
 	}
-	return strings.CutPrefix(m.Headers[0].Value, destination.TopicPrefix)
+	first := &m.Headers[0]
+	if first.Name != jms.HeaderDestination {
+		return "", false
+	}
+	return strings.CutPrefix(first.Value, destination.TopicPrefix)
 }
 
 // IsDeadLetter reports whether a message in a dead-letter queue came from another destination. It

@@ -27,12 +27,20 @@ const ReferenceBytes = 32
 // Accepts reports whether m may join the group. The copies in a group may differ only in their queue,
 // deadline, redelivery count and headers.
 func (g *CopyGroup) Accepts(m *record.Message) bool {
-	x := &g.body
 	if len(g.refs) == 0 {
 		return true
 	}
-	return x.ID == m.ID && x.Timestamp == m.Timestamp && x.Priority == m.Priority && x.Transient == m.Transient && x.DedupID == m.DedupID &&
-		bytes.Equal(x.Body, m.Body) && g.ownBytesWith(m.Headers) <= GroupHeadersMax
+	return isSameMessage(&g.body, m) && g.ownBytesWith(m.Headers) <= GroupHeadersMax
+}
+
+// isSameMessage reports whether a and b agree in all fields that a shared body stores for its copies.
+func isSameMessage(a, b *record.Message) bool {
+	return a.ID == b.ID &&
+		a.Timestamp == b.Timestamp &&
+		a.Priority == b.Priority &&
+		a.Transient == b.Transient &&
+		a.DedupID == b.DedupID &&
+		bytes.Equal(a.Body, b.Body)
 }
 
 // ownBytesWith returns the value of g.ownBytes after a copy with the given headers is added.
@@ -65,8 +73,14 @@ func (g *CopyGroup) Add(queue string, m *record.Message) {
 
 // splitShared returns x and y without the trailing headers that they have in common.
 func splitShared(x, y []record.HeaderField) (_, _ []record.HeaderField) {
-	for len(x) > 0 && len(y) > 0 && x[len(x)-1] == y[len(y)-1] {
-		x, y = x[:len(x)-1], y[:len(y)-1]
+	for len(x) > 0 && len(y) > 0 {
+		lastX := len(x) - 1
+		lastY := len(y) - 1
+		if x[lastX] != y[lastY] {
+			break
+		}
+		x = x[:lastX]
+		y = y[:lastY]
 	}
 	return x, y
 }
@@ -74,8 +88,10 @@ func splitShared(x, y []record.HeaderField) (_, _ []record.HeaderField) {
 // Flush adds the copies to a proposal and empties the group. A single copy becomes a plain enqueue
 // record. The hint is the expected batch size in bytes.
 func (g *CopyGroup) Flush(p *proposal.Proposal, hint int) {
-	body, refs, size := g.body, g.refs, len(g.body.Body)+1024+g.ownBytes
-	*g = (CopyGroup{})
+	body := g.body
+	refs := g.refs
+	size := len(body.Body) + 1024 + g.ownBytes
+	*g = CopyGroup{}
 	if len(refs) == 0 {
 		return
 	}

@@ -211,12 +211,15 @@ const wakeMax = 2
 // runWake resumes delivery from up to wakeMax of the composite subscription's non-empty queues.
 // Each of these queues calls Wake again when it becomes idle.
 func (n *Mux[S]) runWake() {
-	for free := min(n.freePrefetch(), wakeMax); ; {
+	free := min(n.freePrefetch(), wakeMax)
+	for {
 		n.mu.Lock()
 		if n.again {
-			n.again, free = false, min(n.freePrefetch(), wakeMax)
+			n.again = false
+			free = min(n.freePrefetch(), wakeMax)
 		}
-		if free <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // Resume wakes consumers that are blocked by the output buffer
+		outputFull := len(n.stalled) > 0 // Resume wakes consumers that are blocked by the output buffer
+		if free <= 0 || len(n.waiting) == 0 || outputFull {
 			close(n.waking)
 			n.waking = nil
 			n.mu.Unlock()
@@ -225,6 +228,7 @@ func (n *Mux[S]) runWake() {
 		p := n.waiting[0]
 		n.waiting = n.waiting[1:]
 		n.mu.Unlock()
+
 		if p.Unblock() {
 			free--
 		}
@@ -340,10 +344,14 @@ func (n *Mux[S]) searchTag(number uint64) (int, bool) {
 func (n *Mux[S]) findDelivery(ref queue.Ref) (delivery[S], error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if i, found := n.searchTag(ref.Tag); found && (ref.ID == "" || n.order[i].id == ref.ID) {
-		return n.order[i], nil
+	i, found := n.searchTag(ref.Tag)
+	if !found {
+		return delivery[S]{}, queue.ErrUnknown
 	}
-	return delivery[S]{}, queue.ErrUnknown
+	if ref.ID != "" && n.order[i].id != ref.ID {
+		return delivery[S]{}, queue.ErrUnknown
+	}
+	return n.order[i], nil
 }
 
 // DeliveryState returns [Part.DeliveryState] for a tag of the subscription.

@@ -31,7 +31,8 @@ func (m *Memory) Usage() (bytes int64, blocked int) { return m.used.Load(), int(
 // n more. The exempt proposals of a session then stay within exemptBytes together.
 func (m *Memory) MustWait(pending, n int) bool {
 	full := m.waiting.Load() > 0 || m.used.Load()+int64(n) > m.limit
-	return full && n <= exemptBytes && pending+n > exemptBytes
+	isExempt := n <= exemptBytes
+	return full && isExempt && pending+n > exemptBytes
 }
 
 // Acquire waits in FIFO order until n bytes are available, and returns the amount to release.

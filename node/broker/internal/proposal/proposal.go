@@ -136,7 +136,10 @@ const batchWork = 2048
 
 // IsFull reports whether the proposal has reached the given size in bytes, or batchWork.
 func (p *Proposal) IsFull(bytes int) bool {
-	return p.Size() >= bytes || p.batch != nil && p.batch.Work() >= batchWork
+	if p.Size() >= bytes {
+		return true
+	}
+	return p.batch != nil && p.batch.Work() >= batchWork
 }
 
 // Savepoint returns the current state of the batch, for Check and RollBackTo.

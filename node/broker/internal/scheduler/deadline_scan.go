@@ -51,7 +51,8 @@ func newDeadlineScan(t *term.Term, match func(queue string) bool) *deadlineScan 
 func (s *deadlineScan) noteDeadline(deadline int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if deadline <= s.latest && (s.earliest == 0 || deadline < s.earliest) {
+	isEarliest := s.earliest == 0 || deadline < s.earliest
+	if deadline <= s.latest && isEarliest {
 		s.earliest = deadline
 		sleep.Wake(s.wake)
 	}

@@ -192,12 +192,15 @@ func (f *dueMessage) outgoingMessage(t *term.Term) record.Message {
 	if f.err == nil {
 		m.Headers = append(m.Headers, f.headers...)
 	}
-	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, record.CheckedDedupID(m.DedupID)
+	m.Timestamp = f.now.UnixMilli()
+	m.Deadline = 0
+	m.DedupID = record.CheckedDedupID(m.DedupID)
 	if f.plan.TTL > 0 {
 		m.Deadline = m.Timestamp + min(f.plan.TTL, math.MaxInt64-m.Timestamp)
 	}
 	if len(f.next.Plans) > 0 || f.plan.Sent {
-		m.ID, m.DedupID = t.NextID(nil), ""
+		m.ID = t.NextID(nil)
+		m.DedupID = ""
 	}
 	return m
 }

@@ -94,7 +94,8 @@ func (all *postponements) block(f *dueMessage, w Waiter, why error) {
 // include extends the postponement to a message of its stream.
 func (x *postponement) include(d index.Due) {
 	x.latest = max(x.latest, d.Deadline)
-	if d.Deadline < x.after.Deadline || d.Deadline == x.after.Deadline && d.Sequence <= x.after.Sequence {
+	order := cmp.Or(cmp.Compare(d.Deadline, x.after.Deadline), cmp.Compare(d.Sequence, x.after.Sequence))
+	if order <= 0 {
 		x.after = positionBefore(d)
 	}
 }

@@ -83,11 +83,11 @@ func (sc *Scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (f
 		if err != nil {
 			return nil, next, fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}
-		is, err := sc.matchesFilter(pick, e)
+		matches, err := sc.matchesFilter(pick, e)
 		if err != nil {
 			return nil, next, err
 		}
-		if is {
+		if matches {
 			found = append(found, e.Sequence)
 		}
 	}
@@ -97,28 +97,40 @@ func (sc *Scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (f
 // matchesFilter reports whether the filter selects a scheduled message. It reads the log only if
 // necessary.
 func (sc *Scheduler) matchesFilter(pick scheduleFilter, e index.Entry) (bool, error) {
-	if e.Deadline < pick.From || pick.Until != 0 && e.Deadline > pick.Until {
+	tooEarly := e.Deadline < pick.From
+	tooLate := pick.Until != 0 && e.Deadline > pick.Until
+	if tooEarly || tooLate {
 		return false, nil
 	}
-	if pick.ID == "" && pick.Queue == "" && pick.by == nil {
+	needsContent := pick.ID != "" || pick.Queue != "" || pick.by != nil
+	if !needsContent {
 		return true, nil
 	}
-	m, gone, err := sc.term.Store().Read(destination.Schedule, e.Sequence, e.Position)
-	if err != nil || gone || pick.ID != "" && m.Message.ID != pick.ID {
+
+	stored, gone, err := sc.term.Store().Read(destination.Schedule, e.Sequence, e.Position)
+	if err != nil || gone {
 		return false, err
 	}
-	s := sc.newScheduled(&m.Message)
+	if pick.ID != "" && stored.Message.ID != pick.ID {
+		return false, nil
+	}
+	s := sc.newScheduled(&stored.Message)
 	if pick.by != nil && !s.removableBy(pick.by) {
 		return false, nil
 	}
-	is, alone := s.SendsTo(pick.Queue)
-	return pick.Queue == "" || is && alone, nil
+	if pick.Queue == "" {
+		return true, nil
+	}
+	toQueue, alone := s.SendsTo(pick.Queue)
+	return toQueue && alone, nil
 }
 
 // removeMatches removes the scheduled messages that findScheduled returned, and any matches added
 // since that search. It returns their count and the sequence number of a message whose removal is
 // in doubt, or 0. It runs on the goroutine of runDeliveries.
-func (sc *Scheduler) removeMatches(pick scheduleFilter, found []record.Sequence, next record.Sequence) (removed int, doubtful record.Sequence, err error) {
+func (sc *Scheduler) removeMatches(
+	pick scheduleFilter, found []record.Sequence, next record.Sequence,
+) (removed int, doubtful record.Sequence, err error) {
 	still, err := sc.term.Store().Lookup(destination.Schedule, found)
 	if err != nil {
 		return 0, 0, err
@@ -135,7 +147,8 @@ func (sc *Scheduler) removeMatches(pick scheduleFilter, found []record.Sequence,
 		ack := record.Ack{Queue: destination.Schedule, Sequences: part}
 		p := &proposal.Proposal{}
 		p.Add(record.TypeAck, ack.AppendTo, 64+10*len(part))
-		switch o := sc.term.Commit(context.Background(), p); {
+		o := sc.term.Commit(context.Background(), p)
+		switch {
 		case o.End == proposal.InDoubt:
 			return removed, part[0], o.Err()
 		case o.End != proposal.Committed:

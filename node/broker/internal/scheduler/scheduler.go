@@ -202,11 +202,14 @@ func (sc *Scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err err
 		if err != nil {
 			return list, err
 		}
-		if len(found) == 0 || found[0].Sequence != key.seq || found[0].Deadline == 0 {
+		isStored := len(found) > 0 && found[0].Sequence == key.seq
+		if !isStored || found[0].Deadline == 0 {
 			continue
 		}
 		e := found[0]
-		if before := (index.Due{Body: e.BodyPosition(), Entry: index.Entry{Deadline: e.Deadline}}); before.Body != 0 && !listed[before] {
+		before := index.Due{Body: e.BodyPosition(), Entry: index.Entry{Deadline: e.Deadline}}
+		isReference := before.Body != 0
+		if isReference && !listed[before] {
 			listed[before] = true
 			copies, err := ix.DueBefore(e.Deadline, before, 1, sc.expiries.match)
 			list = append(list, copies...)
@@ -259,9 +262,10 @@ func (s *Scheduled) Skipped(now time.Time) int64 {
 }
 
 // SendsTo reports whether the message goes to the queue, and whether it has only one destination.
-func (s *Scheduled) SendsTo(queue string) (is, alone bool) {
+func (s *Scheduled) SendsTo(queue string) (toQueue, alone bool) {
 	to, err := destination.Append(nil, s.Plan.To)
-	return err == nil && slices.Contains(to, destination.QueueNamed(queue)), len(to) == 1
+	toQueue = err == nil && slices.Contains(to, destination.QueueNamed(queue))
+	return toQueue, len(to) == 1
 }
 
 // ForEach calls f for each scheduled message beyond the given scan position, in due order, until f

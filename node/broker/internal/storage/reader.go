@@ -195,11 +195,9 @@ const lookupGapMax = 8
 // messages. The numbers must be in ascending order.
 func (st *Reader) Lookup(name string, seqs []record.Sequence) (found []index.Entry, err error) {
 	for len(seqs) > 0 {
-		n := 1 // one scan reads a run of nearby entries
-		for n < len(seqs) && seqs[n]-seqs[n-1] <= lookupGapMax && seqs[n]-seqs[0] < PageSize {
-			n++
-		}
-		list, err := st.index().Scan(name, seqs[0], int(seqs[n-1]-seqs[0])+1)
+		first := seqs[0]
+		last := lastNearby(seqs)
+		list, err := st.index().Scan(name, first, int(last-first)+1)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the index of %q: %w", destination.Label(name), err)
 		}
@@ -211,11 +209,26 @@ func (st *Reader) Lookup(name string, seqs []record.Sequence) (found []index.Ent
 				seqs = seqs[1:]
 			}
 			if len(seqs) > 0 && seqs[0] == e.Sequence {
-				found, seqs = append(found, e), seqs[1:]
+				found = append(found, e)
+				seqs = seqs[1:]
 			}
 		}
 	}
 	return found, nil
+}
+
+// lastNearby returns the last of the ascending sequence numbers that one scan should read together with
+// the first.
+func lastNearby(seqs []record.Sequence) record.Sequence {
+	first := seqs[0]
+	last := first
+	for _, seq := range seqs[1:] {
+		if seq-last > lookupGapMax || seq-first >= PageSize {
+			break
+		}
+		last = seq
+	}
+	return last
 }
 
 // IsPaused reports whether delivery from a queue is paused.

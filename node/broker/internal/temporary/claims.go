@@ -103,7 +103,9 @@ func (t *claimTable) acquire(ctx context.Context, name, user string) (*claim, er
 	}
 	if c.owner != user {
 		t.mu.Unlock()
-		return nil, fmt.Errorf("%w: another connection owns the name %s, because another user has used its connection ID; open a new connection", brokererr.ErrDestination, name)
+		return nil, fmt.Errorf(
+			"%w: another connection owns the name %s, because another user has used its connection ID; open a new connection",
+			brokererr.ErrDestination, name)
 	}
 	c.refs++
 	stored := c.stored
@@ -172,11 +174,17 @@ func (t *claimTable) runWrites() {
 func (t *claimTable) evictOldest(user string) (oldest *claim) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.byUser[user]) <= claimsPerUser || t.term.Now().Sub(t.term.Began()) < term.ReconnectGrace {
+	if len(t.byUser[user]) <= claimsPerUser {
+		return nil
+	}
+	if t.term.Now().Sub(t.term.Began()) < term.ReconnectGrace {
 		return nil
 	}
 	for _, c := range t.byUser[user] {
-		if c.refs == 0 && (oldest == nil || c.lastUsed < oldest.lastUsed) {
+		if c.refs != 0 {
+			continue
+		}
+		if oldest == nil || c.lastUsed < oldest.lastUsed {
 			oldest = c
 		}
 	}

@@ -188,7 +188,8 @@ func (o *Owner) OpenToReceive(d destination.Destination, shared bool) (Contents,
 	if err != nil {
 		return nil, err
 	}
-	if x.owner != o && (!shared || o.user.Isolated()) {
+	mayShare := shared && !o.user.Isolated()
+	if x.owner != o && !mayShare {
 		return nil, fmt.Errorf("%w: only the connection that created a temporary destination can consume from it", brokererr.ErrDestination)
 	}
 	return x.contents, nil
@@ -205,8 +206,10 @@ func (o *Owner) OpenToSend(d destination.Destination, m *record.Message) (Conten
 	if err := x.audience.MaySend(o.user.Login, o.user.Permissions); err != nil {
 		return nil, err
 	}
-	if receiver, i := x.audience.Owner(), message.HeaderIndex(m.Headers, jms.HeaderReplyTo); receiver != "" && i >= 0 {
-		o.invite(receiver, m.Headers[i].Value)
+	receiver := x.audience.Owner()
+	replyTo := message.HeaderIndex(m.Headers, jms.HeaderReplyTo)
+	if receiver != "" && replyTo >= 0 {
+		o.invite(receiver, m.Headers[replyTo].Value)
 	}
 	return x.contents, nil
 }
@@ -215,7 +218,11 @@ func (o *Owner) OpenToSend(d destination.Destination, m *record.Message) (Conten
 func (o *Owner) invite(user, replyTo string) {
 	list, _ := destination.Parse(replyTo) // an invalid header names no destination
 	for _, d := range list {
-		if x := o.table.find(d); x != nil && x.audience.Owner() != user && x.audience.MaySend(o.user.Login, o.user.Permissions) == nil {
+		x := o.table.find(d)
+		if x == nil || x.audience.Owner() == user {
+			continue
+		}
+		if err := x.audience.MaySend(o.user.Login, o.user.Permissions); err == nil {
 			o.table.directory.Invite(d, x.audience, user)
 		}
 	}

@@ -73,10 +73,11 @@ func NewTable(tm *term.Term, dir Directory, open func(destination.Destination) C
 func (t *Table) find(d destination.Destination) *entry {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if x := t.byName[d.Name]; x != nil && x.name == d && !x.deleted {
-		return x
+	x := t.byName[d.Name]
+	if x == nil || x.deleted || x.name != d {
+		return nil
 	}
-	return nil
+	return x
 }
 
 // Find returns the contents of the destination with a broker-wide name. It checks no permission.

@@ -17,7 +17,8 @@ func (table *Table) Recover() error {
 	if info.Depth == 0 {
 		return nil
 	}
-	for from := info.Head; ; {
+	from := info.Head
+	for {
 		list, err := table.term.Store().Index().Scan(destination.Prepared, from, storage.PageSize)
 		if err != nil || len(list) == 0 {
 			return err

@@ -102,20 +102,27 @@ func (table *Table) AwaitPrepare(ctx context.Context, b Branch) (found bool, err
 
 // Resolve returns the branch that an operator names by its ID or its qualified ID. Error:
 // ErrTransaction if there is none, or if several users have prepared a transaction with that ID.
-func (table *Table) Resolve(id string) (found Branch, err error) {
+func (table *Table) Resolve(id string) (Branch, error) {
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	err = errUnknown(id)
-	for b, x := range table.byID {
+	var match Branch
+	found := false
+	for branch, x := range table.byID {
 		if x.id != id && x.qualifiedID() != id {
 			continue
 		}
-		if err == nil {
-			return found, fmt.Errorf("%w: several users have prepared a transaction with the ID %q; append @USER to the ID, as \"baton transaction list\" shows it", brokererr.ErrTransaction, id)
+		if found {
+			return match, fmt.Errorf(
+				"%w: several users have prepared a transaction with the ID %q; append @USER to the ID, as \"baton transaction list\" shows it",
+				brokererr.ErrTransaction, id)
 		}
-		found, err = b, nil
+		match = branch
+		found = true
 	}
-	return found, err
+	if !found {
+		return Branch{}, errUnknown(id)
+	}
+	return match, nil
 }
 
 func errUnknown(id string) error {
@@ -304,13 +311,16 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 func (table *Table) addPrepared(x *preparedTx) error {
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	switch {
-	case table.byID[Branch{x.login, x.id}] != nil:
+	branch := Branch{Login: x.login, Name: x.id}
+	if table.byID[branch] != nil {
 		return fmt.Errorf("a prepared transaction with ID %q already exists", x.id)
-	case len(table.byID) >= table.max && !x.recovered:
-		return limit.Errorf("--max-prepared-transactions", "the cluster already has the maximum of %d prepared transactions; commit or roll back some of them (see \"baton transaction list\")", table.max)
 	}
-	table.byID[Branch{x.login, x.id}] = x
+	if len(table.byID) >= table.max && !x.recovered {
+		return limit.Errorf("--max-prepared-transactions",
+			"the cluster already has the maximum of %d prepared transactions; commit or roll back some of them (see \"baton transaction list\")",
+			table.max)
+	}
+	table.byID[branch] = x
 	return nil
 }
 
@@ -326,7 +336,8 @@ func preparedBy(m *record.Message) string {
 func (table *Table) MarkIndexed(entry index.Entry, m *record.Message) {
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	if x := table.byID[Branch{preparedBy(m), m.ID}]; x != nil && x.entry.Sequence == 0 {
+	x := table.byID[Branch{Login: preparedBy(m), Name: m.ID}]
+	if x != nil && x.entry.Sequence == 0 {
 		x.entry = entry
 		close(x.indexed)
 	}
@@ -340,10 +351,8 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, x *pr
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	p.Add(record.TypeAck, record.Ack{
-		Queue:     destination.Prepared,
-		Sequences: []record.Sequence{x.entry.Sequence},
-	}.AppendTo, x.entry.Size+1024)
+	removal := record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{x.entry.Sequence}}
+	p.Add(record.TypeAck, removal.AppendTo, x.entry.Size+1024)
 	if !commit {
 		return nil
 	}
@@ -360,15 +369,16 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, x *pr
 				brokererr.ErrTransaction, x.id, err)
 		}
 		// A transaction recovered after a failover has not reserved queue capacity yet.
-		if r, is := r.(record.Enqueue); is && x.recovered {
+		if r, ok := r.(record.Enqueue); ok && x.recovered {
 			if name, _ := destination.SplitLevel(r.Queue); destination.Consumable(name) {
 				table.queues.Reserve(p, name, &r.Message)
 			}
 		}
 	}
 	if len(e.Message.Body) > 0 {
+		// References stay valid, because all records are copied in order.
 		for r := range record.Records(e.Message.Body) {
-			p.Add(r.Type, func(b []byte) []byte { return append(b, r.Body...) }, 0) // references stay valid, because all records are copied in order
+			p.Add(r.Type, func(b []byte) []byte { return append(b, r.Body...) }, 0)
 		}
 	}
 	return p.Check(record.Savepoint{})
