@@ -65,7 +65,8 @@ func TestDeadLetteringIsLogged(t *testing.T) {
 			synctest.Wait()
 		}
 		line := func(destination string, n int) string {
-			return fmt.Sprintf(`"messages dead-lettered" destination=%s count=%d cause="redelivery limit (1) exceeded; last failure: NACK from pay-1"`, destination, n)
+			const cause = "redelivery limit (1) exceeded; last failure: NACK from pay-1"
+			return fmt.Sprintf(`"messages dead-lettered" destination=%s count=%d cause=%q`, destination, n, cause)
 		}
 		reject("a", 600)
 		reject("b", 3)
@@ -101,7 +102,8 @@ func TestStalledConsumerIsLogged(t *testing.T) {
 			require.NoError(t, c.sess.Flush())
 		}
 		lines := log.after(4 * time.Minute)
-		require.Equal(t, []string{`"consumer stalled" destination=/queue/q client=billing-7 remote=10.0.0.7:4000 unacked=3 prefetch=3 stalled_for=30s`}, lines)
+		want := `"consumer stalled" destination=/queue/q client=billing-7 remote=10.0.0.7:4000 unacked=3 prefetch=3 stalled_for=30s`
+		require.Equal(t, []string{want}, lines)
 		require.Len(t, log.after(5*time.Minute), 1, "the warning is repeated")
 	})
 }

@@ -268,7 +268,8 @@ func (m *model) removeConsumer(k *modelConsumer, broken bool) {
 			}
 		}
 		maps.DeleteFunc(q.groups, func(_ string, g *modelGroup) bool { return g.owner == k })
-		if i := slices.IndexFunc(k.awaitingAck, func(c *modelCopy) bool { return c.queue == q }); i >= 0 && broken && k.mode != broker.Auto {
+		i := slices.IndexFunc(k.awaitingAck, func(c *modelCopy) bool { return c.queue == q })
+		if i >= 0 && broken && k.mode != broker.Auto {
 			k.awaitingAck[i].failures++
 		}
 	}

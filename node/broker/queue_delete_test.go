@@ -68,7 +68,8 @@ func TestGroupWithConsumerCannotBeRemoved(t *testing.T) {
 		require.NoError(t, c.sess.Close(false))
 
 		log.FailProposals(broker.ErrBusy)
-		_, err := attach(t, b).sess.Subscribe(broker.SubscribeOptions{From: append(queueNamed(groupQueue), queueNamed("Consumer.new.VirtualTopic.x")...)})
+		from := append(queueNamed(groupQueue), queueNamed("Consumer.new.VirtualTopic.x")...)
+		_, err := attach(t, b).sess.Subscribe(broker.SubscribeOptions{From: from})
 		log.FailProposals(nil)
 		require.Error(t, err, "a failed subscription is not a consumer")
 		require.NoError(t, b.Admin().RemoveDurable(t.Context(), "-", groupQueue))

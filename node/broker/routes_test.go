@@ -166,7 +166,8 @@ func TestLimitsOfOneTargetApplyToTheWholeSend(t *testing.T) {
 
 func TestUnroutedMessagesAreCountedAndLogged(t *testing.T) {
 	var output bytes.Buffer
-	b := brokertest.NewLog().Broker(t, withRoutes(t, `from: /queue/in, forward-only: true, to: [{destination: /queue/red, selector: "color = 'red'"}]`),
+	b := brokertest.NewLog().Broker(t,
+		withRoutes(t, `from: /queue/in, forward-only: true, to: [{destination: /queue/red, selector: "color = 'red'"}]`),
 		func(c *broker.Config) { c.Logger = slog.New(slog.NewTextHandler(&output, nil)) })
 	p := attach(t, b)
 	require.NoError(t, p.sess.Begin("tx", ""))

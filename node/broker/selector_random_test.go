@@ -217,7 +217,9 @@ func (r *consumerRun) settled(d broker.Delivery, faulty bool) {
 	}
 }
 
-func (r *consumerRun) step(rng *rand.Rand, c *consumer, sub *broker.Subscription, modulus int, mine []broker.Delivery, faulty bool) []broker.Delivery {
+func (r *consumerRun) step(
+	rng *rand.Rand, c *consumer, sub *broker.Subscription, modulus int, mine []broker.Delivery, faulty bool,
+) []broker.Delivery {
 	mine = r.received(c, modulus, mine, faulty)
 	for len(mine) > 0 && rng.IntN(10) > 0 {
 		i := rng.IntN(len(mine))

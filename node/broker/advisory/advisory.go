@@ -35,7 +35,10 @@ func IsTopic(d destination.Destination) bool {
 // about. The result is empty if Baton publishes to none of the topics.
 func Kinds(topics ...destination.Destination) (kinds []destination.Kind) {
 	for kind, name := range kindNames {
-		if slices.ContainsFunc(topics, func(d destination.Destination) bool { return IsTopic(d) && destination.Matches(d.Name, Prefix+name) }) {
+		selectsKind := func(d destination.Destination) bool {
+			return IsTopic(d) && destination.Matches(d.Name, Prefix+name)
+		}
+		if slices.ContainsFunc(topics, selectsKind) {
 			kinds = append(kinds, kind)
 		}
 	}

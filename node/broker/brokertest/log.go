@@ -319,7 +319,8 @@ func (l *Log) writeBatch(batch *record.Batch) []byte {
 	l.end += record.Position(len(b))
 	l.raw = append(l.raw, b)
 	for r := range record.Records(b) {
-		if r.Type == record.TypeEnqueue || r.Type == record.TypeMove || r.Type == record.TypeSharedBody || r.Type.IsReference() {
+		hasBody := r.Type == record.TypeEnqueue || r.Type == record.TypeMove || r.Type == record.TypeSharedBody
+		if hasBody || r.Type.IsReference() {
 			l.records[r.Position] = r
 		}
 	}

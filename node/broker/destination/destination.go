@@ -144,7 +144,8 @@ func CheckName(name string) (pattern bool, err error) {
 	if _, _, reserved := ParseLabel(name); reserved {
 		return false, invalidf("a name of the form durable:CLIENT:NAME is reserved for a durable subscription")
 	}
-	ascii, start := true, 0
+	ascii := true
+	segmentStart := 0
 	for i := range len(name) {
 		switch c := name[i]; {
 		case c >= utf8.RuneSelf:
@@ -156,9 +157,14 @@ func CheckName(name string) (pattern bool, err error) {
 		case c == '?':
 			return false, invalidf("options after a question mark are not supported; use headers")
 		case c == '.':
-			start = i + 1
-		case (c == '*' || c == '>') && i == start && (i+1 == len(name) || name[i+1] == '.'):
-			if c == '>' && i+1 < len(name) {
+			segmentStart = i + 1
+		case c == '*' || c == '>':
+			isLast := i+1 == len(name)
+			endsSegment := isLast || name[i+1] == '.'
+			if i != segmentStart || !endsSegment {
+				continue // only a whole segment is a wildcard
+			}
+			if c == '>' && !isLast {
 				return false, invalidf("the wildcard > must be the last segment of the name")
 			}
 			pattern = true
@@ -202,21 +208,25 @@ func Matches(pattern, name string) bool {
 		name = "*.>" // ">" equals "*.>", because every name has at least one segment
 	}
 	for {
-		level, rest, more := strings.Cut(pattern, ".")
-		if level == ">" && !more {
+		patternLevel, patternRest, patternHasMore := strings.Cut(pattern, ".")
+		if patternLevel == ">" && !patternHasMore {
 			return true
 		}
-		here, below, deeper := strings.Cut(name, ".")
-		if here == ">" && !deeper || level != "*" && level != here {
+		nameLevel, nameRest, nameHasMore := strings.Cut(name, ".")
+		if nameLevel == ">" && !nameHasMore {
 			return false
 		}
-		if !deeper {
-			return !more || rest == ">"
-		}
-		if !more {
+		if patternLevel != "*" && patternLevel != nameLevel {
 			return false
 		}
-		pattern, name = rest, below
+		if !nameHasMore {
+			return !patternHasMore || patternRest == ">"
+		}
+		if !patternHasMore {
+			return false
+		}
+		pattern = patternRest
+		name = nameRest
 	}
 }
 

@@ -36,10 +36,15 @@ func Level(queue string, priority uint8) string {
 
 // SplitLevel reverses Level. A name without a level marker has PriorityNormal.
 func SplitLevel(name string) (queue string, priority uint8) {
-	if len(name) > 2 && name[:1] == markLevel && name[1] >= '0' && name[1] <= '9' {
-		return name[2:], name[1] - '0'
+	rest, isMarked := strings.CutPrefix(name, markLevel)
+	if !isMarked || len(rest) < 2 {
+		return name, PriorityNormal
 	}
-	return name, PriorityNormal
+	digit := rest[0]
+	if digit < '0' || digit > '9' {
+		return name, PriorityNormal
+	}
+	return rest[1:], digit - '0'
 }
 
 // Durable returns the internal queue name of a durable subscription. A recreated subscription has a
@@ -80,12 +85,15 @@ var (
 // ParseLabel returns the durable subscription that a result of [Label] names. ok is false for any
 // other name. [CheckName] rejects the names for which ok is true.
 func ParseLabel(label string) (client, name string, ok bool) {
-	if rest, ok := strings.CutPrefix(label, labelPrefix); ok {
-		if i := strings.LastIndexByte(rest, ':'); i > 0 && i < len(rest)-1 {
-			return rest[:i], labelDecoder.Replace(rest[i+1:]), true
-		}
+	rest, ok := strings.CutPrefix(label, labelPrefix)
+	if !ok {
+		return "", "", false
 	}
-	return "", "", false
+	colon := strings.LastIndexByte(rest, ':')
+	if colon <= 0 || colon == len(rest)-1 {
+		return "", "", false
+	}
+	return rest[:colon], labelDecoder.Replace(rest[colon+1:]), true
 }
 
 // Label returns the name of a stored queue for the admin API, errors and logs. It omits the priority

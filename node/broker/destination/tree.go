@@ -84,8 +84,9 @@ func (t *Tree[V]) Remove(name string, v V) bool {
 	}
 	n.values = slices.Delete(n.values, i, i+1)
 	t.size--
-	for ; n.parent != nil && len(n.children)+len(n.values) == 0; n = n.parent {
+	for n.parent != nil && len(n.children) == 0 && len(n.values) == 0 {
 		t.removeLeaf(n)
+		n = n.parent
 	}
 	return true
 }
@@ -219,7 +220,8 @@ func (n *node[V]) yieldPatterns(name string, more bool, yield func(V) bool) bool
 	if next := n.children["*"]; next != nil && !next.yieldPatterns(rest, more, yield) {
 		return false
 	}
-	if level == "*" || level == ">" && !more {
+	isWildcard := level == "*" || (level == ">" && !more)
+	if isWildcard {
 		return true // the wildcard branches have already been visited
 	}
 	if next := n.children[level]; next != nil {

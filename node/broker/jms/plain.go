@@ -60,18 +60,23 @@ func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 		out.Headers = setHeader(slices.Clone(m.Headers), HeaderTransformation, o.Transformation)
 		return &out, Exact
 	}
-	e, out := EnvelopeOf(m.Headers), *m
+
+	e := EnvelopeOf(m.Headers)
+	out := *m
 	out.Headers = PlainHeaders(m)
 	if e.Kind == MapMessage {
-		o.Transformation = mapTransformation(cmp.Or(o.Transformation, headerValue(out.Headers, HeaderTransformation)))
+		requested := cmp.Or(o.Transformation, headerValue(out.Headers, HeaderTransformation))
+		o.Transformation = mapTransformation(requested)
 	}
 	if o.Transformation != "" && e.Kind != BytesMessage {
 		out.Headers = setHeader(out.Headers, HeaderTransformation, o.Transformation)
 	}
+
 	body, form, err := convertShared(m.Body, e, o)
 	out.Body = body
 	if err != nil {
-		out.Body, form = m.Body, Unreadable
+		out.Body = m.Body
+		form = Unreadable
 		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
 	}
 	if e.Kind == BytesMessage || form == Opaque || form == Unreadable {
@@ -128,7 +133,8 @@ func setHeader(headers []record.HeaderField, name, value string) []record.Header
 
 // convertShared calls convertBody, through o.Share if the body can grow.
 func convertShared(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, error) {
-	if o.Share == nil || !e.Compressed && e.Kind != MapMessage && e.Kind != StreamMessage {
+	canGrow := e.Compressed || e.Kind == MapMessage || e.Kind == StreamMessage
+	if o.Share == nil || !canGrow {
 		return convertBody(stored, e, o)
 	}
 	key := fmt.Sprintf("%x %d %t %d %s", sha256.Sum256(stored), e.Kind, e.Compressed, o.BodyMax, o.Transformation)

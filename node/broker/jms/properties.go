@@ -57,7 +57,8 @@ func (p *Properties) Property(name string) selector.Value {
 	case "JMSReplyTo":
 		header = HeaderReplyTo
 	case HeaderType, HeaderDestination: // in JMS these are ordinary property names
-		if typed := p.typedProperties(); p.envelope.Kind != 0 {
+		typed := p.typedProperties() // also sets p.envelope
+		if p.envelope.Kind != 0 {
 			return selectorValue(typed.Get(name))
 		}
 	case HeaderCorrelation, HeaderReplyTo, HeaderOriginal, HeaderRedelivered, HeaderPersistent:
@@ -91,7 +92,9 @@ func (p *Properties) isRedelivered() bool {
 // happens once.
 func (p *Properties) LookupSteps(name string) int {
 	const destinationSteps = 16 // per byte of a destination that is parsed
-	steps := (len(p.Message.Headers) + len(p.typed)) * (2 + len(name)/32)
+	comparisons := len(p.Message.Headers) + len(p.typed)
+	stepsPerComparison := 2 + len(name)/32
+	steps := comparisons * stepsPerComparison
 	switch name {
 	case "JMSDestination":
 		length := len(p.findHeader(HeaderOriginal)) + len(p.Source) + len(p.findHeader(HeaderDestination))

@@ -26,7 +26,9 @@ const (
 // Like ActiveMQ, it accepts unknown names, which convert nothing.
 func CheckTransformation(name string) error {
 	if name == "jms-object-json" || name == "jms-object-xml" {
-		return fmt.Errorf("the transformation %s is not supported, because the broker does not convert Java objects; use jms-json or jms-xml for maps and text", name)
+		return fmt.Errorf(
+			"the transformation %s is not supported, because the broker does not convert Java objects; use jms-json or jms-xml for maps and text",
+			name)
 	}
 	return nil
 }

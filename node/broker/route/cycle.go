@@ -67,7 +67,9 @@ func (s *cycleSearch) visit(kind destination.Kind, name []string) error {
 	case len(s.path) > len(s.rules)+repeatsMax:
 		return cycleError(s.path)
 	case len(s.acyclic) > statesMax:
-		return strictyaml.Errorf(s.rules[len(s.rules)-1].line, "the routes are too complex to check for cycles: use fewer chained routes with %s", placeholder)
+		lastRule := s.rules[len(s.rules)-1]
+		return strictyaml.Errorf(lastRule.line,
+			"the routes are too complex to check for cycles: use fewer chained routes with %s", placeholder)
 	}
 	for i, r := range s.rules {
 		if r.from.Kind != kind {
@@ -91,20 +93,23 @@ func (s *cycleSearch) visit(kind destination.Kind, name []string) error {
 
 // intersect returns the names of a set that match a pattern, or false if there are none.
 func intersect(name, pattern []string) ([]string, bool) {
-	if last := len(pattern) - 1; pattern[last] == ">" && len(name) >= last {
+	last := len(pattern) - 1
+	if pattern[last] == ">" && len(name) >= last {
 		pattern = pattern[:last]
 	} else if len(name) != len(pattern) {
 		return nil, false
 	}
-	for i, p := range pattern {
-		if p != "*" && name[i] != "*" && name[i] != p {
+	for i, segment := range pattern {
+		hasWildcard := segment == "*" || name[i] == "*"
+		if !hasWildcard && name[i] != segment {
 			return nil, false
 		}
 	}
+
 	name = slices.Clone(name)
-	for i, p := range pattern {
-		if p != "*" {
-			name[i] = p
+	for i, segment := range pattern {
+		if segment != "*" {
+			name[i] = segment
 		}
 	}
 	return name, true
@@ -125,17 +130,12 @@ func (t *Target) expandSet(source []string) []string {
 // cycleError describes the cycle at the end of a path that uses a route more than once. The
 // description starts with the first of these routes in the file.
 func cycleError(path []*Target) error {
-	var cycle []*Target
-	for end := len(path) - 1; cycle == nil; end-- {
-		for start := end - 1; start >= 0 && cycle == nil; start-- {
-			if path[start].rule == path[end].rule {
-				cycle = path[start:end]
-			}
-		}
-	}
+	cycle := lastCycle(path)
 	first := 0
 	for i, t := range cycle {
-		if cycle[first].rule.isDefault() || !t.rule.isDefault() && t.rule.line < cycle[first].rule.line {
+		earliest := cycle[first].rule
+		isEarlier := !t.rule.isDefault() && t.rule.line < earliest.line
+		if earliest.isDefault() || isEarlier {
 			first = i
 		}
 	}
@@ -143,6 +143,19 @@ func cycleError(path []*Target) error {
 		Line: cycle[first].rule.line,
 		Err:  CycleError{targets: slices.Concat(cycle[first:], cycle[:first])},
 	}
+}
+
+// lastCycle returns the last part of a path that starts with a route and ends before the next use of
+// that route. It returns nil if the path uses no route twice.
+func lastCycle(path []*Target) []*Target {
+	for end := len(path) - 1; end > 0; end-- {
+		for start := end - 1; start >= 0; start-- {
+			if path[start].rule == path[end].rule {
+				return path[start:end]
+			}
+		}
+	}
+	return nil
 }
 
 // CycleError means that the routes would forward a message forever.

@@ -65,20 +65,28 @@ func (t *Target) parseTopic(queue string) (topic string, ok bool) {
 	if !hasPlaceholder {
 		return ">", t.group.MatchString(queue) && countWildcards(segments) == 0
 	}
-	first, end := strings.Count(before, "."), len(segments)-strings.Count(after, ".") // the segments of the topic
+
+	// The topic is in segments[first:end].
+	first := strings.Count(before, ".")
+	end := len(segments) - strings.Count(after, ".")
 	if strings.HasSuffix(queue, ".>") {
 		if len(segments)-1 <= first { // the ">" includes the whole topic
 			return ">", overlaps(t.queuePattern(), queue)
 		}
-		queue, end = queue+after, len(segments) // the ">" includes the end of the target
+		// The ">" includes the end of the target.
+		queue += after
+		end = len(segments)
 	}
 	match := t.group.FindStringSubmatch(queue)
 	if match == nil {
 		return "", false
 	}
+
 	// With the target S_{name}, the * in S_* is not a wildcard of the queue name. It must not become one
 	// of the topic, because the permissions apply to the queue name.
-	return match[1], countWildcards(strings.Split(match[1], ".")) == countWildcards(segments[first:end])
+	topic = match[1]
+	topicWildcards := countWildcards(strings.Split(topic, "."))
+	return topic, topicWildcards == countWildcards(segments[first:end])
 }
 
 // UsesSelectorOf reports whether a consumer of a queue name or pattern can receive from the queue

@@ -71,18 +71,21 @@ func Parse(text []byte) (*Table, error) {
 
 func parseRule(y *ruleYAML, line int) (*rule, error) {
 	r := &rule{line: line}
-	switch err := cmp.Or(
+	err := cmp.Or(
 		strictyaml.Set(&r.from, y.From, parseSource),
 		strictyaml.Set(&r.forwardOnly, y.ForwardOnly, strictyaml.ParseBool),
 		strictyaml.Set(&r.selectorAware, y.SelectorAware, strictyaml.ParseBool),
-	); {
-	case err != nil:
+	)
+	if err != nil {
 		return nil, err
-	case y.From.Line == 0:
+	}
+	if y.From.Line == 0 {
 		return nil, strictyaml.Errorf(line, `the route has no "from" key: add one, such as from: /queue/orders`)
-	case len(y.To) == 0:
+	}
+	if len(y.To) == 0 {
 		return nil, strictyaml.Errorf(line, "the route has no targets: add a list, such as to: [/queue/billing, /queue/audit]")
 	}
+
 	for i := range y.To {
 		t, err := parseTarget(r, &y.To[i])
 		if err != nil {
@@ -90,8 +93,10 @@ func parseRule(y *ruleYAML, line int) (*rule, error) {
 		}
 		r.targets = append(r.targets, t)
 	}
-	if r.selectorAware && !slices.ContainsFunc(r.targets, func(t *Target) bool { return t.group != nil }) {
-		return nil, strictyaml.Errorf(y.SelectorAware.Line, "selector-aware applies only to a route from a topic to queues: remove it, or give each target a selector")
+	hasGroup := slices.ContainsFunc(r.targets, func(t *Target) bool { return t.group != nil })
+	if r.selectorAware && !hasGroup {
+		return nil, strictyaml.Errorf(y.SelectorAware.Line,
+			"selector-aware applies only to a route from a topic to queues: remove it, or give each target a selector")
 	}
 	return r, nil
 }
@@ -101,27 +106,32 @@ func parseTarget(r *rule, y *targetYAML) (*Target, error) {
 	if y.Fields.Destination.Line == 0 {
 		return nil, strictyaml.Errorf(y.Line, `the target has no "destination" key: add one, such as destination: /queue/audit`)
 	}
-	if err := cmp.Or(
+	err := cmp.Or(
 		strictyaml.Set(&t.template, y.Fields.Destination, parseTemplate),
 		strictyaml.Set(&t.selector, y.Fields.Selector, parseSelector),
-	); err != nil {
+	)
+	if err != nil {
 		return nil, err
 	}
-	switch topicToQueue := r.from.Kind == destination.Topic && t.template.Kind == destination.Queue; {
-	case topicToQueue && (t.template.Pattern || r.selectorAware):
+
+	topicToQueue := r.from.Kind == destination.Topic && t.template.Kind == destination.Queue
+	if t.template.Pattern && !topicToQueue {
+		return nil, strictyaml.Errorf(y.Line,
+			"invalid target %s: a * names a consumer group, which requires a route from a topic to a queue", t.template)
+	}
+	if topicToQueue && (t.template.Pattern || r.selectorAware) {
 		t.compileGroup()
-	case t.template.Pattern:
-		return nil, strictyaml.Errorf(y.Line, "invalid target %s: a * names a consumer group, which requires a route from a topic to a queue", t.template)
 	}
 	return t, nil
 }
 
 func parseDestination(text string) (destination.Destination, error) {
 	list, err := destination.Parse(text)
-	switch {
-	case err != nil:
+	if err != nil {
 		return destination.Destination{}, fmt.Errorf("%q: %w", text, err)
-	case text[0] != '/' || len(list) != 1 || list[0].Temporary():
+	}
+	isSingle := len(list) == 1 && !list[0].Temporary()
+	if !isSingle || !strings.HasPrefix(text, "/") {
 		return destination.Destination{}, fmt.Errorf("invalid destination %q: use a single name that starts with /queue/ or /topic/", text)
 	}
 	return list[0], nil
@@ -142,12 +152,18 @@ func parseTemplate(text string) (destination.Destination, error) {
 	if err != nil {
 		return d, err
 	}
-	if found := anyPlaceholder.FindAllString(d.Name, -1); len(found) > 1 || len(found) == 1 && found[0] != placeholder {
-		return d, fmt.Errorf("invalid target %q: the only placeholder is %s, and it can occur once", text, placeholder)
+	for i, found := range anyPlaceholder.FindAllString(d.Name, -1) {
+		if i > 0 || found != placeholder {
+			return d, fmt.Errorf("invalid target %q: the only placeholder is %s, and it can occur once", text, placeholder)
+		}
 	}
 	for segment := range strings.SplitSeq(d.Name, ".") {
-		if literal := strings.Replace(segment, placeholder, "", 1); segment == ">" || literal != segment && strings.ContainsAny(literal, "*>") {
-			return d, fmt.Errorf("invalid target %q: the only wildcard in a target is a * that is a whole segment, as in /queue/Consumer.*.%s", text, placeholder)
+		before, after, hasPlaceholder := strings.Cut(segment, placeholder)
+		wildcardBesidePlaceholder := hasPlaceholder && strings.ContainsAny(before+after, "*>")
+		if segment == ">" || wildcardBesidePlaceholder {
+			return d, fmt.Errorf(
+				"invalid target %q: the only wildcard in a target is a * that is a whole segment, as in /queue/Consumer.*.%s",
+				text, placeholder)
 		}
 	}
 	return d, nil

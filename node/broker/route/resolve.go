@@ -66,7 +66,8 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 			return nil, fmt.Errorf("%w: the routes would copy the message from %s to more than %d destinations; remove chained routes",
 				destination.ErrInvalid, to[0], hopsMax)
 		}
-		r.hops[i].Deliver, r.hops[i].Forwarded = deliver, forwarded
+		r.hops[i].Deliver = deliver
+		r.hops[i].Forwarded = forwarded
 	}
 	return r.hops, nil
 }

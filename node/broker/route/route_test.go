@@ -105,7 +105,8 @@ func TestCyclesAreRejected(t *testing.T) {
 			"from: /topic/a.>, to: ['/queue/x.{name}']", "from: /queue/x.*.b.c, to: [/topic/a.b.c]"},
 		"/topic/vt.> -> /queue/P.*.{name} (line 2), /queue/P.g.> -> /topic/vt.x (line 3):": {
 			"from: /topic/vt.>, to: ['/queue/P.*.{name}']", "from: /queue/P.g.>, to: [/topic/vt.x]"},
-		"line 2: routing cycle: /queue/> -> /topic/VirtualTopic.a (line 2), /topic/VirtualTopic.> -> /queue/Consumer.*.{name} (default-virtual-topics):": {
+		"line 2: routing cycle: /queue/> -> /topic/VirtualTopic.a (line 2), " +
+			"/topic/VirtualTopic.> -> /queue/Consumer.*.{name} (default-virtual-topics):": {
 			"from: /queue/>, to: [/topic/VirtualTopic.a]"},
 	} {
 		_, err := route.Parse(fileOf(routes...))
@@ -135,12 +136,15 @@ func TestWarnings(t *testing.T) {
 	for want, routes := range map[string][]string{
 		"line 2: the route from /topic/ActiveMQ.Advisory.Queue can never match":  {"from: /topic/ActiveMQ.Advisory.Queue, to: [/queue/a]"},
 		"line 2: the target /topic/ActiveMQ.Advisory.Queue is an advisory topic": {"from: /queue/a, to: [/topic/ActiveMQ.Advisory.Queue]"},
-		"line 2: the target /queue/b can never match":                            {"from: /queue/a, to: [{destination: /queue/b, selector: 1 = 2}]"},
+		"line 2: the target /queue/b can never match": {
+			"from: /queue/a, to: [{destination: /queue/b, selector: 1 = 2}]",
+		},
 		"line 3: the target /queue/b has no effect, because the route from /queue/a (line 2)": {
 			"from: /queue/a, to: [/queue/b]", "from: /queue/a, to: [/queue/b]"},
 		"line 2: the target /queue/b has no effect, because the route from /queue/a.> (line 3)": {
 			"from: /queue/a.x, to: [{destination: /queue/b, selector: x = 1}]", "from: /queue/a.>, to: [/queue/b]"},
-		"line 2: the target /queue/Consumer.*.{name} has no effect, because the route from /topic/VirtualTopic.> (default-virtual-topics)": {
+		"line 2: the target /queue/Consumer.*.{name} has no effect, " +
+			"because the route from /topic/VirtualTopic.> (default-virtual-topics)": {
 			"from: /topic/VirtualTopic.>, to: ['/queue/Consumer.*.{name}'], selector-aware: true"},
 		"line 2: forward-only has no effect, because the route from /queue/a.> (line 3)": {
 			"from: /queue/a.x, to: [/queue/b], forward-only: true", "from: /queue/a.>, to: [/queue/c]"},
@@ -153,7 +157,8 @@ func TestWarnings(t *testing.T) {
 
 func TestRouteFromDeadLetterQueueIsReported(t *testing.T) {
 	table := parse(t, "from: /queue/DLQ.>, to: [/topic/a]", "from: /queue/>, to: [/topic/b]", "from: /queue/other, to: [/topic/c]")
-	require.Equal(t, []string{"line 2: the route from /queue/DLQ.> never matches the dead letters in DLQ.{name}, because dead letters are not routed"},
+	want := "line 2: the route from /queue/DLQ.> never matches the dead letters in DLQ.{name}, because dead letters are not routed"
+	require.Equal(t, []string{want},
 		table.Warnings("DLQ.{name}", "DLQ"))
 }
 

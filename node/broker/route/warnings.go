@@ -39,35 +39,56 @@ func (t *Table) findWarnings(omitLines bool, deadLetterQueues []string) (warning
 		if r.isDefault() {
 			continue
 		}
-		if r.from.Kind == destination.Topic && slices.ContainsFunc(systemTopics, func(p string) bool { return destination.Matches(p, r.from.Name) }) {
+		if r.isFromSystemTopic() {
 			warn(r.line, "the route from %s can never match, because the messages of system topics are not routed", r.from)
 		}
 		if i := slices.IndexFunc(deadLetterQueues, r.namesQueue); i >= 0 {
 			warn(r.line, "the route from %s never matches the dead letters in %s, because dead letters are not routed",
 				r.from, deadLetterQueues[i])
 		}
-		if i := slices.IndexFunc(t.rules, func(o *rule) bool { return !o.forwardOnly && o.covers(r) }); r.forwardOnly && i >= 0 {
+		if other := t.findDelivering(r); other != nil && r.forwardOnly {
 			warn(r.line, "forward-only has no effect, because the route from %s%s also matches and is not forward-only",
-				t.rules[i].from, t.rules[i].location(omitLines))
+				other.from, other.location(omitLines))
 		}
+
 		for _, target := range r.targets {
-			if target.template.Kind == destination.Topic && destination.Matches(advisoryTopics, target.template.Name) {
-				warn(target.line, "the target %s is an advisory topic, and advisory consumers do not receive routed messages",
-					target.template)
+			to := target.template
+			if to.Kind == destination.Topic && destination.Matches(advisoryTopics, to.Name) {
+				warn(target.line, "the target %s is an advisory topic, and advisory consumers do not receive routed messages", to)
 			} else if neverMatches(target.selector) {
-				warn(target.line, "the target %s can never match, because its selector is never true", target.template)
-			} else if o := t.findCovering(target); o != nil {
+				warn(target.line, "the target %s can never match, because its selector is never true", to)
+			} else if other := t.findCovering(target); other != nil {
 				warn(target.line, "the target %s has no effect, because the route from %s%s already sends every message there",
-					target.template, o.from, o.location(omitLines))
+					to, other.from, other.location(omitLines))
 			}
 		}
 	}
 	return warnings
 }
 
+// isFromSystemTopic reports whether the source matches only system topics.
+func (r *rule) isFromSystemTopic() bool {
+	coversSource := func(pattern string) bool { return destination.Matches(pattern, r.from.Name) }
+	return r.from.Kind == destination.Topic && slices.ContainsFunc(systemTopics, coversSource)
+}
+
+// findDelivering returns the first route that covers r and is not forward-only, or nil.
+func (t *Table) findDelivering(r *rule) *rule {
+	for _, other := range t.rules {
+		if !other.forwardOnly && other.covers(r) {
+			return other
+		}
+	}
+	return nil
+}
+
 // namesQueue reports whether the source matches a queue and does not consist only of wildcards.
 func (r *rule) namesQueue(name string) bool {
-	return r.from.Kind == destination.Queue && strings.Trim(r.from.Name, "*>.") != "" && destination.Matches(r.from.Name, name)
+	if r.from.Kind != destination.Queue {
+		return false
+	}
+	onlyWildcards := strings.Trim(r.from.Name, "*>.") == ""
+	return !onlyWildcards && destination.Matches(r.from.Name, name)
 }
 
 // covers reports whether r matches every source of another route.
@@ -80,9 +101,12 @@ func (r *rule) covers(other *rule) bool {
 func (t *Table) findCovering(target *Target) *rule {
 	earlier := true
 	for _, r := range t.rules {
-		for _, o := range r.targets {
-			earlier = earlier && o != target
-			if o != target && o.covers(target) && (earlier || !target.covers(o)) {
+		for _, other := range r.targets {
+			if other == target {
+				earlier = false
+				continue
+			}
+			if other.covers(target) && (earlier || !target.covers(other)) {
 				return r
 			}
 		}
@@ -91,13 +115,18 @@ func (t *Table) findCovering(target *Target) *rule {
 }
 
 func (t *Target) covers(other *Target) bool {
-	return t.template == other.template && t.selector == nil && !t.rule.selectorAware && t.rule.covers(other.rule)
+	takesAll := t.selector == nil && !t.rule.selectorAware
+	return takesAll && t.template == other.template && t.rule.covers(other.rule)
 }
 
 // neverMatches reports whether a selector rejects a message without reading a property.
 func neverMatches(s *selector.Selector) bool {
-	var p propertyProbe
-	return s != nil && !s.Matches(&p) && !p.read
+	if s == nil {
+		return false
+	}
+	var probe propertyProbe
+	matches := s.Matches(&probe)
+	return !matches && !probe.read
 }
 
 type propertyProbe struct{ read bool }

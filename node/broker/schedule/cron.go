@@ -25,71 +25,95 @@ var (
 
 // ParseCron parses a five-field cron expression. Error: ErrPlan.
 func ParseCron(text string) (Cron, error) {
-	f := strings.Fields(text)
-	if len(f) != 5 {
+	words := strings.Fields(text)
+	if len(words) != 5 {
 		return Cron{}, fmt.Errorf("%w: %s has %d fields, but requires 5: minute, hour, day of month, month, day of week",
-			ErrPlan, HeaderCron, len(f))
+			ErrPlan, HeaderCron, len(words))
 	}
+
 	var c Cron
-	for i, field := range []struct {
+	fields := []struct {
 		name     string
 		min, max int
 		names    []string
 		to       *uint64
 	}{
-		{"minute", 0, 59, nil, &c.minute},
-		{"hour", 0, 23, nil, &c.hour},
-		{"day of month", 1, 31, nil, &c.day},
-		{"month", 1, 12, monthNames, &c.month},
-		{"day of week", 0, 7, dayNames, &c.weekday},
-	} {
-		bits, err := parseField(f[i], field.min, field.max, field.names)
+		{name: "minute", min: 0, max: 59, to: &c.minute},
+		{name: "hour", min: 0, max: 23, to: &c.hour},
+		{name: "day of month", min: 1, max: 31, to: &c.day},
+		{name: "month", min: 1, max: 12, names: monthNames, to: &c.month},
+		{name: "day of week", min: 0, max: 7, names: dayNames, to: &c.weekday},
+	}
+	for i, field := range fields {
+		bits, err := parseField(words[i], field.min, field.max, field.names)
 		if err != nil {
-			return Cron{}, fmt.Errorf("%w: %s has an invalid %s field %q: %w", ErrPlan, HeaderCron, field.name, f[i], err)
+			return Cron{}, fmt.Errorf("%w: %s has an invalid %s field %q: %w", ErrPlan, HeaderCron, field.name, words[i], err)
 		}
 		*field.to = bits
 	}
-	c.weekday |= c.weekday >> 7 & 1
-	c.eitherDay = f[2][0] != '*' && f[4][0] != '*'
-	c.fixedTime = f[0][0] != '*' && f[1][0] != '*' && c.hour != 1<<24-1
+	if c.weekday&(1<<7) != 0 { // both 0 and 7 mean Sunday
+		c.weekday |= 1
+	}
+
+	const ( // indexes in words
+		minute  = 0
+		hour    = 1
+		day     = 2
+		weekday = 4
+	)
+	const allHours = 1<<24 - 1
+	isRestricted := func(field int) bool { return words[field][0] != '*' }
+	c.eitherDay = isRestricted(day) && isRestricted(weekday)
+	c.fixedTime = isRestricted(minute) && isRestricted(hour) && c.hour != allHours
 	return c, nil
 }
 
+// parseField returns a bit set of the values that a field selects. The values range from first to last.
 func parseField(text string, first, last int, names []string) (bits uint64, err error) {
 	for part := range strings.SplitSeq(text, ",") {
-		span, step, stepped := strings.Cut(part, "/")
-		lo, hi := first, last
-		if span != "*" {
-			a, b, ranged := strings.Cut(span, "-")
-			lo, err = parseValue(a, first, last, names)
-			if err != nil {
-				return 0, err
+		span, stepText, hasStep := strings.Cut(part, "/")
+		low, high, err := parseSpan(span, first, last, names)
+		if err != nil {
+			return 0, err
+		}
+		step := 1
+		if hasStep {
+			step, err = strconv.Atoi(stepText)
+			if err != nil || step < 1 || step > last {
+				return 0, fmt.Errorf("the step %q is not a number from 1 to %d", stepText, last)
 			}
-			hi = lo
-			if ranged {
-				hi, err = parseValue(b, first, last, names)
-			} else if stepped {
-				hi = last
-			}
-			if err != nil {
-				return 0, err
-			}
-			if hi < lo {
-				return 0, fmt.Errorf("the range end %d is less than its start %d", hi, lo)
+			if !strings.Contains(span, "-") { // a single value with a step starts an open range
+				high = last
 			}
 		}
-		by := 1
-		if stepped {
-			by, err = strconv.Atoi(step)
-			if err != nil || by < 1 || by > last {
-				return 0, fmt.Errorf("the step %q is not a number from 1 to %d", step, last)
-			}
-		}
-		for n := lo; n <= hi; n += by {
+		for n := low; n <= high; n += step {
 			bits |= 1 << n
 		}
 	}
 	return bits, nil
+}
+
+// parseSpan parses "*", a single value or a range, and returns its inclusive bounds.
+func parseSpan(span string, first, last int, names []string) (low, high int, err error) {
+	if span == "*" {
+		return first, last, nil
+	}
+	lowText, highText, isRange := strings.Cut(span, "-")
+	low, err = parseValue(lowText, first, last, names)
+	if err != nil {
+		return 0, 0, err
+	}
+	if !isRange {
+		return low, low, nil
+	}
+	high, err = parseValue(highText, first, last, names)
+	if err != nil {
+		return 0, 0, err
+	}
+	if high < low {
+		return 0, 0, fmt.Errorf("the range end %d is less than its start %d", high, low)
+	}
+	return low, high, nil
 }
 
 func parseValue(text string, first, last int, names []string) (int, error) {

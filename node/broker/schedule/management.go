@@ -10,5 +10,8 @@ const managementTopic = "ActiveMQ.Scheduler.Management"
 
 // IsManagementTopic reports whether the only destination in to is the scheduler management topic.
 func IsManagementTopic(to []destination.Destination) bool {
-	return len(to) == 1 && to[0].Kind == destination.Topic && to[0].Name == managementTopic
+	if len(to) != 1 {
+		return false
+	}
+	return to[0].Kind == destination.Topic && to[0].Name == managementTopic
 }

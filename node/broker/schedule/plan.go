@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -51,9 +52,9 @@ func (p *Plan) Check() error {
 	case p.Period < 0 || p.Period > timeMax:
 		return fmt.Errorf("%w: %s is %d, but must be a number of milliseconds from 0 to %d",
 			ErrPlan, HeaderPeriod, p.Period, int64(timeMax))
-	case p.Repeat < Forever || p.Repeat > 1<<31-1:
+	case p.Repeat < Forever || p.Repeat > math.MaxInt32:
 		return fmt.Errorf("%w: %s is %d, but must be -1 (repeat forever) or a number from 0 to %d",
-			ErrPlan, HeaderRepeat, p.Repeat, 1<<31-1)
+			ErrPlan, HeaderRepeat, p.Repeat, math.MaxInt32)
 	case p.Cron != "":
 		_, err := ParseCron(p.Cron)
 		return err
@@ -64,7 +65,9 @@ func (p *Plan) Check() error {
 // IsScheduled reports whether the plan has a delay, a period, a cron expression or repetitions. As
 // in ActiveMQ, a repeat count alone does not schedule a message.
 func (p *Plan) IsScheduled() bool {
-	return p.Delay > 0 || p.Period > 0 || p.Cron != "" || p.Timed && p.Repeat != 0
+	hasTime := p.Delay > 0 || p.Period > 0 || p.Cron != ""
+	repeats := p.Timed && p.Repeat != 0
+	return hasTime || repeats
 }
 
 // Repeats reports whether the message is sent more than once.

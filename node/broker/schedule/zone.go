@@ -20,14 +20,24 @@ func LoadZone(name string) (*time.Location, error) {
 	if loc, ok := zones.Load(name); ok {
 		return loc.(*time.Location), nil
 	}
-	var loc *time.Location
-	if t, err := time.ParseInLocation(fixedZoneLayout, name, time.UTC); err == nil {
-		loc = time.FixedZone(name, int(utcOffset(t).Seconds()))
-	} else if loc, err = time.LoadLocation(name); err != nil || name == "Local" || strings.HasSuffix(name, "localtime") {
+	loc, ok := parseZone(name)
+	if !ok {
 		return nil, fmt.Errorf("unknown time zone %q: use a name such as UTC or Europe/Berlin, or an offset such as UTC+05:30", name)
 	}
 	zones.Store(name, loc)
 	return loc, nil
+}
+
+// parseZone is like LoadZone, but does not use the cache.
+func parseZone(name string) (*time.Location, bool) {
+	if t, err := time.ParseInLocation(fixedZoneLayout, name, time.UTC); err == nil {
+		return time.FixedZone(name, int(utcOffset(t).Seconds())), true
+	}
+	if name == "Local" || strings.HasSuffix(name, "localtime") {
+		return nil, false
+	}
+	loc, err := time.LoadLocation(name)
+	return loc, err == nil
 }
 
 // timeZone returns the plan's zone. It falls back to UTC for a name that only a newer zone database

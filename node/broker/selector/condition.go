@@ -77,7 +77,8 @@ func (p *parser) rejectConcatenation(sum, other typedExpr) {
 	if p.err != nil || !sum.isSum || other.kind != text {
 		return
 	}
-	if other.expression(unlimitedEvaluation(nil)).toNumber().kind == null {
+	value := other.expression(unlimitedEvaluation(nil))
+	if value.toNumber().kind == null {
 		p.failAt(other.at, "expected a number, because + does not concatenate strings")
 	}
 }
@@ -85,7 +86,10 @@ func (p *parser) rejectConcatenation(sum, other typedExpr) {
 // compare returns Null if either value is null. Values of incompatible types are unequal and
 // unordered.
 func (e *evaluation) compare(x, y Value, accepts func(int) bool, unequal bool) Value {
-	if x.kind == null || y.kind == null || !e.spend(comparisonSteps(x, y)) {
+	if x.kind == null || y.kind == null {
+		return Null
+	}
+	if !e.spend(comparisonSteps(x, y)) {
 		return Null
 	}
 	order, alike := compareValues(x, y)

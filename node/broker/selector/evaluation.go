@@ -102,8 +102,11 @@ func conversionSteps(v Value) int {
 // hasLongExponent reports whether s could be a number whose exponent has three or more digits.
 func hasLongExponent(s string) bool {
 	for i := 1; i < len(s)-3; i++ {
-		if s[i]|0x20 == 'e' && s[i-1] <= '9' {
-			return len(strings.TrimLeft(s[i+1:], "+-")) >= 3
+		isE := s[i] == 'e' || s[i] == 'E'
+		mayFollowMantissa := s[i-1] <= '9' // includes the digits and the period
+		if isE && mayFollowMantissa {
+			exponent := strings.TrimLeft(s[i+1:], "+-")
+			return len(exponent) >= 3
 		}
 	}
 	return false

@@ -69,7 +69,7 @@ func newTerms(name string, asText bool, keys ...Key) []term {
 	if name == "" || name == "JMSRedelivered" || name == "JMSXDeliveryCount" {
 		return nil
 	}
-	return []term{{field{name: name, asText: asText}, keys}}
+	return []term{{field: field{name: name, asText: asText}, keys: keys}}
 }
 
 // equalityTerms returns the terms of the condition a = b.
@@ -83,13 +83,24 @@ func equalityTerms(a, b typedExpr) []term {
 	v := b.expression(unlimitedEvaluation(nil))
 	f := field{name: a.name, asText: v.kind == text}
 	key, ok := f.keyOf(v)
-	switch {
-	case !ok, v.kind == floating && math.Abs(v.f) >= exactFloatMax:
+	if !ok {
 		return nil
-	case v.kind == text && (v.toNumber().kind != null || v.toBool().kind != null):
-		return newTerms(f.name, true, key, keyConverted)
-	case v.kind == whole && math.Abs(v.toFloat()) >= exactFloatMax:
-		return newTerms(f.name, false, key, hashKey(v.toFloat()))
+	}
+
+	switch v.kind {
+	case floating:
+		if math.Abs(v.f) >= exactFloatMax {
+			return nil
+		}
+	case text:
+		convertible := v.toNumber().kind != null || v.toBool().kind != null
+		if convertible {
+			return newTerms(f.name, true, key, keyConverted)
+		}
+	case whole:
+		if math.Abs(v.toFloat()) >= exactFloatMax {
+			return newTerms(f.name, false, key, hashKey(v.toFloat()))
+		}
 	}
 	return newTerms(f.name, f.asText, key)
 }
@@ -187,39 +198,52 @@ func (s *Selector) Filter() *Filter {
 // over the terms. A term is left out if it would multiply that product beyond combinationsMax. Long
 // lists are kept first, because they indicate a property with many values.
 func newFilter(terms []term) *Filter {
-	for i := range terms {
-		slices.Sort(terms[i].keys)
-		terms[i].keys = slices.Compact(terms[i].keys)
-	}
-	slices.SortStableFunc(terms, func(a, b term) int { return cmp.Compare(len(b.keys), len(a.keys)) })
-	var kept []term
-	product := 1
-	for _, t := range terms {
-		if product*len(t.keys) <= max(combinationsMax, len(terms[0].keys)) && len(kept) < fieldsMax {
-			kept = append(kept, t)
-			product *= len(t.keys)
-		}
-	}
+	kept := chooseTerms(terms)
 	if len(kept) == 0 {
 		return nil
 	}
 	slices.SortStableFunc(kept, func(a, b term) int { return cmp.Compare(a.name, b.name) })
+
 	f := &Filter{Shape: &Shape{}, Keys: []Key{0}, terms: kept}
 	for _, t := range kept {
 		t.name = strings.Clone(t.name) // an index outlives the text of the selector
 		f.Shape.fields = append(f.Shape.fields, t.field)
 		f.Shape.id += strconv.Quote(t.name) + strconv.FormatBool(t.asText) + strconv.FormatBool(t.convert)
-		keys := make([]Key, 0, len(f.Keys)*len(t.keys))
-		for _, prefix := range f.Keys {
-			for _, k := range t.keys {
-				keys = append(keys, hashKey([2]Key{prefix, k}))
-			}
-		}
-		f.Keys = keys
+		f.Keys = combineKeys(f.Keys, t.keys)
 	}
 	slices.Sort(f.Keys)
 	f.Keys = slices.Compact(f.Keys)
 	return f
+}
+
+// chooseTerms returns the terms that newFilter includes. It reorders terms and their keys.
+func chooseTerms(terms []term) (kept []term) {
+	for i := range terms {
+		slices.Sort(terms[i].keys)
+		terms[i].keys = slices.Compact(terms[i].keys)
+	}
+	slices.SortStableFunc(terms, func(a, b term) int { return cmp.Compare(len(b.keys), len(a.keys)) })
+
+	product := 1
+	for _, t := range terms {
+		productMax := max(combinationsMax, len(terms[0].keys))
+		if product*len(t.keys) <= productMax && len(kept) < fieldsMax {
+			kept = append(kept, t)
+			product *= len(t.keys)
+		}
+	}
+	return kept
+}
+
+// combineKeys returns the composite key of each pair of a prefix and a key.
+func combineKeys(prefixes, keys []Key) []Key {
+	combined := make([]Key, 0, len(prefixes)*len(keys))
+	for _, prefix := range prefixes {
+		for _, k := range keys {
+			combined = append(combined, hashKey([2]Key{prefix, k}))
+		}
+	}
+	return combined
 }
 
 // combinationsMax is the maximum number of keys of a filter, unless a single list is longer. It

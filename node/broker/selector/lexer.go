@@ -51,9 +51,11 @@ var keywords = map[string]bool{
 // remaining input, so that parsing ends. The text gives the position in characters, starting at 1.
 func (p *parser) failAt(at int, format string, args ...any) {
 	if p.err == nil {
-		p.err = fmt.Errorf("%w (at character %d: %s)", ErrInvalid, utf8.RuneCountInString(p.text[:at])+1, fmt.Sprintf(format, args...))
+		position := utf8.RuneCountInString(p.text[:at]) + 1
+		p.err = fmt.Errorf("%w (at character %d: %s)", ErrInvalid, position, fmt.Sprintf(format, args...))
 	}
-	p.at, p.next = len(p.text), token{at: len(p.text)}
+	p.at = len(p.text)
+	p.next = token{at: len(p.text)}
 }
 
 // failLimit is like failAt for a selector that exceeds TextMax, DepthMax or RegexBytesMax.
@@ -80,33 +82,48 @@ func ignoredPrefix(s string) int {
 	return 0
 }
 
+// nextToken reads the next token into p.next.
 func (p *parser) nextToken() {
-	for n := 1; n > 0; p.at += n {
-		n = ignoredPrefix(p.text[p.at:])
+	for {
+		n := ignoredPrefix(p.text[p.at:])
+		if n == 0 {
+			break
+		}
+		p.at += n
 	}
 	p.next = token{at: p.at}
-	if p.at == len(p.text) {
+
+	rest := p.text[p.at:]
+	if rest == "" {
 		return
 	}
-	rest := p.text[p.at:]
-	switch c := rest[0]; {
-	case c == '\'' || c == '"':
-		p.scanQuoted(c)
+	if rest[0] == '\'' || rest[0] == '"' {
+		p.scanQuoted(rest[0])
 		return
-	case c >= '0' && c <= '9' || c == '.' && len(rest) > 1 && rest[1] >= '0' && rest[1] <= '9':
+	}
+	if startsNumber(rest) {
 		p.scanNumber()
 		return
 	}
 	for _, op := range [...]string{"<>", "<=", ">=", "=", "<", ">", "+", "-", "*", "/", "%", "(", ")", ","} {
 		if strings.HasPrefix(rest, op) {
-			p.next.class, p.next.word = classOperator, op
+			p.next.class = classOperator
+			p.next.word = op
 			p.at += len(op)
 			return
 		}
 	}
+	p.scanWord()
+}
+
+// scanWord reads a keyword or an identifier without quotes.
+func (p *parser) scanWord() {
+	rest := p.text[p.at:]
 	n := 0
 	for i, r := range rest {
-		if r != '_' && r != '$' && !unicode.IsLetter(r) && (i == 0 || !unicode.IsDigit(r)) {
+		mayStart := r == '_' || r == '$' || unicode.IsLetter(r)
+		isInnerDigit := i > 0 && unicode.IsDigit(r)
+		if !mayStart && !isInnerDigit {
 			break
 		}
 		n = i + utf8.RuneLen(r)
@@ -115,9 +132,14 @@ func (p *parser) nextToken() {
 		p.failAt(p.at, "unexpected character; put identifiers with special characters in double quotes")
 		return
 	}
-	p.next.class, p.next.word = classIdentifier, rest[:n]
-	if up := strings.ToUpper(rest[:n]); keywords[up] {
-		p.next.class, p.next.word = classKeyword, up
+
+	word := rest[:n]
+	if upper := strings.ToUpper(word); keywords[upper] {
+		p.next.class = classKeyword
+		p.next.word = upper
+	} else {
+		p.next.class = classIdentifier
+		p.next.word = word
 	}
 	p.at += n
 }
@@ -136,7 +158,8 @@ func (p *parser) scanQuoted(quote byte) {
 			i++
 			continue
 		}
-		p.next.class, p.next.word = classString, b.String()
+		p.next.class = classString
+		p.next.word = b.String()
 		if quote == '"' {
 			p.next.class = classIdentifier
 		}
@@ -149,25 +172,44 @@ func (p *parser) scanQuoted(quote byte) {
 // scanNumber reads a decimal, hexadecimal, octal or floating-point literal.
 func (p *parser) scanNumber() {
 	end := p.at
-	for end < len(p.text) {
-		c := p.text[end]
-		sign := (c == '+' || c == '-') && (p.text[end-1] == 'e' || p.text[end-1] == 'E') && !isHex(p.text[p.at:end])
-		if !sign && c != '.' && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'z') {
-			break
-		}
+	for end < len(p.text) && continuesNumber(p.text[p.at:end], p.text[end]) {
 		end++
 	}
-	literal := p.text[p.at:end]
-	v, ok := parseNumber(literal)
+	v, ok := parseNumber(p.text[p.at:end])
 	if !ok {
 		p.failAt(p.at, "the number is invalid or too large")
 		return
 	}
-	p.next.class, p.next.value = classNumber, v
+	p.next.class = classNumber
+	p.next.value = v
 	p.at = end
 }
 
-func isHex(s string) bool { return len(s) > 1 && s[0] == '0' && s[1]|0x20 == 'x' }
+// startsNumber reports whether s starts with a digit, or with a period and a digit.
+func startsNumber(s string) bool {
+	s = strings.TrimPrefix(s, ".")
+	return s != "" && isDigit(s[0])
+}
+
+// continuesNumber reports whether c belongs to the numeric literal that starts with prefix. It accepts
+// all letters, so that parseNumber rejects a literal such as 12ab as a whole.
+func continuesNumber(prefix string, c byte) bool {
+	if c == '+' || c == '-' {
+		afterExponent := strings.HasSuffix(prefix, "e") || strings.HasSuffix(prefix, "E")
+		return afterExponent && !isHex(prefix)
+	}
+	return c == '.' || isDigit(c) || isLetter(c)
+}
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
+
+func isLetter(c byte) bool {
+	isLower := 'a' <= c && c <= 'z'
+	isUpper := 'A' <= c && c <= 'Z'
+	return isLower || isUpper
+}
+
+func isHex(s string) bool { return strings.HasPrefix(s, "0x") || strings.HasPrefix(s, "0X") }
 
 func parseNumber(s string) (Value, bool) {
 	if isHex(s) {

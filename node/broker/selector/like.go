@@ -16,58 +16,65 @@ const likeChunk = 32
 // parseLike compiles a LIKE pattern. As in ActiveMQ, the escape character is a literal unless _, %
 // or another escape character follows.
 func parseLike(s string, escape rune) likePattern {
-	var l likePattern
-	literal := false
+	var pattern likePattern
+	escaped := false
 	for i, r := range s {
 		next, size := utf8.DecodeRuneInString(s[i+utf8.RuneLen(r):])
+		nextIsSpecial := next == '_' || next == '%' || next == escape
 		switch {
-		case literal:
-			l, literal = append(l, r), false
-		case r == escape && size > 0 && (next == '_' || next == '%' || next == escape):
-			literal = true
+		case escaped:
+			pattern = append(pattern, r)
+			escaped = false
+		case r == escape && size > 0 && nextIsSpecial:
+			escaped = true
 		case r == '_':
-			l = append(l, anyOne)
+			pattern = append(pattern, anyOne)
 		case r == '%':
-			if n := len(l); n == 0 || l[n-1] != anyMany {
-				l = append(l, anyMany)
+			if n := len(pattern); n == 0 || pattern[n-1] != anyMany {
+				pattern = append(pattern, anyMany)
 			}
 		default:
-			l = append(l, r)
+			pattern = append(pattern, r)
 		}
 	}
-	return l
+	return pattern
 }
 
 // matchString reports whether s matches the pattern. It backtracks only to the last anyMany, so it
 // takes O(len(l) * len(s)) time and does not allocate.
 func (l likePattern) matchString(m *evaluation, s string) bool {
-	at, in := 0, 0           // current positions in l and s
-	retry, retryIn := -1, -1 // backtracking positions in l and s, after the last anyMany
-	for n := 0; in < len(s); n++ {
-		if n%likeChunk == 0 && !m.spend(likeChunk*likeSteps) {
+	var patternPos, textPos int
+	// The positions after the last anyMany. A mismatch backtracks to them.
+	retryPatternPos := -1
+	retryTextPos := -1
+	for step := 0; textPos < len(s); step++ {
+		if step%likeChunk == 0 && !m.spend(likeChunk*likeSteps) {
 			return false
 		}
-		r, size := utf8.DecodeRuneInString(s[in:])
+		r, size := utf8.DecodeRuneInString(s[textPos:])
+		inPattern := patternPos < len(l)
 		switch {
-		case at < len(l) && l[at] == anyMany:
-			at++
-			if at == len(l) {
+		case inPattern && l[patternPos] == anyMany:
+			patternPos++
+			if patternPos == len(l) {
 				return true
 			}
-			retry, retryIn = at, in
-		case at < len(l) && (l[at] == anyOne || l[at] == r):
-			at++
-			in += size
-		case retry >= 0:
-			_, skip := utf8.DecodeRuneInString(s[retryIn:])
-			retryIn += skip
-			at, in = retry, retryIn
+			retryPatternPos = patternPos
+			retryTextPos = textPos
+		case inPattern && (l[patternPos] == anyOne || l[patternPos] == r):
+			patternPos++
+			textPos += size
+		case retryPatternPos >= 0: // let the last anyMany match one more character
+			_, skip := utf8.DecodeRuneInString(s[retryTextPos:])
+			retryTextPos += skip
+			patternPos = retryPatternPos
+			textPos = retryTextPos
 		default:
 			return false
 		}
 	}
-	for at < len(l) && l[at] == anyMany {
-		at++
+	for patternPos < len(l) && l[patternPos] == anyMany {
+		patternPos++
 	}
-	return at == len(l)
+	return patternPos == len(l)
 }

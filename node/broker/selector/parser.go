@@ -240,8 +240,13 @@ func (p *parser) parseArithmetic(operators string, operand func() typedExpr) typ
 			}
 			return m.arithmetic(op, a(m), b(m))
 		}
-		left = typedExpr{expression: result, kind: floating, at: left.at, constant: left.constant && right.constant}
-		left.isSum = op == '+'
+		left = typedExpr{
+			expression: result,
+			kind:       floating,
+			at:         left.at,
+			constant:   left.constant && right.constant,
+			isSum:      op == '+',
+		}
 	}
 	return left
 }
@@ -257,7 +262,8 @@ func (p *parser) requireNumeric(operands ...typedExpr) {
 
 func (p *parser) parseUnary() typedExpr {
 	at := p.next.at
-	if p.next.class != classOperator || p.next.word != "+" && p.next.word != "-" {
+	isSign := p.next.word == "+" || p.next.word == "-"
+	if p.next.class != classOperator || !isSign {
 		return p.parsePrimary()
 	}
 	minus := p.next.word == "-"

@@ -4,6 +4,7 @@ import (
 	"io"
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -12,17 +13,20 @@ import (
 // parseExtension parses ActiveMQ's extensions that start with an identifier. It supports only
 // REGEX. ok is false if the identifier is a property.
 func (p *parser) parseExtension(name token) (_ typedExpr, ok bool) {
-	switch word := strings.ToUpper(name.word); {
-	case p.next.class == classString && (word == "XPATH" || word == "XQUERY"):
+	word := strings.ToUpper(name.word)
+	isXMLQuery := word == "XPATH" || word == "XQUERY"
+	if isXMLQuery && p.next.class == classString {
 		p.failAt(name.at, "XPATH and XQUERY are not supported; put the value in a property")
-	case !p.acceptToken(classOperator, "("):
-		return typedExpr{}, false
-	case word == "REGEX":
-		return typedExpr{expression: p.parseRegexArguments(), kind: boolean, at: name.at}, true
-	default:
-		p.failAt(name.at, "the only supported function is REGEX")
+		return typedExpr{}, true
 	}
-	return typedExpr{}, true
+	if !p.acceptToken(classOperator, "(") {
+		return typedExpr{}, false
+	}
+	if word != "REGEX" {
+		p.failAt(name.at, "the only supported function is REGEX")
+		return typedExpr{}, true
+	}
+	return typedExpr{expression: p.parseRegexArguments(), kind: boolean, at: name.at}, true
 }
 
 // parseRegexArguments parses the rest of a call of REGEX. The condition is true if any part of the
@@ -70,7 +74,8 @@ func (re *regex) matchString(m *evaluation, s string) bool {
 	}
 	// MatchString is faster than MatchReader, but it cannot be interrupted.
 	steps := int64(len(s)+1) * int64(re.byteSteps)
-	if steps <= quantumSteps && (steps <= m.left || m.wait != nil) {
+	canAfford := steps <= m.left || m.wait != nil
+	if steps <= quantumSteps && canAfford {
 		return m.spend(int(steps)) && re.compiled.MatchString(s)
 	}
 	if !m.spend(re.byteSteps) {
@@ -190,17 +195,19 @@ func rangeEnd(s string) rune {
 // pattern. Each of its instructions has a copy of the character ranges that can follow.
 func onePassSize(program *syntax.Prog) int {
 	const instructionsMax = 1000 // from package regexp
-	if len(program.Inst) >= instructionsMax || program.StartCond()&syntax.EmptyBeginText == 0 {
+	anchored := program.StartCond()&syntax.EmptyBeginText != 0
+	if len(program.Inst) >= instructionsMax || !anchored {
 		return 0
 	}
-	ranges, others := 0, 0
+
+	var ranges, withoutRanges int
 	distinct := map[[2]rune]bool{}
 	visited := map[*rune]bool{} // repeated instructions share their ranges
 	for _, inst := range program.Inst {
-		switch {
-		case len(inst.Rune) == 0:
-			others++
-		case len(inst.Rune) == 1:
+		switch len(inst.Rune) {
+		case 0:
+			withoutRanges++
+		case 1:
 			cases := 1
 			if syntax.Flags(inst.Arg)&syntax.FoldCase != 0 {
 				cases = 4
@@ -211,14 +218,19 @@ func onePassSize(program *syntax.Prog) int {
 			}
 		default:
 			ranges += len(inst.Rune) / 2
-			for i := 0; i < len(inst.Rune) && !visited[&inst.Rune[0]]; i += 2 {
-				distinct[[2]rune(inst.Rune[i:])] = true
+			if visited[&inst.Rune[0]] {
+				continue
 			}
 			visited[&inst.Rune[0]] = true
+			for pair := range slices.Chunk(inst.Rune, 2) {
+				distinct[[2]rune(pair)] = true
+			}
 		}
 	}
+
 	// The first and the last instruction, which fail and match, have no ranges.
-	return len(program.Inst)*onePassBytes + (ranges+(others-2)*len(distinct))*rangeBytes
+	copiedRanges := (withoutRanges - 2) * len(distinct)
+	return len(program.Inst)*onePassBytes + (ranges+copiedRanges)*rangeBytes
 }
 
 // regexSize returns the number of elements in an expression, with repetitions expanded.

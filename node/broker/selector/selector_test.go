@@ -153,7 +153,8 @@ func TestInvalidSelectorIsRejected(t *testing.T) {
 		"a LIKE 'x' ESCAPE ''":     "expected one character",
 		"REGEX('(?=a)', a)":        "at character 7: the regular expression is not supported",
 		"REGEX(a, b)":              "at character 7: expected a string",
-		"REGEX('" + strings.Repeat("a{1000}", 6) + "', a) OR REGEX('(b{100}c){10}" + strings.Repeat("a{1000}", 3) + "', a)": "regular expressions are too large",
+		"REGEX('" + strings.Repeat("a{1000}", 6) + "', a) OR " +
+			"REGEX('(b{100}c){10}" + strings.Repeat("a{1000}", 3) + "', a)": "regular expressions are too large",
 		"INLIST(SPLIT(a, ','), 'x')": "at character 1: the only supported function is REGEX",
 		"XPATH '/a'":                 "at character 1: XPATH and XQUERY are not supported",
 		"a NOT = 1":                  "at character 7: expected BETWEEN, IN or LIKE",

@@ -129,24 +129,27 @@ func compareValues(a, b Value) (order int, alike bool) {
 	if a.kind == text && b.kind == text {
 		return strings.Compare(a.s, b.s), true
 	}
-	if (a.typed || b.typed) && (a.kind == text || b.kind == text) {
+	hasText := a.kind == text || b.kind == text
+	if hasText && (a.typed || b.typed) {
 		return 0, false
 	}
 	if a.kind == boolean || b.kind == boolean {
 		a, b = a.toBool(), b.toBool()
 		return cmp.Compare(a.n, b.n), a.kind == boolean && b.kind == boolean
 	}
-	round := a.single && b.kind == text || b.single && a.kind == text
+
+	singlePrecision := (a.single && b.kind == text) || (b.single && a.kind == text)
 	a, b = a.toNumber(), b.toNumber()
-	switch {
-	case a.kind == null || b.kind == null:
+	if a.kind == null || b.kind == null {
 		return 0, false
-	case a.kind == whole && b.kind == whole:
+	}
+	if a.kind == whole && b.kind == whole {
 		return cmp.Compare(a.n, b.n), true
 	}
 	x, y := a.toFloat(), b.toFloat()
-	if round {
-		x, y = float64(float32(x)), float64(float32(y))
+	if singlePrecision {
+		x = float64(float32(x))
+		y = float64(float32(y))
 	}
 	return cmp.Compare(x, y), !math.IsNaN(x) && !math.IsNaN(y)
 }

@@ -119,8 +119,10 @@ func (c *decoder) readMap() Map {
 	defer c.Leave()
 	var m Map
 	for ; n > 0 && c.Err == nil; n-- {
-		if e := (Entry{c.readString(), c.readValue()}); !c.checking {
-			m = append(m, e)
+		name := c.readString()
+		value := c.readValue()
+		if !c.checking {
+			m = append(m, Entry{Name: name, Value: value})
 		}
 	}
 	return m

@@ -64,8 +64,12 @@ func Runes(s string) iter.Seq[rune] {
 	}
 }
 
+// appendSurrogate appends r in the three-byte form 1110xxxx 10xxxxxx 10xxxxxx.
 func appendSurrogate(dst []byte, r rune) []byte {
-	return append(dst, 0xe0|byte(r>>12), 0x80|byte(r>>6)&0x3f, 0x80|byte(r)&0x3f)
+	high := byte(r >> 12)
+	middle := byte(r>>6) & 0x3f
+	low := byte(r) & 0x3f
+	return append(dst, 0xe0|high, 0x80|middle, 0x80|low)
 }
 
 // isASCII reports whether s contains only U+0001 to U+007F.
@@ -80,12 +84,17 @@ func isASCII(s string) bool {
 
 // IsPlain reports whether b is identical in UTF-8 and modified UTF-8, and so needs no conversion.
 func IsPlain(b []byte) bool {
+	if !utf8.Valid(b) {
+		return false
+	}
+	// The encodings differ in U+0000 and in the characters above U+FFFF. Only those start with a byte of
+	// at least 0xf0.
 	for _, c := range b {
-		if c == 0 || c == 0xc0 || c == 0xed || c >= 0xf0 {
-			return utf8.Valid(b) && !strings.ContainsFunc(string(b), func(r rune) bool { return r == 0 || r > 0xffff })
+		if c == 0 || c >= 0xf0 {
+			return false
 		}
 	}
-	return utf8.Valid(b)
+	return true
 }
 
 // IsText reports whether b consists of sequences of standard or modified UTF-8.
@@ -151,21 +160,31 @@ func AppendString(dst []byte, s string) []byte {
 
 // decodeSurrogate returns the surrogate encoded at the start of b, or 0.
 func decodeSurrogate(b []byte) rune {
-	if len(b) < 3 || b[0] != 0xed || b[1]&0xe0 != 0xa0 || b[2]&0xc0 != 0x80 {
+	// A surrogate has the bit pattern 11101101 101xxxxx 10xxxxxx.
+	if len(b) < 3 || b[0] != 0xed {
 		return 0
 	}
-	return 0xd000 | rune(b[1]&0x3f)<<6 | rune(b[2]&0x3f)
+	if b[1]&0xe0 != 0xa0 || b[2]&0xc0 != 0x80 {
+		return 0
+	}
+	high := rune(b[1] & 0x3f)
+	low := rune(b[2] & 0x3f)
+	return 0xd000 | high<<6 | low
 }
 
 // AppendJSONString appends a result of [DecodeText] as a JSON string. Unlike package json, it keeps
 // unpaired surrogates, as escape sequences.
 func AppendJSONString(dst []byte, s string) []byte {
-	const special, escaped = "\"\\\b\f\n\r\t", `"\bfnrt`
+	const (
+		special = "\"\\\b\f\n\r\t"
+		escaped = `"\bfnrt` // the character after the backslash, for each character of special
+	)
 	dst = append(dst, '"')
 	for r := range Runes(s) {
+		isSeparator := r == '\u2028' || r == '\u2029'
 		if i := strings.IndexRune(special, r); i >= 0 {
 			dst = append(dst, '\\', escaped[i])
-		} else if r < ' ' || r == '\u2028' || r == '\u2029' || utf16.IsSurrogate(r) {
+		} else if r < ' ' || isSeparator || utf16.IsSurrogate(r) {
 			dst = fmt.Appendf(dst, `\u%04x`, r)
 		} else {
 			dst = utf8.AppendRune(dst, r)

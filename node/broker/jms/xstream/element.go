@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,7 +92,7 @@ func (e element) toMap() (primitive.Map, error) {
 			return nil, errors.New("a map entry must consist of a string and a value")
 		}
 		name := entry.children[0].text
-		if name == "" || len(primitive.AppendText(nil, name)) > 1<<16-1 {
+		if name == "" || len(primitive.AppendText(nil, name)) > math.MaxUint16 {
 			return nil, errors.New("the name of a map entry must have 1 to 65535 bytes")
 		}
 		v, err := entry.children[1].toValue()
@@ -134,8 +135,12 @@ func parseScalar(kind, text string) (any, error) {
 	case "boolean":
 		return strings.EqualFold(text, "true"), nil
 	case "char":
-		if r := append(slices.Collect(primitive.Runes(text)), 0); len(r) <= 2 && r[0] <= 0xffff {
-			return primitive.Char(r[0]), nil
+		runes := slices.Collect(primitive.Runes(text))
+		if len(runes) == 0 {
+			return primitive.Char(0), nil
+		}
+		if len(runes) == 1 && runes[0] <= 0xffff {
+			return primitive.Char(runes[0]), nil
 		}
 	case "byte-array":
 		return base64.StdEncoding.DecodeString(strings.Join(strings.Fields(text), ""))

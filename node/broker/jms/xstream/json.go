@@ -68,7 +68,8 @@ func isLiteral(s string) bool {
 		return s == strconv.FormatInt(n, 10)
 	}
 	if f, err := strconv.ParseFloat(s, 64); err == nil {
-		return s == primitive.FormatFloat(f, 64) && !math.IsInf(f, 0) && !math.IsNaN(f)
+		isFinite := !math.IsInf(f, 0) && !math.IsNaN(f)
+		return isFinite && s == primitive.FormatFloat(f, 64)
 	}
 	return s == "true" || s == "false"
 }

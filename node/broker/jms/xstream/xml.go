@@ -15,12 +15,16 @@ func FormatXML(m primitive.Map) []byte { return elementOf(m).appendXML(nil, "\n"
 
 // appendXML appends e. newline is a line break followed by the indentation of e.
 func (e element) appendXML(b []byte, newline string) []byte {
-	if len(e.children) == 0 && (e.name == "map" || e.name == "list" || e.name == "null") {
+	hasNoText := e.name == "map" || e.name == "list" || e.name == "null"
+	if hasNoText && len(e.children) == 0 {
 		return append(b, "<"+e.name+"/>"...)
 	}
-	b = appendEscaped(append(b, "<"+e.name+">"...), e.text)
+	b = append(b, "<"+e.name+">"...)
+	b = appendEscaped(b, e.text)
 	for _, child := range e.children {
-		b = child.appendXML(append(b, newline+"  "...), newline+"  ")
+		indented := newline + "  "
+		b = append(b, indented...)
+		b = child.appendXML(b, indented)
 	}
 	if len(e.children) > 0 {
 		b = append(b, newline...)
@@ -81,10 +85,16 @@ const tagMax = 1 << 10
 // nextToken returns the next token, unless it is a tag above tagMax.
 func (p *xmlParser) nextToken() (xml.Token, error) {
 	rest := p.text[p.decoder.InputOffset():]
-	if len(rest) > tagMax && rest[0] == '<' && rest[1] != '!' && rest[1] != '?' && !containsTagEnd(rest[:tagMax]) {
+	if len(rest) > tagMax && startsWithTag(rest) && !containsTagEnd(rest[:tagMax]) {
 		return nil, fmt.Errorf("the document has a tag of more than %d bytes", tagMax)
 	}
 	return p.decoder.Token()
+}
+
+// startsWithTag reports whether text starts with the tag of an element, and not with a comment, a CDATA
+// section or a declaration. text must have at least two bytes.
+func startsWithTag(text []byte) bool {
+	return text[0] == '<' && text[1] != '!' && text[1] != '?'
 }
 
 // containsTagEnd reports whether the start of a tag has a ">" outside of quotes.
