@@ -37,7 +37,8 @@ func (d *backlog) refill() {}
 // forwardEvents counts the dropped messages, and wakes a sender if there is space.
 func (d *backlog) forwardEvents() {
 	for _, drop := range d.countDrops() {
-		topic, client := d.subscriber.topic, d.subscriber.client
+		topic := d.subscriber.topic
+		client := d.subscriber.client
 		if name, ok := message.TopicOf(drop.Content); ok {
 			topic.Name = name
 		}

@@ -133,7 +133,8 @@ func New(cfg Config) (*Broker, error) {
 	b.proposals = proposal.NewMemory(b.cfg.ProposalBytes)
 	b.connections = quota.NewBudget(b.cfg.ConnectionBytes)
 	b.skipped.Max = skippedBytes
-	b.cached.Max, b.inMemory.Max = b.cfg.CacheBytes, b.cfg.MemoryBytes
+	b.cached.Max = b.cfg.CacheBytes
+	b.inMemory.Max = b.cfg.MemoryBytes
 	b.groups.Max = b.cfg.IdleGroups
 	if err := b.xa.Recover(); err != nil {
 		b.Close()

@@ -239,7 +239,8 @@ func (d *storedQueue) Status() management.QueueStatus {
 
 // Describe implements management.Consumer.
 func (p *queueConsumer) Describe() management.Subscription {
-	c, o := p.sub, p.sub.options
+	c := p.sub
+	o := p.sub.options
 	return management.Subscription{
 		ID:         c.number,
 		ClientName: c.clientName,
@@ -387,7 +388,8 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 	if m.Timestamp == 0 {
 		m.Timestamp = a.b.cfg.Now().UnixMilli()
 	}
-	r, p := newRouter(a.b, nil), newBatch()
+	r := newRouter(a.b, nil)
+	p := newBatch()
 	defer r.reset()
 	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
 	if err == nil {

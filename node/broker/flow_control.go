@@ -72,7 +72,8 @@ func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 			if d.flow.waiting == nil {
 				d.flow.waiting = map[*Session]struct{}{}
 			}
-			d.flow.waiting[s], d.flow.why = struct{}{}, why
+			d.flow.waiting[s] = struct{}{}
+			d.flow.why = why
 		}
 		return err
 	}

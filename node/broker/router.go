@@ -281,7 +281,8 @@ func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
 	if len(r.targets) > 1 {
 		r.addCopies(&p.Proposal, &m, hint)
 	} else if len(r.targets) == 1 {
-		t, headers := &r.targets[0], m.Headers
+		t := &r.targets[0]
+		headers := m.Headers
 		if t.topic != "" || t.original != "" {
 			r.fields = message.AppendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
 			if t.unfiltered {
@@ -334,8 +335,10 @@ func (r *router) addCopies(p *proposal.Proposal, m *record.Message, hint int) {
 // fillCopy sets r.message to a target's copy of m, with the given headers.
 func (r *router) fillCopy(t *target, m *record.Message, headers []record.HeaderField) {
 	e := &r.message
-	e.Queue, e.Message = t.queue, *m
-	e.Message.Headers, e.Message.Deadline = headers, t.deadline
+	e.Queue = t.queue
+	e.Message = *m
+	e.Message.Headers = headers
+	e.Message.Deadline = t.deadline
 	if t.queue != destination.Schedule {
 		e.Queue = r.b.levelFor(t.queue, m.Priority)
 	}

@@ -26,7 +26,8 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 	var from destination.Destination
 	for _, h := range hops {
 		if h.From != from { // the hops without a source come first
-			from, original = h.From, h.From.String()
+			from = h.From
+			original = h.From.String()
 		}
 		if h.To.Kind == destination.Topic && (h.Forwarded || !h.Deliver) {
 			counters := r.b.topicStats.CountersFor(h.To.Name, topicstats.SubscribedMax)

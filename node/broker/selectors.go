@@ -78,7 +78,8 @@ func (d *dispatcher) runFiltering(f *queue.Filtering) {
 	for i := range f.List {
 		x := &f.List[i]
 		if evaluator == nil {
-			x.Seen, x.Wanted = true, true
+			x.Seen = true
+			x.Wanted = true
 			continue
 		}
 		d.b.evaluations.Add(1)
@@ -86,7 +87,8 @@ func (d *dispatcher) runFiltering(f *queue.Filtering) {
 		if err != nil {
 			break // the subscription has ended
 		}
-		x.Seen, x.Wanted = true, matches
+		x.Seen = true
+		x.Wanted = matches
 	}
 	var unwanted []*queue.Message
 	d.Update(func(q *queue.Queue) {

@@ -195,7 +195,8 @@ func (s *Session) Flush() error {
 	if len(s.ops) == 0 {
 		return nil
 	}
-	p, ops := s.current, s.ops
+	p := s.current
+	ops := s.ops
 	s.current = newBatch()
 	s.ops = make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
 	p.appendAcks()
@@ -308,7 +309,8 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 		default:
 			s.b.publishInMemory(published)
 		}
-		s.mu.reports[0], s.mu.reports = nil, s.mu.reports[1:]
+		s.mu.reports[0] = nil
+		s.mu.reports = s.mu.reports[1:]
 		s.mu.bytes -= head.bytes
 		s.mu.count -= len(head.ops)
 		s.client.Answer(head.ops, head.outcome)

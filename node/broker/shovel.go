@@ -128,7 +128,8 @@ func (r *router) withRouteTargets(to []destination.Destination, m *record.Messag
 // deliverBacklog delivers the backlog counts as one JSON message. It reports whether the browser is
 // still open.
 func (w *browser) deliverBacklog() bool {
-	s, o := w.sub.session, w.sub.options
+	s := w.sub.session
+	o := w.sub.options
 	var patterns []queuePattern
 	for _, d := range o.From {
 		if d.Kind == destination.Queue {

@@ -207,7 +207,8 @@ func (s *Session) Commit(name, receipt string) error {
 // ErrTransaction. It may also return ErrClosed.
 func (s *Session) proposeTransaction(t *transaction, op Op) error {
 	err := t.confirmAcks((*queue.Queue).AckHeld)
-	t.acks, t.heldAcks = t.heldAcks, nil
+	t.acks = t.heldAcks
+	t.heldAcks = nil
 	if err != nil {
 		t.End(proposal.Canceled)
 		return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)

@@ -135,7 +135,8 @@ func (l *Log) FailProposals(err error) {
 func (l *Log) FailReads(message, scan error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.readErr, l.scanErr = message, scan
+	l.readErr = message
+	l.scanErr = scan
 }
 
 // Waiting returns the number of held proposals.
@@ -233,7 +234,8 @@ func OutcomeOf(err error) broker.Outcome {
 	case errors.Is(err, broker.ErrNoQuorum):
 		o.End = broker.InDoubt
 	case errors.Is(err, record.ErrRefused):
-		o.End, o.Permanent = broker.Refused, true
+		o.End = broker.Refused
+		o.Permanent = true
 	case errors.Is(err, broker.ErrDiskFull), errors.Is(err, broker.ErrBusy):
 		o.End = broker.Refused
 	}
@@ -245,7 +247,8 @@ func OutcomeOf(err error) broker.Outcome {
 func (l *Log) DelayApply(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.delayApply, l.delayedErr = true, err
+	l.delayApply = true
+	l.delayedErr = err
 }
 
 // CatchUp ends DelayApply and applies the delayed batches.

@@ -122,7 +122,8 @@ type search[V comparable] struct {
 func (t *Tree[V]) newSearch(pattern string, yield func(V) bool) *search[V] {
 	s := &search[V]{levels: strings.Split(pattern, "."), yield: yield}
 	if last := len(s.levels) - 1; s.levels[last] == ">" {
-		s.levels, s.subtree = s.levels[:last], true
+		s.levels = s.levels[:last]
+		s.subtree = true
 	}
 	for i, level := range s.levels {
 		s.labeled = append(s.labeled, t.byLabel[labelKey{i + 1, level}])

@@ -66,10 +66,12 @@ func (d Destination) Text() string {
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		prefix, name := notations[d.Kind].prefix, part
+		prefix := notations[d.Kind].prefix
+		name := part
 		for _, n := range notations[Queue:] {
 			if rest, ok := strings.CutPrefix(strings.TrimLeft(part, " "), n.scheme); ok {
-				prefix, name = n.prefix, rest
+				prefix = n.prefix
+				name = rest
 			}
 		}
 		b.WriteString(prefix)

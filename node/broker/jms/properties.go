@@ -175,7 +175,8 @@ func (p *Properties) headerValue(name, text string) selector.Value {
 // typedProperties returns the envelope's properties, decoding them on first use.
 func (p *Properties) typedProperties() primitive.Map {
 	if !p.read {
-		p.read, p.envelope = true, EnvelopeOf(p.Message.Headers)
+		p.read = true
+		p.envelope = EnvelopeOf(p.Message.Headers)
 		p.typed, _ = primitive.ParseMap(p.envelope.Properties)
 	}
 	return p.typed

@@ -56,7 +56,8 @@ func ApplyTransformation(m *record.Message, name string) error {
 		m.Headers = setHeader(m.Headers, HeaderTransformationError, fmt.Sprintf("%.200s", err))
 		return nil
 	}
-	m.Body, m.Headers = body, Envelope{Kind: MapMessage}.AppendHeaders(m.Headers)
+	m.Body = body
+	m.Headers = Envelope{Kind: MapMessage}.AppendHeaders(m.Headers)
 	return nil
 }
 

@@ -40,7 +40,8 @@ func checkCycles(rules []*rule) error {
 		s.width = max(s.width, len(segments)+1)
 	}
 	for i, r := range rules {
-		name, open := s.sources[i], false
+		name := s.sources[i]
+		open := false
 		if last := len(name) - 1; name[last] == ">" {
 			name = slices.Clone(name[:last])
 			open = true

@@ -58,7 +58,8 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 		if _, err := destination.CheckName(d.Name); err != nil {
 			return nil, fmt.Errorf("cannot route the message from %s: %w", r.hops[i].From, err)
 		}
-		deliver, forwarded := true, false
+		deliver := true
+		forwarded := false
 		if t.Matches(d) {
 			deliver, forwarded = r.applyRules(t, d, env)
 		}

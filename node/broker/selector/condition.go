@@ -27,7 +27,8 @@ func (p *parser) parsePredicate() typedExpr {
 	case e == nil:
 		return left
 	case not:
-		e, terms = negate(e), nil
+		e = negate(e)
+		terms = nil
 	}
 	return typedExpr{expression: e, kind: boolean, at: left.at, terms: terms}
 }

@@ -133,7 +133,8 @@ func (v *Evaluator) finish() {
 		<-v.client.busy
 	}
 	v.unyielded += messageSteps + granted - v.evaluation.left
-	v.evaluation.properties, v.evaluation.costs = nil, nil
+	v.evaluation.properties = nil
+	v.evaluation.costs = nil
 	if v.unyielded >= yieldSteps {
 		v.unyielded = 0
 		runtime.Gosched()

@@ -297,7 +297,8 @@ func (p *parser) parsePrimary() typedExpr {
 	}
 	switch {
 	case t.class == classIdentifier:
-		name, convert := t.word, p.convert
+		name := t.word
+		convert := p.convert
 		return typedExpr{
 			expression: func(m *evaluation) Value { return m.property(name, convert) },
 			name:       name,

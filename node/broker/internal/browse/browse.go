@@ -202,7 +202,8 @@ func (w *Browser) deliverQueue(name string) bool {
 // queue's selector index as far as one exists, and then scans.
 func (w *Browser) listCandidates(name string, l storage.Level) iter.Seq2[index.Entry, error] {
 	return func(yield func(index.Entry, error) bool) {
-		store, from := w.term.Store(), l.Head
+		store := w.term.Store()
+		from := l.Head
 		for f := w.selector.Filter(); f != nil && from < l.Next; {
 			seqs := []record.Sequence(nil)
 			next := from

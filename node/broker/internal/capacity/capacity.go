@@ -39,7 +39,8 @@ func (l *Ledger) Reserve(id string, bytes int64) {
 	}
 	c := l.byID[id]
 	l.byID[id] = copies{c.count + 1, c.bytes + bytes}
-	l.messages, l.bytes = l.messages+1, l.bytes+bytes
+	l.messages++
+	l.bytes += bytes
 }
 
 // Release removes one message with this ID. It returns false if there is none, for example because an
@@ -55,7 +56,8 @@ func (l *Ledger) Release(id string) bool {
 	} else {
 		delete(l.byID, id)
 	}
-	l.messages, l.bytes = l.messages-1, l.bytes-bytes
+	l.messages--
+	l.bytes -= bytes
 	return true
 }
 

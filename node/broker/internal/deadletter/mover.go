@@ -155,7 +155,8 @@ func (mv *Mover) Expire(list []index.Due, now time.Time) (leading bool) {
 			var x queue.Dead
 			if at.queue.Withdraw(func(q *queue.Queue) (m *queue.Message) {
 				if found, is := q.Expire(priority, d.Entry, now.UnixMilli()); is {
-					x, m = found, found.Message
+					x = found
+					m = found.Message
 				}
 				return m
 			}) != nil {

@@ -87,7 +87,8 @@ func sortByPosition(dead []deadMessage) []*deadMessage {
 	slices.SortFunc(turns, func(x, y turn) int { return cmp.Compare(x.at, y.at) })
 	sorted := make([]*deadMessage, len(dead))
 	for i, t := range turns {
-		sorted[i], byQueue[t.d] = byQueue[t.d][0], byQueue[t.d][1:]
+		sorted[i] = byQueue[t.d][0]
+		byQueue[t.d] = byQueue[t.d][1:]
 	}
 	return sorted
 }

@@ -344,7 +344,8 @@ func (c *Client) proposeRecord(id key, typ record.Type, encode func([]byte) []by
 		s.memory.Release()
 		return err
 	}
-	p, got := &proposal.Proposal{}, proposal.Outcome{}
+	p := &proposal.Proposal{}
+	var got proposal.Outcome
 	p.Add(typ, encode, 256)
 	applied := c.table.beginChange(p, id, s)
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { got = o }))

@@ -33,10 +33,12 @@ func (ds *Table) groupRecord(queue string) (record.Subscribe, bool) {
 
 // warnUnroutedGroups logs the stored consumer groups that no route serves any longer.
 func (ds *Table) warnUnroutedGroups() {
-	count, example := 0, ""
+	count := 0
+	example := ""
 	for _, d := range ds.byID {
 		if d.ClientID == "" && len(d.groups) == 0 {
-			count, example = count+1, d.Name
+			count++
+			example = d.Name
 		}
 	}
 	if count > 0 {

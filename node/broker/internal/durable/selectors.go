@@ -117,7 +117,8 @@ func (t *selectorTable) add(
 	defer t.mu.Unlock()
 	var x *consumerSelector
 	if list := t.inherited[key]; len(list) > 0 {
-		x, t.inherited[key] = list[0], list[1:]
+		x = list[0]
+		t.inherited[key] = list[1:]
 		if x.id != "" {
 			return x, nil, nil
 		}

@@ -65,7 +65,8 @@ func (a *Admin) CountBacklog(
 func (a *Admin) backlogReason(q adminapi.Queue) string {
 	if d := a.queues.Find(q.Name); d != nil {
 		s := d.Status()
-		q.Unacked, q.Delayed = s.Unacked, s.Deferred
+		q.Unacked = s.Unacked
+		q.Delayed = s.Deferred
 		q.WaitingDeadLetters = s.Parked
 	}
 	switch {

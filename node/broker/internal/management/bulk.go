@@ -145,7 +145,8 @@ func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	if o.End == proposal.Committed {
 		w.Done += uint64(w.count)
 	}
-	w.p, w.count = &proposal.Proposal{}, 0
+	w.p = &proposal.Proposal{}
+	w.count = 0
 	clear(w.acks)
 	return o.Err()
 }

@@ -58,7 +58,8 @@ func (a *Admin) Details() adminapi.Details {
 		}
 		row := adminapi.DestinationDetails{Producers: producers[destination.QueueNamed(d.Name())]}
 		d.View(func(q *queue.Queue) {
-			row.Memory, row.Waits = measureMemory(q), adminapi.Waits(q.Waits)
+			row.Memory = measureMemory(q)
+			row.Waits = adminapi.Waits(q.Waits)
 			consumers.addQueue(q, nil)
 		})
 		if limit := d.Policy().Limits.Bytes; limit > 0 {

@@ -114,7 +114,8 @@ func (n *Mux[S]) Resume() {
 	}
 	n.stalled = nil
 	if n.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
-		list, n.waiting = nil, append(n.waiting, list...)
+		n.waiting = append(n.waiting, list...)
+		list = nil
 	}
 	n.mu.Unlock()
 	for _, p := range list {
@@ -320,7 +321,8 @@ func (n *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
 	parts := map[Part[S]]queue.Ref{}
 	for _, s := range n.order[from:to] {
 		r, is := parts[s.part]
-		r.Tag, r.UpTo = s.tag, true
+		r.Tag = s.tag
+		r.UpTo = true
 		if !is {
 			r.From = s.tag
 		}
@@ -421,7 +423,8 @@ func (n *Mux[S]) Add(q *queue.Queue, p Part[S], attach func()) {
 		return
 	}
 	n.parts[q] = p
-	started, pulled := n.started, n.pulled
+	started := n.started
+	pulled := n.pulled
 	n.mu.Unlock()
 	attach()
 	if pulled {

@@ -186,7 +186,8 @@ func (p *Proposal) HasRecords() bool { return p.batch != nil }
 
 // TakeBatch removes the records from the proposal and returns them. The result is nil if there are none.
 func (p *Proposal) TakeBatch() (b *record.Batch) {
-	b, p.batch = p.batch, nil
+	b = p.batch
+	p.batch = nil
 	return b
 }
 

@@ -41,7 +41,8 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 
 // Add attaches a consumer to the queue. It receives nothing until Unblock.
 func (q *Queue) Add(c *Consumer) {
-	c.q, c.attached = q, true
+	c.q = q
+	c.attached = true
 	q.consumers = insertByPriority(q.consumers, c)
 	if c.Selective {
 		q.addSelective(c)

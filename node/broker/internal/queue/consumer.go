@@ -262,7 +262,8 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 			continue
 		}
 		c.held++
-		m.tx, m.state = how.Tx, held
+		m.tx = how.Tx
+		m.state = held
 		if how.Requeue {
 			m.state = heldNack
 		}
@@ -381,7 +382,8 @@ func (q *Queue) Pull(c *Consumer) {
 
 // CancelPull cancels Pull. It returns false if the message was already delivered.
 func (q *Queue) CancelPull(c *Consumer) (asked bool) {
-	asked, c.pulling = c.pulling, false
+	asked = c.pulling
+	c.pulling = false
 	c.updateCredit()
 	return asked
 }

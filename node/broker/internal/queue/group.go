@@ -146,11 +146,13 @@ func (q *Queue) assignGroup(m *Message, c *Consumer) (first bool) {
 }
 
 func (q *Queue) addGroup(id groupID, owner *Consumer) *group {
-	t, g := &q.groups, &group{id: id, owner: owner}
+	t := &q.groups
+	g := &group{id: id, owner: owner}
 	if t.byID == nil {
 		t.byID = map[groupID]*group{}
 	}
-	t.byID[id], g.owned = g, owner.groups.PushBack(g)
+	t.byID[id] = g
+	g.owned = owner.groups.PushBack(g)
 	t.peak = max(t.peak, len(t.byID))
 	return g
 }
@@ -251,11 +253,13 @@ func (q *Queue) releaseGroupsOf(c *Consumer) {
 func (q *Queue) releaseGroup(g *group) (skipped spans) {
 	q.removeIdle(g)
 	g.owner.groups.Remove(g.owned)
-	g.owner, g.owned = nil, nil
+	g.owner = nil
+	g.owned = nil
 	t := &q.groups
 	delete(t.byID, g.id)
 	if len(t.byID) < t.peak/4 { // copy the map, because maps never shrink
-		t.byID, t.peak = maps.Collect(maps.All(t.byID)), len(t.byID)
+		t.byID = maps.Collect(maps.All(t.byID))
+		t.peak = len(t.byID)
 	}
 	return g.skipped
 }

@@ -84,7 +84,8 @@ func (q *Queue) nextScan(l *level, now int64) Scan {
 // beginBatch records the range of a lookahead scan. It returns the entries in that range, which
 // excludes the messages that Enqueued has not reported yet.
 func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
-	a.from, a.to = s.From, s.last+1
+	a.from = s.From
+	a.to = s.last + 1
 	if len(found) == s.Limit {
 		a.to = min(a.to, found[len(found)-1].Sequence+1)
 	}
@@ -96,7 +97,8 @@ func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
 func (q *Queue) endBatch(l *level) {
 	a := l.ahead
 	window := l.countDeliverable()
-	rest, end := l.waiting[window:], a.to
+	rest := l.waiting[window:]
+	end := a.to
 	if i := slices.IndexFunc(rest, func(m *Message) bool { return m.inBatch && q.ownerOf(m) == nil }); i >= 0 {
 		end = min(end, rest[i].Sequence)
 	}

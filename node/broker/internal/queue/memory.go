@@ -267,7 +267,8 @@ func (q *Queue) freePayload(m *Message) {
 	} else {
 		q.cfg.Memory.Budget.used.Add(-entryBytes)
 	}
-	m.payload, m.content = nil, nil
+	m.payload = nil
+	m.content = nil
 }
 
 // A Drop is a message that was dropped from an in-memory queue.
@@ -332,7 +333,8 @@ func (q *Queue) Discard() {
 	for len(q.indexes) > 0 {
 		q.dropIndex(q.indexes[0])
 	}
-	q.levels, q.deferred = nil, nil
+	q.levels = nil
+	q.deferred = nil
 }
 
 // IsOverflow reports whether a drop reason means that the backlog was full.

@@ -69,7 +69,8 @@ func (m *Message) Delivered() (again, inherited bool) {
 
 func (m *Message) readHeaders(content *record.Message) {
 	if !m.known {
-		m.known, m.ID = true, content.ID
+		m.known = true
+		m.ID = content.ID
 		m.groupID, m.last = groupOf(content)
 		m.unfiltered = m.unfiltered || isMarkedUnfiltered(content)
 	}

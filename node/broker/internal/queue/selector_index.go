@@ -171,7 +171,8 @@ func (q *Queue) addSelective(c *Consumer) {
 		q.unindexed.list = append(q.unindexed.list, c)
 	} else {
 		x.consumers.list = append(x.consumers.list, c)
-		c.cursor.index, c.cursor.keys = x, shortenAll(keys)
+		c.cursor.index = x
+		c.cursor.keys = shortenAll(keys)
 	}
 	for _, k := range c.cursor.keys {
 		if x.byKey[k] == nil {

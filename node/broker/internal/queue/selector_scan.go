@@ -53,7 +53,8 @@ func (c *Consumer) wake() {
 	if c.cursor.costly {
 		list = &c.q.costly
 	}
-	*list, c.cursor.listed = append(*list, c), true
+	*list = append(*list, c)
+	c.cursor.listed = true
 }
 
 // eachCandidate calls f for the selector consumers that may select a message.
@@ -151,7 +152,8 @@ func (c *Consumer) hasUnexamined() bool { return c.unexaminedLevel() != nil }
 // moves the cursor past the messages that the consumer's index excludes.
 func (c *Consumer) unexaminedLevel() *level {
 	for _, l := range c.q.levels {
-		v, x := c.cursor.at(l), c.cursor.index
+		v := c.cursor.at(l)
+		x := c.cursor.index
 		if len(v.requeued) > 0 {
 			return l
 		}
@@ -228,7 +230,8 @@ func (q *Queue) propertiesOf(content *record.Message) jms.Properties {
 // preference, the step examines requeued messages, uses the index, extends the index, or scans.
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	l := c.unexaminedLevel()
-	v, x := c.cursor.at(l), c.cursor.index
+	v := c.cursor.at(l)
+	x := c.cursor.index
 	k := &SelectorScan{
 		Consumer: c,
 		Scan:     Scan{Priority: l.priority},
@@ -372,7 +375,8 @@ func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
 			misses++
 		}
 	}
-	q.examining, c.cursor.costly = nil, misses >= missesPerTurn
+	q.examining = nil
+	c.cursor.costly = misses >= missesPerTurn
 	q.yieldTurns = max(q.yieldTurns, misses/missesPerTurn)
 	c.wake()
 }

@@ -219,7 +219,8 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 	}
 	list := c.settleSlots(0, len(c.unacked), Settlement{Requeue: true})
 	inTransactions := c.unacked
-	c.unacked, c.held = nil, 0
+	c.unacked = nil
+	c.held = 0
 	c.publishUnacked()
 	q.detachConsumer(c, now)
 	for _, s := range inTransactions {
@@ -486,7 +487,8 @@ func (q *Queue) ReturnCounts(list []*Message) {
 func (q *Queue) NeedsMaintenance() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
 
 func (q *Queue) deferUntil(m *Message, until time.Time) {
-	m.state, m.until = deferred, until
+	m.state = deferred
+	m.until = until
 	m.level.addTracked(m)
 	i, _ := slices.BinarySearchFunc(q.deferred, m, byDueTime)
 	q.deferred = slices.Insert(q.deferred, i, m)

@@ -30,7 +30,8 @@ func (t *Table) Track(id string, counter *atomic.Uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.current == nil || len(t.current) >= resendGeneration {
-		t.current, t.previous = map[uint64]*atomic.Uint64{}, t.current
+		t.previous = t.current
+		t.current = map[uint64]*atomic.Uint64{}
 	}
 	t.current[maphash.String(resendSeed, id)] = counter
 }

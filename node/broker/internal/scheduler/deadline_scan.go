@@ -85,7 +85,8 @@ func positionAfter(deadline int64) index.Due {
 // rewindTo moves the position before a deadline. It ignores 0.
 func (s *deadlineScan) rewindTo(deadline int64) {
 	if deadline != 0 && deadline <= s.position.Deadline {
-		s.position, s.rewound = positionAfter(deadline-1), s.term.Now()
+		s.position = positionAfter(deadline - 1)
+		s.rewound = s.term.Now()
 	}
 }
 

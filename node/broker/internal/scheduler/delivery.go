@@ -90,7 +90,8 @@ func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField
 // messages of that postponement, and stops at the first that does not fit.
 func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponement) (n int, stored, leading bool) {
 	batch := sc.router.NewBatch()
-	p, last := batch.Proposal(), record.Sequence(0) // sequence number of the last message that the batch removes
+	p := batch.Proposal()
+	var last record.Sequence // sequence number of the last message that the batch removes
 	for ; n < len(list) && !p.IsFull(proposal.BackgroundBytes); n++ {
 		f := sc.readDue(list[n], now)
 		if f == nil {

@@ -27,7 +27,8 @@ func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, 
 		}
 		var e record.Enqueue
 		if len(ahead) > 0 {
-			e, ahead = ahead[0], ahead[1:]
+			e = ahead[0]
+			ahead = ahead[1:]
 		}
 		gone := false
 		if e.Queue != destination.Level(name, r.Priority) { // the read-ahead failed or the record has moved
@@ -81,12 +82,13 @@ func (st *Reader) Evaluate(name string, k *queue.SelectorScan, v *selector.Evalu
 	if err := st.readCandidates(name, k); err != nil {
 		return err
 	}
-	matches, bytes := 0, 0
+	var matches, bytes int
 	var p jms.Properties
 	var canceled error
 	for i := 0; i < len(k.List) && !k.ShouldStop(matches, bytes); i++ {
 		x := &k.List[i]
-		x.Seen, bytes = true, bytes+x.Size
+		x.Seen = true
+		bytes += x.Size
 		if x.Content == nil {
 			e, gone, err := st.readMessage(name, &x.Read)
 			if err != nil {

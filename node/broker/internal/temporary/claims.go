@@ -72,7 +72,8 @@ func (t *claimTable) addLocked(c *claim) {
 	if t.byUser[c.owner] == nil {
 		t.byUser[c.owner] = map[string]*claim{}
 	}
-	t.byID[c.id], t.byUser[c.owner][c.id] = c, c
+	t.byID[c.id] = c
+	t.byUser[c.owner][c.id] = c
 }
 
 // findOwner returns the user that has claimed the name of a temporary destination, or "".
@@ -127,7 +128,8 @@ func (t *claimTable) release(c *claim) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clock++
-	c.refs, c.lastUsed = c.refs-1, t.clock
+	c.refs--
+	c.lastUsed = t.clock
 }
 
 // A claimWrite is a request to store a claim.
@@ -154,7 +156,8 @@ func (t *claimTable) store(ctx context.Context, c *claim) error {
 // evicts up to two claims of the same user, so that a user above the limit returns to it.
 func (t *claimTable) runWrites() {
 	t.writes.Run(t.term.Context(), 1, func(list []claimWrite) bool {
-		c, p := list[0].claim, &proposal.Proposal{}
+		c := list[0].claim
+		p := &proposal.Proposal{}
 		p.Add(record.TypeClaim, record.Claim{Connection: c.id, Owner: c.owner}.AppendTo, 512)
 		for range 2 {
 			if old := t.evictOldest(c.owner); old != nil {

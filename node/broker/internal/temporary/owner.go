@@ -43,7 +43,8 @@ func (o *Owner) Await(to []destination.Destination) {
 				break
 			}
 			o.table.mu.RLock()
-			x, changed := o.table.byName[d.Name], o.table.changed
+			x := o.table.byName[d.Name]
+			changed := o.table.changed
 			there := x != nil && !x.deleted
 			o.table.mu.RUnlock()
 			left := term.ReconnectGrace - o.table.term.Now().Sub(o.table.term.Began())

@@ -103,7 +103,8 @@ func (t *Table) All() (list []Contents) {
 func (t *Table) add(x *entry) bool {
 	t.mu.Lock()
 	for old := t.byName[x.name.Name]; old != nil; old = t.byName[x.name.Name] {
-		deleted, changed := old.deleted, t.changed
+		deleted := old.deleted
+		changed := t.changed
 		t.mu.Unlock()
 		if !deleted {
 			return false

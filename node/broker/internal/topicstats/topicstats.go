@@ -209,7 +209,8 @@ func (s *Table) Totals() (list []Totals) {
 	s.mu.RLock()
 	all := maps.Clone(s.byName)
 	s.mu.RUnlock()
-	all[adminapi.TemporaryTopics], all[adminapi.OtherTopics] = &s.temporary, &s.other
+	all[adminapi.TemporaryTopics] = &s.temporary
+	all[adminapi.OtherTopics] = &s.other
 	for name, c := range all {
 		if c.sum() > 0 {
 			c.mu.Lock()

@@ -42,7 +42,8 @@ func (table *Table) Recover() error {
 func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error {
 	t := table.queues.NewTransaction()
 	x := newPreparedTx(m.ID, preparedBy(m), m.Timestamp, t)
-	x.recovered, x.entry = true, entry
+	x.recovered = true
+	x.entry = entry
 	close(x.indexed)
 	x.token <- struct{}{}
 	if err := table.addPrepared(x); err != nil {

@@ -122,7 +122,8 @@ func DecodeText(b []byte) []byte {
 		case r == 0:
 			out = append(out, 0)
 		case pair != utf8.RuneError:
-			out, n = utf8.AppendRune(out, pair), 2*n
+			out = utf8.AppendRune(out, pair)
+			n *= 2
 		default:
 			out = append(out, b[:n]...)
 		}
