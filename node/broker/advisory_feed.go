@@ -45,6 +45,7 @@ func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err 
 				ErrDestination, d.Name)
 		}
 	}
+
 	b.loadDirectory(kinds)
 	f.dispatcher = b.newMemoryQueue(advisory.Prefix+">", b.defaultPolicy, o.ClientRedelivers, f)
 	return queueBinding{
@@ -137,6 +138,7 @@ func (a Advisories) Watch(kinds []destination.Kind, f func(advisory.Event), pace
 			a.s.client.Evict("the client does not read the advisories for temporary destinations")
 		}
 	}
+
 	w, err = a.s.viewer.NewDirectWatcher(kinds, deliverAll)
 	if err != nil {
 		return nil, err

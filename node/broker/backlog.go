@@ -97,7 +97,9 @@ func (t *topicSubscriber) addToBacklog(p *publication, verdict selector.Verdict)
 	}
 	t.session.b.slow.evicted.Add(1)
 	t.logger().Warn("slow subscriber disconnected")
-	reason := fmt.Sprintf("slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription", p.to)
+	reason := fmt.Sprintf(
+		"slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription",
+		p.to)
 	t.session.client.Evict(reason)
 }
 
@@ -189,6 +191,7 @@ func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 			timeout:      c.timeout,
 		}
 	}
+
 	w.StopWaiting()
 	for _, c := range list {
 		for _, p := range c.publications {
@@ -212,6 +215,7 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 	if w == nil {
 		return false
 	}
+
 	i, found := d.findWaiter(w)
 	if !found {
 		d.waiters = slices.Insert(d.waiters, i, queuedWaiter{waiter: w})

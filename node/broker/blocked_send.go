@@ -211,6 +211,7 @@ func (p *blockedSends) addUnlimited(x *blockedSend) error {
 		p.abandonSend(x)
 		return ErrClosed
 	}
+
 	wasUsedUp := p.isUsedUp()
 	x.unlimited = true
 	x.bytesHeld = max(x.bytesHeld, x.memory) + max(x.overhead, transactionBytes)
@@ -222,6 +223,7 @@ func (p *blockedSends) addUnlimited(x *blockedSend) error {
 	}
 	p.unlimited++
 	p.appendSend(x)
+
 	// A send beyond Config.WaitingBytes stays within the limits for bodies, wide sends and transactions,
 	// because the reader holds its share of them.
 	for !fits && b.waiting.Load() > b.cfg.WaitingBytes && slices.Contains(p.items, x) {
@@ -287,12 +289,16 @@ func (s *Session) hasAckingConsumers() (some, topic bool) {
 	s.subs.mu.Lock()
 	defer s.subs.mu.Unlock()
 	for _, sub := range s.subs.list {
-		if o := sub.options; sub.mode != Auto {
-			some = true
-			topic = topic || o.Durable == "" && slices.ContainsFunc(o.From, destination.Destination.IsTopic)
+		if sub.mode == Auto {
+			continue
+		}
+		some = true
+		o := sub.options
+		if o.Durable == "" && slices.ContainsFunc(o.From, destination.Destination.IsTopic) {
+			return true, true
 		}
 	}
-	return some, topic
+	return some, false
 }
 
 // refuseUnlocked calls refuseSend with p.mu temporarily released. The caller holds p.mu.
@@ -430,26 +436,27 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	if x.op.Kind == OpPrepare && !p.s.b.blockedPrepares.CompareAndDelete(x.branch, x) {
 		err = errCanceled
 	}
+
 	if err != nil {
 		x.waiter.StopWaiting()
-		for _, d := range x.reservations {
-			d.d.stopWaiting(p.s)
+		for _, reservation := range x.reservations {
+			reservation.d.stopWaiting(p.s)
 		}
+		if p.s.ctx.Err() != nil {
+			p.abandonSend(x)
+		} else {
+			p.refuseSend(x, err)
+		}
+		return
 	}
-	switch {
-	case err == nil:
-		propose := p.s.proposeTransaction
-		if x.op.Kind == OpPrepare {
-			propose = p.s.proposePrepare
-		}
-		err = propose(x.transaction, x.op)
-		if errors.Is(err, ErrTransaction) {
-			p.reportRefusal(x.op, err)
-		}
-	case p.s.ctx.Err() != nil:
-		p.abandonSend(x)
-	default:
-		p.refuseSend(x, err)
+
+	if x.op.Kind == OpPrepare {
+		err = p.s.proposePrepare(x.transaction, x.op)
+	} else {
+		err = p.s.proposeTransaction(x.transaction, x.op)
+	}
+	if errors.Is(err, ErrTransaction) {
+		p.reportRefusal(x.op, err)
 	}
 }
 

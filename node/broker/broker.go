@@ -121,6 +121,7 @@ func New(cfg Config) (*Broker, error) {
 	b.limitLog = logsummary.New("setting", func(fields ...any) {
 		b.cfg.Logger.Warn("client exceeded a limit", fields...)
 	})
+
 	b.selectorMemory = selectormemory.New(b.cfg.SelectorBytes)
 	b.selectorThrottle = newSelectorThrottle()
 	b.queueCount = newQueueCount(b)
@@ -136,6 +137,7 @@ func New(cfg Config) (*Broker, error) {
 	b.cached.Max = b.cfg.CacheBytes
 	b.inMemory.Max = b.cfg.MemoryBytes
 	b.groups.Max = b.cfg.IdleGroups
+
 	if err := b.xa.Recover(); err != nil {
 		b.Close()
 		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)

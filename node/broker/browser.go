@@ -49,6 +49,7 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		slices.Sort(w.queues)
 		w.queues = slices.Compact(w.queues) // overlapping patterns must not cause duplicates
 	}
+
 	const nameBytes = 16 // the names themselves belong to the queues
 	if err := s.Memory.Resize(&sub.memory, cap(w.queues)*nameBytes); err != nil {
 		return nil, err
@@ -89,6 +90,7 @@ func (w *browser) deliverAll() bool {
 	if w.memory == nil {
 		return w.DeliverQueues(w.queues)
 	}
+
 	w.memory.mu.Lock()
 	all := w.memory.queue.InMemory()
 	w.memory.mu.Unlock()
@@ -103,6 +105,7 @@ func (w *browser) deliverAll() bool {
 		return false
 	}
 	defer account.Add(-size)
+
 	for _, m := range all {
 		if !w.Deliver("", m.Content, m.Entry) {
 			return false

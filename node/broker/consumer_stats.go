@@ -15,19 +15,19 @@ func (m Mode) String() string { return [...]string{"auto", "cumulative", "indivi
 // for the session or for a queue, so that operators can list the clients during a stall.
 func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any) {
 	for _, sub := range s.subs.snapshot() {
-		h, is := sub.from.deliveryStats(queue)
-		if !is {
+		stats, ok := sub.from.deliveryStats(queue)
+		if !ok {
 			continue
 		}
 		v := adminapi.Consumer{
 			Ack:       sub.mode.String(),
 			Prefetch:  int(sub.prefetch.Load()),
-			Unacked:   h.count,
-			Delivered: h.delivered,
+			Unacked:   stats.count,
+			Delivered: stats.delivered,
 			Browser:   sub.options.Browse,
 		}
-		if h.count > 0 {
-			v.UnackedMS = max(sub.b.cfg.Now().UnixMilli()-h.since, 0)
+		if stats.count > 0 {
+			v.UnackedMS = max(sub.b.cfg.Now().UnixMilli()-stats.since, 0)
 		}
 		if sub.options.Selector != nil {
 			v.Selector = selector.Condition(sub.options.Selector.String())
@@ -54,23 +54,23 @@ func (h *consumerStats) add(x consumerStats) {
 	h.delivered += x.delivered
 }
 
-func (p *queueConsumer) deliveryStats(queue string) (h consumerStats, is bool) {
+func (p *queueConsumer) deliveryStats(queue string) (stats consumerStats, ok bool) {
 	if queue != "" && destination.Label(p.d.name) != queue {
-		return h, false
+		return stats, false
 	}
-	h.count, h.since = p.c.Unacked()
-	h.delivered = p.c.Delivered()
-	return h, true
+	stats.count, stats.since = p.c.Unacked()
+	stats.delivered = p.c.Delivered()
+	return stats, true
 }
 
-func (n *composite) deliveryStats(queue string) (all consumerStats, is bool) {
+func (n *composite) deliveryStats(queue string) (total consumerStats, ok bool) {
 	for _, p := range n.Parts() {
-		if h, of := p.(*queueConsumer).deliveryStats(queue); of {
-			all.add(h)
-			is = true
+		if stats, consumes := p.(*queueConsumer).deliveryStats(queue); consumes {
+			total.add(stats)
+			ok = true
 		}
 	}
-	return all, is || queue == ""
+	return total, ok || queue == ""
 }
 
 func (w *browser) deliveryStats(queue string) (consumerStats, bool) {

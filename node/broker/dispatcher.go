@@ -70,8 +70,8 @@ func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory
 }
 
 func (d *dispatcher) isStored() bool {
-	_, is := d.role.(*storedQueue)
-	return is
+	_, ok := d.role.(*storedQueue)
+	return ok
 }
 
 // Name returns the name of the queue.
@@ -169,33 +169,41 @@ func (d *dispatcher) runDispatch() {
 			return
 		}
 		d.mu.Unlock()
+
 		if d.b.term.Ended() {
 			return
 		}
 		sleep.Wake(d.b.dispatched) // lock-free in the common case, because the channel is already full
-		var err error
-		switch {
-		case len(w.Deliveries) > 0:
-			for i := range w.Deliveries {
-				w.Deliveries[i].Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
-			}
-		case len(w.Reads) > 0:
-			err = d.b.store.Load(d.name, w.Reads, d.onLoaded)
-		case w.SelectorScan != nil:
-			err = d.runSelectorScan(w.SelectorScan)
-		case w.Filtering != nil:
-			d.runFiltering(w.Filtering)
-		default:
-			var found []queue.Entry
-			found, err = d.b.store.ScanQueue(d.name, w.Scan)
-			if err == nil {
-				d.Update(func(q *queue.Queue) { q.Scanned(w.Scan, found) })
-			}
-		}
-		if err != nil {
+		if err := d.doWork(&w); err != nil {
 			d.Stop(err)
 		}
 	}
+}
+
+// doWork carries out one result of Queue.Next. The caller does not hold d.mu. Errors come from the index
+// and the log.
+func (d *dispatcher) doWork(w *queue.Work) error {
+	switch {
+	case len(w.Deliveries) > 0:
+		for i := range w.Deliveries {
+			delivery := &w.Deliveries[i]
+			delivery.Consumer.Data.(*queueConsumer).deliverMessage(delivery)
+		}
+		return nil
+	case len(w.Reads) > 0:
+		return d.b.store.Load(d.name, w.Reads, d.onLoaded)
+	case w.SelectorScan != nil:
+		return d.runSelectorScan(w.SelectorScan)
+	case w.Filtering != nil:
+		d.runFiltering(w.Filtering)
+		return nil
+	}
+	found, err := d.b.store.ScanQueue(d.name, w.Scan)
+	if err != nil {
+		return err
+	}
+	d.Update(func(q *queue.Queue) { q.Scanned(w.Scan, found) })
+	return nil
 }
 
 // runIdleCallbacks runs and removes the callbacks in d.idle, unless a dispatch is running. The caller

@@ -50,6 +50,7 @@ func (b *Broker) createFeatures() {
 	}, router)
 	b.scheduler = scheduler.New(b.term, router, router, b.deadLetters, cfg.CronZone)
 	b.xa = xa.NewTable(b.term, router, cfg.Prepared)
+
 	features := management.Features{
 		Durables:         b.durables,
 		Scheduler:        b.scheduler,
@@ -275,7 +276,7 @@ func (a topicAdapter) Subscribers() (list []management.Subscriber) {
 	all := a.b.topics.subscribers.All()
 	a.b.topics.RUnlock()
 	for _, contents := range a.b.temporaries.All() {
-		if t, is := contents.(*temporaryTopic); is {
+		if t, ok := contents.(*temporaryTopic); ok {
 			t.RLock()
 			all = append(all, t.subscribers.All()...)
 			t.RUnlock()

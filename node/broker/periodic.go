@@ -16,7 +16,7 @@ func (b *Broker) trimGroups() {
 		d.Update((*queue.Queue).TrimGroups)
 	}
 	for _, t := range b.temporaries.All() {
-		if q, is := t.(*temporaryQueue); is {
+		if q, ok := t.(*temporaryQueue); ok {
 			q.Update((*queue.Queue).TrimGroups)
 		}
 	}
@@ -25,15 +25,19 @@ func (b *Broker) trimGroups() {
 // runPeriodicChecks finds stalled consumers and enforces the limit on idle message groups, until the
 // broker closes. It sleeps while no message is unacknowledged.
 func (b *Broker) runPeriodicChecks() {
+	ctx := b.term.Context()
 	for {
 		select {
 		case <-b.dispatched:
-		case <-b.term.Context().Done():
+		case <-ctx.Done():
 			return
 		}
-		for unacked := true; unacked && sleep.For(b.term.Context(), management.StallCheckInterval); {
-			unacked = b.monitor.CheckStalledConsumers()
+		for sleep.For(ctx, management.StallCheckInterval) {
+			anyUnacked := b.monitor.CheckStalledConsumers()
 			b.trimGroups()
+			if !anyUnacked {
+				break
+			}
 		}
 	}
 }

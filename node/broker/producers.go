@@ -26,7 +26,8 @@ func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 	var queues []*storedQueue
 	for i := range to {
 		to[i].Name = strings.Clone(to[i].Name)
-		switch d := to[i]; {
+		d := to[i]
+		switch {
 		case d.Kind == destination.Topic:
 			b.directory.AddReference(d, nil)
 		case d.Kind == destination.Queue && !d.Pattern:
@@ -38,6 +39,7 @@ func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 		}
 	}
 	b.producers.Add(to, 1)
+
 	return func() {
 		b.producers.Add(to, -1)
 		for _, d := range to {

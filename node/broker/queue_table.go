@@ -211,25 +211,28 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 	if d != nil {
 		return d
 	}
+
 	d = newStoredQueue(t.b, name)
 	name = d.name
-	d.held = !destination.Internal(name) && t.b.wildcards.count.Load() > 0
-	d.deadLetters = !destination.Internal(name) && t.b.cfg.Policies.IsDeadLetterQueue(name)
+	isPublic := !destination.Internal(name)
+	d.held = isPublic && t.b.wildcards.count.Load() > 0
+	d.deadLetters = isPublic && t.b.cfg.Policies.IsDeadLetterQueue(name)
 	for _, l := range t.unloadedLevels(name) {
 		d.queue.Load(l.Priority, l.Head, l.Next, l.Depth == 0)
 		t.loaded[name] = true
 	}
-	if !destination.Internal(name) && !t.declared[name] {
+	if isPublic && !t.declared[name] {
 		d.mu.Lock() // the timer's goroutine reads the field under this lock
 		d.idleTimer = t.b.idle.NewQueueTimer(d, name, &d.policy)
 		d.mu.Unlock()
 	}
+
 	t.byName[name] = d
 	t.b.queueCount.Hold(name)
 	if t.b.durables.IsAbandoned(name) {
 		t.b.durables.SchedulePurge(name)
 	}
-	if !destination.Internal(name) {
+	if isPublic {
 		t.noteChange(name, true)
 		t.b.directory.AddReference(destination.QueueNamed(name), nil)
 	}
@@ -256,6 +259,7 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 	if d.state == closed || !d.isUnused() {
 		return
 	}
+
 	d.state = closed
 	d.idleTimer.Stop()
 	if remaining := slices.Clone(d.queue.Consumers()); len(remaining) > 0 { // these are wildcard consumers
@@ -265,6 +269,7 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 			}
 		})
 	}
+
 	delete(t.byName, d.name)
 	t.b.queueCount.Release(d.name, capacity.NoPriority)
 	if !destination.Internal(d.name) {

@@ -142,6 +142,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 		}
 		routed = routed || r.b.cfg.Routes.Matches(d)
 	}
+
 	if routed && !r.migrating {
 		err = r.followRoutes(to, m, original)
 	} else {
@@ -152,6 +153,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 	if err != nil {
 		return err
 	}
+
 	r.applyQueuePolicies(m)
 	return r.b.queueCount.reserveTargets(&r.staged.Proposal, r.targets, m.Priority)
 }
@@ -281,17 +283,7 @@ func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
 	if len(r.targets) > 1 {
 		r.addCopies(&p.Proposal, &m, hint)
 	} else if len(r.targets) == 1 {
-		t := &r.targets[0]
-		headers := m.Headers
-		if t.topic != "" || t.original != "" {
-			r.fields = message.AppendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
-			if t.unfiltered {
-				r.fields = queue.MarkUnfiltered(r.fields)
-			}
-			headers = r.fields
-		}
-		r.fillCopy(t, &m, headers)
-		p.EnsureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
+		r.addOnlyCopy(&p.Proposal, &m, hint)
 	}
 	if err := p.Check(before); err != nil {
 		return err
@@ -301,6 +293,22 @@ func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
 	}
 	p.takeResources(r.staged)
 	return nil
+}
+
+// addOnlyCopy adds m as a plain enqueue record for the only target.
+func (r *router) addOnlyCopy(p *proposal.Proposal, m *record.Message, hint int) {
+	t := &r.targets[0]
+	headers := m.Headers
+	if t.topic != "" || t.original != "" {
+		r.fields = message.AppendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
+		if t.unfiltered {
+			r.fields = queue.MarkUnfiltered(r.fields)
+		}
+		headers = r.fields
+	}
+	r.fillCopy(t, m, headers)
+	batch := p.EnsureBatch(max(hint, len(m.Body)+1024))
+	batch.Add(record.TypeEnqueue, r.encode)
 }
 
 // addCopies adds m as a shared body with one reference per target. The cost per target does not depend

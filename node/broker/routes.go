@@ -23,6 +23,7 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrDestination, err)
 	}
+
 	var from destination.Destination
 	for _, h := range hops {
 		if h.From != from { // the hops without a source come first

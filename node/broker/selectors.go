@@ -90,6 +90,7 @@ func (d *dispatcher) runFiltering(f *queue.Filtering) {
 		x.Seen = true
 		x.Wanted = matches
 	}
+
 	var unwanted []*queue.Message
 	d.Update(func(q *queue.Queue) {
 		unwanted = q.Filtered(f)

@@ -299,7 +299,8 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 	defer s.mu.changed.Broadcast()
 	for len(s.mu.reports) > 0 && s.mu.reports[0].done {
 		head := s.mu.reports[0]
-		switch published := head.batch.published; {
+		published := head.batch.published
+		switch {
 		case ownGoroutine:
 			s.mu.Unlock()
 			s.b.publishInMemory(published)
@@ -309,6 +310,7 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 		default:
 			s.b.publishInMemory(published)
 		}
+
 		s.mu.reports[0] = nil
 		s.mu.reports = s.mu.reports[1:]
 		s.mu.bytes -= head.bytes
@@ -401,6 +403,7 @@ func (s *Session) Leave(broken bool) error {
 		why = queue.Lost
 	}
 	subs := s.subs.removeAll()
+
 	// The consumers receive nothing more, but keep their message groups until the transactions have
 	// requeued their messages. Otherwise later messages of a group could overtake those.
 	for _, sub := range subs {
@@ -408,6 +411,7 @@ func (s *Session) Leave(broken bool) error {
 		sub.from.CancelPull()
 	}
 	s.open.abandonAll()
+
 	var members []*durable.Member
 	for _, sub := range subs {
 		members = append(members, &sub.member)

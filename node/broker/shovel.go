@@ -89,11 +89,14 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
 		}
 	}
-	if origin, routed := s.b.routedOrigin(m); slices.Contains(to, origin) {
+
+	origin, routed := s.b.routedOrigin(m)
+	if slices.Contains(to, origin) {
 		message.UnmarkUnrouted(m, origin) // this send applies the routes, or needs the permission
 	} else if routed && s.authorizeBypass(origin) != nil {
 		message.MarkUnrouted(m, origin)
 	}
+
 	m.Redeliveries = h.Redeliveries
 	if m.Redeliveries > 0 && !s.router.migrating {
 		to = s.router.withRouteTargets(to, m)
@@ -101,8 +104,11 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 	for _, d := range to {
 		if d.Kind != destination.Queue { // a topic's subscriptions may have different redelivery limits
 			m.Redeliveries = 0
-		} else if limit := s.b.policyFor(d).Redelivery; limit.Exhausted(m.Redeliveries) {
-			m.Redeliveries = uint32(limit.Max)
+			continue
+		}
+		redelivery := s.b.policyFor(d).Redelivery
+		if redelivery.Exhausted(m.Redeliveries) {
+			m.Redeliveries = uint32(redelivery.Max)
 		}
 	}
 	if m.Redeliveries == 0 {
@@ -144,6 +150,7 @@ func (w *browser) deliverBacklog() bool {
 		w.sub.b.term.Fail(fmt.Errorf("cannot count the backlog: %w", err))
 		return false
 	}
+
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
 	m := &record.Message{
 		ID:      w.sub.b.term.NextID(nil),

@@ -73,7 +73,8 @@ func (d *storedQueue) markDeletion(why deletion) {
 // onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
 func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
 	if d.policy.Limits.Bounded() {
-		defer d.beginEnqueue(e.Message.ID)()
+		endEnqueue := d.beginEnqueue(e.Message.ID)
+		defer endEnqueue()
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,6 +85,7 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 		d.counted |= 1 << priority
 		d.b.queueCount.SetStored(d.name, priority, true)
 	}
+
 	m := &e.Message
 	entry := queue.Entry{
 		Sequence:     seq,
@@ -94,6 +96,7 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 		Redeliveries: m.Redeliveries,
 	}
 	d.queue.Enqueued(priority, entry, m)
+
 	if d.deletion == abandoned {
 		d.b.durables.SchedulePurge(d.name)
 	}
@@ -182,20 +185,20 @@ func (d *storedQueue) isActive(levels []storage.Level) bool {
 // caller holds d.mu, which is released during the reads.
 func (d *storedQueue) loadOldest() {
 	for !d.running && d.state == active {
-		ask, is := d.queue.OldestEntryScan()
-		if !is {
+		scan, needed := d.queue.OldestEntryScan()
+		if !needed {
 			return
 		}
 		d.running = true
 		d.mu.Unlock()
-		found, err := d.b.store.ScanQueue(d.name, ask)
+		found, err := d.b.store.ScanQueue(d.name, scan)
 		if err != nil {
 			d.Stop(err)
 		}
 		d.mu.Lock()
 		d.running = false
 		if err == nil {
-			d.queue.Scanned(ask, found)
+			d.queue.Scanned(scan, found)
 		}
 		d.afterChange()
 		d.runIdleCallbacks()

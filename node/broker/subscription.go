@@ -219,13 +219,13 @@ func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 	if p.sub.mode == Auto || p.sub.options.Relay {
 		why = queue.Undelivered
 	}
-	here := false
+	removed := false
 	stored, _ := p.d.role.(*storedQueue)
 	if stored != nil {
 		stored.idleTimer.Restart()
 	}
-	p.d.Update(func(q *queue.Queue) { here = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
-	if !here {
+	p.d.Update(func(q *queue.Queue) { removed = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
+	if !removed {
 		return
 	}
 	p.countConsumer(-1)

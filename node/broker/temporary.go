@@ -77,6 +77,7 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 	if err != nil {
 		return err
 	}
+
 	p := publication{to: d}
 	switch t := contents.(type) {
 	case *temporaryTopic:
@@ -109,7 +110,7 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 	if err != nil {
 		return queueBinding{}, err
 	}
-	if q, is := contents.(*temporaryQueue); is {
+	if q, ok := contents.(*temporaryQueue); ok {
 		open := func() *dispatcher {
 			if q.isDiscarded() { // another connection owned the queue, so the consumer gets an empty one
 				return s.b.newTemporaryQueue(d.Name).dispatcher

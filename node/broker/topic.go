@@ -60,6 +60,7 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 		stored = r.b.copyMessage(m, d, original)
 		stored.Deadline = each.deadline
 	}
+
 	r.selection = topicindex.Select(stored, cmp.Or(original, each.topic), &r.b.evaluations)
 	r.b.durables.EachQueue(sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
 		each.queue = queue
@@ -67,6 +68,7 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 		r.targets = append(r.targets, each)
 	})
 	r.selection = topicindex.Selection{}
+
 	t := &r.b.topics
 	limit := topicstats.UnsubscribedMax
 	if len(r.targets) > before {

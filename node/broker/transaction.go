@@ -159,10 +159,10 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions",
 			ErrTransaction, len(o.byName))
 	}
+
 	t := newTransaction(o.s.b, o.memory)
 	t.overhead = transactionBytes + len(name)
-	err := t.charge(t.overhead, consumerAllowance)
-	if err != nil {
+	if err := t.charge(t.overhead, consumerAllowance); err != nil {
 		o.beginRefused = true
 		return fmt.Errorf("%w: %w", ErrTransaction, err)
 	}
@@ -176,6 +176,7 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 			return nil
 		}
 	}
+
 	if timeout := o.s.b.cfg.TransactionTimeout; timeout != NoTimeout {
 		t.timer = time.AfterFunc(timeout, func() { o.expireTransaction(t) })
 	}
@@ -522,7 +523,8 @@ func (o *openTransactions) lockOwner(name string) (*openTransactions, *transacti
 	table := o
 	table.Lock()
 	if table.byName[name] == nil {
-		if other, is := o.s.b.branches.Load(xa.Branch{Login: o.s.user.Login, Name: name}); is {
+		branch := xa.Branch{Login: o.s.user.Login, Name: name}
+		if other, ok := o.s.b.branches.Load(branch); ok {
 			table.Unlock()
 			table = other.(*openTransactions)
 			table.Lock()

@@ -92,6 +92,7 @@ func (w *wildcards) subscribe(n *composite) {
 	w.bySession[s][n] = struct{}{}
 	w.count.Add(1)
 	w.mu.Unlock()
+
 	for _, p := range n.patterns {
 		for _, name := range w.selectQueues(p) {
 			if d := w.b.queues.find(name); d != nil {
@@ -214,7 +215,8 @@ func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
 			n++ // the subscription creates a wildcard queue
 		}
 		if n <= maximum {
-			n += int64(len(w.selectQueues(s.newQueuePattern(d)))) * wildcardWeight(o)
+			queues := w.selectQueues(s.newQueuePattern(d))
+			n += int64(len(queues)) * wildcardWeight(o)
 		}
 	}
 	if n > maximum {

@@ -210,8 +210,10 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 		done(OutcomeOf(err))
 		return
 	}
+	if held {
+		return
+	}
 	switch {
-	case held:
 	case lags:
 		l.apply.Lock()
 		l.unapplied = append(l.unapplied, l.writeBatch(b))

@@ -117,8 +117,9 @@ func parseOne(text string) (Destination, error) {
 		if pattern && Kind(kind) >= TempQueue {
 			return Destination{}, invalidf("a temporary destination cannot contain wildcards")
 		}
-		return Destination{Kind(kind), pattern, name}, nil
+		return Destination{Kind: Kind(kind), Pattern: pattern, Name: name}, nil
 	}
+
 	if text == "" {
 		return Destination{}, invalidf("the name is empty")
 	}
@@ -129,7 +130,7 @@ func parseOne(text string) (Destination, error) {
 	if err != nil {
 		return Destination{}, err
 	}
-	return Destination{Queue, pattern, text}, nil
+	return Destination{Kind: Queue, Pattern: pattern, Name: text}, nil
 }
 
 // CheckName validates a destination name and reports whether it contains wildcards. Error:
@@ -144,10 +145,12 @@ func CheckName(name string) (pattern bool, err error) {
 	if _, _, reserved := ParseLabel(name); reserved {
 		return false, invalidf("a name of the form durable:CLIENT:NAME is reserved for a durable subscription")
 	}
+
 	ascii := true
 	segmentStart := 0
 	for i := range len(name) {
-		switch c := name[i]; {
+		c := name[i]
+		switch {
 		case c >= utf8.RuneSelf:
 			ascii = false
 		case c < ' ' || c == 0x7F:

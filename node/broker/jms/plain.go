@@ -226,7 +226,9 @@ func appendJSON(b []byte, v any) []byte {
 			if i > 0 {
 				b = append(b, ',')
 			}
-			b = appendJSON(append(appendJSON(b, e.Name), ':'), e.Value)
+			b = appendJSON(b, e.Name)
+			b = append(b, ':')
+			b = appendJSON(b, e.Value)
 		}
 		return append(b, '}')
 	case []any:

@@ -64,7 +64,7 @@ func previewCompressed(m *record.Message, kind Kind, n int) (Preview, error) {
 	if size <= n {
 		size = len(out.Body)
 	}
-	return Preview{&out, Exact, size}, nil
+	return Preview{Message: &out, Form: Exact, BodySize: size}, nil
 }
 
 // openCompressed returns the content and the declared size of a compressed TextMessage or BytesMessage.

@@ -52,6 +52,7 @@ func Parse(text []byte) (*Table, error) {
 	if err := strictyaml.Set(&withDefault, file.Default, strictyaml.ParseBool); err != nil {
 		return nil, err
 	}
+
 	var rules []*rule
 	if withDefault {
 		rules = append(rules, defaultRule)

@@ -53,6 +53,7 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 		d.Pattern = false // a hop is a single destination, even if it is a wildcard queue
 		r.addHop(Hop{To: d})
 	}
+
 	for i := 0; i < len(r.hops); i++ {
 		d := r.hops[i].To
 		if _, err := destination.CheckName(d.Name); err != nil {

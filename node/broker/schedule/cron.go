@@ -51,7 +51,7 @@ func ParseCron(text string) (Cron, error) {
 		}
 		*field.to = bits
 	}
-	if c.weekday&(1<<7) != 0 { // both 0 and 7 mean Sunday
+	if hasBit(c.weekday, 7) { // both 0 and 7 mean Sunday
 		c.weekday |= 1
 	}
 
@@ -142,12 +142,14 @@ const yearsMax = 29
 //
 // Error: ErrPlan if no time matches, as on 30 February.
 func (c Cron) Next(after time.Time) (time.Time, error) {
+	from := after.Add(time.Nanosecond)
 	// Each iteration searches one period in which the UTC offset is constant.
-	for from := after.Add(time.Nanosecond); from.Year() <= after.Year()+yearsMax; {
+	for from.Year() <= after.Year()+yearsMax {
 		start, end := from.ZoneBounds()
 		if !end.IsZero() && !end.After(from) { // ZoneBounds can end a leap year one day early
 			end = from.Truncate(time.Hour).Add(time.Hour)
 		}
+
 		earliest := wallClock(from)
 		if c.fixedTime && !start.IsZero() {
 			// resumed is the wall-clock time just before the UTC offset changed. Occurrences before
@@ -157,6 +159,7 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 				earliest = resumed
 			}
 		}
+
 		wall, ok := c.firstMatch(earliest)
 		if !ok {
 			break
@@ -184,16 +187,17 @@ func wallClock(t time.Time) time.Time { return t.UTC().Add(utcOffset(t)) }
 // firstMatch returns the first matching minute at or after t, which is in UTC.
 func (c Cron) firstMatch(t time.Time) (_ time.Time, ok bool) {
 	t = t.Add(time.Minute - time.Nanosecond).Truncate(time.Minute)
-	for end := t.Year() + yearsMax; t.Year() <= end; {
-		y, m, d := t.Date()
+	lastYear := t.Year() + yearsMax
+	for t.Year() <= lastYear {
+		year, month, day := t.Date()
 		switch {
-		case c.month>>m&1 == 0:
-			t = time.Date(y, m+1, 1, 0, 0, 0, 0, time.UTC)
+		case !hasBit(c.month, int(month)):
+			t = time.Date(year, month+1, 1, 0, 0, 0, 0, time.UTC)
 		case !c.matchesDay(t):
-			t = time.Date(y, m, d+1, 0, 0, 0, 0, time.UTC)
-		case c.hour>>t.Hour()&1 == 0:
+			t = time.Date(year, month, day+1, 0, 0, 0, 0, time.UTC)
+		case !hasBit(c.hour, t.Hour()):
 			t = t.Truncate(time.Hour).Add(time.Hour)
-		case c.minute>>t.Minute()&1 == 0:
+		case !hasBit(c.minute, t.Minute()):
 			t = t.Add(time.Minute)
 		default:
 			return t, true
@@ -202,9 +206,12 @@ func (c Cron) firstMatch(t time.Time) (_ time.Time, ok bool) {
 	return time.Time{}, false
 }
 
+// hasBit reports whether a bit set contains n.
+func hasBit(bits uint64, n int) bool { return bits&(1<<n) != 0 }
+
 func (c Cron) matchesDay(t time.Time) bool {
-	day := c.day>>t.Day()&1 == 1
-	weekday := c.weekday>>t.Weekday()&1 == 1
+	day := hasBit(c.day, t.Day())
+	weekday := hasBit(c.weekday, int(t.Weekday()))
 	if c.eitherDay {
 		return day || weekday
 	}

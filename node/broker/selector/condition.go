@@ -9,28 +9,31 @@ func (p *parser) parsePredicate() typedExpr {
 	if p.acceptKeyword("IS") {
 		return p.parseIsNull(left)
 	}
-	not := p.acceptKeyword("NOT")
-	var e expression
+
+	negated := p.acceptKeyword("NOT")
+	var test expression
 	var terms []term
-	switch {
-	case p.next.class != classKeyword:
-	case p.next.word == "BETWEEN":
-		e = p.parseBetween(left)
-	case p.next.word == "IN":
-		e, terms = p.parseIn(left)
-	case p.next.word == "LIKE":
-		e = p.parseLikeTest(left)
+	if p.next.class == classKeyword {
+		switch p.next.word {
+		case "BETWEEN":
+			test = p.parseBetween(left)
+		case "IN":
+			test, terms = p.parseIn(left)
+		case "LIKE":
+			test = p.parseLikeTest(left)
+		}
 	}
+
 	switch {
-	case e == nil && not:
+	case test == nil && negated:
 		p.failAt(p.next.at, "expected BETWEEN, IN or LIKE")
-	case e == nil:
+	case test == nil:
 		return left
-	case not:
-		e = negate(e)
+	case negated:
+		test = negate(test)
 		terms = nil
 	}
-	return typedExpr{expression: e, kind: boolean, at: left.at, terms: terms}
+	return typedExpr{expression: test, kind: boolean, at: left.at, terms: terms}
 }
 
 // comparators maps each comparison operator to its test on the result of compareValues.

@@ -67,6 +67,7 @@ func Parse(text string) (*Selector, error) {
 	if !utf8.ValidString(text) {
 		p.failAt(0, "the selector is not valid UTF-8")
 	}
+
 	p.nextToken()
 	e := p.parseOr()
 	if p.next.class != classEnd {
@@ -76,6 +77,7 @@ func Parse(text string) (*Selector, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
+
 	terms := conditionTerms(e)
 	for i := range terms {
 		terms[i].convert = convert

@@ -126,6 +126,7 @@ func (p *parser) compileRegex(at int, pattern string) *regex {
 	if !p.addRegexBytes(at, elements*instructionBytes) {
 		return nil
 	}
+
 	program, err := syntax.Compile(tree.Simplify())
 	if err != nil {
 		p.failAt(at, "the regular expression is not supported: %v", err)
@@ -135,6 +136,7 @@ func (p *parser) compileRegex(at int, pattern string) *regex {
 	if !p.addRegexBytes(at, further*instructionBytes+onePassSize(program)) {
 		return nil
 	}
+
 	prefix, _ := program.Prefix()
 	return &regex{
 		compiled:  regexp.MustCompile(pattern), // the pattern has been parsed

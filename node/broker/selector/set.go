@@ -71,7 +71,8 @@ func (s *Set[V]) Remove(v V, sel *Selector) {
 func (s *Set[V]) AppendCandidates(list []V, p Properties, a *Allowance) []V {
 	list = append(list, s.unfiltered...)
 	for _, g := range s.shapes {
-		switch key, verdict := a.KeyOf(g.shape, p); verdict {
+		key, verdict := a.KeyOf(g.shape, p)
+		switch verdict {
 		case Match:
 			list = append(list, g.byKey[key]...)
 		case Undecided:

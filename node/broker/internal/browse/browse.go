@@ -204,11 +204,12 @@ func (w *Browser) listCandidates(name string, l storage.Level) iter.Seq2[index.E
 	return func(yield func(index.Entry, error) bool) {
 		store := w.term.Store()
 		from := l.Head
-		for f := w.selector.Filter(); f != nil && from < l.Next; {
-			seqs := []record.Sequence(nil)
+		filter := w.selector.Filter()
+		for filter != nil && from < l.Next {
+			var seqs []record.Sequence
 			next := from
 			w.client.ViewQueue(name, func(q *queue.Queue) {
-				seqs, next = q.FindIndexed(f, l.Priority, from, browsePage)
+				seqs, next = q.FindIndexed(filter, l.Priority, from, browsePage)
 			})
 			if next == from {
 				break

@@ -149,19 +149,23 @@ func (mv *Mover) Run() { mv.upkeep.Run(mv.term.Context(), upkeepQueues, mv.propo
 // in use or repeated. It returns false if the leadership has ended.
 func (mv *Mover) Expire(list []index.Due, now time.Time) (leading bool) {
 	var dead []deadMessage
-	for _, d := range list {
-		name, priority := destination.SplitLevel(d.Queue)
-		if at := mv.queues.FindSource(name); at != nil {
-			var x queue.Dead
-			if at.queue.Withdraw(func(q *queue.Queue) (m *queue.Message) {
-				if found, is := q.Expire(priority, d.Entry, now.UnixMilli()); is {
-					x = found
-					m = found.Message
-				}
-				return m
-			}) != nil {
-				dead = append(dead, deadMessage{d: at, Dead: x})
+	for _, due := range list {
+		name, priority := destination.SplitLevel(due.Queue)
+		source := mv.queues.FindSource(name)
+		if source == nil {
+			continue
+		}
+		var expired queue.Dead
+		withdrawn := source.queue.Withdraw(func(q *queue.Queue) *queue.Message {
+			found, ok := q.Expire(priority, due.Entry, now.UnixMilli())
+			if !ok {
+				return nil
 			}
+			expired = found
+			return found.Message
+		})
+		if withdrawn != nil {
+			dead = append(dead, deadMessage{d: source, Dead: expired})
 		}
 	}
 	return mv.removeDead(dead)
@@ -187,6 +191,7 @@ func (mv *Mover) proposeUpkeep(list []*Source) bool {
 			}
 		})
 	}
+
 	gather := mv.isSplittingCopies(dead)
 	if !mv.proposeCounts(counts) || !mv.removeDead(dead) {
 		return false
@@ -246,12 +251,11 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 			}
 		})
 		for priority, messages := range byPriority {
-			p.Add(record.TypeRedeliver, record.Redeliver{
-				Queue:    destination.Level(x.d.name, priority),
-				Messages: messages,
-			}.AppendTo, 1024)
+			r := record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}
+			p.Add(record.TypeRedeliver, r.AppendTo, 1024)
 		}
 	}
+
 	o := mv.term.CommitBackground(p)
 	if o.End == proposal.Refused && !o.Permanent {
 		for _, x := range counts {

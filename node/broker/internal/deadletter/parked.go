@@ -40,7 +40,8 @@ func (mv *Mover) RunParked() {
 		case <-ctx.Done():
 			return
 		}
-		for pause := term.RetryInterval; sleep.For(ctx, pause); {
+		pause := term.RetryInterval
+		for sleep.For(ctx, pause) {
 			began := time.Now()
 			groups := mv.groupParked()
 			if len(groups) == 0 {

@@ -70,6 +70,7 @@ func (mv *Mover) storeTemporary(letters []*temporaryLetter) (n int) {
 			break
 		}
 	}
+
 	if n == 0 && errors.Is(err, brokererr.ErrFull) {
 		sleep.For(mv.term.Context(), term.RetryInterval)
 		return 0
@@ -79,6 +80,7 @@ func (mv *Mover) storeTemporary(letters []*temporaryLetter) (n int) {
 		mv.cfg.Memory.Release(letters[0].size())
 		return 1
 	}
+
 	o := mv.term.CommitBackground(p)
 	if o.End == proposal.Refused && !o.Permanent {
 		return 0

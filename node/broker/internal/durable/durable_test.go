@@ -29,7 +29,7 @@ func (*core) FindStored(func(string) bool) []string { return nil }
 func (*core) CheckRoom(string) error                { return nil }
 
 func (*core) Abandon(string)                        {}
-func (*core) HasUnsettled(string) bool                { return false }
+func (*core) HasUnsettled(string) bool              { return false }
 func (*core) Activity(string) (exists, active bool) { return false, false }
 func (*core) Flush() error                          { return nil }
 func (*core) Audit(string, string, *uint64)         {}

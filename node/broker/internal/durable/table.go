@@ -104,13 +104,15 @@ func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.R
 	for _, target := range cfg.Routes.GroupTargets() {
 		ds.groups[target] = &destination.Tree[route.Group]{}
 	}
+
 	loader := &selectorLoader{budget: cfg.SelectorMemory}
 	for _, s := range stored {
 		d := ds.newSubscription(s)
 		d.compiled = loader.compile(d.Selector, len(d.topics))
-		ds.swapSubscription(key{d.ClientID, d.Name}, d)
+		id := key{client: d.ClientID, name: d.Name}
+		ds.swapSubscription(id, d)
 		if isGenerated(d.ClientID) {
-			ds.orphans.Add(key{d.ClientID, d.Name})
+			ds.orphans.Add(id)
 		}
 	}
 	ds.selectors = loadSelectors(t, cfg.Routes, stored, loader)
@@ -288,6 +290,7 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 			ds.directory.AddReference(topic, nil)
 		}
 	}
+
 	ds.mu.Lock()
 	change := ds.changes[id]
 	delete(ds.changes, id)
@@ -307,6 +310,7 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 		ds.indexSubscription(d)
 	}
 	ds.mu.Unlock()
+
 	if old != nil { // must follow AddReference, so that a replacement does not remove the topic
 		old.idleTimer.Stop()
 		for _, topic := range old.topics {

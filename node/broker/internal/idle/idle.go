@@ -112,8 +112,12 @@ func (t *Timer) Restart() {
 	if t == nil {
 		return
 	}
-	for last := t.lastUse.Load(); !t.lastUse.CompareAndSwap(last, int64(t.termAge())); {
-		last = t.lastUse.Load() // an earlier time must not replace that of a concurrent call
+	// An earlier time must not replace that of a concurrent call.
+	for {
+		last := t.lastUse.Load()
+		if t.lastUse.CompareAndSwap(last, int64(t.termAge())) {
+			return
+		}
 	}
 }
 

@@ -63,18 +63,22 @@ func (r *Remover) loadQueuesWithTimeout() {
 // The queue of a virtual topic's consumer group is kept, because the group still collects messages,
 // unless the policy removes idle groups.
 func (r queueRemover) AddRemovalIfIdle(p *proposal.Proposal) {
-	switch levels, idle := r.queue.ConfirmIdle(!r.policy.RemoveIdleGroups && r.queues.HasGroup(r.name)); {
-	case !idle:
-	case len(levels) == 0:
-		r.queue.DropIfUnused()
-	default:
-		for _, l := range levels {
-			p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 1024)
-		}
-		p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
-			if o.End == proposal.Committed {
-				r.LogRemoval(r.name, "no messages and no consumers for "+r.policy.IdleTimeout.String())
-			}
-		}))
+	keep := !r.policy.RemoveIdleGroups && r.queues.HasGroup(r.name)
+	levels, idle := r.queue.ConfirmIdle(keep)
+	if !idle {
+		return
 	}
+	if len(levels) == 0 {
+		r.queue.DropIfUnused()
+		return
+	}
+
+	for _, l := range levels {
+		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 1024)
+	}
+	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
+		if o.End == proposal.Committed {
+			r.LogRemoval(r.name, "no messages and no consumers for "+r.policy.IdleTimeout.String())
+		}
+	}))
 }

@@ -67,6 +67,7 @@ func (a *Admin) Details() adminapi.Details {
 		}
 		out.Queues[d.Name()] = row
 	}
+
 	for _, sub := range a.topics.Subscribers() {
 		s := sub.Status()
 		if s.Topic.Temporary() {
@@ -85,6 +86,7 @@ func (a *Admin) Details() adminapi.Details {
 			out.Topics[s.Topic.Name] = topic
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(consumers)) {
 		out.Consumers = append(out.Consumers, *consumers[id])
 	}

@@ -87,6 +87,7 @@ func (a *Admin) Workload() problem.Workload {
 	if list := m.stalled.Load(); list != nil {
 		w.Stalled = *list
 	}
+
 	for key := range m.blocking.Range {
 		sub := key.(Subscriber)
 		if s := sub.Status(); s.Blocked > 0 {
@@ -102,6 +103,7 @@ func (a *Admin) Workload() problem.Workload {
 			m.NoteBlocking(sub)
 		}
 	}
+
 	for _, x := range a.features.Scheduler.Blocked() {
 		w.Waiting = append(w.Waiting, adminapi.Symptom{
 			Kind:   string(problem.SchedulesWaiting),

@@ -29,6 +29,7 @@ func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi
 		d      Queue
 		paused bool
 	}
+
 	levels := ix.UnsortedQueues()
 	paused := ix.Paused()
 	sources := make([]source, 0, len(levels)+len(paused)+len(loaded))
@@ -45,6 +46,7 @@ func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi
 		sources = append(sources, source{name: destination.Label(d.Name()), d: d})
 	}
 	slices.SortFunc(sources, func(x, y source) int { return strings.Compare(x.name, y.name) })
+
 	for len(sources) > 0 {
 		rows = append(rows, adminapi.Queue{Name: sources[0].name})
 		row := &rows[len(rows)-1]

@@ -31,6 +31,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	if o.Body == 0 {
 		bodyMax = min(bodyMax, adminapi.BrowseBodyMax) // only the size is needed
 	}
+
 	var decodeErr error
 	err = a.features.Scheduler.ForEach(after, func(d index.Due, s scheduler.Scheduled) bool {
 		toQueue, _ := s.SendsTo(o.Queue)
@@ -43,6 +44,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 			page.Next = fmt.Sprintf("%d-%d-%d", last.Deadline, last.QueueID, last.Sequence)
 			return false
 		}
+
 		preview, err := decodeForBrowse(s.Message, o.Body, bodyMax)
 		if err != nil {
 			decodeErr = err

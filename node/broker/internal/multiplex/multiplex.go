@@ -244,6 +244,7 @@ func (n *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 		n.served = append(n.served, p)
 		n.mu.Unlock()
 	}
+
 	beyond := n.awaitingAck.Add(1) > n.prefetch.Load()
 	if beyond && !n.pulling.Swap(false) {
 		n.mu.Lock()
@@ -252,19 +253,20 @@ func (n *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 		n.ReduceAwaitingAck(1) // must follow the append to n.waiting, or a wakeup could be lost
 		return false
 	}
+
 	n.mu.Lock()
-	has := n.reserve(size)
-	if !has {
+	reserved := n.reserve(size)
+	if !reserved {
 		n.stalled = append(n.stalled, p)
 	}
 	n.mu.Unlock()
-	if !has {
+	if !reserved {
 		if beyond {
 			n.pulling.Store(true)
 		}
 		n.ReduceAwaitingAck(1)
 	}
-	return has
+	return reserved
 }
 
 // AckWritten acknowledges all deliveries up to a tag in automatic mode.
@@ -293,6 +295,7 @@ func (n *Mux[S]) Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error) 
 		}
 		return n.settleRange(sets, ref, how), nil
 	}
+
 	named, err := n.findDelivery(ref)
 	if err != nil {
 		return sets, err
@@ -320,16 +323,17 @@ func (n *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
 	}
 	parts := map[Part[S]]queue.Ref{}
 	for _, s := range n.order[from:to] {
-		r, is := parts[s.part]
+		r, seen := parts[s.part]
 		r.Tag = s.tag
 		r.UpTo = true
-		if !is {
+		if !seen {
 			r.From = s.tag
 		}
 		parts[s.part] = r
 	}
 	last := n.order[to-1]
 	n.mu.Unlock()
+
 	for p, r := range parts {
 		sets, _ = p.Settle(sets, r, how)
 	}
@@ -397,11 +401,13 @@ func (n *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
 	list := n.order[:to]
 	var rest []delivery[S]
 	n.mu.Unlock() // a queue's lock precedes n.mu
+
 	for _, s := range list {
 		if unacked, _ := s.part.DeliveryState(s.tag); unacked {
 			rest = append(rest, s)
 		}
 	}
+
 	n.mu.Lock()
 	from := to - len(rest)
 	copy(n.order[from:], rest)

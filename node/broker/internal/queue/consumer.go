@@ -245,7 +245,7 @@ func (c *Consumer) explicitSlotRange(ref Ref) (from, to int, err error) {
 // transaction can be larger than that limit.
 func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 	list := make([]*Message, 0, min(to-from, c.awaitingAck+c.held))
-	answered := 0
+	wereAwaiting := 0
 	for i := from; i < to; i++ {
 		m := c.unacked[i].m
 		if m == nil || !how.appliesTo(m) {
@@ -253,7 +253,7 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 		}
 		list = append(list, m)
 		if m.state == awaitingAck {
-			answered++
+			wereAwaiting++
 		} else {
 			c.held--
 		}
@@ -268,7 +268,7 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 			m.state = heldNack
 		}
 	}
-	c.reduceAwaitingAck(answered)
+	c.reduceAwaitingAck(wereAwaiting)
 	return list
 }
 

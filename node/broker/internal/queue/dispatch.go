@@ -196,11 +196,13 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 	}
 	c.addDelivery(m, now)
 	q.recent.add(now)
+
 	waited := int64(-1)
 	if m.Timestamp > 0 {
 		waited = max(now-m.Timestamp, 0)
 	}
 	q.Waits.Add(waited)
+
 	again, inherited := m.Delivered()
 	return Delivery{
 		Consumer:     c,
@@ -235,11 +237,10 @@ func (r *rateCounter) add(now int64) {
 }
 
 func (r *rateCounter) count(now int64) int {
-	switch period := now / ratePeriod; period {
-	case r.period:
-	case r.period + 1:
+	period := now / ratePeriod
+	if period == r.period+1 {
 		*r = rateCounter{period: period, before: r.this}
-	default:
+	} else if period != r.period {
 		*r = rateCounter{period: period}
 	}
 	return r.this + r.before

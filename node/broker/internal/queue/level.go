@@ -146,6 +146,7 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	if s.ahead {
 		found = l.ahead.beginBatch(s, found)
 	}
+
 	var list []*Message
 	for _, e := range found {
 		_, wasRemoved := removed[e.Sequence]
@@ -158,6 +159,7 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	if len(list) > 0 {
 		l.insertWaiting(list)
 	}
+
 	if s.ahead {
 		return
 	}

@@ -67,12 +67,15 @@ func (q *Queue) needsScan(l *level) bool {
 // lookahead. If it must end a batch first, it returns no scan, and the caller examines the level
 // again.
 func (q *Queue) nextScan(l *level, now int64) Scan {
-	switch n := l.countDeliverable(); {
-	case n < q.cfg.Window:
-		return l.beginScan(l.next, min(max(q.recent.count(now), n, scanMin), q.cfg.Window-n))
-	case l.ahead == nil:
+	deliverable := l.countDeliverable()
+	if deliverable < q.cfg.Window {
+		wanted := max(q.recent.count(now), deliverable, scanMin)
+		return l.beginScan(l.next, min(wanted, q.cfg.Window-deliverable))
+	}
+
+	if l.ahead == nil {
 		l.ahead = &lookahead{skipped: map[*Consumer]span{}}
-	case l.ahead.to != 0:
+	} else if l.ahead.to != 0 {
 		q.endBatch(l)
 		return Scan{}
 	}

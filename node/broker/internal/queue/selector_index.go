@@ -209,11 +209,11 @@ func (c *Consumer) chargedKeyBytes() int64 {
 }
 
 func (q *Queue) removeSelective(c *Consumer, now time.Time) {
-	is := func(x *Consumer) bool { return x == c }
-	q.selective = slices.DeleteFunc(q.selective, is)
+	isRemoved := func(x *Consumer) bool { return x == c }
+	q.selective = slices.DeleteFunc(q.selective, isRemoved)
 	if c.cursor.listed {
-		q.cheap = slices.DeleteFunc(q.cheap, is)
-		q.costly = slices.DeleteFunc(q.costly, is)
+		q.cheap = slices.DeleteFunc(q.cheap, isRemoved)
+		q.costly = slices.DeleteFunc(q.costly, isRemoved)
 	}
 	x := c.cursor.index
 	if x == nil {

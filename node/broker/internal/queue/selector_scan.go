@@ -230,30 +230,31 @@ func (q *Queue) propertiesOf(content *record.Message) jms.Properties {
 // preference, the step examines requeued messages, uses the index, extends the index, or scans.
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	l := c.unexaminedLevel()
-	v := c.cursor.at(l)
-	x := c.cursor.index
-	k := &SelectorScan{
+	cursor := c.cursor.at(l)
+	index := c.cursor.index
+	scan := &SelectorScan{
 		Consumer: c,
 		Scan:     Scan{Priority: l.priority},
+		queue:    q,
 		level:    l,
 		credit:   c.freePrefetch(),
 		resets:   c.cursor.resets,
 	}
-	k.queue = q
 	q.examining = c
-	limit := min(max(k.credit, lookupMin), selectorScanMax)
+
+	limit := min(max(scan.credit, lookupMin), selectorScanMax)
 	switch {
-	case len(v.requeued) > 0:
-		k.listRequeued(v, limit)
-	case x != nil && v.next < x.postingsOf(l).next:
-		k.listIndexed(x.postingsOf(l), v.next, limit)
-	case x != nil && x.postingsOf(l).canExtend(q.cfg.IndexBudget, l.last):
-		k.Shape = x.shape
-		k.listRange(x.postingsOf(l).next)
+	case len(cursor.requeued) > 0:
+		scan.listRequeued(cursor, limit)
+	case index != nil && cursor.next < index.postingsOf(l).next:
+		scan.listIndexed(index.postingsOf(l), cursor.next, limit)
+	case index != nil && index.postingsOf(l).canExtend(q.cfg.IndexBudget, l.last):
+		scan.Shape = index.shape
+		scan.listRange(index.postingsOf(l).next)
 	default:
-		k.listRange(v.next)
+		scan.listRange(cursor.next)
 	}
-	return k
+	return scan
 }
 
 func (k *SelectorScan) listRequeued(v *levelCursor, limit int) {
@@ -275,7 +276,7 @@ func (k *SelectorScan) listIndexed(p *postings, from record.Sequence, limit int)
 		k.next = found[limit-1] + 1
 	}
 	for _, s := range found {
-		if i, is := l.searchWaiting(s); is {
+		if i, isWaiting := l.searchWaiting(s); isWaiting {
 			k.List = append(k.List, newCandidate(l.waiting[i]))
 		} else {
 			k.Lookup = append(k.Lookup, s)
@@ -357,18 +358,23 @@ func (k *SelectorScan) ShouldStop(matches, bytes int) bool {
 // waiting. Candidates that the consumer cannot take now are examined again later.
 func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
 	c := k.Consumer
-	switch v := c.cursor.at(k.level); {
-	case !c.attached || q.findLevel(k.level.priority) != k.level:
-	case k.Shape != nil:
-		q.addKeys(k)
-	case k.resets == c.cursor.resets: // otherwise, an earlier message is available again
-		k.advanceCursor(v, q.deliverCandidates(k, now, w))
-	default:
-		k.advanceCursor(v, k.List)
+	cursor := c.cursor.at(k.level)
+	isCurrent := c.attached && q.findLevel(k.level.priority) == k.level
+	if isCurrent {
+		switch {
+		case k.Shape != nil:
+			q.addKeys(k)
+		case k.resets == c.cursor.resets:
+			remaining := q.deliverCandidates(k, now, w)
+			k.advanceCursor(cursor, remaining)
+		default: // an earlier message is available again
+			k.advanceCursor(cursor, k.List)
+		}
 	}
 	if k.Scan.Limit > 0 || len(k.Lookup) > 0 {
 		k.level.removed = nil
 	}
+
 	misses := 0
 	for i := range k.List {
 		if k.List[i].Seen && !k.List[i].Wanted {

@@ -68,6 +68,7 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 	list := c.settleSlots(from, to, how)
 	switch {
 	case how.Tx != 0:
+	// The settlement takes effect when the transaction commits.
 	case how.Release:
 		for _, m := range list {
 			if m.Redeliveries < how.Failures {
@@ -228,6 +229,7 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 			q.blockGroup(s.m)
 		}
 	}
+
 	seen, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
 		if m.tag <= tag {
 			return -1
@@ -594,11 +596,11 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 	if m == nil || isParked {
 		return Dead{}, false // an unacknowledged message is checked again when it is requeued
 	}
-	cause, is := q.deadLetterCause(m, now, "")
-	if !is { // the system clock was set back
+	cause, expired := q.deadLetterCause(m, now, "")
+	if !expired { // the system clock was set back
 		q.Return(m)
 	}
-	return Dead{m, cause}, is
+	return Dead{Message: m, Cause: cause}, expired
 }
 
 // noteDeadline records the expiry time of a requeued message, because the expiry scan may have

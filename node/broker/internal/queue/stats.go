@@ -48,8 +48,8 @@ func (q *Queue) Summary() Summary {
 }
 
 func (q *Queue) blockedReason() string {
-	can := func(c *Consumer) bool { return c.hasCredit }
-	looks := func(c *Consumer) bool { return c == q.examining || c.hasCredit && c.hasUnexamined() }
+	hasCredit := func(c *Consumer) bool { return c.hasCredit }
+	isScanning := func(c *Consumer) bool { return c == q.examining || (c.hasCredit && c.hasUnexamined()) }
 	switch {
 	case q.paused:
 		return "the queue is paused"
@@ -59,9 +59,9 @@ func (q *Queue) blockedReason() string {
 		return "no consumer"
 	case q.exclusive != nil && !q.exclusive.hasCredit:
 		return "exclusive consumer: " + q.exclusive.noCreditReason()
-	case !slices.ContainsFunc(q.consumers, can):
+	case !slices.ContainsFunc(q.consumers, hasCredit):
 		return q.consumers[0].noCreditReason()
-	case slices.ContainsFunc(q.selective, looks):
+	case slices.ContainsFunc(q.selective, isScanning):
 		return ""
 	case q.placeholder != nil && q.placeholder.groups.Len() > 0:
 		return "a message group waits for an open or prepared transaction"

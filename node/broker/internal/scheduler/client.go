@@ -84,24 +84,29 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 	if err := c.session.Drain(); err != nil {
 		return err
 	}
-	switch action, _ := header(schedulerAction); action {
+
+	action, _ := header(schedulerAction)
+	switch action {
 	case "BROWSE":
 		replyTo, _ := header("reply-to")
 		return c.browseSchedule(replyTo, pick)
 	case "REMOVE":
 		id, _ := header(schedule.HeaderJob)
-		pick = (Filter{ID: id})
+		pick = Filter{ID: id}
 		if id == "" {
 			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message",
 				schedule.ErrPlan, action, schedule.HeaderJob)
 		}
 	case "REMOVEALL":
+		// The time range alone selects the messages.
 	default:
 		return fmt.Errorf("%w: %s is %q, but must be BROWSE, REMOVE or REMOVEALL", schedule.ErrPlan, schedulerAction, action)
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), manageTimeout)
 	defer cancel()
-	if _, err = c.Remove(ctx, pick); errors.Is(err, context.DeadlineExceeded) {
+	_, err = c.Remove(ctx, pick)
+	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w: %w", brokererr.ErrNoQuorum, err)
 	}
 	return err
@@ -161,7 +166,7 @@ func (c *Client) browseSchedule(replyTo string, pick Filter) error {
 		failed = c.session.Send(to, m, "", "")
 		return failed == nil
 	})
-	if err = errors.Join(err, failed); err != nil {
+	if err := errors.Join(err, failed); err != nil {
 		return err
 	}
 	return c.session.Drain()

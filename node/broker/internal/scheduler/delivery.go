@@ -44,6 +44,7 @@ func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p 
 	if size := 2 * message.RecordSize(m); p.Repeats() && size > message.BodyMax {
 		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", brokererr.ErrMessageSize, size, message.BodyMax)
 	}
+
 	if p.Cron != "" {
 		p.Zone = sc.cronZone
 	}
@@ -93,45 +94,54 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 	p := batch.Proposal()
 	var last record.Sequence // sequence number of the last message that the batch removes
 	for ; n < len(list) && !p.IsFull(proposal.BackgroundBytes); n++ {
-		f := sc.readDue(list[n], now)
-		if f == nil {
+		due := sc.readDue(list[n], now)
+		if due == nil {
 			continue
 		}
-		x := sc.postponed.byKey[f.stream]
-		if x != only {
+		postponed := sc.postponed.byKey[due.stream]
+		if postponed != only {
 			if only == nil {
-				x.include(f.Due)
+				postponed.include(due.Due)
 			}
 			continue
 		}
-		var w Waiter
-		if x != nil {
-			w = x.Waiter
+
+		var waiter Waiter
+		if postponed != nil {
+			waiter = postponed.Waiter
 		} else {
-			w = sc.router.NewWaiter(sc.deliveries.wake)
+			waiter = sc.router.NewWaiter(sc.deliveries.wake)
 		}
-		err := sc.appendDelivery(batch, f, w)
+		err := sc.appendDelivery(batch, due, waiter)
 		if err != nil && !errors.Is(err, brokererr.ErrFull) {
 			if p.HasRecords() {
 				break // retry the message in a batch of its own
 			}
-			err = sc.appendDeadLetter(batch, f, w, err)
+			err = sc.appendDeadLetter(batch, due, waiter, err)
 		}
 		if err != nil {
-			sc.postponed.block(f, w, err)
+			sc.postponed.block(due, waiter, err)
 			if only != nil {
 				break
 			}
 		} else if p.HasRecords() {
-			last = f.Sequence
+			last = due.Sequence
 		}
 	}
+	stored, leading = sc.commitDeliveries(batch, last)
+	return n, stored, leading
+}
+
+// commitDeliveries commits a batch, publishes its in-memory messages, and waits until the index no longer
+// has the scheduled message last. stored is false if the messages of the batch must be sent again.
+func (sc *Scheduler) commitDeliveries(batch Batch, last record.Sequence) (stored, leading bool) {
+	p := batch.Proposal()
 	if !p.HasRecords() {
-		return n, true, true
+		return true, true
 	}
 	o := sc.term.CommitBackground(p)
 	if !o.Stored() {
-		return n, o.Permanent, o.End != proposal.Deposed
+		return o.Permanent, o.End != proposal.Deposed
 	}
 	if o.End == proposal.Committed {
 		batch.Publish()
@@ -140,13 +150,14 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 	if o.End == proposal.InDoubt && leading {
 		batch.Publish()
 	}
-	return n, true, leading
+	return true, leading
 }
 
 // awaitRemoval blocks until the index reflects the removal of a scheduled message. It
 // returns false if the leadership ends.
 func (sc *Scheduler) awaitRemoval(seq record.Sequence) bool {
-	for sc.term.Store().CatchUp(); ; {
+	sc.term.Store().CatchUp()
+	for {
 		found, err := sc.term.Store().Index().Scan(destination.Schedule, seq, 1)
 		if err != nil {
 			sc.term.Fail(fmt.Errorf("cannot read the scheduled messages: %w", err))
@@ -284,6 +295,7 @@ func (sc *Scheduler) appendDeadLetter(batch Batch, f *dueMessage, w Waiter, caus
 	why := queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}
 	letter := deadletter.Build(&policy, f.plan.To, &dead, 0, why, f.now)
 	sc.queues.MarkIfRouted(&letter)
+
 	add := func(again []schedule.Occurrence) error {
 		return f.appendReschedule(batch.Proposal(), again, func() error {
 			if !kept {
@@ -302,6 +314,7 @@ func (sc *Scheduler) appendDeadLetter(batch Batch, f *dueMessage, w Waiter, caus
 	if err != nil && len(f.next.Plans) > 0 {
 		err = add(nil)
 	}
+
 	log := sc.term.Logger().With("job", f.job.ID, "destination", f.plan.To, "cause", cause)
 	if err != nil {
 		log.Error("cannot send or dead-letter a scheduled message; it remains scheduled", "error", err)

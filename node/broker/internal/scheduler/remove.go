@@ -40,6 +40,7 @@ func (sc *Scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 	if err != nil {
 		return 0, err
 	}
+
 	type outcome struct {
 		removed int
 		err     error
@@ -56,6 +57,7 @@ func (sc *Scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 			sc.NoteSpace()
 		}
 	}
+
 	select {
 	case sc.deliveries.tasks <- task:
 	case <-ctx.Done():

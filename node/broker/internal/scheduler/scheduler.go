@@ -346,6 +346,7 @@ func (sc *Scheduler) deliverPostponed() (leading bool, err error) {
 		all.end(x)
 		return true, nil
 	}
+
 	n, stored, leading := sc.deliverDue(list, now, x)
 	isBlocked := n < len(list) && x.after == positionBefore(list[n])
 	switch {

@@ -233,6 +233,6 @@ func lastNearby(seqs []record.Sequence) record.Sequence {
 
 // IsPaused reports whether delivery from a queue is paused.
 func (st *Reader) IsPaused(name string) bool {
-	_, is := slices.BinarySearch(st.index().Paused(), name)
-	return is
+	_, paused := slices.BinarySearch(st.index().Paused(), name)
+	return paused
 }

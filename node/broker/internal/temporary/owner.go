@@ -38,25 +38,38 @@ func (t *Table) NewOwner(ctx context.Context, user *access.Identity, memory *quo
 // name that an earlier leader generated, because no client can recreate it.
 func (o *Owner) Await(to []destination.Destination) {
 	for _, d := range to {
-		for d.Remote() {
-			if _, recreatable := connectionOf(d.Name); !recreatable {
-				break
-			}
-			o.table.mu.RLock()
-			x := o.table.byName[d.Name]
-			changed := o.table.changed
-			there := x != nil && !x.deleted
-			o.table.mu.RUnlock()
-			left := term.ReconnectGrace - o.table.term.Now().Sub(o.table.term.Began())
-			if there || left <= 0 {
-				break
-			}
-			select {
-			case <-changed:
-			case <-time.After(left):
-			case <-o.ctx.Done():
-				return
-			}
+		if !d.Remote() {
+			continue
+		}
+		if _, recreatable := connectionOf(d.Name); !recreatable {
+			continue
+		}
+		if !o.awaitName(d.Name) {
+			return
+		}
+	}
+}
+
+// awaitName waits until a temporary destination exists or term.ReconnectGrace has ended. It returns false
+// if the connection has closed.
+func (o *Owner) awaitName(name string) bool {
+	t := o.table
+	for {
+		t.mu.RLock()
+		x := t.byName[name]
+		exists := x != nil && !x.deleted
+		changed := t.changed
+		t.mu.RUnlock()
+
+		termAge := t.term.Now().Sub(t.term.Began())
+		if exists || termAge >= term.ReconnectGrace {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-time.After(term.ReconnectGrace - termAge):
+		case <-o.ctx.Done():
+			return false
 		}
 	}
 }

@@ -53,8 +53,8 @@ func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error 
 		return err
 	}
 	for r := range recordsOf(m.Body) {
-		ack, is := r.(record.Ack)
-		if !is {
+		ack, ok := r.(record.Ack)
+		if !ok {
 			continue
 		}
 		slices.Sort(ack.Sequences) // the sequences were stored in acknowledgement order

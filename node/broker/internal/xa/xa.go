@@ -143,6 +143,7 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 	if len(batch) > message.BodyMax {
 		return limit.Errorf(limit.Fixed, "the XA transaction is too large to prepare (%d bytes, limit %d)", len(batch), message.BodyMax)
 	}
+
 	m := record.Message{
 		ID:        b.Name,
 		Timestamp: x.since,
@@ -157,6 +158,7 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 	if err := p.Check(record.Savepoint{}); err != nil {
 		return err
 	}
+
 	if err := table.addPrepared(x); err != nil {
 		return err
 	}
@@ -356,6 +358,7 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, x *pr
 	if !commit {
 		return nil
 	}
+
 	e, gone, err := table.term.Store().Read(destination.Prepared, x.entry.Sequence, x.entry.Position)
 	if err != nil {
 		return err
@@ -375,6 +378,7 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, x *pr
 			}
 		}
 	}
+
 	if len(e.Message.Body) > 0 {
 		// References stay valid, because all records are copied in order.
 		for r := range record.Records(e.Message.Body) {

@@ -261,9 +261,11 @@ func appendValue(dst []byte, v any, modified bool) []byte {
 		if modified {
 			v = string(AppendText(nil, v))
 		}
-		return append(binary.BigEndian.AppendUint32(append(dst, codeBigString), uint32(len(v))), v...)
+		dst = binary.BigEndian.AppendUint32(append(dst, codeBigString), uint32(len(v)))
+		return append(dst, v...)
 	case []byte:
-		return append(binary.BigEndian.AppendUint32(append(dst, codeBytes), uint32(len(v))), v...)
+		dst = binary.BigEndian.AppendUint32(append(dst, codeBytes), uint32(len(v)))
+		return append(dst, v...)
 	case Map:
 		return AppendMap(append(dst, codeMap), v, true)
 	case []any:

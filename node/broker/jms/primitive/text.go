@@ -54,7 +54,8 @@ func decodeUnit(b []byte) (r rune, size int) {
 // bytes become U+FFFD.
 func Runes(s string) iter.Seq[rune] {
 	return func(yield func(rune) bool) {
-		for b := []byte(s); len(b) > 0; {
+		b := []byte(s)
+		for len(b) > 0 {
 			r, n := decodeUnit(b)
 			b = b[n:]
 			if !yield(r) {
@@ -118,7 +119,8 @@ func DecodeText(b []byte) []byte {
 	out := make([]byte, 0, len(b))
 	for len(b) > 0 {
 		r, n := decodeUnit(b)
-		switch pair := utf16.DecodeRune(r, decodeSurrogate(b[n:])); {
+		pair := utf16.DecodeRune(r, decodeSurrogate(b[n:]))
+		switch {
 		case r == 0:
 			out = append(out, 0)
 		case pair != utf8.RuneError:

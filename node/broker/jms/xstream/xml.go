@@ -116,12 +116,12 @@ func containsTagEnd(tag []byte) bool {
 // readElement reads the rest of an element.
 func (p *xmlParser) readElement(start xml.StartElement, depth int) (element, error) {
 	e := element{name: start.Name.Local}
+	if err := p.add(depth); err != nil {
+		return e, err
+	}
 	var text strings.Builder
-	for err := p.add(depth); ; {
-		var token xml.Token
-		if err == nil {
-			token, err = p.nextToken()
-		}
+	for {
+		token, err := p.nextToken()
 		if err != nil {
 			return e, err
 		}
@@ -129,9 +129,11 @@ func (p *xmlParser) readElement(start xml.StartElement, depth int) (element, err
 		case xml.CharData:
 			text.Write(t)
 		case xml.StartElement:
-			var child element
-			child, err = p.readElement(t, depth+1)
+			child, err := p.readElement(t, depth+1)
 			e.children = append(e.children, child)
+			if err != nil {
+				return e, err
+			}
 		case xml.EndElement:
 			e.text = text.String()
 			return e, nil
