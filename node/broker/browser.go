@@ -26,14 +26,15 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		return w, nil
 	}
 	for _, from := range o.From {
+		temporaryInComposite := from.Temporary() && len(o.From) > 1
 		switch {
-		case from.IsTopic() || o.Durable != "" || from.Temporary() && len(o.From) > 1:
+		case from.IsTopic() || o.Durable != "" || temporaryInComposite:
 			return nil, fmt.Errorf("%w: a browser requires queue names or patterns, or a single temporary queue", ErrDestination)
 		case from.Pattern:
-			w.queues = append(w.queues, s.b.wildcards.selectQueues(s.newQueuePattern(from))...)
+			matches := s.b.wildcards.selectQueues(s.newQueuePattern(from))
+			w.queues = append(w.queues, matches...)
 		case from.Kind == destination.Queue:
-			err := s.Durables.JoinGroup(from)
-			if err != nil {
+			if err := s.Durables.JoinGroup(from); err != nil {
 				return nil, err
 			}
 			w.queues = append(w.queues, from.Name)
@@ -48,6 +49,7 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		slices.Sort(w.queues)
 		w.queues = slices.Compact(w.queues) // overlapping patterns must not cause duplicates
 	}
+
 	const nameBytes = 16 // the names themselves belong to the queues
 	if err := s.Memory.Resize(&sub.memory, cap(w.queues)*nameBytes); err != nil {
 		return nil, err
@@ -70,7 +72,7 @@ func (w *browser) Settle(sets []*ackSet, ref Ref, _ queue.Settlement) ([]*ackSet
 	return sets, nil
 }
 
-func (w *browser) DeliveryState(uint64) (is, isNew bool) { return false, false }
+func (w *browser) DeliveryState(uint64) (unacked, awaitingAck bool) { return false, false }
 
 func (w *browser) AckWritten(uint64) {}
 
@@ -88,6 +90,7 @@ func (w *browser) deliverAll() bool {
 	if w.memory == nil {
 		return w.DeliverQueues(w.queues)
 	}
+
 	w.memory.mu.Lock()
 	all := w.memory.queue.InMemory()
 	w.memory.mu.Unlock()
@@ -102,6 +105,7 @@ func (w *browser) deliverAll() bool {
 		return false
 	}
 	defer account.Add(-size)
+
 	for _, m := range all {
 		if !w.Deliver("", m.Content, m.Entry) {
 			return false
@@ -136,8 +140,12 @@ func (c browseClient) Deliver(name string, m *record.Message, e Entry, tag uint6
 		redelivered, _ := message.RedeliveryFlags(m)
 		d.Redelivered = e.Redeliveries > 0 || redelivered
 	}
-	if from := c.sub.options.From; name != "" && (len(from) > 1 || from[0].Pattern) {
-		d.Destination = destination.QueueNamed(name).String()
+	if name != "" {
+		from := c.sub.options.From
+		spansQueues := len(from) > 1 || from[0].Pattern
+		if spansQueues {
+			d.Destination = destination.QueueNamed(name).String()
+		}
 	}
 	c.sub.client.Deliver(d)
 }

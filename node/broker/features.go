@@ -39,7 +39,8 @@ func (b *Broker) createFeatures() {
 		Policies:       cfg.Policies,
 		Max:            cfg.Durables,
 		OnExpired:      cfg.OnSubscriptionExpired,
-		SelectorMemory: b.selectorMemory}, queues, b.directory, b.idle)
+		SelectorMemory: b.selectorMemory,
+	}, queues, b.directory, b.idle)
 	b.monitor = management.NewMonitor(b.term, queues)
 	b.deadLetters = deadletter.NewMover(b.term, deadletter.Config{
 		Policies: cfg.Policies,
@@ -49,7 +50,8 @@ func (b *Broker) createFeatures() {
 	}, router)
 	b.scheduler = scheduler.New(b.term, router, router, b.deadLetters, cfg.CronZone)
 	b.xa = xa.NewTable(b.term, router, cfg.Prepared)
-	b.admin = management.NewAdmin(b.term, cfg.Policies, queues, topicAdapter{b}, router, management.Features{
+
+	features := management.Features{
 		Durables:         b.durables,
 		Scheduler:        b.scheduler,
 		XA:               b.xa,
@@ -59,7 +61,15 @@ func (b *Broker) createFeatures() {
 		Producers:        &b.producers,
 		SelectorMemory:   b.selectorMemory,
 		SelectorThrottle: b.selectorThrottle,
-	}, cfg.DecodedBodyMax)
+	}
+	b.admin = management.NewAdmin(b.term, management.AdminConfig{
+		Policies: cfg.Policies,
+		Queues:   queues,
+		Topics:   topicAdapter{b},
+		Router:   router,
+		Features: features,
+		BodyMax:  cfg.DecodedBodyMax,
+	})
 }
 
 func (b *Broker) startFeatures() {
@@ -177,7 +187,11 @@ func (d *storedQueue) ConfirmIdle(keep bool) (levels []storage.Level, isIdle boo
 	if keep || d.isActive(levels) {
 		d.idleTimer.Restart()
 	}
-	if !d.idleTimer.HasExpired() || d.running || d.flow.pending.Load() != 0 {
+	if !d.idleTimer.HasExpired() {
+		return levels, false
+	}
+	hasReservations := d.flow.pending.Load() != 0
+	if d.running || hasReservations {
 		return levels, false
 	}
 	d.deletion = notDeleting
@@ -216,14 +230,18 @@ func (d *storedQueue) Status() management.QueueStatus {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.loadOldest()
-	s.Summary, s.Selectors, s.Redelivered, s.Stopped = d.queue.Summary(), d.queue.IndexStats(), d.queue.Redelivered, d.state == stopped
+	s.Summary = d.queue.Summary()
+	s.Selectors = d.queue.IndexStats()
+	s.Redelivered = d.queue.Redelivered
+	s.Stopped = d.state == stopped
 	s.Consumed = d.queue.Consumed
 	return s
 }
 
 // Describe implements management.Consumer.
 func (p *queueConsumer) Describe() management.Subscription {
-	c, o := p.sub, p.sub.options
+	c := p.sub
+	o := p.sub.options
 	return management.Subscription{
 		ID:         c.number,
 		ClientName: c.clientName,
@@ -258,7 +276,7 @@ func (a topicAdapter) Subscribers() (list []management.Subscriber) {
 	all := a.b.topics.subscribers.All()
 	a.b.topics.RUnlock()
 	for _, contents := range a.b.temporaries.All() {
-		if t, is := contents.(*temporaryTopic); is {
+		if t, ok := contents.(*temporaryTopic); ok {
 			t.RLock()
 			all = append(all, t.subscribers.All()...)
 			t.RUnlock()
@@ -371,7 +389,8 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 	if m.Timestamp == 0 {
 		m.Timestamp = a.b.cfg.Now().UnixMilli()
 	}
-	r, p := newRouter(a.b, nil), newBatch()
+	r := newRouter(a.b, nil)
+	p := newBatch()
 	defer r.reset()
 	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
 	if err == nil {

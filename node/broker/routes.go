@@ -23,10 +23,12 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrDestination, err)
 	}
+
 	var from destination.Destination
 	for _, h := range hops {
 		if h.From != from { // the hops without a source come first
-			from, original = h.From, h.From.String()
+			from = h.From
+			original = h.From.String()
 		}
 		if h.To.Kind == destination.Topic && (h.Forwarded || !h.Deliver) {
 			counters := r.b.topicStats.CountersFor(h.To.Name, topicstats.SubscribedMax)
@@ -81,7 +83,13 @@ func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
 // joinsGroup reports whether a consumer of d belongs to the consumer group of that name. For a
 // migration, a pattern only selects the existing queues.
 func (s *Session) joinsGroup(d destination.Destination) bool {
-	return d.Kind == destination.Queue && !(d.Pattern && s.router.migrating) && len(s.b.cfg.Routes.Groups(d.Name)) > 0
+	if d.Kind != destination.Queue {
+		return false
+	}
+	if d.Pattern && s.router.migrating {
+		return false
+	}
+	return len(s.b.cfg.Routes.Groups(d.Name)) > 0
 }
 
 // routedOrigin returns the queue to which a retry would move m, and whether that queue has a route.

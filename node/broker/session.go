@@ -154,7 +154,7 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 		if _, err = s.settleInTransaction(tx, sub, ref, false); err != nil {
 			return err
 		}
-		return s.addOp(Op{OpAck, receipt, true})
+		return s.addOp(Op{Kind: OpAck, Receipt: receipt, Local: true})
 	}
 	s.current.acks, err = sub.settleGuarded(s.current.acks, ref, queue.Settlement{KeepHeld: ref.UpTo})
 	if err != nil {
@@ -163,7 +163,7 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 	if isRange(ref) {
 		sub.guard.rangeAcks.Add(1)
 	}
-	return s.addOp(Op{OpAck, receipt, false})
+	return s.addOp(Op{Kind: OpAck, Receipt: receipt})
 }
 
 // Nack returns a message to its queue. In Cumulative mode it also returns all earlier deliveries.
@@ -177,7 +177,7 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	} else if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true}); err != nil {
 		return err
 	}
-	return s.addOp(Op{OpNack, receipt, true})
+	return s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
 }
 
 func (s *Session) addOp(op Op) error {
@@ -195,7 +195,8 @@ func (s *Session) Flush() error {
 	if len(s.ops) == 0 {
 		return nil
 	}
-	p, ops := s.current, s.ops
+	p := s.current
+	ops := s.ops
 	s.current = newBatch()
 	s.ops = make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
 	p.appendAcks()
@@ -205,7 +206,7 @@ func (s *Session) Flush() error {
 	return s.submitProposal(p, ops)
 }
 
-// submitProposal takes ownership of p and proposes it when the in-flight limits allow. The outcome
+// submitProposal takes ownership of p and proposes it when acquireWindow allows it. The outcome
 // of ops is reported to the client. Error: ErrClosed.
 func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 	p.appendAcks()
@@ -229,17 +230,17 @@ func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 // then registers the pending answer. It returns false if the session is aborted.
 func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	s.mu.Lock()
-	for s.ctx.Err() == nil && len(s.mu.reports) > 0 &&
-		(s.mu.bytes+r.bytes > s.b.cfg.InFlightBytes || s.mu.count+len(r.ops) > s.b.cfg.InFlight ||
-			s.b.proposals.MustWait(s.mu.bytes, r.bytes)) {
+	for s.ctx.Err() == nil && s.isWindowFull(r) {
 		s.mu.changed.Wait()
 	}
 	s.mu.Unlock()
+
 	var err error
 	r.held, err = s.b.proposals.Acquire(s.ctx, r.bytes)
 	if err != nil {
 		return false
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
@@ -250,6 +251,17 @@ func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	s.mu.bytes += r.bytes
 	s.mu.count += len(r.ops)
 	return true
+}
+
+// isWindowFull reports whether the proposal of r must wait for earlier proposals of the session. The
+// caller holds s.mu.
+func (s *Session) isWindowFull(r *pendingAnswer) bool {
+	if len(s.mu.reports) == 0 {
+		return false
+	}
+	tooLarge := s.mu.bytes+r.bytes > s.b.cfg.InFlightBytes
+	tooMany := s.mu.count+len(r.ops) > s.b.cfg.InFlight
+	return tooLarge || tooMany || s.b.proposals.MustWait(s.mu.bytes, r.bytes)
 }
 
 // End records the outcome and reports all completed proposals to the client in submission order. It
@@ -277,7 +289,8 @@ const inlineCopiesMax = 4096
 // needsOwnGoroutine reports whether publishing on the proposer's goroutine could delay the receipts of
 // other clients.
 func (b *Broker) needsOwnGoroutine(published []publication) bool {
-	return int64(len(published))*b.subscriptions.Load() > inlineCopiesMax || b.mayEvaluateSelectors(published)
+	possibleCopies := int64(len(published)) * b.subscriptions.Load()
+	return possibleCopies > inlineCopiesMax || b.mayEvaluateSelectors(published)
 }
 
 // reportOutcomes publishes and answers the completed proposals at the start of s.mu.reports. The caller
@@ -286,7 +299,8 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 	defer s.mu.changed.Broadcast()
 	for len(s.mu.reports) > 0 && s.mu.reports[0].done {
 		head := s.mu.reports[0]
-		switch published := head.batch.published; {
+		published := head.batch.published
+		switch {
 		case ownGoroutine:
 			s.mu.Unlock()
 			s.b.publishInMemory(published)
@@ -296,7 +310,9 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 		default:
 			s.b.publishInMemory(published)
 		}
-		s.mu.reports[0], s.mu.reports = nil, s.mu.reports[1:]
+
+		s.mu.reports[0] = nil
+		s.mu.reports = s.mu.reports[1:]
 		s.mu.bytes -= head.bytes
 		s.mu.count -= len(head.ops)
 		s.client.Answer(head.ops, head.outcome)
@@ -387,6 +403,7 @@ func (s *Session) Leave(broken bool) error {
 		why = queue.Lost
 	}
 	subs := s.subs.removeAll()
+
 	// The consumers receive nothing more, but keep their message groups until the transactions have
 	// requeued their messages. Otherwise later messages of a group could overtake those.
 	for _, sub := range subs {
@@ -394,6 +411,7 @@ func (s *Session) Leave(broken bool) error {
 		sub.from.CancelPull()
 	}
 	s.open.abandonAll()
+
 	var members []*durable.Member
 	for _, sub := range subs {
 		members = append(members, &sub.member)

@@ -73,7 +73,8 @@ func (d *storedQueue) markDeletion(why deletion) {
 // onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
 func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
 	if d.policy.Limits.Bounded() {
-		defer d.beginEnqueue(e.Message.ID)()
+		endEnqueue := d.beginEnqueue(e.Message.ID)
+		defer endEnqueue()
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,6 +85,7 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 		d.counted |= 1 << priority
 		d.b.queueCount.SetStored(d.name, priority, true)
 	}
+
 	m := &e.Message
 	entry := queue.Entry{
 		Sequence:     seq,
@@ -94,6 +96,7 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 		Redeliveries: m.Redeliveries,
 	}
 	d.queue.Enqueued(priority, entry, m)
+
 	if d.deletion == abandoned {
 		d.b.durables.SchedulePurge(d.name)
 	}
@@ -153,7 +156,11 @@ func (d *storedQueue) isUnused() bool {
 	if d.producers > 0 && d.deletion != requested { // a producer does not prevent a requested deletion
 		return false
 	}
-	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() || d.b.queues.declared[d.name] {
+	hasReservations := d.flow.pending.Load() != 0
+	if hasReservations || d.running {
+		return false
+	}
+	if !d.queue.Empty() || d.b.queues.declared[d.name] {
 		return false
 	}
 	for _, c := range d.queue.Consumers() {
@@ -167,27 +174,31 @@ func (d *storedQueue) isUnused() bool {
 // isActive reports whether the queue is paused or declared, or has messages, consumers or producers.
 // The caller holds d.mu.
 func (d *storedQueue) isActive(levels []storage.Level) bool {
-	return d.b.store.IsPaused(d.name) || d.b.queues.declared[d.name] || d.producers > 0 || len(d.queue.Consumers()) > 0 || storage.CountMessages(levels) > 0
+	if d.b.store.IsPaused(d.name) || d.b.queues.declared[d.name] {
+		return true
+	}
+	hasClients := d.producers > 0 || len(d.queue.Consumers()) > 0
+	return hasClients || storage.CountMessages(levels) > 0
 }
 
 // loadOldest loads the first index entry of each priority level while no dispatch is running. The
 // caller holds d.mu, which is released during the reads.
 func (d *storedQueue) loadOldest() {
 	for !d.running && d.state == active {
-		ask, is := d.queue.OldestEntryScan()
-		if !is {
+		scan, needed := d.queue.OldestEntryScan()
+		if !needed {
 			return
 		}
 		d.running = true
 		d.mu.Unlock()
-		found, err := d.b.store.ScanQueue(d.name, ask)
+		found, err := d.b.store.ScanQueue(d.name, scan)
 		if err != nil {
 			d.Stop(err)
 		}
 		d.mu.Lock()
 		d.running = false
 		if err == nil {
-			d.queue.Scanned(ask, found)
+			d.queue.Scanned(scan, found)
 		}
 		d.afterChange()
 		d.runIdleCallbacks()

@@ -77,24 +77,27 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 	if err != nil {
 		return err
 	}
+
 	p := publication{to: d}
 	switch t := contents.(type) {
 	case *temporaryTopic:
-		p.tempTopic, p.slow = t, t.slow
+		p.tempTopic = t
+		p.slow = t.slow
 		r.staged.Attach(r.b.topicStats.Temporary())
 	case *temporaryQueue:
-		has := false
+		reserved := false
 		t.Update(func(q *queue.Queue) {
-			has = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
+			reserved = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
 		})
-		if !has {
+		if !reserved {
 			kind := ErrDestination
 			if r.from == nil {
 				kind = ErrFull // a scheduled message waits
 			}
 			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", kind)
 		}
-		p.tempQueue, p.reserved = t, []*dispatcher{t.dispatcher}
+		p.tempQueue = t
+		p.reserved = []*dispatcher{t.dispatcher}
 	}
 	r.addPublication(p, m, "")
 	return nil
@@ -107,7 +110,7 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 	if err != nil {
 		return queueBinding{}, err
 	}
-	if q, is := contents.(*temporaryQueue); is {
+	if q, ok := contents.(*temporaryQueue); ok {
 		open := func() *dispatcher {
 			if q.isDiscarded() { // another connection owned the queue, so the consumer gets an empty one
 				return s.b.newTemporaryQueue(d.Name).dispatcher
@@ -119,5 +122,5 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 	t := contents.(*temporaryTopic)
 	join := func(x *topicSubscriber) { t.subscribers.Add(temporaryTopicKey, x, o.Selector) }
 	leave := func(x *topicSubscriber) { t.subscribers.Remove(temporaryTopicKey, x, o.Selector) }
-	return s.newTopicBinding(t.name.Name, t.name, o, t, join, leave), nil
+	return s.newTopicBinding(t.name.Name, t.name, o, topicMembership{lock: t, join: join, leave: leave}), nil
 }

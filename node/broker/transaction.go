@@ -143,7 +143,7 @@ func (s *Session) Begin(name, receipt string) error {
 	if err := s.open.beginTransaction(name, false); err != nil {
 		return err
 	}
-	return s.addOp(Op{OpBegin, receipt, true})
+	return s.addOp(Op{Kind: OpBegin, Receipt: receipt, Local: true})
 }
 
 func (o *openTransactions) beginTransaction(name string, shared bool) error {
@@ -159,10 +159,10 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions",
 			ErrTransaction, len(o.byName))
 	}
+
 	t := newTransaction(o.s.b, o.memory)
 	t.overhead = transactionBytes + len(name)
-	err := t.charge(t.overhead, consumerAllowance)
-	if err != nil {
+	if err := t.charge(t.overhead, consumerAllowance); err != nil {
 		o.beginRefused = true
 		return fmt.Errorf("%w: %w", ErrTransaction, err)
 	}
@@ -176,6 +176,7 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 			return nil
 		}
 	}
+
 	if timeout := o.s.b.cfg.TransactionTimeout; timeout != NoTimeout {
 		t.timer = time.AfterFunc(timeout, func() { o.expireTransaction(t) })
 	}
@@ -193,7 +194,7 @@ func (s *Session) Commit(name, receipt string) error {
 	if err != nil {
 		return err
 	}
-	op := Op{OpCommit, receipt, false}
+	op := Op{Kind: OpCommit, Receipt: receipt}
 	if t.HasRecords() || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
 		if s.reserveOrBlock(t) {
 			return s.blocked.addSend(s.blocked.newSend(t, op))
@@ -207,7 +208,8 @@ func (s *Session) Commit(name, receipt string) error {
 // ErrTransaction. It may also return ErrClosed.
 func (s *Session) proposeTransaction(t *transaction, op Op) error {
 	err := t.confirmAcks((*queue.Queue).AckHeld)
-	t.acks, t.heldAcks = t.heldAcks, nil
+	t.acks = t.heldAcks
+	t.heldAcks = nil
 	if err != nil {
 		t.End(proposal.Canceled)
 		return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
@@ -225,7 +227,7 @@ func (s *Session) Rollback(name, receipt string) error {
 	}
 	t.ending.requested = true
 	t.End(proposal.Canceled)
-	return s.addOp(Op{OpRollback, receipt, true})
+	return s.addOp(Op{Kind: OpRollback, Receipt: receipt, Local: true})
 }
 
 // FailTransaction rolls back a transaction because one of its frames was rejected, and returns the
@@ -284,7 +286,8 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 func (t *transaction) checkSubscriberCopies() error {
 	size := int64(t.memory)
 	maxSize := t.b.cfg.TransactionBytes
-	if size+int64(len(t.published))*t.b.subscriptions.Load()*CopyBytes <= maxSize {
+	possibleCopies := int64(len(t.published)) * t.b.subscriptions.Load()
+	if size+possibleCopies*CopyBytes <= maxSize {
 		return nil
 	}
 	for i := range t.published {
@@ -299,7 +302,9 @@ func (t *transaction) checkSubscriberCopies() error {
 }
 
 func (b *Broker) transactionTooLarge(size int64) error {
-	return limit.Errorf("--max-transaction-size", "the transaction is too large (%d bytes, limit %d); each copy of a message counts as at least %d bytes", size, b.cfg.TransactionBytes, CopyBytes)
+	return limit.Errorf("--max-transaction-size",
+		"the transaction is too large (%d bytes, limit %d); each copy of a message counts as at least %d bytes",
+		size, b.cfg.TransactionBytes, CopyBytes)
 }
 
 // withTransaction calls f for an open transaction, and rolls the transaction back if f fails.
@@ -342,22 +347,34 @@ func AlreadyReported(err error) bool {
 
 // sendInTransaction adds the routed message to a transaction and charges its encoded size.
 func (s *Session) sendInTransaction(name string, m record.Message) error {
+	r := s.router
 	return s.open.withTransaction(name, func(t *transaction) error {
-		before := t.Size()
-		resources := s.router.staged.Resources()
-		t.orderKeys = append(t.orderKeys, s.router.listOrderKeys()...)
-		if err := s.router.addTo(t.messageBatch, m, 0); before > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
+		sizeBefore := t.Size()
+		resources := r.staged.Resources()
+		t.orderKeys = append(t.orderKeys, r.listOrderKeys()...)
+
+		err := r.addTo(t.messageBatch, m, 0)
+		if sizeBefore > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
 			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", s.b.cfg.TransactionBytes)
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
-		if err := t.reserveMemory(max(t.Size()-before+resources*resourceBytes, len(s.router.targets)*CopyBytes), 0); err != nil {
+
+		added := t.Size() - sizeBefore + resources*resourceBytes
+		minimum := len(r.targets) * CopyBytes
+		if err := t.reserveMemory(max(added, minimum), 0); err != nil {
 			return err
 		}
-		t.mergeReservations(s.router.reservations)
-		t.wait = max(t.wait, s.router.wait)
+		t.mergeReservations(r.reservations)
+		t.wait = max(t.wait, r.wait)
 		return nil
 	})
+}
+
+// hasSettlements reports whether the transaction has an ack or a nack.
+func (t *transaction) hasSettlements() bool {
+	return len(t.heldAcks) > 0 || len(t.nacks) > 0
 }
 
 // settleInTransaction adds an ack or nack to a transaction and returns the number of messages
@@ -461,16 +478,21 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 	consumes, _ := o.s.hasAckingConsumers()
 	o.Lock()
 	defer o.Unlock()
-	if o.byName[t.branch.Name] != t {
+	name := t.branch.Name
+	if o.byName[name] != t {
 		return
 	}
+
 	notify := consumes
 	if t.refused == nil {
-		notify = len(t.heldAcks)+len(t.nacks) > 0
-		cfg.Logger.Warn("transaction timed out and was rolled back", "transaction", t.branch.Name[:min(len(t.branch.Name), logsummary.ReasonMax)],
-			"user", t.branch.Login, "setting", "--transaction-timeout", "timeout", cfg.TransactionTimeout)
-		t.markFailed(limit.Errorf("--transaction-timeout", "the transaction timed out after %s",
-			cfg.TransactionTimeout), proposal.Abandoned)
+		notify = t.hasSettlements()
+		cfg.Logger.Warn("transaction timed out and was rolled back",
+			"transaction", name[:min(len(name), logsummary.ReasonMax)],
+			"user", t.branch.Login,
+			"setting", "--transaction-timeout",
+			"timeout", cfg.TransactionTimeout)
+		err := limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout)
+		t.markFailed(err, proposal.Abandoned)
 		t.timer.Reset(expiryGrace)
 	}
 	if notify && o.s.onExpiry != nil {
@@ -501,7 +523,8 @@ func (o *openTransactions) lockOwner(name string) (*openTransactions, *transacti
 	table := o
 	table.Lock()
 	if table.byName[name] == nil {
-		if other, is := o.s.b.branches.Load(xa.Branch{Login: o.s.user.Login, Name: name}); is {
+		branch := xa.Branch{Login: o.s.user.Login, Name: name}
+		if other, ok := o.s.b.branches.Load(branch); ok {
 			table.Unlock()
 			table = other.(*openTransactions)
 			table.Lock()

@@ -135,7 +135,8 @@ func (l *Log) FailProposals(err error) {
 func (l *Log) FailReads(message, scan error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.readErr, l.scanErr = message, scan
+	l.readErr = message
+	l.scanErr = scan
 }
 
 // Waiting returns the number of held proposals.
@@ -209,8 +210,10 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 		done(OutcomeOf(err))
 		return
 	}
+	if held {
+		return
+	}
 	switch {
-	case held:
 	case lags:
 		l.apply.Lock()
 		l.unapplied = append(l.unapplied, l.writeBatch(b))
@@ -233,7 +236,8 @@ func OutcomeOf(err error) broker.Outcome {
 	case errors.Is(err, broker.ErrNoQuorum):
 		o.End = broker.InDoubt
 	case errors.Is(err, record.ErrRefused):
-		o.End, o.Permanent = broker.Refused, true
+		o.End = broker.Refused
+		o.Permanent = true
 	case errors.Is(err, broker.ErrDiskFull), errors.Is(err, broker.ErrBusy):
 		o.End = broker.Refused
 	}
@@ -245,7 +249,8 @@ func OutcomeOf(err error) broker.Outcome {
 func (l *Log) DelayApply(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.delayApply, l.delayedErr = true, err
+	l.delayApply = true
+	l.delayedErr = err
 }
 
 // CatchUp ends DelayApply and applies the delayed batches.
@@ -319,7 +324,8 @@ func (l *Log) writeBatch(batch *record.Batch) []byte {
 	l.end += record.Position(len(b))
 	l.raw = append(l.raw, b)
 	for r := range record.Records(b) {
-		if r.Type == record.TypeEnqueue || r.Type == record.TypeMove || r.Type == record.TypeSharedBody || r.Type.IsReference() {
+		hasBody := r.Type == record.TypeEnqueue || r.Type == record.TypeMove || r.Type == record.TypeSharedBody
+		if hasBody || r.Type.IsReference() {
 			l.records[r.Position] = r
 		}
 	}

@@ -117,8 +117,9 @@ func parseOne(text string) (Destination, error) {
 		if pattern && Kind(kind) >= TempQueue {
 			return Destination{}, invalidf("a temporary destination cannot contain wildcards")
 		}
-		return Destination{Kind(kind), pattern, name}, nil
+		return Destination{Kind: Kind(kind), Pattern: pattern, Name: name}, nil
 	}
+
 	if text == "" {
 		return Destination{}, invalidf("the name is empty")
 	}
@@ -129,7 +130,7 @@ func parseOne(text string) (Destination, error) {
 	if err != nil {
 		return Destination{}, err
 	}
-	return Destination{Queue, pattern, text}, nil
+	return Destination{Kind: Queue, Pattern: pattern, Name: text}, nil
 }
 
 // CheckName validates a destination name and reports whether it contains wildcards. Error:
@@ -144,9 +145,12 @@ func CheckName(name string) (pattern bool, err error) {
 	if _, _, reserved := ParseLabel(name); reserved {
 		return false, invalidf("a name of the form durable:CLIENT:NAME is reserved for a durable subscription")
 	}
-	ascii, start := true, 0
+
+	ascii := true
+	segmentStart := 0
 	for i := range len(name) {
-		switch c := name[i]; {
+		c := name[i]
+		switch {
 		case c >= utf8.RuneSelf:
 			ascii = false
 		case c < ' ' || c == 0x7F:
@@ -156,9 +160,14 @@ func CheckName(name string) (pattern bool, err error) {
 		case c == '?':
 			return false, invalidf("options after a question mark are not supported; use headers")
 		case c == '.':
-			start = i + 1
-		case (c == '*' || c == '>') && i == start && (i+1 == len(name) || name[i+1] == '.'):
-			if c == '>' && i+1 < len(name) {
+			segmentStart = i + 1
+		case c == '*' || c == '>':
+			isLast := i+1 == len(name)
+			endsSegment := isLast || name[i+1] == '.'
+			if i != segmentStart || !endsSegment {
+				continue // only a whole segment is a wildcard
+			}
+			if c == '>' && !isLast {
 				return false, invalidf("the wildcard > must be the last segment of the name")
 			}
 			pattern = true
@@ -202,21 +211,25 @@ func Matches(pattern, name string) bool {
 		name = "*.>" // ">" equals "*.>", because every name has at least one segment
 	}
 	for {
-		level, rest, more := strings.Cut(pattern, ".")
-		if level == ">" && !more {
+		patternLevel, patternRest, patternHasMore := strings.Cut(pattern, ".")
+		if patternLevel == ">" && !patternHasMore {
 			return true
 		}
-		here, below, deeper := strings.Cut(name, ".")
-		if here == ">" && !deeper || level != "*" && level != here {
+		nameLevel, nameRest, nameHasMore := strings.Cut(name, ".")
+		if nameLevel == ">" && !nameHasMore {
 			return false
 		}
-		if !deeper {
-			return !more || rest == ">"
-		}
-		if !more {
+		if patternLevel != "*" && patternLevel != nameLevel {
 			return false
 		}
-		pattern, name = rest, below
+		if !nameHasMore {
+			return !patternHasMore || patternRest == ">"
+		}
+		if !patternHasMore {
+			return false
+		}
+		pattern = patternRest
+		name = nameRest
 	}
 }
 

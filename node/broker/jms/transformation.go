@@ -26,7 +26,9 @@ const (
 // Like ActiveMQ, it accepts unknown names, which convert nothing.
 func CheckTransformation(name string) error {
 	if name == "jms-object-json" || name == "jms-object-xml" {
-		return fmt.Errorf("the transformation %s is not supported, because the broker does not convert Java objects; use jms-json or jms-xml for maps and text", name)
+		return fmt.Errorf(
+			"the transformation %s is not supported, because the broker does not convert Java objects; use jms-json or jms-xml for maps and text",
+			name)
 	}
 	return nil
 }
@@ -54,7 +56,8 @@ func ApplyTransformation(m *record.Message, name string) error {
 		m.Headers = setHeader(m.Headers, HeaderTransformationError, fmt.Sprintf("%.200s", err))
 		return nil
 	}
-	m.Body, m.Headers = body, Envelope{Kind: MapMessage}.AppendHeaders(m.Headers)
+	m.Body = body
+	m.Headers = Envelope{Kind: MapMessage}.AppendHeaders(m.Headers)
 	return nil
 }
 

@@ -53,12 +53,14 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 		d.Pattern = false // a hop is a single destination, even if it is a wildcard queue
 		r.addHop(Hop{To: d})
 	}
+
 	for i := 0; i < len(r.hops); i++ {
 		d := r.hops[i].To
 		if _, err := destination.CheckName(d.Name); err != nil {
 			return nil, fmt.Errorf("cannot route the message from %s: %w", r.hops[i].From, err)
 		}
-		deliver, forwarded := true, false
+		deliver := true
+		forwarded := false
 		if t.Matches(d) {
 			deliver, forwarded = r.applyRules(t, d, env)
 		}
@@ -66,7 +68,8 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 			return nil, fmt.Errorf("%w: the routes would copy the message from %s to more than %d destinations; remove chained routes",
 				destination.ErrInvalid, to[0], hopsMax)
 		}
-		r.hops[i].Deliver, r.hops[i].Forwarded = deliver, forwarded
+		r.hops[i].Deliver = deliver
+		r.hops[i].Forwarded = forwarded
 	}
 	return r.hops, nil
 }

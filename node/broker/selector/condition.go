@@ -9,27 +9,31 @@ func (p *parser) parsePredicate() typedExpr {
 	if p.acceptKeyword("IS") {
 		return p.parseIsNull(left)
 	}
-	not := p.acceptKeyword("NOT")
-	var e expression
+
+	negated := p.acceptKeyword("NOT")
+	var test expression
 	var terms []term
-	switch {
-	case p.next.class != classKeyword:
-	case p.next.word == "BETWEEN":
-		e = p.parseBetween(left)
-	case p.next.word == "IN":
-		e, terms = p.parseIn(left)
-	case p.next.word == "LIKE":
-		e = p.parseLikeTest(left)
+	if p.next.class == classKeyword {
+		switch p.next.word {
+		case "BETWEEN":
+			test = p.parseBetween(left)
+		case "IN":
+			test, terms = p.parseIn(left)
+		case "LIKE":
+			test = p.parseLikeTest(left)
+		}
 	}
+
 	switch {
-	case e == nil && not:
+	case test == nil && negated:
 		p.failAt(p.next.at, "expected BETWEEN, IN or LIKE")
-	case e == nil:
+	case test == nil:
 		return left
-	case not:
-		e, terms = negate(e), nil
+	case negated:
+		test = negate(test)
+		terms = nil
 	}
-	return typedExpr{expression: e, kind: boolean, at: left.at, terms: terms}
+	return typedExpr{expression: test, kind: boolean, at: left.at, terms: terms}
 }
 
 // comparators maps each comparison operator to its test on the result of compareValues.
@@ -77,7 +81,8 @@ func (p *parser) rejectConcatenation(sum, other typedExpr) {
 	if p.err != nil || !sum.isSum || other.kind != text {
 		return
 	}
-	if other.expression(unlimitedEvaluation(nil)).toNumber().kind == null {
+	value := other.expression(unlimitedEvaluation(nil))
+	if value.toNumber().kind == null {
 		p.failAt(other.at, "expected a number, because + does not concatenate strings")
 	}
 }
@@ -85,7 +90,10 @@ func (p *parser) rejectConcatenation(sum, other typedExpr) {
 // compare returns Null if either value is null. Values of incompatible types are unequal and
 // unordered.
 func (e *evaluation) compare(x, y Value, accepts func(int) bool, unequal bool) Value {
-	if x.kind == null || y.kind == null || !e.spend(comparisonSteps(x, y)) {
+	if x.kind == null || y.kind == null {
+		return Null
+	}
+	if !e.spend(comparisonSteps(x, y)) {
 		return Null
 	}
 	order, alike := compareValues(x, y)

@@ -67,6 +67,7 @@ func Parse(text string) (*Selector, error) {
 	if !utf8.ValidString(text) {
 		p.failAt(0, "the selector is not valid UTF-8")
 	}
+
 	p.nextToken()
 	e := p.parseOr()
 	if p.next.class != classEnd {
@@ -76,6 +77,7 @@ func Parse(text string) (*Selector, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
+
 	terms := conditionTerms(e)
 	for i := range terms {
 		terms[i].convert = convert
@@ -240,8 +242,13 @@ func (p *parser) parseArithmetic(operators string, operand func() typedExpr) typ
 			}
 			return m.arithmetic(op, a(m), b(m))
 		}
-		left = typedExpr{expression: result, kind: floating, at: left.at, constant: left.constant && right.constant}
-		left.isSum = op == '+'
+		left = typedExpr{
+			expression: result,
+			kind:       floating,
+			at:         left.at,
+			constant:   left.constant && right.constant,
+			isSum:      op == '+',
+		}
 	}
 	return left
 }
@@ -257,7 +264,8 @@ func (p *parser) requireNumeric(operands ...typedExpr) {
 
 func (p *parser) parseUnary() typedExpr {
 	at := p.next.at
-	if p.next.class != classOperator || p.next.word != "+" && p.next.word != "-" {
+	isSign := p.next.word == "+" || p.next.word == "-"
+	if p.next.class != classOperator || !isSign {
 		return p.parsePrimary()
 	}
 	minus := p.next.word == "-"
@@ -291,7 +299,8 @@ func (p *parser) parsePrimary() typedExpr {
 	}
 	switch {
 	case t.class == classIdentifier:
-		name, convert := t.word, p.convert
+		name := t.word
+		convert := p.convert
 		return typedExpr{
 			expression: func(m *evaluation) Value { return m.property(name, convert) },
 			name:       name,

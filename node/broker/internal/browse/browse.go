@@ -126,7 +126,8 @@ func (w *Browser) selects(name string, m *record.Message, e index.Entry) (select
 		Queue:        cmp.Or(name, w.Temporary),
 		Temporary:    w.Temporary != "",
 	})
-	return selected, err == nil && !w.stopped.Load() && !w.term.Ended()
+	stopped := err != nil || w.stopped.Load() || w.term.Ended()
+	return selected, !stopped
 }
 
 // unreservedMax is the size in bytes of the largest message that a browser keeps while it waits for its
@@ -201,12 +202,14 @@ func (w *Browser) deliverQueue(name string) bool {
 // queue's selector index as far as one exists, and then scans.
 func (w *Browser) listCandidates(name string, l storage.Level) iter.Seq2[index.Entry, error] {
 	return func(yield func(index.Entry, error) bool) {
-		store, from := w.term.Store(), l.Head
-		for f := w.selector.Filter(); f != nil && from < l.Next; {
-			seqs := []record.Sequence(nil)
+		store := w.term.Store()
+		from := l.Head
+		filter := w.selector.Filter()
+		for filter != nil && from < l.Next {
+			var seqs []record.Sequence
 			next := from
 			w.client.ViewQueue(name, func(q *queue.Queue) {
-				seqs, next = q.FindIndexed(f, l.Priority, from, browsePage)
+				seqs, next = q.FindIndexed(filter, l.Priority, from, browsePage)
 			})
 			if next == from {
 				break
@@ -242,7 +245,8 @@ func (w *Browser) waitForClient(size int, ahead uint64) bool {
 			return false
 		default:
 		}
-		if (ahead == 0 || w.shown < w.seen.Load()+ahead) && w.client.Reserve(size) {
+		belowLimit := ahead == 0 || w.shown < w.seen.Load()+ahead
+		if belowLimit && w.client.Reserve(size) {
 			return true
 		}
 		select {

@@ -162,18 +162,23 @@ func (mv *Mover) Run() { mv.upkeep.Run(mv.term.Context(), upkeepQueues, mv.propo
 // in use or repeated. It returns false if the leadership has ended.
 func (mv *Mover) Expire(list []index.Due, now time.Time) (leading bool) {
 	var dead []deadMessage
-	for _, d := range list {
-		name, priority := destination.SplitLevel(d.Queue)
-		if at := mv.queues.FindSource(name); at != nil {
-			var x queue.Dead
-			if at.queue.Withdraw(func(q *queue.Queue) (m *queue.Message) {
-				if found, is := q.Expire(priority, d.Entry, now.UnixMilli()); is {
-					x, m = found, found.Message
-				}
-				return m
-			}) != nil {
-				dead = append(dead, deadMessage{d: at, Dead: x})
+	for _, due := range list {
+		name, priority := destination.SplitLevel(due.Queue)
+		source := mv.queues.FindSource(name)
+		if source == nil {
+			continue
+		}
+		var expired queue.Dead
+		withdrawn := source.queue.Withdraw(func(q *queue.Queue) *queue.Message {
+			found, ok := q.Expire(priority, due.Entry, now.UnixMilli())
+			if !ok {
+				return nil
 			}
+			expired = found
+			return found.Message
+		})
+		if withdrawn != nil {
+			dead = append(dead, deadMessage{d: source, Dead: expired})
 		}
 	}
 	return mv.removeDead(dead)
@@ -199,8 +204,15 @@ func (mv *Mover) proposeUpkeep(list []*Source) bool {
 			}
 		})
 	}
+
 	gather := mv.isSplittingCopies(dead)
-	return mv.proposeCounts(counts) && mv.removeDead(dead) && (!gather || sleep.For(mv.term.Context(), gatherDelay))
+	if !mv.proposeCounts(counts) || !mv.removeDead(dead) {
+		return false
+	}
+	if gather {
+		return sleep.For(mv.term.Context(), gatherDelay)
+	}
+	return true
 }
 
 // gatherDelay is how long dead letters are collected while several queues dead-letter the copies of large
@@ -219,12 +231,14 @@ func (mv *Mover) isSplittingCopies(dead []deadMessage) bool {
 	if x.Size < queue.LargeMessage {
 		return false
 	}
-	found, _ := mv.term.Store().Index().Scan(destination.Level(x.d.name, x.Priority), x.Sequence, 1) // an error only prevents the delay
+	level := destination.Level(x.d.name, x.Priority)
+	found, _ := mv.term.Store().Index().Scan(level, x.Sequence, 1) // an error only prevents the delay
 	if len(found) == 0 || found[0].BodyDistance == 0 {
 		return false
 	}
 	mv.lastShared = x.d
-	return previous != x.d || dead[0].d != dead[len(dead)-1].d
+	fromSeveralQueues := dead[0].d != dead[len(dead)-1].d
+	return previous != x.d || fromSeveralQueues
 }
 
 // redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.
@@ -250,12 +264,11 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 			}
 		})
 		for priority, messages := range byPriority {
-			p.Add(record.TypeRedeliver, record.Redeliver{
-				Queue:    destination.Level(x.d.name, priority),
-				Messages: messages,
-			}.AppendTo, 1024)
+			r := record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}
+			p.Add(record.TypeRedeliver, r.AppendTo, 1024)
 		}
 	}
+
 	o := mv.term.CommitBackground(p)
 	if o.End == proposal.Refused && !o.Permanent {
 		for _, x := range counts {

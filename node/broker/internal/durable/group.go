@@ -33,10 +33,12 @@ func (ds *Table) groupRecord(queue string) (record.Subscribe, bool) {
 
 // warnUnroutedGroups logs the stored consumer groups that no route serves any longer.
 func (ds *Table) warnUnroutedGroups() {
-	count, example := 0, ""
+	count := 0
+	example := ""
 	for _, d := range ds.byID {
 		if d.ClientID == "" && len(d.groups) == 0 {
-			count, example = count+1, d.Name
+			count++
+			example = d.Name
 		}
 	}
 	if count > 0 {
@@ -116,7 +118,8 @@ func (c *Client) RegisterSelectors(m *Member, from []destination.Destination, s 
 		t.writes.Add(x)
 		// Accept the consumer even if the disk is full, because only consumers can free space.
 		// runWrites retries the write.
-		if err := t.term.Await(c.ctx, written).Err(); err != nil && !errors.Is(err, brokererr.ErrDiskFull) {
+		err = t.term.Await(c.ctx, written).Err()
+		if err != nil && !errors.Is(err, brokererr.ErrDiskFull) {
 			t.release(m.selectors)
 			m.selectors = nil
 			return err

@@ -104,13 +104,15 @@ func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.R
 	for _, target := range cfg.Routes.GroupTargets() {
 		ds.groups[target] = &destination.Tree[route.Group]{}
 	}
+
 	loader := &selectorLoader{budget: cfg.SelectorMemory}
 	for _, s := range stored {
 		d := ds.newSubscription(s)
 		d.compiled = loader.compile(d.Selector, len(d.topics))
-		ds.swapSubscription(key{d.ClientID, d.Name}, d)
+		id := key{client: d.ClientID, name: d.Name}
+		ds.swapSubscription(id, d)
 		if isGenerated(d.ClientID) {
-			ds.orphans.Add(key{d.ClientID, d.Name})
+			ds.orphans.Add(id)
 		}
 	}
 	ds.selectors = loadSelectors(t, cfg.Routes, stored, loader)
@@ -176,19 +178,28 @@ func (d *subscription) isUncompiled() bool { return d.Selector != "" && d.compil
 
 // verdictFor reports whether the subscription receives a message.
 func (d *subscription) verdictFor(from *access.Identity, m *topicindex.Selection) selector.Verdict {
-	switch {
-	case d.NoLocal && from != nil && from.DurableID() == d.ClientID && (d.Owner == "" || d.Owner == from.Login):
+	if d.NoLocal && d.belongsTo(from) {
 		return selector.NoMatch
-	case d.isUncompiled():
+	}
+	if d.isUncompiled() {
 		return selector.Undecided
 	}
 	return m.Evaluate(d.compiled.selector)
 }
 
+// belongsTo reports whether a client, which may be nil, is the subscriber.
+func (d *subscription) belongsTo(client *access.Identity) bool {
+	if client == nil || client.DurableID() != d.ClientID {
+		return false
+	}
+	return d.Owner == "" || d.Owner == client.Login
+}
+
 // Subscribed applies a committed subscription. It replaces any with the same client ID and name.
 func (ds *Table) Subscribed(stored index.Subscription) {
 	d := ds.newSubscription(stored)
-	if old, _ := ds.swapSubscription(key{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
+	old, _ := ds.swapSubscription(key{client: d.ClientID, name: d.Name}, d)
+	if old != nil && old.queue != d.queue {
 		ds.SchedulePurge(old.queue)
 	}
 }
@@ -279,6 +290,7 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 			ds.directory.AddReference(topic, nil)
 		}
 	}
+
 	ds.mu.Lock()
 	change := ds.changes[id]
 	delete(ds.changes, id)
@@ -298,6 +310,7 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 		ds.indexSubscription(d)
 	}
 	ds.mu.Unlock()
+
 	if old != nil { // must follow AddReference, so that a replacement does not remove the topic
 		old.idleTimer.Stop()
 		for _, topic := range old.topics {

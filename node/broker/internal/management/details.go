@@ -58,7 +58,8 @@ func (a *Admin) Details() adminapi.Details {
 		}
 		row := adminapi.DestinationDetails{Producers: producers[destination.QueueNamed(d.Name())]}
 		d.View(func(q *queue.Queue) {
-			row.Memory, row.Waits = measureMemory(q), adminapi.Waits(q.Waits)
+			row.Memory = measureMemory(q)
+			row.Waits = adminapi.Waits(q.Waits)
 			consumers.addQueue(q, nil)
 		})
 		if limit := d.Policy().Limits.Bytes; limit > 0 {
@@ -66,6 +67,7 @@ func (a *Admin) Details() adminapi.Details {
 		}
 		out.Queues[d.Name()] = row
 	}
+
 	for _, sub := range a.topics.Subscribers() {
 		s := sub.Status()
 		if s.Topic.Temporary() {
@@ -84,6 +86,7 @@ func (a *Admin) Details() adminapi.Details {
 			out.Topics[s.Topic.Name] = topic
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(consumers)) {
 		out.Consumers = append(out.Consumers, *consumers[id])
 	}
@@ -101,7 +104,10 @@ func (a *Admin) describeTopics(producers map[destination.Destination]int) map[st
 	}
 	for _, c := range a.features.TopicStats.Totals() {
 		if topic, exists := topics[c.Name]; exists {
-			topic.Published, topic.Expired, topic.Delivered, topic.Waits = c.Published, c.Expired, c.NonDurable, adminapi.Waits(c.Waits)
+			topic.Published = c.Published
+			topic.Expired = c.Expired
+			topic.Delivered = c.NonDurable
+			topic.Waits = adminapi.Waits(c.Waits)
 			topic.AverageSize = c.Bytes / max(c.Delivered, 1)
 			topics[c.Name] = topic
 		}
@@ -127,7 +133,7 @@ func (rows consumerRows) addQueue(q *queue.Queue, subscriber *SubscriberStatus) 
 			rows[sub.ID] = describeOptions(&sub)
 		}
 		row := rows[sub.ID]
-		unacked, _ := c.Unsettled()
+		unacked, _ := c.Unacked()
 		row.Delivered += c.Delivered()
 		row.Unacked += unacked
 		if subscriber != nil {

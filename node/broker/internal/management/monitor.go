@@ -87,6 +87,7 @@ func (a *Admin) Workload() problem.Workload {
 	if list := m.stalled.Load(); list != nil {
 		w.Stalled = *list
 	}
+
 	for key := range m.blocking.Range {
 		sub := key.(Subscriber)
 		if s := sub.Status(); s.Blocked > 0 {
@@ -95,10 +96,14 @@ func (a *Admin) Workload() problem.Workload {
 				Name:   topicstats.ListedName(s.Topic),
 				Remote: s.Address,
 			})
-		} else if m.blocking.Delete(sub); sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
+			continue
+		}
+		m.blocking.Delete(sub)
+		if sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
 			m.NoteBlocking(sub)
 		}
 	}
+
 	for _, x := range a.features.Scheduler.Blocked() {
 		w.Waiting = append(w.Waiting, adminapi.Symptom{
 			Kind:   string(problem.SchedulesWaiting),

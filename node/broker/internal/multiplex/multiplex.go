@@ -29,7 +29,7 @@ type Part[S any] interface {
 	// Settle acks or nacks messages and adds them to sets.
 	Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error)
 	// DeliveryState reports whether a delivery is unacknowledged, and whether no transaction holds it.
-	DeliveryState(tag uint64) (is, isNew bool)
+	DeliveryState(tag uint64) (unacked, awaitingAck bool)
 }
 
 // New returns a multiplexer without parts. It reads the subscription's limit from prefetch. cumulative is
@@ -51,8 +51,8 @@ type Mux[S any] struct {
 	cumulative bool
 	reserve    func(size int) bool
 
-	inFlight atomic.Int64 // unacknowledged messages of all parts
-	pulling  atomic.Bool  // a pull request allows one message beyond the prefetch
+	awaitingAck atomic.Int64 // unacknowledged messages of all parts that no transaction holds
+	pulling     atomic.Bool  // a pull request allows one message beyond the prefetch
 
 	// acking serializes AckWritten, so that a call cannot return while an earlier call is still
 	// settling its messages. It is acquired before a queue's lock.
@@ -114,7 +114,8 @@ func (n *Mux[S]) Resume() {
 	}
 	n.stalled = nil
 	if n.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
-		list, n.waiting = nil, append(n.waiting, list...)
+		n.waiting = append(n.waiting, list...)
+		list = nil
 	}
 	n.mu.Unlock()
 	for _, p := range list {
@@ -123,11 +124,11 @@ func (n *Mux[S]) Resume() {
 	n.Wake()
 }
 
-// ReduceInFlight lowers the in-flight count by the given amount, which is negative after a
-// rollback. The caller holds a queue's lock, so the consumers of other queues are woken
-// asynchronously.
-func (n *Mux[S]) ReduceInFlight(less int) {
-	n.inFlight.Add(int64(-less))
+// ReduceAwaitingAck lowers the number of messages that await an ack by the given amount, which is
+// negative after a rollback. The caller holds a queue's lock, so the consumers of other queues are
+// woken asynchronously.
+func (n *Mux[S]) ReduceAwaitingAck(less int) {
+	n.awaitingAck.Add(int64(-less))
 	if less > 0 {
 		n.Wake()
 		return
@@ -138,7 +139,7 @@ func (n *Mux[S]) ReduceInFlight(less int) {
 }
 
 func (n *Mux[S]) freePrefetch() int {
-	free := max(int(n.prefetch.Load()-n.inFlight.Load()), 0)
+	free := max(int(n.prefetch.Load()-n.awaitingAck.Load()), 0)
 	if free == 0 && n.pulling.Load() {
 		return 1
 	}
@@ -211,12 +212,15 @@ const wakeMax = 2
 // runWake resumes delivery from up to wakeMax of the composite subscription's non-empty queues.
 // Each of these queues calls Wake again when it becomes idle.
 func (n *Mux[S]) runWake() {
-	for free := min(n.freePrefetch(), wakeMax); ; {
+	free := min(n.freePrefetch(), wakeMax)
+	for {
 		n.mu.Lock()
 		if n.again {
-			n.again, free = false, min(n.freePrefetch(), wakeMax)
+			n.again = false
+			free = min(n.freePrefetch(), wakeMax)
 		}
-		if free <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // Resume wakes consumers that are blocked by the output buffer
+		outputFull := len(n.stalled) > 0 // Resume wakes consumers that are blocked by the output buffer
+		if free <= 0 || len(n.waiting) == 0 || outputFull {
 			close(n.waking)
 			n.waking = nil
 			n.mu.Unlock()
@@ -225,6 +229,7 @@ func (n *Mux[S]) runWake() {
 		p := n.waiting[0]
 		n.waiting = n.waiting[1:]
 		n.mu.Unlock()
+
 		if p.Unblock() {
 			free--
 		}
@@ -239,27 +244,29 @@ func (n *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 		n.served = append(n.served, p)
 		n.mu.Unlock()
 	}
-	beyond := n.inFlight.Add(1) > n.prefetch.Load()
+
+	beyond := n.awaitingAck.Add(1) > n.prefetch.Load()
 	if beyond && !n.pulling.Swap(false) {
 		n.mu.Lock()
 		n.waiting = append(n.waiting, p)
 		n.mu.Unlock()
-		n.ReduceInFlight(1) // must follow the append to n.waiting, or a wakeup could be lost
+		n.ReduceAwaitingAck(1) // must follow the append to n.waiting, or a wakeup could be lost
 		return false
 	}
+
 	n.mu.Lock()
-	has := n.reserve(size)
-	if !has {
+	reserved := n.reserve(size)
+	if !reserved {
 		n.stalled = append(n.stalled, p)
 	}
 	n.mu.Unlock()
-	if !has {
+	if !reserved {
 		if beyond {
 			n.pulling.Store(true)
 		}
-		n.ReduceInFlight(1)
+		n.ReduceAwaitingAck(1)
 	}
-	return has
+	return reserved
 }
 
 // AckWritten acknowledges all deliveries up to a tag in automatic mode.
@@ -288,6 +295,7 @@ func (n *Mux[S]) Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error) 
 		}
 		return n.settleRange(sets, ref, how), nil
 	}
+
 	named, err := n.findDelivery(ref)
 	if err != nil {
 		return sets, err
@@ -315,15 +323,17 @@ func (n *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
 	}
 	parts := map[Part[S]]queue.Ref{}
 	for _, s := range n.order[from:to] {
-		r, is := parts[s.part]
-		r.Tag, r.UpTo = s.tag, true
-		if !is {
+		r, seen := parts[s.part]
+		r.Tag = s.tag
+		r.UpTo = true
+		if !seen {
 			r.From = s.tag
 		}
 		parts[s.part] = r
 	}
 	last := n.order[to-1]
 	n.mu.Unlock()
+
 	for p, r := range parts {
 		sets, _ = p.Settle(sets, r, how)
 	}
@@ -340,14 +350,18 @@ func (n *Mux[S]) searchTag(number uint64) (int, bool) {
 func (n *Mux[S]) findDelivery(ref queue.Ref) (delivery[S], error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if i, found := n.searchTag(ref.Tag); found && (ref.ID == "" || n.order[i].id == ref.ID) {
-		return n.order[i], nil
+	i, found := n.searchTag(ref.Tag)
+	if !found {
+		return delivery[S]{}, queue.ErrUnknown
 	}
-	return delivery[S]{}, queue.ErrUnknown
+	if ref.ID != "" && n.order[i].id != ref.ID {
+		return delivery[S]{}, queue.ErrUnknown
+	}
+	return n.order[i], nil
 }
 
 // DeliveryState returns [Part.DeliveryState] for a tag of the subscription.
-func (n *Mux[S]) DeliveryState(tag uint64) (is, isNew bool) {
+func (n *Mux[S]) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
 	d, err := n.findDelivery(queue.Ref{Tag: tag})
 	if err != nil {
 		return false, false
@@ -387,11 +401,13 @@ func (n *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
 	list := n.order[:to]
 	var rest []delivery[S]
 	n.mu.Unlock() // a queue's lock precedes n.mu
+
 	for _, s := range list {
-		if is, _ := s.part.DeliveryState(s.tag); is {
+		if unacked, _ := s.part.DeliveryState(s.tag); unacked {
 			rest = append(rest, s)
 		}
 	}
+
 	n.mu.Lock()
 	from := to - len(rest)
 	copy(n.order[from:], rest)
@@ -413,7 +429,8 @@ func (n *Mux[S]) Add(q *queue.Queue, p Part[S], attach func()) {
 		return
 	}
 	n.parts[q] = p
-	started, pulled := n.started, n.pulled
+	started := n.started
+	pulled := n.pulled
 	n.mu.Unlock()
 	attach()
 	if pulled {
@@ -433,7 +450,7 @@ func (n *Mux[S]) Close(upTo uint64) map[Part[S]]uint64 {
 		return nil
 	}
 	n.closed = true
-	n.inFlight.Add(math.MaxInt32) // stop deliveries from the remaining queues
+	n.awaitingAck.Add(math.MaxInt32) // stop deliveries from the remaining queues
 	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
 	tags := lastTags(n.order[:seen])
 	last := map[Part[S]]uint64{}

@@ -146,11 +146,13 @@ func (q *Queue) assignGroup(m *Message, c *Consumer) (first bool) {
 }
 
 func (q *Queue) addGroup(id groupID, owner *Consumer) *group {
-	t, g := &q.groups, &group{id: id, owner: owner}
+	t := &q.groups
+	g := &group{id: id, owner: owner}
 	if t.byID == nil {
 		t.byID = map[groupID]*group{}
 	}
-	t.byID[id], g.owned = g, owner.groups.PushBack(g)
+	t.byID[id] = g
+	g.owned = owner.groups.PushBack(g)
 	t.peak = max(t.peak, len(t.byID))
 	return g
 }
@@ -221,9 +223,15 @@ func (q *Queue) removeIdle(g *group) {
 // because the share of a queue without traffic shrinks when other queues add groups.
 func (q *Queue) TrimGroups() {
 	var skipped spans
-	b, idle := q.cfg.GroupBudget, &q.groups.idle
-	for b.Used() > b.Max && int64(idle.Len())*b.queues.Load() > b.Max {
-		for _, x := range q.releaseGroup(idle.Front().Value.(*group)) {
+	budget := q.cfg.GroupBudget
+	idle := &q.groups.idle
+	for budget.Used() > budget.Max {
+		exceedsShare := int64(idle.Len())*budget.queues.Load() > budget.Max
+		if !exceedsShare {
+			break
+		}
+		oldest := idle.Front().Value.(*group)
+		for _, x := range q.releaseGroup(oldest) {
 			skipped.add(x)
 		}
 	}
@@ -245,11 +253,13 @@ func (q *Queue) releaseGroupsOf(c *Consumer) {
 func (q *Queue) releaseGroup(g *group) (skipped spans) {
 	q.removeIdle(g)
 	g.owner.groups.Remove(g.owned)
-	g.owner, g.owned = nil, nil
+	g.owner = nil
+	g.owned = nil
 	t := &q.groups
 	delete(t.byID, g.id)
 	if len(t.byID) < t.peak/4 { // copy the map, because maps never shrink
-		t.byID, t.peak = maps.Collect(maps.All(t.byID)), len(t.byID)
+		t.byID = maps.Collect(maps.All(t.byID))
+		t.peak = len(t.byID)
 	}
 	return g.skipped
 }

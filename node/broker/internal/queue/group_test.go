@@ -243,7 +243,8 @@ func (m *groupModel) delivered(d queue.Delivery) {
 		require.Equal(m.w.t, owner == nil, d.First)
 	}
 	for k, x := range m.w.live {
-		if k.priority == d.Content.Priority && k.seq < record.Sequence(d.Position) && groupName(x) == group && m.with[x.ID] == nil && c.wants(x) {
+		isEarlier := k.priority == d.Content.Priority && k.seq < record.Sequence(d.Position)
+		if isEarlier && groupName(x) == group && m.with[x.ID] == nil && c.wants(x) {
 			m.w.t.Fatalf("%s was delivered before %s", d.Content.ID, x.ID)
 		}
 	}
@@ -260,7 +261,7 @@ func (m *groupModel) delivered(d queue.Delivery) {
 // checkProgress fails if the idle queue has a message that a consumer could take.
 func (m *groupModel) checkProgress() {
 	for _, c := range m.clients {
-		if n, _ := c.Unsettled(); n >= c.Prefetch {
+		if n, _ := c.Unacked(); n >= c.Prefetch {
 			continue
 		}
 		for _, x := range m.w.live {

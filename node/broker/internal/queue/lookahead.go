@@ -56,19 +56,26 @@ func (l *level) assignableEnd() record.Sequence {
 // needsScan reports whether the index may have a message that a consumer without a selector can
 // take, given that all assignable messages are blocked.
 func (q *Queue) needsScan(l *level) bool {
-	return l.next <= l.last && (l.countDeliverable() < q.cfg.Window || l.firstMissing() <= l.last)
+	if l.next > l.last {
+		return false // the whole level is in memory
+	}
+	windowHasRoom := l.countDeliverable() < q.cfg.Window
+	return windowHasRoom || l.firstMissing() <= l.last
 }
 
 // nextScan returns the index scan that fills the window, or else the scan for the next batch of the
 // lookahead. If it must end a batch first, it returns no scan, and the caller examines the level
 // again.
 func (q *Queue) nextScan(l *level, now int64) Scan {
-	switch n := l.countDeliverable(); {
-	case n < q.cfg.Window:
-		return l.beginScan(l.next, min(max(q.recent.count(now), n, scanMin), q.cfg.Window-n))
-	case l.ahead == nil:
+	deliverable := l.countDeliverable()
+	if deliverable < q.cfg.Window {
+		wanted := max(q.recent.count(now), deliverable, scanMin)
+		return l.beginScan(l.next, min(wanted, q.cfg.Window-deliverable))
+	}
+
+	if l.ahead == nil {
 		l.ahead = &lookahead{skipped: map[*Consumer]span{}}
-	case l.ahead.to != 0:
+	} else if l.ahead.to != 0 {
 		q.endBatch(l)
 		return Scan{}
 	}
@@ -80,7 +87,8 @@ func (q *Queue) nextScan(l *level, now int64) Scan {
 // beginBatch records the range of a lookahead scan. It returns the entries in that range, which
 // excludes the messages that Enqueued has not reported yet.
 func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
-	a.from, a.to = s.From, s.last+1
+	a.from = s.From
+	a.to = s.last + 1
 	if len(found) == s.Limit {
 		a.to = min(a.to, found[len(found)-1].Sequence+1)
 	}
@@ -92,7 +100,8 @@ func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
 func (q *Queue) endBatch(l *level) {
 	a := l.ahead
 	window := l.countDeliverable()
-	rest, end := l.waiting[window:], a.to
+	rest := l.waiting[window:]
+	end := a.to
 	if i := slices.IndexFunc(rest, func(m *Message) bool { return m.inBatch && q.ownerOf(m) == nil }); i >= 0 {
 		end = min(end, rest[i].Sequence)
 	}

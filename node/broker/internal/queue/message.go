@@ -11,7 +11,7 @@ type state uint8
 
 const (
 	waiting        state = iota // ready for delivery
-	inFlight                    // delivered and unacknowledged
+	awaitingAck                 // delivered, unacknowledged and not held by a transaction
 	held                        // acknowledged in an open transaction
 	heldNack                    // nacked in an open transaction
 	prepared                    // acknowledged in a prepared XA transaction
@@ -69,7 +69,8 @@ func (m *Message) Delivered() (again, inherited bool) {
 
 func (m *Message) readHeaders(content *record.Message) {
 	if !m.known {
-		m.known, m.ID = true, content.ID
+		m.known = true
+		m.ID = content.ID
 		m.groupID, m.last = groupOf(content)
 		m.unfiltered = m.unfiltered || isMarkedUnfiltered(content)
 	}

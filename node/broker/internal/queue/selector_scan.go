@@ -53,7 +53,8 @@ func (c *Consumer) wake() {
 	if c.cursor.costly {
 		list = &c.q.costly
 	}
-	*list, c.cursor.listed = append(*list, c), true
+	*list = append(*list, c)
+	c.cursor.listed = true
 }
 
 // eachCandidate calls f for the selector consumers that may select a message.
@@ -67,20 +68,24 @@ func (q *Queue) offerRequeued(m *Message) {
 	l := m.level
 	q.eachCandidate(m, func(c *Consumer) {
 		c.wake()
-		if c == q.examining && m.groupID != (groupID{}) && cmp.Or(q.ownerOf(m), c) == c {
-			c.cursor.resets++ // the running scan may deliver a later message of the group
+		isScanning := c == q.examining
+		if isScanning && m.groupID != (groupID{}) {
+			if owner := q.ownerOf(m); owner == nil || owner == c {
+				c.cursor.resets++ // the running scan may deliver a later message of the group
+			}
 		}
-		v := c.cursor.at(l)
-		if m.Sequence >= v.next && c != q.examining { // a running scan may be about to pass the message
+
+		cursor := c.cursor.at(l)
+		if m.Sequence >= cursor.next && !isScanning { // a running scan may be about to pass the message
 			return
 		}
-		if len(v.requeued) > 2*len(l.waiting)+selectorScanMax {
-			v.requeued = slices.DeleteFunc(v.requeued, func(s record.Sequence) bool {
-				_, is := l.searchWaiting(s)
-				return !is
+		if len(cursor.requeued) > 2*len(l.waiting)+selectorScanMax {
+			cursor.requeued = slices.DeleteFunc(cursor.requeued, func(s record.Sequence) bool {
+				_, isWaiting := l.searchWaiting(s)
+				return !isWaiting
 			})
 		}
-		v.addRequeued(m.Sequence)
+		cursor.addRequeued(m.Sequence)
 	})
 }
 
@@ -121,12 +126,20 @@ func popConsumer(list *[]*Consumer) *Consumer {
 // and costly consumers take turns, unless the costly ones must yield. idle is true if the queue has
 // no work for consumers without selectors.
 func (q *Queue) nextSelective(idle bool) *Consumer {
-	cheap := hasRunnable(&q.cheap)
-	if (q.yieldTurns == 0 && (q.costlyFirst || !cheap) || idle && !cheap) && hasRunnable(&q.costly) {
+	hasCheap := hasRunnable(&q.cheap)
+	mustYield := q.yieldTurns != 0
+	var costlyTurn bool
+	if hasCheap {
+		costlyTurn = q.costlyFirst && !mustYield
+	} else {
+		costlyTurn = idle || !mustYield
+	}
+
+	if costlyTurn && hasRunnable(&q.costly) {
 		q.costlyFirst = false
 		return popConsumer(&q.costly)
 	}
-	if !cheap {
+	if !hasCheap {
 		return nil
 	}
 	q.costlyFirst = true
@@ -139,7 +152,8 @@ func (c *Consumer) hasUnexamined() bool { return c.unexaminedLevel() != nil }
 // moves the cursor past the messages that the consumer's index excludes.
 func (c *Consumer) unexaminedLevel() *level {
 	for _, l := range c.q.levels {
-		v, x := c.cursor.at(l), c.cursor.index
+		v := c.cursor.at(l)
+		x := c.cursor.index
 		if len(v.requeued) > 0 {
 			return l
 		}
@@ -216,29 +230,31 @@ func (q *Queue) propertiesOf(content *record.Message) jms.Properties {
 // preference, the step examines requeued messages, uses the index, extends the index, or scans.
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	l := c.unexaminedLevel()
-	v, x := c.cursor.at(l), c.cursor.index
-	k := &SelectorScan{
+	cursor := c.cursor.at(l)
+	index := c.cursor.index
+	scan := &SelectorScan{
 		Consumer: c,
 		Scan:     Scan{Priority: l.priority},
+		queue:    q,
 		level:    l,
 		credit:   c.freePrefetch(),
 		resets:   c.cursor.resets,
 	}
-	k.queue = q
 	q.examining = c
-	limit := min(max(k.credit, lookupMin), selectorScanMax)
+
+	limit := min(max(scan.credit, lookupMin), selectorScanMax)
 	switch {
-	case len(v.requeued) > 0:
-		k.listRequeued(v, limit)
-	case x != nil && v.next < x.postingsOf(l).next:
-		k.listIndexed(x.postingsOf(l), v.next, limit)
-	case x != nil && x.postingsOf(l).canExtend(q.cfg.IndexBudget, l.last):
-		k.Shape = x.shape
-		k.listRange(x.postingsOf(l).next)
+	case len(cursor.requeued) > 0:
+		scan.listRequeued(cursor, limit)
+	case index != nil && cursor.next < index.postingsOf(l).next:
+		scan.listIndexed(index.postingsOf(l), cursor.next, limit)
+	case index != nil && index.postingsOf(l).canExtend(q.cfg.IndexBudget, l.last):
+		scan.Shape = index.shape
+		scan.listRange(index.postingsOf(l).next)
 	default:
-		k.listRange(v.next)
+		scan.listRange(cursor.next)
 	}
-	return k
+	return scan
 }
 
 func (k *SelectorScan) listRequeued(v *levelCursor, limit int) {
@@ -260,7 +276,7 @@ func (k *SelectorScan) listIndexed(p *postings, from record.Sequence, limit int)
 		k.next = found[limit-1] + 1
 	}
 	for _, s := range found {
-		if i, is := l.searchWaiting(s); is {
+		if i, isWaiting := l.searchWaiting(s); isWaiting {
 			k.List = append(k.List, newCandidate(l.waiting[i]))
 		} else {
 			k.Lookup = append(k.Lookup, s)
@@ -301,12 +317,16 @@ func (k *SelectorScan) listRange(from record.Sequence) {
 // mergeNotWaiting merges the messages of l.notWaiting in [from, l.next) into a sorted list. Only
 // the first selectorScanMax+1 messages of the result are complete.
 func (l *level) mergeNotWaiting(list []*Message, from record.Sequence) []*Message {
-	for s, m := range l.notWaiting {
-		if s < from || s >= l.next || len(list) > selectorScanMax && s > list[selectorScanMax].Sequence {
+	for seq, m := range l.notWaiting {
+		if seq < from || seq >= l.next {
 			continue
 		}
-		i, _ := slices.BinarySearchFunc(list, s, bySequence)
-		list = slices.Insert(list[:min(len(list), selectorScanMax+1)], i, m)
+		if len(list) > selectorScanMax && seq > list[selectorScanMax].Sequence {
+			continue
+		}
+		i, _ := slices.BinarySearchFunc(list, seq, bySequence)
+		list = list[:min(len(list), selectorScanMax+1)]
+		list = slices.Insert(list, i, m)
 	}
 	return list
 }
@@ -338,25 +358,31 @@ func (k *SelectorScan) ShouldStop(matches, bytes int) bool {
 // waiting. Candidates that the consumer cannot take now are examined again later.
 func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
 	c := k.Consumer
-	switch v := c.cursor.at(k.level); {
-	case !c.attached || q.findLevel(k.level.priority) != k.level:
-	case k.Shape != nil:
-		q.addKeys(k)
-	case k.resets == c.cursor.resets: // otherwise, an earlier message is available again
-		k.advanceCursor(v, q.deliverCandidates(k, now, w))
-	default:
-		k.advanceCursor(v, k.List)
+	cursor := c.cursor.at(k.level)
+	isCurrent := c.attached && q.findLevel(k.level.priority) == k.level
+	if isCurrent {
+		switch {
+		case k.Shape != nil:
+			q.addKeys(k)
+		case k.resets == c.cursor.resets:
+			remaining := q.deliverCandidates(k, now, w)
+			k.advanceCursor(cursor, remaining)
+		default: // an earlier message is available again
+			k.advanceCursor(cursor, k.List)
+		}
 	}
 	if k.Scan.Limit > 0 || len(k.Lookup) > 0 {
 		k.level.removed = nil
 	}
+
 	misses := 0
 	for i := range k.List {
 		if k.List[i].Seen && !k.List[i].Wanted {
 			misses++
 		}
 	}
-	q.examining, c.cursor.costly = nil, misses >= missesPerTurn
+	q.examining = nil
+	c.cursor.costly = misses >= missesPerTurn
 	q.yieldTurns = max(q.yieldTurns, misses/missesPerTurn)
 	c.wake()
 }
@@ -378,12 +404,18 @@ func (k *SelectorScan) advanceCursor(v *levelCursor, remaining []Candidate) {
 
 // addKeys extends the consumer's index with the keys of the candidates.
 func (q *Queue) addKeys(k *SelectorScan) {
-	l, x := k.level, k.Consumer.cursor.index
-	p := x.postingsOf(l)
+	l := k.level
+	p := k.Consumer.cursor.index.postingsOf(l)
 	for i := range k.List {
-		e := &k.List[i]
-		live := l.notWaiting[e.Sequence] != nil || l.resolveCandidate(e.Message) != nil
-		if !e.Seen || e.Sequence >= p.next && !q.extendIndex(p, e.Sequence, e.Key, e.HasKey && live) {
+		candidate := &k.List[i]
+		if !candidate.Seen {
+			return
+		}
+		if candidate.Sequence < p.next {
+			continue
+		}
+		live := l.notWaiting[candidate.Sequence] != nil || l.resolveCandidate(candidate.Message) != nil
+		if !q.extendIndex(p, candidate.Sequence, candidate.Key, candidate.HasKey && live) {
 			return
 		}
 	}
@@ -408,7 +440,7 @@ func (q *Queue) deliverCandidates(k *SelectorScan, now int64, w *Work) []Candida
 			m.group.skipped.add(spanOf(m))
 			continue
 		}
-		if cause, is := q.deadLetterCause(m, now, ""); is {
+		if cause, isDead := q.deadLetterCause(m, now, ""); isDead {
 			q.removeUndeliverable(m, cause)
 			continue
 		}

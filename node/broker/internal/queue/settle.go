@@ -68,6 +68,7 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 	list := c.settleSlots(from, to, how)
 	switch {
 	case how.Tx != 0:
+	// The settlement takes effect when the transaction commits.
 	case how.Release:
 		for _, m := range list {
 			if m.Redeliveries < how.Failures {
@@ -110,7 +111,12 @@ func (q *Queue) Acking(list []*Message) []*Message {
 // heldBy reports whether the transaction still holds the message. The message may have been
 // requeued because a separate, non-transactional ack was refused.
 func (m *Message) heldBy(tx uint64) bool {
-	return (m.state == held || m.state == heldNack || m.state == prepared) && m.tx == tx
+	return m.inTransaction() && m.tx == tx
+}
+
+// inTransaction reports whether an open or prepared transaction has acked or nacked the message.
+func (m *Message) inTransaction() bool {
+	return m.state == held || m.state == heldNack || m.state == prepared
 }
 
 // AckHeld starts to commit a transaction's acks, and returns the messages whose ack must be
@@ -152,7 +158,10 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 // Load and before adding consumers. If content is not nil, the message also blocks its group.
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry, content *record.Message) *Message {
 	m := newMessage(q.ensureLevel(priority, e.Sequence+1), e)
-	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, q.ensurePlaceholder()
+	m.state = prepared
+	m.tx = tx
+	m.delivered = true
+	m.consumer = q.ensurePlaceholder()
 	m.level.addTracked(m)
 	if content != nil {
 		m.groupID, _ = groupOf(content)
@@ -183,14 +192,15 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 		}
 		c := m.consumer
 		freed := q.cfg.Memory != nil && m.payload == nil
-		if !c.attached || !toConsumers && !freed {
+		staysWithConsumer := c.attached && (toConsumers || freed)
+		if !staysWithConsumer {
 			c.removeDelivery(m)
 			back = append(back, m)
 			continue
 		}
-		m.state = inFlight
+		m.state = awaitingAck
 		c.held--
-		c.reduceInFlight(-1)
+		c.reduceAwaitingAck(-1)
 		c.fresh = min(c.fresh, m.tag)
 		c.updateCredit()
 	}
@@ -200,7 +210,7 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 // All is a delivery tag that is greater than every real tag.
 const All = math.MaxUint64
 
-// Remove detaches a consumer and requeues its in-flight messages. The given reason applies to
+// Remove detaches a consumer and requeues its unacknowledged messages. The given reason applies to
 // deliveries with tags up to upTo. Later deliveries are treated as never delivered. Messages held
 // by a transaction are not requeued, and block their groups until it ends. Remove returns false if
 // the consumer was already detached.
@@ -208,16 +218,18 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 	if !c.attached {
 		return false
 	}
-	list := c.settleSlots(0, len(c.unsettled), Settlement{Requeue: true})
-	inTransactions := c.unsettled
-	c.unsettled, c.held = nil, 0
-	c.publishUnsettled()
+	list := c.settleSlots(0, len(c.unacked), Settlement{Requeue: true})
+	inTransactions := c.unacked
+	c.unacked = nil
+	c.held = 0
+	c.publishUnacked()
 	q.detachConsumer(c, now)
 	for _, s := range inTransactions {
 		if s.m != nil && s.m.counted {
 			q.blockGroup(s.m)
 		}
 	}
+
 	seen, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
 		if m.tag <= tag {
 			return -1
@@ -240,16 +252,22 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		m.level.removeTracked(m)
 		q.settleGroup(m)
 		from := m.consumer
-		m.state, m.consumer = waiting, nil
-		m.delivered = m.delivered || why != Undelivered
-		counts := why == Refused || why == Seen || why == Lost && i == 0
-		if counts {
+		m.state = waiting
+		m.consumer = nil
+		if why != Undelivered {
+			m.delivered = true
+		}
+
+		mayHaveCrashed := why == Lost && i == 0
+		failed := why == Refused || why == Seen || mayHaveCrashed
+		if failed {
 			m.Redeliveries++
 			q.Redelivered++
 		}
+
 		reject := q.rejectionCause(m, why, poison)
-		if cause, is := q.deadLetterCause(m, now.UnixMilli(), reject); is {
-			if counts && !cause.Expired() {
+		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), reject); isDead {
+			if failed && !cause.Expired() {
 				cause.addFailure(why, from, poison != "")
 			}
 			q.deadLetter(m, cause)
@@ -262,10 +280,12 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 			}
 			continue
 		}
+
 		q.noteDeadline(m)
-		if counts {
+		if failed {
 			q.markCountDirty(m)
-			if delay := q.cfg.Policy.Redelivery.DelayOf(m.Redeliveries); delay > 0 && why == Refused {
+			delay := q.cfg.Policy.Redelivery.DelayOf(m.Redeliveries)
+			if delay > 0 && why == Refused {
 				q.deferUntil(m, now.Add(delay))
 				continue
 			}
@@ -278,10 +298,13 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 // rejectionCause returns the cause for dead-lettering m at once, or "" if the policy redelivers it.
 // m.Redeliveries must already include the failed delivery.
 func (q *Queue) rejectionCause(m *Message, why Reason, poison string) string {
-	switch r := &q.cfg.Policy.Redelivery; {
-	case poison == "" && why == Refused && r.Nack == policy.NackDeadLetter:
+	redelivery := &q.cfg.Policy.Redelivery
+	isPlainNack := poison == "" && why == Refused
+	if isPlainNack && redelivery.Nack == policy.NackDeadLetter {
 		return rejected
-	case poison != Expired && r.RedeliverPoison && !r.Exhausted(m.Redeliveries):
+	}
+	mayRedeliver := poison != Expired && redelivery.RedeliverPoison
+	if mayRedeliver && !redelivery.Exhausted(m.Redeliveries) {
 		return ""
 	}
 	return poison
@@ -340,7 +363,8 @@ func (q *Queue) makeWaiting(list []*Message) {
 // deadLetterCause reports whether m must be dead-lettered, and why. The reject argument is the
 // consumer's reason for rejecting the message, or "".
 func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bool) {
-	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
+	expired := m.Deadline != 0 && (now >= m.Deadline || reject == Expired)
+	if expired {
 		return Cause{Kind: failure.Expired, Text: Expired, Summary: "expired", Brief: "expired"}, true
 	}
 	if q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
@@ -349,8 +373,9 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 	if reject != "" {
 		return Cause{Kind: failure.Poison, Text: reject, Brief: "rejected"}, true
 	}
-	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Exhausted(m.Redeliveries) {
-		limit := fmt.Sprintf("redelivery limit (%d)", r.Max)
+	redelivery := &q.cfg.Policy.Redelivery
+	if m.Redeliveries > 0 && redelivery.Exhausted(m.Redeliveries) {
+		limit := fmt.Sprintf("redelivery limit (%d)", redelivery.Max)
 		return Cause{
 			Kind:    failure.RedeliveryLimit,
 			Text:    limit + " exceeded",
@@ -383,18 +408,20 @@ const LargeMessage = 1 << 10
 // their dead letters share one body.
 func (q *Queue) removeUndeliverable(m *Message, cause Cause) bool {
 	budget := q.cfg.SkipBudget
-	switch {
-	case cause.Expired() && m.Size >= LargeMessage && q.cfg.Memory == nil && budget != nil && budget.reserve(entryBytes):
+	isLargeAndStored := m.Size >= LargeMessage && q.cfg.Memory == nil
+	maySkip := cause.Expired() && isLargeAndStored && budget != nil
+	if maySkip && budget.reserve(entryBytes) {
 		q.removeIfWaiting(m)
 		q.takeContent(m)
 		m.state = skipped
 		m.level.addTracked(m)
-	case q.deadCount >= deadMax:
-		return false
-	default:
-		q.removeIfWaiting(m)
-		q.deadLetter(m, cause)
+		return true
 	}
+	if q.deadCount >= deadMax {
+		return false
+	}
+	q.removeIfWaiting(m)
+	q.deadLetter(m, cause)
 	return true
 }
 
@@ -462,7 +489,8 @@ func (q *Queue) ReturnCounts(list []*Message) {
 func (q *Queue) NeedsMaintenance() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
 
 func (q *Queue) deferUntil(m *Message, until time.Time) {
-	m.state, m.until = deferred, until
+	m.state = deferred
+	m.until = until
 	m.level.addTracked(m)
 	i, _ := slices.BinarySearchFunc(q.deferred, m, byDueTime)
 	q.deferred = slices.Insert(q.deferred, i, m)
@@ -488,7 +516,7 @@ func (q *Queue) Tick(now time.Time) {
 		q.deferred = removeAt(q.deferred, 0)
 		m.level.removeTracked(m)
 		m.state = waiting
-		if cause, is := q.deadLetterCause(m, now.UnixMilli(), ""); is {
+		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), ""); isDead {
 			q.deadLetter(m, cause)
 		} else {
 			q.makeWaiting([]*Message{m})
@@ -521,7 +549,7 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	case m.state == parked:
 		l.removeTracked(m)
 	default:
-		return nil, m.state == inFlight || m.state == held || m.state == heldNack || m.state == prepared
+		return nil, m.state == awaitingAck || m.inTransaction()
 	}
 	q.markDead(m)
 	return m, false
@@ -566,21 +594,24 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 		q.Return(m)
 	}
 	if m == nil || isParked {
-		return Dead{}, false // an in-flight message is checked again when it is requeued
+		return Dead{}, false // an unacknowledged message is checked again when it is requeued
 	}
-	cause, is := q.deadLetterCause(m, now, "")
-	if !is { // the system clock was set back
+	cause, expired := q.deadLetterCause(m, now, "")
+	if !expired { // the system clock was set back
 		q.Return(m)
 	}
-	return Dead{m, cause}, is
+	return Dead{Message: m, Cause: cause}, expired
 }
 
 // noteDeadline records the expiry time of a requeued message, because the expiry scan may have
-// skipped the message while it was in flight.
+// skipped the message while it was unacknowledged.
 func (q *Queue) noteDeadline(m *Message) { q.noteExpiry(m.Deadline) }
 
 func (q *Queue) noteExpiry(deadline int64) {
-	if deadline != 0 && (q.deadline == 0 || deadline < q.deadline) {
+	if deadline == 0 {
+		return
+	}
+	if q.deadline == 0 || deadline < q.deadline {
 		q.deadline = deadline
 	}
 }

@@ -51,7 +51,8 @@ func newDeadlineScan(t *term.Term, match func(queue string) bool) *deadlineScan 
 func (s *deadlineScan) noteDeadline(deadline int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if deadline <= s.latest && (s.earliest == 0 || deadline < s.earliest) {
+	isEarliest := s.earliest == 0 || deadline < s.earliest
+	if deadline <= s.latest && isEarliest {
 		s.earliest = deadline
 		sleep.Wake(s.wake)
 	}
@@ -84,7 +85,8 @@ func positionAfter(deadline int64) index.Due {
 // rewindTo moves the position before a deadline. It ignores 0.
 func (s *deadlineScan) rewindTo(deadline int64) {
 	if deadline != 0 && deadline <= s.position.Deadline {
-		s.position, s.rewound = positionAfter(deadline-1), s.term.Now()
+		s.position = positionAfter(deadline - 1)
+		s.rewound = s.term.Now()
 	}
 }
 

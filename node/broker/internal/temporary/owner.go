@@ -38,24 +38,38 @@ func (t *Table) NewOwner(ctx context.Context, user *access.Identity, memory *quo
 // name that an earlier leader generated, because no client can recreate it.
 func (o *Owner) Await(to []destination.Destination) {
 	for _, d := range to {
-		for d.Remote() {
-			if _, recreatable := connectionOf(d.Name); !recreatable {
-				break
-			}
-			o.table.mu.RLock()
-			x, changed := o.table.byName[d.Name], o.table.changed
-			there := x != nil && !x.deleted
-			o.table.mu.RUnlock()
-			left := term.ReconnectGrace - o.table.term.Now().Sub(o.table.term.Began())
-			if there || left <= 0 {
-				break
-			}
-			select {
-			case <-changed:
-			case <-time.After(left):
-			case <-o.ctx.Done():
-				return
-			}
+		if !d.Remote() {
+			continue
+		}
+		if _, recreatable := connectionOf(d.Name); !recreatable {
+			continue
+		}
+		if !o.awaitName(d.Name) {
+			return
+		}
+	}
+}
+
+// awaitName waits until a temporary destination exists or term.ReconnectGrace has ended. It returns false
+// if the connection has closed.
+func (o *Owner) awaitName(name string) bool {
+	t := o.table
+	for {
+		t.mu.RLock()
+		x := t.byName[name]
+		exists := x != nil && !x.deleted
+		changed := t.changed
+		t.mu.RUnlock()
+
+		termAge := t.term.Now().Sub(t.term.Began())
+		if exists || termAge >= term.ReconnectGrace {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-time.After(term.ReconnectGrace - termAge):
+		case <-o.ctx.Done():
+			return false
 		}
 	}
 }
@@ -188,7 +202,8 @@ func (o *Owner) OpenToReceive(d destination.Destination, shared bool) (Contents,
 	if err != nil {
 		return nil, err
 	}
-	if x.owner != o && (!shared || o.user.Isolated()) {
+	mayShare := shared && !o.user.Isolated()
+	if x.owner != o && !mayShare {
 		return nil, fmt.Errorf("%w: only the connection that created a temporary destination can consume from it", brokererr.ErrDestination)
 	}
 	return x.contents, nil
@@ -205,8 +220,10 @@ func (o *Owner) OpenToSend(d destination.Destination, m *record.Message) (Conten
 	if err := x.audience.MaySend(o.user.Login, o.user.Permissions); err != nil {
 		return nil, err
 	}
-	if receiver, i := x.audience.Owner(), message.HeaderIndex(m.Headers, jms.HeaderReplyTo); receiver != "" && i >= 0 {
-		o.invite(receiver, m.Headers[i].Value)
+	receiver := x.audience.Owner()
+	replyTo := message.HeaderIndex(m.Headers, jms.HeaderReplyTo)
+	if receiver != "" && replyTo >= 0 {
+		o.invite(receiver, m.Headers[replyTo].Value)
 	}
 	return x.contents, nil
 }
@@ -215,7 +232,11 @@ func (o *Owner) OpenToSend(d destination.Destination, m *record.Message) (Conten
 func (o *Owner) invite(user, replyTo string) {
 	list, _ := destination.Parse(replyTo) // an invalid header names no destination
 	for _, d := range list {
-		if x := o.table.find(d); x != nil && x.audience.Owner() != user && x.audience.MaySend(o.user.Login, o.user.Permissions) == nil {
+		x := o.table.find(d)
+		if x == nil || x.audience.Owner() == user {
+			continue
+		}
+		if err := x.audience.MaySend(o.user.Login, o.user.Permissions); err == nil {
 			o.table.directory.Invite(d, x.audience, user)
 		}
 	}

@@ -17,7 +17,8 @@ func (table *Table) Recover() error {
 	if info.Depth == 0 {
 		return nil
 	}
-	for from := info.Head; ; {
+	from := info.Head
+	for {
 		list, err := table.term.Store().Index().Scan(destination.Prepared, from, storage.PageSize)
 		if err != nil || len(list) == 0 {
 			return err
@@ -41,7 +42,8 @@ func (table *Table) Recover() error {
 func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error {
 	t := table.queues.NewTransaction()
 	x := newPreparedTx(m.ID, preparedBy(m), m.Timestamp, t)
-	x.recovered, x.entry = true, entry
+	x.recovered = true
+	x.entry = entry
 	close(x.indexed)
 	x.token <- struct{}{}
 	if err := table.addPrepared(x); err != nil {
@@ -51,8 +53,8 @@ func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error 
 		return err
 	}
 	for r := range recordsOf(m.Body) {
-		ack, is := r.(record.Ack)
-		if !is {
+		ack, ok := r.(record.Ack)
+		if !ok {
 			continue
 		}
 		slices.Sort(ack.Sequences) // the sequences were stored in acknowledgement order

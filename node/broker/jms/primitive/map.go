@@ -119,8 +119,10 @@ func (c *decoder) readMap() Map {
 	defer c.Leave()
 	var m Map
 	for ; n > 0 && c.Err == nil; n-- {
-		if e := (Entry{c.readString(), c.readValue()}); !c.checking {
-			m = append(m, e)
+		name := c.readString()
+		value := c.readValue()
+		if !c.checking {
+			m = append(m, Entry{Name: name, Value: value})
 		}
 	}
 	return m
@@ -259,9 +261,11 @@ func appendValue(dst []byte, v any, modified bool) []byte {
 		if modified {
 			v = string(AppendText(nil, v))
 		}
-		return append(binary.BigEndian.AppendUint32(append(dst, codeBigString), uint32(len(v))), v...)
+		dst = binary.BigEndian.AppendUint32(append(dst, codeBigString), uint32(len(v)))
+		return append(dst, v...)
 	case []byte:
-		return append(binary.BigEndian.AppendUint32(append(dst, codeBytes), uint32(len(v))), v...)
+		dst = binary.BigEndian.AppendUint32(append(dst, codeBytes), uint32(len(v)))
+		return append(dst, v...)
 	case Map:
 		return AppendMap(append(dst, codeMap), v, true)
 	case []any:
