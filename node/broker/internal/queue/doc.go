@@ -14,15 +14,15 @@
 //
 // # Message states
 //
-//	index     --Scanned-------------> waiting
-//	waiting   --Next----------------> in flight
-//	in flight --Settle (ack)--------> acking
-//	in flight --Settle (nack)-------> waiting, or deferred until Tick
-//	in flight --Settle (in a tx)----> held
-//	held      --AckHeld-------------> acking
-//	held      --Restore-------------> in flight or waiting
-//	acking    --AckRefused----------> waiting
-//	acking    --Acked---------------> gone
+//	index        --Scanned-------------> waiting
+//	waiting      --Next----------------> awaiting ack
+//	awaiting ack --Settle (ack)--------> acking
+//	awaiting ack --Settle (nack)-------> waiting, or deferred until Tick
+//	awaiting ack --Settle (in a tx)----> held
+//	held         --AckHeld-------------> acking
+//	held         --Restore-------------> awaiting ack or waiting
+//	acking       --AckRefused----------> waiting
+//	acking       --Acked---------------> gone
 //
 // A message becomes dead if it expires, exceeds the redelivery limit or is rejected. It stays dead
 // until Acked removes it. A large message that has expired at its turn for delivery is skipped instead,
