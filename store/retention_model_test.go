@@ -84,7 +84,8 @@ func (c *queueContents) apply(o op) {
 	q := c.live[o.queue]
 	switch {
 	case o.seq > 0:
-		if send := cmp.Or(o.body, o.at); o.id != "" {
+		if o.id != "" {
+			send := cmp.Or(o.body, o.at)
 			if first := c.ids[o.id]; first > 0 && first != send {
 				c.saved++
 				return

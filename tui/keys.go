@@ -230,7 +230,8 @@ func (m *Model) openHelp() tea.Cmd {
 
 func (m *Model) openExplanation() tea.Cmd {
 	e := m.router.currentState().Explanation
-	if s := m.router.screens[m.router.current]; e.Title == "" {
+	if e.Title == "" {
+		s := m.router.screens[m.router.current]
 		e = dialog.Explanation{Title: s.Name, Text: s.Help}
 	}
 	return m.ctx.OpenDialog(&dialog.Explain{Explanation: e, Forward: m.handleKey})

@@ -182,7 +182,8 @@ func (h *hosts) startCommand(name string, cmd *exec.Cmd) *process {
 	cmd.Stderr = log
 	p := startCommand(h.t, cmd)
 	h.t.Cleanup(func() {
-		if b, _ := os.ReadFile(log.Name()); h.t.Failed() {
+		if h.t.Failed() {
+			b, _ := os.ReadFile(log.Name())
 			h.t.Logf("%s:\n%s", name, b[max(0, len(b)-40000):])
 		}
 		log.Close()

@@ -123,7 +123,8 @@ func newLifecycle(t *testing.T) *lifecycle {
 	}
 	t.Log("addresses:", l.net)
 	t.Cleanup(func() {
-		if log, _ := os.ReadFile(filepath.Join(l.dir, "log")); t.Failed() {
+		if t.Failed() {
+			log, _ := os.ReadFile(filepath.Join(l.dir, "log"))
 			t.Logf("%s", log)
 		}
 	})

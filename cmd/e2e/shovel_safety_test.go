@@ -112,7 +112,8 @@ func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
 			}
 			out, err := io.ReadAll(p.stdout)
 			require.NoError(t, err)
-			if err := p.Wait(); complete {
+			err = p.Wait()
+			if complete {
 				require.NoError(t, err, p.stderr.String())
 				require.Equal(t, 1+messages, strings.Count(string(out), "\n"))
 			} else {

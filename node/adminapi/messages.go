@@ -296,7 +296,8 @@ func (m *Message) DescribeHeaders(selectors []string) string {
 	var named, others []string
 	text := strings.ToLower(strings.Join(selectors, " "))
 	for _, h := range m.Headers {
-		if pair := h.Name + ": " + h.Value; strings.Contains(text, strings.ToLower(h.Name)) {
+		pair := h.Name + ": " + h.Value
+		if strings.Contains(text, strings.ToLower(h.Name)) {
 			named = append(named, pair)
 		} else {
 			others = append(others, pair)

@@ -390,7 +390,8 @@ func TestBlockPolicyUnderRandomLoad(t *testing.T) {
 			record(want, "/topic/>", body)
 		}
 		for n := 0; n < 6000; n += 10 {
-			if p := rng.IntN(len(producers)); rng.IntN(4) > 0 {
+			p := rng.IntN(len(producers))
+			if rng.IntN(4) > 0 {
 				send(p, n, "")
 			} else {
 				require.NoError(t, producers[p].sess.Begin("tx", ""))

@@ -37,7 +37,8 @@ func TestWildcardConsumerOfManyQueues(t *testing.T) {
 	b := log.Broker(t)
 	p := attach(t, b)
 	for i := range queues {
-		if name := fmt.Sprint("many.", i); i%10 == 0 {
+		name := fmt.Sprint("many.", i)
+		if i%10 == 0 {
 			p.publish(t, name, i, i)
 		} else {
 			p.subscribe(t, name, broker.Auto, 1) // an empty queue

@@ -200,7 +200,8 @@ func (r *transfers) runProducer(rng *rand.Rand, b *broker.Broker, stop chan stru
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for receipt, err := range p.outcomes() {
-		if i, _ := strconv.Atoi(receipt); err == nil && receipt != "" {
+		i, _ := strconv.Atoi(receipt)
+		if err == nil && receipt != "" {
 			r.stored[i] = true
 		}
 	}

@@ -98,7 +98,8 @@ func (d *decoder) readAck() (Ack, error) {
 		a.Sequences = make([]Sequence, 0, n)
 	}
 	for ; n > 0 && d.err == nil; n-- {
-		if seq := Sequence(d.readUvarint(1 << 63)); !d.validateOnly {
+		seq := Sequence(d.readUvarint(1 << 63))
+		if !d.validateOnly {
 			a.Sequences = append(a.Sequences, seq)
 		}
 	}

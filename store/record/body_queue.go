@@ -35,8 +35,10 @@ func (d *decoder) readRedeliver() (Redeliver, error) {
 		r.Messages = make([]Redelivered, 0, n)
 	}
 	for ; n > 0 && d.err == nil; n-- {
-		if m := (Redelivered{Sequence(d.readUvarint(1 << 63)), uint32(d.readUvarint(1<<32 - 1))}); !d.validateOnly {
-			r.Messages = append(r.Messages, m)
+		sequence := Sequence(d.readUvarint(1 << 63))
+		count := uint32(d.readUvarint(1<<32 - 1))
+		if !d.validateOnly {
+			r.Messages = append(r.Messages, Redelivered{sequence, count})
 		}
 	}
 	return r, d.finishRecord("redeliver")

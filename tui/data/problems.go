@@ -32,8 +32,8 @@ func (s *Snapshot) healthInput() problem.Cluster {
 			c.PartitionedFromClients = append(c.PartitionedFromClients, link.To)
 		}
 	}
-	if v := s.Tree.View; s.Tree.Up() {
-		c.Outage = election.DiagnoseResponding(v, func(m election.Member) bool {
+	if s.Tree.Up() {
+		c.Outage = election.DiagnoseResponding(s.Tree.View, func(m election.Member) bool {
 			n := s.NodeByID(m.Node)
 			return n != nil && n.isResponding()
 		})

@@ -246,7 +246,8 @@ func TestEveryStateFitsAtEverySize(t *testing.T) {
 			for _, row := range append(rows, Caption(f, 3)...) {
 				require.LessOrEqual(t, component.Width(row), f.W, "%s at %dx%d: %s", state.Name, f.W, h, row)
 			}
-			if text := component.Finalize(f.Theme, rows, f.W, h); f.Theme.ASCII {
+			text := component.Finalize(f.Theme, rows, f.W, h)
+			if f.Theme.ASCII {
 				require.False(t, strings.ContainsFunc(text, func(r rune) bool { return r > 127 }), text)
 			}
 		}

@@ -126,7 +126,8 @@ func (f *fixture) join(name string) *console {
 // confirmed action.
 func (f *fixture) press(keys ...string) string {
 	for _, k := range keys {
-		if _, cmd := f.screen.Update(pagetest.Key(k)); k == "y" {
+		_, cmd := f.screen.Update(pagetest.Key(k))
+		if k == "y" {
 			batch := cmd().(tea.BatchMsg)
 			f.screen.Update(batch[len(batch)-1]())
 		}

@@ -45,7 +45,7 @@ type MemberData struct {
 	State       string `json:"state"`                      // human-readable state of the node
 	Clients     string `json:"clients"`                    // STOMP address as host:port
 	Admin       string `json:"admin"`                      // admin API address as host:port
-	Repl        string `json:"repl,omitempty"`             // replication address as host:port, so that members can resolve it before an election
+	Repl        string `json:"repl,omitempty"`             // replication address as host:port; members resolve it before an election
 	Process     string `json:"process,omitempty"`          // random ID of the process that owns this znode
 	Trouble     string `json:"unhealthy_reason,omitempty"` // reason why the node should not lead; empty if healthy
 	DiskFault   string `json:"disk_fault,omitempty"`       // "full", "unresponsive" or "data lost" if Trouble concerns the disk

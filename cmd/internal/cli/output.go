@@ -68,7 +68,8 @@ func Print(cmd *cobra.Command, v any, text func(io.Writer) error) error {
 	if !WantsJSON(cmd) {
 		f := &frame{screen: cmd.OutOrStdout()}
 		err := text(f)
-		if _, writeErr := io.WriteString(f.screen, escape.Lines(f.String())); err == nil {
+		_, writeErr := io.WriteString(f.screen, escape.Lines(f.String()))
+		if err == nil {
 			err = writeErr
 		}
 		return err

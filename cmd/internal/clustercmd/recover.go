@@ -136,7 +136,8 @@ func previewRecovery(ctx context.Context, at cli.Target) (p recoveryPreview, err
 		return p, d.ZooKeeperErr
 	}
 	for _, n := range d.Nodes {
-		if s := n.Status; n.Err == nil {
+		if n.Err == nil {
+			s := n.Status
 			p.nodes = append(p.nodes, adminapi.RecoveryNode{
 				Node:        s.Node,
 				ClusterID:   s.ClusterID,

@@ -254,7 +254,8 @@ func (r *recovery) report() adminapi.Recovery {
 			continue
 		}
 		s := status.Storage
-		if had := parseLogEnd(s.End).Max(parseLogEnd(s.LostEnd)).Max(r.progress[id].End); s.Corruption == "" {
+		if s.Corruption == "" {
+			had := parseLogEnd(s.End).Max(parseLogEnd(s.LostEnd)).Max(r.progress[id].End)
 			row(id, store.CurrentLog, r.diskState(status), describeRecoveryEnd(parseLogEnd(s.End)), had)
 		}
 		for _, c := range s.Logs {

@@ -256,7 +256,8 @@ func TestMessagingClientsVerifyTheHostOfANode(t *testing.T) {
 		state := tls.ConnectionState{ServerName: host, PeerCertificates: []*x509.Certificate{leaf}}
 		require.NoError(t, k.NodeClientConfig("n1").VerifyConnection(state), "nodes reach each other at any address")
 		for _, config := range []*tls.Config{k.ClientConfig(), k.DiscoveredClientConfig()} {
-			if err := config.VerifyConnection(state); want == "" {
+			err := config.VerifyConnection(state)
+			if want == "" {
 				require.NoError(t, err, host)
 			} else {
 				require.ErrorContains(t, err, want)

@@ -168,7 +168,8 @@ func (x *Admission) awaitApplied(ctx context.Context, l *lane, position record.P
 	}
 	limited, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
-	if err := x.applier.Wait(limited, position); limited.Err() == nil {
+	err := x.applier.Wait(limited, position)
+	if limited.Err() == nil {
 		return err
 	}
 	return ctx.Err()

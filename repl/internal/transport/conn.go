@@ -68,7 +68,8 @@ func (r *idleReader) Read(b []byte) (int, error) {
 	if n == 0 && errors.Is(err, ErrSilent) {
 		n, err = r.readUntil(b, time.Now().Add(limit/4))
 	}
-	if now := time.Now(); n > 0 {
+	if n > 0 {
+		now := time.Now()
 		r.timeout.Observe(now.Sub(began), now)
 	}
 	return n, err

@@ -65,7 +65,8 @@ func (a step) String() string {
 // state and the violated invariant, or "".
 func (x *explorer) forEachSuccessor(s *state, out func(step, *state, string)) {
 	done := func(a step, t *state, bad string) {
-		if b := x.advanceCommits(t); bad == "" {
+		b := x.advanceCommits(t)
+		if bad == "" {
 			bad = b
 		}
 		x.normalizeState(t)

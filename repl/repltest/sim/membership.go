@@ -80,7 +80,8 @@ func (s *Sim) emptyNodesLackQuorum() bool {
 // faultTolerance returns the number of disks that the cluster can lose without losing a quorum.
 func (s *Sim) faultTolerance() int {
 	size := s.cfg.Replicas
-	if c := s.zk.tree.cluster; s.changing {
+	if s.changing {
+		c := s.zk.tree.cluster
 		size = c.Replicas
 		for _, other := range []int{c.Outgoing.Replicas, len(c.Target)} {
 			if other > 0 {

@@ -88,7 +88,8 @@ func (m *model) step() {
 			o.Selective = !m.strict && rng.IntN(3) == 0
 			o.Exclusive = !m.strict && rng.IntN(10) == 0
 		})
-		if k := 2 + rng.IntN(3); c.Selective {
+		k := 2 + rng.IntN(3)
+		if c.Selective {
 			c.wants = func(x *record.Message) bool { return (len(x.ID)+int(x.ID[len(x.ID)-1]))%k == 0 }
 		}
 		c.room = rng.IntN(30)

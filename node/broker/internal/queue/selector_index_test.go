@@ -82,7 +82,8 @@ func selectorHistory(t *testing.T, seed uint64, budget *queue.Budget) (got [3][]
 			}
 		default:
 			for _, d := range c.got {
-				if how := (queue.Settlement{Requeue: rng.IntN(4) == 0}); c.Has(d.Tag) && rng.IntN(3) > 0 {
+				how := queue.Settlement{Requeue: rng.IntN(4) == 0}
+				if c.Has(d.Tag) && rng.IntN(3) > 0 {
 					list, err := w.q.Settle(c.Consumer, queue.Ref{Tag: d.Tag}, how, w.now)
 					require.NoError(t, err)
 					if !how.Requeue {

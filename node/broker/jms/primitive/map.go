@@ -140,7 +140,8 @@ func (c *decoder) readList() []any {
 	defer c.Leave()
 	var all []any
 	for ; n > 0 && c.Err == nil; n-- {
-		if v := c.readValue(); !c.checking {
+		v := c.readValue()
+		if !c.checking {
 			all = append(all, v)
 		}
 	}
