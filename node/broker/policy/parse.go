@@ -121,9 +121,11 @@ func isSection(name string) bool {
 }
 
 // checkRestrictions returns an error for a key that does not apply to the rule's kind of destination.
+// The restriction of a key in a section covers the whole section, even an empty one.
 func (p *ruleParser) checkRestrictions() error {
 	for _, k := range keys {
-		line := p.lines[k.Name]
+		name, _, _ := strings.Cut(k.Name, ".")
+		line := p.lines[name]
 		if line == 0 || k.appliesTo(p.rule.Match.Kind) {
 			continue
 		}
@@ -131,7 +133,7 @@ func (p *ruleParser) checkRestrictions() error {
 		if k.only.kind == destination.Topic {
 			kinds = "topics"
 		}
-		return strictyaml.Errorf(line, "%s applies to %s, but the rule matches %s: use %s", k.Name, kinds, p.rule.Match, k.only.alternative)
+		return strictyaml.Errorf(line, "%s applies to %s, but the rule matches %s: use %s", name, kinds, p.rule.Match, k.only.alternative)
 	}
 	return nil
 }

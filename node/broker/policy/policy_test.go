@@ -135,6 +135,7 @@ func TestInvalidSlowSubscriberPolicy(t *testing.T) {
 		"match: /topic/a, slow-subscriber: {action: drop}":                    `unknown action "drop"`,
 		"match: /topic/a, slow-subscriber: {messages: -1}":                    "invalid number",
 		"match: /topic/a, slow-subscriber: {timeout: 1s, action: disconnect}": "timeout has no effect",
+		"slow-subscriber: {}, match: /queue/a":                                "slow-subscriber applies to topics",
 		"slow-subscriber: {action: block}, match: /queue/a":                   "applies to topics",
 	} {
 		_, err := parse(t, "destinations:\n  - {"+rule+"}")
