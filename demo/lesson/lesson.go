@@ -112,7 +112,8 @@ type State struct {
 // matches any object.
 func (f *State) Problem(kind problem.Kind, name string) *problem.Problem {
 	for i, p := range f.Problems {
-		if p.Kind == kind && (name == "" || p.Name == name) {
+		nameMatches := name == "" || p.Name == name
+		if p.Kind == kind && nameMatches {
 			return &f.Problems[i]
 		}
 	}
@@ -189,7 +190,8 @@ func (s *Observation) NewEvents() []adminapi.Event {
 		from = s.AtAction.At
 	}
 	for i, e := range s.Now.Events {
-		if !e.At.Before(from.Add(-time.Second)) && e.Seq > lastSeq(s.AtStart) {
+		isRecent := !e.At.Before(from.Add(-time.Second))
+		if isRecent && e.Seq > lastSeq(s.AtStart) {
 			return s.Now.Events[i:]
 		}
 	}
@@ -215,7 +217,8 @@ func (s *Observation) HasEvent(kind, node string) bool {
 // there is one.
 func (s *Observation) LastFailover() (failover.Run, bool) {
 	for i := len(s.Now.Runs) - 1; i >= 0; i-- {
-		if r := s.Now.Runs[i]; !r.FalseAlarm() && r.Fault.After(s.AtAction.At) {
+		r := s.Now.Runs[i]
+		if !r.FalseAlarm() && r.Fault.After(s.AtAction.At) {
 			return r, true
 		}
 	}

@@ -15,61 +15,82 @@ func divergentTailLesson() Lesson {
 		About: "Isolate the leader and see what happens to its unreplicated writes",
 		Steps: func() []Step {
 			return []Step{
-				introStep("The leader appends each message to its own log and then replicates it. If a network partition isolates the leader, its log can contain records that no other node has."),
-				{
-					Title:    "Isolate the leader",
-					Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected and keep sending.",
-					Question: "What happens to sends to the isolated leader?",
-					Choices: []string{
-						"they are confirmed, because the leader has them on disk",
-						"they are not confirmed, because one node is not a quorum",
-						"the leader rejects them immediately",
-					},
-					Answer: 1,
-					Verb:   VerbIsolateAndSend,
-					Target: rememberLeader,
-					Checks: []Check{
-						leaderChanged(),
-						{"producers have reconnected to the new leader", func(s *Observation) bool {
-							return s.Acted && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+50 && outageDuration(s) >= 0
-						}},
-						{"the old leader has uncommitted records", func(s *Observation) bool {
-							n := s.Now.Node(s.Notes["leader"])
-							return s.Acted && n.Status.Positions.Append > n.Status.Positions.Commit
-						}},
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						n := s.Now.Node(s.Notes["leader"])
-						return fmt.Sprintf("The log of %s ends with %d uncommitted bytes. The new leader has written different records at the same positions, so the two logs have diverged.", n.ID, n.Status.Positions.Append-n.Status.Positions.Commit)
-					},
-				},
-				{
-					Title:    "Heal the partition",
-					Story:    "The old leader learns about the newer epoch and becomes a follower. The end of its log conflicts with the new leader's log.",
-					Question: "What happens to the conflicting records?",
-					Choices: []string{
-						"they are merged into the new leader's log",
-						"they are saved to a file and removed from the log",
-						"they block the node until an operator wipes its disk",
-					},
-					Answer: 1,
-					Verb:   "heal",
-					Target: rememberedLeader,
-					Checks: []Check{
-						{
-							"the old leader has truncated its log",
-							func(s *Observation) bool { return s.HasEvent(adminapi.KindTruncated, s.Notes["leader"]) },
-						},
-						allInSync(),
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return "The records are saved in the diverged/ directory of " + s.Notes["leader"] + " and are never merged. These messages were never confirmed, so the producers must resend them."
-					},
-				},
+				introStep("The leader appends each message to its own log and then replicates it. " +
+					"If a network partition isolates the leader, its log can contain records that no other node has."),
+				isolateLeaderStep(),
+				healDivergenceStep(),
 				verifyStep(),
 			}
+		},
+	}
+}
+
+func isolateLeaderStep() Step {
+	return Step{
+		Title: "Isolate the leader",
+		Story: "A network partition separates the leader from the followers and from ZooKeeper. " +
+			"The leader's clients stay connected and keep sending.",
+		Question: "What happens to sends to the isolated leader?",
+		Choices: []string{
+			"they are confirmed, because the leader has them on disk",
+			"they are not confirmed, because one node is not a quorum",
+			"the leader rejects them immediately",
+		},
+		Answer: 1,
+		Verb:   VerbIsolateAndSend,
+		Target: rememberLeader,
+		Checks: []Check{
+			leaderChanged(),
+			{
+				Text: "producers have reconnected to the new leader",
+				Holds: func(s *Observation) bool {
+					return s.Acted && confirmedMoreThan(s, 50) && outageDuration(s) >= 0
+				},
+			},
+			{
+				Text: "the old leader has uncommitted records",
+				Holds: func(s *Observation) bool {
+					n := s.Now.Node(s.Notes["leader"])
+					return s.Acted && n.Status.Positions.Append > n.Status.Positions.Commit
+				},
+			},
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			n := s.Now.Node(s.Notes["leader"])
+			uncommitted := n.Status.Positions.Append - n.Status.Positions.Commit
+			return fmt.Sprintf("The log of %s ends with %d uncommitted bytes. "+
+				"The new leader has written different records at the same positions, so the two logs have diverged.",
+				n.ID, uncommitted)
+		},
+	}
+}
+
+func healDivergenceStep() Step {
+	return Step{
+		Title: "Heal the partition",
+		Story: "The old leader learns about the newer epoch and becomes a follower. " +
+			"The end of its log conflicts with the new leader's log.",
+		Question: "What happens to the conflicting records?",
+		Choices: []string{
+			"they are merged into the new leader's log",
+			"they are saved to a file and removed from the log",
+			"they block the node until an operator wipes its disk",
+		},
+		Answer: 1,
+		Verb:   "heal",
+		Target: rememberedLeader,
+		Checks: []Check{
+			{
+				Text:  "the old leader has truncated its log",
+				Holds: func(s *Observation) bool { return s.HasEvent(adminapi.KindTruncated, s.Notes["leader"]) },
+			},
+			allInSync(),
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return "The records are saved in the diverged/ directory of " + s.Notes["leader"] + " and are never merged. " +
+				"These messages were never confirmed, so the producers must resend them."
 		},
 	}
 }
@@ -81,48 +102,61 @@ func wipedDiskLesson() Lesson {
 		About: "Wipe a follower's disk and see when the node may vote again",
 		Steps: func() []Step {
 			return []Step{
-				introStep("After a disk replacement, a node has its old name but an empty log. The messages that the node had acknowledged to the leader are gone from its disk."),
-				{
-					Title:    "Wipe a follower",
-					Story:    "A follower is killed and restarts with an empty data directory.",
-					Question: "Can the node vote immediately?",
-					Choices: []string{
-						"yes, because it has the same name",
-						"no, it must copy the log first",
-						"no, it can never vote again",
-					},
-					Answer: 1,
-					Hint:   "Could an empty node help to elect a leader with an incomplete log?",
-					Verb:   "wipe",
-					Target: func(s *Observation) string {
-						id := rememberFollower(s)
-						s.Notes["incarnation"] = s.Now.Node(id).Status.Incarnation
-						return id
-					},
-					Checks: []Check{
-						{"the node restarted with a new incarnation (disk ID)", func(s *Observation) bool {
-							n := s.Now.Node(s.Notes["follower"])
-							return s.Acted && n.Responding && n.Status.Incarnation != "" && n.Status.Incarnation != s.Notes["incarnation"]
-						}},
-						{"the node joined as a non-voting learner", func(s *Observation) bool {
-							return s.Acted && (s.Now.Node(s.Notes["follower"]).Status.Role == adminapi.RoleLearner || incarnationRegistered(s))
-						}},
-						{
-							"the node copied the log and became a voter",
-							func(s *Observation) bool { return s.Acted && s.Now.AllInSync && incarnationRegistered(s) },
-						},
-						sendsConfirmed("sends are still confirmed"),
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						copied := fmt.Sprintf("%s copied the whole log in %.1f s. ", s.Notes["follower"], s.Elapsed().Seconds())
-						return copied +
-							"The node did not count toward the quorum until the leader had registered the new disk." +
-							describeUnrelatedElection(s)
-					},
-				},
+				introStep("After a disk replacement, a node has its old name but an empty log. " +
+					"The messages that the node had acknowledged to the leader are gone from its disk."),
+				wipeFollowerStep(),
 				verifyStep(),
 			}
+		},
+	}
+}
+
+func wipeFollowerStep() Step {
+	return Step{
+		Title:    "Wipe a follower",
+		Story:    "A follower is killed and restarts with an empty data directory.",
+		Question: "Can the node vote immediately?",
+		Choices: []string{
+			"yes, because it has the same name",
+			"no, it must copy the log first",
+			"no, it can never vote again",
+		},
+		Answer: 1,
+		Hint:   "Could an empty node help to elect a leader with an incomplete log?",
+		Verb:   "wipe",
+		Target: func(s *Observation) string {
+			id := rememberFollower(s)
+			s.Notes["incarnation"] = s.Now.Node(id).Status.Incarnation
+			return id
+		},
+		Checks: []Check{
+			{
+				Text: "the node restarted with a new incarnation (disk ID)",
+				Holds: func(s *Observation) bool {
+					n := s.Now.Node(s.Notes["follower"])
+					hasNewDisk := n.Status.Incarnation != "" && n.Status.Incarnation != s.Notes["incarnation"]
+					return s.Acted && n.Responding && hasNewDisk
+				},
+			},
+			{
+				Text: "the node joined as a non-voting learner",
+				Holds: func(s *Observation) bool {
+					isLearner := s.Now.Node(s.Notes["follower"]).Status.Role == adminapi.RoleLearner
+					return s.Acted && (isLearner || incarnationRegistered(s))
+				},
+			},
+			{
+				Text:  "the node copied the log and became a voter",
+				Holds: func(s *Observation) bool { return s.Acted && s.Now.AllInSync && incarnationRegistered(s) },
+			},
+			sendsConfirmed("sends are still confirmed"),
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			copied := fmt.Sprintf("%s copied the whole log in %.1f s. ", s.Notes["follower"], s.Elapsed().Seconds())
+			return copied +
+				"The node did not count toward the quorum until the leader had registered the new disk." +
+				describeUnrelatedElection(s)
 		},
 	}
 }
@@ -131,7 +165,10 @@ func wipedDiskLesson() Lesson {
 // the wiped node.
 func incarnationRegistered(s *Observation) bool {
 	now := s.Now.Node(s.Notes["follower"]).Status
-	return now.Incarnation != s.Notes["incarnation"] && slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool {
+	if now.Incarnation == s.Notes["incarnation"] {
+		return false
+	}
+	return slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool {
 		return e.Kind == adminapi.KindRegistered && e.Fields["incarnation"] == now.Incarnation
 	})
 }
@@ -142,70 +179,97 @@ func backlogStep() Step {
 		Title: "Build a backlog",
 		Story: "The consumers are paused, so that messages stay in the queues. A failure can lose only messages that are still queued.",
 		Verb:  holdConsumers,
-		Checks: []Check{{"the queues have a backlog", func(s *Observation) bool {
-			return s.Acted && s.Now.Messages.Outstanding > 30
-		}}},
+		Checks: []Check{{
+			Text: "the queues have a backlog",
+			Holds: func(s *Observation) bool {
+				return s.Acted && s.Now.Messages.Outstanding > 30
+			},
+		}},
 	}
 }
 
-// policyLesson returns a lesson for a cluster with the given sync policy. It prepends an
-// introduction and a step that fills the queues.
-func policyLesson(name, policy, title, about, promise string, steps func() []Step) Lesson {
-	return Lesson{
-		Name:  name,
-		Title: title,
-		About: about,
-		Sync:  policy,
-		Steps: func() []Step {
-			first := introStep("This cluster uses the sync policy " + policy + ". " + promise)
-			first.Explain = func(s *Observation) string { return s.Now.Leader + " is the leader. " + promise }
-			return append([]Step{first, backlogStep()}, steps()...)
+// policyIntroStep returns the first step of a lesson about a sync policy. The promise says when the
+// policy confirms a send.
+func policyIntroStep(policy, promise string) Step {
+	step := introStep("This cluster uses the sync policy " + policy + ". " + promise)
+	step.Explain = func(s *Observation) string { return s.Now.Leader + " is the leader. " + promise }
+	return step
+}
+
+func syncLocalLesson() Lesson {
+	return syncLesson(Lesson{
+		Name:  "sync-local",
+		Title: "Partition with local_disk",
+		About: "Isolate the leader under local_disk and count the lost messages",
+		Sync:  "local_disk",
+	}, true)
+}
+
+func syncQuorumLesson() Lesson {
+	return syncLesson(Lesson{
+		Name:  "sync-quorum",
+		Title: "Partition with quorum_disk",
+		About: "Isolate the leader under quorum_disk and verify that no message is lost",
+		Sync:  "quorum_disk",
+	}, false)
+}
+
+// syncLesson adds the steps that partition the leader to l. The argument loses says whether the sync
+// policy of l then loses confirmed messages.
+func syncLesson(l Lesson, loses bool) Lesson {
+	promise := "A send is confirmed after a quorum (2 of 3 nodes) has the message on disk."
+	if loses {
+		promise = "A send is confirmed as soon as the leader has the message on its own disk. " +
+			"This policy is faster, but is no safer than a single broker."
+	}
+	l.Steps = func() []Step {
+		return []Step{
+			policyIntroStep(l.Sync, promise),
+			backlogStep(),
+			isolateUnderPolicyStep(loses),
+			healPartitionStep(),
+			countLossStep(loses),
+		}
+	}
+	return l
+}
+
+func isolateUnderPolicyStep(loses bool) Step {
+	return Step{
+		Title: "Isolate the leader",
+		Story: "A network partition separates the leader from the followers and from ZooKeeper. " +
+			"The leader's clients stay connected for a while. " +
+			"The followers elect a new leader, which lacks the old leader's latest messages.",
+		Question: "Will confirmed messages be lost?",
+		Choices:  []string{"no", "yes, the messages that only the isolated leader has"},
+		Answer:   choiceIndex(loses),
+		Verb:     VerbIsolateAndSend,
+		Target:   rememberLeader,
+		Checks: []Check{
+			leaderChanged(),
+			{
+				Text: "the old leader kept appending to its log",
+				Holds: func(s *Observation) bool {
+					n := s.Now.Node(s.Notes["leader"])
+					return s.Acted && n.Status.Positions.Append > s.AtAction.Node(n.ID).Status.Positions.Append
+				},
+			},
+		},
+		Explain: func(*Observation) string {
+			return "For a moment, two nodes acted as the leader. Only the new leader had a quorum. " +
+				"The sync policy determines whether the old leader could still confirm sends."
 		},
 	}
 }
 
-func syncLocalLesson() Lesson {
-	return syncLesson("sync-local", "local_disk", "Partition with local_disk", "Isolate the leader under local_disk and count the lost messages", true)
-}
-
-func syncQuorumLesson() Lesson {
-	return syncLesson("sync-quorum", "quorum_disk", "Partition with quorum_disk", "Isolate the leader under quorum_disk and verify that no message is lost", false)
-}
-
-// syncLesson returns a lesson that partitions the leader under the given sync policy.
-func syncLesson(name, policy, title, about string, loses bool) Lesson {
-	promise := "A send is confirmed after a quorum (2 of 3 nodes) has the message on disk."
-	if loses {
-		promise = "A send is confirmed as soon as the leader has the message on its own disk. This policy is faster, but is no safer than a single broker."
+func healPartitionStep() Step {
+	return Step{
+		Title:  "Heal the partition",
+		Story:  "The old leader rejoins as a follower. It removes the records that the new leader does not have.",
+		Verb:   "heal",
+		Target: rememberedLeader,
+		Checks: []Check{allInSync(), sendsConfirmed("the new leader confirms sends")},
 	}
-	return policyLesson(name, policy, title, about, promise, func() []Step {
-		return []Step{
-			{
-				Title:    "Isolate the leader",
-				Story:    "A network partition separates the leader from the followers and from ZooKeeper. The leader's clients stay connected for a while. The followers elect a new leader, which lacks the old leader's latest messages.",
-				Question: "Will confirmed messages be lost?",
-				Choices:  []string{"no", "yes, the messages that only the isolated leader has"},
-				Answer:   choiceIndex(loses),
-				Verb:     VerbIsolateAndSend,
-				Target:   rememberLeader,
-				Checks: []Check{leaderChanged(), {"the old leader kept appending to its log", func(s *Observation) bool {
-					n := s.Now.Node(s.Notes["leader"])
-					return s.Acted && n.Status.Positions.Append > s.AtAction.Node(n.ID).Status.Positions.Append
-				}}},
-				Explain: func(*Observation) string {
-					return "For a moment, two nodes acted as the leader. Only the new leader had a quorum. The sync policy determines whether the old leader could still confirm sends."
-				},
-			},
-			{
-				Title:  "Heal the partition",
-				Story:  "The old leader rejoins as a follower. It removes the records that the new leader does not have.",
-				Verb:   "heal",
-				Target: rememberedLeader,
-				Checks: []Check{allInSync(), sendsConfirmed("the new leader confirms sends")},
-			},
-			countLossStep(loses),
-		}
-	})
 }
 
 // countLossStep returns a step that waits until the message counts have been stable for three
@@ -219,18 +283,27 @@ func countLossStep(loses bool) Step {
 		Title: "Count the lost messages",
 		Story: "The producers stop and the consumers drain the queues. Any confirmed message that does not arrive is lost.",
 		Verb:  stopProducers,
-		Checks: []Check{{text, func(s *Observation) bool {
-			m := s.Now.Messages
-			queued := loses && (s.Now.Leader == "" || totalDepth(&s.Now) > 0) // a queued message is late, not lost
-			stable := unchangedFor(s, "counts", fmt.Sprint(m.Received, m.Outstanding), 3*time.Second, !s.Acted || queued)
-			return stable && (m.Outstanding > 0) == loses
-		}}},
+		Checks: []Check{{
+			Text: text,
+			Holds: func(s *Observation) bool {
+				m := s.Now.Messages
+				mayBeQueued := s.Now.Leader == "" || totalDepth(&s.Now) > 0 // a queued message is late, not lost
+				restart := !s.Acted || (loses && mayBeQueued)
+				stable := unchangedFor(s, "counts", fmt.Sprint(m.Received, m.Outstanding), 3*time.Second, restart)
+				lost := m.Outstanding > 0
+				return stable && lost == loses
+			},
+		}},
 		Explain: func(s *Observation) string {
 			m := s.Now.Messages
 			if loses {
-				return fmt.Sprintf("%d confirmed messages were lost, because local_disk guarantees only one copy. Use this policy only if you can accept the loss of recent messages in a failover.", m.Outstanding)
+				return fmt.Sprintf("%d confirmed messages were lost, because local_disk guarantees only one copy. "+
+					"Use this policy only if you can accept the loss of recent messages in a failover.",
+					m.Outstanding)
 			}
-			return fmt.Sprintf("%d messages were confirmed and none was lost. The isolated leader had no quorum, so it could not confirm any sends.", m.Receipted)
+			return fmt.Sprintf("%d messages were confirmed and none was lost. "+
+				"The isolated leader had no quorum, so it could not confirm any sends.",
+				m.Receipted)
 		},
 	}
 }

@@ -24,19 +24,25 @@ func failoverLesson() Lesson {
 					"is a write on disk, and a check mark below it means that the write is confirmed."),
 				delayFollowersStep(),
 				killLeaderStep(),
-				{
-					Title:     "Restart the old leader",
-					Story:     "The old leader restarts with its existing log. The cluster is now in a newer epoch, so the node rejoins as a follower.",
-					Verb:      "start",
-					Target:    rememberedLeader,
-					Checks:    []Check{allInSync(), isFollower("the old leader is a follower", "leader")},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return s.Notes["leader"] + " compared its log with the leader's log and copied the missing records. The node now counts toward the quorum again."
-					},
-				},
+				restartOldLeaderStep(),
 				verifyStep(),
 			}
+		},
+	}
+}
+
+func restartOldLeaderStep() Step {
+	return Step{
+		Title: "Restart the old leader",
+		Story: "The old leader restarts with its existing log. " +
+			"The cluster is now in a newer epoch, so the node rejoins as a follower.",
+		Verb:      "start",
+		Target:    rememberedLeader,
+		Checks:    []Check{allInSync(), isFollower("the old leader is a follower", "leader")},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return s.Notes["leader"] + " compared its log with the leader's log and copied the missing records. " +
+				"The node now counts toward the quorum again."
 		},
 	}
 }
@@ -50,12 +56,16 @@ func delayFollowersStep() Step {
 		Verb: VerbDelayFollowers,
 		Target: func(s *Observation) string {
 			ahead, behind := s.Now.SplitFollowers()
-			s.Notes["ahead"], s.Notes["behind"] = ahead, strings.Join(behind, ", ")
+			s.Notes["ahead"] = ahead
+			s.Notes["behind"] = strings.Join(behind, ", ")
 			return s.Notes["behind"]
 		},
-		Checks: []Check{{"sends are still confirmed", func(s *Observation) bool {
-			return s.Elapsed() > 2*fault.DelayAmount && s.Now.Messages.Receipted > s.AtAction.Messages.Sent
-		}}},
+		Checks: []Check{{
+			Text: "sends are still confirmed",
+			Holds: func(s *Observation) bool {
+				return s.Elapsed() > 2*fault.DelayAmount && s.Now.Messages.Receipted > s.AtAction.Messages.Sent
+			},
+		}},
 		Explain: func(s *Observation) string {
 			ahead, behind := s.Notes["ahead"], s.Notes["behind"]
 			first, _, several := strings.Cut(behind, ",")
@@ -105,9 +115,12 @@ func findElection(s *Observation) *adminapi.Event {
 
 // electionReported checks that the result of the election has arrived. It can follow the first receipt.
 func electionReported() Check {
-	return Check{"a quorum has compared its logs", func(s *Observation) bool {
-		return s.Acted && findElection(s) != nil
-	}}
+	return Check{
+		Text: "a quorum has compared its logs",
+		Holds: func(s *Observation) bool {
+			return s.Acted && findElection(s) != nil
+		},
+	}
 }
 
 // describeWinner says which node won the election and which rule decided it. If the longest log won, it
@@ -125,12 +138,14 @@ func describeWinner(s *Observation) string {
 	second := ""
 	for _, e := range s.NewEvents() {
 		end, err := strconv.ParseUint(e.Fields["position"], 10, 64)
-		switch {
-		case e.Kind != adminapi.KindSealed || e.Epoch != result.Epoch || err != nil:
-		case e.Node == winner:
+		if e.Kind != adminapi.KindSealed || e.Epoch != result.Epoch || err != nil {
+			continue
+		}
+		if e.Node == winner {
 			winnerEnd = end
-		case end > secondEnd:
-			second, secondEnd = e.Node, end
+		} else if end > secondEnd {
+			second = e.Node
+			secondEnd = end
 		}
 	}
 	if rule == election.RuleLongestLog && second != "" && winnerEnd > secondEnd {
@@ -146,33 +161,40 @@ func transferLesson() Lesson {
 		About: "Transfer leadership on request and compare the outage with a crash",
 		Steps: func() []Step {
 			return []Step{
-				introStep("Before you stop the leader for maintenance, you can transfer leadership to a follower. The leader starts an election as soon as that follower has the whole log."),
-				{
-					Title:    "Transfer leadership",
-					Story:    "Leadership moves to a follower that is in sync. Unlike a crash, a transfer needs no failure detection.",
-					Question: "What will producers notice?",
-					Choices:  []string{"nothing; their connections stay open", "a short pause and a reconnect", "some messages are lost"},
-					Answer:   1,
-					Verb:     "transfer",
-					Target: func(s *Observation) string {
-						rememberLeader(s)
-						return rememberFollower(s)
-					},
-					Checks: []Check{
-						{
-							"the chosen follower is the leader",
-							func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] },
-						},
-						failoverComplete(),
-						isFollower("the old leader became a follower without restarting", "leader"),
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return fmt.Sprintf("Producers waited %d ms while they reconnected to the new leader. No time was spent on failure detection.", outageDuration(s).Milliseconds())
-					},
-				},
+				introStep("Before you stop the leader for maintenance, you can transfer leadership to a follower. " +
+					"The leader starts an election as soon as that follower has the whole log."),
+				transferStep(),
 				verifyStep(),
 			}
+		},
+	}
+}
+
+func transferStep() Step {
+	return Step{
+		Title:    "Transfer leadership",
+		Story:    "Leadership moves to a follower that is in sync. Unlike a crash, a transfer needs no failure detection.",
+		Question: "What will producers notice?",
+		Choices:  []string{"nothing; their connections stay open", "a short pause and a reconnect", "some messages are lost"},
+		Answer:   1,
+		Verb:     "transfer",
+		Target: func(s *Observation) string {
+			rememberLeader(s)
+			return rememberFollower(s)
+		},
+		Checks: []Check{
+			{
+				Text:  "the chosen follower is the leader",
+				Holds: func(s *Observation) bool { return s.Acted && s.Now.Leader == s.Notes["follower"] },
+			},
+			failoverComplete(),
+			isFollower("the old leader became a follower without restarting", "leader"),
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("Producers waited %d ms while they reconnected to the new leader. "+
+				"No time was spent on failure detection.",
+				outageDuration(s).Milliseconds())
 		},
 	}
 }
@@ -184,51 +206,77 @@ func catchUpLesson() Lesson {
 		About: "Stop a follower, restart it, and watch it catch up",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A stopped follower misses new log records. The cluster stays available, because the leader and the other follower still form a quorum."),
-				{
-					Title:    "Stop a follower",
-					Story:    "One follower shuts down cleanly. Producers keep sending, so the leader's log grows.",
-					Question: "What will producers notice?",
-					Choices:  []string{"nothing", "sends block until the follower restarts", "sends block during a failover"},
-					Answer:   0,
-					Verb:     "stop",
-					Target:   rememberFollower,
-					Checks: []Check{
-						{"the follower is down", func(s *Observation) bool {
-							return s.Acted && !s.Now.Node(s.Notes["follower"]).Up
-						}},
-						sendsConfirmed("sends are still confirmed"),
-						{"the log has grown by 256 KiB", func(s *Observation) bool {
-							return s.Acted && s.Now.Node(s.Now.Leader).Status.Positions.Commit > s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit+256<<10
-						}},
-					},
-					Explain: func(s *Observation) string {
-						return "Two nodes still form a quorum, so every confirmed message is on two disks. If " +
-							"another node fails now, the cluster stops confirming sends." +
-							describeUnrelatedElection(s)
-					},
-				},
-				{
-					Title:  "Restart the follower",
-					Story:  "The follower restarts and reports where its log ends. The leader sends it the missing records while producers keep sending. The console's demo limits that link for about 6 s, so that you can watch.",
-					Verb:   "start",
-					Target: rememberedFollower,
-					Checks: []Check{
-						isFollower("the node is a follower again", "follower"),
-						allInSync(),
-						{"the follower has the records written while it was down", func(s *Observation) bool {
-							return s.Acted && s.Now.Node(s.Notes["follower"]).Status.Positions.Append >= s.AtAction.Node(s.AtAction.Leader).Status.Positions.Commit
-						}},
-					},
-					Explain: func(s *Observation) string {
-						return fmt.Sprintf("%s was in sync again after %.1f s. It copied only the missing records, because the rest of its log already matched the leader's log.", s.Notes["follower"], s.Elapsed().Seconds())
-					},
-				},
+				introStep("A stopped follower misses new log records. " +
+					"The cluster stays available, because the leader and the other follower still form a quorum."),
+				stopFollowerStep(),
+				restartFollowerStep(),
 				verifyStep(),
 			}
 		},
 	}
 }
+
+func stopFollowerStep() Step {
+	return Step{
+		Title:    "Stop a follower",
+		Story:    "One follower shuts down cleanly. Producers keep sending, so the leader's log grows.",
+		Question: "What will producers notice?",
+		Choices:  []string{"nothing", "sends block until the follower restarts", "sends block during a failover"},
+		Answer:   0,
+		Verb:     "stop",
+		Target:   rememberFollower,
+		Checks: []Check{
+			{
+				Text: "the follower is down",
+				Holds: func(s *Observation) bool {
+					return s.Acted && !s.Now.Node(s.Notes["follower"]).Up
+				},
+			},
+			sendsConfirmed("sends are still confirmed"),
+			{
+				Text: "the log has grown by 256 KiB",
+				Holds: func(s *Observation) bool {
+					return s.Acted && leaderCommit(&s.Now) > leaderCommit(&s.AtAction)+256<<10
+				},
+			},
+		},
+		Explain: func(s *Observation) string {
+			return "Two nodes still form a quorum, so every confirmed message is on two disks. If " +
+				"another node fails now, the cluster stops confirming sends." +
+				describeUnrelatedElection(s)
+		},
+	}
+}
+
+func restartFollowerStep() Step {
+	return Step{
+		Title: "Restart the follower",
+		Story: "The follower restarts and reports where its log ends. " +
+			"The leader sends it the missing records while producers keep sending. " +
+			"The console's demo limits that link for about 6 s, so that you can watch.",
+		Verb:   "start",
+		Target: rememberedFollower,
+		Checks: []Check{
+			isFollower("the node is a follower again", "follower"),
+			allInSync(),
+			{
+				Text: "the follower has the records written while it was down",
+				Holds: func(s *Observation) bool {
+					follower := s.Now.Node(s.Notes["follower"])
+					return s.Acted && follower.Status.Positions.Append >= leaderCommit(&s.AtAction)
+				},
+			},
+		},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("%s was in sync again after %.1f s. "+
+				"It copied only the missing records, because the rest of its log already matched the leader's log.",
+				s.Notes["follower"], s.Elapsed().Seconds())
+		},
+	}
+}
+
+// leaderCommit returns the commit position of the leader, or 0 if there is no leader.
+func leaderCommit(f *State) uint64 { return f.Node(f.Leader).Status.Positions.Commit }
 
 // describeCrashDetection explains the outage after the leader was killed. A follower never suspects a
 // leader to which it is connected, so the closed connection detects a crash however slow the machine is.

@@ -21,18 +21,53 @@ type incident struct {
 }
 
 var incidents = []incident{
-	{"kill", "start", true, problem.RedundancyLost, "a node's process crashed",
-		"The node was DOWN. An isolated node would still have answered status requests."},
-	{"cut", "heal", true, problem.ZooKeeperLost, "a node was isolated from the whole cluster",
-		"The node was running, but it had lost both its replication link and its ZooKeeper session."},
-	{"cut-zookeeper", "heal", true, problem.ZooKeeperLost, "a node was isolated from ZooKeeper only",
-		"The node had lost its ZooKeeper session, but it stayed in sync. Replication does not use ZooKeeper."},
-	{"fill-disk", "heal", true, problem.DiskFull, "a node's disk was full",
-		"The node was reachable, but fell behind, and its details reported the full disk."},
-	{"hang-disk", "heal", true, problem.DiskSlow, "a node's disk stopped responding",
-		"The node was reachable, but fell behind, and its details reported a disk call that did not return."},
-	{holdConsumers, normalLoad, false, problem.ConsumerStalled, "the consumers stopped acknowledging",
-		"All nodes were in sync, but the queues grew while their consumers stayed connected."},
+	{
+		verb:     "kill",
+		remedy:   "start",
+		onNode:   true,
+		symptom:  problem.RedundancyLost,
+		cause:    "a node's process crashed",
+		evidence: "The node was DOWN. An isolated node would still have answered status requests.",
+	},
+	{
+		verb:     "cut",
+		remedy:   "heal",
+		onNode:   true,
+		symptom:  problem.ZooKeeperLost,
+		cause:    "a node was isolated from the whole cluster",
+		evidence: "The node was running, but it had lost both its replication link and its ZooKeeper session.",
+	},
+	{
+		verb:     "cut-zookeeper",
+		remedy:   "heal",
+		onNode:   true,
+		symptom:  problem.ZooKeeperLost,
+		cause:    "a node was isolated from ZooKeeper only",
+		evidence: "The node had lost its ZooKeeper session, but it stayed in sync. Replication does not use ZooKeeper.",
+	},
+	{
+		verb:     "fill-disk",
+		remedy:   "heal",
+		onNode:   true,
+		symptom:  problem.DiskFull,
+		cause:    "a node's disk was full",
+		evidence: "The node was reachable, but fell behind, and its details reported the full disk.",
+	},
+	{
+		verb:     "hang-disk",
+		remedy:   "heal",
+		onNode:   true,
+		symptom:  problem.DiskSlow,
+		cause:    "a node's disk stopped responding",
+		evidence: "The node was reachable, but fell behind, and its details reported a disk call that did not return.",
+	},
+	{
+		verb:     holdConsumers,
+		remedy:   normalLoad,
+		symptom:  problem.ConsumerStalled,
+		cause:    "the consumers stopped acknowledging",
+		evidence: "All nodes were in sync, but the queues grew while their consumers stayed connected.",
+	},
 }
 
 // onCallChoices is the number of answers to the question. The lesson screen has four answer keys.
@@ -57,7 +92,8 @@ func onCallSteps(seed uint64, auto bool) []Step {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	in := incidents[rng.IntN(len(incidents))]
 	steps := []Step{
-		introStep("You are on call for this cluster. Press 1 to see the overview of a healthy cluster, and 7 to return to this lesson."),
+		introStep("You are on call for this cluster. " +
+			"Press 1 to see the overview of a healthy cluster, and 7 to return to this lesson."),
 		in.injectStep(rng.IntN(2)),
 	}
 	repair := in.repairStep()
@@ -77,25 +113,42 @@ func (in incident) isReported(s *Observation) bool {
 	return s.Now.Problem(in.symptom, incidentTarget(s)) != nil
 }
 
+// continues reports whether the incident still causes a problem. Any problem of the affected node counts,
+// because a restart can change its kind.
+func (in incident) continues(s *Observation) bool {
+	if in.isReported(s) {
+		return true
+	}
+	concernsTarget := func(p problem.Problem) bool { return p.Name == incidentTarget(s) }
+	return in.onNode && slices.ContainsFunc(s.Now.Problems, concernsTarget)
+}
+
 // injectStep injects the fault. The argument selects one of the followers.
 func (in incident) injectStep(follower int) Step {
 	return Step{
 		Title: "Start the incident",
-		Story: "The lesson injects one random fault and does not tell you which. The problem list shows only the symptom. Some symptoms take a minute to appear.",
+		Story: "The lesson injects one random fault and does not tell you which. " +
+			"The problem list shows only the symptom. Some symptoms take a minute to appear.",
 		Verb:  HiddenPrefix + in.verb,
 		Label: "inject a hidden fault",
 		Target: func(s *Observation) string {
-			if f := s.Now.Followers(); in.onNode && len(f) > 0 {
-				s.Notes["target"], s.Notes["other"] = f[follower%len(f)], f[(follower+1)%len(f)]
+			followers := s.Now.Followers()
+			if in.onNode && len(followers) > 0 {
+				s.Notes["target"] = followers[follower%len(followers)]
+				s.Notes["other"] = followers[(follower+1)%len(followers)]
 			}
 			return incidentTarget(s)
 		},
-		Checks: []Check{{"the cluster reports a problem", func(s *Observation) bool {
-			// The learner may act at once, which can repair the fault or change its symptom.
-			learnerActed := s.Now.Exercise.Repaired || len(s.Now.Exercise.Wrong) > 0
-			exited := in.onNode && s.Now.Node(incidentTarget(s)).Exited // a node with a full disk exits if it votes
-			return s.Elapsed() > symptomTime && (in.isReported(s) || learnerActed || exited)
-		}}},
+		Checks: []Check{{
+			Text: "the cluster reports a problem",
+			Holds: func(s *Observation) bool {
+				// The learner may act at once, which can repair the fault or change its symptom.
+				learnerActed := s.Now.Exercise.Repaired || len(s.Now.Exercise.Wrong) > 0
+				exited := in.onNode && s.Now.Node(incidentTarget(s)).Exited // a node with a full disk exits if it votes
+				noticed := in.isReported(s) || learnerActed || exited
+				return s.Elapsed() > symptomTime && noticed
+			},
+		}},
 		Explain: func(*Observation) string { return "You have been paged. The cluster needs your attention." },
 	}
 }
@@ -109,10 +162,16 @@ func (in incident) repairStep() Step {
 		Hint: "On screen 3, press enter on a node to see its details. Screen 6 shows the queues. " +
 			"The action start starts a process, heal repairs the network and the disk, and normal-load repairs the consumers.",
 		Checks: []Check{
-			{"the cause is removed", func(s *Observation) bool { return s.Now.Exercise.Repaired }},
-			{"all three nodes are running and in sync, and the symptom has ended", func(s *Observation) bool {
-				return s.Now.Exercise.Repaired && s.Now.AllInSync && !in.isReported(s)
-			}},
+			{
+				Text:  "the cause is removed",
+				Holds: func(s *Observation) bool { return s.Now.Exercise.Repaired },
+			},
+			{
+				Text: "all three nodes are running and in sync, and the symptom has ended",
+				Holds: func(s *Observation) bool {
+					return s.Now.Exercise.Repaired && s.Now.AllInSync && !in.isReported(s)
+				},
+			},
 		},
 		Explain: func(*Observation) string { return "The cluster has recovered." },
 	}
@@ -126,9 +185,12 @@ func (in incident) remedyStep() Step {
 		Verb:   in.remedy,
 		Target: incidentTarget,
 		Label:  "apply the remedy " + in.remedy,
-		Checks: []Check{{"the action counts as the repair", func(s *Observation) bool {
-			return s.Now.Exercise.Repaired
-		}}},
+		Checks: []Check{{
+			Text: "the action counts as the repair",
+			Holds: func(s *Observation) bool {
+				return s.Now.Exercise.Repaired
+			},
+		}},
 	}
 }
 
@@ -154,14 +216,18 @@ func (in incident) wrongRemedySteps() (steps []Step) {
 				return s.Notes[node]
 			},
 			Checks: []Check{
-				{"the action counts as wrong", func(s *Observation) bool { return len(s.Now.Exercise.Wrong) == i+1 }},
-				{"the incident continues", func(s *Observation) bool {
-					// A restart can change the kind of a node's problem.
-					continues := in.isReported(s) || in.onNode && slices.ContainsFunc(s.Now.Problems, func(p problem.Problem) bool {
-						return p.Name == incidentTarget(s)
-					})
-					return unchangedFor(s, "incident", fmt.Sprint(i), symptomTime, !continues || len(s.Now.Exercise.Wrong) <= i)
-				}},
+				{
+					Text:  "the action counts as wrong",
+					Holds: func(s *Observation) bool { return len(s.Now.Exercise.Wrong) == i+1 },
+				},
+				{
+					Text: "the incident continues",
+					Holds: func(s *Observation) bool {
+						counted := len(s.Now.Exercise.Wrong) > i
+						restart := !counted || !in.continues(s)
+						return unchangedFor(s, "incident", fmt.Sprint(i), symptomTime, restart)
+					},
+				},
 			},
 		})
 	}
@@ -173,10 +239,11 @@ func (in incident) wrongRemedySteps() (steps []Step) {
 func (in incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 	var similar, others []string
 	for _, i := range rng.Perm(len(incidents)) {
-		if x := incidents[i]; x.remedy == in.remedy {
-			similar = append(similar, x.cause)
+		candidate := incidents[i]
+		if candidate.remedy == in.remedy {
+			similar = append(similar, candidate.cause)
 		} else {
-			others = append(others, x.cause)
+			others = append(others, candidate.cause)
 		}
 	}
 	causes := append(similar, others...)[:onCallChoices]
@@ -189,7 +256,10 @@ func (in incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 		Answer:   slices.Index(causes, in.cause),
 		Verb:     VerbObserve,
 		Label:    "submit the report",
-		Checks:   []Check{{"the report is submitted", func(s *Observation) bool { return s.Acted }}},
+		Checks: []Check{{
+			Text:  "the report is submitted",
+			Holds: func(s *Observation) bool { return s.Acted },
+		}},
 		Explain: func(s *Observation) string {
 			return fmt.Sprintf("The hidden fault was %q. %s To repeat this incident, run \"baton lesson start on-call --seed %d\".",
 				strings.TrimSpace(in.verb+" "+incidentTarget(s)), in.evidence, seed)

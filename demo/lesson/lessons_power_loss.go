@@ -7,45 +7,68 @@ import (
 )
 
 func powerMemLesson() Lesson {
-	return powerLesson("power-mem", "quorum_mem", "Power loss with quorum_mem", "Power off all nodes under quorum_mem and count the lost messages", true)
+	return powerLesson(Lesson{
+		Name:  "power-mem",
+		Title: "Power loss with quorum_mem",
+		About: "Power off all nodes under quorum_mem and count the lost messages",
+		Sync:  "quorum_mem",
+	}, true)
 }
 
 func powerDiskLesson() Lesson {
-	return powerLesson("power-disk", "quorum_disk", "Power loss with quorum_disk", "Power off all nodes under quorum_disk and verify that no message is lost", false)
+	return powerLesson(Lesson{
+		Name:  "power-disk",
+		Title: "Power loss with quorum_disk",
+		About: "Power off all nodes under quorum_disk and verify that no message is lost",
+		Sync:  "quorum_disk",
+	}, false)
 }
 
-// powerLesson returns a lesson that powers off all nodes under the given sync policy.
-func powerLesson(name, policy, title, about string, loses bool) Lesson {
+// powerLesson adds the steps that power off all nodes to l. The argument loses says whether the sync
+// policy of l then loses confirmed messages.
+func powerLesson(l Lesson, loses bool) Lesson {
 	promise := "A send is confirmed after a quorum (2 of 3 nodes) has synced the message to disk with fsync."
 	if loses {
-		promise = "A send is confirmed after a quorum (2 of 3 nodes) has the message in memory. The nodes sync it to disk a fraction of a second later."
+		promise = "A send is confirmed after a quorum (2 of 3 nodes) has the message in memory. " +
+			"The nodes sync it to disk a fraction of a second later."
 	}
+	l.Steps = func() []Step {
+		return []Step{
+			policyIntroStep(l.Sync, promise),
+			backlogStep(),
+			slowDisksStep(loses),
+			powerOffStep(loses),
+			powerOnStep(loses),
+			countPowerLossStep(loses),
+		}
+	}
+	return l
+}
+
+func powerOffStep(loses bool) Step {
 	powerOff := blackout
 	if loses {
 		powerOff = VerbBlackoutDuringSync
 	}
-	return policyLesson(name, policy, title, about, promise, func() []Step {
-		return []Step{
-			slowDisksStep(loses),
-			{
-				Title:    "Power off all nodes",
-				Story:    "All three hosts lose power at the same time. Unlike a process crash, a power loss also discards writes that the operating system has not yet synced to disk.",
-				Question: "Will confirmed messages be lost?",
-				Choices:  []string{"no", "yes, the messages that were not yet on any disk"},
-				Answer:   choiceIndex(loses),
-				Hint:     "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
-				Verb:     powerOff,
-				Checks: []Check{{"all three nodes are down", func(s *Observation) bool {
-					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return n.Up })
-				}}},
-				Explain: func(*Observation) string {
-					return "The demo simulated the power loss by removing all unsynced writes from the files of each node."
-				},
+	return Step{
+		Title: "Power off all nodes",
+		Story: "All three hosts lose power at the same time. " +
+			"Unlike a process crash, a power loss also discards writes that the operating system has not yet synced to disk.",
+		Question: "Will confirmed messages be lost?",
+		Choices:  []string{"no", "yes, the messages that were not yet on any disk"},
+		Answer:   choiceIndex(loses),
+		Hint:     "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
+		Verb:     powerOff,
+		Checks: []Check{{
+			Text: "all three nodes are down",
+			Holds: func(s *Observation) bool {
+				return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return n.Up })
 			},
-			powerOnStep(loses),
-			countPowerLossStep(loses),
-		}
-	})
+		}},
+		Explain: func(*Observation) string {
+			return "The demo simulated the power loss by removing all unsynced writes from the files of each node."
+		},
+	}
 }
 
 // slowDisksStep delays every sync, so that enough writes are unsynced when the power fails.
@@ -58,15 +81,23 @@ func slowDisksStep(loses bool) Step {
 		Answer:   choiceIndex(!loses),
 		Verb:     slowAll,
 		Checks: []Check{
-			{"the disks have been slow for 2 s", func(s *Observation) bool { return s.Elapsed() > 2*time.Second }},
+			{
+				Text:  "the disks have been slow for 2 s",
+				Holds: func(s *Observation) bool { return s.Elapsed() > 2*time.Second },
+			},
 			sendsConfirmed("sends are confirmed while every disk is slow"),
 		},
 		Explain: func(s *Observation) string {
-			rate := float64(s.Now.Messages.Receipted-s.AtAction.Messages.Receipted) / max(0.1, s.Elapsed().Seconds())
+			confirmed := s.Now.Messages.Receipted - s.AtAction.Messages.Receipted
+			rate := float64(confirmed) / max(0.1, s.Elapsed().Seconds())
 			if loses {
-				return fmt.Sprintf("The cluster still confirms %.0f sends per second, because it does not wait for the disks. This is the benefit of quorum_mem.", rate)
+				return fmt.Sprintf("The cluster still confirms %.0f sends per second, because it does not wait for the disks. "+
+					"This is the benefit of quorum_mem.",
+					rate)
 			}
-			return fmt.Sprintf("The cluster now confirms %.0f sends per second, because each send waits for two disks to sync. This is the cost of quorum_disk.", rate)
+			return fmt.Sprintf("The cluster now confirms %.0f sends per second, because each send waits for two disks to sync. "+
+				"This is the cost of quorum_disk.",
+				rate)
 		},
 	}
 }
@@ -78,9 +109,12 @@ func powerOnStep(loses bool) Step {
 	forbidden := []Check{duplicateSeen()}
 	if loses {
 		forbidden = nil // the power loss can also discard acknowledgements, so a message may arrive twice
-		back = Check{"all nodes are in sync, or one stopped to keep records the leader lacks", func(s *Observation) bool {
-			return s.Acted && (s.Now.AllInSync || stoppedNode(s) != "")
-		}}
+		back = Check{
+			Text: "all nodes are in sync, or one stopped to keep records the leader lacks",
+			Holds: func(s *Observation) bool {
+				return s.Acted && (s.Now.AllInSync || stoppedNode(s) != "")
+			},
+		}
 	}
 	return Step{
 		Title: "Restore the power",
@@ -92,7 +126,11 @@ func powerOnStep(loses bool) Step {
 		Forbidden:  forbidden,
 		Explain: func(s *Observation) string {
 			if n := stoppedNode(s); n != "" {
-				return fmt.Sprintf("%s is the leader. %s started after the election and has committed records that the leader lacks. That node stopped to avoid discarding the records. An operator can recover the messages from its log and then wipe the node.", s.Now.Leader, n)
+				return fmt.Sprintf("%s is the leader. "+
+					"%s started after the election and has committed records that the leader lacks. "+
+					"That node stopped to avoid discarding the records. "+
+					"An operator can recover the messages from its log and then wipe the node.",
+					s.Now.Leader, n)
 			}
 			return describeWinner(s)
 		},
@@ -115,9 +153,13 @@ func countPowerLossStep(loses bool) Step {
 	st.Explain = func(s *Observation) string {
 		m := s.Now.Messages
 		if loses {
-			return fmt.Sprintf("%d confirmed messages were lost, because they were only in memory. With quorum_mem, give each node an independent power supply, or make sure that producers can send their messages again.", m.Outstanding)
+			return fmt.Sprintf("%d confirmed messages were lost, because they were only in memory. "+
+				"With quorum_mem, give each node an independent power supply, or make sure that producers can send their messages again.",
+				m.Outstanding)
 		}
-		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. The producers received no confirmation for %d sends, so they knew which messages to resend.", m.Receipted, m.Resent+m.InDoubt)
+		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. "+
+			"The producers received no confirmation for %d sends, so they knew which messages to resend.",
+			m.Receipted, m.Resent+m.InDoubt)
 	}
 	return st
 }

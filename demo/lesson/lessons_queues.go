@@ -18,69 +18,99 @@ func deadLetterLesson() Lesson {
 		About: "Follow a poison message through redelivery to the dead-letter queue",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A consumer acknowledges each message that it has processed (ACK) and rejects each message that it cannot process (NACK). If a consumer disconnects, its unacknowledged messages are redelivered."),
-				{
-					Title:    "Send a poison message",
-					Story:    "A producer sends a poison message, which the consumer rejects on every delivery. The consumer processes all other messages normally.",
-					Question: "What happens to the poison message?",
-					Choices: []string{
-						"it blocks the queue until an operator removes it",
-						"it is redelivered several times and then dead-lettered",
-						"it is dropped after the first rejection",
-					},
-					Answer: 1,
-					Hint:   "A consumer can fail for a temporary reason (a database outage) or a permanent one (a bug).",
-					Verb:   poison,
-					Checks: []Check{
-						{
-							"the consumer rejected the message",
-							func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks },
-						},
-						{
-							"the message was redelivered and rejected again",
-							func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks+1 },
-						},
-						sendsConfirmed("other sends are still confirmed"),
-						{"the message is in the dead-letter queue", func(s *Observation) bool {
-							return s.Acted && s.Now.Queue(deadLetters).Depth > s.AtAction.Queue(deadLetters).Depth
-						}},
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The message was delivered %d times in %.0f s. It then moved to the queue %s with its headers and the name of its original queue. After you fix the consumer, run \"baton queue retry %s %s\" to return the message to its original queue.",
-							s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters, s.Now.CLIFlags)
-					},
-				},
-				{
-					Title:    "Kill the leader during redelivery",
-					Story:    "A second poison message is sent. After two deliveries, the leader is killed. The new leader also has the message, because it was replicated to a quorum.",
-					Question: "How will the new leader count the deliveries?",
-					Choices:  []string{"it starts again from zero", "it continues from the old leader's count"},
-					Answer:   1,
-					Verb:     VerbPoisonAndKill,
-					Target:   rememberLeader,
-					Checks: []Check{
-						leaderChanged(),
-						{"the second message is in the dead-letter queue", func(s *Observation) bool {
-							return s.Acted && s.Now.Leader != s.Notes["leader"] && s.Now.Queue(deadLetters).Depth > s.AtAction.Queue(deadLetters).Depth
-						}},
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The message was rejected %d times in total, before and after the failover. The redelivery count is stored in the replicated log, so it survives a failover.", s.Now.Nacks-s.AtAction.Nacks)
-					},
-				},
-				{
-					Title:  "Restart the old leader",
-					Story:  "The old leader restarts and rejoins as a follower.",
-					Verb:   "start",
-					Target: rememberedLeader,
-					Checks: []Check{allInSync()},
-				},
+				introStep("A consumer acknowledges each message that it has processed (ACK) and rejects each message that it cannot process (NACK). " +
+					"If a consumer disconnects, its unacknowledged messages are redelivered."),
+				poisonStep(),
+				killDuringRedeliveryStep(),
+				rejoinStep(),
 				verifyStep(),
 			}
 		},
 	}
+}
+
+func poisonStep() Step {
+	return Step{
+		Title: "Send a poison message",
+		Story: "A producer sends a poison message, which the consumer rejects on every delivery. " +
+			"The consumer processes all other messages normally.",
+		Question: "What happens to the poison message?",
+		Choices: []string{
+			"it blocks the queue until an operator removes it",
+			"it is redelivered several times and then dead-lettered",
+			"it is dropped after the first rejection",
+		},
+		Answer: 1,
+		Hint:   "A consumer can fail for a temporary reason (a database outage) or a permanent one (a bug).",
+		Verb:   poison,
+		Checks: []Check{
+			{
+				Text:  "the consumer rejected the message",
+				Holds: func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks },
+			},
+			{
+				Text:  "the message was redelivered and rejected again",
+				Holds: func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks+1 },
+			},
+			sendsConfirmed("other sends are still confirmed"),
+			{
+				Text: "the message is in the dead-letter queue",
+				Holds: func(s *Observation) bool {
+					return s.Acted && hasNewDeadLetter(s)
+				},
+			},
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("The message was delivered %d times in %.0f s. "+
+				"It then moved to the queue %s with its headers and the name of its original queue. "+
+				"After you fix the consumer, run \"baton queue retry %s %s\" to return the message to its original queue.",
+				s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters, s.Now.CLIFlags)
+		},
+	}
+}
+
+func killDuringRedeliveryStep() Step {
+	return Step{
+		Title: "Kill the leader during redelivery",
+		Story: "A second poison message is sent. After two deliveries, the leader is killed. " +
+			"The new leader also has the message, because it was replicated to a quorum.",
+		Question: "How will the new leader count the deliveries?",
+		Choices:  []string{"it starts again from zero", "it continues from the old leader's count"},
+		Answer:   1,
+		Verb:     VerbPoisonAndKill,
+		Target:   rememberLeader,
+		Checks: []Check{
+			leaderChanged(),
+			{
+				Text: "the second message is in the dead-letter queue",
+				Holds: func(s *Observation) bool {
+					return s.Acted && s.Now.Leader != s.Notes["leader"] && hasNewDeadLetter(s)
+				},
+			},
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("The message was rejected %d times in total, before and after the failover. "+
+				"The redelivery count is stored in the replicated log, so it survives a failover.",
+				s.Now.Nacks-s.AtAction.Nacks)
+		},
+	}
+}
+
+func rejoinStep() Step {
+	return Step{
+		Title:  "Restart the old leader",
+		Story:  "The old leader restarts and rejoins as a follower.",
+		Verb:   "start",
+		Target: rememberedLeader,
+		Checks: []Check{allInSync()},
+	}
+}
+
+// hasNewDeadLetter reports whether the dead-letter queue has grown since the action.
+func hasNewDeadLetter(s *Observation) bool {
+	return s.Now.Queue(deadLetters).Depth > s.AtAction.Queue(deadLetters).Depth
 }
 
 // totalDepth returns the number of messages in all queues except the dead-letter queue.
@@ -115,52 +145,73 @@ func slowConsumerLesson() Lesson {
 		SendWindow: 8,
 		Steps: func() []Step {
 			return []Step{
-				introStep("A queue decouples producers from consumers. A send is confirmed when a quorum has stored the message, even if no consumer has received it yet."),
-				{
-					Title:    "Slow down the consumers",
-					Story:    "Each consumer now needs 50 ms per message, so it can process only 20 messages per second. The producers send much faster than that.",
-					Question: "What will producers notice?",
-					Choices:  []string{"nothing", "they are slowed to the speed of the consumers", "their oldest messages are dropped"},
-					Answer:   0,
-					Verb:     slowConsumers,
-					Checks: []Check{
-						{"the backlog exceeds 500 messages", func(s *Observation) bool {
-							return s.Acted && totalDepth(&s.Now) > 500
-						}},
-						sendsConfirmed("sends are still confirmed"),
-						{
-							"consumers still receive messages, oldest first",
-							func(s *Observation) bool {
-								return s.Acted && s.Now.Messages.Received > s.AtAction.Messages.Received
-							},
-						},
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The queues hold %d messages, and the oldest message has waited %.1f s. Queue depth alone does not show the delay that users experience. Set an alarm on the age of the oldest message.", totalDepth(&s.Now), oldestMessageAge(&s.Now).Seconds())
-					},
-				},
-				{
-					Title: "Drain the backlog",
-					Story: "The consumers return to their normal speed. Adding consumers would also help, because the consumers of a queue share its messages.",
-					Verb:  normalLoad,
-					Checks: []Check{{
-						"the queues are almost empty",
-						func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) < 100 },
-					}},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The consumers processed %d messages in %.1f s. The producers did not have to send anything again.", s.Now.Messages.Received-s.AtAction.Messages.Received, s.Elapsed().Seconds())
-					},
-				},
+				introStep("A queue decouples producers from consumers. " +
+					"A send is confirmed when a quorum has stored the message, even if no consumer has received it yet."),
+				slowConsumersStep(),
+				drainBacklogStep(),
 				verifyStep(),
 			}
 		},
 	}
 }
 
+func slowConsumersStep() Step {
+	return Step{
+		Title: "Slow down the consumers",
+		Story: "Each consumer now needs 50 ms per message, so it can process only 20 messages per second. " +
+			"The producers send much faster than that.",
+		Question: "What will producers notice?",
+		Choices:  []string{"nothing", "they are slowed to the speed of the consumers", "their oldest messages are dropped"},
+		Answer:   0,
+		Verb:     slowConsumers,
+		Checks: []Check{
+			{
+				Text: "the backlog exceeds 500 messages",
+				Holds: func(s *Observation) bool {
+					return s.Acted && totalDepth(&s.Now) > 500
+				},
+			},
+			sendsConfirmed("sends are still confirmed"),
+			{
+				Text: "consumers still receive messages, oldest first",
+				Holds: func(s *Observation) bool {
+					return s.Acted && s.Now.Messages.Received > s.AtAction.Messages.Received
+				},
+			},
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("The queues hold %d messages, and the oldest message has waited %.1f s. "+
+				"Queue depth alone does not show the delay that users experience. "+
+				"Set an alarm on the age of the oldest message.",
+				totalDepth(&s.Now), oldestMessageAge(&s.Now).Seconds())
+		},
+	}
+}
+
+func drainBacklogStep() Step {
+	return Step{
+		Title: "Drain the backlog",
+		Story: "The consumers return to their normal speed. " +
+			"Adding consumers would also help, because the consumers of a queue share its messages.",
+		Verb: normalLoad,
+		Checks: []Check{{
+			Text:  "the queues are almost empty",
+			Holds: func(s *Observation) bool { return s.Acted && totalDepth(&s.Now) < 100 },
+		}},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("The consumers processed %d messages in %.1f s. "+
+				"The producers did not have to send anything again.",
+				s.Now.Messages.Received-s.AtAction.Messages.Received, s.Elapsed().Seconds())
+		},
+	}
+}
+
+// smallQueue returns the statistics of the queue that has a limit.
+func smallQueue(f *State) adminapi.Queue { return f.Queue(fault.SmallQueue) }
+
 func fullQueueLesson() Lesson {
-	small := func(f *State) adminapi.Queue { return f.Queue(fault.SmallQueue) }
 	return Lesson{
 		Name:     "full-queue",
 		Title:    "Backpressure",
@@ -168,60 +219,82 @@ func fullQueueLesson() Lesson {
 		Policies: fault.DemoPolicies,
 		Steps: func() []Step {
 			return []Step{
-				introStep(fmt.Sprintf("A queue without consumers could fill the disk of every node. A queue limit prevents this. In this lesson, the queue %q is limited to %d messages.", fault.SmallQueue, fault.SmallQueueMax)),
-				{
-					Title:    "Fill the queue",
-					Story:    "An additional producer sends to the limited queue, which has no consumer.",
-					Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1),
-					Choices: []string{
-						"it replaces the oldest message",
-						"its producer blocks until the queue has space",
-						"it is stored, and the broker logs a warning",
-					},
-					Answer: 1,
-					Verb:   fillQueue,
-					Checks: []Check{
-						{
-							fmt.Sprintf("the queue contains %d messages", fault.SmallQueueMax),
-							func(s *Observation) bool { return s.Acted && small(&s.Now).Depth == fault.SmallQueueMax },
-						},
-						{"the producer is blocked", func(s *Observation) bool {
-							return s.Acted && small(&s.Now).BlockedProducers > 0
-						}},
-						sendsConfirmed("sends to other queues are still confirmed"),
-					},
-					Forbidden: []Check{
-						duplicateSeen(),
-						{"the queue exceeded its limit", func(s *Observation) bool {
-							return small(&s.Now).Depth > fault.SmallQueueMax
-						}},
-					},
-					Explain: func(s *Observation) string {
-						return "The broker reports: " + small(&s.Now).Blocked + ". Blocking the producer is called backpressure or flow control. If the queue stays full for longer than the policy allows, the send fails."
-					},
-				},
-				{
-					Title: "Start a consumer",
-					Story: "A consumer starts to receive from the full queue, which frees space.",
-					Verb:  drainQueue,
-					Checks: []Check{
-						{
-							"the producer is sending again",
-							func(s *Observation) bool {
-								return s.Acted && small(&s.Now).Enqueued > small(&s.AtAction).Enqueued+20
-							},
-						},
-						{"no producer is blocked", func(s *Observation) bool {
-							return s.Acted && small(&s.Now).BlockedProducers == 0 && small(&s.Now).Depth < fault.SmallQueueMax
-						}},
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(*Observation) string {
-						return "The broker stored and confirmed the blocked message as soon as the queue had space."
-					},
-				},
+				introStep(fmt.Sprintf("A queue without consumers could fill the disk of every node. A queue limit prevents this. "+
+					"In this lesson, the queue %q is limited to %d messages.",
+					fault.SmallQueue, fault.SmallQueueMax)),
+				fillQueueStep(),
+				startConsumerStep(),
 				verifyStep(),
 			}
+		},
+	}
+}
+
+func fillQueueStep() Step {
+	return Step{
+		Title:    "Fill the queue",
+		Story:    "An additional producer sends to the limited queue, which has no consumer.",
+		Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1),
+		Choices: []string{
+			"it replaces the oldest message",
+			"its producer blocks until the queue has space",
+			"it is stored, and the broker logs a warning",
+		},
+		Answer: 1,
+		Verb:   fillQueue,
+		Checks: []Check{
+			{
+				Text:  fmt.Sprintf("the queue contains %d messages", fault.SmallQueueMax),
+				Holds: func(s *Observation) bool { return s.Acted && smallQueue(&s.Now).Depth == fault.SmallQueueMax },
+			},
+			{
+				Text: "the producer is blocked",
+				Holds: func(s *Observation) bool {
+					return s.Acted && smallQueue(&s.Now).BlockedProducers > 0
+				},
+			},
+			sendsConfirmed("sends to other queues are still confirmed"),
+		},
+		Forbidden: []Check{
+			duplicateSeen(),
+			{
+				Text: "the queue exceeded its limit",
+				Holds: func(s *Observation) bool {
+					return smallQueue(&s.Now).Depth > fault.SmallQueueMax
+				},
+			},
+		},
+		Explain: func(s *Observation) string {
+			return "The broker reports: " + smallQueue(&s.Now).Blocked + ". " +
+				"Blocking the producer is called backpressure or flow control. " +
+				"If the queue stays full for longer than the policy allows, the send fails."
+		},
+	}
+}
+
+func startConsumerStep() Step {
+	return Step{
+		Title: "Start a consumer",
+		Story: "A consumer starts to receive from the full queue, which frees space.",
+		Verb:  drainQueue,
+		Checks: []Check{
+			{
+				Text: "the producer is sending again",
+				Holds: func(s *Observation) bool {
+					return s.Acted && smallQueue(&s.Now).Enqueued > smallQueue(&s.AtAction).Enqueued+20
+				},
+			},
+			{
+				Text: "no producer is blocked",
+				Holds: func(s *Observation) bool {
+					q := smallQueue(&s.Now)
+					return s.Acted && q.BlockedProducers == 0 && q.Depth < fault.SmallQueueMax
+				},
+			},
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(*Observation) string {
+			return "The broker stored and confirmed the blocked message as soon as the queue had space."
 		},
 	}
 }

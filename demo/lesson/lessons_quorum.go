@@ -15,63 +15,81 @@ func fencingLesson() Lesson {
 		About: "Pause the leader and see why clients need heartbeats and nodes need epochs",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A leader can freeze without crashing, for example when its virtual machine is paused. When it resumes, it still acts as the leader. Fencing stops this stale leader from causing a split brain."),
+				introStep("A leader can freeze without crashing, for example when its virtual machine is paused. " +
+					"When it resumes, it still acts as the leader. " +
+					"Fencing stops this stale leader from causing a split brain."),
 				connectIdleClientsStep(),
-				{
-					Title:    "Pause the leader",
-					Story:    "SIGSTOP freezes the leader, as if its host were frozen. The leader's connections stay open, but it stops sending heartbeats.",
-					Question: "When will the followers start an election?",
-					Choices: []string{
-						"immediately, as they do after a crash",
-						"after the election timeout",
-						"never, because the connections are still open",
-					},
-					Answer:    1,
-					Verb:      "pause",
-					Target:    rememberLeader,
-					Checks:    []Check{leaderChanged(), failoverComplete()},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The outage lasted %.1f s. No connection was closed, so the followers had to wait for a timeout. This is why a freeze takes longer to detect than a crash.", outageDuration(s).Seconds())
-					},
-				},
+				pauseLeaderStep(),
 				compareIdleClientsStep(),
-				{
-					Title:    "Resume the old leader",
-					Story:    "The old leader resumes. For a moment, two nodes act as the leader.",
-					Question: "What can the old leader still do?",
-					Choices: []string{
-						"confirm sends until ZooKeeper notifies it",
-						"nothing; it cannot reach a quorum and steps down",
-						"take leadership back, because it was elected first",
-					},
-					Answer: 1,
-					Hint: "Every replicated record carries the leader's epoch. During the election, the " +
-						"followers promised to reject records from older epochs. This promise is called a seal.",
-					Verb:   "resume",
-					Target: rememberedLeader,
-					Checks: []Check{
-						{"the old leader is a follower", func(s *Observation) bool {
-							n := s.Now.Node(s.Notes["leader"])
-							return s.Acted && n.Responding && n.Status.Role == adminapi.RoleFollower && n.Status.Epoch >= s.Now.Epoch
-						}},
-						allInSync(),
-						sendsConfirmed("sends are still confirmed"),
-						{
-							"the client without heartbeats has finally reconnected",
-							func(s *Observation) bool { return s.Acted && isOnLeader(s, ClientWithoutHeartbeats) },
-						},
-					},
-					Forbidden: []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return "The old leader saw the newer epoch and stepped down. It could not confirm any " +
-							"sends, because the other nodes reject writes from older epochs. This protection " +
-							"is called fencing." +
-							describeUnrelatedElection(s)
-					},
-				},
+				resumeLeaderStep(),
 				verifyStep(),
 			}
+		},
+	}
+}
+
+func pauseLeaderStep() Step {
+	return Step{
+		Title: "Pause the leader",
+		Story: "SIGSTOP freezes the leader, as if its host were frozen. " +
+			"The leader's connections stay open, but it stops sending heartbeats.",
+		Question: "When will the followers start an election?",
+		Choices: []string{
+			"immediately, as they do after a crash",
+			"after the election timeout",
+			"never, because the connections are still open",
+		},
+		Answer:    1,
+		Verb:      "pause",
+		Target:    rememberLeader,
+		Checks:    []Check{leaderChanged(), failoverComplete()},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("The outage lasted %.1f s. "+
+				"No connection was closed, so the followers had to wait for a timeout. "+
+				"This is why a freeze takes longer to detect than a crash.",
+				outageDuration(s).Seconds())
+		},
+	}
+}
+
+func resumeLeaderStep() Step {
+	return Step{
+		Title:    "Resume the old leader",
+		Story:    "The old leader resumes. For a moment, two nodes act as the leader.",
+		Question: "What can the old leader still do?",
+		Choices: []string{
+			"confirm sends until ZooKeeper notifies it",
+			"nothing; it cannot reach a quorum and steps down",
+			"take leadership back, because it was elected first",
+		},
+		Answer: 1,
+		Hint: "Every replicated record carries the leader's epoch. During the election, the " +
+			"followers promised to reject records from older epochs. This promise is called a seal.",
+		Verb:   "resume",
+		Target: rememberedLeader,
+		Checks: []Check{
+			{
+				Text: "the old leader is a follower",
+				Holds: func(s *Observation) bool {
+					n := s.Now.Node(s.Notes["leader"])
+					follows := n.Status.Role == adminapi.RoleFollower && n.Status.Epoch >= s.Now.Epoch
+					return s.Acted && n.Responding && follows
+				},
+			},
+			allInSync(),
+			sendsConfirmed("sends are still confirmed"),
+			{
+				Text:  "the client without heartbeats has finally reconnected",
+				Holds: func(s *Observation) bool { return s.Acted && isOnLeader(s, ClientWithoutHeartbeats) },
+			},
+		},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return "The old leader saw the newer epoch and stepped down. It could not confirm any " +
+				"sends, because the other nodes reject writes from older epochs. This protection " +
+				"is called fencing." +
+				describeUnrelatedElection(s)
 		},
 	}
 }
@@ -84,12 +102,17 @@ func isOnLeader(s *Observation, client string) bool {
 func connectIdleClientsStep() Step {
 	return Step{
 		Title: "Connect two clients",
-		Story: "Two more clients connect and wait, like consumers of an empty queue. Both know the addresses of all nodes. One client requests a heartbeat every second. The other client uses no heartbeats, which is the default of many STOMP libraries.",
+		Story: "Two more clients connect and wait, like consumers of an empty queue. " +
+			"Both know the addresses of all nodes. One client requests a heartbeat every second. " +
+			"The other client uses no heartbeats, which is the default of many STOMP libraries.",
 		Verb:  VerbConnectIdle,
 		Label: "connect both clients",
-		Checks: []Check{{"both clients are connected to the leader", func(s *Observation) bool {
-			return isOnLeader(s, ClientWithHeartbeats) && isOnLeader(s, ClientWithoutHeartbeats)
-		}}},
+		Checks: []Check{{
+			Text: "both clients are connected to the leader",
+			Holds: func(s *Observation) bool {
+				return isOnLeader(s, ClientWithHeartbeats) && isOnLeader(s, ClientWithoutHeartbeats)
+			},
+		}},
 	}
 }
 
@@ -113,12 +136,20 @@ func compareIdleClientsStep() Step {
 		Verb:     VerbObserve,
 		Label:    "check where the clients are connected",
 		Checks: []Check{
-			{"both clients have had at least 3 s to react", func(s *Observation) bool {
-				return s.Acted && pausedFor(s) > hangTime && isOnLeader(s, ClientWithHeartbeats) && s.Now.IdleClients[ClientWithoutHeartbeats] == s.Notes["leader"]
-			}},
+			{
+				Text: "both clients have had at least 3 s to react",
+				Holds: func(s *Observation) bool {
+					if !s.Acted || pausedFor(s) <= hangTime {
+						return false
+					}
+					otherHangs := s.Now.IdleClients[ClientWithoutHeartbeats] == s.Notes["leader"]
+					return isOnLeader(s, ClientWithHeartbeats) && otherHangs
+				},
+			},
 		},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("The client with heartbeats noticed the silence and moved to %s. The other client hangs: after %.0f s it is still connected to %s, and it reports no error. "+
+			return fmt.Sprintf("The client with heartbeats noticed the silence and moved to %s. "+
+				"The other client hangs: after %.0f s it is still connected to %s, and it reports no error. "+
 				"Enable heartbeats in every client, for example with the STOMP header heart-beat:1000,1000.",
 				s.Now.Leader, pausedFor(s).Seconds(), s.Notes["leader"])
 		},
@@ -132,58 +163,83 @@ func noQuorumLesson() Lesson {
 		About: "Kill both followers and see why the leader stops confirming sends",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A cluster of three nodes tolerates the failure of one node. This lesson shows what the leader does when both followers fail."),
-				{
-					Title:  "Kill the first follower",
-					Story:  "One follower is killed. The remaining two nodes still form a quorum.",
-					Verb:   "kill",
-					Target: rememberFollower,
-					Checks: []Check{
-						{"the follower is down", func(s *Observation) bool {
-							return s.Acted && !s.Now.Node(s.Notes["follower"]).Up
-						}},
-						sendsConfirmed("sends are still confirmed"),
-					},
-				},
-				{
-					Title:    "Kill the second follower",
-					Story:    "The second follower is killed too. The leader is still running, and its clients are still connected.",
-					Question: "What will producers notice?",
-					Choices: []string{
-						"nothing; the leader continues alone",
-						"their sends block and eventually fail",
-						"they are redirected to another node",
-					},
-					Answer: 1,
-					Verb:   "kill",
-					Target: rememberFollower,
-					Checks: []Check{
-						{"the leader reports that it has no quorum", func(s *Observation) bool {
-							return s.Acted && slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
-								return n.Responding && n.Status.Role == adminapi.RoleLeader && !n.Status.Quorum.OK
-							})
-						}},
-						{"no send has been confirmed for two seconds", func(s *Observation) bool {
-							return unchangedFor(s, "confirmed", fmt.Sprint(s.Now.Messages.Receipted), 2*time.Second, false) && s.Acted
-						}},
-					},
-					Explain: func(*Observation) string {
-						return "The leader stops confirming sends. If it continued, confirmed messages would exist on only one disk, and one more failure could lose them. Baton chooses durability over availability."
-					},
-				},
-				{
-					Title:      "Restart the followers",
-					Story:      "Both followers restart. The quorum is restored as soon as one of them has caught up.",
-					Verb:       "start-all",
-					Leaderless: true,
-					Checks:     []Check{sendsConfirmed("sends are confirmed again"), allInSync()},
-					Forbidden:  []Check{duplicateSeen()},
-					Explain: func(s *Observation) string {
-						return fmt.Sprintf("The cluster recovered within %.1f s, without any manual repair.", s.Elapsed().Seconds())
-					},
-				},
+				introStep("A cluster of three nodes tolerates the failure of one node. " +
+					"This lesson shows what the leader does when both followers fail."),
+				killFirstFollowerStep(),
+				killSecondFollowerStep(),
+				restartFollowersStep(),
 				verifyStep(),
 			}
+		},
+	}
+}
+
+func killFirstFollowerStep() Step {
+	return Step{
+		Title:  "Kill the first follower",
+		Story:  "One follower is killed. The remaining two nodes still form a quorum.",
+		Verb:   "kill",
+		Target: rememberFollower,
+		Checks: []Check{
+			{
+				Text: "the follower is down",
+				Holds: func(s *Observation) bool {
+					return s.Acted && !s.Now.Node(s.Notes["follower"]).Up
+				},
+			},
+			sendsConfirmed("sends are still confirmed"),
+		},
+	}
+}
+
+func killSecondFollowerStep() Step {
+	return Step{
+		Title:    "Kill the second follower",
+		Story:    "The second follower is killed too. The leader is still running, and its clients are still connected.",
+		Question: "What will producers notice?",
+		Choices: []string{
+			"nothing; the leader continues alone",
+			"their sends block and eventually fail",
+			"they are redirected to another node",
+		},
+		Answer: 1,
+		Verb:   "kill",
+		Target: rememberFollower,
+		Checks: []Check{
+			{
+				Text: "the leader reports that it has no quorum",
+				Holds: func(s *Observation) bool {
+					return s.Acted && slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
+						return n.Responding && n.Status.Role == adminapi.RoleLeader && !n.Status.Quorum.OK
+					})
+				},
+			},
+			{
+				Text: "no send has been confirmed for two seconds",
+				Holds: func(s *Observation) bool {
+					stalled := unchangedFor(s, "confirmed", fmt.Sprint(s.Now.Messages.Receipted), 2*time.Second, false)
+					return s.Acted && stalled
+				},
+			},
+		},
+		Explain: func(*Observation) string {
+			return "The leader stops confirming sends. " +
+				"If it continued, confirmed messages would exist on only one disk, and one more failure could lose them. " +
+				"Baton chooses durability over availability."
+		},
+	}
+}
+
+func restartFollowersStep() Step {
+	return Step{
+		Title:      "Restart the followers",
+		Story:      "Both followers restart. The quorum is restored as soon as one of them has caught up.",
+		Verb:       "start-all",
+		Leaderless: true,
+		Checks:     []Check{sendsConfirmed("sends are confirmed again"), allInSync()},
+		Forbidden:  []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("The cluster recovered within %.1f s, without any manual repair.", s.Elapsed().Seconds())
 		},
 	}
 }
@@ -196,55 +252,79 @@ func zooKeeperOutageLesson() Lesson {
 		OwnZooKeeper: true,
 		Steps: func() []Step {
 			return []Step{
-				introStep("The nodes use ZooKeeper to elect a leader. Messages are replicated directly between the nodes and never pass through ZooKeeper."),
-				{
-					Title:    "Stop ZooKeeper",
-					Story:    "ZooKeeper is stopped, and every node loses its connection to it.",
-					Question: "What will producers notice?",
-					Choices:  []string{"nothing", "a failover", "sends block until ZooKeeper restarts"},
-					Answer:   0,
-					Verb:     "stop-zookeeper",
-					Checks: []Check{
-						{"ZooKeeper is down", func(s *Observation) bool { return s.Acted && s.Now.ZKDown }},
-						{"every node has lost its ZooKeeper connection", func(s *Observation) bool {
-							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
-								return !n.Responding || n.Status.ZooKeeper.Connected
-							})
-						}},
-						{"sends are still confirmed after 5 s (longer than the session timeout)", func(s *Observation) bool {
-							confirmed := s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20
-							return s.Elapsed() > 5*time.Second && confirmed && s.Now.Leader != ""
-						}},
-					},
-					Explain: func(s *Observation) string {
-						return s.Now.Leader + " still has a quorum, so it can safely confirm sends. However, if the leader fails now, the cluster cannot elect a new leader until ZooKeeper is available again."
-					},
-				},
-				{
-					Title:    "Restart ZooKeeper",
-					Story:    "ZooKeeper restarts, and the nodes reconnect to it.",
-					Question: "Which node will be the leader?",
-					Choices:  []string{"the first node to reconnect", "the same node, in the same epoch", "the node with the longest log"},
-					Answer:   1,
-					Verb:     "start-zookeeper",
-					Checks: []Check{
-						{"every node is connected to ZooKeeper again", func(s *Observation) bool {
-							return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
-								return !n.Responding || !n.Status.ZooKeeper.Connected
-							})
-						}},
-						{"all three nodes are in sync 2 s later", func(s *Observation) bool {
-							return s.Elapsed() > 2*time.Second && s.Now.AllInSync
-						}},
-					},
-					Explain: func(s *Observation) string {
-						return "The return of ZooKeeper starts no election. " +
-							"Followers keep their leader as long as they can reach it." +
-							describeUnrelatedElection(s)
-					},
-				},
+				introStep("The nodes use ZooKeeper to elect a leader. " +
+					"Messages are replicated directly between the nodes and never pass through ZooKeeper."),
+				stopZooKeeperStep(),
+				restartZooKeeperStep(),
 				verifyStep(),
 			}
+		},
+	}
+}
+
+func stopZooKeeperStep() Step {
+	return Step{
+		Title:    "Stop ZooKeeper",
+		Story:    "ZooKeeper is stopped, and every node loses its connection to it.",
+		Question: "What will producers notice?",
+		Choices:  []string{"nothing", "a failover", "sends block until ZooKeeper restarts"},
+		Answer:   0,
+		Verb:     "stop-zookeeper",
+		Checks: []Check{
+			{
+				Text:  "ZooKeeper is down",
+				Holds: func(s *Observation) bool { return s.Acted && s.Now.ZKDown },
+			},
+			{
+				Text: "every node has lost its ZooKeeper connection",
+				Holds: func(s *Observation) bool {
+					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
+						return !n.Responding || n.Status.ZooKeeper.Connected
+					})
+				},
+			},
+			{
+				Text: "sends are still confirmed after 5 s (longer than the session timeout)",
+				Holds: func(s *Observation) bool {
+					return s.Elapsed() > 5*time.Second && confirmedMoreThan(s, 20) && s.Now.Leader != ""
+				},
+			},
+		},
+		Explain: func(s *Observation) string {
+			return s.Now.Leader + " still has a quorum, so it can safely confirm sends. " +
+				"However, if the leader fails now, the cluster cannot elect a new leader until ZooKeeper is available again."
+		},
+	}
+}
+
+func restartZooKeeperStep() Step {
+	return Step{
+		Title:    "Restart ZooKeeper",
+		Story:    "ZooKeeper restarts, and the nodes reconnect to it.",
+		Question: "Which node will be the leader?",
+		Choices:  []string{"the first node to reconnect", "the same node, in the same epoch", "the node with the longest log"},
+		Answer:   1,
+		Verb:     "start-zookeeper",
+		Checks: []Check{
+			{
+				Text: "every node is connected to ZooKeeper again",
+				Holds: func(s *Observation) bool {
+					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
+						return !n.Responding || !n.Status.ZooKeeper.Connected
+					})
+				},
+			},
+			{
+				Text: "all three nodes are in sync 2 s later",
+				Holds: func(s *Observation) bool {
+					return s.Elapsed() > 2*time.Second && s.Now.AllInSync
+				},
+			},
+		},
+		Explain: func(s *Observation) string {
+			return "The return of ZooKeeper starts no election. " +
+				"Followers keep their leader as long as they can reach it." +
+				describeUnrelatedElection(s)
 		},
 	}
 }

@@ -114,6 +114,7 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 		m.seen.AtAction = facts
 		m.seen.Acted = false
 	}
+
 	v.Do = ""
 	if s.canAct(step) {
 		v.Do = describeVerb(step.Verb)
@@ -122,6 +123,7 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 		}
 		v.Do = cmp.Or(step.Label, v.Do)
 	}
+
 	for _, c := range step.Forbidden {
 		if m.seen.Acted && c.Holds(&m.seen) {
 			s.failLesson(fmt.Sprintf("step %d: unexpected result: %s", i+1, c.Text))
@@ -135,6 +137,7 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 		}
 		all = all && v.Checks[j].OK
 	}
+
 	switch {
 	case all:
 		s.completeStep(step, v)
@@ -151,7 +154,9 @@ func (s *Session) evaluateStep(facts State) (act bool) {
 // canAct reports whether the current step has a pending action, and the cluster is ready for it.
 func (s *Session) canAct(step *Step) bool {
 	seen := &s.mu.seen
-	return step.Verb != "" && !seen.Acted && (seen.Now.Leader != "" || step.Leaderless)
+	pending := step.Verb != "" && !seen.Acted
+	clusterIsReady := seen.Now.Leader != "" || step.Leaderless
+	return pending && clusterIsReady
 }
 
 // timedOut reports whether a step has exceeded its timeout. The timeout does not run while the
@@ -248,7 +253,10 @@ func (s *Session) Guess(choice int) {
 	if s.mu.over {
 		return
 	}
-	if v := &s.mu.view.Steps[s.mu.view.Step]; v.Guess < 0 && v.Right < 0 && choice >= 0 && choice < len(v.Choices) {
+	v := &s.mu.view.Steps[s.mu.view.Step]
+	open := v.Guess < 0 && v.Right < 0
+	valid := choice >= 0 && choice < len(v.Choices)
+	if open && valid {
 		v.Guess = choice
 	}
 }
@@ -258,11 +266,14 @@ func (s *Session) Guess(choice int) {
 func (s *Session) Act(ctx context.Context) error {
 	s.mu.Lock()
 	m := &s.mu
-	if m.over || !m.opened || m.acting || !s.canAct(&m.steps[m.view.Step]) {
+	waiting := m.opened && !m.over && !m.acting
+	if !waiting || !s.canAct(&m.steps[m.view.Step]) {
 		s.mu.Unlock()
 		return ErrNoAction
 	}
-	step, target := m.steps[m.view.Step], ""
+
+	step := m.steps[m.view.Step]
+	target := ""
 	if step.Target != nil {
 		target = step.Target(&m.seen)
 	}
@@ -270,14 +281,18 @@ func (s *Session) Act(ctx context.Context) error {
 	if strings.HasPrefix(step.Verb, HiddenPrefix) {
 		m.view.Incident = true
 	}
-	m.seen.AtAction, m.seen.Acted = m.seen.Now, true
+	m.seen.Acted = true
+	m.seen.AtAction = m.seen.Now
 	m.seen.AtAction.At = time.Now()
 	v := &m.view.Steps[m.view.Step]
-	v.Acted, v.Did = true, cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
+	v.Acted = true
+	v.Did = cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
 	s.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
 	defer cancel()
 	err := textfmt.PlainError(s.env.Do(ctx, step.Verb, target))
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m.acting = false

@@ -14,30 +14,50 @@ import (
 func isHealthy(s *Observation) bool { return s.Now.Healthy }
 
 func allInSync() Check {
-	return Check{"all nodes are in sync again", func(s *Observation) bool { return s.Acted && s.Now.AllInSync }}
+	return Check{
+		Text:  "all nodes are in sync again",
+		Holds: func(s *Observation) bool { return s.Acted && s.Now.AllInSync },
+	}
 }
 
 // sendsConfirmed checks that producers have received more than 20 receipts since the action.
 func sendsConfirmed(text string) Check {
-	return Check{text, func(s *Observation) bool {
-		return s.Acted && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20
-	}}
+	return Check{
+		Text: text,
+		Holds: func(s *Observation) bool {
+			return s.Acted && confirmedMoreThan(s, 20)
+		},
+	}
+}
+
+// confirmedMoreThan reports whether producers have received more than n receipts since the action.
+func confirmedMoreThan(s *Observation, n uint64) bool {
+	return s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+n
 }
 
 // nothingLost checks that the consumers have received every confirmed message. It stores the counts
 // with which it passed, because later counts can include a message in transit.
 func nothingLost(counts *ledger.Summary) Check {
-	return Check{"every confirmed message was received", func(s *Observation) bool {
-		m := s.Now.Messages
-		*counts = m
-		settled := m.Sent == m.Receipted+m.InDoubt+m.Refused || s.Elapsed() > 2*time.Second // wait for the last sends, so that the counts add up
-		return s.Acted && settled && m.Outstanding == 0 && m.Receipted > 0
-	}}
+	return Check{
+		Text: "every confirmed message was received",
+		Holds: func(s *Observation) bool {
+			m := s.Now.Messages
+			*counts = m
+			// Wait for the last sends, so that the counts add up.
+			countsAddUp := m.Sent == m.Receipted+m.InDoubt+m.Refused
+			settled := countsAddUp || s.Elapsed() > 2*time.Second
+			allReceived := m.Outstanding == 0 && m.Receipted > 0
+			return s.Acted && settled && allReceived
+		},
+	}
 }
 
 // duplicateSeen detects a duplicate delivery. It is meant for Step.Forbidden.
 func duplicateSeen() Check {
-	return Check{"a message was delivered twice", func(s *Observation) bool { return s.Now.Messages.Duplicates > 0 }}
+	return Check{
+		Text:  "a message was delivered twice",
+		Holds: func(s *Observation) bool { return s.Now.Messages.Duplicates > 0 },
+	}
 }
 
 // Actions that the lessons use. The exported actions combine several faults. Package fault does not
@@ -119,12 +139,18 @@ func introStep(story string) Step {
 		Title: "The cluster and its quorum",
 		Story: story,
 		Checks: []Check{
-			{"the cluster has a leader, and all followers are in sync", func(s *Observation) bool {
-				return s.Now.AllInSync && s.Now.Leader != ""
-			}},
-			{"sends are confirmed", func(s *Observation) bool {
-				return s.Now.Leader != "" && s.Now.Messages.Receipted > 50
-			}},
+			{
+				Text: "the cluster has a leader, and all followers are in sync",
+				Holds: func(s *Observation) bool {
+					return s.Now.AllInSync && s.Now.Leader != ""
+				},
+			},
+			{
+				Text: "sends are confirmed",
+				Holds: func(s *Observation) bool {
+					return s.Now.Leader != "" && s.Now.Messages.Receipted > 50
+				},
+			},
 		},
 		Explain: func(s *Observation) string {
 			size := quorum.Size(len(s.Now.Nodes))
@@ -141,10 +167,11 @@ func introStep(story string) Step {
 func verifyStep() Step {
 	var m ledger.Summary
 	return Step{
-		Title:     "Check for lost messages",
-		Story:     "The producers stop and the consumers drain the queues. Every message is numbered, so the demo can compare the confirmed messages with the received messages.",
+		Title: "Check for lost messages",
+		Story: "The producers stop and the consumers drain the queues. " +
+			"Every message is numbered, so the demo can compare the confirmed messages with the received messages.",
 		Verb:      stopProducers,
-		Checks:    []Check{nothingLost(&m), {"the cluster is healthy", isHealthy}},
+		Checks:    []Check{nothingLost(&m), {Text: "the cluster is healthy", Holds: isHealthy}},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(*Observation) string {
 			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.",
@@ -181,9 +208,13 @@ func rememberedFollower(s *Observation) string { return s.Notes["follower"] }
 
 // leaderChanged checks that a different node is the leader, in a higher epoch.
 func leaderChanged() Check {
-	return Check{"another node is the leader, in a newer epoch", func(s *Observation) bool {
-		return s.Acted && s.Now.Leader != "" && s.Now.Leader != s.Notes["leader"] && s.Now.Epoch > s.AtAction.Epoch
-	}}
+	return Check{
+		Text: "another node is the leader, in a newer epoch",
+		Holds: func(s *Observation) bool {
+			otherLeader := s.Now.Leader != "" && s.Now.Leader != s.Notes["leader"]
+			return s.Acted && otherLeader && s.Now.Epoch > s.AtAction.Epoch
+		},
+	}
 }
 
 // describeUnrelatedElection returns a note if the epoch changed during a step that needs no election.
@@ -206,7 +237,10 @@ func outageDuration(s *Observation) time.Duration {
 
 // failoverComplete checks that a producer has received a receipt from the new leader.
 func failoverComplete() Check {
-	return Check{"the new leader has confirmed a send", func(s *Observation) bool { return outageDuration(s) >= 0 }}
+	return Check{
+		Text:  "the new leader has confirmed a send",
+		Holds: func(s *Observation) bool { return outageDuration(s) >= 0 },
+	}
 }
 
 // rememberedLeader returns the node that rememberLeader stored in an earlier step.
@@ -224,7 +258,8 @@ func choiceIndex(second bool) int {
 // saves the value in Observation.Notes between calls. The last argument restarts the timer.
 func unchangedFor(s *Observation, key, value string, d time.Duration, reset bool) bool {
 	if s.Notes[key] != value || reset {
-		s.Notes[key], s.Notes[key+" since"] = value, s.Now.At.Format(time.RFC3339Nano)
+		s.Notes[key] = value
+		s.Notes[key+" since"] = s.Now.At.Format(time.RFC3339Nano)
 		return false
 	}
 	since, err := time.Parse(time.RFC3339Nano, s.Notes[key+" since"])
@@ -234,7 +269,10 @@ func unchangedFor(s *Observation, key, value string, d time.Duration, reset bool
 // isFollower checks that a node is a follower after the action. The key selects the node ID in
 // Observation.Notes.
 func isFollower(text, key string) Check {
-	return Check{text, func(s *Observation) bool {
-		return s.Acted && s.Now.Node(s.Notes[key]).Status.Role == adminapi.RoleFollower
-	}}
+	return Check{
+		Text: text,
+		Holds: func(s *Observation) bool {
+			return s.Acted && s.Now.Node(s.Notes[key]).Status.Role == adminapi.RoleFollower
+		},
+	}
 }

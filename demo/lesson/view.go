@@ -55,9 +55,12 @@ func (v *View) Score() (score Score) {
 // Passed reports whether the lesson is complete. An exercise in which the learner repairs a fault also
 // requires a full score. A wrong prediction does not fail any other lesson.
 func (v *View) Passed() bool {
+	if v.Failed != "" || v.Step != len(v.Steps) {
+		return false
+	}
 	isExercise := slices.ContainsFunc(v.Steps, func(s StepView) bool { return s.Repair })
 	score := v.Score()
-	return v.Failed == "" && v.Step == len(v.Steps) && (!isExercise || score.Right == score.Asked)
+	return !isExercise || score.Right == score.Asked
 }
 
 // StepView is the display state of one step.

@@ -123,8 +123,10 @@ func (v *Voter) Guess(choice int) {
 	if view.Step >= len(view.Steps) {
 		return
 	}
-	s, p := view.Steps[view.Step], &n.polls[view.Step]
-	if !p.isOpen(s) || choice < 0 || choice >= len(s.Choices) {
+	step := view.Steps[view.Step]
+	p := &n.polls[view.Step]
+	valid := choice >= 0 && choice < len(step.Choices)
+	if !valid || !p.isOpen(step) {
 		return
 	}
 	if p.votes == nil {
@@ -156,20 +158,29 @@ func (v *Voter) FilterView(view *lesson.View) *lesson.View {
 	out := *view
 	out.Watched = true
 	out.Steps = slices.Clone(view.Steps)
-	n := v.course.mu.now
 	for i := range out.Steps {
 		s := &out.Steps[i]
+		awaitsResult := s.Ask != "" && s.Right < 0
+		trainerAnswered := s.Guess >= 0 && s.Guess < len(s.Choices)
 		if s.Open {
 			s.Tally = nil
-		} else if s.Ask != "" && s.Guess >= 0 && s.Guess < len(s.Choices) && s.Right < 0 {
+		} else if awaitsResult && trainerAnswered {
 			s.Trainer = string(rune('a' + s.Guess))
 		}
-		s.Guess = -1
-		if n != nil && i < len(n.polls) && n.View().Name == view.Name {
-			if choice, ok := n.polls[i].votes[v.id]; ok {
-				s.Guess = choice
-			}
-		}
+		s.Guess = v.ownVote(view.Name, i)
 	}
 	return &out
+}
+
+// ownVote returns the voter's choice in a step of the named lesson. It returns -1 if there is none, or
+// if another lesson is running. The caller must hold the course's mutex.
+func (v *Voter) ownVote(lessonName string, step int) int {
+	run := v.course.mu.now
+	if run == nil || step >= len(run.polls) || run.View().Name != lessonName {
+		return -1
+	}
+	if choice, ok := run.polls[step].votes[v.id]; ok {
+		return choice
+	}
+	return -1
 }

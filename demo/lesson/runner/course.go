@@ -154,9 +154,12 @@ func (c *Course) Start(ctx context.Context, name string) error {
 		c.mu.starting = false
 		c.mu.Unlock()
 	}()
-	of, ld := c.cfg.Cluster, c.cfg.Load
-	Prepare(l, &of, &ld)
-	if err := (&liveCluster{cluster: c.cfg.Running}).resetCluster(ctx, ld); err != nil {
+
+	clusterConfig := c.cfg.Cluster
+	loadConfig := c.cfg.Load
+	Prepare(l, &clusterConfig, &loadConfig)
+	live := &liveCluster{cluster: c.cfg.Running}
+	if err := live.resetCluster(ctx, loadConfig); err != nil {
 		return fmt.Errorf("reset the cluster for the lesson: %w", textfmt.PlainError(err))
 	}
 	c.Begin(l)

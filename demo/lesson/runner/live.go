@@ -64,8 +64,11 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 	}
 	f.Events = w.recentEvents()
 	for _, p := range w.cluster.Processes() {
-		f.ZKDown = f.ZKDown || p.Kind == cluster.KindOfZooKeeper && p.State != supervisor.StateRunning
+		if p.Kind == cluster.KindOfZooKeeper && p.State != supervisor.StateRunning {
+			f.ZKDown = true
+		}
 	}
+
 	nodes := w.cluster.Nodes()
 	statuses := w.cluster.Statuses()
 	for i, p := range nodes {
@@ -79,8 +82,11 @@ func (w *liveCluster) State(ctx context.Context) lesson.State {
 	f.Leader, f.Epoch = h.Leader, h.Epoch
 	f.Healthy = h.OK
 	f.AllInSync = h.OK && len(h.ExpectedDown) == 0
+
 	if l := w.cluster.Load(); l != nil {
-		f.Messages, f.Nacks, f.IdleClients = l.Summary(), l.Nacks(), l.IdleClients()
+		f.Messages = l.Summary()
+		f.Nacks = l.Nacks()
+		f.IdleClients = l.IdleClients()
 	}
 	for name, address := range f.IdleClients {
 		if i := slices.Index(w.cluster.ClientAddresses(), address); i >= 0 {
