@@ -230,21 +230,23 @@ type place struct {
 func (ch *checker) placesOf(m *Message) []place {
 	var out []place
 	for _, to := range m.To {
-		topic := false
+		isTopic := false
 		for _, s := range ch.h.Subscriptions {
 			if s.Topic != to {
 				continue
 			}
-			topic = true
+			isTopic = true
 			first, last := m.storeInterval()
-			switch {
-			case s.Made.Outcome == Refused, s.Made.Began > last, s.Removed.Outcome == Done && s.Removed.Ended < first:
-			default: // removing a subscription discards its messages
-				out = append(out, place{s.Name, s.Made.Outcome == Done && s.Made.Ended < first && s.Removed.Began == 0 && s.Durable})
+			removedBefore := s.Removed.Outcome == Done && s.Removed.Ended < first
+			if s.Made.Outcome == Refused || s.Made.Began > last || removedBefore {
+				continue
 			}
+			madeBefore := s.Made.Outcome == Done && s.Made.Ended < first
+			keepsMessages := s.Durable && s.Removed.Began == 0 // removing a subscription discards its messages
+			out = append(out, place{name: s.Name, required: madeBefore && keepsMessages})
 		}
-		if !topic {
-			out = append(out, place{to, !ch.mayLoseMessages(to)})
+		if !isTopic {
+			out = append(out, place{name: to, required: !ch.mayLoseMessages(to)})
 		}
 	}
 	return out
@@ -282,17 +284,25 @@ func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, firsts []
 	if outcome == InDoubt && p.required {
 		ch.sendEvidence(m).addEffect(n > 0, fmt.Sprintf("message %d to %s", m.Number, p.name))
 	}
-	if m.Delay == 0 && m.Period == 0 || n > m.Times {
-		return
+	scheduled := m.Delay != 0 || m.Period != 0
+	if scheduled && n <= m.Times {
+		ch.checkSchedule(m, p.name, firsts)
 	}
-	wait := cmp.Or(m.Delay, m.Period)
-	first, _ := m.storeInterval()
+}
+
+// checkSchedule checks that no copy of a scheduled message arrived early. The arrival times must be
+// sorted.
+func (ch *checker) checkSchedule(m *Message, place string, arrivals []time.Duration) {
+	stored, _ := m.storeInterval()
 	if m.Transaction != nil {
-		first = m.Sends[0].Began // the scheduling delay starts at the SEND, not at the COMMIT
+		stored = m.Sends[0].Began // the scheduling delay starts at the SEND, not at the COMMIT
 	}
-	for i, came := range firsts {
-		if due := first + wait + time.Duration(i)*m.Period; came < due-clockSlack {
-			ch.addViolation(TooEarly, m, "copy %d was delivered from %s at %s, but was not due before %s", i+1, p.name, formatTime(came), formatTime(due))
+	firstDue := stored + cmp.Or(m.Delay, m.Period)
+	for i, arrival := range arrivals {
+		due := firstDue + time.Duration(i)*m.Period
+		if arrival < due-clockSlack {
+			ch.addViolation(TooEarly, m, "copy %d was delivered from %s at %s, but was not due before %s",
+				i+1, place, formatTime(arrival), formatTime(due))
 			return
 		}
 	}
@@ -351,109 +361,174 @@ func (ch *checker) epochOf(connection int) uint64 {
 // checkFencing reports a violation if a stale leader confirmed the operation.
 func (ch *checker) checkFencing(m *Message, o Operation) {
 	if o.Outcome == Done && ch.isStaleLeader(o.Connection, o.Began) {
-		ch.addViolation(TwoLeaders, m, "the leader of epoch %d confirmed a request sent at %s, after a newer leader had taken over", ch.epochOf(o.Connection), formatTime(o.Began))
+		ch.addViolation(TwoLeaders, m, "the leader of epoch %d confirmed a request sent at %s, after a newer leader had taken over",
+			ch.epochOf(o.Connection), formatTime(o.Began))
 	}
 }
 
 // checkDeliveries checks the deliveries of one copy of a message, which must be sorted by time.
 func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
-	inMemory := slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
-		return s.Name == k.place && !s.Durable
+	ch.checkAckFencing(m, k.place, chain)
+
+	ordered := slices.DeleteFunc(slices.Clone(chain), func(d *Delivery) bool {
+		return d.Left || ch.isStaleLeader(d.Connection, d.At)
 	})
-	for _, d := range chain {
-		for _, s := range d.Settled {
-			if !s.Nack && !inMemory { // a stale leader may confirm an operation that is not replicated
-				ch.checkFencing(m, s.Operation)
-			}
-		}
+	if len(ordered) > 0 {
+		chain = ordered
 	}
-	if now := slices.DeleteFunc(slices.Clone(chain), func(d *Delivery) bool { return d.Left || ch.isStaleLeader(d.Connection, d.At) }); len(now) > 0 {
-		chain = now
-	}
-	final := false
+
+	lastIsAcked := false
 	for i, d := range chain {
-		final = false
-		for _, s := range d.Settled {
-			if s.Transaction != nil {
-				ch.transactions[s.Transaction] = true
-			}
-			if s.Nack || s.effectiveOutcome() == Refused {
-				continue
-			}
-			final = true
-			if s.effectiveOutcome() == Done && i+1 < len(chain) && !(s.Auto && ch.epochOf(chain[i+1].Connection) > ch.epochOf(d.Connection)) {
-				ch.addViolation(AfterAck, m, "delivered from %s at %s, although its ACK was confirmed on connection %d", k.place, formatTime(chain[i+1].At), d.Connection)
-			}
-			if s.effectiveOutcome() == InDoubt && s.Transaction != nil {
-				ch.commitEvidence(s.Transaction, m).addEffect(i+1 == len(chain), fmt.Sprintf("the ACK of message %d from %s", m.Number, k.place))
-			}
+		var next *Delivery
+		if i+1 < len(chain) {
+			next = chain[i+1]
 		}
-		for _, before := range chain[:i] {
-			if before.Connection == d.Connection && (before.Dead == nil) == (d.Dead == nil) && !d.Redelivered {
-				ch.addViolation(Unmarked, m, "redelivered from %s at %s on the same connection without the redelivered flag", k.place, formatTime(d.At))
-				break
-			}
+		lastIsAcked = ch.checkSettlements(m, k.place, d, next)
+		if !d.Redelivered && repeatsOnConnection(d, chain[:i]) {
+			ch.addViolation(Unmarked, m, "redelivered from %s at %s on the same connection without the redelivered flag",
+				k.place, formatTime(d.At))
 		}
-		if d.Dead == nil && m.Expires > 0 && d.At > m.Expires+expirySlack {
+		expired := m.Expires > 0 && d.At > m.Expires+expirySlack
+		if expired && d.Dead == nil {
 			ch.addViolation(TooLate, m, "delivered from %s at %s, after it had expired", k.place, formatTime(d.At))
 		}
 	}
-	if !final && !ch.mayLoseMessages(k.place) {
+	if !lastIsAcked && !ch.mayLoseMessages(k.place) {
 		ch.addViolation(Lost, m, "delivered from %s, but neither acknowledged nor redelivered", k.place)
 	}
 	ch.checkDeadLetter(m, k.place, chain)
 }
 
+// checkAckFencing checks that no stale leader confirmed an ACK. It skips non-durable subscriptions,
+// because a stale leader may confirm an operation that is not replicated.
+func (ch *checker) checkAckFencing(m *Message, place string, chain []*Delivery) {
+	inMemory := slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
+		return s.Name == place && !s.Durable
+	})
+	if inMemory {
+		return
+	}
+	for _, d := range chain {
+		for _, s := range d.Settled {
+			if !s.Nack {
+				ch.checkFencing(m, s.Operation)
+			}
+		}
+	}
+}
+
+// checkSettlements checks the ACKs of delivery d against the next delivery of the same copy, which is
+// nil if there is none. It reports whether d has an ACK that may have taken effect.
+func (ch *checker) checkSettlements(m *Message, place string, d, next *Delivery) (acked bool) {
+	for _, s := range d.Settled {
+		if s.Transaction != nil {
+			ch.transactions[s.Transaction] = true
+		}
+		outcome := s.effectiveOutcome()
+		if s.Nack || outcome == Refused {
+			continue
+		}
+		acked = true
+		if outcome == Done && next != nil {
+			undoneByFailover := s.Auto && ch.epochOf(next.Connection) > ch.epochOf(d.Connection)
+			if !undoneByFailover {
+				ch.addViolation(AfterAck, m, "delivered from %s at %s, although its ACK was confirmed on connection %d",
+					place, formatTime(next.At), d.Connection)
+			}
+		}
+		if outcome == InDoubt && s.Transaction != nil {
+			effect := fmt.Sprintf("the ACK of message %d from %s", m.Number, place)
+			ch.commitEvidence(s.Transaction, m).addEffect(next == nil, effect)
+		}
+	}
+	return acked
+}
+
+// repeatsOnConnection reports whether one of the earlier deliveries came from the same queue as d, on
+// the same connection.
+func repeatsOnConnection(d *Delivery, earlier []*Delivery) bool {
+	return slices.ContainsFunc(earlier, func(before *Delivery) bool {
+		return before.Connection == d.Connection && isDeadLetter(before) == isDeadLetter(d)
+	})
+}
+
+func isDeadLetter(d *Delivery) bool { return d.Dead != nil }
+
 // mayLoseMessages reports whether a queue or subscription is allowed to lose messages. Loss is
 // allowed for removed or non-durable subscriptions, and after an auto-acknowledge consumer has lost
 // its connection.
 func (ch *checker) mayLoseMessages(place string) bool {
-	return ch.h.Auto[place] && ch.h.Losses[place] > 0 || slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
-		return s.Name == place && (s.Removed.Began > 0 || !s.Durable)
+	if ch.h.Auto[place] && ch.h.Losses[place] > 0 {
+		return true
+	}
+	return slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
+		mayEnd := s.Removed.Began > 0 || !s.Durable
+		return s.Name == place && mayEnd
 	})
 }
 
 // checkDeadLetter checks that a message was dead-lettered only after it exceeded the redelivery
 // limit or expired.
 func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) {
-	at := slices.IndexFunc(chain, func(d *Delivery) bool { return d.Dead != nil })
-	nacks, confirmed := 0, 0
+	nacks, confirmed := countNacks(chain)
+	maxRedeliveries, limited := ch.h.Redeliveries[place]
+	maxFailures := maxRedeliveries + 1
+	losses := ch.h.Losses[place]
+	if limited && confirmed > maxFailures+losses {
+		ch.addViolation(DeadLetter, m, "rejected %d times in %s, but should have been dead-lettered after %d rejections",
+			confirmed, place, maxFailures)
+	}
+
+	first := slices.IndexFunc(chain, isDeadLetter)
+	if first < 0 {
+		return
+	}
+	if slices.ContainsFunc(chain[first:], func(d *Delivery) bool { return !isDeadLetter(d) }) {
+		ch.addViolation(DeadLetter, m, "delivered from %s again after it was dead-lettered", place)
+		return
+	}
+
+	dead := chain[first].Dead
+	switch {
+	case dead.Expired:
+		if m.Expires == 0 || chain[first].At < m.Expires-clockSlack {
+			ch.addViolation(DeadLetter, m, "dead-lettered from %s as expired before its expiry time", place)
+		}
+	case !limited || dead.Count != maxFailures:
+		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, expected %d", place, dead.Count, maxFailures)
+	case nacks+losses < dead.Count:
+		ch.addViolation(DeadLetter, m,
+			"dead-lettered from %s after %d failed deliveries, but there were only %d NACKs and %d consumer disconnects",
+			place, dead.Count, nacks, losses)
+	}
+}
+
+// countNacks returns how many NACKs may have taken effect, and how many of those were confirmed. It
+// ignores deliveries from the dead-letter queue.
+func countNacks(chain []*Delivery) (possible, confirmed int) {
 	for _, d := range chain {
+		if isDeadLetter(d) {
+			continue
+		}
 		for _, s := range d.Settled {
-			if s.Nack && d.Dead == nil && s.effectiveOutcome() != Refused {
-				nacks++
-				if s.effectiveOutcome() == Done {
-					confirmed++
-				}
+			if !s.Nack || s.effectiveOutcome() == Refused {
+				continue
+			}
+			possible++
+			if s.effectiveOutcome() == Done {
+				confirmed++
 			}
 		}
 	}
-	maxRedeliveries, limited := ch.h.Redeliveries[place]
-	losses := ch.h.Losses[place]
-	if limited && confirmed > maxRedeliveries+1+losses {
-		ch.addViolation(DeadLetter, m, "rejected %d times in %s, but should have been dead-lettered after %d rejections", confirmed, place, maxRedeliveries+1)
-	}
-	if at < 0 {
-		return
-	}
-	switch d := chain[at].Dead; {
-	case slices.ContainsFunc(chain[at:], func(d *Delivery) bool { return d.Dead == nil }):
-		ch.addViolation(DeadLetter, m, "delivered from %s again after it was dead-lettered", place)
-	case d.Expired && (m.Expires == 0 || chain[at].At < m.Expires-clockSlack):
-		ch.addViolation(DeadLetter, m, "dead-lettered from %s as expired before its expiry time", place)
-	case !d.Expired && (!limited || d.Count != maxRedeliveries+1):
-		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, expected %d", place, d.Count, maxRedeliveries+1)
-	case !d.Expired && nacks+losses < d.Count:
-		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, but there were only %d NACKs and %d consumer disconnects", place, d.Count, nacks, losses)
-	}
+	return possible, confirmed
 }
 
 // checkOrder checks the delivery order of a queue that has one producer and one consumer.
 func (ch *checker) checkOrder(place string) {
-	latest, before := time.Duration(0), 0
-	for _, m := range slices.SortedFunc(slices.Values(ch.h.Messages), func(a, b *Message) int {
-		return cmp.Compare(a.Number, b.Number)
-	}) {
+	byNumber := func(a, b *Message) int { return cmp.Compare(a.Number, b.Number) }
+	var latestAt time.Duration // latest first delivery so far
+	var latestNumber int
+	for _, m := range slices.SortedFunc(slices.Values(ch.h.Messages), byNumber) {
 		if !slices.Contains(m.To, place) || m.outcome() != Done {
 			continue
 		}
@@ -466,11 +541,13 @@ func (ch *checker) checkOrder(place string) {
 		if len(times) == 0 {
 			continue
 		}
-		if first := slices.Min(times); first >= latest {
-			latest, before = first, m.Number
-		} else {
-			ch.addViolation(OutOfOrder, m, "first delivered from %s before message %d, which was sent earlier", place, before)
+		first := slices.Min(times)
+		if first < latestAt {
+			ch.addViolation(OutOfOrder, m, "first delivered from %s before message %d, which was sent earlier", place, latestNumber)
+			continue
 		}
+		latestAt = first
+		latestNumber = m.Number
 	}
 }
 

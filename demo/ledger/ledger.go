@@ -43,7 +43,9 @@ func (k Key) String() string { return fmt.Sprintf("%d-%d", k.Producer, k.Seq) }
 // ParseKey parses the format of [Key.String].
 func ParseKey(s string) (Key, error) {
 	var k Key
-	if _, err := fmt.Sscanf(s, "%d-%d", &k.Producer, &k.Seq); err != nil || k.String() != s || k.Producer < 0 || k.Seq == 0 {
+	_, err := fmt.Sscanf(s, "%d-%d", &k.Producer, &k.Seq)
+	canonical := err == nil && k.String() == s
+	if !canonical || k.Producer < 0 || k.Seq == 0 {
 		return Key{}, fmt.Errorf("%q is not a valid message ID", s)
 	}
 	return k, nil
@@ -112,8 +114,14 @@ type entry struct {
 
 // complete reports whether the send has an outcome and the message was received and acknowledged.
 func (e entry) complete() bool {
-	return e.bits&(receipted|refused|inDoubt) != 0 && e.bits&received != 0 && e.bits&acked != 0
+	return e.hasOutcome() && e.has(received) && e.has(acked)
 }
+
+// has reports whether any of the given state flags is set.
+func (e entry) has(flags uint8) bool { return e.bits&flags != 0 }
+
+// hasOutcome reports whether the result of the send is recorded.
+func (e entry) hasOutcome() bool { return e.has(receipted | refused | inDoubt) }
 
 // window is the minimum number of recent messages that the ledger keeps per producer.
 const window = 4096
@@ -225,17 +233,17 @@ func (l *Ledger) setOutcome(k Key, bit uint8, count *uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, e, _ := l.findEntry(k)
-	if e == nil || e.bits&(receipted|refused|inDoubt) != 0 {
+	if e == nil || e.hasOutcome() {
 		panic(fmt.Sprintf("ledger: outcome %d of message %v, which was not sent or already has an outcome", bit, k))
 	}
 	e.bits |= bit
 	*count++
 	switch {
-	case bit != receipted && e.bits&received != 0:
+	case bit != receipted && e.has(received):
 		l.sum.Recovered++
-	case bit == receipted && e.bits&received == 0:
+	case bit == receipted && !e.has(received):
 		l.sum.Outstanding++
-	case bit == receipted && e.bits&late != 0:
+	case bit == receipted && e.has(late):
 		l.sum.OutOfOrder++
 	}
 }
@@ -259,9 +267,10 @@ func (l *Ledger) Received(k Key, d Delivery) {
 		l.sum.Duplicates++
 		return
 	}
-	if e.bits&received != 0 {
-		sameConn := e.conn == uint16(d.Connection)
-		if e.bits&acked != 0 || e.idHash != id || sameConn && !d.Redelivered {
+	if e.has(received) {
+		unflagged := e.conn == uint16(d.Connection) && !d.Redelivered
+		otherCopy := e.idHash != id
+		if e.has(acked) || otherCopy || unflagged {
 			l.sum.Duplicates++
 		} else {
 			l.sum.Redelivered++
@@ -277,7 +286,7 @@ func (l *Ledger) Received(k Key, d Delivery) {
 }
 
 func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
-	if e.bits&receipted != 0 {
+	if e.has(receipted) {
 		l.sum.Outstanding--
 	}
 	if e.bits&(refused|inDoubt) != 0 {
@@ -289,7 +298,7 @@ func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
 	}
 	if p.ordered {
 		e.bits |= late
-		if e.bits&receipted != 0 {
+		if e.has(receipted) {
 			l.sum.OutOfOrder++
 		}
 	}
@@ -299,7 +308,8 @@ func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
 func (l *Ledger) Acked(k Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, e, _ := l.findEntry(k); e != nil && e.bits&acked == 0 {
+	_, e, _ := l.findEntry(k)
+	if e != nil && !e.has(acked) {
 		e.bits |= acked
 		l.sum.Acked++
 	}
@@ -365,7 +375,9 @@ func (l *Ledger) Overdue(now time.Time) (lost uint64) {
 		l.due, l.dueUpdated = due, now
 	}
 	for k, limit := range l.due {
-		if _, e, _ := l.findEntry(k); l.sum.Received > limit && l.isOvertaken(k) && e != nil && e.bits&received == 0 {
+		_, e, _ := l.findEntry(k)
+		missing := e != nil && !e.has(received)
+		if missing && l.sum.Received > limit && l.isOvertaken(k) {
 			lost++
 		}
 	}

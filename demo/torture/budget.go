@@ -79,19 +79,26 @@ func isDamaging(name string) bool {
 
 // check returns an error if the cluster is not required to tolerate the fault in its current state.
 func (b *faultBudget) check(name, node string) error {
-	d := b.damaged[node]
-	switch {
-	case name == "copy-dir" && d != nil: // a later rollback to this copy would bring back corruption unnoticed
+	damage := b.damaged[node]
+	if name == "copy-dir" && damage != nil { // a later rollback to this copy would bring back corruption unnoticed
 		return errors.New("the node has an unrepaired storage fault")
-	case !isDamaging(name):
+	}
+	if !isDamaging(name) {
 		return nil
-	case d == nil && len(b.damaged) >= b.limit:
+	}
+	if damage == nil && len(b.damaged) >= b.limit {
 		return fmt.Errorf("only a minority of the nodes may have storage faults; unrepaired faults: %s", b)
-	case d != nil && (name == "lose-flushed" || slices.Contains(d.faults, "lose-flushed")):
-		return errors.New("the loss of the FLUSHED file cannot be combined with another storage fault")
-	case name == "truncate-segment" && b.powerLost:
+	}
+	if damage != nil {
+		if name == "lose-flushed" || slices.Contains(damage.faults, "lose-flushed") {
+			return errors.New("the loss of the FLUSHED file cannot be combined with another storage fault")
+		}
+	}
+	if name == "truncate-segment" && b.powerLost {
 		return errors.New("after a power loss, the truncation could look like a torn write")
-	case name == "roll-back-dir" && (b.copies[node] == nil || !b.copies[node].detectable):
+	}
+	rollbackIsDetectable := b.copies[node] != nil && b.copies[node].detectable
+	if name == "roll-back-dir" && !rollbackIsDetectable {
 		return fmt.Errorf("the rollback would be undetectable: the node must first replicate for %v after copy-dir", rollbackDetectionTime)
 	}
 	return nil
@@ -180,33 +187,38 @@ func (b *faultBudget) String() string {
 // healthyReplicas returns the serving leader and its in-sync voting followers. A follower counts
 // only if the leader also reports it as in sync. Both slices must list the same nodes in the same
 // order.
-func healthyReplicas(procs []cluster.Process, statuses []cluster.NodeStatus, reachesZooKeeper func(node string) bool) map[string]replica {
+func healthyReplicas(
+	procs []cluster.Process, statuses []cluster.NodeStatus, reachesZooKeeper func(node string) bool,
+) map[string]replica {
 	current := map[string]cluster.NodeStatus{}
 	for i, p := range procs {
-		if s := statuses[i]; !p.ExpectedDown() && s.Err == nil && s.Status.PID == p.PID {
-			current[p.Name] = s
+		status := statuses[i]
+		isCurrent := status.Err == nil && status.Status.PID == p.PID
+		if isCurrent && !p.ExpectedDown() {
+			current[p.Name] = status
 		}
 	}
 	leader, ok := current[cluster.EvaluateHealth(procs, statuses).Leader]
 	if !ok {
 		return nil
 	}
+
 	recorded := leader.Status.ZooKeeper.Connected && reachesZooKeeper(leader.Node)
-	replicas := map[string]replica{leader.Node: {
-		at:       leader.At,
-		flushed:  leader.Status.Positions.Flush,
-		recorded: recorded,
-	}}
+	replicas := map[string]replica{}
+	replicas[leader.Node] = replica{at: leader.At, flushed: leader.Status.Positions.Flush, recorded: recorded}
 	for _, f := range leader.Status.Followers {
 		own := current[f.Node]
-		if f.Voter && f.Connected && f.State == adminapi.StateInSync &&
-			own.Status.Role == adminapi.RoleFollower && own.Status.State == adminapi.StateInSync && own.Status.Epoch == leader.Status.Epoch {
-			replicas[f.Node] = replica{
-				at:       slices.MinFunc([]time.Time{own.At, leader.At}, time.Time.Compare),
-				flushed:  f.Flushed,
-				recorded: recorded,
-			}
+		leaderSeesInSync := f.Voter && f.Connected && f.State == adminapi.StateInSync
+		followerIsInSync := own.Status.Role == adminapi.RoleFollower && own.Status.State == adminapi.StateInSync
+		sameEpoch := own.Status.Epoch == leader.Status.Epoch
+		if !leaderSeesInSync || !followerIsInSync || !sameEpoch {
+			continue
 		}
+		oldest := own.At
+		if leader.At.Before(oldest) {
+			oldest = leader.At
+		}
+		replicas[f.Node] = replica{at: oldest, flushed: f.Flushed, recorded: recorded}
 	}
 	return replicas
 }

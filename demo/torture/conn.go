@@ -44,12 +44,14 @@ func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
 }
 
 func newFrame(command string, body []byte, headers []header) *stomp.Frame {
-	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)} // clip the slice, because retries append headers to it
+	// Clip the slice, because retries append headers to it.
+	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)}
 }
 
 // sendAsync sends a frame without waiting for its receipt.
 func (c *conn) sendAsync(command string, body []byte, headers ...header) {
-	_ = c.SendAsync(context.Background(), newFrame(command, body, headers)) // the next synchronous request reports any failure
+	// The next synchronous request reports any failure.
+	_ = c.SendAsync(context.Background(), newFrame(command, body, headers))
 }
 
 // request sends a frame and waits for its receipt. If no response arrives, it closes the connection

@@ -191,7 +191,9 @@ func (c *consumer) forwardInTransaction(cn *conn, u unacked) bool {
 	p := producer{w: c.w, rng: c.rng}
 	t := c.w.beginTransaction(cn)
 	for range 1 + c.rng.IntN(3) {
-		d := draft{m: &history.Message{To: []string{[]string{p.randomQueue(), backlogQueue, topic, fanOutTopic}[c.rng.IntN(4)]}}}
+		destinations := []string{p.randomQueue(), backlogQueue, topic, fanOutTopic}
+		to := destinations[c.rng.IntN(len(destinations))]
+		d := draft{m: &history.Message{To: []string{to}}}
 		p.addPayload(&d)
 		c.w.sendInTransaction(t, d)
 	}

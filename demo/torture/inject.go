@@ -85,8 +85,24 @@ func (r *round) reportExits() {
 // recoverCluster undoes all faults and waits until the cluster is healthy and has repaired every
 // storage fault.
 func (r *round) recoverCluster(ctx context.Context) {
+	if err := r.removeFaults(ctx); err != nil {
+		r.addProblem("cannot remove the faults: %v", err)
+	}
+	began := time.Now()
+	err := r.waitRepaired(ctx)
+	elapsed := time.Since(began).Round(time.Millisecond)
+	if err != nil {
+		r.addProblem("the cluster has not recovered %v after all faults were removed: %v; unrepaired storage faults: %s",
+			elapsed, err, r.budget)
+		return
+	}
+	r.logf("all faults removed; the cluster was healthy after %v", elapsed)
+}
+
+// removeFaults undoes all faults and starts every process. It continues after an error.
+func (r *round) removeFaults(ctx context.Context) error {
 	errs := []error{r.c.Resume(""), r.c.Heal("")}
-	if _, err := r.c.Inject(ctx, fault.Fault{Name: "start-zookeeper"}); err != nil && !errors.Is(err, supervisor.ErrRunning) {
+	if _, err := r.c.Inject(ctx, fault.Fault{Name: "start-zookeeper"}); !errors.Is(err, supervisor.ErrRunning) {
 		errs = append(errs, err)
 	}
 	for _, node := range r.budget.nodesNeedingRestart() {
@@ -95,25 +111,22 @@ func (r *round) recoverCluster(ctx context.Context) {
 		}
 	}
 	errs = append(errs, r.c.StartAll())
-	if err := errors.Join(errs...); err != nil {
-		r.addProblem("cannot remove the faults: %v", err)
-	}
-	began := time.Now()
-	err := r.c.WaitHealthy(ctx)
-	for r.observeCluster(); err == nil && len(r.budget.damaged) > 0; r.observeCluster() {
+	return errors.Join(errs...)
+}
+
+// waitRepaired waits until the cluster is healthy and no node has an unrepaired storage fault.
+func (r *round) waitRepaired(ctx context.Context) error {
+	for {
+		err := r.c.WaitHealthy(ctx)
+		r.observeCluster()
+		if err != nil || len(r.budget.damaged) == 0 {
+			return err
+		}
 		if !sleep.For(ctx, observeEvery) {
-			err = errors.New("the cluster is healthy, but the corruption was not repaired")
-		} else {
-			err = r.c.WaitHealthy(ctx)
+			r.observeCluster()
+			return errors.New("the cluster is healthy, but the corruption was not repaired")
 		}
 	}
-	elapsed := time.Since(began).Round(time.Millisecond)
-	if err != nil {
-		r.addProblem("the cluster has not recovered %v after all faults were removed: %v; unrepaired storage faults: %s",
-			elapsed, err, r.budget)
-		return
-	}
-	r.logf("all faults removed; the cluster was healthy after %v", elapsed)
 }
 
 // removeUnusedFiles removes unused directory copies and quarantined logs after a

@@ -49,12 +49,15 @@ const storagePercent = 40
 // least three nodes.
 func Plan(rng *rand.Rand, length time.Duration, nodes int, storage bool) []fault.Fault {
 	p := planner{rng: rng, length: length, nodes: nodes}
-	for p.advance(time.Second, 3*time.Second); p.at < length; p.advance(200*time.Millisecond, 5200*time.Millisecond) {
-		if storage && nodes >= 3 && rng.IntN(100) < storagePercent {
+	withStorage := storage && nodes >= 3
+	p.advance(time.Second, 3*time.Second)
+	for p.at < length {
+		if withStorage && rng.IntN(100) < storagePercent {
 			p.addStorageFault()
 		} else {
 			p.addTransientFault()
 		}
+		p.advance(200*time.Millisecond, 5200*time.Millisecond)
 	}
 	slices.SortStableFunc(p.plan, func(a, b fault.Fault) int { return cmp.Compare(a.At, b.At) })
 	return p.plan
@@ -79,7 +82,8 @@ func (p *planner) addFault(name, node string) {
 
 // advance moves the plan time forward by a random number of milliseconds in [from, to).
 func (p *planner) advance(from, to time.Duration) {
-	p.at += from + time.Duration(p.rng.Int64N(int64((to-from)/time.Millisecond)))*time.Millisecond
+	millis := p.rng.Int64N((to - from).Milliseconds())
+	p.at += from + time.Duration(millis)*time.Millisecond
 }
 
 // addTransientFault adds a random fault and the action that undoes it. One third of these faults

@@ -102,27 +102,23 @@ func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.D
 		Redelivered: f.Get("redelivered") == "true",
 		Left:        c.disconnecting.Load(),
 	}
-	d.Corrupt = f.Get(sumHeader) != strconv.FormatUint(uint64(crc32.ChecksumIEEE(f.Body)), 16)
-	if subscription, expired := strings.CutPrefix(place, expiredPrefix); expired || place == deadLetters {
+	sum := crc32.ChecksumIEEE(f.Body)
+	d.Corrupt = f.Get(sumHeader) != strconv.FormatUint(uint64(sum), 16)
+	if subscription, ok := strings.CutPrefix(place, expiredPrefix); ok {
+		d.Place, _, _ = strings.Cut(subscription, ":")
+		d.Dead = parseDeadLetter(f)
+	} else if place == deadLetters {
 		d.Place = f.Get("original-destination")
-		if expired {
-			d.Place, _, _ = strings.Cut(subscription, ":")
-		}
-		count, err := strconv.Atoi(f.Get("dead-letter-redeliveries"))
-		if err != nil {
-			count = -1
-		}
-		d.Dead = &history.DeadLetterInfo{
-			Expired: deadletter.Kind(f.Get(deadletter.HeaderKind)) == deadletter.Expired,
-			Count:   count,
-		}
+		d.Dead = parseDeadLetter(f)
 	}
+
 	round, number, _ := strings.Cut(f.Get(numberHeader), "-")
 	n, err := strconv.Atoi(number)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.last = time.Now()
-	if err != nil || round != strconv.Itoa(r.round) || n < 1 || n > len(r.h.Messages) {
+	inThisRound := err == nil && round == strconv.Itoa(r.round)
+	if !inThisRound || n < 1 || n > len(r.h.Messages) {
 		d.Place += " (number " + f.Get(numberHeader) + ")"
 		r.h.Unknown = append(r.h.Unknown, d)
 		return d
@@ -130,6 +126,19 @@ func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.D
 	m := r.h.Messages[n-1]
 	m.Deliveries = append(m.Deliveries, d)
 	return d
+}
+
+// parseDeadLetter reads the dead-letter headers of a MESSAGE frame. The count is -1 if its header is
+// missing or invalid.
+func parseDeadLetter(f *stomp.Frame) *history.DeadLetterInfo {
+	count, err := strconv.Atoi(f.Get("dead-letter-redeliveries"))
+	if err != nil {
+		count = -1
+	}
+	return &history.DeadLetterInfo{
+		Expired: deadletter.Kind(f.Get(deadletter.HeaderKind)) == deadletter.Expired,
+		Count:   count,
+	}
 }
 
 // sinceLastDelivery returns the time since the latest delivery.
@@ -161,11 +170,13 @@ func (r *recorder) missingCopies() int {
 func (r *recorder) addSubscribeAttempt(s *history.Subscription, attempt history.Operation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case s.Made.Outcome == history.Done || attempt.Outcome == history.Refused && s.Made.Ended > 0:
-	case s.Made.Ended == 0:
+	if s.Made.Outcome == history.Done {
+		return
+	}
+	isFirst := s.Made.Ended == 0
+	if isFirst {
 		s.Made = attempt
-	default:
+	} else if attempt.Outcome != history.Refused {
 		s.Made.Ended = attempt.Ended
 		s.Made.Outcome = attempt.Outcome
 	}

@@ -112,36 +112,20 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		return Report{}, errors.New("a data directory is required")
 	}
 	cfg = cfg.withDefaults()
-	r := Report{Seed: cfg.Seed, Faults: map[string]int{}, Skipped: map[string]int{}, Refusals: map[string]int{}}
-	if err := os.MkdirAll(cfg.Cluster.DataDir, 0o700); err != nil {
-		return r, fmt.Errorf("create data directory: %w", err)
+	r := Report{
+		Seed:     cfg.Seed,
+		Faults:   map[string]int{},
+		Skipped:  map[string]int{},
+		Refusals: map[string]int{},
 	}
-	file := filepath.Join(cfg.Cluster.DataDir, "nodes.yaml")
-	if err := os.WriteFile(file, []byte(policies), 0o600); err != nil {
-		return r, fmt.Errorf("write configuration: %w", err)
-	}
-	// These node flags make rare events frequent:
-	//
-	//   - Small segments and a low compaction threshold cause compaction within seconds.
-	//   - --retain-bytes fits several of the largest messages. A leader aborts a snapshot transfer
-	//     that needs more log than this limit.
-	//   - Frequent scrubbing finds a flipped bit within the round.
-	//   - The deduplication window is longer than any retry, but holds few IDs. See dedupBudget.
-	cfg.Cluster.NodeArgs = append([]string{
-		"--config", file, "--segment-size", strconv.Itoa(segmentSize), "--compact-bytes",
-		strconv.Itoa(2 * segmentSize),
-		"--retain-bytes", "67108864", "--dedup-count", strconv.Itoa(dedupCount(cfg.Rate)),
-		"--scrub-rate", "67108864", "--scrub-pause", "5s",
-		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824",
-	}, cfg.Cluster.NodeArgs...)
-	cfg.Progress("starting the cluster")
-	c, err := cluster.Launch(ctx, cfg.Cluster)
+	c, err := launchCluster(ctx, cfg)
 	if err != nil {
 		return r, err
 	}
+
 	began := time.Now()
 	scanner := &logScanner{}
-	for r.Rounds == 0 || time.Since(began) < cfg.For && ctx.Err() == nil && r.Err() == nil {
+	for {
 		one := round{
 			cfg:     cfg,
 			c:       c,
@@ -153,12 +137,47 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		}
 		one.run(ctx)
 		r.Rounds++
+		if time.Since(began) >= cfg.For || ctx.Err() != nil || r.Err() != nil {
+			break
+		}
 	}
 	r.ElapsedMS = time.Since(began).Milliseconds()
 	if err := c.Close(); err != nil {
 		return r, fmt.Errorf("stop the cluster: %w", err)
 	}
 	return r, nil
+}
+
+// launchCluster writes the configuration of the nodes and starts them.
+func launchCluster(ctx context.Context, cfg Config) (*cluster.Cluster, error) {
+	if err := os.MkdirAll(cfg.Cluster.DataDir, 0o700); err != nil {
+		return nil, fmt.Errorf("create data directory: %w", err)
+	}
+	file := filepath.Join(cfg.Cluster.DataDir, "nodes.yaml")
+	if err := os.WriteFile(file, []byte(policies), 0o600); err != nil {
+		return nil, fmt.Errorf("write configuration: %w", err)
+	}
+	// These node flags make rare events frequent:
+	//
+	//   - Small segments and a low compaction threshold cause compaction within seconds.
+	//   - --retain-bytes fits several of the largest messages. A leader aborts a snapshot transfer
+	//     that needs more log than this limit.
+	//   - Frequent scrubbing finds a flipped bit within the round.
+	//   - The deduplication window is longer than any retry, but holds few IDs. See dedupBudget.
+	args := []string{
+		"--config", file,
+		"--segment-size", strconv.Itoa(segmentSize),
+		"--compact-bytes", strconv.Itoa(2 * segmentSize),
+		"--retain-bytes", "67108864",
+		"--dedup-count", strconv.Itoa(dedupCount(cfg.Rate)),
+		"--scrub-rate", "67108864",
+		"--scrub-pause", "5s",
+		"--dedup-window", (2 * recoveryTimeout).String(),
+		"--dedup-bytes", "1073741824",
+	}
+	cfg.Cluster.NodeArgs = append(args, cfg.Cluster.NodeArgs...)
+	cfg.Progress("starting the cluster")
+	return cluster.Launch(ctx, cfg.Cluster)
 }
 
 // round holds the state of one round of load, faults and checks.
@@ -284,7 +303,8 @@ func (r *round) describeBacklog(ctx context.Context) string {
 	if err != nil {
 		return "; the cluster has no leader"
 	}
-	queues, err := (&adminapi.Client{Address: r.c.AdminAddresses()[leader]}).Queues(ctx)
+	api := &adminapi.Client{Address: r.c.AdminAddresses()[leader]}
+	queues, err := api.Queues(ctx)
 	if err != nil {
 		return "; " + err.Error()
 	}

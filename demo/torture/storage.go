@@ -82,9 +82,12 @@ func (r *round) runScanner(ctx context.Context) {
 // forceCompaction makes the leader move shared bodies, unless it has already done so since the
 // given count. The drain then reads moved bodies even in a short round.
 func (r *round) forceCompaction(ctx context.Context, before inspect.SharedBodies) {
-	now := &r.scanner.shared
 	r.scanLog(ctx)
-	for fills := 0; now.Written > before.Written && now.Moved == before.Moved && fills < fillsMax; fills++ {
+	for range fillsMax {
+		now := r.scanner.shared
+		if now.Written <= before.Written || now.Moved != before.Moved {
+			return
+		}
 		if err := r.fillLog(ctx); err != nil {
 			r.logf("cannot force a compaction: %v", err)
 		}
@@ -115,8 +118,10 @@ func (r *round) checkSpaceFreed() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	r.scanLog(ctx)
-	end, problem := r.scanner.next, ""
-	for filled := (time.Time{}); ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
+	end := r.scanner.next
+	var problem string
+	var filled time.Time
+	for ; ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
 		if time.Since(filled) > 2*fillInterval {
 			if err := r.fillLog(ctx); err != nil {
 				problem = err.Error()

@@ -197,19 +197,33 @@ func expiredQueue(name string) string { return expiredPrefix + name + ":" + name
 // deleteDurables deletes the durable subscriptions. Their consumers must have exited.
 func (w *workers) deleteDurables(ctx context.Context) error {
 	for _, c := range w.consumers {
-		for removed := c.clientID == ""; !removed; {
-			cn, err := w.dial(ctx, c.clientID)
-			if err != nil {
-				return err
-			}
-			cn.Start(func(*stomp.Frame) {})
-			outcome, err := cn.request(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"}, header{Name: "activemq.subscriptionName", Value: c.clientID})
-			cn.Close()
-			if outcome == history.Refused {
-				return err
-			}
-			removed = outcome == history.Done
+		if c.clientID == "" {
+			continue
+		}
+		if err := w.deleteDurable(ctx, c.clientID); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// deleteDurable deletes the durable subscription of a client. It retries while the outcome is in doubt.
+func (w *workers) deleteDurable(ctx context.Context, clientID string) error {
+	for {
+		cn, err := w.dial(ctx, clientID)
+		if err != nil {
+			return err
+		}
+		cn.Start(func(*stomp.Frame) {})
+		outcome, err := cn.request(stomp.CmdUnsubscribe, nil,
+			header{Name: "id", Value: "s"},
+			header{Name: "activemq.subscriptionName", Value: clientID})
+		cn.Close()
+		switch outcome {
+		case history.Done:
+			return nil
+		case history.Refused:
+			return err
+		}
+	}
 }
