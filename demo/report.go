@@ -9,6 +9,7 @@ import (
 	"baton/demo/load"
 	"baton/demo/runreport"
 	"baton/demo/supervisor"
+	"baton/node/adminapi"
 	"baton/node/pkg/textfmt"
 )
 
@@ -17,7 +18,8 @@ const missingMax = 20
 
 // addMessageCounts adds the counts and latencies of a drained load, and its violations.
 func addMessageCounts(r *runreport.Report, l *load.Load) {
-	s, rates := l.Summary(), l.Rates()
+	s := l.Summary()
+	rates := l.Rates()
 	r.Messages = &runreport.Messages{
 		Sent:       s.Sent,
 		Receipted:  s.Receipted,
@@ -32,12 +34,30 @@ func addMessageCounts(r *runreport.Report, l *load.Load) {
 	r.Acked = s.Acked
 	r.Recovered = s.Recovered
 	r.Redelivered = s.Redelivered
-	r.Phantom, r.Corrupt = s.Phantom, s.Corrupt
-	r.LongestGapMS, r.SendP50MS, r.SendP99MS = textfmt.Millis(rates.GapMax), textfmt.Millis(rates.SendP50), textfmt.Millis(rates.SendP99)
+	r.Phantom = s.Phantom
+	r.Corrupt = s.Corrupt
+	r.LongestGapMS = textfmt.Millis(rates.GapMax)
+	r.SendP50MS = textfmt.Millis(rates.SendP50)
+	r.SendP99MS = textfmt.Millis(rates.SendP99)
 	for _, k := range l.Missing(missingMax) {
 		r.Missing = append(r.Missing, k.String())
 	}
 	r.Problems = append(r.Problems, s.Violations(true)...)
+}
+
+// describeState returns the role and state of a running node, or else the state of its process.
+func describeState(p cluster.Process, s adminapi.Status) string {
+	parts := []string{string(p.State)}
+	if p.State == supervisor.StateRunning && s.Role != "" {
+		parts = []string{s.Role, s.State}
+	} else if !p.State.Alive() && p.Exit != nil {
+		parts = append(parts, p.Exit.String())
+	}
+	if p.Partitioned {
+		parts = append(parts, "isolated")
+	}
+	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
+	return strings.Join(parts, ", ")
 }
 
 // addClusterResults adds the failed injections, the failovers and the final node states.
@@ -55,18 +75,9 @@ func addClusterResults(r *runreport.Report, c *cluster.Cluster) {
 	statuses := c.Statuses()
 	for i, p := range c.Nodes() {
 		s := statuses[i].Status
-		state := []string{string(p.State)}
-		if p.State == supervisor.StateRunning && s.Role != "" {
-			state = []string{s.Role, s.State}
-		} else if !p.State.Alive() && p.Exit != nil {
-			state = append(state, p.Exit.String())
-		}
-		if p.Partitioned {
-			state = append(state, "isolated")
-		}
 		r.Nodes = append(r.Nodes, runreport.Node{
 			ID:            p.Name,
-			State:         strings.Join(slices.DeleteFunc(state, func(s string) bool { return s == "" }), ", "),
+			State:         describeState(p, s),
 			ExpectedDown:  p.ExpectedDown(),
 			Epoch:         s.Epoch,
 			Append:        s.Positions.Append,

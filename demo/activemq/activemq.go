@@ -66,13 +66,22 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 		return nil, fmt.Errorf("cannot start ActiveMQ: %s is in use", cfg.STOMP)
 	}
 	path := filepath.Join(cfg.Dir, "generated.xml")
-	if err := os.WriteFile(path, fmt.Appendf(nil, brokerXML, html.EscapeString(cfg.Dir), cfg.STOMP, cfg.OpenWire), 0o600); err != nil {
+	xml := fmt.Appendf(nil, brokerXML, html.EscapeString(cfg.Dir), cfg.STOMP, cfg.OpenWire)
+	if err := os.WriteFile(path, xml, 0o600); err != nil {
 		return nil, fmt.Errorf("cannot configure ActiveMQ: %w", err)
 	}
 	path = cmp.Or(cfg.File, path)
+
 	cmd := exec.Command("java", cfg.JVMArgs...)
-	cmd.Args = append(cmd.Args, "-Dactivemq.home="+cfg.Home, "-Dactivemq.base="+cfg.Dir, "-Dactivemq.conf="+cfg.Dir,
-		"-Dactivemq.data="+cfg.Dir, "-Djava.io.tmpdir="+cfg.Dir, "-jar", jarPath(cfg.Home), "start", "xbean:file:"+path)
+	cmd.Args = append(cmd.Args,
+		"-Dactivemq.home="+cfg.Home,
+		"-Dactivemq.base="+cfg.Dir,
+		"-Dactivemq.conf="+cfg.Dir,
+		"-Dactivemq.data="+cfg.Dir,
+		"-Djava.io.tmpdir="+cfg.Dir,
+		"-jar", jarPath(cfg.Home),
+		"start", "xbean:file:"+path,
+	)
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Start(); err != nil {
@@ -83,6 +92,7 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 		_ = cmd.Wait() // the output explains an early exit
 		close(b.exited)
 	}()
+
 	for !isListening(cfg.STOMP) { // ActiveMQ opens the STOMP port last
 		select {
 		case <-b.exited:

@@ -121,7 +121,8 @@ func (r CatchUpReport) Err() error {
 // Text formats the report for a terminal.
 func (r CatchUpReport) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s was %.0f MB behind and received %.0f MB in %.1f s (%.0f MB/s)\n", r.Follower, toMB(float64(r.Behind)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
+	fmt.Fprintf(&b, "%s was %.0f MB behind and received %.0f MB in %.1f s (%.0f MB/s)\n",
+		r.Follower, toMB(float64(r.Behind)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
 	fmt.Fprintf(&b, "confirmed sends per second: %.0f before, %.0f with the follower down, %.0f during catch-up, %.0f after\n",
 		r.Before, r.Away, r.During, r.After)
 	fmt.Fprintf(&b, "send rate during catch-up: %.0f %% of the initial rate, %.0f %% of the rate with the follower down\n",
@@ -190,7 +191,7 @@ type rateCheckpoint struct {
 }
 
 func (b *catchUpBench) newRateCheckpoint() rateCheckpoint {
-	return rateCheckpoint{time.Now(), b.l.Summary().Receipted}
+	return rateCheckpoint{at: time.Now(), receipts: b.l.Summary().Receipted}
 }
 
 func (m rateCheckpoint) rateSince(l *load.Load) float64 {
@@ -276,18 +277,22 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	seen := false
 	for {
 		f, end := b.followerStatus(ctx)
+		// Also check the position, because the reported state may be stale.
+		caughtUp := f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind
 		switch {
-		case f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind: // also check the position, because the reported state may be stale
+		case caughtUp:
 			b.r.Seconds = time.Since(m.at).Seconds()
 			b.r.During = m.rateSince(b.l)
 			b.r.Bytes = f.Flushed - from
 			b.r.Rate = float64(b.r.Bytes) / b.r.Seconds
 			b.r.ToBefore = b.r.During / b.r.Before
 			b.r.ToAway = b.r.During / b.r.Away
-			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s", toMB(b.r.Rate), b.r.During))
+			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s",
+				toMB(b.r.Rate), b.r.During))
 			return nil
 		case f.CatchUp != nil && !seen:
-			seen, b.r.StartMS = true, textfmt.Millis(time.Since(m.at))
+			seen = true
+			b.r.StartMS = textfmt.Millis(time.Since(m.at))
 			m = b.newRateCheckpoint()
 			from = f.CatchUp.From
 			b.r.Behind = end - from

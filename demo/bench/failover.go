@@ -193,7 +193,9 @@ const phaseAllClients = "all clients"
 
 // measureFailover injects the fault, measures the failover, and waits until the cluster is healthy
 // again. It also returns the time from the fault until every idle client had a confirmed send.
-func measureFailover(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, others idleClients) (run failover.Run, back time.Duration, err error) {
+func measureFailover(
+	ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, others idleClients,
+) (run failover.Run, back time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Settle)
 	defer cancel()
 	before := lastFailover(c).ID

@@ -148,7 +148,11 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 
 // affectsLeader reports whether a fault targets the leader, or the disks of all nodes.
 func affectsLeader(v fault.Verb, node, leader string) bool {
-	return !v.Repairs() && (node == leader || node == "" && v.Group == fault.GroupDisk)
+	if v.Repairs() {
+		return false
+	}
+	allDisks := node == "" && v.Group == fault.GroupDisk
+	return node == leader || allDisks
 }
 
 // onMember adapts a function that operates on one node to the action type.

@@ -63,10 +63,14 @@ func (c *Cluster) startNamed(ctx context.Context, v fault.Verb, name string) err
 		return err
 	}
 	m, err := c.findMember(name)
-	if err != nil || !v.Watched || p.Status().State.Alive() {
+	isNode := err == nil
+	if !isNode || !v.Watched || p.Status().State.Alive() {
 		return p.Start()
 	}
-	for time.Since(p.Status().Since) < minDowntime && c.reasonAgainstLimit(m) == "" && !p.Status().State.Alive() {
+	for time.Since(p.Status().Since) < minDowntime {
+		if c.reasonAgainstLimit(m) != "" || p.Status().State.Alive() {
+			break
+		}
 		if !sleep.For(ctx, limitEvery) {
 			break
 		}
@@ -119,33 +123,50 @@ func (c *Cluster) runLimit(m *member, pid int) (why string) {
 		if leader == nil {
 			continue
 		}
-		// The leader's status may still describe the previous process, so the node must be in sync too.
-		switch f, own := leader.FollowerByID(m.name), m.currentStatus(); {
-		case f == nil, f.State == adminapi.StateInSync && (begun || own != nil && own.State == adminapi.StateInSync):
+		f := leader.FollowerByID(m.name)
+		if f == nil {
 			return ""
-		case f.CatchUp != nil:
-			if !begun {
-				end = time.Now().Add(catchUpTime)
-				begun = true
-				c.log.add(adminapi.Event{
-					At:   time.Now(),
-					Node: m.name,
-					Kind: KindLimit,
-					Text: fmt.Sprintf("the demo limits the link of %s for about 6 s to show its catch-up (turn off: :%s)",
-						m.name, fault.CatchUpLimit),
-				})
-			}
-			c.setLimit(m, catchUpRate(float64(f.CatchUp.To-f.CatchUp.Done), f.CatchUp.Growth, time.Until(end)), end)
 		}
+
+		// The leader's status may still describe the previous process, so the node must be in sync too.
+		own := m.currentStatus()
+		nodeIsInSync := own != nil && own.State == adminapi.StateInSync
+		statusIsCurrent := begun || nodeIsInSync
+		if f.State == adminapi.StateInSync && statusIsCurrent {
+			return ""
+		}
+		if f.CatchUp == nil {
+			continue
+		}
+
+		if !begun {
+			end = time.Now().Add(catchUpTime)
+			begun = true
+			c.announceLimit(m)
+		}
+		lag := float64(f.CatchUp.To - f.CatchUp.Done)
+		c.setLimit(m, catchUpRate(lag, f.CatchUp.Growth, time.Until(end)), end)
 	}
 	return ""
+}
+
+// announceLimit logs the event that the link of a node is now limited.
+func (c *Cluster) announceLimit(m *member) {
+	c.log.add(adminapi.Event{
+		At:   time.Now(),
+		Node: m.name,
+		Kind: KindLimit,
+		Text: fmt.Sprintf("the demo limits the link of %s for about 6 s to show its catch-up (turn off: :%s)",
+			m.name, fault.CatchUpLimit),
+	})
 }
 
 // catchUpRate returns the bandwidth that reduces a lag to finalLag in the time left. The lag is in
 // bytes. The growth of the log and the result are in bytes per second.
 func catchUpRate(lag, growth float64, left time.Duration) float64 {
 	excess := lag - growth*finalLag.Seconds()
-	return max(growth+excess/max(left, time.Second/2).Seconds(), 1.05*growth, minRate)
+	seconds := max(left, time.Second/2).Seconds()
+	return max(growth+excess/seconds, 1.05*growth, minRate)
 }
 
 // reportFullSpeed records why the limit of a node does not apply, or has ended early.
@@ -211,14 +232,20 @@ func (c *Cluster) supportsQuorum(m *member, leader *adminapi.Status) bool {
 	m.mu.Lock()
 	limited := m.limited
 	m.mu.Unlock()
-	if m.currentStatus() == nil || limited || m.hasDiskFault() || c.hasLinkFault(m) {
+	if m.currentStatus() == nil || limited {
+		return false
+	}
+	if m.hasDiskFault() || c.hasLinkFault(m) {
 		return false
 	}
 	if leader == nil || leader.Node == m.name {
 		return true
 	}
 	f := leader.FollowerByID(m.name)
-	return f != nil && f.Voter && f.State == adminapi.StateInSync && (f.LagSeconds == nil || *f.LagSeconds <= maxAckDelay)
+	if f == nil || !f.Voter || f.State != adminapi.StateInSync {
+		return false
+	}
+	return f.LagSeconds == nil || *f.LagSeconds <= maxAckDelay
 }
 
 // hasLinkFault reports whether an injected fault affects all replication links of a node. A fault of
@@ -232,7 +259,10 @@ func (c *Cluster) hasLinkFault(m *member) bool {
 func (c *Cluster) reportingLeader() (leader *adminapi.Status) {
 	for _, m := range c.members() {
 		s := m.currentStatus()
-		if s != nil && s.Role == adminapi.RoleLeader && s.State != adminapi.StatePromoting && (leader == nil || s.Epoch > leader.Epoch) {
+		if s == nil || s.Role != adminapi.RoleLeader || s.State == adminapi.StatePromoting {
+			continue
+		}
+		if leader == nil || s.Epoch > leader.Epoch {
 			leader = s
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"baton/demo/ensemble"
@@ -106,19 +107,23 @@ func (c Config) defaultZKPath() string {
 	return fmt.Sprintf("/baton/demo-%08x", h.Sum32())
 }
 
+// basePortMax is the highest base port that leaves ten ports for every node.
+const basePortMax = 65535 - 10*nodesMax
+
 // Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if c.Nodes < 0 || c.Nodes > nodesMax {
 		return fmt.Errorf("invalid number of nodes %d: must be between 1 and %d", c.Nodes, nodesMax)
 	}
-	if c.BasePort != 0 && (c.BasePort < 1 || c.BasePort+10*nodesMax > 65535) {
-		return fmt.Errorf("invalid base port %d: must be between 1 and %d", c.BasePort, 65535-10*nodesMax)
+	if c.BasePort < 0 || c.BasePort > basePortMax {
+		return fmt.Errorf("invalid base port %d: must be between 1 and %d", c.BasePort, basePortMax)
 	}
 	if c.Ensemble != 0 {
 		if len(c.ZooKeeper) > 0 {
 			return errors.New("a local ZooKeeper ensemble cannot be combined with external ZooKeeper servers")
 		}
-		if err := (ensemble.Config{Servers: c.Ensemble, Dir: "any", BasePort: max(c.BasePort, 1)}).Validate(); err != nil {
+		local := ensemble.Config{Servers: c.Ensemble, Dir: "any", BasePort: max(c.BasePort, 1)}
+		if err := local.Validate(); err != nil {
 			return err
 		}
 	}
@@ -127,7 +132,10 @@ func (c Config) Validate() error {
 			return fmt.Errorf("ZooKeeper address %q must have the form host:port", z)
 		}
 	}
-	if c.ZKPath != "" && (c.ZKPath[0] != '/' || len(c.ZKPath) > 1 && c.ZKPath[len(c.ZKPath)-1] == '/') {
+	if c.ZKPath == "" || c.ZKPath == "/" {
+		return nil
+	}
+	if !strings.HasPrefix(c.ZKPath, "/") || strings.HasSuffix(c.ZKPath, "/") {
 		return fmt.Errorf("ZooKeeper path %q must start with a slash and must not end with one", c.ZKPath)
 	}
 	return nil
@@ -164,21 +172,22 @@ const portsStep = 100
 // only if NextPorts is set. The returned listener keeps other demos from using the range until the
 // caller closes it.
 func (c Config) reservePorts() (base int, claim net.Listener, err error) {
-	var taken *ensemble.Port
-	for base = c.BasePort; base <= 65535-10*nodesMax && base < c.BasePort+100*portsStep; base += portsStep {
-		claim, first := c.tryReservePorts(base)
-		switch {
-		case first == nil && (taken == nil || c.NextPorts):
-			return base, claim, nil
-		case first == nil:
-			claim.Close()
-			return 0, nil, fmt.Errorf("%w: %d (%s); another cluster may be running; choose other ports with --base-port %d",
-				ErrPortTaken, taken.Number, taken.Use, base)
-		case taken == nil:
-			taken = first
+	var firstTaken *ensemble.Port
+	lastBase := min(basePortMax, c.BasePort+99*portsStep)
+	for base = c.BasePort; base <= lastBase; base += portsStep {
+		claim, taken := c.tryReservePorts(base)
+		if taken != nil {
+			firstTaken = cmp.Or(firstTaken, taken)
+			continue
 		}
+		if firstTaken == nil || c.NextPorts {
+			return base, claim, nil
+		}
+		claim.Close()
+		return 0, nil, fmt.Errorf("%w: %d (%s); another cluster may be running; choose other ports with --base-port %d",
+			ErrPortTaken, firstTaken.Number, firstTaken.Use, base)
 	}
-	return 0, nil, fmt.Errorf("%w: %d (%s); choose other ports with --base-port", ErrPortTaken, taken.Number, taken.Use)
+	return 0, nil, fmt.Errorf("%w: %d (%s); choose other ports with --base-port", ErrPortTaken, firstTaken.Number, firstTaken.Use)
 }
 
 // tryReservePorts reserves a port range, or returns the first port in use. It takes the reservation

@@ -104,7 +104,12 @@ func removeAbandonedDirs() {
 		if !e.IsDir() || !strings.HasPrefix(e.Name(), tempPrefix) {
 			continue
 		}
-		if info, err := e.Info(); err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() {
+		info, err := e.Info()
+		if err != nil {
+			continue
+		}
+		owner := int(info.Sys().(*syscall.Stat_t).Uid)
+		if owner == os.Geteuid() {
 			removeIfAbandoned(filepath.Join(os.TempDir(), e.Name()))
 		}
 	}

@@ -35,7 +35,8 @@ func (l *eventLog) add(e adminapi.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seq++
-	if e.Kind == KindFault || e.Kind == KindProcess || e.Kind == KindLimit || e.Kind == KindNoLimit {
+	switch e.Kind {
+	case KindFault, KindProcess, KindLimit, KindNoLimit:
 		e.Seq = l.seq
 	}
 	if len(l.entries) >= 2*entriesMax { // trim in large batches, because trimming copies the slice

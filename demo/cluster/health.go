@@ -82,7 +82,8 @@ func (c *Cluster) WaitLogsEqual(ctx context.Context) error {
 				chains = append(chains, s.Status.Chain)
 			}
 		}
-		switch got := adminapi.CompareChains(chains); {
+		got := adminapi.CompareChains(chains)
+		switch {
 		case got.Differ:
 			return fmt.Errorf("the logs differ at position %d", got.Position)
 		case got.Replicas > 0 && got.Replicas == len(chains):

@@ -15,7 +15,6 @@ import (
 
 // CheckFault returns an error if a cluster with this configuration does not support the fault.
 func (c Config) CheckFault(f fault.Fault) error {
-	n := cmp.Or(c.Nodes, 3)
 	if slices.Contains(fault.ZooKeeperFaultNames(), f.Name) {
 		return c.checkZooKeeperFault(f)
 	}
@@ -25,25 +24,34 @@ func (c Config) CheckFault(f fault.Fault) error {
 	if fault.NeedsClientProxy(f.Name) && !c.ClientProxies {
 		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, f, ErrNoClientProxy)
 	}
-	if f.Node == "" || f.Node == fault.LeaderNode || f.Node == fault.FollowerNode {
+
+	switch f.Node {
+	case "", fault.LeaderNode, fault.FollowerNode:
 		return nil
 	}
-	for i := range n {
+	nodes := cmp.Or(c.Nodes, 3)
+	for i := range nodes {
 		if f.Node == fmt.Sprintf("n%d", i+1) {
 			return nil
 		}
 	}
-	ours := []string{ZooKeeperName}
-	if c.Ensemble > 0 {
-		ours = ours[:0]
-		for _, number := range c.serverNumbers() {
-			ours = append(ours, ZooKeeperName+number)
-		}
-	}
-	if v, _ := fault.FindVerb(f.Name); slices.Contains(ours, f.Node) && v.Scope == fault.ScopeProcess {
+	verb, _ := fault.FindVerb(f.Name)
+	if verb.Scope == fault.ScopeProcess && slices.Contains(c.zooKeeperProcessNames(), f.Node) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w; specify a node from n1 to n%d, or \"leader\"", fault.ErrInvalid, f, ErrUnknownNode, n)
+	return fmt.Errorf("%w: %s: %w; specify a node from n1 to n%d, or \"leader\"", fault.ErrInvalid, f, ErrUnknownNode, nodes)
+}
+
+// zooKeeperProcessNames returns the process names of the embedded server, or of the local ensemble.
+func (c Config) zooKeeperProcessNames() []string {
+	if c.Ensemble <= 0 {
+		return []string{ZooKeeperName}
+	}
+	var names []string
+	for _, number := range c.serverNumbers() {
+		names = append(names, ZooKeeperName+number)
+	}
+	return names
 }
 
 // leaderWait limits how long a fault that targets the leader waits for an election.
@@ -98,7 +106,11 @@ func (c *Cluster) anyFollower(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for _, m := range c.members() {
-		if m.name != leader && m.proc.Status().State == supervisor.StateRunning && !c.isPartitioned(m.name) {
+		if m.name == leader {
+			continue
+		}
+		running := m.proc.Status().State == supervisor.StateRunning
+		if running && !c.isPartitioned(m.name) {
 			return m.name, nil
 		}
 	}

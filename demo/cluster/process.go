@@ -30,8 +30,16 @@ type Process struct {
 // ExpectedDown reports whether the process is deliberately unavailable: not yet started, or killed,
 // stopped, paused or partitioned by a fault.
 func (p Process) ExpectedDown() bool {
-	return p.Partitioned || p.State == supervisor.StatePaused || p.State == supervisor.StateIdle ||
-		p.State == supervisor.StateExited && p.Exit != nil && p.Exit.Requested
+	if p.Partitioned {
+		return true
+	}
+	switch p.State {
+	case supervisor.StatePaused, supervisor.StateIdle:
+		return true
+	case supervisor.StateExited:
+		return p.Exit != nil && p.Exit.Requested
+	}
+	return false
 }
 
 // Processes returns all child processes, with the ZooKeeper servers first.

@@ -30,8 +30,9 @@ func (c *Cluster) nodeName(i int) string {
 		return err == nil
 	}
 	name := fmt.Sprintf("n%d", i+1)
-	if other := c.replacementName(name); other != "" && !exists(name) && exists(other) {
-		return other
+	replacement := c.replacementName(name)
+	if replacement != "" && !exists(name) && exists(replacement) {
+		return replacement
 	}
 	return name
 }
@@ -101,23 +102,33 @@ func (c *Cluster) CompleteReplacement(ctx context.Context) error {
 	if lost == "" {
 		return nil
 	}
+
 	joining := c.replacementName(lost)
-	var err error
+	var changeErr error
 	for {
-		if leader, notFound := c.findMember(c.Health(ctx).Leader); notFound == nil {
-			s := c.pollStatus(ctx, leader).Status
-			isVoter := func(f adminapi.Follower) bool { return f.Node == joining && f.Voter }
-			if !slices.Contains(s.Quorum.Missing, lost) && (s.Node == joining || slices.ContainsFunc(s.Followers, isVoter)) {
+		if leader, err := c.findMember(c.Health(ctx).Leader); err == nil {
+			if isReplaced(c.pollStatus(ctx, leader).Status, lost, joining) {
 				break
 			}
-			_, err = leader.api.ChangeMembers(ctx, []string{joining}, []string{lost})
+			_, changeErr = leader.api.ChangeMembers(ctx, []string{joining}, []string{lost})
 		}
 		if !sleep.For(ctx, 200*time.Millisecond) {
-			return fmt.Errorf("replace %s with %s: %w", lost, joining, errors.Join(ctx.Err(), err))
+			return fmt.Errorf("replace %s with %s: %w", lost, joining, errors.Join(ctx.Err(), changeErr))
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.replaced = ""
 	return nil
+}
+
+// isReplaced reports whether the leader counts the joining node as a voter, and no longer misses the
+// lost node.
+func isReplaced(leader adminapi.Status, lost, joining string) bool {
+	if slices.Contains(leader.Quorum.Missing, lost) {
+		return false
+	}
+	isVoter := func(f adminapi.Follower) bool { return f.Node == joining && f.Voter }
+	return leader.Node == joining || slices.ContainsFunc(leader.Followers, isVoter)
 }

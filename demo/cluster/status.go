@@ -259,9 +259,11 @@ func (c *Cluster) AdminAddresses() map[string]string {
 func (c *Cluster) WaitHealthy(ctx context.Context) error {
 	for {
 		h := c.Health(ctx)
-		if _, epoch := c.tracker.Leader(); h.OK && epoch >= h.Epoch {
-			return nil
-		} else if h.OK {
+		_, trackedEpoch := c.tracker.Leader()
+		if h.OK {
+			if trackedEpoch >= h.Epoch {
+				return nil
+			}
 			h.Problem = fmt.Sprintf("%s is the leader, but its event stream is not connected yet", h.Leader)
 		}
 		if err := c.checkCrashes(); err != nil {
@@ -276,17 +278,20 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 // checkCrashes returns an error with the last output of a process that has exited unexpectedly.
 func (c *Cluster) checkCrashes() error {
 	for _, p := range c.Processes() {
-		if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
-			proc, _ := c.findProcess(p.Name)
-			output := proc.LogTail()
-			if own := slices.DeleteFunc(proc.LastOutput(), isLogRecord); len(own) > 0 { // the log adds nothing to the process's own error
-				output = "\n  " + strings.Join(own, "\n  ")
-			}
-			if strings.Contains(output, syscall.ENOSPC.Error()) {
-				output += "\nFree some disk space, or select another disk with TMPDIR or --data-dir."
-			}
-			return fmt.Errorf("%w: %s exited unexpectedly: %s%s", ErrNotReady, p.Name, p.Exit, output)
+		crashed := p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested
+		if !crashed {
+			continue
 		}
+		proc, _ := c.findProcess(p.Name)
+		output := proc.LogTail()
+		ownError := slices.DeleteFunc(proc.LastOutput(), isLogRecord)
+		if len(ownError) > 0 { // the log adds nothing to the process's own error
+			output = "\n  " + strings.Join(ownError, "\n  ")
+		}
+		if strings.Contains(output, syscall.ENOSPC.Error()) {
+			output += "\nFree some disk space, or select another disk with TMPDIR or --data-dir."
+		}
+		return fmt.Errorf("%w: %s exited unexpectedly: %s%s", ErrNotReady, p.Name, p.Exit, output)
 	}
 	return nil
 }

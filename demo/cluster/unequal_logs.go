@@ -31,7 +31,8 @@ func (c *Cluster) KillLeaderWithUnequalLogs(ctx context.Context, leader, ahead s
 	}
 	// The first quorum that votes decides the election. If the followers behind could form one, the
 	// surplus followers reach ZooKeeper only after the election.
-	surplus := behind[min(len(behind), quorum.Size(len(c.members()))-1):]
+	belowQuorum := quorum.Size(len(c.members())) - 1
+	surplus := behind[min(len(behind), belowQuorum):]
 	for _, m := range c.members() {
 		if slices.Contains(surplus, m.name) {
 			defer m.healLinks()

@@ -34,23 +34,35 @@ func (c Client) State(ctx context.Context) (State, error) {
 	return s, c.roundTrip(ctx, http.MethodGet, "/v1/state", http.NoBody, &s)
 }
 
+// isAbsent reports whether a request failed because no process listens on the socket.
+func (c Client) isAbsent(err error) bool {
+	if len(c.Path) > pathMax {
+		return true
+	}
+	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENOTDIR)
+}
+
 func (c Client) roundTrip(ctx context.Context, method, path string, body io.Reader, into any) error {
-	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", c.Path)
-	}}
-	defer transport.CloseIdleConnections()
+	dialSocket := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		var dialer net.Dialer
+		return dialer.DialContext(ctx, "unix", c.Path)
+	}
+	httpClient := &http.Client{Transport: &http.Transport{DialContext: dialSocket}}
+	defer httpClient.CloseIdleConnections()
+
 	req, err := http.NewRequestWithContext(ctx, method, "http://demo"+path, body)
 	if err != nil {
 		return err
 	}
-	resp, err := (&http.Client{Transport: transport}).Do(req)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENOTDIR) || err != nil && len(c.Path) > pathMax {
-		return fmt.Errorf("%w: no process is listening on %s", ErrNoCluster, c.Path)
-	}
+	resp, err := httpClient.Do(req)
 	if err != nil {
+		if c.isAbsent(err) {
+			return fmt.Errorf("%w: no process is listening on %s", ErrNoCluster, c.Path)
+		}
 		return fmt.Errorf("send a request to the demo at %s: %w", c.Path, err)
 	}
 	defer resp.Body.Close()
+
 	b, err := io.ReadAll(io.LimitReader(resp.Body, responseMax))
 	if err != nil {
 		return fmt.Errorf("send a request to the demo at %s: %w", c.Path, err)

@@ -131,7 +131,8 @@ func AddStrayFiles(dir string, rng *rand.Rand) (Damage, error) {
 		return Damage{}, err
 	}
 	content := bytes.Repeat([]byte("stray\n"), rng.IntN(2)*1000)
-	return Damage{Text: fmt.Sprintf("created %s and %s/ in %s/", file, subdir, logDir)}, errors.Join(
+	damage := Damage{Text: fmt.Sprintf("created %s and %s/ in %s/", file, subdir, logDir)}
+	return damage, errors.Join(
 		os.WriteFile(filepath.Join(dir, logDir, file), content, 0o600),
 		os.WriteFile(filepath.Join(dir, logDir, subdir, file), content, 0o600))
 }

@@ -32,7 +32,7 @@ func listSegments(dir string, atLeast int) ([]segment, error) {
 	var segments []segment
 	for _, e := range entries { // ReadDir sorts by name, and therefore by base position
 		if base, ok := wal.ParseSegmentName(e.Name()); ok && !e.IsDir() {
-			segments = append(segments, segment{filepath.Join(dir, logDir, e.Name()), base})
+			segments = append(segments, segment{path: filepath.Join(dir, logDir, e.Name()), base: base})
 		}
 	}
 	if len(segments) < atLeast {
@@ -66,7 +66,9 @@ func (s segment) readBatches() ([]byteRange, error) {
 
 // pickTail returns a random batch near the end of the log, preferring the newest batches.
 func pickTail(batches []byteRange, rng *rand.Rand) byteRange {
-	return batches[len(batches)-1-rng.IntN(1+rng.IntN(min(len(batches), tailBatches)))]
+	candidates := 1 + rng.IntN(min(len(batches), tailBatches))
+	fromEnd := rng.IntN(candidates)
+	return batches[len(batches)-1-fromEnd]
 }
 
 // flipBatch flips one bit in the first non-empty segment, in the batch that the callback selects.
@@ -153,7 +155,8 @@ func removeSegment(dir string, atLeast int, pick func(n int) int) (Damage, error
 	}
 	i := pick(len(segments))
 	path := segments[i].path
-	return Damage{Text: fmt.Sprintf("removed %s, segment %d of %d", filepath.Base(path), i+1, len(segments))}, os.Remove(path)
+	text := fmt.Sprintf("removed %s, segment %d of %d", filepath.Base(path), i+1, len(segments))
+	return Damage{Text: text}, os.Remove(path)
 }
 
 // TruncateSegment truncates the newest segment at a random offset. The offset is at a batch
@@ -179,5 +182,6 @@ func TruncateSegment(dir string, rng *rand.Rand) (Damage, error) {
 	default:
 		size = pickTail(batches, rng).randomOffset(rng)
 	}
-	return Damage{Text: fmt.Sprintf("truncated %s to %d bytes", filepath.Base(newest.path), size)}, os.Truncate(newest.path, size)
+	text := fmt.Sprintf("truncated %s to %d bytes", filepath.Base(newest.path), size)
+	return Damage{Text: text}, os.Truncate(newest.path, size)
 }

@@ -74,7 +74,8 @@ func (d *FS) runWatch(ctx context.Context, file string, reload chan os.Signal, l
 		case <-reload:
 		case <-time.After(tick.Next(pollInterval)):
 		}
-		if p := d.reloadFaults(file, logger).PowerLoss; p != "" && p != d.powerLoss {
+		faults := d.reloadFaults(file, logger)
+		if faults.PowerLoss != "" && faults.PowerLoss != d.powerLoss {
 			d.simulatePowerLoss(logger)
 		}
 	}
@@ -93,20 +94,32 @@ func (d *FS) simulatePowerLoss(logger *slog.Logger) {
 // reloadFaults reads the control file and activates its faults. A missing or invalid file selects
 // no faults.
 func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
-	var f Faults
-	if b, err := os.ReadFile(file); err != nil || json.Unmarshal(b, &f) != nil {
-		f = Faults{}
-	}
-	f.SyncDelayMS = max(0, min(f.SyncDelayMS, MaxSyncDelay.Milliseconds()))
-	full := d.full.Swap(f.Full)
-	hangs := d.hangs.Swap(f.Hangs)
-	delay := d.delay.Swap(f.SyncDelayMS)
-	if full != f.Full {
+	f := readFaults(file)
+	wasFull := d.full.Swap(f.Full)
+	wasHanging := d.hangs.Swap(f.Hangs)
+	oldDelay := d.delay.Swap(f.SyncDelayMS)
+	if wasFull != f.Full {
 		d.freed.Store(0)
 	}
-	if !f.Quiet && (full != f.Full || hangs != f.Hangs || delay != f.SyncDelayMS) {
+	changed := wasFull != f.Full || wasHanging != f.Hangs || oldDelay != f.SyncDelayMS
+	if changed && !f.Quiet {
 		logger.Warn("injected disk faults changed", "full", f.Full, "hangs", f.Hangs, "sync_delay_ms", f.SyncDelayMS)
 	}
+	return f
+}
+
+// readFaults parses the control file and limits the sync delay to [MaxSyncDelay]. It returns the zero
+// value if the file is missing or invalid.
+func readFaults(file string) Faults {
+	b, err := os.ReadFile(file)
+	if err != nil {
+		return Faults{}
+	}
+	var f Faults
+	if err := json.Unmarshal(b, &f); err != nil {
+		return Faults{}
+	}
+	f.SyncDelayMS = max(0, min(f.SyncDelayMS, MaxSyncDelay.Milliseconds()))
 	return f
 }
 

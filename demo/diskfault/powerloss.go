@@ -249,7 +249,9 @@ func (f *powerLossFile) Truncate(size int64) error {
 
 // truncateSynced records a durable truncation to size. The caller must hold v.mu.
 func (v *fileState) truncateSynced(size int64) {
-	v.size, v.synced, v.syncingSize = size, min(v.synced, size), min(v.syncingSize, size)
+	v.size = size
+	v.synced = min(v.synced, size)
+	v.syncingSize = min(v.syncingSize, size)
 	for _, pages := range []map[int64][]byte{v.savedPages, v.syncingPages} {
 		maps.DeleteFunc(pages, func(page int64, _ []byte) bool { return page*pageSize >= size })
 	}

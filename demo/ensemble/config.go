@@ -196,14 +196,19 @@ func (c Config) javaArgs(number int) []string {
 		"-Xms32m", "-Xmx128m", "-XX:+UseSerialGC",
 		// Lower the JIT thresholds. By default, rarely used code stays interpreted, which makes the
 		// writes of an election several times slower.
-		"-XX:TieredStopAtLevel=1", "-XX:Tier3InvocationThreshold=20", "-XX:Tier3MinInvocationThreshold=10",
-		"-XX:Tier3CompileThreshold=40", "-XX:Tier3BackEdgeThreshold=1000",
+		"-XX:TieredStopAtLevel=1",
+		"-XX:Tier3InvocationThreshold=20",
+		"-XX:Tier3MinInvocationThreshold=10",
+		"-XX:Tier3CompileThreshold=40",
+		"-XX:Tier3BackEdgeThreshold=1000",
 		"-cp", strings.Join(c.Installation.ClassPath, string(os.PathListSeparator)),
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-Dorg.slf4j.simpleLogger.showDateTime=true",
 		"-Dzookeeper.preAllocSize=1024", // transaction log preallocation in KiB; the default is 64 MiB
 		// Disable the worker thread pools, which only add latency with so few clients.
-		"-Dzookeeper.nio.numSelectorThreads=1", "-Dzookeeper.nio.numWorkerThreads=0", "-Dzookeeper.commitProcessor.numWorkerThreads=0",
+		"-Dzookeeper.nio.numSelectorThreads=1",
+		"-Dzookeeper.nio.numWorkerThreads=0",
+		"-Dzookeeper.commitProcessor.numWorkerThreads=0",
 	}
 	return append(args, "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(c.Dir, serverName(number), "zoo.cfg"))
 }

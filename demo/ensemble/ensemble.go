@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -47,7 +48,8 @@ func (s *Server) Mode() fourletter.Mode {
 	st := s.Process.Status()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !st.State.Alive() || st.State == supervisor.StatePaused || st.Generation != s.generation {
+	responsive := st.State.Alive() && st.State != supervisor.StatePaused
+	if !responsive || st.Generation != s.generation {
 		return fourletter.ModeUnknown
 	}
 	return s.mode
@@ -147,7 +149,8 @@ func (e *Ensemble) Leader(ctx context.Context) (*Server, error) {
 		if s.Process.Status().State == supervisor.StatePaused {
 			continue // a query to a paused server would time out
 		}
-		if m := fourletter.QueryMode(ctx, s.Address); m == fourletter.ModeLeader || m == fourletter.ModeStandalone {
+		switch fourletter.QueryMode(ctx, s.Address) {
+		case fourletter.ModeLeader, fourletter.ModeStandalone:
 			return s, nil
 		}
 	}
@@ -170,24 +173,28 @@ func (e *Ensemble) Start() error {
 // error includes the last log lines of the server.
 func (e *Ensemble) WaitReady(ctx context.Context) error {
 	for {
-		waiting, up := "", 0
+		var problems []string
+		serving := 0
 		for _, s := range e.servers {
-			switch st := s.Process.Status(); {
-			case st.State == supervisor.StateExited && !st.Exit.Requested:
+			st := s.Process.Status()
+			if st.State == supervisor.StateExited && !st.Exit.Requested {
 				return fmt.Errorf("%w: server %d exited unexpectedly: %s%s", ErrNotServing, s.Number, st.Exit, s.Process.LogTail())
-			case !st.State.Alive() || st.State == supervisor.StatePaused:
-			case !s.Mode().Serves():
-				waiting += fmt.Sprintf("; server %d at %s has no quorum or is unreachable", s.Number, s.Address)
-			default:
-				up++
+			}
+			if !st.State.Alive() || st.State == supervisor.StatePaused {
+				continue
+			}
+			if s.Mode().Serves() {
+				serving++
+			} else {
+				problems = append(problems, fmt.Sprintf("server %d at %s has no quorum or is unreachable", s.Number, s.Address))
 			}
 		}
-		if waiting == "" && up > 0 {
+		if len(problems) == 0 && serving > 0 {
 			return nil
 		}
-		waiting = cmp.Or(waiting, "; no server is running")
 		if !sleep.For(ctx, 10*time.Millisecond) {
-			return fmt.Errorf("%w: %s: %w", ErrNotServing, waiting[2:], context.Cause(ctx))
+			reason := cmp.Or(strings.Join(problems, "; "), "no server is running")
+			return fmt.Errorf("%w: %s: %w", ErrNotServing, reason, context.Cause(ctx))
 		}
 	}
 }
@@ -236,7 +243,8 @@ func (e *Ensemble) forEachFollowersFirst(do func(*supervisor.Process) error) err
 // runProbe polls the mode of a server and marks its process ready when it accepts clients.
 func (e *Ensemble) runProbe(s *Server) {
 	for e.ctx.Err() == nil {
-		mode, every := fourletter.ModeUnknown, time.Duration(0) // an interval of 0 suspends probing until the process state changes
+		mode := fourletter.ModeUnknown
+		var every time.Duration // an interval of 0 suspends probing until the process state changes
 		st := s.Process.Status()
 		switch st.State {
 		case supervisor.StateStarting:

@@ -31,7 +31,9 @@ const (
 // reports all missing parts in one [ErrNotInstalled].
 func Find() (Installation, error) {
 	if runtime.GOOS != "linux" {
-		return Installation{}, fmt.Errorf("%w on %s, because its processes could outlive Baton; use the embedded server or external servers", ErrNotInstalled, runtime.GOOS)
+		return Installation{}, fmt.Errorf(
+			"%w on %s, because its processes could outlive Baton; use the embedded server or external servers",
+			ErrNotInstalled, runtime.GOOS)
 	}
 	return findInstallation(jarDir, os.Getenv("JAVA_HOME"))
 }

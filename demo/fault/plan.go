@@ -144,13 +144,18 @@ func parseFault(s string) (Fault, error) {
 		return Fault{}, fmt.Errorf("%w: %q is not a valid time offset; use a duration such as 5s or 1500ms", ErrInvalid, when)
 	}
 	name, node, named := strings.Cut(what, ":")
-	takes := slices.Concat(NodeFaultNames(), ZooKeeperFaultNames())
-	if named && slices.Contains(takes, name) && node != "" && !strings.ContainsAny(node, ":@, ") {
+	acceptsTarget := slices.Contains(NodeFaultNames(), name) || slices.Contains(ZooKeeperFaultNames(), name)
+	validTarget := node != "" && !strings.ContainsAny(node, ":@, ")
+	if acceptsTarget && validTarget {
 		return Fault{Name: name, Node: node, At: at}, nil
 	}
 	if !named && slices.Contains(FaultNames(), name) {
 		return Fault{Name: name, At: at}, nil
 	}
-	return Fault{}, fmt.Errorf("%w: %q is unknown. Faults without a target: %s. Faults for a node: %s:n2. Faults for a ZooKeeper server: %s:2",
-		ErrInvalid, what, strings.Join(FaultNames(), ", "), strings.Join(NodeFaultNames(), ":n2, "), strings.Join(ZooKeeperFaultNames(), ":2, "))
+	return Fault{}, fmt.Errorf(
+		"%w: %q is unknown. Faults without a target: %s. Faults for a node: %s:n2. Faults for a ZooKeeper server: %s:2",
+		ErrInvalid, what,
+		strings.Join(FaultNames(), ", "),
+		strings.Join(NodeFaultNames(), ":n2, "),
+		strings.Join(ZooKeeperFaultNames(), ":2, "))
 }

@@ -33,7 +33,8 @@ func (l *Load) SendPoison(ctx context.Context) error {
 	if err := c.Wait(ctx); err != nil {
 		return err
 	}
-	_, err := c.Send(ctx, "/queue/"+l.cfg.Queues[0], "text/plain", []byte("no consumer can process this"), map[string]string{PoisonHeader: "yes"})
+	headers := map[string]string{PoisonHeader: "yes"}
+	_, err := c.Send(ctx, "/queue/"+l.cfg.Queues[0], "text/plain", []byte("no consumer can process this"), headers)
 	return err
 }
 

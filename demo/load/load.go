@@ -164,13 +164,22 @@ func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 // handleMessage records a delivery and acknowledges it. The recorded connection number is unique
 // across all consumers.
 func (l *Load) handleMessage(number int, m *client.Message) {
-	if !l.waitWhilePaused() || !sleep.For(l.ctx, time.Duration(l.consumerDelay.Load())) || l.rejectPoison(m) {
+	if !l.waitWhilePaused() {
 		return
 	}
-	if of := m.Get(runHeader); of != "" && of != l.name {
+	delay := time.Duration(l.consumerDelay.Load())
+	if !sleep.For(l.ctx, delay) {
+		return
+	}
+	if l.rejectPoison(m) {
+		return
+	}
+	run := m.Get(runHeader)
+	if run != "" && run != l.name { // another load sent the message
 		_ = m.AckAsync(func(error) {})
 		return
 	}
+
 	k, err := ledger.ParseKey(m.Get(KeyHeader))
 	if err != nil {
 		k = ledger.Key{Producer: -1} // the message has no valid key; the ledger counts it as never sent
@@ -248,9 +257,10 @@ func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, d
 	}
 	k := l.ledger.Sent(account)
 	began := time.Now()
+	headers := map[string]string{KeyHeader: k.String(), runHeader: l.name}
 	// Use l.ctx, not ctx: stopping the producers must not leave the last sends in doubt. A pending
 	// send continues until it is confirmed or the load is closed.
-	r, err := c.Send(l.ctx, dest, "application/octet-stream", makeBody(k, l.cfg.BodySize), map[string]string{KeyHeader: k.String(), runHeader: l.name})
+	r, err := c.Send(l.ctx, dest, "application/octet-stream", makeBody(k, l.cfg.BodySize), headers)
 	if r.Attempts > 1 {
 		l.ledger.Resent(k)
 	}

@@ -36,30 +36,35 @@ func (p *pauser) delay(now time.Time, rate float64) time.Duration {
 		return 0
 	}
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
-	pause := seconds(min(pauseTime.Seconds(), maxPauseBytes/(rate*float64(p.bodySize))))
+	bytesPerSecond := rate * float64(p.bodySize)
+	pause := seconds(min(pauseTime.Seconds(), maxPauseBytes/bytesPerSecond))
 	drained := pause + pause/(drainFactor-1)
 	since %= pauseEvery
 	if since >= drained {
 		p.handled.Store(0)
 		return 0
 	}
-	due := pause + seconds(float64(p.handled.Add(1)-1)/(drainFactor*rate))
+	earlier := p.handled.Add(1) - 1 // messages handled since the pause began
+	due := pause + seconds(float64(earlier)/(drainFactor*rate))
 	return max(0, min(due, drained)-since)
 }
 
 // PausedQueue returns the name of the queue whose consumers are pausing or draining the backlog of a
 // pause, or "". See Config.PauseLastQueue.
 func (l *Load) PausedQueue() string {
-	if l.pauser == nil || l.pauser.handled.Load() == 0 || l.Rate() <= 0 {
+	pausing := l.pauser != nil && l.pauser.handled.Load() != 0
+	if !pausing || l.Rate() <= 0 {
 		return ""
 	}
-	return l.cfg.Queues[len(l.cfg.Queues)-1]
+	return l.lastQueue()
 }
+
+func (l *Load) lastQueue() string { return l.cfg.Queues[len(l.cfg.Queues)-1] }
 
 // waitForPause blocks a consumer of the given queue during the periodic pause. Drain and Close end the
 // wait.
 func (l *Load) waitForPause(ctx context.Context, dest string) {
-	if l.pauser != nil && dest == "/queue/"+l.cfg.Queues[len(l.cfg.Queues)-1] {
+	if l.pauser != nil && dest == "/queue/"+l.lastQueue() {
 		sleep.For(ctx, l.pauser.delay(time.Now(), l.Rate()))
 	}
 }

@@ -26,8 +26,9 @@ func writeWrapped(b *strings.Builder, prefix, text string) {
 // Text renders the report as plain text. It does not wrap tables and commands.
 func (r Report) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s to %s (%v)  final state: %s\n", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"),
-		r.To.Sub(r.From).Round(time.Second), r.Health)
+	duration := r.To.Sub(r.From).Round(time.Second)
+	fmt.Fprintf(&b, "%s  %s to %s (%v)  final state: %s\n",
+		r.Cluster, r.From.Format(time.DateTime), r.To.Format(time.TimeOnly), duration, r.Health)
 	r.writeProblems(&b)
 	r.writeMessages(&b)
 	for _, l := range r.Lessons {
@@ -109,12 +110,13 @@ func (a Action) repeatCommands() []string {
 
 // Title returns a one-line summary of the failover.
 func (f Failover) Title() string {
+	from := cmp.Or(f.LeaderBefore, "-")
 	to := cmp.Or(f.LeaderAfter, "(none yet)")
 	epochs := fmt.Sprintf("epoch %d", f.EpochBefore)
 	if f.Epoch != 0 {
 		epochs += fmt.Sprintf(" to %d", f.Epoch)
 	}
-	return fmt.Sprintf("Failover %d: %s, %s to %s, %s, %s", f.ID, f.Cause, cmp.Or(f.LeaderBefore, "-"), to, epochs, f.Outcome)
+	return fmt.Sprintf("Failover %d: %s, %s to %s, %s, %s", f.ID, f.Cause, from, to, epochs, f.Outcome)
 }
 
 // Text renders the failover as plain text.
@@ -139,14 +141,18 @@ func (f Failover) Text() string {
 // Markdown renders the report as Markdown.
 func (r Report) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Run of %s\n\n%s to %s. Final state: %s.\n", escapeMarkdown(r.Cluster), r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"), r.Health)
+	fmt.Fprintf(&b, "# Run of %s\n\n", escapeMarkdown(r.Cluster))
+	fmt.Fprintf(&b, "%s to %s. Final state: %s.\n", r.From.Format(time.DateTime), r.To.Format(time.TimeOnly), r.Health)
 	for _, p := range r.Problems {
 		fmt.Fprintf(&b, "\n**%s**\n", escapeMarkdown(p))
 	}
 	if m := r.Messages; m != nil {
-		fmt.Fprintf(&b, "\n| sent | confirmed | received | lost | duplicates | out of order | in doubt | resent |\n|--:|--:|--:|--:|--:|--:|--:|--:|\n| %d | %d | %d | %d | %d | %d | %d | %d |\n",
+		b.WriteString("\n| sent | confirmed | received | lost | duplicates | out of order | in doubt | resent |\n")
+		b.WriteString("|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+		fmt.Fprintf(&b, "| %d | %d | %d | %d | %d | %d | %d | %d |\n",
 			m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 	}
+
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Markdown())
 	}
@@ -154,22 +160,25 @@ func (r Report) Markdown() string {
 		b.WriteString("\n" + f.Markdown())
 	}
 	b.WriteString(clientLegend(r.Failovers))
+
 	if len(r.Compared) > 0 {
 		b.WriteString("\n## Outage by action\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
 		for _, c := range r.Compared {
 			fmt.Fprintf(&b, "| %s | %d | %.1f | %.1f | %.1f |\n", escapeMarkdown(c.Action), c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
 		}
 	}
+
 	if len(r.Actions) > 0 {
 		b.WriteString("\n## Actions\n\n| time | action | command |\n|---|---|---|\n")
 		for _, a := range r.Actions {
 			commands := ""
-			if t := a.repeatCommands(); len(t) > 0 {
-				commands = "`" + strings.Join(t, "`, `") + "`"
+			if list := a.repeatCommands(); len(list) > 0 {
+				commands = "`" + strings.Join(list, "`, `") + "`"
 			}
 			fmt.Fprintf(&b, "| %s | %s | %s |\n", a.At.Format("15:04:05.000"), escapeMarkdown(a.Text), commands)
 		}
 	}
+
 	b.WriteString("\n## Final node states\n\n| node | state | epoch | log position | commit |\n|---|---|--:|--:|--:|\n")
 	for _, n := range r.Nodes {
 		fmt.Fprintf(&b, "| %s | %s | %d | %d | %d |\n", escapeMarkdown(n.ID), escapeMarkdown(n.State), n.Epoch, n.Append, n.Commit)
@@ -200,15 +209,21 @@ func (f Failover) Markdown() string {
 	return b.String()
 }
 
-func clientsMarkdown(i *failover.Impact) string {
+func clientsMarkdown(impact *failover.Impact) string {
 	var b strings.Builder
-	fmt.Fprintln(&b, strings.Join(append([]string{"\nClients: " + i.Summary() + "."}, i.Caveats()...), " "))
-	if len(i.Clients) > 0 {
+	fmt.Fprintf(&b, "\nClients: %s.", impact.Summary())
+	for _, caveat := range impact.Caveats() {
+		b.WriteString(" " + caveat)
+	}
+	b.WriteString("\n")
+	if len(impact.Clients) > 0 {
 		b.WriteString("\n| client | destinations | reconnect | resent | redelivered | risks |\n|---|---|--:|--:|--:|---|\n")
 	}
-	for _, c := range i.Clients {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", escapeMarkdown(c.Label()), escapeMarkdown(c.Destinations()), c.Reconnect(), c.Resent, c.Redelivered,
-			escapeMarkdown(strings.Join(c.Risks, ", ")))
+	for _, c := range impact.Clients {
+		label := escapeMarkdown(c.Label())
+		destinations := escapeMarkdown(c.Destinations())
+		risks := escapeMarkdown(strings.Join(c.Risks, ", "))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s |\n", label, destinations, c.Reconnect(), c.Resent, c.Redelivered, risks)
 	}
 	return b.String()
 }

@@ -50,7 +50,8 @@ func (r Report) Err() error {
 	if len(r.Problems) > 0 {
 		return fmt.Errorf("%w: %s", ErrFailed, strings.Join(r.Problems, "; "))
 	}
-	if !r.Drained || !r.Healthy || !r.ChainsEqual || r.Lost > 0 {
+	allDelivered := r.Drained && r.Lost == 0
+	if !allDelivered || !r.Healthy || !r.ChainsEqual {
 		return fmt.Errorf("%w (lost messages: %d, queues drained: %v, cluster healthy: %v, logs identical: %v)",
 			ErrFailed, r.Lost, r.Drained, r.Healthy, r.ChainsEqual)
 	}

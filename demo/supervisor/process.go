@@ -248,11 +248,13 @@ func errorMessage(lines []adminapi.LogLine) (last string) {
 
 func exitOf(cmd *exec.Cmd, err error) Exit {
 	e := Exit{Code: cmd.ProcessState.ExitCode(), At: time.Now()}
-	if ws, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
-		e.Signal = ws.Signal()
+	status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if ok && status.Signaled() {
+		e.Signal = status.Signal()
 	}
-	var ee *exec.ExitError
-	if err != nil && !errors.As(err, &ee) && !errors.Is(err, exec.ErrWaitDelay) && !errors.Is(err, io.ErrClosedPipe) {
+	_, isExitStatus := errors.AsType[*exec.ExitError](err)
+	outputWasCut := errors.Is(err, exec.ErrWaitDelay) || errors.Is(err, io.ErrClosedPipe)
+	if err != nil && !isExitStatus && !outputWasCut {
 		e.Err = err.Error()
 	}
 	return e
@@ -278,7 +280,8 @@ func (p *Process) setStateIfAlive(from State, to State) {
 	p.eventMu.Lock()
 	defer p.eventMu.Unlock()
 	p.mu.Lock()
-	if !p.status.State.Alive() || from != "" && p.status.State != from {
+	matches := from == "" || p.status.State == from
+	if !matches || !p.status.State.Alive() {
 		p.mu.Unlock()
 		return
 	}

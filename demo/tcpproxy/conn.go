@@ -170,7 +170,8 @@ func (pc *proxyConn) runWrite(s *stream) error {
 		case <-pc.ctx.Done():
 			return pc.ctx.Err()
 		}
-		if d := time.Until(c.due); d > 0 && !sleep.For(pc.ctx, d) {
+		delay := time.Until(c.due)
+		if delay > 0 && !sleep.For(pc.ctx, delay) {
 			return pc.ctx.Err()
 		}
 		if !pc.p.waitUnblocked(pc.ctx, s.way) {
@@ -196,7 +197,8 @@ func (pc *proxyConn) writeChunk(to net.Conn, data []byte, way direction) error {
 		n := len(data)
 		if _, rate := pc.p.delayAndRate(way); rate > 0 {
 			n = min(n, max(1, int(rate/20)))
-			if !sleep.For(pc.ctx, time.Duration(float64(n)/rate*float64(time.Second))) {
+			seconds := float64(n) / rate
+			if !sleep.For(pc.ctx, time.Duration(seconds*float64(time.Second))) {
 				return pc.ctx.Err()
 			}
 		}

@@ -42,7 +42,13 @@ const (
 )
 
 func (m PartitionMode) blocks(d direction) bool {
-	return !(m == PartitionToTarget && d == toDialler || m == PartitionToDialler && d == toTarget)
+	switch m {
+	case PartitionToTarget:
+		return d != toDialler
+	case PartitionToDialler:
+		return d != toTarget
+	}
+	return true
 }
 
 // Config configures a [Proxy].
@@ -219,7 +225,9 @@ func (p *Proxy) startConn(c net.Conn) {
 	l := &proxyConn{p: p, client: c}
 	l.ctx, l.cancel = context.WithCancel(p.ctx)
 	p.mu.Lock()
-	refuse := p.partitioned && p.mode == PartitionReset || len(p.conns) >= p.cfg.ConnectionsMax || p.ctx.Err() != nil
+	resetting := p.partitioned && p.mode == PartitionReset
+	full := len(p.conns) >= p.cfg.ConnectionsMax
+	refuse := resetting || full || p.ctx.Err() != nil
 	if !refuse {
 		p.conns[l] = struct{}{}
 		p.wg.Add(1)

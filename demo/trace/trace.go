@@ -125,7 +125,9 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 		LoginHint: "to log in, pass --login and --passcode-file",
 	}
 	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
-		return t, fmt.Errorf("refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca", cfg.Stomp[i])
+		return t, fmt.Errorf(
+			"refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca",
+			cfg.Stomp[i])
 	}
 	if err := t.checkPermission(ctx, cfg); err != nil {
 		return t, err
@@ -141,21 +143,31 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 		return t, fmt.Errorf("send the trace message: %w", err)
 	}
 	t.addStep(stageConfirmed, time.Now())
-	if err = t.findMessage(ctx, cfg); err == nil {
-		linger, stop := context.WithTimeout(ctx, followerTimeout)
-		defer stop()
-		var asking sync.WaitGroup
-		stamps := make([]nodeTimes, len(cfg.Nodes))
-		for i, id := range slices.Sorted(maps.Keys(cfg.Nodes)) {
-			asking.Go(func() { stamps[i] = pollNodeTimes(linger, id, cfg.Nodes[id], t.Position) })
-		}
-		if err = t.consumeMessage(ctx, c); err != nil {
-			stop()
-		}
-		asking.Wait()
-		t.addNodeSteps(stamps)
+
+	err = t.followMessage(ctx, cfg, c)
+	err = errors.Join(err, t.deleteQueue(ctx, cfg))
+	return t, err
+}
+
+// followMessage finds and consumes the confirmed message, and adds the steps that the nodes recorded.
+func (t *Trace) followMessage(ctx context.Context, cfg Config, c *client.Client) error {
+	if err := t.findMessage(ctx, cfg); err != nil {
+		return err
 	}
-	return t, errors.Join(err, t.deleteQueue(ctx, cfg))
+	polling, stopPolling := context.WithTimeout(ctx, followerTimeout)
+	defer stopPolling()
+	var polls sync.WaitGroup
+	stamps := make([]nodeTimes, len(cfg.Nodes))
+	for i, id := range slices.Sorted(maps.Keys(cfg.Nodes)) {
+		polls.Go(func() { stamps[i] = pollNodeTimes(polling, id, cfg.Nodes[id], t.Position) })
+	}
+	err := t.consumeMessage(ctx, c)
+	if err != nil {
+		stopPolling()
+	}
+	polls.Wait()
+	t.addNodeSteps(stamps)
+	return err
 }
 
 func (t *Trace) queueDestination() string { return "/queue/" + t.Queue }
@@ -269,7 +281,8 @@ func pollNodeTimes(ctx context.Context, id string, api *adminapi.Client, positio
 			s.RecordTimes = p
 			s.offset, s.within = clockOffset(asked, p.Now, time.Now())
 		}
-		if !s.Applied.IsZero() && !s.Flushed.IsZero() || !sleep.For(ctx, pollInterval) {
+		complete := !s.Applied.IsZero() && !s.Flushed.IsZero()
+		if complete || !sleep.For(ctx, pollInterval) {
 			return s
 		}
 	}
@@ -303,12 +316,7 @@ func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 		}
 		step(stageApplied, s.Applied)
 	}
-	slices.SortStableFunc(t.Steps, func(a, b Step) int {
-		if (a.At < 0) != (b.At < 0) {
-			return cmp.Compare(b.At, a.At) // unobserved steps sort last
-		}
-		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.stage, b.stage))
-	})
+	slices.SortStableFunc(t.Steps, compareSteps)
 	for i := range t.Steps { // reorder steps that clock error has placed before their cause
 		for ; i > 0 && t.Steps[i].mustPrecede(t.Steps[i-1]); i-- {
 			t.Steps[i], t.Steps[i-1] = t.Steps[i-1], t.Steps[i]
@@ -319,6 +327,21 @@ func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 // mustPrecede reports whether this step must happen before the other step, and clock error could
 // explain the difference between their timestamps.
 func (s Step) mustPrecede(o Step) bool {
-	within := s.Within + o.Within
-	return within > 0 && s.At >= 0 && o.At >= 0 && s.At-o.At <= within && s.stage < o.stage
+	bothObserved := s.At >= 0 && o.At >= 0
+	if !bothObserved || s.stage >= o.stage {
+		return false
+	}
+	clockError := s.Within + o.Within
+	return clockError > 0 && s.At-o.At <= clockError
+}
+
+// compareSteps orders steps by time, and then by stage. Unobserved steps sort last.
+func compareSteps(a, b Step) int {
+	switch {
+	case a.At < 0 && b.At >= 0:
+		return 1
+	case a.At >= 0 && b.At < 0:
+		return -1
+	}
+	return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.stage, b.stage))
 }

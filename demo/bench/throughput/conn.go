@@ -53,7 +53,8 @@ func (l stompConn) consume(ctx context.Context, queue string, prefetch int, done
 	_, err := l.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, prefetch, func(m *client.Message) {
 		began := time.Now()
 		err := m.AckAsync(func(err error) { done(time.Since(began), err) })
-		if err != nil && !errors.Is(err, client.ErrStale) && ctx.Err() == nil {
+		failed := err != nil && !errors.Is(err, client.ErrStale)
+		if failed && ctx.Err() == nil {
 			done(0, err)
 		}
 	})

@@ -16,7 +16,12 @@ const fillWindow = 256
 // fillQueue sends n messages to a queue and waits for their receipts.
 func fillQueue(ctx context.Context, t Target, queue string, body []byte, n int) error {
 	result := newRecorder()
-	p, err := newProducer(ctx, t, []string{queue}, body, fillWindow, func(time.Duration) {}, result.recordError)
+	p, err := newProducer(ctx, t, producerConfig{
+		queues:    []string{queue},
+		body:      body,
+		window:    fillWindow,
+		callbacks: callbacks{onReceipt: func(time.Duration) {}, onError: result.recordError},
+	})
 	if err != nil {
 		return err
 	}
@@ -28,19 +33,19 @@ func fillQueue(ctx context.Context, t Target, queue string, body []byte, n int) 
 	return nil
 }
 
-// startConsumer starts a consumer that acknowledges each message individually. The two callbacks
-// receive the latency of each confirmed ACK, and each error.
-func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on func(time.Duration), fail func(error)) (brokerConn, error) {
+// startConsumer starts a consumer that acknowledges each message individually. The callbacks receive
+// the result of each ACK.
+func startConsumer(ctx context.Context, t Target, queue string, prefetch int, cb callbacks) (brokerConn, error) {
 	c, err := connect(ctx, t)
 	if err != nil {
 		return nil, err
 	}
 	err = c.consume(ctx, queue, prefetch, func(took time.Duration, err error) {
 		if err != nil {
-			fail(err)
+			cb.onError(err)
 			return
 		}
-		on(took)
+		cb.onReceipt(took)
 	})
 	if err != nil {
 		c.Close()
@@ -61,18 +66,23 @@ func measureConsume(ctx context.Context, cfg Config, t Target, w Workload, queue
 	if err != nil {
 		return Sample{}, err
 	}
-	result.running.Store(true)
-	began := time.Now()
-	for range w.Consumers {
-		c, err := startConsumer(ctx, t, queue, cfg.Prefetch, func(took time.Duration) {
+	acks := callbacks{
+		onReceipt: func(took time.Duration) {
 			result.recordLatency(took)
 			if n.Add(1) == int64(cfg.Backlog) {
 				close(done)
 			}
-		}, func(err error) {
+		},
+		onError: func(err error) {
 			result.recordError(err)
 			sleep.Wake(failed)
-		})
+		},
+	}
+
+	result.running.Store(true)
+	began := time.Now()
+	for range w.Consumers {
+		c, err := startConsumer(ctx, t, queue, cfg.Prefetch, acks)
 		if err != nil {
 			return Sample{}, err
 		}
@@ -97,7 +107,8 @@ func drainQueue(ctx context.Context, t Target, queue string, left *atomic.Int64,
 	defer cancel()
 	result := newRecorder()
 	if !consuming {
-		c, err := startConsumer(ctx, t, queue, 1000, func(time.Duration) { left.Add(-1) }, result.recordError)
+		acks := callbacks{onReceipt: func(time.Duration) { left.Add(-1) }, onError: result.recordError}
+		c, err := startConsumer(ctx, t, queue, 1000, acks)
 		if err != nil {
 			return err
 		}

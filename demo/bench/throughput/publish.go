@@ -59,26 +59,38 @@ func randomPayload(size int) []byte {
 // producer sends to its queues round-robin over its own connection, with a bounded number of
 // unconfirmed sends.
 type producer struct {
-	c         brokerConn
-	queues    []string
-	body      []byte
-	window    chan struct{}
-	onReceipt func(time.Duration) // onReceipt is called with the latency of each receipt
+	c      brokerConn
+	queues []string
+	body   []byte
+	window chan struct{}
+	callbacks
+}
+
+// callbacks receive the results of asynchronous sends or ACKs.
+type callbacks struct {
+	onReceipt func(latency time.Duration)
 	onError   func(error)
 }
 
-func newProducer(ctx context.Context, t Target, queues []string, body []byte, window int, on func(time.Duration), fail func(error)) (*producer, error) {
+// producerConfig configures a producer.
+type producerConfig struct {
+	queues []string
+	body   []byte
+	window int // maximum number of unconfirmed sends
+	callbacks
+}
+
+func newProducer(ctx context.Context, t Target, cfg producerConfig) (*producer, error) {
 	c, err := connect(ctx, t)
 	if err != nil {
 		return nil, err
 	}
 	return &producer{
 		c:         c,
-		queues:    queues,
-		body:      body,
-		window:    make(chan struct{}, window),
-		onReceipt: on,
-		onError:   fail,
+		queues:    cfg.queues,
+		body:      cfg.body,
+		window:    make(chan struct{}, cfg.window),
+		callbacks: cfg.callbacks,
 	}, nil
 }
 
@@ -87,7 +99,10 @@ func newProducer(ctx context.Context, t Target, queues []string, body []byte, wi
 func (p *producer) run(ctx context.Context, limit int) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for n := 0; ctx.Err() == nil && (limit == 0 || n < limit); n++ {
+	for n := 0; ctx.Err() == nil; n++ {
+		if limit != 0 && n >= limit {
+			return
+		}
 		select {
 		case p.window <- struct{}{}:
 		case <-ctx.Done():
@@ -95,7 +110,8 @@ func (p *producer) run(ctx context.Context, limit int) {
 		}
 		began := time.Now()
 		wg.Add(1)
-		err := p.c.send(context.WithoutCancel(ctx), p.queues[n%len(p.queues)], p.body, func(err error) {
+		queue := p.queues[n%len(p.queues)]
+		err := p.c.send(context.WithoutCancel(ctx), queue, p.body, func(err error) {
 			defer wg.Done()
 			<-p.window
 			if err != nil {

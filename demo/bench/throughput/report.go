@@ -102,9 +102,12 @@ func (r Report) Text() string {
 		for i, t := range row.Targets {
 			low, median, high := t.Rate()
 			m := t.medianSample()
-			fmt.Fprintf(w, "%s\t%d\t%s\t%.0f\t%.0f\t%.0f\t%v\t%v\t%v\t%v\t%s\t%s\n", row.Workload, row.Size, t.Name, low, median, high,
-				m.P50, m.P99, m.P999, t.maxLatency(), valueOrDash(m.PerMsg.Round(time.Microsecond).String(), m.PerMsg > 0),
-				valueOrDash(fmt.Sprintf("x %.2f", t.ratioTo(row.Targets[0])), i > 0))
+			cpu := valueOrDash(m.PerMsg.Round(time.Microsecond).String(), m.PerMsg > 0)
+			ratio := valueOrDash(fmt.Sprintf("x %.2f", t.ratioTo(row.Targets[0])), i > 0)
+			fmt.Fprintf(w, "%s\t%d\t%s\t", row.Workload, row.Size, t.Name)
+			fmt.Fprintf(w, "%.0f\t%.0f\t%.0f\t", low, median, high)
+			fmt.Fprintf(w, "%v\t%v\t%v\t%v\t", m.P50, m.P99, m.P999, t.maxLatency())
+			fmt.Fprintf(w, "%s\t%s\n", cpu, ratio)
 		}
 	}
 	w.Flush() // writing to a strings.Builder cannot fail

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/pkg/sleep"
-
 	"github.com/prometheus/procfs"
+
+	"baton/node/pkg/sleep"
 )
 
 // Sample is the result of one measurement of one broker.
@@ -40,7 +40,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 			w, _ := findWorkload(name)
 			row := Row{Workload: name, Size: size}
 			for round := range cfg.Rounds {
-				if err := measureRound(ctx, cfg, w, size, round, &row); err != nil {
+				if err := measureRound(ctx, cfg, w, round, &row); err != nil {
 					return r, err
 				}
 			}
@@ -51,11 +51,12 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	return r, nil
 }
 
-// measureRound measures each broker once.
-func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, row *Row) error {
+// measureRound measures each broker once, and adds the samples to the row.
+func measureRound(ctx context.Context, cfg Config, w Workload, round int, row *Row) error {
 	for i, t := range cfg.Targets {
-		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, size, os.Getpid(), round)
-		s, err := measureTarget(ctx, cfg, t, w, size, queue)
+		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, row.Size, os.Getpid(), round)
+		m := measurement{cfg: cfg, target: t, workload: w}
+		s, err := m.run(ctx, row.Size, queue)
 		if err != nil {
 			return fmt.Errorf("measure %s on %s: %w", w.Name, t.Name, err)
 		}
@@ -67,16 +68,25 @@ func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, 
 	return nil
 }
 
-// measureTarget runs a workload against one broker and leaves the queue empty.
-func measureTarget(ctx context.Context, cfg Config, t Target, w Workload, size int, queue string) (Sample, error) {
+// measurement is one run of a workload against one broker.
+type measurement struct {
+	cfg      Config
+	target   Target
+	workload Workload
+}
+
+// run measures with messages of the given size in bytes, and leaves the queue empty.
+func (m measurement) run(ctx context.Context, size int, queue string) (Sample, error) {
+	w := m.workload
 	body := randomPayload(size)
 	queues, queue := w.queueNames(queue)
 	if w.Producers == 0 {
-		if err := fillQueue(ctx, t, queue, body, cfg.Backlog); err != nil {
+		if err := fillQueue(ctx, m.target, queue, body, m.cfg.Backlog); err != nil {
 			return Sample{}, err
 		}
-		return measureConsume(ctx, cfg, t, w, queue)
+		return measureConsume(ctx, m.cfg, m.target, w, queue)
 	}
+
 	result := newRecorder()
 	var left atomic.Int64 // messages sent but not yet consumed
 	sent := func(took time.Duration) {
@@ -91,27 +101,33 @@ func measureTarget(ctx context.Context, cfg Config, t Target, w Workload, size i
 			result.recordLatency(took)
 		}
 	}
+
 	for range w.Consumers {
-		c, err := startConsumer(ctx, t, queue, cfg.Prefetch, acked, result.recordError)
+		c, err := startConsumer(ctx, m.target, queue, m.cfg.Prefetch, callbacks{onReceipt: acked, onError: result.recordError})
 		if err != nil {
 			return Sample{}, err
 		}
 		defer c.Close()
 	}
-	s, err := measurePublish(ctx, cfg, t, w, queues, body, result, sent)
+	s, err := m.measurePublish(ctx, result, producerConfig{
+		queues:    queues,
+		body:      body,
+		window:    w.Window,
+		callbacks: callbacks{onReceipt: sent, onError: result.recordError},
+	})
 	if err != nil {
 		return s, err
 	}
-	return s, drainQueue(ctx, t, queue, &left, w.Consumers > 0)
+	return s, drainQueue(ctx, m.target, queue, &left, w.Consumers > 0)
 }
 
 // measurePublish starts the producers and measures after the warm-up.
-func measurePublish(ctx context.Context, cfg Config, t Target, w Workload, queues []string, body []byte, result *recorder, sent func(time.Duration)) (Sample, error) {
+func (m measurement) measurePublish(ctx context.Context, result *recorder, producers producerConfig) (Sample, error) {
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
-	for range w.Producers {
-		p, err := newProducer(ctx, t, queues, body, w.Window, sent, result.recordError)
+	for range m.workload.Producers {
+		p, err := newProducer(ctx, m.target, producers)
 		if err != nil {
 			return Sample{}, err
 		}
@@ -122,10 +138,10 @@ func measurePublish(ctx context.Context, cfg Config, t Target, w Workload, queue
 	}
 	defer wg.Wait()
 	defer stop()
-	if !sleep.For(ctx, min(warmUpMax, cfg.For)) {
+	if !sleep.For(ctx, min(warmUpMax, m.cfg.For)) {
 		return Sample{}, ctx.Err()
 	}
-	return sampleFor(ctx, cfg.For, t, result)
+	return sampleFor(ctx, m.cfg.For, m.target, result)
 }
 
 // sampleFor measures for the given duration and returns the result.

@@ -129,8 +129,12 @@ func (c Config) Validate() error {
 			return fmt.Errorf("invalid message size %d: must be between 1 and %d bytes", s, sizeMax)
 		}
 	}
-	if c.For < 100*time.Millisecond || c.Rounds < 1 || c.Rounds > roundsMax || c.Backlog < 1 || c.Prefetch < 1 {
-		return fmt.Errorf("the duration must be at least 100ms, the number of rounds between 1 and %d, and the backlog and prefetch greater than 0", roundsMax)
+	validTimes := c.For >= 100*time.Millisecond && c.Rounds >= 1 && c.Rounds <= roundsMax
+	validCounts := c.Backlog >= 1 && c.Prefetch >= 1
+	if !validTimes || !validCounts {
+		return fmt.Errorf(
+			"the duration must be at least 100ms, the number of rounds between 1 and %d, and the backlog and prefetch greater than 0",
+			roundsMax)
 	}
 	return nil
 }

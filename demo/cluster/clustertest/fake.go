@@ -156,11 +156,13 @@ func watchPowerLoss(file string) {
 		_ = json.Unmarshal(b, &d)
 		return d.PowerLoss
 	}
-	for first := lost(); ; <-time.After(5 * time.Millisecond) {
+	first := lost()
+	for {
 		if now := lost(); now != "" && now != first {
 			self, _ := os.FindProcess(os.Getpid())
 			_ = self.Kill()
 		}
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
@@ -253,10 +255,12 @@ func (n *node) currentLeader() (epoch uint64, leader string) {
 
 func (n *node) runPings() {
 	for {
-		n.zkUp.Store(ping(strings.Split(n.zk, ",")[0]))
+		firstServer, _, _ := strings.Cut(n.zk, ",")
+		n.zkUp.Store(ping(firstServer))
 		_, leader := n.currentLeader()
-		addr, ok := n.via[leader]
-		n.linkUp.Store(len(n.via) == 0 || ok && ping(addr))
+		proxy, ok := n.via[leader]
+		direct := len(n.via) == 0
+		n.linkUp.Store(direct || (ok && ping(proxy)))
 		time.Sleep(20 * time.Millisecond)
 	}
 }
@@ -290,7 +294,8 @@ func (n *node) mayLead() bool {
 		return true
 	}
 	target, _ := os.ReadFile(n.successorFile())
-	if len(target) > 0 && string(target) != n.id && time.Since(info.ModTime()) < transferTimeout {
+	targetsOther := len(target) > 0 && string(target) != n.id
+	if targetsOther && time.Since(info.ModTime()) < transferTimeout {
 		return false
 	}
 	_ = os.Remove(n.successorFile()) // only the holder of the lock removes the file
