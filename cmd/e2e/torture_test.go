@@ -1,15 +1,21 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/batontest"
+	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
+	"baton/demo/fault"
+	"baton/demo/torture"
 )
 
 // TestTorture runs one short round with a fixed fault plan. Random plans take minutes or hours.
@@ -61,4 +67,49 @@ func TestTortureWithStorageFaults(t *testing.T) {
 	require.Equal(t, 1, got.Faults["flip-tail"])
 	require.Equal(t, map[string]int{"flip-tail": 1}, got.Skipped, "two damaged nodes are a majority")
 	require.Equal(t, 1, got.Repairs)
+}
+
+// tortureFaults holds the fault counts of a torture report.
+type tortureFaults struct {
+	Faults      map[string]int
+	NotInjected map[string]int `json:"not_injected"`
+}
+
+func TestTortureInjectsPendingFaults(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	o := baton(t, "", "dev", "torture", "--for", "1ms", "--round", "1s", "-o", "json", "--data-dir", memoryDir(t),
+		"--fault", "kill:n3@500ms,restart@2s", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)
+
+	var got tortureFaults
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+	require.Equal(t, tortureFaults{Faults: map[string]int{"kill": 1, "restart": 1}}, got)
+}
+
+func TestTortureReportsPendingFaultsWhenInterrupted(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	report, err := torture.Run(ctx, torture.Config{
+		Cluster: cluster.Config{
+			Binary:       os.Getenv(builtAs),
+			BasePort:     clustertest.FreeBase(t),
+			DataDir:      memoryDir(t),
+			StartTimeout: patience,
+		},
+		Faults: []fault.Fault{
+			{Name: "kill", Node: "n3", At: time.Second},
+			{Name: "restart", At: time.Hour},
+		},
+		Progress: func(line string) {
+			t.Log(line)
+			if strings.HasSuffix(line, "kill n3") {
+				interrupt()
+			}
+		},
+	})
+	require.NoError(t, err)
+	require.NoError(t, report.Err())
+	require.Equal(t, map[string]int{"kill": 1}, report.Faults)
+	require.Equal(t, map[string]int{"restart": 1}, report.NotInjected)
 }

@@ -19,20 +19,37 @@ const observeEvery = 50 * time.Millisecond
 
 // injectPlan injects the faults one at a time, each no earlier than its planned time. A copy-dir
 // fault delays the rest of the plan by its duration, to preserve the interval before the rollback.
-func (r *round) injectPlan(load context.Context, plan []fault.Fault) {
+// If ctx is cancelled, injectPlan reports the pending faults and returns.
+func (r *round) injectPlan(ctx context.Context, plan []fault.Fault) {
 	origin := r.began
-	for _, f := range plan {
-		for r.observeCluster(); time.Since(origin) < f.At && load.Err() == nil; r.observeCluster() {
-			sleep.For(load, min(observeEvery, f.At-time.Since(origin)))
-		}
-		if load.Err() != nil {
+	for i, f := range plan {
+		r.observeUntil(ctx, origin.Add(f.At))
+		if ctx.Err() != nil {
+			r.reportPending(plan[i:])
 			return
 		}
-		r.injectFault(load, f)
+		r.injectFault(ctx, f)
 		if f.Name == "copy-dir" {
 			origin = time.Now().Add(-f.At)
 		}
 	}
+}
+
+// observeUntil calls observeCluster periodically until the given time, or until ctx is cancelled.
+func (r *round) observeUntil(ctx context.Context, end time.Time) {
+	r.observeCluster()
+	for time.Now().Before(end) && ctx.Err() == nil {
+		sleep.For(ctx, min(observeEvery, time.Until(end)))
+		r.observeCluster()
+	}
+}
+
+// reportPending adds the faults that an interrupted round has not injected to the report.
+func (r *round) reportPending(pending []fault.Fault) {
+	for _, f := range pending {
+		r.report.NotInjected[f.Name]++
+	}
+	r.logf("the round was interrupted; faults that were not injected: %s", fault.FormatPlan(pending))
 }
 
 // injectFault injects one fault. It skips a fault that the cluster is not required to tolerate.
@@ -54,6 +71,7 @@ func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 	node, err := r.c.Inject(ctx, f)
 	damage := r.c.TakeDamage()
 	if err != nil { // for example, an earlier fault has already stopped the target
+		r.report.NotInjected[f.Name]++
 		r.logf("%s %s: %v", f.Name, node, err)
 		return
 	}

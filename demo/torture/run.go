@@ -26,7 +26,7 @@ import (
 type Config struct {
 	Cluster cluster.Config // cluster settings; DataDir is required
 	For     time.Duration  // run time after which no new round starts; default 1 minute
-	Round   time.Duration  // duration of the load in each round; default 30 s
+	Round   time.Duration  // duration of the load in each round, extended until the last fault; default 30 s
 	Seed    uint64         // seed of the first round, incremented for each further round
 	Rate    float64        // messages per second; default 100
 	Faults  []fault.Fault  // fixed plan for every round; nil selects random plans
@@ -76,19 +76,20 @@ func (c Config) Validate() error {
 
 // Report holds the results of a torture run.
 type Report struct {
-	Seed       uint64               `json:"seed"`
-	Rounds     int                  `json:"rounds"`
-	ElapsedMS  int64                `json:"elapsed_ms"`
-	Faults     map[string]int       `json:"faults"`
-	Skipped    map[string]int       `json:"skipped,omitempty"` // counts of faults skipped because the cluster need not tolerate them
-	Repairs    int                  `json:"repairs"`           // number of times that a node recovered from a storage fault or a wiped disk
-	Shared     inspect.SharedBodies `json:"shared_bodies"`     // lower bounds, counted in the committed log
-	Counts     history.Counts       `json:"counts"`
-	OutageMS   int64                `json:"outage_ms"` // longest period in which no send was confirmed
-	Refusals   map[string]int       `json:"refusals"`  // number of ERROR frames by message text
-	Problems   []string             `json:"problems,omitempty"`
-	Violations []history.Violation  `json:"violations,omitempty"`
-	Again      string               `json:"again,omitempty"` // command-line flags that reproduce the failed round
+	Seed        uint64               `json:"seed"`
+	Rounds      int                  `json:"rounds"`
+	ElapsedMS   int64                `json:"elapsed_ms"`
+	Faults      map[string]int       `json:"faults"`
+	Skipped     map[string]int       `json:"skipped,omitempty"`      // counts of faults that the cluster need not tolerate
+	NotInjected map[string]int       `json:"not_injected,omitempty"` // counts of faults that failed, or were pending at a cancellation
+	Repairs     int                  `json:"repairs"`                // number of recoveries from a storage fault or a wiped disk
+	Shared      inspect.SharedBodies `json:"shared_bodies"`          // lower bounds, counted in the committed log
+	Counts      history.Counts       `json:"counts"`
+	OutageMS    int64                `json:"outage_ms"` // longest period in which no send was confirmed
+	Refusals    map[string]int       `json:"refusals"`  // number of ERROR frames by message text
+	Problems    []string             `json:"problems,omitempty"`
+	Violations  []history.Violation  `json:"violations,omitempty"`
+	Again       string               `json:"again,omitempty"` // command-line flags that reproduce the failed round
 }
 
 // ErrFailed is wrapped by [Report.Err] if a round failed.
@@ -113,10 +114,11 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	}
 	cfg = cfg.withDefaults()
 	r := Report{
-		Seed:     cfg.Seed,
-		Faults:   map[string]int{},
-		Skipped:  map[string]int{},
-		Refusals: map[string]int{},
+		Seed:        cfg.Seed,
+		Faults:      map[string]int{},
+		Skipped:     map[string]int{},
+		NotInjected: map[string]int{},
+		Refusals:    map[string]int{},
 	}
 	c, err := launchCluster(ctx, cfg)
 	if err != nil {
@@ -216,16 +218,24 @@ func (r *round) run(ctx context.Context) {
 		dedup:     newDedupBudget(dedupCount(r.cfg.Rate)),
 		refusals:  map[string]int{},
 	}
-	load, stopLoad := context.WithTimeout(ctx, r.cfg.Round)
+
+	load, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
 	// A started round is always drained and checked, even if ctx is cancelled.
-	hard, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.Round+2*recoveryTimeout)
+	hard, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	r.w.start(load, hard, r.cfg.Rate, r.cfg.Subscriptions)
 	var scanning sync.WaitGroup
 	scanning.Go(func() { r.runScanner(load) })
+
+	// The load continues until the last fault is injected, even if that takes longer than cfg.Round.
 	r.injectPlan(load, plan)
+	sleep.For(load, r.cfg.Round-time.Since(r.began))
+	stopLoad()
+	deadline := time.AfterFunc(2*recoveryTimeout, cancel)
+	defer deadline.Stop()
 	scanning.Wait()
+
 	r.recoverCluster(hard)
 	r.w.load.Wait()
 	if r.report.Err() == nil {

@@ -35,6 +35,10 @@ partitioned and wiped, disks and power fail, and ZooKeeper stops. After each rou
 the faults are repaired, the queues are drained, and the history of every copy of
 every message is checked.
 
+A round lasts for --round, or until its last fault is injected if that is later.
+The report lists the faults that were not injected. A fault is not injected if it
+fails, for example because its node is down, or if you interrupt the round.
+
 Storage faults change the files of a node. In --fault they are written as in
 flip-tail:n2@5s:
 
@@ -72,7 +76,7 @@ repeat the round, and the data directory.`,
 	}
 	fl := c.Flags()
 	fl.DurationVar(&cfg.For, "for", time.Minute, "start no new round after this time")
-	fl.DurationVar(&cfg.Round, "round", 30*time.Second, "how long the clients send in each round")
+	fl.DurationVar(&cfg.Round, "round", 30*time.Second, "how long the clients send in each round; pending faults extend it")
 	fl.Uint64Var(&cfg.Seed, "seed", 0, "seed of the first round, incremented for each round; 0 picks a random one")
 	fl.Float64Var(&cfg.Rate, "rate", 100, "approximate messages per second")
 	fl.IntVar(&cfg.Subscriptions, "subscriptions", 0, "add this many durable subscriptions to one topic, to test wide fan-out")
@@ -145,6 +149,7 @@ func printTorture(w io.Writer, r torture.Report) {
 	fmt.Fprintf(w, "longest time without a confirmed send: %d ms\n", r.OutageMS)
 	printCounts(w, "faults", r.Faults)
 	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)
+	printCounts(w, "faults that were not injected", r.NotInjected)
 	fmt.Fprintf(w, "repairs after storage faults and wipes: %d\n", r.Repairs)
 	printCounts(w, "rejections", r.Refusals)
 	for _, p := range r.Problems {
