@@ -18,7 +18,8 @@ func deadLetterLesson() Lesson {
 		About: "Follow a poison message through redelivery to the dead-letter queue",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A consumer acknowledges each message that it has processed (ACK) and rejects each message that it cannot process (NACK). " +
+				introStep("A consumer acknowledges each message that it has processed (ACK) " +
+					"and rejects each message that it cannot process (NACK). " +
 					"If a consumer disconnects, its unacknowledged messages are redelivered."),
 				poisonStep(),
 				killDuringRedeliveryStep(),
