@@ -179,7 +179,12 @@ func (b *catchUpBench) measureRate(ctx context.Context, what string) (float64, e
 	if !sleep.For(ctx, b.cfg.Measure) {
 		return 0, ctx.Err()
 	}
-	r := m.rateSince(b.l)
+	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
+	defer cancel()
+	r, err := m.waitRate(ctx, b.receipts)
+	if err != nil {
+		return 0, err
+	}
 	b.cfg.Progress(fmt.Sprintf("send rate %s: %.0f messages/s", what, r))
 	return r, nil
 }
@@ -191,11 +196,21 @@ type rateCheckpoint struct {
 }
 
 func (b *catchUpBench) newRateCheckpoint() rateCheckpoint {
-	return rateCheckpoint{at: time.Now(), receipts: b.l.Summary().Receipted}
+	return rateCheckpoint{at: time.Now(), receipts: b.receipts()}
 }
 
-func (m rateCheckpoint) rateSince(l *load.Load) float64 {
-	return float64(l.Summary().Receipted-m.receipts) / time.Since(m.at).Seconds()
+func (b *catchUpBench) receipts() uint64 { return b.l.Summary().Receipted }
+
+// waitRate returns the receipts per second since the checkpoint. It extends the measurement until it
+// includes a receipt, because one slow commit can outlast a short measurement. The rate is therefore
+// never 0, and can be a divisor.
+func (m rateCheckpoint) waitRate(ctx context.Context, receipts func() uint64) (float64, error) {
+	for receipts() == m.receipts {
+		if !sleep.For(ctx, time.Millisecond) {
+			return 0, fmt.Errorf("no send was confirmed during the measurement: %w", ctx.Err())
+		}
+	}
+	return float64(receipts()-m.receipts) / time.Since(m.at).Seconds(), nil
 }
 
 func (b *catchUpBench) measureBefore(ctx context.Context) (err error) {
@@ -249,14 +264,14 @@ func (b *catchUpBench) growLog(ctx context.Context) error {
 }
 
 // followerStatus returns the follower's status as reported by the leader, and the end position of
-// the leader's log.
-func (b *catchUpBench) followerStatus(ctx context.Context) (f adminapi.Follower, end uint64) {
-	for _, s := range b.c.Poll(ctx) {
+// the leader's log. The position is 0 if no leader has reported on the follower.
+func followerStatus(statuses []cluster.NodeStatus, follower string) (f adminapi.Follower, end uint64) {
+	for _, s := range statuses {
 		if s.Err != nil || s.Status.Role != adminapi.RoleLeader {
 			continue
 		}
 		for _, of := range s.Status.Followers {
-			if of.Node == b.r.Follower {
+			if of.Node == follower {
 				return of, s.Status.Positions.Append
 			}
 		}
@@ -264,10 +279,30 @@ func (b *catchUpBench) followerStatus(ctx context.Context) (f adminapi.Follower,
 	return f, 0
 }
 
+// waitFollowerStatus is like followerStatus, but repeats the poll until the leader answers. One status
+// request can time out while the leader is under full load.
+func waitFollowerStatus(
+	ctx context.Context, poll func(context.Context) []cluster.NodeStatus, follower string,
+) (f adminapi.Follower, end uint64, err error) {
+	for {
+		f, end = followerStatus(poll(ctx), follower)
+		if end > 0 {
+			return f, end, nil
+		}
+		if !sleep.For(ctx, 50*time.Millisecond) {
+			return f, 0, fmt.Errorf("no leader has reported the position of %s: %w", follower, ctx.Err())
+		}
+	}
+}
+
 func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
-	lost, end := b.followerStatus(ctx) // the leader retains the last position of a disconnected follower
+	// The leader retains the last position of a disconnected follower.
+	lost, end, err := waitFollowerStatus(ctx, b.c.Poll, b.r.Follower)
+	if err != nil {
+		return err
+	}
 	from := lost.Flushed
 	b.r.Behind = end - min(from, end)
 	m := b.newRateCheckpoint() // start time to use if the catch-up ends before the first poll
@@ -276,13 +311,16 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	}
 	seen := false
 	for {
-		f, end := b.followerStatus(ctx)
+		f, end := followerStatus(b.c.Poll(ctx), b.r.Follower)
 		// Also check the position, because the reported state may be stale.
 		caughtUp := f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind
 		switch {
 		case caughtUp:
 			b.r.Seconds = time.Since(m.at).Seconds()
-			b.r.During = m.rateSince(b.l)
+			b.r.During, err = m.waitRate(ctx, b.receipts)
+			if err != nil {
+				return err
+			}
 			b.r.Bytes = f.Flushed - from
 			b.r.Rate = float64(b.r.Bytes) / b.r.Seconds
 			b.r.ToBefore = b.r.During / b.r.Before
