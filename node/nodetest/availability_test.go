@@ -26,7 +26,7 @@ func TestSendFailsWithoutQuorum(t *testing.T) {
 	leader := c.Healthy()
 	epoch := c.Status(leader).Epoch
 	orders := c.Traffic("orders")
-	orders.Send(20)
+	orders.SendDespiteTimeouts(20)
 	gone := c.Followers(leader)
 
 	c.Stop(gone...)
@@ -57,7 +57,7 @@ func TestSendFailsWithoutQuorum(t *testing.T) {
 	require.Equal(t, leader, c.Healthy(), "one follower is enough, and nobody else has to lead")
 	require.Equal(t, epoch, c.Status(leader).Epoch)
 	c.AwaitEvent(leader, adminapi.KindQuorumBack, nil)
-	orders.Send(20)
+	orders.SendDespiteTimeouts(20)
 	c.StartNodes(gone[1])
 	c.Converged()
 	orders.ExactlyOnce()

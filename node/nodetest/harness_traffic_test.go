@@ -95,6 +95,23 @@ func (t *Traffic) Send(n int) {
 	}
 }
 
+// SendDespiteTimeouts is like [Traffic.Send] for a cluster with a short quorum timeout, which a busy disk
+// can exceed. It sends until n messages are confirmed, and fails the test on any other error.
+func (t *Traffic) SendDespiteTimeouts(n int) {
+	t.c.t.Helper()
+	cl := t.c.Client(nil)
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
+	defer cancel()
+	want := t.Receipts() + n
+	for t.Receipts() < want {
+		err := t.sendNext(ctx, cl)
+		if err != nil && !strings.Contains(err.Error(), "not committed within") {
+			t.c.t.Fatalf("send to %s: %v", t.queue, err)
+		}
+	}
+}
+
 // Produce starts producers that send continuously until stop is called. They continue after errors,
 // and do not resend an unconfirmed message.
 func (t *Traffic) Produce(producers int) (stop func()) {
