@@ -143,7 +143,7 @@ func newProductionNetwork(t *testing.T, useNames bool) *productionNetwork {
 
 	n.writeFile(0, "/etc/haproxy/haproxy.cfg", n.operate("deploy", "haproxy"))
 	n.writeFile(0, "/etc/haproxy/baton-ca.crt", certificatePEM(n.root.cert.Raw))
-	n.startCommand("haproxy", n.on(0, "haproxy", "-db", "-f", "/etc/haproxy/haproxy.cfg"))
+	n.startCommand("haproxy", n.onDedicated(0, "haproxy", "-db", "-f", "/etc/haproxy/haproxy.cfg"))
 	n.awaitIssuer(n.address(0)+":61613", intermediate)
 	// The producer uses an IP address, so that its own lookups do not count as an outage.
 	ca := filepath.Join(n.machine(0), "etc/haproxy/baton-ca.crt")
@@ -203,7 +203,15 @@ func (n *productionNetwork) installNode(i int, ca *companyCA) {
 }
 
 func (n *productionNetwork) startNode(i int) {
-	n.nodes[i] = n.startCommand(fmt.Sprint("n", i), n.on(i, os.Getenv(builtAs), "node", "run", "--config", "/etc/baton/baton.yaml"))
+	cmd := n.onDedicated(i, os.Getenv(builtAs), "node", "run", "--config", "/etc/baton/baton.yaml")
+	n.nodes[i] = n.startCommand(fmt.Sprint("n", i), cmd)
+}
+
+// onDedicated is like on, but raises the priority of the program, as if its host had its own CPUs.
+// HAProxy disconnects all clients if one health check takes longer than 500 ms, so HAProxy and the
+// nodes must not queue for the CPU behind other tests.
+func (n *productionNetwork) onDedicated(host int, args ...string) *exec.Cmd {
+	return n.on(host, append([]string{"nice", "-n", "-15"}, args...)...)
 }
 
 // awaitStableLeader waits until all nodes are ready, no automatic leadership transfer is due, and the

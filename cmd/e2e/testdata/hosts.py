@@ -4,7 +4,8 @@ usage: hosts.py HOST:PORT,... QUEUE LOGIN PASSCODE CA RATE
 
 Sends at most RATE numbered messages per second until standard input ends, and says "sent N" when so many
 have their receipts. Then takes all there is: "got N" for each, and "done". A message
-without a receipt is sent again with the same baton-dedup-id.
+without a receipt is sent again with the same baton-dedup-id. The consumer reconnects if its
+connection ends, and does not report the redelivery of a message whose ACK was unconfirmed.
 """
 import itertools, logging, sys, threading, time
 import stomp
@@ -19,10 +20,11 @@ AT_ONCE = 10  # messages that await their receipts
 class Link(stomp.ConnectionListener):
     """One connection to one host."""
 
-    def __init__(self, address, on_message=None):
+    def __init__(self, address, limit, on_message=None):
         self.heard, self.receipts, self.up, self.down = threading.Condition(), set(), False, False
         self.take = on_message
-        beat, timeout = (0, 60) if on_message else (200, SILENCE)  # nothing is cut while it consumes
+        self.taken = 0  # number of messages received
+        beat, timeout = (0, 60) if on_message else (200, limit)  # nothing is cut while it consumes
         self.conn = stomp.Connection12([address], heartbeats=(beat, beat), timeout=timeout, reconnect_attempts_max=1, reconnect_sleep_initial=0.01, reconnect_sleep_increase=0, try_loopback_connect=False)
         self.conn.set_ssl([address], ca_certs=sys.argv[5])
         self.conn.set_listener("", self)
@@ -39,7 +41,7 @@ class Link(stomp.ConnectionListener):
     def on_receipt(self, frame): self.note(lambda: self.receipts.add(frame.headers["receipt-id"]))
     def on_message(self, frame): self.take(self, frame)
 
-    def wait(self, what, limit=SILENCE):
+    def wait(self, what, limit):
         with self.heard:
             self.heard.wait_for(lambda: what() or self.down, limit)
             return what() and not self.down
@@ -52,11 +54,14 @@ class Link(stomp.ConnectionListener):
 
 
 def connect(on_message=None):
+    began = time.monotonic()
     while True:
-        link = Link(next(around), on_message)
+        # On a busy machine, every TLS handshake can take longer than SILENCE. The limit therefore grows.
+        limit = max(SILENCE, (time.monotonic() - began) / 10)
+        link = Link(next(around), limit, on_message)
         try:
             link.conn.connect(sys.argv[3], sys.argv[4], wait=False)
-            if link.wait(lambda: link.up):
+            if link.wait(lambda: link.up, limit):
                 return link
         except Exception:
             pass
@@ -84,21 +89,56 @@ while not (known and stop.is_set()):  # an unconfirmed batch may be stored in pa
         link = connect()
 link.close()
 
-got = set()
+STALL = 25  # seconds without a confirmed acknowledgement after which the consumer gives up
+latest = {}  # connection and message ID of the latest delivery, by body
+
+
+def is_redelivery(link, frame):
+    """Reports whether an earlier connection received this copy and ended before its ACK was confirmed."""
+    if frame.body not in latest:
+        return False
+    earlier, message_id = latest[frame.body]
+    same_copy = message_id == frame.headers["message-id"]
+    return same_copy and earlier is not link and "a" + frame.body not in earlier.receipts
 
 
 def take(link, frame):
-    got.add(frame.body)
-    print("got", frame.body, flush=True)
-    link.conn.ack(frame.headers["ack"], receipt="a" + frame.body)
+    if link.down:
+        return
+    if not is_redelivery(link, frame):
+        print("got", frame.body, flush=True)
+    latest[frame.body] = (link, frame.headers["message-id"])
+    link.taken += 1
+    try:
+        link.conn.ack(frame.headers["ack"], receipt="a" + frame.body)
+    except Exception:
+        link.on_disconnected()
 
 
-for _ in range(3):  # a connection that ends before the first message has cost nothing
+def consume(link):
+    """Returns when all messages are acknowledged, the connection has ended or the deliveries have stalled."""
+    try:
+        link.conn.subscribe(queue, id=1, ack="client-individual")
+    except Exception:
+        link.on_disconnected()
+    while not is_complete(link):
+        confirmed = len(link.receipts)
+        if not link.wait(lambda: len(link.receipts) > confirmed or is_complete(link), STALL):
+            return
+
+
+def is_complete(link):
+    return len(latest) >= n and len(link.receipts) >= link.taken
+
+
+# A busy machine can end the connection at any time, for example if a health check of HAProxy times out.
+while True:
     link = connect(take)
-    link.conn.subscribe(queue, id=1, ack="client-individual")
-    if not link.wait(lambda: len(link.receipts) >= n, 25):
-        print("received", len(got), "of", n, "and the connection has ended" if link.down else "", file=sys.stderr)
-    if got or not link.down:
+    consume(link)
+    if not link.down:
         break
+    link.close()
+if len(latest) < n:
+    print("received", len(latest), "of", n, file=sys.stderr)
 time.sleep(0.3)  # for what comes twice
 print("done", flush=True)
