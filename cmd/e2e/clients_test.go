@@ -164,6 +164,17 @@ func (o *exampleOutput) count() int {
 	return len(o.bodies)
 }
 
+// awaitCount waits for n distinct bodies. The time limit applies to each further body, because the total
+// time depends on the load of the machine.
+func (o *exampleOutput) awaitCount(t *testing.T, what string, n int) {
+	t.Helper()
+	// The first body also waits for the start of the program. A JVM gets the same time as in activeMQ.
+	require.Eventually(t, func() bool { return o.count() > 0 }, 3*patience, 10*time.Millisecond, "the program starts")
+	for count := o.count(); count < n; count = o.count() {
+		await(t, what, func() bool { return o.count() > count })
+	}
+}
+
 // start starts cmd against c. wait returns when cmd has exited and its output is complete.
 func (e example) start(t *testing.T, c *cluster.Cluster, cmd *exec.Cmd) (o *exampleOutput, wait func() error) {
 	brokers := uri(c)
@@ -295,11 +306,12 @@ func (e example) consume(t *testing.T, c *cluster.Cluster, bodies []string, kill
 	cmd := e.command("consume")
 	o, wait := e.start(t, c, cmd)
 	for i := range kills {
-		await(t, "the consumer receives", func() bool { return o.count() > (3*i+1)*len(bodies)/(3*kills) })
+		killAfter := (3*i + 1) * len(bodies) / (3 * kills)
+		o.awaitCount(t, "the consumer receives", killAfter+1)
 		failOver(t, c)
 	}
 	send(1) // only a consumer that has reconnected can receive this message
-	await(t, "the consumer receives every message", func() bool { return o.count() >= len(bodies) })
+	o.awaitCount(t, "the consumer receives every message", len(bodies))
 	await(t, "the consumer acknowledges every message", func() bool { return depthNow(c, "tasks") == 0 })
 	require.NoError(t, cmd.Process.Kill())
 	_ = wait()
@@ -344,7 +356,8 @@ func TestSpringBoot(t *testing.T) {
 	t.Parallel()
 	const kills = 3
 	e := springBootExample(t)
-	c := launch(t, nil)
+	// The checks count failovers, so a stalled disk must not cause a further one.
+	c := launch(t, func(cfg *cluster.Config) { cfg.DataDir = memoryDir(t) })
 	mode := func(transacted string) []string {
 		return []string{"SPRING_JMS_LISTENER_SESSION_ACKNOWLEDGEMODE=auto", "SPRING_JMS_LISTENER_SESSION_TRANSACTED=" + transacted}
 	}

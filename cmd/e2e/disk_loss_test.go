@@ -63,7 +63,7 @@ func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 func TestBenchCatchUp(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	o := batonWithin(t, 3*patience, nil, "", "bench", "catchup", "--bytes", "32MiB", "--measure", "1s", "-o", "json",
-		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var r bench.CatchUpReport
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &r))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,47 @@ func seen(m *openwire.Message) string {
 		*m.JmsType, m.ReplyTo, m.Properties, m.Content)
 }
 
+// migrateOnce runs one migration, which ends when no message arrives for a second.
+func migrateOnce(t *testing.T, from, to string, queues ...string) outcome {
+	t.Helper()
+	args := []string{"queue", "migrate", "--from", from, "--to", to, "--idle", "1s"}
+	return baton(t, "", append(args, queues...)...)
+}
+
+// migration is the result of migrateAll.
+type migration struct {
+	counts map[string]int // sums of the printed counts, by queue name and for the total "moved"
+	stderr string         // standard error of the last run
+}
+
+// migrateAll repeats a migration until it succeeds. On a busy machine, the source can be silent for
+// longer than --idle. The run must then report the remaining messages. Any other error fails the test.
+func migrateAll(t *testing.T, from, to string, queues ...string) migration {
+	t.Helper()
+	counts := map[string]int{}
+	lastProgress := time.Now()
+	for {
+		o := migrateOnce(t, from, to, queues...)
+		for line := range strings.Lines(o.stdout) {
+			var name string
+			var n int
+			_, err := fmt.Sscan(line, &name, &n)
+			require.NoError(t, err, line)
+			counts[name] += n
+			if n > 0 {
+				lastProgress = time.Now()
+			}
+		}
+		if o.code == 0 {
+			return migration{counts: counts, stderr: o.stderr}
+		}
+		require.Equal(t, 1, o.code, o.stderr)
+		require.Contains(t, o.stderr, "messages are left at the source")
+		require.Less(t, time.Since(lastProgress), patience, o.stderr)
+		t.Logf("repeating the migration: %s", o.stderr)
+	}
+}
+
 // moveThereAndBack fills a broker, migrates the messages to Baton and back, and compares them with
 // the originals. It kills the first migration halfway.
 func moveThereAndBack(t *testing.T, there string) {
@@ -92,11 +134,10 @@ func moveThereAndBack(t *testing.T, there string) {
 	require.NoError(t, killed.Process.Kill())
 	_ = killed.Wait()
 
-	require.Equal(t, 0,
-		baton(t, "", "queue", "migrate", "q.0", "q.1", "--from", "tcp://"+there, "--to", "tcp://"+here, "--idle", "1s").code)
+	migrateAll(t, "tcp://"+there, "tcp://"+here, "q.0", "q.1")
 	require.Equal(t, messages, stored())
-	out := baton(t, "", "queue", "migrate", "q.>", "--from", "tcp://"+here, "--to", "tcp://"+there, "--idle", "1s")
-	require.Equal(t, fmt.Sprintf("q.0    %[1]d\nq.1    %[1]d\nmoved  %[2]d\n", messages/2, messages), out.stdout, out.stderr)
+	moved := migrateAll(t, "tcp://"+here, "tcp://"+there, "q.>")
+	require.Equal(t, map[string]int{"q.0": messages / 2, "q.1": messages / 2, "moved": messages}, moved.counts)
 	require.Zero(t, stored())
 
 	require.NoError(t, c.SendAsync(&openwire.ConsumerInfo{
@@ -136,14 +177,11 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 	t.Parallel()
 	stomp, there := activeMQ(t)
 	here := startBroker(t)
-	migrate := func(from, to string, queues ...string) outcome {
-		return baton(t, "", append([]string{"queue", "migrate", "--from", from, "--to", to, "--idle", "1s"}, queues...)...)
-	}
 	here.fillWithTwins(t, "twins", 5)
 	want := here.contents(t, "twins")
 	for range 2 {
-		require.Zero(t, migrate(here.openwire, there).code)
-		require.Equal(t, outcome{stdout: "twins  10\nmoved  10\n"}, migrate(there, here.openwire))
+		migrateAll(t, here.openwire, there)
+		require.Equal(t, migration{counts: map[string]int{"twins": 10, "moved": 10}}, migrateAll(t, there, here.openwire))
 		require.Equal(t, want, here.contents(t, "twins"))
 	}
 
@@ -168,15 +206,20 @@ func TestMigrateActiveMQEdgeCases(t *testing.T) {
 		_, err := c.Send(within(t), destination, "", []byte("x"), headers)
 		require.NoError(t, err)
 	}
-	o := migrate(there, here.openwire, "Consumer.>")
+	o := migrateOnce(t, there, here.openwire, "Consumer.>")
 	require.Equal(t, 1, o.code)
 	require.Contains(t, o.stderr, "wildcard consumers of VirtualTopic.orders.new")
-	require.Zero(t, migrate(there, here.openwire, wildcard).code)
+	migrateAll(t, there, here.openwire, wildcard)
 	require.Equal(t, 1, here.log.Depth(wildcard))
 
 	_, err = c.Send(within(t), "/topic/VirtualTopic.orders.new", "", []byte("x"), nil)
 	require.NoError(t, err)
-	o = migrate(there, here.openwire)
+	// This migration never succeeds, so migrateAll cannot repeat it.
+	deadline := time.Now().Add(patience)
+	o = migrateOnce(t, there, here.openwire)
+	for here.log.Depth(wildcard) < 2 && time.Now().Before(deadline) {
+		o = migrateOnce(t, there, here.openwire)
+	}
 	require.Equal(t, 1, o.code)
 	for _, want := range []string{
 		"1 in queue held",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,29 +25,61 @@ func TestTorture(t *testing.T) {
 	baton(t, "", "dev", "torture", "--fault", "kill:n7@1s").refused(t, exitUsage, "n7", "n1 to n3")
 	baton(t, "", "dev", "torture", "--subscriptions", "-1").refused(t, exitUsage, "subscriptions", "0 to 4000")
 	batontest.Long(t, "launches a cluster")
+
+	// Every run must pass. On a busy machine, a short round can end before the clients have used every
+	// feature, so the test repeats such a run with a longer round.
+	for round := 6 * time.Second; ; round *= 2 {
+		unused := runTortureRound(t, round).unusedFeatures()
+		if len(unused) == 0 {
+			return
+		}
+		require.Less(t, round, patience/2, "the round did not exercise: %v", unused)
+		t.Logf("a round of %v did not exercise: %v", round, unused)
+	}
+}
+
+// tortureReport holds the counts of a torture report that show which features a run has exercised.
+type tortureReport struct {
+	Seed, Rounds int
+	Faults       map[string]int
+	Counts       struct{ Confirmed, Scheduled, Transactions int }
+	Shared       struct{ Written, References, Moved int } `json:"shared_bodies"`
+}
+
+// unusedFeatures returns the sorted names of the features that the run has not exercised.
+func (r tortureReport) unusedFeatures() (unused []string) {
+	for feature, used := range map[string]bool{
+		"confirmed sends":        r.Counts.Confirmed > 0,
+		"schedules":              r.Counts.Scheduled > 0,
+		"transactions":           r.Counts.Transactions > 0,
+		"shared bodies":          r.Shared.Written > 0,
+		"further subscriptions":  r.Shared.References > 5*r.Shared.Written,
+		"moves of shared bodies": r.Shared.Moved > 0,
+	} {
+		if !used {
+			unused = append(unused, feature)
+		}
+	}
+	slices.Sort(unused)
+	return unused
+}
+
+// runTortureRound runs one round with four faults, and checks that it passes.
+func runTortureRound(t *testing.T, round time.Duration) (report tortureReport) {
+	t.Helper()
 	dir := memoryDir(t)
-	o := baton(t, "", "dev", "torture", "--for", "1s", "--round", "6s", "--seed", "1", "-o", "json", "--data-dir", dir, "--subscriptions", "20",
+	o := batonWithin(t, round+patience, nil, "", "dev", "torture", "--for", "1s", "--round", round.String(), "--seed", "1",
+		"-o", "json", "--data-dir", dir, "--subscriptions", "20",
 		"--fault", "kill-leader@1500ms,restart@2500ms,hang-disk:leader@3s,heal@4500ms",
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)
-	var got struct {
-		Seed, Rounds int
-		Faults       map[string]int
-		Counts       struct{ Confirmed, Scheduled, Transactions int }
-		Shared       struct{ Written, References, Moved int } `json:"shared_bodies"`
-	}
-	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
-	require.Equal(t, []int{1, 1}, []int{got.Seed, got.Rounds})
-	require.Equal(t, map[string]int{"kill-leader": 1, "restart": 1, "hang-disk": 1, "heal": 1}, got.Faults)
-	require.NotZero(t, got.Counts.Confirmed)
-	require.NotZero(t, got.Counts.Scheduled)
-	require.NotZero(t, got.Counts.Transactions)
-	require.NotZero(t, got.Shared.Written)
-	require.Greater(t, got.Shared.References, 5*got.Shared.Written, "some messages reach the further subscriptions")
-	require.NotZero(t, got.Shared.Moved)
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &report))
+	require.Equal(t, []int{1, 1}, []int{report.Seed, report.Rounds})
+	require.Equal(t, map[string]int{"kill-leader": 1, "restart": 1, "hang-disk": 1, "heal": 1}, report.Faults, o.stderr)
 	kept, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.NotEmpty(t, kept, "an explicit --data-dir is kept")
+	return report
 }
 
 // A damaged node and a stale node return before the only intact node. They must
