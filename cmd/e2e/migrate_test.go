@@ -62,7 +62,8 @@ func seen(m *openwire.Message) string {
 func migrateOnce(t *testing.T, from, to string, queues ...string) outcome {
 	t.Helper()
 	args := []string{"queue", "migrate", "--from", from, "--to", to, "--idle", "1s"}
-	return baton(t, "", append(args, queues...)...)
+	// On a busy machine, ActiveMQ can take minutes to store a few thousand messages.
+	return batonWithin(t, 3*patience, nil, "", append(args, queues...)...)
 }
 
 // migration is the result of migrateAll.
