@@ -128,7 +128,8 @@ func TestZooKeeperFaultValidation(t *testing.T) {
 		plan, err := fault.ParsePlan(c.fault + "@1s")
 		require.NoError(t, err, c.fault)
 		require.Equal(t, c.fault+"@1s", plan[0].String())
-		if err := c.cfg.CheckFault(plan[0]); c.want == nil {
+		err = c.cfg.CheckFault(plan[0])
+		if c.want == nil {
 			require.NoError(t, err, c.fault)
 		} else {
 			require.ErrorIs(t, err, c.want, c.fault)

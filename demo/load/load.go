@@ -65,7 +65,8 @@ func Start(cfg Config) (*Load, error) {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.sendCtx, l.stopSending = context.WithCancel(l.ctx)
 	l.SetRate(cfg.Rate)
-	if queues := len(l.cfg.Queues); cfg.PauseLastQueue {
+	if cfg.PauseLastQueue {
+		queues := len(l.cfg.Queues)
 		l.pauser = &pauser{
 			began:    time.Now(),
 			share:    float64(l.cfg.Producers/queues) / float64(l.cfg.Producers),
