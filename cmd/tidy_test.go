@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -189,6 +190,38 @@ func isFlat(fn *ast.FuncDecl) bool {
 		}
 	}
 	return biggest*10 >= total*8
+}
+
+// TestIfInitializersHideNoStatement allows an initializer only if it assigns something that the
+// condition tests. Any other statement would look like a part of the test.
+func TestIfInitializersHideNoStatement(t *testing.T) {
+	fset, files := load(t)
+	for _, f := range files {
+		for n := range ast.Preorder(f.ast) {
+			s, ok := n.(*ast.IfStmt)
+			if ok && s.Init != nil && !testsInitializer(s) {
+				t.Errorf("%s: the condition does not test the initializer: move it to its own line", fset.Position(s.Pos()))
+			}
+		}
+	}
+}
+
+// testsInitializer reports whether the condition of s uses a value that its initializer assigns.
+func testsInitializer(s *ast.IfStmt) bool {
+	assignment, ok := s.Init.(*ast.AssignStmt)
+	if !ok {
+		return false
+	}
+	var assigned []string
+	for _, target := range assignment.Lhs {
+		assigned = append(assigned, types.ExprString(target))
+	}
+	for n := range ast.Preorder(s.Cond) {
+		if e, ok := n.(ast.Expr); ok && slices.Contains(assigned, types.ExprString(e)) {
+			return true
+		}
+	}
+	return false
 }
 
 // TestTestsDoNotSleep requires tests to wait on a condition, or to advance a fake clock with
