@@ -22,36 +22,36 @@ func (r *role) Publish(decision election.Decision) {
 	cfg := &r.n.cfg
 	diskFault, diskReason := r.n.health.DiskProblem()
 	d := group.MemberData{
-		ID:          cfg.Group,
-		Position:    -1,
-		Weight:      cfg.Weight,
-		Node:        cfg.ID,
-		Incarnation: r.Self.Incarnation,
-		Epoch:       uint64(r.Self.LastEpoch),
-		Sealed:      uint64(r.Self.Sealed),
-		Suspect:     uint64(decision.Suspect),
-		State:       r.roleName(),
-		Clients:     r.n.published[listener.STOMP],
-		Protocols:   znode.ProtocolsOf(r.n.published),
-		Admin:       r.n.published[listener.Admin],
-		Repl:        r.n.published[listener.Repl],
-		Elected:     r.electedEid,
-		Process:     r.n.process,
-		Machine:     r.n.host.Machine,
-		Trouble:     cmp.Or(diskReason, r.n.revocations.OwnProblem(), r.n.health.FilesProblem()),
-		DiskFault:   string(diskFault),
-		Replicas:    cfg.Replicas,
-		Format:      int(record.NewestType),
-		Restored:    r.restoredEnd(),
-		Requested:   r.n.state.currentView().elections.Requested,
-		Confirmed:   uint64(r.Self.Confirmed),
-		Stall:       group.Stall{Epoch: uint64(r.Self.Stall.Epoch), Count: r.Self.Stall.Count},
+		ID:              cfg.Group,
+		Position:        -1,
+		Weight:          cfg.Weight,
+		Node:            cfg.ID,
+		Incarnation:     r.Self.Incarnation,
+		Epoch:           uint64(r.Self.LastEpoch),
+		Sealed:          uint64(r.Self.Sealed),
+		Suspect:         uint64(decision.Suspect),
+		State:           r.roleName(),
+		Clients:         r.n.published[listener.STOMP],
+		Protocols:       znode.ProtocolsOf(r.n.published),
+		Admin:           r.n.published[listener.Admin],
+		Repl:            r.n.published[listener.Repl],
+		Elected:         r.electedEid,
+		Process:         r.n.process,
+		Machine:         r.n.host.Machine,
+		UnhealthyReason: cmp.Or(diskReason, r.n.revocations.OwnProblem(), r.n.health.FilesProblem()),
+		DiskFault:       string(diskFault),
+		Replicas:        cfg.Replicas,
+		Format:          int(record.NewestType),
+		Restored:        r.restoredEnd(),
+		Requested:       r.n.state.currentView().elections.Requested,
+		Confirmed:       uint64(r.Self.Confirmed),
+		Stall:           group.Stall{Epoch: uint64(r.Self.Stall.Epoch), Count: r.Self.Stall.Count},
 	}
 	if r.n.halt.Current() != nil { // a node that cannot apply its log must lose every tied election
 		d.Weight = math.MinInt32
 	}
-	if d.Trouble == "" {
-		d.Trouble = r.Self.Ineligible
+	if d.UnhealthyReason == "" {
+		d.UnhealthyReason = r.Self.Ineligible
 	}
 	r.n.revocations.Publish(&d)
 	d.Position, d.Ballot = r.Self.Candidacy()

@@ -26,7 +26,7 @@ type LessonStep struct {
 	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
 	Did         string   `json:"action,omitempty"`
 	Wrong       []string `json:"wrong_actions,omitempty"` // actions that did not repair the hidden fault
-	Showed      []string `json:"observed"`
+	Observed    []string `json:"observed"`
 	Explanation string   `json:"explanation,omitempty"`
 }
 
@@ -81,7 +81,7 @@ func (l Lesson) Text() string {
 		if s.Did != "" {
 			fmt.Fprintf(&b, "     > %s\n", s.Did)
 		}
-		for _, c := range s.Showed {
+		for _, c := range s.Observed {
 			writeWrapped(&b, "     + ", c)
 		}
 		for _, t := range []string{s.resultText(), s.Explanation} {
@@ -111,11 +111,11 @@ func (l Lesson) Markdown() string {
 		}
 		if s.Did != "" {
 			fmt.Fprintf(&b, "\nAction: %s. Observed:\n", escapeMarkdown(s.Did))
-		} else if len(s.Showed) > 0 {
+		} else if len(s.Observed) > 0 {
 			b.WriteString("\nObserved:\n")
 		}
 		b.WriteString("\n")
-		for _, c := range s.Showed {
+		for _, c := range s.Observed {
 			fmt.Fprintf(&b, "- %s\n", escapeMarkdown(c))
 		}
 		for _, t := range []string{s.resultText(), s.Explanation} {

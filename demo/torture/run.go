@@ -89,7 +89,7 @@ type Report struct {
 	Refusals    map[string]int       `json:"refusals"`  // number of ERROR frames by message text
 	Problems    []string             `json:"problems,omitempty"`
 	Violations  []history.Violation  `json:"violations,omitempty"`
-	Again       string               `json:"reproduce_flags,omitempty"` // command-line flags that reproduce the failed round
+	Reproduce   string               `json:"reproduce_flags,omitempty"` // command-line flags that reproduce the failed round
 }
 
 // ErrFailed is wrapped by [Report.Err] if a round failed.
@@ -358,9 +358,9 @@ func (r *round) finishReport(plan []fault.Fault) {
 		if len(plan) > 0 {
 			faults = fault.FormatPlan(plan)
 		}
-		r.report.Again = fmt.Sprintf("--seed %d --round %v --rate %v --fault %s", r.seed, r.cfg.Round, r.cfg.Rate, faults)
+		r.report.Reproduce = fmt.Sprintf("--seed %d --round %v --rate %v --fault %s", r.seed, r.cfg.Round, r.cfg.Rate, faults)
 		if r.cfg.Subscriptions > 0 {
-			r.report.Again += fmt.Sprintf(" --subscriptions %d", r.cfg.Subscriptions)
+			r.report.Reproduce += fmt.Sprintf(" --subscriptions %d", r.cfg.Subscriptions)
 		}
 	}
 }

@@ -19,11 +19,11 @@ type NodeReport struct {
 	ExpectedDown bool   // the node is down on purpose, which does not degrade the cluster
 
 	// The remaining fields are optional.
-	Trouble     string        // the problem that the node has published in ZooKeeper
-	DiskFault   DiskFault     // the disk fault that the node has published in ZooKeeper
-	Expired     *Security     // result of ExpiredCertificateOf for the failed request
-	ClockOffset time.Duration // the node's clock minus the caller's clock
-	Latency     time.Duration // duration of the request, which bounds the error of ClockOffset
+	UnhealthyReason string        // the problem that the node has published in ZooKeeper
+	DiskFault       DiskFault     // the disk fault that the node has published in ZooKeeper
+	Expired         *Security     // result of ExpiredCertificateOf for the failed request
+	ClockOffset     time.Duration // the node's clock minus the caller's clock
+	Latency         time.Duration // duration of the request, which bounds the error of ClockOffset
 }
 
 // DiskFault is the reason why a node cannot store messages. It is empty if the disk works.

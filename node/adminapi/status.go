@@ -88,8 +88,8 @@ type Status struct {
 	Process   Process    `json:"process"`
 	Usage     Usage      `json:"usage"`
 	Security  Security   `json:"security"`
-	// Trouble is the reason why the node should not lead, as published in ZooKeeper. It is normally empty.
-	Trouble string `json:"unhealthy_reason,omitempty"`
+	// UnhealthyReason is the reason why the node should not lead, as published in ZooKeeper. It is normally empty.
+	UnhealthyReason string `json:"unhealthy_reason,omitempty"`
 	// BrokenPaths lists the paths from and to this node that a leader change could need, but that do not work.
 	BrokenPaths []BrokenPath `json:"broken_paths,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
@@ -413,9 +413,9 @@ type Clients struct {
 	Unrouted uint64 `json:"unrouted,omitempty"`
 	// BlockedBySubscribers is the number of senders that wait for a slow topic subscriber.
 	BlockedBySubscribers int `json:"blocked_by_subscribers,omitempty"`
-	// EvictedSubscribers is the number of slow topic subscribers that were disconnected since this
+	// DisconnectedSubscribers is the number of slow topic subscribers that were disconnected since this
 	// node became leader.
-	EvictedSubscribers uint64 `json:"disconnected_subscribers,omitempty"`
+	DisconnectedSubscribers uint64 `json:"disconnected_subscribers,omitempty"`
 	// SelectorEvaluations counts the evaluations of a selector on a message since this node became
 	// leader. It excludes browsers.
 	SelectorEvaluations uint64 `json:"selector_evaluations,omitempty"`

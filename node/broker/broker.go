@@ -182,8 +182,8 @@ type Stats struct {
 	SelectorBytes       int64  // memory held by compiled selectors and selector indexes
 	SelectorEvaluations uint64 // evaluations of a subscription's selector on a message
 
-	BlockedBySubscribers int    // senders that wait for a slow topic subscriber
-	EvictedSubscribers   uint64 // slow topic subscribers that were disconnected
+	BlockedBySubscribers    int    // senders that wait for a slow topic subscriber
+	DisconnectedSubscribers uint64 // slow topic subscribers that were disconnected
 
 	ProposalBytes    int64  // size of uncommitted proposals
 	BlockedProposals int    // sessions that wait for proposal memory
@@ -215,8 +215,8 @@ func (b *Broker) Stats() Stats {
 
 		ConnectionBytes: b.connections.Used(),
 
-		BlockedBySubscribers: int(b.slow.blocked.Load()),
-		EvictedSubscribers:   b.slow.evicted.Load(),
+		BlockedBySubscribers:    int(b.slow.blocked.Load()),
+		DisconnectedSubscribers: b.slow.evicted.Load(),
 	}
 }
 

@@ -320,7 +320,7 @@ func TestDisconnectPolicyLeavesNoGap(t *testing.T) {
 		require.Equal(t, sequence(2), slow.drain(t))
 		require.Equal(t, sequence(10), fast.drain(t))
 		require.EqualValues(t, 8, b.Stats().Dropped)
-		require.EqualValues(t, 1, b.Stats().EvictedSubscribers)
+		require.EqualValues(t, 1, b.Stats().DisconnectedSubscribers)
 		requireNoBacklog(t, b)
 	})
 }

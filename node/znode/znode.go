@@ -86,7 +86,7 @@ func memberOf(m group.Member) election.Member {
 		Weight:      d.Weight,
 		Replicas:    d.Replicas,
 		Loss:        record.Loss{Known: LogEndOf(d.Loss.Known), Possible: LogEndOf(d.Loss.Possible)},
-		Unhealthy:   d.Trouble != "",
+		Unhealthy:   d.UnhealthyReason != "",
 		Confirmed:   record.Epoch(d.Confirmed),
 		Stall:       election.Stall{Epoch: record.Epoch(d.Stall.Epoch), Count: d.Stall.Count},
 		Address:     strings.TrimPrefix(d.Address, AddressScheme), // a tls:// prefix is kept, because Follow needs it

@@ -107,7 +107,7 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 		}
 	}
 	if n.Member != nil {
-		f.UnhealthyReason = n.Member.Trouble
+		f.UnhealthyReason = n.Member.UnhealthyReason
 	}
 
 	neverSeen := n.SeenAt.IsZero()

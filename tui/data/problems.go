@@ -149,7 +149,7 @@ func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
 		r.Error = n.Process.Error
 	}
 	if n.Member != nil {
-		r.Trouble = n.Member.Trouble
+		r.UnhealthyReason = n.Member.UnhealthyReason
 		r.DiskFault = n.Member.DiskFault
 	}
 	if n.isResponding() {

@@ -226,21 +226,21 @@ type Tree struct {
 
 // Member is the ephemeral znode that a running node creates in ZooKeeper.
 type Member struct {
-	Eid       string // ten-digit sequence number from the znode name
-	Node      string
-	Session   string // ID of the owning ZooKeeper session, in hexadecimal
-	Position  int64  // log position published for the election; -1 if none
-	Epoch     uint64 // epoch of the last log record
-	Weight    int
-	Sealed    uint64             // highest sealed epoch; 0 if none
-	Suspect   uint64             // epoch of the leader that this member considers failed; 0 if none
-	Trouble   string             // reason why the node should not lead; "" if it is healthy
-	DiskFault adminapi.DiskFault // set if Trouble concerns the disk
-	Elected   string             // Eid of the election winner, according to this member
-	State     string
-	Address   string // replication address; only the leader publishes it
-	Clients   string
-	Admin     string
+	Eid             string // ten-digit sequence number from the znode name
+	Node            string
+	Session         string // ID of the owning ZooKeeper session, in hexadecimal
+	Position        int64  // log position published for the election; -1 if none
+	Epoch           uint64 // epoch of the last log record
+	Weight          int
+	Sealed          uint64             // highest sealed epoch; 0 if none
+	Suspect         uint64             // epoch of the leader that this member considers failed; 0 if none
+	UnhealthyReason string             // reason why the node should not lead; "" if it is healthy
+	DiskFault       adminapi.DiskFault // set if UnhealthyReason concerns the disk
+	Elected         string             // Eid of the election winner, according to this member
+	State           string
+	Address         string // replication address; only the leader publishes it
+	Clients         string
+	Admin           string
 }
 
 // Up reports whether the last read of the tree succeeded.

@@ -131,7 +131,7 @@ func TestForecast(t *testing.T) {
 // in sync, but it does not count for an election.
 func TestForecastReportsIneligibleNode(t *testing.T) {
 	s := tuitest.Healthy()
-	s.Tree.Members[2].Trouble = "the disk of n3 is full"
+	s.Tree.Members[2].UnhealthyReason = "the disk of n3 is full"
 	f := derived(s).Forecast(data.ActionKill, "n1")
 	require.Empty(t, f.Candidates)
 	require.Contains(t, f.Outcome, "n3 is temporarily ineligible (the disk of n3 is full)")

@@ -55,12 +55,12 @@ func stepOf(s data.LessonStep) runreport.LessonStep {
 		Answer:      choice(s.Right),
 		Audience:    s.Tally,
 		Did:         s.Did,
-		Showed:      []string{},
+		Observed:    []string{},
 		Explanation: s.Explain,
 	}
 	for _, c := range s.Checks {
 		if c.OK {
-			out.Showed = append(out.Showed, c.Text)
+			out.Observed = append(out.Observed, c.Text)
 		}
 	}
 	return out

@@ -36,29 +36,29 @@ type MemberData struct {
 	Weight    int    `json:"weight"`    // tie-breaker in elections
 	Elected   string `json:"elected"`   // election ID of the member that this member elected; encoded as null if empty
 
-	Node        string `json:"node_id"`                    // node ID, such as "n1"; empty for ActiveMQ members
-	Incarnation string `json:"incarnation"`                // random ID of the data directory
-	Epoch       uint64 `json:"epoch"`                      // epoch of the last durable record
-	Sealed      uint64 `json:"sealed"`                     // sealed epoch; the member rejects frames from earlier epochs
-	Ballot      string `json:"ballot,omitempty"`           // ID of the election for which Position is valid; empty if none
-	Suspect     uint64 `json:"suspect"`                    // epoch whose leader is suspected to have failed; 0 if none
-	State       string `json:"state"`                      // human-readable state of the node
-	Clients     string `json:"clients"`                    // STOMP address as host:port
-	Admin       string `json:"admin"`                      // admin API address as host:port
-	Repl        string `json:"repl,omitempty"`             // replication address as host:port; members resolve it before an election
-	Process     string `json:"process,omitempty"`          // random ID of the process that owns this znode
-	Trouble     string `json:"unhealthy_reason,omitempty"` // reason why the node should not lead; empty if healthy
-	DiskFault   string `json:"disk_fault,omitempty"`       // "full", "unresponsive" or "data lost" if Trouble concerns the disk
-	Replicas    int    `json:"replicas,omitempty"`         // configured number of replicas
-	Machine     string `json:"machine,omitempty"`          // ID of the host that runs the member; empty if unknown
-	Format      int    `json:"format,omitempty"`           // newest record format that the node can read
-	Loss        Loss   `json:"loss,omitzero"`              // set while the node's log may lack data that the node acknowledged
-	Restored    LogEnd `json:"restored,omitzero"`          // log end of a restored backup; set while the node waits to join
-	Revocations string `json:"revocations,omitempty"`      // digest of the revocation list that the node enforces
-	Requested   uint64 `json:"requested,omitempty"`        // newest epoch that an operator has ended or is ending; 0 if none is known
-	Serial      string `json:"serial,omitempty"`           // serial number of the node's certificate
-	Confirmed   uint64 `json:"confirmed,omitempty"`        // newest epoch in which the node has confirmed a send as the leader
-	Stall       Stall  `json:"stall,omitzero"`             // set while the node sits out elections
+	Node            string `json:"node_id"`                    // node ID, such as "n1"; empty for ActiveMQ members
+	Incarnation     string `json:"incarnation"`                // random ID of the data directory
+	Epoch           uint64 `json:"epoch"`                      // epoch of the last durable record
+	Sealed          uint64 `json:"sealed"`                     // sealed epoch; the member rejects frames from earlier epochs
+	Ballot          string `json:"ballot,omitempty"`           // ID of the election for which Position is valid; empty if none
+	Suspect         uint64 `json:"suspect"`                    // epoch whose leader is suspected to have failed; 0 if none
+	State           string `json:"state"`                      // human-readable state of the node
+	Clients         string `json:"clients"`                    // STOMP address as host:port
+	Admin           string `json:"admin"`                      // admin API address as host:port
+	Repl            string `json:"repl,omitempty"`             // replication address as host:port; members resolve it before an election
+	Process         string `json:"process,omitempty"`          // random ID of the process that owns this znode
+	UnhealthyReason string `json:"unhealthy_reason,omitempty"` // reason why the node should not lead; empty if healthy
+	DiskFault       string `json:"disk_fault,omitempty"`       // "full", "unresponsive" or "data lost" if UnhealthyReason concerns the disk
+	Replicas        int    `json:"replicas,omitempty"`         // configured number of replicas
+	Machine         string `json:"machine,omitempty"`          // ID of the host that runs the member; empty if unknown
+	Format          int    `json:"format,omitempty"`           // newest record format that the node can read
+	Loss            Loss   `json:"loss,omitzero"`              // set while the node's log may lack data that the node acknowledged
+	Restored        LogEnd `json:"restored,omitzero"`          // log end of a restored backup; set while the node waits to join
+	Revocations     string `json:"revocations,omitempty"`      // digest of the revocation list that the node enforces
+	Requested       uint64 `json:"requested,omitempty"`        // newest epoch that an operator has ended or is ending; 0 if none is known
+	Serial          string `json:"serial,omitempty"`           // serial number of the node's certificate
+	Confirmed       uint64 `json:"confirmed,omitempty"`        // newest epoch in which the node has confirmed a send as the leader
+	Stall           Stall  `json:"stall,omitzero"`             // set while the node sits out elections
 
 	// Protocols holds the addresses of the client ports other than Clients, by protocol name. Copies
 	// of a MemberData share the map, so it must not be modified.

@@ -167,8 +167,8 @@ func printTorture(w io.Writer, r torture.Report) {
 		}
 		fmt.Fprintf(w, "VIOLATION %s", v)
 	}
-	if r.Again != "" {
-		fmt.Fprintf(w, "to reproduce: baton dev torture --for 1s %s\n", r.Again)
+	if r.Reproduce != "" {
+		fmt.Fprintf(w, "to reproduce: baton dev torture --for 1s %s\n", r.Reproduce)
 		return
 	}
 	fmt.Fprintln(w, "passed: no guarantee was violated")

@@ -215,17 +215,17 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		return "for the leader", nil
 	}
 	if waiting != "" {
-		waiting += describeTrouble(snap, ch.join)
+		waiting += describeProblems(snap, ch.join)
 	}
 	return waiting, err
 }
 
-// describeTrouble returns a suffix for a progress message. It lists the problems that the joining
+// describeProblems returns a suffix for a progress message. It lists the problems that the joining
 // nodes have published, such as a revoked certificate or a full disk.
-func describeTrouble(snap group.Snapshot, joining []string) (suffix string) {
+func describeProblems(snap group.Snapshot, joining []string) (suffix string) {
 	for _, m := range snap.Members {
-		if d := m.Data; d.Trouble != "" && slices.Contains(joining, d.Node) {
-			suffix += fmt.Sprintf("; %s reports: %s", d.Node, d.Trouble)
+		if d := m.Data; d.UnhealthyReason != "" && slices.Contains(joining, d.Node) {
+			suffix += fmt.Sprintf("; %s reports: %s", d.Node, d.UnhealthyReason)
 		}
 	}
 	return suffix

@@ -191,11 +191,11 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 		}
 		row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
 		r := adminapi.NodeReport{
-			Node:        m.Node,
-			Trouble:     m.Trouble,
-			DiskFault:   adminapi.DiskFault(m.DiskFault),
-			ClockOffset: n.ClockOffset,
-			Latency:     n.Latency,
+			Node:            m.Node,
+			UnhealthyReason: m.UnhealthyReason,
+			DiskFault:       adminapi.DiskFault(m.DiskFault),
+			ClockOffset:     n.ClockOffset,
+			Latency:         n.Latency,
 		}
 		if n.Err != nil {
 			r.Unreachable = adminapi.AbsenceOf(n.Err)

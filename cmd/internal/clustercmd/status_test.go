@@ -83,7 +83,7 @@ func TestStatusIgnoresRevokedCertificateOfRemovedNode(t *testing.T) {
 	node := func(s adminapi.Status) cli.Node {
 		s.ZooKeeper.Connected = true
 		return cli.Node{
-			Member: group.Member{Data: group.MemberData{Node: s.Node, Trouble: s.Security.Problem}},
+			Member: group.Member{Data: group.MemberData{Node: s.Node, UnhealthyReason: s.Security.Problem}},
 			Status: s,
 		}
 	}

@@ -90,21 +90,21 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 			d.Node = cmp.Or(d.Container, "broker") + "-" + cmp.Or(strings.TrimLeft(m.Eid, "0"), "0")
 		}
 		tree.Members = append(tree.Members, data.Member{
-			Eid:       m.Eid,
-			Node:      d.Node,
-			Session:   fmt.Sprintf("%x", uint64(m.Session)),
-			Position:  d.Position,
-			Epoch:     d.Epoch,
-			Weight:    d.Weight,
-			Sealed:    d.Sealed,
-			Suspect:   d.Suspect,
-			Trouble:   d.Trouble,
-			DiskFault: adminapi.DiskFault(d.DiskFault),
-			Elected:   d.Elected,
-			State:     d.State,
-			Address:   d.Address,
-			Clients:   d.Clients,
-			Admin:     d.Admin,
+			Eid:             m.Eid,
+			Node:            d.Node,
+			Session:         fmt.Sprintf("%x", uint64(m.Session)),
+			Position:        d.Position,
+			Epoch:           d.Epoch,
+			Weight:          d.Weight,
+			Sealed:          d.Sealed,
+			Suspect:         d.Suspect,
+			UnhealthyReason: d.UnhealthyReason,
+			DiskFault:       adminapi.DiskFault(d.DiskFault),
+			Elected:         d.Elected,
+			State:           d.State,
+			Address:         d.Address,
+			Clients:         d.Clients,
+			Admin:           d.Admin,
 		})
 	}
 	return tree

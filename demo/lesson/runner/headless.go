@@ -27,7 +27,7 @@ type Config struct {
 type Outcome struct {
 	Name   string        `json:"lesson"`
 	Title  string        `json:"title"`
-	Held   bool          `json:"passed"`
+	Passed bool          `json:"passed"`
 	Failed string        `json:"failed,omitempty"`
 	Steps  []StepOutcome `json:"steps"`
 	TookMS int64         `json:"took_ms"`
@@ -44,13 +44,13 @@ type StepOutcome struct {
 
 // CheckOutcome is the result of one check.
 type CheckOutcome struct {
-	Text string `json:"text"`
-	Held bool   `json:"passed"`
+	Text   string `json:"text"`
+	Passed bool   `json:"passed"`
 }
 
 // Err returns nil if all steps passed, and an error that wraps [lesson.ErrFailed] otherwise.
 func (o Outcome) Err() error {
-	if o.Held {
+	if o.Passed {
 		return nil
 	}
 	return fmt.Errorf("%w: %s: %s", lesson.ErrFailed, o.Name, o.Failed)
@@ -60,7 +60,7 @@ func (o Outcome) Err() error {
 func (o Outcome) Text() string {
 	var b strings.Builder
 	verdict := "PASSED"
-	if !o.Held {
+	if !o.Passed {
 		verdict = "FAILED: " + o.Failed
 	}
 	fmt.Fprintf(&b, "%s: %s  %s\n", o.Name, o.Title, verdict)
@@ -72,7 +72,7 @@ func (o Outcome) Text() string {
 		b.WriteString("\n")
 		for _, c := range s.Checks {
 			mark := "ok  "
-			if !c.Held {
+			if !c.Passed {
 				mark = "FAIL"
 			}
 			fmt.Fprintf(&b, "   %s %s\n", mark, c.Text)
@@ -153,8 +153,8 @@ func playOnCluster(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.
 
 func outcomeOf(l lesson.Lesson, s *lesson.Session) Outcome {
 	v := s.View()
-	o := Outcome{Name: l.Name, Title: l.Title, Failed: v.Failed, Held: v.Failed == "" && v.Step == len(v.Steps)}
-	if !o.Held && o.Failed == "" {
+	o := Outcome{Name: l.Name, Title: l.Title, Failed: v.Failed, Passed: v.Failed == "" && v.Step == len(v.Steps)}
+	if !o.Passed && o.Failed == "" {
 		o.Failed = "interrupted"
 	}
 	for _, st := range v.Steps {

@@ -231,7 +231,7 @@ func collectClients(out output, s *adminapi.Status) {
 	out.gauge(subs, float64(s.Clients.Subscriptions))
 	out.counter(rejectedConnections, s.Clients.Refused)
 	out.gauge(slowBlocked, float64(s.Clients.BlockedBySubscribers))
-	out.counter(slowEvicted, s.Clients.EvictedSubscribers)
+	out.counter(slowEvicted, s.Clients.DisconnectedSubscribers)
 	out.counter(evaluations, s.Clients.SelectorEvaluations)
 	out.gauge(sendWait, float64(s.Sends.LongestWaitMS)/1000)
 	for use, size := range memoryByUse(s.Clients.Memory) {

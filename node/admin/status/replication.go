@@ -80,15 +80,15 @@ func discountLostData(s *adminapi.Status, snap group.Snapshot) {
 
 func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 	return adminapi.Clients{
-		Connections:          s.Connections,
-		Revision:             s.Revision,
-		Subscriptions:        b.Subscriptions,
-		Refused:              s.Refused,
-		Dropped:              b.Dropped,
-		Unrouted:             b.Unrouted,
-		BlockedBySubscribers: b.BlockedBySubscribers,
-		EvictedSubscribers:   b.EvictedSubscribers,
-		SelectorEvaluations:  b.SelectorEvaluations,
+		Connections:             s.Connections,
+		Revision:                s.Revision,
+		Subscriptions:           b.Subscriptions,
+		Refused:                 s.Refused,
+		Dropped:                 b.Dropped,
+		Unrouted:                b.Unrouted,
+		BlockedBySubscribers:    b.BlockedBySubscribers,
+		DisconnectedSubscribers: b.DisconnectedSubscribers,
+		SelectorEvaluations:     b.SelectorEvaluations,
 		Memory: adminapi.ClientMemory{
 			Connections:  b.ConnectionBytes,
 			Bodies:       s.BodyBytes,

@@ -79,7 +79,7 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 	s.Stopping = parts.Stopping()
 	for _, m := range snapshot.Members {
 		if m.Eid == r.Eid {
-			s.Trouble = m.Data.Trouble
+			s.UnhealthyReason = m.Data.UnhealthyReason
 		}
 	}
 

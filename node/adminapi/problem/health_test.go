@@ -73,7 +73,7 @@ func TestClusterHealthAssessment(t *testing.T) {
 		"leader is out of file descriptors": {func(n []adminapi.NodeReport) {
 			n[0].Status = nil
 			n[0].Error = "EOF"
-			n[0].Trouble = "n1 is out of file descriptors"
+			n[0].UnhealthyReason = "n1 is out of file descriptors"
 		}, problem.Leaderless, "no reachable node is the leader; n1 is unreachable: n1 is out of file descriptors"},
 		"leader has suspended its service": {func(n []adminapi.NodeReport) {
 			n[0].Status.State = adminapi.StateNoQuorum
@@ -92,7 +92,7 @@ func TestClusterHealthAssessment(t *testing.T) {
 		},
 			problem.Degraded, "the store has reached --store-limit; producers are blocked"},
 		"disk fault is published only in ZooKeeper": {
-			func(n []adminapi.NodeReport) { n[1].DiskFault, n[1].Trouble = adminapi.DiskFull, "any text" },
+			func(n []adminapi.NodeReport) { n[1].DiskFault, n[1].UnhealthyReason = adminapi.DiskFull, "any text" },
 			problem.Degraded,
 			"the disk of n2 is full",
 		},

@@ -88,14 +88,14 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 	}
 
 	reportedElsewhere := s.Halt != nil || s.Security.Problem != ""
-	if n.Trouble != "" && !reportedElsewhere {
+	if n.UnhealthyReason != "" && !reportedElsewhere {
 		p := Problem{
 			Kind:     Configuration,
 			Degrades: true,
 			Action:   "Find the reason in the logs of " + n.Node + ".",
-			reason:   n.Node + ": " + n.Trouble,
+			reason:   n.Node + ": " + n.UnhealthyReason,
 		}
-		f.addNode(p, n.Node, "unable to lead", ": "+n.Trouble)
+		f.addNode(p, n.Node, "unable to lead", ": "+n.UnhealthyReason)
 	}
 	for _, x := range s.History.Symptoms {
 		if Kind(x.Kind) == DiskSlow && x.Detail != "" {
@@ -142,7 +142,7 @@ func (f *finder) addDiskUnresponsive(n adminapi.NodeReport) {
 	p.Command = ""
 	p.reason = "the disk of " + n.Node + " is unresponsive"
 	if n.DiskFault == adminapi.DiskUnresponsive {
-		p.reason = cmp.Or(n.Trouble, p.reason) // names the blocked call
+		p.reason = cmp.Or(n.UnhealthyReason, p.reason) // names the blocked call
 	}
 	p.explains = diskEffects
 	f.addNode(p, n.Node, "disk unresponsive", "; the node cannot store messages")
@@ -194,7 +194,7 @@ func (f *finder) addDataLost(n adminapi.NodeReport) {
 	p := Problem{Kind: DataLost, Severity: Critical, Degrades: true}
 	p.reason = n.Node + " has lost its data"
 	if n.DiskFault == adminapi.DiskDataLost {
-		p.reason = cmp.Or(n.Trouble, p.reason)
+		p.reason = cmp.Or(n.UnhealthyReason, p.reason)
 	}
 	if n.Status != nil {
 		p.reason = cmp.Or(n.Status.Reason, p.reason)

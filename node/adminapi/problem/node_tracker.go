@@ -21,7 +21,7 @@ const (
 func FindLocal(s *adminapi.Status) []Problem { return checkLocal(s).result().Problems }
 
 func checkLocal(s *adminapi.Status) *finder {
-	report := adminapi.NodeReport{Node: s.Node, Status: s, Trouble: s.Trouble}
+	report := adminapi.NodeReport{Node: s.Node, Status: s, UnhealthyReason: s.UnhealthyReason}
 	f := newFinder(Cluster{Now: s.Now, Nodes: []adminapi.NodeReport{report}})
 	if s.Link != nil && s.Link.Connected {
 		f.witness = s

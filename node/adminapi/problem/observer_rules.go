@@ -75,7 +75,7 @@ func (f *finder) isConnected(n adminapi.NodeReport) bool {
 // isOnlyUnobserved reports whether the failed status request is the only known problem of a node.
 func (f *finder) isOnlyUnobserved(n adminapi.NodeReport) bool {
 	switch {
-	case n.Status != nil, !n.Unreachable.IsRequestFailure(), publishedTrouble(&n) != "":
+	case n.Status != nil, !n.Unreachable.IsRequestFailure(), publishedProblem(&n) != "":
 		return false
 	case f.leader != nil:
 		link := f.leader.FollowerByID(n.Node)

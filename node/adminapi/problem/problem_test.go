@@ -568,7 +568,7 @@ func TestFindLocal(t *testing.T) {
 
 func TestFindLocalReportsANodeThatCannotLead(t *testing.T) {
 	c := newCluster()
-	c.n3.Trouble = "out of file descriptors"
+	c.n3.UnhealthyReason = "out of file descriptors"
 	c.run(9, nil)
 	const want = "WARN configuration n3 | unable to lead for 9s: out of file descriptors | baton node logs --tail 50 n3"
 	require.Equal(t, want, describe(problem.FindLocal(c.n3)))

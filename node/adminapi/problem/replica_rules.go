@@ -117,10 +117,10 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 	age := f.age(RedundancyLost, id)
 	knownConnected := n != nil && f.isConnected(*n)
 	switch {
-	case publishedTrouble(n) != "":
+	case publishedProblem(n) != "":
 		p.Action = "Correct the problem on the host of " + id + ", and check that the node is running."
 		p.Command = command("member list")
-		f.add(p, unknownAge, "not responding", "; its last report in ZooKeeper: "+n.Trouble)
+		f.add(p, unknownAge, "not responding", "; its last report in ZooKeeper: "+n.UnhealthyReason)
 	case knownConnected && link.Connected && link.State != adminapi.StateInSync:
 		f.addLag(p, age, link)
 		return "is " + link.State
@@ -237,7 +237,7 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 
 // describeUnreachable describes a node without a status, as a phrase such as "is down".
 func describeUnreachable(n adminapi.NodeReport) string {
-	return "is " + stateOf(n) + prefixed(": ", cmp.Or(publishedTrouble(&n), n.Error))
+	return "is " + stateOf(n) + prefixed(": ", cmp.Or(publishedProblem(&n), n.Error))
 }
 
 // stateOf returns the state of a node without a status, such as "down".
@@ -248,13 +248,13 @@ func stateOf(n adminapi.NodeReport) string {
 	return string(n.Unreachable)
 }
 
-// publishedTrouble returns the problem that a node without a status has published in ZooKeeper. It
+// publishedProblem returns the problem that a node without a status has published in ZooKeeper. It
 // omits a disk fault, which checkDisk reports.
-func publishedTrouble(n *adminapi.NodeReport) string {
+func publishedProblem(n *adminapi.NodeReport) string {
 	if n == nil || n.Status != nil || n.DiskFault != "" {
 		return ""
 	}
-	return n.Trouble
+	return n.UnhealthyReason
 }
 
 func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {

@@ -162,7 +162,7 @@ func (v *Revoker) checkQuorum(e revocation.Entry) (inUse []string, err error) {
 		c := revocation.Certificate{Kind: revocation.Node, Name: m.Data.Node, Serial: m.Data.Serial}
 		if e.Covers(c) {
 			inUse = append(inUse, c.Name)
-		} else if slices.Contains(l.Membership.Nodes, c.Name) && m.Data.Trouble == "" {
+		} else if slices.Contains(l.Membership.Nodes, c.Name) && m.Data.UnhealthyReason == "" {
 			remaining[c.Name] = true
 		}
 	}

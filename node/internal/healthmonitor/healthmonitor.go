@@ -126,7 +126,7 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 		for _, member := range snap.Members {
 			d := member.Data
 			registered := snap.Cluster.Members[d.Node].Incarnation == d.Incarnation
-			healthy[d.Node] = registered && d.Trouble == ""
+			healthy[d.Node] = registered && d.UnhealthyReason == ""
 		}
 	}
 

@@ -77,7 +77,7 @@ func (p Placer) followerOnOtherMachine(snap group.Snapshot) string {
 	for _, m := range snap.Members {
 		d := m.Data
 		onOtherMachine := d.Machine != "" && d.Machine != p.Machine
-		if onOtherMachine && d.Trouble == "" && slices.Contains(inSync, d.Node) {
+		if onOtherMachine && d.UnhealthyReason == "" && slices.Contains(inSync, d.Node) {
 			return d.Node
 		}
 	}

@@ -14,7 +14,7 @@ func TestTargetIsHealthyInSyncAndOnAnotherMachine(t *testing.T) {
 	for _, d := range []group.MemberData{
 		{Node: "same", Machine: "here"},
 		{Node: "unknown"},
-		{Node: "full", Machine: "there", Trouble: "disk full"},
+		{Node: "full", Machine: "there", UnhealthyReason: "disk full"},
 		{Node: "lagging", Machine: "there"},
 		{Node: "good", Machine: "there"},
 	} {
