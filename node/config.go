@@ -48,7 +48,7 @@ type Config struct {
 	DataDir  string
 	FS       vfs.FS // file system of DataDir; nil means the operating system's
 	Replicas int    // initial cluster size; default 3
-	Sync     string // sync policy; default "quorum_disk"
+	Sync     string // sync mode; default "quorum_disk"
 	Weight   int    // election priority; the higher weight wins a tie; default 1
 
 	ZK             []string      // ZooKeeper servers as host:port

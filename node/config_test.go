@@ -55,7 +55,7 @@ func TestConfigValidation(t *testing.T) {
 			func(c *node.Config) { c.WebSocket, c.WebSocketOrigins = true, []string{"a.test"} },
 			`--websocket-origins: invalid origin "a.test"`,
 		},
-		"unknown sync policy": {func(c *node.Config) { c.Sync = "quorum_tape" }, "quorum_tape"},
+		"unknown sync mode": {func(c *node.Config) { c.Sync = "quorum_tape" }, "quorum_tape"},
 		"listen address without port": {
 			func(c *node.Config) { c.Listen[listener.Repl] = "127.0.0.1" },
 			`invalid --listen-repl "127.0.0.1": expected host:port`,

@@ -389,7 +389,7 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// durableCommits reports whether the sync policy guarantees that a committed batch survives a power
+// durableCommits reports whether the sync mode guarantees that a committed batch survives a power
 // failure and the election that follows.
 func (n *Node) durableCommits(hasPeers bool) bool {
 	quorumDisk := n.policy&quorum.QuorumDisk != 0
@@ -397,7 +397,7 @@ func (n *Node) durableCommits(hasPeers bool) bool {
 	return quorumDisk || (localDisk && !hasPeers)
 }
 
-// flushInterval returns how long a log flush may be delayed. It is zero if the sync policy requires
+// flushInterval returns how long a log flush may be delayed. It is zero if the sync mode requires
 // a flush before each commit.
 func (n *Node) flushInterval() time.Duration {
 	if n.policy&(quorum.LocalDisk|quorum.RemoteDisk|quorum.QuorumDisk) != 0 {

@@ -25,7 +25,7 @@
 // control for it, so the follower does not slow a quorum that keeps up.
 //
 // Acks are coalesced. A flush is acknowledged immediately. A write is acknowledged immediately only
-// if the sync policy counts unflushed writes, and otherwise after 256 KiB or 5 ms. The leader sends
+// if the sync mode counts unflushed writes, and otherwise after 256 KiB or 5 ms. The leader sends
 // a new commit position with the next append. If no append follows within 5 ms, the leader sends
 // the commit position in a separate frame.
 //

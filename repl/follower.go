@@ -60,7 +60,7 @@ type FollowerConfig struct {
 	Address  string // replication address of the leader
 	Epoch    record.Epoch
 	Log      Log
-	Policy   quorum.Policy   // sync policy; the default is quorum_disk
+	Policy   quorum.Policy   // sync mode; the default is quorum_disk
 	Commit   record.Position // known commit position of the local log
 	// Snapshots stores snapshots from the leader. If it is nil, snapshots are refused.
 	// ForceSnapshot requests a snapshot because Log is corrupt.

@@ -92,7 +92,7 @@ func (l *link) sendAcks() error {
 }
 
 // ackTriggers returns the log events that trigger an ack: flushes, and writes if the leader's sync
-// policy counts them.
+// mode counts them.
 func (l *link) ackTriggers() record.PositionMask {
 	if l.ackWrites {
 		return record.WrittenChanged | record.FlushChanged

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// If the sync policy counts only flushes, acks of writes serve only flow control. They are then
+	// If the sync mode counts only flushes, acks of writes serve only flow control. They are then
 	// delayed for up to ackDelay or ackBytes.
 	ackDelay = 5 * time.Millisecond
 	ackBytes = 256 << 10

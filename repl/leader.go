@@ -65,7 +65,7 @@ type LeaderConfig struct {
 	// Membership holds the members, including this node, with their voting incarnations. A member
 	// with an empty incarnation is a learner.
 	Membership quorum.Membership
-	Policy     quorum.Policy // sync policy; the default is quorum_disk
+	Policy     quorum.Policy // sync mode; the default is quorum_disk
 	// Snapshots creates snapshots for followers that need records which are no longer retained. If
 	// it is nil, such followers are refused.
 	Snapshots         SnapshotSource

@@ -55,7 +55,7 @@ type session struct {
 	blocked        bool        // the sender is waiting for an ack; guarded by Leader.mu
 	commitTimerSet atomic.Bool // runSend has set a timer to send the commit position
 
-	counted      record.Position // last acknowledged position under the sync policy; owned by the reader
+	counted      record.Position // last acknowledged position under the sync mode; owned by the reader
 	ackRedundant atomic.Bool     // the last ack was not needed for the commit
 	needed       chan struct{}   // signals that the quorum needs this follower again
 

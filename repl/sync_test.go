@@ -10,7 +10,7 @@ import (
 )
 
 // TestCommitRequirementsOfEachPolicy blocks the writes and flushes of three replicas, and checks
-// which of them each sync policy needs for a commit.
+// which of them each sync mode needs for a commit.
 func TestCommitRequirementsOfEachPolicy(t *testing.T) {
 	checkGoroutines(t)
 	type held int

@@ -113,8 +113,8 @@
 //
 // An index that is rebuilt from a trimmed log is correct only from the applied position in START, so
 // Open applies the log at least that far. [Store.Truncate] below that position fails with
-// [ErrTrimmed]. Under a quorum sync policy the position is committed, so this cannot happen. Under a
-// local sync policy it is rare, and the node then needs a full copy of the leader's log.
+// [ErrTrimmed]. Under a quorum sync mode the position is committed, so this cannot happen. Under a
+// local sync mode it is rare, and the node then needs a full copy of the leader's log.
 //
 // The leader compacts the oldest segment with live messages when both of these conditions hold:
 //

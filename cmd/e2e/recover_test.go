@@ -167,7 +167,7 @@ func TestStoreRepairOfASingleNode(t *testing.T) {
 }
 
 func TestClusterRecoversAutomaticallyFromPowerLoss(t *testing.T) {
-	batontest.Long(t, "launches a cluster for each sync policy")
+	batontest.Long(t, "launches a cluster for each sync mode")
 	t.Parallel()
 	for _, policy := range []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "quorum_disk"} {
 		t.Run(policy, func(t *testing.T) {

@@ -48,7 +48,7 @@ type Config struct {
 	Env    []string // additional environment variables for the child processes
 
 	Nodes     int    // number of nodes; default 3
-	Sync      string // sync policy; default quorum_disk
+	Sync      string // sync mode; default quorum_disk
 	BasePort  int    // first port of the cluster
 	NextPorts bool   // try higher port ranges if the range at BasePort is in use
 	DataDir   string // data directory; if empty, a temporary directory is used and later removed

@@ -114,7 +114,7 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 }
 
 // BlackoutDuringSync simulates a power loss on all nodes after a send was confirmed that no node has
-// synced. It requires a load, and a sync policy that does not wait for a disk. It may block until ctx
+// synced. It requires a load, and a sync mode that does not wait for a disk. It may block until ctx
 // is cancelled.
 //
 // On a busy machine, the nodes of a plain blackout can fail so far apart that the last one syncs every

@@ -27,7 +27,7 @@ type Lesson struct {
 	Name  string
 	Title string
 	About string // one-sentence summary for the table of contents
-	// Sync is the sync policy that the lesson requires; empty means quorum_disk. Policies holds the
+	// Sync is the sync mode that the lesson requires; empty means quorum_disk. Policies holds the
 	// required destination policies in YAML, and may be empty.
 	Sync         string
 	Policies     string

@@ -188,10 +188,10 @@ func backlogStep() Step {
 	}
 }
 
-// policyIntroStep returns the first step of a lesson about a sync policy. The promise says when the
+// policyIntroStep returns the first step of a lesson about a sync mode. The promise says when the
 // policy confirms a send.
 func policyIntroStep(policy, promise string) Step {
-	step := introStep("This cluster uses the sync policy " + policy + ". " + promise)
+	step := introStep("This cluster uses the sync mode " + policy + ". " + promise)
 	step.Explain = func(s *Observation) string { return s.Now.Leader + " is the leader. " + promise }
 	return step
 }
@@ -215,7 +215,7 @@ func syncQuorumLesson() Lesson {
 }
 
 // syncLesson adds the steps that partition the leader to l. The argument loses says whether the sync
-// policy of l then loses confirmed messages.
+// mode of l then loses confirmed messages.
 func syncLesson(l Lesson, loses bool) Lesson {
 	promise := "A send is confirmed after a quorum (2 of 3 nodes) has the message on disk."
 	if loses {
@@ -257,7 +257,7 @@ func isolateUnderPolicyStep(loses bool) Step {
 		},
 		Explain: func(*Observation) string {
 			return "For a moment, two nodes acted as the leader. Only the new leader had a quorum. " +
-				"The sync policy determines whether the old leader could still confirm sends."
+				"The sync mode determines whether the old leader could still confirm sends."
 		},
 	}
 }

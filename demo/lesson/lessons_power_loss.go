@@ -25,7 +25,7 @@ func powerDiskLesson() Lesson {
 }
 
 // powerLesson adds the steps that power off all nodes to l. The argument loses says whether the sync
-// policy of l then loses confirmed messages.
+// mode of l then loses confirmed messages.
 func powerLesson(l Lesson, loses bool) Lesson {
 	promise := "A send is confirmed after a quorum (2 of 3 nodes) has synced the message to disk with fsync."
 	if loses {

@@ -129,7 +129,7 @@ func TestClusterServesWithEverySyncPolicy(t *testing.T) {
 			orders := c.Traffic("orders")
 			orders.Send(50)
 			c.Converged()
-			c.Stop(leader) // a leadership transfer loses no message under any sync policy
+			c.Stop(leader) // a leadership transfer loses no message under any sync mode
 			orders.Send(50)
 			orders.ExactlyOnce()
 		})

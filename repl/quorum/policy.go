@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// ErrPolicy means that a sync policy is empty or contains an unknown name.
+// ErrPolicy means that a sync mode is empty or contains an unknown name.
 var ErrPolicy = errors.New("invalid sync mode")
 
 // Policy is a set of requirements; all of them must hold before a record is
 // committed. The zero value requires nothing and is not valid.
 type Policy uint8
 
-// The sync policies, named as in ActiveMQ.
+// The sync modes, named as in ActiveMQ.
 const (
 	LocalMem   Policy = 1 << iota // the leader has written the record
 	LocalDisk                     // the leader has flushed the record
@@ -23,7 +23,7 @@ const (
 	QuorumDisk                    // a majority of replicas has flushed the record
 )
 
-// Default is the sync policy used when none is configured.
+// Default is the sync mode used when none is configured.
 const Default = QuorumDisk
 
 var names = []struct {

@@ -96,7 +96,7 @@ type Config struct {
 	// SegmentSize is the number of bytes of batches per segment. The default is 64 MiB.
 	SegmentSize int64
 	// FlushInterval is the minimum time between two syncs. Zero syncs after every write. The
-	// in-memory sync policies use a longer interval.
+	// in-memory sync modes use a longer interval.
 	FlushInterval time.Duration
 	// QueueBytes limits the data that is appended but not yet written. Append blocks at the limit,
 	// but a single larger batch is still accepted. The default is 64 MiB.

@@ -48,7 +48,7 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	}
 }
 
-// syncPolicy returns the leader's sync policy, or that of any node if there is no leader.
+// syncPolicy returns the leader's sync mode, or that of any node if there is no leader.
 func (s *Snapshot) syncPolicy() string {
 	if l := s.LeaderNode(); l != nil {
 		return l.Status.Sync

@@ -102,7 +102,7 @@ func (s *Snapshot) powerLossRisk(nodes int) string {
 	policy := s.syncPolicy()
 	p, err := quorum.Parse(policy)
 	if err != nil {
-		return "Confirmed messages may be lost, depending on the sync policy. No node has reported its sync policy yet."
+		return "Confirmed messages may be lost, depending on the sync mode. No node has reported its sync mode yet."
 	}
 	requires := func(flag quorum.Policy) bool { return p&flag != 0 }
 	minority := nodes < s.Quorum.Size

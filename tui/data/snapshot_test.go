@@ -192,7 +192,7 @@ func TestLoadVerbsIgnoreNodeState(t *testing.T) {
 	require.Equal(t, []string{"Twice as much is sent."}, v.Warning(s, data.TargetAll))
 }
 
-// The warning for a power loss depends on the sync policy.
+// The warning for a power loss depends on the sync mode.
 func TestPowerLossWarningDependsOnSyncPolicy(t *testing.T) {
 	say := func(verb, policy string) string {
 		s := derived(tuitest.Healthy())

@@ -24,7 +24,7 @@ func BenchCommands() []*cobra.Command {
 func addClusterFlags(f *pflag.FlagSet, cfg *cluster.Config) {
 	f.IntVar(&cfg.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 	f.IntVar(&cfg.Nodes, "nodes", 3, "number of nodes")
-	f.StringVar(&cfg.Sync, "sync", "quorum_disk", "sync `policy` of the nodes")
+	f.StringVar(&cfg.Sync, "sync", "quorum_disk", "sync `mode` of the nodes")
 }
 
 func benchFailoverCommand() *cobra.Command {

@@ -102,7 +102,7 @@ A higher --rate or --body-size needs more, and large bodies raise the default --
 	fl.StringVar(&f.faults, "fault", "", "with --headless: `faults` to inject, as NAME@TIME,...")
 	cli.FlagSection(c, "Cluster flags", func() {
 		fl.IntVar(&f.cluster.Nodes, "nodes", defaultNodes, "number of nodes")
-		fl.StringVar(&f.cluster.Sync, "sync", defaultSync, "sync `policy` of the nodes")
+		fl.StringVar(&f.cluster.Sync, "sync", defaultSync, "sync `mode` of the nodes")
 	})
 	f.addFlags(c, demoRate, demoBodySize)
 	return c
@@ -195,7 +195,7 @@ func rejectDemoArgs(_ *cobra.Command, args []string) error {
 	return cli.UsageError("unexpected argument %q: baton demo accepts only flags (see: baton demo --help, baton lesson list)", args[0])
 }
 
-// validate rejects an invalid sync policy or SSH address. It also completes the cluster configuration
+// validate rejects an invalid sync mode or SSH address. It also completes the cluster configuration
 // and the workload of the lessons.
 func (f *demoFlags) validate(fs *pflag.FlagSet) error {
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {

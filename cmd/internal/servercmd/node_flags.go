@@ -33,7 +33,7 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.IntVar(&cfg.Replicas, "replicas", 3,
 			"number of members in a new cluster; a majority is a quorum; use baton member add or remove to resize an existing cluster")
 		f.StringVar(&cfg.Sync, "sync", "quorum_disk",
-			"`policy` for confirming a send: local_mem, local_disk, remote_mem, remote_disk, quorum_mem or quorum_disk; combine several with commas")
+			"`mode` for confirming a send: local_mem, local_disk, remote_mem, remote_disk, quorum_mem or quorum_disk; combine several with commas")
 		f.DurationVar(&cfg.QuorumTimeout, "quorum-timeout", node.DefaultQuorumTimeout,
 			"how long a producer waits for a quorum before it gets an error")
 		f.DurationVar(&cfg.ElectionTimeout, "election-timeout", 0,

@@ -90,6 +90,6 @@ func TestCourseRejectsUnsupportedLesson(t *testing.T) {
 	require.Empty(t, why["failover"])
 	require.Empty(t, why["sync-quorum"])
 	require.Contains(t, why["sync-local"], "baton lesson start sync-local")
-	require.ErrorContains(t, c.Start(t.Context(), "sync-local"), "requires the sync policy local_disk")
+	require.ErrorContains(t, c.Start(t.Context(), "sync-local"), "requires the sync mode local_disk")
 	require.ErrorIs(t, c.Start(t.Context(), "nonsense"), lesson.ErrUnknown)
 }

@@ -78,7 +78,7 @@ func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 	nodes := cmp.Or(c.Nodes, 3)
 	switch sync := cmp.Or(l.Sync, usual); {
 	case sync != cmp.Or(c.Sync, usual):
-		return "this lesson requires the sync policy " + sync + "; run: baton lesson start " + l.Name
+		return "this lesson requires the sync mode " + sync + "; run: baton lesson start " + l.Name
 	case nodes < 3, nodes > 3 && !l.MoreNodes:
 		return "this lesson requires three nodes; run: baton lesson start " + l.Name
 	case l.OwnZooKeeper && len(c.ZooKeeper) > 0:

@@ -23,7 +23,7 @@ type Config struct {
 	Node, Version string
 	Started       time.Time
 	Addresses     listener.Addresses // published addresses
-	Sync          string             // sync policy
+	Sync          string             // sync mode
 	Settings      string             // Status.Settings without the users
 	ZKServers     []string
 	ZKPath        string

@@ -144,7 +144,7 @@ func (a *Applier) Wait(ctx context.Context, p record.Position) error {
 }
 
 // Truncate truncates the log at the given position and lowers the commit position accordingly. Only
-// the local_* sync policies can commit records that are later truncated.
+// the local_* sync modes can commit records that are later truncated.
 func (a *Applier) Truncate(to record.Position) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()

@@ -38,7 +38,7 @@ type Log struct {
 	Start   record.Position
 	End     record.Position
 	Commit  record.Position // known commit position; at most End
-	Durable bool            // the sync policy makes commits survive failover and power loss
+	Durable bool            // the sync mode makes commits survive failover and power loss
 }
 
 // CheckPosition validates the position from which the leader wants to replicate. If the verdict is

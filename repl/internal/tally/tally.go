@@ -62,7 +62,7 @@ func (p *Peer) InSync() bool { return p.Prog.IsAttached() && p.Prog.State() == p
 type LeaderState struct {
 	Commit         record.Position
 	EpochEnd       record.Position // end of the epoch-start record
-	RequiresQuorum bool            // the sync policy requires a majority of all replicas
+	RequiresQuorum bool            // the sync mode requires a majority of all replicas
 }
 
 // LearnerCaughtUp reports whether the peer is a learner that has flushed all committed records and
@@ -115,7 +115,7 @@ func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) 
 }
 
 // FlushedByQuorum reports whether a quorum has flushed the log up to the given position in this
-// epoch, regardless of the sync policy.
+// epoch, regardless of the sync mode.
 func (r Rule) FlushedByQuorum(self quorum.Self, acks []quorum.Ack, upTo record.Position) bool {
 	return r.Membership.Commit(quorum.QuorumDisk, r.Leader, self, acks, r.EpochEnd, 0) >= upTo
 }

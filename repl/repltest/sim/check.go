@@ -267,7 +267,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 	}
 }
 
-// checkReplication checks that a committed entry really is on as many disks as the sync policy
+// checkReplication checks that a committed entry really is on as many disks as the sync mode
 // requires. It skips runs in which disks can lose data, and leaders whose entries a later epoch may
 // have truncated.
 func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to record.Position) {

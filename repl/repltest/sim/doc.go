@@ -80,9 +80,9 @@
 //
 // A run is a pure function of its Config. The same seed gives the same trace, as long as this
 // package draws its random numbers in the same order. The seed determines the cluster size, the
-// sync policy, the faults and their frequency, and all delays.
+// sync mode, the faults and their frequency, and all delays.
 //
-// The checkers require only the guarantees of the sync policy. Under local_* and remote_*, a
+// The checkers require only the guarantees of the sync mode. Under local_* and remote_*, a
 // failover may lose records. Under quorum_mem, a power loss of all nodes may lose records, and no
 // other power loss is injected.
 //
@@ -118,6 +118,6 @@
 //	-seed N -v             runs one seed and prints every event
 //	-storage               adds storage faults to every seed instead of a quarter
 //
-// TestTotalPowerLossRecoversAutomatically cuts the power of all nodes under every sync policy.
+// TestTotalPowerLossRecoversAutomatically cuts the power of all nodes under every sync mode.
 // TestMembershipChanges chooses up to five of six machines at random.
 package sim

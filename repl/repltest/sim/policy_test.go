@@ -28,7 +28,7 @@ func TestTotalPowerLossRecoversAutomatically(t *testing.T) {
 	require.Zero(t, sum.forced+sum.undetectable+sum.stuck)
 }
 
-// TestEveryPolicyAndSize runs every combination of sync policy and cluster size. The checker
+// TestEveryPolicyAndSize runs every combination of sync mode and cluster size. The checker
 // verifies each commit against the disks.
 func TestEveryPolicyAndSize(t *testing.T) {
 	for _, name := range policies {

@@ -25,7 +25,7 @@ type Sim struct {
 	cuts   [][]time.Duration // time at which the partition ends, by source and destination index
 	zk     *zookeeper
 	check  *checker
-	strict bool // the sync policy forbids the loss of committed entries
+	strict bool // the sync mode forbids the loss of committed entries
 	ids    uint64
 	faults int
 

@@ -21,7 +21,7 @@ var (
 	bugFlag       = flag.Int("bug", 0, "with this injected bug")
 	changesFlag   = flag.Bool("changes", false, "with members that join and leave")
 	storageFlag   = flag.Bool("storage", false, "with storage faults in every seed")
-	blackoutsFlag = flag.String("blackouts", "", "with power losses of all nodes only, under this sync policy")
+	blackoutsFlag = flag.String("blackouts", "", "with power losses of all nodes only, under this sync mode")
 	fromFlag      = flag.Uint64("from", 1, "the first of the seeds to run")
 	countFlag     = flag.Uint64("count", 200, "how many seeds to run")
 )

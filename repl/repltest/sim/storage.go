@@ -50,7 +50,7 @@ func (s *Sim) corruptLogTails(first *node) {
 	}
 }
 
-// crashBriefly crashes the node and restarts it later. It may also cut the power if the sync policy
+// crashBriefly crashes the node and restarts it later. It may also cut the power if the sync mode
 // tolerates a power loss.
 func (s *Sim) crashBriefly(n *node) {
 	n.stop(s.chance(2, 3) && !s.commitsInMemory())
@@ -68,12 +68,12 @@ func (s *Sim) injectLongOutage(n *node) {
 	s.after(s.upTo(s.cfg.Faulty), n.start)
 }
 
-// commitsInMemory reports whether the sync policy can lose committed entries in a power loss.
+// commitsInMemory reports whether the sync mode can lose committed entries in a power loss.
 func (s *Sim) commitsInMemory() bool {
 	return s.cfg.Policy.RequiresQuorum() && !s.cfg.Policy.Durable()
 }
 
-// powerOffAll cuts the power of all nodes, under any sync policy.
+// powerOffAll cuts the power of all nodes, under any sync mode.
 func (s *Sim) powerOffAll(*node) {
 	s.tracef("FAULT all nodes lose power")
 	s.strict = s.strict && !s.commitsInMemory()
