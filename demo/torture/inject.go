@@ -17,6 +17,10 @@ import (
 // observeEvery is the interval at which a round checks for repairs and exits.
 const observeEvery = 50 * time.Millisecond
 
+// lastFaultTime is the minimum time for which the load runs after the last fault of a round. It is
+// longer than the default election timeout, so that the cluster can react to the fault.
+const lastFaultTime = 2 * time.Second
+
 // injectPlan injects the faults one at a time, each no earlier than its planned time. A copy-dir
 // fault delays the rest of the plan by its duration, to preserve the interval before the rollback.
 // If ctx is cancelled, injectPlan reports the pending faults and returns.

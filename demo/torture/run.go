@@ -26,7 +26,7 @@ import (
 type Config struct {
 	Cluster cluster.Config // cluster settings; DataDir is required
 	For     time.Duration  // run time after which no new round starts; default 1 minute
-	Round   time.Duration  // duration of the load in each round, extended until the last fault; default 30 s
+	Round   time.Duration  // duration of the load in each round, extended for late faults; default 30 s
 	Seed    uint64         // seed of the first round, incremented for each further round
 	Rate    float64        // messages per second; default 100
 	Faults  []fault.Fault  // fixed plan for every round; nil selects random plans
@@ -228,9 +228,9 @@ func (r *round) run(ctx context.Context) {
 	var scanning sync.WaitGroup
 	scanning.Go(func() { r.runScanner(load) })
 
-	// The load continues until the last fault is injected, even if that takes longer than cfg.Round.
+	// The load continues beyond the last fault, even if that takes longer than cfg.Round.
 	r.injectPlan(load, plan)
-	sleep.For(load, r.cfg.Round-time.Since(r.began))
+	sleep.For(load, max(r.cfg.Round-time.Since(r.began), lastFaultTime))
 	stopLoad()
 	deadline := time.AfterFunc(2*recoveryTimeout, cancel)
 	defer deadline.Stop()

@@ -35,7 +35,7 @@ partitioned and wiped, disks and power fail, and ZooKeeper stops. After each rou
 the faults are repaired, the queues are drained, and the history of every copy of
 every message is checked.
 
-A round lasts for --round, or until its last fault is injected if that is later.
+A round lasts for --round, and for at least two seconds after its last fault.
 The report lists the faults that were not injected. A fault is not injected if it
 fails, for example because its node is down, or if you interrupt the round.
 
