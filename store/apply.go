@@ -14,30 +14,30 @@ import (
 // the index if the index is corrupt or does not match the log.
 func (s *Store) openIndex() error {
 	ix, err := s.openIndexFiles()
-	why := ""
+	unusableReason := ""
 	switch {
 	case errors.Is(err, index.ErrCorrupt):
-		why = err.Error()
+		unusableReason = err.Error()
 	case err != nil:
 		return err
 	default:
-		why = s.indexMismatch(ix)
+		unusableReason = s.indexMismatch(ix)
 	}
 	s.setIndex(ix)
 
-	if why == "" {
+	if unusableReason == "" {
 		s.recovered.Applied, _ = ix.Applied()
 		if s.recovered.Applied == 0 && s.recovered.Log.Commit > 0 {
 			s.recovered.IndexRebuilt = "the index is missing"
 		}
 	} else {
-		s.recovered.IndexRebuilt = why
+		s.recovered.IndexRebuilt = unusableReason
 		if err := s.rebuildIndex(0); err != nil {
 			return err
 		}
 	}
-	if why := s.recovered.IndexRebuilt; why != "" {
-		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", why, "position", s.recovered.Log.Commit)
+	if reason := s.recovered.IndexRebuilt; reason != "" {
+		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", reason, "position", s.recovered.Log.Commit)
 	}
 
 	// Apply at least up to the applied position of the last trim, which is known to be committed.
@@ -69,9 +69,9 @@ func (s *Store) indexMismatch(ix *index.Index) string {
 	if applied == 0 {
 		return ""
 	}
-	epoch := record.FlushedEnd(applied, s.log.EpochBoundaries()).Epoch
-	if has := ix.AppliedEpoch(); has != epoch {
-		return fmt.Sprintf("at position %d, the index has epoch %d but the log has epoch %d", applied, has, epoch)
+	logEpoch := record.FlushedEnd(applied, s.log.EpochBoundaries()).Epoch
+	if indexEpoch := ix.AppliedEpoch(); indexEpoch != logEpoch {
+		return fmt.Sprintf("at position %d, the index has epoch %d but the log has epoch %d", applied, indexEpoch, logEpoch)
 	}
 	return ""
 }
@@ -143,43 +143,46 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 		return ErrClosed
 	}
 
-	before, _ := ix.Applied()
+	notified, _ := ix.Applied()
 	err := ix.Corruption()
 	if err == nil {
 		err = s.applyToIndex(ix, to, sink)
 	}
 	if errors.Is(err, index.ErrCorrupt) {
 		ix.MarkCorrupt(err)
-		before, _ = ix.Applied() // do not notify the sink again of batches that it has received
-		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", err, "position", before)
-		err = s.rebuildIndex(before, ix.Skips()...)
+		notified, _ = ix.Applied() // do not notify the sink again of batches that it has received
+		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", err, "position", notified)
+		err = s.rebuildIndex(notified, ix.Skips()...)
 		if err == nil {
 			err = s.applyToIndex(s.Index(), to, sink)
 		}
 	}
 	if vfs.IsFull(err) {
-		return s.retryApplyWhenSpaceFrees(before, to, sink, err)
+		return s.retryApplyWhenSpaceFrees(notified, to, sink, err)
 	}
 	return err
 }
 
+// applyToIndex applies the log to ix up to position `to`, or to the end of the written log. It also
+// writes a base file at each segment start. After a halt, it continues only if the log has a skip
+// record for the failed batch. The caller holds s.applying or is opening the store.
 func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sink) error {
 	defer s.applyBuf.Reset()
 	for {
-		at, _ := ix.Applied()
-		s.log.ReleaseApplied(at)
-		if at >= to {
+		applied, _ := ix.Applied()
+		s.log.ReleaseApplied(applied)
+		if applied >= to {
 			return nil
 		}
-		if bad := s.halt.err; bad != nil && bad.Header.Position == at {
-			if err := s.findSkipRecord(ix, bad, to); err != nil {
+		if halt := s.halt.err; halt != nil && halt.Header.Position == applied {
+			if err := s.findSkipRecord(ix, halt, to); err != nil {
 				return err
 			}
 		}
-		s.writeBase(ix, at) // reads stop at segment boundaries, so this sees every segment start
-		raw, err := s.log.ReadInto(&s.applyBuf, at, int(min(to-at, applyChunk)))
+		s.writeBase(ix, applied) // reads stop at segment boundaries, so this sees every segment start
+		raw, err := s.log.ReadInto(&s.applyBuf, applied, int(min(to-applied, applyChunk)))
 		if err != nil {
-			return fmt.Errorf("apply log from position %d: %w", at, err)
+			return fmt.Errorf("apply log from position %d: %w", applied, err)
 		}
 		raw = record.BatchesUpTo(raw, to)
 		if len(raw) == 0 {
@@ -188,7 +191,7 @@ func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sin
 		if err := ix.Apply(raw, sink); err != nil {
 			ix, err = s.handleApplyError(ix, to, sink, err)
 			if err != nil {
-				return fmt.Errorf("apply log from position %d: %w", at, err)
+				return fmt.Errorf("apply log from position %d: %w", applied, err)
 			}
 		}
 	}
@@ -228,18 +231,18 @@ func (s *Store) Enqueued(at record.Position) (record.Enqueue, error) {
 // ReadAhead reads the messages at the given positions with a single log read, plus one for each
 // uncached shared body. It may therefore return only the first few. It stops at an unreadable
 // message; [Store.Enqueued] returns the error.
-func (s *Store) ReadAhead(at []record.Position) []record.Enqueue {
+func (s *Store) ReadAhead(positions []record.Position) []record.Enqueue {
 	bodies := s.bodies.Load()
-	records, _ := bodies.log.ReadRecords(at)
-	list := make([]record.Enqueue, 0, len(records))
+	records, _ := bodies.log.ReadRecords(positions)
+	messages := make([]record.Enqueue, 0, len(records))
 	for _, r := range records {
 		e, err := record.ResolveMessage(r, bodies.readBody)
 		if err != nil {
 			break
 		}
-		list = append(list, e)
+		messages = append(messages, e)
 	}
-	return list
+	return messages
 }
 
 // Truncate removes the end of the log, like [wal.Log.TruncateTo]. If the index depends on removed

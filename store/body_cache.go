@@ -33,12 +33,12 @@ func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
 	if !ok {
 		found, _ = c.entries.LoadOrStore(at, new(cachedBody))
 	}
-	e := found.(*cachedBody)
-	e.Lock()
-	defer e.Unlock()
-	if data := e.data.Value(); data != nil {
-		shared := e.shared
-		shared.Message.Body = unsafe.Slice(data, e.to)[e.from:]
+	entry := found.(*cachedBody)
+	entry.Lock()
+	defer entry.Unlock()
+	if data := entry.data.Value(); data != nil {
+		shared := entry.shared
+		shared.Message.Body = unsafe.Slice(data, entry.to)[entry.from:]
 		return shared, nil
 	}
 
@@ -48,16 +48,16 @@ func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
 		shared, err = record.DecodeSharedBody(r)
 	}
 	if err != nil {
-		c.entries.CompareAndDelete(at, e)
+		c.entries.CompareAndDelete(at, entry)
 		return shared, err
 	}
 
 	// The entry refers to the message body only through the weak pointer.
-	e.shared = shared
-	e.shared.Message.Body = nil
-	e.data = weak.Make(&r.Body[0])
-	e.from = len(r.Body) - len(shared.Message.Body)
-	e.to = len(r.Body)
+	entry.shared = shared
+	entry.shared.Message.Body = nil
+	entry.data = weak.Make(&r.Body[0])
+	entry.from = len(r.Body) - len(shared.Message.Body)
+	entry.to = len(r.Body)
 	runtime.AddCleanup(&r.Body[0], c.removeIfFreed, at)
 	return shared, nil
 }
@@ -69,10 +69,12 @@ func (c *bodyCache) removeIfFreed(at record.Position) {
 		return
 	}
 	// If the lock is held, the reader either removes the entry or has a body with a pending cleanup.
-	if e := found.(*cachedBody); e.TryLock() {
-		defer e.Unlock()
-		if e.data.Value() == nil {
-			c.entries.CompareAndDelete(at, e)
-		}
+	entry := found.(*cachedBody)
+	if !entry.TryLock() {
+		return
+	}
+	defer entry.Unlock()
+	if entry.data.Value() == nil {
+		c.entries.CompareAndDelete(at, entry)
 	}
 }

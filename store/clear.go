@@ -44,11 +44,16 @@ func (s *Store) beginEmptyLog(change func(*Meta), remove func() error) error {
 	if ix == nil {
 		return ErrClosed
 	}
-	if err := s.updateMeta(func(m *Meta) { change(m); m.HasLog = false }); err != nil {
+	err := s.updateMeta(func(m *Meta) {
+		change(m)
+		m.HasLog = false
+	})
+	if err != nil {
 		return err
 	}
-	if r := s.takeReceiver(); r != nil {
-		r.Close() // the snapshot transfer is abandoned
+	receiver := s.takeReceiver()
+	if receiver != nil {
+		receiver.Close() // the snapshot transfer is abandoned
 	}
 	if err := s.replaceLog(ix, remove); err != nil {
 		return err

@@ -45,19 +45,21 @@ type moveBuilder struct {
 	size    int                    // size of the old records of the body and the pending references
 }
 
-func (m *moveBuilder) addMessage(l index.Live, e record.Enqueue) error {
-	if l.Body == nil {
-		return m.addMove(record.Move{Sequence: l.Sequence, From: l.Position, Enqueue: e}, l.Size)
+// addMessage adds the move of a live message. References to the same shared body are collected in
+// m.pending until a reference to another body follows.
+func (m *moveBuilder) addMessage(live index.Live, e record.Enqueue) error {
+	if live.Body == nil {
+		return m.addMove(record.Move{Sequence: live.Sequence, From: live.Position, Enqueue: e}, live.Size)
 	}
-	if l.Body != m.body {
+	if live.Body != m.body {
 		if err := m.addPending(); err != nil {
 			return err
 		}
-		m.body = l.Body
-		m.size = l.Body.Size
+		m.body = live.Body
+		m.size = live.Body.Size
 	}
-	m.pending = append(m.pending, record.MoveReference{Sequence: l.Sequence, From: l.Position, Reference: l.Reference})
-	m.size += l.Size - l.Body.Size
+	m.pending = append(m.pending, record.MoveReference{Sequence: live.Sequence, From: live.Position, Reference: live.Reference})
+	m.size += live.Size - live.Body.Size // live.Size includes the body, which is counted once
 	return nil
 }
 
@@ -89,11 +91,11 @@ func (m *moveBuilder) addPending() error {
 		m.batch.AddSharedBody(m.body.Message)
 		// A moved reference is a few bytes larger than the original. If the original batch was nearly
 		// MaxBatchSize, the last references therefore need another batch and another copy of the body.
-		for n := 0; len(refs) > 0; n++ {
-			before := m.batch.Savepoint()
+		for added := 0; len(refs) > 0; added++ {
+			savepoint := m.batch.Savepoint()
 			m.batch.AddMoveReference(refs[0])
-			if n > 0 && m.batch.Len() > record.MaxBatchSize {
-				m.batch.RollbackTo(before)
+			if added > 0 && m.batch.Len() > record.MaxBatchSize {
+				m.batch.RollbackTo(savepoint)
 				break
 			}
 			refs = refs[1:]
@@ -102,8 +104,8 @@ func (m *moveBuilder) addPending() error {
 	return nil
 }
 
-// makeRoom starts a new batch unless the current one stays within the usual limits with more
-// records of the given total size.
+// makeRoom commits the current batch and starts a new one, unless the batch stays within the usual
+// limits with more records of the given total size.
 func (m *moveBuilder) makeRoom(records, size int) error {
 	if b := m.batch; b != nil {
 		recordsFit := b.Count()+records <= moveBatchRecords

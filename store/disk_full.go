@@ -21,12 +21,13 @@ const (
 )
 
 // retryApplyWhenSpaceFrees waits for free disk space and then resumes a failed Apply. The index
-// stays readable during the wait. The sink has already been notified up to position `before`. The
+// stays readable during the wait. The sink has already been notified up to position notified. The
 // caller holds s.applying.
-func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.Sink, err error) error {
+func (s *Store) retryApplyWhenSpaceFrees(notified, to record.Position, sink index.Sink, err error) error {
 	s.cfg.Logger.Warn("disk full; index writes are paused", "dir", s.cfg.Dir, "error", err)
 	for vfs.IsFull(err) {
-		if !s.useReserve(s.reserves.index, 0) {
+		freed := s.useReserve(s.reserves.index, 0)
+		if !freed {
 			<-time.After(spacePollInterval)
 		}
 		s.mu.Lock()
@@ -42,18 +43,18 @@ func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.
 			continue // any probe error leaves the index untouched, so keep waiting
 		}
 
-		if at, _ := s.Index().Applied(); at > before {
-			before = at
+		if applied, _ := s.Index().Applied(); applied > notified {
+			notified = applied
 		}
 		err = s.Index().Reopen()
 		if errors.Is(err, index.ErrCorrupt) {
 			s.Index().MarkCorrupt(err)
 		}
 		if s.Index().Corruption() != nil {
-			err = s.rebuildIndex(before)
+			err = s.rebuildIndex(notified)
 		}
 		if err == nil {
-			err = s.applyToIndex(s.Index(), before, nil) // finish an interrupted index rebuild without notifying the sink
+			err = s.applyToIndex(s.Index(), notified, nil) // finish an interrupted index rebuild without notifying the sink
 		}
 		if err == nil {
 			err = s.applyToIndex(s.Index(), to, sink)

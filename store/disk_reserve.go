@@ -93,11 +93,11 @@ func (r *reserve) removeFile() error {
 }
 
 func (s *Store) initReserves() {
-	of := func(name string, bytes int64) *reserve {
+	newReserve := func(name string, bytes int64) *reserve {
 		return &reserve{fs: s.cfg.FS, path: filepath.Join(s.cfg.Dir, name), target: min(bytes, s.segmentSize()/2)}
 	}
-	s.reserves.index = of(indexReserveFile, indexReserveInitial)
-	s.reserves.meta = of(metaReserveFile, metaReserveBytes)
+	s.reserves.index = newReserve(indexReserveFile, indexReserveInitial)
+	s.reserves.meta = newReserve(metaReserveFile, metaReserveBytes)
 }
 
 func (s *Store) segmentSize() int64 { return cmp.Or(s.cfg.SegmentSize, wal.DefaultSegmentSize) }
@@ -148,8 +148,8 @@ func (s *Store) fillReserves() error {
 	return s.reserves.index.fill()
 }
 
-// useReserve shrinks a reserve file to `keep` bytes, to free space on a full disk. It returns false
-// if there was nothing left to free.
+// useReserve shrinks a reserve file to `keep` bytes, to free space on a full disk. It stops the log
+// from allocating space and schedules a refill. It returns false if there was nothing left to free.
 func (s *Store) useReserve(r *reserve, keep int64) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
@@ -160,11 +160,11 @@ func (s *Store) useReserve(r *reserve, keep int64) bool {
 	if log := s.Log(); log != nil {
 		log.HoldSpace(true)
 	}
-	bytes := r.size - keep
+	freed := r.size - keep
 	if err := r.shrinkTo(keep); err != nil {
 		s.cfg.Logger.Warn("cannot release the disk reserve", "file", r.path, "error", err)
 	}
-	s.cfg.Logger.Warn("disk full; using the disk reserve", "file", r.path, "bytes", bytes)
+	s.cfg.Logger.Warn("disk full; using the disk reserve", "file", r.path, "bytes", freed)
 	s.startRefill()
 	return true
 }
@@ -175,11 +175,11 @@ func (s *Store) sealReserveBytes() int64 { return s.reserves.meta.target / 2 }
 
 // withReserve runs a small write. If the disk is full, it shrinks the META reserve to `keep` bytes
 // and retries once. A write that fails on a full disk must have no effect.
-func (s *Store) withReserve(keep int64, do func() error) error {
-	err := do()
+func (s *Store) withReserve(keep int64, write func() error) error {
+	err := write()
 	if vfs.IsFull(err) {
 		s.useReserve(s.reserves.meta, keep) // retry even if this frees nothing; a concurrent refill may have released space
-		err = do()
+		err = write()
 	}
 	return err
 }
@@ -205,14 +205,16 @@ func (s *Store) runRefill() {
 		case <-s.reserves.closing:
 			return
 		}
-		if s.tryRefill(&lastLogged) {
+		refilled := s.tryRefill(&lastLogged)
+		if refilled {
 			return
 		}
 	}
 }
 
-// tryRefill tries to restore the reserve files to full size and reports whether it succeeded.
-// It logs an error only if its text differs from *lastLogged.
+// tryRefill tries to restore the reserve files to full size and reports whether it succeeded. On
+// success, the log may allocate space again. It logs an error only if its text differs from
+// *lastLogged.
 func (s *Store) tryRefill(lastLogged *string) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
@@ -241,10 +243,10 @@ func (s *Store) tryRefill(lastLogged *string) bool {
 // closeReserves stops runRefill. The reserve files remain for the next Open.
 func (s *Store) closeReserves() {
 	s.reserves.Lock()
-	closed := s.reserves.closed
+	wasClosed := s.reserves.closed
 	s.reserves.closed = true
 	s.reserves.Unlock()
-	if !closed && s.reserves.closing != nil {
+	if !wasClosed && s.reserves.closing != nil {
 		close(s.reserves.closing)
 	}
 	s.reserves.wg.Wait()

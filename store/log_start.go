@@ -55,6 +55,8 @@ func staleStartError(dir string, start record.Position) error {
 	}
 }
 
+// readStartFiles reads START and the base file that it names. It returns the zero LogStart if START
+// does not exist.
 func readStartFiles(fsys vfs.FS, dir string) (start LogStart, err error) {
 	path := filepath.Join(dir, wal.StartFile)
 	start.files.Start, err = vfs.ReadFile(fsys, path, startLimit)
@@ -111,7 +113,7 @@ func (s *Store) repairStart() (LogStart, error) {
 	} else {
 		path := filepath.Join(s.logPath(), wal.StartCopyFile)
 		want := record.AppendChecksum(start.files.Encode())
-		if has, _ := vfs.ReadFile(s.cfg.FS, path, startLimit+baseLimit); !bytes.Equal(has, want) {
+		if got, _ := vfs.ReadFile(s.cfg.FS, path, startLimit+baseLimit); !bytes.Equal(got, want) {
 			err = vfs.WriteFile(s.cfg.FS, path, want)
 		}
 	}

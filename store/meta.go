@@ -54,7 +54,10 @@ func encodeMeta(m Meta) ([]byte, error) {
 		return nil, err
 	}
 	b, err := json.Marshal(metaEnvelope{metaVersion, body})
-	return record.AppendChecksum(append(b, '\n')), err
+	if err != nil {
+		return nil, err
+	}
+	return record.AppendChecksum(append(b, '\n')), nil
 }
 
 // ParseMeta decodes a META file. It corrects a single flipped bit in b. It returns [ErrMeta] if the
@@ -64,18 +67,20 @@ func ParseMeta(b []byte) (Meta, error) {
 		return Meta{}, fmt.Errorf("%w: size of %d bytes exceeds the limit of %d", ErrMeta, len(b), metaLimit)
 	}
 	var m Meta
-	var e metaEnvelope
+	var envelope metaEnvelope
+	// The version is checked before the checksum, so that a file of another version yields ErrVersion.
 	_, intact := record.CorrectChecksummed(b)
-	if err := json.NewDecoder(bytes.NewReader(b)).Decode(&e); err != nil {
+	if err := json.NewDecoder(bytes.NewReader(b)).Decode(&envelope); err != nil {
 		return m, fmt.Errorf("%w: %w", ErrMeta, err)
 	}
-	if e.Version > 0 && e.Version != metaVersion {
-		return m, fmt.Errorf("%w: META has version %d, but this version of Baton reads only version %d", ErrVersion, e.Version, metaVersion)
+	if envelope.Version > 0 && envelope.Version != metaVersion {
+		return m, fmt.Errorf("%w: META has version %d, but this version of Baton reads only version %d",
+			ErrVersion, envelope.Version, metaVersion)
 	}
-	if e.Version < 1 || !intact {
+	if envelope.Version < 1 || !intact {
 		return m, fmt.Errorf("%w: invalid version or checksum", ErrMeta)
 	}
-	d := json.NewDecoder(bytes.NewReader(e.Meta))
+	d := json.NewDecoder(bytes.NewReader(envelope.Meta))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&m); err != nil {
 		return m, fmt.Errorf("%w: %w", ErrMeta, err)

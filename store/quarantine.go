@@ -36,6 +36,7 @@ func (s *Store) ClearLoss() error {
 // recordSuspectTail records a possible data loss before Open removes an invalid tail from the log.
 // It returns an error to prevent the removal in two cases: committed data would be lost and no peer
 // has a copy, or a committed batch was fully written and is now corrupt.
+// It also prevents the removal if s.cfg.repairing is set.
 func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 	corrupt := &wal.CorruptionError{
 		File:     segment,
@@ -55,7 +56,7 @@ func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 	if err := s.updateMeta(func(m *Meta) { m.addLoss(loss) }); err != nil {
 		return err
 	}
-	if committed && t.Complete || s.cfg.repairing {
+	if (committed && t.Complete) || s.cfg.repairing {
 		return corrupt
 	}
 	return nil
@@ -71,23 +72,26 @@ func (s *Store) canQuarantine(err error) bool {
 // the last known end of the old log.
 func (s *Store) reopenWithoutLog(cause error) (*Store, error) {
 	err := s.closeFiles() // an open log may still create files in the directory that is about to move
-	var moved string
+	var movedTo string
 	if err == nil {
-		moved, err = s.quarantineUnreadable()
+		movedTo, err = s.quarantineUnreadable()
 	}
-	if err = errors.Join(err, s.lock.Close()); err != nil {
+	err = errors.Join(err, s.lock.Close())
+	if err != nil {
 		return nil, errors.Join(cause, fmt.Errorf("quarantine the corrupt log: %w", err))
 	}
-	s.cfg.Logger.Error("corrupt log quarantined", "dir", moved, "error", cause)
-	again := newStore(s.cfg)
-	if err := again.openFiles(); err != nil {
-		return nil, errors.Join(err, again.closeAndUnlock())
+	s.cfg.Logger.Error("corrupt log quarantined", "dir", movedTo, "error", cause)
+	reopened := newStore(s.cfg)
+	if err := reopened.openFiles(); err != nil {
+		return nil, errors.Join(err, reopened.closeAndUnlock())
 	}
-	again.recovered.MetaLost = s.recovered.MetaLost
-	again.recovered.Quarantined = fmt.Sprintf("%v (moved to %s)", cause, moved)
-	return again, nil
+	reopened.recovered.MetaLost = s.recovered.MetaLost
+	reopened.recovered.Quarantined = fmt.Sprintf("%v (moved to %s)", cause, movedTo)
+	return reopened, nil
 }
 
+// quarantineUnreadable records in META what the corrupt log may have held, and moves the log to
+// quarantine. It returns the new path.
 func (s *Store) quarantineUnreadable() (moved string, err error) {
 	damaged, err := wal.OpenDamaged(s.mainLogConfig())
 	if err != nil {
@@ -97,7 +101,11 @@ func (s *Store) quarantineUnreadable() (moved string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if err := s.updateMeta(func(m *Meta) { m.addLoss(loss); m.HasLog = false }); err != nil {
+	err = s.updateMeta(func(m *Meta) {
+		m.addLoss(loss)
+		m.HasLog = false
+	})
+	if err != nil {
 		return "", err
 	}
 	return s.moveToQuarantine()
@@ -110,15 +118,17 @@ func (s *Store) quarantineUnreadable() (moved string, err error) {
 func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
 	p := s.Log().Positions()
 	end := record.LogEnd{Epoch: p.Epoch, Position: p.Append}
-	err = s.beginEmptyLog(func(m *Meta) {
+	recordLoss := func(m *Meta) {
 		m.addLoss(record.Loss{Known: end, Possible: end})
 		if newDisk {
 			m.resetIncarnation()
 		}
-	}, func() (err error) {
+	}
+	moveLog := func() (err error) {
 		moved, err = s.moveToQuarantine()
 		return err
-	})
+	}
+	err = s.beginEmptyLog(recordLoss, moveLog)
 	if err != nil {
 		return "", fmt.Errorf("quarantine the log: %w", err)
 	}
@@ -132,7 +142,8 @@ func (s *Store) moveToQuarantine() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	moved := filepath.Join(s.cfg.Dir, fmt.Sprintf(quarantineDir, slices.Max(append(numbers, 0))+1))
+	highest := slices.Max(append(numbers, 0))
+	moved := filepath.Join(s.cfg.Dir, fmt.Sprintf(quarantineDir, highest+1))
 	if err := index.Wipe(s.cfg.FS, s.indexPath()); err != nil {
 		return "", err
 	}

@@ -37,25 +37,27 @@ const lostAndFound = "lost+found"
 func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Meta, error) {
 	fsys := cfg.withDefaults().FS
 	dir := cfg.Dir
-	list, _ := fsys.List(dir) // Open creates the directory or reports the error
-	if slices.ContainsFunc(list, func(e vfs.Info) bool { return e.Name != lostAndFound }) {
+	entries, _ := fsys.List(dir) // Open creates the directory or reports the error
+	if slices.ContainsFunc(entries, func(e vfs.Info) bool { return e.Name != lostAndFound }) {
 		return Meta{}, fmt.Errorf("%s is not empty; restore into a new or empty directory", dir)
 	}
 	s, err := Open(cfg)
 	if err != nil {
 		return Meta{}, err
 	}
-	mark := filepath.Join(dir, restoringFile)
-	if err := vfs.WriteFile(fsys, mark, nil); err != nil {
+	marker := filepath.Join(dir, restoringFile)
+	if err := vfs.WriteFile(fsys, marker, nil); err != nil {
 		return Meta{}, errors.Join(err, s.Close())
 	}
 	m, err := s.restoreBackup(ctx, node, backup)
-	if err = errors.Join(err, s.Close()); err != nil {
-		if left := vfs.RemoveBelow(fsys, dir, restoringFile, lostAndFound); left != nil {
-			return m, errors.Join(err, left)
+	err = errors.Join(err, s.Close())
+	if err != nil {
+		// If the cleanup fails, the marker stays, so that Open refuses the directory.
+		if removeErr := vfs.RemoveBelow(fsys, dir, restoringFile, lostAndFound); removeErr != nil {
+			return m, errors.Join(err, removeErr)
 		}
 	}
-	return m, errors.Join(err, fsys.Remove(mark), fsys.SyncDir(dir))
+	return m, errors.Join(err, fsys.Remove(marker), fsys.SyncDir(dir))
 }
 
 // restoredPrefix is the prefix of cluster IDs that Restore generates.
@@ -81,33 +83,34 @@ func checkRestoreComplete(fsys vfs.FS, dir string) error {
 	return err
 }
 
-func (s *Store) restoreBackup(ctx context.Context, node string, backup io.Reader) (m Meta, err error) {
-	var r *snapshot.Receiver
-	var from snapshot.Manifest
-	err = snapshot.ReadBackup(backup, func(m snapshot.Manifest) (snapshot.ChunkWriter, error) {
-		from = m
-		err := s.SetIdentity(m.ClusterID, node)
+// restoreBackup installs a backup as the log, assigns a new cluster ID and starts a new epoch.
+func (s *Store) restoreBackup(ctx context.Context, node string, backup io.Reader) (Meta, error) {
+	var receiver *snapshot.Receiver
+	var manifest snapshot.Manifest
+	err := snapshot.ReadBackup(backup, func(m snapshot.Manifest) (snapshot.ChunkWriter, error) {
+		manifest = m
+		err := s.SetIdentity(m.ClusterID, node) // Receive accepts only a snapshot of the store's own cluster
 		if err == nil {
-			r, err = s.Receive(m)
+			receiver, err = s.Receive(m)
 		}
-		return r, err
+		return receiver, err
 	})
 	if err == nil {
-		err = r.Finish(ctx)
+		err = receiver.Finish(ctx)
 	}
-	if r != nil {
-		err = errors.Join(err, r.Close())
+	if receiver != nil {
+		err = errors.Join(err, receiver.Close())
 	}
 	if err != nil {
-		return m, err
+		return Meta{}, err
 	}
 	if err := s.Install(); err != nil {
-		return m, err
+		return Meta{}, err
 	}
 	if err := s.updateMeta(func(m *Meta) { m.ClusterID = restoredPrefix + rand.Text() }); err != nil {
-		return m, err
+		return Meta{}, err
 	}
-	return s.Meta(), s.appendRestoredEpoch(ctx, from.Epoch+restoredEpochGap)
+	return s.Meta(), s.appendRestoredEpoch(ctx, manifest.Epoch+restoredEpochGap)
 }
 
 // appendRestoredEpoch starts an epoch in which this node is the only voter, so that every election

@@ -12,8 +12,8 @@ import (
 	"baton/store/wal"
 )
 
-// openLog opens the log and completes a trim that a crash interrupted. A trim writes START first,
-// so segments below START can be removed.
+// openLog opens the log and sets s.log and s.start. It also completes a trim that a crash interrupted.
+// A trim writes START first, so segments below START can be removed.
 func (s *Store) openLog() (rec wal.Recovery, err error) {
 	hasLog, err := s.hasSegments()
 	if err != nil {
@@ -59,23 +59,23 @@ func (s *Store) TrimLimit() (record.Position, error) {
 }
 
 func trimLimit(ix *index.Index) (record.Position, error) {
-	free, _ := ix.Applied()
+	limit, _ := ix.Applied()
 	if oldest, live := ix.OldestLive(); live {
-		free = min(free, oldest)
+		limit = min(limit, oldest)
 	}
-	id, remembered, err := oldestDedupID(ix)
-	if remembered {
-		free = min(free, id)
+	oldestID, hasID, err := oldestDedupID(ix)
+	if hasID {
+		limit = min(limit, oldestID)
 	}
-	return free, err
+	return limit, err
 }
 
-func oldestDedupID(ix *index.Index) (at record.Position, remembered bool, err error) {
+func oldestDedupID(ix *index.Index) (at record.Position, found bool, err error) {
 	err = ix.Read(func() error {
-		at, remembered, err = ix.OldestDedupID()
+		at, found, err = ix.OldestDedupID()
 		return err
 	})
-	return at, remembered, err
+	return at, found, err
 }
 
 // TrimResult describes the effect of [Store.Trim]. From equals To if nothing was removed.
@@ -93,30 +93,30 @@ type TrimResult struct {
 func (s *Store) Trim(ctx context.Context, limit record.Position) (TrimResult, error) {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
-	t, err := s.advanceStart(ctx, limit)
+	result, err := s.advanceStart(ctx, limit)
 	if err != nil {
-		return t, fmt.Errorf("trim log: %w", err)
+		return result, fmt.Errorf("trim log: %w", err)
 	}
-	if t.From == t.To {
-		return t, nil
+	if result.From == result.To {
+		return result, nil
 	}
 	// Update START.copy while the log that its old content describes still exists.
 	if _, err := s.repairStart(); err != nil {
-		return TrimResult{From: t.From, To: t.From}, fmt.Errorf("trim log: %w", err)
+		return TrimResult{From: result.From, To: result.From}, fmt.Errorf("trim log: %w", err)
 	}
-	if err := s.Log().TrimTo(t.To); err != nil {
-		return t, err
+	if err := s.Log().TrimTo(result.To); err != nil {
+		return result, err
 	}
-	s.checkpoint.Store(max(s.checkpoint.Load(), uint64(t.To)))
-	if err := s.removeBaseFiles(func(base record.Position) bool { return base < t.To }); err != nil {
-		return t, err
+	s.checkpoint.Store(max(s.checkpoint.Load(), uint64(result.To)))
+	if err := s.removeBaseFiles(func(base record.Position) bool { return base < result.To }); err != nil {
+		return result, err
 	}
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	if ix := s.Index(); ix != nil {
-		return t, ix.Read(func() error { return ix.ForgetBelow(t.To) })
+		return result, ix.Read(func() error { return ix.ForgetBelow(result.To) })
 	}
-	return t, ErrClosed
+	return result, ErrClosed
 }
 
 // advanceStart durably records the highest possible log start in START. It removes no segments.
@@ -135,8 +135,8 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 	if err != nil {
 		return result, err
 	}
-	first := s.lastPossibleStart(bases, min(limit, indexLimit))
-	if first == 0 {
+	firstKept := s.lastPossibleStart(bases, min(limit, indexLimit))
+	if firstKept == 0 {
 		return result, nil
 	}
 
@@ -148,7 +148,7 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 	var start index.Trim
 	var known bool
 	err = ix.Read(func() error {
-		start, known, err = ix.TrimAt(bases[first])
+		start, known, err = ix.TrimAt(bases[firstKept])
 		return err
 	})
 	if err != nil || !known {
@@ -160,8 +160,8 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 	if err := s.writeStart(oldBase); err != nil {
 		return result, err
 	}
-	result.To = bases[first]
-	result.Segments = first
+	result.To = bases[firstKept]
+	result.Segments = firstKept
 	return result, nil
 }
 
@@ -178,16 +178,16 @@ func (s *Store) lastPossibleStart(bases []record.Position, limit record.Position
 
 // writeStart durably writes START. Trimming must work on a full disk. After a failure, writeStart
 // therefore deletes the obsolete base files and retries with the META reserve.
-func (s *Store) writeStart(old record.Position) error {
+func (s *Store) writeStart(oldBase record.Position) error {
 	path := wal.StartPath(s.cfg.Dir)
 	data := s.start.Encode()
 	err := vfs.WriteFile(s.cfg.FS, path, data)
 	if err == nil {
 		return nil
 	}
-	useless := func(base record.Position) bool { return base > old && base < s.start.Base }
-	if derr := s.removeBaseFiles(useless); derr != nil {
-		return errors.Join(err, derr)
+	obsolete := func(base record.Position) bool { return base > oldBase && base < s.start.Base }
+	if removeErr := s.removeBaseFiles(obsolete); removeErr != nil {
+		return errors.Join(err, removeErr)
 	}
 	return s.withReserve(s.sealReserveBytes(), func() error { return vfs.WriteFile(s.cfg.FS, path, data) })
 }
@@ -215,14 +215,15 @@ func (s *Store) OldestLiveSegment() (Segment, bool, error) {
 	if !live {
 		return Segment{}, false, nil
 	}
-	id, remembered, err := oldestDedupID(ix)
+	oldestID, hasID, err := oldestDedupID(ix)
 	if err != nil {
 		return Segment{}, false, err
 	}
 	bases := s.Log().Bases()
 	for i, base := range bases[1:] {
 		if oldest < base {
-			return Segment{bases[i], base}, !remembered || id >= base, nil
+			retainedByID := hasID && oldestID < base
+			return Segment{From: bases[i], To: base}, !retainedByID, nil
 		}
 	}
 	return Segment{}, false, nil
@@ -295,7 +296,8 @@ func yieldIfLive(
 	return yield(l, e)
 }
 
-// baseFor reads the nearest base file at or below a position.
+// baseFor reads the nearest readable base file at or below a position. It returns the zero Base for
+// the start of an untrimmed log.
 func (s *Store) baseFor(log *wal.Log, at record.Position) (index.Base, error) {
 	bases := log.Bases()
 	for i := len(bases) - 1; i > 0; i-- {

@@ -18,8 +18,9 @@ const (
 	baseLimit  = 1 << 30  // maximum size of a base file in bytes
 )
 
-// writeBase writes a base file if a segment starts at the applied position. A write error is only
-// logged, because the log can be trimmed to a later segment instead.
+// writeBase does nothing unless a new segment starts at the applied position. It then starts that
+// segment in the index, grows the disk reserve and writes a base file. A write error is only logged,
+// because the log can be trimmed to a later segment instead.
 func (s *Store) writeBase(ix *index.Index, at record.Position) {
 	if at == 0 || at == s.lastBase || !s.log.IsBase(at) {
 		return
@@ -100,18 +101,20 @@ func (s *Store) seedIndex(ix *index.Index) error {
 	return ix.InitFromBase(b, s.start)
 }
 
-// removeBaseFiles durably removes the base files that the predicate selects.
-func (s *Store) removeBaseFiles(gone func(record.Position) bool) error {
+// removeBaseFiles durably removes the base files that the predicate selects. It raises s.checkpoint to
+// the newest base file that remains.
+func (s *Store) removeBaseFiles(obsolete func(record.Position) bool) error {
 	return s.dropFiles(func(name string) bool {
 		base, ok := wal.ParseBaseName(name)
-		if ok && !gone(base) {
+		if ok && !obsolete(base) {
 			s.checkpoint.Store(max(s.checkpoint.Load(), uint64(base)))
 		}
-		return ok && gone(base)
+		return ok && obsolete(base)
 	})
 }
 
-func (s *Store) dropFiles(gone func(name string) bool) error {
+// dropFiles durably removes the files of the log directory that the predicate selects.
+func (s *Store) dropFiles(obsolete func(name string) bool) error {
 	dir := s.logPath()
 	infos, err := s.cfg.FS.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -119,7 +122,7 @@ func (s *Store) dropFiles(gone func(name string) bool) error {
 	}
 	dropped := false
 	for _, info := range infos {
-		if err == nil && gone(info.Name) {
+		if err == nil && obsolete(info.Name) {
 			dropped = true
 			err = s.cfg.FS.Remove(filepath.Join(dir, info.Name))
 		}

@@ -63,6 +63,8 @@ type salvageSource struct {
 	hasStart bool // START and the base file, or their copy, are intact
 }
 
+// openSalvageSource opens the log with the given directory name. A corrupt START or base file is not
+// an error; hasStart is then false.
 func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
 	src.start, err = ReadLogStart(cfg.FS, filepath.Join(cfg.Dir, name))
 	_, corrupt := errors.AsType[*wal.CorruptionError](err)
@@ -70,13 +72,13 @@ func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
 		return src, err
 	}
 	src.hasStart = err == nil
-	w := cfg.walConfig()
-	w.Name = name
-	w.Start = src.start.Trim.Base
+	walCfg := cfg.walConfig()
+	walCfg.Name = name
+	walCfg.Start = src.start.Trim.Base
 	if name == CurrentLog {
-		w.MarkFile = filepath.Join(cfg.Dir, MarkFile)
+		walCfg.MarkFile = filepath.Join(cfg.Dir, MarkFile)
 	}
-	src.log, err = wal.OpenDamaged(w)
+	src.log, err = wal.OpenDamaged(walCfg)
 	return src, err
 }
 
@@ -100,8 +102,9 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 	if ix == nil {
 		return LogCopy{}, ErrClosed
 	}
-	if r := s.takeReceiver(); r != nil {
-		r.Close() // the partly received snapshot is discarded next
+	receiver := s.takeReceiver()
+	if receiver != nil {
+		receiver.Close() // the partly received snapshot is discarded next
 	}
 
 	err = s.copyIntact(ctx, best.Name)
@@ -123,12 +126,12 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 func (s *Store) BestQuarantined(ctx context.Context) (best LogCopy, err error) {
 	names, err := QuarantinedLogs(s.cfg)
 	for _, name := range names {
-		c, err := SurveyLog(ctx, s.cfg, name)
+		candidate, err := SurveyLog(ctx, s.cfg, name)
 		if err != nil {
 			return LogCopy{}, err
 		}
-		if best.Usable.Before(c.Usable) {
-			best = c
+		if best.Usable.Before(candidate.Usable) {
+			best = candidate
 		}
 	}
 	return best, err
@@ -140,17 +143,17 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	w := s.cfg.walConfig()
-	w.Name = snapshot.IncomingDir
-	w.Start = src.start.Trim.Base
-	w.Boundaries, err = src.log.Boundaries()
+	walCfg := s.cfg.walConfig()
+	walCfg.Name = snapshot.IncomingDir
+	walCfg.Start = src.start.Trim.Base
+	walCfg.Boundaries, err = src.log.Boundaries()
 	if err != nil {
 		return err
 	}
 	if err := snapshot.Discard(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
-	out, _, err := wal.Open(w)
+	out, _, err := wal.Open(walCfg)
 	if err != nil {
 		return err
 	}
@@ -161,10 +164,10 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 	if err := errors.Join(err, out.Close()); err != nil {
 		return err
 	}
-	if w.Start == 0 {
+	if walCfg.Start == 0 {
 		return nil // a log that was never trimmed has no START file
 	}
-	return src.start.files.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
+	return src.start.files.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, walCfg.Name), walCfg.Start)
 }
 
 // Repair quarantines the log in cfg.Dir and salvages its intact prefix, so that a node without

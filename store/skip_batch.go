@@ -36,27 +36,28 @@ type haltState struct {
 // handleApplyError handles an index error caused by a batch that cannot be applied, or that should
 // have been skipped. It returns the index to continue with.
 func (s *Store) handleApplyError(ix *index.Index, to record.Position, sink index.Sink, err error) (*index.Index, error) {
-	var bad *index.BatchError
-	var late *index.SkipError
+	var batchErr *index.BatchError
+	var skipErr *index.SkipError
 	switch {
-	case errors.As(err, &bad):
-		if bad.Stack != "" {
-			s.cfg.Logger.Error("panic while applying a batch", "error", bad.Err, "stack", bad.Stack)
+	case errors.As(err, &batchErr):
+		if batchErr.Stack != "" {
+			s.cfg.Logger.Error("panic while applying a batch", "error", batchErr.Err, "stack", batchErr.Stack)
 		}
-		return ix, s.findSkipRecord(ix, &HaltError{bad.Header, bad.Err}, to)
-	case errors.As(err, &late) && sink != nil:
-		return ix, &HaltError{late.Header, err} // events already delivered to the sink cannot be undone
-	case errors.As(err, &late):
-		return s.rebuildWithoutBatch(ix, late.Skipped)
+		return ix, s.findSkipRecord(ix, &HaltError{batchErr.Header, batchErr.Err}, to)
+	case errors.As(err, &skipErr) && sink != nil:
+		return ix, &HaltError{skipErr.Header, err} // events already delivered to the sink cannot be undone
+	case errors.As(err, &skipErr):
+		return s.rebuildWithoutBatch(ix, skipErr.Skipped)
 	}
 	return ix, err
 }
 
 // findSkipRecord searches the committed log for a Skip record that names the failed batch, and
-// registers it with the index. It returns a HaltError if there is none yet.
-func (s *Store) findSkipRecord(ix *index.Index, bad *HaltError, to record.Position) error {
-	if s.halt.err == nil || s.halt.err.Header != bad.Header {
-		s.halt = haltState{err: bad, searched: bad.Header.End()}
+// registers it with the index. If there is none yet, it returns a HaltError and records in s.halt
+// where the next search resumes.
+func (s *Store) findSkipRecord(ix *index.Index, halt *HaltError, to record.Position) error {
+	if s.halt.err == nil || s.halt.err.Header != halt.Header {
+		s.halt = haltState{err: halt, searched: halt.Header.End()}
 	}
 	for s.halt.searched < to {
 		raw, err := s.log.Read(s.halt.searched, int(min(to-s.halt.searched, applyChunk)))
@@ -68,9 +69,12 @@ func (s *Store) findSkipRecord(ix *index.Index, bad *HaltError, to record.Positi
 			break
 		}
 		for h, b := range record.Batches(raw) {
-			if containsSkip(b, record.SkipOf(bad.Header)) {
-				ix.Skip(index.Skipped{Skip: record.SkipOf(bad.Header), Decided: h.End()})
-				s.cfg.Logger.Warn("batch skipped", "position", bad.Header.Position, "epoch", bad.Header.Epoch, "skip_position", h.Position)
+			if containsSkip(b, record.SkipOf(halt.Header)) {
+				ix.Skip(index.Skipped{Skip: record.SkipOf(halt.Header), Decided: h.End()})
+				s.cfg.Logger.Warn("batch skipped",
+					"position", halt.Header.Position,
+					"epoch", halt.Header.Epoch,
+					"skip_position", h.Position)
 				s.halt = haltState{}
 				return nil
 			}
@@ -85,7 +89,7 @@ func containsSkip(batch []byte, skip record.Skip) bool {
 		if r.Type != record.TypeSkip {
 			continue
 		}
-		if has, err := record.ParseSkip(r.Body); err == nil && has == skip {
+		if got, err := record.ParseSkip(r.Body); err == nil && got == skip {
 			return true
 		}
 	}
@@ -93,33 +97,34 @@ func containsSkip(batch []byte, skip record.Skip) bool {
 }
 
 // rebuildWithoutBatch rebuilds the index without a batch that this node has applied but the cluster
-// has decided to skip. It returns the new index, at the same applied position.
-func (s *Store) rebuildWithoutBatch(ix *index.Index, late index.Skipped) (*index.Index, error) {
-	if start := s.log.Positions().Start; late.Position < start {
+// has decided to skip. It returns the new index, at the same applied position. If the log has no such
+// batch, it only registers the skip and returns ix.
+func (s *Store) rebuildWithoutBatch(ix *index.Index, skipped index.Skipped) (*index.Index, error) {
+	if start := s.log.Positions().Start; skipped.Position < start {
 		return ix, &wal.CorruptionError{
 			File:     filepath.Join(s.cfg.Dir, logDir),
-			Position: late.Position,
+			Position: skipped.Position,
 			Expected: "the skipped batch, which is required to rebuild the index",
 			Found:    fmt.Sprintf("a log that starts after that batch, at position %d", start),
 			Hint:     wal.HintRepair,
 		}
 	}
-	found, err := s.hasBatch(late.Skip)
+	found, err := s.hasBatch(skipped.Skip)
 	if err != nil {
 		return ix, err
 	}
 	if !found {
-		ix.Skip(late)
+		ix.Skip(skipped)
 		return ix, nil
 	}
 
-	at, _ := ix.Applied()
+	applied, _ := ix.Applied()
 	s.cfg.Logger.Warn("rebuilding the index from the log",
 		"reason", "the cluster skipped a batch that this node had applied",
-		"position", late.Position,
-		"epoch", late.Epoch)
-	skips := append(slices.Clone(ix.Skips()), late)
-	err = s.rebuildIndex(at, skips...)
+		"position", skipped.Position,
+		"epoch", skipped.Epoch)
+	skips := append(slices.Clone(ix.Skips()), skipped)
+	err = s.rebuildIndex(applied, skips...)
 	return s.Index(), err
 }
 

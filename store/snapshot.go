@@ -14,7 +14,7 @@ import (
 // caller must release the snapshot.
 func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	// Read the applied position first, so that it cannot exceed the end of the snapshot.
-	check, chain := s.Applied()
+	applied, chain := s.Applied()
 	s.trimming.Lock() // a concurrent Trim either sees the pin or has already finished
 	log := s.Log()
 	pin := s.pinLog() // pin the whole log, because its start is not yet known
@@ -30,7 +30,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 		Start:     p.Start,
 		End:       p.Append,
 		Epoch:     p.Epoch,
-		Check:     check,
+		Check:     applied,
 		Chain:     chain,
 	}
 	for _, b := range log.EpochBoundaries() {
@@ -42,7 +42,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	if err == nil {
 		err = log.WaitFlushed(ctx, p.Append)
 	}
-	if check < p.Start {
+	if applied < p.Start {
 		m.Check = p.Start
 		m.Chain = m.StartChain
 	}
@@ -61,8 +61,8 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 // Receive starts or resumes receiving a snapshot from another node. The current log stays in use
 // until [Store.Install]. The caller must close the Receiver.
 func (s *Store) Receive(m snapshot.Manifest) (*snapshot.Receiver, error) {
-	if has := s.Meta().ClusterID; has != m.ClusterID {
-		return nil, fmt.Errorf("%w (snapshot: %q, data directory: %q)", snapshot.ErrForeign, m.ClusterID, has)
+	if clusterID := s.Meta().ClusterID; clusterID != m.ClusterID {
+		return nil, fmt.Errorf("%w (snapshot: %q, data directory: %q)", snapshot.ErrForeign, m.ClusterID, clusterID)
 	}
 	r, err := snapshot.Receive(s.cfg.walConfig(), m)
 	s.mu.Lock()
@@ -87,7 +87,8 @@ func (s *Store) Install() error {
 	if ix == nil {
 		return ErrClosed
 	}
-	if r := s.takeReceiver(); r == nil || !r.Finished() {
+	receiver := s.takeReceiver()
+	if receiver == nil || !receiver.Finished() {
 		return fmt.Errorf("install snapshot: %w", snapshot.ErrIncomplete)
 	}
 	if err := s.replaceLog(ix, s.installIncoming); err != nil {
@@ -98,6 +99,7 @@ func (s *Store) Install() error {
 	return nil
 }
 
+// installIncoming replaces the files of the closed log with those of the incoming log.
 func (s *Store) installIncoming() error {
 	if err := s.removeMarkFile(); err != nil {
 		return err

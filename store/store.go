@@ -208,6 +208,8 @@ func newStore(cfg Config) *Store {
 	return s
 }
 
+// openFiles locks the data directory, and opens or recovers META, the reserves, the log and the index.
+// After an error, the caller must close what was opened.
 func (s *Store) openFiles() error {
 	if err := CheckVersion(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
@@ -353,10 +355,10 @@ func (s *Store) saveMeta(change func(*Meta)) error {
 	if s.meta.err != nil {
 		return s.meta.err
 	}
-	was := s.Meta()
-	m := was
+	old := s.Meta()
+	m := old
 	change(&m)
-	if m == was {
+	if m == old {
 		return nil
 	}
 	err := s.withReserve(0, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, m) })
@@ -426,10 +428,10 @@ func (s *Store) DiskBytes() (int64, error) { return vfs.DiskBytes(s.cfg.FS, s.cf
 // progress.
 func (s *Store) Close() error {
 	s.mu.Lock()
-	closed := s.mu.closed
+	wasClosed := s.mu.closed
 	s.mu.closed = true
 	s.mu.Unlock()
-	if closed {
+	if wasClosed {
 		return ErrClosed
 	}
 	return s.closeAndUnlock()

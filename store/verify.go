@@ -73,8 +73,9 @@ func visitFlippedBits(fsys vfs.FS, dir string, visit func(bit FlippedBit, f vfs.
 		if err != nil {
 			return
 		}
-		if at, _ := record.CorrectChecksummed(b); at >= 0 {
-			visit(FlippedBit{path, int64(at)}, f, b[at:at+1])
+		offset, _ := record.CorrectChecksummed(b)
+		if offset >= 0 {
+			visit(FlippedBit{path, int64(offset)}, f, b[offset:offset+1])
 		}
 	}
 	check(filepath.Join(dir, metaFile), metaLimit)

@@ -74,17 +74,17 @@ func (ix *Index) Apply(raw []byte, sink Sink) error {
 // applyBefore handles a BatchError by applying the batches that precede the failed batch. It
 // returns the original error, unless applying those batches fails too.
 func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
-	var bad *BatchError
-	if !errors.As(err, &bad) {
+	var batchErr *BatchError
+	if !errors.As(err, &batchErr) {
 		return err
 	}
-	first, herr := record.ParseHeader(raw)
-	if herr != nil {
-		return herr
+	first, parseErr := record.ParseHeader(raw)
+	if parseErr != nil {
+		return parseErr
 	}
-	if n := bad.Header.Position - first.Position; n > 0 {
-		if err := ix.Apply(raw[:n], sink); err != nil {
-			return err
+	if goodBytes := batchErr.Header.Position - first.Position; goodBytes > 0 {
+		if applyErr := ix.Apply(raw[:goodBytes], sink); applyErr != nil {
+			return applyErr
 		}
 	}
 	return err
@@ -128,7 +128,7 @@ func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) 
 		}
 	}
 
-	if len(c.points) == 0 {
+	if len(c.points) == 0 { // no batch was applied
 		return rest, nil
 	}
 	c.publish()
@@ -181,6 +181,8 @@ type messageEvent struct {
 	seq record.Sequence // 0 for a duplicate or a shared body
 }
 
+// addMessageEvent queues the sink call for a message record. seq is 0 for a duplicate or a shared
+// body.
 func (c *changeSet) addMessageEvent(r record.Record, seq record.Sequence) {
 	if c.sink != nil {
 		c.events = append(c.events, nil)
@@ -192,30 +194,31 @@ func (c *changeSet) addMessageEvent(r record.Record, seq record.Sequence) {
 // it was applied.
 func (c *changeSet) notifySink() {
 	var body record.SharedBody
-	var e record.Enqueue
-	next := c.messages
+	var enqueue record.Enqueue
+	messages := c.messages
 	for _, event := range c.events {
-		if event != nil {
+		if event != nil { // nil stands for the next element of c.messages
 			event(c.sink)
 			continue
 		}
-		m, size := next[0], next[0].Size()
-		next = next[1:]
+		m := messages[0]
+		size := m.Size()
+		messages = messages[1:]
 		switch m.Type {
 		case record.TypeSharedBody:
 			body, _ = record.DecodeSharedBody(m.Record)
 			continue
 		case record.TypeReference:
-			r, _ := record.ParseReference(m.Body)
-			e = body.View(&r)
+			ref, _ := record.ParseReference(m.Body)
+			enqueue = body.View(&ref)
 			size += body.Size
 		default:
-			e, _ = record.ParseEnqueue(m.Body)
+			enqueue, _ = record.ParseEnqueue(m.Body)
 		}
 		if m.seq == 0 {
-			c.sink.Duplicate(e.Queue, &e)
+			c.sink.Duplicate(enqueue.Queue, &enqueue)
 		} else {
-			c.sink.Enqueued(e.Queue, m.seq, m.Position, size, &e)
+			c.sink.Enqueued(enqueue.Queue, m.seq, m.Position, size, &enqueue)
 		}
 	}
 }
@@ -241,16 +244,19 @@ func (c *changeSet) releaseDrafts() {
 
 // clearForReuse empties a slice for reuse. It returns nil if the slice is too large to keep.
 func clearForReuse[T any](list []T) []T {
-	if len(list) > 2048 {
+	const maxKept = 2048
+	if len(list) > maxKept {
 		return nil
 	}
 	clear(list)
 	return list[:0]
 }
 
+// applyBatch applies the records of a batch, unless an operator has skipped it. In both cases it
+// advances the applied position and the running hash.
 func (c *changeSet) applyBatch(h record.Header, b []byte) error {
 	c.time = h.Time.UnixMilli()
-	c.body.Position = 0
+	c.body.Position = 0 // a shared body is valid only within its batch
 	if !containsBatch(c.skips, record.SkipOf(h)) {
 		if err := c.applyRecords(h, b); err != nil {
 			return err
@@ -341,14 +347,16 @@ func (c *changeSet) enqueueCopy(r record.Record, queue string, entry Entry, dupl
 	return nil
 }
 
+// applyAck removes the acknowledged messages from their queue. A sequence number without a message is
+// counted as ignored.
 func (c *changeSet) applyAck(r record.Record) error {
-	a, err := record.ParseAck(r.Body)
+	ack, err := record.ParseAck(r.Body)
 	if err != nil {
 		return err
 	}
-	q := c.editQueue(a.Queue)
-	removed := a.Sequences[:0]
-	for _, seq := range a.Sequences {
+	q := c.editQueue(ack.Queue)
+	removed := ack.Sequences[:0]
+	for _, seq := range ack.Sequences {
 		if q == nil || seq < q.Head || seq >= q.Next {
 			c.ignored++
 			continue
@@ -379,7 +387,7 @@ func (c *changeSet) applyAck(r record.Record) error {
 		removed = append(removed, seq)
 	}
 	if c.sink != nil && len(removed) > 0 {
-		c.events = append(c.events, func(s Sink) { s.Acked(a.Queue, removed) })
+		c.events = append(c.events, func(s Sink) { s.Acked(ack.Queue, removed) })
 	}
 	return nil
 }
@@ -397,9 +405,9 @@ func entryOf(r record.Record, m *record.Message) Entry {
 // putEntry stores an entry in its block and counts its record as live.
 func (c *changeSet) putEntry(b *block, e Entry) error {
 	c.putDeadline(b.queue, e)
-	p := e.toSlot()
-	c.editBlock(b).set(messageID{b.queue, e.Sequence}.offset(), p)
-	return c.countLive(+1, p)
+	stored := e.toSlot()
+	c.editBlock(b).set(messageID{b.queue, e.Sequence}.offset(), stored)
+	return c.countLive(+1, stored)
 }
 
 func (c *changeSet) applyEpochStart(epoch record.Epoch, r record.Record) error {
@@ -408,7 +416,8 @@ func (c *changeSet) applyEpochStart(epoch record.Epoch, r record.Record) error {
 		return err
 	}
 	c.start = &epochStart{e, epoch}
-	c.kv.Put(epochStartKey, append(binary.AppendUvarint(nil, uint64(epoch)), r.Body...))
+	value := binary.AppendUvarint(nil, uint64(epoch))
+	c.kv.Put(epochStartKey, append(value, r.Body...))
 	return nil
 }
 
@@ -455,7 +464,9 @@ func (c *changeSet) publish() {
 // The new value is saved with the queue's next change. A stale head only makes scans slower.
 func (c *changeSet) refreshHeads() error {
 	for _, q := range c.editedQueues {
-		if q.ID == 0 || uint64(q.Next-q.Head) <= q.Depth+headSlack {
+		deleted := q.ID == 0
+		headIsRecent := uint64(q.Next-q.Head) <= q.Depth+headSlack
+		if deleted || headIsRecent {
 			continue
 		}
 		entries, err := c.ix.Scan(q.Name, q.Head, 1)

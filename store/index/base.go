@@ -223,7 +223,8 @@ func DecodeBase(data []byte) (Base, error) {
 
 func (b *Base) decodeQueues(d *fieldReader) error {
 	n := d.nextUvarint()
-	if n > uint64(len(d.b))/4 {
+	const minQueueSize = 4 // lower bound for the encoded size of a queue, in bytes
+	if n > uint64(len(d.b))/minQueueSize {
 		return fmt.Errorf("%w: %d queues cannot fit in %d bytes", ErrBase, n, len(d.b))
 	}
 	b.Queues = make([]BaseQueue, 0, n)
@@ -269,8 +270,9 @@ func (b *Base) decodeSubscriptions(d *fieldReader) error {
 // positions.
 func (t Trim) Encode() []byte {
 	out := binary.LittleEndian.AppendUint32([]byte(trimMagic), trimVersion)
-	for _, v := range append([]record.Position{t.Base, t.Applied, record.Position(len(t.NoOps))}, t.NoOps...) {
-		out = binary.AppendUvarint(out, uint64(v))
+	out = appendUvarints(out, uint64(t.Base), uint64(t.Applied), uint64(len(t.NoOps)))
+	for _, position := range t.NoOps {
+		out = binary.AppendUvarint(out, uint64(position))
 	}
 	return record.AppendChecksum(out)
 }
@@ -302,18 +304,19 @@ func DecodeTrim(data []byte) (Trim, error) {
 // parseFrame verifies the magic, checksum and version of an encoded Base or Trim, and returns its
 // body. It corrects a single flipped bit in data.
 func parseFrame(data []byte, magic string, version uint32) (body []byte, err error) {
+	const magicSize, versionSize = 8, 4
 	_, intact := record.CorrectChecksummed(data)
-	if len(data) < frameSize || string(data[:8]) != magic {
+	if len(data) < frameSize || string(data[:magicSize]) != magic {
 		return nil, fmt.Errorf("%w: the file (%d bytes) does not start with %s", ErrBase, len(data), magic)
 	}
 	if !intact {
 		return nil, fmt.Errorf("%w: invalid checksum", ErrBase)
 	}
 	body = data[:len(data)-record.ChecksumSize]
-	if v := binary.LittleEndian.Uint32(body[8:]); v != version {
+	if v := binary.LittleEndian.Uint32(body[magicSize:]); v != version {
 		return nil, fmt.Errorf("%w: unsupported version %d (supported: %d)", ErrBase, v, version)
 	}
-	return body[12:], nil
+	return body[magicSize+versionSize:], nil
 }
 
 // InitFromBase initializes an empty index from the state saved at the start of a trimmed log. The

@@ -73,6 +73,7 @@ func (s *slotSet) get(offset int) slot {
 	return s.list[offset]
 }
 
+// set stores a slot. It first copies the list if readers may still see that offset.
 func (s *slotSet) set(offset int, p slot) {
 	if offset < s.shared {
 		s.list = slices.Clone(s.list)
@@ -88,10 +89,10 @@ func (s *slotSet) set(offset int, p slot) {
 func (s *slotSet) remove(offset int) { s.present &^= 1 << offset }
 
 // appendEntries appends the block's entries, starting at sequence number `from`.
-func (s *slotSet) appendEntries(out []Entry, number uint64, from record.Sequence) []Entry {
-	first := record.Sequence(number * blockSize)
-	for left := s.present; left != 0; left &= left - 1 {
-		offset := bits.TrailingZeros64(left)
+func (s *slotSet) appendEntries(out []Entry, blockNumber uint64, from record.Sequence) []Entry {
+	first := record.Sequence(blockNumber * blockSize)
+	for remaining := s.present; remaining != 0; remaining &= remaining - 1 { // each step clears the lowest set bit
+		offset := bits.TrailingZeros64(remaining)
 		if seq := first + record.Sequence(offset); seq >= from {
 			out = append(out, s.list[offset].toEntry(seq))
 		}
@@ -101,10 +102,10 @@ func (s *slotSet) appendEntries(out []Entry, number uint64, from record.Sequence
 
 // extendedMask returns a bitmap of the entries that have a deadline, redeliveries or a shared body.
 func (s *slotSet) extendedMask() (mask uint64) {
-	for left := s.present; left != 0; left &= left - 1 { // each step clears the lowest set bit
-		offset := bits.TrailingZeros64(left)
-		p := &s.list[offset]
-		if p.deadline != 0 || p.redeliveries != 0 || p.bodyDistance != 0 {
+	for remaining := s.present; remaining != 0; remaining &= remaining - 1 { // each step clears the lowest set bit
+		offset := bits.TrailingZeros64(remaining)
+		current := &s.list[offset]
+		if current.deadline != 0 || current.redeliveries != 0 || current.bodyDistance != 0 {
 			mask |= 1 << offset
 		}
 	}
@@ -114,21 +115,21 @@ func (s *slotSet) extendedMask() (mask uint64) {
 // appendTo appends the encoded block, as described in the package comment. Delta encoding keeps
 // most numbers to one byte.
 func (s *slotSet) appendTo(b []byte) []byte {
-	special := s.extendedMask()
+	extended := s.extendedMask()
 	b = binary.LittleEndian.AppendUint64(b, s.present)
-	b = binary.LittleEndian.AppendUint64(b, special)
-	var before slot
-	for left := s.present; left != 0; left &= left - 1 {
-		offset := bits.TrailingZeros64(left)
-		p := &s.list[offset]
-		b = binary.AppendVarint(b, int64(p.at-before.end()))
-		b = binary.AppendVarint(b, int64(p.size)-int64(before.size))
-		b = binary.AppendVarint(b, p.timestamp-before.timestamp)
-		if special&(1<<offset) != 0 {
-			b = binary.AppendUvarint(b, uint64(p.deadline))
-			b = binary.AppendUvarint(b, uint64(p.bodyDistance)<<32|uint64(p.redeliveries))
+	b = binary.LittleEndian.AppendUint64(b, extended)
+	var previous slot
+	for remaining := s.present; remaining != 0; remaining &= remaining - 1 { // each step clears the lowest set bit
+		offset := bits.TrailingZeros64(remaining)
+		current := &s.list[offset]
+		b = binary.AppendVarint(b, int64(current.at-previous.end()))
+		b = binary.AppendVarint(b, int64(current.size)-int64(previous.size))
+		b = binary.AppendVarint(b, current.timestamp-previous.timestamp)
+		if extended&(1<<offset) != 0 {
+			b = binary.AppendUvarint(b, uint64(current.deadline))
+			b = binary.AppendUvarint(b, uint64(current.bodyDistance)<<32|uint64(current.redeliveries))
 		}
-		before = *p
+		previous = *current
 	}
 	return b
 }
@@ -150,40 +151,46 @@ func (s *slotSet) decode(value []byte) error {
 	}
 
 	var previous slot
-	for left := present; left != 0 && d.err == nil; left &= left - 1 { // each step clears the lowest set bit
-		offset := bits.TrailingZeros64(left)
-		p := slot{at: previous.end() + record.Position(d.nextSigned())}
+	for remaining := present; remaining != 0 && d.err == nil; remaining &= remaining - 1 { // each step clears the lowest set bit
+		offset := bits.TrailingZeros64(remaining)
+		current := slot{at: previous.end() + record.Position(d.nextSigned())}
 		size := int64(previous.size) + d.nextSigned()
-		p.timestamp = previous.timestamp + d.nextSigned()
+		current.timestamp = previous.timestamp + d.nextSigned()
 		if extended&(1<<offset) != 0 {
-			p.deadline = int64(d.nextUvarint())
+			current.deadline = int64(d.nextUvarint())
 			packed := d.nextUvarint()
-			p.bodyDistance = uint32(packed >> 32)
-			p.redeliveries = uint32(packed)
+			current.bodyDistance = uint32(packed >> 32)
+			current.redeliveries = uint32(packed)
 		}
 
 		validSize := size > 0 && size <= math.MaxUint32
-		validEntry := validSize && p.bodyDistance <= record.MaxBatchSize
+		validEntry := validSize && current.bodyDistance <= record.MaxBatchSize
 		if d.err == nil && !validEntry {
-			return fmt.Errorf("%w: invalid block entry (%d bytes, body distance %d)", ErrCorrupt, size, p.bodyDistance)
+			return fmt.Errorf("%w: invalid block entry (%d bytes, body distance %d)", ErrCorrupt, size, current.bodyDistance)
 		}
-		p.size = uint32(size)
-		s.set(offset, p)
-		previous = p
+		current.size = uint32(size)
+		s.set(offset, current)
+		previous = current
 	}
 	return d.finishValue("block")
 }
 
+// blockKeySize is the size of a block's database key: the prefix, the queue ID and the block number.
+const blockKeySize = 1 + 8 + 8
+
 func appendBlockKey(b []byte, id blockID) []byte {
-	b = binary.BigEndian.AppendUint64(append(b, 'e'), id.queue)
+	b = binary.BigEndian.AppendUint64(append(b, prefixBlock), id.queue)
 	return binary.BigEndian.AppendUint64(b, id.number)
 }
 
-func blockKey(id blockID) []byte { return appendBlockKey(make([]byte, 0, 17), id) }
+func blockKey(id blockID) []byte { return appendBlockKey(make([]byte, 0, blockKeySize), id) }
 
 func decodeBlockKey(key []byte) (blockID, error) {
-	if len(key) != 17 {
+	if len(key) != blockKeySize {
 		return blockID{}, fmt.Errorf("%w: invalid block key of %d bytes", ErrCorrupt, len(key))
 	}
-	return blockID{binary.BigEndian.Uint64(key[1:]), binary.BigEndian.Uint64(key[9:])}, nil
+	return blockID{
+		queue:  binary.BigEndian.Uint64(key[1:]),
+		number: binary.BigEndian.Uint64(key[9:]),
+	}, nil
 }

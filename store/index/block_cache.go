@@ -13,11 +13,11 @@ import (
 type block struct {
 	blockID
 	slotSet
-	stored    bool    // the database contains a version of this block
-	unwritten bool    // the block differs from the database
-	edited    bool    // the current change set has modified this block; owned by Apply
-	young     bool    // the block is in the cache's young generation; owned by Apply
-	draft     slotSet // modified copy that readers cannot see yet; owned by Apply
+	stored     bool    // the database contains a version of this block
+	unwritten  bool    // the block differs from the database
+	edited     bool    // the current change set has modified this block; owned by Apply
+	inYoungGen bool    // the block is in the cache's young generation; owned by Apply
+	draft      slotSet // modified copy that readers cannot see yet; owned by Apply
 }
 
 // cacheBlocks is the base capacity of a cache generation. The capacity grows by one block per
@@ -40,6 +40,7 @@ func newBlockCache() *blockCache {
 	return &blockCache{young: map[blockID]*block{}, old: map[blockID]*block{}}
 }
 
+// get returns a cached block, or nil. It moves a block of the old generation to the young generation.
 func (c *blockCache) get(id blockID) *block {
 	if b := c.young[id]; b != nil {
 		return b
@@ -52,20 +53,21 @@ func (c *blockCache) get(id blockID) *block {
 	return b
 }
 
+// put adds a block to the young generation. It first rotates the generations if the young one is full.
 func (c *blockCache) put(b *block) {
 	c.entered++
 	if c.entered > cacheBlocks+max(c.busy, c.kept) {
 		c.rotate()
 	}
 	c.young[b.blockID] = b
-	b.young = true
+	b.inYoungGen = true
 }
 
 // rotate makes the young generation old, and evicts the previous old generation. Blocks with
 // unwritten changes stay in the cache.
 func (c *blockCache) rotate() {
 	for _, b := range c.young {
-		b.young = false
+		b.inYoungGen = false
 	}
 	evicted := c.old
 	c.old = c.young
@@ -74,7 +76,7 @@ func (c *blockCache) rotate() {
 	for id, b := range evicted {
 		if b.unwritten || b.edited {
 			c.young[id] = b
-			b.young = true
+			b.inYoungGen = true
 		} else {
 			b.list = nil // release the memory even if a queue still points to the block
 		}
@@ -85,7 +87,7 @@ func (c *blockCache) rotate() {
 func (c *blockCache) drop(b *block) {
 	delete(c.young, b.blockID)
 	delete(c.old, b.blockID)
-	b.young = false
+	b.inYoungGen = false
 	b.list = nil
 }
 
@@ -123,7 +125,7 @@ func (c *changeSet) loadBlock(id blockID) (*block, error) {
 	return b, nil
 }
 
-// tailBlock returns the block for the next sequence of a queue.
+// tailBlock returns the block for the next sequence of a queue, and remembers it in q.tail and c.last.
 func (c *changeSet) tailBlock(q *queueDraft) (b *block, err error) {
 	next := messageID{q.ID, q.Next}
 	id := next.blockID()
@@ -134,7 +136,7 @@ func (c *changeSet) tailBlock(q *queueDraft) (b *block, err error) {
 			b.list = make([]slot, 0, blockSize)
 		}
 		c.ix.blocks.put(b)
-	case q.tail != nil && q.tail.young && q.tail.blockID == id:
+	case q.tail != nil && q.tail.inYoungGen && q.tail.blockID == id: // the block is cached and needs no promotion
 		b = q.tail
 	default:
 		b, err = c.loadBlock(id)
@@ -157,7 +159,8 @@ func (c *changeSet) findSlot(m messageID) (*block, slot, error) {
 	return b, b.get(m.offset()), nil
 }
 
-// publishBlocks makes the modified blocks visible to readers. The caller holds Index.mu.
+// publishBlocks makes the modified blocks visible to readers, updates the lists of unwritten blocks,
+// and frees the memory of empty blocks. The caller holds Index.mu.
 func (c *changeSet) publishBlocks() {
 	ix := c.ix
 	for _, b := range c.editedBlocks {
@@ -213,25 +216,25 @@ func (ix *Index) removeUnwritten(b *block) {
 func (ix *Index) lookupEntry(m messageID) (e Entry, ok bool, err error) {
 	ix.mu.RLock()
 	db := ix.mu.db
-	i, found := ix.findUnwritten(m.blockID())
-	var p slot
-	if found {
-		p = ix.mu.unwritten[m.queue][i].get(m.offset())
+	i, isUnwritten := ix.findUnwritten(m.blockID())
+	var entrySlot slot
+	if isUnwritten {
+		entrySlot = ix.mu.unwritten[m.queue][i].get(m.offset())
 	}
 	ix.mu.RUnlock()
-	if !found {
+	if !isUnwritten {
 		value, err := db.Get(blockKey(m.blockID()), nil)
 		if errors.Is(err, leveldb.ErrNotFound) {
 			return e, false, nil
 		}
-		var s slotSet
+		var slots slotSet
 		if err == nil {
-			err = s.decode(value)
+			err = slots.decode(value)
 		}
 		if err != nil {
 			return e, false, classifyError(err)
 		}
-		p = s.get(m.offset())
+		entrySlot = slots.get(m.offset())
 	}
-	return p.toEntry(m.seq), p.size > 0, nil
+	return entrySlot.toEntry(m.seq), entrySlot.size > 0, nil
 }

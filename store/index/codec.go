@@ -12,12 +12,31 @@ import (
 // log.
 const stateFormat = 8
 
+// The first byte of a database key selects its table. The package comment describes the tables.
+const (
+	prefixBody         = 'b'
+	prefixSubscription = 'c'
+	prefixBlock        = 'e'
+	prefixSkip         = 'k'
+	prefixIDOrder      = 'o'
+	prefixPaused       = 'p'
+	prefixQueue        = 'q'
+	prefixRegistration = 'r'
+	prefixSpan         = 's'
+	prefixID           = 'u'
+	prefixNoOp         = 'v'
+	prefixDeadline     = 'x'
+)
+
+// positionKeySize is the size of a database key that consists of a prefix and a log position.
+const positionKeySize = 1 + 8
+
 var (
 	stateKey      = []byte("mstate")
 	epochStartKey = []byte("mepoch")
 )
 
-func queueKey(name string) []byte { return append([]byte{'q'}, name...) }
+func queueKey(name string) []byte { return append([]byte{prefixQueue}, name...) }
 
 func appendUvarints(b []byte, values ...uint64) []byte {
 	for _, v := range values {
@@ -58,9 +77,9 @@ func (s state) encode() []byte {
 // index is rebuilt from the log.
 func decodeState(value []byte) (state, error) {
 	d := fieldReader{b: value}
-	f := d.nextUvarint()
-	if d.err == nil && f != stateFormat {
-		return state{}, fmt.Errorf("%w: unsupported format %d (supported: %d)", ErrCorrupt, f, stateFormat)
+	format := d.nextUvarint()
+	if d.err == nil && format != stateFormat {
+		return state{}, fmt.Errorf("%w: unsupported format %d (supported: %d)", ErrCorrupt, format, stateFormat)
 	}
 	s := state{
 		applied: record.Position(d.nextUvarint()),
@@ -71,7 +90,7 @@ func decodeState(value []byte) (state, error) {
 		floor:   record.Sequence(d.nextUvarint()),
 		ids:     d.nextUvarint(),
 		ignored: d.nextUvarint(),
-		sends:   sendCounters{d.nextUvarint(), d.nextUvarint()},
+		sends:   sendCounters{ids: d.nextUvarint(), bytes: d.nextUvarint()},
 	}
 	return s, d.finishValue("state")
 }
@@ -130,6 +149,8 @@ func (d *fieldReader) nextWord() uint64 {
 	return v
 }
 
+// finishValue returns ErrCorrupt if a field was invalid or if bytes remain. `what` names the value in
+// the error.
 func (d *fieldReader) finishValue(what string) error {
 	if d.err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrCorrupt, what, d.err)

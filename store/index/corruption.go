@@ -36,7 +36,8 @@ func (ix *Index) Read(read func() error) error {
 // MarkCorrupt records that the index must be rebuilt. cause must wrap [ErrCorrupt]. Only the first
 // call has an effect.
 func (ix *Index) MarkCorrupt(cause error) {
-	if ix.corruption.CompareAndSwap(nil, &cause) && ix.OnCorruption != nil {
+	first := ix.corruption.CompareAndSwap(nil, &cause)
+	if first && ix.OnCorruption != nil {
 		ix.OnCorruption(cause)
 	}
 }
@@ -66,8 +67,11 @@ func (ix *Index) Verify(pause func(bytes int) bool) error {
 		if errors.Is(err, leveldb.ErrClosed) {
 			return nil
 		}
-		if err != nil || !pause(size) {
+		if err != nil {
 			return err
+		}
+		if !pause(size) {
+			return nil
 		}
 	}
 	return nil
@@ -98,14 +102,16 @@ func VerifyDir(fsys vfs.FS, dir string) error {
 	ix, err := openStorage(storage)
 	// In read-only mode, goleveldb fails with io.EOF at the second journal. The database without its
 	// newest journals is an earlier consistent state.
-	for errors.Is(err, io.EOF) && storage.hiddenJournals < 8 {
+	const maxHiddenJournals = 8
+	for errors.Is(err, io.EOF) && storage.hiddenJournals < maxHiddenJournals {
 		storage.hiddenJournals++
 		ix, err = openStorage(storage)
 	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(ix.Verify(func(int) bool { return true }), ix.Close())
+	noPause := func(int) bool { return true }
+	return errors.Join(ix.Verify(noPause), ix.Close())
 }
 
 // firstWriteKey is the prefix of the write markers, and the marker of the first write.
@@ -131,7 +137,8 @@ func (ix *Index) writeBatch(kv *leveldb.Batch, sync bool) error {
 	return ix.storage.flushJournal()
 }
 
-// loadWriteMarkers verifies that the database results from a sequence of writes without a gap.
+// loadWriteMarkers verifies that the database results from a sequence of writes without a gap, and
+// sets ix.lastWrite.
 func (ix *Index) loadWriteMarkers() error {
 	var keys [][]byte
 	it := ix.mu.db.NewIterator(util.BytesPrefix(firstWriteKey), nil)

@@ -32,7 +32,7 @@ func deadlineKeyOf(queue uint64, e Entry) deadlineKey {
 // appendTo appends the database key. It stores the body's position minus one, so that plain records come
 // last. Compaction then never moves a message to an earlier key.
 func (k deadlineKey) appendTo(b []byte) []byte {
-	b = append(b, 'x')
+	b = append(b, prefixDeadline)
 	for _, n := range [...]uint64{uint64(k.deadline), uint64(k.body - 1), k.queue, uint64(k.seq)} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
@@ -79,6 +79,7 @@ func (ix *Index) DueBefore(t int64, after Due, limit int, match func(queue strin
 	return list, err
 }
 
+// scanDeadlines implements DueBefore. It must run in Read.
 func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue string) bool) ([]Due, error) {
 	if t < after.Deadline {
 		return nil, nil
@@ -89,53 +90,53 @@ func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue s
 		messageID: messageID{queue: after.QueueID, seq: after.Sequence},
 	}
 	start := append(last.appendTo(nil), 0) // the lowest key above last
-	end := binary.BigEndian.AppendUint64([]byte{'x'}, uint64(t)+1)
+	end := binary.BigEndian.AppendUint64([]byte{prefixDeadline}, uint64(t)+1)
 	it := ix.newCursor(start, end)
 	defer it.Release()
 
 	// The scan exceeds the limit to return the remaining references of the last shared body.
-	var out []Due
+	var due []Due
 	for {
-		full := len(out) >= limit
+		full := len(due) >= limit
 		if full && last.body == 0 {
 			break
 		}
 		if !it.Next() {
 			break
 		}
-		k, err := decodeDeadlineKey(it.Key())
+		key, err := decodeDeadlineKey(it.Key())
 		if err != nil {
-			return out, err
+			return due, err
 		}
-		sameGroup := k.deadline == last.deadline && k.body == last.body
+		sameGroup := key.deadline == last.deadline && key.body == last.body
 		if full && !sameGroup {
 			break
 		}
 
 		ix.mu.RLock()
-		name, known := ix.mu.names[k.queue]
+		name, known := ix.mu.names[key.queue]
 		ix.mu.RUnlock()
 		if !known || !match(name) { // an unknown queue is being created or was just deleted
 			continue
 		}
-		e, ok, err := ix.lookupEntry(k.messageID)
+		e, ok, err := ix.lookupEntry(key.messageID)
 		if err != nil {
-			return out, fmt.Errorf("read due message: %w", err)
+			return due, fmt.Errorf("read due message: %w", err)
 		}
-		if !ok || e.Deadline != k.deadline {
+		if !ok || e.Deadline != key.deadline {
 			continue // the message was acknowledged or moved after the cursor was created
 		}
-		out = append(out, Due{Queue: name, QueueID: k.queue, Body: k.body, Entry: e})
-		last = k
+		due = append(due, Due{Queue: name, QueueID: key.queue, Body: key.body, Entry: e})
+		last = key
 	}
 	if err := it.Error(); err != nil {
-		return out, fmt.Errorf("scan deadlines: %w", err)
+		return due, fmt.Errorf("scan deadlines: %w", err)
 	}
-	return out, nil
+	return due, nil
 }
 
 func (ix *Index) countDeadlines() (n uint64, err error) {
-	it := ix.newCursor([]byte{'x'}, prefixEnd('x'))
+	it := ix.newCursor([]byte{prefixDeadline}, prefixEnd(prefixDeadline))
 	defer it.Release()
 	for it.Next() {
 		n++

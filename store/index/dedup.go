@@ -36,28 +36,33 @@ func (c sendCounters) minus(d sendCounters) sendCounters {
 }
 
 // idKey returns the database key for looking up a deduplication ID by value.
-func idKey(id string) []byte { return append(append(make([]byte, 0, 1+len(id)), 'u'), id...) }
+func idKey(id string) []byte {
+	key := make([]byte, 0, 1+len(id))
+	key = append(key, prefixID)
+	return append(key, id...)
+}
 
 // orderKey returns the database key that orders deduplication IDs by log position.
 func orderKey(at record.Position) []byte {
-	return binary.BigEndian.AppendUint64([]byte{'o'}, uint64(at))
+	return binary.BigEndian.AppendUint64([]byte{prefixIDOrder}, uint64(at))
 }
 
-func (r dedupEntry) encode() []byte {
-	b := binary.AppendVarint(make([]byte, 0, 24+len(r.id)), r.time)
-	return append(appendUvarints(b, r.sends.ids, r.sends.bytes), r.id...)
+func (entry dedupEntry) encode() []byte {
+	b := binary.AppendVarint(make([]byte, 0, 24+len(entry.id)), entry.time)
+	b = appendUvarints(b, entry.sends.ids, entry.sends.bytes)
+	return append(b, entry.id...)
 }
 
 func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
-	if len(key) != 9 {
+	if len(key) != positionKeySize {
 		return dedupEntry{}, fmt.Errorf("%w: invalid deduplication key of %d bytes", ErrCorrupt, len(key))
 	}
 	d := fieldReader{b: value}
-	r := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
-	r.sends = sendCounters{d.nextUvarint(), d.nextUvarint()}
-	r.id = string(d.b)
+	entry := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
+	entry.sends = sendCounters{d.nextUvarint(), d.nextUvarint()}
+	entry.id = string(d.b)
 	d.b = nil
-	return r, d.finishValue("id")
+	return entry, d.finishValue("id")
 }
 
 // unwrittenIDs holds the deduplication IDs that are not yet in the database. IDs below
@@ -68,7 +73,7 @@ type unwrittenIDs struct {
 }
 
 // checkSend reports whether the send in the given enqueue record or shared body is a duplicate. If
-// not, it retains the deduplication ID of the send.
+// not, it retains the deduplication ID of the send. It also advances c.sends.
 func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (duplicate bool, err error) {
 	c.sends.bytes += uint64(size)
 	if !m.Deduplicates() {
@@ -103,17 +108,17 @@ func (c *changeSet) applyMoveID(r record.Record) error {
 
 // retainID adds an ID, or marks its record as a no-op if the ID is known. During a replay of a trimmed
 // log, it also consults Trim.NoOps, because the first record with the ID may have been trimmed.
-func (c *changeSet) retainID(r dedupEntry) (known bool, err error) {
-	first, err := c.idPosition(r.id)
+func (c *changeSet) retainID(entry dedupEntry) (known bool, err error) {
+	existing, err := c.idPosition(entry.id)
 	if err != nil {
 		return false, err
 	}
-	if first != 0 || c.ix.trim.isNoOp(r.at) {
-		c.markNoOp(r.at, first)
+	if existing != 0 || c.ix.trim.isNoOp(entry.at) {
+		c.markNoOp(entry.at, existing)
 		return true, nil
 	}
-	c.idPositions[r.id] = r.at
-	c.newIDs = append(c.newIDs, r)
+	c.idPositions[entry.id] = entry.at
+	c.newIDs = append(c.newIDs, entry)
 	c.state.ids++
 	return false, nil
 }
@@ -128,7 +133,7 @@ func (c *changeSet) idPosition(id string) (record.Position, error) {
 		return 0, nil
 	}
 	at, err := writtenID(ix.mu.db, idKey(id))
-	if at < c.forgotten {
+	if at < c.forgotten { // the database may still hold an expired ID
 		return 0, err
 	}
 	return at, err
@@ -150,28 +155,28 @@ func writtenID(db *leveldb.DB, key []byte) (record.Position, error) {
 
 // applyForget expires the deduplication IDs below the position in a Forget record.
 func (c *changeSet) applyForget(r record.Record) error {
-	f, err := record.ParseForget(r.Body)
+	forget, err := record.ParseForget(r.Body)
 	if err != nil {
 		return err
 	}
-	below := min(f.Below, r.Position)
+	below := min(forget.Below, r.Position)
 	if below <= c.forgotten {
 		return nil
 	}
-	goneFrom := func(ids []dedupEntry) {
-		for _, r := range ids {
-			if r.at >= c.forgotten && r.at < below {
+	subtractExpired := func(ids []dedupEntry) {
+		for _, entry := range ids {
+			if entry.at >= c.forgotten && entry.at < below {
 				c.state.ids--
 			}
 		}
 	}
-	goneFrom(c.newIDs)
-	goneFrom(c.ix.mu.newIDs.list)
-	err = c.ix.writtenIDs(nil, c.forgotten, func(r dedupEntry) bool {
-		if r.at >= below {
+	subtractExpired(c.newIDs)
+	subtractExpired(c.ix.mu.newIDs.list)
+	err = c.ix.writtenIDs(nil, c.forgotten, func(entry dedupEntry) bool {
+		if entry.at >= below {
 			return false
 		}
-		c.expiredIDs = append(c.expiredIDs, r)
+		c.expiredIDs = append(c.expiredIDs, entry)
 		c.state.ids--
 		return true
 	})
@@ -181,43 +186,43 @@ func (c *changeSet) applyForget(r record.Record) error {
 
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
-	return ix.idsFrom(0, func(r dedupEntry) bool {
-		ix.filter.add(r.id, r.at)
+	return ix.idsFrom(0, func(entry dedupEntry) bool {
+		ix.filter.add(entry.id, entry.at)
 		return true
 	})
 }
 
 // publishIDs publishes the new and expired deduplication IDs. The caller holds Index.mu.
 func (c *changeSet) publishIDs() {
-	m := &c.ix.mu
-	if m.forgotten < c.forgotten {
-		m.forgotten = c.forgotten
+	published := &c.ix.mu
+	if published.forgotten < c.forgotten {
+		published.forgotten = c.forgotten
 		c.ix.filter.dropBelow(c.forgotten)
-		kept := m.newIDs.list
+		kept := published.newIDs.list
 		for len(kept) > 0 && kept[0].at < c.forgotten {
 			kept = kept[1:]
 		}
-		m.newIDs.list = kept
+		published.newIDs.list = kept
 		c.ix.changed.ids = append(c.ix.changed.ids, c.expiredIDs...)
 	}
-	for _, r := range c.newIDs {
-		if r.at >= c.forgotten {
-			c.ix.filter.add(r.id, r.at)
-			m.newIDs.list = append(m.newIDs.list, r)
-			m.newIDs.at[r.id] = r.at
+	for _, entry := range c.newIDs {
+		if entry.at >= c.forgotten {
+			c.ix.filter.add(entry.id, entry.at)
+			published.newIDs.list = append(published.newIDs.list, entry)
+			published.newIDs.at[entry.id] = entry.at
 		}
 	}
 }
 
 // putIDs adds the unwritten changes to deduplication IDs to a database batch.
 func (ix *Index) putIDs(kv *leveldb.Batch) {
-	for _, r := range ix.changed.ids {
-		kv.Delete(idKey(r.id))
-		kv.Delete(orderKey(r.at))
+	for _, entry := range ix.changed.ids {
+		kv.Delete(idKey(entry.id))
+		kv.Delete(orderKey(entry.at))
 	}
-	for _, r := range ix.mu.newIDs.list {
-		kv.Put(idKey(r.id), binary.AppendUvarint(nil, uint64(r.at)))
-		kv.Put(orderKey(r.at), r.encode())
+	for _, entry := range ix.mu.newIDs.list {
+		kv.Put(idKey(entry.id), binary.AppendUvarint(nil, uint64(entry.at)))
+		kv.Put(orderKey(entry.at), entry.encode())
 	}
 }
 
@@ -234,8 +239,8 @@ func (ix *Index) idsFrom(from record.Position, yield func(dedupEntry) bool) erro
 	}
 	defer snap.Release()
 	more := true
-	err = ix.writtenIDs(snap, from, func(r dedupEntry) bool {
-		more = yield(r)
+	err = ix.writtenIDs(snap, from, func(entry dedupEntry) bool {
+		more = yield(entry)
 		return more
 	})
 	if err != nil {
@@ -251,7 +256,7 @@ func (ix *Index) idsFrom(from record.Position, yield func(dedupEntry) bool) erro
 
 // writtenIDs is like idsFrom, but reads only the database. A nil snap reads the current state.
 func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield func(dedupEntry) bool) error {
-	keys := &util.Range{Start: orderKey(from), Limit: prefixEnd('o')}
+	keys := &util.Range{Start: orderKey(from), Limit: prefixEnd(prefixIDOrder)}
 	var it iterator.Iterator
 	if snap != nil {
 		it = snap.NewIterator(keys, &opt.ReadOptions{DontFillCache: true})
@@ -260,11 +265,11 @@ func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield 
 	}
 	defer it.Release()
 	for it.Next() {
-		r, err := decodeDedupEntry(it.Key(), it.Value())
+		entry, err := decodeDedupEntry(it.Key(), it.Value())
 		if err != nil {
 			return err
 		}
-		if !yield(r) {
+		if !yield(entry) {
 			return nil
 		}
 	}
@@ -287,8 +292,8 @@ func (ix *Index) OldestDedupID() (at record.Position, ok bool, err error) {
 	if ix.DedupIDs() == 0 {
 		return 0, false, nil
 	}
-	err = ix.idsFrom(0, func(r dedupEntry) bool {
-		at = r.at
+	err = ix.idsFrom(0, func(entry dedupEntry) bool {
+		at = entry.at
 		ok = true
 		return false
 	})
@@ -302,8 +307,8 @@ func (ix *Index) OldestDedupID() (at record.Position, ok bool, err error) {
 // later scans skip the database's tombstones.
 func (ix *Index) raiseOldestID(at record.Position) {
 	for {
-		was := ix.oldestID.Load()
-		if was >= uint64(at) || ix.oldestID.CompareAndSwap(was, uint64(at)) {
+		current := ix.oldestID.Load()
+		if current >= uint64(at) || ix.oldestID.CompareAndSwap(current, uint64(at)) {
 			return
 		}
 	}

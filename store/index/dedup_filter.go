@@ -22,26 +22,26 @@ type idFilter struct {
 }
 
 type generation struct {
-	last record.Position // highest log position of an ID in this generation
-	n    int
-	bits [generationBits / 64]uint64
+	last  record.Position // highest log position of an ID in this generation
+	count int             // number of IDs
+	bits  [generationBits / 64]uint64
 }
 
 // hashKey returns the first probe position and the step between probes.
-func (f *idFilter) hashKey(key string) (at, step uint64) {
+func (f *idFilter) hashKey(key string) (first, step uint64) {
 	h := maphash.String(f.seed, key)
-	return h, h>>32 | 1
+	return h, h>>32 | 1 // an odd step reaches every bit, because generationBits is a power of two
 }
 
 // add inserts a deduplication ID that was introduced at the given log position.
 func (f *idFilter) add(key string, at record.Position) {
 	n := len(f.generations)
-	if n == 0 || f.generations[n-1].n == generationIDs {
+	if n == 0 || f.generations[n-1].count == generationIDs {
 		f.generations = append(f.generations, &generation{})
 		n++
 	}
 	g := f.generations[n-1]
-	g.n++
+	g.count++
 	g.last = max(g.last, at)
 	h, step := f.hashKey(key)
 	for range filterProbes {
@@ -70,9 +70,9 @@ func (g *generation) has(h, step uint64) bool {
 
 // dropBelow removes the generations whose IDs have all expired.
 func (f *idFilter) dropBelow(below record.Position) {
-	n := 0
-	for n < len(f.generations) && f.generations[n].last < below {
-		n++
+	expired := 0
+	for expired < len(f.generations) && f.generations[expired].last < below {
+		expired++
 	}
-	f.generations = f.generations[n:]
+	f.generations = f.generations[expired:]
 }

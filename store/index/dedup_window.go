@@ -46,37 +46,37 @@ const dedupStepBytes = 1 << 20
 // window. No ID expires before it exceeds a limit.
 func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err error) {
 	ix.mu.RLock()
-	s := ix.mu.state
+	current := ix.mu.state
 	ix.mu.RUnlock()
-	if s.ids == 0 {
+	if current.ids == 0 {
 		return step, nil
 	}
 
 	since := w.Since.UnixMilli()
-	bytes := 0
-	err = ix.idsFrom(0, func(r dedupEntry) bool {
-		newer := s.sends.minus(r.sends)
-		far := s.applied-r.at > w.Bytes
+	stepBytes := 0
+	err = ix.idsFrom(0, func(entry dedupEntry) bool {
+		newer := current.sends.minus(entry.sends)
+		beyondBytes := current.applied-entry.at > w.Bytes
 		switch {
-		case r.at >= s.applied: // the ID was applied after s was read
+		case entry.at >= current.applied: // the ID was applied after the state was read
 			return false
-		case r.time < since:
+		case entry.time < since:
 			// The ID has expired by age.
 		case newer.ids >= w.Count:
 			step.Early = ByCount
-			step.Sent = time.UnixMilli(r.time)
-		case far && newer.bytes >= uint64(w.Bytes/2):
+			step.Sent = time.UnixMilli(entry.time)
+		case beyondBytes && newer.bytes >= uint64(w.Bytes/2):
 			step.Early = ByBytes
-			step.Sent = time.UnixMilli(r.time)
-		case far:
-			step.Moves = append(step.Moves, record.MoveID{ID: r.id, Time: r.time, IDs: newer.ids, Bytes: newer.bytes})
+			step.Sent = time.UnixMilli(entry.time)
+		case beyondBytes:
+			step.Moves = append(step.Moves, record.MoveID{ID: entry.id, Time: entry.time, IDs: newer.ids, Bytes: newer.bytes})
 		default:
 			return false
 		}
-		step.Below = r.at + 1
+		step.Below = entry.at + 1
 		limit--
-		bytes += len(r.id)
-		return limit > 0 && bytes < dedupStepBytes
+		stepBytes += len(entry.id)
+		return limit > 0 && stepBytes < dedupStepBytes
 	})
 	return step, err
 }

@@ -35,6 +35,7 @@ func keepNewest(s []Point) []Point {
 	return slices.Delete(s, 0, len(s)-pointsKept)
 }
 
+// all returns the newest fine samples, preceded by the coarse samples that are older than all of them.
 func (p *hashSamples) all() []Point {
 	fine := p.fine[max(0, len(p.fine)-pointsKept):]
 	out := make([]Point, 0, 2*pointsKept)

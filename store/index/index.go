@@ -163,7 +163,7 @@ func openStorage(storage *fileStorage) (*Index, error) {
 	}
 	ix := &Index{storage: storage, blocks: newBlockCache()}
 	ix.mu.db = db
-	ix.markWritten()
+	ix.markWritten() // creates the empty maps of unwritten changes
 	err = ix.loadWriteMarkers()
 	if err == nil {
 		err = ix.loadState()
@@ -292,12 +292,14 @@ func classifyError(err error) error {
 	return err
 }
 
+// loadState loads the counters, queues and other in-memory tables from the database. A database
+// without a state key is an empty index.
 func (ix *Index) loadState() error {
-	m := &ix.mu
-	m.queues = map[string]*queue{}
-	m.names = map[uint64]string{}
-	m.subs = map[subscriptionID]Subscription{}
-	m.registrations = map[string]record.Record{}
+	published := &ix.mu
+	published.queues = map[string]*queue{}
+	published.names = map[uint64]string{}
+	published.subs = map[subscriptionID]Subscription{}
+	published.registrations = map[string]record.Record{}
 
 	value, err := ix.mu.db.Get(stateKey, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
@@ -306,17 +308,17 @@ func (ix *Index) loadState() error {
 	if err != nil {
 		return classifyError(err)
 	}
-	m.state, err = decodeState(value)
+	published.state, err = decodeState(value)
 	if err != nil {
 		return err
 	}
-	ix.written = m.applied
-	ix.synced = m.applied
-	m.points.add(m.applied, m.chain)
+	ix.written = published.applied
+	ix.synced = published.applied
+	published.points.add(published.applied, published.chain)
 
 	value, err = ix.mu.db.Get(epochStartKey, nil)
 	if err == nil {
-		m.start, err = decodeEpochStart(value)
+		published.start, err = decodeEpochStart(value)
 	}
 	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
 		return classifyError(err)
@@ -350,9 +352,10 @@ func (ix *Index) loadEach(prefix byte, load func(key, value []byte) error) error
 	return classifyError(it.Error())
 }
 
+// loadQueues loads all queues and checks their IDs and their number against the index state.
 func (ix *Index) loadQueues() error {
 	highestID := ix.mu.state.queues
-	err := ix.loadEach('q', func(key, value []byte) error {
+	err := ix.loadEach(prefixQueue, func(key, value []byte) error {
 		q, err := decodeQueue(string(key[1:]), value)
 		if err != nil {
 			return err

@@ -51,6 +51,8 @@ func (s *fileStorage) Close() error                  { return nil }
 
 func (s *fileStorage) path(fd storage.FileDesc) string { return filepath.Join(s.dir, fd.String()) }
 
+// parseFileName reverses storage.FileDesc.String. It returns false if name is not the name of a
+// goleveldb file.
 func parseFileName(name string) (storage.FileDesc, bool) {
 	fd := storage.FileDesc{}
 	digits := ""
@@ -77,6 +79,7 @@ func (s *fileStorage) SetMeta(fd storage.FileDesc) error {
 	return vfs.WriteFile(s.fs, filepath.Join(s.dir, currentFile), []byte(fd.String()+"\n"))
 }
 
+// GetMeta returns the manifest that CURRENT names.
 func (s *fileStorage) GetMeta() (storage.FileDesc, error) {
 	b, err := vfs.ReadFile(s.fs, filepath.Join(s.dir, currentFile), 1<<10)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -96,6 +99,8 @@ func (s *fileStorage) GetMeta() (storage.FileDesc, error) {
 	return fd, nil
 }
 
+// List returns the files whose type is in the bit mask t. If t selects only journals, it omits the
+// newest s.hiddenJournals.
 func (s *fileStorage) List(t storage.FileType) ([]storage.FileDesc, error) {
 	infos, err := s.fs.List(s.dir)
 	if err != nil {
@@ -139,10 +144,10 @@ func (s *fileStorage) Open(fd storage.FileDesc) (storage.Reader, error) {
 // loss can only affect the end of the newest journal.
 func (s *fileStorage) Create(fd storage.FileDesc) (storage.Writer, error) {
 	s.mu.Lock()
-	before := s.journal
+	previous := s.journal
 	s.mu.Unlock()
-	if fd.Type == storage.TypeJournal && before != nil {
-		if err := before.Sync(); err != nil {
+	if fd.Type == storage.TypeJournal && previous != nil {
+		if err := previous.Sync(); err != nil {
 			return nil, fmt.Errorf("sync the previous journal: %w", err)
 		}
 	}
@@ -223,6 +228,7 @@ type fileWriter struct {
 	closed    bool
 }
 
+// Write buffers p. It writes a full buffer to the file, except for a journal, which waits for Flush.
 func (w *fileWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -235,6 +241,8 @@ func (w *fileWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// flushLocked writes the buffer to the file. After an error, it always returns that error. The caller
+// holds w.mu.
 func (w *fileWriter) flushLocked() error {
 	if len(w.buf) == 0 || w.err != nil {
 		return w.err

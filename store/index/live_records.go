@@ -21,7 +21,7 @@ type span struct {
 }
 
 func spanKey(start record.Position) []byte {
-	return binary.BigEndian.AppendUint64([]byte{'s'}, uint64(start))
+	return binary.BigEndian.AppendUint64([]byte{prefixSpan}, uint64(start))
 }
 
 // spanOf returns the index of the span that contains a position, or -1. spans must be sorted.
@@ -43,20 +43,20 @@ func (ix *Index) StartSegment() {
 	}
 }
 
-// countLive adds a live record to the counters of its segment, or removes it if `by` is -1. It
+// countLive adds a live record to the counters of its segment, or removes it if delta is -1. It
 // needs no lock, because only Apply modifies the counters.
-func (c *changeSet) countLive(by int, p slot) (err error) {
-	size := p.size
-	if p.bodyDistance != 0 {
-		size, err = c.countReference(by, p)
+func (c *changeSet) countLive(delta int, entry slot) (err error) {
+	size := entry.size
+	if entry.bodyDistance != 0 {
+		size, err = c.countReference(delta, entry)
 		if err != nil {
 			return err
 		}
 	}
 
-	i := spanOf(c.ix.mu.spans, p.at)
+	i := spanOf(c.ix.mu.spans, entry.at)
 	if i < 0 {
-		return fmt.Errorf("%w: position %d is before the first tracked segment", ErrCorrupt, p.at)
+		return fmt.Errorf("%w: position %d is before the first tracked segment", ErrCorrupt, entry.at)
 	}
 	s := c.spans[i]
 	if s == nil {
@@ -66,13 +66,13 @@ func (c *changeSet) countLive(by int, p slot) (err error) {
 	}
 
 	canRemove := s.records > 0 && s.bytes >= uint64(size)
-	if by < 0 && !canRemove {
+	if delta < 0 && !canRemove {
 		return fmt.Errorf(
 			"%w: the live record count would become negative (%d records, %d bytes in the segment at position %d; removing %d bytes)",
 			ErrCorrupt, s.records, s.bytes, s.start, size)
 	}
-	s.records += uint64(by)
-	s.bytes += uint64(by * int(size))
+	s.records += uint64(delta)
+	s.bytes += uint64(delta * int(size))
 	return nil
 }
 
@@ -81,34 +81,35 @@ func (c *changeSet) countLive(by int, p slot) (err error) {
 func (ix *Index) putSpans(kv *leveldb.Batch) {
 	for _, s := range ix.mu.spans {
 		if _, changed := ix.changed.spans[s.start]; changed {
-			kv.Put(spanKey(s.start), binary.AppendUvarint(binary.AppendUvarint(nil, s.records), s.bytes))
+			kv.Put(spanKey(s.start), appendUvarints(nil, s.records, s.bytes))
 		}
 	}
 }
 
-// removeEmptySpans drops the counters of empty segments below a position. The caller holds ix.mu.
+// removeEmptySpans drops the counters of empty segments below a position, except those of the last
+// segment. The caller holds ix.mu.
 func (ix *Index) removeEmptySpans(below record.Position) {
 	if len(ix.mu.spans) == 0 {
 		return
 	}
 	last := ix.mu.spans[len(ix.mu.spans)-1]
 	ix.mu.spans = slices.DeleteFunc(ix.mu.spans, func(s span) bool {
-		gone := s.records == 0 && s.start < below && s != last
-		if gone {
+		remove := s.records == 0 && s.start < below && s != last
+		if remove {
 			ix.mu.pending.Delete(spanKey(s.start))
 		}
-		return gone
+		return remove
 	})
 }
 
 func (ix *Index) loadSpans() error {
-	return ix.loadEach('s', func(key, value []byte) error {
+	return ix.loadEach(prefixSpan, func(key, value []byte) error {
 		d := fieldReader{b: value}
 		s := span{records: d.nextUvarint(), bytes: d.nextUvarint()}
 		if err := d.finishValue("span"); err != nil {
 			return err
 		}
-		if len(key) != 9 {
+		if len(key) != positionKeySize {
 			return fmt.Errorf("%w: invalid segment key of %d bytes", ErrCorrupt, len(key))
 		}
 		s.start = record.Position(binary.BigEndian.Uint64(key[1:]))
@@ -196,13 +197,13 @@ func (f *LiveFinder) Skip(r record.Record) error {
 // redelivery count. The returned message shares memory with the record or its shared body. The
 // header list of a reference is valid only until the next call.
 func (f *LiveFinder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err error) {
-	l, e, holds, err := f.identifyMessage(r)
-	if err == nil && holds {
-		var is Entry
-		is, live, err = f.lookupEntry(l)
-		e.Message.Redeliveries = is.Redeliveries
+	l, e, hasMessage, err := f.identifyMessage(r)
+	if err == nil && hasMessage {
+		var entry Entry
+		entry, live, err = f.lookupEntry(l)
+		e.Message.Redeliveries = entry.Redeliveries
 		if l.Body != nil {
-			l.Reference.Redeliveries = is.Redeliveries
+			l.Reference.Redeliveries = entry.Redeliveries
 		}
 	}
 	return l, e, live, err
@@ -219,9 +220,10 @@ func (f *LiveFinder) lookupEntry(l Live) (e Entry, live bool, err error) {
 	return e, live && e.Position == l.Position, err
 }
 
-// identifyMessage returns the queue and sequence number of the message in a record. The boolean
-// result is false if the record added no message.
-func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue, holds bool, err error) {
+// identifyMessage returns the queue and sequence number of the message in a record. hasMessage is
+// false if the record added no message. It also advances the finder, which tracks the next sequence
+// numbers and the latest shared body.
+func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue, hasMessage bool, err error) {
 	l = Live{Position: r.Position, Size: r.Size()}
 	switch r.Type {
 	case record.TypeEnqueue:
@@ -288,6 +290,8 @@ func (f *LiveFinder) isDuplicate(r record.Record, m *record.Message) (bool, erro
 	return f.ix.isNoOp(r.Position)
 }
 
+// trackDeletion repeats the effect of a delete-queue record on sequence numbers, unless the record was
+// a no-op.
 func (f *LiveFinder) trackDeletion(at record.Position, queue string) error {
 	noOp, err := f.ix.isNoOp(at)
 	if err != nil || noOp {

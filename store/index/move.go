@@ -10,7 +10,7 @@ import (
 )
 
 func noOpKey(at record.Position) []byte {
-	return binary.BigEndian.AppendUint64([]byte{'v'}, uint64(at))
+	return binary.BigEndian.AppendUint64([]byte{prefixNoOp}, uint64(at))
 }
 
 // applyMove applies a move record, which gives a message a new log position. The record is a no-op
@@ -26,7 +26,8 @@ func (c *changeSet) applyMove(r record.Record) error {
 	return c.moveMessage(m.Enqueue.Queue, m.From, entry)
 }
 
-// moveMessage replaces the entry of the message whose record is at position `from`.
+// moveMessage replaces the entry of the message whose record is at position `from`. If there is no
+// such message, it either restores a trimmed message or marks the record as a no-op.
 func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry) error {
 	q := c.editQueue(queue)
 	if q == nil || entry.Sequence >= q.Next {
@@ -45,6 +46,7 @@ func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry)
 			return err
 		}
 	case !queued && c.ix.trim.restoresMessage(entry.Position, from):
+		// InitFromBase has counted the trimmed message as acknowledged.
 		q.Depth++
 		q.Acked--
 		q.Head = min(q.Head, entry.Sequence)
@@ -106,7 +108,7 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 	if ix.trim != nil && t.Applied < ix.trim.Applied {
 		return t, false, nil
 	}
-	it := ix.newCursor(noOpKey(base), prefixEnd('v'))
+	it := ix.newCursor(noOpKey(base), prefixEnd(prefixNoOp))
 	defer it.Release()
 	for it.Next() {
 		d := fieldReader{b: it.Value()}
@@ -114,7 +116,7 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 		if err := d.finishValue("no-op record"); err != nil {
 			return t, false, fmt.Errorf("%w: no-op record: %w", ErrCorrupt, err)
 		}
-		if len(it.Key()) != 9 {
+		if len(it.Key()) != positionKeySize {
 			return t, false, fmt.Errorf("%w: no-op record: the key has %d bytes", ErrCorrupt, len(it.Key()))
 		}
 		if from < base {
@@ -131,16 +133,16 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 func (ix *Index) ForgetBelow(base record.Position) error {
 	it := ix.newCursor(noOpKey(0), noOpKey(base))
 	defer it.Release()
-	var gone [][]byte
+	var obsoleteKeys [][]byte
 	for it.Next() {
-		gone = append(gone, bytes.Clone(it.Key()))
+		obsoleteKeys = append(obsoleteKeys, bytes.Clone(it.Key()))
 	}
 	if err := it.Error(); err != nil {
 		return fmt.Errorf("delete no-op records: %w", err)
 	}
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	for _, key := range gone {
+	for _, key := range obsoleteKeys {
 		ix.mu.pending.Delete(key)
 	}
 	ix.removeEmptySpans(base)

@@ -6,7 +6,7 @@ import (
 	"baton/store/record"
 )
 
-func pausedKey(queue string) []byte { return append([]byte{'p'}, queue...) }
+func pausedKey(queue string) []byte { return append([]byte{prefixPaused}, queue...) }
 
 // Paused returns the sorted names of the paused queues. The caller must not modify the result.
 func (ix *Index) Paused() []string {
@@ -20,12 +20,12 @@ func (c *changeSet) applyPause(r record.Record) error {
 	if err != nil {
 		return err
 	}
-	i, is := slices.BinarySearch(c.paused, p.Queue)
-	if is == p.Paused {
+	i, wasPaused := slices.BinarySearch(c.paused, p.Queue)
+	if wasPaused == p.Paused {
 		return nil
 	}
-	c.paused = slices.Clone(c.paused)
-	if is {
+	c.paused = slices.Clone(c.paused) // readers share the published list
+	if wasPaused {
 		c.paused = slices.Delete(c.paused, i, i+1)
 		if len(c.paused) == 0 {
 			c.paused = nil
@@ -42,7 +42,7 @@ func (c *changeSet) applyPause(r record.Record) error {
 }
 
 func (ix *Index) loadPaused() error {
-	return ix.loadEach('p', func(key, _ []byte) error {
+	return ix.loadEach(prefixPaused, func(key, _ []byte) error {
 		ix.mu.paused = append(ix.mu.paused, string(key[1:]))
 		return nil
 	})

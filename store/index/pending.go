@@ -39,12 +39,14 @@ func (p *pendingWrites) Delete(key []byte) {
 	p.set(key)
 }
 
+// set stores p.value under a key.
 func (p *pendingWrites) set(key []byte) {
 	if err := p.DB.Put(key, p.value); err != nil {
 		panic("index: write to the in-memory table: " + err.Error()) // unreachable: memdb.Put never fails
 	}
 }
 
+// addTo adds the buffered writes and deletions to a database batch.
 func (p *pendingWrites) addTo(kv *leveldb.Batch) {
 	it := p.NewIterator(nil)
 	defer it.Release()
@@ -61,11 +63,11 @@ func (p *pendingWrites) addTo(kv *leveldb.Batch) {
 // exist.
 func (ix *Index) getValue(key []byte) (value []byte, ok bool, err error) {
 	ix.mu.RLock()
-	p, db := ix.mu.pending, ix.mu.db
+	pending, db := ix.mu.pending, ix.mu.db
 	ix.mu.RUnlock()
 	// If the key has no pending write, the database has its current value. This holds even if the
 	// pending writes were flushed concurrently.
-	if v, err := p.Get(key); err == nil {
+	if v, err := pending.Get(key); err == nil {
 		return v[1:], v[0] == keyPut, nil
 	}
 	value, err = db.Get(key, nil)
@@ -78,11 +80,12 @@ func (ix *Index) getValue(key []byte) (value []byte, ok bool, err error) {
 // cursor iterates over the database merged with the pending writes. It sees the state at its
 // creation, and possibly later pending writes. The caller must release it.
 type cursor struct {
-	mem, db       iterator.Iterator
-	inMem, inDB   bool // the iterator is positioned at a key that is not yet consumed
-	began, useMem bool
-	snap          *leveldb.Snapshot
-	err           error
+	mem, db           iterator.Iterator
+	memValid, dbValid bool // the iterator is positioned at a key that is not yet consumed
+	began             bool // Next has been called
+	useMem            bool // the current key comes from mem
+	snap              *leveldb.Snapshot
+	err               error
 }
 
 // newCursor returns a cursor over the keys in [start, limit).
@@ -102,6 +105,7 @@ func (ix *Index) newCursor(start, limit []byte) *cursor {
 	}
 }
 
+// prefixEnd returns the lowest key above all keys with the given prefix.
 func prefixEnd(prefix byte) []byte { return []byte{prefix + 1} }
 
 // Next advances to the next key. It returns false at the end or after an error.
@@ -111,33 +115,33 @@ func (c *cursor) Next() bool {
 	}
 	if !c.began {
 		c.began = true
-		c.inMem = c.mem.Next()
-		c.inDB = c.db.Next()
+		c.memValid = c.mem.Next()
+		c.dbValid = c.db.Next()
 	} else if c.useMem {
-		c.inMem = c.mem.Next()
+		c.memValid = c.mem.Next()
 	} else {
-		c.inDB = c.db.Next()
+		c.dbValid = c.db.Next()
 	}
 
-	for c.inMem {
-		order := -1
-		if c.inDB {
+	for c.memValid {
+		order := -1 // the pending key comes first if the database has no more keys
+		if c.dbValid {
 			order = bytes.Compare(c.mem.Key(), c.db.Key())
 		}
 		if order > 0 {
 			break
 		}
 		if order == 0 {
-			c.inDB = c.db.Next() // a pending write overrides the database
+			c.dbValid = c.db.Next() // a pending write overrides the database
 		}
 		if c.mem.Value()[0] == keyPut {
 			c.useMem = true
 			return true
 		}
-		c.inMem = c.mem.Next()
+		c.memValid = c.mem.Next() // skip a deleted key
 	}
 	c.useMem = false
-	return c.inDB
+	return c.dbValid
 }
 
 // Key returns the current key. The results of Key and Value are valid until the next call of Next.

@@ -69,10 +69,12 @@ func (s *QueueSnapshot) FindNames(wanted func(name string) bool) (names []string
 		}
 		visited++
 		if visited%namesPerLock == 0 {
-			mu.RUnlock() // a map may change between two iterations
+			// Let Apply run. Go allows a map to change between two iterations.
+			mu.RUnlock()
 			mu.RLock()
 		}
 	}
 	changed := slices.Collect(maps.Keys(s.saved)) // includes the deleted queues
-	return append(names, slices.DeleteFunc(changed, func(name string) bool { return !wanted(name) })...)
+	changed = slices.DeleteFunc(changed, func(name string) bool { return !wanted(name) })
+	return append(names, changed...)
 }

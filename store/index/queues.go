@@ -73,7 +73,7 @@ func (c *changeSet) applyDeleteQueue(r record.Record) error {
 	}
 	c.state.deleted++
 	c.floor = max(c.floor, q.Next)
-	q.ID = 0
+	q.ID = 0 // marks the queue as deleted
 	if c.sink != nil {
 		c.events = append(c.events, func(s Sink) { s.QueueDeleted(d.Queue) })
 	}
@@ -87,10 +87,10 @@ func (c *changeSet) publishQueues() {
 		for _, s := range ix.mu.snapshots {
 			s.saveOriginal(&q.QueueInfo)
 		}
-		was := q.ID
+		oldID := q.ID
 		q.QueueInfo = q.draft.QueueInfo
-		if q.ID != was {
-			delete(ix.mu.names, was)
+		if q.ID != oldID { // the queue was created, deleted or both
+			delete(ix.mu.names, oldID)
 			delete(ix.mu.queues, q.Name)
 			if q.ID != 0 {
 				ix.addQueue(q)
@@ -113,13 +113,13 @@ func (ix *Index) addQueue(q *queue) {
 
 // applyRedeliver sets the redelivery counts of messages that are still queued.
 func (c *changeSet) applyRedeliver(r record.Record) error {
-	d, err := record.ParseRedeliver(r.Body)
+	redeliver, err := record.ParseRedeliver(r.Body)
 	if err != nil {
 		return err
 	}
-	q := c.editQueue(d.Queue)
-	queued := d.Messages[:0]
-	for _, m := range d.Messages {
+	q := c.editQueue(redeliver.Queue)
+	queued := redeliver.Messages[:0]
+	for _, m := range redeliver.Messages {
 		if q == nil || m.Sequence < q.Head || m.Sequence >= q.Next {
 			continue
 		}
@@ -136,7 +136,7 @@ func (c *changeSet) applyRedeliver(r record.Record) error {
 		queued = append(queued, m)
 	}
 	if c.sink != nil && len(queued) > 0 {
-		c.events = append(c.events, func(s Sink) { s.Redelivered(d.Queue, queued) })
+		c.events = append(c.events, func(s Sink) { s.Redelivered(redeliver.Queue, queued) })
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ type Claim struct {
 // registrationKey returns the database key of a claim or group-selector record. It also reports
 // whether the record releases the registration.
 func registrationKey(r record.Record) (key string, released bool, err error) {
-	prefix := string([]byte{'r', byte(r.Type)})
+	prefix := string([]byte{prefixRegistration, byte(r.Type)})
 	switch r.Type {
 	case record.TypeClaim:
 		c, err := record.ParseClaim(r.Body)
@@ -50,6 +50,8 @@ func decodeRegistration(value []byte) (key string, r record.Record, err error) {
 	return key, r, nil
 }
 
+// applyRegistration stores the registration in a claim or group-selector record, or deletes it if the
+// record releases it.
 func (c *changeSet) applyRegistration(r record.Record) error {
 	key, released, err := registrationKey(r)
 	if err != nil {
@@ -112,7 +114,7 @@ func (ix *Index) GroupSelectors() (list []record.GroupSelector) {
 }
 
 func (ix *Index) loadRegistrations() error {
-	return ix.loadEach('r', func(_, value []byte) error {
+	return ix.loadEach(prefixRegistration, func(_, value []byte) error {
 		key, r, err := decodeRegistration(value)
 		if err == nil {
 			ix.mu.registrations[key] = r

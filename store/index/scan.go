@@ -29,16 +29,16 @@ func (ix *Index) snapshotQueue(queue string, from record.Sequence, limit int) (Q
 		return QueueInfo{}, nil, nil, nil
 	}
 	from = max(from, q.Head)
-	var runs []blockEntries
+	var blocks []blockEntries
 	i, _ := ix.findUnwritten(messageID{q.ID, from}.blockID())
-	for n := 0; n < limit && i < len(ix.mu.unwritten[q.ID]); i++ {
+	for entryCount := 0; entryCount < limit && i < len(ix.mu.unwritten[q.ID]); i++ {
 		b := ix.mu.unwritten[q.ID][i]
-		r := blockEntries{number: b.number, entries: b.appendEntries(nil, b.number, from)}
-		runs = append(runs, r)
-		n += len(r.entries)
+		copied := blockEntries{number: b.number, entries: b.appendEntries(nil, b.number, from)}
+		blocks = append(blocks, copied)
+		entryCount += len(copied.entries)
 	}
 	snap, err := ix.mu.db.GetSnapshot()
-	return q.QueueInfo, runs, snap, err
+	return q.QueueInfo, blocks, snap, err
 }
 
 // Scan returns up to limit messages of a queue in ascending order, starting at sequence number
@@ -51,6 +51,7 @@ func (ix *Index) Scan(queue string, from record.Sequence, limit int) (list []Ent
 	return list, err
 }
 
+// scanQueue implements Scan. It must run in Read.
 func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Entry, error) {
 	q, unwritten, snap, err := ix.snapshotQueue(queue, from, limit)
 	if snap == nil {
@@ -72,7 +73,8 @@ func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Ent
 	it := snap.NewIterator(&util.Range{Start: blockKey(first), Limit: blockKey(nextQueue)}, nil)
 	defer it.Release()
 	limit = max(limit, 0)
-	expected := min(uint64(limit), q.Depth, 1000)
+	const maxPreallocated = 1000
+	expected := min(uint64(limit), q.Depth, maxPreallocated)
 	out := make([]Entry, 0, expected+blockSize)
 
 	// Merge the stored and the unwritten blocks in the order of their numbers.
@@ -112,8 +114,8 @@ func (ix *Index) Dump() (string, error) {
 	ix.mu.RUnlock()
 	fmt.Fprintf(&b, "applied %d epoch %d chain %016x queue ids %d deleted %d floor %d ids %d\n",
 		s.applied, s.epoch, s.chain, s.queues, s.deleted, s.floor, s.ids)
-	counted := ix.emptySpanTotals()
-	var timed uint64 // messages with a deadline
+	recounted := ix.emptySpanTotals()
+	var withDeadline uint64
 	if e, epoch, ok := ix.LastEpochStart(); ok {
 		fmt.Fprintf(&b, "epoch-start %d %x\n", epoch, e.AppendTo(nil))
 	}
@@ -122,7 +124,7 @@ func (ix *Index) Dump() (string, error) {
 		fmt.Fprintf(&b, "queue %q id %d next %d depth %d bytes %d enqueued %d acked %d duplicates %d\n",
 			q.Name, q.ID, q.Next, q.Depth, q.Bytes, q.Enqueued, q.Acked, q.Duplicates)
 		var from record.Sequence
-		var n, bytes uint64
+		var depth, bytes uint64
 		for {
 			entries, err := ix.Scan(q.Name, from, 1000)
 			if err != nil {
@@ -135,32 +137,32 @@ func (ix *Index) Dump() (string, error) {
 				fmt.Fprintf(&b, "  %d at %d size %d time %d deadline %d redeliveries %d\n",
 					e.Sequence, e.Position, e.Size, e.Timestamp, e.Deadline, e.Redeliveries)
 				if e.Deadline != 0 {
-					timed++
+					withDeadline++
 				}
 				if err := ix.checkDeadline(q.ID, e); err != nil {
 					return "", err
 				}
-				n++
+				depth++
 				bytes += uint64(e.Size)
 				from = e.Sequence + 1
-				counted.add(e)
+				recounted.add(e)
 			}
 		}
-		if n != q.Depth || bytes != q.Bytes {
+		if depth != q.Depth || bytes != q.Bytes {
 			return "", fmt.Errorf("%w: queue %q has %d messages and %d bytes, expected %d and %d",
-				ErrCorrupt, q.Name, n, bytes, q.Depth, q.Bytes)
+				ErrCorrupt, q.Name, depth, bytes, q.Depth, q.Bytes)
 		}
 	}
 
-	if err := counted.compare(ix); err != nil {
+	if err := recounted.compare(ix); err != nil {
 		return "", err
 	}
 	deadlines, err := ix.countDeadlines()
 	if err != nil {
 		return "", fmt.Errorf("%w: read the deadline table: %w", ErrCorrupt, err)
 	}
-	if deadlines != timed {
-		return "", fmt.Errorf("%w: %d messages have a deadline, but the deadline table has %d entries", ErrCorrupt, timed, deadlines)
+	if deadlines != withDeadline {
+		return "", fmt.Errorf("%w: %d messages have a deadline, but the deadline table has %d entries", ErrCorrupt, withDeadline, deadlines)
 	}
 
 	for _, name := range ix.Paused() {
@@ -237,7 +239,7 @@ func (ix *Index) countNamedIDs() (n uint64, err error) {
 		return 0, err
 	}
 	defer snap.Release()
-	it := snap.NewIterator(util.BytesPrefix([]byte{'u'}), &opt.ReadOptions{DontFillCache: true})
+	it := snap.NewIterator(util.BytesPrefix([]byte{prefixID}), &opt.ReadOptions{DontFillCache: true})
 	defer it.Release()
 	for it.Next() {
 		d := fieldReader{b: it.Value()}
@@ -254,49 +256,52 @@ type spanTotals struct {
 	references map[record.Position]uint32 // live references, by position of the shared body
 }
 
+// emptySpanTotals returns totals with the segments of the index and all counters at zero.
 func (ix *Index) emptySpanTotals() spanTotals {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
-	again := slices.Clone(ix.mu.spans)
-	for i := range again {
-		again[i].records = 0
-		again[i].bytes = 0
+	spans := slices.Clone(ix.mu.spans)
+	for i := range spans {
+		spans[i].records = 0
+		spans[i].bytes = 0
 	}
-	return spanTotals{again, map[record.Position]uint32{}}
+	return spanTotals{spans, map[record.Position]uint32{}}
 }
 
-func (r spanTotals) add(e Entry) {
-	if i := spanOf(r.spans, e.Position); i >= 0 {
-		r.spans[i].records++
-		r.spans[i].bytes += uint64(e.Size)
+func (totals spanTotals) add(e Entry) {
+	if i := spanOf(totals.spans, e.Position); i >= 0 {
+		totals.spans[i].records++
+		totals.spans[i].bytes += uint64(e.Size)
 	}
 	if e.BodyDistance != 0 {
-		r.references[e.BodyPosition()]++
+		totals.references[e.BodyPosition()]++
 	}
 }
 
-func (r spanTotals) compare(ix *Index) error {
+// compare returns ErrCorrupt if the recounted totals differ from the index's counters. It modifies the
+// totals, so call it only once.
+func (totals spanTotals) compare(ix *Index) error {
 	bodies, err := ix.liveBodies()
 	if err != nil {
 		return err
 	}
-	if len(bodies) != len(r.references) {
-		return fmt.Errorf("%w: messages refer to %d shared bodies, expected %d", ErrCorrupt, len(r.references), len(bodies))
+	if len(bodies) != len(totals.references) {
+		return fmt.Errorf("%w: messages refer to %d shared bodies, expected %d", ErrCorrupt, len(totals.references), len(bodies))
 	}
-	for at, n := range r.references {
-		i := spanOf(r.spans, at)
+	for at, n := range totals.references {
+		i := spanOf(totals.spans, at)
 		if i < 0 || bodies[at].references != n {
 			return fmt.Errorf("%w: the shared body at position %d has %d live references, expected %d",
 				ErrCorrupt, at, n, bodies[at].references)
 		}
-		r.spans[i].bytes -= uint64(n-1) * uint64(bodies[at].size) // add counted the body once per reference
+		totals.spans[i].bytes -= uint64(n-1) * uint64(bodies[at].size) // add counted the body once per reference
 	}
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	for i, s := range ix.mu.spans {
-		if r.spans[i] != s {
+		if totals.spans[i] != s {
 			return fmt.Errorf("%w: the segment at position %d has %d live records and %d live bytes, expected %d and %d",
-				ErrCorrupt, s.start, r.spans[i].records, r.spans[i].bytes, s.records, s.bytes)
+				ErrCorrupt, s.start, totals.spans[i].records, totals.spans[i].bytes, s.records, s.bytes)
 		}
 	}
 	return nil

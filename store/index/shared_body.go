@@ -23,7 +23,7 @@ type bodyUsage struct {
 }
 
 func bodyKey(at record.Position) []byte {
-	return binary.BigEndian.AppendUint64([]byte{'b'}, uint64(at))
+	return binary.BigEndian.AppendUint64([]byte{prefixBody}, uint64(at))
 }
 
 func decodeBodyUsage(value []byte) (bodyUsage, error) {
@@ -89,32 +89,32 @@ func (c *changeSet) applyReference(r record.Record) error {
 	return c.enqueueCopy(r, ref.Queue, entry, body.duplicate)
 }
 
-// countReference adds a live reference to its shared body, or removes it if `by` is -1. It returns
+// countReference adds a live reference to its shared body, or removes it if delta is -1. It returns
 // the number of live bytes that this adds or removes, which includes the body only for the first or
 // last reference.
-func (c *changeSet) countReference(by int, p slot) (uint32, error) {
-	at := p.at - record.Position(p.bodyDistance)
-	body, err := c.findBodyUsage(at)
+func (c *changeSet) countReference(delta int, ref slot) (uint32, error) {
+	bodyAt := ref.at - record.Position(ref.bodyDistance)
+	body, err := c.findBodyUsage(bodyAt)
 	if err != nil {
 		return 0, err
 	}
-	validSize := body.size > 0 && body.size < p.size // the size of a reference includes its body
-	underflow := by < 0 && body.references == 0
+	validSize := body.size > 0 && body.size < ref.size // the size of a reference includes its body
+	underflow := delta < 0 && body.references == 0
 	if !validSize || underflow {
 		return 0, fmt.Errorf("%w: the reference at position %d does not match the shared body at position %d (%d references, %d bytes)",
-			ErrCorrupt, p.at, at, body.references, body.size)
+			ErrCorrupt, ref.at, bodyAt, body.references, body.size)
 	}
 
 	before := body.references
-	body.references += uint32(by)
+	body.references += uint32(delta)
 	if c.bodies == nil {
 		c.bodies = map[record.Position]bodyUsage{}
 	}
-	c.bodies[at] = body
+	c.bodies[bodyAt] = body
 	if before == 0 || body.references == 0 {
-		return p.size, nil
+		return ref.size, nil
 	}
-	return p.size - body.size, nil
+	return ref.size - body.size, nil
 }
 
 // References returns the number of live references to the shared body at a position.
@@ -165,7 +165,8 @@ func (c *changeSet) publishBodies() {
 	}
 }
 
-// putBodies adds the unwritten reference counts to a database batch.
+// putBodies adds the unwritten reference counts to a database batch, and marks the live bodies as
+// stored.
 func (ix *Index) putBodies(kv *leveldb.Batch) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -187,11 +188,12 @@ func (ix *Index) liveBodies() (map[record.Position]bodyUsage, error) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	all := map[record.Position]bodyUsage{}
-	err := ix.loadEach('b', func(key, value []byte) (err error) {
-		if len(key) != 9 {
+	err := ix.loadEach(prefixBody, func(key, value []byte) (err error) {
+		if len(key) != positionKeySize {
 			return fmt.Errorf("%w: invalid shared-body key of %d bytes", ErrCorrupt, len(key))
 		}
-		all[record.Position(binary.BigEndian.Uint64(key[1:]))], err = decodeBodyUsage(value)
+		at := record.Position(binary.BigEndian.Uint64(key[1:]))
+		all[at], err = decodeBodyUsage(value)
 		return err
 	})
 	maps.Copy(all, ix.mu.bodies)

@@ -41,8 +41,9 @@ func (e *SkipError) Error() string {
 }
 
 func (s Skipped) key() []byte {
-	b := binary.BigEndian.AppendUint64([]byte{'k'}, uint64(s.Position))
-	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, uint64(s.Epoch)), s.BodyCRC)
+	b := binary.BigEndian.AppendUint64([]byte{prefixSkip}, uint64(s.Position))
+	b = binary.BigEndian.AppendUint64(b, uint64(s.Epoch))
+	return binary.BigEndian.AppendUint32(b, s.BodyCRC)
 }
 
 // Skip makes Apply ignore the given batch.
@@ -64,13 +65,14 @@ func (ix *Index) Skips() []Skipped {
 }
 
 func (ix *Index) loadSkips() error {
-	return ix.loadEach('k', func(key, value []byte) error {
+	return ix.loadEach(prefixSkip, func(key, value []byte) error {
 		d := fieldReader{b: value}
 		s := Skipped{Decided: record.Position(d.nextUvarint())}
 		if err := d.finishValue("skipped batch"); err != nil {
 			return err
 		}
-		if len(key) != 21 {
+		const keySize = 1 + 8 + 8 + 4 // prefix, position, epoch and checksum
+		if len(key) != keySize {
 			return fmt.Errorf("%w: invalid skipped-batch key of %d bytes", ErrCorrupt, len(key))
 		}
 		s.Skip = record.Skip{
@@ -127,11 +129,11 @@ func (c *changeSet) applyRecords(h record.Header, b []byte) (err error) {
 	for r := range record.Records(b) {
 		at = r.Position
 		err := c.applyRecord(h, r)
-		var late *SkipError
+		var skipErr *SkipError
 		switch {
 		case err == nil:
-		case errors.As(err, &late):
-			return late
+		case errors.As(err, &skipErr):
+			return skipErr
 		case errors.Is(err, ErrCorrupt) || !record.IsDecodeError(err): // an index or I/O error, not an invalid record
 			return fmt.Errorf("apply %s at position %d: %w", r.Type, r.Position, err)
 		default:

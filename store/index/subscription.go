@@ -21,7 +21,7 @@ type Subscription struct {
 type subscriptionID struct{ clientID, name string }
 
 func (s subscriptionID) key() []byte {
-	b := binary.AppendUvarint([]byte{'c'}, uint64(len(s.clientID)))
+	b := binary.AppendUvarint([]byte{prefixSubscription}, uint64(len(s.clientID)))
 	return append(append(b, s.clientID...), s.name...)
 }
 
@@ -54,7 +54,7 @@ func (c *changeSet) applySubscribe(r record.Record) error {
 	c.kv.Put(sub.subscriptionID().key(), sub.encode())
 	c.setSubscription(sub.subscriptionID(), &sub)
 	if c.sink != nil {
-		c.events = append(c.events, func(to Sink) { to.Subscribed(r.Position, &s) })
+		c.events = append(c.events, func(sink Sink) { sink.Subscribed(r.Position, &s) })
 	}
 	return nil
 }
@@ -64,40 +64,40 @@ func (c *changeSet) applyUnsubscribe(r record.Record) error {
 	if err != nil {
 		return err
 	}
-	who := subscriptionID{u.ClientID, u.Name}
-	is, changed := c.subs[who]
+	id := subscriptionID{u.ClientID, u.Name}
+	current, changed := c.subs[id]
 	if !changed {
 		c.ix.mu.RLock()
-		if s, ok := c.ix.mu.subs[who]; ok {
-			is = &s
+		if s, ok := c.ix.mu.subs[id]; ok {
+			current = &s
 		}
 		c.ix.mu.RUnlock()
 	}
-	if is == nil {
+	if current == nil {
 		return nil
 	}
-	c.kv.Delete(who.key())
-	c.setSubscription(who, nil)
+	c.kv.Delete(id.key())
+	c.setSubscription(id, nil)
 	if c.sink != nil {
-		c.events = append(c.events, func(to Sink) { to.Unsubscribed(u.ClientID, u.Name) })
+		c.events = append(c.events, func(sink Sink) { sink.Unsubscribed(u.ClientID, u.Name) })
 	}
 	return nil
 }
 
-func (c *changeSet) setSubscription(who subscriptionID, s *Subscription) {
+func (c *changeSet) setSubscription(id subscriptionID, s *Subscription) {
 	if c.subs == nil {
 		c.subs = map[subscriptionID]*Subscription{}
 	}
-	c.subs[who] = s
+	c.subs[id] = s
 }
 
 // publishSubscriptions publishes the changed subscriptions. The caller holds Index.mu.
 func (c *changeSet) publishSubscriptions() {
-	for who, s := range c.subs {
+	for id, s := range c.subs {
 		if s == nil {
-			delete(c.ix.mu.subs, who)
+			delete(c.ix.mu.subs, id)
 		} else {
-			c.ix.mu.subs[who] = *s
+			c.ix.mu.subs[id] = *s
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (ix *Index) UnsortedSubscriptions() []Subscription {
 }
 
 func (ix *Index) loadSubscriptions() error {
-	return ix.loadEach('c', func(_, value []byte) error {
+	return ix.loadEach(prefixSubscription, func(_, value []byte) error {
 		s, err := decodeSubscription(value)
 		if err == nil {
 			ix.mu.subs[s.subscriptionID()] = s

@@ -31,12 +31,12 @@ type queueTally struct {
 
 // update accounts for a queue that was created, changed or deleted.
 func (t *queueTotals) update(q *queue) {
-	var now Counters
+	var current Counters
 	if q.ID != 0 {
-		now = Counters{q.Enqueued, q.Acked}
+		current = Counters{q.Enqueued, q.Acked}
 	}
-	t.sum = t.sum.plus(now).minus(q.tally.summed)
-	q.tally.summed = now
+	t.sum = t.sum.plus(current).minus(q.tally.summed)
+	q.tally.summed = current
 	if t.tracking && !q.tally.listed {
 		q.tally.listed = true
 		t.changed = append(t.changed, q)

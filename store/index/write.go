@@ -91,9 +91,10 @@ func (ix *Index) writeChanges() error {
 
 // estimateWriteSize returns the approximate size in bytes of the next database write.
 func (ix *Index) estimateWriteSize() int {
-	blocks := 160 * ix.unwritten
-	queues := 64 * len(ix.changed.queues)
-	ids := 128 * len(ix.mu.newIDs.list)
+	const bytesPerBlock, bytesPerQueue, bytesPerID = 160, 64, 128
+	blocks := bytesPerBlock * ix.unwritten
+	queues := bytesPerQueue * len(ix.changed.queues)
+	ids := bytesPerID * len(ix.mu.newIDs.list)
 	return blocks + queues + ids + ix.mu.pending.Size()
 }
 
@@ -109,6 +110,7 @@ func (ix *Index) putQueues(kv *leveldb.Batch) {
 	}
 }
 
+// putBlocks adds the unwritten blocks to a database write. It deletes the empty ones.
 func (ix *Index) putBlocks(kv *leveldb.Batch) {
 	var key, value []byte
 	for _, queue := range slices.Sorted(maps.Keys(ix.mu.unwritten)) {
@@ -124,6 +126,8 @@ func (ix *Index) putBlocks(kv *leveldb.Batch) {
 	}
 }
 
+// markWritten clears the record of unwritten changes after a successful database write. It also evicts
+// the written blocks that are full or empty.
 func (ix *Index) markWritten() {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()

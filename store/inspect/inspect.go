@@ -206,6 +206,7 @@ func (w *Walker) checkMark() {
 	}
 }
 
+// checkMeta loads META into w.meta, or reports a finding.
 func (w *Walker) checkMeta() {
 	path := filepath.Join(w.Dir, "META")
 	b, err := os.ReadFile(path)
@@ -223,6 +224,8 @@ func (w *Walker) checkMeta() {
 	}
 }
 
+// listSegments returns the base positions of the segments that are not trimmed, in ascending order. It
+// sets w.Segments and w.Ignored, and reports a finding if there are no segments.
 func (w *Walker) listSegments() (bases []record.Position, err error) {
 	dir := filepath.Join(w.Dir, "log")
 	start, _ := readStart(w.Dir) // checkStart reports an invalid START
@@ -266,8 +269,8 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 	return bases, nil
 }
 
-// scanSegment verifies the i-th segment. It returns true for a last segment that is marked as
-// sealed.
+// scanSegment verifies the i-th segment, reports its findings and advances w.End. It returns true for
+// a last segment that is marked as sealed.
 func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err error) {
 	base := bases[i]
 	last := i == len(bases)-1
@@ -336,42 +339,45 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 		w.End = bases[i+1]
 		return false, nil
 	}
-	for _, f := range s.found {
-		w.reportFinding(f)
+	for _, finding := range s.found {
+		w.reportFinding(finding)
 	}
 	return head.Sealed && last && head.Flushed == s.at, nil
 }
 
 type segmentScan struct {
-	w       *Walker
-	f       *os.File
-	path    string
-	base    record.Position
-	size    int64
-	last    bool
-	head    wal.SegmentInfo
-	flushed record.Position
-	found   []Finding // findings, reported after the whole segment is read
-	at      record.Position
-	buf     []byte
-	off     int64
+	w         *Walker
+	f         *os.File
+	path      string
+	base      record.Position
+	size      int64
+	last      bool
+	head      wal.SegmentInfo
+	flushed   record.Position
+	found     []Finding       // findings, reported after the whole segment is read
+	at        record.Position // position of the next batch
+	buf       []byte          // read buffer
+	bufOffset int64           // file offset of buf
 }
 
+// offset returns the file offset of a log position.
 func (s *segmentScan) offset(p record.Position) int64 {
 	return wal.SegmentHeaderSize + int64(p-s.base)
 }
 
+// readBytes returns n bytes at a file offset, or fewer at the end of the file. It reads ahead into
+// s.buf.
 func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 	n = min(n, s.size-off)
 	if n <= 0 {
 		return nil, nil
 	}
 
-	bufferEnd := s.off + int64(len(s.buf))
-	if off < s.off || off+n > bufferEnd {
+	bufferEnd := s.bufOffset + int64(len(s.buf))
+	if off < s.bufOffset || off+n > bufferEnd {
 		wanted := max(n, readSize)
 		s.buf = make([]byte, min(wanted, s.size-off))
-		s.off = off
+		s.bufOffset = off
 		read, err := s.f.ReadAt(s.buf, off)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("read %s: %w", s.path, err)
@@ -382,40 +388,42 @@ func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 		}
 	}
 
-	from := off - s.off
+	from := off - s.bufOffset
 	to := min(from+n, int64(len(s.buf)))
 	return s.buf[from:to], nil
 }
 
 // readBatch reads the batch at a position. It returns validation errors and I/O errors separately.
-func (s *segmentScan) readBatch(p record.Position) (h record.Header, b []byte, bad, err error) {
+func (s *segmentScan) readBatch(p record.Position) (h record.Header, b []byte, invalid, err error) {
 	b, err = s.readBytes(s.offset(p), record.HeaderSize)
 	if err != nil {
 		return h, nil, nil, err
 	}
-	h, bad = record.ParseHeader(b)
-	if bad == nil {
+	h, invalid = record.ParseHeader(b)
+	if invalid == nil {
 		b, err = s.readBytes(s.offset(p), int64(h.Length))
 		if err != nil {
 			return h, nil, nil, err
 		}
-		h, bad = record.Verify(b)
+		h, invalid = record.Verify(b)
 	}
-	if bad == nil && h.Position != p {
-		bad = fmt.Errorf("a batch for position %d", h.Position)
+	if invalid == nil && h.Position != p {
+		invalid = fmt.Errorf("a batch for position %d", h.Position)
 	}
-	return h, b, bad, nil
+	return h, b, invalid, nil
 }
 
 func (s *segmentScan) addFinding(f Finding) { s.found = append(s.found, f) }
 
+// scanBatches verifies the batches from s.at to the end of the segment. After corrupt data, it adds a
+// finding and continues at the next valid batch. It stops at a torn write.
 func (s *segmentScan) scanBatches() error {
 	for s.offset(s.at) < s.size {
-		h, b, bad, err := s.readBatch(s.at)
+		h, b, invalid, err := s.readBatch(s.at)
 		if err != nil {
 			return err
 		}
-		if bad == nil {
+		if invalid == nil {
 			if err := s.visitBatch(h, b[:h.Length]); err != nil {
 				return err
 			}
@@ -432,11 +440,11 @@ func (s *segmentScan) scanBatches() error {
 				break
 			}
 			s.buf = nil // a running node may have completed the batch since it was read
-			_, _, bad, err = s.readBatch(s.at)
+			_, _, invalid, err = s.readBatch(s.at)
 			if err != nil {
 				return err
 			}
-			if bad == nil {
+			if invalid == nil {
 				continue
 			}
 		}
@@ -445,16 +453,16 @@ func (s *segmentScan) scanBatches() error {
 		if err != nil {
 			return err
 		}
-		found := fmt.Sprintf("%v (the next valid batch is at position %d)", bad, next)
+		found := fmt.Sprintf("%v (the next valid batch is at position %d)", invalid, next)
 		if s.last && s.offset(next) >= s.size {
-			found = fmt.Sprintf("%v (no valid batch follows)", bad)
+			found = fmt.Sprintf("%v (no valid batch follows)", invalid)
 		}
 		s.addFinding(Finding{
 			File:     s.path,
 			Position: s.at,
 			Expected: "a valid batch",
 			Found:    found,
-			Hint:     hintFor(bad),
+			Hint:     hintFor(invalid),
 		})
 		s.at = next
 	}
@@ -481,6 +489,8 @@ func (s *segmentScan) scanBatches() error {
 	return nil
 }
 
+// visitBatch tracks the epoch boundaries, adds a finding if the epoch decreases, and passes a batch
+// within the range to the walker's Batch callback.
 func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
 	n := len(s.w.Boundaries)
 	switch {
@@ -504,7 +514,8 @@ func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
 func (s *segmentScan) logEnd() record.LogEnd { return record.FlushedEnd(s.at, s.w.Boundaries) }
 
 // examineTail reports whether the bytes after the last valid batch are corrupt. Zeros, a torn write
-// and a write in progress do not count as corruption.
+// and a write in progress do not count as corruption. For a torn write, it sets the walker's
+// TornBytes.
 func (s *segmentScan) examineTail() (corrupt bool, err error) {
 	tail, err := wal.ReadTail(s.f, s.size, s.head, s.logEnd())
 	if errors.Is(err, io.EOF) { // a running node has shortened the file
@@ -528,13 +539,13 @@ func (s *segmentScan) findNextBatch() (record.Position, error) {
 		}
 		i := record.FindHeader(b)
 		if i < 0 {
-			off += max(1, int64(len(b))-record.HeaderSize)
+			off += max(1, int64(len(b))-record.HeaderSize) // overlap the reads, because a header may span two
 			continue
 		}
 		off += int64(i)
 		candidate := s.base + record.Position(off-wal.SegmentHeaderSize)
-		_, _, bad, err := s.readBatch(candidate)
-		if err != nil || bad == nil {
+		_, _, invalid, err := s.readBatch(candidate)
+		if err != nil || invalid == nil {
 			return candidate, err
 		}
 		off++

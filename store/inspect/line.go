@@ -51,11 +51,11 @@ func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
 		if l.Error == "" {
 			continue
 		}
-		passed, serr := w.isSkipped(h)
-		if serr != nil {
-			return serr
+		skipped, err := w.isSkipped(h)
+		if err != nil {
+			return err
 		}
-		if passed {
+		if skipped {
 			w.SkippedBatches = append(w.SkippedBatches, h)
 			return nil
 		}
@@ -85,8 +85,8 @@ func (w *Walker) isSkipped(h record.Header) (bool, error) {
 		}
 		w.skips = skips
 	}
-	_, passed := w.skips[record.SkipOf(h)]
-	return passed, nil
+	_, skipped := w.skips[record.SkipOf(h)]
+	return skipped, nil
 }
 
 // findSkips returns the Skip records of a log, each with the end position of the batch that
@@ -211,21 +211,23 @@ func (l *Line) describeReference(r record.Record, shared *record.SharedBody) err
 	return nil
 }
 
+// describeEnqueue sets the line's queue and message ID. Its detail is the given parts, followed by the
+// message's optional fields.
 func (l *Line) describeEnqueue(e record.Enqueue, parts ...string) {
 	l.Queue = e.Queue
 	l.ID = e.Message.ID
 	if d := e.Message.Deadline; d != 0 {
 		parts = append(parts, fmt.Sprintf("deadline=%d", d))
 	}
-	id, user, to := record.SplitDedupID(e.Message.DedupID)
+	id, user, destination := record.SplitDedupID(e.Message.DedupID)
 	if id != "" {
 		parts = append(parts, fmt.Sprintf("dedup-id=%q", id))
 	}
 	if user != "" {
 		parts = append(parts, fmt.Sprintf("dedup-user=%q", user))
 	}
-	if to != "" {
-		parts = append(parts, fmt.Sprintf("dedup-destination=%q", to))
+	if destination != "" {
+		parts = append(parts, fmt.Sprintf("dedup-destination=%q", destination))
 	}
 	if n := e.Message.Redeliveries; n != 0 {
 		parts = append(parts, fmt.Sprintf("redeliveries=%d", n))

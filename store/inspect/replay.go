@@ -45,24 +45,24 @@ func startFinding(dir string, err error, hint string) *Finding {
 // checkStart compares the log with the START file. It must run after the walk, because a running
 // node may trim the log during the walk.
 func (w *Walker) checkStart() {
-	start, bad := readStart(w.Dir)
-	t := start.Trim
+	start, finding := readStart(w.Dir)
+	trim := start.Trim
 	switch {
-	case bad != nil:
-		w.reportFinding(*bad)
-	case w.Segments > 0 && w.Start > t.Base:
+	case finding != nil:
+		w.reportFinding(*finding)
+	case w.Segments > 0 && w.Start > trim.Base:
 		w.reportFinding(Finding{
 			File:     wal.StartPath(w.Dir),
-			Position: t.Base,
+			Position: trim.Base,
 			Expected: "a segment that contains this position",
 			Found:    fmt.Sprintf("a log that starts at position %d", w.Start),
 			Hint:     hintRepair,
 		})
-	case w.Segments > 0 && w.End < t.Applied:
+	case w.Segments > 0 && w.End < trim.Applied:
 		w.reportFinding(Finding{
 			File:     wal.StartPath(w.Dir),
 			Position: w.End,
-			Expected: fmt.Sprintf("a log that reaches position %d, as recorded in START", t.Applied),
+			Expected: fmt.Sprintf("a log that reaches position %d, as recorded in START", trim.Applied),
 			Found:    "the end of the log",
 			Hint:     hintRepair,
 		})
@@ -90,9 +90,9 @@ func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, erro
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(r.dir))
 	}
-	start, bad := readStart(dir)
-	if bad != nil {
-		r.err = errors.New(bad.String())
+	start, finding := readStart(dir)
+	if finding != nil {
+		r.err = errors.New(finding.String())
 	} else if start.Trim.Base > 0 {
 		r.err = r.ix.InitFromBase(start.Base, start.Trim)
 	}
@@ -104,11 +104,12 @@ func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, erro
 
 // needsSkips reports whether the replay stopped at a batch that a Skip record may resolve.
 func (r *replay) needsSkips() bool {
-	var bad *index.BatchError
-	var late *index.SkipError
-	return errors.As(r.err, &bad) || errors.As(r.err, &late)
+	var batchErr *index.BatchError
+	var skipErr *index.SkipError
+	return errors.As(r.err, &batchErr) || errors.As(r.err, &skipErr)
 }
 
+// addBatch buffers a batch, and applies the buffer once it holds readSize bytes.
 func (r *replay) addBatch(h record.Header, batch []byte) {
 	if r.ix == nil {
 		return
@@ -129,8 +130,8 @@ func (r *replay) applyBuffered() {
 	r.buf = r.buf[:0]
 }
 
-// fillStats copies queues, subscriptions and the deduplication ID count into s, unless the replay
-// failed.
+// fillStats applies the buffered batches. It then copies queues, subscriptions and the deduplication
+// ID count into s, unless the replay failed.
 func (r *replay) fillStats(s *Stats) {
 	r.applyBuffered()
 	if r.err != nil {
@@ -145,14 +146,14 @@ func (r *replay) fillStats(s *Stats) {
 			Duplicates: q.Duplicates,
 		})
 	}
-	for _, x := range r.ix.Subscriptions() {
+	for _, sub := range r.ix.Subscriptions() {
 		s.Subscriptions = append(s.Subscriptions, Subscription{
-			ClientID:    x.ClientID,
-			Name:        x.Name,
-			Destination: x.Destination,
-			Selector:    x.Selector,
-			NoLocal:     x.NoLocal,
-			Position:    x.Position,
+			ClientID:    sub.ClientID,
+			Name:        sub.Name,
+			Destination: sub.Destination,
+			Selector:    sub.Selector,
+			NoLocal:     sub.NoLocal,
+			Position:    sub.Position,
 		})
 	}
 	s.IDs = r.ix.DedupIDs()

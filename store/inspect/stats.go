@@ -71,13 +71,15 @@ func Summarize(dir string, finding func(Finding)) (Stats, error) {
 	return s, err
 }
 
+// summarizeWithSkips is one pass of Summarize that ignores the given skipped batches. stopped reports
+// whether the replay stopped at a batch that a Skip record may resolve.
 func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip]record.Position) (s Stats, stopped bool, err error) {
 	s.Records = map[string]uint64{}
-	count, err := newReplay(dir, skips)
+	replayed, err := newReplay(dir, skips)
 	if err != nil {
 		return s, false, fmt.Errorf("create a temporary index: %w", err)
 	}
-	defer func() { err = errors.Join(err, count.close()) }()
+	defer func() { err = errors.Join(err, replayed.close()) }()
 
 	w := Walker{Dir: dir, Finding: finding}
 	w.Batch = func(h record.Header, b []byte) error {
@@ -86,7 +88,7 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 			s.Records[r.Type.String()]++
 		}
 		s.SharedBodies.AddBatch(b)
-		count.addBatch(h, b)
+		replayed.addBatch(h, b)
 		return w.CheckBodies(h, b)
 	}
 	if err := w.Walk(); err != nil {
@@ -98,15 +100,15 @@ func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip
 	s.End = w.End
 	s.TornBytes = w.TornBytes
 	s.Epochs = w.Boundaries
-	count.fillStats(&s)
-	if count.err != nil {
-		s.Uncounted = count.err.Error()
+	replayed.fillStats(&s)
+	if replayed.err != nil {
+		s.Uncounted = replayed.err.Error()
 	}
 	s.Meta = w.meta
 	_, err = os.Stat(filepath.Join(dir, "index", "CURRENT"))
 	s.HasIndex = err == nil
 	s.DiskBytes, err = vfs.DiskBytes(vfs.OS{}, dir)
-	return s, count.needsSkips(), err
+	return s, replayed.needsSkips(), err
 }
 
 // DumpOptions selects the records and the output format of [Dump].
@@ -151,7 +153,7 @@ func (l Line) String() string {
 		if l.Queue != "" {        // a shared body has no queue
 			out += fmt.Sprintf("\t%q", l.Queue)
 		}
-		out += "\t" + id[1:len(id)-1]
+		out += "\t" + id[1:len(id)-1] // without the quotes
 	case l.Queue != "":
 		out += fmt.Sprintf("\t%q\t%v", l.Queue, l.Sequences)
 	}

@@ -15,6 +15,27 @@ const (
 	batchVersion = 1
 )
 
+// Offsets of the fields in a batch header, which starts with the magic number.
+const (
+	offsetVersion   = 4
+	offsetFlags     = 5
+	offsetLength    = 8
+	offsetCount     = 12
+	offsetEpoch     = 16
+	offsetPosition  = 24
+	offsetCommit    = 32
+	offsetTime      = 40
+	offsetBodyCRC   = 48
+	offsetHeaderCRC = 52
+)
+
+// Offsets of the fields in a record header, which starts with the size of the record.
+const (
+	recordOffsetType     = 4
+	recordOffsetReserved = 5
+	recordOffsetCRC      = 8
+)
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Header is the decoded header of a batch.
@@ -86,22 +107,22 @@ func (b *Batch) Add(t Type, encode func([]byte) []byte) {
 	if len(b.buf) == 0 {
 		b.buf = make([]byte, HeaderSize, 1024)
 	}
-	at := len(b.buf)
+	offset := len(b.buf)
 	b.buf = append(b.buf, make([]byte, RecordHeaderSize)...)
 	b.buf = encode(b.buf)
-	rec := b.buf[at:]
+	rec := b.buf[offset:]
 	binary.LittleEndian.PutUint32(rec[0:], uint32(len(rec)))
-	rec[4] = byte(t)
+	rec[recordOffsetType] = byte(t)
 	b.hasNonUrgent = b.hasNonUrgent || !t.Urgent()
 	if t > BaselineType {
 		b.requiredType = max(b.requiredType, t)
 	}
-	binary.LittleEndian.PutUint32(rec[8:], recordCRC(rec))
+	binary.LittleEndian.PutUint32(rec[recordOffsetCRC:], recordCRC(rec))
 	b.count++
 	b.work += workOf(t, len(rec))
 	var err error
 	if t == TypeSharedBody || t.IsReference() {
-		err = b.checkShared(t, at, rec[RecordHeaderSize:])
+		err = b.checkShared(t, offset, rec[RecordHeaderSize:])
 	} else {
 		err = checkBody(t, rec[RecordHeaderSize:])
 	}
@@ -151,7 +172,8 @@ func (b *Batch) Savepoint() Savepoint {
 // RollbackTo removes the records added since a savepoint of this batch. The zero Savepoint empties
 // the batch.
 func (b *Batch) RollbackTo(s Savepoint) {
-	b.buf = b.buf[:max(s.size, min(HeaderSize, len(b.buf)))]
+	emptySize := min(HeaderSize, len(b.buf)) // the zero Batch has no header yet
+	b.buf = b.buf[:max(s.size, emptySize)]
 	b.count = s.count
 	b.hasNonUrgent = s.hasNonUrgent
 	b.requiredType = s.requiredType
@@ -188,15 +210,15 @@ func (b *Batch) Seal(epoch Epoch, at, commit Position, now time.Time, bodyCRC ui
 	h := b.buf[:HeaderSize]
 	clear(h)
 	binary.LittleEndian.PutUint32(h[0:], batchMagic)
-	h[4] = batchVersion
-	binary.LittleEndian.PutUint32(h[8:], uint32(len(b.buf)))
-	binary.LittleEndian.PutUint32(h[12:], b.count)
-	binary.LittleEndian.PutUint64(h[16:], uint64(epoch))
-	binary.LittleEndian.PutUint64(h[24:], uint64(at))
-	binary.LittleEndian.PutUint64(h[32:], uint64(commit))
-	binary.LittleEndian.PutUint64(h[40:], uint64(now.UnixMicro()))
-	binary.LittleEndian.PutUint32(h[48:], bodyCRC)
-	binary.LittleEndian.PutUint32(h[52:], crc32.Checksum(h[:52], castagnoli))
+	h[offsetVersion] = batchVersion
+	binary.LittleEndian.PutUint32(h[offsetLength:], uint32(len(b.buf)))
+	binary.LittleEndian.PutUint32(h[offsetCount:], b.count)
+	binary.LittleEndian.PutUint64(h[offsetEpoch:], uint64(epoch))
+	binary.LittleEndian.PutUint64(h[offsetPosition:], uint64(at))
+	binary.LittleEndian.PutUint64(h[offsetCommit:], uint64(commit))
+	binary.LittleEndian.PutUint64(h[offsetTime:], uint64(now.UnixMicro()))
+	binary.LittleEndian.PutUint32(h[offsetBodyCRC:], bodyCRC)
+	binary.LittleEndian.PutUint32(h[offsetHeaderCRC:], crc32.Checksum(h[:offsetHeaderCRC], castagnoli))
 	return b.buf
 }
 
@@ -215,7 +237,7 @@ func IsCorruptHeader(b []byte, at Position) bool {
 	if binary.LittleEndian.Uint32(b) == batchMagic {
 		return true
 	}
-	position := Position(binary.LittleEndian.Uint64(b[24:]))
+	position := Position(binary.LittleEndian.Uint64(b[offsetPosition:]))
 	return at != 0 && position == at
 }
 
@@ -228,25 +250,25 @@ func ParseHeader(b []byte) (Header, error) {
 	if m := binary.LittleEndian.Uint32(b); m != batchMagic {
 		return Header{}, fmt.Errorf("%w: magic number is %#x, expected %#x", ErrCorrupt, m, uint32(batchMagic))
 	}
-	want := binary.LittleEndian.Uint32(b[52:])
-	got := crc32.Checksum(b[:52], castagnoli)
+	want := binary.LittleEndian.Uint32(b[offsetHeaderCRC:])
+	got := crc32.Checksum(b[:offsetHeaderCRC], castagnoli)
 	if want != got {
 		return Header{}, fmt.Errorf("%w: header checksum is %#x, expected %#x", ErrCorrupt, got, want)
 	}
-	version, flags := b[4], b[5:8]
+	version, flags := b[offsetVersion], b[offsetFlags:offsetLength]
 	if version != batchVersion || [3]byte(flags) != [3]byte{} {
 		return Header{}, fmt.Errorf("%w: version %d, flags %#x", ErrVersion, version, flags)
 	}
 
-	micros := int64(binary.LittleEndian.Uint64(b[40:]))
+	micros := int64(binary.LittleEndian.Uint64(b[offsetTime:]))
 	h := Header{
-		Length:   binary.LittleEndian.Uint32(b[8:]),
-		Count:    binary.LittleEndian.Uint32(b[12:]),
-		Epoch:    Epoch(binary.LittleEndian.Uint64(b[16:])),
-		Position: Position(binary.LittleEndian.Uint64(b[24:])),
-		Commit:   Position(binary.LittleEndian.Uint64(b[32:])),
+		Length:   binary.LittleEndian.Uint32(b[offsetLength:]),
+		Count:    binary.LittleEndian.Uint32(b[offsetCount:]),
+		Epoch:    Epoch(binary.LittleEndian.Uint64(b[offsetEpoch:])),
+		Position: Position(binary.LittleEndian.Uint64(b[offsetPosition:])),
+		Commit:   Position(binary.LittleEndian.Uint64(b[offsetCommit:])),
 		Time:     time.UnixMicro(micros),
-		BodyCRC:  binary.LittleEndian.Uint32(b[48:]),
+		BodyCRC:  binary.LittleEndian.Uint32(b[offsetBodyCRC:]),
 	}
 	if h.Length > MaxBatchSize {
 		return Header{}, fmt.Errorf("%w: the batch has %d bytes (limit: %d)", ErrTooLarge, h.Length, MaxBatchSize)
@@ -266,6 +288,8 @@ func Verify(b []byte) (Header, error) { return verifyBatch(b, recordSize) }
 // skips the record checksums, because the body checksum covers the same bytes.
 func VerifyAgain(b []byte) (Header, error) { return verifyBatch(b, framedSize) }
 
+// verifyBatch implements Verify and VerifyAgain. sizeOf checks the record at the start of its argument
+// and returns its size.
 func verifyBatch(b []byte, sizeOf func([]byte) (int, error)) (Header, error) {
 	h, err := ParseHeader(b)
 	if err != nil {
@@ -278,29 +302,29 @@ func verifyBatch(b []byte, sizeOf func([]byte) (int, error)) (Header, error) {
 	if got := crc32.Checksum(b[HeaderSize:], castagnoli); got != h.BodyCRC {
 		return h, fmt.Errorf("%w: body checksum is %#x, expected %#x", ErrCorrupt, got, h.BodyCRC)
 	}
-	var n uint32
-	for off := HeaderSize; off < len(b); n++ {
+	var count uint32
+	for off := HeaderSize; off < len(b); count++ {
 		size, err := sizeOf(b[off:])
 		if err != nil {
 			return h, err
 		}
 		off += size
 	}
-	if n != h.Count {
-		return h, fmt.Errorf("%w: the batch has %d records, expected %d", ErrCorrupt, n, h.Count)
+	if count != h.Count {
+		return h, fmt.Errorf("%w: the batch has %d records, expected %d", ErrCorrupt, count, h.Count)
 	}
 	return h, nil
 }
 
 // Records iterates over the records of a batch that Verify has accepted.
 func Records(batch []byte) iter.Seq[Record] {
-	base := Position(binary.LittleEndian.Uint64(batch[24:]))
-	end := int(binary.LittleEndian.Uint32(batch[8:]))
+	base := Position(binary.LittleEndian.Uint64(batch[offsetPosition:]))
+	end := int(binary.LittleEndian.Uint32(batch[offsetLength:]))
 	return func(yield func(Record) bool) {
 		for off := HeaderSize; off < end; {
 			size := int(binary.LittleEndian.Uint32(batch[off:]))
 			body := batch[off+RecordHeaderSize : off+size : off+size]
-			if !yield(Record{Type: Type(batch[off+4]), Position: base + Position(off), Body: body}) {
+			if !yield(Record{Type: Type(batch[off+recordOffsetType]), Position: base + Position(off), Body: body}) {
 				return
 			}
 			off += size
@@ -356,7 +380,7 @@ func ParseRecord(b []byte, at Position) (Record, error) {
 	if err != nil {
 		return Record{}, err
 	}
-	return Record{Type: Type(b[4]), Position: at, Body: b[RecordHeaderSize:size:size]}, nil
+	return Record{Type: Type(b[recordOffsetType]), Position: at, Body: b[RecordHeaderSize:size:size]}, nil
 }
 
 // recordSize verifies the record at the start of b and returns its size.
@@ -365,7 +389,9 @@ func recordSize(b []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if want, got := binary.LittleEndian.Uint32(b[8:]), recordCRC(b[:n]); want != got {
+	want := binary.LittleEndian.Uint32(b[recordOffsetCRC:])
+	got := recordCRC(b[:n])
+	if want != got {
 		return 0, fmt.Errorf("%w: record checksum is %#x, expected %#x", ErrCorrupt, got, want)
 	}
 	return n, nil
@@ -380,14 +406,16 @@ func framedSize(b []byte) (int, error) {
 	if n > len(b) {
 		return 0, fmt.Errorf("%w: the record needs %d bytes, but only %d remain", ErrShort, n, len(b))
 	}
-	if reserved := b[5:8]; [3]byte(reserved) != [3]byte{} {
+	if reserved := b[recordOffsetReserved:recordOffsetCRC]; [3]byte(reserved) != [3]byte{} {
 		return 0, fmt.Errorf("%w: reserved bytes of a record are %#x", ErrVersion, reserved)
 	}
 	return n, nil
 }
 
+// recordCRC returns the checksum of an encoded record, which covers all bytes except the checksum
+// field.
 func recordCRC(rec []byte) uint32 {
-	c := crc32.Update(0, castagnoli, rec[:8])
+	c := crc32.Update(0, castagnoli, rec[:recordOffsetCRC])
 	return crc32.Update(c, castagnoli, rec[RecordHeaderSize:])
 }
 
@@ -395,9 +423,13 @@ func recordCRC(rec []byte) uint32 {
 // at the same position have the same content, because the batch header includes the position, the
 // epoch and the body checksum. The hash is FNV-1a over the 56 header bytes, seeded with prev.
 func Chain(prev uint64, b []byte) uint64 {
-	h := prev ^ 14695981039346656037
+	const (
+		fnvOffsetBasis = 14695981039346656037
+		fnvPrime       = 1099511628211
+	)
+	h := prev ^ fnvOffsetBasis
 	for _, c := range b[:HeaderSize] {
-		h = (h ^ uint64(c)) * 1099511628211
+		h = (h ^ uint64(c)) * fnvPrime
 	}
 	return h
 }

@@ -28,7 +28,7 @@ func CorrectChecksummed(b []byte) (corrected int, ok bool) {
 	}
 	got := crc32.Checksum(b[:n], castagnoli)
 	syndrome := got ^ binary.LittleEndian.Uint32(b[n:])
-	if bits.OnesCount32(syndrome) == 1 {
+	if bits.OnesCount32(syndrome) == 1 { // the flipped bit is in the stored checksum
 		binary.LittleEndian.PutUint32(b[n:], got)
 		return n + bits.TrailingZeros32(syndrome)/8, true
 	}
@@ -68,13 +68,13 @@ func CorrectBody(b []byte) bool {
 // A CRC is linear. The syndrome of the last bit is the generator polynomial, and each step toward
 // the first bit multiplies it by x. The syndromes are distinct for data shorter than 256 MiB.
 func correctBit(data []byte, syndrome uint32) int {
-	s := uint32(crc32.Castagnoli)
+	bitSyndrome := uint32(crc32.Castagnoli)
 	for bit := 8*len(data) - 1; bit >= 0 && syndrome != 0; bit-- {
-		if s == syndrome {
+		if bitSyndrome == syndrome {
 			data[bit/8] ^= 1 << (bit % 8)
 			return bit / 8
 		}
-		s = s>>1 ^ crc32.Castagnoli*(s&1)
+		bitSyndrome = bitSyndrome>>1 ^ crc32.Castagnoli*(bitSyndrome&1)
 	}
 	return -1
 }

@@ -39,9 +39,9 @@ func (e EpochStart) AppendTo(b []byte) []byte {
 func appendMembers(b []byte, replicas int, members map[string]string) []byte {
 	b = binary.AppendUvarint(b, uint64(replicas))
 	b = binary.AppendUvarint(b, uint64(len(members)))
-	for _, n := range slices.Sorted(maps.Keys(members)) {
-		b = appendString(b, n)
-		b = appendString(b, members[n])
+	for _, node := range slices.Sorted(maps.Keys(members)) {
+		b = appendString(b, node)
+		b = appendString(b, members[node])
 	}
 	return b
 }
@@ -63,11 +63,12 @@ func (d *decoder) readEpochStart() (EpochStart, error) {
 }
 
 func (d *decoder) readMembers() (replicas int, members map[string]string) {
-	replicas = int(d.readUvarint(1 << 10))
+	const maxMembers = 1 << 10
+	replicas = int(d.readUvarint(maxMembers))
 	members = map[string]string{}
-	for n := d.readUvarint(1 << 10); n > 0 && d.err == nil; n-- {
-		k := d.readString()
-		members[k] = d.readString()
+	for n := d.readUvarint(maxMembers); n > 0 && d.err == nil; n-- {
+		node := d.readString()
+		members[node] = d.readString()
 	}
 	return replicas, members
 }
@@ -168,13 +169,17 @@ type decoder struct {
 	headers      int  // number of message headers that were read
 }
 
-func (d *decoder) fail(err error) { d.b, d.err = nil, err }
+func (d *decoder) fail(err error) {
+	d.b = nil
+	d.err = err
+}
 
 func (d *decoder) readByte() byte {
-	if d.err != nil || len(d.b) == 0 {
-		if d.err == nil {
-			d.fail(ErrShort)
-		}
+	if d.err != nil {
+		return 0
+	}
+	if len(d.b) == 0 {
+		d.fail(ErrShort)
 		return 0
 	}
 	c := d.b[0]
@@ -191,6 +196,7 @@ func (d *decoder) readFlag() bool {
 	return flags == 1
 }
 
+// readUvarint reads an unsigned varint, and fails if it is greater than limit.
 func (d *decoder) readUvarint(limit uint64) uint64 {
 	if d.err != nil {
 		return 0
@@ -208,6 +214,8 @@ func (d *decoder) readUvarint(limit uint64) uint64 {
 	return v
 }
 
+// readString reads a length-prefixed string. If d.validateOnly is set, it returns "?" for any
+// non-empty string, so that callers can test for "" without an allocation.
 func (d *decoder) readString() string {
 	b := d.readStringBytes()
 	if d.validateOnly {
@@ -238,6 +246,8 @@ func (d *decoder) readStringBytes() []byte {
 	return b
 }
 
+// finishRecord returns the decoder's first error, or ErrCorrupt if bytes remain. `what` names the
+// record type in the error.
 func (d *decoder) finishRecord(what string) error {
 	if d.err != nil {
 		return fmt.Errorf("decode %s record: %w", what, d.err)

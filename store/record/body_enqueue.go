@@ -3,6 +3,7 @@ package record
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 )
 
 // Enqueue appends a message to a queue. It has no effect if the deduplication window already
@@ -95,6 +96,8 @@ func (d *decoder) readEnqueue() (Enqueue, error) {
 	return e, d.finishRecord("enqueue")
 }
 
+// readEnqueueFields decodes the fields that enqueue records, shared bodies and references have in
+// common. The rest of the input is the message body.
 func (d *decoder) readEnqueueFields() (e Enqueue) {
 	e = Enqueue{Queue: d.readString()}
 	m := &e.Message
@@ -109,15 +112,15 @@ func (d *decoder) readEnqueueFields() (e Enqueue) {
 	}
 	m.Transient = flags&flagTransient != 0
 	m.Priority = d.readByte()
-	m.Timestamp = int64(d.readUvarint(1<<63 - 1))
+	m.Timestamp = int64(d.readUvarint(math.MaxInt64))
 	if flags&flagDeadline != 0 {
-		m.Deadline = int64(d.readUvarint(1<<63 - 1))
+		m.Deadline = int64(d.readUvarint(math.MaxInt64))
 	}
 	if flags&flagDedupID != 0 {
 		m.DedupID = d.readString()
 	}
 	if flags&flagRedeliveries != 0 {
-		m.Redeliveries = uint32(d.readUvarint(1<<32 - 1))
+		m.Redeliveries = uint32(d.readUvarint(math.MaxUint32))
 	}
 	if d.err == nil && flags != m.flags() {
 		d.fail(fmt.Errorf("%w: message flags %#x are set for empty fields", ErrCorrupt, flags))
@@ -131,27 +134,27 @@ func (d *decoder) readEnqueueFields() (e Enqueue) {
 // readHeaders decodes message headers. All names and values share one string allocation.
 func (d *decoder) readHeaders() []HeaderField {
 	n := d.readUvarint(MaxHeaders)
-	from := d.b
+	section := d.b
 	d.headers = int(n)
-	for i := uint64(0); i < 2*n && d.err == nil; i++ {
+	for i := uint64(0); i < 2*n && d.err == nil; i++ { // validate and skip each name and value
 		d.readStringBytes()
 	}
 	if n == 0 || d.err != nil || d.validateOnly || d.skim {
 		return nil
 	}
 
-	encoded := from[:len(from)-len(d.b)]
-	all := string(encoded)
+	encoded := section[:len(section)-len(d.b)]
+	text := string(encoded)
 	end := 0
-	next := func() string {
+	nextString := func() string {
 		size, prefixLen := binary.Uvarint(encoded[end:])
 		start := end + prefixLen
 		end = start + int(size)
-		return all[start:end]
+		return text[start:end]
 	}
 	list := make([]HeaderField, n)
 	for i := range list {
-		list[i] = HeaderField{Name: next(), Value: next()}
+		list[i] = HeaderField{Name: nextString(), Value: nextString()}
 	}
 	return list
 }

@@ -1,6 +1,9 @@
 package record
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // Move rewrites a live message at the end of the log, so that log compaction can delete its old
 // segment. The message keeps its queue and sequence. The record has no effect if the message was
@@ -23,7 +26,7 @@ func (m Move) AppendTo(b []byte) []byte {
 func ParseMove(b []byte) (Move, error) { return (&decoder{b: b}).readMove() }
 
 func (d *decoder) readMove() (Move, error) {
-	m := Move{Sequence: Sequence(d.readUvarint(1 << 63)), From: Position(d.readUvarint(1<<64 - 1))}
+	m := Move{Sequence: Sequence(d.readUvarint(1 << 63)), From: Position(d.readUvarint(math.MaxUint64))}
 	if d.err != nil {
 		return m, d.finishRecord("move")
 	}

@@ -1,6 +1,9 @@
 package record
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // Redeliver sets the redelivery counts of messages in a queue. Messages that have left the queue
 // are ignored.
@@ -36,7 +39,7 @@ func (d *decoder) readRedeliver() (Redeliver, error) {
 	}
 	for ; n > 0 && d.err == nil; n-- {
 		sequence := Sequence(d.readUvarint(1 << 63))
-		count := uint32(d.readUvarint(1<<32 - 1))
+		count := uint32(d.readUvarint(math.MaxUint32))
 		if !d.validateOnly {
 			r.Messages = append(r.Messages, Redelivered{sequence, count})
 		}
@@ -89,6 +92,6 @@ func (f Forget) AppendTo(b []byte) []byte { return binary.AppendUvarint(b, uint6
 func ParseForget(b []byte) (Forget, error) { return (&decoder{b: b}).readForget() }
 
 func (d *decoder) readForget() (Forget, error) {
-	f := Forget{Below: Position(d.readUvarint(1<<64 - 1))}
+	f := Forget{Below: Position(d.readUvarint(math.MaxUint64))}
 	return f, d.finishRecord("forget")
 }

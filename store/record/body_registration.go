@@ -9,7 +9,9 @@ type Claim struct {
 }
 
 func (c Claim) AppendTo(b []byte) []byte {
-	return appendFlag(appendString(appendString(b, c.Connection), c.Owner), c.Released)
+	b = appendString(b, c.Connection)
+	b = appendString(b, c.Owner)
+	return appendFlag(b, c.Released)
 }
 
 // ParseClaim decodes a body of TypeClaim.
@@ -30,8 +32,10 @@ type GroupSelector struct {
 }
 
 func (s GroupSelector) AppendTo(b []byte) []byte {
-	b = appendString(appendString(b, s.ID), s.Queue)
-	return appendFlag(appendString(b, s.Selector), s.Released)
+	b = appendString(b, s.ID)
+	b = appendString(b, s.Queue)
+	b = appendString(b, s.Selector)
+	return appendFlag(b, s.Released)
 }
 
 // ParseGroupSelector decodes a body of TypeGroupSelector.

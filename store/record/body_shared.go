@@ -3,6 +3,7 @@ package record
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 )
 
@@ -56,7 +57,8 @@ type latestBody struct {
 	headers int // number of message headers
 }
 
-// checkShared validates a shared body or a reference at an offset in the batch.
+// checkShared validates a shared body or a reference at an offset in the batch. It records a shared
+// body in b.shared for the references that follow.
 func (b *Batch) checkShared(t Type, offset int, body []byte) (err error) {
 	d := decoder{b: body, validateOnly: true}
 	if t == TypeSharedBody {
@@ -89,7 +91,8 @@ func checkReference(distance uint32, at, body Position, headers int) error {
 // reference lacks are zero.
 func (r Reference) AppendTo(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(r.Distance))
-	return Enqueue{r.Queue, Message{Deadline: r.Deadline, Redeliveries: r.Redeliveries, Headers: r.Headers}}.AppendTo(b)
+	own := Message{Deadline: r.Deadline, Redeliveries: r.Redeliveries, Headers: r.Headers}
+	return Enqueue{r.Queue, own}.AppendTo(b)
 }
 
 // AppendTo appends the encoded body: the sequence, the previous position, and a reference body.
@@ -126,7 +129,7 @@ func (d *decoder) readSharedBody() (Message, error) {
 func (d *decoder) readReference(t Type) (m MoveReference, err error) {
 	if t == TypeMoveReference {
 		m.Sequence = Sequence(d.readUvarint(1 << 63))
-		m.From = Position(d.readUvarint(1<<64 - 1))
+		m.From = Position(d.readUvarint(math.MaxUint64))
 	}
 	distance := uint32(d.readUvarint(MaxBatchSize))
 	e := d.readEnqueueFields()
@@ -182,7 +185,8 @@ type SharedBody struct {
 // View is like [Reference.Resolve], but its cost does not depend on the number of shared headers.
 // The header list of the result is valid only until the next call.
 func (s *SharedBody) View(r *Reference) Enqueue {
-	e, shared := Enqueue{r.Queue, s.Message}, s.Message.Headers
+	e := Enqueue{r.Queue, s.Message}
+	shared := s.Message.Headers
 	e.Message.Deadline = r.Deadline
 	e.Message.Redeliveries = r.Redeliveries
 	if len(r.Headers) == 0 {
@@ -190,7 +194,10 @@ func (s *SharedBody) View(r *Reference) Enqueue {
 	}
 	n := len(r.Headers) + len(shared)
 	if len(s.merged) < n {
-		s.merged = append(make([]HeaderField, 2*len(r.Headers), n+len(r.Headers)), shared...)
+		// Leave room for twice the reference's headers before the shared ones.
+		room := 2 * len(r.Headers)
+		s.merged = make([]HeaderField, room, room+len(shared))
+		s.merged = append(s.merged, shared...)
 	}
 	e.Message.Headers = s.merged[len(s.merged)-n:]
 	copy(e.Message.Headers, r.Headers)

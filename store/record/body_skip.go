@@ -1,6 +1,9 @@
 package record
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // Skip records an operator's decision that all nodes ignore an earlier batch, because it cannot be
 // applied. It identifies the batch by position, epoch and checksum. It has no effect if no such
@@ -26,9 +29,9 @@ func ParseSkip(b []byte) (Skip, error) { return (&decoder{b: b}).readSkip() }
 
 func (d *decoder) readSkip() (Skip, error) {
 	s := Skip{
-		Position: Position(d.readUvarint(1<<64 - 1)),
-		Epoch:    Epoch(d.readUvarint(1<<64 - 1)),
-		BodyCRC:  uint32(d.readUvarint(1<<32 - 1)),
+		Position: Position(d.readUvarint(math.MaxUint64)),
+		Epoch:    Epoch(d.readUvarint(math.MaxUint64)),
+		BodyCRC:  uint32(d.readUvarint(math.MaxUint32)),
 	}
 	return s, d.finishRecord("skip")
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"strings"
 )
 
@@ -67,8 +68,10 @@ type MoveID struct {
 
 // AppendTo appends the encoded body: the fields in order.
 func (m MoveID) AppendTo(b []byte) []byte {
-	b = binary.AppendUvarint(appendString(b, m.ID), uint64(m.Time))
-	return binary.AppendUvarint(binary.AppendUvarint(b, m.IDs), m.Bytes)
+	b = appendString(b, m.ID)
+	b = binary.AppendUvarint(b, uint64(m.Time))
+	b = binary.AppendUvarint(b, m.IDs)
+	return binary.AppendUvarint(b, m.Bytes)
 }
 
 // ParseMoveID decodes a body of TypeMoveID.
@@ -77,7 +80,7 @@ func ParseMoveID(b []byte) (MoveID, error) { return (&decoder{b: b}).readMoveID(
 func (d *decoder) readMoveID() (MoveID, error) {
 	m := MoveID{
 		ID:    d.readString(),
-		Time:  int64(d.readUvarint(1<<63 - 1)),
+		Time:  int64(d.readUvarint(math.MaxInt64)),
 		IDs:   d.readUvarint(1 << 63),
 		Bytes: d.readUvarint(1 << 63),
 	}

@@ -26,21 +26,21 @@ const backupChunk = 1 << 20
 // WriteTo writes the snapshot to w in the backup format. It returns errors from w and the log, or
 // [ErrReleased].
 func (s *Snapshot) WriteTo(w io.Writer) (written int64, err error) {
-	put := func(b []byte) error {
+	write := func(b []byte) error {
 		n, err := w.Write(b)
 		written += int64(n)
 		return err
 	}
-	if err := put(s.manifest.Encode()); err != nil {
+	if err := write(s.manifest.Encode()); err != nil {
 		return written, err
 	}
-	if err := put(s.trimData); err != nil {
+	if err := write(s.trimData); err != nil {
 		return written, err
 	}
 	for at := s.manifest.Start; at < s.manifest.End; {
 		b, err := s.readPart(PartLog, at, backupChunk)
 		if err == nil {
-			err = put(b)
+			err = write(b)
 		}
 		if err != nil {
 			return written, err
@@ -95,7 +95,8 @@ func (c *Verifier) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 	return nil
 }
 
-// checkReferences records the first dangling reference of a batch, and applies its Skip records.
+// checkReferences records the first dangling reference of a batch. The batch's Skip records remove the
+// dangling references of the batches that they name.
 func (c *Verifier) checkReferences(h record.Header, batch []byte) {
 	var shared record.SharedBody
 	for r := range record.Records(batch) {
@@ -128,18 +129,18 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 	if err != nil {
 		return err
 	}
-	to, err := begin(m)
+	writer, err := begin(m)
 	if err != nil {
 		return err
 	}
 
 	buf := make([]byte, 0, backupChunk)
-	for !to.Complete() {
-		part, at := to.Next()
+	for !writer.Complete() {
+		part, at := writer.Next()
 		if part == PartTrim {
 			remaining := m.TrimSize - int64(at)
 			buf = buf[:min(remaining, backupChunk)]
-			if _, err = io.ReadFull(r, buf); err != nil {
+			if _, err := io.ReadFull(r, buf); err != nil {
 				return unexpectedEOF(err)
 			}
 		} else {
@@ -151,7 +152,7 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 				}
 			}
 		}
-		if err := to.Write(part, at, buf, sha256.Sum256(buf)); err != nil {
+		if err := writer.Write(part, at, buf, sha256.Sum256(buf)); err != nil {
 			return err
 		}
 	}
@@ -163,33 +164,34 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 }
 
 func readManifest(r io.Reader) (Manifest, error) {
-	b := make([]byte, 16)
+	b := make([]byte, prefixSize)
 	if _, err := io.ReadFull(r, b); err != nil || string(b[:len(magic)]) != magic {
 		return Manifest{}, ErrNoBackup
 	}
-	size := binary.LittleEndian.Uint32(b[12:])
+	size := binary.LittleEndian.Uint32(b[offsetSize:])
 	if size < fixedSize || size > MaxManifest {
 		return Manifest{}, fmt.Errorf("%w: invalid size of %d bytes", ErrManifest, size)
 	}
 	b = append(b, make([]byte, int(size)-len(b))...)
-	if _, err := io.ReadFull(r, b[16:]); err != nil {
+	if _, err := io.ReadFull(r, b[prefixSize:]); err != nil {
 		return Manifest{}, unexpectedEOF(err)
 	}
 	return Decode(b)
 }
 
+// readBatch reads one batch from r and appends it to b. It verifies only the header.
 func readBatch(r io.Reader, b []byte) ([]byte, error) {
-	at := len(b)
+	start := len(b)
 	b = append(b, make([]byte, record.HeaderSize)...)
-	if _, err := io.ReadFull(r, b[at:]); err != nil {
+	if _, err := io.ReadFull(r, b[start:]); err != nil {
 		return b, unexpectedEOF(err)
 	}
-	h, err := record.ParseHeader(b[at:])
+	h, err := record.ParseHeader(b[start:])
 	if err != nil {
 		return b, fmt.Errorf("%w: %w", ErrChunk, err)
 	}
-	b = slices.Grow(b, int(h.Length)-record.HeaderSize)[:at+int(h.Length)]
-	_, err = io.ReadFull(r, b[at+record.HeaderSize:])
+	b = slices.Grow(b, int(h.Length)-record.HeaderSize)[:start+int(h.Length)]
+	_, err = io.ReadFull(r, b[start+record.HeaderSize:])
 	return b, unexpectedEOF(err)
 }
 

@@ -27,11 +27,11 @@ func Commit(fsys vfs.FS, dir string) error {
 // the log or index open.
 func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 	path := func(name string) string { return filepath.Join(dir, name) }
-	decided, err := pathExists(fsys, path(installDir))
+	committed, err := pathExists(fsys, path(installDir))
 	if err != nil {
 		return false, err
 	}
-	if decided {
+	if committed {
 		// Sync the rename first. A killed process may have left it unsynced.
 		if err := fsys.SyncDir(dir); err != nil {
 			return false, err
@@ -45,9 +45,9 @@ func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 	}
 	// Remove the old log only after the new log is durably in place.
 	if err := removeAll(fsys, path(replacedDir)); err != nil {
-		return decided, fmt.Errorf("remove the replaced log: %w", err)
+		return committed, fmt.Errorf("remove the replaced log: %w", err)
 	}
-	return decided, nil
+	return committed, nil
 }
 
 // swapLogs wipes the index and moves the received log into place. It can be repeated after a crash
@@ -56,11 +56,11 @@ func swapLogs(fsys vfs.FS, path func(string) string) error {
 	if err := index.Wipe(fsys, path(indexDir)); err != nil {
 		return err
 	}
-	old, err := pathExists(fsys, path(logDir))
+	hasOldLog, err := pathExists(fsys, path(logDir))
 	if err != nil {
 		return err
 	}
-	if old {
+	if hasOldLog {
 		// Remove the leftovers of an earlier replacement, which would block the rename.
 		if err := removeAll(fsys, path(replacedDir)); err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 
 // Size limits. The decoder checks them before allocating memory.
 const (
-	MaxManifest   = fixedSize + maxClusterID + 16*MaxBoundaries + 4
+	MaxManifest   = fixedSize + maxClusterID + boundarySize*MaxBoundaries + 4
 	MaxBoundaries = 4096
 	MaxTrimSize   = 1 << 30
 	maxClusterID  = 1 << 10
@@ -23,6 +23,16 @@ const (
 	version     = 3
 	fixedSize   = 112
 	maxPosition = 1 << 62 // low enough that position arithmetic cannot overflow
+)
+
+// Layout of an encoded manifest; see the package comment.
+const (
+	offsetVersion         = 8
+	offsetSize            = 12
+	prefixSize            = 16 // bytes of the magic number, version and size
+	offsetClusterIDLength = 104
+	offsetBoundaryCount   = 108
+	boundarySize          = 16 // bytes of one epoch boundary
 )
 
 // Errors returned by this package. Test for them with errors.Is.
@@ -93,7 +103,7 @@ func (m Manifest) Encode() []byte {
 
 // encodedSize returns the size in bytes of an encoded manifest, including its checksum.
 func encodedSize(clusterIDLen, boundaries int) int {
-	return fixedSize + clusterIDLen + 16*boundaries + crc32.Size
+	return fixedSize + clusterIDLen + boundarySize*boundaries + crc32.Size
 }
 
 // Decode parses and validates an encoded manifest. It rejects trailing bytes. Errors: ErrManifest,
@@ -102,12 +112,12 @@ func Decode(b []byte) (Manifest, error) {
 	if err := checkFrame(b); err != nil {
 		return Manifest{}, err
 	}
-	idLen := int(binary.LittleEndian.Uint32(b[104:]))
-	boundaries := int(binary.LittleEndian.Uint32(b[108:]))
-	withinLimits := idLen <= maxClusterID && boundaries <= MaxBoundaries
-	if !withinLimits || encodedSize(idLen, boundaries) != len(b) {
+	idLen := int(binary.LittleEndian.Uint32(b[offsetClusterIDLength:]))
+	boundaryCount := int(binary.LittleEndian.Uint32(b[offsetBoundaryCount:]))
+	withinLimits := idLen <= maxClusterID && boundaryCount <= MaxBoundaries
+	if !withinLimits || encodedSize(idLen, boundaryCount) != len(b) {
 		return Manifest{}, manifestErrorf("a cluster ID of %d bytes and %d epochs do not match the size of %d bytes",
-			idLen, boundaries, len(b))
+			idLen, boundaryCount, len(b))
 	}
 
 	u64 := binary.LittleEndian.Uint64
@@ -123,8 +133,8 @@ func Decode(b []byte) (Manifest, error) {
 		TrimSum:    [sha256.Size]byte(b[72:104]),
 		ClusterID:  string(b[fixedSize:idEnd]),
 	}
-	for i := range boundaries {
-		entry := b[idEnd+16*i:]
+	for i := range boundaryCount {
+		entry := b[idEnd+boundarySize*i:]
 		m.Boundaries = append(m.Boundaries, record.EpochBoundary{
 			Epoch: record.Epoch(u64(entry)),
 			Start: record.Position(u64(entry[8:])),
@@ -145,15 +155,15 @@ func checkFrame(b []byte) error {
 	if len(b) > MaxManifest {
 		return manifestErrorf("size of %d bytes exceeds the limit of %d", len(b), MaxManifest)
 	}
-	if string(b[:8]) != magic {
-		return manifestErrorf("invalid magic number %q", b[:8])
+	if string(b[:len(magic)]) != magic {
+		return manifestErrorf("invalid magic number %q", b[:len(magic)])
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v != version {
+	if v := binary.LittleEndian.Uint32(b[offsetVersion:]); v != version {
 		return fmt.Errorf(
 			"%w: it has format version %d, but this version reads only version %d; use the version of Baton that wrote it",
 			ErrVersion, v, version)
 	}
-	if size := binary.LittleEndian.Uint32(b[12:]); int(size) != len(b) {
+	if size := binary.LittleEndian.Uint32(b[offsetSize:]); int(size) != len(b) {
 		return manifestErrorf("size is %d bytes, expected %d", len(b), size)
 	}
 

@@ -9,34 +9,34 @@ import (
 
 // progress tracks how much of a snapshot has arrived, and verifies it against the manifest.
 type progress struct {
-	m        Manifest
-	trimData []byte // trim metadata received so far
-	trimAt   int64
-	end      record.Position
-	chain    uint64
+	m            Manifest
+	trimData     []byte // trim metadata received so far
+	trimReceived int64
+	end          record.Position
+	chain        uint64
 }
 
 // Next returns the part and position of the next chunk to write.
 func (p *progress) Next() (Part, record.Position) {
-	if p.trimAt < p.m.TrimSize {
-		return PartTrim, record.Position(p.trimAt)
+	if p.trimReceived < p.m.TrimSize {
+		return PartTrim, record.Position(p.trimReceived)
 	}
 	return PartLog, p.end
 }
 
 // Complete reports whether all chunks have been written.
-func (p *progress) Complete() bool { return p.trimAt == p.m.TrimSize && p.end == p.m.End }
+func (p *progress) Complete() bool { return p.trimReceived == p.m.TrimSize && p.end == p.m.End }
 
 // checkChunk returns ErrChunk if a chunk is corrupt or is not the one that Next requested.
 func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
-	if want, next := p.Next(); part != want || at != next {
-		return fmt.Errorf("%w: received part %d at position %d, expected part %d at position %d", ErrChunk, part, at, want, next)
+	if wantPart, wantAt := p.Next(); part != wantPart || at != wantAt {
+		return fmt.Errorf("%w: received part %d at position %d, expected part %d at position %d", ErrChunk, part, at, wantPart, wantAt)
 	}
 	if len(b) == 0 || sha256.Sum256(b) != sum {
 		return fmt.Errorf("%w: checksum mismatch in %d bytes at position %d", ErrChunk, len(b), at)
 	}
 	if part == PartTrim {
-		if p.trimAt+int64(len(b)) > p.m.TrimSize {
+		if p.trimReceived+int64(len(b)) > p.m.TrimSize {
 			return fmt.Errorf("%w: the trim metadata is longer than %d bytes", ErrChunk, p.m.TrimSize)
 		}
 		return nil
@@ -60,8 +60,8 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 // files. Errors: ErrDiffers, ErrChunk.
 func (p *progress) addTrimChunk(b []byte) (*TrimFiles, error) {
 	p.trimData = append(p.trimData, b...)
-	p.trimAt += int64(len(b))
-	if p.trimAt < p.m.TrimSize {
+	p.trimReceived += int64(len(b))
+	if p.trimReceived < p.m.TrimSize {
 		return nil, nil
 	}
 	whole := p.trimData
@@ -69,8 +69,8 @@ func (p *progress) addTrimChunk(b []byte) (*TrimFiles, error) {
 	if sha256.Sum256(whole) != p.m.TrimSum {
 		return nil, fmt.Errorf("%w: checksum mismatch in the trim metadata", ErrDiffers)
 	}
-	trimData, err := DecodeTrimFiles(whole)
-	return &trimData, err
+	files, err := DecodeTrimFiles(whole)
+	return &files, err
 }
 
 // hashBatches adds batches to the running hash and advances the end position. It returns ErrDiffers

@@ -117,7 +117,7 @@ func (r *Receiver) reuseTrimFiles() error {
 	if !matches {
 		return nil // stale files are overwritten later
 	}
-	r.trimAt = r.m.TrimSize
+	r.trimReceived = r.m.TrimSize
 	return nil
 }
 
@@ -133,7 +133,7 @@ func (r *Receiver) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 			err = trimFiles.Write(r.cfg.FS, r.dir, r.m.Start)
 		}
 		if err != nil {
-			r.trimAt = 0
+			r.trimReceived = 0 // Next requests the trim metadata again
 		}
 		return err
 	}
@@ -169,10 +169,10 @@ func (r *Receiver) Finished() bool { return r.finished }
 
 // Close closes the Receiver. The received data stays on disk, so a later transfer can resume.
 func (r *Receiver) Close() error {
-	var errs []error
-	if r.log != nil {
-		errs = append(errs, r.log.Close())
-		r.log = nil
+	if r.log == nil {
+		return nil
 	}
-	return errors.Join(errs...)
+	err := r.log.Close()
+	r.log = nil
+	return err
 }

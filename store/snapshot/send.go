@@ -75,6 +75,8 @@ func (s *Snapshot) Chunk(part Part, at record.Position, max int) ([]byte, [sha25
 	return b, sha256.Sum256(b), nil
 }
 
+// readPart implements Chunk, without the checksum. It records the position of a log read for
+// UnpinRead.
 func (s *Snapshot) readPart(part Part, at record.Position, limit int) ([]byte, error) {
 	s.mu.Lock()
 	released := s.mu.pin == nil

@@ -18,7 +18,7 @@ const capacity = 4096
 type Timeline struct {
 	mu   sync.Mutex
 	ring []entry // ring buffer of at most capacity entries
-	next int
+	next int     // index of the oldest entry once the ring is full, and otherwise 0
 }
 
 type entry struct {
@@ -45,6 +45,7 @@ func (m *Timeline) When(p record.Position) (at time.Time) {
 	defer m.mu.Unlock()
 	size := len(m.ring)
 	newest := m.next + size - 1
+	// Walk back in time. The result is the time of the oldest entry that is beyond p.
 	for age := range size {
 		entry := m.ring[(newest-age)%size]
 		if entry.to <= p {

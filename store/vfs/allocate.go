@@ -4,7 +4,7 @@ package vfs
 // writing the zeros if possible. It returns the number of bytes allocated, even after an error. A
 // [Hook] sees the call as a write.
 func Allocate(f File, off, n int64) (int64, error) {
-	if a, can := f.(allocator); can {
+	if a, ok := f.(allocator); ok {
 		return a.Allocate(off, n)
 	}
 	return writeZeros(f, off, n)

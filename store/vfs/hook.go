@@ -108,12 +108,13 @@ func (h *Hook) Lock(name string) (io.Closer, error) {
 	return hookedCall(h, OpLock, name, h.fs.Lock)
 }
 
-func hookedCall[T any](h *Hook, kind Kind, name string, do func(string) (T, error)) (answer T, err error) {
+// hookedCall runs an operation that takes a name and returns a value through the hook.
+func hookedCall[T any](h *Hook, kind Kind, name string, do func(string) (T, error)) (result T, err error) {
 	err = h.around(Op{Kind: kind, Name: name}, func() (err error) {
-		answer, err = do(name)
+		result, err = do(name)
 		return err
 	})
-	return answer, err
+	return result, err
 }
 
 type hookFile struct {

@@ -126,9 +126,9 @@ func (OS) Lock(name string) (io.Closer, error) {
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
 			return nil, fmt.Errorf("lock %s: %w", name, err)
 		}
-		who := make([]byte, 32)
-		n, _ := f.ReadAt(who, 0)
-		return nil, fmt.Errorf("lock %s: %w, pid %s", name, ErrLocked, strings.TrimSpace(string(who[:n])))
+		owner := make([]byte, 32)
+		n, _ := f.ReadAt(owner, 0)
+		return nil, fmt.Errorf("lock %s: %w, pid %s", name, ErrLocked, strings.TrimSpace(string(owner[:n])))
 	}
 	pid := fmt.Sprintf("%d\n", os.Getpid())
 	err = f.Truncate(0)
@@ -163,7 +163,8 @@ func (f *osFile) Sync() error {
 	if f.temporary {
 		return quickSync(f.f)
 	}
-	if f.resized.Swap(false) {
+	resized := f.resized.Swap(false)
+	if resized {
 		return f.f.Sync()
 	}
 	return datasync(f.f)

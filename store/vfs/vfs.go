@@ -127,9 +127,10 @@ func WriteFile(fsys FS, name string, data []byte) error {
 
 // WriteFileFunc is like [WriteFile], but calls fill to write the content.
 func WriteFileFunc(fsys FS, name string, fill func(File) error) error {
-	f, err := fsys.Create(name + TempSuffix)
+	temp := name + TempSuffix
+	f, err := fsys.Create(temp)
 	if err != nil {
-		return fmt.Errorf("create %s: %w", name+TempSuffix, err)
+		return fmt.Errorf("create %s: %w", temp, err)
 	}
 	err = fill(f)
 	if err == nil {
@@ -138,10 +139,10 @@ func WriteFileFunc(fsys FS, name string, fill func(File) error) error {
 	err = cmp.Or(err, f.Close())
 	if err != nil {
 		// Remove the temporary file, which would waste space on a full disk.
-		return errors.Join(fmt.Errorf("write %s: %w", name+TempSuffix, err), fsys.Remove(name+TempSuffix))
+		return errors.Join(fmt.Errorf("write %s: %w", temp, err), fsys.Remove(temp))
 	}
-	if err := fsys.Rename(name+TempSuffix, name); err != nil {
-		return fmt.Errorf("rename %s: %w", name+TempSuffix, NonRetryable(err))
+	if err := fsys.Rename(temp, name); err != nil {
+		return fmt.Errorf("rename %s: %w", temp, NonRetryable(err))
 	}
 	return NonRetryable(fsys.SyncDir(filepath.Dir(name)))
 }

@@ -10,8 +10,8 @@ type Watch struct {
 	*Hook
 	mu struct {
 		sync.Mutex
-		made     uint64
-		underWay []Call // calls in progress, oldest first
+		started    uint64 // number of calls so far
+		inProgress []Call // calls in progress, oldest first
 	}
 }
 
@@ -32,22 +32,22 @@ type Call struct {
 func (w *Watch) Oldest() Call {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.mu.underWay) == 0 {
+	if len(w.mu.inProgress) == 0 {
 		return Call{}
 	}
-	return w.mu.underWay[0]
+	return w.mu.inProgress[0]
 }
 
 func (w *Watch) trackCall(op Op, do func() error) error {
 	w.mu.Lock()
-	w.mu.made++
-	c := Call{op, w.mu.made}
-	w.mu.underWay = append(w.mu.underWay, c)
+	w.mu.started++
+	c := Call{op, w.mu.started}
+	w.mu.inProgress = append(w.mu.inProgress, c)
 	w.mu.Unlock()
 	defer func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.mu.underWay = slices.DeleteFunc(w.mu.underWay, func(other Call) bool { return other.Number == c.Number })
+		w.mu.inProgress = slices.DeleteFunc(w.mu.inProgress, func(other Call) bool { return other.Number == c.Number })
 	}()
 	return do()
 }

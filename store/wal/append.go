@@ -22,15 +22,15 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	if err := b.Err(); err != nil {
 		return 0, err
 	}
-	u := ordinary
+	level := ordinary
 	if b.Urgent() {
-		u = urgent
+		level = urgent
 	}
 	crc := b.BodyChecksum() // reads the whole body, so do it outside the lock
 	size := int64(b.Len())
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	tail, err := l.waitForSpace(u, size, size)
+	tail, err := l.waitForSpace(level, size, size)
 	if err != nil {
 		return 0, err
 	}
@@ -41,7 +41,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	sealed := b.Seal(epoch, pos.Append, commit, l.cfg.Now(), crc)
 	l.advanceAppend(epoch, pos.Append, commit, size)
 	l.mu.space.tail = tail
-	b.TakeMemory()
+	b.TakeMemory() // the write queue now owns the buffer
 	l.enqueueWrite(sealed)
 	return pos.Append, nil
 }
@@ -59,9 +59,9 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	}
 	owned := append(reuse.Get(len(b)), b...)
 	sizes := sizesOf(headers)
-	u := replicated
+	level := replicated
 	if onlyUrgent(owned) {
-		u = urgent
+		level = urgent
 	}
 
 	l.mu.Lock()
@@ -84,11 +84,11 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		return at, nil
 	}
 
-	tail, err := l.waitForSpace(u, int64(len(b)), sizes...)
+	tail, err := l.waitForSpace(level, int64(len(b)), sizes...)
 	if err != nil {
 		return 0, err
 	}
-	if l.mu.pos.Append != headers[0].Position {
+	if l.mu.pos.Append != headers[0].Position { // waitForSpace may have released the lock
 		return 0, fmt.Errorf("%w: the batch starts at position %d, but the log was truncated to %d",
 			ErrGap, headers[0].Position, l.mu.pos.Append)
 	}
@@ -129,7 +129,8 @@ func (l *Log) waitForQueue(size int64) error {
 	}
 }
 
-// advanceAppend advances the append position past one batch. The caller holds l.mu.
+// advanceAppend advances the append position past one batch, and updates the epoch boundaries and the
+// commit position. The caller holds l.mu.
 func (l *Log) advanceAppend(epoch record.Epoch, at, commit record.Position, size int64) {
 	pos := &l.mu.pos
 	if n := len(l.mu.boundaries); n == 0 || l.mu.boundaries[n-1].Epoch < epoch {
@@ -141,9 +142,11 @@ func (l *Log) advanceAppend(epoch record.Epoch, at, commit record.Position, size
 	l.mu.metrics.Batches++
 }
 
-func (l *Log) enqueueWrite(q []byte) {
-	l.mu.queue = append(l.mu.queue, q)
-	l.mu.queueBytes += int64(len(q))
+// enqueueWrite passes a buffer of whole batches to the write queue, and wakes a goroutine to write it.
+// The caller holds l.mu.
+func (l *Log) enqueueWrite(batches []byte) {
+	l.mu.queue = append(l.mu.queue, batches)
+	l.mu.queueBytes += int64(len(batches))
 	l.wakeWriters()
 }
 

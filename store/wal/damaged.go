@@ -33,6 +33,8 @@ func (d *Damaged) loadHeader(i int) (m flushMark, ok bool, err error) {
 	return m, err == nil, err
 }
 
+// scanSegment opens the i-th segment and calls visit with a scanner for it. It ignores errNoBatch,
+// which marks the end of the valid batches.
 func (d *Damaged) scanSegment(i int, visit func(*scanner) error) error {
 	s := d.segments[i]
 	file, err := d.cfg.FS.Open(s.path)
@@ -130,9 +132,9 @@ func (d *Damaged) ReadIntact(visit func(batch []byte) error) (record.LogEnd, err
 		if s.base != end.Position {
 			continue
 		}
-		err := d.scanSegment(i, func(s *scanner) (err error) {
-			s.correct = true
-			end, err = s.walkBatches(end, func(_ record.Header, b []byte) error { return visit(b) })
+		err := d.scanSegment(i, func(scan *scanner) (err error) {
+			scan.correct = true
+			end, err = scan.walkBatches(end, func(_ record.Header, b []byte) error { return visit(b) })
 			return err
 		})
 		if err != nil {

@@ -20,7 +20,7 @@ func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
 	w := &flushWaiter{pos, make(chan error, 1)}
 	l.mu.Lock()
 	l.mu.waiters = append(l.mu.waiters, w)
-	l.completeWaiters(notTruncated)
+	l.completeWaiters(notTruncated) // completes w at once if its result is already known
 	l.mu.Unlock()
 	select {
 	case err := <-w.done:
@@ -37,19 +37,20 @@ func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
 	return <-w.done
 }
 
+// notTruncated is the argument of completeWaiters if no truncation has occurred.
 const notTruncated = ^record.Position(0)
 
 // completeWaiters ends each WaitFlushed call whose position is flushed, was truncated, or can no
 // longer be flushed. The caller holds l.mu.
-func (l *Log) completeWaiters(cut record.Position) {
+func (l *Log) completeWaiters(truncatedTo record.Position) {
 	l.mu.waiters = slices.DeleteFunc(l.mu.waiters, func(w *flushWaiter) bool {
 		switch {
 		case w.pos <= l.mu.pos.Flush:
 			w.done <- nil
 		case l.mu.err != nil:
 			w.done <- l.mu.err
-		case w.pos > cut:
-			w.done <- fmt.Errorf("%w to position %d before position %d was flushed", ErrTruncated, cut, w.pos)
+		case w.pos > truncatedTo:
+			w.done <- fmt.Errorf("%w to position %d before position %d was flushed", ErrTruncated, truncatedTo, w.pos)
 		case l.mu.state.Closed() && w.pos > l.mu.pos.Append: // Close still flushes all appended batches
 			w.done <- ErrClosed
 		default:

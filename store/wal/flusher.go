@@ -16,7 +16,8 @@ func (l *Log) runFlusher() {
 	for l.awaitWork() {
 		// Yield before the sync blocks this OS thread, so that replication can send a small write
 		// first. Then write any batches that were appended meanwhile.
-		if size := l.writeQueued(); 0 < size && size < largeWrite {
+		size := l.writeQueued()
+		if 0 < size && size < largeWrite {
 			runtime.Gosched()
 			l.writeQueued()
 		}
@@ -78,7 +79,8 @@ func (l *Log) lockAndTransition(e logstate.Event) {
 	l.transition(e)
 }
 
-// beginFlush returns the segment and range to sync. The segment is nil if there is nothing to sync.
+// beginFlush enters the syncing state, and returns the segment and range to sync. The caller must then
+// call endFlush. The segment is nil, and the state is unchanged, if no sync is needed or allowed.
 func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,11 +96,12 @@ func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 // syncSegment syncs a segment and occasionally updates its flush mark. The mark is in a separate
 // page, so updating it makes a small sync about 25% slower.
 func (l *Log) syncSegment(s *segment, flushed record.Position) error {
-	if int64(flushed-s.base) >= s.marked+l.cfg.SegmentSize/markFraction {
+	flushedBytes := int64(flushed - s.base)
+	if flushedBytes >= s.marked+l.cfg.SegmentSize/markFraction {
 		if err := s.writeMark(flushMark{Position: flushed}); err != nil {
 			return err
 		}
-		s.marked = int64(flushed - s.base)
+		s.marked = flushedBytes
 	}
 	if err := s.file.Sync(); err != nil {
 		return fmt.Errorf("sync %s: %w", s.path, err)
@@ -106,6 +109,8 @@ func (l *Log) syncSegment(s *segment, flushed record.Position) error {
 	return nil
 }
 
+// endFlush leaves the syncing state. It advances the flush position, or stops the log if the sync has
+// failed.
 func (l *Log) endFlush(to record.Position, took time.Duration, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -113,7 +118,9 @@ func (l *Log) endFlush(to record.Position, took time.Duration, err error) {
 		l.fail(err)
 	} else {
 		l.mu.metrics.recordFlush(took)
-		l.mu.perSync += (int64(to-l.mu.pos.Flush) - l.mu.perSync) / 8
+		const smoothing = 8 // the latest sync has a weight of 1/8 in the moving average
+		synced := int64(to - l.mu.pos.Flush)
+		l.mu.bytesPerSync += (synced - l.mu.bytesPerSync) / smoothing
 		l.advanceFlush(to)
 	}
 	l.transition(logstate.EndSync)

@@ -29,7 +29,7 @@ type Log struct {
 
 	trim struct { // held by TrimTo during its I/O; acquire before mu
 		sync.Mutex
-		gone []*segment // trimmed segments whose files are not yet removed
+		detached []*segment // trimmed segments whose files are not yet removed
 	}
 
 	mu struct {
@@ -48,14 +48,14 @@ type Log struct {
 		waiters    []*flushWaiter
 		cache      writeCache
 
-		generation uint64 // incremented by each trim and truncation, so that reads can detect them
-		perSync    int64  // moving average of the bytes per sync
+		generation   uint64 // incremented by each trim and truncation, so that reads can detect them
+		bytesPerSync int64  // moving average of the bytes per sync
 
 		space spaceState
 
-		subs    map[chan struct{}]record.PositionMask
-		told    record.Positions // positions at the last subscriber notification
-		metrics Metrics
+		subs     map[chan struct{}]record.PositionMask
+		notified record.Positions // positions at the last subscriber notification
+		metrics  Metrics
 	}
 	// Condition variables on mu. Each background goroutine has its own, because waking a goroutine
 	// that has no work would delay every commit.
@@ -84,35 +84,35 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	l.changed = sync.NewCond(&l.mu)
 	l.mu.subs = map[chan struct{}]record.PositionMask{}
 
-	found, err := recoverLog(cfg, l.files)
+	recovered, err := recoverLog(cfg, l.files)
 	if err == nil {
-		l.mark, err = openMarkFile(cfg, record.LogEnd{Epoch: found.report.Epoch, Position: found.report.Append})
+		l.mark, err = openMarkFile(cfg, record.LogEnd{Epoch: recovered.report.Epoch, Position: recovered.report.Append})
 	}
 	if err != nil {
 		l.files.close()
 		return nil, Recovery{}, err
 	}
 
-	l.mu.segments = found.segments
-	l.mu.boundaries = found.boundaries
-	l.mu.commit = found.report.Commit
-	end := found.report.Append
+	l.mu.segments = recovered.segments
+	l.mu.boundaries = recovered.boundaries
+	l.mu.commit = recovered.report.Commit
+	end := recovered.report.Append
 	l.mu.pos = record.Positions{
-		Start:   found.segments[0].base,
+		Start:   recovered.segments[0].base,
 		Append:  end,
 		Written: end,
 		Flush:   end,
-		Epoch:   lastEpoch(found.boundaries),
+		Epoch:   lastEpoch(recovered.boundaries),
 	}
-	l.mu.told = l.mu.pos
-	if r := found.report; r.TornBytes > 0 {
+	l.mu.notified = l.mu.pos
+	if r := recovered.report; r.TornBytes > 0 {
 		cfg.Logger.Warn("incomplete write removed from the end of the log",
 			"file", r.TornFile,
 			"position", r.Append,
 			"bytes", r.TornBytes,
 			"copy", r.TornCopy)
 	}
-	active := found.segments[len(found.segments)-1]
+	active := recovered.segments[len(recovered.segments)-1]
 	l.mu.space.tail = fileOffset{file: 0, off: active.offset(end)}
 	l.mu.space.held = cfg.StartHeld
 
@@ -122,7 +122,7 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	if l.mark != nil {
 		l.wg.Go(l.runMarkSync)
 	}
-	return l, found.report, nil
+	return l, recovered.report, nil
 }
 
 func lastEpoch(b []record.EpochBoundary) record.Epoch {
@@ -174,11 +174,11 @@ func (l *Log) checkUsable() error {
 // Subscribe returns a notification channel and a function that cancels the subscription. The
 // channel receives a value when a selected position, [Log.Full] or [Log.Err] changes. Notifications
 // are coalesced, and the channel is never closed.
-func (l *Log) Subscribe(of record.PositionMask) (<-chan struct{}, func()) {
+func (l *Log) Subscribe(mask record.PositionMask) (<-chan struct{}, func()) {
 	c := make(chan struct{}, 1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.subs[c] = of
+	l.mu.subs[c] = mask
 	return c, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -189,10 +189,10 @@ func (l *Log) Subscribe(of record.PositionMask) (<-chan struct{}, func()) {
 // notifySubscribers signals the subscribers of the positions that changed, or all subscribers if no
 // position changed. It never blocks. The caller holds l.mu.
 func (l *Log) notifySubscribers() {
-	moved := l.mu.pos.ChangedSince(l.mu.told)
-	l.mu.told = l.mu.pos
-	for c, of := range l.mu.subs {
-		if moved != 0 && moved&of == 0 {
+	changed := l.mu.pos.ChangedSince(l.mu.notified)
+	l.mu.notified = l.mu.pos
+	for c, mask := range l.mu.subs {
+		if changed != 0 && changed&mask == 0 {
 			continue
 		}
 		select {
@@ -304,7 +304,8 @@ func (m *Metrics) recordFlush(d time.Duration) {
 	m.Flushes++
 	m.FlushTotal += d
 	m.FlushMax = max(m.FlushMax, d)
-	i := bits.Len64(uint64(d / (32 * time.Microsecond)))
+	const firstBucketLimit = 32 * time.Microsecond
+	i := bits.Len64(uint64(d / firstBucketLimit))
 	m.FlushBuckets[min(i, len(m.FlushBuckets)-1)]++
 }
 

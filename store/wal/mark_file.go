@@ -33,7 +33,8 @@ func ParseMarkFile(b []byte) record.LogEnd {
 	if len(b) < markFileSize {
 		return record.LogEnd{}
 	}
-	if _, ok := record.CorrectChecksummed(b[:markFileSize]); !ok || string(b[:8]) != markFileMagic {
+	_, intact := record.CorrectChecksummed(b[:markFileSize])
+	if !intact || string(b[:len(markFileMagic)]) != markFileMagic {
 		return record.LogEnd{}
 	}
 	return record.LogEnd{
@@ -82,6 +83,7 @@ func openMarkFile(cfg Config, end record.LogEnd) (*markFile, error) {
 	return m, nil
 }
 
+// write overwrites the mark without syncing, and wakes runMarkSync if the file was clean.
 func (m *markFile) write(end record.LogEnd) error {
 	b := append(make([]byte, 0, markFileSize), markFileMagic...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(end.Epoch))
@@ -90,7 +92,8 @@ func (m *markFile) write(end record.LogEnd) error {
 	if _, err := m.file.WriteAt(b, 0); err != nil {
 		return fmt.Errorf("write flush mark: %w", err)
 	}
-	if !m.dirty.Swap(true) {
+	wasDirty := m.dirty.Swap(true)
+	if !wasDirty {
 		select {
 		case m.dirtied <- struct{}{}:
 		default:
@@ -123,7 +126,7 @@ func (m *markFile) reset(end record.LogEnd) error {
 }
 
 func (m *markFile) sync() error {
-	m.dirty.Store(false)
+	m.dirty.Store(false) // before the sync, so that a concurrent write sets it again
 	if err := m.file.Sync(); err != nil {
 		return fmt.Errorf("sync flush mark: %w", err)
 	}

@@ -38,8 +38,8 @@ func (l *Log) runPreallocator() {
 	}
 }
 
-// waitForAllocJob blocks until more space must be preallocated. It returns false when the log is
-// closed or has failed.
+// waitForAllocJob blocks until more space must be preallocated, and marks the returned job as running.
+// The caller must call finishAllocJob. It returns false when the log is closed or has failed.
 func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,8 +60,9 @@ func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 	}
 }
 
-// findAllocJob chooses the next range to preallocate. It gives priority to blocked appends. The
-// caller holds l.mu.
+// findAllocJob chooses the next range to preallocate. It gives priority to blocked appends. If enough
+// space is allocated, it clears the demand and the disk-full state, and returns false. The caller
+// holds l.mu.
 func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
 	space := &l.mu.space
 	fullSize := headerBlock + l.cfg.SegmentSize
@@ -75,9 +76,9 @@ func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
 	if from.before(space.demand) {
 		from = space.demand
 	}
-	left, _ := l.allocatedAfter(from)
-	if left >= l.reserve+l.allocAhead() {
-		if left > l.reserve {
+	available, _ := l.allocatedAfter(from)
+	if available >= l.reserve+l.allocAhead() {
+		if available > l.reserve {
 			l.setFull(false)
 		}
 		space.demand = fileOffset{}
@@ -96,10 +97,14 @@ func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
 // allocAhead returns the number of bytes to preallocate in addition to the reserve. It grows with
 // the amount written, so that an idle log stays small.
 func (l *Log) allocAhead() int64 {
-	return min(max(allocChunk, 2*int64(l.mu.metrics.Bytes)), aheadMax, l.cfg.SegmentSize/2)
+	wanted := max(allocChunk, 2*int64(l.mu.metrics.Bytes))
+	return min(wanted, aheadMax, l.cfg.SegmentSize/2)
 }
 
-func (l *Log) allocJobFor(i int, chunk, to int64) (allocJob, bool) {
+// allocJobFor returns a job that extends file i (see fileOffset) by at most chunk bytes, up to
+// targetSize. The job creates the file if it does not exist. The result is false while a roll or
+// truncation has claimed that file. The caller holds l.mu.
+func (l *Log) allocJobFor(i int, chunk, targetSize int64) (allocJob, bool) {
 	if i > len(l.mu.space.spares) {
 		return allocJob{create: l.newSparePath(), n: chunk}, true
 	}
@@ -107,7 +112,7 @@ func (l *Log) allocJobFor(i int, chunk, to int64) (allocJob, bool) {
 		return allocJob{}, false // the end of the roll or truncation wakes the preallocator
 	}
 	s := l.preparedFile(i)
-	return allocJob{s: s, f: s.file.File, off: s.allocated, n: min(chunk, to-s.allocated)}, true
+	return allocJob{s: s, f: s.file.File, off: s.allocated, n: min(chunk, targetSize-s.allocated)}, true
 }
 
 // runAllocJob preallocates the job's range. It sets job.s and job.n to the file and size actually
@@ -124,7 +129,7 @@ func (l *Log) runAllocJob(job *allocJob) error {
 	}
 	n, err := vfs.Allocate(job.f, job.off, job.n)
 	job.n = n
-	if job.create != "" && n < headerBlock {
+	if job.create != "" && n < headerBlock { // the new file is too small to be a segment
 		err = errors.Join(err, l.discardSpare(job.s))
 		job.s = nil
 	}
@@ -134,6 +139,8 @@ func (l *Log) runAllocJob(job *allocJob) error {
 	return nil
 }
 
+// finishAllocJob records the space that a job has allocated, and wakes the blocked appends. An error
+// stops the log.
 func (l *Log) finishAllocJob(job allocJob, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,6 +176,7 @@ func (l *Log) retryAllocation() {
 	l.preallocatorWake.Signal()
 }
 
+// discardSpare removes and closes the file of a spare segment.
 func (l *Log) discardSpare(s *segment) error {
 	err := l.cfg.FS.Remove(s.path)
 	if errors.Is(err, fs.ErrNotExist) {

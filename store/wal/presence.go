@@ -25,11 +25,11 @@ func (l *Log) VerifyPresence() error {
 
 	for i, s := range segments {
 		end := flushed
-		var open vfs.ID // known only for the active segment
+		var openID vfs.ID // known only for the active segment
 		if i+1 < len(segments) {
 			end = segments[i+1].base
 		} else {
-			open = l.files.identify(s.path)
+			openID = l.files.identify(s.path)
 		}
 
 		var found string
@@ -39,7 +39,7 @@ func (l *Log) VerifyPresence() error {
 			found = "no file"
 		case err != nil:
 			// Other errors do not show that the file is lost.
-		case info.ID.Differs(open):
+		case info.ID.Differs(openID):
 			found = "another file"
 		case info.Size < s.offset(end):
 			found = "a truncated file"

@@ -26,6 +26,7 @@ func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte
 	return l.readFile(buf, from, max)
 }
 
+// readFile implements Read. It reads from the segment files into buf.
 func (l *Log) readFile(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
 	for {
 		v, err := l.viewAt(from)
@@ -52,6 +53,8 @@ type segmentView struct {
 
 func (v segmentView) offset(p record.Position) int64 { return headerBlock + int64(p-v.base) }
 
+// viewAt returns a view of the segment that contains a position. If nothing is written there yet, the
+// view is empty and ends at that position.
 func (l *Log) viewAt(at record.Position) (segmentView, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,6 +98,7 @@ func segmentOf(segments []*segment, p record.Position) int {
 	return lo
 }
 
+// changedSince reports whether the log was trimmed or truncated after v was taken.
 func (l *Log) changedSince(v segmentView) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -190,6 +194,8 @@ func openError(path string, base record.Position, err error) error {
 	return fmt.Errorf("open segment: %w", err)
 }
 
+// corruptBatchError describes invalid data at a position. A nil cause means that the batch h is valid
+// but does not belong there.
 func corruptBatchError(v segmentView, at record.Position, h record.Header, cause error) error {
 	if cause == nil {
 		cause = fmt.Errorf("%w: unexpected batch header (position %d, %d bytes)", record.ErrCorrupt, h.Position, h.Length)
@@ -220,8 +226,8 @@ func (l *Log) ReadRecord(at record.Position) (record.Record, error) {
 
 // ReadRecords reads the records at the given positions with a single file read, so it may return
 // only the first few. It returns an error only if the first record is unreadable.
-func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
-	first := at[0]
+func (l *Log) ReadRecords(positions []record.Position) ([]record.Record, error) {
+	first := positions[0]
 	for {
 		v, err := l.viewAt(first)
 		if err != nil {
@@ -231,13 +237,14 @@ func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
 			return nil, fmt.Errorf("%w %d: no data has been written there", ErrPosition, first)
 		}
 
-		list, err := l.readRecords(v, adjacentPositions(at, v.end))
+		list, err := l.readRecords(v, adjacentPositions(positions, v.end))
 		if !l.changedSince(v) {
 			return list, err
 		}
 		if err == nil && l.isRetained(first) {
 			return list, nil
 		}
+		// The log was trimmed or truncated during the read, so try again.
 	}
 }
 
@@ -249,27 +256,29 @@ const (
 )
 
 // adjacentPositions returns the longest prefix of the given positions that one file read can cover.
-func adjacentPositions(at []record.Position, end record.Position) []record.Position {
-	for i := 1; i < len(at); i++ {
-		previous, next := at[i-1], at[i]
+func adjacentPositions(positions []record.Position, end record.Position) []record.Position {
+	for i := 1; i < len(positions); i++ {
+		previous, next := positions[i-1], positions[i]
 		if next <= previous || next >= end {
-			return at[:i]
+			return positions[:i]
 		}
-		if next-previous > gapMax || next-at[0] > spanMax {
-			return at[:i]
+		if next-previous > gapMax || next-positions[0] > spanMax {
+			return positions[:i]
 		}
 	}
-	return at
+	return positions
 }
 
-func (l *Log) readRecords(v segmentView, at []record.Position) ([]record.Record, error) {
+// readRecords reads the records at ascending positions of one segment. It stops at the first
+// unreadable record, and returns an error only if it has read none.
+func (l *Log) readRecords(v segmentView, positions []record.Position) ([]record.Record, error) {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
 		return nil, openError(v.path, v.base, err)
 	}
 	defer l.files.release(f)
 
-	first, last := at[0], at[len(at)-1]
+	first, last := positions[0], positions[len(positions)-1]
 	end := min(last+recordGuess, v.end)
 	n := int(end - first)
 	span := reuse.Get(n)[:n]
@@ -278,8 +287,8 @@ func (l *Log) readRecords(v segmentView, at []record.Position) ([]record.Record,
 		return nil, err
 	}
 
-	list := make([]record.Record, 0, len(at))
-	for _, p := range at {
+	list := make([]record.Record, 0, len(positions))
+	for _, p := range positions {
 		r, err := recordFrom(f, v, p, span[p-first:])
 		if err != nil {
 			if len(list) == 0 {
@@ -294,8 +303,8 @@ func (l *Log) readRecords(v segmentView, at []record.Position) ([]record.Record,
 
 // recordFrom decodes the record at a position. It uses the prefetched bytes if they contain the
 // whole record, and reads the file otherwise.
-func recordFrom(f io.ReaderAt, v segmentView, at record.Position, head []byte) (record.Record, error) {
-	n, err := record.RecordLength(head)
+func recordFrom(f io.ReaderAt, v segmentView, at record.Position, prefetched []byte) (record.Record, error) {
+	n, err := record.RecordLength(prefetched)
 	if err == nil && int64(n) > int64(v.end-at) {
 		err = fmt.Errorf("%w: a record of %d bytes extends past the end of the segment", record.ErrCorrupt, n)
 	}
@@ -303,7 +312,8 @@ func recordFrom(f io.ReaderAt, v segmentView, at record.Position, head []byte) (
 		return record.Record{}, corruptBatchError(v, at, record.Header{}, err)
 	}
 	b := make([]byte, n) // allocate the exact size, because callers track memory by record size
-	if copy(b, head) < n {
+	copied := copy(b, prefetched)
+	if copied < n {
 		if err := readFull(f, v, b, at); err != nil {
 			return record.Record{}, err
 		}

@@ -63,9 +63,9 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	if err != nil {
 		return recoveredLog{}, err
 	}
-	var last flushMark
+	var lastMark flushMark
 	if len(segments) > 0 {
-		last, err = checkHeaders(cfg, segments, sizes)
+		lastMark, err = checkHeaders(cfg, segments, sizes)
 		if err != nil {
 			return recoveredLog{}, err
 		}
@@ -92,7 +92,7 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 		return recoveredLog{}, fmt.Errorf("open segment: %w", err)
 	}
 	r.report = Recovery{Start: segments[0].base, Segments: len(segments), Commit: active.header.Commit}
-	if err := r.recoverActive(cfg, active, sizes[len(sizes)-1], last.Position); err != nil {
+	if err := r.recoverActive(cfg, active, sizes[len(sizes)-1], lastMark.Position); err != nil {
 		return recoveredLog{}, err
 	}
 
@@ -164,40 +164,43 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 		}
 	}
 
-	var last flushMark
+	var lastMark flushMark
 	for i, s := range segments {
 		m, err := readHeader(cfg, s)
 		if err != nil {
 			return flushMark{}, err
 		}
-		last = m
+		lastMark = m
 		if i == 0 {
 			continue
 		}
-		before := segments[i-1]
-		if end := before.base + record.Position(sizes[i-1]-headerBlock); end != s.base {
+		previous := segments[i-1]
+		end := previous.base + record.Position(sizes[i-1]-headerBlock)
+		if end != s.base {
 			return flushMark{}, &CorruptionError{
-				File:     before.path,
+				File:     previous.path,
 				Position: min(end, s.base),
-				Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(s.base-before.base)+headerBlock, filepath.Base(s.path)),
+				Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(s.base-previous.base)+headerBlock, filepath.Base(s.path)),
 				Found:    fmt.Sprintf("%d bytes (the file is corrupt or a segment is missing)", sizes[i-1]),
 				Hint:     HintRepair,
 			}
 		}
 	}
 
-	if last.Sealed {
+	if lastMark.Sealed {
 		return flushMark{}, &CorruptionError{
-			File:     segmentPath(cfg, last.Position),
-			Position: last.Position,
+			File:     segmentPath(cfg, lastMark.Position),
+			Position: lastMark.Position,
 			Expected: "the next segment",
 			Found:    "no such file",
 			Hint:     HintRepair,
 		}
 	}
-	return last, nil
+	return lastMark, nil
 }
 
+// readHeader verifies the header block of a segment, stores it in s.header, and returns the segment's
+// flush mark.
 func readHeader(cfg Config, s *segment) (flushMark, error) {
 	f, err := cfg.FS.Open(s.path)
 	if err != nil {
@@ -240,7 +243,7 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 
 	scan := &scanner{f: s.file, size: size, base: s.base}
 	start := record.LogEnd{Epoch: lastEpoch(r.boundaries), Position: s.base}
-	end, bad := scan.walkBatches(start, func(h record.Header, _ []byte) error {
+	end, scanErr := scan.walkBatches(start, func(h record.Header, _ []byte) error {
 		r.addBoundary(record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
 		r.report.Commit = max(r.report.Commit, h.Commit)
 		return nil
@@ -250,19 +253,19 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 
 	marked = marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)})
 	switch {
-	case !errors.Is(bad, errNoBatch):
-		return fmt.Errorf("scan %s: %w", s.path, bad)
-	case errors.Is(bad, record.ErrVersion):
+	case !errors.Is(scanErr, errNoBatch):
+		return fmt.Errorf("scan %s: %w", s.path, scanErr)
+	case errors.Is(scanErr, record.ErrVersion):
 		view := segmentView{path: s.path, base: s.base}
-		return fmt.Errorf("%w: %w", ErrVersion, corruptBatchError(view, end.Position, record.Header{}, bad))
+		return fmt.Errorf("%w: %w", ErrVersion, corruptBatchError(view, end.Position, record.Header{}, scanErr))
 	case end.Before(marked):
 		return &CorruptionError{
 			File:     s.path,
 			Position: end.Position,
 			Expected: fmt.Sprintf("valid batches up to the flushed position %d", marked.Position),
-			Found:    bad.Error(),
+			Found:    scanErr.Error(),
 			Hint:     HintRepair,
-			Err:      bad,
+			Err:      scanErr,
 		}
 	}
 

@@ -49,7 +49,7 @@ func (s *segment) writeMark(m flushMark) error {
 	if _, err := s.file.WriteAt(m.encode(), s.slot); err != nil {
 		return fmt.Errorf("write flush mark of %s: %w", s.path, err)
 	}
-	s.slot = markA + markB - s.slot
+	s.slot = markA + markB - s.slot // alternate between the two slots
 	return nil
 }
 
@@ -79,6 +79,8 @@ func IsTrimFile(name string) bool {
 // if name is not a segment name.
 func ParseSegmentName(name string) (record.Position, bool) { return parseName(name, segmentExt) }
 
+// parseName parses a file name that consists of 16 lower-case hexadecimal digits and the extension
+// ext.
 func parseName(name, ext string) (record.Position, bool) {
 	digits, ok := strings.CutSuffix(name, ext)
 	if !ok || len(digits) != 16 {
@@ -119,10 +121,10 @@ type fileCache struct {
 // fileHandle is a reference-counted open file.
 type fileHandle struct {
 	vfs.File
-	path    string
-	refs    int
-	used    uint64
-	dropped bool
+	path     string
+	refs     int
+	lastUsed uint64 // value of fileCache.clock at the last use
+	dropped  bool   // the handle has left the cache, so its last user closes it
 }
 
 func newFileCache(fs vfs.FS) *fileCache {
@@ -146,6 +148,8 @@ func (c *fileCache) acquire(path string) (*fileHandle, error) {
 	return h, nil
 }
 
+// addReference returns a new reference to the cached file at path. If there is none, it adds f to the
+// cache, or returns nil if f is nil.
 func (c *fileCache) addReference(path string, f vfs.File) *fileHandle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,10 +163,12 @@ func (c *fileCache) addReference(path string, f vfs.File) *fileHandle {
 	}
 	h.refs++
 	c.clock++
-	h.used = c.clock
+	h.lastUsed = c.clock
 	return h
 }
 
+// release drops a reference. It closes the file if that was the last reference to a dropped file.
+// Otherwise it may close the oldest idle file, to stay within maxOpenFiles.
 func (c *fileCache) release(h *fileHandle) error {
 	c.mu.Lock()
 	h.refs--
@@ -184,7 +190,7 @@ func (c *fileCache) release(h *fileHandle) error {
 func (c *fileCache) evictOldest() *fileHandle {
 	var oldest *fileHandle
 	for _, h := range c.files {
-		if h.refs == 0 && (oldest == nil || h.used < oldest.used) {
+		if h.refs == 0 && (oldest == nil || h.lastUsed < oldest.lastUsed) {
 			oldest = h
 		}
 	}
@@ -216,9 +222,9 @@ func (c *fileCache) close() error {
 	files := c.files
 	c.files = map[string]*fileHandle{}
 	c.mu.Unlock()
-	var first error
+	var firstErr error
 	for _, h := range files {
-		first = cmp.Or(first, h.Close())
+		firstErr = cmp.Or(firstErr, h.Close())
 	}
-	return first
+	return firstErr
 }

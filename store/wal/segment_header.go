@@ -14,12 +14,20 @@ const (
 	segmentVersion = 4
 	segmentMagic   = "BTNSEG1\n"
 
-	headerFixed   = 32
-	headerFlags   = 3064
-	headerCRC     = 3068
-	maxBoundaries = 180
-	markA, markB  = 3072, 3584
-	markSize      = 16
+	// Layout of the header block, as offsets and sizes in bytes.
+	headerVersion       = 8
+	headerBoundaryCount = 12
+	headerBase          = 16
+	headerCommit        = 24
+	headerFixed         = 32
+	boundarySize        = 16
+	headerFlags         = 3064
+	headerCRC           = 3068
+	maxBoundaries       = 180
+	markA, markB        = 3072, 3584
+	markSize            = 16
+	markFlags           = 8  // offset within a flush mark
+	markCRC             = 12 // offset within a flush mark
 
 	markSealed = 1
 
@@ -46,13 +54,13 @@ func (h segmentHeader) encode() []byte {
 		boundaries = boundaries[extra:]
 	}
 	copy(b, segmentMagic)
-	binary.LittleEndian.PutUint32(b[8:], segmentVersion)
-	binary.LittleEndian.PutUint32(b[12:], uint32(len(boundaries)))
-	binary.LittleEndian.PutUint64(b[16:], uint64(h.Base))
-	binary.LittleEndian.PutUint64(b[24:], uint64(h.Commit))
+	binary.LittleEndian.PutUint32(b[headerVersion:], segmentVersion)
+	binary.LittleEndian.PutUint32(b[headerBoundaryCount:], uint32(len(boundaries)))
+	binary.LittleEndian.PutUint64(b[headerBase:], uint64(h.Base))
+	binary.LittleEndian.PutUint64(b[headerCommit:], uint64(h.Commit))
 	for i, e := range boundaries {
-		binary.LittleEndian.PutUint64(b[headerFixed+16*i:], uint64(e.Epoch))
-		binary.LittleEndian.PutUint64(b[headerFixed+16*i+8:], uint64(e.Start))
+		binary.LittleEndian.PutUint64(b[headerFixed+boundarySize*i:], uint64(e.Epoch))
+		binary.LittleEndian.PutUint64(b[headerFixed+boundarySize*i+8:], uint64(e.Start))
 	}
 	if h.Recycled {
 		b[headerFlags] = flagRecycled
@@ -68,19 +76,19 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 		return segmentHeader{}, fmt.Errorf("a truncated header (%d of %d bytes)", len(b), headerBlock)
 	}
 	_, intact := record.CorrectChecksummed(b[:ChecksummedHeaderSize])
-	if string(b[:8]) != segmentMagic {
-		return segmentHeader{}, fmt.Errorf("invalid magic number %q", b[:8])
+	if string(b[:len(segmentMagic)]) != segmentMagic {
+		return segmentHeader{}, fmt.Errorf("invalid magic number %q", b[:len(segmentMagic)])
 	}
 	if !intact {
 		return segmentHeader{}, errors.New("an invalid checksum")
 	}
-	if v := binary.LittleEndian.Uint32(b[8:]); v != segmentVersion {
+	if v := binary.LittleEndian.Uint32(b[headerVersion:]); v != segmentVersion {
 		return segmentHeader{}, fmt.Errorf("%w %d (supported: %d)", ErrVersion, v, segmentVersion)
 	}
 
 	h := segmentHeader{
-		Base:     record.Position(binary.LittleEndian.Uint64(b[16:])),
-		Commit:   record.Position(binary.LittleEndian.Uint64(b[24:])),
+		Base:     record.Position(binary.LittleEndian.Uint64(b[headerBase:])),
+		Commit:   record.Position(binary.LittleEndian.Uint64(b[headerCommit:])),
 		Recycled: b[headerFlags] == flagRecycled,
 	}
 	var err error
@@ -89,7 +97,7 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 		return segmentHeader{}, err
 	}
 
-	reservedStart := headerFixed + 16*len(h.Boundaries)
+	reservedStart := headerFixed + boundarySize*len(h.Boundaries)
 	for i := reservedStart; i < headerCRC; i++ {
 		knownFlag := i == headerFlags && h.Recycled
 		if b[i] != 0 && !knownFlag {
@@ -105,14 +113,14 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 // decodeBoundaries decodes the epoch boundaries of a header block. They must ascend and start below
 // the base position of the segment.
 func decodeBoundaries(header []byte, base record.Position) ([]record.EpochBoundary, error) {
-	n := int(binary.LittleEndian.Uint32(header[12:]))
+	n := int(binary.LittleEndian.Uint32(header[headerBoundaryCount:]))
 	if n > maxBoundaries {
 		return nil, fmt.Errorf("%d epoch boundaries (limit: %d)", n, maxBoundaries)
 	}
 	var boundaries []record.EpochBoundary
 	var previous record.EpochBoundary
 	for i := range n {
-		entry := header[headerFixed+16*i:]
+		entry := header[headerFixed+boundarySize*i:]
 		e := record.EpochBoundary{
 			Epoch: record.Epoch(binary.LittleEndian.Uint64(entry)),
 			Start: record.Position(binary.LittleEndian.Uint64(entry[8:])),
@@ -137,9 +145,9 @@ func (m flushMark) encode() []byte {
 	b := make([]byte, markSize)
 	binary.LittleEndian.PutUint64(b, uint64(m.Position))
 	if m.Sealed {
-		binary.LittleEndian.PutUint32(b[8:], markSealed)
+		binary.LittleEndian.PutUint32(b[markFlags:], markSealed)
 	}
-	binary.LittleEndian.PutUint32(b[12:], crc32.Checksum(b[:12], castagnoli))
+	binary.LittleEndian.PutUint32(b[markCRC:], crc32.Checksum(b[:markCRC], castagnoli))
 	return b
 }
 
@@ -147,15 +155,15 @@ func (m flushMark) encode() []byte {
 func decodeMarks(b []byte) flushMark {
 	var best flushMark
 	for _, at := range []int{markA, markB} {
-		s := b[at : at+markSize]
-		if crc32.Checksum(s[:12], castagnoli) != binary.LittleEndian.Uint32(s[12:]) {
+		slot := b[at : at+markSize]
+		if crc32.Checksum(slot[:markCRC], castagnoli) != binary.LittleEndian.Uint32(slot[markCRC:]) {
 			continue
 		}
 		m := flushMark{
-			Position: record.Position(binary.LittleEndian.Uint64(s)),
-			Sealed:   binary.LittleEndian.Uint32(s[8:]) == markSealed,
+			Position: record.Position(binary.LittleEndian.Uint64(slot)),
+			Sealed:   binary.LittleEndian.Uint32(slot[markFlags:]) == markSealed,
 		}
-		if m.Position > best.Position || m.Position == best.Position && m.Sealed {
+		if m.Position > best.Position || (m.Position == best.Position && m.Sealed) {
 			best = m
 		}
 	}

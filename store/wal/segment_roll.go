@@ -56,9 +56,9 @@ func (l *Log) rollSegment(old *segment, base record.Position) error {
 		next.slot = markA
 		next.file = l.files.addReference(path, next.file.File)
 		l.mu.space.spares = l.mu.space.spares[1:]
-		l.mu.space.tail.file--
+		l.mu.space.tail.file-- // the files are numbered from the active segment
 		l.mu.segments = append(l.mu.segments, next)
-		l.advanceFlush(base)
+		l.advanceFlush(base) // replaceActive has synced the old segment
 	}
 	l.resetDemand()
 	l.transition(logstate.EndRoll)

@@ -28,22 +28,22 @@ func (a fileOffset) before(b fileOffset) bool {
 
 // spaceState tracks preallocated disk space. It is guarded by Log.mu.
 type spaceState struct {
-	tail   fileOffset // location of the next batch
-	spares []*segment // preallocated files that become the next segments
-	named  uint64     // number of spare names generated since Open
+	tail       fileOffset // location of the next batch
+	spares     []*segment // preallocated files that become the next segments
+	spareNames uint64     // number of spare names generated since Open
 
 	// Space that blocked appends are waiting for: the furthest location, and the required size of
 	// each file.
 	demand fileOffset
 	needs  []int64
 
-	used         int64    // bytes written since the preallocator was last woken
-	allocating   *segment // segment that the preallocator is extending
-	busy         bool     // the preallocator is running a job
-	blocked      bool     // the preallocator is backing off after a full disk
-	held         bool     // allocation is suspended by HoldSpace
-	full         bool     // the disk was full, and preallocation has not caught up since
-	writeBlocked bool     // a write found the disk full and is being retried
+	writtenSinceWake int64    // bytes written since the preallocator was last woken
+	allocating       *segment // segment that the preallocator is extending
+	busy             bool     // the preallocator is running a job
+	blocked          bool     // the preallocator is backing off after a full disk
+	held             bool     // allocation is suspended by HoldSpace
+	full             bool     // the disk was full, and preallocation has not caught up since
+	writeBlocked     bool     // a write found the disk full and is being retried
 
 	lost error // see MarkLost; allocation has ended if it is not nil
 }
@@ -93,11 +93,13 @@ const (
 	urgent     urgency = 0 // the append may use the whole disk reserve
 )
 
+// reservedFrom returns the number of reserved bytes that an append of the given urgency must leave
+// unused.
 func (l *Log) reservedFrom(u urgency) int64 { return l.reserve * int64(u) / 2 }
 
 // waitForSpace waits until space for batches of the given sizes is allocated, and returns the
 // location after them. It returns ErrFull instead of waiting on a full disk. The caller holds l.mu.
-func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (fileOffset, error) {
+func (l *Log) waitForSpace(level urgency, total int64, sizes ...int64) (fileOffset, error) {
 	for {
 		if err := l.waitForQueue(total); err != nil {
 			return fileOffset{}, err
@@ -112,12 +114,12 @@ func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (fileOffset, 
 				allocated = false
 			}
 		}
-		left, ok := l.allocatedAfter(end)
-		keepsReserve := ok && left >= l.reservedFrom(u)
+		remaining, ok := l.allocatedAfter(end)
+		keepsReserve := ok && remaining >= l.reservedFrom(level)
 		fits := allocated && keepsReserve
 
 		// After the loss of a file, the log accepts only urgent batches in allocated space.
-		if l.mu.space.lost != nil && (u != urgent || !fits) {
+		if l.mu.space.lost != nil && (level != urgent || !fits) {
 			return fileOffset{}, fmt.Errorf("%w: %w", ErrFull, ErrLost)
 		}
 		if fits {
@@ -133,17 +135,17 @@ func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (fileOffset, 
 
 // requestSpace asks the preallocator to allocate space for blocked batches. The caller holds l.mu.
 func (l *Log) requestSpace(end fileOffset, sizes []int64) {
-	sp := &l.mu.space
-	if sp.demand.before(end) {
-		sp.demand = end
+	space := &l.mu.space
+	if space.demand.before(end) {
+		space.demand = end
 	}
-	at := sp.tail
+	at := space.tail
 	for _, size := range sizes {
 		at = l.offsetAfter(at, size)
-		for len(sp.needs) <= at.file {
-			sp.needs = append(sp.needs, 0)
+		for len(space.needs) <= at.file {
+			space.needs = append(space.needs, 0)
 		}
-		sp.needs[at.file] = max(sp.needs[at.file], at.off)
+		space.needs[at.file] = max(space.needs[at.file], at.off)
 	}
 	l.preallocatorWake.Signal()
 }
@@ -200,8 +202,9 @@ func (l *Log) setFull(full bool) {
 	l.changed.Broadcast()
 }
 
-// retryWhileFull repeats a write while the disk is full. A short write is harmless, because the
-// retry writes the same bytes at the same offset.
+// retryWhileFull repeats a write while the disk is full, or until the log is closed. [Log.Full] is
+// true meanwhile. A short write is harmless, because the retry writes the same bytes at the same
+// offset.
 func (l *Log) retryWhileFull(write func() error) error {
 	pause := fullPauseMin
 	for {
@@ -226,6 +229,7 @@ func (l *Log) retryWhileFull(write func() error) error {
 	}
 }
 
+// onlyUrgent reports whether all records of whole, verified batches are urgent.
 func onlyUrgent(b []byte) bool {
 	for _, batch := range record.Batches(b) {
 		for r := range record.Records(batch) {

@@ -58,9 +58,9 @@ type scanner struct {
 	size int64
 	base record.Position
 	// If correct is set, readBatch repairs single flipped bits in memory.
-	correct bool
-	buf     []byte
-	off     int64 // file offset of buf
+	correct   bool
+	buf       []byte
+	bufOffset int64 // file offset of buf
 }
 
 func (s *scanner) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
@@ -72,17 +72,17 @@ func (s *scanner) readBytes(off, n int64) ([]byte, error) {
 		return nil, nil
 	}
 
-	bufferEnd := s.off + int64(len(s.buf))
-	if off < s.off || off+n > bufferEnd {
+	bufferEnd := s.bufOffset + int64(len(s.buf))
+	if off < s.bufOffset || off+n > bufferEnd {
 		wanted := max(n, readChunk)
 		s.buf = make([]byte, min(wanted, s.size-off))
-		s.off = off
+		s.bufOffset = off
 		if read, err := s.f.ReadAt(s.buf, off); read < len(s.buf) {
 			s.buf = nil
 			return nil, err
 		}
 	}
-	from := off - s.off
+	from := off - s.bufOffset
 	return s.buf[from : from+n], nil
 }
 
@@ -156,7 +156,7 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 			break
 		}
 		if firstEnd == 0 {
-			firstEnd = h.Position
+			firstEnd = h.Position // if the first header is invalid, its batch ends where this one starts
 			if h.Position == from.Position {
 				firstEnd = h.End()
 			}
@@ -215,7 +215,7 @@ func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 		}
 		i := record.FindHeader(b)
 		if i < 0 {
-			off += max(1, int64(len(b))-record.HeaderSize)
+			off += max(1, int64(len(b))-record.HeaderSize) // overlap the reads, because a header may span two
 			continue
 		}
 		off += int64(i)
@@ -223,7 +223,7 @@ func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 		if err != nil {
 			return record.Header{}, false, err
 		}
-		if h, bad := record.ParseHeader(b); bad == nil && s.offset(h.Position) == off {
+		if h, invalid := record.ParseHeader(b); invalid == nil && s.offset(h.Position) == off {
 			return h, true, nil
 		}
 		off++
@@ -271,18 +271,18 @@ func isZero(b []byte) bool { return len(bytes.TrimRight(b, "\x00")) == 0 }
 
 // nonZeroLength returns the length of the file after an offset, excluding trailing zeros.
 func (s *scanner) nonZeroLength(off int64) (int64, error) {
-	var last int64
+	var length int64
 	for at := off; at < s.size; {
 		b, err := s.readBytes(at, readChunk)
 		if err != nil {
 			return 0, err
 		}
 		if n := len(bytes.TrimRight(b, "\x00")); n > 0 {
-			last = at + int64(n) - off
+			length = at + int64(n) - off
 		}
 		at += int64(len(b))
 	}
-	return last, nil
+	return length, nil
 }
 
 // saveTail copies a tail to DIR/diverged and returns the path of the copy. If the disk is full, it

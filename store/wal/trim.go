@@ -55,16 +55,16 @@ func (l *Log) Bases() []record.Position {
 func (l *Log) TrimTo(base record.Position) error {
 	l.trim.Lock()
 	defer l.trim.Unlock()
-	gone, err := l.detachSegmentsBelow(base)
+	detached, err := l.detachSegmentsBelow(base)
 	if err != nil {
 		return err
 	}
-	l.trim.gone = append(l.trim.gone, gone...)
-	for len(l.trim.gone) > 0 {
-		if err := l.recycleOrRemoveSegment(l.trim.gone[0]); err != nil {
+	l.trim.detached = append(l.trim.detached, detached...)
+	for len(l.trim.detached) > 0 {
+		if err := l.recycleOrRemoveSegment(l.trim.detached[0]); err != nil {
 			return fmt.Errorf("trim log to position %d: %w", base, err)
 		}
-		l.trim.gone = l.trim.gone[1:]
+		l.trim.detached = l.trim.detached[1:]
 	}
 	return nil
 }
@@ -115,7 +115,8 @@ func (l *Log) removeGradually(name string) error {
 		size -= shrinkStep
 		began := time.Now()
 		err = f.Truncate(size)
-		time.Sleep(min(4*time.Since(began), shrinkPauseMax))
+		const pauseFactor = 4 // length of the pause relative to the truncation
+		time.Sleep(min(pauseFactor*time.Since(began), shrinkPauseMax))
 	}
 	return l.discardSpare(&segment{path: name, file: &fileHandle{File: f}})
 }
@@ -138,8 +139,8 @@ func (l *Log) spareForRecycling() (string, bool) {
 
 // newSparePath returns an unused path for a spare. The caller holds l.mu.
 func (l *Log) newSparePath() string {
-	l.mu.space.named++
-	return filepath.Join(l.cfg.Dir, l.cfg.Name, fmt.Sprintf("spare-%d%s", l.mu.space.named, vfs.TempSuffix))
+	l.mu.space.spareNames++
+	return filepath.Join(l.cfg.Dir, l.cfg.Name, fmt.Sprintf("spare-%d%s", l.mu.space.spareNames, vfs.TempSuffix))
 }
 
 // recycleSegment turns the file of a trimmed segment into a spare, without clearing it. The stale

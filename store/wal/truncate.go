@@ -20,7 +20,7 @@ func (l *Log) TruncateTo(to record.Position) error {
 	if err := l.beginTruncate(); err != nil {
 		return err
 	}
-	from, err := l.truncateLog(to)
+	oldEnd, err := l.truncateLog(to)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.state.Exclusive() { // the set of files has changed
@@ -30,8 +30,8 @@ func (l *Log) TruncateTo(to record.Position) error {
 	if err != nil {
 		return fmt.Errorf("truncate log to position %d: %w", to, err)
 	}
-	if from > to {
-		l.cfg.Logger.Warn("log truncated", "position", to, "bytes", uint64(from-to))
+	if oldEnd > to {
+		l.cfg.Logger.Warn("log truncated", "position", to, "bytes", uint64(oldEnd-to))
 	}
 	return nil
 }
@@ -87,12 +87,12 @@ func (l *Log) truncateLog(to record.Position) (record.Position, error) {
 		return 0, l.mu.err
 	}
 	segments := l.mu.segments
-	keep := segmentOf(segments, to)
-	l.mu.segments = segments[: keep+1 : keep+1]
+	lastKept := segmentOf(segments, to)
+	l.mu.segments = segments[: lastKept+1 : lastKept+1]
 	l.truncatePositions(to)
 	l.mu.Unlock()
 
-	err := l.truncateFiles(segments, keep, to)
+	err := l.truncateFiles(segments, lastKept, to)
 	if err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -171,6 +171,7 @@ func (l *Log) saveDiverged(from record.Position, pos record.Positions) error {
 	})
 }
 
+// copyRaw fills b from a position of a segment, without verifying the data.
 func (l *Log) copyRaw(v segmentView, at record.Position, b []byte) error {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
@@ -243,6 +244,7 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 	return nil
 }
 
+// unsealSegment durably lowers a segment's flush marks to its base, which also clears the sealed flag.
 func (l *Log) unsealSegment(s *segment) error {
 	f, err := l.files.acquire(s.path)
 	if err != nil {

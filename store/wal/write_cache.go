@@ -72,8 +72,8 @@ func (l *Log) ReleaseApplied(to record.Position) {
 // readCached serves a ReadInto from the write cache. It returns nil on a cache miss.
 func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []byte {
 	buf.Reset()
-	skip, has := l.holdCached(buf, from, limit)
-	if !has {
+	skip, hit := l.holdCached(buf, from, limit)
+	if !hit {
 		return nil
 	}
 	b := buf.Joined(skip)
@@ -85,7 +85,7 @@ func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []b
 
 // holdCached adds to buf the cached write that contains a position, and returns the position's
 // offset in that write. It also adds later small writes of the same segment, up to `limit` bytes.
-func (l *Log) holdCached(buf *reuse.Buffer, from record.Position, limit int) (skip int, has bool) {
+func (l *Log) holdCached(buf *reuse.Buffer, from record.Position, limit int) (skip int, hit bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	writes := l.mu.cache.writes

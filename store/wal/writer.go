@@ -70,7 +70,9 @@ func (l *Log) writeQueued() int64 {
 func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 	for len(group) > 0 {
 		s := l.activeSegment()
-		n := nextWriteSize(group, l.cfg.SegmentSize-int64(at-s.base), at == s.base)
+		room := l.cfg.SegmentSize - int64(at-s.base)
+		segmentEmpty := at == s.base // an empty segment accepts one batch of any size
+		n := nextWriteSize(group, room, segmentEmpty)
 		if n == 0 {
 			if err := l.rollSegment(s, at); err != nil {
 				return err
@@ -80,8 +82,10 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 		var b []byte
 		b, group = coalesceBuffers(group, n)
 		data, off := b, s.offset(at)
-		if pad := int(l.paddingAfter(s, off+int64(n))); pad > 0 {
-			data = append(append(reuse.Get(n+pad), b...), make([]byte, pad)...)
+		pad := int(l.paddingAfter(s, off+int64(n)))
+		if pad > 0 {
+			data = append(reuse.Get(n+pad), b...)
+			data = append(data, make([]byte, pad)...)
 			defer reuse.Put(data)
 		}
 		err := l.retryWhileFull(func() error {
@@ -97,16 +101,19 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 	return nil
 }
 
-// paddingAfter returns the number of zero bytes to add to a write. The first sync of each disk
+// paddingAfter returns the number of zero bytes to add to a write, and advances s.padded.
+//
+// The first sync of each disk
 // block also commits file system metadata, which doubles the time of a small sync. Padding pays
 // that cost once for many blocks. Large syncs are not padded, to avoid writing every block twice.
 func (l *Log) paddingAfter(s *segment, end int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if end <= s.padded || l.mu.perSync >= smallSync {
+	if end <= s.padded || l.mu.bytesPerSync >= smallSync {
 		return 0
 	}
-	s.padded = max(end, min(end-end%padBytes+padBytes, s.allocated))
+	nextMultiple := end - end%padBytes + padBytes
+	s.padded = max(end, min(nextMultiple, s.allocated))
 	return s.padded - end
 }
 
@@ -118,14 +125,14 @@ func (l *Log) activeSegment() *segment {
 
 // nextWriteSize returns the size in bytes of the next write. A write holds one large append or
 // several small ones, and is limited as described for wholeBatchBytes.
-func nextWriteSize(group [][]byte, room int64, alone bool) (n int) {
-	for _, q := range group {
-		if n > 0 && len(q) >= largeWrite {
+func nextWriteSize(group [][]byte, room int64, forceFirst bool) (n int) {
+	for _, buf := range group {
+		if n > 0 && len(buf) >= largeWrite {
 			break
 		}
-		fits := wholeBatchBytes(q, room-int64(n), alone && n == 0)
-		n += fits
-		if fits < len(q) || fits >= largeWrite {
+		fitting := wholeBatchBytes(buf, room-int64(n), forceFirst && n == 0)
+		n += fitting
+		if fitting < len(buf) || fitting >= largeWrite {
 			break
 		}
 	}
@@ -133,15 +140,15 @@ func nextWriteSize(group [][]byte, room int64, alone bool) (n int) {
 }
 
 // wholeBatchBytes returns the size of the longest prefix of whole batches that fits in `room`
-// bytes. If `alone` is true, the prefix includes the first batch even if it does not fit.
-func wholeBatchBytes(b []byte, room int64, alone bool) (n int) {
+// bytes. If forceFirst is true, the prefix includes the first batch even if it does not fit.
+func wholeBatchBytes(b []byte, room int64, forceFirst bool) (n int) {
 	if int64(len(b)) <= room {
 		return len(b)
 	}
 	for n < len(b) {
 		size := int(binary.LittleEndian.Uint32(b[n+8:])) // the length field of the batch header
 		fits := int64(n+size) <= room
-		required := alone && n == 0
+		required := forceFirst && n == 0
 		if !fits && !required {
 			break
 		}
@@ -157,13 +164,13 @@ func coalesceBuffers(group [][]byte, n int) (b []byte, rest [][]byte) {
 		return group[0], group[1:]
 	}
 	for b = reuse.Get(n); len(b) < n; group = group[1:] {
-		q := group[0]
-		if left := n - len(b); left < len(q) {
-			group[0] = q[left:]
-			return append(b, q[:left]...), group
+		buf := group[0]
+		if missing := n - len(b); missing < len(buf) {
+			group[0] = buf[missing:]
+			return append(b, buf[:missing]...), group
 		}
-		b = append(b, q...)
-		reuse.Put(q)
+		b = append(b, buf...)
+		reuse.Put(buf)
 	}
 	return b, group
 }
@@ -181,9 +188,9 @@ func (l *Log) advanceWritten(b []byte) {
 	l.mu.metrics.Bytes += uint64(n)
 	l.notifySubscribers()
 	// The preallocator works ahead, so it need not be woken for every write.
-	l.mu.space.used += n
-	if l.mu.space.used >= min(allocChunk, l.cfg.SegmentSize)/allocFraction {
-		l.mu.space.used = 0
+	l.mu.space.writtenSinceWake += n
+	if l.mu.space.writtenSinceWake >= min(allocChunk, l.cfg.SegmentSize)/allocFraction {
+		l.mu.space.writtenSinceWake = 0
 		l.preallocatorWake.Signal()
 	}
 }

@@ -28,7 +28,7 @@ func Get(n int) []byte {
 	if i == len(sizeClasses) {
 		return make([]byte, 0, n)
 	}
-	if b, has := pools[i].Get().(*[]byte); has {
+	if b, ok := pools[i].Get().(*[]byte); ok {
 		return (*b)[:0]
 	}
 	return make([]byte, 0, sizeClasses[i])
@@ -37,9 +37,10 @@ func Get(n int) []byte {
 // Put returns a buffer to the pool. The buffer need not come from Get. It must not be used
 // afterwards.
 func Put(b []byte) {
-	above, _ := slices.BinarySearch(sizeClasses, cap(b)+1)
-	if above > 0 && cap(b) <= MaxPooledSize {
-		pools[above-1].Put(&b)
+	// Use the largest size class that the buffer can serve.
+	firstLarger, _ := slices.BinarySearch(sizeClasses, cap(b)+1)
+	if firstLarger > 0 && cap(b) <= MaxPooledSize {
+		pools[firstLarger-1].Put(&b)
 	}
 }
 

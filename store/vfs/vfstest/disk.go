@@ -150,11 +150,11 @@ func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
 	limit := f.e.size + max(0, f.d.mu.capacity-f.d.mu.used) // largest possible file size
-	fits := min(int64(len(p)), limit-off)
-	if fits <= 0 && off+int64(len(p)) > limit {
+	writable := min(int64(len(p)), limit-off)
+	if writable <= 0 && off+int64(len(p)) > limit {
 		return 0, vfs.ErrFull
 	}
-	n, err := f.File.WriteAt(p[:fits], off)
+	n, err := f.File.WriteAt(p[:writable], off)
 	f.d.resizeFile(f.e, max(f.e.size, off+int64(n)))
 	if err == nil && n < len(p) {
 		err = vfs.ErrFull
@@ -165,7 +165,9 @@ func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 func (f *diskFile) Truncate(size int64) error {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
-	if size-f.e.size > f.d.mu.capacity-f.d.mu.used && size > f.e.size {
+	growth := size - f.e.size
+	free := f.d.mu.capacity - f.d.mu.used
+	if growth > 0 && growth > free {
 		return vfs.ErrFull
 	}
 	if err := f.File.Truncate(size); err != nil {

@@ -78,8 +78,8 @@ type crashModel struct {
 
 func (f crashModel) losesChange() bool { return f.rng == nil || f.rng.IntN(2) == 0 }
 
-func (m *Mem) crashWith(f crashModel) *Mem {
-	return m.stopAndCopy(func(n *node, seen map[*node]*node) *node { return n.afterCrash(f, seen) })
+func (m *Mem) crashWith(model crashModel) *Mem {
+	return m.stopAndCopy(func(n *node, seen map[*node]*node) *node { return n.afterCrash(model, seen) })
 }
 
 // Clone returns an independent copy of the file system. m remains usable.
@@ -93,6 +93,8 @@ func (m *Mem) Clone() *Mem {
 // system contains all written data, and unsynced data is still unsynced.
 func (m *Mem) Kill() *Mem { return m.stopAndCopy((*node).clone) }
 
+// stopAndCopy makes all later calls on m fail, and returns a file system with the tree that copyTree
+// builds.
 func (m *Mem) stopAndCopy(copyTree func(*node, map[*node]*node) *node) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -100,49 +102,53 @@ func (m *Mem) stopAndCopy(copyTree func(*node, map[*node]*node) *node) *Mem {
 	return &Mem{root: copyTree(m.root, map[*node]*node{}), locks: map[string]bool{}}
 }
 
-func (n *node) afterCrash(f crashModel, seen map[*node]*node) *node {
-	if c := seen[n]; c != nil {
-		return c
+// afterCrash returns a copy of the tree with only the changes that survive a crash. seen maps each
+// visited node to its copy.
+func (n *node) afterCrash(model crashModel, seen map[*node]*node) *node {
+	if survivor := seen[n]; survivor != nil {
+		return survivor
 	}
 	if !n.dir {
-		c := &node{data: n.crashedData(f)}
-		c.synced = slices.Clone(c.data)
-		seen[n] = c
-		return c
+		survivor := &node{data: n.crashedData(model)}
+		survivor.synced = slices.Clone(survivor.data)
+		seen[n] = survivor
+		return survivor
 	}
 	names := maps.Clone(n.syncedNames)
 	for _, change := range n.changes {
-		if !f.losesChange() {
+		if !model.losesChange() {
 			applyNames(names, change)
 		}
 	}
-	c := newDir()
-	seen[n] = c
+	survivor := newDir()
+	seen[n] = survivor
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		c.names[name] = names[name].afterCrash(f, seen)
+		survivor.names[name] = names[name].afterCrash(model, seen)
 	}
-	c.syncedNames = maps.Clone(c.names)
-	return c
+	survivor.syncedNames = maps.Clone(survivor.names)
+	return survivor
 }
 
-func (n *node) crashedData(f crashModel) []byte {
-	if f.rng == nil {
+// crashedData returns a file's content after a crash. Its size is the synced size, the current size or
+// a random size between them. Each unsynced sector is kept or lost at random.
+func (n *node) crashedData(model crashModel) []byte {
+	if model.rng == nil {
 		return slices.Clone(n.synced)
 	}
 	lo := min(len(n.synced), len(n.data))
 	hi := max(len(n.synced), len(n.data))
 	size := lo
-	switch f.rng.IntN(3) {
+	switch model.rng.IntN(3) {
 	case 0:
 		size = hi
 	case 1:
-		size = lo + f.rng.IntN(hi-lo+1)
+		size = lo + model.rng.IntN(hi-lo+1)
 	}
 	out := make([]byte, size)
 	copy(out, n.synced)
-	for _, s := range slices.Sorted(maps.Keys(n.dirty)) {
-		from := s * SectorSize
-		if from >= int64(len(out)) || f.losesChange() {
+	for _, sector := range slices.Sorted(maps.Keys(n.dirty)) {
+		from := sector * SectorSize
+		if from >= int64(len(out)) || model.losesChange() {
 			continue
 		}
 		to := min(from+SectorSize, int64(len(out)))
@@ -150,8 +156,8 @@ func (n *node) crashedData(f crashModel) []byte {
 		if from < int64(len(n.data)) {
 			copy(out[from:to], n.data[from:])
 		}
-		if f.garble && f.rng.IntN(3) == 0 {
-			n.garbleSector(f.rng, out[from:to], from)
+		if model.garble && model.rng.IntN(3) == 0 {
+			n.garbleSector(model.rng, out[from:to], from)
 		}
 	}
 	return out
@@ -218,6 +224,7 @@ func applyNames(names, change map[string]*node) {
 	}
 }
 
+// changeEntries applies an atomic change to a directory's entries, and records it as unsynced.
 func (n *node) changeEntries(c map[string]*node) {
 	applyNames(n.names, c)
 	n.changes = append(n.changes, c)
@@ -245,6 +252,7 @@ func (m *Mem) lookupPath(op, name string) (dir, n *node, base string, err error)
 	return dir, dir.names[base], base, nil
 }
 
+// findExisting is like lookupPath, but returns fs.ErrNotExist if the node does not exist.
 func (m *Mem) findExisting(op, name string) (dir, n *node, base string, err error) {
 	dir, n, base, err = m.lookupPath(op, name)
 	if err == nil && n == nil {

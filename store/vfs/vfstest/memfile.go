@@ -114,6 +114,7 @@ func (n *node) resize(size int) {
 	n.markDirty(int64(min(old, size)), int64(max(old, size)))
 }
 
+// markDirty marks the sectors that overlap the byte range [from, to) as unsynced.
 func (n *node) markDirty(from, to int64) {
 	if n.dirty == nil {
 		n.dirty = map[int64]bool{}
