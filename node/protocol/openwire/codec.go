@@ -59,6 +59,7 @@ func Decode(frame []byte) (Command, error) {
 	}
 	c := codec{Cursor: primitive.Cursor{Buf: frame[1:]}}
 	if _, isList := cmd.(*DataArrayResponse); isList {
+		// A negative initial count raises the limit from elementsMax to math.MaxInt16 elements.
 		c.elements = elementsMax - math.MaxInt16
 	}
 	cmd.visitFields(&c)
@@ -79,14 +80,14 @@ func Append(dst []byte, cmd Command) []byte {
 // The caller must insert body at the returned offset of the result. The offset is 0 if nothing was
 // omitted.
 func AppendExcept(dst []byte, cmd Command, body []byte) (_ []byte, offset int) {
-	at := len(dst)
+	frameStart := len(dst)
 	c := codec{Cursor: primitive.Cursor{Buf: append(dst, 0, 0, 0, 0, byte(cmd.Type()))}, writing: true, omit: body}
 	cmd.visitFields(&c)
-	size := len(c.Buf) - at - 4
+	size := len(c.Buf) - frameStart - sizeLength
 	if c.omittedAt > 0 {
 		size += len(body)
 	}
-	binary.BigEndian.PutUint32(c.Buf[at:], uint32(size))
+	binary.BigEndian.PutUint32(c.Buf[frameStart:], uint32(size))
 	return c.Buf, c.omittedAt
 }
 
@@ -152,9 +153,9 @@ func (c *codec) visitInt64(v *int64) {
 }
 
 // presenceFlag reads or writes the byte that marks a value as non-null, and returns that flag.
-func (c *codec) presenceFlag(is bool) bool {
-	c.visitBool(&is)
-	return is
+func (c *codec) presenceFlag(present bool) bool {
+	c.visitBool(&present)
+	return present
 }
 
 // visitString reads null as the empty string, and writes the empty string as null.
@@ -182,6 +183,8 @@ func (c *codec) visitText(v **string) {
 	}
 }
 
+// visitBytes reads or writes a nullable byte array. An array that is read aliases the input. When
+// writing, it leaves out the suffix c.omit once; see [AppendExcept].
 func (c *codec) visitBytes(v *[]byte) {
 	if !c.presenceFlag(*v != nil) {
 		return
@@ -255,12 +258,13 @@ func (c *codec) variantHeader(t *Type, first, last Type) bool {
 	return true
 }
 
+// visitAny reads or writes a nullable structure of any type. It limits the nesting depth.
 func (c *codec) visitAny(v *Structure) {
 	t := Type(0)
 	if c.writing && *v != nil {
 		t = (*v).Type()
 	}
-	if !c.variantHeader(&t, 1, 255) {
+	if !c.variantHeader(&t, 1, math.MaxUint8) {
 		return
 	}
 	if !c.writing {
@@ -296,10 +300,10 @@ func (c *codec) visitArray(v *[]Structure) {
 		return
 	}
 	if c.writing {
-		all := (*v)[:min(len(*v), math.MaxInt16)]
-		c.Buf = binary.BigEndian.AppendUint16(c.Buf, uint16(len(all)))
-		for i := range all {
-			c.visitAny(&all[i])
+		elements := (*v)[:min(len(*v), math.MaxInt16)]
+		c.Buf = binary.BigEndian.AppendUint16(c.Buf, uint16(len(elements)))
+		for i := range elements {
+			c.visitAny(&elements[i])
 		}
 		return
 	}

@@ -17,6 +17,8 @@ const (
 
 	sizeLength   = 4                  // bytes in a frame's size prefix
 	headerLength = sizeLength + 1 + 5 // bytes in the size prefix, type number and BaseCommand
+
+	emptyReadsMax = 100 // consecutive reads without data after which the decoder returns io.ErrNoProgress
 )
 
 // Frame size limits in bytes for a client that has not logged in.
@@ -69,11 +71,11 @@ type Decoder struct {
 	limit   int
 	limiter MemoryLimiter // limits the memory for large frames; nil means no limit
 
-	buf        []byte // unread bytes are buf[begin:end]
-	begin, end int
-	full       bool // the last read filled the buffer
-	skip       int  // remaining bytes of an oversized frame
-	reserved   int  // bytes reserved for the last frame
+	buf            []byte // unread bytes are buf[begin:end]
+	begin, end     int
+	lastReadFilled bool // the last read filled the buffer
+	skip           int  // remaining bytes of an oversized frame
+	reserved       int  // bytes reserved for the last frame
 }
 
 // NewDecoder returns a decoder that reads from r. The initial frame size limit is [NegotiationMax].
@@ -129,20 +131,23 @@ func (d *Decoder) Next() (Command, error) {
 			}
 			return nil, err
 		}
-		frame, err := d.readFrame(int(int32(binary.BigEndian.Uint32(d.buf[d.begin:]))))
+		size := int32(binary.BigEndian.Uint32(d.buf[d.begin:]))
+		frame, err := d.readFrame(int(size))
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
 		if err != nil {
 			return nil, err
 		}
-		if len(frame) != 1 || frame[0] != 0 {
+		isNull := len(frame) == 1 && frame[0] == 0
+		if !isNull {
 			return Decode(frame)
 		}
 	}
 }
 
-// readFrame consumes the size prefix and returns the n bytes that follow it.
+// readFrame consumes the size prefix and returns the n bytes that follow it. It reserves memory for a
+// large frame. The result aliases the read buffer.
 func (d *Decoder) readFrame(n int) ([]byte, error) {
 	if n <= 0 {
 		return nil, fmt.Errorf("%w: invalid frame size of %d bytes", ErrMalformed, n)
@@ -164,6 +169,9 @@ func (d *Decoder) readFrame(n int) ([]byte, error) {
 	return b, nil
 }
 
+// rejectOversized reads the start of a frame of n bytes and returns a [*TooLargeError] that describes
+// it. The next call of Next skips the rest. noMemory is the limiter's error, or nil if the frame
+// exceeds the size limit. Any other result means that the stream cannot be decoded further.
 func (d *Decoder) rejectOversized(n int, noMemory error) error {
 	if n < headerLength-sizeLength {
 		return fmt.Errorf("%w: invalid frame size of %d bytes", ErrMalformed, n)
@@ -171,17 +179,17 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 	if err := d.fillBuffer(headerLength); err != nil {
 		return err
 	}
-	b := d.buf[d.begin+sizeLength:]
-	e := &TooLargeError{
-		Type:             Type(b[0]),
-		CommandID:        int32(binary.BigEndian.Uint32(b[1:])),
-		ResponseRequired: b[5] != 0,
+	header := d.buf[d.begin+sizeLength:]
+	tooLarge := &TooLargeError{
+		Type:             Type(header[0]),
+		CommandID:        int32(binary.BigEndian.Uint32(header[1:])),
+		ResponseRequired: header[5] != 0,
 		Size:             n,
 		Limit:            d.limit,
 		NoMemory:         noMemory,
 	}
 
-	m, isMessage := newStructure(e.Type).(*Message)
+	m, isMessage := newStructure(tooLarge.Type).(*Message)
 	if isMessage && d.limit > bufferMax {
 		prefix := min(sizeLength+n, bufferMax)
 		if err := d.fillBuffer(prefix); err != nil {
@@ -196,23 +204,26 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 		if m.MessageID == (MessageID{}) {
 			return cmp.Or(noMemory, fmt.Errorf("%w: a message of %d bytes does not start with a message ID", ErrMalformed, n))
 		}
-		e.Producer = m.ProducerID
-		e.Transaction = m.TransactionID
+		tooLarge.Producer = m.ProducerID
+		tooLarge.Transaction = m.TransactionID
 	}
 	d.begin += headerLength
 	d.skip = n - (headerLength - sizeLength)
-	return e
+	return tooLarge
 }
 
+// skipOversized discards the rest of the frame that rejectOversized has rejected, if any.
 func (d *Decoder) skipOversized() error {
 	for d.skip > 0 {
 		n := min(d.skip, d.end-d.begin)
 		d.begin += n
 		d.skip -= n
 		if d.skip > 0 {
-			if err := d.fillBuffer(1); err == io.EOF {
+			err := d.fillBuffer(1)
+			if err == io.EOF {
 				return io.ErrUnexpectedEOF
-			} else if err != nil {
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -229,7 +240,7 @@ func (d *Decoder) fillBuffer(n int) error {
 		readEnd := min(len(d.buf), max(n, bufferMax))
 		got, err := d.r.Read(d.buf[d.end:readEnd])
 		d.end += got
-		d.full = d.end == len(d.buf)
+		d.lastReadFilled = d.end == len(d.buf)
 		if got > 0 {
 			emptyReads = 0
 			continue
@@ -238,7 +249,7 @@ func (d *Decoder) fillBuffer(n int) error {
 			return err
 		}
 		emptyReads++
-		if emptyReads == 100 {
+		if emptyReads == emptyReadsMax {
 			return io.ErrNoProgress
 		}
 	}
@@ -254,7 +265,7 @@ func (d *Decoder) makeRoom(n int) {
 	}
 	size := 2 * len(d.buf)
 	noSpace := d.end == len(d.buf)
-	grow := noSpace || (d.full && !d.isLarge(size))
+	grow := noSpace || (d.lastReadFilled && !d.isLarge(size))
 	if !grow {
 		return
 	}

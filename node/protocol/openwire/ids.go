@@ -40,6 +40,7 @@ func (d Destination) String() string {
 	return ""
 }
 
+// formatID joins a connection ID and numbers with colons.
 func formatID(connection string, numbers ...int64) string {
 	b := append(make([]byte, 0, len(connection)+12*len(numbers)), connection...)
 	for _, n := range numbers {
@@ -54,16 +55,16 @@ func ParseMessageID(text string) (MessageID, bool) {
 	var numbers [3]int64 // session ID, producer ID and sequence number
 	rest := text
 	for i := len(numbers) - 1; i >= 0; i-- {
-		at := strings.LastIndexByte(rest, ':')
-		if at < 0 {
+		colon := strings.LastIndexByte(rest, ':')
+		if colon < 0 {
 			return MessageID{TextView: text}, false
 		}
-		n, err := strconv.ParseInt(rest[at+1:], 10, 64)
-		if err != nil || formatID("", n) != rest[at:] { // reject non-canonical numbers, which would not round-trip
+		n, err := strconv.ParseInt(rest[colon+1:], 10, 64)
+		if err != nil || formatID("", n) != rest[colon:] { // reject non-canonical numbers, which would not round-trip
 			return MessageID{TextView: text}, false
 		}
 		numbers[i] = n
-		rest = rest[:at]
+		rest = rest[:colon]
 	}
 	if rest == "" {
 		return MessageID{TextView: text}, false

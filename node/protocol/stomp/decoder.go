@@ -21,6 +21,8 @@ const (
 	headerOverhead = 96  // memory per header in addition to its text
 	sharedTextMax  = 512 // size up to which the headers of a frame share one string
 	headersKeep    = 64  // header slices above this capacity are not reused for the next frame
+
+	emptyReadsMax = 100 // consecutive reads without data after which the decoder returns io.ErrNoProgress
 )
 
 // MemoryLimiter bounds the memory that several decoders use for large bodies and headers. A decoder
@@ -50,18 +52,18 @@ type Decoder struct {
 	limits  Limits
 	lenient bool
 
-	buf        []byte // unread bytes are buf[begin:end]
-	begin, end int
-	full       bool // the last read filled the buffer
+	buf            []byte // unread bytes are buf[begin:end]
+	begin, end     int
+	lastReadFilled bool // the last read filled the buffer
 
 	limiter MemoryLimiter // limits the memory for large bodies; nil means no limit
 
 	frame        Frame
-	used         int // number of bytes read so far in the current frame
-	reserved     int // bytes reserved for the current body
-	headReserved int // bytes reserved for the current headers
-	head         []byte
-	spans        []headerSpan
+	used         int          // number of bytes read so far in the current frame
+	bodyReserved int          // bytes reserved for the current body
+	headReserved int          // bytes reserved for the current headers
+	head         []byte       // unescaped names and values of the current headers
+	spans        []headerSpan // locations of the headers in head
 	body         []byte
 }
 
@@ -115,9 +117,9 @@ func (d *Decoder) Release() {
 		d.body = nil
 		d.frame.Body = nil
 	}
-	if held := d.reserved + d.headReserved; held > 0 {
+	if held := d.bodyReserved + d.headReserved; held > 0 {
 		d.limiter.Release(held)
-		d.reserved = 0
+		d.bodyReserved = 0
 		d.headReserved = 0
 	}
 }
@@ -128,8 +130,8 @@ func (d *Decoder) reserveHeaders(n int) error {
 	if d.limiter == nil || n <= d.headReserved || !d.isLarge(n) {
 		return nil
 	}
-	const first = 384 << 10
-	more := max(n, first)
+	const minReservation = 384 << 10
+	more := max(n, minReservation)
 	if err := d.limiter.Reserve(more, d.headReserved); err != nil {
 		return err
 	}
@@ -140,14 +142,14 @@ func (d *Decoder) reserveHeaders(n int) error {
 // reserveBody extends the reservation for the current body to n bytes. Small bodies need no
 // reservation.
 func (d *Decoder) reserveBody(n int) error {
-	if d.limiter == nil || n <= d.reserved || !d.isLarge(n) {
+	if d.limiter == nil || n <= d.bodyReserved || !d.isLarge(n) {
 		return nil
 	}
-	more := n - d.reserved
-	if err := d.limiter.Reserve(more, d.reserved+d.headReserved); err != nil {
+	more := n - d.bodyReserved
+	if err := d.limiter.Reserve(more, d.bodyReserved+d.headReserved); err != nil {
 		return err
 	}
-	d.reserved += more
+	d.bodyReserved += more
 	return nil
 }
 
@@ -277,46 +279,49 @@ func (d *Decoder) endsHeaders(line []byte) bool {
 	return d.lenient && len(line) == 1 && line[0] <= ' '
 }
 
+// addHeader unescapes a header line according to version v, and appends it to d.head and d.spans.
 func (d *Decoder) addHeader(v Version, line []byte) error {
 	name, value, _ := bytes.Cut(line, []byte{':'}) // a line without a colon is a header with an empty value
 	if len(name) == 0 {
 		return malformedError("a header has no name")
 	}
+	// The handshake uses v == V10 in every version, so the connection's version is tested too.
 	if d.version == V10 && v == V10 {
 		name = bytes.TrimSpace(name)
 		value = bytes.TrimSpace(value)
 	}
-	s := headerSpan{name: len(d.head)}
+	span := headerSpan{name: len(d.head)}
 	var err error
 	d.head, err = appendUnescaped(d.head, v, name, d.lenient)
 	if err != nil {
 		return err
 	}
-	s.value = len(d.head)
+	span.value = len(d.head)
 	d.head, err = appendUnescaped(d.head, v, value, d.lenient)
 	if err != nil {
 		return err
 	}
-	s.end = len(d.head)
-	d.spans = append(d.spans, s)
+	span.end = len(d.head)
+	d.spans = append(d.spans, span)
 	return nil
 }
 
-// readLine returns the next line without its terminator. The result aliases the read buffer.
+// readLine returns the next line without its terminator. The result aliases the read buffer. If the
+// line is longer than maximum bytes, the error names the setting and calls the line `what`.
 func (d *Decoder) readLine(setting, what string, maximum int) ([]byte, error) {
 	length := 0 // bytes of the line that have been searched
 	for {
 		unsearched := d.buf[d.begin+length : d.end]
-		i := bytes.IndexByte(unsearched, '\n')
-		if i >= 0 {
-			length += i
+		newline := bytes.IndexByte(unsearched, '\n')
+		if newline >= 0 {
+			length += newline
 		} else {
 			length += len(unsearched)
 		}
 		if length > maximum+1 { // allow one extra byte for a carriage return
 			return nil, tooLargeError(setting, what+" length in bytes", maximum)
 		}
-		if i >= 0 {
+		if newline >= 0 {
 			break
 		}
 		if err := d.fillBuffer(); err != nil {
@@ -330,7 +335,7 @@ func (d *Decoder) readLine(setting, what string, maximum int) ([]byte, error) {
 		return nil, err
 	}
 	endsWithCR := length > 0 && line[length-1] == '\r'
-	if endsWithCR && d.version != V11 {
+	if endsWithCR && d.version != V11 { // in STOMP 1.1, a carriage return is part of the line
 		line = line[:length-1]
 	}
 	if len(line) > maximum {
@@ -355,21 +360,21 @@ func (d *Decoder) readBody() (err error) {
 
 // readSizedBody reads content-length bytes and the terminating NUL.
 func (d *Decoder) readSizedBody(length string) error {
-	claimed, err := strconv.ParseUint(strings.TrimSpace(length), 10, 62)
+	declared, err := strconv.ParseUint(strings.TrimSpace(length), 10, 62)
 	if err != nil {
 		return malformedError("content-length is not a number")
 	}
-	if claimed > uint64(d.limits.Body) {
+	if declared > uint64(d.limits.Body) {
 		return tooLargeError("--max-body", "body size in bytes", d.limits.Body)
 	}
-	n := int(claimed)
+	n := int(declared)
 	if err := d.countBytes(n + 1); err != nil {
 		return err
 	}
 	if err := d.reserveBody(n); err != nil {
 		return err
 	}
-	if d.reserved > 0 {
+	if d.bodyReserved > 0 {
 		d.body = d.limiter.Buffer(n)
 	}
 
@@ -423,9 +428,9 @@ func growBody(body []byte, n int) []byte {
 func (d *Decoder) readUnsizedBody() error {
 	for {
 		chunk := d.buf[d.begin:d.end]
-		i := bytes.IndexByte(chunk, 0)
-		if i >= 0 {
-			chunk = chunk[:i]
+		nul := bytes.IndexByte(chunk, 0)
+		if nul >= 0 {
+			chunk = chunk[:nul]
 		}
 		size := len(d.body) + len(chunk)
 		if size > d.limits.Body {
@@ -434,7 +439,7 @@ func (d *Decoder) readUnsizedBody() error {
 		if err := d.countBytes(len(chunk)); err != nil {
 			return err
 		}
-		if size > d.reserved && d.isLarge(size) {
+		if size > d.bodyReserved && d.isLarge(size) {
 			capacity := min(2*size, d.limits.Body) // append can double the capacity
 			if err := d.reserveBody(capacity); err != nil {
 				return err
@@ -442,7 +447,7 @@ func (d *Decoder) readUnsizedBody() error {
 		}
 		d.body = append(d.body, chunk...)
 		d.begin += len(chunk)
-		if i >= 0 {
+		if nul >= 0 {
 			d.begin++
 			return nil
 		}
@@ -452,6 +457,7 @@ func (d *Decoder) readUnsizedBody() error {
 	}
 }
 
+// countBytes adds n bytes to the size of the current frame. It fails if the frame exceeds its limit.
 func (d *Decoder) countBytes(n int) error {
 	d.used += n
 	if d.used > d.limits.Frame {
@@ -469,15 +475,15 @@ func (d *Decoder) fillBuffer() error {
 	}
 	doubled := 2 * len(d.buf)
 	noSpace := d.end == len(d.buf)
-	if noSpace || (d.full && !d.isLarge(doubled)) {
+	if noSpace || (d.lastReadFilled && !d.isLarge(doubled)) {
 		bigger := make([]byte, doubled)
 		copy(bigger, d.buf[:d.end])
 		d.buf = bigger
 	}
-	for range 100 {
+	for range emptyReadsMax {
 		n, err := d.r.Read(d.buf[d.end:])
 		d.end += n
-		d.full = d.end == len(d.buf)
+		d.lastReadFilled = d.end == len(d.buf)
 		if n > 0 {
 			return nil
 		}
@@ -521,17 +527,17 @@ type Limits struct {
 
 // WithDefaults returns a copy of l in which unset fields have their defaults.
 func (l Limits) WithDefaults() Limits {
-	set := func(p *int, v int) {
-		if *p <= 0 {
-			*p = v
+	setDefault := func(field *int, value int) {
+		if *field <= 0 {
+			*field = value
 		}
 	}
-	set(&l.Command, 1<<10)
-	set(&l.HeaderLine, 10<<10)
-	set(&l.Headers, 1000)
-	set(&l.HeaderBytes, 256<<10)
-	set(&l.Body, 16<<20)
-	set(&l.Frame, l.Command+l.HeaderBytes+l.Body+8)
+	setDefault(&l.Command, 1<<10)
+	setDefault(&l.HeaderLine, 10<<10)
+	setDefault(&l.Headers, 1000)
+	setDefault(&l.HeaderBytes, 256<<10)
+	setDefault(&l.Body, 16<<20)
+	setDefault(&l.Frame, l.Command+l.HeaderBytes+l.Body+8)
 	return l
 }
 

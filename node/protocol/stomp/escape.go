@@ -27,6 +27,7 @@ func appendEscaped(dst []byte, v Version, s string) []byte {
 	return append(dst, s[start:]...)
 }
 
+// appendSpecial appends the encoding in version v of a byte that isSpecial marks.
 func appendSpecial(dst []byte, v Version, c byte) []byte {
 	switch {
 	case c == 0:

@@ -56,7 +56,8 @@ func (f *Frame) Lookup(name string) (string, bool) {
 
 // Set replaces all values of a header with one value.
 func (f *Frame) Set(name, value string) {
-	f.Headers = append(slices.DeleteFunc(f.Headers, func(h Header) bool { return h.Name == name }), Header{name, value})
+	others := slices.DeleteFunc(f.Headers, func(h Header) bool { return h.Name == name })
+	f.Headers = append(others, Header{name, value})
 }
 
 // Clone returns a copy of f that remains valid after the next call of [Decoder.Next].

@@ -44,7 +44,8 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// classifyError returns the reason why the library has failed to read.
+// classifyError returns the reason why the library has failed to read. Unless the transport has
+// failed, it also ensures that a close frame is stored for [Conn.CloseFrame].
 func (c *Conn) classifyError() error {
 	if c.transport.err != nil {
 		return c.transport.err
@@ -75,6 +76,7 @@ type transport struct {
 	closeFrame atomic.Pointer[[]byte] // the close frame that the library has created
 }
 
+// Read records the first error in t.err, and returns it from then on.
 func (t *transport) Read(p []byte) (n int, err error) {
 	if t.err != nil {
 		return 0, t.err

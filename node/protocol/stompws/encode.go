@@ -33,7 +33,7 @@ var frameEnd = []byte{0, '\n'}
 // moves the position of that body by headerSize bytes.
 func WrapFrame(b []byte, from int, detached []byte) (wrapped []byte, headerSize int) {
 	if bytes.HasSuffix(b[from:], frameEnd) {
-		b = b[:len(b)-1]
+		b = b[:len(b)-1] // remove the line end after the NUL
 	}
 	opcode := byte(opcodeBinary)
 	if utf8.Valid(b[from:]) && utf8.Valid(detached) {
@@ -49,14 +49,18 @@ func WrapFrames(b []byte, from int) []byte {
 	b = b[:from]
 	for frame := range bytes.SplitAfterSeq(frames, frameEnd) {
 		if len(frame) > 0 {
-			b, _ = WrapFrame(append(b, frame...), len(b), nil)
+			start := len(b)
+			b = append(b, frame...)
+			b, _ = WrapFrame(b, start, nil)
 		}
 	}
 	return b
 }
 
 func encodeCloseFrame(status websocket.StatusCode) []byte {
-	return binary.BigEndian.AppendUint16(appendHeader(nil, opcodeClose, 2), uint16(status))
+	const statusSize = 2
+	header := appendHeader(nil, opcodeClose, statusSize)
+	return binary.BigEndian.AppendUint16(header, uint16(status))
 }
 
 // appendHeader appends the header of an unfragmented, unmasked message with n bytes of payload.

@@ -48,6 +48,7 @@ var (
 	defaultPorts = map[string]string{"http": "80", "https": "443"}
 )
 
+// parseOrigin parses and normalizes an origin or a pattern.
 func parseOrigin(text string) (origin, error) {
 	if text == "null" || strings.HasPrefix(text, "file:") {
 		return origin{}, errors.New("a local file has the origin null, which any web page can also claim; serve the file over HTTP")
