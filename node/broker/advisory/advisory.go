@@ -83,6 +83,9 @@ type body struct {
 	} `json:"DestinationInfo"`
 }
 
+// operationRemove is the operationType of a removal.
+const operationRemove = 1
+
 // classPrefix precedes the name of a destination kind in its Java class name.
 const classPrefix = "ActiveMQ"
 
@@ -92,7 +95,7 @@ func (e Event) Message(id string, from Origin) *record.Message {
 	b.Info.Destination.Class = classPrefix + kindNames[e.Destination.Kind]
 	b.Info.Destination.Name = e.Destination.Name
 	if e.Removed {
-		b.Info.OperationType = 1
+		b.Info.OperationType = operationRemove
 	}
 	text, _ := json.Marshal(b) // strings and numbers always marshal
 	return &record.Message{
@@ -114,7 +117,10 @@ func (e Event) Message(id string, from Origin) *record.Message {
 func EventOf(m *record.Message) Event {
 	var b body
 	_ = json.Unmarshal(m.Body, &b)
-	e := Event{Destination: destination.Destination{Name: b.Info.Destination.Name}, Removed: b.Info.OperationType == 1}
+	e := Event{
+		Destination: destination.Destination{Name: b.Info.Destination.Name},
+		Removed:     b.Info.OperationType == operationRemove,
+	}
 	for kind, name := range kindNames {
 		if classPrefix+name == b.Info.Destination.Class {
 			e.Destination.Kind = kind

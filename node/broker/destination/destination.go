@@ -48,6 +48,7 @@ func invalidf(format string, args ...any) error {
 	return fmt.Errorf("%w (%s)", ErrInvalid, fmt.Sprintf(format, args...))
 }
 
+// tooLargef is like invalidf for a destination that exceeds a fixed limit.
 func tooLargef(format string, args ...any) error {
 	return &limit.Error{Setting: limit.Fixed, Err: invalidf(format, args...)}
 }
@@ -79,7 +80,7 @@ const sharedBytesMax = 128
 // starts with a slash is an error. Error: ErrInvalid.
 func Append(dst []Destination, text string) ([]Destination, error) {
 	first := len(dst)
-	size := len(text)
+	headerSize := len(text)
 	for more := true; more; {
 		var part string
 		part, text, more = strings.Cut(text, ",")
@@ -93,14 +94,15 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 		if len(dst)-first == PartsMax {
 			return dst[:first], tooLargef("a composite destination can have at most %d parts", PartsMax)
 		}
-		if size > len(d.Name)+sharedBytesMax {
-			d.Name = strings.Clone(d.Name)
+		if headerSize > len(d.Name)+sharedBytesMax {
+			d.Name = strings.Clone(d.Name) // a substring would keep the whole header in memory
 		}
 		dst = append(dst, d)
 	}
 	return dst, nil
 }
 
+// parseOne parses one part of a composite destination. A name without a prefix is a queue.
 func parseOne(text string) (Destination, error) {
 	for strings.HasSuffix(text, ".>.>") { // a repeated ">" is redundant
 		text = strings.TrimSuffix(text, ".>")
@@ -259,6 +261,7 @@ func Normalize(text string) string {
 	return strings.Join(parts, ",")
 }
 
+// normalizeOne applies [Normalize] to one part of a composite destination.
 func normalizeOne(text string) string {
 	for _, prefix := range prefixes {
 		if name, ok := strings.CutPrefix(text, prefix); ok {

@@ -91,6 +91,7 @@ func (t *Tree[V]) Remove(name string, v V) bool {
 	return true
 }
 
+// removeLeaf removes a node without children from its parent and from the inverted index.
 func (t *Tree[V]) removeLeaf(n *node[V]) {
 	delete(n.parent.children, n.label)
 	peers := t.byLabel[n.labelKey]
@@ -99,7 +100,9 @@ func (t *Tree[V]) removeLeaf(n *node[V]) {
 		delete(t.byLabel, n.labelKey)
 		return
 	}
-	peers[last].index, peers[n.index] = n.index, peers[last]
+	moved := peers[last] // takes the position of n
+	moved.index = n.index
+	peers[n.index] = moved
 	t.byLabel[n.labelKey] = slices.Delete(peers, last, last+1)
 }
 
@@ -145,7 +148,12 @@ func (s *search[V]) visit(n *node[V]) bool {
 		return next == nil || s.visit(next)
 	}
 	if candidates, ok := s.fewerCandidates(n); ok {
-		return !slices.ContainsFunc(candidates, func(c *node[V]) bool { return s.leadsTo(n, c) && !s.visit(c) })
+		for _, candidate := range candidates {
+			if s.leadsTo(n, candidate) && !s.visit(candidate) {
+				return false
+			}
+		}
+		return true
 	}
 	for _, next := range n.children {
 		if !s.visit(next) {
@@ -207,11 +215,13 @@ func (t *Tree[V]) PatternsMatching(name string) iter.Seq[V] {
 	return func(yield func(V) bool) { t.root.yieldPatterns(name, true, yield) }
 }
 
+// yieldPatterns yields the values at and below n whose patterns match the remaining levels in name. more
+// is false if no level remains. It returns false if the iteration was stopped.
 func (n *node[V]) yieldPatterns(name string, more bool, yield func(V) bool) bool {
 	if len(n.children) == 0 && more {
 		return true
 	}
-	if rest := n.children[">"]; rest != nil && !rest.yieldValues(yield) {
+	if subtree := n.children[">"]; subtree != nil && !subtree.yieldValues(yield) {
 		return false
 	}
 	if !more {

@@ -52,7 +52,8 @@ func cutLength(b []byte) (size int, rest []byte) {
 	if len(b) < lengthSize {
 		return lengthSize, nil
 	}
-	return max(int(int32(binary.BigEndian.Uint32(b))), 0), b[lengthSize:]
+	declared := int32(binary.BigEndian.Uint32(b)) // negative for a null text
+	return max(int(declared), 0), b[lengthSize:]
 }
 
 // decompressBytes decompresses a BytesMessage up to its declared length. The Java client compresses
@@ -66,10 +67,13 @@ func decompressBytes(body []byte, bodyMax int) ([]byte, error) {
 		return nil, errTooLarge
 	}
 	plain, err := inflate(data, size)
-	if err == nil && len(plain) < size {
+	if err != nil {
+		return nil, err
+	}
+	if len(plain) < size {
 		return nil, errShortBody
 	}
-	return plain, err
+	return plain, nil
 }
 
 var errTooLarge = limit.Errorf("--max-body", "the decompressed body exceeds the maximum body size")
@@ -77,10 +81,13 @@ var errTooLarge = limit.Errorf("--max-body", "the decompressed body exceeds the 
 // decompress decompresses all data. It fails if the result has more than sizeMax bytes.
 func decompress(data []byte, sizeMax int) ([]byte, error) {
 	plain, err := inflate(data, sizeMax+1)
+	if err != nil {
+		return nil, err
+	}
 	if len(plain) > sizeMax {
 		return nil, errTooLarge
 	}
-	return plain, err
+	return plain, nil
 }
 
 // inflate returns at most the first n bytes of a zlib stream.

@@ -59,7 +59,8 @@ func HasScheme(name string) bool {
 func (d Destination) Text() string {
 	var b strings.Builder
 	parts := strings.Split(d.Name, ",")
-	if strings.Trim(d.Name, ", ") != "" {
+	hasName := strings.Trim(d.Name, ", ") != ""
+	if hasName {
 		parts = slices.DeleteFunc(parts, func(part string) bool { return strings.Trim(part, " ") == "" })
 	}
 	for i, part := range parts {
@@ -68,9 +69,9 @@ func (d Destination) Text() string {
 		}
 		prefix := notations[d.Kind].prefix
 		name := part
-		for _, n := range notations[Queue:] {
-			if rest, ok := strings.CutPrefix(strings.TrimLeft(part, " "), n.scheme); ok {
-				prefix = n.prefix
+		for _, notation := range notations[Queue:] {
+			if rest, ok := strings.CutPrefix(strings.TrimLeft(part, " "), notation.scheme); ok {
+				prefix = notation.prefix
 				name = rest
 			}
 		}

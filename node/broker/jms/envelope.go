@@ -44,7 +44,11 @@ func ParseGroupSequence(text string) int32 {
 	return int32(n)
 }
 
+// An encoded envelope starts with a prefix of two bytes: the Kind and the flags. The Extra map follows if
+// flagExtra is set. The remaining bytes are the properties.
 const (
+	envelopePrefixSize = 2
+
 	flagCompressed = 1
 	flagExtra      = 2
 )
@@ -55,7 +59,7 @@ func headerText(headers []record.HeaderField) string {
 	if first < 0 {
 		return ""
 	}
-	if len(headers[first].Value) < record.MaxStringSize {
+	if len(headers[first].Value) < record.MaxStringSize { // only a full header has a continuation
 		return headers[first].Value
 	}
 	var all strings.Builder
@@ -92,12 +96,17 @@ type Envelope struct {
 
 // AppendHeaders appends the encoded envelope to dst as one or more headers named [Header].
 func (e Envelope) AppendHeaders(dst []record.HeaderField) []record.HeaderField {
-	b := append(make([]byte, 0, 2+len(e.Properties)), byte(e.Kind), 0)
+	var flags byte
 	if e.Compressed {
-		b[1] |= flagCompressed
+		flags |= flagCompressed
 	}
 	if len(e.Extra) > 0 {
-		b[1] |= flagExtra
+		flags |= flagExtra
+	}
+
+	b := make([]byte, 0, envelopePrefixSize+len(e.Properties))
+	b = append(b, byte(e.Kind), flags)
+	if len(e.Extra) > 0 {
 		b = primitive.AppendMap(b, e.Extra, false)
 	}
 	for part := range slices.Chunk(append(b, e.Properties...), record.MaxStringSize) {
@@ -110,21 +119,26 @@ func (e Envelope) AppendHeaders(dst []record.HeaderField) []record.HeaderField {
 // there is none or it is malformed.
 func EnvelopeOf(headers []record.HeaderField) Envelope {
 	text := headerText(headers)
-	if len(text) < 2 {
+	if len(text) < envelopePrefixSize {
 		return Envelope{}
 	}
-	b := Envelope{Kind: Kind(text[0]), Compressed: text[1]&flagCompressed != 0, Properties: []byte(text[2:])}
-	if b.Kind < Message || b.Kind > BlobMessage {
+	flags := text[1]
+	e := Envelope{
+		Kind:       Kind(text[0]),
+		Compressed: flags&flagCompressed != 0,
+		Properties: []byte(text[envelopePrefixSize:]),
+	}
+	if e.Kind < Message || e.Kind > BlobMessage {
 		return Envelope{}
 	}
-	if text[1]&flagExtra != 0 {
+	if flags&flagExtra != 0 {
 		var err error
-		b.Extra, b.Properties, err = primitive.CutMap(b.Properties)
+		e.Extra, e.Properties, err = primitive.CutMap(e.Properties)
 		if err != nil {
 			return Envelope{}
 		}
 	}
-	return b
+	return e
 }
 
 // PropertyUser is the JMS property that names the sender. It is also the header for OpenWire's

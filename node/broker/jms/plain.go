@@ -61,31 +61,32 @@ func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 		return &out, Exact
 	}
 
-	e := EnvelopeOf(m.Headers)
+	envelope := EnvelopeOf(m.Headers)
 	out := *m
 	out.Headers = PlainHeaders(m)
-	if e.Kind == MapMessage {
+	if envelope.Kind == MapMessage {
 		requested := cmp.Or(o.Transformation, headerValue(out.Headers, HeaderTransformation))
 		o.Transformation = mapTransformation(requested)
 	}
-	if o.Transformation != "" && e.Kind != BytesMessage {
+	if o.Transformation != "" && envelope.Kind != BytesMessage {
 		out.Headers = setHeader(out.Headers, HeaderTransformation, o.Transformation)
 	}
 
-	body, form, err := convertShared(m.Body, e, o)
+	body, form, err := convertShared(m.Body, envelope, o)
 	out.Body = body
 	if err != nil {
 		out.Body = m.Body
 		form = Unreadable
 		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
 	}
-	if e.Kind == BytesMessage || form == Opaque || form == Unreadable {
+	if envelope.Kind == BytesMessage || form == Opaque || form == Unreadable {
 		out.Headers = setHeader(out.Headers, HeaderLength, "")
 	}
 	return &out, form
 }
 
-// PlainHeaders returns a copy of the headers of m in which the properties replace the envelope.
+// PlainHeaders returns a copy of the headers of m in which the properties replace the envelope. It omits
+// a property that has a reserved name or the name of a stored header.
 func PlainHeaders(m *record.Message) []record.HeaderField {
 	headers := make([]record.HeaderField, 0, len(m.Headers)+4)
 	for _, h := range m.Headers {
@@ -93,16 +94,16 @@ func PlainHeaders(m *record.Message) []record.HeaderField {
 			headers = append(headers, h)
 		}
 	}
-	fields := len(headers)
+	storedCount := len(headers)
 	if !m.Transient { // ActiveMQ also adds the persistent header
 		headers = setHeader(headers, HeaderPersistent, "true")
 	}
 	properties, _ := primitive.ParseMap(EnvelopeOf(m.Headers).Properties)
-	for _, e := range properties {
-		if !slices.Contains(reservedHeaders, e.Name) && !hasHeader(headers[:fields], e.Name) {
+	for _, property := range properties {
+		if !slices.Contains(reservedHeaders, property.Name) && !hasHeader(headers[:storedCount], property.Name) {
 			headers = append(headers, record.HeaderField{
-				Name:  validText(e.Name),
-				Value: validText(FormatValue(e.Value)),
+				Name:  validText(property.Name),
+				Value: validText(FormatValue(property.Value)),
 			})
 		}
 	}

@@ -43,17 +43,17 @@ func NewPreview(m *record.Message, n, bodyMax int) Preview {
 
 // previewCompressed decompresses at most n bytes of a TextMessage or a BytesMessage.
 func previewCompressed(m *record.Message, kind Kind, n int) (Preview, error) {
-	r, size, err := openCompressed(m.Body, kind)
+	content, declaredSize, err := openCompressed(m.Body, kind)
 	if err != nil {
 		return Preview{}, err
 	}
 	out := *m
 	out.Headers = PlainHeaders(m)
-	out.Body, err = io.ReadAll(io.LimitReader(r, int64(min(size, n))))
+	out.Body, err = io.ReadAll(io.LimitReader(content, int64(min(declaredSize, n))))
 	if err != nil {
 		return Preview{}, err
 	}
-	if len(out.Body) < min(size, n) {
+	if len(out.Body) < min(declaredSize, n) {
 		return Preview{}, errShortBody
 	}
 	if kind == TextMessage {
@@ -61,10 +61,10 @@ func previewCompressed(m *record.Message, kind Kind, n int) (Preview, error) {
 	} else {
 		out.Headers = setHeader(out.Headers, HeaderLength, "")
 	}
-	if size <= n {
-		size = len(out.Body)
+	if declaredSize <= n { // the body is complete, so its converted size is known
+		declaredSize = len(out.Body)
 	}
-	return Preview{Message: &out, Form: Exact, BodySize: size}, nil
+	return Preview{Message: &out, Form: Exact, BodySize: declaredSize}, nil
 }
 
 // openCompressed returns the content and the declared size of a compressed TextMessage or BytesMessage.

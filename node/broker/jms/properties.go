@@ -18,7 +18,7 @@ type Properties struct {
 	Temporary    bool   // Queue is a temporary queue
 	Source       string // destination from which the message is being routed, in STOMP notation, or ""
 
-	read     bool
+	decoded  bool // envelope and typed are set
 	envelope Envelope
 	typed    primitive.Map
 }
@@ -151,8 +151,10 @@ func (p *Properties) findHeader(name string) string {
 	return ""
 }
 
+// headerValue converts the text of a header to the value of the named property. The string of a JMS
+// message is typed, so selectors do not convert it to a number.
 func (p *Properties) headerValue(name, text string) selector.Value {
-	p.typedProperties()
+	p.Decode() // sets p.envelope
 	switch name {
 	case "JMSReplyTo":
 		if d := ParseReplyTo(text); d.Kind != 0 {
@@ -174,8 +176,8 @@ func (p *Properties) headerValue(name, text string) selector.Value {
 
 // typedProperties returns the envelope's properties, decoding them on first use.
 func (p *Properties) typedProperties() primitive.Map {
-	if !p.read {
-		p.read = true
+	if !p.decoded {
+		p.decoded = true
 		p.envelope = EnvelopeOf(p.Message.Headers)
 		p.typed, _ = primitive.ParseMap(p.envelope.Properties)
 	}

@@ -171,12 +171,12 @@ func (r Redelivery) DelayOf(n uint32) time.Duration {
 	}
 	earlierRedeliveries := max(n, 1) - 1
 	factor := math.Pow(max(r.Multiplier, 1), float64(earlierRedeliveries))
-	d := float64(r.Delay) * factor
+	delay := float64(r.Delay) * factor
 	longest := max(r.MaxDelay, r.Delay)
-	if d >= float64(longest) {
+	if delay >= float64(longest) {
 		return longest // also avoids overflow in the conversion to Duration
 	}
-	return time.Duration(d)
+	return time.Duration(delay)
 }
 
 // Exhausted reports whether an n-th redelivery would exceed the limit.
@@ -215,10 +215,10 @@ func (t Table) WithFallback(p Policy) Table {
 	if p == Default() {
 		return t
 	}
-	rest := func(kind destination.Kind) Rule {
+	matchAll := func(kind destination.Kind) Rule {
 		return Rule{Match: destination.Destination{Kind: kind, Pattern: true, Name: ">"}, Policy: p}
 	}
-	return append(slices.Clip(t), rest(destination.Queue), rest(destination.Topic))
+	return append(slices.Clip(t), matchAll(destination.Queue), matchAll(destination.Topic))
 }
 
 // Lookup returns the policy of the first rule that matches a destination, or [Default]. The policy

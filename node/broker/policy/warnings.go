@@ -40,12 +40,12 @@ func (r Rule) deadLetterQueueWarnings() (list []string) {
 	if name, ok := strings.CutPrefix(queue, "/queue/"); ok {
 		list = append(list, fmt.Sprintf("line %d: /queue/ is part of the dead-letter queue's name: use %q", r.Line, name))
 	}
-	for _, p := range placeholderPattern.FindAllString(queue, -1) {
-		if p == placeholderName || p == placeholderSubscription {
+	for _, placeholder := range placeholderPattern.FindAllString(queue, -1) {
+		if placeholder == placeholderName || placeholder == placeholderSubscription {
 			continue
 		}
 		list = append(list, fmt.Sprintf("line %d: %s is not a placeholder, so it is part of the dead-letter queue's name: use %s or %s",
-			r.Line, p, placeholderName, placeholderSubscription))
+			r.Line, placeholder, placeholderName, placeholderSubscription))
 	}
 	return list
 }
@@ -53,20 +53,20 @@ func (r Rule) deadLetterQueueWarnings() (list []string) {
 // findCover returns the ascending line numbers of the rules that together match every destination
 // of a pattern. It returns nil if any such destination matches no rule.
 func (t Table) findCover(pattern destination.Destination) (lines []string) {
-	depth := 0
+	depthMax := 0
 	for i := range t {
-		depth = max(depth, strings.Count(t[i].Match.Name, ".")+1)
+		depthMax = max(depthMax, strings.Count(t[i].Match.Name, ".")+1)
 	}
-	var cover []int
-	for _, name := range expandTail(pattern.Name, depth+1) {
+	var lineNumbers []int
+	for _, name := range expandTail(pattern.Name, depthMax+1) {
 		i := t.findRule(pattern.Kind, name)
 		if i < 0 {
 			return nil
 		}
-		cover = append(cover, t[i].Line)
+		lineNumbers = append(lineNumbers, t[i].Line)
 	}
-	slices.Sort(cover)
-	for _, line := range slices.Compact(cover) {
+	slices.Sort(lineNumbers)
+	for _, line := range slices.Compact(lineNumbers) {
 		lines = append(lines, strconv.Itoa(line))
 	}
 	return lines
@@ -79,9 +79,9 @@ func expandTail(pattern string, n int) []string {
 	if pattern == ">" {
 		pattern = "*.>"
 	}
-	head, ok := strings.CutSuffix(pattern, ".>")
+	head, hasTail := strings.CutSuffix(pattern, ".>")
 	list := []string{head}
-	for i := 1; ok && i <= n; i++ {
+	for i := 1; hasTail && i <= n; i++ {
 		list = append(list, head+strings.Repeat(".*", i))
 	}
 	return list

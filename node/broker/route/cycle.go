@@ -41,16 +41,17 @@ func checkCycles(rules []*rule) error {
 	}
 	for i, r := range rules {
 		name := s.sources[i]
-		open := false
+		hasTail := false
 		if last := len(name) - 1; name[last] == ">" {
 			name = slices.Clone(name[:last])
-			open = true
+			hasTail = true
 		}
+		// A final ">" stands for zero or more segments. Visit each length up to the width.
 		for {
 			if err := s.visit(r.from.Kind, name); err != nil {
 				return err
 			}
-			if !open || len(name) == s.width {
+			if !hasTail || len(name) == s.width {
 				break
 			}
 			name = append(name, "*")
@@ -59,6 +60,8 @@ func checkCycles(rules []*rule) error {
 	return nil
 }
 
+// visit follows all routes from a set of names and records the set as acyclic. It returns an error if a
+// path is too long to be finite, or if the search exceeds statesMax.
 func (s *cycleSearch) visit(kind destination.Kind, name []string) error {
 	name = name[:min(len(name), s.width)]
 	key := destination.Destination{Kind: kind, Name: strings.Join(name, ".")}

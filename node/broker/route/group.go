@@ -21,7 +21,8 @@ func (t *Target) SelectorAware() bool { return t.rule.selectorAware }
 // SelectorAware reports whether the group gets only the messages that its consumers select.
 func (g Group) SelectorAware() bool { return g.Target.SelectorAware() }
 
-// compileGroup makes t a group target.
+// compileGroup makes t a group target. It sets the regular expression and the literal prefix that
+// recognize the names of the group's queues.
 func (t *Target) compileGroup() {
 	segments := strings.Split(t.template.Name, ".")
 	for i, s := range segments {
@@ -47,11 +48,12 @@ func (t *Table) Groups(queue string) (groups []Group) {
 		if !strings.HasPrefix(queue, target.prefix) {
 			continue
 		}
-		if topic, ok := target.parseTopic(queue); ok {
-			topic, ok = commonPattern(target.rule.from.Name, topic)
-			if ok {
-				groups = append(groups, Group{Target: target, Queue: queue, Topic: topic})
-			}
+		requested, ok := target.parseTopic(queue)
+		if !ok {
+			continue
+		}
+		if topic, ok := commonPattern(target.rule.from.Name, requested); ok {
+			groups = append(groups, Group{Target: target, Queue: queue, Topic: topic})
 		}
 	}
 	return groups
@@ -132,6 +134,7 @@ func overlaps(a, b string) bool {
 func commonPattern(a, b string) (pattern string, ok bool) {
 	x := strings.Split(a, ".")
 	y := strings.Split(b, ".")
+	// Invariant: x[:i] equals y[:i], because a "*" is replaced by the other pattern's segment.
 	for i := 0; ; i++ {
 		switch {
 		case i < len(x) && x[i] == ">":

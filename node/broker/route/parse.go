@@ -28,8 +28,9 @@ type targetYAML strictyaml.Mapping[targetFields]
 
 type targetFields struct{ Destination, Selector strictyaml.Scalar }
 
+// UnmarshalYAML accepts a plain destination, or a mapping with a destination and a selector.
 func (y *targetYAML) UnmarshalYAML(decode func(any) error) error {
-	if decode(&y.Fields.Destination) == nil {
+	if err := decode(&y.Fields.Destination); err == nil {
 		y.Line = y.Fields.Destination.Line
 		return nil
 	}
@@ -70,25 +71,25 @@ func Parse(text []byte) (*Table, error) {
 	return newTable(rules), nil
 }
 
-func parseRule(y *ruleYAML, line int) (*rule, error) {
+func parseRule(item *ruleYAML, line int) (*rule, error) {
 	r := &rule{line: line}
 	err := cmp.Or(
-		strictyaml.Set(&r.from, y.From, parseSource),
-		strictyaml.Set(&r.forwardOnly, y.ForwardOnly, strictyaml.ParseBool),
-		strictyaml.Set(&r.selectorAware, y.SelectorAware, strictyaml.ParseBool),
+		strictyaml.Set(&r.from, item.From, parseSource),
+		strictyaml.Set(&r.forwardOnly, item.ForwardOnly, strictyaml.ParseBool),
+		strictyaml.Set(&r.selectorAware, item.SelectorAware, strictyaml.ParseBool),
 	)
 	if err != nil {
 		return nil, err
 	}
-	if y.From.Line == 0 {
+	if item.From.Line == 0 { // a missing key has no line
 		return nil, strictyaml.Errorf(line, `the route has no "from" key: add one, such as from: /queue/orders`)
 	}
-	if len(y.To) == 0 {
+	if len(item.To) == 0 {
 		return nil, strictyaml.Errorf(line, "the route has no targets: add a list, such as to: [/queue/billing, /queue/audit]")
 	}
 
-	for i := range y.To {
-		t, err := parseTarget(r, &y.To[i])
+	for i := range item.To {
+		t, err := parseTarget(r, &item.To[i])
 		if err != nil {
 			return nil, err
 		}
@@ -96,20 +97,20 @@ func parseRule(y *ruleYAML, line int) (*rule, error) {
 	}
 	hasGroup := slices.ContainsFunc(r.targets, func(t *Target) bool { return t.group != nil })
 	if r.selectorAware && !hasGroup {
-		return nil, strictyaml.Errorf(y.SelectorAware.Line,
+		return nil, strictyaml.Errorf(item.SelectorAware.Line,
 			"selector-aware applies only to a route from a topic to queues: remove it, or give each target a selector")
 	}
 	return r, nil
 }
 
-func parseTarget(r *rule, y *targetYAML) (*Target, error) {
-	t := &Target{rule: r, line: y.Line}
-	if y.Fields.Destination.Line == 0 {
-		return nil, strictyaml.Errorf(y.Line, `the target has no "destination" key: add one, such as destination: /queue/audit`)
+func parseTarget(r *rule, item *targetYAML) (*Target, error) {
+	t := &Target{rule: r, line: item.Line}
+	if item.Fields.Destination.Line == 0 { // a missing key has no line
+		return nil, strictyaml.Errorf(item.Line, `the target has no "destination" key: add one, such as destination: /queue/audit`)
 	}
 	err := cmp.Or(
-		strictyaml.Set(&t.template, y.Fields.Destination, parseTemplate),
-		strictyaml.Set(&t.selector, y.Fields.Selector, parseSelector),
+		strictyaml.Set(&t.template, item.Fields.Destination, parseTemplate),
+		strictyaml.Set(&t.selector, item.Fields.Selector, parseSelector),
 	)
 	if err != nil {
 		return nil, err
@@ -117,7 +118,7 @@ func parseTarget(r *rule, y *targetYAML) (*Target, error) {
 
 	topicToQueue := r.from.Kind == destination.Topic && t.template.Kind == destination.Queue
 	if t.template.Pattern && !topicToQueue {
-		return nil, strictyaml.Errorf(y.Line,
+		return nil, strictyaml.Errorf(item.Line,
 			"invalid target %s: a * names a consumer group, which requires a route from a topic to a queue", t.template)
 	}
 	if topicToQueue && (t.template.Pattern || r.selectorAware) {
@@ -148,6 +149,8 @@ func parseSource(text string) (destination.Destination, error) {
 
 var anyPlaceholder = regexp.MustCompile(`\{[^{}]*\}`)
 
+// parseTemplate parses the destination of a target. It may contain the placeholder once, and "*" as a
+// whole segment.
 func parseTemplate(text string) (destination.Destination, error) {
 	d, err := parseDestination(text)
 	if err != nil {

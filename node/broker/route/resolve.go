@@ -54,7 +54,7 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 		r.addHop(Hop{To: d})
 	}
 
-	for i := 0; i < len(r.hops); i++ {
+	for i := 0; i < len(r.hops); i++ { // applyRules appends to r.hops
 		d := r.hops[i].To
 		if _, err := destination.CheckName(d.Name); err != nil {
 			return nil, fmt.Errorf("cannot route the message from %s: %w", r.hops[i].From, err)
@@ -74,6 +74,7 @@ func (r *Resolver) Resolve(t *Table, to []destination.Destination, env Environme
 	return r.hops, nil
 }
 
+// addHop appends h unless the message has already reached its destination.
 func (r *Resolver) addHop(h Hop) {
 	if !r.reached[h.To] {
 		r.reached[h.To] = true
@@ -81,7 +82,8 @@ func (r *Resolver) addHop(h Hop) {
 	}
 }
 
-// applyRules adds the targets of all routes that match a source.
+// applyRules adds the targets of all routes that match a source. deliver is true if any of these routes
+// is not forward-only. forwarded is true if any target gets the message.
 func (r *Resolver) applyRules(t *Table, from destination.Destination, env Environment) (deliver, forwarded bool) {
 	forward := func(target *Target, name string) {
 		to := destination.Destination{Kind: target.template.Kind, Name: name}
@@ -93,6 +95,7 @@ func (r *Resolver) applyRules(t *Table, from destination.Destination, env Enviro
 		for _, target := range rule.targets {
 			switch {
 			case target.selector != nil && !env.Selects(target.selector, from):
+				continue
 			case target.group == nil:
 				forward(target, target.expandName(destination.ReplaceWildcards(from.Name)))
 			default:

@@ -99,14 +99,14 @@ func (r *rule) covers(other *rule) bool {
 // findCovering returns a route that sends all of a target's messages to the same destination, or
 // nil. Of two equivalent targets, the earlier one covers the later one.
 func (t *Table) findCovering(target *Target) *rule {
-	earlier := true
+	otherIsEarlier := true
 	for _, r := range t.rules {
 		for _, other := range r.targets {
 			if other == target {
-				earlier = false
+				otherIsEarlier = false
 				continue
 			}
-			if other.covers(target) && (earlier || !target.covers(other)) {
+			if other.covers(target) && (otherIsEarlier || !target.covers(other)) {
 				return r
 			}
 		}
@@ -114,6 +114,7 @@ func (t *Table) findCovering(target *Target) *rule {
 	return nil
 }
 
+// covers reports whether t sends every message of another target to the same destination.
 func (t *Target) covers(other *Target) bool {
 	takesAll := t.selector == nil && !t.rule.selectorAware
 	return takesAll && t.template == other.template && t.rule.covers(other.rule)

@@ -52,7 +52,7 @@ func ParseCron(text string) (Cron, error) {
 		*field.to = bits
 	}
 	if hasBit(c.weekday, 7) { // both 0 and 7 mean Sunday
-		c.weekday |= 1
+		c.weekday |= 1 << time.Sunday
 	}
 
 	const ( // indexes in words
@@ -116,6 +116,7 @@ func parseSpan(span string, first, last int, names []string) (low, high int, err
 	return low, high, nil
 }
 
+// parseValue parses a number from first to last, or one of names. The value of a name is its index.
 func parseValue(text string, first, last int, names []string) (int, error) {
 	for n, name := range names {
 		if name != "" && strings.EqualFold(name, text) {
@@ -145,17 +146,17 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 	from := after.Add(time.Nanosecond)
 	// Each iteration searches one period in which the UTC offset is constant.
 	for from.Year() <= after.Year()+yearsMax {
-		start, end := from.ZoneBounds()
-		if !end.IsZero() && !end.After(from) { // ZoneBounds can end a leap year one day early
-			end = from.Truncate(time.Hour).Add(time.Hour)
+		zoneStart, zoneEnd := from.ZoneBounds()
+		if !zoneEnd.IsZero() && !zoneEnd.After(from) { // ZoneBounds can end a leap year one day early
+			zoneEnd = from.Truncate(time.Hour).Add(time.Hour)
 		}
 
 		earliest := wallClock(from)
-		if c.fixedTime && !start.IsZero() {
+		if c.fixedTime && !zoneStart.IsZero() {
 			// resumed is the wall-clock time just before the UTC offset changed. Occurrences before
 			// it have already fired.
-			resumed := start.UTC().Add(utcOffset(start.Add(-time.Second)))
-			if from.Equal(start) || resumed.After(earliest) {
+			resumed := zoneStart.UTC().Add(utcOffset(zoneStart.Add(-time.Second)))
+			if from.Equal(zoneStart) || resumed.After(earliest) {
 				earliest = resumed
 			}
 		}
@@ -164,14 +165,14 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 		if !ok {
 			break
 		}
-		at := wall.Add(-utcOffset(from)).In(after.Location())
-		if at.Before(from) { // the offset change skipped this time
+		match := wall.Add(-utcOffset(from)).In(after.Location())
+		if match.Before(from) { // the offset change skipped this time
 			return from, nil
 		}
-		if end.IsZero() || at.Before(end) {
-			return at, nil
+		if zoneEnd.IsZero() || match.Before(zoneEnd) {
+			return match, nil
 		}
-		from = end
+		from = zoneEnd
 	}
 	return time.Time{}, fmt.Errorf("%w: %s never matches any date", ErrPlan, HeaderCron)
 }

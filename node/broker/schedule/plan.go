@@ -122,9 +122,13 @@ const missedCronMax = 10_000
 func (p *Plan) Missed(due, now time.Time) (n int64) {
 	switch {
 	case now.Before(due):
+		return 0
 	case p.Cron != "":
 		c, err := ParseCron(p.Cron)
-		for at := due.In(p.timeZone()); err == nil && n < missedCronMax; n++ {
+		if err != nil {
+			return 0
+		}
+		for at := due.In(p.timeZone()); n < missedCronMax; n++ {
 			at, err = c.Next(at)
 			if err != nil || at.After(now) {
 				break
@@ -143,28 +147,28 @@ func (p *Plan) Fire(due, now time.Time) Next {
 	if now.Before(due) {
 		now = due
 	}
-	n := Next{Send: true}
-	add := func(next Plan, at time.Time) {
+	result := Next{Send: true}
+	addIfFuture := func(next Plan, nextDue time.Time) {
 		next.Sent = true
-		if at.UnixMilli() > now.UnixMilli() {
-			n.Plans = append(n.Plans, Occurrence{next, at})
+		if nextDue.UnixMilli() > now.UnixMilli() {
+			result.Plans = append(result.Plans, Occurrence{next, nextDue})
 		}
 	}
 	switch {
 	case p.Cron != "":
 		again := *p
 		again.Skipped += p.Missed(due, now)
-		at, err := p.nextCron(now)
+		nextDue, err := p.nextCron(now)
 		if err == nil {
-			add(again, at)
+			addIfFuture(again, nextDue)
 		}
-		if p.Repeat != 0 {
+		if p.Repeat != 0 { // each cron occurrence starts a series, which sends the messages
 			series := *p
 			series.Cron = ""
 			series.Zone = ""
-			n.Send = false
+			result.Send = false
 			series.Skipped = 0
-			add(series, now.Add(ms(p.initialDelay())))
+			addIfFuture(series, now.Add(ms(p.initialDelay())))
 		}
 	case p.Repeat != 0:
 		again := *p
@@ -172,13 +176,13 @@ func (p *Plan) Fire(due, now time.Time) Next {
 		if p.Repeat != Forever {
 			again.Repeat--
 		}
-		at := due.Add(ms(p.interval()))
-		if !at.After(now) {
-			at = now.Add(ms(p.interval()))
+		nextDue := due.Add(ms(p.interval()))
+		if !nextDue.After(now) {
+			nextDue = now.Add(ms(p.interval()))
 		}
-		add(again, at)
+		addIfFuture(again, nextDue)
 	}
-	return n
+	return result
 }
 
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

@@ -36,10 +36,10 @@ func EnqueueAllowance() Allowance {
 // Evaluate evaluates s on a message as far as the allowance permits.
 func (a *Allowance) Evaluate(s *Selector, p Properties) Verdict {
 	e := &a.evaluation
-	shared := sharedSteps - a.sharedUsed
-	e.begin(p, selectorSteps+shared)
+	sharedLeft := sharedSteps - a.sharedUsed
+	e.begin(p, selectorSteps+sharedLeft)
 	matches := s.root(e).isTrue()
-	a.sharedUsed += max(shared-e.left, 0)
+	a.sharedUsed += max(sharedLeft-e.left, 0) // the steps beyond selectorSteps
 	switch {
 	case e.stopped:
 		return Undecided

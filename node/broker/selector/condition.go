@@ -46,6 +46,8 @@ var comparators = map[string]func(order int) bool{
 	">=": func(o int) bool { return o >= 0 },
 }
 
+// parseComparison parses the operator and the right operand of a comparison. It returns left if the next
+// token is not a comparison operator.
 func (p *parser) parseComparison(left typedExpr) typedExpr {
 	op := p.next.word
 	accepts := comparators[op]
@@ -63,14 +65,14 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	if op == "=" && p.err == nil {
 		terms = equalityTerms(left, right)
 	}
-	unequal := op == "<>"
-	a, b := left.expression, right.expression
+	ifIncompatible := op == "<>"
+	evalLeft, evalRight := left.expression, right.expression
 	return typedExpr{
 		kind:  boolean,
 		at:    left.at,
 		terms: terms,
 		expression: func(m *evaluation) Value {
-			return m.compare(a(m), b(m), accepts, unequal)
+			return m.compare(evalLeft(m), evalRight(m), accepts, ifIncompatible)
 		},
 	}
 }
@@ -87,18 +89,18 @@ func (p *parser) rejectConcatenation(sum, other typedExpr) {
 	}
 }
 
-// compare returns Null if either value is null. Values of incompatible types are unequal and
-// unordered.
-func (e *evaluation) compare(x, y Value, accepts func(int) bool, unequal bool) Value {
+// compare applies accepts to the order of two values. It returns Null if either value is null, and
+// ifIncompatible if their types cannot be compared.
+func (e *evaluation) compare(x, y Value, accepts func(int) bool, ifIncompatible bool) Value {
 	if x.kind == null || y.kind == null {
 		return Null
 	}
 	if !e.spend(comparisonSteps(x, y)) {
 		return Null
 	}
-	order, alike := compareValues(x, y)
-	if !alike {
-		return Bool(unequal)
+	order, compatible := compareValues(x, y)
+	if !compatible {
+		return Bool(ifIncompatible)
 	}
 	return Bool(accepts(order))
 }
@@ -110,34 +112,37 @@ func (p *parser) requireIdentifier(e typedExpr, keyword string) {
 }
 
 func (p *parser) parseIsNull(left typedExpr) typedExpr {
-	not := p.acceptKeyword("NOT")
+	negated := p.acceptKeyword("NOT")
 	p.expectToken(classKeyword, "NULL")
 	p.requireIdentifier(left, "IS")
-	f := left.expression
+	operand := left.expression
 	return typedExpr{
 		kind: boolean,
 		at:   left.at,
 		expression: func(m *evaluation) Value {
-			return Bool((f(m).kind == null) != not)
+			isNull := operand(m).kind == null
+			return Bool(isNull != negated)
 		},
 	}
 }
 
+// parseBetween parses "BETWEEN low AND high". Both bounds are inclusive.
 func (p *parser) parseBetween(left typedExpr) expression {
 	p.nextToken()
 	low := p.parseSum()
 	p.expectToken(classKeyword, "AND")
 	high := p.parseSum()
 	p.requireNumeric(left, low, high)
-	x := left.expression
-	a := low.expression
-	b := high.expression
+	evalOperand := left.expression
+	evalLow := low.expression
+	evalHigh := high.expression
 	return joinConditions(false,
-		func(m *evaluation) Value { return m.compare(x(m), a(m), comparators[">="], false) },
-		func(m *evaluation) Value { return m.compare(x(m), b(m), comparators["<="], false) },
+		func(m *evaluation) Value { return m.compare(evalOperand(m), evalLow(m), comparators[">="], false) },
+		func(m *evaluation) Value { return m.compare(evalOperand(m), evalHigh(m), comparators["<="], false) },
 	)
 }
 
+// parseIn parses "IN" and a list of strings. It returns the condition and its terms for a [Filter].
 func (p *parser) parseIn(left typedExpr) (expression, []term) {
 	p.requireIdentifier(left, "IN")
 	p.nextToken()
@@ -172,6 +177,7 @@ func stringCondition(operand expression, mismatch Value, test func(*evaluation, 
 	}
 }
 
+// parseString consumes a string literal and adds its memory to p.size.
 func (p *parser) parseString() string {
 	if p.next.class != classString {
 		p.failAt(p.next.at, "expected a string in single quotes")
@@ -182,11 +188,12 @@ func (p *parser) parseString() string {
 	return s
 }
 
+// parseLikeTest parses "LIKE pattern" and an optional ESCAPE clause.
 func (p *parser) parseLikeTest(left typedExpr) expression {
 	p.requireIdentifier(left, "LIKE")
 	p.nextToken()
-	s := p.parseString()
-	escape := rune(-1)
+	source := p.parseString()
+	escape := rune(-1) // equals no character
 	if p.acceptKeyword("ESCAPE") {
 		at := p.next.at
 		if r := []rune(p.parseString()); len(r) == 1 {
@@ -195,7 +202,7 @@ func (p *parser) parseLikeTest(left typedExpr) expression {
 			p.failAt(at, "expected one character after ESCAPE")
 		}
 	}
-	pattern := parseLike(s, escape)
+	pattern := parseLike(source, escape)
 	p.size += tokenBytes + cap(pattern)*runeBytes
 	return stringCondition(left.expression, Bool(false), pattern.matchString)
 }

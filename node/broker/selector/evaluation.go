@@ -56,6 +56,8 @@ func (e *evaluation) spend(steps int) bool {
 	return true
 }
 
+// extend waits for another quantumSteps and spends steps of them. If it cannot get them, it stops the
+// evaluation and returns false.
 func (e *evaluation) extend(steps int) bool {
 	if e.stopped || e.wait == nil || !e.wait() {
 		e.stopped = true
@@ -79,7 +81,7 @@ func (e *evaluation) property(name string, convert bool) Value {
 	return v
 }
 
-// number returns v.toNumber().
+// number returns v.toNumber() and spends its steps. It returns Null if the evaluation stops.
 func (e *evaluation) number(v Value) Value {
 	if !e.spend(operatorSteps + conversionSteps(v)) {
 		return Null
@@ -120,14 +122,15 @@ func comparisonSteps(a, b Value) int {
 	return operatorSteps + conversionSteps(a) + conversionSteps(b)
 }
 
-// arithmetic returns evalArithmetic(op, a, b).
+// arithmetic converts a and b to numbers, applies evalArithmetic and spends the steps. It returns Null
+// if the evaluation stops.
 func (e *evaluation) arithmetic(op byte, a, b Value) Value {
 	a, b = e.number(a), e.number(b)
 	if op == '%' && (a.kind == floating || b.kind == floating) {
 		// math.Mod iterates once per bit of the quotient.
-		_, high := math.Frexp(a.toFloat())
-		_, low := math.Frexp(b.toFloat())
-		if !e.spend(max(high-low, 0) * operatorSteps) {
+		_, dividendExponent := math.Frexp(a.toFloat())
+		_, divisorExponent := math.Frexp(b.toFloat())
+		if !e.spend(max(dividendExponent-divisorExponent, 0) * operatorSteps) {
 			return Null
 		}
 	}

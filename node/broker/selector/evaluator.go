@@ -96,11 +96,17 @@ func (v *Evaluator) waitForTurn() bool {
 		v.endTurn()
 		runtime.Gosched()
 	}
-	v.busy = v.busy || v.acquire(v.client.busy)
-	v.running = v.busy && v.acquire(v.client.throttle.running)
+	if !v.busy {
+		v.busy = v.acquire(v.client.busy)
+	}
+	if v.busy {
+		v.running = v.acquire(v.client.throttle.running)
+	}
 	return v.running
 }
 
+// acquire waits for a slot of a semaphore. It returns false once v.done is closed, even if a slot is
+// free.
 func (v *Evaluator) acquire(slots chan<- struct{}) bool {
 	select {
 	case <-v.done:

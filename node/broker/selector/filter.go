@@ -72,16 +72,17 @@ func newTerms(name string, asText bool, keys ...Key) []term {
 	return []term{{field: field{name: name, asText: asText}, keys: keys}}
 }
 
-// equalityTerms returns the terms of the condition a = b.
-func equalityTerms(a, b typedExpr) []term {
-	if a.constant {
-		a, b = b, a
+// equalityTerms returns the terms of an equality test between a property and a constant, which may be in
+// either order. It returns nil for other operands.
+func equalityTerms(left, right typedExpr) []term {
+	if left.constant {
+		left, right = right, left // the constant is now on the right
 	}
-	if !b.constant {
+	if !right.constant {
 		return nil
 	}
-	v := b.expression(unlimitedEvaluation(nil))
-	f := field{name: a.name, asText: v.kind == text}
+	v := right.expression(unlimitedEvaluation(nil))
+	f := field{name: left.name, asText: v.kind == text}
 	key, ok := f.keyOf(v)
 	if !ok {
 		return nil
@@ -89,7 +90,7 @@ func equalityTerms(a, b typedExpr) []term {
 
 	switch v.kind {
 	case floating:
-		if math.Abs(v.f) >= exactFloatMax {
+		if math.Abs(v.f) >= exactFloatMax { // several integers, each with its own key, equal this constant
 			return nil
 		}
 	case text:
@@ -98,7 +99,7 @@ func equalityTerms(a, b typedExpr) []term {
 			return newTerms(f.name, true, key, keyConverted)
 		}
 	case whole:
-		if math.Abs(v.toFloat()) >= exactFloatMax {
+		if math.Abs(v.toFloat()) >= exactFloatMax { // an equal floating-point property has a different key
 			return newTerms(f.name, false, key, hashKey(v.toFloat()))
 		}
 	}
@@ -156,11 +157,11 @@ func (s *Shape) keyOf(m *evaluation) (key Key, ok bool) {
 		if !m.spend(2*operatorSteps + steps) {
 			return 0, false
 		}
-		k, ok := f.keyOf(v)
+		fieldKey, ok := f.keyOf(v)
 		if !ok {
 			return 0, false
 		}
-		key = hashKey([2]Key{key, k})
+		key = hashKey([2]Key{key, fieldKey})
 	}
 	return key, true
 }

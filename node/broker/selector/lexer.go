@@ -119,21 +119,21 @@ func (p *parser) nextToken() {
 // scanWord reads a keyword or an identifier without quotes.
 func (p *parser) scanWord() {
 	rest := p.text[p.at:]
-	n := 0
+	length := 0
 	for i, r := range rest {
 		mayStart := r == '_' || r == '$' || unicode.IsLetter(r)
 		isInnerDigit := i > 0 && unicode.IsDigit(r)
 		if !mayStart && !isInnerDigit {
 			break
 		}
-		n = i + utf8.RuneLen(r)
+		length = i + utf8.RuneLen(r)
 	}
-	if n == 0 {
+	if length == 0 {
 		p.failAt(p.at, "unexpected character; put identifiers with special characters in double quotes")
 		return
 	}
 
-	word := rest[:n]
+	word := rest[:length]
 	if upper := strings.ToUpper(word); keywords[upper] {
 		p.next.class = classKeyword
 		p.next.word = upper
@@ -141,7 +141,7 @@ func (p *parser) scanWord() {
 		p.next.class = classIdentifier
 		p.next.word = word
 	}
-	p.at += n
+	p.at += length
 }
 
 // scanQuoted reads a string or a quoted identifier. A doubled quote stands for one quote.
@@ -211,6 +211,8 @@ func isLetter(c byte) bool {
 
 func isHex(s string) bool { return strings.HasPrefix(s, "0x") || strings.HasPrefix(s, "0X") }
 
+// parseNumber parses a numeric literal in Java's syntax, including the type suffixes L, F and D. It
+// returns false if the literal is invalid or out of range.
 func parseNumber(s string) (Value, bool) {
 	if isHex(s) {
 		n, err := strconv.ParseInt(s[2:], 16, 64)

@@ -122,6 +122,7 @@ type parser struct {
 	convert bool  // the selector had ConvertPrefix
 }
 
+// acceptToken consumes the next token if it has the given class and word, and reports whether it did.
 func (p *parser) acceptToken(c class, word string) bool {
 	if p.next.class != c || p.next.word != word {
 		return false
@@ -167,35 +168,35 @@ func (p *parser) parseOr() typedExpr { return p.parseLogical("OR", p.parseAnd, t
 func (p *parser) parseAnd() typedExpr { return p.parseLogical("AND", p.parseNot, false) }
 
 // parseLogical parses operands separated by AND or OR, and combines them with joinConditions.
-func (p *parser) parseLogical(word string, operand func() typedExpr, decisive bool) typedExpr {
-	first := operand()
-	if p.next.class != classKeyword || p.next.word != word {
+func (p *parser) parseLogical(keyword string, parseOperand func() typedExpr, isOr bool) typedExpr {
+	first := parseOperand()
+	if p.next.class != classKeyword || p.next.word != keyword {
 		return first
 	}
-	all := []expression{p.asCondition(first)}
+	conditions := []expression{p.asCondition(first)}
 	terms := conditionTerms(first)
-	for p.acceptKeyword(word) {
-		e := operand()
-		all = append(all, p.asCondition(e))
-		if decisive {
+	for p.acceptKeyword(keyword) {
+		e := parseOperand()
+		conditions = append(conditions, p.asCondition(e))
+		if isOr {
 			terms = unionTerms(terms, conditionTerms(e))
 		} else {
 			terms = append(terms, conditionTerms(e)...)
 		}
 	}
-	return typedExpr{expression: joinConditions(decisive, all...), kind: boolean, at: first.at, terms: terms}
+	return typedExpr{expression: joinConditions(isOr, conditions...), kind: boolean, at: first.at, terms: terms}
 }
 
 // joinConditions combines conditions with three-valued logic. The first argument is the value that
 // short-circuits evaluation: true for OR, false for AND.
-func joinConditions(decisive bool, all ...expression) expression {
+func joinConditions(decisive bool, conditions ...expression) expression {
 	return func(m *evaluation) Value {
 		result := Bool(!decisive)
-		for _, f := range all {
+		for _, condition := range conditions {
 			if !m.spend(operatorSteps) {
 				return Null
 			}
-			if v := f(m); v.kind == null {
+			if v := condition(m); v.kind == null {
 				result = Null
 			} else if v.isTrue() == decisive {
 				return v
@@ -228,19 +229,19 @@ func (p *parser) parseSum() typedExpr { return p.parseArithmetic("+-", p.parsePr
 func (p *parser) parseProduct() typedExpr { return p.parseArithmetic("*/%", p.parseUnary) }
 
 // parseArithmetic parses operands separated by left-associative operators of equal precedence.
-func (p *parser) parseArithmetic(operators string, operand func() typedExpr) typedExpr {
-	left := operand()
+func (p *parser) parseArithmetic(operators string, parseOperand func() typedExpr) typedExpr {
+	left := parseOperand()
 	for p.next.class == classOperator && len(p.next.word) == 1 && strings.Contains(operators, p.next.word) {
 		op := p.next.word[0]
 		p.nextToken()
-		right := operand()
+		right := parseOperand()
 		p.requireNumeric(left, right)
-		a, b := left.expression, right.expression
+		evalLeft, evalRight := left.expression, right.expression
 		result := func(m *evaluation) Value {
 			if !m.spend(operatorSteps) {
 				return Null
 			}
-			return m.arithmetic(op, a(m), b(m))
+			return m.arithmetic(op, evalLeft(m), evalRight(m))
 		}
 		left = typedExpr{
 			expression: result,
@@ -270,24 +271,25 @@ func (p *parser) parseUnary() typedExpr {
 	}
 	minus := p.next.word == "-"
 	p.nextToken()
-	e := p.parseNested(p.parseUnary)
-	p.requireNumeric(e)
-	f := e.expression
+	operand := p.parseNested(p.parseUnary)
+	p.requireNumeric(operand)
+	evalOperand := operand.expression
 	return typedExpr{
 		kind:     floating,
 		at:       at,
-		constant: e.constant,
+		constant: operand.constant,
 		expression: func(m *evaluation) Value {
 			if minus {
-				return m.arithmetic('-', Int(0), f(m))
+				return m.arithmetic('-', Int(0), evalOperand(m))
 			}
-			return m.number(f(m))
+			return m.number(evalOperand(m))
 		},
 	}
 }
 
 func constantExpr(v Value) expression { return func(*evaluation) Value { return v } }
 
+// parsePrimary parses an identifier, a call of REGEX, a literal or an expression in parentheses.
 func (p *parser) parsePrimary() typedExpr {
 	t := p.next
 	p.nextToken()

@@ -132,8 +132,8 @@ func (p *parser) compileRegex(at int, pattern string) *regex {
 		p.failAt(at, "the regular expression is not supported: %v", err)
 		return nil
 	}
-	further := max(len(program.Inst)-elements, 0)
-	if !p.addRegexBytes(at, further*instructionBytes+onePassSize(program)) {
+	extraInstructions := max(len(program.Inst)-elements, 0)
+	if !p.addRegexBytes(at, extraInstructions*instructionBytes+onePassSize(program)) {
 		return nil
 	}
 
@@ -145,6 +145,8 @@ func (p *parser) compileRegex(at int, pattern string) *regex {
 	}
 }
 
+// addRegexBytes adds n to p.regexBytes, and records an error if the total exceeds RegexBytesMax. It
+// returns false if the parser has any error.
 func (p *parser) addRegexBytes(at, n int) bool {
 	p.regexBytes += n
 	if p.regexBytes > RegexBytesMax {
@@ -184,7 +186,7 @@ func rangeEnd(s string) rune {
 		return rune(n)
 	}
 	if strings.HasPrefix(s, `\`) {
-		return 0o777
+		return 0o777 // the largest octal escape
 	}
 	if s == "" {
 		return '-'
@@ -212,11 +214,11 @@ func onePassSize(program *syntax.Prog) int {
 		case 1:
 			cases := 1
 			if syntax.Flags(inst.Arg)&syntax.FoldCase != 0 {
-				cases = 4
+				cases = 4 // a character has at most four case variants
 			}
 			ranges += cases
 			for i := range cases {
-				distinct[[2]rune{inst.Rune[0], rune(-i)}] = true
+				distinct[[2]rune{inst.Rune[0], rune(-i)}] = true // one key for each variant
 			}
 		default:
 			ranges += len(inst.Rune) / 2

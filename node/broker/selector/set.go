@@ -23,46 +23,46 @@ func (s *Set[V]) Empty() bool { return len(s.unfiltered) == 0 && len(s.shapes) =
 
 // Add adds a value with its selector, which may be nil.
 func (s *Set[V]) Add(v V, sel *Selector) {
-	f := sel.Filter()
-	if f == nil {
+	filter := sel.Filter()
+	if filter == nil {
 		s.unfiltered = append(s.unfiltered, v)
 		return
 	}
-	g := s.shapes[f.Shape.id]
-	if g == nil {
+	group := s.shapes[filter.Shape.id]
+	if group == nil {
 		if s.shapes == nil {
 			s.shapes = map[string]*shapeGroup[V]{}
 		}
-		g = &shapeGroup[V]{shape: f.Shape, byKey: map[Key][]V{}, all: map[V]struct{}{}}
-		s.shapes[f.Shape.id] = g
+		group = &shapeGroup[V]{shape: filter.Shape, byKey: map[Key][]V{}, all: map[V]struct{}{}}
+		s.shapes[filter.Shape.id] = group
 	}
-	g.all[v] = struct{}{}
-	for _, k := range f.Keys {
-		g.byKey[k] = append(g.byKey[k], v)
+	group.all[v] = struct{}{}
+	for _, k := range filter.Keys {
+		group.byKey[k] = append(group.byKey[k], v)
 	}
 }
 
 // Remove removes a value that was added with the same selector. It ignores an unknown value.
 func (s *Set[V]) Remove(v V, sel *Selector) {
-	is := func(x V) bool { return x == v }
-	f := sel.Filter()
-	if f == nil {
-		s.unfiltered = slices.DeleteFunc(s.unfiltered, is)
+	isValue := func(x V) bool { return x == v }
+	filter := sel.Filter()
+	if filter == nil {
+		s.unfiltered = slices.DeleteFunc(s.unfiltered, isValue)
 		return
 	}
-	g := s.shapes[f.Shape.id]
-	if g == nil {
+	group := s.shapes[filter.Shape.id]
+	if group == nil {
 		return
 	}
-	for _, k := range f.Keys {
-		g.byKey[k] = slices.DeleteFunc(g.byKey[k], is)
-		if len(g.byKey[k]) == 0 {
-			delete(g.byKey, k)
+	for _, k := range filter.Keys {
+		group.byKey[k] = slices.DeleteFunc(group.byKey[k], isValue)
+		if len(group.byKey[k]) == 0 {
+			delete(group.byKey, k)
 		}
 	}
-	delete(g.all, v)
-	if len(g.byKey) == 0 {
-		delete(s.shapes, f.Shape.id)
+	delete(group.all, v)
+	if len(group.byKey) == 0 {
+		delete(s.shapes, filter.Shape.id)
 	}
 }
 

@@ -39,6 +39,7 @@ func (s *Shape) Size() int64 {
 	return int64(groupBytes + len(s.fields)*fieldBytes + 2*allocated(len(s.id)))
 }
 
+// size returns an upper bound for the memory of the filter in bytes. It returns 0 if f is nil.
 func (f *Filter) size() int {
 	if f == nil {
 		return 0

@@ -73,6 +73,7 @@ func parseDecimal(s string) Value {
 	return Null
 }
 
+// toNumber returns a number unchanged and parses an untyped string. Any other value becomes Null.
 func (v Value) toNumber() Value {
 	switch v.kind {
 	case whole, floating:
@@ -92,6 +93,8 @@ func (v Value) toFloat() float64 {
 	return v.f
 }
 
+// toBool returns a boolean unchanged and parses an untyped "true" or "false". Any other value becomes
+// Null.
 func (v Value) toBool() Value {
 	switch {
 	case v.kind == boolean:
@@ -125,7 +128,7 @@ func (v Value) logicalNot() Value {
 
 // compareValues orders two non-null values. The boolean result is false if their types differ even
 // after string conversion.
-func compareValues(a, b Value) (order int, alike bool) {
+func compareValues(a, b Value) (order int, compatible bool) {
 	if a.kind == text && b.kind == text {
 		return strings.Compare(a.s, b.s), true
 	}

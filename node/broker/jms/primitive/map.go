@@ -105,12 +105,12 @@ type decoder struct {
 }
 
 func (c *decoder) readMap() Map {
-	n := int32(c.readUint(4))
-	if n == -1 { // a count of -1 encodes a null map
+	count := int32(c.readUint(4))
+	if count == -1 { // a count of -1 encodes a null map
 		return nil
 	}
-	if n < 0 || int(n) > len(c.Buf)/entryMin {
-		c.Fail("a map of %d entries does not fit in the remaining %d bytes", n, len(c.Buf))
+	if count < 0 || int(count) > len(c.Buf)/entryMin {
+		c.Fail("a map of %d entries does not fit in the remaining %d bytes", count, len(c.Buf))
 		return nil
 	}
 	if !c.Enter() {
@@ -118,7 +118,7 @@ func (c *decoder) readMap() Map {
 	}
 	defer c.Leave()
 	var m Map
-	for ; n > 0 && c.Err == nil; n-- {
+	for ; count > 0 && c.Err == nil; count-- {
 		name := c.readString()
 		value := c.readValue()
 		if !c.checking {
@@ -129,25 +129,26 @@ func (c *decoder) readMap() Map {
 }
 
 func (c *decoder) readList() []any {
-	n := int32(c.readUint(4))
-	if n < 0 || int(n) > len(c.Buf) {
-		c.Fail("a list of %d values does not fit in the remaining %d bytes", n, len(c.Buf))
+	count := int32(c.readUint(4))
+	if count < 0 || int(count) > len(c.Buf) {
+		c.Fail("a list of %d values does not fit in the remaining %d bytes", count, len(c.Buf))
 		return nil
 	}
 	if !c.Enter() {
 		return nil
 	}
 	defer c.Leave()
-	var all []any
-	for ; n > 0 && c.Err == nil; n-- {
+	var list []any
+	for ; count > 0 && c.Err == nil; count-- {
 		v := c.readValue()
 		if !c.checking {
-			all = append(all, v)
+			list = append(list, v)
 		}
 	}
-	return all
+	return list
 }
 
+// readString reads a text that has a two-byte length prefix.
 func (c *decoder) readString() string {
 	return c.decodeText(c.Next(int(c.readUint(2))))
 }
@@ -159,11 +160,13 @@ func (c *decoder) decodeText(text []byte) string {
 	return string(DecodeText(text))
 }
 
+// readBlock reads bytes that have a four-byte length prefix. The result aliases the input.
 func (c *decoder) readBlock() []byte {
 	n := int32(c.readUint(4))
 	return c.Next(int(n))
 }
 
+// readUint reads a big-endian unsigned integer of n bytes. It returns 0 after an error.
 func (c *decoder) readUint(n int) (x uint64) {
 	for _, b := range c.Next(n) {
 		x = x<<8 | uint64(b)
@@ -171,6 +174,7 @@ func (c *decoder) readUint(n int) (x uint64) {
 	return x
 }
 
+// readValue reads a type code and the value that follows it. It records an error after valuesMax values.
 func (c *decoder) readValue() any {
 	c.values++
 	if c.values > valuesMax {
@@ -223,6 +227,7 @@ func AppendMap(dst []byte, m Map, modified bool) []byte {
 	return dst
 }
 
+// appendShortString appends a two-byte length and s. If modified is true, it uses modified UTF-8.
 func appendShortString(dst []byte, s string, modified bool) []byte {
 	if modified {
 		return AppendString(dst, s)

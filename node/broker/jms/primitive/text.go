@@ -25,6 +25,7 @@ func AppendText(dst []byte, s string) []byte {
 	return dst
 }
 
+// appendModified appends a character or a single surrogate in modified UTF-8.
 func appendModified(dst []byte, r rune) []byte {
 	switch {
 	case r > 0xffff:
@@ -76,7 +77,7 @@ func appendSurrogate(dst []byte, r rune) []byte {
 // isASCII reports whether s contains only U+0001 to U+007F.
 func isASCII(s string) bool {
 	for i := range len(s) {
-		if s[i]-1 >= utf8.RuneSelf-1 {
+		if s[i]-1 >= utf8.RuneSelf-1 { // a zero byte wraps around to 0xff
 			return false
 		}
 	}
@@ -125,7 +126,7 @@ func DecodeText(b []byte) []byte {
 			out = append(out, 0)
 		case pair != utf8.RuneError:
 			out = utf8.AppendRune(out, pair)
-			n *= 2
+			n *= 2 // both surrogates have the same size
 		default:
 			out = append(out, b[:n]...)
 		}
@@ -145,19 +146,25 @@ func ParseText(b []byte) string {
 // AppendString appends a two-byte length and s in modified UTF-8. It truncates s at a character
 // boundary to fit 65535 bytes.
 func AppendString(dst []byte, s string) []byte {
-	at := len(dst)
+	const (
+		lengthSize      = 2
+		surrogateSize   = 3
+		lowSurrogateMin = 0xdc00
+	)
+	lengthOffset := len(dst)
+	textOffset := lengthOffset + lengthSize
 	dst = AppendText(append(dst, 0, 0), s)
-	if n := len(dst) - at - 2; n > math.MaxUint16 {
-		end := at + 2 + math.MaxUint16
-		for dst[end]&0xc0 == 0x80 { // do not split a multi-byte sequence
+	if len(dst)-textOffset > math.MaxUint16 {
+		end := textOffset + math.MaxUint16
+		for !utf8.RuneStart(dst[end]) { // do not split a multi-byte sequence
 			end--
 		}
-		if decodeSurrogate(dst[end:]) >= 0xdc00 { // do not split a surrogate pair
-			end -= 3
+		if decodeSurrogate(dst[end:]) >= lowSurrogateMin { // do not split a surrogate pair
+			end -= surrogateSize
 		}
 		dst = dst[:end]
 	}
-	binary.BigEndian.PutUint16(dst[at:], uint16(len(dst)-at-2))
+	binary.BigEndian.PutUint16(dst[lengthOffset:], uint16(len(dst)-textOffset))
 	return dst
 }
 

@@ -28,7 +28,8 @@ const (
 // A budget counts the elements of a document that is being parsed.
 type budget int
 
-// add counts one element at a depth, starting at 1.
+// add counts one element at a depth, starting at 1. It returns an error if the document exceeds
+// elementsMax or depthMax.
 func (b *budget) add(depth int) error {
 	*b++
 	if *b > elementsMax || depth > depthMax {
@@ -82,6 +83,8 @@ func elementOf(value any) element {
 // mapNames lists XStream's names for Java's map classes.
 var mapNames = []string{"map", "linked-hash-map", "hashtable", "concurrent-hash-map", "tree-map"}
 
+// toMap converts a map element, whose children are entries with a name and a value. It reverses
+// elementOf.
 func (e element) toMap() (primitive.Map, error) {
 	if !slices.Contains(mapNames, e.name) || strings.TrimSpace(e.text) != "" {
 		return nil, fmt.Errorf("expected a map, found %.40q", e.name)
@@ -104,6 +107,7 @@ func (e element) toMap() (primitive.Map, error) {
 	return m, nil
 }
 
+// toValue converts a map, list or scalar element to a value of a [primitive.Map].
 func (e element) toValue() (any, error) {
 	if slices.Contains(mapNames, e.name) {
 		return e.toMap()
@@ -126,6 +130,8 @@ func (e element) toValue() (any, error) {
 	return v, nil
 }
 
+// parseScalar parses the text of an element whose XStream type name is kind. It returns
+// [errors.ErrUnsupported] for an unknown type, and for a char that is not one UTF-16 code unit.
 func parseScalar(kind, text string) (any, error) {
 	switch kind {
 	case "null":

@@ -18,6 +18,8 @@ func FormatJSON(m primitive.Map) []byte {
 	return element{children: []element{elementOf(m)}}.appendJSON(nil)
 }
 
+// appendJSON appends the text of e, or an object that has one member for each distinct name of its
+// children.
 func (e element) appendJSON(b []byte) []byte {
 	if len(e.children) == 0 {
 		return e.appendJSONText(b)
@@ -39,7 +41,7 @@ func (e element) appendJSON(b []byte) []byte {
 	return append(b, '}')
 }
 
-// appendGroup appends the siblings that have one name.
+// appendGroup appends the siblings that have one name. Several siblings form an array.
 func appendGroup(b []byte, group []element) []byte {
 	if len(group) == 1 {
 		return group[0].appendJSON(b)
@@ -52,10 +54,13 @@ func appendGroup(b []byte, group []element) []byte {
 	return append(b, ']')
 }
 
+// appendJSONText appends the text of e as a JSON string, or without quotes if it is a number or a
+// boolean.
 func (e element) appendJSONText(b []byte) []byte {
 	switch {
 	case !isLiteral(e.text):
-		return append(b, bytes.ReplaceAll(primitive.AppendJSONString(nil, e.text), []byte("/"), []byte(`\/`))...)
+		quoted := primitive.AppendJSONString(nil, e.text)
+		return append(b, bytes.ReplaceAll(quoted, []byte("/"), []byte(`\/`))...)
 	case e.name == "float" || e.name == "double":
 		return append(b, strings.TrimSuffix(e.text, ".0")...)
 	}
@@ -109,7 +114,7 @@ func (p *jsonParser) appendElements(list []element, name string, depth int, inAr
 		for err == nil && p.More() {
 			list, err = p.appendElements(list, name, depth, true)
 		}
-		_, _ = p.Token()
+		_, _ = p.Token() // the closing bracket
 		return list, err
 	}
 	e := element{name: name}
@@ -119,7 +124,7 @@ func (p *jsonParser) appendElements(list []element, name string, depth int, inAr
 			member, _ := p.Token()
 			e.children, err = p.appendElements(e.children, fmt.Sprint(member), depth+1, false)
 		}
-		_, _ = p.Token()
+		_, _ = p.Token() // the closing brace
 	} else if token != nil {
 		e.text = fmt.Sprint(token)
 	}

@@ -40,6 +40,8 @@ var entities = map[rune]string{
 	'\'': "&apos;",
 }
 
+// appendEscaped appends text with XML escapes. Surrogates and control characters other than tab and
+// newline become numeric character references.
 func appendEscaped(b []byte, text string) []byte {
 	for r := range primitive.Runes(text) {
 		if entity := entities[r]; entity != "" {
@@ -130,10 +132,10 @@ func (p *xmlParser) readElement(start xml.StartElement, depth int) (element, err
 			text.Write(t)
 		case xml.StartElement:
 			child, err := p.readElement(t, depth+1)
-			e.children = append(e.children, child)
 			if err != nil {
 				return e, err
 			}
+			e.children = append(e.children, child)
 		case xml.EndElement:
 			e.text = text.String()
 			return e, nil
