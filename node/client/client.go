@@ -123,7 +123,7 @@ func (c *Client) Connections() int {
 // runSessions connects, and reconnects after each failure, until the client is closed or runs out
 // of attempts.
 func (c *Client) runSessions() {
-	var next *session
+	var next *session // a connection that is established but not started
 	for {
 		if next == nil {
 			s, err := c.findLeader()
@@ -181,6 +181,8 @@ func (c *Client) activateSession(s *session) {
 	}
 }
 
+// markStopped records why the client no longer connects, and wakes the callers of awaitSession. After
+// Close, the reason is always ErrClosed.
 func (c *Client) markStopped(err error) {
 	if c.ctx.Err() != nil {
 		err = ErrClosed
@@ -212,14 +214,14 @@ func (c *Client) awaitSession(ctx context.Context) (*session, error) {
 	for {
 		c.mu.Lock()
 		s := c.current
-		ended := c.stopErr
+		stopErr := c.stopErr
 		changed := c.changed
 		c.mu.Unlock()
 		switch {
-		case errors.Is(ended, ErrClosed) || isPermanent(ended):
-			return nil, ended
-		case ended != nil:
-			return nil, fmt.Errorf("%w: %w", ErrNoServer, ended)
+		case errors.Is(stopErr, ErrClosed) || isPermanent(stopErr):
+			return nil, stopErr
+		case stopErr != nil:
+			return nil, fmt.Errorf("%w: %w", ErrNoServer, stopErr)
 		case s != nil && s.isAlive():
 			return s, nil
 		}
@@ -227,10 +229,10 @@ func (c *Client) awaitSession(ctx context.Context) (*session, error) {
 		case <-changed: // a connection was established or the client has stopped
 		case <-ctx.Done():
 			c.mu.Lock()
-			reason := c.lastDialErr
+			dialErr := c.lastDialErr
 			c.mu.Unlock()
-			if reason != nil {
-				return nil, fmt.Errorf("%w: %w (last attempt: %v)", ErrNoServer, ctx.Err(), reason)
+			if dialErr != nil {
+				return nil, fmt.Errorf("%w: %w (last attempt: %v)", ErrNoServer, ctx.Err(), dialErr)
 			}
 			return nil, fmt.Errorf("%w: %w", ErrNoServer, ctx.Err())
 		}

@@ -29,40 +29,40 @@ type activityConn struct {
 	last atomic.Int64 // time of the last read, in Unix nanoseconds
 }
 
-func (h *activityConn) Read(b []byte) (int, error) {
-	n, err := h.Conn.Read(b)
+func (c *activityConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
 	if n > 0 {
-		h.last.Store(time.Now().UnixNano())
+		c.last.Store(time.Now().UnixNano())
 	}
 	return n, err
 }
 
 // dialAny dials all addresses concurrently, each with its own backoff, and returns the first
-// connection that receives CONNECTED. A positive `tries` limits the attempts per address. If
-// `fatal` is true, a permanent error from any address ends all attempts.
-func (c *Client) dialAny(ctx context.Context, addresses []string, tries int, fatal bool) (*session, error) {
+// connection that receives CONNECTED. A positive maxAttempts limits the attempts per address. If
+// stopIfPermanent is true, a permanent error from any address ends all attempts.
+func (c *Client) dialAny(ctx context.Context, addresses []string, maxAttempts int, stopIfPermanent bool) (*session, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	won := make(chan *session, len(addresses))
+	connected := make(chan *session, len(addresses))
 	errs := make([]error, len(addresses))
 	var wg sync.WaitGroup
-	for i, a := range addresses {
+	for i, address := range addresses {
 		wg.Go(func() {
-			s, err := c.dialWithRetry(ctx, a, tries, fatal)
+			s, err := c.dialWithRetry(ctx, address, maxAttempts, stopIfPermanent)
 			if s != nil {
-				won <- s
+				connected <- s
 			}
 			errs[i] = err
-			if s != nil || (fatal && isPermanent(err)) {
+			if s != nil || (stopIfPermanent && isPermanent(err)) {
 				cancel()
 			}
 		})
 	}
 	wg.Wait() // the wait is short, because cancel aborts dials and handshakes
-	close(won)
+	close(connected)
 
-	first := <-won
-	for s := range won {
+	first := <-connected
+	for s := range connected {
 		s.discardUnstarted()
 	}
 	if first != nil {
@@ -79,7 +79,7 @@ func (c *Client) dialAny(ctx context.Context, addresses []string, tries int, fat
 // dialWithRetry dials one address until it succeeds. The backoff is an eighth of the time since the
 // first attempt, within the configured bounds. A new leader is thus found quickly, and a long
 // outage causes few attempts.
-func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, fatal bool) (*session, error) {
+func (c *Client) dialWithRetry(ctx context.Context, address string, maxAttempts int, stopIfPermanent bool) (*session, error) {
 	began := time.Now()
 	timeout := c.cfg.ConnectTimeout
 	if c.cfg.Secure {
@@ -91,9 +91,9 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, f
 			return nil, err
 		}
 		// Release the dial slot if the attempt hangs, so that other clients can dial.
-		late := time.AfterFunc(c.cfg.ConnectTimeout, release)
+		releaseTimer := time.AfterFunc(c.cfg.ConnectTimeout, release)
 		s, err := c.dialOnce(ctx, address, timeout)
-		late.Stop()
+		releaseTimer.Stop()
 		if err == nil {
 			release()
 			return s, nil
@@ -104,8 +104,8 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, f
 			timeout = min(2*timeout, handshakeTimeoutMax)
 		}
 		c.recordDialError(err)
-		exhausted := tries > 0 && attempt >= tries
-		permanent := fatal && isPermanent(err)
+		exhausted := maxAttempts > 0 && attempt >= maxAttempts
+		permanent := stopIfPermanent && isPermanent(err)
 		if exhausted || permanent || ctx.Err() != nil {
 			release()
 			return nil, err
@@ -114,11 +114,11 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, f
 		backoff := max(time.Since(began)/8, c.cfg.InitialReconnectDelay)
 		backoff = min(backoff, c.cfg.MaxReconnectDelay)
 		jitter := 0.75 + rand.Float64()/2
-		again := time.Now().Add(time.Duration(float64(backoff) * jitter))
-		if !sleep.For(ctx, time.Until(again)) {
+		retryAt := time.Now().Add(time.Duration(float64(backoff) * jitter))
+		if !sleep.For(ctx, time.Until(retryAt)) {
 			// The dial was cancelled, usually because another address succeeded. Delay the release
 			// of the dial slot, because the next client would probably fail at this address too.
-			time.AfterFunc(min(time.Until(again), maxSlotHold), release)
+			time.AfterFunc(min(time.Until(retryAt), maxSlotHold), release)
 			return nil, err
 		}
 		release()
@@ -139,8 +139,8 @@ var errHandshakeTimeout = errors.New("no response")
 // parameter limits the whole attempt, including the TLS and STOMP handshakes.
 func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Duration) (_ *session, err error) {
 	began := time.Now()
-	dialing, cancel := context.WithTimeout(ctx, c.cfg.ConnectTimeout)
-	raw, err := c.cfg.Dial(dialing, "tcp", address)
+	dialCtx, cancel := context.WithTimeout(ctx, c.cfg.ConnectTimeout)
+	raw, err := c.cfg.Dial(dialCtx, "tcp", address)
 	cancel()
 	if err != nil {
 		return nil, err
@@ -156,7 +156,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 			}
 		}
 	}()
-	stop := context.AfterFunc(ctx, func() { raw.Close() })
+	stopCloseOnCancel := context.AfterFunc(ctx, func() { raw.Close() })
 	conn := &activityConn{Conn: raw}
 	if c.cfg.Secure {
 		conn.Conn, err = c.handshakeTLS(ctx, raw, address)
@@ -168,9 +168,9 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 		return nil, err
 	}
 
-	frames := stomp.NewDecoder(conn, frameLimits)
-	f, err := frames.Next()
-	if err == nil && !stop() {
+	decoder := stomp.NewDecoder(conn, frameLimits)
+	f, err := decoder.Next()
+	if err == nil && !stopCloseOnCancel() { // ctx has ended, so raw is being closed
 		err = context.Cause(ctx)
 	}
 	alert, isOpError := errors.AsType[*net.OpError](err)
@@ -186,19 +186,21 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	case f.Command != stomp.CmdConnected:
 		return nil, fmt.Errorf("received a %s frame instead of CONNECTED", f.Command)
 	}
-	return newSession(c, conn, frames, address, f), nil
+	return newSession(c, conn, decoder, address, f), nil
 }
 
+// handshakeTLS performs the TLS handshake on raw. The error wraps ErrUntrusted, unless its cause is the
+// network or the end of ctx.
 func (c *Client) handshakeTLS(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
-	t := resolver.TLSClient(raw, address, c.cfg.TLS)
-	err := t.HandshakeContext(ctx)
-	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
+	tlsConn := resolver.TLSClient(raw, address, c.cfg.TLS)
+	err := tlsConn.HandshakeContext(ctx)
+	if _, isPlaintext := errors.AsType[tls.RecordHeaderError](err); isPlaintext {
 		err = errors.New("the broker does not use TLS on this port; use a stomp:// address")
 	}
 	if err == nil || ctx.Err() != nil || errors.Is(err, io.EOF) {
-		return t, err
+		return tlsConn, err
 	}
-	if broken, ok := errors.AsType[*net.OpError](err); ok && broken.Op != remoteError {
+	if opErr, ok := errors.AsType[*net.OpError](err); ok && opErr.Op != remoteError {
 		return nil, err
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUntrusted, err) // a certificate error is permanent
@@ -241,9 +243,12 @@ func (c *Client) connectFrame(address string) []byte {
 	return stomp.AppendFrame(nil, stomp.V10, f)
 }
 
+// errorText returns the message header of an ERROR frame, or else the start of its body.
 func errorText(f *stomp.Frame) string {
 	if m := f.Get("message"); m != "" {
 		return m
 	}
-	return strings.TrimSpace(string(f.Body[:min(len(f.Body), 500)]))
+	const textMax = 500 // bytes
+	start := f.Body[:min(len(f.Body), textMax)]
+	return strings.TrimSpace(string(start))
 }

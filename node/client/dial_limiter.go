@@ -22,8 +22,8 @@ var dialLimiters sync.Map // maps an address to its *semaphore.Weighted
 // acquireDialSlot waits for permission to dial an address. The caller must call the returned
 // release function, which is idempotent.
 func acquireDialSlot(ctx context.Context, address string) (release func(), err error) {
-	at, _ := dialLimiters.LoadOrStore(address, semaphore.NewWeighted(maxConcurrentDials))
-	limiter := at.(*semaphore.Weighted)
+	entry, _ := dialLimiters.LoadOrStore(address, semaphore.NewWeighted(maxConcurrentDials))
+	limiter := entry.(*semaphore.Weighted)
 	if err := limiter.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}

@@ -21,11 +21,12 @@ func (c *Client) knownAddresses() []string {
 	return slices.Concat(c.cfg.Addresses, c.discovered)
 }
 
-// findLeader dials all known addresses, and starts again whenever discovery finds a new one.
+// findLeader dials all known addresses, and starts again whenever discovery finds a new one. The first
+// connection uses only the configured addresses, and a permanent error ends its attempts.
 func (c *Client) findLeader() (*session, error) {
-	first := c.Connections() == 0
-	if first || c.cfg.Discover == nil {
-		return c.dialAny(c.ctx, c.cfg.Addresses, c.cfg.MaxReconnectAttempts, first)
+	isFirstConnection := c.Connections() == 0
+	if isFirstConnection || c.cfg.Discover == nil {
+		return c.dialAny(c.ctx, c.cfg.Addresses, c.cfg.MaxReconnectAttempts, isFirstConnection)
 	}
 	for {
 		ctx, cancel := context.WithCancel(c.ctx)
@@ -43,7 +44,8 @@ func (c *Client) findLeader() (*session, error) {
 	}
 }
 
-// awaitNewAddress polls Config.Discover until it returns an unknown address or ctx ends.
+// awaitNewAddress polls Config.Discover until it returns an unknown address or ctx ends. It stores the
+// discovered addresses in c.discovered.
 func (c *Client) awaitNewAddress(ctx context.Context, known []string) {
 	for wait := discoverFirst; sleep.For(ctx, wait); wait = min(2*wait, discoverMax) {
 		found := c.cfg.Discover(ctx)

@@ -26,7 +26,7 @@ func (s *session) runMonitor() {
 			s.closeWithError(fmt.Errorf("connection to %s lost: no data or heartbeat received for %v",
 				s.address, silence.Round(time.Millisecond)))
 		case s.isOverdue(now):
-			s.probeOtherNodes(0)
+			s.probeOtherNodes(0)             // no limit on the attempts
 			if time.Since(now) >= interval { // the next check is already due
 				continue
 			}
@@ -43,7 +43,7 @@ func (s *session) runMonitor() {
 }
 
 func (s *session) sinceLastRead(now time.Time) time.Duration {
-	return now.Sub(time.Unix(0, max(s.conn.last.Load(), s.at.UnixNano())))
+	return now.Sub(time.Unix(0, max(s.conn.last.Load(), s.connectedAt.UnixNano())))
 }
 
 // isOverdue reports whether a receipt or heartbeat is late.
@@ -53,8 +53,8 @@ func (s *session) isOverdue(now time.Time) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, w := range s.pending {
-		if now.Sub(w.at) > s.c.cfg.ProbeAfter {
+	for _, receipt := range s.pending {
+		if now.Sub(receipt.sentAt) > s.c.cfg.ProbeAfter {
 			return true
 		}
 	}
@@ -63,27 +63,27 @@ func (s *session) isOverdue(now time.Time) bool {
 
 // probeOtherNodes dials all other addresses for up to ProbeAfter. If a node accepts and its epoch is
 // not older, the current session ends and the client switches to the new connection. A positive
-// `tries` limits the attempts per address.
-func (s *session) probeOtherNodes(tries int) {
+// maxAttempts limits the attempts per address.
+func (s *session) probeOtherNodes(maxAttempts int) {
 	others := slices.DeleteFunc(s.c.knownAddresses(), func(a string) bool { return a == s.address })
 	if len(others) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.c.cfg.ProbeAfter)
 	defer cancel()
-	next, _ := s.c.dialAny(ctx, others, tries, false) // keep this connection if no other node accepts
+	next, _ := s.c.dialAny(ctx, others, maxAttempts, false) // keep this connection if no other node accepts
 	if next == nil {
 		return
 	}
 	s.mu.Lock()
 	// After an error, runSessions is already reconnecting. A node in an older epoch is a stale leader,
 	// which would deliver messages that were acknowledged since.
-	useless := s.err != nil || next.epoch < s.epoch
-	if !useless {
+	discard := s.err != nil || next.epoch < s.epoch
+	if !discard {
 		s.successor = next
 	}
 	s.mu.Unlock()
-	if useless {
+	if discard {
 		next.discardUnstarted()
 		return
 	}

@@ -69,11 +69,11 @@ func (c *Client) withDedupID(headers map[string]string) map[string]string {
 }
 
 // resendInDoubt resends a message until its outcome is known, ctx ends or the client is closed. The
-// headers must contain a DedupHeader. `doubt` is the error of the previous attempt.
-func (c *Client) resendInDoubt(ctx context.Context, doubt error, m outgoingMessage) (Receipt, error) {
+// headers must contain a DedupHeader. inDoubtErr is the error of the previous attempt.
+func (c *Client) resendInDoubt(ctx context.Context, inDoubtErr error, m outgoingMessage) (Receipt, error) {
 	for attempts := 2; ctx.Err() == nil && c.ctx.Err() == nil; attempts++ {
 		if c.cfg.OnRetry != nil {
-			c.cfg.OnRetry(doubt)
+			c.cfg.OnRetry(inDoubtErr)
 		}
 		r, err := c.sendOnce(ctx, m)
 		r.Attempts = attempts
@@ -81,15 +81,15 @@ func (c *Client) resendInDoubt(ctx context.Context, doubt error, m outgoingMessa
 		case err == nil:
 			return r, nil
 		case errors.Is(err, ErrInDoubt) && ctx.Err() == nil:
-			doubt = err
+			inDoubtErr = err
 		default: // the earlier attempt is still in doubt
-			return r, fmt.Errorf("%w (the retry also failed: %w)", doubt, err)
+			return r, fmt.Errorf("%w (the retry also failed: %w)", inDoubtErr, err)
 		}
 	}
-	return Receipt{}, doubt
+	return Receipt{}, inDoubtErr
 }
 
-func sendFrame(destination, contentType string, body []byte, headers map[string]string) *stomp.Frame {
+func newSendFrame(destination, contentType string, body []byte, headers map[string]string) *stomp.Frame {
 	f := &stomp.Frame{Command: stomp.CmdSend, Body: body, Headers: make([]stomp.Header, 0, 4+len(headers))}
 	f.Set("destination", destination)
 	f.Set("content-length", strconv.Itoa(len(body)))
@@ -103,11 +103,11 @@ func sendFrame(destination, contentType string, body []byte, headers map[string]
 }
 
 func (c *Client) sendOnce(ctx context.Context, m outgoingMessage) (r Receipt, err error) {
-	f := sendFrame(m.destination, m.contentType, m.body, m.headers)
+	f := newSendFrame(m.destination, m.contentType, m.body, m.headers)
 	err = c.withSession(ctx, func(s *session) error {
 		at, err := s.roundTrip(ctx, f)
 		if err == nil {
-			r = Receipt{Server: s.address, ConnectedAt: s.at, At: at}
+			r = Receipt{Server: s.address, ConnectedAt: s.connectedAt, At: at}
 		}
 		return err
 	})
@@ -143,7 +143,7 @@ func sendError(destination string, err error) error {
 func (c *Client) SendAsync(
 	ctx context.Context, destination, contentType string, body []byte, headers map[string]string, done func(error),
 ) error {
-	f := sendFrame(destination, contentType, body, headers)
+	f := newSendFrame(destination, contentType, body, headers)
 	err := c.withSession(ctx, func(s *session) error {
 		_, err := s.sendWithReceipt(ctx, f, func(err error) { done(sendError(destination, err)) })
 		return err
@@ -159,6 +159,8 @@ type RefusedError struct {
 func (e RefusedError) Error() string { return ErrRefused.Error() + ": " + e.Text }
 func (e RefusedError) Unwrap() error { return ErrRefused }
 
+// frameError converts an ERROR frame to a RefusedError. The result also wraps ErrInDoubt if the server
+// reports that the operation may still be committed.
 func frameError(f *stomp.Frame) error {
 	if f.Get("baton-outcome") == "in-doubt" {
 		return fmt.Errorf("%w: %w", ErrInDoubt, RefusedError{errorText(f)})
@@ -168,26 +170,26 @@ func frameError(f *stomp.Frame) error {
 
 // roundTrip sends f and returns the time at which its receipt arrived. ErrStale means that f was
 // not sent.
-func (s *session) roundTrip(ctx context.Context, f *stomp.Frame) (at time.Time, err error) {
+func (s *session) roundTrip(ctx context.Context, f *stomp.Frame) (receivedAt time.Time, err error) {
 	type answer struct {
-		err error
-		at  time.Time
+		err        error
+		receivedAt time.Time
 	}
-	ch := make(chan answer, 1)
-	id, err := s.sendWithReceipt(ctx, f, func(err error) { ch <- answer{err, time.Now()} })
+	answered := make(chan answer, 1)
+	id, err := s.sendWithReceipt(ctx, f, func(err error) { answered <- answer{err, time.Now()} })
 	if err != nil {
-		return at, err
+		return receivedAt, err
 	}
 	timeout := time.NewTimer(s.c.cfg.ReceiptTimeout)
 	defer timeout.Stop()
 	select {
-	case a := <-ch:
-		return a.at, a.err
+	case a := <-answered:
+		return a.receivedAt, a.err
 	case <-timeout.C:
 		err = fmt.Errorf("%w within %v", ErrInDoubt, s.c.cfg.ReceiptTimeout)
 	case <-ctx.Done():
 		err = fmt.Errorf("%w: %w", ErrInDoubt, ctx.Err())
 	}
-	s.takePending(id)
-	return at, err
+	s.takePending(id) // stop waiting for the receipt
+	return receivedAt, err
 }

@@ -24,20 +24,20 @@ var errMoved = errors.New("another node became the leader")
 
 // pendingReceipt is a frame that waits for its RECEIPT or ERROR.
 type pendingReceipt struct {
-	at   time.Time
-	done func(error) // callback that receives nil, ErrRefused or ErrInDoubt
+	sentAt time.Time
+	done   func(error) // callback that receives nil, ErrRefused or ErrInDoubt
 }
 
 // session is an established STOMP connection.
 type session struct {
-	c       *Client
-	ctx     context.Context // context that ends with the session
-	cancel  context.CancelFunc
-	num     int // sequence number among the client's connections, starting at 1
-	conn    *activityConn
-	frames  *stomp.Decoder
-	address string
-	at      time.Time // arrival time of the CONNECTED frame
+	c           *Client
+	ctx         context.Context // context that ends with the session
+	cancel      context.CancelFunc
+	num         int // sequence number among the client's connections, starting at 1
+	conn        *activityConn
+	frames      *stomp.Decoder
+	address     string
+	connectedAt time.Time // arrival time of the CONNECTED frame
 	// software is the value of the "server" header in the CONNECTED frame.
 	software string
 	shovel   bool   // the server has enabled the shovel extension
@@ -63,15 +63,15 @@ type session struct {
 
 func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address string, connected *stomp.Frame) *session {
 	s := &session{
-		c:        c,
-		conn:     conn,
-		frames:   frames,
-		address:  address,
-		at:       time.Now(),
-		software: connected.Get("server"),
-		out:      make(chan *stomp.Frame, outMax),
-		done:     make(chan struct{}),
-		pending:  map[string]pendingReceipt{},
+		c:           c,
+		conn:        conn,
+		frames:      frames,
+		address:     address,
+		connectedAt: time.Now(),
+		software:    connected.Get("server"),
+		out:         make(chan *stomp.Frame, outMax),
+		done:        make(chan struct{}),
+		pending:     map[string]pendingReceipt{},
 	}
 	s.shovel = connected.Get(stomp.HeaderShovel) == "true"
 	s.brokerID = connected.Get(stomp.HeaderBrokerID)
@@ -80,7 +80,7 @@ func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address st
 		s.remote = conn.RemoteAddr().String()
 	}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
-	s.lastFrame.Store(s.at.UnixNano())
+	s.lastFrame.Store(s.connectedAt.UnixNano())
 	s.version, _ = stomp.Negotiate(connected.Get("version")) // an unknown version is treated as 1.0
 	frames.Configure(s.version, frameLimits)
 
@@ -102,6 +102,7 @@ func (s *session) start(deliver func(*stomp.Frame)) {
 	s.wg.Go(s.runWrite)
 }
 
+// discardUnstarted closes a session whose goroutines were never started.
 func (s *session) discardUnstarted() {
 	s.cancel()
 	s.conn.Close()
@@ -134,8 +135,8 @@ func (s *session) closeWithError(err error) {
 	s.mu.Unlock()
 	s.cancel()
 	s.conn.Close()
-	for _, w := range waiting {
-		w.done(fmt.Errorf("%w: %w", ErrInDoubt, err))
+	for _, receipt := range waiting {
+		receipt.done(fmt.Errorf("%w: %w", ErrInDoubt, err))
 	}
 }
 
@@ -164,7 +165,7 @@ func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func
 		s.mu.Unlock()
 		return id, ErrStale
 	}
-	s.pending[id] = pendingReceipt{at: time.Now(), done: done}
+	s.pending[id] = pendingReceipt{sentAt: time.Now(), done: done}
 	s.mu.Unlock()
 	if err := s.enqueueFrame(ctx, f); err != nil {
 		if _, ok := s.takePending(id); ok {
@@ -180,9 +181,9 @@ func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func
 func (s *session) takePending(id string) (pendingReceipt, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w, ok := s.pending[id]
+	receipt, ok := s.pending[id]
 	delete(s.pending, id)
-	return w, ok
+	return receipt, ok
 }
 
 func (s *session) runRead() {
@@ -210,8 +211,8 @@ func (s *session) handleResponse(f *stomp.Frame) {
 		err = frameError(f)
 	}
 	if id, ok := f.Lookup("receipt-id"); ok {
-		if w, ok := s.takePending(id); ok {
-			w.done(err)
+		if receipt, ok := s.takePending(id); ok {
+			receipt.done(err)
 		}
 		return
 	}
@@ -222,11 +223,13 @@ func (s *session) handleResponse(f *stomp.Frame) {
 	}
 }
 
+// runWrite writes queued frames and heartbeats until the session ends. It combines several frames into
+// one write.
 func (s *session) runWrite() {
 	var buf []byte
 	var beat <-chan time.Time
 	if s.beatOut > 0 {
-		t := time.NewTicker(s.beatOut * 2 / 3)
+		t := time.NewTicker(s.beatOut * 2 / 3) // early, so that each heartbeat arrives in time
 		defer t.Stop()
 		beat = t.C
 	}
@@ -247,7 +250,7 @@ func (s *session) runWrite() {
 				return
 			}
 		}
-		if cap(buf) > 4*outBytesMax {
+		if cap(buf) > 4*outBytesMax { // do not retain the buffer of a large message
 			buf = nil
 		}
 	}

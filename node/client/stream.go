@@ -67,6 +67,8 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 	}
 }
 
+// startSend queues m on the stream's connection, and first waits for one if there is none. The outcome
+// arrives on m.receipt.
 func (t *Stream) startSend(ctx context.Context, m *streamMessage) (err error) {
 	if t.s == nil {
 		t.s, err = t.c.awaitSession(ctx)
@@ -74,7 +76,7 @@ func (t *Stream) startSend(ctx context.Context, m *streamMessage) (err error) {
 			return err
 		}
 	}
-	f := sendFrame(m.destination, m.contentType, m.body, m.headers)
+	f := newSendFrame(m.destination, m.contentType, m.body, m.headers)
 	_, err = t.s.sendWithReceipt(ctx, f, func(err error) { m.receipt <- err })
 	return err
 }
@@ -82,14 +84,14 @@ func (t *Stream) startSend(ctx context.Context, m *streamMessage) (err error) {
 // Flush waits until all messages are confirmed. It returns the same errors as [Stream.Send].
 func (t *Stream) Flush(ctx context.Context) error { return t.awaitReceipts(ctx, 0) }
 
-// awaitReceipts waits until at most n messages and streamBytes bytes are unconfirmed. If a message
+// awaitReceipts waits until at most inFlightMax messages and streamBytes bytes are unconfirmed. If a message
 // is in doubt, it resends it and waits for all messages.
-func (t *Stream) awaitReceipts(ctx context.Context, n int) error {
-	for len(t.inFlight) > n || t.bytes > streamBytes {
+func (t *Stream) awaitReceipts(ctx context.Context, inFlightMax int) error {
+	for len(t.inFlight) > inFlightMax || t.bytes > streamBytes {
 		m := t.inFlight[0]
 		err := m.awaitReceipt(ctx)
 		if errors.Is(err, ErrInDoubt) && ctx.Err() == nil {
-			n = 0
+			inFlightMax = 0
 			t.s = nil
 			_, err = t.c.resendInDoubt(ctx, err, m.outgoingMessage)
 		}
@@ -114,22 +116,23 @@ func (m *streamMessage) awaitReceipt(ctx context.Context) error {
 
 // drainAfterFailure waits for the receipts of all messages sent after a failed message, and adds
 // their outcomes to the error.
-func (t *Stream) drainAfterFailure(ctx context.Context, m *streamMessage, err error) error {
-	stored, doubt := 0, 0
-	for _, m := range t.inFlight {
-		switch e := m.awaitReceipt(ctx); {
-		case e == nil:
+func (t *Stream) drainAfterFailure(ctx context.Context, failed *streamMessage, err error) error {
+	var stored, inDoubt int
+	for _, later := range t.inFlight {
+		outcome := later.awaitReceipt(ctx)
+		switch {
+		case outcome == nil:
 			stored++
-		case errors.Is(e, ErrInDoubt):
-			doubt++
+		case errors.Is(outcome, ErrInDoubt):
+			inDoubt++
 		}
 	}
 	t.inFlight = nil
 	t.bytes = 0
 	t.s = nil
-	err = fmt.Errorf("sending message %d to %s failed: %w", t.sent+1, m.destination, err)
-	if stored+doubt > 0 {
-		err = fmt.Errorf("%w (later messages: %d stored, %d in doubt)", err, stored, doubt)
+	err = fmt.Errorf("sending message %d to %s failed: %w", t.sent+1, failed.destination, err)
+	if stored+inDoubt > 0 {
+		err = fmt.Errorf("%w (later messages: %d stored, %d in doubt)", err, stored, inDoubt)
 	}
 	return err
 }

@@ -42,21 +42,21 @@ func (m *Message) Peer() Peer { return m.s.describePeer() }
 
 // Subscription receives messages until it is closed. It is renewed after each reconnect.
 type Subscription struct {
-	c       *Client
-	id      string
-	dest    string
-	mode    AckMode
-	headers map[string]string
-	handler func(*Message)
-	queue   chan *Message
-	ctx     context.Context // context that ends with the subscription
-	cancel  context.CancelFunc
-	done    chan struct{}
-	first   chan error // receives the response to the first SUBSCRIBE
+	c            *Client
+	id           string
+	dest         string
+	mode         AckMode
+	headers      map[string]string
+	handler      func(*Message)
+	queue        chan *Message
+	ctx          context.Context // context that ends with the subscription
+	cancel       context.CancelFunc
+	done         chan struct{}
+	confirmation chan error // receives the response to the first SUBSCRIBE
 
-	mu  sync.Mutex
-	on  *session // connection on which SUBSCRIBE was last sent
-	err error
+	mu      sync.Mutex
+	session *session // connection on which SUBSCRIBE was last sent
+	err     error
 }
 
 // Option configures a subscription.
@@ -85,15 +85,15 @@ func (c *Client) Subscribe(
 	}
 	prefetch = min(prefetch, prefetchMax)
 	sub := &Subscription{
-		c:       c,
-		id:      "sub-" + c.nextID(),
-		dest:    destination,
-		mode:    mode,
-		handler: handler,
-		headers: map[string]string{"activemq.prefetchSize": strconv.Itoa(prefetch)},
-		queue:   make(chan *Message, prefetch),
-		done:    make(chan struct{}),
-		first:   make(chan error, 1),
+		c:            c,
+		id:           "sub-" + c.nextID(),
+		dest:         destination,
+		mode:         mode,
+		handler:      handler,
+		headers:      map[string]string{"activemq.prefetchSize": strconv.Itoa(prefetch)},
+		queue:        make(chan *Message, prefetch),
+		done:         make(chan struct{}),
+		confirmation: make(chan error, 1),
 	}
 	for _, o := range opts {
 		o(sub)
@@ -124,29 +124,29 @@ func (c *Client) Subscribe(
 
 // awaitConfirmation waits for the first response to SUBSCRIBE, across reconnects.
 func (sub *Subscription) awaitConfirmation(ctx context.Context) error {
-	wait, cancel := context.WithCancel(ctx)
+	waitCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if t := sub.c.cfg.Timeout; t > 0 {
-		wait, cancel = context.WithTimeout(ctx, t)
+	if timeout := sub.c.cfg.Timeout; timeout > 0 {
+		waitCtx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
 	ended := make(chan error, 1)
 	go func() { // this goroutine detects a closed client, and exits when awaitConfirmation returns
-		for wait.Err() == nil {
-			s, err := sub.c.awaitSession(wait)
+		for waitCtx.Err() == nil {
+			s, err := sub.c.awaitSession(waitCtx)
 			if err != nil {
 				ended <- err
 				return
 			}
 			select {
 			case <-s.done:
-			case <-wait.Done():
+			case <-waitCtx.Done():
 			}
 		}
-		ended <- fmt.Errorf("the broker did not confirm in time: %w", wait.Err())
+		ended <- fmt.Errorf("the broker did not confirm in time: %w", waitCtx.Err())
 	}()
 	select {
-	case err := <-sub.first:
+	case err := <-sub.confirmation:
 		return err
 	case err := <-ended:
 		return err
@@ -156,11 +156,11 @@ func (sub *Subscription) awaitConfirmation(ctx context.Context) error {
 // subscribeOn sends SUBSCRIBE on s, at most once per session.
 func (sub *Subscription) subscribeOn(s *session) {
 	sub.mu.Lock()
-	if sub.on == s || sub.err != nil {
+	if sub.session == s || sub.err != nil {
 		sub.mu.Unlock()
 		return
 	}
-	sub.on = s
+	sub.session = s
 	sub.mu.Unlock()
 	f := &stomp.Frame{
 		Command: stomp.CmdSubscribe,
@@ -179,7 +179,7 @@ func (sub *Subscription) subscribeOn(s *session) {
 			return
 		}
 		select {
-		case sub.first <- err:
+		case sub.confirmation <- err:
 		default: // the first response was already reported
 		}
 		if err != nil {
@@ -207,7 +207,7 @@ func (c *Client) deliverMessage(s *session, f *stomp.Frame) {
 		s:           s,
 	}
 	select {
-	case sub.first <- nil: // treat a message as confirmation, because go-stomp's server sends no receipt
+	case sub.confirmation <- nil: // treat a message as confirmation, because go-stomp's server sends no receipt
 	default:
 	}
 	select {
@@ -217,6 +217,8 @@ func (c *Client) deliverMessage(s *session, f *stomp.Frame) {
 	}
 }
 
+// runHandler passes queued messages to the handler until the subscription ends. It skips a message that
+// can no longer be acknowledged, because the server redelivers it.
 func (sub *Subscription) runHandler() {
 	defer close(sub.done)
 	for {
@@ -237,7 +239,7 @@ func (sub *Subscription) closeLocally(err error) (last *session) {
 	sub.mu.Lock()
 	if sub.err == nil {
 		sub.err = err
-		last = sub.on
+		last = sub.session
 	}
 	sub.mu.Unlock()
 	sub.c.mu.Lock()

@@ -33,7 +33,9 @@ func ParseURI(s string) (Config, error) {
 	if err == nil || !strings.Contains(s, "@") {
 		return c, err
 	}
-	if _, err := parseURI(userInfoPattern.ReplaceAllString(s, "$1")); err != nil {
+	// The first error may quote the password, so parse the URI again without its credentials.
+	withoutCredentials := userInfoPattern.ReplaceAllString(s, "$1")
+	if _, err := parseURI(withoutCredentials); err != nil {
 		return Config{}, err
 	}
 	return Config{}, fmt.Errorf(
@@ -44,6 +46,7 @@ func ParseURI(s string) (Config, error) {
 // userInfoPattern matches a URI up to its last "@", and captures the text before the credentials.
 var userInfoPattern = regexp.MustCompile(`(?s)^([^@]*?://)?.*@`)
 
+// parseURI is like [ParseURI], but its errors may contain the password.
 func parseURI(s string) (Config, error) {
 	list, failover := cutScheme(strings.TrimSpace(s), "failover:")
 	if failover {
@@ -79,6 +82,8 @@ func parseURI(s string) (Config, error) {
 	return c, nil
 }
 
+// addAddress parses one element of an address list and adds it to c.Addresses. It also sets c.Secure
+// from the scheme, and the credentials if the element has any.
 func (c *Config) addAddress(s string) error {
 	// An address without a scheme uses the scheme of the previous address.
 	address := s
@@ -122,17 +127,18 @@ func (c *Config) addAddress(s string) error {
 	return nil
 }
 
-func checkAddress(a string) error {
-	host, port, err := net.SplitHostPort(a)
+func checkAddress(address string) error {
+	host, port, err := net.SplitHostPort(address)
 	validHost := err == nil && host != "" && !strings.ContainsAny(host, " \t\r\n\x00/?#@")
 	number, err := strconv.ParseUint(port, 10, 16)
 	validPort := err == nil && number != 0
 	if !validHost || !validPort {
-		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, a)
+		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, address)
 	}
 	return nil
 }
 
+// cutScheme is like [strings.CutPrefix], but ignores case.
 func cutScheme(s, scheme string) (string, bool) {
 	if len(s) >= len(scheme) && strings.EqualFold(s[:len(scheme)], scheme) {
 		return s[len(scheme):], true
@@ -154,7 +160,7 @@ func (c *Config) parseOptions(query string) error {
 }
 
 func (c *Config) parseOption(name, value string) error {
-	millis := func(v *time.Duration) error {
+	setMillis := func(v *time.Duration) error {
 		n, err := strconv.ParseInt(value, 10, 32)
 		if err != nil || n < 0 {
 			return fmt.Errorf("%w: %s=%s is not a number of milliseconds", ErrURI, name, value)
@@ -164,14 +170,14 @@ func (c *Config) parseOption(name, value string) error {
 	}
 	switch name {
 	case "initialReconnectDelay":
-		return millis(&c.InitialReconnectDelay)
+		return setMillis(&c.InitialReconnectDelay)
 	case "maxReconnectDelay":
-		return millis(&c.MaxReconnectDelay)
+		return setMillis(&c.MaxReconnectDelay)
 	case "timeout":
 		if value == "-1" {
 			return nil
 		}
-		return millis(&c.Timeout)
+		return setMillis(&c.Timeout)
 	case "maxReconnectAttempts":
 		n, err := strconv.Atoi(value)
 		if err != nil || n == 0 || n < -1 {

@@ -210,12 +210,14 @@ func (c *conn) close() {
 	c.once.Do(func() {
 		close(c.closed)
 		if t, ok := c.net.(*net.TCPConn); ok {
-			t.SetLinger(0)
+			t.SetLinger(0) // Close then resets the connection
 		}
 		c.net.Close()
 	})
 }
 
+// sendFrame queues a frame unless the server is muted. It closes the connection if the queue is full.
+// The caller must hold s.mu.
 func (c *conn) sendFrame(f *stomp.Frame) {
 	if c.s.mute {
 		return
@@ -228,13 +230,15 @@ func (c *conn) sendFrame(f *stomp.Frame) {
 	}
 }
 
+// runWrite writes queued frames and heartbeats. It closes the connection after an ERROR that has no
+// receipt-id.
 func (c *conn) runWrite() {
 	var buf []byte
 	beat := time.NewTicker(50 * time.Millisecond)
 	defer beat.Stop()
 	for {
 		var f *stomp.Frame
-		buf = append(buf[:0], '\n')
+		buf = append(buf[:0], '\n') // a heartbeat, unless a frame replaces it
 		select {
 		case <-c.closed:
 			return
@@ -289,6 +293,7 @@ func (s *Server) removeConn(c *conn) {
 	}
 }
 
+// handleFrame executes a frame, sends its receipt or error, and delivers the messages that are ready.
 func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -330,13 +335,13 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 			c.sendFrame(s.backlogFrame(f.Get("id"), dest))
 			break
 		}
-		n, _ := strconv.Atoi(f.Get("activemq.prefetchSize"))
+		prefetch, _ := strconv.Atoi(f.Get("activemq.prefetchSize"))
 		c.subs[f.Get("id")] = &subscription{
 			c:        c,
 			id:       f.Get("id"),
 			dest:     dest,
 			auto:     f.Get("ack") == "auto",
-			prefetch: max(1, n),
+			prefetch: max(1, prefetch),
 		}
 	case stomp.CmdUnsubscribe:
 		delete(c.subs, f.Get("id"))
@@ -364,6 +369,7 @@ func (s *Server) backlogFrame(subscription, queue string) *stomp.Frame {
 	return f
 }
 
+// newFrame returns a frame whose headers are given as alternating names and values.
 func newFrame(command string, headers ...string) *stomp.Frame {
 	f := &stomp.Frame{Command: command}
 	for i := 0; i < len(headers); i += 2 {
@@ -372,6 +378,7 @@ func newFrame(command string, headers ...string) *stomp.Frame {
 	return f
 }
 
+// storeMessage journals and enqueues the message of a SEND frame, unless it is a duplicate.
 func (s *Server) storeMessage(f *stomp.Frame) {
 	e := &entry{Seq: s.seq + 1, Queue: f.Get("destination"), Body: bytes.Clone(f.Body), Headers: map[string]string{}}
 	for _, h := range f.Headers {
@@ -388,16 +395,17 @@ func (s *Server) storeMessage(f *stomp.Frame) {
 	s.applyEntry(e)
 }
 
+// ackMessage removes a message. It returns false if the message is not in flight on c.
 func (s *Server) ackMessage(c *conn, id string) bool {
-	n, _ := strconv.ParseUint(strings.TrimPrefix(id, "m-"), 10, 64)
-	e := s.bySeq[n]
+	seq, _ := strconv.ParseUint(strings.TrimPrefix(id, "m-"), 10, 64)
+	e := s.bySeq[seq]
 	if e == nil || e.holder == nil || e.holder.c != c {
 		return false
 	}
 	e.holder.pending--
 	s.stats.Acked++
-	s.writeJournal(&entry{Seq: n})
-	s.applyEntry(&entry{Seq: n})
+	s.writeJournal(&entry{Seq: seq})
+	s.applyEntry(&entry{Seq: seq})
 	return true
 }
 
@@ -408,22 +416,23 @@ func (s *Server) writeJournal(e *entry) {
 	}
 }
 
+// applyEntry enqueues a message, or removes the message that an acknowledgement names.
 func (s *Server) applyEntry(e *entry) {
 	if e.Queue != "" {
 		s.seq = e.Seq
 		s.queues[e.Queue] = append(s.queues[e.Queue], e)
 		s.bySeq[e.Seq] = e
-		if n := e.dedupKey(); n != "" {
-			s.known[n] = true
+		if key := e.dedupKey(); key != "" {
+			s.known[key] = true
 		}
 		return
 	}
-	old := s.bySeq[e.Seq]
-	if old == nil {
+	acked := s.bySeq[e.Seq]
+	if acked == nil {
 		return
 	}
 	delete(s.bySeq, e.Seq)
-	s.queues[old.Queue] = slices.DeleteFunc(s.queues[old.Queue], func(x *entry) bool { return x == old })
+	s.queues[acked.Queue] = slices.DeleteFunc(s.queues[acked.Queue], func(x *entry) bool { return x == acked })
 }
 
 // dispatchQueue delivers ready messages in order to subscriptions that are below their prefetch

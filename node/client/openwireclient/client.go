@@ -60,11 +60,11 @@ type Client struct {
 	brokerID  string        // broker ID from the first BrokerInfo command
 	announced chan struct{} // closed when brokerID is set
 
-	mu      sync.Mutex // guards the fields below and serializes writes
-	out     []byte
-	last    int32                 // ID of the latest command
-	waiting map[int32]func(error) // response callbacks by command ID
-	err     error                 // why the connection ended; nil while it is open
+	mu            sync.Mutex // guards the fields below and serializes writes
+	out           []byte
+	lastCommandID int32
+	waiting       map[int32]func(error) // response callbacks by command ID
+	err           error                 // why the connection ended; nil while it is open
 }
 
 // Dial connects, logs in and opens session number 1. The caller must close the client. Dial returns
@@ -96,7 +96,9 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		waiting:   map[int32]func(error){},
 	}
 	c.dec.Limit(frameMax)
-	defer context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })()
+	// A deadline in the past interrupts the handshake when ctx ends.
+	stopInterrupt := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
+	defer stopInterrupt()
 	if err := c.negotiateWireFormat(); err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("OpenWire handshake with %s failed: %w", cfg.Address, errors.Join(err, ctx.Err()))
@@ -137,25 +139,25 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 	for _, a := range addresses {
 		resolver.Refresh(resolver.HostName(a)) // a later failover then needs no lookup
 	}
-	var last error
+	var lastErr error
 	for {
 		for _, address := range addresses {
 			cfg.Address = address
-			attempt, cancel := ctx, func() {}
+			attemptCtx, cancel := ctx, func() {}
 			if len(addresses) > 1 {
-				attempt, cancel = context.WithTimeout(ctx, dialTimeout)
+				attemptCtx, cancel = context.WithTimeout(ctx, dialTimeout)
 			}
-			c, err := Dial(attempt, cfg)
+			c, err := Dial(attemptCtx, cfg)
 			cancel()
 			if err == nil || errors.Is(err, ErrRefused) || errors.Is(err, errUntrusted) {
 				return c, err
 			}
-			if last == nil || !hasEnded(ctx) {
-				last = err
+			if lastErr == nil || !hasEnded(ctx) { // the end of ctx must not hide an earlier error
+				lastErr = err
 			}
 		}
 		if !sleep.For(ctx, dialPause) {
-			return nil, last
+			return nil, lastErr
 		}
 	}
 }
@@ -256,20 +258,21 @@ func (c *Client) SendAsync(cmd openwire.Command, done func(error)) error {
 	if c.err != nil {
 		return c.err
 	}
-	c.last++
+	c.lastCommandID++
 	b := cmd.Base()
-	b.CommandID = c.last
+	b.CommandID = c.lastCommandID
 	b.ResponseRequired = done != nil
 	c.out = openwire.Append(c.out[:0], cmd)
 	if done != nil {
-		c.waiting[c.last] = done
+		c.waiting[c.lastCommandID] = done
 	}
 	if _, err := c.nc.Write(c.out); err != nil {
-		delete(c.waiting, c.last)
+		delete(c.waiting, c.lastCommandID)
 		c.nc.Close() // a partial write has corrupted the stream
 		return err
 	}
-	if cap(c.out) > 1<<20 {
+	const retainedBufferMax = 1 << 20
+	if cap(c.out) > retainedBufferMax {
 		c.out = nil
 	}
 	return nil
@@ -314,6 +317,8 @@ func (c *Client) Close() error {
 	return err
 }
 
+// runRead handles commands until an error occurs. It then closes the connection and fails all pending
+// requests.
 func (c *Client) runRead() {
 	var err error
 	for err == nil {
@@ -363,10 +368,10 @@ func (c *Client) handleCommand(cmd openwire.Command) error {
 	return nil
 }
 
-func (c *Client) completeRequest(number int32, err error) {
+func (c *Client) completeRequest(commandID int32, err error) {
 	c.mu.Lock()
-	done := c.waiting[number]
-	delete(c.waiting, number)
+	done := c.waiting[commandID]
+	delete(c.waiting, commandID)
 	c.mu.Unlock()
 	if done != nil {
 		done(err)

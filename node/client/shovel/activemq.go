@@ -125,7 +125,7 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 // listByAdvisories lists destinations by subscribing to ActiveMQ's advisory topics. A new
 // subscriber receives one advisory for each existing destination.
 func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
-	enabled := false // an advisory for this connection shows that advisories are enabled
+	advisoriesEnabled := false // an advisory for this connection shows that advisories are enabled
 	namesByTopic := map[string]*[]string{
 		connectionAdvisories: nil,
 		queueAdvisories:      &c.queues,
@@ -140,7 +140,7 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 			synchronous: true,
 			visit: func(d *openwire.MessageDispatch) bool {
 				const added = 0
-				enabled = true
+				advisoriesEnabled = true
 				if d.Message == nil || names == nil {
 					return false
 				}
@@ -158,7 +158,7 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 			return c, err
 		}
 	}
-	if !enabled {
+	if !advisoriesEnabled {
 		return c, errNoQueueList
 	}
 	return c, nil
@@ -230,18 +230,18 @@ func (b *Backlog) addRefusedSchedule(selected []string, refusal error) {
 // uncountableBacklogs lists the durable subscriptions and wildcard queues that may hold messages to
 // migrate, but whose backlog ActiveMQ does not report.
 func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog) {
-	all := slices.Contains(selected, ">")
+	allSelected := slices.Contains(selected, ">")
 	var subscribed, virtual []string
 	for _, topic := range c.topics {
 		if !slices.Contains(c.unsubscribed, topic) {
 			subscribed = append(subscribed, topic)
 		}
-		if c.mayHideQueues(topic, all) {
+		if c.mayHideQueues(topic, allSelected) {
 			virtual = append(virtual, topic)
 		}
 	}
 
-	if len(subscribed) > 0 && all {
+	if len(subscribed) > 0 && allSelected {
 		left = append(left, adminapi.Backlog{
 			Place:   "durable subscriptions to " + summarizeNames(subscribed),
 			Unknown: true,
@@ -300,19 +300,19 @@ func summarizeNames(names []string) string {
 
 // countQueue counts the messages of a queue, up to browseLimit.
 func (in *inspector) countQueue(ctx context.Context, queue string) (count int, err error) {
-	seen := 0
+	browsed := 0
 	err = in.runQuery(ctx, query{
 		from:   queueNamed(queue),
 		browse: true,
 		visit: func(d *openwire.MessageDispatch) bool {
-			if d.Message == nil {
+			if d.Message == nil { // the end of the queue
 				return true
 			}
 			if d.Destination.PhysicalName == queue && !isProbe(d.Message) { // the name of a wildcard queue also matches other queues
 				count++
 			}
-			seen++
-			return seen == browseLimit
+			browsed++
+			return browsed == browseLimit
 		},
 	})
 	return count, err
@@ -322,7 +322,7 @@ func (in *inspector) countQueue(ctx context.Context, queue string) (count int, e
 // destination if all queues are selected.
 func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlog, err error) {
 	counts := map[string]uint64{}
-	all := slices.Contains(in.source.Queues, ">")
+	allSelected := slices.Contains(in.source.Queues, ">")
 	isSelectedQueue := func(to openwire.Destination) bool {
 		names := strings.Split(to.PhysicalName, ",") // a composite destination has several names
 		return to.Kind == openwire.ActiveMQQueue && slices.ContainsFunc(names, in.source.selectsQueue)
@@ -330,7 +330,7 @@ func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlo
 	browse := primitive.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}
 	err = in.queryManagement(ctx, schedulerTopic, browse, func(m *openwire.Message) {
 		to := m.OriginalDestination
-		if all || isSelectedQueue(to) {
+		if allSelected || isSelectedQueue(to) {
 			counts[to.String()]++
 		}
 	})

@@ -66,7 +66,7 @@ func (in *inspector) sendProbe(ctx context.Context, topic string) (queues []stri
 		ProducerID:  producer,
 		MessageID:   openwire.MessageID{ProducerID: producer, ProducerSequenceID: 1},
 		JmsType:     new(probeType),
-		Expiration:  1,
+		Expiration:  1, // Unix milliseconds, so the probe has already expired
 	}
 	err = in.runQuery(ctx, query{
 		from:        topicNamed(expiryAdvisories),
@@ -92,7 +92,7 @@ func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string
 		// Subscribe briefly. The advisory for this consumer counts all subscribers of the topic,
 		// including offline durable subscribers.
 		id := in.client.ConsumerID(in.nextID())
-		count := int32(0)
+		subscribers := int32(0)
 		err := in.runQuery(ctx, query{
 			from:        topicNamed(consumerAdvisories + topic),
 			synchronous: true,
@@ -104,7 +104,7 @@ func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string
 				if d.Message != nil {
 					properties, _ := primitive.ParseMap(d.Message.Properties)
 					n, _ := properties.Get("consumerCount").(int32)
-					count = max(count, n)
+					subscribers = max(subscribers, n)
 				}
 				return false
 			},
@@ -112,7 +112,7 @@ func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string
 		if err != nil && !errors.Is(err, openwireclient.ErrRefused) {
 			return nil, err
 		}
-		if err == nil && count == 1 {
+		if err == nil && subscribers == 1 { // the only subscriber was this consumer
 			unsubscribed = append(unsubscribed, topic)
 		}
 	}

@@ -9,13 +9,15 @@ const (
 
 // collectBatch collects deliveries until the batch is full or none arrives within batchLinger.
 func collectBatch[D any](first D, deliveries <-chan D, limit int, size func(D) int) []D {
-	batch, bytes := []D{first}, size(first)
+	batch := []D{first}
+	bytes := size(first)
 	linger := time.NewTimer(batchLinger)
 	defer linger.Stop()
 	for len(batch) < limit && bytes < batchBytes {
 		select {
 		case d := <-deliveries:
-			batch, bytes = append(batch, d), bytes+size(d)
+			batch = append(batch, d)
+			bytes += size(d)
 			linger.Reset(batchLinger)
 		case <-linger.C:
 			return batch

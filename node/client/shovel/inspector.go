@@ -116,24 +116,25 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 		return err
 	}
 
-	message := func(sequence int64, to openwire.Destination) *openwire.Message {
+	const defaultPriority = 4
+	newMessage := func(sequence int64, to openwire.Destination) *openwire.Message {
 		return &openwire.Message{
 			Kind:        openwire.ActiveMQMessage,
 			Destination: to,
 			ProducerID:  producer,
-			Priority:    4,
+			Priority:    defaultPriority,
 			MessageID:   openwire.MessageID{ProducerID: producer, ProducerSequenceID: sequence},
 		}
 	}
-	request := message(1, topicNamed(topic))
-	end := message(2, replyTo)
+	request := newMessage(1, topicNamed(topic))
+	endMarker := newMessage(2, replyTo)
 	request.ReplyTo = replyTo
 	request.Properties = primitive.AppendMap(nil, properties, false)
 	return in.runQuery(ctx, query{
 		from:     replyTo,
-		requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},
+		requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, endMarker},
 		visit: func(d *openwire.MessageDispatch) bool {
-			if d.Message == nil || d.Message.MessageID.String() == end.MessageID.String() {
+			if d.Message == nil || d.Message.MessageID.String() == endMarker.MessageID.String() {
 				return true
 			}
 			visit(d.Message)

@@ -15,7 +15,8 @@ func keyOf(identity ...any) string {
 	for _, v := range identity {
 		fmt.Fprintf(h, "%q", fmt.Sprint(v))
 	}
-	return fmt.Sprintf("%s%x", openwire.ShovelKeyPrefix, h.Sum(nil)[:16])
+	const hashBytes = 16
+	return fmt.Sprintf("%s%x", openwire.ShovelKeyPrefix, h.Sum(nil)[:hashBytes])
 }
 
 // batonKey derives a deduplication key from Baton's copy ID and the message ID. The message ID is

@@ -33,6 +33,7 @@ func canReach(target, source destination.Destination) bool {
 	if target.Kind != destination.Topic || source.Kind != destination.Queue {
 		return target.Kind == source.Kind && destination.Matches(source.Name, target.Name)
 	}
+	// A consumer queue is named Consumer.GROUP.TOPIC. If the source does not name a group, any name matches.
 	group := "any"
 	levels := strings.Split(source.Name, ".")
 	if len(levels) > 1 && !destination.IsPattern(levels[1]) {

@@ -59,7 +59,8 @@ func (e *Endpoint) dial(ctx context.Context, deliver func(*openwire.MessageDispa
 func (e *Endpoint) withDeadline(ctx context.Context, c *openwireclient.Client, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, c.Abort)()
+	stopAbort := context.AfterFunc(ctx, c.Abort)
+	defer stopAbort()
 	err := f(ctx)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("timed out waiting for a response from %s", e)
@@ -86,7 +87,8 @@ func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) erro
 // firstError holds the first error response to an asynchronous command.
 type firstError chan error
 
-// recordAs returns a response callback that records an error as "cannot ACTION: REASON".
+// recordAs returns a response callback that records the first refusal as "cannot ACTION: REASON". The
+// callback ignores connection errors.
 func (r firstError) recordAs(action string) func(error) {
 	return func(err error) {
 		if errors.Is(err, openwireclient.ErrRefused) {

@@ -11,7 +11,7 @@ import (
 
 // Backlog implements [Source].
 func (s *OpenWireSource) Backlog(ctx context.Context) (Backlog, error) {
-	s.Close()
+	s.Close() // requeues the unacknowledged deliveries
 	for failures := 1; ; failures++ {
 		backlog, err := s.inspectBacklog(ctx)
 		if err == nil || errors.Is(err, errNoQueueList) {
@@ -23,6 +23,7 @@ func (s *OpenWireSource) Backlog(ctx context.Context) (Backlog, error) {
 	}
 }
 
+// inspectBacklog makes one attempt to count the remaining messages, on a connection of its own.
 func (s *OpenWireSource) inspectBacklog(ctx context.Context) (Backlog, error) {
 	in, err := s.newInspector(ctx)
 	if err != nil {

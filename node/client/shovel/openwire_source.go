@@ -41,6 +41,8 @@ type sourceConn struct {
 	refused    firstError
 }
 
+// connect opens s.conn and creates one consumer for each selected queue, including ActiveMQ's wildcard
+// queues. It does not wait for the responses; awaitBatch reports a refusal.
 func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	c := &sourceConn{
 		deliveries: make(chan *openwire.MessageDispatch),
@@ -72,6 +74,8 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	return nil
 }
 
+// handleDelivery passes a delivery to awaitBatch. It copies the byte slices, which are valid only during
+// the call.
 func (c *sourceConn) handleDelivery(d *openwire.MessageDispatch) {
 	if d.Message == nil {
 		return
@@ -122,6 +126,8 @@ func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
 	return s.retryAfter(ctx, err, s.failures)
 }
 
+// awaitBatch returns the next deliveries, or none after the given wait. It acknowledges probes and omits
+// them from the batch.
 func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
 	c := s.conn
 	size := func(d *openwire.MessageDispatch) int { return len(d.Message.Content) + len(d.Message.Properties) }
@@ -166,8 +172,11 @@ func targetQueue(queue string) string {
 	return queue
 }
 
+// newCopy returns the copy for a delivery, with its deduplication key. It clears the ShovelInfo of a
+// message from a broker without the shovel extension.
 func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWireCopy {
-	m, id := d.Message, d.Message.MessageID
+	m := d.Message
+	id := m.MessageID
 	if c.Shovel() {
 		return OpenWireCopy{Key: batonKey(m.ShovelInfo().CopyID, id.String()), Queue: queue, Message: d}
 	}
@@ -182,12 +191,12 @@ func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWire
 func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
 	c := s.conn
 	err := s.withDeadline(ctx, c.Client, func(context.Context) error {
-		for i, x := range copies {
-			var done func(error)
+		for i, stored := range copies {
+			var onResponse func(error)
 			if i == len(copies)-1 { // request only one response per batch, because each costs ActiveMQ a journal sync
-				done = c.refused.recordAs("acknowledge messages that the target has stored")
+				onResponse = c.refused.recordAs("acknowledge messages that the target has stored")
 			}
-			if err := c.SendAsync(openwireclient.AckOf(x.Message), done); err != nil {
+			if err := c.SendAsync(openwireclient.AckOf(stored.Message), onResponse); err != nil {
 				return err
 			}
 		}

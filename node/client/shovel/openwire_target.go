@@ -68,6 +68,7 @@ func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int,
 	}
 }
 
+// commitBatch sends the copies in one transaction. It returns the first refusal without committing.
 func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy) error {
 	t.lastTransaction++
 	c := t.client
@@ -79,9 +80,9 @@ func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy)
 	if err := c.SendAsync(operation(txBegin), refused.recordAs("begin a transaction")); err != nil {
 		return err
 	}
-	for _, x := range copies {
-		m := t.outgoingMessage(x, id)
-		action := fmt.Sprintf("send message %s to %s", m.MessageID, x.Queue)
+	for _, item := range copies {
+		m := t.outgoingMessage(item, id)
+		action := fmt.Sprintf("send message %s to %s", m.MessageID, item.Queue)
 		if err := c.SendAsync(m, refused.recordAs(action)); err != nil {
 			return err
 		}
@@ -98,13 +99,16 @@ func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy)
 	return nil
 }
 
-func (t *OpenWireTarget) outgoingMessage(x OpenWireCopy, tx openwire.TransactionID) *openwire.Message {
-	m := *x.Message.Message
-	m.MessageID = openwire.ShovelMessageID(x.Key, m.MessageID.String())
-	m.Destination = queueNamed(x.Queue)
+// outgoingMessage returns the message that stores a copy in the transaction tx. Its ID contains the
+// deduplication key. The fields that refer to the source's consumer, transaction and cluster are
+// cleared.
+func (t *OpenWireTarget) outgoingMessage(item OpenWireCopy, tx openwire.TransactionID) *openwire.Message {
+	m := *item.Message.Message
+	m.MessageID = openwire.ShovelMessageID(item.Key, m.MessageID.String())
+	m.Destination = queueNamed(item.Queue)
 	m.ProducerID = t.client.ProducerID(1)
 	m.TransactionID = tx
-	m.RedeliveryCounter = max(m.RedeliveryCounter, x.Message.RedeliveryCounter)
+	m.RedeliveryCounter = max(m.RedeliveryCounter, item.Message.RedeliveryCounter)
 	m.OriginalTransactionID = openwire.TransactionID{}
 	m.TargetConsumerID = openwire.ConsumerID{}
 	m.Cluster = nil

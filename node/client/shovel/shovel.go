@@ -98,9 +98,9 @@ func Run[M any](ctx context.Context, source Source[M], target Target[M], opts Op
 	err := s.run(ctx)
 	cancelled := err == nil && ctx.Err() != nil
 	if cancelled && opts.CheckOnCancel && !s.countReached() {
-		check, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkGrace)
+		checkCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkGrace)
 		defer cancel()
-		s.result.Backlog, err = s.checkBacklog(check)
+		s.result.Backlog, err = s.checkBacklog(checkCtx)
 	}
 	return s.result, err
 }
@@ -119,10 +119,13 @@ func (s *shovel[M]) countReached() bool {
 	return s.opts.Count > 0 && s.result.Stored >= s.opts.Count
 }
 
+// run transfers batches until the transfer is complete, an error occurs or ctx ends. After ctx has
+// ended, the current batch has shutdownGrace to complete.
 func (s *shovel[M]) run(ctx context.Context) error {
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	transferCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, cancel) })()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, cancel) })
+	defer stop()
 	for ctx.Err() == nil {
 		batch, err := s.nextBatch(ctx)
 		if ctx.Err() != nil {
@@ -131,7 +134,7 @@ func (s *shovel[M]) run(ctx context.Context) error {
 		if err != nil || len(batch) == 0 {
 			return err
 		}
-		if err := s.transferBatch(work, batch); err != nil {
+		if err := s.transferBatch(transferCtx, batch); err != nil {
 			return err
 		}
 	}
@@ -139,12 +142,13 @@ func (s *shovel[M]) run(ctx context.Context) error {
 }
 
 // nextBatch receives the next batch from the source. It returns an empty batch when the transfer is
-// complete.
+// complete. If the source has become idle, it also sets s.result.Backlog.
 func (s *shovel[M]) nextBatch(ctx context.Context) ([]Copy[M], error) {
 	if s.countReached() {
 		if !s.ackInDoubt {
 			return nil, nil
 		}
+		// Stored copies may be redelivered, and then need another acknowledgement.
 		return s.source.Receive(ctx, finalWait)
 	}
 	batch, err := s.source.Receive(ctx, s.opts.Idle)
@@ -171,16 +175,16 @@ func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {
 
 // transferBatch stores the new copies of a batch, and then acknowledges all copies that are stored.
 func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
-	fresh, failure := s.selectUnstored(batch)
-	if len(fresh) > 0 {
-		n, err := s.target.Store(ctx, fresh)
-		for _, c := range fresh[:n] {
+	unstored, transferErr := s.selectUnstored(batch)
+	if len(unstored) > 0 {
+		confirmed, err := s.target.Store(ctx, unstored)
+		for _, c := range unstored[:confirmed] {
 			s.stored.add(c.Key)
 			s.result.Stored++
 			s.result.ByQueue[c.Queue]++
 		}
 		if err != nil {
-			failure = err
+			transferErr = err
 		}
 	}
 	if s.opts.Progress != nil {
@@ -188,37 +192,38 @@ func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 	}
 	stored := slices.DeleteFunc(batch, func(c Copy[M]) bool { return !s.stored.has(c.Key) })
 	if len(stored) == 0 {
-		return failure
+		return transferErr
 	}
 	err := s.source.Ack(ctx, stored)
 	if errors.Is(err, ErrAckInDoubt) {
 		s.ackInDoubt = true
 		err = nil
 	}
-	return errors.Join(failure, err)
+	return errors.Join(transferErr, err)
 }
 
-// selectUnstored returns the copies of a batch that are not stored yet, up to [Options.Count]. It
-// stops at the first copy whose Err is set, and returns that error.
-func (s *shovel[M]) selectUnstored(batch []Copy[M]) (fresh []Copy[M], err error) {
+// selectUnstored returns the copies of a batch that are not stored yet, up to [Options.Count]. It stops
+// at the first copy whose Err is set, and returns that error. It also fails at a copy that this shovel
+// has sent, which indicates a routing loop.
+func (s *shovel[M]) selectUnstored(batch []Copy[M]) (unstored []Copy[M], err error) {
 	selected := map[string]bool{} // a batch that spans a reconnect can contain a copy twice
 	for _, c := range batch {
 		if s.stored.has(c.Key) || selected[c.Key] {
 			continue
 		}
 		switch {
-		case s.opts.Count > 0 && s.result.Stored+len(fresh) == s.opts.Count:
-			return fresh, nil
+		case s.opts.Count > 0 && s.result.Stored+len(unstored) == s.opts.Count:
+			return unstored, nil
 		case c.Err != nil:
-			return fresh, c.Err
+			return unstored, c.Err
 		case s.stored.has(c.SentWith):
-			return fresh, fmt.Errorf(
+			return unstored, fmt.Errorf(
 				"a forwarded message returned to %s, so messages would be forwarded in a loop; "+
 					"it %s: choose a target that has no route to the source",
 				c.Queue, c.describeFate())
 		}
 		selected[c.Key] = true
-		fresh = append(fresh, c)
+		unstored = append(unstored, c)
 	}
-	return fresh, nil
+	return unstored, nil
 }

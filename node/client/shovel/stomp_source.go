@@ -61,6 +61,7 @@ type subscription struct {
 	unacked atomic.Int64
 }
 
+// subscribe returns a subscription that delivers its messages on a channel. The caller must close it.
 func (s *STOMPSource) subscribe(
 	ctx context.Context, to string, mode client.AckMode, prefetch int, opts ...client.Option,
 ) (_ *subscription, err error) {
@@ -129,6 +130,8 @@ func (s *STOMPSource) warn(text string) {
 	}
 }
 
+// openSubscription sets s.sub. For a topic it records the connection, so that Loss can detect a
+// reconnect. It warns if the broker may drop topic messages without notice.
 func (s *STOMPSource) openSubscription(ctx context.Context) (err error) {
 	var peer client.Peer
 	if hasTopic(s.Destination) {
@@ -183,10 +186,13 @@ func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPC
 	}
 }
 
+// stompCopy returns the copy for a message. It sets [Copy.Err] if the frame may lack the body.
 func stompCopy(m *client.Message) STOMPCopy {
-	c, copyID := STOMPCopy{Queue: m.Destination, Message: m}, ""
+	c := STOMPCopy{Queue: m.Destination, Message: m}
+	var copyID string
 	if m.Peer().Shovel { // without the shovel extension, a producer could have forged these headers
-		copyID, c.SentWith = m.Get(stomp.HeaderCopyID), m.Get(client.DedupHeader)
+		copyID = m.Get(stomp.HeaderCopyID)
+		c.SentWith = m.Get(client.DedupHeader)
 	}
 	if reason := missingBody(m); reason != "" {
 		c.Err = fmt.Errorf("message %s of %s %s: %s; use \"baton queue migrate\" or \"baton queue move\"",
@@ -206,9 +212,9 @@ func missingBody(m *client.Message) string {
 	}
 	// ActiveMQ delivers these messages like an empty text. Its STOMP producers, whose message IDs
 	// have the session number -1, can send them only with a transformation.
-	_, sized := m.Lookup("content-length")
+	_, hasLength := m.Lookup("content-length")
 	textOnly := strings.Contains(m.ID, ":-1:") && m.Get("transformation") == ""
-	looksLikeEmptyText := len(m.Body) == 0 && !sized
+	looksLikeEmptyText := len(m.Body) == 0 && !hasLength
 	if looksLikeEmptyText && !textOnly && isActiveMQ(m.Peer()) {
 		return "its body is empty, and ActiveMQ omits the body of a JMS map, stream, object or blob message over STOMP"
 	}
@@ -232,7 +238,7 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 		}
 	}
 
-	var doubt error
+	inDoubt := false
 	for range copies {
 		select {
 		case err := <-receipts:
@@ -241,10 +247,10 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 				s.ackFailures = 0
 				s.ackError = nil
 			case errors.Is(err, client.ErrInDoubt):
-				doubt = ErrAckInDoubt
+				inDoubt = true
 				s.ackError = err
 			case errors.Is(err, client.ErrStale): // ErrStale does not include the reason why the connection ended
-				doubt = ErrAckInDoubt
+				inDoubt = true
 				s.ackError = cmp.Or(s.ackError, err)
 			default:
 				return fmt.Errorf("the message was transferred, but also remains in the source queue: %w", err)
@@ -253,7 +259,7 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 			return ErrAckInDoubt
 		}
 	}
-	if doubt == nil {
+	if !inDoubt {
 		return nil
 	}
 	return s.countAckFailure(copies[len(copies)-1].Message.Connection)
@@ -309,6 +315,8 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 	return backlog, nil
 }
 
+// browseQueue counts the messages of a queue, up to browseLimit. With the shovel extension, it returns
+// the broker's backlog report instead.
 func (s *STOMPSource) browseQueue(ctx context.Context, q destination.Destination) ([]adminapi.Backlog, error) {
 	sub, err := s.subscribe(ctx, q.String(), client.AckAuto, 2*browseLimit, client.WithHeader("browser", "true"))
 	if err != nil {

@@ -32,11 +32,12 @@ func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error
 		wg.Go(func() { counts[i], errs[i] = t.sendCopies(ctx, c, copies) })
 	}
 	wg.Wait()
-	n := slices.Min(counts)
-	if n == len(copies) {
-		return n, nil
+	confirmed := slices.Min(counts)
+	if confirmed == len(copies) {
+		return confirmed, nil
 	}
-	return n, fmt.Errorf("cannot forward message %s, which %s: %w", copies[n].Message.ID, copies[n].describeFate(), errors.Join(errs...))
+	failed := copies[confirmed]
+	return confirmed, fmt.Errorf("cannot forward message %s, which %s: %w", failed.Message.ID, failed.describeFate(), errors.Join(errs...))
 }
 
 // sendCopies sends copies to one broker. The stream keeps their order and resends those in doubt.
@@ -58,10 +59,10 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	}
 
 	stream := c.NewStream(len(copies) + 1) // the window exceeds the batch, so only Flush blocks
-	for _, x := range copies {
-		contentType := x.Message.Get("content-type")
-		headers := sendHeaders(x, peer.Shovel)
-		if err := stream.Send(ctx, t.Destination, contentType, x.Message.Body, headers); err != nil {
+	for _, item := range copies {
+		contentType := item.Message.Get("content-type")
+		headers := sendHeaders(item, peer.Shovel)
+		if err := stream.Send(ctx, t.Destination, contentType, item.Message.Body, headers); err != nil {
 			return stream.Sent(), err
 		}
 	}
@@ -106,7 +107,7 @@ var (
 
 // sendHeaders returns the SEND headers for a copy. They depend on whether the target supports the
 // shovel extension.
-func sendHeaders(c STOMPCopy, extension bool) map[string]string {
+func sendHeaders(c STOMPCopy, targetHasExtension bool) map[string]string {
 	m := c.Message
 	headers := map[string]string{}
 	setDefault := func(name, value string) {
@@ -115,7 +116,7 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 		}
 	}
 	for _, h := range m.Headers {
-		if isForwarded(h.Name, extension) {
+		if isForwarded(h.Name, targetHasExtension) {
 			setDefault(h.Name, h.Value)
 		}
 	}
@@ -126,7 +127,7 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 	if !m.Peer().Shovel || headers[stomp.HeaderInherited] != "true" {
 		delete(headers, stomp.HeaderInherited)
 	}
-	if !extension {
+	if !targetHasExtension {
 		setDefault(headerOriginalID, m.ID)
 		if m.Redelivered {
 			headers[headerOriginalRedelivered] = "true"
@@ -134,7 +135,7 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 	}
 	// Mark the message as text. The client always adds content-length, which implies a JMS bytes
 	// message.
-	if _, sized := m.Lookup("content-length"); !sized {
+	if _, hasLength := m.Lookup("content-length"); !hasLength {
 		setDefault("amq-msg-type", "text")
 	}
 	setDefault("persistent", "true") // ActiveMQ treats STOMP messages as non-persistent by default
@@ -143,11 +144,11 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 }
 
 // isForwarded reports whether a header of a received message belongs in its copy.
-func isForwarded(name string, extension bool) bool {
+func isForwarded(name string, targetHasExtension bool) bool {
 	if slices.Contains(deliveryHeaders, name) {
 		return false
 	}
-	if slices.Contains(historyHeaders, name) && !extension {
+	if slices.Contains(historyHeaders, name) && !targetHasExtension {
 		return false
 	}
 	// A shoveled message is already due, so it must not be scheduled again.

@@ -41,6 +41,7 @@ func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, erro
 	return o.n, o.err
 }
 
+// writeCopies formats and writes the copies in order, and returns how many were written.
 func (t WriterTarget[M]) writeCopies(copies []Copy[M]) (int, error) {
 	for i, c := range copies {
 		b, err := t.Format(c.Message)
@@ -54,6 +55,7 @@ func (t WriterTarget[M]) writeCopies(copies []Copy[M]) (int, error) {
 	return len(copies), nil
 }
 
+// syncRegularFile syncs w if it is a regular file, and does nothing otherwise.
 func syncRegularFile(w io.Writer) error {
 	f, ok := w.(*os.File)
 	if !ok {
