@@ -50,7 +50,7 @@ func (s *destinationSet) addAll(destinations []destination.Destination) (changed
 		list := s.load()
 		if len(list) < adminapi.DestinationsMax && !slices.Contains(list, d) {
 			d.Name = strings.Clone(d.Name)
-			longer := append(slices.Clip(list), d)
+			longer := append(slices.Clip(list), d) // a copy, because other goroutines may read the list
 			s.list.Store(&longer)
 			changed = true
 		}
@@ -74,15 +74,23 @@ func (c *Conn) RecordSend(to []destination.Destination, confirmed, hasDedupID bo
 	if !confirmed {
 		c.RecordUnconfirmed(1)
 	}
-	changed := !hasDedupID && a.withoutDedupID.Add(1) == 1
-	if a.sendsTo.addAll(to) || changed {
+	isFirstWithoutID := false
+	if !hasDedupID {
+		isFirstWithoutID = a.withoutDedupID.Add(1) == 1
+	}
+	hasNewDestination := a.sendsTo.addAll(to)
+	if hasNewDestination || isFirstWithoutID {
 		a.changes.Add(1)
 	}
 }
 
 // RecordUnconfirmed counts n sent messages for which the client requested no confirmation.
 func (c *Conn) RecordUnconfirmed(n uint64) {
-	if n > 0 && c.activity.unconfirmed.Add(n) == n {
+	if n == 0 {
+		return
+	}
+	total := c.activity.unconfirmed.Add(n)
+	if total == n { // only the first unconfirmed messages count as a change
 		c.activity.changes.Add(1)
 	}
 }
@@ -96,6 +104,7 @@ func (c *Conn) RecordSubscription(o *broker.SubscribeOptions, optimizedAck bool)
 		return d.Kind == destination.Queue
 	})
 	if stored && !o.Browse {
+		// Each flag stays set once any such subscription has set it.
 		a.autoAck.CompareAndSwap(false, o.Mode == broker.Auto)
 		a.optimizedAck.CompareAndSwap(false, optimizedAck)
 	}
@@ -153,16 +162,16 @@ const identifierMax = 256
 
 // describeChange is like describeActivity, but includes the closing time and has a bounded size.
 func (c *Conn) describeChange(info *clientInfo) adminapi.Connection {
-	v := c.describeActivity(info)
-	if at := c.activity.closedAt.Load(); at != nil {
-		v.Closed = *at
+	described := c.describeActivity(info)
+	if closedAt := c.activity.closedAt.Load(); closedAt != nil {
+		described.Closed = *closedAt
 	}
-	for _, s := range []*string{&v.ClientID, &v.Login, &v.Name, &v.Activity.ConnectionID} {
-		if len(*s) > identifierMax {
-			*s = strings.Clone(strings.ToValidUTF8((*s)[:identifierMax], ""))
+	for _, identifier := range []*string{&described.ClientID, &described.Login, &described.Name, &described.Activity.ConnectionID} {
+		if len(*identifier) > identifierMax {
+			*identifier = strings.Clone(strings.ToValidUTF8((*identifier)[:identifierMax], ""))
 		}
 	}
-	return v
+	return described
 }
 
 // closedMax is the number of closed connections that a changeLog retains.
@@ -197,7 +206,7 @@ func (s *Server) scanChanges() {
 	}
 }
 
-// currentRevision returns the revision of the list of connections.
+// currentRevision scans the connections for changes and returns the resulting revision.
 func (s *Server) currentRevision() uint64 {
 	s.changes.mu.Lock()
 	defer s.changes.mu.Unlock()
@@ -211,7 +220,7 @@ func (l *changeLog) retainClosed(c *Conn) {
 	if info == nil || c.activity.closedAt.Load() == nil {
 		return
 	}
-	v := c.describeChange(info)
+	described := c.describeChange(info)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.closed) == closedMax {
@@ -219,19 +228,19 @@ func (l *changeLog) retainClosed(c *Conn) {
 		l.closed = l.closed[1:]
 	}
 	l.revision++
-	l.closed = append(l.closed, closedConn{l.revision, v})
+	l.closed = append(l.closed, closedConn{l.revision, described})
 }
 
 // ConnectionChanges returns the connections that changed after the given revision. It returns a
 // complete list if some of those changes are no longer retained. It returns [ErrClosed] after the
 // server has stopped, because an empty list would overwrite the caller's record of the clients.
 func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
-	l := &s.changes
-	l.mu.Lock()
+	changes := &s.changes
+	changes.mu.Lock()
 	s.scanChanges()
 	out := adminapi.ConnectionChanges{
-		Revision:    l.revision,
-		Complete:    after < l.oldest || after > l.revision,
+		Revision:    changes.revision,
+		Complete:    after < changes.oldest || after > changes.revision,
 		Connections: []adminapi.Connection{},
 	}
 	if out.Complete {
@@ -242,12 +251,12 @@ func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, er
 	stopped := s.mu.closed
 	s.mu.Unlock()
 	conns = slices.DeleteFunc(conns, func(c *Conn) bool { return c.activity.revision <= after })
-	for _, c := range l.closed {
+	for _, c := range changes.closed {
 		if c.revision > after {
 			out.Connections = append(out.Connections, c.Connection)
 		}
 	}
-	l.mu.Unlock()
+	changes.mu.Unlock()
 
 	if stopped {
 		return adminapi.ConnectionChanges{}, ErrClosed

@@ -29,8 +29,9 @@ type LoginRequest struct {
 // [*ClientIDInUseError], a [*RefusedError] or [ErrDisconnected].
 func (c *Conn) Login(req LoginRequest) (err error) {
 	defer func() { c.recordFailedLogin(req, err) }()
-	if c.leaving.Swap(false) {
-		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
+	afterLogout := c.leaving.Swap(false)
+	if afterLogout {
+		c.loginDeadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	}
 	if err := c.checkCertificate(); err != nil {
 		return auth.CertificateError{Reason: err}
@@ -57,8 +58,8 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 	if u := c.user.Load(); u != nil {
 		info.login = u.Name
 	}
-	if left := c.s.bans.remainingTime(info, time.Now()); left > 0 {
-		return newRefusedError("an operator has blocked this client; try again in %s", left.Round(time.Second))
+	if banLeft := c.s.bans.remainingTime(info, time.Now()); banLeft > 0 {
+		return newRefusedError("an operator has blocked this client; try again in %s", banLeft.Round(time.Second))
 	}
 	if err := c.acquireClientID(req.ID, req.ConnectionID); err != nil {
 		return err
@@ -75,14 +76,14 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 
 // authenticate verifies the client's password or certificate, and sets the permissions of the
 // session.
-func (c *Conn) authenticate(req auth.Credentials) error {
+func (c *Conn) authenticate(credentials auth.Credentials) error {
 	users := c.s.cfg.Users
 	remote := c.nc.RemoteAddr().String()
 	if users == nil {
 		c.Session.Identity.SetUser("", remote, nil)
 		return nil
 	}
-	ctx, cancel := context.WithDeadline(c.s.ctx, c.deadline)
+	ctx, cancel := context.WithDeadline(c.s.ctx, c.loginDeadline)
 	defer cancel()
 	go func() { // an evicted connection must not keep its place until the deadline
 		select {
@@ -91,10 +92,10 @@ func (c *Conn) authenticate(req auth.Credentials) error {
 		case <-ctx.Done():
 		}
 	}()
-	if req.Login == "" {
-		req.Certified = c.certificateUser()
+	if credentials.Login == "" {
+		credentials.Certified = c.certificateUser()
 	}
-	u, err := users.LoginClient(ctx, req)
+	u, err := users.LoginClient(ctx, credentials)
 	if err != nil {
 		return err
 	}
@@ -163,6 +164,8 @@ func (s *Server) RefreshUsers() {
 	}
 }
 
+// refreshUser replaces the connection's user with its current version. It evicts the client if its
+// certificate or user is no longer valid.
 func (c *Conn) refreshUser() {
 	if err := c.checkCertificate(); err != nil {
 		c.s.cfg.Logger.Info("client disconnected because its certificate was revoked", "remote", c.Host, "reason", err)

@@ -42,11 +42,11 @@ type bodyWaiter struct {
 }
 
 // acquire reserves n bytes and reports whether it succeeded. It waits in FIFO order until the
-// timeout expires or the `end` channel is closed. With a timeout of 0, it does not wait.
+// timeout expires or canceled is closed. With a timeout of 0, it does not wait.
 //
 // A caller that already holds memory bypasses the other waiters. It fails at once if the memory that it and
 // they hold leaves no room for n bytes, because they would wait for each other.
-func (r *bodyLimiter) acquire(n, held int64, timeout time.Duration, end <-chan struct{}) bool {
+func (r *bodyLimiter) acquire(n, held int64, timeout time.Duration, canceled <-chan struct{}) bool {
 	holdsMemory := held > 0
 
 	r.mu.Lock()
@@ -72,7 +72,7 @@ func (r *bodyLimiter) acquire(n, held int64, timeout time.Duration, end <-chan s
 	case <-waiter.granted:
 		return true
 	case <-time.After(timeout):
-	case <-end:
+	case <-canceled:
 	}
 
 	r.mu.Lock()
@@ -94,8 +94,8 @@ func (r *bodyLimiter) wouldDeadlock(n, held int64) bool {
 
 // heldByWaiters returns the memory that the waiters have already reserved. The caller holds r.mu.
 func (r *bodyLimiter) heldByWaiters() (sum int64) {
-	for _, x := range r.waiting {
-		sum += x.held
+	for _, waiter := range r.waiting {
+		sum += waiter.held
 	}
 	return sum
 }
@@ -107,6 +107,7 @@ func (r *bodyLimiter) release(n int64) {
 	r.grantWaiters()
 }
 
+// grantWaiters reserves memory for the waiters in order, until one does not fit. The caller holds r.mu.
 func (r *bodyLimiter) grantWaiters() {
 	for len(r.waiting) > 0 {
 		next := r.waiting[0]
@@ -129,7 +130,7 @@ func (r *bodyLimiter) currentUsage() (used int64, waiting int) {
 // connection's reader uses it.
 type bodyReader struct {
 	*Conn
-	since         time.Time // when memory was last reserved for the current body
+	reservedAt    time.Time // when memory was last reserved for the current body
 	received      int       // bytes that Conn.Read has returned since the reservation
 	reservedBytes int64
 	buffered      bool // the connection has reserved bufferBytes
@@ -139,9 +140,10 @@ type bodyReader struct {
 // body, the raw headers and the parsed headers.
 const bufferBytes = 256 << 10
 
-// MayBuffer implements the decoders' MemoryLimiter. A client that has not logged in gets no large buffers.
+// MayBuffer implements the decoders' MemoryLimiter. It reserves bufferBytes once per connection, and
+// reports whether the connection holds them. A client that has not logged in gets no large buffers.
 func (in *bodyReader) MayBuffer() bool {
-	if !in.buffered && in.info.Load() != nil {
+	if !in.buffered && in.isLoggedIn() {
 		in.buffered = in.Session.Memory.ReserveBuffers(bufferBytes)
 	}
 	return in.buffered
@@ -176,7 +178,7 @@ func (in *bodyReader) Reserve(n, held int) error {
 		return limit.Errorf("--body-memory", "message rejected: other large messages are using all of --body-memory; send it again later")
 	}
 	in.reservedBytes += need
-	in.since = time.Now()
+	in.reservedAt = time.Now()
 	in.received = 0
 	return nil
 }
@@ -210,9 +212,10 @@ func (in *bodyReader) readPart(p []byte, timeout time.Duration) (int, error) {
 	}
 }
 
-// isTooSlow reports whether the upload must end. n is the size of the current read from the socket.
+// isTooSlow reports whether the body arrives below slowRate while other connections wait for body
+// memory. n is the size of the current read from the socket.
 func (in *bodyReader) isTooSlow(n int) bool {
-	afterGrace := time.Since(in.since) - slowGrace
+	afterGrace := time.Since(in.reservedAt) - slowGrace
 	required := afterGrace.Seconds() * slowRate
 	if afterGrace <= 0 || float64(in.received+n) >= required {
 		return false

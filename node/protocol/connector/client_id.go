@@ -21,17 +21,17 @@ type clientIDLease struct {
 
 // tryAcquire leases a client ID and returns nil. If the ID is in use, it returns the existing
 // lease.
-func (i *clientIDTable) tryAcquire(id string, c *clientIDLease) (holder *clientIDLease) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	holder = i.holders[id]
+func (t *clientIDTable) tryAcquire(id string, lease *clientIDLease) (holder *clientIDLease) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	holder = t.holders[id]
 	if holder != nil {
 		return holder
 	}
-	if i.holders == nil {
-		i.holders = map[string]*clientIDLease{}
+	if t.holders == nil {
+		t.holders = map[string]*clientIDLease{}
 	}
-	i.holders[id] = c
+	t.holders[id] = lease
 	return nil
 }
 
@@ -108,7 +108,7 @@ func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 		select {
 		case <-holder.released:
 			return holderReleased
-		case <-c.socketClosed:
+		case <-c.socketClosed: // the new client has gone, so the holder keeps the ID
 			return holderAlive
 		case <-ticker.C:
 		}
@@ -116,7 +116,7 @@ func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 		elapsed := time.Since(began)
 		peer, known := c.s.cfg.TCPState(holder.socket)
 		closing := !known || peer.Closed || holder.leaving.Load()
-		responded := peer.Idle+clockSlack < elapsed
+		responded := peer.Idle+clockSlack < elapsed // a packet has arrived since the probe began
 		if !closing && responded {
 			return holderAlive
 		}
@@ -152,10 +152,10 @@ func (c *Conn) releaseID() {
 	if c.clientIDKey == "" {
 		return
 	}
-	i := &c.s.clientIDs
-	i.mu.Lock()
-	delete(i.holders, c.clientIDKey)
-	i.mu.Unlock()
+	table := &c.s.clientIDs
+	table.mu.Lock()
+	delete(table.holders, c.clientIDKey)
+	table.mu.Unlock()
 	close(c.lease.released)
 	c.clientIDKey = ""
 	c.lease = nil

@@ -110,18 +110,20 @@ func (c Config) Validate() error {
 	if c.BodyMax > broker.BodyMax {
 		return fmt.Errorf("the maximum body size is %d bytes, but must not exceed %d", c.BodyMax, broker.BodyMax)
 	}
-	if d := c.WithDefaults(); d.BodyMemory < BodyCopies*d.BodyMax {
+	effective := c.WithDefaults()
+	if effective.BodyMemory < BodyCopies*effective.BodyMax {
 		return fmt.Errorf("the body memory is %d bytes, but must be at least %d (%d times the maximum body size)",
-			d.BodyMemory, BodyCopies*d.BodyMax, BodyCopies)
+			effective.BodyMemory, BodyCopies*effective.BodyMax, BodyCopies)
 	}
-	if d := c.WithDefaults(); d.OutputMemory < OutputBodies*d.BodyMax {
+	if effective.OutputMemory < OutputBodies*effective.BodyMax {
 		return fmt.Errorf("the output memory is %d bytes, but must be at least %d (%d times the maximum body size)",
-			d.OutputMemory, OutputBodies*d.BodyMax, OutputBodies)
+			effective.OutputMemory, OutputBodies*effective.BodyMax, OutputBodies)
 	}
+	// No integer setting may be negative.
 	for _, group := range []any{c, c.Limits} {
-		for f, v := range reflect.ValueOf(group).Fields() {
-			if v.CanInt() && v.Int() < 0 {
-				return fmt.Errorf("the client limit %s is %d, but must not be negative", f.Name, v.Int())
+		for field, value := range reflect.ValueOf(group).Fields() {
+			if value.CanInt() && value.Int() < 0 {
+				return fmt.Errorf("the client limit %s is %d, but must not be negative", field.Name, value.Int())
 			}
 		}
 	}

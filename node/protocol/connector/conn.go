@@ -60,11 +60,11 @@ type Conn struct {
 	socket   net.Conn
 	nc       net.Conn // the socket, wrapped in TLS if the listener uses TLS
 
-	info         atomic.Pointer[clientInfo] // identity of the client; nil before the first login
-	user         atomic.Pointer[auth.User]  // authenticated user, or nil; Server.RefreshUsers replaces it
-	evicted      atomic.Bool                // the server is disconnecting the client
-	receivedData bool                       // at least one byte has been read
-	deadline     time.Time                  // deadline for the login
+	info          atomic.Pointer[clientInfo] // identity of the client; nil before the first login
+	user          atomic.Pointer[auth.User]  // authenticated user, or nil; Server.RefreshUsers replaces it
+	evicted       atomic.Bool                // the server is disconnecting the client
+	receivedData  bool                       // at least one byte has been read
+	loginDeadline time.Time
 
 	sent     atomic.Uint64 // number of messages that the client has sent
 	activity activity
@@ -83,10 +83,10 @@ type Conn struct {
 	writerDone   chan struct{}
 }
 
-func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
+func newConn(s *Server, listener *Listener, nc net.Conn, host string) *Conn {
 	c := &Conn{
 		s:            s,
-		listener:     from,
+		listener:     listener,
 		number:       s.lastConn.Add(1),
 		since:        time.Now(),
 		socket:       nc,
@@ -99,10 +99,10 @@ func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
 	c.body.Conn = c
 	limitUnsent(nc)
 	limitProbeInterval(nc)
-	if from.Port != nil {
-		c.nc = from.Port.Conn(fullWriter{nc, c})
+	if listener.Port != nil {
+		c.nc = listener.Port.Conn(fullWriter{nc, c})
 	}
-	c.handler = from.NewHandler(c)
+	c.handler = listener.NewHandler(c)
 	c.Session = s.cfg.Broker.NewSession(brokerClient{outbox: c.outbox, Handler: c.handler, conn: c})
 	return c
 }
@@ -129,7 +129,8 @@ func (c *Conn) runConn() {
 	defer c.s.wg.Done()
 	defer c.s.removeConn(c)
 	defer c.s.changes.retainClosed(c)
-	defer c.watchHost().Stop()
+	hostTimer := c.watchHost()
+	defer hostTimer.Stop()
 
 	c.RestartConnectTimeout()
 	go c.runWriter()
@@ -169,7 +170,8 @@ func (c *Conn) runConn() {
 	}
 }
 
-// runHandler runs the handler and reports whether the connection ends gracefully.
+// runHandler runs the handler and reports whether the connection ends gracefully. It also logs parser
+// panics, failed TLS handshakes and login timeouts.
 func (c *Conn) runHandler() (graceful bool) {
 	defer c.exitOnPanic()
 	err := c.handler.ServeClient()
@@ -226,7 +228,7 @@ func (c *Conn) awaitFlush() {
 	var discarding sync.WaitGroup
 	discarding.Go(func() { io.Copy(io.Discard, c.nc) })
 	<-c.writerDone
-	c.nc.SetReadDeadline(time.Now())
+	c.nc.SetReadDeadline(time.Now()) // ends the copy
 	discarding.Wait()
 }
 
@@ -237,13 +239,14 @@ const lingerMax = 30 * time.Second
 // connection, and the client could miss the last frames. For a client that has logged in, the wait
 // continues while the kernel holds output for it, or while its input arrives at slowRate.
 func (c *Conn) lingerClose() {
-	if closeWrite(c.nc) != nil {
+	if err := closeWrite(c.nc); err != nil {
 		return
 	}
 	began := time.Now()
 	for {
 		c.nc.SetReadDeadline(time.Now().Add(time.Second))
-		n, err := io.CopyN(io.Discard, c.nc, 4<<20)
+		const discardMax = 4 << 20 // bytes between two checks
+		n, err := io.CopyN(io.Discard, c.nc, discardMax)
 		peer, _ := c.s.cfg.TCPState(c.socket)
 		elapsed := time.Since(began)
 		stillOpen := errors.Is(err, os.ErrDeadlineExceeded)
@@ -377,19 +380,20 @@ func (c *Conn) AwaitResponses() {
 // empty.
 func (c *Conn) runWriter() {
 	defer close(c.writerDone)
-	beat := time.NewTimer(time.Hour)
-	defer beat.Stop()
+	heartbeat := time.NewTimer(time.Hour) // awaitOutput sets the real duration
+	defer heartbeat.Stop()
 	for {
-		part, begins, last := c.nextPart()
-		if last {
+		part, caughtUp, exit := c.nextPart()
+		if exit {
 			return
 		}
-		if begins {
+		if caughtUp {
 			c.caughtUp.Store(true)
 		}
 		if len(part) == 0 {
 			c.resumeStalled()
-			if c.awaitOutput(beat) {
+			heartbeatDue := c.awaitOutput(heartbeat)
+			if heartbeatDue {
 				c.Write(c.handler.AppendHeartbeat)
 			}
 			continue
@@ -417,8 +421,8 @@ const heartbeatLead = 50 * time.Millisecond
 // heartbeat is due.
 func (c *Conn) awaitOutput(beat *time.Timer) bool {
 	var due <-chan time.Time
-	if pace := time.Duration(c.HeartbeatInterval.Load()); pace > 0 {
-		beat.Reset(pace - min(pace/4, heartbeatLead))
+	if interval := time.Duration(c.HeartbeatInterval.Load()); interval > 0 {
+		beat.Reset(interval - min(interval/4, heartbeatLead))
 		due = beat.C
 	}
 	select {

@@ -60,20 +60,22 @@ func (s *Server) MessageCounts() map[uint64]rates.Counts {
 	return counts
 }
 
+// describeConn describes the connection with its output statistics and consumers. If queue is not empty,
+// it includes only the consumers of that queue.
 func (c *Conn) describeConn(info *clientInfo, queue string) adminapi.Connection {
-	v := c.describeActivity(info)
-	v.Delivered, v.Unread = c.outputStats()
+	described := c.describeActivity(info)
+	described.Delivered, described.Unread = c.outputStats()
 	consumers, data := c.Session.Consumers(queue)
 	for i := range consumers {
-		x := &consumers[i]
-		x.ID = data[i].(*Consumer).ID
-		v.Unacked += x.Unacked
-		v.UnackedMS = max(v.UnackedMS, x.UnackedMS)
+		consumer := &consumers[i]
+		consumer.ID = data[i].(*Consumer).ID
+		described.Unacked += consumer.Unacked
+		described.UnackedMS = max(described.UnackedMS, consumer.UnackedMS)
 	}
-	v.Subscriptions = len(consumers)
+	described.Subscriptions = len(consumers)
 	shown := min(len(consumers), adminapi.ConsumersMax)
-	v.Consumers = slices.Clone(consumers[:shown]) // the copy lets the other consumers be collected
-	return v
+	described.Consumers = slices.Clone(consumers[:shown]) // the copy lets the other consumers be collected
+	return described
 }
 
 // evictGrace is how long an evicted client has to read the error frame.
@@ -84,9 +86,9 @@ const evictGrace = 200 * time.Millisecond
 func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 	s.mu.Lock()
 	var c *Conn
-	for x := range s.mu.conns {
-		if x.number == number {
-			c = x
+	for candidate := range s.mu.conns {
+		if candidate.number == number {
+			c = candidate
 		}
 	}
 	s.mu.Unlock()
@@ -106,7 +108,8 @@ func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 
 // Evict sends the reason to the client and aborts the connection after evictGrace.
 func (c *Conn) Evict(reason string) {
-	if !c.evicted.Swap(true) {
+	alreadyEvicted := c.evicted.Swap(true)
+	if !alreadyEvicted {
 		c.Write(func(b []byte) []byte { return c.handler.AppendDisconnectError(b, reason) })
 		if c.webSocket != nil {
 			c.closeAfterFlush() // sends the close frame
@@ -123,27 +126,28 @@ type banList struct {
 
 // banKey identifies a client across connections. The key is the client ID and login. Without a
 // client ID, it is the login, name and host.
-func (p *clientInfo) banKey() clientInfo {
-	if p.clientID != "" {
-		return clientInfo{clientID: p.clientID, login: p.login}
+func (info *clientInfo) banKey() clientInfo {
+	if info.clientID != "" {
+		return clientInfo{clientID: info.clientID, login: info.login}
 	}
-	return clientInfo{login: p.login, name: p.name, host: p.host}
+	return clientInfo{login: info.login, name: info.name, host: info.host}
 }
 
-func (e *banList) add(info *clientInfo, until time.Time) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.until == nil {
-		e.until = map[clientInfo]time.Time{}
+// add blocks a client until the given time. It also removes the bans that have expired.
+func (l *banList) add(info *clientInfo, until time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.until == nil {
+		l.until = map[clientInfo]time.Time{}
 	}
-	maps.DeleteFunc(e.until, func(_ clientInfo, t time.Time) bool { return time.Now().After(t) })
-	e.until[info.banKey()] = until
+	maps.DeleteFunc(l.until, func(_ clientInfo, t time.Time) bool { return time.Now().After(t) })
+	l.until[info.banKey()] = until
 }
 
 // remainingTime returns how long a client stays blocked. The result is not positive if the client
 // is not blocked.
-func (e *banList) remainingTime(info *clientInfo, now time.Time) time.Duration {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.until[info.banKey()].Sub(now)
+func (l *banList) remainingTime(info *clientInfo, now time.Time) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.until[info.banKey()].Sub(now)
 }

@@ -52,9 +52,9 @@ func (c *Conn) watchHost() *time.Timer {
 // If this process is paused, a deadline can expire although input has arrived. A second read with a
 // new deadline therefore covers the last part of the timeout.
 func (c *Conn) readWithHeartbeats(p []byte) (n int, err error) {
-	last := c.ReadTimeout / 8
-	first := max(time.Until(c.HeartbeatsStart), 0) + c.ReadTimeout - last
-	for _, timeout := range [...]time.Duration{first, last} {
+	secondTimeout := c.ReadTimeout / 8
+	firstTimeout := max(time.Until(c.HeartbeatsStart), 0) + c.ReadTimeout - secondTimeout
+	for _, timeout := range [...]time.Duration{firstTimeout, secondTimeout} {
 		n, err = c.readWithin(p, timeout)
 		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
@@ -68,7 +68,7 @@ func (c *Conn) readWithHeartbeats(p []byte) (n int, err error) {
 // effect after that login.
 func (c *Conn) RestartConnectTimeout() {
 	if !c.isLoggedIn() {
-		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
-		c.nc.SetReadDeadline(c.deadline)
+		c.loginDeadline = time.Now().Add(c.s.cfg.ConnectTimeout)
+		c.nc.SetReadDeadline(c.loginDeadline)
 	}
 }

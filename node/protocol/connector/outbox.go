@@ -81,8 +81,8 @@ type messageSpan struct {
 
 const spareMax = 256 << 10 // a connection discards buffers larger than this many bytes instead of reusing them
 
-func newOutbox(high int, shared *outputBudget) *outbox {
-	o := &outbox{highWater: high, budget: shared, wake: make(chan struct{}, 1)}
+func newOutbox(highWater int, budget *outputBudget) *outbox {
+	o := &outbox{highWater: highWater, budget: budget, wake: make(chan struct{}, 1)}
 	o.drained = sync.NewCond(&o.mu)
 	return o
 }
@@ -98,12 +98,12 @@ func (o *outbox) totalBytes() int { return o.unwrittenBytes() + o.reserved }
 // updateBudget charges the current size of the outbox to the shared budget, except for detached
 // bodies; see outputBudget.retainBody. The caller holds o.mu.
 func (o *outbox) updateBudget() {
-	now := chargedBytes(o.totalBytes() - o.detachedBytes())
+	charge := chargedBytes(o.totalBytes() - o.detachedBytes())
 	if o.closed {
-		now = 0
+		charge = 0
 	}
-	o.budget.adjustUsage(o.charged, now)
-	o.charged = now
+	o.budget.adjustUsage(o.charged, charge)
+	o.charged = charge
 }
 
 func (o *outbox) wakeWriter() { sleep.Wake(o.wake) }
@@ -118,6 +118,8 @@ func (o *outbox) writeRaw(raw []byte) {
 	o.appendOutput(func(b []byte) []byte { return append(b, raw...) }, false)
 }
 
+// appendOutput queues the bytes that encode appends and wakes the writer. If isFrames is true, it wraps
+// them for a WebSocket client. It discards them if the outbox is closed or draining.
 func (o *outbox) appendOutput(encode func([]byte) []byte, isFrames bool) {
 	o.mu.Lock()
 	if !o.closed && !o.draining {
@@ -234,10 +236,10 @@ func (o *outbox) StopDelivery(c *Consumer) {
 	if c.stalled {
 		o.stalled = slices.DeleteFunc(o.stalled, func(sub *broker.Subscription) bool { return sub.Data == c })
 	}
-	var begun []messageSpan
-	for _, x := range o.writing.messages[o.writtenMessages:] {
-		if x.from < o.partEnd && x.sub.Data == c {
-			begun = x.appendIfAutoAck(begun)
+	var started []messageSpan
+	for _, span := range o.writing.messages[o.writtenMessages:] {
+		if span.from < o.partEnd && span.sub.Data == c {
+			started = span.appendIfAutoAck(started)
 		}
 	}
 	o.writing.removeMessages(c, o.partEnd, o.budget)
@@ -245,15 +247,15 @@ func (o *outbox) StopDelivery(c *Consumer) {
 	o.updateBudget()
 	o.mu.Unlock()
 	o.wakeWriter()
-	notifyWritten(begun)
+	notifyWritten(started)
 }
 
 // removeMessages removes the consumer's messages that start at or after offset.
-func (s *frameBuffer) removeMessages(c *Consumer, offset int, budget *outputBudget) {
-	kept := s.messages[:0]
-	to := 0      // write offset for the bytes that are kept
+func (f *frameBuffer) removeMessages(c *Consumer, offset int, budget *outputBudget) {
+	kept := f.messages[:0]
+	keptEnd := 0 // end offset of the bytes that are already in their final place
 	removed := 0 // bytes removed so far
-	for _, m := range s.messages {
+	for _, m := range f.messages {
 		if m.from < offset || m.sub.Data != c {
 			m.from -= removed
 			m.to -= removed
@@ -261,42 +263,43 @@ func (s *frameBuffer) removeMessages(c *Consumer, offset int, budget *outputBudg
 			kept = append(kept, m)
 			continue
 		}
+		// Move the bytes between the previous removed message and this one to keptEnd.
 		if removed == 0 {
-			to = m.from
+			keptEnd = m.from
 		} else {
-			to += copy(s.bytes[to:], s.bytes[to+removed:m.from])
+			keptEnd += copy(f.bytes[keptEnd:], f.bytes[keptEnd+removed:m.from])
 		}
 		removed += m.to - m.from
-		s.detached -= len(m.body.Bytes)
+		f.detached -= len(m.body.Bytes)
 		budget.releaseBody(&m.retained)
 	}
 
 	if removed > 0 {
-		to += copy(s.bytes[to:], s.bytes[to+removed:])
-		clear(s.messages[len(kept):])
-		s.bytes = s.bytes[:to]
-		s.messages = kept
+		keptEnd += copy(f.bytes[keptEnd:], f.bytes[keptEnd+removed:])
+		clear(f.messages[len(kept):])
+		f.bytes = f.bytes[:keptEnd]
+		f.messages = kept
 	}
 }
 
 // appendIfAutoAck appends the message to the list if its subscription is in auto mode. It replaces
 // a preceding entry of the same subscription, because write notifications are cumulative.
-func (x messageSpan) appendIfAutoAck(list []messageSpan) []messageSpan {
-	if x.sub.Mode() != broker.Auto {
+func (span messageSpan) appendIfAutoAck(list []messageSpan) []messageSpan {
+	if span.sub.Mode() != broker.Auto {
 		return list
 	}
-	if n := len(list); n > 0 && list[n-1].sub == x.sub {
-		list[n-1] = x
+	if n := len(list); n > 0 && list[n-1].sub == span.sub {
+		list[n-1] = span
 		return list
 	}
-	return append(list, x)
+	return append(list, span)
 }
 
 // notifyWritten notifies subscriptions that their messages were written to the socket. The caller
 // must not hold outbox.mu.
 func notifyWritten(list []messageSpan) {
-	for _, x := range list {
-		x.sub.Written(x.tag)
+	for _, span := range list {
+		span.sub.Written(span.tag)
 	}
 }
 
@@ -308,16 +311,17 @@ const unsentMax = 64 << 10
 // progress; see Conn.writeSome.
 const partMax = 256 << 10
 
-// nextPart returns the next bytes to write, which may be empty. `begins` is true if all earlier
-// output has been written. `last` is true if the writer must exit.
-func (o *outbox) nextPart() (part []byte, begins, last bool) {
+// nextPart returns the next bytes to write, which may be empty. They come from the write buffer or from
+// one detached body. caughtUp is true if all earlier output has been written. exit is true if the writer
+// must exit.
+func (o *outbox) nextPart() (part []byte, caughtUp, exit bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
 		return nil, false, true
 	}
 	if o.writeOffset == len(o.writing.bytes) {
-		begins = true
+		caughtUp = true
 		o.swapBuffers()
 	}
 	for o.writtenMessages < len(o.writing.messages) && o.writing.messages[o.writtenMessages].to <= o.writeOffset {
@@ -331,7 +335,8 @@ func (o *outbox) nextPart() (part []byte, begins, last bool) {
 			return body.Bytes[:min(len(body.Bytes), partMax)], false, false
 		}
 	}
-	return o.writing.bytes[o.writeOffset:o.partEnd], begins, o.draining && o.partEnd == 0
+	flushed := o.draining && o.partEnd == 0
+	return o.writing.bytes[o.writeOffset:o.partEnd], caughtUp, flushed
 }
 
 // nextDetachedBody returns the first detached body that is not completely written, or nil.
@@ -344,7 +349,8 @@ func (o *outbox) nextDetachedBody() *DetachedBody {
 	return nil
 }
 
-// swapBuffers passes the queued output to the writer, and reuses the written buffer for new output.
+// swapBuffers passes the queued output to the writer, and reuses the written buffer for new output. If
+// there is no queued output, it releases large buffers. The caller holds o.mu.
 func (o *outbox) swapBuffers() {
 	clear(o.writing.messages) // release the references to subscriptions
 	spare := frameBuffer{bytes: o.writing.bytes[:0], messages: o.writing.messages[:0]}
@@ -369,11 +375,11 @@ func (o *outbox) swapBuffers() {
 func (o *outbox) markWritten(n int) {
 	o.mu.Lock()
 	if o.writingBody {
-		x := &o.writing.messages[o.writtenMessages]
-		x.body.Bytes = x.body.Bytes[n:]
-		if len(x.body.Bytes) == 0 {
-			x.body.Bytes = nil // release the message
-			o.budget.releaseBody(&x.retained)
+		span := &o.writing.messages[o.writtenMessages]
+		span.body.Bytes = span.body.Bytes[n:]
+		if len(span.body.Bytes) == 0 {
+			span.body.Bytes = nil // release the message
+			o.budget.releaseBody(&span.retained)
 		}
 		o.writing.detached -= n
 		o.writingBody = false
@@ -383,11 +389,11 @@ func (o *outbox) markWritten(n int) {
 	o.updateBudget()
 	o.drained.Broadcast()
 	var done []messageSpan
-	for _, x := range o.writing.messages[o.writtenMessages:] {
-		if x.to > o.writeOffset {
+	for _, span := range o.writing.messages[o.writtenMessages:] {
+		if span.to > o.writeOffset {
 			break
 		}
-		done = x.appendIfAutoAck(done)
+		done = span.appendIfAutoAck(done)
 	}
 	o.mu.Unlock()
 	notifyWritten(done)

@@ -89,45 +89,46 @@ const unchargedOutput = 16 << 10
 // is in use. Buffers take up to twice their content, and a thousand subscribers gain nothing from long ones.
 const shortOutput = 16 << 10
 
+// chargedBytes returns the part of an outbox's size that counts towards the shared budget.
 func chargedBytes(size int) int64 { return max(int64(size)-unchargedOutput, 0) }
 
 // tryReserve raises an outbox's reservation to the given size and reports whether the budget
 // allowed it. On failure, an outbox without a reservation is woken when memory is freed. The caller
 // holds o.mu.
-func (b *outputBudget) tryReserve(o *outbox, from, to int64) bool {
-	if from == to {
+func (b *outputBudget) tryReserve(o *outbox, oldSize, newSize int64) bool {
+	if oldSize == newSize {
 		return true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	ceiling := b.max / 2
-	idle := from == 0 && o.detachedBytes() == 0
+	idle := oldSize == 0 && o.detachedBytes() == 0
 	switch {
 	case idle:
-		ceiling = max(b.max, to) // an unused budget admits a message of any size
-	case from >= shortOutput:
+		ceiling = max(b.max, newSize) // an unused budget admits a message of any size
+	case oldSize >= shortOutput:
 		ceiling = b.max / 8
 	}
-	if b.used.Load()-from+to <= ceiling {
-		b.used.Add(to - from)
+	if b.used.Load()-oldSize+newSize <= ceiling {
+		b.used.Add(newSize - oldSize)
 		return true
 	}
 	if idle && o.needed == 0 {
 		b.waiters = append(b.waiters, o)
-		o.needed = to
+		o.needed = newSize
 	}
 	return false
 }
 
 // adjustUsage changes the size of an outbox's reservation, even if that exceeds the budget.
-func (b *outputBudget) adjustUsage(from, to int64) {
-	if from == to {
+func (b *outputBudget) adjustUsage(oldSize, newSize int64) {
+	if oldSize == newSize {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used.Add(to - from)
-	if to < from {
+	b.used.Add(newSize - oldSize)
+	if newSize < oldSize {
 		b.wakeWaiters()
 	}
 }
@@ -135,7 +136,8 @@ func (b *outputBudget) adjustUsage(from, to int64) {
 // wakeWaiters wakes, in order, the waiting outboxes that the free budget can satisfy. It reserves
 // nothing, so an outbox may have to wait again. The caller holds b.mu.
 func (b *outputBudget) wakeWaiters() {
-	for used := b.used.Load(); len(b.waiters) > 0; b.waiters = b.waiters[1:] {
+	used := b.used.Load()
+	for len(b.waiters) > 0 {
 		o := b.waiters[0]
 		used += o.needed
 		if used > max(b.max, o.needed) {
@@ -143,6 +145,7 @@ func (b *outputBudget) wakeWaiters() {
 		}
 		o.needed = 0
 		o.wakeWriter()
+		b.waiters = b.waiters[1:]
 	}
 	b.waiters = nil
 }
@@ -170,6 +173,7 @@ func (b *outputBudget) recycleBuffer(buf []byte) []byte {
 	return nil
 }
 
+// takeBuffer returns an empty buffer that recycleBuffer has released, or nil.
 func (b *outputBudget) takeBuffer() []byte {
 	if p, ok := b.spares.Get().(*[]byte); ok {
 		return *p

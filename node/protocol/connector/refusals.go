@@ -44,8 +44,8 @@ func (s *Server) Symptoms() []adminapi.Symptom {
 	s.clientLog.mu.Lock()
 	list := s.clientLog.log.Symptoms(time.Now())
 	s.clientLog.mu.Unlock()
-	for i, x := range list {
-		if problem.Operation(x.Operation) == problem.Connections { // the refused client is rarely the cause
+	for i, symptom := range list {
+		if problem.Operation(symptom.Operation) == problem.Connections { // the refused client is rarely the cause
 			list[i].Detail += s.describeLargestClient()
 		}
 	}
@@ -76,8 +76,8 @@ func (s *Server) describeLargestClient() string {
 	return fmt.Sprintf("; %.200s holds %d connections", largest, counts[largest])
 }
 
-func (p *clientInfo) identity() problem.Client {
-	return problem.Client{Name: cmp.Or(p.clientID, p.name), User: p.login, Host: p.host}
+func (info *clientInfo) identity() problem.Client {
+	return problem.Client{Name: cmp.Or(info.clientID, info.name), User: info.login, Host: info.host}
 }
 
 // invalidRequests lists the errors whose text becomes the reason of a refusal. The text of an error
@@ -172,6 +172,7 @@ func (c *Conn) recordFailedTLS(err error) {
 	refused, ok := errors.AsType[*certs.HandshakeError](err)
 	switch {
 	case !ok:
+		return
 	case errors.Is(refused, certs.ErrRejectedByClient):
 		c.RecordFailedHandshake(problem.SettingClientTrust, refused.Error())
 	case refused.Plaintext == nil || clientGreeting.Match(refused.Plaintext):

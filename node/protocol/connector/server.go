@@ -90,15 +90,15 @@ type Stats struct {
 // Stats returns a snapshot of the counters.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
-	n := len(s.mu.conns)
+	connections := len(s.mu.conns)
 	s.mu.Unlock()
-	used, waiting := s.bodies.currentUsage()
+	bodyBytes, bodyWaiting := s.bodies.currentUsage()
 	return Stats{
 		OutputBytes:   s.outputs.used.Load(),
 		OutputWaiting: s.outputs.waiterCount(),
-		BodyBytes:     used,
-		BodyWaiting:   waiting,
-		Connections:   n,
+		BodyBytes:     bodyBytes,
+		BodyWaiting:   bodyWaiting,
+		Connections:   connections,
 		Revision:      s.currentRevision(),
 		Receipts:      s.receipts.Load(),
 		Errors:        s.errorsSent.Load(),
@@ -117,6 +117,8 @@ func (s *Server) Serve() error {
 	return <-ended
 }
 
+// runAccept accepts connections until the server or the listener is closed. It retries other errors with
+// exponential backoff.
 func (s *Server) runAccept(l *Listener) error {
 	pause := time.Duration(0)
 	for {
@@ -148,26 +150,27 @@ func (s *Server) runAccept(l *Listener) error {
 	}
 }
 
-// admitConn starts serving a connection, or rejects it if a limit is reached.
+// admitConn starts serving a connection. It rejects the connection if Config.Admit refuses it or a limit
+// is reached.
 func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	host, _, err := net.SplitHostPort(nc.RemoteAddr().String())
 	if err != nil {
 		host = nc.RemoteAddr().String()
 	}
-	var refusal error
+	var refusalErr error
 	if s.cfg.Admit != nil {
-		refusal = s.cfg.Admit(nc)
+		refusalErr = s.cfg.Admit(nc)
 	}
 	c := newConn(s, l, nc, host)
 
 	s.mu.Lock()
-	exceeded := s.makeRoomFor(host)
-	if refusal != nil && exceeded == nil {
+	limitErr := s.makeRoomFor(host)
+	if refusalErr != nil && limitErr == nil {
 		s.evictUnauthenticated("") // frees a file descriptor for the client's next attempt
 	}
-	refusal = cmp.Or(refusal, exceeded)
+	refusalErr = cmp.Or(refusalErr, limitErr)
 	closed := s.mu.closed
-	if !closed && refusal == nil {
+	if !closed && refusalErr == nil {
 		s.mu.conns[c] = struct{}{}
 		s.mu.addresses[host]++
 		s.wg.Add(1)
@@ -177,11 +180,11 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	switch {
 	case closed:
 		nc.Close()
-	case refusal != nil:
+	case refusalErr != nil:
 		s.refused.Add(1)
-		c.logLimit(refusal)
-		c.recordRefusal(problem.Connections, problem.Client{Host: host}, refusal)
-		s.rejectConn(l, nc, refusal.Error())
+		c.logLimit(refusalErr)
+		c.recordRefusal(problem.Connections, problem.Client{Host: host}, refusalErr)
+		s.rejectConn(l, nc, refusalErr.Error())
 	default:
 		go c.runConn()
 	}
@@ -238,7 +241,8 @@ func (s *Server) evictUnauthenticated(host string) bool {
 // it. Beyond maxRejecting such goroutines, TLS connections are closed without a reason.
 func (s *Server) rejectConn(l *Listener, nc net.Conn, reason string) {
 	if l.Port != nil || l.WebSocket != nil {
-		if s.rejecting.Add(1) <= maxRejecting {
+		inProgress := s.rejecting.Add(1)
+		if inProgress <= maxRejecting {
 			go func() {
 				defer s.rejecting.Add(-1)
 				rejectAfterHandshake(l, nc, reason)
@@ -280,7 +284,7 @@ func rejectAfterHandshake(l *Listener, nc net.Conn, reason string) {
 	if err := closeWrite(stream); err != nil {
 		return
 	}
-	io.CopyN(io.Discard, stream, 4<<10)
+	io.CopyN(io.Discard, stream, 4<<10) // closing a socket with unread input would reset the connection
 }
 
 // maxRejecting bounds the concurrent handshakes with rejected clients.
@@ -313,11 +317,11 @@ func (s *Server) Close(reason string) {
 // until the leader stops. It logs the reason, and may be called more than once.
 func (s *Server) Abort(reason string) {
 	s.mu.Lock()
-	first := !s.mu.closed
+	wasOpen := !s.mu.closed
 	s.mu.closed = true
 	conns := slices.Collect(maps.Keys(s.mu.conns))
 	s.mu.Unlock()
-	if first {
+	if wasOpen {
 		s.cancel()
 		for _, l := range s.listeners {
 			l.Close()

@@ -33,8 +33,8 @@ func (c *Conn) writePart(part []byte) (n int, err error) {
 var errSlow = errors.New("the client is not reading from its connection")
 
 // exceedsWriteTimeout reports whether a client has not read for too long.
-func (c *Conn) exceedsWriteTimeout(held time.Duration) bool {
-	return c.s.cfg.WriteTimeout > 0 && held >= c.s.cfg.WriteTimeout
+func (c *Conn) exceedsWriteTimeout(stalledFor time.Duration) bool {
+	return c.s.cfg.WriteTimeout > 0 && stalledFor >= c.s.cfg.WriteTimeout
 }
 
 // writeSome writes to the socket for at most slowInterval. It returns errSlow if the client has not
@@ -43,31 +43,32 @@ func (c *Conn) exceedsWriteTimeout(held time.Duration) bool {
 //   - ConnectTimeout, before the login
 //   - slowGrace, if the client holds output memory that other clients are waiting for
 func (c *Conn) writeSome(b []byte) (n int, err error) {
-	p := &c.progress
-	if c.caughtUp.Swap(false) {
-		*p = writeProgress{since: time.Now()}
+	progress := &c.progress
+	caughtUp := c.caughtUp.Swap(false)
+	if caughtUp {
+		*progress = writeProgress{since: time.Now()}
 	}
 	timeout := min(slowInterval, cmp.Or(c.s.cfg.WriteTimeout, slowInterval))
 	c.socket.SetWriteDeadline(time.Now().Add(timeout))
 	n, err = c.socket.Write(b)
-	p.bytes += n
-	if p.bytes >= partMax {
-		*p = writeProgress{since: time.Now()}
+	progress.bytes += n
+	if progress.bytes >= partMax {
+		*progress = writeProgress{since: time.Now()}
 	}
 	if err == nil {
 		return n, nil
 	}
 
-	held := time.Since(p.since)
+	stalledFor := time.Since(progress.since)
 	switch {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		return n, err
-	case c.exceedsWriteTimeout(held):
+	case c.exceedsWriteTimeout(stalledFor):
 		c.logLimit(&limit.Error{Setting: "--write-timeout", Err: errSlow})
 		return n, errSlow
-	case held >= c.s.cfg.ConnectTimeout && !c.isLoggedIn():
+	case stalledFor >= c.s.cfg.ConnectTimeout && !c.isLoggedIn():
 		return n, errSlow
-	case held >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
+	case stalledFor >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
 		c.s.cfg.Logger.Warn("slow client disconnected to free output memory", "remote", c.Host, "setting", "--output-memory")
 		return n, errSlow
 	}
@@ -84,8 +85,8 @@ type fullWriter struct {
 
 func (s fullWriter) Write(b []byte) (n int, err error) {
 	for n < len(b) {
-		m, err := s.c.writeSome(b[n:])
-		n += m
+		written, err := s.c.writeSome(b[n:])
+		n += written
 		if err != nil {
 			return n, err
 		}

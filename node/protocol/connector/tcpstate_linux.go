@@ -11,30 +11,31 @@ import (
 const tcpCloseWait = 8 // TCP_CLOSE_WAIT in the Linux kernel
 
 // readTCPState reads the socket's TCP_INFO. known is false if that is unavailable.
-func readTCPState(nc net.Conn) (p TCPState, known bool) {
+func readTCPState(nc net.Conn) (state TCPState, known bool) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {
-		return p, false
+		return state, false
 	}
 	raw, err := sc.SyscallConn()
 	if err != nil {
-		return p, false
+		return state, false
 	}
 	err = raw.Control(func(fd uintptr) {
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		known = err == nil
 		if known {
-			p.Idle = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
-			p.Closed = info.State == tcpCloseWait
-			p.Pending = info.Unacked > 0 || info.Notsent_bytes > 0
-			p.Unanswered = int(info.Probes)
+			state.Idle = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
+			state.Closed = info.State == tcpCloseWait
+			state.Pending = info.Unacked > 0 || info.Notsent_bytes > 0
+			state.Unanswered = int(info.Probes)
 			// Retransmits also counts the segments that a host has answered but had no memory for.
-			if info.Last_data_sent < info.Last_ack_recv {
-				p.Unanswered = max(p.Unanswered, int(info.Retransmits))
+			ackedSinceLastSend := info.Last_data_sent >= info.Last_ack_recv // both fields are ages
+			if !ackedSinceLastSend {
+				state.Unanswered = max(state.Unanswered, int(info.Retransmits))
 			}
 		}
 	})
-	return p, known && err == nil
+	return state, known && err == nil
 }
 
 // limitProbeInterval makes the kernel retransmit, and probe a full receive window, at least once per

@@ -30,6 +30,8 @@ func isHTTP(first []byte) bool {
 	return len(first) >= len(handshakePrefix) && mayBePartialRequestLine(first)
 }
 
+// mayBePartialRequestLine reports whether first could be the start of a GET request whose first line is
+// incomplete. It is true for empty input.
 func mayBePartialRequestLine(first []byte) bool {
 	n := min(len(first), len(handshakePrefix))
 	if string(first[:n]) != handshakePrefix[:n] {
@@ -54,16 +56,17 @@ func (c *Conn) upgradeToWebSocket(first []byte) error {
 	var ws *stompws.Conn
 	var err error = &stompws.Refusal{Status: http.StatusBadRequest, Reason: NoWebSocketReason}
 	if origins := c.listener.WebSocket; origins != nil {
-		ws, err = stompws.Accept(io.MultiReader(bytes.NewReader(slices.Clone(first)), rawStream{c}), rawStream{c}, *origins)
+		request := io.MultiReader(bytes.NewReader(slices.Clone(first)), rawStream{c})
+		ws, err = stompws.Accept(request, rawStream{c}, *origins)
 	}
-	if no, ok := errors.AsType[*stompws.Refusal](err); ok {
-		if more, ok := c.s.httpRejectionLog.Allow(time.Now()); ok {
-			c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", append(more, "remote", c.Host, "reason", no.Reason)...)
+	if refusal, ok := errors.AsType[*stompws.Refusal](err); ok {
+		if attrs, ok := c.s.httpRejectionLog.Allow(time.Now()); ok {
+			c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", append(attrs, "remote", c.Host, "reason", refusal.Reason)...)
 		}
 		if clientGreeting.Match(first) {
-			c.RecordFailedHandshake(problem.SettingOrigins, no.Reason)
+			c.RecordFailedHandshake(problem.SettingOrigins, refusal.Reason)
 		}
-		c.writeRaw(no.Response())
+		c.writeRaw(refusal.Response())
 		return ErrDisconnected
 	}
 	c.outbox.mu.Lock()

@@ -24,79 +24,80 @@ const (
 
 // isSuppressed reports whether the client withheld a delivery from the application as a duplicate.
 // Ordinary consumers and application server sessions report this with different texts.
-func isSuppressed(x *openwire.MessageAck) bool {
-	if x.AckType != ackPoison {
+func isSuppressed(ack *openwire.MessageAck) bool {
+	if ack.AckType != ackPoison {
 		return false
 	}
-	cause := x.PoisonCause.Message
+	cause := ack.PoisonCause.Message
 	return strings.HasPrefix(cause, "Suppressing duplicate delivery") || strings.HasPrefix(cause, "Duplicate delivery to ")
 }
 
 // isTransactionDuplicate reports whether the client withheld a delivery from the application
 // because a transaction had already received the same message.
-func isTransactionDuplicate(x *openwire.MessageAck) bool {
-	return x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
+func isTransactionDuplicate(ack *openwire.MessageAck) bool {
+	hasFirst := ack.FirstMessageID != openwire.MessageID{}
+	return ack.AckType == ackDelivered && !hasFirst
 }
 
 // isConsumedAck reports whether an acknowledgement means that the application consumed the messages.
-func isConsumedAck(x *openwire.MessageAck) bool {
-	return x.AckType == ackStandard || x.AckType == ackIndividual
+func isConsumedAck(ack *openwire.MessageAck) bool {
+	return ack.AckType == ackStandard || ack.AckType == ackIndividual
 }
 
 // usedExtension returns the number by which an acknowledgement shrinks the prefetch extension. As in
 // ActiveMQ, a rejection counts once. After the Java client has rejected n messages, it reports no
 // deliveries until it has received n more, so a consumer that collects a batch would wait for ever.
-func usedExtension(x *openwire.MessageAck) int {
-	if x.AckType == ackPoison {
+func usedExtension(ack *openwire.MessageAck) int {
+	if ack.AckType == ackPoison {
 		return 1
 	}
-	return int(max(x.MessageCount, 1))
+	return int(max(ack.MessageCount, 1))
 }
 
 // handleAck handles MessageAck. An unknown consumer or message is not an error, because such
 // acknowledgements are normal after a failover.
-func (c *conn) handleAck(x *openwire.MessageAck) error {
-	co := c.consumers[x.ConsumerID]
-	tx := transactionName(x.TransactionID)
+func (c *conn) handleAck(ack *openwire.MessageAck) error {
+	co := c.consumers[ack.ConsumerID]
+	tx := transactionName(ack.TransactionID)
 	if co == nil && tx != "" {
-		return c.refuseTransaction(x)
+		return c.refuseTransaction(ack)
 	}
-	if co == nil || c.isPrepared(x.TransactionID) {
-		return c.sendResponse(&x.BaseCommand)
+	if co == nil || c.isPrepared(ack.TransactionID) {
+		return c.sendResponse(&ack.BaseCommand)
 	}
 	if co.browser { // a queue browser's acknowledgement frees prefetch credit but removes no message
-		ref := broker.Ref{Tag: c.deliveryTag(x.LastMessageID.BrokerSequenceID)}
-		return c.Session.Ack(co.sub, ref, "", responseTo(&x.BaseCommand))
+		ref := broker.Ref{Tag: c.deliveryTag(ack.LastMessageID.BrokerSequenceID)}
+		return c.Session.Ack(co.sub, ref, "", responseTo(&ack.BaseCommand))
 	}
-	if co.mayHaveWithheld(x) {
+	if co.mayHaveWithheld(ack) {
 		c.p.transacted.Add(c.hashID())
 		return c.resyncClient()
 	}
 
-	co.updateMode(x)
+	co.updateMode(ack)
 	var err error
-	switch x.AckType {
+	switch ack.AckType {
 	case ackDelivered:
-		co.extendPrefetch(int(max(x.MessageCount, 0)))
-		err = c.sendResponse(&x.BaseCommand)
+		co.extendPrefetch(int(max(ack.MessageCount, 0)))
+		err = c.sendResponse(&ack.BaseCommand)
 	case ackRedelivered:
-		err = c.sendResponse(&x.BaseCommand)
+		err = c.sendResponse(&ack.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
 		// Shrink the prefetch before applying the acknowledgement, or credit would be freed twice.
-		co.extendPrefetch(-usedExtension(x))
-		err = c.settleAckRange(co, x)
+		co.extendPrefetch(-usedExtension(ack))
+		err = c.settleAckRange(co, ack)
 		if errors.Is(err, broker.ErrUnknownMessage) {
-			err = c.settleUnmatched(co, x)
+			err = c.settleUnmatched(co, ack)
 		}
 	default:
-		return c.Session.FailTransaction(tx, fmt.Errorf("unknown acknowledgement type %d", x.AckType))
+		return c.Session.FailTransaction(tx, fmt.Errorf("unknown acknowledgement type %d", ack.AckType))
 	}
-	if broker.AlreadyReported(err) && !x.ResponseRequired {
+	if broker.AlreadyReported(err) && !ack.ResponseRequired {
 		return nil
 	}
 
 	// Repeat the last pull after a suppressed duplicate, because the application is still waiting.
-	suppressed := err == nil && isSuppressed(x)
+	suppressed := err == nil && isSuppressed(ack)
 	if suppressed && co.prefetch == 0 && co.lastPull != nil {
 		return c.handlePull(co.lastPull)
 	}
@@ -105,55 +106,55 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 
 // settleAckRange applies an acknowledgement to the deliveries in its range. It returns
 // broker.ErrUnknownMessage if it cannot identify them, or any error from the broker session.
-func (c *conn) settleAckRange(co *consumer, x *openwire.MessageAck) error {
-	ref, ok := co.coveredRange(x)
+func (c *conn) settleAckRange(co *consumer, ack *openwire.MessageAck) error {
+	ref, ok := co.coveredRange(ack)
 	if !ok {
 		return broker.ErrUnknownMessage
 	}
-	if tx := transactionName(x.TransactionID); tx != "" && isConsumedAck(x) {
-		n, err := c.Session.JMS.AckCounted(co.sub, ref, tx)
+	if tx := transactionName(ack.TransactionID); tx != "" && isConsumedAck(ack) {
+		covered, err := c.Session.JMS.AckCounted(co.sub, ref, tx)
 		if err != nil {
 			return err
 		}
-		if c.isMiscounted(x, n) {
+		if c.isMiscounted(ack, covered) {
 			return broker.ErrUnknownMessage
 		}
-		return c.sendResponse(&x.BaseCommand)
+		return c.sendResponse(&ack.BaseCommand)
 	}
 
-	receipt := responseTo(&x.BaseCommand)
+	receipt := responseTo(&ack.BaseCommand)
 	switch {
-	case isSuppressed(x):
+	case isSuppressed(ack):
 		return c.Session.JMS.Release(co.sub, ref, 0, receipt)
-	case x.AckType == ackPoison:
-		if failures, early := co.redelivery.rejectedEarly(x, ref.Tag); early {
+	case ack.AckType == ackPoison:
+		if failures, early := co.redelivery.rejectedEarly(ack, ref.Tag); early {
 			return c.Session.JMS.Release(co.sub, ref, failures, receipt)
 		}
-		return c.Session.JMS.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)
-	case x.AckType == ackExpired:
+		return c.Session.JMS.Reject(co.sub, ref, causeOf(ack.PoisonCause), receipt)
+	case ack.AckType == ackExpired:
 		return c.Session.JMS.Reject(co.sub, ref, broker.Expired, receipt)
 	}
 	return c.Session.Ack(co.sub, ref, "", receipt)
 }
 
-// isMiscounted reports whether an acknowledgement's message count differs from n, the broker's count
+// isMiscounted reports whether an acknowledgement's message count differs from the broker's count
 // for that range. They differ if the client discarded or reordered deliveries. No range may cover more
 // messages than the client has consumed. The other checks apply only to failover clients.
-func (c *conn) isMiscounted(x *openwire.MessageAck, n int) bool {
-	count := int(x.MessageCount)
+func (c *conn) isMiscounted(ack *openwire.MessageAck, brokerCount int) bool {
+	clientCount := int(ack.MessageCount)
 	switch {
-	case x.FirstMessageID == openwire.MessageID{}:
+	case ack.FirstMessageID == openwire.MessageID{}:
 		return false
-	case n > count:
+	case brokerCount > clientCount:
 		return true
 	case !c.client.FaultTolerant:
 		return false
-	case x.FirstMessageID.BrokerSequenceID > x.LastMessageID.BrokerSequenceID:
+	case ack.FirstMessageID.BrokerSequenceID > ack.LastMessageID.BrokerSequenceID:
 		return true
-	case x.TransactionID.Kind == openwire.XATransactionID: // a resumed XA branch acknowledges its earlier deliveries again
+	case ack.TransactionID.Kind == openwire.XATransactionID: // a resumed XA branch acknowledges its earlier deliveries again
 		return false
 	}
-	return n != count
+	return brokerCount != clientCount
 }
 
 // causeMax is the maximum length of a dead-letter cause, in bytes. A cause that does not fit in a
@@ -162,10 +163,10 @@ const causeMax = 8 << 10
 
 // causeOf formats an exception as a dead-letter cause. Like ActiveMQ, it uses Java's "class:
 // message" form.
-func causeOf(x openwire.Throwable) string {
-	cause := cmp.Or(x.Class+x.Message, "rejected by the consumer")
-	if x.Class != "" && x.Message != "" {
-		cause = x.Class + ": " + x.Message
+func causeOf(exception openwire.Throwable) string {
+	cause := cmp.Or(exception.Class+exception.Message, "rejected by the consumer")
+	if exception.Class != "" && exception.Message != "" {
+		cause = exception.Class + ": " + exception.Message
 	}
 	return strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "?")
 }
@@ -180,49 +181,49 @@ func (c *conn) resyncClient() error {
 }
 
 // settleUnmatched handles an acknowledgement that matches no set of pending deliveries.
-func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
+func (c *conn) settleUnmatched(co *consumer, ack *openwire.MessageAck) error {
 	if !c.client.FaultTolerant {
-		return c.refuseTransaction(x)
+		return c.refuseTransaction(ack)
 	}
-	transacted := x.TransactionID.Kind != 0
+	transacted := ack.TransactionID.Kind != 0
 	reconnected := c.client.FailoverReconnect
 
 	// A client retries a transaction with the same stale copies until its redelivery limit is
 	// reached. It then discards the whole range, including messages delivered on the current
 	// socket.
-	retried := transacted && co.recordUnmatchedAck(x)
-	rejected := x.AckType == ackPoison && !isSuppressed(x)
-	discarded := reconnected && rejected && co.hasStaleBoundary(x)
+	retried := transacted && co.recordUnmatchedAck(ack)
+	rejected := ack.AckType == ackPoison && !isSuppressed(ack)
+	discarded := reconnected && rejected && co.hasStaleBoundary(ack)
 	if retried || discarded {
 		return c.resyncClient()
 	}
 	if transacted {
-		return c.refuseTransaction(x)
+		return c.refuseTransaction(ack)
 	}
 
 	// A late acknowledgement: the application finished this message during the failover.
-	consumedOne := isConsumedAck(x) && x.MessageCount <= 1
-	if reconnected && consumedOne && co.isStale(x.LastMessageID) {
-		matches := func(queue string, m *record.Message) bool { return ackMatches(x, queue, m) }
+	consumedOne := isConsumedAck(ack) && ack.MessageCount <= 1
+	if reconnected && consumedOne && co.isStale(ack.LastMessageID) {
+		matches := func(queue string, m *record.Message) bool { return ackMatches(ack, queue, m) }
 		if err := c.Session.JMS.AckLate(co.sub, matches); err != nil {
 			return err
 		}
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&ack.BaseCommand)
 }
 
 // ackMatches reports whether a late acknowledgement refers to a stored message of a queue.
 // Comparing the ID text is not enough, because a composite send stores one ID in several queues and
 // producers can choose IDs.
-func ackMatches(x *openwire.MessageAck, queue string, stored *record.Message) bool {
-	if stored.ID != x.LastMessageID.String() {
+func ackMatches(ack *openwire.MessageAck, queue string, stored *record.Message) bool {
+	if stored.ID != ack.LastMessageID.String() {
 		return false
 	}
 	m := convert.OpenWire(stored, false)
 	if m.Destination.Kind == 0 {
 		m.Destination = openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}
 	}
-	return m.Destination == x.Destination && sameMessage(x.LastMessageID, m.MessageID)
+	return m.Destination == ack.Destination && sameMessage(ack.LastMessageID, m.MessageID)
 }
 
 var errUnmatchedAck = errors.New("the transaction acknowledges messages that were requeued, " +
@@ -231,9 +232,9 @@ var errUnmatchedAck = errors.New("the transaction acknowledges messages that wer
 // refuseTransaction responds to an acknowledgement that matches no delivery, and marks its
 // transaction, if any, for rollback. A commit would be unsafe, because other consumers may receive
 // the same messages.
-func (c *conn) refuseTransaction(x *openwire.MessageAck) error {
-	if !c.isPrepared(x.TransactionID) {
-		_ = c.Session.FailTransaction(transactionName(x.TransactionID), errUnmatchedAck)
+func (c *conn) refuseTransaction(ack *openwire.MessageAck) error {
+	if !c.isPrepared(ack.TransactionID) {
+		_ = c.Session.FailTransaction(transactionName(ack.TransactionID), errUnmatchedAck)
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&ack.BaseCommand)
 }

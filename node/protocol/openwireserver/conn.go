@@ -76,9 +76,9 @@ func (c *conn) ServeClient() error {
 	for {
 		cmd, err := panics.Parse((*openwire.Decoder).Next, c.dec)
 		if err != nil {
-			large, skipped := errors.AsType[*openwire.TooLargeError](err)
+			tooLarge, skipped := errors.AsType[*openwire.TooLargeError](err)
 			if skipped && c.client != nil && !closesConnection(err) {
-				c.refuseOversized(large)
+				c.refuseOversized(tooLarge)
 				continue
 			}
 			return c.handleDecodeError(err)
@@ -125,7 +125,7 @@ func (c *conn) dispatchCommand(cmd openwire.Command) error {
 	if err == nil {
 		err = c.handleCommand(cmd)
 	}
-	clear(c.to)
+	clear(c.to) // do not retain the names of the command's destinations
 	return err
 }
 
@@ -137,6 +137,8 @@ func (c *conn) sendResponse(cmd *openwire.BaseCommand) error {
 	return nil
 }
 
+// handleCommand executes a command of a client that has logged in. It returns errUnexpected for an
+// unsupported command.
 func (c *conn) handleCommand(cmd openwire.Command) error {
 	switch x := cmd.(type) {
 	case *openwire.Message:

@@ -14,6 +14,8 @@ import (
 // errUnexpected ends a connection after a protocol violation.
 var errUnexpected = errors.New("unexpected command")
 
+// handleBeforeLogin executes a command while the client is not logged in. The first command must be
+// WireFormatInfo.
 func (c *conn) handleBeforeLogin(cmd openwire.Command) error {
 	if c.format.Version == 0 {
 		if x, ok := cmd.(*openwire.WireFormatInfo); ok {
@@ -48,8 +50,8 @@ const fieldsMax = 64 << 10
 const keepAlives = 3
 
 // handleWireFormat negotiates the wire format and sends the server's WireFormatInfo and BrokerInfo.
-func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
-	agreed, err := panics.Parse(openwire.Negotiate, x)
+func (c *conn) handleWireFormat(info *openwire.WireFormatInfo) error {
+	agreed, err := panics.Parse(openwire.Negotiate, info)
 	if panics.InParser(err) {
 		return err
 	}
@@ -72,17 +74,19 @@ func (c *conn) handleWireFormat(x *openwire.WireFormatInfo) error {
 	return nil
 }
 
-func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
+// handleConnectionInfo logs the client in, and sets the read timeout and the frame size limit. For a
+// reconnected client, it starts to track replayed transactions.
+func (c *conn) handleConnectionInfo(info *openwire.ConnectionInfo) error {
 	// After a logout, the frame can be larger than the first login.
-	if size := len(x.ConnectionID.Value) + len(x.ClientID) + len(x.UserName); size > openwire.LoginMax {
+	if size := len(info.ConnectionID.Value) + len(info.ClientID) + len(info.UserName); size > openwire.LoginMax {
 		return limit.Errorf(limit.Fixed, "the names in the login are too long (%d bytes, limit %d)", size, openwire.LoginMax)
 	}
 	err := c.Login(connector.LoginRequest{
-		ID:                x.ClientID,
-		Login:             x.UserName,
-		Passcode:          x.Password,
-		ConnectionID:      x.ConnectionID.Value,
-		FailoverTransport: x.FaultTolerant,
+		ID:                info.ClientID,
+		Login:             info.UserName,
+		Passcode:          info.Password,
+		ConnectionID:      info.ConnectionID.Value,
+		FailoverTransport: info.FaultTolerant,
 		SendsHeartbeats:   c.format.Inactivity > 0,
 	})
 	if err != nil {
@@ -93,16 +97,17 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 		c.Session.Shovel.EnableMigration() // the client is "baton queue migrate"
 	}
 
-	x.Password = ""
-	x.ClientIP = ""
-	x.BrokerPath = nil
-	c.client = x
+	// The connection retains the command, so clear the password and the unused fields.
+	info.Password = ""
+	info.ClientIP = ""
+	info.BrokerPath = nil
+	c.client = info
 	c.connected = time.Now()
-	if x.FailoverReconnect {
+	if info.FailoverReconnect {
 		c.replay = replayTracker{
-			remaining: c.Config().Broker.Limits().Transactions,
-			open:      map[openwire.TransactionID]*replayedTx{},
-			numbers:   map[int32]uint64{},
+			remaining:  c.Config().Broker.Limits().Transactions,
+			open:       map[openwire.TransactionID]*replayedTx{},
+			commandIDs: map[int32]uint64{},
 		}
 	}
 
@@ -112,7 +117,7 @@ func (c *conn) handleConnectionInfo(x *openwire.ConnectionInfo) error {
 	c.ReadTimeout = 2 * c.format.Inactivity
 	overhead := max(c.Config().MaxPropertiesSize+fieldsMax, frameOverhead)
 	c.dec.Limit(int(c.Config().BodyMax + overhead))
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&info.BaseCommand)
 }
 
 // CloseConsumers implements [connector.Handler].
@@ -126,17 +131,17 @@ func (c *conn) CloseConsumers() {
 const lastUnknown = -2
 
 // handleRemove removes a consumer, a producer, a session with its consumers, or the connection.
-func (c *conn) handleRemove(x *openwire.RemoveInfo) error {
-	switch id := x.ObjectID.(type) {
+func (c *conn) handleRemove(info *openwire.RemoveInfo) error {
+	switch id := info.ObjectID.(type) {
 	case *openwire.ConsumerID:
 		c.removeTemporaryTracker(*id)
 		if co := c.consumers[*id]; co != nil {
-			c.removeConsumer(co, x.LastDeliveredSequenceID)
+			c.removeConsumer(co, info.LastDeliveredSequenceID)
 		}
 	case *openwire.SessionID:
 		for _, co := range c.consumers {
 			if co.id.ConnectionID == id.ConnectionID && co.id.SessionID == id.Value {
-				c.removeConsumer(co, x.LastDeliveredSequenceID)
+				c.removeConsumer(co, info.LastDeliveredSequenceID)
 			}
 		}
 		c.removeProducers(func(p openwire.ProducerID) bool {
@@ -145,20 +150,20 @@ func (c *conn) handleRemove(x *openwire.RemoveInfo) error {
 	case *openwire.ProducerID:
 		c.removeProducer(*id)
 	case *openwire.ConnectionID:
-		if err := c.logOut(x.LastDeliveredSequenceID); err != nil {
+		if err := c.logOut(info.LastDeliveredSequenceID); err != nil {
 			return err
 		}
 	default:
 		return errUnexpected
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&info.BaseCommand)
 }
 
 // logOut releases all resources of the client. The client then closes the socket or, in a
 // connection pool, logs in again on it.
-func (c *conn) logOut(last int64) error {
+func (c *conn) logOut(lastDelivered int64) error {
 	for _, co := range c.consumers {
-		c.removeConsumer(co, last)
+		c.removeConsumer(co, lastDelivered)
 	}
 	if err := errors.Join(c.Session.Leave(false), c.Logout()); err != nil {
 		return err

@@ -46,19 +46,19 @@ type consumer struct {
 
 // handleConsumerInfo creates a consumer. It accepts a duplicate ID, because failover clients replay
 // the command.
-func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
-	if c.consumers[x.ConsumerID] != nil || c.trackers[x.ConsumerID] != nil {
-		return c.sendResponse(&x.BaseCommand)
+func (c *conn) handleConsumerInfo(info *openwire.ConsumerInfo) error {
+	if c.consumers[info.ConsumerID] != nil || c.trackers[info.ConsumerID] != nil {
+		return c.sendResponse(&info.BaseCommand)
 	}
-	if err := checkID("consumer", x.ConsumerID.ConnectionID); err != nil {
+	if err := checkID("consumer", info.ConsumerID.ConnectionID); err != nil {
 		return err
 	}
-	from, err := c.parseDestinations(x.Destination)
+	from, err := c.parseDestinations(info.Destination)
 	if err != nil {
 		return err
 	}
-	if isTemporaryTracker(x, from) {
-		return c.addTemporaryTracker(x, from)
+	if isTemporaryTracker(info, from) {
+		return c.addTemporaryTracker(info, from)
 	}
 	if len(c.consumers) >= c.Config().MaxSubscriptions {
 		return limit.Errorf("--max-subscriptions", "%w: this connection already has the maximum of %d consumers",
@@ -67,16 +67,16 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 
 	co := &consumer{
 		conn:     c,
-		id:       x.ConsumerID,
-		from:     x.Destination,
-		browser:  x.Browser,
-		prefetch: c.choosePrefetch(x, from),
+		id:       info.ConsumerID,
+		from:     info.Destination,
+		browser:  info.Browser,
+		prefetch: c.choosePrefetch(info, from),
 	}
-	co.Consumer = connector.Consumer{ID: x.ConsumerID.String(), Append: co.appendDelivery}
-	if c.client.FailoverReconnect && !x.Browser {
+	co.Consumer = connector.Consumer{ID: info.ConsumerID.String(), Append: co.appendDelivery}
+	if c.client.FailoverReconnect && !info.Browser {
 		co.startProbing()
 	}
-	options, err := co.subscribeOptions(x, from)
+	options, err := co.subscribeOptions(info, from)
 	if err != nil {
 		return err
 	}
@@ -84,52 +84,52 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	if err != nil {
 		return err
 	}
-	c.RecordSubscription(&options, x.OptimizedAcknowledge)
+	c.RecordSubscription(&options, info.OptimizedAcknowledge)
 	c.consumers[co.id] = co
 
 	c.Session.Start(co.sub)
 	co.setPrefetch(co.prefetch) // reapply the prefetch, which is limited to 1 in probing mode
-	if x.Browser {
+	if info.Browser {
 		// A browser must see earlier sends.
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}
 	}
-	_ = c.sendResponse(&x.BaseCommand)
+	_ = c.sendResponse(&info.BaseCommand)
 	co.sub.Resume()
 	return nil
 }
 
 // subscribeOptions converts a ConsumerInfo to the broker's options. It fails for an invalid selector.
-func (co *consumer) subscribeOptions(x *openwire.ConsumerInfo, from []destination.Destination) (broker.SubscribeOptions, error) {
+func (co *consumer) subscribeOptions(info *openwire.ConsumerInfo, from []destination.Destination) (broker.SubscribeOptions, error) {
 	o := broker.SubscribeOptions{
 		From:             slices.Clone(from),
 		Mode:             broker.Individual,
 		Prefetch:         co.prefetch,
 		Data:             &co.Consumer,
 		DataBytes:        3*len(co.ID) + len(co.from.PhysicalName), // a pull request also holds the ID
-		Durable:          x.SubscriptionName,
-		Browse:           x.Browser,
+		Durable:          info.SubscriptionName,
+		Browse:           info.Browser,
 		BrowseAhead:      co.prefetch,
-		NoLocal:          x.NoLocal,
-		Exclusive:        x.Exclusive,
-		Priority:         int(x.Priority),
-		Pending:          -1,
+		NoLocal:          info.NoLocal,
+		Exclusive:        info.Exclusive,
+		Priority:         int(info.Priority),
+		Pending:          -1, // the client sets no limit
 		ClientRedelivers: true,
 	}
 	if !slices.ContainsFunc(from, destination.Destination.IsTopic) {
 		o.Durable = "" // ActiveMQ ignores the subscription name of a queue consumer
 	}
 	if co.conn.format.Shovel {
-		o.Backlog = x.Browser
+		o.Backlog = info.Browser
 		o.Relay = true
 	}
-	if x.MaximumPendingMessageLimit > 0 {
-		o.Pending = int(x.MaximumPendingMessageLimit)
+	if info.MaximumPendingMessageLimit > 0 {
+		o.Pending = int(info.MaximumPendingMessageLimit)
 	}
-	if x.Selector != "" {
+	if info.Selector != "" {
 		var err error
-		o.Selector, err = panics.Parse(selector.Parse, x.Selector)
+		o.Selector, err = panics.Parse(selector.Parse, info.Selector)
 		if err != nil {
 			return o, err
 		}
@@ -139,7 +139,7 @@ func (co *consumer) subscribeOptions(x *openwire.ConsumerInfo, from []destinatio
 	if o.NoLocal && slices.ContainsFunc(from, isQueue) {
 		// ActiveMQ also applies noLocal to queues. A message ID starts with the producer's connection ID.
 		o.NoLocal = false
-		o.Selector = o.Selector.Excluding("JMSMessageID", x.ConsumerID.ConnectionID+":")
+		o.Selector = o.Selector.Excluding("JMSMessageID", info.ConsumerID.ConnectionID+":")
 	}
 	return o, nil
 }
@@ -153,22 +153,22 @@ const (
 // choosePrefetch returns the prefetch of a new consumer. As in ActiveMQ, the policy replaces only
 // the client's default. A consumer with optimizeAcknowledge keeps its prefetch, because it sizes its
 // acknowledgement batches by that value and would stall with a smaller one.
-func (c *conn) choosePrefetch(x *openwire.ConsumerInfo, from []destination.Destination) int {
-	requested := max(int(x.PrefetchSize), 0)
+func (c *conn) choosePrefetch(info *openwire.ConsumerInfo, from []destination.Destination) int {
+	requested := max(int(info.PrefetchSize), 0)
 	clientDefault := defaultQueuePrefetch
 	if slices.ContainsFunc(from, destination.Destination.IsTopic) {
 		clientDefault = defaultTopicPrefetch
 	}
-	if requested != clientDefault || x.Browser || x.OptimizedAcknowledge || c.format.Shovel {
+	if requested != clientDefault || info.Browser || info.OptimizedAcknowledge || c.format.Shovel {
 		return requested
 	}
 	_, configured := c.Config().Broker.Prefetch(from)
 	return cmp.Or(configured, requested)
 }
 
-// removeConsumer ends a consumer. `last` is the broker sequence number of the last message that the
-// application received.
-func (c *conn) removeConsumer(co *consumer, last int64) {
+// removeConsumer ends a consumer. lastDelivered is the broker sequence number of the last message that
+// the application received, or lastUnknown.
+func (c *conn) removeConsumer(co *consumer, lastDelivered int64) {
 	delete(c.consumers, co.id)
 	co.credit.Lock()
 	co.dropped = true
@@ -176,11 +176,11 @@ func (c *conn) removeConsumer(co *consumer, last int64) {
 	co.setPullTimeout(0, 0)
 	c.StopDelivery(&co.Consumer)
 	co.releaseMemory()
-	if last == lastUnknown {
+	if lastDelivered == lastUnknown {
 		c.Session.Unsubscribe(co.sub)
 		return
 	}
-	c.Session.JMS.UnsubscribeAt(co.sub, c.deliveryTag(last))
+	c.Session.JMS.UnsubscribeAt(co.sub, c.deliveryTag(lastDelivered))
 }
 
 // releaseMemory releases the memory of the consumer's delivery history. No delivery may follow.
@@ -196,9 +196,9 @@ func (co *consumer) releaseMemory() {
 // appendDelivery appends a MessageDispatch. A dispatch without a message marks the end of a browse
 // or an empty pull.
 func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connector.DetachedBody) {
-	out := openwire.MessageDispatch{ConsumerID: co.id}
+	dispatch := openwire.MessageDispatch{ConsumerID: co.id}
 	if d.End {
-		return openwire.Append(b, &out), connector.DetachedBody{}
+		return openwire.Append(b, &dispatch), connector.DetachedBody{}
 	}
 
 	m := co.conn.convertDelivery(d)
@@ -213,7 +213,7 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	m.BrokerInTime = m.Timestamp
 	m.BrokerOutTime = time.Now().UnixMilli()
 	co.setRedeliveryFields(m, d)
-	out.RedeliveryCounter = m.RedeliveryCounter
+	dispatch.RedeliveryCounter = m.RedeliveryCounter
 	if co.conn.format.Shovel {
 		m.SetShovelInfo(openwire.ShovelInfo{
 			CopyID:    d.CopyID(),
@@ -224,18 +224,18 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 		delay := d.Redelivery.DelayOf(uint32(d.Redeliveries))
 		convert.SetRedeliveryDelay(m, delay, co.conn.usesModifiedUTF8())
 	}
-	out.Destination = m.Destination
-	out.Message = m
+	dispatch.Destination = m.Destination
+	dispatch.Message = m
 
 	body := d.Message.Body
 	if len(body) < connector.DetachMin {
-		return openwire.Append(b, &out), connector.DetachedBody{}
+		return openwire.Append(b, &dispatch), connector.DetachedBody{}
 	}
-	b, at := openwire.AppendExcept(b, &out, body)
-	if at == 0 { // the conversion has changed the body
+	b, bodyOffset := openwire.AppendExcept(b, &dispatch, body)
+	if bodyOffset == 0 { // the conversion has changed the body
 		body = nil
 	}
-	return b, connector.DetachedBody{At: at, Bytes: body}
+	return b, connector.DetachedBody{At: bodyOffset, Bytes: body}
 }
 
 func (c *conn) convertDelivery(d *broker.Delivery) *openwire.Message {
@@ -245,11 +245,11 @@ func (c *conn) convertDelivery(d *broker.Delivery) *openwire.Message {
 	return convert.OpenWire(d.Message, c.usesModifiedUTF8())
 }
 
-func (c *conn) handleConsumerControl(x *openwire.ConsumerControl) error {
-	if co := c.consumers[x.ConsumerID]; co != nil {
-		co.setPrefetch(max(int(x.Prefetch), 0))
+func (c *conn) handleConsumerControl(control *openwire.ConsumerControl) error {
+	if co := c.consumers[control.ConsumerID]; co != nil {
+		co.setPrefetch(max(int(control.Prefetch), 0))
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&control.BaseCommand)
 }
 
 func (co *consumer) setPrefetch(n int) {
@@ -281,31 +281,31 @@ func (co *consumer) extendPrefetch(n int) {
 	co.updateCredit()
 }
 
-// handlePull requests one message. If none is available before the timeout, the client receives an
-// empty dispatch.
-func (c *conn) handlePull(x *openwire.MessagePull) error {
-	co := c.consumers[x.ConsumerID]
+// handlePull requests one message. If none is available before the timeout, the client receives an empty
+// dispatch. A negative timeout does not wait, and a timeout of 0 waits without a limit.
+func (c *conn) handlePull(pull *openwire.MessagePull) error {
+	co := c.consumers[pull.ConsumerID]
 	if co == nil {
-		return c.sendResponse(&x.BaseCommand)
+		return c.sendResponse(&pull.BaseCommand)
 	}
-	if x.Timeout < 0 { // a non-blocking pull must see this client's earlier sends
+	if pull.Timeout < 0 { // a non-blocking pull must see this client's earlier sends
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}
 	}
-	co.lastPull = &openwire.MessagePull{ConsumerID: co.id, Timeout: x.Timeout}
-	number := co.sub.Pull()
-	if x.Timeout < 0 {
-		co.sub.CancelPullIfEmpty(number)
+	co.lastPull = &openwire.MessagePull{ConsumerID: co.id, Timeout: pull.Timeout}
+	pullID := co.sub.Pull()
+	if pull.Timeout < 0 {
+		co.sub.CancelPullIfEmpty(pullID)
 	} else {
-		co.setPullTimeout(x.Timeout, number)
+		co.setPullTimeout(pull.Timeout, pullID)
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&pull.BaseCommand)
 }
 
 // setPullTimeout replaces the pull timer with one that cancels the given pull after ms
 // milliseconds. A value of 0 only stops the old timer.
-func (co *consumer) setPullTimeout(ms int64, number uint64) {
+func (co *consumer) setPullTimeout(ms int64, pullID uint64) {
 	if co.pullTimer != nil {
 		co.pullTimer.Stop()
 		co.pullTimer = nil
@@ -315,12 +315,12 @@ func (co *consumer) setPullTimeout(ms int64, number uint64) {
 	}
 	const maxMilliseconds = math.MaxInt64 / int64(time.Millisecond)
 	timeout := time.Duration(min(ms, maxMilliseconds)) * time.Millisecond
-	co.pullTimer = time.AfterFunc(timeout, func() { co.sub.CancelPull(number) })
+	co.pullTimer = time.AfterFunc(timeout, func() { co.sub.CancelPull(pullID) })
 }
 
-func (c *conn) handleRemoveSubscription(x *openwire.RemoveSubscriptionInfo) error {
-	if err := c.Session.Durables.Delete(x.SubscriptionName); err != nil {
+func (c *conn) handleRemoveSubscription(info *openwire.RemoveSubscriptionInfo) error {
+	if err := c.Session.Durables.Delete(info.SubscriptionName); err != nil {
 		return err
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&info.BaseCommand)
 }

@@ -43,22 +43,22 @@ var exceptionClasses = []struct {
 // toException converts an error to the Java exception that the client application receives.
 func (c *conn) toException(err error) openwire.Throwable {
 	class := "JMSException"
-	for _, x := range exceptionClasses {
-		if errors.Is(err, x.of) {
-			class = x.name
+	for _, mapping := range exceptionClasses {
+		if errors.Is(err, mapping.of) {
+			class = mapping.name
 			break
 		}
 	}
-	var taken *connector.ClientIDInUseError
-	var large *openwire.TooLargeError
+	var clientIDInUse *connector.ClientIDInUseError
+	var tooLarge *openwire.TooLargeError
 	var denied *auth.Denial
 	var xa *xaException
 	switch {
 	case errors.As(err, &xa):
 		return openwire.Throwable{Class: "javax.transaction.xa.XAException", Message: err.Error()}
-	case errors.As(err, &taken):
+	case errors.As(err, &clientIDInUse):
 		class = "InvalidClientIDException"
-	case errors.As(err, &large) && !errors.Is(err, broker.ErrTransaction):
+	case errors.As(err, &tooLarge) && !errors.Is(err, broker.ErrTransaction):
 		class = "ResourceAllocationException"
 	case errors.As(err, &denied), errors.Is(err, auth.ErrRefused):
 		return openwire.Throwable{Class: "java.lang.SecurityException", Message: err.Error()}
@@ -88,19 +88,20 @@ func (c *conn) sendError(op problem.Operation, cmd *openwire.BaseCommand, err er
 		c.writeCommand(&openwire.ExceptionResponse{CorrelationID: cmd.CommandID, Exception: c.toException(err)})
 		return
 	}
-	x := &openwire.ConnectionError{Exception: c.toException(err)}
+	connectionError := &openwire.ConnectionError{Exception: c.toException(err)}
 	if c.client != nil {
-		x.ConnectionID = c.client.ConnectionID
+		connectionError.ConnectionID = c.client.ConnectionID
 	}
-	c.writeCommand(x)
+	c.writeCommand(connectionError)
 }
 
 // idMax is the maximum length in bytes of a client-chosen ID that the server keeps.
 const idMax = 1024
 
-func checkID(of, id string) error {
+// checkID returns an error if an ID exceeds idMax. kind names the ID in the error text.
+func checkID(kind, id string) error {
 	if len(id) > idMax {
-		return limit.Errorf(limit.Fixed, "the %s ID is too long (%d bytes, limit %d)", of, len(id), idMax)
+		return limit.Errorf(limit.Fixed, "the %s ID is too long (%d bytes, limit %d)", kind, len(id), idMax)
 	}
 	return nil
 }

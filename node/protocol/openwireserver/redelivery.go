@@ -84,16 +84,23 @@ const tagSetMax = 1 << 15
 // tagRangeBytes is the memory charged for each range, including the spare capacity of its tagSet.
 const tagRangeBytes = 32
 
+// add appends a tag, which must exceed all earlier tags, and charges a new range to memory. If the set
+// is full or no memory is available, the new range replaces the oldest.
 func (s *tagSet) add(tag uint64, memory *broker.MemoryAccount) {
 	n := len(*s)
 	if n > 0 && (*s)[n-1].last+1 == tag {
 		(*s)[n-1].last = tag
 		return
 	}
-	if n == 0 {
+	switch n {
+	case 0: // there is no range to replace
 		memory.Add(tagRangeBytes)
-	} else if n == tagSetMax || memory.Reserve(tagRangeBytes) != nil {
+	case tagSetMax:
 		*s = (*s)[1:]
+	default:
+		if err := memory.Reserve(tagRangeBytes); err != nil {
+			*s = (*s)[1:]
+		}
 	}
 	*s = append(*s, tagRange{tag, tag})
 }
@@ -110,7 +117,8 @@ func (c *conn) hashID() uint64 {
 // startProbing selects the first delivery mode for a consumer of a reconnected client. It runs
 // before other goroutines can use the consumer.
 func (co *consumer) startProbing() {
-	c, r := co.conn, &co.redelivery
+	c := co.conn
+	r := &co.redelivery
 	r.reconnected = true
 	r.nonce = rand.Uint32()
 	r.state = deliverymode.New(c.connected)
@@ -123,6 +131,7 @@ func (co *consumer) startProbing() {
 	case deliverymode.Aliasing:
 		c.transactional.Store(true)
 	case deliverymode.Probing:
+		// Create a stopped timer. handle starts it.
 		r.timer = time.AfterFunc(time.Hour, co.expireProbe)
 		r.timer.Stop()
 	}
@@ -132,19 +141,20 @@ func (co *consumer) startProbing() {
 // delivery from the application. The client hides a message that an earlier transaction received,
 // even if it no longer has that copy. With transactedIndividualAck, it also acknowledges the hidden
 // message. The caller must then force a reconnect, after which the client receives alias IDs.
-func (co *consumer) mayHaveWithheld(x *openwire.MessageAck) bool {
-	transactedIndividual := x.AckType == ackIndividual && x.TransactionID.Kind != 0
-	if !isTransactionDuplicate(x) && !transactedIndividual {
+func (co *consumer) mayHaveWithheld(ack *openwire.MessageAck) bool {
+	transactedIndividual := ack.AckType == ackIndividual && ack.TransactionID.Kind != 0
+	if !isTransactionDuplicate(ack) && !transactedIndividual {
 		return false
 	}
 	r := &co.redelivery
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.probe != 0 && r.probe == co.conn.deliveryTag(x.LastMessageID.BrokerSequenceID)
+	return r.probe != 0 && r.probe == co.conn.deliveryTag(ack.LastMessageID.BrokerSequenceID)
 }
 
-// deliveryLimit returns the maximum number of unacknowledged messages: the prefetch plus its
-// extension, or at most 1 in probing mode.
+// deliveryLimit returns the maximum number of unacknowledged messages: the prefetch plus its extension,
+// or at most 1 in probing mode. In probing mode, it also reports CreditGranted if the prefetch is
+// positive.
 func (r *redelivery) deliveryLimit(prefetch, extended int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,30 +186,31 @@ func (co *consumer) expireProbe() {
 
 // updateMode updates the delivery mode for an acknowledgement. It must run before the
 // acknowledgement is applied, because that allows the next delivery.
-func (co *consumer) updateMode(x *openwire.MessageAck) {
-	suppressed := isSuppressed(x)
+func (co *consumer) updateMode(ack *openwire.MessageAck) {
+	suppressed := isSuppressed(ack)
 	if !co.conn.client.FailoverReconnect && !suppressed {
 		return
 	}
-	if co.isStale(x.LastMessageID) {
+	if co.isStale(ack.LastMessageID) {
 		return
 	}
-	newest := co.conn.deliveryTag(x.LastMessageID.BrokerSequenceID) == co.lastTag.Load()
+	acksLatest := co.conn.deliveryTag(ack.LastMessageID.BrokerSequenceID) == co.lastTag.Load()
 
 	r := &co.redelivery
 	r.mu.Lock()
 	before := r.state.Mode()
-	if x.TransactionID.Kind != 0 {
+	if ack.TransactionID.Kind != 0 {
 		r.transacted = true
 	}
 	if suppressed {
-		if !r.suppressed || isAlias(x.LastMessageID) {
+		// The client also suppresses an alias that it has seen, so the next alias must differ.
+		if !r.suppressed || isAlias(ack.LastMessageID) {
 			r.nonce = rand.Uint32()
 		}
 		r.suppressed = true
 		r.handle(deliverymode.Suppressed)
-	} else if r.probing() && newest {
-		if r.transacted || x.AckType == ackDelivered {
+	} else if r.probing() && acksLatest {
+		if r.transacted || ack.AckType == ackDelivered {
 			r.handle(deliverymode.Retained)
 		} else {
 			r.handle(deliverymode.Acknowledged)
@@ -277,6 +288,7 @@ func (r *redelivery) recordProbe(d *broker.Delivery, alias bool) {
 // duplicates with a sliding window per producer.
 const aliasPrefix = "ID:baton-redelivery-"
 
+// aliasOf returns a message ID with a different producer ID and the same JMSMessageID.
 func aliasOf(id openwire.MessageID, nonce uint32) openwire.MessageID {
 	id.TextView = id.String()
 	id.ProducerID.ConnectionID = fmt.Sprintf("%s%08x%s", aliasPrefix, nonce, aliasSuffix(id))
@@ -308,21 +320,22 @@ func sameMessage(acked, id openwire.MessageID) bool {
 var policyLimit = regexp.MustCompile(`redelivery policy limit:.*?\bmaximumRedeliveries = (\d{1,9})\b`)
 
 // rejectedEarly reports whether the client gave up on a message one attempt too early, because the
-// broker raised the redelivery counter from 0 to 1. It also returns the number of attempts made.
-// The tag must identify the last delivery in the range, whose counter the client has checked.
-func (r *redelivery) rejectedEarly(x *openwire.MessageAck, tag uint64) (failures uint32, early bool) {
-	match := policyLimit.FindStringSubmatch(x.PoisonCause.Message)
+// broker raised the redelivery counter from 0 to 1. It also returns the number of attempts made. The tag
+// must identify the last delivery in the range, whose counter the client has checked. It sets
+// r.noRetries if the client rejects redelivered messages before it dispatches them.
+func (r *redelivery) rejectedEarly(ack *openwire.MessageAck, tag uint64) (failures uint32, early bool) {
+	match := policyLimit.FindStringSubmatch(ack.PoisonCause.Message)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if match == nil || !r.padded.contains(tag) {
 		return 0, false
 	}
-	if limit, _ := strconv.Atoi(match[1]); limit > 0 {
-		return uint32(limit), true
+	if redeliveriesMax, _ := strconv.Atoi(match[1]); redeliveriesMax > 0 {
+		return uint32(redeliveriesMax), true
 	}
 	// With maximumRedeliveries=0, a transacted consumer rejects the message before the application
 	// sees it.
-	stage, _, _ := strings.Cut(x.PoisonCause.Message, "[")
+	stage, _, _ := strings.Cut(ack.PoisonCause.Message, "[")
 	beforeDispatch := strings.HasSuffix(strings.ToLower(stage), "dispatch")
 	if !beforeDispatch {
 		return 0, false

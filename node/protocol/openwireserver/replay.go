@@ -17,27 +17,27 @@ type replayTracker struct {
 	open      map[openwire.TransactionID]*replayedTx
 
 	// A client can send a command twice, and the duplicate must not hide a missing command.
-	numbers map[int32]uint64 // set of the first command IDs; each entry has one bit for each of 64 IDs
-	highest int32
+	commandIDs map[int32]uint64 // set of the first command IDs; each entry has one bit for each of 64 IDs
+	highest    int32
 
 	memory int // bytes charged to the session
 }
 
-// numbersMax is the maximum number of entries in replayTracker.numbers, enough for 16,384 consecutive IDs.
-const numbersMax = 1<<14/64 + 2
+// commandIDsMax is the maximum number of entries in replayTracker.commandIDs, enough for 16,384 consecutive IDs.
+const commandIDsMax = 1<<14/64 + 2
 
 // replayedTxBytes is the memory charged for each tracked transaction.
 const replayedTxBytes = 192 + idMax
 
-// isNew records a command ID and reports whether this is certainly its first use on this socket.
-func (r *replayTracker) isNew(number int32) bool {
-	isNew := number > r.highest
-	r.highest = max(r.highest, number)
-	if len(r.numbers) < numbersMax {
-		entry := number >> 6
-		bit := uint64(1) << (number & 63)
-		isNew = r.numbers[entry]&bit == 0
-		r.numbers[entry] |= bit
+// recordCommandID records a command ID and reports whether this is certainly its first use on this socket.
+func (r *replayTracker) recordCommandID(id int32) bool {
+	isNew := id > r.highest
+	r.highest = max(r.highest, id)
+	if len(r.commandIDs) < commandIDsMax {
+		entry := id >> 6
+		bit := uint64(1) << (id & 63)
+		isNew = r.commandIDs[entry]&bit == 0
+		r.commandIDs[entry] |= bit
 	}
 	return isNew
 }
@@ -56,66 +56,67 @@ var errAckLost = errors.New("the transaction's acknowledgements may have been lo
 // error ends the connection.
 func (c *conn) trackReplay(cmd openwire.Command) error {
 	r := &c.replay
-	number := cmd.Base().CommandID
+	commandID := cmd.Base().CommandID
 	if r.remaining == 0 && len(r.open) == 0 {
-		r.numbers = nil
-		return c.keepOrDisconnect(&r.memory, 0)
+		r.commandIDs = nil
+		return c.reserveOrDisconnect(&r.memory, 0)
 	}
-	isNew := r.isNew(number)
-	for _, t := range r.open {
-		if isNew && number > t.begin {
-			t.received++
+	isNew := r.recordCommandID(commandID)
+	for _, tx := range r.open {
+		if isNew && commandID > tx.begin {
+			tx.received++
 		}
 	}
 	switch x := cmd.(type) {
 	case *openwire.Message:
-		if t := r.open[x.TransactionID]; t != nil {
-			t.sends = true
-			t.consumes = t.consumes || c.sessionHasConsumer(x.ProducerID.SessionID)
+		if tx := r.open[x.TransactionID]; tx != nil {
+			tx.sends = true
+			tx.consumes = tx.consumes || c.sessionHasConsumer(x.ProducerID.SessionID)
 		}
 	case *openwire.MessageAck:
-		r.remaining = 0
+		r.remaining = 0 // a replay contains no acknowledgements, so it has ended
 	case *openwire.TransactionInfo:
 		c.trackReplayedTransaction(x)
 	}
-	return c.keepOrDisconnect(&r.memory, len(r.open)*replayedTxBytes)
+	return c.reserveOrDisconnect(&r.memory, len(r.open)*replayedTxBytes)
 }
 
 // trackReplayedTransaction follows a transaction that a reconnected client replays. It marks the
 // transaction as failed if the replay may lack an acknowledgement.
-func (c *conn) trackReplayedTransaction(x *openwire.TransactionInfo) {
+func (c *conn) trackReplayedTransaction(info *openwire.TransactionInfo) {
 	replay := &c.replay
-	id := x.TransactionID
+	id := info.TransactionID
 	name := transactionName(id)
 	xa := id.Kind == openwire.XATransactionID
-	ends := x.Operation == txEnd || (x.Operation == txCommitOnePhase && !xa)
+	ends := info.Operation == txEnd || (info.Operation == txCommitOnePhase && !xa)
 
 	tx := replay.open[id]
 	switch {
 	case tx == nil:
 		mayTrack := replay.remaining > 0 && len(name) <= idMax
-		if x.Operation == txBegin && mayTrack {
+		if info.Operation == txBegin && mayTrack {
 			// Any session can take part in an XA transaction.
-			replay.open[id] = &replayedTx{begin: x.CommandID, consumes: xa && len(c.consumers) > 0}
+			replay.open[id] = &replayedTx{begin: info.CommandID, consumes: xa && len(c.consumers) > 0}
 			replay.remaining--
 		}
-	case x.Operation == txPrepare:
+	case info.Operation == txPrepare:
 		tx.prepared = true
 	case ends:
 		// A client begins a local transaction with its first send or receive.
 		beganWithReceive := !xa && !tx.sends
 		mayHaveAcks := tx.consumes || beganWithReceive
-		commandsMissing := tx.received < x.CommandID-tx.begin
+		commandsMissing := tx.received < info.CommandID-tx.begin
 		if mayHaveAcks && commandsMissing {
 			_ = c.Session.FailTransaction(name, errAckLost)
 		}
 	}
 
-	if x.Operation == txCommitOnePhase {
+	if info.Operation == txCommitOnePhase {
 		replay.remaining = 0
 	}
 }
 
+// sessionHasConsumer reports whether a session has a consumer other than a queue browser.
 func (c *conn) sessionHasConsumer(session int64) bool {
 	for id, co := range c.consumers {
 		if id.SessionID == session && !co.browser {

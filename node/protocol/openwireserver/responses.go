@@ -26,8 +26,8 @@ func (c *conn) writeReceipt(receipt string) {
 
 // Byte offsets of the type number and the correlation ID in an encoded response.
 const (
-	typeAt        = 4
-	correlationAt = typeAt + 1 + 5
+	typeAt        = 4                  // after the frame length
+	correlationAt = typeAt + 1 + 4 + 1 // after the type, the command ID and the ResponseRequired flag
 )
 
 // receiptType returns the frame type of an encoded receipt, or 0 if it is empty. An IntegerResponse

@@ -40,10 +40,10 @@ func parseDestination(d openwire.Destination) ([]destination.Destination, error)
 }
 
 // handleProducerInfo authorizes a new producer, counts it, and registers its flow control window.
-func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
+func (c *conn) handleProducerInfo(info *openwire.ProducerInfo) (err error) {
 	var to []destination.Destination
-	if x.Destination.Kind != 0 {
-		to, err = c.parseDestinations(x.Destination)
+	if info.Destination.Kind != 0 {
+		to, err = c.parseDestinations(info.Destination)
 		if err != nil {
 			return err
 		}
@@ -51,16 +51,16 @@ func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) (err error) {
 			return err
 		}
 	}
-	if err := checkID("producer", x.ProducerID.ConnectionID); err != nil {
+	if err := checkID("producer", info.ProducerID.ConnectionID); err != nil {
 		return err
 	}
-	if x.WindowSize > 0 {
-		if err := c.addWindow(x.ProducerID); err != nil {
+	if info.WindowSize > 0 {
+		if err := c.addWindow(info.ProducerID); err != nil {
 			return err
 		}
 	}
-	c.trackProducer(x.ProducerID, to)
-	return c.sendResponse(&x.BaseCommand)
+	c.trackProducer(info.ProducerID, to)
+	return c.sendResponse(&info.BaseCommand)
 }
 
 // addWindow registers a producer that uses a flow control window, unless it is already registered.
@@ -98,8 +98,13 @@ func (c *conn) trackProducer(id openwire.ProducerID, to []destination.Destinatio
 }
 
 // producerIDBytes returns the memory of a map entry whose key is id.
-func producerIDBytes(id openwire.ProducerID) int { return 128 + len(id.ConnectionID) }
+func producerIDBytes(id openwire.ProducerID) int {
+	const entryBytes = 128
+	return entryBytes + len(id.ConnectionID)
+}
 
+// removeProducer removes a producer from the broker's count and from c.windows, and releases its memory.
+// It ignores an unknown ID.
 func (c *conn) removeProducer(id openwire.ProducerID) {
 	if remove := c.producers[id]; remove != nil {
 		remove()
@@ -128,89 +133,91 @@ func (c *conn) removeProducers(match func(openwire.ProducerID) bool) {
 func anyProducer(openwire.ProducerID) bool { return true }
 
 // handleMessage handles a send. The message's bytes are copied only once, into the log batch.
-func (c *conn) handleMessage(x *openwire.Message) error {
-	if c.isPrepared(x.TransactionID) {
-		c.writeReceipt(c.messageReceipt(x))
+func (c *conn) handleMessage(msg *openwire.Message) error {
+	if c.isPrepared(msg.TransactionID) {
+		c.writeReceipt(c.messageReceipt(msg))
 		return nil
 	}
-	err := c.submitMessage(x)
+	err := c.submitMessage(msg)
 	if err == nil {
 		return nil
 	}
-	if !x.ResponseRequired { // a refused message must also free its space in the producer window
-		c.writeReceipt(c.messageReceipt(x))
+	if !msg.ResponseRequired { // a refused message must also free its space in the producer window
+		c.writeReceipt(c.messageReceipt(msg))
 	}
-	if broker.AlreadyReported(err) && !x.ResponseRequired {
+	if broker.AlreadyReported(err) && !msg.ResponseRequired {
 		return nil
 	}
-	return c.Session.FailTransaction(transactionName(x.TransactionID), err)
+	return c.Session.FailTransaction(transactionName(msg.TransactionID), err)
 }
 
 // refuseOversized refuses an oversized command that the decoder skipped. It frees the message's space
 // in the producer window and marks its transaction as failed.
-func (c *conn) refuseOversized(x *openwire.TooLargeError) {
-	if c.windows[x.Producer] && !x.ResponseRequired {
+func (c *conn) refuseOversized(tooLarge *openwire.TooLargeError) {
+	if c.windows[tooLarge.Producer] && !tooLarge.ResponseRequired {
 		c.writeCommand(&openwire.ProducerAck{
-			ProducerID: x.Producer,
-			Size:       int32(min(messageOverhead+x.Size, math.MaxInt32)),
+			ProducerID: tooLarge.Producer,
+			Size:       int32(min(messageOverhead+tooLarge.Size, math.MaxInt32)),
 		})
 	}
-	var err error = x
-	if x.NoMemory == nil {
-		err = &limit.Error{Setting: "--max-body", Err: x}
+	var err error = tooLarge
+	if tooLarge.NoMemory == nil {
+		err = &limit.Error{Setting: "--max-body", Err: tooLarge}
 	}
-	_ = c.Session.FailTransaction(transactionName(x.Transaction), err) // mark the transaction as failed, so that a later commit rolls back
-	c.sendError(problem.Sends, &openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, err)
+	_ = c.Session.FailTransaction(transactionName(tooLarge.Transaction), err) // a later commit then rolls back
+	c.sendError(problem.Sends, &openwire.BaseCommand{CommandID: tooLarge.CommandID, ResponseRequired: tooLarge.ResponseRequired}, err)
 }
 
-func (c *conn) submitMessage(x *openwire.Message) error {
-	if maximum := c.Config().BodyMax; int64(len(x.Content)) > maximum {
-		return limit.Errorf("--max-body", "%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(x.Content), maximum)
+// submitMessage validates and converts a message, and passes it to the broker as a send, a scheduled
+// send or a request to the scheduler.
+func (c *conn) submitMessage(msg *openwire.Message) error {
+	if maximum := c.Config().BodyMax; int64(len(msg.Content)) > maximum {
+		return limit.Errorf("--max-body", "%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(msg.Content), maximum)
 	}
-	if err := c.checkProperties(x.Properties); err != nil {
+	if err := c.checkProperties(msg.Properties); err != nil {
 		return err
 	}
-	to, err := c.parseDestinations(x.Destination)
+	to, err := c.parseDestinations(msg.Destination)
 	if err != nil {
 		return err
 	}
 	c.Session.Temporaries.Await(to)
-	if err := c.checkReplyTo(x.ReplyTo); err != nil {
+	if err := c.checkReplyTo(msg.ReplyTo); err != nil {
 		return err
 	}
-	if err := checkMessageID(x.MessageID); err != nil {
+	if err := checkMessageID(msg.MessageID); err != nil {
 		return err
 	}
 
-	m, plan, err := c.parseMessage(x)
+	m, plan, err := c.parseMessage(msg)
 	defer func() { c.headers = broker.ReuseHeaders(m.Headers) }()
 	if err != nil {
 		return err
 	}
 	if c.format.Shovel {
-		if err := c.restoreHistory(x, to, &m); err != nil {
+		if err := c.restoreHistory(msg, to, &m); err != nil {
 			return err
 		}
 	}
 	if schedule.IsManagementTopic(to) {
-		return c.manageSchedule(x, to, m.Headers)
+		return c.manageSchedule(msg, to, m.Headers)
 	}
 
 	// A failover client may resend the message, so it gets a deduplication ID.
-	reliable := x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID
+	reliable := msg.Persistent || msg.ResponseRequired || msg.TransactionID.Kind == openwire.XATransactionID
 	if c.client.FaultTolerant && reliable {
-		id := x.MessageID
+		id := msg.MessageID
 		id.TextView = "" // TextView is not unique, so it is excluded from the deduplication ID
 		m.DedupID = id.String()
 	}
 
-	tx := transactionName(x.TransactionID)
-	confirmed := x.ResponseRequired || tx != ""
+	tx := transactionName(msg.TransactionID)
+	confirmed := msg.ResponseRequired || tx != ""
 	c.RecordSend(to, confirmed, m.DedupID != "")
 	if plan.IsScheduled() && !c.format.Shovel { // a shoveled message is already due, so it must not be scheduled again
-		return c.Session.Schedules.Send(to, m, plan, tx, c.messageReceipt(x))
+		return c.Session.Schedules.Send(to, m, plan, tx, c.messageReceipt(msg))
 	}
-	return c.Session.Send(to, m, tx, c.messageReceipt(x))
+	return c.Session.Send(to, m, tx, c.messageReceipt(msg))
 }
 
 // checkReplyTo verifies that a reply destination, if there is one, is valid and allowed for the user.
@@ -231,49 +238,53 @@ func checkMessageID(id openwire.MessageID) error {
 
 // checkProperties enforces the limits on encoded properties, which start with their count. The
 // limits bound the cost of evaluating selectors.
-func (c *conn) checkProperties(b []byte) error {
+func (c *conn) checkProperties(encoded []byte) error {
 	cfg := c.Config()
-	if int64(len(b)) > cfg.MaxPropertiesSize {
+	if int64(len(encoded)) > cfg.MaxPropertiesSize {
 		return limit.Errorf("--max-properties-size", "the message properties are too large (%d bytes, limit %d)",
-			len(b), cfg.MaxPropertiesSize)
+			len(encoded), cfg.MaxPropertiesSize)
 	}
-	if len(b) < 4 {
+	const countSize = 4
+	if len(encoded) < countSize {
 		return nil
 	}
-	if n := int(int32(binary.BigEndian.Uint32(b))); n > cfg.MaxProperties {
-		return limit.Errorf("--max-properties", "the message has too many properties (%d, limit %d)", n, cfg.MaxProperties)
+	count := int(int32(binary.BigEndian.Uint32(encoded)))
+	if count > cfg.MaxProperties {
+		return limit.Errorf("--max-properties", "the message has too many properties (%d, limit %d)", count, cfg.MaxProperties)
 	}
 	return nil
 }
 
-// parseMessage converts x to its stored form and extracts its schedule. The headers of the result
+// parseMessage converts msg to its stored form and extracts its schedule. The headers of the result
 // are valid until the next call.
-func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedule.Plan, err error) {
+func (c *conn) parseMessage(msg *openwire.Message) (m record.Message, plan schedule.Plan, err error) {
 	defer panics.Recover(&err)
 	if c.Session.Identity.Isolated() {
-		err = convert.RemoveUserID(x, c.usesModifiedUTF8())
+		err = convert.RemoveUserID(msg, c.usesModifiedUTF8())
 		if err != nil {
 			return m, plan, err
 		}
 	}
-	plan, err = convert.ExtractSchedule(x, c.usesModifiedUTF8())
+	plan, err = convert.ExtractSchedule(msg, c.usesModifiedUTF8())
 	if err != nil {
 		return m, plan, err
 	}
-	m, err = convert.Store(x, c.headers[:0])
+	m, err = convert.Store(msg, c.headers[:0])
 	return m, plan, err
 }
 
-func (c *conn) manageSchedule(x *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
+// manageSchedule executes a request to the scheduler management topic, and confirms it if it succeeds.
+func (c *conn) manageSchedule(msg *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
 	headers := jms.PlainHeaders(&record.Message{Headers: stored})
-	err := c.Session.Schedules.Manage(topic, func(name string) (string, bool) {
+	lookupHeader := func(name string) (string, bool) {
 		if i := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name }); i >= 0 {
 			return headers[i].Value, true
 		}
 		return "", false
-	}, transactionName(x.TransactionID))
+	}
+	err := c.Session.Schedules.Manage(topic, lookupHeader, transactionName(msg.TransactionID))
 	if err == nil {
-		c.writeReceipt(c.messageReceipt(x))
+		c.writeReceipt(c.messageReceipt(msg))
 	}
 	return err
 }
@@ -284,14 +295,14 @@ const messageOverhead = 1024
 
 // messageReceipt returns the encoded Response or ProducerAck that confirms a message, or "" if the
 // client expects neither.
-func (c *conn) messageReceipt(x *openwire.Message) string {
-	if x.ResponseRequired {
-		return responseTo(&x.BaseCommand)
+func (c *conn) messageReceipt(msg *openwire.Message) string {
+	if msg.ResponseRequired {
+		return responseTo(&msg.BaseCommand)
 	}
-	if c.windows[x.ProducerID] {
+	if c.windows[msg.ProducerID] {
 		return string(openwire.Append(nil, &openwire.ProducerAck{
-			ProducerID: x.ProducerID,
-			Size:       int32(messageOverhead + len(x.Properties) + len(x.Content)),
+			ProducerID: msg.ProducerID,
+			Size:       int32(messageOverhead + len(msg.Properties) + len(msg.Content)),
 		}))
 	}
 	return ""

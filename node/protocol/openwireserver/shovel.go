@@ -10,14 +10,14 @@ import (
 
 // restoreHistory keeps the delivery history of a shoveled message, such as its redelivery count.
 // These fields are ignored for other clients.
-func (c *conn) restoreHistory(x *openwire.Message, to []destination.Destination, m *record.Message) error {
-	info := x.ShovelInfo()
-	h := broker.History{Redelivered: info.Padded, Inherited: info.Inherited}
+func (c *conn) restoreHistory(msg *openwire.Message, to []destination.Destination, m *record.Message) error {
+	info := msg.ShovelInfo()
+	history := broker.History{Redelivered: info.Padded, Inherited: info.Inherited}
 	if !info.Padded {
-		h.Redeliveries = uint32(max(x.RedeliveryCounter, 0))
+		history.Redeliveries = uint32(max(msg.RedeliveryCounter, 0))
 	}
-	if x.OriginalDestination.Kind != 0 {
-		h.OriginalDestination = convert.Text(x.OriginalDestination)
+	if msg.OriginalDestination.Kind != 0 {
+		history.OriginalDestination = convert.Text(msg.OriginalDestination)
 	}
-	return c.Session.Shovel.RestoreHistory(to, m, h)
+	return c.Session.Shovel.RestoreHistory(to, m, history)
 }

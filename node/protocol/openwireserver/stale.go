@@ -28,49 +28,49 @@ func (co *consumer) isStale(id openwire.MessageID) bool {
 
 // hasStaleBoundary reports whether the first or last message of an acknowledged range was delivered on
 // an earlier socket.
-func (co *consumer) hasStaleBoundary(x *openwire.MessageAck) bool {
-	if co.isStale(x.LastMessageID) {
+func (co *consumer) hasStaleBoundary(ack *openwire.MessageAck) bool {
+	if co.isStale(ack.LastMessageID) {
 		return true
 	}
-	hasFirst := x.FirstMessageID != openwire.MessageID{}
-	return hasFirst && co.isStale(x.FirstMessageID)
+	hasFirst := ack.FirstMessageID != openwire.MessageID{}
+	return hasFirst && co.isStale(ack.FirstMessageID)
 }
 
 // coveredRange returns the deliveries that an acknowledgement covers. ok is false if they are
 // unknown.
-func (co *consumer) coveredRange(x *openwire.MessageAck) (ref broker.Ref, ok bool) {
-	first, last := x.FirstMessageID, x.LastMessageID
+func (co *consumer) coveredRange(ack *openwire.MessageAck) (ref broker.Ref, ok bool) {
+	first, last := ack.FirstMessageID, ack.LastMessageID
 	// Without a first ID, a standard acknowledgement is cumulative. Other types cover one message.
 	hasFirst := first != openwire.MessageID{}
 	ref = broker.Ref{
 		Tag:  co.conn.deliveryTag(last.BrokerSequenceID),
 		ID:   last.String(),
-		UpTo: hasFirst || x.AckType == ackStandard,
+		UpTo: hasFirst || ack.AckType == ackStandard,
 	}
-	if !co.hasStaleBoundary(x) {
+	if !co.hasStaleBoundary(ack) {
 		ref.From = co.conn.deliveryTag(first.BrokerSequenceID)
 		return ref, true
 	}
 	// Outside a transaction, apply the part of the range that was delivered on this socket.
 	// Messages from an earlier socket are redelivered.
-	transacted := x.TransactionID.Kind != 0
-	return ref, !transacted && isConsumedAck(x) && !co.isStale(last)
+	transacted := ack.TransactionID.Kind != 0
+	return ref, !transacted && isConsumedAck(ack) && !co.isStale(last)
 }
 
 // recordUnmatchedAck records a transacted acknowledgement that matches no delivery. It reports whether an
 // earlier transaction was rejected for acknowledging the same delivery.
-func (co *consumer) recordUnmatchedAck(x *openwire.MessageAck) (retried bool) {
-	id := x.FirstMessageID
+func (co *consumer) recordUnmatchedAck(ack *openwire.MessageAck) (retried bool) {
+	id := ack.FirstMessageID
 	if id == (openwire.MessageID{}) {
-		id = x.LastMessageID
+		id = ack.LastMessageID
 	}
 	const entryBytes = 48
-	noMemory := co.conn.Session.Memory.Resize(&co.refusalsMemory, len(co.refusals)*entryBytes) != nil
-	if co.refusals == nil || len(co.refusals) >= refusalsMax || noMemory {
+	memoryErr := co.conn.Session.Memory.Resize(&co.refusalsMemory, len(co.refusals)*entryBytes)
+	if co.refusals == nil || len(co.refusals) >= refusalsMax || memoryErr != nil {
 		co.refusals = map[int64]uint64{}
 	}
-	tx := maphash.String(co.conn.p.seed, transactionName(x.TransactionID))
-	earlier, seen := co.refusals[id.BrokerSequenceID]
-	co.refusals[id.BrokerSequenceID] = tx
-	return seen && earlier != tx
+	txHash := maphash.String(co.conn.p.seed, transactionName(ack.TransactionID))
+	earlierHash, seen := co.refusals[id.BrokerSequenceID]
+	co.refusals[id.BrokerSequenceID] = txHash
+	return seen && earlierHash != txHash
 }

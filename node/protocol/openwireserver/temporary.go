@@ -16,59 +16,60 @@ import (
 
 // handleDestinationInfo creates or deletes a temporary destination, whose name must be the client's
 // connection ID, a colon and a number. It also creates or deletes other destinations.
-func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
-	kind := x.Destination.Kind
+func (c *conn) handleDestinationInfo(info *openwire.DestinationInfo) error {
+	kind := info.Destination.Kind
 	if kind != openwire.ActiveMQTempQueue && kind != openwire.ActiveMQTempTopic {
-		return c.changeDestination(x)
+		return c.changeDestination(info)
 	}
-	to, err := c.parseDestinations(x.Destination)
+	to, err := c.parseDestinations(info.Destination)
 	if err != nil {
 		return err
 	}
 
-	number, hasPrefix := strings.CutPrefix(x.Destination.PhysicalName, c.client.ConnectionID.Value+":")
+	number, hasPrefix := strings.CutPrefix(info.Destination.PhysicalName, c.client.ConnectionID.Value+":")
 	own := hasPrefix && !strings.Contains(number, ":")
 	single := len(to) == 1 && !to[0].Pattern
 	if !own || !single {
-		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
+		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, info.Destination)
 	}
 
-	if x.OperationType == convert.DestinationRemove {
+	if info.OperationType == convert.DestinationRemove {
 		c.Session.Temporaries.Delete(to[0])
 	} else if err := c.Session.Temporaries.Create(to[0]); err != nil {
 		return err
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&info.BaseCommand)
 }
 
-func (c *conn) changeDestination(x *openwire.DestinationInfo) error {
-	to, err := c.parseDestinations(x.Destination)
+// changeDestination creates or deletes a destination that is not temporary.
+func (c *conn) changeDestination(info *openwire.DestinationInfo) error {
+	to, err := c.parseDestinations(info.Destination)
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(to, destination.Destination.Temporary) { // a name can have its own prefix
-		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
+		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, info.Destination)
 	}
 	change := c.Session.JMS.CreateDestination
-	if x.OperationType == convert.DestinationRemove {
+	if info.OperationType == convert.DestinationRemove {
 		change = c.Session.JMS.DeleteDestination
 	}
 	if err := change(to); err != nil {
 		return err
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&info.BaseCommand)
 }
 
-// isTemporaryTracker reports whether x is the consumer with which a client library tracks temporary
+// isTemporaryTracker reports whether info describes the consumer with which a client library tracks temporary
 // destinations. That consumer belongs to the connection and not to a session.
-func isTemporaryTracker(x *openwire.ConsumerInfo, from []destination.Destination) bool {
+func isTemporaryTracker(info *openwire.ConsumerInfo, from []destination.Destination) bool {
 	const connectionSession = -1
-	if x.ConsumerID.SessionID != connectionSession {
+	if info.ConsumerID.SessionID != connectionSession {
 		return false
 	}
 	kinds := advisory.Kinds(from...)
 	onlyAdvisories := len(kinds) == len(from)
-	return onlyAdvisories && kinds[0] >= destination.RemoteTempQueue
+	return onlyAdvisories && kinds[0] >= destination.RemoteTempQueue // kinds is sorted, so all are temporary
 }
 
 // unreadAdvisoriesMax is the number of advisories that a tracker adds to a backlogged connection
@@ -79,14 +80,14 @@ const unreadAdvisoriesMax = 10_000
 // addTemporaryTracker writes advisories directly to the connection. The Java client refuses to send
 // to a temporary destination that was not announced, so the owner's request must not overtake the
 // advisory for its reply address.
-func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.Destination) error {
-	id := x.ConsumerID
-	number := c.tagOffset
+func (c *conn) addTemporaryTracker(info *openwire.ConsumerInfo, from []destination.Destination) error {
+	id := info.ConsumerID
+	sequence := c.tagOffset
 	origin := c.Config().Broker.Origin()
-	modified := c.usesModifiedUTF8()
+	modifiedUTF8 := c.usesModifiedUTF8()
 	var listed atomic.Bool // the existing destinations were announced
 	unread := 0
-	stop, err := c.Session.Advisories.Watch(advisory.Kinds(from...), func(e advisory.Event) {
+	announce := func(e advisory.Event) {
 		if !listed.Load() || !c.Backlogged() {
 			unread = 0
 		} else {
@@ -96,18 +97,19 @@ func (c *conn) addTemporaryTracker(x *openwire.ConsumerInfo, from []destination.
 			c.Evict("the client does not read the advisories for temporary destinations")
 			return
 		}
-		number++
-		messageID := c.p.cfg.BrokerID + "-" + strconv.FormatInt(number, 10)
-		m := convert.Advisory(e, messageID, origin, modified)
-		m.MessageID.BrokerSequenceID = number
+		sequence++
+		messageID := c.p.cfg.BrokerID + "-" + strconv.FormatInt(sequence, 10)
+		m := convert.Advisory(e, messageID, origin, modifiedUTF8)
+		m.MessageID.BrokerSequenceID = sequence
 		c.writeCommand(&openwire.MessageDispatch{ConsumerID: id, Destination: m.Destination, Message: m})
-	}, c.AwaitResponses)
+	}
+	stop, err := c.Session.Advisories.Watch(advisory.Kinds(from...), announce, c.AwaitResponses)
 	if err != nil {
 		return err
 	}
 	listed.Store(true)
 	c.trackers[id] = stop
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&info.BaseCommand)
 }
 
 // removeTemporaryTracker ends a tracker. It ignores other IDs.

@@ -51,35 +51,36 @@ func (c *conn) withBeginError(err error) error {
 	return fmt.Errorf("%w; the latest rejected begin failed with: %w", err, c.beginError)
 }
 
-func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
-	id := x.TransactionID
-	name := transactionName(x.TransactionID)
+// handleTransaction executes an operation of a local transaction. It passes XA operations to handleXA.
+func (c *conn) handleTransaction(info *openwire.TransactionInfo) error {
+	id := info.TransactionID
+	name := transactionName(info.TransactionID)
 	if err := checkID("transaction", name); err != nil {
 		return err
 	}
 	c.transactional.Store(true)
-	if id.Kind == openwire.XATransactionID || x.Operation == txRecover {
-		return xaError(c.handleXA(x, name))
+	if id.Kind == openwire.XATransactionID || info.Operation == txRecover {
+		return xaError(c.handleXA(info, name))
 	}
-	switch x.Operation {
+	switch info.Operation {
 	case txBegin:
 		if c.Session.JMS.IsOpen(name) { // a failover client can send the begin twice
-			return c.sendResponse(&x.BaseCommand)
+			return c.sendResponse(&info.BaseCommand)
 		}
-		return c.recordBegin(c.Session.Begin(name, responseTo(&x.BaseCommand)))
+		return c.recordBegin(c.Session.Begin(name, responseTo(&info.BaseCommand)))
 	case txCommitOnePhase, txCommit, txRollback, txForget:
 		c.replay.endTransaction(id)
 		if !c.Session.JMS.IsOpen(name) {
 			return c.withBeginError(fmt.Errorf("transaction %s has not been started", name))
 		}
-		if x.Operation == txRollback || x.Operation == txForget {
-			return c.Session.Rollback(name, responseTo(&x.BaseCommand))
+		if info.Operation == txRollback || info.Operation == txForget {
+			return c.Session.Rollback(name, responseTo(&info.BaseCommand))
 		}
-		return c.Session.Commit(name, responseTo(&x.BaseCommand))
+		return c.Session.Commit(name, responseTo(&info.BaseCommand))
 	case txEnd:
-		return c.sendResponse(&x.BaseCommand)
+		return c.sendResponse(&info.BaseCommand)
 	}
-	return fmt.Errorf("unknown local transaction operation %d", x.Operation)
+	return fmt.Errorf("unknown local transaction operation %d", info.Operation)
 }
 
 // forgetTransactions discards what the connection has recorded about its client's transactions.
@@ -89,10 +90,10 @@ func (c *conn) forgetTransactions() {
 	c.branches = xaBranches{}
 }
 
-// keepOrDisconnect changes the reservation *held to n bytes. It is for state without which the connection
+// reserveOrDisconnect changes the reservation *held to size bytes. It is for state without which the connection
 // cannot continue safely, so its error closes the socket.
-func (c *conn) keepOrDisconnect(held *int, n int) error {
-	err := c.Session.Memory.Resize(held, n)
+func (c *conn) reserveOrDisconnect(held *int, size int) error {
+	err := c.Session.Memory.Resize(held, size)
 	if err == nil {
 		return nil
 	}

@@ -22,16 +22,18 @@ func parseXA(name string) (*openwire.TransactionID, bool) {
 	if len(parts) != 3 {
 		return nil, false
 	}
-	format, err := strconv.ParseInt(parts[0], 10, 32)
-	global, gerr := hex.DecodeString(parts[1])
-	branch, berr := hex.DecodeString(parts[2])
+	format, formatErr := strconv.ParseInt(parts[0], 10, 32)
+	global, globalErr := hex.DecodeString(parts[1])
+	branch, branchErr := hex.DecodeString(parts[2])
+	if errors.Join(formatErr, globalErr, branchErr) != nil {
+		return nil, false
+	}
 	return &openwire.TransactionID{
-			Kind:                openwire.XATransactionID,
-			FormatID:            int32(format),
-			GlobalTransactionID: string(global),
-			BranchQualifier:     string(branch),
-		},
-		errors.Join(err, gerr, berr) == nil
+		Kind:                openwire.XATransactionID,
+		FormatID:            int32(format),
+		GlobalTransactionID: string(global),
+		BranchQualifier:     string(branch),
+	}, true
 }
 
 // javaConnectionID matches the IDs from the Java client's IdGenerator: a prefix, a port, the start time,
@@ -57,15 +59,15 @@ func (c *conn) isPrepared(id openwire.TransactionID) bool {
 const xaReadOnly = 3
 
 // handleXA executes an XA operation of a transaction manager, including XA recovery.
-func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
+func (c *conn) handleXA(info *openwire.TransactionInfo, name string) error {
 	receipt := ""
-	if x.ResponseRequired {
-		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: x.CommandID}))
+	if info.ResponseRequired {
+		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: info.CommandID}))
 	}
-	if x.Operation == txRollback {
+	if info.Operation == txRollback {
 		canceled := c.Session.XA.CancelPrepare(name)
 		if canceled && !c.Session.JMS.IsOpen(name) {
-			c.replay.endTransaction(x.TransactionID)
+			c.replay.endTransaction(info.TransactionID)
 			c.writeReceipt(receipt)
 			return nil
 		}
@@ -73,19 +75,19 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 
 	open := c.Session.JMS.IsOpen(name)
 	prepared := c.Session.XA.IsPrepared(name)
-	switch x.Operation {
+	switch info.Operation {
 	case txRecover:
-		c.sendPreparedList(x.CommandID)
+		c.sendPreparedList(info.CommandID)
 		return nil
 
 	case txBegin, txEnd:
 		if prepared {
-			return c.sendResponse(&x.BaseCommand)
+			return c.sendResponse(&info.BaseCommand)
 		}
-		if x.Operation == txBegin {
-			return c.startBranch(x, name)
+		if info.Operation == txBegin {
+			return c.startBranch(info, name)
 		}
-		return c.endBranch(x, name)
+		return c.endBranch(info, name)
 
 	case txPrepare:
 		if !open && !prepared {
@@ -96,23 +98,23 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 			return err
 		}
 		if !hasWork && receipt != "" {
-			c.writeCommand(&openwire.IntegerResponse{CorrelationID: x.CommandID, Result: xaReadOnly})
+			c.writeCommand(&openwire.IntegerResponse{CorrelationID: info.CommandID, Result: xaReadOnly})
 		}
 		return nil
 
 	case txCommitOnePhase, txCommit, txRollback, txForget:
-		commit := x.Operation == txCommitOnePhase || x.Operation == txCommit
-		prepareReplayed := c.replay.endTransaction(x.TransactionID)
+		commit := info.Operation == txCommitOnePhase || info.Operation == txCommit
+		prepareReplayed := c.replay.endTransaction(info.TransactionID)
 		switch {
 		case prepared:
 			return c.completePrepared(name, commit, receipt)
-		case prepareReplayed && !open && x.Operation != txCommitOnePhase:
+		case prepareReplayed && !open && info.Operation != txCommitOnePhase:
 			// The previous leader completed the transaction, but its response was lost.
 			c.writeReceipt(receipt)
 			return nil
 		case !open:
 			return &xaException{xaUnknown, errors.New("unknown XA transaction")}
-		case x.Operation == txCommit:
+		case info.Operation == txCommit:
 			return &xaException{xaProtocol, errors.New("the transaction is not prepared")}
 		case commit:
 			return c.Session.Commit(name, receipt)
@@ -120,7 +122,7 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 			return c.Session.Rollback(name, receipt)
 		}
 	}
-	return &xaException{xaInvalid, fmt.Errorf("unknown XA operation %d", x.Operation)}
+	return &xaException{xaInvalid, fmt.Errorf("unknown XA operation %d", info.Operation)}
 }
 
 // sendPreparedList answers an XA recovery request with the IDs of the prepared transactions.
@@ -197,14 +199,14 @@ type xaBranches struct {
 // chargeBranches updates the memory of the lists in c.branches. An error ends the connection.
 func (c *conn) chargeBranches() error {
 	const entryBytes = 32
-	w := &c.branches
+	branches := &c.branches
 	size := 0
-	for _, list := range [][]string{w.refused, w.done} {
+	for _, list := range [][]string{branches.refused, branches.done} {
 		for _, name := range list {
 			size += entryBytes + len(name)
 		}
 	}
-	return c.keepOrDisconnect(&w.memory, size)
+	return c.reserveOrDisconnect(&branches.memory, size)
 }
 
 // A branch that ends within replayWindow of a reconnection may be a replay that the transaction
@@ -218,9 +220,11 @@ const (
 // branchesMax returns the maximum length of each list in xaBranches.
 func (c *conn) branchesMax() int { return 2 * max(c.Config().Broker.Limits().Transactions, 1000) }
 
-func (c *conn) startBranch(x *openwire.TransactionInfo, name string) error {
-	err := c.recordBegin(c.joinTransaction(name, responseTo(&x.BaseCommand)))
-	if err != nil && !x.ResponseRequired {
+// startBranch joins an XA transaction. If that fails and the client expects no response, it records the
+// failure for endBranch to report.
+func (c *conn) startBranch(info *openwire.TransactionInfo, name string) error {
+	err := c.recordBegin(c.joinTransaction(name, responseTo(&info.BaseCommand)))
+	if err != nil && !info.ResponseRequired {
 		if len(c.branches.refused) >= c.branchesMax() {
 			return errUnexpected
 		}
@@ -244,7 +248,9 @@ func (c *conn) joinTransaction(name, receipt string) error {
 	}
 }
 
-func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
+// endBranch ends this connection's work in an XA transaction. It marks the transaction as failed if the
+// connection could not join it. For a reconnected client, it records the branch as a possible replay.
+func (c *conn) endBranch(info *openwire.TransactionInfo, name string) error {
 	branches := &c.branches
 	if slices.Contains(branches.refused, name) || !c.Session.JMS.IsOpen(name) {
 		branches.refused = slices.DeleteFunc(branches.refused, func(n string) bool { return n == name })
@@ -268,5 +274,5 @@ func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
 	if c.client.FailoverReconnect && time.Since(c.connected) < replayWindow {
 		c.Session.XA.LimitReplayedBranch(name, replayTimeout)
 	}
-	return c.sendResponse(&x.BaseCommand)
+	return c.sendResponse(&info.BaseCommand)
 }

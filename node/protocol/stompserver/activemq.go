@@ -69,7 +69,8 @@ func adaptSend(f *stomp.Frame) {
 func stompValue(header, value string) string {
 	switch header {
 	case jms.HeaderPersistent:
-		return strconv.FormatBool(value != "1" && !strings.EqualFold(value, "NON_PERSISTENT"))
+		isNonPersistent := value == "1" || strings.EqualFold(value, "NON_PERSISTENT") // DeliveryMode.NON_PERSISTENT is 1
+		return strconv.FormatBool(!isNonPersistent)
 	case replyTo:
 		return jms.Destination{Kind: jms.Queue, Name: value}.Text()
 	}
@@ -100,7 +101,7 @@ func hasNoEffect(h stomp.Header) bool {
 	case "ack":
 		_, err = parseAckMode(value)
 	case "activemq.maximumPendingMessageLimit":
-		_, err = strconv.ParseUint(value, 10, 31)
+		_, err = strconv.ParseUint(value, 10, 31) // a non-negative Java int
 	case "activemq.prefetchSize":
 		_, err = strconv.ParseInt(value, 10, 32)
 	case "activemq.priority":

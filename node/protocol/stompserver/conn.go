@@ -114,7 +114,7 @@ func (c *conn) serveFrame() (*stomp.Frame, error) {
 		return f, err
 	}
 	err = c.handleFrame(f)
-	clear(c.to)
+	clear(c.to) // do not retain the names of the frame's destinations
 	return f, err
 }
 
@@ -130,15 +130,17 @@ func operationOf(f *stomp.Frame) problem.Operation {
 	return problem.Requests
 }
 
-func (c *conn) sendRefusal(op problem.Operation, no *refusal, receipt string) {
-	c.RecordError(op, no.cause)
+// sendRefusal records a refused operation and sends its ERROR frame.
+func (c *conn) sendRefusal(op problem.Operation, refused *refusal, receipt string) {
+	c.RecordError(op, refused.cause)
 	version := c.stompVersion()
 	if !c.connected {
 		version = stomp.V10 // the client cannot unescape headers before CONNECTED tells it the version
 	}
-	c.Write(func(b []byte) []byte { return appendRefusal(b, version, no, receipt) })
+	c.Write(func(b []byte) []byte { return appendRefusal(b, version, refused, receipt) })
 }
 
+// sendReceipt sends a RECEIPT frame, unless id is empty.
 func (c *conn) sendReceipt(id string) {
 	if id == "" {
 		return

@@ -49,6 +49,7 @@ func newDeliveryKey(messageID string) deliveryKey {
 	return deliveryKey{messageID: strings.ReplaceAll(messageID, `\c`, ":")}
 }
 
+// deliveryKey returns the key under which this consumer's deliveries of a message ID are recorded.
 func (c *consumer) deliveryKey(messageID string) deliveryKey {
 	key := newDeliveryKey(messageID)
 	if c.version != stomp.V10 {
@@ -87,9 +88,10 @@ func (t *deliveryTable) add(co *consumer, d *broker.Delivery) string {
 		t.byKey = map[deliveryKey][]delivery{}
 	}
 	list := t.byKey[key]
-	for ; len(list) > 0 && list[0].content != content; list = t.byKey[key] {
+	for len(list) > 0 && list[0].content != content { // a different message has this ID
 		id += "#" + strconv.FormatUint(content, 36)
 		key = co.deliveryKey(id)
+		list = t.byKey[key]
 	}
 	t.byKey[key] = append(list, delivery{
 		consumer:    co,
@@ -144,7 +146,8 @@ func (t *deliveryTable) prune(key deliveryKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.size -= len(checked) - len(kept)
-	kept = append(kept, t.byKey[key][len(checked):]...)
+	addedSince := t.byKey[key][len(checked):] // dispatchers may have called add while mu was not held
+	kept = append(kept, addedSince...)
 	if len(kept) > 0 {
 		t.byKey[key] = kept
 	} else {

@@ -118,8 +118,8 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		b = append(b, "persistent:false\n"...)
 	}
 
-	b, sized := c.appendStoredHeaders(b, m.Headers)
-	if sized || bytes.IndexByte(m.Body, 0) >= 0 {
+	b, hasLength := c.appendStoredHeaders(b, m.Headers)
+	if hasLength || bytes.IndexByte(m.Body, 0) >= 0 { // without a length, a NUL byte would end the frame
 		b = stomp.AppendNumber(b, contentLength, int64(len(m.Body)))
 	}
 	if len(m.Body) >= connector.DetachMin { // the body follows the newline that ends the headers
@@ -130,12 +130,12 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 
 // appendStoredHeaders appends the producer's headers except content-length, and reports whether
 // that header was present.
-func (c *consumer) appendStoredHeaders(b []byte, headers []record.HeaderField) (_ []byte, sized bool) {
+func (c *consumer) appendStoredHeaders(b []byte, headers []record.HeaderField) (_ []byte, hasLength bool) {
 	for i := range headers {
 		h := &headers[i]
 		switch h.Name {
 		case contentLength:
-			sized = true
+			hasLength = true
 		case replyTo:
 			b = stomp.AppendHeader(b, c.version, h.Name, c.aliases.aliasFor(h.Value))
 		case jms.HeaderRedelivered:
@@ -148,18 +148,18 @@ func (c *consumer) appendStoredHeaders(b []byte, headers []record.HeaderField) (
 			}
 		}
 	}
-	return b, sized
+	return b, hasLength
 }
 
 // imitatesCheckedHeader reports whether a consumer could mistake a header for one that the broker
 // checks in a send. STOMP 1.0 ends a name at its first colon, and many libraries trim names.
 func imitatesCheckedHeader(name string) bool {
-	read, _, _ := strings.Cut(name, ":")
-	read = strings.TrimSpace(read)
-	if len(read) == len(name) {
+	parsedName, _, _ := strings.Cut(name, ":")
+	parsedName = strings.TrimSpace(parsedName)
+	if len(parsedName) == len(name) {
 		return false
 	}
-	return read == replyTo || read == jms.HeaderOriginal || read == jms.PropertyUser
+	return parsedName == replyTo || parsedName == jms.HeaderOriginal || parsedName == jms.PropertyUser
 }
 
 // appendField appends a numeric field of a message. As in ActiveMQ, a JMS property with the same

@@ -104,24 +104,26 @@ func clientError(err error) error {
 	return err
 }
 
+// handleTransaction executes BEGIN, COMMIT or ABORT. A COMMIT without a receipt counts the transaction's
+// sends as unconfirmed.
 func (c *conn) handleTransaction(f *stomp.Frame) error {
 	name := f.Get("transaction")
 	if name == "" {
 		return newRefusal("%s requires a transaction header", f.Command)
 	}
-	do := c.Session.Begin
+	execute := c.Session.Begin
 	switch f.Command {
 	case stomp.CmdCommit:
 		if f.Get("receipt") == "" {
 			c.RecordUnconfirmed(c.transactedSends)
 		}
-		do = c.Session.Commit
+		execute = c.Session.Commit
 		c.transactedSends = 0
 	case stomp.CmdAbort:
-		do = c.Session.Rollback
+		execute = c.Session.Rollback
 		c.transactedSends = 0
 	}
-	return do(name, f.Get("receipt"))
+	return execute(name, f.Get("receipt"))
 }
 
 // heartbeatFloor is the shortest heartbeat interval that the server agrees to.
@@ -147,24 +149,24 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		c.RecordFailedHandshake("", "invalid heart-beat header")
 		return newFatalRefusal("%s", err)
 	}
-	answer := stomp.NegotiateHeartBeat(requested, heartbeatFloor)
-	c.HeartbeatInterval.Store(int64(answer.Offer))
-	c.ReadTimeout = answer.Want * time.Duration(c.cfg.HeartBeatGrace)
+	heartBeat := stomp.NegotiateHeartBeat(requested, heartbeatFloor)
+	c.HeartbeatInterval.Store(int64(heartBeat.Offer))
+	c.ReadTimeout = heartBeat.Want * time.Duration(c.cfg.HeartBeatGrace)
 
 	c.shovel = f.Get(stomp.HeaderShovel) == "true"
 	c.likeActiveMQ = c.cfg.LikeActiveMQ && !c.shovel
-	client := f.Get("client-id")
-	if id := stomp.Unescape(client); c.likeActiveMQ && !strings.ContainsAny(id, "\r\n") {
-		client = id // ActiveMQ stores durable subscriptions under the unescaped ID
+	clientID := f.Get("client-id")
+	if id := stomp.Unescape(clientID); c.likeActiveMQ && !strings.ContainsAny(id, "\r\n") {
+		clientID = id // ActiveMQ stores durable subscriptions under the unescaped ID
 	}
 	passcode := f.Get("passcode") // some clients escape it, although the specification does not
 	err = c.Login(connector.LoginRequest{
-		ID:                client,
+		ID:                clientID,
 		Name:              f.Get("client-name"),
 		Login:             f.Get("login"),
 		Passcode:          passcode,
 		UnescapedPasscode: stomp.Unescape(passcode),
-		SendsHeartbeats:   answer.Want > 0,
+		SendsHeartbeats:   heartBeat.Want > 0,
 	})
 	if errors.Is(err, connector.ErrDisconnected) {
 		return err
@@ -178,16 +180,16 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 	if c.likeActiveMQ {
 		c.idPrefix = c.Session.UseOwnIDPrefix()
 	}
-	if c.likeActiveMQ && client == "" {
+	if c.likeActiveMQ && clientID == "" {
 		c.Session.Durables.GenerateClientID()
 	}
-	return c.confirmConnect(f, client, answer)
+	return c.confirmConnect(f, clientID, heartBeat)
 }
 
 // confirmConnect answers the CONNECT frame of a client that has logged in. The client ID may be empty.
-func (c *conn) confirmConnect(f *stomp.Frame, client string, answer stomp.HeartBeat) error {
-	if client == "" {
-		client = c.NextSessionID()
+func (c *conn) confirmConnect(f *stomp.Frame, clientID string, heartBeat stomp.HeartBeat) error {
+	if clientID == "" {
+		clientID = c.NextSessionID()
 	}
 	server := c.Config().ServerName
 	if c.likeActiveMQ { // stomp-php sends the activemq.* headers only if this header contains "ActiveMQ"
@@ -198,9 +200,9 @@ func (c *conn) confirmConnect(f *stomp.Frame, client string, answer stomp.HeartB
 		Command: stomp.CmdConnected,
 		Headers: []stomp.Header{
 			{Name: "version", Value: c.stompVersion().String()},
-			{Name: "session", Value: client},
+			{Name: "session", Value: clientID},
 			{Name: "server", Value: server},
-			{Name: "heart-beat", Value: answer.String()},
+			{Name: "heart-beat", Value: heartBeat.String()},
 			{Name: stomp.HeaderEpoch, Value: strconv.FormatUint(c.cfg.Epoch, 10)},
 		},
 	}

@@ -45,19 +45,19 @@ func (c *conn) confirmOps(ops []broker.Op) {
 // refuseOps sends an ERROR for each operation that requested a receipt, and a single ERROR for all
 // others. Operations that need no replication still get their receipts.
 func (c *conn) refuseOps(ops []broker.Op, o broker.Outcome) {
-	no := &refusal{text: o.Why.Error(), cause: o.Why, inDoubt: o.End == broker.InDoubt}
-	var silent problem.Operation
+	refused := &refusal{text: o.Why.Error(), cause: o.Why, inDoubt: o.End == broker.InDoubt}
+	var withoutReceipt problem.Operation
 	for _, op := range ops {
 		switch {
 		case op.Local:
 			c.sendReceipt(op.Receipt)
 		case op.Receipt != "":
-			c.sendRefusal(connector.OperationOf(op.Kind), no, op.Receipt)
+			c.sendRefusal(connector.OperationOf(op.Kind), refused, op.Receipt)
 		default:
-			silent = connector.OperationOf(op.Kind)
+			withoutReceipt = connector.OperationOf(op.Kind)
 		}
 	}
-	if silent != "" {
-		c.sendRefusal(silent, no, "")
+	if withoutReceipt != "" {
+		c.sendRefusal(withoutReceipt, refused, "")
 	}
 }

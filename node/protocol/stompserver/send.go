@@ -88,7 +88,7 @@ func (c *conn) resolveReplyTo(value string) (string, error) {
 	if panics.InParser(err) {
 		return "", err
 	}
-	if !slices.ContainsFunc(to, destination.Destination.Temporary) {
+	if !slices.ContainsFunc(to, destination.Destination.Temporary) { // also true for an invalid value
 		return value, nil
 	}
 	for i, d := range to {
@@ -140,6 +140,8 @@ func (o *tempAliases) aliasFor(name string) string {
 	return name
 }
 
+// transactionOf returns the transaction header of a frame, or "" if there is none. It refuses an empty
+// header.
 func transactionOf(f *stomp.Frame) (string, error) {
 	tx, ok := f.Lookup("transaction")
 	if ok && tx == "" {
@@ -155,7 +157,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 	c.headers = c.headers[:0]
 	c.plan = schedule.Plan{}
 
-	var sized, timed bool
+	var hasLength, hasTimestamp bool
 	isFirst := firstOccurrences(f.Headers)
 	for i := range f.Headers {
 		h := &f.Headers[i]
@@ -172,7 +174,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 				c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
 			}
 		case contentLength:
-			sized = true
+			hasLength = true
 		case "persistent":
 			// Like ActiveMQ, deliver persistent:true only if the producer sent it.
 			if value := strings.TrimSpace(h.Value); strings.EqualFold(value, "true") {
@@ -182,7 +184,7 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 				m.Transient = true
 			}
 		case "timestamp":
-			timed = true
+			hasTimestamp = true
 			if err := parseBounded(h, &m.Timestamp, 0, math.MaxInt64); err != nil {
 				return m, err
 			}
@@ -205,16 +207,16 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 	}
 
 	if kind, ok := f.Lookup("amq-msg-type"); ok {
-		sized = strings.EqualFold(kind, "bytes")
-		if !sized && !strings.EqualFold(kind, "text") {
+		hasLength = strings.EqualFold(kind, "bytes")
+		if !hasLength && !strings.EqualFold(kind, "text") {
 			return m, newRefusal("amq-msg-type must be text or bytes")
 		}
 	}
-	if sized {
+	if hasLength {
 		// Record only that content-length was present. Its value is computed for each delivery.
 		c.headers = append(c.headers, headerField{Name: contentLength})
 	}
-	if !timed {
+	if !hasTimestamp {
 		m.Timestamp = time.Now().UnixMilli()
 	}
 	m.Headers = c.headers
@@ -257,33 +259,37 @@ func (c *conn) parseDeliveryHeader(m *record.Message, h *stomp.Header) error {
 	return nil
 }
 
-// parseBounded parses an integer header and checks that it is in the range [low, high].
-func parseBounded(h *stomp.Header, to *int64, low, high int64) error {
+// parseBounded parses an integer header and checks that it is in the range [low, high]. It stores a
+// valid value in dst.
+func parseBounded(h *stomp.Header, dst *int64, low, high int64) error {
 	n, err := strconv.ParseInt(strings.TrimSpace(h.Value), 10, 64)
 	if err != nil || n < low || n > high {
 		return newRefusal("%s must be a number from %d to %d", h.Name, low, high)
 	}
-	*to = n
+	*dst = n
 	return nil
 }
 
 // firstOccurrences returns a function that reports whether the header at an index is the first with
 // its name. STOMP ignores later occurrences.
 func firstOccurrences(headers []stomp.Header) func(int) bool {
-	if len(headers) <= 16 {
+	const linearSearchMax = 16 // a short list needs no map
+	if len(headers) <= linearSearchMax {
 		return func(i int) bool {
 			return !slices.ContainsFunc(headers[:i], func(h stomp.Header) bool { return h.Name == headers[i].Name })
 		}
 	}
-	at := make(map[string]int, len(headers))
+	firstIndex := make(map[string]int, len(headers))
 	for i := range headers {
-		if _, ok := at[headers[i].Name]; !ok {
-			at[headers[i].Name] = i
+		if _, ok := firstIndex[headers[i].Name]; !ok {
+			firstIndex[headers[i].Name] = i
 		}
 	}
-	return func(i int) bool { return at[headers[i].Name] == i }
+	return func(i int) bool { return firstIndex[headers[i].Name] == i }
 }
 
+// manageSchedule executes a request to the scheduler management topic, and confirms it if it succeeds.
+// After a loss of quorum, it reports the request as in doubt.
 func (c *conn) manageSchedule(f *stomp.Frame, topic []destination.Destination) error {
 	err := c.Session.Schedules.Manage(topic, f.Lookup, f.Get("transaction"))
 	if errors.Is(err, broker.ErrNoQuorum) {

@@ -31,20 +31,22 @@ type weakBody struct {
 	form  jms.Form
 }
 
-// convert implements [jms.PlainOptions.Share].
+// convert implements [jms.PlainOptions.Share]. Concurrent calls with one key share a conversion. A body
+// of at least [connector.DetachMin] bytes is also returned to later calls, until it is garbage
+// collected.
 func (s *sharedBodies) convert(key string, convertBody func() ([]byte, jms.Form, error)) ([]byte, jms.Form, error) {
 	result, err, _ := s.converting.Do(key, func() (any, error) {
 		if found, ok := s.inUse.Load(key); ok {
-			w := found.(weakBody)
-			if first := w.first.Value(); first != nil {
-				return convertedBody{unsafe.Slice(first, w.size), w.form}, nil
+			entry := found.(weakBody)
+			if first := entry.first.Value(); first != nil {
+				return convertedBody{unsafe.Slice(first, entry.size), entry.form}, nil
 			}
 		}
 		body, form, err := convertBody()
 		if err == nil && len(body) >= connector.DetachMin {
-			w := weakBody{first: weak.Make(&body[0]), size: len(body), form: form}
-			s.inUse.Store(key, w)
-			runtime.AddCleanup(&body[0], func(w weakBody) { s.inUse.CompareAndDelete(key, w) }, w)
+			entry := weakBody{first: weak.Make(&body[0]), size: len(body), form: form}
+			s.inUse.Store(key, entry)
+			runtime.AddCleanup(&body[0], func(entry weakBody) { s.inUse.CompareAndDelete(key, entry) }, entry)
 		}
 		return convertedBody{body, form}, err
 	})

@@ -17,7 +17,7 @@ import (
 
 // handleSubscribe handles SUBSCRIBE. The receipt is sent before the first message.
 func (c *conn) handleSubscribe(f *stomp.Frame) error {
-	o, err := c.parseSubscribeOptions(f)
+	options, err := c.parseSubscribeOptions(f)
 	if err != nil {
 		return err
 	}
@@ -33,25 +33,25 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	}
 
 	receipt := f.Get("receipt")
-	co := c.newConsumer(id, o.From)
-	co.durable = o.Durable
-	co.browser = o.Browse
-	co.relay = o.Relay
-	o.Data = &co.Consumer
-	o.DataBytes = len(id) + cap(co.prefix)
-	co.plain.Transformation, err = requestedTransformation(f, o.From)
+	co := c.newConsumer(id, options.From)
+	co.durable = options.Durable
+	co.browser = options.Browse
+	co.relay = options.Relay
+	options.Data = &co.Consumer
+	options.DataBytes = len(id) + cap(co.prefix)
+	co.plain.Transformation, err = requestedTransformation(f, options.From)
 	if err != nil {
 		return err
 	}
-	if co.version != stomp.V12 && o.Mode != broker.Auto && !o.Browse {
+	if co.version != stomp.V12 && options.Mode != broker.Auto && !options.Browse {
 		co.deliveries = &c.deliveries
 	}
 
-	co.sub, err = c.Session.Subscribe(o)
+	co.sub, err = c.Session.Subscribe(options)
 	if err != nil {
 		return err
 	}
-	c.RecordSubscription(&o, false)
+	c.RecordSubscription(&options, false)
 	c.consumers = append(c.consumers, co)
 	if id != "" {
 		c.byID[id] = co
@@ -60,7 +60,7 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 
 	// Wait for earlier frames, so that receipts stay in order and a browser sees this client's
 	// earlier sends.
-	if receipt != "" || o.Browse {
+	if receipt != "" || options.Browse {
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}
@@ -133,6 +133,8 @@ func (c *conn) confirmFrame(f *stomp.Frame) error {
 	return nil
 }
 
+// durableName returns the name of the durable subscription in a frame, or "" if there is none. It
+// refuses an empty name.
 func durableName(f *stomp.Frame) (string, error) {
 	for _, header := range []string{"activemq.subscriptionName", "durable-subscription-name"} {
 		if name, ok := f.Lookup(header); ok {
@@ -165,6 +167,8 @@ func (c *conn) CloseConsumers() {
 	}
 }
 
+// handleAck handles ACK and NACK. The way in which the frame names a delivery depends on the STOMP
+// version.
 func (c *conn) handleAck(f *stomp.Frame) error {
 	tx, err := transactionOf(f)
 	if err != nil {
@@ -274,6 +278,8 @@ func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 // messages beyond the prefetch are eventually dropped.
 const topicPrefetch = 32766
 
+// parseSubscribeOptions returns the options of a SUBSCRIBE frame. The frame's prefetch takes precedence
+// over that of the policy, which takes precedence over the default.
 func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err error) {
 	from, err := c.parseDestinations(f)
 	if err != nil {
@@ -284,17 +290,17 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		return o, err
 	}
 
-	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
+	onlyTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
 	o.From = slices.Clone(from)
 	o.Durable = durable
-	o.Pending = -1
+	o.Pending = -1 // the client sets no limit
 	o.Prefetch = c.cfg.Prefetch
 	o.SharedTemporaries = c.likeActiveMQ
-	if onTopics && durable == "" {
+	if onlyTopics && durable == "" {
 		o.Prefetch = topicPrefetch
 	}
-	if n, _ := c.Config().Broker.Prefetch(from); n > 0 {
-		o.Prefetch = n
+	if configured, _ := c.Config().Broker.Prefetch(from); configured > 0 {
+		o.Prefetch = configured
 	}
 
 	isFirst := firstOccurrences(f.Headers)
@@ -312,7 +318,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		o.Relay = f.Get(stomp.HeaderRelay) == "true"
 		o.NoSilentDrops = true
 	}
-	if o.NoLocal && !onTopics {
+	if o.NoLocal && !onlyTopics {
 		if !c.likeActiveMQ {
 			return o, newRefusal("activemq.noLocal applies only to topics")
 		}

@@ -45,12 +45,13 @@ func (c *consumer) plainMessage(d *broker.Delivery) (*record.Message, jms.Form) 
 		return d.Message, jms.Exact
 	}
 	m, form := jms.Plain(d.Message, c.plain)
-	switch {
-	case form != jms.Opaque:
-	case c.plain.Transformation == "" || len(m.Body) == 0:
+	if form != jms.Opaque {
+		return m, form
+	}
+	if c.plain.Transformation == "" || len(m.Body) == 0 {
 		m.Body = nil
 		m.Headers = slices.DeleteFunc(m.Headers, isContentLength)
-	default:
+	} else {
 		m.Headers = append(m.Headers, headerField{
 			Name:  jms.HeaderTransformationError,
 			Value: "the body is a serialized Java object, which the broker does not convert",

@@ -13,8 +13,8 @@ const (
 )
 
 // Advisory returns the OpenWire message for an event. As in ActiveMQ, it has no body, and its data
-// structure is a DestinationInfo. The `modified` flag is that of [OpenWire].
-func Advisory(e advisory.Event, id string, from advisory.Origin, modified bool) *openwire.Message {
+// structure is a DestinationInfo. The modifiedUTF8 flag is that of [OpenWire].
+func Advisory(e advisory.Event, id string, from advisory.Origin, modifiedUTF8 bool) *openwire.Message {
 	info := &openwire.DestinationInfo{Destination: Destination(e.Destination.String()), OperationType: DestinationAdd}
 	if e.Removed {
 		info.OperationType = DestinationRemove
@@ -29,7 +29,7 @@ func Advisory(e advisory.Event, id string, from advisory.Origin, modified bool) 
 		JmsType:       new(advisory.Type),
 		DataStructure: info,
 		Destination:   openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: e.Topic()},
-		Properties:    primitive.AppendMap(nil, properties, modified),
+		Properties:    primitive.AppendMap(nil, properties, modifiedUTF8),
 	}
 	m.ProducerID = m.MessageID.ProducerID
 	return m

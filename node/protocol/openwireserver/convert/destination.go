@@ -16,7 +16,7 @@ var destinationTypes = []openwire.Type{
 
 // Text returns d in STOMP notation. It does not validate names; destination.Append does.
 func Text(d openwire.Destination) string {
-	kind := max(slices.Index(destinationTypes, d.Kind), 0)
+	kind := max(slices.Index(destinationTypes, d.Kind), 0) // an unknown type means no destination
 	return jms.Destination{Kind: jms.DestinationKind(kind), Name: d.PhysicalName}.Text()
 }
 

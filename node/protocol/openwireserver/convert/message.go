@@ -19,9 +19,9 @@ import (
 // content-length or is neither standard nor modified UTF-8. Its other headers become string
 // properties.
 //
-// The `modified` flag selects modified UTF-8 in maps; see [primitive.AppendMap]. The result may
+// The modifiedUTF8 flag selects modified UTF-8 in maps; see [primitive.AppendMap]. The result may
 // share its body with m. The caller sets the counters, and sets Destination if it is zero.
-func OpenWire(m *record.Message, modified bool) *openwire.Message {
+func OpenWire(m *record.Message, modifiedUTF8 bool) *openwire.Message {
 	envelope := jms.EnvelopeOf(m.Headers)
 	out := &openwire.Message{
 		Kind:       openwire.Type(envelope.Kind),
@@ -52,26 +52,26 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	out.MimeType, _ = envelope.Extra.Get(extraMIME).(string)
 	out.DeletedByBroker, _ = envelope.Extra.Get(extraDeleted).(bool)
 
-	properties, sized := applyHeaders(out, m.Headers)
+	properties, hasLength := applyHeaders(out, m.Headers)
 	if len(properties) > 0 {
-		out.Properties = mergeProperties(envelope.Properties, properties, modified)
+		out.Properties = mergeProperties(envelope.Properties, properties, modifiedUTF8)
 	}
 	if fromSTOMP {
-		out.Kind, out.Content = stompContent(m.Body, sized)
+		out.Kind, out.Content = stompContent(m.Body, hasLength)
 	}
 	return out
 }
 
 // applyHeaders sets the fields of out that correspond to stored headers. It returns the other
 // headers as properties, and reports whether the message had a content-length.
-func applyHeaders(out *openwire.Message, headers []record.HeaderField) (properties primitive.Map, sized bool) {
+func applyHeaders(out *openwire.Message, headers []record.HeaderField) (properties primitive.Map, hasLength bool) {
 	for i := range headers {
 		h := &headers[i]
 		switch h.Name {
 		case jms.Header, jms.HeaderRedelivered, jms.HeaderPersistent, jms.HeaderKind:
 			// These headers have no field of their own and are not properties.
 		case jms.HeaderLength:
-			sized = true
+			hasLength = true
 		case jms.HeaderDestination:
 			out.Destination = Destination(h.Value)
 		case jms.HeaderOriginal:
@@ -95,7 +95,7 @@ func applyHeaders(out *openwire.Message, headers []record.HeaderField) (properti
 			properties = append(properties, propertyOf(h))
 		}
 	}
-	return properties, sized
+	return properties, hasLength
 }
 
 // propertyOf converts a header that has no field in an OpenWire message.
@@ -111,30 +111,32 @@ func propertyOf(h *record.HeaderField) primitive.Entry {
 // SetRedeliveryDelay sets the property redeliveryDelay in milliseconds, as ActiveMQ's
 // redeliveryPlugin does. Without it, a transacted Java consumer rejects a message that exceeds the
 // client's own redelivery limit before the application receives it.
-func SetRedeliveryDelay(m *openwire.Message, delay time.Duration, modified bool) {
+func SetRedeliveryDelay(m *openwire.Message, delay time.Duration, modifiedUTF8 bool) {
 	property := primitive.Map{{Name: "redeliveryDelay", Value: delay.Milliseconds()}}
-	m.Properties = mergeProperties(m.Properties, property, modified)
+	m.Properties = mergeProperties(m.Properties, property, modifiedUTF8)
 }
 
-// mergeProperties adds entries to an encoded map and replaces entries with the same names.
-func mergeProperties(properties []byte, more primitive.Map, modified bool) []byte {
+// mergeProperties adds entries to an encoded map and replaces entries with the same names. It returns a
+// malformed map unchanged.
+func mergeProperties(properties []byte, added primitive.Map, modifiedUTF8 bool) []byte {
 	all, err := primitive.ParseMap(properties)
 	if err != nil {
 		return properties
 	}
-	kept := slices.DeleteFunc(all, func(e primitive.Entry) bool { return more.Get(e.Name) != nil })
-	return primitive.AppendMap(nil, append(kept, more...), modified)
+	kept := slices.DeleteFunc(all, func(e primitive.Entry) bool { return added.Get(e.Name) != nil })
+	return primitive.AppendMap(nil, append(kept, added...), modifiedUTF8)
 }
 
 // stompContent returns the OpenWire message type and content for the body of a STOMP message.
-func stompContent(body []byte, sized bool) (openwire.Type, []byte) {
-	if sized || (!utf8.Valid(body) && !primitive.IsText(body)) {
+func stompContent(body []byte, hasLength bool) (openwire.Type, []byte) {
+	if hasLength || (!utf8.Valid(body) && !primitive.IsText(body)) {
 		return openwire.ActiveMQBytesMessage, body
 	}
 	if !primitive.IsPlain(body) {
 		body = primitive.AppendText(nil, string(body))
 	}
-	text := make([]byte, 0, 4+len(body))
+	const lengthSize = 4
+	text := make([]byte, 0, lengthSize+len(body))
 	text = binary.BigEndian.AppendUint32(text, uint32(len(body)))
 	return openwire.ActiveMQTextMessage, append(text, body...)
 }
@@ -153,14 +155,14 @@ func messageID(id string, extra primitive.Map) openwire.MessageID {
 	if out, ok := openwire.ParseMessageID(id); ok {
 		return out
 	}
-	end := len(strings.TrimRight(id, "0123456789"))
-	n, err := strconv.ParseInt(id[end:], 10, 64)
+	digitsStart := len(strings.TrimRight(id, "0123456789"))
+	sequence, err := strconv.ParseInt(id[digitsStart:], 10, 64)
 	if err != nil {
-		end = len(id)
+		digitsStart = len(id)
 	}
 	return openwire.MessageID{
 		TextView:           id,
-		ProducerID:         openwire.ProducerID{ConnectionID: id[:end]},
-		ProducerSequenceID: n,
+		ProducerID:         openwire.ProducerID{ConnectionID: id[:digitsStart]},
+		ProducerSequenceID: sequence,
 	}
 }

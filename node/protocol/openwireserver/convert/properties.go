@@ -15,7 +15,7 @@ import (
 
 // RemoveUserID removes the field UserID and the property JMSXUserID, so that a client cannot forge its
 // identity. It returns [openwire.ErrMalformed] for invalid properties.
-func RemoveUserID(m *openwire.Message, modified bool) error {
+func RemoveUserID(m *openwire.Message, modifiedUTF8 bool) error {
 	m.UserID = ""
 	if !bytes.Contains(m.Properties, []byte(jms.PropertyUser)) {
 		return nil
@@ -24,12 +24,12 @@ func RemoveUserID(m *openwire.Message, modified bool) error {
 	if err != nil {
 		return err
 	}
-	m.Properties = primitive.AppendMap(nil, slices.DeleteFunc(all, func(e primitive.Entry) bool {
-		return e.Name == jms.PropertyUser
-	}), modified)
+	kept := slices.DeleteFunc(all, func(e primitive.Entry) bool { return e.Name == jms.PropertyUser })
+	m.Properties = primitive.AppendMap(nil, kept, modifiedUTF8)
 	return nil
 }
 
+// parseChecked decodes message properties. Its error is that of checkProperties.
 func parseChecked(properties []byte) (primitive.Map, error) {
 	if err := checkProperties(properties); err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func parseChecked(properties []byte) (primitive.Map, error) {
 // ExtractSchedule removes the scheduling properties from a message, as ActiveMQ does, and returns them as
 // an unvalidated schedule. It returns [openwire.ErrMalformed] or [schedule.ErrPlan] for invalid
 // properties.
-func ExtractSchedule(m *openwire.Message, modified bool) (plan schedule.Plan, err error) {
+func ExtractSchedule(m *openwire.Message, modifiedUTF8 bool) (plan schedule.Plan, err error) {
 	if !bytes.Contains(m.Properties, []byte("AMQ_SCHEDULED_")) {
 		return plan, nil
 	}
@@ -48,20 +48,20 @@ func ExtractSchedule(m *openwire.Message, modified bool) (plan schedule.Plan, er
 	if err != nil {
 		return plan, err
 	}
-	numbers := map[string]*int64{
+	numericFields := map[string]*int64{
 		schedule.HeaderDelay:  &plan.Delay,
 		schedule.HeaderPeriod: &plan.Period,
 		schedule.HeaderRepeat: &plan.Repeat,
 	}
 	kept := all[:0]
 	for _, e := range all {
-		to := numbers[e.Name]
+		field := numericFields[e.Name]
 		switch {
 		case e.Name == schedule.HeaderCron:
 			plan.Cron = strings.TrimSpace(jms.FormatValue(e.Value))
-		case to != nil:
+		case field != nil:
 			plan.Timed = plan.Timed || e.Name != schedule.HeaderRepeat
-			*to, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64)
+			*field, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64)
 			if err != nil {
 				return plan, fmt.Errorf("%w: %s must be a number", schedule.ErrPlan, e.Name)
 			}
@@ -69,7 +69,7 @@ func ExtractSchedule(m *openwire.Message, modified bool) (plan schedule.Plan, er
 			kept = append(kept, e)
 		}
 	}
-	m.Properties = primitive.AppendMap(nil, kept, modified)
+	m.Properties = primitive.AppendMap(nil, kept, modifiedUTF8)
 	return plan, nil
 }
 

@@ -68,6 +68,8 @@ func storedID(id openwire.MessageID) string {
 
 const priorityMax = 9
 
+// envelopeOf returns the parts of m that have no header. If the message ID has a text form, the envelope
+// also keeps its producer ID and sequence number.
 func envelopeOf(m *openwire.Message) jms.Envelope {
 	var extra primitive.Map
 	if id := m.MessageID; id.TextView != "" {

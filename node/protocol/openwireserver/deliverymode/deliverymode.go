@@ -98,7 +98,9 @@ func (s *State) Handle(e Event, now time.Time) (delay time.Duration, setTimer bo
 			setTimer = true
 		case e == Suppressed:
 			s.periodEnd = now.Add(probePeriod)
-		case e == Acknowledged && !inPeriod, e == Retained, e == TimerFired && !now.Before(s.deadline):
+		case e == Acknowledged && !inPeriod,
+			e == Retained,
+			e == TimerFired && !now.Before(s.deadline):
 			s.mode = Aliasing
 		}
 	}

@@ -80,6 +80,8 @@ type scriptConn struct {
 
 var controlChars = strings.NewReplacer("␀", "\x00", "␊", "\n", "␍", "\r")
 
+// runLines executes the lines of one test case. Each line names a connection, which is opened on first
+// use, and a step.
 func (s *script) runLines(lines []string) {
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
@@ -111,6 +113,7 @@ func (s *script) runLines(lines []string) {
 	s.matchUnordered("the end of the case")
 }
 
+// runStep executes one step on a connection. line is the whole line, for failure messages.
 func (s *script) runStep(c *scriptConn, verb, rest, line string) {
 	switch verb {
 	case ">":
@@ -160,17 +163,17 @@ func (s *script) matchUnordered(until string) {
 	for name, c := range s.conns {
 		for len(c.expected) > 0 {
 			f := s.nextFrame(c, until)
-			var why []string
+			var mismatches []string
 			for i, want := range c.expected {
 				err := s.matchFrame(f, want)
 				if err == nil {
 					c.expected = slices.Delete(c.expected, i, i+1)
-					why = nil
+					mismatches = nil
 					break
 				}
-				why = append(why, err.Error())
+				mismatches = append(mismatches, err.Error())
 			}
-			require.Empty(s.t, why, "before %s\n%s got %q", until, name, f)
+			require.Empty(s.t, mismatches, "before %s\n%s got %q", until, name, f)
 		}
 	}
 }
@@ -216,7 +219,7 @@ func (s *script) matchFrame(f *stomp.Frame, want string) error {
 		return fmt.Errorf("want a %s", parts[0])
 	}
 
-	found := map[string]string{}
+	newValues := map[string]string{}
 	for _, part := range parts[1:] {
 		if name, ok := strings.CutPrefix(part, "!"); ok {
 			if v, present := f.Lookup(name); present {
@@ -229,7 +232,7 @@ func (s *script) matchFrame(f *stomp.Frame, want string) error {
 		isVariable := value != "" && variable.FindString(value) == value
 		_, bound := s.values[value]
 		if isVariable && !bound {
-			found[value] = got
+			newValues[value] = got
 		} else {
 			value = s.expandVariables(controlChars.Replace(value))
 			if value != "*" && value != got {
@@ -241,11 +244,11 @@ func (s *script) matchFrame(f *stomp.Frame, want string) error {
 		}
 	}
 
-	before := maps.Clone(s.values)
-	maps.Copy(s.values, found)
+	oldValues := maps.Clone(s.values)
+	maps.Copy(s.values, newValues)
 	body = s.expandVariables(controlChars.Replace(body))
 	if hasBody && body != string(f.Body) {
-		s.values = before
+		s.values = oldValues
 		return fmt.Errorf("want the body %q", body)
 	}
 	return nil
