@@ -22,6 +22,7 @@ import (
 // privateFS is the operating system's file system, but creates directories with mode 0700.
 type privateFS struct{ vfs.OS }
 
+// Mkdir creates a directory with mode 0700. It succeeds if the name already exists.
 func (privateFS) Mkdir(name string) error {
 	if err := os.Mkdir(name, 0o700); !errors.Is(err, fs.ErrExist) {
 		return err

@@ -30,6 +30,7 @@ func Parse(text string) (int64, error) {
 	if n, err := strconv.ParseInt(s, 0, 64); err == nil && goInteger.MatchString(s) {
 		return n, nil
 	}
+	// Rewrite scientific notation as a plain decimal number.
 	number := scientific.FindString(s)
 	if f, err := strconv.ParseFloat(number, 64); err == nil {
 		s = strconv.FormatFloat(f, 'f', -1, 64) + s[len(number):]

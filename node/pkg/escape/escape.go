@@ -31,7 +31,7 @@ func escapeExcept(s, keep string) string {
 	var copied int
 	var marks int // number of consecutive combining marks
 	for i := 0; i < len(s); {
-		if c := s[i]; c >= ' ' && c < 0x7f {
+		if c := s[i]; c >= ' ' && c < 0x7f { // printable ASCII
 			marks = 0
 			i++
 			continue
@@ -142,7 +142,7 @@ func ParseName(s string) string {
 // decodeSequence decodes the \x, \u or \U sequence at the start of s and returns its length. The
 // length is 0 if there is no sequence, or if the character never needs to be escaped.
 func decodeSequence(s string) (text string, length int) {
-	if len(s) < 4 || s[0] != '\\' || !strings.Contains("xuU", s[1:2]) {
+	if len(s) < len(`\x00`) || s[0] != '\\' || !strings.Contains("xuU", s[1:2]) {
 		return "", 0
 	}
 	r, isRune, rest, err := strconv.UnquoteChar(s, 0)

@@ -21,7 +21,7 @@ type Setting struct {
 // caller must reject unknown keys.
 func Settings(text []byte) ([]Setting, error) {
 	doc, err := Parse(text)
-	if doc == nil {
+	if doc == nil { // the file is invalid or empty
 		return nil, err
 	}
 	return decodeSettings(doc.Content[0], text)
@@ -46,7 +46,11 @@ func decodeSettings(mapping *yaml.Node, text []byte) ([]Setting, error) {
 	var settings []Setting
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		n := values[key]
-		settings = append(settings, Setting{key, cmp.Or(keyLines[key], n.Line), cmp.Or(n.Alias, &n)})
+		settings = append(settings, Setting{
+			Key:   key,
+			Line:  cmp.Or(keyLines[key], n.Line), // a merged key is not in keyLines
+			value: cmp.Or(n.Alias, &n),
+		})
 	}
 	slices.SortStableFunc(settings, func(a, b Setting) int { return a.Line - b.Line })
 	return settings, nil

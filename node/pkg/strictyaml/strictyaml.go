@@ -22,7 +22,7 @@ import (
 // Unmarshal decodes a file into the struct that v points to. An empty file, or a top-level key
 // with nothing after its colon, leaves the fields at their zero values.
 func Unmarshal(text []byte, v any) error {
-	if doc, err := Parse(text); doc == nil {
+	if doc, err := Parse(text); doc == nil { // the file is invalid or empty
 		return err
 	}
 	d := yaml.NewDecoder(bytes.NewReader(text))
@@ -60,11 +60,15 @@ func checkPlaceholderQuotes(text []byte) error {
 	return Errorf(line, "YAML reads the braces of %s as a mapping: put the whole value in quotes", text[start:end])
 }
 
+// parseDocument returns the only document of a file after checking it with checkNode. It returns nil if
+// the document is empty.
 func parseDocument(text []byte) (*yaml.Node, error) {
 	var first *yaml.Node
-	for d, count := yaml.NewDecoder(bytes.NewReader(text)), 0; ; count++ {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	for count := 0; ; count++ {
 		doc := new(yaml.Node)
-		switch err := d.Decode(doc); {
+		err := decoder.Decode(doc)
+		switch {
 		case errors.Is(err, io.EOF):
 			return first, nil
 		case err != nil:
@@ -152,7 +156,8 @@ func translateError(err error, text []byte) error {
 	message := strings.TrimPrefix(err.Error(), "yaml: ")
 	if m := anchorError.FindStringSubmatch(message); m != nil { // yaml/v3 reports these errors without a line number
 		if before, _, found := bytes.Cut(text, []byte("*"+m[1])); found {
-			return Errorf(1+bytes.Count(before, []byte("\n")), "%s", message)
+			line := 1 + bytes.Count(before, []byte("\n"))
+			return Errorf(line, "%s", message)
 		}
 	}
 	if typeErr, ok := errors.AsType[*yaml.TypeError](err); ok {
@@ -222,9 +227,12 @@ type Mapping[T any] struct {
 // UnmarshalYAML decodes the mapping. It has the callback signature because [yaml.Node.Decode]
 // would accept unknown keys.
 func (m *Mapping[T]) UnmarshalYAML(decode func(any) error) error {
-	return cmp.Or(decode((*lineNumber)(&m.Line)), decode(&m.Fields))
+	lineErr := decode((*lineNumber)(&m.Line))
+	fieldsErr := decode(&m.Fields)
+	return cmp.Or(lineErr, fieldsErr)
 }
 
+// A lineNumber decodes any YAML node as the number of its first line.
 type lineNumber int
 
 func (l *lineNumber) UnmarshalYAML(n *yaml.Node) error {

@@ -50,7 +50,7 @@ func Seconds(s float64) string {
 	switch {
 	case math.IsNaN(s) || s < 0 || s > 1e9:
 		return "–"
-	case s < 9.95:
+	case s < 9.95: // larger values would be rounded to "10.0s"
 		return fmt.Sprintf("%.1fs", s)
 	case s < 60:
 		return fmt.Sprintf("%.0fs", s)
@@ -60,14 +60,20 @@ func Seconds(s float64) string {
 
 // CoarseDuration formats a duration in at most two units, such as "18s", "1m58s" or "3d4h".
 func CoarseDuration(d time.Duration) string {
-	switch s := int64(d / time.Second); {
-	case s < 60:
+	const (
+		minute = 60
+		hour   = 60 * minute
+		day    = 24 * hour
+	)
+	s := int64(d / time.Second)
+	switch {
+	case s < minute:
 		return fmt.Sprintf("%ds", s)
-	case s < 3600:
-		return fmt.Sprintf("%dm%02ds", s/60, s%60)
-	case s < 86400:
-		return fmt.Sprintf("%dh%02dm", s/3600, s/60%60)
+	case s < hour:
+		return fmt.Sprintf("%dm%02ds", s/minute, s%minute)
+	case s < day:
+		return fmt.Sprintf("%dh%02dm", s/hour, s%hour/minute)
 	default:
-		return fmt.Sprintf("%dd%dh", s/86400, s/3600%24)
+		return fmt.Sprintf("%dd%dh", s/day, s%day/hour)
 	}
 }

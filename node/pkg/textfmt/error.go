@@ -33,6 +33,8 @@ func (e *plainError) Unwrap() error { return e.err }
 
 const timedOut = "timed out"
 
+// plainMessage returns the message of [PlainError]. It unwraps one level at a time, so it compares
+// errors directly instead of using [errors.Is].
 func plainMessage(err error) string {
 	switch err {
 	case context.DeadlineExceeded, os.ErrDeadlineExceeded:
@@ -53,7 +55,8 @@ func plainMessage(err error) string {
 		if e.Op == "listen" && e.Addr != nil {
 			return "cannot listen on " + e.Addr.String() + ": " + plainMessage(e.Err)
 		}
-		if _, lookup := e.Err.(*net.DNSError); e.Timeout() && !lookup {
+		_, isLookup := e.Err.(*net.DNSError)
+		if e.Timeout() && !isLookup {
 			return timedOut
 		}
 		return plainMessage(e.Err)

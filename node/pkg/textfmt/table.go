@@ -30,7 +30,8 @@ func NewTable(to io.Writer) *Table { return &Table{Out: to} }
 func (t *Table) Flush() error {
 	var rows [][]string
 	for l := range strings.Lines(t.String()) {
-		rows = append(rows, strings.Split(escape.Lines(strings.TrimSuffix(l, "\n")), "\t"))
+		escaped := escape.Lines(strings.TrimSuffix(l, "\n"))
+		rows = append(rows, strings.Split(escaped, "\t"))
 	}
 	t.Reset()
 	if t.Fit != nil {
