@@ -34,13 +34,15 @@ func (id ID) Derive(stomp string) string {
 // advertise flags. A disabled listener has no address.
 func Publish(listen, advertise Addresses) (published Addresses) {
 	for id := range count {
-		switch s := table[id]; {
-		case s.Optional && listen[id] == None:
-		case s.Optional && listen[id] == "":
+		spec := table[id]
+		switch {
+		case spec.Optional && listen[id] == None:
+			continue
+		case spec.Optional && listen[id] == "":
 			published[id] = cmp.Or(advertise[id], id.Derive(published[STOMP]))
-		case s.Advertised:
+		case spec.Advertised:
 			published[id] = cmp.Or(advertise[id], listen[id])
-		default:
+		default: // the published STOMP host with the listener's own port
 			host, _, _ := net.SplitHostPort(published[STOMP])
 			_, port, _ := net.SplitHostPort(listen[id])
 			published[id] = net.JoinHostPort(host, port)

@@ -13,8 +13,8 @@ var ErrOlderMember = errors.New("a member runs an older version of Baton")
 
 // CheckRecordType returns an [ErrOlderMember] error if a running member cannot decode the record type.
 func CheckRecordType(s group.Snapshot, t record.Type) error {
-	if m := memberTooOldFor(s, t); m != "" {
-		return fmt.Errorf("%w: %s does not support this operation; upgrade it first", ErrOlderMember, m)
+	if node := memberTooOldFor(s, t); node != "" {
+		return fmt.Errorf("%w: %s does not support this operation; upgrade it first", ErrOlderMember, node)
 	}
 	return nil
 }

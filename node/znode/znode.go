@@ -124,13 +124,13 @@ func ClusterData(c election.Cluster) group.ClusterData {
 			Salvage:     c.Forced.Salvage,
 		},
 	}
-	for node, inc := range c.Members {
-		d.Members[node] = group.Registration{Incarnation: inc}
+	for node, incarnation := range c.Members {
+		d.Members[node] = group.Registration{Incarnation: incarnation}
 	}
 	if c.Outgoing.Replicas > 0 {
 		d.Outgoing = &group.Configuration{Replicas: c.Outgoing.Replicas, Members: map[string]group.Registration{}}
-		for node, inc := range c.Outgoing.Members {
-			d.Outgoing.Members[node] = group.Registration{Incarnation: inc}
+		for node, incarnation := range c.Outgoing.Members {
+			d.Outgoing.Members[node] = group.Registration{Incarnation: incarnation}
 		}
 	}
 	return d
@@ -161,8 +161,8 @@ func AddressesOf(d group.MemberData) listener.Addresses {
 // ProgressOf converts a stored progress record to an [election.Progress].
 func ProgressOf(d group.ProgressData) election.Progress {
 	p := election.Progress{}
-	for node, f := range d.Members {
-		p[node] = election.Flushed{Incarnation: f.Incarnation, End: LogEndOf(f.End)}
+	for node, flushed := range d.Members {
+		p[node] = election.Flushed{Incarnation: flushed.Incarnation, End: LogEndOf(flushed.End)}
 	}
 	return p
 }
@@ -170,8 +170,8 @@ func ProgressOf(d group.ProgressData) election.Progress {
 // ProgressData converts a progress record to its stored form, with a checksum.
 func ProgressData(clusterID string, p election.Progress) group.ProgressData {
 	d := group.ProgressData{ClusterID: clusterID, Members: map[string]group.Flushed{}}
-	for node, f := range p {
-		d.Members[node] = group.Flushed{Incarnation: f.Incarnation, End: LogEndData(f.End)}
+	for node, flushed := range p {
+		d.Members[node] = group.Flushed{Incarnation: flushed.Incarnation, End: LogEndData(flushed.End)}
 	}
 	d.Checksum = d.Sum()
 	return d
