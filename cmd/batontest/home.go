@@ -41,6 +41,8 @@ func RunInTempHome(m interface{ Run() int }) int {
 	return m.Run()
 }
 
+// setHome points HOME and the XDG variables to the given directory, unsets the selectors, and disables
+// Go telemetry. It keeps the paths of the Go toolchain.
 func setHome(home string) error {
 	env, err := goPaths()
 	if err != nil {

@@ -27,20 +27,20 @@ const (
 // process exits.
 func ReservePorts(t testing.TB, n int) int {
 	t.Helper()
-	want := (n + blockSize - 1) / blockSize
-	begin := rand.IntN(portBlocks)
+	blockCount := (n + blockSize - 1) / blockSize
+	randomStart := rand.IntN(portBlocks)
 	for i := range portBlocks {
-		b := (begin + i) % portBlocks
-		if b+want > portBlocks {
+		firstBlock := (randomStart + i) % portBlocks
+		if firstBlock+blockCount > portBlocks {
 			continue
 		}
-		release, err := lockBlocks(b, want)
+		release, err := lockBlocks(firstBlock, blockCount)
 		if err != nil {
 			t.Fatalf("reserve ports: %v", err)
 		}
 		if release != nil {
 			t.Cleanup(release)
-			return firstPort + blockSize*b
+			return firstPort + blockSize*firstBlock
 		}
 	}
 	t.Fatalf("found no %d free ports from %d to %d", n, firstPort, firstPort+blockSize*portBlocks)
@@ -57,15 +57,15 @@ func ReserveAddress(t testing.TB) string {
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // lockBlocks locks n consecutive blocks. It returns a nil function if any of them is in use.
-func lockBlocks(from, n int) (release func(), err error) {
+func lockBlocks(first, n int) (release func(), err error) {
 	var locks []*os.File
 	release = func() {
 		for _, f := range locks {
 			f.Close()
 		}
 	}
-	for b := from; b < from+n; b++ {
-		f, err := lockBlock(b)
+	for block := first; block < first+n; block++ {
+		f, err := lockBlock(block)
 		if err != nil {
 			release()
 			return nil, err
@@ -73,7 +73,7 @@ func lockBlocks(from, n int) (release func(), err error) {
 		if f != nil {
 			locks = append(locks, f)
 		}
-		if f == nil || !isBlockFree(b) {
+		if f == nil || !isBlockFree(block) {
 			release()
 			return nil, nil
 		}

@@ -36,7 +36,12 @@ func Pages() []Page {
 			topic = "manual"
 		}
 		heading, _, _ := strings.Cut(string(text), "\n")
-		pages = append(pages, Page{topic, name, strings.TrimPrefix(heading, "# "), string(text)})
+		pages = append(pages, Page{
+			Topic: topic,
+			Path:  name,
+			Title: strings.TrimPrefix(heading, "# "),
+			Text:  string(text),
+		})
 	}
 	return pages
 }

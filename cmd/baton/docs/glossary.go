@@ -24,13 +24,14 @@ var glossaryEntry = regexp.MustCompile(`^\[([^\](]+)(?:\((\w+)\))?\]\(([^)]+)\)`
 func Define(term string) (Term, bool) {
 	stems := stemmer{}
 	want := stems.split(term)
-	list, _ := Find(glossaryTerms)
-	for entry := range strings.SplitSeq(list.body, "\n- ") {
+	glossary, _ := Find(glossaryTerms)
+	for entry := range strings.SplitSeq(glossary.body, "\n- ") {
 		match := glossaryEntry.FindStringSubmatch(entry)
 		if match == nil {
 			continue
 		}
-		names := []string{match[1], match[2], match[1] + match[2]}
+		fullName, abbreviation, link := match[1], match[2], match[3]
+		names := []string{fullName, abbreviation, fullName + abbreviation}
 		for _, emphasized := range emphasis.FindAllStringSubmatch(entry, -1) {
 			if strings.Contains(emphasized[1], " ") { // a single word, such as "ready", has other meanings too
 				names = append(names, emphasized[1])
@@ -38,7 +39,7 @@ func Define(term string) (Term, bool) {
 		}
 		for _, name := range names {
 			if name != "" && slices.Equal(stems.split(name), want) {
-				section, ok := Find(path.Join(path.Dir(list.Page.Path), match[3]))
+				section, ok := Find(path.Join(path.Dir(glossary.Page.Path), link))
 				return Term{Definition: plainText(entry), Section: section}, ok
 			}
 		}

@@ -109,6 +109,7 @@ func readDocuments(stems stemmer, query []string) []document {
 	return documents
 }
 
+// newQuery splits a search text into keywords, and computes their weights from the documents.
 func newQuery(text string, stems stemmer, documents []document) *query {
 	q := &query{stems: stems, phrase: stems.split(text), weights: map[string]float64{}}
 	q.keywords = keywords(q.phrase)
@@ -123,6 +124,7 @@ func newQuery(text string, stems stemmer, documents []document) *query {
 				matches++
 			}
 		}
+		// This is the inverse document frequency of BM25.
 		q.weights[word] = math.Log(1 + (total-matches+0.5)/(matches+0.5))
 	}
 	return q
@@ -155,8 +157,8 @@ func (q *query) phraseWeightIn(stems []string) float64 {
 
 // score returns the relevance of a section, or 0 if the section does not match.
 func (q *query) score(d *document) float64 {
-	covered := q.weightIn(slices.Concat(d.words, d.title))
-	if q.weightIn(d.words) == 0 || covered <= minCoverage*q.weightIn(q.keywords) {
+	matchedWeight := q.weightIn(slices.Concat(d.words, d.title))
+	if q.weightIn(d.words) == 0 || matchedWeight <= minCoverage*q.weightIn(q.keywords) {
 		return 0
 	}
 
@@ -176,7 +178,7 @@ func (q *query) score(d *document) float64 {
 	score += headingScore
 	score += titleWeight * q.weightIn(d.title)
 	score += phraseWeight * q.phraseWeightIn(d.words)
-	score *= covered / q.weightIn(q.keywords)
+	score *= matchedWeight / q.weightIn(q.keywords)
 	return score * cmp.Or(pageWeights[d.section.Page.Topic], 1)
 }
 

@@ -38,8 +38,8 @@ func Find(name string) (Section, bool) {
 	name = strings.NewReplacer(".md", "", "#", "/").Replace(name)
 	for _, p := range Pages() {
 		file := strings.TrimSuffix(strings.ToLower(p.Path), ".md")
-		for _, page := range []string{p.Topic, file} {
-			anchor, ok := strings.CutPrefix(name+"/", page+"/")
+		for _, pageName := range []string{p.Topic, file} {
+			anchor, ok := strings.CutPrefix(name+"/", pageName+"/")
 			if !ok {
 				continue
 			}
@@ -83,11 +83,11 @@ func (p Page) sections() []Section {
 
 	starts = append(starts, len(p.Text))
 	for i := range sections {
-		next := i + 1
-		for next < len(sections) && sections[next].level > sections[i].level {
-			next++
+		end := i + 1 // becomes the first section that is not a subsection of section i
+		for end < len(sections) && sections[end].level > sections[i].level {
+			end++
 		}
-		sections[i].Text = p.Text[starts[i]:starts[next]]
+		sections[i].Text = p.Text[starts[i]:starts[end]]
 		_, sections[i].body, _ = strings.Cut(p.Text[starts[i]:starts[i+1]], "\n")
 	}
 	return sections

@@ -54,6 +54,7 @@ func (s stemmer) split(text string) []string {
 	return words
 }
 
+// stem returns the stem of a lowercase word or of its synonym, and caches the result.
 func (s stemmer) stem(word string) string {
 	stem, ok := s[word]
 	if ok {

@@ -29,7 +29,7 @@ func addClusterFlags(f *pflag.FlagSet, cfg *cluster.Config) {
 
 func benchFailoverCommand() *cobra.Command {
 	var cfg bench.FailoverConfig
-	var tls bool
+	var useTLS bool
 	c := &cobra.Command{
 		Use:   "failover",
 		Short: "Measure failover time on a local cluster",
@@ -41,7 +41,7 @@ duration of each failover phase.`,
 			if err := cfg.Validate(); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
 			}
-			if tls {
+			if useTLS {
 				dir, err := os.MkdirTemp("", "baton-bench-")
 				if err != nil {
 					return fmt.Errorf("cannot create a directory for certificates: %w", err)
@@ -56,11 +56,11 @@ duration of each failover phase.`,
 				cfg.Load.TLS = login.TLS
 			}
 			cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
-			r, err := bench.Failover(cmd.Context(), cfg)
+			report, err := bench.Failover(cmd.Context(), cfg)
 			if err != nil {
 				return cli.LaunchFailure(err)
 			}
-			return errors.Join(cli.Printf(cmd, r, "%s", r.Text()), r.Err())
+			return errors.Join(cli.Printf(cmd, report, "%s", report.Text()), report.Err())
 		},
 	}
 	f := c.Flags()
@@ -69,7 +69,7 @@ duration of each failover phase.`,
 	f.Float64Var(&cfg.Load.Rate, "rate", 300, "total messages per second")
 	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
 	f.IntVar(&cfg.Clients, "clients", 0, "number of extra clients that each send one message after the failure")
-	f.BoolVar(&tls, "tls", false, "use TLS and authentication")
+	f.BoolVar(&useTLS, "tls", false, "use TLS and authentication")
 	addClusterFlags(f, &cfg.Cluster)
 	cli.AddLaunchZKFlag(f, &cfg.Cluster)
 	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0,
@@ -97,11 +97,11 @@ before, during and after the outage. The default run writes about 5 GB per node.
 				return err
 			}
 			cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
-			r, err := bench.CatchUp(cmd.Context(), cfg)
+			report, err := bench.CatchUp(cmd.Context(), cfg)
 			if err != nil {
 				return cli.LaunchFailure(err)
 			}
-			return errors.Join(cli.Printf(cmd, r, "%s", r.Text()), r.Err())
+			return errors.Join(cli.Printf(cmd, report, "%s", report.Text()), report.Err())
 		},
 	}
 	f := c.Flags()

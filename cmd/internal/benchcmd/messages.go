@@ -20,6 +20,7 @@ import (
 	"baton/node/pkg/bytesize"
 )
 
+// benchMessages holds the flags of "bench messages".
 type benchMessages struct {
 	plan    throughput.Config
 	cluster cluster.Config
@@ -69,6 +70,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	return cli.AddOutputFlag(c)
 }
 
+// run starts the local clusters that the flags require, measures all targets, and prints the report.
 func (b *benchMessages) run(cmd *cobra.Command) error {
 	if err := b.parseTargets(); err != nil {
 		return err
@@ -89,39 +91,39 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 			return fmt.Errorf("cannot create a directory for certificates: %w", err)
 		}
 		defer os.RemoveAll(dir)
-		c, t, err := b.launchSecure(cmd.Context(), dir)
+		c, secureTarget, err := b.launchSecure(cmd.Context(), dir)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		b.plan.Targets = append(b.plan.Targets, t)
+		b.plan.Targets = append(b.plan.Targets, secureTarget)
 	}
-	r, err := throughput.Run(cmd.Context(), b.plan)
+	report, err := throughput.Run(cmd.Context(), b.plan)
 	if err != nil {
 		return err
 	}
-	return cli.Printf(cmd, r, "%s", r.Text())
+	return cli.Printf(cmd, report, "%s", report.Text())
 }
 
 // launchSecure starts a second cluster with TLS and authentication.
 func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.Cluster, throughput.Target, error) {
-	var t throughput.Target
+	var target throughput.Target
 	cfg := b.cluster
 	cfg.Direct = true
 	cfg.BasePort += tlsPortOffset
 	login, err := setupcmd.SecureBenchCluster(filepath.Join(dir, "tls"), &cfg)
 	if err != nil {
-		return nil, t, err
+		return nil, target, err
 	}
 	c, err := cluster.Launch(ctx, cfg)
 	if err != nil {
-		return nil, t, cli.LaunchFailure(err)
+		return nil, target, cli.LaunchFailure(err)
 	}
-	t = b.localTarget(c)
-	t.Name = "baton, TLS"
-	t.URI = fmt.Sprintf("ssl://%s:%s@%s", login.Login, login.Passcode, t.URI)
-	t.TLS = login.TLS
-	return c, t, nil
+	target = b.localTarget(c)
+	target.Name = "baton, TLS"
+	target.URI = fmt.Sprintf("ssl://%s:%s@%s", login.Login, login.Passcode, target.URI)
+	target.TLS = login.TLS
+	return c, target, nil
 }
 
 // tlsPortOffset is added to the base port for the TLS cluster.
@@ -132,10 +134,10 @@ func (b *benchMessages) parseTargets() error {
 	if b.uri != "" {
 		b.plan.Targets = append(b.plan.Targets, throughput.Target{Name: "broker", URI: b.uri, PIDs: b.pids})
 	}
-	for i, v := range b.vs {
-		name, uri, ok := strings.Cut(v, "=")
+	for i, arg := range b.vs {
+		name, uri, ok := strings.Cut(arg, "=")
 		if !ok || name == "" {
-			return cli.UsageError("--vs: %q is not NAME=URI", v)
+			return cli.UsageError("--vs: %q is not NAME=URI", arg)
 		}
 		t := throughput.Target{Name: name, URI: uri}
 		if i == 0 {
@@ -157,11 +159,12 @@ func (b *benchMessages) parseTargets() error {
 			return cli.UsageError("address of %s: %w", t.Name, err)
 		}
 	}
-	check := b.plan
+	// The local cluster has not started yet, so a placeholder represents it in the validation.
+	fullPlan := b.plan
 	if b.uri == "" {
-		check.Targets = append(check.Targets, throughput.Target{Name: "own"})
+		fullPlan.Targets = append(fullPlan.Targets, throughput.Target{Name: "own"})
 	}
-	if err := errors.Join(check.Validate(), b.cluster.Validate()); err != nil {
+	if err := errors.Join(fullPlan.Validate(), b.cluster.Validate()); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
 	}
 	return nil
@@ -202,7 +205,8 @@ func (l *sizeList) String() string {
 
 func (l *sizeList) Set(text string) error {
 	if !l.changed {
-		*l.sizes, l.changed = nil, true
+		*l.sizes = nil
+		l.changed = true
 	}
 	for item := range strings.SplitSeq(text, ",") {
 		var size int

@@ -67,27 +67,27 @@ repeat the round, and the data directory.`,
 			}
 			cfg.NoStorageFaults = !storageFaults
 			if faults == "none" {
-				cfg.Faults = []fault.Fault{}
+				cfg.Faults = []fault.Fault{} // nil would select random faults
 			} else if cfg.Faults, err = fault.ParsePlan(faults); err != nil {
 				return cli.UsageError("--fault: %w", err)
 			}
 			return runTorture(cmd, cfg)
 		},
 	}
-	fl := c.Flags()
-	fl.DurationVar(&cfg.For, "for", time.Minute, "start no new round after this time")
-	fl.DurationVar(&cfg.Round, "round", 30*time.Second, "how long the clients send in each round; pending faults extend it")
-	fl.Uint64Var(&cfg.Seed, "seed", 0, "seed of the first round, incremented for each round; 0 picks a random one")
-	fl.Float64Var(&cfg.Rate, "rate", 100, "approximate messages per second")
-	fl.IntVar(&cfg.Subscriptions, "subscriptions", 0,
+	flags := c.Flags()
+	flags.DurationVar(&cfg.For, "for", time.Minute, "start no new round after this time")
+	flags.DurationVar(&cfg.Round, "round", 30*time.Second, "how long the clients send in each round; pending faults extend it")
+	flags.Uint64Var(&cfg.Seed, "seed", 0, "seed of the first round, incremented for each round; 0 picks a random one")
+	flags.Float64Var(&cfg.Rate, "rate", 100, "approximate messages per second")
+	flags.IntVar(&cfg.Subscriptions, "subscriptions", 0,
 		"add this many durable subscriptions to one topic, to test wide fan-out")
-	fl.StringVar(&faults, "fault", "", "`faults` for each round instead of random ones, as NAME@TIME,..., or none")
-	fl.BoolVar(&storageFaults, "storage-faults", true,
+	flags.StringVar(&faults, "fault", "", "`faults` for each round instead of random ones, as NAME@TIME,..., or none")
+	flags.BoolVar(&storageFaults, "storage-faults", true,
 		"include bit flips, lost segments and rolled-back directories in random plans")
-	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "",
+	flags.StringVar(&cfg.Cluster.DataDir, "data-dir", "",
 		"keep the nodes' data in this `directory` (default: a temporary one, kept if the test fails)")
-	fl.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
-	cli.AddLaunchZKFlag(fl, &cfg.Cluster)
+	flags.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
+	cli.AddLaunchZKFlag(flags, &cfg.Cluster)
 	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
@@ -105,6 +105,8 @@ func storageFaultTable() string {
 	return b.String()
 }
 
+// runTorture runs the test and prints its report. It picks a random seed if cfg has none. It removes a
+// temporary data directory only if the test passes.
 func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 	if err := cfg.Validate(); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
@@ -121,8 +123,8 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 		cfg.Cluster.DataDir = dir
 	}
 	cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
-	r, err := torture.Run(cmd.Context(), cfg)
-	if temporary && r.Err() == nil && err == nil {
+	report, err := torture.Run(cmd.Context(), cfg)
+	if temporary && report.Err() == nil && err == nil {
 		err = os.RemoveAll(cfg.Cluster.DataDir)
 	} else {
 		fmt.Fprintf(cmd.ErrOrStderr(), "data and logs are kept in %s\n", cfg.Cluster.DataDir)
@@ -130,14 +132,14 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
-	err = cli.Print(cmd, r, func(w io.Writer) error {
-		printTorture(w, r)
+	err = cli.Print(cmd, report, func(w io.Writer) error {
+		printTorture(w, report)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	return r.Err()
+	return report.Err()
 }
 
 // maxViolations is the maximum number of violations in the text report.
@@ -174,11 +176,11 @@ func printTorture(w io.Writer, r torture.Report) {
 	fmt.Fprintln(w, "passed: no guarantee was violated")
 }
 
-func printCounts(w io.Writer, what string, counts map[string]int) {
+func printCounts(w io.Writer, heading string, counts map[string]int) {
 	if len(counts) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "%s:\n", what)
+	fmt.Fprintf(w, "%s:\n", heading)
 	for _, text := range slices.Sorted(maps.Keys(counts)) {
 		fmt.Fprintf(w, "  %6d  %s\n", counts[text], text)
 	}

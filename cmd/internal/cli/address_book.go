@@ -57,66 +57,67 @@ func (b AddressBook) Write(file string) error {
 
 // cacheFile returns the path of the cluster's cached address book, or "" if there is no state
 // directory or --endpoints names the nodes.
-func (p *Target) cacheFile() string {
+func (t *Target) cacheFile() string {
 	dir, err := StateDir()
-	if err != nil || p.endpointsOnly() {
+	if err != nil || t.endpointsOnly() {
 		return ""
 	}
-	h := fnv.New64a()
-	fmt.Fprint(h, strings.Join(slices.Sorted(slices.Values(p.Servers)), ","), p.Path)
-	if len(p.Servers) == 0 {
-		fmt.Fprint(h, p.Endpoints)
+	hash := fnv.New64a()
+	fmt.Fprint(hash, strings.Join(slices.Sorted(slices.Values(t.Servers)), ","), t.Path)
+	if len(t.Servers) == 0 {
+		fmt.Fprint(hash, t.Endpoints)
 	}
-	return filepath.Join(dir, "clusters", fmt.Sprintf("%016x.json", h.Sum64()))
+	return filepath.Join(dir, "clusters", fmt.Sprintf("%016x.json", hash.Sum64()))
 }
 
 // CacheAddresses stores the admin addresses in a ZooKeeper snapshot. A member that is down keeps
 // its previous address. Errors are ignored, because commands work without the cache.
-func (p *Target) CacheAddresses(snap group.Snapshot) {
-	file := p.cacheFile()
+func (t *Target) CacheAddresses(snap group.Snapshot) {
+	file := t.cacheFile()
 	if file == "" || !snap.Connected || snap.Cluster == nil {
 		return
 	}
-	old := readAddressBook(file, p.Path)
-	b := AddressBook{Path: p.Path, ClusterID: snap.Cluster.ClusterID, Admin: map[string]string{}}
-	for id, address := range old.Admin {
-		if _, member := snap.Cluster.Members[id]; member && old.ClusterID == b.ClusterID {
-			b.Admin[id] = address
+	cached := readAddressBook(file, t.Path)
+	book := AddressBook{Path: t.Path, ClusterID: snap.Cluster.ClusterID, Admin: map[string]string{}}
+	for id, address := range cached.Admin {
+		if _, isMember := snap.Cluster.Members[id]; isMember && cached.ClusterID == book.ClusterID {
+			book.Admin[id] = address
 		}
 	}
 	for _, m := range snap.Members {
 		if m.Data.Admin != "" {
-			b.Admin[m.Data.Node] = m.Data.Admin
+			book.Admin[m.Data.Node] = m.Data.Admin
 		}
 	}
-	if !reflect.DeepEqual(b, old) {
-		_ = b.Write(file)
+	if !reflect.DeepEqual(book, cached) {
+		_ = book.Write(file)
 	}
 }
 
 // knownAddresses returns the cached addresses, or else those that baton cluster init wrote. With
 // --config it adds the address of that node. The book is empty if --endpoints names the nodes.
-func (p *Target) knownAddresses() AddressBook {
-	if p.endpointsOnly() {
+func (t *Target) knownAddresses() AddressBook {
+	if t.endpointsOnly() {
 		return AddressBook{}
 	}
-	b := readAddressBook(p.cacheFile(), p.Path)
-	if p.command != nil {
-		if dir := settingsDir(p.command.Flags()); len(b.Admin) == 0 && dir != "" {
-			b = readAddressBook(filepath.Join(dir, AddressBookName), p.Path)
+	book := readAddressBook(t.cacheFile(), t.Path)
+	if t.command != nil {
+		if dir := settingsDir(t.command.Flags()); len(book.Admin) == 0 && dir != "" {
+			book = readAddressBook(filepath.Join(dir, AddressBookName), t.Path)
 		}
 	}
-	b.Path = p.Path
-	if b.Admin == nil {
-		b.Admin = map[string]string{}
+	book.Path = t.Path
+	if book.Admin == nil {
+		book.Admin = map[string]string{}
 	}
-	maps.Copy(b.Admin, p.config.localNode)
-	return b
+	maps.Copy(book.Admin, t.config.localNode)
+	return book
 }
 
 // addresses returns the book's addresses and the given ones, sorted and without duplicates.
 func (b AddressBook) addresses(others []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(others), maps.Values(b.Admin)))))
+	all := slices.AppendSeq(slices.Clone(others), maps.Values(b.Admin))
+	return slices.Compact(slices.Sorted(slices.Values(all)))
 }
 
 // checkNode returns [ErrWrongNode] if a status does not come from the expected node of this cluster.

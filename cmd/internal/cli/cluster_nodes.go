@@ -14,15 +14,15 @@ import (
 
 // NodeIDs returns the sorted IDs of the members, the nodes that are being added or removed, and
 // all other running nodes.
-func (d Cluster) NodeIDs() []string {
+func (c Cluster) NodeIDs() []string {
 	var ids []string
-	if c := d.Snapshot.Cluster; c != nil {
-		ids = slices.AppendSeq(slices.Clone(c.Target), maps.Keys(c.Members))
-		if c.Outgoing != nil {
-			ids = slices.AppendSeq(ids, maps.Keys(c.Outgoing.Members))
+	if record := c.Snapshot.Cluster; record != nil {
+		ids = slices.AppendSeq(slices.Clone(record.Target), maps.Keys(record.Members))
+		if record.Outgoing != nil {
+			ids = slices.AppendSeq(ids, maps.Keys(record.Outgoing.Members))
 		}
 	}
-	for _, n := range d.Nodes {
+	for _, n := range c.Nodes {
 		if id := n.Member.Data.Node; id != "" && id != n.Member.Data.Admin { // an unreachable endpoint has no ID
 			ids = append(ids, id)
 		}
@@ -35,8 +35,8 @@ func (d Cluster) NodeIDs() []string {
 }
 
 // CheckNodes returns [UnknownNode] for the first ID that is not in [Cluster.NodeIDs].
-func (d Cluster) CheckNodes(ids ...string) error {
-	known := d.NodeIDs()
+func (c Cluster) CheckNodes(ids ...string) error {
+	known := c.NodeIDs()
 	for _, id := range ids {
 		if !slices.Contains(known, id) {
 			return UnknownNode(id, known)
@@ -47,8 +47,8 @@ func (d Cluster) CheckNodes(ids ...string) error {
 
 // Node returns the node with the given ID. After a restart, the killed process may still be listed,
 // so an entry that responds is preferred.
-func (d Cluster) Node(id string) (node Node, found bool) {
-	for _, n := range d.Nodes {
+func (c Cluster) Node(id string) (node Node, found bool) {
+	for _, n := range c.Nodes {
 		if n.Member.Data.Node != id {
 			continue
 		}
@@ -61,26 +61,28 @@ func (d Cluster) Node(id string) (node Node, found bool) {
 	return node, found
 }
 
-// Outage names the members that are missing from the cluster, or returns "" if there are none.
-func (d Cluster) Outage() string {
-	if l, ok := d.Leader(); ok {
-		q := l.Status.Quorum
-		missing := strings.Join(q.Missing, ", ")
+// Outage describes why the cluster has no leader or no quorum, or names the members that are not in
+// sync. It returns "" if there is a leader and all members are in sync.
+func (c Cluster) Outage() string {
+	if leader, ok := c.Leader(); ok {
+		quorum := leader.Status.Quorum
+		missing := strings.Join(quorum.Missing, ", ")
 		switch {
-		case !q.OK:
-			return fmt.Sprintf("no quorum: %d of %d nodes in sync, %d required (missing: %s)", q.Have, q.Replicas, q.Size, missing)
+		case !quorum.OK:
+			return fmt.Sprintf("no quorum: %d of %d nodes in sync, %d required (missing: %s)",
+				quorum.Have, quorum.Replicas, quorum.Size, missing)
 		case missing != "":
 			return "not in sync: " + missing
 		}
 		return ""
 	}
-	linked := d.linkedLeader().Member.Data.Node
-	leader, queried := d.Node(linked)
-	if linked != "" && queried && leader.Err != nil {
-		return fmt.Sprintf("the leader %s does not respond to this host (%v)", linked, leader.Err)
+	linkedID := c.linkedLeader().Member.Data.Node
+	linkedNode, queried := c.Node(linkedID)
+	if linkedID != "" && queried && linkedNode.Err != nil {
+		return fmt.Sprintf("the leader %s does not respond to this host (%v)", linkedID, linkedNode.Err)
 	}
-	unreachable := slices.DeleteFunc(d.NodeIDs(), func(id string) bool {
-		n, ok := d.Node(id)
+	unreachable := slices.DeleteFunc(c.NodeIDs(), func(id string) bool {
+		n, ok := c.Node(id)
 		return ok && n.Err == nil
 	})
 	if len(unreachable) == 0 {
@@ -90,8 +92,8 @@ func (d Cluster) Outage() string {
 }
 
 // Leader returns the node that reports itself as leader with the highest epoch.
-func (d Cluster) Leader() (leader Node, found bool) {
-	for _, n := range d.Nodes {
+func (c Cluster) Leader() (leader Node, found bool) {
+	for _, n := range c.Nodes {
 		if n.Err != nil || n.Status.Role != adminapi.RoleLeader {
 			continue
 		}
@@ -105,13 +107,13 @@ func (d Cluster) Leader() (leader Node, found bool) {
 
 // Diagnose returns the result of [election.DiagnoseResponding] for the nodes that have returned their
 // status.
-func (d Cluster) Diagnose() election.Outage {
-	return election.DiagnoseResponding(znode.ViewOf(d.Snapshot), d.responds)
+func (c Cluster) Diagnose() election.Outage {
+	return election.DiagnoseResponding(znode.ViewOf(c.Snapshot), c.responds)
 }
 
 // responds reports whether the process of m has returned its status and has a ZooKeeper session.
-func (d Cluster) responds(m election.Member) bool {
-	for _, n := range d.Nodes {
+func (c Cluster) responds(m election.Member) bool {
+	for _, n := range c.Nodes {
 		if n.Err != nil || n.Member.Eid == "" {
 			continue
 		}
@@ -123,8 +125,8 @@ func (d Cluster) responds(m election.Member) bool {
 }
 
 // RespondingAddresses returns the admin addresses of the nodes that have returned their status.
-func (d Cluster) RespondingAddresses() (list []string) {
-	for _, n := range d.Nodes {
+func (c Cluster) RespondingAddresses() (list []string) {
+	for _, n := range c.Nodes {
 		if n.Err == nil {
 			list = append(list, n.Member.Data.Admin)
 		}
@@ -134,9 +136,9 @@ func (d Cluster) RespondingAddresses() (list []string) {
 
 // withheldCredentialsError returns the errors of the nodes that failed with
 // [adminapi.ErrCredentialsWithheld].
-func (d Cluster) withheldCredentialsError() error {
+func (c Cluster) withheldCredentialsError() error {
 	var errs []error
-	for _, n := range d.Nodes {
+	for _, n := range c.Nodes {
 		if errors.Is(n.Err, adminapi.ErrCredentialsWithheld) {
 			errs = append(errs, n.Err)
 		}

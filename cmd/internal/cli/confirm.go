@@ -63,8 +63,8 @@ func (e Effect) WithMessageCount(messages uint64) Effect {
 func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) {
 	yes, _ := cmd.Flags().GetBool("yes")
 	_, unattended := cmd.Annotations[Unattended]
-	terminal := IsTerminal(cmd.InOrStdin())
-	confirmed := yes || (unattended && !terminal)
+	isTerminal := IsTerminal(cmd.InOrStdin())
+	confirmed := yes || (unattended && !isTerminal)
 	if confirmed && !DryRun(cmd) {
 		return true, nil
 	}
@@ -83,7 +83,7 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 		}{DryRun: true, Effect: effect}
 		return false, Printf(cmd, result, "%s\nDry run: nothing was changed.\n", effect.Text)
 	}
-	if !terminal {
+	if !isTerminal {
 		return false, UsageError("%s Use --yes to confirm.", effect.Text)
 	}
 
@@ -96,15 +96,15 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 // or yes.
 func promptConfirmation(cmd *cobra.Command, text string) error {
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s\nContinue? [y/N] ", escape.Lines(text))
-	answer := make(chan string, 1)
+	replies := make(chan string, 1)
 	go func(in io.Reader) { // a read from a terminal cannot be canceled
 		line, _ := bufio.NewReader(in).ReadString('\n')
-		answer <- strings.ToLower(strings.TrimSpace(line))
+		replies <- strings.ToLower(strings.TrimSpace(line))
 	}(cmd.InOrStdin())
 	declined := errors.New("canceled; nothing was changed")
 	select {
-	case a := <-answer:
-		if a == "y" || a == "yes" {
+	case reply := <-replies:
+		if reply == "y" || reply == "yes" {
 			return nil
 		}
 		return Exit(ExitFailure, declined)

@@ -91,26 +91,27 @@ func selectContext(cmd *cobra.Command) (string, error) {
 // is used.
 var credentialFlags = []string{"ca", "cert", "token-file", "login", "passcode-file"}
 
-// defaultContext returns the current context, or else the only saved context. If none is current
-// and a demo is running too, it returns an error instead of guessing.
+// defaultContext returns the current context, or else the only saved context, or else "". If a demo is
+// running too, it prints a notice for a current context, and returns an error if none is current. With
+// --endpoints and a running demo, it returns only the current context.
 func defaultContext(cmd *cobra.Command) (string, error) {
 	current := CurrentContext()
-	all := KnownClusters()
-	if current == "" && len(all) != 1 {
+	saved := KnownClusters()
+	if current == "" && len(saved) != 1 {
 		return "", nil
 	}
-	_, demos := RunningDemos(cmd.Context())
+	_, demoFlags := RunningDemos(cmd.Context())
 	switch {
-	case len(demos) == 0 && current == "":
-		return all[0], nil
-	case len(demos) == 0, usesEndpoints(cmd.Flags()):
+	case len(demoFlags) == 0 && current == "":
+		return saved[0], nil
+	case len(demoFlags) == 0, usesEndpoints(cmd.Flags()):
 		return current, nil
 	case current == "":
 		return "", UsageError("a demo is running and a context exists: select one with --cluster %s, or %s",
-			all[0], strings.Join(demos, ", or "))
+			saved[0], strings.Join(demoFlags, ", or "))
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the current context %q; select the running demo with %s\n",
-		current, strings.Join(demos, ", or "))
+		current, strings.Join(demoFlags, ", or "))
 	return current, nil
 }
 
@@ -131,29 +132,29 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 		_ = fs.Set("uri", "")
 	}
 
-	given := map[string]bool{}
+	alreadySet := map[string]bool{}
 	fs.VisitAll(func(f *pflag.Flag) {
-		given[f.Name] = OnCommandLine(fs, f.Name)
-		if !given[f.Name] {
+		alreadySet[f.Name] = OnCommandLine(fs, f.Name)
+		if !alreadySet[f.Name] {
 			_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
 		}
 	})
 	if fs.Lookup("endpoints") != nil {
-		given["endpoints"] = given["endpoints"] || usesEndpoints(fs) || given["zk"]
-		if !given["endpoints"] {
+		alreadySet["endpoints"] = alreadySet["endpoints"] || usesEndpoints(fs) || alreadySet["zk"]
+		if !alreadySet["endpoints"] {
 			_ = fs.SetAnnotation("endpoints", fromContext, nil) // fails only for an unknown flag
 		}
 	}
 	file := &ConfigFile{path: path}
-	return file.load(fs, given)
+	return file.load(fs, alreadySet)
 }
 
 // fromContext is the annotation for a flag that only a context can have set.
 const fromContext = "baton-from-context"
 
 func isFromContext(fs *pflag.FlagSet, name string) bool {
-	_, is := fs.Lookup(name).Annotations[fromContext]
-	return is
+	_, ok := fs.Lookup(name).Annotations[fromContext]
+	return ok
 }
 
 // SettingsName is the name of the configuration file in the directory of a node or an operator.

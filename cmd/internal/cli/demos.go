@@ -16,24 +16,24 @@ import (
 	"baton/node/pkg/escape"
 )
 
-// findDemo returns the ZooKeeper location of the local demo. It returns a usage error unless
-// exactly one demo is running.
-func findDemo(cmd *cobra.Command) (at control.ZKLocation, err error) {
-	demos, flags := RunningDemos(cmd.Context())
-	contexts := "--cluster " + strings.Join(KnownClusters(), ", or --cluster ")
+// findDemo returns the ZooKeeper location of the local demo. It returns a usage error unless exactly one
+// demo is running. It prints a notice if contexts exist too.
+func findDemo(cmd *cobra.Command) (location control.ZKLocation, err error) {
+	demos, demoFlags := RunningDemos(cmd.Context())
+	contextFlags := "--cluster " + strings.Join(KnownClusters(), ", or --cluster ")
 	hasContexts := len(KnownClusters()) > 0
 	switch {
 	case len(demos) > 1:
-		return at, UsageError("no cluster is selected, and %d demos are running: select one with %s",
-			len(demos), strings.Join(flags, ", or "))
+		return location, UsageError("no cluster is selected, and %d demos are running: select one with %s",
+			len(demos), strings.Join(demoFlags, ", or "))
 	case len(demos) == 0 && hasContexts:
-		return at, UsageError("no cluster is selected: use %s, or set a default with baton context use", contexts)
+		return location, UsageError("no cluster is selected: use %s, or set a default with baton context use", contextFlags)
 	case len(demos) == 0:
-		return at, UsageError(
+		return location, UsageError(
 			"no cluster is selected, and no demo is running: use --zk host:port,... (or BATON_ZK), --endpoints, --cluster or --config",
 		)
 	case hasContexts:
-		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the running demo; select another cluster with %s\n", contexts)
+		fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the running demo; select another cluster with %s\n", contextFlags)
 	}
 	return demos[0].ZKLocation, nil
 }

@@ -61,70 +61,75 @@ func withTimeShare(ctx context.Context, limit time.Duration) (context.Context, c
 // Discover finds a cluster. It collects node addresses from the flags, the context, the cache and
 // ZooKeeper, and then requests the status of the nodes. If ZooKeeper is unreachable, it uses the last
 // known addresses and prints a notice. After an error, the result holds the nodes that were queried.
-func Discover(ctx context.Context, at Target) (Cluster, error) { return discover(ctx, at, true) }
+func Discover(ctx context.Context, target Target) (Cluster, error) {
+	return discover(ctx, target, true)
+}
 
 // ReadTree is like [Discover], but returns only [Cluster.Snapshot]. It requests no status if the
 // election state is available. If the nodes deny access, the snapshot may still hold their client
 // addresses.
-func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
-	d, err := discover(ctx, at, false)
-	return d.Snapshot, err
+func ReadTree(ctx context.Context, target Target) (group.Snapshot, error) {
+	cluster, err := discover(ctx, target, false)
+	return cluster.Snapshot, err
 }
 
-func discover(ctx context.Context, at Target, needStatus bool) (d Cluster, err error) {
-	book := at.knownAddresses()
-	if err := d.readElectionState(ctx, at, &book); err != nil {
-		return d, err
+// discover implements [Discover] and [ReadTree]. Unless needStatus is true, it queries the nodes only if
+// the election state is not available. It also updates the address cache.
+func discover(ctx context.Context, target Target, needStatus bool) (cluster Cluster, err error) {
+	book := target.knownAddresses()
+	if err := cluster.readElectionState(ctx, target, &book); err != nil {
+		return cluster, err
 	}
-	at.CacheAddresses(d.Snapshot)
-	if needStatus || !d.Snapshot.Connected {
-		err = d.queryNodes(ctx, at, book)
+	target.CacheAddresses(cluster.Snapshot)
+	if needStatus || !cluster.Snapshot.Connected {
+		err = cluster.queryNodes(ctx, target, book)
 	}
 
-	silent := errors.Is(err, errNoResponse)
+	noResponse := errors.Is(err, errNoResponse)
 	switch {
-	case silent && at.endpointsOnly():
-		err = Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", d.describeErrors()))
-	case silent:
-		err = fmt.Errorf("%w at its last known address: %s; if the nodes have other addresses, use --endpoints", err, d.describeErrors())
-		if d.ZooKeeperErr != nil {
-			err = fmt.Errorf("%w; %w", d.ZooKeeperErr, err)
+	case noResponse && target.endpointsOnly():
+		err = Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", cluster.describeErrors()))
+	case noResponse:
+		err = fmt.Errorf("%w at its last known address: %s; if the nodes have other addresses, use --endpoints",
+			err, cluster.describeErrors())
+		if cluster.ZooKeeperErr != nil {
+			err = fmt.Errorf("%w; %w", cluster.ZooKeeperErr, err)
 		}
 		err = Exit(ExitUnreachable, err)
-	case d.ZooKeeperErr != nil:
-		at.reportFallback()
+	case cluster.ZooKeeperErr != nil:
+		target.reportFallback()
 	}
-	return d, err
+	return cluster, err
 }
 
-// readElectionState sets d.Snapshot from ZooKeeper or from the copy that the nodes serve; see
+// readElectionState sets c.Snapshot from ZooKeeper or from the copy that the nodes serve; see
 // [Target.PrefersNodes]. If neither has the state, it fails only if the known addresses cannot be used
 // instead. If ZooKeeper denies access, the addresses that it shows to every client replace `book`.
-func (d *Cluster) readElectionState(ctx context.Context, at Target, book *AddressBook) error {
-	nodesFirst := at.PrefersNodes()
+func (c *Cluster) readElectionState(ctx context.Context, target Target, book *AddressBook) error {
+	nodesFirst := target.PrefersNodes()
 	if nodesFirst {
-		d.readStateFromNodes(ctx, at, *book)
-		withoutZooKeeper := at.endpointsOnly() || len(at.Servers) == 0
-		if d.Snapshot.Connected || withoutZooKeeper {
+		c.readStateFromNodes(ctx, target, *book)
+		withoutZooKeeper := target.endpointsOnly() || len(target.Servers) == 0
+		if c.Snapshot.Connected || withoutZooKeeper {
 			return nil
 		}
 	}
 
-	snap, published, err := readZooKeeperUntilOutage(ctx, at, *book)
+	snap, published, err := readZooKeeperUntilOutage(ctx, target, *book)
 	if err == nil {
-		d.Snapshot = snap
-		d.FromZooKeeper = true
+		c.Snapshot = snap
+		c.FromZooKeeper = true
 		return nil
 	}
 	if nodesFirst && len(published) > 0 {
 		book.Admin = published
 		book.ClusterID = ""
-		d.readStateFromNodes(ctx, at, *book)
+		c.readStateFromNodes(ctx, target, *book)
 		return nil
 	}
 
 	unreachable := errors.Is(err, ErrZooKeeperUnreachable)
-	knowsAddresses := len(book.addresses(at.Endpoints)) > 0
+	knowsAddresses := len(book.addresses(target.Endpoints)) > 0
 	if unreachable && !knowsAddresses {
 		return fmt.Errorf("%w; to reach the nodes without ZooKeeper, use --endpoints HOST:PORT,... or, on a node's host, --config FILE",
 			err)
@@ -133,9 +138,9 @@ func (d *Cluster) readElectionState(ctx context.Context, at Target, book *Addres
 		return err
 	}
 	if unreachable {
-		d.ZooKeeperErr = err
+		c.ZooKeeperErr = err
 		if !nodesFirst { // the nodes may still be connected to ZooKeeper
-			d.readStateFromNodes(ctx, at, *book)
+			c.readStateFromNodes(ctx, target, *book)
 		}
 		return nil
 	}
@@ -145,66 +150,66 @@ func (d *Cluster) readElectionState(ctx context.Context, at Target, book *Addres
 	return err
 }
 
-// readStateFromNodes sets d.Snapshot if a known node serves an election state with members.
-func (d *Cluster) readStateFromNodes(ctx context.Context, at Target, book AddressBook) {
-	state, err := ReadElection(ctx, at, book.addresses(at.Endpoints), book.ClusterID)
+// readStateFromNodes sets c.Snapshot if a known node serves an election state with members.
+func (c *Cluster) readStateFromNodes(ctx context.Context, target Target, book AddressBook) {
+	state, err := ReadElection(ctx, target, book.addresses(target.Endpoints), book.ClusterID)
 	if err == nil && len(state.Members) > 0 {
-		d.Snapshot = state.Snapshot()
+		c.Snapshot = state.Snapshot()
 	}
 }
 
 // readZooKeeperUntilOutage is like [readZooKeeper]. It stops waiting for a frozen ZooKeeper as soon
 // as the known nodes confirm the outage.
-func readZooKeeperUntilOutage(ctx context.Context, at Target, book AddressBook) (group.Snapshot, map[string]string, error) {
-	if addresses := book.addresses(at.Endpoints); len(addresses) > 0 {
-		var stop context.CancelFunc
-		ctx, stop = withTimeShare(ctx, DiscoverTimeout)
-		defer stop()
+func readZooKeeperUntilOutage(ctx context.Context, target Target, book AddressBook) (group.Snapshot, map[string]string, error) {
+	if addresses := book.addresses(target.Endpoints); len(addresses) > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = withTimeShare(ctx, DiscoverTimeout)
+		defer cancel()
 		go func() {
 			for sleep.For(ctx, fallbackDelay) {
-				if _, err := ReadElection(ctx, at, addresses, book.ClusterID); errors.Is(err, ErrZooKeeperUnreachable) {
-					stop()
+				if _, err := ReadElection(ctx, target, addresses, book.ClusterID); errors.Is(err, ErrZooKeeperUnreachable) {
+					cancel()
 				}
 			}
 		}()
 	}
-	return readZooKeeper(ctx, at)
+	return readZooKeeper(ctx, target)
 }
 
 // reportFallback tells the user, once per command, that the cached addresses are in use.
-func (p *Target) reportFallback() {
-	if p.command != nil {
-		p.fallbackNotice.Do(func() {
-			fmt.Fprintln(p.command.ErrOrStderr(), "baton: ZooKeeper is unreachable; using the last known node addresses")
+func (t *Target) reportFallback() {
+	if t.command != nil {
+		t.fallbackNotice.Do(func() {
+			fmt.Fprintln(t.command.ErrOrStderr(), "baton: ZooKeeper is unreachable; using the last known node addresses")
 		})
 	}
 }
 
 // hasSettings reports whether a context or --config selects the cluster, and the command line names
 // no addresses.
-func (p *Target) hasSettings() bool {
-	if p.command == nil {
+func (t *Target) hasSettings() bool {
+	if t.command == nil {
 		return false
 	}
-	fs := p.command.Flags()
+	fs := t.command.Flags()
 	if settingsDir(fs) == "" {
 		return false
 	}
-	return len(p.Endpoints) == 0 || isFromContext(fs, "endpoints")
+	return len(t.Endpoints) == 0 || isFromContext(fs, "endpoints")
 }
 
 // endpointsOnly reports whether the user has named the nodes with --endpoints. Discovery then uses
 // neither ZooKeeper nor the cache.
-func (p *Target) endpointsOnly() bool { return len(p.Endpoints) > 0 && !p.hasSettings() }
+func (t *Target) endpointsOnly() bool { return len(t.Endpoints) > 0 && !t.hasSettings() }
 
 // PrefersNodes reports whether discovery asks the nodes before ZooKeeper. This is the case for
 // --endpoints. It is also the case for a context and for --config, unless the command line has
 // --zk-password-file.
-func (p *Target) PrefersNodes() bool {
-	if p.endpointsOnly() {
+func (t *Target) PrefersNodes() bool {
+	if t.endpointsOnly() {
 		return true
 	}
-	return p.hasSettings() && !OnCommandLine(p.command.Flags(), "zk-password-file")
+	return t.hasSettings() && !OnCommandLine(t.command.Flags(), "zk-password-file")
 }
 
 // ClientAddresses returns the distinct STOMP addresses of the members.

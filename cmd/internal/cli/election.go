@@ -15,7 +15,7 @@ const electionGrace = 150 * time.Millisecond
 // ReadElection returns the newest election state that a node at one of the addresses serves. It
 // ignores nodes that are not connected to ZooKeeper. If clusterID is not empty, it also ignores the
 // nodes of other clusters. It fails if the remaining nodes belong to different clusters.
-func ReadElection(ctx context.Context, at Target, addresses []string, clusterID string) (newest adminapi.ElectionState, err error) {
+func ReadElection(ctx context.Context, target Target, addresses []string, clusterID string) (newest adminapi.ElectionState, err error) {
 	ctx, cancel := withTimeShare(ctx, nodeTimeout)
 	defer cancel()
 	type response struct {
@@ -25,22 +25,22 @@ func ReadElection(ctx context.Context, at Target, addresses []string, clusterID 
 	responses := make(chan response, len(addresses))
 	for _, address := range addresses {
 		go func() {
-			client := &adminapi.Client{Address: address, HTTP: at.Nodes}
+			client := &adminapi.Client{Address: address, HTTP: target.Nodes}
 			state, err := client.Election(ctx)
 			responses <- response{state: state, err: err}
 		}()
 	}
 
-	err = errNoResponse
+	err = errNoResponse // returned if no node serves a usable state
 	for range addresses {
-		r := <-responses
-		if r.err == nil || errors.Is(r.err, adminapi.ErrDenied) {
+		resp := <-responses
+		if resp.err == nil || errors.Is(resp.err, adminapi.ErrDenied) {
 			time.AfterFunc(electionGrace, cancel)
 		}
-		if r.err != nil {
+		if resp.err != nil {
 			continue
 		}
-		state := r.state
+		state := resp.state
 		if clusterID != "" && isOtherCluster(state, clusterID) {
 			continue
 		}

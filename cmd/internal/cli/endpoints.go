@@ -20,6 +20,8 @@ type endpointList []string
 func (l *endpointList) String() string { return strings.Join(*l, ",") }
 func (l *endpointList) Type() string   { return "host:port,..." }
 
+// Set appends the addresses in a comma-separated list, without duplicates. An address without a port
+// gets the default admin port.
 func (l *endpointList) Set(s string) error {
 	var addresses CommaList
 	_ = addresses.Set(s) // CommaList.Set never fails
@@ -62,8 +64,8 @@ func usesEndpoints(fs *pflag.FlagSet) bool {
 // nodes in ZooKeeper, and --endpoints only lists the addresses that may receive credentials.
 const CombinesEndpoints = "baton-combines-endpoints"
 
-// checkEndpoints rejects --endpoints if another flag on the command line also selects a cluster.
-// Such a flag overrides BATON_ENDPOINTS.
+// checkEndpoints rejects --endpoints if another flag on the command line also selects a cluster. If the
+// endpoints came from BATON_ENDPOINTS, it clears them instead.
 func checkEndpoints(cmd *cobra.Command) error {
 	fs := cmd.Flags()
 	if !usesEndpoints(fs) {

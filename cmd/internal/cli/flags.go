@@ -12,11 +12,11 @@ const sectionAnnotation = "baton-section"
 // FlagSection groups the flags that the callback adds under a heading in the help.
 func FlagSection(c *cobra.Command, title string, add func()) {
 	fs := c.Flags()
-	before := map[string]bool{}
-	fs.VisitAll(func(f *pflag.Flag) { before[f.Name] = true })
+	existing := map[string]bool{}
+	fs.VisitAll(func(f *pflag.Flag) { existing[f.Name] = true })
 	add()
 	fs.VisitAll(func(f *pflag.Flag) {
-		if !before[f.Name] {
+		if !existing[f.Name] {
 			_ = fs.SetAnnotation(f.Name, sectionAnnotation, []string{title}) // fails only for an unknown flag
 		}
 	})
@@ -38,12 +38,13 @@ func (l *CommaList) String() string { return strings.Join(*l, ",") }
 
 func (l *CommaList) Type() string { return "list" }
 
+// Set replaces the list. It trims the items, drops the empty ones, and never fails.
 func (l *CommaList) Set(s string) error {
 	*l = nil
-	for p := range strings.SplitSeq(s, ",") {
-		p = strings.TrimSpace(p)
-		if p != "" {
-			*l = append(*l, p)
+	for item := range strings.SplitSeq(s, ",") {
+		item = strings.TrimSpace(item)
+		if item != "" {
+			*l = append(*l, item)
 		}
 	}
 	return nil

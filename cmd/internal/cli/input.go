@@ -26,17 +26,17 @@ func NamesStream(name string, stream any) bool {
 	if !isFile {
 		return false
 	}
-	link, err := os.Lstat(name)
-	if err != nil || link.Mode().IsRegular() {
+	linkInfo, err := os.Lstat(name)
+	if err != nil || linkInfo.Mode().IsRegular() {
 		return false
 	}
 
-	named, err := os.Stat(name)
+	namedInfo, err := os.Stat(name)
 	if err != nil {
 		return false
 	}
-	open, err := f.Stat()
-	return err == nil && os.SameFile(named, open)
+	streamInfo, err := f.Stat()
+	return err == nil && os.SameFile(namedInfo, streamInfo)
 }
 
 // pipes holds the content of the pipes that [ReadFile] has read, by file name.
@@ -93,7 +93,8 @@ func readStdin() ([]byte, error) {
 // StdinFlag returns the name of a flag whose file is standard input, or "" if there is none.
 func StdinFlag(cmd *cobra.Command) (name string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if kind, _ := pflag.UnquoteUsage(f); kind == "file" && NamesStream(f.Value.String(), os.Stdin) {
+		placeholder, _ := pflag.UnquoteUsage(f) // the word in backquotes in the flag's usage text
+		if placeholder == "file" && NamesStream(f.Value.String(), os.Stdin) {
 			name = f.Name
 		}
 	})

@@ -10,6 +10,9 @@ import (
 	"baton/node/pkg/sleep"
 )
 
+// probesPerLimit is the number of probe intervals in the limit of a livenessTransport.
+const probesPerLimit = 6
+
 // livenessTransport ends a request without a deadline if the node stops responding. A backup or a
 // purge may take any amount of time, but must not wait forever for a frozen node.
 type livenessTransport struct {
@@ -17,13 +20,16 @@ type livenessTransport struct {
 	limit time.Duration // time without a response after which the node counts as frozen
 }
 
+// RoundTrip sends the request. If the request has no deadline, RoundTrip probes the node until the
+// response body is closed, and cancels the request when a probe times out.
 func (t livenessTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if _, limited := r.Context().Deadline(); limited {
+	if _, hasDeadline := r.Context().Deadline(); hasDeadline {
 		return t.base.RoundTrip(r)
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	go func() {
-		interval := t.limit / 6
+		// One interval and one probe together last at most t.limit.
+		interval := t.limit / probesPerLimit
 		for sleep.For(ctx, interval) {
 			if t.probeTimesOut(ctx, r.URL.Host, t.limit-interval) {
 				cancel(Exit(ExitUnreachable, fmt.Errorf("timed out: the node has not responded for %v; see baton status", t.limit)))
@@ -39,7 +45,8 @@ func (t livenessTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// probeTimesOut reports whether a health check gets no response within the limit.
+// probeTimesOut sends a health check, and reports whether the limit expired or ctx ended first. Any
+// other failure, such as a refused connection, is not a timeout.
 func (t livenessTransport) probeTimesOut(ctx context.Context, address string, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -51,6 +58,7 @@ func (t livenessTransport) probeTimesOut(ctx context.Context, address string, li
 	return ctx.Err() != nil
 }
 
+// cancelOnClose is a response body that cancels the context of its request when it is closed.
 type cancelOnClose struct {
 	io.ReadCloser
 	cancel context.CancelCauseFunc

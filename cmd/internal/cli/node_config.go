@@ -29,25 +29,25 @@ func (c *nodeConfigFlag) Set(s string) error {
 	return nil
 }
 
-// selectedNodeConfig returns the value of --config if it selects the cluster, or else nil. Any other
-// way to select a cluster overrides BATON_CONFIG.
+// selectedNodeConfig returns the value of --config if it selects the cluster, or else nil. If the value
+// came from BATON_CONFIG and the command line selects a cluster in another way, it clears the value.
 func selectedNodeConfig(fs *pflag.FlagSet) (*nodeConfigFlag, error) {
 	f := fs.Lookup("config")
 	if f == nil {
 		return nil, nil
 	}
-	c, ok := f.Value.(*nodeConfigFlag)
-	if !ok || c.path == "" {
+	config, ok := f.Value.(*nodeConfigFlag)
+	if !ok || config.path == "" {
 		return nil, nil
 	}
 
-	explicit := OnCommandLine(fs, "config")
+	configOnCommandLine := OnCommandLine(fs, "config")
 	for _, name := range []string{ClusterFlag, "uri", "zk", "endpoints"} {
 		if !OnCommandLine(fs, name) {
 			continue
 		}
-		if !explicit {
-			c.path = ""
+		if !configOnCommandLine {
+			config.path = ""
 			return nil, nil
 		}
 		excludesConfig := name == ClusterFlag || name == "uri"
@@ -55,7 +55,7 @@ func selectedNodeConfig(fs *pflag.FlagSet) (*nodeConfigFlag, error) {
 			return nil, fmt.Errorf("--config and --%s cannot be used together", name)
 		}
 	}
-	return c, nil
+	return config, nil
 }
 
 // KeepsNodeCredentials marks the flag --login of a command that needs both the admin role and a
@@ -65,19 +65,19 @@ const KeepsNodeCredentials = "baton-keeps-node-credentials"
 // apply sets the connection flags from the node's settings. The command line overrides the file.
 // The environment overrides it only if BATON_CONFIG named the file, as it does for the node.
 func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
-	values, err := c.readSettings()
+	settings, err := c.readSettings()
 	if err != nil {
 		return fmt.Errorf("--config %s: %w", c.path, err)
 	}
 
-	explicit := OnCommandLine(fs, "config")
-	for name, value := range connectionFlagValues(fs, values) {
+	configOnCommandLine := OnCommandLine(fs, "config")
+	for name, value := range connectionFlagValues(fs, settings) {
 		f := fs.Lookup(name)
 		if f == nil || OnCommandLine(fs, name) {
 			continue
 		}
 		fromEnv := f.Changed
-		if fromEnv && !explicit {
+		if fromEnv && !configOnCommandLine {
 			continue
 		}
 		// An empty value clears a value from the environment, except for the location of ZooKeeper.
@@ -91,14 +91,14 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 		}
 	}
 
-	if explicit && !OnCommandLine(fs, "endpoints") {
+	if configOnCommandLine && !OnCommandLine(fs, "endpoints") {
 		*fs.Lookup("endpoints").Value.(*endpointList) = nil
 	}
 	if !fs.Changed("zk") && !usesEndpoints(fs) {
 		return fmt.Errorf("--config %s has no key \"zk\": add --zk or --endpoints", c.path)
 	}
-	if id := values["id"]; id != "" && !OnCommandLine(fs, "zk") {
-		listen := cmp.Or(values["listen-admin"], listener.Admin.Default())
+	if id := settings["id"]; id != "" && !OnCommandLine(fs, "zk") {
+		listen := cmp.Or(settings["listen-admin"], listener.Admin.Default())
 		c.localNode = map[string]string{id: dialAddress(listen)}
 	}
 	return nil
@@ -160,12 +160,12 @@ func settingsDir(fs *pflag.FlagSet) string {
 	if file := fs.Lookup("config").Value.String(); file != "" {
 		return filepath.Dir(file)
 	}
-	context := fs.Lookup(ClusterFlag).Value.String()
+	contextName := fs.Lookup(ClusterFlag).Value.String()
 	dir, err := ClustersDir()
-	if err != nil || context == "" {
+	if err != nil || contextName == "" {
 		return ""
 	}
-	return filepath.Join(dir, context)
+	return filepath.Join(dir, contextName)
 }
 
 // ZKSecretName is the name of the ZooKeeper password file in a node's directory.
@@ -180,8 +180,8 @@ func IsNodeDir(dir string) bool {
 
 // LocalNode returns the ID and the admin address of the node that --config describes. Both are empty
 // if there is no such node.
-func (p *Target) LocalNode() (id, admin string) {
-	for id, admin := range p.config.localNode {
+func (t *Target) LocalNode() (id, admin string) {
+	for id, admin := range t.config.localNode { // the map has at most one entry
 		return id, admin
 	}
 	return "", ""

@@ -48,21 +48,22 @@ func (o *OperatorFlags) Authenticate() (err error) {
 		return nil
 	}
 	o.authenticated = true
-	c := adminapi.Credentials{Login: o.Login}
-	c.Token, err = ReadSecret("token-file", o.tokenFile)
-	if err == nil && c.Token == "" {
-		c.Password, err = o.Passcode()
+	credentials := adminapi.Credentials{Login: o.Login}
+	credentials.Token, err = ReadSecret("token-file", o.tokenFile)
+	if err == nil && credentials.Token == "" {
+		credentials.Password, err = o.Passcode()
 	}
 	if err != nil {
 		return err
 	}
-	if err := o.CheckIdentity(); err != nil && c == (adminapi.Credentials{}) {
+	certificateOnly := credentials == adminapi.Credentials{}
+	if err := o.CheckIdentity(); err != nil && certificateOnly {
 		return err
 	}
-	if err := o.SetCredentials(c); err != nil {
+	if err := o.SetCredentials(credentials); err != nil {
 		return err
 	}
-	o.Nodes.Transport = livenessTransport{o.Nodes.Transport, DefaultTimeout}
+	o.Nodes.Transport = livenessTransport{base: o.Nodes.Transport, limit: DefaultTimeout}
 	return nil
 }
 
@@ -70,20 +71,20 @@ func (o *OperatorFlags) Authenticate() (err error) {
 type LoginFlags struct{ Login, PasscodeFile string }
 
 // AddFlags adds --login and --passcode-file.
-func (i *LoginFlags) AddFlags(c *cobra.Command) {
-	c.Flags().StringVar(&i.Login, "login", "", "`user` name, if the cluster requires authentication")
-	c.Flags().StringVar(&i.PasscodeFile, "passcode-file", "",
+func (l *LoginFlags) AddFlags(c *cobra.Command) {
+	c.Flags().StringVar(&l.Login, "login", "", "`user` name, if the cluster requires authentication")
+	c.Flags().StringVar(&l.PasscodeFile, "passcode-file", "",
 		"`file` containing the password of --login; /dev/stdin reads it from a pipe")
 }
 
 // Passcode reads the password from --passcode-file. A login without a password file is a usage
 // error, because nodes reject it even with a client certificate.
-func (i *LoginFlags) Passcode() (string, error) {
-	if i.Login != "" && i.PasscodeFile == "" {
+func (l *LoginFlags) Passcode() (string, error) {
+	if l.Login != "" && l.PasscodeFile == "" {
 		return "", UsageError("--login %s needs a password: add --passcode-file, or omit --login to authenticate with a certificate",
-			i.Login)
+			l.Login)
 	}
-	return ReadSecret("passcode-file", i.PasscodeFile)
+	return ReadSecret("passcode-file", l.PasscodeFile)
 }
 
 // Discover authenticates and requests the status of all nodes.
@@ -91,42 +92,43 @@ func (o *OperatorFlags) Discover(ctx context.Context) (Cluster, error) {
 	if err := o.Authenticate(); err != nil {
 		return Cluster{}, err
 	}
-	d, err := Discover(ctx, o.Target)
+	cluster, err := Discover(ctx, o.Target)
 	o.discovered = o.discovered || err == nil
-	return d, err
+	return cluster, err
 }
 
 // Leader returns a client for the current leader.
 func (o *OperatorFlags) Leader(ctx context.Context) (*adminapi.Client, error) {
-	d, err := o.Discover(ctx)
+	cluster, err := o.Discover(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return o.LeaderOf(d)
+	return o.LeaderOf(cluster)
 }
 
 // LeaderOf returns a client for the cluster's leader. Without a leader, the error has the code
-// [ExitUnreachable].
-func (o *OperatorFlags) LeaderOf(d Cluster) (*adminapi.Client, error) {
-	l, ok := d.Leader()
-	withheld := d.withheldCredentialsError()
-	if !ok {
-		outage := DiagnosedError{fmt.Errorf("%s: see baton status", d.Outage())}
-		return nil, Exit(ExitUnreachable, cmp.Or[error](withheld, outage))
+// [ExitUnreachable]. If there is a leader but credentials were withheld from a node, LeaderOf prints a
+// warning.
+func (o *OperatorFlags) LeaderOf(cluster Cluster) (*adminapi.Client, error) {
+	leader, hasLeader := cluster.Leader()
+	withheldErr := cluster.withheldCredentialsError()
+	if !hasLeader {
+		outage := DiagnosedError{fmt.Errorf("%s: see baton status", cluster.Outage())}
+		return nil, Exit(ExitUnreachable, cmp.Or[error](withheldErr, outage))
 	}
-	if withheld != nil {
-		fmt.Fprintln(os.Stderr, "baton:", withheld)
+	if withheldErr != nil {
+		fmt.Fprintln(os.Stderr, "baton:", withheldErr)
 	}
-	return &adminapi.Client{Address: l.Member.Data.Admin, HTTP: o.Nodes}, nil
+	return &adminapi.Client{Address: leader.Member.Data.Admin, HTTP: o.Nodes}, nil
 }
 
 // NodeOf returns a client for one node. It fails with [UnknownNode], or with the code
 // [ExitUnreachable] if the node does not respond.
-func (o *OperatorFlags) NodeOf(d Cluster, id string) (*adminapi.Client, error) {
-	if err := d.CheckNodes(id); err != nil {
+func (o *OperatorFlags) NodeOf(cluster Cluster, id string) (*adminapi.Client, error) {
+	if err := cluster.CheckNodes(id); err != nil {
 		return nil, err
 	}
-	n, listed := d.Node(id)
+	n, listed := cluster.Node(id)
 	switch {
 	case !listed && len(o.Endpoints) > 0:
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%s does not respond at any address in --endpoints", id))
@@ -142,11 +144,11 @@ func (o *OperatorFlags) NodeOf(d Cluster, id string) (*adminapi.Client, error) {
 func (o *OperatorFlags) DescribeOutage(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	d, err := o.Discover(ctx)
+	cluster, err := o.Discover(ctx)
 	if err != nil {
 		return ""
 	}
-	return d.Outage()
+	return cluster.Outage()
 }
 
 // LeaderFunc runs a command with an admin client for the leader.

@@ -30,6 +30,7 @@ acknowledgement are called "unacknowledged". A command that fails without a
 result prints {"error": TEXT, "exit_code": N}. The HTTP API uses the same
 keys and value forms.`
 
+// output is the value of --output.
 type output struct {
 	format  string
 	printed bool // true after a JSON result has been written
@@ -52,6 +53,7 @@ func AddOutputFlag(c *cobra.Command) *cobra.Command {
 	return c
 }
 
+// outputOf returns the value of --output, or the text format if the command lacks that flag.
 func outputOf(cmd *cobra.Command) *output {
 	if f := cmd.Flags().Lookup("output"); f != nil {
 		return f.Value.(*output)
@@ -64,17 +66,18 @@ func WantsJSON(cmd *cobra.Command) bool { return outputOf(cmd).format == formatJ
 
 // Print writes a command's result to standard output. It encodes the value if JSON is selected, and
 // calls the text function otherwise. It escapes the text with [escape.Lines].
-func Print(cmd *cobra.Command, v any, text func(io.Writer) error) error {
+func Print(cmd *cobra.Command, v any, writeText func(io.Writer) error) error {
 	if !WantsJSON(cmd) {
-		f := &frame{screen: cmd.OutOrStdout()}
-		err := text(f)
-		_, writeErr := io.WriteString(f.screen, escape.Lines(f.String()))
+		buffer := &frame{screen: cmd.OutOrStdout()}
+		err := writeText(buffer)
+		_, writeErr := io.WriteString(buffer.screen, escape.Lines(buffer.String()))
 		if err == nil {
 			err = writeErr
 		}
 		return err
 	}
-	return writeJSON(cmd, v, watchInterval(cmd) == 0)
+	indent := watchInterval(cmd) == 0 // --watch prints one value per line
+	return writeJSON(cmd, v, indent)
 }
 
 // Printf is like [Print] for a result whose text is a format string.
@@ -113,6 +116,7 @@ func BeginJSONStream(cmd *cobra.Command) bool {
 	return WantsJSON(cmd)
 }
 
+// writeJSON writes v to standard output, and records that the command has printed a result.
 func writeJSON(cmd *cobra.Command, v any, indent bool) error {
 	outputOf(cmd).printed = true
 	enc := json.NewEncoder(cmd.OutOrStdout())

@@ -22,61 +22,61 @@ var ErrWrongNode = errors.New("wrong address")
 // errNoResponse means that no node has responded at the addresses that were known in advance.
 var errNoResponse = errors.New("no node responds")
 
-// queryNodes sets d.Nodes. It queries the members in the election state. Without that state, or with
+// queryNodes sets c.Nodes. It queries the members in the election state. Without that state, or with
 // --endpoints, it queries the known addresses instead. It then queries the nodes that the responses
 // refer to.
-func (d *Cluster) queryNodes(ctx context.Context, at Target, book AddressBook) error {
-	fromState := d.Snapshot.Connected && !at.endpointsOnly()
-	seeds := knownNodes(at.Endpoints, book)
-	if fromState {
+func (c *Cluster) queryNodes(ctx context.Context, target Target, book AddressBook) error {
+	useMemberList := c.Snapshot.Connected && !target.endpointsOnly()
+	seeds := knownNodes(target.Endpoints, book)
+	if useMemberList {
 		seeds = nil
-		for _, m := range d.Snapshot.Members {
+		for _, m := range c.Snapshot.Members {
 			seeds = append(seeds, Node{Member: m})
 		}
 	}
-	for _, n := range queryEach(ctx, at, seeds, book, slowLinkTimeout) {
-		d.addNode(n)
+	for _, n := range queryEach(ctx, target, seeds, book, slowLinkTimeout) {
+		c.addNode(n)
 	}
 
-	firstResponding := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Err == nil })
+	firstResponding := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Err == nil })
 	if firstResponding >= 0 {
-		status := d.Nodes[firstResponding].Status
+		status := c.Nodes[firstResponding].Status
 		book.ClusterID = cmp.Or(status.ClusterID, book.ClusterID)
 		book.Path = status.ZooKeeper.Path
 	}
-	d.identifyEndpoints()
-	wantsPeers := at.FindPeers || !at.endpointsOnly()
-	d.queryReferredNodes(ctx, at, book, wantsPeers && !fromState)
+	c.identifyEndpoints()
+	wantsPeers := target.FindPeers || !target.endpointsOnly()
+	c.queryReferredNodes(ctx, target, book, wantsPeers && !useMemberList)
 
-	err := d.accessError()
-	if fromState {
-		d.orderByMembers()
+	err := c.accessError()
+	if useMemberList {
+		c.orderByMembers()
 		return err
 	}
-	err = cmp.Or(err, d.checkResponses())
-	foundPeers := err == nil && at.FindPeers
+	err = cmp.Or(err, c.checkResponses())
+	foundPeers := err == nil && target.FindPeers
 	switch {
-	case !d.Snapshot.Connected:
-		d.Snapshot = d.deriveSnapshot()
-		d.WithoutZooKeeper = true
-	case foundPeers && d.reachesAllMembers():
-		d.orderByMembers()
+	case !c.Snapshot.Connected:
+		c.Snapshot = c.deriveSnapshot()
+		c.WithoutZooKeeper = true
+	case foundPeers && c.reachesAllMembers():
+		c.orderByMembers()
 	default:
-		d.WithoutZooKeeper = true
+		c.WithoutZooKeeper = true
 	}
 	return err
 }
 
-// queryReferredNodes adds the nodes that [Cluster.referredNodes] returns to d.Nodes.
-func (d *Cluster) queryReferredNodes(ctx context.Context, at Target, book AddressBook, withPeers bool) {
-	leader := d.linkedLeader()
-	referred := d.referredNodes(leader, withPeers)
-	for _, n := range queryEach(ctx, at, referred, book, nodeTimeout) {
+// queryReferredNodes adds the nodes that [Cluster.referredNodes] returns to c.Nodes.
+func (c *Cluster) queryReferredNodes(ctx context.Context, target Target, book AddressBook, withPeers bool) {
+	leader := c.linkedLeader()
+	referred := c.referredNodes(leader, withPeers)
+	for _, n := range queryEach(ctx, target, referred, book, nodeTimeout) {
 		responded := n.Err == nil || errors.Is(n.Err, adminapi.ErrDenied)
 		isLeader := n.Member.Data.Node == leader.Member.Data.Node
 		// With --endpoints, the other published addresses may be unreachable by design.
-		if responded || isLeader || !at.endpointsOnly() {
-			d.addNode(n)
+		if responded || isLeader || !target.endpointsOnly() {
+			c.addNode(n)
 		}
 	}
 }
@@ -95,6 +95,7 @@ func knownNodes(endpoints []string, book AddressBook) (list []Node) {
 	return list
 }
 
+// nodeAt returns a node that has only an ID and an admin address.
 func nodeAt(id, address string) Node {
 	return Node{Member: group.Member{Data: group.MemberData{Node: id, Admin: address}}}
 }
@@ -102,18 +103,19 @@ func nodeAt(id, address string) Node {
 // queryEach requests the status of all given nodes concurrently, and returns the same slice. After the
 // first response, it waits for the other nodes as long again, but at least until nodeTimeout. A frozen
 // node therefore costs little time, and a slow link still works.
-func queryEach(ctx context.Context, at Target, nodes []Node, book AddressBook, limit time.Duration) []Node {
+func queryEach(ctx context.Context, target Target, nodes []Node, book AddressBook, limit time.Duration) []Node {
 	ctx, cancel := withTimeShare(ctx, limit)
 	defer cancel()
-	ctx, expire := context.WithCancelCause(ctx)
-	defer expire(nil)
+	ctx, cancelWithCause := context.WithCancelCause(ctx)
+	defer cancelWithCause(nil)
 	var wg sync.WaitGroup
 	for i := range nodes {
 		wg.Go(func() {
 			n := &nodes[i]
-			n.query(ctx, at, book)
+			n.query(ctx, target, book)
 			if n.Err == nil {
-				time.AfterFunc(max(nodeTimeout-n.Latency, n.Latency), func() { expire(context.DeadlineExceeded) })
+				gracePeriod := max(nodeTimeout-n.Latency, n.Latency)
+				time.AfterFunc(gracePeriod, func() { cancelWithCause(context.DeadlineExceeded) })
 			}
 		})
 	}
@@ -123,8 +125,8 @@ func queryEach(ctx context.Context, at Target, nodes []Node, book AddressBook, l
 
 // RefreshAfterTimeout requests the status of the responding nodes again if another node has timed out.
 // Their first responses precede the timeout, so they can still describe a frozen node as connected.
-func (d Cluster) RefreshAfterTimeout(ctx context.Context, at Target) {
-	timedOut := slices.ContainsFunc(d.Nodes, func(n Node) bool {
+func (c Cluster) RefreshAfterTimeout(ctx context.Context, target Target) {
+	timedOut := slices.ContainsFunc(c.Nodes, func(n Node) bool {
 		return n.Err != nil && adminapi.AbsenceOf(n.Err) == adminapi.NodeSlow
 	})
 	if !timedOut {
@@ -133,14 +135,14 @@ func (d Cluster) RefreshAfterTimeout(ctx context.Context, at Target) {
 	ctx, cancel := withTimeShare(ctx, nodeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	for i, n := range d.Nodes {
+	for i, n := range c.Nodes {
 		if n.Err != nil {
 			continue
 		}
 		wg.Go(func() {
-			n.query(ctx, at, AddressBook{})
+			n.query(ctx, target, AddressBook{})
 			if n.Err == nil {
-				d.Nodes[i] = n
+				c.Nodes[i] = n
 			}
 		})
 	}
@@ -151,69 +153,71 @@ func (d Cluster) RefreshAfterTimeout(ctx context.Context, at Target) {
 // is not from the election state, it derives the member record from the status. If the status is
 // denied, it uses the node's public identity, so that a user without a role can still find the
 // client addresses.
-func (n *Node) query(ctx context.Context, at Target, book AddressBook) {
-	m := &n.Member.Data
-	if m.Admin == "" {
+func (n *Node) query(ctx context.Context, target Target, book AddressBook) {
+	data := &n.Member.Data
+	if data.Admin == "" {
 		n.Err = errors.New("the node does not publish an admin address")
 		return
 	}
-	client := &adminapi.Client{Address: m.Admin, HTTP: at.Nodes}
-	begun := time.Now()
+	client := &adminapi.Client{Address: data.Admin, HTTP: target.Nodes}
+	start := time.Now()
 	n.Status, n.Err = client.Status(ctx)
-	n.Latency = time.Since(begun)
+	n.Latency = time.Since(start)
 	n.ClockOffset = time.Until(n.Status.Now)
-	s := n.Status
+	status := n.Status
 	switch {
 	case n.Member.Eid != "": // the election state has supplied the member record
-		if n.Err == nil && s.Node != m.Node {
+		if n.Err == nil && status.Node != data.Node {
 			n.Err = fmt.Errorf(
 				"%w: %s advertises %s, but that address belongs to %s: restart %s with a --listen-admin address that other machines can reach",
-				ErrWrongNode, m.Node, m.Admin, s.Node, m.Node)
+				ErrWrongNode, data.Node, data.Admin, status.Node, data.Node)
 		}
 		return
 	case errors.Is(n.Err, adminapi.ErrDenied):
-		id, err := client.Identity(ctx)
+		identity, err := client.Identity(ctx)
 		if err != nil {
 			return
 		}
-		n.Status.Peers = id.Peers
-		s = adminapi.Status{
-			Node:      id.Node,
-			ClusterID: id.ClusterID,
-			ZooKeeper: adminapi.ZooKeeper{Path: id.ZKPath},
-			Addresses: adminapi.Addresses{listener.STOMP: id.Stomp},
+		n.Status.Peers = identity.Peers
+		status = adminapi.Status{
+			Node:      identity.Node,
+			ClusterID: identity.ClusterID,
+			ZooKeeper: adminapi.ZooKeeper{Path: identity.ZKPath},
+			Addresses: adminapi.Addresses{listener.STOMP: identity.Stomp},
 		}
 	case n.Err != nil:
 		return
 	}
 	// An endpoint may be any node. The book has no path if all endpoints have denied access.
-	if m.Node != m.Admin && book.Path != "" {
-		if err := book.checkNode(m.Node, s); err != nil {
+	isEndpoint := data.Node == data.Admin // see knownNodes
+	if !isEndpoint && book.Path != "" {
+		if err := book.checkNode(data.Node, status); err != nil {
 			n.Status = adminapi.Status{}
 			n.Err = err
-			m.Clients = ""
+			data.Clients = ""
 			return
 		}
 	}
-	n.Member.Eid = s.ZooKeeper.Eid
-	m.Node = s.Node
-	m.Incarnation = s.Incarnation
-	m.State = s.Role
-	m.Clients = s.Addresses[listener.STOMP]
-	if s.Role == adminapi.RoleLeader {
-		m.Address = s.Addresses[listener.Repl]
+	n.Member.Eid = status.ZooKeeper.Eid
+	data.Node = status.Node
+	data.Incarnation = status.Incarnation
+	data.State = status.Role
+	data.Clients = status.Addresses[listener.STOMP]
+	if status.Role == adminapi.RoleLeader {
+		data.Address = status.Addresses[listener.Repl]
 	}
 }
 
-// addNode adds a node. Of two entries for the same node, it keeps the one that responds.
-func (d *Cluster) addNode(n Node) {
-	for i, old := range d.Nodes {
+// addNode adds a node. Of two entries for the same node ID, it keeps the one that responds. If the old
+// entry responds and the incarnations differ, it keeps both.
+func (c *Cluster) addNode(n Node) {
+	for i, old := range c.Nodes {
 		if old.Member.Data.Node != n.Member.Data.Node {
 			continue
 		}
 		if old.Err != nil {
 			if n.Err == nil {
-				d.Nodes[i] = n
+				c.Nodes[i] = n
 			}
 			return
 		}
@@ -221,29 +225,30 @@ func (d *Cluster) addNode(n Node) {
 			return
 		}
 	}
-	d.Nodes = append(d.Nodes, n)
+	c.Nodes = append(c.Nodes, n)
 }
 
 // identifyEndpoints sets the ID of each endpoint that has not responded, if another node lists its
 // address as a peer.
-func (d Cluster) identifyEndpoints() {
+func (c Cluster) identifyEndpoints() {
 	var peers []adminapi.Peer
-	for _, n := range d.Nodes {
+	for _, n := range c.Nodes {
 		peers = append(peers, n.Status.Peers...)
 	}
 	for _, peer := range peers {
-		_, listed := d.Node(peer.Node)
-		i := slices.IndexFunc(d.Nodes, func(n Node) bool { return n.Member.Data.Node == peer.Admin })
+		_, listed := c.Node(peer.Node)
+		// An endpoint that has not responded has its address as its ID.
+		i := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Member.Data.Node == peer.Admin })
 		if i >= 0 && !listed {
-			d.Nodes[i].Member.Data.Node = peer.Node
+			c.Nodes[i].Member.Data.Node = peer.Node
 		}
 	}
 }
 
 // linkedLeader returns the leader that a responding follower is connected to, or the zero value. The
 // election state does not list a leader that has lost its ZooKeeper session.
-func (d Cluster) linkedLeader() Node {
-	for _, n := range d.Nodes {
+func (c Cluster) linkedLeader() Node {
+	for _, n := range c.Nodes {
 		link := n.Status.Link
 		if n.Err != nil || link == nil {
 			continue
@@ -258,10 +263,10 @@ func (d Cluster) linkedLeader() Node {
 
 // referredNodes returns the leader and, optionally, the peers of the responding nodes. It omits the
 // nodes that have been queried.
-func (d Cluster) referredNodes(leader Node, withPeers bool) []Node {
+func (c Cluster) referredNodes(leader Node, withPeers bool) []Node {
 	candidates := []Node{leader}
 	if withPeers {
-		for _, n := range d.Nodes {
+		for _, n := range c.Nodes {
 			for _, peer := range n.Status.Peers {
 				candidates = append(candidates, nodeAt(peer.Node, peer.Admin))
 			}
@@ -271,7 +276,7 @@ func (d Cluster) referredNodes(leader Node, withPeers bool) []Node {
 	var referred []Node
 	for _, n := range candidates {
 		m := n.Member.Data
-		if m.Admin == "" || coversMember(d.Nodes, m) || coversMember(referred, m) {
+		if m.Admin == "" || coversMember(c.Nodes, m) || coversMember(referred, m) {
 			continue
 		}
 		referred = append(referred, n)
@@ -293,26 +298,26 @@ func coversMember(nodes []Node, m group.MemberData) bool {
 }
 
 // accessError returns an error if no node responded and at least one denied access.
-func (d Cluster) accessError() (why error) {
-	for _, n := range d.Nodes {
+func (c Cluster) accessError() (denial error) {
+	for _, n := range c.Nodes {
 		if n.Err == nil {
 			return nil
 		}
 		if errors.Is(n.Err, adminapi.ErrDenied) {
-			why = n.Err
+			denial = n.Err
 		}
 	}
-	return why
+	return denial
 }
 
 // checkResponses returns an error if no node has responded, or if the nodes belong to different
 // clusters.
-func (d Cluster) checkResponses() error {
-	if len(d.RespondingAddresses()) == 0 {
+func (c Cluster) checkResponses() error {
+	if len(c.RespondingAddresses()) == 0 {
 		return errNoResponse
 	}
 	clusterID := ""
-	for _, n := range d.Nodes {
+	for _, n := range c.Nodes {
 		id := n.Status.ClusterID
 		if id == "" || n.Status.Leader == "" {
 			continue
@@ -326,9 +331,10 @@ func (d Cluster) checkResponses() error {
 	return nil
 }
 
-func (d Cluster) describeErrors() string {
+// describeErrors joins the errors of the nodes. Every node must have an error.
+func (c Cluster) describeErrors() string {
 	var failures []string
-	for _, n := range d.Nodes {
+	for _, n := range c.Nodes {
 		failures = append(failures, n.Err.Error())
 	}
 	return strings.Join(failures, "; ")
@@ -336,14 +342,14 @@ func (d Cluster) describeErrors() string {
 
 // reachesAllMembers reports whether the responding nodes are exactly the running members, as far as
 // the leader knows.
-func (d Cluster) reachesAllMembers() bool {
-	leader, hasLeader := d.Leader()
+func (c Cluster) reachesAllMembers() bool {
+	leader, hasLeader := c.Leader()
 	noMemberMissing := hasLeader && len(leader.Status.Quorum.Missing) == 0
-	if noMemberMissing && len(d.RespondingAddresses()) < len(d.Nodes) {
+	if noMemberMissing && len(c.RespondingAddresses()) < len(c.Nodes) {
 		return false // the unreachable endpoint is not a member that is down, and must remain visible
 	}
 	for _, f := range leader.Status.Followers {
-		n, found := d.Node(f.Node)
+		n, found := c.Node(f.Node)
 		responds := found && n.Err == nil
 		if f.Connected && !responds {
 			return false
@@ -352,17 +358,17 @@ func (d Cluster) reachesAllMembers() bool {
 	return true
 }
 
-// orderByMembers makes d.Nodes list the members in the election state, followed by the other known
+// orderByMembers makes c.Nodes list the members in the election state, followed by the other known
 // nodes. Those nodes have no ZooKeeper session.
-func (d *Cluster) orderByMembers() {
+func (c *Cluster) orderByMembers() {
 	var ordered []Node
-	for _, m := range d.Snapshot.Members {
-		n, ok := d.Node(m.Data.Node)
-		sameProcess := func(o Node) bool { return o.Member.Eid == m.Eid && o.Member.Data.Node == m.Data.Node }
-		if i := slices.IndexFunc(d.Nodes, sameProcess); i >= 0 {
-			n = d.Nodes[i] // two processes may have the same node ID
+	for _, m := range c.Snapshot.Members {
+		n, queried := c.Node(m.Data.Node)
+		sameProcess := func(other Node) bool { return other.Member.Eid == m.Eid && other.Member.Data.Node == m.Data.Node }
+		if i := slices.IndexFunc(c.Nodes, sameProcess); i >= 0 {
+			n = c.Nodes[i] // two processes may have the same node ID
 		}
-		if ok && n.Err == nil {
+		if queried && n.Err == nil {
 			m.Data.Admin = n.Member.Data.Admin // the published address may be unreachable from this host
 		} else {
 			n.Err = cmp.Or(n.Err, errors.New("no response at "+m.Data.Admin))
@@ -370,25 +376,25 @@ func (d *Cluster) orderByMembers() {
 		n.Member = m
 		ordered = append(ordered, n)
 	}
-	for _, n := range d.Nodes {
+	for _, n := range c.Nodes {
 		m := n.Member.Data
 		hasID := m.Node != m.Admin
-		listed := slices.ContainsFunc(ordered, func(o Node) bool { return o.Member.Data.Node == m.Node })
+		listed := slices.ContainsFunc(ordered, func(other Node) bool { return other.Member.Data.Node == m.Node })
 		if hasID && !listed {
 			n.Member = group.Member{Data: m}
 			ordered = append(ordered, n)
 		}
 	}
-	d.Nodes = ordered
+	c.Nodes = ordered
 }
 
 // deriveSnapshot derives the election state from the statuses.
-func (d Cluster) deriveSnapshot() (snap group.Snapshot) {
-	for _, n := range d.Nodes {
+func (c Cluster) deriveSnapshot() (snap group.Snapshot) {
+	for _, n := range c.Nodes {
 		snap.Members = append(snap.Members, n.Member)
 	}
-	if l, ok := d.Leader(); ok {
-		snap.Cluster = clusterRecordOf(l.Status)
+	if leader, ok := c.Leader(); ok {
+		snap.Cluster = clusterRecordOf(leader.Status)
 	}
 	return snap
 }

@@ -22,15 +22,15 @@ import (
 func BindSettings(c *cobra.Command) {
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		context, err := configure(cmd)
+		contextName, err := configure(cmd)
 		if err != nil {
 			return Exit(ExitUsage, err)
 		}
 		if f := cmd.Flags().Lookup(ClusterFlag); f != nil {
-			_ = f.Value.Set(context) // other flags can override BATON_CLUSTER; a string flag accepts any value
+			_ = f.Value.Set(contextName) // other flags can override BATON_CLUSTER; a string flag accepts any value
 		}
 		if err := run(cmd, args); err != nil {
-			return explainContextCredentials(cmd.Flags(), context, err)
+			return explainContextCredentials(cmd.Flags(), contextName, err)
 		}
 		return nil
 	}
@@ -38,40 +38,42 @@ func BindSettings(c *cobra.Command) {
 
 // explainContextCredentials adds a hint to a connection or access error if the user has named the
 // endpoints, and the credentials came from a context that is not on the command line.
-func explainContextCredentials(fs *pflag.FlagSet, context string, err error) error {
-	implicitContext := context != "" && !OnCommandLine(fs, ClusterFlag)
+func explainContextCredentials(fs *pflag.FlagSet, contextName string, err error) error {
+	implicitContext := contextName != "" && !OnCommandLine(fs, ClusterFlag)
 	ownEndpoints := usesEndpoints(fs) && !isFromContext(fs, "endpoints")
 	if !implicitContext || !ownEndpoints {
 		return err
 	}
 	if hasExitCode(err, ExitUnreachable) || errors.Is(err, adminapi.ErrDenied) {
-		return fmt.Errorf("%w (the credentials came from the context %q; --cluster= omits them)", err, context)
+		return fmt.Errorf("%w (the credentials came from the context %q; --cluster= omits them)", err, contextName)
 	}
 	return err
 }
 
 // configure applies the environment, --config and the selected context to the flags of cmd. It
 // returns the name of the context, or "".
-func configure(cmd *cobra.Command) (context string, err error) {
+func configure(cmd *cobra.Command) (contextName string, err error) {
 	if err := applySettings(cmd.Flags()); err != nil {
 		return "", err
 	}
 	if err := checkEndpoints(cmd); err != nil {
 		return "", err
 	}
-	if file, err := selectedNodeConfig(cmd.Flags()); err != nil {
+	nodeConfig, err := selectedNodeConfig(cmd.Flags())
+	if err != nil {
 		return "", err
-	} else if file != nil {
-		return "", file.apply(cmd.Flags())
 	}
-	context, err = selectContext(cmd)
-	if context == "" {
+	if nodeConfig != nil {
+		return "", nodeConfig.apply(cmd.Flags())
+	}
+	contextName, err = selectContext(cmd)
+	if contextName == "" {
 		if err == nil {
 			isolateDemo(cmd)
 		}
 		return "", err
 	}
-	return context, applyContext(cmd.Flags(), context)
+	return contextName, applyContext(cmd.Flags(), contextName)
 }
 
 // inherited is the annotation for a flag whose value came from the environment or a context.
@@ -106,8 +108,8 @@ func OnCommandLine(fs *pflag.FlagSet, name string) bool {
 	if !fs.Changed(name) {
 		return false
 	}
-	_, indirect := fs.Lookup(name).Annotations[inherited]
-	return !indirect
+	_, isInherited := fs.Lookup(name).Annotations[inherited]
+	return !isInherited
 }
 
 // EnvName returns the environment variable of a flag, such as BATON_ZK_PATH for zk-path.
@@ -118,21 +120,21 @@ func EnvName(flag string) string {
 // applySettings sets the flags that are not on the command line from the environment, and then
 // from --config.
 func applySettings(fs *pflag.FlagSet) error {
-	given := map[string]bool{}
-	fs.Visit(func(f *pflag.Flag) { given[f.Name] = true })
+	alreadySet := map[string]bool{}
+	fs.Visit(func(f *pflag.Flag) { alreadySet[f.Name] = true })
 	var flags []*pflag.Flag
 	fs.VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
 
 	for _, f := range flags {
 		_, commandLineOnly := f.Annotations[CommandLineOnly]
-		if commandLineOnly || given[f.Name] || f.Name == "help" {
+		if commandLineOnly || alreadySet[f.Name] || f.Name == "help" {
 			continue
 		}
 		value, ok := os.LookupEnv(EnvName(f.Name))
 		if !ok {
 			continue
 		}
-		given[f.Name] = true
+		alreadySet[f.Name] = true
 		_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
 		if err := fs.Set(f.Name, value); err != nil {
 			return fmt.Errorf("environment variable %s is %q: %w", EnvName(f.Name), value, err)
@@ -144,7 +146,7 @@ func applySettings(fs *pflag.FlagSet) error {
 		return nil
 	}
 	if file, ok := config.Value.(*ConfigFile); ok {
-		return file.load(fs, given)
+		return file.load(fs, alreadySet)
 	}
 	return nil
 }
@@ -196,12 +198,12 @@ var relativePathFlags = []string{
 }
 
 // load reads the file and applies its settings to the flags that are not already set.
-func (c *ConfigFile) load(fs *pflag.FlagSet, given map[string]bool) error {
+func (c *ConfigFile) load(fs *pflag.FlagSet, alreadySet map[string]bool) error {
 	text, err := os.ReadFile(c.path)
 	if err != nil {
 		return fmt.Errorf("cannot read --config: %w", err)
 	}
-	if err := c.apply(fs, text, given); err != nil {
+	if err := c.apply(fs, text, alreadySet); err != nil {
 		return fmt.Errorf("--config %s, %w", c.path, err)
 	}
 	return nil
@@ -209,7 +211,7 @@ func (c *ConfigFile) load(fs *pflag.FlagSet, given map[string]bool) error {
 
 // apply sets the remaining flags from the file's content. It then parses the nested sections, which
 // may depend on those flags.
-func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool) error {
+func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, alreadySet map[string]bool) error {
 	settings, err := strictyaml.Settings(text)
 	if err != nil {
 		return err
@@ -230,7 +232,7 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool
 		if err != nil {
 			return err
 		}
-		if given[s.Key] {
+		if alreadySet[s.Key] {
 			continue
 		}
 		value = resolvePathSetting(c.path, s.Key, value)

@@ -10,11 +10,11 @@ import (
 // SignalContext returns a context that ends on SIGINT or SIGTERM. If `endOnHangup` is true, it also
 // ends on SIGHUP, except under nohup.
 func SignalContext(endOnHangup bool) (context.Context, context.CancelFunc) {
-	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if endOnHangup && !signal.Ignored(syscall.SIGHUP) {
-		ending = append(ending, syscall.SIGHUP)
+		signals = append(signals, syscall.SIGHUP)
 	}
-	return signal.NotifyContext(context.Background(), ending...)
+	return signal.NotifyContext(context.Background(), signals...)
 }
 
 // OnHangup calls f for each SIGHUP until ctx ends.

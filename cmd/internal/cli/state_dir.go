@@ -25,7 +25,7 @@ func StateDir() (dir string, err error) {
 }
 
 // UseStateDir creates the possible state directories in order of preference, and calls use with each
-// until a call succeeds.
+// until a call succeeds. If none succeeds, it returns the error of the first directory.
 func UseStateDir(use func(dir string) error) error {
 	var errs []error
 	for _, d := range stateDirs() {
@@ -34,9 +34,10 @@ func UseStateDir(use func(dir string) error) error {
 			err = d.checkAccess()
 		}
 		if err == nil {
-			if err = use(d.path); err == nil {
-				return nil
-			}
+			err = use(d.path)
+		}
+		if err == nil {
+			return nil
 		}
 		errs = append(errs, err)
 	}
@@ -68,10 +69,11 @@ func stateDirs() (dirs []stateDir) {
 	if filepath.IsAbs(base) {
 		dirs = append(dirs, stateDir{path: filepath.Join(base, "baton")})
 	}
-	h := fnv.New32a()
-	h.Write([]byte(filepath.Clean(base)))
+	hash := fnv.New32a()
+	hash.Write([]byte(filepath.Clean(base)))
 	for _, tmp := range slices.Compact([]string{"/tmp", filepath.Clean(os.TempDir())}) {
-		dirs = append(dirs, stateDir{filepath.Join(tmp, fmt.Sprintf("baton-state-%d-%08x", os.Geteuid(), h.Sum32())), true})
+		name := fmt.Sprintf("baton-state-%d-%08x", os.Geteuid(), hash.Sum32())
+		dirs = append(dirs, stateDir{path: filepath.Join(tmp, name), shared: true})
 	}
 	return dirs
 }

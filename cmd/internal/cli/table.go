@@ -52,6 +52,7 @@ func fitColumns(rows [][]string, width int, optional []string) [][]string {
 		widths, total = measureColumns(rows)
 	}
 
+	// This loop keeps the first and the last column.
 	for i := len(widths) - 2; i > 0 && tooWide(width/2); i-- {
 		if isZeroColumn(rows, i) {
 			drop(i)
@@ -83,12 +84,12 @@ func deleteColumn(rows [][]string, i int) {
 }
 
 // measureColumns returns the width of each column and of the whole table.
-func measureColumns(rows [][]string) (widths []int, all int) {
+func measureColumns(rows [][]string) (widths []int, total int) {
 	widths = textfmt.ColumnWidths(rows)
 	for _, w := range widths {
-		all += w + textfmt.ColumnGap
+		total += w + textfmt.ColumnGap
 	}
-	return widths, all - textfmt.ColumnGap
+	return widths, total - textfmt.ColumnGap
 }
 
 // isZeroColumn reports whether every cell below the heading of column i is "0".

@@ -38,86 +38,86 @@ type Target struct {
 }
 
 // ZKConfig returns the ZooKeeper client configuration, including the password and TLS.
-func (p *Target) ZKConfig() (zkclient.Config, error) {
-	password, err := ReadSecret("zk-password-file", p.ZKPasswordFile)
+func (t *Target) ZKConfig() (zkclient.Config, error) {
+	password, err := ReadSecret("zk-password-file", t.ZKPasswordFile)
 	if err != nil {
 		return zkclient.Config{}, err
 	}
-	dial, err := certs.DialZooKeeper(p.ZKTLSDir, p.Servers)
+	dial, err := certs.DialZooKeeper(t.ZKTLSDir, t.Servers)
 	if err != nil {
 		return zkclient.Config{}, UsageError("--zk-tls: %w", err)
 	}
-	return zkclient.Config{Servers: p.Servers, Password: password, Dial: dial}, nil
+	return zkclient.Config{Servers: t.Servers, Password: password, Dial: dial}, nil
 }
 
 // PlaintextServers returns the ZooKeeper servers that accept four-letter commands. It returns nil
 // with TLS or --endpoints.
-func (p *Target) PlaintextServers() []string {
-	if p.ZKTLSDir != "" || len(p.Endpoints) > 0 {
+func (t *Target) PlaintextServers() []string {
+	if t.ZKTLSDir != "" || len(t.Endpoints) > 0 {
 		return nil
 	}
-	return p.Servers
+	return t.Servers
 }
 
 // ContextName returns the name of the context that selects the cluster, or "" if none does.
-func (p *Target) ContextName() string {
-	if p.command == nil {
+func (t *Target) ContextName() string {
+	if t.command == nil {
 		return ""
 	}
-	return p.command.Flag(ClusterFlag).Value.String()
+	return t.command.Flag(ClusterFlag).Value.String()
 }
 
 // Args returns the command-line flags that select the same cluster and the same credentials in another
 // command. It omits the values that a context or --config supplies.
-func (p *Target) Args() string {
-	fs := p.command.Flags()
+func (t *Target) Args() string {
+	fs := t.command.Flags()
 	var args []string
-	add := func(name string) {
+	addIfSet := func(name string) {
 		if f := fs.Lookup(name); f != nil && f.Value.String() != "" {
 			args = append(args, "--"+name, escape.ShellQuote(f.Value.String()))
 		}
 	}
-	add(ClusterFlag)
-	add("config")
+	addIfSet(ClusterFlag)
+	addIfSet("config")
 	hasSettings := len(args) > 0
 	if !hasSettings {
-		args = append(args, p.addressArgs())
+		args = append(args, t.addressArgs())
 	}
 	for _, name := range []string{"endpoints", "zk", "zk-path", "zk-password-file", "zk-tls"} {
 		if hasSettings && OnCommandLine(fs, name) {
-			add(name)
+			addIfSet(name)
 		}
 	}
 	for _, name := range credentialFlags {
 		if !hasSettings || OnCommandLine(fs, name) {
-			add(name)
+			addIfSet(name)
 		}
 	}
 	return strings.Join(args, " ")
 }
 
 // addressArgs returns the command-line flags for the address of the cluster.
-func (p *Target) addressArgs() string {
-	if len(p.Endpoints) > 0 {
-		return "--endpoints " + strings.Join(p.Endpoints, ",")
+func (t *Target) addressArgs() string {
+	if len(t.Endpoints) > 0 {
+		return "--endpoints " + strings.Join(t.Endpoints, ",")
 	}
-	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + escape.ShellQuote(p.Path)
-	if p.ZKPasswordFile != "" {
-		s += " --zk-password-file " + escape.ShellQuote(p.ZKPasswordFile)
+	args := "--zk " + strings.Join(t.Servers, ",") + " --zk-path " + escape.ShellQuote(t.Path)
+	if t.ZKPasswordFile != "" {
+		args += " --zk-password-file " + escape.ShellQuote(t.ZKPasswordFile)
 	}
-	if p.ZKTLSDir != "" {
-		s += " --zk-tls " + escape.ShellQuote(p.ZKTLSDir)
+	if t.ZKTLSDir != "" {
+		args += " --zk-tls " + escape.ShellQuote(t.ZKTLSDir)
 	}
-	return s
+	return args
 }
 
 // AddDiscoveryFlags adds the flags that select a running cluster. The default is the local demo. It
 // wraps c.RunE with [Target.Locate], so RunE must already be set.
-func AddDiscoveryFlags(c *cobra.Command, p *Target) {
-	AddClusterFlags(c, p)
+func AddDiscoveryFlags(c *cobra.Command, t *Target) {
+	AddClusterFlags(c, t)
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := p.Locate(cmd); err != nil {
+		if err := t.Locate(cmd); err != nil {
 			return err
 		}
 		return run(cmd, args)
@@ -125,100 +125,106 @@ func AddDiscoveryFlags(c *cobra.Command, p *Target) {
 }
 
 // AddClusterFlags adds the ZooKeeper and TLS flags, --cluster, --config and --endpoints.
-func AddClusterFlags(c *cobra.Command, p *Target) {
-	AddZKFlags(c, p)
-	p.TLSFlags.AddFlags(c)
+func AddClusterFlags(c *cobra.Command, t *Target) {
+	AddZKFlags(c, t)
+	t.TLSFlags.AddFlags(c)
 	addClusterFlag(c)
-	p.command = c
-	p.fallbackNotice = new(sync.Once)
-	c.Flags().Var(&p.config, "config",
+	t.command = c
+	t.fallbackNotice = new(sync.Once)
+	c.Flags().Var(&t.config, "config",
 		"configuration `file` of a node on this host; supplies the cluster's address and the node's credentials")
-	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints",
+	c.Flags().Var((*endpointList)(&t.Endpoints), "endpoints",
 		"admin `addresses` of nodes as host:port,...; used instead of ZooKeeper")
 }
 
 // Locate selects the local demo if no flag names a cluster. Otherwise it prepares the HTTP client
 // for the admin API.
-func (p *Target) Locate(cmd *cobra.Command) error {
-	if len(p.Servers) > 0 || len(p.Endpoints) > 0 {
-		return p.SetCredentials(adminapi.Credentials{})
+func (t *Target) Locate(cmd *cobra.Command) error {
+	if len(t.Servers) > 0 || len(t.Endpoints) > 0 {
+		return t.SetCredentials(adminapi.Credentials{})
 	}
-	at, err := findDemo(cmd)
+	demo, err := findDemo(cmd)
 	if err != nil {
 		return err
 	}
 	for _, name := range []string{"zk-path", "zk-tls", "zk-password-file", "ca", "cert"} {
-		matchesDemo := name == "zk-path" && p.Path == at.Path
+		matchesDemo := name == "zk-path" && t.Path == demo.Path
 		if OnCommandLine(cmd.Flags(), name) && !matchesDemo {
 			return UsageError("--%s does not apply to the running demo: name the cluster with --zk or --endpoints", name)
 		}
 	}
-	p.Servers = at.ZooKeeper
-	p.Path = at.Path
+	t.Servers = demo.ZooKeeper
+	t.Path = demo.Path
 	return nil
 }
 
 // SetCredentials creates the HTTP client for the admin API. The client sends the credentials only
 // to trusted addresses; see [adminapi.NewHTTPClient].
-func (p *Target) SetCredentials(c adminapi.Credentials) error {
-	tls, err := p.NodeTLS()
+func (t *Target) SetCredentials(c adminapi.Credentials) error {
+	tls, err := t.NodeTLS()
 	if err != nil {
 		return err
 	}
-	if tls != nil && p.CA == "" {
+	if tls != nil && t.CA == "" {
 		return UsageError("--ca is missing: --cert needs it to verify the nodes' certificates")
 	}
-	p.Nodes = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: tls, Credentials: c, Endpoints: p.Endpoints})
-	p.Nodes.Transport = adminapi.BackOffWhenRejected(p.Nodes.Transport)
+	t.Nodes = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: tls, Credentials: c, Endpoints: t.Endpoints})
+	t.Nodes.Transport = adminapi.BackOffWhenRejected(t.Nodes.Transport)
 	return nil
 }
 
 // AddTargetFlags adds --zk and --zk-path.
-func AddTargetFlags(c *cobra.Command, p *Target) {
-	p.relativePath = node.DefaultZKPath
-	p.updatePath()
-	c.Flags().Var(zkServersFlag{p}, "zk", "ZooKeeper `servers` as host:port,..., with an optional chroot path")
-	c.Flags().Var(zkPathFlag{p}, "zk-path", "ZooKeeper `path` of the cluster")
+func AddTargetFlags(c *cobra.Command, t *Target) {
+	t.relativePath = node.DefaultZKPath
+	t.updatePath()
+	c.Flags().Var(zkServersFlag{t}, "zk", "ZooKeeper `servers` as host:port,..., with an optional chroot path")
+	c.Flags().Var(zkPathFlag{t}, "zk-path", "ZooKeeper `path` of the cluster")
 }
 
 // AddZKFlags adds --zk, --zk-path, --zk-tls and --zk-password-file.
-func AddZKFlags(c *cobra.Command, p *Target) {
-	AddTargetFlags(c, p)
-	c.Flags().StringVar(&p.ZKTLSDir, "zk-tls", "", "`directory` with tls.crt, tls.key and ca.crt for TLS to ZooKeeper")
-	c.Flags().StringVar(&p.ZKPasswordFile, "zk-password-file", "", "`file` containing user:password for ZooKeeper")
+func AddZKFlags(c *cobra.Command, t *Target) {
+	AddTargetFlags(c, t)
+	c.Flags().StringVar(&t.ZKTLSDir, "zk-tls", "", "`directory` with tls.crt, tls.key and ca.crt for TLS to ZooKeeper")
+	c.Flags().StringVar(&t.ZKPasswordFile, "zk-password-file", "", "`file` containing user:password for ZooKeeper")
 }
 
-func (p *Target) updatePath() {
-	p.Path = p.relativePath
-	if p.chroot != "" && strings.HasPrefix(p.relativePath, "/") {
-		p.Path = p.chroot + strings.TrimSuffix(p.relativePath, "/")
+// updatePath sets t.Path from the chroot of --zk and the value of --zk-path.
+func (t *Target) updatePath() {
+	t.Path = t.relativePath
+	if t.chroot != "" && strings.HasPrefix(t.relativePath, "/") {
+		t.Path = t.chroot + strings.TrimSuffix(t.relativePath, "/")
 	}
 }
 
+// zkServersFlag is the value of --zk for commands that connect to a cluster.
 type zkServersFlag struct{ *Target }
 
-func (p zkServersFlag) Type() string   { return "host:port,..." }
-func (p zkServersFlag) String() string { return strings.Join(p.Servers, ",") + p.chroot }
+func (f zkServersFlag) Type() string   { return "host:port,..." }
+func (f zkServersFlag) String() string { return strings.Join(f.Servers, ",") + f.chroot }
 
-func (p zkServersFlag) Set(s string) (err error) {
-	p.Servers, p.chroot, err = zkclient.ParseServers(s)
-	p.updatePath()
+func (f zkServersFlag) Set(s string) (err error) {
+	f.Servers, f.chroot, err = zkclient.ParseServers(s)
+	f.updatePath()
 	return err
 }
 
+// zkPathFlag is the value of --zk-path.
 type zkPathFlag struct{ *Target }
 
-func (p zkPathFlag) Type() string   { return "string" }
-func (p zkPathFlag) String() string { return p.relativePath }
+func (f zkPathFlag) Type() string   { return "string" }
+func (f zkPathFlag) String() string { return f.relativePath }
 
-func (p zkPathFlag) Set(s string) error {
-	p.relativePath = s
-	p.updatePath()
+func (f zkPathFlag) Set(s string) error {
+	f.relativePath = s
+	f.updatePath()
 	return nil
 }
 
 // ensembleKeyword is the value of --zk that starts real ZooKeeper servers.
 const ensembleKeyword = "ensemble"
+
+// defaultEnsembleSize is the number of servers that "--zk ensemble" starts.
+const defaultEnsembleSize = 3
 
 // zkFlag is the value of --zk for commands that launch a cluster. It accepts a connection string,
 // "ensemble" to start three real ZooKeeper servers, or "ensemble:N" to start N servers.
@@ -242,23 +248,23 @@ func (f zkFlag) Type() string { return "ensemble|host:port,..." }
 
 func (f zkFlag) Set(s string) (err error) {
 	f.cfg.Ensemble = 0
-	word, number, counted := strings.Cut(s, ":")
+	keyword, countText, hasCount := strings.Cut(s, ":")
 	if strings.Contains(s, ensembleKeyword+",") {
 		return UsageError("%q cannot be combined with server addresses", ensembleKeyword)
 	}
-	if word != ensembleKeyword {
+	if keyword != ensembleKeyword {
 		f.cfg.ZooKeeper, f.cfg.ZKRoot, err = zkclient.ParseServers(s)
 		return err
 	}
 	f.cfg.ZooKeeper = nil
 	f.cfg.ZKRoot = ""
-	f.cfg.Ensemble = 3
-	if !counted {
+	f.cfg.Ensemble = defaultEnsembleSize
+	if !hasCount {
 		return nil
 	}
-	n, err := strconv.Atoi(number)
+	n, err := strconv.Atoi(countText)
 	if err != nil || n < 1 {
-		return UsageError("%q is not a number of servers; use for example ensemble:1", number)
+		return UsageError("%q is not a number of servers; use for example ensemble:1", countText)
 	}
 	f.cfg.Ensemble = n
 	return nil

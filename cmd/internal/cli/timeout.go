@@ -34,9 +34,9 @@ func (e DiagnosedError) Unwrap() error { return e.Err }
 // AddTimeoutFlag adds --timeout, which limits the context of c.RunE. Call it after RunE is set. A
 // timeout error gets the code [ExitUnreachable]. The optional `diagnose` callback adds a likely
 // cause to that error, unless the error wraps a [DiagnosedError].
-func AddTimeoutFlag(c *cobra.Command, byDefault time.Duration, diagnose func(context.Context) string) {
+func AddTimeoutFlag(c *cobra.Command, defaultLimit time.Duration, diagnose func(context.Context) string) {
 	limit := &timeLimit{cancel: func() {}}
-	c.Flags().DurationVar(&limit.duration, "timeout", max(byDefault, 0), "time limit for the command; 0 means no limit")
+	c.Flags().DurationVar(&limit.duration, "timeout", max(defaultLimit, 0), "time limit for the command; 0 means no limit")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if limit.duration < 0 {
@@ -45,10 +45,10 @@ func AddTimeoutFlag(c *cobra.Command, byDefault time.Duration, diagnose func(con
 		limit.parent = context.WithValue(cmd.Context(), timeLimitKey{}, limit)
 		cmd.SetContext(limit.parent)
 		restartTimeout(cmd)
-		defer func() { limit.cancel() }()
+		defer func() { limit.cancel() }() // restartTimeout replaces limit.cancel
 
 		err := run(cmd, args)
-		if err == nil || err.Error() == "" {
+		if err == nil || err.Error() == "" { // an ExitError without text only sets the exit code
 			return err
 		}
 		if errors.Is(cmd.Context().Err(), context.DeadlineExceeded) {

@@ -25,33 +25,33 @@ func (t *TLSFlags) Keys() (*certs.Keys, error) {
 	if t.CA == "" && t.Cert == "" {
 		return nil, nil
 	}
-	f := certs.Files{CA: t.CA, Cert: t.Cert, Read: ReadFile}
+	files := certs.Files{CA: t.CA, Cert: t.Cert, Read: ReadFile}
 	if t.Cert != "" {
-		f.Key = strings.TrimSuffix(t.Cert, filepath.Ext(t.Cert)) + ".key"
+		files.Key = strings.TrimSuffix(t.Cert, filepath.Ext(t.Cert)) + ".key"
 	}
-	k, err := certs.Open(f, "", nil)
+	keys, err := certs.Open(files, "", nil)
 	if err != nil {
 		return nil, Exit(ExitUsage, err)
 	}
-	return k, nil
+	return keys, nil
 }
 
 // MessagingTLS returns the TLS configuration for discovered STOMP addresses, or nil if TLS is off.
 func (t *TLSFlags) MessagingTLS() (*tls.Config, error) {
-	k, err := t.Keys()
-	if k == nil || err != nil {
+	keys, err := t.Keys()
+	if keys == nil || err != nil {
 		return nil, err
 	}
-	return k.DiscoveredClientConfig(), nil
+	return keys.DiscoveredClientConfig(), nil
 }
 
 // NodeTLS returns the TLS configuration for the admin API, or nil if TLS is off.
 func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
-	k, err := t.Keys()
-	if k == nil || err != nil {
+	keys, err := t.Keys()
+	if keys == nil || err != nil {
 		return nil, err
 	}
-	return k.NodeClientConfig(""), nil
+	return keys.NodeClientConfig(""), nil
 }
 
 // CheckIdentity returns a usage error if --cert contains no Baton identity. Call it if the
@@ -80,7 +80,7 @@ func OmitUnacceptedCert(c *tls.Config) *tls.Config {
 			return cert, err
 		}
 		if err := request.SupportsCertificate(cert); err != nil {
-			return new(tls.Certificate), nil
+			return new(tls.Certificate), nil // an empty certificate makes the client send none
 		}
 		return cert, nil
 	}

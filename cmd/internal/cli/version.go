@@ -12,25 +12,28 @@ import (
 // buildInfo holds the version and the commit that the Go toolchain recorded in the binary.
 type buildInfo struct{ version, commit string }
 
+// shortCommitLength is the number of hexadecimal digits of the commit in a development version.
+const shortCommitLength = 12
+
 func readBuildInfo() (b buildInfo) {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return buildInfo{"unknown", "unknown"}
 	}
 	b.version = info.Main.Version
-	changed := ""
-	for _, s := range info.Settings {
+	modifiedSuffix := ""
+	for _, setting := range info.Settings {
 		switch {
-		case s.Key == "vcs.revision":
-			b.commit = s.Value
-		case s.Key == "vcs.modified" && s.Value == "true":
-			changed = " (modified)"
+		case setting.Key == "vcs.revision":
+			b.commit = setting.Value
+		case setting.Key == "vcs.modified" && setting.Value == "true":
+			modifiedSuffix = " (modified)"
 		}
 	}
-	if b.version == "(devel)" && len(b.commit) >= 12 {
-		b.version = "devel-" + b.commit[:12]
+	if b.version == "(devel)" && len(b.commit) >= shortCommitLength {
+		b.version = "devel-" + b.commit[:shortCommitLength]
 	}
-	b.commit = cmp.Or(b.commit, "unknown") + changed
+	b.commit = cmp.Or(b.commit, "unknown") + modifiedSuffix
 	return b
 }
 

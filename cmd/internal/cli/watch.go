@@ -26,7 +26,8 @@ func AddWatchFlag(c *cobra.Command) {
 		if interval == 0 {
 			return run(cmd, args)
 		}
-		return Repeat(cmd, interval, func() error { return drawFrame(cmd, func() error { return run(cmd, args) }) })
+		runOnce := func() error { return run(cmd, args) }
+		return Repeat(cmd, interval, func() error { return drawFrame(cmd, runOnce) })
 	}
 }
 
@@ -67,13 +68,13 @@ type frame struct {
 func drawFrame(cmd *cobra.Command, run func() error) error {
 	out := cmd.OutOrStdout()
 	errOut := cmd.ErrOrStderr()
-	f := &frame{screen: out}
-	cmd.SetOut(f)
+	buffer := &frame{screen: out}
+	cmd.SetOut(buffer)
 	defer cmd.SetOut(out)
 	if !WantsJSON(cmd) {
-		cmd.SetErr(f)
+		cmd.SetErr(buffer)
 		defer cmd.SetErr(errOut)
-		fmt.Fprintln(f, time.Now().Format(time.TimeOnly))
+		fmt.Fprintln(buffer, time.Now().Format(time.TimeOnly))
 	}
 
 	err := run()
@@ -85,7 +86,7 @@ func drawFrame(cmd *cobra.Command, run func() error) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%v; retrying\n", err)
 	}
 
-	text := f.String()
+	text := buffer.String()
 	if !WantsJSON(cmd) {
 		text = escape.Lines(text)
 		if _, height := TerminalSize(out); height > 1 {

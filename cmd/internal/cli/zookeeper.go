@@ -39,29 +39,30 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 	if err := zkclient.Resolve(ctx, servers); err != nil {
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%w: --zk: %w", ErrZooKeeperUnreachable, err))
 	}
-	if why, all := probeServers(ctx, servers, true); all {
-		return nil, zkUnreachableError(why)
+	if cause, allRefused := probeServers(ctx, servers, true); allRefused {
+		return nil, zkUnreachableError(cause)
 	}
 	zk, err := zkclient.Connect(cfg)
 	if err != nil {
 		return nil, UsageError("%w", err)
 	}
 	if _, err := zk.Session(ctx); err != nil {
-		last := zk.State().Err
+		lastErr := zk.State().Err
 		zk.Close()
-		if errors.Is(last, zkclient.ErrTLS) { // probeServers does not use TLS
-			return nil, zkUnreachableError(textfmt.PlainError(last).Error())
+		if errors.Is(lastErr, zkclient.ErrTLS) { // probeServers does not use TLS
+			return nil, zkUnreachableError(textfmt.PlainError(lastErr).Error())
 		}
-		probing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 200*time.Millisecond)
+		// ctx may have ended, so the probe that explains the failure has its own time limit.
+		probeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 200*time.Millisecond)
 		defer cancel()
-		why, _ := probeServers(probing, servers, false)
-		return nil, zkUnreachableError(why)
+		cause, _ := probeServers(probeCtx, servers, false)
+		return nil, zkUnreachableError(cause)
 	}
 	return zk, nil
 }
 
-func zkUnreachableError(tried string) error {
-	return Exit(ExitUnreachable, &ZooKeeperError{Cause: tried})
+func zkUnreachableError(cause string) error {
+	return Exit(ExitUnreachable, &ZooKeeperError{Cause: cause})
 }
 
 // probeServers dials each server. It describes the results, and reports whether all servers refused
@@ -73,25 +74,25 @@ func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (desc
 	results := make([]string, len(servers))
 	refused := make([]bool, len(servers))
 	var wg sync.WaitGroup
-	for i, s := range servers {
+	for i, server := range servers {
 		wg.Go(func() {
-			dialing, stop := context.WithTimeout(ctx, time.Second)
-			defer stop()
-			c, err := resolver.Dial(dialing, "tcp", s)
+			dialCtx, cancelDial := context.WithTimeout(ctx, time.Second)
+			defer cancelDial()
+			conn, err := resolver.Dial(dialCtx, "tcp", server)
 			refused[i] = errors.Is(err, syscall.ECONNREFUSED)
 			switch {
 			case err == nil:
-				c.Close()
+				conn.Close()
 				if stopAtFirst {
 					cancel()
 				}
-				results[i] = s + ": connected, but it is not a ZooKeeper server, has no quorum or is frozen"
+				results[i] = server + ": connected, but it is not a ZooKeeper server, has no quorum or is frozen"
 			case refused[i]:
-				results[i] = s + ": connection refused"
+				results[i] = server + ": connection refused"
 			case errors.As(err, new(*net.DNSError)):
 				results[i] = err.Error()
 			default:
-				results[i] = s + ": connection timed out"
+				results[i] = server + ": connection timed out"
 			}
 		})
 	}
@@ -116,10 +117,10 @@ func CheckZooKeeper(ctx context.Context, servers []string) error {
 
 // readZooKeeper reads the cluster's tree from ZooKeeper. If access is denied, it returns the admin
 // addresses that the nodes publish for clients without the password, by node ID.
-func readZooKeeper(ctx context.Context, at Target) (snap group.Snapshot, published map[string]string, err error) {
+func readZooKeeper(ctx context.Context, target Target) (snap group.Snapshot, published map[string]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, DiscoverTimeout)
 	defer cancel()
-	cfg, err := at.ZKConfig()
+	cfg, err := target.ZKConfig()
 	if err != nil {
 		return snap, nil, err
 	}
@@ -128,43 +129,43 @@ func readZooKeeper(ctx context.Context, at Target) (snap group.Snapshot, publish
 		return snap, nil, err
 	}
 	defer zk.Close()
-	o := group.Observe(group.Config{Client: zk, Path: at.Path})
-	defer o.Close()
+	observer := group.Observe(group.Config{Client: zk, Path: target.Path})
+	defer observer.Close()
 	for {
 		select {
-		case s := <-o.Updates():
+		case s := <-observer.Updates():
 			empty := s.Cluster == nil && len(s.Members) == 0
 			switch {
 			case s.Connected && s.Err == nil && empty:
-				return s, nil, noClusterError(at)
+				return s, nil, noClusterError(target)
 			case errors.Is(s.Err, zkclient.ErrAuth):
-				published, _ = group.ReadEndpoints(ctx, group.Config{Client: zk, Path: at.Path}) // the denial is the error to report
-				return s, published, ZKAuthError(at)
+				published, _ = group.ReadEndpoints(ctx, group.Config{Client: zk, Path: target.Path}) // the denial is the error to report
+				return s, published, ZKAuthError(target)
 			case s.Connected, errors.Is(s.Err, group.ErrVersion):
 				return s, nil, s.Err
 			}
 		case <-ctx.Done():
-			s := o.Snapshot()
-			last := zk.State().Err
-			if errors.Is(last, zkclient.ErrAuthRequired) {
-				return s, nil, UsageError("cannot use ZooKeeper: %w. %s", last, problem.ZooKeeperAuthAdvice)
+			s := observer.Snapshot()
+			lastErr := zk.State().Err
+			if errors.Is(lastErr, zkclient.ErrAuthRequired) {
+				return s, nil, UsageError("cannot use ZooKeeper: %w. %s", lastErr, problem.ZooKeeperAuthAdvice)
 			}
-			why := cmp.Or(s.Err, errors.New("no response"))
-			return s, nil, zkUnreachableError(fmt.Sprintf("cannot read %s: %v", at.Path, why))
+			cause := cmp.Or(s.Err, errors.New("no response"))
+			return s, nil, zkUnreachableError(fmt.Sprintf("cannot read %s: %v", target.Path, cause))
 		}
 	}
 }
 
-func noClusterError(at Target) error {
+func noClusterError(target Target) error {
 	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: start the nodes, or check --zk-path",
-		at.Path, strings.Join(at.Servers, ",")))
+		target.Path, strings.Join(target.Servers, ",")))
 }
 
 // ZKAuthError returns the usage error for missing or wrong ZooKeeper credentials.
-func ZKAuthError(at Target) error {
-	if at.ZKPasswordFile == "" {
-		return UsageError("%s in ZooKeeper requires authentication: pass the nodes' password file with --zk-password-file", at.Path)
+func ZKAuthError(target Target) error {
+	if target.ZKPasswordFile == "" {
+		return UsageError("%s in ZooKeeper requires authentication: pass the nodes' password file with --zk-password-file", target.Path)
 	}
 	return UsageError("%s in ZooKeeper denies access to the credentials in --zk-password-file %s: use the same file as the nodes",
-		at.Path, at.ZKPasswordFile)
+		target.Path, target.ZKPasswordFile)
 }

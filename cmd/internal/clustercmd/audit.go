@@ -20,7 +20,7 @@ import (
 
 // AuditListCommand returns the command "audit list".
 func AuditListCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	var match string
 	var since time.Duration
 	c := &cobra.Command{
@@ -37,23 +37,23 @@ Denied requests appear in the node's logs.`,
 			if since < 0 {
 				return cli.UsageError("--since cannot be negative")
 			}
-			if err := o.Authenticate(); err != nil {
+			if err := operator.Authenticate(); err != nil {
 				return err
 			}
-			list, err := fetchAuditEntries(cmd.Context(), o.Target, cmd.ErrOrStderr())
+			list, err := fetchAuditEntries(cmd.Context(), operator.Target, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			list = slices.DeleteFunc(list, func(c adminapi.AuditEntry) bool {
-				text := strings.Join([]string{c.Node, c.User, c.Remote, c.Verb, c.What, c.Outcome}, " ")
+			list = slices.DeleteFunc(list, func(e adminapi.AuditEntry) bool {
+				text := strings.Join([]string{e.Node, e.User, e.Remote, e.Verb, e.What, e.Outcome}, " ")
 				matches := strings.Contains(strings.ToLower(text), strings.ToLower(match))
-				tooOld := since > 0 && time.Since(c.At) > since
+				tooOld := since > 0 && time.Since(e.At) > since
 				return tooOld || !matches
 			})
 			return cli.PrintTable(cmd, list, "TIME\tNODE\tUSER\tADDRESS\tACTION\tDETAILS\tMESSAGES\tOUTCOME", auditRow)
 		},
 	}
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	c.Flags().StringVar(&match, "match", "", "list only entries that contain this `text`, ignoring case")
 	c.Flags().DurationVar(&since, "since", 0, "list only entries newer than this; 0 means all")
 	return c
@@ -61,39 +61,40 @@ Denied requests appear in the node's logs.`,
 
 // fetchAuditEntries returns the audit entries of all nodes, oldest first. It writes a warning for
 // each unreachable node, and fails only if no node responds.
-func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.AuditEntry, error) {
-	d, err := cli.Discover(ctx, at)
+func fetchAuditEntries(ctx context.Context, target cli.Target, warnings io.Writer) ([]adminapi.AuditEntry, error) {
+	cluster, err := cli.Discover(ctx, target)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
 	defer cancel()
-	lists := make([][]adminapi.AuditEntry, len(d.Nodes))
-	failed := make([]error, len(d.Nodes))
+	lists := make([][]adminapi.AuditEntry, len(cluster.Nodes))
+	errs := make([]error, len(cluster.Nodes))
 	var wg sync.WaitGroup
-	for i, n := range d.Nodes {
-		failed[i] = n.Err
+	for i, n := range cluster.Nodes {
+		errs[i] = n.Err
 		if n.Err == nil {
 			wg.Go(func() {
-				client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes}
-				lists[i], failed[i] = client.Audit(ctx)
+				client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes}
+				lists[i], errs[i] = client.Audit(ctx)
 			})
 		}
 	}
 	wg.Wait()
 
-	if len(failed) > 0 && !slices.Contains(failed, nil) {
-		return nil, errors.Join(failed...)
+	allFailed := len(errs) > 0 && !slices.Contains(errs, nil)
+	if allFailed {
+		return nil, errors.Join(errs...)
 	}
-	for i, err := range failed {
+	for i, err := range errs {
 		if err != nil {
-			fmt.Fprintf(warn, "warning: cannot read the audit log of %s: %v\n", d.Nodes[i].Member.Data.Node, err)
+			fmt.Fprintf(warnings, "warning: cannot read the audit log of %s: %v\n", cluster.Nodes[i].Member.Data.Node, err)
 		}
 	}
-	if c := d.Snapshot.Cluster; c != nil {
-		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
-			if _, registered := d.Node(id); !registered {
-				fmt.Fprintf(warn,
+	if record := cluster.Snapshot.Cluster; record != nil {
+		for _, id := range slices.Sorted(maps.Keys(record.Members)) {
+			if _, registered := cluster.Node(id); !registered {
+				fmt.Fprintf(warnings,
 					"warning: cannot read the audit log of %s: the node is not registered in ZooKeeper; start it, or read audit.jsonl in its data directory\n",
 					id)
 			}
@@ -105,11 +106,11 @@ func fetchAuditEntries(ctx context.Context, at cli.Target, warn io.Writer) ([]ad
 }
 
 // auditRow formats one audit entry as a table row. It escapes client-supplied text.
-func auditRow(c adminapi.AuditEntry) string {
+func auditRow(entry adminapi.AuditEntry) string {
 	messages := "-"
-	if c.Messages != nil {
-		messages = strconv.FormatUint(*c.Messages, 10)
+	if entry.Messages != nil {
+		messages = strconv.FormatUint(*entry.Messages, 10)
 	}
 	return cli.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s",
-		c.At.Local().Format(time.DateTime), c.Node, c.User, c.Remote, c.Verb, c.What, messages, c.Outcome)
+		entry.At.Local().Format(time.DateTime), entry.Node, entry.User, entry.Remote, entry.Verb, entry.What, messages, entry.Outcome)
 }

@@ -22,7 +22,7 @@ func BackupCommands() []*cobra.Command {
 }
 
 func backupCreateCommand() *cobra.Command {
-	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	c := &cobra.Command{
 		Use:   "create FILE",
 		Short: "Back up a running cluster to a file or a pipe",
@@ -42,7 +42,7 @@ The backup is not encrypted. Store it where others cannot read it.`,
 			if err != nil {
 				return err
 			}
-			admin, err := o.Leader(cmd.Context())
+			admin, err := operator.Leader(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -51,29 +51,29 @@ The backup is not encrypted. Store it where others cannot read it.`,
 				return err
 			}
 			defer from.Close()
-			var m snapshot.Manifest
+			var manifest snapshot.Manifest
 			err = writeOutput(cmd.Context(), args[0], stream, func(to io.Writer) (err error) {
-				m, err = copyBackup(to, from)
+				manifest, err = copyBackup(to, from)
 				return err
 			})
 			if err != nil {
 				return fmt.Errorf("cannot write the backup to %s: %w", describeFile(args[0], "standard output"), explainTruncation(err))
 			}
-			return printBackup(cmd, args[0], "standard output", m)
+			return printBackup(cmd, args[0], "standard output", manifest)
 		},
 	}
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
 // copyBackup verifies a backup while it copies it.
 func copyBackup(to io.Writer, from io.Reader) (snapshot.Manifest, error) {
 	w := bufio.NewWriterSize(to, backupBuffer)
-	m, err := verifyBackup(io.TeeReader(from, w))
+	manifest, err := verifyBackup(io.TeeReader(from, w))
 	if err != nil {
-		return m, err
+		return manifest, err
 	}
-	return m, w.Flush()
+	return manifest, w.Flush()
 }
 
 func backupVerifyCommand() *cobra.Command {
@@ -83,23 +83,25 @@ func backupVerifyCommand() *cobra.Command {
 		Long:    "Check that a backup is complete and not corrupt. If FILE is -, the backup is read\nfrom standard input.",
 		Example: "  baton backup verify monday.backup\n  gunzip <monday.backup.gz | baton backup verify -",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m, err := verifyFile(cmd, args[0])
+			manifest, err := verifyFile(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			return printBackup(cmd, args[0], "standard input", m)
+			return printBackup(cmd, args[0], "standard input", manifest)
 		},
 	})
 }
 
-func verifyBackup(from io.Reader) (m snapshot.Manifest, err error) {
-	err = snapshot.ReadBackup(from, func(x snapshot.Manifest) (snapshot.ChunkWriter, error) {
-		m = x
-		return snapshot.NewVerifier(x), nil
+// verifyBackup reads a backup to its end, verifies its content, and returns its manifest.
+func verifyBackup(from io.Reader) (manifest snapshot.Manifest, err error) {
+	err = snapshot.ReadBackup(from, func(found snapshot.Manifest) (snapshot.ChunkWriter, error) {
+		manifest = found
+		return snapshot.NewVerifier(found), nil
 	})
-	return m, err
+	return manifest, err
 }
 
+// explainTruncation replaces [io.ErrUnexpectedEOF] with an error that names the likely causes.
 func explainTruncation(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("the backup is incomplete: the leader stopped sending, or the file or stream is truncated")
@@ -107,26 +109,26 @@ func explainTruncation(err error) error {
 	return err
 }
 
-func verifyFile(cmd *cobra.Command, name string) (m snapshot.Manifest, err error) {
+func verifyFile(cmd *cobra.Command, name string) (manifest snapshot.Manifest, err error) {
 	err = readBackup(cmd, name, func(from io.Reader) (err error) {
-		m, err = verifyBackup(from)
+		manifest, err = verifyBackup(from)
 		return err
 	})
-	return m, err
+	return manifest, err
 }
 
 // printBackup prints the summary of a backup. `stream` describes the file name "-".
-func printBackup(cmd *cobra.Command, name, stream string, m snapshot.Manifest) error {
+func printBackup(cmd *cobra.Command, name, stream string, manifest snapshot.Manifest) error {
 	result := map[string]any{
 		"file":       name,
 		"verified":   true,
-		"cluster_id": m.ClusterID,
-		"position":   m.End,
-		"epoch":      m.Epoch,
-		"log_bytes":  m.End - m.Start,
+		"cluster_id": manifest.ClusterID,
+		"position":   manifest.End,
+		"epoch":      manifest.Epoch,
+		"log_bytes":  manifest.End - manifest.Start,
 	}
 	return cli.Printf(cmd, result, "Backup verified: %s (cluster %s, up to position %d of epoch %d, %d bytes of log)\n",
-		describeFile(name, stream), m.ClusterID, m.End, m.Epoch, m.End-m.Start)
+		describeFile(name, stream), manifest.ClusterID, manifest.End, manifest.Epoch, manifest.End-manifest.Start)
 }
 
 func restoreCommand() *cobra.Command {
@@ -183,20 +185,20 @@ Nodes of the old cluster cannot join the new one.`,
 }
 
 // restoreFile restores a backup into dir. After a failure, it removes the directories that it created.
-func restoreFile(cmd *cobra.Command, name, dir, id string) (m store.Meta, err error) {
-	created := missingDirs(dir)
+func restoreFile(cmd *cobra.Command, name, dir, id string) (meta store.Meta, err error) {
+	newDirs := missingDirs(dir)
 	err = readBackup(cmd, name, func(from io.Reader) (err error) {
-		m, err = store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, id, from)
+		meta, err = store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, id, from)
 		return err
 	})
 	if err == nil {
-		return m, nil
+		return meta, nil
 	}
-	for _, d := range created {
+	for _, d := range newDirs {
 		_ = os.Remove(d) // removes only an empty directory
 	}
-	if _, isUsage := errors.AsType[cli.ExitError](err); isUsage {
-		return m, err
+	if _, hasExitCode := errors.AsType[cli.ExitError](err); hasExitCode {
+		return meta, err
 	}
-	return m, fmt.Errorf("cannot restore %w", err)
+	return meta, fmt.Errorf("cannot restore %w", err)
 }

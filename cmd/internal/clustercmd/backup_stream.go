@@ -55,16 +55,16 @@ func interruptible[T any](ctx context.Context, f func() (T, error)) (T, error) {
 
 // openOutputStream returns the stream to which an archive is written, or nil if name is a new file. If
 // the stream is standard output, the command's other output is redirected to standard error.
-func openOutputStream(cmd *cobra.Command, name, what string) (to io.Writer, err error) {
+func openOutputStream(cmd *cobra.Command, name, description string) (stream io.Writer, err error) {
 	_, statErr := os.Lstat(name)
 	switch {
 	case cli.NamesStream(name, cmd.OutOrStdout()):
-		to = cmd.OutOrStdout()
+		stream = cmd.OutOrStdout()
 		cmd.SetOut(cmd.ErrOrStderr())
 	case errors.Is(statErr, fs.ErrNotExist):
 		return nil, nil
 	case isWritableStream(name):
-		to, err = interruptible(cmd.Context(), func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) })
+		stream, err = interruptible(cmd.Context(), func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) })
 		if err != nil {
 			return nil, err
 		}
@@ -73,13 +73,13 @@ func openOutputStream(cmd *cobra.Command, name, what string) (to io.Writer, err 
 	default:
 		return nil, cli.UsageError("%s already exists: choose another file name", name)
 	}
-	if cli.IsTerminal(to) {
+	if cli.IsTerminal(stream) {
 		return nil, cli.UsageError(
 			"refusing to write %s to a terminal: redirect the output to a file or a pipe, and run kubectl exec or docker exec without -t",
-			what)
+			description)
 	}
 	cli.IgnoreSIGPIPE()
-	return to, nil
+	return stream, nil
 }
 
 // writeOutput calls `write` with the stream from [openOutputStream] or, if that is nil, with a new

@@ -83,11 +83,13 @@ type caRotation struct {
 	files         *setupcmd.CARotation
 }
 
+// command returns the command line that runs the given step.
 func (r *caRotation) command(step setupcmd.CAStep) string {
 	return fmt.Sprintf("%s %s --step %d", rotateCA, r.dir, step)
 }
 
-// load checks the flags and the order of the steps.
+// load checks the flags, opens r.files, and checks the order of the steps. It also updates the saved
+// contexts from the files.
 func (r *caRotation) load() (err error) {
 	switch {
 	case r.step < setupcmd.TrustNewCA || r.step > setupcmd.VerifyNewCA:
@@ -148,7 +150,7 @@ func (r *caRotation) checkCluster() error {
 		return cli.UsageError("the certificate of the leader %s is not from %s, and nothing was changed: "+
 			"select the right cluster with --cluster, and use the newest copy of its directory", leader.Status.Node, r.dir)
 	}
-	missing := r.members(func(n string, _ adminapi.Security) bool { return !r.files.HasNode(n) })
+	missing := r.members(func(id string, _ adminapi.Security) bool { return !r.files.HasNode(id) })
 	if len(missing) > 0 {
 		return cli.UsageError("%s has no certificate of the member %s: run baton cert issue %[1]s %[2]s --address HOST",
 			r.dir, missing[0])
@@ -177,25 +179,26 @@ func (r *caRotation) waitingFor(ctx context.Context) string {
 	return waiting
 }
 
+// waitingForMembers is like waitingFor, but checks only the members.
 func (r *caRotation) waitingForMembers() string {
-	silent := r.members(func(_ string, s adminapi.Security) bool { return !s.TLS })
-	if len(silent) > 0 {
+	withoutTLS := r.members(func(_ string, s adminapi.Security) bool { return !s.TLS })
+	if len(withoutTLS) > 0 {
 		return fmt.Sprintf("for %s to respond with TLS (to continue without a node that is down, add --skip %s)",
-			strings.Join(silent, ", "), strings.Join(silent, ","))
+			strings.Join(withoutTLS, ", "), strings.Join(withoutTLS, ","))
 	}
-	behind := r.members(func(id string, s adminapi.Security) bool { return !r.hasPreviousStep(id, s) })
-	if len(behind) > 0 {
-		n, _ := r.cluster.Node(behind[0])
+	outdated := r.members(func(id string, s adminapi.Security) bool { return !r.hasPreviousStep(id, s) })
+	if len(outdated) > 0 {
+		n, _ := r.cluster.Node(outdated[0])
 		advice := "copy them from each node's directory in " + r.dir
 		if problem := n.Status.Security.Problem; problem != "" {
-			advice += "; " + behind[0] + " reports: " + problem
+			advice += "; " + outdated[0] + " reports: " + problem
 		}
-		return fmt.Sprintf("for %s to load the new ca.crt, tls.crt and tls.key (%s)", strings.Join(behind, ", "), advice)
+		return fmt.Sprintf("for %s to load the new ca.crt, tls.crt and tls.key (%s)", strings.Join(outdated, ", "), advice)
 	}
-	running := r.members(func(_ string, s adminapi.Security) bool { return s.TrustReduced })
-	if len(running) > 0 && r.step == setupcmd.VerifyNewCA {
+	needRestart := r.members(func(_ string, s adminapi.Security) bool { return s.TrustReduced })
+	if len(needRestart) > 0 && r.step == setupcmd.VerifyNewCA {
 		return fmt.Sprintf("for %s to restart, which closes the connections of the old CA (run baton cluster restart)",
-			strings.Join(running, ", "))
+			strings.Join(needRestart, ", "))
 	}
 	return ""
 }
@@ -208,8 +211,8 @@ func (r *caRotation) hasPreviousStep(id string, s adminapi.Security) bool {
 	case setupcmd.RemoveOldCA:
 		return s.Issuer == certs.KeyID(r.files.Signer())
 	case setupcmd.VerifyNewCA:
-		own, _ := certs.ReadCertificates(certs.FilesIn(filepath.Join(r.dir, id)).CA) // Current suffices for most nodes
-		allowed := r.files.Current.With(own).Without(r.files.Old).KeyIDs()
+		nodeCAs, _ := certs.ReadCertificates(certs.FilesIn(filepath.Join(r.dir, id)).CA) // Current suffices for most nodes
+		allowed := r.files.Current.With(nodeCAs).Without(r.files.Old).KeyIDs()
 		return !slices.ContainsFunc(s.Trusted, func(ca string) bool { return !slices.Contains(allowed, ca) })
 	}
 	return true
@@ -218,8 +221,8 @@ func (r *caRotation) hasPreviousStep(id string, s adminapi.Security) bool {
 // waitingForZooKeeper checks the certificate of each server, and the CAs that it accepts. A server that
 // has never used the old CA passes every check.
 func (r *caRotation) waitingForZooKeeper(ctx context.Context) string {
-	old := r.files.Old
-	next := r.files.Current.Without(old)
+	oldCAs := r.files.Old
+	remainingCAs := r.files.Current.Without(oldCAs)
 	for _, server := range r.files.ZooKeeperServers() {
 		host, _, _ := net.SplitHostPort(server)
 		if slices.Contains(r.skip, host) || slices.Contains(r.skip, server) {
@@ -231,9 +234,9 @@ func (r *caRotation) waitingForZooKeeper(ctx context.Context) string {
 		if err != nil {
 			return fmt.Sprintf("for the ZooKeeper server %s to respond (to continue without it, add --skip %s)", server, host)
 		}
-		lacksTrust := r.step >= setupcmd.UseNewCA && hello.Accepts(old) && !hello.Accepts(r.files.New)
-		hasOldCertificate := r.step >= setupcmd.RemoveOldCA && old.Signed(hello.Chain) && !next.Signed(hello.Chain)
-		trustsOld := r.step == setupcmd.VerifyNewCA && hello.Accepts(old)
+		lacksTrust := r.step >= setupcmd.UseNewCA && hello.Accepts(oldCAs) && !hello.Accepts(r.files.New)
+		hasOldCertificate := r.step >= setupcmd.RemoveOldCA && oldCAs.Signed(hello.Chain) && !remainingCAs.Signed(hello.Chain)
+		trustsOld := r.step == setupcmd.VerifyNewCA && hello.Accepts(oldCAs)
 		if lacksTrust || hasOldCertificate || trustsOld {
 			return fmt.Sprintf("for the ZooKeeper server %s to load the new ca.crt and server.pem "+
 				"(copy them from %s, and restart the server)", server, filepath.Join(r.dir, "zookeeper"))
@@ -266,22 +269,22 @@ func (r *caRotation) waitingForContexts() string {
 
 // change does one of the steps that change files, and prints what the operator must do next.
 func (r *caRotation) change(cmd *cobra.Command, members []string, revoked revocation.List) (err error) {
-	var summary, next string
+	var summary, nextAction string
 	renewals := []setupcmd.Renewal{}
 	caFile := certs.FilesIn(r.dir).CA
 	switch r.step {
 	case setupcmd.TrustNewCA:
 		err = r.files.Trust(r.caCert, r.caKey)
 		summary = "each ca.crt contains the old and the new CA."
-		next = "Give " + caFile + " to all clients."
+		nextAction = "Give " + caFile + " to all clients."
 	case setupcmd.UseNewCA:
 		renewals, err = r.files.Renew(members, revoked)
 		summary = "the new CA has issued the certificates, and has replaced ca.key."
-		next = "Give each user its new directory."
+		nextAction = "Give each user its new directory."
 	default:
 		err = r.files.RemoveOld()
 		summary = "each ca.crt contains only the new CA."
-		next = "Restart the nodes with baton cluster restart."
+		nextAction = "Restart the nodes with baton cluster restart."
 	}
 	if err != nil {
 		return err
@@ -311,7 +314,7 @@ func (r *caRotation) change(cmd *cobra.Command, members []string, revoked revoca
 		"certificates": renewals,
 		"contexts":     append([]string{}, contexts...),
 	}
-	return cli.Printf(cmd, result, "%s%s Then run:\n\n  %s\n", text, next, r.command(r.step+1))
+	return cli.Printf(cmd, result, "%s%s Then run:\n\n  %s\n", text, nextAction, r.command(r.step+1))
 }
 
 // finish ends the rotation, and prints what the operator must still do.

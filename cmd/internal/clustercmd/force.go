@@ -48,10 +48,10 @@ func (f *forceFlag) confirm(cmd *cobra.Command, risk error, describe func() (cli
 
 // availabilityOf returns the input of the quorum rules. A node that denies access is running, so the
 // leader's view of it applies.
-func availabilityOf(d cli.Cluster) adminapi.Availability {
+func availabilityOf(cluster cli.Cluster) adminapi.Availability {
 	var reports []adminapi.NodeReport
-	for _, id := range d.NodeIDs() {
-		n, listed := d.Node(id)
+	for _, id := range cluster.NodeIDs() {
+		n, listed := cluster.Node(id)
 		switch {
 		case listed && n.Err == nil:
 			reports = append(reports, adminapi.NodeReport{Node: id, Status: &n.Status})

@@ -15,7 +15,7 @@ import (
 
 // TransferCommand returns the command "cluster transfer-leader".
 func TransferCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	var to string
 	var force forceFlag
 	c := &cobra.Command{
@@ -27,20 +27,20 @@ is elected. Without --force, it fails if no quorum could elect a new leader.`,
 		Example: "  baton cluster transfer-leader\n  baton cluster transfer-leader --to n2",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			d, err := o.Discover(ctx)
+			cluster, err := operator.Discover(ctx)
 			if err == nil && to != "" {
-				err = d.CheckNodes(to)
+				err = cluster.CheckNodes(to)
 			}
 			if err != nil {
 				return err
 			}
-			admin, err := o.LeaderOf(d)
+			admin, err := operator.LeaderOf(cluster)
 			if err != nil {
 				return err
 			}
 			admin.Force = force.set
 			if !force.set {
-				if err := availabilityOf(d).CheckTransfer(); err != nil {
+				if err := availabilityOf(cluster).CheckTransfer(); err != nil {
 					return err
 				}
 			}
@@ -48,58 +48,60 @@ is elected. Without --force, it fails if no quorum could elect a new leader.`,
 				return err
 			}
 
-			after, err := awaitSuccessor(ctx, o.Target, d)
+			after, err := awaitSuccessor(ctx, operator.Target, cluster)
 			if err != nil {
 				return err
 			}
 			if err := checkSuccessor(after.Cluster, to); err != nil {
 				return err
 			}
-			c := after.Cluster
-			result := map[string]any{"leader": c.Leader, "epoch": c.Epoch}
-			return cli.Printf(cmd, result, "%s is the leader in epoch %d\n", c.Leader, c.Epoch)
+			record := after.Cluster
+			result := map[string]any{"leader": record.Leader, "epoch": record.Epoch}
+			return cli.Printf(cmd, result, "%s is the leader in epoch %d\n", record.Leader, record.Epoch)
 		},
 	}
 	c.Flags().StringVar(&to, "to", "", "`ID` of the new leader (default: the most up-to-date follower)")
 	force.addFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
 // awaitSuccessor reads the election state until it shows a successor of the leader in `before`. The
 // nodes may not know the new leader yet. It returns the last state when ctx ends, or after
 // propagationDelay. Without ZooKeeper, it waits beyond that delay until the state has a cluster record.
-func awaitSuccessor(ctx context.Context, at cli.Target, before cli.Cluster) (group.Snapshot, error) {
-	snap, err := cli.ReadTree(ctx, at)
+func awaitSuccessor(ctx context.Context, target cli.Target, before cli.Cluster) (group.Snapshot, error) {
+	snap, err := cli.ReadTree(ctx, target)
 	deadline := time.Now().Add(propagationDelay)
 	for err == nil {
 		noRecord := before.WithoutZooKeeper && snap.Cluster == nil
-		propagating := isBefore(snap.Cluster, before) && time.Now().Before(deadline)
+		propagating := lacksSuccessor(snap.Cluster, before) && time.Now().Before(deadline)
 		if !noRecord && !propagating {
 			break
 		}
 		if !sleep.For(ctx, pollInterval) {
 			break
 		}
-		snap, err = cli.ReadTree(ctx, at)
+		snap, err = cli.ReadTree(ctx, target)
 	}
 	return snap, err
 }
 
-// isBefore reports whether c does not show a successor of the leader of d yet.
-func isBefore(c *group.ClusterData, d cli.Cluster) bool {
-	l, _ := d.Leader()
-	return c == nil || c.Leader == "" || c.Epoch <= l.Status.Epoch
+// lacksSuccessor reports whether the cluster record does not show a successor of the leader in `before`
+// yet.
+func lacksSuccessor(record *group.ClusterData, before cli.Cluster) bool {
+	oldLeader, _ := before.Leader()
+	return record == nil || record.Leader == "" || record.Epoch <= oldLeader.Status.Epoch
 }
 
 // checkSuccessor checks that the requested node became the leader, because another node can win the
 // election. If no node was requested, any leader is accepted.
-func checkSuccessor(c *group.ClusterData, to string) error {
+func checkSuccessor(record *group.ClusterData, requested string) error {
 	switch {
-	case c == nil || c.Leader == "":
+	case record == nil || record.Leader == "":
 		return errors.New("the leader stepped down, but no new leader has been elected: see baton status")
-	case to != "" && c.Leader != to:
-		return fmt.Errorf("%s was not elected; %s is the leader in epoch %d: see baton status and the logs of %[1]s", to, c.Leader, c.Epoch)
+	case requested != "" && record.Leader != requested:
+		return fmt.Errorf("%s was not elected; %s is the leader in epoch %d: see baton status and the logs of %[1]s",
+			requested, record.Leader, record.Epoch)
 	}
 	return nil
 }

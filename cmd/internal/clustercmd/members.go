@@ -76,46 +76,46 @@ func MemberCommands() []*cobra.Command {
 // newMembershipCommand adds the implementation and flags to a command that changes the membership.
 // The callback derives the joining and leaving nodes from the arguments.
 func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, leave []string)) *cobra.Command {
-	ch := memberChange{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
+	change := memberChange{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		ch.join, ch.leave = parse(args)
-		if slices.Contains(ch.join, "") {
+		change.join, change.leave = parse(args)
+		if slices.Contains(change.join, "") {
 			return cli.UsageError("--with is missing: specify the new node, as in: %s", strings.TrimSpace(c.Example))
 		}
-		for _, id := range slices.Concat(ch.join, ch.leave) {
+		for _, id := range slices.Concat(change.join, change.leave) {
 			if err := znode.CheckID(id); err != nil {
 				return cli.UsageError("%w", err)
 			}
 		}
 
-		d, err := ch.Discover(cmd.Context())
+		cluster, err := change.Discover(cmd.Context())
 		if err != nil {
 			return err
 		}
-		if err := d.CheckNodes(ch.leave...); err != nil {
+		if err := cluster.CheckNodes(change.leave...); err != nil {
 			return err
 		}
-		leader, hasLeader := d.Leader()
-		if hasLeader && d.WithoutZooKeeper && !leader.Status.ZooKeeper.Connected {
+		leader, hasLeader := cluster.Leader()
+		if hasLeader && cluster.WithoutZooKeeper && !leader.Status.ZooKeeper.Connected {
 			err := fmt.Errorf("cannot change the membership, because the leader %s cannot reach ZooKeeper: restore ZooKeeper first",
 				leader.Status.Node)
 			return cli.Exit(cli.ExitUnreachable, err)
 		}
-		if len(ch.leave) > 0 || cli.DryRun(cmd) {
-			risk := availabilityOf(d).CheckChange(ch.join, ch.leave)
-			describe := func() (cli.Effect, error) { return ch.describe(d) }
-			if ok, err := ch.force.confirm(cmd, risk, describe); !ok {
+		if len(change.leave) > 0 || cli.DryRun(cmd) {
+			risk := availabilityOf(cluster).CheckChange(change.join, change.leave)
+			describe := func() (cli.Effect, error) { return change.describe(cluster) }
+			if ok, err := change.force.confirm(cmd, risk, describe); !ok {
 				return err
 			}
 		}
-		ch.advice = rotationAdvice(d, ch.leave)
-		return ch.run(cmd)
+		change.advice = rotationAdvice(cluster, change.leave)
+		return change.run(cmd)
 	}
 	cli.AddConfirmFlags(c)
 	if c.Name() != "add" { // adding a node cannot cost the quorum
-		ch.force.addFlag(c)
+		change.force.addFlag(c)
 	}
-	ch.AddFlags(c)
+	change.AddFlags(c)
 	return c
 }
 
@@ -130,12 +130,14 @@ type memberChange struct {
 	advice      string    // printed after the change is complete
 }
 
-func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
-	if d.Snapshot.Cluster == nil {
+// describe returns the effect of the change for the confirmation. It fails if the membership is unknown
+// or would become empty.
+func (ch *memberChange) describe(cluster cli.Cluster) (cli.Effect, error) {
+	if cluster.Snapshot.Cluster == nil {
 		return cli.Effect{}, cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s",
-			cmp.Or(d.Outage(), "see baton status")))
+			cmp.Or(cluster.Outage(), "see baton status")))
 	}
-	before := slices.Sorted(maps.Keys(d.Snapshot.Cluster.Members))
+	before := slices.Sorted(maps.Keys(cluster.Snapshot.Cluster.Members))
 	after := slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, ch.join))))
 	after = slices.DeleteFunc(after, func(id string) bool { return slices.Contains(ch.leave, id) })
 	if len(after) == 0 {
@@ -150,8 +152,8 @@ func (ch *memberChange) describe(d cli.Cluster) (cli.Effect, error) {
 // run requests the change and waits until it is complete. It reports progress on standard error.
 func (ch *memberChange) run(cmd *cobra.Command) error {
 	ctx := cmd.Context()
-	reported := "for the leader"
-	diagnosed := false
+	lastReported := "for the leader"
+	reportedOutage := false
 	for {
 		ch.outage = ""
 		waiting, err := ch.step(ctx)
@@ -162,15 +164,16 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 			if err != nil {
 				return err
 			}
-			if waiting != reported {
-				reported = waiting
-				diagnosed = ch.outage != ""
+			if waiting != lastReported {
+				lastReported = waiting
+				reportedOutage = ch.outage != ""
 				fmt.Fprintln(cmd.ErrOrStderr(), "waiting", waiting)
 			}
 		}
 		if !sleep.For(ctx, pollInterval) {
-			err := fmt.Errorf("interrupted while waiting %s; if the cluster has accepted the change, it will still complete it", reported)
-			if diagnosed {
+			err := fmt.Errorf("interrupted while waiting %s; if the cluster has accepted the change, it will still complete it",
+				lastReported)
+			if reportedOutage {
 				err = cli.DiagnosedError{Err: err}
 			}
 			return cli.Exit(cli.ExitInterrupted, err)
@@ -212,6 +215,7 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		waiting = ch.withOutage(ctx, waiting)
 	}
 	if err != nil && time.Since(ch.accepted) < propagationDelay {
+		// The election state may not show the change yet, which looks like a canceled change.
 		return "for the leader", nil
 	}
 	if waiting != "" {
@@ -224,8 +228,8 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 // nodes have published, such as a revoked certificate or a full disk.
 func describeProblems(snap group.Snapshot, joining []string) (suffix string) {
 	for _, m := range snap.Members {
-		if d := m.Data; d.UnhealthyReason != "" && slices.Contains(joining, d.Node) {
-			suffix += fmt.Sprintf("; %s reports: %s", d.Node, d.UnhealthyReason)
+		if data := m.Data; data.UnhealthyReason != "" && slices.Contains(joining, data.Node) {
+			suffix += fmt.Sprintf("; %s reports: %s", data.Node, data.UnhealthyReason)
 		}
 	}
 	return suffix
@@ -233,7 +237,7 @@ func describeProblems(snap group.Snapshot, joining []string) (suffix string) {
 
 const waitingForQuorums = "for quorums of both the old and the new members"
 
-// withOutage appends the names of the missing members to a progress message.
+// withOutage queries the cluster, sets ch.outage, and appends it to a progress message.
 func (ch *memberChange) withOutage(ctx context.Context, waiting string) string {
 	ch.outage = ch.DescribeOutage(ctx)
 	if ch.outage == "" {
@@ -259,20 +263,21 @@ func (ch *memberChange) request(ctx context.Context) ([]string, error) {
 // changeProgress returns what a membership change is waiting for. It returns "" if the change is
 // complete and a leader is active, and an error if the change was canceled.
 func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err error) {
-	c := snap.Cluster
+	record := snap.Cluster
 	running := map[string]group.MemberData{}
 	for _, m := range snap.Members {
 		running[m.Data.Node] = m.Data
 	}
-	members := slices.Sorted(maps.Keys(c.Members))
+	members := slices.Sorted(maps.Keys(record.Members))
 	applied := slices.Equal(members, wanted)
-	if applied && c.Outgoing == nil {
-		if running[c.Leader].Address == "" {
+	if applied && record.Outgoing == nil {
+		leaderActive := running[record.Leader].Address != ""
+		if !leaderActive {
 			return "for a leader", nil
 		}
 		return "", nil
 	}
-	if !applied && !slices.Equal(c.Target, wanted) {
+	if !applied && !slices.Equal(record.Target, wanted) {
 		return "", fmt.Errorf("the change was canceled, or ZooKeeper lost it: the members are %s; run the command again to retry",
 			strings.Join(members, ", "))
 	}
@@ -282,9 +287,9 @@ func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err e
 		if slices.Contains(members, id) {
 			continue
 		}
-		m, runs := running[id]
+		m, isRunning := running[id]
 		switch {
-		case !runs:
+		case !isRunning:
 			waits = append(waits, "for "+id+" to start")
 		case m.State == adminapi.RoleRefused:
 			waits = append(waits, "for "+id+" to join (see baton status if it does not join)")
@@ -308,7 +313,7 @@ type member struct {
 }
 
 func memberListCommand() *cobra.Command {
-	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
+	operator := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List the members of the cluster",
@@ -316,50 +321,50 @@ func memberListCommand() *cobra.Command {
 membership change, a node is shown as joining or leaving.`,
 		Example: "  baton member list",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := o.Discover(cmd.Context())
+			cluster, err := operator.Discover(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if d.Snapshot.Cluster == nil {
+			if cluster.Snapshot.Cluster == nil {
 				return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot read the membership: %s",
-					cmp.Or(d.Outage(), "the cluster has no record in ZooKeeper")))
+					cmp.Or(cluster.Outage(), "the cluster has no record in ZooKeeper")))
 			}
-			return cli.PrintTable(cmd, listMembers(d), "NODE\tMEMBERSHIP\tROLE\tSTATE\tSTOMP\tADMIN\tVERSION", memberRow)
+			return cli.PrintTable(cmd, listMembers(cluster), "NODE\tMEMBERSHIP\tROLE\tSTATE\tSTOMP\tADMIN\tVERSION", memberRow)
 		},
 	}
 	cli.AddWatchFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
 // listMembers returns the current, joining and leaving members, sorted by ID. The cluster record
 // must not be nil.
-func listMembers(d cli.Cluster) (list []member) {
-	c := d.Snapshot.Cluster
-	before := slices.Collect(maps.Keys(c.Members))
+func listMembers(cluster cli.Cluster) (list []member) {
+	record := cluster.Snapshot.Cluster
+	before := slices.Collect(maps.Keys(record.Members))
 	after := before
-	if c.Outgoing != nil {
-		before = slices.Collect(maps.Keys(c.Outgoing.Members))
+	if record.Outgoing != nil {
+		before = slices.Collect(maps.Keys(record.Outgoing.Members))
 	}
-	if len(c.Target) > 0 {
-		after = c.Target
+	if len(record.Target) > 0 {
+		after = record.Target
 	}
 
-	leader, _ := d.Leader()
-	for _, id := range d.NodeIDs() {
+	leader, _ := cluster.Leader()
+	for _, id := range cluster.NodeIDs() {
 		m := member{Node: id, Membership: "voter"}
-		was := slices.Contains(before, id)
-		stays := slices.Contains(after, id)
+		inOld := slices.Contains(before, id)
+		inNew := slices.Contains(after, id)
 		switch {
-		case !was && !stays:
+		case !inOld && !inNew:
 			continue
-		case !was:
+		case !inOld:
 			m.Membership = "joining"
-		case !stays:
+		case !inNew:
 			m.Membership = "leaving"
 		}
 
-		n, listed := d.Node(id)
+		n, listed := cluster.Node(id)
 		m.StompAddress = n.Member.Data.Clients
 		m.AdminAddress = n.Member.Data.Admin
 		if listed && n.Err == nil {

@@ -14,7 +14,7 @@ import (
 
 // LogsCommand returns the command "node logs".
 func LogsCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	var tail int
 	var follow bool
 	c := &cobra.Command{
@@ -27,11 +27,11 @@ available only where the node's standard error is collected.`,
 			if tail < 0 {
 				return cli.UsageError("--tail cannot be negative")
 			}
-			d, err := o.Discover(cmd.Context())
+			cluster, err := operator.Discover(cmd.Context())
 			if err != nil {
 				return err
 			}
-			admin, err := o.NodeOf(d, args[0])
+			admin, err := operator.NodeOf(cluster, args[0])
 			if err != nil {
 				return err
 			}
@@ -50,7 +50,7 @@ available only where the node's standard error is collected.`,
 	}
 	c.Flags().IntVar(&tail, "tail", 0, "print only this many of the newest lines; 0 means all")
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines until interrupted or until the node stops")
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 

@@ -37,39 +37,39 @@ func (f *stopFlags) addFlags(c *cobra.Command) *cobra.Command {
 
 // confirm finds the cluster, checks the quorum and asks for confirmation. `cause` is one of the Cause
 // constants of package adminapi, and `outcome` states what happens after the node has ended.
-func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (c adminapi.Cluster, ok bool, err error) {
-	d, err := f.Discover(cmd.Context())
+func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (nodes adminapi.Cluster, ok bool, err error) {
+	cluster, err := f.Discover(cmd.Context())
 	if err != nil {
-		return c, false, err
+		return nodes, false, err
 	}
-	target, err := f.NodeOf(d, id)
+	client, err := f.NodeOf(cluster, id)
 	if err != nil {
-		return c, false, err
+		return nodes, false, err
 	}
-	ok, err = f.force.confirm(cmd, availabilityOf(d).CheckStop(id), func() (cli.Effect, error) {
+	ok, err = f.force.confirm(cmd, availabilityOf(cluster).CheckStop(id), func() (cli.Effect, error) {
 		if cause != adminapi.CauseStop {
-			if err := target.CheckRestart(cmd.Context()); err != nil {
+			if err := client.CheckRestart(cmd.Context()); err != nil {
 				return cli.Effect{}, err
 			}
 		}
-		n, _ := d.Node(id)
+		n, _ := cluster.Node(id)
 		return cli.Effectf("This %ss %s (%s).%s %s%s",
-			cause, id, n.Status.Role, describeQuorumWithout(d, id), outcome, describeCluster(&f.Target, d)), nil
+			cause, id, n.Status.Role, describeQuorumWithout(cluster, id), outcome, describeCluster(&f.Target, cluster)), nil
 	})
-	c = clusterOf(cmd, &f.OperatorFlags, d)
-	c.Force = f.force.set
-	return c, ok, err
+	nodes = clusterOf(cmd, &f.OperatorFlags, cluster)
+	nodes.Force = f.force.set
+	return nodes, ok, err
 }
 
 // clusterOf returns the discovered nodes. Progress messages go to standard error.
-func clusterOf(cmd *cobra.Command, o *cli.OperatorFlags, d cli.Cluster) adminapi.Cluster {
+func clusterOf(cmd *cobra.Command, operator *cli.OperatorFlags, cluster cli.Cluster) adminapi.Cluster {
 	c := adminapi.Cluster{
 		Nodes:    map[string]string{},
-		HTTP:     o.Nodes,
+		HTTP:     operator.Nodes,
 		Progress: func(_, text string) { fmt.Fprintln(cmd.ErrOrStderr(), escape.Lines(text)) },
 	}
-	for _, id := range d.NodeIDs() {
-		if n, listed := d.Node(id); listed {
+	for _, id := range cluster.NodeIDs() {
+		if n, listed := cluster.Node(id); listed {
 			c.Nodes[id] = n.Member.Data.Admin
 		}
 	}
@@ -78,13 +78,13 @@ func clusterOf(cmd *cobra.Command, o *cli.OperatorFlags, d cli.Cluster) adminapi
 
 // describeQuorumWithout states how the absence of a node affects the quorum. The text is empty or
 // starts with a space.
-func describeQuorumWithout(d cli.Cluster, id string) string {
-	l, ok := d.Leader()
-	if !ok || d.Snapshot.Cluster == nil {
+func describeQuorumWithout(cluster cli.Cluster, id string) string {
+	leader, ok := cluster.Leader()
+	if !ok || cluster.Snapshot.Cluster == nil {
 		return ""
 	}
-	q := l.Status.Quorum
-	if _, member := d.Snapshot.Cluster.Members[id]; member && !slices.Contains(q.Missing, id) {
+	q := leader.Status.Quorum
+	if _, isMember := cluster.Snapshot.Cluster.Members[id]; isMember && !slices.Contains(q.Missing, id) {
 		q.Have--
 	}
 	text := fmt.Sprintf(" %d of %d members remain in sync, and a quorum needs %d.", q.Have, q.Replicas, q.Size)
@@ -96,12 +96,12 @@ func describeQuorumWithout(d cli.Cluster, id string) string {
 
 // describeCluster names a cluster by its place in ZooKeeper, in a sentence that starts with a space.
 // It returns "" for a context, whose name [cli.Confirm] adds.
-func describeCluster(at *cli.Target, d cli.Cluster) string {
-	i := slices.IndexFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil })
-	if at.ContextName() != "" || i < 0 {
+func describeCluster(target *cli.Target, cluster cli.Cluster) string {
+	i := slices.IndexFunc(cluster.Nodes, func(n cli.Node) bool { return n.Err == nil })
+	if target.ContextName() != "" || i < 0 {
 		return ""
 	}
-	zk := d.Nodes[i].Status.ZooKeeper
+	zk := cluster.Nodes[i].Status.ZooKeeper
 	return fmt.Sprintf(" The cluster is %s in ZooKeeper at %s.", zk.Path, strings.Join(zk.Servers, ","))
 }
 
@@ -120,11 +120,11 @@ returns when the node has accepted the request.
 		Example: "  baton node stop n2\n  baton node stop n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := args[0]
-			c, ok, err := f.confirm(cmd, id, adminapi.CauseStop, adminapi.StopNotice)
+			nodes, ok, err := f.confirm(cmd, id, adminapi.CauseStop, adminapi.StopNotice)
 			if !ok {
 				return err
 			}
-			if err := c.Stop(cmd.Context(), id); err != nil {
+			if err := nodes.Stop(cmd.Context(), id); err != nil {
 				return err
 			}
 			return cli.Printf(cmd, map[string]any{"node": id, "stopping": true}, "node %q is stopping\n", id)
@@ -151,11 +151,11 @@ leadership, sync its files or close its ZooKeeper session. It starts again after
 			}
 			id := args[0]
 			effect := fmt.Sprintf("The node ends as in a crash, and starts again after %v.", delay)
-			c, ok, err := f.confirm(cmd, id, adminapi.CauseKill, effect)
+			nodes, ok, err := f.confirm(cmd, id, adminapi.CauseKill, effect)
 			if !ok {
 				return err
 			}
-			if err := c.Kill(cmd.Context(), id, delay); err != nil {
+			if err := nodes.Kill(cmd.Context(), id, delay); err != nil {
 				return err
 			}
 			result := map[string]any{
@@ -190,7 +190,7 @@ func (f *returnTimeoutFlag) addFlag(c *cobra.Command) {
 // RestartCommand returns the command "node restart".
 func RestartCommand() *cobra.Command {
 	f := stopFlags{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
-	var wait returnTimeoutFlag
+	var returnTimeout returnTimeoutFlag
 	c := &cobra.Command{
 		Use:   "restart NODE",
 		Short: "Stop a node gracefully and start it again",
@@ -202,25 +202,25 @@ baton cluster restart.
 		Example: "  baton node restart n2\n  baton node restart n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := args[0]
-			c, ok, err := f.confirm(cmd, id, adminapi.CauseRestart, "The node starts again at once.")
+			nodes, ok, err := f.confirm(cmd, id, adminapi.CauseRestart, "The node starts again at once.")
 			if !ok {
 				return err
 			}
-			c.ReturnTimeout = wait.limit
-			if err := c.Restart(cmd.Context(), id); err != nil {
+			nodes.ReturnTimeout = returnTimeout.limit
+			if err := nodes.Restart(cmd.Context(), id); err != nil {
 				return err
 			}
 			return cli.Printf(cmd, map[string]any{"node": id, "restarted": true}, "node %q was restarted\n", id)
 		},
 	}
-	wait.addFlag(c)
+	returnTimeout.addFlag(c)
 	return f.addFlags(c)
 }
 
 // RollingRestartCommand returns the command "cluster restart".
 func RollingRestartCommand() *cobra.Command {
-	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}, Timeout: cli.NoTimeout}
-	var wait returnTimeoutFlag
+	operator := cli.OperatorFlags{Target: cli.Target{FindPeers: true}, Timeout: cli.NoTimeout}
+	var returnTimeout returnTimeoutFlag
 	c := &cobra.Command{
 		Use:   "restart",
 		Short: "Restart all nodes, one at a time",
@@ -232,32 +232,33 @@ changes nothing unless all members are in sync and would start again.
 ` + restartHelp,
 		Example: "  baton cluster restart\n  baton cluster restart --dry-run",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := o.Discover(cmd.Context())
+			cluster, err := operator.Discover(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if _, err := o.LeaderOf(d); err != nil {
+			if _, err := operator.LeaderOf(cluster); err != nil {
 				return err
 			}
-			c := clusterOf(cmd, &o, d)
-			c.ReturnTimeout = wait.limit
+			nodes := clusterOf(cmd, &operator, cluster)
+			nodes.ReturnTimeout = returnTimeout.limit
 			describe := func() (cli.Effect, error) {
-				members, err := c.CheckRestartAll(cmd.Context())
+				members, err := nodes.CheckRestartAll(cmd.Context())
 				notice := adminapi.RollingRestartNotice(len(members))
-				return cli.Effectf("This restarts %s. %s%s", strings.Join(members, ", "), notice, describeCluster(&o.Target, d)), err
+				location := describeCluster(&operator.Target, cluster)
+				return cli.Effectf("This restarts %s. %s%s", strings.Join(members, ", "), notice, location), err
 			}
 			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
-			restarted, err := c.RestartAll(cmd.Context())
+			restarted, err := nodes.RestartAll(cmd.Context())
 			if err != nil {
 				return err
 			}
 			return cli.Printf(cmd, map[string]any{"restarted": restarted}, "restarted %s\n", strings.Join(restarted, ", "))
 		},
 	}
-	wait.addFlag(c)
+	returnTimeout.addFlag(c)
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }

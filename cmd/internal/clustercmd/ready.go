@@ -12,7 +12,7 @@ import (
 
 // ReadyCommand returns the command "node ready".
 func ReadyCommand() *cobra.Command {
-	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
+	operator := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
 	c := &cobra.Command{
 		Use:   "ready [NODE]",
 		Short: "Check that a node is ready",
@@ -25,7 +25,7 @@ Without NODE, the command checks the node that --config describes and does not
 contact ZooKeeper. Use this form as the health check of a container.`,
 		Example: "  baton node ready n2\n  baton node ready --config /etc/baton/baton.yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, target, err := selectReadyTarget(cmd.Context(), &o, args)
+			id, target, err := selectReadyTarget(cmd.Context(), &operator, args)
 			if err != nil {
 				return err
 			}
@@ -39,24 +39,24 @@ contact ZooKeeper. Use this form as the health check of a container.`,
 			return cli.Printf(cmd, map[string]any{"node": id, "ready": true, "detail": detail}, "%s is ready: %s\n", id, detail)
 		},
 	}
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
 // selectReadyTarget returns the node that is named in args, or else the node of --config.
-func selectReadyTarget(ctx context.Context, o *cli.OperatorFlags, args []string) (id string, target *adminapi.Client, err error) {
+func selectReadyTarget(ctx context.Context, operator *cli.OperatorFlags, args []string) (id string, target *adminapi.Client, err error) {
 	if len(args) == 0 {
-		id, address := o.LocalNode()
+		id, address := operator.LocalNode()
 		if id == "" {
 			return "", nil, cli.UsageError("no node is selected: pass a node ID, or the node's configuration file with --config")
 		}
-		err := o.Authenticate()
-		return id, &adminapi.Client{Address: address, HTTP: o.Nodes}, err
+		err := operator.Authenticate()
+		return id, &adminapi.Client{Address: address, HTTP: operator.Nodes}, err
 	}
-	d, err := o.Discover(ctx)
+	cluster, err := operator.Discover(ctx)
 	if err != nil {
 		return "", nil, err
 	}
-	target, err = o.NodeOf(d, args[0])
+	target, err = operator.NodeOf(cluster, args[0])
 	return args[0], target, err
 }

@@ -20,7 +20,7 @@ import (
 
 // RecoverCommand returns the command "cluster recover".
 func RecoverCommand() *cobra.Command {
-	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}, Timeout: 10 * time.Minute}
+	operator := cli.OperatorFlags{Target: cli.Target{FindPeers: true}, Timeout: 10 * time.Minute}
 	c := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover from permanent quorum loss (may lose messages)",
@@ -40,30 +40,31 @@ Any running node can perform the recovery, and records it in its audit log. The
 cluster needs no leader. The recovery needs the admin role, and --dry-run needs
 the view role.`,
 		Example: "  baton cluster recover --dry-run\n  baton cluster recover",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return runRecovery(cmd, &o) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return runRecovery(cmd, &operator) },
 	}
 	cli.Annotate(c, cli.CombinesEndpoints)
 	cli.AddConfirmFlags(c)
 	_ = c.Flags().SetAnnotation("yes", cli.CommandLineOnly, nil) // ignore BATON_YES, because a data loss needs explicit confirmation
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
-func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
+// runRecovery prints the plan of a forced recovery, asks for confirmation, and applies the plan.
+func runRecovery(cmd *cobra.Command, operator *cli.OperatorFlags) error {
 	ctx := cmd.Context()
-	if err := o.Authenticate(); err != nil {
+	if err := operator.Authenticate(); err != nil {
 		return err
 	}
 	if cli.OnCommandLine(cmd.Flags(), "zk") {
-		if err := switchToZooKeeper(ctx, &o.Target); err != nil {
+		if err := switchToZooKeeper(ctx, &operator.Target); err != nil {
 			return err
 		}
 	}
-	p, err := previewRecovery(ctx, o.Target)
+	preview, err := previewRecovery(ctx, operator.Target)
 	if err != nil {
 		return err
 	}
-	report := p.report
+	report := preview.report
 	if !cli.WantsJSON(cmd) {
 		if err := printRecovery(cmd.OutOrStdout(), report); err != nil {
 			return err
@@ -82,16 +83,16 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 		return err
 	}
 	if prompted { // nodes may have started or stopped during the prompt
-		p, err = previewRecovery(ctx, o.Target)
+		preview, err = previewRecovery(ctx, operator.Target)
 		if err != nil {
 			return err
 		}
-		if !slices.Equal(p.report.Logs, report.Logs) {
+		if !slices.Equal(preview.report.Logs, report.Logs) {
 			return errors.New("recovery canceled because the logs changed after they were listed: run the command again")
 		}
 	}
 
-	leader, err := p.apply(ctx, o.Target)
+	leader, err := preview.apply(ctx, operator.Target)
 	if err != nil {
 		return err
 	}
@@ -102,18 +103,18 @@ func runRecovery(cmd *cobra.Command, o *cli.OperatorFlags) error {
 
 // switchToZooKeeper makes the target discover nodes through ZooKeeper instead of --endpoints. The
 // addresses in --endpoints remain trusted with credentials.
-func switchToZooKeeper(ctx context.Context, at *cli.Target) error {
-	endpoints := at.Endpoints
-	at.Endpoints = nil
+func switchToZooKeeper(ctx context.Context, target *cli.Target) error {
+	endpoints := target.Endpoints
+	target.Endpoints = nil
 	if len(endpoints) == 0 {
 		return nil
 	}
-	snap, err := cli.ReadTree(ctx, *at)
+	snap, err := cli.ReadTree(ctx, *target)
 	isEndpoint := func(m group.Member) bool { return slices.Contains(endpoints, m.Data.Admin) }
 	if err == nil && !slices.ContainsFunc(snap.Members, isEndpoint) {
 		return cli.UsageError(
 			"--endpoints does not match any node of the cluster at ZooKeeper path %s: check --zk, --zk-path and --cluster",
-			at.Path)
+			target.Path)
 	}
 	return err
 }
@@ -127,40 +128,41 @@ type recoveryPreview struct {
 
 // previewRecovery collects the status of every running node, and asks the first node that is able
 // to plan the recovery.
-func previewRecovery(ctx context.Context, at cli.Target) (p recoveryPreview, err error) {
-	d, err := discoverUntilReady(ctx, at)
+func previewRecovery(ctx context.Context, target cli.Target) (preview recoveryPreview, err error) {
+	cluster, err := discoverUntilReady(ctx, target)
 	if err != nil {
-		return p, err
+		return preview, err
 	}
-	if d.ZooKeeperErr != nil {
-		return p, d.ZooKeeperErr
+	if cluster.ZooKeeperErr != nil {
+		return preview, cluster.ZooKeeperErr
 	}
-	for _, n := range d.Nodes {
+	for _, n := range cluster.Nodes {
 		if n.Err == nil {
-			s := n.Status
-			p.nodes = append(p.nodes, adminapi.RecoveryNode{
-				Node:        s.Node,
-				ClusterID:   s.ClusterID,
-				Incarnation: s.Incarnation,
-				Version:     s.Version,
-				Role:        s.Role,
-				Epoch:       s.Epoch,
-				Storage:     &s.Storage,
+			status := n.Status
+			preview.nodes = append(preview.nodes, adminapi.RecoveryNode{
+				Node:        status.Node,
+				ClusterID:   status.ClusterID,
+				Incarnation: status.Incarnation,
+				Version:     status.Version,
+				Role:        status.Role,
+				Epoch:       status.Epoch,
+				Storage:     &status.Storage,
 			})
 		}
 	}
+	// The loop overwrites this error if any node has responded.
 	err = cli.Exit(cli.ExitUnreachable, errors.New("no node is running: start the nodes first"))
-	for _, address := range d.RespondingAddresses() {
-		p.node = &adminapi.Client{Address: address, HTTP: at.Nodes}
-		p.report, err = p.node.PreviewRecovery(ctx, adminapi.RecoveryRequest{Nodes: p.nodes})
+	for _, address := range cluster.RespondingAddresses() {
+		preview.node = &adminapi.Client{Address: address, HTTP: target.Nodes}
+		preview.report, err = preview.node.PreviewRecovery(ctx, adminapi.RecoveryRequest{Nodes: preview.nodes})
 		switch {
 		case errors.Is(err, adminapi.ErrRetryLater):
 			err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w: restore ZooKeeper first", err))
 		case !errors.Is(err, adminapi.ErrCredentialsWithheld):
-			return p, err
+			return preview, err
 		}
 	}
-	return p, err
+	return preview, err
 }
 
 const recoveryPollInterval = 100 * time.Millisecond
@@ -171,35 +173,35 @@ const settleTimeout = 45 * time.Second
 
 // discoverUntilReady repeats discovery until every node in ZooKeeper responds and has finished
 // reading its quarantined logs.
-func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error) {
-	began := time.Now()
+func discoverUntilReady(ctx context.Context, target cli.Target) (cli.Cluster, error) {
+	start := time.Now()
 	for {
-		d, err := cli.Discover(ctx, at)
+		cluster, err := cli.Discover(ctx, target)
 		if err != nil {
-			return d, err
+			return cluster, err
 		}
-		var pending error
-		for _, n := range d.Nodes {
+		var notReady error
+		for _, n := range cluster.Nodes {
 			id := n.Member.Data.Node
-			answers := slices.ContainsFunc(d.Nodes, func(o cli.Node) bool {
-				return o.Err == nil && o.Status.Node == id
+			responds := slices.ContainsFunc(cluster.Nodes, func(other cli.Node) bool {
+				return other.Err == nil && other.Status.Node == id
 			})
 			switch {
 			case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
-				return d, n.Err
+				return cluster, n.Err
 			case n.Member.Eid == "" && n.Err != nil: // the node that plans the recovery checks for missing nodes
 				continue
-			case !answers && id != "":
-				pending = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err)
-				if time.Since(began) > settleTimeout {
-					return d, pending
+			case !responds && id != "":
+				notReady = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err)
+				if time.Since(start) > settleTimeout {
+					return cluster, notReady
 				}
 			case n.Err == nil && !n.Status.Storage.Surveyed:
-				pending = fmt.Errorf("%s is still reading its logs: use a longer --timeout", id)
+				notReady = fmt.Errorf("%s is still reading its logs: use a longer --timeout", id)
 			}
 		}
-		if pending == nil || !sleep.For(ctx, recoveryPollInterval) {
-			return d, pending
+		if notReady == nil || !sleep.For(ctx, recoveryPollInterval) {
+			return cluster, notReady
 		}
 	}
 }
@@ -207,8 +209,8 @@ func discoverUntilReady(ctx context.Context, at cli.Target) (cli.Cluster, error)
 func printRecovery(w io.Writer, r adminapi.Recovery) error {
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tLAST KNOWN END")
-	for _, l := range r.Logs {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", l.Node, l.Log, l.State, l.IntactUpTo, l.HadReached)
+	for _, entry := range r.Logs {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", entry.Node, entry.Log, entry.State, entry.IntactUpTo, entry.HadReached)
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -230,7 +232,7 @@ func describeEnd(e record.LogEnd) string {
 }
 
 // apply starts the recovery, waits for a leader to serve, and returns the leader's status.
-func (p recoveryPreview) apply(ctx context.Context, at cli.Target) (adminapi.Status, error) {
+func (p recoveryPreview) apply(ctx context.Context, target cli.Target) (adminapi.Status, error) {
 	started, err := p.node.Recover(ctx, adminapi.RecoveryRequest{
 		Nodes:   p.nodes,
 		Source:  p.report.Source,
@@ -243,8 +245,8 @@ func (p recoveryPreview) apply(ctx context.Context, at cli.Target) (adminapi.Sta
 		return adminapi.Status{}, fmt.Errorf("cannot start the forced recovery: %w; see baton status before you repeat the command", err)
 	}
 	for {
-		if d, err := cli.Discover(ctx, at); err == nil {
-			leader, found := d.Leader()
+		if cluster, err := cli.Discover(ctx, target); err == nil {
+			leader, found := cluster.Leader()
 			elected := found && leader.Status.Epoch >= started.Epoch
 			if elected && leader.Status.State != adminapi.StatePromoting {
 				return leader.Status, nil

@@ -46,12 +46,14 @@ func isSensitiveField(key, value string) bool {
 	case "outcome":
 		return value != adminapi.OutcomeDone
 	case "target": // an audited request, including its query
-		return strings.Contains(safeParameter.ReplaceAllString(value, ""), "=")
+		withoutSafeParameters := safeParameter.ReplaceAllString(value, "")
+		return strings.Contains(withoutSafeParameters, "=")
 	}
 	return strings.Contains(value, "selector=")
 }
 
-// redactStatus changes the status and the data that it points to.
+// redactStatus removes the text that can quote a message or a secret. It also modifies the data that s
+// points to.
 func redactStatus(s *adminapi.Status) {
 	for i, symptom := range s.History.Symptoms {
 		kind := problem.Kind(symptom.Kind)
@@ -70,6 +72,7 @@ func redactStatus(s *adminapi.Status) {
 	}
 }
 
+// redactEvent removes the error text from the event of a failed reload of the users file.
 func redactEvent(e adminapi.Event) adminapi.Event {
 	if e.Kind == adminapi.KindUsers && e.Fields["digest"] == "" { // only a successful reload has a digest
 		e.Text = "cannot reload the users file: " + redacted

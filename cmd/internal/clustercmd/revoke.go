@@ -20,7 +20,7 @@ import (
 
 // CertRevokeCommand returns the command "cert revoke".
 func CertRevokeCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	var force forceFlag
 	var serial, file string
 	c := &cobra.Command{
@@ -43,33 +43,33 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 			if err != nil {
 				return err
 			}
-			d, err := o.Discover(cmd.Context())
+			cluster, err := operator.Discover(cmd.Context())
 			if err != nil {
 				return err
 			}
 			send := func(ctx context.Context, dryRun bool) (adminapi.Revoked, error) {
 				req.DryRun = dryRun
 				req.RevokedAt = time.Now()
-				return revokeOnNodes(ctx, o.Target, d, req, force.set)
+				return revokeOnNodes(ctx, operator.Target, cluster, req, force.set)
 			}
 			describe := func() (cli.Effect, error) {
-				r, err := send(cmd.Context(), true)
+				revoked, err := send(cmd.Context(), true)
 				return cli.Effectf("This permanently revokes %s and closes the affected connections.%s",
-					r.Entry, describeInUse(r, " ")), err
+					revoked.Entry, describeInUse(revoked, " ")), err
 			}
 			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
-			r, err := send(cmd.Context(), false)
+			revoked, err := send(cmd.Context(), false)
 			if err != nil {
 				return err
 			}
-			note := describeInUse(r, "\n")
-			if len(r.Offline) > 0 {
-				offline := strings.Join(r.Offline, ", ")
+			note := describeInUse(revoked, "\n")
+			if len(revoked.Offline) > 0 {
+				offline := strings.Join(revoked.Offline, ", ")
 				note += "\nNot connected to ZooKeeper: " + offline + ". A node applies the revocation when it connects."
 			}
-			return cli.Printf(cmd, r, "Revoked %s on %s.%s\n", r.Entry, strings.Join(r.Enforced, ", "), note)
+			return cli.Printf(cmd, revoked, "Revoked %s on %s.%s\n", revoked.Entry, strings.Join(revoked.Enforced, ", "), note)
 		},
 	}
 	c.Flags().StringVar(&file, "file", "", "revoke only the certificate in this PEM `file`")
@@ -80,10 +80,12 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
 	force.addFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
+// describeInUse returns the separator and a warning about the nodes that use a revoked certificate, or
+// "" if there are none.
 func describeInUse(r adminapi.Revoked, separator string) string {
 	if len(r.InUse) == 0 {
 		return ""
@@ -92,44 +94,44 @@ func describeInUse(r adminapi.Revoked, separator string) string {
 }
 
 // parseRevocation converts the arguments of "cert revoke" to a request.
-func parseRevocation(args []string, serial, file string) (r adminapi.Revoke, err error) {
+func parseRevocation(args []string, serial, file string) (req adminapi.Revoke, err error) {
 	if len(args) == 1 && file == "" {
 		if ext := filepath.Ext(args[0]); ext == ".crt" || ext == ".pem" {
 			file = args[0]
 			args = nil
 		}
 	}
-	given := 0
+	selectorCount := 0
 	for _, value := range []string{strings.Join(args, ""), serial, file} {
 		if value != "" {
-			given++
+			selectorCount++
 		}
 	}
-	if given != 1 {
-		return r, cli.UsageError("specify exactly one of NAME, --file and --serial, as in: baton cert revoke billing")
+	if selectorCount != 1 {
+		return req, cli.UsageError("specify exactly one of NAME, --file and --serial, as in: baton cert revoke billing")
 	}
 
 	switch {
 	case serial != "":
-		r.Serial, err = revocation.ParseSerial(serial)
+		req.Serial, err = revocation.ParseSerial(serial)
 		if err != nil {
-			return r, cli.UsageError("--serial: %w", err)
+			return req, cli.UsageError("--serial: %w", err)
 		}
 	case file != "":
 		return readRevocation(file)
-	case len(args) == 2:
-		r, err = readRevocation(certs.FilesIn(filepath.Join(args...)).Cert)
-		r.Serial = ""
-		r.Expires = time.Time{}
+	case len(args) == 2: // DIR NAME revokes all certificates of the holder, so the serial number is cleared
+		req, err = readRevocation(certs.FilesIn(filepath.Join(args...)).Cert)
+		req.Serial = ""
+		req.Expires = time.Time{}
 	case strings.Contains(args[0], "/"):
-		r.Kind, r.Name, _ = strings.Cut(args[0], "/")
-		if r.Kind != revocation.Node && r.Kind != revocation.User {
-			return r, cli.UsageError("invalid name %q: use NAME, user/NAME or node/NAME, or pass a certificate with --file", args[0])
+		req.Kind, req.Name, _ = strings.Cut(args[0], "/")
+		if req.Kind != revocation.Node && req.Kind != revocation.User {
+			return req, cli.UsageError("invalid name %q: use NAME, user/NAME or node/NAME, or pass a certificate with --file", args[0])
 		}
 	default:
-		r.Name = args[0]
+		req.Name = args[0]
 	}
-	return r, err
+	return req, err
 }
 
 // sortedExcept returns the distinct IDs that are not in omit, in order. The result is never nil.
@@ -145,52 +147,52 @@ func sortedExcept(ids, omit []string) []string {
 }
 
 // readRevocation returns the request that revokes the certificate in a file.
-func readRevocation(file string) (r adminapi.Revoke, err error) {
+func readRevocation(file string) (req adminapi.Revoke, err error) {
 	data, err := cli.ReadFile(file)
 	if err != nil {
-		return r, cli.UsageError("cannot read the certificate: %w", err)
+		return req, cli.UsageError("cannot read the certificate: %w", err)
 	}
 	leaf, err := certs.ParseLeaf(file, data)
 	if err != nil {
-		return r, cli.UsageError("cannot revoke %s: %w; specify the certificate of a node or a user", file, err)
+		return req, cli.UsageError("cannot revoke %s: %w; specify the certificate of a node or a user", file, err)
 	}
 	name, _ := certs.NameOf(leaf)
-	c := certs.Describe(leaf)
+	cert := certs.Describe(leaf)
 	return adminapi.Revoke{
 		Cluster: name.Cluster,
-		Entry:   revocation.Entry{Kind: c.Kind, Name: c.Name, Serial: c.Serial, Expires: leaf.NotAfter},
+		Entry:   revocation.Entry{Kind: cert.Kind, Name: cert.Name, Serial: cert.Serial, Expires: leaf.NotAfter},
 	}, nil
 }
 
 // revokeOnNodes sends a revocation to one node, which distributes it through ZooKeeper. It then
 // sends the revocation to each reachable node that has not confirmed it. It fails unless all
 // running members enforce the revocation.
-func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req adminapi.Revoke, force bool) (adminapi.Revoked, error) {
+func revokeOnNodes(ctx context.Context, target cli.Target, cluster cli.Cluster, req adminapi.Revoke, force bool) (adminapi.Revoked, error) {
 	var result adminapi.Revoked
 	var enforced, unconfirmed []string
 	var failure error
-	for _, n := range d.Nodes {
+	for _, n := range cluster.Nodes {
 		id := n.Member.Data.Node
 		if n.Err != nil || slices.Contains(enforced, id) {
 			failure = cmp.Or(failure, n.Err)
 			continue
 		}
-		client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes, Force: force}
-		r, err := client.Revoke(ctx, req)
+		client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes, Force: force}
+		response, err := client.Revoke(ctx, req)
 		if err != nil {
 			failure = err
 			unconfirmed = append(unconfirmed, id)
 			continue
 		}
 		if req.DryRun {
-			return r, nil
+			return response, nil
 		}
-		result = r
-		enforced = append(enforced, r.Enforced...)
-		unconfirmed = append(unconfirmed, r.Unconfirmed...)
+		result = response
+		enforced = append(enforced, response.Enforced...)
+		unconfirmed = append(unconfirmed, response.Unconfirmed...)
 	}
 	if len(enforced) == 0 {
-		return result, explainNoResponse(d, failure)
+		return result, explainNoResponse(cluster, failure)
 	}
 
 	result.Enforced = sortedExcept(enforced, nil)
@@ -206,8 +208,8 @@ func revokeOnNodes(ctx context.Context, at cli.Target, d cli.Cluster, req admina
 }
 
 // explainNoResponse returns the error for a request that failed on all nodes.
-func explainNoResponse(d cli.Cluster, failure error) error {
-	if errors.Is(failure, adminapi.ErrDenied) || slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
+func explainNoResponse(cluster cli.Cluster, failure error) error {
+	if errors.Is(failure, adminapi.ErrDenied) || slices.ContainsFunc(cluster.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
 		return failure
 	}
 	return cli.Exit(cli.ExitUnreachable, cmp.Or(failure, errors.New("no node is running: see baton status")))
@@ -215,7 +217,7 @@ func explainNoResponse(d cli.Cluster, failure error) error {
 
 // CertRevocationsCommand returns the command "cert revocations".
 func CertRevocationsCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	c := &cobra.Command{
 		Use:   "revocations",
 		Short: "List the revoked certificates",
@@ -224,18 +226,18 @@ without a serial number covers all certificates that were issued to the holder
 until the time of the revocation.`,
 		Example: "  baton cert revocations",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := o.Discover(cmd.Context())
+			cluster, err := operator.Discover(cmd.Context())
 			if err != nil {
 				return err
 			}
 			var all revocation.List
 			var failure error
 			answered := false
-			for _, n := range d.Nodes {
+			for _, n := range cluster.Nodes {
 				var list revocation.List
 				err := n.Err
 				if err == nil {
-					client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}
+					client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: operator.Nodes}
 					list.Entries, err = client.Revocations(cmd.Context())
 				}
 				all = all.Merge(list)
@@ -243,12 +245,12 @@ until the time of the revocation.`,
 				answered = answered || err == nil
 			}
 			if !answered {
-				return explainNoResponse(d, failure)
+				return explainNoResponse(cluster, failure)
 			}
 			return cli.PrintTable(cmd, all.Entries, "KIND\tNAME\tSERIAL\tREVOKED\tREASON", revocationRow)
 		},
 	}
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 

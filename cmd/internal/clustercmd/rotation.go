@@ -29,16 +29,16 @@ func newRotation(credential string) rotation {
 
 // discover updates r.cluster. It fails without a leader, because the membership may then be outdated.
 func (r *rotation) discover(ctx context.Context) error {
-	d, err := r.Discover(ctx)
+	cluster, err := r.Discover(ctx)
 	if err != nil {
 		return err
 	}
-	_, hasLeader := d.Leader()
-	if !hasLeader || d.Snapshot.Cluster == nil {
-		cause := cmp.Or(d.Outage(), "the membership is unknown")
+	_, hasLeader := cluster.Leader()
+	if !hasLeader || cluster.Snapshot.Cluster == nil {
+		cause := cmp.Or(cluster.Outage(), "the membership is unknown")
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("cannot rotate %s: %s; see baton status", r.credential, cause))
 	}
-	r.cluster = d
+	r.cluster = cluster
 	return nil
 }
 

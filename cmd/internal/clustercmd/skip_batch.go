@@ -16,7 +16,7 @@ import (
 
 // SkipBatchCommand returns the command "cluster skip-batch".
 func SkipBatchCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	var position uint64
 	c := &cobra.Command{
 		Use:   "skip-batch",
@@ -28,39 +28,40 @@ A node halts at such a batch because of a bug, or because a newer version wrote
 it. If a version exists that can apply the batch, upgrade instead. Without
 --position, the command only shows the batch.`,
 		Example: "  baton cluster skip-batch\n  baton cluster skip-batch --position 4711",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
-			st, err := admin.Status(cmd.Context())
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
+			status, err := admin.Status(cmd.Context())
 			if err != nil {
 				return err
 			}
-			result := map[string]any{"node": st.Node, "halt": st.Halt, "skipped": false}
-			chosen := cmd.Flags().Changed("position")
+			result := map[string]any{"node": status.Node, "halt": status.Halt, "skipped": false}
+			hasPosition := cmd.Flags().Changed("position")
 			switch {
-			case st.Halt == nil && chosen:
-				return fmt.Errorf("no batch was skipped: the leader %s is not halted", st.Node)
-			case st.Halt == nil:
-				return cli.Printf(cmd, result, "no batch to skip: the leader %s is not halted\n", st.Node)
+			case status.Halt == nil && hasPosition:
+				return fmt.Errorf("no batch was skipped: the leader %s is not halted", status.Node)
+			case status.Halt == nil:
+				return cli.Printf(cmd, result, "no batch to skip: the leader %s is not halted\n", status.Node)
 			}
 			if !cli.WantsJSON(cmd) {
-				if err := printHalt(cmd.OutOrStdout(), st); err != nil {
+				if err := printHalt(cmd.OutOrStdout(), status); err != nil {
 					return err
 				}
 			}
-			if chosen && position != st.Halt.Position {
+			if hasPosition && position != status.Halt.Position {
 				return fmt.Errorf("no batch was skipped: --position is %d, but %s is halted at position %d",
-					position, st.Node, st.Halt.Position)
+					position, status.Node, status.Halt.Position)
 			}
-			if !chosen || cli.DryRun(cmd) {
-				return cli.Printf(cmd, result, "\nNothing was changed. To skip this batch and lose its records, run: %s\n", st.Halt.Command)
+			if !hasPosition || cli.DryRun(cmd) {
+				return cli.Printf(cmd, result, "\nNothing was changed. To skip this batch and lose its records, run: %s\n",
+					status.Halt.Command)
 			}
 			describe := func() (cli.Effect, error) {
 				return cli.Effectf("This permanently discards %s at position %d on all nodes.",
-					textfmt.Count(st.Halt.Records, "record"), position), nil
+					textfmt.Count(status.Halt.Records, "record"), position), nil
 			}
 			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
-			if err := admin.Skip(cmd.Context(), st.Halt.Skip()); err != nil {
+			if err := admin.Skip(cmd.Context(), status.Halt.Skip()); err != nil {
 				return err
 			}
 			result["skipped"] = true
@@ -68,38 +69,38 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 			if err != nil {
 				return err
 			}
-			st, err = admin.Status(cmd.Context())
-			if err == nil && st.Halt != nil { // the node cannot apply a later batch either
-				err = errors.New(st.Node + " " + st.Halt.String())
+			status, err = admin.Status(cmd.Context())
+			if err == nil && status.Halt != nil { // the node cannot apply a later batch either
+				err = errors.New(status.Node + " " + status.Halt.String())
 			}
 			return err
 		}),
 	}
 	c.Flags().Uint64Var(&position, "position", 0, "log `position` of the batch to skip; omit the flag to see the position")
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
-func printHalt(w io.Writer, st adminapi.Status) error {
-	h := st.Halt
+func printHalt(w io.Writer, status adminapi.Status) error {
+	halt := status.Halt
 	fmt.Fprintf(w, "%s cannot apply the batch at position %d of epoch %d, written at %s: %d records, %d bytes\n\n",
-		st.Node, h.Position, h.Epoch, h.At.UTC().Format(time.RFC3339), h.Records, h.Bytes)
-	if h.Newer {
+		status.Node, halt.Position, halt.Epoch, halt.At.UTC().Format(time.RFC3339), halt.Records, halt.Bytes)
+	if halt.Newer {
 		fmt.Fprint(w, "A newer version of Baton wrote this batch, and it may hold confirmed messages.\n")
-		fmt.Fprintf(w, "Upgrade %s instead of skipping the batch. An upgrade loses no data.\n\n", st.Node)
+		fmt.Fprintf(w, "Upgrade %s instead of skipping the batch. An upgrade loses no data.\n\n", status.Node)
 	}
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tDETAILS")
-	for _, r := range h.Contents {
+	for _, r := range halt.Contents {
 		fmt.Fprintf(t, "%s\t%q\t%s\t%d\t%s\n", r.Type, r.Queue, r.ID, r.Bytes, cmp.Or(r.Error, r.Detail))
 	}
-	if more := h.Records - len(h.Contents); more > 0 {
+	if more := halt.Records - len(halt.Contents); more > 0 {
 		fmt.Fprintf(t, "and %d more\n", more)
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "\nCause: %s\n", h.Error)
+	fmt.Fprintf(w, "\nCause: %s\n", halt.Error)
 	return nil
 }

@@ -54,7 +54,7 @@ type nodeStatus struct {
 
 // StatusCommand returns the command "status".
 func StatusCommand() *cobra.Command {
-	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
+	operator := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of a cluster",
@@ -73,8 +73,8 @@ reports the cluster as degraded.`,
 			"  baton status --config /etc/baton/baton.yaml\n" +
 			"  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := o.Discover(cmd.Context())
-			if slices.ContainsFunc(d.Nodes, hasExpiredCertificate) {
+			cluster, err := operator.Discover(cmd.Context())
+			if slices.ContainsFunc(cluster.Nodes, hasExpiredCertificate) {
 				err = nil // the problem list has the cause and the remedy
 			}
 			if err != nil && !errors.Is(err, adminapi.ErrDenied) { // the problem list reports a denial
@@ -85,21 +85,21 @@ reports the cluster as degraded.`,
 					Nodes:    []nodeStatus{},
 					Problems: []problem.Problem{},
 				}
-				return errors.Join(err, cli.Printf(cmd, unknown, ""))
+				return errors.Join(err, cli.Printf(cmd, unknown, "")) // only JSON has output
 			}
-			d.RefreshAfterTimeout(cmd.Context(), o.Target)
-			s := assessCluster(d)
-			s.Incompatible = d.Snapshot.Incompatible
-			addConnectionFlags(cmd, s.Problems)
-			if !d.WithoutZooKeeper && d.ZooKeeperErr == nil {
-				if pace, ok := fourletter.QueryTiming(cmd.Context(), o.PlaintextServers()); ok {
-					s.Advice = pace.Advice()
+			cluster.RefreshAfterTimeout(cmd.Context(), operator.Target)
+			status := assessCluster(cluster)
+			status.Incompatible = cluster.Snapshot.Incompatible
+			addConnectionFlags(cmd, status.Problems)
+			if !cluster.WithoutZooKeeper && cluster.ZooKeeperErr == nil {
+				if timing, ok := fourletter.QueryTiming(cmd.Context(), operator.PlaintextServers()); ok {
+					status.Advice = timing.Advice()
 				}
 			}
-			if err := cli.Print(cmd, s, s.print); err != nil {
+			if err := cli.Print(cmd, status, status.print); err != nil {
 				return err
 			}
-			switch s.Health {
+			switch status.Health {
 			case "healthy":
 				return nil
 			case "degraded":
@@ -111,7 +111,7 @@ reports the cluster as degraded.`,
 		},
 	}
 	cli.AddWatchFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	run := c.RunE // includes the loading of this host's certificates
 	c.RunE = func(cmd *cobra.Command, args []string) error { return reportExpiredCA(cmd, run(cmd, args)) }
 	return c
@@ -136,24 +136,24 @@ func hasExpiredCertificate(n cli.Node) bool { return adminapi.ExpiredCertificate
 
 // assessCluster presents the result of [problem.Find]. The values "healthy", "degraded", "no leader"
 // and "unknown" correspond to the exit codes 0, 1, 2 and 3.
-func assessCluster(d cli.Cluster) clusterStatus {
+func assessCluster(cluster cli.Cluster) clusterStatus {
 	observed := problem.Cluster{
 		Now:                  time.Now(),
-		ZooKeeperUnreachable: d.ZooKeeperErr != nil,
-		ExpiredCA:            d.ExpiredCA,
+		ZooKeeperUnreachable: cluster.ZooKeeperErr != nil,
+		ExpiredCA:            cluster.ExpiredCA,
 	}
-	if failure, ok := errors.AsType[*cli.ZooKeeperError](d.ZooKeeperErr); ok {
+	if failure, ok := errors.AsType[*cli.ZooKeeperError](cluster.ZooKeeperErr); ok {
 		observed.ZooKeeperError = failure.Cause
 	}
-	if !d.WithoutZooKeeper {
-		observed.Outage = d.Diagnose()
-		if record := d.Snapshot.Cluster; record != nil {
+	if !cluster.WithoutZooKeeper {
+		observed.Outage = cluster.Diagnose()
+		if record := cluster.Snapshot.Cluster; record != nil {
 			observed.Members = slices.Sorted(maps.Keys(record.Members))
 			observed.Epoch = record.Epoch
 		}
 	}
-	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster}
-	s.Nodes, observed.Nodes = listNodes(d, observed.Members)
+	s := clusterStatus{Health: "no leader", Cluster: cluster.Snapshot.Cluster}
+	s.Nodes, observed.Nodes = listNodes(cluster, observed.Members)
 
 	health := problem.Find(observed)
 	if health.Condition.Serves() || health.Condition == problem.Undetermined {
@@ -179,18 +179,18 @@ func assessCluster(d cli.Cluster) clusterStatus {
 }
 
 // listNodes returns a row and a report for each node and for each member that is down, sorted by ID.
-func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []adminapi.NodeReport) {
+func listNodes(cluster cli.Cluster, members []string) (rows []nodeStatus, reports []adminapi.NodeReport) {
 	rows = []nodeStatus{}
-	for i, n := range d.Nodes {
+	for i, n := range cluster.Nodes {
 		m := n.Member.Data
-		superseded := slices.ContainsFunc(d.Nodes[i+1:], func(later cli.Node) bool {
+		superseded := slices.ContainsFunc(cluster.Nodes[i+1:], func(later cli.Node) bool {
 			return later.Member.Data.Node == m.Node && later.Member.Data.Admin == m.Admin
 		})
 		if superseded {
 			continue // a killed process's znode remains until its session expires
 		}
 		row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
-		r := adminapi.NodeReport{
+		report := adminapi.NodeReport{
 			Node:            m.Node,
 			UnhealthyReason: m.UnhealthyReason,
 			DiskFault:       adminapi.DiskFault(m.DiskFault),
@@ -198,20 +198,20 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 			Latency:         n.Latency,
 		}
 		if n.Err != nil {
-			r.Unreachable = adminapi.AbsenceOf(n.Err)
-			r.Error = n.Err.Error()
-			r.Expired = adminapi.ExpiredCertificateOf(n.Err)
-			row.Unreachable = r.Unreachable
-			row.Error = r.Error
+			report.Unreachable = adminapi.AbsenceOf(n.Err)
+			report.Error = n.Err.Error()
+			report.Expired = adminapi.ExpiredCertificateOf(n.Err)
+			row.Unreachable = report.Unreachable
+			row.Error = report.Error
 		} else {
 			row.Status = &n.Status
-			r.Status = &n.Status
+			report.Status = &n.Status
 		}
 		rows = append(rows, row)
-		reports = append(reports, r)
+		reports = append(reports, report)
 	}
 
-	for _, id := range slices.Concat(members, disconnectedMembers(d)) {
+	for _, id := range slices.Concat(members, disconnectedMembers(cluster)) {
 		if !slices.ContainsFunc(rows, func(row nodeStatus) bool { return row.Node == id }) {
 			rows = append(rows, nodeStatus{Node: id, Error: cli.MemberDown, Unreachable: adminapi.NodeNoSession})
 			reports = append(reports, adminapi.NodeReport{Node: id, Unreachable: adminapi.NodeNoSession})
@@ -224,13 +224,13 @@ func listNodes(d cli.Cluster, members []string) (rows []nodeStatus, reports []ad
 
 // disconnectedMembers returns the IDs of the members that the leader reports as down. It returns nil
 // if ZooKeeper was used, or if an unreachable endpoint could be one of them.
-func disconnectedMembers(d cli.Cluster) (ids []string) {
+func disconnectedMembers(cluster cli.Cluster) (ids []string) {
 	lacksID := func(n cli.Node) bool { return n.Member.Data.Node == n.Member.Data.Admin }
-	if !d.WithoutZooKeeper || slices.ContainsFunc(d.Nodes, lacksID) {
+	if !cluster.WithoutZooKeeper || slices.ContainsFunc(cluster.Nodes, lacksID) {
 		return nil
 	}
-	for id, why := range availabilityOf(d).Unavailable {
-		if why == adminapi.ReasonDown {
+	for id, reason := range availabilityOf(cluster).Unavailable {
+		if reason == adminapi.ReasonDown {
 			ids = append(ids, id)
 		}
 	}
@@ -295,22 +295,22 @@ func (s clusterStatus) printZooKeeper(w io.Writer) error {
 
 // describeReplication returns the state and the lag of a node, with the estimated time until it is in
 // sync. Only the leader measures the lag, so the lag is "-" without the leader's status.
-func (s clusterStatus) describeReplication(st *adminapi.Status) (state, lag string) {
-	state = st.State
+func (s clusterStatus) describeReplication(status *adminapi.Status) (state, lag string) {
+	state = status.State
 	lag = "-"
 	for _, n := range s.Nodes {
 		if n.Node != s.Leader || n.Status == nil {
 			continue
 		}
-		f := n.Status.FollowerByID(st.Node)
-		if f == nil || f.LagBytes == nil {
+		follower := n.Status.FollowerByID(status.Node)
+		if follower == nil || follower.LagBytes == nil {
 			continue
 		}
-		lag = fmt.Sprintf("%d B", *f.LagBytes)
-		if c := f.CatchUp; c != nil {
-			state = f.State
-			if c.ETASecs > 0 {
-				lag += fmt.Sprintf(" (~%s left)", time.Duration(c.ETASecs+1)*time.Second)
+		lag = fmt.Sprintf("%d B", *follower.LagBytes)
+		if catchUp := follower.CatchUp; catchUp != nil {
+			state = follower.State
+			if catchUp.ETASecs > 0 {
+				lag += fmt.Sprintf(" (~%s left)", time.Duration(catchUp.ETASecs+1)*time.Second)
 			}
 		}
 	}
@@ -340,18 +340,18 @@ func (s clusterStatus) versionNote() string {
 			"nodes that cannot join, because they run an incompatible version of Baton: %d; stop them, or run the cluster's version with an empty data directory",
 			s.Incompatible)
 	}
-	nodes := map[string][]string{}
+	nodesByVersion := map[string][]string{}
 	for _, n := range s.Nodes {
 		if n.Status != nil {
-			nodes[n.Status.Version] = append(nodes[n.Status.Version], n.Node)
+			nodesByVersion[n.Status.Version] = append(nodesByVersion[n.Status.Version], n.Node)
 		}
 	}
-	if len(nodes) < 2 {
+	if len(nodesByVersion) < 2 {
 		return ""
 	}
 	var list []string
-	for _, v := range slices.Sorted(maps.Keys(nodes)) {
-		list = append(list, v+" on "+strings.Join(nodes[v], " and "))
+	for _, version := range slices.Sorted(maps.Keys(nodesByVersion)) {
+		list = append(list, version+" on "+strings.Join(nodesByVersion[version], " and "))
 	}
 	return "the nodes run different versions: " + strings.Join(list, ", ")
 }
@@ -382,7 +382,8 @@ func (s clusterStatus) anonymousNote() string {
 	return s.Anonymous.String()
 }
 
-// plaintextNotes lists the nodes that have TLS but also accept connections without it.
+// plaintextNotes returns a warning for each node that has TLS but also accepts connections without it.
+// The other responding nodes yield empty strings.
 func (s clusterStatus) plaintextNotes() (notes []string) {
 	for _, n := range s.Nodes {
 		if n.Status != nil {

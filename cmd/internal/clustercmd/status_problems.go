@@ -21,28 +21,28 @@ const maxLabelColumn = 16
 // but never the command. It omits an action that equals the previous one.
 func printProblems(w io.Writer, list []problem.Problem) error {
 	width, _ := cli.TerminalSize(w)
-	column := 0
+	labelWidth := 0
 	for _, p := range list {
-		column = max(column, min(component.Width(p.Label), maxLabelColumn))
+		labelWidth = max(labelWidth, min(component.Width(p.Label), maxLabelColumn))
 	}
 	var out strings.Builder
-	write := func(head, text string) {
-		lines := []string{head + text}
-		if width > component.Width(head)+maxLabelColumn {
-			lines = component.WrapHanging(head, text, width)
+	writeWrapped := func(prefix, text string) {
+		lines := []string{prefix + text}
+		if width > component.Width(prefix)+maxLabelColumn {
+			lines = component.WrapHanging(prefix, text, width)
 		}
 		fmt.Fprintln(&out, strings.Join(lines, "\n"))
 	}
 
-	indent := strings.Repeat(" ", len("WARN  ")+column+2)
+	indent := strings.Repeat(" ", len("WARN  ")+labelWidth+2)
 	for i, p := range list {
 		if i == 0 {
 			out.WriteString("\n")
 		}
-		label := component.Fill(p.Label, max(column, component.Width(p.Label)))
-		write(p.Severity.Label()+"  "+label+"  ", p.Cause)
+		label := component.Fill(p.Label, max(labelWidth, component.Width(p.Label)))
+		writeWrapped(p.Severity.Label()+"  "+label+"  ", p.Cause)
 		if i == 0 || p.Action != list[i-1].Action {
-			write(indent, p.Action)
+			writeWrapped(indent, p.Action)
 		}
 		fmt.Fprintf(&out, "%s$ %s\n", indent, p.Command)
 	}
@@ -59,7 +59,8 @@ func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
 	for i := range list {
 		p := &list[i]
 		words := strings.Fields(p.Command)
-		target, _, err := cmd.Root().Find(words[1:min(len(words), 3)])
+		commandPath := words[1:min(len(words), 3)] // at most two words after "baton"
+		target, _, err := cmd.Root().Find(commandPath)
 		if err != nil || words[0] != "baton" {
 			continue
 		}
@@ -87,7 +88,7 @@ func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
 // givenConnectionFlags returns the flags on the command line that select a cluster or supply
 // credentials.
 func givenConnectionFlags(cmd *cobra.Command) []*pflag.Flag {
-	operator := &cobra.Command{}
+	operator := &cobra.Command{} // used only to look up the names of the connection flags
 	new(cli.OperatorFlags).AddFlags(operator)
 	var given []*pflag.Flag
 	cmd.Flags().Visit(func(f *pflag.Flag) {

@@ -27,25 +27,25 @@ code is 1 if it finds corruption, and 64 if the directory cannot be read.`
 
 // findings prints and counts the problems found in a data directory.
 type findings struct {
-	out io.Writer
-	n   int
+	out   io.Writer
+	count int
 }
 
-func (f *findings) add(x inspect.Finding) {
-	f.n++
-	fmt.Fprintln(f.out, escape.Lines(fmt.Sprint(x)))
+func (f *findings) add(finding inspect.Finding) {
+	f.count++
+	fmt.Fprintln(f.out, escape.Lines(fmt.Sprint(finding)))
 }
 
 // exitError returns the command's final error. An unreadable path is a usage error, and other
 // errors are returned unchanged. Without an error, any finding causes a failure exit code.
 func (f *findings) exitError(err error) error {
-	var perr *fs.PathError
+	var pathErr *fs.PathError
 	switch {
-	case errors.As(err, &perr):
+	case errors.As(err, &pathErr):
 		return cli.Exit(cli.ExitUsage, err)
 	case err != nil:
 		return err
-	case f.n > 0:
+	case f.count > 0:
 		return cli.Exit(cli.ExitFailure, nil)
 	}
 	return nil
@@ -60,65 +60,65 @@ func storeVerifyCommand() *cobra.Command {
 			"what to do.\n\n" + inspectHelp,
 		Example: "  baton store verify /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f := &findings{out: cmd.OutOrStdout()}
+			found := &findings{out: cmd.OutOrStdout()}
 			list := []inspect.Finding{}
-			w := inspect.Walker{Dir: args[0], Finding: f.add}
+			walker := inspect.Walker{Dir: args[0], Finding: found.add}
 			if cli.WantsJSON(cmd) {
-				w.Finding = func(x inspect.Finding) {
-					f.n++
-					list = append(list, x)
+				walker.Finding = func(finding inspect.Finding) {
+					found.count++
+					list = append(list, finding)
 				}
 			}
-			w.Batch = w.CheckBodies
-			if err := w.Walk(); err != nil {
-				return f.exitError(err)
+			walker.Batch = walker.CheckBodies
+			if err := walker.Walk(); err != nil {
+				return found.exitError(err)
 			}
-			w.CheckRepairable()
+			walker.CheckRepairable()
 
-			notes := verifyNotes(&w)
+			notes := verifyNotes(&walker)
 			text := ""
-			if f.n == 0 {
+			if found.count == 0 {
 				text = fmt.Sprintf("no corruption found: %d segments, positions %d to %d, %d epochs\n",
-					w.Segments, w.Start, w.End, len(w.Boundaries))
+					walker.Segments, walker.Start, walker.End, len(walker.Boundaries))
 			}
 			for _, note := range notes {
 				text += "note: " + note + "\n"
 			}
 			result := map[string]any{
-				"ok":       f.n == 0,
+				"ok":       found.count == 0,
 				"findings": list,
 				"notes":    notes,
-				"segments": w.Segments,
-				"start":    w.Start,
-				"end":      w.End,
-				"epochs":   len(w.Boundaries),
+				"segments": walker.Segments,
+				"start":    walker.Start,
+				"end":      walker.End,
+				"epochs":   len(walker.Boundaries),
 			}
-			return f.exitError(cli.Printf(cmd, result, "%s", text))
+			return found.exitError(cli.Printf(cmd, result, "%s", text))
 		},
 	})
 }
 
 // verifyNotes returns informational notes about a verified data directory, such as ignored files.
-func verifyNotes(w *inspect.Walker) []string {
+func verifyNotes(walker *inspect.Walker) []string {
 	notes := []string{}
-	for _, h := range w.SkippedBatches {
+	for _, batch := range walker.SkippedBatches {
 		note := fmt.Sprintf("the batch of %d records at position %d of epoch %d cannot be applied; a later record marks it as skipped",
-			h.Count, h.Position, h.Epoch)
+			batch.Count, batch.Position, batch.Epoch)
 		notes = append(notes, note)
 	}
-	for _, path := range w.Ignored {
+	for _, path := range walker.Ignored {
 		notes = append(notes, path+" is not part of the log and is ignored")
 	}
-	quarantined, _ := store.QuarantinedLogs(store.Config{Dir: w.Dir}) // Walk reports an unreadable directory
+	quarantined, _ := store.QuarantinedLogs(store.Config{Dir: walker.Dir}) // Walk reports an unreadable directory
 	for _, name := range quarantined {
-		notes = append(notes, filepath.Join(w.Dir, name)+" is a quarantined log")
+		notes = append(notes, filepath.Join(walker.Dir, name)+" is a quarantined log")
 	}
-	if w.IndexUnchecked {
+	if walker.IndexUnchecked {
 		notes = append(notes, "the index was not checked, because the running node kept changing it; the node checks it in the background")
 	}
-	if w.TornBytes > 0 {
+	if walker.TornBytes > 0 {
 		notes = append(notes, fmt.Sprintf("%d bytes of an incomplete write follow position %d; the node removes them when it starts",
-			w.TornBytes, w.End))
+			walker.TornBytes, walker.End))
 	}
 	return notes
 }
@@ -130,16 +130,16 @@ func storeStatsCommand() *cobra.Command {
 		Long:    "Summarize the segments, epochs, records and queues of a data directory.\n\n" + inspectHelp,
 		Example: "  baton store stats /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f := &findings{out: cmd.ErrOrStderr()}
-			s, err := inspect.Summarize(args[0], f.add)
+			found := &findings{out: cmd.ErrOrStderr()}
+			stats, err := inspect.Summarize(args[0], found.add)
 			if err != nil {
-				return f.exitError(err)
+				return found.exitError(err)
 			}
-			for i := range s.Queues {
-				s.Queues[i].Name = describeStoredQueue(s.Queues[i].Name)
+			for i := range stats.Queues {
+				stats.Queues[i].Name = describeStoredQueue(stats.Queues[i].Name)
 			}
-			return f.exitError(cli.Print(cmd, s, func(w io.Writer) error {
-				printStats(w, s)
+			return found.exitError(cli.Print(cmd, stats, func(w io.Writer) error {
+				printStats(w, stats)
 				return nil
 			}))
 		},
@@ -172,8 +172,8 @@ func printStats(w io.Writer, s inspect.Stats) {
 		fmt.Fprintf(w, "queue %q: %d enqueued, %d acknowledged, %d remaining, %d duplicates rejected\n",
 			q.Name, q.Enqueued, q.Acked, q.Depth, q.Duplicates)
 	}
-	for _, s := range s.Subscriptions {
-		fmt.Fprintf(w, "durable subscription %q of client %q to %q\n", s.Name, s.ClientID, s.Destination)
+	for _, sub := range s.Subscriptions {
+		fmt.Fprintf(w, "durable subscription %q of client %q to %q\n", sub.Name, sub.ClientID, sub.Destination)
 	}
 	if s.Uncounted != "" {
 		fmt.Fprintf(w, "cannot count the messages in the queues: %s\n", s.Uncounted)
@@ -183,7 +183,7 @@ func printStats(w io.Writer, s inspect.Stats) {
 }
 
 func storeDumpCommand() *cobra.Command {
-	o := inspect.DumpOptions{QueueName: describeStoredQueue}
+	opts := inspect.DumpOptions{QueueName: describeStoredQueue}
 	var from, to uint64
 	c := &cobra.Command{
 		Use:   "dump DIR",
@@ -192,16 +192,16 @@ func storeDumpCommand() *cobra.Command {
 			"has one shared-body record, followed by one reference record for each queue.\n\n" + inspectHelp,
 		Example: "  baton store dump /var/lib/baton --queue orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f := &findings{out: cmd.ErrOrStderr()}
-			o.JSON = cli.BeginJSONStream(cmd)
-			o.Range = inspect.Range{From: record.Position(from), To: record.Position(to)}
-			return f.exitError(inspect.Dump(args[0], o, cmd.OutOrStdout(), f.add))
+			found := &findings{out: cmd.ErrOrStderr()}
+			opts.JSON = cli.BeginJSONStream(cmd)
+			opts.Range = inspect.Range{From: record.Position(from), To: record.Position(to)}
+			return found.exitError(inspect.Dump(args[0], opts, cmd.OutOrStdout(), found.add))
 		},
 	}
 	cli.AddOutputFlag(c)
 	c.Flags().Uint64Var(&from, "from", 0, "first log `position`")
 	c.Flags().Uint64Var(&to, "to", 0, "stop before this log `position`; 0 means the end")
-	c.Flags().StringVar(&o.Queue, "queue", "", "print only the records of this `queue`")
+	c.Flags().StringVar(&opts.Queue, "queue", "", "print only the records of this `queue`")
 	return c
 }
 
@@ -219,22 +219,23 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 		Example: "  baton store repair /var/lib/baton --dry-run\n  baton store repair /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg := store.Config{Dir: args[0], DurableCommits: true}
-			f := &findings{out: io.Discard}
-			walker := inspect.Walker{Dir: cfg.Dir, Finding: f.add}
+			found := &findings{out: io.Discard}
+			walker := inspect.Walker{Dir: cfg.Dir, Finding: found.add}
 			if err := walker.Walk(); err != nil {
-				return f.exitError(err)
+				return found.exitError(err)
 			}
-			c, err := store.SurveyLog(cmd.Context(), cfg, store.CurrentLog)
+			survey, err := store.SurveyLog(cmd.Context(), cfg, store.CurrentLog)
 			if err != nil {
-				return f.exitError(err)
+				return found.exitError(err)
 			}
-			if f.n == 0 {
+			if found.count == 0 {
 				return fmt.Errorf("the log in %s is not corrupt; nothing was changed; the node repairs its other files when it starts",
 					cfg.Dir)
 			}
-			result := map[string]any{"intact_up_to": apiLogEnd(c.Usable), "had_reached": apiLogEnd(c.End)}
+			result := map[string]any{"intact_up_to": apiLogEnd(survey.Usable), "had_reached": apiLogEnd(survey.End)}
 			if !cli.WantsJSON(cmd) {
-				fmt.Fprintf(cmd.OutOrStdout(), "Intact up to:   %s.\nLast known end: %s.\n", describeEnd(c.Usable), describeEnd(c.End))
+				fmt.Fprintf(cmd.OutOrStdout(), "Intact up to:   %s.\nLast known end: %s.\n",
+					describeEnd(survey.Usable), describeEnd(survey.End))
 			}
 			describe := func() (cli.Effect, error) {
 				return cli.Effect{
@@ -245,11 +246,12 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
-			kept, err := store.Repair(cmd.Context(), cfg)
+			repaired, err := store.Repair(cmd.Context(), cfg)
 			if err != nil {
 				return err
 			}
-			return printRepair(cmd, cfg, result, kept.Usable.Before(c.End))
+			incomplete := repaired.Usable.Before(survey.End)
+			return printRepair(cmd, cfg, result, incomplete)
 		},
 	}
 	cli.Annotate(c, cli.Unattended)
@@ -259,7 +261,7 @@ In a cluster of several nodes, the leader repairs a corrupt follower automatical
 
 // printRepair prints the result of a repair and the next steps.
 func printRepair(cmd *cobra.Command, cfg store.Config, result map[string]any, incomplete bool) error {
-	names, err := store.QuarantinedLogs(cfg)
+	quarantined, err := store.QuarantinedLogs(cfg)
 	if err != nil {
 		return err
 	}
@@ -268,8 +270,8 @@ func printRepair(cmd *cobra.Command, cfg store.Config, result map[string]any, in
 	if incomplete {
 		text = "Later messages are missing. Start the node, and then accept the loss with: baton cluster recover"
 	}
-	if len(names) > 0 {
-		result["quarantined"] = filepath.Join(cfg.Dir, names[len(names)-1])
+	if len(quarantined) > 0 {
+		result["quarantined"] = filepath.Join(cfg.Dir, quarantined[len(quarantined)-1])
 		text = fmt.Sprintf("The corrupt log is quarantined in %s.\n%s", result["quarantined"], text)
 	}
 	return cli.Printf(cmd, result, "%s\n", text)

@@ -43,7 +43,7 @@ users.`
 
 // SupportBundleCommand returns the command "support-bundle".
 func SupportBundleCommand() *cobra.Command {
-	o := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
+	operator := cli.OperatorFlags{Target: cli.Target{FindPeers: true}}
 	c := &cobra.Command{
 		Use:   "support-bundle [FILE]",
 		Short: "Collect status, logs and configuration in one archive",
@@ -53,9 +53,9 @@ func SupportBundleCommand() *cobra.Command {
 			"  kubectl exec baton-0 -- baton support-bundle - >incident.tar.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b := &bundle{
-				at:      time.Now().UTC().Truncate(time.Second),
-				files:   map[string][]byte{},
-				missing: []missingItem{},
+				createdAt: time.Now().UTC().Truncate(time.Second),
+				files:     map[string][]byte{},
+				missing:   []missingItem{},
 			}
 			file := b.directory() + ".tar.gz"
 			if len(args) > 0 {
@@ -65,26 +65,26 @@ func SupportBundleCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			d, err := o.Discover(cmd.Context())
+			cluster, err := operator.Discover(cmd.Context())
 			if err != nil {
 				return err
 			}
-			b.collect(cmd.Context(), o.Target, d)
+			b.collect(cmd.Context(), operator.Target, cluster)
 			if errors.Is(cmd.Context().Err(), context.Canceled) {
 				return cmd.Context().Err()
 			}
-			m := b.addManifest()
+			summary := b.addManifest()
 			if err := writeOutput(cmd.Context(), file, stream, b.writeArchive); err != nil {
 				return fmt.Errorf("cannot write the support bundle to %s: %w", describeFile(file, "standard output"), err)
 			}
-			if !slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
+			if !slices.ContainsFunc(cluster.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
 				err = cli.Exit(cli.ExitUnreachable, errors.New("no node responds, so the support bundle contains only the ZooKeeper state"))
 			}
-			m.File = file
-			return errors.Join(err, cli.Print(cmd, m, m.print))
+			summary.File = file
+			return errors.Join(err, cli.Print(cmd, summary, summary.print))
 		},
 	}
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
@@ -106,22 +106,23 @@ type missingItem struct {
 func (m manifest) print(w io.Writer) error {
 	fmt.Fprintf(w, "Wrote the support bundle %s (%s).\n",
 		describeFile(m.File, "to standard output"), textfmt.Count(len(m.Collected), "file"))
-	for _, x := range m.Missing {
-		fmt.Fprintf(w, "Not collected: %s: %s\n", x.Item, x.Error)
+	for _, missing := range m.Missing {
+		fmt.Fprintf(w, "Not collected: %s: %s\n", missing.Item, missing.Error)
 	}
 	return nil
 }
 
 // bundle holds the content of a support bundle. Its add methods are safe for concurrent use.
 type bundle struct {
-	at time.Time
+	createdAt time.Time
 
 	mu      sync.Mutex
 	files   map[string][]byte // content by path in the archive
 	missing []missingItem
 }
 
-func (b *bundle) directory() string { return "baton-support-" + b.at.Format("20060102T150405Z") }
+// directory returns the name of the top directory in the archive.
+func (b *bundle) directory() string { return "baton-support-" + b.createdAt.Format("20060102T150405Z") }
 
 // add stores a file, or records the error that prevented its collection.
 func (b *bundle) add(name string, content []byte, err error) {
@@ -134,6 +135,7 @@ func (b *bundle) add(name string, content []byte, err error) {
 	}
 }
 
+// addJSON is like add for a value that is stored as indented JSON.
 func (b *bundle) addJSON(name string, v any, err error) {
 	text, encodeErr := json.MarshalIndent(v, "", "  ")
 	b.add(name, append(text, '\n'), cmp.Or(err, encodeErr))
@@ -142,23 +144,23 @@ func (b *bundle) addJSON(name string, v any, err error) {
 // itemTimeout limits the collection of one item, so that a frozen server does not delay the bundle.
 const itemTimeout = 10 * time.Second
 
-// collect gathers all items concurrently.
-func (b *bundle) collect(ctx context.Context, at cli.Target, d cli.Cluster) {
+// collect gathers all items concurrently. It redacts the statuses in cluster.Nodes in place.
+func (b *bundle) collect(ctx context.Context, target cli.Target, cluster cli.Cluster) {
 	ctx, cancel := context.WithTimeout(ctx, itemTimeout)
 	defer cancel()
-	for i := range d.Nodes {
-		redactStatus(&d.Nodes[i].Status)
+	for i := range cluster.Nodes {
+		redactStatus(&cluster.Nodes[i].Status)
 	}
-	status := assessCluster(d)
+	status := assessCluster(cluster)
 	var text bytes.Buffer
 	err := status.print(&text)
 	b.add("status.txt", text.Bytes(), err)
 	b.addJSON("status.json", status, nil)
 
 	var wg sync.WaitGroup
-	wg.Go(func() { b.collectZooKeeper(ctx, at, d) })
-	for _, id := range d.NodeIDs() {
-		n, listed := d.Node(id)
+	wg.Go(func() { b.collectZooKeeper(ctx, target, cluster) })
+	for _, id := range cluster.NodeIDs() {
+		n, listed := cluster.Node(id)
 		if !listed {
 			n.Err = errors.New("the node is down, or its address is unknown")
 		}
@@ -166,10 +168,10 @@ func (b *bundle) collect(ctx context.Context, at cli.Target, d cli.Cluster) {
 		if n.Err != nil {
 			b.add(dir, nil, n.Err)
 		} else {
-			b.collectNode(ctx, &wg, dir, n.Status, &adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes})
+			b.collectNode(ctx, &wg, dir, n.Status, &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes})
 		}
 	}
-	for _, n := range d.Nodes {
+	for _, n := range cluster.Nodes {
 		if m := n.Member.Data; m.Node == m.Admin && n.Err != nil { // an unreachable endpoint has no ID
 			b.add("endpoint "+m.Admin, nil, n.Err)
 		}
@@ -178,23 +180,23 @@ func (b *bundle) collect(ctx context.Context, at cli.Target, d cli.Cluster) {
 }
 
 // collectZooKeeper adds the cluster's znodes and the statistics of each ZooKeeper server.
-func (b *bundle) collectZooKeeper(ctx context.Context, at cli.Target, d cli.Cluster) {
-	if !d.Snapshot.Connected {
-		b.add("zookeeper", nil, cmp.Or(d.ZooKeeperErr, errors.New("the election state is not available at the node addresses")))
+func (b *bundle) collectZooKeeper(ctx context.Context, target cli.Target, cluster cli.Cluster) {
+	if !cluster.Snapshot.Connected {
+		b.add("zookeeper", nil, cmp.Or(cluster.ZooKeeperErr, errors.New("the election state is not available at the node addresses")))
 		return
 	}
 	b.addJSON("zookeeper/znodes.json", map[string]any{
-		"path":    at.Path,
-		"cluster": d.Snapshot.Cluster,
-		"members": d.Snapshot.Members,
+		"path":    target.Path,
+		"cluster": cluster.Snapshot.Cluster,
+		"members": cluster.Snapshot.Members,
 	}, nil)
-	for _, server := range at.PlaintextServers() {
+	for _, server := range target.PlaintextServers() {
 		stats, err := fourletter.Send(ctx, server, "srvr", time.Second)
 		b.add("zookeeper/"+strings.ReplaceAll(server, ":", "_")+".txt", []byte(stats), err)
 	}
 }
 
-// collectNode starts to collect the items of one node.
+// collectNode adds the status of one node, and starts a goroutine in wg for each other item.
 func (b *bundle) collectNode(ctx context.Context, wg *sync.WaitGroup, dir string, status adminapi.Status, node *adminapi.Client) {
 	b.addJSON(dir+"/status.json", status, nil)
 	wg.Go(func() {
@@ -229,13 +231,14 @@ func (b *bundle) collectNode(ctx context.Context, wg *sync.WaitGroup, dir string
 // recentEvents returns the redacted events that a node has retained. The node sends them in one
 // burst and keeps the stream open, so reading ends at the first pause.
 func recentEvents(ctx context.Context, node *adminapi.Client) (list []adminapi.Event, err error) {
+	const endOfBurst = 500 * time.Millisecond
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	idle := time.AfterFunc(itemTimeout, cancel)
 	defer idle.Stop()
 	err = node.Events(ctx, 0, func(e adminapi.Event) {
 		list = append(list, redactEvent(e))
-		idle.Reset(500 * time.Millisecond)
+		idle.Reset(endOfBurst)
 	})
 	if len(list) > 0 {
 		return list, nil
@@ -247,7 +250,7 @@ func recentEvents(ctx context.Context, node *adminapi.Client) (list []adminapi.E
 func (b *bundle) addManifest() manifest {
 	slices.SortFunc(b.missing, func(x, y missingItem) int { return strings.Compare(x.Item, y.Item) })
 	m := manifest{
-		CreatedAt: b.at,
+		CreatedAt: b.createdAt,
 		Version:   cli.Version(),
 		Collected: slices.Sorted(maps.Keys(b.files)),
 		Missing:   b.missing,
@@ -265,7 +268,7 @@ func (b *bundle) writeArchive(w io.Writer) error {
 			Name:    path.Join(b.directory(), name),
 			Mode:    0o600,
 			Size:    int64(len(content)),
-			ModTime: b.at,
+			ModTime: b.createdAt,
 		}
 		if err := archive.WriteHeader(header); err != nil {
 			return err

@@ -66,7 +66,8 @@ type passwordRotation struct {
 	passwords zkclient.Passwords // content of the members' files; the longest if a step was interrupted
 }
 
-// load reads the membership and the password files.
+// load reads the membership and the password files. It fails if the members have no password, or if
+// their files conflict.
 func (r *passwordRotation) load(ctx context.Context) error {
 	entries, err := os.ReadDir(r.dir)
 	if err != nil {
@@ -78,9 +79,9 @@ func (r *passwordRotation) load(ctx context.Context) error {
 
 	members := listMembers(r.cluster)
 	var contents []zkclient.Passwords
-	for _, e := range entries {
-		file := filepath.Join(r.dir, e.Name(), cli.ZKSecretName)
-		isMember := slices.ContainsFunc(members, func(m member) bool { return m.Node == e.Name() })
+	for _, entry := range entries {
+		file := filepath.Join(r.dir, entry.Name(), cli.ZKSecretName)
+		isMember := slices.ContainsFunc(members, func(m member) bool { return m.Node == entry.Name() })
 		if !isMember {
 			if _, err := os.Stat(file); err == nil && cli.IsNodeDir(filepath.Dir(file)) {
 				r.obsolete = append(r.obsolete, file)
@@ -92,13 +93,13 @@ func (r *passwordRotation) load(ctx context.Context) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		p, err := zkclient.ParsePasswords(string(text))
+		passwords, err := zkclient.ParsePasswords(string(text))
 		if err != nil {
 			return cli.UsageError("%s: %w", file, err)
 		}
-		contents = append(contents, p)
-		if len(p) > len(r.passwords) {
-			r.passwords = p
+		contents = append(contents, passwords)
+		if len(passwords) > len(r.passwords) {
+			r.passwords = passwords
 		}
 	}
 
@@ -106,8 +107,8 @@ func (r *passwordRotation) load(ctx context.Context) error {
 		return cli.UsageError("%s contains no %s of a member: specify the directory that baton cluster init created",
 			r.dir, cli.ZKSecretName)
 	}
-	for i, p := range contents {
-		if len(p) > 0 && !slices.Contains(r.passwords, p[0]) {
+	for i, passwords := range contents {
+		if len(passwords) > 0 && !slices.Contains(r.passwords, passwords[0]) {
 			return cli.UsageError(
 				"%s differs from the files of the other members, and nothing was changed: replace it with the file of a healthy node",
 				r.files[i])
@@ -149,43 +150,43 @@ func (r *passwordRotation) start(cmd *cobra.Command) error {
 // the rotation is complete.
 func (r *passwordRotation) finish(cmd *cobra.Command) error {
 	user := r.passwords.Users()[0]
-	final := len(r.passwords) == 1
-	neverRotated := final && !strings.HasPrefix(user, "baton-")
+	onlyOnePassword := len(r.passwords) == 1
+	neverRotated := onlyOnePassword && !strings.HasPrefix(user, "baton-")
 	if r.exposed || neverRotated {
 		return fmt.Errorf("the files contain no new password that only members have: run %s %s first", rotateZKPassword, r.dir)
 	}
-	err := r.await(cmd, func() string { return r.waitingFor(user, final) })
+	err := r.await(cmd, func() string { return r.waitingFor(user, onlyOnePassword) })
 	if err != nil {
 		return err
 	}
-	if !final {
+	if !onlyOnePassword {
 		r.passwords = r.passwords[:1]
 		return r.writeFiles(cmd, "finishing", "Step 2 of 3: the files contain only the new password. The old password is still valid.")
 	}
-	down := r.unreachableMembers()
+	unreachable := r.unreachableMembers()
 	text := fmt.Sprintf("Step 3 of 3: the rotation is complete. Only the password of the ZooKeeper user %s has access.\n", user)
-	if len(down) > 0 {
+	if len(unreachable) > 0 {
 		text += fmt.Sprintf("Not checked: %s. An unreachable node needs the new %s to rejoin.\n",
-			strings.Join(down, ", "), cli.ZKSecretName)
+			strings.Join(unreachable, ", "), cli.ZKSecretName)
 	}
-	return cli.Printf(cmd, map[string]any{"state": "complete", "user": user, "unreachable": down}, "%s", text)
+	return cli.Printf(cmd, map[string]any{"state": "complete", "user": user, "unreachable": unreachable}, "%s", text)
 }
 
-// waitingFor returns "" if the ACLs and all reachable members have the user's password. With only,
-// they must have no other password. Otherwise it describes what is missing.
-func (r *passwordRotation) waitingFor(user string, only bool) string {
+// waitingFor returns "" if the ACLs and all reachable members list the user's password first. If
+// exclusive is true, they must have no other password. Otherwise it describes what is missing.
+func (r *passwordRotation) waitingFor(user string, exclusive bool) string {
 	hasPassword := func(users []string) bool {
-		if only {
+		if exclusive {
 			return slices.Equal(users, []string{user})
 		}
 		return len(users) > 0 && users[0] == user
 	}
-	behind := r.membersWhere(func(m member, n cli.Node) bool {
+	outdated := r.membersWhere(func(m member, n cli.Node) bool {
 		return m.Reachable && !hasPassword(authOf(n).Users)
 	})
-	if len(behind) > 0 {
+	if len(outdated) > 0 {
 		return fmt.Sprintf("for %s to load the new %s (copy it from %s)",
-			strings.Join(behind, ", "), cli.ZKSecretName, filepath.Join(r.dir, behind[0]))
+			strings.Join(outdated, ", "), cli.ZKSecretName, filepath.Join(r.dir, outdated[0]))
 	}
 
 	leader, _ := r.cluster.Leader()
@@ -199,6 +200,7 @@ func (r *passwordRotation) waitingFor(user string, only bool) string {
 	return "for the leader " + leader.Status.Node + " to update the ZooKeeper ACLs"
 }
 
+// authOf returns the ZooKeeper authentication status of a node, or the zero value if it has none.
 func authOf(n cli.Node) adminapi.ZooKeeperAuth {
 	return *cmp.Or(n.Status.ZooKeeper.Auth, new(adminapi.ZooKeeperAuth))
 }
@@ -222,16 +224,16 @@ func (r *passwordRotation) writeFiles(cmd *cobra.Command, state, summary string)
 		}
 		text += fmt.Sprintf("Deleted %s, because that node is not a member.\n", file)
 	}
-	down := r.unreachableMembers()
-	if len(down) > 0 {
-		text += fmt.Sprintf("Unreachable: %s. Such a node needs the new file to rejoin.\n", strings.Join(down, ", "))
+	unreachable := r.unreachableMembers()
+	if len(unreachable) > 0 {
+		text += fmt.Sprintf("Unreachable: %s. Such a node needs the new file to rejoin.\n", strings.Join(unreachable, ", "))
 	}
 	result := map[string]any{
 		"state":       state,
 		"user":        r.passwords.Users()[0],
 		"files":       r.files,
 		"deleted":     append([]string{}, r.obsolete...),
-		"unreachable": down,
+		"unreachable": unreachable,
 	}
 	return cli.Printf(cmd, result, "%s\nCopy each file to its node:\n\n  %s\n\nThen run:\n\n  %s %s --finish\n",
 		text, strings.Join(r.files, "\n  "), rotateZKPassword, r.dir)
@@ -239,8 +241,8 @@ func (r *passwordRotation) writeFiles(cmd *cobra.Command, state, summary string)
 
 // rotationAdvice returns the advice to rotate the password after nodes are removed. It returns "" if
 // no node is removed, or if the cluster has no ZooKeeper password.
-func rotationAdvice(d cli.Cluster, removed []string) string {
-	hasPassword := slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Status.ZooKeeper.Auth != nil })
+func rotationAdvice(cluster cli.Cluster, removed []string) string {
+	hasPassword := slices.ContainsFunc(cluster.Nodes, func(n cli.Node) bool { return n.Status.ZooKeeper.Auth != nil })
 	if len(removed) == 0 || !hasPassword {
 		return ""
 	}

@@ -127,6 +127,8 @@ recorded, and the console cannot save reports or use --serve.`,
 	return c
 }
 
+// run checks the flags and the terminal, reads the credentials, selects the cluster, and runs the
+// console.
 func (f *attachFlags) run(cmd *cobra.Command) error {
 	hasCredentials := f.tokenFile != "" || f.Login != "" || f.Cert != ""
 	if f.actions && !hasCredentials {
@@ -161,31 +163,31 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 // returns the nodes that the console cannot discover in ZooKeeper.
 func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint, err error) {
 	f.FindPeers = true // otherwise a console that is attached to one follower would miss the other nodes
-	d, err := cli.Discover(ctx, f.Target)
-	if e, ok := errors.AsType[cli.ExitError](err); ok && e.Code == cli.ExitUsage { // the console itself reports any other error
+	discovered, err := cli.Discover(ctx, f.Target)
+	if exitErr, ok := errors.AsType[cli.ExitError](err); ok && exitErr.Code == cli.ExitUsage { // the console itself reports any other error
 		return nil, err
 	}
-	for _, n := range d.Nodes {
+	for _, n := range discovered.Nodes {
 		if n.Err == nil {
 			f.member = n.Status
 		}
 	}
-	if !d.FromZooKeeper {
-		nodes = consoleEndpoints(d)
+	if !discovered.FromZooKeeper {
+		nodes = consoleEndpoints(discovered)
 	}
 	if len(nodes) > 0 && f.PrefersNodes() {
-		f.useServedState(d)
+		f.useServedState(discovered)
 		return nodes, nil
 	}
 	f.watchesZooKeeper = true
-	if errors.Is(cmp.Or(d.ZooKeeperErr, err), cli.ErrZooKeeperUnreachable) {
+	if errors.Is(cmp.Or(discovered.ZooKeeperErr, err), cli.ErrZooKeeperUnreachable) {
 		return nodes, nil // the console reports the outage and waits for ZooKeeper
 	}
-	all, err := findClusters(ctx, f.Target)
-	if e, ok := errors.AsType[cli.ExitError](err); ok {
-		return nil, e
+	clusters, err := findClusters(ctx, f.Target)
+	if exitErr, ok := errors.AsType[cli.ExitError](err); ok {
+		return nil, exitErr
 	}
-	f.Path, err = promptForCluster(all, f.Path, os.Stdin, os.Stdout)
+	f.Path, err = promptForCluster(clusters, f.Path, os.Stdin, os.Stdout)
 	return nil, err
 }
 
@@ -203,9 +205,9 @@ func nameWithoutContext(path string, member *adminapi.Status) string {
 	prefix := "baton"
 	host, _, _ := strings.Cut(member.Addresses[listener.Admin], ":")
 	labels := strings.Split(host, ".")
-	service := slices.Index(labels, "svc")
-	if service > 0 {
-		prefix = labels[service-1]
+	svcIndex := slices.Index(labels, "svc")
+	if svcIndex > 0 { // a Kubernetes host name has the form POD.SERVICE.NAMESPACE.svc
+		prefix = labels[svcIndex-1]
 	}
 	const idLength = 6
 	id := member.ClusterID[:min(idLength, len(member.ClusterID))]
@@ -213,8 +215,8 @@ func nameWithoutContext(path string, member *adminapi.Status) string {
 }
 
 // consoleEndpoints returns the addresses of the discovered nodes, including those that do not respond.
-func consoleEndpoints(d cli.Cluster) (nodes []data.Endpoint) {
-	for _, n := range d.Nodes {
+func consoleEndpoints(discovered cli.Cluster) (nodes []data.Endpoint) {
+	for _, n := range discovered.Nodes {
 		m := n.Member.Data
 		if m.Admin == "" || errors.Is(n.Err, cli.ErrWrongNode) {
 			continue
@@ -230,13 +232,13 @@ func consoleEndpoints(d cli.Cluster) (nodes []data.Endpoint) {
 
 // useServedState makes the console read the election state from the nodes. It sets no reader if
 // --endpoints reaches no node or only some members. The console then derives the state from the
-// statuses.
-func (f *attachFlags) useServedState(d cli.Cluster) {
+// statuses. It also sets f.Path to the path that the nodes report.
+func (f *attachFlags) useServedState(discovered cli.Cluster) {
 	if len(f.Endpoints) > 0 {
 		f.Path = strings.Join(f.Endpoints, ",") // the console shows the path as the cluster's name
 	}
 	var addresses []string
-	for _, n := range d.Nodes {
+	for _, n := range discovered.Nodes {
 		if n.Err == nil {
 			f.Path = cmp.Or(n.Status.ZooKeeper.Path, f.Path)
 		}
@@ -244,8 +246,8 @@ func (f *attachFlags) useServedState(d cli.Cluster) {
 			addresses = append(addresses, n.Member.Data.Admin)
 		}
 	}
-	partial := d.WithoutZooKeeper && (d.Snapshot.Connected || len(d.RespondingAddresses()) == 0)
-	if len(f.Endpoints) == 0 || !partial {
+	membersUnreached := discovered.WithoutZooKeeper && (discovered.Snapshot.Connected || len(discovered.RespondingAddresses()) == 0)
+	if len(f.Endpoints) == 0 || !membersUnreached {
 		f.served = servedTree(f.Target, addresses)
 	}
 }
@@ -255,23 +257,23 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
-	command := data.CLI{Flags: f.Args()}
+	cliSettings := data.CLI{Flags: f.Args()}
 	name := f.clusterName()
-	clients, err := f.MessagingTLS()
+	clientTLS, err := f.MessagingTLS()
 	if err != nil {
 		return err
 	}
-	source := data.Config{
+	sourceConfig := data.Config{
 		HTTP:      f.Nodes,
-		TLS:       clients,
+		TLS:       clientTLS,
 		Login:     f.Login,
 		Passcode:  passcode,
 		Cluster:   name,
-		CLI:       command,
+		CLI:       cliSettings,
 		ZKServers: f.PlaintextServers(),
 		Nodes:     nodes,
 	}
-	source.Tree = f.served
+	sourceConfig.Tree = f.served
 	if f.watchesZooKeeper {
 		tree, err := watchTree(f.Target, logger)
 		if err != nil {
@@ -279,10 +281,10 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 		}
 		defer tree.close()
 		go tree.runWatch(ctx)
-		source.Tree = tree.readTree
-		source.TreeChanged = tree.changed
+		sourceConfig.Tree = tree.readTree
+		sourceConfig.TreeChanged = tree.changed
 	}
-	src, err := data.New(source)
+	src, err := data.New(sourceConfig)
 	if err != nil {
 		return err
 	}
@@ -295,7 +297,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	cfg := tui.Config{
 		Source:   withRecording(src, rec),
 		Cluster:  name,
-		CLI:      command,
+		CLI:      cliSettings,
 		ReadOnly: !f.actions,
 		Theme:    theme,
 		NoMouse:  f.console.noMouse,

@@ -24,9 +24,9 @@ import (
 
 // ChaosCommand returns the command "chaos".
 func ChaosCommand() *cobra.Command {
-	var base int
-	var at cli.Target
-	var dry bool
+	var basePort int
+	var target cli.Target
+	var dryRun bool
 	c := &cobra.Command{
 		Use:   "chaos [VERB [TARGET]]",
 		Short: "Inject a fault into a running demo",
@@ -39,53 +39,53 @@ the verbs and the current targets.
 		Example: "  baton chaos kill leader\n" +
 			"  baton chaos power-loss n2 --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if base == 0 {
-				base, err = findDemoPort(cmd.Context(), at, cmd.Flags().Changed("zk-path"))
+			if basePort == 0 {
+				basePort, err = findDemoPort(cmd.Context(), target, cmd.Flags().Changed("zk-path"))
 				if err != nil {
 					return err
 				}
 			}
-			client := control.Client{Path: cli.FindControlSocket(base)}
+			client := control.Client{Path: cli.FindControlSocket(basePort)}
 			if len(args) == 0 {
 				return printChaosState(cmd, client)
 			}
-			req := control.Request{Verb: args[0], DryRun: dry}
+			req := control.Request{Verb: args[0], DryRun: dryRun}
 			if len(args) > 1 {
 				req.Target = args[1]
 			}
-			a, err := client.Do(cmd.Context(), req)
+			response, err := client.Do(cmd.Context(), req)
 			if err != nil {
 				return cmp.Or(checkTarget(cmd.Context(), client, req), controlError(err))
 			}
 			if cli.WantsJSON(cmd) {
-				return cli.PrintJSONLine(cmd, a)
+				return cli.PrintJSONLine(cmd, response)
 			}
-			printChaosResponse(cmd.OutOrStdout(), a, chaosFlags(base))
+			printChaosResponse(cmd.OutOrStdout(), response, chaosFlags(basePort))
 			return nil
 		},
 	}
-	c.Flags().IntVar(&base, "base-port", 0, "base `port` of the demo, if several are running")
-	cli.AddTargetFlags(c, &at)
-	c.Flags().BoolVar(&dry, "dry-run", false, "show the expected effect and change nothing")
+	c.Flags().IntVar(&basePort, "base-port", 0, "base `port` of the demo, if several are running")
+	cli.AddTargetFlags(c, &target)
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the expected effect and change nothing")
 	cli.AddTimeoutFlag(c, cli.NoTimeout, nil)
 	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
 // findDemoPort returns the base port of the local demo that matches the ZooKeeper flags. It returns
 // the default port if no demo is running, and a usage error unless exactly one matches.
-func findDemoPort(ctx context.Context, at cli.Target, byPath bool) (base int, err error) {
+func findDemoPort(ctx context.Context, target cli.Target, byPath bool) (basePort int, err error) {
 	demos, flags := cli.RunningDemos(ctx)
 	if len(demos) == 0 {
 		return cluster.DefaultBasePort, nil
 	}
 
-	byServer := len(at.Servers) > 0
+	byServer := len(target.Servers) > 0
 	var ports []int
 	for _, d := range demos {
-		if byServer && !slices.Contains(d.ZooKeeper, at.Servers[0]) {
+		if byServer && !slices.Contains(d.ZooKeeper, target.Servers[0]) {
 			continue
 		}
-		if byPath && d.Path != at.Path {
+		if byPath && d.Path != target.Path {
 			continue
 		}
 		ports = append(ports, d.BasePort)
@@ -114,35 +114,38 @@ func verbTable() string {
 	return b.String()
 }
 
-func printChaosResponse(w io.Writer, a control.Response, flags string) {
-	for _, line := range a.Forecast {
+func printChaosResponse(w io.Writer, response control.Response, flags string) {
+	for _, line := range response.Forecast {
 		fmt.Fprintln(w, "  "+line)
 	}
-	what := strings.TrimSpace(a.Verb + " " + a.Target)
-	if a.Target == data.TargetAll {
-		what = a.Verb
+	action := strings.TrimSpace(response.Verb + " " + response.Target)
+	if response.Target == data.TargetAll {
+		action = response.Verb
 	}
-	if !a.Done {
-		fmt.Fprintf(w, "%s: not executed (dry run)\n", what)
+	if !response.Done {
+		fmt.Fprintf(w, "%s: not executed (dry run)\n", action)
 		return
 	}
-	fmt.Fprintf(w, "%s: done in %d ms", what, a.TookMS)
-	if v, ok := data.VerbByName(a.Undo); ok {
-		fmt.Fprintf(w, "; undo it with %s", v.Command(data.CLI{Flags: flags}, a.Target, ""))
+	fmt.Fprintf(w, "%s: done in %d ms", action, response.TookMS)
+	if undo, ok := data.VerbByName(response.Undo); ok {
+		fmt.Fprintf(w, "; undo it with %s", undo.Command(data.CLI{Flags: flags}, response.Target, ""))
 	}
 	fmt.Fprintln(w)
 }
 
+// printChaosState prints the state of the demo. The text form includes the table of verbs, even if the
+// demo does not respond.
 func printChaosState(cmd *cobra.Command, client control.Client) error {
-	s, err := client.State(cmd.Context())
+	state, err := client.State(cmd.Context())
 	if cli.WantsJSON(cmd) && err == nil {
-		return cli.PrintJSONLine(cmd, s)
+		return cli.PrintJSONLine(cmd, state)
 	}
 	if cli.WantsJSON(cmd) {
 		return controlError(err)
 	}
 	if err == nil {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s is %s; targets: leader, follower, %s\n\n", s.Cluster, s.Health, strings.Join(s.Targets, ", "))
+		fmt.Fprintf(cmd.OutOrStdout(), "%s is %s; targets: leader, follower, %s\n\n",
+			state.Cluster, state.Health, strings.Join(state.Targets, ", "))
 	}
 	fmt.Fprint(cmd.OutOrStdout(), verbTable())
 	return controlError(err)
@@ -150,14 +153,14 @@ func printChaosState(cmd *cobra.Command, client control.Client) error {
 
 // checkTarget returns [cli.UnknownNode] if the request targets a node that the demo does not have.
 func checkTarget(ctx context.Context, client control.Client, req control.Request) error {
-	if v, ok := data.VerbByName(req.Verb); !ok || v.Scope == data.ScopeCluster {
+	if verb, ok := data.VerbByName(req.Verb); !ok || verb.Scope == data.ScopeCluster {
 		return nil
 	}
-	s, err := client.State(ctx)
-	if err != nil || slices.Contains(append(s.Targets, "", "leader", "follower"), req.Target) {
+	state, err := client.State(ctx)
+	if err != nil || slices.Contains(append(state.Targets, "", "leader", "follower"), req.Target) {
 		return nil
 	}
-	return cli.UnknownNode(req.Target, s.Targets)
+	return cli.UnknownNode(req.Target, state.Targets)
 }
 
 // controlError attaches an exit code to an error from the demo's control socket.
@@ -172,22 +175,21 @@ func controlError(err error) error {
 }
 
 // chaosFlags returns the flags that baton chaos needs to find the demo with the given base port.
-func chaosFlags(base int) string {
-	if base == cluster.DefaultBasePort && os.Getenv(cli.EnvName("base-port")) == "" {
+func chaosFlags(basePort int) string {
+	if basePort == cluster.DefaultBasePort && os.Getenv(cli.EnvName("base-port")) == "" {
 		return ""
 	}
-	return "--base-port " + strconv.Itoa(base)
+	return "--base-port " + strconv.Itoa(basePort)
 }
 
 // serveControl opens the control socket through which other commands find the demo. If that fails, it
 // calls warn, and the demo continues without the socket.
 func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger, warn func(error)) (stop func()) {
-	var s *control.Server
+	var server *control.Server
 	err := cli.UseStateDir(func(dir string) (err error) {
-		s, err = control.Listen(cli.ControlSocket(dir, c.BasePort()), local.Controller{Source: src}, control.ZKLocation{
-			ZooKeeper: c.ZooKeeper(),
-			Path:      c.ZKPath(),
-		}, logger)
+		socket := cli.ControlSocket(dir, c.BasePort())
+		location := control.ZKLocation{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}
+		server, err = control.Listen(socket, local.Controller{Source: src}, location, logger)
 		return err
 	})
 	if err != nil {
@@ -195,7 +197,7 @@ func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger, war
 		return func() {}
 	}
 	return func() {
-		if err := s.Close(); err != nil {
+		if err := server.Close(); err != nil {
 			logger.Warn("cannot close the control socket", "error", err)
 		}
 	}

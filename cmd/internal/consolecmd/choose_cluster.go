@@ -29,12 +29,12 @@ const (
 	maxSearchZnodes = 500 // maximum number of znodes visited
 )
 
-// findClusters searches for clusters at and below p.Path. A znode is a cluster if it has member
+// findClusters searches for clusters at and below target.Path. A znode is a cluster if it has member
 // znodes or a child named "cluster".
-func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
+func findClusters(ctx context.Context, target cli.Target) ([]foundCluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
 	defer cancel()
-	cfg, err := p.ZKConfig()
+	cfg, err := target.ZKConfig()
 	if err != nil {
 		return nil, err
 	}
@@ -43,42 +43,42 @@ func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
 		return nil, cli.UsageError("%w", err)
 	}
 	defer zk.Close()
-	s, err := zk.Session(ctx)
+	session, err := zk.Session(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	var out []foundCluster
-	budget := maxSearchZnodes
-	var walk func(at string, depth int) error
-	walk = func(at string, depth int) error {
-		budget--
-		if budget < 0 {
+	var clusters []foundCluster
+	znodesLeft := maxSearchZnodes
+	var walk func(parent string, depthLeft int) error
+	walk = func(parent string, depthLeft int) error {
+		znodesLeft--
+		if znodesLeft < 0 {
 			return nil
 		}
-		children, _, err := s.Children(ctx, at)
+		children, _, err := session.Children(ctx, parent)
 		if errors.Is(err, zkclient.ErrNoNode) {
 			return nil
 		}
 		if errors.Is(err, zkclient.ErrAuth) {
-			return cli.ZKAuthError(p)
+			return cli.ZKAuthError(target)
 		}
 		if err != nil {
-			return fmt.Errorf("cannot list the znodes below %s: %w", at, err)
+			return fmt.Errorf("cannot list the znodes below %s: %w", parent, err)
 		}
-		c := foundCluster{path: at, foreign: !slices.Contains(children, "cluster")}
+		candidate := foundCluster{path: parent, foreign: !slices.Contains(children, "cluster")}
 		for _, name := range children {
 			if _, _, ok := group.ParseName(name); ok {
-				c.members++
+				candidate.members++
 			}
 		}
-		if c.members > 0 || !c.foreign {
-			out = append(out, c)
+		if candidate.members > 0 || !candidate.foreign {
+			clusters = append(clusters, candidate)
 			return nil
 		}
 		for _, name := range children {
-			if child := path.Join(at, name); depth > 0 && child != "/zookeeper" {
-				if err := walk(child, depth-1); err != nil {
+			if child := path.Join(parent, name); depthLeft > 0 && child != "/zookeeper" {
+				if err := walk(child, depthLeft-1); err != nil {
 					return err
 				}
 			}
@@ -86,23 +86,23 @@ func findClusters(ctx context.Context, p cli.Target) ([]foundCluster, error) {
 		return nil
 	}
 
-	root := cmp.Or(strings.TrimRight(p.Path, "/"), "/")
+	root := cmp.Or(strings.TrimRight(target.Path, "/"), "/")
 	err = walk(root, maxSearchDepth)
-	slices.SortFunc(out, func(a, b foundCluster) int { return strings.Compare(a.path, b.path) })
-	return out, err
+	slices.SortFunc(clusters, func(a, b foundCluster) int { return strings.Compare(a.path, b.path) })
+	return clusters, err
 }
 
 // promptForCluster asks the user to select a cluster and returns its path. It does not prompt if
-// there is only one cluster. If there is none, it returns the given path.
-func promptForCluster(all []foundCluster, given string, in io.Reader, out io.Writer) (string, error) {
-	switch len(all) {
+// there is only one cluster. If there is none, it returns searchPath.
+func promptForCluster(clusters []foundCluster, searchPath string, in io.Reader, out io.Writer) (string, error) {
+	switch len(clusters) {
 	case 0:
-		return given, nil
+		return searchPath, nil
 	case 1:
-		return all[0].path, nil
+		return clusters[0].path, nil
 	}
-	fmt.Fprintf(out, "There are several clusters below %s:\n", given)
-	for i, c := range all {
+	fmt.Fprintf(out, "There are several clusters below %s:\n", searchPath)
+	for i, c := range clusters {
 		kind := ""
 		if c.foreign {
 			kind = "  (ActiveMQ)"
@@ -111,13 +111,13 @@ func promptForCluster(all []foundCluster, given string, in io.Reader, out io.Wri
 	}
 	lines := bufio.NewScanner(in)
 	for {
-		fmt.Fprintf(out, "Select a cluster (1 to %d): ", len(all))
+		fmt.Fprintf(out, "Select a cluster (1 to %d): ", len(clusters))
 		if !lines.Scan() {
-			return "", cli.UsageError("several clusters are below %s: choose one with --zk-path", given)
+			return "", cli.UsageError("several clusters are below %s: choose one with --zk-path", searchPath)
 		}
 		n, err := strconv.Atoi(strings.TrimSpace(lines.Text()))
-		if err == nil && n >= 1 && n <= len(all) {
-			return all[n-1].path, nil
+		if err == nil && n >= 1 && n <= len(clusters) {
+			return clusters[n-1].path, nil
 		}
 	}
 }

@@ -97,12 +97,12 @@ A higher --rate or --body-size needs more, and large bodies raise the default --
 		Args: rejectDemoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
-	fl := c.Flags()
-	fl.DurationVar(&f.duration, "for", 20*time.Second, "with --headless: how long the producers send")
-	fl.StringVar(&f.faults, "fault", "", "with --headless: `faults` to inject, as NAME@TIME,...")
+	flags := c.Flags()
+	flags.DurationVar(&f.duration, "for", 20*time.Second, "with --headless: how long the producers send")
+	flags.StringVar(&f.faults, "fault", "", "with --headless: `faults` to inject, as NAME@TIME,...")
 	cli.FlagSection(c, "Cluster flags", func() {
-		fl.IntVar(&f.cluster.Nodes, "nodes", defaultNodes, "number of nodes")
-		fl.StringVar(&f.cluster.Sync, "sync", defaultSync, "sync `mode` of the nodes")
+		flags.IntVar(&f.cluster.Nodes, "nodes", defaultNodes, "number of nodes")
+		flags.StringVar(&f.cluster.Sync, "sync", defaultSync, "sync `mode` of the nodes")
 	})
 	f.addFlags(c, demoRate, demoBodySize)
 	return c
@@ -123,35 +123,36 @@ const (
 
 // addFlags adds the flags that the demo and the lessons share, with the given default workload.
 func (f *demoFlags) addFlags(c *cobra.Command, rate float64, bodySize int) {
-	fl := c.Flags()
-	fl.BoolVar(&f.headless, "headless", false, "run without the console, and print a report")
+	flags := c.Flags()
+	flags.BoolVar(&f.headless, "headless", false, "run without the console, and print a report")
 	f.record.addFlags(c)
 	f.serve.addFlags(c)
 	cli.FlagSection(c, "Cluster flags", func() {
-		fl.StringVar(&f.cluster.DataDir, "data-dir", "",
+		flags.StringVar(&f.cluster.DataDir, "data-dir", "",
 			"keep the nodes' data in this `directory` (default: a temporary one)")
-		fl.IntVar(&f.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
-		cli.AddLaunchZKFlag(fl, &f.cluster)
-		fl.StringVar(&f.cluster.ZKPath, "zk-path", "", "ZooKeeper `path` (default: /baton/demo, or a unique path with --zk)")
-		fl.Var(bytesize.Flag(&f.storeLimit, defaultStoreLimit), "store-limit",
+		flags.IntVar(&f.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
+		cli.AddLaunchZKFlag(flags, &f.cluster)
+		flags.StringVar(&f.cluster.ZKPath, "zk-path", "", "ZooKeeper `path` (default: /baton/demo, or a unique path with --zk)")
+		flags.Var(bytesize.Flag(&f.storeLimit, defaultStoreLimit), "store-limit",
 			"total size of all queues at which producers wait, to limit disk usage; 0 means no limit")
-		fl.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0,
+		flags.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0,
 			"election timeout of the nodes (default: 400ms to 1s)")
-		fl.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0,
+		flags.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0,
 			"ZooKeeper session timeout of the nodes (default 4s)")
 	})
 	cli.FlagSection(c, "Workload flags", func() {
-		fl.Float64Var(&f.load.Rate, "rate", rate, "total messages per second; 0 disables the workload")
-		fl.IntVar(&f.load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
-		fl.IntVar(&f.load.Consumers, "consumers", 2, "number of consumers; each acknowledges every message")
-		fl.Var(bytesize.Flag(&f.load.BodySize, bodySize), "body-size", "size of a message body")
+		flags.Float64Var(&f.load.Rate, "rate", rate, "total messages per second; 0 disables the workload")
+		flags.IntVar(&f.load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
+		flags.IntVar(&f.load.Consumers, "consumers", 2, "number of consumers; each acknowledges every message")
+		flags.Var(bytesize.Flag(&f.load.BodySize, bodySize), "body-size", "size of a message body")
 		f.load.Queues = []string{"orders", "payments"}
-		fl.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
+		flags.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
 	})
 	f.console.addFlags(c)
 	cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
+// run checks the flags, and runs the demo or the lesson, either headless or in the console.
 func (f *demoFlags) run(cmd *cobra.Command) error {
 	if f.cluster.Nodes < 1 || f.cluster.BasePort < 1 { // package cluster would replace 0 with its default
 		return cli.UsageError("--nodes is %d and --base-port is %d: both must be at least 1", f.cluster.Nodes, f.cluster.BasePort)
@@ -164,7 +165,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if err := f.validate(cmd.Flags()); err != nil {
 		return err
 	}
-	l, err := f.prepareLesson()
+	selectedLesson, err := f.prepareLesson()
 	if err != nil {
 		return err
 	}
@@ -175,7 +176,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	}
 	switch {
 	case f.headless && f.lesson != "":
-		return f.runLesson(cmd, l)
+		return f.runLesson(cmd, selectedLesson)
 	case f.headless:
 		return f.runHeadless(cmd, notice)
 	case f.lesson != "" && !hasTerminal:
@@ -261,8 +262,8 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 	if err != nil {
 		return cli.UsageError("--fault: %w", err)
 	}
-	f.cluster.ClientProxies = slices.ContainsFunc(faults, func(x fault.Fault) bool {
-		return fault.NeedsClientProxy(x.Name)
+	f.cluster.ClientProxies = slices.ContainsFunc(faults, func(planned fault.Fault) bool {
+		return fault.NeedsClientProxy(planned.Name)
 	})
 	cfg := demo.Config{Cluster: f.cluster, Load: f.load, Faults: faults, For: f.duration}
 	if err := cfg.Validate(); err != nil {
@@ -286,22 +287,22 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 		cfg.Progress(browserExampleHint(c))
 		return watchHeadless(c, rec, nil, printWarning(cmd), &observed)
 	}
-	r, err := demo.Headless(cmd.Context(), cfg)
+	result, err := demo.Headless(cmd.Context(), cfg)
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
 
 	// Only the console has the events, which explain the failovers and list the actions.
-	r.Cluster = observed.Cluster
-	r.Failovers = observed.Failovers
-	r.CatchUps = observed.CatchUps
-	r.Compared = observed.Compared
-	r.Actions = observed.Actions
+	result.Cluster = observed.Cluster
+	result.Failovers = observed.Failovers
+	result.CatchUps = observed.CatchUps
+	result.Compared = observed.Compared
+	result.Actions = observed.Actions
 	fmt.Fprintln(cmd.ErrOrStderr()) // separates the progress lines from the report
-	if err := cli.Printf(cmd, r, "%s", r.Summary()); err != nil && !errors.Is(err, syscall.EPIPE) {
+	if err := cli.Printf(cmd, result, "%s", result.Summary()); err != nil && !errors.Is(err, syscall.EPIPE) {
 		return err
 	}
-	return r.Err()
+	return result.Err()
 }
 
 // timedProgress returns a function that prints a line with the elapsed time on standard error.
@@ -319,35 +320,35 @@ func demoCLISettings(c *cluster.Cluster) data.CLI {
 // recording. The returned function stops both, and stores the console's report in observed.
 func watchHeadless(
 	c *cluster.Cluster,
-	to *recording.Writer,
-	view func() *data.Lesson,
+	rec *recording.Writer,
+	lessonView func() *data.Lesson,
 	warn func(error),
 	observed *runreport.Report,
 ) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
-	src, closeTree, err := LocalSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), view, logger)
+	src, closeTree, err := LocalSource(ctx, "demo", c, local.NewCluster(c, demoCLISettings(c)), lessonView, logger)
 	if err != nil {
 		cancel()
 		return nil, err
 	}
-	began := time.Now()
-	take := func(s *data.Snapshot) {
-		if to != nil {
-			to.Record(s)
+	start := time.Now()
+	record := func(s *data.Snapshot) {
+		if rec != nil {
+			rec.Record(s)
 		}
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = src.Run(ctx, take) // returns when ctx is canceled
+		_ = src.Run(ctx, record) // returns when ctx is canceled
 	}()
 	stopControl := serveControl(c, src, logger, warn)
 	return func() {
 		stopControl()
 		last := src.Snapshot()
-		take(last)
-		*observed = report.New(last, last.Events, began)
+		record(last)
+		*observed = report.New(last, last.Events, start)
 		cancel()
 		<-done
 		closeTree()
@@ -386,13 +387,13 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		logger:  logger,
 	}
 
-	launched := make(chan error, 1)
+	launchResult := make(chan error, 1)
 	go func() {
 		err := startCluster(ctx, c, f.consoleLoad())
 		if ctx.Err() != nil { // the console ended first
 			err = nil
 		}
-		launched <- err
+		launchResult <- err
 		if err != nil {
 			cancel()
 		}
@@ -400,7 +401,8 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	rec, err := f.showConsole(ctx, cmd, console)
 	cancel()
 
-	if launchErr := <-launched; launchErr != nil {
+	launchErr := <-launchResult
+	if launchErr != nil {
 		finishRecording(rec, false, cmd.ErrOrStderr())
 		return cli.LaunchFailure(errors.Join(launchErr, c.Close()))
 	}
@@ -431,8 +433,8 @@ func (f *demoFlags) showConsole(ctx context.Context, cmd *cobra.Command, console
 	notices := tui.NewNotices()
 	warn := consoleWarning(src, notices)
 	workload := f.consoleLoad()
-	sends := workload.Rate > 0 && len(workload.Queues) > 0
-	if sends && workload.PauseLastQueue {
+	hasWorkload := workload.Rate > 0 && len(workload.Queues) > 0
+	if hasWorkload && workload.PauseLastQueue {
 		paused := workload.Queues[len(workload.Queues)-1]
 		src.AddEvent("", "the demo pauses the consumers of "+paused+" for up to 8 s in every 30 s")
 	}
@@ -491,24 +493,24 @@ const drainTimeout = 2 * time.Second
 // shutDown stops the workload and the cluster, and prints the message counts and the failovers.
 func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
 	fmt.Fprintln(w, "stopping the workload and the nodes")
-	if ld := c.Load(); ld != nil {
+	if workload := c.Load(); workload != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 		defer cancel()
-		err := ld.Drain(ctx)
-		s := ld.Summary()
-		fmt.Fprintf(w, "sent %d, confirmed %d, received %d", s.Sent, s.Receipted, s.Received)
+		err := workload.Drain(ctx)
+		summary := workload.Summary()
+		fmt.Fprintf(w, "sent %d, confirmed %d, received %d", summary.Sent, summary.Receipted, summary.Received)
 		if err == nil {
-			fmt.Fprintf(w, ", lost %d\n", s.Outstanding)
+			fmt.Fprintf(w, ", lost %d\n", summary.Outstanding)
 		} else {
-			fmt.Fprintf(w, ", %d were still in the queues\n", s.Outstanding)
+			fmt.Fprintf(w, ", %d were still in the queues\n", summary.Outstanding)
 		}
 	}
 	if err := c.Close(); err != nil {
 		fmt.Fprintln(w, "baton:", err)
 	}
-	for _, r := range c.Tracker().Runs() {
-		if r.Served() {
-			fmt.Fprintf(w, "failover %d (%s): %s to %s, %s\n", r.ID, r.Cause, r.LeaderBefore, r.LeaderAfter, runreport.Outcome(r))
+	for _, run := range c.Tracker().Runs() {
+		if run.Served() {
+			fmt.Fprintf(w, "failover %d (%s): %s to %s, %s\n", run.ID, run.Cause, run.LeaderBefore, run.LeaderAfter, runreport.Outcome(run))
 		}
 	}
 	if f.cluster.DataDir != "" {
@@ -533,8 +535,8 @@ func LocalSource(
 	ctx context.Context,
 	name string,
 	c *cluster.Cluster,
-	local data.Local,
-	view func() *data.Lesson,
+	adapter data.Local,
+	lessonView func() *data.Lesson,
 	logger *slog.Logger,
 ) (*data.Source, func(), error) {
 	tree, err := watchTree(cli.Target{Servers: c.ZooKeeper(), Path: c.ZKPath()}, logger)
@@ -543,15 +545,15 @@ func LocalSource(
 	}
 	cfg := data.Config{
 		Cluster:       name,
-		Local:         local,
+		Local:         adapter,
 		Tree:          tree.readTree,
 		TreeChanged:   tree.changed,
 		ZKServers:     c.ZooKeeper(),
-		Lesson:        view,
+		Lesson:        lessonView,
 		OnQueueAction: c.RecordQueueAction,
 	}
-	for _, name := range c.NodeNames() {
-		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: name, Admin: c.AdminAddresses()[name]})
+	for _, id := range c.NodeNames() {
+		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: id, Admin: c.AdminAddresses()[id]})
 	}
 	src, err := data.New(cfg)
 	if err != nil {

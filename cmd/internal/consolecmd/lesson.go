@@ -39,7 +39,12 @@ func lessonListCommand() *cobra.Command {
 			var list []lessonInfo
 			passed := passedLessons()
 			for _, l := range lesson.Catalog() {
-				list = append(list, lessonInfo{l.Name, l.Title, l.About, slices.Contains(passed, l.Name)})
+				list = append(list, lessonInfo{
+					Name:    l.Name,
+					Title:   l.Title,
+					Summary: l.About,
+					Passed:  slices.Contains(passed, l.Name),
+				})
 			}
 			return cli.PrintList(cmd, list, func(w io.Writer, list []lessonInfo) error {
 				t := textfmt.NewTable(w)
@@ -84,23 +89,23 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
 	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: timedProgress(cmd)}
 	var observed runreport.Report
-	cfg.Watch = func(c *cluster.Cluster, s *lesson.Session) (func(), error) {
+	cfg.Watch = func(c *cluster.Cluster, session *lesson.Session) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
-		return watchHeadless(c, rec, s.View, printWarning(cmd), &observed)
+		return watchHeadless(c, rec, session.View, printWarning(cmd), &observed)
 	}
-	o, err := runner.Play(cmd.Context(), l, cfg)
+	outcome, err := runner.Play(cmd.Context(), l, cfg)
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
 	result := struct {
 		runner.Outcome
 		Failovers []runreport.Failover `json:"failovers"`
-	}{o, observed.Failovers}
-	if err := cli.Printf(cmd, result, "%s%s", o.Text(), runreport.FailoversText(result.Failovers)); err != nil {
+	}{outcome, observed.Failovers}
+	if err := cli.Printf(cmd, result, "%s%s", outcome.Text(), runreport.FailoversText(result.Failovers)); err != nil {
 		return err
 	}
-	if err := o.Err(); err != nil {
+	if err := outcome.Err(); err != nil {
 		return cli.Exit(cli.ExitLesson, err)
 	}
 	return nil

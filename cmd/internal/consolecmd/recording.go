@@ -36,17 +36,17 @@ const recordSuffix = ".recording"
 // openRecording creates the recording file. It returns a nil writer if recording is off. It calls warn
 // as soon as the recording fails. Failure to create an automatically named file is only a warning,
 // and also returns a nil writer. An attached console without a state directory, as in a container,
-// records nothing and does not warn.
-func (f *recordFlags) openRecording(h recording.Header, warn func(error)) (*recording.Writer, error) {
+// records nothing and does not warn. After creating an automatically named file, it deletes old ones.
+func (f *recordFlags) openRecording(header recording.Header, warn func(error)) (*recording.Writer, error) {
 	if f.path == "off" {
 		return nil, nil
 	}
-	h.Product = cli.Version()
-	h.Command = strings.Join(os.Args, " ")
-	h.At = time.Now()
+	header.Product = cli.Version()
+	header.Command = strings.Join(os.Args, " ")
+	header.At = time.Now()
 	cfg := recording.Config{
 		Path:   f.path,
-		Header: h,
+		Header: header,
 		OnEnd: func(err error) {
 			if errno, ok := errors.AsType[syscall.Errno](err); ok { // the path would push the cause off the console's footer
 				err = errno
@@ -54,7 +54,7 @@ func (f *recordFlags) openRecording(h recording.Header, warn func(error)) (*reco
 			warn(fmt.Errorf("the recording has stopped: %w", err))
 		},
 	}
-	if h.Launched {
+	if header.Launched {
 		cfg.BytesMax = demoRecordingMax
 	}
 	if f.path != "" {
@@ -66,11 +66,11 @@ func (f *recordFlags) openRecording(h recording.Header, warn func(error)) (*reco
 	}
 	var w *recording.Writer
 	dir, err := cli.StateDir()
-	if err != nil && !h.Launched {
+	if err != nil && !header.Launched {
 		return nil, nil
 	}
 	if err == nil {
-		cfg.Path = filepath.Join(dir, "runs", h.At.Format("20060102-150405.000")+recordSuffix)
+		cfg.Path = filepath.Join(dir, "runs", header.At.Format("20060102-150405.000")+recordSuffix)
 		w, err = recording.Create(cfg)
 	}
 	if err != nil {
@@ -83,24 +83,25 @@ func (f *recordFlags) openRecording(h recording.Header, warn func(error)) (*reco
 
 // finishRecording closes a recording and prints the commands that display it. If the run never
 // began, it deletes the new file instead.
-func finishRecording(w *recording.Writer, began bool, to io.Writer) {
+func finishRecording(w *recording.Writer, runBegan bool, out io.Writer) {
 	if w == nil {
 		return
 	}
 	err := w.Close()
 	switch {
-	case !began:
+	case !runBegan:
 		_ = os.Remove(w.Path())
 	case err != nil:
-		fmt.Fprintln(to, "baton:", err)
+		fmt.Fprintln(out, "baton:", err)
 	default:
-		fmt.Fprintf(to, "recording saved; view it with:\n  baton recording report %s\n  baton recording play %[1]s\n",
+		fmt.Fprintf(out, "recording saved; view it with:\n  baton recording report %s\n  baton recording play %[1]s\n",
 			escape.ShellQuote(w.Path()))
 	}
 }
 
 // pruneRecordings deletes all but the newest maxRecordings automatically named recordings.
 func pruneRecordings(dir string) {
+	// The names are timestamps, so the oldest file comes first.
 	files := cli.MatchFiles(dir, "2???????-??????.???"+recordSuffix)
 	for len(files) > maxRecordings {
 		_ = os.Remove(files[0]) // best effort; another user may own the file
@@ -132,7 +133,7 @@ func readRecording(path string) (*recording.Recording, error) {
 func PlayCommand() *cobra.Command {
 	var f consoleFlags
 	var viewers serveFlags
-	var at time.Duration
+	var offset time.Duration
 	var speed float64
 	c := &cobra.Command{
 		Use:   "play FILE",
@@ -149,7 +150,7 @@ and baton attach record every session and print the file name when they end.`,
 			if err := viewers.validate(); err != nil {
 				return err
 			}
-			r, err := readRecording(args[0])
+			rec, err := readRecording(args[0])
 			if err != nil {
 				return err
 			}
@@ -157,15 +158,15 @@ and baton attach record every session and print the file name when they end.`,
 			if err != nil {
 				return err
 			}
-			player := recording.NewPlayer(r)
-			player.Control(func(f *recording.Playback) {
-				f.Seek(at)
-				f.SetSpeed(speed)
+			player := recording.NewPlayer(rec)
+			player.Control(func(playback *recording.Playback) {
+				playback.Seek(offset)
+				playback.SetSpeed(speed)
 			})
 			cfg := tui.Config{
 				Source:         player,
 				Player:         player,
-				Cluster:        r.Header.Cluster,
+				Cluster:        rec.Header.Cluster,
 				Theme:          theme,
 				NoMouse:        f.noMouse,
 				Logger:         slog.New(slog.DiscardHandler),
@@ -175,7 +176,7 @@ and baton attach record every session and print the file name when they end.`,
 			return viewers.runConsole(context.WithoutCancel(cmd.Context()), cmd, cfg, nil)
 		},
 	}
-	c.Flags().DurationVar(&at, "at", 0, "start at this offset from the beginning")
+	c.Flags().DurationVar(&offset, "at", 0, "start at this offset from the beginning")
 	c.Flags().Float64Var(&speed, "speed", 1, "playback speed, at least 0.001; press + or - to change it during playback")
 	f.addFlags(c)
 	viewers.addFlags(c)
@@ -202,22 +203,22 @@ func ReportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			from := rec.Header.At
+			start := rec.Header.At
 			if rec.Header.Rotated {
-				from = rec.Start()
+				start = rec.Start()
 			}
-			r := report.New(last, rec.Events(), from)
+			summary := report.New(last, rec.Events(), start)
 			if rec.Header.Rotated {
 				began := rec.Header.At.Format(time.DateTime)
-				r.Problems = append(r.Problems, "the session began at "+began+"; the recording keeps only its most recent part")
+				summary.Problems = append(summary.Problems, "the session began at "+began+"; the recording keeps only its most recent part")
 			}
 			if rec.Truncated {
-				r.Problems = append(r.Problems, "the recording is truncated, so later events are missing")
+				summary.Problems = append(summary.Problems, "the recording is truncated, so later events are missing")
 			}
 			if markdown {
-				return cli.Printf(cmd, r, "%s", r.Markdown())
+				return cli.Printf(cmd, summary, "%s", summary.Markdown())
 			}
-			return cli.Printf(cmd, r, "%s", r.Text())
+			return cli.Printf(cmd, summary, "%s", summary.Text())
 		},
 	}
 	c.Flags().BoolVar(&markdown, "markdown", false, "print Markdown")

@@ -45,14 +45,14 @@ func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui
 		return consoleError(tui.Run(ctx, cfg))
 	}
 	hub := tui.NewHub(cfg.Source)
-	s, err := f.startServer(serve.Config{Hub: hub, Course: course, Console: cfg, Logger: cfg.Logger})
+	server, err := f.startServer(serve.Config{Hub: hub, Course: course, Console: cfg, Logger: cfg.Logger})
 	if err != nil {
 		return err
 	}
-	hub.SSHInfo = s.SSHInfo
+	hub.SSHInfo = server.SSHInfo
 	cfg.Source = hub
 	err = tui.Run(ctx, cfg)
-	if err := s.Close(); err != nil {
+	if err := server.Close(); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "baton:", err)
 	}
 	return consoleError(err)

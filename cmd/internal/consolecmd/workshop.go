@@ -81,14 +81,14 @@ has enough memory and CPUs before it starts.`,
 			"  baton workshop --seats 20 --serve 0.0.0.0:2222 --serve-keys participants.pub",
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
-	fl := c.Flags()
-	fl.IntVar(&f.seats, "seats", 10, "initial number of seats; press a to add one")
-	fl.StringVar(&f.recordDir, "record-dir", "",
+	flags := c.Flags()
+	flags.IntVar(&f.seats, "seats", 10, "initial number of seats; press a to add one")
+	flags.StringVar(&f.recordDir, "record-dir", "",
 		"`directory` for each seat's recording and handout (default: a new one in $XDG_STATE_HOME/baton/workshops)")
-	fl.Var(bytesize.Flag(&f.memory, 0), "memory", "memory for all seats; 0 means three quarters of the free memory")
-	fl.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
-	fl.StringVar(&f.serve.listen, "serve", "127.0.0.1:2222", "SSH `address`")
-	fl.StringVar(&f.serve.keys, "serve-keys", "",
+	flags.Var(bytesize.Flag(&f.memory, 0), "memory", "memory for all seats; 0 means three quarters of the free memory")
+	flags.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
+	flags.StringVar(&f.serve.listen, "serve", "127.0.0.1:2222", "SSH `address`")
+	flags.StringVar(&f.serve.keys, "serve-keys", "",
 		"authorized_keys `file` of the participants; required unless the address is loopback")
 	f.console.addFlags(c)
 	return cli.IgnoreClusterEnv(c)
@@ -96,49 +96,52 @@ has enough memory and CPUs before it starts.`,
 
 // checkBudget returns a summary of the required and available memory and CPUs, or a usage error if
 // the seats do not fit.
-func (f *workshopFlags) checkBudget(seats int, free int64, cpus int) (string, error) {
+func (f *workshopFlags) checkBudget(seats int, freeBytes int64, cpus int) (string, error) {
 	if seats < 1 || seats > maxSeats {
 		return "", cli.UsageError("--seats is %d: it must be between 1 and %d", seats, maxSeats)
 	}
-	need := int64(seats) * seatMemory
+	neededBytes := int64(seats) * seatMemory
 	limit := f.memory
 	limitName := "--memory"
 	if limit == 0 {
-		limit = free / 4 * 3
+		limit = freeBytes / 4 * 3
 		limitName = "three quarters of the free memory"
 	}
-	if limit > 0 && need > limit {
+	if limit > 0 && neededBytes > limit {
 		return "", cli.UsageError("%d seats need %s of memory, but %s is %s: use at most --seats %d",
-			seats, mebibytes(need), limitName, mebibytes(limit), limit/seatMemory)
+			seats, mebibytes(neededBytes), limitName, mebibytes(limit), limit/seatMemory)
 	}
-	if busy := float64(seats) * seatCPU; busy > float64(cpus) {
+	if neededCPUs := float64(seats) * seatCPU; neededCPUs > float64(cpus) {
 		return "", cli.UsageError("%d seats use %.1f CPUs when idle, but this machine has %d: use at most --seats %d",
-			seats, busy, cpus, int(float64(cpus)/seatCPU))
+			seats, neededCPUs, cpus, int(float64(cpus)/seatCPU))
 	}
-	have := "of " + mebibytes(limit)
+	limitText := "of " + mebibytes(limit)
 	if limit == 0 {
-		have = "(free memory unknown)"
+		limitText = "(free memory unknown)"
 	}
-	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d CPUs", seats, mebibytes(need), have, float64(seats)*seatCPU, cpus), nil
+	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d CPUs",
+		seats, mebibytes(neededBytes), limitText, float64(seats)*seatCPU, cpus), nil
 }
 
 func mebibytes(n int64) string { return fmt.Sprintf("%d MiB", n>>20) }
 
 // freeMemory returns MemAvailable from /proc/meminfo in bytes, or 0 if it is unknown.
 func freeMemory() int64 {
-	b, err := os.ReadFile("/proc/meminfo")
+	meminfo, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
 		return 0
 	}
-	for line := range strings.Lines(string(b)) {
-		if f := strings.Fields(line); len(f) > 1 && f[0] == "MemAvailable:" {
-			kib, _ := strconv.ParseInt(f[1], 10, 64)
+	for line := range strings.Lines(string(meminfo)) {
+		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == "MemAvailable:" {
+			kib, _ := strconv.ParseInt(fields[1], 10, 64)
 			return kib << 10
 		}
 	}
 	return 0
 }
 
+// run starts ZooKeeper and the SSH server, and serves the seats until the instructor quits or the
+// command is interrupted. It then stops all clusters and prints a summary.
 func (f *workshopFlags) run(cmd *cobra.Command) error {
 	free := freeMemory()
 	cpus := runtime.GOMAXPROCS(0)
@@ -146,15 +149,15 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 		_, err := f.checkBudget(seats, free, cpus)
 		return err
 	}
-	budget := func(seats int) string {
+	describeBudget := func(seats int) string {
 		text, _ := f.checkBudget(seats, free, cpus)
 		return text
 	}
-	theme, err := f.console.theme()
-	if err := cmp.Or(checkSeats(f.seats), err, f.serve.validate()); err != nil {
+	theme, themeErr := f.console.theme()
+	if err := cmp.Or(checkSeats(f.seats), themeErr, f.serve.validate()); err != nil {
 		return err
 	}
-	if err := f.createRecordDir(); err != nil {
+	if err := f.prepareRecordDir(); err != nil {
 		return err
 	}
 
@@ -164,28 +167,28 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 		return cli.LaunchFailure(err)
 	}
 	defer zk.Close()
-	opened := 0 // a new cluster must not find the znodes of the seat's previous one
+	clustersOpened := 0 // a new cluster must not find the znodes of the seat's previous one
 	room := workshop.NewRoom(workshop.RoomConfig{
 		Seats:      f.seats,
 		CheckSeats: checkSeats,
 		Open: func(ctx context.Context, seat workshop.Seat, warn func(error)) (*workshop.Cluster, error) {
-			opened++
-			return f.openCluster(ctx, seatConfig(opened, zk.Addr(), f.seatLoad()), seat, warn)
+			clustersOpened++
+			return f.openCluster(ctx, seatConfig(clustersOpened, zk.Addr(), f.seatLoad()), seat, warn)
 		},
 	})
-	s, err := f.serve.startServer(serve.Config{Seats: room, ViewersMax: 3 * maxSeats})
+	server, err := f.serve.startServer(serve.Config{Seats: room, ViewersMax: 3 * maxSeats})
 	if err != nil {
 		return err
 	}
 
 	out := cmd.OutOrStdout()
-	at := s.SSHInfo()
-	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget(f.seats), at.Command, at.Fingerprint)
+	sshInfo := server.SSHInfo()
+	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", describeBudget(f.seats), sshInfo.Command, sshInfo.Fingerprint)
 	if cli.IsTerminal(os.Stdout) && cli.IsTerminal(os.Stdin) {
 		err = workshop.Run(cmd.Context(), workshop.Config{
 			Room:    room,
-			SSHInfo: at,
-			Budget:  budget,
+			SSHInfo: sshInfo,
+			Budget:  describeBudget,
 			Theme:   theme,
 			NoMouse: f.console.noMouse,
 		})
@@ -194,7 +197,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	}
 
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping all clusters")
-	err = errors.Join(err, s.Close())
+	err = errors.Join(err, server.Close())
 	seats, closeErr := room.Close()
 	printSeatSummaries(out, seats)
 	if len(seats) > 0 {
@@ -203,9 +206,9 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 	return consoleError(errors.Join(err, closeErr))
 }
 
-// createRecordDir checks --record-dir, or sets it to a new path in the state directory. That path is
-// created with the first recording.
-func (f *workshopFlags) createRecordDir() error {
+// prepareRecordDir creates the directory of --record-dir. Without that flag, it only sets f.recordDir to
+// a new path in the state directory, which is created with the first recording.
+func (f *workshopFlags) prepareRecordDir() error {
 	if f.recordDir != "" {
 		if err := atomicfile.MkdirAll(f.recordDir); err != nil {
 			return cli.UsageError("--record-dir: %w", err)
@@ -245,9 +248,9 @@ func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
 
 // seatConfig returns the cluster configuration of the workshop's nth cluster. The nodes use little memory, and their
 // long timeouts tolerate a busy machine. A killed leader is still detected immediately.
-func seatConfig(n int, zk string, workload load.Config) cluster.Config {
+func seatConfig(n int, zkAddress string, workload load.Config) cluster.Config {
 	cfg := cluster.Config{
-		ZooKeeper:        []string{zk},
+		ZooKeeper:        []string{zkAddress},
 		ZKPath:           "/workshop/cluster-" + strconv.Itoa(n),
 		NextPorts:        true,
 		Env:              []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
@@ -295,15 +298,15 @@ func (f *workshopFlags) openCluster(
 	}
 	logger := slog.New(slog.DiscardHandler)
 	began := time.Now()
-	traffic := f.seatLoad()
-	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
+	workload := f.seatLoad()
+	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: workload})
 	src, closeTree, err := LocalSource(ctx, seat.Title(), c, local.NewCluster(c, demoCLISettings(c)), course.View, logger)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 
-	base := f.seatFileBase(seat)
-	record := recordFlags{path: base + recordSuffix}
+	fileBase := f.seatFileBase(seat)
+	record := recordFlags{path: fileBase + recordSuffix}
 	rec, err := record.openRecording(recording.Header{Cluster: seat.Title(), Launched: true}, warn)
 	if err != nil {
 		warn(err)
@@ -314,16 +317,16 @@ func (f *workshopFlags) openCluster(
 	}
 	stopControl := serveControl(c, src, logger, warn)
 	return &workshop.Cluster{
-		Source:   seatSource{withRecording(src, rec), src},
+		Source:   seatSource{Source: withRecording(src, rec), live: src},
 		Queues:   src,
 		Lessons:  course,
 		CLI:      demoCLISettings(c),
 		BasePort: c.BasePort(),
-		Start:    func() error { return startCluster(ctx, c, traffic) },
+		Start:    func() error { return startCluster(ctx, c, workload) },
 		Handout:  handout,
 		Close: func() error {
 			stopControl()
-			errs := []error{atomicfile.WriteFile(base+".md", []byte(handout()))}
+			errs := []error{atomicfile.WriteFile(fileBase+".md", []byte(handout()))}
 			if rec != nil {
 				errs = append(errs, rec.Close())
 			}

@@ -23,14 +23,16 @@ import (
 
 // treeWatch watches a cluster's ZooKeeper tree for the console.
 type treeWatch struct {
-	at      cli.Target
+	target  cli.Target
 	zk      *zkclient.Client
 	group   *group.Observer
 	changed chan struct{} // signals a tree change; capacity 1
 }
 
-func watchTree(at cli.Target, logger *slog.Logger) (*treeWatch, error) {
-	cfg, err := at.ZKConfig()
+// watchTree connects to ZooKeeper and starts to observe the cluster's tree. The caller must close the
+// result.
+func watchTree(target cli.Target, logger *slog.Logger) (*treeWatch, error) {
+	cfg, err := target.ZKConfig()
 	if err != nil {
 		return nil, err
 	}
@@ -40,10 +42,10 @@ func watchTree(at cli.Target, logger *slog.Logger) (*treeWatch, error) {
 		return nil, cli.UsageError("%w", err)
 	}
 	return &treeWatch{
-		at:      at,
+		target:  target,
 		zk:      zk,
 		changed: make(chan struct{}, 1),
-		group:   group.Observe(group.Config{Client: zk, Path: at.Path, Logger: logger}),
+		group:   group.Observe(group.Config{Client: zk, Path: target.Path, Logger: logger}),
 	}, nil
 }
 
@@ -59,7 +61,7 @@ func (t *treeWatch) runWatch(ctx context.Context) {
 		select {
 		case s := <-t.group.Updates():
 			sleep.Wake(t.changed)
-			t.at.CacheAddresses(s)
+			t.target.CacheAddresses(s)
 		case <-ctx.Done():
 			return
 		}
@@ -82,6 +84,7 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 		tree.Leader = c.Leader
 		tree.Registered = slices.Collect(maps.Keys(c.Members))
 	}
+	// An ActiveMQ tree has members, but no cluster record and no node IDs.
 	tree.Foreign = s.Cluster == nil && len(s.Members) > 0
 	for _, m := range s.Members {
 		d := m.Data
@@ -112,37 +115,37 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 
 // servedTree returns a reader of the election state that the nodes serve. It needs no access to
 // ZooKeeper. The reader also asks the nodes that join later.
-func servedTree(at cli.Target, addresses []string) data.TreeReader {
-	var members []string
+func servedTree(target cli.Target, addresses []string) data.TreeReader {
+	var memberAddresses []string
 	return func(ctx context.Context) (data.Tree, error) {
-		all := slices.Concat(addresses, members)
+		all := slices.Concat(addresses, memberAddresses)
 		slices.Sort(all)
-		e, err := cli.ReadElection(ctx, at, slices.Compact(all), "")
+		state, err := cli.ReadElection(ctx, target, slices.Compact(all), "")
 		if err != nil {
 			return data.Tree{}, err
 		}
-		members = members[:0]
-		for _, m := range e.Members {
-			members = append(members, m.Data.Admin)
+		memberAddresses = memberAddresses[:0]
+		for _, m := range state.Members {
+			memberAddresses = append(memberAddresses, m.Data.Admin)
 		}
-		return treeOf(e.Snapshot(), e.ZooKeeper.Path, e.ZooKeeper.Server, e.ZooKeeper.TimeoutMS), nil
+		return treeOf(state.Snapshot(), state.ZooKeeper.Path, state.ZooKeeper.Server, state.ZooKeeper.TimeoutMS), nil
 	}
 }
 
 // readTree implements data.TreeReader. It uses cached state and sends no request to ZooKeeper.
 func (t *treeWatch) readTree(context.Context) (data.Tree, error) {
-	s := t.group.Snapshot()
-	st := t.zk.State()
-	tree := treeOf(s, t.at.Path, st.Server, int(st.SessionTimeout.Milliseconds()))
+	snap := t.group.Snapshot()
+	zkState := t.zk.State()
+	tree := treeOf(snap, t.target.Path, zkState.Server, int(zkState.SessionTimeout.Milliseconds()))
 	switch {
-	case st.Err != nil:
-		return tree, textfmt.PlainError(st.Err)
-	case !st.Connected:
-		return tree, fmt.Errorf("ZooKeeper at %s is unreachable", strings.Join(t.at.Servers, ","))
-	case !s.Connected && s.Err != nil:
-		return tree, s.Err
-	case !s.Connected:
-		return tree, errors.New("no cluster exists at " + t.at.Path + " yet")
+	case zkState.Err != nil:
+		return tree, textfmt.PlainError(zkState.Err)
+	case !zkState.Connected:
+		return tree, fmt.Errorf("ZooKeeper at %s is unreachable", strings.Join(t.target.Servers, ","))
+	case !snap.Connected && snap.Err != nil:
+		return tree, snap.Err
+	case !snap.Connected:
+		return tree, errors.New("no cluster exists at " + t.target.Path + " yet")
 	}
 	return tree, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 func browseCommand() *cobra.Command {
-	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var f browseFlags
 	c := &cobra.Command{
 		Use:   "browse QUEUE",
@@ -30,7 +30,7 @@ purge, move and retry accepts.`,
 			"  baton queue browse orders --selector \"customer = '4711' AND priority > 4\"\n" +
 			"  baton queue browse DLQ --origin payments\n" +
 			"  baton queue browse DLQ --text timeout --count 0 -o json",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			if f.count < 0 {
 				return cli.UsageError("--count cannot be negative")
 			}
@@ -45,13 +45,14 @@ purge, move and retry accepts.`,
 			if err != nil {
 				return err
 			}
+			// The text form has already been printed.
 			return cli.PrintList(cmd, list, func(io.Writer, []adminapi.Message) error { return nil })
 		}),
 	}
 	addDeadLetterFlags(c, &f.filter)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	c.Flags().IntVar(&f.count, "count", 100, "maximum number of messages; 0 means all")
-	body := bodyLimit{bytesize.Flag(&f.request.Body, adminapi.BrowseBody), &f.request.Body}
+	body := bodyLimit{Value: bytesize.Flag(&f.request.Body, adminapi.BrowseBody), limit: &f.request.Body}
 	c.Flags().Var(body, "body",
 		fmt.Sprintf("`bytes` of each body to show, at most %d; -1 shows none", adminapi.BrowseBodyMax))
 	c.Flags().StringVar(&f.request.Selector, "selector", "", "show only messages that match this JMS `selector`")
@@ -72,11 +73,11 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, f browseFl
 	const pageSize = 200
 	request := f.request
 	onlyDeadLetterFilter := f.filter != (deadletter.Filter{}) && request.Selector == "" && request.Text == ""
-	limited := f.count > 0
+	hasLimit := f.count > 0
 	shown := 0
 	for {
 		request.Limit = pageSize
-		if limited {
+		if hasLimit {
 			request.Limit = min(pageSize, f.count-shown)
 		}
 		page, err := deadletter.Browse(cmd.Context(), admin, queue, request, f.filter)
@@ -97,7 +98,7 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, f browseFl
 		if page.Next == "" {
 			return nil
 		}
-		if limited && shown >= f.count {
+		if hasLimit && shown >= f.count {
 			fmt.Fprintf(cmd.ErrOrStderr(), "to see more messages, continue with --after %s\n", page.Next)
 			return nil
 		}
@@ -122,8 +123,8 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	}
 	w := bufio.NewWriter(out)
 	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Ref, formatMillis(m.Timestamp), escape.Text(m.ID), strings.Join(notes, ", "))
-	if l := deadletter.Describe(&m); l.Kind != deadletter.Unknown {
-		fmt.Fprintf(w, "\tORIGIN %s  REASON %s\n", escape.Name(l.Origin), escape.Text(l.Reason))
+	if letter := deadletter.Describe(&m); letter.Kind != deadletter.Unknown {
+		fmt.Fprintf(w, "\tORIGIN %s  REASON %s\n", escape.Name(letter.Origin), escape.Text(letter.Reason))
 	}
 	for _, h := range m.Headers {
 		if t, ok := h.Time(); ok {

@@ -17,6 +17,9 @@ type bulkResult struct {
 	SchedulesDeleted int  `json:"schedules_deleted,omitempty"` // number of scheduled messages
 }
 
+// clearLine is the terminal output that erases a progress line.
+const clearLine = "\r\x1b[K"
+
 // bulkOperation performs a purge or a move. It calls report with its progress, unless report is nil.
 type bulkOperation func(report func(adminapi.Progress)) (adminapi.Progress, error)
 
@@ -27,7 +30,7 @@ func runBulk(cmd *cobra.Command, verb string, run bulkOperation) (adminapi.Progr
 	if !cli.IsTerminal(w) {
 		return run(nil)
 	}
-	defer fmt.Fprint(w, "\r\x1b[K")
+	defer fmt.Fprint(w, clearLine)
 	return run(func(p adminapi.Progress) { fmt.Fprintf(w, "\r%d of %d %s", p.Done, p.Total, verb) })
 }
 
@@ -46,10 +49,13 @@ func (r bulkResult) print(cmd *cobra.Command, verb string) error {
 // message list, it counts all messages except unacknowledged deliveries.
 func countSelected(ctx context.Context, admin *adminapi.Client, queue string, refs []string) (uint64, error) {
 	q, err := findQueue(ctx, admin, queue)
-	if len(refs) > 0 {
-		return min(uint64(len(refs)), q.Depth), err
+	if err != nil {
+		return 0, err
 	}
-	return q.Depth - min(uint64(q.Unacked), q.Depth), err
+	if len(refs) > 0 {
+		return min(uint64(len(refs)), q.Depth), nil
+	}
+	return q.Depth - min(uint64(q.Unacked), q.Depth), nil
 }
 
 // addMessageFlag adds --message. Call it after c.RunE is set.

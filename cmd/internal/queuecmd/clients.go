@@ -23,7 +23,7 @@ func ClientCommands() []*cobra.Command {
 }
 
 func clientListCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	var queue string
 	c := &cobra.Command{
 		Use:   "list",
@@ -36,7 +36,7 @@ prolong an outage. Each risk is explained below the table, with its remedy. Risk
 do not change the exit code.`,
 		Example: "  baton client list\n" +
 			"  baton client list --queue orders --watch",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Connections(cmd.Context(), queueName(queue))
 			if err != nil {
 				return err
@@ -45,14 +45,14 @@ do not change the exit code.`,
 				return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS))
 			})
 			rows := make([]clientRow, len(list))
-			for i, c := range list {
-				rows[i] = clientRow{c, append([]adminapi.Risk{}, c.Risks()...)}
+			for i, conn := range list {
+				rows[i] = clientRow{Connection: conn, Risks: append([]adminapi.Risk{}, conn.Risks()...)}
 			}
 			return cli.PrintList(cmd, rows, func(w io.Writer, _ []clientRow) error { return printClients(w, list) })
 		}),
 	}
 	cli.AddWatchFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	c.Flags().StringVar(&queue, "queue", "", "list only the consumers of this `queue`, and count only its messages")
 	return c
 }
@@ -126,8 +126,8 @@ func printRisks(out io.Writer, list []adminapi.Connection) error {
 }
 
 func disconnectCommand() *cobra.Command {
-	var o cli.OperatorFlags
-	var block time.Duration
+	var operator cli.OperatorFlags
+	var keepOut time.Duration
 	c := &cobra.Command{
 		Use:   "disconnect CLIENT",
 		Short: "Close a client's connection",
@@ -139,10 +139,10 @@ The client is recognized by its client ID, or else by its login, name and host.
 A failover ends the block.`,
 		Example: "  baton client disconnect billing-7\n  baton client disconnect 17 --keep-out 1m",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if block < 0 || block > adminapi.MaxBlockDuration {
-				return cli.UsageError("--keep-out is %s: it must be between 0s and %s", block, adminapi.MaxBlockDuration)
+			if keepOut < 0 || keepOut > adminapi.MaxBlockDuration {
+				return cli.UsageError("--keep-out is %s: it must be between 0s and %s", keepOut, adminapi.MaxBlockDuration)
 			}
-			admin, err := o.Leader(cmd.Context())
+			admin, err := operator.Leader(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -165,7 +165,7 @@ A failover ends the block.`,
 			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
-			if err := admin.Disconnect(cmd.Context(), conn.ID, block); err != nil {
+			if err := admin.Disconnect(cmd.Context(), conn.ID, keepOut); err != nil {
 				return err
 			}
 			result := map[string]any{
@@ -177,10 +177,10 @@ A failover ends the block.`,
 			return cli.Printf(cmd, result, "%s disconnected\n", name)
 		},
 	}
-	c.Flags().DurationVar(&block, "keep-out", 0, "block reconnects for this long")
+	c.Flags().DurationVar(&keepOut, "keep-out", 0, "block reconnects for this long")
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
@@ -188,11 +188,9 @@ A failover ends the block.`,
 // match must be unique.
 func findConnection(list []adminapi.Connection, name string) (adminapi.Connection, error) {
 	number := func(c adminapi.Connection) string { return strconv.FormatUint(c.ID, 10) }
-	for _, key := range []func(adminapi.Connection) string{
-		number,
-		func(c adminapi.Connection) string { return c.ClientID },
-		adminapi.Connection.DisplayName,
-	} {
+	clientID := func(c adminapi.Connection) string { return c.ClientID }
+	keys := []func(adminapi.Connection) string{number, clientID, adminapi.Connection.DisplayName}
+	for _, key := range keys {
 		var found adminapi.Connection
 		var numbers []string
 		for _, c := range list {

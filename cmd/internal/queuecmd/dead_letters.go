@@ -20,7 +20,7 @@ import (
 )
 
 func deadLettersCommand() *cobra.Command {
-	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var filter deadletter.Filter
 	c := &cobra.Command{
 		Use:   "dead-letters QUEUE",
@@ -32,7 +32,7 @@ and # replaces the parts that differ. LAST is the age of the newest dead letter.
 
 Pass an ID from the GROUP column to the --group flag of browse, retry or move.`,
 		Example: "  baton queue dead-letters DLQ\n  baton queue dead-letters DLQ --origin payments -o json",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			groups, err := deadletter.Summarize(cmd.Context(), admin, queueName(args[0]), filter)
 			if err != nil {
 				return err
@@ -43,7 +43,7 @@ Pass an ID from the GROUP column to the --group flag of browse, retry or move.`,
 		}),
 	}
 	addDeadLetterFlags(c, &filter)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
@@ -66,7 +66,8 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 		originWidth = max(originWidth, component.Width(escape.Name(g.Origin)))
 	}
 	const otherColumns = 31 // cells for GROUP, COUNT, LAST and the gaps
-	reasonWidth := max(24, outputWidth(w)-otherColumns-originWidth)
+	const minReasonWidth = 24
+	reasonWidth := max(minReasonWidth, outputWidth(w)-otherColumns-originWidth)
 
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "GROUP\tCOUNT\tORIGIN\tLAST\tREASON")
@@ -74,7 +75,7 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 		cells := cli.Row("%s\t%d\t%s\t%s", g.ID, g.Count, cmp.Or(escape.Name(g.Origin), "-"), textfmt.Age(now, g.Last))
 		for _, line := range textfmt.Wrap(escape.Text(g.Reason), reasonWidth) {
 			fmt.Fprintf(t, "%s\t%s\n", cells, line)
-			cells = "\t\t\t"
+			cells = "\t\t\t" // a continuation line has only the reason
 		}
 	}
 	if err := t.Flush(); err != nil {
@@ -88,20 +89,21 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 }
 
 // addDeadLetterFlags adds --group and --origin. Call it after c.RunE is set.
-func addDeadLetterFlags(c *cobra.Command, f *deadletter.Filter) {
-	c.Flags().StringVar(&f.Group, "group", "",
+func addDeadLetterFlags(c *cobra.Command, filter *deadletter.Filter) {
+	c.Flags().StringVar(&filter.Group, "group", "",
 		"select only the dead letters of the group with this `ID` from baton queue dead-letters")
-	c.Flags().StringVar(&f.Origin, "origin", "", "select only the dead letters from this `queue`")
+	c.Flags().StringVar(&filter.Origin, "origin", "", "select only the dead letters from this `queue`")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		f.Origin = queueName(f.Origin)
-		isGroupID := len(f.Group) == 8 && strings.Trim(f.Group, "0123456789abcdef") == ""
+		filter.Origin = queueName(filter.Origin)
+		isGroupID := len(filter.Group) == 8 && strings.Trim(filter.Group, "0123456789abcdef") == ""
 		switch { // an empty value would select all messages
 		case cmd.Flags().Changed("group") && !isGroupID:
-			return cli.UsageError("--group %q is not a group ID: use the eight hexadecimal digits from baton queue dead-letters", f.Group)
-		case cmd.Flags().Changed("origin") && f.Origin == "":
+			return cli.UsageError("--group %q is not a group ID: use the eight hexadecimal digits from baton queue dead-letters",
+				filter.Group)
+		case cmd.Flags().Changed("origin") && filter.Origin == "":
 			return cli.UsageError("--origin is empty: specify the queue that the dead letters came from")
-		case *f != deadletter.Filter{} && cmd.Flags().Changed("message"):
+		case *filter != deadletter.Filter{} && cmd.Flags().Changed("message"):
 			return cli.UsageError("--message cannot be combined with --group or --origin")
 		}
 		return run(cmd, args)
@@ -122,16 +124,16 @@ func noMatchError(queue string) error {
 
 // selectGroups returns the groups that a move selects with the filter. It fails if there are none,
 // if a group ID is ambiguous, or if a retry selects messages that have no original queue.
-func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string, f deadletter.Filter) ([]*deadletter.Group, error) {
-	groups, err := deadletter.Summarize(ctx, admin, queue, f)
+func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string, filter deadletter.Filter) ([]*deadletter.Group, error) {
+	groups, err := deadletter.Summarize(ctx, admin, queue, filter)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(groups) == 0:
 		return nil, noMatchError(queue)
-	case f.Group != "" && len(groups) > 1:
+	case filter.Group != "" && len(groups) > 1:
 		return nil, fmt.Errorf("%d groups in %q have the ID %s; add --origin, or select the group in the console",
-			len(groups), queue, f.Group)
+			len(groups), queue, filter.Group)
 	case to == "" && !slices.ContainsFunc(groups, func(g *deadletter.Group) bool { return g.CanRetry(queue) }):
 		return nil, fmt.Errorf("cannot retry these messages, because they did not come from another queue; use baton queue move with --to")
 	}
@@ -140,15 +142,15 @@ func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string,
 
 // describeGroups returns the effect of moving the groups to the given target.
 func describeGroups(queue, target string, groups []*deadletter.Group) cli.Effect {
-	n := 0
+	total := 0
 	for _, g := range groups {
-		n += g.Count
+		total += g.Count
 	}
 	reason := textfmt.Count(len(groups), "different reason")
 	if len(groups) == 1 {
 		reason = groups[0].Reason
 	}
-	e := cli.Effectf("This moves %s from %q %s. Origin: %s. Reason: %s.",
-		textfmt.Count(n, "message"), queue, target, cli.Quote(groups[0].Origin), escape.Text(reason))
-	return e.WithMessageCount(uint64(n))
+	effect := cli.Effectf("This moves %s from %q %s. Origin: %s. Reason: %s.",
+		textfmt.Count(total, "message"), queue, target, cli.Quote(groups[0].Origin), escape.Text(reason))
+	return effect.WithMessageCount(uint64(total))
 }

@@ -160,18 +160,18 @@ func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap 
 // overlap, it rejects a target that is the source broker under another address.
 func awaitTargets(ctx context.Context, source *client.Client, targets []*client.Client, uris []string, overlap bool) error {
 	for i, target := range targets {
-		to, err := target.Peer(ctx)
+		targetPeer, err := target.Peer(ctx)
 		if err != nil {
 			return fmt.Errorf("cannot connect to --to %s over STOMP: %w", uris[i], err)
 		}
 		if !overlap {
 			continue
 		}
-		from, err := source.Peer(ctx)
+		sourcePeer, err := source.Peer(ctx)
 		if err != nil {
 			return err
 		}
-		if shovel.SameSTOMPBroker(from, to) {
+		if shovel.SameSTOMPBroker(sourcePeer, targetPeer) {
 			return loopError(uris[i])
 		}
 	}

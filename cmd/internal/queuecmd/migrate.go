@@ -44,7 +44,7 @@ finds such a subscription or topic, the command exits with 1, unless you pass --
 
 func migrateCommand() *cobra.Command {
 	var from, to migrateEndpoint
-	var t cli.TLSFlags
+	var tlsFlags cli.TLSFlags
 	var timeout time.Duration
 	var allowUncounted bool
 	opts := shovel.Options{CheckOnCancel: true}
@@ -63,10 +63,10 @@ func migrateCommand() *cobra.Command {
 			from.Warn = newWarningPrinter(cmd)
 			to.Timeout = timeout
 			to.Warn = newWarningPrinter(cmd)
-			if err := from.parse("from", t); err != nil {
+			if err := from.parse("from", tlsFlags); err != nil {
 				return err
 			}
-			if err := to.parse("to", t); err != nil {
+			if err := to.parse("to", tlsFlags); err != nil {
 				return err
 			}
 			if shareAddress(from.Addresses, to.Addresses) {
@@ -89,8 +89,8 @@ func migrateCommand() *cobra.Command {
 			target := &shovel.OpenWireTarget{Endpoint: to.Endpoint}
 			defer target.Close()
 			var result shovel.Result
-			same, err := shovel.SameOpenWireBroker(cmd.Context(), source, target)
-			if same {
+			sameBroker, err := shovel.SameOpenWireBroker(cmd.Context(), source, target)
+			if sameBroker {
 				return errSameBroker
 			}
 			if err == nil {
@@ -104,7 +104,7 @@ func migrateCommand() *cobra.Command {
 	}
 	from.addFlags(c, "from", "source")
 	to.addFlags(c, "to", "target")
-	t.AddFlags(c)
+	tlsFlags.AddFlags(c)
 	cli.AddOutputFlag(c)
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
@@ -148,15 +148,15 @@ type migrateEndpoint struct {
 	shovel.Endpoint
 }
 
-func (e *migrateEndpoint) addFlags(c *cobra.Command, name, what string) {
-	c.Flags().StringVar(&e.uri, name, "",
-		what+" broker `address`: tcp://host:port, ssl://host:port or failover:(tcp://host:port,...) (required)")
-	c.Flags().StringVar(&e.login, name+"-login", "", "`user` name at the "+what+" broker")
-	c.Flags().StringVar(&e.passcodeFile, name+"-passcode-file", "", "`file` containing the password of --"+name+"-login")
+func (e *migrateEndpoint) addFlags(c *cobra.Command, flag, role string) {
+	c.Flags().StringVar(&e.uri, flag, "",
+		role+" broker `address`: tcp://host:port, ssl://host:port or failover:(tcp://host:port,...) (required)")
+	c.Flags().StringVar(&e.login, flag+"-login", "", "`user` name at the "+role+" broker")
+	c.Flags().StringVar(&e.passcodeFile, flag+"-passcode-file", "", "`file` containing the password of --"+flag+"-login")
 }
 
 // parse fills in the addresses, the credentials and the TLS configuration from the flags.
-func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
+func (e *migrateEndpoint) parse(flag string, tlsFlags cli.TLSFlags) error {
 	if e.uri == "" {
 		return cli.UsageError("--%s is missing: specify a broker, as in --%s tcp://host:61616", flag, flag)
 	}
@@ -175,19 +175,20 @@ func (e *migrateEndpoint) parse(flag string, t cli.TLSFlags) error {
 		}
 	}
 	if uri.Secure {
-		k, err := t.Keys()
+		keys, err := tlsFlags.Keys()
 		if err != nil {
 			return err
 		}
-		e.Config.TLS = (&tls.Config{})
-		if k != nil {
-			e.Config.TLS = cli.OmitUnacceptedCert(k.ClientConfig())
+		e.Config.TLS = &tls.Config{}
+		if keys != nil {
+			e.Config.TLS = cli.OmitUnacceptedCert(keys.ClientConfig())
 		}
 	}
 	return nil
 }
 
-// migrateQueues returns the names and patterns that the arguments select.
+// migrateQueues returns the names and patterns that the arguments select. Without arguments, it returns
+// the pattern that matches all queues.
 func migrateQueues(args []string) (queues []string, err error) {
 	for _, arg := range args {
 		for name := range strings.SplitSeq(arg, ",") {

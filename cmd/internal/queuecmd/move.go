@@ -16,8 +16,8 @@ message keeps its ID, original destination, failure cause and redelivered flag.
 Its redelivery count is reset. If any message is left behind, the exit code is 1.`
 
 func moveCommand() *cobra.Command {
-	var m adminapi.Move
-	c := newMoveCommand(&m, &cobra.Command{
+	var move adminapi.Move
+	c := newMoveCommand(&move, &cobra.Command{
 		Use:   "move QUEUE",
 		Short: "Move messages to another queue",
 		Long: "Move all messages of a queue, or those named with --message, to another queue.\n" +
@@ -25,11 +25,11 @@ func moveCommand() *cobra.Command {
 		Example: "  baton queue move orders --to orders.old\n" +
 			"  baton queue move orders --to orders.old --message 4-17,4-19",
 	})
-	c.Flags().StringVar(&m.To, "to", "", "target `queue` (required)")
+	c.Flags().StringVar(&move.To, "to", "", "target `queue` (required)")
 	run := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		m.To = queueName(m.To)
-		if m.To == "" {
+		move.To = queueName(move.To)
+		if move.To == "" {
 			return cli.UsageError("--to is missing: specify the target queue, or use baton queue retry for dead letters")
 		}
 		return run(cmd, args)
@@ -51,58 +51,60 @@ func retryCommand() *cobra.Command {
 
 // newMoveCommand adds the implementation and flags to a command that moves messages. If no target
 // is set, the messages return to their original queues.
-func newMoveCommand(m *adminapi.Move, c *cobra.Command) *cobra.Command {
-	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+func newMoveCommand(move *adminapi.Move, c *cobra.Command) *cobra.Command {
+	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var filter deadletter.Filter
-	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-		r := bulkResult{Queue: queueName(args[0])}
+	c.RunE = operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+		result := bulkResult{Queue: queueName(args[0])}
 		var groups []*deadletter.Group // the operation moves exactly the messages that the user confirms
 		if filter != (deadletter.Filter{}) {
 			var err error
-			groups, err = selectGroups(cmd.Context(), admin, r.Queue, m.To, filter)
+			groups, err = selectGroups(cmd.Context(), admin, result.Queue, move.To, filter)
 			if err != nil {
 				return err
 			}
 		}
-		ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+		describe := func() (cli.Effect, error) {
 			target := "back to their original queues"
-			if m.To != "" {
-				target = fmt.Sprintf("to %q", m.To)
+			if move.To != "" {
+				target = fmt.Sprintf("to %q", move.To)
 			}
 			if groups != nil {
-				return describeGroups(r.Queue, target, groups), nil
+				return describeGroups(result.Queue, target, groups), nil
 			}
-			n, err := countSelected(cmd.Context(), admin, r.Queue, m.Refs)
-			return cli.Effectf("This moves %s from %q %s.", textfmt.Count(n, "message"), r.Queue, target).WithMessageCount(n), err
-		})
+			count, err := countSelected(cmd.Context(), admin, result.Queue, move.Refs)
+			effect := cli.Effectf("This moves %s from %q %s.", textfmt.Count(count, "message"), result.Queue, target)
+			return effect.WithMessageCount(count), err
+		}
+		ok, err := cli.Confirm(cmd, describe)
 		if !ok {
 			return err
 		}
 
-		m.All = len(m.Refs) == 0
-		r.Progress, err = runBulk(cmd, "moved", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
+		move.All = len(move.Refs) == 0
+		result.Progress, err = runBulk(cmd, "moved", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
 			if groups == nil {
-				return admin.MoveMessages(cmd.Context(), r.Queue, *m, report)
+				return admin.MoveMessages(cmd.Context(), result.Queue, *move, report)
 			}
 			moveRefs := func(refs []string) (adminapi.Progress, error) {
-				return admin.MoveMessages(cmd.Context(), r.Queue, adminapi.Move{To: m.To, Refs: refs}, nil)
+				return admin.MoveMessages(cmd.Context(), result.Queue, adminapi.Move{To: move.To, Refs: refs}, nil)
 			}
 			return deadletter.Move(groups, moveRefs, report)
 		})
 		if err != nil {
 			return err
 		}
-		if err := r.print(cmd, "moved"); err != nil {
+		if err := result.print(cmd, "moved"); err != nil {
 			return err
 		}
-		if r.Kept > 0 {
+		if result.Kept > 0 {
 			return cli.Exit(cli.ExitFailure, nil) // the output already explains the failure
 		}
 		return nil
 	})
-	addMessageFlag(c, &m.Refs)
+	addMessageFlag(c, &move.Refs)
 	addDeadLetterFlags(c, &filter)
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }

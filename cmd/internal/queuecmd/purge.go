@@ -13,7 +13,7 @@ import (
 )
 
 func purgeCommand() *cobra.Command {
-	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var refs []string
 	c := &cobra.Command{
 		Use:   "purge QUEUE",
@@ -23,28 +23,30 @@ those named with --message. Unacknowledged messages are kept.`,
 		Example: "  baton queue purge orders\n" +
 			"  baton queue purge orders --dry-run\n" +
 			"  baton queue purge orders --message 4-17,4-19 --yes",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			r := bulkResult{Queue: queueName(args[0])}
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+			result := bulkResult{Queue: queueName(args[0])}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				n, err := countSelected(cmd.Context(), admin, r.Queue, refs)
-				return cli.Effectf("This permanently deletes %s from %q.", textfmt.Count(n, "message"), r.Queue).WithMessageCount(n), err
+				n, err := countSelected(cmd.Context(), admin, result.Queue, refs)
+				effect := cli.Effectf("This permanently deletes %s from %q.", textfmt.Count(n, "message"), result.Queue)
+				return effect.WithMessageCount(n), err
 			})
 			if !ok {
 				return err
 			}
-			r.Progress, err = purge(cmd, admin, r.Queue, refs)
+			result.Progress, err = purge(cmd, admin, result.Queue, refs)
 			if err != nil {
 				return err
 			}
-			return r.print(cmd, "purged")
+			return result.print(cmd, "purged")
 		}),
 	}
 	addMessageFlag(c, &refs)
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
+// purge deletes the messages with the given references, or all messages if refs is empty.
 func purge(cmd *cobra.Command, admin *adminapi.Client, queue string, refs []string) (adminapi.Progress, error) {
 	return runBulk(cmd, "purged", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
 		if len(refs) > 0 {
@@ -55,7 +57,7 @@ func purge(cmd *cobra.Command, admin *adminapi.Client, queue string, refs []stri
 }
 
 func deleteCommand() *cobra.Command {
-	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	c := &cobra.Command{
 		Use:   "delete QUEUE",
 		Short: "Delete a queue and its messages",
@@ -64,26 +66,27 @@ other destination. If the queue has consumers or receives new messages, it is
 purged but not deleted, and the command fails. A queue that the configuration
 declares cannot be deleted.`,
 		Example: "  baton queue delete orders.old\n  baton queue delete orders.old --dry-run",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			r := bulkResult{Queue: queueName(args[0])}
-			q, err := findQueue(cmd.Context(), admin, r.Queue)
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+			result := bulkResult{Queue: queueName(args[0])}
+			// If the lookup fails, q is zero and the command continues.
+			q, err := findQueue(cmd.Context(), admin, result.Queue)
 			if err == nil && q.Declared { // fail before the purge
 				return fmt.Errorf(
 					"cannot delete queue %q, because the configuration declares it: remove it from \"declare\" on all nodes first, or empty it with baton queue purge",
-					r.Queue)
+					result.Queue)
 			}
 			if q.Subscription != "" {
 				return fmt.Errorf(
 					"cannot delete queue %q, because it belongs to a durable subscription: use baton subscription delete, or empty it with baton queue purge",
-					r.Queue)
+					result.Queue)
 			}
 
-			filter := adminapi.ScheduleFilter{Queue: r.Queue}
+			filter := adminapi.ScheduleFilter{Queue: result.Queue}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				n, err := countSelected(cmd.Context(), admin, r.Queue, nil)
+				n, err := countSelected(cmd.Context(), admin, result.Queue, nil)
 				scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
 				effect := cli.Effectf("This permanently deletes the queue %q with %s and %s.",
-					r.Queue, textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message"))
+					result.Queue, textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message"))
 				return effect.WithMessageCount(n), cmp.Or(err, scheduleErr)
 			})
 			if !ok {
@@ -91,23 +94,23 @@ declares cannot be deleted.`,
 			}
 
 			// Delete the schedules first, so that they cannot refill the queue.
-			r.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), filter)
+			result.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}
-			if r.SchedulesDeleted > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "%s deleted\n", textfmt.Count(r.SchedulesDeleted, "scheduled message"))
+			if result.SchedulesDeleted > 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s deleted\n", textfmt.Count(result.SchedulesDeleted, "scheduled message"))
 			}
-			r.Progress, err = purge(cmd, admin, r.Queue, nil)
+			result.Progress, err = purge(cmd, admin, result.Queue, nil)
 			if err != nil {
 				return err
 			}
-			err = admin.DeleteQueue(cmd.Context(), r.Queue)
-			r.Deleted = err == nil
-			return errors.Join(err, r.print(cmd, "purged"))
+			err = admin.DeleteQueue(cmd.Context(), result.Queue)
+			result.Deleted = err == nil
+			return errors.Join(err, result.print(cmd, "purged"))
 		}),
 	}
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }

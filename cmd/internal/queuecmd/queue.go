@@ -52,6 +52,8 @@ func findQueue(ctx context.Context, admin *adminapi.Client, name string) (admina
 	return queues[i], nil
 }
 
+// queueName converts a command-line argument to a queue name. It removes the prefix /queue/ and decodes
+// escape sequences.
 func queueName(arg string) string { return escape.ParseName(strings.TrimPrefix(arg, "/queue/")) }
 
 // queueInfo is the result of baton queue info.
@@ -63,7 +65,7 @@ type queueInfo struct {
 }
 
 func queueInfoCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	c := &cobra.Command{
 		Use:   "info QUEUE",
 		Short: "Show the statistics and consumers of a queue",
@@ -71,7 +73,7 @@ func queueInfoCommand() *cobra.Command {
 being delivered or producers are blocked, the output gives the reason. If
 consumers have selectors, it also shows the headers of the first waiting message.`,
 		Example: "  baton queue info orders\n  baton queue info orders --watch",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			ctx := cmd.Context()
 			q, err := findQueue(ctx, admin, queueName(args[0]))
 			if err != nil {
@@ -88,7 +90,8 @@ consumers have selectors, it also shows the headers of the first waiting message
 			annotated, _ := withSchedules([]adminapi.Queue{q}, scheduled)
 			info := queueInfo{scheduledQueue: annotated[0], Clients: append([]adminapi.Connection{}, clients...)}
 			if q.WaitsForSelector() {
-				if page, err := admin.Browse(ctx, q.Name, adminapi.Browse{Limit: 1, Body: 1}); err != nil {
+				page, err := admin.Browse(ctx, q.Name, adminapi.Browse{Limit: 1, Body: 1})
+				if err != nil {
 					fmt.Fprintf(cmd.ErrOrStderr(), "cannot show the first message: %v\n", err)
 				} else if len(page.Messages) > 0 {
 					info.First = &page.Messages[0]
@@ -98,7 +101,7 @@ consumers have selectors, it also shows the headers of the first waiting message
 		}),
 	}
 	cli.AddWatchFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
@@ -108,10 +111,10 @@ func (q queueInfo) print(w io.Writer) error {
 		state = "paused"
 	}
 	selectors, indexes := describeSelectors(q.Selectors)
-	texts := adminapi.ConsumerSelectors(q.Clients)
+	selectorTexts := adminapi.ConsumerSelectors(q.Clients)
 	headers := ""
 	if q.First != nil {
-		headers = q.First.DescribeHeaders(texts)
+		headers = q.First.DescribeHeaders(selectorTexts)
 	}
 	t := textfmt.NewTable(w)
 	for _, row := range [][2]any{
@@ -134,13 +137,14 @@ func (q queueInfo) print(w io.Writer) error {
 		{"Selectors", selectors},
 		{"Selector indexes", indexes},
 		{"Not delivering", q.Waiting},
-		{"Consumer selectors", strings.Join(texts, "; ")},
+		{"Consumer selectors", strings.Join(selectorTexts, "; ")},
 		{"First message", headers},
 		{"Producers blocked", q.Blocked},
 		{"Alarms", q.AlarmText()},
 	} {
-		if row[1] != "" {
-			fmt.Fprintln(t, cli.Row("%s:\t%v", row[0], row[1]))
+		label, value := row[0], row[1]
+		if value != "" {
+			fmt.Fprintln(t, cli.Row("%s:\t%v", label, value))
 		}
 	}
 	if err := t.Flush(); err != nil || len(q.Clients) == 0 {
@@ -191,15 +195,16 @@ func resumeCommand() *cobra.Command {
 // newPauseStateCommand adds the implementation and flags to a command that pauses or resumes a
 // queue.
 func newPauseStateCommand(paused bool, c *cobra.Command) *cobra.Command {
-	var o cli.OperatorFlags
-	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+	var operator cli.OperatorFlags
+	c.RunE = operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 		queue := queueName(args[0])
 		if err := admin.PauseQueue(cmd.Context(), queue, paused); err != nil {
 			return err
 		}
-		return cli.Printf(cmd, map[string]any{"queue": queue, "paused": paused}, "queue %q %sd\n", queue, cmd.Name())
+		pastTense := cmd.Name() + "d" // "paused" or "resumed"
+		return cli.Printf(cmd, map[string]any{"queue": queue, "paused": paused}, "queue %q %s\n", queue, pastTense)
 	})
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 

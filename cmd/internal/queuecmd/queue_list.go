@@ -58,7 +58,7 @@ queue info shows all values of one queue.`,
 
 // fetchQueues returns the selected queues, and the number of scheduled messages for topics and
 // nonexistent queues. It discovers the leader if none is cached.
-func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []scheduledQueue, others int, err error) {
+func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []scheduledQueue, otherSchedules int, err error) {
 	if l.leaderClient == nil {
 		l.leaderClient, err = l.Leader(ctx)
 		if err != nil {
@@ -74,8 +74,8 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 	if err != nil { // the queue list is still useful without schedules
 		fmt.Fprintf(warn, "cannot list scheduled messages: %v\n", err)
 	}
-	list, others = withSchedules(queues, scheduled)
-	return l.filterAndSort(list), others, nil
+	list, otherSchedules = withSchedules(queues, scheduled)
+	return l.filterAndSort(list), otherSchedules, nil
 }
 
 // filterAndSort applies --match, --sort and --top to list. The value of --sort must be valid.
@@ -92,13 +92,13 @@ func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 }
 
 func (l *queueList) print(cmd *cobra.Command) error {
-	list, others, err := l.fetchQueues(cmd.Context(), cmd.ErrOrStderr())
+	list, otherSchedules, err := l.fetchQueues(cmd.Context(), cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
-	if others > 0 && l.match == "" && !cli.WantsJSON(cmd) {
+	if otherSchedules > 0 && l.match == "" && !cli.WantsJSON(cmd) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s for topics or for queues that do not exist yet (see: baton schedule list)\n",
-			textfmt.Count(others, "scheduled message"))
+			textfmt.Count(otherSchedules, "scheduled message"))
 	}
 	return cli.PrintList(cmd, list, func(out io.Writer, list []scheduledQueue) error {
 		width, _ := cli.TerminalSize(out)

@@ -81,7 +81,8 @@ reports them and exits with 1.`,
 				result, err = runShovel(cmd, source, target, opts, "received")
 			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, escape.Name(source.Destination))
-			return errors.Join(shovelOutcome(cmd, shovel.Backlog{Left: result.Backlog.Left}, err), source.Loss())
+			backlog := shovel.Backlog{Left: result.Backlog.Left} // omits the warnings about unchecked backlogs
+			return errors.Join(shovelOutcome(cmd, backlog, err), source.Loss())
 		},
 	}
 	f.addFlags(c)
@@ -95,6 +96,7 @@ func formatEscapedBody(m *client.Message) ([]byte, error) {
 	return []byte(escape.Lines(string(m.Body)) + "\n"), nil
 }
 
+// formatJSON returns a message as one line of JSON. Of a repeated header, it keeps the first value.
 func formatJSON(m *client.Message) ([]byte, error) {
 	line := receivedMessage{
 		ID:          m.ID,
@@ -103,7 +105,7 @@ func formatJSON(m *client.Message) ([]byte, error) {
 		Headers:     map[string]string{},
 	}
 	for _, h := range m.Headers {
-		if _, dup := line.Headers[h.Name]; !dup {
+		if _, repeated := line.Headers[h.Name]; !repeated {
 			line.Headers[h.Name] = h.Value
 		}
 	}
@@ -112,11 +114,11 @@ func formatJSON(m *client.Message) ([]byte, error) {
 		delete(line.Headers, name)
 	}
 	if utf8.Valid(m.Body) {
-		s := string(m.Body)
-		line.Body = &s
+		body := string(m.Body)
+		line.Body = &body
 	} else {
 		line.BodyBase64 = base64.StdEncoding.EncodeToString(m.Body)
 	}
-	b, err := json.Marshal(line)
-	return append(b, '\n'), err
+	encoded, err := json.Marshal(line)
+	return append(encoded, '\n'), err
 }

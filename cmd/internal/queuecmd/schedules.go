@@ -26,8 +26,8 @@ func ScheduleCommands() []*cobra.Command {
 }
 
 func scheduleListCommand() *cobra.Command {
-	var o cli.OperatorFlags
-	l := adminapi.ListSchedules{Body: scheduleBody}
+	var operator cli.OperatorFlags
+	request := adminapi.ListSchedules{Body: scheduleBody}
 	var count int
 	c := &cobra.Command{
 		Use:   "list",
@@ -45,16 +45,16 @@ not use up its repeat count.`,
 			if count < 0 {
 				return cli.UsageError("--count cannot be negative")
 			}
-			l := l // --watch runs this function repeatedly
-			l.Queue = queueName(l.Queue)
-			admin, err := o.Leader(cmd.Context())
+			request := request // copy the flags, because --watch runs this function repeatedly
+			request.Queue = queueName(request.Queue)
+			admin, err := operator.Leader(cmd.Context())
 			if err != nil {
 				return err
 			}
-			list, more, err := fetchSchedules(cmd.Context(), admin, l, count)
+			list, more, err := fetchSchedules(cmd.Context(), admin, request, count)
 			if errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
-				l.Body = 0
-				list, more, err = fetchSchedules(cmd.Context(), admin, l, count)
+				request.Body = 0
+				list, more, err = fetchSchedules(cmd.Context(), admin, request, count)
 				if err == nil && len(list) > 0 {
 					fmt.Fprintln(cmd.ErrOrStderr(), "message bodies are omitted because they need the operate role")
 				}
@@ -76,8 +76,8 @@ not use up its repeat count.`,
 		},
 	}
 	cli.AddWatchFlag(c)
-	o.AddFlags(c)
-	c.Flags().StringVar(&l.Queue, "queue", "", "list only the schedules for this `queue`")
+	operator.AddFlags(c)
+	c.Flags().StringVar(&request.Queue, "queue", "", "list only the schedules for this `queue`")
 	c.Flags().IntVar(&count, "count", 100, "maximum number of schedules; 0 means all")
 	return c
 }
@@ -100,21 +100,26 @@ func printWaiting(w io.Writer, list []adminapi.Schedule) {
 
 // fetchSchedules returns at most the given number of schedules, and reports whether more exist.
 // Zero means no limit.
-func fetchSchedules(ctx context.Context, admin *adminapi.Client, l adminapi.ListSchedules, count int) ([]adminapi.Schedule, bool, error) {
+func fetchSchedules(
+	ctx context.Context,
+	admin *adminapi.Client,
+	request adminapi.ListSchedules,
+	limit int,
+) ([]adminapi.Schedule, bool, error) {
 	var list []adminapi.Schedule
 	for {
-		l.Limit = adminapi.BrowseLimitMax
-		if count > 0 {
-			l.Limit = min(l.Limit, count-len(list))
+		request.Limit = adminapi.BrowseLimitMax
+		if limit > 0 {
+			request.Limit = min(request.Limit, limit-len(list))
 		}
-		page, err := admin.Schedules(ctx, l)
+		page, err := admin.Schedules(ctx, request)
 		if err != nil {
 			return nil, false, err
 		}
 		list = append(list, page.Schedules...)
-		l.After = page.Next
-		if l.After == "" || len(list) == count {
-			return list, l.After != "", nil
+		request.After = page.Next
+		if request.After == "" || len(list) == limit {
+			return list, request.After != "", nil
 		}
 	}
 }
@@ -137,8 +142,8 @@ func scheduleRow(s adminapi.Schedule) string {
 }
 
 func scheduleDeleteCommand() *cobra.Command {
-	o := cli.OperatorFlags{Timeout: cli.NoTimeout}
-	var p adminapi.ScheduleFilter
+	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
+	var filter adminapi.ScheduleFilter
 	c := &cobra.Command{
 		Use:   "delete [ID]",
 		Short: "Delete scheduled messages",
@@ -147,20 +152,21 @@ schedules. After the command returns, no deleted schedule fires again.`,
 		Example: "  baton schedule delete ID:n1-4-17\n" +
 			"  baton schedule delete --queue orders --dry-run",
 		Args: func(_ *cobra.Command, args []string) error {
-			p.Queue = queueName(p.Queue)
+			filter.Queue = queueName(filter.Queue)
 			if len(args) > 0 {
-				p.ID = args[0]
+				filter.ID = args[0]
 			}
-			if len(args) > 1 || !p.Valid() {
+			if len(args) > 1 || !filter.Valid() {
 				return cli.UsageError("select the schedules to delete: specify an ID from baton schedule list, --queue or --all")
 			}
 			return nil
 		},
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
-			notFound := fmt.Errorf("schedule %q does not exist; it may have been delivered or deleted (see: baton schedule list)", p.ID)
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
+			notFound := fmt.Errorf("schedule %q does not exist; it may have been delivered or deleted (see: baton schedule list)",
+				filter.ID)
 			describe := func() (cli.Effect, error) {
-				n, err := countSchedules(cmd.Context(), admin, p)
-				if err == nil && n == 0 && p.ID != "" {
+				n, err := countSchedules(cmd.Context(), admin, filter)
+				if err == nil && n == 0 && filter.ID != "" {
 					err = notFound
 				}
 				return cli.Effectf("This permanently deletes %s.", textfmt.Count(n, "scheduled message")).WithMessageCount(n), err
@@ -168,20 +174,20 @@ schedules. After the command returns, no deleted schedule fires again.`,
 			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
-			n, err := admin.RemoveSchedules(cmd.Context(), p)
+			n, err := admin.RemoveSchedules(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}
-			if n == 0 && p.ID != "" {
+			if n == 0 && filter.ID != "" {
 				return notFound
 			}
 			return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%s deleted\n", textfmt.Count(n, "scheduled message"))
 		}),
 	}
-	c.Flags().StringVar(&p.Queue, "queue", "", "delete the schedules whose only destination is this `queue`")
-	c.Flags().BoolVar(&p.All, "all", false, "delete all schedules")
+	c.Flags().StringVar(&filter.Queue, "queue", "", "delete the schedules whose only destination is this `queue`")
+	c.Flags().BoolVar(&filter.All, "all", false, "delete all schedules")
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
@@ -211,26 +217,26 @@ const maxCountedSchedules = 10_000
 
 // withSchedules annotates queues with their scheduled messages. It also counts the schedules for
 // topics and for queues that do not exist yet.
-func withSchedules(queues []adminapi.Queue, list []adminapi.Schedule) (out []scheduledQueue, others int) {
-	at := map[string]int{}
+func withSchedules(queues []adminapi.Queue, schedules []adminapi.Schedule) (annotated []scheduledQueue, others int) {
+	indexByDestination := map[string]int{}
 	for i, q := range queues {
-		at["/queue/"+q.Name] = i
-		out = append(out, scheduledQueue{Queue: q, Status: problem.QueueStatus(q)})
+		indexByDestination["/queue/"+q.Name] = i
+		annotated = append(annotated, scheduledQueue{Queue: q, Status: problem.QueueStatus(q)})
 	}
-	for _, s := range list {
-		known := false
-		for to := range strings.SplitSeq(s.Destination, ",") {
-			if i, ok := at[to]; ok {
-				known = true
-				out[i].Scheduled++
-				if out[i].ScheduledNext == 0 {
-					out[i].ScheduledNext = s.Next
+	for _, s := range schedules {
+		hasQueue := false
+		for name := range strings.SplitSeq(s.Destination, ",") {
+			if i, ok := indexByDestination[name]; ok {
+				hasQueue = true
+				annotated[i].Scheduled++
+				if annotated[i].ScheduledNext == 0 { // the schedules are ordered by their next delivery
+					annotated[i].ScheduledNext = s.Next
 				}
 			}
 		}
-		if !known {
+		if !hasQueue {
 			others++
 		}
 	}
-	return out, others
+	return annotated, others
 }

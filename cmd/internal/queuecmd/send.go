@@ -123,11 +123,11 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 
 // discoverAddresses adds the credentials to f.Target, and returns the STOMP addresses of the cluster.
 func (f *clientFlags) discoverAddresses(ctx context.Context) ([]string, error) {
-	admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
-	if err := admin.Authenticate(); err != nil { // without ZooKeeper, the addresses come from the admin API
+	operator := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
+	if err := operator.Authenticate(); err != nil { // without ZooKeeper, the addresses come from the admin API
 		return nil, err
 	}
-	f.Target = admin.Target
+	f.Target = operator.Target
 
 	snap, err := cli.ReadTree(ctx, f.Target)
 	addresses := cli.ClientAddresses(snap)
@@ -142,8 +142,8 @@ func (f *clientFlags) discoverAddresses(ctx context.Context) ([]string, error) {
 	}
 
 	// A leader may serve without a ZooKeeper session.
-	d, _ := cli.Discover(ctx, f.Target)
-	for _, n := range d.Nodes {
+	cluster, _ := cli.Discover(ctx, f.Target)
+	for _, n := range cluster.Nodes {
 		address := n.Member.Data.Clients
 		if address != "" && !slices.Contains(addresses, address) {
 			addresses = append(addresses, address)
@@ -152,7 +152,8 @@ func (f *clientFlags) discoverAddresses(ctx context.Context) ([]string, error) {
 	return addresses, nil
 }
 
-// dialTo creates a client for a broker URI. Error messages name the given flag.
+// dialTo creates a client for a broker URI. The flag is "uri", or "to" for a target of "queue forward".
+// It selects the names of the login flags and the TLS settings, and appears in error messages.
 func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	cfg, err := client.ParseURI(uri)
 	if err != nil {
@@ -169,7 +170,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	}
 
 	if cfg.Secure {
-		k, err := f.Keys()
+		keys, err := f.Keys()
 		switch {
 		case err != nil:
 			return nil, err
@@ -177,11 +178,11 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			if err := f.CheckIdentity(); err != nil && cfg.Login == "" {
 				return nil, err
 			}
-			cfg.TLS = k.DiscoveredClientConfig()
-		case k != nil && flag == "to":
-			cfg.TLS = cli.OmitUnacceptedCert(k.ClientConfig())
-		case k != nil:
-			cfg.TLS = k.ClientConfig()
+			cfg.TLS = keys.DiscoveredClientConfig()
+		case keys != nil && flag == "to":
+			cfg.TLS = cli.OmitUnacceptedCert(keys.ClientConfig())
+		case keys != nil:
+			cfg.TLS = keys.ClientConfig()
 		}
 	}
 	if f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
@@ -276,40 +277,26 @@ func SendCommand() *cobra.Command {
 				return cli.UsageError("--%s reads standard input, so the messages cannot come from there: specify the message with --body",
 					flag)
 			}
-			if headers == nil {
-				headers = map[string]string{}
-			}
-			if transient || headers["persistent"] == "" { // the default depends on the broker
-				headers["persistent"] = strconv.FormatBool(!transient)
-			}
 
 			f.onRetry = newRetryReporter(cmd.ErrOrStderr())
-			c, err := f.dial(cmd)
+			conn, err := f.dial(cmd)
 			if err != nil {
 				return err
 			}
-			defer c.Close()
+			defer conn.Close()
 			s := sender{
-				stream:      c.NewStream(window),
+				stream:      conn.NewStream(window),
 				to:          parseDestination(args[0]),
 				contentType: contentType,
-				headers:     headers,
+				headers:     withPersistence(headers, transient),
 				timeout:     f.timeout,
 			}
 			if fromStdin {
-				if cli.IsTerminal(cmd.InOrStdin()) {
-					fmt.Fprintln(cmd.ErrOrStderr(), "Type one message per line. Press ctrl+d to finish.")
-				}
-				err = s.sendLines(cmd.Context(), cmd.InOrStdin())
+				err = s.sendStdin(cmd)
 			} else {
 				err = s.sendCopies(cmd.Context(), body, count)
 			}
-
-			if errors.Is(err, errUnconfirmed) {
-				err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w; %s", err, f.explainStall(cmd.Context())))
-			}
-			result := map[string]any{"sent": s.stream.Sent(), "destination": s.to}
-			return printSummary(cmd, result, clientError(err), fmt.Sprintf("%d sent to %s", s.stream.Sent(), s.to))
+			return f.reportSend(cmd, &s, err)
 		},
 	}
 	f.addFlags(c)
@@ -322,18 +309,31 @@ func SendCommand() *cobra.Command {
 	return c
 }
 
+// withPersistence sets the header "persistent" and returns the map, which it creates if necessary. It
+// keeps a value from --header unless transient is true.
+func withPersistence(headers map[string]string, transient bool) map[string]string {
+	if headers == nil {
+		headers = map[string]string{}
+	}
+	if transient || headers["persistent"] == "" { // the default depends on the broker
+		headers["persistent"] = strconv.FormatBool(!transient)
+	}
+	return headers
+}
+
 // newRetryReporter returns a function that prints the broker's error before a retry. It does not
 // print the same error twice in a row.
 func newRetryReporter(w io.Writer) func(error) {
-	last := ""
+	lastText := ""
 	return func(err error) {
-		if refusal, ok := errors.AsType[client.RefusedError](err); ok && refusal.Text != last {
-			last = refusal.Text
+		if refusal, ok := errors.AsType[client.RefusedError](err); ok && refusal.Text != lastText {
+			lastText = refusal.Text
 			fmt.Fprintf(w, "baton: not confirmed, retrying: %s\n", refusal.Text)
 		}
 	}
 }
 
+// sender sends the messages of "send" to one destination.
 type sender struct {
 	stream          *client.Stream
 	to, contentType string
@@ -366,12 +366,21 @@ func (s *sender) send(ctx context.Context, body []byte) error {
 	})
 }
 
+// reportSend prints the summary of a send that ended with err, and returns the command's error.
+func (f *clientFlags) reportSend(cmd *cobra.Command, s *sender, err error) error {
+	if errors.Is(err, errUnconfirmed) {
+		err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w; %s", err, f.explainStall(cmd.Context())))
+	}
+	result := map[string]any{"sent": s.stream.Sent(), "destination": s.to}
+	return printSummary(cmd, result, clientError(err), fmt.Sprintf("%d sent to %s", s.stream.Sent(), s.to))
+}
+
 // explainStall returns the likely reason why a send was not confirmed.
 func (f *clientFlags) explainStall(ctx context.Context) string {
 	outage := ""
 	if f.discovered {
-		admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
-		outage = admin.DescribeOutage(ctx)
+		operator := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
+		outage = operator.DescribeOutage(ctx)
 	}
 	return cmp.Or(outage, "the broker may be unreachable or lack a quorum, or the queue or the store may be full (see baton status)")
 }
@@ -390,6 +399,7 @@ func printSummary(cmd *cobra.Command, result map[string]any, err error, line str
 	return errors.Join(err, cli.Print(cmd, result, nil))
 }
 
+// sendCopies sends the body count times, and waits for all confirmations.
 func (s *sender) sendCopies(ctx context.Context, body string, count int) error {
 	for range count {
 		if err := s.send(ctx, []byte(body)); err != nil {
@@ -399,18 +409,27 @@ func (s *sender) sendCopies(ctx context.Context, body string, count int) error {
 	return s.withinTimeout(ctx, s.stream.Flush)
 }
 
+// sendStdin sends the lines of standard input. On a terminal, it first prints instructions.
+func (s *sender) sendStdin(cmd *cobra.Command) error {
+	if cli.IsTerminal(cmd.InOrStdin()) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Type one message per line. Press ctrl+d to finish.")
+	}
+	return s.sendLines(cmd.Context(), cmd.InOrStdin())
+}
+
+// sendLines sends each line as a message, and waits for all confirmations.
 func (s *sender) sendLines(ctx context.Context, in io.Reader) error {
-	sc := bufio.NewScanner(in)
-	sc.Buffer(make([]byte, 0, 64<<10), lineMax)
-	for sc.Scan() {
-		if err := s.send(ctx, bytes.Clone(sc.Bytes())); err != nil {
+	scanner := bufio.NewScanner(in)
+	scanner.Buffer(make([]byte, 0, 64<<10), lineMax)
+	for scanner.Scan() {
+		if err := s.send(ctx, bytes.Clone(scanner.Bytes())); err != nil {
 			return err
 		}
 	}
 	if err := s.withinTimeout(ctx, s.stream.Flush); err != nil {
 		return err
 	}
-	if err := sc.Err(); err != nil {
+	if err := scanner.Err(); err != nil {
 		return fmt.Errorf("cannot read standard input after %d messages: %w", s.stream.Sent(), err)
 	}
 	return nil

@@ -45,12 +45,12 @@ func runShovel[M any](
 	verb string,
 ) (shovel.Result, error) {
 	if w := cmd.ErrOrStderr(); cli.IsTerminal(w) {
-		const clearLine = "\r\x1b[K"
+		const refreshInterval = 200 * time.Millisecond
 		defer fmt.Fprint(w, clearLine)
-		var shown time.Time
+		var lastShown time.Time
 		opts.Progress = func(stored int) {
-			if time.Since(shown) > 200*time.Millisecond {
-				shown = time.Now()
+			if time.Since(lastShown) > refreshInterval {
+				lastShown = time.Now()
 				fmt.Fprintf(w, "%s%d %s", clearLine, stored, verb)
 			}
 		}
@@ -64,7 +64,8 @@ func newWarningPrinter(cmd *cobra.Command) func(string) {
 }
 
 // shovelOutcome returns the final error of a message transfer, with its exit code. If the transfer
-// succeeded but messages remain at the source, the error lists them.
+// succeeded, it prints a warning for each unchecked backlog, and returns an error that lists any
+// messages that remain at the source.
 func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error {
 	if errors.Is(err, shovel.ErrUnreachable) {
 		return cli.Exit(cli.ExitUnreachable, err)
@@ -79,7 +80,7 @@ func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error 
 		return nil
 	}
 	var list strings.Builder
-	verb := "may be"
+	verb := "may be" // becomes "are" if the size of any backlog is known
 	for _, b := range backlog.Left {
 		count := fmt.Sprint(b.Messages)
 		if b.AtLeast {

@@ -18,12 +18,12 @@ func SubscriptionCommands() []*cobra.Command {
 }
 
 func subscriptionListCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	c := &cobra.Command{
 		Use:     "list",
 		Short:   "List durable subscriptions with their topic, depth and consumers",
 		Example: "  baton subscription list",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Subscriptions(cmd.Context())
 			if err != nil {
 				return err
@@ -32,25 +32,25 @@ func subscriptionListCommand() *cobra.Command {
 		}),
 	}
 	cli.AddWatchFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
 // subscriptionRow formats one subscription as a table row. It quotes client-supplied text.
 func subscriptionRow(s adminapi.Subscription) string {
-	client := cli.Quote(s.ClientID)
+	clientID := cli.Quote(s.ClientID)
 	if s.ClientID == "" {
-		client = "-" // a virtual topic's consumer queue has no client ID
+		clientID = "-" // a virtual topic's consumer queue has no client ID
 	}
 	selector := ""
 	if s.Selector != "" {
 		selector = cli.Quote(s.Selector)
 	}
-	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s", client, cli.Quote(s.Name), escape.Name(s.Destination), s.Depth, s.Consumers, selector)
+	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s", clientID, cli.Quote(s.Name), escape.Name(s.Destination), s.Depth, s.Consumers, selector)
 }
 
 func subscriptionDeleteCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	c := &cobra.Command{
 		Use:   "delete CLIENT NAME",
 		Short: "Delete a durable subscription and its messages",
@@ -60,30 +60,30 @@ ID. A subscription cannot be deleted while it has a consumer.
 To unsubscribe consumer queues from a virtual topic, pass "-" as CLIENT and the
 name of the queues as NAME. These queues keep their messages.`,
 		Example: "  baton subscription delete billing invoices",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			client := escape.ParseName(args[0])
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+			clientID := escape.ParseName(args[0])
 			name := escape.ParseName(args[1])
-			describe := func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, client, name) }
+			describe := func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, clientID, name) }
 			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
-			if err := admin.Unsubscribe(cmd.Context(), client, name); err != nil {
+			if err := admin.Unsubscribe(cmd.Context(), clientID, name); err != nil {
 				return err
 			}
 			result := map[string]any{
-				"client_id": client,
+				"client_id": clientID,
 				"name":      name,
 				"deleted":   true,
 			}
-			return cli.Printf(cmd, result, "subscription %q of client %q deleted\n", name, client)
+			return cli.Printf(cmd, result, "subscription %q of client %q deleted\n", name, clientID)
 		}),
 	}
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
-func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, client, name string) (cli.Effect, error) {
+func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, clientID, name string) (cli.Effect, error) {
 	list, err := admin.Subscriptions(ctx)
 	if err != nil {
 		return cli.Effect{}, err
@@ -92,14 +92,14 @@ func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, client, na
 		if s.Name != name {
 			continue
 		}
-		if s.ClientID == client {
+		if s.ClientID == clientID {
 			effect := cli.Effectf("This permanently deletes the subscription %q of client %q with %s.",
-				name, client, textfmt.Count(s.Depth, "message"))
+				name, clientID, textfmt.Count(s.Depth, "message"))
 			return effect.WithMessageCount(s.Depth), nil
 		}
-		if s.ClientID == "" && client == "-" {
+		if s.ClientID == "" && clientID == "-" {
 			return cli.Effectf("This stops virtual topics from copying messages to the queues %q.", name), nil
 		}
 	}
-	return cli.Effect{}, fmt.Errorf("client %q has no subscription %q (see: baton subscription list)", client, name)
+	return cli.Effect{}, fmt.Errorf("client %q has no subscription %q (see: baton subscription list)", clientID, name)
 }

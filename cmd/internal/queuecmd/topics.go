@@ -16,7 +16,7 @@ import (
 
 // TopicListCommand returns the command "topic list".
 func TopicListCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List topics with their subscribers, rates and dropped messages",
@@ -28,7 +28,7 @@ include matching wildcard subscriptions. DROPPED counts the messages that a
 subscriber missed. The lines below the table name the subscriber. With -o json,
 each topic also lists its subscriptions.`,
 		Example: "  baton topic list\n  baton topic list --watch",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Topics(cmd.Context())
 			if err != nil {
 				return err
@@ -39,7 +39,7 @@ each topic also lists its subscriptions.`,
 		}),
 	}
 	cli.AddWatchFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
@@ -48,20 +48,20 @@ func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
 	t := cli.NewFittedTable(w, width)
 	fmt.Fprintln(t, "TOPIC\tSUBS\tDURABLE\tPUBLISHED\tDELIVERED\tIN/S\tOUT/S\tDROPPED")
 	var notes []string
-	for _, x := range list {
-		name := escape.Name(x.Name)
-		if x.Symptom != "" {
-			notes = append(notes, describeSymptom(name, x.Symptom))
+	for _, topic := range list {
+		name := escape.Name(topic.Name)
+		if topic.Symptom != "" {
+			notes = append(notes, describeSymptom(name, topic.Symptom))
 		}
-		if x.Wildcard { // messages are counted under their own topics
-			fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t-\t-\t-\t-\t-", name, x.Subscribers, x.Durable))
+		if topic.Wildcard { // messages are counted under their own topics
+			fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t-\t-\t-\t-\t-", name, topic.Subscribers, topic.Durable))
 			continue
 		}
 		fmt.Fprintln(t, cli.Row("%s\t%d\t%d\t%d\t%d\t%.0f\t%.0f\t%d",
-			name, x.Subscribers, x.Durable, x.Published, x.Delivered, x.InRate, x.OutRate, x.Dropped))
-		if d := x.LastDrop; d != nil {
+			name, topic.Subscribers, topic.Durable, topic.Published, topic.Delivered, topic.InRate, topic.OutRate, topic.Dropped))
+		if drop := topic.LastDrop; drop != nil {
 			text := fmt.Sprintf("%s: last drop %s ago, for %s: %s",
-				name, textfmt.Age(now, d.At), cmp.Or(d.Subscriber, "all subscribers"), d.Reason)
+				name, textfmt.Age(now, drop.At), cmp.Or(drop.Subscriber, "all subscribers"), drop.Reason)
 			notes = append(notes, textfmt.Wrap(escape.Text(text), outputWidth(w))...)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // TraceCommand returns the command "trace".
 func TraceCommand() *cobra.Command {
-	o := cli.OperatorFlags{Timeout: 10 * time.Second}
+	operator := cli.OperatorFlags{Timeout: 10 * time.Second}
 	c := &cobra.Command{
 		Use:   "trace",
 		Short: "Send a test message and time each replication step",
@@ -26,36 +26,36 @@ The command deletes the queue afterwards, so it needs the admin API token or the
 supplies the role, and --login names the user that sends the message.`,
 		Example: "  baton trace",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := o.Discover(cmd.Context())
+			cluster, err := operator.Discover(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if _, err := o.LeaderOf(d); err != nil {
+			if _, err := operator.LeaderOf(cluster); err != nil {
 				return err
 			}
-			clients, err := o.MessagingTLS()
+			clientTLS, err := operator.MessagingTLS()
 			if err != nil {
 				return err
 			}
-			passcode, err := o.Passcode()
+			passcode, err := operator.Passcode()
 			if err != nil {
 				return err
 			}
-			cfg := trace.Config{TLS: clients, Login: o.Login, Passcode: passcode, Nodes: map[string]*adminapi.Client{}}
-			for _, n := range d.Nodes {
+			cfg := trace.Config{TLS: clientTLS, Login: operator.Login, Passcode: passcode, Nodes: map[string]*adminapi.Client{}}
+			for _, n := range cluster.Nodes {
 				if n.Err == nil {
-					cfg.Nodes[n.Status.Node] = &adminapi.Client{Address: n.Member.Data.Admin, HTTP: o.Nodes}
+					cfg.Nodes[n.Status.Node] = &adminapi.Client{Address: n.Member.Data.Admin, HTTP: operator.Nodes}
 					cfg.Stomp = append(cfg.Stomp, n.Status.Addresses[listener.STOMP])
 				}
 			}
-			t, err := trace.Run(cmd.Context(), cfg)
+			result, err := trace.Run(cmd.Context(), cfg)
 			if err != nil {
 				return err
 			}
-			return cli.Printf(cmd, t, "%s", t.Text())
+			return cli.Printf(cmd, result, "%s", result.Text())
 		},
 	}
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	_ = c.Flags().SetAnnotation("login", cli.KeepsNodeCredentials, []string{}) // fails only for an unknown flag
 	return c
 }

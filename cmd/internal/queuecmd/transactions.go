@@ -16,7 +16,8 @@ import (
 
 // TransactionCommands returns the subcommands of "transaction".
 func TransactionCommands() []*cobra.Command {
-	return []*cobra.Command{transactionListCommand(),
+	return []*cobra.Command{
+		transactionListCommand(),
 		newResolveCommand(true, &cobra.Command{
 			Use:   "commit ID",
 			Short: "Commit a prepared XA transaction",
@@ -30,11 +31,12 @@ visible, and the messages that it has acknowledged are deleted.`,
 			Long: `Roll back a prepared XA transaction without its coordinator. Its messages are
 discarded, and the messages that it has acknowledged are redelivered.`,
 			Example: "  baton transaction rollback 131077:3137:3031",
-		})}
+		}),
+	}
 }
 
 func transactionListCommand() *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List prepared XA transactions",
@@ -43,7 +45,7 @@ is committed or rolled back, its messages are invisible, and the messages that i
 has acknowledged are not redelivered. If the transaction manager is lost, check
 whether the other XA resources committed or rolled back, and do the same in Baton.`,
 		Example: "  baton transaction list",
-		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
+		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Transactions(cmd.Context())
 			if err != nil {
 				return err
@@ -52,7 +54,7 @@ whether the other XA resources committed or rolled back, and do the same in Bato
 		}),
 	}
 	cli.AddWatchFlag(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }
 
@@ -64,14 +66,14 @@ func transactionRow(t adminapi.Transaction) string {
 // newResolveCommand adds the implementation and flags to a command that commits or rolls back a
 // prepared transaction.
 func newResolveCommand(commit bool, c *cobra.Command) *cobra.Command {
-	var o cli.OperatorFlags
+	var operator cli.OperatorFlags
 	verb := "commits"
-	done := "committed"
+	pastTense := "committed"
 	if !commit {
 		verb = "rolls back"
-		done = "rolled back"
+		pastTense = "rolled back"
 	}
-	c.RunE = o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+	c.RunE = operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 		id := args[0]
 		describe := func() (cli.Effect, error) {
 			list, err := admin.Transactions(cmd.Context())
@@ -88,9 +90,9 @@ func newResolveCommand(commit bool, c *cobra.Command) *cobra.Command {
 		if err := admin.ResolveTransaction(cmd.Context(), id, commit); err != nil {
 			return err
 		}
-		return cli.Printf(cmd, map[string]any{"id": id, "committed": commit}, "transaction %s %s\n", id, done)
+		return cli.Printf(cmd, map[string]any{"id": id, "committed": commit}, "transaction %s %s\n", id, pastTense)
 	})
 	cli.AddConfirmFlags(c)
-	o.AddFlags(c)
+	operator.AddFlags(c)
 	return c
 }

@@ -59,6 +59,8 @@ func printHelp(c *cobra.Command, _ []string) {
 	_, _ = io.WriteString(c.OutOrStdout(), w.String()) // cobra's help function cannot return an error
 }
 
+// writeConventions writes the end of the root command's help: global flags, exit codes and the JSON
+// format.
 func writeConventions(w io.Writer) {
 	fmt.Fprintln(w)
 	writeText(w, globalFlagsHelp)
@@ -132,8 +134,8 @@ func withGlobalFlags(root *cobra.Command) *cobra.Command {
 // sectionTitle returns the title of the help section that lists f.
 func sectionTitle(f *pflag.Flag) string {
 	title := cmp.Or(cli.SectionOf(f), "Flags")
-	_, local := f.Annotations[cli.CommandLineOnly]
-	isGlobal := !local && slices.Contains(globalFlags, f.Name)
+	_, commandLineOnly := f.Annotations[cli.CommandLineOnly]
+	isGlobal := !commandLineOnly && slices.Contains(globalFlags, f.Name)
 	if title == "Flags" && isGlobal {
 		return globalTitle
 	}
@@ -147,9 +149,9 @@ func describeFlag(f *pflag.Flag) (name, usage string) {
 	if f.Shorthand != "" {
 		name = "  -" + f.Shorthand + ", --" + f.Name
 	}
-	value, usage := pflag.UnquoteUsage(f)
+	placeholder, usage := pflag.UnquoteUsage(f)
 	if takesValue(f) {
-		name += " " + value
+		name += " " + placeholder
 	}
 
 	unlimitedTimeout := f.Name == "timeout" && f.DefValue == "0s"
@@ -179,7 +181,7 @@ func writeText(w io.Writer, text string) {
 			continue
 		}
 		for line := range strings.SplitSeq(paragraph, "\n") {
-			column := strings.LastIndex(line, "  ") + 2
+			column := strings.LastIndex(line, "  ") + 2 // two spaces precede the last column
 			writeRow(w, strings.TrimRight(line[:column], " "), column, line[column:])
 		}
 	}
@@ -187,13 +189,14 @@ func writeText(w io.Writer, text string) {
 
 // writeExample writes an example command line. It wraps a long line before a flag.
 func writeExample(w io.Writer, line string) {
+	const minBreakColumn = 8 // beyond the indentation of a continuation line, so that each break makes progress
 	for len(line) > helpWidth {
-		i := strings.LastIndex(line[:helpWidth], " --")
-		if i < 8 {
+		breakAt := strings.LastIndex(line[:helpWidth], " --")
+		if breakAt < minBreakColumn {
 			break
 		}
-		fmt.Fprintln(w, line[:i], `\`)
-		line = "     " + line[i:]
+		fmt.Fprintln(w, line[:breakAt], `\`)
+		line = "     " + line[breakAt:]
 	}
 	fmt.Fprintln(w, line)
 }
@@ -208,7 +211,7 @@ func writeRow(w io.Writer, label string, column int, text string) {
 	line := fmt.Sprintf("%-*s", column, label)
 	for word := range strings.FieldsSeq(text) {
 		switch {
-		case len(line) == column:
+		case len(line) == column: // the first word of a line needs no space
 		case len(line)+1+len(word) > helpWidth:
 			fmt.Fprintln(w, line)
 			line = strings.Repeat(" ", column)

@@ -51,11 +51,12 @@ func runHelpCommand(cmd *cobra.Command, args []string) error {
 	return err
 }
 
-// noResult returns the error for a search without results. The commands have a similar name.
-func noResult(query string, commands []string) error {
+// noResult returns the error for a search without results. It suggests the commands with a similar name,
+// if there are any.
+func noResult(query string, similarCommands []string) error {
 	advice := "Try fewer or other words"
-	if len(commands) > 0 {
-		advice = "Did you mean " + strings.Join(commands, ", or ") + "?\nOtherwise, try other words"
+	if len(similarCommands) > 0 {
+		advice = "Did you mean " + strings.Join(similarCommands, ", or ") + "?\nOtherwise, try other words"
 	}
 	advice += ", or list the pages with: baton help topics"
 	return cli.UsageError("no section of the manual matches %q.\n%s", query, advice)
@@ -77,9 +78,9 @@ func manualText(query string) string {
 	term, ok := docs.Define(query)
 	if ok {
 		writeRow(w, "", 0, term.Definition)
-		shown := term.Section
-		fmt.Fprintf(w, "\nFrom \"baton help %s\":\n\n%s\n", shown.Page.Topic, strings.TrimSpace(shown.Text))
-		results = slices.DeleteFunc(results, func(r docs.Result) bool { return strings.Contains(shown.Text, r.Text) })
+		termSection := term.Section
+		fmt.Fprintf(w, "\nFrom \"baton help %s\":\n\n%s\n", termSection.Page.Topic, strings.TrimSpace(termSection.Text))
+		results = slices.DeleteFunc(results, func(r docs.Result) bool { return strings.Contains(termSection.Text, r.Text) })
 		title = "\nOther sections:"
 	}
 	if len(results) > 0 {

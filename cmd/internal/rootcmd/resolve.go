@@ -17,13 +17,13 @@ func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
 
 // rewriteArgs removes the flags that would make cobra report a misleading error for cmd.
 func rewriteArgs(cmd *cobra.Command, args []string) []string {
-	words := positionalArgs(cmd, args)
-	if len(words) > 0 && strings.HasPrefix(words[0], cobra.ShellCompRequestCmd) {
+	positional := positionalArgs(cmd, args)
+	if len(positional) > 0 && strings.HasPrefix(positional[0], cobra.ShellCompRequestCmd) {
 		return args // pass shell completion requests to cobra unchanged
 	}
-	if len(words) > 0 && cmd.HasSubCommands() {
+	if len(positional) > 0 && cmd.HasSubCommands() {
 		// Drop the flags, so that the error is about the unknown command.
-		return append(words[:1], filterFlags(cmd, args, isOutputFlag)...)
+		return append(positional[:1], filterFlags(cmd, args, isOutputFlag)...)
 	}
 
 	isGroup := cmd.HasSubCommands() && cmd.HasParent()
@@ -32,7 +32,7 @@ func rewriteArgs(cmd *cobra.Command, args []string) []string {
 		flags := filterFlags(cmd, args, func(f *pflag.Flag) bool {
 			return f == nil || cmd.Flags().Lookup(f.Name) != nil
 		})
-		return append(flags, words...)
+		return append(flags, positional...)
 	}
 	return args
 }
@@ -63,11 +63,11 @@ func firstPositionalIndex(scope *cobra.Command, args []string) int {
 		if !strings.HasPrefix(args[i], "-") || args[i] == "-" {
 			return i
 		}
-		f, n := parseFlag(scope, args[i:])
+		f, consumed := parseFlag(scope, args[i:])
 		if f == nil {
 			break
 		}
-		i += n
+		i += consumed
 	}
 	return -1
 }
@@ -85,11 +85,11 @@ func positionalArgs(scope *cobra.Command, args []string) []string {
 // receives nil for an unknown flag.
 func filterFlags(scope *cobra.Command, args []string, keep func(*pflag.Flag) bool) (kept []string) {
 	for len(args) > 0 {
-		f, n := parseFlag(scope, args)
+		f, consumed := parseFlag(scope, args)
 		if strings.HasPrefix(args[0], "-") && keep(f) {
-			kept = append(kept, args[:n]...)
+			kept = append(kept, args[:consumed]...)
 		}
-		args = args[n:]
+		args = args[consumed:]
 	}
 	return kept
 }
@@ -104,16 +104,16 @@ func wantsHelp(scope *cobra.Command, args []string) bool {
 // parseFlag returns the flag in the first argument, and the number of arguments that it consumes.
 // It searches the given command and its subcommands first, and returns nil if no command defines
 // the flag. "--" consumes all arguments.
-func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, n int) {
+func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, consumed int) {
 	arg := args[0]
 	if arg == "--" {
 		return nil, len(args)
 	}
 
 	var inlineValue bool
-	if long, ok := strings.CutPrefix(arg, "--"); ok {
+	if longFlag, ok := strings.CutPrefix(arg, "--"); ok {
 		var name string
-		name, _, inlineValue = strings.Cut(long, "=")
+		name, _, inlineValue = strings.Cut(longFlag, "=")
 		f = findNearestFlag(scope, (*pflag.FlagSet).Lookup, name)
 	} else if letters, ok := strings.CutPrefix(arg, "-"); ok {
 		f, inlineValue = parseShortFlags(scope, letters)

@@ -26,7 +26,8 @@ func Run(args []string) int {
 	ctx, stop := cli.SignalContext(!isNode) // a node reloads its files on SIGHUP
 	defer stop()
 	if isNode {
-		ctx = servercmd.WithNodeFlags(ctx, args[2:])
+		nodeFlags := args[2:] // resolve has moved "node run" to the front
+		ctx = servercmd.WithNodeFlags(ctx, nodeFlags)
 	}
 	return execute(ctx, root, args)
 }
@@ -41,8 +42,8 @@ func execute(ctx context.Context, root *cobra.Command, args []string) int {
 	if err == nil {
 		return cli.ExitOK
 	}
-	if e, ok := errors.AsType[cli.ExitError](err); ok {
-		code = e.Code
+	if exitErr, ok := errors.AsType[cli.ExitError](err); ok {
+		code = exitErr.Code
 	}
 	canceled := errors.Is(err, context.Canceled) || errors.Is(err, context.Cause(ctx))
 	if canceled && ctx.Err() != nil {

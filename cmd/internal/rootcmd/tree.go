@@ -155,7 +155,9 @@ func newCommandGroup(name, short string, verbs ...*cobra.Command) *cobra.Command
 	return c
 }
 
-// applyConventions gives c and its subcommands the behavior that all commands share.
+// applyConventions gives c and its subcommands the behavior that all commands share: --help, the
+// argument check, and settings from the environment. A command group gets the first example of each
+// subcommand.
 func applyConventions(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		applyConventions(sub)
@@ -165,7 +167,8 @@ func applyConventions(c *cobra.Command) {
 		c.Args = checkArgs
 	}
 	if !c.HasSubCommands() {
-		if c.Flag("yes") == nil && c.Flag("listen-admin") == nil { // scripts can pass --yes even if the command never prompts
+		hasNodeFlags := c.Flag("listen-admin") != nil
+		if c.Flag("yes") == nil && !hasNodeFlags { // scripts can pass --yes even if the command never prompts
 			c.Flags().BoolP("yes", "y", false, "")
 			c.Flag("yes").Hidden = true
 		}
@@ -185,13 +188,14 @@ func applyConventions(c *cobra.Command) {
 
 // addCompletion adds cobra's completion command to the last group, with shorter help.
 func addCompletion(root *cobra.Command) {
-	root.SetCompletionCommandGroupID(root.Groups()[len(root.Groups())-1].ID)
+	groups := root.Groups()
+	root.SetCompletionCommandGroupID(groups[len(groups)-1].ID)
 	root.InitDefaultCompletionCmd()
 	c := findCommand(root, "completion")
 	c.Short = "Print a shell completion script"
 	c.Long = ""
 	c.Args = nil
-	for shell, destination := range map[string]string{
+	for shell, redirection := range map[string]string{
 		"bash":       " >/etc/bash_completion.d/baton",
 		"zsh":        ` >"${fpath[1]}/_baton"`,
 		"fish":       " >~/.config/fish/completions/baton.fish",
@@ -201,6 +205,6 @@ func addCompletion(root *cobra.Command) {
 		sub.Short = "Print the completion script for " + shell
 		sub.Long = ""
 		sub.Args = nil
-		sub.Example = "  baton completion " + shell + destination
+		sub.Example = "  baton completion " + shell + redirection
 	}
 }

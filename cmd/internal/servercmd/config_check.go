@@ -27,7 +27,7 @@ type checkResult struct {
 
 // ConfigCheckCommand returns the command "config check".
 func ConfigCheckCommand() *cobra.Command {
-	var s nodeSettings
+	var settings nodeSettings
 	c := &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Validate a node's configuration without starting it",
@@ -52,12 +52,12 @@ defaults because of a setting, --like or little memory. The JSON output lists al
 			return cmd.Flags().Set("config", args[0])
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, lines, err := s.log.newLogger(io.Discard)
+			_, logOutput, err := settings.log.newLogger(io.Discard) // only validates the log flags
 			if err != nil {
 				return err
 			}
-			lines.Close()
-			cfg, err := s.config()
+			logOutput.Close()
+			cfg, err := settings.config()
 			if err != nil {
 				return err
 			}
@@ -65,8 +65,8 @@ defaults because of a setting, --like or little memory. The JSON output lists al
 				return cli.Exit(cli.ExitUsage, err)
 			}
 			warnings := append([]string{}, cfg.Warnings()...)
-			for _, w := range warnings {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, w)
+			for _, warning := range warnings {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, warning)
 			}
 			result := checkResult{
 				Valid:     true,
@@ -74,17 +74,17 @@ defaults because of a setting, --like or little memory. The JSON output lists al
 				DataDir:   cfg.DataDir,
 				Listen:    listenAddresses(cfg),
 				Warnings:  warnings,
-				Limits:    flagValues(s.limits.FlagSet),
+				Limits:    flagValues(settings.limits.FlagSet),
 				Anonymous: findAnonymousAccess(cfg.Users),
 			}
 			notice := ""
 			if result.Anonymous != nil {
 				notice = result.Anonymous.String() + "\n"
 			}
-			return cli.Printf(cmd, result, "the configuration of node %q is valid\n%s%s", cfg.ID, notice, s.limits.describeChanges())
+			return cli.Printf(cmd, result, "the configuration of node %q is valid\n%s%s", cfg.ID, notice, settings.limits.describeChanges())
 		},
 	}
-	s.addFlags(c)
+	settings.addFlags(c)
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // "baton node run --help" already lists these flags
 	return cli.AddOutputFlag(c)
 }

@@ -40,30 +40,41 @@ container sees only the secret of its own node.`,
 			if err := cli.CheckInputFile(source); err != nil {
 				return err
 			}
-			var lastWarning string
-			for first := true; first || (follow && sleep.For(cmd.Context(), syncInterval)); first = false {
-				changed, err := syncDir(source, target)
-				switch {
-				case err != nil && !follow:
-					return err
-				case err != nil: // the node keeps the previous files
-					if err.Error() != lastWarning {
-						fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
-					}
-					lastWarning = err.Error()
-				case changed || first || lastWarning != "":
-					lastWarning = ""
-					result := map[string]any{"source": source, "target": target, "changed": changed}
-					if err := cli.Printf(cmd, result, "%s is up to date with %s\n", target, source); err != nil {
-						return err
-					}
-				}
-			}
-			return nil
+			return runSync(cmd, source, target, follow)
 		},
 	}
 	c.Flags().BoolVar(&follow, "follow", false, "keep running, and copy each change within a second")
 	return cli.AddOutputFlag(c)
+}
+
+// runSync copies source to target once, or with follow until the command is interrupted. With follow,
+// a failed copy is only a warning. The result is printed after the first copy, a change or a recovery.
+func runSync(cmd *cobra.Command, source, target string, follow bool) error {
+	var lastWarning string
+	for first := true; ; first = false {
+		changed, err := syncDir(source, target)
+		switch {
+		case err != nil && !follow:
+			return err
+		case err != nil: // the node keeps the previous files
+			if err.Error() != lastWarning {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
+			}
+			lastWarning = err.Error()
+		case changed || first || lastWarning != "":
+			lastWarning = ""
+			result := map[string]any{"source": source, "target": target, "changed": changed}
+			if err := cli.Printf(cmd, result, "%s is up to date with %s\n", target, source); err != nil {
+				return err
+			}
+		}
+		if !follow {
+			return nil
+		}
+		if !sleep.For(cmd.Context(), syncInterval) {
+			return nil
+		}
+	}
 }
 
 // syncDir makes the files in target equal to those in source, and reports whether they differed.
@@ -88,14 +99,16 @@ func syncDir(source, target string) (changed bool, err error) {
 // files meanwhile, it reads them again.
 func readConfigDir(dir string) (map[string]string, error) {
 	for {
-		before, _ := os.Readlink(filepath.Join(dir, dataLink))
+		versionBefore, _ := os.Readlink(filepath.Join(dir, dataLink))
 		files, err := readFiles(dir)
-		if after, _ := os.Readlink(filepath.Join(dir, dataLink)); after == before {
+		if versionAfter, _ := os.Readlink(filepath.Join(dir, dataLink)); versionAfter == versionBefore {
 			return files, err
 		}
 	}
 }
 
+// readFiles returns the content of the regular files in dir, by name. It follows symbolic links, and
+// skips the internal entries of a Kubernetes volume, whose names begin with "..".
 func readFiles(dir string) (map[string]string, error) {
 	entries, err := os.ReadDir(dir)
 	files := map[string]string{}
@@ -122,11 +135,11 @@ func writeConfigDir(dir string, files map[string]string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	old, err := os.ReadDir(dir)
+	oldEntries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	for _, e := range old {
+	for _, e := range oldEntries {
 		link, _ := os.Readlink(filepath.Join(dir, e.Name()))
 		isOwn := link == filepath.Join(dataLink, e.Name()) || strings.HasPrefix(e.Name(), dataLink)
 		if !isOwn {
@@ -137,7 +150,7 @@ func writeConfigDir(dir string, files map[string]string) error {
 	if err := installVersion(dir, files); err != nil {
 		return err
 	}
-	for _, e := range old {
+	for _, e := range oldEntries {
 		_, keep := files[e.Name()]
 		if !keep && e.Name() != dataLink {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
@@ -149,12 +162,12 @@ func writeConfigDir(dir string, files map[string]string) error {
 // installVersion writes the files to a new subdirectory of dir, and then points dataLink at it. After
 // a failure, it removes the subdirectory.
 func installVersion(dir string, files map[string]string) error {
-	version, err := os.MkdirTemp(dir, dataLink+"-")
+	versionDir, err := os.MkdirTemp(dir, dataLink+"-")
 	if err != nil {
 		return err
 	}
 	for name, text := range files {
-		writeErr := os.WriteFile(filepath.Join(version, name), []byte(text), 0o600)
+		writeErr := os.WriteFile(filepath.Join(versionDir, name), []byte(text), 0o600)
 		err = errors.Join(err, writeErr)
 		linkErr := os.Symlink(filepath.Join(dataLink, name), filepath.Join(dir, name))
 		if !errors.Is(linkErr, os.ErrExist) {
@@ -162,13 +175,13 @@ func installVersion(dir string, files map[string]string) error {
 		}
 	}
 
-	newLink := version + ".link"
-	err = errors.Join(err, os.Symlink(filepath.Base(version), newLink))
+	newLink := versionDir + ".link"
+	err = errors.Join(err, os.Symlink(filepath.Base(versionDir), newLink))
 	if err == nil {
 		err = os.Rename(newLink, filepath.Join(dir, dataLink))
 	}
 	if err != nil {
-		return errors.Join(err, os.RemoveAll(version), os.RemoveAll(newLink))
+		return errors.Join(err, os.RemoveAll(versionDir), os.RemoveAll(newLink))
 	}
 	return nil
 }

@@ -23,26 +23,27 @@ type limitFlags struct {
 // addLimitFlags adds the resource limit flags to fs, and binds them to l.
 func addLimitFlags(fs *pflag.FlagSet, l *node.Limits) limitFlags {
 	*l = node.DefaultLimits().Within(memoryLimit("/"))
-	f := newLimitFlags(l)
-	like := newLimitFlags(new(*l))
-	like.applyDefaults("activemq")
-	f.VisitAll(func(x *pflag.Flag) {
-		if value := like.Lookup(x.Name).Value.String(); value != x.DefValue {
-			x.Usage += "; " + value + " with --like activemq"
+	flags := newLimitFlags(l)
+	activeMQ := newLimitFlags(new(*l))
+	activeMQ.applyDefaults("activemq")
+	flags.VisitAll(func(flag *pflag.Flag) {
+		if value := activeMQ.Lookup(flag.Name).Value.String(); value != flag.DefValue {
+			flag.Usage += "; " + value + " with --like activemq"
 		}
 	})
-	fs.AddFlagSet(f.FlagSet)
-	return f
+	fs.AddFlagSet(flags.FlagSet)
+	return flags
 }
 
 // applyDefaults gives the defaults of a compatibility mode to the limits that the user has not set.
 func (f limitFlags) applyDefaults(mode string) {
 	if mode != "" {
 		standard := newLimitFlags(new(node.DefaultLimits()))
-		like := newLimitFlags(new(node.Limits{}.Like(mode)))
-		f.VisitAll(func(x *pflag.Flag) {
-			if !x.Changed && like.Lookup(x.Name).DefValue != standard.Lookup(x.Name).DefValue {
-				_ = x.Value.Set("0") // valid for every limit
+		compatible := newLimitFlags(new(node.Limits{}.Like(mode)))
+		f.VisitAll(func(flag *pflag.Flag) {
+			modeChangesDefault := compatible.Lookup(flag.Name).DefValue != standard.Lookup(flag.Name).DefValue
+			if !flag.Changed && modeChangesDefault {
+				_ = flag.Value.Set("0") // valid for every limit; Like replaces it with the default of the mode
 			}
 		})
 	}
@@ -127,7 +128,7 @@ func newLimitFlags(l *node.Limits) limitFlags {
 			"at the limit, producers get an error, or wait if limits.wait is unlimited")
 	size(&b.SelectorBytes, "selector-memory",
 		"memory for compiled selectors and selector indexes; at the limit, new selectors are refused")
-	return limitFlags{f, l}
+	return limitFlags{FlagSet: f, limits: l}
 }
 
 // timeoutFlag is a duration flag for which 0 means [broker.NoTimeout].

@@ -19,7 +19,7 @@ func (l *logFlags) addFlags(c *cobra.Command) {
 
 // newLogger returns a logger that writes to w without blocking, and its writer, which the caller
 // must close. Any additional writers receive each line synchronously and must not block.
-func (l *logFlags) newLogger(w io.Writer, also ...io.Writer) (*slog.Logger, *logWriter, error) {
+func (l *logFlags) newLogger(w io.Writer, extraWriters ...io.Writer) (*slog.Logger, *logWriter, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(l.level)); err != nil {
 		return nil, nil, cli.UsageError("--log-level is %q: use debug, info, warn or error", l.level)
@@ -33,20 +33,20 @@ func (l *logFlags) newLogger(w io.Writer, also ...io.Writer) (*slog.Logger, *log
 			return a
 		},
 	}
-	var handler func(io.Writer) slog.Handler
+	var newHandler func(io.Writer) slog.Handler
 	switch l.format {
 	case "text":
-		handler = func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, options) }
+		newHandler = func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, options) }
 	case "json":
-		handler = func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, options) }
+		newHandler = func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, options) }
 	default:
 		return nil, nil, cli.UsageError("--log-format is %q: use text or json", l.format)
 	}
 	out := newLogWriter(w, func(dropped uint64) []byte {
 		var b bytes.Buffer
-		slog.New(handler(&b)).Error("log lines dropped because the output was too slow", "lines", dropped)
+		slog.New(newHandler(&b)).Error("log lines dropped because the output was too slow", "lines", dropped)
 		return b.Bytes()
 	})
-	all := io.MultiWriter(append(also, out)...)
-	return slog.New(handler(all)), out, nil
+	all := io.MultiWriter(append(extraWriters, out)...)
+	return slog.New(newHandler(all)), out, nil
 }

@@ -78,15 +78,15 @@ func (l *logWriter) writeLoop() {
 	defer close(l.done)
 	for range l.wake {
 		for {
-			p, reported, last := l.takeBatch()
-			if len(p) == 0 && last {
+			batch, droppedInNotice, closed := l.takeBatch()
+			if len(batch) == 0 && closed {
 				return
 			}
-			if len(p) == 0 {
+			if len(batch) == 0 {
 				break
 			}
-			if n, err := l.to.Write(p); err != nil {
-				l.recordShortWrite(p, n, reported)
+			if written, err := l.to.Write(batch); err != nil {
+				l.recordShortWrite(batch, written, droppedInNotice)
 			}
 		}
 	}
@@ -94,34 +94,34 @@ func (l *logWriter) writeLoop() {
 
 // takeBatch removes and returns the buffered lines, followed by a notice if lines were dropped. It
 // also returns the number of dropped lines, and reports whether the writer is closed.
-func (l *logWriter) takeBatch() (p []byte, reported uint64, last bool) {
+func (l *logWriter) takeBatch() (batch []byte, droppedInNotice uint64, closed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p = l.mu.waiting
-	if len(p) == 0 {
+	batch = l.mu.waiting
+	if len(batch) == 0 {
 		return nil, 0, l.mu.closed
 	}
-	reported = l.mu.unreported
-	if reported > 0 {
-		p = append(p, l.dropNotice(reported)...)
+	droppedInNotice = l.mu.unreported
+	if droppedInNotice > 0 {
+		batch = append(batch, l.dropNotice(droppedInNotice)...)
 		l.mu.unreported = 0
 	}
 	l.mu.waiting = l.mu.spare[:0]
-	l.mu.spare = p
-	return p, reported, l.mu.closed
+	l.mu.spare = batch // reused only by the next call, after writeLoop has written it
+	return batch, droppedInNotice, l.mu.closed
 }
 
 // recordShortWrite counts the unwritten lines of a batch as dropped, for example on a full disk.
 // The next batch reports their number.
-func (l *logWriter) recordShortWrite(p []byte, n int, reported uint64) {
+func (l *logWriter) recordShortWrite(batch []byte, written int, droppedInNotice uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	count := bytes.Count(p[n:], newline)
-	if reported > 0 {
-		l.mu.unreported += reported
-		count-- // the notice itself is not a dropped line
+	unwrittenLines := bytes.Count(batch[written:], newline)
+	if droppedInNotice > 0 {
+		l.mu.unreported += droppedInNotice
+		unwrittenLines-- // the notice itself is not a dropped line
 	}
-	l.countDropped(count)
+	l.countDropped(unwrittenLines)
 }
 
 // Close flushes the buffered lines. It waits at most [cli.FlushTimeout].

@@ -21,7 +21,7 @@ func memoryLimit(root string) int64 {
 	}
 	var limits []int64
 	if m, err := fs.Meminfo(); err == nil && m.MemTotal != nil {
-		limits = append(limits, int64(*m.MemTotal)<<10)
+		limits = append(limits, int64(*m.MemTotal)<<10) // MemTotal is in KiB
 	}
 	for _, file := range cgroupLimitFiles(fs) {
 		text, err := os.ReadFile(filepath.Join(root, "sys/fs/cgroup", file))

@@ -96,24 +96,24 @@ func RunCommand() *cobra.Command {
 			"  baton node run --id n1 --data-dir data/n1 --zk 127.0.0.1:2181 --replicas 1",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cli.IgnoreSIGPIPE()
-			logger, lines, err := s.log.newLogger(cmd.ErrOrStderr(), s.cfg.Log)
+			logger, logOutput, err := s.log.newLogger(cmd.ErrOrStderr(), s.cfg.Log)
 			if err != nil {
 				return err
 			}
-			defer lines.Close()
+			defer logOutput.Close()
 			cfg, err := s.config()
 			if err != nil {
 				return err
 			}
-			cfg.LogDropped = lines.Dropped
+			cfg.LogDropped = logOutput.Dropped
 			cfg.Logger = logger.With("node", cfg.ID)
 			cfg.Flags = flagValues(cmd.Flags())
 			ctx, err := withParent(cmd.Context(), s.parentFD)
 			if err != nil {
 				return err
 			}
-			if name, offset := time.Now().Zone(); offset != 0 && cfg.CronTimeZone == "" {
-				cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", name)
+			if zone, offset := time.Now().Zone(); offset != 0 && cfg.CronTimeZone == "" {
+				cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", zone)
 			}
 
 			limitHeap(memoryLimit("/"))
@@ -124,7 +124,7 @@ func RunCommand() *cobra.Command {
 			if s.drillFile != "" {
 				cfg.FS = diskfault.Start(ctx, cfg.FS, s.drillFile, cfg.Logger)
 			}
-			return runProcess(ctx, cfg, lines)
+			return runProcess(ctx, cfg, logOutput)
 		},
 	}
 	s.addFlags(c)
@@ -167,23 +167,23 @@ func flagValues(fs *pflag.FlagSet) map[string]string {
 
 // runProcess runs a node, and replaces this process if an operator restarts or kills the node.
 func runProcess(ctx context.Context, cfg node.Config, log *logWriter) error {
-	flags, ok := ctx.Value(nodeFlagsKey{}).([]string)
-	p := newProcess(cfg, flags)
-	if ok {
-		cfg.Process = p
+	flags, canRestart := ctx.Value(nodeFlagsKey{}).([]string)
+	proc := newProcess(cfg, flags)
+	if canRestart {
+		cfg.Process = proc
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- runNode(ctx, cfg) }()
-	var delay time.Duration
+	var startDelay time.Duration
 	select {
-	case delay = <-p.killed:
+	case startDelay = <-proc.killed:
 	case err := <-ended:
 		if !errors.Is(err, node.ErrRestart) {
 			return err
 		}
 	}
 	log.Close()
-	return p.replace(ctx, delay)
+	return proc.replace(ctx, startDelay)
 }
 
 // runNode runs a node until ctx ends or it fails.

@@ -16,7 +16,8 @@ import (
 )
 
 func (s *nodeSettings) addFlags(c *cobra.Command) {
-	f, cfg := c.Flags(), &s.cfg
+	f := c.Flags()
+	cfg := &s.cfg
 	cli.FlagSection(c, "Node flags", func() {
 		f.Var(&cli.ConfigFile{Sections: sectionParsers(cfg)}, "config",
 			"YAML `file` with flags as keys, and with destination policies")

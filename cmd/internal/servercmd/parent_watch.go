@@ -16,7 +16,8 @@ func addParentFlag(c *cobra.Command, fd *int) {
 	cli.MarkInternal(c.Flags(), "parent-fd")
 }
 
-// withParent returns a context that also ends when the parent process is gone.
+// withParent returns a context that also ends when the parent process exits. fd is the value of
+// --parent-fd. If it is 0, withParent returns ctx.
 func withParent(ctx context.Context, fd int) (context.Context, error) {
 	if fd == 0 {
 		return ctx, nil

@@ -66,9 +66,9 @@ func newProcess(cfg node.Config, flags []string) *process {
 func programPath() string {
 	resolved, _ := os.Executable() // after a failure, Check reports that the program is missing
 	named, _ := exec.LookPath(os.Args[0])
-	a, errA := os.Stat(named)
-	b, errB := os.Stat(resolved)
-	if errA == nil && errB == nil && os.SameFile(a, b) {
+	namedInfo, namedErr := os.Stat(named)
+	resolvedInfo, resolvedErr := os.Stat(resolved)
+	if namedErr == nil && resolvedErr == nil && os.SameFile(namedInfo, resolvedInfo) {
 		return named
 	}
 	return resolved
@@ -78,7 +78,7 @@ func programPath() string {
 func (p *process) Kill(delay time.Duration) {
 	select {
 	case p.killed <- delay:
-	default:
+	default: // an earlier kill is pending
 	}
 }
 
@@ -94,7 +94,7 @@ func (p *process) Check(ctx context.Context) error {
 		return errors.New("another configuration check is still running; try again")
 	}
 	for _, flag := range []string{"config", "users", "repl-token-file", "admin-token-file", "zk-password-file"} {
-		if st, err := os.Stat(p.cfg.Flags[flag]); err == nil && !st.Mode().IsRegular() {
+		if info, err := os.Stat(p.cfg.Flags[flag]); err == nil && !info.Mode().IsRegular() {
 			return fmt.Errorf("--%s %s is not a regular file, so it cannot be read again; restart the node on its host",
 				flag, p.cfg.Flags[flag])
 		}
@@ -180,7 +180,8 @@ func (p *process) replace(ctx context.Context, delay time.Duration) error {
 	if delay > 0 {
 		env = append(env, startDelayEnv+"="+delay.String())
 	}
-	return fmt.Errorf("cannot start %s again: %w", p.program, syscall.Exec(p.program, os.Args, env))
+	err := syscall.Exec(p.program, os.Args, env) // returns only after a failure
+	return fmt.Errorf("cannot start %s again: %w", p.program, err)
 }
 
 // takeStartDelay returns the delay that the previous process has requested, and removes it from the

@@ -42,11 +42,11 @@ watches and quotas.`,
 			"  baton dev zookeeper --ensemble 3 --data-dir zk-data",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cli.IgnoreSIGPIPE()
-			logger, lines, err := log.newLogger(cmd.ErrOrStderr())
+			logger, logOutput, err := log.newLogger(cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			defer lines.Close()
+			defer logOutput.Close()
 			tickWithEnsemble := servers > 0 && cmd.Flags().Changed("tick-time")
 			if tick < 5*time.Millisecond || tickWithEnsemble {
 				return cli.UsageError("--tick-time is %v: it must be at least 5ms, and cannot be used with --ensemble", tick)
@@ -99,18 +99,18 @@ func runEmbedded(ctx context.Context, out io.Writer, cfg devserver.Config) error
 // runEnsemble runs real ZooKeeper servers until ctx ends.
 func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir string, logger *slog.Logger) error {
 	host, port, err := net.SplitHostPort(listen)
-	number, numberErr := strconv.Atoi(port)
-	if err != nil || numberErr != nil || host != "127.0.0.1" {
+	basePort, portErr := strconv.Atoi(port)
+	if err != nil || portErr != nil || host != "127.0.0.1" {
 		return cli.UsageError("--listen is %q: --ensemble requires the form 127.0.0.1:port", listen)
 	}
 	if dir == "" {
 		return cli.UsageError("--ensemble needs --data-dir")
 	}
-	abs, err := filepath.Abs(dir)
+	absDir, err := filepath.Abs(dir)
 	if err != nil {
 		return cli.UsageError("--data-dir: %w", err)
 	}
-	e, err := ensemble.Open(ensemble.Config{Servers: servers, Dir: abs, BasePort: number, Logger: logger})
+	zk, err := ensemble.Open(ensemble.Config{Servers: servers, Dir: absDir, BasePort: basePort, Logger: logger})
 	if errors.Is(err, ensemble.ErrConfig) {
 		return cli.Exit(cli.ExitUsage, err)
 	}
@@ -118,15 +118,15 @@ func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir st
 		return err
 	}
 
-	err = e.Start()
+	err = zk.Start()
 	if err == nil {
-		err = e.WaitReady(ctx)
+		err = zk.WaitReady(ctx)
 	}
 	if err == nil {
-		fmt.Fprintln(out, "listening on", strings.Join(e.Addresses(), ","))
+		fmt.Fprintln(out, "listening on", strings.Join(zk.Addresses(), ","))
 		<-ctx.Done()
 	} else if ctx.Err() != nil {
 		err = nil // an interruption during startup is not an error
 	}
-	return errors.Join(err, e.Close())
+	return errors.Join(err, zk.Close())
 }

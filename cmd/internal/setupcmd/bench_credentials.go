@@ -16,18 +16,18 @@ import (
 // SecureBenchCluster enables TLS and authentication in cfg. It writes node certificates and a users
 // file to dir, and returns the client's login, password and TLS configuration.
 func SecureBenchCluster(dir string, cfg *cluster.Config) (client load.Config, err error) {
-	a, err := certs.NewAuthority("bench", time.Now())
+	authority, err := certs.NewAuthority("bench", time.Now())
 	if err != nil {
 		return client, err
 	}
-	p := &clusterPlan{}
-	users, err := p.initialUsers()
+	plan := &clusterPlan{}
+	users, err := plan.initialUsers()
 	if err != nil {
 		return client, err
 	}
 	path := func(name string) string { return filepath.Join(dir, name) }
 	issue := func(kind certs.Kind, id string) error {
-		return issueCertificate(path(id), a, certRequest{kind: kind, id: id, life: certs.Lifetime})
+		return issueCertificate(path(id), authority, certRequest{kind: kind, id: id, life: certs.Lifetime})
 	}
 	err = errors.Join(writePrivateFile(dir, usersName, users), issue(certs.User, operatorName))
 	for i := range cfg.Nodes {
@@ -38,17 +38,17 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (client load.Config, er
 		return client, err
 	}
 
-	operator, err := certs.Open(certs.FilesIn(path(operatorName)), "", nil)
+	operatorKeys, err := certs.Open(certs.FilesIn(path(operatorName)), "", nil)
 	if err != nil {
 		return client, err
 	}
-	anonymous, err := certs.Open(certs.Files{CA: certs.FilesIn(path(operatorName)).CA}, "", nil)
+	caOnlyKeys, err := certs.Open(certs.Files{CA: certs.FilesIn(path(operatorName)).CA}, "", nil)
 	if err != nil {
 		return client, err
 	}
 	cfg.NodeArgs = append(cfg.NodeArgs, "--tls", path("{node}"), "--users", path(usersName))
-	cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operator.NodeClientConfig("")})
-	clientTLS := anonymous.NodeClientConfig("")
+	cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operatorKeys.NodeClientConfig("")})
+	clientTLS := caOnlyKeys.NodeClientConfig("")
 	clientTLS.CurvePreferences = []tls.CurveID{tls.X25519} // match the key exchange of Java and OpenSSL 3.0 clients
-	return load.Config{Login: firstUser, Passcode: p.passcode, TLS: clientTLS}, nil
+	return load.Config{Login: firstUser, Passcode: plan.passcode, TLS: clientTLS}, nil
 }

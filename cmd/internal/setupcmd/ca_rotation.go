@@ -63,7 +63,7 @@ func listCertified(dir string) (list []certified) {
 		}
 		name, ok := certs.NameOf(chain[0])
 		if ok {
-			list = append(list, certified{filepath.Dir(file), name, chain})
+			list = append(list, certified{dir: filepath.Dir(file), name: name, chain: chain})
 		}
 	}
 	return list
@@ -97,9 +97,9 @@ func OpenCARotation(dir string) (*CARotation, error) {
 	if !r.Current.Contains(r.Signer()) { // no step is complete
 		return r, nil
 	}
-	key, _ := os.ReadFile(r.path(authorityKey)) // the old key may be lost
+	currentKey, _ := os.ReadFile(r.path(authorityKey)) // the old key may be lost
 	switch {
-	case !bytes.Equal(key, newKey):
+	case !bytes.Equal(currentKey, newKey):
 		r.Done = TrustNewCA
 	case slices.ContainsFunc(r.Current, r.Old.Contains):
 		r.Done = UseNewCA
@@ -111,13 +111,15 @@ func OpenCARotation(dir string) (*CARotation, error) {
 
 // Signer returns the certificate of the new CA itself, without its issuers. A rotation must have begun.
 func (r *CARotation) Signer() *x509.Certificate {
-	i := slices.IndexFunc(r.New, func(ca *x509.Certificate) bool {
-		own := certs.CASet{ca}
-		return !slices.ContainsFunc(r.New.Without(own), func(c *x509.Certificate) bool {
-			return own.Signed(certs.CASet{c})
-		})
-	})
-	return r.New[max(i, 0)]
+	// The new CA is the one that has signed no other certificate in the chain.
+	for _, ca := range r.New {
+		candidate := certs.CASet{ca}
+		signedByCandidate := func(other *x509.Certificate) bool { return candidate.Signed(certs.CASet{other}) }
+		if !slices.ContainsFunc(r.New.Without(candidate), signedByCandidate) {
+			return ca
+		}
+	}
+	return r.New[0]
 }
 
 func (r *CARotation) path(name string) string { return filepath.Join(r.dir, name) }
@@ -126,13 +128,13 @@ func (r *CARotation) path(name string) string { return filepath.Join(r.dir, name
 // a CA, unless the rotation already has one.
 func (r *CARotation) Trust(certFile, keyFile string) error {
 	plan := clusterPlan{name: r.Cluster, caCert: certFile, caKey: keyFile}
-	next, err := plan.loadAuthority()
+	newCA, err := plan.loadAuthority()
 	if err != nil {
 		return cli.UsageError("%w", err)
 	}
 	if r.New == nil {
-		err = r.begin(next)
-	} else if certFile != "" && !r.New.Contains(next.Chain()[0]) {
+		err = r.begin(newCA)
+	} else if certFile != "" && !r.New.Contains(newCA.Chain()[0]) {
 		err = cli.UsageError("a rotation to the CA in %s is in progress, and nothing was changed: "+
 			"complete it, and then rotate again", r.path(newCAName))
 	}
@@ -142,8 +144,8 @@ func (r *CARotation) Trust(certFile, keyFile string) error {
 	return r.writeTrust(TrustNewCA)
 }
 
-// begin writes the files of the rotation, if the CA next can replace the current CA.
-func (r *CARotation) begin(next *certs.Authority) error {
+// begin writes the files of the rotation, if newCA can replace the current CA.
+func (r *CARotation) begin(newCA *certs.Authority) error {
 	var old certs.CASet
 	for _, h := range r.holders {
 		old = old.With(r.Current.IssuersOf(h.chain))
@@ -152,17 +154,17 @@ func (r *CARotation) begin(next *certs.Authority) error {
 		return cli.UsageError("no CA in %s has signed the certificates in %s: restore that file",
 			certs.FilesIn(r.dir).CA, r.dir)
 	}
-	err := old.CheckSuccessor(next.Chain())
+	err := old.CheckSuccessor(newCA.Chain())
 	if err != nil {
 		return cli.UsageError("cannot use --ca-cert, and nothing was changed: %w", err)
 	}
 	for _, h := range r.holders { // the constraints of the new CA must permit every certificate
-		_, _, err := signKeyPair(next, h.renewal(certs.Lifetime))
+		_, _, err := signKeyPair(newCA, h.renewal(certs.Lifetime))
 		if err != nil {
 			return err
 		}
 	}
-	_, key, err := next.PEM()
+	_, key, err := newCA.PEM()
 	if err == nil {
 		err = writePrivateFile(r.dir, oldCAName, old.PEM())
 	}
@@ -173,7 +175,7 @@ func (r *CARotation) begin(next *certs.Authority) error {
 		return err
 	}
 	r.Old = old
-	r.New = next.Chain()
+	r.New = newCA.Chain()
 	return writePrivateFile(r.dir, newCAName, r.New.PEM())
 }
 
@@ -189,7 +191,7 @@ func (r *CARotation) writeTrust(step CAStep) error {
 	for _, file := range cli.MatchFiles(r.dir, "*/ca.crt") {
 		dirs = append(dirs, filepath.Dir(file))
 	}
-	for _, dir := range append(dirs, r.dir) {
+	for _, dir := range append(dirs, r.dir) { // the file in r.dir is last, because it marks the step as done
 		err := r.updateCAFile(dir, step)
 		if err != nil {
 			return err
@@ -223,9 +225,10 @@ type Renewal struct {
 }
 
 // Renew is the step [UseNewCA]. It renews the certificates that are valid, so that it restores nobody's
-// access. members lists the nodes to renew; nil stands for all.
+// access. members lists the nodes to renew; nil stands for all. Finally it replaces ca.key with the key of
+// the new CA.
 func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal, error) {
-	next, err := certs.OpenAuthority(r.Cluster, r.path(newCAName), r.path(newCAKeyName), time.Now())
+	newCA, err := certs.OpenAuthority(r.Cluster, r.path(newCAName), r.path(newCAKeyName), time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -241,10 +244,10 @@ func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal
 			continue
 		}
 		life := certs.Lifetime
-		if !r.endsWithCA(h) {
+		if !r.endsWithCA(h) { // keep the validity period of the old certificate
 			life = h.chain[0].NotAfter.Sub(certs.Describe(h.chain[0]).Issued)
 		}
-		err := issueKeyPair(h.dir, next, h.renewal(life))
+		err := issueKeyPair(h.dir, newCA, h.renewal(life))
 		if err != nil {
 			return nil, err
 		}
@@ -357,24 +360,24 @@ func (r *CARotation) listContexts() []certified {
 // UpdateContexts applies the completed steps to the saved contexts of the cluster, and returns their
 // names.
 func (r *CARotation) UpdateContexts() (names []string, err error) {
-	for _, context := range r.listContexts() {
-		if context.name.Cluster != r.Cluster {
+	for _, saved := range r.listContexts() {
+		if saved.name.Cluster != r.Cluster {
 			continue
 		}
-		err := r.updateCAFile(context.dir, r.Done)
+		err := r.updateCAFile(saved.dir, r.Done)
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(r.holders, func(h certified) bool {
-			return h.name == context.name && r.New.Signed(h.chain)
+		renewed := slices.IndexFunc(r.holders, func(h certified) bool {
+			return h.name == saved.name && r.New.Signed(h.chain)
 		})
-		if i >= 0 && !r.New.Signed(context.chain) {
-			err = copyFiles(r.holders[i].dir, context.dir, "tls.key", "tls.crt")
+		if renewed >= 0 && !r.New.Signed(saved.chain) {
+			err = copyFiles(r.holders[renewed].dir, saved.dir, "tls.key", "tls.crt")
 		}
 		if err != nil {
 			return nil, err
 		}
-		names = append(names, filepath.Base(context.dir))
+		names = append(names, filepath.Base(saved.dir))
 	}
 	return names, nil
 }
@@ -394,20 +397,20 @@ func (r *CARotation) OldContexts() (list []OldContext) {
 	if r.New == nil {
 		return nil
 	}
-	own := r.ZooKeeperServers()
+	ownServers := r.ZooKeeperServers()
 	for _, c := range r.listContexts() {
 		trusted, _ := certs.ReadCertificates(certs.FilesIn(c.dir).CA) // an unreadable file trusts nothing
-		context := OldContext{
+		old := OldContext{
 			Name:     filepath.Base(c.dir),
 			Identity: c.name,
 			SharesZooKeeper: slices.ContainsFunc(readTLSServers(c.dir), func(s string) bool {
-				return slices.Contains(own, s)
+				return slices.Contains(ownServers, s)
 			}),
 			TrustsNew: slices.ContainsFunc(trusted, r.New.Contains),
 			UsesNew:   r.New.Signed(c.chain),
 		}
-		if !context.UsesNew || slices.ContainsFunc(trusted, r.Old.Contains) {
-			list = append(list, context)
+		if !old.UsesNew || slices.ContainsFunc(trusted, r.Old.Contains) {
+			list = append(list, old)
 		}
 	}
 	return list

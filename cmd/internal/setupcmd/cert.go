@@ -63,8 +63,10 @@ Earlier certificates of NAME stay valid. If one leaks, use baton cert revoke.`,
 	return cli.AddOutputFlag(c)
 }
 
+// runCertIssue issues a certificate for the node, user or ZooKeeper ensemble id in the cluster directory
+// dir. It also creates or updates the other files in dir/id, and prints the result.
 func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life time.Duration) error {
-	a, err := openAuthority(dir)
+	authority, err := openAuthority(dir)
 	if err != nil {
 		return err
 	}
@@ -72,16 +74,16 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 		return runQuorumCertIssue(cmd, dir, names, life)
 	}
 
-	own := filepath.Join(dir, id)
+	holderDir := filepath.Join(dir, id)
 	h, err := readHolder(dir, id)
 	if err != nil {
 		return err
 	}
-	fresh := h.kind == ""
+	isNew := h.kind == ""
 	kind := cmp.Or(h.kind, certs.User)
 	address := strings.Trim(strings.Join(names.address, ""), "[]")
 	if len(names.address) > 0 {
-		if err := checkNodeAddress(own, id, h.kind, address); err != nil {
+		if err := checkNodeAddress(holderDir, id, h.kind, address); err != nil {
 			return err
 		}
 		kind = certs.Node
@@ -97,53 +99,53 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 		return err
 	}
 	request := certRequest{kind: kind, id: cmp.Or(h.operator, id), hosts: hosts, life: life}
-	if err := issueCertificate(own, a, request); err != nil {
+	if err := issueCertificate(holderDir, authority, request); err != nil {
 		return err
 	}
 	switch {
 	case kind == certs.User:
 		note, err = writeUserSettings(dir, id)
-	case fresh:
+	case isNew:
 		err = writeNodeSettings(dir, id)
 	case kind == certs.Node:
 		err = errors.Join(refreshUsers(dir, id), restoreZKPassword(dir, id))
 	}
 	if err == nil && address != "" {
-		err = setNodeAddress(own, address)
+		err = setNodeAddress(holderDir, address)
 	}
 	if err != nil {
 		return err
 	}
 
-	if address != "" && !fresh {
+	if address != "" && !isNew {
 		note += fmt.Sprintf("%s now listens on and advertises %s: copy its %s too. To add a name without moving a node, use --san.\n",
 			id, address, cli.SettingsName)
 	}
-	note += missingRootNote(a, dir)
-	_, hosts, _ = readCertificateIdentity(own)
+	note += missingRootNote(authority, dir)
+	_, hosts, _ = readCertificateIdentity(holderDir)
 	if len(hosts) > 0 {
 		note += "The certificate is valid for " + strings.Join(hosts, ", ") + ".\n"
 	}
-	ends := time.Now().Add(life)
-	if ends.After(a.Expiry()) {
-		ends = a.Expiry()
+	expiry := time.Now().Add(life)
+	if expiry.After(authority.Expiry()) {
+		expiry = authority.Expiry()
 		note = "The validity is shorter than --valid-for, because the CA expires on that date.\n" + note
 	}
 	result := map[string]any{
-		"directory": own,
+		"directory": holderDir,
 		"kind":      kind,
 		"name":      id,
 		"sans":      append([]string{}, hosts...),
-		"expires":   ends.UTC().Truncate(time.Second),
+		"expires":   expiry.UTC().Truncate(time.Second),
 		"note":      strings.TrimSpace(note),
 	}
 	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s",
-		kind, id, own, ends.Format(time.DateOnly), note)
+		kind, id, holderDir, expiry.Format(time.DateOnly), note)
 }
 
-// checkNodeAddress validates --address for the holder id, whose directory is own. The kind is empty
+// checkNodeAddress validates --address for the holder id, whose directory is holderDir. The kind is empty
 // for a new holder.
-func checkNodeAddress(own, id string, kind certs.Kind, address string) error {
+func checkNodeAddress(holderDir, id string, kind certs.Kind, address string) error {
 	if !isHost(address) {
 		return cli.UsageError(
 			"invalid --address %s: specify a host without a port, such as 10.0.0.4; ports are set in the node's %s, and --san adds other names",
@@ -155,7 +157,7 @@ func checkNodeAddress(own, id string, kind certs.Kind, address string) error {
 	if kind == certs.User && id != operatorName {
 		return cli.UsageError(
 			"--address applies only to nodes, but %s is a user: to make it a node, remove the directory %s and run the command again",
-			id, own)
+			id, holderDir)
 	}
 	return cli.UsageError("--address applies only to nodes, but %s is a %s", id, kind)
 }
@@ -189,13 +191,13 @@ func writeUserSettings(dir, name string) (note string, err error) {
 // restoreZKPassword copies another node's ZooKeeper password to a node's directory that has none. A
 // rotation deletes the password of nodes that are not members.
 func restoreZKPassword(dir, id string) error {
-	own := filepath.Join(dir, id)
-	if _, err := os.Stat(filepath.Join(own, zkSecretName)); !errors.Is(err, fs.ErrNotExist) {
+	nodeDir := filepath.Join(dir, id)
+	if _, err := os.Stat(filepath.Join(nodeDir, zkSecretName)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, file := range cli.MatchFiles(dir, "*/"+zkSecretName) {
 		if other := filepath.Dir(file); cli.IsNodeDir(other) {
-			return copyFiles(other, own, zkSecretName)
+			return copyFiles(other, nodeDir, zkSecretName)
 		}
 	}
 	return nil
@@ -208,24 +210,24 @@ func writeNodeSettings(dir, id string) error {
 	if err != nil {
 		return fmt.Errorf("cannot search for the configuration of another node: %w", err)
 	}
-	own := filepath.Join(dir, id)
+	nodeDir := filepath.Join(dir, id)
 	for _, e := range entries {
 		if other := filepath.Join(dir, e.Name()); cli.IsNodeDir(other) {
 			return errors.Join(
-				copyNodeFile(other, own, id),
+				copyNodeFile(other, nodeDir, id),
 				restoreZKPassword(dir, id),
-				copyFiles(dir, own, usersName),
+				copyFiles(dir, nodeDir, usersName),
 				copyAddressBook(dir, id),
 			)
 		}
 	}
 	return fmt.Errorf("the certificate is in %s, but %s contains no other node configuration: copy %s, %s and %s from a running node",
-		own, dir, cli.SettingsName, zkSecretName, usersName)
+		nodeDir, dir, cli.SettingsName, zkSecretName, usersName)
 }
 
 // copyNodeFile copies a node's configuration file and its token files to the directory of the node id.
 func copyNodeFile(from, to, id string) error {
-	f, settings, err := readNodeFile(from)
+	config, settings, err := readNodeFile(from)
 	if err != nil {
 		return err
 	}
@@ -234,11 +236,11 @@ func copyNodeFile(from, to, id string) error {
 			err = errors.Join(err, copyFiles(from, to, name))
 		}
 	}
-	f.set("id", id, 0)
+	config.set("id", id, 0)
 	if dataDir := settings["data-dir"]; filepath.Base(dataDir) == settings["id"] { // the nodes may share a machine
-		f.set("data-dir", filepath.Join(filepath.Dir(dataDir), id), 0)
+		config.set("data-dir", filepath.Join(filepath.Dir(dataDir), id), 0)
 	}
-	return errors.Join(err, f.write(to))
+	return errors.Join(err, config.write(to))
 }
 
 // copyAddressBook copies the operator's address book to the directory of a node or user.
@@ -246,6 +248,7 @@ func copyAddressBook(dir, name string) error {
 	return copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.AddressBookName)
 }
 
+// copyFiles copies the named files from one directory to another. Only the owner can read the copies.
 func copyFiles(from, to string, names ...string) error {
 	for _, name := range names {
 		text, err := os.ReadFile(filepath.Join(from, name))
@@ -299,16 +302,16 @@ func openAuthority(dir string) (*certs.Authority, error) {
 			name, _, _ = readCertificateIdentity(filepath.Join(dir, e.Name()))
 		}
 	}
-	a, err := certs.OpenAuthority(name.Cluster, certs.FilesIn(dir).CA, filepath.Join(dir, authorityKey), time.Now())
+	authority, err := certs.OpenAuthority(name.Cluster, certs.FilesIn(dir).CA, filepath.Join(dir, authorityKey), time.Now())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, cli.UsageError("%s was not created by baton cluster init, or lacks its %s: %w", dir, authorityKey, err)
 	}
-	return a, err
+	return authority, err
 }
 
 // missingRootNote returns a warning line if the CA file in dir lacks the root certificate, or "".
-func missingRootNote(a *certs.Authority, dir string) string {
-	if a.HasRoot() {
+func missingRootNote(authority *certs.Authority, dir string) string {
+	if authority.HasRoot() {
 		return ""
 	}
 	return fmt.Sprintf("Warning: %s lacks the root CA certificate. HAProxy and other OpenSSL clients need "+

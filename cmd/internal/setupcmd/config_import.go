@@ -106,14 +106,14 @@ func (p *configImport) run(cmd *cobra.Command) error {
 		return err
 	}
 
-	r := result.Report
-	unsupported := r.Count(xmlimport.Unsupported)
+	report := result.Report
+	unsupported := report.Count(xmlimport.Unsupported)
 	summary := importResult{
 		Unsupported: unsupported,
-		Warnings:    r.Warnings,
-		Items:       r.Items,
-		Converted:   r.Count(xmlimport.Converted),
-		NotNeeded:   r.Count(xmlimport.NotNeeded),
+		Warnings:    report.Warnings,
+		Items:       report.Items,
+		Converted:   report.Count(xmlimport.Converted),
+		NotNeeded:   report.Count(xmlimport.NotNeeded),
 		Directory:   p.out,
 		Files:       paths,
 	}
@@ -127,8 +127,8 @@ func (p *configImport) run(cmd *cobra.Command) error {
 // readInput reads a file of at most [xmlimport.FileSizeMax] bytes. Only the command line may name a
 // pipe or a device, because reading one can block forever.
 func (p *configImport) readInput(path string) ([]byte, error) {
-	o := &p.options
-	isArgument := path == o.Path || path == o.LoginConfig || slices.Contains(o.PropertyFiles, path)
+	options := &p.options
+	isArgument := path == options.Path || path == options.LoginConfig || slices.Contains(options.PropertyFiles, path)
 	info, err := os.Stat(path)
 	isSpecial := err == nil && !info.Mode().IsRegular()
 	if isSpecial && !isArgument {
@@ -160,24 +160,24 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 	}
 
 	out := filepath.Clean(p.out)
-	dir := out
+	writeDir := out
 	if _, err := os.Stat(out); errors.Is(err, os.ErrNotExist) {
 		err := atomicfile.MkdirAll(filepath.Dir(out))
 		if err == nil {
-			dir, err = os.MkdirTemp(filepath.Dir(out), ".import-")
+			writeDir, err = os.MkdirTemp(filepath.Dir(out), ".import-")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot create %s: %w", p.out, err)
 		}
-		defer os.RemoveAll(dir) // does nothing after a successful rename
+		defer os.RemoveAll(writeDir) // does nothing after a successful rename
 	}
 	for _, f := range files {
-		if err := writePrivateFile(dir, f.Name, f.Content); err != nil {
+		if err := writePrivateFile(writeDir, f.Name, f.Content); err != nil {
 			return nil, err
 		}
 	}
-	if dir != out {
-		if err := atomicfile.Rename(dir, out); err != nil {
+	if writeDir != out {
+		if err := atomicfile.Rename(writeDir, out); err != nil {
 			return nil, fmt.Errorf("cannot create %s: %w", p.out, err)
 		}
 	}
@@ -186,17 +186,17 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 
 // printSummary prints the unsupported items, the warnings and the next step.
 func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths []string) error {
-	r := result.Report
-	fmt.Fprintf(w, "Imported %s with %s.\n", p.options.Path, r.Summary())
-	heading := "\nUnsupported:\n"
-	for _, item := range r.Items {
+	report := result.Report
+	fmt.Fprintf(w, "Imported %s with %s.\n", p.options.Path, report.Summary())
+	heading := "\nUnsupported:\n" // printed only before the first item
+	for _, item := range report.Items {
 		if item.Status == xmlimport.Unsupported {
 			fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(item.File, item.Line), item.Label(), indentParagraph(item.Explanation))
 			heading = ""
 		}
 	}
 	heading = "\nWarnings:\n"
-	for _, warning := range r.Warnings {
+	for _, warning := range report.Warnings {
 		fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(warning.File, warning.Line), warning.Setting, indentParagraph(warning.Text))
 		heading = ""
 	}

@@ -101,7 +101,8 @@ func contextUseCommand() *cobra.Command {
 			name := ""
 			text := "the current context is cleared"
 			known := cli.KnownClusters()
-			if none == (len(args) == 1) {
+			hasName := len(args) == 1
+			if none == hasName { // both or neither
 				return cli.UsageError("specify either a NAME from baton context list, or --none")
 			}
 			if !none {

@@ -104,19 +104,19 @@ func DeployCommand() *cobra.Command {
 		Short: "Print files for systemd, containers, HAProxy and monitoring",
 		Long:  deployLong,
 	}
-	for _, k := range deployKinds {
-		var at cli.Target
+	for _, kind := range deployKinds {
+		var target cli.Target
 		d := deployment{Version: cli.Version(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
 		sub := &cobra.Command{
-			Use:     k.name,
-			Short:   k.short,
-			Example: "  baton deploy " + k.name + " >" + k.file,
+			Use:     kind.name,
+			Short:   kind.short,
+			Example: "  baton deploy " + kind.name + " >" + kind.file,
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				d.Name = cmp.Or(cmd.Flag(cli.ClusterFlag).Value.String(), "baton")
-				if err := k.prepare(&d, cmd, at); err != nil {
+				if err := kind.prepare(&d, cmd, target); err != nil {
 					return err
 				}
-				text, err := d.renderFile(k.name)
+				text, err := d.renderFile(kind.name)
 				if err != nil {
 					return err
 				}
@@ -124,14 +124,14 @@ func DeployCommand() *cobra.Command {
 				return err
 			},
 		}
-		if k.name == "k8s" || k.name == "compose" {
+		if kind.name == "k8s" || kind.name == "compose" {
 			sub.Flags().StringVar(&d.Image, "image", "",
 				"`name` of the Baton image (default: the output of baton version --image-name)")
 		}
-		if k.name == "k8s" {
+		if kind.name == "k8s" {
 			d.Kubernetes.addFlags(sub)
 		}
-		cli.AddClusterFlags(sub, &at)
+		cli.AddClusterFlags(sub, &target)
 		cli.AddTimeoutFlag(sub, cli.DefaultTimeout, nil)
 		c.AddCommand(sub)
 	}
@@ -149,7 +149,8 @@ func findConnectionFlag(cmd *cobra.Command) string {
 	return ""
 }
 
-// rejectConnectionFlags is for the files that never use a running cluster.
+// rejectConnectionFlags returns a usage error if the command line has a connection flag. Commands that
+// never contact a cluster call it.
 func rejectConnectionFlags(cmd *cobra.Command) error {
 	if name := findConnectionFlag(cmd); name != "" {
 		return cli.UsageError("--%s has no effect, because baton deploy %s does not contact a cluster: remove the flag", name, cmd.Name())
@@ -157,6 +158,8 @@ func rejectConnectionFlags(cmd *cobra.Command) error {
 	return nil
 }
 
+// prepareSystemd reads the cluster directory, and warns if a node has a data directory other than that
+// of the unit.
 func (d *deployment) prepareSystemd(cmd *cobra.Command, _ cli.Target) error {
 	if err := cmp.Or(rejectConnectionFlags(cmd), d.readClusterDir()); err != nil {
 		return err
@@ -172,8 +175,8 @@ func (d *deployment) prepareSystemd(cmd *cobra.Command, _ cli.Target) error {
 	return nil
 }
 
-func (d *deployment) prepareZooKeeper(cmd *cobra.Command, at cli.Target) error {
-	if err := d.loadWithZooKeeper(cmd, at); err != nil {
+func (d *deployment) prepareZooKeeper(cmd *cobra.Command, target cli.Target) error {
+	if err := d.loadWithZooKeeper(cmd, target); err != nil {
 		return err
 	}
 	return d.checkZooKeeperPorts()
@@ -189,8 +192,9 @@ func (d *deployment) resolveImage(cmd *cobra.Command) error {
 	return nil
 }
 
-func (d *deployment) prepareAlerts(cmd *cobra.Command, at cli.Target) error {
-	if err := d.loadAddresses(cmd, at); err != nil {
+// prepareAlerts loads the addresses for the scrape configuration. A failure is only a warning.
+func (d *deployment) prepareAlerts(cmd *cobra.Command, target cli.Target) error {
+	if err := d.loadAddresses(cmd, target); err != nil {
 		d.Nodes = nil
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: the scrape configuration is omitted because the node addresses are unknown:", err)
 	}
@@ -201,9 +205,9 @@ func (d *deployment) prepareGrafana(cmd *cobra.Command, _ cli.Target) error {
 	return rejectConnectionFlags(cmd)
 }
 
-// loadWithZooKeeper is loadAddresses for the files that configure ZooKeeper.
-func (d *deployment) loadWithZooKeeper(cmd *cobra.Command, at cli.Target) error {
-	err := d.loadAddresses(cmd, at)
+// loadWithZooKeeper is like loadAddresses, but fails if the ZooKeeper servers are unknown.
+func (d *deployment) loadWithZooKeeper(cmd *cobra.Command, target cli.Target) error {
+	err := d.loadAddresses(cmd, target)
 	if err == nil && len(d.ZooKeeper) == 0 {
 		return cli.UsageError("the ZooKeeper servers are unknown: use --cluster or --zk instead of --endpoints")
 	}
@@ -246,7 +250,8 @@ func (d *deployment) HasNodeNames() bool {
 
 // Port returns the port of the named listener, or "" if it is disabled.
 func (d *deployment) Port(name string) string {
-	return d.Ports[listener.ID(slices.Index(listener.Names(), name))]
+	id := listener.ID(slices.Index(listener.Names(), name))
+	return d.Ports[id]
 }
 
 // ClientPorts returns the enabled client listeners in d.Ports.
@@ -314,40 +319,45 @@ func portOf(address string) string {
 
 // loadAddresses reads the node and ZooKeeper addresses from the directory that "baton cluster init"
 // created, or else from the running cluster. It returns a usage error if neither is available.
-func (d *deployment) loadAddresses(cmd *cobra.Command, at cli.Target) error {
+func (d *deployment) loadAddresses(cmd *cobra.Command, target cli.Target) error {
 	if findConnectionFlag(cmd) == "" {
 		if err := d.readClusterDir(); err != nil || len(d.Nodes) > 0 {
 			return err
 		}
 	}
-	if len(at.Servers) == 0 && len(at.Endpoints) == 0 {
+	if len(target.Servers) == 0 && len(target.Endpoints) == 0 {
 		return cli.UsageError("no cluster is selected: use --cluster or --zk, or create one with: baton cluster init %s", d.Name)
 	}
-	if err := at.SetCredentials(adminapi.Credentials{}); err != nil {
+	if err := target.SetCredentials(adminapi.Credentials{}); err != nil {
 		return err
 	}
-	snap, err := cli.ReadTree(cmd.Context(), at)
+	snap, err := cli.ReadTree(cmd.Context(), target)
 	if err != nil {
 		return err
 	}
-	d.Secure = at.CA != ""
-	d.ZooKeeperTLS = at.ZKTLSDir != ""
-	d.ZooKeeper = deployedServers(at.Servers)
+	d.Secure = target.CA != ""
+	d.ZooKeeperTLS = target.ZKTLSDir != ""
+	d.ZooKeeper = deployedServers(target.Servers)
 	d.Nodes, err = deployedNodes(snap)
 	return err
 }
 
-func deployedServers(addresses []string) (all []deployedServer) {
-	for i, s := range addresses {
-		all = append(all, deployedServer{fmt.Sprintf("zk%d", i+1), i + 1, hostOf(s), portOf(s)})
+func deployedServers(addresses []string) (servers []deployedServer) {
+	for i, address := range addresses {
+		servers = append(servers, deployedServer{
+			ID:     fmt.Sprintf("zk%d", i+1),
+			Number: i + 1,
+			Host:   hostOf(address),
+			Port:   portOf(address),
+		})
 	}
-	return all
+	return servers
 }
 
 // deployedNodes returns all running nodes, sorted by ID. It includes non-members, because a load
 // balancer must know a node before it joins. It fails if a member is down, because clients could
 // not reach that member if it became the leader.
-func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
+func deployedNodes(snap group.Snapshot) (nodes []deployedNode, err error) {
 	running := map[string]group.MemberData{}
 	for _, m := range snap.Members {
 		running[m.Data.Node] = m.Data // a killed node stays listed until its session expires
@@ -363,16 +373,17 @@ func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 		return nil, errors.New("cannot determine the node addresses because no node is running: start the nodes first")
 	}
 	for _, id := range slices.Sorted(maps.Keys(running)) {
-		all = append(all, deployedNode{ID: id, Addresses: znode.AddressesOf(running[id])})
+		nodes = append(nodes, deployedNode{ID: id, Addresses: znode.AddressesOf(running[id])})
 	}
-	return all, nil
+	return nodes, nil
 }
 
 // publishedAddresses returns the addresses of a node with the given configuration keys.
 func publishedAddresses(settings map[string]string) listener.Addresses {
 	var listen, advertise listener.Addresses
 	for _, id := range listener.All() {
-		listen[id], advertise[id] = settings[id.ListenKey()], settings[id.AdvertiseKey()]
+		listen[id] = settings[id.ListenKey()]
+		advertise[id] = settings[id.AdvertiseKey()]
 	}
 	return listener.Publish(listen, advertise)
 }
@@ -396,28 +407,34 @@ func readSettings(path string) (map[string]string, error) {
 // readClusterDir loads the node settings from the directory that is named after the cluster. If
 // that directory does not exist, d.Nodes stays empty.
 func (d *deployment) readClusterDir() error {
-	for _, f := range cli.MatchFiles(d.Name, "*/"+cli.SettingsName) {
-		settings, err := readSettings(f)
+	for _, file := range cli.MatchFiles(d.Name, "*/"+cli.SettingsName) {
+		settings, err := readSettings(file)
 		if err != nil {
-			return fmt.Errorf("%s: %w", f, err)
+			return fmt.Errorf("%s: %w", file, err)
 		}
 		if settings["id"] == "" { // the operator's configuration has no node ID
 			continue
 		}
 		if i := slices.IndexFunc(d.Nodes, func(n deployedNode) bool { return n.ID == settings["id"] }); i >= 0 {
 			return cli.UsageError("%s and %s both contain the node %s: move the copy out of %s",
-				d.Nodes[i].dir, filepath.Dir(f), settings["id"], d.Name)
+				d.Nodes[i].dir, filepath.Dir(file), settings["id"], d.Name)
 		}
 		servers, _, err := zkclient.ParseServers(settings["zk"])
 		if err != nil {
-			return fmt.Errorf("%s: %w", f, err)
+			return fmt.Errorf("%s: %w", file, err)
 		}
 		if len(d.Nodes) == 0 {
-			d.Ports, d.ZooKeeper = readPorts(settings), deployedServers(servers)
+			d.Ports = readPorts(settings)
+			d.ZooKeeper = deployedServers(servers)
 			d.Secure = settings["tls"] != ""
 			d.ZooKeeperTLS = settings["zk-tls"] != ""
 		}
-		d.Nodes = append(d.Nodes, deployedNode{settings["id"], publishedAddresses(settings), filepath.Dir(f), settings})
+		d.Nodes = append(d.Nodes, deployedNode{
+			ID:        settings["id"],
+			Addresses: publishedAddresses(settings),
+			dir:       filepath.Dir(file),
+			settings:  settings,
+		})
 	}
 	return nil
 }
@@ -468,26 +485,28 @@ var panels = []panel{
 
 // grafanaDashboard returns the dashboard's JSON model, with two panels per row.
 func grafanaDashboard(version string) map[string]any {
+	const width, height = 12, 8 // size of a panel in grid units; a row has 24
 	source := map[string]string{"type": "prometheus", "uid": "${source}"}
-	var all []any
+	var charts []any
 	for i, p := range panels {
 		var targets []any
-		for j, q := range p.queries {
-			expr := strings.ReplaceAll(q[0], "@", `cluster="$cluster"`)
+		for j, query := range p.queries {
+			promQL, legend := query[0], query[1]
+			expr := strings.ReplaceAll(promQL, "@", `cluster="$cluster"`)
 			targets = append(targets, map[string]any{
 				"refId":        string(rune('A' + j)),
 				"datasource":   source,
 				"expr":         expr,
-				"legendFormat": q[1],
+				"legendFormat": legend,
 			})
 		}
-		all = append(all, map[string]any{
+		charts = append(charts, map[string]any{
 			"id":          i + 1,
 			"type":        "timeseries",
 			"title":       p.title,
 			"datasource":  source,
 			"targets":     targets,
-			"gridPos":     map[string]int{"h": 8, "w": 12, "x": 12 * (i % 2), "y": 8 * (i / 2)},
+			"gridPos":     map[string]int{"h": height, "w": width, "x": width * (i % 2), "y": height * (i / 2)},
 			"fieldConfig": map[string]any{"defaults": map[string]any{"unit": p.unit, "min": 0}, "overrides": []any{}},
 		})
 	}
@@ -510,7 +529,7 @@ func grafanaDashboard(version string) map[string]any {
 		"schemaVersion": 39,
 		"refresh":       "5s",
 		"time":          map[string]string{"from": "now-1h", "to": "now"},
-		"panels":        all,
+		"panels":        charts,
 		"templating":    map[string]any{"list": variables},
 	}
 }

@@ -16,8 +16,8 @@ import (
 )
 
 // prepareCompose loads the addresses, and fails if the services of the Compose file could not run them.
-func (d *deployment) prepareCompose(cmd *cobra.Command, at cli.Target) error {
-	if err := cmp.Or(d.resolveImage(cmd), d.loadWithZooKeeper(cmd, at)); err != nil {
+func (d *deployment) prepareCompose(cmd *cobra.Command, target cli.Target) error {
+	if err := cmp.Or(d.resolveImage(cmd), d.loadWithZooKeeper(cmd, target)); err != nil {
 		return err
 	}
 	if err := d.checkZooKeeperContainers(); err != nil {
@@ -25,13 +25,13 @@ func (d *deployment) prepareCompose(cmd *cobra.Command, at cli.Target) error {
 	}
 	for i, n := range d.Nodes {
 		address := n.Addresses[listener.Repl] // unlike a client address, this one is never a load balancer
-		same := slices.IndexFunc(d.Nodes[:i], func(other deployedNode) bool {
+		conflict := slices.IndexFunc(d.Nodes[:i], func(other deployedNode) bool {
 			return other.Addresses[listener.Repl] == address
 		})
-		if same >= 0 && isHost(hostOf(address)) {
+		if conflict >= 0 && isHost(hostOf(address)) {
 			return cli.UsageError(
 				"%s and %s both use %s, but the containers share the network of their host: give each node its own address or its own ports",
-				d.Nodes[same].ID, n.ID, address)
+				d.Nodes[conflict].ID, n.ID, address)
 		}
 		warnOfUnmountedFiles(cmd.ErrOrStderr(), n)
 	}

@@ -91,6 +91,8 @@ func (k *kubernetes) checkFlags(cmd *cobra.Command) error {
 	return nil
 }
 
+// prepareKubernetes reads the cluster directory and assigns the pods, or uses an example if no cluster
+// is selected. It prints notes and warnings on standard error.
 func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 	k := &d.Kubernetes
 	if err := cmp.Or(rejectConnectionFlags(cmd), d.resolveImage(cmd), k.checkFlags(cmd), d.readClusterDir()); err != nil {
@@ -127,12 +129,12 @@ func (d *deployment) printPodWarnings(w io.Writer) {
 			"warning: the quorum needs every node, so clients wait while any pod is updated or evicted; use at least three nodes",
 		)
 	}
-	volume, err := bytesize.Parse(k.Storage)
+	volumeBytes, err := bytesize.Parse(k.Storage)
 	if err != nil {
 		return
 	}
 	for _, n := range d.Nodes {
-		if limit, _ := bytesize.Parse(n.settings["store-limit"]); limit >= volume {
+		if limit, _ := bytesize.Parse(n.settings["store-limit"]); limit >= volumeBytes {
 			fmt.Fprintf(w,
 				"warning: %s has store-limit: %s, but its volume has %s and would fill up first; raise --storage, or lower store-limit\n",
 				n.ID, n.settings["store-limit"], k.Storage)
@@ -142,17 +144,17 @@ func (d *deployment) printPodWarnings(w io.Writer) {
 }
 
 // serviceHosts returns the addresses of the first n pods of a StatefulSet.
-func serviceHosts(set, namespace string, n int) (hosts []string) {
+func serviceHosts(statefulSet, namespace string, n int) (hosts []string) {
 	for i := range n {
-		hosts = append(hosts, fmt.Sprintf("%s-%d.%s.svc", set, i, namespace))
+		hosts = append(hosts, fmt.Sprintf("%s-%d.%s.svc", statefulSet, i, namespace))
 	}
 	return hosts
 }
 
 // podNames returns the names of the first n pods of a StatefulSet.
-func podNames(set string, n int) (names []string) {
+func podNames(statefulSet string, n int) (names []string) {
 	for i := range n {
-		names = append(names, fmt.Sprintf("%s-%d", set, i))
+		names = append(names, fmt.Sprintf("%s-%d", statefulSet, i))
 	}
 	return names
 }
@@ -175,7 +177,7 @@ func (d *deployment) useExample() {
 	k.Example = nodesFlag(k.Namespace, 3) + " \\\n#     --zk " + strings.Join(servers, ",")
 	k.ZooKeeperPods = podNames("zookeeper", 3)
 	for i, name := range podNames("baton", 3) {
-		k.Pods = append(k.Pods, nodePod{name, hosts[i], filepath.Join(d.Name, name)})
+		k.Pods = append(k.Pods, nodePod{Name: name, Host: hosts[i], Dir: filepath.Join(d.Name, name)})
 		servers[i] += ":2181"
 	}
 	d.ZooKeeper = deployedServers(servers)
@@ -252,7 +254,7 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 
 	for _, key := range fileKeys() {
 		path := n.settings[key]
-		if filepath.Clean(path) == "." {
+		if filepath.Clean(path) == "." { // the key is unset, or names the node's directory
 			continue
 		}
 		info, err := os.Stat(filepath.Join(n.dir, path))
@@ -279,33 +281,33 @@ func (d *deployment) checkPodCertificate(n deployedNode, host string) error {
 // assignZooKeeperPods includes ZooKeeper in the manifests if the nodes use the names of its Services.
 func (d *deployment) assignZooKeeperPods() error {
 	k := &d.Kubernetes
-	want := podNames("zookeeper", len(d.ZooKeeper))
-	services := serviceHosts("zookeeper", k.Namespace, cmp.Or(len(want), 3))
-	fix := "set zk to " + strings.Join(services, ",") + " for all nodes, or to external servers"
-	var got []string
+	expectedPods := podNames("zookeeper", len(d.ZooKeeper))
+	services := serviceHosts("zookeeper", k.Namespace, cmp.Or(len(expectedPods), 3))
+	advice := "set zk to " + strings.Join(services, ",") + " for all nodes, or to external servers"
+	var usedPods []string
 	for _, s := range d.ZooKeeper {
 		if isLoopback(s.Host) || s.Host == "localhost" {
-			return fmt.Errorf("the pods cannot reach ZooKeeper at %s: %s", s.Host, fix)
+			return fmt.Errorf("the pods cannot reach ZooKeeper at %s: %s", s.Host, advice)
 		}
 		name, namespace, _ := splitServiceHost(s.Host)
 		if namespace == k.Namespace && zooKeeperPodPattern.MatchString(name) {
-			got = append(got, name)
+			usedPods = append(usedPods, name)
 		}
 	}
 
-	isMissing := func(name string) bool { return !slices.Contains(got, name) }
+	isMissing := func(name string) bool { return !slices.Contains(usedPods, name) }
 	switch {
-	case len(want) == 0:
-		return fmt.Errorf("the nodes have no ZooKeeper servers: %s", fix)
-	case len(got) == 0:
+	case len(expectedPods) == 0:
+		return fmt.Errorf("the nodes have no ZooKeeper servers: %s", advice)
+	case len(usedPods) == 0: // the servers are external
 		return nil
-	case slices.ContainsFunc(want, isMissing):
-		return fmt.Errorf("the ZooKeeper servers %s are not the pods of one StatefulSet: %s", d.Nodes[0].settings["zk"], fix)
+	case slices.ContainsFunc(expectedPods, isMissing):
+		return fmt.Errorf("the ZooKeeper servers %s are not the pods of one StatefulSet: %s", d.Nodes[0].settings["zk"], advice)
 	case d.ZooKeeperTLS:
 		return fmt.Errorf(
 			"the nodes connect to ZooKeeper with TLS, which the ZooKeeper pods do not offer: remove zk-tls from %s, or use external servers",
 			filepath.Join(d.Name, "*", cli.SettingsName))
 	}
-	k.ZooKeeperPods = want
+	k.ZooKeeperPods = expectedPods
 	return d.checkZooKeeperPorts()
 }

@@ -132,13 +132,13 @@ without a port gets the port of the current servers. Running nodes are not chang
 type member struct{ id, address string }
 
 func (p *clusterPlan) parseMembers() (list []member, err error) {
-	for _, x := range p.nodes {
-		id, address, ok := strings.Cut(x, "=")
-		bare := strings.Trim(address, "[]")
-		if !ok || id == "" || !isHost(bare) {
+	for _, entry := range p.nodes {
+		id, address, ok := strings.Cut(entry, "=")
+		host := strings.Trim(address, "[]")
+		if !ok || id == "" || !isHost(host) {
 			return nil, cli.UsageError(
 				"--nodes: %q is not id=address: specify a host without a port, as in n1=10.0.0.1; ports are set in the node's baton.yaml",
-				x)
+				entry)
 		}
 		if err := znode.CheckID(id); err != nil {
 			return nil, cli.UsageError("--nodes: %w", err)
@@ -148,7 +148,7 @@ func (p *clusterPlan) parseMembers() (list []member, err error) {
 		if repeated || reserved {
 			return nil, cli.UsageError("--nodes: the node ID %s is repeated or reserved: choose another ID", id)
 		}
-		list = append(list, member{id: id, address: bare})
+		list = append(list, member{id: id, address: host})
 	}
 	if len(list) == 0 {
 		return nil, cli.UsageError("--nodes is missing: list the node IDs and addresses, as in --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3")
@@ -202,7 +202,7 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 	if err := p.resolveSettings(cmd.Flags()); err != nil {
 		return err
 	}
-	a, err := p.loadAuthority()
+	authority, err := p.loadAuthority()
 	if err != nil {
 		return cli.UsageError("%w", err)
 	}
@@ -211,7 +211,7 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
 	defer os.RemoveAll(staging) // does nothing after a successful rename
-	if err := p.writeFiles(staging, a); err != nil {
+	if err := p.writeFiles(staging, authority); err != nil {
 		return err
 	}
 	if p.from != "" {
@@ -222,7 +222,7 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 	if err := atomicfile.Rename(staging, p.name); err != nil {
 		return fmt.Errorf("cannot create the cluster directory: %w", err)
 	}
-	fmt.Fprint(cmd.ErrOrStderr(), missingRootNote(a, p.name))
+	fmt.Fprint(cmd.ErrOrStderr(), missingRootNote(authority, p.name))
 	for _, text := range p.listWarnings() {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text)
 	}
@@ -233,14 +233,16 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 	}
 	result := map[string]any{"directory": p.name, "nodes": dirs, "user": firstUser, "password": p.passcode}
 	if p.passcode == "" {
-		result["user"], result["password"] = nil, nil
+		result["user"] = nil
+		result["password"] = nil
 	}
 	if p.from != "" {
 		result["notes"] = append([]string{}, p.notes...)
 	}
 	result["context"] = contextDir
 	if contextErr != nil {
-		result["context"], result["context_error"] = nil, contextErr.Error()
+		result["context"] = nil
+		result["context_error"] = contextErr.Error()
 	}
 	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, contextDir, contextErr) })
 }
@@ -258,8 +260,8 @@ func (p *clusterPlan) loadAuthority() (*certs.Authority, error) {
 
 // writeFiles writes the certificates, secrets and configuration of all nodes and the operator to
 // dir.
-func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
-	cert, key, err := a.PEM()
+func (p *clusterPlan) writeFiles(dir string, authority *certs.Authority) error {
+	cert, key, err := authority.PEM()
 	if err != nil {
 		return err
 	}
@@ -278,18 +280,18 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
 	}
 
 	for _, m := range p.members {
-		own := filepath.Join(dir, m.id)
+		holderDir := filepath.Join(dir, m.id)
 		for key, secret := range secrets {
-			err = errors.Join(err, writePrivateFile(own, secretFiles[key], secret))
+			err = errors.Join(err, writePrivateFile(holderDir, secretFiles[key], secret))
 		}
 		hosts := mergeNames([]string{m.address}, impliedNames(m.address), p.sans)
 		request := certRequest{kind: certs.Node, id: m.id, hosts: hosts, life: certs.Lifetime}
 		err = errors.Join(
 			err,
-			issueCertificate(own, a, request),
-			writePrivateFile(own, usersName, users),
-			p.writeNodeFile(own, m),
-			book.Write(filepath.Join(own, cli.AddressBookName)),
+			issueCertificate(holderDir, authority, request),
+			writePrivateFile(holderDir, usersName, users),
+			p.writeNodeFile(holderDir, m),
+			book.Write(filepath.Join(holderDir, cli.AddressBookName)),
 		)
 		if err != nil {
 			return err
@@ -302,15 +304,15 @@ func (p *clusterPlan) writeFiles(dir string, a *certs.Authority) error {
 	var zkErr error
 	if p.zkTLS {
 		request := certRequest{kind: certs.Server, id: zooKeeperName, hosts: mergeNames(p.zkHosts()), life: certs.Lifetime}
-		zkErr = issueCertificate(filepath.Join(dir, zooKeeperName), a, request)
+		zkErr = issueCertificate(filepath.Join(dir, zooKeeperName), authority, request)
 	}
 
-	own := filepath.Join(dir, operatorName)
+	holderDir := filepath.Join(dir, operatorName)
 	return errors.Join(
 		zkErr,
-		issueCertificate(own, a, certRequest{kind: certs.User, id: p.operator, life: certs.Lifetime}),
-		writePrivateFile(own, cli.SettingsName, []byte(p.operatorSettings())),
-		book.Write(filepath.Join(own, cli.AddressBookName)),
+		issueCertificate(holderDir, authority, certRequest{kind: certs.User, id: p.operator, life: certs.Lifetime}),
+		writePrivateFile(holderDir, cli.SettingsName, []byte(p.operatorSettings())),
+		book.Write(filepath.Join(holderDir, cli.AddressBookName)),
 	)
 }
 
@@ -324,7 +326,7 @@ type certRequest struct {
 
 // initialUsers returns the imported users file with two more users, who may use all destinations.
 // The operator authenticates by certificate. The other user's generated password is stored in
-// p.passcode. Imported users are never changed.
+// p.passcode, and the operator's name in p.operator. Imported users are never changed.
 func (p *clusterPlan) initialUsers() (text []byte, err error) {
 	imported := new(auth.Users)
 	if p.base.users != nil {
@@ -340,25 +342,25 @@ func (p *clusterPlan) initialUsers() (text []byte, err error) {
 	if p.operator != operatorName {
 		p.notef("The imported user %s is unchanged. The operator's certificate belongs to the new user %s.", operatorName, p.operator)
 	}
-	all := []string{"/queue/>", "/topic/>"}
+	allDestinations := []string{"/queue/>", "/topic/>"}
 	text, err = auth.Add(p.base.users, auth.Entry{
 		Name:    p.operator,
 		Role:    auth.Admin.String(),
-		Send:    all,
-		Receive: all,
-		Bypass:  all,
+		Send:    allDestinations,
+		Receive: allDestinations,
+		Bypass:  allDestinations,
 	})
 	if err != nil || imported.Find(firstUser) != nil {
 		return text, err
 	}
 	var hash string
 	p.passcode, hash = auth.NewPasscode()
-	return auth.Add(text, auth.Entry{Name: firstUser, Passcode: hash, Send: all, Receive: all})
+	return auth.Add(text, auth.Entry{Name: firstUser, Passcode: hash, Send: allDestinations, Receive: allDestinations})
 }
 
 // writeNodeFile writes a node's baton.yaml to dir. Relative paths in the file refer to dir.
 func (p *clusterPlan) writeNodeFile(dir string, m member) error {
-	f, err := parseNodeFile(p.base.text)
+	config, err := parseNodeFile(p.base.text)
 	if err != nil {
 		return err
 	}
@@ -366,7 +368,7 @@ func (p *clusterPlan) writeNodeFile(dir string, m member) error {
 	if p.sharesMachine() {
 		dataDir = filepath.Join(dataDir, m.id)
 	}
-	for _, x := range [][2]string{
+	for _, setting := range [][2]string{
 		{"id", m.id},
 		{"replicas", strconv.Itoa(len(p.members))},
 		{"data-dir", dataDir},
@@ -376,16 +378,17 @@ func (p *clusterPlan) writeNodeFile(dir string, m member) error {
 		{"tls", "."},
 		{"users", usersName},
 	} {
-		f.set(x[0], x[1], 0)
+		key, value := setting[0], setting[1]
+		config.set(key, value, 0)
 	}
 	for key := range p.base.secrets {
-		f.set(key, secretFiles[key], 0)
+		config.set(key, secretFiles[key], 0)
 	}
 	if p.zkTLS {
-		f.set("zk-tls", ".", 0)
+		config.set("zk-tls", ".", 0)
 	}
-	f.setAddresses(m.address, p.ports)
-	return f.write(dir)
+	config.setAddresses(m.address, p.ports)
+	return config.write(dir)
 }
 
 // sharesMachine reports whether the cluster has several nodes, all with loopback addresses.
@@ -417,7 +420,7 @@ func (p *clusterPlan) zkHosts() (hosts []string) {
 }
 
 // printSteps prints how to start the cluster, and whether its context was saved.
-func (p *clusterPlan) printSteps(out io.Writer, contextDir string, err error) error {
+func (p *clusterPlan) printSteps(out io.Writer, contextDir string, contextErr error) error {
 	fmt.Fprintf(out, "Created the cluster directory %s. Keep %s secret: it signs the certificates of nodes and users.\n",
 		p.name, filepath.Join(p.name, authorityKey))
 	if p.from != "" {
@@ -428,16 +431,16 @@ func (p *clusterPlan) printSteps(out io.Writer, contextDir string, err error) er
 	}
 	p.printStartCommands(out)
 	p.printClientSettings(out)
-	if err != nil {
+	if contextErr != nil {
 		fmt.Fprintf(out, "\nThe context could not be saved: %v\nTo create it manually, copy %s to %s\n",
-			err, filepath.Join(p.name, operatorName), contextDir)
+			contextErr, filepath.Join(p.name, operatorName), contextDir)
 		return nil
 	}
 	status := "baton status --cluster " + p.name
 	if _, namespace, ok := splitServiceHost(p.members[0].address); ok {
 		status = "kubectl -n " + namespace + " exec baton-0 -- baton status"
 	}
-	_, err = fmt.Fprintf(out, "\nThe context is saved in %s. To use it on another machine, copy %s to the same place there.\n"+
+	_, err := fmt.Fprintf(out, "\nThe context is saved in %s. To use it on another machine, copy %s to the same place there.\n"+
 		"Check the cluster:\n\n  %s\n", contextDir, filepath.Join(p.name, operatorName), status)
 	return err
 }
@@ -519,11 +522,11 @@ func (p *clusterPlan) printClientSettings(out io.Writer) {
 
 // issueCertificate writes a new certificate, its key and the CA certificate to dir. It creates dir
 // if necessary.
-func issueCertificate(dir string, a *certs.Authority, r certRequest) error {
-	if err := issueKeyPair(dir, a, r); err != nil {
+func issueCertificate(dir string, authority *certs.Authority, r certRequest) error {
+	if err := issueKeyPair(dir, authority, r); err != nil {
 		return err
 	}
-	ca, _, err := a.PEM()
+	ca, _, err := authority.PEM()
 	if err != nil {
 		return err
 	}
@@ -531,8 +534,8 @@ func issueCertificate(dir string, a *certs.Authority, r certRequest) error {
 }
 
 // issueKeyPair writes a new key, and then its certificate, to dir.
-func issueKeyPair(dir string, a *certs.Authority, r certRequest) error {
-	cert, key, err := signKeyPair(a, r)
+func issueKeyPair(dir string, authority *certs.Authority, r certRequest) error {
+	cert, key, err := signKeyPair(authority, r)
 	if err != nil {
 		return err
 	}
@@ -548,13 +551,13 @@ func issueKeyPair(dir string, a *certs.Authority, r certRequest) error {
 }
 
 // signKeyPair returns a new certificate and its key in PEM format.
-func signKeyPair(a *certs.Authority, r certRequest) (cert, key []byte, err error) {
-	cert, key, err = a.Issue(r.kind, r.id, r.hosts, time.Now(), r.life)
+func signKeyPair(authority *certs.Authority, r certRequest) (cert, key []byte, err error) {
+	cert, key, err = authority.Issue(r.kind, r.id, r.hosts, time.Now(), r.life)
 	if err != nil && r.kind == certs.Node {
 		// The name constraints of a company CA may exclude the implied names.
 		address := r.hosts[0]
 		explicit := mergeNames([]string{address}, withoutNames(r.hosts, impliedNames(address)))
-		cert, key, err = a.Issue(r.kind, r.id, explicit, time.Now(), r.life)
+		cert, key, err = authority.Issue(r.kind, r.id, explicit, time.Now(), r.life)
 	}
 	if err != nil {
 		return nil, nil, cli.UsageError("%w", err)
@@ -571,7 +574,7 @@ func writePrivateFile(dir, name string, text []byte) error {
 }
 
 // saveContext copies an operator's directory into [cli.ClustersDir] and returns the new path. It
-// does not overwrite an existing context.
+// does not overwrite an existing context. It returns the intended path even after an error.
 func saveContext(name, from string) (to string, err error) {
 	dir, err := cli.ClustersDir()
 	if err != nil {

@@ -41,29 +41,29 @@ type baseConfig struct {
 }
 
 // readBaseConfig reads and parses the configuration in dir, and the files that it names.
-func readBaseConfig(dir string) (b baseConfig, err error) {
+func readBaseConfig(dir string) (base baseConfig, err error) {
 	if err := checkImportDir(dir); err != nil {
-		return b, err
+		return base, err
 	}
-	b = baseConfig{path: filepath.Join(dir, cli.SettingsName), secrets: map[string][]byte{}}
-	cfg, err := servercmd.ReadConfigFile(b.path)
+	base = baseConfig{path: filepath.Join(dir, cli.SettingsName), secrets: map[string][]byte{}}
+	cfg, err := servercmd.ReadConfigFile(base.path)
 	if err != nil {
-		return b, err
+		return base, err
 	}
-	b.text, err = os.ReadFile(b.path)
+	base.text, err = os.ReadFile(base.path)
 	if err != nil {
-		return b, err
+		return base, err
 	}
-	b.settings, err = readSettings(b.path)
+	base.settings, err = readSettings(base.path)
 	if err != nil {
-		return b, err
+		return base, err
 	}
 
 	for _, id := range listener.All() {
-		address := b.settings[id.ListenKey()]
+		address := base.settings[id.ListenKey()]
 		enabled := address != "" && !isDisabled(id, address)
 		if enabled && portOf(address) == "" {
-			return b, fmt.Errorf("%s: invalid listen-%s %q: expected host:port", b.path, id, address)
+			return base, fmt.Errorf("%s: invalid listen-%s %q: expected host:port", base.path, id, address)
 		}
 	}
 	secrets := map[string]string{
@@ -73,28 +73,29 @@ func readBaseConfig(dir string) (b baseConfig, err error) {
 	}
 	for key, secret := range secrets {
 		if secret != "" {
-			b.secrets[key] = []byte(secret + "\n")
+			base.secrets[key] = []byte(secret + "\n")
 		}
 	}
 
-	users := cmp.Or(cfg.Users, filepath.Join(dir, usersName))
-	if _, err := os.Stat(users); os.IsNotExist(err) && cfg.Users == "" {
-		return b, nil
+	usersFile := cmp.Or(cfg.Users, filepath.Join(dir, usersName))
+	if _, err := os.Stat(usersFile); os.IsNotExist(err) && cfg.Users == "" {
+		return base, nil
 	}
-	if _, err := auth.Load(users); err != nil {
-		return b, err
+	if _, err := auth.Load(usersFile); err != nil {
+		return base, err
 	}
-	b.users, err = os.ReadFile(users)
-	return b, err
+	base.users, err = os.ReadFile(usersFile)
+	return base, err
 }
 
-// checkImportDir returns an error unless dir is a directory with a configuration file.
+// checkImportDir returns an error unless dir is a directory with a configuration file. If dir is or
+// contains an ActiveMQ file, the error suggests importing it.
 func checkImportDir(dir string) error {
 	isFile := func(path string) bool {
-		st, err := os.Stat(path)
-		return err == nil && !st.IsDir()
+		info, err := os.Stat(path)
+		return err == nil && !info.IsDir()
 	}
-	xml := filepath.Join(dir, "activemq.xml")
+	xmlFile := filepath.Join(dir, "activemq.xml")
 	switch {
 	case dir == "":
 		return errors.New("the value is empty: pass the directory that baton config import wrote")
@@ -103,13 +104,13 @@ func checkImportDir(dir string) error {
 	case isFile(dir) && filepath.Base(dir) == cli.SettingsName:
 		return fmt.Errorf("%s is a file: pass its directory, %s", dir, filepath.Dir(dir))
 	case isFile(dir):
-		xml = dir
-	case !isFile(xml):
+		xmlFile = dir
+	case !isFile(xmlFile):
 		return fmt.Errorf("%s does not exist: pass the directory that baton config import wrote", filepath.Join(dir, cli.SettingsName))
 	}
 	return fmt.Errorf(
 		"%s is not an imported configuration: run baton config import %s --out imported, read the report, and then pass --from imported",
-		dir, escape.ShellQuote(xml))
+		dir, escape.ShellQuote(xmlFile))
 }
 
 // applyBase reads the directory of --from. Imported settings supply the values of unset flags.
@@ -120,9 +121,9 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 		return cli.UsageError("--from: %w", err)
 	}
 	settings := p.base.settings
-	if n, err := strconv.Atoi(settings["replicas"]); err == nil && n != len(p.members) {
+	if replicas, err := strconv.Atoi(settings["replicas"]); err == nil && replicas != len(p.members) {
 		return cli.UsageError("%s has replicas: %d, but --nodes lists %s: list %s, or change that key",
-			p.base.path, n, textfmt.Count(len(p.members), "node"), textfmt.Count(n, "node"))
+			p.base.path, replicas, textfmt.Count(len(p.members), "node"), textfmt.Count(replicas, "node"))
 	}
 	if settings["zk-tls"] != "" && !p.zkTLS {
 		return cli.UsageError(
@@ -138,15 +139,15 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 		{"zk-path", &p.zkPath},
 		{"data-dir", &p.dataDir},
 	}
-	for _, x := range defaults {
-		imported := settings[x.key]
+	for _, setting := range defaults {
+		imported := settings[setting.key]
 		if imported == "" {
 			continue
 		}
-		if !flags.Changed(x.key) {
-			*x.value = imported
-		} else if imported != *x.value {
-			p.notef("--%s %s overrides %q.", x.key, *x.value, x.key+": "+imported)
+		if !flags.Changed(setting.key) {
+			*setting.value = imported
+		} else if imported != *setting.value {
+			p.notef("--%s %s overrides %q.", setting.key, *setting.value, setting.key+": "+imported)
 		}
 	}
 
@@ -158,9 +159,9 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 		{"tls", "The certificate of each node"},
 		{"zk-tls", "--zk-tls"},
 	}
-	for _, x := range overridden {
-		if value := settings[x.key]; value != "" {
-			p.notef("%s overrides %q.", x.reason, x.key+": "+value)
+	for _, setting := range overridden {
+		if value := settings[setting.key]; value != "" {
+			p.notef("%s overrides %q.", setting.reason, setting.key+": "+value)
 		}
 	}
 	p.noteListenAddresses()

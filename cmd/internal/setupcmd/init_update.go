@@ -26,12 +26,12 @@ func (p *clusterPlan) update(cmd *cobra.Command) error {
 		return err
 	}
 	dirs := listConfigDirs(p.name)
-	first := slices.IndexFunc(dirs, cli.IsNodeDir)
-	if first < 0 {
+	firstNode := slices.IndexFunc(dirs, cli.IsNodeDir)
+	if firstNode < 0 {
 		return cli.UsageError("%s contains no configuration of a node: "+
 			"specify the directory that baton cluster init created", p.name)
 	}
-	_, current, err := readNodeFile(dirs[first])
+	_, current, err := readNodeFile(dirs[firstNode])
 	if err != nil {
 		return err
 	}
@@ -91,16 +91,16 @@ func (p *clusterPlan) resolveChanges(flags *pflag.FlagSet, currentZK string) (ch
 // replaceServers returns the ZooKeeper connection string that replaces current. The ports and the
 // chroot path that wanted omits are those of current.
 func replaceServers(current, wanted string) (string, error) {
-	old, root, err := zkclient.ParseServers(current)
+	oldServers, chroot, err := zkclient.ParseServers(current)
 	if err != nil {
 		return "", fmt.Errorf("the current value is invalid: %w", err)
 	}
-	servers, wantedRoot, err := zkclient.ParseServers(wanted)
+	servers, wantedChroot, err := zkclient.ParseServers(wanted)
 	if err != nil {
 		return "", err
 	}
-	if wantedRoot != "" {
-		root = wantedRoot
+	if wantedChroot != "" {
+		chroot = wantedChroot
 	}
 	list, _, _ := strings.Cut(wanted, "/")
 	entries := strings.Fields(strings.ReplaceAll(list, ",", " "))
@@ -109,15 +109,16 @@ func replaceServers(current, wanted string) (string, error) {
 	}
 	for i, entry := range entries {
 		host := hostOf(servers[i])
-		position := slices.IndexFunc(old, func(server string) bool { return hostOf(server) == host })
-		if portOf(entry) == "" && len(old) > 0 {
-			servers[i] = net.JoinHostPort(host, portOf(old[max(position, 0)]))
+		oldIndex := slices.IndexFunc(oldServers, func(server string) bool { return hostOf(server) == host })
+		if portOf(entry) == "" && len(oldServers) > 0 {
+			// A known host keeps its port. A new host gets the port of the first server.
+			servers[i] = net.JoinHostPort(host, portOf(oldServers[max(oldIndex, 0)]))
 		}
 		if slices.Contains(servers[:i], servers[i]) {
 			return "", fmt.Errorf("%s is repeated: list each server once", entry)
 		}
 	}
-	return strings.Join(servers, ",") + root, checkServerNumbers(old, servers)
+	return strings.Join(servers, ",") + chroot, checkServerNumbers(oldServers, servers)
 }
 
 // checkServerNumbers fails if a replacement moves a remaining server to another position. The
@@ -148,25 +149,28 @@ func listConfigDirs(dir string) (dirs []string) {
 // findContexts returns the directories of the saved contexts that have the same ZooKeeper servers
 // and path as the configuration in one of dirs.
 func findContexts(dirs []string) []string {
-	contexts, err := cli.ClustersDir()
+	contextsDir, err := cli.ClustersDir()
 	if err != nil {
 		return nil // the user has no configuration directory, and therefore no context
 	}
-	known := map[[2]string]bool{}
+	known := map[zkLocation]bool{}
 	for _, dir := range dirs {
 		known[readLocation(dir)] = true
 	}
-	return slices.DeleteFunc(listConfigDirs(contexts), func(dir string) bool {
+	return slices.DeleteFunc(listConfigDirs(contextsDir), func(dir string) bool {
 		location := readLocation(dir)
-		return location[0] == "" || !known[location]
+		return location.servers == "" || !known[location]
 	})
 }
 
+// zkLocation identifies a cluster by its place in ZooKeeper.
+type zkLocation struct{ servers, path string }
+
 // readLocation returns the keys zk and zk-path of the configuration in dir. They are empty if the
 // file is unreadable.
-func readLocation(dir string) [2]string {
+func readLocation(dir string) zkLocation {
 	settings, _ := readSettings(filepath.Join(dir, cli.SettingsName))
-	return [2]string{settings["zk"], settings["zk-path"]}
+	return zkLocation{servers: settings["zk"], path: settings["zk-path"]}
 }
 
 // writeChanges applies changes to the configuration file in each directory, and returns the paths

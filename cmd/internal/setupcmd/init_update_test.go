@@ -30,10 +30,10 @@ func TestUpdateChangesEveryConfigurationOfTheCluster(t *testing.T) {
 		filepath.Join(contexts, "prod"),
 		filepath.Join(contexts, "copy"),
 	} {
-		require.Equal(t, [2]string{"zk1:2281,[fd00::4]:2281,zk3:2281/apps", "/baton-2"}, readLocation(dir), dir)
+		require.Equal(t, zkLocation{servers: "zk1:2281,[fd00::4]:2281,zk3:2281/apps", path: "/baton-2"}, readLocation(dir), dir)
 		require.Contains(t, out, filepath.Join(dir, cli.SettingsName))
 	}
-	unchanged := [2]string{"zk1:2281,zk2:2281,zk3:2281/apps", "/other"}
+	unchanged := zkLocation{servers: "zk1:2281,zk2:2281,zk3:2281/apps", path: "/other"}
 	require.Equal(t, unchanged, readLocation(filepath.Join(contexts, "other")))
 	text, err := os.ReadFile("prod/n1/baton.yaml")
 	require.NoError(t, err)
@@ -41,9 +41,9 @@ func TestUpdateChangesEveryConfigurationOfTheCluster(t *testing.T) {
 	require.Contains(t, mustRun(t, DeployCommand(), "zookeeper --cluster prod"), "server.3=zk3:")
 
 	mustRun(t, InitCommand(), "prod --update --zk fd00::4")
-	require.Equal(t, "[fd00::4]:2281/apps", readLocation("prod/n2")[0])
+	require.Equal(t, "[fd00::4]:2281/apps", readLocation("prod/n2").servers)
 	mustRun(t, InitCommand(), "prod --update --zk [fd00::4]:2181,zk5:2181/new")
-	require.Equal(t, "[fd00::4]:2181,zk5:2181/new", readLocation("prod/n2")[0])
+	require.Equal(t, "[fd00::4]:2181,zk5:2181/new", readLocation("prod/n2").servers)
 }
 
 func TestUpdateRejectsBadInputAndChangesNothing(t *testing.T) {
@@ -66,5 +66,5 @@ func TestUpdateRejectsBadInputAndChangesNothing(t *testing.T) {
 	require.NoError(t, os.WriteFile("prod/n3/baton.yaml", []byte("id: [n3\n"), 0o600))
 	_, err := runCommand(InitCommand(), "prod --update --zk-path /baton-2")
 	require.ErrorContains(t, err, "prod/n3/baton.yaml")
-	require.Equal(t, [2]string{"zk1,zk2,zk3", "/baton"}, readLocation("prod/n1"))
+	require.Equal(t, zkLocation{servers: "zk1,zk2,zk3", path: "/baton"}, readLocation("prod/n1"))
 }

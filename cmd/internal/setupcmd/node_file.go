@@ -22,7 +22,7 @@ import (
 // their comments.
 type nodeFile struct {
 	doc, top *yaml.Node
-	next     int // index in top.Content at which set inserts a new key
+	insertAt int // index in top.Content at which set inserts a new key
 }
 
 // parseNodeFile parses a configuration file, which may be empty.
@@ -58,7 +58,7 @@ func readNodeFile(dir string) (f *nodeFile, settings map[string]string, err erro
 	return f, settings, nil
 }
 
-// findKey returns the index of a key in top.Content, or -1.
+// findKey returns the index of a key in top.Content, or -1. Keys and values alternate in that slice.
 func (f *nodeFile) findKey(key string) int {
 	for i := 0; i < len(f.top.Content); i += 2 {
 		if f.top.Content[i].Value == key {
@@ -71,27 +71,29 @@ func (f *nodeFile) findKey(key string) int {
 // set replaces the value of a key. It inserts a new key after the key of the previous call, or at
 // the start of the file.
 func (f *nodeFile) set(key, value string, style yaml.Style) {
-	v := &yaml.Node{Kind: yaml.ScalarNode, Value: value, Style: style}
+	valueNode := &yaml.Node{Kind: yaml.ScalarNode, Value: value, Style: style}
 	if i := f.findKey(key); i >= 0 {
-		v.LineComment = f.top.Content[i+1].LineComment
-		f.top.Content[i+1] = v
-		f.next = i + 2
+		valueNode.LineComment = f.top.Content[i+1].LineComment
+		f.top.Content[i+1] = valueNode
+		f.insertAt = i + 2
 		return
 	}
-	f.top.Content = slices.Insert(f.top.Content, f.next, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, v)
-	f.next += 2
+	f.top.Content = slices.Insert(f.top.Content, f.insertAt, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, valueNode)
+	f.insertAt += 2
 }
 
+// remove deletes a key and its value, if the key exists.
 func (f *nodeFile) remove(key string) {
 	if i := f.findKey(key); i >= 0 {
 		f.top.Content = slices.Delete(f.top.Content, i, i+2)
-		if i < f.next {
-			f.next -= 2
+		if i < f.insertAt {
+			f.insertAt -= 2
 		}
 	}
 }
 
-// setAddresses sets the listen and advertise keys for a node at host.
+// setAddresses sets the listen and advertise keys for a node at host. It adds no key for an optional
+// listener with its default port. It removes the advertise keys that are not needed.
 func (f *nodeFile) setAddresses(host string, p ports) {
 	listen := listenHost(host)
 	for _, id := range listener.All() {
@@ -127,10 +129,10 @@ func listenHost(host string) string {
 // write stores the file in a node's directory.
 func (f *nodeFile) write(dir string) error {
 	var out bytes.Buffer
-	e := yaml.NewEncoder(&out)
-	e.SetIndent(2)
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
 	clearMergeTags(f.doc)
-	if err := errors.Join(e.Encode(f.doc), e.Close()); err != nil {
+	if err := errors.Join(encoder.Encode(f.doc), encoder.Close()); err != nil {
 		return fmt.Errorf("cannot write %s: %w", cli.SettingsName, err)
 	}
 	return writePrivateFile(dir, cli.SettingsName, out.Bytes())
@@ -177,19 +179,20 @@ func (p ports) addOffset(offset int) error {
 		if p[id] == "" {
 			continue
 		}
-		n, err := strconv.Atoi(p[id])
-		if err != nil || n == 0 {
+		port, err := strconv.Atoi(p[id])
+		if err != nil || port == 0 {
 			return fmt.Errorf("listen-%s has the port %s: set a fixed port number", id, p[id])
 		}
-		n += offset
-		if n < 1 || n > 65535 {
-			return fmt.Errorf("listen-%s would have the port %d: choose a port and a --port-offset with a sum from 1 to 65535", id, n)
+		port += offset
+		if port < 1 || port > 65535 {
+			return fmt.Errorf("listen-%s would have the port %d: choose a port and a --port-offset with a sum from 1 to 65535", id, port)
 		}
-		if owner, taken := owners[n]; taken {
-			return fmt.Errorf("listen-%s and listen-%s would both have the port %d: set another port for one of these keys", owner, id, n)
+		if owner, taken := owners[port]; taken {
+			return fmt.Errorf("listen-%s and listen-%s would both have the port %d: set another port for one of these keys",
+				owner, id, port)
 		}
-		p[id] = strconv.Itoa(n)
-		owners[n] = id
+		p[id] = strconv.Itoa(port)
+		owners[port] = id
 	}
 	return nil
 }

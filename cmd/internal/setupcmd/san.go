@@ -20,8 +20,8 @@ import (
 func impliedNames(addresses ...string) (names []string) {
 	for _, address := range addresses {
 		if name, namespace, ok := splitServiceHost(address); ok {
-			short := name + "." + namespace
-			names = append(names, name, short, short+".svc", short+".svc.cluster.local")
+			qualified := name + "." + namespace
+			names = append(names, name, qualified, qualified+".svc", qualified+".svc.cluster.local")
 		}
 	}
 	return append(names, "localhost", "127.0.0.1", "::1")
@@ -112,24 +112,24 @@ type holder struct {
 // readHolder reads the configuration and the certificate in dir/id. The configuration identifies a
 // node or ZooKeeper even if the certificate was deleted.
 func readHolder(dir, id string) (h holder, err error) {
-	own := filepath.Join(dir, id)
-	name, names, err := readCertificateIdentity(own)
+	holderDir := filepath.Join(dir, id)
+	identity, certifiedHosts, err := readCertificateIdentity(holderDir)
 	if err != nil {
 		return h, err
 	}
-	h = holder{kind: name.Kind, certified: name.Kind != ""}
+	h = holder{kind: identity.Kind, certified: identity.Kind != ""}
 	if id == operatorName {
-		h.operator = name.ID
+		h.operator = identity.ID
 	}
-	settings, err := readSettings(filepath.Join(own, cli.SettingsName))
+	settings, err := readSettings(filepath.Join(holderDir, cli.SettingsName))
 	if err != nil && !os.IsNotExist(err) {
-		return h, fmt.Errorf("cannot read the configuration in %s: %w", own, err)
+		return h, fmt.Errorf("cannot read the configuration in %s: %w", holderDir, err)
 	}
 	if settings["id"] != "" {
 		h.kind = certs.Node
-		for id, address := range publishedAddresses(settings) {
+		for i, address := range publishedAddresses(settings) {
 			host := hostOf(address)
-			if listener.ID(id).Spec().Advertised && isHost(host) {
+			if listener.ID(i).Spec().Advertised && isHost(host) {
 				h.addresses = append(h.addresses, host)
 			}
 		}
@@ -138,7 +138,7 @@ func readHolder(dir, id string) (h holder, err error) {
 		h.addresses = readZooKeeperHosts(dir)
 	}
 	h.addresses = mergeNames(h.addresses)
-	h.extra = withoutNames(mergeNames(names), h.addresses)
+	h.extra = withoutNames(mergeNames(certifiedHosts), h.addresses)
 	if h.kind == certs.Node {
 		h.extra = withoutNames(h.extra, impliedNames(h.addresses...))
 	}

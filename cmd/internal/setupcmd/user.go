@@ -49,8 +49,8 @@ func UserCommand() *cobra.Command {
 }
 
 func userAddCommand(file *string) *cobra.Command {
-	e := auth.Entry{}
-	own := false
+	entry := auth.Entry{}
+	ownPasscode := false
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user and print the generated password",
@@ -58,45 +58,45 @@ func userAddCommand(file *string) *cobra.Command {
 			"  baton user add ann --role operate --own-passcode\n" +
 			"  baton user add anonymous --anonymous --addresses 10.0.0.0/8 --send orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			e.Name = args[0]
-			if err := auth.CheckName(e.Name); err != nil {
+			entry.Name = args[0]
+			if err := auth.CheckName(entry.Name); err != nil {
 				return cli.UsageError("%w", err)
 			}
-			if other := findClusterUsersFile(*file); other != "" && !cmd.Flags().Changed("users") {
+			if clusterFile := findClusterUsersFile(*file); clusterFile != "" && !cmd.Flags().Changed("users") {
 				return cli.UsageError(
 					"%s does not exist in this directory: use --users %s for the cluster's users file, or --users %[1]s to create a new file",
-					*file, other)
+					*file, clusterFile)
 			}
-			if err := checkAnonymousFlags(cmd, e, own); err != nil {
+			if err := checkAnonymousFlags(cmd, entry, ownPasscode); err != nil {
 				return err
 			}
-			if e.Role != "" {
-				if _, err := auth.ParseRole(e.Role); err != nil {
+			if entry.Role != "" {
+				if _, err := auth.ParseRole(entry.Role); err != nil {
 					return cli.UsageError("--role: %w", err)
 				}
 			}
-			if err := normalizeDestinations(&e); err != nil {
+			if err := normalizeDestinations(&entry); err != nil {
 				return err
 			}
 
-			if e.Anonymous {
-				return addAnonymousUser(cmd, *file, e)
+			if entry.Anonymous {
+				return addAnonymousUser(cmd, *file, entry)
 			}
-			return changeUsers(cmd, *file, args[0], own, func(text []byte, hash string) ([]byte, error) {
-				e.Passcode = hash
-				return auth.Add(text, e)
+			return setPassword(cmd, *file, args[0], ownPasscode, func(text []byte, hash string) ([]byte, error) {
+				entry.Passcode = hash
+				return auth.Add(text, entry)
 			})
 		},
 	}
-	c.Flags().StringSliceVar(&e.Send, "send", nil, "`destinations` that the user may send to")
-	c.Flags().StringSliceVar(&e.Receive, "receive", nil, "`destinations` that the user may receive from")
-	c.Flags().StringSliceVar(&e.Delete, "delete", nil,
+	c.Flags().StringSliceVar(&entry.Send, "send", nil, "`destinations` that the user may send to")
+	c.Flags().StringSliceVar(&entry.Receive, "receive", nil, "`destinations` that the user may receive from")
+	c.Flags().StringSliceVar(&entry.Delete, "delete", nil,
 		"`destinations` that the user may delete with a JMS, NMS or CMS client")
-	c.Flags().StringSliceVar(&e.Bypass, "bypass", nil,
+	c.Flags().StringSliceVar(&entry.Bypass, "bypass", nil,
 		"`destinations` whose routes and expiry policy the user may bypass, as baton queue migrate does")
-	c.Flags().StringVar(&e.Role, "role", "", "operator `role`: view (cannot read messages), operate or admin")
-	addAnonymousFlags(c, &e)
-	addOwnPasscodeFlag(c, &own)
+	c.Flags().StringVar(&entry.Role, "role", "", "operator `role`: view (cannot read messages), operate or admin")
+	addAnonymousFlags(c, &entry)
+	addOwnPasscodeFlag(c, &ownPasscode)
 	return c
 }
 
@@ -107,11 +107,12 @@ func findClusterUsersFile(file string) string {
 	if _, err := os.Stat(file); err == nil || len(configs) == 0 {
 		return ""
 	}
-	return filepath.Join(configs[0], "..", "..", usersName)
+	clusterDir := filepath.Dir(filepath.Dir(configs[0]))
+	return filepath.Join(clusterDir, usersName)
 }
 
-func addOwnPasscodeFlag(c *cobra.Command, own *bool) {
-	c.Flags().BoolVar(own, "own-passcode", false,
+func addOwnPasscodeFlag(c *cobra.Command, ownPasscode *bool) {
+	c.Flags().BoolVar(ownPasscode, "own-passcode", false,
 		fmt.Sprintf("prompt for a password of at least %d characters, or read it from standard input", auth.MinPasswordLength))
 }
 
@@ -155,7 +156,7 @@ func userRemoveCommand(file *string) *cobra.Command {
 }
 
 func userPasswdCommand(file *string) *cobra.Command {
-	own := false
+	ownPasscode := false
 	c := &cobra.Command{
 		Use:   "passwd NAME",
 		Short: "Replace a user's password and print the new one",
@@ -165,12 +166,12 @@ func userPasswdCommand(file *string) *cobra.Command {
 			if err := checkUsersFile(*file); err != nil {
 				return err
 			}
-			return changeUsers(cmd, *file, args[0], own, func(text []byte, hash string) ([]byte, error) {
+			return setPassword(cmd, *file, args[0], ownPasscode, func(text []byte, hash string) ([]byte, error) {
 				return auth.SetPasscode(text, args[0], hash)
 			})
 		},
 	}
-	addOwnPasscodeFlag(c, &own)
+	addOwnPasscodeFlag(c, &ownPasscode)
 	return c
 }
 
@@ -205,8 +206,8 @@ func userListCommand(file *string) *cobra.Command {
 			if err != nil || cli.WantsJSON(cmd) {
 				return err
 			}
-			if a := users.AnonymousAccess(); a != nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", a)
+			if anonymous := users.AnonymousAccess(); anonymous != nil {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", anonymous)
 			}
 			return err
 		},
@@ -240,11 +241,11 @@ func destinationNames(list []destination.Destination) []string {
 	return names
 }
 
-// changeUsers hashes a new password and passes the hash to the callback that edits the users file.
-// If `own` is true, the user enters the password. Otherwise it is generated and printed once.
-func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(text []byte, hash string) ([]byte, error)) error {
+// setPassword hashes a new password and passes the hash to the callback that edits the users file.
+// If ownPasscode is true, the user enters the password. Otherwise it is generated and printed once.
+func setPassword(cmd *cobra.Command, file, name string, ownPasscode bool, change func(text []byte, hash string) ([]byte, error)) error {
 	passcode, hash := auth.NewPasscode()
-	if own {
+	if ownPasscode {
 		chosen, err := promptPassword(cmd)
 		if err != nil {
 			return err
@@ -257,7 +258,7 @@ func changeUsers(cmd *cobra.Command, file, name string, own bool, change func(te
 	if err := updateUsersFile(file, func(text []byte) ([]byte, error) { return change(text, hash) }); err != nil {
 		return err
 	}
-	if own {
+	if ownPasscode {
 		return cli.Printf(cmd, map[string]string{"user": name}, "user %q saved\n", name)
 	}
 	defer fmt.Fprintln(cmd.ErrOrStderr(), "Save this password. It is shown only once.")
@@ -277,12 +278,12 @@ func promptPassword(cmd *cobra.Command) (string, error) {
 	var typed [2]string
 	for i, prompt := range []string{"Password: ", "Repeat the password: "} {
 		fmt.Fprint(cmd.ErrOrStderr(), prompt)
-		b, err := term.ReadPassword(os.Stdin.Fd())
+		password, err := term.ReadPassword(os.Stdin.Fd())
 		fmt.Fprintln(cmd.ErrOrStderr())
 		if err != nil {
 			return "", fmt.Errorf("cannot read the password: %w", err)
 		}
-		typed[i] = string(b)
+		typed[i] = string(password)
 	}
 	if typed[0] != typed[1] {
 		return "", cli.UsageError("the passwords do not match; nothing was changed")

@@ -32,9 +32,9 @@ func updateUsersFile(path string, change func([]byte) ([]byte, error)) error {
 	if err := writeUsers(path, text); err != nil {
 		return err
 	}
-	for _, to := range nodeUsersFiles(path) {
-		if err := writeUsers(to, text); err != nil {
-			return fmt.Errorf("updated %s, but not its copy %s: %w; copy the file manually", path, to, err)
+	for _, nodeCopy := range nodeUsersFiles(path) {
+		if err := writeUsers(nodeCopy, text); err != nil {
+			return fmt.Errorf("updated %s, but not its copy %s: %w; copy the file manually", path, nodeCopy, err)
 		}
 	}
 	return nil
@@ -49,9 +49,9 @@ func nodeUsersFiles(path string) (copies []string) {
 	}
 	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is constant and valid
 	for _, name := range found {
-		to := filepath.Join(dir, name)
-		if owner, _, _ := readCertificateIdentity(filepath.Dir(to)); owner.Kind == certs.Node {
-			copies = append(copies, to)
+		nodeCopy := filepath.Join(dir, name)
+		if owner, _, _ := readCertificateIdentity(filepath.Dir(nodeCopy)); owner.Kind == certs.Node {
+			copies = append(copies, nodeCopy)
 		}
 	}
 	return copies
@@ -90,9 +90,10 @@ func lockUsers(path string) (*os.File, error) {
 	return dir, nil
 }
 
+// resolveSymlinks returns path with its symbolic links resolved, or unchanged if that fails.
 func resolveSymlinks(path string) string {
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		return real
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
 	}
 	return path
 }
@@ -108,9 +109,9 @@ func checkUsersFile(path string) error {
 // writeUsers replaces a users file atomically, so that a node never reads a partial file.
 func writeUsers(path string, text []byte) error {
 	path = resolveSymlinks(path)
-	err := atomicfile.Write(path, func(next *os.File) error {
-		_, err := next.Write(text)
-		return errors.Join(err, copyPermissions(next, path))
+	err := atomicfile.Write(path, func(replacement *os.File) error {
+		_, err := replacement.Write(text)
+		return errors.Join(err, copyPermissions(replacement, path))
 	})
 	if errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("cannot write %s: %w; change the users file in the directory from baton cluster init, and deploy it to the nodes",
@@ -124,17 +125,17 @@ func writeUsers(path string, text []byte) error {
 
 // copyPermissions copies the owner, group and mode of a file to its replacement, so that the node
 // can still read it.
-func copyPermissions(next *os.File, path string) error {
-	st, err := os.Stat(path)
+func copyPermissions(replacement *os.File, path string) error {
+	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	owner := st.Sys().(*syscall.Stat_t)
-	if err := next.Chown(int(owner.Uid), int(owner.Gid)); err != nil {
+	owner := info.Sys().(*syscall.Stat_t)
+	if err := replacement.Chown(int(owner.Uid), int(owner.Gid)); err != nil {
 		return fmt.Errorf("%s would lose its owner or group (%w): run the command as root", path, errors.Unwrap(err))
 	}
-	return next.Chmod(st.Mode().Perm())
+	return replacement.Chmod(info.Mode().Perm())
 }

@@ -102,9 +102,9 @@ func runQuorumCertIssue(cmd *cobra.Command, dir string, names nameChanges, life 
 	if err != nil {
 		return err
 	}
-	own := filepath.Join(dir, zooKeeperName)
+	zooKeeperDir := filepath.Join(dir, zooKeeperName)
 	result := map[string]any{
-		"directory": own,
+		"directory": zooKeeperDir,
 		"kind":      certs.Server,
 		"name":      zooKeeperName,
 		"sans":      []string{},
