@@ -137,7 +137,8 @@ func (n *Node) newHealthMonitor() *healthmonitor.Monitor {
 }
 
 func (n *Node) hostNamesConfig() hostnames.Config {
-	cfg, listen := &n.cfg, n.cfg.listenAddresses()
+	cfg := &n.cfg
+	listen := n.cfg.listenAddresses()
 	peerFacing := []string{cfg.Advertise[listener.Repl], cfg.Advertise[listener.Admin]}
 	return hostnames.Config{
 		Addresses: slices.Concat(cfg.ZK, listen[:], peerFacing, slices.Collect(maps.Values(cfg.ReplVia))),
@@ -182,7 +183,7 @@ func (n *Node) newStatusCollector() *status.Collector {
 		ZKServers:   cfg.ZK,
 		ZKPath:      cfg.ZKPath,
 		DataDir:     cfg.DataDir,
-		Heartbeat:   cfg.ElectionTimeout / 10,
+		Heartbeat:   cfg.heartbeatInterval(),
 		StoreLimit:  cfg.StoreLimit,
 		ProbeLimit:  n.prober.Limit(),
 		HasAgeAlarm: slices.ContainsFunc(cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm.Oldest > 0 }),

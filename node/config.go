@@ -173,6 +173,9 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// heartbeatInterval returns the time between two heartbeats on a replication link.
+func (c Config) heartbeatInterval() time.Duration { return c.ElectionTimeout / 10 }
+
 // ResendTime returns how long a failover and the resend of an unconfirmed message can take. A
 // deduplication ID must be kept at least this long. The result is 20 s for the default timeouts.
 func (c Config) ResendTime() time.Duration {
@@ -186,11 +189,11 @@ func (c Config) ResendTime() time.Duration {
 // destinationPolicies returns the policies, with unset fields taken from the defaults that
 // Config.Like selects. It panics if the configuration is invalid.
 func (c Config) destinationPolicies() policy.Table {
-	otherwise, err := policy.Like(c.Like)
+	fallback, err := policy.Like(c.Like)
 	if err != nil {
 		panic(err) // unreachable: Validate rejects an unknown Config.Like
 	}
-	return c.Policies.WithFallback(otherwise)
+	return c.Policies.WithFallback(fallback)
 }
 
 func (c Config) routeTable() *route.Table { return cmp.Or(c.Routes, route.Default()) }
@@ -203,39 +206,40 @@ func (c Config) Warnings() []string {
 	for _, r := range c.Policies {
 		deadLetterQueues = append(deadLetterQueues, r.Policy.DeadLetter.Queue)
 	}
-	return append(c.Policies.Warnings(), c.routeTable().Warnings(append(deadLetterQueues, fallback.DeadLetter.Queue)...)...)
+	deadLetterQueues = append(deadLetterQueues, fallback.DeadLetter.Queue)
+	return append(c.Policies.Warnings(), c.routeTable().Warnings(deadLetterQueues...)...)
 }
 
 // Validate returns an error that describes each invalid option. The error matches [ErrConfig].
 func (c Config) Validate() error {
 	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	addError := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if znode.CheckID(c.ID) != nil {
-		bad("invalid --id %q: use 1 to 63 letters, digits, dots, dashes or underscores, starting with a letter or digit", c.ID)
+		addError("invalid --id %q: use 1 to 63 letters, digits, dots, dashes or underscores, starting with a letter or digit", c.ID)
 	}
 	if _, err := schedule.LoadZone(c.CronTimeZone); err != nil {
-		bad("--cron-time-zone: %w", err)
+		addError("--cron-time-zone: %w", err)
 	}
 	if c.DataDir == "" {
-		bad("--data-dir is required: set it to the directory for this node's data")
+		addError("--data-dir is required: set it to the directory for this node's data")
 	}
 
 	if len(c.ZK) == 0 {
-		bad("--zk is required: list the ZooKeeper servers as host:port,host:port")
+		addError("--zk is required: list the ZooKeeper servers as host:port,host:port")
 	}
 	for _, a := range c.ZK {
 		if _, err := zkclient.FullAddress(a); err != nil {
-			bad("--zk: %w", err)
+			addError("--zk: %w", err)
 		}
 	}
 	if err := CheckZKPath(c.ZKPath); err != nil {
-		bad("%w", err)
+		addError("%w", err)
 	}
 	if c.Replicas < 1 || c.Replicas > election.MaxReplicas {
-		bad("invalid --replicas %d: the cluster size must be from 1 to 99 (usually 3)", c.Replicas)
+		addError("invalid --replicas %d: the cluster size must be from 1 to 99 (usually 3)", c.Replicas)
 	}
 	if _, err := policy.Like(c.Like); err != nil {
-		bad("--like: %w", err)
+		addError("--like: %w", err)
 	}
 
 	sizes := []struct {
@@ -247,13 +251,13 @@ func (c Config) Validate() error {
 		{"store-limit", c.StoreLimit},
 		{"compact-bytes", c.CompactBytes},
 	}
-	for _, x := range sizes {
-		if x.value < 0 {
-			bad("invalid --%s %d: the value must not be negative", x.flag, x.value)
+	for _, size := range sizes {
+		if size.value < 0 {
+			addError("invalid --%s %d: the value must not be negative", size.flag, size.value)
 		}
 	}
 	if c.DedupWindow < 0 || c.DedupCount < 0 || c.DedupBytes < 0 {
-		bad("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative",
+		addError("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative",
 			c.DedupWindow, c.DedupCount, c.DedupBytes)
 	}
 
@@ -262,7 +266,7 @@ func (c Config) Validate() error {
 		errs = append(errs, err)
 	}
 	if _, err := quorum.Parse(c.Sync); err != nil {
-		bad("--sync: %w", err)
+		addError("--sync: %w", err)
 	}
 	errs = append(errs, c.validateListeners()...)
 	if len(errs) > 0 {

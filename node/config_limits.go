@@ -55,7 +55,7 @@ func (l Limits) Within(memory int64) Limits {
 		scaledMiB := budgetMiB * memoryMiB / (referenceMemory >> 20)
 		*budget = max(scaledMiB<<20, budgetMin)
 	}
-	selectorMiB := max(memoryMiB/32, 1)
+	selectorMiB := max(memoryMiB/32, 1) // selector indexes may use 1/32 of the memory
 	l.Broker.SelectorBytes = min(l.Broker.SelectorBytes, selectorMiB<<20)
 	l.Broker.TransactionBytes = min(l.Broker.TransactionBytes, l.Broker.TransactionMemory)
 	return l
@@ -65,9 +65,9 @@ func (l Limits) Within(memory int64) Limits {
 // defaults accept what ActiveMQ accepts. The default sizes of a message and of a transaction then
 // depend on the memory budgets of l, so that they cannot exhaust the memory of a small node.
 func (l Limits) Like(mode string) Limits {
-	d := l.withDefaults()
+	defaults := l.withDefaults()
 	if mode != "activemq" {
-		return d
+		return defaults
 	}
 	// Rounding gives the same limits to nodes whose memory sizes differ slightly.
 	fit := func(budget, maximum int64) int64 {
@@ -75,19 +75,19 @@ func (l Limits) Like(mode string) Limits {
 		rounded := max(budget/step*step, step)
 		return min(rounded, maximum)
 	}
-	bodyBudget := min(d.Server.BodyMemory/connector.BodyCopies, d.Server.OutputMemory/connector.OutputBodies)
+	bodyBudget := min(defaults.Server.BodyMemory/connector.BodyCopies, defaults.Server.OutputMemory/connector.OutputBodies)
 
-	s, b := &l.Server, &l.Broker
+	server, b := &l.Server, &l.Broker
 	l.Body = cmp.Or(l.Body, fit(bodyBudget, broker.BodyMax))
-	b.TransactionBytes = cmp.Or(b.TransactionBytes, fit(d.Broker.TransactionMemory, broker.TransactionMax))
+	b.TransactionBytes = cmp.Or(b.TransactionBytes, fit(defaults.Broker.TransactionMemory, broker.TransactionMax))
 	b.TransactionTimeout = cmp.Or(b.TransactionTimeout, broker.NoTimeout)
 	b.Transactions = cmp.Or(b.Transactions, 10_000)
 	b.Prepared = cmp.Or(b.Prepared, 10_000)
 	b.Temporaries = cmp.Or(b.Temporaries, 100_000)
 	b.Durables = cmp.Or(b.Durables, 100_000)
-	s.MaxSubscriptions = cmp.Or(s.MaxSubscriptions, 100_000)
-	s.MaxProperties = cmp.Or(s.MaxProperties, connector.PropertiesMax)
-	s.MaxPropertiesSize = cmp.Or(s.MaxPropertiesSize, connector.PropertiesSizeMax)
+	server.MaxSubscriptions = cmp.Or(server.MaxSubscriptions, 100_000)
+	server.MaxProperties = cmp.Or(server.MaxProperties, connector.PropertiesMax)
+	server.MaxPropertiesSize = cmp.Or(server.MaxPropertiesSize, connector.PropertiesSizeMax)
 	return l.withDefaults()
 }
 
@@ -153,12 +153,12 @@ func (l Limits) validate() (errs []error) {
 		{"waiting-memory", size, b.WaitingBytes, 0},
 		{"selector-memory", size, b.SelectorBytes, 0},
 	}
-	for _, x := range bounds {
+	for _, bound := range bounds {
 		switch {
-		case x.value < 0:
-			bad("--%s must not be negative: specify %s, or 0 for the default", x.flag, x.unit)
-		case x.maximum > 0 && x.value > x.maximum:
-			bad("--%s is %d, but the log format allows at most %d", x.flag, x.value, x.maximum)
+		case bound.value < 0:
+			bad("--%s must not be negative: specify %s, or 0 for the default", bound.flag, bound.unit)
+		case bound.maximum > 0 && bound.value > bound.maximum:
+			bad("--%s is %d, but the log format allows at most %d", bound.flag, bound.value, bound.maximum)
 		}
 	}
 	if b.TransactionTimeout < 0 {

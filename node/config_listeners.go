@@ -18,7 +18,7 @@ import (
 // the node must be able to listen there, which is false for a derived address.
 func (c Config) listenAddress(id listener.ID) (address string, required bool) {
 	switch address, optional := c.Listen[id], id.Spec().Optional; {
-	case optional && address == listener.None, c.withholds(id):
+	case optional && address == listener.None, c.keepsPortClosed(id):
 		return "", false
 	case optional && address == "":
 		return id.Derive(c.Listen[listener.STOMP]), false
@@ -26,9 +26,9 @@ func (c Config) listenAddress(id listener.ID) (address string, required bool) {
 	return c.Listen[id], true
 }
 
-// withholds reports whether the default port of an optional listener stays closed, because it would
+// keepsPortClosed reports whether the default port of an optional listener stays closed, because it would
 // accept plaintext from the network although --plain does not name it.
-func (c Config) withholds(id listener.ID) bool {
+func (c Config) keepsPortClosed(id listener.ID) bool {
 	if !id.Spec().Optional || c.Listen[id] != "" || c.allowsPlaintext(id) {
 		return false
 	}
@@ -88,10 +88,10 @@ func checkHost(flag, address string) error {
 
 // checkListen rejects a listen address that would expose an unprotected port to the network.
 func (c Config) checkListen(id listener.ID, addr string) error {
-	name := "--" + id.ListenKey()
+	flag := "--" + id.ListenKey()
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return fmt.Errorf("invalid %s %q: expected host:port", name, addr)
+		return fmt.Errorf("invalid %s %q: expected host:port", flag, addr)
 	}
 	if host == "localhost" || net.ParseIP(host).IsLoopback() {
 		return nil
@@ -105,7 +105,7 @@ func (c Config) checkListen(id listener.ID, addr string) error {
 			"%s %s is reachable from the network but is not encrypted; "+
 				"create certificates with baton cluster init and pass their directory with --tls, "+
 				"or pass --plain %s if another layer encrypts the traffic",
-			name, addr, id)
+			flag, addr, id)
 	}
 
 	const unauthenticated = "%s %s accepts plaintext connections from the network without authentication"
@@ -113,13 +113,13 @@ func (c Config) checkListen(id listener.ID, addr string) error {
 	case c.Users != "" && id != listener.Repl: // another layer encrypts the traffic, and clients must log in
 		return nil
 	case id == listener.Repl && c.Token == "":
-		return fmt.Errorf(unauthenticated+"; set a shared secret with --repl-token-file, or remove --plain repl", name, addr)
+		return fmt.Errorf(unauthenticated+"; set a shared secret with --repl-token-file, or remove --plain repl", flag, addr)
 	case id == listener.Admin && c.AdminToken == "":
-		return fmt.Errorf(unauthenticated+"; set a token with --admin-token-file, or remove --plain admin", name, addr)
+		return fmt.Errorf(unauthenticated+"; set a token with --admin-token-file, or remove --plain admin", flag, addr)
 	case id.Spec().Client:
 		return fmt.Errorf(
 			unauthenticated+", so any client could read every queue; set --users, or remove --plain %s to require client certificates",
-			name, addr, id)
+			flag, addr, id)
 	}
 	return nil
 }

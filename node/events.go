@@ -14,68 +14,70 @@ import (
 
 // reportRefusedPeer logs a failed replication handshake. It also emits an event if the peer is
 // authenticated. The replication server calls it.
-func (n *Node) reportRefusedPeer(p repl.Refusal) {
+func (n *Node) reportRefusedPeer(refusal repl.Refusal) {
 	filter := &n.repeats
-	if !p.Authenticated {
+	if !refusal.Authenticated {
 		filter = &n.unauthenticatedRepeats
 	}
-	if !filter.Allow(p.Node + " " + p.Text) {
+	if !filter.Allow(refusal.Node + " " + refusal.Text) {
 		return
 	}
-	n.cfg.Logger.Warn("replication handshake failed", "peer", p.Node, "remote", p.Remote, "reason", p.Text)
-	if !p.Authenticated {
+	n.cfg.Logger.Warn("replication handshake failed", "peer", refusal.Node, "remote", refusal.Remote, "reason", refusal.Text)
+	if !refusal.Authenticated {
 		return
 	}
-	peer := cmp.Or(p.Node, "an unidentified peer")
-	text := fmt.Sprintf("rejected a replication connection from %s at %s: %s", peer, p.Remote, p.Text)
-	if p.ByPeer {
-		text = fmt.Sprintf("%s at %s rejected this node: %s", peer, p.Remote, p.Text)
+	peer := cmp.Or(refusal.Node, "an unidentified peer")
+	text := fmt.Sprintf("rejected a replication connection from %s at %s: %s", peer, refusal.Remote, refusal.Text)
+	if refusal.ByPeer {
+		text = fmt.Sprintf("%s at %s rejected this node: %s", peer, refusal.Remote, refusal.Text)
 	}
-	n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()), text, "peer", p.Node, "code", p.Code.String())
+	n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()), text, "peer", refusal.Node, "code", refusal.Code.String())
 }
 
 // reportRecovery emits the events for the recovery of the store. It does not log problems, because
 // the store logs them.
 func (n *Node) reportRecovery() {
-	rec := n.store.Recovered()
-	p := n.store.Log().Positions()
-	size := p.Append - p.Start
-	took := rec.Took.Round(time.Millisecond)
+	recovered := n.store.Recovered()
+	positions := n.store.Log().Positions()
+	size := positions.Append - positions.Start
+	took := recovered.Took.Round(time.Millisecond)
 	text := fmt.Sprintf("recovered a log of %d bytes in %s", size, took)
-	if rec.Log.TornBytes > 0 {
-		text += fmt.Sprintf("; truncated an incomplete write of %d bytes", rec.Log.TornBytes)
+	if recovered.Log.TornBytes > 0 {
+		text += fmt.Sprintf("; truncated an incomplete write of %d bytes", recovered.Log.TornBytes)
 	}
-	if rec.Log.TornCopy != "" {
-		text += " (saved in " + rec.Log.TornCopy + ")"
+	if recovered.Log.TornCopy != "" {
+		text += " (saved in " + recovered.Log.TornCopy + ")"
 	}
-	if rec.MetaLost != "" {
-		problem := "the META file is unusable; the node keeps its log and rejoins as a learner: " + rec.MetaLost
+	if recovered.MetaLost != "" {
+		problem := "the META file is unusable; the node keeps its log and rejoins as a learner: " + recovered.MetaLost
 		n.events.Add(adminapi.KindCorruption, 0, problem)
 	}
-	if rec.Quarantined != "" {
-		problem := "quarantined the corrupt log; waiting for a copy from the leader: " + rec.Quarantined
+	if recovered.Quarantined != "" {
+		problem := "quarantined the corrupt log; waiting for a copy from the leader: " + recovered.Quarantined
 		n.events.Add(adminapi.KindCorruption, 0, problem)
 	}
-	if rec.LogLost {
+	if recovered.LogLost {
 		text += "; the log was missing, so the node rejoins as a learner"
 	}
-	if rec.IndexRebuilt != "" {
-		text += "; the index was rebuilt: " + rec.IndexRebuilt
+	if recovered.IndexRebuilt != "" {
+		text += "; the index was rebuilt: " + recovered.IndexRebuilt
 	}
-	log := n.events.Add(adminapi.KindRecovered, uint64(p.Epoch), text, "append", fmt.Sprint(p.Append))
+	log := n.events.Add(adminapi.KindRecovered, uint64(positions.Epoch), text, "append", fmt.Sprint(positions.Append))
 	log.Info("store opened", "bytes", size, "duration", took)
 }
 
 // logQuorumLost logs "quorum lost" once per outage. Both the leader and the election loop call it.
 func (n *Node) logQuorumLost(log *slog.Logger) {
-	if !n.quorumLost.Swap(true) {
+	wasLost := n.quorumLost.Swap(true)
+	if !wasLost {
 		log.Error("quorum lost")
 	}
 }
 
 // logQuorumRestored logs "quorum restored" if a quorum loss was logged before.
 func (n *Node) logQuorumRestored(epoch uint64) {
-	if n.quorumLost.Swap(false) {
+	wasLost := n.quorumLost.Swap(false)
+	if wasLost {
 		n.cfg.Logger.Info("quorum restored", "epoch", epoch)
 	}
 }
@@ -107,7 +109,7 @@ func (n *Node) reportStart() {
 	}
 	log.Info("node started", "zk", strings.Join(cfg.ZK, ","), "zk_path", cfg.ZKPath)
 	for _, id := range listener.All() {
-		if cfg.withholds(id) {
+		if cfg.keepsPortClosed(id) {
 			advice := fmt.Sprintf("use --tls, add %s to --plain, or set --%s none", id, id.ListenKey())
 			title := id.Spec().Title
 			log := n.events.Add(adminapi.KindCertificates, 0, title+" is disabled because it would be unencrypted; "+advice)

@@ -84,7 +84,7 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 		Policy:            n.policy,
 		Commit:            n.knownCommit(),
 		Snapshots:         source,
-		HeartbeatInterval: n.cfg.ElectionTimeout / 10,
+		HeartbeatInterval: n.cfg.heartbeatInterval(),
 		QuorumTimeout:     n.cfg.QuorumTimeout,
 		TransferTimeout:   n.cfg.ElectionTimeout,
 		Listener:          l.leaderListener(),
@@ -169,14 +169,15 @@ func (r *role) StopLeading(why string) {
 	r.electedEid = ""
 }
 
+// stop ends the leadership and waits for its goroutines. It then closes the client server and the broker.
 func (l *leadership) stop() {
 	l.cancel()
 	l.closeConnections()          // close the sockets first, so that clients do not receive an ERROR frame
 	l.leader.Stop(errSteppedDown) // fails pending proposals
 	l.wg.Wait()
-	b, s := l.currentService()
-	if s != nil {
-		s.Close("this node is no longer the leader")
+	b, server := l.currentService()
+	if server != nil {
+		server.Close("this node is no longer the leader")
 	}
 	l.n.applier.SetSink(nil)
 	if b != nil {
@@ -204,7 +205,7 @@ func (l *leadership) runServe() {
 			return // the leader is stepping down, or runApplier reports the error
 		}
 
-		s, err := l.openService()
+		server, err := l.openService()
 		if ix.Corruption() != nil { // handleIndexCorruption may have run before the server existed
 			if err != nil {
 				continue
@@ -212,7 +213,7 @@ func (l *leadership) runServe() {
 			l.closeConnections()
 		}
 		if err == nil {
-			err = s.Serve()
+			err = server.Serve()
 		}
 		if l.ctx.Err() != nil {
 			return
@@ -228,8 +229,8 @@ func (l *leadership) runServe() {
 // closeService closes the broker and the client server after a suspension. It saves their counters
 // for the status.
 func (l *leadership) closeService() {
-	b, s := l.currentService()
-	s.Close("this node has suspended client service")
+	b, server := l.currentService()
+	server.Close("this node has suspended client service")
 	l.n.applier.SetSink(nil)
 	b.Close()
 	totals := l.readTotals()
@@ -271,16 +272,17 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 
 // openService creates a broker, opens the client ports and returns the client server.
 func (l *leadership) openService() (*connector.Server, error) {
-	n, name := l.n, l.brokerName()
+	n := l.n
+	name := l.brokerName()
 	listeners, err := l.openClientPorts()
 	if err != nil {
 		return nil, err
 	}
 	var b *broker.Broker
-	bc := l.brokerConfig(name)
+	brokerCfg := l.brokerConfig(name)
 	err = n.applier.BuildSink(func() (index.Sink, error) {
 		var err error
-		b, err = broker.New(bc)
+		b, err = broker.New(brokerCfg)
 		return b, err
 	})
 	if err != nil {
@@ -290,7 +292,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 	b.SubscribeDeclared(l.ctx)
 
 	epoch := uint64(l.epoch)
-	sc := connector.Config{
+	serverCfg := connector.Config{
 		Broker:            b,
 		Limits:            n.cfg.Limits.Server,
 		BodyMax:           n.cfg.Limits.Body,
@@ -303,7 +305,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 			n.events.Add(adminapi.KindFirstReceipt, epoch, "first send confirmed", "leader", n.cfg.ID).Info("first send confirmed")
 		},
 	}
-	s, err := connector.New(sc, listeners...)
+	server, err := connector.New(serverCfg, listeners...)
 	if err != nil {
 		n.applier.SetSink(nil)
 		b.Close()
@@ -312,12 +314,12 @@ func (l *leadership) openService() (*connector.Server, error) {
 	}
 	l.mu.Lock()
 	l.mu.broker = b
-	l.mu.server = s
+	l.mu.server = server
 	l.mu.opened++
 	l.mu.Unlock()
 	if l.ctx.Err() != nil { // the leader may have been stopped while the server was being created
-		s.Abort("this node is no longer the leader")
-		return s, nil
+		server.Abort("this node is no longer the leader")
+		return server, nil
 	}
 
 	n.logQuorumRestored(epoch)
@@ -326,7 +328,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 	log := n.events.Add(adminapi.KindServing, epoch, text, "leader", n.cfg.ID)
 	log.Info("accepting client connections", "listen_stomp", address)
 	l.postToLoop(func(r *role) {}) // wakes the role loop to update the status
-	return s, nil
+	return server, nil
 }
 
 // brokerName returns the prefix for the session and message IDs of a new broker. A broker that is
@@ -475,33 +477,38 @@ func (r *role) SetMembership(changed map[string]string, membership election.Memb
 // Followers implements [election.Leader].
 func (r *role) Followers() election.Followers { return r.leadership.followerSummary() }
 
+// followerSummary returns the state of the followers for the election loop.
 func (l *leadership) followerSummary() election.Followers {
-	st := l.leader.Status()
-	f := election.Followers{Ready: st.Ready, MembershipCommitted: st.MembershipCommitted, Learners: map[string]string{}}
+	replStatus := l.leader.Status()
+	summary := election.Followers{
+		Ready:               replStatus.Ready,
+		MembershipCommitted: replStatus.MembershipCommitted,
+		Learners:            map[string]string{},
+	}
 	end := l.n.store.Log().Positions().Append
-	f.Confirmed, f.Progress = l.observeProgress(st)
-	for _, peer := range st.Followers {
+	summary.Confirmed, summary.Progress = l.observeProgress(replStatus)
+	for _, peer := range replStatus.Followers {
 		if !peer.Voter && peer.Connected && peer.State == progress.InSync {
-			f.Learners[peer.Node] = peer.Incarnation
+			summary.Learners[peer.Node] = peer.Incarnation
 		}
 		if peer.Voter && peer.Connected {
-			f.Flushed += peer.Flushed
+			summary.Flushed += peer.Flushed
 			if peer.Flushed >= end {
-				f.Complete++
+				summary.Complete++
 			}
 			if peer.State == progress.InSync {
-				f.InSync = append(f.InSync, peer.Node)
+				summary.InSync = append(summary.InSync, peer.Node)
 			}
 		}
 	}
-	return f
+	return summary
 }
 
 // observeProgress returns the input of the stall detector, and reports whether a client's batch was
 // confirmed. It waits for no goroutine or lock that handles messages.
-func (l *leadership) observeProgress(st repl.LeaderStatus) (confirmed bool, o stall.Observation) {
+func (l *leadership) observeProgress(st repl.LeaderStatus) (confirmed bool, obs stall.Observation) {
 	positions := l.n.store.Log().Positions()
-	o = stall.Observation{
+	obs = stall.Observation{
 		Commit:   st.Commit,
 		Flush:    positions.Flush,
 		Append:   positions.Append,
@@ -510,7 +517,7 @@ func (l *leadership) observeProgress(st repl.LeaderStatus) (confirmed bool, o st
 	}
 	for _, peer := range st.Followers {
 		if peer.Voter && peer.Connected {
-			o.Followers = append(o.Followers, stall.Follower{
+			obs.Followers = append(obs.Followers, stall.Follower{
 				Node:       peer.Node,
 				Sent:       peer.Next,
 				Received:   peer.Arrived,
@@ -522,12 +529,12 @@ func (l *leadership) observeProgress(st repl.LeaderStatus) (confirmed bool, o st
 	}
 	b, _ := l.currentService()
 	if b == nil {
-		return false, o
+		return false, obs
 	}
 	waits := b.SendWaits()
-	o.ClientWaits = waits.Waiting
-	o.ClientProgress = waits.Progress
-	return waits.Confirmed > 0, o
+	obs.ClientWaits = waits.Waiting
+	obs.ClientProgress = waits.Progress
+	return waits.Confirmed > 0, obs
 }
 
 // runPeriodically runs a background task every Config.RetentionInterval, from the epoch's first
@@ -538,13 +545,13 @@ func (l *leadership) runPeriodically(task string, round func(context.Context) er
 	case <-l.ctx.Done():
 		return
 	}
-	logged := ""
+	loggedError := ""
 	for sleep.For(l.ctx, l.n.cfg.RetentionInterval) {
 		err := round(l.ctx)
 		if err == nil {
-			logged = ""
-		} else if l.ctx.Err() == nil && err.Error() != logged {
-			logged = err.Error()
+			loggedError = ""
+		} else if l.ctx.Err() == nil && err.Error() != loggedError {
+			loggedError = err.Error()
 			l.n.cfg.Logger.Warn("background task failed; retrying", "task", task, "error", err)
 		}
 	}

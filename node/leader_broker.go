@@ -104,29 +104,29 @@ func (l *leadership) proposeAndWait(b *record.Batch) error {
 // awaitApplied waits until all currently committed records are in the index. Afterwards, a read of
 // the index sees every confirmed message.
 func (l *leadership) awaitApplied() error {
-	at := l.leader.Commit()
-	l.n.applier.Commit(at)
-	return l.n.applier.Wait(l.ctx, at)
+	commit := l.leader.Commit()
+	l.n.applier.Commit(commit)
+	return l.n.applier.Wait(l.ctx, commit)
 }
 
 // reportExpiredSubscription writes an event, a log line and an audit entry for a durable
 // subscription that its offline timeout removed.
-func (l *leadership) reportExpiredSubscription(x broker.ExpiredSubscription) {
+func (l *leadership) reportExpiredSubscription(sub broker.ExpiredSubscription) {
 	text := fmt.Sprintf("durable subscription %q of client %q removed after %s offline; messages discarded: %d",
-		x.Name, x.ClientID, x.Timeout, x.Messages)
+		sub.Name, sub.ClientID, sub.Timeout, sub.Messages)
 	fields := []string{
-		"client", x.ClientID,
-		"subscription", x.Name,
-		"topic", x.Topic,
-		"messages", strconv.FormatUint(x.Messages, 10),
+		"client", sub.ClientID,
+		"subscription", sub.Name,
+		"topic", sub.Topic,
+		"messages", strconv.FormatUint(sub.Messages, 10),
 	}
 	log := l.n.events.Add(adminapi.KindSubscriptionExpired, uint64(l.epoch), text, fields...)
-	log.Warn("offline durable subscription removed", "offline_timeout", x.Timeout)
+	log.Warn("offline durable subscription removed", "offline_timeout", sub.Timeout)
 	l.n.audit.AddClient(adminapi.AuditEntry{
 		User:     "(offline-timeout)",
 		Verb:     "unsubscribe",
-		What:     x.ClientID + " " + x.Name,
-		Messages: &x.Messages,
+		What:     sub.ClientID + " " + sub.Name,
+		Messages: &sub.Messages,
 		Outcome:  adminapi.OutcomeDone,
 	})
 }
@@ -135,17 +135,17 @@ func (l *leadership) reportExpiredSubscription(x broker.ExpiredSubscription) {
 func (l *leadership) readTotals() status.Totals {
 	l.mu.Lock()
 	b := l.mu.broker
-	s := l.mu.server
-	t := l.mu.earlier
+	server := l.mu.server
+	totals := l.mu.earlier
 	l.mu.Unlock()
 	if b != nil {
 		stats := b.Stats()
-		t.Delivered += stats.Delivered
-		t.Consumed += stats.Consumed
+		totals.Delivered += stats.Delivered
+		totals.Consumed += stats.Consumed
 	}
-	if s != nil {
-		t.Receipts += s.Stats().Receipts
+	if server != nil {
+		totals.Receipts += server.Stats().Receipts
 	}
-	t.Commits = l.commits.Load()
-	return t
+	totals.Commits = l.commits.Load()
+	return totals
 }

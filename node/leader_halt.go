@@ -50,31 +50,31 @@ var errNotHalted = errors.New("no batch to skip")
 
 // skipBatch commits a record that tells all nodes to ignore the batch that the leader cannot apply. It
 // returns after the leader has skipped the batch.
-func (n *Node) skipBatch(ctx context.Context, s adminapi.Skip) error {
+func (n *Node) skipBatch(ctx context.Context, request adminapi.Skip) error {
 	l, leader := n.state.currentLeadership()
-	h := n.halt.Current()
+	halted := n.halt.Current()
 	refuse := func(err error) error {
 		return &admin.StatusError{Status: http.StatusConflict, Code: "not_halted", Err: err}
 	}
 	switch {
 	case l == nil:
 		return admin.NotLeader(leader)
-	case h == nil:
+	case halted == nil:
 		return refuse(fmt.Errorf("%w: %s is not halted", errNotHalted, n.cfg.ID))
-	case h.Skip() != s:
+	case halted.Skip() != request:
 		return refuse(fmt.Errorf(
 			"%w at position %d of epoch %d with checksum %08x: %s is halted at position %d of epoch %d with checksum %08x",
-			errNotHalted, s.Position, s.Epoch, s.Checksum, n.cfg.ID, h.Position, h.Epoch, h.Checksum))
+			errNotHalted, request.Position, request.Epoch, request.Checksum, n.cfg.ID, halted.Position, halted.Epoch, halted.Checksum))
 	}
-	if to, ok := l.findFollowerPastHaltedBatch(h); ok {
+	if to, ok := l.findFollowerPastHaltedBatch(halted); ok {
 		return refuse(fmt.Errorf("%w: %s has applied the batch and will become the leader; upgrade the other nodes to its version",
 			errNotHalted, to))
 	}
 
 	skip := record.Skip{
-		Position: record.Position(s.Position),
-		Epoch:    record.Epoch(s.Epoch),
-		BodyCRC:  s.Checksum,
+		Position: record.Position(request.Position),
+		Epoch:    record.Epoch(request.Epoch),
+		BodyCRC:  request.Checksum,
 	}
 	batch := record.NewBatch(32)
 	batch.Add(record.TypeSkip, skip.AppendTo)
@@ -86,7 +86,7 @@ func (n *Node) skipBatch(ctx context.Context, s adminapi.Skip) error {
 		return err
 	}
 	n.applier.Commit(l.leader.Commit())
-	return n.applier.Wait(ctx, record.Position(h.Position)+record.Position(h.Bytes))
+	return n.applier.Wait(ctx, record.Position(halted.Position)+record.Position(halted.Bytes))
 }
 
 // handleHalt publishes that the node has halted for the given reason or, if that is empty, has

@@ -45,12 +45,13 @@ func (l *leadership) runProgress() {
 func (l *leadership) flushedEnds() election.Progress {
 	log := l.n.store.Log()
 	followers := l.leader.Status().Followers
-	p := election.Progress{l.n.cfg.ID: {Incarnation: l.n.store.Meta().Incarnation, End: log.FlushedEnd()}}
+	own := election.Flushed{Incarnation: l.n.store.Meta().Incarnation, End: log.FlushedEnd()}
+	ends := election.Progress{l.n.cfg.ID: own}
 	boundaries := log.EpochBoundaries()
 	for _, f := range followers {
-		p[f.Node] = election.Flushed{Incarnation: f.Incarnation, End: record.FlushedEnd(f.Flushed, boundaries)}
+		ends[f.Node] = election.Flushed{Incarnation: f.Incarnation, End: record.FlushedEnd(f.Flushed, boundaries)}
 	}
-	return p
+	return ends
 }
 
 // minFollowerPosition returns the lowest flushed position of all followers, and reports whether

@@ -29,6 +29,7 @@ func (l *leadership) Abort(why string) {
 	})
 }
 
+// closeConnections aborts the client server, if one is open. It does not affect followers.
 func (l *leadership) closeConnections() {
 	if _, s := l.currentService(); s != nil {
 		s.Abort("this node has stopped serving clients")
@@ -45,8 +46,10 @@ func (l *leadership) Suspend(why string) {
 	l.closeConnections() // always close, because the client ports may have opened since the last call
 }
 
+// Resume ends a suspension, if there is one.
 func (l *leadership) Resume() {
-	if l.suspendReason.Swap(nil) != nil {
+	previous := l.suspendReason.Swap(nil)
+	if previous != nil {
 		sleep.Wake(l.resumed)
 	}
 }

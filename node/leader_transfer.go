@@ -21,6 +21,9 @@ import (
 // stops and the cluster fails over as usual.
 const stopTransferTimeout = 2 * time.Second
 
+// transferPollInterval is how often a transfer checks the node's view of ZooKeeper.
+const transferPollInterval = 5 * time.Millisecond
+
 // Transfer transfers leadership to the named follower, or to the best follower if the name is
 // empty. It waits for the follower to catch up, and returns when the new leader has published its
 // address. If the follower does not catch up before ctx ends, this node remains the leader. The
@@ -34,6 +37,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	return n.transferLeadership(ctx, to, false)
 }
 
+// transferLeadership implements [Node.Transfer]. requested is true if an operator asked for the transfer.
 func (n *Node) transferLeadership(ctx context.Context, to string, requested bool) error {
 	l, leader := n.state.currentLeadership()
 	if l == nil {
@@ -74,35 +78,36 @@ func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	n := l.n
 	for {
 		view := znode.ViewOf(n.group.Snapshot())
-		c := view.Cluster
-		listedAsLeader := c.Epoch == l.epoch && c.Phase == election.PhaseElected && c.Leader == n.cfg.ID
+		cluster := view.Cluster
+		listedAsLeader := cluster.Epoch == l.epoch && cluster.Phase == election.PhaseElected && cluster.Leader == n.cfg.ID
 		if !view.Connected || !listedAsLeader {
 			return errors.New("ZooKeeper is unreachable or does not list this node as the leader")
 		}
-		next := election.NextElection(c, c.Epoch, chosen, rand.Text())
+		next := election.NextElection(cluster, cluster.Epoch, chosen, rand.Text())
 		err := n.group.WriteClusterNow(ctx, znode.ClusterData(next), view.Version, view.Reads)
 		if !errors.Is(err, zkclient.ErrVersion) {
 			return err
 		}
-		if !sleep.For(ctx, 5*time.Millisecond) {
+		if !sleep.For(ctx, transferPollInterval) {
 			return err
 		}
 	}
 }
 
-// awaitSuccessor waits until the leader of a later epoch has published its address.
+// awaitSuccessor waits until the leader of a later epoch has published its address. It fails if too few
+// members are running to elect one.
 func (l *leadership) awaitSuccessor(ctx context.Context) error {
 	n := l.n
 	for {
-		v := znode.ViewOf(n.group.Snapshot())
-		successorElected := v.Cluster.Epoch > l.epoch && v.Cluster.Phase == election.PhaseElected
-		if successorElected && leaderHasAddress(v) {
+		view := znode.ViewOf(n.group.Snapshot())
+		successorElected := view.Cluster.Epoch > l.epoch && view.Cluster.Phase == election.PhaseElected
+		if successorElected && leaderHasAddress(view) {
 			return nil
 		}
-		if v.Connected && v.CountVoters("") < quorum.Size(n.clusterSize()) {
+		if view.Connected && view.CountVoters("") < quorum.Size(n.clusterSize()) {
 			return errors.New("too few members are running to elect a new leader")
 		}
-		if !sleep.For(ctx, 5*time.Millisecond) {
+		if !sleep.For(ctx, transferPollInterval) {
 			return fmt.Errorf("the new leader did not start in time: %w", ctx.Err())
 		}
 	}

@@ -353,13 +353,13 @@ func (n *Node) Run(ctx context.Context) error {
 	requested := err == nil
 	closeErr := n.closeWithDiskTimeout(func() {
 		if requested {
-			n.logClosed("crash history", n.faults.Close())
+			n.logCloseError("crash history", n.faults.Close())
 		}
 		loops.Wait()
 		n.wg.Wait()
-		last, cancel := context.WithTimeout(context.Background(), progressInterval)
+		saveCtx, cancel := context.WithTimeout(context.Background(), progressInterval)
 		defer cancel()
-		n.progress.Save(last)
+		n.progress.Save(saveCtx)
 		n.close()
 	})
 	err = errors.Join(err, closeErr)

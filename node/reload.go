@@ -33,13 +33,15 @@ func (n *Node) runReload(ctx context.Context) {
 		case <-tick.C:
 		}
 		n.certs.Reload()
-		if n.users.Reload() {
-			n.closeRejected() // also applies new permissions to connected clients
+		usersChanged := n.users.Reload()
+		if usersChanged {
+			n.closeRejected()
 		}
 	}
 }
 
-// closeRejected closes the incoming connections whose credentials are no longer accepted.
+// closeRejected closes the incoming connections whose credentials are no longer accepted. It also applies
+// the current permissions to the remaining clients.
 func (n *Node) closeRejected() {
 	n.admin.CloseRevoked()
 	n.server.CloseIf(func(nc net.Conn) bool {
@@ -47,8 +49,8 @@ func (n *Node) closeRejected() {
 		return ok && c.CheckCertificate() != nil
 	})
 	if l, _ := n.state.currentLeadership(); l != nil {
-		if _, s := l.currentService(); s != nil {
-			s.RefreshUsers()
+		if _, server := l.currentService(); server != nil {
+			server.RefreshUsers()
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (n *Node) runRole(ctx context.Context) {
 	r.leaderTimeout = suspicion.AdaptiveTimeout{
 		Min:       n.cfg.minElectionTimeout,
 		Max:       n.cfg.ElectionTimeout,
-		Heartbeat: n.cfg.ElectionTimeout / 10,
+		Heartbeat: n.cfg.heartbeatInterval(),
 	}
 	self := election.Self{
 		Node:        n.cfg.ID,
@@ -87,38 +87,41 @@ func (n *Node) runRole(ctx context.Context) {
 	}
 }
 
-func (r *role) observeZooKeeper(s group.Snapshot) {
-	if errors.Is(s.Err, group.ErrVersion) {
-		r.n.fail(fmt.Errorf("cannot join the cluster: %w", s.Err))
+// observeZooKeeper stores a new ZooKeeper snapshot, emits events for its changes, and passes it to the
+// components and the election loop. It stops the node if the format is incompatible, or if a newer
+// process has its ID.
+func (r *role) observeZooKeeper(snap group.Snapshot) {
+	if errors.Is(snap.Err, group.ErrVersion) {
+		r.n.fail(fmt.Errorf("cannot join the cluster: %w", snap.Err))
 	}
 
 	epoch := uint64(r.Self.Sealed)
-	listed := s.Self != ""
-	if s.Connected != r.snap.Connected { // package zkclient logs connection changes
-		if s.Connected {
+	listed := snap.Self != ""
+	if snap.Connected != r.snap.Connected { // package zkclient logs connection changes
+		if snap.Connected {
 			r.n.events.Add(adminapi.KindZKConnected, epoch, "connected to ZooKeeper", "path", r.n.cfg.ZKPath)
 		} else {
 			r.n.events.Add(adminapi.KindZKLost, epoch, "lost the connection to ZooKeeper")
 		}
 	}
-	if listed && s.Self != r.snap.Self {
-		r.n.events.Add(adminapi.KindJoined, epoch, "joined the election group", "eid", s.Self).Info("joined election group")
+	if listed && snap.Self != r.snap.Self {
+		r.n.events.Add(adminapi.KindJoined, epoch, "joined the election group", "eid", snap.Self).Info("joined election group")
 		r.n.zkAuth.Wake() // publishes the admin address
 	}
 
-	if s.Cluster != nil && s.Cluster.Prefer == r.n.cfg.ID {
-		r.transferEpoch = record.Epoch(s.Cluster.Epoch)
+	if snap.Cluster != nil && snap.Cluster.Prefer == r.n.cfg.ID {
+		r.transferEpoch = record.Epoch(snap.Cluster.Epoch)
 	}
-	for _, m := range s.Members {
+	for _, m := range snap.Members {
 		if r.newestZnodeOf(m.Data.Node).Sequence < m.Sequence {
 			hostnames.PrefetchMember(m.Data)
 		}
-		if s.Cluster != nil && m.Data.Requested <= s.Cluster.Epoch { // a higher epoch belongs to another cluster
+		if snap.Cluster != nil && m.Data.Requested <= snap.Cluster.Epoch { // a higher epoch belongs to another cluster
 			r.n.state.markRequested(m.Data.Requested)
 		}
 	}
 
-	r.snap = s
+	r.snap = snap
 	r.listed = r.listed || listed
 	r.n.revocations.Wake()
 	r.n.prober.Wake()
@@ -145,7 +148,7 @@ func (r *role) runIteration() time.Duration {
 	r.UnhealthyReason = cmp.Or(diskReason, r.n.revocations.OwnProblem())
 	r.transferToRestored()
 	r.adoptCluster()
-	wake, idle := r.Advance()
+	delay, idle := r.Advance()
 	if r.leadership != nil && r.FollowsStall() {
 		r.leadership.afterStall.Store(true)
 	}
@@ -157,7 +160,7 @@ func (r *role) runIteration() time.Duration {
 		r.n.cfg.Logger.Error("election loop exceeded its step limit; retrying", "step", r.last.Kind.String(), "reason", r.last.Reason)
 	}
 	r.n.state.setStatus(r.statusAfter(r.last))
-	return wake
+	return delay
 }
 
 // checkElectionQuorum logs a quorum loss if the leader is suspected and too few members are running
@@ -168,12 +171,12 @@ func (r *role) checkElectionQuorum() {
 	if r.last.Suspect == 0 || !listed || !r.View.Connected {
 		return
 	}
-	if o := election.Diagnose(r.View); o.TooFewNodes {
-		r.n.logQuorumLost(r.n.cfg.Logger.With("epoch", r.View.Cluster.Epoch, "reason", o.String()))
+	if outage := election.Diagnose(r.View); outage.TooFewNodes {
+		r.n.logQuorumLost(r.n.cfg.Logger.With("epoch", r.View.Cluster.Epoch, "reason", outage.String()))
 	}
 }
 
-// reportDecision emits an event when the election loop's decision has changed.
+// reportDecision stores the election loop's decision in r.last, and emits an event if it has changed.
 func (r *role) reportDecision(d election.Decision) {
 	refused := d.Kind == election.Refuse
 	if refused && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
@@ -207,22 +210,26 @@ func (r *role) ReportResignation(why string) {
 	r.n.events.Add(adminapi.KindResigned, uint64(r.Self.Sealed), why).Warn("leader resigned", "reason", why)
 }
 
-func (r *role) Seal(epoch record.Epoch, then func(ok bool)) {
+// Seal stores the sealed epoch on disk. An error stops the node, unless the node has lost its data
+// directory or has already sealed a later epoch.
+func (r *role) Seal(epoch record.Epoch, done func(ok bool)) {
 	err := r.n.store.Seal(epoch)
 	if errors.Is(err, store.ErrDirLost) { // see runPresenceCheck
 		r.LeaveRoles(err.Error())
 	} else if err != nil && r.n.sealedEpoch() <= epoch {
 		r.n.fail(fmt.Errorf("cannot seal epoch %d: %w", epoch, err))
 	}
-	then(err == nil)
+	done(err == nil)
 }
 
 func (r *role) SealedEpoch() record.Epoch { return r.n.sealedEpoch() }
 
-func (r *role) Flush(end record.Position, then func(ok bool)) {
+// Flush waits until the log is on disk up to end, and then emits the event for the sealed epoch. An error
+// stops the node.
+func (r *role) Flush(end record.Position, done func(ok bool)) {
 	epoch := uint64(r.n.sealedEpoch())
 	err := r.n.store.Log().WaitFlushed(r.ctx, end)
-	then(err == nil)
+	done(err == nil)
 	switch {
 	case err == nil:
 		text := fmt.Sprintf("sealed epoch %d; the log ends at position %d of epoch %d", epoch, end, r.Self.LastEpoch)
@@ -238,6 +245,7 @@ func (r *role) Log() (last record.Epoch, end record.Position) {
 	return p.Epoch, p.Append
 }
 
+// SetClusterID stores the cluster ID on disk and reports whether it succeeded. An error stops the node.
 func (r *role) SetClusterID(clusterID string) bool {
 	err := r.n.store.SetIdentity(clusterID, r.n.cfg.ID)
 	if err != nil {

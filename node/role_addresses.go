@@ -58,12 +58,12 @@ func portOf(address string) string {
 // each other. A non-leader whose own address is unusable stops with an error. It first waits two
 // session timeouts, so that the znodes of dead members can expire.
 func (r *role) checkAddresses() (why string, ok bool) {
-	why, own := r.findAddressProblem()
+	why, isOwnAddress := r.findAddressProblem()
 	if why != "" && why != r.addressProblem.reported {
 		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), why).Error("cannot join the cluster", "reason", why)
 	}
 	r.addressProblem.reported = why
-	if !own || r.leadership != nil {
+	if !isOwnAddress || r.leadership != nil {
 		r.addressProblem.since = time.Time{}
 		return why, why == ""
 	}

@@ -36,7 +36,8 @@ type idClaim struct {
 	at     time.Time
 }
 
-// mayJoin reports whether this process may create its member znode. If not, it returns the reason.
+// mayJoin reports whether this process may create its member znode. If not, it returns the reason. If
+// another process has a znode with this node's ID, mayJoin starts a probe of that process.
 func (r *role) mayJoin() (reason string, ok bool) {
 	if r.claim.lost {
 		return r.claim.reason, false
@@ -51,22 +52,22 @@ func (r *role) mayJoin() (reason string, ok bool) {
 	if !found {
 		return "", true
 	}
-	c := &r.claim
-	if c.probed != holder.Data.Process {
-		*c = idClaim{probing: c.probing, probed: holder.Data.Process}
+	claim := &r.claim
+	if claim.probed != holder.Data.Process {
+		*claim = idClaim{probing: claim.probing, probed: holder.Data.Process}
 	}
-	if c.stale {
+	if claim.stale {
 		return "", true
 	}
-	if !c.probing && time.Since(c.at) >= claimInterval {
-		c.probing = true
-		c.at = time.Now()
+	if !claim.probing && time.Since(claim.at) >= claimInterval {
+		claim.probing = true
+		claim.at = time.Now()
 		r.probeDuplicate(holder)
 	}
-	if c.reason == "" {
+	if claim.reason == "" {
 		return "checking whether another process uses the node ID " + r.n.cfg.ID, false
 	}
-	return c.reason, false
+	return claim.reason, false
 }
 
 // findDuplicate returns the newest member znode that another process created with this node's ID.
@@ -96,7 +97,8 @@ func (r *role) probeDuplicate(m group.Member) {
 }
 
 // identifyProcess returns the node ID of the process at the admin address of a member znode. It
-// returns ECONNREFUSED without a request if this process now holds that port on the same machine.
+// returns ECONNREFUSED without a request if this process now holds that port on the same machine. If the
+// other process has this node's ID, identifyProcess notifies it of the conflict.
 func (n *Node) identifyProcess(ctx context.Context, d group.MemberData) (node string, err error) {
 	ownAddress := n.published[listener.Admin]
 	onOtherMachine := d.Machine != "" && d.Machine != n.host.Machine
@@ -126,40 +128,40 @@ func (n *Node) identifyProcess(ctx context.Context, d group.MemberData) (node st
 // handleProbeResult records the outcome of probeDuplicate for the member znode m. node is the ID of
 // the process that answered at the admin address of m.
 func (r *role) handleProbeResult(m group.Member, node string, err error) {
-	c := &r.claim
-	c.probing = false
-	if c.probed != m.Data.Process {
+	claim := &r.claim
+	claim.probing = false
+	if claim.probed != m.Data.Process {
 		return // the probe result is about an earlier process
 	}
 	id := r.n.cfg.ID
 	otherNodeAnswered := err == nil && node != id
 	if otherNodeAnswered || errors.Is(err, syscall.ECONNREFUSED) {
-		c.stale = true
+		claim.stale = true
 		return
 	}
 
-	previousReason := c.reason
+	previousReason := claim.reason
 	switch {
 	case errors.Is(err, errNotProbeable):
-		c.reason = fmt.Sprintf(
+		claim.reason = fmt.Sprintf(
 			"node ID %s is or was recently in use on another host (admin address %s); "+
 				"stop that process, or give this node a unique --id and --data-dir; "+
 				"this node joins when the znode %s expires in ZooKeeper",
 			id, m.Data.Admin, m.Eid)
 	case err != nil:
-		c.reason = fmt.Sprintf(
+		claim.reason = fmt.Sprintf(
 			"a previous process of %s (admin address %s) may still be running; waiting for its znode %s to expire in ZooKeeper",
 			id, m.Data.Admin, m.Eid)
 	default:
-		c.lost = true
-		c.reason = fmt.Sprintf(
+		claim.lost = true
+		claim.reason = fmt.Sprintf(
 			"node ID %s is in use by another process (admin address %s), so this process cannot join; "+
 				"restart it with an empty --data-dir, and either use a unique --id or stop the other process",
 			id, m.Data.Admin)
 	}
-	if c.reason != previousReason {
-		log := r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), c.reason)
-		log.Error("cannot join the cluster", "reason", c.reason)
+	if claim.reason != previousReason {
+		log := r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), claim.reason)
+		log.Error("cannot join the cluster", "reason", claim.reason)
 	}
 }
 
@@ -178,7 +180,7 @@ func (r *role) failIfSuperseded() {
 		return
 	}
 	if own, ok := r.snap.Member(r.snap.Self); ok {
-		r.own = ownZnode{own.Sequence, r.snap.Reads, true}
+		r.own = ownZnode{sequence: own.Sequence, reads: r.snap.Reads, seen: true}
 	}
 	if !r.own.seen || r.own.reads != r.snap.Reads {
 		return

@@ -18,21 +18,21 @@ import (
 )
 
 // Follow implements [election.Link].
-func (r *role) Follow(s election.Step) bool {
-	address, secure := strings.CutPrefix(s.Address, secureScheme)
-	if via := r.n.cfg.ReplVia[s.Leader]; via != "" {
+func (r *role) Follow(step election.Step) bool {
+	address, secure := strings.CutPrefix(step.Address, secureScheme)
+	if via := r.n.cfg.ReplVia[step.Leader]; via != "" {
 		address = via
 	}
-	text := fmt.Sprintf("following %s in epoch %d", s.Leader, s.Epoch)
-	log := r.n.events.Add(adminapi.KindFollowing, uint64(s.Epoch), text, "leader", s.Leader)
+	text := fmt.Sprintf("following %s in epoch %d", step.Leader, step.Epoch)
+	log := r.n.events.Add(adminapi.KindFollowing, uint64(step.Epoch), text, "leader", step.Leader)
 	log.Info("following leader", "remote", address)
 
 	r.followGen++
 	f, err := repl.StartFollower(repl.FollowerConfig{
 		Identity: r.n.replIdentity(),
-		Leader:   s.Leader,
+		Leader:   step.Leader,
 		Address:  address,
-		Epoch:    s.Epoch,
+		Epoch:    step.Epoch,
 		Log:      r.n.replLog(),
 		Policy:   r.n.policy,
 		Commit:   r.n.knownCommit(),
@@ -46,18 +46,18 @@ func (r *role) Follow(s election.Step) bool {
 		Seal:              r.n.store.Seal,
 		Sealed:            r.n.sealedEpoch,
 		DeadAfter:         r.n.cfg.ElectionTimeout,
-		HeartbeatInterval: r.n.cfg.ElectionTimeout / 10,
+		HeartbeatInterval: r.n.cfg.heartbeatInterval(),
 		AdaptiveTimeout:   &r.leaderTimeout,
-		Dial:              r.n.certs.DialPeer(s.Leader, secure, r.n.revocations.CheckLeader),
-		Listener:          r.followerListener(s),
+		Dial:              r.n.certs.DialPeer(step.Leader, secure, r.n.revocations.CheckLeader),
+		Listener:          r.followerListener(step),
 		Logger:            r.n.cfg.Logger,
 	})
 	if err != nil {
-		r.n.fail(fmt.Errorf("cannot follow %s: %w", s.Leader, err))
+		r.n.fail(fmt.Errorf("cannot follow %s: %w", step.Leader, err))
 		return false
 	}
 	r.follower = f
-	r.n.state.setFollower(f, znode.AddressesOf(r.newestZnodeOf(s.Leader).Data))
+	r.n.state.setFollower(f, znode.AddressesOf(r.newestZnodeOf(step.Leader).Data))
 	return true
 }
 
@@ -85,7 +85,7 @@ func (r *role) newestZnodeOf(node string) group.Member {
 
 // followerListener returns the callbacks for a new replication link. They emit events and notify
 // the role loop. The loop ignores notifications from a link that has since been replaced.
-func (r *role) followerListener(s election.Step) repl.FollowerListener {
+func (r *role) followerListener(step election.Step) repl.FollowerListener {
 	n, gen := r.n, r.followGen
 	post := func(f func(*role)) {
 		n.mail.post(func(r *role) {
@@ -94,17 +94,17 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			}
 		})
 	}
-	epoch := uint64(s.Epoch)
+	epoch := uint64(step.Epoch)
 	return repl.FollowerListener{
 		LinkUp: func() {
-			n.events.Add(adminapi.KindLinkUp, epoch, "connected to leader "+s.Leader, "leader", s.Leader).Info("connected to leader")
+			n.events.Add(adminapi.KindLinkUp, epoch, "connected to leader "+step.Leader, "leader", step.Leader).Info("connected to leader")
 			n.logQuorumRestored(epoch)
-			n.faults.LinkUp(epoch, s.Leader)
+			n.faults.LinkUp(epoch, step.Leader)
 			post(func(r *role) { r.LinkIsUp() })
 		},
 		LinkLost: func(err error) {
-			text := fmt.Sprintf("lost the connection to leader %s: %v", s.Leader, textfmt.PlainError(err))
-			n.events.Add(adminapi.KindLinkLost, epoch, text, "leader", s.Leader).Warn("disconnected from leader", "error", err)
+			text := fmt.Sprintf("lost the connection to leader %s: %v", step.Leader, textfmt.PlainError(err))
+			n.events.Add(adminapi.KindLinkLost, epoch, text, "leader", step.Leader).Warn("disconnected from leader", "error", err)
 			n.recordLostLink(epoch)
 			post(func(r *role) { r.LinkIsLost() })
 		},
@@ -119,34 +119,34 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			log.Warn("uncommitted log tail truncated", "tail_epoch", tail)
 		},
 		InSync: func() {
-			n.events.Add(adminapi.KindInSync, epoch, "in sync with leader "+s.Leader, "leader", s.Leader).Info("in sync with leader")
+			n.events.Add(adminapi.KindInSync, epoch, "in sync with leader "+step.Leader, "leader", step.Leader).Info("in sync with leader")
 			post(func(r *role) { r.LinkIsInSync() })
 		},
 		SnapshotStarted: func(e repl.SnapshotEvent) {
-			text := fmt.Sprintf("receiving a snapshot (%s) from %s, starting at position %d", e, s.Leader, e.Resumed)
-			fields := []string{"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed)}
+			text := fmt.Sprintf("receiving a snapshot (%s) from %s, starting at position %d", e, step.Leader, e.Resumed)
+			fields := []string{"leader", step.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed)}
 			n.events.Add(adminapi.KindSnapshotStarted, epoch, text, fields...).Info("receiving snapshot")
 		},
 		SnapshotReceived: func(e repl.SnapshotEvent) {
 			n.faults.ExcuseLink()
-			post(func(r *role) { r.installSnapshot(s, e) })
+			post(func(r *role) { r.installSnapshot(step, e) })
 		},
 		NoSpaceForSnapshot: func(e repl.SnapshotEvent) {
-			post(func(r *role) { r.clearLogForSnapshot(s, e) })
+			post(func(r *role) { r.clearLogForSnapshot(step, e) })
 		},
 		Fenced: func(higher record.Epoch) {
-			text := fmt.Sprintf("leader %s of epoch %d was fenced by the newer epoch %d", s.Leader, s.Epoch, higher)
+			text := fmt.Sprintf("leader %s of epoch %d was fenced by the newer epoch %d", step.Leader, step.Epoch, higher)
 			log := n.events.Add(adminapi.KindFenced, uint64(higher), text)
-			log.Info("stale leader fenced", "leader", s.Leader, "stale_epoch", s.Epoch)
+			log.Info("stale leader fenced", "leader", step.Leader, "stale_epoch", step.Epoch)
 			post(func(r *role) { r.LinkIsDead() })
 		},
 		Refused: func(code wire.Code, reason string) {
 			if code == wire.CodeNotLeader {
 				return // this refusal is normal during a leader change
 			}
-			text := fmt.Sprintf("leader %s rejected this node: %s", s.Leader, reason)
+			text := fmt.Sprintf("leader %s rejected this node: %s", step.Leader, reason)
 			n.events.Add(adminapi.KindRefused, epoch, text, "code", fmt.Sprint(code))
-			n.cfg.Logger.Error("rejected by leader", "epoch", epoch, "leader", s.Leader, "reason", reason)
+			n.cfg.Logger.Error("rejected by leader", "epoch", epoch, "leader", step.Leader, "reason", reason)
 		},
 		LogFailed: n.handleLogError,
 	}

@@ -89,6 +89,7 @@ func (r *role) checkClusterSize() {
 	if r.sizeMismatch == nil || r.sizeMismatch.Advice != advice {
 		r.n.cfg.Logger.Warn("--replicas does not change the cluster size", "advice", advice)
 	}
+	// Version 0 means that the membership has never changed.
 	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: current.Version == 0}
 }
 
@@ -113,14 +114,16 @@ func (r *role) LoggedMembership() (election.Membership, bool) {
 	for {
 		applied, _ := r.n.store.Applied()
 		newest, _, _ := r.n.store.LastEpochStart() // the newest epoch-start record in the applied part of the log
-		if !r.tail.scanToEnd(r.n.store.Log(), applied) {
+		complete := r.tail.scanToEnd(r.n.store.Log(), applied)
+		if !complete { // the log changed during the scan
 			continue
 		}
 		if r.tail.start.Replicas > 0 {
 			newest = r.tail.start
 		}
 		// A log that was restored from a backup starts with the records of another cluster.
-		return quorum.MembershipOf(newest), newest.Replicas > 0 && newest.ClusterID == r.n.store.Meta().ClusterID
+		found := newest.Replicas > 0 && newest.ClusterID == r.n.store.Meta().ClusterID
+		return quorum.MembershipOf(newest), found
 	}
 }
 
@@ -134,6 +137,7 @@ type unappliedTail struct {
 // scanToEnd continues the scan to the end of the log. It stops silently at corruption, which the
 // applier reports. It returns false if the log was trimmed or truncated during the scan.
 func (t *unappliedTail) scanToEnd(log *wal.Log, applied record.Position) bool {
+	const readBytes = 1 << 20
 	p := log.Positions()
 	from := max(applied, p.Start)
 	canResume := t.epoch != 0 && t.end > from && t.stillInLog(log)
@@ -141,7 +145,7 @@ func (t *unappliedTail) scanToEnd(log *wal.Log, applied record.Position) bool {
 		*t = unappliedTail{end: from}
 	}
 	for t.end < p.Written {
-		raw, err := log.Read(t.end, 1<<20)
+		raw, err := log.Read(t.end, readBytes)
 		trimmed := errors.Is(err, wal.ErrBelowStart) && log.Positions().Start > t.end
 		if trimmed || t.wasTruncated(log) {
 			*t = unappliedTail{}

@@ -25,6 +25,7 @@ func (n *Node) runPresenceCheck(ctx context.Context) {
 		log := n.store.Log()
 		err := n.store.VerifyPresence()
 		if err == nil {
+			// Spend about 1% of the time on the check at most.
 			pause = max(presenceInterval, 100*time.Since(began))
 			pause = min(pause, 10*presenceInterval)
 			continue

@@ -27,31 +27,31 @@ type progressKey struct {
 // has been read. Until then, the loop keeps its previous view. A view from an earlier connection is
 // marked as disconnected.
 func (r *role) passViewToLoop() {
-	v := znode.ViewOf(r.snap)
-	c := &r.progress
-	key := progressKey{reads: v.Reads, exists: v.Exists}
-	if c.key.reads == key.reads {
-		key.newest = c.key.newest
+	view := znode.ViewOf(r.snap)
+	check := &r.progress
+	key := progressKey{reads: view.Reads, exists: view.Exists}
+	if check.key.reads == key.reads {
+		key.newest = check.key.newest
 	}
-	for _, m := range v.Members {
+	for _, m := range view.Members {
 		key.newest = max(key.newest, m.Sequence)
 	}
-	v.Progress = c.evidence
+	view.Progress = check.evidence
 
-	recordIsCurrent := c.done && c.key == key
-	if !v.Connected || recordIsCurrent {
-		r.SetView(v)
+	recordIsCurrent := check.done && check.key == key
+	if !view.Connected || recordIsCurrent {
+		r.SetView(view)
 		return
 	}
-	if v.Reads != r.View.Reads {
-		v.Connected = false
-		r.SetView(v)
+	if view.Reads != r.View.Reads {
+		view.Connected = false
+		r.SetView(view)
 	}
 
-	if c.reading {
+	if check.reading {
 		return
 	}
-	c.reading = true
+	check.reading = true
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
 		evidence, err := n.progress.Sync(ctx)

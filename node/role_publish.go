@@ -21,7 +21,7 @@ func (r *role) Publish(decision election.Decision) {
 	r.reportDecision(decision)
 	cfg := &r.n.cfg
 	diskFault, diskReason := r.n.health.DiskProblem()
-	d := group.MemberData{
+	member := group.MemberData{
 		ID:              cfg.Group,
 		Position:        -1,
 		Weight:          cfg.Weight,
@@ -48,28 +48,28 @@ func (r *role) Publish(decision election.Decision) {
 		Stall:           group.Stall{Epoch: uint64(r.Self.Stall.Epoch), Count: r.Self.Stall.Count},
 	}
 	if r.n.halt.Current() != nil { // a node that cannot apply its log must lose every tied election
-		d.Weight = math.MinInt32
+		member.Weight = math.MinInt32
 	}
-	if d.UnhealthyReason == "" {
-		d.UnhealthyReason = r.Self.Ineligible
+	if member.UnhealthyReason == "" {
+		member.UnhealthyReason = r.Self.Ineligible
 	}
-	r.n.revocations.Publish(&d)
-	d.Position, d.Ballot = r.Self.Candidacy()
+	r.n.revocations.Publish(&member)
+	member.Position, member.Ballot = r.Self.Candidacy()
 	loss := r.Self.PublishedLoss()
-	d.Loss = group.Loss{Known: znode.LogEndData(loss.Known), Possible: znode.LogEndData(loss.Possible)}
+	member.Loss = group.Loss{Known: znode.LogEndData(loss.Known), Possible: znode.LogEndData(loss.Possible)}
 	if r.leadership != nil {
-		d.Address = znode.AddressScheme + r.n.published[listener.Repl]
+		member.Address = znode.AddressScheme + r.n.published[listener.Repl]
 		if r.n.certs.Keys() != nil {
-			d.Address = secureScheme + r.n.published[listener.Repl]
+			member.Address = secureScheme + r.n.published[listener.Repl]
 		}
 	}
 
 	switch {
 	case !r.joined:
-		r.n.group.Join(d)
+		r.n.group.Join(member)
 		r.joined = true
-	case !d.Equal(r.published):
-		r.n.group.Publish(d)
+	case !member.Equal(r.published):
+		r.n.group.Publish(member)
 	}
-	r.published = d
+	r.published = member
 }

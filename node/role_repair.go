@@ -17,6 +17,7 @@ import (
 )
 
 // The exported methods in this file implement [election.Repairer].
+
 func (r *role) Identity() (string, record.Loss) {
 	m := r.n.store.Meta()
 	return m.Incarnation, m.Loss
@@ -24,7 +25,8 @@ func (r *role) Identity() (string, record.Loss) {
 
 func (r *role) Commit() record.Position { return r.n.knownCommit() }
 
-func (r *role) ClearLoss(then func(ok bool)) {
+// ClearLoss flushes the repaired log, and then removes the record of the data loss from the disk.
+func (r *role) ClearLoss(done func(ok bool)) {
 	log := r.n.store.Log()
 	err := log.WaitFlushed(r.ctx, log.Positions().Append)
 	if err == nil {
@@ -33,19 +35,19 @@ func (r *role) ClearLoss(then func(ok bool)) {
 	if err != nil && r.ctx.Err() == nil {
 		r.n.cfg.Logger.Warn("cannot record the completed log repair", "error", err)
 	}
-	then(err == nil)
+	done(err == nil)
 }
 
 func (r *role) Quarantine(why string, newDisk bool) bool {
-	var moved string
+	var dir string
 	ok := r.replaceLog(func() (err error) {
-		moved, err = r.n.store.Quarantine(newDisk)
+		dir, err = r.n.store.Quarantine(newDisk)
 		return err
 	})
 	if ok {
-		text := fmt.Sprintf("quarantined the log in %s: %s", moved, why)
+		text := fmt.Sprintf("quarantined the log in %s: %s", dir, why)
 		log := r.n.events.Add(adminapi.KindCorruption, uint64(r.n.sealedEpoch()), text)
-		log.Warn("log quarantined", "dir", moved, "reason", why)
+		log.Warn("log quarantined", "dir", dir, "reason", why)
 	}
 	return ok
 }
@@ -108,6 +110,7 @@ func (r *role) handleCorruption(err error) {
 	})
 }
 
+// markDamaged reports corruption of the log, and passes it to the election loop.
 func (r *role) markDamaged(err error) {
 	if r.Self.Damaged == "" {
 		text := fmt.Sprintf("log corruption detected; requesting a snapshot from the leader: %v", err)
@@ -136,7 +139,10 @@ func (l *leadership) drainToFollowers() {
 	}
 	end := l.n.store.Log().Positions().Append
 	behind := func(f repl.FollowerStatus) bool { return f.Flushed < end && slices.Contains(inSync, f.Node) }
-	for slices.ContainsFunc(l.leader.Status().Followers, behind) && sleep.For(ctx, time.Millisecond) {
+	for slices.ContainsFunc(l.leader.Status().Followers, behind) {
+		if !sleep.For(ctx, time.Millisecond) {
+			return
+		}
 	}
 }
 

@@ -48,7 +48,7 @@ func (n *Node) recordRequestedKill() {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		n.logClosed("crash history", n.faults.Close())
+		n.logCloseError("crash history", n.faults.Close())
 	}()
 	select {
 	case <-done:

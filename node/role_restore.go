@@ -79,11 +79,12 @@ func (r *role) adoptCluster() {
 
 // logIsUnused reports whether only epoch-start records were ever written to the log.
 func (n *Node) logIsUnused() bool {
+	const readBytes = 4 << 10
 	log := n.store.Log()
 	p := log.Positions()
 	for at := p.Start; at < p.Append; {
-		raw, err := log.Read(at, 4<<10)
-		if p.Start > 0 || err != nil || len(raw) == 0 {
+		raw, err := log.Read(at, readBytes)
+		if p.Start > 0 || err != nil || len(raw) == 0 { // deleted or unreadable records count as use
 			return false
 		}
 		for _, batch := range record.Batches(raw) {

@@ -12,43 +12,44 @@ import (
 
 // installSnapshot replaces the log with the snapshot that the replication link has received. The
 // role loop then reconnects to the leader.
-func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
+func (r *role) installSnapshot(step election.Step, snapshot repl.SnapshotEvent) {
 	n := r.n
 	install := func() bool {
 		began := time.Now()
-		if err := n.applier.ReplaceLog(e.End, n.store.Install); err != nil {
-			n.fail(fmt.Errorf("cannot install the snapshot from %s: %w", s.Leader, err))
+		if err := n.applier.ReplaceLog(snapshot.End, n.store.Install); err != nil {
+			n.fail(fmt.Errorf("cannot install the snapshot from %s: %w", step.Leader, err))
 			return false
 		}
 		sleep.Wake(n.replaced)
 		n.logs.SetDamage("")
 		took := time.Since(began).Round(time.Millisecond)
-		text := fmt.Sprintf("installed a snapshot from %s (%s) in %s", s.Leader, e, took)
-		fields := []string{"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End)}
-		n.events.Add(adminapi.KindSnapshotFinished, uint64(s.Epoch), text, fields...)
+		text := fmt.Sprintf("installed a snapshot from %s (%s) in %s", step.Leader, snapshot, took)
+		fields := []string{"leader", step.Leader, "start", fmt.Sprint(snapshot.Start), "end", fmt.Sprint(snapshot.End)}
+		n.events.Add(adminapi.KindSnapshotFinished, uint64(step.Epoch), text, fields...)
 		return true
 	}
-	if !r.InstallSnapshot(s.Epoch, install) {
-		n.cfg.Logger.Info("snapshot discarded because a newer epoch was sealed", "epoch", s.Epoch, "sealed", n.sealedEpoch())
+	accepted := r.InstallSnapshot(step.Epoch, install)
+	if !accepted {
+		n.cfg.Logger.Info("snapshot discarded because a newer epoch was sealed", "epoch", step.Epoch, "sealed", n.sealedEpoch())
 	}
 }
 
 // clearLogForSnapshot deletes the local log because the disk has no space for the leader's
 // snapshot. The snapshot starts after the end of the local log, so that log is obsolete.
-func (r *role) clearLogForSnapshot(s election.Step, e repl.SnapshotEvent) {
+func (r *role) clearLogForSnapshot(step election.Step, snapshot repl.SnapshotEvent) {
 	n := r.n
 	r.ReplaceLog(func() bool {
 		end := n.store.Log().Positions().Append
 		n.store.Abandon()
 		if err := n.applier.ReplaceLog(0, n.store.Clear); err != nil {
-			n.fail(fmt.Errorf("cannot free disk space for the snapshot from %s: %w", s.Leader, err))
+			n.fail(fmt.Errorf("cannot free disk space for the snapshot from %s: %w", step.Leader, err))
 			return false
 		}
 		sleep.Wake(n.replaced)
 		text := fmt.Sprintf(
 			"disk full: deleted the obsolete local log (ending at position %d) to make space for a snapshot (%s) from %s",
-			end, e, s.Leader)
-		n.events.Add(adminapi.KindTruncated, uint64(s.Epoch), text, "from", "0", "to", fmt.Sprint(end))
+			end, snapshot, step.Leader)
+		n.events.Add(adminapi.KindTruncated, uint64(step.Epoch), text, "from", "0", "to", fmt.Sprint(end))
 		return true
 	})
 }

@@ -35,6 +35,7 @@ type roleView struct {
 	elections  problem.ElectionLog
 }
 
+// setStatus publishes the role status. If it names a leader, the election log observes its epoch.
 func (s *roleState) setStatus(rs roleStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +60,8 @@ func (s *roleState) markRequested(epoch uint64) {
 	s.view.elections.MarkRequested(epoch)
 }
 
-// setLeadership records the start of a leadership, or its end if l is nil.
+// setLeadership records the start of a leadership, or its end if l is nil. At the end, it adds the
+// leadership's counters to the totals.
 func (s *roleState) setLeadership(l *leadership) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +101,7 @@ func (s *roleState) activeLeader() healthmonitor.Leader {
 	if l := s.currentView().leadership; l != nil {
 		return l
 	}
-	return nil
+	return nil // a nil *leadership would be a non-nil interface
 }
 
 // currentView returns the role for a status report. It includes a resignation or suspension that the

@@ -18,30 +18,30 @@ import (
 
 // Write implements [election.ZooKeeper]. The write runs in the background, and the callback runs in
 // the role loop.
-func (r *role) Write(s election.Step, then func(error)) {
+func (r *role) Write(step election.Step, done func(error)) {
 	n := r.n
 	ctx := r.ctx
 	version := r.View.Version
 	reads := r.View.Reads
 	switch {
-	case s.Kind == election.PromoteLearner:
+	case step.Kind == election.PromoteLearner:
 		ctx = r.leadership.ctx
-	case s.Kind == election.Elect && r.Self.Leading == 0:
-		text := fmt.Sprintf("a quorum has sealed epoch %d", s.Cluster.Epoch)
-		n.events.Add(adminapi.KindQuorumSealed, uint64(s.Cluster.Epoch), text).Info("epoch sealed by a quorum")
+	case step.Kind == election.Elect && r.Self.Leading == 0:
+		text := fmt.Sprintf("a quorum has sealed epoch %d", step.Cluster.Epoch)
+		n.events.Add(adminapi.KindQuorumSealed, uint64(step.Cluster.Epoch), text).Info("epoch sealed by a quorum")
 	}
 
 	n.wg.Go(func() {
-		timed, cancel := context.WithTimeout(ctx, n.cfg.SessionTimeout)
+		writeCtx, cancel := context.WithTimeout(ctx, n.cfg.SessionTimeout)
 		defer cancel()
 		var err error
 		switch {
-		case s.Kind == election.CreateCluster:
-			err = n.group.CreateCluster(timed, znode.ClusterData(s.Cluster))
-		case s.Kind.AtMostOnce():
-			err = n.group.WriteClusterNow(timed, znode.ClusterData(s.Cluster), version, reads)
+		case step.Kind == election.CreateCluster:
+			err = n.group.CreateCluster(writeCtx, znode.ClusterData(step.Cluster))
+		case step.Kind.AtMostOnce():
+			err = n.group.WriteClusterNow(writeCtx, znode.ClusterData(step.Cluster), version, reads)
 		default:
-			err = n.group.WriteCluster(timed, znode.ClusterData(s.Cluster), version)
+			err = n.group.WriteCluster(writeCtx, znode.ClusterData(step.Cluster), version)
 		}
 
 		n.mail.post(func(r *role) {
@@ -49,42 +49,44 @@ func (r *role) Write(s election.Step, then func(error)) {
 			case errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists):
 				err = election.ErrVersionConflict
 			case err != nil && ctx.Err() == nil:
-				n.cfg.Logger.Warn("ZooKeeper write failed", "step", s.Kind.String(), "error", err)
+				n.cfg.Logger.Warn("ZooKeeper write failed", "step", step.Kind.String(), "error", err)
 			}
-			then(err)
+			done(err)
 			if err == nil {
-				r.reportWrite(s)
+				r.reportWrite(step)
 			}
 		})
 	})
 }
 
-// reportWrite emits the event for a step that was written to ZooKeeper.
-func (r *role) reportWrite(s election.Step) {
-	epoch := uint64(s.Cluster.Epoch)
+// reportWrite emits the event for a step that was written to ZooKeeper. After an election, it also
+// updates r.electedEid.
+func (r *role) reportWrite(step election.Step) {
+	epoch := uint64(step.Cluster.Epoch)
 	events := r.n.events
-	switch s.Kind {
+	switch step.Kind {
 	case election.CreateCluster:
-		log := events.Add(adminapi.KindFormed, epoch, s.Reason, "cluster", s.Cluster.ID)
-		log.Info("cluster state created in ZooKeeper", "reason", s.Reason)
+		log := events.Add(adminapi.KindFormed, epoch, step.Reason, "cluster", step.Cluster.ID)
+		log.Info("cluster state created in ZooKeeper", "reason", step.Reason)
 	case election.Register:
-		log := events.Add(adminapi.KindRegistered, epoch, s.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation)
+		log := events.Add(adminapi.KindRegistered, epoch, step.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation)
 		log.Info("member registered")
 	case election.PromoteLearner:
-		log := events.Add(adminapi.KindRegistered, epoch, s.Reason, "member", s.Member, "incarnation", s.Cluster.Members[s.Member])
+		incarnation := step.Cluster.Members[step.Member]
+		log := events.Add(adminapi.KindRegistered, epoch, step.Reason, "member", step.Member, "incarnation", incarnation)
 		log.Info("learner promoted to voter")
 	case election.ChangeMembership:
-		log := events.Add(adminapi.KindRegistered, epoch, s.Reason)
-		logMembership(log, s.Cluster)
+		log := events.Add(adminapi.KindRegistered, epoch, step.Reason)
+		logMembership(log, step.Cluster)
 	case election.StartElection:
-		text := fmt.Sprintf("started the election for epoch %d: %s", epoch, s.Reason)
-		events.Add(adminapi.KindSealing, epoch, text).Info("election started", "reason", s.Reason)
+		text := fmt.Sprintf("started the election for epoch %d: %s", epoch, step.Reason)
+		events.Add(adminapi.KindSealing, epoch, text).Info("election started", "reason", step.Reason)
 	case election.Elect:
-		leader := s.Cluster.Leader
+		leader := step.Cluster.Leader
 		r.electedEid = cmp.Or(r.newestZnodeOf(leader).Eid, r.electedEid)
-		text := fmt.Sprintf("%s elected leader for epoch %d: %s", leader, epoch, s.Rule.Explain())
-		events.Add(adminapi.KindElected, epoch, text, "leader", leader, "rule", string(s.Rule))
-		r.n.cfg.Logger.Info("leader elected", "epoch", epoch, "leader", leader, "reason", string(s.Rule))
+		text := fmt.Sprintf("%s elected leader for epoch %d: %s", leader, epoch, step.Rule.Explain())
+		events.Add(adminapi.KindElected, epoch, text, "leader", leader, "rule", string(step.Rule))
+		r.n.cfg.Logger.Info("leader elected", "epoch", epoch, "leader", leader, "reason", string(step.Rule))
 	}
 }
 

@@ -91,7 +91,7 @@ func (n *Node) close() {
 	n.audit.Close()
 	if n.store != nil {
 		n.snapshots.ReleaseFinished()
-		n.logClosed("store", n.store.Close())
+		n.logCloseError("store", n.store.Close())
 	}
 }
 
@@ -103,23 +103,23 @@ func (n *Node) closeNetwork() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			if n.group.Snapshot().Connected {
-				n.logClosed("membership", n.group.Leave(ctx))
+				n.logCloseError("membership", n.group.Leave(ctx))
 			}
-			n.logClosed("group", n.group.Close())
+			n.logCloseError("group", n.group.Close())
 		}
 		if n.zk != nil {
-			n.logClosed("ZooKeeper client", n.zk.Close())
+			n.logCloseError("ZooKeeper client", n.zk.Close())
 		}
 		if n.admin != nil {
-			n.logClosed("admin listener", n.admin.Close())
+			n.logCloseError("admin listener", n.admin.Close())
 		}
 		if n.server != nil {
-			n.logClosed("replication listener", n.server.Close())
+			n.logCloseError("replication listener", n.server.Close())
 		}
 	})
 }
 
-func (n *Node) logClosed(what string, err error) {
+func (n *Node) logCloseError(what string, err error) {
 	if err != nil {
 		n.cfg.Logger.Warn("cannot close component", "component", what, "error", err)
 	}

@@ -39,13 +39,13 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	if err := checkCertificate(r); err != nil {
 		return anonymous, err
 	}
-	name, certified, tls := peerCertificate(r)
+	name, certified, overTLS := peerCertificate(r)
 	switch {
 	case s.hasToken(r):
 		return caller{name: "token", role: auth.Admin}, nil
 	case certified && (s.cfg.Users == nil || name.Kind == certs.Node):
 		return caller{name: string(name.Kind) + " " + name.ID, role: auth.Admin}, nil
-	case s.cfg.Users == nil && tls:
+	case s.cfg.Users == nil && overTLS:
 		return anonymous, nil
 	case s.cfg.Users == nil:
 		anonymous.role = auth.View
@@ -54,17 +54,17 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 		}
 		return anonymous, nil
 	}
-	who := auth.Credentials{}
-	who.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
-	var ok bool
-	who.Login, who.Passcode, ok = r.BasicAuth()
-	if !ok {
+	credentials := auth.Credentials{}
+	credentials.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
+	var hasPassword bool
+	credentials.Login, credentials.Passcode, hasPassword = r.BasicAuth()
+	if !hasPassword {
 		if !certified {
 			return anonymous, nil
 		}
-		who.Certified = name.ID
+		credentials.Certified = name.ID
 	}
-	u, err := s.cfg.Users.Login(r.Context(), who)
+	u, err := s.cfg.Users.Login(r.Context(), credentials)
 	if err != nil {
 		return anonymous, err
 	}
@@ -108,9 +108,9 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		if rt.changesState() && !out.dryRun {
 			s.auditRequest(rt.verb, r, out)
 		}
-		if out.then != nil {
+		if out.afterResponse != nil {
 			_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
-			out.then()
+			out.afterResponse()
 		}
 	}
 }
@@ -174,14 +174,14 @@ func (s *Server) refuseRebinding(next http.Handler) http.Handler {
 // checkRole reports whether the caller has the required role. If not, it writes the error response.
 func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Role) bool {
 	who := callerOf(r)
-	_, _, tls := peerCertificate(r)
+	_, _, overTLS := peerCertificate(r)
 	switch {
 	case who.role >= need:
 		return true
 	case who.user != nil:
 		writeError(w, http.StatusForbidden, "role", fmt.Sprintf("user %s has the role %s, but this operation requires the role %s",
 			who.name, who.role, need))
-	case s.cfg.Users == nil && tls:
+	case s.cfg.Users == nil && overTLS:
 		writeError(w, http.StatusUnauthorized, "no_certificate",
 			"authentication required; pass a client certificate with --cert, or the admin token with --token-file")
 	case s.cfg.Users == nil:
@@ -274,11 +274,11 @@ func auditSubject(r *http.Request) string {
 // auditWriter is a response writer that collects the details for the audit entry.
 type auditWriter struct {
 	http.ResponseWriter
-	failure  string  // error message; empty on success
-	messages *uint64 // number of affected messages; nil if not applicable
-	detail   string  // text that is appended to the target in the audit entry
-	dryRun   bool    // the request changed nothing, and needs no audit entry
-	then     func()  // runs after the audit entry and the response; may be nil
+	failure       string  // error message; empty on success
+	messages      *uint64 // number of affected messages; nil if not applicable
+	detail        string  // text that is appended to the target in the audit entry
+	dryRun        bool    // the request changed nothing, and needs no audit entry
+	afterResponse func()  // runs after the audit entry and the response; may be nil
 }
 
 // Unwrap supports [http.ResponseController].
@@ -313,7 +313,7 @@ func tlsConnOf(r *http.Request) (*certs.Conn, bool) {
 
 // peerCertificate returns the name in the client's cluster certificate. It also reports whether
 // there is such a certificate, and whether the request came over TLS.
-func peerCertificate(r *http.Request) (name certs.Name, certified, is bool) {
+func peerCertificate(r *http.Request) (name certs.Name, certified, overTLS bool) {
 	c, ok := tlsConnOf(r)
 	if !ok || c.State() == nil {
 		return name, false, false

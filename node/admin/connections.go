@@ -78,11 +78,11 @@ func (c *conn) Write(p []byte) (written int, err error) {
 
 // CloseWrite lets package http deliver an error response before it closes a connection with unread input.
 func (c *conn) CloseWrite() error {
-	half, ok := c.Conn.(interface{ CloseWrite() error })
+	closer, ok := c.Conn.(interface{ CloseWrite() error })
 	if !ok {
 		return nil
 	}
-	return half.CloseWrite()
+	return closer.CloseWrite()
 }
 
 func (c *conn) Close() error {

@@ -32,11 +32,13 @@ func (s *Server) handleMarkRequested(w http.ResponseWriter, r *http.Request) {
 	epoch, err := strconv.ParseUint(r.URL.Query().Get("epoch"), 10, 64)
 	if err != nil {
 		badRequest(w, "the parameter epoch must be the number of the epoch that has ended")
-	} else if err := s.cfg.Elections.MarkRequested(epoch); err != nil {
-		badRequest(w, "%v", err)
-	} else {
-		writeJSON(w, struct{}{})
+		return
 	}
+	if err := s.cfg.Elections.MarkRequested(epoch); err != nil {
+		badRequest(w, "%v", err)
+		return
+	}
+	writeJSON(w, struct{}{})
 }
 
 func (s *Server) handleMarkFaults(w http.ResponseWriter, r *http.Request) {
@@ -74,7 +76,8 @@ func (s *Server) recoveryHandler(apply bool) http.HandlerFunc {
 			badRequest(w, "the body must be a JSON object whose key nodes lists the status of every running node")
 			return
 		}
-		switch result, err := s.cfg.Elections.Recover(r.Context(), request, apply); {
+		result, err := s.cfg.Elections.Recover(r.Context(), request, apply)
+		switch {
 		case errors.Is(err, adminapi.ErrRetryLater):
 			writeError(w, http.StatusServiceUnavailable, adminapi.CodeRetryLater, "it is not connected to ZooKeeper")
 		case err != nil:

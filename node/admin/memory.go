@@ -38,7 +38,7 @@ func writeBusy(w http.ResponseWriter, err error) {
 // reserve counts n more bytes for the current request, until it ends. Error: errBufferMemory.
 func (c *conn) reserve(n int) error {
 	c.buffered += int64(n)
-	charged := min(int64(n), c.buffered-bufferAllowance)
+	charged := min(int64(n), c.buffered-bufferAllowance) // the part of n that exceeds the allowance
 	if charged > 0 && c.entry.Reserve(charged) != nil {
 		return errBufferMemory
 	}

@@ -112,7 +112,8 @@ func queryInt(r *http.Request, name string, def, maximum int) (int, error) {
 	return n, nil
 }
 
-// queryPage parses the query parameters for the page size and the body size limit.
+// queryPage parses the query parameters for the page size and the body size limit. Only a page of one
+// message may request the whole body.
 func queryPage(r *http.Request, defaultBody int) (limit, body int, err error) {
 	limit, err = queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
@@ -181,10 +182,8 @@ func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 		user = u.Name
 	}
 	queue := pathName(r, "queue")
-	m.DedupID = record.ScopeDedupID(m.DedupID, user, destination.Destination{
-		Kind: destination.Queue,
-		Name: queue,
-	}.String())
+	to := destination.Destination{Kind: destination.Queue, Name: queue}
+	m.DedupID = record.ScopeDedupID(m.DedupID, user, to.String())
 	id, err := s.cfg.Operator.Publish(r.Context(), queue, m)
 	if err == nil {
 		auditCount(w, 1)
@@ -195,7 +194,7 @@ func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 }
 
 // hasBody reports whether a request has a body of at least one byte, even if its length is unknown.
-// A read error counts as a body, so that decodeBody reports it.
+// It replaces r.Body with a buffered reader. A read error counts as a body, so that decodeBody reports it.
 func hasBody(r *http.Request) bool {
 	body := bufio.NewReader(r.Body)
 	_, err := body.Peek(1)
@@ -204,18 +203,18 @@ func hasBody(r *http.Request) bool {
 }
 
 func (s *Server) handlePurge(w http.ResponseWriter, r *http.Request) {
-	var some adminapi.Purge
+	var selection adminapi.Purge
 	if hasBody(r) {
-		if !decodeBody(w, r, adminapi.MoveMax, &some) {
+		if !decodeBody(w, r, adminapi.MoveMax, &selection) {
 			return
 		}
-		if len(some.Refs) == 0 {
+		if len(selection.Refs) == 0 {
 			badRequest(w, "no messages selected: refs is empty")
 			return
 		}
 	}
 	s.streamProgress(w, func(report func(adminapi.Progress)) (adminapi.Progress, error) {
-		return s.cfg.Operator.Purge(r.Context(), pathName(r, "queue"), some.Refs, report)
+		return s.cfg.Operator.Purge(r.Context(), pathName(r, "queue"), selection.Refs, report)
 	})
 }
 
@@ -240,21 +239,22 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request) {
 // streamProgress runs an operation and streams its progress as JSON lines, ending with the final
 // result. An error after the first line is reported in the last line, because the HTTP status is
 // already sent.
-func (s *Server) streamProgress(w http.ResponseWriter, do func(report func(adminapi.Progress)) (adminapi.Progress, error)) {
+func (s *Server) streamProgress(w http.ResponseWriter, operation func(report func(adminapi.Progress)) (adminapi.Progress, error)) {
 	const interval = 200 * time.Millisecond
 	rc := http.NewResponseController(w)
-	begun, last := false, time.Now()
+	headerSent := false
+	lastWrite := time.Now()
 	write := func(p adminapi.Progress) {
-		if !begun {
+		if !headerSent {
 			w.Header().Set("Content-Type", "application/x-ndjson")
-			begun = true
+			headerSent = true
 		}
 		_ = json.NewEncoder(w).Encode(p) // a disconnected client cancels the request's context
 		_ = rc.Flush()
 	}
-	p, err := do(func(p adminapi.Progress) {
-		if time.Since(last) >= interval {
-			last = time.Now()
+	p, err := operation(func(p adminapi.Progress) {
+		if time.Since(lastWrite) >= interval {
+			lastWrite = time.Now()
 			write(p)
 		}
 	})
@@ -263,7 +263,7 @@ func (s *Server) streamProgress(w http.ResponseWriter, do func(report func(admin
 	case err == nil:
 		p.Finished = true
 		write(p)
-	case !begun && p.Done == 0:
+	case !headerSent && p.Done == 0:
 		writeStatusError(w, err)
 	default:
 		auditFailure(w, err.Error())
@@ -347,9 +347,10 @@ func (s *Server) handleUnsubscribe(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) handleSkip(w http.ResponseWriter, r *http.Request) {
-	var what adminapi.Skip
-	if decodeBody(w, r, 1<<10, &what) {
-		writeResult(w, struct{}{}, s.cfg.Operator.Skip(r.Context(), what))
+	const maxBodyBytes = 1 << 10
+	var skip adminapi.Skip
+	if decodeBody(w, r, maxBodyBytes, &skip) {
+		writeResult(w, struct{}{}, s.cfg.Operator.Skip(r.Context(), skip))
 	}
 }
 

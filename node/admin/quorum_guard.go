@@ -40,7 +40,10 @@ func (s *Server) handleReserveStop(w http.ResponseWriter, r *http.Request) {
 	node := r.URL.Query().Get("node")
 	if node == "" {
 		badRequest(w, "the parameter node is required")
-	} else if !s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop(node, isForced(r)) }) {
+		return
+	}
+	refused := s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop(node, isForced(r)) })
+	if !refused {
 		writeJSON(w, struct{}{})
 	}
 }

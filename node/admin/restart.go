@@ -21,14 +21,18 @@ type Restarter interface {
 }
 
 func (s *Server) handleRestart(w http.ResponseWriter, r *http.Request) {
-	switch {
-	case s.refusedRestart(w, r):
-	case r.URL.Query().Get("dry_run") == "true":
+	if s.refusedRestart(w, r) {
+		return
+	}
+	if r.URL.Query().Get("dry_run") == "true" {
 		w.(*auditWriter).dryRun = true
 		writeJSON(w, struct{}{})
-	case !s.refusedStop(w, r):
-		respondThen(w, s.cfg.Restarter.Restart)
+		return
 	}
+	if s.refusedStop(w, r) {
+		return
+	}
+	respondThen(w, s.cfg.Restarter.Restart)
 }
 
 func (s *Server) handleKill(w http.ResponseWriter, r *http.Request) {
@@ -56,15 +60,16 @@ func (s *Server) refusedRestart(w http.ResponseWriter, r *http.Request) bool {
 // respondThen writes an empty response. The function runs after the response was sent and the
 // request was audited, so it may end the process.
 func respondThen(w http.ResponseWriter, f func()) {
-	w.Header().Set("Content-Length", "3") // a chunked response would end only when the handler returns
+	// The body is "{}\n". Without a length, the response would end only when the handler returns.
+	w.Header().Set("Content-Length", "3")
 	writeJSON(w, struct{}{})
-	w.(*auditWriter).then = f
+	w.(*auditWriter).afterResponse = f
 }
 
 // eventFlushTimeout limits the time for which a slow console can delay a kill.
 const eventFlushTimeout = 100 * time.Millisecond
 
-// flushEvents waits until every event stream has sent the events that exist now.
+// flushEvents waits until every event stream has sent the events that exist now, or for eventFlushTimeout.
 func (s *Server) flushEvents() {
 	last := s.cfg.Events.Last()
 	deadline := time.Now().Add(eventFlushTimeout)

@@ -29,8 +29,9 @@ func (s *Server) handleRevocations(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (s *Server) handleRevoke(w http.ResponseWriter, r *http.Request) {
+	const maxBodyBytes = 4 << 10
 	var req adminapi.Revoke
-	if !decodeBody(w, r, 4<<10, &req) {
+	if !decodeBody(w, r, maxBodyBytes, &req) {
 		return
 	}
 	result, err := s.cfg.Revoker.Revoke(r.Context(), req, isForced(r))

@@ -28,7 +28,7 @@ func (rt route) changesState() bool {
 const logRoute = "GET /v1/log"
 
 func (s *Server) routes() []route {
-	watch := activemq.Source{
+	source := activemq.Source{
 		BrokerName:    s.cfg.BrokerName,
 		Details:       func() adminapi.Details { return s.cfg.Reporter.Details() },
 		Status:        func() adminapi.Status { return s.cfg.Reporter.Status() },
@@ -57,13 +57,13 @@ func (s *Server) routes() []route {
 		{"revocations", "GET /v1/revocations", auth.View, s.handleRevocations},
 		{"transactions", "GET /v1/transactions", auth.View, inOwnLane(s.handleTransactions)},
 
-		{"queues", "GET /admin/xml/queues.jsp", auth.View, monitoring.wrap(watch.QueuePage)},
-		{"topics", "GET /admin/xml/topics.jsp", auth.View, monitoring.wrap(watch.TopicPage)},
-		{"subscribers", "GET /admin/xml/subscribers.jsp", auth.View, monitoring.wrap(watch.SubscriberPage)},
-		{"jolokia", "GET /api/jolokia", auth.View, monitoring.wrap(watch.Jolokia)},
-		{"jolokia", "GET /api/jolokia/{path...}", auth.View, monitoring.wrap(watch.Jolokia)},
-		{"jolokia", "POST /api/jolokia", auth.View, monitoring.wrap(watch.Jolokia)}, // POST also only reads
-		{"jolokia", "POST /api/jolokia/{path...}", auth.View, monitoring.wrap(watch.Jolokia)},
+		{"queues", "GET /admin/xml/queues.jsp", auth.View, monitoring.wrap(source.QueuePage)},
+		{"topics", "GET /admin/xml/topics.jsp", auth.View, monitoring.wrap(source.TopicPage)},
+		{"subscribers", "GET /admin/xml/subscribers.jsp", auth.View, monitoring.wrap(source.SubscriberPage)},
+		{"jolokia", "GET /api/jolokia", auth.View, monitoring.wrap(source.Jolokia)},
+		{"jolokia", "GET /api/jolokia/{path...}", auth.View, monitoring.wrap(source.Jolokia)},
+		{"jolokia", "POST /api/jolokia", auth.View, monitoring.wrap(source.Jolokia)}, // POST also only reads
+		{"jolokia", "POST /api/jolokia/{path...}", auth.View, monitoring.wrap(source.Jolokia)},
 
 		{"audit", "GET /v1/audit", auth.Operate, inOwnLane(s.handleAudit)},
 		{"config", "GET /v1/config", auth.Operate, func(w http.ResponseWriter, _ *http.Request) {

@@ -35,26 +35,26 @@ func (s *Server) handleSchedules(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) handleRemoveSchedules(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	from, err := queryMillis(r, "from")
-	until, uerr := queryMillis(r, "until")
-	if err = errors.Join(err, uerr); err != nil {
+	from, fromErr := queryMillis(r, "from")
+	until, untilErr := queryMillis(r, "until")
+	if err := errors.Join(fromErr, untilErr); err != nil {
 		badRequest(w, "%v", err)
 		return
 	}
-	p := adminapi.ScheduleFilter{
+	filter := adminapi.ScheduleFilter{
 		ID:    q.Get("id"),
 		Queue: q.Get("queue"),
 		From:  from,
 		Until: until,
 		All:   q.Get("all") == "true",
 	}
-	if !p.Valid() {
+	if !filter.Valid() {
 		badRequest(w, "select scheduled messages either with all=true or with the filters id, queue, from and until")
 		return
 	}
-	n, err := s.cfg.Operator.RemoveSchedules(r.Context(), p)
-	auditCount(w, uint64(n))
-	writeResult(w, adminapi.Removed{Removed: n}, err)
+	removed, err := s.cfg.Operator.RemoveSchedules(r.Context(), filter)
+	auditCount(w, uint64(removed))
+	writeResult(w, adminapi.Removed{Removed: removed}, err)
 }
 
 // queryMillis parses a query parameter in Unix milliseconds. It returns 0 if the parameter is

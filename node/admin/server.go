@@ -295,15 +295,15 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 			return // the user's credentials are no longer valid
 		}
 
-		if err != nil {
+		if err != nil { // the idle timeout or events.ErrMissed
 			fmt.Fprintf(w, ": %v\n\n", err)
 		}
 		for _, e := range list {
-			b, err := json.Marshal(e)
+			data, err := json.Marshal(e)
 			if err != nil {
 				return
 			}
-			fmt.Fprintf(w, "id: %d\ndata: %s\n\n", e.Seq, b)
+			fmt.Fprintf(w, "id: %d\ndata: %s\n\n", e.Seq, data)
 			after = e.Seq
 		}
 		if rc.Flush() != nil {
@@ -341,7 +341,8 @@ func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 	if !isForced(r) && s.refusedByGuard(w, func(g QuorumGuard) error { return g.CheckChange(q["join"], q["leave"]) }) {
 		return
 	}
-	switch wanted, err := s.cfg.Controller.ChangeMembers(r.Context(), q["join"], q["leave"]); {
+	wanted, err := s.cfg.Controller.ChangeMembers(r.Context(), q["join"], q["leave"])
+	switch {
 	case errors.Is(err, election.ErrChangeUnavailable):
 		writeError(w, http.StatusServiceUnavailable, adminapi.CodeRetryLater, err.Error())
 	case err != nil:
@@ -391,7 +392,7 @@ func encodeList[T any](w io.Writer, list []T) {
 		if encoder.Encode(&list[i]) != nil {
 			return
 		}
-		buf.Truncate(buf.Len() - len("\n"))
+		buf.Truncate(buf.Len() - len("\n")) // Encode appends a newline
 		_, err := buf.WriteTo(w)
 		if err != nil {
 			return
@@ -406,6 +407,7 @@ func writeJSON(w http.ResponseWriter, v any) {
 	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
 }
 
+// writeError writes an error response, and records its text for the request's audit entry.
 func writeError(w http.ResponseWriter, status int, code, text string) {
 	auditFailure(w, text)
 	w.Header().Set("Content-Type", "application/json")

@@ -28,5 +28,6 @@ const AnonymousUser = "anonymous"
 // Audit returns the node's most recent audit log entries, oldest first.
 func (c *Client) Audit(ctx context.Context) ([]AuditEntry, error) {
 	var list []AuditEntry
-	return list, c.callJSON(ctx, http.MethodGet, "/v1/audit", nil, &list)
+	err := c.callJSON(ctx, http.MethodGet, "/v1/audit", nil, &list)
+	return list, err
 }

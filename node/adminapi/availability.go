@@ -108,7 +108,7 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 // also describes the unavailable members. With `electing`, members also need a ZooKeeper session,
 // and must be reachable as the next leader.
 func (a Availability) lacksQuorum(m Membership, except string, electing bool) (causes string, lacks bool) {
-	var list []string
+	var reasons []string
 	available := 0
 	for _, id := range m.Nodes {
 		if id == except {
@@ -116,18 +116,18 @@ func (a Availability) lacksQuorum(m Membership, except string, electing bool) (c
 		}
 		switch why := a.Unavailable[id]; {
 		case why != "":
-			list = append(list, id+" "+why)
+			reasons = append(reasons, id+" "+why)
 		case electing && slices.Contains(a.NoSession, id):
-			list = append(list, id+" "+ReasonNoSession)
+			reasons = append(reasons, id+" "+ReasonNoSession)
 		case electing && a.Unreachable[id] != "":
-			list = append(list, a.Unreachable[id]+" cannot reach "+id)
+			reasons = append(reasons, a.Unreachable[id]+" cannot reach "+id)
 		default:
 			available++
 		}
 	}
 	required := quorum.Size(m.Size)
-	return cmp.Or(strings.Join(list, ", "), fmt.Sprintf("%d of %d members would remain, %d required",
-		available, m.Size, required)), available < required
+	counts := fmt.Sprintf("%d of %d members would remain, %d required", available, m.Size, required)
+	return cmp.Or(strings.Join(reasons, ", "), counts), available < required
 }
 
 // CheckStop returns a [QuorumRiskError] if the cluster cannot serve clients without the node.
@@ -182,7 +182,9 @@ func (a Availability) CheckTransfer() error {
 
 // MembersAfter returns the membership that results from a change.
 func (a Availability) MembersAfter(join, leave []string) Membership {
-	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Memberships[0].Nodes, join))))
+	nodes := slices.Concat(a.Memberships[0].Nodes, join)
+	slices.Sort(nodes)
+	nodes = slices.Compact(nodes)
 	nodes = slices.DeleteFunc(nodes, func(id string) bool { return slices.Contains(leave, id) })
 	return Membership{nodes, len(nodes)}
 }

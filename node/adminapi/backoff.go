@@ -61,7 +61,7 @@ func (t *backoffTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case err != nil && !AbsenceOf(err).IsRejection():
 		return nil, err
-	case err != nil:
+	case err != nil: // the TLS handshake was rejected; next holds the error
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:
 		next.status = resp.StatusCode
 		next.body, _ = io.ReadAll(io.LimitReader(resp.Body, maxErrorSize)) // the status code suffices

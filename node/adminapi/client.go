@@ -36,14 +36,16 @@ const maxErrorSize = 64 << 10
 // Status returns the node's status.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
-	return s, c.callJSON(ctx, http.MethodGet, "/v1/status", nil, &s)
+	err := c.callJSON(ctx, http.MethodGet, "/v1/status", nil, &s)
+	return s, err
 }
 
 // RecordTimes returns when the node wrote, flushed, committed and applied the record that starts at
 // position.
 func (c *Client) RecordTimes(ctx context.Context, position uint64) (RecordTimes, error) {
 	var p RecordTimes
-	return p, c.callJSON(ctx, http.MethodGet, "/v1/record-times", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
+	err := c.callJSON(ctx, http.MethodGet, "/v1/record-times", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
+	return p, err
 }
 
 // Claim tells the node that another process wants to join with its ID, and passes the admin address
@@ -54,20 +56,23 @@ func (c *Client) Claim(ctx context.Context, by string) error {
 
 // Identity returns the node's identity. It requires no role.
 func (c *Client) Identity(ctx context.Context) (id Identity, err error) {
-	return id, c.callJSON(ctx, http.MethodGet, "/v1/identity", nil, &id)
+	err = c.callJSON(ctx, http.MethodGet, "/v1/identity", nil, &id)
+	return id, err
 }
 
 // Queues returns all queues, sorted by name.
 func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
 	var q []Queue
-	return q, c.callJSON(ctx, http.MethodGet, "/v1/queues", nil, &q)
+	err := c.callJSON(ctx, http.MethodGet, "/v1/queues", nil, &q)
+	return q, err
 }
 
 // Log returns the retained log lines that follow the given sequence number. If that number is
 // beyond the last line, as it can be after a restart, Log returns all lines.
 func (c *Client) Log(ctx context.Context, after uint64) ([]LogLine, error) {
 	var l []LogLine
-	return l, c.callJSON(ctx, http.MethodGet, "/v1/log", url.Values{"after": {strconv.FormatUint(after, 10)}}, &l)
+	err := c.callJSON(ctx, http.MethodGet, "/v1/log", url.Values{"after": {strconv.FormatUint(after, 10)}}, &l)
+	return l, err
 }
 
 // Transfer asks the leader to transfer leadership to the named node. If the name is empty, the
@@ -161,19 +166,20 @@ const statusTimeout = 5 * time.Second
 // whether the node has restarted, because a restart resets the sequence numbers.
 func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
 	after := uint64(0)
-	of := Status{}
+	process := Status{} // identifies the process to which the sequence number belongs
 	wait := retry
 	for ctx.Err() == nil {
-		call, cancel := context.WithTimeout(ctx, statusTimeout)
-		st, err := c.Status(call)
+		statusCtx, cancel := context.WithTimeout(ctx, statusTimeout)
+		st, err := c.Status(statusCtx)
 		cancel()
 		if err == nil {
-			if st.PID != of.PID || !st.StartedAt.Equal(of.StartedAt) {
-				after, of = 0, st
+			if st.PID != process.PID || !st.StartedAt.Equal(process.StartedAt) {
+				after = 0
+				process = st
 			}
-			begun := time.Now()
+			started := time.Now()
 			after = c.readEventStream(ctx, after, again, fn)
-			if time.Since(begun) > time.Second {
+			if time.Since(started) > time.Second { // the stream worked, so reset the backoff
 				wait = retry
 			}
 		}
@@ -209,6 +215,7 @@ func (c *Client) readEventStream(ctx context.Context, after uint64, again <-chan
 	return after
 }
 
+// callJSON sends a request without a body, and decodes the JSON response into out, which may be nil.
 func (c *Client) callJSON(ctx context.Context, method, path string, q url.Values, out any) error {
 	resp, err := c.doRequest(ctx, method, path, q, nil)
 	if err != nil {
@@ -266,6 +273,7 @@ func (c *Client) transportError(err error) error {
 		return err
 	}
 	name := resolver.HostName(c.Address)
+	// A timeout is attributed to DNS if the host name has no known address.
 	if name != "" && err == context.DeadlineExceeded && len(resolver.Cached(name).Addrs) == 0 {
 		err = fmt.Errorf("DNS lookup of %s: %w", name, err)
 	}

@@ -115,7 +115,8 @@ func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, e
 	q := url.Values{}
 	setString(q, "queue", queue)
 	var list []Connection
-	return list, c.callJSON(ctx, http.MethodGet, "/v1/clients", q, &list)
+	err := c.callJSON(ctx, http.MethodGet, "/v1/clients", q, &list)
+	return list, err
 }
 
 // Disconnect closes a client connection. Its unacknowledged messages return to their queues. The
@@ -133,9 +134,9 @@ const MaxBlockDuration = 24 * time.Hour
 // ConsumerSelectors returns the distinct selectors of the connections' consumers, sorted.
 func ConsumerSelectors(list []Connection) (selectors []string) {
 	for _, c := range list {
-		for _, x := range c.Consumers {
-			if x.Selector != "" && !x.Browser {
-				selectors = append(selectors, x.Selector)
+		for _, consumer := range c.Consumers {
+			if consumer.Selector != "" && !consumer.Browser {
+				selectors = append(selectors, consumer.Selector)
 			}
 		}
 	}

@@ -19,5 +19,6 @@ type Config struct {
 
 // Config returns the node's effective configuration.
 func (c *Client) Config(ctx context.Context) (cfg Config, err error) {
-	return cfg, c.callJSON(ctx, http.MethodGet, "/v1/config", nil, &cfg)
+	err = c.callJSON(ctx, http.MethodGet, "/v1/config", nil, &cfg)
+	return cfg, err
 }

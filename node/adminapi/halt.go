@@ -46,10 +46,10 @@ func (r HaltRecord) String() string {
 
 // String describes the halt for operators. The caller prefixes the node ID.
 func (h *Halt) String() string {
-	what := fmt.Sprintf("records: %d", h.Records)
+	contents := fmt.Sprintf("records: %d", h.Records)
 	for _, r := range h.Contents {
 		if r.Error != "" || h.Records == 1 {
-			what += ", including the " + r.String()
+			contents += ", including the " + r.String()
 			break
 		}
 	}
@@ -57,12 +57,12 @@ func (h *Halt) String() string {
 		return fmt.Sprintf(
 			"must be upgraded: a newer version wrote the batch at position %d of epoch %d (%s); "+
 				"the node still replicates, but cannot serve clients; do not skip the batch, because it may hold confirmed messages",
-			h.Position, h.Epoch, what)
+			h.Position, h.Epoch, contents)
 	}
 	return fmt.Sprintf(
 		"cannot apply the batch at position %d of epoch %d (%s): %s; "+
 			"the node cannot serve clients until the batch is skipped; inspect and skip it with: %s",
-		h.Position, h.Epoch, what, h.Error, h.Command)
+		h.Position, h.Epoch, contents, h.Error, h.Command)
 }
 
 // Skip returns the request that skips this batch.

@@ -60,16 +60,20 @@ func DiffSettings(a, b string) (list []SettingDiff) {
 	if a == b {
 		return nil
 	}
-	x, _ := url.ParseQuery(a) // the result holds all valid pairs
-	y, _ := url.ParseQuery(b)
-	for _, name := range slices.Sorted(maps.Keys(x)) {
-		if !y.Has(name) || slices.Equal(x[name], y[name]) {
+	valuesA, _ := url.ParseQuery(a) // the result holds all valid pairs
+	valuesB, _ := url.ParseQuery(b)
+	for _, name := range slices.Sorted(maps.Keys(valuesA)) {
+		if !valuesB.Has(name) || slices.Equal(valuesA[name], valuesB[name]) {
 			continue
 		}
-		d := SettingDiff{Name: name, A: firstMissing(x[name], y[name]), B: firstMissing(y[name], x[name])}
+		d := SettingDiff{
+			Name: name,
+			A:    firstMissing(valuesA[name], valuesB[name]),
+			B:    firstMissing(valuesB[name], valuesA[name]),
+		}
 		if d.A == d.B { // the lists have the same entries in a different order
-			d.A = strings.Join(x[name], ", ")
-			d.B = strings.Join(y[name], ", ")
+			d.A = strings.Join(valuesA[name], ", ")
+			d.B = strings.Join(valuesB[name], ", ")
 		}
 		list = append(list, d)
 	}

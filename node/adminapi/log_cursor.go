@@ -10,10 +10,10 @@ type LogCursor struct{ Last LogLine }
 func (p *LogCursor) Next(ctx context.Context, c *Client) ([]LogLine, error) {
 	lines, err := c.Log(ctx, max(p.Last.Seq, 1)-1)
 	switch {
-	case err != nil || p.Last.Seq == 0:
+	case err != nil || p.Last.Seq == 0: // there is no last line to compare
 	case len(lines) > 0 && lines[0] == p.Last:
 		lines = lines[1:]
-	default:
+	default: // the node has restarted
 		lines, err = c.Log(ctx, 0)
 	}
 	if err != nil {

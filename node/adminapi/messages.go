@@ -41,9 +41,10 @@ type Header struct {
 // Time parses the value as Unix milliseconds. It reports false unless the result is in the years
 // 2010 to 2099.
 func (h Header) Time() (time.Time, bool) {
+	const timestampDigits = 13
 	ms, err := strconv.ParseInt(h.Value, 10, 64)
 	t := time.UnixMilli(ms).UTC()
-	isTimestamp := err == nil && len(h.Value) == 13
+	isTimestamp := err == nil && len(h.Value) == timestampDigits
 	inRange := 2010 <= t.Year() && t.Year() < 2100
 	return t, isTimestamp && inRange
 }
@@ -182,17 +183,18 @@ func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, erro
 	}
 	setString(q, "selector", b.Selector)
 	setString(q, "text", b.Text)
-	var p Page
+	var page Page
 	if b.Body == BrowseWholeBody { // the response may exceed the size limit of callJSON
 		resp, err := c.doRequest(ctx, http.MethodGet, queuePath(queue, "/messages"), q, nil)
 		if err != nil {
-			return p, err
+			return page, err
 		}
 		defer resp.Body.Close()
-		err = json.NewDecoder(io.LimitReader(resp.Body, BrowseWholeBody)).Decode(&p)
-		return p, textfmt.PlainError(err)
+		err = json.NewDecoder(io.LimitReader(resp.Body, BrowseWholeBody)).Decode(&page)
+		return page, textfmt.PlainError(err)
 	}
-	return p, c.callJSON(ctx, http.MethodGet, queuePath(queue, "/messages"), q, &p)
+	err := c.callJSON(ctx, http.MethodGet, queuePath(queue, "/messages"), q, &page)
+	return page, err
 }
 
 // Publish adds a message to a queue, and returns its ID after the commit.
@@ -242,7 +244,8 @@ func (c *Client) DeleteQueue(ctx context.Context, queue string) error {
 // Subscriptions returns the durable subscriptions, sorted by client ID and name.
 func (c *Client) Subscriptions(ctx context.Context) ([]Subscription, error) {
 	var s []Subscription
-	return s, c.callJSON(ctx, http.MethodGet, "/v1/subscriptions", nil, &s)
+	err := c.callJSON(ctx, http.MethodGet, "/v1/subscriptions", nil, &s)
+	return s, err
 }
 
 // Unsubscribe deletes an inactive durable subscription and its messages.

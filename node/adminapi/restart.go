@@ -103,11 +103,11 @@ func (c Cluster) Restart(ctx context.Context, id string) error {
 // CheckRestartAll returns the members, or an error unless all of them are in sync and would start
 // again.
 func (c Cluster) CheckRestartAll(ctx context.Context) (members []string, err error) {
-	a := AvailabilityOf(c.reports(ctx))
-	if err := a.CheckRollingRestart(); err != nil {
+	availability := AvailabilityOf(c.reports(ctx))
+	if err := availability.CheckRollingRestart(); err != nil {
 		return nil, err
 	}
-	for _, id := range a.Memberships[0].Nodes {
+	for _, id := range availability.Memberships[0].Nodes {
 		if c.Nodes[id] == "" {
 			return nil, fmt.Errorf("cannot restart %s, because its admin address is unknown: see baton status", id)
 		}
@@ -115,7 +115,7 @@ func (c Cluster) CheckRestartAll(ctx context.Context) (members []string, err err
 			return nil, err
 		}
 	}
-	return a.Memberships[0].Nodes, nil
+	return availability.Memberships[0].Nodes, nil
 }
 
 // RestartAll restarts all members, one at a time and the leader last. It changes nothing unless
@@ -157,7 +157,7 @@ func (c Cluster) restartChecked(ctx context.Context, id, step string) error {
 	c.report(id, "restarting "+id+step)
 
 	deadline := time.Now().Add(c.ReturnTimeout)
-	returned := false
+	reportedStart := false
 	for {
 		started, pending := checkReturn(c.reports(ctx), id, old.StartedAt)
 		switch {
@@ -170,8 +170,8 @@ func (c Cluster) restartChecked(ctx context.Context, id, step string) error {
 			return fmt.Errorf("%s did not return within %v (%s): see its log on its host", id, c.ReturnTimeout, pending)
 		case time.Now().After(deadline):
 			return fmt.Errorf("%s did not catch up within %v (%s): see baton node logs %[1]s", id, c.ReturnTimeout, pending)
-		case started && !returned:
-			returned = true
+		case started && !reportedStart:
+			reportedStart = true
 			c.report(id, id+" has started and is catching up"+step)
 		}
 		select {
@@ -186,17 +186,19 @@ func (c Cluster) restartChecked(ctx context.Context, id, step string) error {
 // start time identifies the old process.
 func checkReturn(reports []NodeReport, id string, oldStart time.Time) (started bool, pending string) {
 	i := slices.IndexFunc(reports, func(r NodeReport) bool { return r.Node == id })
-	if i < 0 {
+	if i < 0 { // Cluster.reports omits such a node
 		return false, "it denies access"
 	}
-	switch s, a := reports[i].Status, AvailabilityOf(reports); {
+	s := reports[i].Status
+	availability := AvailabilityOf(reports)
+	switch {
 	case s == nil:
 		return false, reports[i].Error
 	case s.StartedAt.Equal(oldStart):
 		return false, "the old process is still stopping"
 	case !s.Ready:
 		return true, s.NotReadyReason
-	case a.Leader == "" || a.Unavailable[id] != "":
+	case availability.Leader == "" || availability.Unavailable[id] != "":
 		return true, "no leader reports it as in sync"
 	}
 	return true, ""
@@ -205,22 +207,22 @@ func checkReturn(reports []NodeReport, id string, oldStart time.Time) (started b
 // reserveStop checks the quorum and asks the leader whether a node may stop. The leader decides one
 // request at a time, so a check that has become outdated cannot cost the quorum.
 func (c Cluster) reserveStop(ctx context.Context, id string) error {
-	a := AvailabilityOf(c.reports(ctx))
-	if err := a.CheckStop(id); err != nil && !c.Force {
+	availability := AvailabilityOf(c.reports(ctx))
+	if err := availability.CheckStop(id); err != nil && !c.Force {
 		return err
 	}
-	if a.Leader == "" || a.Leader == id { // a leader checks the request itself
+	if availability.Leader == "" || availability.Leader == id { // a leader checks the request itself
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
 	defer cancel()
-	err := c.client(a.Leader).ReserveStop(ctx, id)
+	err := c.client(availability.Leader).ReserveStop(ctx, id)
 	if c.Force {
 		return nil
 	}
-	if _, lost := errors.AsType[*UnreachableError](err); lost {
+	if _, unreachable := errors.AsType[*UnreachableError](err); unreachable {
 		return QuorumRiskError(fmt.Sprintf("refusing to stop %s: the leader %s does not respond, so the quorum cannot be checked",
-			id, a.Leader))
+			id, availability.Leader))
 	}
 	return err
 }
@@ -233,7 +235,8 @@ func (c Cluster) reports(ctx context.Context) []NodeReport {
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() {
-			switch s, err := c.status(ctx, id); {
+			s, err := c.status(ctx, id)
+			switch {
 			case err == nil:
 				list[i] = NodeReport{Node: id, Status: &s}
 			case !errors.Is(err, ErrDenied):

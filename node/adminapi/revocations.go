@@ -45,5 +45,6 @@ func (c *Client) Revoke(ctx context.Context, r Revoke) (result Revoked, err erro
 
 // Revocations returns the node's revocation list.
 func (c *Client) Revocations(ctx context.Context) (list []revocation.Entry, err error) {
-	return list, c.callJSON(ctx, http.MethodGet, "/v1/revocations", nil, &list)
+	err = c.callJSON(ctx, http.MethodGet, "/v1/revocations", nil, &list)
+	return list, err
 }

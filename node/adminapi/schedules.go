@@ -76,31 +76,31 @@ type ScheduleFilter struct {
 
 // Valid reports whether the filter sets either All alone or at least one other field.
 func (p ScheduleFilter) Valid() bool {
-	all := p.All
-	p.All = false
-	return all == (p == ScheduleFilter{})
+	hasOtherFields := p != ScheduleFilter{All: p.All}
+	return p.All != hasOtherFields
 }
 
 // Schedules returns one page of scheduled messages from the leader.
-func (c *Client) Schedules(ctx context.Context, l ListSchedules) (SchedulePage, error) {
+func (c *Client) Schedules(ctx context.Context, options ListSchedules) (SchedulePage, error) {
 	q := url.Values{}
-	setString(q, "queue", l.Queue)
-	setString(q, "after", l.After)
-	setNumber(q, "limit", int64(l.Limit))
-	setNumber(q, "body", int64(l.Body))
-	var p SchedulePage
-	return p, c.callJSON(ctx, http.MethodGet, "/v1/schedules", q, &p)
+	setString(q, "queue", options.Queue)
+	setString(q, "after", options.After)
+	setNumber(q, "limit", int64(options.Limit))
+	setNumber(q, "body", int64(options.Body))
+	var page SchedulePage
+	err := c.callJSON(ctx, http.MethodGet, "/v1/schedules", q, &page)
+	return page, err
 }
 
 // RemoveSchedules deletes scheduled messages and returns their number. None of them is delivered
 // afterwards.
-func (c *Client) RemoveSchedules(ctx context.Context, p ScheduleFilter) (removed int, err error) {
+func (c *Client) RemoveSchedules(ctx context.Context, filter ScheduleFilter) (removed int, err error) {
 	q := url.Values{}
-	setString(q, "id", p.ID)
-	setString(q, "queue", p.Queue)
-	setNumber(q, "from", p.From)
-	setNumber(q, "until", p.Until)
-	if p.All {
+	setString(q, "id", filter.ID)
+	setString(q, "queue", filter.Queue)
+	setNumber(q, "from", filter.From)
+	setNumber(q, "until", filter.Until)
+	if filter.All {
 		q.Set("all", "true")
 	}
 	var out Removed

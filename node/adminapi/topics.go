@@ -66,5 +66,6 @@ type TopicSubscription struct {
 // Topics returns the leader's topic statistics, sorted by name.
 func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 	var list []Topic
-	return list, c.callJSON(ctx, http.MethodGet, "/v1/topics", nil, &list)
+	err := c.callJSON(ctx, http.MethodGet, "/v1/topics", nil, &list)
+	return list, err
 }

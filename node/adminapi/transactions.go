@@ -18,7 +18,8 @@ type Transaction struct {
 
 // Transactions returns the prepared transactions, oldest first.
 func (c *Client) Transactions(ctx context.Context) (list []Transaction, err error) {
-	return list, c.callJSON(ctx, http.MethodGet, "/v1/transactions", nil, &list)
+	err = c.callJSON(ctx, http.MethodGet, "/v1/transactions", nil, &list)
+	return list, err
 }
 
 // ResolveTransaction commits a prepared transaction, or rolls it back if commit is false.

@@ -57,14 +57,14 @@ func NewHTTPClient(cfg HTTPConfig) *http.Client {
 			return resolver.DialTLS(ctx, network, address, config)
 		}
 	}
-	limited := func(ctx context.Context, network, address string) (net.Conn, error) {
+	dialWithTimeout := func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		return dial(ctx, network, address)
 	}
 	return &http.Client{
 		Transport: &authTransport{cfg, &http.Transport{
-			DialContext:         limited,
+			DialContext:         dialWithTimeout,
 			MaxIdleConnsPerHost: 4,
 			IdleConnTimeout:     time.Minute,
 		}},
@@ -95,18 +95,18 @@ type authTransport struct {
 }
 
 func (t *authTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	c := t.cfg.Credentials
+	credentials := t.cfg.Credentials
 	switch {
-	case c.Token == "" && c.Login == "":
+	case credentials.Token == "" && credentials.Login == "":
 		return t.base.RoundTrip(r)
 	case !t.cfg.MaySendCredentials(r.URL.Host):
 		return t.roundTripAnonymously(r)
 	}
 	r = r.Clone(r.Context())
-	if c.Token != "" {
-		r.Header.Set("Authorization", "Bearer "+c.Token)
+	if credentials.Token != "" {
+		r.Header.Set("Authorization", "Bearer "+credentials.Token)
 	} else {
-		r.SetBasicAuth(c.Login, c.Password)
+		r.SetBasicAuth(credentials.Login, credentials.Password)
 	}
 	return t.base.RoundTrip(r)
 }

@@ -20,7 +20,8 @@ func (m UnixMilli) Time() time.Time { return time.UnixMilli(int64(m)) }
 
 // MarshalJSON implements [json.Marshaler].
 func (m UnixMilli) MarshalJSON() ([]byte, error) {
-	return json.Marshal(min(max(m, minRFC3339), maxRFC3339).Time().UTC().Format("2006-01-02T15:04:05.000Z07:00"))
+	clamped := min(max(m, minRFC3339), maxRFC3339)
+	return json.Marshal(clamped.Time().UTC().Format("2006-01-02T15:04:05.000Z07:00"))
 }
 
 // UnmarshalJSON implements [json.Unmarshaler]. It accepts any time zone, and ignores null.

@@ -22,12 +22,16 @@ type anonymousClient struct {
 func (g *Authenticator) LoginClient(ctx context.Context, c Credentials) (*User, error) {
 	users := g.Users()
 	address, _ := netip.ParseAddr(c.Address) // an invalid address is in no range
-	anonymous := users.admitAnonymous(anonymousClient{address.Unmap().WithZone(""), c.Login != "" || c.Passcode != ""})
+	anonymous := users.admitAnonymous(anonymousClient{
+		address:        address.Unmap().WithZone(""),
+		hasCredentials: c.Login != "" || c.Passcode != "",
+	})
 	if anonymous == nil || c.Certified != "" {
 		return g.Login(ctx, c)
 	}
 	u := users.findLogin(c.Login)
-	switch err := g.verifyOptionalLogin(ctx, users, u, c); {
+	err := g.verifyOptionalLogin(ctx, users, u, c)
+	switch {
 	case errors.Is(err, ErrRefused):
 		u = anonymous
 	case err != nil:

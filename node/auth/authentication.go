@@ -108,8 +108,8 @@ func Open(path string, log *slog.Logger) (*Authenticator, error) {
 // Users returns the most recently loaded users.
 func (g *Authenticator) Users() *Users { return g.users.Load() }
 
-// Reload reads the users file again and reports whether it has changed. After an error, the
-// previous users remain in effect.
+// Reload reads the users file again and reports whether it has changed. A change clears the passcode
+// cache. After an error, the previous users remain in effect.
 func (g *Authenticator) Reload() (changed bool, err error) {
 	before := g.Users()
 	u, err := loadIfChanged(g.path, before)
@@ -130,12 +130,12 @@ func (g *Authenticator) RefusedLogins() uint64 { return g.failed.Load() }
 // removed, has a new passcode or has lost a permission, or if an anonymous client is no longer
 // admitted. The client must then log in again.
 func (g *Authenticator) Revalidate(u *User) *User {
-	now := g.Users().findLogin(u.Name)
+	current := g.Users().findLogin(u.Name)
 	if u.Anonymous {
-		now = g.Users().admitAnonymous(u.client)
+		current = g.Users().admitAnonymous(u.client)
 	}
-	if now != nil && now.Name == u.Name && now.RetainsAccessOf(u) {
-		return now
+	if current != nil && current.Name == u.Name && current.RetainsAccessOf(u) {
+		return current
 	}
 	return nil
 }
@@ -181,6 +181,7 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 		return err
 	}
 	defer unlockDuplicates()
+	// A duplicate may have logged in during the wait.
 	if g.bypassesThrottle(u, c, source) {
 		return nil
 	}
@@ -245,14 +246,14 @@ var dummyUser = &User{passcode: passcodeHash{salt: "0123456789abcdef"}}
 // passcodes that are in the cache.
 func (g *Authenticator) verifyCached(u *User, c Credentials) bool {
 	u = cmp.Or(u, dummyUser)
-	if u.passcode.rounds == 0 {
+	if u.passcode.rounds == 0 { // a generated passcode
 		return slices.ContainsFunc(c.passcodes(), u.passcode.verify)
 	}
 	g.cache.Lock()
 	defer g.cache.Unlock()
-	proof, ok := g.cache.of[u.passcode.hash]
+	cachedMAC, ok := g.cache.of[u.passcode.hash]
 	return ok && slices.ContainsFunc(c.passcodes(), func(passcode string) bool {
-		return hmac.Equal([]byte(proof), []byte(g.cacheMAC(passcode)))
+		return hmac.Equal([]byte(cachedMAC), []byte(g.cacheMAC(passcode)))
 	})
 }
 
@@ -291,6 +292,8 @@ func (g *Authenticator) cachePasscode(u *User, passcode string) {
 // maxLoggedName limits the length, in bytes, of an untrusted user name in the logs.
 const maxLoggedName = 64
 
+// refuseLogin counts and logs a failed login, and returns the error for the client. Only the log gets
+// the reason.
 func (g *Authenticator) refuseLogin(c Credentials, why string) error {
 	g.failed.Add(1)
 	if attrs, ok := g.refusedLog.Allow(time.Now()); ok {

@@ -110,29 +110,36 @@ func isCovered(rules []destination.Destination, d destination.Destination) bool 
 // rule that matches the name but has the wrong verb or destination kind. Otherwise it picks the
 // rule with the longest common prefix.
 func (u *User) closestRule(verb string, d destination.Destination) string {
-	best, found := 0, ""
-	for _, v := range []string{verb, verbSend, verbReceive} {
-		for _, r := range u.rulesFor(v) {
-			score := 2 * commonLevels(r.Name, d.Name)
-			if destination.Matches(r.Name, d.Name) {
-				score += 1000
+	const (
+		verbScore  = 1 // only breaks ties
+		levelScore = 2
+		matchScore = 1000
+	)
+	bestScore := 0
+	closest := ""
+	for _, ruleVerb := range []string{verb, verbSend, verbReceive} {
+		for _, rule := range u.rulesFor(ruleVerb) {
+			score := levelScore * commonLevels(rule.Name, d.Name)
+			if destination.Matches(rule.Name, d.Name) {
+				score += matchScore
 			}
-			if v == verb {
-				score++
+			if ruleVerb == verb {
+				score += verbScore
 			}
-			if score > best && score > 1 {
-				best, found = score, "may "+v+" "+r.String()
+			if score > bestScore && score > verbScore {
+				bestScore = score
+				closest = "may " + ruleVerb + " " + rule.String()
 			}
 		}
 	}
-	return found
+	return closest
 }
 
 // commonLevels returns the number of leading dot-separated levels that two names share.
 func commonLevels(a, b string) (n int) {
-	x := strings.Split(a, ".")
-	y := strings.Split(b, ".")
-	for n < min(len(x), len(y)) && x[n] == y[n] {
+	levelsA := strings.Split(a, ".")
+	levelsB := strings.Split(b, ".")
+	for n < min(len(levelsA), len(levelsB)) && levelsA[n] == levelsB[n] {
 		n++
 	}
 	return n

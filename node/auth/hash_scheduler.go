@@ -56,8 +56,9 @@ func (h *hashScheduler) acquireSlot(ctx context.Context, name throttleKey) (rele
 // A name without a PBKDF2 hash waits in the same queues, but then sleeps for the duration of a hash
 // without a slot. Random user names thus take as long as real ones, and use almost no CPU time.
 func (g *Authenticator) verifySlow(ctx context.Context, users *Users, u *User, c Credentials) error {
-	h, name := g.hashes, keyOf(c.Login)
-	unlock, err := h.names.lock(ctx, name)
+	scheduler := g.hashes
+	name := keyOf(c.Login)
+	unlock, err := scheduler.names.lock(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -65,12 +66,12 @@ func (g *Authenticator) verifySlow(ctx context.Context, users *Users, u *User, c
 	if g.verifyCached(u, c) { // a login from another address has filled the cache
 		return nil
 	}
-	release, err := h.acquireSlot(ctx, name)
+	release, err := scheduler.acquireSlot(ctx, name)
 	if err != nil {
 		return err
 	}
 
-	timing := h.latest.Load()
+	timing := scheduler.latest.Load()
 	haveTiming := timing != nil && time.Since(timing.at) < hashTimingLifetime
 	if !u.hasChosenPasscode() && haveTiming {
 		release()
@@ -83,22 +84,23 @@ func (g *Authenticator) verifySlow(ctx context.Context, users *Users, u *User, c
 				g.cachePasscode(u, passcode)
 				return nil
 			}
-			h.latest.Store(&hashTiming{duration: time.Since(begin), at: time.Now()})
+			scheduler.latest.Store(&hashTiming{duration: time.Since(begin), at: time.Now()})
 		}
 	}
-	h.failures.add(name)
+	scheduler.failures.add(name)
 	return ErrRefused
 }
 
-// verifyPBKDF2 takes the same time for every user, including an unknown (nil) one.
-func (u *Users) verifyPBKDF2(x *User, passcode string) (matches bool) {
-	done := 0
-	if x.hasChosenPasscode() {
-		matches = x.passcode.verify(passcode)
-		done = x.passcode.rounds
+// verifyPBKDF2 reports whether the passcode matches the user's PBKDF2 hash. It always computes maxRounds
+// iterations, so it takes the same time for every user, including an unknown (nil) one.
+func (u *Users) verifyPBKDF2(user *User, passcode string) (matches bool) {
+	roundsDone := 0
+	if user.hasChosenPasscode() {
+		matches = user.passcode.verify(passcode)
+		roundsDone = user.passcode.rounds
 	}
-	if done < u.maxRounds {
-		deriveKey(passcode, dummyUser.passcode.salt, u.maxRounds-done)
+	if roundsDone < u.maxRounds {
+		deriveKey(passcode, dummyUser.passcode.salt, u.maxRounds-roundsDone)
 	}
 	return matches
 }

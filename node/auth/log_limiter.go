@@ -18,21 +18,21 @@ type LogLimiter struct {
 
 // Allow reports whether another line may be logged. If lines were suppressed since the last allowed
 // line, it also returns their count as slog attributes.
-func (q *LogLimiter) Allow(now time.Time) (more []any, ok bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if now.Sub(q.since) >= time.Minute {
-		q.since = now
-		q.n = 0
+func (l *LogLimiter) Allow(now time.Time) (more []any, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now.Sub(l.since) >= time.Minute {
+		l.since = now
+		l.n = 0
 	}
-	if q.n >= logLinesPerMinute {
-		q.suppressed++
+	if l.n >= logLinesPerMinute {
+		l.suppressed++
 		return nil, false
 	}
-	q.n++
-	if q.suppressed > 0 {
-		more = []any{"not_logged", q.suppressed}
+	l.n++
+	if l.suppressed > 0 {
+		more = []any{"not_logged", l.suppressed}
 	}
-	q.suppressed = 0
+	l.suppressed = 0
 	return more, true
 }

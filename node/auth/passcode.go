@@ -34,9 +34,9 @@ type passcodeHash struct {
 // NewPasscode generates a random passcode. It also returns the hash to store in the users file.
 func NewPasscode() (passcode, hash string) {
 	passcode = rand.Text()
-	s := passcodeHash{salt: newSalt()}
-	s.hash = s.computeHash(passcode)
-	return passcode, s.String()
+	h := passcodeHash{salt: newSalt()}
+	h.hash = h.computeHash(passcode)
+	return passcode, h.String()
 }
 
 // HashPassword returns the PBKDF2 hash of a user-chosen passcode, formatted for the users file. It
@@ -51,9 +51,9 @@ func HashPassword(passcode string) (hash string, err error) {
 // HashImportedPassword is like [HashPassword], but accepts a password of any length, because
 // existing clients already use it. The hash of an empty password matches no login.
 func HashImportedPassword(passcode string) (hash string) {
-	s := passcodeHash{rounds: roundsNew, salt: newSalt()}
-	s.hash = s.computeHash(passcode)
-	return s.String()
+	h := passcodeHash{rounds: roundsNew, salt: newSalt()}
+	h.hash = h.computeHash(passcode)
+	return h.String()
 }
 
 func newSalt() string {
@@ -62,12 +62,14 @@ func newSalt() string {
 	return string(b)
 }
 
-func (s passcodeHash) String() string {
-	text := base64.RawURLEncoding.EncodeToString([]byte(s.salt)) + ":" + base64.RawURLEncoding.EncodeToString([]byte(s.hash))
-	if s.rounds == 0 {
+func (h passcodeHash) String() string {
+	salt := base64.RawURLEncoding.EncodeToString([]byte(h.salt))
+	hash := base64.RawURLEncoding.EncodeToString([]byte(h.hash))
+	text := salt + ":" + hash
+	if h.rounds == 0 {
 		return "s1:" + text
 	}
-	return "p1:" + strconv.Itoa(s.rounds) + ":" + text
+	return "p1:" + strconv.Itoa(h.rounds) + ":" + text
 }
 
 // errNotHashed omits the rejected value, which may be a plaintext passcode.
@@ -76,7 +78,7 @@ var errNotHashed = errors.New(
 
 // parsePasscodeHash parses "s1:SALT:HASH" or "p1:ROUNDS:SALT:HASH". SALT and HASH are in unpadded
 // base64url.
-func parsePasscodeHash(text string) (s passcodeHash, err error) {
+func parsePasscodeHash(text string) (h passcodeHash, err error) {
 	kind, rest, _ := strings.Cut(text, ":")
 	if kind != "s1" && kind != "p1" {
 		return passcodeHash{}, errNotHashed
@@ -84,8 +86,8 @@ func parsePasscodeHash(text string) (s passcodeHash, err error) {
 	if kind == "p1" {
 		var rounds string
 		rounds, rest, _ = strings.Cut(rest, ":")
-		s.rounds, err = strconv.Atoi(rounds)
-		if err != nil || s.rounds < roundsMin || s.rounds > roundsMax {
+		h.rounds, err = strconv.Atoi(rounds)
+		if err != nil || h.rounds < roundsMin || h.rounds > roundsMax {
 			return passcodeHash{}, fmt.Errorf("a p1 password hash must have %d to %d rounds", roundsMin, roundsMax)
 		}
 	}
@@ -99,23 +101,23 @@ func parsePasscodeHash(text string) (s passcodeHash, err error) {
 	if err != nil || len(hash) != sha256.Size {
 		return passcodeHash{}, errNotHashed
 	}
-	s.salt = string(salt)
-	s.hash = string(hash)
-	return s, nil
+	h.salt = string(salt)
+	h.hash = string(hash)
+	return h, nil
 }
 
-// computeHash hashes a passcode with the salt and iteration count of s.
-func (s passcodeHash) computeHash(passcode string) string {
-	if s.rounds == 0 {
-		sum := sha256.Sum256([]byte(s.salt + passcode))
+// computeHash hashes a passcode with the salt and iteration count of h.
+func (h passcodeHash) computeHash(passcode string) string {
+	if h.rounds == 0 {
+		sum := sha256.Sum256([]byte(h.salt + passcode))
 		return string(sum[:])
 	}
-	return deriveKey(passcode, s.salt, s.rounds)
+	return deriveKey(passcode, h.salt, h.rounds)
 }
 
-func (s passcodeHash) verify(passcode string) bool {
-	hash := s.computeHash(passcode)
-	equal := subtle.ConstantTimeCompare([]byte(hash), []byte(s.hash)) == 1
+func (h passcodeHash) verify(passcode string) bool {
+	hash := h.computeHash(passcode)
+	equal := subtle.ConstantTimeCompare([]byte(hash), []byte(h.hash)) == 1
 	return equal && passcode != ""
 }
 

@@ -133,35 +133,35 @@ func Parse(text []byte) (*Users, error) {
 		return nil, err
 	}
 
-	u := &Users{Digest: fileDigest(text), removed: removed, byName: map[string]*User{}}
+	users := &Users{Digest: fileDigest(text), removed: removed, byName: map[string]*User{}}
 	for _, item := range file.Users {
-		x, err := parseUser(item.Fields)
+		user, err := parseUser(item.Fields)
 		switch {
 		case err != nil:
 			return nil, err
-		case x.Name == "":
+		case user.Name == "":
 			return nil, strictyaml.Errorf(item.Line, "the user has no name")
-		case u.byName[x.Name] != nil:
-			return nil, strictyaml.Errorf(item.Line, "duplicate user %s", x.Name)
-		case x.Anonymous && u.anonymous != nil:
+		case users.byName[user.Name] != nil:
+			return nil, strictyaml.Errorf(item.Line, "duplicate user %s", user.Name)
+		case user.Anonymous && users.anonymous != nil:
 			return nil, strictyaml.Errorf(item.Line, "users %s and %s are both anonymous; only one user can be anonymous",
-				u.anonymous.Name, x.Name)
-		case x.Anonymous:
-			u.anonymous = x
+				users.anonymous.Name, user.Name)
+		case user.Anonymous:
+			users.anonymous = user
 		}
-		if err := x.checkAnonymous(); err != nil {
+		if err := user.checkAnonymous(); err != nil {
 			return nil, strictyaml.Errorf(item.Line, "%v", err)
 		}
-		u.byName[x.Name] = x
-		u.List = append(u.List, x)
-		u.maxRounds = max(u.maxRounds, x.passcode.rounds)
+		users.byName[user.Name] = user
+		users.List = append(users.List, user)
+		users.maxRounds = max(users.maxRounds, user.passcode.rounds)
 	}
 
-	isolated := u.hasLogins()
-	for _, x := range u.List {
-		x.isolated = isolated
+	isolated := users.hasLogins()
+	for _, user := range users.List {
+		user.isolated = isolated
 	}
-	return u, nil
+	return users, nil
 }
 
 func isBlank(text []byte) bool {
@@ -183,19 +183,19 @@ func CheckName(name string) error {
 	return nil
 }
 
-func parseUser(y userYAML) (*User, error) {
-	x := &User{}
-	return x, cmp.Or(
-		strictyaml.Set(&x.Name, y.Name, func(name string) (string, error) { return name, CheckName(name) }),
-		strictyaml.Set(&x.passcode, y.Passcode, parsePasscodeHash),
-		strictyaml.Set(&x.Role, y.Role, ParseRole),
-		parseList(&x.Send, y.Send, policy.ParseMatch),
-		parseList(&x.Receive, y.Receive, policy.ParseMatch),
-		parseList(&x.Delete, y.Delete, policy.ParseMatch),
-		parseList(&x.Bypass, y.Bypass, policy.ParseMatch),
-		strictyaml.Set(&x.Anonymous, y.Anonymous, strictyaml.ParseBool),
-		strictyaml.Set(&x.AcceptAnyLogin, y.AcceptAnyLogin, strictyaml.ParseBool),
-		parseList(&x.Addresses, y.Addresses, ParseAddressRange),
+func parseUser(fields userYAML) (*User, error) {
+	user := &User{}
+	return user, cmp.Or(
+		strictyaml.Set(&user.Name, fields.Name, func(name string) (string, error) { return name, CheckName(name) }),
+		strictyaml.Set(&user.passcode, fields.Passcode, parsePasscodeHash),
+		strictyaml.Set(&user.Role, fields.Role, ParseRole),
+		parseList(&user.Send, fields.Send, policy.ParseMatch),
+		parseList(&user.Receive, fields.Receive, policy.ParseMatch),
+		parseList(&user.Delete, fields.Delete, policy.ParseMatch),
+		parseList(&user.Bypass, fields.Bypass, policy.ParseMatch),
+		strictyaml.Set(&user.Anonymous, fields.Anonymous, strictyaml.ParseBool),
+		strictyaml.Set(&user.AcceptAnyLogin, fields.AcceptAnyLogin, strictyaml.ParseBool),
+		parseList(&user.Addresses, fields.Addresses, ParseAddressRange),
 	)
 }
 
@@ -218,8 +218,8 @@ func (u *Users) Find(name string) *User { return u.byName[name] }
 // findLogin returns the user that may log in with the given name, or nil. The name of the anonymous
 // user is not a login.
 func (u *Users) findLogin(name string) *User {
-	if x := u.Find(name); x != u.anonymous {
-		return x
+	if user := u.Find(name); user != u.anonymous {
+		return user
 	}
 	return nil
 }

@@ -93,7 +93,8 @@ func Remove(text []byte, name string) ([]byte, error) {
 // free-standing if a blank line follows it. yaml/v3 attaches such comments to a nearby node.
 func detachComments(n *yaml.Node) string {
 	head := n.HeadComment + "\n"
-	comments := []string{head[:max(strings.LastIndex(head, "\n\n"), 0)]}
+	lastBlankLine := max(strings.LastIndex(head, "\n\n"), 0)
+	comments := []string{head[:lastBlankLine]}
 	for _, child := range n.Content {
 		comments = append(comments, detachComments(child))
 	}
@@ -117,7 +118,9 @@ func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 			return errSideEffect
 		}
 		if k := keyIndex(item, key.Value); k >= 0 {
-			value.LineComment, item.Content[k+1].LineComment = item.Content[k+1].LineComment, ""
+			old := item.Content[k+1]
+			value.LineComment = old.LineComment
+			old.LineComment = ""
 			item.Content[k+1] = value
 		} else {
 			item.Content = append(item.Content, key, value)
@@ -204,7 +207,8 @@ func repairAliases(n *yaml.Node, seen map[*yaml.Node]bool) {
 	for i, child := range n.Content {
 		switch target := child.Alias; {
 		case target != nil && !seen[target]:
-			n.Content[i], target.LineComment = target, ""
+			n.Content[i] = target
+			target.LineComment = ""
 			if target.Kind == yaml.ScalarNode || target.Style&yaml.FlowStyle != 0 {
 				target.LineComment = child.LineComment
 			} else {

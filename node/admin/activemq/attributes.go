@@ -107,15 +107,15 @@ func consumerAttributes(c *adminapi.ConsumerDetails, destinationName string) map
 	}
 }
 
-func brokerAttributes(st adminapi.Status, x *snapshot) map[string]any {
+func brokerAttributes(st adminapi.Status, snap *snapshot) map[string]any {
 	var depth, bytes, enqueued, acked uint64
-	for _, q := range x.queues {
+	for _, q := range snap.queues {
 		depth += q.Depth
 		bytes += q.Bytes
 		enqueued += q.Enqueued
 		acked += q.Acked
 	}
-	for _, t := range x.topics {
+	for _, t := range snap.topics {
 		enqueued += t.Details.Published
 		acked += t.Acked
 	}
@@ -141,11 +141,11 @@ func brokerAttributes(st adminapi.Status, x *snapshot) map[string]any {
 		"TotalDequeueCount":             acked,
 		"AverageMessageSize":            averageSize(bytes, depth),
 		"TotalConsumerCount":            st.Clients.Subscriptions,
-		"TotalProducerCount":            x.details.Producers,
-		"TotalQueuesCount":              len(x.queues),
-		"TotalTopicsCount":              len(x.topics),
+		"TotalProducerCount":            snap.details.Producers,
+		"TotalQueuesCount":              len(snap.queues),
+		"TotalTopicsCount":              len(snap.topics),
 		"CurrentConnectionsCount":       st.Clients.Connections,
-		"TotalConnectionsCount":         x.details.Connections,
+		"TotalConnectionsCount":         snap.details.Connections,
 		"TransportConnectors":           map[string]any{"stomp": "stomp://" + st.Addresses[listener.STOMP]},
 	}
 }

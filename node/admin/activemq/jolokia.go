@@ -112,29 +112,29 @@ const (
 // Jolokia serves the Jolokia protocol. The route pattern must end in the wildcard {path...}, unless
 // it has no subpath.
 func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
-	v := view{source: s, query: r.URL.Query(), left: workBudget, bytesLeft: resultBudget}
+	v := view{source: s, query: r.URL.Query(), workLeft: workBudget, bytesLeft: resultBudget}
 	var out any
 	if r.Method == http.MethodPost {
 		out = v.handlePost(r)
 	} else {
-		q, err := panics.Parse(parsePath, cmp.Or(r.PathValue("path"), v.query.Get("p")))
-		out = v.respondTo(q, err, nil)
+		req, err := panics.Parse(parsePath, cmp.Or(r.PathValue("path"), v.query.Get("p")))
+		out = v.respondTo(req, err, nil)
 	}
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(out); err != nil {
+	var body bytes.Buffer
+	encoder := json.NewEncoder(&body)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(out); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	kind := "text/plain"
+	contentType := "text/plain"
 	if v.query.Get("mimeType") == "application/json" {
-		kind = "application/json"
+		contentType = "application/json"
 	}
-	w.Header().Set("Content-Type", kind+";charset=utf-8")
+	w.Header().Set("Content-Type", contentType+";charset=utf-8")
 	w.Header().Set("Cache-Control", "no-cache")
 	// Escape slashes as Jolokia does. In JSON they occur only inside strings.
-	_, _ = w.Write(bytes.ReplaceAll(bytes.TrimSpace(b.Bytes()), []byte("/"), []byte(`\/`)))
+	_, _ = w.Write(bytes.ReplaceAll(bytes.TrimSpace(body.Bytes()), []byte("/"), []byte(`\/`)))
 }
 
 // splitPath splits a path at slashes. An exclamation mark escapes the next character.
@@ -286,27 +286,27 @@ func attributeOf(b json.RawMessage) (any, error) {
 
 // respondTo executes a request and returns its response. If parsing the request failed, it returns
 // that error as the response.
-func (v *view) respondTo(q request, err error, config map[string]json.RawMessage) any {
+func (v *view) respondTo(req request, err error, config map[string]json.RawMessage) any {
 	if err == nil {
-		q.options, err = parseOptions(v.query, config)
+		req.options, err = parseOptions(v.query, config)
 	}
 	if err != nil {
 		return errorResponseOf(err)
 	}
 
 	// Recovery from a panic is safe, because the request changes no shared state.
-	value, err := panics.Parse(v.executeRequest, &q)
-	if names, ok := q.Attribute.([]string); ok && len(names) == 1 { // Jolokia echoes a single name without the list
-		q.Attribute = names[0]
+	value, err := panics.Parse(v.executeRequest, &req)
+	if names, ok := req.Attribute.([]string); ok && len(names) == 1 { // Jolokia echoes a single name without the list
+		req.Attribute = names[0]
 	}
 	if err != nil {
 		failure := errorResponseOf(err)
 		if failure.Status != http.StatusBadRequest {
-			failure.Request = &q
+			failure.Request = &req
 		}
 		return failure
 	}
-	return response{Request: &q, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}
+	return response{Request: &req, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}
 }
 
 // errorResponseOf returns the response for an error. An error without a Jolokia status is a bad request.

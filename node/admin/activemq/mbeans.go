@@ -42,7 +42,8 @@ type mbeanBuilder struct {
 
 // buildMBeans returns all MBeans of the node, using the given broker name.
 func (s Source) buildMBeans(broker string) []*mbean {
-	st, x := s.Status(), s.takeSnapshot()
+	st := s.Status()
+	snap := s.takeSnapshot()
 	b := &mbeanBuilder{
 		broker:        broker,
 		all:           runtimeMBeans(st),
@@ -59,25 +60,25 @@ func (s Source) buildMBeans(broker string) []*mbean {
 	b.addMBean("HealthView", func() map[string]any {
 		return map[string]any{"CurrentStatus": cmp.Or(st.Reason, "Good")}
 	}, "service", "Health")
-	for i := range x.queues {
-		b.addDestination("Queue", &x.queues[i])
+	for i := range snap.queues {
+		b.addDestination("Queue", &snap.queues[i])
 	}
-	for i := range x.topics {
-		b.addDestination("Topic", &x.topics[i])
+	for i := range snap.topics {
+		b.addDestination("Topic", &snap.topics[i])
 	}
-	for i := range x.durables {
-		b.addDurable(&x.durables[i])
+	for i := range snap.durables {
+		b.addDurable(&snap.durables[i])
 	}
-	for i := range x.details.Consumers {
-		b.addConsumer(&x.details.Consumers[i])
+	for i := range snap.details.Consumers {
+		b.addConsumer(&snap.details.Consumers[i])
 	}
 	b.addMBean("BrokerView", func() map[string]any {
-		a := brokerAttributes(st, x)
-		a["BrokerName"] = broker
+		attributes := brokerAttributes(st, snap)
+		attributes["BrokerName"] = broker
 		for name, list := range b.lists {
-			a[name] = references(list)
+			attributes[name] = references(list)
 		}
-		return a
+		return attributes
 	})
 	return b.all
 }
@@ -113,27 +114,32 @@ func memoryUsage(bytes uint64) map[string]any {
 
 // addMBean adds an MBean of the broker. The keys are pairs of a name and an unescaped value.
 func (b *mbeanBuilder) addMBean(class string, attributes func() map[string]any, keys ...string) *mbean {
-	o := &mbean{objectName{domain: domain, keys: map[string]string{}}, domain + ".broker.jmx." + class, attributes}
-	for pair := range slices.Chunk(append([]string{"type", "Broker", brokerKey, b.broker}, keys...), 2) {
-		o.name.keys[pair[0]] = encodeNamePart(pair[1])
-		o.name.order = append(o.name.order, pair[0])
+	bean := &mbean{
+		name:       objectName{domain: domain, keys: map[string]string{}},
+		class:      domain + ".broker.jmx." + class,
+		attributes: attributes,
 	}
-	b.all = append(b.all, o)
-	return o
+	allKeys := append([]string{"type", "Broker", brokerKey, b.broker}, keys...)
+	for pair := range slices.Chunk(allKeys, 2) {
+		bean.name.keys[pair[0]] = encodeNamePart(pair[1])
+		bean.name.order = append(bean.name.order, pair[0])
+	}
+	b.all = append(b.all, bean)
+	return bean
 }
 
 // addDestination adds the MBean of a destination, whose kind is "Queue" or "Topic".
 func (b *mbeanBuilder) addDestination(kind string, d *destinationRow) {
-	o := b.addMBean(kind+"View", func() map[string]any {
-		a := destinationAttributes(d)
-		a["Subscriptions"] = references(slices.Collect(b.subscriptions[kind].PatternsMatching(d.Name)))
-		return a
+	bean := b.addMBean(kind+"View", func() map[string]any {
+		attributes := destinationAttributes(d)
+		attributes["Subscriptions"] = references(slices.Collect(b.subscriptions[kind].PatternsMatching(d.Name)))
+		return attributes
 	}, "destinationType", kind, "destinationName", d.Name)
-	b.lists[kind+"s"] = append(b.lists[kind+"s"], o)
+	b.lists[kind+"s"] = append(b.lists[kind+"s"], bean)
 }
 
 func (b *mbeanBuilder) addDurable(d *durableRow) {
-	o := b.addMBean("DurableSubscriptionView", func() map[string]any { return durableAttributes(d) },
+	bean := b.addMBean("DurableSubscriptionView", func() map[string]any { return durableAttributes(d) },
 		"destinationType", "Topic",
 		"destinationName", d.Destination,
 		"endpoint", "Consumer",
@@ -143,8 +149,8 @@ func (b *mbeanBuilder) addDurable(d *durableRow) {
 	if d.Consumers == 0 {
 		list = "InactiveDurableTopicSubscribers"
 	}
-	b.lists[list] = append(b.lists[list], o)
-	b.subscriptions["Topic"].Add(d.Destination, o)
+	b.lists[list] = append(b.lists[list], bean)
+	b.subscriptions["Topic"].Add(d.Destination, bean)
 }
 
 // addConsumer adds the MBean of a non-durable subscription. A subscription to both queues and topics
@@ -158,17 +164,17 @@ func (b *mbeanBuilder) addConsumer(c *adminapi.ConsumerDetails) {
 		class = "TopicSubscriptionView"
 		name = strings.Join(c.Topics, ",")
 	}
-	o := b.addMBean(class, func() map[string]any { return consumerAttributes(c, name) },
+	bean := b.addMBean(class, func() map[string]any { return consumerAttributes(c, name) },
 		"destinationType", kind,
 		"destinationName", name,
 		"endpoint", "Consumer",
 		"clientId", c.Client,
 		"consumerId", strconv.FormatUint(c.ID, 10))
-	b.lists[kind+"Subscribers"] = append(b.lists[kind+"Subscribers"], o)
+	b.lists[kind+"Subscribers"] = append(b.lists[kind+"Subscribers"], bean)
 	for _, name := range c.Queues {
-		b.subscriptions["Queue"].Add(name, o)
+		b.subscriptions["Queue"].Add(name, bean)
 	}
 	for _, name := range c.Topics {
-		b.subscriptions["Topic"].Add(name, o)
+		b.subscriptions["Topic"].Add(name, bean)
 	}
 }

@@ -72,9 +72,9 @@ func (s Source) SubscriberPage(w http.ResponseWriter, _ *http.Request) {
 	writePage(w, "subscribers", s.takeSnapshot().durables)
 }
 
-func writePage(w http.ResponseWriter, page string, of any) {
+func writePage(w http.ResponseWriter, page string, data any) {
 	var b bytes.Buffer
-	if err := pages.ExecuteTemplate(&b, page, of); err != nil {
+	if err := pages.ExecuteTemplate(&b, page, data); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

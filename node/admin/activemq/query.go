@@ -10,12 +10,12 @@ import (
 
 // view is the snapshot of MBeans that all Jolokia requests of one HTTP request share.
 type view struct {
-	source Source
-	query  url.Values
-	broker string // brokerName in the loaded MBeans
-	all    []*mbean
-	byName map[string]*mbean
-	left   int // remaining part of workBudget
+	source   Source
+	query    url.Values
+	broker   string // brokerName in the loaded MBeans
+	all      []*mbean
+	byName   map[string]*mbean
+	workLeft int // remaining part of workBudget
 
 	bytesLeft int // remaining part of resultBudget
 }
@@ -23,7 +23,7 @@ type view struct {
 // checkBudgets returns an error if the work budget or the result budget is exhausted.
 func (v *view) checkBudgets() error {
 	const format = "the request is too large; request fewer MBeans or attributes; the limit is %d %s"
-	if v.left < 0 {
+	if v.workLeft < 0 {
 		return jolokiaError(http.StatusBadRequest, illegalArgument, format, workBudget/resultCost, "MBeans")
 	}
 	if v.bytesLeft < 0 {
@@ -63,12 +63,13 @@ func (v *view) attributesOf(o *mbean) map[string]any {
 	all := o.attributes()
 	for _, value := range all {
 		list, _ := value.([]any)
-		v.left -= len(list)
+		v.workLeft -= len(list)
 	}
 	return all
 }
 
 // loadMBeans builds the MBeans for the requested broker name, unless they are already loaded.
+// Replacing the MBeans of another broker name counts against the work budget.
 func (v *view) loadMBeans(asked objectName) {
 	broker := asked.keys[brokerKey]
 	anyBroker := broker == "" || strings.ContainsAny(broker, "*?")
@@ -79,14 +80,14 @@ func (v *view) loadMBeans(asked objectName) {
 		if v.broker == broker {
 			return
 		}
-		v.left -= resultCost * len(v.all)
+		v.workLeft -= resultCost * len(v.all)
 	}
 
 	v.all = v.source.buildMBeans(broker)
 	v.broker = broker
 	v.byName = map[string]*mbean{}
-	for _, o := range v.all {
-		v.byName[o.name.String()] = o
+	for _, bean := range v.all {
+		v.byName[bean.name.String()] = bean
 	}
 }
 
@@ -103,14 +104,14 @@ func (v *view) findMBeans(n objectName) ([]*mbean, error) {
 			found = append(found, o)
 		}
 	} else {
-		v.left -= len(v.all)
+		v.workLeft -= len(v.all)
 		for _, o := range v.all {
 			if n.matchesName(o.name) {
 				found = append(found, o)
 			}
 		}
 	}
-	v.left -= resultCost * len(found)
+	v.workLeft -= resultCost * len(found)
 	return found, v.checkBudgets()
 }
 
@@ -214,36 +215,36 @@ func readAttributes(all map[string]any, q *request) (any, error) {
 // readAll returns the requested attributes, keyed by MBean name. It omits MBeans that have none of
 // them.
 func (v *view) readAll(found []*mbean, asked string, q *request) (any, error) {
-	want, _ := q.Attribute.([]string)
+	wanted, _ := q.Attribute.([]string)
 	if one, ok := q.Attribute.(string); ok {
-		want = []string{one}
+		wanted = []string{one}
 	}
 	out := map[string]any{}
-	for _, o := range found {
+	for _, bean := range found {
 		err := v.checkBudgets()
 		if err != nil {
 			return nil, err
 		}
-		all := v.attributesOf(o)
-		v.left -= len(want)
-		if want != nil {
-			some := map[string]any{}
-			for _, name := range want {
-				if value, ok := all[name]; ok {
-					some[name] = value
+		attributes := v.attributesOf(bean)
+		v.workLeft -= len(wanted)
+		if wanted != nil {
+			selected := map[string]any{}
+			for _, name := range wanted {
+				if value, ok := attributes[name]; ok {
+					selected[name] = value
 				}
 			}
-			all = some
-			if len(all) == 0 {
+			attributes = selected
+			if len(attributes) == 0 {
 				continue
 			}
 		}
-		name := o.name.format(q.options.canonical)
-		err = v.chargeResult(name, all)
+		name := bean.name.format(q.options.canonical)
+		err = v.chargeResult(name, attributes)
 		if err != nil {
 			return nil, err
 		}
-		out[name] = all
+		out[name] = attributes
 	}
 	if len(out) == 0 {
 		return nil, jolokiaError(http.StatusNotFound, noInstance, "No MBean with pattern %s found for reading attributes", asked)
@@ -316,25 +317,25 @@ func (v *view) listMBeans(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := map[string]any{}
-	for _, o := range found {
+	byDomain := map[string]any{}
+	for _, bean := range found {
 		attributes := map[string]any{}
-		for name, value := range v.attributesOf(o) {
+		for name, value := range v.attributesOf(bean) {
 			attributes[name] = map[string]any{"rw": false, "type": javaType(value), "desc": ""}
 		}
-		err = v.chargeResult(o.name.String(), attributes)
+		err = v.chargeResult(bean.name.String(), attributes)
 		if err != nil {
 			return nil, err
 		}
-		of, ok := all[o.name.domain].(map[string]any)
+		byKeys, ok := byDomain[bean.name.domain].(map[string]any)
 		if !ok {
-			of = map[string]any{}
-			all[o.name.domain] = of
+			byKeys = map[string]any{}
+			byDomain[bean.name.domain] = byKeys
 		}
-		of[o.name.keyProperties()] = map[string]any{
+		byKeys[bean.name.keyProperties()] = map[string]any{
 			"attr":  attributes,
 			"op":    map[string]any{},
-			"class": o.class,
+			"class": bean.class,
 			"desc":  "",
 		}
 	}
@@ -344,7 +345,7 @@ func (v *view) listMBeans(q *request) (any, error) {
 			steps[1] = name.keyProperties()
 		}
 	}
-	value, err := selectPath(all, joinPath(steps))
+	value, err := selectPath(byDomain, joinPath(steps))
 	if err != nil || q.options.maxDepth <= 0 {
 		return value, err
 	}

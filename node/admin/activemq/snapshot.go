@@ -34,40 +34,40 @@ func (d durableRow) Undelivered() uint64 {
 }
 
 func (s Source) takeSnapshot() *snapshot {
-	x := &snapshot{details: s.Details()}
-	counters := map[[2]string]adminapi.Queue{}
+	snap := &snapshot{details: s.Details()}
+	counters := map[[2]string]adminapi.Queue{} // by client ID and subscription name
 	for _, q := range s.Queues() {
 		if q.Subscription != "" {
 			counters[[2]string{q.ClientID, q.Subscription}] = q
 		} else {
-			x.queues = append(x.queues, destinationRow{q, x.details.Queues[q.Name]})
+			snap.queues = append(snap.queues, destinationRow{q, snap.details.Queues[q.Name]})
 		}
 	}
-	list, _ := s.Subscriptions() // Subscriptions fails only if this node is not the leader
-	for _, d := range list {
-		if d.ClientID == "" { // ActiveMQ lists the queue of a virtual topic only as a queue
+	subscriptions, _ := s.Subscriptions() // Subscriptions fails only if this node is not the leader
+	for _, sub := range subscriptions {
+		if sub.ClientID == "" { // ActiveMQ lists the queue of a virtual topic only as a queue
 			continue
 		}
-		for topic := range strings.SplitSeq(d.Destination, ",") {
-			d.Destination = strings.TrimPrefix(topic, "/topic/")
-			x.durables = append(x.durables, durableRow{d, counters[[2]string{d.ClientID, d.Name}]})
+		for topic := range strings.SplitSeq(sub.Destination, ",") {
+			sub.Destination = strings.TrimPrefix(topic, "/topic/")
+			snap.durables = append(snap.durables, durableRow{sub, counters[[2]string{sub.ClientID, sub.Name}]})
 		}
 	}
-	slices.SortStableFunc(x.durables, func(a, b durableRow) int {
+	slices.SortStableFunc(snap.durables, func(a, b durableRow) int {
 		return strings.Compare(a.Destination, b.Destination)
 	})
-	x.topics = x.aggregateTopics()
-	return x
+	snap.topics = snap.aggregateTopics()
+	return snap
 }
 
 // aggregateTopics combines the counters of each topic with those of its subscriptions. As in
 // ActiveMQ, the size of a topic is 0, and its consumers include offline durable subscribers and
 // matching wildcard subscribers.
-func (x *snapshot) aggregateTopics() (list []destinationRow) {
+func (snap *snapshot) aggregateTopics() (list []destinationRow) {
 	topics := map[string]*destinationRow{}
 	findOrAdd := func(name string) *destinationRow {
 		if topics[name] == nil {
-			d := x.details.Topics[name]
+			d := snap.details.Topics[name]
 			topics[name] = &destinationRow{
 				Queue: adminapi.Queue{
 					Name:             name,
@@ -81,12 +81,12 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 		}
 		return topics[name]
 	}
-	for name := range x.details.Topics {
+	for name := range snap.details.Topics {
 		findOrAdd(name)
 	}
 
 	var subscribed destination.Tree[struct{}]
-	for _, c := range x.details.Consumers {
+	for _, c := range snap.details.Consumers {
 		for _, name := range c.Topics {
 			subscribed.Add(name, struct{}{})
 		}
@@ -95,13 +95,14 @@ func (x *snapshot) aggregateTopics() (list []destinationRow) {
 			continue
 		}
 		if t := topics[c.Topics[0]]; t != nil {
+			// Acked starts as the number of deliveries, which includes the unacknowledged ones.
 			unacked := min(uint64(c.Unacked), t.Acked)
 			t.Unacked += int(unacked)
 			t.Acked -= unacked
 		}
 	}
 
-	for _, d := range x.durables {
+	for _, d := range snap.durables {
 		subscribed.Add(d.Destination, struct{}{})
 		t := findOrAdd(d.Destination)
 		c := d.Counters

@@ -44,38 +44,40 @@ func Open(dir, node string, log *slog.Logger) *Log {
 }
 
 // AddOperator records an authorized request of an operator with the current time.
-func (l *Log) AddOperator(c adminapi.AuditEntry) {
+func (l *Log) AddOperator(entry adminapi.AuditEntry) {
 	if l != nil {
-		l.add(l.operators, c)
+		l.add(l.operators, entry)
 	}
 }
 
 // AddClient records an entry that a user without the operate role can cause, such as a client's change
 // or a denied request. Additional key-value pairs appear only in the node's log.
-func (l *Log) AddClient(c adminapi.AuditEntry, more ...any) {
+func (l *Log) AddClient(entry adminapi.AuditEntry, more ...any) {
 	if l != nil {
-		l.add(l.clients, c, more...)
+		l.add(l.clients, entry, more...)
 	}
 }
 
-func (l *Log) add(to *stream, c adminapi.AuditEntry, more ...any) {
-	l.LogOnly(c, more...)
-	c.At = time.Now().UTC()
-	c.Node = l.node
-	to.add(c)
+func (l *Log) add(to *stream, entry adminapi.AuditEntry, more ...any) {
+	l.LogOnly(entry, more...)
+	entry.At = time.Now().UTC()
+	entry.Node = l.node
+	to.add(entry)
 }
 
 // LogOnly writes an entry only to the node's log. Use it for unauthenticated callers, which could
 // otherwise flood the audit log.
-func (l *Log) LogOnly(c adminapi.AuditEntry, more ...any) {
+func (l *Log) LogOnly(entry adminapi.AuditEntry, more ...any) {
 	if l == nil {
 		return
 	}
-	args := []any{"operation", c.Verb, "user", c.User, "remote", c.Remote, "target", c.What}
-	if c.Messages != nil {
-		args = append(args, "messages", *c.Messages)
+	args := []any{"operation", entry.Verb, "user", entry.User, "remote", entry.Remote, "target", entry.What}
+	if entry.Messages != nil {
+		args = append(args, "messages", *entry.Messages)
 	}
-	l.log.Info("audit", append(append(args, "outcome", c.Outcome), more...)...)
+	args = append(args, "outcome", entry.Outcome)
+	args = append(args, more...)
+	l.log.Info("audit", args...)
 }
 
 // List returns the most recent entries of operators and of clients, oldest first.

@@ -40,19 +40,19 @@ func openStream(path string, log *slog.Logger, end <-chan struct{}) *stream {
 		end:   end,
 		done:  make(chan struct{}),
 	}
-	for _, p := range []string{rotatedPath(path), path} {
-		text, err := os.ReadFile(p)
+	for _, file := range []string{rotatedPath(path), path} {
+		text, err := os.ReadFile(file)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			log.Warn("cannot read the audit log file", "error", err)
 		}
 		for line := range bytes.Lines(text) {
-			var c adminapi.AuditEntry
-			if json.Unmarshal(line, &c) == nil { // skip a line that a crash left incomplete
-				s.addToList(c)
+			var entry adminapi.AuditEntry
+			if json.Unmarshal(line, &entry) == nil { // skip a line that a crash left incomplete
+				s.addToList(entry)
 			}
 		}
 		lastLineIncomplete := len(text) > 0 && !bytes.HasSuffix(text, []byte{'\n'})
-		if p == path && lastLineIncomplete {
+		if file == path && lastLineIncomplete {
 			s.lines <- []byte{'\n'} // the next entry must start on its own line
 		}
 	}
@@ -62,18 +62,20 @@ func openStream(path string, log *slog.Logger, end <-chan struct{}) *stream {
 
 func rotatedPath(path string) string { return path + ".1" }
 
-func (s *stream) addToList(c adminapi.AuditEntry) {
+func (s *stream) addToList(entry adminapi.AuditEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.list = append(s.list, c)
+	s.list = append(s.list, entry)
 	if len(s.list) > maxEntries {
 		s.list = slices.Delete(s.list, 0, len(s.list)-maxEntries)
 	}
 }
 
-func (s *stream) add(c adminapi.AuditEntry) {
-	s.addToList(c)
-	line, err := json.Marshal(c)
+// add keeps an entry in memory and queues it for the file. If the queue is full, it logs a warning,
+// and the file lacks the entry.
+func (s *stream) add(entry adminapi.AuditEntry) {
+	s.addToList(entry)
+	line, err := json.Marshal(entry)
 	if err != nil {
 		panic(err) // an entry contains only strings and numbers
 	}
@@ -97,6 +99,7 @@ func (s *stream) runWrite() {
 	var f *os.File
 	defer func() { f.Close() }() // os.File.Close accepts a nil file
 	for {
+		// Queued lines have priority over s.end.
 		var line []byte
 		select {
 		case line = <-s.lines:

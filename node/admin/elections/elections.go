@@ -78,23 +78,23 @@ func (e Elections) Recover(ctx context.Context, request adminapi.RecoveryRequest
 	if err != nil || !znode.ViewOf(snap).Connected {
 		return adminapi.Recovery{}, adminapi.ErrRetryLater
 	}
-	r, err := planRecovery(snap, progress, request.Nodes)
+	plan, err := planRecovery(snap, progress, request.Nodes)
 	if err != nil {
 		return adminapi.Recovery{}, fmt.Errorf("%w; nothing was changed", err)
 	}
-	report := r.report()
+	report := plan.report()
 	if !apply {
 		return report, nil
 	}
-	if err := r.checkPreview(request); err != nil {
+	if err := plan.checkPreview(request); err != nil {
 		return report, err
 	}
-	if r.view.Exists {
-		err = g.WriteCluster(ctx, znode.ClusterData(r.next), r.view.Version)
+	if plan.view.Exists {
+		err = g.WriteCluster(ctx, znode.ClusterData(plan.next), plan.view.Version)
 	} else {
-		err = g.CreateCluster(ctx, znode.ClusterData(r.next))
+		err = g.CreateCluster(ctx, znode.ClusterData(plan.next))
 	}
-	report.Epoch = uint64(r.next.Epoch)
+	report.Epoch = uint64(plan.next.Epoch)
 	return report, err
 }
 
@@ -123,18 +123,19 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 	}
 
 	clusterID := ""
-	for _, s := range nodes {
-		if s.Role == adminapi.RoleRefused {
+	for _, node := range nodes {
+		if node.Role == adminapi.RoleRefused {
 			continue
 		}
-		if err := checkRecoveryNode(s, clusterID); err != nil {
+		if err := checkRecoveryNode(node, clusterID); err != nil {
 			return nil, err
 		}
-		r.running[s.Node] = s
-		r.offers[s.Node] = newestUsableLog(s.Storage)
-		clusterID = cmp.Or(clusterID, s.ClusterID)
+		r.running[node.Node] = node
+		r.offers[node.Node] = newestUsableLog(node.Storage)
+		clusterID = cmp.Or(clusterID, node.ClusterID)
 	}
 
+	// The cluster gets a random ID if no node knows the old one.
 	r.next, r.chosen, err = election.Force(r.view, r.offers, cmp.Or(clusterID, rand.Text()), rand.Text())
 	if err != nil {
 		return nil, err
@@ -229,7 +230,7 @@ func (r *recovery) report() adminapi.Recovery {
 	var logs []adminapi.RecoveryLog
 	var newest record.LogEnd // highest known end of any log
 	var down []string
-	row := func(id, name, state, intact string, end record.LogEnd) {
+	addLog := func(id, name, state, intact string, end record.LogEnd) {
 		logs = append(logs, adminapi.RecoveryLog{
 			Node:       id,
 			Log:        name,
@@ -240,8 +241,8 @@ func (r *recovery) report() adminapi.Recovery {
 		newest = newest.Max(end)
 	}
 	for _, id := range r.memberIDs() {
-		status, runs := r.running[id]
-		if !runs {
+		status, isRunning := r.running[id]
+		if !isRunning {
 			logs = append(logs, adminapi.RecoveryLog{
 				Node:       id,
 				Log:        "?",
@@ -253,17 +254,17 @@ func (r *recovery) report() adminapi.Recovery {
 			down = append(down, id)
 			continue
 		}
-		s := status.Storage
-		if s.Corruption == "" {
-			had := parseLogEnd(s.End).Max(parseLogEnd(s.LostEnd)).Max(r.progress[id].End)
-			row(id, store.CurrentLog, r.diskState(status), describeRecoveryEnd(parseLogEnd(s.End)), had)
+		storage := status.Storage
+		if storage.Corruption == "" {
+			reached := parseLogEnd(storage.End).Max(parseLogEnd(storage.LostEnd)).Max(r.progress[id].End)
+			addLog(id, store.CurrentLog, r.diskState(status), describeRecoveryEnd(parseLogEnd(storage.End)), reached)
 		}
-		for _, c := range s.Logs {
+		for _, stored := range storage.Logs {
 			state := "quarantined"
-			if c.Name == store.CurrentLog {
+			if stored.Name == store.CurrentLog {
 				state = "corrupt"
 			}
-			row(id, c.Name, state, cmp.Or(c.Error, describeRecoveryEnd(parseLogEnd(c.Usable))), parseLogEnd(c.End))
+			addLog(id, stored.Name, state, cmp.Or(stored.Error, describeRecoveryEnd(parseLogEnd(stored.Usable))), parseLogEnd(stored.End))
 		}
 	}
 	end := r.offers[r.chosen].End
@@ -291,6 +292,8 @@ func (r *recovery) memberIDs() []string {
 	return slices.Compact(ids)
 }
 
+// diskState describes the current log of a running node: "incomplete", "new disk" or "intact". A disk
+// is new if its incarnation differs from the one in the cluster record or, without that, in the progress record.
 func (r *recovery) diskState(s adminapi.RecoveryNode) string {
 	switch {
 	case parseLogEnd(s.Storage.End).Before(parseLogEnd(s.Storage.LostEnd)):
@@ -329,6 +332,7 @@ func describeRecoveryEnd(e record.LogEnd) string {
 	return e.String()
 }
 
+// describeRecorded formats the log end that the progress record holds for a node that is down.
 func describeRecorded(e record.LogEnd) string {
 	if e == (record.LogEnd{}) {
 		return "?"

@@ -44,7 +44,8 @@ func (l *Lines) After(seq uint64) []adminapi.LogLine {
 		seq = 0
 	}
 	list := []adminapi.LogLine{}
-	for n := max(seq, l.last-min(l.last, linesMax)); n < l.last; n++ {
+	overwritten := l.last - min(l.last, linesMax)
+	for n := max(seq, overwritten); n < l.last; n++ {
 		list = append(list, adminapi.LogLine{Seq: n + 1, Text: l.kept[n%linesMax]})
 	}
 	return list

@@ -19,7 +19,8 @@ type RepeatFilter struct {
 	reported map[string]time.Time
 }
 
-// Allow reports whether the event identified by key should be reported now.
+// Allow reports whether the event identified by key should be reported now. If so, it suppresses the
+// key for repeatInterval. It refuses all keys while MaxRepeatKeys are suppressed.
 func (f *RepeatFilter) Allow(key string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -44,7 +45,8 @@ func (e *ReloadError) Set(err error) (isNew bool) {
 		e.text.Store("")
 		return false
 	}
-	return e.text.Swap(err.Error()) != err.Error()
+	previous := e.text.Swap(err.Error())
+	return previous != err.Error()
 }
 
 // Get returns the text of the latest error, or "".

@@ -40,11 +40,14 @@ func New(status func() adminapi.Status, snapshot func() group.Snapshot) *Guard {
 	return &Guard{status: status, snapshot: snapshot}
 }
 
+// ReserveStop checks that a node may stop, and counts a member as unavailable for stopReservationTime.
+// An empty ID means this node, and force skips the check. A node that does not lead reserves nothing,
+// and refuses only the unforced stop of another node.
 func (g *Guard) ReserveStop(id string, force bool) error {
 	status := g.status()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	a, leads := g.availability(status)
+	availability, leads := g.availability(status)
 	id = cmp.Or(id, status.Node)
 	if !leads {
 		if id == status.Node || force {
@@ -53,10 +56,10 @@ func (g *Guard) ReserveStop(id string, force bool) error {
 		return adminapi.QuorumRiskError("refusing to stop " + id + ": the leader has just changed, so the quorum cannot be checked")
 	}
 
-	if err := a.CheckStop(id); err != nil && !force {
+	if err := availability.CheckStop(id); err != nil && !force {
 		return err
 	}
-	isMember := slices.ContainsFunc(a.Memberships, func(m adminapi.Membership) bool { return slices.Contains(m.Nodes, id) })
+	isMember := slices.ContainsFunc(availability.Memberships, func(m adminapi.Membership) bool { return slices.Contains(m.Nodes, id) })
 	if isMember {
 		if g.stopping == nil {
 			g.stopping = map[string]time.Time{}
@@ -73,22 +76,25 @@ func (g *Guard) ReleaseStop(id string) {
 	delete(g.stopping, id)
 }
 
+// CheckChange checks that a membership change keeps the quorum. If so, later checks include the
+// resulting members for changeReservationTime.
 func (g *Guard) CheckChange(join, leave []string) error {
 	status := g.status()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	a, leads := g.availability(status)
+	availability, leads := g.availability(status)
 	if !leads {
 		return nil // the operation itself fails
 	}
-	err := a.CheckChange(join, leave)
+	err := availability.CheckChange(join, leave)
 	if err == nil {
-		g.target = a.MembersAfter(join, leave)
+		g.target = availability.MembersAfter(join, leave)
 		g.targetAt = time.Now()
 	}
 	return err
 }
 
+// CheckTransfer checks that the cluster can serve clients after a leadership transfer.
 func (g *Guard) CheckTransfer() error {
 	status := g.status()
 	g.mu.Lock()

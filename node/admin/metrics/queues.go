@@ -92,16 +92,16 @@ type seriesSet struct {
 
 // splitSeries separates the destinations that get their own time series from the rest. Below the
 // limit, the destinations with the highest weight are added first.
-func splitSeries[T any](l *seriesSet, all []T, limit int, describe func(T) (name string, weight uint64)) (own, others []T) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func splitSeries[T any](series *seriesSet, all []T, limit int, describe func(T) (name string, weight uint64)) (own, others []T) {
+	series.mu.Lock()
+	defer series.mu.Unlock()
 	names := make(map[string]bool, min(len(all), limit))
-	for _, x := range all {
-		if name, _ := describe(x); l.names[name] {
+	for _, item := range all {
+		if name, _ := describe(item); series.names[name] {
 			names[name] = true
-			own = append(own, x)
+			own = append(own, item)
 		} else {
-			others = append(others, x)
+			others = append(others, item)
 		}
 	}
 	slices.SortStableFunc(others, func(a, b T) int {
@@ -109,13 +109,13 @@ func splitSeries[T any](l *seriesSet, all []T, limit int, describe func(T) (name
 		nameB, weightB := describe(b)
 		return cmp.Or(cmp.Compare(weightB, weightA), cmp.Compare(nameA, nameB))
 	})
-	n := min(limit-len(own), len(others))
-	for _, x := range others[:n] {
-		name, _ := describe(x)
+	added := min(limit-len(own), len(others))
+	for _, item := range others[:added] {
+		name, _ := describe(item)
 		names[name] = true
 	}
-	l.names = names
-	return append(own, others[:n]...), others[n:]
+	series.names = names
+	return append(own, others[:added]...), others[added:]
 }
 
 func (c collector) collectQueues(out output) {

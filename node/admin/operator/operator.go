@@ -68,8 +68,8 @@ func (o Operator) changeBroker(do func(*broker.Admin) error) error {
 // toAPIError attaches an HTTP status and an API error code to known errors. It returns other errors
 // unchanged.
 func toAPIError(err error) error {
-	for _, c := range []struct {
-		is     error
+	for _, known := range []struct {
+		err    error
 		status int
 		code   string
 	}{
@@ -91,8 +91,8 @@ func toAPIError(err error) error {
 		{broker.ErrClosed, http.StatusServiceUnavailable, "in_doubt"},
 		{context.Canceled, http.StatusServiceUnavailable, "in_doubt"},
 	} {
-		if errors.Is(err, c.is) {
-			return &admin.StatusError{Status: c.status, Code: c.code, Err: err}
+		if errors.Is(err, known.err) {
+			return &admin.StatusError{Status: known.status, Code: known.code, Err: err}
 		}
 	}
 	return err
@@ -103,6 +103,7 @@ func (o Operator) Browse(_ context.Context, queue string, p adminapi.Browse) (ad
 }
 
 func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
+	const maxPriority = 9
 	m := record.Message{
 		Priority:  destination.PriorityNormal,
 		Transient: p.Transient,
@@ -111,7 +112,7 @@ func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 		Body:      p.Body,
 	}
 	if p.Priority != nil {
-		m.Priority = min(*p.Priority, 9)
+		m.Priority = min(*p.Priority, maxPriority)
 	}
 	if p.Text != "" {
 		m.Body = []byte(p.Text)

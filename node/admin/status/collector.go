@@ -135,4 +135,4 @@ func (c *Collector) Run(ctx context.Context) {
 }
 
 // SetMember records whether the node's znode is in the election group.
-func (c *Collector) SetMember(is bool) { c.ready.isMember.Store(is) }
+func (c *Collector) SetMember(isMember bool) { c.ready.isMember.Store(isMember) }

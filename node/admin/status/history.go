@@ -42,8 +42,9 @@ type workloadFindings struct {
 func (c *Collector) sampleNode(ctx context.Context) {
 	var tracker problem.NodeTracker
 	for sleep.UntilTick(ctx, historyInterval) {
-		m := c.cfg.Store.Log().Metrics()
-		symptoms := tracker.Observe(c.basicStatus(c.cfg.Roles.Role()), problem.Syncs{Count: m.Flushes, Total: m.FlushTotal})
+		logMetrics := c.cfg.Store.Log().Metrics()
+		syncs := problem.Syncs{Count: logMetrics.Flushes, Total: logMetrics.FlushTotal}
+		symptoms := tracker.Observe(c.basicStatus(c.cfg.Roles.Role()), syncs)
 		c.history.node.Store(&symptoms)
 	}
 }
@@ -55,6 +56,7 @@ func (c *Collector) sampleWorkload(ctx context.Context) {
 	queues := 0 // number of queues in the last sample
 	for sleep.For(ctx, workloadInterval(queues)) {
 		b, server, err := c.cfg.Roles.Service()
+		// Discard the state of a broker that has closed. If err is not nil, b is nil.
 		if last := c.history.workload.Load(); last != nil && last.broker != b {
 			c.history.workload.Store(nil)
 			tracker = problem.WorkloadTracker{}
@@ -65,16 +67,16 @@ func (c *Collector) sampleWorkload(ctx context.Context) {
 			continue
 		}
 
-		w := b.Admin().Workload()
-		w.Queues = cache.readQueues(&c.cfg, b)
-		w.Clients = server.Symptoms()
-		found := &workloadFindings{Findings: tracker.Observe(time.Now(), w), broker: b}
+		workload := b.Admin().Workload()
+		workload.Queues = cache.readQueues(&c.cfg, b)
+		workload.Clients = server.Symptoms()
+		found := &workloadFindings{Findings: tracker.Observe(time.Now(), workload), broker: b}
 		concernsClient := slices.ContainsFunc(found.Symptoms, func(x adminapi.Symptom) bool { return x.Remote != "" })
 		if concernsClient {
 			identifyClients(found.Symptoms, server.Connections(""))
 		}
 		c.history.workload.Store(found)
-		queues = len(w.Queues)
+		queues = len(workload.Queues)
 	}
 }
 
@@ -117,13 +119,14 @@ func (c *queueCache) readQueues(cfg *Config, b *broker.Broker) []adminapi.Queue 
 func identifyClients(symptoms []adminapi.Symptom, conns []adminapi.Connection) {
 	for i := range symptoms {
 		symptom := &symptoms[i]
-		at := slices.IndexFunc(conns, func(c adminapi.Connection) bool { return c.Address == symptom.Remote })
-		if at < 0 { // the client has left, or the symptom concerns no single connection
+		index := slices.IndexFunc(conns, func(c adminapi.Connection) bool { return c.Address == symptom.Remote })
+		if index < 0 { // the client has left, or the symptom concerns no single connection
 			symptom.Client = cmp.Or(symptom.Client, symptom.Remote)
 			continue
 		}
-		id, name := conns[at].ID, conns[at].DisplayName()
+		id, name := conns[index].ID, conns[index].DisplayName()
 		symptom.Client = fmt.Sprintf("%.64s", cmp.Or(name, symptom.Remote))
+		// A truncated, missing or ambiguous name does not identify the connection, so add its ID.
 		if symptom.Client != name || namesOtherConnection(conns, name, id) {
 			symptom.Connection = id
 		}
@@ -148,10 +151,10 @@ func (c *Collector) currentWorkload() *workloadFindings {
 
 // addHistory sets Status.History.
 func (c *Collector) addHistory(s *adminapi.Status, elections []adminapi.Election) {
-	w := c.currentWorkload()
-	s.History = adminapi.History{Symptoms: w.Symptoms, Omitted: w.Omitted, Elections: elections}
+	workload := c.currentWorkload()
+	s.History = adminapi.History{Symptoms: workload.Symptoms, Omitted: workload.Omitted, Elections: elections}
 	s.History.Crashes, s.History.LinkBreaks = c.cfg.Parts.Faults()
-	if own := c.history.node.Load(); own != nil {
-		s.History.Symptoms = slices.Concat(*own, w.Symptoms)
+	if nodeSymptoms := c.history.node.Load(); nodeSymptoms != nil {
+		s.History.Symptoms = slices.Concat(*nodeSymptoms, workload.Symptoms)
 	}
 }

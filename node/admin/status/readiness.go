@@ -41,7 +41,8 @@ func (m *readinessMonitor) takeSample() {
 	if f := m.cfg.Roles.Follower(); f != nil {
 		if link := f.Status(); link.Connected && link.InSync {
 			applied, _ := m.cfg.Store.Applied()
-			s.Connected, s.Local = link.Since, min(applied, m.cfg.Store.Log().Positions().Flush)
+			s.Connected = link.Since
+			s.Local = min(applied, m.cfg.Store.Log().Positions().Flush)
 			s.LeaderCommit = link.LeaderCommit
 			s.LeaderTime = link.HeartbeatSent
 		}
@@ -58,6 +59,7 @@ func (m *readinessMonitor) addReadiness(s *adminapi.Status) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	broken, reason := m.paths.Observe(s, probes)
-	s.BrokenPaths, s.NotReadyReason = broken, cmp.Or(m.tracker.Check(s, s.DiskFault != ""), reason)
+	s.BrokenPaths = broken
+	s.NotReadyReason = cmp.Or(m.tracker.Check(s, s.DiskFault != ""), reason)
 	s.Ready = s.NotReadyReason == ""
 }

@@ -14,31 +14,32 @@ import (
 
 // addLeaderStatus adds the leader's quorum, followers and clients to the status.
 func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
-	st := l.Replication.Status()
-	s.Positions.Commit = uint64(st.Commit)
-	s.Positions.LeaderCommit = uint64(st.Commit)
+	replication := l.Replication.Status()
+	s.Positions.Commit = uint64(replication.Commit)
+	s.Positions.LeaderCommit = uint64(replication.Commit)
 	s.Quorum = adminapi.Quorum{
-		Replicas: st.Quorum.Replicas,
-		Size:     st.Quorum.Size,
-		Have:     st.Quorum.Have,
-		OK:       st.Quorum.OK,
-		Missing:  st.Quorum.Missing,
+		Replicas: replication.Quorum.Replicas,
+		Size:     replication.Quorum.Size,
+		Have:     replication.Quorum.Have,
+		OK:       replication.Quorum.OK,
+		Missing:  replication.Quorum.Missing,
 	}
-	s.Counters.CommitP50, s.Counters.CommitP99 = textfmt.Millis(st.CommitP50), textfmt.Millis(st.CommitP99)
-	if !st.Quorum.LostSince.IsZero() {
-		s.Counters.NoQuorumMS = s.Now.Sub(st.Quorum.LostSince).Milliseconds()
+	s.Counters.CommitP50 = textfmt.Millis(replication.CommitP50)
+	s.Counters.CommitP99 = textfmt.Millis(replication.CommitP99)
+	if !replication.Quorum.LostSince.IsZero() {
+		s.Counters.NoQuorumMS = s.Now.Sub(replication.Quorum.LostSince).Milliseconds()
 	}
-	if s.State == adminapi.StateServing && !st.Quorum.OK {
+	if s.State == adminapi.StateServing && !replication.Quorum.OK {
 		s.State = adminapi.StateNoQuorum
 		s.Reason = "too few followers are in sync; sends are blocked"
 	}
 	s.ShortDedupWindow = l.ShortDedupWindow
-	for _, f := range st.Followers {
+	for _, f := range replication.Followers {
 		s.Followers = append(s.Followers, followerStatus(f))
 	}
 	if l.Clients != nil {
 		s.Clients = clientStatus(l.Clients.Stats(), l.Broker.Stats())
-		addSendWaits(s, l.Broker.SendWaits(), st.LargeWrite)
+		addSendWaits(s, l.Broker.SendWaits(), replication.LargeWrite)
 	}
 }
 
@@ -134,23 +135,23 @@ func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 
 // describeLink adds the state of a follower's replication link to the status.
 func describeLink(s *adminapi.Status, f *repl.Follower) {
-	st := f.Status()
+	link := f.Status()
 	s.Link = &adminapi.Link{
-		Leader:      st.Leader,
-		Address:     st.Address,
-		Connected:   st.Connected,
-		Since:       st.Since,
-		LastHeardMS: st.LastHeard.Milliseconds(),
-		Followers:   st.Followers,
+		Leader:      link.Leader,
+		Address:     link.Address,
+		Connected:   link.Connected,
+		Since:       link.Since,
+		LastHeardMS: link.LastHeard.Milliseconds(),
+		Followers:   link.Followers,
 	}
-	if st.Err != nil {
-		s.Link.Error = textfmt.PlainError(st.Err).Error()
-		s.Link.WrongToken = repl.IsWrongToken(st.Err)
+	if link.Err != nil {
+		s.Link.Error = textfmt.PlainError(link.Err).Error()
+		s.Link.WrongToken = repl.IsWrongToken(link.Err)
 	}
-	s.Positions.LeaderCommit = uint64(st.LeaderCommit)
+	s.Positions.LeaderCommit = uint64(link.LeaderCommit)
 	s.Positions.Commit = min(max(s.Positions.Commit, s.Positions.LeaderCommit), s.Positions.Append)
 	if s.State == "" {
-		s.State = linkState(st)
+		s.State = linkState(link)
 	}
 }
 

@@ -160,6 +160,8 @@ func (c *Collector) RecordTimes(position uint64) adminapi.RecordTimes {
 	return out
 }
 
+// addPositions sets Status.Positions, Status.Epochs and Status.Chain from the store. It uses the applied
+// position as the commit position, which the caller corrects for a leader or a follower.
 func (c *Collector) addPositions(s *adminapi.Status) {
 	p := c.cfg.Store.Log().Positions()
 	applied, chain := c.cfg.Store.Applied()
@@ -207,15 +209,15 @@ func (c *Collector) ZooKeeper(eid string) adminapi.ZooKeeper {
 	return z
 }
 
-func (c *Collector) addCounters(s *adminapi.Status, t Totals) {
-	w := c.cfg.Store.Log().Metrics()
+func (c *Collector) addCounters(s *adminapi.Status, totals Totals) {
+	logMetrics := c.cfg.Store.Log().Metrics()
 	out := &s.Counters
-	out.Batches = w.Batches
-	out.Flushes = w.Flushes
-	out.Delivered = t.Delivered
-	out.Receipts = t.Receipts
-	out.Commits = t.Commits
-	out.Consumed = t.Consumed
+	out.Batches = logMetrics.Batches
+	out.Flushes = logMetrics.Flushes
+	out.Delivered = totals.Delivered
+	out.Receipts = totals.Receipts
+	out.Commits = totals.Commits
+	out.Consumed = totals.Consumed
 	stored := c.cfg.Store.Index().Totals()
 	out.Enqueued, out.Acked = stored.Enqueued, stored.Acked
 }
@@ -274,11 +276,12 @@ func (c *Collector) AnnotateConnections(list []adminapi.Connection) {
 
 // addHalt sets Status.Halt if the node cannot apply a committed batch.
 func (c *Collector) addHalt(s *adminapi.Status) {
-	h := c.cfg.Parts.Halt()
-	if h == nil {
+	halt := c.cfg.Parts.Halt()
+	if halt == nil {
 		return
 	}
-	s.Halt, s.Reason = h, h.String()
+	s.Halt = halt
+	s.Reason = halt.String()
 	s.Positions.Commit = max(s.Positions.Commit, min(uint64(c.cfg.Applier.Committed()), s.Positions.Append))
 	if s.Role == adminapi.RoleLeader && s.State == adminapi.StatePromoting {
 		s.State = adminapi.StateHalted

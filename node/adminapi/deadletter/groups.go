@@ -56,31 +56,31 @@ const OtherGroup = "other"
 
 // Summarize reads the headers of all messages in a queue and returns the groups that match the
 // filter, largest first. It needs about ten bytes of memory per message.
-func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Group, error) {
+func Summarize(ctx context.Context, from Browser, queue string, filter Filter) ([]*Group, error) {
 	var groups groupSet
 	var last *Group // group of the previous message, which often has an identical reason
 	var lastLetter Letter
-	b := adminapi.Browse{Limit: adminapi.BrowseLimitMax, Body: -1}
+	request := adminapi.Browse{Limit: adminapi.BrowseLimitMax, Body: -1}
 	for {
-		page, err := scanPage(ctx, from, queue, b)
+		page, err := scanPage(ctx, from, queue, request)
 		if err != nil {
 			return nil, err
 		}
 		for i := range page.Messages {
 			m := &page.Messages[i]
-			if l := Describe(m); l != lastLetter {
-				lastLetter = l
+			if letter := Describe(m); letter != lastLetter {
+				lastLetter = letter
 				last = nil
-				if f.matches(l) {
-					last = groups.groupFor(l, m)
+				if filter.matches(letter) {
+					last = groups.groupFor(letter, m)
 				}
 			}
 			if last != nil {
 				last.addMessage(m)
 			}
 		}
-		b.After = page.Next
-		if b.After == "" {
+		request.After = page.Next
+		if request.After == "" {
 			break
 		}
 	}
@@ -88,7 +88,7 @@ func Summarize(ctx context.Context, from Browser, queue string, f Filter) ([]*Gr
 	for _, g := range groups.list {
 		g.Reason = strings.Join(g.parts, "")
 	}
-	slices.SortStableFunc(groups.list, func(a, b *Group) int { return cmp.Compare(b.Count, a.Count) })
+	slices.SortStableFunc(groups.list, func(a, request *Group) int { return cmp.Compare(request.Count, a.Count) })
 	return groups.list, nil
 }
 
@@ -135,13 +135,15 @@ func scanPage(ctx context.Context, from Browser, queue string, b adminapi.Browse
 
 // maskDifferences replaces the values in the group's reason that differ in another reason.
 func (g *Group) maskDifferences(parts []string) {
-	for i := 1; i < min(len(parts), len(g.parts)); i += 2 {
+	for i := 1; i < min(len(parts), len(g.parts)); i += 2 { // the values have odd indexes
 		if g.parts[i] != parts[i] {
 			g.parts[i] = "#"
 		}
 	}
 }
 
+// addMessage counts a message and keeps its reference. Without a valid time of dead-lettering, it uses
+// the message's timestamp.
 func (g *Group) addMessage(m *adminapi.Message) {
 	ms, _ := strconv.ParseInt(m.Header(HeaderTime), 10, 64)
 	if ms <= 0 || ms > maxMillis {
@@ -163,37 +165,37 @@ const maxMillis = 253_400_000_000_000
 
 // Browse is like [Browser.Browse], but returns only messages that match the filter. It requests
 // bodies only for those messages.
-func Browse(ctx context.Context, from Browser, queue string, b adminapi.Browse, f Filter) (adminapi.Page, error) {
-	if f == (Filter{}) {
-		return from.Browse(ctx, queue, b)
+func Browse(ctx context.Context, from Browser, queue string, request adminapi.Browse, filter Filter) (adminapi.Page, error) {
+	if filter == (Filter{}) {
+		return from.Browse(ctx, queue, request)
 	}
 	var result adminapi.Page
-	limit := cmp.Or(b.Limit, adminapi.BrowseLimit)
-	scan := b
+	limit := cmp.Or(request.Limit, adminapi.BrowseLimit)
+	scan := request
 	scan.Limit = adminapi.BrowseLimitMax
 	scan.Body = -1
-	excluded := func(m adminapi.Message) bool { return !f.matches(Describe(&m)) }
+	excluded := func(m adminapi.Message) bool { return !filter.matches(Describe(&m)) }
 	for {
 		page, err := scanPage(ctx, from, queue, scan)
 		if err != nil {
 			return result, err
 		}
-		list := page.Messages
-		for len(list) > 0 {
+		remaining := page.Messages
+		for len(remaining) > 0 {
 			room := limit - len(result.Messages)
-			n := 0 // length of the next run of matching messages
-			for n < min(len(list), room) && !excluded(list[n]) {
-				n++
+			runLength := 0 // length of the next run of matching messages
+			for runLength < min(len(remaining), room) && !excluded(remaining[runLength]) {
+				runLength++
 			}
-			if n == 0 {
-				scan.After = list[0].Ref
-				list = list[1:]
+			if runLength == 0 {
+				scan.After = remaining[0].Ref
+				remaining = remaining[1:]
 				continue
 			}
 
-			b.After = scan.After
-			b.Limit = n
-			run, err := from.Browse(ctx, queue, b)
+			request.After = scan.After
+			request.Limit = runLength
+			run, err := from.Browse(ctx, queue, request)
 			if err != nil {
 				return result, err
 			}
@@ -205,12 +207,12 @@ func Browse(ctx context.Context, from Browser, queue string, b adminapi.Browse, 
 			}
 
 			scan.After = run.Next
-			last := slices.IndexFunc(list, func(m adminapi.Message) bool { return m.Ref == run.Next })
+			last := slices.IndexFunc(remaining, func(m adminapi.Message) bool { return m.Ref == run.Next })
 			if last < 0 { // the scanned page is outdated, so scan again after the run
 				page.Next = run.Next
 				break
 			}
-			list = list[last+1:]
+			remaining = remaining[last+1:]
 		}
 		scan.After = page.Next
 		if scan.After == "" {

@@ -85,8 +85,10 @@ func Describe(m *adminapi.Message) Letter {
 
 // describePoison shortens the exception in a poison acknowledgement. The client may be empty.
 func describePoison(cause, client string) string {
-	if m := clientLimitCause.FindStringSubmatch(cause); m != nil {
-		cause = strings.TrimSpace("client redelivery limit" + m[1] + " " + cause[len(m[0]):])
+	if match := clientLimitCause.FindStringSubmatch(cause); match != nil {
+		colon := match[1] // empty unless an exception follows
+		exception := cause[len(match[0]):]
+		cause = strings.TrimSpace("client redelivery limit" + colon + " " + exception)
 	}
 	if client != "" {
 		client = fmt.Sprintf(" from %.64s", client)
@@ -149,7 +151,7 @@ func (l Letter) GroupID() string { return groupID(groupKey(l.Origin, splitReason
 // groupKey returns the exact identity of a group.
 func groupKey(origin string, parts []string) string {
 	var pattern []byte
-	for i := 0; i < len(parts); i += 2 {
+	for i := 0; i < len(parts); i += 2 { // the constant text has even indexes
 		pattern = append(append(pattern, parts[i]...), 0)
 	}
 	return origin + "\x00" + string(pattern[:min(len(pattern), patternMax)])

@@ -40,7 +40,8 @@ type connKey struct {
 
 func (t *term) clients() []*client { return slices.Collect(maps.Values(t.conns)) }
 
-// applyChanges updates the connections, and reports whether any may have changed.
+// applyChanges updates the connections and the number of producers, and reports whether any connection
+// may have changed. If the list is complete, it marks the connections that are not listed as closed.
 func (t *term) applyChanges(changes adminapi.ConnectionChanges) bool {
 	listed := make(map[connKey]bool, len(changes.Connections))
 	for _, c := range changes.Connections {
@@ -69,15 +70,15 @@ func (t *term) applyChanges(changes adminapi.ConnectionChanges) bool {
 
 // pruneClosed deletes closed connections beyond the limits. It prunes in batches, to sort rarely.
 func (t *term) pruneClosed(closed []connKey) {
-	earliest := 0
+	keepEarliest := 0
 	if t.until.Sub(t.began) < 2*ReturnWindow {
-		earliest = earliestClosedMax
+		keepEarliest = earliestClosedMax
 	}
-	if len(closed) <= earliest+2*recentClosedMax {
+	if len(closed) <= keepEarliest+2*recentClosedMax {
 		return
 	}
 	slices.SortFunc(closed, func(a, b connKey) int { return cmp.Compare(a.since, b.since) })
-	closed = closed[earliest:]
+	closed = closed[keepEarliest:]
 	slices.SortFunc(closed, func(a, b connKey) int { return t.conns[b].Closed.Compare(t.conns[a].Closed) })
 	for _, key := range closed[recentClosedMax:] {
 		delete(t.conns, key)
@@ -134,7 +135,7 @@ func (h *ClientHistory) Annotate(runs []Run) []Run {
 	}
 	h.updateImpacts(runs)
 	runs = slices.Clone(runs)
-	retained := map[uint64]*Impact{}
+	retained := map[uint64]*Impact{} // replaces h.impacts, which drops the impacts of older failovers
 	listed := 0
 	for i, r := range slices.Backward(runs) {
 		impact := h.impacts[r.EpochBefore]
@@ -165,17 +166,17 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 	faults := map[uint64]time.Time{}
 	for _, r := range runs {
 		impact := h.impacts[r.EpochBefore]
-		_, known := h.findTerm(r.EpochBefore)
+		_, hasOldTerm := h.findTerm(r.EpochBefore)
 		isFinal := impact != nil && impact.Final
 		if isFinal || !r.Served() || r.EpochBefore >= newest.epoch {
 			continue
 		}
 		switch {
-		case impact != nil && (!known || newest.until.After(r.returnDeadline())):
+		case impact != nil && (!hasOldTerm || newest.until.After(r.returnDeadline())):
 			final := *impact
 			final.Final = true
 			h.impacts[r.EpochBefore] = &final
-		case known:
+		case hasOldTerm:
 			tracked = append(tracked, r)
 			faults[r.EpochBefore] = r.Fault
 		}
@@ -196,9 +197,9 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 	}
 	for i, matches := range matchClients(tracked, h.terms) {
 		r := tracked[i]
-		old, _ := h.findTerm(r.EpochBefore)
+		oldTerm, _ := h.findTerm(r.EpochBefore)
 		impact := summarizeMatches(r, matches, h.LoadPrefix)
-		impact.ListAgeMS = textfmt.Millis(max(0, r.Fault.Sub(h.terms[old].until)))
+		impact.ListAgeMS = textfmt.Millis(max(0, r.Fault.Sub(h.terms[oldTerm].until)))
 		h.impacts[r.EpochBefore] = impact
 	}
 }

@@ -180,7 +180,7 @@ func (t *Tracker) Fault(at time.Time, action, cause, node string) {
 	falseAlarm := r != nil && r.FalseAlarm()
 	inProgress := r != nil && !r.Served() && !falseAlarm
 	switch {
-	case falseAlarm && node == t.leader:
+	case falseAlarm && node == t.leader: // the fault replaces the false alarm
 		r.Action = action
 		r.Cause = cause
 		r.Fault = at
@@ -237,7 +237,9 @@ func (t *Tracker) Observe(e adminapi.Event) {
 		}
 	case adminapi.KindTransfer:
 		t.cachedRuns = nil
-		if r := t.observeIntent(e, e.Epoch, ActionTransfer, strings.TrimSpace("transfer to "+e.Fields["to"])); r != nil {
+		cause := strings.TrimSpace("transfer to " + e.Fields["to"])
+		r := t.observeIntent(e, e.Epoch, ActionTransfer, cause)
+		if r != nil {
 			r.Planned = true
 			r.Detected = time.Time{}
 		}
@@ -298,6 +300,7 @@ func (t *Tracker) lastRun() *Run {
 	return &t.runs[len(t.runs)-1]
 }
 
+// beginRun appends a failover of the current leader. It drops the oldest one beyond runsMax.
 func (t *Tracker) beginRun(at time.Time, action, cause string) *Run {
 	if len(t.runs) >= runsMax {
 		t.runs = slices.Clone(t.runs[len(t.runs)-runsMax+1:])
@@ -410,20 +413,22 @@ func (r *Run) addReceipt(at time.Time) (changed bool) {
 	return changed
 }
 
+// setPhase records the time of the phase that an event reports. At the promotion, it also applies the
+// buffered receipts.
 func (r *Run) setPhase(e adminapi.Event) {
-	first := func(at *time.Time) {
+	keepEarliest := func(at *time.Time) {
 		if at.IsZero() || e.At.Before(*at) {
 			*at = e.At
 		}
 	}
 	switch e.Kind {
 	case adminapi.KindQuorumSealed:
-		first(&r.Sealed)
+		keepEarliest(&r.Sealed)
 	case adminapi.KindElected:
-		first(&r.Elected)
+		keepEarliest(&r.Elected)
 		r.LeaderAfter = e.Fields["leader"]
 	case adminapi.KindServing:
-		first(&r.Promoted)
+		keepEarliest(&r.Promoted)
 		r.LeaderAfter = e.Node
 		for _, at := range r.early {
 			r.addReceipt(at)

@@ -28,21 +28,22 @@ type client struct {
 const generatedPrefix = "ID:"
 
 func newClient(c adminapi.Connection) *client {
-	a := c.Activity
+	activity := c.Activity
 	c.Consumers = nil // not needed for matching
-	x := &client{Connection: c}
-	x.origin = fmt.Sprintf("%t%q%q%s", c.IsOpenWire(), c.Login, c.Name, hostOf(c.Address))
-	x.settings = fmt.Sprint(c.Protocol, a.BrokerHeartbeatMS, a.ClientHeartbeats, a.FailoverTransport)
+	result := &client{Connection: c}
+	result.origin = fmt.Sprintf("%t%q%q%s", c.IsOpenWire(), c.Login, c.Name, hostOf(c.Address))
+	result.settings = fmt.Sprint(c.Protocol, activity.BrokerHeartbeatMS, activity.ClientHeartbeats, activity.FailoverTransport)
 	// The failover transport keeps the generated client ID, which is as unique as the connection ID.
 	// Without that transport, the application gets new IDs when it connects again.
 	switch {
-	case c.ClientID != "" && (!x.hasGeneratedID() || a.FailoverTransport):
-		x.stableID = fmt.Sprintf("client %q%q", c.Login, c.ClientID)
-	case a.FailoverTransport && a.ConnectionID != "":
-		x.stableID = "connection " + a.ConnectionID
+	case c.ClientID != "" && (!result.hasGeneratedID() || activity.FailoverTransport):
+		result.stableID = fmt.Sprintf("client %q%q", c.Login, c.ClientID)
+	case activity.FailoverTransport && activity.ConnectionID != "":
+		result.stableID = "connection " + activity.ConnectionID
 	}
-	x.identity = cmp.Or(x.stableID, fmt.Sprintf("%s %s %q%q", x.origin, x.settings, a.SendsTo, a.ReceivesFrom))
-	return x
+	fingerprint := fmt.Sprintf("%s %s %q%q", result.origin, result.settings, activity.SendsTo, activity.ReceivesFrom)
+	result.identity = cmp.Or(result.stableID, fingerprint)
+	return result
 }
 
 func (c *client) hasGeneratedID() bool {
@@ -66,21 +67,21 @@ func mergeReconnects(conns []*client) (merged []*client) {
 	replaceable := map[string][]int{} // indexes into merged, by identity
 	for _, c := range conns {
 		key := c.identity
-		list := replaceable[key]
-		at := len(merged)
-		candidates := list[:min(len(list), candidatesMax)]
+		indexes := replaceable[key]
+		index := len(merged)
+		candidates := indexes[:min(len(indexes), candidatesMax)]
 		canContinue := func(i int) bool { return c.stableID != "" || !merged[i].Closed.After(c.Since) }
 		if i := slices.IndexFunc(candidates, canContinue); i >= 0 {
-			at = list[i]
-			list = slices.Delete(list, i, i+1)
-			merged[at] = merged[at].continuedBy(c)
+			index = indexes[i]
+			indexes = slices.Delete(indexes, i, i+1)
+			merged[index] = merged[index].continuedBy(c)
 		} else {
 			merged = append(merged, c)
 		}
 		if c.stableID != "" || !c.isOpen() {
-			list = append(list, at)
+			indexes = append(indexes, index)
 		}
-		replaceable[key] = list
+		replaceable[key] = indexes
 	}
 	return merged
 }
@@ -159,11 +160,11 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 		{key: byOrigin, accepts: isSimilar},
 	}
 	for _, pass := range passes {
-		free := map[string][]int{} // indexes into arrivals, by key
+		unassigned := map[string][]int{} // indexes into arrivals, by key
 		for i, c := range arrivals {
 			if c != nil && c.Since.Before(deadline) {
 				key := pass.key(c)
-				free[key] = append(free[key], i)
+				unassigned[key] = append(unassigned[key], i)
 			}
 		}
 
@@ -173,18 +174,18 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 				continue
 			}
 			key := pass.key(m.before)
-			list := free[key]
+			list := unassigned[key]
 			candidates := list[:min(len(list), candidatesMax)]
-			at := slices.IndexFunc(candidates, func(i int) bool { return pass.accepts(m.before, arrivals[i]) })
-			if at < 0 {
+			found := slices.IndexFunc(candidates, func(i int) bool { return pass.accepts(m.before, arrivals[i]) })
+			if found < 0 {
 				continue
 			}
-			m.after = arrivals[list[at]]
+			m.after = arrivals[list[found]]
 			m.epoch = epoch
-			arrivals[list[at]] = nil
-			// Delete list[at] by moving the earlier elements, of which there are few.
-			copy(list[1:], list[:at])
-			free[key] = list[1:]
+			arrivals[list[found]] = nil
+			// Delete list[found] by moving the earlier elements, of which there are few.
+			copy(list[1:], list[:found])
+			unassigned[key] = list[1:]
 		}
 	}
 }
@@ -195,12 +196,12 @@ func isSimilar(before, after *client) bool {
 	if before.settings != after.settings {
 		return false
 	}
-	a, b := before.Activity, after.Activity
-	compatibleSends := len(a.SendsTo) == 0 || len(b.SendsTo) == 0 || overlaps(a.SendsTo, b.SendsTo)
-	if len(a.ReceivesFrom) > 0 || len(b.ReceivesFrom) > 0 {
-		return compatibleSends && overlaps(a.ReceivesFrom, b.ReceivesFrom)
+	earlier, later := before.Activity, after.Activity
+	compatibleSends := len(earlier.SendsTo) == 0 || len(later.SendsTo) == 0 || overlaps(earlier.SendsTo, later.SendsTo)
+	if len(earlier.ReceivesFrom) > 0 || len(later.ReceivesFrom) > 0 {
+		return compatibleSends && overlaps(earlier.ReceivesFrom, later.ReceivesFrom)
 	}
-	if len(b.SendsTo) == 0 {
+	if len(later.SendsTo) == 0 {
 		return after.isOpen()
 	}
 	return compatibleSends
@@ -295,17 +296,20 @@ func describeClient(c *client) ClientImpact {
 	return out
 }
 
+// countResent returns a lower bound for the messages that the client sent again. The broker recognizes
+// a resend only by its deduplication ID.
 func (m match) countResent() Count {
-	a, b := m.before.Activity, m.after.Activity
+	before, after := m.before.Activity, m.after.Activity
 	switch {
 	case m.before.Sent+m.after.Sent == 0:
 		return Count{Accuracy: NotApplicable}
-	case b.Deduplicated == 0 && a.WithoutDedupID+b.WithoutDedupID > 0:
+	case after.Deduplicated == 0 && before.WithoutDedupID+after.WithoutDedupID > 0:
 		return Count{Accuracy: Unknown}
 	}
-	return Count{AtLeast, &b.Deduplicated}
+	return Count{AtLeast, &after.Deduplicated}
 }
 
+// countRedelivered returns an upper bound for the messages that the client received again.
 func (m match) countRedelivered() Count {
 	switch n := m.after.Activity.PossiblyRedelivered; {
 	case len(m.before.Activity.ReceivesFrom)+len(m.after.Activity.ReceivesFrom) == 0:

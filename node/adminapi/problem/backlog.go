@@ -29,7 +29,7 @@ type backlog struct {
 }
 
 // observe takes a sample of a queue, and returns its symptom if the backlog grows steadily.
-func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom, growing bool) {
+func (b *backlog) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Symptom, growing bool) {
 	drained := q.Depth <= b.base+(b.peak-b.base)/drainedFraction
 	stoppedGrowing := b.peaks.count > 0 && now.Sub(b.peaks.last) > growthQuietPeriod
 	if b.peak == 0 || drained || stoppedGrowing {
@@ -46,28 +46,28 @@ func (b *backlog) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom,
 	}
 	minSpan := max(backlogPeriod, backlogPauses*b.peaks.longestGap)
 	if b.peaks.span() < minSpan || !b.peaks.continues(now) {
-		return x, false
+		return symptom, false
 	}
 
 	seconds := now.Sub(b.peaks.first).Seconds()
-	in := float64(q.Enqueued-b.enqueued) / seconds
-	removed := float64(q.Acked-b.acked) / seconds
-	if q.Consumers == 0 && removed == 0 {
-		return x, false // the rule for queues without consumers applies unless clients poll the queue
+	inRate := float64(q.Enqueued-b.enqueued) / seconds
+	removeRate := float64(q.Acked-b.acked) / seconds
+	if q.Consumers == 0 && removeRate == 0 {
+		return symptom, false // the rule for queues without consumers applies unless clients poll the queue
 	}
-	growth := (in - removed) * seconds
-	if growth <= removed*minBacklogWork.Seconds() {
-		return x, false // the consumers can remove this growth quickly
+	growth := (inRate - removeRate) * seconds
+	if growth <= removeRate*minBacklogWork.Seconds() {
+		return symptom, false // the consumers can remove this growth quickly
 	}
 
-	consumed := float64(q.Consumed-b.consumed) / seconds
+	consumeRate := float64(q.Consumed-b.consumed) / seconds
 	return adminapi.Symptom{
 		Kind:     string(BacklogGrowing),
 		Name:     q.Name,
 		Since:    b.peaks.first,
 		Messages: q.Depth,
-		Rate:     in - removed,
+		Rate:     inRate - removeRate,
 		Others:   q.Consumers,
-		Detail:   fmt.Sprintf("%s in, %s out", formatRate(in), formatRate(consumed)),
+		Detail:   fmt.Sprintf("%s in, %s out", formatRate(inRate), formatRate(consumeRate)),
 	}, true
 }

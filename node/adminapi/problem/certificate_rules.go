@@ -66,19 +66,19 @@ func (f *finder) checkCertificate(n adminapi.NodeReport) {
 // addExpiry completes and adds the problem of a certificate that has expired or expires soon. A CA
 // certificate has one entry for all nodes that depend on it.
 func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Security, left time.Duration) {
-	which := "certificate"
+	certificate := "certificate"
 	holders := []string{n.Node}
 	if sec.ExpiringCA() != "" {
-		which = sec.ExpiringCA()
+		certificate = sec.ExpiringCA()
 		holders = f.nodesWithCA(sec)
 		p.Action = renewCA
 		p.Command = command("help security")
 	}
-	if holders[0] != n.Node {
+	if holders[0] != n.Node { // only the first holder adds the entry
 		return
 	}
 
-	text := "the " + which + " of " + joinList(holders)
+	text := "the " + certificate + " of " + joinList(holders)
 	if left > 0 {
 		text += " expires in " + formatValidity(left)
 		p.Degrades = false
@@ -101,7 +101,7 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	}
 	p.Object = OnCluster
 	p.nodes = holders
-	p.id = which
+	p.id = certificate
 	f.add(p, unknownAge, "", text)
 }
 

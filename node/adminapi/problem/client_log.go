@@ -117,19 +117,20 @@ type clientCount struct {
 // the fewest events.
 func (g *clientGroup) addEvent(now time.Time, c Client, reason string) {
 	g.add(now)
-	i := slices.IndexFunc(g.clients, func(x clientCount) bool { return x.Client == c })
+	i := slices.IndexFunc(g.clients, func(entry clientCount) bool { return entry.Client == c })
 	if i < 0 {
 		i = min(len(g.clients), maxClients-1)
 		g.clients = append(g.clients[:i], clientCount{Client: c})
 	}
-	x := &g.clients[i]
-	x.count++
-	x.last = now
-	x.reason = reason
+	entry := &g.clients[i]
+	entry.count++
+	entry.last = now
+	entry.reason = reason
 	slices.SortStableFunc(g.clients, func(a, b clientCount) int { return cmp.Compare(b.count, a.count) })
 }
 
-// describe returns the group's symptom. It names the clients with the most events.
+// describe returns the group's symptom, which names the clients with the most events. It first removes
+// the clients without recent events from the group.
 func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
 	g.clients = slices.DeleteFunc(g.clients, func(x clientCount) bool {
 		return g.last.Sub(x.last) > max(minQuietPeriod, 2*g.longestGap)
@@ -185,28 +186,28 @@ func groupOf[K comparable](groups *map[K]*clientGroup, key K) *clientGroup {
 // Symptoms returns the current symptoms in no particular order, and forgets old events. Call it
 // periodically.
 func (l *ClientLog) Symptoms(now time.Time) (list []adminapi.Symptom) {
-	maps.DeleteFunc(l.refusals, func(_ refusalCause, g *clientGroup) bool { return now.Sub(g.last) > quietPeriod })
-	for cause, g := range l.refusals {
-		rate := g.sampleRate(now)
-		persistent := g.count >= minRefusals && g.span() >= minRefusalSpan
-		if g.continues(now) && (cause.operation == Connections || persistent) {
-			x := g.describe(ClientsRefused, rate)
-			x.Operation = string(cause.operation)
-			x.Setting = cause.setting
-			list = append(list, x)
+	maps.DeleteFunc(l.refusals, func(_ refusalCause, group *clientGroup) bool { return now.Sub(group.last) > quietPeriod })
+	for cause, group := range l.refusals {
+		rate := group.sampleRate(now)
+		persistent := group.count >= minRefusals && group.span() >= minRefusalSpan
+		if group.continues(now) && (cause.operation == Connections || persistent) {
+			symptom := group.describe(ClientsRefused, rate)
+			symptom.Operation = string(cause.operation)
+			symptom.Setting = cause.setting
+			list = append(list, symptom)
 		}
 	}
 
-	maps.DeleteFunc(l.churn, func(_ string, g *clientGroup) bool { return now.Sub(g.last) > churnPause })
-	for host, g := range l.churn {
-		rate := g.sampleRate(now)
-		if rate < churnRate || g.fastSince.IsZero() {
-			g.fastSince = now
+	maps.DeleteFunc(l.churn, func(_ string, group *clientGroup) bool { return now.Sub(group.last) > churnPause })
+	for host, group := range l.churn {
+		rate := group.sampleRate(now)
+		if rate < churnRate || group.fastSince.IsZero() {
+			group.fastSince = now
 		}
-		if now.Sub(g.fastSince) >= churnPeriod {
-			x := g.describe(ConnectionChurn, rate)
-			x.Host = host
-			list = append(list, x)
+		if now.Sub(group.fastSince) >= churnPeriod {
+			symptom := group.describe(ConnectionChurn, rate)
+			symptom.Host = host
+			list = append(list, symptom)
 		}
 	}
 	return list

@@ -31,42 +31,42 @@ var refusalActions = map[string]string{
 }
 
 // addRefusals reports refused operations. They degrade the cluster, because a client is not served.
-func (f *finder) addRefusals(x adminapi.Symptom, age time.Duration) {
-	state := x.Operation + " refused"
-	why := x.Detail + prefixed("; see ", x.Setting)
+func (f *finder) addRefusals(symptom adminapi.Symptom, age time.Duration) {
+	state := symptom.Operation + " refused"
+	why := symptom.Detail + prefixed("; see ", symptom.Setting)
 	p := Problem{
 		Kind:     ClientsRefused,
 		Object:   OnClient,
-		Name:     x.Name,
-		Label:    cmp.Or(escape.Name(x.Name), "clients"),
-		Setting:  x.Setting,
+		Name:     symptom.Name,
+		Label:    cmp.Or(escape.Name(symptom.Name), "clients"),
+		Setting:  symptom.Setting,
 		Degrades: true,
 		Command:  logsCommand(f.leader.Node),
-		id:       x.Operation + " " + x.Setting,
-		Action:   cmp.Or(refusalActions[x.Setting], "Change the client, or raise "+x.Setting+"."),
-		reason:   x.Operation + prefixed(" from ", x.Client) + " are refused" + prefixed(" because of ", x.Setting),
+		id:       symptom.Operation + " " + symptom.Setting,
+		Action:   cmp.Or(refusalActions[symptom.Setting], "Change the client, or raise "+symptom.Setting+"."),
+		reason:   symptom.Operation + prefixed(" from ", symptom.Client) + " are refused" + prefixed(" because of ", symptom.Setting),
 	}
-	if x.Setting == SettingClientTrust { // the leader's certificate may be unusable
+	if symptom.Setting == SettingClientTrust { // the leader's certificate may be unusable
 		p.nodes = []string{f.leader.Node}
 	}
-	if Operation(x.Operation) == Connections {
+	if Operation(symptom.Operation) == Connections {
 		p.Severity = Critical
 		p.Command = command("client list")
-		p.Action = "Look for a client that leaks connections, or raise " + x.Setting + "."
+		p.Action = "Look for a client that leaks connections, or raise " + symptom.Setting + "."
 	}
-	f.add(p, age, state, fmt.Sprintf(": %s%s; %s", formatRate(x.Rate), prefixed(" from ", x.Client), why))
+	f.add(p, age, state, fmt.Sprintf(": %s%s; %s", formatRate(symptom.Rate), prefixed(" from ", symptom.Client), why))
 }
 
-func (f *finder) addChurn(x adminapi.Symptom, age time.Duration) {
+func (f *finder) addChurn(symptom adminapi.Symptom, age time.Duration) {
 	p := Problem{
 		Kind:    ConnectionChurn,
 		Object:  OnClient,
-		Name:    x.Name,
-		id:      x.Host,
+		Name:    symptom.Name,
+		id:      symptom.Host,
 		Command: command("client list") + " --watch",
 		Action:  "Make the client keep its connection, for example with a connection pool. If it reconnects after errors, read its log.",
 	}
 	detail := fmt.Sprintf(": reconnects at %s from %s; %s lasted less than %s",
-		formatRate(x.Rate), x.Client, textfmt.Count(x.Messages, "connection"), textfmt.CoarseDuration(shortConnection))
+		formatRate(symptom.Rate), symptom.Client, textfmt.Count(symptom.Messages, "connection"), textfmt.CoarseDuration(shortConnection))
 	f.add(p, age, "connection churn", detail)
 }

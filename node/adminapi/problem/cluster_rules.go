@@ -73,56 +73,56 @@ func (f *finder) checkCluster() {
 // checkAvailability decides whether clients are served. The leader must report that it serves them,
 // and it must have a quorum.
 func (f *finder) checkAvailability() {
-	switch l := f.leader; {
+	switch leader := f.leader; {
 	case f.witness != nil:
 		f.checkUnobservedLeader()
-	case l == nil && f.mayHaveUnobservedQuorum():
+	case leader == nil && f.mayHaveUnobservedQuorum():
 		f.unavailable = Undetermined
-	case l != nil && (l.Halt != nil || l.Storage.IndexCorruption != ""): // checkNode reports the cause
+	case leader != nil && (leader.Halt != nil || leader.Storage.IndexCorruption != ""): // checkNode reports the cause
 		f.unavailable = Leaderless
-	case l == nil, l.State == adminapi.StatePromoting:
+	case leader == nil, leader.State == adminapi.StatePromoting:
 		f.addNoLeader()
-	case l.State == adminapi.StateStalled:
-		f.addStall(l)
-	case l.State != adminapi.StateServing || !l.Quorum.OK:
-		f.addNoQuorum(l)
+	case leader.State == adminapi.StateStalled:
+		f.addStall(leader)
+	case leader.State != adminapi.StateServing || !leader.Quorum.OK:
+		f.addNoQuorum(leader)
 	case f.Outage.Forcible: // ZooKeeper lists too few voters for the next election
 		f.addOutage(Problem{Kind: QuorumLost}, unknownAge, "recovery required", f.Outage.Cause)
 	default:
-		f.checkSendWait(l)
+		f.checkSendWait(leader)
 	}
 }
 
 // addNoQuorum reports a leader that has lost its quorum, or that has suspended its service.
-func (f *finder) addNoQuorum(l *adminapi.Status) {
+func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	f.unavailable = Inquorate
-	q := l.Quorum
+	q := leader.Quorum
 	cause := fmt.Sprintf("%d of %d replicas in sync, %d required", q.Have, q.Replicas, q.Size)
 	if q.OK {
-		cause = cmp.Or(l.Reason, l.State)
+		cause = cmp.Or(leader.Reason, leader.State)
 	}
 	p := Problem{
 		Kind:   QuorumLost,
 		Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
-		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", l.Node, cause),
+		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", leader.Node, cause),
 	}
 
 	const networkFaults = " for a firewall, packet loss or a wrong MTU."
 	unreached, absent := f.splitMissingFollowers()
 	switch {
 	case f.leaderReachesNoFollower():
-		p.Action = "Check the network of " + l.Node + networkFaults + " Its followers are running, but do not receive its log."
-		p.Command = logsCommand(l.Node)
+		p.Action = "Check the network of " + leader.Node + networkFaults + " Its followers are running, but do not receive its log."
+		p.Command = logsCommand(leader.Node)
 	case len(unreached) > 0 && len(absent) > 0:
 		p.Action = "Start or reconnect " + strings.Join(absent, " or ") +
-			", or check the network between " + l.Node + " and " + joinList(unreached) + networkFaults
+			", or check the network between " + leader.Node + " and " + joinList(unreached) + networkFaults
 	}
-	if f.lostDataOnQuorum(l) {
+	if f.lostDataOnQuorum(leader) {
 		p.Action = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."
 		p.Command = command("help disaster-recovery")
 	}
 
-	withoutQuorum := time.Duration(l.Counters.NoQuorumMS) * time.Millisecond
+	withoutQuorum := time.Duration(leader.Counters.NoQuorumMS) * time.Millisecond
 	age := max(withoutQuorum, f.age(NoLeader, ""))
 	f.addOutage(p, age, "no quorum", cause+"; sends are blocked")
 }
@@ -231,7 +231,8 @@ func hasLostZooKeeper(s *adminapi.Status) bool {
 	return !s.ZooKeeper.Connected && s.Role != adminapi.RoleStopping && s.Role != adminapi.RoleStarting
 }
 
-// checkZooKeeper reports an outage of ZooKeeper, or else each node that has lost its connection.
+// checkZooKeeper reports an outage if no node is connected to ZooKeeper. Otherwise it reports each node
+// that has lost its connection, and also this host if it cannot reach ZooKeeper.
 func (f *finder) checkZooKeeper() {
 	var lost []*adminapi.Status
 	anyConnected := false
@@ -347,15 +348,15 @@ func (f *finder) addNode(p Problem, node, state, detail string) {
 	f.add(p, f.age(p.Kind, node), state, detail)
 }
 
-// checkElections merges the elections that the nodes have observed, because a restarted node has
-// lost its history.
+// checkElections reports repeated leader changes. It merges the elections that the nodes have observed,
+// because a restarted node has lost its history.
 func (f *finder) checkElections() {
 	ages := map[uint64]time.Duration{} // by epoch
-	var node string
+	var reporter string
 	for s := range f.statuses {
 		for _, e := range s.History.Elections {
 			ages[e.Epoch] = max(ages[e.Epoch], s.Now.Sub(e.At))
-			node = s.Node
+			reporter = s.Node
 		}
 	}
 	maps.DeleteFunc(ages, func(epoch uint64, age time.Duration) bool {
@@ -370,7 +371,7 @@ func (f *finder) checkElections() {
 	p := Problem{
 		Kind:    RepeatedElections,
 		Object:  OnCluster,
-		Command: logsCommand(node),
+		Command: logsCommand(reporter),
 		Action:  "Look for crashes, a stalled disk, an overloaded host or packet loss.",
 	}
 	detail := fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), textfmt.CoarseDuration(newest))

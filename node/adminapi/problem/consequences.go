@@ -78,7 +78,7 @@ func (f *finder) findCause(node string, effect Kind) *Problem {
 	return nil
 }
 
-// absorb updates a cause for the removal of its consequence.
+// absorb updates a cause for the removal of its consequence, and removes the consequence from f.reasons.
 func (f *finder) absorb(cause *Problem, effect Problem) {
 	cause.Degrades = cause.Degrades || effect.Degrades
 	if slices.Contains(replicationEffects, effect.Kind) && cause.Object == OnNode {
@@ -90,12 +90,14 @@ func (f *finder) absorb(cause *Problem, effect Problem) {
 // adviseOutage gives an outage the advice of the first known fault. If other nodes are missing without a
 // known fault, the advice names both remedies.
 func (f *finder) adviseOutage() {
-	outage := slices.IndexFunc(f.list, func(p Problem) bool { return p.Kind == NoLeader || p.Kind == QuorumLost })
-	cause := slices.IndexFunc(f.list, func(p Problem) bool { return len(p.explains) > 0 && p.Degrades })
+	outageIndex := slices.IndexFunc(f.list, func(p Problem) bool { return p.Kind == NoLeader || p.Kind == QuorumLost })
+	causeIndex := slices.IndexFunc(f.list, func(p Problem) bool { return len(p.explains) > 0 && p.Degrades })
 	lostZooKeeper := slices.ContainsFunc(f.list, func(p Problem) bool { return p.Kind == ZooKeeperLost })
-	if outage < 0 || cause < 0 || lostZooKeeper || f.Outage.Remedy != "" {
+	if outageIndex < 0 || causeIndex < 0 || lostZooKeeper || f.Outage.Remedy != "" {
 		return
 	}
+	outage := &f.list[outageIndex]
+	cause := &f.list[causeIndex]
 	var missing []string
 	for _, p := range f.list {
 		if p.Kind == RedundancyLost {
@@ -103,10 +105,10 @@ func (f *finder) adviseOutage() {
 		}
 	}
 	if len(missing) > 0 {
-		f.list[outage].Action = "Start or reconnect " + strings.Join(missing, " or ") +
-			", or correct the fault of " + f.list[cause].Label + "."
+		outage.Action = "Start or reconnect " + strings.Join(missing, " or ") +
+			", or correct the fault of " + cause.Label + "."
 		return
 	}
-	f.list[outage].Action = f.list[cause].Label + ": " + f.list[cause].Action
-	f.list[outage].Command = f.list[cause].Command
+	outage.Action = cause.Label + ": " + cause.Action
+	outage.Command = cause.Command
 }

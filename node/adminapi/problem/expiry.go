@@ -33,40 +33,40 @@ func (t *WorkloadTracker) observeExpiry(queues []adminapi.Queue) (list []adminap
 		if q.Expired == 0 {
 			continue
 		}
-		c := t.hold(MessagesExpiring, q.Name, 0)
-		if c.expiry == nil {
-			c.expiry = &expiry{previous: expiryTotals{at: t.now, consumed: q.Consumed}}
+		cond := t.hold(MessagesExpiring, q.Name, 0)
+		if cond.expiry == nil {
+			cond.expiry = &expiry{previous: expiryTotals{at: t.now, consumed: q.Consumed}}
 		}
-		x, expiring := c.expiry.observe(t.now, q)
+		symptom, expiring := cond.expiry.observe(t.now, q)
 		if expiring {
-			list = append(list, x)
+			list = append(list, symptom)
 		}
 	}
 	return list
 }
 
 // observe takes a sample of a queue, and returns its symptom if most recent messages have expired.
-func (e *expiry) observe(now time.Time, q *adminapi.Queue) (x adminapi.Symptom, expiring bool) {
+func (e *expiry) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Symptom, expiring bool) {
 	current := expiryTotals{at: now, expired: q.Expired, consumed: q.Consumed}
 	e.advance(current)
 	if e.last.IsZero() {
-		return x, false
+		return symptom, false
 	}
 	expired := current.expired - e.older.expired
 	consumed := current.consumed - e.older.consumed
 	if q.Consumers == 0 && consumed == 0 { // a polling client is absent in most samples
 		*e = expiry{previous: current}
-		return x, false
+		return symptom, false
 	}
 	if expired <= consumed {
 		e.since = time.Time{}
-		return x, false
+		return symptom, false
 	}
 	if e.since.IsZero() {
 		e.since = now
 	}
 	if now.Sub(e.since) < gracePeriod || expired < minExpired {
-		return x, false
+		return symptom, false
 	}
 	return adminapi.Symptom{
 		Kind:     string(MessagesExpiring),
@@ -85,7 +85,7 @@ func (e *expiry) advance(current expiryTotals) {
 	switch {
 	case recreated:
 		*e = expiry{}
-	case current.expired > previous.expired && e.last.IsZero():
+	case current.expired > previous.expired && e.last.IsZero(): // the first expiry starts a comparison
 		*e = expiry{last: now, older: previous, newer: previous}
 	case current.expired > previous.expired:
 		e.last = now

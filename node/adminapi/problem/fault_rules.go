@@ -30,12 +30,12 @@ func repeatedFaults(s *adminapi.Status, faults []adminapi.Fault) []adminapi.Faul
 
 // addRepeated adds a problem of the node p.Name for faults that the node s has recorded.
 func (f *finder) addRepeated(p Problem, s *adminapi.Status, faults []adminapi.Fault, state string) {
-	first := max(s.Now.Sub(faults[0].At), 0)
-	last := max(s.Now.Sub(faults[len(faults)-1].At), 0)
+	sinceFirst := max(s.Now.Sub(faults[0].At), 0)
+	sinceLast := max(s.Now.Sub(faults[len(faults)-1].At), 0)
 	p.Object = OnNode
 	p.Degrades = true
 	p.Command = logsCommand(p.Name)
-	f.add(p, first, state, fmt.Sprintf(": %d times, the last %s ago", len(faults), textfmt.CoarseDuration(last)))
+	f.add(p, sinceFirst, state, fmt.Sprintf(": %d times, the last %s ago", len(faults), textfmt.CoarseDuration(sinceLast)))
 }
 
 // checkCrashes reports each member that keeps crashing, even if it is in sync now.
@@ -57,12 +57,12 @@ func (f *finder) checkCrashes() {
 
 // followsRepeatedCrash reports whether an epoch has replaced a leader that checkCrashes reports.
 func (f *finder) followsRepeatedCrash(epoch uint64) bool {
-	crashes := func(node string) bool {
+	crashesRepeatedly := func(node string) bool {
 		return slices.ContainsFunc(f.list, func(p Problem) bool { return p.Kind == RepeatedCrashes && p.Name == node })
 	}
 	for s := range f.statuses {
 		for _, e := range s.History.Elections {
-			if e.Epoch == epoch && crashes(e.Previous) {
+			if e.Epoch == epoch && crashesRepeatedly(e.Previous) {
 				return true
 			}
 		}
@@ -73,7 +73,7 @@ func (f *finder) followsRepeatedCrash(epoch uint64) bool {
 // checkLinkBreaks reports each follower whose replication link keeps breaking. If that is true of all
 // followers of a leader, it reports the leader instead.
 func (f *finder) checkLinkBreaks() {
-	blamed := map[string]bool{}
+	reportedLeaders := map[string]bool{}
 	for _, leader := range f.leadersOfBrokenLinks() {
 		var followers []*adminapi.Status
 		for s := range f.members {
@@ -82,18 +82,19 @@ func (f *finder) checkLinkBreaks() {
 			}
 		}
 		if len(followers) > 1 && len(followers) >= followers[0].Quorum.Replicas-1 {
-			blamed[leader] = true
+			reportedLeaders[leader] = true
 			f.addUnstableLink(leader, "its followers", followers[0], breaksWith(followers[0], leader))
 		}
 	}
 	for s := range f.members {
-		breaks := slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), func(x adminapi.Fault) bool { return blamed[x.Leader] })
+		isReported := func(fault adminapi.Fault) bool { return reportedLeaders[fault.Leader] }
+		breaks := slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), isReported)
 		breaks = repeatedFaults(s, breaks)
-		if breaks == nil || blamed[s.Node] {
+		if breaks == nil || reportedLeaders[s.Node] {
 			continue
 		}
 		peer := breaks[0].Leader
-		if slices.ContainsFunc(breaks, func(x adminapi.Fault) bool { return x.Leader != peer }) {
+		if slices.ContainsFunc(breaks, func(fault adminapi.Fault) bool { return fault.Leader != peer }) {
 			peer = "its leaders"
 		}
 		f.addUnstableLink(s.Node, peer, s, breaks)

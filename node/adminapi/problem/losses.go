@@ -31,22 +31,22 @@ type lossEntry struct {
 }
 
 // Add counts one lost message.
-func (l *LossLog) Add(now time.Time, x Loss) {
-	key := conditionKey{x.Kind, x.Name}
-	e := l.entries[key]
-	if e == nil {
+func (l *LossLog) Add(now time.Time, loss Loss) {
+	key := conditionKey{loss.Kind, loss.Name}
+	entry := l.entries[key]
+	if entry == nil {
 		if len(l.entries) >= maxLosses {
 			return
 		}
 		if l.entries == nil {
 			l.entries = map[conditionKey]*lossEntry{}
 		}
-		e = &lossEntry{Loss: x}
-		l.entries[key] = e
+		entry = &lossEntry{Loss: loss}
+		l.entries[key] = entry
 	}
-	e.Target = x.Target
-	e.Reason = x.Reason
-	e.add(now)
+	entry.Target = loss.Target
+	entry.Reason = loss.Reason
+	entry.add(now)
 }
 
 // Recent returns the destinations that lost a message within the last minute, in no particular

@@ -37,25 +37,25 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 	if s == nil {
 		return
 	}
-	if h := s.Halt; h != nil {
+	if halt := s.Halt; halt != nil {
 		p := Problem{
 			Kind:     Halted,
 			Degrades: true,
 			Action:   "Inspect the batch, and skip it if necessary.",
-			Command:  h.Command,
+			Command:  halt.Command,
 		}
 		p.explains = replicationEffects
-		why := h.Error
-		if h.Newer {
+		why := halt.Error
+		if halt.Newer {
 			p.Action = "Upgrade " + s.Node + ". Do not skip the batch, because it may hold confirmed messages."
 			p.Command = ""
 			why = "a newer version wrote it"
 		}
 		if !f.serves() { // otherwise checkReplicas gives the reason
 			p.Severity = Critical
-			p.reason = s.Node + " " + h.String()
+			p.reason = s.Node + " " + halt.String()
 		}
-		f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", h.Position, why))
+		f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", halt.Position, why))
 	}
 	f.checkApplyLag(s)
 	f.checkDedupWindow(s)
@@ -97,11 +97,11 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		}
 		f.addNode(p, n.Node, "unable to lead", ": "+n.UnhealthyReason)
 	}
-	for _, x := range s.History.Symptoms {
-		if Kind(x.Kind) == DiskSlow && x.Detail != "" {
+	for _, symptom := range s.History.Symptoms {
+		if Kind(symptom.Kind) == DiskSlow && symptom.Detail != "" {
 			p := slowDiskProblem(n.Node)
 			p.explains = []Kind{FollowerLagging}
-			f.addNode(p, s.Node, "disk slow", ": "+x.Detail)
+			f.addNode(p, s.Node, "disk slow", ": "+symptom.Detail)
 		}
 	}
 	f.checkDiskSpace(s)
@@ -153,12 +153,13 @@ func (f *finder) checkDiskSpace(s *adminapi.Status) {
 	process := s.Process
 	store := s.Usage.Store
 	disk := adminapi.Utilization{Used: int64(process.DiskTotal - process.DiskFree), Limit: int64(process.DiskTotal)}
+	// Without --store-limit, store.Limit is the size of the store plus the free space.
 	hasLimit := store.Limit > 0 && store.Limit != int64(process.StoreBytes+process.DiskFree)
-	ample := uint64(ampleSpace)
+	ampleBytes := uint64(ampleSpace)
 	if hasLimit && store.Limit < ampleSpace/ampleLimits {
-		ample = ampleLimits * uint64(store.Limit)
+		ampleBytes = ampleLimits * uint64(store.Limit)
 	}
-	hasAmpleSpace := process.DiskFree >= max(ample, process.StoreBytes)
+	hasAmpleSpace := process.DiskFree >= max(ampleBytes, process.StoreBytes)
 
 	p := diskSpaceProblem()
 	switch {
@@ -232,19 +233,19 @@ func (f *finder) checkApplyLag(s *adminapi.Status) {
 }
 
 func (f *finder) checkDedupWindow(s *adminapi.Status) {
-	w := s.ShortDedupWindow
-	if w == nil {
+	window := s.ShortDedupWindow
+	if window == nil {
 		return
 	}
-	kept := textfmt.CoarseDuration(time.Duration(w.KeptMS) * time.Millisecond)
-	required := textfmt.CoarseDuration(time.Duration(w.RequiredMS) * time.Millisecond)
+	kept := textfmt.CoarseDuration(time.Duration(window.KeptMS) * time.Millisecond)
+	required := textfmt.CoarseDuration(time.Duration(window.RequiredMS) * time.Millisecond)
 	p := Problem{
 		Kind:    DedupWindowShort,
 		Object:  OnCluster,
-		Action:  "Raise --" + w.Limit + " on all nodes, or lower the send rate. A later resend is stored twice.",
+		Action:  "Raise --" + window.Limit + " on all nodes, or lower the send rate. A later resend is stored twice.",
 		Command: command("help guarantees"),
 	}
-	detail := fmt.Sprintf(" to %s by --%s; a failover and the resend can take %s", kept, w.Limit, required)
+	detail := fmt.Sprintf(" to %s by --%s; a failover and the resend can take %s", kept, window.Limit, required)
 	f.add(p, unknownAge, "deduplication window shortened", detail)
 }
 
@@ -280,11 +281,12 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 	}
 }
 
+// checkQuarantine reports the logs that a node keeps besides its current log.
 func (f *finder) checkQuarantine(s *adminapi.Status) {
 	var names []string
-	for _, c := range s.Storage.Logs {
-		if c.Name != "log" {
-			names = append(names, c.Name)
+	for _, stored := range s.Storage.Logs {
+		if stored.Name != "log" {
+			names = append(names, stored.Name)
 		}
 	}
 	if len(names) == 0 {
@@ -299,39 +301,41 @@ func (f *finder) checkQuarantine(s *adminapi.Status) {
 }
 
 func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
-	a := s.ZooKeeper.Auth
-	if a == nil {
+	auth := s.ZooKeeper.Auth
+	if auth == nil {
 		return
 	}
 	p := Problem{Kind: Configuration, Degrades: true}
 	switch {
-	case a.Denied:
+	case auth.Denied:
 		p.explains = passwordEffects
 		p.Action = "Copy the ZooKeeper password file from a healthy node. No restart is needed."
-		p.reason = s.Node + " " + a.Problem
+		p.reason = s.Node + " " + auth.Problem
 		f.addNode(p, s.Node, "", s.Node+" is denied access to ZooKeeper and cannot vote: its password is wrong or was rotated")
-	case a.Problem != "":
+	case auth.Problem != "":
 		p.Action = "Correct the error. Do not restart the node before then."
-		p.reason = s.Node + " " + a.Problem
+		p.reason = s.Node + " " + auth.Problem
 		f.addNode(p, s.Node, "", p.reason)
 	}
 }
 
-// checkConfiguration reports a node whose settings are invalid, or differ from those of the leader.
+// checkConfiguration reports a node whose settings are invalid, or whose settings or clock differ from
+// those of the leader.
 func (f *finder) checkConfiguration(n adminapi.NodeReport) {
-	s, l := n.Status, f.leader
+	s := n.Status
+	leader := f.leader
 	add := func(p Problem, text string) {
 		p.Kind = cmp.Or(p.Kind, Configuration)
 		p.reason = text
 		f.addNode(p, s.Node, "", text)
 	}
-	if m := s.SizeMismatch; m != nil {
+	if mismatch := s.SizeMismatch; mismatch != nil {
 		p := Problem{
-			Degrades: m.Degraded,
+			Degrades: mismatch.Degraded,
 			Action:   "Add members, or correct --replicas.",
 			Command:  command("member list"),
 		}
-		add(p, m.Advice)
+		add(p, mismatch.Advice)
 	}
 	if u := s.Users; u != nil && u.Problem != "" {
 		p := Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."}
@@ -345,30 +349,31 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 		}
 		add(p, s.Node+" and the leader "+s.Leader+" have different replication tokens")
 	}
-	if s.Role == adminapi.RoleRefused && (l == nil || f.isNonMember(n)) {
+	if s.Role == adminapi.RoleRefused && (leader == nil || f.isNonMember(n)) {
 		add(Problem{Action: "Correct the node's configuration, or stop the node."}, s.Reason)
 	}
-	if l == nil {
+	if leader == nil {
 		return
 	}
 
-	if diffs := adminapi.DiffSettings(s.Settings, l.Settings); len(diffs) > 0 {
+	if diffs := adminapi.DiffSettings(s.Settings, leader.Settings); len(diffs) > 0 {
 		p := Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."}
-		add(p, describeDiffs(s.Node, l.Node, diffs))
+		add(p, describeDiffs(s.Node, leader.Node, diffs))
 	}
-	for _, leader := range f.Nodes {
-		if leader.Status != l {
+	for _, leaderReport := range f.Nodes {
+		if leaderReport.Status != leader {
 			continue
 		}
-		skew := (n.ClockOffset - leader.ClockOffset).Abs()
-		if skew > maxClockSkew+max(n.Latency, leader.Latency) {
+		skew := (n.ClockOffset - leaderReport.ClockOffset).Abs()
+		// The latency of the status requests bounds the error of the offsets.
+		if skew > maxClockSkew+max(n.Latency, leaderReport.Latency) {
 			p := Problem{
 				Kind:     ClockSkew,
 				Degrades: true,
 				Command:  "timedatectl status",
 				Action:   "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock.",
 			}
-			add(p, fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, l.Node, skew.Round(time.Second)))
+			add(p, fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, leader.Node, skew.Round(time.Second)))
 		}
 	}
 }

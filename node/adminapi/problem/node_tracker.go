@@ -20,6 +20,7 @@ const (
 // follower reports only its own problems while it is connected to a leader.
 func FindLocal(s *adminapi.Status) []Problem { return checkLocal(s).result().Problems }
 
+// checkLocal applies all rules to the status of a single node.
 func checkLocal(s *adminapi.Status) *finder {
 	report := adminapi.NodeReport{Node: s.Node, Status: s, UnhealthyReason: s.UnhealthyReason}
 	f := newFinder(Cluster{Now: s.Now, Nodes: []adminapi.NodeReport{report}})
@@ -55,20 +56,20 @@ func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom
 	s.History = adminapi.History{}
 	var onsets []adminapi.Symptom
 	for _, p := range checkLocal(&s).sorted() {
-		x := adminapi.Symptom{Kind: string(p.Kind), Name: p.Name, Since: s.Now}
+		symptom := adminapi.Symptom{Kind: string(p.Kind), Name: p.Name, Since: s.Now}
 		switch p.Kind { // one incident keeps its start time when its kind changes
 		case QuorumLost:
-			x.Kind = string(NoLeader)
+			symptom.Kind = string(NoLeader)
 		case FollowerLagging:
-			x.Kind = string(RedundancyLost)
+			symptom.Kind = string(RedundancyLost)
 		case ZooKeeperLost:
-			x.Name = s.Node
+			symptom.Name = s.Node
 		}
-		same := func(old adminapi.Symptom) bool { return old.Kind == x.Kind && old.Name == x.Name }
+		same := func(old adminapi.Symptom) bool { return old.Kind == symptom.Kind && old.Name == symptom.Name }
 		if i := slices.IndexFunc(t.onsets, same); i >= 0 {
-			x.Since = t.onsets[i].Since
+			symptom.Since = t.onsets[i].Since
 		}
-		onsets = append(onsets, x)
+		onsets = append(onsets, symptom)
 	}
 	t.onsets = onsets
 	if t.observeSyncs(s.Now, syncs) {
@@ -82,9 +83,10 @@ func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom
 	return onsets
 }
 
-// observeSyncs reports whether the disk is slow.
+// observeSyncs records the mean fsync time since the previous call, and reports whether the disk is slow.
 func (t *NodeTracker) observeSyncs(now time.Time, syncs Syncs) bool {
-	before, slow := t.syncs, &t.slow
+	before := t.syncs
+	slow := &t.slow
 	t.syncs = syncs
 	if now.Sub(slow.last) > quietPeriod {
 		slow.samples = 0

@@ -98,19 +98,20 @@ func (f *finder) replicas() int {
 	return cmp.Or(replicas, len(f.Nodes))
 }
 
-// checkUnobservedLeader decides from f.witness whether clients are served.
+// checkUnobservedLeader decides from f.witness whether clients are served. If not, or if that is
+// unknown, it sets f.unavailable. It reports a lost quorum.
 func (f *finder) checkUnobservedLeader() {
-	w := f.witness
-	wasQueried := slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Node == w.Leader })
+	witness := f.witness
+	wasQueried := slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Node == witness.Leader })
 	if !wasQueried {
-		f.explain("the status of the leader " + w.Leader + " is missing")
+		f.explain("the status of the leader " + witness.Leader + " is missing")
 	}
-	if !wasQueried || w.State != adminapi.StateInSync {
+	if !wasQueried || witness.State != adminapi.StateInSync {
 		f.unavailable = Undetermined
 		return
 	}
 	connected := 1 // the leader
-	for _, id := range w.Link.Followers {
+	for _, id := range witness.Link.Followers {
 		if len(f.Members) == 0 || slices.Contains(f.Members, id) {
 			connected++
 		}
@@ -125,7 +126,7 @@ func (f *finder) checkUnobservedLeader() {
 	p := Problem{
 		Kind:   QuorumLost,
 		Action: "Start or reconnect the followers.",
-		reason: fmt.Sprintf("leader %s has no quorum (%s)", w.Leader, cause),
+		reason: fmt.Sprintf("leader %s has no quorum (%s)", witness.Leader, cause),
 	}
 	f.addOutage(p, unknownAge, "no quorum", cause)
 }
@@ -142,7 +143,7 @@ func (f *finder) mayHaveUnobservedQuorum() bool {
 	candidates := 0
 	for _, n := range f.Nodes {
 		switch {
-		case n.Status != nil, n.ExpectedDown, !n.Unreachable.IsRequestFailure():
+		case n.Status != nil, n.ExpectedDown, !n.Unreachable.IsRequestFailure(): // the state of the node is known
 		case n.Unreachable.IsRejection(), !anyResponds:
 			candidates++
 		case !anyHasSession && n.Unreachable != adminapi.NodePortClosed: // the caller may be on the minority side

@@ -318,6 +318,7 @@ func (f *finder) condition() Condition {
 	return Healthy
 }
 
+// result removes the problems that other problems explain, and returns the health.
 func (f *finder) result() Health {
 	f.removeConsequences()
 	h := Health{Condition: f.condition(), Reason: escape.Text(strings.Join(f.reasons, "; ")), Leader: f.leader}
@@ -339,9 +340,12 @@ func (f *finder) explain(reason string) {
 	}
 }
 
+// sorted sorts f.list in place by severity and then in the order of Kinds, and returns it.
 func (f *finder) sorted() []Problem {
 	slices.SortStableFunc(f.list, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(a.Severity, b.Severity), slices.Index(Kinds, a.Kind)-slices.Index(Kinds, b.Kind))
+		bySeverity := cmp.Compare(a.Severity, b.Severity) // "critical" sorts before "warning"
+		byKind := slices.Index(Kinds, a.Kind) - slices.Index(Kinds, b.Kind)
+		return cmp.Or(bySeverity, byKind)
 	})
 	return f.list
 }
@@ -361,7 +365,8 @@ func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	p.Severity = cmp.Or(p.Severity, Warning)
 	p.Count = max(p.Count, 1)
 	p.Label = cmp.Or(p.Label, escape.Name(p.Name), string(p.Object))
-	p.Cause, p.Action = escape.Text(state+detail), escape.Text(p.Action)
+	p.Cause = escape.Text(state + detail)
+	p.Action = escape.Text(p.Action)
 	f.list = append(f.list, p)
 	if p.Degrades {
 		f.explain(p.reason)
@@ -374,9 +379,9 @@ const unknownAge time.Duration = -1
 func (f *finder) age(kind Kind, name string) time.Duration {
 	age := unknownAge
 	for s := range f.statuses {
-		for _, x := range s.History.Symptoms {
-			if Kind(x.Kind) == kind && x.Name == name {
-				age = max(age, s.Now.Sub(x.Since), 0)
+		for _, symptom := range s.History.Symptoms {
+			if Kind(symptom.Kind) == kind && symptom.Name == name {
+				age = max(age, s.Now.Sub(symptom.Since), 0)
 			}
 		}
 	}

@@ -17,32 +17,33 @@ import (
 // cause shorter lags.
 const lagGrace = 5 * time.Second
 
-// checkReplicas reports each member that is not in sync with the leader.
+// checkReplicas reports each member that is not in sync with the leader. It collects the nodes whose
+// only problem is a failed status request in f.unobserved.
 func (f *finder) checkReplicas() {
 	if f.leader != nil && f.leader.State == adminapi.StateNoQuorum && f.leaderReachesNoFollower() {
 		return // addNoQuorum has reported the cause
 	}
-	l := f.leader
+	leader := f.leader
 	reports := map[string]*adminapi.NodeReport{}
-	if l != nil {
-		for _, id := range l.Quorum.Missing {
+	if leader != nil {
+		for _, id := range leader.Quorum.Missing {
 			reports[id] = nil
 		}
 	}
-	for i, n := range f.Nodes {
-		reports[n.Node] = &f.Nodes[i]
+	for i, report := range f.Nodes {
+		reports[report.Node] = &f.Nodes[i]
 	}
 
 	var unsynced []string
-	excused := 0
+	expectedDown := 0
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
-		switch n := reports[id]; {
-		case n != nil && n.ExpectedDown:
-			excused++
-		case n != nil && f.isOnlyUnobserved(*n):
-			f.unobserved = append(f.unobserved, *n)
-		case n == nil || !f.isNonMember(*n):
-			if why := f.checkReplica(id, n); why != "" {
+		switch report := reports[id]; {
+		case report != nil && report.ExpectedDown:
+			expectedDown++
+		case report != nil && f.isOnlyUnobserved(*report):
+			f.unobserved = append(f.unobserved, *report)
+		case report == nil || !f.isNonMember(*report):
+			if why := f.checkReplica(id, report); why != "" {
 				unsynced = append(unsynced, id+" "+why)
 			}
 		}
@@ -52,11 +53,11 @@ func (f *finder) checkReplicas() {
 	}
 
 	reason := strings.Join(unsynced, "; ")
-	if l == nil {
+	if leader == nil {
 		f.explain(reason)
 		return
 	}
-	if q := l.Quorum; q.Have+excused < q.Replicas {
+	if q := leader.Quorum; q.Have+expectedDown < q.Replicas {
 		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
 		if len(unsynced) == 0 && !f.anyLostData() {
 			p := Problem{
@@ -80,14 +81,14 @@ func (f *finder) anyLostData() bool {
 }
 
 // lostDataOnQuorum reports whether the nodes that still have their data are too few for a quorum.
-func (f *finder) lostDataOnQuorum(l *adminapi.Status) bool {
-	intact := l.Quorum.Replicas
+func (f *finder) lostDataOnQuorum(leader *adminapi.Status) bool {
+	intact := leader.Quorum.Replicas
 	for _, n := range f.Nodes {
 		if hasLostData(n) {
 			intact--
 		}
 	}
-	return intact < l.Quorum.Size
+	return intact < leader.Quorum.Size
 }
 
 // checkReplica reports a member that is not in sync, and returns its state as a phrase such as "is
@@ -212,10 +213,10 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 	case n == nil:
 		return "is disconnected from the leader"
 	}
-	switch s, l := n.Status, f.leader; {
+	switch s, leader := n.Status, f.leader; {
 	case s == nil:
 		return describeUnreachable(*n)
-	case l == nil, s == l:
+	case leader == nil, s == leader:
 		return ""
 	case s.Halt != nil:
 		return s.Halt.String()
@@ -225,12 +226,13 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 		return "is " + s.Role
 	case s.Role != adminapi.RoleFollower:
 		return fmt.Sprintf("is %s: %s", s.Role, cmp.Or(s.Reason, s.State))
-	case s.Leader != l.Node || s.Epoch != l.Epoch:
-		return fmt.Sprintf("follows %s in epoch %d instead of %s in epoch %d", cmp.Or(s.Leader, "no leader"), s.Epoch, l.Node, l.Epoch)
+	case s.Leader != leader.Node || s.Epoch != leader.Epoch:
+		return fmt.Sprintf("follows %s in epoch %d instead of %s in epoch %d",
+			cmp.Or(s.Leader, "no leader"), s.Epoch, leader.Node, leader.Epoch)
 	case s.State != adminapi.StateInSync:
 		return "is " + s.State
 	case link.Node != "" && link.State != adminapi.StateInSync:
-		return fmt.Sprintf("is %s according to leader %s", link.State, l.Node)
+		return fmt.Sprintf("is %s according to leader %s", link.State, leader.Node)
 	}
 	return ""
 }
@@ -265,14 +267,14 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	if link.LagBytes != nil {
 		detail = ": " + formatBytes(*link.LagBytes) + " behind"
 	}
-	c := link.CatchUp
+	catchUp := link.CatchUp
 	switch {
-	case c != nil && c.Stalled:
+	case catchUp != nil && catchUp.Stalled:
 		cause, remedy := diagnoseCatchUp(link)
 		detail += " and cannot catch up: " + cause
 		p.Action = remedy
-	case c != nil && c.ETASecs > 0: // without an estimate, the lag may be growing
-		left := time.Duration(c.ETASecs+1) * time.Second
+	case catchUp != nil && catchUp.ETASecs > 0: // without an estimate, the lag may be growing
+		left := time.Duration(catchUp.ETASecs+1) * time.Second
 		detail += ", catching up, about " + textfmt.CoarseDuration(left) + " left"
 		p.Action = "Wait until " + p.Name + " is in sync. Do not restart another node until then."
 		p.Command = command("status --watch")
@@ -283,11 +285,13 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 // diagnoseCatchUp returns the probable cause and the remedy for a follower that cannot catch up. It
 // compares the data that waits for the follower's fsync with the data that has not been written.
 func diagnoseCatchUp(link adminapi.Follower) (cause, remedy string) {
-	c, id := link.CatchUp, link.Node
-	if c.Rate < 1 {
+	catchUp := link.CatchUp
+	id := link.Node
+	if catchUp.Rate < 1 { // bytes per second
 		return "it accepts no data", "Check whether the disk of " + id + " is full or stalled, and whether its process is running."
 	}
-	rates := fmt.Sprintf("it copies %s/s while the log grows by %s/s", formatBytes(uint64(c.Rate)), formatBytes(uint64(c.Growth)))
+	rates := fmt.Sprintf("it copies %s/s while the log grows by %s/s",
+		formatBytes(uint64(catchUp.Rate)), formatBytes(uint64(catchUp.Growth)))
 	unflushed := link.Received - link.Flushed
 	unwritten := link.Next - min(link.Next, link.Received)
 	if link.Flushed > 0 && unflushed > unwritten {
@@ -309,10 +313,10 @@ func (f *finder) checkPaths() {
 	for _, id := range slices.Sorted(maps.Keys(byTarget)) {
 		var from []string
 		path := byTarget[id][0]
-		recent := true
+		allRecent := true
 		for _, p := range byTarget[id] {
 			from = append(from, p.From)
-			recent = recent && p.Recent
+			allRecent = allRecent && p.Recent
 			if p.Error != "" {
 				path = p
 			}
@@ -325,7 +329,7 @@ func (f *finder) checkPaths() {
 			Degrades: true,
 			Command:  command("status --watch"),
 			reason:   path.String(),
-			recent:   recent,
+			recent:   allRecent,
 			nodes:    from,
 			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. " +
 				"Otherwise check its advertised address and the network.",
@@ -337,12 +341,12 @@ func (f *finder) checkPaths() {
 // describeMargin states how many more failures the quorum tolerates, as a clause with a leading
 // separator. It returns "" if there is no quorum.
 func (f *finder) describeMargin() string {
-	l := f.leader
+	leader := f.leader
 	switch {
-	case l == nil || !l.Quorum.OK || l.Quorum.Have >= l.Quorum.Replicas:
+	case leader == nil || !leader.Quorum.OK || leader.Quorum.Have >= leader.Quorum.Replicas:
 		return ""
-	case l.Quorum.Have <= l.Quorum.Size:
+	case leader.Quorum.Have <= leader.Quorum.Size:
 		return "; one more failure loses quorum"
 	}
-	return "; the quorum tolerates " + textfmt.Count(l.Quorum.Have-l.Quorum.Size, "more failure")
+	return "; the quorum tolerates " + textfmt.Count(leader.Quorum.Have-leader.Quorum.Size, "more failure")
 }

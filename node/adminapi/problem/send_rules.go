@@ -13,41 +13,41 @@ import (
 const maxSendWait = 5 * time.Second
 
 // addStall reports a leader that has a quorum, but confirms none of the sends that it has accepted.
-func (f *finder) addStall(l *adminapi.Status) {
+func (f *finder) addStall(leader *adminapi.Status) {
 	f.unavailable = Stalled
-	if hasKnownDelay(l) {
+	if hasKnownDelay(leader) {
 		return
 	}
-	wait := time.Duration(l.Sends.StalledMS) * time.Millisecond
+	wait := time.Duration(leader.Sends.StalledMS) * time.Millisecond
 	f.add(Problem{
 		Kind:     SendsStalled,
 		Severity: Critical,
 		Object:   OnNode,
-		Name:     l.Node,
+		Name:     leader.Node,
 		Degrades: true,
 		Action: "Another node takes over if it can. If the stall lasts, check the CPU, the disk and the network of " +
-			l.Node + ", and restart it.",
-		Command: logsCommand(l.Node),
-		reason:  "leader " + l.Node + " has confirmed no send for " + textfmt.CoarseDuration(wait),
+			leader.Node + ", and restart it.",
+		Command: logsCommand(leader.Node),
+		reason:  "leader " + leader.Node + " has confirmed no send for " + textfmt.CoarseDuration(wait),
 	}, wait, "no send confirmed", "; producers wait for their receipts")
 }
 
 // checkSendWait reports a leader that confirms sends, but leaves one waiting for a long time. It also
 // reports a large write that delays all sends.
-func (f *finder) checkSendWait(l *adminapi.Status) {
-	wait := time.Duration(l.Sends.LongestWaitMS) * time.Millisecond
-	delaysAll := l.Sends.StalledMS >= adminapi.StallLimit.Milliseconds()
+func (f *finder) checkSendWait(leader *adminapi.Status) {
+	wait := time.Duration(leader.Sends.LongestWaitMS) * time.Millisecond
+	delaysAll := leader.Sends.StalledMS >= adminapi.StallLimit.Milliseconds()
 	slow := wait >= maxSendWait || delaysAll
-	if !slow || hasKnownDelay(l) {
+	if !slow || hasKnownDelay(leader) {
 		return
 	}
 	detail := "a send has waited " + textfmt.CoarseDuration(wait) + " for its receipt"
 	p := Problem{
 		Kind:     SendsStalled,
 		Object:   OnNode,
-		Name:     l.Node,
+		Name:     leader.Node,
 		Degrades: true,
-		Action:   "Reduce the producers' load, or check the CPU, the disk and the network of " + l.Node + ".",
+		Action:   "Reduce the producers' load, or check the CPU, the disk and the network of " + leader.Node + ".",
 		Command:  command("trace"),
 		reason:   detail,
 	}
@@ -73,13 +73,13 @@ func (f *finder) leaderReachesNoFollower() bool {
 // splitMissingFollowers divides the followers that the leader's quorum lacks. The unreached ones run
 // without a fault of their own, but do not receive the log.
 func (f *finder) splitMissingFollowers() (unreached, absent []string) {
-	l := f.leader
+	leader := f.leader
 	statuses := slices.Collect(f.members)
-	for _, id := range l.Quorum.Missing {
+	for _, id := range leader.Quorum.Missing {
 		i := slices.IndexFunc(statuses, func(s *adminapi.Status) bool { return s.Node == id })
-		link := l.FollowerByID(id)
+		link := leader.FollowerByID(id)
 		catchesUp := link != nil && link.CatchUp != nil && link.CatchUp.Rate >= 1
-		if i >= 0 && triesToFollow(statuses[i], l) && !catchesUp {
+		if i >= 0 && triesToFollow(statuses[i], leader) && !catchesUp {
 			unreached = append(unreached, id)
 		} else {
 			absent = append(absent, id)

@@ -72,130 +72,131 @@ var workloadKinds = map[Kind]struct {
 }
 
 // checkWorkload reports the leader's symptoms of destinations, transactions and clients.
-func (f *finder) checkWorkload(l *adminapi.Status) {
-	for _, x := range l.History.Symptoms {
-		kind := Kind(x.Kind)
-		age := max(l.Now.Sub(x.Since), 0)
+func (f *finder) checkWorkload(leader *adminapi.Status) {
+	for _, symptom := range leader.History.Symptoms {
+		kind := Kind(symptom.Kind)
+		age := max(leader.Now.Sub(symptom.Since), 0)
 		switch {
 		case kind == ClientsRefused:
-			f.addRefusals(x, age)
+			f.addRefusals(symptom, age)
 		case kind == ConnectionChurn:
-			f.addChurn(x, age)
+			f.addChurn(symptom, age)
 		case workloadKinds[kind].object != "":
-			f.addSymptom(x, age)
+			f.addSymptom(symptom, age)
 		}
 	}
 
 	for _, kind := range Kinds {
-		omitted := l.History.Omitted[string(kind)]
-		w := workloadKinds[kind]
-		if omitted <= 0 || w.object == "" {
+		omitted := leader.History.Omitted[string(kind)]
+		info := workloadKinds[kind]
+		if omitted <= 0 || info.object == "" {
 			continue
 		}
 		p := Problem{
 			Kind:     kind,
-			Object:   w.object,
-			Label:    string(w.object) + "s",
+			Object:   info.object,
+			Label:    string(info.object) + "s",
 			Count:    omitted,
 			Degrades: kind == QueueAlarm,
 			reason:   fmt.Sprintf("%d more queues have alarms; see baton queue list", omitted),
 			Action:   "List all of them.",
-			Command:  command(string(w.object) + " list"),
+			Command:  command(string(info.object) + " list"),
 		}
-		f.add(p, unknownAge, fmt.Sprintf("%d more: %s", omitted, w.state), "")
+		f.add(p, unknownAge, fmt.Sprintf("%d more: %s", omitted, info.state), "")
 	}
 }
 
 // addSymptom adds the problem for a symptom of a destination or a transaction.
-func (f *finder) addSymptom(x adminapi.Symptom, age time.Duration) {
+func (f *finder) addSymptom(symptom adminapi.Symptom, age time.Duration) {
 	p := Problem{
-		Kind:    Kind(x.Kind),
-		Object:  workloadKinds[Kind(x.Kind)].object,
-		Name:    x.Name,
-		Client:  x.Client,
-		Remote:  x.Remote,
-		Origin:  x.Origin,
-		Command: command("queue info", x.Name),
+		Kind:    Kind(symptom.Kind),
+		Object:  workloadKinds[Kind(symptom.Kind)].object,
+		Name:    symptom.Name,
+		Client:  symptom.Client,
+		Remote:  symptom.Remote,
+		Origin:  symptom.Origin,
+		Command: command("queue info", symptom.Name),
 	}
-	if x.Connection != 0 {
-		p.Client = fmt.Sprint(x.Connection)
+	if symptom.Connection != 0 {
+		p.Client = fmt.Sprint(symptom.Connection)
 	}
 	switch p.Kind {
 	case QueueAlarm:
 		p.Degrades = true
-		p.reason = "queue " + escape.Name(x.Name) + " " + x.Detail
+		p.reason = "queue " + escape.Name(symptom.Name) + " " + symptom.Detail
 	case SchedulesWaiting:
 		p.Name = ""
 		p.Label = "schedules"
 	case OldTransaction:
-		p.Label = "xa:" + x.Name
-		if len(x.Name) > 12 {
-			p.Label = "xa:..." + x.Name[len(x.Name)-10:]
+		p.Label = "xa:" + symptom.Name
+		const maxIDLength, shownSuffix = 12, 10
+		if len(symptom.Name) > maxIDLength {
+			p.Label = "xa:..." + symptom.Name[len(symptom.Name)-shownSuffix:]
 		}
 	}
 
-	adviseSymptom(&p, x)
-	client, name, isSubscription := destination.ParseLabel(x.Name)
+	adviseSymptom(&p, symptom)
+	client, name, isSubscription := destination.ParseLabel(symptom.Name)
 	mayBeAbandoned := p.Kind == NoConsumers || p.Kind == QueueFull || p.Kind == QueueAlarm
 	if isSubscription && mayBeAbandoned {
 		p.Action += " If the subscription is abandoned, delete it: " + command("subscription delete", client, name)
 	}
-	state, detail := describeSymptom(x)
+	state, detail := describeSymptom(symptom)
 	f.add(p, age, state, detail)
 }
 
 // describeSymptom returns the state and the detail of a symptom, as arguments for finder.add.
-func describeSymptom(x adminapi.Symptom) (state, detail string) {
-	state = workloadKinds[Kind(x.Kind)].state
-	detail = ": " + x.Detail
-	messages := textfmt.Count(x.Messages, "message")
-	switch Kind(x.Kind) {
+func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
+	state = workloadKinds[Kind(symptom.Kind)].state
+	detail = ": " + symptom.Detail
+	messages := textfmt.Count(symptom.Messages, "message")
+	switch Kind(symptom.Kind) {
 	case ConsumerStalled:
-		unacked := textfmt.Count(x.Messages, "unacknowledged message")
-		detail = fmt.Sprintf(": %s has %s (prefetch %d)", x.Client, unacked, x.Prefetch)
-		if x.Others > 0 {
-			detail += "; " + textfmt.Count(x.Others, "more stalled consumer")
+		unacked := textfmt.Count(symptom.Messages, "unacknowledged message")
+		detail = fmt.Sprintf(": %s has %s (prefetch %d)", symptom.Client, unacked, symptom.Prefetch)
+		if symptom.Others > 0 {
+			detail += "; " + textfmt.Count(symptom.Others, "more stalled consumer")
 		}
 	case DeadLettering:
-		if x.Origin == "" {
+		if symptom.Origin == "" {
 			state = "discarding messages"
 		} else {
-			state = "dead letters from " + escape.Name(x.Origin)
-			if x.Others > 0 {
-				state += " and " + textfmt.Count(x.Others, "other queue")
+			state = "dead letters from " + escape.Name(symptom.Origin)
+			if symptom.Others > 0 {
+				state += " and " + textfmt.Count(symptom.Others, "other queue")
 			}
 		}
-		state += " (" + x.Detail + ")"
-		detail = ": " + describeFlow(x)
+		state += " (" + symptom.Detail + ")"
+		detail = ": " + describeFlow(symptom)
 	case MessagesExpiring:
-		detail += ", " + formatRate(x.Rate)
+		detail += ", " + formatRate(symptom.Rate)
 	case QueuePaused:
 		detail = ": " + messages + " waiting"
 	case NoConsumers:
-		detail = fmt.Sprintf(": %s, growing by %s", messages, formatRate(x.Rate))
-		if x.Detail != "" {
+		detail = fmt.Sprintf(": %s, growing by %s", messages, formatRate(symptom.Rate))
+		if symptom.Detail != "" {
 			state = "not consumed"
-			detail += "; " + x.Detail
+			detail += "; " + symptom.Detail
 		}
 	case BacklogGrowing:
-		consumers := textfmt.Count(x.Others, "consumer")
-		detail = fmt.Sprintf(": %s, growing by %s (%s, %s)", messages, formatRate(x.Rate), x.Detail, consumers)
+		consumers := textfmt.Count(symptom.Others, "consumer")
+		detail = fmt.Sprintf(": %s, growing by %s (%s, %s)", messages, formatRate(symptom.Rate), symptom.Detail, consumers)
 	case DeadLettersWaiting:
 		detail = ": " + messages
-		if x.Others > 0 {
-			detail += " here and in " + textfmt.Count(x.Others, "other queue")
+		if symptom.Others > 0 {
+			detail += " here and in " + textfmt.Count(symptom.Others, "other queue")
 		}
 		detail += "; the store has reached --store-limit"
 	case SchedulesWaiting:
-		detail = ": " + escape.Name(x.Name)
-		if x.Others > 0 {
-			detail += " and " + textfmt.Count(x.Others, "other destination")
+		detail = ": " + escape.Name(symptom.Name)
+		if symptom.Others > 0 {
+			detail += " and " + textfmt.Count(symptom.Others, "other destination")
 		}
-		detail += "; " + x.Detail
+		detail += "; " + symptom.Detail
 	case TopicBlocked:
-		detail = ": the backlog of subscriber " + x.Client + " is full"
+		detail = ": the backlog of subscriber " + symptom.Client + " is full"
 	case TopicDropping:
-		detail = " (" + x.Detail + "): " + describeFlow(x)
+		detail = " (" + symptom.Detail + "): " + describeFlow(symptom)
 	case OldTransaction:
 		state = "transaction prepared"
 		detail = ": " + messages + " waiting for commit or rollback"
@@ -204,7 +205,7 @@ func describeSymptom(x adminapi.Symptom) (state, detail string) {
 }
 
 // adviseSymptom sets p.Action for a symptom. It replaces p.Command if a more specific one exists.
-func adviseSymptom(p *Problem, x adminapi.Symptom) {
+func adviseSymptom(p *Problem, symptom adminapi.Symptom) {
 	switch p.Kind {
 	case QueueFull:
 		p.Action = "Drain the queue, or raise its limit."
@@ -212,21 +213,21 @@ func adviseSymptom(p *Problem, x adminapi.Symptom) {
 		p.Action = "Check whether the client is still working. If it hangs, restart or disconnect it; its messages are then redelivered."
 		p.Command = command("client disconnect", p.Client)
 	case DeadLettering:
-		if x.Origin == "" {
+		if symptom.Origin == "" {
 			p.Action = "Fix the consumer. The queue's policy keeps no dead letters."
 			p.Command = command("client list")
 		} else {
 			p.Action = "Inspect the dead letters. Fix the cause, then retry them."
-			p.Command = command("queue dead-letters", x.Name)
+			p.Command = command("queue dead-letters", symptom.Name)
 		}
 	case MessagesExpiring:
 		p.Action = "Add consumers, speed them up, or check their selectors. Or give the messages a longer time to live."
 	case QueuePaused:
 		p.Action = "Resume delivery if the pause is no longer needed."
-		p.Command = command("queue resume", x.Name)
+		p.Command = command("queue resume", symptom.Name)
 	case NoConsumers:
 		p.Action = "Start a consumer, or stop the producers."
-		if x.Detail != "" {
+		if symptom.Detail != "" {
 			p.Action = "Check the consumers and their selectors."
 		}
 	case BacklogGrowing:
@@ -268,5 +269,6 @@ func formatRate(perSecond float64) string {
 	case perSecond >= 0.1:
 		return fmt.Sprintf("%.1f/s", perSecond)
 	}
-	return fmt.Sprintf("%d/min", cmp.Or(int(perSecond*60+0.5), 1))
+	perMinute := int(perSecond*60 + 0.5) // rounded
+	return fmt.Sprintf("%d/min", cmp.Or(perMinute, 1))
 }

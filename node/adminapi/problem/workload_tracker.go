@@ -112,7 +112,8 @@ type condition struct {
 	expiry  *expiry  // set only for MessagesExpiring
 }
 
-// hold records that a condition holds in this sample. A new condition starts with the given value.
+// hold records that a condition holds in this sample, and returns it. A new condition starts with the
+// given value. For an existing one, hold also records when the value increases.
 func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition {
 	c := t.conditions[conditionKey{kind, name}]
 	if c == nil {
@@ -139,31 +140,31 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		t.conditions = map[conditionKey]*condition{}
 	}
 
-	out := Findings{affected: map[objectKey]Kind{}}
+	findings := Findings{affected: map[objectKey]Kind{}}
 	expiring := t.observeExpiry(w.Queues)
 	losses := t.reportedLosses(w.Losses)
-	all := slices.Concat(summarizeLosses(losses), w.Stalled, w.Clients)
-	targets := map[string]bool{}
+	symptoms := slices.Concat(summarizeLosses(losses), w.Stalled, w.Clients)
+	deadLetterQueues := map[string]bool{}
 	for _, l := range losses {
-		out.mark(workloadKinds[l.Kind].object, l.Name, l.Kind)
+		findings.mark(workloadKinds[l.Kind].object, l.Name, l.Kind)
 	}
 	for _, l := range w.Losses {
-		targets[l.Target] = true
+		deadLetterQueues[l.Target] = true
 	}
 	for i := range w.Queues {
-		all = t.appendQueueSymptoms(all, &w.Queues[i], targets[w.Queues[i].Name])
+		symptoms = t.appendQueueSymptoms(symptoms, &w.Queues[i], deadLetterQueues[w.Queues[i].Name])
 	}
-	for _, x := range w.Blocking {
-		x.Since = t.hold(TopicBlocked, x.Name+"\x00"+x.Remote, 0).since
-		if now.Sub(x.Since) >= gracePeriod {
-			all = append(all, x)
+	for _, symptom := range w.Blocking {
+		symptom.Since = t.hold(TopicBlocked, symptom.Name+"\x00"+symptom.Remote, 0).since
+		if now.Sub(symptom.Since) >= gracePeriod {
+			symptoms = append(symptoms, symptom)
 		}
 	}
-	all = t.appendWaitingSchedules(all, w.Waiting)
-	all = t.appendWaitingDeadLetters(all, w.Queues, &out)
+	symptoms = t.appendWaitingSchedules(symptoms, w.Waiting)
+	symptoms = t.appendWaitingDeadLetters(symptoms, w.Queues, &findings)
 	for _, tx := range w.Prepared {
 		if since := tx.Prepared.Time(); now.Sub(since) >= gracePeriod {
-			all = append(all, adminapi.Symptom{
+			symptoms = append(symptoms, adminapi.Symptom{
 				Kind:     string(OldTransaction),
 				Name:     tx.ID,
 				Since:    since,
@@ -172,32 +173,33 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		}
 	}
 
-	for _, x := range all {
-		out.mark(workloadKinds[Kind(x.Kind)].object, x.Name, Kind(x.Kind))
-		out.mark(OnClient, x.Remote, Kind(x.Kind))
+	for _, symptom := range symptoms {
+		findings.mark(workloadKinds[Kind(symptom.Kind)].object, symptom.Name, Kind(symptom.Kind))
+		findings.mark(OnClient, symptom.Remote, Kind(symptom.Kind))
 	}
-	for _, x := range expiring {
-		if !out.explainsExpiry(x.Name) {
-			all = append(all, x)
-			out.mark(OnQueue, x.Name, MessagesExpiring)
+	for _, symptom := range expiring {
+		if !findings.explainsExpiry(symptom.Name) {
+			symptoms = append(symptoms, symptom)
+			findings.mark(OnQueue, symptom.Name, MessagesExpiring)
 		}
 	}
 	for i := range w.Queues {
 		q := &w.Queues[i]
-		x, growing := t.observeBacklog(q)
-		if growing && out.SymptomOf(OnQueue, q.Name) == "" { // another symptom explains the growth better
-			all = append(all, x)
-			out.mark(OnQueue, q.Name, BacklogGrowing)
+		symptom, growing := t.observeBacklog(q)
+		if growing && findings.SymptomOf(OnQueue, q.Name) == "" { // another symptom explains the growth better
+			symptoms = append(symptoms, symptom)
+			findings.mark(OnQueue, q.Name, BacklogGrowing)
 		}
 	}
 
+	// Forget the conditions that did not hold in this sample.
 	for key, c := range t.conditions {
 		if c.round != t.round {
 			delete(t.conditions, key)
 		}
 	}
-	out.Symptoms, out.Omitted = limitSymptoms(all)
-	return out
+	findings.Symptoms, findings.Omitted = limitSymptoms(symptoms)
+	return findings
 }
 
 // appendQueueSymptoms appends the symptoms that a queue has according to its own statistics.
@@ -307,28 +309,28 @@ func (t *WorkloadTracker) appendWaitingSchedules(list, waiting []adminapi.Sympto
 // appendWaitingDeadLetters appends one symptom for all queues whose dead letters wait for space in the store.
 // It names the first of those queues, and marks all of them.
 func (t *WorkloadTracker) appendWaitingDeadLetters(list []adminapi.Symptom, queues []adminapi.Queue, out *Findings) []adminapi.Symptom {
-	x := adminapi.Symptom{Kind: string(DeadLettersWaiting)}
+	symptom := adminapi.Symptom{Kind: string(DeadLettersWaiting)}
 	var names []string
 	for i := range queues {
 		q := &queues[i]
 		if q.WaitingDeadLetters > 0 {
 			names = append(names, q.Name)
-			x.Messages += uint64(q.WaitingDeadLetters)
+			symptom.Messages += uint64(q.WaitingDeadLetters)
 		}
 	}
 	if len(names) == 0 {
 		return list
 	}
-	x.Since = t.hold(DeadLettersWaiting, "", 0).since
-	if t.now.Sub(x.Since) < waitingGracePeriod {
+	symptom.Since = t.hold(DeadLettersWaiting, "", 0).since
+	if t.now.Sub(symptom.Since) < waitingGracePeriod {
 		return list
 	}
 	for _, name := range names {
 		out.mark(OnQueue, name, DeadLettersWaiting)
 	}
-	x.Name = slices.Min(names)
-	x.Others = len(names) - 1
-	return append(list, x)
+	symptom.Name = slices.Min(names)
+	symptom.Others = len(names) - 1
+	return append(list, symptom)
 }
 
 // observeBacklog returns the symptom of a queue whose backlog grows steadily.
@@ -350,32 +352,32 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 	losses = slices.SortedFunc(slices.Values(losses), func(a, b Loss) int {
 		return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Messages, a.Messages), cmp.Compare(a.Name, b.Name))
 	})
-	byTarget := map[string]int{}
-	for _, l := range losses {
-		if i, ok := byTarget[l.Target]; ok {
-			x := &list[i]
-			x.Messages += l.Messages
-			x.Rate += l.Rate
-			x.Others++
-			if l.Since.Before(x.Since) {
-				x.Since = l.Since
+	byTarget := map[string]int{} // index into list, by dead-letter queue
+	for _, loss := range losses {
+		if i, ok := byTarget[loss.Target]; ok {
+			symptom := &list[i]
+			symptom.Messages += loss.Messages
+			symptom.Rate += loss.Rate
+			symptom.Others++
+			if loss.Since.Before(symptom.Since) {
+				symptom.Since = loss.Since
 			}
 			continue
 		}
-		x := adminapi.Symptom{
-			Kind:     string(l.Kind),
-			Name:     l.Name,
-			Since:    l.Since,
-			Messages: l.Messages,
-			Rate:     l.Rate,
-			Detail:   l.Reason,
+		symptom := adminapi.Symptom{
+			Kind:     string(loss.Kind),
+			Name:     loss.Name,
+			Since:    loss.Since,
+			Messages: loss.Messages,
+			Rate:     loss.Rate,
+			Detail:   loss.Reason,
 		}
-		if l.Target != "" {
-			x.Name = l.Target
-			x.Origin = l.Name
-			byTarget[l.Target] = len(list)
+		if loss.Target != "" {
+			symptom.Name = loss.Target
+			symptom.Origin = loss.Name
+			byTarget[loss.Target] = len(list)
 		}
-		list = append(list, x)
+		list = append(list, symptom)
 	}
 	return list
 }

@@ -49,7 +49,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	}
 	// The serial number gives the old and the new CA of a rotation different subjects.
 	subject := pkix.Name{CommonName: "baton " + cluster, SerialNumber: rand.Text()[:8]}
-	t := &x509.Certificate{
+	template := &x509.Certificate{
 		Subject:               subject,
 		URIs:                  []*url.URL{{Scheme: scheme, Host: cluster}},
 		NotBefore:             now.Add(-clockSkew),
@@ -59,7 +59,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 		MaxPathLenZero:        true,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	cert, err := signCertificate(t, t, key.Public(), key)
+	cert, err := signCertificate(template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
 	}
@@ -128,10 +128,11 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 	return a, Name{Cluster: a.cluster, ID: "ca"}.Validate()
 }
 
-// rootsFirst returns a sorted copy of list. keytool imports only the first certificate of a file.
+// rootsFirst returns a copy of list in which the roots precede the intermediates, because keytool imports
+// only the first certificate of a file.
 func rootsFirst(list []*x509.Certificate) []*x509.Certificate {
 	return slices.SortedStableFunc(slices.Values(list), func(a, b *x509.Certificate) int {
-		return strings.Compare(caPosition(b), caPosition(a))
+		return strings.Compare(caPosition(b), caPosition(a)) // "root" > "intermediate"
 	})
 }
 
@@ -158,12 +159,12 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 	if err := name.Validate(); err != nil {
 		return nil, nil, err
 	}
-	own, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	leafKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
 
-	t := &x509.Certificate{
+	template := &x509.Certificate{
 		Subject: pkix.Name{
 			CommonName:   id,
 			SerialNumber: issuedPrefix + now.UTC().Format(time.RFC3339Nano),
@@ -175,28 +176,28 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
-	if t.NotAfter.After(a.Expiry()) {
-		t.NotAfter = a.Expiry()
+	if template.NotAfter.After(a.Expiry()) {
+		template.NotAfter = a.Expiry()
 	}
 	if kind != User {
-		t.ExtKeyUsage = append(t.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
+		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	}
 	for _, h := range hosts {
 		if ip := net.ParseIP(h); ip != nil {
-			t.IPAddresses = append(t.IPAddresses, ip)
+			template.IPAddresses = append(template.IPAddresses, ip)
 		} else {
-			t.DNSNames = append(t.DNSNames, h)
+			template.DNSNames = append(template.DNSNames, h)
 		}
 	}
 
-	c, err := signCertificate(t, a.chain[0], own.Public(), a.key)
+	leaf, err := signCertificate(template, a.chain[0], leafKey.Public(), a.key)
 	if err != nil {
 		return nil, nil, err
 	}
-	chain := append([]*x509.Certificate{c}, a.chain...)
+	chain := append([]*x509.Certificate{leaf}, a.chain...)
 	if a.trust.path != "" { // a CA from NewAuthority has no constraints
 		top := newTrustStore(a.trust.path, chain[len(chain)-1:])
-		for _, usage := range t.ExtKeyUsage {
+		for _, usage := range template.ExtKeyUsage {
 			if err := top.verifyChain(chain, now, usage); err != nil {
 				return nil, nil, fmt.Errorf("the CA in %s cannot issue this certificate: for %v, the certificate %w",
 					a.trust.path, usage, err)
@@ -206,13 +207,13 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 	if a.HasRoot() {
 		chain = chain[:len(chain)-1]
 	}
-	key, err = encodeKey(own)
+	key, err = encodeKey(leafKey)
 	return encodeCertificates(chain...), key, err
 }
 
-// signCertificate creates a certificate from the template t, with a random serial number.
-func signCertificate(t, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
-	der, err := x509.CreateCertificate(rand.Reader, t, parent, public, key)
+// signCertificate creates a certificate from a template, with a random serial number.
+func signCertificate(template, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, public, key)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a certificate: %w", err)
 	}

@@ -49,6 +49,7 @@ func (s CASet) PEM() []byte { return encodeCertificates(rootsFirst(s)...) }
 // IssuersOf returns the CAs of s that have signed chain[0], directly or through other certificates of s
 // or chain. chain must not be empty.
 func (s CASet) IssuersOf(chain []*x509.Certificate) CASet {
+	// This is a breadth-first search, in which found is also the queue.
 	found := CASet{chain[0]}
 	candidates := slices.Concat(s, chain[1:])
 	for i := 0; i < len(found); i++ {
@@ -99,17 +100,17 @@ type Trust struct {
 func (k *Keys) Trust() Trust { return k.current.Load().trust }
 
 // describeTrust returns the trust of a new bundle. previous is the bundle that it replaces, or nil.
-func (h *bundle) describeTrust(previous *bundle) Trust {
-	trust := Trust{Trusted: CASet(h.anchors).KeyIDs()}
+func (b *bundle) describeTrust(previous *bundle) Trust {
+	trust := Trust{Trusted: CASet(b.anchors).KeyIDs()}
 	if previous != nil {
-		removed := CASet(previous.anchors).Without(h.anchors)
+		removed := CASet(previous.anchors).Without(b.anchors)
 		trust.Reduced = previous.trust.Reduced || len(removed) > 0
 	}
-	if h.certificate == nil {
+	if b.certificate == nil {
 		return trust
 	}
-	chain, _ := h.contents.cert.parseCertificates() // parseBundle has parsed the same text
-	for _, c := range slices.Concat(h.anchors, chain[1:]) {
+	chain, _ := b.contents.cert.parseCertificates() // parseBundle has parsed the same text
+	for _, c := range slices.Concat(b.anchors, chain[1:]) {
 		if chain[0].CheckSignatureFrom(c) == nil {
 			trust.Issuer = KeyID(c)
 		}

@@ -68,8 +68,8 @@ func caPosition(c *x509.Certificate) string {
 
 func subjectOf(c *x509.Certificate) string { return strings.ToValidUTF8(c.Subject.String(), "?") }
 
-// firstToExpire prefers the issuer if two certificates expire together, because renewing the other
-// one would not help.
+// firstToExpire returns the certificate of a chain that expires first. It prefers the issuer if two
+// certificates expire together, because renewing the other one would not help.
 func firstToExpire(chain []*x509.Certificate) *x509.Certificate {
 	chain = slices.Clone(chain)
 	slices.Reverse(chain)
@@ -182,15 +182,15 @@ func isCopyOfIntermediate(c *x509.Certificate, own []*x509.Certificate) bool {
 
 // findExpiry returns the first expiry in the chain in use. path is the file that contains own.
 func (s trustStore) findExpiry(path string, own []*x509.Certificate, now time.Time) Expiry {
-	c := firstToExpire(s.findChain(own, now))
-	e := Expiry{At: c.NotAfter, File: path, Subject: subjectOf(c), Position: caPosition(c)}
+	first := firstToExpire(s.findChain(own, now))
+	expiry := Expiry{At: first.NotAfter, File: path, Subject: subjectOf(first), Position: caPosition(first)}
 	switch {
-	case c == own[0]:
-		e.Position = Leaf
-	case !slices.ContainsFunc(own, c.Equal), isRoot(c) && slices.ContainsFunc(s.anchors, c.Equal):
-		e.File = s.path
+	case first == own[0]:
+		expiry.Position = Leaf
+	case !slices.ContainsFunc(own, first.Equal), isRoot(first) && slices.ContainsFunc(s.anchors, first.Equal):
+		expiry.File = s.path
 	}
-	return e
+	return expiry
 }
 
 // missingIssuerError means that a chain does not lead to a trusted CA.
@@ -219,16 +219,16 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 	// bounded and includes no signature checks.
 	// An expired CA takes precedence over an expired leaf, because a new leaf would not help.
 	leafErr := checkValidity(chain[0], Leaf, now)
-	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
-	c := chain[0]
+	_, unknownAuthority := errors.AsType[x509.UnknownAuthorityError](err)
+	current := chain[0]
 	for range maxChainLength {
-		issuer := findIssuer(c, slices.Concat(s.anchors, chain[1:]), now)
+		issuer := findIssuer(current, slices.Concat(s.anchors, chain[1:]), now)
 		untrustedRoot := issuer != nil && isRoot(issuer) && !slices.Contains(s.anchors, issuer)
 		if issuer == nil || untrustedRoot {
-			if unknown {
+			if unknownAuthority {
 				return missingIssuerError{
 					store:  cmp.Or(s.path, "the system trust store"),
-					issuer: cmp.Or(c.Issuer.CommonName, c.Issuer.String()),
+					issuer: cmp.Or(current.Issuer.CommonName, current.Issuer.String()),
 				}
 			}
 			break
@@ -237,8 +237,8 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 		if err != nil && (leafErr == nil || now.After(issuer.NotAfter)) {
 			return fmt.Errorf("depends on the %s CA certificate %q, which %w", caPosition(issuer), subjectOf(issuer), err)
 		}
-		c = issuer
-		if slices.Contains(s.anchors, c) {
+		current = issuer
+		if slices.Contains(s.anchors, current) {
 			break
 		}
 	}

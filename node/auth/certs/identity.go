@@ -60,11 +60,12 @@ var clusterPattern = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0
 
 // Validate returns an error if the name cannot be encoded in a certificate.
 func (n Name) Validate() error {
+	const maxIDLength = 255
 	if !clusterPattern.MatchString(n.Cluster) {
 		return fmt.Errorf("invalid cluster name %q: use 1 to 63 letters, digits and dashes, starting and ending with a letter or digit",
 			n.Cluster)
 	}
-	if n.ID == "" || len(n.ID) > 255 || strings.ContainsAny(n.ID, "/\x00\r\n") {
+	if n.ID == "" || len(n.ID) > maxIDLength || strings.ContainsAny(n.ID, "/\x00\r\n") {
 		return fmt.Errorf("%q is not a valid %s name for a certificate", n.ID, n.Kind)
 	}
 	return nil

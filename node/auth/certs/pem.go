@@ -96,7 +96,7 @@ func (f file) parseCertificates() (list []*x509.Certificate, err error) {
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			head := block.Bytes[:min(len(block.Bytes), 32)]
+			head := block.Bytes[:min(len(block.Bytes), headSize)]
 			if bytes.Contains(head, []byte(oidPKCS7)) { // Microsoft CAs use this label for PKCS#7
 				return nil, f.formatError("a PKCS#7 bundle", ".pem", "openssl pkcs7 -print_certs -in IN -out OUT")
 			}
@@ -175,6 +175,17 @@ const (
 	oidPKCS12RC2 = oidPKCS12PBE + "\x06"                  // OpenSSL 3 needs -legacy for this cipher
 )
 
+// Bytes that identify a file format. They occur within the first headSize bytes.
+const (
+	headSize      = 32
+	derSequence   = "\x30"
+	pkcs12Version = "\x02\x01\x03\x30" // the integer 3, followed by a sequence
+	jksMagic      = "\xfe\xed\xfe\xed"
+	jceksMagic    = "\xce\xce\xce\xce"
+	utf16LEBOM    = "\xff\xfe"
+	utf16BEBOM    = "\xfe\xff"
+)
+
 // explainContents returns the error for a file that has no PEM private key, if wantKey is true, or
 // no PEM certificate.
 func (f file) explainContents(wantKey bool) error {
@@ -187,8 +198,8 @@ func (f file) explainContents(wantKey bool) error {
 		extract = "-nocerts -nodes"
 	}
 
-	head := f.text[:min(len(f.text), 32)]
-	isDER := strings.HasPrefix(head, "\x30")
+	head := f.text[:min(len(f.text), headSize)]
+	isDER := strings.HasPrefix(head, derSequence)
 	_, certErr := x509.ParseCertificate([]byte(f.text))
 	_, requestErr := x509.ParseCertificateRequest([]byte(f.text))
 	_, keyErr := parseDERKey([]byte(f.text))
@@ -198,16 +209,16 @@ func (f file) explainContents(wantKey bool) error {
 	switch {
 	case strings.TrimSpace(f.text) == "":
 		return fmt.Errorf("%s is empty; copy the %s again", f.path, want)
-	case strings.HasPrefix(head, "\xfe\xed\xfe\xed"), strings.HasPrefix(head, "\xce\xce\xce\xce"):
+	case strings.HasPrefix(head, jksMagic), strings.HasPrefix(head, jceksMagic):
 		command := "keytool -importkeystore -srckeystore IN -destkeystore OUT.p12 -deststoretype PKCS12" +
 			" && openssl pkcs12 " + extract + " -in OUT.p12 -out OUT && rm OUT.p12"
 		return f.formatError("a Java keystore (JKS)", ext, command)
-	case isDER && strings.Contains(head, "\x02\x01\x03\x30") && strings.Contains(head, oidPKCS7):
+	case isDER && strings.Contains(head, pkcs12Version) && strings.Contains(head, oidPKCS7):
 		if strings.Contains(f.text, oidPKCS12RC2) {
 			extract += " -legacy"
 		}
 		return f.formatError("a PKCS#12 keystore", ext, "openssl pkcs12 "+extract+" -in IN -out OUT")
-	case strings.HasPrefix(head, "\xff\xfe"), strings.HasPrefix(head, "\xfe\xff"):
+	case strings.HasPrefix(head, utf16LEBOM), strings.HasPrefix(head, utf16BEBOM):
 		return f.formatError("UTF-16 text with a byte order mark (BOM)", ext, "(umask 077 && iconv -f UTF-16 -t UTF-8 IN > OUT)")
 	case bytes.Contains(decoded, []byte(pemBegin)):
 		return f.formatError("base64-encoded, like a value in a Kubernetes Secret", ext, "(umask 077 && base64 -d < IN > OUT)")
@@ -265,22 +276,22 @@ func (f file) checkSyntax() error {
 // converts it. In command, IN and OUT stand for the input and output files. The command keeps the
 // original. If the file's extension denotes another format, the output gets the extension ext.
 // Otherwise the output replaces the file. more lists further placeholders and their values.
-func (f file) formatError(is, ext, command string, more ...string) error {
+func (f file) formatError(description, ext, command string, more ...string) error {
 	in := escape.ShellQuote(f.path)
 	out := escape.ShellQuote(f.path + ".new")
 	action := "convert it with"
 	replace := fmt.Sprintf(" && mv %[1]s %[1]s.orig && mv %[2]s %[1]s", in, out)
-	old := filepath.Ext(f.path)
-	denotesOtherFormat := slices.Contains(keystoreExtensions, old) || old == ".p7b" || old == ".der"
+	oldExt := filepath.Ext(f.path)
+	denotesOtherFormat := slices.Contains(keystoreExtensions, oldExt) || oldExt == ".p7b" || oldExt == ".der"
 	if denotesOtherFormat {
-		base := strings.TrimSuffix(f.path, old)
+		base := strings.TrimSuffix(f.path, oldExt)
 		out = escape.ShellQuote(base + ext)
 		action = "use " + out + " instead, after you create it with"
 		replace = ""
 	}
 	placeholders := append(more, "IN", in, "OUT", out)
 	command = strings.NewReplacer(placeholders...).Replace(command)
-	return fmt.Errorf("%s is %s; %s: %s%s", f.path, is, action, command, replace)
+	return fmt.Errorf("%s is %s; %s: %s%s", f.path, description, action, command, replace)
 }
 
 func encodeCertificates(list ...*x509.Certificate) (text []byte) {

@@ -44,14 +44,14 @@ func Open(f Files, node string, now func() time.Time) (*Keys, error) {
 // Reload reads the files again and reports whether they have changed. If they are invalid, the
 // previous certificates stay in use.
 func (k *Keys) Reload() (changed bool, err error) {
-	t, err := k.files.readContents()
+	latest, err := k.files.readContents()
 	if err != nil {
 		return false, err
 	}
-	h := k.current.Load()
-	changed = h == nil || h.contents != t
+	b := k.current.Load()
+	changed = b == nil || b.contents != latest
 	if changed {
-		h, err = parseBundle(t, k.node, k.now())
+		b, err = parseBundle(latest, k.node, k.now())
 	}
 	if err == nil && k.files.Key != "" && k.files.Key != k.files.CA {
 		err = checkKeyMode(k.files.Key)
@@ -59,8 +59,8 @@ func (k *Keys) Reload() (changed bool, err error) {
 	if err != nil || !changed {
 		return false, err
 	}
-	h.trust = h.describeTrust(k.current.Load())
-	k.current.Store(h)
+	b.trust = b.describeTrust(k.current.Load())
+	k.current.Store(b)
 	return true, nil
 }
 
@@ -96,38 +96,39 @@ func (k *Keys) baseConfig() *tls.Config {
 }
 
 // ServerConfig returns the TLS configuration for a listening port of a node.
-func (k *Keys) ServerConfig(ask ClientAuth) *tls.Config {
+func (k *Keys) ServerConfig(requirement ClientAuth) *tls.Config {
 	c := k.baseConfig()
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		h, c := k.current.Load(), k.baseConfig()
-		c.Certificates = []tls.Certificate{*h.certificate}
+		b := k.current.Load()
+		c := k.baseConfig()
+		c.Certificates = []tls.Certificate{*b.certificate}
 		c.ClientAuth = tls.RequestClientCert // VerifyConnection checks the certificate
-		c.ClientCAs = h.roots
-		c.VerifyConnection = func(s tls.ConnectionState) error { return k.verifyClient(h, s, ask) }
+		c.ClientCAs = b.roots
+		c.VerifyConnection = func(s tls.ConnectionState) error { return k.verifyClient(b, s, requirement) }
 		return c, nil
 	}
 	return c
 }
 
 // verifyClient returns an error if the client certificate does not meet the port's requirement.
-func (k *Keys) verifyClient(h *bundle, s tls.ConnectionState, ask ClientAuth) error {
-	if len(s.PeerCertificates) == 0 {
-		if ask != OptionalCert {
+func (k *Keys) verifyClient(b *bundle, state tls.ConnectionState, requirement ClientAuth) error {
+	if len(state.PeerCertificates) == 0 {
+		if requirement != OptionalCert {
 			return errors.New("the client sent no certificate; this port requires a certificate issued for this cluster")
 		}
 		return nil
 	}
-	if err := h.verifyChain(s.PeerCertificates, k.now(), x509.ExtKeyUsageClientAuth); err != nil {
+	if err := b.verifyChain(state.PeerCertificates, k.now(), x509.ExtKeyUsageClientAuth); err != nil {
 		return fmt.Errorf("the client's certificate %w", err)
 	}
-	if ask == OptionalCert {
+	if requirement == OptionalCert {
 		return nil
 	}
-	name, ok := NameOf(s.PeerCertificates[0])
+	name, ok := NameOf(state.PeerCertificates[0])
 	switch {
-	case !ok || name.Cluster != h.name.Cluster || name.Kind == Server:
-		return fmt.Errorf("the client's certificate was not issued for cluster %s", h.name.Cluster)
-	case ask == RequireNodeCert && name.Kind != Node:
+	case !ok || name.Cluster != b.name.Cluster || name.Kind == Server:
+		return fmt.Errorf("the client's certificate was not issued for cluster %s", b.name.Cluster)
+	case requirement == RequireNodeCert && name.Kind != Node:
 		return fmt.Errorf("the client's certificate is for %s %s, but this port accepts only nodes", name.Kind, name.ID)
 	}
 	return nil
@@ -136,20 +137,20 @@ func (k *Keys) verifyClient(h *bundle, s tls.ConnectionState, ask ClientAuth) er
 // NodeClientConfig returns a client configuration that accepts only nodes of the cluster, at any
 // address. If id is not empty, it accepts only that node. It is for replication and the admin API.
 func (k *Keys) NodeClientConfig(id string) *tls.Config {
-	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error {
-		return h.verifyNode(s.PeerCertificates[0], id)
+	return k.newClientConfig(func(b *bundle, s tls.ConnectionState) error {
+		return b.verifyNode(s.PeerCertificates[0], id)
 	})
 }
 
 // verifyNode checks that a server certificate belongs to a node of the cluster. If id is not empty, it
 // must belong to that node.
-func (h *bundle) verifyNode(c *x509.Certificate, id string) error {
+func (b *bundle) verifyNode(c *x509.Certificate, id string) error {
 	name, ok := NameOf(c)
 	switch {
 	case !ok || name.Kind != Node:
 		return errors.New("the server's certificate is not a node certificate")
-	case h.name.Cluster != "" && name.Cluster != h.name.Cluster:
-		return fmt.Errorf("the server is a node of cluster %s, expected cluster %s", name.Cluster, h.name.Cluster)
+	case b.name.Cluster != "" && name.Cluster != b.name.Cluster:
+		return fmt.Errorf("the server is a node of cluster %s, expected cluster %s", name.Cluster, b.name.Cluster)
 	case id != "" && name.ID != id:
 		return fmt.Errorf("the server is node %s, expected node %s; check the advertised addresses", name.ID, id)
 	}
@@ -168,8 +169,8 @@ func (k *Keys) ClientConfig() *tls.Config {
 // DiscoveredClientConfig is like [Keys.ClientConfig], but the server must also be a node of the
 // cluster. It is for addresses that come from ZooKeeper or from a node.
 func (k *Keys) DiscoveredClientConfig() *tls.Config {
-	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error {
-		return cmp.Or(h.verifyNode(s.PeerCertificates[0], ""), verifyBrokerHost(s.PeerCertificates[0], s.ServerName))
+	return k.newClientConfig(func(b *bundle, s tls.ConnectionState) error {
+		return cmp.Or(b.verifyNode(s.PeerCertificates[0], ""), verifyBrokerHost(s.PeerCertificates[0], s.ServerName))
 	})
 }
 
@@ -178,8 +179,8 @@ func (k *Keys) DiscoveredClientConfig() *tls.Config {
 func (k *Keys) HostsClientConfig(hosts ...string) *tls.Config {
 	return k.newClientConfig(func(_ *bundle, s tls.ConnectionState) error {
 		err := verifyHost(s.PeerCertificates[0], cmp.Or(s.ServerName, cmp.Or(hosts...)))
-		for _, h := range hosts {
-			if err != nil && s.PeerCertificates[0].VerifyHostname(h) == nil {
+		for _, host := range hosts {
+			if err != nil && s.PeerCertificates[0].VerifyHostname(host) == nil {
 				return nil
 			}
 		}
@@ -187,15 +188,17 @@ func (k *Keys) HostsClientConfig(hosts ...string) *tls.Config {
 	})
 }
 
+// newClientConfig returns a client configuration that verifies the server's chain against the current
+// CAs, and then calls check to verify the server's name.
 func (k *Keys) newClientConfig(check func(*bundle, tls.ConnectionState) error) *tls.Config {
 	c := k.baseConfig()
 	c.InsecureSkipVerify = true // VerifyConnection replaces the default verification
 	c.VerifyConnection = func(s tls.ConnectionState) error {
-		h := k.current.Load()
-		if err := h.verifyChain(s.PeerCertificates, k.now(), x509.ExtKeyUsageServerAuth); err != nil {
+		b := k.current.Load()
+		if err := b.verifyChain(s.PeerCertificates, k.now(), x509.ExtKeyUsageServerAuth); err != nil {
 			return fmt.Errorf("the server's certificate %w", err)
 		}
-		return check(h, s)
+		return check(b, s)
 	}
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		return cmp.Or(k.current.Load().certificate, new(tls.Certificate)), nil

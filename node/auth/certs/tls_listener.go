@@ -52,18 +52,18 @@ type handshakeSlot struct {
 	held bool
 }
 
-func (t *handshakeSlot) acquire() {
-	t.port.once.Do(func() { t.port.slots = make(chan struct{}, runtime.GOMAXPROCS(0)) })
-	if !t.held {
-		t.port.slots <- struct{}{}
-		t.held = true
+func (s *handshakeSlot) acquire() {
+	s.port.once.Do(func() { s.port.slots = make(chan struct{}, runtime.GOMAXPROCS(0)) })
+	if !s.held {
+		s.port.slots <- struct{}{}
+		s.held = true
 	}
 }
 
-func (t *handshakeSlot) release() {
-	if t.held {
-		<-t.port.slots
-		t.held = false
+func (s *handshakeSlot) release() {
+	if s.held {
+		<-s.port.slots
+		s.held = false
 	}
 }
 
@@ -99,11 +99,13 @@ type Conn struct {
 // Conn wraps an accepted connection in the port's TLS configuration.
 func (p *Port) Conn(nc net.Conn) *Conn { return &Conn{Conn: nc, port: p} }
 
+// handshakeOnce performs the handshake on its first call, and returns the result on every call. It stores
+// the client certificate, and reports a rejected connection to Port.Refused.
 func (c *Conn) handshakeOnce() error {
 	c.once.Do(func() {
 		c.stream, c.err = c.port.handshake(c.Conn)
-		if t, ok := c.stream.(*tls.Conn); ok {
-			if chain := t.ConnectionState().PeerCertificates; len(chain) > 0 {
+		if tlsConn, ok := c.stream.(*tls.Conn); ok {
+			if chain := tlsConn.ConnectionState().PeerCertificates; len(chain) > 0 {
 				c.leaf.Store(new(Describe(chain[0])))
 			}
 		}
@@ -195,18 +197,22 @@ func isDisconnect(err error) bool {
 }
 
 // handshake reads the first byte of a connection, and performs the TLS handshake if the client uses
-// TLS.
+// TLS. If the port refuses plaintext, it sends the hint to a plaintext client and returns a HandshakeError.
 func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
+	const (
+		keptBytes      = 4 << 10 // for HandshakeError.Plaintext
+		discardedBytes = 60 << 10
+	)
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(nc, first); err != nil {
 		return nil, err
 	}
-	begun := &peekedConn{Conn: nc, first: bytes.NewReader(first)}
+	peeked := &peekedConn{Conn: nc, first: bytes.NewReader(first)}
 	if first[0] == FirstByte {
-		return p.handshakeTLS(begun)
+		return p.handshakeTLS(peeked)
 	}
 	if p.Plain {
-		return begun, nil
+		return peeked, nil
 	}
 
 	// Drain the input. Closing with unread data would reset the connection before the client reads
@@ -218,8 +224,8 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 	}
 	if _, err := nc.Write(hint); err == nil {
 		closeWrite(nc) // after an error, the deadline ends the reads
-		first, _ = io.ReadAll(io.LimitReader(begun, 4<<10))
-		io.CopyN(io.Discard, nc, 60<<10)
+		first, _ = io.ReadAll(io.LimitReader(peeked, keptBytes))
+		io.CopyN(io.Discard, nc, discardedBytes)
 	}
 	return nil, &HandshakeError{Err: errors.New("the client did not use TLS, which this port requires"), Plaintext: first}
 }
@@ -236,11 +242,11 @@ func (p *Port) handshakeTLS(conn *peekedConn) (net.Conn, error) {
 		return p.TLS.GetConfigForClient(hello)
 	}
 
-	t := tls.Server(conn, cfg)
-	err := t.Handshake()
+	tlsConn := tls.Server(conn, cfg)
+	err := tlsConn.Handshake()
 	conn.slot = nil
 	if err == nil {
-		return t, nil
+		return tlsConn, nil
 	}
 	err = fmt.Errorf("TLS: %w", explainRejection(err, conn.tail))
 	if isDisconnect(err) {
@@ -257,21 +263,21 @@ type peekedConn struct {
 	tail  []byte         // last bytes that the handshake has read; at most alertRecordSize
 }
 
-func (b *peekedConn) Write(p []byte) (int, error) {
-	if b.slot != nil {
-		b.slot.release()
+func (c *peekedConn) Write(p []byte) (int, error) {
+	if c.slot != nil {
+		c.slot.release()
 	}
-	return b.Conn.Write(p)
+	return c.Conn.Write(p)
 }
 
-func (b *peekedConn) Read(p []byte) (int, error) {
-	if b.first.Len() > 0 {
-		return b.first.Read(p)
+func (c *peekedConn) Read(p []byte) (int, error) {
+	if c.first.Len() > 0 {
+		return c.first.Read(p)
 	}
-	n, err := b.Conn.Read(p)
-	if b.slot != nil {
-		b.tail = append(b.tail, p[max(n-alertRecordSize, 0):n]...)
-		b.tail = b.tail[max(len(b.tail)-alertRecordSize, 0):]
+	n, err := c.Conn.Read(p)
+	if c.slot != nil { // during the handshake, keep the last bytes for explainRejection
+		c.tail = append(c.tail, p[max(n-alertRecordSize, 0):n]...)
+		c.tail = c.tail[max(len(c.tail)-alertRecordSize, 0):]
 	}
 	return n, err
 }

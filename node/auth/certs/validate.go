@@ -25,28 +25,29 @@ type Files struct {
 // contents holds the certificate, private key and CA files. A file that is not used is zero.
 type contents struct{ cert, key, ca file }
 
-func (f Files) readContents() (t contents, err error) {
+// readContents reads the files. If one is missing, the error explains what the directory must contain.
+func (f Files) readContents() (read contents, err error) {
 	if f.Read == nil {
 		f.Read = os.ReadFile
 	}
 	var caErr, certErr, keyErr error
-	t.ca, caErr = readFileWith(f.Read, f.CA)
-	t.cert, certErr = readFileWith(f.Read, f.Cert)
-	t.key, keyErr = readFileWith(f.Read, f.Key)
+	read.ca, caErr = readFileWith(f.Read, f.CA)
+	read.cert, certErr = readFileWith(f.Read, f.Cert)
+	read.key, keyErr = readFileWith(f.Read, f.Key)
 	err = cmp.Or(caErr, certErr, keyErr)
 	if !errors.Is(err, fs.ErrNotExist) {
-		return t, err
+		return read, err
 	}
 
 	if err == keyErr { // a keystore contains the key, so a missing key file is only a consequence
-		if _, err := t.cert.parseCertificates(); err != nil {
-			return t, err
+		if _, err := read.cert.parseCertificates(); err != nil {
+			return read, err
 		}
 		if keystore := findKeystore(f.Cert); keystore.path != "" {
-			return t, fmt.Errorf("%w; %w", err, keystore.explainContents(true))
+			return read, fmt.Errorf("%w; %w", err, keystore.explainContents(true))
 		}
 	}
-	return t, fmt.Errorf("%w; a TLS directory must contain tls.crt, tls.key and ca.crt (\"baton cluster init\" creates them)", err)
+	return read, fmt.Errorf("%w; a TLS directory must contain tls.crt, tls.key and ca.crt (\"baton cluster init\" creates them)", err)
 }
 
 // checkKeyMode returns an error if all users can access a private key file.
@@ -73,10 +74,10 @@ type bundle struct {
 
 // parseBundle parses certificate files, and checks that they match and are valid at now. node is
 // the ID of the node that uses them, or "" for a user. Errors explain how to fix the problem.
-func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
-	h := &bundle{contents: t}
-	if t.ca.path != "" {
-		list, err := t.ca.parseCertificates()
+func parseBundle(files contents, node string, now time.Time) (*bundle, error) {
+	b := &bundle{contents: files}
+	if files.ca.path != "" {
+		list, err := files.ca.parseCertificates()
 		if err != nil {
 			return nil, fmt.Errorf("cannot load the CA certificate: %w", err)
 		}
@@ -84,32 +85,32 @@ func parseBundle(t contents, node string, now time.Time) (*bundle, error) {
 		if !slices.ContainsFunc(list, unexpired) {
 			return nil, fmt.Errorf("%s: the CA certificate %w, so all certificates that it signed are invalid; "+
 				`install the renewed CA certificate, or create a new CA with "baton cluster rotate-ca --offline"`,
-				t.ca.path, checkValidity(list[0], caPosition(list[0]), now))
+				files.ca.path, checkValidity(list[0], caPosition(list[0]), now))
 		}
-		h.trustStore = newTrustStore(t.ca.path, list)
+		b.trustStore = newTrustStore(files.ca.path, list)
 	}
-	if t.cert.path == "" {
-		return h, nil
+	if files.cert.path == "" {
+		return b, nil
 	}
 
-	chain, pair, err := parseKeyPair(t.cert, t.key)
+	chain, pair, err := parseKeyPair(files.cert, files.key)
 	if chain != nil && node != "" {
-		err = cmp.Or(checkNodeName(t.cert.path, chain[0], node), err)
+		err = cmp.Or(checkNodeName(files.cert.path, chain[0], node), err)
 	}
 	if err == nil {
-		err = h.checkCertificate(chain, node, now)
+		err = b.checkCertificate(chain, node, now)
 	}
 	if err != nil {
 		// A malformed PEM block is the cause if the skipped certificate was needed.
-		if t.cert.findBlock(pemCertificate) != nil {
-			err = cmp.Or(t.cert.checkSyntax(), t.ca.checkSyntax(), err)
+		if files.cert.findBlock(pemCertificate) != nil {
+			err = cmp.Or(files.cert.checkSyntax(), files.ca.checkSyntax(), err)
 		}
 		return nil, err
 	}
-	h.certificate = pair
-	h.expiry = h.findExpiry(t.cert.path, chain, now)
-	h.name, _ = NameOf(chain[0])
-	return h, nil
+	b.certificate = pair
+	b.expiry = b.findExpiry(files.cert.path, chain, now)
+	b.name, _ = NameOf(chain[0])
+	return b, nil
 }
 
 // parseKeyPair parses a certificate chain and the private key of its first certificate. If the key
@@ -180,17 +181,17 @@ func checkNodeName(path string, leaf *x509.Certificate, node string) error {
 }
 
 // checkCertificate checks the chain and the key usage of the presented certificate.
-func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
+func (b *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
 	leaf := chain[0]
 	err := checkValidity(leaf, Leaf, now)
-	if h.roots != nil {
-		err = h.verifyChain(chain, now, x509.ExtKeyUsageAny)
+	if b.roots != nil {
+		err = b.verifyChain(chain, now, x509.ExtKeyUsageAny)
 	}
 	if err == nil {
-		return h.checkKeyUsage(chain, node, now)
+		return b.checkKeyUsage(chain, node, now)
 	}
 
-	path := h.contents.cert.path
+	path := b.contents.cert.path
 	_, isMissingIssuer := errors.AsType[missingIssuerError](err)
 	expired, isExpired := errors.AsType[expiredError](err)
 	switch {
@@ -208,8 +209,8 @@ func (h *bundle) checkCertificate(chain []*x509.Certificate, node string, now ti
 }
 
 // checkKeyUsage checks the extended key usage of a valid chain. node is empty for a client.
-func (h *bundle) checkKeyUsage(chain []*x509.Certificate, node string, now time.Time) error {
-	if h.roots == nil {
+func (b *bundle) checkKeyUsage(chain []*x509.Certificate, node string, now time.Time) error {
+	if b.roots == nil {
 		return nil
 	}
 	// A node needs both usages at startup. Otherwise a missing usage would go unnoticed until the
@@ -223,15 +224,15 @@ func (h *bundle) checkKeyUsage(chain []*x509.Certificate, node string, now time.
 
 	leaf := chain[0]
 	for _, usage := range usages {
-		if h.verifyChain(chain, now, usage) == nil {
+		if b.verifyChain(chain, now, usage) == nil {
 			continue
 		}
-		culprit := "its extended key usage (EKU)"
+		cause := "its extended key usage (EKU)"
 		if len(leaf.ExtKeyUsage) == 0 || slices.Contains(leaf.ExtKeyUsage, usage) {
-			culprit = "the extended key usage (EKU) of its CA"
+			cause = "the extended key usage (EKU) of its CA"
 		}
 		return fmt.Errorf("%s must allow %s, but %s lacks %v; add that usage, or %s",
-			h.contents.cert.path, rule, culprit, usage, renewalAdvice(leaf))
+			b.contents.cert.path, rule, cause, usage, renewalAdvice(leaf))
 	}
 	return nil
 }

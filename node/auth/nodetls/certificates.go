@@ -103,7 +103,8 @@ func (c *Certificates) Reload() {
 		_, zkErr := c.zkKeys.Reload()
 		err = cmp.Or(err, zkErr)
 	}
-	if c.reloadErr.Set(err) {
+	isNewError := c.reloadErr.Set(err)
+	if isNewError {
 		text := "cannot reload the certificates; the previous certificates remain in use: " + err.Error()
 		log := c.cfg.Events.Add(adminapi.KindCertificates, 0, text)
 		log.Error("certificate reload failed; keeping the previous certificates", "error", err)
@@ -139,23 +140,23 @@ func describeExpiry(s adminapi.Security, verb string) string {
 }
 
 // PortConfig returns the TLS configuration of a listener, or nil if TLS is disabled.
-func (c *Certificates) PortConfig(id listener.ID, r Revocations) *certs.Port {
+func (c *Certificates) PortConfig(id listener.ID, revocations Revocations) *certs.Port {
 	if c.keys == nil {
 		return nil
 	}
-	ask := certs.OptionalCert
-	check := r.CheckClient
+	requirement := certs.OptionalCert
+	check := revocations.CheckClient
 	var hint, httpHint []byte
 	switch {
 	case id.Spec().Client:
 		if !c.cfg.allowsPlaintext(id) && !c.cfg.HasUsers {
-			ask = certs.RequireClusterCert // without a users file, the certificate is the only authentication
+			requirement = certs.RequireClusterCert // without a users file, the certificate is the only authentication
 		}
 		hint = []byte(id.Spec().TLSRequired)
 		httpHint = c.cfg.plaintextHTTPRefusal(id)
 	case id == listener.Repl:
-		ask = certs.RequireNodeCert
-		check = r.CheckPeer
+		requirement = certs.RequireNodeCert
+		check = revocations.CheckPeer
 		text := fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.Node)
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember, Text: text})
 	case id == listener.Admin:
@@ -165,14 +166,14 @@ func (c *Certificates) PortConfig(id listener.ID, r Revocations) *certs.Port {
 		hint = []byte(header + body + "\n")
 	}
 
-	own, _ := c.keys.Name()
-	server := c.keys.ServerConfig(ask)
-	if id.Spec().WebSocket && ask == certs.OptionalCert {
+	ownName, _ := c.keys.Name()
+	server := c.keys.ServerConfig(requirement)
+	if id.Spec().WebSocket && requirement == certs.OptionalCert {
 		omitCertificateRequestForBrowsers(server)
 	}
 	return &certs.Port{
 		TLS:      server,
-		Cluster:  own.Cluster,
+		Cluster:  ownName.Cluster,
 		Plain:    c.cfg.allowsPlaintext(id),
 		Hint:     hint,
 		Check:    check,
@@ -275,14 +276,14 @@ func (c *Certificates) Describe(revoked string) adminapi.Security {
 	}
 	s.Problem = cmp.Or(revoked, c.reloadErr.Get())
 	s.Revoked = revoked != ""
-	e := c.keys.Expiry()
-	if c.zkKeys != nil && c.zkKeys.Expiry().At.Before(e.At) {
-		e = c.zkKeys.Expiry()
+	expiry := c.keys.Expiry()
+	if c.zkKeys != nil && c.zkKeys.Expiry().At.Before(expiry.At) {
+		expiry = c.zkKeys.Expiry()
 	}
-	s.File = e.File
-	s.Subject = e.Subject
-	s.Position = e.Position
-	s.Expires = e.At
+	s.File = expiry.File
+	s.Subject = expiry.Subject
+	s.Position = expiry.Position
+	s.Expires = expiry.At
 	s.TLS = true
 	name, _ := c.keys.Name()
 	trust := c.keys.Trust()

@@ -127,9 +127,11 @@ func (l List) Add(e Entry) (List, error) {
 	return added, nil
 }
 
-// Merge returns the union of two lists. Of two entries for the same subject, it keeps the later one.
+// Merge returns the union of two lists. Of two entries for the same subject, it keeps the later one. It
+// takes the membership of o if l has none, or an older one of the same cluster.
 func (l List) Merge(o List) List {
 	all := slices.Concat(l.Entries, o.Entries)
+	// The latest entry of a subject sorts first, and CompactFunc keeps the first.
 	slices.SortFunc(all, func(a, b Entry) int {
 		return cmp.Or(compareSubjects(a, b), b.RevokedAt.Compare(a.RevokedAt), b.Expires.Compare(a.Expires))
 	})
@@ -155,7 +157,7 @@ func (l List) WithMembership(m Membership, now time.Time) List {
 	if m.ClusterID == old.ClusterID && m.ForcedEpoch <= old.ForcedEpoch {
 		for _, id := range old.Nodes {
 			switch {
-			case slices.Contains(m.Nodes, id):
+			case slices.Contains(m.Nodes, id): // still a member
 			case m.Version == old.Version: // nodes register without a new version, so m is outdated
 				return l
 			default:

@@ -27,10 +27,11 @@ const (
 // Revocations implements [admin.Revoker].
 func (v *Revoker) Revocations() []revocation.Entry { return v.list.Load().Entries }
 
-// Revoke implements [admin.Revoker]. Without ZooKeeper, it revokes on this node only and reports
-// the other members as pending.
-func (v *Revoker) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (result adminapi.Revoked, err error) {
-	result.Entry, err = v.completeEntry(r)
+// Revoke implements [admin.Revoker]. It stores and enforces the entry, and waits up to two session
+// timeouts for the other members. Without ZooKeeper, it revokes on this node only and reports the other
+// members as unconfirmed.
+func (v *Revoker) Revoke(ctx context.Context, request adminapi.Revoke, force bool) (result adminapi.Revoked, err error) {
+	result.Entry, err = v.completeEntry(request)
 	if err != nil {
 		return result, err
 	}
@@ -38,19 +39,19 @@ func (v *Revoker) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (re
 	if err != nil && !force {
 		return result, err
 	}
-	l, err := v.list.Load().Add(result.Entry)
-	if err != nil || r.DryRun {
+	list, err := v.list.Load().Add(result.Entry)
+	if err != nil || request.DryRun {
 		return result, err
 	}
 
-	err = v.syncWith(ctx, l)
-	v.apply(l) // also without ZooKeeper
+	err = v.syncWith(ctx, list)
+	v.apply(list) // also without ZooKeeper
 	if err != nil {
 		if saveErr := v.save(); saveErr != nil {
 			return result, fmt.Errorf("cannot store the revocation in ZooKeeper (%w) or on disk (%w); run the command again", err, saveErr)
 		}
 		result.Enforced = []string{v.cfg.Node}
-		result.Unconfirmed = slices.DeleteFunc(slices.Clone(l.Membership.Nodes), func(id string) bool { return id == v.cfg.Node })
+		result.Unconfirmed = slices.DeleteFunc(slices.Clone(list.Membership.Nodes), func(id string) bool { return id == v.cfg.Node })
 		return result, nil
 	}
 
@@ -66,29 +67,30 @@ func (v *Revoker) Revoke(ctx context.Context, r adminapi.Revoke, force bool) (re
 }
 
 // completeEntry validates a request, and fills in the kind and the time of its entry.
-func (v *Revoker) completeEntry(r adminapi.Revoke) (e revocation.Entry, err error) {
+func (v *Revoker) completeEntry(request adminapi.Revoke) (e revocation.Entry, err error) {
 	if v.cfg.Keys == nil {
 		return e, fmt.Errorf("node %s does not use TLS, so it accepts no certificates", v.cfg.Node)
 	}
 	own, _ := v.cfg.Keys.Name()
-	if r.Cluster != "" && r.Cluster != own.Cluster {
+	if request.Cluster != "" && request.Cluster != own.Cluster {
 		return e, fmt.Errorf("the certificate belongs to cluster %q, but this is cluster %q; select the cluster with --cluster",
-			r.Cluster, own.Cluster)
+			request.Cluster, own.Cluster)
 	}
 
 	// Certificates carry the time of the operator's clock, so the later of the two clocks applies.
-	e = revocation.Entry{Kind: r.Kind, Name: r.Name, RevokedAt: time.Now().UTC()}
-	lead := r.RevokedAt.Sub(e.RevokedAt)
-	if lead > maxClockLead {
-		return e, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks", lead.Round(time.Second), v.cfg.Node)
+	e = revocation.Entry{Kind: request.Kind, Name: request.Name, RevokedAt: time.Now().UTC()}
+	clockLead := request.RevokedAt.Sub(e.RevokedAt)
+	if clockLead > maxClockLead {
+		return e, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks",
+			clockLead.Round(time.Second), v.cfg.Node)
 	}
-	if lead > 0 {
-		e.RevokedAt = r.RevokedAt.UTC()
+	if clockLead > 0 {
+		e.RevokedAt = request.RevokedAt.UTC()
 	}
 
-	if r.Serial != "" {
-		e.Expires = r.Expires
-		e.Serial, err = revocation.ParseSerial(r.Serial)
+	if request.Serial != "" {
+		e.Expires = request.Expires
+		e.Serial, err = revocation.ParseSerial(request.Serial)
 		onlySerial := e.Name == "" && e.Kind == ""
 		if err != nil || onlySerial {
 			return e, err
@@ -100,6 +102,7 @@ func (v *Revoker) completeEntry(r adminapi.Revoke) (e revocation.Entry, err erro
 	} else if e.Kind != revocation.Node && e.Kind != revocation.User {
 		err = fmt.Errorf("cannot revoke a certificate of the kind %.20q: use node or user", e.Kind)
 	}
+	// The name must be valid as a node ID or as a user name.
 	if err == nil && znode.CheckID(e.Name) != nil {
 		err = auth.CheckName(e.Name)
 	}
@@ -156,19 +159,19 @@ func newestZnodeOf(snap group.Snapshot, id string) (newest *group.MemberData) {
 // the other running members would be too few for a quorum.
 func (v *Revoker) checkQuorum(e revocation.Entry) (inUse []string, err error) {
 	snap := v.cfg.Group.Snapshot()
-	l := v.list.Load()
+	list := v.list.Load()
 	remaining := map[string]bool{}
 	for _, m := range snap.Members {
-		c := revocation.Certificate{Kind: revocation.Node, Name: m.Data.Node, Serial: m.Data.Serial}
-		if e.Covers(c) {
-			inUse = append(inUse, c.Name)
-		} else if slices.Contains(l.Membership.Nodes, c.Name) && m.Data.UnhealthyReason == "" {
-			remaining[c.Name] = true
+		cert := revocation.Certificate{Kind: revocation.Node, Name: m.Data.Node, Serial: m.Data.Serial}
+		if e.Covers(cert) {
+			inUse = append(inUse, cert.Name)
+		} else if slices.Contains(list.Membership.Nodes, cert.Name) && m.Data.UnhealthyReason == "" {
+			remaining[cert.Name] = true
 		}
 	}
 	slices.Sort(inUse)
 	inUse = slices.Compact(inUse)
-	affectsMember := slices.ContainsFunc(inUse, func(id string) bool { return slices.Contains(l.Membership.Nodes, id) })
+	affectsMember := slices.ContainsFunc(inUse, func(id string) bool { return slices.Contains(list.Membership.Nodes, id) })
 	if snap.Cluster != nil && affectsMember && len(remaining) < quorum.Size(snap.Cluster.Replicas) {
 		text := fmt.Sprintf(
 			"refusing to revoke the certificate that %s uses: the cluster would lose quorum; "+

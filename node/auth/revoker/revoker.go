@@ -153,24 +153,25 @@ func (v *Revoker) load() {
 	if v.cfg.Keys == nil {
 		return
 	}
-	var f revocationsFile
-	data, err := vfs.ReadFile(v.cfg.FS, v.filePath(), 4<<20)
-	corrected, intact := record.CorrectChecksummed(data)
+	const maxFileBytes = 4 << 20
+	var file revocationsFile
+	data, err := vfs.ReadFile(v.cfg.FS, v.filePath(), maxFileBytes)
+	correctedOffset, intact := record.CorrectChecksummed(data)
 	if intact {
-		err = json.Unmarshal(data[:len(data)-record.ChecksumSize], &f)
+		err = json.Unmarshal(data[:len(data)-record.ChecksumSize], &file)
 	} else if err == nil {
 		err = errors.New("invalid checksum")
 	}
-	if corrected >= 0 {
-		v.cfg.Logger.Warn("flipped bit corrected; check the disk", "file", v.filePath(), "offset", corrected)
+	if correctedOffset >= 0 {
+		v.cfg.Logger.Warn("flipped bit corrected; check the disk", "file", v.filePath(), "offset", correctedOffset)
 		sleep.Wake(v.unsaved)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		v.cfg.Logger.Warn("cannot read the local revocation list; waiting for the list in ZooKeeper", "file", v.filePath(), "error", err)
 	}
-	v.list.Store(&f.List)
-	v.peers.Store(&f.Peers)
-	v.digest.Store(f.Digest())
+	v.list.Store(&file.List)
+	v.peers.Store(&file.Peers)
+	v.digest.Store(file.Digest())
 }
 
 func (v *Revoker) save() error {
@@ -189,7 +190,7 @@ func (v *Revoker) runSave(ctx context.Context) {
 		select {
 		case <-v.unsaved:
 		case <-ctx.Done():
-			if len(v.unsaved) == 0 {
+			if len(v.unsaved) == 0 { // otherwise, save the last change first
 				return
 			}
 		}
@@ -236,6 +237,7 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, v.cfg.Timeout)
 	defer cancel()
+	// After a write, the next iteration reads the list again and applies it.
 	for {
 		snap := v.cfg.Group.Snapshot()
 		if !snap.Connected {

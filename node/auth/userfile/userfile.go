@@ -43,7 +43,8 @@ func (f *File) Reload() bool {
 		return false
 	}
 	changed, err := f.auth.Reload()
-	if f.reloadErr.Set(err) {
+	isNewError := f.reloadErr.Set(err)
+	if isNewError {
 		text := "cannot reload the users file; the previous users remain in effect: " + err.Error()
 		f.events.Add(adminapi.KindUsers, 0, text).Error("users file reload failed; keeping the previous users", "cause", err)
 	}

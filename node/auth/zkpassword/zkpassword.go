@@ -56,21 +56,21 @@ type Reloader struct {
 func New(cfg Config) *Reloader { return &Reloader{cfg: cfg, wake: make(chan struct{}, 1)} }
 
 // Wake makes Run check now. It does not wait.
-func (z *Reloader) Wake() { sleep.Wake(z.wake) }
+func (r *Reloader) Wake() { sleep.Wake(r.wake) }
 
 // Run checks the file and the ACLs periodically until ctx ends.
-func (z *Reloader) Run(ctx context.Context) {
-	if len(z.cfg.Client.Passwords()) == 0 {
+func (r *Reloader) Run(ctx context.Context) {
+	if len(r.cfg.Client.Passwords()) == 0 {
 		return
 	}
-	tick := time.NewTicker(z.cfg.Interval)
+	tick := time.NewTicker(r.cfg.Interval)
 	defer tick.Stop()
 	for {
-		z.check(ctx)
+		r.check(ctx)
 		select {
 		case <-ctx.Done():
 			return
-		case <-z.wake:
+		case <-r.wake:
 		case <-tick.C:
 		}
 	}
@@ -78,44 +78,44 @@ func (z *Reloader) Run(ctx context.Context) {
 
 // check reloads the file, publishes the admin addresses, and restricts the ACLs if this node leads. It
 // reports no problem for a ZooKeeper outage, which has its own alert.
-func (z *Reloader) check(ctx context.Context) {
-	old := z.Describe()
-	ctx, cancel := context.WithTimeout(ctx, z.cfg.Timeout)
+func (r *Reloader) check(ctx context.Context) {
+	old := r.Describe()
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
-	var s adminapi.ZooKeeperAuth
-	if err := z.reload(ctx); err != nil {
-		s.Problem = "cannot reload the ZooKeeper password file and keeps the previous passwords: " + err.Error()
+	var status adminapi.ZooKeeperAuth
+	if err := r.reload(ctx); err != nil {
+		status.Problem = "cannot reload the ZooKeeper password file and keeps the previous passwords: " + err.Error()
 	}
-	s.Users = z.cfg.Client.Passwords().Users()
-	_, err := z.cfg.Group.RootACL(ctx)
-	s.Denied = errors.Is(err, zkclient.ErrAuth)
-	if s.Denied {
-		s.Problem = DeniedReason
+	status.Users = r.cfg.Client.Passwords().Users()
+	_, err := r.cfg.Group.RootACL(ctx)
+	status.Denied = errors.Is(err, zkclient.ErrAuth)
+	if status.Denied {
+		status.Problem = DeniedReason
 	}
 	if err == nil {
-		_ = z.cfg.Group.PublishEndpoints(ctx) // the next check retries
+		_ = r.cfg.Group.PublishEndpoints(ctx) // the next check retries
 	}
-	if z.cfg.Leads() && err == nil {
-		granted, err := z.cfg.Group.RestrictACLs(ctx)
-		s.ACL = granted.Users()
+	if r.cfg.Leads() && err == nil {
+		granted, err := r.cfg.Group.RestrictACLs(ctx)
+		status.ACL = granted.Users()
 		outage := errors.Is(err, zkclient.ErrDisconnected) || errors.Is(err, zkclient.ErrSessionExpired)
 		if err != nil && !outage {
-			s.Problem = "cannot restrict the ZooKeeper ACLs: " + err.Error()
+			status.Problem = "cannot restrict the ZooKeeper ACLs: " + err.Error()
 		}
 	}
-	z.status.Store(&s)
-	z.reportChanges(old, &s)
+	r.status.Store(&status)
+	r.reportChanges(old, &status)
 }
 
 // reportChanges emits events for a new problem and for changed ACLs.
-func (z *Reloader) reportChanges(old, s *adminapi.ZooKeeperAuth) {
+func (r *Reloader) reportChanges(old, s *adminapi.ZooKeeperAuth) {
 	if s.Problem != "" && s.Problem != old.Problem {
-		log := z.cfg.Events.Add(adminapi.KindZKPassword, 0, z.cfg.Node+" "+s.Problem)
+		log := r.cfg.Events.Add(adminapi.KindZKPassword, 0, r.cfg.Node+" "+s.Problem)
 		log.Error("ZooKeeper password check failed", "error", s.Problem)
 	}
 	if s.ACL != nil && old.ACL != nil && !slices.Equal(s.ACL, old.ACL) {
 		users := strings.Join(s.ACL, ",")
-		log := z.cfg.Events.Add(adminapi.KindZKPassword, 0, "the ZooKeeper ACLs now name only "+users)
+		log := r.cfg.Events.Add(adminapi.KindZKPassword, 0, "the ZooKeeper ACLs now name only "+users)
 		log.Info("ZooKeeper ACLs changed", "users", users)
 	}
 }
@@ -124,41 +124,42 @@ func (z *Reloader) reportChanges(old, s *adminapi.ZooKeeperAuth) {
 const DeniedReason = "is denied access to ZooKeeper: its password is missing, wrong or was rotated; copy the file in --zk-password-file from a healthy node"
 
 // reload applies a changed password file, unless the node would lose access to ZooKeeper.
-func (z *Reloader) reload(ctx context.Context) error {
-	if z.cfg.Read == nil {
+func (r *Reloader) reload(ctx context.Context) error {
+	if r.cfg.Read == nil {
 		return nil
 	}
-	text, err := z.cfg.Read()
+	text, err := r.cfg.Read()
 	if err != nil {
 		return err
 	}
 	next, err := zkclient.ParsePasswords(text)
-	if err != nil || slices.Equal(next, z.cfg.Client.Passwords()) {
+	if err != nil || slices.Equal(next, r.cfg.Client.Passwords()) {
 		return err
 	}
 
-	acl, err := z.cfg.Group.RootACL(ctx)
+	acl, err := r.cfg.Group.RootACL(ctx)
 	noAccessToLose := errors.Is(err, zkclient.ErrAuth) || errors.Is(err, zkclient.ErrNoNode)
 	if err != nil && !noAccessToLose {
 		return nil // the next check retries
 	}
-	if err == nil && next.NamedIn(acl) == nil && !slices.Contains(next, z.cfg.Client.Passwords()[0]) {
+	// The new file must hold a password that the ACL names, or the current password.
+	if err == nil && next.NamedIn(acl) == nil && !slices.Contains(next, r.cfg.Client.Passwords()[0]) {
 		return fmt.Errorf(
 			"the ACL of %s names no password in the file; keep the previous password on the second line until all nodes have the new one",
-			z.cfg.Path)
+			r.cfg.Path)
 	}
 
-	z.cfg.Client.SetPasswords(next)
+	r.cfg.Client.SetPasswords(next)
 	users := strings.Join(next.Users(), ",")
-	log := z.cfg.Events.Add(adminapi.KindZKPassword, 0, "reloaded the ZooKeeper password file (users: "+users+")")
+	log := r.cfg.Events.Add(adminapi.KindZKPassword, 0, "reloaded the ZooKeeper password file (users: "+users+")")
 	log.Info("ZooKeeper password file reloaded", "users", users)
 	return nil
 }
 
 // Describe returns the value of Status.ZooKeeper.Auth, which is nil without a password.
-func (z *Reloader) Describe() *adminapi.ZooKeeperAuth {
-	if s := z.status.Load(); s != nil || len(z.cfg.Client.Passwords()) == 0 {
+func (r *Reloader) Describe() *adminapi.ZooKeeperAuth {
+	if s := r.status.Load(); s != nil || len(r.cfg.Client.Passwords()) == 0 {
 		return s
 	}
-	return &adminapi.ZooKeeperAuth{Users: z.cfg.Client.Passwords().Users()}
+	return &adminapi.ZooKeeperAuth{Users: r.cfg.Client.Passwords().Users()}
 }

@@ -68,13 +68,14 @@ type turn struct {
 // Admit waits until a batch with the given work may be appended, and then calls appendBatch. That function
 // returns a log position at or after the end of the batch. Errors: ErrStalled, and errors from ctx and from
 // the applier. After an error, appendBatch has not been called. All calls must use the same ctx.
-func (x *Admission) Admit(ctx context.Context, work record.Work, appendBatch func() record.Position) error {
-	l := &x.small
+func (a *Admission) Admit(ctx context.Context, work record.Work, appendBatch func() record.Position) error {
+	l := &a.small
 	if work > largeWork {
-		l = &x.large
+		l = &a.large
 	}
-	if !l.enter(work) {
-		err := x.awaitRoom(ctx, l)
+	admitted := l.enter(work)
+	if !admitted {
+		err := a.awaitRoom(ctx, l)
 		l.passTurn(work, err == nil)
 		if err != nil {
 			return err
@@ -88,8 +89,8 @@ func (x *Admission) Admit(ctx context.Context, work record.Work, appendBatch fun
 	return nil
 }
 
-// enter admits a batch and returns true if the lane has room. Otherwise it returns false when the batch
-// has the turn.
+// enter admits a batch and returns true if the lane has room and no other batch waits. Otherwise it blocks
+// until the batch has the turn and returns false. The caller must then call passTurn.
 func (l *lane) enter(work record.Work) (admitted bool) {
 	l.mu.Lock()
 	if !l.busy {
@@ -100,7 +101,8 @@ func (l *lane) enter(work record.Work) (admitted bool) {
 		}
 		return !l.busy
 	}
-	t := &turn{l.clock + work, make(chan struct{})}
+	t := &turn{finish: l.clock + work, ready: make(chan struct{})}
+	// Searching for finish+1 inserts the batch after those with the same finish time.
 	i, _ := slices.BinarySearchFunc(l.waiting, t.finish+1, func(t *turn, finish record.Work) int {
 		return cmp.Compare(t.finish, finish)
 	})
@@ -121,6 +123,7 @@ func (l *lane) passTurn(work record.Work, admitted bool) {
 	}
 	l.busy = len(l.waiting) > 0
 	if l.busy {
+		// The virtual time advances by each batch's share of the work, and at least by 1.
 		l.clock += 1 + work/record.Work(1+len(l.waiting))
 		close(l.waiting[0].ready)
 		l.waiting = l.waiting[1:]
@@ -128,9 +131,9 @@ func (l *lane) passTurn(work record.Work, admitted bool) {
 }
 
 // awaitRoom waits until the lane is not full. The caller has the turn.
-func (x *Admission) awaitRoom(ctx context.Context, l *lane) error {
+func (a *Admission) awaitRoom(ctx context.Context, l *lane) error {
 	for {
-		applied, _ := x.applier.store.Applied()
+		applied, _ := a.applier.store.Applied()
 		l.mu.Lock()
 		l.appended.removeApplied(applied)
 		full := l.isFull()
@@ -143,33 +146,35 @@ func (x *Admission) awaitRoom(ctx context.Context, l *lane) error {
 		case !full:
 			return nil
 		case oldest > 0:
-			if err := x.awaitApplied(ctx, l, oldest); err != nil {
+			if err := a.awaitApplied(ctx, l, oldest); err != nil {
 				return err
 			}
-		case !sleep.For(ctx, appendPoll):
-			return ctx.Err()
+		default: // the admitted batches are not in the log yet
+			if !sleep.For(ctx, appendPoll) {
+				return ctx.Err()
+			}
 		}
 	}
 }
 
 // awaitApplied waits until a position is applied, or until the caller should check again. All batches that
 // wait for one position share the timeout, so that they fail together.
-func (x *Admission) awaitApplied(ctx context.Context, l *lane, position record.Position) error {
+func (a *Admission) awaitApplied(ctx context.Context, l *lane, position record.Position) error {
 	if position != l.awaited {
 		l.awaited = position
 		l.since = time.Now()
 	}
-	left := x.timeout - time.Since(l.since)
+	left := a.timeout - time.Since(l.since)
 	if left <= 0 {
-		if x.applier.Committed() < position || !x.serving() {
+		if a.applier.Committed() < position || !a.serving() {
 			return ErrStalled
 		}
-		left = x.timeout
+		left = a.timeout
 	}
-	limited, cancel := context.WithTimeout(ctx, left)
+	waitCtx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
-	err := x.applier.Wait(limited, position)
-	if limited.Err() == nil {
+	err := a.applier.Wait(waitCtx, position)
+	if waitCtx.Err() == nil {
 		return err
 	}
 	return ctx.Err()

@@ -68,13 +68,13 @@ func New(s Store, onHalt func(*store.HaltError)) *Applier {
 // Commit raises the commit position. A lower position has no effect.
 func (a *Applier) Commit(p record.Position) {
 	a.mu.Lock()
-	more := p > a.mu.target
-	if more {
+	advanced := p > a.mu.target
+	if advanced {
 		a.committed.Advance(p, time.Now())
 	}
 	a.mu.target = max(a.mu.target, p)
 	a.mu.Unlock()
-	if more {
+	if advanced {
 		a.Wake()
 	}
 }
@@ -163,9 +163,9 @@ func (a *Applier) LimitCommit(end record.Position) {
 	a.mu.target = min(a.mu.target, end)
 }
 
-// ReplaceLog pauses the applier and calls f to replace the log. It caps the commit position at
+// ReplaceLog pauses the applier and calls replace, which replaces the log. It caps the commit position at
 // `end`, the end of the new log. The applier then applies the new log up to the commit position.
-func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
+func (a *Applier) ReplaceLog(end record.Position, replace func() error) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
 	a.mu.Lock()
@@ -174,7 +174,7 @@ func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
 	a.mu.err = nil
 	a.mu.Unlock()
 	defer a.Wake()
-	return f()
+	return replace()
 }
 
 // followerDelay is how long a follower collects commits before it applies them together, which
@@ -221,7 +221,7 @@ func (a *Applier) Run(ctx context.Context) error {
 }
 
 // batchDelay returns how long to batch commits before the next round. It is zero if there is a sink
-// or a waiter.
+// or a waiter, unless the applier is halted.
 func (a *Applier) batchDelay() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -234,7 +234,8 @@ func (a *Applier) batchDelay() time.Duration {
 	return 0
 }
 
-// applyCommitted applies the available committed records, and reports whether any remain unapplied.
+// applyCommitted applies the available committed records, and reports whether any remain unapplied. It
+// wakes the calls of Wait, and calls onHalt if the applier has halted or resumed.
 func (a *Applier) applyCommitted() (behind bool, err error) {
 	a.mu.Lock()
 	a.mu.started = time.Now()
@@ -244,8 +245,8 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 	target, sink := a.mu.target, a.mu.sink
 	a.mu.Unlock()
 	err = a.store.Apply(target, sink)
-	at, _ := a.store.Applied()
-	a.applied.Advance(at, time.Now())
+	applied, _ := a.store.Applied()
+	a.applied.Advance(applied, time.Now())
 	a.applying.Unlock()
 
 	var halt *store.HaltError
@@ -253,7 +254,7 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 		err = nil // a batch that cannot be applied is not fatal, so calls of Wait keep blocking
 	}
 	a.mu.Lock()
-	was := a.mu.halt
+	previousHalt := a.mu.halt
 	a.mu.err = err
 	a.mu.halt = halt
 	a.mu.started = time.Time{}
@@ -262,10 +263,10 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 		a.mu.moved = nil
 	}
 	a.mu.Unlock()
-	if !sameHalt(was, halt) {
+	if !sameHalt(previousHalt, halt) {
 		a.onHalt(halt)
 	}
-	return at < target, err
+	return applied < target, err
 }
 
 // sameHalt reports whether a and b are both nil, or refer to the same batch.

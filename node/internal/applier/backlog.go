@@ -62,6 +62,7 @@ func (a *Applier) Backlogged() bool {
 		return false
 	}
 	sleep.Wake(a.hurry)
+	// Sum the committed work after the first range, which the applier is working on.
 	var work record.Work
 	for i := 1; i < len(b.ranges) && b.ranges[i].end <= a.mu.target; i++ {
 		work += b.ranges[i].work

@@ -64,15 +64,16 @@ func (c Compactor) segmentToCompact() (store.Segment, bool, error) {
 	if err != nil || !ok {
 		return seg, false, err
 	}
-	span := uint64(c.Store.Log().Positions().Append - seg.From)
-	if span <= uint64(c.CompactBytes) {
+	logBytes := uint64(c.Store.Log().Positions().Append - seg.From)
+	if logBytes <= uint64(c.CompactBytes) {
 		return seg, false, nil
 	}
 	ix := c.Store.Index()
-	if span > uint64(c.CompactBytes)+sparseRatio*ix.TotalLiveBytes() {
+	if logBytes > uint64(c.CompactBytes)+sparseRatio*ix.TotalLiveBytes() {
 		return seg, true, nil
 	}
-	return seg, ix.LiveBytes(seg.From, seg.To) < uint64(seg.To-seg.From)/sparseRatio, nil
+	segmentIsSparse := ix.LiveBytes(seg.From, seg.To) < uint64(seg.To-seg.From)/sparseRatio
+	return seg, segmentIsSparse, nil
 }
 
 // compactSegment copies the live messages of a segment to the end of the log. It returns the number

@@ -71,7 +71,7 @@ func (e *Expirer) Expire(ctx context.Context) error {
 }
 
 // proposeStep commits a step. If the disk is too full for its moves, their IDs expire too, because
-// they would prevent the removal of old segments.
+// they would prevent the removal of old segments. It records an expiry before Config.Required.
 func (e *Expirer) proposeStep(step index.DedupStep) error {
 	b := record.NewBatch(16)
 	b.Add(record.TypeForget, record.Forget{Below: step.Below}.AppendTo)
@@ -104,16 +104,16 @@ type earlyExpiry struct {
 // DescribeShortWindow returns the value of adminapi.Status.ShortDedupWindow. The window counts as short
 // for Config.Required after an early expiry.
 func (e *Expirer) DescribeShortWindow(now time.Time) *adminapi.ShortDedupWindow {
-	x := e.earlyExpiry.Load()
-	if x == nil || now.Sub(x.at) >= e.cfg.Required {
+	expiry := e.earlyExpiry.Load()
+	if expiry == nil || now.Sub(expiry.at) >= e.cfg.Required {
 		return nil
 	}
 	w := &adminapi.ShortDedupWindow{
-		KeptMS:     x.kept.Milliseconds(),
+		KeptMS:     expiry.kept.Milliseconds(),
 		RequiredMS: e.cfg.Required.Milliseconds(),
 		Limit:      "dedup-count",
 	}
-	if x.limit == index.ByBytes {
+	if expiry.limit == index.ByBytes {
 		w.Limit = "dedup-bytes"
 	}
 	return w

@@ -62,9 +62,9 @@ func (t *Tracker) Current() *adminapi.Halt { return t.current.Load() }
 // Update records that the applier has halted or, if the argument is nil, that it has resumed.
 func (t *Tracker) Update(e *store.HaltError) {
 	if e == nil {
-		was := t.current.Swap(nil)
-		text := fmt.Sprintf("%s resumed applying the log after the batch at position %d", t.cfg.Node, was.Position)
-		log := t.cfg.Events.Add(adminapi.KindHaltCleared, was.Epoch, text, "position", fmt.Sprint(was.Position))
+		previous := t.current.Swap(nil)
+		text := fmt.Sprintf("%s resumed applying the log after the batch at position %d", t.cfg.Node, previous.Position)
+		log := t.cfg.Events.Add(adminapi.KindHaltCleared, previous.Epoch, text, "position", fmt.Sprint(previous.Position))
 		log.Info("node resumed applying the log")
 		t.cfg.OnChange("")
 		return

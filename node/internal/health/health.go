@@ -89,9 +89,10 @@ type Evaluator struct {
 // streak measures how long a condition has held without interruption.
 type streak struct{ duration time.Duration }
 
-func (s *streak) add(so bool, d time.Duration) {
-	if so {
-		s.duration += d
+// add extends the streak if the condition holds, and resets it otherwise.
+func (s *streak) add(holds bool, elapsed time.Duration) {
+	if holds {
+		s.duration += elapsed
 	} else {
 		s.duration = 0
 	}
@@ -115,7 +116,7 @@ func New(electionTimeout time.Duration) *Evaluator {
 }
 
 // Interval returns the period at which the node should call Evaluate.
-func (j *Evaluator) Interval() time.Duration { return j.timeout / 8 }
+func (e *Evaluator) Interval() time.Duration { return e.timeout / 8 }
 
 const (
 	slowDiskTimeouts = 10 // time limit for a disk operation that delays no commit, in election timeouts
@@ -123,86 +124,86 @@ const (
 )
 
 // Evaluate records an observation with its time, and returns the verdict.
-func (j *Evaluator) Evaluate(now time.Time, s Observation) Verdict {
-	passed := j.elapsedRunning(now)
-	same := s.Call != 0 && s.Call == j.call
-	j.call = s.Call
-	j.stalled.add(same, passed)
-	if !same {
-		j.allowance = 0
+func (e *Evaluator) Evaluate(now time.Time, obs Observation) Verdict {
+	elapsed := e.elapsedRunning(now)
+	sameCall := obs.Call != 0 && obs.Call == e.call
+	e.call = obs.Call
+	e.stalled.add(sameCall, elapsed)
+	if !sameCall {
+		e.allowance = 0
 	}
-	j.allowance = max(j.allowance, stall.WriteTime(s.Unflushed))
-	j.full.add(s.Full, passed)
-	j.hasSpace.add(!s.Full, passed)
-	if j.full.duration >= j.timeout/2 {
-		j.isFull = true
-	} else if j.hasSpace.duration >= recoveryTimeouts*j.timeout {
-		j.isFull = false
+	e.allowance = max(e.allowance, stall.WriteTime(obs.Unflushed))
+	e.full.add(obs.Full, elapsed)
+	e.hasSpace.add(!obs.Full, elapsed)
+	if e.full.duration >= e.timeout/2 {
+		e.isFull = true
+	} else if e.hasSpace.duration >= recoveryTimeouts*e.timeout {
+		e.isFull = false
 	}
-	v := Verdict{Stalled: max(j.stalled.duration-j.allowance, 0), Full: j.isFull}
-	if !s.Leads {
-		j.commitWait = streak{}
-		j.quorumLostAt = time.Time{}
-		j.commit = progress{}
-		j.flushed = map[string]progress{}
+	v := Verdict{Stalled: max(e.stalled.duration-e.allowance, 0), Full: e.isFull}
+	if !obs.Leads {
+		e.commitWait = streak{}
+		e.quorumLostAt = time.Time{}
+		e.commit = progress{}
+		e.flushed = map[string]progress{}
 		return v
 	}
-	j.trackPositions(s, passed)
-	j.checkDisk(s, &v)
-	j.checkPartition(now, s, &v)
+	e.trackPositions(obs, elapsed)
+	e.checkDisk(obs, &v)
+	e.checkPartition(now, obs, &v)
 	return v
 }
 
-// elapsedRunning returns the time since the last observation, capped at two intervals. A process
-// that was stopped or starved of CPU cannot know whether the disk made progress in that time.
-func (j *Evaluator) elapsedRunning(now time.Time) time.Duration {
-	d := now.Sub(j.at)
-	if j.at.IsZero() {
+// elapsedRunning records the time of an observation, and returns the time since the last one, capped at
+// two intervals. A process that was stopped or starved of CPU cannot know whether the disk made progress.
+func (e *Evaluator) elapsedRunning(now time.Time) time.Duration {
+	d := now.Sub(e.at)
+	if e.at.IsZero() {
 		d = 0
 	}
-	j.at = now
-	return min(d, 2*j.Interval())
+	e.at = now
+	return min(d, 2*e.Interval())
 }
 
 // trackPositions updates how long the commit position and each follower's flushed position have
 // been unchanged.
-func (j *Evaluator) trackPositions(s Observation, passed time.Duration) {
-	j.commit.update(s.Commit, passed)
-	j.commitWait.add(s.Append > s.Commit && j.commit.unchanged.duration > 0, passed)
-	for _, o := range s.Peers {
-		p := j.flushed[o.Node]
-		if o.Flushed == 0 {
-			o.Flushed = p.at
+func (e *Evaluator) trackPositions(obs Observation, elapsed time.Duration) {
+	e.commit.update(obs.Commit, elapsed)
+	e.commitWait.add(obs.Append > obs.Commit && e.commit.unchanged.duration > 0, elapsed)
+	for _, peer := range obs.Peers {
+		p := e.flushed[peer.Node]
+		if peer.Flushed == 0 { // the follower has sent no acknowledgement on this connection
+			peer.Flushed = p.at
 		}
-		p.update(o.Flushed, passed)
-		j.flushed[o.Node] = p
+		p.update(peer.Flushed, elapsed)
+		e.flushed[peer.Node] = p
 	}
 }
 
 // isStuck reports whether a position has not advanced for an election timeout.
-func (j *Evaluator) isStuck(p progress) bool { return p.unchanged.duration >= j.timeout }
+func (e *Evaluator) isStuck(p progress) bool { return p.unchanged.duration >= e.timeout }
 
 // checkDisk updates the verdict for a stalled or full disk.
-func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
-	if s.Superseded && j.stalled.duration >= j.timeout {
+func (e *Evaluator) checkDisk(obs Observation, v *Verdict) {
+	if obs.Superseded && e.stalled.duration >= e.timeout {
 		v.Resign = true // the role loop would step down, but it is blocked on the disk
 		return
 	}
-	limit := j.timeout
-	stuck := j.isStuck(j.commit)
-	healthy, successor := j.countHealthyPeers(s, stuck)
-	if healthy < s.Quorum {
+	limit := e.timeout
+	commitStuck := e.isStuck(e.commit)
+	healthy, successor := e.countHealthyPeers(obs, commitStuck)
+	if healthy < obs.Quorum {
 		return
 	}
-	if j.commitWait.duration < j.timeout {
+	if e.commitWait.duration < e.timeout {
 		limit *= slowDiskTimeouts
 	}
 	switch {
 	case v.Stalled >= limit:
 		v.Resign = true
-	case j.full.duration >= j.timeout && stuck && s.Append > s.Commit:
+	case e.full.duration >= e.timeout && commitStuck && obs.Append > obs.Commit:
 		v.Resign = true // the leader cannot even write the records that it has accepted
-	case j.full.duration >= j.timeout:
+	case e.full.duration >= e.timeout:
 		v.TransferTo = successor
 	}
 }
@@ -211,18 +212,18 @@ func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
 // could take over. A follower qualifies if it has flushed everything sent to it, or is making
 // progress. A disconnected follower counts only while commits are stalled, because this node's disk
 // may be blocking the connection.
-func (j *Evaluator) countHealthyPeers(s Observation, stuck bool) (count int, successor string) {
-	for _, peer := range s.Peers {
+func (e *Evaluator) countHealthyPeers(obs Observation, commitStuck bool) (count int, successor string) {
+	for _, peer := range obs.Peers {
 		if !peer.Healthy {
 			continue
 		}
 		if !peer.Attached {
-			if stuck {
+			if commitStuck {
 				count++
 			}
 			continue
 		}
-		keepsUp := peer.Flushed >= peer.Sent || !j.isStuck(j.flushed[peer.Node])
+		keepsUp := peer.Flushed >= peer.Sent || !e.isStuck(e.flushed[peer.Node])
 		if !keepsUp {
 			continue
 		}
@@ -237,26 +238,26 @@ func (j *Evaluator) countHealthyPeers(s Observation, stuck bool) (count int, suc
 // checkPartition updates the verdict for a leader without a quorum. Clients stay connected as long
 // as ZooKeeper accepts this node's writes, because ZooKeeper would then notify the node of a new
 // leader.
-func (j *Evaluator) checkPartition(now time.Time, s Observation, v *Verdict) {
-	connected := 1
-	for _, o := range s.Peers {
-		if o.Attached {
+func (e *Evaluator) checkPartition(now time.Time, obs Observation, v *Verdict) {
+	connected := 1 // the leader
+	for _, peer := range obs.Peers {
+		if peer.Attached {
 			connected++
 		}
 	}
-	if connected >= s.Quorum {
-		j.quorumLostAt = time.Time{}
+	if connected >= obs.Quorum {
+		e.quorumLostAt = time.Time{}
 		return
 	}
-	if j.quorumLostAt.IsZero() {
-		j.quorumLostAt = now
+	if e.quorumLostAt.IsZero() {
+		e.quorumLostAt = now
 	}
 	v.ProbeZooKeeper = true
-	limit := j.timeout / 2
-	since := j.quorumLostAt
-	if s.Confirmed.After(since) {
-		since = s.Confirmed
-		limit += j.timeout // allow for the time between two probes
+	limit := e.timeout / 2
+	since := e.quorumLostAt
+	if obs.Confirmed.After(since) {
+		since = obs.Confirmed
+		limit += e.timeout // allow for the time between two probes
 	}
 	v.Suspend = now.Sub(since) >= limit
 }

@@ -96,33 +96,34 @@ type diskProblem struct {
 func (m *Monitor) Run(ctx context.Context) {
 	rules := health.New(m.cfg.ElectionTimeout)
 	for sleep.For(ctx, rules.Interval()) {
-		l := m.cfg.Leader()
+		leader := m.cfg.Leader()
 		call := m.cfg.Disk.Oldest()
-		v := rules.Evaluate(time.Now(), m.observeNode(l, call))
-		m.setDiskProblem(m.describeVerdict(v, call))
+		verdict := rules.Evaluate(time.Now(), m.observeNode(leader, call))
+		m.setDiskProblem(m.describeVerdict(verdict, call))
 		m.checkFiles()
-		if l != nil {
-			m.enforceVerdict(ctx, l, v)
+		if leader != nil {
+			m.enforceVerdict(ctx, leader, verdict)
 		}
 	}
 }
 
-// observeNode collects the input for the health rules, including the oldest pending disk operation.
-func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
+// observeNode collects the input for the health rules, including the oldest pending disk operation. It
+// also updates m.lost and m.refusedForLoss.
+func (m *Monitor) observeNode(leader Leader, call vfs.Call) health.Observation {
 	log := m.cfg.Store.Log()
 	positions := log.Positions()
 	m.lost = log.Lost()
 	m.refusedForLoss = m.lost != nil || (m.refusedForLoss && !log.Full())
 	full := log.Full() || m.lost != nil
-	s := health.Observation{Call: call.Number, Full: full, Unflushed: positions.Append - positions.Flush}
-	if l == nil {
-		return s
+	obs := health.Observation{Call: call.Number, Full: full, Unflushed: positions.Append - positions.Flush}
+	if leader == nil {
+		return obs
 	}
 
 	snap := m.cfg.Group.Snapshot()
 	healthy := map[string]bool{}
 	if snap.Connected && snap.Cluster != nil {
-		s.Superseded = snap.Cluster.Epoch > uint64(l.Epoch())
+		obs.Superseded = snap.Cluster.Epoch > uint64(leader.Epoch())
 		for _, member := range snap.Members {
 			d := member.Data
 			registered := snap.Cluster.Members[d.Node].Incarnation == d.Incarnation
@@ -130,13 +131,13 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 		}
 	}
 
-	s.Leads = true
-	s.Commit = l.Replication().Commit()
-	s.Append = positions.Append
-	s.Quorum = quorum.Size(m.cfg.ClusterSize())
-	s.Confirmed = time.Unix(0, m.zkConfirmedAt.Load())
-	for _, f := range l.Replication().Status().Followers {
-		s.Peers = append(s.Peers, health.Peer{
+	obs.Leads = true
+	obs.Commit = leader.Replication().Commit()
+	obs.Append = positions.Append
+	obs.Quorum = quorum.Size(m.cfg.ClusterSize())
+	obs.Confirmed = time.Unix(0, m.zkConfirmedAt.Load())
+	for _, f := range leader.Replication().Status().Followers {
+		obs.Peers = append(obs.Peers, health.Peer{
 			Node:     f.Node,
 			Healthy:  healthy[f.Node],
 			Attached: f.Voter && f.Connected,
@@ -144,7 +145,7 @@ func (m *Monitor) observeNode(l Leader, call vfs.Call) health.Observation {
 			Flushed:  f.Flushed,
 		})
 	}
-	return s
+	return obs
 }
 
 // describeVerdict returns the disk problem in a verdict.
@@ -200,7 +201,9 @@ func (m *Monitor) diskProblem() diskProblem {
 func (m *Monitor) checkFiles() {
 	if now := time.Now(); now.After(m.nextFileCheck) {
 		m.nextFileCheck = now.Add(time.Second)
-		if exhausted := m.cfg.Files.Exhausted(); m.outOfFiles.Swap(exhausted) != exhausted {
+		exhausted := m.cfg.Files.Exhausted()
+		wasExhausted := m.outOfFiles.Swap(exhausted)
+		if wasExhausted != exhausted {
 			m.cfg.OnChange()
 		}
 	}
@@ -216,25 +219,25 @@ func (m *Monitor) FilesProblem() string {
 
 // enforceVerdict makes the leader resign, transfer leadership or suspend service, as the verdict
 // requires.
-func (m *Monitor) enforceVerdict(ctx context.Context, l Leader, v health.Verdict) {
-	if v.Resign {
-		stalled := max(v.Stalled, m.cfg.ElectionTimeout).Round(time.Millisecond)
-		l.Abort(fmt.Sprintf("%s (%s)", m.diskProblem().reason, stalled))
+func (m *Monitor) enforceVerdict(ctx context.Context, leader Leader, verdict health.Verdict) {
+	if verdict.Resign {
+		stalled := max(verdict.Stalled, m.cfg.ElectionTimeout).Round(time.Millisecond)
+		leader.Abort(fmt.Sprintf("%s (%s)", m.diskProblem().reason, stalled))
 		return
 	}
-	transferDue := v.TransferTo != "" && time.Now().After(m.nextTransfer)
+	transferDue := verdict.TransferTo != "" && time.Now().After(m.nextTransfer)
 	if transferDue && m.transferring.CompareAndSwap(false, true) {
 		m.nextTransfer = time.Now().Add(transferTimeouts * m.cfg.ElectionTimeout)
-		go m.transferTo(ctx, v.TransferTo)
+		go m.transferTo(ctx, verdict.TransferTo)
 	}
-	if v.ProbeZooKeeper && m.probing.CompareAndSwap(false, true) {
+	if verdict.ProbeZooKeeper && m.probing.CompareAndSwap(false, true) {
 		go m.probeZooKeeper(ctx)
 	}
 	switch {
-	case v.Suspend:
-		l.Suspend(fmt.Sprintf("%s is isolated from the other members and from ZooKeeper; another node may be the leader", m.cfg.Node))
-	case !v.ProbeZooKeeper:
-		l.Resume()
+	case verdict.Suspend:
+		leader.Suspend(fmt.Sprintf("%s is isolated from the other members and from ZooKeeper; another node may be the leader", m.cfg.Node))
+	case !verdict.ProbeZooKeeper:
+		leader.Resume()
 	}
 }
 
@@ -253,9 +256,9 @@ func (m *Monitor) transferTo(ctx context.Context, to string) {
 func (m *Monitor) probeZooKeeper(ctx context.Context) {
 	defer m.probing.Store(false)
 	began := time.Now()
-	asking, cancel := context.WithTimeout(ctx, m.cfg.ElectionTimeout)
+	probeCtx, cancel := context.WithTimeout(ctx, m.cfg.ElectionTimeout)
 	defer cancel()
-	if m.cfg.Group.Confirm(asking) == nil {
+	if m.cfg.Group.Confirm(probeCtx) == nil {
 		m.zkConfirmedAt.Store(began.UnixNano())
 	}
 	sleep.For(ctx, m.cfg.ElectionTimeout/2-time.Since(began))

@@ -48,7 +48,7 @@ const lookupTimeout = 300 * time.Millisecond
 
 // routeTo returns the local IP address that is used to reach a destination, or nil if there is no
 // route. It also reports whether the destination is this machine.
-func routeTo(to string) (own net.IP, here bool) {
+func routeTo(to string) (localIP net.IP, isLocal bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	c, err := resolver.Dial(ctx, "udp", to) // dialing UDP sends no packet
@@ -56,20 +56,20 @@ func routeTo(to string) (own net.IP, here bool) {
 		return nil, false
 	}
 	defer c.Close()
-	own = c.LocalAddr().(*net.UDPAddr).IP
+	localIP = c.LocalAddr().(*net.UDPAddr).IP
 	remote := c.RemoteAddr().(*net.UDPAddr).IP
-	return own, remote.IsLoopback() || remote.Equal(own)
+	return localIP, remote.IsLoopback() || remote.Equal(localIP)
 }
 
 // LocalServer returns the ZooKeeper server that runs on this machine, or "" unless there is exactly
 // one. A session with that server is not affected when another machine is partitioned.
 func LocalServer(zk []string) (server string) {
-	for _, to := range zk {
-		switch _, here := routeTo(to); {
-		case here && server != "":
+	for _, address := range zk {
+		switch _, isLocal := routeTo(address); {
+		case isLocal && server != "":
 			return ""
-		case here:
-			server = to
+		case isLocal:
+			server = address
 		}
 	}
 	return server

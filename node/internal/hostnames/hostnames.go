@@ -127,7 +127,7 @@ type nameState struct {
 }
 
 // check adds the names in the given host:port addresses to the cache, and logs what has changed
-// since the previous call.
+// since the previous call. It requests a new lookup for each name without an address.
 func (m *nameMonitor) check(addresses []string) {
 	next := map[string]nameState{}
 	for _, address := range addresses {
@@ -135,41 +135,41 @@ func (m *nameMonitor) check(addresses []string) {
 		if _, done := next[name]; done || name == "" {
 			continue
 		}
-		s := m.update(name, m.names[name], resolver.Cached(name))
-		if s.addrs == "" && time.Since(s.refreshed) >= nameCheckInterval {
-			s.refreshed = time.Now()
+		state := m.update(name, m.names[name], resolver.Cached(name))
+		if state.addrs == "" && time.Since(state.refreshed) >= nameCheckInterval {
+			state.refreshed = time.Now()
 			resolver.Refresh(name)
 		}
-		next[name] = s
+		next[name] = state
 	}
 	m.names = next
 }
 
-// update logs the difference between a name's previous state and r, and returns the new state.
-func (m *nameMonitor) update(name string, s nameState, r resolver.Result) nameState {
-	if s.since.IsZero() {
-		s.since = time.Now()
+// update logs the difference between a name's previous state and a lookup, and returns the new state.
+func (m *nameMonitor) update(name string, state nameState, result resolver.Result) nameState {
+	if state.since.IsZero() {
+		state.since = time.Now()
 	}
-	previous := s.addrs
-	s.addrs = ""
-	if len(r.Addrs) > 0 {
-		s.addrs = fmt.Sprint(slices.SortedFunc(slices.Values(r.Addrs), netip.Addr.Compare))
+	previous := state.addrs
+	state.addrs = ""
+	if len(result.Addrs) > 0 {
+		state.addrs = fmt.Sprint(slices.SortedFunc(slices.Values(result.Addrs), netip.Addr.Compare))
 	}
 	switch {
-	case r.Err == nil && s.addrs != "":
-		if !s.warned.IsZero() {
-			m.log.Info("host name resolved", "host", name, "addresses", s.addrs)
-		} else if previous != "" && previous != s.addrs {
-			m.log.Info("host name has new addresses", "host", name, "addresses", s.addrs, "previous", previous)
+	case result.Err == nil && state.addrs != "":
+		if !state.warned.IsZero() {
+			m.log.Info("host name resolved", "host", name, "addresses", state.addrs)
+		} else if previous != "" && previous != state.addrs {
+			m.log.Info("host name has new addresses", "host", name, "addresses", state.addrs, "previous", previous)
 		}
-		s.warned = time.Time{}
-	case time.Since(s.warned) < nameLogInterval:
-	case s.addrs != "":
-		s.warned = time.Now()
-		m.log.Warn("DNS lookup failed; using the last known addresses", "host", name, "addresses", s.addrs, "error", r.Err)
-	case r.Err != nil || time.Since(s.since) >= time.Second:
-		s.warned = time.Now()
-		m.log.Warn("waiting for host name to resolve", "host", name, "error", cmp.Or(r.Err, resolver.ErrNoResponse))
+		state.warned = time.Time{}
+	case time.Since(state.warned) < nameLogInterval: // a warning was logged recently
+	case state.addrs != "":
+		state.warned = time.Now()
+		m.log.Warn("DNS lookup failed; using the last known addresses", "host", name, "addresses", state.addrs, "error", result.Err)
+	case result.Err != nil || time.Since(state.since) >= time.Second:
+		state.warned = time.Now()
+		m.log.Warn("waiting for host name to resolve", "host", name, "error", cmp.Or(result.Err, resolver.ErrNoResponse))
 	}
-	return s
+	return state
 }

@@ -72,7 +72,7 @@ func (s *Inspector) Run(ctx context.Context) {
 		logs := inspectLogs(ctx, s.dir, names, known)
 		s.mu.Lock()
 		s.logs = logs
-		s.current = s.changes == changes
+		s.current = s.changes == changes // false if SetDamage was called during the inspection
 		s.mu.Unlock()
 		select {
 		case <-ctx.Done():
@@ -86,12 +86,13 @@ func (s *Inspector) Run(ctx context.Context) {
 // inspectLogs inspects the named logs. It reuses earlier results that have no error.
 func inspectLogs(ctx context.Context, cfg store.Config, names []string, known []adminapi.LogCopy) (logs []adminapi.LogCopy) {
 	for _, name := range names {
-		if i := slices.IndexFunc(known, func(c adminapi.LogCopy) bool { return c.Name == name && c.Error == "" }); i >= 0 {
+		reusable := func(c adminapi.LogCopy) bool { return c.Name == name && c.Error == "" }
+		if i := slices.IndexFunc(known, reusable); i >= 0 {
 			logs = append(logs, known[i])
 			continue
 		}
-		c, err := store.SurveyLog(ctx, cfg, name)
-		described := adminapi.LogCopy{Name: name, Usable: apiLogEnd(c.Usable), End: apiLogEnd(c.End)}
+		survey, err := store.SurveyLog(ctx, cfg, name)
+		described := adminapi.LogCopy{Name: name, Usable: apiLogEnd(survey.Usable), End: apiLogEnd(survey.End)}
 		if err != nil {
 			described.Error = err.Error()
 		}

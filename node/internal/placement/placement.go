@@ -39,8 +39,8 @@ type Placer struct {
 // Run checks the placement until ctx ends. It returns at once unless this machine runs one of the
 // ZooKeeper servers.
 func (p Placer) Run(ctx context.Context) {
-	own := host.LocalServer(p.ZooKeeper)
-	if own == "" {
+	localServer := host.LocalServer(p.ZooKeeper)
+	if localServer == "" {
 		return
 	}
 	keepLeadership := p.ViaTransfer
@@ -57,7 +57,7 @@ func (p Placer) Run(ctx context.Context) {
 			continue // a ZooKeeper election would have incremented snap.Reads
 		}
 
-		switch fourletter.QueryMode(ctx, own) {
+		switch fourletter.QueryMode(ctx, localServer) {
 		case fourletter.ModeLeader:
 			to := p.followerOnOtherMachine(snap)
 			transferred := !keepLeadership && to != "" && p.transferAway(ctx, to)
@@ -84,12 +84,13 @@ func (p Placer) followerOnOtherMachine(snap group.Snapshot) string {
 	return ""
 }
 
+// transferAway transfers leadership to a node and reports whether it succeeded. It logs a failure.
 func (p Placer) transferAway(ctx context.Context, node string) bool {
 	log := p.Logger.With("to", node)
 	log.Info("moving leadership away from the host of the ZooKeeper leader")
-	timed, cancel := context.WithTimeout(ctx, placementTimeout)
+	transferCtx, cancel := context.WithTimeout(ctx, placementTimeout)
 	defer cancel()
-	err := p.Transfer(timed, node)
+	err := p.Transfer(transferCtx, node)
 	if err != nil && ctx.Err() == nil {
 		log.Warn("leadership transfer failed", "reason", "leader placement", "error", err)
 	}

@@ -165,8 +165,8 @@ func (p *Prober) forgetOthers(targets map[string]target) {
 // address at which they do. A replication link therefore uses the address that was verified.
 func (p *Prober) runProbes(ctx context.Context, t target) {
 	host := resolver.HostName(t.address)
-	defer resolver.Prefer(host, netip.Addr{})
-	retry := firstRetry
+	defer resolver.Prefer(host, netip.Addr{}) // clears the preference
+	retryDelay := firstRetry
 	for ctx.Err() == nil {
 		ip, err := p.probe(ctx, t)
 		resolver.Prefer(host, ip)
@@ -179,20 +179,21 @@ func (p *Prober) runProbes(ctx context.Context, t target) {
 				r.Error = ""
 			})
 			sleep.UntilTick(ctx, interval)
-			retry = firstRetry
+			retryDelay = firstRetry
 		default:
 			p.update(t.node, func(r *readiness.Probes) { r.Error = textfmt.PlainError(err).Error() })
-			sleep.For(ctx, retry)
-			retry = min(2*retry, interval)
+			sleep.For(ctx, retryDelay)
+			retryDelay = min(2*retryDelay, interval)
 		}
 	}
 }
 
 // probe returns the IP address at which the target has responded, or the zero Addr and an error.
 func (p *Prober) probe(ctx context.Context, t target) (netip.Addr, error) {
-	dialing, cancel := context.WithTimeout(ctx, p.timeout)
+	dialCtx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	conn, err := p.cfg.Dial(t.node, t.secure)(dialing, t.address)
+	dial := p.cfg.Dial(t.node, t.secure)
+	conn, err := dial(dialCtx, t.address)
 	if err != nil {
 		return netip.Addr{}, err
 	}

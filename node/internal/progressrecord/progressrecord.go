@@ -41,7 +41,8 @@ type File struct {
 
 // Read returns the saved record, or an empty record if the file is missing or corrupt.
 func (f File) Read() group.ProgressData {
-	b, _ := vfs.ReadFile(f.FS, filepath.Join(f.Dir, fileName), 1<<20)
+	const maxFileBytes = 1 << 20
+	b, _ := vfs.ReadFile(f.FS, filepath.Join(f.Dir, fileName), maxFileBytes)
 	return group.DecodeProgress(b)
 }
 
@@ -151,7 +152,7 @@ func (r *Record) Save(ctx context.Context) {
 	if r.cfg.Group.Snapshot().Connected {
 		_, _ = r.Sync(ctx)
 	}
-	known, _ := r.Merge(nil)
+	known, _ := r.Merge(nil) // only reads the record
 	if maps.Equal(known, r.saved) {
 		return
 	}

@@ -97,9 +97,15 @@ func (c Counts) ratesSince(earlier Counts, elapsed time.Duration) (in, out float
 func (t *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for i := 0; len(t.samples) > 0 && i < len(queues); i++ {
+	if len(t.samples) == 0 {
+		return
+	}
+	elapsed := now.Sub(t.samples[0].At)
+	for i := range queues {
 		q := &queues[i]
-		q.InRate, _ = Counts{In: q.Enqueued}.ratesSince(Counts{In: t.queues[q.Name]}, now.Sub(t.samples[0].At))
+		current := Counts{In: q.Enqueued}
+		earlier := Counts{In: t.queues[q.Name]}
+		q.InRate, _ = current.ratesSince(earlier, elapsed)
 		q.OutRate = t.consumedRate(q.Name)
 	}
 }
@@ -122,9 +128,9 @@ func (t *Tracker) FillTopics(topics []adminapi.Topic, now time.Time) {
 		return
 	}
 	for i := range topics {
-		x := &topics[i]
-		current := Counts{In: x.Published, Out: x.Delivered}
-		x.InRate, x.OutRate = current.ratesSince(base.Topics[x.Name], now.Sub(base.At))
+		topic := &topics[i]
+		current := Counts{In: topic.Published, Out: topic.Delivered}
+		topic.InRate, topic.OutRate = current.ratesSince(base.Topics[topic.Name], now.Sub(base.At))
 	}
 }
 

@@ -49,7 +49,8 @@ func (t *PathTracker) Observe(s *adminapi.Status, probes map[string]Probes) (bro
 		return nil, ""
 	}
 	broken = t.findBroken(s, probes)
-	switch inbound := slices.IndexFunc(broken, func(p adminapi.BrokenPath) bool { return p.To == s.Node }); {
+	inbound := slices.IndexFunc(broken, func(p adminapi.BrokenPath) bool { return p.To == s.Node })
+	switch {
 	case s.Link == nil: // no member has to reach a leader after it has stopped
 	case len(s.Link.Followers) == 0:
 		reason = "the follower is waiting for a heartbeat from the leader"

@@ -62,16 +62,18 @@ func (t *Trimmer) Run(ctx context.Context) {
 		case <-tick.C:
 		case <-t.wake:
 		}
-		did, err := t.trim(ctx)
+		result, err := t.trim(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		t.reportTrim(did, err)
+		t.reportTrim(result, err)
 	}
 }
 
+// trim deletes about trimStep bytes of obsolete segments at most, and requests another round if more may
+// remain. It first releases the snapshots that pin the log without need or for too long.
 func (t *Trimmer) trim(ctx context.Context) (store.TrimResult, error) {
-	free, err := t.cfg.Store.TrimLimit()
+	trimLimit, err := t.cfg.Store.TrimLimit()
 	if err != nil {
 		return store.TrimResult{}, err
 	}
@@ -81,21 +83,21 @@ func (t *Trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 	// A finished transfer pins the log for its follower. The pin is obsolete once every follower has
 	// flushed the log that could be deleted. A follower that still installs a snapshot is at 0.
 	slowest, leading := t.cfg.MinFollowerPosition()
-	allFlushed := slowest > 0 && slowest >= free
+	allFlushed := slowest > 0 && slowest >= trimLimit
 	if !leading || allFlushed {
 		t.cfg.Snapshots.ReleaseFinished()
 	}
-	t.cancelSlowSnapshots(free)
+	t.cancelSlowSnapshots(trimLimit)
 
-	to := t.retainFrom(free)
+	to := t.retainFrom(trimLimit)
 	for limit := t.cfg.Store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
-		did, err := t.cfg.Store.Trim(ctx, limit)
+		result, err := t.cfg.Store.Trim(ctx, limit)
 		if err != nil {
-			return did, err
+			return result, err
 		}
-		if did.Segments > 0 {
+		if result.Segments > 0 {
 			t.RequestTrim()
-			return did, nil
+			return result, nil
 		}
 	}
 	return t.cfg.Store.Trim(ctx, to)
@@ -104,12 +106,12 @@ func (t *Trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 // retainFrom returns the lowest log position to retain. The argument is the lowest position that a
 // queue needs. A leader retains up to Config.RetainBytes more for lagging members. A member that
 // lags further needs a snapshot.
-func (t *Trimmer) retainFrom(free record.Position) record.Position {
+func (t *Trimmer) retainFrom(trimLimit record.Position) record.Position {
 	need, leading := t.cfg.MinFollowerPosition()
 	if !leading {
-		return subtractClamped(free, followerSpareSegments*t.cfg.SegmentSize)
+		return subtractClamped(trimLimit, followerSpareSegments*t.cfg.SegmentSize)
 	}
-	return max(min(need, free), subtractClamped(free, t.cfg.RetainBytes))
+	return max(min(need, trimLimit), subtractClamped(trimLimit, t.cfg.RetainBytes))
 }
 
 func subtractClamped(p record.Position, bytes int64) record.Position {
@@ -128,40 +130,45 @@ type trimReport struct {
 	err      string
 }
 
-func (t *Trimmer) reportTrim(did store.TrimResult, err error) {
-	r := &t.pending
-	if err != nil && err.Error() != r.err {
+// reportTrim logs a new error at once, and the deleted segments at most once per trimReportInterval.
+func (t *Trimmer) reportTrim(result store.TrimResult, err error) {
+	report := &t.pending
+	if err != nil && err.Error() != report.err {
 		t.cfg.Logger.Warn("log retention failed; retrying", "error", err)
 	}
-	r.err = ""
+	report.err = ""
 	if err != nil {
-		r.err = err.Error()
+		report.err = err.Error()
 	}
-	if did.To > did.From {
-		if r.segments == 0 {
-			r.from = did.From
+	if result.To > result.From {
+		if report.segments == 0 {
+			report.from = result.From
 		}
-		r.to = did.To
-		r.segments += did.Segments
+		report.to = result.To
+		report.segments += result.Segments
 	}
-	if r.segments == 0 || time.Since(r.at) < trimReportInterval {
+	if report.segments == 0 || time.Since(report.at) < trimReportInterval {
 		return
 	}
-	t.cfg.Logger.Info("log segments deleted", "segments", r.segments, "bytes", r.to-r.from, "from", r.from, "to", r.to)
-	r.segments = 0
-	r.at = time.Now()
+	t.cfg.Logger.Info("log segments deleted",
+		"segments", report.segments,
+		"bytes", report.to-report.from,
+		"from", report.from,
+		"to", report.to)
+	report.segments = 0
+	report.at = time.Now()
 }
 
 // cancelSlowSnapshots limits the obsolete log that snapshots keep on disk. Otherwise a slow transfer
 // could fill the leader's disk. A transfer that stays ahead of the consumers is not canceled.
-func (t *Trimmer) cancelSlowSnapshots(free record.Position) {
+func (t *Trimmer) cancelSlowSnapshots(trimLimit record.Position) {
 	start := t.cfg.Store.Log().Positions().Start
-	limit := subtractClamped(free, 2*(t.cfg.RetainBytes+t.cfg.SegmentSize))
+	limit := subtractClamped(trimLimit, 2*(t.cfg.RetainBytes+t.cfg.SegmentSize))
 	if start >= limit {
 		return
 	}
 	if released := t.cfg.Snapshots.UnpinBefore(limit); released > 0 {
 		t.cfg.Logger.Warn("slow snapshot transfers canceled to free disk space; increase --retain-bytes or the follower's bandwidth",
-			"snapshots", released, "bytes", free-start)
+			"snapshots", released, "bytes", trimLimit-start)
 	}
 }

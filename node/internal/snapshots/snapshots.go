@@ -51,7 +51,7 @@ func (s *Service) UnpinBefore(limit record.Position) (canceled int) {
 			continue
 		}
 		snap.Release()
-		if grace == nil {
+		if grace == nil { // the transfer was still running
 			canceled++
 		}
 	}
@@ -101,18 +101,21 @@ func (g outgoing) Describe() (start, end record.Position, manifest []byte) {
 	return m.Start, m.End, m.Encode()
 }
 
-func (g outgoing) Next(w wire.Want, limit int) (wire.Chunk, wire.Want, error) {
-	m := g.Manifest()
-	b, sum, err := g.Chunk(snapshot.Part(w.Part), w.At, limit)
-	next := wire.Want{Part: w.Part, At: w.At + record.Position(len(b))}
-	if snapshot.Part(w.Part) == snapshot.PartTrim && int64(next.At) == m.TrimSize {
-		next = wire.Want{Part: wire.Part(snapshot.PartLog), At: m.Start}
+// Next returns the requested chunk and the request that follows it. The log follows the trim part.
+func (g outgoing) Next(want wire.Want, limit int) (wire.Chunk, wire.Want, error) {
+	manifest := g.Manifest()
+	data, sum, err := g.Chunk(snapshot.Part(want.Part), want.At, limit)
+	next := wire.Want{Part: want.Part, At: want.At + record.Position(len(data))}
+	if snapshot.Part(want.Part) == snapshot.PartTrim && int64(next.At) == manifest.TrimSize {
+		next = wire.Want{Part: wire.Part(snapshot.PartLog), At: manifest.Start}
 	}
-	return wire.Chunk{Part: w.Part, At: w.At, Sum: sum, Data: b}, next, err
+	return wire.Chunk{Part: want.Part, At: want.At, Sum: sum, Data: data}, next, err
 }
 
 type incoming struct{ *snapshot.Receiver }
 
+// Want returns the next chunk to request, the end of the log received so far, and whether the snapshot is
+// complete.
 func (t incoming) Want() (wire.Want, record.Position, bool) {
 	part, at := t.Next()
 	end := at

@@ -102,7 +102,7 @@ func (m *Monitor) Servers() []adminapi.ZooKeeperServer {
 	return list
 }
 
-// resolveTargets returns one target for each distinct address.
+// resolveTargets returns one target for each distinct address. It updates m.known.
 func (m *Monitor) resolveTargets() []target {
 	var targets []target
 	add := func(t target) {
@@ -176,10 +176,11 @@ func (m *Monitor) setTargets(ctx context.Context, targets []target) {
 		} else {
 			s.status = adminapi.ZooKeeperServer{Address: t.name, Since: time.Now(), Error: t.failure}
 		}
+		// The node's own session probes a single server.
 		if s.stop == nil && t.address != "" && len(targets) > 1 {
-			probing, stop := context.WithCancel(ctx)
+			probeCtx, stop := context.WithCancel(ctx)
 			s.stop = stop
-			m.probes.Go(func() { m.runProbe(probing, s) })
+			m.probes.Go(func() { m.runProbe(probeCtx, s) })
 		}
 		m.servers = append(m.servers, s)
 	}
