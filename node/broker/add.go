@@ -64,7 +64,8 @@ func (b *Broker) reserveCapacity(p *proposal.Proposal, d demand) error {
 	return err
 }
 
-// reserveStored reserves capacity in the store and in the bounded queues.
+// reserveStored reserves capacity in the store and in the bounded queues. On failure, it tells the waiter
+// how to test for space, and the caller releases the partial reservations.
 func (b *Broker) reserveStored(p *proposal.Proposal, d demand) error {
 	err := b.storeLimit.Reserve(p, d.store)
 	if err != nil {
@@ -73,14 +74,14 @@ func (b *Broker) reserveStored(p *proposal.Proposal, d demand) error {
 		return err
 	}
 	for i := range d.queues {
-		x := &d.queues[i]
+		inQueue := &d.queues[i]
 		if d.overfill {
-			x.reserveUnchecked(p)
+			inQueue.reserveUnchecked(p)
 			continue
 		}
-		err = x.tryReserve(p, d.session)
+		err = inQueue.tryReserve(p, d.session)
 		if err != nil {
-			d.waiter.awaitRoom(x.fits)
+			d.waiter.awaitRoom(inQueue.fits)
 			return err
 		}
 	}

@@ -91,13 +91,13 @@ func (f *advisoryFeed) addPage() {
 	}
 	f.Update(func(q *queue.Queue) {
 		for n := 0; n < advisoryPage && f.hasSpace(); n++ {
-			e, ok := f.watcher.Next()
+			event, ok := f.watcher.Next()
 			if !ok {
 				return
 			}
-			m := e.Message(b.term.NextID(nil), b.cfg.Origin)
-			how := queue.Limit{Action: policy.Block, Unfiltered: f.options.Selector != nil}
-			q.Put(&queue.Payload{Content: m, Size: message.MemorySize(m)}, how)
+			m := event.Message(b.term.NextID(nil), b.cfg.Origin)
+			queueLimit := queue.Limit{Action: policy.Block, Unfiltered: f.options.Selector != nil}
+			q.Put(&queue.Payload{Content: m, Size: message.MemorySize(m)}, queueLimit)
 		}
 	})
 }
@@ -116,15 +116,15 @@ func (b *Broker) loadDirectory(kinds []destination.Kind) {
 // Advisories gives a session the creation and removal of destinations without a subscription.
 type Advisories struct{ s *Session }
 
-// Watch calls f for every existing temporary destination of the given kinds that the client may use. It
-// calls pace after each of them, which may block until the client has read its output. It then calls f
+// Watch calls notify for every existing temporary destination of the given kinds that the client may use. It
+// calls pace after each of them, which may block until the client has read its output. It then calls notify
 // for each creation and removal, until stop or StopAll is called or the session ends. Unlike a
 // subscription to an advisory topic, it then has no flow control, and it reports a creation before the
-// creating operation returns. f must not block or call the broker. Error: ErrFull.
-func (a Advisories) Watch(kinds []destination.Kind, f func(advisory.Event), pace func()) (stop func(), err error) {
+// creating operation returns. notify must not block or call the broker. Error: ErrFull.
+func (a Advisories) Watch(kinds []destination.Kind, notify func(advisory.Event), pace func()) (stop func(), err error) {
 	var w *directory.Watcher
-	var delivering sync.Mutex // keeps the events in order, and makes stop wait for f
-	var listed atomic.Bool
+	var delivering sync.Mutex // keeps the events in order, and makes stop wait for notify
+	var listed atomic.Bool    // the existing destinations have been reported
 	deliverAll := func() {
 		if !listed.Load() {
 			return
@@ -132,7 +132,7 @@ func (a Advisories) Watch(kinds []destination.Kind, f func(advisory.Event), pace
 		delivering.Lock()
 		defer delivering.Unlock()
 		for e, ok := w.Next(); ok; e, ok = w.Next() {
-			f(e)
+			notify(e)
 		}
 		if w.TakeOverflow() {
 			a.s.client.Evict("the client does not read the advisories for temporary destinations")
@@ -145,7 +145,7 @@ func (a Advisories) Watch(kinds []destination.Kind, f func(advisory.Event), pace
 	}
 	w.Start()
 	for e, ok := w.Next(); ok; e, ok = w.Next() {
-		f(e)
+		notify(e)
 		pace()
 	}
 	listed.Store(true)

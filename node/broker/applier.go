@@ -38,6 +38,7 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 	default:
 		name, priority := destination.SplitLevel(name)
 		for !b.queues.findOrAdd(name).onEnqueued(priority, seq, at, size, e) {
+			// The queue was dropped after the lookup. The next lookup creates it again.
 		}
 	}
 	if e.Message.Deadline != 0 { // add the message to the queue before waking the scheduler

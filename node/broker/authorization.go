@@ -14,13 +14,13 @@ type Identity struct{ s *Session }
 
 // SetUser sets the client's login, address and permissions. Call it before any other method. If
 // authentication is disabled, pass an empty login and nil permissions, which allow every operation.
-func (id Identity) SetUser(login, address string, r Permissions) {
+func (id Identity) SetUser(login, address string, permissions Permissions) {
 	s := id.s
 	s.user.Login = login
 	s.address = address
-	s.user.Permissions = r
+	s.user.Permissions = permissions
 	s.bypassAudited = false
-	s.viewer.SetUser(login, r)
+	s.viewer.SetUser(login, permissions)
 }
 
 // SetAnonymous records whether the client acts as the anonymous user. Durable subscriptions of that

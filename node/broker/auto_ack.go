@@ -22,31 +22,32 @@ func (b *Broker) runAutoAcks() {
 // proposeAcks proposes automatic acks, and returns false if the leadership has ended. The clients
 // already have the messages, so uncommitted acks are retried. A duplicate ack is harmless.
 func (b *Broker) proposeAcks(list []*ackSet) bool {
+	// Merge adjacent sets for the same priority level of a queue.
 	sets := list[:1]
-	for _, a := range list[1:] {
-		if last := sets[len(sets)-1]; last.d == a.d && last.priority == a.priority {
-			last.list = append(last.list, a.list...)
+	for _, set := range list[1:] {
+		if last := sets[len(sets)-1]; last.d == set.d && last.priority == set.priority {
+			last.list = append(last.list, set.list...)
 		} else {
-			sets = append(sets, a)
+			sets = append(sets, set)
 		}
 	}
 	p := &proposal.Proposal{}
 	addAckRecords(p, sets) // the acks bypass p.acks, because a refusal must not requeue the messages
-	o := b.term.Commit(context.Background(), p)
-	if o.End == Committed || o.Permanent {
+	outcome := b.term.Commit(context.Background(), p)
+	if outcome.End == Committed || outcome.Permanent {
 		return true
 	}
-	if o.End == Deposed {
+	if outcome.End == Deposed {
 		return false
 	}
 
 	if !sleep.For(b.term.Context(), term.RetryInterval) {
 		return false
 	}
-	for _, a := range sets {
-		a.d.Update(func(q *queue.Queue) { a.list = q.Acking(a.list) })
-		if len(a.list) > 0 {
-			b.autoAcks.Add(a)
+	for _, set := range sets {
+		set.d.Update(func(q *queue.Queue) { set.list = q.Acking(set.list) })
+		if len(set.list) > 0 {
+			b.autoAcks.Add(set)
 		}
 	}
 	return true

@@ -75,23 +75,25 @@ type slowSubscribers struct {
 // backlogLimit returns the subscriber's backlog limit for one topic message. As in ActiveMQ, the
 // subscriber's own limit applies only if the topic's policy drops messages.
 func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
-	l := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
+	topicLimit := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
 	if n := p.slow.Messages; n > 0 {
-		l.Messages = int(min(n, queue.Unlimited))
+		topicLimit.Messages = int(min(n, queue.Unlimited))
 	}
-	if own := t.options.Pending; own >= 0 && l.Action == policy.DropOldest {
-		return queue.Limit{Action: policy.DropOldest, Messages: min(own, l.Messages)}
+	if ownLimit := t.options.Pending; ownLimit >= 0 && topicLimit.Action == policy.DropOldest {
+		return queue.Limit{Action: policy.DropOldest, Messages: min(ownLimit, topicLimit.Messages)}
 	}
-	if t.options.NoSilentDrops && l.Action == policy.DropOldest {
+	if t.options.NoSilentDrops && topicLimit.Action == policy.DropOldest {
 		return queue.Limit{Action: policy.Disconnect, Messages: queue.Unlimited}
 	}
-	return l
+	return topicLimit
 }
 
+// addToBacklog adds a topic message to the subscriber's backlog. It disconnects the client if the backlog
+// overflows and its limit does not allow drops.
 func (t *topicSubscriber) addToBacklog(p *publication, verdict selector.Verdict) {
-	l := t.backlogLimit(p)
-	l.Unfiltered = verdict == selector.Undecided
-	overflowed := t.putMessage(p.Payload, l)
+	queueLimit := t.backlogLimit(p)
+	queueLimit.Unfiltered = verdict == selector.Undecided
+	overflowed := t.putMessage(p.Payload, queueLimit)
 	if !overflowed {
 		return
 	}
@@ -140,8 +142,8 @@ type backlogClaim struct {
 }
 
 // backlogClaims returns one claim for each subscriber that could block the topic messages.
-func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
-	index := map[*backlog]int{}
+func (b *Broker) backlogClaims(published []publication) (claims []backlogClaim) {
+	positions := map[*backlog]int{}
 	for i := range published {
 		p := &published[i]
 		if p.slow.Action != policy.Block {
@@ -152,56 +154,57 @@ func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 			if limit.Action != policy.Block {
 				return
 			}
-			at, known := index[sub.backlog]
+			position, known := positions[sub.backlog]
 			if !known {
-				at = len(list)
-				index[sub.backlog] = len(list)
-				list = append(list, backlogClaim{
+				position = len(claims)
+				positions[sub.backlog] = len(claims)
+				claims = append(claims, backlogClaim{
 					Demand:  queue.Demand{Limit: limit.Messages},
 					sub:     sub,
 					timeout: p.slow.Timeout,
 				})
 			}
-			c := &list[at]
-			c.Messages++
-			c.Bytes += p.Size
-			c.Limit = min(c.Limit, limit.Messages)
-			c.publications = append(c.publications, p)
+			claim := &claims[position]
+			claim.Messages++
+			claim.Bytes += p.Size
+			claim.Limit = min(claim.Limit, limit.Messages)
+			claim.publications = append(claim.publications, p)
 		})
 	}
-	return list
+	return claims
 }
 
 // reserveBacklogs reserves capacity for topic messages in all subscriber backlogs that could block
 // them. If a backlog is full, it reserves nothing and adds the optional waiter to that backlog's
 // wait list. On success the waiter is in no wait list. Error: *backlogFullError.
 func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
-	list := b.backlogClaims(published)
-	for i := range list {
-		c := &list[i]
-		if c.tryReserve(w) {
+	claims := b.backlogClaims(published)
+	for i := range claims {
+		claim := &claims[i]
+		if claim.tryReserve(w) {
 			continue
 		}
-		w.moveTo(c.sub.backlog)
-		for _, granted := range list[:i] {
+		w.moveTo(claim.sub.backlog)
+		for _, granted := range claims[:i] {
 			granted.sub.Update(func(q *queue.Queue) { q.Unreserve(granted.Messages, granted.Bytes) })
 		}
 		return &backlogFullError{
-			subscription: destination.TopicPrefix + topicstats.ListedName(c.sub.topic),
-			timeout:      c.timeout,
+			subscription: destination.TopicPrefix + topicstats.ListedName(claim.sub.topic),
+			timeout:      claim.timeout,
 		}
 	}
 
 	w.StopWaiting()
-	for _, c := range list {
-		for _, p := range c.publications {
-			p.reserved = append(p.reserved, c.sub.dispatcher)
+	for _, claim := range claims {
+		for _, p := range claim.publications {
+			p.reserved = append(p.reserved, claim.sub.dispatcher)
 		}
 	}
 	return nil
 }
 
-// tryReserve reserves the claimed capacity, or adds the waiter to the backlog's wait list.
+// tryReserve reserves the claimed capacity, or adds the waiter to the backlog's wait list. A closed
+// backlog needs no reservation. The waiter may be nil.
 func (c *backlogClaim) tryReserve(w *waiter) bool {
 	d := c.sub.backlog
 	d.mu.Lock()
@@ -235,9 +238,9 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 // large transaction and waiters cannot deadlock. A waiter belongs to one goroutine. Senders that do
 // not wait use nil.
 type waiter struct {
-	ticket uint64
-	wake   chan struct{} // signaled when the backlog may have space
-	at     *backlog      // the backlog that blocks the sender, or nil
+	ticket    uint64
+	wake      chan struct{} // signaled when the backlog may have space
+	blockedBy *backlog      // the backlog that blocks the sender, or nil
 	// hasRoom tests the queue or the store that has last refused the sender. It may be nil.
 	hasRoom func() bool
 }
@@ -265,35 +268,35 @@ func (w *waiter) StopWaiting() { w.moveTo(nil) }
 // moveTo records which backlog now blocks the waiter, and removes the waiter from its previous wait
 // list.
 func (w *waiter) moveTo(next *backlog) {
-	if w == nil || w.at == next {
+	if w == nil || w.blockedBy == next {
 		return
 	}
-	d := w.at
-	w.at = next
-	if d == nil {
+	previous := w.blockedBy
+	w.blockedBy = next
+	if previous == nil {
 		return
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	i, _ := d.findWaiter(w)
-	d.waiters = slices.Delete(d.waiters, i, i+1)
-	d.b.slow.blocked.Add(-1)
-	d.wakeWaiter()
+	previous.mu.Lock()
+	defer previous.mu.Unlock()
+	i, _ := previous.findWaiter(w)
+	previous.waiters = slices.Delete(previous.waiters, i, i+1)
+	previous.b.slow.blocked.Add(-1)
+	previous.wakeWaiter()
 }
 
 // ShouldRetry reports whether a blocked sender can proceed. A backlog lets it proceed if the backlog was
 // deleted, or if the sender is first in the wait list and there is enough space.
 func (w *waiter) ShouldRetry() bool {
-	d := w.at
-	if d == nil {
+	blocker := w.blockedBy
+	if blocker == nil {
 		return w.hasRoom == nil || w.hasRoom()
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.state == closed {
+	blocker.mu.Lock()
+	defer blocker.mu.Unlock()
+	if blocker.state == closed {
 		return true
 	}
-	return d.isFirstWaiter(w) && d.queue.Fits(d.waiters[0].demand)
+	return blocker.isFirstWaiter(w) && blocker.queue.Fits(blocker.waiters[0].demand)
 }
 
 // findWaiter returns the position of w in d.waiters. The caller holds d.mu.

@@ -23,6 +23,8 @@ type messageBatch struct {
 	hasPersistent  bool // router.addTo has stored a persistent message
 }
 
+// newBatch returns an empty batch. Its first resource settles the batch's acknowledgements and in-memory
+// messages.
 func newBatch() *messageBatch {
 	p := &messageBatch{}
 	p.SetFirst((*batchContents)(p))
@@ -83,18 +85,20 @@ func (p *messageBatch) appendAcks() {
 	}
 }
 
+// addAckRecords adds one ack record for each set that has messages of a persistent queue.
 func addAckRecords(p *proposal.Proposal, sets []*ackSet) {
-	for _, a := range sets {
-		if len(a.list) == 0 || !a.d.isStored() {
+	for _, set := range sets {
+		if len(set.list) == 0 || !set.d.isStored() {
 			continue
 		}
-		seqs := make([]record.Sequence, len(a.list))
-		for i, m := range a.list {
+		seqs := make([]record.Sequence, len(set.list))
+		for i, m := range set.list {
 			seqs[i] = m.Sequence
 		}
-		name := destination.Level(a.d.name, a.priority)
+		name := destination.Level(set.d.name, set.priority)
 		ack := record.Ack{Queue: name, Sequences: seqs}
-		sizeHint := 64 + len(name) + 6*len(seqs)
+		const recordBytes, sequenceBytes = 64, 6 // estimates
+		sizeHint := recordBytes + len(name) + sequenceBytes*len(seqs)
 		p.Add(record.TypeAck, ack.AppendTo, sizeHint)
 	}
 }
@@ -107,6 +111,7 @@ func (p *batchContents) End(o Outcome) {
 	publishes := o.End == Committed || (o.End == InDoubt && p.publishInDoubt)
 	if !publishes {
 		p.published = slices.DeleteFunc(p.published, func(x publication) bool {
+			// A local send stores nothing in the log, so it does not depend on the commit.
 			if x.local && o.Proposed() {
 				return false
 			}

@@ -78,19 +78,20 @@ func (p *blockedSends) init(s *Session) {
 
 func (p *blockedSends) hasItems() bool { return p.count.Load() > 0 }
 
+// blocksAny reports whether a buffered send has one of the order keys.
 func (p *blockedSends) blocksAny(keys []string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.ContainsFunc(keys, func(key string) bool { return p.byKey[key] > 0 })
 }
 
-// countKeys adds a send to p.byKey, or removes it if `by` is -1. The caller holds p.mu.
-func (p *blockedSends) countKeys(x *blockedSend, by int) {
+// countKeys adds a send to p.byKey, or removes it if delta is -1. The caller holds p.mu.
+func (p *blockedSends) countKeys(send *blockedSend, delta int) {
 	if p.byKey == nil {
 		p.byKey = map[string]int{}
 	}
-	for _, key := range x.orderKeys {
-		p.byKey[key] += by
+	for _, key := range send.orderKeys {
+		p.byKey[key] += delta
 		if p.byKey[key] == 0 {
 			delete(p.byKey, key)
 		}
@@ -135,21 +136,21 @@ func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
 // If the connection's own acks could unblock the send, the wait is limited to blockGrace. The send
 // is rejected if that wait times out or Config.WaitingBytes is exceeded. For a send with an unlimited
 // wait, see addUnlimited. Error: ErrClosed.
-func (p *blockedSends) addSend(x *blockedSend) error {
+func (p *blockedSends) addSend(send *blockedSend) error {
 	b := p.s.b
-	acks, acksTopic := p.s.hasAckingConsumers()
+	hasAckingConsumer, hasAckingSubscriber := p.s.hasAckingConsumers()
 	// A subscriber that fills its own backlog would wait forever. Its send stores nothing, and may fail.
-	mayBlockItself := acksTopic && !x.HasRecords()
-	if x.wait == policy.Unlimited && !mayBlockItself {
-		return p.addUnlimited(x)
+	mayBlockItself := hasAckingSubscriber && !send.HasRecords()
+	if send.wait == policy.Unlimited && !mayBlockItself {
+		return p.addUnlimited(send)
 	}
 	p.s.endWideSend() // a full queue must not delay the wide sends of other sessions
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.s.ctx.Err() == nil && p.isFull(&b.cfg, x) {
+	for p.s.ctx.Err() == nil && p.isFull(&b.cfg, send) {
 		// Only a topic subscriber's acks can free space in a subscriber backlog.
-		ownAcksCanUnblock := acksTopic || (acks && p.anyNeedsStore(x))
+		ownAcksCanUnblock := hasAckingSubscriber || (hasAckingConsumer && p.anyNeedsStore(send))
 		if !ownAcksCanUnblock {
 			p.changed.Wait()
 			continue
@@ -158,26 +159,26 @@ func (p *blockedSends) addSend(x *blockedSend) error {
 			err := limit.Errorf(limit.Fixed,
 				"%w: this connection already has %d messages (%d bytes) blocked by flow control; send synchronously, or use a connection without consumers",
 				ErrFull, len(p.items), p.bytes)
-			p.refuseUnlocked(x, err)
+			p.refuseUnlocked(send, err)
 			return nil
 		}
 	}
 	if p.s.ctx.Err() != nil {
-		p.abandonSend(x)
+		p.abandonSend(send)
 		return ErrClosed
 	}
 
-	size := int64(x.bytesHeld)
+	size := int64(send.bytesHeld)
 	total := b.waiting.Add(size)
 	if total > b.cfg.WaitingBytes {
 		b.waiting.Add(-size)
 		err := limit.Errorf("--waiting-memory",
 			"%w: %d bytes of messages from all connections are already blocked by flow control; try again later",
 			ErrFull, total-size)
-		p.refuseUnlocked(x, err)
+		p.refuseUnlocked(send, err)
 		return nil
 	}
-	p.appendSend(x)
+	p.appendSend(send)
 	return nil
 }
 
@@ -203,30 +204,30 @@ func (p *blockedSends) appendSend(x *blockedSend) {
 // addUnlimited buffers a send even if that exceeds a budget. It then blocks the connection's reader until
 // the budget has room again, so each connection exceeds a budget by at most one send. That send is retried
 // like any other, because the sends that use the budget may wait for a different queue. Error: ErrClosed.
-func (p *blockedSends) addUnlimited(x *blockedSend) error {
+func (p *blockedSends) addUnlimited(send *blockedSend) error {
 	b := p.s.b
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.s.ctx.Err() != nil {
-		p.abandonSend(x)
+		p.abandonSend(send)
 		return ErrClosed
 	}
 
 	wasUsedUp := p.isUsedUp()
-	x.unlimited = true
-	x.bytesHeld = max(x.bytesHeld, x.memory) + max(x.overhead, transactionBytes)
-	fits := b.waiting.Add(int64(x.bytesHeld)) <= b.cfg.WaitingBytes
-	if fits && x.overhead > 0 {
+	send.unlimited = true
+	send.bytesHeld = max(send.bytesHeld, send.memory) + max(send.overhead, transactionBytes)
+	fits := b.waiting.Add(int64(send.bytesHeld)) <= b.cfg.WaitingBytes
+	if fits && send.overhead > 0 {
 		// Consumers need the transaction memory to drain the store.
-		x.movedBytes = x.memory + x.overhead
-		x.addUsage(-x.movedBytes)
+		send.movedBytes = send.memory + send.overhead
+		send.addUsage(-send.movedBytes)
 	}
 	p.unlimited++
-	p.appendSend(x)
+	p.appendSend(send)
 
 	// A send beyond Config.WaitingBytes stays within the limits for bodies, wide sends and transactions,
 	// because the reader holds its share of them.
-	for !fits && b.waiting.Load() > b.cfg.WaitingBytes && slices.Contains(p.items, x) {
+	for !fits && b.waiting.Load() > b.cfg.WaitingBytes && slices.Contains(p.items, send) {
 		if p.s.connected.Err() != nil {
 			return ErrClosed
 		}
@@ -336,15 +337,15 @@ func (p *blockedSends) waitAtMost(timeout time.Duration) {
 
 // removeSend removes a finished send from the buffer, which unblocks later sends to the same
 // destinations.
-func (p *blockedSends) removeSend(x *blockedSend) {
+func (p *blockedSends) removeSend(send *blockedSend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.s.b.waiting.Add(int64(-x.bytesHeld))
-	i := slices.Index(p.items, x)
+	p.s.b.waiting.Add(int64(-send.bytesHeld))
+	i := slices.Index(p.items, send)
 	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runRetries is iterating over the old slice
-	p.countKeys(x, -1)
-	p.bytes -= x.bytesHeld
-	if x.unlimited {
+	p.countKeys(send, -1)
+	p.bytes -= send.bytesHeld
+	if send.unlimited {
 		p.unlimited--
 	}
 	p.fullSince = time.Time{}
@@ -377,33 +378,33 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 		_, ok := waiting[key]
 		return ok
 	}
-	for _, x := range items {
-		if p.s.ctx.Err() != nil || x.canceled.Load() {
-			p.finishSend(x, errCanceled) // finishSend ignores the error if the session is aborted
-			p.removeSend(x)
+	for _, send := range items {
+		if p.s.ctx.Err() != nil || send.canceled.Load() {
+			p.finishSend(send, errCanceled) // finishSend ignores the error if the session is aborted
+			p.removeSend(send)
 			continue
 		}
-		if slices.ContainsFunc(x.orderKeys, isWaiting) {
-			addKeys(waiting, x.orderKeys)
+		if slices.ContainsFunc(send.orderKeys, isWaiting) {
+			addKeys(waiting, send.orderKeys)
 			continue
 		}
 
-		need := x.demand()
+		need := send.demand()
 		need.session = p.s
-		need.waiter = x.waiter
-		err := p.s.b.reserveCapacity(&x.Proposal, need)
+		need.waiter = send.waiter
+		err := p.s.b.reserveCapacity(&send.Proposal, need)
 
 		now := p.s.b.cfg.Now()
-		retry := x.retryAt(err, now)
+		retry := send.retryAt(err, now)
 		if err != nil && retry.After(now) {
-			addKeys(waiting, x.orderKeys)
+			addKeys(waiting, send.orderKeys)
 			if next.IsZero() || retry.Before(next) {
 				next = retry
 			}
 			continue
 		}
-		p.finishSend(x, err)
-		p.removeSend(x)
+		p.finishSend(send, err)
+		p.removeSend(send)
 	}
 	return next
 }
@@ -429,45 +430,45 @@ func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 }
 
 // finishSend proposes a blocked send if err is nil, and otherwise rolls it back.
-func (p *blockedSends) finishSend(x *blockedSend, err error) {
-	if x.movedBytes > 0 {
-		x.addUsage(x.movedBytes) // the end of the transaction releases them
+func (p *blockedSends) finishSend(send *blockedSend, err error) {
+	if send.movedBytes > 0 {
+		send.addUsage(send.movedBytes) // the end of the transaction releases them
 	}
-	if x.op.Kind == OpPrepare && !p.s.b.blockedPrepares.CompareAndDelete(x.branch, x) {
+	if send.op.Kind == OpPrepare && !p.s.b.blockedPrepares.CompareAndDelete(send.branch, send) {
 		err = errCanceled
 	}
 
 	if err != nil {
-		x.waiter.StopWaiting()
-		for _, reservation := range x.reservations {
+		send.waiter.StopWaiting()
+		for _, reservation := range send.reservations {
 			reservation.d.stopWaiting(p.s)
 		}
 		if p.s.ctx.Err() != nil {
-			p.abandonSend(x)
+			p.abandonSend(send)
 		} else {
-			p.refuseSend(x, err)
+			p.refuseSend(send, err)
 		}
 		return
 	}
 
-	if x.op.Kind == OpPrepare {
-		err = p.s.proposePrepare(x.transaction, x.op)
+	if send.op.Kind == OpPrepare {
+		err = p.s.proposePrepare(send.transaction, send.op)
 	} else {
-		err = p.s.proposeTransaction(x.transaction, x.op)
+		err = p.s.proposeTransaction(send.transaction, send.op)
 	}
 	if errors.Is(err, ErrTransaction) {
-		p.reportRefusal(x.op, err)
+		p.reportRefusal(send.op, err)
 	}
 }
 
 // waitForCapacity blocks until space may be available, the timeout expires, or the session is aborted.
-func (p *blockedSends) waitForCapacity(left time.Duration) {
+func (p *blockedSends) waitForCapacity(timeout time.Duration) {
 	if p.s.b.cfg.StoreBytes > 0 {
-		left = min(left, capacity.StoreInterval) // the store does not signal when space is freed, so the sender polls
+		timeout = min(timeout, capacity.StoreInterval) // the store does not signal when space is freed, so the sender polls
 	}
 	select {
 	case <-p.wake:
-	case <-time.After(left):
+	case <-time.After(timeout):
 	case <-p.s.ctx.Done():
 	}
 }
@@ -487,12 +488,14 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 	}
 }
 
+// abandonSend rolls back a send whose session was aborted. The client gets no answer.
 func (p *blockedSends) abandonSend(x *blockedSend) {
 	p.countDropped(x, "the producer's connection broke while the send was blocked")
 	p.s.b.blockedPrepares.CompareAndDelete(x.branch, x)
 	x.End(proposal.Abandoned)
 }
 
+// refuseSend rolls back a send and reports the reason to the client.
 func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 	p.countDropped(x, why.Error())
 	p.s.b.blockedPrepares.CompareAndDelete(x.branch, x)
@@ -500,6 +503,7 @@ func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 	p.reportRefusal(x.op, why)
 }
 
+// reportRefusal answers an operation with an error, unless the session was aborted.
 func (p *blockedSends) reportRefusal(op Op, why error) {
 	op.Local = false // Client.Answer would report a local operation as successful
 	p.s.mu.Lock()

@@ -39,11 +39,11 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 			}
 			w.queues = append(w.queues, from.Name)
 		default:
-			p, err := s.subscribeTemporary(from, o)
+			binding, err := s.subscribeTemporary(from, o)
 			if err != nil {
 				return nil, err
 			}
-			w.memory = p.open()
+			w.memory = binding.open()
 			w.Temporary = w.memory.name
 		}
 		slices.Sort(w.queues)
@@ -127,6 +127,7 @@ func (c browseClient) ViewQueue(name string, f func(*queue.Queue)) {
 	}
 }
 
+// Deliver implements browse.Client. It names the source queue only if the browser covers several queues.
 func (c browseClient) Deliver(name string, m *record.Message, e Entry, tag uint64) {
 	d := Delivery{
 		Subscription: c.sub,

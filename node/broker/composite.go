@@ -26,9 +26,9 @@ func newComposite(sub *Subscription, from []compositeSource) *composite {
 	n.Mux = multiplex.New[[]*ackSet](sub.b.term, &sub.prefetch, sub.mode == Cumulative, func(size int) bool {
 		return sub.client.Reserve(sub, size)
 	})
-	for _, x := range from {
-		if x.Kind == destination.Queue && x.Pattern {
-			n.patterns = append(n.patterns, sub.session.newQueuePattern(x.Destination))
+	for _, source := range from {
+		if source.Kind == destination.Queue && source.Pattern {
+			n.patterns = append(n.patterns, sub.session.newQueuePattern(source.Destination))
 		}
 	}
 	return n
@@ -42,13 +42,17 @@ type compositeSource struct {
 // attachQueues adds a consumer to each queue. Delivery starts when Resume is called.
 func (n *composite) attachQueues() {
 	b := n.sub.b
-	named := compositeSource{destination.Destination{Kind: destination.Queue}, queueBinding{filters: true}}
-	for _, x := range n.from {
+	named := compositeSource{
+		Destination:  destination.Destination{Kind: destination.Queue},
+		queueBinding: queueBinding{filters: true},
+	}
+	for _, source := range n.from {
 		switch {
-		case x.Kind != destination.Queue:
-			n.addPart(x.open(), x)
-		case !x.Pattern || slices.Contains(n.patterns, queuePattern{name: x.Name, isGroup: true}):
-			for !n.addPart(b.queues.open(x.Name).dispatcher, named) {
+		case source.Kind != destination.Queue:
+			n.addPart(source.open(), source)
+		case !source.Pattern || slices.Contains(n.patterns, queuePattern{name: source.Name, isGroup: true}):
+			for !n.addPart(b.queues.open(source.Name).dispatcher, named) {
+				// The queue was dropped after the lookup. The next lookup creates it again.
 			}
 		}
 	}
@@ -56,16 +60,16 @@ func (n *composite) attachQueues() {
 }
 
 // addPart adds a consumer for a queue unless one exists. It returns false if the queue was dropped.
-func (n *composite) addPart(d *dispatcher, x compositeSource) bool {
+func (n *composite) addPart(d *dispatcher, source compositeSource) bool {
 	n.attaching.Lock()
 	defer n.attaching.Unlock()
-	p := newQueueConsumer(n.sub, n, x.queueBinding)
-	p.d = d
-	p.wildcard = x.isQueuePattern()
-	p.origin = originOf(x.Destination, d)
+	part := newQueueConsumer(n.sub, n, source.queueBinding)
+	part.d = d
+	part.wildcard = source.isQueuePattern()
+	part.origin = originOf(source.Destination, d)
 
 	attached := true
-	n.Add(d.queue, p, func() { attached = p.tryAttach() })
+	n.Add(d.queue, part, func() { attached = part.tryAttach() })
 	if !attached {
 		n.Remove(d.queue)
 	}
@@ -82,8 +86,8 @@ func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
 	n.attaching.Lock()
 	parts := n.Close(upTo)
 	n.attaching.Unlock()
-	for p, last := range parts {
-		p.(*queueConsumer).detachQueues(why, last)
+	for part, partUpTo := range parts {
+		part.(*queueConsumer).detachQueues(why, partUpTo)
 	}
 }
 

@@ -73,16 +73,16 @@ func chargeDeliveries(deliveries []queue.Delivery) {
 // releaseDeliveries releases the average memory of n deliveries, and resumes a throttled consumer. n is
 // negative if a rollback has restored deliveries. The caller holds p.d.mu.
 func (p *queueConsumer) releaseDeliveries(n int) {
-	u := &p.unacked
+	unacked := &p.unacked
 	size := n * deliveryBytes
 	if n > 0 {
-		size = u.bytes * n / max(u.count, n)
+		size = unacked.bytes * n / max(unacked.count, n)
 	}
-	u.count -= n
-	u.bytes -= size
+	unacked.count -= n
+	unacked.bytes -= size
 	p.sub.session.Memory.Add(-size)
-	if u.throttled {
-		u.throttled = false
+	if unacked.throttled {
+		unacked.throttled = false
 		p.sub.b.term.Go(func() { p.Unblock() })
 	}
 }

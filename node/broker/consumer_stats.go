@@ -19,7 +19,7 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 		if !ok {
 			continue
 		}
-		v := adminapi.Consumer{
+		view := adminapi.Consumer{
 			Ack:       sub.mode.String(),
 			Prefetch:  int(sub.prefetch.Load()),
 			Unacked:   stats.count,
@@ -27,13 +27,13 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 			Browser:   sub.options.Browse,
 		}
 		if stats.count > 0 {
-			v.UnackedMS = max(sub.b.cfg.Now().UnixMilli()-stats.since, 0)
+			view.UnackedMS = max(sub.b.cfg.Now().UnixMilli()-stats.since, 0)
 		}
 		if sub.options.Selector != nil {
-			v.Selector = selector.Condition(sub.options.Selector.String())
+			view.Selector = selector.Condition(sub.options.Selector.String())
 		}
-		v.Destination = destination.Join(sub.options.From)
-		views = append(views, v)
+		view.Destination = destination.Join(sub.options.From)
+		views = append(views, view)
 		data = append(data, sub.Data)
 	}
 	return views, data
@@ -45,15 +45,17 @@ type consumerStats struct {
 	delivered uint64 // number of deliveries since the consumer was created
 }
 
-func (h *consumerStats) add(x consumerStats) {
-	isOlder := h.count == 0 || x.since < h.since
-	if x.count > 0 && isOlder {
-		h.since = x.since
+func (s *consumerStats) add(other consumerStats) {
+	isOlder := s.count == 0 || other.since < s.since
+	if other.count > 0 && isOlder {
+		s.since = other.since
 	}
-	h.count += x.count
-	h.delivered += x.delivered
+	s.count += other.count
+	s.delivered += other.delivered
 }
 
+// deliveryStats returns the consumer's counters. ok is false if queue is neither empty nor the consumer's
+// queue.
 func (p *queueConsumer) deliveryStats(queue string) (stats consumerStats, ok bool) {
 	if queue != "" && destination.Label(p.d.name) != queue {
 		return stats, false
@@ -63,6 +65,8 @@ func (p *queueConsumer) deliveryStats(queue string) (stats consumerStats, ok boo
 	return stats, true
 }
 
+// deliveryStats sums the counters of the parts that consume from queue, or of all parts if queue is empty.
+// ok is false if no part consumes from the named queue.
 func (n *composite) deliveryStats(queue string) (total consumerStats, ok bool) {
 	for _, p := range n.Parts() {
 		if stats, consumes := p.(*queueConsumer).deliveryStats(queue); consumes {

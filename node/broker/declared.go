@@ -42,6 +42,8 @@ func (b *Broker) SubscribeDeclared(ctx context.Context) {
 	})
 }
 
+// joinDeclared subscribes each declared queue to its virtual topic in an internal session. It stops at the
+// first error other than ErrDestination, and returns all errors joined.
 func (b *Broker) joinDeclared(ctx context.Context) (errs error) {
 	s := b.NewSession(internalClient{})
 	defer s.Abort()

@@ -127,9 +127,11 @@ func (d *dispatcher) setTimer() {
 	case d.due.IsZero():
 		d.timer.Stop()
 	case d.timer == nil:
-		d.timer = time.AfterFunc(max(d.due.Sub(d.b.cfg.Now()), 0), d.onTimer)
+		delay := max(d.due.Sub(d.b.cfg.Now()), 0)
+		d.timer = time.AfterFunc(delay, d.onTimer)
 	default:
-		d.timer.Reset(max(d.due.Sub(d.b.cfg.Now()), 0))
+		delay := max(d.due.Sub(d.b.cfg.Now()), 0)
+		d.timer.Reset(delay)
 	}
 }
 
@@ -154,13 +156,13 @@ func (d *dispatcher) stopTimer() {
 // runDispatch performs the queue's work until it is idle. It releases the lock during reads and
 // deliveries.
 func (d *dispatcher) runDispatch() {
-	var w queue.Work
+	var work queue.Work
 	for {
 		d.mu.Lock()
 		d.role.refill()
-		d.queue.Next(d.b.cfg.Now().UnixMilli(), &w)
-		chargeDeliveries(w.Deliveries)
-		if w.Idle() || d.state != active {
+		d.queue.Next(d.b.cfg.Now().UnixMilli(), &work)
+		chargeDeliveries(work.Deliveries)
+		if work.Idle() || d.state != active {
 			d.running = false
 			d.reportChanges() // calling afterChange here would spin while a message group blocks the queue
 			d.wakeComposites()
@@ -174,7 +176,7 @@ func (d *dispatcher) runDispatch() {
 			return
 		}
 		sleep.Wake(d.b.dispatched) // lock-free in the common case, because the channel is already full
-		if err := d.doWork(&w); err != nil {
+		if err := d.doWork(&work); err != nil {
 			d.Stop(err)
 		}
 	}
@@ -238,12 +240,12 @@ func (d *dispatcher) Stop(err error) {
 // It returns the message, or nil if the message is in use or no longer exists.
 func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.Message {
 	var m *queue.Message
-	unsure := false
+	needsIndexCheck := false
 	d.Update(func(q *queue.Queue) {
 		m = take(q)
-		unsure = m != nil && q.NeedsIndexCheck(m)
+		needsIndexCheck = m != nil && q.NeedsIndexCheck(m)
 	})
-	if !unsure {
+	if !needsIndexCheck {
 		return m
 	}
 	found, err := d.b.store.ScanQueue(d.name, queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
@@ -252,6 +254,7 @@ func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 	} else if len(found) > 0 && found[0].Sequence == m.Sequence {
 		return m
 	}
+	// The index does not confirm the message, so remove it from the queue.
 	d.Update(func(q *queue.Queue) { q.Acked(m.Priority, []record.Sequence{m.Sequence}) })
 	return nil
 }
@@ -276,6 +279,8 @@ func (d *dispatcher) countDrop(drop queue.Drop) {
 	d.b.dropLog.Add(d.name, drop.Text)
 }
 
+// putMessage adds a message to an in-memory queue, unless the queue is closed. It reports whether the
+// consumer must be disconnected because the queue is full.
 func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -286,6 +291,7 @@ func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect
 	return disconnect
 }
 
+// discardQueue closes an in-memory queue, drops its messages and stops its timer. Later calls do nothing.
 func (d *dispatcher) discardQueue() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

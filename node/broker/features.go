@@ -113,6 +113,7 @@ func (s sessionAdapter) Audit(verb, what string, messages *uint64) {
 	s.auditOutcome(verb, what, messages, nil)
 }
 
+// Commit submits a proposal and waits for all of the session's operations.
 func (s sessionAdapter) Commit(p *proposal.Proposal) error {
 	batch := newBatch()
 	batch.Adopt(p)
@@ -139,6 +140,8 @@ func (a queueAdapter) HasWildcardConsumer(name string) bool {
 	return a.b.wildcards.hasConsumer(name)
 }
 
+// Find returns the named queue, or nil if it does not exist. It loads the queue and attaches its wildcard
+// consumers if necessary.
 func (a queueAdapter) Find(name string) management.Queue {
 	if d := a.b.queues.find(name); d != nil {
 		d.attachWildcards()
@@ -179,7 +182,8 @@ func (a queueAdapter) Activity(name string) (exists, inUse bool) {
 	return d != nil, inUse
 }
 
-// ConfirmIdle implements idle.Queue.
+// ConfirmIdle implements idle.Queue. It restarts the idle timer if keep is set or the queue is active. For
+// an idle queue, it clears the deletion mark, and drops the cached levels if the index has none.
 func (d *storedQueue) ConfirmIdle(keep bool) (levels []storage.Level, isIdle bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -240,18 +244,18 @@ func (d *storedQueue) Status() management.QueueStatus {
 
 // Describe implements management.Consumer.
 func (p *queueConsumer) Describe() management.Subscription {
-	c := p.sub
-	o := p.sub.options
+	sub := p.sub
+	options := p.sub.options
 	return management.Subscription{
-		ID:         c.number,
-		ClientName: c.clientName,
-		Address:    c.clientAddress,
-		User:       c.user,
-		From:       o.From,
-		Selector:   o.Selector,
-		Prefetch:   int(c.prefetch.Load()),
-		Exclusive:  o.Exclusive,
-		NoLocal:    o.NoLocal,
+		ID:         sub.number,
+		ClientName: sub.clientName,
+		Address:    sub.clientAddress,
+		User:       sub.user,
+		From:       options.From,
+		Selector:   options.Selector,
+		Prefetch:   int(sub.prefetch.Load()),
+		Exclusive:  options.Exclusive,
+		NoLocal:    options.NoLocal,
 	}
 }
 
@@ -271,6 +275,7 @@ func (a topicAdapter) HasSubscriber(topic string) bool {
 	return a.b.topics.subscribers.HasSubscription(topic)
 }
 
+// Subscribers returns the non-durable subscribers of all topics, including temporary topics.
 func (a topicAdapter) Subscribers() (list []management.Subscriber) {
 	a.b.topics.RLock()
 	all := a.b.topics.subscribers.All()
@@ -328,6 +333,7 @@ func (a routerAdapter) NewWaiter(wake chan struct{}) scheduler.Waiter {
 	return a.b.newWaiter(wake)
 }
 
+// Reserve reserves space for a message in a bounded queue, even if the queue is full.
 func (a routerAdapter) Reserve(p *proposal.Proposal, name string, m *record.Message) {
 	for _, x := range a.b.appendReservation(nil, name, m.ID, message.RecordSize(m)) {
 		x.reserveUnchecked(p)
@@ -380,6 +386,7 @@ func (a routerAdapter) CheckSend(to destination.Destination, m *record.Message) 
 	return a.b.checkWildcardSend(to, false)
 }
 
+// Publish gives a message a new ID, routes it to a queue and waits for the commit. It returns the ID.
 func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
 	a.MarkIfRouted(&m)
 	if err := message.CheckSize(&m); err != nil {

@@ -40,20 +40,20 @@ type reservedMessage struct {
 
 // mergeReservations adds reservations to t.reservations, keeping one entry per queue.
 func (t *transaction) mergeReservations(more []reservation) {
-	for _, x := range more {
-		i, found := t.reservationIndex[x.d.name]
+	for _, added := range more {
+		i, found := t.reservationIndex[added.d.name]
 		if !found {
 			if t.reservationIndex == nil {
 				t.reservationIndex = map[string]int{}
 			}
-			t.reservationIndex[x.d.name] = len(t.reservations)
-			t.reservations = append(t.reservations, x)
+			t.reservationIndex[added.d.name] = len(t.reservations)
+			t.reservations = append(t.reservations, added)
 			continue
 		}
-		all := &t.reservations[i]
-		all.messages += x.messages
-		all.bytes += x.bytes
-		all.each = append(all.each, x.each...)
+		merged := &t.reservations[i]
+		merged.messages += added.messages
+		merged.bytes += added.bytes
+		merged.each = append(merged.each, added.each...)
 	}
 }
 
@@ -114,8 +114,9 @@ func (x *reservation) reserveUnchecked(p *proposal.Proposal) {
 	d.addReservation(p, x)
 }
 
-// lockFlow locks the queue's flow control state and returns the queue's dispatcher. It creates the
-// queue if necessary, and prevents the queue from being dropped.
+// lockFlow locks the queue's flow control state and returns the queue's dispatcher. It creates the queue
+// if necessary, and prevents the queue from being dropped. For that purpose it adds x.messages to
+// flow.pending. A caller that reserves nothing must subtract them again.
 func (x *reservation) lockFlow() *storedQueue {
 	for {
 		d := x.d
@@ -154,16 +155,16 @@ func (d *storedQueue) releaseMessage(id string) {
 // twice. The caller holds d.flow.
 func (d *storedQueue) indexedUsage() (messages, bytes int64) {
 	d.mu.Lock()
-	known := d.queue.Levels()
+	levels := d.queue.Levels()
 	d.mu.Unlock()
-	for _, l := range known {
-		info, ok := d.b.store.Index().Queue(destination.Level(d.name, l.Priority))
+	for _, level := range levels {
+		info, ok := d.b.store.Index().Queue(destination.Level(d.name, level.Priority))
 		if !ok {
 			continue
 		}
 		depth := int64(info.Depth)
-		untold := max(int64(info.Next)-1-int64(l.Last), 0)
-		messages += max(depth-untold, 0)
+		unreported := max(int64(info.Next)-1-int64(level.Last), 0)
+		messages += max(depth-unreported, 0)
 		bytes += int64(info.Bytes)
 	}
 	return messages, bytes

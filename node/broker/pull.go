@@ -6,7 +6,8 @@ import "time"
 // With 0, messages are delivered only in response to Pull.
 func (c *Subscription) SetPrefetch(n int) {
 	n = min(max(n, 0), c.b.cfg.PrefetchMax)
-	if c.prefetch.Swap(int64(n)) != int64(n) {
+	previous := c.prefetch.Swap(int64(n))
+	if previous != int64(n) {
 		c.from.setPrefetch(n)
 	}
 }
@@ -26,7 +27,11 @@ func (c *Subscription) Pull() (number uint64) {
 func (c *Subscription) CancelPull(number uint64) {
 	c.pulls.Lock()
 	defer c.pulls.Unlock()
-	if c.pulls.last == number && c.from.CancelPull() {
+	if c.pulls.last != number {
+		return
+	}
+	wasOpen := c.from.CancelPull()
+	if wasOpen {
 		c.client.Deliver(Delivery{Subscription: c, End: true})
 	}
 }
@@ -51,9 +56,9 @@ func (c *Subscription) CancelPullIfEmpty(number uint64) {
 func (c *Subscription) cancelEmptyPulls(number uint64) {
 	for number != 0 {
 		c.b.store.CatchUp()
-		if n, ok := c.from.(*composite); ok {
-			n.awaitNewQueues()
-			n.AwaitWake()
+		if multi, ok := c.from.(*composite); ok {
+			multi.awaitNewQueues()
+			multi.AwaitWake()
 		}
 		c.awaitIdle()
 		c.CancelPull(number)

@@ -52,19 +52,19 @@ type queueClaim struct {
 }
 
 // reserve adds a queue to a claim, which may be nil, and returns the claim. Error: ErrFull.
-func (l *queueCount) reserve(c *queueClaim, name string, priority uint8) (*queueClaim, error) {
+func (l *queueCount) reserve(claim *queueClaim, name string, priority uint8) (*queueClaim, error) {
 	l.countStoredOnce.Do(l.countStored)
 	shared := unique.Make(name) // all messages of a transaction share one copy
 	err := l.Reserve(shared.Value(), priority)
 	if err != nil {
-		return c, err
+		return claim, err
 	}
-	if c == nil {
-		c = &queueClaim{limit: l}
+	if claim == nil {
+		claim = &queueClaim{limit: l}
 	}
-	c.names = append(c.names, shared)
-	c.priority = append(c.priority, priority)
-	return c, nil
+	claim.names = append(claim.names, shared)
+	claim.priority = append(claim.priority, priority)
+	return claim, nil
 }
 
 // release ends the reservations of a claim, which may be nil.
@@ -90,8 +90,8 @@ func (c *queueClaim) End(o Outcome) {
 func (l *queueCount) runReleases() {
 	l.stored.Run(l.b.term.Context(), math.MaxInt, func(claims []*queueClaim) bool {
 		l.b.store.CatchUp()
-		for _, c := range claims {
-			c.release()
+		for _, claim := range claims {
+			claim.release()
 		}
 		return true
 	})
@@ -105,47 +105,48 @@ func (l *queueCount) isSubscribed(name string) bool {
 // reserveTargets reserves the queues and priorities that a message would create, and attaches the
 // reservations to p. On failure it reserves nothing. Error: ErrFull.
 func (l *queueCount) reserveTargets(p *proposal.Proposal, targets []target, priority uint8) error {
-	var c *queueClaim
+	var claim *queueClaim
 	for i := range targets {
 		name := targets[i].queue
 		if destination.Internal(name) || l.IsStored(name, priority) || l.isSubscribed(name) {
 			continue
 		}
-		_, level := destination.SplitLevel(l.b.levelFor(name, priority))
-		if l.IsStored(name, level) {
+		// The stored priority differs if the queue's policy ignores priorities.
+		_, storedPriority := destination.SplitLevel(l.b.levelFor(name, priority))
+		if l.IsStored(name, storedPriority) {
 			continue
 		}
 		var err error
-		c, err = l.reserve(c, name, level)
+		claim, err = l.reserve(claim, name, storedPriority)
 		if err != nil {
-			c.release()
+			claim.release()
 			return err
 		}
 	}
-	if c != nil {
-		p.Attach(c)
+	if claim != nil {
+		p.Attach(claim)
 	}
 	return nil
 }
 
 // reserveSources reserves the queues that a consumer would create. The result may be nil. Error: ErrFull.
-func (l *queueCount) reserveSources(from []destination.Destination) (c *queueClaim, err error) {
+func (l *queueCount) reserveSources(from []destination.Destination) (claim *queueClaim, err error) {
 	for _, d := range from {
 		if d.Kind != destination.Queue || d.Pattern || l.isSubscribed(d.Name) {
 			continue
 		}
-		c, err = l.reserve(c, d.Name, capacity.NoPriority)
+		claim, err = l.reserve(claim, d.Name, capacity.NoPriority)
 		if err != nil {
-			c.release()
+			claim.release()
 			return nil, err
 		}
 	}
-	return c, nil
+	return claim, nil
 }
 
 // check returns ErrFull if a queue does not exist and cannot be created now.
 func (l *queueCount) check(name string) error {
-	c, err := l.reserve(nil, name, capacity.NoPriority)
-	c.release()
+	claim, err := l.reserve(nil, name, capacity.NoPriority)
+	claim.release()
 	return err
 }

@@ -54,9 +54,9 @@ func newQueueTable(b *Broker) *queueTable {
 func (t *queueTable) find(name string) *storedQueue {
 	t.RLock()
 	d := t.byName[name]
-	load := d == nil && len(t.unloadedLevels(name)) > 0
+	mustLoad := d == nil && len(t.unloadedLevels(name)) > 0
 	t.RUnlock()
-	if !load {
+	if !mustLoad {
 		return d
 	}
 	t.Lock()
@@ -96,12 +96,14 @@ func (t *queueTable) findStored(wanted func(name string) bool) []string {
 	return names
 }
 
+// loadQueues loads the stored queues that satisfy a condition.
 func (t *queueTable) loadQueues(wanted func(name string) bool) {
 	for _, name := range t.findStored(wanted) {
 		t.find(name)
 	}
 }
 
+// loadAll loads all stored queues and releases the snapshot. Later calls do nothing.
 func (t *queueTable) loadAll() {
 	t.loadAllOnce.Do(func() {
 		t.loadQueues(func(string) bool { return true })
@@ -124,17 +126,20 @@ const patternScansMax = 16
 // patternScansMax searches it loads all queues, so that the total cost stays linear.
 func (t *queueTable) loadMatching(from []destination.Destination) {
 	for _, d := range from {
-		switch {
-		case d.Kind != destination.Queue || !d.Pattern:
-		case t.patternScans.Add(1) > patternScansMax:
+		if d.Kind != destination.Queue || !d.Pattern {
+			continue
+		}
+		scans := t.patternScans.Add(1)
+		if scans > patternScansMax {
 			t.loadAll()
-		default:
+		} else {
 			t.loadQueues(func(name string) bool { return destination.Matches(d.Name, name) })
 		}
 	}
 }
 
-// noteChange records that a queue was added or removed. The caller holds the table's lock.
+// noteChange records that a queue was added or removed. The caller holds the table's lock. A second change
+// of the same name cancels the first.
 func (t *queueTable) noteChange(name string, exists bool) {
 	if _, reverses := t.changes[name]; reverses {
 		delete(t.changes, name)
@@ -187,6 +192,7 @@ func (t *queueTable) attachProducer(name string) *storedQueue {
 	}
 }
 
+// detachProducer reverses attachProducer, and drops the queue if it is then unused.
 func (t *queueTable) detachProducer(d *storedQueue) {
 	d.idleTimer.Restart()
 	d.mu.Lock()
@@ -206,6 +212,8 @@ func (t *queueTable) findOrPlaceholder(name string) *storedQueue {
 	return d
 }
 
+// addLocked returns the named queue. If the table lacks it, addLocked creates it, loads its stored levels,
+// starts its idle timer and announces it. The caller holds the table's lock.
 func (t *queueTable) addLocked(name string) *storedQueue {
 	d := t.byName[name]
 	if d != nil {
@@ -213,7 +221,7 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 	}
 
 	d = newStoredQueue(t.b, name)
-	name = d.name
+	name = d.name // the argument may be part of a larger string
 	isPublic := !destination.Internal(name)
 	d.held = isPublic && t.b.wildcards.count.Load() > 0
 	d.deadLetters = isPublic && t.b.cfg.Policies.IsDeadLetterQueue(name)

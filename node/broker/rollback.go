@@ -44,6 +44,8 @@ type rollbackCause struct {
 	rangeAckedSince  bool // the client has completed a later range, and so has discarded its copies
 }
 
+// action returns how the consumer gets the messages again. The comment at the start of the file explains
+// the behavior of the clients.
 func (c rollbackCause) action() rollbackAction {
 	switch {
 	case c.byBroker:
@@ -153,6 +155,8 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 		return sets, ErrUnknownMessage // the range ends with a message that another transaction has taken
 	}
 
+	// The acknowledgement covers guarded deliveries without proof if it ends after them, or follows an
+	// expired message; see rollbackGuard.
 	guarded := Ref{UpTo: true, From: ref.From, Tag: min(g.upTo, ref.Tag)}
 	unproven := g.upTo != 0 && (ref.Tag > g.upTo || g.expired)
 	g.expired = false
@@ -253,21 +257,21 @@ type ending struct {
 }
 
 func (t *transaction) rollbackCauseFor(p participant) rollbackCause {
-	own := p.sub.session
+	session := p.sub.session
 	endedBy := t.ending.by
 	sameProcess := false
 	if endedBy != nil {
 		process := endedBy.process.Load()
-		sameProcess = process != 0 && process == own.process.Load()
+		sameProcess = process != 0 && process == session.process.Load()
 	}
 	return rollbackCause{
 		byBroker:         !t.ending.ended,
-		sameSession:      endedBy == own,
+		sameSession:      endedBy == session,
 		sameProcess:      sameProcess,
 		requested:        t.ending.requested,
 		prepared:         t.ending.prepared,
 		clientRedelivers: p.sub.options.ClientRedelivers,
-		joinedSince:      t.isXA && own.joins.Load() != p.joins,
+		joinedSince:      t.isXA && session.joins.Load() != p.joins,
 		rangeAckedSince:  p.sub.guard.rangeAcks.Load() != p.rangeAcks,
 	}
 }
@@ -283,8 +287,8 @@ func (t *transaction) returnMessages(o Outcome) {
 			p.sub.guard.requeuedByBroker.Store(true)
 		}
 	}
-	for _, a := range slices.Concat(t.heldAcks, t.nacks) {
-		a.d.Update(func(q *queue.Queue) { q.Restore(t.number, a.list, !requeue, t.b.cfg.Now()) })
+	for _, set := range slices.Concat(t.heldAcks, t.nacks) {
+		set.d.Update(func(q *queue.Queue) { q.Restore(t.number, set.list, !requeue, t.b.cfg.Now()) })
 	}
 }
 

@@ -98,7 +98,8 @@ func (r *router) reset() {
 
 // truncate empties a slice for reuse. It frees a large slice, because every connection has a router.
 func truncate[T any](list []T) []T {
-	if cap(list) > 256 {
+	const reusedMax = 256
+	if cap(list) > reusedMax {
 		return nil
 	}
 	clear(list)
@@ -108,7 +109,8 @@ func truncate[T any](list []T) []T {
 // CopyBytesMax limits the total size of the queue names and origin headers of the copies of one message.
 const CopyBytesMax = 64 << 20
 
-// checkCopies returns ErrMessageSize if the targets so far exceed CopiesMax or CopyBytesMax.
+// checkCopies returns ErrMessageSize if the targets so far exceed CopiesMax or CopyBytesMax. It adds the
+// new targets to r.copyBytes.
 func (r *router) checkCopies() error {
 	for ; r.counted < len(r.targets); r.counted++ {
 		t := &r.targets[r.counted]
@@ -160,16 +162,16 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 
 // addDestination adds the queue or the subscribers of one destination, without following routes.
 func (r *router) addDestination(d destination.Destination, m *record.Message, original string) error {
-	p := r.b.policyFor(d)
-	if err := checkBodyLimit(d, p, m); err != nil {
+	destPolicy := r.b.policyFor(d)
+	if err := checkBodyLimit(d, destPolicy, m); err != nil {
 		return err
 	}
-	r.wait = max(r.wait, p.Limits.Wait)
+	r.wait = max(r.wait, destPolicy.Limits.Wait)
 	switch d.Kind {
 	case destination.Queue:
 		t := target{queue: d.Name, original: original, deadline: m.Deadline}
 		if !r.migrating {
-			t.deadline = r.expiryFor(p, m)
+			t.deadline = r.expiryFor(destPolicy, m)
 		}
 		r.targets = append(r.targets, t)
 	case destination.Topic:
@@ -226,6 +228,7 @@ func (r *router) expiryFor(p *policy.Policy, m *record.Message) int64 {
 	return p.Expiry.Deadline(r.now.UnixMilli(), m.Deadline)
 }
 
+// expiryFor returns the deadline of m under the expiry policy in p, in Unix milliseconds.
 func (b *Broker) expiryFor(p *policy.Policy, m *record.Message) int64 {
 	if p.Expiry == (policy.Expiry{}) {
 		return m.Deadline
@@ -307,7 +310,8 @@ func (r *router) addOnlyCopy(p *proposal.Proposal, m *record.Message, hint int) 
 		headers = r.fields
 	}
 	r.fillCopy(t, m, headers)
-	batch := p.EnsureBatch(max(hint, len(m.Body)+1024))
+	const overheadBytes = 1024 // estimate for the headers and the record
+	batch := p.EnsureBatch(max(hint, len(m.Body)+overheadBytes))
 	batch.Add(record.TypeEnqueue, r.encode)
 }
 
@@ -355,27 +359,29 @@ func (r *router) fillCopy(t *target, m *record.Message, headers []record.HeaderF
 // addPublication stages a copy of the message for in-memory queues. All copies share the body.
 func (r *router) addPublication(p publication, m *record.Message, original string) {
 	p.from = r.from
-	c := r.b.copyMessage(m, p.to, original)
+	content := r.b.copyMessage(m, p.to, original)
 	if len(r.staged.published) > 0 {
-		c.Body = r.staged.published[0].Content.Body // reuse the copy made for an earlier destination
+		content.Body = r.staged.published[0].Content.Body // reuse the copy made for an earlier destination
 	} else {
-		c.Body = bytes.Clone(m.Body)
+		content.Body = bytes.Clone(m.Body)
 	}
-	p.Payload = &queue.Payload{Content: c, Size: message.MemorySize(c)}
+	p.Payload = &queue.Payload{Content: content, Size: message.MemorySize(content)}
 	r.staged.published = append(r.staged.published, p)
 }
 
 // copyMessage returns a copy of m with the destination's headers and expiry. It does not copy the
 // body.
 func (b *Broker) copyMessage(m *record.Message, to destination.Destination, original string) *record.Message {
-	c := *m
-	c.Deadline = b.expiryFor(b.policyFor(to), m)
+	copied := *m
+	copied.Deadline = b.expiryFor(b.policyFor(to), m)
 	topic := ""
 	if to.Kind == destination.Topic {
 		topic = to.String()
 	}
-	c.Headers = message.AppendWithOrigin(make([]record.HeaderField, 0, len(m.Headers)+2), topic, original, m.Headers)
-	return &c
+	const originHeaders = 2 // the topic and the original destination
+	headers := make([]record.HeaderField, 0, len(m.Headers)+originHeaders)
+	copied.Headers = message.AppendWithOrigin(headers, topic, original, m.Headers)
+	return &copied
 }
 
 // publishInMemory delivers publications to the current subscribers and temporary queues, and

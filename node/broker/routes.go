@@ -25,18 +25,18 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 	}
 
 	var from destination.Destination
-	for _, h := range hops {
-		if h.From != from { // the hops without a source come first
-			from = h.From
-			original = h.From.String()
+	for _, hop := range hops {
+		if hop.From != from { // the hops without a source come first
+			from = hop.From
+			original = hop.From.String()
 		}
-		if h.To.Kind == destination.Topic && (h.Forwarded || !h.Deliver) {
-			counters := r.b.topicStats.CountersFor(h.To.Name, topicstats.SubscribedMax)
-			if !h.Deliver { // otherwise routeToTopic counts the message
+		if hop.To.Kind == destination.Topic && (hop.Forwarded || !hop.Deliver) {
+			counters := r.b.topicStats.CountersFor(hop.To.Name, topicstats.SubscribedMax)
+			if !hop.Deliver { // otherwise routeToTopic counts the message
 				r.staged.Attach(counters)
 			}
 		}
-		if err := r.addHop(h, m, original); err != nil {
+		if err := r.addHop(hop, m, original); err != nil {
 			return err
 		}
 	}
@@ -44,12 +44,12 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 }
 
 // addHop adds the queue or the subscribers of one destination that a message reaches.
-func (r *router) addHop(h route.Hop, m *record.Message, original string) error {
+func (r *router) addHop(hop route.Hop, m *record.Message, original string) error {
 	switch {
-	case h.Dropped():
-		r.staged.Attach(proposal.ResourceFunc(func(o Outcome) { r.b.countUnrouted(h.To, o) }))
-	case h.Deliver:
-		return r.addDestination(h.To, m, original)
+	case hop.Dropped():
+		r.staged.Attach(proposal.ResourceFunc(func(o Outcome) { r.b.countUnrouted(hop.To, o) }))
+	case hop.Deliver:
+		return r.addDestination(hop.To, m, original)
 	}
 	return nil
 }

@@ -49,18 +49,18 @@ func (c *Subscription) newEvaluator() *selector.Evaluator {
 }
 
 // runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
-func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
-	consumer := k.Consumer.Data.(*queueConsumer)
-	if err := d.b.store.Evaluate(d.name, k, consumer.sub.newEvaluator(), &d.b.evaluations); err != nil {
+func (d *dispatcher) runSelectorScan(scan *queue.SelectorScan) error {
+	consumer := scan.Consumer.Data.(*queueConsumer)
+	if err := d.b.store.Evaluate(d.name, scan, consumer.sub.newEvaluator(), &d.b.evaluations); err != nil {
 		return err
 	}
-	var w queue.Work
+	var work queue.Work
 	d.Update(func(q *queue.Queue) {
-		q.DeliverMatches(k, d.b.cfg.Now().UnixMilli(), &w)
-		chargeDeliveries(w.Deliveries)
+		q.DeliverMatches(scan, d.b.cfg.Now().UnixMilli(), &work)
+		chargeDeliveries(work.Deliveries)
 	})
-	for i := range w.Deliveries {
-		consumer.deliverMessage(&w.Deliveries[i])
+	for i := range work.Deliveries {
+		consumer.deliverMessage(&work.Deliveries[i])
 	}
 	sleep.Wake(d.b.dispatched)
 	return nil
@@ -68,32 +68,32 @@ func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 
 // runFiltering evaluates a topic subscription's selector on the messages that their senders have left
 // undecided. It removes those that do not match.
-func (d *dispatcher) runFiltering(f *queue.Filtering) {
-	sub := f.Consumer.Data.(*queueConsumer).sub
+func (d *dispatcher) runFiltering(filtering *queue.Filtering) {
+	sub := filtering.Consumer.Data.(*queueConsumer).sub
 	evaluator := sub.newEvaluator()
 	source := ""
 	if from := sub.options.From[0]; from.Temporary() { // its messages have no destination header
 		source = from.String()
 	}
-	for i := range f.List {
-		x := &f.List[i]
+	for i := range filtering.List {
+		candidate := &filtering.List[i]
 		if evaluator == nil {
-			x.Seen = true
-			x.Wanted = true
+			candidate.Seen = true
+			candidate.Wanted = true
 			continue
 		}
 		d.b.evaluations.Add(1)
-		matches, err := evaluator.Matches(&jms.Properties{Message: x.Content, Source: source})
+		matches, err := evaluator.Matches(&jms.Properties{Message: candidate.Content, Source: source})
 		if err != nil {
 			break // the subscription has ended
 		}
-		x.Seen = true
-		x.Wanted = matches
+		candidate.Seen = true
+		candidate.Wanted = matches
 	}
 
 	var unwanted []*queue.Message
 	d.Update(func(q *queue.Queue) {
-		unwanted = q.Filtered(f)
+		unwanted = q.Filtered(filtering)
 		if !d.isStored() {
 			q.Done(unwanted)
 			unwanted = nil

@@ -117,6 +117,8 @@ func (s *Session) endWideSend() {
 	}
 }
 
+// validateAndAssignID checks the size of m and gives it an ID if it has none. It also scopes m.DedupID to
+// the user and the destinations, and tracks the send for Deduplicated.
 func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Message) error {
 	if err := message.CheckSize(m); err != nil {
 		return err
@@ -147,7 +149,9 @@ func (s *Session) nextID() string {
 		return s.b.term.NextID(s.scratch[:])
 	}
 	s.lastID++
-	return string(strconv.AppendUint(append(s.scratch[:0], s.idPrefix...), s.lastID, 10))
+	id := append(s.scratch[:0], s.idPrefix...)
+	id = strconv.AppendUint(id, s.lastID, 10)
+	return string(id)
 }
 
 // addRouted adds the routed message to the current batch or to a transaction. If a destination is
@@ -188,17 +192,20 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	return nil
 }
 
-// reserveOrBlock reports whether a transaction must block, because a destination is full or has an earlier
-// blocked send. Otherwise it reserves the transaction's capacity.
-func (s *Session) reserveOrBlock(t *transaction) bool {
+// tryReserve reserves the capacity for a transaction. It returns false if the transaction must block,
+// because a destination is full or has an earlier blocked send. It also sorts and deduplicates
+// t.orderKeys.
+func (s *Session) tryReserve(t *transaction) bool {
 	slices.Sort(t.orderKeys)
 	t.orderKeys = slices.Compact(t.orderKeys)
 	if s.blocked.hasItems() && s.blocked.blocksAny(t.orderKeys) {
-		return true
+		return false
 	}
-	return s.b.reserveCapacity(&t.Proposal, t.demand()) != nil
+	err := s.b.reserveCapacity(&t.Proposal, t.demand())
+	return err == nil
 }
 
+// blockRouted wraps the routed message in a transaction, and adds it to the blocked sends.
 func (s *Session) blockRouted(m record.Message, op Op) error {
 	r := s.router
 	if err := s.Flush(); err != nil { // earlier operations must be proposed first

@@ -43,7 +43,10 @@ type Op struct {
 
 // extraBytes returns the memory of a receipt ID beyond the ordinary size, for which the limits on the
 // number of operations are enough.
-func (op *Op) extraBytes() int { return max(len(op.Receipt)-64, 0) }
+func (op *Op) extraBytes() int {
+	const ordinaryReceiptBytes = 64
+	return max(len(op.Receipt)-ordinaryReceiptBytes, 0)
+}
 
 // A Session is the broker's side of one connection. It collects operations into one proposal until
 // Flush, so that many pipelined frames share one batch.
@@ -180,6 +183,7 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	return s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
 }
 
+// addOp adds an operation to the current batch, and flushes the batch if it is full. Error: ErrClosed.
 func (s *Session) addOp(op Op) error {
 	s.ops = append(s.ops, op)
 	if len(s.ops) >= s.b.cfg.BatchRecords || s.current.IsFull(s.b.cfg.BatchBytes) {
@@ -210,33 +214,33 @@ func (s *Session) Flush() error {
 // of ops is reported to the client. Error: ErrClosed.
 func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 	p.appendAcks()
-	r := &pendingAnswer{s: s, ops: ops, batch: p, bytes: p.Size()}
+	answer := &pendingAnswer{s: s, ops: ops, batch: p, bytes: p.Size()}
 	for i := range ops {
-		r.bytes += ops[i].extraBytes()
+		answer.bytes += ops[i].extraBytes()
 	}
-	if !s.acquireWindow(r) {
+	if !s.acquireWindow(answer) {
 		p.End(proposal.Abandoned)
 		return ErrClosed
 	}
 	if p.HasRecords() {
-		s.b.sendWaits.Begin(&r.wait, s.b.cfg.Now())
+		s.b.sendWaits.Begin(&answer.wait, s.b.cfg.Now())
 	}
-	p.Attach(r)
+	p.Attach(answer)
 	p.Submit(s.b.cfg.Proposer)
 	return nil
 }
 
 // acquireWindow waits until the session and the broker can accept another uncommitted proposal, and
 // then registers the pending answer. It returns false if the session is aborted.
-func (s *Session) acquireWindow(r *pendingAnswer) bool {
+func (s *Session) acquireWindow(answer *pendingAnswer) bool {
 	s.mu.Lock()
-	for s.ctx.Err() == nil && s.isWindowFull(r) {
+	for s.ctx.Err() == nil && s.isWindowFull(answer) {
 		s.mu.changed.Wait()
 	}
 	s.mu.Unlock()
 
 	var err error
-	r.held, err = s.b.proposals.Acquire(s.ctx, r.bytes)
+	answer.held, err = s.b.proposals.Acquire(s.ctx, answer.bytes)
 	if err != nil {
 		return false
 	}
@@ -244,24 +248,24 @@ func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
-		s.b.proposals.Release(r.held)
+		s.b.proposals.Release(answer.held)
 		return false
 	}
-	s.mu.reports = append(s.mu.reports, r)
-	s.mu.bytes += r.bytes
-	s.mu.count += len(r.ops)
+	s.mu.reports = append(s.mu.reports, answer)
+	s.mu.bytes += answer.bytes
+	s.mu.count += len(answer.ops)
 	return true
 }
 
-// isWindowFull reports whether the proposal of r must wait for earlier proposals of the session. The
+// isWindowFull reports whether the proposal of answer must wait for earlier proposals of the session. The
 // caller holds s.mu.
-func (s *Session) isWindowFull(r *pendingAnswer) bool {
+func (s *Session) isWindowFull(answer *pendingAnswer) bool {
 	if len(s.mu.reports) == 0 {
 		return false
 	}
-	tooLarge := s.mu.bytes+r.bytes > s.b.cfg.InFlightBytes
-	tooMany := s.mu.count+len(r.ops) > s.b.cfg.InFlight
-	return tooLarge || tooMany || s.b.proposals.MustWait(s.mu.bytes, r.bytes)
+	tooLarge := s.mu.bytes+answer.bytes > s.b.cfg.InFlightBytes
+	tooMany := s.mu.count+len(answer.ops) > s.b.cfg.InFlight
+	return tooLarge || tooMany || s.b.proposals.MustWait(s.mu.bytes, answer.bytes)
 }
 
 // End records the outcome and reports all completed proposals to the client in submission order. It
@@ -364,6 +368,8 @@ func (s *Session) Start(sub *Subscription) {
 // Client.Deliver must already discard the subscription's deliveries.
 func (s *Session) Unsubscribe(sub *Subscription) { s.unsubscribe(sub, queue.Left, queue.All) }
 
+// unsubscribe ends a subscription and releases its resources. The reason applies to the deliveries with
+// tags up to last. Later deliveries are treated as never delivered.
 func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) {
 	sub.from.detachQueues(why, last)
 	sub.closeSelector()

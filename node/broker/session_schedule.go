@@ -76,23 +76,25 @@ func (x scheduledBatch) Proposal() *proposal.Proposal { return &x.p.Proposal }
 func (x scheduledBatch) Publish()                     { x.b.publishInMemory(x.p.published) }
 
 func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, recurs bool, w scheduler.Waiter) error {
-	d := demand{waiter: w.(*waiter)}
+	need := demand{waiter: w.(*waiter)}
 	r := newRouter(x.b, nil)
 	defer r.reset()
 	err := r.resolveTargets(to, m)
 	if err != nil {
+		// Nothing signals when routing would succeed, so the waiter retries after a delay.
 		retryAt := x.b.cfg.Now().Add(term.RetryInterval)
-		d.waiter.StopWaiting()
-		d.waiter.awaitRoom(func() bool { return !x.b.cfg.Now().Before(retryAt) })
+		need.waiter.StopWaiting()
+		need.waiter.awaitRoom(func() bool { return !x.b.cfg.Now().Before(retryAt) })
 		return err
 	}
+	// The message replaces its scheduled copy, so only a recurrence or further copies enlarge the store.
 	switch {
 	case recurs && len(r.targets) > 0:
-		d.store = capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(m) + r.copyBytes), FromSchedule: true}
+		need.store = capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(m) + r.copyBytes), FromSchedule: true}
 	case len(r.targets) > 1:
-		d.store = capacity.Demand{Grows: true, Bytes: int64(r.copyBytes), FromSchedule: true}
+		need.store = capacity.Demand{Grows: true, Bytes: int64(r.copyBytes), FromSchedule: true}
 	}
-	return r.addMessage(x.p, m, 0, d)
+	return r.addMessage(x.p, m, 0, need)
 }
 
 func (x scheduledBatch) Store(queue string, m *record.Message, recurs bool, w scheduler.Waiter) error {
@@ -101,9 +103,9 @@ func (x scheduledBatch) Store(queue string, m *record.Message, recurs bool, w sc
 	}
 	var copies message.CopyGroup
 	copies.Add(queue, m)
-	d := demand{
+	need := demand{
 		store:  capacity.Demand{Grows: recurs, Bytes: int64(message.RecordSize(m))},
 		waiter: w.(*waiter),
 	}
-	return x.b.addUnrouted(x.Proposal(), &copies, d)
+	return x.b.addUnrouted(x.Proposal(), &copies, need)
 }

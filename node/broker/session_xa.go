@@ -38,7 +38,7 @@ func (x XA) Prepared() (ids []string) {
 // failover. The transaction ID must be unique for the user. Repeating Prepare has no effect. If
 // the transaction is empty, Prepare closes it, sends no receipt and returns false. Flow control
 // blocks it like a commit. It returns ErrTransaction after rolling the transaction back, or ErrClosed.
-func (x XA) Prepare(id, receipt string) (work bool, err error) {
+func (x XA) Prepare(id, receipt string) (hasWork bool, err error) {
 	s := x.s
 	alreadyPrepared, err := s.b.xa.AwaitPrepare(s.ctx, s.branch(id))
 	if err != nil {
@@ -62,10 +62,13 @@ func (x XA) Prepare(id, receipt string) (work bool, err error) {
 	x.CancelPrepare(id) // the client has reconnected and replayed the transaction
 	op := Op{Kind: OpPrepare, Receipt: receipt}
 	needsCapacity := t.HasRecords() || mayBlock(t.published)
-	if needsCapacity && s.reserveOrBlock(t) {
-		blocked := s.blocked.newSend(t, op)
-		s.b.blockedPrepares.Store(t.branch, blocked)
-		return true, s.blocked.addSend(blocked)
+	if needsCapacity {
+		reserved := s.tryReserve(t)
+		if !reserved {
+			blocked := s.blocked.newSend(t, op)
+			s.b.blockedPrepares.Store(t.branch, blocked)
+			return true, s.blocked.addSend(blocked)
+		}
 	}
 	err = s.proposePrepare(t, op)
 	return err == nil, err
@@ -173,6 +176,7 @@ func (t *transaction) Seal() ([]byte, error) {
 		return nil, nil
 	}
 	batch := t.TakeBatch()
+	// The batch becomes a message body, so it has no epoch and no log positions.
 	return batch.Seal(0, 0, 0, t.b.cfg.Now(), batch.BodyChecksum()), nil
 }
 
@@ -218,7 +222,8 @@ func (b *Broker) readForGroup(name string, priority uint8, e Entry) *record.Mess
 func (t *transaction) HoldAcks(name string, priority uint8, entries []Entry) {
 	if d := t.b.queues.find(name); d != nil {
 		for _, e := range entries {
-			m := d.queue.LoadPrepared(t.number, priority, e, t.b.readForGroup(name, priority, e))
+			content := t.b.readForGroup(name, priority, e)
+			m := d.queue.LoadPrepared(t.number, priority, e, content)
 			t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{m})
 		}
 		t.memory += len(entries) * settledBytes

@@ -54,6 +54,7 @@ func (s *Session) mayMigrate(to []destination.Destination) error {
 	return nil
 }
 
+// hasReceiver reports whether a queue or a subscriber would receive the routed message.
 func (r *router) hasReceiver() bool {
 	found := len(r.targets) > 0
 	for i := 0; i < len(r.staged.published) && !found; i++ {
@@ -79,10 +80,10 @@ type History struct {
 // destination, the client needs send permission for that destination. If that destination has a route
 // that the client may not bypass, the message is marked as unrouted. Error: ErrDestination, which
 // wraps the error from [Permissions].
-func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {
+func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message, history History) error {
 	s := sh.s
-	if h.OriginalDestination != "" {
-		m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: h.OriginalDestination})
+	if history.OriginalDestination != "" {
+		m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: history.OriginalDestination})
 	}
 	if queue := originalQueueName(m); queue != "" {
 		if err := s.user.MaySend([]destination.Destination{destination.QueueNamed(queue)}); err != nil {
@@ -93,11 +94,14 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 	origin, routed := s.b.routedOrigin(m)
 	if slices.Contains(to, origin) {
 		message.UnmarkUnrouted(m, origin) // this send applies the routes, or needs the permission
-	} else if routed && s.authorizeBypass(origin) != nil {
-		message.MarkUnrouted(m, origin)
+	} else if routed {
+		err := s.authorizeBypass(origin)
+		if err != nil {
+			message.MarkUnrouted(m, origin)
+		}
 	}
 
-	m.Redeliveries = h.Redeliveries
+	m.Redeliveries = history.Redeliveries
 	if m.Redeliveries > 0 && !s.router.migrating {
 		to = s.router.withRouteTargets(to, m)
 	}
@@ -112,7 +116,7 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 		}
 	}
 	if m.Redeliveries == 0 {
-		message.AddRedeliveryFlags(m, h.Redelivered || h.Redeliveries > 0, h.Inherited)
+		message.AddRedeliveryFlags(m, history.Redelivered || history.Redeliveries > 0, history.Inherited)
 	}
 	return nil
 }
@@ -123,9 +127,9 @@ func (r *router) withRouteTargets(to []destination.Destination, m *record.Messag
 	hops, _ := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env) // the send reports the error
 	r.env.Selection = topicindex.Selection{}
 	all := slices.Clone(to)
-	for _, h := range hops {
-		if h.Deliver && h.From.Name != "" {
-			all = append(all, h.To)
+	for _, hop := range hops {
+		if hop.Deliver && hop.From.Name != "" {
+			all = append(all, hop.To)
 		}
 	}
 	return all

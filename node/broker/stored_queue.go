@@ -54,8 +54,8 @@ func (d *storedQueue) forwardEvents() {
 	if d.queue.NeedsMaintenance() {
 		d.b.deadLetters.Notify(d.dead)
 	}
-	if t := d.queue.TakeDeadline(); t != 0 {
-		d.b.scheduler.NoteRequeued(t)
+	if deadline := d.queue.TakeDeadline(); deadline != 0 {
+		d.b.scheduler.NoteRequeued(deadline)
 	}
 }
 
@@ -64,6 +64,7 @@ func (d *storedQueue) onDelivery(x *queue.Delivery) (isAdvisory bool) {
 	return false
 }
 
+// markDeletion records why the queue is being deleted. It never replaces the reason abandoned.
 func (d *storedQueue) markDeletion(why deletion) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -105,7 +106,7 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 		d.b.wildcards.tasks.Add(d.attachWildcards)
 	}
 	if d.needsDispatch() {
-		d.running = true
+		d.running = true // Broker.Applied starts the dispatch
 		d.b.awakened = append(d.b.awakened, d.dispatcher)
 	}
 	d.afterChange()
@@ -189,7 +190,7 @@ func (d *storedQueue) loadOldest() {
 		if !needed {
 			return
 		}
-		d.running = true
+		d.running = true // prevents a dispatch during the scan
 		d.mu.Unlock()
 		found, err := d.b.store.ScanQueue(d.name, scan)
 		if err != nil {

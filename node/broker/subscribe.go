@@ -79,6 +79,8 @@ func (c *Subscription) releaseMemory() {
 	c.memory = 0
 }
 
+// newSubscription checks the permissions and the consumer limit, and creates a subscription with its
+// source. The caller has reserved the memory. Errors: those of Subscribe.
 func (s *Session) newSubscription(o SubscribeOptions) (*Subscription, error) {
 	if err := s.user.MayReceive(o.From); err != nil {
 		return nil, err
@@ -194,6 +196,8 @@ func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err
 	return parts, nil
 }
 
+// bindingFor returns the binding for one destination of a subscription. For the queue of a consumer group,
+// it also joins the group and waits for the commit.
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:

@@ -111,7 +111,7 @@ type source interface {
 	Resume()
 	setPrefetch(n int)
 	RequestPull()
-	CancelPull() (asked bool)
+	CancelPull() (wasOpen bool)
 	currentQueues() []*dispatcher
 	AckWritten(tag uint64)
 	// Settle acks or nacks the referenced messages and adds them to the given ack sets.
@@ -163,9 +163,9 @@ type queueConsumer struct {
 	pullRequested bool
 }
 
-func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *queueConsumer {
+func newQueueConsumer(sub *Subscription, of *composite, binding queueBinding) *queueConsumer {
 	o := sub.options
-	p := &queueConsumer{sub: sub, of: of, binding: where}
+	p := &queueConsumer{sub: sub, of: of, binding: binding}
 	p.c = queue.Consumer{
 		Data: p,
 		Options: queue.Options{
@@ -174,11 +174,11 @@ func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *que
 			SharedPrefetch: of != nil,
 			Prefetch:       int(sub.prefetch.Load()),
 			AckWindow:      sub.b.cfg.AckWindow,
-			IgnoreGroups:   !where.filters,
+			IgnoreGroups:   !binding.filters,
 			Cumulative:     sub.mode == Cumulative,
 			Priority:       o.Priority,
 			Exclusive:      o.Exclusive,
-			Selective:      o.Selector != nil && where.filters,
+			Selective:      o.Selector != nil && binding.filters,
 			Filter:         o.Selector.Filter(),
 			ChargeFilter:   of != nil,
 		},
@@ -250,19 +250,21 @@ func (p *queueConsumer) RequestPull() {
 	})
 }
 
-func (p *queueConsumer) CancelPull() (asked bool) {
-	p.d.Update(func(q *queue.Queue) { asked = q.CancelPull(&p.c) })
-	return asked
+func (p *queueConsumer) CancelPull() (wasOpen bool) {
+	p.d.Update(func(q *queue.Queue) { wasOpen = q.CancelPull(&p.c) })
+	return wasOpen
 }
 
 func (p *queueConsumer) currentQueues() []*dispatcher { return []*dispatcher{p.d} }
 
 // Unblock resumes delivery and reports whether a message may be available.
-func (p *queueConsumer) Unblock() (served bool) {
-	p.d.Update(func(q *queue.Queue) { served = q.Unblock(&p.c) })
-	return served
+func (p *queueConsumer) Unblock() (mayHaveMessage bool) {
+	p.d.Update(func(q *queue.Queue) { mayHaveMessage = q.Unblock(&p.c) })
+	return mayHaveMessage
 }
 
+// AckWritten acknowledges all deliveries up to a tag in Auto mode. An in-memory queue removes the messages
+// at once. The acks for a persistent queue are proposed in the background.
 func (p *queueConsumer) AckWritten(tag uint64) {
 	var list []*queue.Message
 	p.d.Update(func(q *queue.Queue) {
@@ -314,40 +316,40 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 	}
 }
 
-func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
+func (p *queueConsumer) deliverMessage(assigned *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
-	redelivered, inherited := message.RedeliveryFlags(x.Content)
-	d := Delivery{
+	redelivered, inherited := message.RedeliveryFlags(assigned.Content)
+	delivery := Delivery{
 		Subscription: p.sub,
-		Message:      x.Content,
-		Position:     x.Position,
+		Message:      assigned.Content,
+		Position:     assigned.Position,
 		Destination:  p.origin,
-		Tag:          x.Tag,
-		Advisory:     p.d.role.onDelivery(x),
-		First:        x.First,
-		Redelivered:  x.Redelivered || redelivered,
-		Inherited:    x.Inherited || inherited,
-		Redeliveries: int(x.Redeliveries),
-		Reserved:     x.Size,
+		Tag:          assigned.Tag,
+		Advisory:     p.d.role.onDelivery(assigned),
+		First:        assigned.First,
+		Redelivered:  assigned.Redelivered || redelivered,
+		Inherited:    assigned.Inherited || inherited,
+		Redeliveries: int(assigned.Redeliveries),
+		Reserved:     assigned.Size,
 		Redelivery:   &p.d.policy.Redelivery,
 	}
 	if p.of != nil {
-		p.of.Deliver(p, d.Tag, d.Message.ID, func(tag uint64) {
-			d.Tag = tag
-			p.sub.client.Deliver(d)
+		p.of.Deliver(p, delivery.Tag, delivery.Message.ID, func(tag uint64) {
+			delivery.Tag = tag
+			p.sub.client.Deliver(delivery)
 		})
 		return
 	}
-	p.sub.client.Deliver(d)
+	p.sub.client.Deliver(delivery)
 }
 
 // originOf returns the Delivery.Destination for one queue of a composite subscription.
-func originOf(of destination.Destination, d *dispatcher) string {
-	switch of.Kind {
+func originOf(from destination.Destination, d *dispatcher) string {
+	switch from.Kind {
 	case destination.Queue:
 		return d.role.(*storedQueue).path
 	case destination.Topic: // topic messages carry a destination header
 		return ""
 	}
-	return of.String()
+	return from.String()
 }

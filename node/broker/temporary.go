@@ -51,10 +51,12 @@ func (t *temporaryTopic) Discard() {}
 
 func (q *temporaryQueue) refill() {}
 
+// forwardEvents dead-letters the dropped messages that the policy keeps, and counts the others as dropped.
 func (q *temporaryQueue) forwardEvents() {
 	for _, drop := range q.queue.TakeDrops() {
 		source := destination.Destination{Kind: destination.TempQueue, Name: q.name}
-		if !q.b.deadLetters.AddTemporary(source.String(), &q.policy, drop) {
+		kept := q.b.deadLetters.AddTemporary(source.String(), &q.policy, drop)
+		if !kept {
 			q.countDrop(drop)
 		}
 	}
@@ -90,11 +92,11 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 			reserved = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
 		})
 		if !reserved {
-			kind := ErrDestination
+			cause := ErrDestination
 			if r.from == nil {
-				kind = ErrFull // a scheduled message waits
+				cause = ErrFull // a scheduled message waits
 			}
-			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", kind)
+			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", cause)
 		}
 		p.tempQueue = t
 		p.reserved = []*dispatcher{t.dispatcher}
@@ -120,7 +122,7 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 		return queueBinding{open: open, filters: true}, nil
 	}
 	t := contents.(*temporaryTopic)
-	join := func(x *topicSubscriber) { t.subscribers.Add(temporaryTopicKey, x, o.Selector) }
-	leave := func(x *topicSubscriber) { t.subscribers.Remove(temporaryTopicKey, x, o.Selector) }
+	join := func(sub *topicSubscriber) { t.subscribers.Add(temporaryTopicKey, sub, o.Selector) }
+	leave := func(sub *topicSubscriber) { t.subscribers.Remove(temporaryTopicKey, sub, o.Selector) }
 	return s.newTopicBinding(t.name.Name, t.name, o, topicMembership{lock: t, join: join, leave: leave}), nil
 }

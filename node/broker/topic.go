@@ -36,7 +36,7 @@ type topicSubscriber struct {
 }
 
 // verdictFor reports whether the subscriber receives a message.
-func (t *topicSubscriber) verdictFor(p *publication, m *topicindex.Selection) selector.Verdict {
+func (t *topicSubscriber) verdictFor(p *publication, selection *topicindex.Selection) selector.Verdict {
 	if t.options.NoLocal && t.session == p.from {
 		return selector.NoMatch
 	}
@@ -45,42 +45,44 @@ func (t *topicSubscriber) verdictFor(p *publication, m *topicindex.Selection) se
 			return selector.NoMatch // overlapping patterns must not cause duplicates
 		}
 	}
-	return m.Evaluate(t.options.Selector)
+	return selection.Evaluate(t.options.Selector)
 }
 
+// routeToTopic adds a target for each durable subscription that receives the message, and stages one
+// publication if the topic has non-durable subscribers. It also attaches the topic's counters.
 func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) {
-	before := len(r.targets)
+	targetsBefore := len(r.targets)
 	var sender *access.Identity
 	if r.from != nil {
 		sender = &r.from.user
 	}
-	each := target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)}
+	copyTarget := target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)}
 	stored := m
-	if each.deadline != m.Deadline || original != "" { // selectors must see the copy that is delivered
+	if copyTarget.deadline != m.Deadline || original != "" { // selectors must see the copy that is delivered
 		stored = r.b.copyMessage(m, d, original)
-		stored.Deadline = each.deadline
+		stored.Deadline = copyTarget.deadline
 	}
 
-	r.selection = topicindex.Select(stored, cmp.Or(original, each.topic), &r.b.evaluations)
+	r.selection = topicindex.Select(stored, cmp.Or(original, copyTarget.topic), &r.b.evaluations)
 	r.b.durables.EachQueue(sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
-		each.queue = queue
-		each.unfiltered = verdict == selector.Undecided
-		r.targets = append(r.targets, each)
+		copyTarget.queue = queue
+		copyTarget.unfiltered = verdict == selector.Undecided
+		r.targets = append(r.targets, copyTarget)
 	})
 	r.selection = topicindex.Selection{}
 
-	t := &r.b.topics
-	limit := topicstats.UnsubscribedMax
-	if len(r.targets) > before {
-		limit = topicstats.SubscribedMax
+	topics := &r.b.topics
+	countersMax := topicstats.UnsubscribedMax
+	if len(r.targets) > targetsBefore {
+		countersMax = topicstats.SubscribedMax
 	}
-	t.RLock()
-	defer t.RUnlock()
-	if t.subscribers.HasSubscription(d.Name) {
+	topics.RLock()
+	defer topics.RUnlock()
+	if topics.subscribers.HasSubscription(d.Name) {
 		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
-		limit = topicstats.SubscribedMax
+		countersMax = topicstats.SubscribedMax
 	}
-	r.staged.Attach(r.b.topicStats.CountersFor(d.Name, limit))
+	r.staged.Attach(r.b.topicStats.CountersFor(d.Name, countersMax))
 }
 
 // A subscriberSearch is the reusable memory of eachSubscriber.
@@ -95,18 +97,18 @@ var subscriberSearches = sync.Pool{New: func() any { return new(subscriberSearch
 // no lock while it evaluates selectors or calls f, so the subscriber may have left.
 func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber, selector.Verdict)) {
 	search := subscriberSearches.Get().(*subscriberSearch)
-	m := &search.selection
-	*m = topicindex.Select(p.Content, "", &b.evaluations)
+	selection := &search.selection
+	*selection = topicindex.Select(p.Content, "", &b.evaluations)
 	if p.to.Temporary() { // the copy has no destination header
-		m.SetSource(p.to)
+		selection.SetSource(p.to)
 	}
 	t, name := b.subscribersOf(p)
-	t.subscribers.Prepare(m)
+	t.subscribers.Prepare(selection)
 	t.RLock()
-	candidates := t.subscribers.AppendCandidates(search.candidates, name, m)
+	candidates := t.subscribers.AppendCandidates(search.candidates, name, selection)
 	t.RUnlock()
 	for _, sub := range candidates {
-		if verdict := sub.verdictFor(p, m); verdict != selector.NoMatch {
+		if verdict := sub.verdictFor(p, selection); verdict != selector.NoMatch {
 			f(sub, verdict)
 		}
 	}
@@ -177,15 +179,15 @@ func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 				earlier: from[:i],
 			})
 		}
-		for _, x := range subscribers {
-			t.subscribers.Add(x.topic.Name, x, o.Selector)
-			s.b.directory.AddReference(x.topic, nil)
+		for _, sub := range subscribers {
+			t.subscribers.Add(sub.topic.Name, sub, o.Selector)
+			s.b.directory.AddReference(sub.topic, nil)
 		}
 	}
 	leave := func(*topicSubscriber) {
-		for _, x := range subscribers {
-			t.subscribers.Remove(x.topic.Name, x, o.Selector)
-			s.b.directory.RemoveReference(x.topic)
+		for _, sub := range subscribers {
+			t.subscribers.Remove(sub.topic.Name, sub, o.Selector)
+			s.b.directory.RemoveReference(sub.topic)
 		}
 	}
 	return s.newTopicBinding(destination.Join(from), from[0], o, topicMembership{lock: t, join: join, leave: leave})
@@ -199,7 +201,9 @@ type topicMembership struct {
 }
 
 // newTopicBinding creates a subscriber's in-memory queue.
-func (s *Session) newTopicBinding(queueName string, topic destination.Destination, o *SubscribeOptions, m topicMembership) queueBinding {
+func (s *Session) newTopicBinding(
+	queueName string, topic destination.Destination, o *SubscribeOptions, membership topicMembership,
+) queueBinding {
 	topicPolicy := s.b.cfg.Policies.Lookup(destination.Topic, topic.Name)
 	q := &backlog{}
 	q.dispatcher = s.b.newMemoryQueue(queueName, topicPolicy, o.ClientRedelivers, q)
@@ -214,15 +218,15 @@ func (s *Session) newTopicBinding(queueName string, topic destination.Destinatio
 	q.subscriber = subscriber
 	return queueBinding{
 		open: func() *dispatcher {
-			m.lock.Lock()
-			defer m.lock.Unlock()
-			m.join(subscriber)
+			membership.lock.Lock()
+			defer membership.lock.Unlock()
+			membership.join(subscriber)
 			return q.dispatcher
 		},
 		close: func() {
-			m.lock.Lock()
-			defer m.lock.Unlock()
-			m.leave(subscriber)
+			membership.lock.Lock()
+			defer membership.lock.Unlock()
+			membership.leave(subscriber)
 			q.discard()
 		},
 	}

@@ -103,10 +103,10 @@ func (t *transaction) releaseHeld(o Outcome) {
 		return
 	}
 	t.countRangeAcks()
-	for _, a := range t.heldAcks {
-		if !a.d.isStored() {
-			a.d.Update(func(q *queue.Queue) {
-				list, _ := q.AckHeld(t.number, a.list)
+	for _, set := range t.heldAcks {
+		if !set.d.isStored() {
+			set.d.Update(func(q *queue.Queue) {
+				list, _ := q.AckHeld(t.number, set.list)
 				q.Done(list)
 			})
 		}
@@ -115,8 +115,8 @@ func (t *transaction) releaseHeld(o Outcome) {
 }
 
 func (t *transaction) requeueNacks() {
-	for _, a := range t.nacks {
-		a.d.Update(func(q *queue.Queue) { q.RequeueHeld(t.number, a.list, t.b.cfg.Now()) })
+	for _, set := range t.nacks {
+		set.d.Update(func(q *queue.Queue) { q.RequeueHeld(t.number, set.list, t.b.cfg.Now()) })
 	}
 	t.nacks = nil
 }
@@ -125,11 +125,11 @@ func (t *transaction) requeueNacks() {
 // fails if a message was requeued or removed in the meantime.
 func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Message) ([]*queue.Message, int)) error {
 	lost := 0
-	for _, a := range t.heldAcks {
-		a.d.Update(func(q *queue.Queue) {
-			list, n := confirm(q, t.number, a.list)
-			a.list = list
-			lost += n
+	for _, set := range t.heldAcks {
+		set.d.Update(func(q *queue.Queue) {
+			confirmed, missing := confirm(q, t.number, set.list)
+			set.list = confirmed
+			lost += missing
 		})
 	}
 	if lost > 0 {
@@ -146,7 +146,10 @@ func (s *Session) Begin(name, receipt string) error {
 	return s.addOp(Op{Kind: OpBegin, Receipt: receipt, Local: true})
 }
 
-func (o *openTransactions) beginTransaction(name string, shared bool) error {
+// beginTransaction opens a transaction and starts its timeout. Other sessions of the same login can join
+// an XA transaction. It does nothing if another session has just opened the same XA branch. Error:
+// ErrTransaction.
+func (o *openTransactions) beginTransaction(name string, isXA bool) error {
 	o.Lock()
 	defer o.Unlock()
 	switch {
@@ -166,12 +169,12 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 		o.beginRefused = true
 		return fmt.Errorf("%w: %w", ErrTransaction, err)
 	}
-	t.isXA = shared
+	t.isXA = isXA
 	name = strings.Clone(name) // the name may be part of a larger string
 	t.branch = xa.Branch{Login: o.s.user.Login, Name: name}
-	if shared {
-		// Another session has just opened this branch.
-		if _, begun := o.s.b.branches.LoadOrStore(t.branch, o); begun {
+	if isXA {
+		_, alreadyOpen := o.s.b.branches.LoadOrStore(t.branch, o)
+		if alreadyOpen { // another session has just opened this branch
 			t.End(proposal.Canceled)
 			return nil
 		}
@@ -196,7 +199,8 @@ func (s *Session) Commit(name, receipt string) error {
 	}
 	op := Op{Kind: OpCommit, Receipt: receipt}
 	if t.HasRecords() || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
-		if s.reserveOrBlock(t) {
+		reserved := s.tryReserve(t)
+		if !reserved {
 			return s.blocked.addSend(s.blocked.newSend(t, op))
 		}
 	}
@@ -316,9 +320,12 @@ func (o *openTransactions) withTransaction(name string, f func(t *transaction) e
 		return fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
 	if t.refused != nil {
-		again := t.reported
+		alreadyReported := t.reported
 		t.reported = true
-		return &rolledBackError{fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused), again}
+		return &rolledBackError{
+			error:    fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused),
+			reported: alreadyReported,
+		}
 	}
 	err := f(t)
 	if err == nil || errors.Is(err, ErrUnknownMessage) {
@@ -420,9 +427,9 @@ func (t *transaction) reserveMemory(n int, allowance int64) error {
 // charge counts n bytes against Config.TransactionMemory. It fails if that exceeds the limit, unless the
 // transactions of the session stay within the allowance.
 func (t *transaction) charge(n int, allowance int64) error {
-	all, own := t.addUsage(n)
+	total, inSession := t.addUsage(n)
 	budget := t.b.cfg.TransactionMemory
-	if all <= budget || own <= allowance {
+	if total <= budget || inSession <= allowance {
 		return nil
 	}
 	t.addUsage(-n)
@@ -432,7 +439,7 @@ func (t *transaction) charge(n int, allowance int64) error {
 
 // addUsage adds n bytes, which may be negative, without a check. It returns the memory of all
 // transactions, and of those of the session.
-func (t *transaction) addUsage(n int) (all, own int64) {
+func (t *transaction) addUsage(n int) (total, inSession int64) {
 	return t.b.inTransaction.Add(int64(n)), t.sessionMemory.Add(int64(n))
 }
 
@@ -471,11 +478,11 @@ func shortenReason(why error) error {
 // can return the timeout error.
 const expiryGrace = time.Minute
 
-// expireTransaction rolls back a transaction that has timed out and requeues its messages. It runs
-// again after expiryGrace.
+// expireTransaction rolls back a transaction that has timed out and requeues its messages. It runs again
+// after expiryGrace. See JMS.OnExpiry for when it notifies the client.
 func (o *openTransactions) expireTransaction(t *transaction) {
 	cfg := &o.s.b.cfg
-	consumes, _ := o.s.hasAckingConsumers()
+	hasConsumers, _ := o.s.hasAckingConsumers()
 	o.Lock()
 	defer o.Unlock()
 	name := t.branch.Name
@@ -483,7 +490,7 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 		return
 	}
 
-	notify := consumes
+	notify := hasConsumers
 	if t.refused == nil {
 		notify = t.hasSettlements()
 		cfg.Logger.Warn("transaction timed out and was rolled back",
@@ -500,6 +507,7 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 	}
 }
 
+// abandonAll rolls back all open transactions and requeues their messages.
 func (o *openTransactions) abandonAll() {
 	o.Lock()
 	defer o.Unlock()

@@ -57,7 +57,8 @@ func (w *wildcards) whenAttached() <-chan struct{} {
 	return done
 }
 
-// selectQueues returns the names of the loaded queues that a pattern selects, in any order.
+// selectQueues returns the names of the loaded queues that a pattern selects, in any order. It first
+// applies the changes of the queue table to w.names.
 func (w *wildcards) selectQueues(p queuePattern) (names []string) {
 	w.searching.Lock()
 	defer w.searching.Unlock()
@@ -77,47 +78,47 @@ func (w *wildcards) selectQueues(p queuePattern) (names []string) {
 }
 
 // subscribe attaches a subscription to the existing and future queues that its patterns select.
-func (w *wildcards) subscribe(n *composite) {
-	if len(n.patterns) == 0 {
+func (w *wildcards) subscribe(consumer *composite) {
+	if len(consumer.patterns) == 0 {
 		return
 	}
-	s := n.sub.session
+	s := consumer.sub.session
 	w.mu.Lock()
-	for _, p := range n.patterns {
-		w.patterns.Add(p.name, n)
+	for _, p := range consumer.patterns {
+		w.patterns.Add(p.name, consumer)
 	}
 	if w.bySession[s] == nil {
 		w.bySession[s] = map[*composite]struct{}{}
 	}
-	w.bySession[s][n] = struct{}{}
+	w.bySession[s][consumer] = struct{}{}
 	w.count.Add(1)
 	w.mu.Unlock()
 
-	for _, p := range n.patterns {
+	for _, p := range consumer.patterns {
 		for _, name := range w.selectQueues(p) {
 			if d := w.b.queues.find(name); d != nil {
 				d.attachWildcards()
-				w.attach(n, d)
+				w.attach(consumer, d)
 			}
 		}
 	}
 }
 
 // unsubscribe ends the attachment of a subscription to new queues. It is idempotent.
-func (w *wildcards) unsubscribe(n *composite) {
-	if len(n.patterns) == 0 {
+func (w *wildcards) unsubscribe(consumer *composite) {
+	if len(consumer.patterns) == 0 {
 		return
 	}
-	s := n.sub.session
+	s := consumer.sub.session
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if _, subscribed := w.bySession[s][n]; !subscribed {
+	if _, subscribed := w.bySession[s][consumer]; !subscribed {
 		return
 	}
-	for _, p := range n.patterns {
-		w.patterns.Remove(p.name, n)
+	for _, p := range consumer.patterns {
+		w.patterns.Remove(p.name, consumer)
 	}
-	delete(w.bySession[s], n)
+	delete(w.bySession[s], consumer)
 	if len(w.bySession[s]) == 0 {
 		delete(w.bySession, s)
 	}
@@ -148,9 +149,9 @@ func (d *storedQueue) attachWildcards() {
 		w.mu.RLock()
 		matching := slices.Collect(w.patterns.PatternsMatching(d.name))
 		w.mu.RUnlock()
-		for _, n := range matching {
-			if slices.ContainsFunc(n.patterns, func(p queuePattern) bool { return p.selects(d.name) }) {
-				w.attach(n, d)
+		for _, consumer := range matching {
+			if slices.ContainsFunc(consumer.patterns, func(p queuePattern) bool { return p.selects(d.name) }) {
+				w.attach(consumer, d)
 			}
 		}
 		d.Update(func(*queue.Queue) { d.held = false })
@@ -158,12 +159,16 @@ func (d *storedQueue) attachWildcards() {
 }
 
 // attach adds a wildcard consumer to a queue, unless its connection is closed for lack of room.
-func (w *wildcards) attach(n *composite, d *storedQueue) {
-	if n.Has(d.queue) || !w.makeRoom(n.sub.session, wildcardWeight(n.sub.options)) {
+func (w *wildcards) attach(consumer *composite, d *storedQueue) {
+	if consumer.Has(d.queue) {
+		return
+	}
+	hasRoom := w.makeRoom(consumer.sub.session, wildcardWeight(consumer.sub.options))
+	if !hasRoom {
 		return
 	}
 	pattern := destination.Destination{Kind: destination.Queue, Pattern: true}
-	n.addPart(d.dispatcher, compositeSource{pattern, queueBinding{filters: true}})
+	consumer.addPart(d.dispatcher, compositeSource{pattern, queueBinding{filters: true}})
 }
 
 // selectorBytesEach is the length of a selector that takes as much memory in each queue as a consumer.
@@ -177,14 +182,14 @@ func wildcardWeight(o *SubscribeOptions) int64 {
 	return 1 + int64(len(o.Selector.String())/selectorBytesEach)
 }
 
-// countConsumer counts a consumer that was added to a queue (n is 1) or removed from it (n is -1).
-func (p *queueConsumer) countConsumer(n int64) {
+// countConsumer counts a consumer that was added to a queue (delta is 1) or removed from it (delta is -1).
+func (p *queueConsumer) countConsumer(delta int64) {
 	b := p.sub.b
-	b.subscriptions.Add(n)
+	b.subscriptions.Add(delta)
 	if p.wildcard {
 		weight := wildcardWeight(p.sub.options)
-		b.wildcards.surcharge.Add(n * (weight - 1))
-		p.sub.session.wildcardUsage.Add(n * weight)
+		b.wildcards.surcharge.Add(delta * (weight - 1))
+		p.sub.session.wildcardUsage.Add(delta * weight)
 	}
 }
 
@@ -201,26 +206,26 @@ func (w *wildcards) usageMax() int64 {
 // checkConsumerLimit returns ErrDestination if a new subscription would exceed Config.Consumers.
 func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
 	w := s.b.wildcards
-	n := w.usage()
+	usage := w.usage()
 	maximum := int64(s.b.cfg.Consumers)
 	scope := ""
 	for _, d := range o.From {
 		if d.Kind != destination.Queue || !d.Pattern {
-			n++
+			usage++
 			continue
 		}
 		maximum = w.usageMax()
 		scope = " for wildcard consumers, which count once per queue"
 		if s.joinsGroup(d) && s.b.queues.find(d.Name) == nil {
-			n++ // the subscription creates a wildcard queue
+			usage++ // the subscription creates a wildcard queue
 		}
-		if n <= maximum {
+		if usage <= maximum {
 			queues := w.selectQueues(s.newQueuePattern(d))
-			n += int64(len(queues)) * wildcardWeight(o)
+			usage += int64(len(queues)) * wildcardWeight(o)
 		}
 	}
-	if n > maximum {
-		return limit.Errorf("--max-consumers", "%w: too many consumers (%d, limit %d)%s", ErrDestination, n, maximum, scope)
+	if usage > maximum {
+		return limit.Errorf("--max-consumers", "%w: too many consumers (%d, limit %d)%s", ErrDestination, usage, maximum, scope)
 	}
 	return nil
 }
@@ -265,13 +270,13 @@ func (w *wildcards) evict(s *Session) {
 
 	var subscriptions []*composite
 	w.mu.RLock()
-	for n := range w.bySession[s] {
-		subscriptions = append(subscriptions, n)
+	for consumer := range w.bySession[s] {
+		subscriptions = append(subscriptions, consumer)
 	}
 	w.mu.RUnlock()
-	for _, n := range subscriptions {
-		w.unsubscribe(n)
-		for _, part := range n.Parts() {
+	for _, consumer := range subscriptions {
+		w.unsubscribe(consumer)
+		for _, part := range consumer.Parts() {
 			p := part.(*queueConsumer)
 			if p.wildcard {
 				p.removeIf(func() bool { return p.c.Delivered() == 0 })

@@ -197,8 +197,8 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	l.proposed++
 	fault := l.fault
 	held := l.held && b.Err() == nil
-	lags := l.delayApply
-	told := l.delayedErr
+	delayApply := l.delayApply
+	delayedErr := l.delayedErr
 	if held {
 		l.waiting = append(l.waiting, heldProposal{b, done})
 	}
@@ -214,11 +214,11 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 		return
 	}
 	switch {
-	case lags:
+	case delayApply:
 		l.apply.Lock()
 		l.unapplied = append(l.unapplied, l.writeBatch(b))
 		l.apply.Unlock()
-		done(OutcomeOf(told))
+		done(OutcomeOf(delayedErr))
 	case fault != nil:
 		done(OutcomeOf(fault))
 	default:
@@ -317,6 +317,7 @@ func (l *Log) commitBatch(batch *record.Batch) {
 	l.applyBatch(l.writeBatch(batch), l.currentSink())
 }
 
+// writeBatch seals a batch, appends it to the log and returns its bytes. It does not apply the batch.
 func (l *Log) writeBatch(batch *record.Batch) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -365,6 +366,7 @@ func (l *Log) Move(name string, seq record.Sequence, notify bool) {
 	l.mu.Unlock()
 }
 
+// currentSink returns the newest broker, or a nil interface if there is none.
 func (l *Log) currentSink() index.Sink {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -432,7 +434,8 @@ func (l *Log) Enqueued(at record.Position) (record.Enqueue, error) {
 
 // ReadAhead implements broker.Messages.
 func (l *Log) ReadAhead(at []record.Position) (list []record.Enqueue) {
-	for _, p := range at[:min(len(at), 3)] {
+	const readAheadMax = 3
+	for _, p := range at[:min(len(at), readAheadMax)] {
 		e, err := l.Enqueued(p)
 		if err != nil {
 			break

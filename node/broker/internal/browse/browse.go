@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"sync/atomic"
 
 	"baton/node/broker/destination"
@@ -51,8 +50,8 @@ type Browser struct {
 	ready            chan struct{} // signals that the client can receive more messages; capacity 1
 	end              chan struct{} // closed by Stop
 	started, stopped atomic.Bool
-	shown            uint64        // tag of the last delivery; used only by the browser's goroutine
-	seen             atomic.Uint64 // highest acknowledged tag
+	lastTag          uint64        // tag of the last delivery; used only by the browser's goroutine
+	ackedTag         atomic.Uint64 // highest acknowledged tag
 }
 
 // New returns a browser for the messages that s selects; s may be nil. ahead limits the unacknowledged
@@ -85,8 +84,8 @@ func (w *Browser) Resume(produce func() bool) {
 
 // Ack records the acknowledged tag for flow control. It removes no messages.
 func (w *Browser) Ack(tag uint64) {
-	if tag > w.seen.Load() {
-		w.seen.Store(tag)
+	if tag > w.ackedTag.Load() {
+		w.ackedTag.Store(tag)
 		sleep.Wake(w.ready)
 	}
 }
@@ -110,8 +109,8 @@ func (w *Browser) Deliver(name string, m *record.Message, e index.Entry) bool {
 	if !w.waitForClient(e.Size, w.ahead) {
 		return false
 	}
-	w.shown++
-	w.client.Deliver(name, m, e, w.shown)
+	w.lastTag++
+	w.client.Deliver(name, m, e, w.lastTag)
 	return true
 }
 
@@ -140,7 +139,7 @@ func (w *Browser) deliverStored(name, level string, e index.Entry) bool {
 	if reserved && !w.waitForClient(e.Size, w.ahead) {
 		return false
 	}
-	got, gone, err := w.term.Store().Read(level, e.Sequence, e.Position)
+	stored, gone, err := w.term.Store().Read(level, e.Sequence, e.Position)
 	if err != nil || gone {
 		if reserved {
 			w.client.Release(e.Size)
@@ -151,15 +150,15 @@ func (w *Browser) deliverStored(name, level string, e index.Entry) bool {
 		return err == nil
 	}
 	if !reserved {
-		return w.Deliver(name, &got.Message, e)
+		return w.Deliver(name, &stored.Message, e)
 	}
-	selected, running := w.selects(name, &got.Message, e)
+	selected, running := w.selects(name, &stored.Message, e)
 	if !selected {
 		w.client.Release(e.Size)
 		return running
 	}
-	w.shown++
-	w.client.Deliver(name, &got.Message, e, w.shown)
+	w.lastTag++
+	w.client.Deliver(name, &stored.Message, e, w.lastTag)
 	return true
 }
 
@@ -167,7 +166,12 @@ func (w *Browser) deliverStored(name, level string, e index.Entry) bool {
 // the browser has stopped.
 func (w *Browser) DeliverQueues(names []string) bool {
 	w.term.Store().CatchUp()
-	return !slices.ContainsFunc(names, func(name string) bool { return !w.deliverQueue(name) })
+	for _, name := range names {
+		if !w.deliverQueue(name) {
+			return false
+		}
+	}
+	return true
 }
 
 func (w *Browser) fail(queue string, err error) {
@@ -177,6 +181,8 @@ func (w *Browser) fail(queue string, err error) {
 // browsePage is the number of index entries that a browser reads at once.
 const browsePage = 100
 
+// deliverQueue delivers the messages of all priority levels of a queue. It returns false if the browser
+// has stopped or a read has failed.
 func (w *Browser) deliverQueue(name string) bool {
 	store := w.term.Store()
 	levels, err := store.Levels(name)
@@ -200,33 +206,34 @@ func (w *Browser) deliverQueue(name string) bool {
 
 // listCandidates returns the entries of a priority level that the selector may match. It uses the
 // queue's selector index as far as one exists, and then scans.
-func (w *Browser) listCandidates(name string, l storage.Level) iter.Seq2[index.Entry, error] {
+func (w *Browser) listCandidates(name string, level storage.Level) iter.Seq2[index.Entry, error] {
 	return func(yield func(index.Entry, error) bool) {
 		store := w.term.Store()
-		from := l.Head
+		from := level.Head
 		filter := w.selector.Filter()
-		for filter != nil && from < l.Next {
+		for filter != nil && from < level.Next {
 			var seqs []record.Sequence
 			next := from
 			w.client.ViewQueue(name, func(q *queue.Queue) {
-				seqs, next = q.FindIndexed(filter, l.Priority, from, browsePage)
+				seqs, next = q.FindIndexed(filter, level.Priority, from, browsePage)
 			})
 			if next == from {
 				break
 			}
-			found, err := store.Lookup(l.Name, seqs)
+			found, err := store.Lookup(level.Name, seqs)
 			if err != nil {
 				yield(index.Entry{}, err)
 				return
 			}
 			for _, e := range found {
-				if e.Sequence >= l.Next || !yield(e, nil) {
+				if e.Sequence >= level.Next || !yield(e, nil) {
 					return
 				}
 			}
 			from = next
 		}
-		store.Scan(l.Name, from, l.Next, browsePage)(yield)
+		remaining := store.Scan(level.Name, from, level.Next, browsePage)
+		remaining(yield)
 	}
 }
 
@@ -245,7 +252,7 @@ func (w *Browser) waitForClient(size int, ahead uint64) bool {
 			return false
 		default:
 		}
-		belowLimit := ahead == 0 || w.shown < w.seen.Load()+ahead
+		belowLimit := ahead == 0 || w.lastTag < w.ackedTag.Load()+ahead
 		if belowLimit && w.client.Reserve(size) {
 			return true
 		}

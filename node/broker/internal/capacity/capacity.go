@@ -38,7 +38,7 @@ func (l *Ledger) Reserve(id string, bytes int64) {
 		l.byID = map[string]copies{}
 	}
 	c := l.byID[id]
-	l.byID[id] = copies{c.count + 1, c.bytes + bytes}
+	l.byID[id] = copies{count: c.count + 1, bytes: c.bytes + bytes}
 	l.messages++
 	l.bytes += bytes
 }
@@ -50,9 +50,9 @@ func (l *Ledger) Release(id string) bool {
 	if !ok {
 		return false
 	}
-	bytes := c.bytes / c.count
+	bytes := c.bytes / c.count // the ledger has only the total, so release the average size
 	if c.count > 1 {
-		l.byID[id] = copies{c.count - 1, c.bytes - bytes}
+		l.byID[id] = copies{count: c.count - 1, bytes: c.bytes - bytes}
 	} else {
 		delete(l.byID, id)
 	}
@@ -95,10 +95,10 @@ type Store struct {
 	limit int64
 
 	mu        sync.Mutex
-	at        time.Time
-	bytes     int64 // cached size of all queues
-	scheduled int64 // the part of bytes that scheduled messages use
-	reserved  int64 // total of Demand.Bytes in uncommitted proposals
+	readAt    time.Time // when bytes and scheduled were read from the index
+	bytes     int64     // cached size of all queues
+	scheduled int64     // the part of bytes that scheduled messages use
+	reserved  int64     // total of Demand.Bytes in uncommitted proposals
 	why       string
 }
 
@@ -163,21 +163,24 @@ func (st *Store) Fits(d Demand) bool {
 	return st.fitsLocked(d)
 }
 
+// fitsLocked reports whether the store has space for d. It first reads the size of the store again if the
+// cached size is older than StoreInterval. The caller holds st.mu.
 func (st *Store) fitsLocked(d Demand) bool {
 	now := st.term.Now()
-	if now.Sub(st.at) >= StoreInterval {
+	if now.Sub(st.readAt) >= StoreInterval {
 		ix := st.term.Store().Index()
 		schedule, _ := ix.Queue(destination.Schedule)
-		st.at = now
+		st.readAt = now
 		st.bytes = int64(ix.TotalLiveBytes())
 		st.scheduled = int64(schedule.Bytes)
 	}
 	used := st.bytes + st.reserved
-	if d.FromSchedule && used-st.scheduled <= st.limit/10 {
+	margin := st.limit / 10 // see Demand.FromSchedule and Demand.NonPersistent
+	if d.FromSchedule && used-st.scheduled <= margin {
 		return true
 	}
 	if d.NonPersistent {
-		return used < st.limit+st.limit/10
+		return used < st.limit+margin
 	}
 	return used < st.limit
 }

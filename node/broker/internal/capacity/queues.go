@@ -41,13 +41,13 @@ func (u queueUsage) weight(name string) int {
 		return 0
 	}
 	priorities := u.stored
-	for priority, n := range u.holds[:NoPriority] {
-		if n > 0 {
+	for priority, holds := range u.holds[:NoPriority] {
+		if holds > 0 {
 			priorities |= 1 << priority
 		}
 	}
-	each := 1 + len(name)/nameBytesEach + strings.Count(name, ".")/nameSegmentsEach
-	return each * max(bits.OnesCount16(priorities), 1)
+	perPriority := 1 + len(name)/nameBytesEach + strings.Count(name, ".")/nameSegmentsEach
+	return perPriority * max(bits.OnesCount16(priorities), 1)
 }
 
 // NewQueues returns an empty count with a limit.
@@ -55,16 +55,16 @@ func NewQueues(maximum int) *Queues {
 	return &Queues{max: maximum, byName: map[string]queueUsage{}}
 }
 
-// update changes the usage of a queue. If checked is true, it returns ErrFull instead of raising the count
+// update changes the usage of a queue. If enforceLimit is true, it returns ErrFull instead of raising the count
 // beyond the limit.
-func (q *Queues) update(name string, checked bool, change func(*queueUsage)) error {
+func (q *Queues) update(name string, enforceLimit bool, change func(*queueUsage)) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	usage := q.byName[name]
 	before := usage.weight(name)
 	change(&usage)
 	added := usage.weight(name) - before
-	if checked && added > 0 && q.used+added > q.max {
+	if enforceLimit && added > 0 && q.used+added > q.max {
 		return q.refusal(name, before > 0)
 	}
 	q.used += added
@@ -76,6 +76,7 @@ func (q *Queues) update(name string, checked bool, change func(*queueUsage)) err
 	return nil
 }
 
+// refusal returns the ErrFull for a new queue, or for a new priority if the queue exists.
 func (q *Queues) refusal(name string, exists bool) error {
 	what := "create the queue"
 	if exists {

@@ -95,7 +95,11 @@ type Totals struct {
 // Totals returns the counters of the source.
 func (s *Source) Totals() Totals {
 	discarded := s.discarded.Load() // read first, so that it never exceeds the sum of the others
-	return Totals{s.expired.Load(), s.deadLettered.Load(), discarded}
+	return Totals{
+		Expired:      s.expired.Load(),
+		DeadLettered: s.deadLettered.Load(),
+		Discarded:    discarded,
+	}
 }
 
 // Config configures a mover. Only Policies may be nil.
@@ -178,7 +182,7 @@ func (mv *Mover) Expire(list []index.Due, now time.Time) (leading bool) {
 			return found.Message
 		})
 		if withdrawn != nil {
-			dead = append(dead, deadMessage{d: source, Dead: expired})
+			dead = append(dead, deadMessage{source: source, Dead: expired})
 		}
 	}
 	return mv.removeDead(dead)
@@ -189,27 +193,31 @@ const upkeepQueues = 1 << 15
 
 // proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It
 // returns false if the leadership has ended.
-func (mv *Mover) proposeUpkeep(list []*Source) bool {
+func (mv *Mover) proposeUpkeep(sources []*Source) bool {
 	var counts []redeliveryCounts
 	var dead []deadMessage
-	share := max(message.CopiesMax/len(list), 1) // a queue with more work adds itself to the list again
-	for _, d := range list {
-		d.queue.Update(func(q *queue.Queue) {
-			d.listed = false
-			if list := q.TakeCounts(min(share, proposal.BackgroundRecords)); len(list) > 0 {
-				counts = append(counts, redeliveryCounts{d, list})
+	perQueue := max(message.CopiesMax/len(sources), 1) // a queue with more work adds itself to the list again
+	for _, source := range sources {
+		source.queue.Update(func(q *queue.Queue) {
+			source.listed = false
+			redelivered := q.TakeCounts(min(perQueue, proposal.BackgroundRecords))
+			if len(redelivered) > 0 {
+				counts = append(counts, redeliveryCounts{source: source, list: redelivered})
 			}
-			for _, x := range q.TakeDead(share) {
-				dead = append(dead, deadMessage{d: d, Dead: x})
+			for _, x := range q.TakeDead(perQueue) {
+				dead = append(dead, deadMessage{source: source, Dead: x})
 			}
 		})
 	}
 
-	gather := mv.isSplittingCopies(dead)
-	if !mv.proposeCounts(counts) || !mv.removeDead(dead) {
+	awaitMoreCopies := mv.isSplittingCopies(dead)
+	if !mv.proposeCounts(counts) {
 		return false
 	}
-	if gather {
+	if !mv.removeDead(dead) {
+		return false
+	}
+	if awaitMoreCopies {
 		return sleep.For(mv.term.Context(), gatherDelay)
 	}
 	return true
@@ -219,32 +227,33 @@ func (mv *Mover) proposeUpkeep(list []*Source) bool {
 // messages. Only the copies in one batch can share a body.
 const gatherDelay = 500 * time.Millisecond
 
-// isSplittingCopies reports whether the largest dead message has a shared body, and another queue has
-// such a message now or had one in the previous call. More of its copies are then likely to follow.
+// isSplittingCopies reports whether the largest dead message has a shared body, and another queue has such
+// a message now or had one in the previous call. More of its copies are then likely to follow. It updates
+// mv.lastShared for the next call.
 func (mv *Mover) isSplittingCopies(dead []deadMessage) bool {
 	if len(dead) == 0 {
 		return false
 	}
-	x := slices.MaxFunc(dead, func(x, y deadMessage) int { return cmp.Compare(x.Size, y.Size) })
-	previous := cmp.Or(mv.lastShared, x.d)
+	largest := slices.MaxFunc(dead, func(a, b deadMessage) int { return cmp.Compare(a.Size, b.Size) })
+	previous := cmp.Or(mv.lastShared, largest.source)
 	mv.lastShared = nil
-	if x.Size < queue.LargeMessage {
+	if largest.Size < queue.LargeMessage {
 		return false
 	}
-	level := destination.Level(x.d.name, x.Priority)
-	found, _ := mv.term.Store().Index().Scan(level, x.Sequence, 1) // an error only prevents the delay
+	level := destination.Level(largest.source.name, largest.Priority)
+	found, _ := mv.term.Store().Index().Scan(level, largest.Sequence, 1) // an error only prevents the delay
 	if len(found) == 0 || found[0].BodyDistance == 0 {
 		return false
 	}
-	mv.lastShared = x.d
-	fromSeveralQueues := dead[0].d != dead[len(dead)-1].d
-	return previous != x.d || fromSeveralQueues
+	mv.lastShared = largest.source
+	fromSeveralQueues := dead[0].source != dead[len(dead)-1].source
+	return previous != largest.source || fromSeveralQueues
 }
 
 // redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.
 type redeliveryCounts struct {
-	d    *Source
-	list []*queue.Message
+	source *Source
+	list   []*queue.Message
 }
 
 // proposeCounts stores redelivery counts. It returns false if the leadership has ended.
@@ -253,10 +262,10 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 		return true
 	}
 	p := &proposal.Proposal{}
-	for _, x := range counts {
+	for _, queueCounts := range counts {
 		byPriority := map[uint8][]record.Redelivered{}
-		x.d.queue.View(func(*queue.Queue) {
-			for _, m := range x.list {
+		queueCounts.source.queue.View(func(*queue.Queue) {
+			for _, m := range queueCounts.list {
 				byPriority[m.Priority] = append(byPriority[m.Priority], record.Redelivered{
 					Sequence: m.Sequence,
 					Count:    m.Redeliveries,
@@ -264,15 +273,15 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 			}
 		})
 		for priority, messages := range byPriority {
-			r := record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}
+			r := record.Redeliver{Queue: destination.Level(queueCounts.source.name, priority), Messages: messages}
 			p.Add(record.TypeRedeliver, r.AppendTo, 1024)
 		}
 	}
 
 	o := mv.term.CommitBackground(p)
 	if o.End == proposal.Refused && !o.Permanent {
-		for _, x := range counts {
-			x.d.queue.Update(func(q *queue.Queue) { q.ReturnCounts(x.list) })
+		for _, queueCounts := range counts {
+			queueCounts.source.queue.Update(func(q *queue.Queue) { q.ReturnCounts(queueCounts.list) })
 		}
 	}
 	return o.End != proposal.Deposed

@@ -18,15 +18,15 @@ import (
 // A dead letter is parked if it would store a shared body again in a full store. It stays in its queue,
 // and is not delivered. The state is not stored, so a new leader may deliver a rejected message again.
 
-// sweepPause is the ratio between the pause after a search of the parked messages and its duration.
-const sweepPause = 10
+// searchPauseRatio is the ratio between the pause after a search of the parked messages and its duration.
+const searchPauseRatio = 10
 
 // park makes a dead message wait for space in the store.
 func (mv *Mover) park(x *deadMessage) {
-	x.d.queue.Update(func(q *queue.Queue) { q.Park(x.Dead) })
+	x.source.queue.Update(func(q *queue.Queue) { q.Park(x.Dead) })
 	mv.mu.Lock()
 	defer mv.mu.Unlock()
-	mv.parked[x.d] = struct{}{}
+	mv.parked[x.source] = struct{}{}
 	sleep.Wake(mv.wakeParked)
 }
 
@@ -47,7 +47,7 @@ func (mv *Mover) RunParked() {
 			if len(groups) == 0 {
 				break
 			}
-			pause = max(term.RetryInterval, sweepPause*time.Since(began))
+			pause = max(term.RetryInterval, searchPauseRatio*time.Since(began))
 			if !mv.retryParked(groups) {
 				return
 			}
@@ -57,12 +57,13 @@ func (mv *Mover) RunParked() {
 
 // A parkedGroup holds the parked messages that refer to one body.
 type parkedGroup struct {
-	body   record.Position
-	copies []deadMessage
-	isAll  bool // no other message refers to the body
+	body         record.Position
+	copies       []deadMessage
+	hasAllCopies bool // no other message refers to the body
 }
 
-// groupParked returns the parked messages of all queues, in the log order of their bodies.
+// groupParked returns the parked messages of all queues, in the log order of their bodies. It removes the
+// queues without parked messages from mv.parked.
 func (mv *Mover) groupParked() []*parkedGroup {
 	mv.mu.Lock()
 	sources := mv.parked
@@ -71,28 +72,28 @@ func (mv *Mover) groupParked() []*parkedGroup {
 
 	byBody := map[record.Position]*parkedGroup{}
 	store := mv.term.Store()
-	for d := range sources {
+	for source := range sources {
 		var list []queue.Dead
-		d.queue.Update(func(q *queue.Queue) { list = q.Parked() }) // also resumes a queue that has waited for memory
+		source.queue.Update(func(q *queue.Queue) { list = q.Parked() }) // also resumes a queue that has waited for memory
 		if len(list) == 0 {
-			delete(sources, d)
+			delete(sources, source)
 		}
-		for _, x := range list {
-			m := deadMessage{d: d, Dead: x}
+		for _, dead := range list {
+			m := deadMessage{source: source, Dead: dead}
 			body, references := store.FindBody(m.key())
-			g := byBody[body]
-			if g == nil {
-				g = &parkedGroup{body: body}
-				byBody[body] = g
+			group := byBody[body]
+			if group == nil {
+				group = &parkedGroup{body: body}
+				byBody[body] = group
 			}
-			g.copies = append(g.copies, m)
-			g.isAll = len(g.copies) == references
+			group.copies = append(group.copies, m)
+			group.hasAllCopies = len(group.copies) == references
 		}
 	}
 	mv.mu.Lock()
 	maps.Copy(mv.parked, sources)
 	mv.mu.Unlock()
-	return slices.SortedFunc(maps.Values(byBody), func(x, y *parkedGroup) int { return cmp.Compare(x.body, y.body) })
+	return slices.SortedFunc(maps.Values(byBody), func(dead, y *parkedGroup) int { return cmp.Compare(dead.body, y.body) })
 }
 
 // retryParked dead-letters the groups for which the store has space, or which need none. It returns false
@@ -101,11 +102,11 @@ func (mv *Mover) retryParked(groups []*parkedGroup) (leading bool) {
 	var dead []deadMessage
 	bytes := 0
 	for _, g := range groups {
-		if !g.isAll && mv.queues.IsStoreFull() {
+		if !g.hasAllCopies && mv.queues.IsStoreFull() {
 			continue
 		}
 		for _, x := range g.copies {
-			x.d.queue.Update(func(q *queue.Queue) {
+			x.source.queue.Update(func(q *queue.Queue) {
 				if q.Unpark(x.Dead) {
 					dead = append(dead, x)
 				}
@@ -125,5 +126,5 @@ func (mv *Mover) retryParked(groups []*parkedGroup) (leading bool) {
 }
 
 func (x *deadMessage) key() storage.Key {
-	return storage.Key{Level: destination.Level(x.d.name, x.Priority), Sequence: x.Sequence}
+	return storage.Key{Level: destination.Level(x.source.name, x.Priority), Sequence: x.Sequence}
 }

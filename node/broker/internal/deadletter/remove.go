@@ -21,7 +21,7 @@ import (
 
 // A deadMessage is an expired or rejected message that is being removed from its queue.
 type deadMessage struct {
-	d *Source
+	source *Source
 	queue.Dead
 	discarded bool   // the message is dropped instead of dead-lettered
 	target    string // name of the dead-letter queue
@@ -35,20 +35,21 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 	now := mv.term.Now()        // with one time, the copies of a message get the same headers
 	var group message.CopyGroup // dead letters of one message that are not in p yet
 	var sources []*deadMessage
-	names := 0 // size of the queue names that the group adds to the batch
+	nameBytes := 0 // size of the queue names that the group adds to the batch
 	for _, x := range sortByPosition(dead) {
 		letter, ok := mv.readDead(x, now)
 		if !ok {
 			continue
 		}
 		needsNewGroup := !x.discarded && !group.Accepts(&letter.Message)
-		if needsNewGroup || names > message.GroupHeadersMax {
+		if needsNewGroup || nameBytes > message.GroupHeadersMax {
 			mv.addDeadLetters(p, &group, sources)
 			sources = sources[:0]
-			names = 0
+			nameBytes = 0
 		}
 		if p.IsFull(proposal.BackgroundBytes) {
-			if mv.term.CommitBackground(p).End == proposal.Deposed {
+			outcome := mv.term.CommitBackground(p)
+			if outcome.End == proposal.Deposed {
 				return false
 			}
 			p = &proposal.Proposal{}
@@ -59,7 +60,7 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 		}
 		group.Add(letter.Queue, &letter.Message)
 		sources = append(sources, x)
-		names += len(x.d.name) + len(letter.Queue)
+		nameBytes += len(x.source.name) + len(letter.Queue)
 	}
 	if len(sources) > 0 {
 		mv.addDeadLetters(p, &group, sources)
@@ -67,28 +68,30 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 	if p.Resources() == 0 {
 		return true
 	}
-	return mv.term.CommitBackground(p).End != proposal.Deposed
+	outcome := mv.term.CommitBackground(p)
+	return outcome.End != proposal.Deposed
 }
 
 // sortByPosition interleaves the messages of different queues in log order, which makes the
 // references to a shared body adjacent. The messages of one queue keep their order.
 func sortByPosition(dead []deadMessage) []*deadMessage {
-	type turn struct {
-		d  *Source
-		at record.Position
+	// The sorted slots give only the order of the queues. Each slot takes the next message of its queue.
+	type slot struct {
+		source   *Source
+		position record.Position
 	}
-	turns := make([]turn, len(dead))
+	slots := make([]slot, len(dead))
 	byQueue := map[*Source][]*deadMessage{}
 	for i := range dead {
 		x := &dead[i]
-		x.d.queue.View(func(*queue.Queue) { turns[i] = turn{x.d, x.Message.Position} })
-		byQueue[x.d] = append(byQueue[x.d], x)
+		x.source.queue.View(func(*queue.Queue) { slots[i] = slot{x.source, x.Message.Position} })
+		byQueue[x.source] = append(byQueue[x.source], x)
 	}
-	slices.SortFunc(turns, func(x, y turn) int { return cmp.Compare(x.at, y.at) })
+	slices.SortFunc(slots, func(x, y slot) int { return cmp.Compare(x.position, y.position) })
 	sorted := make([]*deadMessage, len(dead))
-	for i, t := range turns {
-		sorted[i] = byQueue[t.d][0]
-		byQueue[t.d] = byQueue[t.d][1:]
+	for i, s := range slots {
+		sorted[i] = byQueue[s.source][0]
+		byQueue[s.source] = byQueue[s.source][1:]
 	}
 	return sorted
 }
@@ -97,7 +100,7 @@ func sortByPosition(dead []deadMessage) []*deadMessage {
 // the message is discarded. ok is false if a late ack has already removed the message. readDead
 // reports an unreadable message through Queue.Stop.
 func (mv *Mover) readDead(x *deadMessage, now time.Time) (letter record.Enqueue, ok bool) {
-	source := x.d
+	source := x.source
 	var read queue.Read
 	exists := false
 	source.queue.View(func(q *queue.Queue) { read, exists = q.ReadDead(x.Dead) })
@@ -132,31 +135,31 @@ func (mv *Mover) discards(x *deadMessage, m *record.Message, p *policy.DeadLette
 	if !p.Accepts(x.Expired(), !m.Transient) {
 		return true
 	}
-	if x.d.name == p.Queue { // the message is already in its dead-letter queue
+	if x.source.name == p.Queue { // the message is already in its dead-letter queue
 		return true
 	}
 	isExpiredLetter := x.Expired() && message.IsDeadLetter(m)
-	return isExpiredLetter && mv.cfg.Policies.DeletesExpiredDeadLetters(x.d.name)
+	return isExpiredLetter && mv.cfg.Policies.DeletesExpiredDeadLetters(x.source.name)
 }
 
 // resolveDeadLetter returns the original destination and the dead-letter policy of a message in the
 // queue. A dead letter that leaves an individual dead-letter queue keeps its original destination.
-func (mv *Mover) resolveDeadLetter(d *Source, m *record.Message) (from string, p policy.DeadLetter) {
-	from = destination.QueueNamed(d.name).String()
-	source := d.name
+func (mv *Mover) resolveDeadLetter(source *Source, m *record.Message) (from string, p policy.DeadLetter) {
+	from = destination.QueueNamed(source.name).String()
+	sourceName := source.name
 	subscription := ""
 	if h := m.Headers; len(h) > 0 && h[0].Name == jms.HeaderDestination {
 		from = h[0].Value // for a durable subscription, the original destination is the topic
 	}
-	if client, name, _, ok := destination.SplitDurable(d.name); ok {
-		source = strings.TrimPrefix(from, destination.TopicPrefix)
+	if client, name, _, ok := destination.SplitDurable(source.name); ok {
+		sourceName = strings.TrimPrefix(from, destination.TopicPrefix)
 		subscription = client + ":" + name
 	}
 	origin := message.HeaderIndex(m.Headers, failure.HeaderOrigin)
-	if origin >= 0 && mv.cfg.Policies.IsIndividualDeadLetterQueue(d.name) {
+	if origin >= 0 && mv.cfg.Policies.IsIndividualDeadLetterQueue(source.name) {
 		from = m.Headers[origin].Value
 	}
-	return from, d.policy.DeadLetter.Resolve(source, subscription)
+	return from, source.policy.DeadLetter.Resolve(sourceName, subscription)
 }
 
 // addDeadLetters adds the dead letters of one message, and the removal of their sources. If the store
@@ -176,18 +179,20 @@ func (mv *Mover) addDeadLetters(p *proposal.Proposal, letters *message.CopyGroup
 			mv.park(x)
 		default:
 			mv.term.Logger().Error("cannot dead-letter a message; it remains in its queue and is not delivered",
-				"queue", destination.Label(x.d.name), "message", id, "cause", err)
+				"queue", destination.Label(x.source.name), "message", id, "cause", err)
 		}
 	}
 }
 
 // addRemoval adds the record that removes the message.
 func (mv *Mover) addRemoval(p *proposal.Proposal, x *deadMessage) {
-	name := destination.Level(x.d.name, x.Message.Priority)
-	p.Add(record.TypeAck, record.Ack{
+	name := destination.Level(x.source.name, x.Message.Priority)
+	ack := record.Ack{
 		Queue:     name,
 		Sequences: []record.Sequence{x.Message.Sequence},
-	}.AppendTo, 64+len(name))
+	}
+	sizeHint := 64 + len(name)
+	p.Add(record.TypeAck, ack.AppendTo, sizeHint)
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { mv.endRemoval(x, o) }))
 }
 
@@ -195,24 +200,24 @@ func (mv *Mover) addRemoval(p *proposal.Proposal, x *deadMessage) {
 // schedules a retry.
 func (mv *Mover) endRemoval(x *deadMessage, o proposal.Outcome) {
 	if o.End == proposal.Refused && !o.Permanent {
-		x.d.queue.Update(func(q *queue.Queue) { q.ReturnDead([]queue.Dead{x.Dead}) })
+		x.source.queue.Update(func(q *queue.Queue) { q.ReturnDead([]queue.Dead{x.Dead}) })
 	}
 	if !o.Stored() {
 		return
 	}
 	if x.Expired() {
-		x.d.expired.Add(1)
+		x.source.expired.Add(1)
 	} else {
-		x.d.deadLettered.Add(1)
+		x.source.deadLettered.Add(1)
 	}
 	log := mv.log
 	if x.discarded {
-		x.d.discarded.Add(1)
+		x.source.discarded.Add(1)
 		if x.Expired() {
 			return // the counter of expired messages is sufficient
 		}
 		log = mv.cfg.DropLog
 	}
-	mv.cfg.OnLoss(x.d.name, x.target, x.Cause)
-	log.Add(destination.LogName(x.d.name), x.Text)
+	mv.cfg.OnLoss(x.source.name, x.target, x.Cause)
+	log.Add(destination.LogName(x.source.name), x.Text)
 }

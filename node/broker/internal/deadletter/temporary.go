@@ -50,14 +50,16 @@ func (mv *Mover) AddTemporary(source string, p *policy.Policy, drop queue.Drop) 
 func (mv *Mover) RunTemporary() {
 	mv.temporary.Run(mv.term.Context(), proposal.BackgroundRecords, func(letters []*temporaryLetter) bool {
 		for len(letters) > 0 && !mv.term.Ended() {
-			letters = letters[mv.storeTemporary(letters):]
+			finished := mv.storeTemporary(letters)
+			letters = letters[finished:]
 		}
 		return !mv.term.Ended()
 	})
 }
 
-// storeTemporary stores the first letters in one batch, and returns their number. It sleeps if there is
-// no space.
+// storeTemporary stores the first letters in one batch, and returns the number of letters that need no
+// retry. It sleeps if the store is full. It drops the first letter if that cannot be stored for another
+// reason.
 func (mv *Mover) storeTemporary(letters []*temporaryLetter) (n int) {
 	p := &proposal.Proposal{}
 	var err error

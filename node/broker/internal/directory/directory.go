@@ -47,10 +47,11 @@ type history struct {
 	entries  map[string]*entry
 	last     uint64 // number of the latest event
 	removals int    // removals since the last compaction
-	// cursors and direct hold the started watchers. Their elements are immutable, so that a copy of the
-	// slice can be read without the lock. They also hold stopped watchers, which `stopped` counts.
-	cursors, direct []*cursor
-	stopped         int
+	// cursors holds the started watchers of NewWatcher, and directCursors those of NewDirectWatcher. Their
+	// elements are immutable, so that a copy of the slice can be read without the lock. They also hold
+	// stopped watchers, which `stopped` counts.
+	cursors, directCursors []*cursor
+	stopped                int
 }
 
 // An entry is one lifetime of a destination.
@@ -96,23 +97,27 @@ func isListed(d destination.Destination) bool {
 	return err == nil && !pattern && !advisory.IsTopic(d)
 }
 
-// change calls f under the lock of a kind, and then wakes the watchers if f has added an event.
+// change calls f under the lock of a kind, and then wakes the watchers if f has added an event. It wakes
+// the direct watchers itself, and leaves the others to Run.
 func (dir *Directory) change(kind destination.Kind, f func(h *history)) {
 	h := &dir.byKind[kind]
 	h.mu.Lock()
-	before := h.last
+	lastBefore := h.last
 	f(h)
-	changed := h.last != before
-	watched := len(h.cursors) > 0
-	direct := h.direct
+	changed := h.last != lastBefore
+	hasWatchers := len(h.cursors) > 0
+	directCursors := h.directCursors
 	h.mu.Unlock()
 	if !changed {
 		return
 	}
-	if watched && !h.waking.Swap(true) {
-		dir.tasks.Add(h.wakeWatchers)
+	if hasWatchers {
+		alreadyScheduled := h.waking.Swap(true)
+		if !alreadyScheduled {
+			dir.tasks.Add(h.wakeWatchers)
+		}
 	}
-	for _, c := range direct {
+	for _, c := range directCursors {
 		if w := c.watcher.Load(); w != nil {
 			w.wake()
 		}
@@ -134,7 +139,7 @@ func (h *history) wakeWatchers() {
 // addEvent appends an event with the next number. The caller holds h.mu.
 func (h *history) addEvent(e *entry, guest *string) {
 	h.last++
-	events := append(*h.events.Load(), event{h.last, e, guest})
+	events := append(*h.events.Load(), event{number: h.last, entry: e, guest: guest})
 	h.events.Store(&events)
 }
 
@@ -168,7 +173,7 @@ func (dir *Directory) RemoveReference(d destination.Destination) {
 			return
 		}
 		delete(h.entries, d.Name)
-		e.removed.Store(h.last + 1)
+		e.removed.Store(h.last + 1) // the number of the event that follows
 		h.addEvent(e, nil)
 		h.removals++
 		h.compactIfDue()
@@ -186,39 +191,40 @@ const (
 // beyond removedBytesMax. Its amortized cost per removal is constant. The caller holds h.mu.
 func (h *history) compactIfDue() {
 	events := *h.events.Load()
-	cost := len(events) + len(h.cursors) + len(h.direct)
-	if h.removals < 64+cost/16 {
+	cost := len(events) + len(h.cursors) + len(h.directCursors)
+	const minRemovals, costPerRemoval = 64, 16
+	if h.removals < minRemovals+cost/costPerRemoval {
 		return
 	}
 	h.removals = 0
 
-	discarded := h.last // number of the latest removal to discard
-	for _, c := range slices.Concat(h.cursors, h.direct) {
+	discardUpTo := h.last // number of the latest removal to discard
+	for _, c := range slices.Concat(h.cursors, h.directCursors) {
 		if c.watcher.Load() != nil {
-			discarded = min(discarded, c.passed())
+			discardUpTo = min(discardUpTo, c.passed())
 		}
 	}
-	size := 0
+	unreadBytes := 0
 	for _, x := range slices.Backward(events) {
-		if x.number <= discarded {
+		if x.number <= discardUpTo {
 			break
 		}
 		if x.number == x.removed.Load() {
-			size += entryBytes + len(x.Name)
+			unreadBytes += entryBytes + len(x.Name)
 		}
-		if size > removedBytesMax {
-			discarded = x.number
-			h.lost.Store(discarded) // must precede the new list; see cursor.next
+		if unreadBytes > removedBytesMax {
+			discardUpTo = x.number
+			h.lost.Store(discardUpTo) // must precede the new list; see cursor.next
 			break
 		}
 	}
 
-	kept := slices.DeleteFunc(slices.Clone(events), func(x event) bool { return x.isRemovedBy(discarded) })
+	kept := slices.DeleteFunc(slices.Clone(events), func(x event) bool { return x.wasRemovedAsOf(discardUpTo) })
 	h.events.Store(&kept)
 }
 
-// isRemovedBy reports whether the removal of the destination has at most this event number.
-func (e *entry) isRemovedBy(number uint64) bool {
+// wasRemovedAsOf reports whether the removal of the destination has at most this event number.
+func (e *entry) wasRemovedAsOf(number uint64) bool {
 	removed := e.removed.Load()
 	return removed != 0 && removed <= number
 }
@@ -252,7 +258,8 @@ func (dir *Directory) Invite(d destination.Destination, audience *access.Audienc
 		if e == nil || e.audience != audience {
 			return
 		}
-		if _, repeated := e.invited.LoadOrStore(user, h.last+1); !repeated {
+		_, alreadyInvited := e.invited.LoadOrStore(user, h.last+1)
+		if !alreadyInvited {
 			h.addEvent(e, &user)
 		}
 	})

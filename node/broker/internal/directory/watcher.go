@@ -29,19 +29,19 @@ type identity struct {
 }
 
 // maySee reports whether the user may use a destination without an invitation.
-func (v *identity) maySee(e *entry) bool {
+func (id *identity) maySee(e *entry) bool {
 	switch {
-	case v.permissions == nil:
+	case id.permissions == nil:
 		return true
 	case e.audience != nil:
-		return e.audience.MaySendUninvited(v.user, v.permissions) == nil
+		return e.audience.MaySendUninvited(id.user, id.permissions) == nil
 	}
-	return v.permissions.MayReceive(e.Destination) == nil || v.permissions.MaySend(e.Destination) == nil
+	return id.permissions.MayReceive(e.Destination) == nil || id.permissions.MaySend(e.Destination) == nil
 }
 
-// isInvitedBy reports whether the user has an invitation with at most this event number.
-func (v *identity) isInvitedBy(e *entry, number uint64) bool {
-	invited, found := e.invited.Load(v.user)
+// wasInvitedAsOf reports whether the user has an invitation with at most this event number.
+func (id *identity) wasInvitedAsOf(e *entry, number uint64) bool {
+	invited, found := e.invited.Load(id.user)
 	return found && invited.(uint64) <= number
 }
 
@@ -83,7 +83,7 @@ type Watcher struct {
 	viewer *Viewer
 	kinds  []destination.Kind
 	wake   func()
-	direct bool
+	direct bool        // see NewDirectWatcher
 	waking atomic.Bool // Run is about to call wake
 
 	mu      sync.Mutex
@@ -147,7 +147,7 @@ func (w *Watcher) Start() {
 		h.mu.Lock()
 		c.start = h.last
 		if w.direct {
-			h.direct = append(h.direct, c)
+			h.directCursors = append(h.directCursors, c)
 		} else {
 			h.cursors = append(h.cursors, c)
 		}
@@ -177,9 +177,10 @@ func (w *Watcher) closeCursors() {
 		h := c.h
 		h.mu.Lock()
 		h.stopped++
-		if 2*h.stopped > len(h.cursors)+len(h.direct) {
+		// Copy the lists only when more than half of their cursors are closed.
+		if 2*h.stopped > len(h.cursors)+len(h.directCursors) {
 			h.cursors = slices.DeleteFunc(slices.Clone(h.cursors), isClosed)
-			h.direct = slices.DeleteFunc(slices.Clone(h.direct), isClosed)
+			h.directCursors = slices.DeleteFunc(slices.Clone(h.directCursors), isClosed)
 			h.stopped = 0
 		}
 		h.mu.Unlock()
@@ -246,10 +247,12 @@ func (h *history) eventsAfter(number uint64) []event {
 // passed returns the event number up to which removed destinations no longer concern the watcher.
 func (c *cursor) passed() uint64 { return max(c.start, c.read.Load()) }
 
+// hasOverflowed reports whether the history has discarded a removal that the watcher has not read.
 func (c *cursor) hasOverflowed() bool { return c.h.lost.Load() > c.passed() }
 
 // next returns the next event for a viewer with the current identity.
 func (c *cursor) next(current *identity) (advisory.Event, bool) {
+	// After a change of the permissions, first announce the destinations that have become visible.
 	for c.previous != nil || c.identity != current {
 		if c.previous == nil {
 			c.previous = c.identity
@@ -267,19 +270,19 @@ func (c *cursor) next(current *identity) (advisory.Event, bool) {
 	}
 	for _, x := range events {
 		c.read.Store(x.number)
-		if !x.isRemovedBy(c.start) && c.identity.isToldOf(x) {
-			return advisory.Event{Destination: x.Destination, Removed: x.isRemovedBy(x.number)}, true
+		if !x.wasRemovedAsOf(c.start) && c.identity.isToldOf(x) {
+			return advisory.Event{Destination: x.Destination, Removed: x.wasRemovedAsOf(x.number)}, true
 		}
 	}
 	return advisory.Event{}, false
 }
 
 // isToldOf reports whether an event changes the destinations that the user can see.
-func (v *identity) isToldOf(x event) bool {
+func (id *identity) isToldOf(x event) bool {
 	if x.guest != nil {
-		return *x.guest == v.user && !v.maySee(x.entry)
+		return *x.guest == id.user && !id.maySee(x.entry)
 	}
-	return v.maySee(x.entry) || v.isInvitedBy(x.entry, x.number)
+	return id.maySee(x.entry) || id.wasInvitedAsOf(x.entry, x.number)
 }
 
 // nextNewlyVisible returns the next destination that the cursor has skipped for c.previous, and that
@@ -291,10 +294,10 @@ func (c *cursor) nextNewlyVisible() *entry {
 			break
 		}
 		c.repeated = x.number
-		if x.guest != nil || x.isRemovedBy(c.passed()) {
+		if x.guest != nil || x.wasRemovedAsOf(c.passed()) {
 			continue
 		}
-		announced := c.previous.maySee(x.entry) || c.previous.isInvitedBy(x.entry, read)
+		announced := c.previous.maySee(x.entry) || c.previous.wasInvitedAsOf(x.entry, read)
 		if !announced && c.identity.maySee(x.entry) {
 			return x.entry
 		}

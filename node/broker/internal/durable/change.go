@@ -21,13 +21,13 @@ type pendingChange struct {
 	compiled compiledSelector
 }
 
-// passSelector moves the selector to the subscription that the change has created, or releases it if d is
-// nil. The caller holds Table.mu.
-func (c *pendingChange) passSelector(d *subscription) {
+// passSelector moves the selector to the subscription that the change has created, or releases it if
+// created is nil or has another selector. The caller holds Table.mu.
+func (c *pendingChange) passSelector(created *subscription) {
 	s := c.compiled.selector
-	usesSelector := d != nil && s != nil && s.String() == d.Selector
+	usesSelector := created != nil && s != nil && s.String() == created.Selector
 	if usesSelector {
-		d.compiled = c.compiled
+		created.compiled = c.compiled
 	} else {
 		c.compiled.memory.Release()
 	}
@@ -72,11 +72,15 @@ func (ds *Table) beginRemoval(id key) (*proposal.Proposal, error) {
 		return nil, fmt.Errorf("%w: subscription %s has an active consumer", brokererr.ErrInUse, name)
 	}
 	p := &proposal.Proposal{}
-	p.Add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 256)
+	removal := record.Unsubscribe{ClientID: id.client, Name: id.name}
+	const sizeHint = 256
+	p.Add(record.TypeUnsubscribe, removal.AppendTo, sizeHint)
 	ds.beginChangeLocked(p, id, onRequest)
 	return p, nil
 }
 
+// beginChangeLocked records p as the pending change of a subscription. The change ends if p is refused.
+// The caller holds ds.mu.
 func (ds *Table) beginChangeLocked(p *proposal.Proposal, id key, cause changeCause) {
 	change := &pendingChange{cause: cause, done: make(chan struct{})}
 	ds.changes[id] = change

@@ -118,8 +118,9 @@ func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *s
 		}
 	}
 
-	d, err := c.ensureSubscription(want, compiled)
+	sub, err := c.ensureSubscription(want, compiled)
 	isRefused := errors.Is(err, brokererr.ErrDestination) || errors.Is(err, brokererr.ErrFull)
+	// Unless it was refused, the record may commit even after an error. Close must delete the subscription.
 	if isGenerated(id.client) && !isRefused {
 		c.generated[id] = true
 	}
@@ -130,10 +131,11 @@ func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *s
 		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
 	}
 
-	hold = Hold{Queue: d.queue, Selector: d.compiled.selector, Release: func() { c.table.release(id) }}
-	if !d.isUncompiled() {
+	hold = Hold{Queue: sub.queue, Selector: sub.compiled.selector, Release: func() { c.table.release(id) }}
+	if !sub.isUncompiled() {
 		return hold, nil
 	}
+	// The table has no compiled selector, so the hold reserves the memory for its own copy.
 	memory, err := c.table.cfg.SelectorMemory.ReserveStored(compiled, 0)
 	if err != nil {
 		return Hold{}, err
@@ -174,6 +176,7 @@ func topicSet(list string) []string {
 	return slices.Compact(slices.Sorted(strings.SplitSeq(list, ",")))
 }
 
+// checkDurable returns an error unless the client ID and the name are valid for a durable subscription.
 func (c *Client) checkDurable(name string) error {
 	if c.user.DurableID() == "" {
 		return fmt.Errorf("%w: a durable subscription requires a client ID; in STOMP, set the client-id header of CONNECT",
@@ -194,9 +197,9 @@ func (c *Client) checkDurable(name string) error {
 // from the permissions.
 func (c *Client) acquire(id key) (*subscription, error) {
 	for {
-		d, changing, err := c.tryAcquire(id)
+		sub, changing, err := c.tryAcquire(id)
 		if changing == nil {
-			return d, err
+			return sub, err
 		}
 		if err := c.awaitChange(changing); err != nil {
 			return nil, err
@@ -207,14 +210,15 @@ func (c *Client) acquire(id key) (*subscription, error) {
 // mayUseDurable returns an error unless the client may resume, replace or delete a durable
 // subscription, which may be nil. A subscription that was created anonymously or without
 // authentication has no owner. It requires permission to receive from its topics.
-func (c *Client) mayUseDurable(d *subscription) error {
+func (c *Client) mayUseDurable(sub *subscription) error {
 	switch {
-	case d == nil || c.user.Permissions == nil || d.Owner == c.user.Login:
+	case sub == nil || c.user.Permissions == nil || sub.Owner == c.user.Login:
 		return nil
-	case d.Owner == "":
-		return c.user.MayReceive(d.topics)
+	case sub.Owner == "":
+		return c.user.MayReceive(sub.topics)
 	}
-	return fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user", brokererr.ErrDestination, d.Name, d.ClientID)
+	return fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user",
+		brokererr.ErrDestination, sub.Name, sub.ClientID)
 }
 
 // ensureSubscription creates or replaces a subscription unless an identical one exists. It returns
@@ -223,21 +227,21 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 	id := key{client: want.ClientID, name: want.Name}
 	for {
 		c.table.mu.RLock()
-		d := c.table.byID[id]
+		existing := c.table.byID[id]
 		change := c.table.changes[id]
 		used := c.table.weight
 		c.table.mu.RUnlock()
-		if d != nil && change != nil { // the change may remove d
+		if existing != nil && change != nil { // the change may remove the subscription
 			if err := c.awaitChange(change.done); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if d != nil && d.Subscribe == want {
-			return d, nil
+		if existing != nil && existing.Subscribe == want {
+			return existing, nil
 		}
 
-		if err := c.table.checkRoom(&want, d, used); err != nil {
+		if err := c.table.checkRoom(&want, existing, used); err != nil {
 			return nil, err
 		}
 		topics := strings.Count(want.Destination, ",") + 1
@@ -283,12 +287,12 @@ func (c *Client) Delete(name string) error {
 		return err
 	}
 	id := key{c.user.DurableID(), name}
-	d, err := c.acquire(id)
+	existing, err := c.acquire(id)
 	if err != nil {
 		return err
 	}
 	defer c.table.release(id)
-	if d == nil {
+	if existing == nil {
 		return fmt.Errorf("%w: client %q has no durable subscription %q", brokererr.ErrDestination, id.client, id.name)
 	}
 	removal := record.Unsubscribe{ClientID: id.client, Name: id.name}
@@ -315,14 +319,14 @@ func (c *Client) JoinGroup(d destination.Destination) (err error) {
 
 // tryAcquire is like acquire, but does not wait. During a change, it does not acquire the
 // subscription, and returns a channel that is closed when the change ends.
-func (c *Client) tryAcquire(id key) (d *subscription, changing <-chan struct{}, err error) {
+func (c *Client) tryAcquire(id key) (sub *subscription, changing <-chan struct{}, err error) {
 	ds := c.table
-	d = ds.findByID(id)
-	if err := c.mayUseDurable(d); err != nil {
+	sub = ds.findByID(id)
+	if err := c.mayUseDurable(sub); err != nil {
 		return nil, nil, err
 	}
 	ds.mu.Lock()
-	if ds.byID[id] != d { // the permission was checked for a replaced subscription
+	if ds.byID[id] != sub { // the permission was checked for a replaced subscription
 		ds.mu.Unlock()
 		return c.tryAcquire(id)
 	}
@@ -334,7 +338,7 @@ func (c *Client) tryAcquire(id key) (d *subscription, changing <-chan struct{}, 
 		return nil, nil, fmt.Errorf("%w: the durable subscription %q of client %q is in use", brokererr.ErrDestination, id.name, id.client)
 	}
 	ds.inUse[id] = true
-	return d, nil, nil
+	return sub, nil, nil
 }
 
 // proposeRecord proposes a subscribe or unsubscribe record after the session's earlier operations,
@@ -345,15 +349,16 @@ func (c *Client) proposeRecord(id key, typ record.Type, encode func([]byte) []by
 		return err
 	}
 	p := &proposal.Proposal{}
-	var got proposal.Outcome
-	p.Add(typ, encode, 256)
+	var outcome proposal.Outcome
+	const sizeHint = 256
+	p.Add(typ, encode, sizeHint)
 	applied := c.table.beginChange(p, id, s)
-	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { got = o }))
+	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { outcome = o }))
 	if err := c.session.Commit(p); err != nil {
 		return err
 	}
-	if got.End != proposal.Committed {
-		return got.Err()
+	if outcome.End != proposal.Committed {
+		return outcome.Err()
 	}
 	return c.awaitChange(applied)
 }

@@ -35,10 +35,14 @@ func (c *Client) Close() {
 // runOrphanRemovals deletes the subscriptions whose connection has ended, until the term ends.
 func (ds *Table) runOrphanRemovals() {
 	ctx := ds.term.Context()
-	ds.orphans.Run(ctx, 1000, func(list []key) bool {
+	const batchMax = 1000
+	ds.orphans.Run(ctx, batchMax, func(list []key) bool {
 		failed := ds.removeAll(ctx, list)
 		ds.orphans.Add(failed...)
-		return len(failed) == 0 || sleep.For(ctx, term.RetryInterval)
+		if len(failed) == 0 {
+			return true
+		}
+		return sleep.For(ctx, term.RetryInterval)
 	})
 }
 
@@ -54,7 +58,7 @@ func (ds *Table) removeAll(ctx context.Context, list []key) (failed []key) {
 	return failed
 }
 
-// existsOrChanges is also true for a subscription whose creation has not been applied yet.
+// existsOrChanges reports whether a subscription exists or has a pending change, such as its creation.
 func (ds *Table) existsOrChanges(id key) bool {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()

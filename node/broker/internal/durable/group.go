@@ -35,10 +35,10 @@ func (ds *Table) groupRecord(queue string) (record.Subscribe, bool) {
 func (ds *Table) warnUnroutedGroups() {
 	count := 0
 	example := ""
-	for _, d := range ds.byID {
-		if d.ClientID == "" && len(d.groups) == 0 {
+	for _, sub := range ds.byID {
+		if sub.ClientID == "" && len(sub.groups) == 0 {
 			count++
-			example = d.Name
+			example = sub.Name
 		}
 	}
 	if count > 0 {
@@ -50,19 +50,19 @@ func (ds *Table) warnUnroutedGroups() {
 
 // GroupQueues returns the queues of the consumer groups of a route target that receive a message from
 // a topic. It reuses buffer.
-func (ds *Table) GroupQueues(buffer []string, t *route.Target, topic string, m *topicindex.Selection) []string {
+func (ds *Table) GroupQueues(buffer []string, target *route.Target, topic string, selection *topicindex.Selection) []string {
 	queues := buffer[:0]
 	ds.mu.RLock()
-	for g := range ds.groups[t].PatternsMatching(topic) {
+	for g := range ds.groups[target].PatternsMatching(topic) {
 		queues = append(queues, g.Queue)
 	}
 	ds.mu.RUnlock()
-	if !t.SelectorAware() {
+	if !target.SelectorAware() {
 		return queues
 	}
-	m.SetSource(destination.TopicNamed(topic))
-	ds.selectors.byQueue.Prepare(m)
-	return slices.DeleteFunc(queues, func(queue string) bool { return !ds.selectors.selects(queue, m) })
+	selection.SetSource(destination.TopicNamed(topic))
+	ds.selectors.byQueue.Prepare(selection)
+	return slices.DeleteFunc(queues, func(queue string) bool { return !ds.selectors.selects(queue, selection) })
 }
 
 // A Member is the membership of one consumer in consumer groups. The zero value has no groups.
@@ -88,8 +88,8 @@ func (ds *Table) RemoveMember(m *Member) {
 		if ds.members[name] == 0 {
 			delete(ds.members, name)
 		}
-		if d := ds.byID[key{name: name}]; d != nil {
-			d.idleTimer.Restart()
+		if group := ds.byID[key{name: name}]; group != nil {
+			group.idleTimer.Restart()
 		}
 		ds.mu.Unlock()
 	}
@@ -100,27 +100,27 @@ func (ds *Table) RemoveMember(m *Member) {
 // committed. After a success, the caller must call ReleaseSelectors. Errors: ErrFull, ErrClosed and errors
 // from the Proposer.
 func (c *Client) RegisterSelectors(m *Member, from []destination.Destination, s *selector.Selector) error {
-	t := c.table.selectors
+	selectors := c.table.selectors
 	for _, d := range from {
 		if !c.table.cfg.Routes.UsesSelectorOf(d) {
 			continue
 		}
-		x, written, err := t.add(d, s)
+		added, written, err := selectors.add(d, s)
 		if err != nil {
-			t.release(m.selectors)
+			selectors.release(m.selectors)
 			m.selectors = nil
 			return err
 		}
-		m.selectors = append(m.selectors, x)
+		m.selectors = append(m.selectors, added)
 		if written == nil {
 			continue
 		}
-		t.writes.Add(x)
+		selectors.writes.Add(added)
 		// Accept the consumer even if the disk is full, because only consumers can free space.
 		// runWrites retries the write.
-		err = t.term.Await(c.ctx, written).Err()
+		err = selectors.term.Await(c.ctx, written).Err()
 		if err != nil && !errors.Is(err, brokererr.ErrDiskFull) {
-			t.release(m.selectors)
+			selectors.release(m.selectors)
 			m.selectors = nil
 			return err
 		}

@@ -19,7 +19,9 @@ func (ds *Table) SchedulePurge(queue string) { ds.purges.Add(queue) }
 
 // purgeAbandoned schedules the purges that earlier leaders did not finish.
 func (ds *Table) purgeAbandoned() {
-	for _, name := range slices.Concat(ds.queues.FindStored(destination.Internal), ds.term.Store().Index().Paused()) {
+	stored := ds.queues.FindStored(destination.Internal)
+	paused := ds.term.Store().Index().Paused()
+	for _, name := range slices.Concat(stored, paused) {
 		if _, abandoned := ds.findByQueue(name); abandoned {
 			ds.SchedulePurge(name)
 		}
@@ -30,7 +32,12 @@ func (ds *Table) purgeAbandoned() {
 func (ds *Table) runPurges() {
 	ds.purges.Run(ds.term.Context(), math.MaxInt, func(names []string) bool {
 		slices.Sort(names)
-		return !slices.ContainsFunc(slices.Compact(names), func(name string) bool { return !ds.deleteQueue(name) })
+		for _, name := range slices.Compact(names) {
+			if !ds.deleteQueue(name) {
+				return false
+			}
+		}
+		return true
 	})
 }
 
@@ -40,13 +47,17 @@ func (ds *Table) deleteQueue(queue string) bool {
 	ds.queues.Abandon(queue)
 	if ds.term.Store().IsPaused(queue) {
 		p := &proposal.Proposal{}
-		p.Add(record.TypePause, record.Pause{Queue: queue}.AppendTo, 64+len(queue))
-		if ds.term.CommitBackground(p).End == proposal.Deposed {
+		resume := record.Pause{Queue: queue, Paused: false}
+		sizeHint := 64 + len(queue)
+		p.Add(record.TypePause, resume.AppendTo, sizeHint)
+		o := ds.term.CommitBackground(p)
+		if o.End == proposal.Deposed {
 			return false
 		}
 	}
 
-	for priority := range uint8(10) {
+	const priorities uint8 = 10
+	for priority := range priorities {
 		name := destination.Level(queue, priority)
 		if _, ok := ds.term.Store().Index().Queue(name); !ok {
 			continue
@@ -74,7 +85,8 @@ func (ds *Table) deleteQueue(queue string) bool {
 // deletes the level.
 func purgeProposal(level string, entries []index.Entry) *proposal.Proposal {
 	p := &proposal.Proposal{}
-	sizeHint := 64 + len(level) + 6*len(entries)
+	const recordBytes, sequenceBytes = 64, 6 // estimates
+	sizeHint := recordBytes + len(level) + sequenceBytes*len(entries)
 	if len(entries) == 0 {
 		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: level}.AppendTo, sizeHint)
 		return p

@@ -61,10 +61,10 @@ type consumerSelector struct {
 }
 
 // loadSelectors builds the table from the stored selectors and subscriptions.
-func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscription, l *selectorLoader) *selectorTable {
+func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscription, loader *selectorLoader) *selectorTable {
 	t := &selectorTable{
 		term:      tm,
-		memory:    l.budget,
+		memory:    loader.budget,
 		writes:    worklist.New[*consumerSelector](),
 		inherited: map[selectorKey][]*consumerSelector{},
 	}
@@ -74,14 +74,14 @@ func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscripti
 	}
 	for _, s := range tm.Store().Index().GroupSelectors() {
 		x := &consumerSelector{selectorKey: selectorKey{s.Queue, s.Selector}, id: s.ID}
-		x.compiledSelector = l.compile(x.text, 1)
+		x.compiledSelector = loader.compile(x.text, 1)
 		inherit(x)
 	}
-	for _, d := range stored {
-		isUnawareGroup := d.ClientID == "" && !d.SelectorAware
-		if isUnawareGroup && slices.ContainsFunc(routes.Groups(d.Name), route.Group.SelectorAware) {
+	for _, sub := range stored {
+		isUnawareGroup := sub.ClientID == "" && !sub.SelectorAware
+		if isUnawareGroup && slices.ContainsFunc(routes.Groups(sub.Name), route.Group.SelectorAware) {
 			// The route has just become selector-aware, so the group's selectors are unknown.
-			inherit(&consumerSelector{selectorKey: selectorKey{queue: d.Name}})
+			inherit(&consumerSelector{selectorKey: selectorKey{queue: sub.Name}})
 		}
 	}
 	return t
@@ -90,17 +90,17 @@ func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscripti
 // selects reports whether a consumer of the queue may select the message. An undecided selector counts,
 // because the consumer evaluates it again. As in ActiveMQ, only the consumers that name a wildcard queue
 // count for it.
-func (t *selectorTable) selects(queue string, m *topicindex.Selection) bool {
+func (t *selectorTable) selects(queue string, selection *topicindex.Selection) bool {
 	candidates := make([]*consumerSelector, 0, 16)
 	t.mu.RLock()
 	if destination.IsPattern(queue) {
-		candidates = t.byQueue.AppendExactCandidates(candidates, queue, m)
+		candidates = t.byQueue.AppendExactCandidates(candidates, queue, selection)
 	} else {
-		candidates = t.byQueue.AppendCandidates(candidates, queue, m)
+		candidates = t.byQueue.AppendCandidates(candidates, queue, selection)
 	}
 	t.mu.RUnlock()
 	return slices.ContainsFunc(candidates, func(x *consumerSelector) bool {
-		return m.Evaluate(x.selector) != selector.NoMatch
+		return selection.Evaluate(x.selector) != selector.NoMatch
 	})
 }
 
@@ -115,24 +115,24 @@ func (t *selectorTable) add(
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var x *consumerSelector
+	var entry *consumerSelector
 	if list := t.inherited[key]; len(list) > 0 {
-		x = list[0]
+		entry = list[0]
 		t.inherited[key] = list[1:]
-		if x.id != "" {
-			return x, nil, nil
+		if entry.id != "" {
+			return entry, nil, nil
 		}
 	} else {
 		memory, err := t.memory.ReserveToStore(s, 1)
 		if err != nil {
 			return nil, nil, err
 		}
-		x = &consumerSelector{selectorKey: key, compiledSelector: compiledSelector{selector: s, memory: memory}}
-		t.byQueue.Add(x.queue, x, s)
+		entry = &consumerSelector{selectorKey: key, compiledSelector: compiledSelector{selector: s, memory: memory}}
+		t.byQueue.Add(entry.queue, entry, s)
 	}
-	x.id = t.term.NextID(nil)
-	x.written = make(chan proposal.Outcome, 1)
-	return x, x.written, nil
+	entry.id = t.term.NextID(nil)
+	entry.written = make(chan proposal.Outcome, 1)
+	return entry, entry.written, nil
 }
 
 // release starts the removal of selectors. It returns the channels that receive the outcomes of the
@@ -165,14 +165,17 @@ func (t *selectorTable) runWrites() {
 			}
 			t.mu.Unlock()
 		}
-		for _, c := range waiting {
-			c <- o
+		for _, written := range waiting {
+			written <- o
 		}
 		if o.End == proposal.Committed || o.Permanent {
 			return true
 		}
 		t.writes.Add(list...)
-		return o.End != proposal.Deposed && sleep.For(t.term.Context(), term.RetryInterval)
+		if o.End == proposal.Deposed {
+			return false
+		}
+		return sleep.For(t.term.Context(), term.RetryInterval)
 	})
 }
 
@@ -193,7 +196,8 @@ func (t *selectorTable) prepareWrites(
 			removed = append(removed, x)
 		}
 		r := record.GroupSelector{ID: x.id, Queue: x.queue, Selector: x.text, Released: x.released}
-		p.Add(record.TypeGroupSelector, r.AppendTo, 512)
+		const sizeHint = 512
+		p.Add(record.TypeGroupSelector, r.AppendTo, sizeHint)
 	}
 	return p, waiting, removed
 }

@@ -21,7 +21,8 @@ type selectorLoader struct {
 	cause   error // why the last of them was not compiled
 }
 
-// compile returns the zero value if text is empty, invalid or too large.
+// compile parses a stored selector and reserves its memory. It returns the zero value if text is empty, is
+// invalid or does not fit, and counts the last two cases as skipped.
 func (l *selectorLoader) compile(text string, destinations int) compiledSelector {
 	if text == "" {
 		return compiledSelector{}

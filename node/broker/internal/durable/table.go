@@ -107,11 +107,11 @@ func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.R
 
 	loader := &selectorLoader{budget: cfg.SelectorMemory}
 	for _, s := range stored {
-		d := ds.newSubscription(s)
-		d.compiled = loader.compile(d.Selector, len(d.topics))
-		id := key{client: d.ClientID, name: d.Name}
-		ds.swapSubscription(id, d)
-		if isGenerated(d.ClientID) {
+		sub := ds.newSubscription(s)
+		sub.compiled = loader.compile(sub.Selector, len(sub.topics))
+		id := key{client: sub.ClientID, name: sub.Name}
+		ds.swapSubscription(id, sub)
+		if isGenerated(sub.ClientID) {
 			ds.orphans.Add(id)
 		}
 	}
@@ -162,29 +162,29 @@ func weightOf(topics string) int {
 	return 1 + separators/levelsEach
 }
 
-func (ds *Table) newSubscription(d index.Subscription) *subscription {
-	x := &subscription{Subscribe: d.Subscribe, queue: queueName(&d.Subscribe, d.Position)}
-	for name := range strings.SplitSeq(d.Destination, ",") {
-		x.topics = append(x.topics, destination.TopicNamed(name))
+func (ds *Table) newSubscription(stored index.Subscription) *subscription {
+	sub := &subscription{Subscribe: stored.Subscribe, queue: queueName(&stored.Subscribe, stored.Position)}
+	for name := range strings.SplitSeq(stored.Destination, ",") {
+		sub.topics = append(sub.topics, destination.TopicNamed(name))
 	}
-	if d.ClientID == "" {
-		x.groups = ds.cfg.Routes.Groups(d.Name)
+	if stored.ClientID == "" {
+		sub.groups = ds.cfg.Routes.Groups(stored.Name)
 	}
-	return x
+	return sub
 }
 
 // isUncompiled reports whether the subscription has a selector that senders cannot evaluate.
 func (d *subscription) isUncompiled() bool { return d.Selector != "" && d.compiled.selector == nil }
 
 // verdictFor reports whether the subscription receives a message.
-func (d *subscription) verdictFor(from *access.Identity, m *topicindex.Selection) selector.Verdict {
+func (d *subscription) verdictFor(from *access.Identity, selection *topicindex.Selection) selector.Verdict {
 	if d.NoLocal && d.belongsTo(from) {
 		return selector.NoMatch
 	}
 	if d.isUncompiled() {
 		return selector.Undecided
 	}
-	return m.Evaluate(d.compiled.selector)
+	return selection.Evaluate(d.compiled.selector)
 }
 
 // belongsTo reports whether a client, which may be nil, is the subscriber.
@@ -197,9 +197,9 @@ func (d *subscription) belongsTo(client *access.Identity) bool {
 
 // Subscribed applies a committed subscription. It replaces any with the same client ID and name.
 func (ds *Table) Subscribed(stored index.Subscription) {
-	d := ds.newSubscription(stored)
-	old, _ := ds.swapSubscription(key{client: d.ClientID, name: d.Name}, d)
-	if old != nil && old.queue != d.queue {
+	sub := ds.newSubscription(stored)
+	old, _ := ds.swapSubscription(key{client: sub.ClientID, name: sub.Name}, sub)
+	if old != nil && old.queue != sub.queue {
 		ds.SchedulePurge(old.queue)
 	}
 }
@@ -237,17 +237,18 @@ func (ds *Table) findByID(id key) *subscription {
 
 // findByQueue returns the subscription that owns a queue, or nil. It also reports whether the queue
 // belonged to a subscription that was deleted or replaced.
-func (ds *Table) findByQueue(queue string) (d *subscription, abandoned bool) {
+func (ds *Table) findByQueue(queue string) (sub *subscription, abandoned bool) {
 	client, name, _, ok := destination.SplitDurable(queue)
 	if !ok {
 		return nil, false
 	}
-	if d := ds.findByID(key{client, name}); d != nil && d.queue == queue {
-		return d, false
+	if sub := ds.findByID(key{client, name}); sub != nil && sub.queue == queue {
+		return sub, false
 	}
 	return nil, true
 }
 
+// release ends the use of an acquired subscription, and restarts its idle timer.
 func (ds *Table) release(id key) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -258,35 +259,35 @@ func (ds *Table) release(id key) {
 }
 
 // indexSubscription makes a subscription receive messages. The caller holds ds.mu.
-func (ds *Table) indexSubscription(d *subscription) {
-	if d.ClientID != "" {
-		for _, topic := range d.topics {
-			ds.byTopic.Add(topic.Name, d, d.compiled.selector)
+func (ds *Table) indexSubscription(sub *subscription) {
+	if sub.ClientID != "" {
+		for _, topic := range sub.topics {
+			ds.byTopic.Add(topic.Name, sub, sub.compiled.selector)
 		}
 	}
-	for _, g := range d.groups {
+	for _, g := range sub.groups {
 		ds.groups[g.Target].Add(g.Topic, g)
 	}
 }
 
 // unindexSubscription reverses indexSubscription.
-func (ds *Table) unindexSubscription(d *subscription) {
-	if d.ClientID != "" {
-		for _, topic := range d.topics {
-			ds.byTopic.Remove(topic.Name, d, d.compiled.selector)
+func (ds *Table) unindexSubscription(sub *subscription) {
+	if sub.ClientID != "" {
+		for _, topic := range sub.topics {
+			ds.byTopic.Remove(topic.Name, sub, sub.compiled.selector)
 		}
 	}
-	for _, g := range d.groups {
+	for _, g := range sub.groups {
 		ds.groups[g.Target].Remove(g.Topic, g)
 	}
 }
 
 // swapSubscription replaces a subscription and returns the previous one. Either may be nil. It
 // ends the subscription's pending change and returns its cause.
-func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, cause changeCause) {
-	if d != nil {
-		d.idleTimer = ds.newOfflineTimer(d)
-		for _, topic := range d.topics {
+func (ds *Table) swapSubscription(id key, sub *subscription) (old *subscription, cause changeCause) {
+	if sub != nil {
+		sub.idleTimer = ds.newOfflineTimer(sub)
+		for _, topic := range sub.topics {
 			ds.directory.AddReference(topic, nil)
 		}
 	}
@@ -295,7 +296,7 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 	change := ds.changes[id]
 	delete(ds.changes, id)
 	if change != nil {
-		change.passSelector(d)
+		change.passSelector(sub)
 	}
 	old = ds.byID[id]
 	if old != nil {
@@ -304,10 +305,10 @@ func (ds *Table) swapSubscription(id key, d *subscription) (old *subscription, c
 		delete(ds.byID, id)
 		ds.weight -= weightOf(old.Destination)
 	}
-	if d != nil {
-		ds.byID[id] = d
-		ds.weight += weightOf(d.Destination)
-		ds.indexSubscription(d)
+	if sub != nil {
+		ds.byID[id] = sub
+		ds.weight += weightOf(sub.Destination)
+		ds.indexSubscription(sub)
 	}
 	ds.mu.Unlock()
 
@@ -367,23 +368,23 @@ var candidateLists = sync.Pool{New: func() any { return new([]*subscription) }}
 // verdict is Match or Undecided. from is the sender, or nil if the broker sends. EachQueue holds no lock
 // while it evaluates selectors or calls f.
 func (ds *Table) EachQueue(
-	from *access.Identity, topic string, m *topicindex.Selection, f func(queue string, v selector.Verdict),
+	from *access.Identity, topic string, selection *topicindex.Selection, f func(queue string, v selector.Verdict),
 ) {
 	buffer := candidateLists.Get().(*[]*subscription)
-	ds.byTopic.Prepare(m)
+	ds.byTopic.Prepare(selection)
 	ds.mu.RLock()
-	candidates := ds.byTopic.AppendCandidates(*buffer, topic, m)
+	candidates := ds.byTopic.AppendCandidates(*buffer, topic, selection)
 	ds.mu.RUnlock()
 	seen := map[*subscription]bool{} // overlapping patterns of one subscription must not cause duplicates
-	for _, x := range candidates {
-		if len(x.topics) > 1 {
-			if seen[x] {
+	for _, sub := range candidates {
+		if len(sub.topics) > 1 {
+			if seen[sub] {
 				continue
 			}
-			seen[x] = true
+			seen[sub] = true
 		}
-		if verdict := x.verdictFor(from, m); verdict != selector.NoMatch {
-			f(x.queue, verdict)
+		if verdict := sub.verdictFor(from, selection); verdict != selector.NoMatch {
+			f(sub.queue, verdict)
 		}
 	}
 	clear(candidates)

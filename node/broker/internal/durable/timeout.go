@@ -20,33 +20,36 @@ type Expired struct {
 
 // A durableRemover removes one durable subscription after its offline timeout.
 type durableRemover struct {
-	ds *Table
-	d  *subscription
+	ds  *Table
+	sub *subscription
 }
 
 // newOfflineTimer returns the timer of a durable subscription, or nil if it has no offline timeout.
 // For the consumer group of a virtual topic, the policy of its queue applies instead.
-func (ds *Table) newOfflineTimer(d *subscription) *idle.Timer {
-	if d.ClientID == "" {
-		return ds.newGroupTimer(d)
+func (ds *Table) newOfflineTimer(sub *subscription) *idle.Timer {
+	if sub.ClientID == "" {
+		return ds.newGroupTimer(sub)
 	}
-	return ds.timers.NewTimer(durableRemover{ds, d}, ds.cfg.Policies.Lookup(destination.Topic, d.topics[0].Name).IdleTimeout)
+	topicPolicy := ds.cfg.Policies.Lookup(destination.Topic, sub.topics[0].Name)
+	return ds.timers.NewTimer(durableRemover{ds, sub}, topicPolicy.IdleTimeout)
 }
 
 // AddRemovalIfIdle implements idle.Removable.
 func (r durableRemover) AddRemovalIfIdle(p *proposal.Proposal) {
 	ds := r.ds
-	id := key{client: r.d.ClientID, name: r.d.Name}
-	unsettled := ds.queues.HasUnsettled(r.d.queue)
+	id := key{client: r.sub.ClientID, name: r.sub.Name}
+	unsettled := ds.queues.HasUnsettled(r.sub.queue)
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if ds.inUse[id] {
-		r.d.idleTimer.Restart()
+		r.sub.idleTimer.Restart()
 	}
-	if unsettled || !ds.hasTimedOutLocked(id, r.d) {
+	if unsettled || !ds.hasTimedOutLocked(id, r.sub) {
 		return
 	}
-	p.Add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo, 1024)
+	removal := record.Unsubscribe{ClientID: id.client, Name: id.name}
+	const sizeHint = 1024
+	p.Add(record.TypeUnsubscribe, removal.AppendTo, sizeHint)
 	ds.beginChangeLocked(p, id, byTimeout)
 }
 
@@ -58,22 +61,22 @@ func (ds *Table) hasTimedOutLocked(id key, d *subscription) bool {
 }
 
 // reportExpiry reports a removed subscription with its backlog. It must run before the purge.
-func (ds *Table) reportExpiry(d *subscription) {
-	if d.ClientID == "" { // a consumer group has no backlog when it is removed
-		ds.timers.LogRemoval(d.Name, "the consumer group had no messages and no consumers for "+d.idleTimer.Timeout().String())
+func (ds *Table) reportExpiry(sub *subscription) {
+	if sub.ClientID == "" { // a consumer group has no backlog when it is removed
+		ds.timers.LogRemoval(sub.Name, "the consumer group had no messages and no consumers for "+sub.idleTimer.Timeout().String())
 		return
 	}
-	x := Expired{ClientID: d.ClientID, Name: d.Name, Topic: destination.Join(d.topics), Timeout: d.idleTimer.Timeout()}
-	levels, _ := ds.term.Store().Levels(d.queue) // the queue does not exist before its first message
-	x.Messages = storage.CountMessages(levels)
-	ds.cfg.OnExpired(x)
+	expired := Expired{ClientID: sub.ClientID, Name: sub.Name, Topic: destination.Join(sub.topics), Timeout: sub.idleTimer.Timeout()}
+	levels, _ := ds.term.Store().Levels(sub.queue) // the queue does not exist before its first message
+	expired.Messages = storage.CountMessages(levels)
+	ds.cfg.OnExpired(expired)
 }
 
 // A groupRemover removes an inactive consumer group. The group needs its own timer, because its queue
 // does not exist before the first message.
 type groupRemover struct {
-	ds *Table
-	d  *subscription
+	ds  *Table
+	sub *subscription
 }
 
 // newGroupTimer returns the timer of a consumer group, or nil if the policy keeps the group.
@@ -89,16 +92,18 @@ func (ds *Table) newGroupTimer(d *subscription) *idle.Timer {
 // that arrives during the removal of the group stays in the queue.
 func (r groupRemover) AddRemovalIfIdle(p *proposal.Proposal) {
 	ds := r.ds
-	id := key{name: r.d.Name}
+	id := key{name: r.sub.Name}
 	exists, active := ds.queues.Activity(id.name)
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if active || ds.members[id.name] > 0 {
-		r.d.idleTimer.Restart()
+		r.sub.idleTimer.Restart()
 	}
-	if exists || !ds.hasTimedOutLocked(id, r.d) {
+	if exists || !ds.hasTimedOutLocked(id, r.sub) {
 		return
 	}
-	p.Add(record.TypeUnsubscribe, record.Unsubscribe{Name: id.name}.AppendTo, 1024)
+	removal := record.Unsubscribe{Name: id.name}
+	const sizeHint = 1024
+	p.Add(record.TypeUnsubscribe, removal.AppendTo, sizeHint)
 	ds.beginChangeLocked(p, id, byTimeout)
 }

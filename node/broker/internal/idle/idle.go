@@ -93,6 +93,7 @@ func (r *Remover) NewTimer(owner Removable, timeout time.Duration) *Timer {
 	}
 	t := &Timer{term: r.term, owner: owner, timeout: timeout}
 	t.Restart()
+	// The runtime timer must not fire before it is stored. scheduleCheck sets its real duration.
 	t.timer.Store(time.AfterFunc(math.MaxInt64, func() { r.due.Add(t) }))
 	t.scheduleCheck()
 	return t
@@ -101,7 +102,8 @@ func (r *Remover) NewTimer(owner Removable, timeout time.Duration) *Timer {
 func (t *Timer) termAge() time.Duration { return t.term.Now().Sub(t.term.Began()) }
 
 func (t *Timer) remaining() time.Duration {
-	return t.timeout - (t.termAge() - time.Duration(t.lastUse.Load()))
+	unusedFor := t.termAge() - time.Duration(t.lastUse.Load())
+	return t.timeout - unusedFor
 }
 
 // Timeout returns the time without use after which the timer expires.
@@ -112,10 +114,12 @@ func (t *Timer) Restart() {
 	if t == nil {
 		return
 	}
-	// An earlier time must not replace that of a concurrent call.
+	// An earlier time must not replace that of a concurrent call. The clock is read after Load, so the new
+	// time is never before last. If another call stores its time in between, the swap fails.
 	for {
 		last := t.lastUse.Load()
-		if t.lastUse.CompareAndSwap(last, int64(t.termAge())) {
+		now := int64(t.termAge())
+		if t.lastUse.CompareAndSwap(last, now) {
 			return
 		}
 	}

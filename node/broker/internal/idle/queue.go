@@ -74,7 +74,8 @@ func (r queueRemover) AddRemovalIfIdle(p *proposal.Proposal) {
 	}
 
 	for _, l := range levels {
-		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 1024)
+		const sizeHint = 1024
+		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, sizeHint)
 	}
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
 		if o.End == proposal.Committed {

@@ -42,14 +42,14 @@ func (l *Summary) Add(key, reason string) {
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.pending, func(e eventCount) bool { return e.key == key })
 	switch {
-	case i >= 0:
+	case i >= 0: // the key already has an entry
 	case len(l.pending) < summaryLinesMax:
 		i = len(l.pending)
 		l.pending = append(l.pending, eventCount{key: key})
 	case len(l.pending) == summaryLinesMax:
 		l.pending = append(l.pending, eventCount{key: "(other " + l.field + "s)"})
-		fallthrough
-	default:
+		i = summaryLinesMax
+	default: // all further keys share the last entry
 		i = summaryLinesMax
 	}
 	l.pending[i].reason = reason
@@ -60,6 +60,7 @@ func (l *Summary) Add(key, reason string) {
 	}
 }
 
+// onTimer logs the pending events and starts another interval. If there are none, it ends the rate limit.
 func (l *Summary) onTimer() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +75,8 @@ func (l *Summary) onTimer() {
 // logPending logs and clears the pending events. The caller holds l.mu.
 func (l *Summary) logPending() {
 	for _, e := range l.pending {
-		l.log(l.field, e.key, "count", e.count, "cause", e.reason[:min(len(e.reason), ReasonMax)])
+		reason := e.reason[:min(len(e.reason), ReasonMax)]
+		l.log(l.field, e.key, "count", e.count, "cause", reason)
 	}
 	l.pending = l.pending[:0]
 }

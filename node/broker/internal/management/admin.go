@@ -140,10 +140,10 @@ func parseRefs(texts []string) (refs []messageRef, err error) {
 // runs after each full batch. An error does not undo earlier batches. Errors: ErrNoQueue, ErrRef,
 // ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
-	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e index.Entry) error {
-		removed, ok := w.withdrawMessage(r, e)
+	return a.runBulk(ctx, name, refs, progress, func(op *bulkOperation, ref messageRef, e index.Entry) error {
+		removed, ok := op.withdrawMessage(ref, e)
 		if ok {
-			w.addRemoval(removed)
+			op.addRemoval(removed)
 		}
 		return nil
 	})
@@ -164,39 +164,41 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progre
 			return adminapi.Progress{}, fmt.Errorf("%w: the source and the target are the same queue", brokererr.ErrDestination)
 		}
 	}
-	return a.runBulk(ctx, name, refs, progress, func(w *bulkOperation, r messageRef, e index.Entry) error {
-		return a.moveOne(w, to, r, e)
+	return a.runBulk(ctx, name, refs, progress, func(op *bulkOperation, ref messageRef, e index.Entry) error {
+		return a.moveOne(op, to, ref, e)
 	})
 }
 
-func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry) error {
-	old, gone, err := a.term.Store().Read(w.levelName(r.priority), e.Sequence, e.Position)
+// moveOne adds the move of one message to the operation's batch. If to is "", the target is the message's
+// original queue. It skips a message that cannot be moved, and returns only read errors.
+func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.Entry) error {
+	stored, gone, err := a.term.Store().Read(op.levelName(ref.priority), e.Sequence, e.Position)
 	if err != nil || gone {
 		return err
 	}
-	m := old.Message
+	m := stored.Message
 	if to == "" {
 		to = a.router.OriginalQueue(&m)
-		if to == "" || to == w.name {
-			w.skipMessage("some messages have no original queue; specify a target queue")
+		if to == "" || to == op.name {
+			op.skipMessage("some messages have no original queue; specify a target queue")
 			return nil
 		}
 		if message.IsUnrouted(&m, destination.QueueNamed(to)) {
-			w.skipMessage(
+			op.skipMessage(
 				"some messages have not passed the routes of their original queue; use baton queue forward to route them, or specify that queue as the target")
 			return nil
 		}
 	}
 
-	before := w.p.Resources()
-	err = a.router.ReserveQueue(w.p, to)
+	before := op.p.Resources()
+	err = a.router.ReserveQueue(op.p, to)
 	if err != nil {
-		w.skipMessage(err.Error())
+		op.skipMessage(err.Error())
 		return nil
 	}
-	removed, ok := w.withdrawMessage(r, e)
+	removed, ok := op.withdrawMessage(ref, e)
 	if !ok {
-		w.p.ReleaseSince(before)
+		op.p.ReleaseSince(before)
 		return nil
 	}
 
@@ -210,7 +212,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 		}
 	}
 	message.AddRedeliveryFlags(&m, removed.redelivered, removed.inherited)
-	if message.IsDeadLetter(&m) && a.policies.IsDeadLetterQueue(w.name) {
+	if message.IsDeadLetter(&m) && a.policies.IsDeadLetterQueue(op.name) {
 		m.Deadline = 0 // dead-letter.expiry applies only in the dead-letter queue
 	}
 	// Reset the redelivery count, so that the message gets all delivery attempts of the target
@@ -218,7 +220,7 @@ func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e index.Entry
 	m.Deadline = a.router.Deadline(to, &m)
 	m.Redeliveries = 0
 	m.DedupID = ""
-	w.addMove(removed, to, m)
+	op.addMove(removed, to, m)
 	return nil
 }
 
@@ -229,24 +231,24 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 	slices.SortFunc(list, func(x, y index.Subscription) int {
 		return cmp.Or(cmp.Compare(x.ClientID, y.ClientID), cmp.Compare(x.Name, y.Name))
 	})
-	out := make([]adminapi.Subscription, len(list))
-	for i, d := range list {
-		queue, topics := a.features.Durables.Describe(d)
-		out[i] = adminapi.Subscription{
-			ClientID:    d.ClientID,
-			Name:        d.Name,
-			Selector:    selector.Condition(d.Selector),
-			NoLocal:     d.NoLocal,
+	rows := make([]adminapi.Subscription, len(list))
+	for i, sub := range list {
+		queue, topics := a.features.Durables.Describe(sub)
+		rows[i] = adminapi.Subscription{
+			ClientID:    sub.ClientID,
+			Name:        sub.Name,
+			Selector:    selector.Condition(sub.Selector),
+			NoLocal:     sub.NoLocal,
 			Queue:       destination.Label(queue),
 			Destination: destination.Join(topics),
 		}
-		if d := a.queues.Find(queue); d != nil {
-			out[i].Consumers = countConsumers(d)
+		if loaded := a.queues.Find(queue); loaded != nil {
+			rows[i].Consumers = countConsumers(loaded)
 		}
 		levels, _ := a.term.Store().Levels(queue) // the queue does not exist before its first message
-		out[i].Depth = storage.CountMessages(levels)
+		rows[i].Depth = storage.CountMessages(levels)
 	}
-	return out
+	return rows
 }
 
 // PauseQueue pauses or resumes delivery from a queue and waits for the commit. The state survives a
@@ -263,12 +265,14 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 	if a.term.Store().IsPaused(stored) == paused {
 		return nil
 	}
+	// Only an existing queue can be paused, but a paused name can always be resumed.
 	_, err := a.indexLevels(stored)
 	if err != nil && paused && a.queues.Find(stored) == nil {
 		return err
 	}
 	p := &proposal.Proposal{}
-	p.Add(record.TypePause, record.Pause{Queue: stored, Paused: paused}.AppendTo, 64+len(stored))
+	sizeHint := 64 + len(stored)
+	p.Add(record.TypePause, record.Pause{Queue: stored, Paused: paused}.AppendTo, sizeHint)
 	if err := a.term.Commit(ctx, p).Err(); err != nil {
 		return fmt.Errorf("queue %q: %w", name, err)
 	}
@@ -302,17 +306,17 @@ func (a *Admin) indexLevels(name string) ([]storage.Level, error) {
 // queue is kept. Errors: ErrNoSubscription, ErrInUse, ErrClosed, and errors from the Proposer and
 // ctx.
 func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
-	id := client
+	clientID := client
 	if client == "-" && a.features.Durables.QueueOf(client, name) == "" {
-		id = ""
+		clientID = "" // a consumer group has no client ID
 	}
-	if client == "" || a.features.Durables.QueueOf(id, name) == "" {
+	if client == "" || a.features.Durables.QueueOf(clientID, name) == "" {
 		return fmt.Errorf("%w: %q of client %q", brokererr.ErrNoSubscription, name, client)
 	}
-	if err := a.checkUndeclared(name); err != nil && id == "" {
+	if err := a.checkUndeclared(name); err != nil && clientID == "" {
 		return err
 	}
-	return a.features.Durables.Remove(ctx, id, name)
+	return a.features.Durables.Remove(ctx, clientID, name)
 }
 
 // DecidePrepared commits or rolls back any prepared transaction, for use when its coordinator is

@@ -62,6 +62,8 @@ func (a *Admin) CountBacklog(
 	return backlog, err
 }
 
+// backlogReason explains why the messages of a queue are not consumed. It returns "" if it finds no
+// reason.
 func (a *Admin) backlogReason(q adminapi.Queue) string {
 	if d := a.queues.Find(q.Name); d != nil {
 		s := d.Status()
@@ -82,13 +84,15 @@ func (a *Admin) backlogReason(q adminapi.Queue) string {
 	return ""
 }
 
+// backlogOutsideQueues counts the messages in prepared transactions, and those in the durable
+// subscriptions whose topics the user may receive from.
 func (a *Admin) backlogOutsideQueues(user *access.Identity) (backlog []adminapi.Backlog) {
-	for _, d := range a.DurableSubscriptions() {
-		topic, _ := destination.Append(nil, d.Destination)
-		if d.ClientID != "" && d.Depth > 0 && user.MayReceive(topic) == nil {
+	for _, sub := range a.DurableSubscriptions() {
+		topics, _ := destination.Append(nil, sub.Destination)
+		if sub.ClientID != "" && sub.Depth > 0 && user.MayReceive(topics) == nil {
 			backlog = append(backlog, adminapi.Backlog{
-				Place:    fmt.Sprintf("durable subscription %s of client %s", d.Name, d.ClientID),
-				Messages: d.Depth,
+				Place:    fmt.Sprintf("durable subscription %s of client %s", sub.Name, sub.ClientID),
+				Messages: sub.Depth,
 				Reason:   "only its subscriber can receive them",
 			})
 		}

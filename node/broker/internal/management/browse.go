@@ -47,7 +47,8 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	if err != nil {
 		return page, err
 	}
-	after := messageRef{priority: 9}
+	const highestPriority = 9
+	after := messageRef{priority: highestPriority} // precedes all messages
 	if o.After != "" {
 		after, err = parseRef(o.After)
 		if err != nil {
@@ -56,42 +57,42 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	}
 	ctx, cancel := context.WithTimeout(a.term.Context(), searchTimeMax)
 	defer cancel()
-	want, err := a.newBrowseFilter(ctx, &o)
+	filter, err := a.newBrowseFilter(ctx, &o)
 	if err != nil {
 		return page, err
 	}
-	defer want.memory.Release()
+	defer filter.memory.Release()
 
 	var pageBytes, readBytes, examined int
 	deadline := a.term.Now().Add(pageTime)
-	for _, l := range levels {
-		if l.Priority > after.priority {
+	for _, level := range levels {
+		if level.Priority > after.priority {
 			continue
 		}
-		from := l.Head
-		if l.Priority == after.priority {
+		from := level.Head
+		if level.Priority == after.priority {
 			from = max(from, after.seq+1)
 		}
 		for {
 			missing := o.Limit - len(page.Messages)
-			list, err := a.term.Store().Index().Scan(l.Name, from, want.scanSize(missing+1))
+			entries, err := a.term.Store().Index().Scan(level.Name, from, filter.scanSize(missing+1))
 			if err != nil {
 				return page, fmt.Errorf("cannot read queue %q: %w", destination.Label(name), err)
 			}
-			if len(list) == 0 {
+			if len(entries) == 0 {
 				break
 			}
-			for _, e := range list {
+			for _, e := range entries {
 				full := len(page.Messages) == o.Limit || pageBytes > browseBytes
-				late := examined > 0 && a.term.Now().After(deadline)
+				timedOut := examined > 0 && a.term.Now().After(deadline)
 				searchedEnough := readBytes > searchBytes || examined == adminapi.BrowseSearch
-				if full || late || searchedEnough {
+				if full || timedOut || searchedEnough {
 					page.Next = after.String()
 					return page, nil
 				}
 				from = e.Sequence + 1
-				after = messageRef{priority: l.Priority, seq: e.Sequence}
-				m, ok, err := a.browseOne(name, l, e, o.Body, want)
+				after = messageRef{priority: level.Priority, seq: e.Sequence}
+				m, ok, err := a.browseOne(name, level, e, o.Body, filter)
 				if err != nil {
 					return page, err
 				}
@@ -125,27 +126,28 @@ type browseFilter struct {
 }
 
 // newBrowseFilter returns the filter for a request. The caller must release its memory.
-func (a *Admin) newBrowseFilter(ctx context.Context, o *adminapi.Browse) (s browseFilter, err error) {
-	s.ctx = ctx
-	s.text = []byte(strings.ToLower(o.Text))
+func (a *Admin) newBrowseFilter(ctx context.Context, o *adminapi.Browse) (filter browseFilter, err error) {
+	filter.ctx = ctx
+	filter.text = []byte(strings.ToLower(o.Text))
 	if o.Selector == "" {
-		return s, nil
+		return filter, nil
 	}
 	compiled, err := panics.Parse(selector.ParseConverting, o.Selector)
 	if err != nil {
-		return s, err
+		return filter, err
 	}
-	s.selector = a.features.SelectorThrottle.NewClient().NewEvaluator(ctx.Done(), compiled)
-	s.memory, err = a.features.SelectorMemory.Reserve(compiled, 0)
-	return s, err
+	filter.selector = a.features.SelectorThrottle.NewClient().NewEvaluator(ctx.Done(), compiled)
+	filter.memory, err = a.features.SelectorMemory.Reserve(compiled, 0)
+	return filter, err
 }
 
 // scanSize returns how many index entries to read at once when n more messages are needed.
 func (s browseFilter) scanSize(n int) int {
+	const scanMax = 100
 	if s.selector != nil || len(s.text) > 0 {
-		return 100
+		return scanMax
 	}
-	return min(n, 100)
+	return min(n, scanMax)
 }
 
 // matchesSelector reports whether the selector, if any, selects a message. Errors: selector.ErrInvalid if
@@ -179,40 +181,40 @@ func (s browseFilter) matchesText(m *record.Message) bool {
 
 // decodeForBrowse calls [jms.NewPreview] and recovers from panics, because the message body is untrusted
 // input.
-func decodeForBrowse(stored *record.Message, n, bodyMax int) (p jms.Preview, err error) {
+func decodeForBrowse(stored *record.Message, previewBytes, bodyMax int) (p jms.Preview, err error) {
 	defer panics.Recover(&err)
-	if n != adminapi.BrowseWholeBody {
-		n = min(n, bodyMax)
+	if previewBytes != adminapi.BrowseWholeBody {
+		previewBytes = min(previewBytes, bodyMax)
 	}
-	return jms.NewPreview(stored, n, bodyMax), nil
+	return jms.NewPreview(stored, previewBytes, bodyMax), nil
 }
 
 // browseOne reads one message for Browse. ok is false if the message was removed or does not match
 // the filter.
 func (a *Admin) browseOne(
-	name string, l storage.Level, e index.Entry, body int, want browseFilter,
+	name string, level storage.Level, e index.Entry, bodyLimit int, filter browseFilter,
 ) (out adminapi.Message, ok bool, err error) {
-	got, gone, err := a.term.Store().Read(l.Name, e.Sequence, e.Position)
+	stored, gone, err := a.term.Store().Read(level.Name, e.Sequence, e.Position)
 	if err != nil || gone {
 		return out, false, err
 	}
-	properties := &jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}
-	selected, err := want.matchesSelector(properties)
-	if !selected {
+	properties := &jms.Properties{Message: &stored.Message, Redeliveries: e.Redeliveries, Queue: name}
+	selected, err := filter.matchesSelector(properties)
+	if err != nil || !selected {
 		return out, false, err
 	}
-	needed := body
-	if len(want.text) > 0 {
-		needed = max(body, a.bodyMax)
+	decodeLimit := bodyLimit
+	if len(filter.text) > 0 {
+		decodeLimit = max(bodyLimit, a.bodyMax)
 	}
-	preview, err := decodeForBrowse(&got.Message, needed, a.bodyMax)
-	if err != nil || !want.matchesText(preview.Message) {
+	preview, err := decodeForBrowse(&stored.Message, decodeLimit, a.bodyMax)
+	if err != nil || !filter.matchesText(preview.Message) {
 		return out, false, err
 	}
 	m := preview.Message
 	opaque := preview.Form == jms.Opaque || preview.Form == jms.Unreadable
 	out = adminapi.Message{
-		Ref:          messageRef{l.Priority, e.Sequence}.String(),
+		Ref:          messageRef{level.Priority, e.Sequence}.String(),
 		ID:           m.ID,
 		Priority:     m.Priority,
 		Sequence:     uint64(e.Sequence),
@@ -223,7 +225,7 @@ func (a *Admin) browseOne(
 		Redeliveries: e.Redeliveries,
 		Persistent:   !m.Transient,
 		BodySize:     preview.BodySize,
-		Unacked:      a.isUnacked(name, l.Priority, e.Sequence),
+		Unacked:      a.isUnacked(name, level.Priority, e.Sequence),
 		Opaque:       opaque,
 	}
 	for _, h := range m.Headers {
@@ -232,7 +234,7 @@ func (a *Admin) browseOne(
 		}
 		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
 	}
-	setBodyPreview(&out, preview, body)
+	setBodyPreview(&out, preview, bodyLimit)
 	return out, true, nil
 }
 

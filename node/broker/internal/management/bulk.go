@@ -48,15 +48,16 @@ type removal struct {
 
 // withdrawMessage stops the delivery of a message. ok is false if the message no longer exists or is already
 // delivered to a consumer.
-func (w *bulkOperation) withdrawMessage(r messageRef, e index.Entry) (removed removal, ok bool) {
-	removed = removal{messageRef: r, redelivered: e.Redeliveries > 0, undo: func() {}}
-	d := w.admin.queues.Find(w.name)
-	if d == nil {
+func (w *bulkOperation) withdrawMessage(ref messageRef, e index.Entry) (removed removal, ok bool) {
+	removed = removal{messageRef: ref, redelivered: e.Redeliveries > 0, undo: func() {}}
+	loaded := w.admin.queues.Find(w.name)
+	if loaded == nil {
+		// The queue has no dispatcher, so nothing can deliver the message.
 		return removed, true
 	}
 	inUse := false
-	m := d.Withdraw(func(q *queue.Queue) (m *queue.Message) {
-		m, inUse = q.Withdraw(r.priority, e)
+	m := loaded.Withdraw(func(q *queue.Queue) (m *queue.Message) {
+		m, inUse = q.Withdraw(ref.priority, e)
 		if m != nil {
 			removed.redelivered, removed.inherited = m.Delivered()
 		}
@@ -65,7 +66,7 @@ func (w *bulkOperation) withdrawMessage(r messageRef, e index.Entry) (removed re
 	if inUse {
 		w.skipMessage("some messages are delivered but unacknowledged")
 	}
-	removed.undo = func() { d.Update(func(q *queue.Queue) { q.Return(m) }) }
+	removed.undo = func() { loaded.Update(func(q *queue.Queue) { q.Return(m) }) }
 	return removed, m != nil
 }
 
@@ -133,13 +134,16 @@ func (w *bulkOperation) isFull() bool {
 	return w.count+len(w.sources) >= bulkRecords || w.p.Size() >= bulkBytes
 }
 
+// commitBatch commits the collected moves and removals, updates the progress and starts a new batch.
 func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	w.flushMoves()
 	if w.count == 0 {
 		return nil
 	}
 	for priority, seqs := range w.acks {
-		w.p.Add(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
+		ack := record.Ack{Queue: w.levelName(priority), Sequences: seqs}
+		sizeHint := 64 + 6*w.count
+		w.p.Add(record.TypeAck, ack.AppendTo, sizeHint)
 	}
 	o := w.admin.term.Commit(ctx, w.p)
 	if o.End == proposal.Committed {
@@ -165,33 +169,33 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	w := a.newBulkOperation(name)
-	visit := func(r messageRef, e index.Entry) error {
-		if err := add(w, r, e); err != nil {
+	op := a.newBulkOperation(name)
+	visit := func(ref messageRef, e index.Entry) error {
+		if err := add(op, ref, e); err != nil {
 			return err
 		}
-		if !w.isFull() {
+		if !op.isFull() {
 			return nil
 		}
-		err := w.commitBatch(ctx)
+		err := op.commitBatch(ctx)
 		if err == nil && progress != nil {
-			progress(w.Progress)
+			progress(op.Progress)
 		}
 		return err
 	}
-	w.Total = storage.CountMessages(levels)
+	op.Total = storage.CountMessages(levels)
 	if refs != nil {
-		w.Total = uint64(len(refs))
-		err = a.visitRefs(w, refs, visit)
+		op.Total = uint64(len(refs))
+		err = a.visitRefs(op, refs, visit)
 	} else {
 		err = a.visitAll(ctx, levels, visit)
 	}
-	commitErr := w.commitBatch(ctx)
+	commitErr := op.commitBatch(ctx)
 	if err == nil {
 		err = commitErr
 	}
-	w.Finished = err == nil
-	return w.Progress, err
+	op.Finished = err == nil
+	return op.Progress, err
 }
 
 // visitAll calls the callback for each message of a queue, except those enqueued after the
@@ -214,20 +218,21 @@ func (a *Admin) visitAll(ctx context.Context, levels []storage.Level, visit func
 }
 
 // visitRefs calls visit for each referenced message. Missing messages are counted as skipped.
-func (a *Admin) visitRefs(w *bulkOperation, refs []messageRef, visit func(messageRef, index.Entry) error) error {
+func (a *Admin) visitRefs(op *bulkOperation, refs []messageRef, visit func(messageRef, index.Entry) error) error {
+	// Sort in delivery order: highest priority first, then by sequence.
 	slices.SortFunc(refs, func(x, y messageRef) int {
 		return cmp.Or(cmp.Compare(y.priority, x.priority), cmp.Compare(x.seq, y.seq))
 	})
-	for _, r := range slices.Compact(refs) {
-		found, err := a.term.Store().Index().Scan(w.levelName(r.priority), r.seq, 1)
+	for _, ref := range slices.Compact(refs) {
+		found, err := a.term.Store().Index().Scan(op.levelName(ref.priority), ref.seq, 1)
 		if err != nil {
-			return fmt.Errorf("cannot read queue %q: %w", destination.Label(w.name), err)
+			return fmt.Errorf("cannot read queue %q: %w", destination.Label(op.name), err)
 		}
-		if len(found) == 0 || found[0].Sequence != r.seq {
-			w.skipMessage("some messages are no longer in the queue")
+		if len(found) == 0 || found[0].Sequence != ref.seq {
+			op.skipMessage("some messages are no longer in the queue")
 			continue
 		}
-		if err := visit(r, found[0]); err != nil {
+		if err := visit(ref, found[0]); err != nil {
 			return err
 		}
 	}

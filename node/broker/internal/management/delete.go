@@ -82,12 +82,13 @@ func (a *Admin) deleteEmptyQueue(ctx context.Context, name string) error {
 	if err := a.checkNoConsumers(name); err != nil {
 		return err
 	}
+	const sizeHint = 256
 	p := &proposal.Proposal{}
 	for _, l := range levels {
-		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
+		p.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, sizeHint)
 	}
 	if a.term.Store().IsPaused(name) { // a later queue with this name must not start paused
-		p.Add(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
+		p.Add(record.TypePause, record.Pause{Queue: name, Paused: false}.AppendTo, sizeHint)
 	}
 	if d := a.queues.Find(name); d != nil {
 		d.MarkDeleting()
@@ -110,18 +111,19 @@ func (a *Admin) checkDeleted(name string) error {
 // removeGroup ends the subscription of a queue to a virtual topic, if it has one, and waits for the
 // commit. Errors: ErrInUse, and errors from the Proposer and ctx.
 func (a *Admin) removeGroup(ctx context.Context, name string) error {
-	if err := a.features.Durables.Remove(ctx, "", name); !errors.Is(err, brokererr.ErrNoSubscription) {
-		return err
+	err := a.features.Durables.Remove(ctx, "", name)
+	if errors.Is(err, brokererr.ErrNoSubscription) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // deleteAttempts limits how often purgeAndDelete purges a queue that keeps receiving messages.
 const deleteAttempts = 3
 
-// purgeAndDelete deletes a queue that may have messages, and returns the number of deleted messages.
-// It removes the consumer group first, so that a virtual topic cannot refill the queue. Sends that
-// were routed earlier can still arrive, so it repeats the purge.
+// purgeAndDelete deletes a queue that may have messages, and returns the number of deleted messages. It
+// removes the consumer group first, so that a virtual topic cannot refill the queue. Sends that were
+// routed earlier can still arrive, so it repeats the purge. A declared queue is only purged.
 func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64, err error) {
 	declared := a.queues.IsDeclared(name)
 	if !declared {
@@ -169,6 +171,8 @@ func (a *Admin) DeleteDestination(d destination.Destination, audit func(purged u
 	return nil
 }
 
+// deleteWithMessages purges and deletes a queue without consumers, and calls audit with the result. It
+// does nothing if the queue is not stored and has no consumer group.
 func (a *Admin) deleteWithMessages(name string, audit func(purged uint64, err error)) error {
 	if err := a.checkNoConsumers(name); err != nil {
 		return err

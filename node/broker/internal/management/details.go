@@ -52,38 +52,38 @@ func (a *Admin) Details() adminapi.Details {
 	}
 	consumers := consumerRows{}
 	a.queues.LoadAll()
-	for _, d := range a.queues.Loaded() {
-		if destination.Internal(d.Name()) {
+	for _, loaded := range a.queues.Loaded() {
+		if destination.Internal(loaded.Name()) {
 			continue
 		}
-		row := adminapi.DestinationDetails{Producers: producers[destination.QueueNamed(d.Name())]}
-		d.View(func(q *queue.Queue) {
+		row := adminapi.DestinationDetails{Producers: producers[destination.QueueNamed(loaded.Name())]}
+		loaded.View(func(q *queue.Queue) {
 			row.Memory = measureMemory(q)
 			row.Waits = adminapi.Waits(q.Waits)
 			consumers.addQueue(q, nil)
 		})
-		if limit := d.Policy().Limits.Bytes; limit > 0 {
-			row.Memory = adminapi.Utilization{Used: d.StoredBytes(), Limit: limit}
+		if limit := loaded.Policy().Limits.Bytes; limit > 0 {
+			row.Memory = adminapi.Utilization{Used: loaded.StoredBytes(), Limit: limit}
 		}
-		out.Queues[d.Name()] = row
+		out.Queues[loaded.Name()] = row
 	}
 
 	for _, sub := range a.topics.Subscribers() {
-		s := sub.Status()
-		if s.Topic.Temporary() {
+		status := sub.Status()
+		if status.Topic.Temporary() {
 			continue
 		}
 		var used adminapi.Utilization
 		sub.View(func(q *queue.Queue) {
 			used = measureMemory(q)
-			if s.First {
-				consumers.addQueue(q, &s)
+			if status.First {
+				consumers.addQueue(q, &status)
 			}
 		})
-		if topic, exists := out.Topics[s.Topic.Name]; exists { // a wildcard is not a topic
+		if topic, exists := out.Topics[status.Topic.Name]; exists { // a wildcard is not a topic
 			topic.Memory = adminapi.Utilization{Used: topic.Memory.Used + used.Used, Limit: used.Limit}
-			topic.Blocked += s.Blocked
-			out.Topics[s.Topic.Name] = topic
+			topic.Blocked += status.Blocked
+			out.Topics[status.Topic.Name] = topic
 		}
 	}
 
@@ -102,14 +102,14 @@ func (a *Admin) describeTopics(producers map[destination.Destination]int) map[st
 			Memory:    adminapi.Utilization{Limit: a.topics.MemoryLimit()},
 		}
 	}
-	for _, c := range a.features.TopicStats.Totals() {
-		if topic, exists := topics[c.Name]; exists {
-			topic.Published = c.Published
-			topic.Expired = c.Expired
-			topic.Delivered = c.NonDurable
-			topic.Waits = adminapi.Waits(c.Waits)
-			topic.AverageSize = c.Bytes / max(c.Delivered, 1)
-			topics[c.Name] = topic
+	for _, counters := range a.features.TopicStats.Totals() {
+		if topic, exists := topics[counters.Name]; exists {
+			topic.Published = counters.Published
+			topic.Expired = counters.Expired
+			topic.Delivered = counters.NonDurable
+			topic.Waits = adminapi.Waits(counters.Waits)
+			topic.AverageSize = counters.Bytes / max(counters.Delivered, 1)
+			topics[counters.Name] = topic
 		}
 	}
 	return topics

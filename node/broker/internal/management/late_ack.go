@@ -22,19 +22,19 @@ type storedMessage struct {
 // appendMatches searches the first lateMax messages of a priority level and appends those that
 // match.
 func appendMatches(
-	st *storage.Reader, found []storedMessage, queue string, l storage.Level, match func(string, *record.Message) bool,
+	store *storage.Reader, found []storedMessage, queue string, level storage.Level, match func(string, *record.Message) bool,
 ) ([]storedMessage, error) {
-	list, err := st.Index().Scan(destination.Level(queue, l.Priority), l.Head, lateMax)
+	list, err := store.Index().Scan(destination.Level(queue, level.Priority), level.Head, lateMax)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read queue %q: %w", destination.Label(queue), err)
 	}
 	for _, e := range list {
-		m, gone, err := st.Read(l.Name, e.Sequence, e.Position)
+		m, gone, err := store.Read(level.Name, e.Sequence, e.Position)
 		if err != nil {
 			return nil, err
 		}
 		if !gone && match(queue, &m.Message) {
-			found = append(found, storedMessage{Entry: e, queue: queue, priority: l.Priority})
+			found = append(found, storedMessage{Entry: e, queue: queue, priority: level.Priority})
 		}
 	}
 	return found, nil
@@ -60,11 +60,11 @@ func (a *Admin) RemoveUnique(queues []string, match func(queue string, m *record
 		return nil
 	}
 	m := found[0]
-	w := a.newBulkOperation(m.queue)
-	removed, ok := w.withdrawMessage(messageRef{m.priority, m.Sequence}, m.Entry)
+	op := a.newBulkOperation(m.queue)
+	removed, ok := op.withdrawMessage(messageRef{m.priority, m.Sequence}, m.Entry)
 	if !ok {
 		return nil
 	}
-	w.addRemoval(removed)
-	return w.commitBatch(a.term.Context())
+	op.addRemoval(removed)
+	return op.commitBatch(a.term.Context())
 }

@@ -81,39 +81,39 @@ func (m *Monitor) addLoss(x problem.Loss) {
 // Workload returns a sample for the problem list. The caller adds the queues from [Admin.Snapshot].
 // Call it periodically, because it also removes outdated records.
 func (a *Admin) Workload() problem.Workload {
-	m := a.features.Monitor
+	monitor := a.features.Monitor
 	now := a.term.Now()
-	w := problem.Workload{Prepared: a.Prepared()}
-	if list := m.stalled.Load(); list != nil {
-		w.Stalled = *list
+	workload := problem.Workload{Prepared: a.Prepared()}
+	if list := monitor.stalled.Load(); list != nil {
+		workload.Stalled = *list
 	}
 
-	for key := range m.blocking.Range {
+	for key := range monitor.blocking.Range {
 		sub := key.(Subscriber)
-		if s := sub.Status(); s.Blocked > 0 {
-			w.Blocking = append(w.Blocking, adminapi.Symptom{
+		if status := sub.Status(); status.Blocked > 0 {
+			workload.Blocking = append(workload.Blocking, adminapi.Symptom{
 				Kind:   string(problem.TopicBlocked),
-				Name:   topicstats.ListedName(s.Topic),
-				Remote: s.Address,
+				Name:   topicstats.ListedName(status.Topic),
+				Remote: status.Address,
 			})
 			continue
 		}
-		m.blocking.Delete(sub)
+		monitor.blocking.Delete(sub)
 		if sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
-			m.NoteBlocking(sub)
+			monitor.NoteBlocking(sub)
 		}
 	}
 
-	for _, x := range a.features.Scheduler.Blocked() {
-		w.Waiting = append(w.Waiting, adminapi.Symptom{
+	for _, blocked := range a.features.Scheduler.Blocked() {
+		workload.Waiting = append(workload.Waiting, adminapi.Symptom{
 			Kind:   string(problem.SchedulesWaiting),
-			Name:   x.To,
-			Since:  x.Since,
-			Detail: x.Why,
+			Name:   blocked.To,
+			Since:  blocked.Since,
+			Detail: blocked.Why,
 		})
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	w.Losses = m.losses.Recent(now)
-	return w
+	monitor.mu.Lock()
+	defer monitor.mu.Unlock()
+	workload.Losses = monitor.losses.Recent(now)
+	return workload
 }

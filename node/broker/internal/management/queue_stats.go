@@ -26,7 +26,7 @@ func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi
 	type source struct {
 		name   string
 		level  *index.QueueInfo
-		d      Queue
+		loaded Queue
 		paused bool
 	}
 
@@ -42,19 +42,20 @@ func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi
 		sources = append(sources, source{name: destination.Label(name), paused: true})
 	}
 	rows := make([]adminapi.Queue, 0, max(len(sources), len(loaded)))
-	for _, d := range loaded {
-		sources = append(sources, source{name: destination.Label(d.Name()), d: d})
+	for _, q := range loaded {
+		sources = append(sources, source{name: destination.Label(q.Name()), loaded: q})
 	}
 	slices.SortFunc(sources, func(x, y source) int { return strings.Compare(x.name, y.name) })
 
+	// Merge the sources with the same name into one row.
 	for len(sources) > 0 {
 		rows = append(rows, adminapi.Queue{Name: sources[0].name})
 		row := &rows[len(rows)-1]
 		row.ClientID, row.Subscription, _ = destination.ParseLabel(row.Name)
-		var d Queue
+		var q Queue
 		for ; len(sources) > 0 && sources[0].name == row.Name; sources = sources[1:] {
 			row.Paused = row.Paused || sources[0].paused
-			d = cmp.Or(d, sources[0].d)
+			q = cmp.Or(q, sources[0].loaded)
 			if l := sources[0].level; l != nil {
 				row.Depth += l.Depth
 				row.Bytes += l.Bytes
@@ -63,8 +64,8 @@ func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi
 				row.Duplicates += l.Duplicates
 			}
 		}
-		if d != nil {
-			fill(d, row)
+		if q != nil {
+			fill(q, row)
 		}
 	}
 	return rows
@@ -76,38 +77,40 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 	a.queues.LoadAll()
 	now := a.term.Now().UnixMilli()
 	// The queue of a replaced subscription has the same label as its successor.
-	loaded := slices.DeleteFunc(a.queues.Loaded(), func(d Queue) bool {
-		return a.features.Durables.IsAbandoned(d.Name())
+	loaded := slices.DeleteFunc(a.queues.Loaded(), func(q Queue) bool {
+		return a.features.Durables.IsAbandoned(q.Name())
 	})
-	return buildQueueRows(a.term.Store().Index(), loaded, func(d Queue, row *adminapi.Queue) {
-		s := d.Status()
-		row.Unacked = s.Unacked
-		row.Consumers = s.Consumers
-		row.Delayed = s.Deferred
-		row.Waiting = s.Waiting
-		row.WaitingDeadLetters = s.Parked
-		if s.Stopped {
+	return buildQueueRows(a.term.Store().Index(), loaded, func(q Queue, row *adminapi.Queue) {
+		status := q.Status()
+		row.Unacked = status.Unacked
+		row.Consumers = status.Consumers
+		row.Delayed = status.Deferred
+		row.Waiting = status.Waiting
+		row.WaitingDeadLetters = status.Parked
+		if status.Stopped {
 			row.Waiting = "delivery stopped: cannot read the index or the write-ahead log"
 		}
-		if x := s.Selectors; len(x.Properties)+x.Scanning+x.Limited > 0 {
-			row.Selectors = (*adminapi.QueueSelectors)(&x)
+		selectors := status.Selectors
+		hasSelectors := len(selectors.Properties)+selectors.Scanning+selectors.Limited > 0
+		if hasSelectors {
+			row.Selectors = (*adminapi.QueueSelectors)(&selectors)
 		}
-		row.Redelivered = s.Redelivered
-		row.Expired = s.Dead.Expired
-		row.DeadLettered = s.Dead.DeadLettered
-		row.Discarded = s.Dead.Discarded
-		row.Consumed = s.Consumed
-		row.BlockedProducers = s.BlockedProducers
-		row.Blocked = s.BlockedBy
-		row.Full = describeFull(&d.Policy().Limits, &s, row)
-		row.DeadLetterQueue = s.DeadLetterQueue
-		row.Declared = a.queues.IsDeclared(d.Name())
-		if s.Oldest > 0 && row.Depth > 0 {
-			row.OldestMS = max(now-s.Oldest, 0)
+		row.Redelivered = status.Redelivered
+		row.Expired = status.Dead.Expired
+		row.DeadLettered = status.Dead.DeadLettered
+		row.Discarded = status.Dead.Discarded
+		row.Consumed = status.Consumed
+		row.BlockedProducers = status.BlockedProducers
+		row.Blocked = status.BlockedBy
+		row.Full = describeFull(&q.Policy().Limits, &status, row)
+		row.DeadLetterQueue = status.DeadLetterQueue
+		row.Declared = a.queues.IsDeclared(q.Name())
+		if status.Oldest > 0 && row.Depth > 0 {
+			row.OldestMS = max(now-status.Oldest, 0)
 		}
 		age := time.Duration(row.OldestMS) * time.Millisecond
-		for _, x := range d.Policy().Alarm.Evaluate(row.Depth, age, row.Consumers) {
-			row.Alarms = append(row.Alarms, adminapi.Alarm(x))
+		for _, alarm := range q.Policy().Alarm.Evaluate(row.Depth, age, row.Consumers) {
+			row.Alarms = append(row.Alarms, adminapi.Alarm(alarm))
 		}
 	})
 }

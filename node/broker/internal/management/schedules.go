@@ -25,7 +25,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	}
 	page.Schedules = []adminapi.Schedule{} // an empty page is [] in JSON
 	last := after
-	bytes := 0
+	pageBytes := 0
 	deadline := a.term.Now().Add(pageTime)
 	bodyMax := a.bodyMax
 	if o.Body == 0 {
@@ -33,14 +33,14 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	}
 
 	var decodeErr error
-	err = a.features.Scheduler.ForEach(after, func(d index.Due, s scheduler.Scheduled) bool {
+	err = a.features.Scheduler.ForEach(after, func(due index.Due, s scheduler.Scheduled) bool {
 		toQueue, _ := s.SendsTo(o.Queue)
 		if o.Queue != "" && !toQueue {
 			return true
 		}
-		late := len(page.Schedules) > 0 && a.term.Now().After(deadline)
-		full := len(page.Schedules) == o.Limit || bytes > browseBytes
-		if full || late {
+		timedOut := len(page.Schedules) > 0 && a.term.Now().After(deadline)
+		full := len(page.Schedules) == o.Limit || pageBytes > browseBytes
+		if full || timedOut {
 			page.Next = fmt.Sprintf("%d-%d-%d", last.Deadline, last.QueueID, last.Sequence)
 			return false
 		}
@@ -68,29 +68,34 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 			Body:        body.Body,
 			Truncated:   body.Truncated,
 		})
-		last = d
-		bytes += len(s.Plan.To) + len(body.Text) + len(body.Body)
+		last = due
+		pageBytes += len(s.Plan.To) + len(body.Text) + len(body.Body)
 		return true
 	})
 	return page, errors.Join(err, decodeErr)
 }
 
-func parsePageToken(text string) (d index.Due, err error) {
+// parsePageToken parses a token of the form DEADLINE-QUEUEID-SEQUENCE. An empty token selects the first
+// page. Error: ErrPage.
+func parsePageToken(text string) (due index.Due, err error) {
 	if text == "" {
-		return d, nil
+		return due, nil
 	}
-	var n [3]uint64
+	var numbers [3]uint64
 	parts := strings.Split(text, "-")
-	if len(parts) != len(n) {
-		return d, fmt.Errorf("%q is %w", text, ErrPage)
+	if len(parts) != len(numbers) {
+		return due, fmt.Errorf("%q is %w", text, ErrPage)
 	}
-	for i := range n {
-		n[i], err = strconv.ParseUint(parts[i], 10, 63)
+	for i := range numbers {
+		numbers[i], err = strconv.ParseUint(parts[i], 10, 63)
 		if err != nil {
-			return d, fmt.Errorf("%q is %w", text, ErrPage)
+			return due, fmt.Errorf("%q is %w", text, ErrPage)
 		}
 	}
-	return index.Due{QueueID: n[1], Entry: index.Entry{Deadline: int64(n[0]), Sequence: record.Sequence(n[2])}}, nil
+	due.Deadline = int64(numbers[0])
+	due.QueueID = numbers[1]
+	due.Sequence = record.Sequence(numbers[2])
+	return due, nil
 }
 
 // RemoveSchedules removes the selected scheduled messages, waits until the removal is applied, and
@@ -100,11 +105,11 @@ func parsePageToken(text string) (d index.Due, err error) {
 //
 // A recurring message is stored again after each delivery, so the search has two passes. The first
 // runs while deliveries continue. The second pauses deliveries and checks only the new entries.
-func (a *Admin) RemoveSchedules(ctx context.Context, pick adminapi.ScheduleFilter) (removed int, err error) {
+func (a *Admin) RemoveSchedules(ctx context.Context, filter adminapi.ScheduleFilter) (removed int, err error) {
 	return a.features.Scheduler.Remove(ctx, scheduler.Filter{
-		ID:    pick.ID,
-		Queue: pick.Queue,
-		From:  pick.From,
-		Until: pick.Until,
+		ID:    filter.ID,
+		Queue: filter.Queue,
+		From:  filter.From,
+		Until: filter.Until,
 	})
 }

@@ -46,6 +46,7 @@ func (s *StallDetector) observe(now time.Time, settled uint64, unacked int, olde
 		s.settled = settled
 		s.progress = now
 		s.timeout = 0
+		// The consumer has recovered from a stall, or nearly stalled. Allow it twice that time.
 		if s.stalled >= stallTimeout-StallCheckInterval {
 			s.timeout = min(2*s.stalled, maxStallTimeout)
 		}
@@ -78,20 +79,20 @@ type stalledConsumer struct {
 func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 	var symptoms []adminapi.Symptom
 	now := m.term.Now()
-	left := stallLinesMax
-	consumed := slices.DeleteFunc(m.queues.Loaded(), func(d Queue) bool { return countConsumers(d) == 0 })
-	slices.SortFunc(consumed, func(x, y Queue) int { return cmp.Compare(x.Name(), y.Name()) })
-	for _, d := range consumed {
+	warningsLeft := stallLinesMax
+	withConsumers := slices.DeleteFunc(m.queues.Loaded(), func(d Queue) bool { return countConsumers(d) == 0 })
+	slices.SortFunc(withConsumers, func(x, y Queue) int { return cmp.Compare(x.Name(), y.Name()) })
+	for _, d := range withConsumers {
 		var list []stalledConsumer
 		unacked := false
-		d.View(func(q *queue.Queue) { list, unacked = findStalled(q, now, left) })
+		d.View(func(q *queue.Queue) { list, unacked = findStalled(q, now, warningsLeft) })
 		anyUnacked = anyUnacked || unacked
 		if len(list) == 0 {
 			continue
 		}
 		for _, c := range list {
 			if c.warn {
-				left--
+				warningsLeft--
 				m.term.Logger().Warn("consumer stalled",
 					"destination", destination.LogName(d.Name()),
 					"client", c.sub.ClientName,
@@ -101,15 +102,15 @@ func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 					"stalled_for", c.stalled.Round(time.Second))
 			}
 		}
-		c := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })
+		longest := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })
 		symptoms = append(symptoms, adminapi.Symptom{
 			Kind:     string(problem.ConsumerStalled),
 			Name:     destination.Label(d.Name()),
-			Since:    now.Add(-c.stalled),
-			Client:   c.sub.ClientName,
-			Remote:   c.sub.Address,
-			Messages: uint64(c.unacked),
-			Prefetch: c.sub.Prefetch,
+			Since:    now.Add(-longest.stalled),
+			Client:   longest.sub.ClientName,
+			Remote:   longest.sub.Address,
+			Messages: uint64(longest.unacked),
+			Prefetch: longest.sub.Prefetch,
 			Others:   len(list) - 1,
 		})
 	}
@@ -121,19 +122,25 @@ func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 // selects up to maxWarnings of them for a warning.
 func findStalled(q *queue.Queue, now time.Time, maxWarnings int) (list []stalledConsumer, anyUnacked bool) {
 	for _, c := range q.Consumers() {
-		p := c.Data.(Consumer)
+		consumer := c.Data.(Consumer)
 		unacked, oldest := c.Unacked()
 		anyUnacked = anyUnacked || unacked > 0
-		stalled := p.StallDetector().observe(now, c.Delivered()-uint64(unacked), unacked, time.UnixMilli(oldest))
+		settled := c.Delivered() - uint64(unacked)
+		stalled := consumer.StallDetector().observe(now, settled, unacked, time.UnixMilli(oldest))
 		if stalled == 0 {
 			continue
 		}
-		warn := maxWarnings > 0 && now.Sub(p.StallDetector().warned) >= stallLogInterval
+		warn := maxWarnings > 0 && now.Sub(consumer.StallDetector().warned) >= stallLogInterval
 		if warn {
-			p.StallDetector().warned = now
+			consumer.StallDetector().warned = now
 			maxWarnings--
 		}
-		list = append(list, stalledConsumer{p.Describe(), unacked, stalled, warn})
+		list = append(list, stalledConsumer{
+			sub:     consumer.Describe(),
+			unacked: unacked,
+			stalled: stalled,
+			warn:    warn,
+		})
 	}
 	return list, anyUnacked
 }

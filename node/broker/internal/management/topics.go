@@ -50,35 +50,35 @@ func (a *Admin) Topics() []adminapi.Topic {
 	for _, name := range a.features.Directory.Names(destination.Topic) {
 		rows.findOrAdd(name)
 	}
-	for _, c := range a.features.TopicStats.Totals() {
-		row := rows.findOrAdd(c.Name)
-		row.Published = c.Published
-		row.Delivered = c.Delivered
-		row.Dropped = c.Dropped
-		row.LastDrop = c.LastDrop
+	for _, counters := range a.features.TopicStats.Totals() {
+		row := rows.findOrAdd(counters.Name)
+		row.Published = counters.Published
+		row.Delivered = counters.Delivered
+		row.Dropped = counters.Dropped
+		row.LastDrop = counters.LastDrop
 	}
 	for _, sub := range a.topics.Subscribers() {
-		s := sub.Status()
+		status := sub.Status()
 		row := adminapi.TopicSubscription{
-			Client:    s.Client,
+			Client:    status.Client,
 			Connected: true,
-			Dropped:   s.Dropped,
-			Backlog:   uint64(s.Backlog),
+			Dropped:   status.Dropped,
+			Backlog:   uint64(status.Backlog),
 		}
-		if s.Selector != nil {
-			row.Selector = selector.Condition(s.Selector.String())
+		if status.Selector != nil {
+			row.Selector = selector.Condition(status.Selector.String())
 		}
-		rows.addSubscription(topicstats.ListedName(s.Topic), row)
+		rows.addSubscription(topicstats.ListedName(status.Topic), row)
 	}
-	for _, d := range a.DurableSubscriptions() {
-		for topic := range strings.SplitSeq(d.Destination, ",") {
+	for _, durable := range a.DurableSubscriptions() {
+		for topic := range strings.SplitSeq(durable.Destination, ",") {
 			rows.addSubscription(strings.TrimPrefix(topic, destination.TopicPrefix),
 				adminapi.TopicSubscription{
-					Client:    d.ClientID,
-					Durable:   d.Name,
-					Selector:  d.Selector,
-					Connected: d.Consumers > 0,
-					Backlog:   d.Depth,
+					Client:    durable.ClientID,
+					Durable:   durable.Name,
+					Selector:  durable.Selector,
+					Connected: durable.Consumers > 0,
+					Backlog:   durable.Depth,
 				})
 		}
 	}
@@ -95,10 +95,10 @@ func (a *Admin) Topics() []adminapi.Topic {
 		row := *rows[name]
 		isAggregate := name == adminapi.TemporaryTopics || name == adminapi.OtherTopics
 		if !row.Wildcard && !isAggregate {
-			for w := range wildcards.PatternsMatching(name) {
-				row.Subscribers += w.Subscribers
-				row.Durable += w.Durable
-				row.Backlog += w.Backlog
+			for wildcard := range wildcards.PatternsMatching(name) {
+				row.Subscribers += wildcard.Subscribers
+				row.Durable += wildcard.Durable
+				row.Backlog += wildcard.Backlog
 			}
 		}
 		slices.SortStableFunc(row.Subscriptions, func(x, y adminapi.TopicSubscription) int {

@@ -58,6 +58,7 @@ func (g *CopyGroup) Add(queue string, m *record.Message) {
 	if len(g.refs) == 0 {
 		g.body = *m
 	}
+	// The shared headers that m lacks move from the body to the earlier copies.
 	own, unshared := splitShared(m.Headers, g.body.Headers)
 	for i := 0; i < len(g.refs) && len(unshared) > 0; i++ {
 		g.refs[i].Headers = append(g.refs[i].Headers, unshared...)
@@ -90,7 +91,8 @@ func splitShared(x, y []record.HeaderField) (_, _ []record.HeaderField) {
 func (g *CopyGroup) Flush(p *proposal.Proposal, hint int) {
 	body := g.body
 	refs := g.refs
-	size := len(body.Body) + 1024 + g.ownBytes
+	const overheadBytes = 1024 // estimate for the shared headers and the record
+	size := len(body.Body) + overheadBytes + g.ownBytes
 	*g = CopyGroup{}
 	if len(refs) == 0 {
 		return

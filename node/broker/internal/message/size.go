@@ -17,9 +17,11 @@ const HeadersMax = record.MaxHeaders - 16
 
 // RecordSize returns an upper bound for the size of m's log record, excluding the queue name.
 func RecordSize(m *record.Message) int {
-	size := record.RecordHeaderSize + 64 + len(m.ID) + len(m.DedupID) + len(m.Body)
+	const fixedFieldBytes = 64  // numeric fields and length prefixes
+	const headerPrefixBytes = 6 // length prefixes of a header's name and value
+	size := record.RecordHeaderSize + fixedFieldBytes + len(m.ID) + len(m.DedupID) + len(m.Body)
 	for i := range m.Headers {
-		size += len(m.Headers[i].Name) + len(m.Headers[i].Value) + 6
+		size += len(m.Headers[i].Name) + len(m.Headers[i].Value) + headerPrefixBytes
 	}
 	return size
 }
@@ -63,7 +65,8 @@ const CopiesMax = 200_000
 // ReuseHeaders empties a header buffer of a connection, so that an idle connection keeps no header text.
 // It returns nil for a large buffer.
 func ReuseHeaders(headers []record.HeaderField) []record.HeaderField {
-	if cap(headers) > 64 {
+	const reusedMax = 64
+	if cap(headers) > reusedMax {
 		return nil
 	}
 	clear(headers)

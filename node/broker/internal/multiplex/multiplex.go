@@ -67,12 +67,12 @@ type Mux[S any] struct {
 	pulled  bool      // the client has made a pull request
 	// served lists the parts that may have used up their pull request. All others
 	// still have theirs, so the next request does not have to visit idle queues.
-	served []Part[S]
-	waking chan struct{} // closed when runWake returns; nil unless it is running
-	again  bool          // runWake must recompute the free prefetch
-	last   uint64        // most recently assigned delivery tag
-	order  []delivery[S] // possibly unacknowledged deliveries, sorted by tag
-	tidyAt int           // list length at which settled deliveries are pruned
+	served  []Part[S]
+	waking  chan struct{} // closed when runWake returns; nil unless it is running
+	recount bool          // runWake must recompute the free prefetch
+	lastTag uint64        // most recently assigned delivery tag
+	order   []delivery[S] // possibly unacknowledged deliveries, sorted by tag
+	pruneAt int           // list length at which settled deliveries are pruned
 	// settledBelow is a delivery tag. In Cumulative mode, all lower tags are already acknowledged.
 	settledBelow uint64
 }
@@ -80,18 +80,18 @@ type Mux[S any] struct {
 // A delivery maps a composite subscription's delivery tag to the part that
 // made the delivery.
 type delivery[S any] struct {
-	number uint64
+	number uint64 // delivery tag that the Mux assigned
 	part   Part[S]
 	tag    uint64 // delivery tag that the part assigned
 	id     string // message ID
 }
 
 // Remove removes the part of a queue that was dropped.
-func (n *Mux[S]) Remove(q *queue.Queue) {
-	defer n.Wake() // a wakeup sent to the removed consumer would otherwise be lost
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.parts, q)
+func (mux *Mux[S]) Remove(q *queue.Queue) {
+	defer mux.Wake() // a wakeup sent to the removed consumer would otherwise be lost
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
+	delete(mux.parts, q)
 }
 
 // lastTags returns the latest delivery tag of each part in the list.
@@ -105,101 +105,106 @@ func lastTags[S any](order []delivery[S]) map[Part[S]]uint64 {
 
 // Resume starts delivery, or resumes the parts that were blocked by a full
 // output buffer.
-func (n *Mux[S]) Resume() {
-	n.mu.Lock()
-	list := n.stalled
-	if !n.started {
-		n.started = true
-		list = slices.Collect(maps.Values(n.parts))
+func (mux *Mux[S]) Resume() {
+	mux.mu.Lock()
+	list := mux.stalled
+	if !mux.started {
+		mux.started = true
+		list = slices.Collect(maps.Values(mux.parts))
 	}
-	n.stalled = nil
-	if n.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
-		n.waiting = append(n.waiting, list...)
+	mux.stalled = nil
+	if mux.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
+		mux.waiting = append(mux.waiting, list...)
 		list = nil
 	}
-	n.mu.Unlock()
+	mux.mu.Unlock()
 	for _, p := range list {
 		p.Unblock()
 	}
-	n.Wake()
+	mux.Wake()
 }
 
 // ReduceAwaitingAck lowers the number of messages that await an ack by the given amount, which is
 // negative after a rollback. The caller holds a queue's lock, so the consumers of other queues are
 // woken asynchronously.
-func (n *Mux[S]) ReduceAwaitingAck(less int) {
-	n.awaitingAck.Add(int64(-less))
-	if less > 0 {
-		n.Wake()
+func (mux *Mux[S]) ReduceAwaitingAck(amount int) {
+	mux.awaitingAck.Add(int64(-amount))
+	if amount > 0 {
+		mux.Wake()
 		return
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.settledBelow = 0
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
+	mux.settledBelow = 0
 }
 
-func (n *Mux[S]) freePrefetch() int {
-	free := max(int(n.prefetch.Load()-n.awaitingAck.Load()), 0)
-	if free == 0 && n.pulling.Load() {
+// freePrefetch returns how many more messages the client may receive, including one for an open pull
+// request.
+func (mux *Mux[S]) freePrefetch() int {
+	free := max(int(mux.prefetch.Load()-mux.awaitingAck.Load()), 0)
+	if free == 0 && mux.pulling.Load() {
 		return 1
 	}
 	return free
 }
 
 // Has reports whether a queue has a part.
-func (n *Mux[S]) Has(q *queue.Queue) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.parts[q] != nil
+func (mux *Mux[S]) Has(q *queue.Queue) bool {
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
+	return mux.parts[q] != nil
 }
 
 // Parts returns the parts in any order.
-func (n *Mux[S]) Parts() []Part[S] {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Collect(maps.Values(n.parts))
+func (mux *Mux[S]) Parts() []Part[S] {
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
+	return slices.Collect(maps.Values(mux.parts))
 }
 
 // RequestPull allows one message beyond the prefetch limit.
-func (n *Mux[S]) RequestPull() {
-	n.pulling.Store(true)
-	n.mu.Lock()
-	list := n.served
-	n.served = nil
-	if !n.pulled {
-		n.pulled = true
-		list = slices.Collect(maps.Values(n.parts))
+func (mux *Mux[S]) RequestPull() {
+	mux.pulling.Store(true)
+	mux.mu.Lock()
+	list := mux.served
+	mux.served = nil
+	if !mux.pulled {
+		mux.pulled = true
+		list = slices.Collect(maps.Values(mux.parts))
 	}
-	n.mu.Unlock()
+	mux.mu.Unlock()
 	for _, p := range list {
 		p.RequestPull()
 	}
-	n.Wake()
+	mux.Wake()
 }
 
 // CancelPull cancels RequestPull, and reports whether the request was still open.
-func (n *Mux[S]) CancelPull() bool { return n.pulling.Swap(false) }
+func (mux *Mux[S]) CancelPull() bool { return mux.pulling.Swap(false) }
 
 // Wake resumes the blocked parts if the prefetch limit allows more messages.
-func (n *Mux[S]) Wake() {
-	if n.freePrefetch() == 0 {
+func (mux *Mux[S]) Wake() {
+	if mux.freePrefetch() == 0 {
 		return
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
 	switch {
-	case n.waking != nil:
-		n.again = true
-	case len(n.waiting) > 0 && n.term.Go(n.runWake):
-		n.waking = make(chan struct{})
+	case mux.waking != nil:
+		mux.recount = true
+	case len(mux.waiting) > 0:
+		started := mux.term.Go(mux.runWake)
+		if started {
+			mux.waking = make(chan struct{})
+		}
 	}
 }
 
 // AwaitWake waits for a running call of runWake. Until it returns, a queue with messages can appear idle.
-func (n *Mux[S]) AwaitWake() {
-	n.mu.Lock()
-	waking := n.waking
-	n.mu.Unlock()
+func (mux *Mux[S]) AwaitWake() {
+	mux.mu.Lock()
+	waking := mux.waking
+	mux.mu.Unlock()
 	if waking != nil {
 		<-waking
 	}
@@ -211,24 +216,24 @@ const wakeMax = 2
 
 // runWake resumes delivery from up to wakeMax of the composite subscription's non-empty queues.
 // Each of these queues calls Wake again when it becomes idle.
-func (n *Mux[S]) runWake() {
-	free := min(n.freePrefetch(), wakeMax)
+func (mux *Mux[S]) runWake() {
+	free := min(mux.freePrefetch(), wakeMax)
 	for {
-		n.mu.Lock()
-		if n.again {
-			n.again = false
-			free = min(n.freePrefetch(), wakeMax)
+		mux.mu.Lock()
+		if mux.recount {
+			mux.recount = false
+			free = min(mux.freePrefetch(), wakeMax)
 		}
-		outputFull := len(n.stalled) > 0 // Resume wakes consumers that are blocked by the output buffer
-		if free <= 0 || len(n.waiting) == 0 || outputFull {
-			close(n.waking)
-			n.waking = nil
-			n.mu.Unlock()
+		outputFull := len(mux.stalled) > 0 // Resume wakes consumers that are blocked by the output buffer
+		if free <= 0 || len(mux.waiting) == 0 || outputFull {
+			close(mux.waking)
+			mux.waking = nil
+			mux.mu.Unlock()
 			return
 		}
-		p := n.waiting[0]
-		n.waiting = n.waiting[1:]
-		n.mu.Unlock()
+		p := mux.waiting[0]
+		mux.waiting = mux.waiting[1:]
+		mux.mu.Unlock()
 
 		if p.Unblock() {
 			free--
@@ -238,47 +243,48 @@ func (n *Mux[S]) runWake() {
 
 // Reserve implements queue.Credit.Reserve for one part. pulled is true for the first call
 // after a call of p.RequestPull.
-func (n *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
-	if pulled { // must precede the use of n.pulling, or the next request could miss p
-		n.mu.Lock()
-		n.served = append(n.served, p)
-		n.mu.Unlock()
+func (mux *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
+	if pulled { // must precede the use of mux.pulling, or the next request could miss p
+		mux.mu.Lock()
+		mux.served = append(mux.served, p)
+		mux.mu.Unlock()
 	}
 
-	beyond := n.awaitingAck.Add(1) > n.prefetch.Load()
-	if beyond && !n.pulling.Swap(false) {
-		n.mu.Lock()
-		n.waiting = append(n.waiting, p)
-		n.mu.Unlock()
-		n.ReduceAwaitingAck(1) // must follow the append to n.waiting, or a wakeup could be lost
+	// A delivery beyond the prefetch uses up the open pull request, if there is one.
+	exceedsPrefetch := mux.awaitingAck.Add(1) > mux.prefetch.Load()
+	if exceedsPrefetch && !mux.pulling.Swap(false) {
+		mux.mu.Lock()
+		mux.waiting = append(mux.waiting, p)
+		mux.mu.Unlock()
+		mux.ReduceAwaitingAck(1) // must follow the append to mux.waiting, or a wakeup could be lost
 		return false
 	}
 
-	n.mu.Lock()
-	reserved := n.reserve(size)
+	mux.mu.Lock()
+	reserved := mux.reserve(size)
 	if !reserved {
-		n.stalled = append(n.stalled, p)
+		mux.stalled = append(mux.stalled, p)
 	}
-	n.mu.Unlock()
+	mux.mu.Unlock()
 	if !reserved {
-		if beyond {
-			n.pulling.Store(true)
+		if exceedsPrefetch {
+			mux.pulling.Store(true) // restore the pull request
 		}
-		n.ReduceAwaitingAck(1)
+		mux.ReduceAwaitingAck(1)
 	}
 	return reserved
 }
 
 // AckWritten acknowledges all deliveries up to a tag in automatic mode.
-func (n *Mux[S]) AckWritten(tag uint64) {
-	n.acking.Lock()
-	defer n.acking.Unlock()
-	n.mu.Lock()
-	to, _ := n.searchTag(tag + 1)
-	last := lastTags(n.order[:to])
-	clear(n.order[:to])
-	n.order = n.order[to:]
-	n.mu.Unlock()
+func (mux *Mux[S]) AckWritten(tag uint64) {
+	mux.acking.Lock()
+	defer mux.acking.Unlock()
+	mux.mu.Lock()
+	to, _ := mux.searchTag(tag + 1)
+	last := lastTags(mux.order[:to])
+	clear(mux.order[:to])
+	mux.order = mux.order[to:]
+	mux.mu.Unlock()
 	for p, tag := range last {
 		p.AckWritten(tag)
 	}
@@ -286,17 +292,17 @@ func (n *Mux[S]) AckWritten(tag uint64) {
 
 // Settle acks or nacks the referenced messages across the subscription's queues. In a
 // cumulative ack, only the last message must still be unacknowledged.
-func (n *Mux[S]) Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error) {
+func (mux *Mux[S]) Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error) {
 	if ref.UpTo {
 		if ref.ID != "" {
-			if _, err := n.findDelivery(ref); err != nil {
+			if _, err := mux.findDelivery(ref); err != nil {
 				return sets, err
 			}
 		}
-		return n.settleRange(sets, ref, how), nil
+		return mux.settleRange(sets, ref, how), nil
 	}
 
-	named, err := n.findDelivery(ref)
+	named, err := mux.findDelivery(ref)
 	if err != nil {
 		return sets, err
 	}
@@ -304,65 +310,70 @@ func (n *Mux[S]) Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error) 
 	if err != nil {
 		return sets, err
 	}
-	if n.cumulative {
-		for p, tag := range n.tagsBefore(named, how) {
+	if mux.cumulative {
+		for p, tag := range mux.tagsBefore(named, how) {
 			sets, _ = p.Settle(sets, queue.Ref{Tag: tag, UpTo: true}, how)
 		}
 	}
-	n.pruneDeliveries(named, how)
+	mux.pruneDeliveries(named, how)
 	return sets, nil
 }
 
-func (n *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
-	n.mu.Lock()
-	to, _ := n.searchTag(ref.Tag + 1)
-	from, _ := n.searchTag(ref.From)
+// settleRange settles the deliveries with tags from ref.From to ref.Tag, with one call for each part.
+func (mux *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
+	mux.mu.Lock()
+	to, _ := mux.searchTag(ref.Tag + 1)
+	from, _ := mux.searchTag(ref.From)
 	if from >= to {
-		n.mu.Unlock()
+		mux.mu.Unlock()
 		return sets
 	}
-	parts := map[Part[S]]queue.Ref{}
-	for _, s := range n.order[from:to] {
-		r, seen := parts[s.part]
-		r.Tag = s.tag
-		r.UpTo = true
+	refs := map[Part[S]]queue.Ref{}
+	for _, d := range mux.order[from:to] {
+		partRef, seen := refs[d.part]
+		partRef.Tag = d.tag
+		partRef.UpTo = true
 		if !seen {
-			r.From = s.tag
+			partRef.From = d.tag
 		}
-		parts[s.part] = r
+		refs[d.part] = partRef
 	}
-	last := n.order[to-1]
-	n.mu.Unlock()
+	last := mux.order[to-1]
+	mux.mu.Unlock()
 
-	for p, r := range parts {
-		sets, _ = p.Settle(sets, r, how)
+	for p, partRef := range refs {
+		sets, _ = p.Settle(sets, partRef, how)
 	}
-	n.pruneDeliveries(last, how)
+	mux.pruneDeliveries(last, how)
 	return sets
 }
 
-func (n *Mux[S]) searchTag(number uint64) (int, bool) {
-	return slices.BinarySearchFunc(n.order, number, func(s delivery[S], x uint64) int {
+// searchTag returns the index of the first delivery in mux.order with at least this tag, and whether the tag
+// is equal. The caller holds mux.mu.
+func (mux *Mux[S]) searchTag(number uint64) (int, bool) {
+	return slices.BinarySearchFunc(mux.order, number, func(s delivery[S], x uint64) int {
 		return cmp.Compare(s.number, x)
 	})
 }
 
-func (n *Mux[S]) findDelivery(ref queue.Ref) (delivery[S], error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	i, found := n.searchTag(ref.Tag)
+// findDelivery returns the delivery with ref.Tag, which must also have ref.ID if that is set. Error:
+// queue.ErrUnknown.
+func (mux *Mux[S]) findDelivery(ref queue.Ref) (delivery[S], error) {
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
+	i, found := mux.searchTag(ref.Tag)
 	if !found {
 		return delivery[S]{}, queue.ErrUnknown
 	}
-	if ref.ID != "" && n.order[i].id != ref.ID {
+	if ref.ID != "" && mux.order[i].id != ref.ID {
 		return delivery[S]{}, queue.ErrUnknown
 	}
-	return n.order[i], nil
+	return mux.order[i], nil
 }
 
 // DeliveryState returns [Part.DeliveryState] for a tag of the subscription.
-func (n *Mux[S]) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
-	d, err := n.findDelivery(queue.Ref{Tag: tag})
+func (mux *Mux[S]) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
+	d, err := mux.findDelivery(queue.Ref{Tag: tag})
 	if err != nil {
 		return false, false
 	}
@@ -370,16 +381,16 @@ func (n *Mux[S]) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
 }
 
 // tagsBefore returns the last tag that each other queue delivered before the given delivery.
-func (n *Mux[S]) tagsBefore(named delivery[S], how queue.Settlement) map[Part[S]]uint64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (mux *Mux[S]) tagsBefore(named delivery[S], how queue.Settlement) map[Part[S]]uint64 {
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
 	from := 0
 	if how.Tx != 0 { // skip settled messages, so that many acks in a transaction stay cheap
-		from, _ = n.searchTag(n.settledBelow)
+		from, _ = mux.searchTag(mux.settledBelow)
 	}
 	last := map[Part[S]]uint64{}
-	to, _ := n.searchTag(named.number)
-	for _, s := range n.order[min(from, to):to] {
+	to, _ := mux.searchTag(named.number)
+	for _, s := range mux.order[min(from, to):to] {
 		if s.part != named.part {
 			last[s.part] = s.tag
 		}
@@ -387,51 +398,53 @@ func (n *Mux[S]) tagsBefore(named delivery[S], how queue.Settlement) map[Part[S]
 	return last
 }
 
-// pruneDeliveries removes settled deliveries from n.order. It does so after each cumulative ack,
-// and otherwise when the list reaches tidyAt.
-func (n *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// pruneDeliveries removes settled deliveries from mux.order. It does so after each cumulative ack,
+// and otherwise when the list reaches pruneAt.
+func (mux *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
 	to := 0
-	if n.cumulative && how.Tx == 0 {
-		to, _ = n.searchTag(named.number + 1)
-	} else if len(n.order) >= n.tidyAt {
-		to = len(n.order)
+	if mux.cumulative && how.Tx == 0 {
+		to, _ = mux.searchTag(named.number + 1)
+	} else if len(mux.order) >= mux.pruneAt {
+		to = len(mux.order)
 	}
-	list := n.order[:to]
-	var rest []delivery[S]
-	n.mu.Unlock() // a queue's lock precedes n.mu
+	candidates := mux.order[:to]
+	var kept []delivery[S]
+	mux.mu.Unlock() // a queue's lock precedes mux.mu
 
-	for _, s := range list {
-		if unacked, _ := s.part.DeliveryState(s.tag); unacked {
-			rest = append(rest, s)
+	for _, d := range candidates {
+		if unacked, _ := d.part.DeliveryState(d.tag); unacked {
+			kept = append(kept, d)
 		}
 	}
 
-	n.mu.Lock()
-	from := to - len(rest)
-	copy(n.order[from:], rest)
-	clear(n.order[:from])
-	n.order = n.order[from:]
+	mux.mu.Lock()
+	// Move the kept deliveries to the end of the examined range, and cut off the start.
+	from := to - len(kept)
+	copy(mux.order[from:], kept)
+	clear(mux.order[:from])
+	mux.order = mux.order[from:]
 	if to > 0 {
-		n.tidyAt = 2*len(n.order) + 64
+		const pruneMin = 64
+		mux.pruneAt = 2*len(mux.order) + pruneMin
 	}
 	if !how.Requeue { // a nack of a range leaves earlier deliveries unacknowledged
-		n.settledBelow = max(n.settledBelow, named.number+1)
+		mux.settledBelow = max(mux.settledBelow, named.number+1)
 	}
 }
 
-// Add adds the part for a queue and calls attach, unless the queue has a part or n is closed.
-func (n *Mux[S]) Add(q *queue.Queue, p Part[S], attach func()) {
-	n.mu.Lock()
-	if n.parts[q] != nil || n.closed {
-		n.mu.Unlock()
+// Add adds the part for a queue and calls attach, unless the queue has a part or mux is closed.
+func (mux *Mux[S]) Add(q *queue.Queue, p Part[S], attach func()) {
+	mux.mu.Lock()
+	if mux.parts[q] != nil || mux.closed {
+		mux.mu.Unlock()
 		return
 	}
-	n.parts[q] = p
-	started := n.started
-	pulled := n.pulled
-	n.mu.Unlock()
+	mux.parts[q] = p
+	started := mux.started
+	pulled := mux.pulled
+	mux.mu.Unlock()
 	attach()
 	if pulled {
 		p.RequestPull()
@@ -443,37 +456,43 @@ func (n *Mux[S]) Add(q *queue.Queue, p Part[S], attach func()) {
 
 // Close stops all deliveries and removes the parts. For each part it returns the last of its tags among
 // the deliveries up to the given tag, which may be queue.All. Later calls return nothing.
-func (n *Mux[S]) Close(upTo uint64) map[Part[S]]uint64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.closed {
+func (mux *Mux[S]) Close(upTo uint64) map[Part[S]]uint64 {
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
+	if mux.closed {
 		return nil
 	}
-	n.closed = true
-	n.awaitingAck.Add(math.MaxInt32) // stop deliveries from the remaining queues
-	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
-	tags := lastTags(n.order[:seen])
+	mux.closed = true
+	mux.awaitingAck.Add(math.MaxInt32)         // stop deliveries from the remaining queues
+	nextTag := min(upTo, math.MaxUint64-1) + 1 // upTo+1 without overflow
+	seen, _ := mux.searchTag(nextTag)
+	tags := lastTags(mux.order[:seen])
 	last := map[Part[S]]uint64{}
-	for _, p := range n.parts {
+	for _, p := range mux.parts {
 		last[p] = tags[p]
 		if upTo == queue.All {
-			last[p] = queue.All // n.order may lack messages that a rollback restored
+			last[p] = queue.All // mux.order may lack messages that a rollback restored
 		}
 	}
-	n.parts = nil
-	n.waiting = nil
-	n.stalled = nil
-	n.served = nil
-	n.order = nil
+	mux.parts = nil
+	mux.waiting = nil
+	mux.stalled = nil
+	mux.served = nil
+	mux.order = nil
 	return last
 }
 
 // Deliver assigns the subscription's next tag to a delivery of a part, and passes it to send. send runs
 // under the lock, so that the client gets the messages in the order of their tags.
-func (n *Mux[S]) Deliver(p Part[S], tag uint64, messageID string, send func(tag uint64)) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.last++
-	n.order = append(n.order, delivery[S]{n.last, p, tag, messageID})
-	send(n.last)
+func (mux *Mux[S]) Deliver(p Part[S], tag uint64, messageID string, send func(tag uint64)) {
+	mux.mu.Lock()
+	defer mux.mu.Unlock()
+	mux.lastTag++
+	mux.order = append(mux.order, delivery[S]{
+		number: mux.lastTag,
+		part:   p,
+		tag:    tag,
+		id:     messageID,
+	})
+	send(mux.lastTag)
 }

@@ -99,12 +99,12 @@ type ResourceFunc func(Outcome)
 func (f ResourceFunc) End(o Outcome) { f(o) }
 
 // Attach adds a resource. Resources end in the order of these calls.
-func (p *Proposal) Attach(h Resource) { p.resources = append(p.resources, h) }
+func (p *Proposal) Attach(r Resource) { p.resources = append(p.resources, r) }
 
 // ReleaseSince releases and detaches all resources except the first n.
 func (p *Proposal) ReleaseSince(n int) {
-	for _, h := range p.resources[n:] {
-		h.End(Canceled)
+	for _, r := range p.resources[n:] {
+		r.End(Canceled)
 	}
 	p.resources = slices.Delete(p.resources, n, len(p.resources))
 }
@@ -176,7 +176,7 @@ func (p *Proposal) RollBackTo(s record.Savepoint) {
 }
 
 // SetFirst sets a resource that ends before all others. ReleaseSince, Adopt and Reset do not affect it.
-func (p *Proposal) SetFirst(h Resource) { p.first = h }
+func (p *Proposal) SetFirst(r Resource) { p.first = r }
 
 // Resources returns the number of attached resources.
 func (p *Proposal) Resources() int { return len(p.resources) }
@@ -215,7 +215,7 @@ func (p *Proposal) Reset() {
 // Submit passes the records to the log. A proposal without records commits immediately.
 func (p *Proposal) Submit(to Proposer) {
 	if p.batch == nil {
-		p.End(Outcome{})
+		p.End(Outcome{End: Committed})
 	} else {
 		to.Propose(p.batch, p.End)
 	}
@@ -230,8 +230,8 @@ func (p *Proposal) End(o Outcome) {
 	if p.first != nil {
 		p.first.End(o)
 	}
-	for _, h := range p.resources {
-		h.End(o)
+	for _, r := range p.resources {
+		r.End(o)
 	}
 }
 

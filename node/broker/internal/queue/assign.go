@@ -25,10 +25,10 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 		for to < len(q.plain) && q.plain[to].Priority == q.plain[from].Priority {
 			to++
 		}
-		equals := q.plain[from:to]
-		turn := &equals[0].turn // each consumer priority has its own round-robin position
-		for range equals {
-			c := equals[*turn%len(equals)]
+		samePriority := q.plain[from:to]
+		turn := &samePriority[0].turn // each consumer priority has its own round-robin position
+		for range samePriority {
+			c := samePriority[*turn%len(samePriority)]
 			*turn++
 			if c.hasCredit && c.reserveCredit(size) {
 				return c
@@ -58,9 +58,10 @@ func (q *Queue) Add(c *Consumer) {
 	c.updateCredit()
 }
 
+// insertByPriority inserts c after all consumers with the same or a higher priority.
 func insertByPriority(list []*Consumer, c *Consumer) []*Consumer {
 	i, _ := slices.BinarySearchFunc(list, c, func(x, c *Consumer) int {
-		return cmp.Or(cmp.Compare(c.Priority, x.Priority), -1)
+		return cmp.Or(cmp.Compare(c.Priority, x.Priority), -1) // an equal priority sorts before c
 	})
 	return slices.Insert(list, i, c)
 }
@@ -83,6 +84,8 @@ func (q *Queue) Pause(paused bool) {
 	}
 }
 
+// detachConsumer removes c from the queue's lists, releases its message groups and chooses the next
+// exclusive consumer. It does not requeue messages.
 func (q *Queue) detachConsumer(c *Consumer, now time.Time) {
 	q.consumers = withoutConsumer(q.consumers, c)
 	if c.Selective {

@@ -55,16 +55,16 @@ type Consumer struct {
 	// unacked lists deliveries in tag order. A slot without a message was already acked or
 	// nacked. The list is compacted when its length exceeds twice the number of live slots plus 64.
 	// One old unacknowledged message therefore cannot make it grow without bound.
-	unacked     []slot
-	awaitingAck int    // unacknowledged messages that no transaction holds; exceeds Prefetch after a rollback
-	held        int    // number of messages held by open transactions
-	fresh       uint64 // lower bound for the tags of the messages that await an ack
-	acking      int    // number of messages whose ack is uncommitted
-	lastTag     uint64 // tag of the latest delivery; tags are consecutive
-	pulling     bool   // a pull request allows one message beyond Prefetch
-	ready       bool   // the consumer has started, and Credit has not blocked it
-	hasCredit   bool   // the consumer can take a message now
-	turn        int    // round-robin position; stored in the first consumer of each priority
+	unacked        []slot
+	awaitingAck    int    // unacknowledged messages that no transaction holds; exceeds Prefetch after a rollback
+	held           int    // number of messages held by open transactions
+	minAwaitingTag uint64 // lower bound for the tags of the messages that await an ack
+	acking         int    // number of messages whose ack is uncommitted
+	lastTag        uint64 // tag of the latest delivery; tags are consecutive
+	pulling        bool   // a pull request allows one message beyond Prefetch
+	ready          bool   // the consumer has started, and Credit has not blocked it
+	hasCredit      bool   // the consumer can take a message now
+	turn           int    // round-robin position; stored in the first consumer of each priority
 
 	groups list.List // message groups that the consumer owns
 	cursor selectorCursor
@@ -160,8 +160,7 @@ func (c *Consumer) Unacked() (n int, since int64) {
 // queue's lock.
 func (c *Consumer) Delivered() uint64 { return c.stats.delivered.Load() }
 
-// publishUnacked updates the results of Unacked. The first slot, if there is one, must have a
-// message.
+// publishUnacked updates the results of Unacked. The first slot, if there is one, must have a message.
 func (c *Consumer) publishUnacked() {
 	if len(c.unacked) > 0 && c.unacked[0].m.since != c.stats.since.Load() {
 		c.stats.since.Store(c.unacked[0].m.since)
@@ -172,21 +171,22 @@ func (c *Consumer) publishUnacked() {
 // Slots returns the length of the delivery list, including settled slots.
 func (c *Consumer) Slots() int { return len(c.unacked) }
 
+// searchTag returns the index of the first slot with at least this tag, and whether the tag is equal.
 func (c *Consumer) searchTag(tag uint64) (int, bool) {
 	return slices.BinarySearchFunc(c.unacked, tag, func(s slot, t uint64) int { return cmp.Compare(s.tag, t) })
 }
 
-// firstAwaitingAck returns the index of the first slot that awaits an ack, or the length of the
-// list if there is none.
+// firstAwaitingAck returns the index of the first slot that awaits an ack, or the length of the list if
+// there is none. It advances c.minAwaitingTag, where the next call starts.
 func (c *Consumer) firstAwaitingAck() int {
-	i, _ := c.searchTag(c.fresh)
+	i, _ := c.searchTag(c.minAwaitingTag)
 	for ; i < len(c.unacked); i++ {
 		if s := c.unacked[i]; s.awaitsAck() {
-			c.fresh = s.tag
+			c.minAwaitingTag = s.tag
 			return i
 		}
 	}
-	c.fresh = c.lastTag + 1
+	c.minAwaitingTag = c.lastTag + 1
 	return i
 }
 
@@ -294,11 +294,13 @@ func (c *Consumer) dropEmptySlots() {
 		c.unacked = nil
 	}
 	live := c.awaitingAck + c.held
-	if len(c.unacked) > 2*live+64 {
+	const spareSlots = 64
+	if len(c.unacked) > 2*live+spareSlots {
 		c.unacked = slices.DeleteFunc(c.unacked, func(s slot) bool { return s.m == nil })
 	}
 }
 
+// removeDelivery removes m from the unacknowledged deliveries, if it is there. It does not change m.
 func (c *Consumer) removeDelivery(m *Message) {
 	i, found := c.searchTag(m.tag)
 	if !found || c.unacked[i].m != m {
@@ -309,12 +311,13 @@ func (c *Consumer) removeDelivery(m *Message) {
 		c.reduceAwaitingAck(1)
 	} else {
 		c.held--
-		c.reduceAwaitingAck(0)
+		c.reduceAwaitingAck(0) // only drops the slot and updates the statistics
 	}
 }
 
 // addDelivery records a delivery at the time now, in Unix milliseconds.
 func (c *Consumer) addDelivery(m *Message, now int64) {
+	// A delivery beyond the prefetch uses up the pull request.
 	c.pulling = c.pulling && c.awaitingAck < c.Prefetch
 	c.lastTag++
 	m.state = awaitingAck
@@ -330,7 +333,8 @@ func (c *Consumer) addDelivery(m *Message, now int64) {
 	c.updateCredit()
 }
 
-// updateCredit recomputes c.hasCredit and the queue's withCredit count.
+// updateCredit recomputes c.hasCredit. After a change, it wakes a consumer with a selector, and otherwise
+// updates the queue's withCredit count.
 func (c *Consumer) updateCredit() {
 	hasCredit := c.canTakeMessage()
 	if hasCredit == c.hasCredit {
@@ -381,9 +385,9 @@ func (q *Queue) Pull(c *Consumer) {
 }
 
 // CancelPull cancels Pull. It returns false if the message was already delivered.
-func (q *Queue) CancelPull(c *Consumer) (asked bool) {
-	asked = c.pulling
+func (q *Queue) CancelPull(c *Consumer) (wasPulling bool) {
+	wasPulling = c.pulling
 	c.pulling = false
 	c.updateCredit()
-	return asked
+	return wasPulling
 }

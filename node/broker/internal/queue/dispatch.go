@@ -48,7 +48,7 @@ type Read struct {
 	Entry
 }
 
-func newRead(m *Message) Read { return Read{m, m.Priority, m.Entry} }
+func newRead(m *Message) Read { return Read{Message: m, Priority: m.Priority, Entry: m.Entry} }
 
 // Ready reports whether Next may return work. Once the queue is idle, only a change to the queue
 // can create more work.
@@ -99,7 +99,7 @@ func (q *Queue) assignMessages(now int64, w *Work) {
 // assignLevel assigns the messages of one priority level in order, and skips those whose group is
 // blocked. It returns true if no consumer without a selector can take any remaining message.
 func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
-	passed := 0 // number of skipped messages at the start of l.waiting
+	blocked := 0 // number of skipped messages at the start of l.waiting
 	end := l.assignableEnd()
 	for l.hasWork() {
 		if len(w.Deliveries) == stepMax || q.withCredit == 0 {
@@ -107,7 +107,7 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 		}
 
 		// Scan the index if no assignable message is left in memory.
-		if passed == len(l.waiting) || l.waiting[passed].Sequence >= end {
+		if blocked == len(l.waiting) || l.waiting[blocked].Sequence >= end {
 			if !q.needsScan(l) {
 				break
 			}
@@ -118,17 +118,18 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			if w.Scan.Limit > 0 {
 				return false
 			}
-			passed = 0
+			blocked = 0
 			end = l.assignableEnd()
 			continue
 		}
 
-		if q.needsCaller(l, passed, w) {
+		if q.needsCaller(l, blocked, w) {
 			return false
 		}
-		m := l.waiting[passed]
+		m := l.waiting[blocked]
 		if cause, isDead := q.deadLetterCause(m, now, ""); isDead {
-			if !q.removeUndeliverable(m, cause) {
+			removed := q.removeUndeliverable(m, cause)
+			if !removed {
 				return false
 			}
 			continue
@@ -145,12 +146,12 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			if !q.cacheHasSpace(0) {
 				q.takeContent(m) // Loaded has exceeded the cache limit
 			}
-			passed++
+			blocked++
 			continue
 		}
-		l.removeWaiting(passed)
+		l.removeWaiting(blocked)
 		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, nil, now))
-		if m.last { // the group's later messages may precede end
+		if m.closesGroup { // the group's later messages may precede end
 			end = l.assignableEnd()
 		}
 	}
@@ -186,8 +187,8 @@ func (q *Queue) needsCaller(l *level, i int, w *Work) bool {
 // list. The content argument is used only if the queue has no cached copy.
 func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message, now int64) Delivery {
 	first := q.assignGroup(m, c)
-	if kept := q.takeContent(m); kept != nil {
-		content = kept
+	if cached := q.takeContent(m); cached != nil {
+		content = cached
 	}
 	content = withoutUnfilteredMark(content)
 	m.unfiltered = false
@@ -203,7 +204,7 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 	}
 	q.Waits.Add(waited)
 
-	again, inherited := m.Delivered()
+	redelivered, inherited := m.Delivered()
 	return Delivery{
 		Consumer:     c,
 		Tag:          m.tag,
@@ -211,7 +212,7 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 		Position:     m.Position,
 		Size:         m.Size,
 		Redeliveries: m.Redeliveries,
-		Redelivered:  again,
+		Redelivered:  redelivered,
 		Inherited:    inherited,
 		First:        first,
 		Waited:       waited,
@@ -227,23 +228,25 @@ const (
 
 // rateCounter counts events in the current and the previous ratePeriod.
 type rateCounter struct {
-	period       int64
-	this, before int
+	period            int64
+	current, previous int
 }
 
 func (r *rateCounter) add(now int64) {
-	r.count(now)
-	r.this++
+	r.count(now) // advances to the current period
+	r.current++
 }
 
+// count advances to the period of now, in Unix milliseconds. It returns the number of events in that
+// period and the previous one.
 func (r *rateCounter) count(now int64) int {
 	period := now / ratePeriod
 	if period == r.period+1 {
-		*r = rateCounter{period: period, before: r.this}
+		*r = rateCounter{period: period, previous: r.current}
 	} else if period != r.period {
 		*r = rateCounter{period: period}
 	}
-	return r.this + r.before
+	return r.current + r.previous
 }
 
 // pendingReads returns the reads for the uncached messages starting at index i. The cache size and
@@ -290,8 +293,8 @@ func (q *Queue) MarkMissing(r Read) { q.Acked(r.Priority, []record.Sequence{r.Se
 
 // Due returns the time at which to call Tick, or the zero time if no call is needed.
 func (q *Queue) Due() (due time.Time) {
-	if x := q.oldestUnusedIndex(); x != nil {
-		due = x.expires
+	if index := q.oldestUnusedIndex(); index != nil {
+		due = index.expires
 	}
 	if len(q.deferred) == 0 {
 		return due

@@ -16,20 +16,22 @@ import (
 // the name. The zero value means that a message has no group.
 type groupID [16]byte
 
-// groupOf returns the group of a message. last is true if the message closes the group.
-func groupOf(m *record.Message) (id groupID, last bool) {
+// groupOf returns the group of a message, and whether the message closes it.
+// As in ActiveMQ, a negative group sequence number closes the group.
+func groupOf(m *record.Message) (id groupID, closesGroup bool) {
 	for i := range m.Headers {
-		switch h := &m.Headers[i]; h.Name {
+		h := &m.Headers[i]
+		switch h.Name {
 		case jms.HeaderGroup:
 			if h.Value != "" && id == (groupID{}) {
 				sum := sha256.Sum256([]byte(h.Value))
 				id = groupID(sum[:])
 			}
 		case jms.HeaderGroupSequence:
-			last = strings.HasPrefix(strings.TrimSpace(h.Value), "-")
+			closesGroup = strings.HasPrefix(strings.TrimSpace(h.Value), "-")
 		}
 	}
-	return id, last
+	return id, closesGroup
 }
 
 // A group is the assignment of a message group to a consumer. It is idle while none of its
@@ -139,21 +141,22 @@ func (q *Queue) assignGroup(m *Message, c *Consumer) (first bool) {
 	if !c.Selective { // the owner has received all earlier messages of the group
 		g.skipped.advance(m.Priority, m.Sequence+1)
 	}
-	if m.last {
-		q.rewindTo(q.releaseGroup(g))
+	if m.closesGroup {
+		skipped := q.releaseGroup(g)
+		q.rewindTo(skipped)
 	}
 	return first
 }
 
 func (q *Queue) addGroup(id groupID, owner *Consumer) *group {
-	t := &q.groups
+	table := &q.groups
 	g := &group{id: id, owner: owner}
-	if t.byID == nil {
-		t.byID = map[groupID]*group{}
+	if table.byID == nil {
+		table.byID = map[groupID]*group{}
 	}
-	t.byID[id] = g
+	table.byID[id] = g
 	g.owned = owner.groups.PushBack(g)
-	t.peak = max(t.peak, len(t.byID))
+	table.peak = max(table.peak, len(table.byID))
 	return g
 }
 
@@ -181,8 +184,9 @@ func (q *Queue) blockGroup(m *Message) {
 	m.counted = true
 }
 
-// settleGroup records that a message was removed or requeued. It does nothing unless the message
-// counts as unacknowledged in its group.
+// settleGroup records that a message was removed or requeued. It does nothing unless the message counts as
+// unacknowledged in its group. After the last such message, the group becomes idle, or is released if its
+// consumer is detached.
 func (q *Queue) settleGroup(m *Message) {
 	if !m.counted {
 		return
@@ -194,7 +198,8 @@ func (q *Queue) settleGroup(m *Message) {
 		return
 	}
 	if g.owner == q.placeholder {
-		q.rewindTo(q.releaseGroup(g))
+		skipped := q.releaseGroup(g)
+		q.rewindTo(skipped)
 		return
 	}
 	g.idle = q.groups.idle.PushBack(g)
@@ -205,6 +210,7 @@ func (q *Queue) settleGroup(m *Message) {
 	q.TrimGroups()
 }
 
+// removeIdle removes g from the idle groups and from their budget, if it is idle.
 func (q *Queue) removeIdle(g *group) {
 	if g.idle == nil {
 		return
@@ -242,7 +248,8 @@ func (q *Queue) TrimGroups() {
 func (q *Queue) releaseGroupsOf(c *Consumer) {
 	var skipped spans
 	for c.groups.Len() > 0 {
-		for _, x := range q.releaseGroup(c.groups.Front().Value.(*group)) {
+		g := c.groups.Front().Value.(*group)
+		for _, x := range q.releaseGroup(g) {
 			skipped.add(x)
 		}
 	}
@@ -255,11 +262,11 @@ func (q *Queue) releaseGroup(g *group) (skipped spans) {
 	g.owner.groups.Remove(g.owned)
 	g.owner = nil
 	g.owned = nil
-	t := &q.groups
-	delete(t.byID, g.id)
-	if len(t.byID) < t.peak/4 { // copy the map, because maps never shrink
-		t.byID = maps.Collect(maps.All(t.byID))
-		t.peak = len(t.byID)
+	table := &q.groups
+	delete(table.byID, g.id)
+	if len(table.byID) < table.peak/4 { // copy the map, because maps never shrink
+		table.byID = maps.Collect(maps.All(table.byID))
+		table.peak = len(table.byID)
 	}
 	return g.skipped
 }
@@ -276,7 +283,7 @@ func (q *Queue) rewindTo(skipped spans) {
 			l.ahead.next = min(l.ahead.next, x.first)
 		}
 		for _, c := range q.selective {
-			if c.cursor.passed && c.cursor.at(l).next > x.first {
+			if c.cursor.skippedGroup && c.cursor.forLevel(l).next > x.first {
 				c.rewindCursor(l, x.first)
 			}
 		}

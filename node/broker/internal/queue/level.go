@@ -130,6 +130,7 @@ type Scan struct {
 	ahead bool            // the scan reads a batch for the lookahead
 }
 
+// beginScan returns a scan of the level, and starts to record the messages that are removed during it.
 func (l *level) beginScan(from record.Sequence, limit int) Scan {
 	l.removed = map[record.Sequence]struct{}{}
 	return Scan{Priority: l.priority, From: from, Limit: limit, level: l, last: l.last}
@@ -171,6 +172,7 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	}
 }
 
+// addTracked adds m to l.notWaiting.
 func (l *level) addTracked(m *Message) {
 	if l.notWaiting == nil {
 		l.notWaiting = map[record.Sequence]*Message{}

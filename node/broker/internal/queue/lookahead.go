@@ -23,25 +23,26 @@ type lookahead struct {
 	from, to record.Sequence
 }
 
-// firstMissing returns the first sequence number at which the index may have a message that a
-// consumer without a selector can take now, and that was not read in an earlier batch.
+// firstMissing returns the first sequence number at which the index may have a message that a consumer
+// without a selector can take now, and that was not read in an earlier batch. It also removes outdated
+// entries from l.ahead.skipped.
 func (l *level) firstMissing() record.Sequence {
 	if l.ahead == nil {
 		return l.next
 	}
 	first := l.ahead.next
-	for c, x := range l.ahead.skipped {
-		if x.last < l.next || !c.attached {
+	for c, skipped := range l.ahead.skipped {
+		if skipped.last < l.next || !c.attached {
 			delete(l.ahead.skipped, c)
 		} else if c.hasCredit {
-			first = min(first, x.first)
+			first = min(first, skipped.first)
 		}
 	}
 	return max(first, l.next)
 }
 
-// assignableEnd returns a sequence number before which l.waiting has every message that a consumer
-// without a selector can take now.
+// assignableEnd returns a sequence number before which l.waiting has every message that a consumer without
+// a selector can take now. It ends the lookahead once the whole level is in memory.
 func (l *level) assignableEnd() record.Sequence {
 	if l.next > l.last {
 		l.ahead = nil
@@ -98,28 +99,28 @@ func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
 // endBatch drops the batch from memory. It advances the lookahead past the messages at the start of
 // the batch whose groups have owners.
 func (q *Queue) endBatch(l *level) {
-	a := l.ahead
+	ahead := l.ahead
 	window := l.countDeliverable()
 	rest := l.waiting[window:]
-	end := a.to
+	end := ahead.to
 	if i := slices.IndexFunc(rest, func(m *Message) bool { return m.inBatch && q.ownerOf(m) == nil }); i >= 0 {
 		end = min(end, rest[i].Sequence)
 	}
-	a.advance(l.next, end)
+	ahead.advance(l.next, end)
 	rest = slices.DeleteFunc(rest, func(m *Message) bool {
 		if !m.inBatch {
 			return false
 		}
 		if m.Sequence < end {
-			a.skip(m)
+			ahead.skip(m)
 		}
 		q.takeContent(m)
 		m.state = gone
 		return true
 	})
 	l.waiting = l.waiting[:window+len(rest)]
-	a.from = 0
-	a.to = 0
+	ahead.from = 0
+	ahead.to = 0
 }
 
 // advance moves the positions that are in the batch to end. A position before windowEnd counts as
@@ -128,15 +129,15 @@ func (a *lookahead) advance(windowEnd, end record.Sequence) {
 	if a.from <= max(a.next, windowEnd) {
 		a.next = max(a.next, end)
 	}
-	for c, x := range a.skipped {
-		if a.from > max(x.first, windowEnd) {
+	for c, skipped := range a.skipped {
+		if a.from > max(skipped.first, windowEnd) {
 			continue
 		}
-		x.first = max(x.first, end)
-		if x.first > x.last {
+		skipped.first = max(skipped.first, end)
+		if skipped.first > skipped.last {
 			delete(a.skipped, c)
 		} else {
-			a.skipped[c] = x
+			a.skipped[c] = skipped
 		}
 	}
 }
@@ -145,11 +146,11 @@ func (a *lookahead) advance(windowEnd, end record.Sequence) {
 func (a *lookahead) skip(m *Message) {
 	m.group.skipped.add(spanOf(m))
 	if c := m.group.owner; !c.Selective {
-		x, ok := a.skipped[c]
+		skipped, ok := a.skipped[c]
 		if !ok {
-			x = spanOf(m)
+			skipped = spanOf(m)
 		}
-		a.skipped[c] = x.union(spanOf(m))
+		a.skipped[c] = skipped.union(spanOf(m))
 	}
 }
 

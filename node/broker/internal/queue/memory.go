@@ -85,10 +85,10 @@ type Payload struct {
 
 // Fits reports whether an in-memory queue has the requested capacity. An empty queue accepts even a
 // request that exceeds its limits, because waiting would not help.
-func (q *Queue) Fits(d Demand) bool {
+func (q *Queue) Fits(demand Demand) bool {
 	count := q.countUndelivered() + q.reserved.messages
-	needed := count + d.Messages
-	tooMany := count > 0 && needed > d.Limit && needed-q.freePrefetch() > d.Limit
+	needed := count + demand.Messages
+	tooMany := count > 0 && needed > demand.Limit && needed-q.freePrefetch() > demand.Limit
 	if tooMany {
 		return false
 	}
@@ -97,7 +97,7 @@ func (q *Queue) Fits(d Demand) bool {
 	if bytes == 0 {
 		return budget.Used() < budget.Max
 	}
-	return !budget.exceedsShare(bytes + d.Bytes)
+	return !budget.exceedsShare(bytes + demand.Bytes)
 }
 
 // Reserve reserves the requested capacity if it is available. The caller must later call Unreserve,
@@ -166,7 +166,8 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	l.waiting = append(l.waiting, m)
 
 	q.used += p.Size
-	if p.users.Add(1) == 1 {
+	isFirstUser := p.users.Add(1) == 1
+	if isFirstUser {
 		q.cfg.Memory.Budget.used.Add(int64(p.Size))
 	} else {
 		q.cfg.Memory.Budget.used.Add(entryBytes)
@@ -205,7 +206,8 @@ func (q *Queue) overLimit(limit int) bool {
 
 // exceedsEmptyQueueLimit reports whether the newest message would exceed a limit even in an empty queue.
 func (q *Queue) exceedsEmptyQueueLimit(newest *Message, limit int) bool {
-	if 1-q.freePrefetch() > limit {
+	backlog := 1 - q.freePrefetch() // with the newest message alone
+	if backlog > limit {
 		return true
 	}
 	budget := q.cfg.Memory.Budget
@@ -219,7 +221,8 @@ func (q *Queue) exceedsEmptyQueueLimit(newest *Message, limit int) bool {
 // dropped instead.
 func (q *Queue) trimBacklog(newest *Message, limit int) {
 	for q.overLimit(limit) {
-		if !q.dropOldest(newest) {
+		dropped := q.dropOldest(newest)
+		if !dropped {
 			break
 		}
 	}
@@ -262,7 +265,8 @@ func (q *Queue) freePayload(m *Message) {
 	}
 	q.unindexMessage(m.level, m.Sequence)
 	q.used -= m.Size
-	if m.payload.users.Add(-1) == 0 {
+	wasLastUser := m.payload.users.Add(-1) == 0
+	if wasLastUser {
 		q.cfg.Memory.Budget.used.Add(int64(-m.Size))
 	} else {
 		q.cfg.Memory.Budget.used.Add(-entryBytes)
@@ -303,11 +307,11 @@ type MemoryMessage struct {
 // ones.
 func (q *Queue) InMemory() (all []MemoryMessage) {
 	for _, l := range q.levels {
-		n := len(all)
+		levelStart := len(all)
 		for _, m := range slices.Concat(l.waiting, slices.Collect(maps.Values(l.notWaiting))) {
 			all = append(all, MemoryMessage{m.Entry, m.payload.Content})
 		}
-		slices.SortFunc(all[n:], func(x, y MemoryMessage) int { return cmp.Compare(x.Sequence, y.Sequence) })
+		slices.SortFunc(all[levelStart:], func(x, y MemoryMessage) int { return cmp.Compare(x.Sequence, y.Sequence) })
 	}
 	return all
 }

@@ -50,11 +50,11 @@ type Message struct {
 	unfiltered bool            // the consumer's selector has not accepted the message; see Filtering
 
 	// The message group fields are valid only after the headers have been read.
-	known   bool
-	last    bool // the message closes its group
-	counted bool // the message counts toward group.unacked
-	groupID groupID
-	group   *group // the group at the last call of ownerOf; it may have been released since
+	headersRead bool
+	closesGroup bool
+	counted     bool // the message counts toward group.unacked
+	groupID     groupID
+	group       *group // the group at the last call of ownerOf; it may have been released since
 }
 
 func newMessage(l *level, e Entry) *Message {
@@ -67,11 +67,12 @@ func (m *Message) Delivered() (again, inherited bool) {
 	return m.delivered, m.Sequence <= m.level.inherited
 }
 
+// readHeaders copies the ID, the group and the unfiltered mark from the content. Later calls do nothing.
 func (m *Message) readHeaders(content *record.Message) {
-	if !m.known {
-		m.known = true
+	if !m.headersRead {
+		m.headersRead = true
 		m.ID = content.ID
-		m.groupID, m.last = groupOf(content)
+		m.groupID, m.closesGroup = groupOf(content)
 		m.unfiltered = m.unfiltered || isMarkedUnfiltered(content)
 	}
 }

@@ -24,7 +24,9 @@ func (q *Queue) Park(x Dead) {
 	q.deadCount--
 }
 
-// Parked returns the parked messages, in no particular order. The result includes those that are withdrawn.
+// Parked returns the parked messages, in no particular order. The result includes those that are
+// withdrawn. If the queue can park messages again, Parked also reports the deadline that Expire has
+// ignored; see TakeDeadline.
 func (q *Queue) Parked() []Dead {
 	if !q.isParkingFull() && q.unexpired != 0 {
 		q.noteExpiry(q.unexpired)

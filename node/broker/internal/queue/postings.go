@@ -47,7 +47,8 @@ const postingBytesMax = 2 * insertBytesMax
 
 // canExtend reports whether the offsets and the budget suffice for a full step of an index build.
 func (p *postings) canExtend(b *Budget, last record.Sequence) bool {
-	const stepBytesMax = postingBytesMax + selectorScanMax*32
+	const bytesPerMessage = 32 // estimate for the entries in both sets
+	const stepBytesMax = postingBytesMax + selectorScanMax*bytesPerMessage
 	if b.Used()+stepBytesMax > b.Max {
 		return false
 	}
@@ -66,16 +67,19 @@ func (p *postings) add(b *Budget, s record.Sequence, key shortKey) bool {
 	}
 	p.byKey.insert(uint64(key)<<offsetBits | offset)
 	p.bySeq.insert(offset<<keyBits | uint64(key))
-	b.used.Add(p.bytes() - before - postingBytesMax)
+	b.used.Add(p.bytes() - before - postingBytesMax) // replace the reservation with the actual growth
 	return true
 }
 
 // keyOf returns the stored key of a message, or false if there is none.
 func (p *postings) keyOf(s record.Sequence) (shortKey, bool) {
-	if s >= p.base {
-		for v := range p.bySeq.from(uint64(s-p.base) << keyBits) {
-			return shortKey(v & keyMask), v>>keyBits == uint64(s-p.base)
-		}
+	if s < p.base {
+		return 0, false
+	}
+	offset := uint64(s - p.base)
+	// Only the first posting at or after the offset can belong to the message.
+	for posting := range p.bySeq.from(offset << keyBits) {
+		return shortKey(posting & keyMask), posting>>keyBits == offset
 	}
 	return 0, false
 }

@@ -142,19 +142,19 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	if !isNext || q.isWindowFull(l) {
 		return // a later scan reads the message from the index
 	}
-	caches := q.mayCacheNew(cacheSize(e, content))
-	if !caches && len(l.waiting) > 0 {
+	mayCache := q.mayCacheNew(cacheSize(e, content))
+	if !mayCache && len(l.waiting) > 0 {
 		return // an idle queue keeps only its oldest entry, for Summary
 	}
 
 	m := newMessage(l, e)
 	l.next++
 	l.waiting = append(l.waiting, m)
-	if caches {
-		own := *content
-		own.Body = q.cfg.CloneBody(own.Body)
-		own.Headers = slices.Clone(own.Headers)
-		q.cacheContent(m, &own)
+	if mayCache {
+		clone := *content
+		clone.Body = q.cfg.CloneBody(clone.Body)
+		clone.Headers = slices.Clone(clone.Headers)
+		q.cacheContent(m, &clone)
 	}
 }
 
@@ -242,9 +242,9 @@ func (q *Queue) DropLevel(priority uint8) {
 	if l == nil || !l.isUnused() {
 		return
 	}
-	q.levels = slices.DeleteFunc(q.levels, func(x *level) bool { return x == l })
-	for _, x := range q.indexes {
-		q.dropPostings(x, l)
+	q.levels = slices.DeleteFunc(q.levels, func(other *level) bool { return other == l })
+	for _, index := range q.indexes {
+		q.dropPostings(index, l)
 	}
 	for _, c := range q.selective {
 		delete(c.cursor.levels, l)

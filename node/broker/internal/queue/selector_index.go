@@ -55,9 +55,9 @@ func (r *rotation) remove(c *Consumer) {
 
 // findIndex returns the index for a shape, or nil.
 func (q *Queue) findIndex(shape *selector.Shape) *selectorIndex {
-	for _, x := range q.indexes {
-		if x.shape.ID() == shape.ID() {
-			return x
+	for _, index := range q.indexes {
+		if index.shape.ID() == shape.ID() {
+			return index
 		}
 	}
 	return nil
@@ -66,9 +66,10 @@ func (q *Queue) findIndex(shape *selector.Shape) *selectorIndex {
 // chooseIndex returns an index for a filter, and the keys to look up in it. It returns nil if
 // the queue already has indexesMax indexes in use, or the budget is exhausted.
 func (q *Queue) chooseIndex(f *selector.Filter) (*selectorIndex, []selector.Key) {
-	if x := q.ensureIndex(f.Shape, compositeIndexesMax); x != nil {
-		return x, f.Keys
+	if index := q.ensureIndex(f.Shape, compositeIndexesMax); index != nil {
+		return index, f.Keys
 	}
+	// Otherwise use an index on the one property that separates the most consumers.
 	selectedKeys := func(part *selector.Filter) int {
 		return q.countSelectedKeys(part.Shape.Properties()[0])
 	}
@@ -81,9 +82,9 @@ func (q *Queue) chooseIndex(f *selector.Filter) (*selectorIndex, []selector.Key)
 // countSelectedKeys returns the number of keys that consumers select in the indexes that include a
 // property. It estimates how many consumers an index on that property alone can separate.
 func (q *Queue) countSelectedKeys(property string) (n int) {
-	for _, x := range q.indexes {
-		if slices.Contains(x.shape.Properties(), property) {
-			n += len(x.byKey)
+	for _, index := range q.indexes {
+		if slices.Contains(index.shape.Properties(), property) {
+			n += len(index.byKey)
 		}
 	}
 	return n
@@ -92,12 +93,14 @@ func (q *Queue) countSelectedKeys(property string) (n int) {
 // ensureIndex returns the index for a shape, and creates it if necessary. It returns nil if the
 // queue already has limit indexes in use, or the budget is exhausted.
 func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
-	if x := q.findIndex(shape); x != nil {
-		return x
+	if index := q.findIndex(shape); index != nil {
+		return index
 	}
 	inUse := 0
-	for _, x := range q.indexes {
-		inUse += min(len(x.consumers.list), 1)
+	for _, index := range q.indexes {
+		if len(index.consumers.list) > 0 {
+			inUse++
+		}
 	}
 	if inUse >= limit || !q.cfg.IndexBudget.reserve(shape.Size()) {
 		return nil
@@ -105,21 +108,21 @@ func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
 	if len(q.indexes) == indexesMax {
 		q.dropIndex(q.oldestUnusedIndex())
 	}
-	x := &selectorIndex{shape: shape, levels: map[*level]*postings{}, byKey: map[shortKey]*rotation{}}
-	q.indexes = append(q.indexes, x)
+	index := &selectorIndex{shape: shape, levels: map[*level]*postings{}, byKey: map[shortKey]*rotation{}}
+	q.indexes = append(q.indexes, index)
 	if q.allowance == nil {
 		q.allowance = new(selector.Allowance)
 	}
-	return x
+	return index
 }
 
 func (q *Queue) oldestUnusedIndex() (oldest *selectorIndex) {
-	for _, x := range q.indexes {
-		if len(x.consumers.list) > 0 {
+	for _, index := range q.indexes {
+		if len(index.consumers.list) > 0 {
 			continue
 		}
-		if oldest == nil || x.expires.Before(oldest.expires) {
-			oldest = x
+		if oldest == nil || index.expires.Before(oldest.expires) {
+			oldest = index
 		}
 	}
 	return oldest
@@ -127,29 +130,30 @@ func (q *Queue) oldestUnusedIndex() (oldest *selectorIndex) {
 
 // expireIndexes releases the indexes that have been unused for IndexRetention.
 func (q *Queue) expireIndexes(now time.Time) {
-	for x := q.oldestUnusedIndex(); x != nil && !x.expires.After(now); x = q.oldestUnusedIndex() {
-		q.dropIndex(x)
+	for index := q.oldestUnusedIndex(); index != nil && !index.expires.After(now); index = q.oldestUnusedIndex() {
+		q.dropIndex(index)
 	}
 }
 
-func (q *Queue) dropIndex(x *selectorIndex) {
-	for l := range x.levels {
-		q.dropPostings(x, l)
+func (q *Queue) dropIndex(index *selectorIndex) {
+	for l := range index.levels {
+		q.dropPostings(index, l)
 	}
-	if slices.Contains(q.indexes, x) { // Discard drops an index before its consumers leave
-		q.cfg.IndexBudget.Release(x.shape.Size())
+	if slices.Contains(q.indexes, index) { // Discard drops an index before its consumers leave
+		q.cfg.IndexBudget.Release(index.shape.Size())
 	}
-	q.indexes = slices.DeleteFunc(q.indexes, func(y *selectorIndex) bool { return y == x })
+	q.indexes = slices.DeleteFunc(q.indexes, func(y *selectorIndex) bool { return y == index })
 }
 
-func (q *Queue) dropPostings(x *selectorIndex, l *level) {
-	if p := x.levels[l]; p != nil {
+func (q *Queue) dropPostings(index *selectorIndex, l *level) {
+	if p := index.levels[l]; p != nil {
 		q.cfg.IndexBudget.used.Add(-p.bytes())
-		delete(x.levels, l)
+		delete(index.levels, l)
 	}
 }
 
-// postingsOf returns the postings of a level. New postings cover the level only if it is empty.
+// postingsOf returns the postings of a level, and creates them if necessary. New postings cover the level
+// only if it is empty.
 func (x *selectorIndex) postingsOf(l *level) *postings {
 	p := x.levels[l]
 	if p == nil {
@@ -165,20 +169,20 @@ func (x *selectorIndex) postingsOf(l *level) *postings {
 // addSelective registers a consumer that has a selector.
 func (q *Queue) addSelective(c *Consumer) {
 	q.selective = append(q.selective, c)
-	x, keys := q.joinIndex(c)
-	c.cursor.costly = x == nil
-	if x == nil {
+	index, keys := q.joinIndex(c)
+	c.cursor.costly = index == nil
+	if index == nil {
 		q.unindexed.list = append(q.unindexed.list, c)
 	} else {
-		x.consumers.list = append(x.consumers.list, c)
-		c.cursor.index = x
+		index.consumers.list = append(index.consumers.list, c)
+		c.cursor.index = index
 		c.cursor.keys = shortenAll(keys)
 	}
 	for _, k := range c.cursor.keys {
-		if x.byKey[k] == nil {
-			x.byKey[k] = &rotation{}
+		if index.byKey[k] == nil {
+			index.byKey[k] = &rotation{}
 		}
-		x.byKey[k].list = append(x.byKey[k].list, c)
+		index.byKey[k].list = append(index.byKey[k].list, c)
 	}
 	c.cursor.levels = map[*level]*levelCursor{}
 }
@@ -192,13 +196,13 @@ func (q *Queue) joinIndex(c *Consumer) (*selectorIndex, []selector.Key) {
 	if bytes > 0 && !q.cfg.IndexBudget.reserve(bytes) {
 		return nil, nil
 	}
-	x, keys := q.chooseIndex(c.Filter)
-	if x == nil {
+	index, keys := q.chooseIndex(c.Filter)
+	if index == nil {
 		q.cfg.IndexBudget.Release(bytes)
 		return nil, nil
 	}
-	x.keyBytes += bytes
-	return x, keys
+	index.keyBytes += bytes
+	return index, keys
 }
 
 func (c *Consumer) chargedKeyBytes() int64 {
@@ -208,30 +212,32 @@ func (c *Consumer) chargedKeyBytes() int64 {
 	return c.Filter.KeysSize()
 }
 
+// removeSelective reverses addSelective. An index without consumers expires after IndexRetention, or at
+// once if the queue has never had a message.
 func (q *Queue) removeSelective(c *Consumer, now time.Time) {
-	isRemoved := func(x *Consumer) bool { return x == c }
+	isRemoved := func(other *Consumer) bool { return other == c }
 	q.selective = slices.DeleteFunc(q.selective, isRemoved)
 	if c.cursor.listed {
 		q.cheap = slices.DeleteFunc(q.cheap, isRemoved)
 		q.costly = slices.DeleteFunc(q.costly, isRemoved)
 	}
-	x := c.cursor.index
-	if x == nil {
+	index := c.cursor.index
+	if index == nil {
 		q.unindexed.remove(c)
 		return
 	}
-	x.consumers.remove(c)
-	x.keyBytes -= c.chargedKeyBytes()
+	index.consumers.remove(c)
+	index.keyBytes -= c.chargedKeyBytes()
 	q.cfg.IndexBudget.Release(c.chargedKeyBytes())
 	for _, k := range c.cursor.keys {
-		x.byKey[k].remove(c)
-		if len(x.byKey[k].list) == 0 {
-			delete(x.byKey, k)
+		index.byKey[k].remove(c)
+		if len(index.byKey[k].list) == 0 {
+			delete(index.byKey, k)
 		}
 	}
-	x.expires = now.Add(IndexRetention)
-	if len(x.consumers.list) == 0 && q.Empty() {
-		q.dropIndex(x) // the caller may be about to drop the queue
+	index.expires = now.Add(IndexRetention)
+	if len(index.consumers.list) == 0 && q.Empty() {
+		q.dropIndex(index) // the caller may be about to drop the queue
 	}
 }
 
@@ -247,12 +253,14 @@ func (q *Queue) indexMessage(l *level, s record.Sequence, content *record.Messag
 	q.properties = q.propertiesOf(content)
 	*q.allowance = selector.EnqueueAllowance()
 	slow := q.properties.SlowToDecode()
-	for _, x := range q.indexes {
-		p := x.postingsOf(l)
-		if slow || s < p.next || p.next <= l.last {
+	for _, index := range q.indexes {
+		p := index.postingsOf(l)
+		isCovered := s < p.next
+		hasGap := p.next <= l.last // the index lacks earlier messages
+		if slow || isCovered || hasGap {
 			continue
 		}
-		key, verdict := q.allowance.KeyOf(x.shape, &q.properties)
+		key, verdict := q.allowance.KeyOf(index.shape, &q.properties)
 		if verdict != selector.Undecided {
 			q.extendIndex(p, s, key, verdict == selector.Match)
 		}
@@ -273,19 +281,19 @@ func (q *Queue) extendIndex(p *postings, s record.Sequence, key selector.Key, ha
 // eachIndexedCandidate calls f for the indexed consumers that may select a message. If an index does
 // not cover the message, it calls f for all consumers of that index.
 func (q *Queue) eachIndexedCandidate(l *level, s record.Sequence, f func(*Consumer)) {
-	for _, x := range q.indexes {
-		if p := x.postingsOf(l); s >= p.next {
-			x.consumers.each(f)
+	for _, index := range q.indexes {
+		if p := index.postingsOf(l); s >= p.next {
+			index.consumers.each(f)
 		} else if key, ok := p.keyOf(s); ok {
-			x.byKey[key].each(f)
+			index.byKey[key].each(f)
 		}
 	}
 }
 
 // unindexMessage removes a message that has left the queue from the selector indexes.
 func (q *Queue) unindexMessage(l *level, s record.Sequence) {
-	for _, x := range q.indexes {
-		if p := x.levels[l]; p != nil {
+	for _, index := range q.indexes {
+		if p := index.levels[l]; p != nil {
 			p.remove(q.cfg.IndexBudget, s)
 		}
 	}
@@ -298,11 +306,11 @@ func (q *Queue) FindIndexed(
 	f *selector.Filter, priority uint8, from record.Sequence, limit int,
 ) (found []record.Sequence, next record.Sequence) {
 	l := q.findLevel(priority)
-	x := q.findIndex(f.Shape)
-	if l == nil || x == nil {
+	index := q.findIndex(f.Shape)
+	if l == nil || index == nil {
 		return nil, from
 	}
-	p := x.postingsOf(l)
+	p := index.postingsOf(l)
 	found = p.find(shortenAll(f.Keys), from, limit, nil)
 	if len(found) == limit {
 		return found, found[limit-1] + 1
@@ -328,17 +336,17 @@ func (q *Queue) IndexStats() (s IndexStats) {
 			s.Limited++
 		}
 	}
-	for _, x := range q.indexes {
+	for _, index := range q.indexes {
 		count := &s.Indexed
-		s.Bytes += x.shape.Size() + x.keyBytes
-		for l, p := range x.levels {
+		s.Bytes += index.shape.Size() + index.keyBytes
+		for l, p := range index.levels {
 			s.Bytes += p.bytes()
 			if p.next <= l.last && !p.canExtend(q.cfg.IndexBudget, l.last) {
 				count = &s.Limited
 			}
 		}
-		*count += len(x.consumers.list)
-		s.Properties = append(s.Properties, x.shape.Properties())
+		*count += len(index.consumers.list)
+		s.Properties = append(s.Properties, index.shape.Properties())
 	}
 	return s
 }

@@ -22,13 +22,13 @@ const (
 // examines each message once, in queue order, and is not limited by Config.Window. Skipped messages
 // do not affect other consumers.
 type selectorCursor struct {
-	index  *selectorIndex // nil if the consumer scans
-	keys   []shortKey     // keys that the consumer selects in index; sorted and unique
-	levels map[*level]*levelCursor
-	passed bool // a match was skipped because another consumer owns its group
-	resets int  // number of resets, to detect stale scans
-	listed bool // the consumer is in Queue.cheap or Queue.costly
-	costly bool // the consumer's last scan examined many messages that did not match
+	index        *selectorIndex // nil if the consumer scans
+	keys         []shortKey     // keys that the consumer selects in index; sorted and unique
+	levels       map[*level]*levelCursor
+	skippedGroup bool // a match was skipped because another consumer owns its group
+	resets       int  // number of resets, to detect stale scans
+	listed       bool // the consumer is in Queue.cheap or Queue.costly
+	costly       bool // the consumer's last scan examined many messages that did not match
 }
 
 type levelCursor struct {
@@ -36,11 +36,12 @@ type levelCursor struct {
 	requeued []record.Sequence // sorted messages that were requeued after the cursor passed them
 }
 
-func (v *selectorCursor) at(l *level) *levelCursor {
-	if v.levels[l] == nil {
-		v.levels[l] = &levelCursor{next: 1}
+// forLevel returns the position in a priority level. A new position starts at the first message.
+func (cursor *selectorCursor) forLevel(l *level) *levelCursor {
+	if cursor.levels[l] == nil {
+		cursor.levels[l] = &levelCursor{next: 1}
 	}
-	return v.levels[l]
+	return cursor.levels[l]
 }
 
 // wake adds a selector consumer to Queue.cheap or Queue.costly. Next considers only the consumers
@@ -75,10 +76,11 @@ func (q *Queue) offerRequeued(m *Message) {
 			}
 		}
 
-		cursor := c.cursor.at(l)
+		cursor := c.cursor.forLevel(l)
 		if m.Sequence >= cursor.next && !isScanning { // a running scan may be about to pass the message
 			return
 		}
+		// Bound the list by removing the messages that no longer wait.
 		if len(cursor.requeued) > 2*len(l.waiting)+selectorScanMax {
 			cursor.requeued = slices.DeleteFunc(cursor.requeued, func(s record.Sequence) bool {
 				_, isWaiting := l.searchWaiting(s)
@@ -89,16 +91,16 @@ func (q *Queue) offerRequeued(m *Message) {
 	})
 }
 
-func (v *levelCursor) addRequeued(s record.Sequence) {
-	if i, found := slices.BinarySearch(v.requeued, s); !found {
-		v.requeued = slices.Insert(v.requeued, i, s)
+func (cursor *levelCursor) addRequeued(s record.Sequence) {
+	if i, found := slices.BinarySearch(cursor.requeued, s); !found {
+		cursor.requeued = slices.Insert(cursor.requeued, i, s)
 	}
 }
 
 // rewindCursor makes a consumer examine a level again, starting at s or earlier.
 func (c *Consumer) rewindCursor(l *level, s record.Sequence) {
-	v := c.cursor.at(l)
-	v.next = min(v.next, s)
+	cursor := c.cursor.forLevel(l)
+	cursor.next = min(cursor.next, s)
 	c.cursor.resets++ // a running scan may have skipped the message
 	c.wake()
 }
@@ -117,7 +119,8 @@ func hasRunnable(list *[]*Consumer) bool {
 
 func popConsumer(list *[]*Consumer) *Consumer {
 	c := (*list)[0]
-	(*list)[0], *list = nil, (*list)[1:]
+	(*list)[0] = nil
+	*list = (*list)[1:]
 	c.cursor.listed = false
 	return c
 }
@@ -146,27 +149,29 @@ func (q *Queue) nextSelective(idle bool) *Consumer {
 	return popConsumer(&q.cheap)
 }
 
+// hasUnexamined reports whether a level may have a message for c. Like unexaminedLevel, it may move the
+// cursor.
 func (c *Consumer) hasUnexamined() bool { return c.unexaminedLevel() != nil }
 
 // unexaminedLevel returns the highest priority level that may have a message for c, or nil. It
 // moves the cursor past the messages that the consumer's index excludes.
 func (c *Consumer) unexaminedLevel() *level {
 	for _, l := range c.q.levels {
-		v := c.cursor.at(l)
-		x := c.cursor.index
-		if len(v.requeued) > 0 {
+		cursor := c.cursor.forLevel(l)
+		index := c.cursor.index
+		if len(cursor.requeued) > 0 {
 			return l
 		}
-		if x != nil && c != c.q.examining {
-			if p := x.postingsOf(l); v.next < p.next {
-				if found := p.find(c.cursor.keys, v.next, 1, l.notWaiting); len(found) > 0 {
-					v.next = found[0]
+		if index != nil && c != c.q.examining {
+			if p := index.postingsOf(l); cursor.next < p.next {
+				if found := p.find(c.cursor.keys, cursor.next, 1, l.notWaiting); len(found) > 0 {
+					cursor.next = found[0]
 					return l
 				}
-				v.next = p.next
+				cursor.next = p.next
 			}
 		}
-		if v.next <= l.last && l.hasUndeliveredFrom(v.next) {
+		if cursor.next <= l.last && l.hasUndeliveredFrom(cursor.next) {
 			return l
 		}
 	}
@@ -213,10 +218,10 @@ func newCandidate(m *Message) Candidate {
 }
 
 // Properties returns the values that a selector sees for a candidate whose Content is set. It needs no lock.
-func (k *SelectorScan) Properties(x *Candidate) jms.Properties {
-	p := k.queue.propertiesOf(x.Content)
-	p.Redeliveries = x.Redeliveries
-	p.Redelivered = x.delivered
+func (scan *SelectorScan) Properties(candidate *Candidate) jms.Properties {
+	p := scan.queue.propertiesOf(candidate.Content)
+	p.Redeliveries = candidate.Redeliveries
+	p.Redelivered = candidate.delivered
 	return p
 }
 
@@ -230,7 +235,7 @@ func (q *Queue) propertiesOf(content *record.Message) jms.Properties {
 // preference, the step examines requeued messages, uses the index, extends the index, or scans.
 func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	l := c.unexaminedLevel()
-	cursor := c.cursor.at(l)
+	cursor := c.cursor.forLevel(l)
 	index := c.cursor.index
 	scan := &SelectorScan{
 		Consumer: c,
@@ -257,61 +262,64 @@ func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	return scan
 }
 
-func (k *SelectorScan) listRequeued(v *levelCursor, limit int) {
-	k.requeued = true
-	n := min(len(v.requeued), limit)
-	for _, s := range v.requeued[:n] {
-		if i, found := k.level.searchWaiting(s); found && s < v.next { // the cursor reaches the later ones
-			k.List = append(k.List, newCandidate(k.level.waiting[i]))
+// listRequeued takes up to limit messages from cursor.requeued, and lists those that still wait.
+func (scan *SelectorScan) listRequeued(cursor *levelCursor, limit int) {
+	scan.requeued = true
+	n := min(len(cursor.requeued), limit)
+	for _, s := range cursor.requeued[:n] {
+		if i, found := scan.level.searchWaiting(s); found && s < cursor.next { // the cursor reaches the later ones
+			scan.List = append(scan.List, newCandidate(scan.level.waiting[i]))
 		}
 	}
-	v.requeued = v.requeued[n:]
+	cursor.requeued = cursor.requeued[n:]
 }
 
-func (k *SelectorScan) listIndexed(p *postings, from record.Sequence, limit int) {
-	l := k.level
-	found := p.find(k.Consumer.cursor.keys, from, limit, l.notWaiting)
-	k.next = p.next
+// listIndexed lists up to limit messages that the selector index finds at or after from. It adds those
+// that are not in memory to scan.Lookup.
+func (scan *SelectorScan) listIndexed(p *postings, from record.Sequence, limit int) {
+	l := scan.level
+	found := p.find(scan.Consumer.cursor.keys, from, limit, l.notWaiting)
+	scan.next = p.next
 	if len(found) == limit {
-		k.next = found[limit-1] + 1
+		scan.next = found[limit-1] + 1
 	}
 	for _, s := range found {
 		if i, isWaiting := l.searchWaiting(s); isWaiting {
-			k.List = append(k.List, newCandidate(l.waiting[i]))
+			scan.List = append(scan.List, newCandidate(l.waiting[i]))
 		} else {
-			k.Lookup = append(k.Lookup, s)
+			scan.Lookup = append(scan.Lookup, s)
 		}
 	}
-	if len(k.Lookup) > 0 {
+	if len(scan.Lookup) > 0 {
 		l.removed = map[record.Sequence]struct{}{}
 	}
 }
 
 // listRange lists the next messages at or after from. An index build includes the messages that are
 // not ready for delivery, because they may be requeued.
-func (k *SelectorScan) listRange(from record.Sequence) {
-	l := k.level
+func (scan *SelectorScan) listRange(from record.Sequence) {
+	l := scan.level
 	if from < l.next {
 		first, _ := l.searchWaiting(from)
 		rest := l.waiting[first:l.countDeliverable()]
 		rest = rest[:min(len(rest), selectorScanMax+1)]
-		if k.Shape != nil {
+		if scan.Shape != nil {
 			rest = l.mergeNotWaiting(slices.Clone(rest), from)
 		}
-		k.next = l.next
+		scan.next = l.next
 		if len(rest) > selectorScanMax {
-			k.next = rest[selectorScanMax].Sequence
+			scan.next = rest[selectorScanMax].Sequence
 			rest = rest[:selectorScanMax]
 		}
 		for _, m := range rest {
-			k.List = append(k.List, newCandidate(m))
+			scan.List = append(scan.List, newCandidate(m))
 		}
-		if len(k.List) > 0 || k.next > l.last {
+		if len(scan.List) > 0 || scan.next > l.last {
 			return
 		}
 		from = l.next
 	}
-	k.Scan = l.beginScan(from, selectorScanMax)
+	scan.Scan = l.beginScan(from, selectorScanMax)
 }
 
 // mergeNotWaiting merges the messages of l.notWaiting in [from, l.next) into a sorted list. Only
@@ -331,53 +339,53 @@ func (l *level) mergeNotWaiting(list []*Message, from record.Sequence) []*Messag
 	return list
 }
 
-// AddCandidates adds the result of k.Scan or k.Lookup to the candidates.
-func (k *SelectorScan) AddCandidates(found []Entry) {
+// AddCandidates adds the result of scan.Scan or scan.Lookup to the candidates.
+func (scan *SelectorScan) AddCandidates(found []Entry) {
 	for _, e := range found {
-		k.List = append(k.List, newCandidate(newMessage(k.level, e)))
+		scan.List = append(scan.List, newCandidate(newMessage(scan.level, e)))
 	}
 	switch {
-	case len(k.Lookup) > 0:
-		slices.SortFunc(k.List, func(x, y Candidate) int { return cmp.Compare(x.Sequence, y.Sequence) })
-	case len(found) == k.Scan.Limit:
-		k.next = found[len(found)-1].Sequence + 1
+	case len(scan.Lookup) > 0:
+		slices.SortFunc(scan.List, func(x, y Candidate) int { return cmp.Compare(x.Sequence, y.Sequence) })
+	case len(found) == scan.Scan.Limit:
+		scan.next = found[len(found)-1].Sequence + 1
 	case len(found) > 0: // the scan may return messages that Enqueued has not reported yet
-		k.next = max(k.Scan.last, found[len(found)-1].Sequence) + 1
+		scan.next = max(scan.Scan.last, found[len(found)-1].Sequence) + 1
 	default:
-		k.next = k.Scan.last + 1
+		scan.next = scan.Scan.last + 1
 	}
 }
 
 // ShouldStop reports whether the scan should stop, given the number of matches so far and the total
 // size in bytes of the examined messages.
-func (k *SelectorScan) ShouldStop(matches, bytes int) bool {
-	return matches >= k.credit || bytes >= selectorScanBytesMax
+func (scan *SelectorScan) ShouldStop(matches, bytes int) bool {
+	return matches >= scan.credit || bytes >= selectorScanBytesMax
 }
 
 // DeliverMatches completes a SelectorScan. It delivers the matching candidates that are still
 // waiting. Candidates that the consumer cannot take now are examined again later.
-func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
-	c := k.Consumer
-	cursor := c.cursor.at(k.level)
-	isCurrent := c.attached && q.findLevel(k.level.priority) == k.level
+func (q *Queue) DeliverMatches(scan *SelectorScan, now int64, w *Work) {
+	c := scan.Consumer
+	cursor := c.cursor.forLevel(scan.level)
+	isCurrent := c.attached && q.findLevel(scan.level.priority) == scan.level
 	if isCurrent {
 		switch {
-		case k.Shape != nil:
-			q.addKeys(k)
-		case k.resets == c.cursor.resets:
-			remaining := q.deliverCandidates(k, now, w)
-			k.advanceCursor(cursor, remaining)
+		case scan.Shape != nil:
+			q.addKeys(scan)
+		case scan.resets == c.cursor.resets:
+			remaining := q.deliverCandidates(scan, now, w)
+			scan.advanceCursor(cursor, remaining)
 		default: // an earlier message is available again
-			k.advanceCursor(cursor, k.List)
+			scan.advanceCursor(cursor, scan.List)
 		}
 	}
-	if k.Scan.Limit > 0 || len(k.Lookup) > 0 {
-		k.level.removed = nil
+	if scan.Scan.Limit > 0 || len(scan.Lookup) > 0 {
+		scan.level.removed = nil
 	}
 
 	misses := 0
-	for i := range k.List {
-		if k.List[i].Seen && !k.List[i].Wanted {
+	for i := range scan.List {
+		if scan.List[i].Seen && !scan.List[i].Wanted {
 			misses++
 		}
 	}
@@ -388,26 +396,27 @@ func (q *Queue) DeliverMatches(k *SelectorScan, now int64, w *Work) {
 }
 
 // advanceCursor moves the cursor past the candidates of a scan, except for the remaining ones.
-func (k *SelectorScan) advanceCursor(v *levelCursor, remaining []Candidate) {
+func (scan *SelectorScan) advanceCursor(cursor *levelCursor, remaining []Candidate) {
 	switch {
-	case k.requeued:
+	case scan.requeued:
 		for i := range remaining {
-			v.addRequeued(remaining[i].Sequence)
+			cursor.addRequeued(remaining[i].Sequence)
 		}
-	case k.resets != k.Consumer.cursor.resets:
+	case scan.resets != scan.Consumer.cursor.resets:
+		// The cursor was reset during the scan, and keeps its position.
 	case len(remaining) > 0:
-		v.next = remaining[0].Sequence
+		cursor.next = remaining[0].Sequence
 	default:
-		v.next = max(v.next, k.next)
+		cursor.next = max(cursor.next, scan.next)
 	}
 }
 
 // addKeys extends the consumer's index with the keys of the candidates.
-func (q *Queue) addKeys(k *SelectorScan) {
-	l := k.level
-	p := k.Consumer.cursor.index.postingsOf(l)
-	for i := range k.List {
-		candidate := &k.List[i]
+func (q *Queue) addKeys(scan *SelectorScan) {
+	l := scan.level
+	p := scan.Consumer.cursor.index.postingsOf(l)
+	for i := range scan.List {
+		candidate := &scan.List[i]
 		if !candidate.Seen {
 			return
 		}
@@ -419,24 +428,24 @@ func (q *Queue) addKeys(k *SelectorScan) {
 			return
 		}
 	}
-	p.next = max(p.next, k.next)
+	p.next = max(p.next, scan.next)
 }
 
 // deliverCandidates delivers the matches in order, and returns the candidates that remain.
-func (q *Queue) deliverCandidates(k *SelectorScan, now int64, w *Work) []Candidate {
-	c := k.Consumer
-	for i := range k.List {
-		x := &k.List[i]
-		if !x.Seen {
-			return k.List[i:]
+func (q *Queue) deliverCandidates(scan *SelectorScan, now int64, w *Work) []Candidate {
+	c := scan.Consumer
+	for i := range scan.List {
+		candidate := &scan.List[i]
+		if !candidate.Seen {
+			return scan.List[i:]
 		}
-		m := k.level.resolveCandidate(x.Message)
-		if m == nil || !x.Wanted {
+		m := scan.level.resolveCandidate(candidate.Message)
+		if m == nil || !candidate.Wanted {
 			continue
 		}
-		m.readHeaders(x.Content)
+		m.readHeaders(candidate.Content)
 		if owner := q.ownerOf(m); owner != nil && owner != c {
-			c.cursor.passed = true
+			c.cursor.skippedGroup = true
 			m.group.skipped.add(spanOf(m))
 			continue
 		}
@@ -445,10 +454,10 @@ func (q *Queue) deliverCandidates(k *SelectorScan, now int64, w *Work) []Candida
 			continue
 		}
 		if !c.hasCredit || !c.reserveCredit(m.Size) {
-			return k.List[i:]
+			return scan.List[i:]
 		}
 		q.removeIfWaiting(m)
-		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, x.Content, now))
+		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, candidate.Content, now))
 	}
 	return nil
 }

@@ -185,7 +185,7 @@ func (q *Queue) RequeueHeld(tx uint64, list []*Message, now time.Time) {
 // It requeues them instead if their consumer is detached, or if toConsumers is false and the queue
 // still has their content.
 func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.Time) {
-	var back []*Message
+	var requeued []*Message
 	for _, m := range list {
 		if !m.heldBy(tx) {
 			continue
@@ -195,16 +195,16 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 		staysWithConsumer := c.attached && (toConsumers || freed)
 		if !staysWithConsumer {
 			c.removeDelivery(m)
-			back = append(back, m)
+			requeued = append(requeued, m)
 			continue
 		}
 		m.state = awaitingAck
 		c.held--
 		c.reduceAwaitingAck(-1)
-		c.fresh = min(c.fresh, m.tag)
+		c.minAwaitingTag = min(c.minAwaitingTag, m.tag)
 		c.updateCredit()
 	}
-	q.requeueMessages(back, Left, "", now)
+	q.requeueMessages(requeued, Left, "", now)
 }
 
 // All is a delivery tag that is greater than every real tag.
@@ -230,6 +230,7 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 		}
 	}
 
+	// seen is the number of messages with tags up to upTo.
 	seen, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
 		if m.tag <= tag {
 			return -1
@@ -247,11 +248,11 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 // all of them would dead-letter every prefetched message after a few reconnects. poison is the
 // value of [Settlement.Reject].
 func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now time.Time) {
-	var back []*Message
+	var requeued []*Message
 	for i, m := range list {
 		m.level.removeTracked(m)
 		q.settleGroup(m)
-		from := m.consumer
+		consumer := m.consumer
 		m.state = waiting
 		m.consumer = nil
 		if why != Undelivered {
@@ -268,7 +269,7 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		reject := q.rejectionCause(m, why, poison)
 		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), reject); isDead {
 			if failed && !cause.Expired() {
-				cause.addFailure(why, from, poison != "")
+				cause.addFailure(why, consumer, poison != "")
 			}
 			q.deadLetter(m, cause)
 			continue
@@ -290,9 +291,9 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 				continue
 			}
 		}
-		back = append(back, m)
+		requeued = append(requeued, m)
 	}
-	q.makeWaiting(back)
+	q.makeWaiting(requeued)
 }
 
 // rejectionCause returns the cause for dead-lettering m at once, or "" if the policy redelivers it.
@@ -318,7 +319,7 @@ func (c *Cause) addFailure(why Reason, from *Consumer, poison bool) {
 		c.Client = from.Name
 	}
 	switch {
-	case poison:
+	case poison: // keep the client's text
 	case c.Kind == failure.RedeliveryLimit:
 		c.Text += "; last failure: " + c.Brief
 		c.Summary += ": " + c.Brief
@@ -345,6 +346,8 @@ func describeFailure(why Reason, c *Consumer, poison bool) string {
 	return name + " unsubscribed without acknowledging"
 }
 
+// makeWaiting inserts messages into the waiting lists of their levels, and offers them to the consumers
+// with selectors. It handles adjacent messages of one level together.
 func (q *Queue) makeWaiting(list []*Message) {
 	for len(list) > 0 {
 		l := list[0].level
@@ -534,9 +537,9 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	}
 	m = l.findMessage(e.Sequence)
 	switch {
-	case m == nil && e.Sequence < l.next:
+	case m == nil && e.Sequence < l.next: // the message was removed
 		return nil, false
-	case m == nil:
+	case m == nil: // the message has not been read from the index yet
 		m = newMessage(l, e)
 	case m.state == waiting:
 		q.removeIfWaiting(m)
@@ -577,6 +580,7 @@ func (q *Queue) Return(m *Message) {
 		q.makeWaiting([]*Message{m})
 		return
 	}
+	// The message is beyond the window, so the scans must read it from the index again.
 	m.level.ahead.rewind(m.Sequence)
 	q.eachCandidate(m, func(c *Consumer) { c.rewindCursor(m.level, m.Sequence) })
 }
@@ -607,6 +611,7 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 // skipped the message while it was unacknowledged.
 func (q *Queue) noteDeadline(m *Message) { q.noteExpiry(m.Deadline) }
 
+// noteExpiry records a deadline for TakeDeadline, if it is the earliest. It ignores 0.
 func (q *Queue) noteExpiry(deadline int64) {
 	if deadline == 0 {
 		return
@@ -618,7 +623,7 @@ func (q *Queue) noteExpiry(deadline int64) {
 
 // TakeDeadline returns the earliest deadline of the messages requeued since the last call, or 0.
 func (q *Queue) TakeDeadline() int64 {
-	t := q.deadline
+	deadline := q.deadline
 	q.deadline = 0
-	return t
+	return deadline
 }

@@ -7,10 +7,11 @@ import (
 )
 
 const (
+	valueBytes    = 8   // size of a uint64
 	chunkMax      = 128 // maximum number of values in a chunk
 	chunkOverhead = 64  // bytes charged per chunk for its slot in sortedSet.chunks, including spare slots
 	// insertBytesMax is an upper bound for the bytes that one insertion adds to a sortedSet.
-	insertBytesMax = 8*chunkMax + chunkOverhead
+	insertBytesMax = valueBytes*chunkMax + chunkOverhead
 )
 
 // A sortedSet is an ordered set of integers, stored as a B+ tree of height two. It needs about 12
@@ -23,7 +24,10 @@ type sortedSet struct {
 // search returns the position of the first value that is at least v. The chunk is len(s.chunks) if
 // there is no such value.
 func (s *sortedSet) search(v uint64) (chunk, i int) {
-	chunk = sort.Search(len(s.chunks), func(j int) bool { return s.chunks[j][len(s.chunks[j])-1] >= v })
+	chunk = sort.Search(len(s.chunks), func(j int) bool {
+		values := s.chunks[j]
+		return values[len(values)-1] >= v
+	})
 	if chunk < len(s.chunks) {
 		i, _ = slices.BinarySearch(s.chunks[chunk], v)
 	}
@@ -33,12 +37,14 @@ func (s *sortedSet) search(v uint64) (chunk, i int) {
 // from returns the values that are at least v, in ascending order.
 func (s *sortedSet) from(v uint64) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
-		for j, i := s.search(v); j < len(s.chunks); j, i = j+1, 0 {
-			for _, x := range s.chunks[j][i:] {
+		chunk, start := s.search(v)
+		for ; chunk < len(s.chunks); chunk++ {
+			for _, x := range s.chunks[chunk][start:] {
 				if !yield(x) {
 					return
 				}
 			}
+			start = 0
 		}
 	}
 }
@@ -72,28 +78,28 @@ func (s *sortedSet) insert(v uint64) {
 
 // remove removes a value that is in the set.
 func (s *sortedSet) remove(v uint64) {
-	j, i := s.search(v)
-	c := slices.Delete(s.chunks[j], i, i+1)
-	s.chunks[j] = c
+	chunk, i := s.search(v)
+	values := slices.Delete(s.chunks[chunk], i, i+1)
+	s.chunks[chunk] = values
 	switch {
-	case len(c) == 0:
-		s.bytes -= 8*cap(c) + chunkOverhead
-		s.chunks = slices.Delete(s.chunks, j, j+1)
+	case len(values) == 0:
+		s.bytes -= valueBytes*cap(values) + chunkOverhead
+		s.chunks = slices.Delete(s.chunks, chunk, chunk+1)
 		if len(s.chunks) < cap(s.chunks)/2-1 {
-			s.chunks = slices.Clone(s.chunks)
+			s.chunks = slices.Clone(s.chunks) // frees the unused capacity
 		}
-	case len(c) <= cap(c)/4:
-		s.resizeChunk(j, cap(c)/2)
+	case len(values) <= cap(values)/4:
+		s.resizeChunk(chunk, cap(values)/2)
 	}
 }
 
 // insertChunk inserts a copy of values as chunk j.
 func (s *sortedSet) insertChunk(j int, values []uint64) {
 	s.chunks = slices.Insert(s.chunks, j, append(make([]uint64, 0, len(values)), values...))
-	s.bytes += 8*len(values) + chunkOverhead
+	s.bytes += valueBytes*len(values) + chunkOverhead
 }
 
 func (s *sortedSet) resizeChunk(j, capacity int) {
-	s.bytes += 8 * (capacity - cap(s.chunks[j]))
+	s.bytes += valueBytes * (capacity - cap(s.chunks[j]))
 	s.chunks[j] = append(make([]uint64, 0, capacity), s.chunks[j]...)
 }

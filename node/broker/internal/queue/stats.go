@@ -47,6 +47,7 @@ func (q *Queue) Summary() Summary {
 	return s
 }
 
+// blockedReason returns the value of Summary.Waiting for a queue that has ready messages.
 func (q *Queue) blockedReason() string {
 	hasCredit := func(c *Consumer) bool { return c.hasCredit }
 	isScanning := func(c *Consumer) bool { return c == q.examining || (c.hasCredit && c.hasUnexamined()) }

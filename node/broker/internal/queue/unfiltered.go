@@ -33,9 +33,9 @@ func withoutUnfilteredMark(m *record.Message) *record.Message {
 	if !isMarkedUnfiltered(m) {
 		return m
 	}
-	own := *m
-	own.Headers = slices.Concat(m.Headers[:1], m.Headers[2:])
-	return &own
+	unmarked := *m
+	unmarked.Headers = slices.Concat(m.Headers[:1], m.Headers[2:])
+	return &unmarked
 }
 
 // A Filtering lists unfiltered messages. The caller evaluates the consumer's selector on each Content,
@@ -74,6 +74,7 @@ func (q *Queue) Filtered(f *Filtering) (unwanted []*Message) {
 		m := x.Message
 		switch {
 		case !x.Seen || m.state != waiting:
+			// The message was not evaluated, or has been taken meanwhile.
 		case x.Wanted:
 			m.unfiltered = false
 		default:

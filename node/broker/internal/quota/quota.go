@@ -44,7 +44,7 @@ func (b *Budget) NewAccount() *Account { return &Account{budget: b} }
 func (a *Account) Add(n int) { a.add(n) }
 
 // add returns the new usage of the account and of the budget.
-func (a *Account) add(n int) (own, all int64) {
+func (a *Account) add(n int) (accountUsed, budgetUsed int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
@@ -60,8 +60,8 @@ func (a *Account) Reserve(n int) error {
 	if n == 0 {
 		return nil
 	}
-	own, all := a.add(n)
-	if n < 0 || all <= a.budget.limit || own <= Allowance {
+	accountUsed, budgetUsed := a.add(n)
+	if n < 0 || budgetUsed <= a.budget.limit || accountUsed <= Allowance {
 		return nil
 	}
 	a.Add(-n)
@@ -79,8 +79,9 @@ func (a *Account) Resize(held *int, n int) error {
 	return err
 }
 
-// MayPrefetch reports whether the connection may have further unacknowledged deliveries. Deliveries
-// leave a quarter of the budget free, so that they cause no refusal.
+// MayPrefetch reports whether the connection may have further unacknowledged deliveries. Deliveries leave
+// a quarter of the budget free, so that they cause no refusal. Beyond that, an account may still use half
+// of its Allowance.
 func (a *Account) MayPrefetch() bool {
 	if a.budget.Used() < a.budget.limit/4*3 {
 		return true

@@ -44,14 +44,14 @@ func (sc *Scheduler) NewClient(user *access.Identity, s Session) *Client {
 }
 
 // Remove is like [Scheduler.Remove], but skips messages that the client is not authorized to remove.
-func (c *Client) Remove(ctx context.Context, pick Filter) (removed int, err error) {
-	filter := scheduleFilter{Filter: pick}
+func (c *Client) Remove(ctx context.Context, selected Filter) (removed int, err error) {
+	filter := scheduleFilter{Filter: selected}
 	if c.user.Permissions != nil {
 		filter.by = c.user
 	}
 	removed, err = c.scheduler.removeScheduled(ctx, filter)
 	if removed > 0 {
-		c.session.Audit("unschedule", pick.ID, new(uint64(removed)))
+		c.session.Audit("unschedule", selected.ID, new(uint64(removed)))
 	}
 	return removed, err
 }
@@ -77,7 +77,7 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 	if transaction != "" {
 		return fmt.Errorf("%w: %s is not allowed in a transaction", schedule.ErrPlan, schedulerAction)
 	}
-	pick, err := parseTimeRange(header)
+	selected, err := parseTimeRange(header)
 	if err != nil {
 		return err
 	}
@@ -89,10 +89,10 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 	switch action {
 	case "BROWSE":
 		replyTo, _ := header("reply-to")
-		return c.browseSchedule(replyTo, pick)
+		return c.browseSchedule(replyTo, selected)
 	case "REMOVE":
 		id, _ := header(schedule.HeaderJob)
-		pick = Filter{ID: id}
+		selected = Filter{ID: id}
 		if id == "" {
 			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message",
 				schedule.ErrPlan, action, schedule.HeaderJob)
@@ -105,7 +105,7 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 
 	ctx, cancel := context.WithTimeout(context.Background(), manageTimeout)
 	defer cancel()
-	_, err = c.Remove(ctx, pick)
+	_, err = c.Remove(ctx, selected)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w: %w", brokererr.ErrNoQuorum, err)
 	}
@@ -114,59 +114,59 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 
 // parseTimeRange parses the time range of a management request. Both bounds are required if either
 // is set. ActiveMQ instead ignores a single bound and removes all messages.
-func parseTimeRange(header func(string) (string, bool)) (p Filter, err error) {
-	for _, x := range []struct {
+func parseTimeRange(header func(string) (string, bool)) (filter Filter, err error) {
+	for _, bound := range []struct {
 		name string
 		to   *int64
 	}{
-		{schedulerFrom, &p.From},
-		{schedulerUntil, &p.Until},
+		{schedulerFrom, &filter.From},
+		{schedulerUntil, &filter.Until},
 		// The names of the Java constants are also accepted.
-		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From},
-		{"AMQ_SCHEDULER_" + schedulerUntil, &p.Until},
+		{"AMQ_SCHEDULER_" + schedulerFrom, &filter.From},
+		{"AMQ_SCHEDULER_" + schedulerUntil, &filter.Until},
 	} {
-		if text, ok := header(x.name); ok {
-			*x.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-			if err != nil || *x.to < 1 {
-				return p, fmt.Errorf("%w: %s must be a positive number", schedule.ErrPlan, x.name)
+		if text, ok := header(bound.name); ok {
+			*bound.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+			if err != nil || *bound.to < 1 {
+				return filter, fmt.Errorf("%w: %s must be a positive number", schedule.ErrPlan, bound.name)
 			}
 		}
 	}
-	if (p.From == 0) != (p.Until == 0) {
-		return p, fmt.Errorf("%w: %s and %s must be set together", schedule.ErrPlan, schedulerFrom, schedulerUntil)
+	if (filter.From == 0) != (filter.Until == 0) {
+		return filter, fmt.Errorf("%w: %s and %s must be set together", schedule.ErrPlan, schedulerFrom, schedulerUntil)
 	}
-	return p, nil
+	return filter, nil
 }
 
 // browseSchedule sends a copy of each scheduled message to replyTo, in due order.
-func (c *Client) browseSchedule(replyTo string, pick Filter) error {
+func (c *Client) browseSchedule(replyTo string, selected Filter) error {
 	to, err := panics.Parse(destination.Parse, replyTo)
 	if err != nil {
 		return fmt.Errorf("%w: BROWSE requires a valid reply-to header: %w", schedule.ErrPlan, err)
 	}
-	var failed error
-	err = c.scheduler.ForEach(index.Due{}, func(_ index.Due, x Scheduled) bool {
-		if x.Next < pick.From || !x.VisibleTo(c.user) {
+	var sendErr error
+	err = c.scheduler.ForEach(index.Due{}, func(_ index.Due, scheduled Scheduled) bool {
+		if scheduled.Next < selected.From || !scheduled.VisibleTo(c.user) {
 			return true
 		}
-		if pick.Until != 0 && x.Next > pick.Until {
+		if selected.Until != 0 && scheduled.Next > selected.Until {
 			return false
 		}
-		m := *x.Message
+		m := *scheduled.Message
 		m.Transient = true
 		m.Deadline = 0
 		m.DedupID = ""
 		m.ID = ""
-		m.Headers = advisoryHeaders(x)
-		for _, h := range x.Message.Headers {
+		m.Headers = advisoryHeaders(scheduled)
+		for _, h := range scheduled.Message.Headers {
 			if h.Name != jms.HeaderType && h.Name != jms.HeaderPersistent { // the copy is a non-persistent advisory
 				m.Headers = append(m.Headers, h)
 			}
 		}
-		failed = c.session.Send(to, m, "", "")
-		return failed == nil
+		sendErr = c.session.Send(to, m, "", "")
+		return sendErr == nil
 	})
-	if err := errors.Join(err, failed); err != nil {
+	if err := errors.Join(err, sendErr); err != nil {
 		return err
 	}
 	return c.session.Drain()

@@ -98,7 +98,8 @@ func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
 	timer := time.NewTimer(dueWaitMax)
 	defer timer.Stop()
 	for s.term.Context().Err() == nil {
-		s.rewindTo(s.takeEarliest())
+		earliest := s.takeEarliest()
+		s.rewindTo(earliest)
 		wait, leading := step()
 		if !leading {
 			return
@@ -155,18 +156,20 @@ func (s *deadlineScan) processBatch(process func(list []index.Due, now time.Time
 // returns the time until a message after the position can be due.
 func (s *deadlineScan) advanceToNext() (time.Duration, error) {
 	now := s.term.Now()
-	empty := now.Add(min(max(now.Sub(s.rewound), lookaheadMin), dueWaitMax)).UnixMilli() // end of the range without messages
-	list, err := s.term.Store().Index().DueBefore(empty, s.position, 1, s.match)
+	lookahead := min(max(now.Sub(s.rewound), lookaheadMin), dueWaitMax)
+	emptyUntil := now.Add(lookahead).UnixMilli() // end of the range without messages
+	list, err := s.term.Store().Index().DueBefore(emptyUntil, s.position, 1, s.match)
 	if err != nil {
 		return 0, err
 	}
 	if len(list) > 0 {
-		empty = list[0].Deadline - 1
+		emptyUntil = list[0].Deadline - 1
 	}
-	if empty > s.position.Deadline {
-		s.position = positionAfter(empty)
+	if emptyUntil > s.position.Deadline {
+		s.position = positionAfter(emptyUntil)
 	} else if len(list) == 0 && s.position.QueueID == math.MaxUint64 {
-		empty = s.position.Deadline // an earlier search went further
+		emptyUntil = s.position.Deadline // an earlier search went further
 	}
-	return min(max(time.UnixMilli(empty+1).Sub(s.term.Now()), time.Millisecond), dueWaitMax), nil
+	wait := time.UnixMilli(emptyUntil + 1).Sub(s.term.Now())
+	return min(max(wait, time.Millisecond), dueWaitMax), nil
 }

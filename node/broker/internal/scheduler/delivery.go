@@ -147,6 +147,7 @@ func (sc *Scheduler) commitDeliveries(batch Batch, last record.Sequence) (stored
 		batch.Publish()
 	}
 	leading = sc.awaitRemoval(last)
+	// The index reflects the batch, so it has committed after all.
 	if o.End == proposal.InDoubt && leading {
 		batch.Publish()
 	}
@@ -182,35 +183,35 @@ type dueMessage struct {
 }
 
 // readDue reads a due message. It returns nil if the message is gone or unreadable.
-func (sc *Scheduler) readDue(d index.Due, now time.Time) *dueMessage {
-	e, gone, err := sc.term.Store().Read(destination.Schedule, d.Sequence, d.Position)
+func (sc *Scheduler) readDue(entry index.Due, now time.Time) *dueMessage {
+	e, gone, err := sc.term.Store().Read(destination.Schedule, entry.Sequence, entry.Position)
 	if err != nil {
 		sc.term.Fail(fmt.Errorf("cannot send the scheduled messages: %w", err))
 	}
 	if gone || err != nil {
 		return nil
 	}
-	f := &dueMessage{Due: d, now: now, job: &e.Message}
-	f.plan, f.headers, f.err = splitPlan(f.job)
-	f.stream = streamOf(&f.plan)
-	return f
+	due := &dueMessage{Due: entry, now: now, job: &e.Message}
+	due.plan, due.headers, due.err = splitPlan(due.job)
+	due.stream = streamOf(&due.plan)
+	return due
 }
 
 // outgoingMessage returns the message to send. Each occurrence of a recurring message gets a new
 // ID.
-func (f *dueMessage) outgoingMessage(t *term.Term) record.Message {
-	m := *f.job
+func (due *dueMessage) outgoingMessage(t *term.Term) record.Message {
+	m := *due.job
 	m.Headers = []record.HeaderField{{Name: schedule.HeaderJob, Value: m.ID}}
-	if f.err == nil {
-		m.Headers = append(m.Headers, f.headers...)
+	if due.err == nil {
+		m.Headers = append(m.Headers, due.headers...)
 	}
-	m.Timestamp = f.now.UnixMilli()
+	m.Timestamp = due.now.UnixMilli()
 	m.Deadline = 0
 	m.DedupID = record.CheckedDedupID(m.DedupID)
-	if f.plan.TTL > 0 {
-		m.Deadline = m.Timestamp + min(f.plan.TTL, math.MaxInt64-m.Timestamp)
+	if due.plan.TTL > 0 {
+		m.Deadline = m.Timestamp + min(due.plan.TTL, math.MaxInt64-m.Timestamp) // without overflow
 	}
-	if len(f.next.Plans) > 0 || f.plan.Sent {
+	if len(due.next.Plans) > 0 || due.plan.Sent {
 		m.ID = t.NextID(nil)
 		m.DedupID = ""
 	}
@@ -218,9 +219,9 @@ func (f *dueMessage) outgoingMessage(t *term.Term) record.Message {
 }
 
 // storedMessage returns the scheduled message for one of the next occurrences.
-func (f *dueMessage) storedMessage(next schedule.Occurrence) record.Message {
-	m := *f.job
-	m.Headers = withPlan(next.Plan, f.headers)
+func (due *dueMessage) storedMessage(next schedule.Occurrence) record.Message {
+	m := *due.job
+	m.Headers = withPlan(next.Plan, due.headers)
 	m.Deadline = next.Due.UnixMilli()
 	m.DedupID = ""
 	return m
@@ -228,17 +229,18 @@ func (f *dueMessage) storedMessage(next schedule.Occurrence) record.Message {
 
 // appendReschedule adds records that replace the scheduled message by its next occurrences. It then calls
 // add. If either fails, the proposal stays unchanged.
-func (f *dueMessage) appendReschedule(p *proposal.Proposal, again []schedule.Occurrence, add func() error) error {
+func (due *dueMessage) appendReschedule(p *proposal.Proposal, occurrences []schedule.Occurrence, add func() error) error {
 	before := p.Savepoint()
-	size := len(f.job.Body) + 1024
+	const overheadBytes = 1024 // estimate for the headers and the record
+	size := len(due.job.Body) + overheadBytes
 	p.Add(record.TypeAck, record.Ack{
 		Queue:     destination.Schedule,
-		Sequences: []record.Sequence{f.Sequence},
+		Sequences: []record.Sequence{due.Sequence},
 	}.AppendTo, size)
-	for _, next := range again {
+	for _, next := range occurrences {
 		p.Add(record.TypeEnqueue, record.Enqueue{
 			Queue:   destination.Schedule,
-			Message: f.storedMessage(next),
+			Message: due.storedMessage(next),
 		}.AppendTo, size)
 	}
 	err := p.Check(before)
@@ -254,27 +256,27 @@ func (f *dueMessage) appendReschedule(p *proposal.Proposal, again []schedule.Occ
 // appendDelivery adds the delivery and rescheduling of a due message to the batch. On error it adds
 // nothing. ErrFull means that the message must wait. Other errors mean that the message is undeliverable,
 // for example because a policy has changed or its copies no longer fit into one batch.
-func (sc *Scheduler) appendDelivery(batch Batch, f *dueMessage, w Waiter) error {
-	if f.err != nil {
-		return f.err
+func (sc *Scheduler) appendDelivery(batch Batch, due *dueMessage, w Waiter) error {
+	if due.err != nil {
+		return due.err
 	}
-	f.next = f.plan.Fire(time.UnixMilli(f.Deadline), f.now)
-	plans := f.next.Plans
-	if !f.next.Send && len(plans) > 1 { // a cron expression starts a series, which is one more copy
-		return f.appendReschedule(batch.Proposal(), plans[:1], func() error {
-			series := f.storedMessage(plans[1])
+	due.next = due.plan.Fire(time.UnixMilli(due.Deadline), due.now)
+	plans := due.next.Plans
+	if !due.next.Send && len(plans) > 1 { // a cron expression starts a series, which is one more copy
+		return due.appendReschedule(batch.Proposal(), plans[:1], func() error {
+			series := due.storedMessage(plans[1])
 			return batch.Store(destination.Schedule, &series, true, w)
 		})
 	}
-	return f.appendReschedule(batch.Proposal(), plans, func() error {
-		if !f.next.Send {
+	return due.appendReschedule(batch.Proposal(), plans, func() error {
+		if !due.next.Send {
 			return nil
 		}
-		to, err := destination.Append(nil, f.plan.To)
+		to, err := destination.Append(nil, due.plan.To)
 		if err != nil {
 			return err
 		}
-		m := f.outgoingMessage(sc.term)
+		m := due.outgoingMessage(sc.term)
 		return batch.Send(to, &m, len(plans) > 0, w)
 	})
 }
@@ -283,43 +285,43 @@ func (sc *Scheduler) appendDelivery(batch Batch, f *dueMessage, w Waiter) error 
 // destination. Its next occurrences are kept if they fit into the same batch, unless their temporary
 // destination is deleted. If nothing can be stored, the message stays in the schedule. appendDeadLetter
 // returns ErrFull if the message recurs and the store is full.
-func (sc *Scheduler) appendDeadLetter(batch Batch, f *dueMessage, w Waiter, cause error) error {
-	dead := f.outgoingMessage(sc.term)
+func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, cause error) error {
+	dead := due.outgoingMessage(sc.term)
 	policy := policy.Default().DeadLetter
-	to, _ := destination.Append(nil, f.plan.To)
+	to, _ := destination.Append(nil, due.plan.To)
 	if len(to) > 0 {
 		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, "")
 	}
 	dead.Deadline = 0
-	kept := policy.Accepts(false, !dead.Transient)
+	keepsLetter := policy.Accepts(false, !dead.Transient)
 	why := queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}
-	letter := deadletter.Build(&policy, f.plan.To, &dead, 0, why, f.now)
+	letter := deadletter.Build(&policy, due.plan.To, &dead, 0, why, due.now)
 	sc.queues.MarkIfRouted(&letter)
 
-	add := func(again []schedule.Occurrence) error {
-		return f.appendReschedule(batch.Proposal(), again, func() error {
-			if !kept {
+	add := func(occurrences []schedule.Occurrence) error {
+		return due.appendReschedule(batch.Proposal(), occurrences, func() error {
+			if !keepsLetter {
 				return nil
 			}
-			return batch.Store(policy.Queue, &letter, len(again) > 0, w)
+			return batch.Store(policy.Queue, &letter, len(occurrences) > 0, w)
 		})
 	}
-	if errors.Is(cause, brokererr.ErrNoTemporary) && f.now.Sub(sc.term.Began()) > term.ReconnectGrace {
-		f.next.Plans = nil
+	if errors.Is(cause, brokererr.ErrNoTemporary) && due.now.Sub(sc.term.Began()) > term.ReconnectGrace {
+		due.next.Plans = nil
 	}
-	err := add(f.next.Plans)
+	err := add(due.next.Plans)
 	if errors.Is(err, brokererr.ErrFull) {
 		return err
 	}
-	if err != nil && len(f.next.Plans) > 0 {
+	if err != nil && len(due.next.Plans) > 0 {
 		err = add(nil)
 	}
 
-	log := sc.term.Logger().With("job", f.job.ID, "destination", f.plan.To, "cause", cause)
+	log := sc.term.Logger().With("job", due.job.ID, "destination", due.plan.To, "cause", cause)
 	if err != nil {
 		log.Error("cannot send or dead-letter a scheduled message; it remains scheduled", "error", err)
 	} else {
-		log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.Queue, "dead_lettered", kept)
+		log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.Queue, "dead_lettered", keepsLetter)
 	}
 	return nil
 }

@@ -65,38 +65,39 @@ func newPostponements() *postponements {
 	}
 }
 
-// block records that a message does not fit. It is the first waiting message of its stream.
-func (all *postponements) block(f *dueMessage, w Waiter, why error) {
-	x := all.byKey[f.stream]
-	if x == nil && len(all.byKey) >= postponementsMax {
+// block records that a message does not fit. It is the first waiting message of its stream. At
+// postponementsMax, it only schedules a later retry by the main scan.
+func (ps *postponements) block(due *dueMessage, w Waiter, why error) {
+	p := ps.byKey[due.stream]
+	if p == nil && len(ps.byKey) >= postponementsMax {
 		w.StopWaiting()
-		if all.overflow == 0 {
-			all.overflowAt = f.now.Add(overflowInterval)
+		if ps.overflow == 0 {
+			ps.overflowAt = due.now.Add(overflowInterval)
 		}
-		all.overflow = min(cmp.Or(all.overflow, f.Deadline), f.Deadline)
+		ps.overflow = min(cmp.Or(ps.overflow, due.Deadline), due.Deadline)
 		return
 	}
-	if x == nil {
-		x = &postponement{Waiter: w, key: f.stream}
-		all.byKey[f.stream] = x
+	if p == nil {
+		p = &postponement{Waiter: w, key: due.stream}
+		ps.byKey[due.stream] = p
 	}
-	x.after = positionBefore(f.Due)
-	x.latest = max(x.latest, f.Deadline)
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	all.blocked[f.stream] = Blocked{
-		To:    fmt.Sprintf("%.200s", f.plan.To),
-		Since: time.UnixMilli(f.Deadline),
+	p.after = positionBefore(due.Due)
+	p.latest = max(p.latest, due.Deadline)
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.blocked[due.stream] = Blocked{
+		To:    fmt.Sprintf("%.200s", due.plan.To),
+		Since: time.UnixMilli(due.Deadline),
 		Why:   fmt.Sprintf("%.400s", why),
 	}
 }
 
 // include extends the postponement to a message of its stream.
-func (x *postponement) include(d index.Due) {
-	x.latest = max(x.latest, d.Deadline)
-	order := cmp.Or(cmp.Compare(d.Deadline, x.after.Deadline), cmp.Compare(d.Sequence, x.after.Sequence))
+func (p *postponement) include(d index.Due) {
+	p.latest = max(p.latest, d.Deadline)
+	order := cmp.Or(cmp.Compare(d.Deadline, p.after.Deadline), cmp.Compare(d.Sequence, p.after.Sequence))
 	if order <= 0 {
-		x.after = positionBefore(d)
+		p.after = positionBefore(d)
 	}
 }
 
@@ -107,68 +108,68 @@ func positionBefore(d index.Due) index.Due {
 }
 
 // end removes a postponement that has no waiting message left.
-func (all *postponements) end(x *postponement) {
-	x.StopWaiting()
-	delete(all.byKey, x.key)
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	delete(all.blocked, x.key)
+func (ps *postponements) end(p *postponement) {
+	p.StopWaiting()
+	delete(ps.byKey, p.key)
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	delete(ps.blocked, p.key)
 }
 
 // markReady gives a postponement a turn, unless it has one.
-func (all *postponements) markReady(x *postponement) {
-	if !x.ready {
-		x.ready = true
-		all.ready = append(all.ready, x)
+func (ps *postponements) markReady(p *postponement) {
+	if !p.ready {
+		p.ready = true
+		ps.ready = append(ps.ready, p)
 	}
 }
 
 // takeReady returns the postponement whose turn it is, or nil.
-func (all *postponements) takeReady() *postponement {
-	if len(all.ready) == 0 {
+func (ps *postponements) takeReady() *postponement {
+	if len(ps.ready) == 0 {
 		return nil
 	}
-	x := all.ready[0]
-	all.ready[0] = nil
-	all.ready = all.ready[1:]
-	x.ready = false
-	return x
+	p := ps.ready[0]
+	ps.ready[0] = nil
+	ps.ready = ps.ready[1:]
+	p.ready = false
+	return p
 }
 
 // poll gives a turn to each postponement whose destination has space.
-func (all *postponements) poll() {
-	for _, x := range all.byKey {
-		if !x.ready && x.ShouldRetry() {
-			all.markReady(x)
+func (ps *postponements) poll() {
+	for _, p := range ps.byKey {
+		if !p.ready && p.ShouldRetry() {
+			ps.markReady(p)
 		}
 	}
 }
 
 // retryAll gives a turn to every postponement.
-func (all *postponements) retryAll() {
-	for _, x := range all.byKey {
-		all.markReady(x)
+func (ps *postponements) retryAll() {
+	for _, p := range ps.byKey {
+		ps.markReady(p)
 	}
 }
 
 // takeOverflow returns the due time from which the main scan must repeat now, or 0.
-func (all *postponements) takeOverflow(now time.Time) (deadline int64) {
-	if now.Before(all.overflowAt) {
+func (ps *postponements) takeOverflow(now time.Time) (deadline int64) {
+	if now.Before(ps.overflowAt) {
 		return 0
 	}
-	deadline = all.overflow
-	all.overflow = 0
+	deadline = ps.overflow
+	ps.overflow = 0
 	return deadline
 }
 
 // Blocked returns one entry for each destination whose scheduled messages wait for space, in no particular
 // order. A destination can have a second entry for its recurring messages.
 func (sc *Scheduler) Blocked() []Blocked {
-	all := sc.postponed
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	list := make([]Blocked, 0, len(all.blocked))
-	for _, x := range all.blocked {
+	postponed := sc.postponed
+	postponed.mu.Lock()
+	defer postponed.mu.Unlock()
+	list := make([]Blocked, 0, len(postponed.blocked))
+	for _, x := range postponed.blocked {
 		list = append(list, x)
 	}
 	return list
@@ -180,8 +181,8 @@ func (sc *Scheduler) WhyWaiting(s *Scheduled) string {
 		return ""
 	}
 	key := streamOf(&s.Plan)
-	all := sc.postponed
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	return all.blocked[key].Why
+	postponed := sc.postponed
+	postponed.mu.Lock()
+	defer postponed.mu.Unlock()
+	return postponed.blocked[key].Why
 }

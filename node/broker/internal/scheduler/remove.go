@@ -28,15 +28,17 @@ type scheduleFilter struct {
 
 // Remove removes the selected scheduled messages, waits until the removal is applied, and returns their
 // count. Errors: ErrClosed, and errors from the Proposer, ctx, the index and the log.
-func (sc *Scheduler) Remove(ctx context.Context, pick Filter) (removed int, err error) {
-	return sc.removeScheduled(ctx, scheduleFilter{Filter: pick})
+func (sc *Scheduler) Remove(ctx context.Context, filter Filter) (removed int, err error) {
+	return sc.removeScheduled(ctx, scheduleFilter{Filter: filter})
 }
 
-func (sc *Scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (removed int, err error) {
+// removeScheduled implements Remove. It searches on the caller's goroutine, and then removes the messages
+// on the goroutine of runDeliveries.
+func (sc *Scheduler) removeScheduled(ctx context.Context, filter scheduleFilter) (removed int, err error) {
 	sc.term.Store().CatchUp()
 	// The first search runs on the caller's goroutine, so that it does not delay deliveries. Its result is
 	// incomplete even if it is empty: a recurring message gets a new sequence number when it fires.
-	found, next, err := sc.findScheduled(pick, 0)
+	found, next, err := sc.findScheduled(filter, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -47,12 +49,12 @@ func (sc *Scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (
 	}
 	done := make(chan outcome, 1)
 	task := func() { // the removal continues even if the caller stops waiting
-		n, doubtful, err := sc.removeMatches(pick, found, next)
+		n, inDoubt, err := sc.removeMatches(filter, found, next)
 		done <- outcome{n, err}
-		if doubtful != 0 {
-			sc.awaitRemoval(doubtful)
+		if inDoubt != 0 {
+			sc.awaitRemoval(inDoubt)
 		}
-		if n > 0 || doubtful != 0 {
+		if n > 0 || inDoubt != 0 {
 			sc.postponed.retryAll()
 			sc.NoteSpace()
 		}
@@ -78,14 +80,14 @@ const unscheduleBatch = 16 << 10
 
 // findScheduled returns the scheduled messages that match the filter, starting at the given
 // sequence number. It also returns the number at which a later search should continue.
-func (sc *Scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
+func (sc *Scheduler) findScheduled(filter scheduleFilter, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
 	info, _ := sc.term.Store().Index().Queue(destination.Schedule)
 	next = info.Next
 	for e, err := range sc.term.Store().Scan(destination.Schedule, from, next, storage.PageSize) {
 		if err != nil {
 			return nil, next, fmt.Errorf("cannot read the scheduled messages: %w", err)
 		}
-		matches, err := sc.matchesFilter(pick, e)
+		matches, err := sc.matchesFilter(filter, e)
 		if err != nil {
 			return nil, next, err
 		}
@@ -98,13 +100,13 @@ func (sc *Scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (f
 
 // matchesFilter reports whether the filter selects a scheduled message. It reads the log only if
 // necessary.
-func (sc *Scheduler) matchesFilter(pick scheduleFilter, e index.Entry) (bool, error) {
-	tooEarly := e.Deadline < pick.From
-	tooLate := pick.Until != 0 && e.Deadline > pick.Until
+func (sc *Scheduler) matchesFilter(filter scheduleFilter, e index.Entry) (bool, error) {
+	tooEarly := e.Deadline < filter.From
+	tooLate := filter.Until != 0 && e.Deadline > filter.Until
 	if tooEarly || tooLate {
 		return false, nil
 	}
-	needsContent := pick.ID != "" || pick.Queue != "" || pick.by != nil
+	needsContent := filter.ID != "" || filter.Queue != "" || filter.by != nil
 	if !needsContent {
 		return true, nil
 	}
@@ -113,17 +115,17 @@ func (sc *Scheduler) matchesFilter(pick scheduleFilter, e index.Entry) (bool, er
 	if err != nil || gone {
 		return false, err
 	}
-	if pick.ID != "" && stored.Message.ID != pick.ID {
+	if filter.ID != "" && stored.Message.ID != filter.ID {
 		return false, nil
 	}
 	s := sc.newScheduled(&stored.Message)
-	if pick.by != nil && !s.removableBy(pick.by) {
+	if filter.by != nil && !s.removableBy(filter.by) {
 		return false, nil
 	}
-	if pick.Queue == "" {
+	if filter.Queue == "" {
 		return true, nil
 	}
-	toQueue, alone := s.SendsTo(pick.Queue)
+	toQueue, alone := s.SendsTo(filter.Queue)
 	return toQueue && alone, nil
 }
 
@@ -131,31 +133,34 @@ func (sc *Scheduler) matchesFilter(pick scheduleFilter, e index.Entry) (bool, er
 // since that search. It returns their count and the sequence number of a message whose removal is
 // in doubt, or 0. It runs on the goroutine of runDeliveries.
 func (sc *Scheduler) removeMatches(
-	pick scheduleFilter, found []record.Sequence, next record.Sequence,
-) (removed int, doubtful record.Sequence, err error) {
-	still, err := sc.term.Store().Lookup(destination.Schedule, found)
+	filter scheduleFilter, found []record.Sequence, next record.Sequence,
+) (removed int, inDoubt record.Sequence, err error) {
+	stillStored, err := sc.term.Store().Lookup(destination.Schedule, found)
 	if err != nil {
 		return 0, 0, err
 	}
-	more, _, err := sc.findScheduled(pick, next)
+	added, _, err := sc.findScheduled(filter, next)
 	if err != nil {
 		return 0, 0, err
 	}
 	found = found[:0]
-	for _, e := range still {
+	for _, e := range stillStored {
 		found = append(found, e.Sequence)
 	}
-	for part := range slices.Chunk(append(found, more...), unscheduleBatch) {
+	for part := range slices.Chunk(append(found, added...), unscheduleBatch) {
 		ack := record.Ack{Queue: destination.Schedule, Sequences: part}
 		p := &proposal.Proposal{}
-		p.Add(record.TypeAck, ack.AppendTo, 64+10*len(part))
+		sizeHint := 64 + 10*len(part)
+		p.Add(record.TypeAck, ack.AppendTo, sizeHint)
 		o := sc.term.Commit(context.Background(), p)
-		switch {
-		case o.End == proposal.InDoubt:
+		if o.End == proposal.InDoubt {
 			return removed, part[0], o.Err()
-		case o.End != proposal.Committed:
+		}
+		if o.End != proposal.Committed {
 			return removed, 0, o.Err()
-		case !sc.awaitRemoval(part[0]):
+		}
+		leading := sc.awaitRemoval(part[0])
+		if !leading {
 			return removed, 0, brokererr.ErrClosed
 		}
 		removed += len(part)

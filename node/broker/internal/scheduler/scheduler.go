@@ -145,12 +145,12 @@ func isSchedule(queue string) bool { return queue == destination.Schedule }
 
 // runExpiries removes messages when they expire, until the leadership ends.
 func (sc *Scheduler) runExpiries() {
-	s := sc.expiries
-	s.run(func() (time.Duration, bool) {
+	scan := sc.expiries
+	scan.run(func() (time.Duration, bool) {
 		if !sc.expireOverdue() {
 			return 0, false
 		}
-		return s.processAllDue(func() (more, leading bool, err error) { return s.processBatch(sc.expireMessages) })
+		return scan.processAllDue(func() (more, leading bool, err error) { return scan.processBatch(sc.expireMessages) })
 	})
 }
 
@@ -207,11 +207,11 @@ func (sc *Scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err err
 			continue
 		}
 		e := found[0]
-		before := index.Due{Body: e.BodyPosition(), Entry: index.Entry{Deadline: e.Deadline}}
-		isReference := before.Body != 0
-		if isReference && !listed[before] {
-			listed[before] = true
-			copies, err := ix.DueBefore(e.Deadline, before, 1, sc.expiries.match)
+		beforeCopies := index.Due{Body: e.BodyPosition(), Entry: index.Entry{Deadline: e.Deadline}}
+		isReference := beforeCopies.Body != 0
+		if isReference && !listed[beforeCopies] {
+			listed[beforeCopies] = true
+			copies, err := ix.DueBefore(e.Deadline, beforeCopies, 1, sc.expiries.match)
 			list = append(list, copies...)
 			if err != nil {
 				return list, err
@@ -225,16 +225,17 @@ func (sc *Scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err err
 // runDeliveries sends scheduled messages when they are due, until the leadership ends.
 func (sc *Scheduler) runDeliveries() {
 	defer close(sc.stopped)
-	s := sc.deliveries
-	s.run(func() (wait time.Duration, leading bool) {
-		all := sc.postponed
-		s.rewindTo(all.takeOverflow(sc.term.Now()))
-		wait, leading = s.processAllDue(sc.deliverNext)
-		all.poll()
+	scan := sc.deliveries
+	scan.run(func() (wait time.Duration, leading bool) {
+		postponed := sc.postponed
+		overflowDeadline := postponed.takeOverflow(sc.term.Now())
+		scan.rewindTo(overflowDeadline)
+		wait, leading = scan.processAllDue(sc.deliverNext)
+		postponed.poll()
 		switch {
-		case len(all.ready) > 0:
-			sleep.Wake(s.wake)
-		case len(all.byKey) > 0 || all.overflow != 0:
+		case len(postponed.ready) > 0:
+			sleep.Wake(scan.wake)
+		case len(postponed.byKey) > 0 || postponed.overflow != 0:
 			wait = min(wait, capacity.BacklogPollInterval)
 		}
 		return wait, leading
@@ -286,13 +287,19 @@ func (sc *Scheduler) ForEach(after index.Due, f func(index.Due, Scheduled) bool)
 			if err != nil {
 				return err
 			}
-			if !gone && !f(d, sc.newScheduled(&e.Message)) {
+			if gone {
+				continue
+			}
+			more := f(d, sc.newScheduled(&e.Message))
+			if !more {
 				return nil
 			}
 		}
 	}
 }
 
+// expireMessages adapts Expirer.Expire to deadlineScan.processBatch. The scan advances unless the
+// leadership has ended.
 func (sc *Scheduler) expireMessages(list []index.Due, now time.Time) (stored, leading bool) {
 	leading = sc.expirer.Expire(list, now)
 	return leading, leading
@@ -327,35 +334,35 @@ func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
 
 // deliverPostponed sends one batch for the postponement whose turn it is. Errors come from the index.
 func (sc *Scheduler) deliverPostponed() (leading bool, err error) {
-	all := sc.postponed
+	postponed := sc.postponed
 	now := sc.term.Now()
-	if len(all.ready) == 0 && now.Sub(sc.polled) >= capacity.BacklogPollInterval { // the main scan may never be idle
+	if len(postponed.ready) == 0 && now.Sub(sc.polled) >= capacity.BacklogPollInterval { // the main scan may never be idle
 		sc.polled = now
-		all.poll()
+		postponed.poll()
 	}
-	x := all.takeReady()
-	if x == nil {
+	stream := postponed.takeReady()
+	if stream == nil {
 		return true, nil
 	}
-	before := x.after
-	list, err := sc.term.Store().Index().DueBefore(x.latest, before, dueBatch, isSchedule)
+	before := stream.after
+	list, err := sc.term.Store().Index().DueBefore(stream.latest, before, dueBatch, isSchedule)
 	if err != nil {
 		return true, err
 	}
 	if len(list) == 0 {
-		all.end(x)
+		postponed.end(stream)
 		return true, nil
 	}
 
-	n, stored, leading := sc.deliverDue(list, now, x)
-	isBlocked := n < len(list) && x.after == positionBefore(list[n])
+	n, stored, leading := sc.deliverDue(list, now, stream)
+	isBlocked := n < len(list) && stream.after == positionBefore(list[n])
 	switch {
 	case !stored:
-		x.after = before
-		all.markReady(x)
+		stream.after = before
+		postponed.markReady(stream)
 	case !isBlocked:
-		x.after = list[n-1]
-		all.markReady(x)
+		stream.after = list[n-1]
+		postponed.markReady(stream)
 	}
 	return leading, nil
 }
@@ -381,5 +388,6 @@ func (s *Scheduled) removableBy(user *access.Identity) bool {
 		return false
 	}
 	to, _ := destination.Append(nil, s.Plan.To)
-	return user.MaySend(slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.IsTopic() })) == nil
+	topics := slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.IsTopic() })
+	return user.MaySend(topics) == nil
 }

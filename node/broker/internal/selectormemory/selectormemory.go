@@ -66,6 +66,7 @@ func storedSizeOf(s *selector.Selector, destinations int) int64 {
 	return sizeOf(s, destinations) + int64(len(s.String()))
 }
 
+// reserveNew reserves bytes for a new selector. A large selector may use only seven eighths of the budget.
 func (b *Budget) reserveNew(bytes int64) (Reservation, error) {
 	if bytes > ordinaryMax {
 		return b.reserve(bytes, b.max-b.max/8)

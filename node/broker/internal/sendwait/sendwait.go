@@ -66,6 +66,7 @@ func (m *Meter) Confirm(w *Wait, now time.Time) {
 	m.remove(w)
 }
 
+// remove unlinks a wait from the list, if it is in progress. The caller holds m.mu.
 func (m *Meter) remove(w *Wait) {
 	if w.id == 0 {
 		return

@@ -16,14 +16,14 @@ import (
 // Load reads messages from the log before they are assigned, because the choice of consumer
 // may depend on their headers. It passes each to loaded, or nil if the message is gone.
 func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, *record.Message) (more bool)) (err error) {
-	at := make([]record.Position, len(reads))
+	positions := make([]record.Position, len(reads))
 	for i, r := range reads {
-		at[i] = r.Position
+		positions[i] = r.Position
 	}
 	var ahead []record.Enqueue // records already read for the following entries
 	for i, r := range reads {
 		if len(ahead) == 0 {
-			ahead = st.messages.ReadAhead(at[i:])
+			ahead = st.messages.ReadAhead(positions[i:])
 		}
 		var e record.Enqueue
 		if len(ahead) > 0 {
@@ -49,17 +49,17 @@ func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, 
 }
 
 // readCandidates reads the index entries that a selector scan needs.
-func (st *Reader) readCandidates(name string, k *queue.SelectorScan) (err error) {
+func (st *Reader) readCandidates(name string, scan *queue.SelectorScan) (err error) {
 	var found []queue.Entry
 	switch {
-	case k.Scan.Limit > 0:
-		found, err = st.ScanQueue(name, k.Scan)
-	case len(k.Lookup) > 0:
-		found, err = st.Lookup(destination.Level(name, k.Scan.Priority), k.Lookup)
+	case scan.Scan.Limit > 0:
+		found, err = st.ScanQueue(name, scan.Scan)
+	case len(scan.Lookup) > 0:
+		found, err = st.Lookup(destination.Level(name, scan.Scan.Priority), scan.Lookup)
 	default:
 		return nil
 	}
-	k.AddCandidates(found)
+	scan.AddCandidates(found)
 	return err
 }
 
@@ -78,39 +78,39 @@ func (st *Reader) readMessage(name string, r *queue.Read) (e record.Enqueue, gon
 
 // Evaluate evaluates a selector on the candidates of a scan, and counts the evaluations. For an index
 // build, it computes their keys instead. It stops early if the evaluator is canceled.
-func (st *Reader) Evaluate(name string, k *queue.SelectorScan, v *selector.Evaluator, evaluations *atomic.Uint64) error {
-	if err := st.readCandidates(name, k); err != nil {
+func (st *Reader) Evaluate(name string, scan *queue.SelectorScan, evaluator *selector.Evaluator, evaluations *atomic.Uint64) error {
+	if err := st.readCandidates(name, scan); err != nil {
 		return err
 	}
 	var matches, bytes int
-	var p jms.Properties
+	var properties jms.Properties
 	var canceled error
-	for i := 0; i < len(k.List) && !k.ShouldStop(matches, bytes); i++ {
-		x := &k.List[i]
-		x.Seen = true
-		bytes += x.Size
-		if x.Content == nil {
-			e, gone, err := st.readMessage(name, &x.Read)
+	for i := 0; i < len(scan.List) && !scan.ShouldStop(matches, bytes); i++ {
+		candidate := &scan.List[i]
+		candidate.Seen = true
+		bytes += candidate.Size
+		if candidate.Content == nil {
+			e, gone, err := st.readMessage(name, &candidate.Read)
 			if err != nil {
 				return err
 			}
 			if gone {
 				continue
 			}
-			x.Content = &e.Message
+			candidate.Content = &e.Message
 		}
-		p = k.Properties(x)
-		if k.Shape != nil {
-			x.Key, x.HasKey, canceled = v.KeyOf(k.Shape, &p)
+		properties = scan.Properties(candidate)
+		if scan.Shape != nil {
+			candidate.Key, candidate.HasKey, canceled = evaluator.KeyOf(scan.Shape, &properties)
 		} else {
 			evaluations.Add(1)
-			x.Wanted, canceled = v.Matches(&p)
+			candidate.Wanted, canceled = evaluator.Matches(&properties)
 		}
 		if canceled != nil {
-			x.Seen = false
+			candidate.Seen = false
 			break
 		}
-		if x.Wanted {
+		if candidate.Wanted {
 			matches++
 		}
 	}

@@ -118,6 +118,7 @@ func (st *Reader) Read(name string, seq record.Sequence, at record.Position) (e 
 			return e, false, nil
 		}
 		err = fmt.Errorf("cannot read message %d at log position %d: %w", seq, at, err)
+		// The read has failed. The index tells whether the message was removed or moved.
 		found, errScan := st.index().Scan(name, seq, 1)
 		if errScan != nil {
 			return e, false, errors.Join(err, errScan)
@@ -146,7 +147,8 @@ func FindLevels(lookup func(level string) (index.QueueInfo, bool), name string) 
 	if !destination.Consumable(name) {
 		return nil, fmt.Errorf("%w: %q is an internal queue", brokererr.ErrNoQueue, name)
 	}
-	for p := 9; p >= 0; p-- {
+	const highestPriority = 9
+	for p := highestPriority; p >= 0; p-- {
 		if info, ok := lookup(destination.Level(name, uint8(p))); ok {
 			levels = append(levels, Level{info, uint8(p)})
 		}
@@ -173,8 +175,9 @@ func (st *Reader) Scan(name string, from, to record.Sequence, page int) iter.Seq
 			list, err := st.index().Scan(name, from, page)
 			if err != nil {
 				yield(index.Entry{}, err)
+				return
 			}
-			if err != nil || len(list) == 0 {
+			if len(list) == 0 {
 				return
 			}
 			for _, e := range list {

@@ -158,13 +158,15 @@ func (t *claimTable) runWrites() {
 	t.writes.Run(t.term.Context(), 1, func(list []claimWrite) bool {
 		c := list[0].claim
 		p := &proposal.Proposal{}
-		p.Add(record.TypeClaim, record.Claim{Connection: c.id, Owner: c.owner}.AppendTo, 512)
-		for range 2 {
-			if old := t.evictOldest(c.owner); old != nil {
+		const sizeHint, evictionsMax = 512, 2
+		p.Add(record.TypeClaim, record.Claim{Connection: c.id, Owner: c.owner}.AppendTo, sizeHint)
+		for range evictionsMax {
+			old := t.evictOldest(c.owner)
+			if old != nil {
 				p.Add(record.TypeClaim, record.Claim{Connection: old.id, Owner: old.owner, Released: true}.AppendTo, 0)
 			}
 		}
-		t.release(c)
+		t.release(c) // the reference that store has added
 		p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { list[0].ended <- o }))
 		t.term.Submit(p)
 		return true

@@ -56,8 +56,8 @@ func (o *Owner) awaitName(name string) bool {
 	t := o.table
 	for {
 		t.mu.RLock()
-		x := t.byName[name]
-		exists := x != nil && !x.deleted
+		found := t.byName[name]
+		exists := found != nil && !found.deleted
 		changed := t.changed
 		t.mu.RUnlock()
 
@@ -82,15 +82,16 @@ func (o *Owner) Create(d destination.Destination) (err error) {
 	if o.aliases[d] != nil {
 		return nil
 	}
-	var c *claim
+	var nameClaim *claim
 	if o.user.Login != "" {
-		c, err = o.table.claims.acquire(o.ctx, d.Name, o.user.Login)
+		nameClaim, err = o.table.claims.acquire(o.ctx, d.Name, o.user.Login)
 		if err != nil {
 			return cmp.Or(o.ctx.Err(), err)
 		}
 	}
-	if _, err = o.add(d, d.Name, c); err != nil {
-		o.table.claims.release(c)
+	_, err = o.add(d, d.Name, nameClaim)
+	if err != nil {
+		o.table.claims.release(nameClaim)
 	}
 	return err
 }
@@ -102,14 +103,14 @@ func (o *Owner) Resolve(d destination.Destination) (_ destination.Destination, e
 	if d.Remote() {
 		return d, nil
 	}
-	t := o.aliases[d]
-	if t == nil {
-		t, err = o.add(d, "ID-"+o.table.term.IDPrefix()+rand.Text(), nil)
+	found := o.aliases[d]
+	if found == nil {
+		found, err = o.add(d, "ID-"+o.table.term.IDPrefix()+rand.Text(), nil)
 		if err != nil {
 			return d, err
 		}
 	}
-	return t.name, nil
+	return found.name, nil
 }
 
 // MayReplyTo returns an error if a reply address belongs to a user that the client may not
@@ -119,8 +120,8 @@ func (o *Owner) MayReplyTo(d destination.Destination) error {
 	if !d.Remote() {
 		return nil
 	}
-	if t := o.table.find(d); t != nil {
-		return t.audience.MaySend(o.user.Login, o.user.Permissions)
+	if found := o.table.find(d); found != nil {
+		return found.audience.MaySend(o.user.Login, o.user.Permissions)
 	}
 	if owner := o.table.claims.findOwner(d.Name); owner != "" && owner != o.user.Login {
 		return o.user.Permissions.MayReply(d)
@@ -134,7 +135,9 @@ func memorySize(alias destination.Destination) int {
 	return emptyBytes + 2*len(alias.Name)
 }
 
-func (o *Owner) add(alias destination.Destination, name string, c *claim) (*entry, error) {
+// add creates a temporary destination with a broker-wide name, and records it under the connection's
+// alias. The claim may be nil. Errors: ErrDestination, ErrFull.
+func (o *Owner) add(alias destination.Destination, name string, nameClaim *claim) (*entry, error) {
 	if len(o.aliases) >= o.table.perOwner {
 		return nil, limit.Errorf("--max-temporary-destinations", "%w: this connection already has the maximum of %d temporary destinations",
 			brokererr.ErrDestination, len(o.aliases))
@@ -146,34 +149,35 @@ func (o *Owner) add(alias destination.Destination, name string, c *claim) (*entr
 	if alias.IsTopic() {
 		d.Kind = destination.RemoteTempTopic
 	}
-	x := &entry{
+	created := &entry{
 		name:     d,
 		owner:    o,
 		audience: access.NewAudience(d, o.user.Login),
-		claim:    c,
+		claim:    nameClaim,
 		contents: o.table.open(d),
 	}
-	if !o.table.add(x) {
+	added := o.table.add(created)
+	if !added {
 		o.memory.Add(-memorySize(alias))
 		return nil, fmt.Errorf("%w: another connection owns the temporary destination %s", brokererr.ErrDestination, alias)
 	}
 	if o.aliases == nil {
 		o.aliases = map[destination.Destination]*entry{}
 	}
-	o.aliases[alias] = x
-	return x, nil
+	o.aliases[alias] = created
+	return created, nil
 }
 
 // Delete deletes a temporary destination of the connection and stops delivery to its consumers. It
 // returns false if the connection has no such destination.
 func (o *Owner) Delete(d destination.Destination) bool {
-	x := o.aliases[d]
-	if x != nil {
+	found := o.aliases[d]
+	if found != nil {
 		delete(o.aliases, d)
-		o.table.remove(x)
+		o.table.remove(found)
 		o.memory.Add(-memorySize(d))
 	}
-	return x != nil
+	return found != nil
 }
 
 // DeleteAll deletes the temporary destinations of the connection.
@@ -183,7 +187,8 @@ func (o *Owner) DeleteAll() {
 	}
 }
 
-// find returns the destination with an alias or a broker-wide name.
+// find returns the destination with an alias or a broker-wide name. Like Resolve, it creates the
+// destination of a new alias.
 func (o *Owner) find(d destination.Destination) (*entry, error) {
 	d, err := o.Resolve(d)
 	if err != nil {
@@ -198,46 +203,46 @@ func (o *Owner) find(d destination.Destination) (*entry, error) {
 // OpenToReceive returns the contents of one of the connection's own destinations. If shared is true
 // and the broker has no logins, the destination may belong to another connection. Error: ErrDestination.
 func (o *Owner) OpenToReceive(d destination.Destination, shared bool) (Contents, error) {
-	x, err := o.find(d)
+	found, err := o.find(d)
 	if err != nil {
 		return nil, err
 	}
 	mayShare := shared && !o.user.Isolated()
-	if x.owner != o && !mayShare {
+	if found.owner != o && !mayShare {
 		return nil, fmt.Errorf("%w: only the connection that created a temporary destination can consume from it", brokererr.ErrDestination)
 	}
-	return x.contents, nil
+	return found.contents, nil
 }
 
 // OpenToSend returns the contents of the destination to which the connection sends m. It lets the
 // owner of that destination reply to m. That owner needs no receive permission to get the message,
 // so Permissions.MayReply may deny the reply. Errors: ErrDestination, and errors from the permissions.
 func (o *Owner) OpenToSend(d destination.Destination, m *record.Message) (Contents, error) {
-	x, err := o.find(d)
+	found, err := o.find(d)
 	if err != nil {
 		return nil, err
 	}
-	if err := x.audience.MaySend(o.user.Login, o.user.Permissions); err != nil {
+	if err := found.audience.MaySend(o.user.Login, o.user.Permissions); err != nil {
 		return nil, err
 	}
-	receiver := x.audience.Owner()
+	receiver := found.audience.Owner()
 	replyTo := message.HeaderIndex(m.Headers, jms.HeaderReplyTo)
 	if receiver != "" && replyTo >= 0 {
 		o.invite(receiver, m.Headers[replyTo].Value)
 	}
-	return x.contents, nil
+	return found.contents, nil
 }
 
 // invite lets a user send to the reply addresses to which the connection may send.
 func (o *Owner) invite(user, replyTo string) {
 	list, _ := destination.Parse(replyTo) // an invalid header names no destination
 	for _, d := range list {
-		x := o.table.find(d)
-		if x == nil || x.audience.Owner() == user {
+		found := o.table.find(d)
+		if found == nil || found.audience.Owner() == user {
 			continue
 		}
-		if err := x.audience.MaySend(o.user.Login, o.user.Permissions); err == nil {
-			o.table.directory.Invite(d, x.audience, user)
+		if err := found.audience.MaySend(o.user.Login, o.user.Permissions); err == nil {
+			o.table.directory.Invite(d, found.audience, user)
 		}
 	}
 }

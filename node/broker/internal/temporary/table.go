@@ -99,7 +99,8 @@ func (t *Table) All() (list []Contents) {
 	return list
 }
 
-// add adds and announces a destination. It returns false if the name is in use.
+// add adds and announces a destination. It returns false if the name is in use. If the name belongs to a
+// destination that is being deleted, it waits for the end of the deletion.
 func (t *Table) add(x *entry) bool {
 	t.mu.Lock()
 	for old := t.byName[x.name.Name]; old != nil; old = t.byName[x.name.Name] {

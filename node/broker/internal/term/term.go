@@ -132,11 +132,14 @@ const RetryInterval = time.Second
 // temporary refusal it sleeps for RetryInterval. It logs a permanent refusal.
 func (t *Term) CommitBackground(p *proposal.Proposal) proposal.Outcome {
 	o := t.Commit(context.Background(), p)
-	switch {
-	case o.End != proposal.Refused:
-	case o.Permanent: // a permanent refusal is unexpected, because each message was validated
+	if o.End != proposal.Refused {
+		return o
+	}
+	if o.Permanent { // a permanent refusal is unexpected, because each message was validated
 		t.cfg.Logger.Error("the write-ahead log rejected an internal update; the next leader will retry it", "error", o.Why)
-	case !sleep.For(t.ctx, RetryInterval):
+		return o
+	}
+	if !sleep.For(t.ctx, RetryInterval) {
 		return proposal.Outcome{End: proposal.Deposed, Why: brokererr.ErrClosed}
 	}
 	return o

@@ -62,26 +62,26 @@ func (t *Table[V]) HasSelectors() bool { return t.selectors.Load() > 0 }
 
 // Prepare does the part of a search whose cost depends on the size of the message. Call it before taking
 // the lock of the table.
-func (t *Table[V]) Prepare(m *Selection) {
-	if t.HasSelectors() && m.properties.SlowToDecode() {
-		m.properties.Decode()
+func (t *Table[V]) Prepare(selection *Selection) {
+	if t.HasSelectors() && selection.properties.SlowToDecode() {
+		selection.properties.Decode()
 	}
 }
 
 // AppendCandidates appends the subscriptions of a topic whose selectors may match a message. The caller
 // must release the lock of the table before it evaluates the selectors.
-func (t *Table[V]) AppendCandidates(list []V, topic string, m *Selection) []V {
+func (t *Table[V]) AppendCandidates(list []V, topic string, selection *Selection) []V {
 	for set := range t.tree.PatternsMatching(topic) {
-		list = set.AppendCandidates(list, &m.properties, &m.allowance)
+		list = set.AppendCandidates(list, &selection.properties, &selection.allowance)
 	}
 	return list
 }
 
 // AppendExactCandidates is like AppendCandidates, but appends only the subscriptions with exactly this
 // pattern.
-func (t *Table[V]) AppendExactCandidates(list []V, pattern string, m *Selection) []V {
+func (t *Table[V]) AppendExactCandidates(list []V, pattern string, selection *Selection) []V {
 	if set := t.byPattern[pattern]; set != nil {
-		list = set.AppendCandidates(list, &m.properties, &m.allowance)
+		list = set.AppendCandidates(list, &selection.properties, &selection.allowance)
 	}
 	return list
 }

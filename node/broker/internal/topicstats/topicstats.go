@@ -125,6 +125,7 @@ func (s *Table) addTopic(topic string, limit int) (c *Counters, added bool, evic
 	}
 	if now := s.now(); len(s.byName) >= limit && !now.Before(s.nextSweep) {
 		s.nextSweep = now.Add(topicIdleTime)
+		// Evict the topics whose counters have not changed since the previous sweep.
 		for name, c := range s.byName {
 			before := c.swept
 			c.swept = c.sum() + 1 // never 0, so that a new topic survives its first sweep
@@ -158,8 +159,8 @@ func (s *Table) Remove(topic string) {
 
 // CountDelivery counts a delivery if its message was published to a topic. nonDurable is true for a
 // delivery from the backlog of a non-durable subscriber.
-func (s *Table) CountDelivery(x *queue.Delivery, nonDurable bool) {
-	topic, ok := message.TopicOf(x.Content)
+func (s *Table) CountDelivery(delivery *queue.Delivery, nonDurable bool) {
+	topic, ok := message.TopicOf(delivery.Content)
 	if !ok {
 		if nonDurable {
 			s.temporary.delivered.Add(1)
@@ -170,9 +171,9 @@ func (s *Table) CountDelivery(x *queue.Delivery, nonDurable bool) {
 	c.delivered.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.waits.Add(x.Waited)
-	c.bytes += uint64(x.Size)
-	if nonDurable && !x.Redelivered {
+	c.waits.Add(delivery.Waited)
+	c.bytes += uint64(delivery.Size)
+	if nonDurable && !delivery.Redelivered {
 		c.nonDurable++
 	}
 }

@@ -38,16 +38,16 @@ func (w *List[T]) popOldest(n int) []T {
 	return oldest
 }
 
-// Run passes batches of up to n tasks to the callback, until it returns false or ctx
+// Run passes batches of up to batchMax tasks to the callback, until it returns false or ctx
 // ends.
-func (w *List[T]) Run(ctx context.Context, n int, do func([]T) bool) {
+func (w *List[T]) Run(ctx context.Context, batchMax int, do func([]T) bool) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.wake:
 		}
-		for list := w.popOldest(n); len(list) > 0; list = w.popOldest(n) {
+		for list := w.popOldest(batchMax); len(list) > 0; list = w.popOldest(batchMax) {
 			if !do(list) {
 				return
 			}

@@ -25,31 +25,33 @@ func (table *Table) Recover() error {
 		}
 		for _, entry := range list {
 			from = entry.Sequence + 1
-			e, gone, err := table.term.Store().Read(destination.Prepared, entry.Sequence, entry.Position)
+			stored, gone, err := table.term.Store().Read(destination.Prepared, entry.Sequence, entry.Position)
 			if err != nil {
 				return err
 			}
 			if gone {
 				continue
 			}
-			if err := table.recoverPrepared(entry, &e.Message); err != nil {
-				table.term.Logger().Error("cannot read a prepared transaction; roll it back", "id", e.Message.ID, "error", err)
+			if err := table.recoverPrepared(entry, &stored.Message); err != nil {
+				table.term.Logger().Error("cannot read a prepared transaction; roll it back", "id", stored.Message.ID, "error", err)
 			}
 		}
 	}
 }
 
+// recoverPrepared adds a stored transaction to the table, and withholds the messages that it has
+// acknowledged. The transaction stays in the table if its records are unreadable.
 func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error {
 	t := table.queues.NewTransaction()
-	x := newPreparedTx(m.ID, preparedBy(m), m.Timestamp, t)
-	x.recovered = true
-	x.entry = entry
-	close(x.indexed)
-	x.token <- struct{}{}
-	if err := table.addPrepared(x); err != nil {
+	prepared := newPreparedTx(m.ID, preparedBy(m), m.Timestamp, t)
+	prepared.recovered = true
+	prepared.entry = entry
+	close(prepared.indexed)
+	prepared.releaseToken()
+	if err := table.addPrepared(prepared); err != nil {
 		return err
 	}
-	if err := x.countRecords(m.Body); err != nil {
+	if err := prepared.countRecords(m.Body); err != nil {
 		return err
 	}
 	for r := range recordsOf(m.Body) {

@@ -93,14 +93,14 @@ func (table *Table) IsPrepared(b Branch) bool { return table.find(b) != nil }
 // AwaitPrepare reports whether the branch is in the table, and waits for the outcome of its prepare. It
 // returns ErrTransaction if the prepare has failed, or the error of ctx.
 func (table *Table) AwaitPrepare(ctx context.Context, b Branch) (found bool, err error) {
-	x := table.find(b)
-	if x == nil {
+	prepared := table.find(b)
+	if prepared == nil {
 		return false, nil
 	}
-	if !x.acquireToken(ctx) {
+	if !prepared.acquireToken(ctx) {
 		return true, cmp.Or(ctx.Err(), fmt.Errorf("%w: %q could not be prepared", brokererr.ErrTransaction, b.Name))
 	}
-	x.token <- struct{}{}
+	prepared.releaseToken()
 	return true, nil
 }
 
@@ -111,8 +111,8 @@ func (table *Table) Resolve(id string) (Branch, error) {
 	defer table.mu.Unlock()
 	var match Branch
 	found := false
-	for branch, x := range table.byID {
-		if x.id != id && x.qualifiedID() != id {
+	for branch, prepared := range table.byID {
+		if prepared.id != id && prepared.qualifiedID() != id {
 			continue
 		}
 		if found {
@@ -140,8 +140,8 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 	if err != nil {
 		return err
 	}
-	x := newPreparedTx(b.Name, b.Login, table.term.Now().UnixMilli(), t)
-	if err := x.countRecords(batch); err != nil {
+	prepared := newPreparedTx(b.Name, b.Login, table.term.Now().UnixMilli(), t)
+	if err := prepared.countRecords(batch); err != nil {
 		return err
 	}
 	if len(batch) > message.BodyMax {
@@ -150,7 +150,7 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 
 	m := record.Message{
 		ID:        b.Name,
-		Timestamp: x.since,
+		Timestamp: prepared.since,
 		Priority:  destination.PriorityNormal,
 		Headers:   []record.HeaderField{{Name: headerLogin, Value: b.Login}},
 		Body:      batch,
@@ -158,21 +158,22 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 	if err := message.CheckSize(&m); err != nil {
 		return err
 	}
-	p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, len(m.Body)+1024)
+	sizeHint := len(m.Body) + 1024
+	p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, sizeHint)
 	if err := p.Check(record.Savepoint{}); err != nil {
 		return err
 	}
 
-	if err := table.addPrepared(x); err != nil {
+	if err := table.addPrepared(prepared); err != nil {
 		return err
 	}
 	t.ReleaseBatch()
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
 		if o.End == proposal.Refused {
 			t.End(proposal.Canceled)
-			table.removePrepared(x)
+			table.removePrepared(prepared)
 		}
-		x.token <- struct{}{}
+		prepared.releaseToken()
 	}))
 	return nil
 }
@@ -181,25 +182,25 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 // success the caller must propose p. The transaction ends when p is stored, and otherwise stays
 // prepared. Errors: ErrTransaction, and errors from ctx, the index and the log.
 func (table *Table) Decide(ctx context.Context, p *proposal.Proposal, b Branch, commit bool) (Transaction, error) {
-	x := table.find(b)
-	if x == nil || !x.acquireToken(ctx) {
+	prepared := table.find(b)
+	if prepared == nil || !prepared.acquireToken(ctx) {
 		return nil, cmp.Or(ctx.Err(), errUnknown(b.Name))
 	}
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
 		if o.Stored() {
-			table.removePrepared(x)
+			table.removePrepared(prepared)
 			if !commit {
 				o = proposal.Canceled
 			}
-			x.tx.End(o)
+			prepared.tx.End(o)
 		}
-		x.token <- struct{}{}
+		prepared.releaseToken()
 	}))
-	if err := table.addDecision(ctx, p, x, commit); err != nil {
+	if err := table.addDecision(ctx, p, prepared, commit); err != nil {
 		p.End(proposal.Canceled)
 		return nil, err
 	}
-	return x.tx, nil
+	return prepared.tx, nil
 }
 
 // headerLogin is the header that stores which user prepared a transaction.
@@ -242,17 +243,20 @@ func (x *preparedTx) acquireToken(ctx context.Context) bool {
 	case <-x.token:
 	}
 	if x.finished {
-		x.token <- struct{}{}
+		x.releaseToken()
 	}
 	return !x.finished
 }
 
+// releaseToken ends the exclusive access to the transaction.
+func (x *preparedTx) releaseToken() { x.token <- struct{}{} }
+
 // removePrepared removes a finished transaction from the table. The caller holds its token.
-func (table *Table) removePrepared(x *preparedTx) {
+func (table *Table) removePrepared(prepared *preparedTx) {
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	x.finished = true
-	delete(table.byID, Branch{x.login, x.id})
+	prepared.finished = true
+	delete(table.byID, Branch{prepared.login, prepared.id})
 }
 
 // qualifiedID returns an ID that is unique among the transactions of all users.
@@ -314,19 +318,21 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 	}
 }
 
-func (table *Table) addPrepared(x *preparedTx) error {
+// addPrepared adds a transaction to the table. It fails for a duplicate ID. It also fails at the limit,
+// unless the transaction was recovered.
+func (table *Table) addPrepared(prepared *preparedTx) error {
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	branch := Branch{Login: x.login, Name: x.id}
+	branch := Branch{Login: prepared.login, Name: prepared.id}
 	if table.byID[branch] != nil {
-		return fmt.Errorf("a prepared transaction with ID %q already exists", x.id)
+		return fmt.Errorf("a prepared transaction with ID %q already exists", prepared.id)
 	}
-	if len(table.byID) >= table.max && !x.recovered {
+	if len(table.byID) >= table.max && !prepared.recovered {
 		return limit.Errorf("--max-prepared-transactions",
 			"the cluster already has the maximum of %d prepared transactions; commit or roll back some of them (see \"baton transaction list\")",
 			table.max)
 	}
-	table.byID[branch] = x
+	table.byID[branch] = prepared
 	return nil
 }
 
@@ -342,50 +348,51 @@ func preparedBy(m *record.Message) string {
 func (table *Table) MarkIndexed(entry index.Entry, m *record.Message) {
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	x := table.byID[Branch{Login: preparedBy(m), Name: m.ID}]
-	if x != nil && x.entry.Sequence == 0 {
-		x.entry = entry
-		close(x.indexed)
+	prepared := table.byID[Branch{Login: preparedBy(m), Name: m.ID}]
+	if prepared != nil && prepared.entry.Sequence == 0 {
+		prepared.entry = entry
+		close(prepared.indexed)
 	}
 }
 
 // addDecision adds the removal of the prepared transaction to p. For a commit it also adds the
 // transaction's records.
-func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, x *preparedTx, commit bool) error {
+func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, prepared *preparedTx, commit bool) error {
 	select {
-	case <-x.indexed:
+	case <-prepared.indexed:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	removal := record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{x.entry.Sequence}}
-	p.Add(record.TypeAck, removal.AppendTo, x.entry.Size+1024)
+	removal := record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{prepared.entry.Sequence}}
+	sizeHint := prepared.entry.Size + 1024
+	p.Add(record.TypeAck, removal.AppendTo, sizeHint)
 	if !commit {
 		return nil
 	}
 
-	e, gone, err := table.term.Store().Read(destination.Prepared, x.entry.Sequence, x.entry.Position)
+	stored, gone, err := table.term.Store().Read(destination.Prepared, prepared.entry.Sequence, prepared.entry.Position)
 	if err != nil {
 		return err
 	}
 	if gone {
-		return fmt.Errorf("%w: %q was already committed or rolled back", brokererr.ErrTransaction, x.id)
+		return fmt.Errorf("%w: %q was already committed or rolled back", brokererr.ErrTransaction, prepared.id)
 	}
-	for r, err := range recordsOf(e.Message.Body) {
+	for r, err := range recordsOf(stored.Message.Body) {
 		if err != nil {
 			return fmt.Errorf("%w: prepared transaction %q is unreadable and can only be rolled back: %w",
-				brokererr.ErrTransaction, x.id, err)
+				brokererr.ErrTransaction, prepared.id, err)
 		}
 		// A transaction recovered after a failover has not reserved queue capacity yet.
-		if r, ok := r.(record.Enqueue); ok && x.recovered {
+		if r, ok := r.(record.Enqueue); ok && prepared.recovered {
 			if name, _ := destination.SplitLevel(r.Queue); destination.Consumable(name) {
 				table.queues.Reserve(p, name, &r.Message)
 			}
 		}
 	}
 
-	if len(e.Message.Body) > 0 {
+	if len(stored.Message.Body) > 0 {
 		// References stay valid, because all records are copied in order.
-		for r := range record.Records(e.Message.Body) {
+		for r := range record.Records(stored.Message.Body) {
 			p.Add(r.Type, func(b []byte) []byte { return append(b, r.Body...) }, 0)
 		}
 	}
@@ -398,13 +405,13 @@ func (table *Table) List() []Info {
 	table.mu.Lock()
 	defer table.mu.Unlock()
 	list := make([]Info, 0, len(table.byID))
-	users := map[string]int{}
+	usersByID := map[string]int{}
 	for b := range table.byID {
-		users[b.Name]++
+		usersByID[b.Name]++
 	}
 	for x := range maps.Values(table.byID) {
 		id := x.id
-		if users[id] > 1 {
+		if usersByID[id] > 1 {
 			id = x.qualifiedID()
 		}
 		list = append(list, Info{
