@@ -196,22 +196,23 @@ func (f *Follower) Stop() {
 	<-f.done
 }
 
+// Status returns a copy of the link's state, with the current lag and snapshot progress.
 func (f *Follower) Status() FollowerLink {
 	written := f.cfg.Log.Positions().Written
 	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := f.mu.status
-	s.LastHeard = now.Sub(f.mu.heard)
-	s.LeaderCommit = f.mu.commit
-	if t := f.mu.incoming; t != nil {
-		s.Snapshot = &SnapshotProgress{Start: t.Start, End: t.End, At: t.at}
+	status := f.mu.status
+	status.LastHeard = now.Sub(f.mu.heard)
+	status.LeaderCommit = f.mu.commit
+	if snapshot := f.mu.incoming; snapshot != nil {
+		status.Snapshot = &SnapshotProgress{Start: snapshot.Start, End: snapshot.End, At: snapshot.at}
 	}
-	if written < s.LeaderEnd {
-		s.LagBytes = uint64(s.LeaderEnd - written)
-		s.Lag = now.Sub(f.mu.caughtUp)
+	if written < status.LeaderEnd {
+		status.LagBytes = uint64(status.LeaderEnd - written)
+		status.Lag = now.Sub(f.mu.caughtUp)
 	}
-	return s
+	return status
 }
 
 // localCommit returns the commit position, limited to the end of the local log.
@@ -222,32 +223,32 @@ func (f *Follower) localCommit() record.Position {
 }
 
 // setCommit records the leader's commit position and notifies the listener if it advanced.
-func (f *Follower) setCommit(c record.Position) {
+func (f *Follower) setCommit(commit record.Position) {
 	f.mu.Lock()
-	moved := c > f.mu.commit
-	if moved {
-		f.mu.commit = c
+	advanced := commit > f.mu.commit
+	if advanced {
+		f.mu.commit = commit
 	}
 	f.mu.Unlock()
-	if moved && f.cfg.Listener.Commit != nil {
-		f.cfg.Listener.Commit(c)
+	if advanced && f.cfg.Listener.Commit != nil {
+		f.cfg.Listener.Commit(commit)
 	}
 }
 
 // recordContact records a frame from the leader and updates the lag. Its arguments are the leader's
 // log end (0 if the frame has none) and the local log end.
-func (f *Follower) recordContact(leaderEnd, own record.Position) {
+func (f *Follower) recordContact(leaderEnd, localEnd record.Position) {
 	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.heard = now
 	f.mu.status.LeaderEnd = max(f.mu.status.LeaderEnd, leaderEnd)
-	if own >= f.mu.mark {
+	if localEnd >= f.mu.mark {
 		f.mu.caughtUp = f.mu.markAt
 		f.mu.mark = f.mu.status.LeaderEnd
 		f.mu.markAt = now
 	}
-	if own >= f.mu.status.LeaderEnd {
+	if localEnd >= f.mu.status.LeaderEnd {
 		f.mu.caughtUp = now
 	}
 }
@@ -259,6 +260,8 @@ func (f *Follower) recordHeartbeat(sent time.Time, followers []string) {
 	f.mu.status.Followers = followers
 }
 
+// setLink records whether the link is up, and the error that ended it. It clears the in-sync flag and
+// the data of the last heartbeat.
 func (f *Follower) setLink(up bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -281,18 +284,20 @@ type terminalError struct {
 	noSpace  *SnapshotEvent // set if a snapshot does not fit and the local log is obsolete
 }
 
-func (o *terminalError) Error() string { return o.err.Error() }
-func (o *terminalError) Unwrap() error { return o.err }
+func (e *terminalError) Error() string { return e.err.Error() }
+func (e *terminalError) Unwrap() error { return e.err }
 
-func fencedBy(e record.Epoch, format string, args ...any) error {
-	return &terminalError{err: fmt.Errorf("%w: %s", ErrFenced, fmt.Sprintf(format, args...)), fenced: e}
+// fencedBy returns a terminal error that wraps ErrFenced and records the newer epoch.
+func fencedBy(epoch record.Epoch, format string, args ...any) error {
+	return &terminalError{err: fmt.Errorf("%w: %s", ErrFenced, fmt.Sprintf(format, args...)), fenced: epoch}
 }
 
+// logFailure returns a terminal error that wraps ErrLog and err.
 func logFailure(what string, err error) error {
 	return &terminalError{err: fmt.Errorf("%s: %w: %w", what, ErrLog, err)}
 }
 
 // newRefusal returns the error with which this node rejects the leader.
-func newRefusal(code wire.Code, e record.Epoch, format string, args ...any) *transport.RefusedError {
-	return &transport.RefusedError{Refuse: wire.Refuse{Code: code, Epoch: e, Text: fmt.Sprintf(format, args...)}}
+func newRefusal(code wire.Code, epoch record.Epoch, format string, args ...any) *transport.RefusedError {
+	return &transport.RefusedError{Refuse: wire.Refuse{Code: code, Epoch: epoch, Text: fmt.Sprintf(format, args...)}}
 }

@@ -23,11 +23,11 @@ func (l *link) runAck(done chan<- struct{}) {
 // sendAcks sends acks until the link closes. It fails on a send error or a log error.
 func (l *link) sendAcks() error {
 	f := l.f
-	logC, cancel := f.cfg.Log.Subscribe(l.ackTriggers())
+	logChanged, cancel := f.cfg.Log.Subscribe(l.ackTriggers())
 	defer cancel()
 	heartbeat := time.NewTimer(tick.Next(f.cfg.HeartbeatInterval))
 	defer heartbeat.Stop()
-	delayTimer := time.NewTimer(time.Hour)
+	delayTimer := time.NewTimer(time.Hour) // stopped until an ack is delayed
 	delayTimer.Stop()
 	defer delayTimer.Stop()
 
@@ -41,19 +41,19 @@ func (l *link) sendAcks() error {
 		if l.failure() != nil {
 			return nil
 		}
-		p := f.cfg.Log.Positions()
+		positions := f.cfg.Log.Positions()
 		if checkLog {
 			if err := f.cfg.Log.Err(); err != nil {
 				return logFailure("cannot write or flush the log", err)
 			}
 		}
 
-		flushed := p.Flush > sent.Flush
-		written := p.Written > sent.Written
+		flushed := positions.Flush > sent.Flush
+		written := positions.Written > sent.Written
 		if ackDue || flushed || (written && l.ackWrites) {
 			err := l.conn.Send(f.cfg.Epoch, wire.Ack{
-				Received:   p.Written,
-				Flushed:    p.Flush,
+				Received:   positions.Written,
+				Flushed:    positions.Flush,
 				Applied:    f.cfg.Applied(),
 				Partial:    l.conn.Partial(),
 				Backlogged: l.backlogged.Swap(false),
@@ -61,7 +61,7 @@ func (l *link) sendAcks() error {
 			if err != nil {
 				return err
 			}
-			sent = p
+			sent = positions
 		} else if written && !delayTimerSet {
 			delayTimerSet = true
 			delayTimer.Reset(ackDelay)
@@ -73,7 +73,7 @@ func (l *link) sendAcks() error {
 		checkLog = false
 		ackDue = false
 		select {
-		case <-logC:
+		case <-logChanged:
 			checkLog = true
 		case <-heartbeat.C:
 			heartbeat.Reset(tick.Next(f.cfg.HeartbeatInterval))
@@ -100,13 +100,14 @@ func (l *link) ackTriggers() record.PositionMask {
 	return record.FlushChanged
 }
 
+// answerHeartbeat sends a HeartbeatAck if a heartbeat has arrived since the last call.
 func (l *link) answerHeartbeat() error {
 	l.mu.Lock()
-	pinged := l.mu.pinged
+	heartbeatPending := l.mu.heartbeatPending
 	echo := l.mu.echo
-	l.mu.pinged = false
+	l.mu.heartbeatPending = false
 	l.mu.Unlock()
-	if !pinged {
+	if !heartbeatPending {
 		return nil
 	}
 	return l.conn.Send(l.f.cfg.Epoch, wire.HeartbeatAck{Time: echo})

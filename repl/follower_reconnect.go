@@ -18,13 +18,13 @@ func (f *Follower) runLink() {
 	defer f.cancel()
 	detector := &failureDetector{Suspicion: suspicion.New(f.cfg.DeadAfter, time.Now())}
 	for f.ctx.Err() == nil {
-		up, err := f.followOnce(detector)
+		uptime, err := f.followOnce(detector)
 		if f.ctx.Err() != nil {
 			f.markEnded(ErrStopped)
 			return
 		}
 		f.setLink(false, err)
-		if up > 0 {
+		if uptime > 0 {
 			if cb := f.cfg.Listener.LinkLost; cb != nil {
 				cb(err)
 			}
@@ -35,7 +35,7 @@ func (f *Follower) runLink() {
 			return
 		}
 
-		f.reportFailure(detector, err, up)
+		f.reportFailure(detector, err, uptime)
 		delay := detector.Wait(time.Now(), func(d time.Duration) time.Duration { return rand.N(d) })
 		select {
 		case <-time.After(delay):
@@ -51,12 +51,13 @@ type failureDetector struct {
 	refusal wire.Refuse
 }
 
+// classifyOutcome maps the error that ended a connection attempt to an input of the failure detector.
 func classifyOutcome(err error) suspicion.Outcome {
-	var r *transport.RefusedError
+	var refused *transport.RefusedError
 	switch {
-	case errors.As(err, &r) && r.Code == wire.CodeNotLeader:
+	case errors.As(err, &refused) && refused.Code == wire.CodeNotLeader:
 		return suspicion.NotLeader
-	case errors.As(err, &r):
+	case errors.As(err, &refused):
 		return suspicion.Refused
 	case errors.Is(err, transport.ErrSilent):
 		return suspicion.Silent
@@ -65,27 +66,27 @@ func classifyOutcome(err error) suspicion.Outcome {
 }
 
 // reportFailure notifies the listener of a new refusal or of a suspected leader.
-func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration) {
-	var r *transport.RefusedError
-	refused := errors.As(err, &r)
-	repeated := refused && r.Code == s.refusal.Code && r.Text == s.refusal.Text
+func (f *Follower) reportFailure(detector *failureDetector, err error, uptime time.Duration) {
+	var refusal *transport.RefusedError
+	refused := errors.As(err, &refusal)
+	repeated := refused && refusal.Code == detector.refusal.Code && refusal.Text == detector.refusal.Text
 	if refused && !repeated {
-		s.refusal = r.Refuse
+		detector.refusal = refusal.Refuse
 		f.cfg.Logger.Debug("connection rejected; retrying", keyError, err)
 		if cb := f.cfg.Listener.Refused; cb != nil {
-			cb(r.Code, r.Text)
+			cb(refusal.Code, refusal.Text)
 		}
 	}
 	f.mu.Lock()
-	heard := f.mu.heard
+	lastHeard := f.mu.heard
 	f.mu.Unlock()
 
 	outcome := classifyOutcome(err)
 	text := err.Error()
 	if refused && outcome == suspicion.NotLeader {
-		text = r.Text
+		text = refusal.Text
 	}
-	if reason := s.Ended(outcome, text, up, heard, time.Now()); reason != "" {
+	if reason := detector.Ended(outcome, text, uptime, lastHeard, time.Now()); reason != "" {
 		f.cfg.Logger.Debug("failure detector fired", "reason", reason)
 		if cb := f.cfg.Listener.LeaderDead; cb != nil {
 			cb(reason)
@@ -131,7 +132,7 @@ func (f *Follower) markEnded(err error) {
 
 // followOnce connects to the leader and replicates until the link is lost. It returns the duration
 // of the link, or 0 if none was established.
-func (f *Follower) followOnce(detector *failureDetector) (up time.Duration, err error) {
+func (f *Follower) followOnce(detector *failureDetector) (uptime time.Duration, err error) {
 	sealed := f.cfg.Sealed()
 	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.DeadAfter)
 	nc, err := f.cfg.Dial(ctx, f.cfg.Address)
@@ -166,7 +167,7 @@ func (f *Follower) followOnce(detector *failureDetector) (up time.Duration, err 
 	detector.LinkUp(began)
 	detector.refusal = wire.Refuse{}
 	err = l.run()
-	return max(time.Since(began), 1), err
+	return max(time.Since(began), time.Nanosecond), err // 0 would mean that no link was established
 }
 
 // IsWrongToken reports whether a link has failed because the nodes have different replication tokens.

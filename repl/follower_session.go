@@ -49,10 +49,10 @@ type link struct {
 
 	mu struct {
 		sync.Mutex
-		err     error        // why the link is closing; once set, the reader discards frames
-		refusal *wire.Refuse // refusal to send to the leader before closing, or nil
-		echo    int64        // Time field of the heartbeat to answer
-		pinged  bool
+		err              error        // why the link is closing; once set, the reader discards frames
+		refusal          *wire.Refuse // refusal to send to the leader before closing, or nil
+		echo             int64        // Time field of the heartbeat to answer
+		heartbeatPending bool
 	}
 }
 
@@ -137,11 +137,11 @@ func (l *link) sealLeaderEpoch(peer transport.Peer) error {
 }
 
 // alignLog truncates the log to the leader's position if necessary, and marks the link as up.
-func (l *link) alignLog(answer wire.Position, p record.Positions) error {
+func (l *link) alignLog(answer wire.Position, local record.Positions) error {
 	f := l.f
 	verdict, why := accept.CheckPosition(answer.At, answer.Truncate, accept.Log{
-		Start:   p.Start,
-		End:     p.Append,
+		Start:   local.Start,
+		End:     local.Append,
 		Commit:  f.localCommit(),
 		Durable: f.cfg.Policy.Durable(),
 	})
@@ -153,7 +153,7 @@ func (l *link) alignLog(answer wire.Position, p record.Positions) error {
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
 
-	if answer.At < p.Append {
+	if answer.At < local.Append {
 		if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
 			l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 			return fencedBy(sealed, "epoch %d was sealed before the log was truncated", sealed)
@@ -161,22 +161,22 @@ func (l *link) alignLog(answer wire.Position, p record.Positions) error {
 		err := f.cfg.Log.TruncateTo(answer.At)
 		if errors.Is(err, ErrFull) {
 			// The follower retries, because disk space may become available.
-			return fmt.Errorf("cannot truncate the log from position %d to %d: %w", p.Append, answer.At, err)
+			return fmt.Errorf("cannot truncate the log from position %d to %d: %w", local.Append, answer.At, err)
 		}
 		if err != nil {
-			return logFailure(fmt.Sprintf("cannot truncate the log from position %d to %d", p.Append, answer.At), err)
+			return logFailure(fmt.Sprintf("cannot truncate the log from position %d to %d", local.Append, answer.At), err)
 		}
 		if cb := f.cfg.Listener.Truncated; cb != nil {
-			cb(p.Append, answer.At, p.Epoch)
+			cb(local.Append, answer.At, local.Epoch)
 		}
 	}
 
-	p = f.cfg.Log.Positions()
-	if p.Append != answer.At {
-		panic(fmt.Sprintf("repl: log ends at %d after it was cut at %d", p.Append, answer.At))
+	local = f.cfg.Log.Positions()
+	if local.Append != answer.At {
+		panic(fmt.Sprintf("repl: log ends at %d after it was cut at %d", local.Append, answer.At))
 	}
-	l.end = p.Append
-	l.epoch = p.Epoch
+	l.end = local.Append
+	l.epoch = local.Epoch
 	l.target = answer.LeaderEnd
 	l.ackWrites = answer.AckWrites
 
@@ -193,22 +193,22 @@ func (l *link) alignLog(answer wire.Position, p record.Positions) error {
 
 // run replicates until the link is lost, and returns the cause.
 func (l *link) run() error {
-	acked := make(chan struct{})
-	go l.runAck(acked)
+	acksDone := make(chan struct{})
+	go l.runAck(acksDone)
 	// Close the connection after a timeout, so that a stalled leader cannot block Stop.
 	defer context.AfterFunc(l.f.ctx, func() {
 		select {
 		case <-time.After(closeTimeout):
 			l.conn.Close()
-		case <-acked:
+		case <-acksDone:
 		}
 	})()
 	err := l.readFrames()
 	close(l.stop)
-	<-acked
+	<-acksDone
 	l.conn.Close()
-	if own := l.failure(); own != nil {
-		return own
+	if failure := l.failure(); failure != nil {
+		return failure
 	}
 	return err
 }
@@ -233,17 +233,17 @@ func (l *link) readFrames() error {
 // checkFrame returns an error if the frame has the wrong epoch or is a refusal, or if the follower
 // is stopping.
 func (l *link) checkFrame(epoch record.Epoch, body wire.Body) error {
-	e := l.f.cfg.Epoch
-	v, by := accept.CheckEpoch(epoch, e, l.f.cfg.Sealed())
+	followed := l.f.cfg.Epoch
+	verdict, newer := accept.CheckEpoch(epoch, followed, l.f.cfg.Sealed())
 	switch {
-	case v == accept.Fenced && by != epoch:
-		return fencedBy(by, "this node has sealed epoch %d", by)
+	case verdict == accept.Fenced && newer != epoch:
+		return fencedBy(newer, "this node has sealed epoch %d", newer)
 	case l.f.ctx.Err() != nil:
 		return ErrStopped
-	case v == accept.Fenced:
+	case verdict == accept.Fenced:
 		return fencedBy(epoch, "the leader has moved to epoch %d", epoch)
-	case v == accept.StaleEpoch:
-		return newRefusal(wire.CodeProtocol, epoch, "received a %s frame of epoch %d during epoch %d", body.Type(), epoch, e)
+	case verdict == accept.StaleEpoch:
+		return newRefusal(wire.CodeProtocol, epoch, "received a %s frame of epoch %d during epoch %d", body.Type(), epoch, followed)
 	}
 	if r, refused := body.(wire.Refuse); refused {
 		return l.refusedBy(r, epoch)
@@ -251,35 +251,39 @@ func (l *link) checkFrame(epoch record.Epoch, body wire.Body) error {
 	return nil
 }
 
-func (l *link) refusedBy(r wire.Refuse, epoch record.Epoch) error {
-	if by := max(r.Epoch, epoch); by > l.f.cfg.Epoch {
-		return fencedBy(by, "%s", r.Text)
+// refusedBy converts the leader's refusal to an error. A refusal with a higher epoch fences the
+// follower.
+func (l *link) refusedBy(refusal wire.Refuse, epoch record.Epoch) error {
+	if newest := max(refusal.Epoch, epoch); newest > l.f.cfg.Epoch {
+		return fencedBy(newest, "%s", refusal.Text)
 	}
-	return &transport.RefusedError{Refuse: r, ByPeer: true}
+	return &transport.RefusedError{Refuse: refusal, ByPeer: true}
 }
 
+// handleFrame appends the batches of an Append, or records a Heartbeat and schedules its answer. It
+// then checks whether the follower is in sync.
 func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 	f := l.f
 	if err := l.checkFrame(epoch, body); err != nil {
 		return err
 	}
-	switch b := body.(type) {
+	switch frame := body.(type) {
 	case wire.Append:
-		if err := l.appendBatches(b.Batches); err != nil {
+		if err := l.appendBatches(frame.Batches); err != nil {
 			return err
 		}
 		f.recordContact(l.end, l.end)
-		f.setCommit(b.Commit)
+		f.setCommit(frame.Commit)
 	case wire.Heartbeat:
 		now := time.Now()
-		queueDelay := l.delay.Observe(time.Duration(b.Time), now)
+		queueDelay := l.delay.Observe(time.Duration(frame.Time), now)
 		l.heartbeatSent = now.Add(-queueDelay)
-		f.recordHeartbeat(l.heartbeatSent, b.Followers)
-		f.recordContact(b.LeaderEnd, l.end)
-		f.setCommit(b.Commit)
+		f.recordHeartbeat(l.heartbeatSent, frame.Followers)
+		f.recordContact(frame.LeaderEnd, l.end)
+		f.setCommit(frame.Commit)
 		l.mu.Lock()
-		l.mu.echo = b.Time
-		l.mu.pinged = true
+		l.mu.echo = frame.Time
+		l.mu.heartbeatPending = true
 		l.mu.Unlock()
 		trySignal(l.wake)
 	default:
@@ -320,20 +324,20 @@ func (l *link) checkBatches(b []byte) (end record.Position, epoch record.Epoch, 
 	end = l.end
 	epoch = l.epoch
 	for {
-		h, err := record.ParseHeader(b) // AppendRaw verifies the checksums
+		header, err := record.ParseHeader(b) // AppendRaw verifies the checksums
 		if err != nil {
 			return 0, 0, l.invalidBatch(end, err)
 		}
-		if int(h.Length) > len(b) {
+		if int(header.Length) > len(b) {
 			return 0, 0, l.invalidBatch(end, record.ErrShort)
 		}
-		if verdict, why := accept.CheckBatch(h.Position, h.Epoch, end, epoch, l.f.cfg.Epoch); verdict != accept.OK {
+		if verdict, why := accept.CheckBatch(header.Position, header.Epoch, end, epoch, l.f.cfg.Epoch); verdict != accept.OK {
 			return 0, 0, newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "%s", why)
 		}
 
-		end = h.End()
-		epoch = h.Epoch
-		b = b[h.Length:]
+		end = header.End()
+		epoch = header.Epoch
+		b = b[header.Length:]
 		if len(b) == 0 {
 			return end, epoch, nil
 		}
@@ -363,17 +367,18 @@ func (l *link) checkSync() {
 	}
 }
 
-// fail closes the link with an error. runAck then sends the leader a Refuse frame if one applies.
+// fail closes the link with an error. runAck then sends the leader a Refuse frame if one applies. Only
+// the first error is kept.
 func (l *link) fail(err error) {
-	var r *transport.RefusedError
-	var o *terminalError
+	var refused *transport.RefusedError
+	var terminal *terminalError
 	var refusal *wire.Refuse
 	switch {
-	case errors.As(err, &o) && o.fenced != 0:
-		p := l.fencedRefusal(o.fenced)
-		refusal = &p
-	case errors.As(err, &r) && !r.ByPeer:
-		refusal = &r.Refuse
+	case errors.As(err, &terminal) && terminal.fenced != 0:
+		fenced := l.fencedRefusal(terminal.fenced)
+		refusal = &fenced
+	case errors.As(err, &refused) && !refused.ByPeer:
+		refusal = &refused.Refuse
 	}
 	l.mu.Lock()
 	if l.mu.err == nil {
@@ -384,6 +389,7 @@ func (l *link) fail(err error) {
 	trySignal(l.wake)
 }
 
+// failure returns the first error that was passed to fail, or nil.
 func (l *link) failure() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

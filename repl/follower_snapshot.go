@@ -21,9 +21,9 @@ type snapshotReceiver struct {
 	wake     chan struct{} // signals the writer that a frame is due
 	mu       struct {
 		sync.Mutex
-		want   wire.Want
-		echo   int64
-		pinged bool
+		want             wire.Want
+		echo             int64
+		heartbeatPending bool
 	}
 }
 
@@ -51,9 +51,9 @@ func (l *link) receiveSnapshot(offer wire.Snapshot) error {
 		return &terminalError{err: err, noSpace: &event}
 	}
 	if err != nil {
-		r := newRefusal(wire.CodeReceive, epoch, "node %s cannot receive the snapshot: %v", f.cfg.Identity.Node, err)
-		l.conn.Refuse(epoch, r.Refuse)
-		return r
+		refusal := newRefusal(wire.CodeReceive, epoch, "node %s cannot receive the snapshot: %v", f.cfg.Identity.Node, err)
+		l.conn.Refuse(epoch, refusal.Refuse)
+		return refusal
 	}
 	defer snapshot.Close()
 
@@ -102,11 +102,11 @@ func (l *link) keepAlive() (end func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		beat := time.NewTicker(l.f.cfg.HeartbeatInterval)
-		defer beat.Stop()
+		ticker := time.NewTicker(l.f.cfg.HeartbeatInterval)
+		defer ticker.Stop()
 		for {
 			select {
-			case <-beat.C:
+			case <-ticker.C:
 			case <-stop:
 				return
 			}
@@ -123,58 +123,60 @@ func (l *link) keepAlive() (end func()) {
 
 // readChunks handles the leader's frames until the snapshot is complete, and then makes the
 // snapshot durable.
-func (t *snapshotReceiver) readChunks() error {
+func (r *snapshotReceiver) readChunks() error {
 	for {
-		if _, _, complete := t.snapshot.Want(); complete {
+		if _, _, complete := r.snapshot.Want(); complete {
 			break
 		}
-		epoch, body, err := t.l.conn.Next()
+		epoch, body, err := r.l.conn.Next()
 		if err != nil {
 			return err
 		}
-		if err := t.handleFrame(epoch, body); err != nil {
+		if err := r.handleFrame(epoch, body); err != nil {
 			return err
 		}
 	}
-	if err := t.snapshot.Finish(t.f.ctx); err != nil {
-		return t.refuseSnapshot(fmt.Sprintf("node %s cannot save the snapshot", t.f.cfg.Identity.Node), err)
+	if err := r.snapshot.Finish(r.f.ctx); err != nil {
+		return r.refuseSnapshot(fmt.Sprintf("node %s cannot save the snapshot", r.f.cfg.Identity.Node), err)
 	}
-	if sealed := t.f.cfg.Sealed(); sealed > t.f.cfg.Epoch {
+	if sealed := r.f.cfg.Sealed(); sealed > r.f.cfg.Epoch {
 		return fencedBy(sealed, "this node has sealed epoch %d", sealed)
 	}
 	return nil
 }
 
-func (t *snapshotReceiver) refuseSnapshot(what string, err error) error {
-	return fmt.Errorf("%w (%w)", newRefusal(wire.CodeReceive, t.f.cfg.Epoch, "%s: %v", what, err), err)
+// refuseSnapshot returns an error that wraps both a refusal and its cause. It sends nothing.
+func (r *snapshotReceiver) refuseSnapshot(what string, err error) error {
+	return fmt.Errorf("%w (%w)", newRefusal(wire.CodeReceive, r.f.cfg.Epoch, "%s: %v", what, err), err)
 }
 
-func (t *snapshotReceiver) handleFrame(epoch record.Epoch, body wire.Body) error {
-	f := t.f
-	if err := t.l.checkFrame(epoch, body); err != nil {
+// handleFrame stores a Chunk or records a Heartbeat, and wakes runWant to answer it.
+func (r *snapshotReceiver) handleFrame(epoch record.Epoch, body wire.Body) error {
+	f := r.f
+	if err := r.l.checkFrame(epoch, body); err != nil {
 		return err
 	}
-	switch b := body.(type) {
+	switch frame := body.(type) {
 	case wire.Chunk:
-		if err := t.snapshot.Write(b); err != nil {
-			return t.refuseSnapshot(fmt.Sprintf("node %s cannot write the snapshot at position %d", f.cfg.Identity.Node, b.At), err)
+		if err := r.snapshot.Write(frame); err != nil {
+			return r.refuseSnapshot(fmt.Sprintf("node %s cannot write the snapshot at position %d", f.cfg.Identity.Node, frame.At), err)
 		}
-		want, at, _ := t.snapshot.Want()
-		t.mu.Lock()
-		t.mu.want = want
-		t.mu.Unlock()
-		f.snapshotAt(at)
+		want, at, _ := r.snapshot.Want()
+		r.mu.Lock()
+		r.mu.want = want
+		r.mu.Unlock()
+		f.setSnapshotPosition(at)
 		f.recordContact(0, 0)
-		trySignal(t.wake)
+		trySignal(r.wake)
 	case wire.Heartbeat:
 		// Ignore the heartbeat's commit position. The current local log may diverge from the
 		// leader's log before that position.
-		f.recordContact(b.LeaderEnd, 0)
-		t.mu.Lock()
-		t.mu.echo = b.Time
-		t.mu.pinged = true
-		t.mu.Unlock()
-		trySignal(t.wake)
+		f.recordContact(frame.LeaderEnd, 0)
+		r.mu.Lock()
+		r.mu.echo = frame.Time
+		r.mu.heartbeatPending = true
+		r.mu.Unlock()
+		trySignal(r.wake)
 	default:
 		return newRefusal(wire.CodeProtocol, epoch, "unexpected %s frame", body.Type())
 	}
@@ -183,41 +185,42 @@ func (t *snapshotReceiver) handleFrame(epoch record.Epoch, body wire.Body) error
 
 // runWant reports the snapshot's progress to the leader. It sends a frame at least every
 // HeartbeatInterval, even while a disk write is blocked.
-func (t *snapshotReceiver) runWant(done chan<- struct{}) {
+func (r *snapshotReceiver) runWant(done chan<- struct{}) {
 	defer close(done)
-	beat := time.NewTicker(t.f.cfg.HeartbeatInterval)
-	defer beat.Stop()
+	ticker := time.NewTicker(r.f.cfg.HeartbeatInterval)
+	defer ticker.Stop()
 	for {
-		if err := t.sendWant(); err != nil {
-			t.l.conn.Close() // closing the connection unblocks the reading goroutine
+		if err := r.sendWant(); err != nil {
+			r.l.conn.Close() // closing the connection unblocks the reading goroutine
 			return
 		}
 		select {
-		case <-t.wake:
-		case <-beat.C:
-		case <-t.stop:
-			t.sendWant() // report the final position
+		case <-r.wake:
+		case <-ticker.C:
+		case <-r.stop:
+			r.sendWant() // report the final position
 			return
-		case <-t.f.ctx.Done():
-			t.l.conn.Close()
+		case <-r.f.ctx.Done():
+			r.l.conn.Close()
 			return
 		}
 	}
 }
 
-func (t *snapshotReceiver) sendWant() error {
-	t.mu.Lock()
-	want := t.mu.want
-	echo := t.mu.echo
-	pinged := t.mu.pinged
-	t.mu.pinged = false
-	t.mu.Unlock()
-	if pinged {
-		if err := t.l.conn.Send(t.f.cfg.Epoch, wire.HeartbeatAck{Time: echo}); err != nil {
+// sendWant answers a pending heartbeat, and then reports the next data that the snapshot needs.
+func (r *snapshotReceiver) sendWant() error {
+	r.mu.Lock()
+	want := r.mu.want
+	echo := r.mu.echo
+	heartbeatPending := r.mu.heartbeatPending
+	r.mu.heartbeatPending = false
+	r.mu.Unlock()
+	if heartbeatPending {
+		if err := r.l.conn.Send(r.f.cfg.Epoch, wire.HeartbeatAck{Time: echo}); err != nil {
 			return err
 		}
 	}
-	return t.l.conn.Send(t.f.cfg.Epoch, want)
+	return r.l.conn.Send(r.f.cfg.Epoch, want)
 }
 
 func (f *Follower) setSnapshot(t *snapshotTransfer) {
@@ -226,7 +229,7 @@ func (f *Follower) setSnapshot(t *snapshotTransfer) {
 	f.mu.incoming = t
 }
 
-func (f *Follower) snapshotAt(at record.Position) {
+func (f *Follower) setSnapshotPosition(at record.Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.incoming.at = at

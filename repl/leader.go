@@ -108,7 +108,7 @@ func (c LeaderConfig) Validate() error {
 	if err := c.Identity.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	_, self := c.Membership.AllNodes()[c.Identity.Node]
+	_, isMember := c.Membership.AllNodes()[c.Identity.Node]
 	switch {
 	case c.Log == nil:
 		return fmt.Errorf("%w: a leader requires a log", ErrConfig)
@@ -116,7 +116,7 @@ func (c LeaderConfig) Validate() error {
 		return fmt.Errorf("%w: a leader requires an epoch above 0", ErrConfig)
 	case c.Membership.Replicas < 1:
 		return fmt.Errorf("%w: the replica count must be at least 1, got %d", ErrConfig, c.Membership.Replicas)
-	case !self:
+	case !isMember:
 		return fmt.Errorf("%w: node %s is not among the voters", ErrConfig, c.Identity.Node)
 	case len(c.Membership.Members) > c.Membership.Replicas:
 		return fmt.Errorf("%w: %d voters exceed the cluster size of %d", ErrConfig, len(c.Membership.Members), c.Membership.Replicas)
@@ -144,7 +144,7 @@ type Leader struct {
 	// Lock order: completion, appendMu, mu.
 	completion struct {
 		sync.Mutex
-		fin []proposalResult // buffer that completeProposals reuses
+		finished []proposalResult // buffer that completeProposals reuses
 	}
 
 	// appendMu is held across Log.Append and the push onto the queue, so that the queue is in log
@@ -257,19 +257,24 @@ func (l *Leader) endWith(err error) bool {
 	return first
 }
 
-func (l *Leader) onFenced(by record.Epoch) {
+// onFenced ends leadership because a newer epoch exists. It notifies the listener unless leadership
+// had already ended.
+func (l *Leader) onFenced(newer record.Epoch) {
 	l.mu.Lock()
-	l.mu.fencedBy = max(l.mu.fencedBy, by)
+	l.mu.fencedBy = max(l.mu.fencedBy, newer)
 	l.mu.Unlock()
 
-	first := l.endWith(fmt.Errorf("%w: epoch %d was superseded by epoch %d", ErrFenced, l.cfg.Epoch, by))
+	first := l.endWith(fmt.Errorf("%w: epoch %d was superseded by epoch %d", ErrFenced, l.cfg.Epoch, newer))
 	if first && l.cfg.Listener.Fenced != nil {
-		l.cfg.Listener.Fenced(by)
+		l.cfg.Listener.Fenced(newer)
 	}
 }
 
+// logFailed ends leadership because the log has failed. It notifies the listener unless leadership had
+// already ended.
 func (l *Leader) logFailed(err error) {
-	if l.endWith(err) && l.cfg.Listener.LogFailed != nil {
+	first := l.endWith(err)
+	if first && l.cfg.Listener.LogFailed != nil {
 		l.cfg.Listener.LogFailed(err)
 	}
 }
@@ -278,10 +283,10 @@ func (l *Leader) logFailed(err error) {
 func (l *Leader) notLeaderRefusal() wire.Refuse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e := max(l.cfg.Epoch, l.mu.fencedBy)
+	newest := max(l.cfg.Epoch, l.mu.fencedBy)
 	return wire.Refuse{
 		Code:  wire.CodeNotLeader,
-		Epoch: e,
+		Epoch: newest,
 		Text:  fmt.Sprintf("node %s is no longer the leader of epoch %d", l.cfg.Identity.Node, l.cfg.Epoch),
 	}
 }

@@ -21,14 +21,14 @@ type CatchUp struct {
 // catchUpRange returns the position at which the follower's catch-up began and the position that it
 // has reached. The result ok is false if the follower is in sync or disconnected. The caller must
 // hold Leader.mu.
-func (pe *peer) catchUpRange() (from, done record.Position, ok bool) {
-	if g := pe.outgoing; g != nil {
-		return g.from, max(g.from, g.at), true
+func (p *peer) catchUpRange() (from, done record.Position, ok bool) {
+	if snapshot := p.outgoing; snapshot != nil {
+		return snapshot.from, max(snapshot.from, snapshot.at), true
 	}
-	from, ok = pe.prog.Behind()
-	done = max(from, pe.prog.Received())
-	if pe.snapshotFrom != nil { // the session continues the catch-up that the snapshot began
-		from = min(from, *pe.snapshotFrom)
+	from, ok = p.prog.Behind()
+	done = max(from, p.prog.Received())
+	if p.snapshotFrom != nil { // the session continues the catch-up that the snapshot began
+		from = min(from, *p.snapshotFrom)
 	}
 	return from, done, ok
 }
@@ -38,31 +38,31 @@ const backlogMemory = 10 * time.Second
 
 // isThrottling reports whether producers are delayed so that the follower can catch up. A follower that
 // applies records too slowly limits only its own intake. The caller must hold Leader.mu.
-func (pe *peer) isThrottling(now time.Time) bool {
-	return pe.trend.Throttle() && !pe.isBacklogged(now)
+func (p *peer) isThrottling(now time.Time) bool {
+	return p.trend.Throttle() && !p.isBacklogged(now)
 }
 
 // isBacklogged reports whether the follower is limited by its index. The caller must hold Leader.mu.
-func (pe *peer) isBacklogged(now time.Time) bool { return now.Sub(pe.backlogged) <= backlogMemory }
+func (p *peer) isBacklogged(now time.Time) bool { return now.Sub(p.backlogged) <= backlogMemory }
 
 // observeCatchUps updates the trend of each follower that is behind, and turns admission control on
 // or off. The caller must hold mu.
 func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
-	var active, throttle bool
-	for _, pe := range l.mu.peers {
-		from, done, ok := pe.catchUpRange()
-		if !ok || from != pe.trendFrom {
-			pe.trend = pace.Trend{}
-			pe.trendFrom = from
+	var anyBehind, throttle bool
+	for _, p := range l.mu.peers {
+		from, done, behind := p.catchUpRange()
+		if !behind || from != p.trendFrom {
+			p.trend = pace.Trend{}
+			p.trendFrom = from
 		}
-		if ok {
-			pe.trend.Observe(done, end, l.mu.pacer.Floor(), now)
-			active = true
-			throttle = throttle || pe.isThrottling(now)
+		if behind {
+			p.trend.Observe(done, end, l.mu.pacer.Floor(), now)
+			anyBehind = true
+			throttle = throttle || p.isThrottling(now)
 		}
 	}
 	l.mu.throttling = throttle && l.mu.quorum.ok
-	if !active || !l.mu.quorum.ok {
+	if !anyBehind || !l.mu.quorum.ok {
 		l.mu.pacer.Reset()
 	}
 }
@@ -93,7 +93,7 @@ func (l *Leader) admit(b *record.Batch, now time.Time) bool {
 // while the quorum does not need it. The caller must hold Leader.mu.
 func (s *session) nextPacedAction(inFlight int) pace.Action {
 	l := s.l
-	_, _, behind := s.pe.catchUpRange()
+	_, _, behind := s.peer.catchUpRange()
 	if !behind || !l.mu.quorum.ok {
 		return pace.Send
 	}
@@ -103,9 +103,9 @@ func (s *session) nextPacedAction(inFlight int) pace.Action {
 
 // awaitPacer sleeps briefly for pace.Pause and returns true, so that the sender retries. For
 // pace.Drain it returns false, so that the sender waits for an ack.
-func (s *session) awaitPacer(a pace.Action) (retry bool) {
-	if a == pace.Pause {
+func (s *session) awaitPacer(action pace.Action) (retry bool) {
+	if action == pace.Pause {
 		time.Sleep(paceRetry)
 	}
-	return a == pace.Pause
+	return action == pace.Pause
 }

@@ -12,12 +12,12 @@ import (
 )
 
 type quorumState struct {
-	ok       bool
-	lost     bool // the loss of the quorum was reported
-	have     int  // replicas in sync, including the leader
-	missing  []string
-	since    time.Time // time at which ok last changed
-	everFull bool
+	ok      bool
+	lost    bool // the loss of the quorum was reported
+	have    int  // replicas in sync, including the leader
+	missing []string
+	since   time.Time // time at which ok last changed
+	everOK  bool
 }
 
 // quorumGrace is how long a new leader waits for its followers before it reports a missing quorum.
@@ -31,7 +31,7 @@ type proposalResult struct {
 // runCommit updates the commit position after local log events and on a timer. Acks are processed
 // by the session goroutines that read them.
 func (l *Leader) runCommit() {
-	logC, cancel := l.cfg.Log.Subscribe(l.commitTriggers())
+	logChanged, cancel := l.cfg.Log.Subscribe(l.commitTriggers())
 	defer cancel()
 	trySignal(l.kick) // the log may have been flushed before the subscription
 	timer := time.NewTimer(tick.Next(l.cfg.HeartbeatInterval))
@@ -43,7 +43,7 @@ func (l *Leader) runCommit() {
 			l.failPending()
 			return
 		case <-l.kick:
-		case <-logC:
+		case <-logChanged:
 		case <-timer.C:
 			timer.Reset(tick.Next(l.cfg.HeartbeatInterval))
 			ticked = true
@@ -52,32 +52,33 @@ func (l *Leader) runCommit() {
 	}
 }
 
-// completeProposals advances the commit position and runs the callbacks of finished proposals.
-// Calls are serialized, so the callbacks run in log order.
+// completeProposals advances the commit position and runs the callbacks of finished proposals. Calls
+// are serialized, so the callbacks run in log order. If ticked is true, it also expires proposals and
+// measures the catch-ups.
 func (l *Leader) completeProposals(ticked bool) {
 	l.completion.Lock()
 	defer l.completion.Unlock()
 	// Read the positions before the error, so that nothing is committed from positions read after a
 	// log failure.
-	p := l.cfg.Log.Positions()
+	positions := l.cfg.Log.Positions()
 	if err := l.cfg.Log.Err(); err != nil {
 		l.logFailed(fmt.Errorf("cannot write or flush the log: %w: %w", ErrLog, err))
 		return
 	}
 
-	was := l.Commit()
-	finished := l.advanceCommit(p, ticked, l.completion.fin[:0])
+	previous := l.Commit()
+	finished := l.advanceCommit(positions, ticked, l.completion.finished[:0])
 	// Run the proposal callbacks last, because Go schedules the most recently woken goroutine
 	// first.
 	commit := l.Commit()
-	if commit != was && l.cfg.Listener.Commit != nil {
+	if commit != previous && l.cfg.Listener.Commit != nil {
 		l.cfg.Listener.Commit(commit)
 	}
-	for i, f := range finished {
-		f.done(f.err)
+	for i, result := range finished {
+		result.done(result.err)
 		finished[i] = proposalResult{}
 	}
-	l.completion.fin = finished
+	l.completion.finished = finished
 }
 
 // commitTriggers returns the local log events that can advance the commit position.
@@ -88,9 +89,9 @@ func (l *Leader) commitTriggers() record.PositionMask {
 	return record.FlushChanged
 }
 
-// advanceCommit updates the commit position and appends the finished proposals to the slice. It
-// calls listeners only after releasing mu.
-func (l *Leader) advanceCommit(p record.Positions, ticked bool, finished []proposalResult) []proposalResult {
+// advanceCommit updates the commit position and the quorum state, appends the finished proposals to
+// the slice, and releases their bytes. It calls listeners only after releasing mu.
+func (l *Leader) advanceCommit(positions record.Positions, ticked bool, finished []proposalResult) []proposalResult {
 	now := l.cfg.Now()
 	l.mu.Lock()
 	if l.mu.ended != nil {
@@ -98,39 +99,39 @@ func (l *Leader) advanceCommit(p record.Positions, ticked bool, finished []propo
 		return finished
 	}
 
-	l.mu.self = quorum.Self{Written: p.Written, Flush: p.Flush}
-	was := l.Commit()
-	commit := l.computeCommit(was)
+	l.mu.self = quorum.Self{Written: positions.Written, Flush: positions.Flush}
+	previous := l.Commit()
+	commit := l.computeCommit(previous)
 	l.commit.Store(uint64(commit))
 	for l.mu.waiting.len() > 0 && l.mu.waiting.first().end <= commit {
 		proposal := l.mu.waiting.pop()
 		finished = append(finished, proposalResult{pendingProposal: proposal})
-		took := now.Sub(proposal.at)
-		l.mu.latency.add(took)
-		l.mu.group.Committed(took)
+		latency := now.Sub(proposal.at)
+		l.mu.latency.add(latency)
+		l.mu.group.Committed(latency)
 	}
 
-	events := l.updateQuorum(p.Append, now)
+	events := l.updateQuorum(positions.Append, now)
 	if ticked {
-		l.observeCatchUps(p.Append, now)
+		l.observeCatchUps(positions.Append, now)
 		finished = l.expireProposals(now, finished)
 	}
 	freed := 0
-	for _, f := range finished {
-		freed += f.size
+	for _, result := range finished {
+		freed += result.size
 	}
 	if freed > 0 {
 		l.releaseBytes(freed)
 	}
 	l.mu.Unlock()
 
-	if commit != was {
+	if commit != previous {
 		l.notifySessions()
-		if was < l.epochEnd {
-			close(l.ready)
+		if previous < l.epochEnd {
+			close(l.ready) // the first advance always includes the epoch-start record
 		}
 	}
-	if commit != was || freed > 0 {
+	if commit != previous || freed > 0 {
 		trySignal(l.changed)
 	}
 	for _, notify := range events {
@@ -140,16 +141,16 @@ func (l *Leader) advanceCommit(p record.Positions, ticked bool, finished []propo
 }
 
 // computeCommit computes the new commit position from the previous one. The caller must hold mu.
-func (l *Leader) computeCommit(was record.Position) record.Position {
-	return l.commitRule().Advance(l.mu.self, l.voterAcks(), was)
+func (l *Leader) computeCommit(previous record.Position) record.Position {
+	return l.commitRule().Advance(l.mu.self, l.voterAcks(), previous)
 }
 
 // voterAcks returns the acks of the voters. The slice is valid until the next call. The caller must
 // hold mu.
 func (l *Leader) voterAcks() []quorum.Ack {
 	l.mu.acks = l.mu.acks[:0]
-	for node, pe := range l.mu.peers {
-		l.mu.acks = pe.Acks(node, l.mu.acks)
+	for node, p := range l.mu.peers {
+		l.mu.acks = p.Acks(node, l.mu.acks)
 	}
 	return l.mu.acks
 }
@@ -158,8 +159,8 @@ func (l *Leader) voterAcks() []quorum.Ack {
 func (l *Leader) notifySessions() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, pe := range l.mu.peers {
-		if s := pe.session; s != nil && !s.commitTimerSet.Load() {
+	for _, p := range l.mu.peers {
+		if s := p.session; s != nil && !s.commitTimerSet.Load() {
 			trySignal(s.kick)
 		}
 	}
@@ -167,16 +168,18 @@ func (l *Leader) notifySessions() {
 
 // expireProposals dequeues the proposals that exceeded QuorumTimeout and appends them to the slice.
 // The caller must hold mu.
-func (l *Leader) expireProposals(now time.Time, fin []proposalResult) []proposalResult {
-	for w := l.mu.waiting.first(); w != nil && now.Sub(w.at) >= l.cfg.QuorumTimeout; w = l.mu.waiting.first() {
-		missing := "all replicas are in sync, but the disks are too slow"
+func (l *Leader) expireProposals(now time.Time, finished []proposalResult) []proposalResult {
+	for l.mu.waiting.len() > 0 && now.Sub(l.mu.waiting.first().at) >= l.cfg.QuorumTimeout {
+		cause := "all replicas are in sync, but the disks are too slow"
 		if len(l.mu.quorum.missing) > 0 {
-			missing = "not in sync: " + strings.Join(l.mu.quorum.missing, ", ")
+			cause = "not in sync: " + strings.Join(l.mu.quorum.missing, ", ")
 		}
-		fin = append(fin, proposalResult{l.mu.waiting.pop(), fmt.Errorf("%w: %w: not committed within %s (sync mode %s); %s",
-			ErrNoQuorum, ErrInDoubt, l.cfg.QuorumTimeout, l.cfg.Policy, missing)})
+		proposal := l.mu.waiting.pop()
+		err := fmt.Errorf("%w: %w: not committed within %s (sync mode %s); %s",
+			ErrNoQuorum, ErrInDoubt, l.cfg.QuorumTimeout, l.cfg.Policy, cause)
+		finished = append(finished, proposalResult{pendingProposal: proposal, err: err})
 	}
-	return fin
+	return finished
 }
 
 // updateQuorum updates the state of each follower and of the quorum. The caller must hold mu, and
@@ -185,13 +188,13 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 	q := &l.mu.quorum
 	q.have = 1 // the leader
 	q.missing = q.missing[:0:0]
-	for node, pe := range l.mu.peers {
-		events = append(events, l.updatePeer(node, pe, end, now)...)
+	for node, p := range l.mu.peers {
+		events = append(events, l.updatePeer(node, p, end, now)...)
 		_, isMember := l.mu.membership.Members[node]
 		if !isMember && slices.Contains(l.mu.membership.Target, node) {
 			continue // a joining learner does not count as missing
 		}
-		if pe.IsVoter() && pe.InSync() {
+		if p.IsVoter() && p.InSync() {
 			q.have++
 		} else {
 			q.missing = append(q.missing, node)
@@ -210,12 +213,12 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 			events = append(events, orNoop(l.cfg.Listener.QuorumRestored))
 		}
 		q.lost = false
-		q.everFull = true
+		q.everOK = true
 		return events
 	}
 
 	// Followers need time to connect to a new leader, and are expected to disconnect during a transfer.
-	starting := !q.everFull && now.Sub(l.started) < quorumGrace
+	starting := !q.everOK && now.Sub(l.started) < quorumGrace
 	if q.lost || starting || l.mu.transferring {
 		return events
 	}
@@ -234,15 +237,15 @@ func (l *Leader) failPending() {
 	defer l.completion.Unlock()
 	l.mu.Lock()
 	err := fmt.Errorf("%w: %w", l.mu.ended, ErrInDoubt)
-	var fin []pendingProposal
+	var pending []pendingProposal
 	for l.mu.waiting.first() != nil {
-		w := l.mu.waiting.pop()
-		l.mu.outstanding -= w.size
-		fin = append(fin, w)
+		proposal := l.mu.waiting.pop()
+		l.mu.outstanding -= proposal.size
+		pending = append(pending, proposal)
 	}
 	l.mu.Unlock()
-	for _, w := range fin {
-		w.done(err)
+	for _, proposal := range pending {
+		proposal.done(err)
 	}
 	trySignal(l.changed)
 }

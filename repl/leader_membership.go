@@ -12,32 +12,32 @@ import (
 // lists the changed voting incarnations by node ID. The membership is then appended to the log,
 // bypassing the OutstandingBytes limit. After an error the caller must retry. Calls must not
 // overlap.
-func (l *Leader) SetMembership(changed map[string]string, r quorum.Membership) error {
-	served := r.AllNodes()
+func (l *Leader) SetMembership(changed map[string]string, membership quorum.Membership) error {
+	nodes := membership.AllNodes()
 	l.mu.Lock()
-	l.mu.membership = r
-	l.mu.membershipEnd = math.MaxInt64
+	l.mu.membership = membership
+	l.mu.membershipEnd = math.MaxInt64 // the membership counts as uncommitted until it is appended
 	for node, incarnation := range changed {
 		l.addPeer(node).SetVoter(incarnation)
 	}
-	var dismissed []*session
-	for node, pe := range l.mu.peers {
-		if _, ok := served[node]; !ok {
+	var removed []*session
+	for node, p := range l.mu.peers {
+		if _, ok := nodes[node]; !ok {
 			delete(l.mu.peers, node)
-			if pe.session != nil {
-				dismissed = append(dismissed, pe.session)
+			if p.session != nil {
+				removed = append(removed, p.session)
 			}
 		}
 	}
 	l.mu.Unlock()
 
 	trySignal(l.kick)
-	for _, s := range dismissed {
+	for _, s := range removed {
 		s.conn.Close()
 	}
 
-	w := pendingProposal{at: l.cfg.Now(), done: func(error) {}}
-	if err := l.appendBatch(l.cfg.membershipBatch(r), &w); err != nil {
+	proposal := pendingProposal{at: l.cfg.Now(), done: func(error) {}}
+	if err := l.appendBatch(l.cfg.membershipBatch(membership), &proposal); err != nil {
 		if errors.Is(err, ErrLog) {
 			l.logFailed(err)
 		}
@@ -45,12 +45,13 @@ func (l *Leader) SetMembership(changed map[string]string, r quorum.Membership) e
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.membershipEnd = w.end
+	l.mu.membershipEnd = proposal.end
 	return nil
 }
 
-func (c LeaderConfig) membershipBatch(r quorum.Membership) *record.Batch {
+// membershipBatch returns a batch with one epoch-start record that stores the membership.
+func (c LeaderConfig) membershipBatch(membership quorum.Membership) *record.Batch {
 	b := record.NewBatch(256)
-	b.Add(record.TypeEpochStart, r.Record(c.Identity.ClusterID, c.Identity.Node).AppendTo)
+	b.Add(record.TypeEpochStart, membership.Record(c.Identity.ClusterID, c.Identity.Node).AppendTo)
 	return b
 }

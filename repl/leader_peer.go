@@ -34,29 +34,30 @@ type peer struct {
 // lag returns the distance in bytes from the follower's last known position to the given end of the
 // log. The result known is false until the follower has connected to this leader. The caller must hold
 // Leader.mu.
-func (pe *peer) lag(end record.Position) (bytes uint64, known bool) {
-	at := pe.base
-	if g := pe.outgoing; g != nil {
-		at = &g.at
+func (p *peer) lag(end record.Position) (bytes uint64, known bool) {
+	base := p.base
+	if snapshot := p.outgoing; snapshot != nil {
+		base = &snapshot.at
 	}
-	if at == nil {
+	if base == nil {
 		return 0, false
 	}
-	return uint64(end - min(end, max(*at, pe.prog.Match()))), true
+	reached := max(*base, p.prog.Match())
+	return uint64(end - min(end, reached)), true
 }
 
 // addPeer returns the node's peer, creating it if necessary. The leader's own node is not added to
 // the peer list. The caller must hold mu, except during construction.
 func (l *Leader) addPeer(node string) *peer {
-	pe := l.mu.peers[node]
-	if pe == nil {
-		pe = &peer{Peer: tally.New(l.cfg.Progress, l.cfg.Now())}
-		pe.prog = &pe.Prog
+	p := l.mu.peers[node]
+	if p == nil {
+		p = &peer{Peer: tally.New(l.cfg.Progress, l.cfg.Now())}
+		p.prog = &p.Prog
 		if node != l.cfg.Identity.Node {
-			l.mu.peers[node] = pe
+			l.mu.peers[node] = p
 		}
 	}
-	return pe
+	return p
 }
 
 // commitRule returns the current commit rule. The caller must hold mu.
@@ -71,14 +72,14 @@ func (l *Leader) commitRule() tally.Rule {
 
 // updatePeer updates a follower's state and checks whether a learner has caught up. The caller must
 // hold mu, and must run the returned callbacks after releasing it.
-func (l *Leader) updatePeer(node string, pe *peer, end record.Position, now time.Time) (events []func()) {
-	pe.prog.Tick(end, now)
-	if s := pe.prog.State(); s != pe.state {
-		pe.state = s
-		if s == progress.InSync {
-			pe.snapshotFrom = nil
-			if f := l.cfg.Listener.FollowerInSync; f != nil {
-				events = append(events, func() { f(node) })
+func (l *Leader) updatePeer(node string, p *peer, end record.Position, now time.Time) (events []func()) {
+	p.prog.Tick(end, now)
+	if state := p.prog.State(); state != p.state {
+		p.state = state
+		if state == progress.InSync {
+			p.snapshotFrom = nil
+			if notify := l.cfg.Listener.FollowerInSync; notify != nil {
+				events = append(events, func() { notify(node) })
 			}
 		}
 	}
@@ -88,13 +89,13 @@ func (l *Leader) updatePeer(node string, pe *peer, end record.Position, now time
 		EpochEnd:       l.epochEnd,
 		RequiresQuorum: l.cfg.Policy.RequiresQuorum(),
 	}
-	if !pe.LearnerCaughtUp(leader, now) {
+	if !p.LearnerCaughtUp(leader, now) {
 		return events
 	}
-	incarnation := pe.Incarnation
-	l.cfg.Logger.Debug("learner caught up", keyFollower, node, "incarnation", incarnation, keyPosition, pe.prog.Flushed())
-	if f := l.cfg.Listener.LearnerCaughtUp; f != nil {
-		events = append(events, func() { f(node, incarnation) })
+	incarnation := p.Incarnation
+	l.cfg.Logger.Debug("learner caught up", keyFollower, node, "incarnation", incarnation, keyPosition, p.prog.Flushed())
+	if notify := l.cfg.Listener.LearnerCaughtUp; notify != nil {
+		events = append(events, func() { notify(node, incarnation) })
 	}
 	return events
 }

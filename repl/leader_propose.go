@@ -17,6 +17,9 @@ type pendingProposal struct {
 	done func(error)
 }
 
+// minCompaction is the smallest number of unused slots for which a proposalQueue is compacted.
+const minCompaction = 1024
+
 // proposalQueue holds pending proposals in log order, which is also the order of their deadlines.
 // LeaderConfig.OutstandingBytes limits its size.
 type proposalQueue struct {
@@ -24,10 +27,11 @@ type proposalQueue struct {
 	head  int
 }
 
-func (q *proposalQueue) push(w pendingProposal) { q.items = append(q.items, w) }
+func (q *proposalQueue) push(proposal pendingProposal) { q.items = append(q.items, proposal) }
 
 func (q *proposalQueue) len() int { return len(q.items) - q.head }
 
+// first returns the oldest proposal, or nil if the queue is empty.
 func (q *proposalQueue) first() *pendingProposal {
 	if q.head == len(q.items) {
 		return nil
@@ -35,20 +39,22 @@ func (q *proposalQueue) first() *pendingProposal {
 	return &q.items[q.head]
 }
 
+// pop removes and returns the oldest proposal. The queue must not be empty. It compacts the slice when
+// at least half of it is unused.
 func (q *proposalQueue) pop() pendingProposal {
-	w := q.items[q.head]
+	proposal := q.items[q.head]
 	q.items[q.head] = pendingProposal{}
 	q.head++
 	if q.head == len(q.items) {
 		q.items = q.items[:0]
 		q.head = 0
-	} else if q.head >= 1024 && q.head*2 >= len(q.items) {
+	} else if q.head >= minCompaction && q.head*2 >= len(q.items) {
 		n := copy(q.items, q.items[q.head:])
 		clear(q.items[n:])
 		q.items = q.items[:n]
 		q.head = 0
 	}
-	return w
+	return proposal
 }
 
 // Propose takes ownership of b, appends it, and calls done exactly once. done receives nil when the
@@ -70,13 +76,13 @@ func (q *proposalQueue) pop() pendingProposal {
 // [ErrFenced] or [ErrLog] when leadership ends. These errors also wrap [ErrInDoubt].
 func (l *Leader) Propose(b *record.Batch, done func(error)) {
 	size := b.Len()
-	at, err := l.reserveBytes(b)
+	admitted, err := l.reserveBytes(b)
 	if err != nil {
 		done(err)
 		return
 	}
-	w := pendingProposal{size: size, at: at, done: done}
-	err = l.appendBatch(b, &w)
+	proposal := pendingProposal{size: size, at: admitted, done: done}
+	err = l.appendBatch(b, &proposal)
 	if err == nil {
 		return
 	}
@@ -89,11 +95,12 @@ func (l *Leader) Propose(b *record.Batch, done func(error)) {
 	done(err)
 }
 
-// appendBatch appends a batch to the log and, on success, queues its proposal.
-func (l *Leader) appendBatch(b *record.Batch, w *pendingProposal) error {
+// appendBatch appends a batch to the log and, on success, sets the end of its proposal and queues it.
+// It lets the log write unless the batch waits for group commit.
+func (l *Leader) appendBatch(b *record.Batch, proposal *pendingProposal) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if err := l.joinGroup(w.size, w.at); err != nil {
+	if err := l.joinGroup(proposal.size, proposal.at); err != nil {
 		return err
 	}
 	end, err := l.cfg.Log.Append(l.cfg.Epoch, l.Commit(), b)
@@ -103,14 +110,14 @@ func (l *Leader) appendBatch(b *record.Batch, w *pendingProposal) error {
 	if err != nil {
 		return fmt.Errorf("cannot append to the log: %w: %w", ErrLog, err)
 	}
-	w.end = end
+	proposal.end = end
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.ended != nil {
 		return fmt.Errorf("%w: %w", l.mu.ended, ErrInDoubt)
 	}
-	l.mu.waiting.push(*w)
+	l.mu.waiting.push(*proposal)
 	if l.mu.group.Len() == 0 {
 		l.uncork()
 	}
@@ -134,16 +141,16 @@ func (l *Leader) joinGroup(size int, now time.Time) error {
 		return nil
 	}
 
-	var due *time.Timer
-	due = time.AfterFunc(groupcommit.MaxDelay, func() {
+	var timer *time.Timer
+	timer = time.AfterFunc(groupcommit.MaxDelay, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.mu.groupDue == due {
+		if l.mu.groupDue == timer {
 			l.mu.group.Expire(l.mu.waiting.len())
 			l.uncork()
 		}
 	})
-	l.mu.groupDue = due
+	l.mu.groupDue = timer
 	l.cfg.Log.Cork(true)
 	return nil
 }
@@ -180,19 +187,19 @@ func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
 		if l.mu.admission == nil {
 			l.mu.admission = make(chan struct{})
 		}
-		room := l.mu.admission
+		released := l.mu.admission
 		l.mu.Unlock()
 		if ended != nil {
 			return admitted, ended
 		}
 
 		if timeout == nil {
-			t := time.NewTimer(l.cfg.QuorumTimeout)
-			defer t.Stop()
-			timeout = t.C
+			timer := time.NewTimer(l.cfg.QuorumTimeout)
+			defer timer.Stop()
+			timeout = timer.C
 		}
 		select {
-		case <-room:
+		case <-released:
 		case <-timeout:
 			if transferring {
 				return admitted, fmt.Errorf("%w: timed out after %s", ErrTransferring, l.cfg.QuorumTimeout)

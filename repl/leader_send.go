@@ -16,11 +16,11 @@ import (
 // slow follower neither uses memory nor blocks the leader.
 func (s *session) runSend() error {
 	defer s.conn.Close() // closing the connection unblocks the reading goroutine
-	logC, cancel := s.l.cfg.Log.Subscribe(record.WrittenChanged)
+	logChanged, cancel := s.l.cfg.Log.Subscribe(record.WrittenChanged)
 	defer cancel()
 	heartbeat := time.NewTimer(tick.Next(s.l.cfg.HeartbeatInterval))
 	defer heartbeat.Stop()
-	commitTimer := time.NewTimer(time.Hour)
+	commitTimer := time.NewTimer(time.Hour) // stopped until a commit position is delayed
 	commitTimer.Stop()
 	defer commitTimer.Stop()
 	var delayedCommit record.Position // commit position to send when commitTimer fires
@@ -45,7 +45,7 @@ func (s *session) runSend() error {
 		case <-s.stop:
 			return nil
 		case <-readyIf(more):
-		case <-logC:
+		case <-logChanged:
 		case <-s.kick:
 		case <-heartbeat.C:
 			heartbeat.Reset(tick.Next(s.l.cfg.HeartbeatInterval))
@@ -63,8 +63,8 @@ func (s *session) runSend() error {
 }
 
 // readyIf returns a closed channel for true and nil for false, to enable or disable a select case.
-func readyIf(more bool) <-chan struct{} {
-	if more {
+func readyIf(ready bool) <-chan struct{} {
+	if ready {
 		return closed
 	}
 	return nil
@@ -86,7 +86,7 @@ const maxStalledHeartbeats = 20
 func (s *session) checkStalled() error {
 	start := s.l.cfg.Log.Positions().Start
 	s.l.mu.Lock()
-	match := s.pe.prog.Match()
+	match := s.peer.prog.Match()
 	s.l.mu.Unlock()
 	if match >= start || match != s.stalledAt {
 		s.stalledAt = match
@@ -136,18 +136,18 @@ func (s *session) sendAppend() (more bool, err error) {
 	l := s.l
 	written := l.cfg.Log.Positions().Written
 	l.mu.Lock()
-	next := s.pe.prog.Next()
-	room := s.pe.prog.FreeWindow()
-	action := s.nextPacedAction(int(next - s.pe.prog.Match()))
-	manySmall := l.mu.waiting.len() > 2 && l.mu.outstanding < smallBytes
-	s.blocked = room == 0 || action == pace.Drain
-	current := s.pe.session == s
+	next := s.peer.prog.Next()
+	freeWindow := s.peer.prog.FreeWindow()
+	action := s.nextPacedAction(int(next - s.peer.prog.Match()))
+	manySmallProposals := l.mu.waiting.len() > 2 && l.mu.outstanding < smallBytes
+	s.blocked = freeWindow == 0 || action == pace.Drain
+	isCurrentSession := s.peer.session == s
 	l.mu.Unlock()
 
 	if action != pace.Send {
 		return s.awaitPacer(action), nil
 	}
-	if room == 0 || next >= written || !current {
+	if freeWindow == 0 || next >= written || !isCurrentSession {
 		return false, nil
 	}
 
@@ -156,46 +156,46 @@ func (s *session) sendAppend() (more bool, err error) {
 		read = s.readWithHeartbeats
 	}
 	defer s.buf.Reset()
-	b, err := read(&s.buf, next, min(room, s.chunkLimit()))
+	batches, err := read(&s.buf, next, min(freeWindow, s.chunkLimit()))
 	if err != nil {
 		if next < l.cfg.Log.Positions().Start {
 			return false, fmt.Errorf("log position %d is no longer retained: %w", next, err)
 		}
 		return false, fmt.Errorf("cannot read the log at position %d: %w: %w", next, ErrLog, err)
 	}
-	if len(b) == 0 {
+	if len(batches) == 0 {
 		return false, nil
 	}
 
-	end := next + record.Position(len(b))
+	end := next + record.Position(len(batches))
 	if !s.markSent(end) {
 		return false, nil
 	}
 	commit := l.Commit()
-	if err := s.conn.SendAppend(l.cfg.Epoch, commit, b); err != nil {
+	if err := s.conn.SendAppend(l.cfg.Epoch, commit, batches); err != nil {
 		return false, fmt.Errorf("send append at %d: %w", next, err)
 	}
 	s.sentCommit = commit
 	if end >= written {
-		s.delayForBatching(manySmall)
+		s.delayForBatching(manySmallProposals)
 	}
 	return true, nil
 }
 
 // updateAckRedundancy records whether the follower's ack was unnecessary because the records were already
 // committed. The caller passes the commit position from before the ack.
-func (s *session) updateAckRedundancy(a wire.Ack, commit record.Position) {
-	counts := a.Flushed
+func (s *session) updateAckRedundancy(ack wire.Ack, commit record.Position) {
+	acked := ack.Flushed
 	if s.l.cfg.Policy.Mem() {
-		counts = a.Received
+		acked = ack.Received
 	}
-	if counts == s.counted {
+	if acked == s.counted {
 		return
 	}
-	s.counted = counts
+	s.counted = acked
 
 	// Without a quorum policy, a failover would lose delayed batches.
-	redundant := counts <= commit && s.l.cfg.Policy.RequiresQuorum()
+	redundant := acked <= commit && s.l.cfg.Policy.RequiresQuorum()
 	wasRedundant := s.ackRedundant.Swap(redundant)
 	if wasRedundant && !redundant {
 		trySignal(s.needed)
@@ -203,7 +203,8 @@ func (s *session) updateAckRedundancy(a wire.Ack, commit record.Position) {
 }
 
 // delayForBatching pauses sending to a follower that the quorum does not need, so that it receives
-// several batches with one read and one fsync.
+// several batches with one read and one fsync. The pause is longBatchDelay if longer is true, and
+// otherwise batchDelay.
 func (s *session) delayForBatching(longer bool) {
 	select {
 	case <-s.needed: // discard a stale signal
@@ -231,41 +232,46 @@ const maxSlowRead = 10 * time.Second
 // read of a large batch would make the follower time out, reconnect, and wait for the same batch
 // again.
 func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, maxBytes int) ([]byte, error) {
-	every := s.l.cfg.HeartbeatInterval
+	interval := s.l.cfg.HeartbeatInterval
 	var mu sync.Mutex // keeps these heartbeats from overlapping later writes by runSend
-	left := int(maxSlowRead / every)
+	heartbeatsLeft := int(maxSlowRead / interval)
 	mu.Lock()
-	var beat *time.Timer
-	beat = time.AfterFunc(every, func() {
+	var timer *time.Timer
+	timer = time.AfterFunc(interval, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		left--
-		if left >= 0 && s.sendHeartbeat() == nil { // an error will recur on the next write
-			beat.Reset(every)
+		heartbeatsLeft--
+		if heartbeatsLeft < 0 {
+			return
 		}
+		if err := s.sendHeartbeat(); err != nil {
+			return // the error will recur on the next write
+		}
+		timer.Reset(interval)
 	})
 	mu.Unlock()
-	b, err := s.l.cfg.Log.ReadInto(buf, from, maxBytes)
+	batches, err := s.l.cfg.Log.ReadInto(buf, from, maxBytes)
 	mu.Lock()
 	defer mu.Unlock()
-	left = 0
-	beat.Stop()
-	return b, err
+	heartbeatsLeft = 0 // a callback that has already started must not send
+	timer.Stop()
+	return batches, err
 }
 
 // markSent records the sent position. It must precede the send, because the ack may arrive
-// immediately. It returns false if a newer session has replaced this one.
-func (s *session) markSent(to record.Position) bool {
+// immediately. It returns false if a newer session has replaced this one. It also starts a round-trip
+// sample if none is pending.
+func (s *session) markSent(end record.Position) bool {
 	s.l.mu.Lock()
 	defer s.l.mu.Unlock()
-	if s.pe.session != s {
+	if s.peer.session != s {
 		return false
 	}
-	s.sentBytes += int(to - s.pe.prog.Next())
-	s.stream.Sent(int(to - s.pe.prog.Next()))
-	s.pe.prog.Sent(to)
+	s.sentBytes += int(end - s.peer.prog.Next())
+	s.stream.Sent(int(end - s.peer.prog.Next()))
+	s.peer.prog.Sent(end)
 	if s.rttEnd == 0 {
-		s.rttEnd = to
+		s.rttEnd = end
 		s.rttAt = s.l.cfg.Now()
 	}
 	return true

@@ -46,7 +46,7 @@ var errReplaced = errors.New("replaced by a newer connection from the same node"
 type session struct {
 	l    *Leader
 	node string
-	pe   *peer
+	peer *peer
 	conn *transport.Conn
 	kick chan struct{} // signals a new commit position or free window space
 	stop chan struct{} // closed when the reader has stopped
@@ -75,10 +75,10 @@ type session struct {
 
 // serveFollower runs a session until the connection closes or leadership ends. It returns a
 // *transport.RefusedError if the leader refused the follower, and nil otherwise.
-func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.Attach) error {
+func (l *Leader) serveFollower(conn *transport.Conn, remote transport.Peer, request wire.Attach) error {
 	s := &session{
 		l:      l,
-		node:   p.Node,
+		node:   remote.Node,
 		conn:   conn,
 		kick:   make(chan struct{}, 1),
 		needed: make(chan struct{}, 1),
@@ -87,10 +87,10 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 	}
 	defer close(s.done)
 	defer conn.Close()
-	log := l.cfg.Logger.With(keyFollower, p.Node, keyEpoch, l.cfg.Epoch, keyRemote, conn.Remote())
+	log := l.cfg.Logger.With(keyFollower, remote.Node, keyEpoch, l.cfg.Epoch, keyRemote, conn.Remote())
 
-	l.checkPeerEpoch(p)
-	refusal, old := l.registerSession(s, p)
+	l.checkPeerEpoch(remote)
+	refusal, old := l.registerSession(s, remote)
 	if refusal != nil {
 		err := conn.Refuse(l.cfg.Epoch, *refusal)
 		log.Debug("follower rejected", keyError, err)
@@ -104,9 +104,9 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 		<-old.done
 	}
 
-	answer, snapshotReason, refusal := l.answerAttach(a)
+	answer, snapshotReason, refusal := l.answerAttach(request)
 	if snapshotReason != "" {
-		l.serveSnapshot(s, p, snapshotReason, log)
+		l.serveSnapshot(s, remote, snapshotReason, log)
 		return nil
 	}
 	if refusal != nil {
@@ -115,131 +115,134 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 		return err
 	}
 
-	if err := l.attach(s, p, answer); err != nil {
+	if err := l.attach(s, remote, answer); err != nil {
 		log.Info("follower connection failed", keyError, err)
 		return nil
 	}
-	log.Debug("replication session started", keyPosition, answer.At, "truncate", answer.Truncate, "incarnation", p.Incarnation)
+	log.Debug("replication session started", keyPosition, answer.At, "truncate", answer.Truncate, "incarnation", remote.Incarnation)
 	err := s.run(answer)
 	l.detach(s)
-	if f := l.cfg.Listener.FollowerLost; f != nil {
-		f(p.Node, err)
+	if notify := l.cfg.Listener.FollowerLost; notify != nil {
+		notify(remote.Node, err)
 	}
 	return nil
 }
 
 // checkPeerEpoch fences the leader if a member's handshake shows a higher epoch. The member may
 // disconnect without sending another frame.
-func (l *Leader) checkPeerEpoch(p transport.Peer) {
+func (l *Leader) checkPeerEpoch(remote transport.Peer) {
 	l.mu.Lock()
-	known := l.mu.peers[p.Node] != nil
+	isMember := l.mu.peers[remote.Node] != nil
 	l.mu.Unlock()
-	if known && p.Epoch > l.cfg.Epoch {
-		l.onFenced(p.Epoch)
+	if isMember && remote.Epoch > l.cfg.Epoch {
+		l.onFenced(remote.Epoch)
 	}
 }
 
 // registerSession sets the node's current session, or returns a refusal. It returns the previous
-// session, which the caller must close and wait for.
-func (l *Leader) registerSession(s *session, p transport.Peer) (refusal *wire.Refuse, old *session) {
+// session, which the caller must close and wait for. On success, the caller must also call l.wg.Done.
+func (l *Leader) registerSession(s *session, remote transport.Peer) (refusal *wire.Refuse, old *session) {
 	l.mu.Lock()
-	pe := l.mu.peers[p.Node]
-	known := pe != nil
+	p := l.mu.peers[remote.Node]
+	isMember := p != nil
 	ended := l.mu.ended != nil
-	if known && !ended {
-		old = pe.session
-		pe.session = s
-		s.pe = pe
-		pe.prog.Lost()
+	if isMember && !ended {
+		old = p.session
+		p.session = s
+		s.peer = p
+		p.prog.Lost()
 		l.wg.Add(1)
 	}
 	l.mu.Unlock()
 
-	if !known {
+	if !isMember {
 		text := fmt.Sprintf("node %s is not a member of cluster %q; add it with baton member add, or check its --id and --zk-path",
-			p.Node, l.cfg.Identity.ClusterID)
+			remote.Node, l.cfg.Identity.ClusterID)
 		return &wire.Refuse{Code: wire.CodeNotMember, Epoch: l.cfg.Epoch, Text: text}, nil
 	}
 	if ended {
-		r := l.notLeaderRefusal()
-		return &r, nil
+		notLeader := l.notLeaderRefusal()
+		return &notLeader, nil
 	}
 	return nil, old
 }
 
+// unregisterSession marks the follower as disconnected, unless a newer session has replaced s. It then
+// wakes the commit loop.
 func (l *Leader) unregisterSession(s *session) {
 	l.mu.Lock()
-	if s.pe.session == s {
-		s.pe.session = nil
-		s.pe.prog.Lost()
+	if s.peer.session == s {
+		s.peer.session = nil
+		s.peer.prog.Lost()
 	}
 	l.mu.Unlock()
 	trySignal(l.kick)
 }
 
 // serveSnapshot runs a session that sends a snapshot, and reports its end to the listener.
-func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *slog.Logger) {
-	err := s.serveSnapshot(p, why, log)
+func (l *Leader) serveSnapshot(s *session, remote transport.Peer, why string, log *slog.Logger) {
+	err := s.serveSnapshot(remote, why, log)
 	if s.outgoing == nil { // later failures are reported to the listener
 		log.Warn("cannot start snapshot transfer", keyError, err)
 	}
 	l.detach(s)
-	if f := l.cfg.Listener.SnapshotFinished; f != nil && s.outgoing != nil {
+	if notify := l.cfg.Listener.SnapshotFinished; notify != nil && s.outgoing != nil {
 		l.mu.Lock()
 		event := s.outgoing.SnapshotEvent
 		l.mu.Unlock()
-		f(event, err)
+		notify(event, err)
 	}
 }
 
 // answerAttach returns one of three results: the position from which to replicate, the reason why
 // the follower needs a snapshot, or a refusal.
-func (l *Leader) answerAttach(a wire.Attach) (answer wire.Position, snapshotReason string, refusal *wire.Refuse) {
-	p := l.cfg.Log.Positions()
-	if a.ForceSnapshot && l.cfg.Snapshots != nil {
+func (l *Leader) answerAttach(request wire.Attach) (answer wire.Position, snapshotReason string, refusal *wire.Refuse) {
+	positions := l.cfg.Log.Positions()
+	if request.ForceSnapshot && l.cfg.Snapshots != nil {
 		return answer, "the follower's log is corrupt", nil
 	}
-	v := diverge.Decide(diverge.Log{Start: p.Start, End: p.Append, Boundaries: l.cfg.Log.EpochBoundaries()},
-		diverge.Log{Start: a.Start, End: a.End, Boundaries: a.Boundaries}, l.cfg.Epoch)
-	switch v.Kind {
+	leaderLog := diverge.Log{Start: positions.Start, End: positions.Append, Boundaries: l.cfg.Log.EpochBoundaries()}
+	followerLog := diverge.Log{Start: request.Start, End: request.End, Boundaries: request.Boundaries}
+	verdict := diverge.Decide(leaderLog, followerLog, l.cfg.Epoch)
+	switch verdict.Kind {
 	case diverge.Continue, diverge.Truncate:
 		return wire.Position{
-			Truncate:  v.Kind == diverge.Truncate,
+			Truncate:  verdict.Kind == diverge.Truncate,
 			AckWrites: l.cfg.Policy.Mem(),
-			At:        v.At,
-			LeaderEnd: p.Append,
+			At:        verdict.At,
+			LeaderEnd: positions.Append,
 			Commit:    l.Commit(),
 		}, "", nil
 	case diverge.Snapshot:
 		if l.cfg.Snapshots != nil {
-			return answer, v.Reason, nil
+			return answer, verdict.Reason, nil
 		}
-		return answer, "", &wire.Refuse{Code: wire.CodeSnapshot, Epoch: l.cfg.Epoch, Text: v.Reason}
+		return answer, "", &wire.Refuse{Code: wire.CodeSnapshot, Epoch: l.cfg.Epoch, Text: verdict.Reason}
 	}
-	return answer, "", &wire.Refuse{Code: wire.CodeDiverged, Epoch: l.cfg.Epoch, Text: v.Reason}
+	return answer, "", &wire.Refuse{Code: wire.CodeDiverged, Epoch: l.cfg.Epoch, Text: verdict.Reason}
 }
 
 // attach starts tracking the session's progress and notifies the listener.
-func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) error {
+func (l *Leader) attach(s *session, remote transport.Peer, answer wire.Position) error {
 	l.mu.Lock()
-	if l.mu.ended != nil || s.pe.session != s {
+	if l.mu.ended != nil || s.peer.session != s {
 		err := cmp.Or(l.mu.ended, errReplaced)
 		l.mu.Unlock()
 		return err
 	}
-	pe := s.pe
-	pe.remote = s.conn.Remote()
-	pe.applied = 0
-	pe.base = &answer.At
-	pe.Attached(p.Incarnation, answer.At, answer.LeaderEnd, l.cfg.Now())
-	pe.state = progress.Probing
-	voter := pe.IsVoter()
+	p := s.peer
+	p.remote = s.conn.Remote()
+	p.applied = 0
+	p.base = &answer.At
+	p.Attached(remote.Incarnation, answer.At, answer.LeaderEnd, l.cfg.Now())
+	p.state = progress.Probing
+	voter := p.IsVoter()
 	l.mu.Unlock()
 
-	if f := l.cfg.Listener.FollowerAttached; f != nil {
-		f(FollowerAttached{
-			Node:        p.Node,
-			Incarnation: p.Incarnation,
+	if notify := l.cfg.Listener.FollowerAttached; notify != nil {
+		notify(FollowerAttached{
+			Node:        remote.Node,
+			Incarnation: remote.Incarnation,
 			Remote:      s.conn.Remote(),
 			Voter:       voter,
 			From:        answer.At,
@@ -247,8 +250,8 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 		})
 	}
 	behind := answer.LeaderEnd > max(answer.At, l.epochEnd)
-	if f := l.cfg.Listener.CatchUp; f != nil && behind {
-		f(p.Node, answer.At, answer.LeaderEnd)
+	if notify := l.cfg.Listener.CatchUp; notify != nil && behind {
+		notify(remote.Node, answer.At, answer.LeaderEnd)
 	}
 	return nil
 }
@@ -264,12 +267,12 @@ func (s *session) run(answer wire.Position) error {
 	if err := s.conn.Send(s.l.cfg.Epoch, answer); err != nil {
 		return fmt.Errorf("send position: %w", err)
 	}
-	sent := make(chan error, 1)
-	go func() { sent <- s.runSend() }()
+	sendResult := make(chan error, 1)
+	go func() { sendResult <- s.runSend() }()
 	err := s.readFrames()
 	close(s.stop)
 	s.conn.Close()
-	if sendErr := <-sent; errors.Is(sendErr, ErrLog) {
+	if sendErr := <-sendResult; errors.Is(sendErr, ErrLog) {
 		err = sendErr
 		s.l.logFailed(sendErr)
 	}
@@ -311,48 +314,48 @@ func (s *session) readFrames() error {
 
 // handleAck records an ack and advances the commit position if possible. It fails if a newer
 // session has replaced this one.
-func (s *session) handleAck(a wire.Ack) error {
+func (s *session) handleAck(ack wire.Ack) error {
 	l := s.l
 	now := l.cfg.Now()
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()
-	if s.pe.session != s {
+	if s.peer.session != s {
 		l.mu.Unlock()
 		return errReplaced
 	}
 
-	before := s.pe.prog.State()
-	moved, err := s.pe.prog.Acked(a.Received, a.Flushed, end, now)
+	previousState := s.peer.prog.State()
+	moved, err := s.peer.prog.Acked(ack.Received, ack.Flushed, end, now)
 	if err != nil {
 		l.mu.Unlock()
 		return err
 	}
-	s.pe.prog.AckedPartial(a.Partial, l.Commit(), now)
-	s.pe.applied = a.Applied
-	if a.Backlogged {
-		s.pe.backlogged = now
+	s.peer.prog.AckedPartial(ack.Partial, l.Commit(), now)
+	s.peer.applied = ack.Applied
+	if ack.Backlogged {
+		s.peer.backlogged = now
 	}
-	if s.rttEnd != 0 && s.pe.prog.Match() >= s.rttEnd {
-		s.pe.rtt = now.Sub(s.rttAt)
+	if s.rttEnd != 0 && s.peer.prog.Match() >= s.rttEnd {
+		s.peer.rtt = now.Sub(s.rttAt)
 		s.rttEnd = 0
 	}
 
-	wake := moved && s.blocked
-	if wake {
+	wakeSender := moved && s.blocked
+	if wakeSender {
 		s.blocked = false
 	}
 	// Skip completeProposals unless this ack advances the commit position. If l.mu.self is stale,
 	// runCommit is about to run and will count this ack.
-	was := l.Commit()
-	commits := moved && l.computeCommit(was) > was
-	changed := s.pe.prog.State() != before
+	previousCommit := l.Commit()
+	advancesCommit := moved && l.computeCommit(previousCommit) > previousCommit
+	stateChanged := s.peer.prog.State() != previousState
 	l.mu.Unlock()
 
-	if wake {
+	if wakeSender {
 		trySignal(s.kick)
 	}
-	s.updateAckRedundancy(a, was)
-	if commits || changed {
+	s.updateAckRedundancy(ack, previousCommit)
+	if advancesCommit || stateChanged {
 		l.completeProposals(false)
 	}
 	if moved {

@@ -19,7 +19,7 @@ type snapshotSender struct {
 	snapshot OutgoingSnapshot
 	started  bool      // the follower has sent its first Want
 	next     wire.Want // start of the next chunk to send
-	flight   inFlightChunks
+	inFlight inFlightChunks
 	snapshotTransfer
 	began time.Time
 	from  record.Position // position at which this transfer started or resumed
@@ -27,9 +27,9 @@ type snapshotSender struct {
 
 // serveSnapshot sends a snapshot to the follower and returns when the session ends. The error is
 // nil if the follower received all of it.
-func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) error {
+func (s *session) serveSnapshot(remote transport.Peer, why string, log *slog.Logger) error {
 	l := s.l
-	if err := l.discardAcks(s, p); err != nil {
+	if err := l.discardAcks(s, remote); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
@@ -45,18 +45,18 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 	}
 	defer snapshot.Release()
 	start, end, manifest := snapshot.Describe()
-	g := &snapshotSender{
+	sender := &snapshotSender{
 		snapshot: snapshot,
 		began:    l.cfg.Now(),
 		from:     start,
 		snapshotTransfer: snapshotTransfer{
-			SnapshotEvent: SnapshotEvent{Node: p.Node, Start: start, End: end, Resumed: start, Reason: why},
+			SnapshotEvent: SnapshotEvent{Node: remote.Node, Start: start, End: end, Resumed: start, Reason: why},
 			at:            start,
 		},
 	}
 	l.mu.Lock()
-	s.outgoing = g
-	s.pe.outgoing = g
+	s.outgoing = sender
+	s.peer.outgoing = sender
 	l.mu.Unlock()
 	defer l.endSnapshot(s)
 
@@ -71,16 +71,16 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 		return fmt.Errorf("send snapshot: %w", err)
 	}
 	log.Debug("snapshot offered", "reason", why, "start", start, "end", end)
-	sent := make(chan error, 1)
-	go s.runSendSnapshot(sent)
+	sendResult := make(chan error, 1)
+	go s.runSendSnapshot(sendResult)
 	err = s.readFrames()
 	close(s.stop)
 	s.conn.Close()
-	if sendErr := <-sent; sendErr != nil {
+	if sendErr := <-sendResult; sendErr != nil {
 		err = sendErr
 	}
 	l.mu.Lock()
-	complete := g.at >= g.End && g.started
+	complete := sender.at >= sender.End && sender.started
 	l.mu.Unlock()
 	if complete {
 		return nil
@@ -91,65 +91,68 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 // discardAcks discards the follower's earlier acks, because its log is about to be replaced. It
 // must run before the snapshot is created, so that the snapshot contains every record committed
 // with those acks.
-func (l *Leader) discardAcks(s *session, p transport.Peer) error {
+func (l *Leader) discardAcks(s *session, remote transport.Peer) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.ended != nil {
 		return l.mu.ended
 	}
-	if s.pe.session != s {
+	if s.peer.session != s {
 		return errReplaced
 	}
-	pe := s.pe
-	pe.remote = s.conn.Remote()
-	pe.applied = 0
-	pe.base = nil
-	pe.ResetForSnapshot(p.Incarnation, l.cfg.Now())
-	pe.state = progress.Probing
+	p := s.peer
+	p.remote = s.conn.Remote()
+	p.applied = 0
+	p.base = nil
+	p.ResetForSnapshot(remote.Incarnation, l.cfg.Now())
+	p.state = progress.Probing
 	return nil
 }
 
+// endSnapshot detaches the session's snapshot from the peer, and records the range that was
+// transferred. It has no effect if a newer snapshot has replaced it.
 func (l *Leader) endSnapshot(s *session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if g := s.outgoing; s.pe.outgoing == g {
-		s.pe.outgoing = nil
-		s.pe.base = new(g.at)
-		s.pe.snapshotFrom = new(g.from)
+	if sender := s.outgoing; s.peer.outgoing == sender {
+		s.peer.outgoing = nil
+		s.peer.base = new(sender.at)
+		s.peer.snapshotFrom = new(sender.from)
 	}
 }
 
-// handleWant records the follower's snapshot progress and frees the flow control window.
-func (s *session) handleWant(w wire.Want) error {
-	out := s.outgoing
-	if out == nil {
-		return fmt.Errorf("unexpected %s frame", w.Type())
+// handleWant records the follower's snapshot progress and frees the flow control window. The first
+// Want sets the position from which the transfer starts, and notifies the listener.
+func (s *session) handleWant(want wire.Want) error {
+	sender := s.outgoing
+	if sender == nil {
+		return fmt.Errorf("unexpected %s frame", want.Type())
 	}
 
 	s.l.mu.Lock()
-	var begun *SnapshotEvent
-	if !out.started {
-		out.started = true
-		out.next = w
-		if w.At > out.Start && w.At <= out.End {
-			out.Resumed = w.At
-			out.from = w.At
+	var startEvent *SnapshotEvent
+	if !sender.started {
+		sender.started = true
+		sender.next = want
+		if want.At > sender.Start && want.At <= sender.End {
+			sender.Resumed = want.At
+			sender.from = want.At
 		}
-		begun = &out.SnapshotEvent
+		startEvent = &sender.SnapshotEvent
 	}
-	if wantLess(out.next, w) {
+	if wantLess(sender.next, want) {
 		s.l.mu.Unlock()
 		return fmt.Errorf("the follower requested part %d at offset %d, but the leader has sent part %d up to offset %d",
-			w.Part, w.At, out.next.Part, out.next.At)
+			want.Part, want.At, sender.next.Part, sender.next.At)
 	}
-	out.flight.acknowledge(w)
-	if w.At > out.at && w.At <= out.End {
-		out.at = w.At
+	sender.inFlight.acknowledge(want)
+	if want.At > sender.at && want.At <= sender.End {
+		sender.at = want.At
 	}
 	s.l.mu.Unlock()
 
-	if f := s.l.cfg.Listener.SnapshotStarted; f != nil && begun != nil {
-		f(*begun)
+	if notify := s.l.cfg.Listener.SnapshotStarted; notify != nil && startEvent != nil {
+		notify(*startEvent)
 	}
 	trySignal(s.kick)
 	return nil
@@ -164,9 +167,10 @@ func (s *session) runSendSnapshot(result chan<- error) {
 	result <- err
 }
 
+// sendSnapshot sends chunks and heartbeats until the session stops or a send fails.
 func (s *session) sendSnapshot() error {
-	beat := time.NewTicker(s.l.cfg.HeartbeatInterval)
-	defer beat.Stop()
+	heartbeat := time.NewTicker(s.l.cfg.HeartbeatInterval)
+	defer heartbeat.Stop()
 	for {
 		more, err := s.sendChunk()
 		if err != nil {
@@ -176,7 +180,7 @@ func (s *session) sendSnapshot() error {
 		case <-s.stop:
 			return nil
 		case <-readyIf(more):
-		case <-beat.C:
+		case <-heartbeat.C:
 			err = s.sendHeartbeat()
 		case <-s.kick:
 		}
@@ -190,12 +194,12 @@ func (s *session) sendSnapshot() error {
 // window is full.
 func (s *session) sendChunk() (more bool, err error) {
 	l := s.l
-	out := s.outgoing
+	sender := s.outgoing
 	l.mu.Lock()
-	next := out.next
-	inFlight := out.flight.bytes
-	room := l.cfg.Progress.Window - inFlight
-	idle := !out.started || room <= 0
+	next := sender.next
+	inFlight := sender.inFlight.bytes
+	freeWindow := l.cfg.Progress.Window - inFlight
+	idle := !sender.started || freeWindow <= 0
 	action := s.nextPacedAction(inFlight)
 	l.mu.Unlock()
 	if action != pace.Send {
@@ -205,7 +209,7 @@ func (s *session) sendChunk() (more bool, err error) {
 		return false, nil
 	}
 
-	chunk, after, err := out.snapshot.Next(next, min(room, s.chunkLimit()))
+	chunk, after, err := sender.snapshot.Next(next, min(freeWindow, s.chunkLimit()))
 	if err != nil {
 		return false, fmt.Errorf("read snapshot at %d: %w", next.At, err)
 	}
@@ -214,10 +218,10 @@ func (s *session) sendChunk() (more bool, err error) {
 	}
 
 	l.mu.Lock()
-	out.next = after
+	sender.next = after
 	s.sentBytes += len(chunk.Data)
 	s.stream.Sent(len(chunk.Data))
-	out.flight.addChunk(after, len(chunk.Data))
+	sender.inFlight.addChunk(after, len(chunk.Data))
 	l.mu.Unlock()
 	if err := s.conn.SendChunk(l.cfg.Epoch, chunk); err != nil {
 		return false, fmt.Errorf("send snapshot at %d: %w", next.At, err)

@@ -58,7 +58,7 @@ func (l *Leader) Status() LeaderStatus {
 	defer l.mu.Unlock()
 
 	q := l.mu.quorum
-	s := LeaderStatus{
+	status := LeaderStatus{
 		Epoch:  l.cfg.Epoch,
 		Commit: l.Commit(),
 		Quorum: QuorumStatus{
@@ -71,60 +71,60 @@ func (l *Leader) Status() LeaderStatus {
 		Outstanding:  l.mu.outstanding,
 		Transferring: l.mu.transferring,
 	}
-	s.Ready = s.Commit >= l.epochEnd
-	s.MembershipCommitted = l.commitRule().FlushedByQuorum(l.mu.self, l.voterAcks(), l.mu.membershipEnd)
+	status.Ready = status.Commit >= l.epochEnd
+	status.MembershipCommitted = l.commitRule().FlushedByQuorum(l.mu.self, l.voterAcks(), l.mu.membershipEnd)
 	if !q.ok {
-		s.Quorum.LostSince = q.since
+		status.Quorum.LostSince = q.since
 	}
-	s.CommitP50, s.CommitP99 = l.mu.latency.percentiles()
+	status.CommitP50, status.CommitP99 = l.mu.latency.percentiles()
 
-	for node, pe := range l.mu.peers {
-		s.Followers = append(s.Followers, l.followerStatus(node, pe, end, now))
-		if pe.IsVoter() && pe.prog.IsStoringLargeWrite(s.Commit, now) {
-			s.LargeWrite = true
+	for node, p := range l.mu.peers {
+		status.Followers = append(status.Followers, l.followerStatus(node, p, end, now))
+		if p.IsVoter() && p.prog.IsStoringLargeWrite(status.Commit, now) {
+			status.LargeWrite = true
 		}
 	}
-	slices.SortFunc(s.Followers, func(a, b FollowerStatus) int { return cmp.Compare(a.Node, b.Node) })
-	return s
+	slices.SortFunc(status.Followers, func(a, b FollowerStatus) int { return cmp.Compare(a.Node, b.Node) })
+	return status
 }
 
 // followerStatus describes one follower, given the end of the leader's log. The caller must hold mu.
-func (l *Leader) followerStatus(node string, pe *peer, end record.Position, now time.Time) FollowerStatus {
+func (l *Leader) followerStatus(node string, p *peer, end record.Position, now time.Time) FollowerStatus {
 	f := FollowerStatus{
 		Node:        node,
-		Incarnation: pe.Incarnation,
-		State:       pe.prog.State(),
-		Voter:       pe.IsVoter(),
-		Connected:   pe.session != nil && pe.prog.IsAttached(),
-		Received:    pe.prog.Received(),
-		Flushed:     pe.prog.Flushed(),
-		Applied:     pe.applied,
-		Next:        pe.prog.Next(),
-		RTT:         pe.rtt,
-		Arrived:     pe.prog.Arrived(),
-		Backlogged:  pe.isBacklogged(now),
+		Incarnation: p.Incarnation,
+		State:       p.prog.State(),
+		Voter:       p.IsVoter(),
+		Connected:   p.session != nil && p.prog.IsAttached(),
+		Received:    p.prog.Received(),
+		Flushed:     p.prog.Flushed(),
+		Applied:     p.applied,
+		Next:        p.prog.Next(),
+		RTT:         p.rtt,
+		Arrived:     p.prog.Arrived(),
+		Backlogged:  p.isBacklogged(now),
 	}
-	f.LagBytes, f.LagKnown = pe.lag(end)
+	f.LagBytes, f.LagKnown = p.lag(end)
 	if f.LagBytes > 0 {
-		f.Lag = pe.prog.LagTime(end, now)
+		f.Lag = p.prog.LagTime(end, now)
 	}
 	if f.Connected {
-		f.Remote = pe.remote
+		f.Remote = p.remote
 	}
 
-	if from, done, ok := pe.catchUpRange(); ok {
+	if from, done, ok := p.catchUpRange(); ok {
 		f.CatchUp = &CatchUp{
 			From:       from,
 			To:         max(end, done),
 			Done:       done,
-			Estimate:   pe.trend.Estimate(),
-			Throttling: l.mu.throttling && pe.isThrottling(now),
+			Estimate:   p.trend.Estimate(),
+			Throttling: l.mu.throttling && p.isThrottling(now),
 		}
 	}
-	if snapshot := pe.outgoing; snapshot != nil {
+	if snapshot := p.outgoing; snapshot != nil {
 		f.State = progress.CatchingUp
 		f.Connected = true
-		f.Remote = pe.remote
+		f.Remote = p.remote
 		f.Snapshot = true
 		f.Received = snapshot.at
 		f.Arrived = snapshot.at
@@ -137,8 +137,8 @@ func (l *Leader) connectedFollowers() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ids := make([]string, 0, len(l.mu.peers))
-	for node, pe := range l.mu.peers {
-		if pe.session != nil && pe.prog.IsAttached() {
+	for node, p := range l.mu.peers {
+		if p.session != nil && p.prog.IsAttached() {
 			ids = append(ids, node)
 		}
 	}
@@ -161,7 +161,7 @@ func (r *latencies) percentiles() (p50, p99 time.Duration) {
 	if n == 0 {
 		return 0, 0
 	}
-	s := slices.Clone(r.ring[:n])
-	slices.Sort(s)
-	return s[n/2], s[n*99/100]
+	sorted := slices.Clone(r.ring[:n])
+	slices.Sort(sorted)
+	return sorted[n/2], sorted[n*99/100]
 }

@@ -31,14 +31,14 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 	deadline := time.NewTimer(l.cfg.TransferTimeout)
 	defer deadline.Stop()
 	for {
-		to, lack, err := l.findSuccessor(node)
+		successor, obstacle, err := l.findSuccessor(node)
 		if err != nil {
 			l.Resume()
 			return "", err
 		}
-		if to != "" {
-			l.cfg.Logger.Debug("transfer target caught up", keyFollower, to, keyEpoch, l.cfg.Epoch, keyPosition, l.Commit())
-			return to, nil
+		if successor != "" {
+			l.cfg.Logger.Debug("transfer target caught up", keyFollower, successor, keyEpoch, l.cfg.Epoch, keyPosition, l.Commit())
+			return successor, nil
 		}
 		select {
 		case <-l.changed:
@@ -48,35 +48,35 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 			return "", l.Err()
 		case <-ctx.Done():
 			l.Resume()
-			return "", fmt.Errorf("%w: %s", context.Cause(ctx), lack)
+			return "", fmt.Errorf("%w: %s", context.Cause(ctx), obstacle)
 		case <-deadline.C:
 			l.Resume()
-			return "", fmt.Errorf("%w: the follower did not catch up within %s: %s", ErrNotCandidate, l.cfg.TransferTimeout, lack)
+			return "", fmt.Errorf("%w: the follower did not catch up within %s: %s", ErrNotCandidate, l.cfg.TransferTimeout, obstacle)
 		}
 	}
 }
 
 // awaitInSync waits until a transfer target is in sync. Proposals continue meanwhile, so a lagging
 // target does not stall producers.
-func (l *Leader) awaitInSync(ctx context.Context, look <-chan time.Time, node string) error {
+func (l *Leader) awaitInSync(ctx context.Context, poll <-chan time.Time, node string) error {
 	for {
-		lack, err := l.describeTargetLag(node)
-		if err != nil || lack == "" {
+		obstacle, err := l.describeTargetLag(node)
+		if err != nil || obstacle == "" {
 			return err
 		}
 		select {
 		case <-l.changed:
-		case <-look:
+		case <-poll:
 		case <-l.ctx.Done():
 			return l.Err()
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %s", context.Cause(ctx), lack)
+			return fmt.Errorf("%w: %s", context.Cause(ctx), obstacle)
 		}
 	}
 }
 
 // describeTargetLag explains why no transfer target is in sync, or returns "" if one is.
-func (l *Leader) describeTargetLag(node string) (lack string, err error) {
+func (l *Leader) describeTargetLag(node string) (obstacle string, err error) {
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,23 +84,23 @@ func (l *Leader) describeTargetLag(node string) (lack string, err error) {
 		return "", err
 	}
 
-	lack = "no voter is in sync"
-	for id, pe := range l.mu.peers {
+	obstacle = "no voter is in sync"
+	for id, p := range l.mu.peers {
 		requested := node == "" || id == node
-		if !requested || !pe.IsVoter() {
+		if !requested || !p.IsVoter() {
 			continue
 		}
-		if pe.InSync() {
+		if p.InSync() {
 			return "", nil
 		}
 		if id == node {
-			lack = fmt.Sprintf("%s is %s", id, pe.prog.State())
-			if lag, known := pe.lag(end); known {
-				lack += fmt.Sprintf(", %d bytes behind", lag)
+			obstacle = fmt.Sprintf("%s is %s", id, p.prog.State())
+			if lag, known := p.lag(end); known {
+				obstacle += fmt.Sprintf(", %d bytes behind", lag)
 			}
 		}
 	}
-	return lack, nil
+	return obstacle, nil
 }
 
 // Resume cancels a prepared Transfer and unblocks proposals.
@@ -111,6 +111,7 @@ func (l *Leader) Resume() {
 	l.wakeBlockedProposals()
 }
 
+// blockProposals checks the transfer target and blocks new proposals until Resume or Stop.
 func (l *Leader) blockProposals(node string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -137,12 +138,12 @@ func (l *Leader) checkTransferTarget(node string) error {
 		return nil
 	}
 
-	pe := l.mu.peers[node]
-	if pe == nil {
+	p := l.mu.peers[node]
+	if p == nil {
 		members := slices.Sorted(maps.Keys(l.mu.membership.Members))
 		return fmt.Errorf("%w: unknown node %q (members: %s)", ErrNotCandidate, node, strings.Join(members, ", "))
 	}
-	if pe.session == nil || !pe.IsVoter() {
+	if p.session == nil || !p.IsVoter() {
 		return fmt.Errorf("%w: %s is disconnected or is still a learner", ErrNotCandidate, node)
 	}
 	return nil
@@ -150,16 +151,17 @@ func (l *Leader) checkTransferTarget(node string) error {
 
 // hasVoter reports whether a voting follower is connected. The caller must hold mu.
 func (l *Leader) hasVoter() bool {
-	for _, pe := range l.mu.peers {
-		if pe.session != nil && pe.IsVoter() {
+	for _, p := range l.mu.peers {
+		if p.session != nil && p.IsVoter() {
 			return true
 		}
 	}
 	return false
 }
 
-// findSuccessor returns a node that can take over now, or "" and the reason why none can.
-func (l *Leader) findSuccessor(node string) (to, lack string, err error) {
+// findSuccessor returns a node that can take over now, or "" and the reason why none can. Among
+// several such nodes, it returns the lowest ID.
+func (l *Leader) findSuccessor(node string) (successor, obstacle string, err error) {
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -174,20 +176,20 @@ func (l *Leader) findSuccessor(node string) (to, lack string, err error) {
 		return "", fmt.Sprintf("the log is committed up to position %d of %d", l.Commit(), end), nil
 	}
 
-	var best record.Position
-	for id, pe := range l.mu.peers {
+	var maxFlushed record.Position
+	for id, p := range l.mu.peers {
 		requested := node == "" || id == node
-		if !requested || !pe.IsVoter() || pe.session == nil {
+		if !requested || !p.IsVoter() || p.session == nil {
 			continue
 		}
-		flushed := pe.prog.Flushed()
-		best = max(best, flushed)
+		flushed := p.prog.Flushed()
+		maxFlushed = max(maxFlushed, flushed)
 		if flushed < end {
 			continue
 		}
-		if to == "" || id < to {
-			to = id
+		if successor == "" || id < successor {
+			successor = id
 		}
 	}
-	return to, fmt.Sprintf("the most up-to-date follower has flushed up to position %d of %d", best, end), nil
+	return successor, fmt.Sprintf("the most up-to-date follower has flushed up to position %d of %d", maxFlushed, end), nil
 }

@@ -142,22 +142,22 @@ func (s *Server) Close() error {
 }
 
 func (s *Server) runAccept() {
-	var pause time.Duration
+	var backoff time.Duration
 	for {
 		nc, err := s.cfg.Listener.Accept()
 		switch {
 		case err == nil:
-			pause = 0
+			backoff = 0
 			s.startConn(nc)
 			continue
 		case s.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
 		}
 		// Back off after a temporary error, such as running out of file descriptors.
-		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-		s.cfg.Logger.Warn("cannot accept replication connection; retrying", keyError, err, "retry_in", pause)
+		backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
+		s.cfg.Logger.Warn("cannot accept replication connection; retrying", keyError, err, "retry_in", backoff)
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		case <-s.ctx.Done():
 			return
 		}
@@ -183,6 +183,8 @@ func (s *Server) startConn(nc net.Conn) {
 	s.wg.Go(func() { s.runConn(nc, pending) })
 }
 
+// runConn authenticates a connection and serves its probe or its replication session. It closes the
+// connection when it returns.
 func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 	defer func() {
 		nc.Close()
@@ -205,52 +207,55 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 		if !refused && !errors.Is(err, io.EOF) {
 			s.cfg.Logger.Warn("replication handshake failed", "peer", peer.Node, keyRemote, remote, keyError, err)
 		}
-		s.reportRefusal(peer.Node, remote, conn != nil, err)
+		authenticated := conn != nil
+		s.reportRefusal(peer.Node, remote, authenticated, err)
 		return
 	}
 
-	attach, attaches := request.(wire.Attach)
-	if !attaches {
+	attach, isAttach := request.(wire.Attach)
+	if !isAttach {
 		if s.cfg.Probed != nil {
 			s.cfg.Probed(peer.Node)
 		}
 		return
 	}
-	l := s.currentLeader()
-	if l == nil {
-		e := s.cfg.Sealed()
-		r := conn.Refuse(e, wire.Refuse{
+	leader := s.currentLeader()
+	if leader == nil {
+		sealed := s.cfg.Sealed()
+		refusal := conn.Refuse(sealed, wire.Refuse{
 			Code:  wire.CodeNotLeader,
-			Epoch: e,
-			Text:  fmt.Sprintf("node %s is not the leader; it has sealed epoch %d", s.cfg.Identity().Node, e),
+			Epoch: sealed,
+			Text:  fmt.Sprintf("node %s is not the leader; it has sealed epoch %d", s.cfg.Identity().Node, sealed),
 		})
-		s.cfg.Logger.Debug("follower rejected", keyRemote, remote, keyFollower, peer.Node, keyError, r)
+		s.cfg.Logger.Debug("follower rejected", keyRemote, remote, keyFollower, peer.Node, keyError, refusal)
 		return
 	}
-	err = l.serveFollower(conn, peer, attach)
+	err = leader.serveFollower(conn, peer, attach)
 	s.reportRefusal(peer.Node, remote, true, err)
 }
 
+// reportRefusal passes err to ServerConfig.Refused if it is a refusal that the callback covers.
 func (s *Server) reportRefusal(node string, remote net.Addr, authenticated bool, err error) {
-	var r *transport.RefusedError
-	if s.cfg.Refused == nil || !errors.As(err, &r) || r.Code == wire.CodeNotLeader {
+	var refusal *transport.RefusedError
+	if s.cfg.Refused == nil || !errors.As(err, &refusal) || refusal.Code == wire.CodeNotLeader {
 		return
 	}
-	if r.Code == wire.CodeCluster && s.cfg.Identity().ClusterID == "" {
+	if refusal.Code == wire.CodeCluster && s.cfg.Identity().ClusterID == "" {
 		return // a peer has probed this node before it stored the cluster ID
 	}
 	s.cfg.Refused(Refusal{
 		Node:          node,
 		Remote:        remote.String(),
-		Code:          r.Code,
-		Text:          r.Text,
-		ByPeer:        r.ByPeer,
+		Code:          refusal.Code,
+		Text:          refusal.Text,
+		ByPeer:        refusal.ByPeer,
 		Authenticated: authenticated,
 	})
 }
 
 // handshake authenticates the peer and reads its request, which is a wire.Attach or a wire.Probe. The
-// Conn is not nil if the peer is authenticated, even on error.
+// Conn is not nil if the peer is authenticated, even on error. An authenticated member with a higher
+// epoch fences the current leader.
 func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.Body, error) {
 	epoch := s.cfg.Sealed()
 	if l := s.currentLeader(); l != nil {

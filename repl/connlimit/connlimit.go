@@ -107,8 +107,10 @@ func (t *Table) makeRoom() (victim *Entry, wait time.Duration) {
 	if t.evicted >= t.cfg.Conns { // an evicted connection holds its goroutine until it is removed
 		return nil, time.Second
 	}
-	victim, owned := t.findVictim(t.crowdedRank(), func(e *Entry) (int64, time.Time) { return 1, e.admitted })
-	minAge := t.cfg.Turnover * time.Duration(owned) / time.Duration(t.cfg.Conns)
+	oneConnection := func(e *Entry) (int64, time.Time) { return 1, e.admitted }
+	victim, ownerConns := t.findVictim(t.crowdedRank(), oneConnection)
+	// The minimum age is the owner's share of Turnover, so an owner with few connections causes a short wait.
+	minAge := t.cfg.Turnover * time.Duration(ownerConns) / time.Duration(t.cfg.Conns)
 	wait = minAge - time.Since(victim.admitted)
 	if wait > 0 {
 		return nil, wait
@@ -210,6 +212,8 @@ func (e *Entry) Reserve(n int64) error {
 	return err
 }
 
+// reserve implements Reserve. The caller must close the connections of the victims, even after an
+// error.
 func (e *Entry) reserve(n int64) (victims []*Entry, err error) {
 	t := e.table
 	t.mu.Lock()
@@ -223,7 +227,8 @@ func (e *Entry) reserve(n int64) (victims []*Entry, err error) {
 	}
 	for t.bytes+n > t.cfg.Bytes {
 		victim := t.findMemoryVictim(min(e.rank, User))
-		if victim == nil && e.rank == Operator && e.bytes == t.bytes {
+		holdsAllMemory := e.bytes == t.bytes
+		if victim == nil && e.rank == Operator && holdsAllMemory {
 			break
 		}
 		if victim == nil || victim == e {

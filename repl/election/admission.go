@@ -82,6 +82,7 @@ func (s Self) admissionConditions(v View) [admissionCount]bool {
 	}
 }
 
+// admission returns the one admission whose condition holds for this node.
 func (s Self) admission(v View) admission {
 	conditions := s.admissionConditions(v)
 	return admission(slices.Index(conditions[:], true))
@@ -120,12 +121,12 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 
 // register returns the step that adds this node's disk to the members.
 func register(c Cluster, s Self) Step {
-	w := c.clone()
-	w.Members[s.Node] = s.Incarnation
+	next := c.clone()
+	next.Members[s.Node] = s.Incarnation
 	if c.Restored && countDisks(c.Members) >= quorum.Size(c.Replicas) {
 		// ZooKeeper may have lost an earlier registration, so this could be a wiped disk. Register
 		// the node as a learner, which the leader promotes after it catches up.
-		w.Members[s.Node] = ""
+		next.Members[s.Node] = ""
 	}
-	return Step{Kind: Register, Cluster: w, Reason: s.Node + " registered as a member"}
+	return Step{Kind: Register, Cluster: next, Reason: s.Node + " registered as a member"}
 }

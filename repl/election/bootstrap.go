@@ -15,8 +15,8 @@ import (
 // registered disks, which may be lost. If the leader is stale, its write is equivalent to a
 // ZooKeeper rollback, because the write changes neither the epoch nor the voters.
 func recreateAsLeader(v View, s Self) Step {
-	if top := highestSealed(v, s); top > s.Leading {
-		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
+	if sealed := highestSealed(v, s); sealed > s.Leading {
+		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", sealed)}
 	}
 	c := Cluster{
 		ID:       s.ClusterID,
@@ -51,38 +51,38 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 
 	size := s.clusterSize(Cluster{})
 	nodes := v.nodes()
-	var top record.Epoch
+	var newestEpoch record.Epoch
 	for _, m := range nodes {
-		top = max(top, m.LastEpoch)
+		newestEpoch = max(newestEpoch, m.LastEpoch)
 	}
 
 	counted, awaited := s.bootstrapMembers(size, nodes)
-	allLogsEmpty := top == 0 && s.LastEpoch == 0
+	allLogsEmpty := newestEpoch == 0 && s.LastEpoch == 0
 	if allLogsEmpty && len(counted) < s.Replicas {
-		if st, ok := e.awaitBootstrap(len(counted), s.Replicas, highestSealed(v, s) > 0); !ok {
-			return st
+		if step, ok := e.awaitBootstrap(len(counted), s.Replicas, highestSealed(v, s) > 0); !ok {
+			return step
 		}
 	}
-	if st, ok := e.awaitMembers("form", counted, awaited); !ok {
-		return st
+	if step, ok := e.awaitMembers("form", counted, awaited); !ok {
+		return step
 	}
 	for _, m := range nodes {
 		if m.Address != "" && !e.heldFor("leader elsewhere", m.Node, 2*e.cfg.ElectionTimeout) {
 			return wait("waiting for leader %s to restore the cluster state in ZooKeeper", m.Node)
 		}
 	}
-	if st, ok := e.checkBootstrapLog(v, s, top); !ok {
-		return st
+	if step, ok := e.checkBootstrapLog(v, s, newestEpoch); !ok {
+		return step
 	}
 
 	// Only a node with the newest log knows the current voters.
-	newest := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.LastEpoch != top })
-	if !e.isMyTurn("form", fmt.Sprint(top), newest, s) {
+	newest := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.LastEpoch != newestEpoch })
+	if !e.isMyTurn("form", fmt.Sprint(newestEpoch), newest, s) {
 		return wait("waiting for %s to bootstrap the cluster", newest[0].Node)
 	}
 	return Step{
 		Kind:    CreateCluster,
-		Cluster: s.bootstrapCluster(size, highestSealed(v, s), top),
+		Cluster: s.bootstrapCluster(size, highestSealed(v, s), newestEpoch),
 		Reason:  s.Node + " bootstrapped the cluster",
 	}
 }
@@ -97,32 +97,32 @@ func (s Self) bootstrapMembers(size clusterSize, nodes []Member) (counted []Memb
 	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != s.Replicas }), s.Replicas
 }
 
-// checkBootstrapLog reports whether this node's log suffices to create the cluster znode. `top` is
-// the newest log epoch of the running nodes.
-func (e *Elector) checkBootstrapLog(v View, s Self, top record.Epoch) (Step, bool) {
+// checkBootstrapLog reports whether this node's log suffices to create the cluster znode. If not, it
+// returns a Wait step. newestEpoch is the newest log epoch of the running nodes.
+func (e *Elector) checkBootstrapLog(v View, s Self, newestEpoch record.Epoch) (Step, bool) {
 	hasLoss := func(m Member) bool { return m.Loss != record.Loss{} }
 	hadData := len(v.Progress) > 0 || slices.ContainsFunc(v.nodes(), hasLoss)
-	if top == 0 && hadData {
+	if newestEpoch == 0 && hadData {
 		// Bootstrapping the cluster again would silently empty all queues.
-		st := waitForOperator("the cluster had data, but no running node has an intact log; to recover, run")
-		return offerRecovery(st), false
+		step := waitForOperator("the cluster had data, but no running node has an intact log; to recover, run")
+		return offerRecovery(step), false
 	}
 
-	needsMembers := top > 0 || e.sawMembershipChange
+	needsMembers := newestEpoch > 0 || e.sawMembershipChange
 	if !needsMembers || len(s.LoggedMembership.Members) > 0 {
 		return Step{}, true
 	}
-	if s.LastEpoch < top {
-		return wait("waiting for a member whose log has the member list of epoch %d", top), false
+	if s.LastEpoch < newestEpoch {
+		return wait("waiting for a member whose log has the member list of epoch %d", newestEpoch), false
 	}
-	st := wait("no running node has the member list; start a node that has data, or recover without it by running")
-	return offerRecovery(st), false
+	step := wait("no running node has the member list; start a node that has data, or recover without it by running")
+	return offerRecovery(step), false
 }
 
-// bootstrapCluster returns the content of a new cluster znode. `sealed` and `top` are the highest
-// sealed epoch and the newest log epoch of the running nodes.
-func (s Self) bootstrapCluster(size clusterSize, sealed, top record.Epoch) Cluster {
-	c := Cluster{ID: s.ClusterID, Epoch: sealed, Phase: PhaseElected, Restored: sealed > 0 || top > 0}
+// bootstrapCluster returns the content of a new cluster znode. sealed is the highest sealed epoch of
+// the running nodes, and newestEpoch is their newest log epoch.
+func (s Self) bootstrapCluster(size clusterSize, sealed, newestEpoch record.Epoch) Cluster {
+	c := Cluster{ID: s.ClusterID, Epoch: sealed, Phase: PhaseElected, Restored: sealed > 0 || newestEpoch > 0}
 	if size.created == fromLog {
 		return c.WithMembership(s.LoggedMembership)
 	}
@@ -147,15 +147,15 @@ const bootstrapGrace = 5 * time.Second
 // awaitBootstrap reports whether empty nodes may bootstrap a cluster while other nodes are down.
 // After any epoch was sealed they must not, because a node that is down may hold the only copy of
 // the data.
-func (e *Elector) awaitBootstrap(running, replicas int, sealed bool) (Step, bool) {
-	st := wait("%d of %d nodes are running and none has data; start the other nodes", running, replicas)
+func (e *Elector) awaitBootstrap(running, replicas int, anySealed bool) (Step, bool) {
+	step := wait("%d of %d nodes are running and none has data; start the other nodes", running, replicas)
 	switch {
 	case running < quorum.Size(replicas):
-		return st, false
-	case sealed:
-		return offerRecovery(waitForOperator("%s, or recover without them by running", st.Reason)), false
+		return step, false
+	case anySealed:
+		return offerRecovery(waitForOperator("%s, or recover without them by running", step.Reason)), false
 	}
-	return st, e.heldFor("bootstrap", "", bootstrapGrace)
+	return step, e.heldFor("bootstrap", "", bootstrapGrace)
 }
 
 // standaloneEpochGap is added to the epoch when nodes continue without the other members. The gap

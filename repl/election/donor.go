@@ -78,8 +78,8 @@ func (l *Loop) endDonation() bool {
 		d.flushed = s.Followers.Flushed
 		d.deadline = now.Add(donorTimeouts * l.timeout)
 	}
-	copied := s.Ready && s.Followers.Complete >= l.View.CountVoters(s.Node)
-	if !copied && now.Before(d.deadline) {
+	logCopied := s.Ready && s.Followers.Complete >= l.View.CountVoters(s.Node)
+	if !logCopied && now.Before(d.deadline) {
 		return false
 	}
 	l.resignDamaged()

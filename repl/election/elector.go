@@ -61,10 +61,11 @@ type decision struct {
 	leader string
 }
 
+// condition is a timer of [Elector.heldFor].
 type condition struct {
-	key     string
-	at      time.Time
-	touched bool
+	key     string    // the timer restarts when the key changes
+	at      time.Time // start of the timer
+	touched bool      // the current decision has used the timer
 }
 
 func New(cfg Config) *Elector {
@@ -90,6 +91,8 @@ func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 	return Decision{Step: step, Suspect: e.suspect, SuspectReason: e.suspectReason, Wake: e.wake}
 }
 
+// nextStep selects the rules for the node's role and the election phase. It also records the ballot,
+// the election result and any membership change that the view shows.
 func (e *Elector) nextStep(v View, s Self) Step {
 	c := v.Cluster
 	if !v.Connected {
@@ -106,8 +109,8 @@ func (e *Elector) nextStep(v View, s Self) Step {
 	if !v.Exists {
 		return e.stepBootstrap(v, s)
 	}
-	if st, ok := e.checkMembership(v, s); !ok {
-		return st
+	if step, ok := e.checkMembership(v, s); !ok {
+		return step
 	}
 	hasLeader := c.Phase == PhaseElected && c.Leader != ""
 	if hasLeader && c.Epoch > e.decided.epoch {
@@ -176,8 +179,8 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 func (e *Elector) stepSealing(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
-	if top := highestSealed(v, s); top > c.Epoch {
-		return e.startElection(v, s, voters, alreadySealedReason(top))
+	if highest := highestSealed(v, s); highest > c.Epoch {
+		return e.startElection(v, s, voters, alreadySealedReason(highest))
 	}
 	if e.decided.epoch >= c.Epoch {
 		return e.startElection(v, s, voters, e.alreadyDecidedReason())
@@ -191,8 +194,8 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	}
 
 	sealed := sealedFor(voters, c)
-	if win, rule, ok := v.pickWinner(sealed); ok {
-		return e.decideElection(v, s, win, rule)
+	if winner, rule, ok := v.pickWinner(sealed); ok {
+		return e.decideElection(v, s, winner, rule)
 	}
 	return e.stepWithoutWinner(v, s, voters, sealed)
 }
@@ -213,25 +216,25 @@ func (e *Elector) stepWithoutWinner(v View, s Self, voters, sealed []Member) Ste
 		return wait("waiting for a quorum of the %d previous members (%s)", c.Outgoing.Replicas, joinIDs(c.Outgoing.Members))
 	}
 
-	need := quorum.Size(c.Replicas)
-	able := 0 // voters that have sealed or can still seal
+	required := quorum.Size(c.Replicas)
+	canSeal := 0 // voters that have sealed or can still seal
 	for _, m := range voters {
 		if m.canSeal(c) {
-			able++
+			canSeal++
 		}
 	}
 	// Wait before starting another election, even if this one cannot succeed. An immediate retry
 	// would find the same nodes ineligible.
-	cannotSucceed := able < need && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4)
+	cannotSucceed := canSeal < required && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4)
 	stuck := cannotSucceed || timedOut()
-	if stuck && len(voters) >= need {
+	if stuck && len(voters) >= required {
 		return e.startElection(v, s, voters, fmt.Sprintf("the election for epoch %d timed out without a quorum", c.Epoch))
 	}
 
 	if hasQuorum {
 		return wait("waiting for more members to seal epoch %d: %s", c.Epoch, v.describeDataLoss(sealed))
 	}
-	return wait("waiting for a quorum to seal epoch %d (%d sealed, %d required)%s", c.Epoch, len(sealed), need, recoveryAdvice(v))
+	return wait("waiting for a quorum to seal epoch %d (%d sealed, %d required)%s", c.Epoch, len(sealed), required, recoveryAdvice(v))
 }
 
 // alreadySealedReason explains an election that starts because a node has sealed a higher epoch than
@@ -247,7 +250,7 @@ func (e *Elector) alreadyDecidedReason() string {
 
 // decideElection returns the next step of an election that has enough seals. The caller passes the best of
 // all sealed candidates, and the rule that makes it the best.
-func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
+func (e *Elector) decideElection(v View, s Self, winner Member, rule Rule) Step {
 	c := v.Cluster
 	voters := v.voters()
 	sealed := sealedFor(voters, c)
@@ -259,12 +262,12 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 	if m, ok := findNewerLog(voters, sealed, c.Epoch); ok && !timedOut("newer") {
 		return wait("waiting for %s, whose log has records of epoch %d", m.Node, m.LastEpoch)
 	}
-	chosen, decided := e.pickWithoutStalled(v, s, win)
+	chosen, decided := e.pickWithoutStalled(v, s, winner)
 	if !decided {
 		return wait("waiting for a quorum to seal epoch %d without the leader that stalled", c.Epoch)
 	}
-	if chosen.Node != win.Node {
-		win = chosen
+	if chosen.Node != winner.Node {
+		winner = chosen
 		rule = RuleSitOut
 	}
 
@@ -282,7 +285,7 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 
 	next := c.clone()
 	next.Phase = PhaseElected
-	next.Leader = win.Node
+	next.Leader = winner.Node
 	next.Prefer = ""
 	if c.isJoint() {
 		next.MembershipVersion = c.nextMembershipVersion() // outrank any membership logged by an earlier leader
@@ -291,7 +294,7 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 		Kind:    Elect,
 		Cluster: next,
 		Rule:    rule,
-		Reason:  fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule.Explain()),
+		Reason:  fmt.Sprintf("%s leads epoch %d: %s", winner.Node, c.Epoch, rule.Explain()),
 	}
 }
 
@@ -299,13 +302,13 @@ func (e *Elector) decideElection(v View, s Self, win Member, rule Rule) Step {
 func (e *Elector) stepElected(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
-	top := highestSealed(v, s)
-	if top > c.Epoch && !s.LinkUp {
+	highest := highestSealed(v, s)
+	if highest > c.Epoch && !s.LinkUp {
 		if s.Sealed > c.Epoch && !s.isVoter(c) {
 			// This learner has sealed a higher epoch and cannot follow, so it starts an election.
 			voters = append(voters, Member{Node: s.Node, Incarnation: s.Incarnation})
 		}
-		return e.startElection(v, s, voters, alreadySealedReason(top))
+		return e.startElection(v, s, voters, alreadySealedReason(highest))
 	}
 	if s.Sealed < c.Epoch && !s.LinkUp {
 		// A node that missed the election still seals the epoch. If ZooKeeper is wiped later, only
@@ -314,9 +317,9 @@ func (e *Elector) stepElected(v View, s Self) Step {
 	}
 
 	if c.Leader == "" {
-		if st, ok := e.awaitMembers("first", voters, c.Replicas); !ok {
-			st.Reason += recoveryAdvice(v)
-			return st
+		if step, ok := e.awaitMembers("first", voters, c.Replicas); !ok {
+			step.Reason += recoveryAdvice(v)
+			return step
 		}
 		return e.startElection(v, s, voters, "a quorum of members is running")
 	}
@@ -387,15 +390,15 @@ func (e *Elector) suspicionReason(v View, s Self) string {
 	if s.Following == c.Epoch && s.LinkUp {
 		return ""
 	}
-	m, ok := v.findMember(c.Leader)
+	leader, registered := v.findMember(c.Leader)
 	switch {
 	case s.LinkDead == c.Epoch:
 		return "the replication connection failed"
-	case !ok:
+	case !registered:
 		return c.Leader + " has no ZooKeeper session"
-	case m.Suspect == c.Epoch:
+	case leader.Suspect == c.Epoch:
 		return c.Leader + " has resigned"
-	case m.Address == "" && e.heldFor("address", timerKey(v), e.cfg.ElectionTimeout):
+	case leader.Address == "" && e.heldFor("address", timerKey(v), e.cfg.ElectionTimeout):
 		return c.Leader + " did not start leading in time"
 	}
 	return ""
@@ -404,21 +407,21 @@ func (e *Elector) suspicionReason(v View, s Self) string {
 // startElection returns the step that starts the next epoch. The node waits one election timeout
 // for each node that precedes it in the `order` list.
 func (e *Elector) startElection(v View, s Self, order []Member, why string) Step {
-	top := max(highestSealed(v, s), v.Cluster.Epoch, e.decided.epoch)
+	highest := max(highestSealed(v, s), v.Cluster.Epoch, e.decided.epoch)
 	if !e.isMyTurn("start", timerKey(v), order, s) {
-		return wait("waiting for %s to start the election for epoch %d: %s", firstNodeID(order), top+1, why)
+		return wait("waiting for %s to start the election for epoch %d: %s", firstNodeID(order), highest+1, why)
 	}
-	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster, top, "", e.cfg.NewID()), Reason: why}
+	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster, highest, "", e.cfg.NewID()), Reason: why}
 }
 
-// NextElection returns the cluster znode that starts an election for an epoch above both c.Epoch
-// and `top`. The preferred node, if not "", wins a tie. The ballot must be unique.
-func NextElection(c Cluster, top record.Epoch, prefer, ballot string) Cluster {
-	w := c.clone()
-	w.Ballot = ballot
-	w.Epoch = max(top, c.Epoch) + 1
-	w.Phase = PhaseSealing
-	w.Leader = ""
-	w.Prefer = prefer
-	return w
+// NextElection returns the cluster znode that starts an election for an epoch above both c.Epoch and
+// highest. The preferred node, if not "", wins a tie. The ballot must be unique.
+func NextElection(c Cluster, highest record.Epoch, prefer, ballot string) Cluster {
+	next := c.clone()
+	next.Ballot = ballot
+	next.Epoch = max(highest, c.Epoch) + 1
+	next.Phase = PhaseSealing
+	next.Leader = ""
+	next.Prefer = prefer
+	return next
 }

@@ -83,9 +83,9 @@ func Diagnose(v View) Outage {
 func DiagnoseResponding(v View, responds func(Member) bool) Outage {
 	registered := v.Members
 	v.Members = slices.DeleteFunc(slices.Clone(registered), func(m Member) bool { return !responds(m) })
-	o := Diagnose(v)
-	if !o.TooFewNodes {
-		return o
+	outage := Diagnose(v)
+	if !outage.TooFewNodes {
+		return outage
 	}
 
 	conf, down := v.shortConfiguration()
@@ -98,17 +98,17 @@ func DiagnoseResponding(v View, responds func(Member) bool) Outage {
 		}
 	}
 	if len(silent) == 0 {
-		return o
+		return outage
 	}
 
 	responding := len(filterMembers(conf, v.nodes()))
-	o.Cause = fmt.Sprintf("%d of %d members respond, %d required", responding, conf.Replicas, quorum.Size(conf.Replicas))
-	o.Remedy = "check that this host can resolve and reach " + strings.Join(silent, " and ") + ", which ZooKeeper lists as running"
+	outage.Cause = fmt.Sprintf("%d of %d members respond, %d required", responding, conf.Replicas, quorum.Size(conf.Replicas))
+	outage.Remedy = "check that this host can resolve and reach " + strings.Join(silent, " and ") + ", which ZooKeeper lists as running"
 	if len(stopped) > 0 {
-		o.Remedy += ", or start " + strings.Join(stopped, " or ")
+		outage.Remedy += ", or start " + strings.Join(stopped, " or ")
 	}
-	o.Remedy += "; do not delete any data"
-	return o
+	outage.Remedy += "; do not delete any data"
+	return outage
 }
 
 // recoveryAdvice returns recovery instructions to append to a Wait reason if data was lost.
@@ -138,6 +138,8 @@ func (c Cluster) allMembersIn(nodes []Member) bool {
 	return len(current) >= c.Replicas && len(outgoing) >= c.Outgoing.Replicas
 }
 
+// filterMembers returns the nodes whose IDs are in the configuration, regardless of their
+// incarnations.
 func filterMembers(conf Configuration, nodes []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool {
 		_, isMember := conf.Members[m.Node]
@@ -158,6 +160,7 @@ func (v View) shortConfiguration() (conf Configuration, down []string) {
 	})
 }
 
+// tooFewNodes describes the outage in which less than a quorum of the members is running.
 func (v View) tooFewNodes() Outage {
 	conf, down := v.shortConfiguration()
 	running := len(filterMembers(conf, v.nodes()))
@@ -189,21 +192,21 @@ func (v View) describeNewDisks() string {
 
 // describeDataLoss explains why the sealed voters cannot elect a leader.
 func (v View) describeDataLoss(sealed []Member) string {
-	var have record.LogEnd
+	var usableEnd record.LogEnd
 	text := "no running voter has an intact log"
-	if able := candidates(sealed); len(able) > 0 {
-		win, _ := bestCandidate(able, "")
-		have = win.logEnd()
-		text = fmt.Sprintf("the newest usable log (%s) ends at %v", win.Node, win.logEnd())
+	if usable := candidates(sealed); len(usable) > 0 {
+		best, _ := bestCandidate(usable, "")
+		usableEnd = best.logEnd()
+		text = fmt.Sprintf("the newest usable log (%s) ends at %v", best.Node, best.logEnd())
 	}
 	var lost []string
 	for _, m := range slices.Concat(sealed, sealedFor(v.learners(), v.Cluster)) {
 		switch {
-		case have.Before(m.Loss.Known):
+		case usableEnd.Before(m.Loss.Known):
 			lost = append(lost, fmt.Sprintf("the log of %s is corrupt (it previously ended at %v)", m.Node, m.Loss.Known))
-		case have.Before(m.knownEnd()):
+		case usableEnd.Before(m.knownEnd()):
 			lost = append(lost, fmt.Sprintf("the log of learner %s ends at %v", m.Node, m.logEnd()))
-		case have.Before(m.Loss.Possible):
+		case usableEnd.Before(m.Loss.Possible):
 			lost = append(lost, fmt.Sprintf("the log of %s is corrupt or incomplete (it may have reached %v)", m.Node, m.Loss.Possible))
 		}
 	}
@@ -240,29 +243,29 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		return c, "", ErrTooFewNodes
 	}
 
-	top := highestSealed(v, Self{})
+	highest := highestSealed(v, Self{})
 	for _, o := range offers {
-		top = max(top, o.End.Epoch) // a disk without a META file reports no sealed epoch
+		highest = max(highest, o.End.Epoch) // a disk without a META file reports no sealed epoch
 	}
 	// After a ZooKeeper wipe, an absent member may have a higher epoch and a newer membership.
 	absentAfterWipe := c.Restored && !c.allMembersIn(nodes)
-	mayBeStale := top > 0 && (!v.Exists || absentAfterWipe)
+	mayBeStale := highest > 0 && (!v.Exists || absentAfterWipe)
 	if mayBeStale {
-		top += standaloneEpochGap
+		highest += standaloneEpochGap
 	}
 
 	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
 	conf, target := c.forcedConfiguration(nodes, offers)
 	nodes = filterMembers(conf, nodes)
 	membership := Membership{Replicas: conf.Replicas, Version: c.MembershipVersion, Target: target}
-	next := NextElection(c.WithMembership(membership), top, "", ballot)
+	next := NextElection(c.WithMembership(membership), highest, "", ballot)
 	for id := range conf.Members {
 		next.Members[id] = ""
 	}
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
 		next.Members[m.Node] = m.Incarnation
 	}
-	next.Restored = v.Exists || top > 0
+	next.Restored = v.Exists || highest > 0
 	if next.MembershipVersion > 0 || target != nil || mayBeStale {
 		next.MembershipVersion = next.nextMembershipVersion() // outrank all logged memberships
 	}
@@ -286,13 +289,14 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 // member, or was started with a different cluster size.
 func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok bool) {
 	v.Cluster = v.Cluster.clone()
-	if _, is := v.Cluster.Members[m.Node]; !is {
+	if _, isMember := v.Cluster.Members[m.Node]; !isMember {
 		v.Cluster.Members[m.Node] = ""
 	}
 	if len(v.Cluster.Members) > v.Cluster.Replicas || m.Replicas != v.Cluster.Replicas {
 		return c, false
 	}
-	v.Members = append(slices.DeleteFunc(slices.Clone(v.Members), func(o Member) bool { return o.Node == m.Node }), m)
+	others := slices.DeleteFunc(slices.Clone(v.Members), func(other Member) bool { return other.Node == m.Node })
+	v.Members = append(others, m)
 	c, _, err := Force(v, map[string]Offer{m.Node: {End: end}}, "", ballot)
 	return c, err == nil
 }
@@ -300,13 +304,13 @@ func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok 
 // forcedConfiguration returns the members after a forced recovery, including the node with the
 // newest log. It also returns the target of an unfinished membership change, or nil. The nodes must
 // be sorted by offered log, newest first.
-func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (conf Configuration, wanted []string) {
+func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (conf Configuration, target []string) {
 	conf = c.configuration()
-	newest := offers[filterMembers(conf, nodes)[0].Node]
+	bestMemberOffer := offers[filterMembers(conf, nodes)[0].Node]
 	for _, m := range nodes {
 		_, leaves := c.Outgoing.Members[m.Node]
 		switch {
-		case compareOffers(offers[m.Node], newest) <= 0:
+		case compareOffers(offers[m.Node], bestMemberOffer) <= 0:
 			return conf, nil
 		case leaves:
 			return c.Outgoing, nil
@@ -319,6 +323,7 @@ func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (c
 	return conf, nil
 }
 
+// hasRunningLeader reports whether a running node leads the epoch. Only a leader publishes an address.
 func (v View) hasRunningLeader(epoch record.Epoch) bool {
 	return slices.ContainsFunc(v.nodes(), func(m Member) bool { return m.Address != "" && m.Sealed == epoch })
 }

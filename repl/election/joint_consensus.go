@@ -106,8 +106,11 @@ func (c Cluster) isJoint() bool { return c.Outgoing.Replicas > 0 }
 // nextMembershipVersion returns the version for the next membership. Its high bits hold the epoch,
 // so it exceeds every version written by earlier leaders, even if ZooKeeper has lost them.
 func (c Cluster) nextMembershipVersion() uint64 {
-	return max(c.MembershipVersion+1, uint64(c.Epoch)<<20)
+	return max(c.MembershipVersion+1, uint64(c.Epoch)<<versionEpochShift)
 }
+
+// versionEpochShift is the position of the epoch in a membership version, in bits.
+const versionEpochShift = 20
 
 // enterJoint starts joint consensus: commits and elections need a quorum of both the old and the
 // new members. It first waits for the learners to catch up. That avoids stalling producers and is
@@ -153,7 +156,7 @@ func enterJoint(c Cluster, s Self) Step {
 // joint membership. If the leader itself is removed, the same write starts an election.
 func (e *Elector) leaveJoint(c Cluster, s Self) Step {
 	if !s.Followers.MembershipCommitted {
-		e.wake = e.cfg.ElectionTimeout / 100
+		e.wake = e.cfg.ElectionTimeout / 100 // poll for the commit
 		return wait("membership change: waiting for a quorum of both the old members (%s) and the new members (%s) to commit it",
 			joinIDs(c.Outgoing.Members), joinIDs(c.Members))
 	}
@@ -175,10 +178,10 @@ func (e *Elector) restoreMembership(v View, s Self) Step {
 	if s.LinkUp {
 		return wait("waiting for the leader to restore the cluster state in ZooKeeper")
 	}
-	top := max(highestSealed(v, s), e.decided.epoch)
+	highest := max(highestSealed(v, s), e.decided.epoch)
 	return Step{
 		Kind:    StartElection,
-		Cluster: NextElection(v.Cluster.WithMembership(s.LoggedMembership), top, "", e.cfg.NewID()),
+		Cluster: NextElection(v.Cluster.WithMembership(s.LoggedMembership), highest, "", e.cfg.NewID()),
 		Reason:  "ZooKeeper was rolled back; restored the members " + joinIDs(s.LoggedMembership.Members),
 	}
 }

@@ -128,11 +128,11 @@ type Loop struct {
 }
 
 // NewLoop returns the election loop for a node. It reads the initial log state from the host.
-func NewLoop(cfg Config, parts Host, self Self) *Loop {
+func NewLoop(cfg Config, host Host, self Self) *Loop {
 	cfg = cfg.withDefaults()
 	l := &Loop{
 		Self:    self,
-		host:    parts,
+		host:    host,
 		elector: New(cfg),
 		timeout: cfg.ElectionTimeout,
 		newID:   cfg.NewID,
@@ -141,6 +141,7 @@ func NewLoop(cfg Config, parts Host, self Self) *Loop {
 	return l
 }
 
+// SetView replaces the loop's view of ZooKeeper. A leader also adopts the membership in the view.
 func (l *Loop) SetView(v View) {
 	l.View = v
 	l.syncMembership()
@@ -200,25 +201,26 @@ func (l *Loop) refreshSelf() {
 
 // nextWake returns the delay until the earliest timer of the elector or the loop expires. It is at
 // most about one second.
-func (l *Loop) nextWake(now time.Time, wake time.Duration) time.Duration {
-	d := time.Second
-	if wake > 0 {
-		d = min(d, wake)
+func (l *Loop) nextWake(now time.Time, electorWake time.Duration) time.Duration {
+	delay := time.Second
+	if electorWake > 0 {
+		delay = min(delay, electorWake)
 	}
-	for _, at := range []time.Time{l.retryAt, l.ineligibleUntil} {
-		if left := at.Sub(now); left > 0 {
-			d = min(d, left)
+	for _, deadline := range []time.Time{l.retryAt, l.ineligibleUntil} {
+		if left := deadline.Sub(now); left > 0 {
+			delay = min(delay, left)
 		}
 	}
 	if l.Self.Leading != 0 {
-		d = min(d, l.stallInterval())
+		delay = min(delay, l.stallInterval())
 	}
 	if l.Self.Donor {
-		d = min(d, l.timeout/20) // poll: no event signals that a donor's followers have caught up
+		delay = min(delay, l.timeout/20) // poll: no event signals that a donor's followers have caught up
 	}
-	return d + time.Millisecond
+	return delay + time.Millisecond
 }
 
+// executeStep performs a step. It sets l.changed if another decision must follow at once.
 func (l *Loop) executeStep(s Step) {
 	switch s.Kind {
 	case Seal:
@@ -296,7 +298,10 @@ func (l *Loop) becomeCandidate(s Step, c Cluster) {
 
 // clearCandidacy withdraws the node's candidacy. A seal counts in only one election, even if the
 // node then fails to start leading.
-func (l *Loop) clearCandidacy() { l.Self.SealedHere, l.Self.SealedFor = 0, "" }
+func (l *Loop) clearCandidacy() {
+	l.Self.SealedHere = 0
+	l.Self.SealedFor = ""
+}
 
 // writeCluster starts a write to the cluster znode, unless a write is in flight or the retry delay
 // has not passed.
@@ -323,6 +328,7 @@ func (l *Loop) writeCluster(s Step) {
 	})
 }
 
+// startLeading stops following and leads the epoch. The node resigns if the host cannot lead.
 func (l *Loop) startLeading(epoch record.Epoch) {
 	l.stopFollowing()
 	if !l.ensureClusterID() {
@@ -366,6 +372,7 @@ func (l *Loop) ensureClusterID() bool {
 	return true
 }
 
+// LeaveRoles stops leading and following.
 func (l *Loop) LeaveRoles(why string) {
 	l.StepDown(why)
 	l.stopFollowing()
@@ -421,33 +428,33 @@ func (l *Loop) LinkIsDead() {
 }
 
 // ReplaceLog stops following and then runs the callback, which must replace the log.
-func (l *Loop) ReplaceLog(put func() (ok bool)) {
+func (l *Loop) ReplaceLog(replace func() (ok bool)) {
 	l.stopFollowing()
-	if put() {
+	if replace() {
 		l.reloadLogState()
 	}
 }
 
 // InstallSnapshot is like ReplaceLog for a snapshot received in the given epoch. If a higher epoch
 // was sealed, it returns false and keeps the log, because an election may rely on the log's end.
-func (l *Loop) InstallSnapshot(epoch record.Epoch, put func() (ok bool)) (may bool) {
+func (l *Loop) InstallSnapshot(epoch record.Epoch, replace func() (ok bool)) (allowed bool) {
 	l.ReplaceLog(func() bool {
-		may = l.host.SealedEpoch() == epoch
-		if !may || !put() {
+		allowed = l.host.SealedEpoch() == epoch
+		if !allowed || !replace() {
 			return false
 		}
 		l.clearDamage()
 		return true
 	})
-	return may
+	return allowed
 }
 
 // reloadLogState copies the log's end, identity and membership into Self.
 func (l *Loop) reloadLogState() {
 	l.Self.LastEpoch, l.Self.End = l.host.Log()
 	l.Self.Incarnation, l.Self.Loss = l.host.Identity()
-	if h, ok := l.host.LoggedMembership(); ok {
-		l.Self.LoggedMembership = h
+	if membership, ok := l.host.LoggedMembership(); ok {
+		l.Self.LoggedMembership = membership
 	}
 }
 
@@ -468,6 +475,7 @@ func (l *Loop) SuspendCandidacy(why string) {
 func (l *Loop) updateEligibility(now time.Time) {
 	switch {
 	case l.Self.Ineligible == "" || now.Before(l.ineligibleUntil):
+		// There is no expired suspension.
 	case l.UnhealthyReason != "" && l.Self.Leading == 0:
 		l.SuspendCandidacy(l.UnhealthyReason)
 	default:

@@ -18,12 +18,12 @@ type Flushed struct {
 type Progress map[string]Flushed
 
 // Merge returns a map with the newer entry for each node. It does not modify its inputs.
-func (p Progress) Merge(o Progress) Progress {
+func (p Progress) Merge(other Progress) Progress {
 	merged := Progress{}
 	maps.Copy(merged, p)
-	for node, f := range o {
-		if merged[node].End.Before(f.End) {
-			merged[node] = f
+	for node, flushed := range other {
+		if merged[node].End.Before(flushed.End) {
+			merged[node] = flushed
 		}
 	}
 	return merged
@@ -37,6 +37,8 @@ type baseline struct {
 	sealed record.Epoch
 }
 
+// update records the log end and the sealed epoch on the first call, and whenever the log end has
+// changed.
 func (b *baseline) update(s Self, sealed record.Epoch) {
 	if !b.set || b.end != s.logEnd() {
 		*b = baseline{set: true, end: s.logEnd(), sealed: sealed}
@@ -44,33 +46,33 @@ func (b *baseline) update(s Self, sealed record.Epoch) {
 }
 
 // rollbackEvidence describes the evidence that the node's data directory was replaced by an older
-// copy, or returns "". `sealed` is the node's highest sealed epoch, and `base` is the epoch that
+// copy, or returns "". sealed is the node's highest sealed epoch, and baselineEpoch is the epoch that
 // was sealed when the log last changed.
 //
 // The sealed epoch never decreases. A log may shrink only after a later seal, a storage fault
 // recorded in Self.Loss, or a forced recovery. A forced recovery invalidates the evidence of
 // earlier epochs.
-func rollbackEvidence(v View, s Self, sealed, base record.Epoch) string {
+func rollbackEvidence(v View, s Self, sealed, baselineEpoch record.Epoch) string {
 	c := v.Cluster
 	flushed := v.Progress[s.Node]
 	applies := flushed.Incarnation == s.Incarnation && flushed.End.Epoch >= c.Forced.Epoch
-	mayHaveShrunk := base > flushed.End.Epoch
+	mayHaveShrunk := baselineEpoch > flushed.End.Epoch
 	formerEnd := s.logEnd().Max(s.Loss.Possible)
 	if applies && !mayHaveShrunk && formerEnd.Before(flushed.End) {
 		return fmt.Sprintf("%s had flushed its log up to %v, but the log now ends at %v", s.Node, flushed.End, s.logEnd())
 	}
 
-	seen := sealed
+	knownSealed := sealed
 	if c.Leader == s.Node && s.isVoter(c) {
-		seen = max(seen, c.Epoch)
+		knownSealed = max(knownSealed, c.Epoch)
 	}
 	for _, m := range v.Members {
 		if s.owns(m) {
-			seen = max(seen, m.Sealed)
+			knownSealed = max(knownSealed, m.Sealed)
 		}
 	}
-	if seen > sealed {
-		return fmt.Sprintf("%s had sealed epoch %d, but its data directory is at epoch %d", s.Node, seen, sealed)
+	if knownSealed > sealed {
+		return fmt.Sprintf("%s had sealed epoch %d, but its data directory is at epoch %d", s.Node, knownSealed, sealed)
 	}
 	return ""
 }

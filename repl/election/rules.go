@@ -16,16 +16,16 @@ func wait(format string, args ...any) Step {
 }
 
 func waitForOperator(format string, args ...any) Step {
-	st := wait(format, args...)
-	st.NeedsOperator = true
-	return st
+	step := wait(format, args...)
+	step.NeedsOperator = true
+	return step
 }
 
 // offerRecovery adds the command for a forced recovery to a Wait step.
-func offerRecovery(st Step) Step {
-	st.Reason += ": " + forceCommand
-	st.Forcible = true
-	return st
+func offerRecovery(step Step) Step {
+	step.Reason += ": " + forceCommand
+	step.Forcible = true
+	return step
 }
 
 func refuse(format string, args ...any) Step {
@@ -48,19 +48,19 @@ func timerKey(v View) string { return fmt.Sprintf("%d/%d", v.Version, v.Cluster.
 
 // heldFor reports whether the named condition has been true for the given duration. If not, it
 // schedules a wake-up. A different key restarts the timer.
-func (e *Elector) heldFor(name, key string, d time.Duration) bool {
-	c, ok := e.since[name]
-	if !ok || c.key != key {
-		c = condition{key: key, at: e.now}
+func (e *Elector) heldFor(name, key string, duration time.Duration) bool {
+	timer, ok := e.since[name]
+	if !ok || timer.key != key {
+		timer = condition{key: key, at: e.now}
 	}
-	c.touched = true
-	e.since[name] = c
-	left := d - e.now.Sub(c.at)
-	if left <= 0 {
+	timer.touched = true
+	e.since[name] = timer
+	remaining := duration - e.now.Sub(timer.at)
+	if remaining <= 0 {
 		return true
 	}
-	if e.wake == 0 || left < e.wake {
-		e.wake = left
+	if e.wake == 0 || remaining < e.wake {
+		e.wake = remaining
 	}
 	return false
 }
@@ -90,8 +90,8 @@ func (e *Elector) awaitMembers(name string, members []Member, replicas int) (Ste
 
 // countDisks returns the number of members that have a registered incarnation.
 func countDisks(members map[string]string) (n int) {
-	for _, inc := range members {
-		if inc != "" {
+	for _, incarnation := range members {
+		if incarnation != "" {
 			n++
 		}
 	}
@@ -100,11 +100,11 @@ func countDisks(members map[string]string) (n int) {
 
 // highestSealed returns the highest epoch that this node or any running node has sealed.
 func highestSealed(v View, s Self) record.Epoch {
-	top := s.Sealed
+	highest := s.Sealed
 	for _, m := range v.Members {
-		top = max(top, m.Sealed)
+		highest = max(highest, m.Sealed)
 	}
-	return top
+	return highest
 }
 
 // sealedFor returns the candidates and witnesses that have sealed the current epoch and ballot.
@@ -164,12 +164,12 @@ func awaitsTransferTarget(voters, sealed []Member, prefer string) bool {
 // voters. The election waits briefly for this voter, which may have confirmed messages as a
 // standalone node.
 func findNewerLog(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
-	var top record.Epoch
+	var newestSealed record.Epoch
 	for _, m := range sealed {
-		top = max(top, m.LastEpoch)
+		newestSealed = max(newestSealed, m.LastEpoch)
 	}
 	for _, m := range voters {
-		if m.Sealed < epoch && m.LastEpoch > top {
+		if m.Sealed < epoch && m.LastEpoch > newestSealed {
 			return m, true
 		}
 	}
@@ -179,22 +179,23 @@ func findNewerLog(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 // bestCandidate picks the leader among the sealed voters, and returns the rule that decided. It
 // compares the logs first, then the transfer target, the weight and the join order.
 func bestCandidate(sealed []Member, prefer string) (Member, Rule) {
-	win := sealed[0]
+	winner := sealed[0]
 	rule := RuleOnlyCandidate
 	for _, m := range sealed[1:] {
-		if better, _ := compareCandidates(m, win, prefer); better {
-			win = m
+		if better, _ := compareCandidates(m, winner, prefer); better {
+			winner = m
 		}
 	}
+	// Report the rule that separates the winner from its closest rival.
 	for _, m := range sealed {
-		if m.Node == win.Node {
+		if m.Node == winner.Node {
 			continue
 		}
-		if _, why := compareCandidates(win, m, prefer); ruleRank(why) < ruleRank(rule) {
-			rule = why
+		if _, decidedBy := compareCandidates(winner, m, prefer); ruleRank(decidedBy) < ruleRank(rule) {
+			rule = decidedBy
 		}
 	}
-	return win, rule
+	return winner, rule
 }
 
 // Rule is the criterion that decided an election. The values appear in logs, events and reports.
@@ -236,6 +237,8 @@ func (r Rule) Explain() string {
 // ruleRank returns a rule's precedence. Rules that are applied first have a higher rank.
 func ruleRank(rule Rule) int { return len(rules) - slices.Index(rules, rule) }
 
+// compareCandidates reports whether a is a better leader than b, and returns the first rule that
+// distinguishes them.
 func compareCandidates(a, b Member, prefer string) (bool, Rule) {
 	switch {
 	case a.LastEpoch != b.LastEpoch:

@@ -107,12 +107,12 @@ func (l *Loop) checkProgress(now time.Time) {
 }
 
 func describeStall(s Self, limit time.Duration) string {
-	o := s.Followers.Progress
+	progress := s.Followers.Progress
 	symptom := "its records are not committed, although the other members connect to it"
 	switch {
-	case !o.Uncommitted():
+	case !progress.Uncommitted():
 		symptom = "its log is committed, but clients receive no receipts"
-	case len(o.Followers) < o.Required:
+	case len(progress.Followers) < progress.Required:
 		symptom = "the other members are running but do not connect to it"
 	}
 	return fmt.Sprintf("%s has made no progress for %s: %s", s.Node, limit, symptom)
@@ -144,14 +144,14 @@ func (l *Loop) successors() (running, listed []Member) {
 // followers replace it while it waits for their acks.
 func (l *Loop) recordStall() {
 	s := &l.Self
-	f := l.host.Followers()
-	if f.Confirmed {
+	followers := l.host.Followers()
+	if followers.Confirmed {
 		s.Confirmed = s.Leading
 	}
 	if s.Stalled != "" {
 		l.host.ReportResignation(s.Stalled)
 	}
-	waitsForAcks := f.Progress.Uncommitted() && f.Progress.Required > 0
+	waitsForAcks := followers.Progress.Uncommitted() && followers.Progress.Required > 0
 	if s.Stalled != "" || waitsForAcks && !s.Donor {
 		s.Stall = Stall{Epoch: s.Leading, Count: countStalls(l.View, *s) + 1}
 	}
@@ -174,12 +174,12 @@ func (e *Elector) backsOff(v View, s Self) bool {
 // logs nor their seals count, so the result is as safe as that of an election that they have missed.
 // The caller passes the winner among all sealed voters, which is returned if the others cannot elect.
 // decided is false while the election waits for more seals.
-func (e *Elector) pickWithoutStalled(v View, s Self, overall Member) (win Member, decided bool) {
+func (e *Elector) pickWithoutStalled(v View, s Self, overall Member) (winner Member, decided bool) {
 	electorate := v.electorate(newestConfirmed(v, s))
 	sealed := sealedFor(electorate, v.Cluster)
-	win, _, ok := v.pickWinner(sealed)
+	winner, _, ok := v.pickWinner(sealed)
 	if ok {
-		return win, true
+		return winner, true
 	}
 	awaitsSeals := len(sealed) < len(electorate)
 	if awaitsSeals && !e.heldFor("sit out", timerKey(v), sitOutTimeouts*e.cfg.ElectionTimeout) {
@@ -193,20 +193,20 @@ func (e *Elector) pickWithoutStalled(v View, s Self, overall Member) (win Member
 // stalled last. A stalled voter that remains loses every tie. The target of a transfer never sits out.
 func (v View) electorate(confirmed record.Epoch) []Member {
 	c := v.Cluster
-	able := slices.DeleteFunc(v.voters(), func(m Member) bool { return !m.canSeal(c) })
+	eligible := slices.DeleteFunc(v.voters(), func(m Member) bool { return !m.canSeal(c) })
 	var stalled []Member
-	for i, m := range able {
+	for i, m := range eligible {
 		if m.Stall.isCurrent(confirmed) && m.Node != c.Prefer {
-			able[i].Weight = math.MinInt32
+			eligible[i].Weight = math.MinInt32
 			stalled = append(stalled, m)
 		}
 	}
 	slices.SortFunc(stalled, func(a, b Member) int { return cmp.Compare(b.Stall.Epoch, a.Stall.Epoch) })
-	for _, out := range stalled {
-		rest := slices.DeleteFunc(slices.Clone(able), func(m Member) bool { return m.Node == out.Node })
+	for _, excluded := range stalled {
+		rest := slices.DeleteFunc(slices.Clone(eligible), func(m Member) bool { return m.Node == excluded.Node })
 		if c.hasQuorum(rest) {
-			able = rest
+			eligible = rest
 		}
 	}
-	return able
+	return eligible
 }

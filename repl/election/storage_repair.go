@@ -92,6 +92,8 @@ func (l *Loop) applyForced(f Forced) {
 	l.clearLoss(func() { l.forced = f.Epoch })
 }
 
+// quarantineLog stops leading and following, withdraws the candidacy, and replaces the log with an
+// empty one. It reports whether it succeeded. See [Repairer.Quarantine] for newDisk.
 func (l *Loop) quarantineLog(why string, newDisk bool) bool {
 	l.LeaveRoles(why)
 	l.clearCandidacy()
@@ -123,9 +125,9 @@ func (l *Loop) clearLoss(done func()) {
 
 // MarkCorrupt stops leading and following. The node votes only as a witness until it has received
 // another node's log. The position is just past the start of the corruption, or 0 if unknown.
-func (l *Loop) MarkCorrupt(cause string, after record.Position) {
+func (l *Loop) MarkCorrupt(cause string, damagedAt record.Position) {
 	s := &l.Self
-	s.DamagedAt = max(s.DamagedAt, after)
+	s.DamagedAt = max(s.DamagedAt, damagedAt)
 	if s.Damaged == "" {
 		s.Damaged = damagedLog + ": " + cause
 		l.resignDamaged()
@@ -141,6 +143,8 @@ func (l *Loop) LeaderFailed() {
 
 const damagedLog = "its log is corrupt"
 
+// resignDamaged stops leading and following, and suspends the candidacy. A leader that was ready
+// records its commit position in Self.LastCommit.
 func (l *Loop) resignDamaged() {
 	s := &l.Self
 	if epoch := s.Leading; epoch != 0 {

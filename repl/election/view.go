@@ -64,12 +64,13 @@ func (c Cluster) Membership() Membership {
 	}
 }
 
-func (c Cluster) WithMembership(r Membership) Cluster {
-	c.Replicas = r.Replicas
-	c.Members = r.Members
-	c.Outgoing = r.Outgoing
-	c.MembershipVersion = r.Version
-	c.Target = r.Target
+// WithMembership returns a copy of the cluster with the given membership. The Members map is copied.
+func (c Cluster) WithMembership(membership Membership) Cluster {
+	c.Replicas = membership.Replicas
+	c.Members = membership.Members
+	c.Outgoing = membership.Outgoing
+	c.MembershipVersion = membership.Version
+	c.Target = membership.Target
 	return c.clone()
 }
 
@@ -77,6 +78,8 @@ func (c Cluster) configuration() Configuration {
 	return Configuration{Replicas: c.Replicas, Members: c.Members}
 }
 
+// votingIncarnation returns the node's incarnation in the current configuration, or else in the
+// outgoing one. It returns "" for a learner and for a non-member.
 func (c Cluster) votingIncarnation(node string) string {
 	return cmp.Or(c.Members[node], c.Outgoing.Members[node])
 }
@@ -172,7 +175,7 @@ func (v View) CountVoters(except string) int {
 func (v View) nodes() []Member {
 	var out []Member
 	for _, m := range v.Members {
-		if n, _ := v.findMember(m.Node); n.Sequence == m.Sequence {
+		if newest, _ := v.findMember(m.Node); newest.Sequence == m.Sequence {
 			out = append(out, m)
 		}
 	}
@@ -183,18 +186,18 @@ func (v View) nodes() []Member {
 // ApplyWrite applies a successful write to the view without waiting for the watch. The caller
 // passes the view's Version and Reads from before the write. ApplyWrite does nothing if either has
 // changed, because the view is then newer than the write.
-func (v *View) ApplyWrite(st Step, version int32, reads uint64) {
+func (v *View) ApplyWrite(step Step, version int32, reads uint64) {
 	if v.Reads != reads {
 		return
 	}
 	switch {
-	case st.Kind == CreateCluster && !v.Exists:
+	case step.Kind == CreateCluster && !v.Exists:
 		v.Version = 0
 		v.Exists = true
-		v.Cluster = st.Cluster
-	case st.Kind != CreateCluster && v.Exists && v.Version == version:
+		v.Cluster = step.Cluster
+	case step.Kind != CreateCluster && v.Exists && v.Version == version:
 		v.Version = version + 1
-		v.Cluster = st.Cluster
+		v.Cluster = step.Cluster
 	}
 }
 
@@ -247,12 +250,12 @@ func (s Self) leaderMembership() Membership {
 	}
 }
 
-func (s *Self) setLeaderMembership(r Membership) {
-	s.Size = r.Replicas
-	s.Voters = r.Members
-	s.Outgoing = r.Outgoing
-	s.MembershipVersion = r.Version
-	s.Target = r.Target
+func (s *Self) setLeaderMembership(membership Membership) {
+	s.Size = membership.Replicas
+	s.Voters = membership.Members
+	s.Outgoing = membership.Outgoing
+	s.MembershipVersion = membership.Version
+	s.Target = membership.Target
 }
 
 // HasNewerMembership reports whether the node's log has a newer membership than the cluster znode.

@@ -32,6 +32,8 @@ func (m Member) logEnd() record.LogEnd {
 	return record.LogEnd{Epoch: m.LastEpoch, Position: record.Position(m.Position)}
 }
 
+// isWitness reports whether the member has sealed a ballot and has published a loss instead of a log
+// position.
 func (m Member) isWitness() bool {
 	return m.Position < 0 && m.Ballot != "" && m.Loss != record.Loss{}
 }
@@ -52,26 +54,26 @@ func candidates(sealed []Member) []Member {
 // pickWinner returns the best candidate among the sealed voters, and the deciding rule. ok is true
 // only if the candidate provably has every committed record. See "Storage faults" in the package
 // comment.
-func (v View) pickWinner(sealed []Member) (win Member, rule Rule, ok bool) {
+func (v View) pickWinner(sealed []Member) (winner Member, rule Rule, ok bool) {
 	c := v.Cluster
-	able := candidates(sealed)
-	if len(able) == 0 || !c.hasQuorum(sealed) {
-		return win, "", false
+	electable := candidates(sealed)
+	if len(electable) == 0 || !c.hasQuorum(sealed) {
+		return winner, "", false
 	}
 
-	win, rule = bestCandidate(able, c.Prefer)
+	winner, rule = bestCandidate(electable, c.Prefer)
 	covered := slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool {
-		return win.logEnd().Before(m.Loss.Possible)
+		return winner.logEnd().Before(m.Loss.Possible)
 	})
 	if c.hasQuorum(covered) {
-		return win, rule, true
+		return winner, rule, true
 	}
 
 	// A learner may have been a voter before a ZooKeeper rollback, so its log also counts here.
 	all := slices.Concat(sealed, sealedFor(v.learners(), c))
-	knownLoss := slices.ContainsFunc(all, func(m Member) bool { return win.logEnd().Before(m.knownEnd()) })
+	knownLoss := slices.ContainsFunc(all, func(m Member) bool { return winner.logEnd().Before(m.knownEnd()) })
 	allSealed := len(c.absentNodes(all)) == 0
-	return win, rule, allSealed && !knownLoss
+	return winner, rule, allSealed && !knownLoss
 }
 
 // absentNodes returns the sorted IDs of the voters and learners that are missing from the list.

@@ -116,7 +116,10 @@ func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 
 // Lost ends the session. The acknowledged positions are kept, because the data remains in the
 // follower's log.
-func (f *Follower) Lost() { f.attached, f.state = false, Probing }
+func (f *Follower) Lost() {
+	f.attached = false
+	f.state = Probing
+}
 
 // Sent records that the log was sent up to the given position. It panics if the position decreases
 // or there is no session.
@@ -163,6 +166,7 @@ func (f *Follower) AckedPartial(bytes uint64, commit record.Position, now time.T
 	}
 }
 
+// startGrace restarts the grace period. It never shortens a running one.
 func (f *Follower) startGrace(now time.Time) {
 	until := now.Add(f.grace)
 	if until.After(f.graceUntil) {
@@ -182,21 +186,21 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	f.updateCaughtUp(leaderEnd, now)
 
 	lag := f.LagBytes(leaderEnd)
-	age := now.Sub(f.caughtUp)
+	lagTime := now.Sub(f.caughtUp)
 	switch f.state {
 	case CatchingUp, Lagging:
 		// Check the lag time too, or a follower that has just reconnected would be marked as
 		// lagging at the next tick. The lag time alone is too low if the leader is new or the
 		// follower has lost its log.
-		wellWithinLimits := lag <= f.cfg.LagBytes && age <= f.cfg.LagTime/2
+		wellWithinLimits := lag <= f.cfg.LagBytes && lagTime <= f.cfg.LagTime/2
 		near := lag <= f.cfg.InSyncBytes || wellWithinLimits
-		if near && age <= f.cfg.LagTime && f.Match() >= f.target {
+		if near && lagTime <= f.cfg.LagTime && f.Match() >= f.target {
 			f.state = InSync
 		}
 	case InSync:
 		inGrace := now.Before(f.graceUntil) && lag <= f.cfg.LagBytes+record.MaxBatchSize
 		tooFar := lag > f.cfg.LagBytes
-		tooLate := lag > 0 && age > f.cfg.LagTime
+		tooLate := lag > 0 && lagTime > f.cfg.LagTime
 		if !inGrace && (tooFar || tooLate) {
 			f.state = Lagging
 			f.from = f.received
@@ -222,9 +226,10 @@ func (f *Follower) updateCaughtUp(leaderEnd record.Position, now time.Time) {
 // observeWrite starts or extends the grace period if the leader's log has grown by a large write.
 func (f *Follower) observeWrite(leaderEnd record.Position, now time.Time) {
 	if leaderEnd > f.leaderEnd+largeWrite {
-		transfer := time.Duration(min(leaderEnd-f.leaderEnd, record.MaxBatchSize)) * time.Second / graceRate
+		size := min(leaderEnd-f.leaderEnd, record.MaxBatchSize)
+		transferTime := time.Duration(size) * time.Second / graceRate
 		f.largeEnd = leaderEnd
-		f.grace = f.cfg.LagTime + transfer
+		f.grace = f.cfg.LagTime + transferTime
 		f.startGrace(now)
 	}
 	f.leaderEnd = max(f.leaderEnd, leaderEnd)
@@ -260,7 +265,8 @@ func (f *Follower) Match() record.Position {
 // exceed it by one batch, so that a large batch cannot block replication.
 func (f *Follower) FreeWindow() int {
 	// f.received is 0 until the first ack, although the follower has the log up to f.from.
-	return max(0, f.cfg.Window-int(f.next-max(f.received, f.from)))
+	inFlight := int(f.next - max(f.received, f.from))
+	return max(0, f.cfg.Window-inFlight)
 }
 
 // LagBytes returns the number of bytes by which the follower trails leaderEnd.

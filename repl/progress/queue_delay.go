@@ -17,9 +17,12 @@ type QueueDelay struct {
 // clock, and `now` is its arrival by the receiver's clock.
 func (q *QueueDelay) Observe(sent time.Duration, now time.Time) time.Duration {
 	origin := now.Add(-sent)
-	if q.last.IsZero() {
-		q.fastest = origin
-	} else if q.fastest = q.fastest.Add(now.Sub(q.last) / maxClockDrift); origin.Before(q.fastest) {
+	isFirst := q.last.IsZero()
+	if !isFirst {
+		// Age the minimum, so that clock drift is not mistaken for a delay.
+		q.fastest = q.fastest.Add(now.Sub(q.last) / maxClockDrift)
+	}
+	if isFirst || origin.Before(q.fastest) {
 		q.fastest = origin
 	}
 	q.last = now

@@ -37,35 +37,35 @@ func MembershipOf(e record.EpochStart) Membership {
 }
 
 // Record returns the epoch-start record that stores the membership. Target is not stored.
-func (r Membership) Record(clusterID, leader string) record.EpochStart {
+func (m Membership) Record(clusterID, leader string) record.EpochStart {
 	return record.EpochStart{
 		ClusterID:   clusterID,
 		Leader:      leader,
-		Replicas:    r.Replicas,
-		Members:     maps.Clone(r.Members),
-		Changed:     r.Version,
-		OldReplicas: r.Outgoing.Replicas,
-		OldMembers:  maps.Clone(r.Outgoing.Members),
+		Replicas:    m.Replicas,
+		Members:     maps.Clone(m.Members),
+		Changed:     m.Version,
+		OldReplicas: m.Outgoing.Replicas,
+		OldMembers:  maps.Clone(m.Outgoing.Members),
 	}
 }
 
 // AllNodes returns every node that the leader replicates to, with its voting incarnation. The
 // incarnation of a learner is "".
-func (r Membership) AllNodes() map[string]string {
+func (m Membership) AllNodes() map[string]string {
 	all := map[string]string{}
-	for _, node := range r.Target {
+	for _, node := range m.Target {
 		all[node] = ""
 	}
-	maps.Copy(all, r.Outgoing.Members)
-	maps.Copy(all, r.Members)
+	maps.Copy(all, m.Outgoing.Members)
+	maps.Copy(all, m.Members)
 	return all
 }
 
 // Commit returns the new commit position under this membership; see the function [Commit]. During
 // joint consensus it returns the position that both configurations have committed.
-func (r Membership) Commit(p Policy, leader string, self Self, acks []Ack, epochStart, current record.Position) record.Position {
-	if r.Outgoing.Replicas == 0 {
-		return Commit(p, r.Replicas, self, acks, epochStart, current)
+func (m Membership) Commit(policy Policy, leader string, self Self, acks []Ack, epochStart, current record.Position) record.Position {
+	if m.Outgoing.Replicas == 0 {
+		return Commit(policy, m.Replicas, self, acks, epochStart, current)
 	}
 
 	committedBy := func(c Configuration) record.Position {
@@ -78,8 +78,8 @@ func (r Membership) Commit(p Policy, leader string, self Self, acks []Ack, epoch
 		if c.Members[leader] == "" {
 			c.Replicas += 2 // raise the quorum by one, because Commit counts the non-member leader
 		}
-		return Commit(p, c.Replicas, self, memberAcks, epochStart, current)
+		return Commit(policy, c.Replicas, self, memberAcks, epochStart, current)
 	}
-	incoming := Configuration{Replicas: r.Replicas, Members: r.Members}
-	return min(committedBy(r.Outgoing), committedBy(incoming))
+	incoming := Configuration{Replicas: m.Replicas, Members: m.Members}
+	return min(committedBy(m.Outgoing), committedBy(incoming))
 }

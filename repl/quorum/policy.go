@@ -26,6 +26,9 @@ const (
 // Default is the sync mode used when none is configured.
 const Default = QuorumDisk
 
+// allPolicies contains every requirement.
+const allPolicies = LocalMem | LocalDisk | RemoteMem | RemoteDisk | QuorumMem | QuorumDisk
+
 var names = []struct {
 	policy Policy
 	name   string
@@ -41,15 +44,15 @@ var names = []struct {
 // Parse parses a comma-separated list such as "local_disk,remote_mem". Spaces around a name are
 // ignored. Errors wrap [ErrPolicy] and list the valid names.
 func Parse(s string) (Policy, error) {
-	var p Policy
+	var policy Policy
 	for word := range strings.SplitSeq(s, ",") {
-		q := byName(strings.TrimSpace(word))
-		if q == 0 {
+		requirement := byName(strings.TrimSpace(word))
+		if requirement == 0 {
 			return 0, fmt.Errorf("%w: %q in %q; use a comma-separated list of %s", ErrPolicy, strings.TrimSpace(word), s, allNames())
 		}
-		p |= q
+		policy |= requirement
 	}
-	return p, nil
+	return policy, nil
 }
 
 // String returns the policy in the format that [Parse] accepts, in a fixed order.
@@ -64,7 +67,7 @@ func (p Policy) String() string {
 }
 
 // Valid reports whether p is non-empty and contains only known requirements.
-func (p Policy) Valid() bool { return p != 0 && p < QuorumDisk<<1 }
+func (p Policy) Valid() bool { return p != 0 && p <= allPolicies }
 
 // Disk reports whether p requires a flush on any follower.
 func (p Policy) Disk() bool { return p&(RemoteDisk|QuorumDisk) != 0 }
@@ -85,12 +88,14 @@ func (p Policy) Durable() bool { return p&QuorumDisk != 0 }
 
 // Followers returns the number of followers that p needs in addition to the leader.
 func (p Policy) Followers(replicas int) int {
-	if p&^(LocalMem|LocalDisk) == 0 {
+	localOnly := p&^(LocalMem|LocalDisk) == 0
+	if localOnly {
 		return 0
 	}
 	return Size(replicas) - 1
 }
 
+// byName returns the requirement with the given name, or 0 if there is none.
 func byName(s string) Policy {
 	for _, n := range names {
 		if n.name == s {
@@ -100,4 +105,4 @@ func byName(s string) Policy {
 	return 0
 }
 
-func allNames() string { return (QuorumDisk<<1 - 1).String() }
+func allNames() string { return allPolicies.String() }

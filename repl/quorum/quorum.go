@@ -36,47 +36,47 @@ func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current r
 		return current
 	}
 
-	to := self.Written
+	commit := self.Written
 	if p&LocalDisk != 0 {
-		to = min(to, self.Flush)
+		commit = min(commit, self.Flush)
 	}
 	var buf [8]record.Position // avoids an allocation
 	if p&RemoteMem != 0 {
 		received := appendReceived(buf[:0], acks)
-		to = min(to, nthHighest(p.Followers(replicas), received, self.Written))
+		commit = min(commit, nthHighest(p.Followers(replicas), received, self.Written))
 	}
 	if p&RemoteDisk != 0 {
 		flushed := appendFlushed(buf[:0], acks)
-		to = min(to, nthHighest(p.Followers(replicas), flushed, self.Written))
+		commit = min(commit, nthHighest(p.Followers(replicas), flushed, self.Written))
 	}
 	if p&QuorumMem != 0 {
 		received := append(buf[:0], self.Written)
 		received = appendReceived(received, acks)
-		to = min(to, nthHighest(Size(replicas), received, self.Written))
+		commit = min(commit, nthHighest(Size(replicas), received, self.Written))
 	}
 	if p&QuorumDisk != 0 {
 		flushed := append(buf[:0], self.Flush)
 		flushed = appendFlushed(flushed, acks)
-		to = min(to, nthHighest(Size(replicas), flushed, self.Written))
+		commit = min(commit, nthHighest(Size(replicas), flushed, self.Written))
 	}
 
-	if to < epochStart {
+	if commit < epochStart {
 		return current
 	}
-	return max(current, to)
+	return max(current, commit)
 }
 
 // nthHighest returns the highest position that at least n replicas have reached, or 0 if there are
-// fewer than n positions. If n is 0, it returns its last argument. It sorts the slice in place.
-func nthHighest(n int, at []record.Position, all record.Position) record.Position {
+// fewer than n positions. If n is 0, it returns limit. It sorts the slice in place.
+func nthHighest(n int, positions []record.Position, limit record.Position) record.Position {
 	if n == 0 {
-		return all
+		return limit
 	}
-	if len(at) < n {
+	if len(positions) < n {
 		return 0
 	}
-	slices.Sort(at)
-	return at[len(at)-n]
+	slices.Sort(positions)
+	return positions[len(positions)-n]
 }
 
 func appendReceived(to []record.Position, acks []Ack) []record.Position {

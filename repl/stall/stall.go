@@ -117,6 +117,8 @@ func (d *Detector) Observe(now time.Time, o Observation, replaceable bool) time.
 	return max(d.clientStall-d.clientAllowance, 0)
 }
 
+// observeLog adds elapsed to the stall time of the log, or resets it after progress or when the log is
+// committed.
 func (d *Detector) observeLog(o Observation, elapsed time.Duration) {
 	replicated := d.observeFollowers(o)
 	committed := o.Commit != d.commit
@@ -130,8 +132,9 @@ func (d *Detector) observeLog(o Observation, elapsed time.Duration) {
 	d.logAllowance = max(d.logAllowance, WriteTime(largestPendingWrite(o)))
 }
 
-// observeFollowers reports whether a follower that the next commit needs has received new data. The
-// commit does not need a follower if enough others are ahead of it.
+// observeFollowers records the followers' positions, and reports whether a follower that the next
+// commit needs has received new data. The commit does not need a follower if enough others are ahead
+// of it.
 func (d *Detector) observeFollowers(o Observation) (progress bool) {
 	var advanced []Follower
 	for _, f := range o.Followers {

@@ -22,19 +22,19 @@ type AdaptiveTimeout struct {
 }
 
 // Limit returns the current timeout, which is between Min and Max.
-func (p *AdaptiveTimeout) Limit(now time.Time) time.Duration {
-	decayed := now.Sub(p.at).Seconds() / decayTime.Seconds()
+func (t *AdaptiveTimeout) Limit(now time.Time) time.Duration {
+	decayed := now.Sub(t.at).Seconds() / decayTime.Seconds()
 	decayed = min(max(decayed, 0), 1)
-	reduction := time.Duration(float64(p.Max-p.Min) * decayed)
-	return p.Min + max(p.extra-reduction, 0)
+	reduction := time.Duration(float64(t.Max-t.Min) * decayed)
+	return t.Min + max(t.extra-reduction, 0)
 }
 
-// Observe records how long the follower waited for a frame.
-func (p *AdaptiveTimeout) Observe(silence time.Duration, now time.Time) {
-	delay := silence - p.Heartbeat
-	extra := min(margin*delay, p.Max-p.Min)
-	if extra > 0 && p.Min+extra > p.Limit(now) {
-		p.extra = extra
-		p.at = now
+// Observe records how long the follower waited for a frame. A late frame can extend the timeout.
+func (t *AdaptiveTimeout) Observe(silence time.Duration, now time.Time) {
+	delay := silence - t.Heartbeat
+	extra := min(margin*delay, t.Max-t.Min)
+	if extra > 0 && t.Min+extra > t.Limit(now) {
+		t.extra = extra
+		t.at = now
 	}
 }

@@ -53,6 +53,7 @@ func New(deadAfter time.Duration, now time.Time) *Suspicion {
 	return &Suspicion{deadAfter: deadAfter, heard: now}
 }
 
+// LinkUp records an established link, which ends the current outage.
 func (s *Suspicion) LinkUp(now time.Time) {
 	s.attached = true
 	s.declared = false
@@ -64,15 +65,15 @@ func (s *Suspicion) LinkUp(now time.Time) {
 // Ended records the end of a connection or a connection attempt. Its arguments are the outcome, the
 // error text, the connection's duration (0 if it never connected) and the time of the leader's last
 // frame. It returns the reason to suspect the leader at most once per outage, and "" otherwise.
-func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now time.Time) (reason string) {
-	if up >= stableLink {
+func (s *Suspicion) Ended(outcome Outcome, text string, uptime time.Duration, heard, now time.Time) (reason string) {
+	if uptime >= stableLink {
 		s.backoff = 0
 	}
 	if heard.After(s.heard) {
 		s.heard = heard
 	}
 
-	switch o {
+	switch outcome {
 	case NotLeader:
 		s.backoff = min(s.backoff, backoffMin) // retry soon: the peer may be about to become the leader
 		if s.attached {
@@ -87,9 +88,9 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 
 	silence := now.Sub(s.heard)
 	switch {
-	case up > 0 && o == Silent:
+	case uptime > 0 && outcome == Silent:
 		reason = fmt.Sprintf("no heartbeat for %s", min(silence.Round(time.Millisecond), s.deadAfter))
-	case s.failures >= 2:
+	case s.failures >= 2: // the immediate retry has failed too
 		reason = "the connection was lost and reconnecting failed: " + text
 	case reason == "" && silence >= s.deadAfter:
 		reason = fmt.Sprintf("no heartbeat for %s: %s", silence.Round(time.Millisecond), text)
@@ -105,16 +106,16 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 // exponentially, but it never postpones a suspicion. jitter(d) must return a random duration in [0,
 // d).
 func (s *Suspicion) Wait(now time.Time, jitter func(time.Duration) time.Duration) time.Duration {
-	d := s.backoff
+	delay := s.backoff
 	s.backoff = min(max(2*s.backoff, backoffMin), backoffMax)
-	if d == 0 && s.failures <= 1 {
+	if delay == 0 && s.failures <= 1 {
 		return 0
 	}
-	d = max(d, backoffMin)
-	d = d/2 + jitter(d/2+1)
+	delay = max(delay, backoffMin)
+	delay = delay/2 + jitter(delay/2+1)
 	untilSuspicion := s.deadAfter - now.Sub(s.heard)
 	if !s.declared && untilSuspicion > 0 {
-		d = min(d, untilSuspicion)
+		delay = min(delay, untilSuspicion)
 	}
-	return d
+	return delay
 }

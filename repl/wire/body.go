@@ -194,7 +194,8 @@ func (a Ack) appendTo(b []byte) []byte {
 
 func (h Heartbeat) appendTo(b []byte) []byte {
 	b = appendU64(b, uint64(h.Commit), uint64(h.LeaderEnd), uint64(h.Time))
-	return appendStrings(binary.LittleEndian.AppendUint16(b, uint16(len(h.Followers))), h.Followers...)
+	b = binary.LittleEndian.AppendUint16(b, uint16(len(h.Followers)))
+	return appendStrings(b, h.Followers...)
 }
 
 func (h HeartbeatAck) appendTo(b []byte) []byte { return appendU64(b, uint64(h.Time)) }
@@ -260,8 +261,8 @@ func (f Frame) Parse() (Body, error) {
 	return body, nil
 }
 
-func appendU64(b []byte, vs ...uint64) []byte {
-	for _, v := range vs {
+func appendU64(b []byte, values ...uint64) []byte {
+	for _, v := range values {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
 	return b
@@ -269,8 +270,8 @@ func appendU64(b []byte, vs ...uint64) []byte {
 
 // appendStrings appends length-prefixed strings, truncated to MaxString bytes. Truncation affects
 // only refusal texts, because IDs have a lower limit.
-func appendStrings(b []byte, ss ...string) []byte {
-	for _, s := range ss {
+func appendStrings(b []byte, values ...string) []byte {
+	for _, s := range values {
 		s = s[:min(len(s), MaxString)]
 		b = binary.LittleEndian.AppendUint16(b, uint16(len(s)))
 		b = append(b, s...)
@@ -308,6 +309,7 @@ func (d *decoder) readBytes(n int) []byte {
 	return b
 }
 
+// readUint reads a little-endian unsigned integer of size bytes.
 func (d *decoder) readUint(size int) uint64 {
 	var v uint64
 	for i, c := range d.readBytes(size) {
@@ -326,6 +328,7 @@ func (d *decoder) readPosition() record.Position {
 	return record.Position(v)
 }
 
+// readString reads a string with a 16-bit length prefix.
 func (d *decoder) readString() string {
 	n := int(d.readUint(2))
 	if n > MaxString && d.err == nil {

@@ -23,6 +23,15 @@ const (
 	MaxEpochs    = 1 << 20 // maximum number of epoch boundaries in an Attach
 )
 
+// Offsets of the header fields, in bytes. The frame length is at offset 0.
+const (
+	typeOffset     = 4
+	versionOffset  = 5
+	reservedOffset = 6
+	epochOffset    = 8
+	checksumOffset = 16
+)
+
 // allocStep is the reader's first allocation for a frame body. Larger bodies double the buffer as
 // data arrives.
 const allocStep = 1 << 20
@@ -94,42 +103,44 @@ type Body interface {
 	appendTo([]byte) []byte
 }
 
+// AppendFrame appends the header and the encoded body to dst. It panics if the frame exceeds MaxFrame.
 func AppendFrame(dst []byte, epoch record.Epoch, body Body) []byte {
-	at := len(dst)
+	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
 	dst = body.appendTo(dst)
-	putHeader(dst[at:], body.Type(), epoch, nil)
+	putHeader(dst[start:], body.Type(), epoch, nil)
 	return dst
 }
 
 // AppendHead appends an Append frame without its batches, which avoids copying them. The caller
 // must write the unchanged batches immediately after the result.
 func AppendHead(dst []byte, epoch record.Epoch, commit record.Position, batches []byte) []byte {
-	at := len(dst)
+	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(commit))
-	putHeader(dst[at:], TypeAppend, epoch, batches)
+	putHeader(dst[start:], TypeAppend, epoch, batches)
 	return dst
 }
 
-// putHeader fills in the header at the start of f. The length and checksum also cover the tail,
+// putHeader fills in the header at the start of frame. The length and checksum also cover the tail,
 // which is sent separately.
-func putHeader(f []byte, t Type, epoch record.Epoch, tail []byte) {
-	if len(f)+len(tail) > MaxFrame {
-		panic(fmt.Sprintf("wire: %s frame of %d bytes, at most %d", t, len(f)+len(tail), MaxFrame))
+func putHeader(frame []byte, t Type, epoch record.Epoch, tail []byte) {
+	if len(frame)+len(tail) > MaxFrame {
+		panic(fmt.Sprintf("wire: %s frame of %d bytes, at most %d", t, len(frame)+len(tail), MaxFrame))
 	}
-	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(tail)))
-	f[4] = byte(t)
-	f[5] = Version
-	clear(f[6:8]) // reserved
-	binary.LittleEndian.PutUint64(f[8:], uint64(epoch))
-	binary.LittleEndian.PutUint32(f[16:], checksum(f, tail))
+	binary.LittleEndian.PutUint32(frame, uint32(len(frame)+len(tail)))
+	frame[typeOffset] = byte(t)
+	frame[versionOffset] = Version
+	clear(frame[reservedOffset:epochOffset])
+	binary.LittleEndian.PutUint64(frame[epochOffset:], uint64(epoch))
+	binary.LittleEndian.PutUint32(frame[checksumOffset:], checksum(frame, tail))
 }
 
-func checksum(f, tail []byte) uint32 {
-	c := crc32.Update(0, castagnoli, f[:16])
-	c = crc32.Update(c, castagnoli, f[HeaderSize:])
-	return crc32.Update(c, castagnoli, tail)
+// checksum returns the CRC-32C of frame and tail, without the checksum field.
+func checksum(frame, tail []byte) uint32 {
+	crc := crc32.Update(0, castagnoli, frame[:checksumOffset])
+	crc = crc32.Update(crc, castagnoli, frame[HeaderSize:])
+	return crc32.Update(crc, castagnoli, tail)
 }
 
 // Reader reads frames. It is not safe for concurrent use.
@@ -169,26 +180,26 @@ func (r *Reader) SetAuthenticated() { r.limit = MaxFrame }
 // Next reads one frame. It returns io.EOF at a frame boundary and io.ErrUnexpectedEOF inside a
 // frame. The Reader is unusable after any error.
 func (r *Reader) Next() (Frame, error) {
-	h := r.head[:]
-	if _, err := io.ReadFull(r.r, h); err != nil {
+	header := r.head[:]
+	if _, err := io.ReadFull(r.r, header); err != nil {
 		return Frame{}, err
 	}
-	size := int64(binary.LittleEndian.Uint32(h))
+	size := int64(binary.LittleEndian.Uint32(header))
 	switch {
 	case size < HeaderSize:
 		return Frame{}, fmt.Errorf("%w: invalid length %d", ErrCorrupt, size)
-	case h[5] != Version:
-		return Frame{}, &VersionError{Theirs: h[5]}
+	case header[versionOffset] != Version:
+		return Frame{}, &VersionError{Theirs: header[versionOffset]}
 	case size > int64(r.limit):
 		return Frame{}, fmt.Errorf("%w: frame of %d bytes (limit: %d)", ErrTooLarge, size, r.limit)
-	case h[6] != 0 || h[7] != 0:
-		return Frame{}, fmt.Errorf("%w: reserved bytes are not zero (%#x)", ErrCorrupt, h[6:8])
+	case header[reservedOffset] != 0 || header[reservedOffset+1] != 0:
+		return Frame{}, fmt.Errorf("%w: reserved bytes are not zero (%#x)", ErrCorrupt, header[reservedOffset:epochOffset])
 	}
 
-	f := Frame{Type: Type(h[4]), Epoch: record.Epoch(binary.LittleEndian.Uint64(h[8:]))}
+	f := Frame{Type: Type(header[typeOffset]), Epoch: record.Epoch(binary.LittleEndian.Uint64(header[epochOffset:]))}
 	var buf []byte
-	keep := f.Type == TypeChunk
-	if !keep {
+	callerOwnsBody := f.Type == TypeChunk
+	if !callerOwnsBody {
 		buf = r.buf[:0]
 	}
 	body, err := readBody(&r.body, buf, int(size)-HeaderSize)
@@ -196,12 +207,12 @@ func (r *Reader) Next() (Frame, error) {
 	if err != nil {
 		return Frame{}, err
 	}
-	if !keep && cap(body) <= 2*allocStep {
+	if !callerOwnsBody && cap(body) <= 2*allocStep {
 		r.buf = body
 	}
 
-	want := binary.LittleEndian.Uint32(h[16:])
-	got := checksum(h, body)
+	want := binary.LittleEndian.Uint32(header[checksumOffset:])
+	got := checksum(header, body)
 	if want != got {
 		return Frame{}, fmt.Errorf("%w: %s frame of %d bytes has checksum %#x, expected %#x", ErrCorrupt, f.Type, size, got, want)
 	}
@@ -213,14 +224,14 @@ func (r *Reader) Next() (Frame, error) {
 // allocation just by announcing a length.
 func readBody(r io.Reader, b []byte, n int) ([]byte, error) {
 	for len(b) < n {
-		at := len(b)
-		to := min(n, at+max(allocStep, at))
-		if to <= cap(b) {
-			b = b[:to]
+		filled := len(b)
+		size := min(n, filled+max(allocStep, filled))
+		if size <= cap(b) {
+			b = b[:size]
 		} else {
-			b = append(make([]byte, 0, to), b...)[:to]
+			b = append(make([]byte, 0, size), b...)[:size]
 		}
-		if _, err := io.ReadFull(r, b[at:]); err != nil {
+		if _, err := io.ReadFull(r, b[filled:]); err != nil {
 			if err == io.EOF {
 				err = io.ErrUnexpectedEOF
 			}

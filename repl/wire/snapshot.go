@@ -59,16 +59,18 @@ func (c Chunk) appendTo(b []byte) []byte {
 }
 
 func (c Chunk) appendHead(b []byte) []byte {
-	return append(appendU64(append(b, byte(c.Part)), uint64(c.At)), c.Sum[:]...)
+	b = append(b, byte(c.Part))
+	b = appendU64(b, uint64(c.At))
+	return append(b, c.Sum[:]...)
 }
 
 // AppendChunkHead appends a Chunk frame without its data, which avoids copying it. The caller must
 // write the unchanged data immediately after the result.
 func AppendChunkHead(dst []byte, epoch record.Epoch, c Chunk) []byte {
-	at := len(dst)
+	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
 	dst = c.appendHead(dst)
-	putHeader(dst[at:], TypeChunk, epoch, c.Data)
+	putHeader(dst[start:], TypeChunk, epoch, c.Data)
 	return dst
 }
 

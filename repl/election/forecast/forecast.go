@@ -72,11 +72,12 @@ func (s Situation) Without(ids ...string) Situation {
 	return s.updateNodes(func(n *Node) bool { return slices.Contains(ids, n.ID) }, func(n *Node) { n.Down = true })
 }
 
-func (s Situation) updateNodes(which func(*Node) bool, do func(*Node)) Situation {
+// updateNodes returns a copy of the situation in which update was applied to each matching node.
+func (s Situation) updateNodes(match func(*Node) bool, update func(*Node)) Situation {
 	s.Nodes = slices.Clone(s.Nodes)
 	for i := range s.Nodes {
-		if which(&s.Nodes[i]) {
-			do(&s.Nodes[i])
+		if match(&s.Nodes[i]) {
+			update(&s.Nodes[i])
 		}
 	}
 	return s
@@ -91,23 +92,23 @@ const maxSearchedNodes = 9
 // first quorum to seal decides the election. With more than nine nodes, it returns only the first outcome.
 func Candidates(s Situation) []Outcome {
 	first := Simulate(s)
-	out := []Outcome{first}
+	outcomes := []Outcome{first}
 	if first.Rule == "" || first.Leader == "" || len(s.Nodes) > maxSearchedNodes {
-		return out
+		return outcomes
 	}
 
 	// Delay the seal of each winner in turn, until no new leader appears.
 	delayed := s
 	for {
-		winner := out[len(out)-1].Leader
+		winner := outcomes[len(outcomes)-1].Leader
 		isWinner := func(n *Node) bool { return n.ID == winner }
 		delayed = delayed.updateNodes(isWinner, func(n *Node) { n.slowSeal = true })
-		if !addIfNewLeader(&out, Simulate(delayed)) {
+		if !addIfNewLeader(&outcomes, Simulate(delayed)) {
 			break
 		}
 	}
 	if !s.Busy {
-		return out
+		return outcomes
 	}
 
 	// In a busy cluster, any follower may have the longest log.
@@ -117,9 +118,9 @@ func Candidates(s Situation) []Outcome {
 		}
 		isFollower := func(n *Node) bool { return n.ID == follower.ID }
 		ahead := s.updateNodes(isFollower, func(n *Node) { n.End++ })
-		addIfNewLeader(&out, Simulate(ahead))
+		addIfNewLeader(&outcomes, Simulate(ahead))
 	}
-	return out
+	return outcomes
 }
 
 // addIfNewLeader appends the outcome if its leader is not listed yet, and reports whether it did.
@@ -165,29 +166,31 @@ func RecoveryPlans(s Situation) (plans [][]Remedy) {
 	return nil
 }
 
-func possibleRemedies(s Situation) (out []Remedy) {
+// possibleRemedies returns a remedy for stopped ZooKeeper, and for each stopped or partitioned node.
+func possibleRemedies(s Situation) (remedies []Remedy) {
 	if !s.ZooKeeper {
-		out = append(out, Remedy{})
+		remedies = append(remedies, Remedy{})
 	}
 	for _, n := range s.Nodes {
 		partitioned := n.ZooKeeperUnreachable && s.ZooKeeper
-		for link, isCut := range s.Cut {
-			if isCut && (link.From == n.ID || link.To == n.ID) {
+		for route, isCut := range s.Cut {
+			if isCut && (route.From == n.ID || route.To == n.ID) {
 				partitioned = true
 			}
 		}
 		if n.Down {
-			out = append(out, Remedy{Node: n.ID})
+			remedies = append(remedies, Remedy{Node: n.ID})
 		}
 		if partitioned {
-			out = append(out, Remedy{Node: n.ID, Heal: true})
+			remedies = append(remedies, Remedy{Node: n.ID, Heal: true})
 		}
 	}
-	return out
+	return remedies
 }
 
-func (s Situation) withRemedies(done []Remedy) Situation {
-	for _, r := range done {
+// withRemedies returns a copy of the situation in which the remedies were applied.
+func (s Situation) withRemedies(remedies []Remedy) Situation {
+	for _, r := range remedies {
 		if r.Node == "" {
 			s.ZooKeeper = true
 			s = s.updateNodes(func(*Node) bool { return true }, func(n *Node) { n.ZooKeeperUnreachable = false })
@@ -207,7 +210,7 @@ func (s Situation) withRemedies(done []Remedy) Situation {
 			continue
 		}
 		s.Cut = maps.Clone(s.Cut)
-		maps.DeleteFunc(s.Cut, func(w Route, _ bool) bool { return w.From == r.Node || w.To == r.Node })
+		maps.DeleteFunc(s.Cut, func(route Route, _ bool) bool { return route.From == r.Node || route.To == r.Node })
 	}
 	return s
 }

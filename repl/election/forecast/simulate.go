@@ -19,15 +19,15 @@ import (
 // world is the simulated environment of the election loops.
 type world struct {
 	Situation
-	now     time.Time
-	begun   time.Time
-	changed time.Time // time of the last state change
-	version int32
-	members map[string]election.Member // member znodes by node ID
-	next    uint64                     // next znode sequence number
-	ballots int
-	rule    election.Rule
-	nodes   []*node // nodes in the order in which they joined
+	now          time.Time
+	start        time.Time
+	changedAt    time.Time // time of the last state change
+	version      int32
+	members      map[string]election.Member // member znodes by node ID
+	nextSequence uint64                     // next znode sequence number
+	ballots      int
+	rule         election.Rule
+	nodes        []*node // nodes in the order in which they joined
 }
 
 // node is a simulated node. It implements election.Host.
@@ -39,10 +39,10 @@ type node struct {
 	lastDecision election.Decision
 	leads        *leadership
 	link         *link
-	gone         bool // the ZooKeeper session has expired
+	expired      bool // the ZooKeeper session has expired
 
-	sealed func() // completes a delayed seal at sealAt; nil if none is pending
-	sealAt time.Time
+	pendingSeal func() // completes a delayed seal at sealAt; nil if none is pending
+	sealAt      time.Time
 }
 
 type leadership struct {
@@ -53,11 +53,11 @@ type leadership struct {
 }
 
 type link struct {
-	to    string
-	epoch record.Epoch
-	up    bool
-	bad   time.Time // time at which the link broke; zero while it works
-	dead  bool      // the failure was reported to the loop
+	to       string
+	epoch    record.Epoch
+	up       bool
+	brokenAt time.Time // time at which the link broke; zero while it works
+	reported bool      // the failure was reported to the loop
 }
 
 // Simulate runs the election loops until a newly elected leader serves or the cluster stops
@@ -70,8 +70,8 @@ func Simulate(s Situation) Outcome {
 			n.advanceRoles()
 		}
 		wake := w.advanceLoops()
-		if w.changed.Equal(w.now) {
-			wake = time.Millisecond
+		if w.changedAt.Equal(w.now) {
+			wake = time.Millisecond // let the other nodes react to the change
 		}
 		w.now = w.now.Add(wake)
 	}
@@ -80,7 +80,7 @@ func Simulate(s Situation) Outcome {
 
 // isTimeUp reports whether the simulation has reached its time limit or has stopped changing.
 func (w *world) isTimeUp() bool {
-	return w.now.Sub(w.begun) >= maxSimulatedTime || w.now.Sub(w.changed) >= quietTime
+	return w.now.Sub(w.start) >= maxSimulatedTime || w.now.Sub(w.changedAt) >= quietTime
 }
 
 // advanceLoops runs the election loop of each running node. It returns the time until the next timer
@@ -103,12 +103,12 @@ func (w *world) advanceLoops() time.Duration {
 }
 
 func newWorld(s Situation) *world {
-	w := &world{Situation: s, begun: time.Unix(1_000_000, 0), members: map[string]election.Member{}}
-	w.now = w.begun
-	w.changed = w.begun
+	w := &world{Situation: s, start: time.Unix(1_000_000, 0), members: map[string]election.Member{}}
+	w.now = w.start
+	w.changedAt = w.start
 	for _, n := range s.Nodes {
 		w.nodes = append(w.nodes, &node{Node: n, w: w})
-		w.next = max(w.next, n.Sequence+1)
+		w.nextSequence = max(w.nextSequence, n.Sequence+1)
 	}
 	joinOrder := func(n *node) uint64 { return cmp.Or(n.Sequence, math.MaxUint64) } // nodes without a znode join last
 	slices.SortStableFunc(w.nodes, func(a, b *node) int { return cmp.Compare(joinOrder(a), joinOrder(b)) })
@@ -118,6 +118,8 @@ func newWorld(s Situation) *world {
 	return w
 }
 
+// startLoop creates the node's election loop, and restores the role, the health and the member znode
+// that the situation describes.
 func (n *node) startLoop() {
 	c := n.w.Cluster
 	self := election.Self{
@@ -176,7 +178,7 @@ func (w *world) newBallot() string {
 	return "forecast-" + strconv.Itoa(w.ballots)
 }
 
-func (w *world) markChanged() { w.changed = w.now }
+func (w *world) markChanged() { w.changedAt = w.now }
 
 func (n *node) reachesZooKeeper() bool {
 	return n.w.ZooKeeper && !n.ZooKeeperUnreachable && !n.Down
@@ -184,18 +186,19 @@ func (n *node) reachesZooKeeper() bool {
 
 // expireSessions ends the ZooKeeper sessions of disconnected nodes after the session timeout.
 func (w *world) expireSessions() {
-	if !w.ZooKeeper || w.now.Before(w.begun.Add(sessionTimeout)) {
+	if !w.ZooKeeper || w.now.Before(w.start.Add(sessionTimeout)) {
 		return
 	}
 	for _, n := range w.nodes {
-		if !n.reachesZooKeeper() && !n.gone {
-			n.gone = true
+		if !n.reachesZooKeeper() && !n.expired {
+			n.expired = true
 			delete(w.members, n.ID)
 			w.markChanged()
 		}
 	}
 }
 
+// viewFor updates and returns the node's view of ZooKeeper.
 func (w *world) viewFor(n *node) election.View {
 	if n.reachesZooKeeper() || n.view.Reads == 0 { // a disconnected node keeps its last view
 		n.view = w.view()
@@ -232,7 +235,7 @@ func (n *node) advanceRoles() {
 	if n.Down {
 		return
 	}
-	if n.link != nil && n.sealed == nil {
+	if n.link != nil && n.pendingSeal == nil {
 		n.advanceFollower()
 	}
 	if n.leads != nil {
@@ -251,11 +254,11 @@ func (n *node) advanceFollower() {
 		n.w.markChanged()
 	case works:
 		n.copyLogFrom(leader)
-	case l.bad.IsZero():
-		l.bad = n.w.now
+	case l.brokenAt.IsZero():
+		l.brokenAt = n.w.now
 		n.w.markChanged()
-	case !l.dead && !n.w.now.Before(l.bad.Add(electionTimeout)):
-		l.dead = true
+	case !l.reported && !n.w.now.Before(l.brokenAt.Add(electionTimeout)):
+		l.reported = true
 		n.loop.LinkIsDead()
 		n.w.markChanged()
 	}
@@ -269,8 +272,8 @@ func (n *node) copyLogFrom(leader *node) {
 		n.End = leader.End
 		n.w.markChanged()
 	}
-	l.bad = time.Time{}
-	l.dead = false
+	l.brokenAt = time.Time{}
+	l.reported = false
 	if !l.up {
 		l.up = true
 		n.Sealed = max(n.Sealed, l.epoch)
@@ -313,7 +316,7 @@ func (n *node) canTransferTo(f *node) bool {
 func (n *node) followers() (out []*node) {
 	for _, f := range n.w.nodes {
 		l := f.link
-		if l == nil || !l.up || !l.bad.IsZero() {
+		if l == nil || !l.up || !l.brokenAt.IsZero() {
 			continue
 		}
 		if l.to == n.ID && n.leadsEpoch(l.epoch) && n.w.canReach(f, n) {
@@ -331,15 +334,16 @@ func (n *node) votingFollowers() []*node {
 	return slices.DeleteFunc(n.followers(), func(f *node) bool { return n.leads.voters[f.ID] != f.Incarnation })
 }
 
+// advanceCommit advances the leader's commit position from the logs of its voting followers.
 func (n *node) advanceCommit() {
 	var acks []quorum.Ack
 	for _, f := range n.votingFollowers() {
 		acks = append(acks, quorum.Ack{Received: f.End, Flushed: f.End})
 	}
 	rule := tally.Rule{Policy: n.w.Policy, Membership: quorum.Membership{Replicas: n.Replicas}, EpochEnd: n.leads.start}
-	was := n.leads.commit
-	n.leads.commit = rule.Advance(quorum.Self{Written: n.End, Flush: n.End}, acks, was)
-	if n.leads.commit != was {
+	previous := n.leads.commit
+	n.leads.commit = rule.Advance(quorum.Self{Written: n.End, Flush: n.End}, acks, previous)
+	if n.leads.commit != previous {
 		n.w.markChanged()
 	}
 }
@@ -367,6 +371,7 @@ func (w *world) isDecided() bool {
 	return n != nil && n.leadsEpoch(w.Cluster.Epoch) && n.canCommit()
 }
 
+// outcome returns the leader of the highest epoch that can commit, and any required operator action.
 func (w *world) outcome() Outcome {
 	o := Outcome{Rule: w.rule}
 	for _, n := range w.nodes {
@@ -396,15 +401,16 @@ func (n *node) Now() time.Time { return n.w.now }
 
 func (n *node) ReportResignation(string) {}
 
-func (n *node) Seal(e record.Epoch, then func(ok bool)) {
+// Seal seals the epoch at once, or after slowSealDelay if the node has slowSeal set.
+func (n *node) Seal(epoch record.Epoch, then func(ok bool)) {
 	seal := func() {
-		ok := e >= n.Sealed
-		n.Sealed = max(n.Sealed, e)
+		ok := epoch >= n.Sealed
+		n.Sealed = max(n.Sealed, epoch)
 		n.w.markChanged()
 		then(ok)
 	}
 	if n.slowSeal {
-		n.sealed = seal
+		n.pendingSeal = seal
 		n.sealAt = n.w.now.Add(slowSealDelay)
 		return
 	}
@@ -413,15 +419,15 @@ func (n *node) Seal(e record.Epoch, then func(ok bool)) {
 
 // pollSeal completes a delayed seal when it is due. It reports whether the seal is still pending.
 func (n *node) pollSeal() bool {
-	if n.sealed == nil {
+	if n.pendingSeal == nil {
 		return false
 	}
 	if n.w.now.Before(n.sealAt) {
 		return true
 	}
-	then := n.sealed
-	n.sealed = nil
-	then()
+	complete := n.pendingSeal
+	n.pendingSeal = nil
+	complete()
 	return false
 }
 
@@ -458,14 +464,14 @@ func (n *node) Quarantine(_ string, newDisk bool) bool {
 
 func (n *node) SetClusterID(string) bool { return true }
 
-func (n *node) Lead(e record.Epoch, r election.Membership) error {
-	if n.LastEpoch >= e {
+func (n *node) Lead(epoch record.Epoch, membership election.Membership) error {
+	if n.LastEpoch >= epoch {
 		return errors.New("the log already contains that epoch")
 	}
 	commit := n.End
-	n.LastEpoch = e
+	n.LastEpoch = epoch
 	n.End = n.End + 1
-	n.leads = &leadership{epoch: e, start: n.End, voters: r.AllNodes(), commit: commit}
+	n.leads = &leadership{epoch: epoch, start: n.End, voters: membership.AllNodes(), commit: commit}
 	n.w.markChanged()
 	return nil
 }
@@ -504,6 +510,7 @@ func (n *node) Follow(s election.Step) bool {
 
 func (n *node) StopFollowing() { n.link = nil }
 
+// memberData returns the content of the node's member znode, without its sequence number.
 func (n *node) memberData(d election.Decision) election.Member {
 	m := election.Member{
 		Node:        n.ID,
@@ -524,6 +531,8 @@ func (n *node) memberData(d election.Decision) election.Member {
 	return m
 }
 
+// Publish records the decision. If ZooKeeper is reachable, it also creates or updates the node's
+// member znode, or deletes it if the node was refused.
 func (n *node) Publish(d election.Decision) {
 	n.lastDecision = d
 	if !n.reachesZooKeeper() {
@@ -543,13 +552,15 @@ func (n *node) Publish(d election.Decision) {
 			return
 		}
 	} else {
-		m.Sequence = n.w.next
-		n.w.next++
+		m.Sequence = n.w.nextSequence
+		n.w.nextSequence++
 	}
 	n.w.members[n.ID] = m
 	n.w.markChanged()
 }
 
+// Write stores the cluster znode. A version conflict and an unreachable ZooKeeper both fail with
+// election.ErrVersionConflict.
 func (n *node) Write(s election.Step, then func(error)) {
 	creates := s.Kind == election.CreateCluster
 	conflict := n.w.Exists

@@ -77,25 +77,25 @@ func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 
 // commonPrefix returns the end of the logs' common prefix and their last common epoch, or 0 if
 // there is none. If the logs have incompatible histories, it returns the reason.
-func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, refuse string) {
+func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, conflict string) {
 	i := len(leader.Boundaries) - 1
 	j := len(follower.Boundaries) - 1
 	for i >= 0 && j >= 0 {
-		l := leader.Boundaries[i]
-		f := follower.Boundaries[j]
+		onLeader := leader.Boundaries[i]
+		onFollower := follower.Boundaries[j]
 		switch {
-		case l.Epoch > f.Epoch:
+		case onLeader.Epoch > onFollower.Epoch:
 			i--
-		case l.Epoch < f.Epoch:
+		case onLeader.Epoch < onFollower.Epoch:
 			j--
 		default:
 			retainedByBoth := max(leader.Start, follower.Start)
-			startIsRetained := l.Start > retainedByBoth || f.Start > retainedByBoth
-			if startIsRetained && l.Start != f.Start {
+			startIsRetained := onLeader.Start > retainedByBoth || onFollower.Start > retainedByBoth
+			if startIsRetained && onLeader.Start != onFollower.Start {
 				return 0, 0, fmt.Sprintf("epoch %d begins at position %d on the leader but at position %d on the follower, so "+
-					"the logs have different histories", l.Epoch, l.Start, f.Start)
+					"the logs have different histories", onLeader.Epoch, onLeader.Start, onFollower.Start)
 			}
-			return min(epochEnd(leader, i), epochEnd(follower, j)), l.Epoch, ""
+			return min(epochEnd(leader, i), epochEnd(follower, j)), onLeader.Epoch, ""
 		}
 	}
 	return 0, 0, ""

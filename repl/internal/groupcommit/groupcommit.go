@@ -28,10 +28,10 @@ type Group struct {
 	peak, lastPeak int // maximum outstanding proposals in the current and the previous period
 	groups         int // groups completed in the current period
 
-	full backoff // backoff for waiting for a full group, counted in groups
-	half backoff // backoff for waiting for half a group, counted in proposals
+	fullBackoff backoff // backoff for waiting for a full group, counted in groups
+	halfBackoff backoff // backoff for waiting for half a group, counted in proposals
 
-	halfFull    time.Time     // time at which the group became half full
+	halfFullAt  time.Time     // time at which the group became half full
 	lastLatency time.Duration // latest commit latency
 }
 
@@ -41,24 +41,26 @@ type backoff struct {
 	next int // attempts to skip after the next failure
 }
 
+// recordFailure suspends the strategy, and about doubles the suspension after the next failure.
 func (b *backoff) recordFailure() {
 	b.skip = b.next
 	b.next = min(2*b.next+minSiblings, maxBackoff)
 }
 
+// recordSuccess shortens the suspension after the next failure by one eighth.
 func (b *backoff) recordSuccess() { b.next = b.next * 7 / 8 }
 
 // targetSize returns the number of proposals that completes the group, and the backoff of the
 // strategy that chose this number.
 func (g *Group) targetSize() (int, *backoff) {
-	lately := max(g.peak, g.lastPeak)
+	recentPeak := max(g.peak, g.lastPeak)
 	switch {
-	case lately < minSiblings:
-		return 1, &g.half
-	case g.full.skip > 0:
-		return lately / 2, &g.half
+	case recentPeak < minSiblings:
+		return 1, &g.halfBackoff
+	case g.fullBackoff.skip > 0: // waiting for a full group is suspended
+		return recentPeak / 2, &g.halfBackoff
 	default:
-		return lately, &g.full
+		return recentPeak, &g.fullBackoff
 	}
 }
 
@@ -71,22 +73,23 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 	g.count++
 	g.bytes += size
 	g.peak = max(g.peak, outstanding)
-	full, trial := g.targetSize()
-	if g.count <= full/2 {
-		g.halfFull = now
+	target, strategy := g.targetSize()
+	if g.count <= target/2 {
+		g.halfFullAt = now
 	}
 	switch {
 	case size >= maxBytes: // a large proposal gains little from a delay
-		g.half.skip = max(g.half.skip, minSiblings)
-	case g.half.skip > 0:
-		g.half.skip--
-	case g.count < full && g.bytes < maxBytes:
+		g.halfBackoff.skip = max(g.halfBackoff.skip, minSiblings)
+	case g.halfBackoff.skip > 0: // all delays are suspended
+		g.halfBackoff.skip--
+	case g.count < target && g.bytes < maxBytes:
 		return true
-	case trial == &g.full && now.Sub(g.halfFull) > g.lastLatency: // the wait took longer than committing half the group
-		trial.recordFailure()
+	case strategy == &g.fullBackoff && now.Sub(g.halfFullAt) > g.lastLatency:
+		// The wait took longer than committing half the group.
+		strategy.recordFailure()
 	case g.count > 1:
-		trial.recordSuccess()
-		g.full.skip = max(g.full.skip-1, 0)
+		strategy.recordSuccess()
+		g.fullBackoff.skip = max(g.fullBackoff.skip-1, 0)
 	}
 	g.reset()
 	return false
@@ -94,18 +97,19 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 
 // Committed records the latency of the latest commit. Add counts a longer wait for the second half
 // of a group as a failure.
-func (g *Group) Committed(took time.Duration) { g.lastLatency = took }
+func (g *Group) Committed(latency time.Duration) { g.lastLatency = latency }
 
 // Expire resets a group that has waited for MaxDelay. It lowers the expected group size to the
 // given number of outstanding proposals.
 func (g *Group) Expire(outstanding int) {
-	_, trial := g.targetSize()
-	trial.recordFailure()
+	_, strategy := g.targetSize()
+	strategy.recordFailure()
 	g.peak = outstanding
 	g.lastPeak = 0
 	g.reset()
 }
 
+// reset empties the group. After every period groups, it also starts a new measurement period.
 func (g *Group) reset() {
 	g.count = 0
 	g.bytes = 0

@@ -37,15 +37,16 @@ type point struct {
 }
 
 // ratesSince returns the follower's copy rate and the log's growth rate in bytes per second.
-func (p point) ratesSince(old point) (copied, grown float64) {
+func (p point) ratesSince(old point) (copyRate, growthRate float64) {
 	seconds := p.at.Sub(old.at).Seconds()
-	copied = sample{bytes: float64(p.done) - float64(old.done), seconds: seconds}.rate()
-	grown = sample{bytes: float64(p.end) - float64(old.end), seconds: seconds}.rate()
-	return copied, grown
+	copyRate = sample{bytes: float64(p.done) - float64(old.done), seconds: seconds}.rate()
+	growthRate = sample{bytes: float64(p.end) - float64(old.end), seconds: seconds}.rate()
+	return copyRate, growthRate
 }
 
-// Observe records that the follower has the log up to done, and that the leader's log ends at end.
-// The argument floor is the result of [Pacer.Floor].
+// Observe records that the follower has the log up to done, and that the leader's log ends at end. The
+// argument floor is the result of [Pacer.Floor]. Once per interval, Observe turns admission control on
+// or off.
 func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time) {
 	t.latest = point{at: now, done: done, end: end}
 	if len(t.points) == 0 {
@@ -64,13 +65,13 @@ func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time)
 		t.throttled = 0
 	}
 
-	copied, grown := t.latest.ratesSince(last)
+	copyRate, growthRate := t.latest.ratesSince(last)
 	switch {
-	case copied >= sufficientRate*floor:
+	case copyRate >= sufficientRate*floor:
 		t.throttle = true
-	case !t.throttle:
-		t.throttle = copied >= trialRate*floor && !now.Before(t.retryAt)
-	case copied <= grown || copied < trialRate*floor:
+	case !t.throttle: // start a trial if one is due
+		t.throttle = copyRate >= trialRate*floor && !now.Before(t.retryAt)
+	case copyRate <= growthRate || copyRate < trialRate*floor: // admission control does not help
 		t.throttle = false
 		t.retryAt = now.Add(retryAfter)
 	}

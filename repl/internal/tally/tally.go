@@ -38,7 +38,10 @@ func New(cfg progress.Config, now time.Time) Peer {
 }
 
 // SetVoter sets the voting incarnation. An empty string makes the peer a learner.
-func (p *Peer) SetVoter(incarnation string) { p.voter, p.retired = incarnation, false }
+func (p *Peer) SetVoter(incarnation string) {
+	p.voter = incarnation
+	p.retired = false
+}
 
 // IsVoter reports whether the peer's acks count towards a quorum.
 func (p *Peer) IsVoter() bool { return p.voter != "" && p.Incarnation == p.voter && !p.retired }
@@ -68,14 +71,14 @@ type LeaderState struct {
 // LearnerCaughtUp reports whether the peer is a learner that has flushed all committed records and
 // should be promoted now. After it returns true, the previously registered incarnation no longer
 // votes. It returns true again every LearnerInterval until the promotion.
-func (p *Peer) LearnerCaughtUp(l LeaderState, now time.Time) bool {
+func (p *Peer) LearnerCaughtUp(leader LeaderState, now time.Time) bool {
 	if p.IsVoter() || !p.InSync() {
 		return false
 	}
 	// Without a quorum policy, the commit position may stay ahead of the learner forever under
 	// load. Such a policy guarantees no durability, so do not wait for the learner.
-	behind := p.Prog.Flushed() < l.Commit && l.RequiresQuorum
-	epochCommitted := l.Commit >= l.EpochEnd
+	behind := p.Prog.Flushed() < leader.Commit && leader.RequiresQuorum
+	epochCommitted := leader.Commit >= leader.EpochEnd
 	if behind || !epochCommitted {
 		return false
 	}
@@ -88,11 +91,11 @@ func (p *Peer) LearnerCaughtUp(l LeaderState, now time.Time) bool {
 }
 
 // Acks appends the peer's acknowledged positions to the slice if the peer is a voter.
-func (p *Peer) Acks(node string, to []quorum.Ack) []quorum.Ack {
+func (p *Peer) Acks(node string, acks []quorum.Ack) []quorum.Ack {
 	if !p.IsVoter() {
-		return to
+		return acks
 	}
-	return append(to, quorum.Ack{Node: node, Received: p.Prog.Received(), Flushed: p.Prog.Flushed()})
+	return append(acks, quorum.Ack{Node: node, Received: p.Prog.Received(), Flushed: p.Prog.Flushed()})
 }
 
 // Rule holds the parameters from which an epoch's commit position is computed.
@@ -105,13 +108,13 @@ type Rule struct {
 
 // Advance computes the new commit position from the previous one. It panics if the position would
 // decrease or exceed the leader's written log.
-func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) record.Position {
-	to := r.Membership.Commit(r.Policy, r.Leader, self, acks, r.EpochEnd, was)
-	movedBeyondLog := to != was && to > self.Written
-	if to < was || movedBeyondLog {
-		panic(fmt.Sprintf("tally: commit position %d after %d, the log is written up to %d", to, was, self.Written))
+func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, previous record.Position) record.Position {
+	commit := r.Membership.Commit(r.Policy, r.Leader, self, acks, r.EpochEnd, previous)
+	movedBeyondLog := commit != previous && commit > self.Written
+	if commit < previous || movedBeyondLog {
+		panic(fmt.Sprintf("tally: commit position %d after %d, the log is written up to %d", commit, previous, self.Written))
 	}
-	return to
+	return commit
 }
 
 // FlushedByQuorum reports whether a quorum has flushed the log up to the given position in this

@@ -82,10 +82,11 @@ func (r *idleReader) readUntil(b []byte, deadline time.Time) (int, error) {
 	return r.read(b)
 }
 
+// read reads from the socket, and wraps a timeout in ErrSilent.
 func (r *idleReader) read(b []byte) (int, error) {
 	n, err := r.nc.Read(b)
-	var t net.Error
-	if err != nil && errors.As(err, &t) && t.Timeout() {
+	var netErr net.Error
+	if err != nil && errors.As(err, &netErr) && netErr.Timeout() {
 		err = fmt.Errorf("%w: %w", ErrSilent, err)
 	}
 	return n, err
@@ -93,8 +94,8 @@ func (r *idleReader) read(b []byte) (int, error) {
 
 // newConn wraps nc and sets one deadline for the whole handshake.
 func newConn(nc net.Conn, handshake time.Duration) (*Conn, *idleReader, error) {
-	if t, ok := nc.(*net.TCPConn); ok {
-		if err := t.SetNoDelay(true); err != nil {
+	if tcp, ok := nc.(*net.TCPConn); ok {
+		if err := tcp.SetNoDelay(true); err != nil {
 			return nil, nil, fmt.Errorf("set TCP_NODELAY: %w", err)
 		}
 	}
@@ -107,19 +108,20 @@ func newConn(nc net.Conn, handshake time.Duration) (*Conn, *idleReader, error) {
 
 // Next reads and decodes one frame.
 func (c *Conn) Next() (record.Epoch, wire.Body, error) {
-	f, err := c.frames.Next()
+	frame, err := c.frames.Next()
 	if err != nil {
 		return 0, nil, err
 	}
-	b, err := f.Parse()
-	return f.Epoch, b, err
+	body, err := frame.Parse()
+	return frame.Epoch, body, err
 }
 
 // Partial returns the bytes that have arrived of an incomplete frame. It may be called while Next is running.
 func (c *Conn) Partial() uint64 { return c.frames.Partial() }
 
-func (c *Conn) Send(epoch record.Epoch, b wire.Body) error {
-	c.out = wire.AppendFrame(c.out[:0], epoch, b)
+// Send encodes and writes one frame.
+func (c *Conn) Send(epoch record.Epoch, body wire.Body) error {
+	c.out = wire.AppendFrame(c.out[:0], epoch, body)
 	return c.write(c.out, nil)
 }
 
@@ -135,36 +137,36 @@ func (c *Conn) SendChunk(epoch record.Epoch, chunk wire.Chunk) error {
 	return c.write(c.out, chunk.Data)
 }
 
-// write sets a new deadline for every writeStep bytes, so that a large batch on a slow link is not
-// mistaken for a stalled peer.
+// write sends a frame header and its payload. It sets a new deadline for every writeStep bytes, so
+// that a large batch on a slow link is not mistaken for a stalled peer.
 func (c *Conn) write(head, tail []byte) error {
 	for len(head)+len(tail) > 0 {
 		if err := c.nc.SetWriteDeadline(time.Now().Add(WriteTimeout)); err != nil {
 			return err
 		}
-		step := tail[:min(len(tail), writeStep)]
-		if err := c.writeVectored(head, step); err != nil {
+		piece := tail[:min(len(tail), writeStep)]
+		if err := c.writeVectored(head, piece); err != nil {
 			return err
 		}
 		head = nil
-		tail = tail[len(step):]
+		tail = tail[len(piece):]
 	}
 	return nil
 }
 
 // writeVectored writes a frame header and a payload. On plain TCP it uses writev. On TLS it copies
 // the header and the start of the payload into one buffer, because each write becomes a TLS record.
-func (c *Conn) writeVectored(head, step []byte) error {
+func (c *Conn) writeVectored(head, payload []byte) error {
 	if _, plain := c.nc.(*net.TCPConn); !plain {
-		with := min(len(step), max(0, tlsRecord-len(head)))
-		c.joined = append(append(c.joined[:0], head...), step[:with]...)
+		inFirstRecord := min(len(payload), max(0, tlsRecord-len(head)))
+		c.joined = append(append(c.joined[:0], head...), payload[:inFirstRecord]...)
 		_, err := c.nc.Write(c.joined)
-		if err == nil && with < len(step) {
-			_, err = c.nc.Write(step[with:])
+		if err == nil && inFirstRecord < len(payload) {
+			_, err = c.nc.Write(payload[inFirstRecord:])
 		}
 		return err
 	}
-	c.bufs = [2][]byte{head, step}
+	c.bufs = [2][]byte{head, payload}
 	bufs := net.Buffers(c.bufs[:])
 	_, err := bufs.WriteTo(c.nc)
 	return err
@@ -172,26 +174,26 @@ func (c *Conn) writeVectored(head, step []byte) error {
 
 // Refuse sends a refusal, waits briefly for the peer to read it, and closes the connection. Only
 // the writing goroutine may call it, and no read may be in progress.
-func (c *Conn) Refuse(epoch record.Epoch, r wire.Refuse) *RefusedError {
+func (c *Conn) Refuse(epoch record.Epoch, refusal wire.Refuse) *RefusedError {
 	defer c.Close()
-	e := &RefusedError{Refuse: r}
+	refused := &RefusedError{Refuse: refusal}
 	c.nc.SetDeadline(time.Now().Add(drainTimeout))
-	if _, err := c.nc.Write(wire.AppendFrame(nil, epoch, r)); err != nil {
-		return e // the peer has already disconnected
+	if _, err := c.nc.Write(wire.AppendFrame(nil, epoch, refusal)); err != nil {
+		return refused // the peer has already disconnected
 	}
 	// Drain the input first. Closing with unread bytes would reset the connection, and the peer
 	// could lose the refusal.
 	halfCloser, ok := c.nc.(interface{ CloseWrite() error })
 	if !ok {
-		return e
+		return refused
 	}
 	if err := halfCloser.CloseWrite(); err != nil {
-		return e
+		return refused
 	}
 	buf := make([]byte, 32<<10)
 	for {
 		if _, err := c.nc.Read(buf); err != nil {
-			return e
+			return refused
 		}
 	}
 }
@@ -203,13 +205,13 @@ func (c *Conn) Remote() string { return c.nc.RemoteAddr().String() }
 
 // HalfClose closes the write side, so that the peer can read the last frames. It then waits until
 // the channel is closed or the timeout expires. It may run concurrently with a read.
-func (c *Conn) HalfClose(done <-chan struct{}, d time.Duration) {
-	h, ok := c.nc.(interface{ CloseWrite() error })
-	if !ok || h.CloseWrite() != nil {
+func (c *Conn) HalfClose(done <-chan struct{}, timeout time.Duration) {
+	halfCloser, ok := c.nc.(interface{ CloseWrite() error })
+	if !ok || halfCloser.CloseWrite() != nil {
 		return
 	}
 	select {
 	case <-done:
-	case <-time.After(d):
+	case <-time.After(timeout):
 	}
 }

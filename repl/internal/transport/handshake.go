@@ -62,47 +62,50 @@ type Options struct {
 
 // Accept performs the leader's side of the handshake. On success the caller owns the Conn. On error
 // the connection is closed. A *RefusedError means that either side rejected the other.
-func Accept(nc net.Conn, o Options) (*Conn, Peer, error) {
-	c, idle, err := newConn(nc, o.Handshake)
+func Accept(nc net.Conn, opts Options) (*Conn, Peer, error) {
+	c, idle, err := newConn(nc, opts.Handshake)
 	if err != nil {
 		nc.Close()
 		return nil, Peer{}, err
 	}
-	p, err := c.acceptHandshake(o)
+	peer, err := c.acceptHandshake(opts)
 	if err != nil {
-		return nil, p, c.abortHandshake(o.Epoch, err)
+		return nil, peer, c.abortHandshake(opts.Epoch, err)
 	}
-	return c, p, c.finishHandshake(idle, o)
+	return c, peer, c.finishHandshake(idle, opts)
 }
 
+// acceptHandshake checks the follower's Hello, sends a Challenge, verifies the Proof, and sends
+// Welcome.
 func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 	helloEpoch, hello, helloBody, err := expectFrame[wire.Hello](c)
 	if err != nil {
 		return Peer{}, err
 	}
-	p := Peer{Node: hello.Node, Incarnation: hello.Incarnation, Epoch: helloEpoch}
+	peer := Peer{Node: hello.Node, Incarnation: hello.Incarnation, Epoch: helloEpoch}
 	if hello.ClusterID != o.Identity.ClusterID {
-		return p, newRefusal(wire.CodeCluster,
+		return peer, newRefusal(wire.CodeCluster,
 			"node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
 			hello.Node, hello.ClusterID, o.Identity.Node, o.Identity.ClusterID)
 	}
 	if hello.Leader != o.Identity.Node {
-		return p, newRefusal(wire.CodeWrongNode, "node %s tried to connect to node %s but reached node %s; check the advertised addresses",
+		return peer, newRefusal(wire.CodeWrongNode,
+			"node %s tried to connect to node %s but reached node %s; check the advertised addresses",
 			hello.Node, hello.Leader, o.Identity.Node)
 	}
 	if hello.Node == o.Identity.Node {
-		return p, newRefusal(wire.CodeNotMember, "both nodes use the ID %s; give each node a unique --id", hello.Node)
+		return peer, newRefusal(wire.CodeNotMember, "both nodes use the ID %s; give each node a unique --id", hello.Node)
 	}
 	if o.VerifyPeer != nil {
 		if err := o.VerifyPeer(c.nc, hello.Node); err != nil {
-			return p, newRefusal(wire.CodeNotMember, "%s", err)
+			return peer, newRefusal(wire.CodeNotMember, "%s", err)
 		}
 	}
 
 	challenge := wire.Challenge{ClusterID: o.Identity.ClusterID, Node: o.Identity.Node, Nonce: newNonce()}
 	frame := wire.AppendFrame(nil, o.Epoch, challenge)
 	if _, err := c.nc.Write(frame); err != nil {
-		return p, fmt.Errorf("send challenge: %w", err)
+		return peer, fmt.Errorf("send challenge: %w", err)
 	}
 
 	t := transcript{
@@ -113,32 +116,34 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 	}
 	_, proof, _, err := expectFrame[wire.Proof](c)
 	if err != nil {
-		return p, err
+		return peer, err
 	}
 	if mac := t.mac(o.Identity.Token, "follower"); !hmac.Equal(proof.MAC[:], mac[:]) {
-		return p, refuseToken(hello.Node, o.Identity.Node)
+		return peer, refuseToken(hello.Node, o.Identity.Node)
 	}
 	if err := c.Send(o.Epoch, wire.Welcome{MAC: t.mac(o.Identity.Token, "leader")}); err != nil {
-		return p, fmt.Errorf("send welcome: %w", err)
+		return peer, fmt.Errorf("send welcome: %w", err)
 	}
-	return p, nil
+	return peer, nil
 }
 
 // Connect performs the follower's side of the handshake and checks the leader's node ID. Errors and
 // ownership are the same as for [Accept].
-func Connect(nc net.Conn, o Options, leader string) (*Conn, Peer, error) {
-	c, idle, err := newConn(nc, o.Handshake)
+func Connect(nc net.Conn, opts Options, leader string) (*Conn, Peer, error) {
+	c, idle, err := newConn(nc, opts.Handshake)
 	if err != nil {
 		nc.Close()
 		return nil, Peer{}, err
 	}
-	p, err := c.connectHandshake(o, leader)
+	peer, err := c.connectHandshake(opts, leader)
 	if err != nil {
-		return nil, p, c.abortHandshake(o.Epoch, err)
+		return nil, peer, c.abortHandshake(opts.Epoch, err)
 	}
-	return c, p, c.finishHandshake(idle, o)
+	return c, peer, c.finishHandshake(idle, opts)
 }
 
+// connectHandshake sends Hello, checks the leader's Challenge, sends the Proof, and verifies the
+// Welcome.
 func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 	id := o.Identity
 	hello := wire.AppendFrame(nil, o.Epoch, wire.Hello{
@@ -156,14 +161,15 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 	if err != nil {
 		return Peer{}, err
 	}
-	p := Peer{Node: challenge.Node, Epoch: epoch}
+	peer := Peer{Node: challenge.Node, Epoch: epoch}
 	if challenge.ClusterID != id.ClusterID {
-		return p, newRefusal(wire.CodeCluster,
+		return peer, newRefusal(wire.CodeCluster,
 			"node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
 			challenge.Node, challenge.ClusterID, id.Node, id.ClusterID)
 	}
 	if challenge.Node != leader {
-		return p, newRefusal(wire.CodeWrongNode, "node %s tried to connect to node %s but reached node %s; check the advertised addresses",
+		return peer, newRefusal(wire.CodeWrongNode,
+			"node %s tried to connect to node %s but reached node %s; check the advertised addresses",
 			id.Node, leader, challenge.Node)
 	}
 
@@ -174,16 +180,16 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 		challenge:      challengeBody,
 	}
 	if err := c.Send(o.Epoch, wire.Proof{MAC: t.mac(id.Token, "follower")}); err != nil {
-		return p, fmt.Errorf("send proof: %w", err)
+		return peer, fmt.Errorf("send proof: %w", err)
 	}
 	_, welcome, _, err := expectFrame[wire.Welcome](c)
 	if err != nil {
-		return p, err
+		return peer, err
 	}
 	if mac := t.mac(id.Token, "leader"); !hmac.Equal(welcome.MAC[:], mac[:]) {
-		return p, refuseToken(challenge.Node, id.Node)
+		return peer, refuseToken(challenge.Node, id.Node)
 	}
-	return p, nil
+	return peer, nil
 }
 
 // finishHandshake raises the frame size limit and replaces the handshake deadline with the idle
@@ -204,14 +210,14 @@ func (c *Conn) finishHandshake(r *idleReader, o Options) error {
 // abortHandshake closes the connection. It first sends a refusal if this side rejected the peer or
 // its protocol version.
 func (c *Conn) abortHandshake(epoch record.Epoch, err error) error {
-	var r *RefusedError
-	var v *wire.VersionError
+	var refused *RefusedError
+	var versionErr *wire.VersionError
 	switch {
-	case errors.As(err, &r) && !r.ByPeer:
-		return c.Refuse(epoch, r.Refuse)
-	case errors.As(err, &v):
+	case errors.As(err, &refused) && !refused.ByPeer:
+		return c.Refuse(epoch, refused.Refuse)
+	case errors.As(err, &versionErr):
 		// The peer sees this node's version in the header of the refusal.
-		return c.Refuse(epoch, wire.Refuse{Code: wire.CodeVersion, Text: v.Error()})
+		return c.Refuse(epoch, wire.Refuse{Code: wire.CodeVersion, Text: versionErr.Error()})
 	}
 	c.Close()
 	return err
@@ -220,22 +226,22 @@ func (c *Conn) abortHandshake(epoch record.Epoch, err error) error {
 // expectFrame reads a frame of type T and also returns a copy of its raw body. Any other frame
 // results in a *RefusedError.
 func expectFrame[T wire.Body](c *Conn) (record.Epoch, T, []byte, error) {
-	var none T
-	f, err := c.frames.Next()
+	var zero T
+	frame, err := c.frames.Next()
 	if err != nil {
-		return 0, none, nil, fmt.Errorf("read %s: %w", none.Type(), err)
+		return 0, zero, nil, fmt.Errorf("read %s: %w", zero.Type(), err)
 	}
-	b, err := f.Parse()
+	body, err := frame.Parse()
 	if err != nil {
-		return 0, none, nil, err
+		return 0, zero, nil, err
 	}
-	switch b := b.(type) {
+	switch body := body.(type) {
 	case T:
-		return f.Epoch, b, append([]byte(nil), f.Body...), nil
+		return frame.Epoch, body, append([]byte(nil), frame.Body...), nil
 	case wire.Refuse:
-		return 0, none, nil, &RefusedError{Refuse: b, ByPeer: true}
+		return 0, zero, nil, &RefusedError{Refuse: body, ByPeer: true}
 	}
-	return 0, none, nil, newRefusal(wire.CodeProtocol, "received a %s frame, expected a %s frame", f.Type, none.Type())
+	return 0, zero, nil, newRefusal(wire.CodeProtocol, "received a %s frame, expected a %s frame", frame.Type, zero.Type())
 }
 
 func newRefusal(code wire.Code, format string, args ...any) *RefusedError {
@@ -255,16 +261,18 @@ type transcript struct {
 	challenge      []byte
 }
 
+// mac returns the HMAC-SHA256 of the transcript, keyed with the token. The side is "leader" or
+// "follower", so that neither side can replay the other's MAC.
 func (t transcript) mac(token []byte, side string) (out [wire.MACSize]byte) {
-	m := hmac.New(sha256.New, token)
-	b := append([]byte("baton replication "+side), wire.Version)
-	b = binary.LittleEndian.AppendUint64(b, uint64(t.helloEpoch))
-	b = binary.LittleEndian.AppendUint32(b, uint32(len(t.hello)))
-	b = append(b, t.hello...)
-	b = binary.LittleEndian.AppendUint64(b, uint64(t.challengeEpoch))
-	b = append(b, t.challenge...)
-	m.Write(b)
-	m.Sum(out[:0])
+	hash := hmac.New(sha256.New, token)
+	message := append([]byte("baton replication "+side), wire.Version)
+	message = binary.LittleEndian.AppendUint64(message, uint64(t.helloEpoch))
+	message = binary.LittleEndian.AppendUint32(message, uint32(len(t.hello)))
+	message = append(message, t.hello...)
+	message = binary.LittleEndian.AppendUint64(message, uint64(t.challengeEpoch))
+	message = append(message, t.challenge...)
+	hash.Write(message)
+	hash.Sum(out[:0])
 	return out
 }
 

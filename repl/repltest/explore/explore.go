@@ -80,14 +80,14 @@ func Run(cfg Config) (Result, error) {
 		var nextLevel []state
 		var nextNumbers []uint32
 		for i := range level {
-			x.forEachSuccessor(&level[i], func(a step, t *state, violation string) {
-				if res.Violation != "" || !x.seen.add(t.canonicalHash()) {
+			x.forEachSuccessor(&level[i], func(action step, next *state, violation string) {
+				if res.Violation != "" || !x.seen.add(next.canonicalHash()) {
 					return
 				}
 				x.from = append(x.from, numbers[i])
-				x.by = append(x.by, a)
+				x.by = append(x.by, action)
 				number := uint32(len(x.from) - 1)
-				nextLevel = append(nextLevel, *t)
+				nextLevel = append(nextLevel, *next)
 				nextNumbers = append(nextNumbers, number)
 				if violation != "" {
 					res.Violation = violation
@@ -118,11 +118,12 @@ func initialStates(cfg Config) []state {
 	states := make([]state, nodes)
 	for i := range states {
 		size := i + 1
-		states[i].membership.now = 1<<size - 1
+		states[i].membership.now = 1<<size - 1 // the first size nodes
 	}
 	return states
 }
 
+// traceTo returns the steps from an initial state to the state with the given number.
 func (x *explorer) traceTo(number uint32) []string {
 	var list []string
 	for ; number != 0; number = x.from[number] {
@@ -140,7 +141,7 @@ type hashSet struct {
 
 // add inserts h and reports whether it was new.
 func (t *hashSet) add(h uint64) bool {
-	if t.n*4 >= len(t.slot)*3 {
+	if t.n*4 >= len(t.slot)*3 { // the maximum load factor is 3/4
 		t.grow()
 	}
 	mask := uint64(len(t.slot) - 1)
@@ -155,6 +156,7 @@ func (t *hashSet) add(h uint64) bool {
 	return true
 }
 
+// grow doubles the table and inserts all hashes again. The size is always a power of two.
 func (t *hashSet) grow() {
 	old := t.slot
 	t.slot = make([]uint64, max(1<<16, 2*len(old)))

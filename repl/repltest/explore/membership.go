@@ -23,6 +23,7 @@ func (s nodeSet) configuration() election.Configuration {
 	return c
 }
 
+// setOf returns the members that have a voting incarnation.
 func setOf(members map[string]string) (s nodeSet) {
 	for n := range nodes {
 		if members[nodeID(n)] != "" {
@@ -39,38 +40,48 @@ type membership struct {
 	version  int8 // 16 times the epoch, plus the number of changes in that epoch
 }
 
+// Layout of a membership version.
+const (
+	electionEpochShift = 20 // position of the epoch in election.Cluster.MembershipVersion
+	compactEpochShift  = 4  // position of the epoch in membership.version
+	changesMask        = 1<<compactEpochShift - 1
+)
+
 func membershipOf(c election.Cluster) membership {
-	epoch := c.MembershipVersion >> 20
-	changes := c.MembershipVersion & 15
+	epoch := c.MembershipVersion >> electionEpochShift
+	changes := c.MembershipVersion & changesMask
 	return membership{
 		now:     setOf(c.Members),
 		old:     setOf(c.Outgoing.Members),
-		version: int8(epoch<<4 | changes),
+		version: int8(epoch<<compactEpochShift | changes),
 	}
 }
 
-func (r membership) toElection() election.Membership {
-	c := r.now.configuration()
+func (m membership) toElection() election.Membership {
+	c := m.now.configuration()
+	epoch := uint64(m.version >> compactEpochShift)
+	changes := uint64(m.version & changesMask)
 	return election.Membership{
 		Replicas: c.Replicas,
 		Members:  c.Members,
-		Outgoing: r.old.configuration(),
-		Version:  uint64(r.version>>4)<<20 | uint64(r.version&15),
+		Outgoing: m.old.configuration(),
+		Version:  epoch<<electionEpochShift | changes,
 	}
 }
 
-func (r membership) permuteNodes(order [nodes]int8) membership {
-	t := membership{version: r.version}
-	for i, to := range order {
-		t.now |= r.now >> i & 1 << to
-		t.old |= r.old >> i & 1 << to
+// permuteNodes returns the membership in which node i is renamed to order[i].
+func (m membership) permuteNodes(order [nodes]int8) membership {
+	permuted := membership{version: m.version}
+	for from, to := range order {
+		permuted.now |= (m.now >> from & 1) << to
+		permuted.old |= (m.old >> from & 1) << to
 	}
-	return t
+	return permuted
 }
 
 // loggedMembership returns the newest membership in the log and the end of its entry.
 func (n *node) loggedMembership() (membership, int8) {
-	for end := n.n; end > 0; end-- {
+	for end := n.entries; end > 0; end-- {
 		if r := n.memberships[end-1]; r.now != 0 {
 			return r, end
 		}
@@ -81,7 +92,7 @@ func (n *node) loggedMembership() (membership, int8) {
 // applyMembership sets a leader's commit rule and appends the membership to its log.
 func (n *node) applyMembership(r membership) {
 	n.membership = r
-	n.memberships[n.n] = r
+	n.memberships[n.entries] = r
 	n.appendEntry(n.lead)
 }
 
@@ -101,23 +112,23 @@ type membershipOutput struct {
 
 // decideMembership runs the Elector for a leader, or for a node during an election. It reports all
 // nodes as in sync, because safety must not depend on their progress.
-func (r *rules) decideMembership(q membershipInput) membershipOutput {
-	if a, ok := r.answers[q]; ok {
-		return a
+func (r *rules) decideMembership(input membershipInput) membershipOutput {
+	if cached, ok := r.answers[input]; ok {
+		return cached
 	}
 	c := election.Cluster{
 		ID:    "c",
-		Epoch: record.Epoch(q.epoch),
+		Epoch: record.Epoch(input.epoch),
 		Phase: election.PhaseSealing,
-	}.WithMembership(q.shown.toElection())
+	}.WithMembership(input.shown.toElection())
 	self := election.Self{
-		Node:             nodeID(int(q.n)),
+		Node:             nodeID(int(input.n)),
 		Incarnation:      incarnationName(0),
 		Replicas:         c.Replicas,
-		Sealed:           record.Epoch(q.sealed),
-		LoggedMembership: q.history.toElection(),
+		Sealed:           record.Epoch(input.sealed),
+		LoggedMembership: input.history.toElection(),
 	}
-	if q.leads {
+	if input.leads {
 		c.Phase = election.PhaseElected
 		c.Leader = self.Node
 		self.Leading = c.Epoch
@@ -125,90 +136,94 @@ func (r *rules) decideMembership(q membershipInput) membershipOutput {
 		self.Voters = c.Members
 		self.Outgoing = c.Outgoing
 		self.MembershipVersion = c.MembershipVersion
-		self.Followers = election.Followers{MembershipCommitted: q.agreed, Learners: q.wanted.configuration().Members}
+		self.Followers = election.Followers{MembershipCommitted: input.agreed, Learners: input.wanted.configuration().Members}
 		for n := range int8(nodes) {
-			if q.wanted.has(n) {
+			if input.wanted.has(n) {
 				c.Target = append(c.Target, nodeID(int(n)))
 			}
-			if n != q.n && q.shown.now.has(n) {
+			if n != input.n && input.shown.now.has(n) {
 				self.Followers.InSync = append(self.Followers.InSync, nodeID(int(n)))
 			}
 		}
 	}
 
 	view := election.View{Connected: true, Exists: true, Cluster: c}
-	d := election.New(election.Config{}).Decide(time.Unix(1, 0), view, self)
-	r.answers[q] = membershipOutput{kind: d.Kind, epoch: int8(d.Cluster.Epoch), membership: membershipOf(d.Cluster)}
-	return r.answers[q]
+	decision := election.New(election.Config{}).Decide(time.Unix(1, 0), view, self)
+	r.answers[input] = membershipOutput{
+		kind:       decision.Kind,
+		epoch:      int8(decision.Cluster.Epoch),
+		membership: membershipOf(decision.Cluster),
+	}
+	return r.answers[input]
 }
 
 // inputFor returns the decision inputs of node n, assuming that it does not lead.
 func (x *explorer) inputFor(s *state, n int8) membershipInput {
-	q := membershipInput{n: n, epoch: s.epoch, sealed: s.node[n].sealed, shown: s.membership}
+	input := membershipInput{n: n, epoch: s.epoch, sealed: s.node[n].sealed, shown: s.membership}
 	if x.cfg.Bug != BugIgnoreLoggedMembership {
-		q.history, _ = s.node[n].loggedMembership()
+		input.history, _ = s.node[n].loggedMembership()
 	}
-	return q
+	return input
 }
 
 // takesPart reports whether node n would seal the next epoch under the membership in ZooKeeper.
 func (x *explorer) takesPart(s *state, n int8) bool {
-	q := x.inputFor(s, n)
-	q.epoch = q.sealed + 1
-	return x.rules.decideMembership(q).kind == election.Seal
+	input := x.inputFor(s, n)
+	input.epoch = input.sealed + 1
+	return x.rules.decideMembership(input).kind == election.Seal
 }
 
 // membershipSteps generates the membership steps of node n. A leader may enter or leave joint
 // consensus, or apply a change stored in ZooKeeper. Other nodes may restore a membership that
 // ZooKeeper has lost.
-func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, string)) {
-	nd := &s.node[n]
+func (x *explorer) membershipSteps(s *state, n int8, emit func(step, *state, string)) {
+	replica := &s.node[n]
 	input := x.inputFor(s, n)
-	write := func(k kind) {
+	write := func(stepKind kind) {
 		output := x.rules.decideMembership(input)
-		t := *s
+		next := *s
 		writes := output.kind == election.ChangeMembership || output.kind == election.StartElection
 		if !writes || output.epoch > x.cfg.Epochs {
 			return
 		}
-		t.membership = output.membership
+		next.membership = output.membership
 		if output.kind == election.StartElection {
-			t.ballots++
-			t.epoch = output.epoch
-			t.sealing = true
-			t.member = [nodes]published{}
-			t.ballot = t.ballots
-			t.fresh = true
+			next.ballots++
+			next.epoch = output.epoch
+			next.sealing = true
+			next.member = [nodes]published{}
+			next.ballot = next.ballots
+			next.fresh = true
 		}
-		if k == stepEnterJoint {
-			t.changes++
+		if stepKind == stepEnterJoint {
+			next.changes++
 		}
-		out(step{kind: k, n: n, f: int8(output.membership.now), k: int8(output.membership.old)}, &t, "")
+		emit(step{kind: stepKind, node: n, target: int8(output.membership.now), value: int8(output.membership.old)}, &next, "")
 	}
 
-	leadsCurrentEpoch := nd.lead > 0 && nd.lead == s.epoch && !s.sealing
-	znodeIsCurrent := nd.membership.now != 0 && nd.membership.version <= s.membership.version
+	leadsCurrentEpoch := replica.lead > 0 && replica.lead == s.epoch && !s.sealing
+	znodeIsCurrent := replica.membership.now != 0 && replica.membership.version <= s.membership.version
 	input.leads = leadsCurrentEpoch && znodeIsCurrent
 	if !input.leads {
 		write(stepRestoreMembership)
 		return
 	}
-	if nd.n == logMax {
+	if replica.entries == logMax {
 		return
 	}
 
 	switch {
-	case nd.membership != s.membership:
-		t := *s
-		t.node[n].applyMembership(s.membership)
-		out(step{kind: stepApplyMembership, n: n}, &t, "")
-	case nd.membership.old != 0:
-		_, end := nd.loggedMembership()
-		input.agreed = nd.commit >= end || x.cfg.Bug == BugEarlyLeaveJoint
+	case replica.membership != s.membership:
+		next := *s
+		next.node[n].applyMembership(s.membership)
+		emit(step{kind: stepApplyMembership, node: n}, &next, "")
+	case replica.membership.old != 0:
+		_, end := replica.loggedMembership()
+		input.agreed = replica.commit >= end || x.cfg.Bug == BugEarlyLeaveJoint
 		write(stepLeaveJoint)
-	case s.changes < x.cfg.Changes && nd.commit > 0:
+	case s.changes < x.cfg.Changes && replica.commit > 0:
 		for input.wanted = 1; input.wanted < 1<<nodes; input.wanted++ {
-			if input.wanted != nd.membership.now {
+			if input.wanted != replica.membership.now {
 				write(stepEnterJoint)
 			}
 		}

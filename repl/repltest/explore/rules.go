@@ -44,9 +44,9 @@ type pair struct {
 	epoch              int8
 }
 
-func newRules(p Bug) *rules {
+func newRules(bug Bug) *rules {
 	return &rules{
-		bug:         p,
+		bug:         bug,
 		elected:     map[ballot]outcome{},
 		common:      map[pair]int8{},
 		answers:     map[membershipInput]membershipOutput{},
@@ -56,8 +56,9 @@ func newRules(p Bug) *rules {
 
 func nodeID(n int) string { return [nodes]string{"n1", "n2", "n3"}[n] }
 
-func incarnationName(d int8) string { return "disk" + strconv.Itoa(int(d)) }
+func incarnationName(disk int8) string { return "disk" + strconv.Itoa(int(disk)) }
 
+// cluster returns the cluster znode of the election, in the sealing phase.
 func (b ballot) cluster() election.Cluster {
 	c := election.Cluster{
 		ID:       "c",
@@ -70,8 +71,8 @@ func (b ballot) cluster() election.Cluster {
 	if b.membership.now != 0 {
 		return c.WithMembership(b.membership.toElection())
 	}
-	for i, d := range b.registry {
-		c.Members[nodeID(i)] = incarnationName(d)
+	for i, disk := range b.registry {
+		c.Members[nodeID(i)] = incarnationName(disk)
 	}
 	return c
 }
@@ -99,9 +100,9 @@ func (r *rules) electLeader(b ballot) outcome {
 // decideElection runs the production Elector on an election state. stalled is a bit set of the nodes that
 // have stalled. If the elector waits, it is asked again after its timer.
 func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
-	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
+	view := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
 	if r.bug == BugIgnoreOutgoing {
-		v.Cluster.Outgoing = election.Configuration{}
+		view.Cluster.Outgoing = election.Configuration{}
 	}
 
 	// The elector is the sealed voter that joined first.
@@ -113,7 +114,7 @@ func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 			continue
 		}
 		member := r.memberZnode(b, i, stalled&(1<<i) != 0)
-		v.Members = append(v.Members, member)
+		view.Members = append(view.Members, member)
 
 		isVoter := m.disk == b.registry[i] || r.bug == BugWipedVotes
 		if !isVoter || m.sealed != b.epoch {
@@ -132,38 +133,38 @@ func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 	self := election.Self{
 		Node:        nodeID(elector),
 		ClusterID:   "c",
-		Replicas:    v.Cluster.Replicas,
+		Replicas:    view.Cluster.Replicas,
 		Incarnation: incarnationName(b.registry[elector]),
 		Sealed:      epoch,
 		SealedHere:  epoch,
 		SealedFor:   "now",
 	}
-	el := election.New(election.Config{})
+	production := election.New(election.Config{})
 	now := time.Unix(1, 0)
 	if b.fresh { // let the elector observe the start of the election
-		before := v
+		before := view
 		before.Cluster.Epoch = epoch - 1
 		before.Cluster.Ballot = "before"
-		el.Decide(now, before, self)
+		production.Decide(now, before, self)
 	}
-	d := el.Decide(now, v, self)
+	d := production.Decide(now, view, self)
 	if d.Kind == election.Wait {
-		d = el.Decide(now.Add(d.Wake), v, self)
+		d = production.Decide(now.Add(d.Wake), view, self)
 	}
 	return d
 }
 
 // memberZnode returns the member znode of node i, as the injected bug distorts it.
 func (r *rules) memberZnode(b ballot, i int, stalled bool) election.Member {
-	m := b.member[i]
+	seal := b.member[i]
 	member := election.Member{
 		Node:        nodeID(i),
-		Incarnation: incarnationName(m.disk),
+		Incarnation: incarnationName(seal.disk),
 		Sequence:    uint64(i+nodes-int(b.first)) % nodes,
-		LastEpoch:   record.Epoch(m.last),
-		Position:    int64(m.end),
-		Sealed:      record.Epoch(m.sealed),
-		Ballot:      r.ballotName(m.ballot, b.current),
+		LastEpoch:   record.Epoch(seal.last),
+		Position:    int64(seal.end),
+		Sealed:      record.Epoch(seal.sealed),
+		Ballot:      r.ballotName(seal.ballot, b.current),
 	}
 	switch r.bug {
 	case BugWipedVotes:
@@ -192,16 +193,16 @@ func (r *rules) ballotName(ballot, current int8) string {
 	return "before"
 }
 
-// canPromoteLearner reports whether leader n may register the new disk of follower f. It assumes
-// that as many voters as possible are in sync.
-func (r *rules) canPromoteLearner(s *state, n, f int8) bool {
-	leader := &s.node[n]
+// canPromoteLearner reports whether a leader may register the new disk of a learner. It assumes that
+// as many voters as possible are in sync.
+func (r *rules) canPromoteLearner(s *state, leaderIndex, learner int8) bool {
+	leader := &s.node[leaderIndex]
 	inSync := 1 // the leader
 	for i := range int8(nodes) {
-		if i == n || i == f {
+		if i == leaderIndex || i == learner {
 			continue
 		}
-		if s.canAck(i, n) && leader.ackedBy[i] == s.node[i].disk {
+		if s.canAck(i, leaderIndex) && leader.ackedBy[i] == s.node[i].disk {
 			inSync++
 		}
 	}
@@ -209,59 +210,60 @@ func (r *rules) canPromoteLearner(s *state, n, f int8) bool {
 		inSync = nodes
 	}
 	cluster := ballot{registry: s.registry, epoch: s.epoch}.cluster()
-	return election.CanPromoteLearner(cluster, nodeID(int(f)), incarnationName(s.node[f].disk), inSync)
+	return election.CanPromoteLearner(cluster, nodeID(int(learner)), incarnationName(s.node[learner].disk), inSync)
 }
 
-// wouldLead reports whether node n starts leading when it sees that it won epoch e.
-func (r *rules) wouldLead(s *state, n int, e int8) bool {
-	nd := &s.node[n]
-	b := ballot{registry: s.registry, epoch: e, membership: s.membership}
-	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
-	v.Cluster.Phase = election.PhaseElected
-	v.Cluster.Leader = nodeID(n)
-	inc := incarnationName(nd.disk)
+// wouldLead reports whether node n starts leading when it sees that it has won the epoch.
+func (r *rules) wouldLead(s *state, n int, epoch int8) bool {
+	replica := &s.node[n]
+	b := ballot{registry: s.registry, epoch: epoch, membership: s.membership}
+	view := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
+	view.Cluster.Phase = election.PhaseElected
+	view.Cluster.Leader = nodeID(n)
+	incarnation := incarnationName(replica.disk)
 	if r.bug == BugWipedVotes {
-		inc = incarnationName(s.registry[n])
+		incarnation = incarnationName(s.registry[n])
 	}
 	self := election.Self{
 		Node:        nodeID(n),
 		ClusterID:   "c",
-		Replicas:    v.Cluster.Replicas,
-		Incarnation: inc,
-		Sealed:      record.Epoch(nd.sealed),
-		LastEpoch:   record.Epoch(nd.lastEpoch()),
+		Replicas:    view.Cluster.Replicas,
+		Incarnation: incarnation,
+		Sealed:      record.Epoch(replica.sealed),
+		LastEpoch:   record.Epoch(replica.lastEpoch()),
 	}
-	if nd.vote {
+	if replica.vote {
 		self.SealedHere = self.Sealed
-		self.SealedFor = r.ballotName(nd.ballot, s.ballot)
+		self.SealedFor = r.ballotName(replica.ballot, s.ballot)
 	}
-	return election.New(election.Config{}).Decide(time.Unix(1, 0), v, self).Kind == election.BecomeLeader
+	return election.New(election.Config{}).Decide(time.Unix(1, 0), view, self).Kind == election.BecomeLeader
 }
 
 // commonPrefix returns the position from which the follower replicates, or -1 if it is refused.
-func (r *rules) commonPrefix(leader, follower *node, e int8) int8 {
-	p := pair{
+func (r *rules) commonPrefix(leader, follower *node, epoch int8) int8 {
+	key := pair{
 		leader:    leader.log,
 		follower:  follower.log,
-		leaderN:   leader.n,
-		followerN: follower.n,
-		epoch:     e,
+		leaderN:   leader.entries,
+		followerN: follower.entries,
+		epoch:     epoch,
 	}
-	if at, ok := r.common[p]; ok {
+	if at, ok := r.common[key]; ok {
 		return at
 	}
-	v := diverge.Decide(divergeLog(leader), divergeLog(follower), record.Epoch(e))
-	at := int8(v.At)
-	if v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot {
+	verdict := diverge.Decide(divergeLog(leader), divergeLog(follower), record.Epoch(epoch))
+	at := int8(verdict.At)
+	if verdict.Kind == diverge.Refuse || verdict.Kind == diverge.Snapshot {
 		at = -1
 	}
-	r.common[p] = at
+	r.common[key] = at
 	return at
 }
 
+// divergeLog describes the node's log for diverge.Decide. A position is the index of an entry.
 func divergeLog(n *node) diverge.Log {
-	l := diverge.Log{End: record.Position(n.n)}
-	for i := range n.n {
+	l := diverge.Log{End: record.Position(n.entries)}
+	for i := range n.entries {
 		if i == 0 || n.log[i] != n.log[i-1] {
 			l.Boundaries = append(l.Boundaries, record.EpochBoundary{
 				Epoch: record.Epoch(n.log[i]),
@@ -291,20 +293,20 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 
 	var buf [nodes]quorum.Ack
 	acks := buf[:0]
-	for f := range int8(nodes) {
-		isMember := members.now == 0 || (members.now | members.old).has(f)
-		counts := leader.ackedBy[f] == voters[f] || r.bug == BugWipedVotes
-		if f != n && isMember && counts {
-			p := record.Position(leader.acked[f])
-			acks = append(acks, quorum.Ack{Node: nodeID(int(f)), Received: p, Flushed: p})
+	for follower := range int8(nodes) {
+		isMember := members.now == 0 || (members.now | members.old).has(follower)
+		counts := leader.ackedBy[follower] == voters[follower] || r.bug == BugWipedVotes
+		if follower != n && isMember && counts {
+			acked := record.Position(leader.acked[follower])
+			acks = append(acks, quorum.Ack{Node: nodeID(int(follower)), Received: acked, Flushed: acked})
 		}
 	}
 
 	var epochStart record.Position
 	if r.bug != BugCommitOld {
-		epochStart = record.Position(slices.Index(leader.log[:leader.n], leader.lead) + 1)
+		epochStart = record.Position(slices.Index(leader.log[:leader.entries], leader.lead) + 1)
 	}
-	self := quorum.Self{Written: record.Position(leader.n), Flush: record.Position(flushed)}
+	self := quorum.Self{Written: record.Position(leader.entries), Flush: record.Position(flushed)}
 	current := record.Position(leader.commit)
 	commit := r.electionMembership(members).Commit(quorum.QuorumDisk, nodeID(int(n)), self, acks, epochStart, current)
 	return int8(commit)

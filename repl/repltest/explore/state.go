@@ -17,7 +17,7 @@ const (
 type node struct {
 	log         [logMax]int8
 	memberships [logMax]membership // membership stored in each entry; zero for data entries
-	n           int8               // number of log entries
+	entries     int8               // number of log entries
 	flushed     int8               // number of flushed entries
 	sealed      int8
 	disk        int8 // incarnation of the disk
@@ -71,24 +71,24 @@ type state struct {
 }
 
 func (n *node) lastEpoch() int8 {
-	if n.n == 0 {
+	if n.entries == 0 {
 		return 0
 	}
-	return n.log[n.n-1]
+	return n.log[n.entries-1]
 }
 
-func (n *node) truncateTo(p int8) {
-	for i := p; i < n.n; i++ {
+func (n *node) truncateTo(end int8) {
+	for i := end; i < n.entries; i++ {
 		n.log[i] = 0
 		n.memberships[i] = membership{}
 	}
-	n.n = p
-	n.flushed = min(n.flushed, p)
+	n.entries = end
+	n.flushed = min(n.flushed, end)
 }
 
 func (n *node) appendEntry(epoch int8) {
-	n.log[n.n] = epoch
-	n.n++
+	n.log[n.entries] = epoch
+	n.entries++
 }
 
 // clearLeaderState resets the fields that are set only while the node leads.
@@ -101,28 +101,29 @@ func (n *node) clearLeaderState() {
 	n.ackedBy = [nodes]int8{}
 }
 
+// hasCommitted reports whether the log of node n contains every committed entry.
 func (s *state) hasCommitted(n int8) bool {
-	nd := &s.node[n]
-	return nd.n >= s.length && slices.Equal(nd.log[:s.length], s.committed[:s.length])
+	replica := &s.node[n]
+	return replica.entries >= s.length && slices.Equal(replica.log[:s.length], s.committed[:s.length])
 }
 
 // normalizeState clears the fields that cannot affect later steps, so that equivalent states become
 // equal.
 func (x *explorer) normalizeState(s *state) {
 	for i := range s.node {
-		nd := &s.node[i]
-		open := s.isElectionOpen(nd.sealed, nd.ballot)
-		openInCopy := s.saved && s.copied.isElectionOpen(nd.sealed, nd.ballot)
+		replica := &s.node[i]
+		open := s.isElectionOpen(replica.sealed, replica.ballot)
+		openInCopy := s.saved && s.copied.isElectionOpen(replica.sealed, replica.ballot)
 		if !open && !openInCopy && x.cfg.Bug != BugStaleSeals {
-			nd.vote = false
+			replica.vote = false
 		}
-		if !nd.vote {
-			nd.ballot = 0
+		if !replica.vote {
+			replica.ballot = 0
 		}
 		if !s.sealing || s.member[i].sealed != s.epoch {
 			s.member[i] = published{}
 		}
-		if nd.lead > 0 {
+		if replica.lead > 0 {
 			x.normalizeLeader(s, int8(i))
 		}
 	}
@@ -166,30 +167,30 @@ func (t *tree) isElectionOpen(epoch, ballot int8) bool {
 // normalizeLeader drops the acks that can no longer advance the commit position. It clears the
 // whole state of a stale leader that can no longer commit.
 func (x *explorer) normalizeLeader(s *state, n int8) {
-	nd := &s.node[n]
-	stale := nd.lead < s.epoch && !s.saved
+	replica := &s.node[n]
+	stale := replica.lead < s.epoch && !s.saved
 	if stale && !x.mayStillCommit(s, n) {
-		lead := nd.lead
-		nd.clearLeaderState()
-		nd.lead = lead
-		nd.voters = [nodes]int8{absent, absent, absent}
+		lead := replica.lead
+		replica.clearLeaderState()
+		replica.lead = lead
+		replica.voters = [nodes]int8{absent, absent, absent}
 		return
 	}
 
 	for f := range int8(nodes) {
-		belowCommit := nd.acked[f] < nd.commit
-		voterAtCommit := nd.acked[f] == nd.commit && nd.ackedBy[f] == nd.voters[f]
+		belowCommit := replica.acked[f] < replica.commit
+		voterAtCommit := replica.acked[f] == replica.commit && replica.ackedBy[f] == replica.voters[f]
 		if belowCommit || voterAtCommit {
-			nd.acked[f] = 0
-			nd.ackedBy[f] = 0
+			replica.acked[f] = 0
+			replica.ackedBy[f] = 0
 		}
 	}
 }
 
 // mayStillCommit reports whether a flush or a further ack can advance the commit position of leader n.
 func (x *explorer) mayStillCommit(s *state, n int8) bool {
-	nd := &s.node[n]
-	return x.rules.commitPosition(s, n, nd.n) > nd.commit || x.mayReceiveAck(s, n)
+	replica := &s.node[n]
+	return x.rules.commitPosition(s, n, replica.entries) > replica.commit || x.mayReceiveAck(s, n)
 }
 
 // mayReceiveAck reports whether leader n can still receive an ack that counts.
@@ -217,44 +218,46 @@ var permutations = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, 
 
 // permuteNodes returns a copy of the state in which node i has index order[i].
 func (s *state) permuteNodes(order [nodes]int8) state {
-	t := *s
+	permuted := *s
 	for i, to := range order {
-		t.node[to] = s.node[i]
-		t.member[to] = s.member[i]
-		t.registry[to] = s.registry[i]
-		t.copied.member[to] = s.copied.member[i]
-		t.copied.registry[to] = s.copied.registry[i]
-		for j, at := range order {
-			t.node[to].voters[at] = s.node[i].voters[j]
-			t.node[to].acked[at] = s.node[i].acked[j]
-			t.node[to].ackedBy[at] = s.node[i].ackedBy[j]
+		permuted.node[to] = s.node[i]
+		permuted.member[to] = s.member[i]
+		permuted.registry[to] = s.registry[i]
+		permuted.copied.member[to] = s.copied.member[i]
+		permuted.copied.registry[to] = s.copied.registry[i]
+		for j, peerTo := range order {
+			permuted.node[to].voters[peerTo] = s.node[i].voters[j]
+			permuted.node[to].acked[peerTo] = s.node[i].acked[j]
+			permuted.node[to].ackedBy[peerTo] = s.node[i].ackedBy[j]
 		}
 	}
 	if s.membership.now == 0 {
-		return t
+		return permuted
 	}
-	t.membership = s.membership.permuteNodes(order)
-	t.copied.membership = s.copied.membership.permuteNodes(order)
-	for i := range t.node {
-		nd := &t.node[i]
-		nd.membership = nd.membership.permuteNodes(order)
-		for k := range nd.n {
-			nd.memberships[k] = nd.memberships[k].permuteNodes(order)
+	permuted.membership = s.membership.permuteNodes(order)
+	permuted.copied.membership = s.copied.membership.permuteNodes(order)
+	for i := range permuted.node {
+		replica := &permuted.node[i]
+		replica.membership = replica.membership.permuteNodes(order)
+		for k := range replica.entries {
+			replica.memberships[k] = replica.memberships[k].permuteNodes(order)
 		}
 	}
-	return t
+	return permuted
 }
 
 // canonicalHash returns a non-zero hash that is equal for all permutations of the nodes.
 func (s *state) canonicalHash() uint64 {
-	low := ^uint64(0)
-	for _, o := range permutations {
-		t := s.permuteNodes(o)
-		low = min(low, t.rawHash())
+	lowest := ^uint64(0)
+	for _, order := range permutations {
+		permuted := s.permuteNodes(order)
+		lowest = min(lowest, permuted.rawHash())
 	}
-	return max(low, 1)
+	return max(lowest, 1)
 }
 
+// rawHash hashes the bytes of the state. It is a variant of FNV-1a that mixes eight bytes at a time,
+// and ends with a round of xor-shifts and a multiplication.
 func (s *state) rawHash() uint64 {
 	const size = unsafe.Sizeof(*s)
 	b := unsafe.Slice((*byte)(unsafe.Pointer(s)), size)

@@ -2,164 +2,164 @@ package explore
 
 import "fmt"
 
-// step is one state transition. Its kind defines the meaning of the operands n, f and k.
+// step is one state transition. Its kind defines the meaning of the operands.
 type step struct {
-	kind    kind
-	n, f, k int8
+	kind                kind
+	node, target, value int8
 }
 
 type kind int8
 
 const (
-	stepStartElection     kind = iota // n starts the next epoch and seals it with log end k
-	stepSeal                          // n seals the current epoch with log end k
-	stepCrash                         // n crashes and restarts with log end k
-	stepWipe                          // n restarts with a new disk
-	stepElect                         // f is elected for epoch k, and leads it
-	stepFlush                         // leader n flushes its log up to k
-	stepReplicate                     // leader n replicates to f up to k
-	stepPromoteLearner                // leader n promotes the disk of f to voter
+	stepStartElection     kind = iota // node starts the next epoch and seals it with the log end in value
+	stepSeal                          // node seals the current epoch with the log end in value
+	stepCrash                         // node crashes and restarts with the log end in value
+	stepWipe                          // node restarts with a new disk
+	stepElect                         // target is elected for the epoch in value, and leads it
+	stepFlush                         // leader node flushes its log up to value
+	stepReplicate                     // leader node replicates to target up to value
+	stepPromoteLearner                // leader node promotes the disk of target to voter
 	stepBackup                        // ZooKeeper's data is backed up
 	stepRollback                      // ZooKeeper is rolled back to the backup
-	stepEnterJoint                    // n enters joint consensus from node set k to node set f
-	stepApplyMembership               // n learns that its membership write succeeded
-	stepLeaveJoint                    // n leaves joint consensus with node set f
-	stepRestoreMembership             // n restores the membership from its log and starts an election
+	stepEnterJoint                    // node enters joint consensus from the set in value to the set in target
+	stepApplyMembership               // node learns that its membership write succeeded
+	stepLeaveJoint                    // node leaves joint consensus with the set in target
+	stepRestoreMembership             // node restores the membership from its log and starts an election
 )
 
 func (a step) String() string {
 	switch a.kind {
 	case stepStartElection:
-		return fmt.Sprintf("%d begins the next epoch and seals it at %d", a.n, a.k)
+		return fmt.Sprintf("%d begins the next epoch and seals it at %d", a.node, a.value)
 	case stepSeal:
-		return fmt.Sprintf("%d seals at %d", a.n, a.k)
+		return fmt.Sprintf("%d seals at %d", a.node, a.value)
 	case stepCrash:
-		return fmt.Sprintf("%d crashes and restarts at %d", a.n, a.k)
+		return fmt.Sprintf("%d crashes and restarts at %d", a.node, a.value)
 	case stepWipe:
-		return fmt.Sprintf("%d restarts with a new disk", a.n)
+		return fmt.Sprintf("%d restarts with a new disk", a.node)
 	case stepElect:
-		return fmt.Sprintf("%d is elected and leads epoch %d", a.f, a.k)
+		return fmt.Sprintf("%d is elected and leads epoch %d", a.target, a.value)
 	case stepFlush:
-		return fmt.Sprintf("%d flushes up to %d", a.n, a.k)
+		return fmt.Sprintf("%d flushes up to %d", a.node, a.value)
 	case stepReplicate:
-		return fmt.Sprintf("replicate from %d to %d up to %d", a.n, a.f, a.k)
+		return fmt.Sprintf("replicate from %d to %d up to %d", a.node, a.target, a.value)
 	case stepPromoteLearner:
-		return fmt.Sprintf("%d registers the disk of %d", a.n, a.f)
+		return fmt.Sprintf("%d registers the disk of %d", a.node, a.target)
 	case stepBackup:
 		return "ZooKeeper is backed up"
 	case stepRollback:
 		return "ZooKeeper is rolled back to the backup"
 	case stepEnterJoint:
-		return fmt.Sprintf("%d enters joint consensus from %03b to %03b", a.n, a.k, a.f)
+		return fmt.Sprintf("%d enters joint consensus from %03b to %03b", a.node, a.value, a.target)
 	case stepApplyMembership:
-		return fmt.Sprintf("%d applies the new membership", a.n)
+		return fmt.Sprintf("%d applies the new membership", a.node)
 	case stepLeaveJoint:
-		return fmt.Sprintf("%d leaves joint consensus with the members %03b", a.n, a.f)
+		return fmt.Sprintf("%d leaves joint consensus with the members %03b", a.node, a.target)
 	case stepRestoreMembership:
-		return fmt.Sprintf("%d restores the members %03b and %03b", a.n, a.f, a.k)
+		return fmt.Sprintf("%d restores the members %03b and %03b", a.node, a.target, a.value)
 	}
 	panic(fmt.Sprintf("unknown step kind %d", a.kind))
 }
 
 // forEachSuccessor runs the callback for every possible step from a state. It passes the resulting
 // state and the violated invariant, or "".
-func (x *explorer) forEachSuccessor(s *state, out func(step, *state, string)) {
-	done := func(a step, t *state, bad string) {
-		b := x.advanceCommits(t)
-		if bad == "" {
-			bad = b
+func (x *explorer) forEachSuccessor(s *state, emit func(step, *state, string)) {
+	finish := func(action step, next *state, violation string) {
+		commitViolation := x.advanceCommits(next)
+		if violation == "" {
+			violation = commitViolation
 		}
-		x.normalizeState(t)
-		out(a, t, bad)
+		x.normalizeState(next)
+		emit(action, next, violation)
 	}
 	for n := range int8(nodes) {
-		x.sealSteps(s, n, done)
-		x.failureSteps(s, n, done)
+		x.sealSteps(s, n, finish)
+		x.failureSteps(s, n, finish)
 		if x.cfg.Changes > 0 {
-			x.membershipSteps(s, n, done)
+			x.membershipSteps(s, n, finish)
 		}
 		if s.node[n].lead > 0 {
-			x.leaderSteps(s, n, done)
+			x.leaderSteps(s, n, finish)
 		}
 	}
 	if s.sealing {
-		x.electionSteps(s, done)
+		x.electionSteps(s, finish)
 	}
 	if s.rollbacks < x.cfg.Rollbacks {
-		x.rollbackSteps(s, done)
+		x.rollbackSteps(s, finish)
 	}
 }
 
 // rollbackSteps generates the steps that back up ZooKeeper or restore the backup. Nodes may leave
 // their znodes outdated after a rollback.
-func (x *explorer) rollbackSteps(s *state, out func(step, *state, string)) {
-	t := *s
+func (x *explorer) rollbackSteps(s *state, emit func(step, *state, string)) {
+	next := *s
 	if !s.saved {
-		t.saved = true
-		t.copied = s.tree
-		out(step{kind: stepBackup}, &t, "")
+		next.saved = true
+		next.copied = s.tree
+		emit(step{kind: stepBackup}, &next, "")
 		return
 	}
-	t.tree = s.copied
-	t.fresh = x.cfg.Bug == BugStaleSeals
-	t.rollbacks++
-	out(step{kind: stepRollback}, &t, "")
+	next.tree = s.copied
+	next.fresh = x.cfg.Bug == BugStaleSeals
+	next.rollbacks++
+	emit(step{kind: stepRollback}, &next, "")
 }
 
-// forEachLogEnd calls f for each possible end of n's log. A leader may have appended further
-// proposals that no other node has seen.
-func (x *explorer) forEachLogEnd(s *state, n int8, f func(t *state, end int8)) {
-	nd := &s.node[n]
+// forEachLogEnd calls visit for each possible end of n's log, with a copy of the state. A leader may
+// have appended further proposals that no other node has seen.
+func (x *explorer) forEachLogEnd(s *state, n int8, visit func(next *state, end int8)) {
+	replica := &s.node[n]
 	var maxProposals int8
-	if nd.lead != 0 {
-		maxProposals = max(0, min(x.cfg.Records-s.records, logMax-nd.n))
+	if replica.lead != 0 {
+		maxProposals = max(0, min(x.cfg.Records-s.records, logMax-replica.entries))
 	}
 	for proposals := range maxProposals + 1 {
-		t := *s
-		t.records += proposals
+		next := *s
+		next.records += proposals
 		for range proposals {
-			t.node[n].appendEntry(nd.lead)
+			next.node[n].appendEntry(replica.lead)
 		}
-		f(&t, nd.n+proposals)
+		visit(&next, replica.entries+proposals)
 	}
 }
 
 // sealSteps generates the steps in which n seals the current election or starts the next one.
-func (x *explorer) sealSteps(s *state, n int8, out func(step, *state, string)) {
-	sealed := func(kind kind) {
-		x.forEachLogEnd(s, n, func(t *state, end int8) {
+func (x *explorer) sealSteps(s *state, n int8, emit func(step, *state, string)) {
+	emitSeals := func(kind kind) {
+		x.forEachLogEnd(s, n, func(next *state, end int8) {
 			if kind == stepStartElection {
-				t.ballots++
-				t.epoch = max(t.epoch, t.node[n].sealed) + 1
-				t.sealing = true
-				t.member = [nodes]published{}
-				t.ballot = t.ballots
-				t.fresh = true
+				next.ballots++
+				next.epoch = max(next.epoch, next.node[n].sealed) + 1
+				next.sealing = true
+				next.member = [nodes]published{}
+				next.ballot = next.ballots
+				next.fresh = true
 			}
-			c := &t.node[n]
-			c.sealed = t.epoch
-			c.vote = true
-			c.ballot = t.ballot
-			c.flushed = c.n
-			c.clearLeaderState()
+			replica := &next.node[n]
+			replica.sealed = next.epoch
+			replica.vote = true
+			replica.ballot = next.ballot
+			replica.flushed = replica.entries
+			replica.clearLeaderState()
 
-			m := published{
-				sealed: t.epoch,
-				ballot: t.ballot,
-				last:   c.lastEpoch(),
-				end:    c.n,
-				disk:   c.disk,
+			seal := published{
+				sealed: next.epoch,
+				ballot: next.ballot,
+				last:   replica.lastEpoch(),
+				end:    replica.entries,
+				disk:   replica.disk,
 			}
 			if x.cfg.Bug == BugMemoryPosition {
-				c.high = max(c.high, c.n)
-				m.end = c.high
+				replica.high = max(replica.high, replica.entries)
+				seal.end = replica.high
 			}
 			// Keep the seal of a replaced but still registered disk, because an elector may still
 			// see it.
-			if old := t.member[n]; old.sealed != t.epoch || old.disk != t.registry[n] {
-				t.member[n] = m
+			if old := next.member[n]; old.sealed != next.epoch || old.disk != next.registry[n] {
+				next.member[n] = seal
 			}
-			out(step{kind: kind, n: n, k: end}, t, "")
+			emit(step{kind: kind, node: n, value: end}, next, "")
 		})
 	}
 
@@ -167,50 +167,50 @@ func (x *explorer) sealSteps(s *state, n int8, out func(step, *state, string)) {
 		return
 	}
 	if max(s.epoch, s.node[n].sealed) < x.cfg.Epochs {
-		sealed(stepStartElection)
+		emitSeals(stepStartElection)
 	}
 	if s.sealing && s.node[n].sealed < s.epoch {
-		sealed(stepSeal)
+		emitSeals(stepSeal)
 	}
 }
 
 // failureSteps generates the steps in which n crashes and restarts, or restarts with a new disk.
 // Its published data stays visible.
-func (x *explorer) failureSteps(s *state, n int8, out func(step, *state, string)) {
-	nd := &s.node[n]
-	hasVolatileState := nd.lead > 0 || nd.vote || nd.flushed < nd.n
+func (x *explorer) failureSteps(s *state, n int8, emit func(step, *state, string)) {
+	replica := &s.node[n]
+	hasVolatileState := replica.lead > 0 || replica.vote || replica.flushed < replica.entries
 	if s.crashes < x.cfg.Crashes && hasVolatileState {
-		x.forEachLogEnd(s, n, func(full *state, end int8) {
-			for k := nd.flushed; k <= end; k++ {
-				if end > nd.n && k < end {
+		x.forEachLogEnd(s, n, func(extended *state, end int8) {
+			for kept := replica.flushed; kept <= end; kept++ {
+				if end > replica.entries && kept < end {
 					continue // a run with fewer proposals reaches the same state
 				}
-				t := *full
-				c := &t.node[n]
-				c.vote = false
-				c.high = 0
-				c.clearLeaderState()
-				c.truncateTo(k)
-				c.flushed = k
-				t.crashes++
-				out(step{kind: stepCrash, n: n, k: k}, &t, "")
+				next := *extended
+				restarted := &next.node[n]
+				restarted.vote = false
+				restarted.high = 0
+				restarted.clearLeaderState()
+				restarted.truncateTo(kept)
+				restarted.flushed = kept
+				next.crashes++
+				emit(step{kind: stepCrash, node: n, value: kept}, &next, "")
 			}
 		})
 	}
 
-	hasDurableState := nd.n > 0 || nd.sealed > 0
+	hasDurableState := replica.entries > 0 || replica.sealed > 0
 	if s.wipes < x.cfg.Wipes && hasDurableState {
-		t := *s
-		t.node[n] = node{disk: nd.disk + 1}
-		t.wipes++
-		out(step{kind: stepWipe, n: n}, &t, "")
+		next := *s
+		next.node[n] = node{disk: replica.disk + 1}
+		next.wipes++
+		emit(step{kind: stepWipe, node: n}, &next, "")
 	}
 }
 
 // electionSteps generates an election result for each subset of the members that an elector may
 // see. The winner starts leading in the same step.
-func (x *explorer) electionSteps(s *state, out func(step, *state, string)) {
-	var done [nodes]bool
+func (x *explorer) electionSteps(s *state, emit func(step, *state, string)) {
+	var generated [nodes]bool
 	for seen := int8(1); seen < 1<<nodes; seen++ {
 		for first := range int8(nodes) {
 			b := ballot{
@@ -227,71 +227,72 @@ func (x *explorer) electionSteps(s *state, out func(step, *state, string)) {
 					b.member[i] = m
 				}
 			}
-			won := x.rules.electLeader(b)
-			for w := range int8(nodes) {
-				if won.winners[w] && !done[w] {
-					done[w] = true
-					x.leadStep(s, w, won.changed, out)
+			result := x.rules.electLeader(b)
+			for winner := range int8(nodes) {
+				if result.winners[winner] && !generated[winner] {
+					generated[winner] = true
+					x.leadStep(s, winner, result.changed, emit)
 				}
 			}
 		}
 	}
 }
 
-// leadStep generates the step in which w, the winner of the current election, starts to lead.
-func (x *explorer) leadStep(s *state, w, membershipVersion int8, out func(step, *state, string)) {
-	nd := &s.node[w]
-	canStartEpoch := nd.sealed == s.epoch && nd.lastEpoch() < s.epoch && nd.n < logMax
-	if !canStartEpoch || !x.rules.wouldLead(s, int(w), s.epoch) {
+// leadStep generates the step in which the winner of the current election starts to lead.
+func (x *explorer) leadStep(s *state, winner, membershipVersion int8, emit func(step, *state, string)) {
+	replica := &s.node[winner]
+	canStartEpoch := replica.sealed == s.epoch && replica.lastEpoch() < s.epoch && replica.entries < logMax
+	if !canStartEpoch || !x.rules.wouldLead(s, int(winner), s.epoch) {
 		return
 	}
 
-	t := *s
-	t.sealing = false
-	t.membership.version = membershipVersion
-	leader := &t.node[w]
+	next := *s
+	next.sealing = false
+	next.membership.version = membershipVersion
+	leader := &next.node[winner]
 	leader.lead = s.epoch
 	leader.vote = false
-	leader.applyMembership(t.membership)
+	leader.applyMembership(next.membership)
 	leader.voters = s.registry
 
 	violation := ""
 	epochBit := int8(1) << s.epoch
 	if s.led&epochBit != 0 {
-		violation = fmt.Sprintf("epoch %d is led again, by node %d", s.epoch, w)
+		violation = fmt.Sprintf("epoch %d is led again, by node %d", s.epoch, winner)
 	}
-	t.led |= epochBit
-	if !s.hasCommitted(w) {
-		violation = fmt.Sprintf("node %d leads epoch %d without a committed record", w, s.epoch)
+	next.led |= epochBit
+	if !s.hasCommitted(winner) {
+		violation = fmt.Sprintf("node %d leads epoch %d without a committed record", winner, s.epoch)
 	}
-	out(step{kind: stepElect, f: w, k: s.epoch}, &t, violation)
+	emit(step{kind: stepElect, target: winner, value: s.epoch}, &next, violation)
 }
 
 // leaderSteps generates the steps of leader n, which may be stale.
-func (x *explorer) leaderSteps(s *state, n int8, out func(step, *state, string)) {
-	nd := &s.node[n]
-	for k := nd.flushed + 1; k <= nd.n; k++ {
-		if x.rules.commitPosition(s, n, k) > x.rules.commitPosition(s, n, k-1) { // a flush that commits nothing can be postponed
-			t := *s
-			t.node[n].flushed = k
-			out(step{kind: stepFlush, n: n, k: k}, &t, "")
+func (x *explorer) leaderSteps(s *state, n int8, emit func(step, *state, string)) {
+	replica := &s.node[n]
+	for flushed := replica.flushed + 1; flushed <= replica.entries; flushed++ {
+		commits := x.rules.commitPosition(s, n, flushed) > x.rules.commitPosition(s, n, flushed-1)
+		if commits { // a flush that commits nothing can be postponed
+			next := *s
+			next.node[n].flushed = flushed
+			emit(step{kind: stepFlush, node: n, value: flushed}, &next, "")
 		}
 	}
-	for f := range int8(nodes) {
-		if f != n {
-			x.followerSteps(s, n, f, out)
+	for follower := range int8(nodes) {
+		if follower != n {
+			x.followerSteps(s, n, follower, emit)
 		}
 	}
 }
 
 // followerSteps generates the replication and promotion steps between leader n and node f.
-func (x *explorer) followerSteps(s *state, n, f int8, out func(step, *state, string)) {
+func (x *explorer) followerSteps(s *state, n, f int8, emit func(step, *state, string)) {
 	leader := &s.node[n]
 	follower := &s.node[f]
 	epoch := leader.lead
 	acceptsEpoch := follower.sealed <= epoch || x.cfg.Bug == BugNoRefusal
 	if acceptsEpoch && follower.lead != epoch {
-		x.replicationSteps(s, n, f, out)
+		x.replicationSteps(s, n, f, emit)
 	}
 
 	isLearner := s.registry[f] != follower.disk
@@ -302,61 +303,61 @@ func (x *explorer) followerSteps(s *state, n, f int8, out func(step, *state, str
 	epochCommitted := leader.commit > 0 && leader.log[leader.commit-1] == epoch
 	caughtUp := leader.ackedBy[f] == follower.disk && leader.acked[f] >= leader.commit
 	if epochCommitted && caughtUp && x.rules.canPromoteLearner(s, n, f) {
-		t := *s
-		t.registry[f] = follower.disk
-		t.node[n].voters[f] = follower.disk
-		out(step{kind: stepPromoteLearner, n: n, f: f}, &t, "")
+		next := *s
+		next.registry[f] = follower.disk
+		next.node[n].voters[f] = follower.disk
+		emit(step{kind: stepPromoteLearner, node: n, target: f}, &next, "")
 	}
 }
 
 // replicationSteps generates the steps in which f connects to n, truncates its divergent tail, and
 // appends entries.
-func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, string)) {
-	fd := &s.node[f]
+func (x *explorer) replicationSteps(s *state, n, f int8, emit func(step, *state, string)) {
+	before := &s.node[f]
 	epoch := s.node[n].lead
-	at := x.rules.commonPrefix(&s.node[n], fd, epoch)
-	if at < 0 {
+	common := x.rules.commonPrefix(&s.node[n], before, epoch)
+	if common < 0 {
 		return
 	}
 	violation := ""
-	for i := range at {
-		if s.node[n].log[i] != fd.log[i] {
-			violation = fmt.Sprintf("the logs of %d and %d are considered equal up to %d but differ at %d", n, f, at, i)
+	for i := range common {
+		if s.node[n].log[i] != before.log[i] {
+			violation = fmt.Sprintf("the logs of %d and %d are considered equal up to %d but differ at %d", n, f, common, i)
 		}
 	}
 
-	x.forEachLogEnd(s, n, func(full *state, end int8) {
-		from := at
-		if end > s.node[n].n {
+	x.forEachLogEnd(s, n, func(extended *state, end int8) {
+		from := common
+		if end > s.node[n].entries {
 			from = end // a leader appends proposals only when it replicates them
 		}
-		for k := from; k <= end; k++ {
-			t := *full
-			follower := &t.node[f]
+		for copied := from; copied <= end; copied++ {
+			next := *extended
+			follower := &next.node[f]
 			if x.cfg.Bug != BugNoSeal {
 				follower.sealed = max(follower.sealed, epoch)
 			}
 			follower.vote = false
 			follower.clearLeaderState()
-			follower.truncateTo(at)
-			for i := at; i < k; i++ {
-				follower.memberships[i] = t.node[n].memberships[i]
-				follower.appendEntry(t.node[n].log[i])
+			follower.truncateTo(common)
+			for i := common; i < copied; i++ {
+				follower.memberships[i] = next.node[n].memberships[i]
+				follower.appendEntry(next.node[n].log[i])
 			}
 			if x.cfg.Bug == BugMemoryPosition {
-				follower.high = max(follower.high, k)
+				follower.high = max(follower.high, copied)
 			}
 			if x.cfg.Bug != BugAckEarly {
-				follower.flushed = follower.n
+				follower.flushed = follower.entries
 			}
 
-			leader := &t.node[n]
+			leader := &next.node[n]
 			if leader.ackedBy[f] != follower.disk { // the follower has a new incarnation
 				leader.ackedBy[f] = follower.disk
 				leader.acked[f] = 0
 			}
-			leader.acked[f] = max(leader.acked[f], k)
-			out(step{kind: stepReplicate, n: n, f: f, k: k}, &t, violation)
+			leader.acked[f] = max(leader.acked[f], copied)
+			emit(step{kind: stepReplicate, node: n, target: f, value: copied}, &next, violation)
 		}
 	})
 }
@@ -364,31 +365,33 @@ func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, 
 // advanceCommits advances every leader's commit position as far as possible, and returns the
 // violated invariant, or "". Delayed acks are not modeled, because the earliest commit exposes the
 // same violations.
-func (x *explorer) advanceCommits(s *state) (bad string) {
+func (x *explorer) advanceCommits(s *state) (violation string) {
 	for n := range int8(nodes) {
-		nd := &s.node[n]
-		if nd.lead == 0 {
+		replica := &s.node[n]
+		if replica.lead == 0 {
 			continue
 		}
-		to := x.rules.commitPosition(s, n, nd.flushed)
-		if to <= nd.commit {
+		commit := x.rules.commitPosition(s, n, replica.flushed)
+		if commit <= replica.commit {
 			continue
 		}
-		nd.commit = to
-		for i := range to {
+		replica.commit = commit
+		for i := range commit {
 			switch {
-			case i < s.length && s.committed[i] != nd.log[i]:
-				bad = fmt.Sprintf("node %d commits in epoch %d a record %d that differs from the committed record", n, nd.lead, i)
+			case i < s.length && s.committed[i] != replica.log[i]:
+				violation = fmt.Sprintf("node %d commits in epoch %d a record %d that differs from the committed record",
+					n, replica.lead, i)
 			case i >= s.length:
-				s.committed[i] = nd.log[i]
+				s.committed[i] = replica.log[i]
 				s.length = i + 1
 			}
 		}
-		for m := range int8(nodes) {
-			if l := &s.node[m]; l.lead > nd.lead && !s.hasCommitted(m) {
-				bad = fmt.Sprintf("node %d commits up to %d in epoch %d, node %d leads epoch %d without it", n, to, nd.lead, m, l.lead)
+		for other := range int8(nodes) {
+			if later := &s.node[other]; later.lead > replica.lead && !s.hasCommitted(other) {
+				violation = fmt.Sprintf("node %d commits up to %d in epoch %d, node %d leads epoch %d without it",
+					n, commit, replica.lead, other, later.lead)
 			}
 		}
 	}
-	return bad
+	return violation
 }

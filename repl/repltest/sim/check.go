@@ -11,19 +11,19 @@ import (
 
 // checker tracks the global state of the cluster and reports violated invariants.
 type checker struct {
-	s       *Sim
-	log     []uint64                  // chain hashes of the committed entries
-	ends    []record.Position         // end position of each committed entry
-	in      []record.Epoch            // epoch in which each entry was first committed
-	acked   int                       // number of confirmed proposals
-	content map[entryKey]uint64       // chain hash of every entry ever appended, by epoch and end position
-	leaders map[record.Epoch]*process // process that led each epoch
-	commits map[record.Epoch]*process // process that committed in each epoch
-	seals   map[string]record.Epoch   // highest sealed epoch by incarnation
-	epoch   record.Epoch
-	begun   int
-	changed uint64 // version of the newest completed membership change
-	changes int
+	s            *Sim
+	log          []uint64                  // chain hashes of the committed entries
+	ends         []record.Position         // end position of each committed entry
+	commitEpochs []record.Epoch            // epoch in which each entry was first committed
+	acked        int                       // number of confirmed proposals
+	content      map[entryKey]uint64       // chain hash of every entry ever appended, by epoch and end position
+	leaders      map[record.Epoch]*process // process that led each epoch
+	commits      map[record.Epoch]*process // process that committed in each epoch
+	seals        map[string]record.Epoch   // highest sealed epoch by incarnation
+	epoch        record.Epoch
+	leaderships  int    // number of leaderships started
+	changed      uint64 // version of the newest completed membership change
+	changes      int
 
 	copies       map[uint64]int  // size of the quorum that committed each entry, by chain hash
 	mayLose      map[uint64]bool // chain hashes of the entries whose loss the fault model allows
@@ -68,11 +68,11 @@ func (s *Sim) failf(format string, args ...any) {
 
 // onAppend checks that entries with equal epoch and position have equal content and history.
 func (c *checker) onAppend(n *node, e entry) {
-	at := entryKey{epoch: e.epoch, end: e.end}
-	if old, ok := c.content[at]; ok && old != e.chain {
+	key := entryKey{epoch: e.epoch, end: e.end}
+	if old, ok := c.content[key]; ok && old != e.chain {
 		c.s.failf("%s: (%d, %d) differs from the same entry on another node", n.id, e.epoch, e.end)
 	}
-	c.content[at] = e.chain
+	c.content[key] = e.chain
 }
 
 // onAccept checks that a follower accepts no frame from an epoch below its seal.
@@ -83,12 +83,12 @@ func (c *checker) onAccept(n *node, epoch record.Epoch) {
 }
 
 // onSeal checks that a disk's sealed epoch never decreases.
-func (c *checker) onSeal(n *node, e record.Epoch) {
+func (c *checker) onSeal(n *node, epoch record.Epoch) {
 	old := c.seals[n.disk.incarnation]
-	if e < old && c.s.cfg.Bug != BugWipedVotes {
-		c.s.failf("%s sealed %d after %d", n.id, e, old)
+	if epoch < old && c.s.cfg.Bug != BugWipedVotes {
+		c.s.failf("%s sealed %d after %d", n.id, epoch, old)
 	}
-	c.seals[n.disk.incarnation] = max(e, c.seals[n.disk.incarnation])
+	c.seals[n.disk.incarnation] = max(epoch, c.seals[n.disk.incarnation])
 }
 
 // onStart checks that a disk's seal has survived the restart.
@@ -123,16 +123,16 @@ func (c *checker) onPublish(n *node) {
 }
 
 // onLead checks that an epoch is led only once, and that its leader has all committed entries.
-func (c *checker) onLead(p *process, e record.Epoch) {
-	c.begun++
-	c.epoch = max(c.epoch, e)
-	if old := c.leaders[e]; old != nil {
-		c.s.failf("epoch %d is led by %s and again by %s", e, old.n.id, p.n.id)
+func (c *checker) onLead(p *process, epoch record.Epoch) {
+	c.leaderships++
+	c.epoch = max(c.epoch, epoch)
+	if old := c.leaders[epoch]; old != nil {
+		c.s.failf("epoch %d is led by %s and again by %s", epoch, old.n.id, p.n.id)
 	}
-	c.leaders[e] = p
-	c.checkForcedLog(p, e)
+	c.leaders[epoch] = p
+	c.checkForcedLog(p, epoch)
 	if c.s.strict {
-		c.checkLeaderCompleteness(p, "the leader of epoch %d, %s, lacks committed position %d", e)
+		c.checkLeaderCompleteness(p, "the leader of epoch %d, %s, lacks committed position %d", epoch)
 	}
 }
 
@@ -152,19 +152,20 @@ func (c *checker) checkForcedLog(p *process, e record.Epoch) {
 }
 
 // historyOf returns the epoch of the last forced recovery at or before epoch e, or 0.
-func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
+func (c *checker) historyOf(e record.Epoch) (start record.Epoch) {
 	for _, forced := range c.forcedEpochs {
 		if forced <= e {
-			h = forced
+			start = forced
 		}
 	}
-	return h
+	return start
 }
 
+// discardCommitsFrom forgets the committed entries from index i on.
 func (c *checker) discardCommitsFrom(i int) {
 	c.log = c.log[:i]
 	c.ends = c.ends[:i]
-	c.in = c.in[:i]
+	c.commitEpochs = c.commitEpochs[:i]
 }
 
 // onCorruption records the entries that a disk has lost beyond its known durable position. If a
@@ -189,8 +190,8 @@ func (c *checker) onCorruption(d *disk, entries []entry, known record.LogEnd) {
 }
 
 // smallestQuorum returns the smaller quorum size of the old and new members, capped at the limit.
-func smallestQuorum(r election.Membership, limit int) int {
-	for _, replicas := range []int{r.Replicas, r.Outgoing.Replicas} {
+func smallestQuorum(membership election.Membership, limit int) int {
+	for _, replicas := range []int{membership.Replicas, membership.Outgoing.Replicas} {
 		if replicas > 0 {
 			limit = min(limit, quorum.Size(replicas))
 		}
@@ -199,7 +200,9 @@ func smallestQuorum(r election.Membership, limit int) int {
 }
 
 // checkLeaderCompleteness checks that the leader of epoch e has all entries committed in earlier
-// epochs. It ignores later epochs, because the leader may be stale.
+// epochs. It ignores later epochs, because the leader may be stale. The format reports a violation,
+// and takes the epoch, the node ID and the position. If the fault model allows the loss of a missing
+// entry, the checker discards the commits from there on.
 func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Epoch) {
 	if c.historyOf(e) != c.history {
 		return // a forced recovery may have discarded the committed entries
@@ -207,7 +210,7 @@ func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Ep
 	log := p.n.disk.log
 	for i := range c.log {
 		hasEntry := i < len(log) && log[i].chain == c.log[i]
-		if c.in[i] >= e || hasEntry {
+		if c.commitEpochs[i] >= e || hasEntry {
 			continue
 		}
 		if c.mayLose[c.log[i]] {
@@ -221,30 +224,31 @@ func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Ep
 	}
 }
 
-// onCommit checks that all leaders agree on the committed prefix and that it only grows.
-func (c *checker) onCommit(l *leadership, to record.Position) {
+// onCommit records the newly committed entries. It checks that all leaders agree on the committed
+// prefix and that it only grows.
+func (c *checker) onCommit(l *leadership, commit record.Position) {
 	p := l.p
-	e := l.epoch
-	if old := c.commits[e]; old != nil && old != p {
-		c.s.failf("%s and %s both commit in epoch %d", old.n.id, p.n.id, e)
+	epoch := l.epoch
+	if old := c.commits[epoch]; old != nil && old != p {
+		c.s.failf("%s and %s both commit in epoch %d", old.n.id, p.n.id, epoch)
 	}
-	c.commits[e] = p
-	c.checkReplication(p, e, max(l.membership.Replicas, l.membership.Outgoing.Replicas), to)
+	c.commits[epoch] = p
+	c.checkReplication(p, epoch, max(l.membership.Replicas, l.membership.Outgoing.Replicas), commit)
 
-	if h := c.historyOf(e); h > c.history {
-		c.history = h
+	if history := c.historyOf(epoch); history > c.history {
+		c.history = history
 		c.discardCommitsFrom(0) // the history continues from the chosen log
 	}
 	log := p.n.disk.log
-	for i := p.n.disk.entriesUpTo(to) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
+	for i := p.n.disk.entriesUpTo(commit) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
 		c.copies[log[i].chain] = smallestQuorum(l.membership, l.membership.Replicas)
 	}
 
-	if !c.s.strict || e < c.history {
+	if !c.s.strict || epoch < c.history {
 		return
 	}
 	for i, entry := range log {
-		if entry.end > to {
+		if entry.end > commit {
 			break
 		}
 		switch {
@@ -254,14 +258,14 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 		case i >= len(c.log):
 			c.log = append(c.log, entry.chain)
 			c.ends = append(c.ends, entry.end)
-			c.in = append(c.in, e)
+			c.commitEpochs = append(c.commitEpochs, epoch)
 		}
 	}
 
 	// A leader of a later epoch may already exist. It must also have the newly committed entries.
 	for _, n := range c.s.nodes {
 		later := n.leadership()
-		if later != nil && !later.ended && later.epoch > e {
+		if later != nil && !later.ended && later.epoch > epoch {
 			c.checkLeaderCompleteness(n.proc, "the leader of epoch %d, %s, lacks position %d, which a stale leader committed", later.epoch)
 		}
 	}
@@ -270,14 +274,14 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 // checkReplication checks that a committed entry really is on as many disks as the sync mode
 // requires. It skips runs in which disks can lose data, and leaders whose entries a later epoch may
 // have truncated.
-func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to record.Position) {
-	w := c.s.swarm
-	disksLoseData := w.wipe || w.power || w.blackout || c.s.cfg.Storage
-	if disksLoseData || c.epoch > e || c.s.cfg.Bug != BugNone {
+func (c *checker) checkReplication(p *process, epoch record.Epoch, replicas int, commit record.Position) {
+	faults := c.s.swarm
+	disksLoseData := faults.wipe || faults.power || faults.blackout || c.s.cfg.Storage
+	if disksLoseData || c.epoch > epoch || c.s.cfg.Bug != BugNone {
 		return
 	}
 
-	last := p.n.disk.log[p.n.disk.entriesUpTo(to)-1]
+	last := p.n.disk.log[p.n.disk.entriesUpTo(commit)-1]
 	var written, flushed int // followers that have the entry
 	for _, n := range c.s.nodes {
 		d := n.disk
@@ -291,7 +295,7 @@ func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to 
 		}
 	}
 	leaderFlushed := 0
-	if p.n.disk.flushEnd() >= to {
+	if p.n.disk.flushEnd() >= commit {
 		leaderFlushed = 1
 	}
 
@@ -309,7 +313,7 @@ func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to 
 	policy := c.s.cfg.Policy
 	for _, rule := range rules {
 		if policy&rule.bit != 0 && rule.have < rule.need {
-			c.s.failf("%s commits %d under %s: %d replicas satisfy %s, %d required", p.n.id, to, policy, rule.have, rule.bit, rule.need)
+			c.s.failf("%s commits %d under %s: %d replicas satisfy %s, %d required", p.n.id, commit, policy, rule.have, rule.bit, rule.need)
 		}
 	}
 }
@@ -321,17 +325,17 @@ func (c *checker) onApply(n *node, e entry) {
 	}
 }
 
-// onZooKeeperChange counts completed membership changes, and checks that no more disks are
-// registered than the cluster size allows.
+// onZooKeeperChange counts completed membership changes and records the registered incarnations. It
+// checks that no more disks are registered than the cluster size allows.
 func (c *checker) onZooKeeperChange(t tree) {
 	if t.exists && t.cluster.Outgoing.Replicas == 0 && t.cluster.MembershipVersion > c.changed {
 		c.changed = t.cluster.MembershipVersion
 		c.changes++
 	}
 	disks := 0
-	for id, inc := range t.cluster.Members {
-		c.s.counted[id] = inc
-		if inc != "" {
+	for id, incarnation := range t.cluster.Members {
+		c.s.counted[id] = incarnation
+		if incarnation != "" {
 			disks++
 		}
 	}

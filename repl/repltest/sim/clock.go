@@ -20,40 +20,41 @@ func (q events) less(i, j int) bool {
 }
 
 func (q *events) push(e event) {
-	h := append(*q, e)
-	for i := len(h) - 1; i > 0; {
+	heap := append(*q, e)
+	for i := len(heap) - 1; i > 0; {
 		parent := (i - 1) / 2
-		if !h.less(i, parent) {
+		if !heap.less(i, parent) {
 			break
 		}
-		h[i], h[parent] = h[parent], h[i]
+		heap[i], heap[parent] = heap[parent], heap[i]
 		i = parent
 	}
-	*q = h
+	*q = heap
 }
 
+// pop removes and returns the earliest event. The heap must not be empty.
 func (q *events) pop() event {
-	h := *q
-	first := h[0]
-	last := len(h) - 1
-	h[0] = h[last]
-	h[last] = event{}
-	h = h[:last]
+	heap := *q
+	first := heap[0]
+	last := len(heap) - 1
+	heap[0] = heap[last]
+	heap[last] = event{}
+	heap = heap[:last]
 	for i := 0; ; {
-		next := 2*i + 1
-		if next >= last {
+		child := 2*i + 1
+		if child >= last {
 			break
 		}
-		if next+1 < last && h.less(next+1, next) {
-			next++
+		if child+1 < last && heap.less(child+1, child) {
+			child++
 		}
-		if !h.less(next, i) {
+		if !heap.less(child, i) {
 			break
 		}
-		h[i], h[next] = h[next], h[i]
-		i = next
+		heap[i], heap[child] = heap[child], heap[i]
+		i = child
 	}
-	*q = h
+	*q = heap
 	return first
 }
 
@@ -95,7 +96,7 @@ func (s *Sim) randomDelay(mean time.Duration) time.Duration {
 	if s.chance(1, 32) {
 		d *= 8
 	}
-	return d + 1
+	return d + time.Nanosecond // never zero
 }
 
 // upTo returns a random duration in [0, d).

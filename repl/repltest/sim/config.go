@@ -43,16 +43,17 @@ const (
 	bugCount
 )
 
-func (p Bug) String() string {
+func (b Bug) String() string {
 	return [...]string{"none", "no-epoch", "ack-before-flush", "position-from-memory", "wiped-disk-votes", "current-voters",
 		"leader-resumes", "no-refusal-after-seal", "commit-old-epoch", "decided-twice", "ack-counted-twice",
-		"single-quorum", "early-leave-joint", "logged-membership-ignored", "shortened-log-votes", "rollback-ignored"}[p]
+		"single-quorum", "early-leave-joint", "logged-membership-ignored", "shortened-log-votes", "rollback-ignored"}[b]
 }
 
+// Bugs returns all bugs except BugNone.
 func Bugs() []Bug {
 	var all []Bug
-	for p := BugNone + 1; p < bugCount; p++ {
-		all = append(all, p)
+	for bug := BugNone + 1; bug < bugCount; bug++ {
+		all = append(all, bug)
 	}
 	return all
 }

@@ -25,11 +25,17 @@ type entry struct {
 	torn    bool // a power loss interrupted the write of the entry
 }
 
+// Parameters of the 64-bit FNV hash.
+const (
+	fnvOffset = 14695981039346656037
+	fnvPrime  = 1099511628211
+)
+
 // chainOf returns the chain hash extended by one entry.
 func chainOf(prev uint64, e entry) uint64 {
-	h := prev ^ 14695981039346656037
+	h := prev ^ fnvOffset
 	for _, x := range [...]uint64{uint64(e.epoch), uint64(e.at), uint64(e.end), e.id} {
-		h = (h ^ x) * 1099511628211
+		h = (h ^ x) * fnvPrime
 		h ^= h >> 29
 	}
 	return h
@@ -57,6 +63,7 @@ type disk struct {
 	unproven   []uint64     // chain hashes of the entries lost to corruption above loss.Known
 }
 
+// endOf returns the end of the first n entries.
 func (d *disk) endOf(n int) record.LogEnd {
 	if n == 0 {
 		return record.LogEnd{}
@@ -99,17 +106,20 @@ func (d *disk) appendEntry(e entry) entry {
 	return e
 }
 
-func (d *disk) truncateTo(p record.Position) {
-	n := d.entriesUpTo(p)
-	d.log = slices.Clip(d.log[:n])
-	d.flushed = min(d.flushed, n)
+// truncateTo durably removes the entries after the given position.
+func (d *disk) truncateTo(end record.Position) {
+	kept := d.entriesUpTo(end)
+	d.log = slices.Clip(d.log[:kept])
+	d.flushed = min(d.flushed, kept)
 	d.mark.reset(d.flushed)
 }
 
+// isIntact reports whether no retained entry is damaged.
 func (d *disk) isIntact() bool {
 	return !slices.ContainsFunc(d.log[d.entriesUpTo(d.start):], func(e entry) bool { return e.damaged })
 }
 
+// replaceLog replaces the log with a durable copy of the given entries, retained from start on.
 func (d *disk) replaceLog(log []entry, start record.Position) {
 	d.log = slices.Clone(log)
 	d.flushed = len(log)
@@ -133,7 +143,7 @@ func (n *node) startFlush() {
 		return
 	}
 	n.flushing = true
-	to := len(n.disk.log)
+	entries := len(n.disk.log)
 	boot := n.boot
 	cuts := n.cuts
 	n.s.after(n.flushTime(), func() {
@@ -142,7 +152,7 @@ func (n *node) startFlush() {
 		}
 		n.flushing = false
 		if n.cuts == cuts { // ignore a flush that started before the log was truncated or replaced
-			n.disk.flushed = max(n.disk.flushed, to)
+			n.disk.flushed = max(n.disk.flushed, entries)
 			if n.proc != nil {
 				n.disk.mark.advance(n.disk.flushed, n.s.now)
 			}
@@ -152,6 +162,7 @@ func (n *node) startFlush() {
 	})
 }
 
+// flushTime returns a random duration for one flush, which is longer while the disk is slow.
 func (n *node) flushTime() time.Duration {
 	if n.s.now < n.slowUntil {
 		return n.s.randomDelay(300 * time.Millisecond)

@@ -8,55 +8,57 @@ import (
 	"baton/repl/quorum"
 )
 
+// injectFault applies one of the enabled faults to a random node. It reschedules itself until the
+// faults end.
 func (s *Sim) injectFault() {
 	if s.faultsEnded {
 		return
 	}
-	w := s.swarm
+	enabled := s.swarm
 	type fault struct {
 		on bool
 		do func(*node)
 	}
 	all := []fault{
-		{w.kill, func(n *node) { s.crashNode(n, false) }},
-		{w.power, func(n *node) { s.crashNode(n, true) }},
-		{w.pause, s.pauseProcess},
-		{w.wipe, s.wipeDisk},
-		{w.cut, s.partitionNetwork},
-		{w.oneway, s.partitionOneWay},
-		{w.breakLinks, s.breakLinks},
-		{w.zkCut, s.partitionFromZooKeeper},
-		{w.zkDown, s.stopZooKeeper},
-		{w.zkWipe, s.wipeZooKeeper},
-		{w.zkRollback, s.rollBackZooKeeper},
-		{w.expire, s.expireSession},
-		{w.slowDisk, s.slowDisk},
-		{w.portInUse, s.occupyClientPort},
-		{w.transfer, s.transferLeadership},
-		{w.nonMember, s.startNonMember},
-		{w.damage, s.corruptEntry},
-		{w.trim, s.trimLog},
-		{w.damage, func(n *node) { n.scrubLog() }},
-		{w.damageTails, s.corruptLogTails},
-		{w.loseSegment, s.loseSegment},
-		{w.loseMeta, s.loseMeta},
-		{w.rollBack, s.rollBack},
-		{w.rollBack, s.rollBack},
-		{w.blackout, s.powerOffAll},
-		{w.longOutage, s.injectLongOutage},
-		{w.loseLarge, s.loseLargeFrames},
+		{enabled.kill, func(n *node) { s.crashNode(n, false) }},
+		{enabled.power, func(n *node) { s.crashNode(n, true) }},
+		{enabled.pause, s.pauseProcess},
+		{enabled.wipe, s.wipeDisk},
+		{enabled.cut, s.partitionNetwork},
+		{enabled.oneway, s.partitionOneWay},
+		{enabled.breakLinks, s.breakLinks},
+		{enabled.zkCut, s.partitionFromZooKeeper},
+		{enabled.zkDown, s.stopZooKeeper},
+		{enabled.zkWipe, s.wipeZooKeeper},
+		{enabled.zkRollback, s.rollBackZooKeeper},
+		{enabled.expire, s.expireSession},
+		{enabled.slowDisk, s.slowDisk},
+		{enabled.portInUse, s.occupyClientPort},
+		{enabled.transfer, s.transferLeadership},
+		{enabled.nonMember, s.startNonMember},
+		{enabled.damage, s.corruptEntry},
+		{enabled.trim, s.trimLog},
+		{enabled.damage, func(n *node) { n.scrubLog() }},
+		{enabled.damageTails, s.corruptLogTails},
+		{enabled.loseSegment, s.loseSegment},
+		{enabled.loseMeta, s.loseMeta},
+		{enabled.rollBack, s.rollBack},
+		{enabled.rollBack, s.rollBack}, // listed twice; a rollback takes one call to back up and one to restore
+		{enabled.blackout, s.powerOffAll},
+		{enabled.longOutage, s.injectLongOutage},
+		{enabled.loseLarge, s.loseLargeFrames},
 	}
 
 	all = slices.DeleteFunc(all, func(f fault) bool { return !f.on })
 	if len(all) > 0 {
 		n := s.nodes[s.randomNodeIndex()]
-		if l := s.newestLeader(); l != nil && s.chance(1, 3) {
-			n = l // faults on the leader expose the most bugs
+		if leader := s.newestLeader(); leader != nil && s.chance(1, 3) {
+			n = leader // faults on the leader expose the most bugs
 		}
 		s.faults++
 		all[s.rng.IntN(len(all))].do(n)
 	}
-	s.after(s.randomDelay(w.every), s.injectFault)
+	s.after(s.randomDelay(enabled.every), s.injectFault)
 }
 
 // newestLeader returns the leading node with the highest epoch, or nil.
@@ -76,43 +78,49 @@ func (s *Sim) newestLeader() *node {
 
 func (s *Sim) faultDuration() time.Duration { return s.randomDelay(s.swarm.faultDuration) }
 
-func (s *Sim) crashNode(n *node, power bool) {
+// crashNode kills the node's process and schedules its restart. One in eight power losses affects all
+// nodes.
+func (s *Sim) crashNode(n *node, losePower bool) {
 	if n.proc == nil {
 		return
 	}
-	s.tracef("FAULT %s is killed, power lost: %v", n.id, power)
-	n.stop(power)
+	s.tracef("FAULT %s is killed, power lost: %v", n.id, losePower)
+	n.stop(losePower)
 	s.after(s.faultDuration(), n.start)
-	if power && s.chance(1, 8) {
+	if losePower && s.chance(1, 8) {
 		s.powerOffAll(n)
 	}
 }
 
+// pauseProcess suspends the node's process and schedules its resumption. Some pauses outlast the
+// ZooKeeper session.
 func (s *Sim) pauseProcess(n *node) {
 	p := n.proc
 	if p == nil || p.paused {
 		return
 	}
-	d := s.faultDuration()
+	duration := s.faultDuration()
 	if s.chance(1, 4) {
-		d += sessionTimeout
+		duration += sessionTimeout
 	}
-	s.tracef("FAULT %s is paused for %s", n.id, d)
+	s.tracef("FAULT %s is paused for %s", n.id, duration)
 	p.paused = true
 	if p.zk.session != nil {
 		s.zk.startSessionTimeout(p.zk.session)
 	}
-	s.after(d, func() { s.resumeProcess(p) })
+	s.after(duration, func() { s.resumeProcess(p) })
 }
 
+// resumeProcess continues a paused process and runs its deferred events. If its ZooKeeper session has
+// ended, the process notices before or after those events.
 func (s *Sim) resumeProcess(p *process) {
 	if !p.paused || p.dead {
 		return
 	}
 	s.tracef("%s resumes", p.n.id)
-	x := p.zk.session
-	if x != nil && s.zk.sessions[x.id] == x {
-		x.cut = false
+	sess := p.zk.session
+	if sess != nil && s.zk.sessions[sess.id] == sess {
+		sess.cut = false
 	} else {
 		p.held = append([]func(){p.zk.onDisconnect}, p.held...)
 		if s.chance(1, 2) { // the process may run for a while before it notices the disconnect
@@ -121,10 +129,11 @@ func (s *Sim) resumeProcess(p *process) {
 	}
 	p.unpause()
 	if !p.dead && !p.paused {
-		p.role.post(func(*role) {})
+		p.role.post(func(*role) {}) // wake the election loop
 	}
 }
 
+// wipeDisk replaces the node's disk and schedules a restart, if the fault model allows it.
 func (s *Sim) wipeDisk(n *node) {
 	if !s.mayReplaceDisk(n) {
 		return
@@ -150,34 +159,35 @@ func (s *Sim) trimLog(n *node) {
 // partitionNetwork isolates node n and a random group of nodes from the others.
 func (s *Sim) partitionNetwork(n *node) {
 	until := s.now + s.faultDuration()
-	side := map[int]bool{n.i: true}
+	isolated := map[int]bool{n.i: true}
 	for i := range s.nodes {
 		if s.chance(1, 3) {
-			side[i] = true
+			isolated[i] = true
 		}
 	}
-	s.tracef("FAULT %v are partitioned from the other nodes for %s", side, until-s.now)
+	s.tracef("FAULT %v are partitioned from the other nodes for %s", isolated, until-s.now)
 	for i := range s.nodes {
 		for j := range s.nodes {
-			if side[i] != side[j] {
+			if isolated[i] != isolated[j] {
 				s.cuts[i][j] = max(s.cuts[i][j], until)
 			}
 		}
 	}
 }
 
+// partitionOneWay blocks one direction between n and a random other node.
 func (s *Sim) partitionOneWay(n *node) {
-	j := s.randomNodeIndex()
-	if j == n.i {
+	other := s.randomNodeIndex()
+	if other == n.i {
 		return
 	}
-	d := s.faultDuration()
-	from, to := n.i, j
+	duration := s.faultDuration()
+	from, to := n.i, other
 	if s.chance(1, 2) {
 		from, to = to, from
 	}
-	s.tracef("FAULT traffic from %s to %s is blocked for %s", s.nodes[from].id, s.nodes[to].id, d)
-	s.cuts[from][to] = max(s.cuts[from][to], s.now+d)
+	s.tracef("FAULT traffic from %s to %s is blocked for %s", s.nodes[from].id, s.nodes[to].id, duration)
+	s.cuts[from][to] = max(s.cuts[from][to], s.now+duration)
 }
 
 // loseLargeFrames makes the host of n lose the large frames that it sends, as with a wrong MTU. The fault
@@ -211,6 +221,7 @@ func (s *Sim) stopZooKeeper(*node) {
 	s.zk.stopUntil(s.now + d)
 }
 
+// wipeZooKeeper deletes ZooKeeper's data in half of the calls, if the fault model allows it.
 func (s *Sim) wipeZooKeeper(*node) {
 	if !s.chance(1, 2) {
 		return
@@ -239,6 +250,8 @@ func (s *Sim) quorumKnowsCluster() bool {
 	return s.check.epoch == 0 || unaware < quorum.Size(s.cfg.Replicas)
 }
 
+// rollBackZooKeeper restores a random recent version of ZooKeeper's data, if the fault model allows
+// it.
 func (s *Sim) rollBackZooKeeper(*node) {
 	past := s.zk.past
 	if len(past) == 0 || !s.zk.tree.exists {
@@ -303,6 +316,7 @@ func (s *Sim) transferLeadership(to *node) {
 	leader.leadership().startTransfer(to.id)
 }
 
+// startNonMember starts the spare node, but only after all members have registered.
 func (s *Sim) startNonMember(*node) {
 	n := s.nodes[len(s.nodes)-1]
 	if n.proc == nil && s.zk.tree.exists && len(s.zk.tree.cluster.Members) == s.cfg.Replicas {
@@ -323,14 +337,18 @@ func (s *Sim) memberNodes() []*node {
 	return slices.DeleteFunc(slices.Clone(s.nodes), (*node).isNonMember)
 }
 
+// isNonMember reports whether the node is neither a member nor joining. Before the first membership
+// change, the members are the first Config.Replicas nodes.
 func (n *node) isNonMember() bool {
 	if !n.s.cfg.Changes || !n.s.changing {
 		return n.i >= n.s.cfg.Replicas
 	}
-	_, is := n.s.zk.tree.cluster.Membership().AllNodes()[n.id]
-	return !is
+	_, listed := n.s.zk.tree.cluster.Membership().AllNodes()[n.id]
+	return !listed
 }
 
+// clearFaults ends all timed faults, resumes paused processes, and starts stopped members. After a
+// membership change, it starts all stopped nodes.
 func (s *Sim) clearFaults() {
 	s.zk.downUntil = 0
 	for i, n := range s.nodes {

@@ -23,7 +23,7 @@ type link struct {
 	up            bool
 	commit        record.Position // last commit position received from the leader
 	forceSnapshot bool            // request a snapshot because the local log is corrupt
-	try           int
+	attempt       int             // incremented for each new or lost connection, to ignore events of earlier ones
 	syncAt        record.Position // the leader's log end at connection time; 0 after catching up
 
 	suspicion *suspicion.Suspicion
@@ -31,15 +31,16 @@ type link struct {
 	began     time.Duration
 }
 
-func newLink(r *role, st election.Step, gen int) *link {
+// newLink returns a link to the step's leader and starts to connect.
+func newLink(r *role, step election.Step, gen int) *link {
 	p := r.p
 	f := &link{
 		r:             r,
 		p:             p,
 		gen:           gen,
 		forceSnapshot: r.Self.Damaged != "",
-		leader:        st.Leader,
-		epoch:         st.Epoch,
+		leader:        step.Leader,
+		epoch:         step.Epoch,
 		suspicion:     suspicion.New(electionTimeout, p.n.clock()),
 		heard:         p.n.s.now,
 		commit:        min(p.target, p.n.disk.end()),
@@ -49,10 +50,10 @@ func newLink(r *role, st election.Step, gen int) *link {
 }
 
 // post runs the callback in the election loop, unless the link has been replaced.
-func (f *link) post(g func(*role)) {
+func (f *link) post(callback func(*role)) {
 	f.r.post(func(r *role) {
 		if r.gen == f.gen {
-			g(r)
+			callback(r)
 		}
 	})
 }
@@ -60,7 +61,7 @@ func (f *link) post(g func(*role)) {
 // stop closes the link, and notifies the leader if a higher epoch was sealed.
 func (f *link) stop() {
 	f.ended = true
-	f.try++
+	f.attempt++
 	if f.conn != nil {
 		if e := f.p.n.disk.sealed; e > f.epoch {
 			f.conn.send(message{kind: kindRefuse, epoch: e, node: f.p.n.id, refusal: refusedFenced})
@@ -69,19 +70,20 @@ func (f *link) stop() {
 	}
 }
 
+// dialLeader starts a connection attempt. On success, it sends Hello and watches for silence.
 func (f *link) dialLeader() {
-	f.try++
-	try := f.try
+	f.attempt++
+	attempt := f.attempt
 	p := f.p
 	p.dial(f.leader, func(c *conn) {
-		if f.ended || f.try != try {
+		if f.ended || f.attempt != attempt {
 			c.close()
 			return
 		}
 		f.conn = c
 		f.up = false
 		c.recv = f.handleMessage
-		c.gone = func() { f.onConnectionLost(try, suspicion.Closed, "closed") }
+		c.gone = func() { f.onConnectionLost(attempt, suspicion.Closed, "closed") }
 		d := p.n.disk
 		c.send(message{
 			kind:        kindHello,
@@ -90,35 +92,35 @@ func (f *link) dialLeader() {
 			incarnation: d.incarnation,
 			cluster:     d.cluster,
 		})
-		f.watchSilence(try, c)
-	}, func() { f.onConnectionLost(try, suspicion.Closed, "no connection") })
+		f.watchSilence(attempt, c)
+	}, func() { f.onConnectionLost(attempt, suspicion.Closed, "no connection") })
 }
 
 // watchSilence drops the connection if no message arrives within the election timeout.
-func (f *link) watchSilence(try int, c *conn) {
+func (f *link) watchSilence(attempt int, c *conn) {
 	left := c.heard + electionTimeout - f.p.n.s.now
 	f.p.after(max(left, time.Millisecond), func() {
-		if f.try != try || f.ended {
+		if f.attempt != attempt || f.ended {
 			return
 		}
 		if f.p.n.s.now-c.heard >= electionTimeout {
-			f.onConnectionLost(try, suspicion.Silent, "silent")
+			f.onConnectionLost(attempt, suspicion.Silent, "silent")
 			return
 		}
-		f.watchSilence(try, c)
+		f.watchSilence(attempt, c)
 	})
 }
 
 // onConnectionLost passes a failure to the failure detector and schedules a reconnect.
-func (f *link) onConnectionLost(try int, how suspicion.Outcome, why string) {
-	if f.try != try || f.ended {
+func (f *link) onConnectionLost(attempt int, outcome suspicion.Outcome, why string) {
+	if f.attempt != attempt || f.ended {
 		return
 	}
 	s := f.p.n.s
-	f.try++
-	up := time.Duration(0)
+	f.attempt++
+	uptime := time.Duration(0)
 	if f.up {
-		up = max(s.now-f.began, 1)
+		uptime = max(s.now-f.began, 1)
 		f.post(func(r *role) { r.LinkIsLost() })
 	}
 	if f.conn != nil {
@@ -127,12 +129,14 @@ func (f *link) onConnectionLost(try int, how suspicion.Outcome, why string) {
 		f.conn = nil
 	}
 	f.up = false
-	if f.suspicion.Ended(how, why, up, f.p.n.clockAt(f.heard), f.p.n.clock()) != "" {
+	suspectReason := f.suspicion.Ended(outcome, why, uptime, f.p.n.clockAt(f.heard), f.p.n.clock())
+	if suspectReason != "" {
 		f.post(func(r *role) { r.LinkIsDead() })
 	}
-	next := f.try
-	f.p.after(max(1, f.suspicion.Wait(f.p.n.clock(), s.upTo)), func() {
-		if f.try == next && !f.ended {
+	nextAttempt := f.attempt
+	delay := f.suspicion.Wait(f.p.n.clock(), s.upTo)
+	f.p.after(max(time.Nanosecond, delay), func() {
+		if f.attempt == nextAttempt && !f.ended {
 			f.dialLeader()
 		}
 	})
@@ -146,17 +150,17 @@ func (f *link) onFenced(by record.Epoch) {
 }
 
 // checkEpoch reports whether a message's epoch is valid. If the epoch is too low, it drops the
-// connection with the given outcome.
-func (f *link) checkEpoch(said record.Epoch, older suspicion.Outcome) bool {
+// connection with the outcome ifStale. If a higher epoch exists, it ends the link.
+func (f *link) checkEpoch(epoch record.Epoch, ifStale suspicion.Outcome) bool {
 	sealed := f.p.n.disk.sealed
 	if f.p.n.s.cfg.Bug == BugNoRefusal {
 		sealed = 0
 	}
-	switch v, by := accept.CheckEpoch(said, f.epoch, sealed); v {
+	switch verdict, newer := accept.CheckEpoch(epoch, f.epoch, sealed); verdict {
 	case accept.Fenced:
-		f.onFenced(by)
+		f.onFenced(newer)
 	case accept.StaleEpoch:
-		f.onConnectionLost(f.try, older, "stale epoch")
+		f.onConnectionLost(f.attempt, ifStale, "stale epoch")
 	default:
 		return true
 	}
@@ -164,7 +168,10 @@ func (f *link) checkEpoch(said record.Epoch, older suspicion.Outcome) bool {
 }
 
 func (f *link) handleMessage(m message) {
-	if f.ended || !f.checkEpoch(f.epoch, suspicion.Refused) {
+	if f.ended {
+		return
+	}
+	if !f.checkEpoch(f.epoch, suspicion.Refused) { // fails if this node has sealed a higher epoch
 		return
 	}
 	if m.kind == kindRefuse {
@@ -172,18 +179,18 @@ func (f *link) handleMessage(m message) {
 		case m.epoch > f.epoch:
 			f.onFenced(m.epoch)
 		case m.refusal == refusedNotLeader:
-			f.onConnectionLost(f.try, suspicion.NotLeader, "not the leader")
+			f.onConnectionLost(f.attempt, suspicion.NotLeader, "not the leader")
 		default:
 			f.p.n.s.tracef("%s: refused by %s: %d", f.p.n.id, f.leader, m.refusal)
-			f.onConnectionLost(f.try, suspicion.Refused, "refused")
+			f.onConnectionLost(f.attempt, suspicion.Refused, "refused")
 		}
 		return
 	}
-	older := suspicion.Refused
+	ifStale := suspicion.Refused
 	if m.kind == kindWelcome {
-		older = suspicion.NotLeader
+		ifStale = suspicion.NotLeader
 	}
-	if !f.checkEpoch(m.epoch, older) {
+	if !f.checkEpoch(m.epoch, ifStale) {
 		return
 	}
 	switch m.kind {
@@ -203,10 +210,10 @@ func (f *link) handleMessage(m message) {
 
 // handleWelcome seals the leader's epoch and then sends the state of the log.
 func (f *link) handleWelcome() {
-	try := f.try
+	attempt := f.attempt
 	d := f.p.n.disk
 	attach := func() {
-		if f.try == try && !f.ended && f.conn != nil {
+		if f.attempt == attempt && !f.ended && f.conn != nil {
 			f.conn.send(message{
 				kind:          kindAttach,
 				epoch:         f.epoch,
@@ -222,7 +229,7 @@ func (f *link) handleWelcome() {
 		return
 	}
 	f.p.writeSeal(f.epoch, func(ok bool) {
-		if f.ended || f.try != try {
+		if f.ended || f.attempt != attempt {
 			return
 		}
 		if !ok { // a higher epoch was sealed concurrently
@@ -236,15 +243,15 @@ func (f *link) handleWelcome() {
 // handlePosition truncates the log to the leader's position and marks the link as up.
 func (f *link) handlePosition(m message) {
 	d := f.p.n.disk
-	v, why := accept.CheckPosition(m.at, m.truncate, accept.Log{
+	verdict, why := accept.CheckPosition(m.at, m.truncate, accept.Log{
 		Start:   d.start,
 		End:     d.end(),
 		Commit:  min(f.commit, d.end()),
 		Durable: f.p.n.s.cfg.Policy.Durable(),
 	})
-	switch v {
+	switch verdict {
 	case accept.ProtocolError:
-		f.onConnectionLost(f.try, suspicion.Refused, why)
+		f.onConnectionLost(f.attempt, suspicion.Refused, why)
 		return
 	case accept.BelowCommit:
 		f.p.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
@@ -269,23 +276,24 @@ func (f *link) handlePosition(m message) {
 // to install the snapshot.
 func (f *link) handleSnapshot(m message) {
 	d := f.p.n.disk
-	v, why := accept.CheckSnapshot(m.at, accept.Log{
+	verdict, why := accept.CheckSnapshot(m.at, accept.Log{
 		Commit:  min(f.commit, d.end()),
 		Durable: f.p.n.s.cfg.Policy.Durable(),
 	})
-	if v != accept.OK {
+	if verdict != accept.OK {
 		f.p.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
 		return
 	}
-	try := f.try
+	attempt := f.attempt
 	f.p.after(f.p.n.flushTime(), func() {
-		if f.try == try && !f.ended {
+		if f.attempt == attempt && !f.ended {
 			f.stop()
 			f.post(func(r *role) { r.installSnapshot(f.epoch, m) })
 		}
 	})
 }
 
+// setCommit records the leader's commit position and applies the committed entries.
 func (f *link) setCommit(commit record.Position) {
 	f.commit = max(f.commit, commit)
 	f.p.applyUpTo(commit)
@@ -294,23 +302,23 @@ func (f *link) setCommit(commit record.Position) {
 // handleAppend appends the entries if all of them continue the log.
 func (f *link) handleAppend(m message) {
 	d := f.p.n.disk
-	at := d.end()
+	end := d.end()
 	epoch := d.lastEpoch()
 	for _, e := range m.entries {
-		if v, why := accept.CheckBatch(e.at, e.epoch, at, epoch, f.epoch); v != accept.OK {
-			f.onConnectionLost(f.try, suspicion.Refused, why)
+		if verdict, why := accept.CheckBatch(e.at, e.epoch, end, epoch, f.epoch); verdict != accept.OK {
+			f.onConnectionLost(f.attempt, suspicion.Refused, why)
 			return
 		}
-		at = e.end
+		end = e.end
 		epoch = e.epoch
 	}
 	f.p.n.s.check.onAccept(f.p.n, f.epoch)
-	was := d.lastEpoch()
+	previousEpoch := d.lastEpoch()
 	for _, e := range m.entries {
 		f.p.appendEntry(e)
 	}
-	if d.lastEpoch() != was {
-		f.post(func(*role) {})
+	if d.lastEpoch() != previousEpoch {
+		f.post(func(*role) {}) // wake the election loop, which publishes the new epoch
 	}
 	f.setCommit(m.commit)
 	f.p.n.startFlush()
@@ -344,6 +352,7 @@ func (f *link) sendAck() {
 	f.conn.send(m)
 }
 
+// onFlush acknowledges the flush, or ends the link if this node has sealed a higher epoch.
 func (f *link) onFlush() {
 	if f.up && f.checkEpoch(f.epoch, suspicion.Refused) {
 		f.sendAck()
@@ -358,15 +367,15 @@ func (p *process) appendEntry(e entry) {
 
 // readEntries returns consecutive intact entries and their end position, within a byte limit and a
 // count limit. The first entry may exceed the byte limit.
-func (d *disk) readEntries(from record.Position, maxBytes, maxEntries int) (list []entry, to record.Position) {
-	to = from
+func (d *disk) readEntries(from record.Position, maxBytes, maxEntries int) (entries []entry, end record.Position) {
+	end = from
 	for _, e := range d.log[d.entriesUpTo(from):] {
-		tooLarge := len(list) > 0 && int(e.end-from) > maxBytes
-		if len(list) == maxEntries || tooLarge || e.damaged {
+		tooLarge := len(entries) > 0 && int(e.end-from) > maxBytes
+		if len(entries) == maxEntries || tooLarge || e.damaged {
 			break
 		}
-		list = append(list, e)
-		to = e.end
+		entries = append(entries, e)
+		end = e.end
 	}
-	return slices.Clip(list), to
+	return slices.Clip(entries), end
 }

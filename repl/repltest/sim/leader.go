@@ -61,24 +61,24 @@ func (l *leadership) progressConfig() progress.Config {
 }
 
 // startLeadership appends the epoch-start record and starts leading.
-func startLeadership(p *process, e record.Epoch, membership election.Membership) (*leadership, error) {
+func startLeadership(p *process, epoch record.Epoch, membership election.Membership) (*leadership, error) {
 	n := p.n
 	s := n.s
-	if n.disk.lastEpoch() >= e && s.cfg.Bug != BugResume {
-		return nil, fmt.Errorf("epoch %d: the log is at epoch %d already", e, n.disk.lastEpoch())
+	if n.disk.lastEpoch() >= epoch && s.cfg.Bug != BugResume {
+		return nil, fmt.Errorf("epoch %d: the log is at epoch %d already", epoch, n.disk.lastEpoch())
 	}
 	voters := membership.AllNodes()
-	if _, self := voters[n.id]; !self {
+	if _, isMember := voters[n.id]; !isMember {
 		return nil, errors.New("not among the voters")
 	}
 	l := &leadership{
 		p:      p,
-		epoch:  e,
+		epoch:  epoch,
 		peers:  map[string]*peer{},
 		commit: min(p.target, n.disk.end()),
 	}
-	s.check.onLead(p, e)
-	s.tracef("%s: leads epoch %d from (%d, %d), voters %v", n.id, e, n.disk.lastEpoch(), n.disk.end(), voters)
+	s.check.onLead(p, epoch)
+	s.tracef("%s: leads epoch %d from (%d, %d), voters %v", n.id, epoch, n.disk.lastEpoch(), n.disk.end(), voters)
 	l.epochEnd = l.appendEntry(asLogged(membership))
 	l.membership = membership
 	l.membershipEnd = l.epochEnd
@@ -90,36 +90,38 @@ func startLeadership(p *process, e record.Epoch, membership election.Membership)
 	return l, nil
 }
 
+// addPeer returns the node's peer, creating it if necessary. The leader's own node is not stored.
 func (l *leadership) addPeer(id string) *peer {
-	pe := l.peers[id]
-	if pe == nil {
-		pe = &peer{Peer: tally.New(l.progressConfig(), l.p.n.clock())}
+	follower := l.peers[id]
+	if follower == nil {
+		follower = &peer{Peer: tally.New(l.progressConfig(), l.p.n.clock())}
 		if id != l.p.n.id {
-			l.peers[id] = pe
+			l.peers[id] = follower
 			l.order = append(l.order, id)
 		}
 	}
-	return pe
+	return follower
 }
 
 // asLogged returns the part of a membership that an epoch-start record stores.
-func asLogged(r election.Membership) election.Membership {
-	return quorum.MembershipOf(r.Record("", ""))
+func asLogged(membership election.Membership) election.Membership {
+	return quorum.MembershipOf(membership.Record("", ""))
 }
 
-// appendEntry appends an entry of this epoch to the leader's log and returns its end.
-func (l *leadership) appendEntry(start election.Membership) record.Position {
+// appendEntry appends an entry of this epoch with a random size, and returns its end. The membership
+// is zero except in an epoch-start record.
+func (l *leadership) appendEntry(membership election.Membership) record.Position {
 	s := l.p.n.s
 	s.ids++
-	at := l.p.n.disk.end()
-	end := at + record.Position(10+s.rng.IntN(30))
+	start := l.p.n.disk.end()
+	end := start + record.Position(10+s.rng.IntN(30))
 	l.p.appendEntry(entry{
 		epoch:   l.epoch,
-		at:      at,
+		at:      start,
 		end:     end,
 		id:      s.ids,
 		commit:  l.commit,
-		start:   start,
+		start:   membership,
 		cluster: l.p.n.disk.cluster,
 	})
 	return end
@@ -131,20 +133,23 @@ func (l *leadership) propose(done func(bool)) {
 		done(false)
 		return
 	}
-	l.waiting = append(l.waiting, proposal{l.appendEntry(election.Membership{}), l.p.n.s.now, done})
+	end := l.appendEntry(election.Membership{})
+	l.waiting = append(l.waiting, proposal{end: end, at: l.p.n.s.now, done: done})
 	l.p.n.startFlush()
 	l.sendEntries()
 	l.advanceCommit()
 }
 
+// stop ends leadership and fails the pending proposals.
 func (l *leadership) stop() {
 	l.closeSessions()
-	for _, w := range l.waiting {
-		w.done(false)
+	for _, pending := range l.waiting {
+		pending.done(false)
 	}
 	l.waiting = nil
 }
 
+// closeSessions marks the leadership as ended and closes all sessions. Proposals stay pending.
 func (l *leadership) closeSessions() {
 	if l.ended {
 		return
@@ -168,6 +173,7 @@ func (l *leadership) onFenced(by record.Epoch) {
 	l.post(func(r *role) { r.StepDown(fmt.Sprintf("a follower sealed epoch %d", by)) })
 }
 
+// post runs f in the election loop, unless this leadership has been replaced.
 func (l *leadership) post(f func(*role)) {
 	l.p.role.post(func(r *role) {
 		if r.lead == l {
@@ -177,10 +183,10 @@ func (l *leadership) post(f func(*role)) {
 }
 
 // setMembership switches the commit rule, disconnects non-members and logs the new membership.
-func (l *leadership) setMembership(r election.Membership) {
-	all := r.AllNodes()
+func (l *leadership) setMembership(membership election.Membership) {
+	all := membership.AllNodes()
 	l.order = slices.DeleteFunc(l.order, func(id string) bool {
-		if _, is := all[id]; is {
+		if _, listed := all[id]; listed {
 			return false
 		}
 		if c := l.peers[id].session; c != nil {
@@ -189,27 +195,28 @@ func (l *leadership) setMembership(r election.Membership) {
 		delete(l.peers, id)
 		return true
 	})
-	l.membership = r
+	l.membership = membership
 	l.membershipEnd = math.MaxInt64
 	if !l.ended {
-		l.membershipEnd = l.appendEntry(asLogged(r))
+		l.membershipEnd = l.appendEntry(asLogged(membership))
 		l.p.n.startFlush()
 		l.sendEntries()
 		l.advanceCommit()
 	}
 }
 
-func (l *leadership) isVoter(id string, pe *peer) bool {
+func (l *leadership) isVoter(id string, follower *peer) bool {
 	if s := l.p.n.s; s.cfg.Bug == BugCurrentVoters {
-		return pe.Incarnation == s.zk.tree.cluster.Members[id]
+		return follower.Incarnation == s.zk.tree.cluster.Members[id]
 	}
-	return pe.IsVoter()
+	return follower.IsVoter()
 }
 
+// followers summarizes the replication state for the election loop. It overwrites l.acks.
 func (l *leadership) followers() election.Followers {
 	d := l.p.n.disk
 	cfg := &l.p.n.s.cfg
-	f := election.Followers{
+	summary := election.Followers{
 		Ready:     l.commit >= l.epochEnd,
 		Learners:  map[string]string{},
 		Confirmed: l.confirmed,
@@ -221,34 +228,34 @@ func (l *leadership) followers() election.Followers {
 		},
 	}
 	rule, self := l.collectAcks()
-	f.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || cfg.Bug == BugEarlyLeaveJoint
+	summary.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || cfg.Bug == BugEarlyLeaveJoint
 
 	for _, id := range l.order {
-		pe := l.peers[id]
-		if pe.session == nil {
+		follower := l.peers[id]
+		if follower.session == nil {
 			continue
 		}
-		if !l.isVoter(id, pe) {
-			if pe.InSync() {
-				f.Learners[id] = pe.Incarnation
+		if !l.isVoter(id, follower) {
+			if follower.InSync() {
+				summary.Learners[id] = follower.Incarnation
 			}
 			continue
 		}
-		f.Progress.Followers = append(f.Progress.Followers, stall.Follower{
+		summary.Progress.Followers = append(summary.Progress.Followers, stall.Follower{
 			Node:     id,
-			Sent:     pe.Prog.Next(),
-			Received: pe.Prog.Received(),
-			Flushed:  pe.Prog.Flushed(),
+			Sent:     follower.Prog.Next(),
+			Received: follower.Prog.Received(),
+			Flushed:  follower.Prog.Flushed(),
 		})
-		f.Flushed += pe.Prog.Flushed()
-		if pe.Prog.Flushed() >= d.end() {
-			f.Complete++
+		summary.Flushed += follower.Prog.Flushed()
+		if follower.Prog.Flushed() >= d.end() {
+			summary.Complete++
 		}
-		if pe.InSync() {
-			f.InSync = append(f.InSync, id)
+		if follower.InSync() {
+			summary.InSync = append(summary.InSync, id)
 		}
 	}
-	return f
+	return summary
 }
 
 // collectAcks stores the voters' acks in l.acks. It returns the commit rule and the leader's own
@@ -258,10 +265,10 @@ func (l *leadership) collectAcks() (tally.Rule, quorum.Self) {
 	d := l.p.n.disk
 	l.acks = l.acks[:0]
 	for _, id := range l.order {
-		if pe := l.peers[id]; l.isVoter(id, pe) {
-			l.acks = append(l.acks, quorum.Ack{Node: id, Received: pe.Prog.Received(), Flushed: pe.Prog.Flushed()})
+		if follower := l.peers[id]; l.isVoter(id, follower) {
+			l.acks = append(l.acks, quorum.Ack{Node: id, Received: follower.Prog.Received(), Flushed: follower.Prog.Flushed()})
 			if s.cfg.Bug == BugAckTwice {
-				l.acks = append(l.acks, pe.earlier)
+				l.acks = append(l.acks, follower.earlier)
 			}
 		}
 	}
@@ -282,20 +289,20 @@ func (l *leadership) advanceCommit() {
 	}
 	s := l.p.n.s
 	rule, self := l.collectAcks()
-	to := rule.Advance(self, l.acks, l.commit)
-	if to == l.commit {
+	commit := rule.Advance(self, l.acks, l.commit)
+	if commit == l.commit {
 		return
 	}
-	first := l.commit < l.epochEnd && to >= l.epochEnd
-	l.commit = to
-	s.check.onCommit(l, to)
-	l.p.applyUpTo(to)
-	for len(l.waiting) > 0 && l.waiting[0].end <= to {
+	epochCommitted := l.commit < l.epochEnd && commit >= l.epochEnd
+	l.commit = commit
+	s.check.onCommit(l, commit)
+	l.p.applyUpTo(commit)
+	for len(l.waiting) > 0 && l.waiting[0].end <= commit {
 		l.confirmed = true
 		l.waiting[0].done(true)
 		l.waiting = l.waiting[1:]
 	}
-	if first {
+	if epochCommitted {
 		l.p.after(s.upTo(5*time.Millisecond), l.startServing)
 	}
 	l.tryFinishTransfer()
@@ -323,20 +330,20 @@ func (l *leadership) onTick() {
 	s := l.p.n.s
 	d := l.p.n.disk
 	for _, id := range l.order {
-		pe := l.peers[id]
-		if c := pe.session; c != nil {
+		follower := l.peers[id]
+		if c := follower.session; c != nil {
 			if s.now-c.heard >= electionTimeout {
-				l.unregisterSession(pe, c)
+				l.unregisterSession(follower, c)
 				c.close()
 				continue
 			}
 			beat := message{kind: kindHeartbeat, epoch: l.epoch, leaderEnd: d.end()}
-			if pe.Prog.IsAttached() { // a follower that needs a snapshot may diverge before the commit position
+			if follower.Prog.IsAttached() { // a follower that needs a snapshot may diverge before the commit position
 				beat.commit = l.commit
 			}
 			c.send(beat)
 		}
-		l.updatePeer(id, pe)
+		l.updatePeer(id, follower)
 	}
 	for len(l.waiting) > 0 && s.now-l.waiting[0].at > proposalTimeout {
 		l.waiting[0].done(false)
@@ -350,18 +357,18 @@ func (l *leadership) onTick() {
 }
 
 // updatePeer updates a follower's state and requests its promotion if it is a caught-up learner.
-func (l *leadership) updatePeer(id string, pe *peer) {
+func (l *leadership) updatePeer(id string, follower *peer) {
 	s := l.p.n.s
-	pe.Prog.Tick(l.p.n.disk.end(), l.p.n.clock())
+	follower.Prog.Tick(l.p.n.disk.end(), l.p.n.clock())
 	leader := tally.LeaderState{
 		Commit:         l.commit,
 		EpochEnd:       l.epochEnd,
 		RequiresQuorum: s.cfg.Policy.RequiresQuorum(),
 	}
-	if !pe.LearnerCaughtUp(leader, l.p.n.clock()) {
+	if !follower.LearnerCaughtUp(leader, l.p.n.clock()) {
 		return
 	}
-	incarnation := pe.Incarnation
+	incarnation := follower.Incarnation
 	l.post(func(r *role) { r.PromoteLearner(id, incarnation) })
 }
 
@@ -410,8 +417,8 @@ func (p *process) acceptConn(c *conn) {
 
 func (p *process) hasSession(c *conn) bool {
 	if l := p.role.lead; l != nil {
-		for _, pe := range l.peers {
-			if pe.session == c {
+		for _, follower := range l.peers {
+			if follower.session == c {
 				return true
 			}
 		}
@@ -426,10 +433,12 @@ func (l *leadership) checkPeerEpoch(m message) {
 	}
 }
 
+// serveFollower answers an attach message with a refusal, a snapshot or the position from which
+// replication continues. It closes the node's previous session.
 func (l *leadership) serveFollower(c *conn, node, incarnation string, m message) {
 	d := l.p.n.disk
-	refuse := func(why refusal) {
-		c.send(message{kind: kindRefuse, epoch: l.epoch, refusal: why})
+	refuse := func(code refusal) {
+		c.send(message{kind: kindRefuse, epoch: l.epoch, refusal: code})
 		c.close()
 	}
 	m.node = node
@@ -438,39 +447,39 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 		refuse(refusedNotLeader)
 		return
 	}
-	pe := l.peers[node]
-	if pe == nil {
+	follower := l.peers[node]
+	if follower == nil {
 		refuse(refusedNotMember)
 		return
 	}
-	if old := pe.session; old != nil {
+	if old := follower.session; old != nil {
 		old.close()
 	}
-	pe.session = c
-	pe.Prog.Lost()
+	follower.session = c
+	follower.Prog.Lost()
 
-	v := diverge.Decide(d.divergeLog(), m.log, l.epoch)
-	needsSnapshot := m.forceSnapshot || v.Kind == diverge.Snapshot
+	verdict := diverge.Decide(d.divergeLog(), m.log, l.epoch)
+	needsSnapshot := m.forceSnapshot || verdict.Kind == diverge.Snapshot
 	if needsSnapshot && !l.donor {
-		l.sendSnapshot(pe, c, incarnation)
+		l.sendSnapshot(follower, c, incarnation)
 		return
 	}
-	if v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot {
-		l.p.n.s.tracef("%s: refuses the log of %s: %s", l.p.n.id, node, v.Reason)
-		pe.session = nil
+	if verdict.Kind == diverge.Refuse || verdict.Kind == diverge.Snapshot {
+		l.p.n.s.tracef("%s: refuses the log of %s: %s", l.p.n.id, node, verdict.Reason)
+		follower.session = nil
 		refuse(refusedDiverged)
 		return
 	}
 
-	pe.earlier = quorum.Ack{Received: pe.Prog.Received(), Flushed: pe.Prog.Flushed()}
-	pe.Attached(incarnation, v.At, d.end(), l.p.n.clock())
-	c.recv = func(m message) { l.handleMessage(pe, c, m) }
-	c.gone = func() { l.unregisterSession(pe, c) }
+	follower.earlier = quorum.Ack{Received: follower.Prog.Received(), Flushed: follower.Prog.Flushed()}
+	follower.Attached(incarnation, verdict.At, d.end(), l.p.n.clock())
+	c.recv = func(m message) { l.handleMessage(follower, c, m) }
+	c.gone = func() { l.unregisterSession(follower, c) }
 	c.send(message{
 		kind:      kindPosition,
 		epoch:     l.epoch,
-		truncate:  v.Kind == diverge.Truncate,
-		at:        v.At,
+		truncate:  verdict.Kind == diverge.Truncate,
+		at:        verdict.At,
 		leaderEnd: d.end(),
 		commit:    l.commit,
 	})
@@ -478,17 +487,17 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 }
 
 // sendSnapshot discards the follower's acks and then sends the whole log.
-func (l *leadership) sendSnapshot(pe *peer, c *conn, incarnation string) {
+func (l *leadership) sendSnapshot(follower *peer, c *conn, incarnation string) {
 	d := l.p.n.disk
-	pe.ResetForSnapshot(incarnation, l.p.n.clock())
+	follower.ResetForSnapshot(incarnation, l.p.n.clock())
 	if !d.isIntact() {
 		c.close()
-		l.unregisterSession(pe, c)
+		l.unregisterSession(follower, c)
 		l.p.onCorruptEntry()
 		return
 	}
-	c.recv = func(m message) { l.handleMessage(pe, c, m) }
-	c.gone = func() { l.unregisterSession(pe, c) }
+	c.recv = func(m message) { l.handleMessage(follower, c, m) }
+	c.gone = func() { l.unregisterSession(follower, c) }
 	c.send(message{
 		kind:    kindSnapshot,
 		epoch:   l.epoch,
@@ -499,29 +508,29 @@ func (l *leadership) sendSnapshot(pe *peer, c *conn, incarnation string) {
 	})
 }
 
-func (l *leadership) unregisterSession(pe *peer, c *conn) {
-	if pe.session == c {
-		pe.session = nil
-		pe.Prog.Lost()
+func (l *leadership) unregisterSession(follower *peer, c *conn) {
+	if follower.session == c {
+		follower.session = nil
+		follower.Prog.Lost()
 	}
 }
 
-func (l *leadership) handleMessage(pe *peer, c *conn, m message) {
-	if l.ended || pe.session != c {
+func (l *leadership) handleMessage(follower *peer, c *conn, m message) {
+	if l.ended || follower.session != c {
 		return
 	}
 	switch {
 	case m.epoch > l.epoch:
 		l.onFenced(m.epoch)
 	case m.kind == kindAck && m.epoch == l.epoch:
-		if _, err := pe.Prog.Acked(m.received, m.flush, l.p.n.disk.end(), l.p.n.clock()); err != nil {
+		if _, err := follower.Prog.Acked(m.received, m.flush, l.p.n.disk.end(), l.p.n.clock()); err != nil {
 			l.p.n.s.failf("%s: ack of %s: %v", l.p.n.id, m.node, err)
 			return
 		}
 		l.sendEntries()
 		l.advanceCommit()
 	default:
-		l.unregisterSession(pe, c)
+		l.unregisterSession(follower, c)
 		c.close()
 	}
 }
@@ -530,40 +539,42 @@ func (l *leadership) handleMessage(pe *peer, c *conn, m message) {
 func (l *leadership) sendEntries() {
 	d := l.p.n.disk
 	for _, id := range l.order {
-		pe := l.peers[id]
-		for l.canSendTo(pe) {
-			next := pe.Prog.Next()
+		follower := l.peers[id]
+		for l.canSendTo(follower) {
+			next := follower.Prog.Next()
 			if next < d.start || d.log[d.entriesUpTo(next)].damaged {
-				l.onUnreadableEntry(pe)
+				l.onUnreadableEntry(follower)
 				break
 			}
 			maxEntries := 1 + l.p.n.s.rng.IntN(4)
-			list, to := d.readEntries(next, pe.Prog.FreeWindow(), maxEntries)
-			pe.Prog.Sent(to)
-			pe.session.send(message{kind: kindAppend, epoch: l.epoch, commit: l.commit, entries: list})
+			entries, end := d.readEntries(next, follower.Prog.FreeWindow(), maxEntries)
+			follower.Prog.Sent(end)
+			follower.session.send(message{kind: kindAppend, epoch: l.epoch, commit: l.commit, entries: entries})
 		}
 	}
 }
 
 // canSendTo reports whether a follower is attached, lacks entries and has room in its window.
-func (l *leadership) canSendTo(pe *peer) bool {
-	if l.ended || pe.session == nil || !pe.Prog.IsAttached() {
+func (l *leadership) canSendTo(follower *peer) bool {
+	if l.ended || follower.session == nil || !follower.Prog.IsAttached() {
 		return false
 	}
-	return pe.Prog.FreeWindow() > 0 && pe.Prog.Next() < l.p.n.disk.end()
+	return follower.Prog.FreeWindow() > 0 && follower.Prog.Next() < l.p.n.disk.end()
 }
 
 // onUnreadableEntry ends a session whose next entry was deleted or is corrupt.
-func (l *leadership) onUnreadableEntry(pe *peer) {
-	c := pe.session
-	if pe.Prog.Next() >= l.p.n.disk.start {
+func (l *leadership) onUnreadableEntry(follower *peer) {
+	c := follower.session
+	if follower.Prog.Next() >= l.p.n.disk.start {
 		l.p.onCorruptEntry()
 		l.post(func(r *role) { r.LeaderFailed() })
 	}
-	l.unregisterSession(pe, c)
+	l.unregisterSession(follower, c)
 	c.close()
 }
 
+// startTransfer blocks proposals for a leadership transfer to a connected voter. The transfer is
+// canceled after five seconds, unless it is being written to ZooKeeper.
 func (l *leadership) startTransfer(to string) {
 	if l.ended || !l.serving || l.transferTo != "" {
 		return
@@ -615,6 +626,6 @@ func (l *leadership) tryFinishTransfer() {
 
 // isConnectedVoter reports whether the node is a voter and has a session.
 func (l *leadership) isConnectedVoter(id string) bool {
-	pe := l.peers[id]
-	return pe != nil && pe.session != nil && l.isVoter(id, pe)
+	follower := l.peers[id]
+	return follower != nil && follower.session != nil && l.isVoter(id, follower)
 }

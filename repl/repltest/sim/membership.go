@@ -17,8 +17,8 @@ func (s *Sim) changeMembership() {
 		return
 	}
 	s.after(s.randomDelay(time.Second), s.changeMembership)
-	l := s.newestLeader()
-	if l == nil {
+	leader := s.newestLeader()
+	if leader == nil {
 		return
 	}
 	if !s.changing && !s.isBootstrapped() {
@@ -31,7 +31,7 @@ func (s *Sim) changeMembership() {
 	var join, leave []string
 	for place, i := range s.rng.Perm(len(s.nodes)) {
 		n := s.nodes[i]
-		_, isMember := l.proc.role.Self.Voters[n.id]
+		_, isMember := leader.proc.role.Self.Voters[n.id]
 		wanted := place < size
 		if isMember && !wanted {
 			leave = append(leave, n.id)
@@ -43,7 +43,7 @@ func (s *Sim) changeMembership() {
 			}
 		}
 	}
-	l.proc.role.post(func(r *role) {
+	leader.proc.role.post(func(r *role) {
 		r.ChangeMembership(join, leave, func(_ []string, err error) {
 			s.tracef("membership change: add %v, remove %v: %v", join, leave, err)
 		})

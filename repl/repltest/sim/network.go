@@ -78,7 +78,9 @@ func (c *conn) send(m message) {
 	if c.closed {
 		return
 	}
-	c.blocked = c.blocked || m.isLarge() && c.s.now < c.owner.n.losesLargeUntil
+	if m.isLarge() && c.s.now < c.owner.n.losesLargeUntil {
+		c.blocked = true
+	}
 	if c.blocked {
 		return
 	}
@@ -102,6 +104,7 @@ func (c *conn) close() {
 	c.disconnect()
 }
 
+// disconnect notifies the peer of the end of the connection, after all earlier messages.
 func (c *conn) disconnect() {
 	peer := c.peer
 	c.enqueueDelivery(func() {
@@ -126,20 +129,20 @@ func (c *conn) enqueueDelivery(f func()) {
 // deliverNext delivers the oldest message in flight, or postpones it during a partition.
 func (c *conn) deliverNext() {
 	s := c.s
-	if heals := s.cuts[c.from][c.peer.from]; heals > s.now {
-		at := max(heals+s.randomDelay(s.swarm.delay), c.last)
+	if healsAt := s.cuts[c.from][c.peer.from]; healsAt > s.now {
+		at := max(healsAt+s.randomDelay(s.swarm.delay), c.last)
 		c.last = at
 		s.after(at-s.now, c.deliverNext)
 		return
 	}
-	f := c.inFlight[0]
+	deliver := c.inFlight[0]
 	c.inFlight = c.inFlight[1:]
-	f()
+	deliver()
 }
 
 // dial connects to the node with the given ID. It calls exactly one of the two callbacks, unless
 // the process dies first.
-func (p *process) dial(to string, up func(*conn), failed func()) {
+func (p *process) dial(to string, connected func(*conn), failed func()) {
 	s := p.n.s
 	n := p.n
 	target := s.byID[to]
@@ -148,34 +151,34 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 		p.after(s.randomDelay(s.swarm.delay), failed)
 		return
 	}
-	d := s.randomDelay(s.swarm.delay)
-	s.after(d, func() {
-		q := target.proc
+	delay := s.randomDelay(s.swarm.delay)
+	s.after(delay, func() {
+		listener := target.proc
 		partitioned := s.cuts[n.i][target.i] > s.now || s.cuts[target.i][n.i] > s.now
 		switch {
 		case partitioned || target.poweredOff:
 			s.after(deadline-s.now, func() { p.dispatch(failed) }) // the connection attempt times out
-		case q == nil:
+		case listener == nil:
 			s.after(s.randomDelay(s.swarm.delay), func() { p.dispatch(failed) }) // the connection is refused
 		default:
-			a := &conn{s: s, owner: p, from: n.i, heard: s.now}
-			b := &conn{s: s, owner: q, from: target.i, heard: s.now}
-			a.peer, b.peer = b, a
-			a.recv = func(message) {}
-			a.gone = func() {}
-			b.recv = a.recv
-			b.gone = a.gone
-			s.conns = append(s.conns, a, b)
+			dialed := &conn{s: s, owner: p, from: n.i, heard: s.now}
+			accepted := &conn{s: s, owner: listener, from: target.i, heard: s.now}
+			dialed.peer, accepted.peer = accepted, dialed
+			dialed.recv = func(message) {}
+			dialed.gone = func() {}
+			accepted.recv = dialed.recv
+			accepted.gone = dialed.gone
+			s.conns = append(s.conns, dialed, accepted)
 			s.after(s.randomDelay(s.swarm.delay), func() {
 				p.dispatch(func() {
-					if !a.closed {
-						up(a)
+					if !dialed.closed {
+						connected(dialed)
 					} else {
 						failed()
 					}
 				})
 			})
-			q.acceptConn(b)
+			listener.acceptConn(accepted)
 		}
 	})
 }

@@ -32,6 +32,7 @@ type node struct {
 	speed           float64       // speed of the node's clock relative to virtual time
 }
 
+// newDisk gives the node an empty disk with a new incarnation, and cancels pending I/O.
 func (n *node) newDisk() {
 	n.disk = &disk{incarnation: n.nextIncarnation()}
 	if n.s.cfg.Bug == BugWipedVotes {
@@ -77,15 +78,15 @@ func (n *node) start() {
 	n.cuts++
 	n.flushing = false
 	n.s.tracef("%s starts: sealed %d, log (%d, %d), %s", n.id, d.sealed, d.lastEpoch(), d.end(), d.incarnation)
-	var told record.Position
+	var commit record.Position
 	for _, e := range d.log {
-		told = max(told, e.commit)
+		commit = max(commit, e.commit)
 	}
 	if n.s.cfg.Storage { // simulate an index checkpoint, which skips earlier entries
-		p.applied = n.s.rng.IntN(d.entriesUpTo(told) + 1)
+		p.applied = n.s.rng.IntN(d.entriesUpTo(commit) + 1)
 	}
 	p.progress = d.progress.forCluster(d.cluster)
-	p.applyUpTo(min(told, d.end()))
+	p.applyUpTo(min(commit, d.end()))
 	p.copyProgress()
 	p.role = newRole(p)
 	p.zk = newClient(p)
@@ -93,16 +94,16 @@ func (n *node) start() {
 }
 
 // stop kills the process, and optionally cuts the machine's power.
-func (n *node) stop(power bool) {
+func (n *node) stop(losePower bool) {
 	p := n.proc
 	if p == nil {
 		return
 	}
 	p.dead = true
 	n.proc = nil
-	p.disconnectAll(power)
+	p.disconnectAll(losePower)
 	p.zk.abandonSession()
-	if power {
+	if losePower {
 		n.poweredOff = true
 		n.losePower()
 	}
@@ -152,6 +153,7 @@ func (n *node) notifyProcess(f func(*process)) {
 	}
 }
 
+// unpause runs the deferred events, until one of them pauses or kills the process.
 func (p *process) unpause() {
 	p.paused = false
 	for len(p.held) > 0 && !p.paused && !p.dead {
@@ -163,29 +165,29 @@ func (p *process) unpause() {
 
 // writeSeal writes a seal to META. It waits for any write in progress, and fails if a higher epoch
 // is sealed.
-func (p *process) writeSeal(e record.Epoch, done func(ok bool)) {
+func (p *process) writeSeal(epoch record.Epoch, done func(ok bool)) {
 	d := p.n.disk
 	if d.sealing != 0 { // META allows one write at a time
-		p.after(time.Millisecond, func() { p.writeSeal(e, done) })
+		p.after(time.Millisecond, func() { p.writeSeal(epoch, done) })
 		return
 	}
-	if e < d.sealed {
+	if epoch < d.sealed {
 		done(false)
 		return
 	}
-	if e == d.sealed {
+	if epoch == d.sealed {
 		done(true)
 		return
 	}
-	d.sealing = e
+	d.sealing = epoch
 	boot := p.n.boot
 	p.after(p.n.flushTime(), func() {
 		if p.n.boot != boot {
 			return
 		}
 		d.sealing = 0
-		p.n.s.check.onSeal(p.n, e)
-		d.sealed = e
+		p.n.s.check.onSeal(p.n, epoch)
+		d.sealed = epoch
 		done(true)
 	})
 }

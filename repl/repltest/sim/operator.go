@@ -20,8 +20,8 @@ const operatorDelay = 8 * time.Second
 func (s *Sim) operatorView() (v election.View, ok bool) {
 	t := s.zk.tree
 	v = election.View{Connected: true, Exists: t.exists, Version: t.version, Cluster: t.cluster}
-	for _, q := range t.order {
-		m := t.members[q].data
+	for _, sequence := range t.order {
+		m := t.members[sequence].data
 		n := s.byID[m.Node]
 		if n.proc == nil || n.proc.paused {
 			return v, false
@@ -38,10 +38,10 @@ func (s *Sim) operatorView() (v election.View, ok bool) {
 func (s *Sim) needsForcedRecovery() bool {
 	v, ok := s.operatorView()
 	if !v.Exists {
-		asks := func(n *node) bool {
+		offersRecovery := func(n *node) bool {
 			return n.proc != nil && n.proc.role.last.Forcible
 		}
-		return ok && slices.ContainsFunc(s.nodes, asks)
+		return ok && slices.ContainsFunc(s.nodes, offersRecovery)
 	}
 	return ok && election.Diagnose(v).Forcible
 }
@@ -57,7 +57,8 @@ func (s *Sim) forceEarly() {
 	s.after(s.randomDelay(time.Second), s.forceEarly)
 }
 
-// forceRecovery simulates the operator's forced recovery command.
+// forceRecovery simulates the operator's forced recovery command. It checks that the newest offered
+// log is chosen, and writes the cluster znode after a delay.
 func (s *Sim) forceRecovery() {
 	v, _ := s.operatorView()
 	offers := map[string]election.Offer{}

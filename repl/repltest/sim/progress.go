@@ -37,10 +37,10 @@ func (p *process) syncProgress(done func(ok bool)) {
 			done(false)
 			return
 		}
-		id := p.n.disk.cluster
-		p.progress = p.progress.Merge(z.tree.progress.forCluster(id))
-		if id != "" && (!c.view.Exists || c.view.Cluster.ID == id) {
-			z.tree.progress = progressRecord{cluster: id, members: p.progress} // no client watches this znode
+		clusterID := p.n.disk.cluster
+		p.progress = p.progress.Merge(z.tree.progress.forCluster(clusterID))
+		if clusterID != "" && (!c.view.Exists || c.view.Cluster.ID == clusterID) {
+			z.tree.progress = progressRecord{cluster: clusterID, members: p.progress} // no client watches this znode
 		}
 		done(true)
 	})
@@ -65,9 +65,10 @@ func (l *leadership) recordProgress() {
 		return
 	}
 	seen := election.Progress{p.n.id: {Incarnation: d.incarnation, End: d.endOf(d.flushed)}}
-	for id, pe := range l.peers {
-		end := record.LogEnd{Epoch: d.endOf(d.entriesUpTo(pe.Prog.Flushed())).Epoch, Position: pe.Prog.Flushed()}
-		seen[id] = election.Flushed{Incarnation: pe.Incarnation, End: end}
+	for id, follower := range l.peers {
+		flushed := follower.Prog.Flushed()
+		end := record.LogEnd{Epoch: d.endOf(d.entriesUpTo(flushed)).Epoch, Position: flushed}
+		seen[id] = election.Flushed{Incarnation: follower.Incarnation, End: end}
 	}
 	if merged := p.progress.Merge(seen); !maps.Equal(merged, p.progress) {
 		p.progress = merged
@@ -85,8 +86,8 @@ type progressCheck struct {
 	evidence election.Progress
 }
 
-// checkedView returns the newest view of ZooKeeper. The view is marked as disconnected until
-// the progress record has been read on its connection.
+// checkedView returns the newest view of ZooKeeper. The view is marked as disconnected until the
+// progress record has been read on its connection. It starts that read if necessary.
 func (r *role) checkedView() election.View {
 	v := r.snapshot
 	check := &r.progress

@@ -29,7 +29,10 @@ func (m *flushMark) advance(entries int, now time.Duration) {
 	m.written = entries
 }
 
-func (m *flushMark) reset(entries int) { m.written, m.synced = entries, entries }
+func (m *flushMark) reset(entries int) {
+	m.written = entries
+	m.synced = entries
+}
 
 // losePower drops or tears unflushed entries, and makes the flush mark stale.
 func (n *node) losePower() {
@@ -57,7 +60,7 @@ func (n *node) losePower() {
 func (n *node) openStore() {
 	s := n.s
 	d := n.disk
-	if d.sealing != 0 && s.chance(1, 2) {
+	if d.sealing != 0 && s.chance(1, 2) { // an interrupted seal may have reached the disk
 		d.sealed = max(d.sealed, d.sealing)
 	}
 	d.sealing = 0
@@ -67,27 +70,27 @@ func (n *node) openStore() {
 		d.loss = record.Loss{}
 	}
 
-	base := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
+	lastSegment := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
 	if !d.isIntact() {
-		base += s.rng.IntN(d.mark.written - base + 1)
+		lastSegment += s.rng.IntN(d.mark.written - lastSegment + 1)
 	}
-	valid := len(d.log)
+	validEntries := len(d.log)
 	invalid := func(e entry) bool { return d.isCorrupt(e) || e.torn }
-	if i := slices.IndexFunc(d.log[base:], invalid); i >= 0 {
-		valid = base + i
+	if i := slices.IndexFunc(d.log[lastSegment:], invalid); i >= 0 {
+		validEntries = lastSegment + i
 	}
-	refused := d.gap != nil || valid < d.mark.written
-	if !refused && valid < len(d.log) {
-		refused = !n.truncateInvalidTail(valid)
+	unusable := d.gap != nil || validEntries < d.mark.written
+	if !unusable && validEntries < len(d.log) {
+		unusable = !n.truncateInvalidTail(validEntries)
 	}
-	if refused {
-		n.quarantineAtStart(valid)
+	if unusable {
+		n.quarantineAtStart(validEntries)
 	}
 
 	if d.metaLost {
 		loss := d.loss
 		n.newIncarnation()
-		if refused {
+		if unusable {
 			d.loss = loss
 		} else if len(d.log) > 0 {
 			d.sealed = d.lastEpoch()
@@ -103,12 +106,13 @@ func (n *node) openStore() {
 }
 
 // maxLostLogEnd returns an upper bound for the former end of a log, given the index of its first
-// invalid entry. It models wal.Tail.Reach.
-func (n *node) maxLostLogEnd(valid int) record.LogEnd {
+// invalid entry. It models wal.Tail.Reach. In a quarter of the cases in which only the last entry is
+// invalid, it marks that entry's header as lost.
+func (n *node) maxLostLogEnd(firstInvalid int) record.LogEnd {
 	d := n.disk
-	if valid == len(d.log)-1 && n.s.chance(1, 4) { // the batch header is corrupt
+	if firstInvalid == len(d.log)-1 && n.s.chance(1, 4) { // the batch header is corrupt
 		d.headerLost = true
-		return record.LogEnd{Epoch: record.UnknownEpoch, Position: d.log[valid].at + 1}
+		return record.LogEnd{Epoch: record.UnknownEpoch, Position: d.log[firstInvalid].at + 1}
 	}
 	return d.endOf(len(d.log))
 }
@@ -116,42 +120,42 @@ func (n *node) maxLostLogEnd(valid int) record.LogEnd {
 // truncateInvalidTail removes the invalid entries above the flush mark. If they may have been acknowledged, it
 // records a loss, like store.recordSuspectTail. If a committed entry looks corrupt, it returns
 // false and removes nothing.
-func (n *node) truncateInvalidTail(valid int) bool {
+func (n *node) truncateInvalidTail(firstInvalid int) bool {
 	s := n.s
 	d := n.disk
-	from := d.endOf(valid)
+	validEnd := d.endOf(firstInvalid)
 	commit := record.Position(0)
-	for _, e := range d.log[valid:] {
+	for _, e := range d.log[firstInvalid:] {
 		commit = max(commit, e.commit)
 	}
-	corrupt := !d.log[valid].torn
+	corrupt := !d.log[firstInvalid].torn
 	complete := corrupt || s.chance(1, 2) // a torn batch can look complete
-	if complete || commit > from.Position {
-		loss := record.Loss{Possible: n.maxLostLogEnd(valid)}
-		committed := s.cfg.Policy.Durable() && commit > from.Position
+	if complete || commit > validEnd.Position {
+		loss := record.Loss{Possible: n.maxLostLogEnd(firstInvalid)}
+		committed := s.cfg.Policy.Durable() && commit > validEnd.Position
 		if committed {
-			loss.Known = record.LogEnd{Epoch: from.Epoch, Position: commit}
+			loss.Known = record.LogEnd{Epoch: validEnd.Epoch, Position: commit}
 		}
 		d.addLoss(loss)
 		if committed && complete {
 			return false
 		}
 		if corrupt {
-			s.check.onCorruption(d, d.log[valid:], d.loss.Known)
+			s.check.onCorruption(d, d.log[firstInvalid:], d.loss.Known)
 		}
 	}
-	s.tracef("%s cuts its tail at %v, corrupt: %v, loss %+v", n.id, from, corrupt, d.loss)
-	d.truncateTo(from.Position)
+	s.tracef("%s cuts its tail at %v, corrupt: %v, loss %+v", n.id, validEnd, corrupt, d.loss)
+	d.truncateTo(validEnd.Position)
 	return true
 }
 
 // quarantineAtStart quarantines a log that cannot be opened. It computes the loss like
 // wal.Damaged.Loss.
-func (n *node) quarantineAtStart(valid int) {
+func (n *node) quarantineAtStart(firstInvalid int) {
 	d := n.disk
-	loss := record.Loss{Known: d.endOf(max(valid, d.mark.written)), Possible: n.maxLostLogEnd(valid)}
-	if g := d.gap; g != nil && g.last {
-		loss.Known = d.endOf(max(g.from, d.mark.written))
+	loss := record.Loss{Known: d.endOf(max(firstInvalid, d.mark.written)), Possible: n.maxLostLogEnd(firstInvalid)}
+	if missing := d.gap; missing != nil && missing.last {
+		loss.Known = d.endOf(max(missing.from, d.mark.written))
 		loss.Possible = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
 		if d.mark.written == 0 {
 			loss.Known = loss.Possible
@@ -172,13 +176,13 @@ func (n *node) quarantineAtStart(valid int) {
 }
 
 // addLoss records a data loss, like store.Meta.addLoss.
-func (d *disk) addLoss(l record.Loss) {
-	if l.Known.Epoch == record.UnknownEpoch {
-		l.Known.Epoch = d.sealed
+func (d *disk) addLoss(loss record.Loss) {
+	if loss.Known.Epoch == record.UnknownEpoch {
+		loss.Known.Epoch = d.sealed
 	}
-	l.Possible.Epoch = min(l.Possible.Epoch, d.sealed)
-	l.Possible = l.Possible.Max(l.Known)
-	d.loss = d.loss.Merge(l)
+	loss.Possible.Epoch = min(loss.Possible.Epoch, d.sealed)
+	loss.Possible = loss.Possible.Max(loss.Known)
+	d.loss = d.loss.Merge(loss)
 }
 
 func (d *disk) clearLoss() {
@@ -199,21 +203,21 @@ func (c intactLogPrefix) end() record.LogEnd { return (&disk{log: c.log}).endOf(
 // entry is usable.
 func (d *disk) intactPrefix() intactLogPrefix {
 	first := d.entriesUpTo(d.start)
-	i := slices.IndexFunc(d.log[first:], func(e entry) bool { return e.damaged || e.torn })
-	if i < 0 {
-		i = len(d.log) - first
+	intact := slices.IndexFunc(d.log[first:], func(e entry) bool { return e.damaged || e.torn })
+	if intact < 0 {
+		intact = len(d.log) - first
 	}
-	if i == 0 {
+	if intact == 0 {
 		return intactLogPrefix{}
 	}
-	return intactLogPrefix{slices.Clone(d.log[:first+i]), d.start}
+	return intactLogPrefix{slices.Clone(d.log[:first+intact]), d.start}
 }
 
 // moveLogAside quarantines the log and begins an empty one. Only the newest
 // quarantined log is kept, because Salvage uses no other.
 func (d *disk) moveLogAside() {
-	if c := d.intactPrefix(); d.quarantined.end().Before(c.end()) {
-		d.quarantined = c
+	if prefix := d.intactPrefix(); d.quarantined.end().Before(prefix.end()) {
+		d.quarantined = prefix
 	}
 	d.gap = nil
 	d.replaceLog(nil, 0)

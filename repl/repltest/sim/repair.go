@@ -13,6 +13,7 @@ func (r *role) Identity() (string, record.Loss) { return r.p.n.disk.incarnation,
 
 func (r *role) Commit() record.Position { return min(r.p.target, r.p.n.disk.end()) }
 
+// ClearLoss waits for a flush of the log and a write of META, and then resets the recorded loss.
 func (r *role) ClearLoss(then func(ok bool)) {
 	n := r.p.n
 	r.awaitFlush(n.disk.end(), func() {
@@ -66,23 +67,23 @@ func (p *process) logReplaced(commit record.Position) {
 func (p *process) onCorruptEntry() {
 	logs := p.logs
 	d := p.n.disk
-	var after record.Position
+	var damagedAt record.Position
 	if i := slices.IndexFunc(d.log, d.isCorrupt); i >= 0 {
-		after = d.log[i].at + 1
+		damagedAt = d.log[i].at + 1
 	}
-	mark := func() {
+	markCorrupt := func() {
 		p.role.post(func(r *role) {
-			if p.logs == logs {
-				r.MarkCorrupt("an entry is corrupt", after)
+			if p.logs == logs { // the log was not replaced meanwhile
+				r.MarkCorrupt("an entry is corrupt", damagedAt)
 			}
 		})
 	}
 	p.after(time.Microsecond, func() {
 		if l := p.role.lead; l == nil || l.donor {
-			mark()
+			markCorrupt()
 		} else if !l.draining {
 			l.draining = true
-			l.awaitFollowers(l.followers().InSync, p.n.s.now+electionTimeout, mark)
+			l.awaitFollowers(l.followers().InSync, p.n.s.now+electionTimeout, markCorrupt)
 		}
 	})
 }
@@ -90,8 +91,8 @@ func (p *process) onCorruptEntry() {
 // awaitFollowers calls done when the followers have flushed the whole log, or at the deadline.
 func (l *leadership) awaitFollowers(followers []string, deadline time.Duration, done func()) {
 	behind := func(id string) bool {
-		pe := l.peers[id]
-		return pe != nil && pe.Prog.Flushed() < l.p.n.disk.end()
+		follower := l.peers[id]
+		return follower != nil && follower.Prog.Flushed() < l.p.n.disk.end()
 	}
 	if l.ended || l.p.n.s.now >= deadline || !slices.ContainsFunc(followers, behind) {
 		done()
@@ -112,13 +113,13 @@ func (n *node) scrubLog() {
 // entries of that log that are really intact.
 func (n *node) recoveryOffer() (election.Offer, []entry) {
 	d := n.disk
-	best := d.intactPrefix()
-	o := election.Offer{End: d.endOf(len(d.log))}
+	intact := d.intactPrefix()
+	offer := election.Offer{End: d.endOf(len(d.log))}
 	if n.proc.role.Self.Damaged != "" {
-		o = election.Offer{End: best.end(), Salvage: len(best.log) > 0}
+		offer = election.Offer{End: intact.end(), Salvage: len(intact.log) > 0}
 	}
-	if q := d.quarantined; o.End.Before(q.end()) {
-		return election.Offer{End: q.end(), Salvage: true}, q.log
+	if quarantined := d.quarantined; offer.End.Before(quarantined.end()) {
+		return election.Offer{End: quarantined.end(), Salvage: true}, quarantined.log
 	}
-	return o, best.log
+	return offer, intact.log
 }

@@ -24,10 +24,10 @@ type role struct {
 	link *link
 	gen  int // link generation, used to ignore events from replaced links
 
-	mail    []func(*role) // events queued while the loop is running or waiting for the disk
+	queued  []func(*role) // events queued while the loop is running or waiting for the disk
 	flush   func()        // callback to run after the next flush, or nil
 	timer   int
-	turning bool
+	running bool
 }
 
 func newRole(p *process) *role {
@@ -49,11 +49,13 @@ func newRole(p *process) *role {
 	return r
 }
 
+// post queues f and runs the election loop, which calls f as soon as it can.
 func (r *role) post(f func(*role)) {
-	r.mail = append(r.mail, f)
+	r.queued = append(r.queued, f)
 	r.runLoop()
 }
 
+// onView records a new view from the ZooKeeper client and passes it to the loop.
 func (r *role) onView(v election.View) {
 	if r.p.n.s.cfg.Bug == BugResume && r.Self.SealedFor == "" {
 		r.Self.SealedFor = v.Cluster.Ballot
@@ -65,15 +67,15 @@ func (r *role) onView(v election.View) {
 // runLoop processes the queued events and advances the loop until it is idle.
 func (r *role) runLoop() {
 	s := r.p.n.s
-	if r.turning || r.p.dead || r.p.paused || s.violation != "" {
+	if r.running || r.p.dead || r.p.paused || s.violation != "" {
 		return
 	}
-	r.turning = true
-	defer func() { r.turning = false }()
+	r.running = true
+	defer func() { r.running = false }()
 	for !r.WaitingForDisk() {
-		for len(r.mail) > 0 {
-			f := r.mail[0]
-			r.mail = r.mail[1:]
+		for len(r.queued) > 0 {
+			f := r.queued[0]
+			r.queued = r.queued[1:]
 			f(r)
 		}
 		wake, idle := r.Advance()
@@ -81,7 +83,7 @@ func (r *role) runLoop() {
 			s.failf("%s: the role loop exceeds its step limit: %s, %s", r.p.n.id, r.last.Kind, r.last.Reason)
 			return
 		}
-		if len(r.mail) == 0 {
+		if len(r.queued) == 0 {
 			r.scheduleWake(wake)
 			return
 		}
@@ -104,13 +106,13 @@ func (r *role) Now() time.Time { return r.p.n.clock() }
 
 func (r *role) ReportResignation(why string) { r.p.n.s.tracef("%s: resigns: %s", r.p.n.id, why) }
 
-func (r *role) Seal(e record.Epoch, then func(ok bool)) {
-	r.p.writeSeal(e, func(ok bool) {
-		took := time.Duration(0)
+func (r *role) Seal(epoch record.Epoch, then func(ok bool)) {
+	r.p.writeSeal(epoch, func(ok bool) {
+		delay := time.Duration(0)
 		if ok && r.last.Kind == election.Seal { // the old role keeps running briefly after the seal
-			took = r.p.n.s.upTo(2 * time.Millisecond)
+			delay = r.p.n.s.upTo(2 * time.Millisecond)
 		}
-		r.p.after(took, func() {
+		r.p.after(delay, func() {
 			then(ok)
 			r.runLoop()
 		})
@@ -129,7 +131,8 @@ func (r *role) Flush(end record.Position, then func(ok bool)) {
 	})
 }
 
-// awaitFlush calls done when the log is on disk up to end.
+// awaitFlush starts a flush and calls done when the log is on disk up to end. It does not block. It
+// replaces an earlier callback that has not run yet.
 func (r *role) awaitFlush(end record.Position, done func()) {
 	r.p.n.startFlush()
 	r.flush = func() {
@@ -153,11 +156,11 @@ func (r *role) Log() (record.Epoch, record.Position) {
 }
 
 func (r *role) LoggedMembership() (election.Membership, bool) {
-	h := r.p.loggedMembership()
+	membership := r.p.loggedMembership()
 	if r.p.n.s.cfg.Bug == BugIgnoreLoggedMembership {
-		h.Version = 0
+		membership.Version = 0
 	}
-	return h, h.Members != nil
+	return membership, membership.Members != nil
 }
 
 func (r *role) SetClusterID(cluster string) bool {
@@ -192,10 +195,10 @@ func (r *role) SetMembership(changed map[string]string, membership election.Memb
 	return true
 }
 
-func (r *role) Follow(st election.Step) bool {
+func (r *role) Follow(step election.Step) bool {
 	r.closeLink()
 	r.gen++
-	r.link = newLink(r, st, r.gen)
+	r.link = newLink(r, step, r.gen)
 	return true
 }
 
@@ -205,6 +208,7 @@ func (r *role) StopFollowing() {
 	}
 }
 
+// closeLink stops the link, if there is one, and limits the known commit position to the local log.
 func (r *role) closeLink() {
 	if r.link != nil {
 		r.link.stop()
@@ -214,6 +218,7 @@ func (r *role) closeLink() {
 	}
 }
 
+// Publish records the decision, and updates the member znode once the node may join the cluster.
 func (r *role) Publish(d election.Decision) {
 	n := r.p.n
 	if d.Kind != r.last.Kind || d.Reason != r.last.Reason || d.Suspect != r.last.Suspect {
@@ -250,24 +255,24 @@ func (r *role) Publish(d election.Decision) {
 	r.p.zk.syncMember()
 }
 
-func (r *role) Write(st election.Step, then func(error)) {
+func (r *role) Write(step election.Step, then func(error)) {
 	version := r.View.Version
-	on := uint64(0)
-	if st.Kind == election.CreateCluster {
-		version = -1
+	connection := uint64(0) // 0 allows retries on any connection
+	if step.Kind == election.CreateCluster {
+		version = -1 // create the znode
 	}
-	if st.Kind.AtMostOnce() {
-		on = r.View.Reads
+	if step.Kind.AtMostOnce() {
+		connection = r.View.Reads
 	}
-	r.p.zk.writeCluster(st.Cluster, version, on, func(ok bool) {
+	r.p.zk.writeCluster(step.Cluster, version, connection, func(ok bool) {
 		r.post(func(r *role) {
 			if !ok {
 				then(election.ErrVersionConflict)
 				return
 			}
-			w := st.Cluster
+			written := step.Cluster
 			r.p.n.s.tracef("%s: wrote %s epoch %d %s leader %q members %v, version %d",
-				r.p.n.id, st.Kind, w.Epoch, w.Phase, w.Leader, w.Members, version+1)
+				r.p.n.id, step.Kind, written.Epoch, written.Phase, written.Leader, written.Members, version+1)
 			then(nil)
 		})
 	})

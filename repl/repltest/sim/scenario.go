@@ -57,12 +57,12 @@ const forever = 1000 * time.Hour
 //	lose-large A          drop the large frames that A sends, until "heal A"
 //	zookeeper-down, zookeeper-up
 //	busy                  start producing messages
-func (c *Scenario) Do(what string) {
+func (c *Scenario) Do(command string) {
 	s := c.s
-	s.tracef("SCENE %s", what)
-	words := append(strings.Fields(what), "", "")
+	s.tracef("SCENE %s", command)
+	words := append(strings.Fields(command), "", "") // missing arguments select no node
 	n := s.byID[words[1]]
-	m := s.byID[words[2]]
+	other := s.byID[words[2]]
 	switch words[0] {
 	case "kill":
 		n.stop(false)
@@ -83,13 +83,13 @@ func (c *Scenario) Do(what string) {
 		n.zkCut = forever
 		n.proc.zk.partition()
 	case "cut":
-		c.partitionUntil(n, m, forever)
-		if m == nil {
+		c.partitionUntil(n, other, forever)
+		if other == nil {
 			n.zkCut = forever
 			n.proc.zk.partition()
 		}
 	case "deaf":
-		s.cuts[m.i][n.i] = forever
+		s.cuts[other.i][n.i] = forever
 	case "lose-large":
 		n.losesLargeUntil = forever
 	case "heal":
@@ -103,16 +103,16 @@ func (c *Scenario) Do(what string) {
 	case "busy":
 		s.after(0, s.produceLoad)
 	default:
-		panic("sim: unknown scenario command: " + what)
+		panic("sim: unknown scenario command: " + command)
 	}
 }
 
 // partitionUntil partitions node n from node m, or from all nodes if m is nil.
 func (c *Scenario) partitionUntil(n, m *node, until time.Duration) {
-	for _, o := range c.s.nodes {
-		if o != n && (m == nil || o == m) {
-			c.s.cuts[n.i][o.i] = until
-			c.s.cuts[o.i][n.i] = until
+	for _, other := range c.s.nodes {
+		if other != n && (m == nil || other == m) {
+			c.s.cuts[n.i][other.i] = until
+			c.s.cuts[other.i][n.i] = until
 		}
 	}
 }
@@ -129,8 +129,8 @@ func (c *Scenario) Run(d time.Duration) {
 func (c *Scenario) ZooKeeper() election.View {
 	t := c.s.zk.tree
 	v := election.View{Connected: c.s.now >= c.s.zk.downUntil, Exists: t.exists, Version: t.version, Cluster: t.cluster}
-	for _, q := range t.order {
-		v.Members = append(v.Members, t.members[q].data)
+	for _, sequence := range t.order {
+		v.Members = append(v.Members, t.members[sequence].data)
 	}
 	return v
 }
@@ -152,22 +152,22 @@ func (c *Scenario) Partitions() (out [][2]string) {
 }
 
 // Nodes returns the nodes that are running or have joined the cluster before, in node order.
-func (c *Scenario) Nodes() (out []NodeState) {
+func (c *Scenario) Nodes() (states []NodeState) {
 	for _, n := range c.s.nodes {
-		a := NodeState{ID: n.id, End: n.disk.end()}
+		state := NodeState{ID: n.id, End: n.disk.end()}
 		if p := n.proc; p != nil {
-			a.Up = true
-			a.Paused = p.paused
-			a.Self = p.role.Self
-			a.Decision = p.role.last
-			a.Connected = p.zk.view.Connected
+			state.Up = true
+			state.Paused = p.paused
+			state.Self = p.role.Self
+			state.Decision = p.role.last
+			state.Connected = p.zk.view.Connected
 			if p.role.lead != nil {
-				a.InSync = p.role.lead.followers().InSync
+				state.InSync = p.role.lead.followers().InSync
 			}
 		} else if n.disk.sealed == 0 {
 			continue
 		} else {
-			a.Self = election.Self{
+			state.Self = election.Self{
 				Node:        n.id,
 				Incarnation: n.disk.incarnation,
 				Replicas:    n.replicas,
@@ -175,9 +175,9 @@ func (c *Scenario) Nodes() (out []NodeState) {
 				Sealed:      n.disk.sealed,
 			}
 		}
-		out = append(out, a)
+		states = append(states, state)
 	}
-	return out
+	return states
 }
 
 // ServingLeader proposes an entry to every serving leader and runs for one second. It returns the newest

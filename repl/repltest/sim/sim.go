@@ -46,7 +46,8 @@ func newSim(cfg Config, randomStream uint64) *Sim {
 		byID:    map[string]*node{},
 		counted: map[string]string{},
 	}
-	s.zk, s.check = newZooKeeper(s), newChecker(s)
+	s.zk = newZooKeeper(s)
+	s.check = newChecker(s)
 	return s
 }
 
@@ -71,7 +72,7 @@ func Run(cfg Config) Result {
 		Epoch:         s.check.epoch,
 		Committed:     len(s.check.log),
 		Acknowledged:  s.check.acked,
-		Elections:     s.check.begun,
+		Elections:     s.check.leaderships,
 		Changed:       s.check.changes,
 		FaultsApplied: s.faults,
 		Forced:        len(s.check.forcedEpochs),
@@ -103,7 +104,7 @@ func (s *Sim) randomizeConfig() {
 	s.cfg.Policy = cmp.Or(s.cfg.Policy, policy)
 
 	ms := time.Millisecond
-	w := swarm{
+	faults := swarm{
 		window:        pick(400, 400, 2000),
 		every:         time.Duration(pick(200, 500, 1000, 2000)) * ms,
 		delay:         time.Duration(pick(1, 1, 5, 50)) * ms,
@@ -114,116 +115,128 @@ func (s *Sim) randomizeConfig() {
 		weights:       s.chance(1, 4),
 		progress:      true,
 	}
-	for _, f := range []*bool{&w.kill, &w.power, &w.pause, &w.wipe, &w.cut, &w.oneway, &w.breakLinks, &w.zkCut, &w.zkDown, &w.zkWipe,
-		&w.zkRollback, &w.expire, &w.duplicate, &w.slowDisk, &w.portInUse, &w.transfer, &w.nonMember, &w.staleReads, &w.trim, &w.clocks} {
-		*f = s.chance(2, 5)
+	generalFaults := []*bool{
+		&faults.kill, &faults.power, &faults.pause, &faults.wipe,
+		&faults.cut, &faults.oneway, &faults.breakLinks,
+		&faults.zkCut, &faults.zkDown, &faults.zkWipe, &faults.zkRollback, &faults.expire, &faults.duplicate,
+		&faults.slowDisk, &faults.portInUse, &faults.transfer, &faults.nonMember,
+		&faults.staleReads, &faults.trim, &faults.clocks,
 	}
-	w.blackout = s.chance(1, 8)
-	w.loseLarge = s.chance(2, 5)
+	for _, enabled := range generalFaults {
+		*enabled = s.chance(2, 5)
+	}
+	faults.blackout = s.chance(1, 8)
+	faults.loseLarge = s.chance(2, 5)
 	if s.chance(1, 4) && s.cfg.Bug == BugNone {
 		s.cfg.Storage = true
 	}
 	if s.cfg.Storage {
-		for _, f := range []*bool{&w.damage, &w.damageTails, &w.loseSegment, &w.loseMeta, &w.rollBack, &w.longOutage, &w.forceEarly} {
-			*f = s.chance(1, 2)
+		storageFaults := []*bool{
+			&faults.damage, &faults.damageTails, &faults.loseSegment, &faults.loseMeta,
+			&faults.rollBack, &faults.longOutage, &faults.forceEarly,
+		}
+		for _, enabled := range storageFaults {
+			*enabled = s.chance(1, 2)
 		}
 	}
 
-	w.nonMember = w.nonMember && !w.zkWipe // after a wipe, a non-member is indistinguishable from a member
-	w.zkRollback = w.zkRollback && s.chance(1, 2)
-	w.nonMember = w.nonMember && !s.cfg.Changes
+	faults.nonMember = faults.nonMember && !faults.zkWipe // after a wipe, a non-member is indistinguishable from a member
+	faults.zkRollback = faults.zkRollback && s.chance(1, 2)
+	faults.nonMember = faults.nonMember && !s.cfg.Changes
 	if !s.cfg.Policy.RequiresQuorum() {
-		w.wipe = w.wipe && s.chance(1, 2)
+		faults.wipe = faults.wipe && s.chance(1, 2)
 	} else if s.commitsInMemory() {
-		w.power, w.wipe = false, false // quorum_mem survives only process crashes
+		// quorum_mem survives only process crashes.
+		faults.power = false
+		faults.wipe = false
 	}
 
 	if s.cfg.Blackouts {
 		s.cfg.Storage = false
-		w = swarm{
+		faults = swarm{
 			blackout:      true,
 			progress:      true,
 			window:        2000,
 			every:         3 * time.Second,
-			delay:         w.delay,
-			zkDelay:       w.zkDelay,
-			flush:         w.flush,
+			delay:         faults.delay,
+			zkDelay:       faults.zkDelay,
+			flush:         faults.flush,
 			produce:       10 * ms,
-			faultDuration: w.faultDuration,
+			faultDuration: faults.faultDuration,
 		}
 	}
 	if s.cfg.Bug != BugNone {
-		w = s.swarmForBug(w)
+		faults = s.swarmForBug(faults)
 	}
 	s.strict = s.cfg.Policy.RequiresQuorum()
-	s.swarm = w
-	s.tracef("seed %d: %d replicas, %s, faults for %s: %+v", s.cfg.Seed, s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty, w)
+	s.swarm = faults
+	s.tracef("seed %d: %d replicas, %s, faults for %s: %+v", s.cfg.Seed, s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty, faults)
 }
 
 // swarmForBug returns faults that expose the injected bug quickly, with frequent leader changes and
 // uncommitted tails. It disables rollback detection, which would mask some bugs.
-func (s *Sim) swarmForBug(w swarm) swarm {
+func (s *Sim) swarmForBug(random swarm) swarm {
 	s.cfg.Replicas = 3
 	s.cfg.Policy = quorum.QuorumDisk
 	s.cfg.Faulty = 30 * time.Second
-	h := swarm{
-		window:        w.window,
-		kill:          w.kill,
-		power:         w.power,
-		pause:         w.pause,
-		wipe:          w.wipe,
+	faults := swarm{
+		window:        random.window,
+		kill:          random.kill,
+		power:         random.power,
+		pause:         random.pause,
+		wipe:          random.wipe,
 		cut:           true,
-		oneway:        w.oneway,
-		breakLinks:    w.breakLinks,
-		transfer:      w.transfer,
-		slowDisk:      w.slowDisk,
-		zkCut:         w.zkCut,
-		every:         min(w.every, 500*time.Millisecond),
-		delay:         w.delay,
-		zkDelay:       min(w.zkDelay, 20*time.Millisecond),
-		flush:         w.flush,
+		oneway:        random.oneway,
+		breakLinks:    random.breakLinks,
+		transfer:      random.transfer,
+		slowDisk:      random.slowDisk,
+		zkCut:         random.zkCut,
+		every:         min(random.every, 500*time.Millisecond),
+		delay:         random.delay,
+		zkDelay:       min(random.zkDelay, 20*time.Millisecond),
+		flush:         random.flush,
 		produce:       30 * time.Millisecond,
 		faultDuration: time.Second,
-		weights:       w.weights,
+		weights:       random.weights,
 	}
 	switch s.cfg.Bug {
 	case BugAckTwice:
 		s.cfg.Replicas = 5 // with three replicas, one ack already completes the quorum
 	case BugOneQuorum, BugEarlyLeaveJoint, BugIgnoreLoggedMembership:
 		s.cfg.Changes = true
-		h.wipe = false
-		h.kill = true
-		h.zkCut = true
-		h.zkRollback = s.cfg.Bug == BugIgnoreLoggedMembership
+		faults.wipe = false
+		faults.kill = true
+		faults.zkCut = true
+		faults.zkRollback = s.cfg.Bug == BugIgnoreLoggedMembership
 	case BugLossForgotten:
 		s.cfg.Storage = true
-		h.wipe = false
-		h.damageTails = true
-		h.loseSegment = true
+		faults.wipe = false
+		faults.damageTails = true
+		faults.loseSegment = true
 	case BugRollbackIgnored:
 		s.cfg.Storage = true
-		h.wipe = false
-		h.rollBack = true
-		h.kill = true
-		h.progress = true
+		faults.wipe = false
+		faults.rollBack = true
+		faults.kill = true
+		faults.progress = true
 	case BugStaleSeals: // make members miss election results
-		h.zkRollback = true
-		h.zkCut = true
-		h.pause = true
-		h.zkDelay = 50 * time.Millisecond
+		faults.zkRollback = true
+		faults.zkCut = true
+		faults.pause = true
+		faults.zkDelay = 50 * time.Millisecond
 	case BugCommitOld: // create long tails that take several rounds to replicate
-		h.kill = true
-		h.wipe = false
-		h.power = false
-		h.faultDuration = 500 * time.Millisecond
-		h.delay = 20 * time.Millisecond
-		h.produce = 20 * time.Millisecond
-		h.every = 200 * time.Millisecond
-		h.breakLinks = true
-		h.oneway = true
-		h.window = 80
+		faults.kill = true
+		faults.wipe = false
+		faults.power = false
+		faults.faultDuration = 500 * time.Millisecond
+		faults.delay = 20 * time.Millisecond
+		faults.produce = 20 * time.Millisecond
+		faults.every = 200 * time.Millisecond
+		faults.breakLinks = true
+		faults.oneway = true
+		faults.window = 80
 	}
-	return h
+	return faults
 }
 
 // newID returns an ID that is unique in this run.
@@ -284,8 +297,8 @@ func (s *Sim) produceLoad() {
 	s.after(s.randomDelay(s.swarm.produce), s.produceLoad)
 }
 
-// awaitRecovery ends all faults and checks that the cluster becomes healthy. It returns a reason if
-// the check was skipped, and "" otherwise.
+// awaitRecovery ends all faults and checks that the cluster becomes healthy. It forces a recovery when
+// the cluster waits for an operator. It returns a reason if the check was skipped, and "" otherwise.
 func (s *Sim) awaitRecovery() string {
 	if s.violation != "" {
 		return ""
@@ -295,7 +308,7 @@ func (s *Sim) awaitRecovery() string {
 	s.clearFaults()
 
 	began := s.now
-	var acked, forces int
+	var awaitedAck, recoveries int
 	outageFrom := s.now
 	for s.violation == "" {
 		s.runUntil(s.now + 100*time.Millisecond)
@@ -306,10 +319,10 @@ func (s *Sim) awaitRecovery() string {
 		if !s.needsForcedRecovery() {
 			outageFrom = s.now
 		} else if s.now-outageFrom > operatorDelay && s.foreignDisk() == "" {
-			forces++
+			recoveries++
 			if why := s.avoidableOutageReason(); why != "" {
 				s.failf("the cluster waits for an operator, although %s", why)
-			} else if forces > len(s.nodes) { // undetected corruption can make one recovery per node fail
+			} else if recoveries > len(s.nodes) { // undetected corruption can make one recovery per node fail
 				s.failf("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))
 			}
 			s.forceRecovery()
@@ -317,21 +330,21 @@ func (s *Sim) awaitRecovery() string {
 			outageFrom = s.now
 		}
 
-		missing := s.unhealthyReason()
-		if missing != "" {
-			acked = 0
-		} else if acked == 0 {
-			acked = s.check.acked + 1
+		problem := s.unhealthyReason()
+		if problem != "" {
+			awaitedAck = 0
+		} else if awaitedAck == 0 {
+			awaitedAck = s.check.acked + 1
 		}
-		if acked > 0 && s.check.acked > acked {
+		if awaitedAck > 0 && s.check.acked > awaitedAck {
 			return "" // proposals are confirmed again
 		}
 		if s.now-began > livenessTimeout {
 			if why := s.foreignDisk(); why != "" {
 				return why
 			}
-			missing = cmp.Or(missing, "no proposal is confirmed")
-			s.failf("not recovered %s after the last fault, and no forced recovery is offered: %s", livenessTimeout, missing)
+			problem = cmp.Or(problem, "no proposal is confirmed")
+			s.failf("not recovered %s after the last fault, and no forced recovery is offered: %s", livenessTimeout, problem)
 		}
 	}
 	return ""

@@ -27,14 +27,14 @@ func (s *Sim) mayCorrupt(n *node) bool {
 // corruptEntry flips a bit in a flushed entry. The node notices when it reads the entry.
 func (s *Sim) corruptEntry(n *node) { s.flipBit(n, n.disk.flushed) }
 
-// flipBit corrupts one of the last few flushed entries.
-func (s *Sim) flipBit(n *node, last int) {
+// flipBit corrupts a random entry among the last window flushed entries, if the fault model allows it.
+func (s *Sim) flipBit(n *node, window int) {
 	d := n.disk
-	last = min(last, d.flushed-d.entriesUpTo(d.start))
-	if last <= 0 || !s.mayCorrupt(n) {
+	window = min(window, d.flushed-d.entriesUpTo(d.start))
+	if window <= 0 || !s.mayCorrupt(n) {
 		return
 	}
-	e := &d.log[d.flushed-1-s.rng.IntN(last)]
+	e := &d.log[d.flushed-1-s.rng.IntN(window)]
 	s.recordStorageFault(n, "a bit of the entry at %d flips", e.at)
 	e.damaged = true
 }
@@ -85,7 +85,7 @@ func (s *Sim) powerOffAll(*node) {
 	}
 }
 
-// loseSegment deletes a segment file other than the first.
+// loseSegment deletes a segment file other than the first, and crashes the node.
 func (s *Sim) loseSegment(n *node) {
 	d := n.disk
 	first := d.entriesUpTo(d.start) + 1
@@ -97,7 +97,7 @@ func (s *Sim) loseSegment(n *node) {
 	s.recordStorageFault(n, "the segment at %d is lost, last: %v", d.log[d.gap.from].at, d.gap.last)
 }
 
-// loseMeta deletes META and keeps the log.
+// loseMeta crashes the node and deletes its META file. The log is kept.
 func (s *Sim) loseMeta(n *node) {
 	if n.proc == nil || !s.mayReplaceDisk(n) {
 		return
@@ -203,6 +203,7 @@ func (s *Sim) mayLoseZooKeeperData() bool {
 	return true
 }
 
+// newIncarnation gives the disk a new incarnation, and forgets its rollback and its recorded loss.
 func (n *node) newIncarnation() {
 	d := n.disk
 	d.incarnation = n.nextIncarnation()

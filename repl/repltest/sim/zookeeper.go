@@ -80,7 +80,10 @@ func (z *zookeeper) setCluster(c election.Cluster, version int32) bool {
 	if !z.tree.exists || z.tree.version != version {
 		return false
 	}
-	z.updateTree(func(t *tree) { t.cluster, t.version = c, version+1 })
+	z.updateTree(func(t *tree) {
+		t.cluster = c
+		t.version = version + 1
+	})
 	return true
 }
 
@@ -98,72 +101,72 @@ func (z *zookeeper) createCluster(c election.Cluster) bool {
 }
 
 // createMember creates a member znode and returns its sequence number.
-func (z *zookeeper) createMember(id int64, m election.Member) uint64 {
-	q := z.tree.next
+func (z *zookeeper) createMember(sessionID int64, m election.Member) uint64 {
+	sequence := z.tree.next
 	z.updateTree(func(t *tree) {
-		m.Sequence = q
-		t.members[q] = znode{session: id, data: m, zxid: t.zxid}
+		m.Sequence = sequence
+		t.members[sequence] = znode{session: sessionID, data: m, zxid: t.zxid}
 		t.next++
 	})
-	return q
+	return sequence
 }
 
 // setMember replaces the data of a member znode. It returns false if the session has no such znode.
-func (z *zookeeper) setMember(q uint64, id int64, m election.Member) bool {
-	if w, ok := z.tree.members[q]; !ok || w.session != id {
+func (z *zookeeper) setMember(sequence uint64, sessionID int64, m election.Member) bool {
+	if existing, ok := z.tree.members[sequence]; !ok || existing.session != sessionID {
 		return false
 	}
 	z.updateTree(func(t *tree) {
-		m.Sequence = q
-		t.members[q] = znode{session: id, data: m, zxid: t.zxid}
+		m.Sequence = sequence
+		t.members[sequence] = znode{session: sessionID, data: m, zxid: t.zxid}
 	})
 	return true
 }
 
-func (z *zookeeper) removeMember(q uint64) {
-	if m, ok := z.tree.members[q]; ok {
-		z.s.tracef("ZooKeeper: member %d of %s in session %d is removed", q, m.data.Node, m.session)
-		z.updateTree(func(t *tree) { delete(t.members, q) })
+func (z *zookeeper) removeMember(sequence uint64) {
+	if m, ok := z.tree.members[sequence]; ok {
+		z.s.tracef("ZooKeeper: member %d of %s in session %d is removed", sequence, m.data.Node, m.session)
+		z.updateTree(func(t *tree) { delete(t.members, sequence) })
 	}
 }
 
 func (z *zookeeper) openSession(c *client) *session {
 	z.lastID++
-	x := &session{id: z.lastID, client: c}
-	z.sessions[x.id] = x
-	return x
+	sess := &session{id: z.lastID, client: c}
+	z.sessions[sess.id] = sess
+	return sess
 }
 
 // startSessionTimeout marks a session as disconnected, and expires it unless it reconnects in time.
-func (z *zookeeper) startSessionTimeout(x *session) {
-	if x.cut {
+func (z *zookeeper) startSessionTimeout(sess *session) {
+	if sess.cut {
 		return
 	}
-	x.cut = true
-	x.cutAt = z.s.now
-	at := x.cutAt
-	var look func()
-	look = func() {
-		if !x.cut || x.cutAt != at || z.sessions[x.id] != x {
+	sess.cut = true
+	sess.cutAt = z.s.now
+	cutAt := sess.cutAt
+	var checkExpiry func()
+	checkExpiry = func() {
+		if !sess.cut || sess.cutAt != cutAt || z.sessions[sess.id] != sess {
 			return
 		}
 		if z.s.now < z.downUntil { // sessions do not expire while ZooKeeper is down
-			z.s.after(z.downUntil+sessionTimeout-z.s.now, look)
+			z.s.after(z.downUntil+sessionTimeout-z.s.now, checkExpiry)
 			return
 		}
-		z.expireSession(x)
+		z.expireSession(sess)
 	}
-	z.s.after(sessionTimeout, look)
+	z.s.after(sessionTimeout, checkExpiry)
 }
 
 // expireSession ends a session and removes its znodes.
-func (z *zookeeper) expireSession(x *session) {
-	if z.sessions[x.id] != x {
+func (z *zookeeper) expireSession(sess *session) {
+	if z.sessions[sess.id] != sess {
 		return
 	}
-	delete(z.sessions, x.id)
-	z.s.tracef("ZooKeeper: session %d expires", x.id)
-	if c := x.client; c != nil && !c.p.dead && c.session == x {
+	delete(z.sessions, sess.id)
+	z.s.tracef("ZooKeeper: session %d expires", sess.id)
+	if c := sess.client; c != nil && !c.p.dead && c.session == sess {
 		c.onSessionLost()
 	}
 	z.removeOrphans()
@@ -171,47 +174,48 @@ func (z *zookeeper) expireSession(x *session) {
 
 // removeOrphans removes the znodes whose session has ended.
 func (z *zookeeper) removeOrphans() {
-	for _, q := range slices.Sorted(maps.Keys(z.tree.members)) {
-		if z.sessions[z.tree.members[q].session] == nil {
-			z.removeMember(q)
+	for _, sequence := range slices.Sorted(maps.Keys(z.tree.members)) {
+		if z.sessions[z.tree.members[sequence].session] == nil {
+			z.removeMember(sequence)
 		}
 	}
 }
 
+// wipeData deletes all data and sessions, and disconnects every client.
 func (z *zookeeper) wipeData() {
 	z.past = nil
 	z.life++
 	z.sessions = map[int64]*session{}
 	z.tree = tree{zxid: z.tree.zxid + 1, members: map[uint64]znode{}, at: z.s.now}
-	z.dropAll()
+	z.disconnectClients()
 }
 
 // rollBackTo restores an older version of the tree. The sessions of that version stay alive until
 // they time out.
-func (z *zookeeper) rollBackTo(to tree) {
-	z.s.tracef("ZooKeeper: rolled back to epoch %d (%s, leader %q), version %d, %d members, of %s", to.cluster.Epoch, to.cluster.Phase,
-		to.cluster.Leader, to.version, len(to.members), to.at)
+func (z *zookeeper) rollBackTo(backup tree) {
+	z.s.tracef("ZooKeeper: rolled back to epoch %d (%s, leader %q), version %d, %d members, of %s",
+		backup.cluster.Epoch, backup.cluster.Phase, backup.cluster.Leader, backup.version, len(backup.members), backup.at)
 	old := z.tree
 	z.past = nil
 	z.life++
 	z.sessions = map[int64]*session{}
-	z.tree = to
+	z.tree = backup
 	z.tree.members = map[uint64]znode{}
 	z.tree.zxid = old.zxid + 1
-	for _, q := range to.order {
-		m := to.members[q]
+	for _, sequence := range backup.order {
+		m := backup.members[sequence]
 		m.zxid = z.tree.zxid
-		z.tree.members[q] = m
+		z.tree.members[sequence] = m
 		if z.sessions[m.session] == nil {
-			x := &session{id: m.session}
-			z.sessions[x.id] = x
-			z.startSessionTimeout(x)
+			sess := &session{id: m.session}
+			z.sessions[sess.id] = sess
+			z.startSessionTimeout(sess)
 		}
 	}
-	z.dropAll()
+	z.disconnectClients()
 }
 
-func (z *zookeeper) dropAll() {
+func (z *zookeeper) disconnectClients() {
 	for _, n := range z.s.nodes {
 		if n.proc != nil {
 			n.proc.zk.onSessionLost()

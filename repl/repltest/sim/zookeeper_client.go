@@ -13,12 +13,12 @@ import (
 // client simulates a process's ZooKeeper client. It maintains a delayed view of the tree and the
 // process's member znode.
 type client struct {
-	p       *process
-	z       *zookeeper
-	session *session
-	up      bool // the client is connected
-	tries   int  // connection counter, used to ignore replies from earlier connections
-	life    int  // value of zookeeper.life when the connection was made
+	p        *process
+	z        *zookeeper
+	session  *session
+	up       bool // the client is connected
+	attempts int  // connection counter, used to ignore replies from earlier connections
+	life     int  // value of zookeeper.life when the connection was made
 
 	view    election.View
 	zxid    int64 // zxid at which view.Cluster was read
@@ -48,15 +48,15 @@ func (c *client) delay() time.Duration { return c.p.n.s.randomDelay(c.p.n.s.swar
 // connect retries until it has a connection, and then reads the whole tree.
 func (c *client) connect() {
 	s := c.p.n.s
-	c.tries++
-	try := c.tries
+	c.attempts++
+	attempt := c.attempts
 	c.p.after(c.delay(), func() {
 		switch {
-		case c.tries != try:
+		case c.attempts != attempt:
 			return
 		case !c.isReachable():
 			c.p.after(50*time.Millisecond+s.randomDelay(50*time.Millisecond), func() {
-				if c.tries == try {
+				if c.attempts == attempt {
 					c.connect()
 				}
 			})
@@ -78,12 +78,12 @@ func (c *client) connect() {
 		c.life = c.z.life
 
 		t := c.z.tree
-		n := len(c.z.past)
-		if s.swarm.staleReads && n > 0 && s.chance(1, 3) {
-			t = c.z.past[n-1-s.rng.IntN(min(n, 8))] // simulate a lagging server
+		versions := len(c.z.past)
+		if s.swarm.staleReads && versions > 0 && s.chance(1, 3) {
+			t = c.z.past[versions-1-s.rng.IntN(min(versions, 8))] // simulate a lagging server
 		}
 		c.p.after(c.delay(), func() {
-			if c.tries != try {
+			if c.attempts != attempt {
 				return
 			}
 			c.up = true
@@ -95,6 +95,7 @@ func (c *client) connect() {
 	})
 }
 
+// onDisconnect starts to reconnect, and passes a disconnected view to the election loop.
 func (c *client) onDisconnect() {
 	c.up = false
 	c.busy = false
@@ -103,14 +104,16 @@ func (c *client) onDisconnect() {
 	c.postView()
 }
 
+// partition starts the session timeout. After a delay, the client disconnects unless ZooKeeper is
+// reachable again and the session is alive.
 func (c *client) partition() {
 	if c.session != nil {
 		c.z.startSessionTimeout(c.session)
 	}
-	try := c.tries
+	attempt := c.attempts
 	c.p.after(c.p.n.s.randomDelay(200*time.Millisecond), func() {
 		switch {
-		case c.tries != try || !c.up:
+		case c.attempts != attempt || !c.up:
 		case !c.isReachable() || c.z.sessions[c.session.id] != c.session:
 			c.onDisconnect()
 		default:
@@ -119,10 +122,11 @@ func (c *client) partition() {
 	})
 }
 
+// onSessionLost disconnects the client after a delay, unless it has reconnected.
 func (c *client) onSessionLost() {
-	try := c.tries
+	attempt := c.attempts
 	c.p.after(c.p.n.s.randomDelay(50*time.Millisecond), func() {
-		if c.tries == try {
+		if c.attempts == attempt {
 			c.onDisconnect()
 		}
 	})
@@ -142,10 +146,10 @@ func (c *client) deliverWatches() {
 		return // the connection is broken, and the client will notice
 	}
 	t := c.z.tree
-	try := c.tries
+	attempt := c.attempts
 	deliver := func(read func() bool) {
 		c.p.after(c.delay(), func() {
-			if c.tries != try || !c.up {
+			if c.attempts != attempt || !c.up {
 				return
 			}
 			if !c.isReachable() {
@@ -160,40 +164,42 @@ func (c *client) deliverWatches() {
 	if t.zxid > c.zxid {
 		deliver(func() bool { return c.readCluster(t) })
 	}
-	for _, q := range t.order {
-		m := t.members[q]
-		if old, ok := c.members[q]; !ok || old.zxid != m.zxid {
-			deliver(func() bool { return c.readMember(q, m) })
+	for _, sequence := range t.order {
+		m := t.members[sequence]
+		if old, ok := c.members[sequence]; !ok || old.zxid != m.zxid {
+			deliver(func() bool { return c.readMember(sequence, m) })
 		}
 	}
-	for _, q := range slices.Sorted(maps.Keys(c.members)) {
-		if _, ok := t.members[q]; !ok {
-			deliver(func() bool { return c.readRemovedMember(q, t.zxid) })
+	for _, sequence := range slices.Sorted(maps.Keys(c.members)) {
+		if _, ok := t.members[sequence]; !ok {
+			deliver(func() bool { return c.readRemovedMember(sequence, t.zxid) })
 		}
 	}
 }
 
+// readTree updates the view from a whole tree, as after a reconnect.
 func (c *client) readTree(t tree) {
 	c.view.Connected = true
 	if c.p.n.s.cfg.Bug != BugStaleSeals || c.view.Reads == 0 {
 		c.view.Reads++
 	}
 	c.readCluster(t)
-	for q, m := range t.members {
-		c.readMember(q, m)
+	for sequence, m := range t.members {
+		c.readMember(sequence, m)
 	}
-	for q, m := range c.members {
-		if _, ok := t.members[q]; !ok && m.zxid < t.zxid {
-			c.readRemovedMember(q, t.zxid)
+	for sequence, m := range c.members {
+		if _, ok := t.members[sequence]; !ok && m.zxid < t.zxid {
+			c.readRemovedMember(sequence, t.zxid)
 		}
 	}
 }
 
+// readCluster updates the view from a newer tree, and reports whether the cluster znode has changed.
 func (c *client) readCluster(t tree) bool {
 	if t.zxid <= c.zxid {
 		return false
 	}
-	news := t.exists != c.view.Exists || t.version != c.view.Version
+	changed := t.exists != c.view.Exists || t.version != c.view.Version
 	c.zxid = t.zxid
 	c.view.Exists = t.exists
 	c.view.Version = t.version
@@ -202,27 +208,32 @@ func (c *client) readCluster(t tree) bool {
 		c.view.Version = -1
 		c.view.Cluster = election.Cluster{}
 	}
-	return news
+	return changed
 }
 
-func (c *client) readMember(q uint64, m znode) bool {
-	if c.gone[q] > m.zxid || c.members[q].zxid >= m.zxid {
+// readMember stores a member znode and returns true, unless a newer version or a later removal is
+// known.
+func (c *client) readMember(sequence uint64, m znode) bool {
+	if c.gone[sequence] > m.zxid || c.members[sequence].zxid >= m.zxid {
 		return false
 	}
-	c.members[q] = m
+	c.members[sequence] = m
 	return true
 }
 
-func (c *client) readRemovedMember(q uint64, zxid int64) bool {
-	m, ok := c.members[q]
+// readRemovedMember records that a member znode was absent at zxid. It reports whether the view
+// changed.
+func (c *client) readRemovedMember(sequence uint64, zxid int64) bool {
+	m, ok := c.members[sequence]
 	if !ok || m.zxid > zxid {
 		return false
 	}
-	delete(c.members, q)
-	c.gone[q] = max(c.gone[q], zxid)
+	delete(c.members, sequence)
+	c.gone[sequence] = max(c.gone[sequence], zxid)
 	return true
 }
 
+// postView passes a copy of the view to the election loop, and then updates the member znode.
 func (c *client) postView() {
 	v := c.view
 	v.Members = make([]election.Member, 0, len(c.members))
@@ -247,18 +258,18 @@ func (c *client) syncMember() {
 
 	s := c.p.n.s
 	c.busy = true
-	try := c.tries
+	attempt := c.attempts
 	sessionID := c.session.id
 	life := c.life
 	s.after(c.delay(), func() { // the request stays in flight even if the process is paused
 		if c.p.dead && s.chance(1, 2) {
 			return
 		}
-		connectionLost := !c.isReachable() || c.z.life != life || c.tries != try
+		connectionLost := !c.isReachable() || c.z.life != life || c.attempts != attempt
 		sessionLost := c.z.sessions[sessionID] == nil
 		if connectionLost || sessionLost {
 			c.p.after(c.delay(), func() {
-				if c.tries == try {
+				if c.attempts == attempt {
 					c.onDisconnect()
 				}
 			})
@@ -267,7 +278,7 @@ func (c *client) syncMember() {
 
 		onReply := c.executeMemberWrite(sessionID, want)
 		c.p.after(c.delay(), func() {
-			if c.tries != try {
+			if c.attempts != attempt {
 				return
 			}
 			c.busy = false
@@ -304,46 +315,47 @@ func (c *client) executeMemberWrite(sessionID int64, want election.Member) (onRe
 	}
 }
 
-// adoptOwnZnode finds znodes that this session created without receiving a reply. Like package
-// group, it keeps the first and removes the others.
-func (c *client) adoptOwnZnode(id int64, want election.Member) bool {
+// adoptOwnZnode finds znodes that this session created without receiving a reply. Like package group,
+// it keeps the first and removes the others. It writes want to that znode, and reports whether it
+// found one.
+func (c *client) adoptOwnZnode(sessionID int64, want election.Member) bool {
 	var own uint64
 	found := false
-	for _, q := range slices.Sorted(maps.Keys(c.z.tree.members)) {
-		m := c.z.tree.members[q]
-		if m.session != id || m.data.Node != want.Node {
+	for _, sequence := range slices.Sorted(maps.Keys(c.z.tree.members)) {
+		m := c.z.tree.members[sequence]
+		if m.session != sessionID || m.data.Node != want.Node {
 			continue
 		}
 		if found {
-			c.z.removeMember(q)
+			c.z.removeMember(sequence)
 		} else {
-			own = q
+			own = sequence
 			found = true
 		}
 	}
 	if found {
 		c.own = own
-		c.z.setMember(own, id, want)
+		c.z.setMember(own, sessionID, want)
 	}
 	return found
 }
 
 // duplicateMember creates a second member znode, as happens when a retried request is also executed
 // late. The client removes the duplicate afterwards.
-func (c *client) duplicateMember(id int64, m election.Member) {
+func (c *client) duplicateMember(sessionID int64, m election.Member) {
 	s := c.p.n.s
 	s.after(c.delay(), func() {
-		if c.z.sessions[id] == nil {
+		if c.z.sessions[sessionID] == nil {
 			return
 		}
-		q := c.z.createMember(id, m)
-		s.tracef("%s: duplicate member znode %d", c.p.n.id, q)
+		sequence := c.z.createMember(sessionID, m)
+		s.tracef("%s: duplicate member znode %d", c.p.n.id, sequence)
 		var remove func()
 		remove = func() {
 			switch {
-			case c.z.tree.members[q].session != id: // ZooKeeper was wiped in the meantime
+			case c.z.tree.members[sequence].session != sessionID: // ZooKeeper was wiped in the meantime
 			case c.isReachable():
-				c.z.removeMember(q)
+				c.z.removeMember(sequence)
 			default:
 				c.p.after(sessionTimeout, remove)
 			}
@@ -358,11 +370,11 @@ func (c *client) removeStaleZnodes(own uint64) {
 		if !c.isReachable() {
 			return
 		}
-		for _, q := range slices.Sorted(maps.Keys(c.z.tree.members)) {
-			m := c.z.tree.members[q]
+		for _, sequence := range slices.Sorted(maps.Keys(c.z.tree.members)) {
+			m := c.z.tree.members[sequence]
 			sameDisk := m.data.Node == c.p.n.id && m.data.Incarnation == c.p.n.disk.incarnation
 			if sameDisk && m.session != c.session.id {
-				c.z.removeMember(q)
+				c.z.removeMember(sequence)
 			}
 		}
 	})
