@@ -24,12 +24,12 @@ func ParseServers(s string) (servers []string, root string, err error) {
 			return nil, "", err
 		}
 	}
-	for h := range strings.SplitSeq(hosts, ",") {
-		h = strings.TrimSpace(h)
-		if h == "" {
+	for address := range strings.SplitSeq(hosts, ",") {
+		address = strings.TrimSpace(address)
+		if address == "" {
 			continue
 		}
-		server, err := FullAddress(h)
+		server, err := FullAddress(address)
 		if err != nil {
 			return nil, "", err
 		}
@@ -78,9 +78,9 @@ func FullAddress(s string) (string, error) {
 // resolves before ctx ends.
 func Resolve(ctx context.Context, servers []string) error {
 	results := make(chan error, len(servers))
-	for _, s := range servers {
+	for _, server := range servers {
 		go func() {
-			full, err := FullAddress(s)
+			full, err := FullAddress(server)
 			if err == nil {
 				host, _, _ := net.SplitHostPort(full)
 				_, err = resolver.Lookup(ctx, host)
@@ -88,14 +88,15 @@ func Resolve(ctx context.Context, servers []string) error {
 			results <- err
 		}()
 	}
-	var texts []string
+	var failures []string
 	for range servers {
 		err := <-results
 		if err == nil {
 			return nil
 		}
-		texts = append(texts, err.Error())
+		failures = append(failures, err.Error())
 	}
-	slices.Sort(texts)
-	return fmt.Errorf("cannot resolve any ZooKeeper server (%s); check the host names and the DNS configuration", strings.Join(texts, "; "))
+	slices.Sort(failures)
+	return fmt.Errorf("cannot resolve any ZooKeeper server (%s); check the host names and the DNS configuration",
+		strings.Join(failures, "; "))
 }

@@ -79,7 +79,7 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 	for {
 		c.mu.Lock()
 		s := c.mu.session
-		st := c.mu.state
+		state := c.mu.state
 		changed := c.mu.changed
 		c.mu.Unlock()
 		if c.ctx.Err() != nil {
@@ -88,7 +88,7 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 		if ctx.Err() != nil {
 			return nil, c.timeoutError(ctx)
 		}
-		if st.Connected {
+		if state.Connected {
 			return s, nil
 		}
 		select {
@@ -105,22 +105,22 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 // it, the client detects such a failure only after two thirds of the session timeout.
 func (c *Client) Verify(ctx context.Context) {
 	c.mu.Lock()
-	st := c.mu.state
-	l := c.mu.session.state.link
+	state := c.mu.state
+	conn := c.mu.session.state.link
 	c.mu.Unlock()
-	if !st.Connected || l == nil {
+	if !state.Connected || conn == nil {
 		return
 	}
 	if _, _, err := c.Exists(ctx, "/"); errors.Is(err, context.DeadlineExceeded) {
-		c.log.Debug("ZooKeeper probe timed out; switching servers", "server", st.Server)
-		l.Close()
+		c.log.Debug("ZooKeeper probe timed out; switching servers", "server", state.Server)
+		conn.Close()
 	}
 }
 
 // timeoutError returns the error for a call whose context ended before the reply arrived.
 func (c *Client) timeoutError(ctx context.Context) error {
-	if last := c.State().Err; last != nil {
-		return fmt.Errorf("%w at %s (%w): %v", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx), last)
+	if connErr := c.State().Err; connErr != nil {
+		return fmt.Errorf("%w at %s (%w): %v", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx), connErr)
 	}
 	return fmt.Errorf("%w at %s (%w)", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx))
 }

@@ -74,13 +74,13 @@ func wrapError(verb, path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	for _, a := range errorMappings {
-		if errors.Is(err, a.theirs) {
-			return fmt.Errorf("%s %s: %w (%w)", verb, path, a.ours, err)
+	for _, mapping := range errorMappings {
+		if errors.Is(err, mapping.theirs) {
+			return fmt.Errorf("%s %s: %w (%w)", verb, path, mapping.ours, err)
 		}
 	}
-	for _, f := range permanentErrors {
-		if errors.Is(err, f) {
+	for _, permanent := range permanentErrors {
+		if errors.Is(err, permanent) {
 			return fmt.Errorf("%s %s: %w", verb, path, err)
 		}
 	}
@@ -101,9 +101,9 @@ func isTLSAlert(err error) bool {
 
 // markTLSError adds [ErrTLS] to an error of Config.Dial, unless the network has caused the error.
 func markTLSError(err error) error {
-	_, network := errors.AsType[net.Error](err)
+	_, isNetError := errors.AsType[net.Error](err)
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	if closed || network && !isTLSAlert(err) {
+	if closed || (isNetError && !isTLSAlert(err)) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrTLS, err)

@@ -13,12 +13,20 @@ import (
 )
 
 const (
-	handshakeLenMin = 20  // size of a handshake reply with an empty password, in bytes
-	handshakeLenMax = 256 // real handshake replies have 36 or 37 bytes
-	replyLenMin     = 16  // size of a reply header (xid, zxid and error code), in bytes
-	zxidAt          = 8   // offset of the zxid in a reply frame and in a handshake request
-	frameKeep       = 64 << 10
-	grantedMin      = 10 * time.Millisecond
+	handshakeLenMin = 20                    // size of a handshake reply with an empty password, in bytes
+	handshakeLenMax = 256                   // real handshake replies have 36 or 37 bytes
+	replyLenMin     = 16                    // size of a reply header (xid, zxid and error code), in bytes
+	zxidAt          = 8                     // offset of the zxid in a reply frame and in a handshake request
+	frameKeep       = 64 << 10              // largest frame buffer that is reused, in bytes
+	grantedMin      = 10 * time.Millisecond // shortest session timeout that a server may grant
+
+	// Layout of a frame, in bytes.
+	lengthSize    = 4 // size of the length prefix
+	xidAt         = 4 // offset of the xid in a request and in a reply
+	opAt          = 8 // offset of the opcode in a request
+	requestBodyAt = 12
+	codeAt        = 16 // offset of the error code in a reply
+	replyBodyAt   = 20
 
 	xidAuth = -4
 	opAuth  = 100
@@ -29,10 +37,10 @@ const (
 // dial is the dialer that go-zookeeper calls. The library passes no context and holds no lock
 // during the call.
 func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, error) {
-	if d := s.client.selector.backoff(); d > 0 {
+	if delay := s.client.selector.backoff(); delay > 0 {
 		select {
 		case <-s.ctx.Done():
-		case <-time.After(d):
+		case <-time.After(delay):
 		}
 	}
 	if s.ctx.Err() != nil {
@@ -42,9 +50,9 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 	ctx, cancel := context.WithTimeout(s.ctx, min(limit, s.handshakeTimeout()))
 	defer cancel()
 	if s.client.selector.hasUntriedServers() {
-		var hurry context.CancelFunc
-		ctx, hurry = context.WithTimeout(ctx, connectFirst)
-		defer hurry()
+		var cancelFirst context.CancelFunc
+		ctx, cancelFirst = context.WithTimeout(ctx, connectFirst)
+		defer cancelFirst()
 	}
 	address, err := s.client.selector.resolveServer(ctx, server)
 	if err != nil {
@@ -144,6 +152,7 @@ func (l *link) Write(p []byte) (int, error) {
 	if l.handshakeDone {
 		l.watches.observeRequest(p)
 	} else if len(p) >= zxidAt+8 {
+		// Put the latest zxid into the handshake, because readFrame hides it from the library.
 		p = slices.Clone(p)
 		binary.BigEndian.PutUint64(p[zxidAt:], uint64(l.s.zxid.Load()))
 	}
@@ -170,6 +179,8 @@ func (l *link) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// fillBuffer reads the handshake reply or the next frame into l.rest. It records an error in the
+// session.
 func (l *link) fillBuffer() error {
 	if !l.handshakeDone {
 		if err := l.readHandshake(); err != nil {
@@ -197,13 +208,13 @@ func (l *link) readFrame() error {
 	if n < replyLenMin || n > replyMax {
 		return fmt.Errorf("read from %s: %w: invalid frame length of %d bytes", l.address, ErrProtocol, n)
 	}
-	l.frame = slices.Grow(head, n)[:4+n]
-	if _, err := io.ReadFull(l.Conn, l.frame[4:]); err != nil {
+	l.frame = slices.Grow(head, n)[:lengthSize+n]
+	if _, err := io.ReadFull(l.Conn, l.frame[lengthSize:]); err != nil {
 		return fmt.Errorf("read from %s: %w", l.address, err)
 	}
 
-	xid := int32(binary.BigEndian.Uint32(l.frame[4:]))
-	code := int32(binary.BigEndian.Uint32(l.frame[16:]))
+	xid := int32(binary.BigEndian.Uint32(l.frame[xidAt:]))
+	code := int32(binary.BigEndian.Uint32(l.frame[codeAt:]))
 	if code == codeAuthRequired {
 		l.s.client.authRequired.Store(true)
 		return fmt.Errorf("read from %s: %w", l.address, ErrAuthRequired)
@@ -219,7 +230,7 @@ func (l *link) readFrame() error {
 		l.s.zxid.Store(zxid)
 		clear(l.frame[zxidAt:][:8])
 	}
-	l.watches.observeReply(xid, code, l.frame[20:])
+	l.watches.observeReply(xid, code, l.frame[replyBodyAt:])
 	l.rest = l.frame
 	if cap(l.frame) > frameKeep {
 		l.frame = nil // release the oversized buffer
@@ -231,7 +242,7 @@ func (l *link) readFrame() error {
 func (l *link) readHandshake() error {
 	frame, err := l.readHandshakeFrame()
 	if err == nil {
-		err = l.applyHandshake(frame[4:])
+		err = l.applyHandshake(frame[lengthSize:])
 	}
 	if err != nil {
 		return fmt.Errorf("handshake with %s: %w", l.address, err)
@@ -245,7 +256,7 @@ func (l *link) readHandshakeFrame() ([]byte, error) {
 	if err := l.Conn.SetReadDeadline(time.Now().Add(l.s.replyTimeout())); err != nil {
 		return nil, err
 	}
-	frame := make([]byte, 4, 4+handshakeLenMax)
+	frame := make([]byte, lengthSize, lengthSize+handshakeLenMax)
 	if _, err := io.ReadFull(l.Conn, frame); err != nil {
 		return nil, handshakeReadError(err)
 	}
@@ -253,8 +264,8 @@ func (l *link) readHandshakeFrame() ([]byte, error) {
 	if n < handshakeLenMin || n > handshakeLenMax {
 		return nil, fmt.Errorf("%w: invalid frame length of %d bytes", ErrProtocol, n)
 	}
-	frame = frame[:4+n]
-	if _, err := io.ReadFull(l.Conn, frame[4:]); err != nil {
+	frame = frame[:lengthSize+n]
+	if _, err := io.ReadFull(l.Conn, frame[lengthSize:]); err != nil {
 		return nil, handshakeReadError(err)
 	}
 	return frame, nil
@@ -310,6 +321,8 @@ type handshake struct {
 	id      int64
 }
 
+// parseHandshake decodes a ConnectResponse without its length prefix. The fields are the protocol
+// version (4 bytes), the timeout (4), the session ID (8) and a length-prefixed password.
 func parseHandshake(b []byte) (handshake, error) {
 	if len(b) < handshakeLenMin {
 		return handshake{}, fmt.Errorf("%w: the handshake has only %d bytes", ErrProtocol, len(b))
@@ -332,24 +345,25 @@ func parseHandshake(b []byte) (handshake, error) {
 	return h, nil
 }
 
-// recordHandshake stores the session ID and the timeout that the server granted.
+// recordHandshake stores the session ID and the timeout that the server granted. It ends the session
+// if the server has granted a different ID than before.
 func (s *Session) recordHandshake(h handshake, address string) error {
 	if h.id == 0 {
 		return nil // go-zookeeper reports the expiry
 	}
 	s.client.mu.Lock()
-	id := s.state.id
-	if id == 0 || id == h.id {
+	knownID := s.state.id
+	if knownID == 0 || knownID == h.id {
 		s.state.id = h.id
 		s.state.timeout = h.timeout
 		s.state.server = address
 	}
 	s.client.mu.Unlock()
-	if id != 0 && id != h.id {
+	if knownID != 0 && knownID != h.id {
 		// A server must report that the old session expired. If it silently opens a new one,
 		// callers would wrongly assume that their ephemeral znodes still exist.
 		s.markEnded(fmt.Errorf("%w: the server at %s replaced it with a new session", ErrSessionExpired, address))
-		return fmt.Errorf("%w: received session ID %s, expected %s", ErrProtocol, formatSessionID(h.id), formatSessionID(id))
+		return fmt.Errorf("%w: received session ID %s, expected %s", ErrProtocol, formatSessionID(h.id), formatSessionID(knownID))
 	}
 	return nil
 }

@@ -120,14 +120,19 @@ func (o Ops) newNodeACL(ctx context.Context, path string) (ACL, error) {
 	if len(passwords) == 0 {
 		return zk.WorldACL(zk.PermAll), nil
 	}
-	parent, _, err := o.GetACL(ctx, cmp.Or(path[:max(strings.LastIndexByte(path, '/'), 0)], "/"))
+	parentACL, _, err := o.GetACL(ctx, cmp.Or(parentPath(path), "/"))
 	if err != nil && !errors.Is(err, ErrAuth) { // a parent can allow creation and deny reads
 		return nil, err
 	}
-	if acl := passwords.NamedIn(parent).ACLLike(parent); acl != nil {
+	if acl := passwords.NamedIn(parentACL).ACLLike(parentACL); acl != nil {
 		return acl, nil
 	}
 	return CallerACL(), nil
+}
+
+// parentPath returns the part of path before the last slash. It returns "" for a child of the root.
+func parentPath(path string) string {
+	return path[:max(strings.LastIndexByte(path, '/'), 0)]
 }
 
 // CreateAll creates an empty persistent znode and any missing parents. An existing znode is not an
@@ -135,7 +140,7 @@ func (o Ops) newNodeACL(ctx context.Context, path string) (ACL, error) {
 func (o Ops) CreateAll(ctx context.Context, path string) error {
 	_, err := o.Create(ctx, path, nil, Persistent)
 	if errors.Is(err, ErrNoNode) {
-		if parent := path[:max(strings.LastIndexByte(path, '/'), 0)]; parent != "" {
+		if parent := parentPath(path); parent != "" {
 			if err := o.CreateAll(ctx, parent); err != nil {
 				return err
 			}
@@ -173,9 +178,11 @@ func (o Ops) Delete(ctx context.Context, path string, version int32) error {
 // its children.
 func (o Ops) WorldWritable(ctx context.Context, path string) (bool, error) {
 	acl, _, err := o.GetACL(ctx, path)
-	return slices.ContainsFunc(acl, func(a zk.ACL) bool {
-		return a.Scheme == "world" && a.Perms&^zk.PermRead != 0
-	}), err
+	if err != nil {
+		return false, err
+	}
+	letsWorldWrite := func(a zk.ACL) bool { return a.Scheme == "world" && a.Perms&^zk.PermRead != 0 }
+	return slices.ContainsFunc(acl, letsWorldWrite), nil
 }
 
 // GetACL returns the ACL and the metadata of a znode.
@@ -287,12 +294,12 @@ func (s *Session) acquireSlot(ctx context.Context) error {
 		}
 
 		s.client.mu.Lock()
-		over := s.state.cause != nil
-		if !over {
+		ended := s.state.cause != nil
+		if !ended {
 			s.calls.Add(1) // the lock orders this Add before the Wait in shutdown
 		}
 		s.client.mu.Unlock()
-		if over {
+		if ended {
 			<-s.slots
 			return s.endedError()
 		}

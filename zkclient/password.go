@@ -81,6 +81,8 @@ func (p Passwords) ACLLike(acl ACL) ACL {
 	return entries
 }
 
+// match finds the digest algorithm with which acl names one of the passwords. It returns the named
+// passwords, and an entry in that algorithm for every password. Both are nil if there is no match.
 func (p Passwords) match(acl ACL) (named Passwords, entries ACL) {
 	for _, hash := range digestAlgorithms {
 		entries = nil

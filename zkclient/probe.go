@@ -28,9 +28,9 @@ const (
 //
 // Unlike a four-letter command, an open session needs no whitelist and adds nothing to the server's log.
 func (c *Client) Probe(ctx context.Context, address string, onReply func()) error {
-	dialing, cancel := context.WithTimeout(ctx, probeTimeout)
+	dialCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	conn, err := c.cfg.Dial(dialing, "tcp", address)
+	conn, err := c.cfg.Dial(dialCtx, "tcp", address)
 	if err != nil {
 		return markTLSError(err)
 	}
@@ -93,7 +93,7 @@ func (c *Client) checkAccess(conn net.Conn) error {
 	if len(reply) < replyLenMin {
 		return fmt.Errorf("%w: invalid frame length of %d bytes", ErrProtocol, len(reply))
 	}
-	code := int32(binary.BigEndian.Uint32(reply[replyLenMin-4:]))
+	code := int32(binary.BigEndian.Uint32(reply[codeAt-lengthSize:]))
 	if code == codeAuthRequired {
 		return ErrAuthRequired
 	}
@@ -138,7 +138,7 @@ func connectFrame(timeout time.Duration) []byte {
 
 // requestFrame encodes a request that has no body.
 func requestFrame(xid, op int32) []byte {
-	b := binary.BigEndian.AppendUint32(nil, 8)
+	b := binary.BigEndian.AppendUint32(nil, 8) // length of the xid and the opcode
 	b = binary.BigEndian.AppendUint32(b, uint32(xid))
 	return binary.BigEndian.AppendUint32(b, uint32(op))
 }

@@ -87,8 +87,8 @@ func (r *serverSelector) backoff() time.Duration {
 	if round <= 0 {
 		return 0
 	}
-	d := backoffBase + rand.N(backoffJitter)
-	return d * time.Duration(min(1+round/backoffGrowth, backoffFactor))
+	delay := backoffBase + rand.N(backoffJitter)
+	return delay * time.Duration(min(1+round/backoffGrowth, backoffFactor))
 }
 
 // hasUntriedServers reports whether any server has not been tried since the last stable connection.
@@ -104,13 +104,13 @@ func (r *serverSelector) resolveServer(ctx context.Context, server string) (stri
 	if err != nil {
 		return "", fmt.Errorf("resolve %s: %w", server, err)
 	}
-	hosts, err := resolver.Lookup(ctx, host)
+	addrs, err := resolver.Lookup(ctx, host)
 	if err != nil {
 		return "", fmt.Errorf("resolve %s: %w", server, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ip := hosts[r.mu.dials[server]%len(hosts)]
+	ip := addrs[r.mu.dials[server]%len(addrs)]
 	r.mu.dials[server]++
 	return net.JoinHostPort(ip.String(), port), nil
 }

@@ -132,6 +132,8 @@ func (s *Session) onEvent(ev zk.Event) {
 	}
 }
 
+// markAttached marks the session as connected, wakes the waiting calls, and updates the client's
+// state. It has no effect on a session that is connected or has ended.
 func (s *Session) markAttached() {
 	c := s.client
 	c.mu.Lock()
@@ -145,16 +147,16 @@ func (s *Session) markAttached() {
 	close(s.state.up)
 	s.state.down = make(chan struct{})
 	c.mu.failures = nil
-	st := c.mu.state
-	if st.SessionID != s.state.id {
-		st.Sessions++
+	state := c.mu.state
+	if state.SessionID != s.state.id {
+		state.Sessions++
 	}
-	st.Connected = true
-	st.Err = nil
-	st.SessionID = s.state.id
-	st.SessionTimeout = s.state.timeout
-	st.Server = s.state.server
-	c.changeLocked(st)
+	state.Connected = true
+	state.Err = nil
+	state.SessionID = s.state.id
+	state.SessionTimeout = s.state.timeout
+	state.Server = s.state.server
+	c.changeLocked(state)
 }
 
 func (s *Session) markDetached() {
@@ -166,6 +168,8 @@ func (s *Session) markDetached() {
 	}
 }
 
+// detachLocked marks a connected session as disconnected, and updates the client's state if the
+// session is the current one. The caller must hold client.mu.
 func (s *Session) detachLocked() {
 	c := s.client
 	c.selector.recordUptime(time.Since(s.state.since))
@@ -174,11 +178,11 @@ func (s *Session) detachLocked() {
 	s.state.up = make(chan struct{})
 	close(s.state.down)
 	if c.mu.session == s {
-		st := c.mu.state
-		st.Connected = false
-		st.Server = ""
-		st.Err = s.state.broken
-		c.changeLocked(st)
+		state := c.mu.state
+		state.Connected = false
+		state.Server = ""
+		state.Err = s.state.broken
+		c.changeLocked(state)
 	}
 }
 
@@ -197,15 +201,15 @@ func (s *Session) markEnded(cause error) {
 	if s.state.attached {
 		s.detachLocked()
 	}
-	st := c.mu.state
+	state := c.mu.state
 	if s.state.id != 0 && !errors.Is(cause, ErrClosed) {
-		st.Expiries++
+		state.Expiries++
 	}
-	st.SessionID = 0
+	state.SessionID = 0
 	if errors.Is(cause, ErrRefused) {
-		st.Err = cause
+		state.Err = cause
 	}
-	c.changeLocked(st)
+	c.changeLocked(state)
 }
 
 // shutdown ends the session and waits for the library's goroutines and for calls in flight. It
@@ -269,11 +273,11 @@ func (s *Session) recordDialError(server, address string, err error) {
 	}
 	delete(c.mu.failures, server) // an earlier lookup may have failed
 	c.mu.failures[address] = err
-	all := joinFailures(c.mu.failures)
-	st := c.mu.state
-	if st.Err == nil || st.Err.Error() != all.Error() {
-		st.Err = all
-		c.changeLocked(st)
+	joined := joinFailures(c.mu.failures)
+	state := c.mu.state
+	if state.Err == nil || state.Err.Error() != joined.Error() {
+		state.Err = joined
+		c.changeLocked(state)
 	}
 }
 

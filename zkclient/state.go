@@ -102,6 +102,7 @@ func (l *stateLogger) logOutage(now time.Time, s State) {
 	l.log.Warn("ZooKeeper server unreachable", "servers", l.servers, "error", s.Err)
 }
 
+// logChange logs how s differs from the previous state, and remembers s.
 func (l *stateLogger) logChange(now time.Time, s State) {
 	if !s.Connected {
 		l.logOutage(now, s)

@@ -38,15 +38,15 @@ const (
 
 // observeRequest records the watch, if any, that an outgoing frame requests.
 func (w *watches) observeRequest(frame []byte) {
-	if len(frame) < 16 {
+	if len(frame) < requestBodyAt+lengthSize {
 		return
 	}
-	xid := int32(binary.BigEndian.Uint32(frame[4:]))
-	op := binary.BigEndian.Uint32(frame[8:])
+	xid := int32(binary.BigEndian.Uint32(frame[xidAt:]))
+	op := binary.BigEndian.Uint32(frame[opAt:])
 	if op != opExists && op != opGetData && op != opGetChildren2 {
 		return
 	}
-	path, rest, ok := cutString(frame[12:])
+	path, rest, ok := cutString(frame[requestBodyAt:])
 	setsWatch := ok && len(rest) == 1 && rest[0] != 0
 	if !setsWatch {
 		return
@@ -65,10 +65,10 @@ func (w *watches) observeReply(xid, code int32, body []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if xid == xidEvent {
-		w.eventLocked(body)
+		w.removeFiredLocked(body)
 		return
 	}
-	asked, ok := w.requested[xid]
+	requested, ok := w.requested[xid]
 	if !ok {
 		return
 	}
@@ -77,15 +77,17 @@ func (w *watches) observeReply(xid, code int32, body []byte) {
 		if w.granted == nil {
 			w.granted = make(map[watch]struct{})
 		}
-		w.granted[asked] = struct{}{}
+		w.granted[requested] = struct{}{}
 	}
 }
 
-func (w *watches) eventLocked(body []byte) {
-	if len(body) < 8 {
+// removeFiredLocked removes the watches that an event has fired. The caller must hold w.mu.
+func (w *watches) removeFiredLocked(body []byte) {
+	const pathAt = 8 // the event type and the state precede the path
+	if len(body) < pathAt {
 		return
 	}
-	path, _, ok := cutString(body[8:])
+	path, _, ok := cutString(body[pathAt:])
 	if !ok {
 		return
 	}
@@ -104,28 +106,29 @@ func (w *watches) eventLocked(body []byte) {
 func (w *watches) fireAll() []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var b []byte
-	for g := range w.granted {
+	var frames []byte
+	for granted := range w.granted {
 		event := uint32(eventDataChanged)
-		if g.children {
+		if granted.children {
 			event = eventChildrenChanged
 		}
-		b = appendEvent(b, event, g.path)
+		frames = appendEvent(frames, event, granted.path)
 	}
 	w.granted = nil
-	return b
+	return frames
 }
 
 // appendEvent appends a watch event frame. The frame holds xid, zxid, error code, event type, state
 // (0 for disconnected) and path.
 func appendEvent(b []byte, event uint32, path string) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(replyLenMin+12+len(path)))
+	const fixedBodySize = 3 * 4 // event type, state and path length
+	b = binary.BigEndian.AppendUint32(b, uint32(replyLenMin+fixedBodySize+len(path)))
 	xid := int32(xidEvent)
 	b = binary.BigEndian.AppendUint32(b, uint32(xid))
-	b = binary.BigEndian.AppendUint64(b, 0)
-	b = binary.BigEndian.AppendUint32(b, 0)
+	b = binary.BigEndian.AppendUint64(b, 0) // zxid
+	b = binary.BigEndian.AppendUint32(b, 0) // error code
 	b = binary.BigEndian.AppendUint32(b, event)
-	b = binary.BigEndian.AppendUint32(b, 0)
+	b = binary.BigEndian.AppendUint32(b, 0) // state
 	b = binary.BigEndian.AppendUint32(b, uint32(len(path)))
 	return append(b, path...)
 }

@@ -78,6 +78,8 @@ func (c *conn) serve(ctx context.Context, tasks chan<- task) {
 	writer.Wait()
 }
 
+// readPackets passes each packet to the processor as a task, until the connection or ctx ends. The
+// first packet is a connect request or a four-letter command.
 func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 	in := bufio.NewReaderSize(c.net, 4096)
 	if err := c.net.SetReadDeadline(time.Now().Add(c.cfg.HandshakeTimeout)); err != nil {
@@ -92,10 +94,10 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 			return
 		}
 		packet, err := wire.ReadFrame(in)
-		var length *wire.FrameLengthError
-		if errors.As(err, &length) && kind == taskConnect && atEndOfLine(in) {
+		var lengthErr *wire.FrameLengthError
+		if errors.As(err, &lengthErr) && kind == taskConnect && atEndOfLine(in) {
 			kind = taskFourLetter
-			packet = length.Prefix[:]
+			packet = lengthErr.Prefix[:]
 			err = nil
 		}
 		if err != nil {
@@ -126,22 +128,22 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 
 // enqueueFrame queues a reply or a watch event. It disconnects a client whose queued events exceed
 // MaxQueuedBytes. Replies do not count, because requestsInFlight limits their number.
-func (c *conn) enqueueFrame(frame []byte, answer bool) {
+func (c *conn) enqueueFrame(frame []byte, isReply bool) {
 	c.out.Lock()
 	if c.out.last {
 		c.out.Unlock()
 		return
 	}
-	c.out.frames = append(c.out.frames, outFrame{bytes: frame, answer: answer})
-	if !answer {
+	c.out.frames = append(c.out.frames, outFrame{bytes: frame, answer: isReply})
+	if !isReply {
 		c.out.events += len(frame)
 	}
-	tooMuch := c.out.events > c.cfg.MaxQueuedBytes
-	if tooMuch {
+	overLimit := c.out.events > c.cfg.MaxQueuedBytes
+	if overLimit {
 		c.out.last = true
 	}
 	c.out.Unlock()
-	if tooMuch {
+	if overLimit {
 		c.cfg.Logger.Warn("connection closed: send queue limit exceeded", "client", c.remote, "limit_bytes", c.cfg.MaxQueuedBytes)
 		c.closeNow()
 	}
@@ -169,6 +171,8 @@ func (c *conn) wakeWriter() {
 	}
 }
 
+// runWriter writes the queued frames, and frees a request slot for each reply. It closes the
+// connection after the last frame or a write error.
 func (c *conn) runWriter() {
 	defer close(c.done)
 	defer c.net.Close()

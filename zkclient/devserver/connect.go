@@ -21,30 +21,30 @@ const idsMax = 16
 // handleConnect answers the first packet of a connection. It opens a new session, resumes the
 // client's session, or replies with session ID 0 if that session has expired.
 func (p *processor) handleConnect(c *conn, t task) {
-	r, err := wire.DecodeConnectRequest(t.packet)
+	request, err := wire.DecodeConnectRequest(t.packet)
 	if err != nil {
 		p.queueClose(c)
 		return
 	}
-	if r.LastZxidSeen > p.db.zxid {
+	if request.LastZxidSeen > p.db.zxid {
 		p.cfg.Logger.Warn("connection refused: the client has a newer zxid than the server",
-			"client", c.remote, "client_zxid", sessionName(r.LastZxidSeen), "zxid", sessionName(p.db.zxid))
+			"client", c.remote, "client_zxid", formatHex(request.LastZxidSeen), "zxid", formatHex(p.db.zxid))
 		p.queueClose(c)
 		return
 	}
 
-	asked := time.Duration(r.TimeoutMillis) * time.Millisecond
-	timeout := min(max(asked, p.cfg.MinSessionTimeout), p.cfg.MaxSessionTimeout)
-	if r.SessionID == 0 {
-		p.attachSession(c, t, r, p.newSession(c, timeout))
+	requested := time.Duration(request.TimeoutMillis) * time.Millisecond
+	timeout := min(max(requested, p.cfg.MinSessionTimeout), p.cfg.MaxSessionTimeout)
+	if request.SessionID == 0 {
+		p.attachSession(c, t, request, p.newSession(c, timeout))
 		return
 	}
 
-	s := p.db.sessions.Get(r.SessionID)
-	if s == nil || !s.CheckPassword(r.Password) {
+	s := p.db.sessions.Get(request.SessionID)
+	if s == nil || !s.CheckPassword(request.Password) {
 		expired := wire.ConnectResponse{
 			Password:    make([]byte, wire.PasswordLen),
-			HasReadOnly: r.HasReadOnly,
+			HasReadOnly: request.HasReadOnly,
 		}
 		p.queueReply(c, t, expired.Encode())
 		p.queueClose(c)
@@ -57,9 +57,10 @@ func (p *processor) handleConnect(c *conn, t task) {
 	if s.Timeout != timeout {
 		p.db.setTimeout(s, timeout, p.now)
 	}
-	p.attachSession(c, t, r, s)
+	p.attachSession(c, t, request, s)
 }
 
+// newSession opens a session with a random password. It returns nil if there are too many sessions.
 func (p *processor) newSession(c *conn, timeout time.Duration) *session.Session {
 	if p.db.sessions.Len() >= sessionsMax {
 		p.cfg.Logger.Warn("session refused: too many sessions", "client", c.remote, "limit", sessionsMax)
@@ -70,7 +71,9 @@ func (p *processor) newSession(c *conn, timeout time.Duration) *session.Session 
 	return p.db.openSession(password, timeout, p.now)
 }
 
-func (p *processor) attachSession(c *conn, t task, r wire.ConnectRequest, s *session.Session) {
+// attachSession binds a session to the connection and queues the connect response. If s is nil, it
+// closes the connection instead.
+func (p *processor) attachSession(c *conn, t task, request wire.ConnectRequest, s *session.Session) {
 	if s == nil {
 		p.queueClose(c)
 		return
@@ -82,7 +85,7 @@ func (p *processor) attachSession(c *conn, t task, r wire.ConnectRequest, s *ses
 		TimeoutMillis: int32(s.Timeout.Milliseconds()),
 		SessionID:     s.ID,
 		Password:      s.Password,
-		HasReadOnly:   r.HasReadOnly,
+		HasReadOnly:   request.HasReadOnly,
 	}.Encode())
 }
 
@@ -101,7 +104,7 @@ func (p *processor) endSession(s *session.Session) {
 
 // handleAuth adds an authenticated identity to a connection.
 func (p *processor) handleAuth(c *conn, d *wire.Decoder) wire.Code {
-	d.Int32()
+	d.Int32() // skip the auth type
 	scheme := d.String()
 	credentials := d.Buffer()
 	if d.Err() != nil {

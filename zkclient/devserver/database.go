@@ -62,12 +62,13 @@ func (db *database) open(dir string, noSync bool, now time.Time) (err error) {
 	return nil
 }
 
+// loadEntries restores the counters, the znodes and the sessions from disk.
 func (db *database) loadEntries(now time.Time) error {
-	all := db.disk.NewIterator(nil, nil)
-	defer all.Release()
-	for all.Next() { // key order puts each znode before its children
-		key := all.Key()
-		d := wire.NewDecoder(bytes.Clone(all.Value()))
+	iter := db.disk.NewIterator(nil, nil)
+	defer iter.Release()
+	for iter.Next() { // key order puts each znode before its children
+		key := iter.Key()
+		d := wire.NewDecoder(bytes.Clone(iter.Value()))
 		var err error
 		switch key[0] {
 		case keyCounts:
@@ -97,9 +98,10 @@ func (db *database) loadEntries(now time.Time) error {
 			return fmt.Errorf("entry %q is corrupt or was written by another version: %w", key, err)
 		}
 	}
-	return all.Error()
+	return iter.Error()
 }
 
+// encodeNode encodes a znode in the field order that loadEntries reads.
 func encodeNode(n *tree.Node) []byte {
 	var e wire.Encoder
 	e.Buffer(n.Data)
@@ -166,11 +168,13 @@ func (db *database) beginEpoch(now time.Time) {
 	fromClock := now.Unix()<<32 | micros<<12
 	db.zxid = max(afterStored, fromClock)
 
-	const server = 1 << 56 // the top byte of a session ID is the server number
-	counter := (now.UnixMicro() << 5) & (server - 1)
-	db.nextSession = max(db.nextSession, server|counter)
+	const serverBit = 1 << 56 // the top byte of a session ID is the server number
+	counter := (now.UnixMicro() << 5) & (serverBit - 1)
+	db.nextSession = max(db.nextSession, serverBit|counter)
 }
 
+// openSession adds a session with the next ID. The change consumes a zxid and is part of the next
+// write.
 func (db *database) openSession(password []byte, timeout time.Duration, now time.Time) *session.Session {
 	db.zxid++
 	s := db.sessions.Add(db.nextSession, password, timeout, now)
@@ -179,6 +183,7 @@ func (db *database) openSession(password []byte, timeout time.Duration, now time
 	return s
 }
 
+// setTimeout changes a session's timeout, restarts it, and adds the session to the next write.
 func (db *database) setTimeout(s *session.Session, timeout time.Duration, now time.Time) {
 	s.Timeout = timeout
 	s.Touch(now)

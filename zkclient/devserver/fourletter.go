@@ -78,16 +78,16 @@ func formatMillis(d time.Duration) string {
 func (p *processor) formatMntr() string {
 	var b strings.Builder
 	put := func(key string, value any) { fmt.Fprintf(&b, "zk_%s\t%v\n", key, value) }
-	l := p.counts.latency
+	requests := p.counts.latency
 	syncs := p.db.syncs
 	put("version", Version+", built on "+buildTime())
 	put("server_state", "standalone")
 	put("uptime", time.Since(p.started).Milliseconds())
 	put("packets_received", p.counts.received)
 	put("packets_sent", p.counts.sent)
-	put("min_latency", l.min.Milliseconds())
-	put("avg_latency", formatMillis(l.mean()))
-	put("max_latency", l.max.Milliseconds())
+	put("min_latency", requests.min.Milliseconds())
+	put("avg_latency", formatMillis(requests.mean()))
+	put("max_latency", requests.max.Milliseconds())
 	put("num_alive_connections", len(p.conns))
 	put("connection_drop_count", p.counts.dropped)
 	put("outstanding_requests", len(p.tasks))

@@ -57,11 +57,11 @@ type processor struct {
 	conns    map[*conn]struct{}
 	counts   counts
 
-	sync   bool // the current batch must be synced to disk
-	outbox []outgoing
-	now    time.Time // start time of the current task
-	alarm  time.Time // time of the next check for expired sessions
-	looked time.Time // time of the last check for expired sessions
+	sync      bool // the current batch must be synced to disk
+	outbox    []outgoing
+	now       time.Time // start time of the current task
+	nextCheck time.Time // time of the next check for expired sessions
+	lastCheck time.Time // time of the last check for expired sessions
 }
 
 func newProcessor(cfg Config, now time.Time) (*processor, error) {
@@ -96,7 +96,7 @@ func (p *processor) run(ctx context.Context) (err error) {
 	p.db.sessions.ExtendDeadlines(math.MaxInt32*time.Second, time.Now()) // give every recovered session its full timeout
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	p.alarm = time.Now()
+	p.nextCheck = time.Now()
 	for {
 		select {
 		case <-ctx.Done():
@@ -106,7 +106,7 @@ func (p *processor) run(ctx context.Context) (err error) {
 			p.handleTask(t)
 			p.handleQueuedTasks()
 		}
-		if now := time.Now(); !now.Before(p.alarm) {
+		if now := time.Now(); !now.Before(p.nextCheck) {
 			p.expireSessions(now)
 		}
 		if err := p.db.writeChanges(p.sync); err != nil {
@@ -114,11 +114,12 @@ func (p *processor) run(ctx context.Context) (err error) {
 		}
 		p.sync = false
 		p.flushOutbox()
-		p.alarm = p.nextExpiryCheck()
-		timer.Reset(time.Until(p.alarm))
+		p.nextCheck = p.nextExpiryCheck()
+		timer.Reset(time.Until(p.nextCheck))
 	}
 }
 
+// handleQueuedTasks adds the waiting tasks to a batch that already has one task. It does not block.
 func (p *processor) handleQueuedTasks() {
 	for range batchMax - 1 {
 		select {
@@ -178,16 +179,17 @@ func (p *processor) queueEvent(c *conn, e watch.Event) {
 // flushOutbox sends the replies and watch events of the batch.
 func (p *processor) flushOutbox() {
 	now := time.Now()
-	for i, o := range p.outbox {
-		if o.frame != nil {
+	for i, entry := range p.outbox {
+		if entry.frame != nil {
 			p.counts.sent++
-			if !o.at.IsZero() {
-				p.counts.latency.add(now.Sub(o.at))
+			isReply := !entry.at.IsZero()
+			if isReply {
+				p.counts.latency.add(now.Sub(entry.at))
 			}
-			o.conn.enqueueFrame(o.frame, !o.at.IsZero())
+			entry.conn.enqueueFrame(entry.frame, isReply)
 		}
-		if o.finish {
-			o.conn.closeAfterFlush()
+		if entry.finish {
+			entry.conn.closeAfterFlush()
 		}
 		p.outbox[i] = outgoing{}
 	}
@@ -202,23 +204,24 @@ func (p *processor) nextExpiryCheck() time.Time {
 	}
 	// Count from the last check instead of the current time. Otherwise a busy server would postpone
 	// the check forever.
-	if earliest := p.looked.Add(expiryGranularity); next.Before(earliest) {
+	if earliest := p.lastCheck.Add(expiryGranularity); next.Before(earliest) {
 		return earliest
 	}
 	return next
 }
 
-// expireSessions ends the sessions whose timeout has passed.
+// expireSessions ends the sessions whose timeout has passed. If the check is late because the server
+// was suspended, it first extends all deadlines.
 func (p *processor) expireSessions(now time.Time) {
 	p.now = now
-	p.looked = now
-	if late := now.Sub(p.alarm); late > suspendThreshold {
+	p.lastCheck = now
+	if late := now.Sub(p.nextCheck); late > suspendThreshold {
 		p.cfg.Logger.Warn("the server process was suspended; extending session timeouts", "late", late)
 		p.db.sessions.ExtendDeadlines(late, now)
 	}
 	for _, s := range p.db.sessions.Expire(now) {
 		p.counts.expired++
-		p.cfg.Logger.Info("session expired", "session", sessionName(s.ID), "timeout", s.Timeout)
+		p.cfg.Logger.Info("session expired", "session", formatHex(s.ID), "timeout", s.Timeout)
 		c := p.attached[s.ID]
 		p.endSession(s)
 		if c != nil {
@@ -227,4 +230,5 @@ func (p *processor) expireSessions(now time.Time) {
 	}
 }
 
-func sessionName(id int64) string { return fmt.Sprintf("0x%x", uint64(id)) }
+// formatHex formats a session ID or a zxid like ZooKeeper's own tools.
+func formatHex(id int64) string { return fmt.Sprintf("0x%x", uint64(id)) }

@@ -62,7 +62,7 @@ func (p *processor) dispatchOp(c *conn, op wire.Op, d *wire.Decoder, body *wire.
 	case wire.OpGetACL:
 		code = p.getACL(c, d, body)
 	case wire.OpSync:
-		body.String(d.String())
+		body.String(d.String()) // the reply repeats the path
 	case wire.OpSetWatches:
 		code = p.setWatches(c, d)
 	case wire.OpAuth:

@@ -8,6 +8,8 @@ import (
 // watchesMax limits the number of watches per connection.
 const watchesMax = 1 << 17
 
+// tooManyWatches reports whether the connection exceeds watchesMax. If so, it logs a warning, and the
+// caller must close the connection.
 func (p *processor) tooManyWatches(c *conn) bool {
 	if p.watches.LenOf(c) <= watchesMax {
 		return false
@@ -19,33 +21,33 @@ func (p *processor) tooManyWatches(c *conn) bool {
 // setWatches restores the watches of a client that has reconnected. It immediately sends events for
 // the changes after the client's last zxid.
 func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
-	seen := d.Int64()
-	data := d.Strings()
-	exist := d.Strings()
-	children := d.Strings()
+	lastZxid := d.Int64()
+	dataWatches := d.Strings()
+	existWatches := d.Strings()
+	childWatches := d.Strings()
 	if d.Err() != nil {
 		return wire.MarshallingError
 	}
-	for _, path := range data {
+	for _, path := range dataWatches {
 		if n := p.db.tree.Get(path); n == nil {
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
-		} else if n.Mzxid > seen {
+		} else if n.Mzxid > lastZxid {
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeDataChanged, Path: path})
 		} else {
 			p.watches.AddData(path, c)
 		}
 	}
-	for _, path := range exist {
+	for _, path := range existWatches {
 		if p.db.tree.Get(path) != nil {
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeCreated, Path: path})
 		} else {
 			p.watches.AddData(path, c)
 		}
 	}
-	for _, path := range children {
+	for _, path := range childWatches {
 		if n := p.db.tree.Get(path); n == nil {
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
-		} else if n.Pzxid > seen {
+		} else if n.Pzxid > lastZxid {
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeChildrenChanged, Path: path})
 		} else {
 			p.watches.AddChild(path, c)

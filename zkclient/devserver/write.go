@@ -10,6 +10,9 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
+// anyVersion is the version in a request that matches every znode version.
+const anyVersion = -1
+
 // fireWatches sends an event to the connections that watch the znode or its parent.
 func (p *processor) fireWatches(e watch.Event) {
 	parent, _ := tree.Split(e.Path)
@@ -52,10 +55,12 @@ func (p *processor) commitTx(tx *transaction) {
 	}
 }
 
-// applyChange validates and applies one change. result is the encoded body of the reply.
-func (p *processor) applyChange(c *conn, tx *transaction, r wire.Change) (result []byte, code wire.Code) {
-	change, kind, code := p.prepareChange(c, r)
-	if code != wire.OK || r.Op == wire.OpCheck {
+// applyChange validates and applies one change. result is the encoded body of the reply. It records
+// the undo function and the watch event in tx. Every change needs a disk sync, except for new data in
+// an ephemeral znode.
+func (p *processor) applyChange(c *conn, tx *transaction, request wire.Change) (result []byte, code wire.Code) {
+	change, event, code := p.prepareChange(c, request)
+	if code != wire.OK || request.Op == wire.OpCheck {
 		return nil, code
 	}
 	n := p.db.tree.Get(change.Path)
@@ -68,37 +73,41 @@ func (p *processor) applyChange(c *conn, tx *transaction, r wire.Change) (result
 		panic(fmt.Sprintf("cannot apply a validated change: %v", err))
 	}
 	tx.undo = append(tx.undo, undo)
-	if kind != 0 {
-		tx.events = append(tx.events, watch.Event{Type: kind, Path: change.Path})
+	if event != 0 {
+		tx.events = append(tx.events, watch.Event{Type: event, Path: change.Path})
 	}
-	var e wire.Encoder
-	switch r.Op {
+	var body wire.Encoder
+	switch request.Op {
 	case wire.OpDelete: // the reply has no body
 	case wire.OpCreate:
-		e.String(change.Path)
+		body.String(change.Path)
 	case wire.OpCreate2:
-		e.String(change.Path)
-		e.Stat(p.db.tree.Get(change.Path).Stat())
+		body.String(change.Path)
+		body.Stat(p.db.tree.Get(change.Path).Stat())
 	default:
-		e.Stat(p.db.tree.Get(change.Path).Stat())
+		body.Stat(p.db.tree.Get(change.Path).Stat())
 	}
-	return e.Bytes(), wire.OK
+	return body.Bytes(), wire.OK
 }
 
 // prepareChange validates a request and converts it into a tree change. It also returns the watch
 // event to fire, if any, and an error code. The checks run in the same order as in ZooKeeper.
-func (p *processor) prepareChange(c *conn, r wire.Change) (change tree.Change, kind wire.EventType, code wire.Code) {
+func (p *processor) prepareChange(c *conn, r wire.Change) (change tree.Change, event wire.EventType, code wire.Code) {
 	switch r.Op {
 	case wire.OpCreate, wire.OpCreate2:
 		change, code = p.prepareCreate(c, r)
 		return change, wire.EventNodeCreated, code
 	case wire.OpDelete:
-		return tree.Change{Kind: tree.Delete, Path: r.Path}, wire.EventNodeDeleted, p.checkDelete(c, r)
+		change = tree.Change{Kind: tree.Delete, Path: r.Path}
+		return change, wire.EventNodeDeleted, p.checkDelete(c, r)
 	case wire.OpSetData:
-		return tree.Change{Kind: tree.SetData, Path: r.Path, Data: r.Data}, wire.EventNodeDataChanged, p.checkUpdate(c, r, wire.PermWrite)
+		change = tree.Change{Kind: tree.SetData, Path: r.Path, Data: r.Data}
+		return change, wire.EventNodeDataChanged, p.checkUpdate(c, r, wire.PermWrite)
 	case wire.OpCheck:
 		return tree.Change{}, 0, p.checkUpdate(c, r, wire.PermRead)
 	}
+
+	// The remaining operation is setACL.
 	if !tree.ValidPath(r.Path) {
 		return change, 0, wire.BadArguments
 	}
@@ -122,12 +131,14 @@ func (p *processor) checkUpdate(c *conn, r wire.Change, perm int32) wire.Code {
 	if r.Op == wire.OpSetACL {
 		version = n.Aversion
 	}
-	if r.Version != -1 && r.Version != version {
+	if r.Version != anyVersion && r.Version != version {
 		return wire.BadVersion
 	}
 	return wire.OK
 }
 
+// prepareCreate validates a create request and converts it into a tree change. It appends the sequence
+// number to the path of a sequential znode.
 func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, code wire.Code) {
 	if r.Mode < wire.ModePersistent || r.Mode > wire.ModeEphemeralSequential {
 		return change, wire.BadArguments
@@ -179,7 +190,7 @@ func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
 		return wire.NoAuth
 	case n == nil:
 		return wire.NoNode
-	case r.Version != -1 && r.Version != n.Version:
+	case r.Version != anyVersion && r.Version != n.Version:
 		return wire.BadVersion
 	case n.NumChildren() > 0:
 		return wire.NotEmpty
@@ -231,31 +242,33 @@ func (p *processor) handleMulti(c *conn, d *wire.Decoder, body *wire.Encoder) wi
 	return wire.OK
 }
 
+// decodeMulti decodes the operations of a multi request. It rejects reads and setACL.
 func decodeMulti(d *wire.Decoder) ([]wire.Change, wire.Code) {
 	var requests []wire.Change
 	for {
-		h := d.MultiHeader()
+		header := d.MultiHeader()
 		if d.Err() != nil {
 			return nil, wire.MarshallingError
 		}
-		if h.Done {
+		if header.Done {
 			return requests, wire.OK
 		}
-		r, ok := wire.DecodeChange(h.Op, d)
-		if !ok || h.Op == wire.OpSetACL || d.Err() != nil {
+		request, ok := wire.DecodeChange(header.Op, d)
+		if !ok || header.Op == wire.OpSetACL || d.Err() != nil {
 			return nil, wire.MarshallingError
 		}
-		requests = append(requests, r)
+		requests = append(requests, request)
 	}
 }
 
-func failMulti(body *wire.Encoder, count, failed int, code wire.Code) {
+// failMulti encodes the results of a multi request in which the operation at failedIndex has failed.
+func failMulti(body *wire.Encoder, count, failedIndex int, code wire.Code) {
 	for i := range count {
 		result := wire.OK
 		switch {
-		case i == failed:
+		case i == failedIndex:
 			result = code
-		case i > failed:
+		case i > failedIndex:
 			result = wire.RuntimeInconsistency
 		}
 		body.MultiHeader(wire.MultiHeader{Op: wire.OpError, Err: result})

@@ -41,7 +41,7 @@ func Send(ctx context.Context, address, word string, timeout time.Duration) (str
 		return "", err
 	}
 	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) }) // a past deadline interrupts pending I/O
 	defer stop()
 	if _, err := io.WriteString(conn, word); err != nil {
 		return "", err

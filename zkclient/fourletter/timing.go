@@ -21,7 +21,7 @@ type Timing struct {
 
 const (
 	syncLimitUsual = 5               // syncLimit in ZooKeeper's and Debian's sample configurations
-	noticeMax      = 3 * time.Second // Advice warns about detection times above this limit
+	detectionMax   = 3 * time.Second // Advice warns about detection times above this limit
 	timingTimeout  = 500 * time.Millisecond
 )
 
@@ -34,8 +34,8 @@ func QueryTiming(ctx context.Context, servers []string) (Timing, bool) {
 			continue
 		}
 		if conf, err := Send(ctx, address, "conf", timingTimeout); err == nil {
-			if p := parseConf(conf); p.Tick > 0 {
-				return p, true
+			if timing := parseConf(conf); timing.Tick > 0 {
+				return timing, true
 			}
 		}
 		return probeMinSessionTimeout(ctx, address)
@@ -43,21 +43,25 @@ func QueryTiming(ctx context.Context, servers []string) (Timing, bool) {
 	return Timing{}, false
 }
 
-func parseConf(conf string) (p Timing) {
+// parseConf extracts tickTime and syncLimit from the reply to "conf". Missing or invalid values stay
+// zero.
+func parseConf(conf string) (timing Timing) {
 	for line := range strings.Lines(conf) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		n, err := strconv.Atoi(value)
 		switch {
 		case err != nil || n <= 0:
 		case key == "tickTime":
-			p.Tick = time.Duration(n) * time.Millisecond
+			timing.Tick = time.Duration(n) * time.Millisecond
 		case key == "syncLimit":
-			p.SyncLimit = n
+			timing.SyncLimit = n
 		}
 	}
-	return p
+	return timing
 }
 
+// probeMinSessionTimeout derives the tick from the shortest session timeout that the server grants,
+// which is two ticks by default.
 func probeMinSessionTimeout(ctx context.Context, address string) (Timing, bool) {
 	ctx, cancel := context.WithTimeout(ctx, timingTimeout)
 	defer cancel()
@@ -69,8 +73,8 @@ func probeMinSessionTimeout(ctx context.Context, address string) (Timing, bool) 
 	if _, err := c.Session(ctx); err != nil {
 		return Timing{}, false
 	}
-	t := c.State().SessionTimeout
-	return Timing{Tick: t / 2}, t > 0
+	granted := c.State().SessionTimeout
+	return Timing{Tick: granted / 2}, granted > 0
 }
 
 // RecommendedConfig returns zoo.cfg lines with which ZooKeeper detects a partitioned server within
@@ -81,14 +85,14 @@ func RecommendedConfig() []string {
 
 // Advice returns a sentence that explains why this timing delays failover and which settings to
 // change. It returns "" if the timing is fast enough.
-func (p Timing) Advice() string {
-	limit := cmp.Or(p.SyncLimit, syncLimitUsual)
-	notices := time.Duration(limit) * p.Tick
-	if notices <= noticeMax {
+func (t Timing) Advice() string {
+	syncLimit := cmp.Or(t.SyncLimit, syncLimitUsual)
+	detectionTime := time.Duration(syncLimit) * t.Tick
+	if detectionTime <= detectionMax {
 		return ""
 	}
 	return fmt.Sprintf("ZooKeeper needs at least %s to detect that its own leader is unreachable (tickTime=%d, syncLimit=%d). "+
 		"This delays failover if the Baton leader and the ZooKeeper leader fail together. "+
 		"Set %s on the ZooKeeper servers",
-		notices, p.Tick.Milliseconds(), limit, strings.Join(RecommendedConfig(), ", "))
+		detectionTime, t.Tick.Milliseconds(), syncLimit, strings.Join(RecommendedConfig(), ", "))
 }

@@ -34,14 +34,14 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 	if err != nil {
 		return nil, err
 	}
-	own := g.cfg.Client.Passwords()
+	passwords := g.cfg.Client.Passwords()
 	root := g.cfg.Path
-	before, _, err := s.GetACL(ctx, root)
+	original, _, err := s.GetACL(ctx, root)
 	if err != nil {
 		return nil, err
 	}
-	current := before
-	if own.NamedIn(before) == nil && len(own) > 1 {
+	current := original
+	if passwords.NamedIn(original) == nil && len(passwords) > 1 {
 		if err := s.SetACL(ctx, root, zkclient.CallerACL()); err != nil {
 			return nil, err
 		}
@@ -51,12 +51,12 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 		}
 	}
 
-	granted := own.NamedIn(current)
+	granted := passwords.NamedIn(current)
 	if granted == nil {
 		return nil, nil
 	}
-	if granted[0] != own[0] {
-		granted = slices.Insert(granted, 0, own[0])
+	if granted[0] != passwords[0] {
+		granted = slices.Insert(granted, 0, passwords[0])
 	}
 	r := restriction{ctx: ctx, s: s, acl: granted.ACLLike(current)}
 	if !sameACL(current, r.acl) {
@@ -70,11 +70,11 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 
 	// The cluster znode changes last, so its ACL shows whether an earlier call was interrupted.
 	cluster := g.cfg.childPath(clusterName)
-	pending, _, err := s.GetACL(ctx, cluster)
+	clusterACL, _, err := s.GetACL(ctx, cluster)
 	if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
 		return nil, err
 	}
-	evict := revokesAccess(slices.Concat(before, pending, g.appliedACL), r.acl)
+	evict := revokesAccess(slices.Concat(original, clusterACL, g.appliedACL), r.acl)
 	if err := r.restrictChildren(root, evict); err != nil {
 		return nil, err
 	}
@@ -95,8 +95,8 @@ type restriction struct {
 // updateParents changes the parents that were created together with the root znode. Such a parent
 // has the root's ACL and no other child.
 func (r restriction) updateParents(root string, rootACL zkclient.ACL) error {
-	for p := path.Dir(root); p != "/"; p = path.Dir(p) {
-		acl, stat, err := r.s.GetACL(r.ctx, p)
+	for parent := path.Dir(root); parent != "/"; parent = path.Dir(parent) {
+		acl, stat, err := r.s.GetACL(r.ctx, parent)
 		if errors.Is(err, zkclient.ErrAuth) {
 			return nil
 		}
@@ -107,7 +107,7 @@ func (r restriction) updateParents(root string, rootACL zkclient.ACL) error {
 		if stat.NumChildren != 1 || !hasRootACL {
 			return nil
 		}
-		if err := r.s.SetACL(r.ctx, p, r.acl); err != nil {
+		if err := r.s.SetACL(r.ctx, parent, r.acl); err != nil {
 			return err
 		}
 	}
@@ -133,56 +133,56 @@ func (r restriction) restrictChildren(root string, evict bool) error {
 }
 
 // restrictChild restricts one child of the root znode, or deletes it; see restrictChildren.
-func (r restriction) restrictChild(p string, evict bool) error {
-	name := path.Base(p)
+func (r restriction) restrictChild(child string, evict bool) error {
+	name := path.Base(child)
 	_, _, isMember := ParseName(name)
 	known := isMember || name == progressName || name == revocationsName
 	if name == endpointsName {
-		r.acl = zkclient.WithWorldRead(r.acl)
+		r.acl = zkclient.WithWorldRead(r.acl) // r is a copy, so other children are not affected
 	} else if !known {
-		nested, _, err := r.s.Exists(r.ctx, p+"/"+clusterName)
+		nested, _, err := r.s.Exists(r.ctx, child+"/"+clusterName)
 		if nested || errors.Is(err, zkclient.ErrAuth) {
 			return nil
 		}
 	}
 
-	err := r.restrictTree(p)
+	err := r.restrictTree(child)
 	if errors.Is(err, zkclient.ErrAuth) {
-		return r.deleteChild(p)
+		return r.deleteChild(child)
 	}
 	if err != nil || !isMember || !evict {
 		return err
 	}
 
-	_, stat, err := r.s.Exists(r.ctx, p)
+	_, stat, err := r.s.Exists(r.ctx, child)
 	if err != nil || stat.EphemeralOwner == r.s.ID() {
 		return err
 	}
-	return r.deleteChild(p)
+	return r.deleteChild(child)
 }
 
 // deleteChild deletes a child of the root znode that belongs to another client.
-func (r restriction) deleteChild(p string) error {
-	err := r.s.Delete(r.ctx, p, zkclient.AnyVersion)
+func (r restriction) deleteChild(child string) error {
+	err := r.s.Delete(r.ctx, child, zkclient.AnyVersion)
 	if errors.Is(err, zkclient.ErrNotEmpty) {
-		return fmt.Errorf("%s belongs to another client and has children; delete it as the ZooKeeper superuser", p)
+		return fmt.Errorf("%s belongs to another client and has children; delete it as the ZooKeeper superuser", child)
 	}
 	return err
 }
 
 // restrictTree sets the ACL of a znode and then of its descendants. A missing znode is not an error.
-func (r restriction) restrictTree(p string) error {
-	acl, stat, err := r.s.GetACL(r.ctx, p)
+func (r restriction) restrictTree(znode string) error {
+	acl, stat, err := r.s.GetACL(r.ctx, znode)
 	changed := err == nil && !sameACL(acl, r.acl)
 	if changed {
-		err = r.s.SetACL(r.ctx, p, r.acl)
+		err = r.s.SetACL(r.ctx, znode, r.acl)
 	}
 	var names []string
 	if err == nil && (changed || stat.NumChildren > 0) {
-		names, _, err = r.s.Children(r.ctx, p)
+		names, _, err = r.s.Children(r.ctx, znode)
 	}
 	for _, name := range names {
-		if err := r.restrictTree(p + "/" + name); err != nil {
+		if err := r.restrictTree(znode + "/" + name); err != nil {
 			return err
 		}
 	}

@@ -58,16 +58,16 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	}
 
 	g.mu.Lock()
-	l := g.mu.link
+	conn := g.mu.link
 	g.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if l.reads != reads {
+	if conn.reads != reads {
 		return fmt.Errorf("write %s: %w: the client reconnected after the cluster state was read",
 			g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
 	}
 	select {
-	case <-l.detached:
+	case <-conn.detached:
 		return fmt.Errorf("write %s: %w: the connection was lost after the cluster state was read",
 			g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
 	default:
@@ -75,12 +75,12 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 
 	go func() { // cancel the request if this connection is lost
 		select {
-		case <-l.detached:
+		case <-conn.detached:
 			cancel(zkclient.ErrDisconnected)
 		case <-ctx.Done():
 		}
 	}()
-	_, err = l.session.Set(ctx, g.cfg.childPath(clusterName), data, version)
+	_, err = conn.session.Set(ctx, g.cfg.childPath(clusterName), data, version)
 	return err
 }
 
@@ -107,7 +107,7 @@ func (g *Group) encodeUpdate(c ClusterData, version int32) ([]byte, error) {
 // can succeed. If a conflict follows a lost reply, the znode's content shows whether the earlier
 // attempt succeeded.
 func (g *Group) retryConditionalWrite(ctx context.Context, data []byte, conflict error, write func() error) error {
-	lost := false
+	replyLost := false
 	for {
 		err := write()
 		switch {
@@ -116,8 +116,8 @@ func (g *Group) retryConditionalWrite(ctx context.Context, data []byte, conflict
 		case ctx.Err() != nil || g.ctx.Err() != nil:
 			return err
 		case errors.Is(err, zkclient.ErrDisconnected) || errors.Is(err, zkclient.ErrSessionExpired):
-			lost = true
-		case lost && errors.Is(err, conflict):
+			replyLost = true
+		case replyLost && errors.Is(err, conflict):
 			stored, _, readErr := g.cfg.Client.Get(ctx, g.cfg.childPath(clusterName))
 			if readErr == nil && bytes.Equal(stored, data) {
 				return nil
@@ -125,6 +125,7 @@ func (g *Group) retryConditionalWrite(ctx context.Context, data []byte, conflict
 			if readErr == nil || errors.Is(readErr, zkclient.ErrNoNode) || ctx.Err() != nil {
 				return err
 			}
+			// The read has failed, so the outcome is still unknown.
 		default:
 			return err
 		}

@@ -94,7 +94,16 @@ func (d MemberData) MarshalJSON() ([]byte, error) {
 		Elected   *string `json:"elected"`
 		Version   int     `json:"version"`
 		fields
-	}{d.ID, orNull(d.Container), orNull(d.Address), d.Position, d.Weight, orNull(d.Elected), formatVersion, fields(d)})
+	}{
+		ID:        d.ID,
+		Container: orNull(d.Container),
+		Address:   orNull(d.Address),
+		Position:  d.Position,
+		Weight:    d.Weight,
+		Elected:   orNull(d.Elected),
+		Version:   formatVersion,
+		fields:    fields(d),
+	})
 }
 
 func orNull(s string) *string {
@@ -193,17 +202,18 @@ func DecodeMember(b []byte) (MemberData, error) {
 		Version     int    `json:"version"`
 		Incarnation string `json:"incarnation"`
 	}
-	var d MemberData
+	var member MemberData
 	if err := decodeObject(b, memberBytesMax, &head); err != nil {
-		return d, err
+		return member, err
 	}
 	isActiveMQ := head.Version == 0 && head.Incarnation == ""
 	if !isActiveMQ && head.Version != formatVersion {
-		return d, fmt.Errorf("%w: the member has format version %d, but this version reads only version %d; "+
+		return member, fmt.Errorf("%w: the member has format version %d, but this version reads only version %d; "+
 			"stop that node, or run the same version of Baton on all nodes",
 			ErrVersion, max(head.Version, 1), formatVersion)
 	}
-	return d, decodeObject(b, memberBytesMax, &d)
+	err := decodeObject(b, memberBytesMax, &member)
+	return member, err
 }
 
 // clusterEnvelope is the content of the cluster znode. Version and ClusterID have the same keys in
@@ -233,19 +243,21 @@ func encodeCluster(c ClusterData) ([]byte, error) {
 // DecodeCluster decodes the data of the cluster znode. Invalid data yields [ErrMalformed], and
 // another format version yields [ErrVersion].
 func DecodeCluster(b []byte) (ClusterData, error) {
-	var e clusterEnvelope
-	var d ClusterData
-	if err := decodeObject(b, clusterBytesMax, &e); err != nil {
-		return d, err
+	var envelope clusterEnvelope
+	var cluster ClusterData
+	if err := decodeObject(b, clusterBytesMax, &envelope); err != nil {
+		return cluster, err
 	}
-	if e.ClusterID != "" && e.Version != formatVersion {
-		return d, fmt.Errorf("%w: cluster %s has format version %d, but this version reads only version %d; "+
+	if envelope.ClusterID != "" && envelope.Version != formatVersion {
+		return cluster, fmt.Errorf("%w: cluster %s has format version %d, but this version reads only version %d; "+
 			"use the version of Baton that created the cluster, or create a new cluster with another --zk-path",
-			ErrVersion, e.ClusterID, max(e.Version, 1), formatVersion)
+			ErrVersion, envelope.ClusterID, max(envelope.Version, 1), formatVersion)
 	}
-	return d, decodeObject(e.State, clusterBytesMax, &d)
+	err := decodeObject(envelope.State, clusterBytesMax, &cluster)
+	return cluster, err
 }
 
+// decodeObject decodes a JSON object of at most limit bytes. Errors wrap [ErrMalformed].
 func decodeObject(b []byte, limit int, into any) error {
 	if len(b) > limit {
 		return fmt.Errorf("%w: size of %d bytes exceeds the limit of %d", ErrMalformed, len(b), limit)

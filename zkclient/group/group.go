@@ -49,14 +49,16 @@ func (g *Group) Join(data MemberData) { g.setDesired(data, true) }
 // has the latest data, and may skip intermediate values. Before Join, Publish only stores the data.
 func (g *Group) Publish(data MemberData) { g.setDesired(data, false) }
 
+// setDesired stores the data for the member znode and wakes the keeper. If join is false, the process
+// stays in or out of the group as before.
 func (g *Group) setDesired(data MemberData, join bool) {
 	data.ID = cmp.Or(data.ID, g.cfg.GroupID)
-	b, err := json.Marshal(data)
+	encoded, err := json.Marshal(data)
 	if err != nil { // unreachable: MemberData holds only strings, numbers and a map of strings
 		panic(fmt.Sprintf("group: encode member %+v: %v", data, err))
 	}
 	g.want.Lock()
-	g.want.data = b
+	g.want.data = encoded
 	g.want.member = data
 	g.want.joined = g.want.joined || join
 	g.want.Unlock()

@@ -69,7 +69,7 @@ type staleZnode struct {
 
 // run maintains the member znode until the session ends or the group closes.
 func (k *keeper) run() {
-	wait := retryDelayMin
+	retryDelay := retryDelayMin
 	for {
 		err := k.reconcile()
 		sessionEnded := errors.Is(err, zkclient.ErrSessionExpired) || errors.Is(err, zkclient.ErrClosed)
@@ -77,17 +77,17 @@ func (k *keeper) run() {
 		case k.g.ctx.Err() != nil || sessionEnded:
 			return
 		case errors.Is(err, zkclient.ErrDisconnected):
-			wait = retryDelayMin
+			retryDelay = retryDelayMin
 			continue // no delay is needed, because reconcile waits for the connection
 		case err != nil:
 			k.g.setSelf(k.eid(), err)
 			k.g.log.Warn("cannot update the member znode; retrying", "error", err)
-			pause(k.g.ctx, wait)
-			wait = min(2*wait, retryDelayMax)
+			pause(k.g.ctx, retryDelay)
+			retryDelay = min(2*retryDelay, retryDelayMax)
 			continue
 		}
 
-		wait = retryDelayMin
+		retryDelay = retryDelayMin
 		k.g.setSelf(k.eid(), nil)
 		k.g.setPresent(k.name != "")
 		select {
@@ -185,7 +185,8 @@ func (k *keeper) verifyZnode(member MemberData) error {
 	return k.reloadZnode()
 }
 
-// reloadZnode reads the member znode again.
+// reloadZnode reads the member znode again. If another client has deleted or overwritten the znode, it
+// logs a warning and sleeps for conflictDelay. reconcile then restores the znode.
 func (k *keeper) reloadZnode() error {
 	data, stat, err := k.s.Get(k.g.ctx, k.path())
 	replaced := err == nil && stat.EphemeralOwner != k.s.ID()
@@ -207,7 +208,9 @@ func (k *keeper) reloadZnode() error {
 	return nil
 }
 
-// findZnodes searches the tree for this session's member znode and for znodes of earlier sessions.
+// findZnodes searches the tree for this session's member znode and for znodes of earlier sessions. It
+// keeps the oldest znode of this session and deletes its duplicates. It records the stale znodes for
+// deleteStaleZnodes.
 func (k *keeper) findZnodes(member MemberData) error {
 	names, _, err := k.s.Children(k.g.ctx, k.g.cfg.Path)
 	if errors.Is(err, zkclient.ErrNoNode) {
@@ -219,7 +222,7 @@ func (k *keeper) findZnodes(member MemberData) error {
 		return err
 	}
 	slices.Sort(names) // sorting by name puts the oldest znode first
-	nodes, err := k.readAll(names)
+	znodes, err := k.readAll(names)
 	if err != nil {
 		return err
 	}
@@ -227,20 +230,20 @@ func (k *keeper) findZnodes(member MemberData) error {
 	var own string
 	var duplicates []string
 	k.staleZnodes = nil
-	for _, n := range nodes {
-		data, err := DecodeMember(n.data)
+	for _, znode := range znodes {
+		data, err := DecodeMember(znode.data)
 		sameMember := err == nil && sameIdentity(data, member)
-		owner := n.stat.EphemeralOwner
-		isOwn := owner == k.s.ID() && (sameMember || n.name == k.name)
+		owner := znode.stat.EphemeralOwner
+		isOwn := owner == k.s.ID() && (sameMember || znode.name == k.name)
 		switch {
 		case isOwn && own == "":
-			own = n.name
-			k.data = n.data
-			k.version = n.stat.Version
+			own = znode.name
+			k.data = znode.data
+			k.version = znode.stat.Version
 		case isOwn:
-			duplicates = append(duplicates, n.name)
+			duplicates = append(duplicates, znode.name)
 		case sameMember && member.Node != "" && k.mayDeleteZnodeOf(owner):
-			k.staleZnodes = append(k.staleZnodes, staleZnode{name: n.name, version: n.stat.Version})
+			k.staleZnodes = append(k.staleZnodes, staleZnode{name: znode.name, version: znode.stat.Version})
 		}
 	}
 
@@ -307,6 +310,8 @@ func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 	return kept, nil
 }
 
+// createZnode creates the member znode. If the group path is missing, it creates only that path, and
+// reconcile calls it again.
 func (k *keeper) createZnode(data []byte) error {
 	if !k.g.beginCreate() {
 		return nil // Leave was called in the meantime
@@ -338,11 +343,13 @@ func (k *keeper) warnIfWorldWritable() {
 		return
 	}
 	k.warned = true
-	if open, err := k.s.WorldWritable(k.g.ctx, k.g.cfg.Path); err == nil && open {
+	if writable, err := k.s.WorldWritable(k.g.ctx, k.g.cfg.Path); err == nil && writable {
 		k.g.log.Warn("ZooKeeper path is writable without the password; restrict its ACL", "path", k.g.cfg.Path)
 	}
 }
 
+// writeZnode replaces the data of the member znode. After a conflict, it reloads the znode, and
+// reconcile tries again.
 func (k *keeper) writeZnode(data []byte) error {
 	stat, err := k.s.Set(k.g.ctx, k.path(), data, k.version)
 	switch {

@@ -152,8 +152,8 @@ func (o *Observer) publishSnapshot(s Snapshot) {
 	if s.Connected && s.Err == nil {
 		s.Err = o.mu.keepErr
 	}
-	news := !s.equal(o.mu.snap)
-	if news {
+	differs := !s.equal(o.mu.snap)
+	if differs {
 		o.mu.snap = s
 		select {
 		case <-o.updates:

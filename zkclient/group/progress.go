@@ -42,7 +42,8 @@ func (p ProgressData) Sum() uint32 {
 // malformed.
 func DecodeProgress(b []byte) ProgressData {
 	var p ProgressData
-	if decodeObject(b, clusterBytesMax, &p) != nil || p.Checksum != p.Sum() {
+	err := decodeObject(b, clusterBytesMax, &p)
+	if err != nil || p.Checksum != p.Sum() {
 		return ProgressData{}
 	}
 	return p
@@ -55,7 +56,10 @@ func (g *Group) ReadProgress(ctx context.Context) (ProgressData, int32, error) {
 	if errors.Is(err, zkclient.ErrNoNode) {
 		return ProgressData{}, -1, nil
 	}
-	return DecodeProgress(b), stat.Version, err
+	if err != nil {
+		return ProgressData{}, 0, err
+	}
+	return DecodeProgress(b), stat.Version, nil
 }
 
 // WriteProgress replaces the progress znode if it has the given version, or creates it if the
@@ -71,11 +75,14 @@ func (g *Group) WriteProgress(ctx context.Context, p ProgressData, version int32
 
 // writeChild replaces a persistent znode that has the given version, or creates it if the version
 // is -1.
-func (g *Group) writeChild(ctx context.Context, name string, data []byte, version int32) (err error) {
+func (g *Group) writeChild(ctx context.Context, name string, data []byte, version int32) error {
 	if version >= 0 {
-		_, err = g.cfg.Client.Set(ctx, g.cfg.childPath(name), data, version)
-	} else if err = g.cfg.Client.CreateAll(ctx, g.cfg.Path); err == nil {
-		_, err = g.cfg.Client.Create(ctx, g.cfg.childPath(name), data, zkclient.Persistent)
+		_, err := g.cfg.Client.Set(ctx, g.cfg.childPath(name), data, version)
+		return err
 	}
+	if err := g.cfg.Client.CreateAll(ctx, g.cfg.Path); err != nil {
+		return err
+	}
+	_, err := g.cfg.Client.Create(ctx, g.cfg.childPath(name), data, zkclient.Persistent)
 	return err
 }

@@ -16,7 +16,10 @@ func (g *Group) ReadRevocations(ctx context.Context) ([]byte, int32, error) {
 	if errors.Is(err, zkclient.ErrNoNode) {
 		return nil, -1, nil
 	}
-	return b, stat.Version, err
+	if err != nil {
+		return nil, 0, err
+	}
+	return b, stat.Version, nil
 }
 
 // WriteRevocations replaces the revocation list. The version and the errors are as for

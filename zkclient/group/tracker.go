@@ -105,6 +105,8 @@ func (t *tracker) applyPending() {
 	}
 }
 
+// publishView publishes the view as a snapshot. Until every znode has been read once, it publishes
+// only errors.
 func (t *tracker) publishView() {
 	// The tree of another version yields no connected view, so that callers do not write to it.
 	if err := t.malformed[t.o.cfg.childPath(clusterName)]; errors.Is(err, ErrVersion) {
@@ -119,28 +121,28 @@ func (t *tracker) publishView() {
 		t.complete = true
 	}
 
-	s := Snapshot{
+	snapshot := Snapshot{
 		Connected:      true,
 		Reads:          t.reads,
 		Cluster:        t.cluster,
 		ClusterVersion: t.clusterVersion,
 		Err:            t.firstError(),
 	}
-	for _, v := range t.members {
+	for _, view := range t.members {
 		switch {
-		case v.incompatible:
-			s.Incompatible++
-		case v.member == nil: // the znode is unread or malformed
-		case t.o.cfg.GroupID == "" || v.member.Data.ID == t.o.cfg.GroupID:
-			s.Members = append(s.Members, *v.member)
+		case view.incompatible:
+			snapshot.Incompatible++
+		case view.member == nil: // the znode is unread or malformed
+		case t.o.cfg.GroupID == "" || view.member.Data.ID == t.o.cfg.GroupID:
+			snapshot.Members = append(snapshot.Members, *view.member)
 		default:
-			s.OtherMembers = append(s.OtherMembers, *v.member)
+			snapshot.OtherMembers = append(snapshot.OtherMembers, *view.member)
 		}
 	}
 	bySequence := func(a, b Member) int { return cmp.Compare(a.Sequence, b.Sequence) }
-	slices.SortFunc(s.Members, bySequence)
-	slices.SortFunc(s.OtherMembers, bySequence)
-	t.o.publishSnapshot(s.clone())
+	slices.SortFunc(snapshot.Members, bySequence)
+	slices.SortFunc(snapshot.OtherMembers, bySequence)
+	t.o.publishSnapshot(snapshot.clone())
 }
 
 // hasReadAll reports whether the member list, the cluster znode and every member znode have been read.
@@ -163,10 +165,13 @@ func (t *tracker) publishError() {
 	}
 }
 
+// firstError returns the read error with the lowest path, or else the decoding error with the lowest
+// path, or nil. The order keeps the result stable between snapshots.
 func (t *tracker) firstError() error {
 	for _, errs := range []map[string]error{t.unread, t.malformed} {
 		if len(errs) > 0 {
-			return errs[slices.Min(slices.Collect(maps.Keys(errs)))]
+			paths := slices.Collect(maps.Keys(errs))
+			return errs[slices.Min(paths)]
 		}
 	}
 	return nil
@@ -199,13 +204,15 @@ func (t *tracker) watchZnode(ctx context.Context, path string, read func(watch b
 			failed = false
 			t.submitUpdate(ctx, func() { delete(t.unread, path) })
 		}
-		if t.awaitEvent(ctx, events, read) {
+		stop := t.awaitEvent(ctx, events, read)
+		if stop {
 			return
 		}
 	}
 }
 
 // awaitEvent returns false when the watch fires, and true when the znode is deleted or ctx ends.
+// Meanwhile it reads the znode periodically, without setting another watch.
 func (t *tracker) awaitEvent(ctx context.Context, events <-chan zkclient.Event, read func(bool) (<-chan zkclient.Event, error)) bool {
 	for {
 		select {
@@ -234,7 +241,7 @@ func (t *tracker) runList() {
 			names, _, err = t.s.Children(t.ctx, path)
 		}
 		if errors.Is(err, zkclient.ErrNoNode) && watch {
-			events, err = t.awaitNode(path)
+			events, err = t.watchCreation(path)
 			if err != nil || events == nil {
 				return closedEvents(), err
 			}
@@ -255,7 +262,7 @@ func (t *tracker) runCluster() {
 		data, stat, events, err := t.readZnode(t.ctx, path, watch)
 		switch {
 		case errors.Is(err, zkclient.ErrNoNode) && watch:
-			events, err = t.awaitNode(path)
+			events, err = t.watchCreation(path)
 			if err != nil || events == nil {
 				return closedEvents(), err
 			}
@@ -278,31 +285,31 @@ func (t *tracker) runCluster() {
 }
 
 // runMember watches one member znode until it is deleted.
-func (t *tracker) runMember(ctx context.Context, name string, v *memberView) {
+func (t *tracker) runMember(ctx context.Context, name string, view *memberView) {
 	path := t.o.cfg.childPath(name)
 	eid, sequence, _ := ParseName(name)
 	t.watchZnode(ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
 		data, stat, events, err := t.readZnode(ctx, path, watch)
 		if errors.Is(err, zkclient.ErrNoNode) {
-			t.submitUpdate(ctx, func() { t.removeMember(name, v) })
+			t.submitUpdate(ctx, func() { t.removeMember(name, view) })
 			return nil, errZnodeDeleted
 		}
 		if err != nil {
 			return nil, err
 		}
-		d, err := DecodeMember(data)
+		decoded, err := DecodeMember(data)
+		if err != nil {
+			t.submitUpdate(ctx, func() { t.setMember(name, view, nil, fmt.Errorf("read %s: %w", path, err)) })
+			return events, nil
+		}
 		m := &Member{
 			Eid:      eid,
 			Sequence: sequence,
-			Data:     d,
+			Data:     decoded,
 			Session:  stat.EphemeralOwner,
 			Version:  stat.Version,
 		}
-		if err != nil {
-			m = nil
-			err = fmt.Errorf("read %s: %w", path, err)
-		}
-		t.submitUpdate(ctx, func() { t.setMember(name, v, m, err) })
+		t.submitUpdate(ctx, func() { t.setMember(name, view, m, nil) })
 		return events, nil
 	})
 }
@@ -315,9 +322,9 @@ func (t *tracker) readZnode(ctx context.Context, path string, watch bool) ([]byt
 	return data, stat, nil, err
 }
 
-// awaitNode sets a watch for the creation of a missing znode. It returns a nil channel if the znode
+// watchCreation sets a watch for the creation of a missing znode. It returns a nil channel if the znode
 // already exists.
-func (t *tracker) awaitNode(path string) (events <-chan zkclient.Event, err error) {
+func (t *tracker) watchCreation(path string) (events <-chan zkclient.Event, err error) {
 	exists, _, events, err := t.s.ExistsW(t.ctx, path)
 	if exists || err != nil {
 		return nil, err
@@ -325,34 +332,36 @@ func (t *tracker) awaitNode(path string) (events <-chan zkclient.Event, err erro
 	return events, nil
 }
 
+// closedEvents returns a closed channel, which makes watchZnode read the znode again at once.
 func closedEvents() <-chan zkclient.Event {
 	ch := make(chan zkclient.Event)
 	close(ch)
 	return ch
 }
 
-// setChildren updates the view from a new list of children. It runs in the main goroutine.
+// setChildren updates the view from a new list of children, and starts a goroutine that watches each
+// new member. It runs in the main goroutine.
 func (t *tracker) setChildren(names []string) {
 	t.membersRead = true
 	keep := make(map[string]bool, len(names))
 	slices.Sort(names)
-	for _, n := range names {
-		_, _, isMember := ParseName(n)
+	for _, name := range names {
+		_, _, isMember := ParseName(name)
 		if isMember && len(keep) < membersMax {
-			keep[n] = true
+			keep[name] = true
 		}
 	}
-	for n, v := range t.members {
-		if !keep[n] {
-			t.removeMember(n, v)
+	for name, view := range t.members {
+		if !keep[name] {
+			t.removeMember(name, view)
 		}
 	}
-	for n := range keep {
-		if t.members[n] == nil {
+	for name := range keep {
+		if t.members[name] == nil {
 			ctx, cancel := context.WithCancel(t.ctx)
-			v := &memberView{cancel: cancel}
-			t.members[n] = v
-			t.wg.Go(func() { t.runMember(ctx, n, v) })
+			view := &memberView{cancel: cancel}
+			t.members[name] = view
+			t.wg.Go(func() { t.runMember(ctx, name, view) })
 		}
 	}
 }

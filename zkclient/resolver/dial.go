@@ -80,17 +80,16 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 
 // listenOnFirstLocal implements [Listen]. If no address is local, it returns the first error.
 func listenOnFirstLocal(addrs []netip.Addr, port string) (net.Listener, error) {
-	var first error
-	for _, ip := range slices.SortedStableFunc(slices.Values(addrs), func(a, b netip.Addr) int {
-		return a.BitLen() - b.BitLen()
-	}) {
+	ipv4First := func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() }
+	var firstErr error
+	for _, ip := range slices.SortedStableFunc(slices.Values(addrs), ipv4First) {
 		ln, err := net.Listen("tcp", net.JoinHostPort(ip.String(), port))
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			return ln, err
 		}
-		first = cmp.Or(first, err)
+		firstErr = cmp.Or(firstErr, err)
 	}
-	return nil, first
+	return nil, firstErr
 }
 
 // HostName returns the host name in a host:port address. It returns "" if the address is malformed,
@@ -105,8 +104,8 @@ func HostName(address string) string {
 // splitName splits a host:port address, and reports whether its host is a name.
 func splitName(address string) (host, port string, ok bool) {
 	host, port, _ = net.SplitHostPort(address)
-	_, notIP := netip.ParseAddr(host)
-	return host, port, host != "" && notIP != nil
+	_, parseErr := netip.ParseAddr(host)
+	return host, port, host != "" && parseErr != nil
 }
 
 type dialResult struct {
@@ -126,13 +125,13 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 	}
 	addrs = c.withPreferred(host, addrs)
 
-	attempts, cancel := context.WithCancel(ctx)
+	attemptCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	returned := make(chan struct{})
 	results := make(chan dialResult)
 	defer close(returned)
-	attempt := func(to string) {
-		conn, err := connect(attempts, to)
+	attempt := func(target string) {
+		conn, err := connect(attemptCtx, target)
 		select {
 		case results <- dialResult{conn: conn, err: err}:
 		case <-returned:
@@ -143,17 +142,17 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 	}
 
 	tried := map[netip.Addr]bool{}
-	var next <-chan time.Time
+	var nextAttempt <-chan time.Time
 	pending := 0 // running attempts
 	due := true  // the next attempt may start
 	for {
 		i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return !tried[a] })
 		if i >= 0 && due && ctx.Err() == nil {
-			to := net.JoinHostPort(addrs[i].String(), port)
+			target := net.JoinHostPort(addrs[i].String(), port)
 			tried[addrs[i]] = true
-			next = time.After(attemptDelay)
+			nextAttempt = time.After(attemptDelay)
 			pending++
-			go attempt(to)
+			go attempt(target)
 		}
 		if pending == 0 {
 			c.get(host, minInterval) // the name may have a new address
@@ -168,7 +167,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 			}
 			pending--
 			err = cmp.Or(err, r.err)
-		case <-next:
+		case <-nextAttempt:
 		case <-refreshed:
 			latest, _ := c.get(host, refreshInterval)
 			// Only a new address may shorten the delay after the running attempt.

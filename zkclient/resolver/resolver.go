@@ -28,6 +28,7 @@ const (
 	// notFoundRetention is how long a name keeps its addresses while DNS reports that it does not
 	// exist. Kubernetes removes the name of a pod while the pod is not ready.
 	notFoundRetention = time.Hour
+	maxNameLength     = 254 // in bytes, including a trailing dot
 	maxNames          = 256 // the least recently used name is evicted first
 )
 
@@ -75,7 +76,7 @@ func CheckHost(host string) error {
 		return nil
 	}
 	numeric := strings.Trim(host, "0123456789.") == ""
-	if len(host) > 254 || numeric || !namePattern.MatchString(host) {
+	if len(host) > maxNameLength || numeric || !namePattern.MatchString(host) {
 		return fmt.Errorf("%q is not a valid host name or IP address", host)
 	}
 	return nil
@@ -229,13 +230,13 @@ func (c *cache) storeResult(host string, e *entry, addrs []netip.Addr, err error
 // success if one of the A and AAAA queries has failed. The cached addresses of a missing family
 // therefore remain, with the lowest preference, for notFoundRetention.
 func (e *entry) updateAddrs(addrs []netip.Addr) {
-	missing := slices.DeleteFunc(slices.Clone(e.Addrs), func(old netip.Addr) bool {
+	otherFamily := slices.DeleteFunc(slices.Clone(e.Addrs), func(old netip.Addr) bool {
 		return slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == old.Is4() })
 	})
-	if len(missing) == 0 || time.Since(e.complete) > notFoundRetention {
-		missing = nil
+	if len(otherFamily) == 0 || time.Since(e.complete) > notFoundRetention {
+		otherFamily = nil
 		e.complete = e.checked
 	}
-	e.Addrs = slices.Concat(addrs, missing)
+	e.Addrs = slices.Concat(addrs, otherFamily)
 	e.resolved = e.checked
 }

@@ -77,6 +77,7 @@ func lookupHedged(ctx context.Context, host string, primary lookupFunc, hedges f
 	return r.Addrs, r.Err
 }
 
+// lookupWith returns a lookup that uses r. It converts IPv4-mapped IPv6 addresses to IPv4.
 func lookupWith(r *net.Resolver, network string) lookupFunc {
 	return func(ctx context.Context, host string) ([]netip.Addr, error) {
 		addrs, err := r.LookupNetIP(ctx, network, host)

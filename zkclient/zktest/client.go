@@ -21,7 +21,7 @@ func EncodeConnect(r wire.ConnectRequest) []byte {
 // DecodeConnectResponse decodes the reply to a connect request.
 func DecodeConnectResponse(packet []byte) (wire.ConnectResponse, error) {
 	d := wire.NewDecoder(packet)
-	d.Int32()
+	d.Int32() // skip the protocol version
 	r := wire.ConnectResponse{TimeoutMillis: d.Int32(), SessionID: d.Int64(), Password: d.Buffer()}
 	r.HasReadOnly = d.Err() == nil && d.Len() > 0
 	return r, d.Err()

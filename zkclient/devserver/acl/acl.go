@@ -45,6 +45,7 @@ func Allowed(rules []wire.ACL, ids []ID, perm int32) bool {
 	return false
 }
 
+// matches reports whether a rule names the identity. An "ip" rule matches every address in its prefix.
 func matches(rule wire.ACL, id ID) bool {
 	if rule.Scheme != id.Scheme {
 		return false
@@ -131,13 +132,13 @@ func Masked(rules []wire.ACL) []wire.ACL {
 
 // parseIP parses an IPv4 address with an optional prefix length.
 func parseIP(expression string) (netip.Prefix, bool) {
-	address, bitsText, ranged := strings.Cut(expression, "/")
+	address, bitsText, hasPrefix := strings.Cut(expression, "/")
 	addr, err := netip.ParseAddr(address)
 	if err != nil || !addr.Is4() {
 		return netip.Prefix{}, false
 	}
 	bits := 32
-	if ranged {
+	if hasPrefix {
 		bits, err = strconv.Atoi(bitsText)
 		if err != nil || bits < 0 || bits > 32 {
 			return netip.Prefix{}, false

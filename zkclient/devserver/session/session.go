@@ -31,6 +31,7 @@ type Session struct {
 // Touch records activity from the client. It is safe for concurrent use.
 func (s *Session) Touch(now time.Time) { s.lastActive.Store(int64(now.Sub(s.base))) }
 
+// expiry returns the session's deadline in nanoseconds since base.
 func (s *Session) expiry() int64 { return s.lastActive.Load() + int64(s.Timeout) }
 
 // CheckPassword reports whether password matches the session's password. The comparison takes
@@ -95,7 +96,8 @@ func (t *Tracker) Next() (at time.Time, ok bool) {
 // inactivity.
 func (t *Tracker) ExtendDeadlines(by time.Duration, now time.Time) {
 	for _, s := range t.sessions {
-		heard := s.lastActive.Load()
-		s.lastActive.CompareAndSwap(heard, min(heard+int64(by), int64(now.Sub(t.base))))
+		lastActive := s.lastActive.Load()
+		extended := min(lastActive+int64(by), int64(now.Sub(t.base)))
+		s.lastActive.CompareAndSwap(lastActive, extended) // a concurrent Touch takes precedence
 	}
 }

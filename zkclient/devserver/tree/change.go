@@ -64,7 +64,10 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 	case SetACL:
 		n.ACL = c.ACL
 		n.Aversion = nextVersion(n.Aversion)
-		return func() { n.ACL, n.Aversion = old.ACL, old.Aversion }, nil
+		return func() {
+			n.ACL = old.ACL
+			n.Aversion = old.Aversion
+		}, nil
 	}
 	return nil, fmt.Errorf("%w: unknown kind %d", ErrInapplicable, c.Kind)
 }
@@ -79,6 +82,7 @@ func nextVersion(v int32) int32 {
 	return v
 }
 
+// applyCreate inserts a znode and updates its parent. It returns the function that undoes the change.
 func (t *Tree) applyCreate(c Change, zxid, now int64) (func(), error) {
 	if !ValidPath(c.Path) || t.nodes[c.Path] != nil {
 		return nil, fmt.Errorf("%w: cannot create %q: the path exists or is invalid", ErrInapplicable, c.Path)
@@ -100,18 +104,19 @@ func (t *Tree) applyCreate(c Change, zxid, now int64) (func(), error) {
 		Ctime: now,
 		Mtime: now,
 	}
-	creates := parent.Creates
-	pzxid := parent.Pzxid
+	oldCreates := parent.Creates
+	oldPzxid := parent.Pzxid
 	t.insertNode(c.Path, n)
 	parent.Creates++
 	parent.Pzxid = zxid
 	return func() {
 		t.removeNode(c.Path, n)
-		parent.Creates = creates
-		parent.Pzxid = pzxid
+		parent.Creates = oldCreates
+		parent.Pzxid = oldPzxid
 	}, nil
 }
 
+// applyDelete removes a znode and updates its parent. It returns the function that undoes the change.
 func (t *Tree) applyDelete(c Change, zxid int64) (func(), error) {
 	n := t.nodes[c.Path]
 	if n == nil || Reserved(c.Path) || len(n.children) > 0 {
@@ -120,12 +125,12 @@ func (t *Tree) applyDelete(c Change, zxid int64) (func(), error) {
 	parentPath, _ := Split(c.Path)
 	t.touched[parentPath] = struct{}{}
 	parent := t.nodes[parentPath]
-	pzxid := parent.Pzxid
+	oldPzxid := parent.Pzxid
 	t.removeNode(c.Path, n)
 	parent.Pzxid = zxid
 	return func() {
 		t.insertNode(c.Path, n)
-		parent.Pzxid = pzxid
+		parent.Pzxid = oldPzxid
 	}, nil
 }
 

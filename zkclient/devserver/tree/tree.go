@@ -25,13 +25,15 @@ type Node struct {
 
 // Stat returns the znode's metadata.
 func (n *Node) Stat() wire.Stat {
+	// Cversion counts the creations and the deletions of children.
+	deletes := n.Creates - int32(len(n.children))
 	return wire.Stat{
 		Czxid:          n.Czxid,
 		Mzxid:          n.Mzxid,
 		Ctime:          n.Ctime,
 		Mtime:          n.Mtime,
 		Version:        n.Version,
-		Cversion:       n.Creates*2 - int32(len(n.children)),
+		Cversion:       n.Creates + deletes,
 		Aversion:       n.Aversion,
 		EphemeralOwner: n.Owner,
 		DataLength:     int32(len(n.Data)),
@@ -57,8 +59,9 @@ type Tree struct {
 // New returns a tree that holds only the reserved znodes.
 func New() *Tree {
 	t := &Tree{nodes: map[string]*Node{}, ephemerals: map[int64]map[string]struct{}{}, touched: map[string]struct{}{}}
+	const allPermissions = wire.PermRead | wire.PermWrite | wire.PermCreate | wire.PermDelete | wire.PermAdmin
 	for _, path := range []string{Root, System, SystemCfg, Quota} {
-		world := []wire.ACL{{Perms: 31, Scheme: "world", ID: "anyone"}}
+		world := []wire.ACL{{Perms: allPermissions, Scheme: "world", ID: "anyone"}}
 		n := &Node{Data: []byte{}, ACL: world}
 		if path == SystemCfg {
 			n.ACL = []wire.ACL{{Perms: wire.PermRead, Scheme: "world", ID: "anyone"}}

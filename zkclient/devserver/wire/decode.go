@@ -13,6 +13,9 @@ var (
 	ErrLength = errors.New("invalid field length in record")
 )
 
+// nullLength is the length that encodes a null string, buffer or vector.
+const nullLength = -1
+
 // Decoder reads jute fields from one packet. After the first error, all reads return zero values,
 // so a caller can read a whole record and check Err once. The decoder checks each length against
 // the remaining bytes before it allocates memory.
@@ -91,12 +94,14 @@ func (d *Decoder) String() string {
 	return string(field)
 }
 
+// readVariable reads a length-prefixed field without copying it. ok is false for null and after an
+// error.
 func (d *Decoder) readVariable() (field []byte, ok bool) {
 	n := d.Int32()
-	if d.err != nil || n == -1 {
+	if d.err != nil || n == nullLength {
 		return nil, false
 	}
-	if n < -1 || int(n) > len(d.rest) {
+	if n < 0 || int(n) > len(d.rest) {
 		d.fail(ErrLength)
 		return nil, false
 	}
@@ -106,10 +111,10 @@ func (d *Decoder) readVariable() (field []byte, ok bool) {
 // readCount reads the length of a vector whose items take at least itemMin bytes each.
 func (d *Decoder) readCount(itemMin int) int {
 	n := d.Int32()
-	if d.err != nil || n == -1 {
+	if d.err != nil || n == nullLength {
 		return 0
 	}
-	if n < -1 || int(n) > len(d.rest)/itemMin {
+	if n < 0 || int(n) > len(d.rest)/itemMin {
 		d.fail(ErrLength)
 		return 0
 	}
@@ -118,7 +123,8 @@ func (d *Decoder) readCount(itemMin int) int {
 
 // Strings reads a vector of strings.
 func (d *Decoder) Strings() []string {
-	n := d.readCount(4)
+	const minStringSize = 4 // the length prefix
+	n := d.readCount(minStringSize)
 	items := make([]string, 0, n)
 	for range n {
 		items = append(items, d.String())
@@ -128,7 +134,8 @@ func (d *Decoder) Strings() []string {
 
 // ACLs reads a vector of access rules.
 func (d *Decoder) ACLs() []ACL {
-	n := d.readCount(12)
+	const minACLSize = 12 // the permissions and two length prefixes
+	n := d.readCount(minACLSize)
 	items := make([]ACL, 0, n)
 	for range n {
 		items = append(items, ACL{Perms: d.Int32(), Scheme: d.String(), ID: d.String()})

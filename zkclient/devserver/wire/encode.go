@@ -28,7 +28,7 @@ func (e *Encoder) Bool(v bool) {
 // Buffer appends a byte string. It encodes nil as null.
 func (e *Encoder) Buffer(v []byte) {
 	if v == nil {
-		e.Int32(-1)
+		e.Int32(nullLength)
 		return
 	}
 	e.Int32(int32(len(v)))

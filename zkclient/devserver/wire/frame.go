@@ -32,9 +32,11 @@ func ReadFrame(r io.Reader) ([]byte, error) {
 		return nil, &FrameLengthError{Prefix: prefix}
 	}
 	var buf bytes.Buffer // grows as data arrives, so that a length prefix alone allocates little memory
-	if _, err := io.CopyN(&buf, r, int64(n)); err == io.EOF {
+	_, err := io.CopyN(&buf, r, int64(n))
+	if err == io.EOF {
 		return nil, io.ErrUnexpectedEOF
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	return buf.Bytes(), nil

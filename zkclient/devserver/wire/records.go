@@ -61,12 +61,12 @@ type ConnectResponse struct {
 // Encode returns the packet of a connect response.
 func (r ConnectResponse) Encode() []byte {
 	var e Encoder
-	e.Int32(0)
+	e.Int32(0) // protocol version
 	e.Int32(r.TimeoutMillis)
 	e.Int64(r.SessionID)
 	e.Buffer(r.Password)
 	if r.HasReadOnly {
-		e.Bool(false)
+		e.Bool(false) // the server is not read-only
 	}
 	return e.Bytes()
 }
@@ -136,8 +136,8 @@ var EndMulti = MultiHeader{Op: OpError, Done: true, Err: -1}
 func Notification(event EventType, path string) []byte {
 	var e Encoder
 	e.Int32(XidNotification)
-	e.Int64(-1)
-	e.Int32(0)
+	e.Int64(-1) // an event has no zxid
+	e.Int32(0)  // error code
 	e.Int32(int32(event))
 	e.Int32(StateSyncConnected)
 	e.String(path)

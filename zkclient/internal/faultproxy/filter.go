@@ -88,6 +88,7 @@ type conn struct {
 	reply     bytes.Reader // unread part of the current reply
 }
 
+// Write forwards p unchanged, and shows each complete request after the handshake to the filter.
 func (c *conn) Write(p []byte) (int, error) {
 	c.requests = append(c.requests, p...)
 	for {
@@ -103,6 +104,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	}
 }
 
+// Read returns the server's frames. It fails instead of returning the reply to drop.
 func (c *conn) Read(p []byte) (int, error) {
 	if c.reply.Len() == 0 {
 		frame, err := readFrame(c.Conn)
