@@ -2,8 +2,10 @@ package queuecmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -68,17 +70,8 @@ declares cannot be deleted.`,
 		Example: "  baton queue delete orders.old\n  baton queue delete orders.old --dry-run",
 		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 			result := bulkResult{Queue: queueName(args[0])}
-			// If the lookup fails, q is zero and the command continues.
-			q, err := findQueue(cmd.Context(), admin, result.Queue)
-			if err == nil && q.Declared { // fail before the purge
-				return fmt.Errorf(
-					"cannot delete queue %q, because the configuration declares it: remove it from \"declare\" on all nodes first, or empty it with baton queue purge",
-					result.Queue)
-			}
-			if q.Subscription != "" {
-				return fmt.Errorf(
-					"cannot delete queue %q, because it belongs to a durable subscription: use baton subscription delete, or empty it with baton queue purge",
-					result.Queue)
+			if err := checkDeletable(cmd.Context(), admin, result.Queue); err != nil {
+				return err
 			}
 
 			filter := adminapi.ScheduleFilter{Queue: result.Queue}
@@ -113,4 +106,27 @@ declares cannot be deleted.`,
 	cli.AddConfirmFlags(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// checkDeletable returns an error if the leader would refuse to delete a queue after it has been purged,
+// or if that is unknown. A missing queue passes, because it may have scheduled messages.
+func checkDeletable(ctx context.Context, admin *adminapi.Client, name string) error {
+	queues, err := admin.Queues(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(queues, func(q adminapi.Queue) bool { return q.Name == name })
+	switch {
+	case i < 0:
+		return nil
+	case queues[i].Declared:
+		return fmt.Errorf(
+			"cannot delete queue %q, because the configuration declares it: remove it from \"declare\" on all nodes first, or empty it with baton queue purge",
+			name)
+	case queues[i].Subscription != "":
+		return fmt.Errorf(
+			"cannot delete queue %q, because it belongs to a durable subscription: use baton subscription delete, or empty it with baton queue purge",
+			name)
+	}
+	return nil
 }
