@@ -159,6 +159,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	if err != nil {
 		return nil, cli.UsageError("--%s: %w", flag, err)
 	}
+	cfg.Login = cmp.Or(f.Login, cfg.Login)
 	switch {
 	case flag == "to" && f.PasscodeFile != "":
 		cfg.Passcode, err = cli.ReadSecret("to-passcode-file", f.PasscodeFile)
@@ -200,7 +201,6 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	cfg.Resend = f.resend
 	cfg.Shovel = f.shovel
 	cfg.OnRetry = f.onRetry
-	cfg.Login = cmp.Or(f.Login, cfg.Login)
 	cfg.LoginHint = loginHint("")
 	if flag == "to" {
 		cfg.LoginHint = loginHint("to-")
