@@ -20,13 +20,13 @@ func (m *Model) saveReport() tea.Cmd {
 		from = s.Events[0].At
 	}
 	r := report.New(s, s.Events, from)
-	js, err := json.MarshalIndent(r, "", "  ")
+	encoded, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return m.ctx.Status.Error("cannot export the report: " + err.Error())
 	}
 	return m.ctx.Save("report-"+s.At.Format("20060102-150405"),
 		page.File{Ext: "md", Content: []byte(r.Markdown())},
-		page.File{Ext: "json", Content: append(js, '\n')},
+		page.File{Ext: "json", Content: append(encoded, '\n')},
 		page.File{Ext: "svg", Content: m.renderSVG()})
 }
 
@@ -37,6 +37,7 @@ func (m *Model) saveScreenshot() tea.Cmd {
 }
 
 // renderSVG draws the screen in color, without dialogs and the status message.
+// It changes m.ctx for the drawing and then restores it.
 func (m *Model) renderSVG() []byte {
 	saved := *m.ctx
 	defer func() { *m.ctx = saved }()

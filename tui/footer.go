@@ -95,21 +95,22 @@ func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 func (m *Model) footerButtons() (hints []button) {
 	local := m.router.localKeys()
 	global := m.activeKeys(nil)
-	helpAndQuit, others := global[:2], global[2:]
+	helpAndQuit, others := global[:2], global[2:] // activeKeys returns help and quit first
 
-	space := m.w
+	widthLeft := m.w
 	for i, b := range slices.Concat(helpAndQuit, local, others) {
 		if !b.InFooter || m.ctx.DisabledReason(b) != "" {
 			continue
 		}
 		isLocal := i >= len(helpAndQuit) && i < len(helpAndQuit)+len(local)
-		if _, overridden := local.Find(b.Keys[0]); overridden && !isLocal {
+		_, overridden := local.Find(b.Keys[0])
+		if overridden && !isLocal {
 			continue
 		}
 		label := m.ctx.Theme.Paint(style.Dim, cmp.Or(b.FooterLabel, b.Label))
 		text := " " + b.Key() + " " + label + " "
-		space -= component.Width(text)
-		if space <= 0 {
+		widthLeft -= component.Width(text)
+		if widthLeft <= 0 {
 			break
 		}
 		hints = append(hints, button{text: text, binding: b})
@@ -121,15 +122,17 @@ func (m *Model) footerButtons() (hints []button) {
 // short names, and then only the name of the current screen.
 func tabButtons(r *router) (tabs []button) {
 	t, keys := r.ctx.Theme, r.screenKeys()
-	for _, form := range []struct {
-		gap           string
-		short, digits bool
+	widestFirst := []struct {
+		gap    string // text after each tab
+		short  bool   // use the short names
+		digits bool   // show only the numbers of the other screens
 	}{
 		{gap: " "},
 		{},
 		{short: true},
 		{digits: true},
-	} {
+	}
+	for _, form := range widestFirst {
 		tabs = tabs[:0]
 		for i, b := range keys {
 			name := b.Label

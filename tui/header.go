@@ -33,17 +33,17 @@ func (m *Model) renderHeader() string {
 	}
 	unusual := describeUnusual(t, s)
 	title := m.router.currentState().Title
-	rates, rate := formatRates(m.ctx.Frame)
+	bothRates, inRate := formatRates(m.ctx.Frame)
 	clock := t.Paint(style.Dim, s.At.Format(time.TimeOnly))
 	playback := m.playback.Badge()
 
 	left := func(parts ...string) string { return " " + joinParts(parts) + "  " }
 	right := func(parts ...string) string { return joinParts(append(parts, playback)) + " " }
 	longestFirst := [][2]string{
-		{left(product, name, mode, health, replicas, unusual, title), right(rates, clock)},
-		{left(product, name, mode, health, replicas, unusual), right(rates, clock)},
-		{left(product, name, mode, health, replicas, unusual), right(rate, clock)},
-		{left(product, name, mode, health, replicas), right(rate, clock)},
+		{left(product, name, mode, health, replicas, unusual, title), right(bothRates, clock)},
+		{left(product, name, mode, health, replicas, unusual), right(bothRates, clock)},
+		{left(product, name, mode, health, replicas, unusual), right(inRate, clock)},
+		{left(product, name, mode, health, replicas), right(inRate, clock)},
 		{left(product, name, mode, health, replicas), right(clock)},
 		{left(name, mode, health, replicas), right(clock)},
 		{left(name, mode, health, replicas), playback},

@@ -40,8 +40,9 @@ func (h *Hub) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 		}
 		h.mu.Unlock()
 		if h.SSHInfo != nil {
-			own := *s
-			own.SSH, s = h.SSHInfo(), &own
+			withSSH := *s // the viewers share s and must not see the connection details
+			withSSH.SSH = h.SSHInfo()
+			s = &withSSH
 		}
 		publish(s)
 	})
@@ -139,9 +140,9 @@ func (v *Viewer) filter(s *data.Snapshot) *data.Snapshot {
 	if s == nil || v.FilterLesson == nil {
 		return s
 	}
-	own := *s
-	own.Lesson = v.FilterLesson(s.Lesson)
-	return &own
+	filtered := *s
+	filtered.Lesson = v.FilterLesson(s.Lesson)
+	return &filtered
 }
 
 // ErrViewer is returned for every action of a [Viewer].

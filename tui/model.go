@@ -145,12 +145,12 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // fitBody gives the current screen the rows that the open dialog or the next action of a problem leaves.
 func (m *Model) fitBody() {
-	full := bodyHeight(m.h) - len(m.router.renderRemedy(m.h))
-	m.ctx.H = full
-	if box := m.ctx.Dialogs.View(); box != nil {
-		m.ctx.H = max(0, min(full, m.h-2-len(box)))
+	fullHeight := bodyHeight(m.h) - len(m.router.renderRemedy(m.h))
+	m.ctx.H = fullHeight
+	if dialogLines := m.ctx.Dialogs.View(); dialogLines != nil {
+		m.ctx.H = max(0, min(fullHeight, m.h-2-len(dialogLines)))
 	}
-	m.ctx.DialogRows = full - m.ctx.H
+	m.ctx.DialogRows = fullHeight - m.ctx.H
 }
 
 // broadcast delivers msg to every component and screen. Each one ignores unknown message types.
@@ -212,7 +212,7 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 		if done {
 			m.filter = nil
 		}
-		if key == "enter" {
+		if key == "enter" { // the screen already has the text
 			return nil
 		}
 		return m.router.sendToCurrent(page.FilterMsg(text))
@@ -221,7 +221,8 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 	case top != nil:
 		return top.HandleKey(&m.ctx.Dialogs, msg)
 	}
-	if b, ok := slices.Concat(m.router.localKeys(), m.activeKeys(nil)).Find(key); ok {
+	bindings := slices.Concat(m.router.localKeys(), m.activeKeys(nil))
+	if b, ok := bindings.Find(key); ok {
 		return m.ctx.Run(b)
 	}
 	return m.ctx.Status.Info(unboundKeyHint(key, len(m.router.screens), m.menu.Offers))
@@ -253,7 +254,7 @@ func (m *Model) handleClick(x, y int) tea.Cmd {
 	if y == m.h-2 && m.h >= tabBarHeight {
 		return clickButton(m.ctx, tabButtons(m.router), x)
 	}
-	click := page.ClickMsg{X: x, Y: y - 1, Repeat: m.clicked}
+	click := page.ClickMsg{X: x, Y: y - 1, Repeat: m.clicked} // the screen starts below the header
 	m.clicked = true
 	return m.router.sendToCurrent(click)
 }
@@ -329,22 +330,22 @@ func (m *Model) renderLines() []string {
 		status := t.Paint(style.Accent, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis
 		return []string{title, "", "  " + status + "  (press q to quit)"}
 	}
-	box := m.ctx.Dialogs.View()
+	dialogLines := m.ctx.Dialogs.View()
 	if m.w < minWidth || m.h < minHeight {
-		if box != nil {
-			return box
+		if dialogLines != nil {
+			return dialogLines
 		}
 		return []string{summaryLine(m.ctx.Frame)}
 	}
 
 	lines := make([]string, m.h)
 	lines[0] = m.renderHeader()
-	if box == nil || m.ctx.H >= minRowsAboveDialog {
+	if dialogLines == nil || m.ctx.H >= minRowsAboveDialog {
 		copy(lines[1:m.h-1], strings.Split(m.router.currentPage().View(), "\n"))
 	}
-	if box != nil {
+	if dialogLines != nil {
 		lines[m.h-1] = m.footerNotice()
-		copy(lines[max(0, m.h-1-len(box)):], box)
+		copy(lines[max(0, m.h-1-len(dialogLines)):], dialogLines)
 		return lines
 	}
 	lines[m.h-1] = m.renderFooter()

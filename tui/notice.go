@@ -27,6 +27,8 @@ func (n Notices) Post(notice Notice) {
 	}
 }
 
+// showNotice shows a notice in the status line. If the notice has a link, it also ends playback and opens
+// the link.
 func (m *Model) showNotice(n Notice) (cmd tea.Cmd) {
 	if n.Link.Screen != "" && m.ctx.Live != nil {
 		cmd = tea.Batch(m.playback.GoLive(), m.ctx.Open(n.Link))

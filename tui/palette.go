@@ -49,10 +49,10 @@ func linkEntry(ctx *page.Context, kind dialog.EntryKind, name, help string, l pa
 // viewEntries returns an entry for each screen and each of its nouns. For a query of the form
 // "NOUN NAME", it also returns an entry that opens the view with the named object selected.
 func viewEntries(r *router, query string) []dialog.Entry {
-	first, item, _ := strings.Cut(query, " ")
-	first = strings.ToLower(first)
+	firstWord, item, _ := strings.Cut(query, " ")
+	firstWord = strings.ToLower(firstWord)
 	item = strings.TrimSpace(item)
-	phrase := first + "-" + strings.ToLower(item)
+	phrase := firstWord + "-" + strings.ToLower(item)
 
 	var screens, nouns []dialog.Entry
 	for i, b := range r.screenKeys() {
@@ -73,7 +73,7 @@ func viewEntries(r *router, query string) []dialog.Entry {
 				e.Aliases = []string{strings.ReplaceAll(noun, "-", " "), strings.ReplaceAll(noun, "-", "")}
 				nouns = append(nouns, e)
 			}
-			if namesObject && dialog.IsNoun(first, noun) {
+			if namesObject && dialog.IsNoun(firstWord, noun) {
 				link.Item = item
 				nouns = append(nouns, linkEntry(r.ctx, dialog.ObjectEntry, query, s.Name+" screen", link))
 			}

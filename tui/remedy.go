@@ -43,7 +43,8 @@ func (r *router) renderRemedy(h int) []string {
 	if r.problem == nil || h < tabBarHeight || ctx.W < minWidth {
 		return nil
 	}
-	t, w := ctx.Theme, ctx.W-4
+	t := ctx.Theme
+	w := ctx.W - 4 // width inside the padded box
 	label := component.CutMiddle(r.problem.Label, w/2, t.Glyphs.Ellipsis)
 	p := r.openProblem()
 	if p == nil {

@@ -44,6 +44,7 @@ func newRouter(ctx *page.Context, screens []page.Screen) *router {
 
 func (r *router) currentPage() page.Page { return r.pages[r.current] }
 
+// setCurrent shows screen i and closes the open problem.
 func (r *router) setCurrent(i int) {
 	r.current = i
 	r.ctx.Screen = r.screens[i].Name
@@ -96,12 +97,13 @@ func (r *router) openLink(l page.Link) tea.Cmd {
 	if l.Disabled != "" {
 		return r.ctx.Status.Info(l.Disabled)
 	}
-	trail := append(r.history[max(0, len(r.history)-maxHistory+1):], r.current)
+	kept := r.history[max(0, len(r.history)-maxHistory+1):]
+	history := append(kept, r.current) // showScreen clears r.history
 	r.showScreen(l.Screen)
-	if r.ctx.Screen != l.Screen {
+	if r.ctx.Screen != l.Screen { // no screen has that name
 		return nil
 	}
-	r.history = trail
+	r.history = history
 	r.problem = l.Problem
 	return r.sendToCurrent(page.OpenMsg(l))
 }

@@ -145,7 +145,7 @@ func Run(ctx context.Context, cfg Config) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	saved, _ := term.GetState(cfg.In.Fd())
+	terminalState, _ := term.GetState(cfg.In.Fd())
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
 	options := []tea.ProgramOption{
 		tea.WithAltScreen(), tea.WithFPS(20), tea.WithoutSignalHandler(), tea.WithOutput(syncWriter{cfg.Out, cfg.Out.Fd()}),
@@ -155,14 +155,15 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	model := newModel(ctx, cfg, screens)
 	c.program = terminal.NewProgram(model, cfg.In, options...)
-	stops := make(chan os.Signal, 4)
-	signal.Notify(stops, syscall.SIGTSTP, syscall.SIGCONT)
-	defer signal.Stop(stops)
-	c.startGoroutine(func() { model.suspension.runSignals(ctx, stops, c.program.Send) })
-	err := c.waitForExit(ctx, signals, c.startProgram(ctx))
+	jobControlSignals := make(chan os.Signal, 4)
+	signal.Notify(jobControlSignals, syscall.SIGTSTP, syscall.SIGCONT)
+	defer signal.Stop(jobControlSignals)
+	c.startGoroutine(func() { model.suspension.runSignals(ctx, jobControlSignals, c.program.Send) })
+	ended := c.startProgram(ctx)
+	err := c.waitForExit(ctx, signals, ended)
 	cancel()
-	if errors.Is(err, ErrStalled) && saved != nil {
-		_ = term.Restore(cfg.In.Fd(), saved) // restoring the terminal modes needs no output
+	if errors.Is(err, ErrStalled) && terminalState != nil {
+		_ = term.Restore(cfg.In.Fd(), terminalState) // restoring the terminal modes needs no output
 	}
 	c.waitForGoroutines()
 	return err
@@ -252,8 +253,9 @@ func (c *console) startGoroutine(f func()) {
 	})
 }
 
+// reportError records the first error of a background goroutine, and makes waitForExit stop the program.
 func (c *console) reportError(err error) {
-	// Let waitForExit stop the program, because Kill races with Bubble Tea's input reader.
+	// Do not call Kill here, because it races with Bubble Tea's input reader.
 	if c.err.CompareAndSwap(nil, &err) {
 		c.failed <- struct{}{}
 	}
@@ -331,7 +333,8 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 		}
 	})
 
-	err := c.waitForExit(ctx, nil, c.startProgram(ctx))
+	ended := c.startProgram(ctx)
+	err := c.waitForExit(ctx, nil, ended)
 	cancel()
 	c.waitForGoroutines()
 	if errors.Is(err, tea.ErrProgramKilled) || errors.Is(err, context.Canceled) {

@@ -26,7 +26,10 @@ type suspendMsg struct{}
 // resume it.
 func (s *suspension) requestStop() bool {
 	session, err := unix.Getsid(0)
-	return err == nil && session != unix.Getpgrp() && s.stopPending.CompareAndSwap(false, true)
+	if err != nil || session == unix.Getpgrp() {
+		return false
+	}
+	return s.stopPending.CompareAndSwap(false, true)
 }
 
 // Run stops the process group and returns after SIGCONT. It returns immediately if no stop is

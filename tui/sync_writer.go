@@ -24,7 +24,8 @@ func (o syncWriter) Write(b []byte) (int, error) {
 	if len(b) < minFrameBytes {
 		return o.File.Write(b)
 	}
-	framed := slices.Concat([]byte("\x1b[?2026h"), b, []byte("\x1b[?2026l"))
+	const beginUpdate, endUpdate = "\x1b[?2026h", "\x1b[?2026l"
+	framed := slices.Concat([]byte(beginUpdate), b, []byte(endUpdate))
 	if _, err := o.File.Write(framed); err != nil {
 		return 0, err
 	}

@@ -296,13 +296,15 @@ func (m *Menu) Update(msg tea.Msg) tea.Cmd {
 			return m.ctx.Status.Error(msg.err.Error())
 		}
 		text := msg.String() + ": done in " + textfmt.Duration(msg.took)
-		if v, ok := data.VerbByName(msg.action); ok && m.ctx.Launched {
-			m.recordAction(v, msg.target)
+		verb, known := data.VerbByName(msg.action)
+		if known && m.ctx.Launched {
+			m.recordAction(verb, msg.target)
 		}
-		if n := len(m.undo); n > 0 {
-			next := m.undo[n-1].String()
-			if m.undo[n-1].target == msg.target {
-				next = m.undo[n-1].action
+		if len(m.undo) > 0 {
+			last := m.undo[len(m.undo)-1]
+			next := last.String()
+			if last.target == msg.target { // the text already names the target
+				next = last.action
 			}
 			text += "   " + undoKey + " undo (" + next + ")"
 		}

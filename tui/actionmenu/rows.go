@@ -117,6 +117,7 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 	default:
 		// The key of an action works on both levels. The key of an unavailable action shows the reason.
 		rows := m.allRows()
+		// These rows come last, so they match only the demo actions that this cluster lacks.
 		for _, v := range data.Verbs() {
 			rows = append(rows, row{Binding: keymap.Binding{
 				Keys:     []string{v.Key},
@@ -138,27 +139,28 @@ func (m *Menu) handleCursorKey(s *dialog.Stack, key string) tea.Cmd {
 	if len(rows) == 0 {
 		return nil
 	}
-	at := m.cursorIn(rows)
+	cursor := m.cursorIn(rows)
 	switch key {
 	case "up":
-		at = max(0, at-1)
+		cursor = max(0, cursor-1)
 	case "down":
-		at = min(at+1, len(rows)-1)
+		cursor = min(cursor+1, len(rows)-1)
 	case "pgdown":
-		at = startOfGroup(rows, at, 1)
+		cursor = startOfGroup(rows, cursor, 1)
 	case "pgup":
-		at = startOfGroup(rows, at, -1)
+		cursor = startOfGroup(rows, cursor, -1)
 	case "enter":
-		return m.runRow(s, rows[at])
+		return m.runRow(s, rows[cursor])
 	case "y":
-		if v := rows[at].verb; v != nil {
+		if v := rows[cursor].verb; v != nil {
 			return m.ctx.Copy("the command", v.Command(m.cli, m.target, m.ctx.Live.Leader))
 		}
 	}
-	m.selected = rows[at].Key()
+	m.selected = rows[cursor].Key()
 	return nil
 }
 
+// runRow runs the binding of a row. It first closes the menu if the row belongs to a screen.
 func (m *Menu) runRow(s *dialog.Stack, r row) tea.Cmd {
 	if r.Scope == keymap.Menu {
 		s.Pop()

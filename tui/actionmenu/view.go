@@ -41,9 +41,10 @@ func (m *Menu) View(a dialog.Area) []string {
 		lines = []string{groupsLine(t, rows, cursor)}
 	}
 	visible := max(1, height-4-len(lines)) // the borders, the detail line and the line above it
-	group := slices.IndexFunc(rows, func(r row) bool { return r.Topic == selected.Topic })
-	from := max(component.Scroll(cursor, visible, len(rows)), min(group, len(rows)-visible))
-	for i := from; i < from+visible; i++ {
+	groupStart := slices.IndexFunc(rows, func(r row) bool { return r.Topic == selected.Topic })
+	// Scroll the selected group to the top, or further if the cursor would be hidden.
+	firstRow := max(component.Scroll(cursor, visible, len(rows)), min(groupStart, len(rows)-visible))
+	for i := firstRow; i < firstRow+visible; i++ {
 		line := ""
 		if i < len(rows) {
 			line = rowLine(t, rows[i], i == cursor)
@@ -54,7 +55,7 @@ func (m *Menu) View(a dialog.Area) []string {
 		lines = append(lines, line)
 	}
 	more := ""
-	if from+visible < len(rows) {
+	if firstRow+visible < len(rows) {
 		more = t.Paint(style.Dim, "  ↓ more")
 	}
 	lines = append(lines, more, t.Paint(style.Dim, "  "+m.detail(selected)))
@@ -115,7 +116,7 @@ func groupsLine(t style.Theme, rows []row, cursor int) string {
 // it omits those that are farthest from the selected one.
 func targetsLine(t style.Theme, s *data.Snapshot, target string, w int) string {
 	ids := s.Targets()
-	at := max(0, slices.Index(ids, target))
+	selected := max(0, slices.Index(ids, target))
 	var labels []string
 	for _, id := range ids {
 		labels = append(labels, targetLabel(t, s, id, id == target))
@@ -126,9 +127,9 @@ func targetsLine(t style.Theme, s *data.Snapshot, target string, w int) string {
 		switch {
 		case component.Width(line) <= w || len(labels) <= 1:
 			return line
-		case 2*at >= len(labels):
+		case 2*selected >= len(labels): // the selected target is in the right half
 			labels = labels[1:]
-			at--
+			selected--
 			before = t.Glyphs.Left + " "
 		default:
 			labels = labels[:len(labels)-1]

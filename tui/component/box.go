@@ -8,12 +8,12 @@ import (
 
 // Box is a border with a title in its top edge and a footer in its bottom edge.
 type Box struct {
-	Title  string // text in the top edge; may contain color sequences
-	Right  string // text at the right end of the top edge
-	Footer string // text at the right end of the bottom edge
-	Focus  bool   // draw the border in the accent color, with a focus marker
-	Pad    bool   // leave one blank column inside each side of the border
-	Alarm  style.Role
+	Title  string     // text in the top edge; may contain color sequences
+	Right  string     // text at the right end of the top edge
+	Footer string     // text at the right end of the bottom edge
+	Focus  bool       // draw the border in the accent color, with a focus marker
+	Pad    bool       // leave one blank column inside each side of the border
+	Alarm  style.Role // color of the border, unless it is style.Text; overrides Focus
 }
 
 // Inner returns the width available for content in a box that is w cells wide.
@@ -40,7 +40,7 @@ func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 	inner := w - 2
 	out := make([]string, 0, h)
 	out = append(out, b.renderTop(t, edge, role, inner))
-	v := t.Paint(role, edge.V)
+	side := t.Paint(role, edge.V)
 	for i := range h - 2 {
 		line := ""
 		if i < len(lines) {
@@ -49,7 +49,7 @@ func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 		if b.Pad {
 			line = " " + Pad(line, inner-2) + " "
 		}
-		out = append(out, v+Pad(line, inner)+v)
+		out = append(out, side+Pad(line, inner)+side)
 	}
 	return append(out, b.renderBottom(t, edge, role, inner))
 }
@@ -67,12 +67,14 @@ func (b Box) renderTop(t style.Theme, border style.Border, role style.Role, inne
 	}
 
 	leftCorner := t.Paint(role, border.TL+border.H)
-	rest := inner - 3 - titleWidth
-	if b.Right == "" || titleWidth+Width(b.Right)+7 > inner {
+	const labelMargin = 3 // one border cell, and a space on each side of a label
+	rest := inner - labelMargin - titleWidth
+	rightFits := rest-Width(b.Right)-labelMargin >= 1
+	if b.Right == "" || !rightFits {
 		rule := t.Paint(role, repeat(border.H, rest)+border.TR)
 		return leftCorner + " " + title + " " + rule
 	}
-	rule := t.Paint(role, repeat(border.H, rest-Width(b.Right)-3))
+	rule := t.Paint(role, repeat(border.H, rest-Width(b.Right)-labelMargin))
 	rightCorner := t.Paint(role, border.H+border.TR)
 	return leftCorner + " " + title + " " + rule + " " + b.Right + " " + rightCorner
 }

@@ -14,12 +14,12 @@ import (
 // that a single message does not look like a spike. NaN values are drawn as gaps. If there are more values
 // than cells, each cell shows the maximum of its values.
 func Spark(t style.Theme, values []float64, w int) string {
-	const room, floor = 1.5, 20
+	const headroom, minTop = 1.5, 20
 	if w <= 0 {
 		return ""
 	}
 	cells := Resample(values, w)
-	top := max(floor, Peak(cells)*room)
+	top := max(minTop, Peak(cells)*headroom)
 	var b strings.Builder
 	for _, v := range cells {
 		b.WriteString(sparkCell(t, v, top))
@@ -27,6 +27,7 @@ func Spark(t style.Theme, values []float64, w int) string {
 	return b.String()
 }
 
+// sparkCell returns the glyph for the value v on an axis from 0 to top. NaN is a blank.
 func sparkCell(t style.Theme, v, top float64) string {
 	steps := t.Glyphs.Spark
 	switch {
@@ -48,15 +49,16 @@ func Chart(t style.Theme, values []float64, w, h int, floor float64) []string {
 	cells := Resample(values, w)
 	top := math.Max(Peak(cells), floor)
 	if h > 1 {
-		top *= float64(8*h) / float64(8*h-3) // leave a gap above the highest bar
+		const levelsPerRow, gapLevels = 8, 3 // leave a gap above the highest bar
+		top *= float64(levelsPerRow*h) / float64(levelsPerRow*h-gapLevels)
 	}
 	steps := t.Glyphs.Spark
 	out := make([]string, h)
 	for row := range h {
 		var b strings.Builder
-		floor := h - 1 - row
+		rowFromBottom := h - 1 - row
 		for _, v := range cells {
-			b.WriteString(chartCell(steps, v, top, floor, h))
+			b.WriteString(chartCell(steps, v, top, rowFromBottom, h))
 		}
 		out[row] = b.String()
 	}
@@ -92,9 +94,9 @@ func Resample(values []float64, w int) []float64 {
 	}
 	out := make([]float64, w)
 	for i := range out {
-		a := i * len(values) / w
-		b := (i + 1) * len(values) / w
-		out[i] = maxKnown(values[a:b])
+		start := i * len(values) / w
+		end := (i + 1) * len(values) / w
+		out[i] = maxKnown(values[start:end])
 	}
 	return out
 }
@@ -144,23 +146,25 @@ func Trend(values []float64) int {
 	if n < 8 {
 		return 0
 	}
-	old := mean(recent[:n/2])
-	now := mean(recent[n/2:])
-	band := 0.1 * math.Max(old, now)
+	olderMean := mean(recent[:n/2])
+	newerMean := mean(recent[n/2:])
+	tolerance := 0.1 * math.Max(olderMean, newerMean)
 	switch {
-	case math.IsNaN(old), math.IsNaN(now), math.Abs(now-old) <= band:
+	case math.IsNaN(olderMean), math.IsNaN(newerMean), math.Abs(newerMean-olderMean) <= tolerance:
 		return 0
-	case now > old:
+	case newerMean > olderMean:
 		return 1
 	}
 	return -1
 }
 
+// mean returns the mean of the values that are not NaN, or NaN if there are none.
 func mean(values []float64) float64 {
 	sum, n := 0.0, 0
 	for _, v := range values {
 		if !math.IsNaN(v) {
-			sum, n = sum+v, n+1
+			sum += v
+			n++
 		}
 	}
 	if n == 0 {

@@ -42,13 +42,14 @@ func keepTextAndColors(s string) string {
 	lastStyle, styles := "", 0 // styles counts the SGR sequences since the last reset
 	for i := 0; i < len(s); {
 		if n := sgrLength(s[i:]); n > 0 {
-			ends := s[i:i+n] == reset
+			isReset := s[i:i+n] == reset
 			switch {
-			case !ends:
-				lastStyle, styles = s[i:i+n], styles+1
+			case !isReset:
+				lastStyle = s[i : i+n]
+				styles++
 				b.WriteString(lastStyle)
 			case styles == 1 && strings.HasPrefix(s[i+n:], lastStyle):
-				n += len(lastStyle)
+				n += len(lastStyle) // the same style continues, so skip the reset and the repeated sequence
 			default:
 				styles = 0
 				b.WriteString("\x1b[m") // one byte shorter than ESC[0m

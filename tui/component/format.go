@@ -34,6 +34,7 @@ func Short(v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) || v < 0 {
 		return "–"
 	}
+	// The limits 9.95 and 999.5 are the smallest values that round up to one more digit.
 	if v > 0 && v < 9.95 && v != math.Trunc(v) {
 		return fmt.Sprintf("%.1f", v)
 	}

@@ -75,13 +75,13 @@ func (p Pattern) Cut(s string, w int, tail string) string {
 	if p.Match(short) {
 		return short
 	}
-	at := p.re.FindStringIndex(s)
-	if at == nil {
+	bounds := p.re.FindStringIndex(s)
+	if bounds == nil {
 		return short
 	}
 
 	// Center the match between two tails.
-	before, match := s[:at[0]], s[at[0]:at[1]]
+	before, match := s[:bounds[0]], s[bounds[0]:bounds[1]]
 	margin := max(0, w-Width(match)-2*Width(tail)) / 2
 	rest := ansi.TruncateLeft(s, max(0, Width(before)-margin), "")
 	return Cut(tail+rest, w, tail)

@@ -63,6 +63,7 @@ func (t Table) renderRow(th style.Theme, i int, widths []int) string {
 	return "  " + text
 }
 
+// joinCells aligns each cell in its column and joins the cells. It skips the columns of width 0.
 func (t Table) joinCells(cells []string, widths []int) string {
 	out := ""
 	for i, w := range widths {
@@ -104,30 +105,31 @@ func (t Table) ColumnAt(w, x int) int {
 // Widths returns the column widths for a table that is w cells wide. Hidden columns have width 0.
 // Columns are hidden from right to left until the flexible column has at least eight cells.
 func (t Table) Widths(w int) []int {
+	const minFlexibleWidth = 8
 	out := make([]int, len(t.Columns))
-	elastic := -1
+	flexible := -1
 	for i, c := range t.Columns {
 		out[i] = c.Width
 		if c.Width == 0 {
-			elastic = i
+			flexible = i
 		}
 	}
-	if elastic < 0 {
+	if flexible < 0 {
 		return out
 	}
-	for last := len(out) - 1; ; last-- {
+	for nextToHide := len(out) - 1; ; nextToHide-- {
 		rest := w - cursorWidth - rightMargin
-		for i, n := range out {
-			if n > 0 && i != elastic {
-				rest -= n + columnGap
+		for i, width := range out {
+			if width > 0 && i != flexible {
+				rest -= width + columnGap
 			}
 		}
-		if rest >= 8 || last < 0 {
-			out[elastic] = max(rest, 1)
+		if rest >= minFlexibleWidth || nextToHide < 0 {
+			out[flexible] = max(rest, 1)
 			return out
 		}
-		if last != elastic {
-			out[last] = 0
+		if nextToHide != flexible {
+			out[nextToHide] = 0
 		}
 	}
 }

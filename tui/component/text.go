@@ -95,7 +95,9 @@ func Cut(s string, w int, tail string) string {
 	if w <= 0 {
 		return ""
 	}
-	if limit := (w + 16) * maxCellBytes; len(s) > limit {
+	const spareCells = 16
+	limit := (w + spareCells) * maxCellBytes
+	if len(s) > limit {
 		s = ansi.Strip(Prefix(s, limit)) + tail // the prefix may lack the sequence that ends a color
 	}
 	switch {
@@ -149,7 +151,7 @@ func Spread(left, right string, w int) string {
 	right = Cut(right, w, "…")
 	room := w - Width(right)
 	if right != "" && room > 0 {
-		room--
+		room-- // keep a space between the strings
 	}
 	left = Cut(left, room, "…")
 	return left + spaces(w-Width(left)-Width(right)) + right

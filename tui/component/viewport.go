@@ -14,5 +14,7 @@ func Scrolled(v *viewport.Model, lines []string, h int) []string {
 	v.Height = max(0, h)
 	v.SetContent(strings.Join(lines, "\n"))
 	v.SetYOffset(v.YOffset) // the content may have shrunk, or the pane may have grown
-	return lines[min(v.YOffset, len(lines)):min(v.YOffset+v.Height, len(lines))]
+	start := min(v.YOffset, len(lines))
+	end := min(v.YOffset+v.Height, len(lines))
+	return lines[start:end]
 }

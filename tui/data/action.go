@@ -39,7 +39,8 @@ func (s *Source) Do(ctx context.Context, action, node string) error {
 		err = s.cfg.Local.Do(ctx, action, node)
 	} else {
 		v, _ := findAttachedVerb(action)
-		action, err = v.Name, s.doRemote(ctx, v, node)
+		action = v.Name // the error text omits the delay of a kill
+		err = s.doRemote(ctx, v, node)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w", DescribeAction(action, node), textfmt.PlainError(err))
@@ -94,13 +95,14 @@ const (
 const KindProgress = "console.progress"
 
 // doRemote performs an action through the admin API of an attached cluster.
+// It adds the action and its progress to the event list.
 func (s *Source) doRemote(ctx context.Context, v Verb, node string) error {
 	snap := s.Snapshot()
 	command := v.Command(s.cfg.CLI, node, snap.Leader)
-	e := NewActionEvent(s.cfg.Now(), node, DescribeAction(v.Name, node))
-	e.Fields[FieldCommand] = command
-	s.appendEvent(e)
-	c := adminapi.Cluster{
+	event := NewActionEvent(s.cfg.Now(), node, DescribeAction(v.Name, node))
+	event.Fields[FieldCommand] = command
+	s.appendEvent(event)
+	cluster := adminapi.Cluster{
 		Nodes:         map[string]string{},
 		HTTP:          s.cfg.HTTP,
 		ReturnTimeout: adminapi.DefaultReturnTimeout,
@@ -109,15 +111,17 @@ func (s *Source) doRemote(ctx context.Context, v Verb, node string) error {
 		},
 	}
 	for i := range snap.Nodes {
-		c.Nodes[snap.Nodes[i].ID] = snap.Nodes[i].Admin
+		cluster.Nodes[snap.Nodes[i].ID] = snap.Nodes[i].Admin
 	}
-	err := v.remote.do(ctx, c, snap.Leader, node)
+	err := v.remote.do(ctx, cluster, snap.Leader, node)
 	if _, refused := errors.AsType[adminapi.QuorumRiskError](err); refused && v.Scope != ScopeCluster {
 		return fmt.Errorf("%w; to proceed anyway, run: %s --force", err, command)
 	}
 	return err
 }
 
+// clientOf returns a copy of the admin client of a node. If several pollers have the node's ID, it uses the
+// one that responded last. For an unknown node, the client has no address.
 func (s *Source) clientOf(node string) *adminapi.Client {
 	s.mu.Lock()
 	defer s.mu.Unlock()

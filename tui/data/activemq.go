@@ -58,22 +58,22 @@ func (s *Snapshot) checklistActiveMQ() []Check {
 	if len(s.Tree.Members) == 0 {
 		return out
 	}
-	var silent []string
+	var withoutPosition []string
 	for _, m := range s.Tree.Members {
 		if m.Position < 0 {
-			silent = append(silent, m.Node)
+			withoutPosition = append(withoutPosition, m.Node)
 		}
 	}
 	positions := Check{"positions", CheckDone, "every member published its log position"}
-	if len(silent) > 0 {
-		positions.Text = "published only during elections; missing from " + strings.Join(silent, ", ")
+	if len(withoutPosition) > 0 {
+		positions.Text = "published only during elections; missing from " + strings.Join(withoutPosition, ", ")
 		if s.Leader == "" {
 			positions.State = CheckWaiting
 		}
 	}
 	elected := Check{"elected", CheckWaiting, "waiting for the elector (" + s.Tree.Members[0].Node + ")"}
-	if e := s.electedActiveMQNode(); e != "" {
-		elected = Check{"elected", CheckDone, "the elector (" + s.Tree.Members[0].Node + ") chose " + e}
+	if winner := s.electedActiveMQNode(); winner != "" {
+		elected = Check{"elected", CheckDone, "the elector (" + s.Tree.Members[0].Node + ") chose " + winner}
 	}
 	serves := Check{"serving", CheckWaiting, "the elected member has not published an address"}
 	if s.Leader != "" {

@@ -28,25 +28,25 @@ type remote struct {
 // AttachedVerbs returns the actions on an attached cluster, in menu order. A killed node stays down
 // for the given delay.
 func AttachedVerbs(killDelay time.Duration) []Verb {
-	like := func(name, help, note string, r remote) Verb {
+	fromDemoVerb := func(name, help, note string, r remote) Verb {
 		v, _ := fault.FindVerb(name)
 		v.Help = help
 		v.Note = note
 		v.Undo = ""
 		return Verb{Verb: v, remote: &r}
 	}
-	const checked = "The node checks its configuration first, and keeps running if it would not start."
+	const restartNote = "The node checks its configuration first, and keeps running if it would not start."
 	return []Verb{
-		like(ActionKill, fmt.Sprintf("drill: crash, then start again after %v", killDelay),
+		fromDemoVerb(ActionKill, fmt.Sprintf("drill: crash, then start again after %v", killDelay),
 			fmt.Sprintf("The node ends without any clean-up, and starts again after %v.", killDelay),
 			remote{"admin", fmt.Sprintf("baton node kill TARGET --delay %v", killDelay),
 				func(ctx context.Context, c adminapi.Cluster, _, target string) error {
 					return c.Kill(ctx, target, killDelay)
 				}}),
-		like("stop", "shut down cleanly; the node stays down", adminapi.StopNotice,
+		fromDemoVerb("stop", "shut down cleanly; the node stays down", adminapi.StopNotice,
 			remote{"admin", "baton node stop TARGET",
 				func(ctx context.Context, c adminapi.Cluster, _, target string) error { return c.Stop(ctx, target) }}),
-		like("restart", "shut down cleanly, then start again", checked,
+		fromDemoVerb("restart", "shut down cleanly, then start again", restartNote,
 			remote{"admin", "baton node restart TARGET",
 				func(ctx context.Context, c adminapi.Cluster, _, target string) error {
 					return c.Restart(ctx, target)
@@ -64,7 +64,7 @@ func AttachedVerbs(killDelay time.Duration) []Verb {
 					_, err := c.RestartAll(ctx)
 					return err
 				}}},
-		like("transfer", "transfer leadership without losing messages", "", remote{
+		fromDemoVerb("transfer", "transfer leadership without losing messages", "", remote{
 			"operate",
 			"baton cluster transfer-leader --to TARGET",
 			transfer,
@@ -72,6 +72,7 @@ func AttachedVerbs(killDelay time.Duration) []Verb {
 	}
 }
 
+// transfer asks the leader to transfer its leadership to the target.
 func transfer(ctx context.Context, c adminapi.Cluster, leader, target string) error {
 	switch leader {
 	case "":
@@ -135,17 +136,18 @@ func (v Verb) checkAttached(s *Snapshot, target string) error {
 		}
 		reports = append(reports, r)
 	}
-	a, n := adminapi.AvailabilityOf(reports), s.NodeByID(target)
+	availability := adminapi.AvailabilityOf(reports)
+	n := s.NodeByID(target)
 	switch {
 	case v.Scope == ScopeCluster:
-		return a.CheckRollingRestart()
+		return availability.CheckRollingRestart()
 	case n == nil || n.Fresh != Fresh:
 		return errors.New(target + " does not respond")
 	case n.Status.Stopping:
 		return errors.New(target + " " + adminapi.ReasonStopping)
 	case v.Effect == fault.EffectTransfer:
-		return a.CheckTransfer()
+		return availability.CheckTransfer()
 	default:
-		return a.CheckStop(target)
+		return availability.CheckStop(target)
 	}
 }

@@ -31,19 +31,19 @@ func (s *Snapshot) Derive() {
 	for i := range s.Nodes {
 		s.deriveNode(&s.Nodes[i])
 	}
-	h := problem.Find(s.healthInput())
-	s.applyPeerReports(h)
+	health := problem.Find(s.healthInput())
+	s.applyPeerReports(health)
 	s.deriveQuorum()
 	leader := s.LeaderNode()
 	fromLeader := leader != nil && leader.Fresh == Fresh && s.QueuesFrom == s.Leader
 	s.QueuesStale = !fromLeader || IsOverdue(s.At.Sub(s.QueuesAt), s.QueuesInterval)
-	s.Condition = h.Condition
-	s.DegradedReason = h.Reason
-	s.Ensemble = h.ZooKeeper
-	s.Health = s.labelHealth(h, leader)
-	s.Problems = s.visibleProblems(h.Problems)
+	s.Condition = health.Condition
+	s.DegradedReason = health.Reason
+	s.Ensemble = health.ZooKeeper
+	s.Health = s.labelHealth(health, leader)
+	s.Problems = s.visibleProblems(health.Problems)
 	if s.InIncident() {
-		s.Problems = symptomOf(h)
+		s.Problems = symptomOf(health)
 		s.DegradedReason = "the exercise hides the reason"
 	}
 	s.explainDrills()
@@ -66,6 +66,8 @@ func (s *Snapshot) applyPeerReports(h problem.Health) {
 	}
 }
 
+// linkNodeData sets the process, the member znode and the drill of each node. It clears Node.Follower,
+// which deriveNode sets.
 func (s *Snapshot) linkNodeData() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
@@ -254,6 +256,8 @@ var followerStates = map[string]State{
 	adminapi.StateWaiting:    StateWaiting,
 }
 
+// deriveQuorum copies the quorum from the leader's fresh status. Without one, it estimates the quorum from
+// the nodes that can vote, and clears s.QuorumKnown.
 func (s *Snapshot) deriveQuorum() {
 	if l := s.LeaderNode(); l != nil && l.Fresh == Fresh {
 		s.Quorum = l.Status.Quorum
@@ -379,30 +383,30 @@ func (s *Snapshot) LastFailover() *failover.Run {
 // serves clients. If the demo's load generator is running, it ends with the first confirmed send
 // instead. A false alarm about a healthy leader is not a failover.
 func (s *Snapshot) ActiveFailover() *failover.Run {
-	r := s.LastFailover()
-	if r == nil || r.Done() {
+	run := s.LastFailover()
+	if run == nil || run.Done() {
 		return nil
 	}
-	if r.Served() {
+	if run.Served() {
 		loadRunning := s.Ledger.OK && s.Ledger.Sent > 0
-		if !loadRunning || s.At.Sub(r.Promoted) > firstReceiptTimeout {
+		if !loadRunning || s.At.Sub(run.Promoted) > firstReceiptTimeout {
 			return nil
 		}
-		return r
+		return run
 	}
 
-	l := s.LeaderNode()
-	if l == nil {
-		return r
+	leader := s.LeaderNode()
+	if leader == nil {
+		return run
 	}
-	newEpochServes := s.Condition.Serves() && s.Epoch > r.EpochBefore
-	if newEpochServes && !l.isResponding() {
+	newEpochServes := s.Condition.Serves() && s.Epoch > run.EpochBefore
+	if newEpochServes && !leader.isResponding() {
 		return nil // the console does not receive the events of the new leader
 	}
-	oldLeaderServes := l.Fresh == Fresh && l.State == StateLeader && l.Status.Epoch <= r.EpochBefore
-	timedOut := s.At.Sub(r.Fault) > firstReceiptTimeout
-	if oldLeaderServes && (r.FalseAlarm() || timedOut) {
+	oldLeaderServes := leader.Fresh == Fresh && leader.State == StateLeader && leader.Status.Epoch <= run.EpochBefore
+	timedOut := s.At.Sub(run.Fault) > firstReceiptTimeout
+	if oldLeaderServes && (run.FalseAlarm() || timedOut) {
 		return nil
 	}
-	return r
+	return run
 }

@@ -41,22 +41,22 @@ func (s *Snapshot) Checklist() []Check {
 	if s.Health == HealthUndetermined {
 		return []Check{unknownStatus}
 	}
-	l := s.LeaderNode()
-	if l == nil {
+	leader := s.LeaderNode()
+	if leader == nil {
 		return s.checklistElection()
 	}
-	if !l.isResponding() && s.Condition.Serves() {
-		elected := Check{Name: "elected", State: CheckDone, Text: fmt.Sprintf("%s leads epoch %d", l.ID, s.Epoch)}
+	if !leader.isResponding() && s.Condition.Serves() {
+		elected := Check{Name: "elected", State: CheckDone, Text: fmt.Sprintf("%s leads epoch %d", leader.ID, s.Epoch)}
 		return []Check{s.checkZooKeeper(), elected, unknownStatus}
 	}
-	if l.Fresh == Fresh {
+	if leader.Fresh == Fresh {
 		switch {
 		case s.Condition.Serves():
-			return s.checklistServing(l)
+			return s.checklistServing(leader)
 		case s.Condition == problem.Inquorate:
-			return s.checklistNoQuorum(l)
+			return s.checklistNoQuorum(leader)
 		case s.Condition == problem.Stalled:
-			return append(s.checklistServing(l), Check{Name: "sends", State: CheckWaiting, Text: l.Status.Reason})
+			return append(s.checklistServing(leader), Check{Name: "sends", State: CheckWaiting, Text: leader.Status.Reason})
 		}
 	}
 	return s.checklistElection()
@@ -64,12 +64,12 @@ func (s *Snapshot) Checklist() []Check {
 
 // checklistElection returns the steps of a pending election.
 func (s *Snapshot) checklistElection() []Check {
-	size := max(1, s.Quorum.Size)
+	quorumSize := max(1, s.Quorum.Size)
 	checks := []Check{
 		s.checkZooKeeper(),
-		s.checkMembers(size),
-		s.checkSuspicion(size),
-		s.checkSealed(size),
+		s.checkMembers(quorumSize),
+		s.checkSuspicion(quorumSize),
+		s.checkSealed(quorumSize),
 		s.checkElected(),
 		s.checkPromoted(),
 	}
@@ -94,7 +94,7 @@ func (s *Snapshot) WhyLeader(l *Node) string {
 // NextLeader describes which node will lead if the current leader fails. If no leader is serving,
 // it describes the result of the pending election. If no leader can be elected, the text includes
 // the recovery steps and the boolean result is true.
-func (s *Snapshot) NextLeader() (text string, bad bool) {
+func (s *Snapshot) NextLeader() (text string, unelectable bool) {
 	if s.Tree.Foreign || s.Tree.Epoch == 0 {
 		return "", false
 	}
@@ -134,6 +134,7 @@ func (s *Snapshot) BlockingCondition() string {
 	return ""
 }
 
+// checklistServing returns the checklist for the leader l, which has a quorum.
 func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
 	members := fmt.Sprintf("%s, quorum size %d", textfmt.Count(q.Replicas, "replica"), q.Size)
@@ -235,22 +236,24 @@ func quorumCheck(name, text string, reached bool, missing []string) Check {
 	return Check{name, CheckWaiting, text + "; waiting for " + joinNames(missing)}
 }
 
-func (s *Snapshot) checkMembers(size int) Check {
-	n, missing := s.countVoters(func(Member) bool { return true })
-	text := fmt.Sprintf("%d of %d present, %d required", n, max(s.Quorum.Replicas, n), size)
-	return quorumCheck("members", text, n >= size, missing)
+func (s *Snapshot) checkMembers(quorumSize int) Check {
+	present, missing := s.countVoters(func(Member) bool { return true })
+	text := fmt.Sprintf("%d of %d present, %d required", present, max(s.Quorum.Replicas, present), quorumSize)
+	return quorumCheck("members", text, present >= quorumSize, missing)
 }
 
-func (s *Snapshot) checkSuspicion(size int) Check {
+// checkSuspicion checks whether a quorum of nodes suspects the leader of the current epoch.
+func (s *Snapshot) checkSuspicion(quorumSize int) Check {
 	if s.Tree.Epoch == 0 {
 		return Check{"suspicion", CheckDone, "not required for the first election"}
 	}
 	if s.Tree.Phase == "sealing" || s.hasNewLeader() {
 		return Check{"suspicion", CheckDone, "the old leader is suspected"}
 	}
-	n, missing := s.countVoters(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
-	return quorumCheck("suspicion", fmt.Sprintf("the leader of epoch %d is suspected by %s, %d required",
-		s.Tree.Epoch, textfmt.Count(n, "node"), size), n >= size, missing)
+	suspecting, missing := s.countVoters(func(m Member) bool { return m.Suspect >= s.Tree.Epoch })
+	text := fmt.Sprintf("the leader of epoch %d is suspected by %s, %d required",
+		s.Tree.Epoch, textfmt.Count(suspecting, "node"), quorumSize)
+	return quorumCheck("suspicion", text, suspecting >= quorumSize, missing)
 }
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
@@ -271,14 +274,14 @@ func (s *Snapshot) hasNewLeader() bool {
 	return sealed && !suspected
 }
 
-func (s *Snapshot) checkSealed(size int) Check {
+func (s *Snapshot) checkSealed(quorumSize int) Check {
 	epoch := s.Tree.Epoch
 	if s.Tree.Phase != "sealing" && !s.hasNewLeader() {
 		return Check{"sealed", CheckWaiting, fmt.Sprintf("the election for epoch %d has not started", epoch+1)}
 	}
-	n, missing := s.countVoters(func(m Member) bool { return m.Sealed >= epoch })
-	text := fmt.Sprintf("%s sealed epoch %d, %d required", textfmt.Count(n, "node"), epoch, size)
-	return quorumCheck("sealed", text, n >= size, missing)
+	sealed, missing := s.countVoters(func(m Member) bool { return m.Sealed >= epoch })
+	text := fmt.Sprintf("%s sealed epoch %d, %d required", textfmt.Count(sealed, "node"), epoch, quorumSize)
+	return quorumCheck("sealed", text, sealed >= quorumSize, missing)
 }
 
 func (s *Snapshot) checkElected() Check {
@@ -292,6 +295,8 @@ func (s *Snapshot) checkElected() Check {
 	return Check{"elected", CheckDone, text}
 }
 
+// checkPromoted returns the last step of a pending election. The step is always waiting, and its text gives
+// the reason if one is known.
 func (s *Snapshot) checkPromoted() Check {
 	c := Check{"promoted", CheckWaiting, "a quorum must store the first record of the epoch"}
 	if n := s.NodeByID(s.Tree.Leader); n != nil {

@@ -27,7 +27,7 @@ type Epoch struct {
 // Epochs returns the observed epochs, newest first.
 func (s *Snapshot) Epochs() []Epoch {
 	var epochs []Epoch
-	add := func(number uint64, leader string, from time.Time) {
+	addOnce := func(number uint64, leader string, from time.Time) {
 		listed := slices.ContainsFunc(epochs, func(e Epoch) bool { return e.Number == number })
 		if !listed {
 			epochs = append(epochs, Epoch{Number: number, Leader: leader, From: from, Gap: -1})
@@ -35,29 +35,29 @@ func (s *Snapshot) Epochs() []Epoch {
 	}
 	for i := range s.Events {
 		if e := &s.Events[i]; e.Kind == adminapi.KindServing {
-			add(e.Epoch, e.Node, e.At)
+			addOnce(e.Epoch, e.Node, e.At)
 		}
 	}
-	for _, r := range s.Failovers { // add the epochs whose events were lost when their leader restarted
-		isPast := r.Epoch > 0 && r.Epoch < s.Epoch
-		if isPast && !r.Promoted.IsZero() {
-			add(r.Epoch, r.LeaderAfter, r.Promoted)
+	for _, run := range s.Failovers { // add the epochs whose events were lost when their leader restarted
+		isPast := run.Epoch > 0 && run.Epoch < s.Epoch
+		if isPast && !run.Promoted.IsZero() {
+			addOnce(run.Epoch, run.LeaderAfter, run.Promoted)
 		}
 	}
 	slices.SortFunc(epochs, func(a, b Epoch) int { return cmp.Compare(a.Number, b.Number) })
 
 	for i := range epochs {
 		e := &epochs[i]
-		for _, r := range s.Failovers {
-			if r.FalseAlarm() {
+		for _, run := range s.Failovers {
+			if run.FalseAlarm() {
 				continue
 			}
-			if r.EpochBefore == e.Number {
-				e.To = r.Fault
-				e.EndedBy = r.Cause
+			if run.EpochBefore == e.Number {
+				e.To = run.Fault
+				e.EndedBy = run.Cause
 			}
-			if r.Epoch == e.Number {
-				e.Gap = e.From.Sub(r.Fault)
+			if run.Epoch == e.Number {
+				e.Gap = e.From.Sub(run.Fault)
 			}
 		}
 		if i+1 < len(epochs) && e.To.IsZero() {

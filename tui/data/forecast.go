@@ -110,20 +110,20 @@ func (s *Snapshot) CurrentForecast() (f Forecast) {
 // setOutcome simulates an election and sets the Outcome, Candidates and Recovery fields.
 func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, target string) {
 	result := s.forecasts.simulate(sit)
-	first := result.outcomes[0]
-	if first.Leader == "" && s.InIncident() { // the reason and the recovery steps would solve the exercise
+	likeliest := result.outcomes[0]
+	if likeliest.Leader == "" && s.InIncident() { // the reason and the recovery steps would solve the exercise
 		f.Outcome = "no node can serve clients (the exercise hides the reason)"
 		return
 	}
-	if first.Leader == "" {
+	if likeliest.Leader == "" {
 		f.Recovery = s.describeRecovery(result.recoveries, action, target)
 		f.Outcome = "no leader can be elected: "
-		l := s.LeaderNode()
-		if l != nil && l.ID != target && l.State.Leads() {
-			f.Outcome = l.ID + " remains leader but cannot commit: "
+		leader := s.LeaderNode()
+		if leader != nil && leader.ID != target && leader.State.Leads() {
+			f.Outcome = leader.ID + " remains leader but cannot commit: "
 			f.startsWithID = true
 		}
-		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), first.OperatorAction, describeVoterCount(sit))
+		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), likeliest.OperatorAction, describeVoterCount(sit))
 		return
 	}
 
@@ -134,17 +134,17 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 	all := strings.Join(f.Candidates, " or ")
 	f.startsWithID = true
 	switch {
-	case first.Rule == "":
+	case likeliest.Rule == "":
 		f.Outcome = favorite + " is already the leader"
 	case len(result.outcomes) == 1:
-		f.Outcome = favorite + " becomes leader because " + first.Rule.Explain()
+		f.Outcome = favorite + " becomes leader because " + likeliest.Rule.Explain()
 	case sit.Busy:
 		f.startsWithID = false
 		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)",
-			all, favorite, describeTieBreak(first.Rule))
+			all, favorite, describeTieBreak(likeliest.Rule))
 	default:
 		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first",
-			all, favorite, describeTieBreak(first.Rule))
+			all, favorite, describeTieBreak(likeliest.Rule))
 	}
 }
 
@@ -152,7 +152,8 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 func describeVoterCount(sit forecast.Situation) string {
 	running := 0
 	for _, n := range sit.Nodes {
-		if inc, voter := sit.Cluster.Members[n.ID]; voter && inc == n.Incarnation && !n.Down {
+		incarnation, voter := sit.Cluster.Members[n.ID]
+		if voter && incarnation == n.Incarnation && !n.Down {
 			running++
 		}
 	}
@@ -242,18 +243,18 @@ func (s *Snapshot) downReason(id string) string {
 const maxRecoveryOptions = 3
 
 // describeRecovery formats the alternative sets of steps that restore a leader.
-func (s *Snapshot) describeRecovery(ways [][]forecast.Remedy, action, target string) string {
-	if len(ways) == 0 {
+func (s *Snapshot) describeRecovery(plans [][]forecast.Remedy, action, target string) string {
+	if len(plans) == 0 {
 		return ""
 	}
 	verbs := map[string]bool{}
 	nodes := map[string]bool{}
 	var texts []string
-	for _, way := range ways {
+	for _, plan := range plans {
 		var steps []string
 		lastVerb := ""
-		for _, r := range way {
-			verb, name := s.describeRemedy(r, action, target)
+		for _, remedy := range plan {
+			verb, name := s.describeRemedy(remedy, action, target)
 			verbs[verb] = true
 			nodes[name] = true
 			if verb == lastVerb {
@@ -266,14 +267,14 @@ func (s *Snapshot) describeRecovery(ways [][]forecast.Remedy, action, target str
 		texts = append(texts, strings.Join(steps, " and "))
 	}
 
-	size := len(ways[0])
-	if size <= 1 {
+	stepsPerPlan := len(plans[0])
+	if stepsPerPlan <= 1 {
 		return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], " or ")
 	}
-	anySubsetWorks := len(ways) > 1 && len(ways) == binomial(len(nodes), size)
+	anySubsetWorks := len(plans) > 1 && len(plans) == binomial(len(nodes), stepsPerPlan)
 	if anySubsetWorks && len(verbs) == 1 {
 		verb := sortedKeys(verbs)[0]
-		return fmt.Sprintf("%s any %d of %s", verb, size, strings.Join(sortedKeys(nodes), ", "))
+		return fmt.Sprintf("%s any %d of %s", verb, stepsPerPlan, strings.Join(sortedKeys(nodes), ", "))
 	}
 	return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], ", or ")
 }

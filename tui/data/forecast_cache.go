@@ -24,28 +24,28 @@ const forecastCacheSize = 200
 
 // simulate returns the possible election outcomes. If no leader can be elected, the result includes
 // the recovery options.
-func (p *forecastCache) simulate(sit forecast.Situation) simulation {
+func (c *forecastCache) simulate(sit forecast.Situation) simulation {
 	key := ""
-	if p != nil {
+	if c != nil {
 		key = fmt.Sprintf("%+v", sit)
-		p.mu.Lock()
-		r, ok := p.results[key]
-		p.mu.Unlock()
+		c.mu.Lock()
+		result, ok := c.results[key]
+		c.mu.Unlock()
 		if ok {
-			return r
+			return result
 		}
 	}
-	r := simulation{outcomes: forecast.Candidates(sit)}
-	if r.outcomes[0].Leader == "" {
-		r.recoveries = forecast.RecoveryPlans(sit)
+	result := simulation{outcomes: forecast.Candidates(sit)}
+	if result.outcomes[0].Leader == "" {
+		result.recoveries = forecast.RecoveryPlans(sit)
 	}
-	if p != nil {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if p.results == nil || len(p.results) >= forecastCacheSize {
-			p.results = map[string]simulation{}
+	if c != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.results == nil || len(c.results) >= forecastCacheSize {
+			c.results = map[string]simulation{}
 		}
-		p.results[key] = r
+		c.results[key] = result
 	}
-	return r
+	return result
 }

@@ -57,47 +57,47 @@ func (s *Snapshot) situation() forecast.Situation {
 // normalizePositions replaces log positions with their ranks. Elections depend only on the order of
 // positions, and ranks keep the forecast cache key stable on a busy cluster.
 func normalizePositions(nodes []forecast.Node) {
-	var ends []record.Position
+	var positions []record.Position
 	for _, n := range nodes {
-		ends = append(ends, n.End)
+		positions = append(positions, n.End)
 		if n.Loss != (record.Loss{}) {
-			ends = append(ends, n.Loss.Known.Position, n.Loss.Possible.Position)
+			positions = append(positions, n.Loss.Known.Position, n.Loss.Possible.Position)
 		}
 	}
-	slices.Sort(ends)
-	ends = slices.Compact(ends)
-	rank := func(p *record.Position) {
-		at, _ := slices.BinarySearch(ends, *p)
-		*p = record.Position(10 * (at + 1))
+	slices.Sort(positions)
+	positions = slices.Compact(positions)
+	replaceWithRank := func(p *record.Position) {
+		rank, _ := slices.BinarySearch(positions, *p)
+		*p = record.Position(10 * (rank + 1))
 	}
 	for i := range nodes {
 		n := &nodes[i]
-		rank(&n.End)
+		replaceWithRank(&n.End)
 		if n.Loss != (record.Loss{}) {
-			rank(&n.Loss.Known.Position)
-			rank(&n.Loss.Possible.Position)
+			replaceWithRank(&n.Loss.Known.Position)
+			replaceWithRank(&n.Loss.Possible.Position)
 		}
 	}
 }
 
 // forecastNode converts a node to the input of the election simulator. An unreachable node keeps
 // its last reported log position. A node that never responded is assumed to be up to date.
-func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast.Node {
-	st := &n.Status
-	replicas := max(0, cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas)) // a recording can contain any number
+func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forecast.Node {
+	status := &n.Status
+	replicas := max(0, cmp.Or(status.Quorum.Replicas, view.Cluster.Replicas)) // a recording can contain any number
 	f := forecast.Node{
 		ID:                   n.ID,
-		Incarnation:          st.Incarnation,
+		Incarnation:          status.Incarnation,
 		Replicas:             replicas,
-		LastEpoch:            record.Epoch(st.Epoch),
-		End:                  record.Position(min(st.Positions.Flush, st.Positions.Append)),
-		Sealed:               record.Epoch(st.Sealed),
+		LastEpoch:            record.Epoch(status.Epoch),
+		End:                  record.Position(min(status.Positions.Flush, status.Positions.Append)),
+		Sealed:               record.Epoch(status.Sealed),
 		Down:                 !n.State.isRunning(),
 		ZooKeeperUnreachable: s.isDisconnectedFromZooKeeper(n),
-		Halted:               st.Halt != nil,
-		Damaged:              st.Storage.Corruption != "" && replicas > 1,
+		Halted:               status.Halt != nil,
+		Damaged:              status.Storage.Corruption != "" && replicas > 1,
 	}
-	for _, m := range v.Members {
+	for _, m := range view.Members {
 		sequence := m.Sequence + 1 // ZooKeeper sequence numbers start at 0, the simulator's at 1
 		if m.Node == n.ID && sequence >= f.Sequence {
 			f.Sequence = sequence
@@ -111,12 +111,12 @@ func (s *Snapshot) forecastNode(n *Node, v election.View, leader *Node) forecast
 	}
 
 	neverSeen := n.SeenAt.IsZero()
-	if neverSeen || st.Incarnation == "" {
-		f.Incarnation = v.Cluster.Members[n.ID]
+	if neverSeen || status.Incarnation == "" {
+		f.Incarnation = view.Cluster.Members[n.ID]
 	}
 	if neverSeen {
-		f.LastEpoch = v.Cluster.Epoch
-		f.Sealed = v.Cluster.Epoch
+		f.LastEpoch = view.Cluster.Epoch
+		f.Sealed = view.Cluster.Epoch
 	}
 	if !f.Down {
 		s.setForecastRole(&f, n)
@@ -153,35 +153,35 @@ func (s *Snapshot) setForecastRole(f *forecast.Node, n *Node) {
 // electionView returns the election state in ZooKeeper. If the tree has no View, it builds one from
 // the other fields of the snapshot.
 func (s *Snapshot) electionView() election.View {
-	t := &s.Tree
-	if t.View.Exists {
-		return t.View
+	tree := &s.Tree
+	if tree.View.Exists {
+		return tree.View
 	}
-	v := election.View{
-		Exists: t.Epoch > 0,
+	view := election.View{
+		Exists: tree.Epoch > 0,
 		Cluster: election.Cluster{
 			ID:       "-",
-			Replicas: cmp.Or(t.Replicas, s.Quorum.Replicas, len(s.Nodes)),
+			Replicas: cmp.Or(tree.Replicas, s.Quorum.Replicas, len(s.Nodes)),
 			Members:  map[string]string{},
-			Epoch:    record.Epoch(t.Epoch),
-			Phase:    election.Phase(cmp.Or(t.Phase, string(election.PhaseElected))),
-			Leader:   t.Leader,
+			Epoch:    record.Epoch(tree.Epoch),
+			Phase:    election.Phase(cmp.Or(tree.Phase, string(election.PhaseElected))),
+			Leader:   tree.Leader,
 		},
 	}
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; len(t.Registered) == 0 || slices.Contains(t.Registered, n.ID) {
-			v.Cluster.Members[n.ID] = cmp.Or(n.Status.Incarnation, "-")
+		if n := &s.Nodes[i]; len(tree.Registered) == 0 || slices.Contains(tree.Registered, n.ID) {
+			view.Cluster.Members[n.ID] = cmp.Or(n.Status.Incarnation, "-")
 		}
 	}
-	for _, m := range t.Members {
-		q, err := strconv.ParseUint(m.Eid, 10, 64)
+	for _, m := range tree.Members {
+		sequence, err := strconv.ParseUint(m.Eid, 10, 64)
 		if err != nil {
 			continue
 		}
-		v.Members = append(v.Members, election.Member{
+		view.Members = append(view.Members, election.Member{
 			Node:        m.Node,
-			Incarnation: v.Cluster.Members[m.Node],
-			Sequence:    q,
+			Incarnation: view.Cluster.Members[m.Node],
+			Sequence:    sequence,
 			LastEpoch:   record.Epoch(m.Epoch),
 			Position:    m.Position,
 			Sealed:      record.Epoch(m.Sealed),
@@ -190,7 +190,7 @@ func (s *Snapshot) electionView() election.View {
 			Address:     m.Address,
 		})
 	}
-	return v
+	return view
 }
 
 // isDisconnectedFromZooKeeper reports whether the node says that it has lost ZooKeeper, or all of its

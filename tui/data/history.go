@@ -46,12 +46,12 @@ type logSpan struct {
 // observe adds a growth rate in bytes per second. The span changes only if it is wrong by more than
 // a factor of two.
 func (l *logSpan) observe(rate float64) {
-	const seconds, weight = 5, 0.1
+	const spanSeconds, sampleWeight = 5, 0.1
 	if rate <= 0 {
 		return
 	}
-	l.rate = weight*rate + (1-weight)*cmp.Or(l.rate, rate)
-	if want := seconds * l.rate; want > 2*l.bytes || want < l.bytes/2 {
+	l.rate = sampleWeight*rate + (1-sampleWeight)*cmp.Or(l.rate, rate)
+	if want := spanSeconds * l.rate; want > 2*l.bytes || want < l.bytes/2 {
 		l.bytes = want
 	}
 }
@@ -72,17 +72,20 @@ func (l *eventLog) add(e adminapi.Event) {
 		l.events = slices.Clone(l.list())
 		l.shared = 0
 	}
-	at := sort.Search(len(l.events), func(i int) bool { return l.events[i].At.After(e.At) })
-	if at < l.shared {
+	index := sort.Search(len(l.events), func(i int) bool { return l.events[i].At.After(e.At) })
+	if index < l.shared {
 		l.events = slices.Clone(l.events)
 		l.shared = 0
 	}
-	l.events = slices.Insert(l.events, at, e)
+	l.events = slices.Insert(l.events, index, e)
 }
 
+// list returns the newest events, at most l.limit, and marks all events as shared. The result has no spare
+// capacity.
 func (l *eventLog) list() []adminapi.Event {
 	l.shared = len(l.events)
-	return l.events[max(0, len(l.events)-l.limit):len(l.events):len(l.events)]
+	from := max(0, len(l.events)-l.limit)
+	return slices.Clip(l.events[from:])
 }
 
 // failoverLog reconstructs failovers from node events. It recomputes the whole list after every
@@ -103,6 +106,7 @@ func (l *failoverLog) add(e adminapi.Event) {
 	}
 }
 
+// list returns the failovers. It recomputes them if an event was added since the last call.
 func (l *failoverLog) list() []failover.Run {
 	if l.computedAt != l.events.total {
 		l.runs = failover.FromEvents(l.events.list())
@@ -163,6 +167,8 @@ func (s *Source) recordQueues(st adminapi.Status, queues []adminapi.Queue, inter
 	s.mu.queues.interval = interval
 }
 
+// observe replaces the rows with a new queue list, and adds a sample to the history of each queue. It drops
+// the history of a queue that has been absent for a minute.
 func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi.Queue) {
 	if l.history == nil {
 		l.history = map[string]*queueHistory{}
@@ -172,8 +178,8 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 		epoch = 0
 	}
 	if l.source != st.Node || l.epoch != epoch || epoch == 0 { // counters of different leaderships are not comparable
-		for _, past := range l.history {
-			past.samples = nil
+		for _, history := range l.history {
+			history.samples = nil
 		}
 	}
 	trendDue := now.Sub(l.trendAt) >= time.Second
@@ -182,16 +188,16 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 	}
 	rows := make([]QueueRow, len(queues))
 	for i, q := range queues {
-		past := l.history[q.Name]
-		if past == nil {
-			past = &queueHistory{trend: series{limit: trendMax}}
-			l.history[q.Name] = past
+		history := l.history[q.Name]
+		if history == nil {
+			history = &queueHistory{trend: series{limit: trendMax}}
+			l.history[q.Name] = history
 		}
-		rows[i] = past.addSample(q, now, trendDue)
-		past.seen = now
+		rows[i] = history.addSample(q, now, trendDue)
+		history.seen = now
 	}
-	for name, past := range l.history {
-		if past.seen != now && now.Sub(past.seen) > time.Minute {
+	for name, history := range l.history {
+		if history.seen != now && now.Sub(history.seen) > time.Minute {
 			delete(l.history, name)
 		}
 	}
@@ -202,36 +208,37 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 }
 
 // addSample records the counters of a queue and returns its row, with rates and a steady backlog.
-func (p *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {
-	p.samples = append(p.samples, queueSample{at: at, enqueued: q.Enqueued, consumed: q.Consumed})
-	for len(p.samples) > samplesMax {
-		p.samples = p.samples[1:]
+func (h *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {
+	h.samples = append(h.samples, queueSample{at: at, enqueued: q.Enqueued, consumed: q.Consumed})
+	for len(h.samples) > samplesMax {
+		h.samples = h.samples[1:]
 	}
-	for len(p.samples) > 2 && at.Sub(p.samples[1].at) >= rateWindow {
-		p.samples = p.samples[1:]
+	for len(h.samples) > 2 && at.Sub(h.samples[1].at) >= rateWindow {
+		h.samples = h.samples[1:]
 	}
 	if trendDue {
-		p.trend.push(float64(q.Depth))
+		h.trend.push(float64(q.Depth))
 	}
 
-	row := QueueRow{Queue: q, InRate: -1, OutRate: -1, Trend: p.trend.list()}
-	first := p.samples[0]
-	last := p.samples[len(p.samples)-1]
+	row := QueueRow{Queue: q, InRate: -1, OutRate: -1, Trend: h.trend.list()}
+	first := h.samples[0]
+	last := h.samples[len(h.samples)-1]
 	seconds := last.at.Sub(first.at).Seconds()
 	countersReset := last.enqueued < first.enqueued || last.consumed < first.consumed
 	if seconds > 0 && !countersReset {
 		row.InRate = float64(last.enqueued-first.enqueued) / seconds
 		row.OutRate = float64(last.consumed-first.consumed) / seconds
 	}
-	row.InRate = p.in.Rate(at, row.InRate)
-	row.OutRate = p.out.Rate(at, row.OutRate)
+	row.InRate = h.in.Rate(at, row.InRate)
+	row.OutRate = h.out.Rate(at, row.OutRate)
 
-	depth := p.depth.Backlog(at, q.Depth, row.OutRate, q.OldestMS)
-	if depth != p.shown.depth || !row.InTransit() {
-		p.shown = queueContent{depth: q.Depth, bytes: q.Bytes, unacked: q.Unacked}
+	depth := h.depth.Backlog(at, q.Depth, row.OutRate, q.OldestMS)
+	// Update the three values together, so that the row shows a consistent state.
+	if depth != h.shown.depth || !row.InTransit() {
+		h.shown = queueContent{depth: q.Depth, bytes: q.Bytes, unacked: q.Unacked}
 	}
-	row.Depth = p.shown.depth
-	row.Unacked = p.shown.unacked
-	row.Bytes = p.shown.bytes
+	row.Depth = h.shown.depth
+	row.Unacked = h.shown.unacked
+	row.Bytes = h.shown.bytes
 	return row
 }

@@ -36,11 +36,11 @@ func (p *poller) runLists(ctx context.Context) {
 		case <-p.leads:
 		}
 		p.source.mu.Lock()
-		st := p.status
+		status := p.status
 		p.source.mu.Unlock()
-		if st.Role == adminapi.RoleLeader {
-			p.pollClients(ctx, st)
-			p.pollQueues(ctx, st)
+		if status.Role == adminapi.RoleLeader {
+			p.pollClients(ctx, status)
+			p.pollQueues(ctx, status)
 		}
 	}
 }

@@ -36,16 +36,17 @@ func parseLog(l *LogLine) {
 		}
 		return
 	}
-	field := func(key string) string {
+	takeField := func(key string) string {
 		v, _ := fields[key].(string)
 		delete(fields, key)
 		return v
 	}
-	if at, err := time.Parse(time.RFC3339Nano, field("time")); err == nil {
+	at, err := time.Parse(time.RFC3339Nano, takeField("time"))
+	if err == nil {
 		l.At = at
 	}
-	l.Level = field("level")
-	msg := field("msg")
+	l.Level = takeField("level")
+	msg := takeField("msg")
 	if _, isEvent := fields["kind"]; isEvent {
 		fields = nil // omit the attributes, because the event message already contains them
 	}
@@ -84,11 +85,12 @@ func parseTextFields(s string) map[string]any {
 			return nil
 		}
 		value, after, _ := strings.Cut(rest, " ")
-		if q, err := strconv.QuotedPrefix(rest); err == nil {
-			value, _ = strconv.Unquote(q)
-			after = rest[len(q):]
+		if quoted, err := strconv.QuotedPrefix(rest); err == nil {
+			value, _ = strconv.Unquote(quoted)
+			after = rest[len(quoted):]
 		}
-		out[key], s = value, after
+		out[key] = value
+		s = after
 	}
 	return out
 }

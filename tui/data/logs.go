@@ -50,53 +50,53 @@ const remoteLogsInterval = time.Second
 func (p *poller) runLogs(ctx context.Context) {
 	s := p.source
 	var cursor adminapi.LogCursor
-	var deniedBy *time.Time // start time of the process that denied a request
+	var deniedProcessStart *time.Time // start time of the process that denied a request
 	runEvery(ctx, remoteLogsInterval, func() {
 		s.mu.Lock()
 		n := p.nodeState(s.cfg.Now())
 		s.mu.Unlock()
-		denied := deniedBy != nil && deniedBy.Equal(n.Status.StartedAt)
+		denied := deniedProcessStart != nil && deniedProcessStart.Equal(n.Status.StartedAt)
 		if n.Fresh != Fresh || denied {
 			return
 		}
-		call, cancel := context.WithTimeout(ctx, ListTimeout)
+		callCtx, cancel := context.WithTimeout(ctx, ListTimeout)
 		defer cancel()
-		lines, err := cursor.Next(call, &p.client)
+		lines, err := cursor.Next(callCtx, &p.client)
 		if errors.Is(err, adminapi.ErrDenied) {
-			deniedBy = &n.Status.StartedAt
+			deniedProcessStart = &n.Status.StartedAt
 		}
-		fresh := make([]LogLine, len(lines))
+		parsed := make([]LogLine, len(lines))
 		for i, l := range lines {
-			fresh[i] = LogLine{At: s.cfg.Now(), Source: n.ID, Text: l.Text}
-			parseLog(&fresh[i])
+			parsed[i] = LogLine{At: s.cfg.Now(), Source: n.ID, Text: l.Text}
+			parseLog(&parsed[i])
 		}
-		s.addLogs(fresh, 0)
+		s.addLogs(parsed, 0)
 	})
 }
 
 // collectLogs adds the new output of the launched processes to the log buffer.
 func (s *Source) collectLogs() {
-	var fresh []LogLine
-	var dropped uint64
+	var newLines []LogLine
+	var newlyDropped uint64
 	for _, p := range s.cfg.Local.Processes() {
 		s.mu.Lock()
-		after := s.mu.logs.seen[p.Name]
-		lost := s.mu.logs.dropped[p.Name]
+		lastSeq := s.mu.logs.seen[p.Name]
+		droppedBefore := s.mu.logs.dropped[p.Name]
 		s.mu.Unlock()
-		lines, gone := s.cfg.Local.ProcessLogs(p.Name, after)
-		dropped += gone - min(gone, lost)
+		lines, droppedTotal := s.cfg.Local.ProcessLogs(p.Name, lastSeq)
+		newlyDropped += droppedTotal - min(droppedTotal, droppedBefore)
 		for i := range lines {
-			after = max(after, lines[i].Seq)
+			lastSeq = max(lastSeq, lines[i].Seq)
 			lines[i].Source = p.Name
 			parseLog(&lines[i])
 		}
 		s.mu.Lock()
-		s.mu.logs.seen[p.Name] = after
-		s.mu.logs.dropped[p.Name] = gone
+		s.mu.logs.seen[p.Name] = lastSeq
+		s.mu.logs.dropped[p.Name] = droppedTotal
 		s.mu.Unlock()
-		fresh = append(fresh, lines...)
+		newLines = append(newLines, lines...)
 	}
-	s.addLogs(fresh, dropped)
+	s.addLogs(newLines, newlyDropped)
 }
 
 // addLogs sorts new lines by time, numbers them and appends them to the log buffer.

@@ -67,10 +67,12 @@ func (p *poller) runStatus(ctx context.Context) {
 	runEvery(ctx, p.source.cfg.Refresh, func() { p.pollOnce(ctx) })
 }
 
+// pollOnce requests the node's status and records it or the error. It wakes runLists if the node is a
+// leader.
 func (p *poller) pollOnce(ctx context.Context) {
 	begun := p.source.cfg.Now()
-	call, cancel := context.WithTimeout(ctx, p.source.cfg.Timeout)
-	st, err := p.source.fetchStatus(call, p.client)
+	callCtx, cancel := context.WithTimeout(ctx, p.source.cfg.Timeout)
+	st, err := p.source.fetchStatus(callCtx, p.client)
 	cancel()
 	if ctx.Err() != nil {
 		return
@@ -127,6 +129,8 @@ const rateWindow = 1500 * time.Millisecond
 const samplesMax = 64
 
 // recordStatus stores a polled status and updates the node's rates.
+// It wakes the event stream if the node has restarted or returned, and the publisher if the node's state
+// has changed.
 func (p *poller) recordStatus(st adminapi.Status) {
 	s := p.source
 	now := s.cfg.Now()
@@ -194,7 +198,8 @@ func (p *poller) recordCommit(st *adminapi.Status, now time.Time) {
 	if st.Incarnation != p.status.Incarnation { // the data directory is new
 		p.commit = Commit{}
 	}
-	if st.State == adminapi.StateServing || st.Link != nil && st.Link.Connected {
+	followsLeader := st.Link != nil && st.Link.Connected
+	if st.State == adminapi.StateServing || followsLeader {
 		p.commit = Commit{Position: max(p.commit.Position, st.Positions.Commit), At: now}
 	}
 }
@@ -211,20 +216,21 @@ func (p *poller) updateRates(now time.Time) {
 
 // counterRate returns the increase of a counter per second over the recent samples, or -1 if it is
 // unknown. The caller must hold Source.mu.
-func (p *poller) counterRate(of func(sample) float64) float64 {
+func (p *poller) counterRate(counter func(sample) float64) float64 {
 	if len(p.samples) < 2 {
 		return -1
 	}
 	first := p.samples[0]
 	last := p.samples[len(p.samples)-1]
-	dt := last.at.Sub(first.at).Seconds()
-	d := of(last) - of(first)
-	if dt <= 0 || d < 0 {
+	seconds := last.at.Sub(first.at).Seconds()
+	increase := counter(last) - counter(first)
+	if seconds <= 0 || increase < 0 {
 		return -1
 	}
-	return d / dt
+	return increase / seconds
 }
 
+// recordEvent adds a node's event to the event list and the failover log, and requests a new snapshot.
 func (s *Source) recordEvent(e adminapi.Event) {
 	e = Sanitized(e)
 	s.mu.Lock()

@@ -139,30 +139,32 @@ func (s *Snapshot) hasJustFailed(leader string) bool {
 	return !r.Served() && s.At.Sub(r.Fault) <= firstReceiptTimeout
 }
 
+// reportOf converts a node to the input of [problem.Find]. The report has a status only if the node
+// responds.
 func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
-	r := adminapi.NodeReport{Node: n.ID, Unreachable: s.absenceOf(n), Latency: n.Latency}
-	if r.Unreachable.IsRequestFailure() {
-		r.Error = n.Error
-		r.Expired = n.Expired
+	report := adminapi.NodeReport{Node: n.ID, Unreachable: s.absenceOf(n), Latency: n.Latency}
+	if report.Unreachable.IsRequestFailure() {
+		report.Error = n.Error
+		report.Expired = n.Expired
 	}
 	if n.Process != nil && n.State == StateDown {
-		r.Error = n.Process.Error
+		report.Error = n.Process.Error
 	}
 	if n.Member != nil {
-		r.UnhealthyReason = n.Member.UnhealthyReason
-		r.DiskFault = n.Member.DiskFault
+		report.UnhealthyReason = n.Member.UnhealthyReason
+		report.DiskFault = n.Member.DiskFault
 	}
 	if n.isResponding() {
-		st := convertSymptomNames(n.Status, escape.ParseName)
-		if s.hasJustFailed(st.Leader) {
-			st.Link = nil
+		status := convertSymptomNames(n.Status, escape.ParseName)
+		if s.hasJustFailed(status.Leader) {
+			status.Link = nil
 		}
-		r.Status = &st
-		if !st.Now.IsZero() && !s.Launched {
-			r.ClockOffset = st.Now.Sub(n.SeenAt)
+		report.Status = &status
+		if !status.Now.IsZero() && !s.Launched {
+			report.ClockOffset = status.Now.Sub(n.SeenAt)
 		}
 	}
-	return r
+	return report
 }
 
 // convertSymptomNames returns a copy of st with convert applied to the names in its symptoms.

@@ -63,21 +63,22 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 
 // FetchMessage returns the message with the given reference, including its whole body. If the
 // message has left the queue, found is false.
-func FetchMessage(ctx context.Context, from deadletter.Browser, queue, ref string) (m adminapi.Message, found bool, err error) {
-	priority, number, _ := strings.Cut(ref, "-")
-	sequence, err := strconv.ParseUint(number, 10, 64)
+func FetchMessage(ctx context.Context, browser deadletter.Browser, queue, ref string) (m adminapi.Message, found bool, err error) {
+	priority, sequenceText, _ := strings.Cut(ref, "-")
+	sequence, err := strconv.ParseUint(sequenceText, 10, 64)
 	if err != nil || sequence == 0 {
 		return m, false, fmt.Errorf("invalid message reference %q", ref)
 	}
-	p, err := from.Browse(ctx, queue, adminapi.Browse{
+	// Browse starts after a reference, so pass the reference that precedes ref.
+	page, err := browser.Browse(ctx, queue, adminapi.Browse{
 		After: fmt.Sprintf("%s-%d", priority, sequence-1),
 		Limit: 1,
 		Body:  adminapi.BrowseWholeBody,
 	})
-	if err != nil || len(p.Messages) == 0 || p.Messages[0].Ref != ref {
+	if err != nil || len(page.Messages) == 0 || page.Messages[0].Ref != ref {
 		return m, false, err
 	}
-	return p.Messages[0], true, nil
+	return page.Messages[0], true, nil
 }
 
 // Pause pauses or resumes delivery from a queue.
@@ -123,14 +124,14 @@ func (s *Source) Purge(ctx context.Context, queue string, refs []string) (admina
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	var p adminapi.Progress
+	var progress adminapi.Progress
 	if refs == nil {
-		p, err = c.Purge(ctx, escape.ParseName(queue), nil)
+		progress, err = c.Purge(ctx, escape.ParseName(queue), nil)
 	} else {
-		p, err = c.Remove(ctx, escape.ParseName(queue), refs, nil)
+		progress, err = c.Remove(ctx, escape.ParseName(queue), refs, nil)
 	}
-	s.logQueueAction(err, fmt.Sprintf("purge %s: %s", queue, textfmt.Count(p.Done, "message")))
-	return p, err
+	s.logQueueAction(err, fmt.Sprintf("purge %s: %s", queue, textfmt.Count(progress.Done, "message")))
+	return progress, err
 }
 
 // MoveMessages moves messages from a queue to another destination.
@@ -141,36 +142,36 @@ func (s *Source) MoveMessages(ctx context.Context, queue string, m adminapi.Move
 	}
 	to := cmp.Or(m.To, "their original queues")
 	m.To = escape.ParseName(m.To)
-	p, err := c.MoveMessages(ctx, escape.ParseName(queue), m, nil)
-	s.logQueueAction(err, fmt.Sprintf("move %s from %s to %s", textfmt.Count(p.Done, "message"), queue, to))
-	return p, err
+	progress, err := c.MoveMessages(ctx, escape.ParseName(queue), m, nil)
+	s.logQueueAction(err, fmt.Sprintf("move %s from %s to %s", textfmt.Count(progress.Done, "message"), queue, to))
+	return progress, err
 }
 
 // Schedules returns a page of scheduled messages.
-func (s *Source) Schedules(ctx context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
+func (s *Source) Schedules(ctx context.Context, request adminapi.ListSchedules) (adminapi.SchedulePage, error) {
 	c, err := s.leaderClient()
 	if err != nil {
 		return adminapi.SchedulePage{}, err
 	}
-	l.Queue = escape.ParseName(l.Queue)
-	p, err := c.Schedules(ctx, l)
-	for i := range p.Schedules {
-		x := &p.Schedules[i]
-		sanitizeStrings(&x.ID, &x.Destination, &x.Cron, &x.Zone)
+	request.Queue = escape.ParseName(request.Queue)
+	page, err := c.Schedules(ctx, request)
+	for i := range page.Schedules {
+		schedule := &page.Schedules[i]
+		sanitizeStrings(&schedule.ID, &schedule.Destination, &schedule.Cron, &schedule.Zone)
 	}
-	return p, err
+	return page, err
 }
 
 // RemoveSchedules deletes the selected scheduled messages and returns their number.
-func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (int, error) {
+func (s *Source) RemoveSchedules(ctx context.Context, filter adminapi.ScheduleFilter) (int, error) {
 	c, err := s.leaderClient()
 	if err != nil {
 		return 0, err
 	}
-	p.Queue = escape.ParseName(p.Queue)
-	n, err := c.RemoveSchedules(ctx, p)
-	s.logQueueAction(err, "remove "+textfmt.Count(n, "scheduled message"))
-	return n, err
+	filter.Queue = escape.ParseName(filter.Queue)
+	removed, err := c.RemoveSchedules(ctx, filter)
+	s.logQueueAction(err, "remove "+textfmt.Count(removed, "scheduled message"))
+	return removed, err
 }
 
 // logQueueAction is like logResult, for an operation that changes a queue or a client.

@@ -46,41 +46,42 @@ func (s *Snapshot) canVote(n *Node) bool {
 
 // VotersAfter returns the number of nodes that can vote after an action is applied to target.
 func (s *Snapshot) VotersAfter(action, target string) int {
-	have := 0
-	stays := !effectOf(action).TakesDown()
+	voters := 0
+	targetStaysUp := !effectOf(action).TakesDown()
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if s.canVote(n) && (n.ID != target || stays) {
-			have++
+		if s.canVote(n) && (n.ID != target || targetStaysUp) {
+			voters++
 		}
 	}
-	return have
+	return voters
 }
 
 // zooKeeperRisk describes the effect of losing the named ZooKeeper server.
 func (s *Snapshot) zooKeeperRisk(lost string) []string {
-	all, up := 0, 0
+	total, remaining := 0, 0
 	for i := range s.Processes {
 		p := &s.Processes[i]
 		if p.Kind != KindZooKeeper {
 			continue
 		}
-		all++
+		total++
 		if p.Name != lost && p.State == ProcessRunning {
-			up++
+			remaining++
 		}
 	}
-	required := quorum.Size(all)
+	required := quorum.Size(total)
 	switch {
-	case up < required:
+	case remaining < required:
 		return []string{"Without ZooKeeper, the leader keeps serving, but failover is impossible."}
-	case up == required:
+	case remaining == required:
 		return []string{
-			fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required. One more failure makes failover impossible.", up, all, required),
+			fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required. One more failure makes failover impossible.",
+				remaining, total, required),
 			"Nodes reconnect to another server and keep their sessions. Producers are not affected.",
 		}
 	}
-	return []string{fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required.", up, all, required)}
+	return []string{fmt.Sprintf("%d of %d ZooKeeper servers remain, %d required.", remaining, total, required)}
 }
 
 // blackoutRisk describes the effect of a power loss on all nodes.
@@ -99,12 +100,12 @@ func (s *Snapshot) blackoutRisk() []string {
 // powerLossRisk describes whether confirmed messages survive a simultaneous power loss on the given
 // number of nodes.
 func (s *Snapshot) powerLossRisk(nodes int) string {
-	policy := s.syncPolicy()
-	p, err := quorum.Parse(policy)
+	syncMode := s.syncPolicy()
+	policy, err := quorum.Parse(syncMode)
 	if err != nil {
 		return "Confirmed messages may be lost, depending on the sync mode. No node has reported its sync mode yet."
 	}
-	requires := func(flag quorum.Policy) bool { return p&flag != 0 }
+	requires := func(flag quorum.Policy) bool { return policy&flag != 0 }
 	minority := nodes < s.Quorum.Size
 
 	var risk string
@@ -118,5 +119,5 @@ func (s *Snapshot) powerLossRisk(nodes int) string {
 	default:
 		risk = "confirmed messages that are not yet on disk are lost."
 	}
-	return "With " + policy + ", " + risk
+	return "With " + syncMode + ", " + risk
 }

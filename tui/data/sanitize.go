@@ -24,6 +24,8 @@ func Sanitized[T any](v T) T {
 	return v
 }
 
+// sanitizeValue truncates and escapes the strings in v, which must be settable. It replaces pointers,
+// slices and maps with sanitized copies.
 func sanitizeValue(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
@@ -52,28 +54,28 @@ func sanitizeValue(v reflect.Value) {
 		if numeric || v.IsNil() {
 			return // the slice contains no strings
 		}
-		own := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
-		reflect.Copy(own, v)
-		for i := range own.Len() {
-			sanitizeValue(own.Index(i))
+		clone := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
+		reflect.Copy(clone, v)
+		for i := range clone.Len() {
+			sanitizeValue(clone.Index(i))
 		}
-		v.Set(own)
+		v.Set(clone)
 	case reflect.Map:
 		if v.IsNil() {
 			return
 		}
-		own := reflect.MakeMapWithSize(v.Type(), v.Len())
+		clone := reflect.MakeMapWithSize(v.Type(), v.Len())
 		for key, value := range v.Seq2() {
-			own.SetMapIndex(sanitizedCopy(key), sanitizedCopy(value))
+			clone.SetMapIndex(sanitizedCopy(key), sanitizedCopy(value))
 		}
-		v.Set(own)
+		v.Set(clone)
 	}
 }
 
 // sanitizedCopy returns an addressable, sanitized copy of v.
 func sanitizedCopy(v reflect.Value) reflect.Value {
-	own := reflect.New(v.Type()).Elem()
-	own.Set(v)
-	sanitizeValue(own)
-	return own
+	clone := reflect.New(v.Type()).Elem()
+	clone.Set(v)
+	sanitizeValue(clone)
+	return clone
 }

@@ -197,6 +197,7 @@ func (s *Source) Run(ctx context.Context, publish func(*Snapshot)) error {
 // publishGap is the minimum time between snapshots. It coalesces bursts of events.
 const publishGap = 40 * time.Millisecond
 
+// runPublish publishes a snapshot at each refresh interval and after each wake-up, until ctx is done.
 func (s *Source) runPublish(ctx context.Context, publish func(*Snapshot)) {
 	tick := time.NewTicker(s.cfg.Refresh)
 	defer tick.Stop()
@@ -236,7 +237,8 @@ func runEvery(ctx context.Context, d time.Duration, do func()) {
 func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, ok := s.mu.pollers[e.Admin]; ok || e.Admin == "" || len(s.mu.pollers) >= pollersMax {
+	_, exists := s.mu.pollers[e.Admin]
+	if exists || e.Admin == "" || len(s.mu.pollers) >= pollersMax {
 		return
 	}
 	p := newPoller(s, e)
@@ -267,8 +269,8 @@ func (s *Source) removeFormerNodes() {
 		}
 		// Without ZooKeeper, an address that has never responded may belong to any member.
 		identified := !p.seenAt.IsZero() || p.id != address || membersFromZooKeeper
-		left := identified && len(members) > 0 && !slices.Contains(members, p.id)
-		if left || s.hasNewerAddress(p) {
+		hasLeftCluster := identified && len(members) > 0 && !slices.Contains(members, p.id)
+		if hasLeftCluster || s.hasNewerAddress(p) {
 			p.stop()
 			delete(s.mu.pollers, address)
 		}
@@ -324,10 +326,12 @@ func (s *Source) runTree(ctx context.Context) {
 	}
 }
 
+// readTree reads the ZooKeeper tree once and starts a poller for each new member. After an error, it keeps
+// the previous tree and records the error in it.
 func (s *Source) readTree(ctx context.Context) {
-	call, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	callCtx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	t, err := s.cfg.Tree(call)
+	tree, err := s.cfg.Tree(callCtx)
 	if ctx.Err() != nil {
 		return
 	}
@@ -337,14 +341,14 @@ func (s *Source) readTree(ctx context.Context) {
 		s.mu.Unlock()
 		return
 	}
-	t = Sanitized(t)
-	if t.At.IsZero() {
-		t.At = s.cfg.Now()
+	tree = Sanitized(tree)
+	if tree.At.IsZero() {
+		tree.At = s.cfg.Now()
 	}
 	s.mu.Lock()
-	s.mu.tree = t
+	s.mu.tree = tree
 	s.mu.Unlock()
-	for _, m := range t.Members {
+	for _, m := range tree.Members {
 		if !s.hasConfiguredRoute(m.Node) {
 			s.addNode(ctx, Endpoint{ID: m.Node, Admin: m.Admin})
 		}

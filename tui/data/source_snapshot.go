@@ -95,15 +95,15 @@ func (p *poller) nodeState(now time.Time) Node {
 		Lag:        p.lag.list(),
 		LastCommit: p.commit,
 	}
-	refused := p.failure == adminapi.NodePortClosed
+	portClosed := p.failure == adminapi.NodePortClosed
 	age := p.overdue(now)
 	switch {
 	case p.seenAt.IsZero():
 		n.Fresh = Never
 		return n
-	case age > cfg.UnknownAfter, refused && age > cfg.StaleAfter, p.failure.IsRejection():
+	case age > cfg.UnknownAfter, portClosed && age > cfg.StaleAfter, p.failure.IsRejection():
 		n.Fresh = Unknown
-	case age > cfg.StaleAfter, refused:
+	case age > cfg.StaleAfter, portClosed:
 		n.Fresh = Stale
 	default:
 		n.Fresh = Fresh
@@ -137,17 +137,17 @@ func (s *Snapshot) alignLeaderPositions() {
 // applyCatchUpLimits sets the time left of each limited catch-up. The leader's estimate assumes that
 // the limit stays, but the catch-up completes when the limit ends.
 func (s *Snapshot) applyCatchUpLimits() {
-	for _, l := range s.Links {
-		leader := s.NodeByID(l.To)
-		if !l.CatchUp || l.CatchUpEnd.IsZero() || leader == nil {
+	for _, link := range s.Links {
+		leader := s.NodeByID(link.To)
+		if !link.CatchUp || link.CatchUpEnd.IsZero() || leader == nil {
 			continue
 		}
 		leader.Status.Followers = slices.Clone(leader.Status.Followers) // earlier snapshots share the slice
-		if f := leader.Status.FollowerByID(l.From); f != nil && f.CatchUp != nil {
-			c := *f.CatchUp
-			c.ETASecs = max(0, l.CatchUpEnd.Sub(s.At).Seconds())
-			c.Stalled = false
-			f.CatchUp = &c
+		if follower := leader.Status.FollowerByID(link.From); follower != nil && follower.CatchUp != nil {
+			catchUp := *follower.CatchUp
+			catchUp.ETASecs = max(0, link.CatchUpEnd.Sub(s.At).Seconds())
+			catchUp.Stalled = false
+			follower.CatchUp = &catchUp
 		}
 	}
 }
@@ -176,7 +176,8 @@ func (s *Snapshot) addUnseenNodes() {
 func (s *Source) sampleSeries(snap *Snapshot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if snap.At.Sub(s.mu.sampled) >= s.cfg.Refresh*9/10 {
+	minInterval := s.cfg.Refresh * 9 / 10 // allow for a snapshot that is slightly early
+	if snap.At.Sub(s.mu.sampled) >= minInterval {
 		s.mu.sampled = snap.At
 		s.sampleRates(snap.LeaderNode())
 		for _, p := range s.mu.pollers {
@@ -208,25 +209,25 @@ func (s *Source) sampleRates(leader *Node) {
 // treeFromStatuses builds a Tree from the ZooKeeper session details that the nodes report. It is
 // used if the console has no ZooKeeper connection.
 func treeFromStatuses(nodes []Node, now time.Time) Tree {
-	t := Tree{Derived: true, At: now}
+	tree := Tree{Derived: true, At: now}
 	for _, n := range nodes {
-		z := n.Status.ZooKeeper
-		if n.Fresh != Fresh || z.Path == "" {
+		session := n.Status.ZooKeeper
+		if n.Fresh != Fresh || session.Path == "" {
 			continue
 		}
-		t.Path = z.Path
-		t.SessionMS = max(t.SessionMS, z.TimeoutMS)
-		t.Replicas = max(t.Replicas, n.Status.Quorum.Replicas)
-		if n.Status.Epoch > t.Epoch {
-			t.Epoch = n.Status.Epoch
-			t.Leader = n.Status.Leader
+		tree.Path = session.Path
+		tree.SessionMS = max(tree.SessionMS, session.TimeoutMS)
+		tree.Replicas = max(tree.Replicas, n.Status.Quorum.Replicas)
+		if n.Status.Epoch > tree.Epoch {
+			tree.Epoch = n.Status.Epoch
+			tree.Leader = n.Status.Leader
 		}
-		if z.Connected {
-			t.Server = z.Server
-			t.Members = append(t.Members, Member{
-				Eid:      z.Eid,
+		if session.Connected {
+			tree.Server = session.Server
+			tree.Members = append(tree.Members, Member{
+				Eid:      session.Eid,
 				Node:     n.ID,
-				Session:  z.SessionID,
+				Session:  session.SessionID,
 				Position: int64(n.Status.Positions.Flush), // cannot overflow, because log positions stay below 2^63
 				Sealed:   n.Status.Sealed,
 				State:    n.Status.State,
@@ -234,8 +235,8 @@ func treeFromStatuses(nodes []Node, now time.Time) Tree {
 			})
 		}
 	}
-	slices.SortFunc(t.Members, func(a, b Member) int { return cmp.Compare(a.Eid, b.Eid) })
-	return t
+	slices.SortFunc(tree.Members, func(a, b Member) int { return cmp.Compare(a.Eid, b.Eid) })
+	return tree
 }
 
 // sanitizeRuns removes control characters from the failovers' strings. It copies the slice only if

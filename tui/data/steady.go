@@ -39,6 +39,7 @@ func (s *Steady) Rate(now time.Time, rate float64) float64 {
 	return s.observe(now, roundRate(rate), max(1, rateTolerance*s.shown))
 }
 
+// roundRate rounds a positive rate to two significant digits. It returns other values unchanged.
 func roundRate(rate float64) float64 {
 	if rate <= 0 {
 		return rate

@@ -93,6 +93,7 @@ func (v Verb) Applicable(s *Snapshot, target string) (bool, string) {
 }
 
 // applicableToState checks the state of the target against [fault.Verb.Needs].
+// The reason is meaningful only if the result is false.
 func (v Verb) applicableToState(s *Snapshot, target string) (bool, string) {
 	if v.Scope == ScopeCluster {
 		return v.applicableToCluster(s)
@@ -126,27 +127,31 @@ func (v Verb) applicableToState(s *Snapshot, target string) (bool, string) {
 	return state != ProcessExited, target + " is down"
 }
 
+// applicableToCluster checks the states of all nodes against [fault.Verb.Needs]. The reason is meaningful
+// only if the result is false.
 func (v Verb) applicableToCluster(s *Snapshot) (bool, string) {
-	down, paused := 0, ""
+	downCount, pausedID := 0, ""
 	for i := range s.Nodes {
 		switch s.Nodes[i].State {
 		case StateDown:
-			down++
+			downCount++
 		case StatePaused:
-			paused = s.Nodes[i].ID
+			pausedID = s.Nodes[i].ID
 		}
 	}
 	switch {
 	case v.Needs == fault.NeedsNothing:
 		return true, ""
 	case v.Needs == fault.NeedsDown:
-		return down > 0, "no node is down"
-	case paused != "":
-		return false, paused + " is paused; resume it first"
+		return downCount > 0, "no node is down"
+	case pausedID != "":
+		return false, pausedID + " is paused; resume it first"
 	}
-	return down < len(s.Nodes), "all nodes are down"
+	return downCount < len(s.Nodes), "all nodes are down"
 }
 
+// canTransfer reports whether leadership can be transferred to the node n, and if not, why. If n is the
+// leader, any follower that is in sync can take over.
 func canTransfer(s *Snapshot, n *Node, target string) (bool, string) {
 	switch {
 	case s.Leader == "":
@@ -176,16 +181,16 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	case n == nil:
 		return s.zooKeeperRisk(target)
 	}
-	f := s.Forecast(v.Name, target)
+	forecast := s.Forecast(v.Name, target)
 	var out []string
-	if v.Effect != fault.EffectNone || f.Unavailable { // otherwise the note describes the effect
-		out = append(out, f.Summary())
+	if v.Effect != fault.EffectNone || forecast.Unavailable { // otherwise the note describes the effect
+		out = append(out, forecast.Summary())
 	}
 	if v.Effect.TakesDown() {
-		out = append(out, f.QuorumText)
+		out = append(out, forecast.QuorumText)
 	}
-	if f.Recovery != "" && v.remote == nil { // the note says how the node of an attached cluster returns
-		out = append(out, "To recover, "+f.Recovery+".")
+	if forecast.Recovery != "" && v.remote == nil { // the note says how the node of an attached cluster returns
+		out = append(out, "To recover, "+forecast.Recovery+".")
 	}
 	if v.remote != nil && n.Status.Clients.Connections > 0 {
 		out = append(out, target+" has "+textfmt.Count(n.Status.Clients.Connections, "client connection")+".")

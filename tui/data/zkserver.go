@@ -21,12 +21,12 @@ const zkServerInterval = 2 * time.Second
 // runZKServer polls the status of one ZooKeeper server until ctx is done.
 func (s *Source) runZKServer(ctx context.Context, address string) {
 	runEvery(ctx, zkServerInterval, func() {
-		got, err := QueryZKServer(ctx, address, s.cfg.Timeout)
+		status, err := QueryZKServer(ctx, address, s.cfg.Timeout)
 		if ctx.Err() != nil {
 			return
 		}
 		s.mu.Lock()
-		servers := slices.Clone(s.mu.servers)
+		servers := slices.Clone(s.mu.servers) // snapshots share the slice
 		for i := range servers {
 			if servers[i].Address != address {
 				continue
@@ -34,8 +34,8 @@ func (s *Source) runZKServer(ctx context.Context, address string) {
 			if err != nil {
 				servers[i].Error = component.Clean(textfmt.PlainError(err).Error())
 			} else {
-				got.At = s.cfg.Now()
-				servers[i] = got
+				status.At = s.cfg.Now()
+				servers[i] = status
 			}
 		}
 		s.mu.servers = servers
@@ -63,6 +63,7 @@ func QueryZKServer(ctx context.Context, address string, timeout time.Duration) (
 	return out, nil
 }
 
+// parseSrvr parses the response to ZooKeeper's srvr command. It ignores numbers that it cannot parse.
 func parseSrvr(answer string) (out ZKServer, err error) {
 	for line := range strings.Lines(answer) {
 		key, value, ok := strings.Cut(component.Clean(strings.TrimSpace(line)), ": ")
@@ -76,8 +77,8 @@ func parseSrvr(answer string) (out ZKServer, err error) {
 		case "Zookeeper version":
 			out.Version, _, _ = strings.Cut(value, ",")
 		case "Latency min/avg/max":
-			if f := strings.Split(value, "/"); len(f) == 3 {
-				out.LatencyMS, _ = strconv.ParseFloat(f[1], 64)
+			if latencies := strings.Split(value, "/"); len(latencies) == 3 {
+				out.LatencyMS, _ = strconv.ParseFloat(latencies[1], 64)
 			}
 		case "Connections":
 			out.Connections, _ = strconv.Atoi(value)

@@ -90,39 +90,41 @@ func (c *caption) add(role style.Role, text string) {
 // addObstacle explains why sends are not confirmed.
 func (c *caption) addObstacle() {
 	s := c.s
-	l, r := s.LeaderNode(), s.ActiveFailover()
+	leader := s.LeaderNode()
+	run := s.ActiveFailover()
 	switch {
-	case r != nil && !r.Served():
+	case run != nil && !run.Served():
 		if forecast := s.CurrentForecast(); forecast.Recovery != "" {
 			c.add(style.Bad, "No leader can be elected. To recover, "+forecast.Recovery+".")
 			return
 		}
-		c.add(style.Text, describePhase(r))
-	case l == nil:
+		c.add(style.Text, describePhase(run))
+	case leader == nil:
 		c.add(style.Warn, cmp.Or(s.BlockingCondition(), "No leader serves clients."))
-	case l.Fresh != data.Fresh:
-		c.add(style.Warn, "The leader "+l.ID+" does not respond to this console.")
-	case l.State == data.StateNoQuorum:
+	case leader.Fresh != data.Fresh:
+		c.add(style.Warn, "The leader "+leader.ID+" does not respond to this console.")
+	case leader.State == data.StateNoQuorum:
 		c.add(style.Bad, fmt.Sprintf("%s cannot confirm sends: %d of %d nodes are in sync, and a quorum is %d.",
-			l.ID, s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size))
-	case l.State == data.StateStalled, l.State == data.StateHalted:
-		c.add(style.Bad, l.ID+": "+l.Status.Reason)
+			leader.ID, s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size))
+	case leader.State == data.StateStalled, leader.State == data.StateHalted:
+		c.add(style.Bad, leader.ID+": "+leader.Status.Reason)
 	case s.ZooKeeperUnobserved():
 		c.add(style.Warn, "This console cannot reach ZooKeeper, but the nodes can.")
 	case !s.ZooKeeperUp():
-		c.add(style.Warn, "ZooKeeper is down. "+l.ID+" keeps serving, but no other node can take over.")
+		c.add(style.Warn, "ZooKeeper is down. "+leader.ID+" keeps serving, but no other node can take over.")
 	}
 }
 
 // describePhase returns what a failover is waiting for. The new leader must not serve yet.
 func describePhase(r *failover.Run) string {
 	old := cmp.Or(r.LeaderBefore, "the leader")
-	return []string{
+	byPhase := []string{
 		"No follower has detected the failure of " + old + " yet.",
 		fmt.Sprintf("The nodes elect a successor to %s. Each one votes with the length of its log.", old),
 		"A quorum has voted. The node with the newest log wins.",
 		r.LeaderAfter + " has won. It commits a record before it accepts clients.",
-	}[min(3, r.Running())]
+	}
+	return byPhase[min(r.Running(), len(byPhase)-1)]
 }
 
 // addCatchUp describes a node that copies missed records, or that has recently done so.
@@ -186,29 +188,31 @@ func (c *caption) addRejoin(n *data.Node) {
 }
 
 // addProgress appends the progress bar of a catch-up.
-func (c *caption) addProgress(n *data.Node, p *adminapi.CatchUp) {
+func (c *caption) addProgress(n *data.Node, catchUp *adminapi.CatchUp) {
 	if len(c.lines) >= c.h {
 		return
 	}
-	copied := p.Done - min(p.Done, p.From)
-	share := min(1, float64(copied)/float64(p.To-p.From))
+	const figuresWidth, maxBarWidth = 13, 30
+	const reservedWidth = 25 // cells that the text leaves for the bar and the figures
+	copied := catchUp.Done - min(catchUp.Done, catchUp.From)
+	share := min(1, float64(copied)/float64(catchUp.To-catchUp.From))
 	figures := fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n))
-	figures = component.Fill(figures, 13)
+	figures = component.Fill(figures, figuresWidth)
 
 	long := n.ID + " copies the records that it missed from " + c.s.Leader
-	text := " " + component.Fit(c.W-25, long, n.ID+" catches up") + " "
-	barWidth := min(30, c.W-component.Width(text+figures))
+	text := " " + component.Fit(c.W-reservedWidth, long, n.ID+" catches up") + " "
+	barWidth := min(maxBarWidth, c.W-component.Width(text+figures))
 	bar := component.Bar(c.t, style.Accent, share, max(0, barWidth))
 	c.lines = append(c.lines, text+bar+strings.TrimRight(figures, " "))
 }
 
 // addLimit states the limit that the demo has put on the link of a node.
 func (c *caption) addLimit(n *data.Node) {
-	for _, l := range c.s.Links {
-		if l.CatchUp && l.From == n.ID {
-			text := "The demo limits the link of " + n.ID + " to " + component.Bytes(l.Rate) + "/s."
-			if k := c.Hints.ActionMenu; k != "" {
-				text += " Press " + k + ", then C, for full speed."
+	for _, link := range c.s.Links {
+		if link.CatchUp && link.From == n.ID {
+			text := "The demo limits the link of " + n.ID + " to " + component.Bytes(link.Rate) + "/s."
+			if menuKey := c.Hints.ActionMenu; menuKey != "" {
+				text += " Press " + menuKey + ", then C, for full speed."
 			}
 			c.add(style.Dim, text)
 		}
@@ -261,20 +265,21 @@ func (c *caption) addDivergence() {
 
 // addNormalOperation states when the leader confirms a send, unless there is another statement.
 func (c *caption) addNormalOperation() {
-	l, q := c.s.LeaderNode(), c.s.Quorum
-	if len(c.lines) > 0 || l == nil {
+	leader := c.s.LeaderNode()
+	q := c.s.Quorum
+	if len(c.lines) > 0 || leader == nil {
 		return
 	}
 	if r := c.s.LastFailover(); r != nil && r.Served() && r.Epoch > c.s.Epoch {
-		return // the statuses are older than the failover, and l no longer leads
+		return // the statuses are older than the failover, and the leader has been replaced
 	}
 	switch {
 	case q.Replicas == 1:
-		c.add(style.Text, l.ID+" is the only node. It confirms a send when it has stored the message.")
-	case l.Status.Sync == "quorum_disk":
+		c.add(style.Text, leader.ID+" is the only node. It confirms a send when it has stored the message.")
+	case leader.Status.Sync == "quorum_disk":
 		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send when %d of the %d nodes have stored the message.",
-			l.ID, q.Size, q.Replicas))
+			leader.ID, q.Size, q.Replicas))
 	default:
-		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send according to the sync mode %s.", l.ID, l.Status.Sync))
+		c.add(style.Text, fmt.Sprintf("%s leads. It confirms a send according to the sync mode %s.", leader.ID, leader.Status.Sync))
 	}
 }

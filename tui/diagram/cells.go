@@ -33,6 +33,7 @@ func (d *drawing) logColumn() []string {
 			case row < height && d.logs.nodes[i].known:
 				out = append(out, d.logRow(i, row))
 			default:
+				// The row has no cells, so it shows only the commit line.
 				out = append(out, d.joinCells("", func(int) string { return "" }))
 			}
 		}
@@ -50,12 +51,12 @@ func (d *drawing) logRow(i, row int) string {
 	history := ""
 	if row == d.mainRow() {
 		for _, s := range d.historySegments() {
-			history += d.t.Paint(d.epochRole(s.epoch), strings.Repeat(d.g.history, s.width))
+			history += d.t.Paint(d.epochColor(s.epoch), strings.Repeat(d.g.history, s.width))
 		}
 	}
 	return d.joinCells(history, func(cell int) string {
 		kind, epoch := d.logs.cellAt(i, d.scale.starts[cell], d.scale.end(cell))
-		role := d.epochRole(epoch)
+		role := d.epochColor(epoch)
 		switch kind {
 		case cellEmpty:
 			return ""
@@ -97,9 +98,9 @@ func (d *drawing) cellLeft(cell int) int {
 	return x
 }
 
-// epochRole returns the color of an epoch's records. The epochs before the newest one alternate
+// epochColor returns the color of an epoch's records. The epochs before the newest one alternate
 // between two dim shades. The unknown epoch 0 is dim.
-func (d *drawing) epochRole(epoch uint64) style.Role {
+func (d *drawing) epochColor(epoch uint64) style.Role {
 	age := len(d.epochs) - 1 - slices.Index(d.epochs, epoch)
 	switch {
 	case epoch == 0 || age%2 == 1:
@@ -119,21 +120,22 @@ type segment struct {
 // historySegments divides the history equally among its newest epochs. The history has no scale.
 func (d *drawing) historySegments() []segment {
 	const minWidth = 4
-	from := d.scale.starts[0]
+	historyEnd := d.scale.starts[0]
 	w := d.history - d.gap
-	if from == 0 || w < 1 {
+	if historyEnd == 0 || w < 1 {
 		return nil
 	}
 	var epochs []uint64
 	for _, e := range d.logs.epochs {
-		if e.Start < from {
+		if e.Start < historyEnd {
 			epochs = append(epochs, e.Epoch)
 		}
 	}
 	if len(epochs) == 0 {
 		return []segment{{width: w}}
 	}
-	epochs = epochs[max(0, len(epochs)-max(1, w/minWidth)):]
+	maxEpochs := max(1, w/minWidth)
+	epochs = epochs[max(0, len(epochs)-maxEpochs):]
 	segments := make([]segment, len(epochs))
 	for i, width := range component.Split(w, len(epochs)) {
 		segments[i] = segment{epochs[i], width}
@@ -144,24 +146,25 @@ func (d *drawing) historySegments() []segment {
 // epochSegments returns the extent of each epoch in the newest log, from the history to the last cell.
 func (d *drawing) epochSegments() []segment {
 	segments := d.historySegments()
-	x := 0
+	covered := 0
 	for _, s := range segments {
-		x += s.width
+		covered += s.width
 	}
-	extend := func(epoch uint64, right int) {
+	extendTo := func(epoch uint64, right int) {
 		last := len(segments) - 1
 		if last >= 0 && segments[last].epoch == epoch {
-			segments[last].width += right - x
+			segments[last].width += right - covered
 		} else {
-			segments = append(segments, segment{epoch, right - x})
+			segments = append(segments, segment{epoch, right - covered})
 		}
-		x = right
+		covered = right
 	}
-	previous := epochAt(d.logs.epochs, max(1, d.scale.starts[0])-1)
+	lastHistoryByte := max(1, d.scale.starts[0]) - 1
+	previous := epochAt(d.logs.epochs, lastHistoryByte)
 	for cell, position := range d.scale.starts {
-		extend(previous, d.cellLeft(cell)) // the gap before a cell belongs to the previous epoch
+		extendTo(previous, d.cellLeft(cell)) // the gap before a cell belongs to the previous epoch
 		previous = epochAt(d.logs.epochs, position)
-		extend(previous, d.cellLeft(cell)+d.cellWidth)
+		extendTo(previous, d.cellLeft(cell)+d.cellWidth)
 	}
 	return segments
 }
@@ -179,6 +182,7 @@ func (d *drawing) epochRow() (row string) {
 		}
 		number := strconv.FormatUint(s.epoch, 10)
 		label := ""
+		// Use the longest label that fits.
 		for _, text := range []string{number, "epoch " + number} {
 			if len(text) <= w && s.epoch > 0 {
 				label = text
@@ -188,7 +192,7 @@ func (d *drawing) epochRow() (row string) {
 		if label != "" && w > len(label)+1 {
 			rule = " " + strings.Repeat(d.g.line, w-len(label)-1)
 		}
-		row += component.Fill(d.t.Paint(d.epochRole(s.epoch), label)+d.t.Paint(style.Dim, rule), s.width)
+		row += component.Fill(d.t.Paint(d.epochColor(s.epoch), label)+d.t.Paint(style.Dim, rule), s.width)
 	}
 	return row
 }
@@ -221,9 +225,9 @@ func (d *drawing) confirmationRow() string {
 		}
 		return ""
 	})
-	x := min(d.cellLeft(d.scale.commit), d.log)
-	label := component.Fit(d.log-x-1, "waiting", "wait", "")
-	return component.Fill(component.Cut(marks, x, ""), x) + d.t.Paint(style.Dim, label)
+	waitingLeft := min(d.cellLeft(d.scale.commit), d.log)
+	label := component.Fit(d.log-waitingLeft-1, "waiting", "wait", "")
+	return component.Fill(component.Cut(marks, waitingLeft, ""), waitingLeft) + d.t.Paint(style.Dim, label)
 }
 
 // ruleRow draws the legend, and says below the check marks what they mean.
@@ -233,9 +237,9 @@ func (d *drawing) ruleRow() string {
 	}
 	text, role := d.describeCommit()
 	right := d.zooKeeperLeft() - 1
-	x := max(0, min(d.logLeft()+d.history, right-len(text)))
-	legend := " " + d.legend(x-3)
-	return component.Pad(legend, x) + d.t.Paint(role, component.Cut(text, right-x, ""))
+	textLeft := max(0, min(d.logLeft()+d.history, right-len(text)))
+	legend := " " + d.legend(textLeft-3)
+	return component.Pad(legend, textLeft) + d.t.Paint(role, component.Cut(text, right-textLeft, ""))
 }
 
 // describeCommit returns the meaning of the commit position, and its color.
@@ -265,14 +269,14 @@ func (d *drawing) legend(w int) string {
 	item := func(kind cellKind, role style.Role, text string) string {
 		return d.t.Paint(role, d.g.small[kind]) + " " + d.t.Paint(style.Dim, text)
 	}
-	last := item(cellMissing, style.Dim, "missing")
+	thirdItem := item(cellMissing, style.Dim, "missing")
 	for i, l := range d.logs.nodes {
 		if d.logs.diverges(i) || l.cutTo > l.cutFrom {
-			last = item(cellDivergent, style.Bad, "divergent")
+			thirdItem = item(cellDivergent, style.Bad, "divergent")
 		}
 	}
 	join := func(disk, memory string) string {
-		return item(cellOnDisk, style.Accent, disk) + "  " + item(cellInMemory, style.Accent, memory) + "  " + last
+		return item(cellOnDisk, style.Accent, disk) + "  " + item(cellInMemory, style.Accent, memory) + "  " + thirdItem
 	}
 	long := join("on disk", "in memory")
 	withEpochs := long

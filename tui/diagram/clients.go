@@ -22,21 +22,21 @@ func (d *drawing) clientColumn() []string {
 	out := make([]string, d.shown*d.pitch)
 	place := func(node int, leader *data.Node) {
 		producers, consumers := clientNames(leader)
-		in, from := d.clientLines(leader, d.clients-clientNameWidth)
+		producerLine, consumerLine := d.clientLines(leader, d.clients-clientNameWidth)
 		y := min(node*d.pitch+d.mainRow(), len(out)-2)
-		out[y] = component.PadLeft(producers+" ", clientNameWidth) + in
-		out[y+1] = component.PadLeft(consumers+" ", clientNameWidth) + from
+		out[y] = component.PadLeft(producers+" ", clientNameWidth) + producerLine
+		out[y+1] = component.PadLeft(consumers+" ", clientNameWidth) + consumerLine
 	}
-	served := false
+	hasLeader := false
 	for i := range d.shown {
 		n := &d.s.Nodes[i]
 		if n.State.Leads() && n.State != data.StatePromoting {
 			place(i, n)
-			served = true
+			hasLeader = true
 		}
 	}
 	hub := d.hub()
-	if !served && hub >= 0 {
+	if !hasLeader && hub >= 0 {
 		place(hub, nil)
 	}
 	return out
@@ -59,7 +59,7 @@ func clientNames(leader *data.Node) (producers, consumers string) {
 
 // clientLines draws the lines from the producers to a leader and from the leader to the consumers,
 // each in w cells. For nil, it draws broken lines.
-func (d *drawing) clientLines(leader *data.Node, w int) (in, out string) {
+func (d *drawing) clientLines(leader *data.Node, w int) (producerLine, consumerLine string) {
 	if leader == nil {
 		role, symbol := style.Bad, d.t.Glyphs.Down
 		if d.s.Health == data.HealthUndetermined {
@@ -86,7 +86,8 @@ func (d *drawing) clientRow() string {
 	case leader != nil && leader.State != data.StatePromoting:
 		name = d.t.Paint(style.Strong, d.shortID(leader.ID))
 	case d.s.Health == data.HealthUndetermined:
-		leader, name = nil, "leader unknown"
+		leader = nil
+		name = "leader unknown"
 	default:
 		leader = nil
 	}

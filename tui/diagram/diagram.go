@@ -108,7 +108,8 @@ func (d *drawing) topRows() []string {
 	case d.clients == 0:
 		first = component.Cut(" "+d.clientRow(), w, d.t.Glyphs.Ellipsis)
 	}
-	return []string{first, component.Fill("", d.logLeft()) + d.epochRow()}[:d.margin]
+	second := component.Fill("", d.logLeft()) + d.epochRow()
+	return []string{first, second}[:d.margin]
 }
 
 // bottomRows draws the rows below the nodes: the confirmed writes, the rule for a confirmation, and the

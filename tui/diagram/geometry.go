@@ -28,6 +28,7 @@ type rows struct {
 	shown  int // number of nodes that fit
 }
 
+// newRows divides h rows among a number of nodes. The margins shrink to one row if the nodes need the room.
 func newRows(nodes, h int) rows {
 	r := rows{margin: 2}
 	if h < nodes+2*r.margin {
@@ -82,15 +83,15 @@ func (g *geometry) divideWidth(w, idWidth int) {
 	case g.pitch == 1:
 		g.nodes += figureWidth
 	}
-	rest := func() int { return w - g.clients - g.nodes - g.links - g.zooKeeper }
-	if rest() < minLogWidth || g.shown*g.pitch < 2 {
+	logWidth := func() int { return w - g.clients - g.nodes - g.links - g.zooKeeper }
+	if logWidth() < minLogWidth || g.shown*g.pitch < 2 {
 		g.clients = 0
 	}
-	if rest() < tinyLogWidth {
+	if logWidth() < tinyLogWidth {
 		g.zooKeeper = 0
 	}
 	g.nodes = min(g.nodes, max(0, w-g.links))
-	g.log = max(0, rest())
+	g.log = max(0, logWidth())
 }
 
 // divideLog gives about a fifth of the log's width to the history, and the rest to the latest writes.

@@ -41,16 +41,16 @@ var linkRoles = [...]style.Role{
 // otherwise.
 func (d *drawing) linkTo(hub, n *data.Node) linkState {
 	connected := isConnected(hub, n)
-	fault := d.proxyBetween(hub.ID, n.ID)
+	proxy := d.proxyBetween(hub.ID, n.ID)
 	isStopped := func(n *data.Node) bool { return n.Process.Stopped() || n.State == data.StateDown }
 	switch {
 	case d.s.Health == data.HealthUndetermined && !connected && n.State != data.StateDown:
 		return linkUnknown
-	case !connected || fault.Cut:
+	case !connected || proxy.Cut:
 		return linkBroken
 	case isStopped(hub) || isStopped(n):
 		return linkBroken
-	case fault.Delay > 0 || fault.Rate > 0:
+	case proxy.Delay > 0 || proxy.Rate > 0:
 		return linkSlow
 	}
 	return linkUp
@@ -100,20 +100,20 @@ func (d *drawing) linkColumn() []string {
 	for y := range (d.shown-1)*d.pitch + 1 {
 		node := y / d.pitch
 		offset := y % d.pitch
-		carried := states // the links that pass through this row
+		passing := states // the links that pass through this row
 		if y < hub*d.pitch {
-			carried = states[:node+1]
+			passing = states[:node+1]
 		} else if y > hub*d.pitch {
-			carried = states[node+min(1, offset):]
+			passing = states[node+min(1, offset):]
 		}
-		best := slices.Max(carried)
+		bestState := slices.Max(passing)
 		arm := component.Fill("", armWidth)
 		if offset == 0 && node == hub {
-			arm = d.t.Paint(linkRoles[best], strings.Repeat(d.lineGlyph(best), armWidth))
+			arm = d.t.Paint(linkRoles[bestState], strings.Repeat(d.lineGlyph(bestState), armWidth))
 		} else if offset == 0 {
 			arm = d.followerArm(states[node], armWidth)
 		}
-		out = append(out, arm+d.t.Paint(linkRoles[best], d.uprightGlyph(node, offset, best)))
+		out = append(out, arm+d.t.Paint(linkRoles[bestState], d.uprightGlyph(node, offset, bestState)))
 	}
 	return out
 }

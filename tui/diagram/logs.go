@@ -1,6 +1,7 @@
 package diagram
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -41,7 +42,7 @@ func epochAt(epochs []adminapi.EpochStart, position uint64) uint64 {
 	return 0
 }
 
-func lastEpoch(epochs []adminapi.EpochStart) uint64 { return epochAt(epochs, 1<<64-1) }
+func lastEpoch(epochs []adminapi.EpochStart) uint64 { return epochAt(epochs, math.MaxUint64) }
 
 // logsOf combines the statuses of a snapshot, which were polled at different times.
 func logsOf(s *data.Snapshot) logs {
@@ -82,12 +83,12 @@ func logsOf(s *data.Snapshot) logs {
 // logOf returns the log of a node from the most recent source: the leader's record of a connected
 // follower, the node's vote in a running election, or the node's own status.
 func logOf(s *data.Snapshot, n *data.Node) nodeLog {
-	own := n.Status.Positions
-	opened := own.Append > 0 || n.Status.Role != adminapi.RoleStarting
+	reported := n.Status.Positions
+	logOpened := reported.Append > 0 || n.Status.Role != adminapi.RoleStarting
 	l := nodeLog{
-		known:   !n.SeenAt.IsZero() && opened,
-		end:     own.Append,
-		flushed: own.Flush,
+		known:   !n.SeenAt.IsZero() && logOpened,
+		end:     reported.Append,
+		flushed: reported.Flush,
 		epochs:  n.Status.Epochs,
 	}
 	switch {
@@ -190,9 +191,9 @@ func (all *logs) diverges(i int) bool { return all.divergence(i) < all.nodes[i].
 // divergence returns the position at which the divergent tail of node i starts, or the end of its log.
 func (all *logs) divergence(i int) uint64 {
 	l := &all.nodes[i]
-	own := epochAt(l.epochs, max(1, l.end)-1)
+	tailEpoch := epochAt(l.epochs, max(1, l.end)-1)
 	for _, e := range all.epochs {
-		if own != 0 && e.Epoch > own {
+		if tailEpoch != 0 && e.Epoch > tailEpoch {
 			return min(e.Start, l.end)
 		}
 	}

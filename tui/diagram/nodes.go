@@ -45,12 +45,12 @@ func (d *drawing) nodeRows(n *data.Node) []string {
 			[2]string{name + cmp.Or(state, role), ""})}
 	}
 	const indent = "   "
-	both := strings.TrimSpace(state + " " + figure)
+	stateAndFigure := strings.TrimSpace(state + " " + figure)
 	switch {
-	case isCalm(n):
+	case isHealthyFollower(n):
 		return []string{name + role, indent + figure}
-	case component.Width(indent+both) <= d.nodes:
-		return []string{name + role, indent + both}
+	case component.Width(indent+stateAndFigure) <= d.nodes:
+		return []string{name + role, indent + stateAndFigure}
 	case n.State.Leads():
 		return []string{name + role, indent + cmp.Or(state, figure)}
 	}
@@ -124,14 +124,14 @@ func (d *drawing) figure(n *data.Node) string {
 		return d.confirmTime(n)
 	case math.IsNaN(n.LagBytes):
 		return ""
-	case isCalm(n): // the exact figure changes with every write
+	case isHealthyFollower(n): // the exact figure changes with every write
 		return d.t.Paint(style.Dim, "lag <1s")
 	}
 	return d.t.Paint(page.LagRole(n), "lag "+component.Bytes(n.LagBytes))
 }
 
-// isCalm reports whether a node is a follower about which there is nothing to report.
-func isCalm(n *data.Node) bool {
+// isHealthyFollower reports whether a node is a follower about which there is nothing to report.
+func isHealthyFollower(n *data.Node) bool {
 	return page.HasNormalLag(n) && n.Fresh == data.Fresh && !n.NoSession
 }
 

@@ -43,9 +43,11 @@ func newScale(all logs, cells int) scale {
 	if cells < 2 {
 		return scale{}
 	}
-	recent := min(max(minSpan, all.span), all.commit-all.commit/4)
+	// The recent writes cover at most three quarters of the log, so that a history remains.
+	recentBytes := min(max(minSpan, all.span), all.commit-all.commit/4)
 	behind := all.commit - all.oldest
-	from := all.commit - min(all.commit, max(recent, behind+behind/3+1))
+	behindWithMargin := behind + behind/3 + 1
+	from := all.commit - min(all.commit, max(recentBytes, behindWithMargin))
 	confirmedCells := cells - min(waitingCells, cells/3)
 	bytesPerCell := float64(max(1, all.commit-from)) / float64(confirmedCells)
 
@@ -54,10 +56,11 @@ func newScale(all logs, cells int) scale {
 		cell := float64(marks[i].position-from) / bytesPerCell
 		marks[i].cell = int(math.Round(min(float64(cells), cell)))
 	}
-	commit := slices.IndexFunc(marks, func(m mark) bool { return m.position == all.commit })
-	spread(marks, commit, cells)
+	commitMark := slices.IndexFunc(marks, func(m mark) bool { return m.position == all.commit })
+	spread(marks, commitMark, cells)
 
-	s := scale{commit: marks[commit].cell}
+	// Divide the positions between two marks equally among their cells.
+	s := scale{commit: marks[commitMark].cell}
 	last := marks[len(marks)-1]
 	for i, m := range marks[:len(marks)-1] {
 		next := marks[i+1]

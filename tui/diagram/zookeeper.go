@@ -55,6 +55,7 @@ func (e election) ballotOf(node string) *runreport.Ballot {
 }
 
 // logEnd returns the epoch of the last record and the end position that a ballot reports.
+// The slice has these two elements, so that [slices.Compare] orders logs as an election does.
 func logEnd(b runreport.Ballot) []uint64 {
 	epoch, _ := strconv.ParseUint(b.LastEpoch, 10, 64)
 	position, _ := strconv.ParseUint(b.Position, 10, 64)
@@ -77,16 +78,16 @@ func (e election) compare(b runreport.Ballot, w int) string {
 	if b.Won && e.rule != "" {
 		return winnerTexts[e.rule]
 	}
-	var best []uint64
+	var bestOther []uint64
 	for _, other := range e.ballots {
-		if other.Node != b.Node && slices.Compare(logEnd(other), best) > 0 {
-			best = logEnd(other)
+		if other.Node != b.Node && slices.Compare(logEnd(other), bestOther) > 0 {
+			bestOther = logEnd(other)
 		}
 	}
 	own := logEnd(b)
-	order := slices.Compare(own, best)
+	order := slices.Compare(own, bestOther)
 	switch {
-	case best == nil:
+	case bestOther == nil:
 		return ""
 	case order > 0 && e.rule == rules.RuleSitOut:
 		return "sat out"
@@ -96,10 +97,11 @@ func (e election) compare(b runreport.Ballot, w int) string {
 		return "had equal log"
 	case order > 0:
 		return "had longest log"
-	case own[0] < best[0]:
+	case own[0] < bestOther[0]: // compare the epochs
 		return "had older log"
 	}
-	less := component.Bytes(float64(best[1]-own[1])) + " less"
+	bytesBehind := bestOther[1] - own[1]
+	less := component.Bytes(float64(bytesBehind)) + " less"
 	return component.Fit(w, "had "+less, less)
 }
 
@@ -198,13 +200,13 @@ func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 // serverCount returns the serving and the known ZooKeeper servers, as in "2/3 servers". It returns "" for a
 // single server.
 func (d *drawing) serverCount() string {
-	e := d.s.Ensemble
-	if e.Servers < 2 {
+	ensemble := d.s.Ensemble
+	if ensemble.Servers < 2 {
 		return ""
 	}
 	role := style.Dim
-	if e.Serving < e.Servers {
+	if ensemble.Serving < ensemble.Servers {
 		role = style.Warn
 	}
-	return d.t.Paint(role, fmt.Sprintf("%d/%d servers", e.Serving, e.Servers))
+	return d.t.Paint(role, fmt.Sprintf("%d/%d servers", ensemble.Serving, ensemble.Servers))
 }

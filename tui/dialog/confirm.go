@@ -42,6 +42,7 @@ type Confirm struct {
 // maxWordLength limits the confirmation input, in characters.
 const maxWordLength = 64
 
+// wordInput returns the text field for the confirmation word. It creates the field on first use.
 func (c *Confirm) wordInput() *Input {
 	if c.input == nil {
 		c.input = NewInput("", max(maxWordLength, len(c.FullName)))
@@ -59,15 +60,16 @@ func (c *Confirm) isConfirmedBy(input string) bool {
 // HandleKey implements [Dialog].
 func (c *Confirm) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 	k := key.String()
-	if c.Word != "" && k != "esc" && k != "enter" {
+	needsWord := c.Word != ""
+	if needsWord && k != "esc" && k != "enter" {
 		c.wordInput().HandleKey(key)
 		return nil
 	}
 	s.Pop()
 	switch {
-	case c.Word == "" && (k == "y" || k == "Y"):
+	case !needsWord && (k == "y" || k == "Y"):
 		return c.OnAccept()
-	case c.Word == "" || k == "esc":
+	case !needsWord || k == "esc":
 		return nil
 	case c.isConfirmedBy(c.wordInput().Text()):
 		return c.OnAccept()
@@ -79,13 +81,13 @@ func (c *Confirm) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 func (c *Confirm) View(a Area) []string {
 	t := a.Theme
 	q := c.Question()
-	key := "y"
+	confirmKey := "y"
 	var input []string
 	if c.Word != "" {
-		key = "enter"
+		confirmKey = "enter"
 		input = []string{"", "type " + t.Paint(style.Strong, c.Word) + " to confirm > " + c.wordInput().View(t)}
 	}
-	keys := key + " " + cmp.Or(c.Verb, "confirm") + "  esc cancel"
+	keys := confirmKey + " " + cmp.Or(c.Verb, "confirm") + "  esc cancel"
 	text := q.Text
 	role := style.Text
 	switch {
@@ -101,7 +103,8 @@ func (c *Confirm) View(a Area) []string {
 	for _, s := range text {
 		lines = append(lines, component.Paragraph(t, role, "", s, a.Inner())...)
 	}
-	lines = lines[:max(0, min(len(lines), a.H-2-len(input)))]
+	textRows := max(0, a.H-2-len(input)) // without the borders and the input
+	lines = lines[:min(len(lines), textRows)]
 	box := a.Box(component.CutMiddle(q.Title, max(8, a.W-10), t.Glyphs.Ellipsis)+"?", "")
 	box.Footer = t.Paint(style.Strong, keys)
 	return a.Render(box, append(lines, input...))

@@ -44,15 +44,16 @@ const (
 
 // renderColumns arranges the help in as many columns as fit, and balances their heights.
 func (h *Help) renderColumns(a Area) []string {
-	n := max(1, min(maxColumns, a.Inner()/minColumnWidth))
-	widths := component.Split(a.Inner(), n)
+	columnCount := max(1, min(maxColumns, a.Inner()/minColumnWidth))
+	widths := component.Split(a.Inner(), columnCount)
 	var blocks [][]string
 	for _, t := range h.Topics {
 		blocks = append(blocks, topicLines(a.Theme, t, widths[0]-2))
 	}
 	blocks = append(blocks, legendLines(a.Theme))
+	// Find the smallest height at which all sections fit.
 	for height := 1; ; height++ {
-		if columns := packColumns(blocks, height, n); columns != nil {
+		if columns := packColumns(blocks, height, columnCount); columns != nil {
 			return component.JoinHorizontal(widths, columns...)
 		}
 	}
@@ -60,7 +61,8 @@ func (h *Help) renderColumns(a Area) []string {
 
 // packColumns distributes the help sections over n columns. It returns nil if they do not fit.
 func packColumns(blocks [][]string, height, n int) [][]string {
-	out, column := make([][]string, n), 0
+	out := make([][]string, n)
+	column := 0
 	for _, b := range blocks {
 		if len(out[column])+len(b) > height {
 			column++
@@ -75,12 +77,12 @@ func packColumns(blocks [][]string, height, n int) [][]string {
 
 func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
 	out := []string{t.Paint(style.Strong, topic.Name)}
-	wide := 0
+	keysWidth := 0
 	for _, l := range topic.Lines {
-		wide = max(wide, component.Width(l.Keys)+2)
+		keysWidth = max(keysWidth, component.Width(l.Keys)+2)
 	}
 	for _, l := range topic.Lines {
-		out = append(out, component.WrapHanging(" "+t.Paint(style.Accent, component.Pad(l.Keys, wide)), l.Help, w)...)
+		out = append(out, component.WrapHanging(" "+t.Paint(style.Accent, component.Pad(l.Keys, keysWidth)), l.Help, w)...)
 	}
 	return append(out, "")
 }

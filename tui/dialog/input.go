@@ -39,12 +39,12 @@ func (i *Input) Text() string { return i.model.Value() }
 
 // View returns the text with the cursor highlighted.
 func (i *Input) View(t style.Theme) string {
-	r := []rune(i.Text())
-	at := min(i.model.Position(), len(r))
-	under, rest := " ", ""
-	if at < len(r) {
-		under = string(r[at])
-		rest = string(r[at+1:])
+	runes := []rune(i.Text())
+	cursor := min(i.model.Position(), len(runes))
+	underCursor, rest := " ", ""
+	if cursor < len(runes) {
+		underCursor = string(runes[cursor])
+		rest = string(runes[cursor+1:])
 	}
-	return string(r[:at]) + t.Paint(style.Badge, under) + rest
+	return string(runes[:cursor]) + t.Paint(style.Badge, underCursor) + rest
 }

@@ -188,12 +188,12 @@ func (p *Palette) View(a Area) []string {
 	t := a.Theme
 	w := a.Inner()
 	h := min(maxPaletteHeight, a.LowerRows())
-	all := p.matches
+	matches := p.matches
 	lines := []string{t.Paint(style.Focus, ":") + p.input.View(t), ""}
-	rows := h - 4
-	from := component.Scroll(p.cursor, rows, len(all))
-	for i := from; i < len(all) && i < from+rows; i++ {
-		e := all[i]
+	rows := h - 4 // without the borders, the input and the line below it
+	firstRow := component.Scroll(p.cursor, rows, len(matches))
+	for i := firstRow; i < len(matches) && i < firstRow+rows; i++ {
+		e := matches[i]
 		name := component.Pad(e.Name, 19) + " " + component.PadLeft(e.Key(), 6)
 		if e.Kind == ObjectEntry {
 			name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), 26)
@@ -206,20 +206,20 @@ func (p *Palette) View(a Area) []string {
 		}
 		lines = append(lines, mark+text)
 	}
-	if len(all) == 0 && p.refused == nil {
+	if len(matches) == 0 && p.refused == nil {
 		lines = append(lines, t.Paint(style.Dim, "  no matches"))
 	}
 
 	keys := "↑↓ select  esc close"
 	switch {
-	case p.cursor >= 0 && all[p.cursor].Kind == ActionEntry:
+	case p.cursor >= 0 && matches[p.cursor].Kind == ActionEntry:
 		keys = "enter run  " + keys
 	case p.cursor >= 0:
 		keys = "enter open  " + keys
 	case p.refused != nil:
 		text := "  " + p.refused.Name + " is unavailable: " + p.refused.Disabled
 		lines[1] = t.Paint(style.Accent, component.Cut(text, w, t.Glyphs.Ellipsis))
-	case len(all) > 0:
+	case len(matches) > 0:
 		lines[1] = t.Paint(style.Accent, "  no view has this name; press ↓ to select a related action")
 	}
 	return a.Box("command", keys).Render(t, lines, a.W, h)

@@ -127,12 +127,12 @@ func (m Map) Topics() []Topic {
 		for i, k := range b.Keys {
 			names[i] = KeyName(k)
 		}
-		at := slices.IndexFunc(out, func(t Topic) bool { return t.Name == b.Topic })
-		if at < 0 {
-			at = len(out)
+		topic := slices.IndexFunc(out, func(t Topic) bool { return t.Name == b.Topic })
+		if topic < 0 {
+			topic = len(out)
 			out = append(out, Topic{Name: b.Topic})
 		}
-		out[at].Lines = append(out[at].Lines, HelpLine{strings.Join(names, " "), b.Help})
+		out[topic].Lines = append(out[topic].Lines, HelpLine{strings.Join(names, " "), b.Help})
 	}
 	return out
 }

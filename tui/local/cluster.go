@@ -33,7 +33,7 @@ func NewCluster(c *cluster.Cluster, cli data.CLI) *Cluster {
 func (l *Cluster) Processes() []data.Process {
 	var out []data.Process
 	for _, p := range l.c.Processes() {
-		d := data.Process{
+		process := data.Process{
 			Name:  p.Name,
 			Kind:  p.Kind,
 			State: string(p.State),
@@ -42,13 +42,13 @@ func (l *Cluster) Processes() []data.Process {
 			Mode:  p.Mode,
 		}
 		if p.State == supervisor.StateIdle {
-			d.State = data.ProcessStarting
+			process.State = data.ProcessStarting
 		}
 		if p.Exit != nil && p.State == supervisor.StateExited {
-			d.Exit = p.Exit.String()
-			d.Error = p.Exit.Message
+			process.Exit = p.Exit.String()
+			process.Error = p.Exit.Message
 		}
-		out = append(out, d)
+		out = append(out, process)
 	}
 	return out
 }
@@ -72,23 +72,24 @@ func (l *Cluster) Do(ctx context.Context, action, node string) error {
 
 // Ledger implements data.Local.
 func (l *Cluster) Ledger() data.Ledger {
-	ld := l.c.Load()
-	if ld == nil {
+	generator := l.c.Load()
+	if generator == nil {
 		return data.Ledger{}
 	}
-	s, r := ld.Summary(), ld.Rates()
+	summary := generator.Summary()
+	rates := generator.Rates()
 	return data.Ledger{
 		OK:          true,
-		Sent:        s.Sent,
-		Receipted:   s.Receipted,
-		Received:    s.Received,
-		Lost:        ld.Overdue(),
-		Duplicates:  s.Duplicates,
-		OutOfOrder:  s.OutOfOrder,
-		InDoubt:     s.InDoubt,
-		Resent:      s.Resent,
-		Rate:        r.Sent,
-		PausedQueue: ld.PausedQueue(),
+		Sent:        summary.Sent,
+		Receipted:   summary.Receipted,
+		Received:    summary.Received,
+		Lost:        generator.Overdue(),
+		Duplicates:  summary.Duplicates,
+		OutOfOrder:  summary.OutOfOrder,
+		InDoubt:     summary.InDoubt,
+		Resent:      summary.Resent,
+		Rate:        rates.Sent,
+		PausedQueue: generator.PausedQueue(),
 	}
 }
 
@@ -145,8 +146,8 @@ func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 // Links implements data.Local.
 func (l *Cluster) Links() []data.Link {
 	var out []data.Link
-	for _, p := range l.c.Links() {
-		from, to, _ := strings.Cut(p.Name, "->")
+	for _, proxy := range l.c.Links() {
+		from, to, _ := strings.Cut(proxy.Name, "->")
 		kind := data.LinkReplication
 		switch {
 		case from == "clients":
@@ -158,14 +159,14 @@ func (l *Cluster) Links() []data.Link {
 			Kind:        kind,
 			From:        from,
 			To:          to,
-			Cut:         p.Partitioned,
-			Delay:       p.Delay,
-			Rate:        p.Rate,
-			Connections: p.Connections,
-			Bytes:       p.Bytes,
+			Cut:         proxy.Partitioned,
+			Delay:       proxy.Delay,
+			Rate:        proxy.Rate,
+			Connections: proxy.Connections,
+			Bytes:       proxy.Bytes,
 		}
-		if p.ReplyRate > 0 && p.Connections > 0 && !link.Faulty() {
-			link.Rate = p.ReplyRate
+		if proxy.ReplyRate > 0 && proxy.Connections > 0 && !link.Faulty() {
+			link.Rate = proxy.ReplyRate
 			link.CatchUp = true
 			link.CatchUpEnd = l.c.CatchUpEnd(from)
 		}

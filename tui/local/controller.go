@@ -37,23 +37,23 @@ func (c Controller) State() control.State {
 
 // Do validates the request and computes its forecast. It then runs the action, except in a dry run.
 func (c Controller) Do(ctx context.Context, req control.Request) (control.Response, error) {
-	v, target, snap, err := resolveRequest(c.Source, req)
+	verb, target, snap, err := resolveRequest(c.Source, req)
 	if err != nil {
 		return control.Response{}, err
 	}
-	a := control.Response{Verb: v.Name, Target: target, Forecast: v.Warning(snap, target), Undo: v.Undo}
+	response := control.Response{Verb: verb.Name, Target: target, Forecast: verb.Warning(snap, target), Undo: verb.Undo}
 	if req.DryRun {
-		return a, nil
+		return response, nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, scriptedKey{}, true), doTimeout)
 	defer cancel()
 	begun := time.Now()
-	if err := c.Source.Do(ctx, v.Name, target); err != nil {
-		return a, err
+	if err := c.Source.Do(ctx, verb.Name, target); err != nil {
+		return response, err
 	}
-	a.Done = true
-	a.TookMS = time.Since(begun).Milliseconds()
-	return a, nil
+	response.Done = true
+	response.TookMS = time.Since(begun).Milliseconds()
+	return response, nil
 }
 
 // resolveRequest looks up the action and the target of a request, and checks the preconditions.
@@ -71,7 +71,8 @@ func resolveRequest(src Source, r control.Request) (data.Verb, string, *data.Sna
 	if err != nil {
 		return v, "", nil, err
 	}
-	if ok, why := v.Applicable(s, target); !ok && target != "" {
+	applicable, why := v.Applicable(s, target)
+	if !applicable && target != "" { // only heal has an empty target, which means all nodes
 		return v, "", nil, fmt.Errorf("%w: %s %s: %s", control.ErrNotApplicable, v.Name, target, why)
 	}
 	return v, target, s, nil

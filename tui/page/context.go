@@ -94,7 +94,12 @@ func (c *Context) Offered(keys keymap.Map) keymap.Map {
 }
 
 // IfWritable returns a hint for keys that change the cluster, or "" on a read-only console.
-func (c *Context) IfWritable(hint string) string { return keymap.Unless(c.ReadOnly != "", hint) }
+func (c *Context) IfWritable(hint string) string {
+	if c.ReadOnly != "" {
+		return ""
+	}
+	return hint
+}
 
 // NoSnapshotReason returns a reason for disabling a binding until the first snapshot arrives, and then
 // "".
@@ -139,8 +144,9 @@ func (c *Context) OpenConfirmation(d *dialog.Confirm, subject string) tea.Cmd {
 		q.Text = append(slices.Clip(q.Text), "The cluster is "+c.Live.Cluster+".")
 		return q
 	}
+	const maxWordLength = 16
 	name := []rune(subject)
-	d.Word = string(name[max(0, len(name)-16):])
+	d.Word = string(name[max(0, len(name)-maxWordLength):])
 	d.FullName = subject
 	d.OnMismatch = func() tea.Cmd { return c.Status.Info("canceled: the name did not match") }
 	return c.OpenDialog(d)

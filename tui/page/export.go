@@ -60,7 +60,7 @@ const maxCopyBytes = 64 << 10
 // which also works over SSH. The terminal may ignore the sequence and sends no confirmation.
 func (c *Context) Copy(description, text string) tea.Cmd {
 	if len(text) > maxCopyBytes {
-		end := maxCopyBytes
+		end := maxCopyBytes // move back to the start of a character
 		for end > maxCopyBytes-utf8.UTFMax && !utf8.RuneStart(text[end]) {
 			end--
 		}

@@ -59,9 +59,9 @@ func (c *Context) ProblemCommand(p *problem.Problem) string {
 		return p.Command
 	}
 	// The flags must precede a "--", unless that is part of a quoted argument.
-	verb, args, found := strings.Cut(p.Command, " -- ")
-	if found && !strings.Contains(verb, "'") {
-		return verb + " " + c.CommandFlags + " -- " + args
+	beforeDashes, afterDashes, found := strings.Cut(p.Command, " -- ")
+	if found && !strings.Contains(beforeDashes, "'") {
+		return beforeDashes + " " + c.CommandFlags + " -- " + afterDashes
 	}
 	return p.Command + " " + c.CommandFlags
 }

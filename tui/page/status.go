@@ -48,7 +48,10 @@ func (s *Status) Report(text string, err error) tea.Cmd {
 }
 
 // Clear removes the message.
-func (s *Status) Clear() { s.Text, s.IsError = "", false }
+func (s *Status) Clear() {
+	s.Text = ""
+	s.IsError = false
+}
 
 // Update handles the expiry of a message and the results of [Context.Save] and [Context.Copy].
 func (s *Status) Update(msg tea.Msg) tea.Cmd {

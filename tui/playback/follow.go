@@ -32,21 +32,21 @@ func (c *Controller) ReplayFrame() *data.Snapshot {
 // Follow displays a frame of the presenter's replay, or returns to the live view if frame is nil. A
 // viewer who leaves the replay is not shown its remaining frames.
 func (c *Controller) Follow(frame *data.Snapshot) (cmd tea.Cmd) {
-	f := &c.following
+	state := &c.following
 	switch {
 	case c.ctx.Live == nil:
-		f.early = frame
+		state.early = frame
 		return nil
-	case frame == nil && f.active:
+	case frame == nil && state.active:
 		cmd = c.GoLive()
-	case frame != nil && !f.started:
+	case frame != nil && !state.started:
 		cmd = c.GoLive() // ends the viewer's own replay
 		c.nav.BeginReplay(true)
-		f.active = true
+		state.active = true
 	}
-	f.started = frame != nil
-	f.early = nil
-	if f.active {
+	state.started = frame != nil
+	state.early = nil
+	if state.active {
 		c.showSnapshot(frame) // a frozen display needs no timer
 	}
 	return cmd

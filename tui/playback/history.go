@@ -33,6 +33,8 @@ type history struct {
 }
 
 // addSnapshot appends a live snapshot and evicts the oldest entries if a limit is exceeded.
+// It ignores the frames of a recording. A snapshot without new events replaces the last entry if it follows
+// within minInterval.
 func (h *history) addSnapshot(s *data.Snapshot) {
 	if s.Playback != nil {
 		return
@@ -95,14 +97,14 @@ func (h *history) indexOf(s *data.Snapshot) int {
 }
 
 // sharesEvents reports whether the events of two consecutive snapshots share a backing array.
-func sharesEvents(a, b *data.Snapshot) bool {
-	if len(a.Events) == 0 || b.EventsTotal < a.EventsTotal {
+func sharesEvents(older, newer *data.Snapshot) bool {
+	if len(older.Events) == 0 || newer.EventsTotal < older.EventsTotal {
 		return false
 	}
-	added := int(b.EventsTotal - a.EventsTotal)
-	i := len(b.Events) - 1 - added // the index in b of the last event of a
-	if i < 0 || i >= len(b.Events) {
+	added := int(newer.EventsTotal - older.EventsTotal)
+	i := len(newer.Events) - 1 - added // the index in newer of the last event of older
+	if i < 0 || i >= len(newer.Events) {
 		return false
 	}
-	return &a.Events[len(a.Events)-1] == &b.Events[i]
+	return &older.Events[len(older.Events)-1] == &newer.Events[i]
 }

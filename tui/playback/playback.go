@@ -66,6 +66,7 @@ func New(ctx *page.Context, nav Navigator, player *recording.Player) *Controller
 }
 
 // Receive stores a new live snapshot and the local time of its arrival.
+// It also starts a replay that the user requested during a failover, once that failover has ended.
 func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
 	c.ctx.Live = s
 	c.receivedAt = at
@@ -75,7 +76,7 @@ func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
 		return c.Follow(frame)
 	}
 	c.extendReplay(s)
-	if s.At.Before(c.replayWantedUntil) && !isRunning(s, lastFinishedFailover(s)) {
+	if s.At.Before(c.replayWantedUntil) && !hasNewerFailover(s, lastFinishedFailover(s)) {
 		c.replayWantedUntil = time.Time{}
 		return tea.Batch(c.showSnapshot(c.frozen), c.replayLastFailover())
 	}
@@ -249,7 +250,7 @@ func (c *Controller) adjustPlayback(change func(*recording.Playback)) tea.Cmd {
 		return nil
 	}
 	change(c.replay)
-	c.generation++
+	c.generation++ // ignore the pending FrameMsg
 	c.advancedAt = time.Time{}
 	return c.showReplayFrame()
 }
@@ -269,20 +270,22 @@ func (c *Controller) stepSnapshot(step int) tea.Cmd {
 	return c.showSnapshot(recent[i].Snapshot)
 }
 
+// stepEvent moves the display to the next (step 1) or previous (step -1) snapshot that has a new event.
 func (c *Controller) stepEvent(step int) tea.Cmd {
 	c.following.active = false
 	if c.hasPlayback() {
 		return c.adjustPlayback(func(f *recording.Playback) { f.StepEvent(step) })
 	}
-	all := c.history.recent
-	for i := c.history.indexOf(c.frozen) + step; i > 0 && i < len(all); i += step {
-		if all[i].EventsTotal > all[i-1].EventsTotal {
-			return c.showSnapshot(all[i].Snapshot)
+	recent := c.history.recent
+	for i := c.history.indexOf(c.frozen) + step; i > 0 && i < len(recent); i += step {
+		if recent[i].EventsTotal > recent[i-1].EventsTotal {
+			return c.showSnapshot(recent[i].Snapshot)
 		}
 	}
 	return nil
 }
 
+// toggleFreeze pauses or resumes a replay or a recording. Otherwise it freezes or unfreezes the display.
 func (c *Controller) toggleFreeze() tea.Cmd {
 	switch {
 	case c.hasPlayback():

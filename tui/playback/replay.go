@@ -36,25 +36,27 @@ func lastFinishedFailover(s *data.Snapshot) *failover.Run {
 // maxReplayWait is how long a replay that was requested during a failover waits for its end.
 const maxReplayWait = 5 * time.Second
 
-// isRunning reports whether a failover is in progress that is newer than the finished one, which may
+// hasNewerFailover reports whether a failover is in progress that is newer than the finished one, which may
 // be nil.
-func isRunning(s *data.Snapshot, finished *failover.Run) bool {
+func hasNewerFailover(s *data.Snapshot, finished *failover.Run) bool {
 	active := s.ActiveFailover()
 	return active != nil && active != finished
 }
 
 // replayLastFailover starts a slow-motion replay of the newest finished failover.
+// During a failover, it defers the replay until that failover has ended, for at most maxReplayWait.
 func (c *Controller) replayLastFailover() tea.Cmd {
-	live, status := c.ctx.Live, &c.ctx.Status
-	r := lastFinishedFailover(live)
-	if isRunning(live, r) {
+	live := c.ctx.Live
+	status := &c.ctx.Status
+	run := lastFinishedFailover(live)
+	if hasNewerFailover(live, run) {
 		justBegun := live.At.Sub(live.LastFailover().Fault) < maxReplayWait
-		if r == nil || justBegun {
+		if run == nil || justBegun {
 			c.replayWantedUntil = live.At.Add(maxReplayWait)
 			return status.Info("the failover is still in progress")
 		}
 	}
-	if r == nil {
+	if run == nil {
 		text := "no failover to replay"
 		if c.ctx.OffersAction(data.ActionKill) {
 			text += "; select the leader and press x, then k to kill it"
@@ -68,18 +70,18 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 	case live.Playback != nil:
 		return status.Info("only the presenter can replay this recording")
 	default:
-		frames := c.framesAround(r)
+		frames := c.framesAround(run)
 		if frames == nil {
 			return status.Info("cannot replay: this console has no data from that failover")
 		}
 		status.Clear()
 		c.nav.BeginReplay(!c.Replaying())
 		c.following.active = false
-		c.replayed = *r
+		c.replayed = *run
 		c.replayFrames = frames
 		c.replay = recording.NewPlayback(&c.replayFrames)
 	}
-	return c.adjustPlayback(func(f *recording.Playback) { f.ReplayFailover(*r) })
+	return c.adjustPlayback(func(f *recording.Playback) { f.ReplayFailover(*run) })
 }
 
 // framesAround returns the snapshots for the replay of a failover, or nil if the data is missing.

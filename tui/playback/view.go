@@ -19,15 +19,15 @@ func (c *Controller) Badge() string {
 	t := c.ctx.Theme
 	if s := c.ctx.Snap; s.Playback != nil {
 		p := s.Playback
-		word := "paused"
+		speed := "paused"
 		if p.Playing {
-			word = formatSpeed(p.Speed)
+			speed = formatSpeed(p.Speed)
 		}
 		if c.Replaying() {
-			return t.Paint(style.AccentBadge, " replay "+word+" ")
+			return t.Paint(style.AccentBadge, " replay "+speed+" ")
 		}
 		position := textfmt.Duration(p.At) + "/" + textfmt.Duration(p.Length)
-		return t.Paint(style.AccentBadge, " "+position+" "+word+" ")
+		return t.Paint(style.AccentBadge, " "+position+" "+speed+" ")
 	}
 	if c.frozen == nil {
 		return ""
@@ -36,7 +36,8 @@ func (c *Controller) Badge() string {
 	if ago := c.ctx.Live.At.Sub(c.frozen.At); ago > time.Second {
 		label = textfmt.Duration(ago) + " ago"
 	}
-	text := fmt.Sprintf(" %s +%d ", label, c.ctx.Live.EventsTotal-min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal))
+	newEvents := c.ctx.Live.EventsTotal - min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal)
+	text := fmt.Sprintf(" %s +%d ", label, newEvents)
 	return t.Paint(style.AccentBadge, text)
 }
 
@@ -106,11 +107,11 @@ func leaderStep(leader string, epoch uint64) page.ReplayStep {
 
 // explainPhases explains the state before a failover, and each phase that it has reached in s.
 func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
-	old := r.LeaderBefore
-	next := r.LeaderAfter
+	oldLeader := r.LeaderBefore
+	newLeader := r.LeaderAfter
 	epoch := max(r.Epoch, r.EpochBefore+1)
-	steps := []page.ReplayStep{leaderStep(old, r.EpochBefore)}
-	add := func(at time.Time, text string) {
+	steps := []page.ReplayStep{leaderStep(oldLeader, r.EpochBefore)}
+	addIfReached := func(at time.Time, text string) {
 		if !at.IsZero() {
 			since := textfmt.Duration(max(0, at.Sub(r.Fault)))
 			steps = append(steps, page.ReplayStep{Since: "+" + since, Text: text})
@@ -119,30 +120,30 @@ func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
 
 	switch {
 	case r.Planned:
-		add(r.Fault, r.Cause+". The leader starts the election itself.")
+		addIfReached(r.Fault, r.Cause+". The leader starts the election itself.")
 	case !r.Alarm && !r.Fault.Equal(r.Detected):
-		add(r.Fault, r.Cause+". No follower has detected the fault yet.")
+		addIfReached(r.Fault, r.Cause+". No follower has detected the fault yet.")
 	}
-	add(r.Detected, fmt.Sprintf("A follower suspects that %s failed, and reports it in ZooKeeper.", old))
+	addIfReached(r.Detected, fmt.Sprintf("A follower suspects that %s failed, and reports it in ZooKeeper.", oldLeader))
 
 	repaired := r.Repaired.After(r.Fault) && !r.Repaired.After(s.At)
 	beforeSeal := r.Sealed.IsZero() || r.Repaired.Before(r.Sealed)
 	if repaired && beforeSeal {
-		add(r.Repaired, "An operator repairs a fault, so that a quorum can form.")
+		addIfReached(r.Repaired, "An operator repairs a fault, so that a quorum can form.")
 	}
-	add(r.Sealed, fmt.Sprintf("A quorum voted for epoch %d (sealed it), so %s can no longer commit.", epoch, old))
+	addIfReached(r.Sealed, fmt.Sprintf("A quorum voted for epoch %d (sealed it), so %s can no longer commit.", epoch, oldLeader))
 
 	why := "no candidate has a newer log"
 	if _, rule := data.Ballots(s.Events, epoch); rule != "" {
 		why = rule.Explain()
 	}
-	add(r.Elected, next+" is elected because "+why+".")
-	add(r.Promoted, next+" committed a record and accepts clients. Producers reconnect.")
+	addIfReached(r.Elected, newLeader+" is elected because "+why+".")
+	addIfReached(r.Promoted, newLeader+" committed a record and accepts clients. Producers reconnect.")
 
 	confirmed := "Sends are confirmed again."
 	if s.Ledger.OK && s.Ledger.Lost == 0 {
 		confirmed += " No confirmed message was lost."
 	}
-	add(r.FirstReceipt, confirmed)
+	addIfReached(r.FirstReceipt, confirmed)
 	return steps
 }

@@ -25,17 +25,17 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s.Failovers = runsAt(after.Failovers, at)
 
 	cutoff := at.Add(clockSlack)
-	events := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(cutoff) })
-	laterEvents := uint64(len(after.Events) - events)
-	s.Events = slices.Clip(after.Events[:events])
+	eventCount := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(cutoff) })
+	laterEvents := uint64(len(after.Events) - eventCount)
+	s.Events = slices.Clip(after.Events[:eventCount])
 	s.EventsTotal = after.EventsTotal - min(after.EventsTotal, laterEvents)
 
-	lines := len(after.Logs)
-	for lines > 0 && after.Logs[lines-1].At.After(at) {
-		lines--
+	lineCount := len(after.Logs)
+	for lineCount > 0 && after.Logs[lineCount-1].At.After(at) {
+		lineCount--
 	}
-	laterLines := uint64(len(after.Logs) - lines)
-	s.Logs = slices.Clip(after.Logs[:lines])
+	laterLines := uint64(len(after.Logs) - lineCount)
+	s.Logs = slices.Clip(after.Logs[:lineCount])
 	s.LogsTotal = after.LogsTotal - min(after.LogsTotal, laterLines)
 
 	isNewAction := func(e adminapi.Event) bool { return e.Kind == data.KindConsole && e.At.After(before.At) }
@@ -85,11 +85,13 @@ func failoverAround(s *data.Snapshot, at time.Time) *failover.Run {
 	return found
 }
 
+// processesAt returns the processes at a time between two snapshots. A process whose state changed after
+// that time keeps its earlier state.
 func processesAt(before, after *data.Snapshot, at time.Time) []data.Process {
 	out := slices.Clone(after.Processes)
 	for i, p := range out {
-		if was := before.ProcessByName(p.Name); was != nil && p.Since.After(at) {
-			out[i] = *was
+		if earlier := before.ProcessByName(p.Name); earlier != nil && p.Since.After(at) {
+			out[i] = *earlier
 		}
 	}
 	return out
@@ -115,13 +117,14 @@ func runsAt(runs []failover.Run, at time.Time) []failover.Run {
 // runAt returns a failover without the phases that end after the given time. Different nodes report
 // the phases, so their times can be out of order. A phase then ends together with the next one.
 func runAt(r failover.Run, at time.Time) failover.Run {
-	var next time.Time
-	for _, t := range []*time.Time{&r.FirstReceipt, &r.Promoted, &r.Elected, &r.Sealed, &r.Detected} {
-		if at.Before(r.Fault) || t.After(at.Add(clockSlack)) {
-			*t = next
+	var nextPhaseEnd time.Time
+	lastToFirst := []*time.Time{&r.FirstReceipt, &r.Promoted, &r.Elected, &r.Sealed, &r.Detected}
+	for _, phaseEnd := range lastToFirst {
+		if at.Before(r.Fault) || phaseEnd.After(at.Add(clockSlack)) {
+			*phaseEnd = nextPhaseEnd
 		}
-		if !t.IsZero() {
-			next = *t
+		if !phaseEnd.IsZero() {
+			nextPhaseEnd = *phaseEnd
 		}
 	}
 	if r.Elected.IsZero() && !r.Served() {
@@ -133,15 +136,16 @@ func runAt(r failover.Run, at time.Time) failover.Run {
 // ReconstructBefore estimates the cluster state just before a failover that the console did not
 // observe. It assumes that all followers were in sync with the old leader, and keeps the current
 // counters. It returns nil if the events of the failover are no longer available.
-func ReconstructBefore(now *data.Snapshot, r failover.Run) *data.Snapshot {
-	if !slices.ContainsFunc(now.Events, func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing && e.Epoch == r.Epoch }) {
+func ReconstructBefore(current *data.Snapshot, r failover.Run) *data.Snapshot {
+	endsFailover := func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing && e.Epoch == r.Epoch }
+	if !slices.ContainsFunc(current.Events, endsFailover) {
 		return nil
 	}
-	s := *now
+	s := *current
 	s.At = r.Fault.Add(-ReplayMargin / 2)
-	s.Nodes = slices.Clone(now.Nodes)
-	s.Processes = slices.Clone(now.Processes)
-	s.Tree.Members = slices.Clone(now.Tree.Members)
+	s.Nodes = slices.Clone(current.Nodes)
+	s.Processes = slices.Clone(current.Processes)
+	s.Tree.Members = slices.Clone(current.Tree.Members)
 	s.Tree.Error = ""
 	for i := range s.Processes {
 		s.Processes[i].State = data.ProcessRunning
@@ -162,5 +166,5 @@ func ReconstructBefore(now *data.Snapshot, r failover.Run) *data.Snapshot {
 		st.State = adminapi.StateInSync
 		st.ZooKeeper.Connected = true
 	}
-	return Interpolate(&s, now, s.At)
+	return Interpolate(&s, current, s.At)
 }

@@ -131,18 +131,20 @@ func (f *Playback) NextUpdate() time.Duration {
 	case f.shouldInterpolate():
 		return minFrameInterval
 	default:
-		rest := min(f.frames.Time(f.frame+1)-f.now(), maxGap)
-		return max(minFrameInterval, time.Duration(float64(rest)/speed)+time.Millisecond)
+		untilNextFrame := min(f.frames.Time(f.frame+1)-f.now(), maxGap)
+		return max(minFrameInterval, time.Duration(float64(untilNextFrame)/speed)+time.Millisecond)
 	}
 }
 
 // Seek moves to an offset from the first frame, clamped to the recording.
 func (f *Playback) Seek(t time.Duration) {
 	t = max(0, min(t, f.frames.Time(f.lastFrame())))
-	f.frame = max(0, sort.Search(f.frames.Len(), func(i int) bool { return f.frames.Time(i) > t })-1)
+	firstLater := sort.Search(f.frames.Len(), func(i int) bool { return f.frames.Time(i) > t })
+	f.frame = max(0, firstLater-1)
 	f.offset = t - f.frames.Time(f.frame)
 }
 
+// pauseAt moves to a frame, pauses, and ends a failover replay.
 func (f *Playback) pauseAt(frame int) {
 	f.frame = max(0, min(frame, f.lastFrame()))
 	f.offset = 0
@@ -198,14 +200,14 @@ func (f *Playback) SetSpeed(speed float64) {
 // StepSpeed selects the next faster preset speed, or the next slower preset if step is negative.
 func (f *Playback) StepSpeed(step int) {
 	speed, _ := f.currentSpeed()
-	at, isPreset := slices.BinarySearch(speeds, speed)
+	index, isPreset := slices.BinarySearch(speeds, speed)
 	if step < 0 {
-		at--
+		index--
 	} else if isPreset {
-		at++
+		index++
 	}
-	if at >= 0 && at < len(speeds) {
-		f.SetSpeed(speeds[at])
+	if index >= 0 && index < len(speeds) {
+		f.SetSpeed(speeds[index])
 	}
 }
 
@@ -213,8 +215,8 @@ func (f *Playback) StepSpeed(step int) {
 // on screen long enough to read. The last frame shows the recovered cluster.
 func (f *Playback) ReplayFailover(r failover.Run) {
 	fault := r.Fault.Sub(f.frames.Start())
-	begin, all := replaySegments(r, fault)
-	f.segments = all
+	begin, segments := replaySegments(r, fault)
+	f.segments = segments
 	f.playing = true
 	f.replayed = &r
 	f.Seek(begin)
@@ -240,21 +242,24 @@ const settleTime = 1250 * time.Millisecond
 // minPhaseDuration plus a share of the remainder in proportion to its real length. The first
 // segment shows the moment before the fault, and the last segment shows the recovery.
 func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, out []segment) {
-	ends := []time.Duration{0}
+	ends := []time.Duration{0} // times since the fault at which the phases end
 	for _, p := range r.Phases() {
 		if p.At > ends[len(ends)-1] {
 			ends = append(ends, p.At)
 		}
 	}
 	total := ends[len(ends)-1]
-	lead := max(time.Millisecond, min(total/8, 250*time.Millisecond))
-	out = append(out, segment{fault, float64(lead) / float64(minPhaseDuration)})
-	spare := float64(replayDuration - minPhaseDuration*time.Duration(len(ends)+1))
+	leadIn := max(time.Millisecond, min(total/8, 250*time.Millisecond))
+	out = append(out, segment{end: fault, speed: float64(leadIn) / float64(minPhaseDuration)})
+	segmentCount := len(ends) + 1
+	spare := float64(replayDuration - minPhaseDuration*time.Duration(segmentCount))
 	for i := 1; i < len(ends); i++ {
 		took := float64(ends[i] - ends[i-1])
-		out = append(out, segment{fault + ends[i], took / (float64(minPhaseDuration) + spare*took/float64(total))})
+		onScreen := float64(minPhaseDuration) + spare*took/float64(total)
+		out = append(out, segment{end: fault + ends[i], speed: took / onScreen})
 	}
-	return fault - lead, append(out, segment{fault + total + settleTime, float64(settleTime) / float64(minPhaseDuration)})
+	recovery := segment{end: fault + total + settleTime, speed: float64(settleTime) / float64(minPhaseDuration)}
+	return fault - leadIn, append(out, recovery)
 }
 
 // position identifies the snapshot that a Playback displays.
@@ -301,36 +306,40 @@ type frameCache struct {
 	snapshots []*data.Snapshot // consecutive frames; the from field is the index of the first
 }
 
-func (l *frameCache) loadFrame(frames Frames, i int) (*data.Snapshot, error) {
-	for n := l.from + len(l.snapshots); n <= i; n++ {
+// loadFrame returns frame i, and caches all frames up to it. The index must be at least c.from.
+func (c *frameCache) loadFrame(frames Frames, i int) (*data.Snapshot, error) {
+	for n := c.from + len(c.snapshots); n <= i; n++ {
 		s, err := frames.Snapshot(n)
 		if err != nil {
 			return nil, err
 		}
-		l.snapshots = append(l.snapshots, s)
+		c.snapshots = append(c.snapshots, s)
 	}
-	return l.snapshots[i-l.from], nil
+	return c.snapshots[i-c.from], nil
 }
 
-func (l *frameCache) snapshotAt(frames Frames, at position) (*data.Snapshot, error) {
-	if at.frame < l.from || at.frame > l.from+len(l.snapshots) {
-		l.from = at.frame
-		l.snapshots = nil
+// snapshotAt returns the snapshot at a playback position, with its Playback field set. It drops the cached
+// frames before that position.
+func (c *frameCache) snapshotAt(frames Frames, pos position) (*data.Snapshot, error) {
+	if pos.frame < c.from || pos.frame > c.from+len(c.snapshots) {
+		c.from = pos.frame
+		c.snapshots = nil
 	}
-	before, err := l.loadFrame(frames, at.frame)
+	before, err := c.loadFrame(frames, pos.frame)
 	if err != nil {
 		return nil, err
 	}
-	l.from, l.snapshots = at.frame, slices.Clone(l.snapshots[at.frame-l.from:])
+	c.snapshots = slices.Clone(c.snapshots[pos.frame-c.from:])
+	c.from = pos.frame
 	shown := *before
-	if at.interpolate {
-		after, err := l.loadFrame(frames, at.lookahead)
+	if pos.interpolate {
+		after, err := c.loadFrame(frames, pos.lookahead)
 		if err != nil {
 			return nil, err
 		}
-		shown = *Interpolate(before, withFailover(after, at.replayed), at.at)
+		shown = *Interpolate(before, withFailover(after, pos.replayed), pos.at)
 	}
-	shown.Playback = &at.status
+	shown.Playback = &pos.status
 	return &shown, nil
 }
 
@@ -341,10 +350,10 @@ func withFailover(s *data.Snapshot, r *failover.Run) *data.Snapshot {
 		return s
 	}
 	out := *s
-	out.Failovers = slices.DeleteFunc(slices.Clone(s.Failovers), func(o failover.Run) bool {
-		return o.EpochBefore == r.EpochBefore
+	out.Failovers = slices.DeleteFunc(slices.Clone(s.Failovers), func(other failover.Run) bool {
+		return other.EpochBefore == r.EpochBefore
 	})
-	at := sort.Search(len(out.Failovers), func(i int) bool { return out.Failovers[i].EpochBefore > r.EpochBefore })
-	out.Failovers = slices.Insert(out.Failovers, at, *r)
+	index := sort.Search(len(out.Failovers), func(i int) bool { return out.Failovers[i].EpochBefore > r.EpochBefore })
+	out.Failovers = slices.Insert(out.Failovers, index, *r)
 	return &out
 }

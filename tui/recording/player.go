@@ -1,13 +1,13 @@
 package recording
 
 import (
-	"baton/node/pkg/sleep"
 	"context"
 	"fmt"
 	"path/filepath"
 	"sync"
 	"time"
 
+	"baton/node/pkg/sleep"
 	"baton/tui/component"
 	"baton/tui/data"
 )
@@ -39,13 +39,13 @@ func (p *Player) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	var shown position
 	var cache frameCache
 	for {
-		at, wait := p.advance()
-		if at != shown {
-			s, err := cache.snapshotAt(p.rec, at)
+		pos, wait := p.advance()
+		if pos != shown {
+			s, err := cache.snapshotAt(p.rec, pos)
 			if err != nil {
 				return err
 			}
-			shown = at
+			shown = pos
 			publish(s)
 		}
 		select {

@@ -81,7 +81,9 @@ func Read(path string) (*Recording, error) {
 	return r, nil
 }
 
-func decodeRecording(from io.Reader, memory int) (*Recording, error) {
+// decodeRecording loads a gzip-compressed recording. It skips the oldest frames to stay within about
+// memoryLimit bytes.
+func decodeRecording(from io.Reader, memoryLimit int) (*Recording, error) {
 	file := &countingReader{Reader: from}
 	zip, err := gzip.NewReader(file)
 	if err != nil {
@@ -91,23 +93,27 @@ func decodeRecording(from io.Reader, memory int) (*Recording, error) {
 	lines := bufio.NewScanner(zip)
 	lines.Buffer(make([]byte, 0, 64<<10), lineMax+1)
 	l := loader{Recording: r, block: &block{}}
-	for n := 0; lines.Scan(); n++ {
-		if n == 0 {
+	for lineIndex := 0; lines.Scan(); lineIndex++ {
+		if lineIndex == 0 {
 			if err := r.parseHeader(lines.Bytes()); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if l.used > memory && !l.skipOldest() {
-			return nil, ErrTooBig
+		if l.used > memoryLimit {
+			skipped := l.skipOldest()
+			if !skipped {
+				return nil, ErrTooBig
+			}
 		}
 		err := cmp.Or(checkLine(lines.Bytes()), checkExpansion(l.processed, file.bytes))
 		if err != nil {
 			return nil, err
 		}
 		if err := l.addFrame(lines.Bytes()); err != nil {
-			if lines.Scan() { // only the last line may be incomplete
-				return nil, fmt.Errorf("%w: line %d: %w", ErrFormat, n+1, err)
+			hasNextLine := lines.Scan()
+			if hasNextLine { // only the last line may be incomplete
+				return nil, fmt.Errorf("%w: line %d: %w", ErrFormat, lineIndex+1, err)
 			}
 			r.Truncated = true
 		}
@@ -151,6 +157,8 @@ type loader struct {
 	zip       *flate.Writer
 }
 
+// addFrame indexes one line of the file and adds it to the incomplete block. It decodes only the events and
+// log lines. It ends the block if the block is full.
 func (l *loader) addFrame(line []byte) error {
 	var f struct { // a frameLine without its parts, which are decoded on demand
 		T      time.Duration
@@ -172,9 +180,9 @@ func (l *loader) addFrame(line []byte) error {
 		l.events = append(l.events, e)
 		cost += eventCost(e)
 	}
-	for _, x := range data.Sanitized(f.Logs) {
-		l.logs = append(l.logs, x)
-		cost += itemCost + len(x.Source) + len(x.Level) + len(x.Text)
+	for _, logLine := range data.Sanitized(f.Logs) {
+		l.logs = append(l.logs, logLine)
+		cost += itemCost + len(logLine.Source) + len(logLine.Level) + len(logLine.Text)
 	}
 	l.block.cost += cost
 	l.processed += int64(len(line) + cost)
@@ -186,7 +194,8 @@ func (l *loader) addFrame(line []byte) error {
 		events: l.skipped.events + len(l.events),
 		logs:   l.skipped.logs + len(l.logs),
 	})
-	l.lines = append(append(l.lines, line...), '\n')
+	l.lines = append(l.lines, line...)
+	l.lines = append(l.lines, '\n')
 	l.count++
 	if max(len(l.lines), l.block.cost) >= blockBytes {
 		l.endBlock()
@@ -223,21 +232,21 @@ func (l *loader) endBlock() {
 // skipOldest removes the frames before the first key frame that is not in the oldest block. It
 // reports false if there is no such key frame.
 func (l *loader) skipOldest() bool {
-	n := slices.IndexFunc(l.frames, func(f frame) bool { return f.key && f.block != l.frames[0].block })
-	if n < 0 {
+	firstKept := slices.IndexFunc(l.frames, func(f frame) bool { return f.key && f.block != l.frames[0].block })
+	if firstKept < 0 {
 		return false
 	}
-	for i, f := range l.frames[:n] {
-		if f.block != l.frames[i+1].block {
+	for i, f := range l.frames[:firstKept] {
+		if f.block != l.frames[i+1].block { // f is the last frame of its block
 			l.used -= f.block.cost
 		}
 	}
-	last := l.frames[n-1]
-	l.frames = dropFirst(l.frames, n)
-	l.events = dropFirst(l.events, last.events-l.skipped.events)
-	l.logs = dropFirst(l.logs, last.logs-l.skipped.logs)
-	l.skipped.events = last.events
-	l.skipped.logs = last.logs
+	lastSkipped := l.frames[firstKept-1]
+	l.frames = dropFirst(l.frames, firstKept)
+	l.events = dropFirst(l.events, lastSkipped.events-l.skipped.events)
+	l.logs = dropFirst(l.logs, lastSkipped.logs-l.skipped.logs)
+	l.skipped.events = lastSkipped.events
+	l.skipped.logs = lastSkipped.logs
 	l.Header.Rotated = true
 	return true
 }
@@ -273,12 +282,14 @@ const seriesMax = 480
 // Snapshot returns the snapshot of frame i. The index is clamped to the valid range.
 func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	i = max(0, min(i, len(r.frames)-1))
+	// Frames store only changes. Unless the frame follows the decoded one closely, restart at a key frame
+	// that is early enough to rebuild the time series.
 	if i < r.at || r.at < 0 || i-r.at > seriesMax {
-		from := max(0, i-seriesMax)
-		for !r.frames[from].key {
-			from--
+		keyFrame := max(0, i-seriesMax)
+		for !r.frames[keyFrame].key {
+			keyFrame--
 		}
-		r.at = from - 1
+		r.at = keyFrame - 1
 		r.parts = map[string]part{}
 		r.series = nil
 		r.sampledAt = time.Time{}
@@ -384,11 +395,12 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 		s.Queues = slices.Clone(r.queues)
 	}
 	if ahead == 0 {
-		events := f.events - r.skipped.events
-		logs := f.logs - r.skipped.logs
-		s.Events = slices.Clone(r.events[max(0, events-eventsMax):events])
+		eventsEnd := f.events - r.skipped.events
+		logsEnd := f.logs - r.skipped.logs
+		s.Events = slices.Clone(r.events[max(0, eventsEnd-eventsMax):eventsEnd])
 		slices.SortStableFunc(s.Events, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
-		s.Logs = r.logs[max(0, logs-5000):logs]
+		const logsMax = 5000
+		s.Logs = r.logs[max(0, logsEnd-logsMax):logsEnd]
 	}
 	s.Derive()
 	r.updateTrends(s)
@@ -454,15 +466,16 @@ func (r *Recording) decodeNodeParts(s *data.Snapshot) error {
 
 // updateTrends rebuilds the time series for sparklines, which recordings do not store.
 func (r *Recording) updateTrends(s *data.Snapshot) {
-	sample := r.sampledAt.IsZero() || s.At.Sub(r.sampledAt) >= 200*time.Millisecond
-	if sample {
+	const minSampleInterval = 200 * time.Millisecond
+	sampleDue := r.sampledAt.IsZero() || s.At.Sub(r.sampledAt) >= minSampleInterval
+	if sampleDue {
 		r.sampledAt = s.At
 	}
 	previous := r.series
 	r.series = make(map[string][]float64, len(previous)) // omit the series of deleted queues
 	extend := func(name string, v float64, maxSamples int) []float64 {
 		values := previous[name]
-		if sample {
+		if sampleDue {
 			kept := values[max(0, len(values)-maxSamples+1):]
 			values = append(slices.Clip(kept), v)
 		}

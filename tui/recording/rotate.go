@@ -55,6 +55,7 @@ func (f *rotatingFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// writeHeader writes the header as a complete gzip member.
 func (f *rotatingFile) writeHeader() error {
 	line, err := json.Marshal(f.header)
 	if err != nil {
@@ -73,6 +74,7 @@ func (f *rotatingFile) flush() error { return f.zip.Flush() }
 
 func (f *rotatingFile) close() error { return errors.Join(f.zip.Close(), f.file.Close()) }
 
+// share returns n 64ths of the size limit, in bytes.
 func (f *rotatingFile) share(n int64) int64 { return f.bytesMax / 64 * n }
 
 func (f *rotatingFile) segmentFull() bool {
@@ -97,11 +99,11 @@ func (f *rotatingFile) startSegment() error {
 
 // checkPath returns an error if the user has moved the recording, and another file now has its path.
 func (f *rotatingFile) checkPath() error {
-	own, err := f.file.Stat()
+	opened, err := f.file.Stat()
 	if err != nil {
 		return err
 	}
-	if found, err := os.Lstat(f.path); err == nil && !os.SameFile(own, found) {
+	if atPath, err := os.Lstat(f.path); err == nil && !os.SameFile(opened, atPath) {
 		return errors.New("another file has replaced the recording")
 	}
 	return nil
@@ -122,7 +124,7 @@ func (f *rotatingFile) rotate() error {
 	next := rotatingFile{header: f.header, file: file, zip: gzip.NewWriter(nil)}
 	next.header.Rotated = true
 	err = next.writeHeader()
-	shift := next.size - kept[0]
+	shift := next.size - kept[0] // the kept segments move to directly after the header
 	if err == nil {
 		_, err = io.Copy(&next, io.NewSectionReader(f.file, kept[0], f.size-kept[0]))
 	}

@@ -48,6 +48,8 @@ type timeline struct {
 	nodes    []*participant
 }
 
+// newTimeline returns the timeline of the failover r at the time of s. It applies the fault to s, and
+// tracks the nodes whose processes run.
 func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 	t := &timeline{s: s, after: after, run: runAt(r, s.At), begun: !s.At.Before(r.Fault)}
 	t.quorum.Replicas = cmp.Or(s.Quorum.Replicas, after.Quorum.Replicas, len(s.Nodes))
@@ -55,12 +57,12 @@ func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 	t.applyFault()
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if p := s.ProcessByName(n.ID); !p.Stopped() {
-			now := t.trackNode(n, s.Events)
+		if !s.ProcessByName(n.ID).Stopped() {
+			current := t.trackNode(n, s.Events)
 			later := t.trackNode(n, after.Events)
-			now.eventual = later.stage
-			now.final = later.position
-			t.nodes = append(t.nodes, now)
+			current.eventual = later.stage
+			current.final = later.position
+			t.nodes = append(t.nodes, current)
 		}
 	}
 	return t
@@ -72,11 +74,11 @@ func (t *timeline) applyFault() {
 	if !t.begun || t.run.Planned {
 		return
 	}
-	now := t.s.ProcessByName(t.run.LeaderBefore)
+	current := t.s.ProcessByName(t.run.LeaderBefore)
 	later := t.after.ProcessByName(t.run.LeaderBefore)
-	if now != nil && now.Since.Before(t.run.Fault) && later.Stopped() {
-		*now = *later
-		now.Since = t.run.Fault
+	if current != nil && current.Since.Before(t.run.Fault) && later.Stopped() {
+		*current = *later
+		current.Since = t.run.Fault
 	}
 }
 
@@ -97,6 +99,7 @@ func (t *timeline) trackNode(n *data.Node, events []adminapi.Event) *participant
 	return p
 }
 
+// applyEvent updates the stage of a node from one of its events.
 func (p *participant) applyEvent(e *adminapi.Event, r *failover.Run) {
 	p.eventAt = e.At
 	if e.Kind == adminapi.KindStarted && e.At.After(r.Fault) {
@@ -105,21 +108,21 @@ func (p *participant) applyEvent(e *adminapi.Event, r *failover.Run) {
 	if e.Epoch < r.EpochBefore {
 		return
 	}
-	old := e.Epoch == r.EpochBefore
+	inOldEpoch := e.Epoch == r.EpochBefore
 	switch e.Kind {
 	case adminapi.KindLinkLost:
 		p.stage = max(p.stage, stageLinkLost)
 	case adminapi.KindSuspected, adminapi.KindSteppedDown, adminapi.KindFenced, adminapi.KindResigned:
 		p.stage = max(p.stage, stageElecting)
 	case adminapi.KindSealed:
-		if !old {
+		if !inOldEpoch {
 			p.stage = stageSealed
 			p.sealed = e.Epoch
-			p.position, _ = strconv.ParseUint(e.Fields["position"], 10, 63)
+			p.position, _ = strconv.ParseUint(e.Fields["position"], 10, 63) // setTree converts it to int64
 		}
 	case adminapi.KindFollowing, adminapi.KindLinkUp, adminapi.KindInSync:
 		switch {
-		case old:
+		case inOldEpoch:
 			p.stage = stageOldEpoch
 		case e.Kind == adminapi.KindInSync:
 			p.stage = stageInSync
@@ -174,25 +177,25 @@ func (t *timeline) boundStages() {
 	}
 
 	// The current phase implies that a number of nodes have reached a stage.
-	count, least := 0, stageOldEpoch
+	nodesAtStage, minStage := 0, stageOldEpoch
 	switch {
 	case r.Served():
-		count, least = t.quorum.Size, stageInSync
+		nodesAtStage, minStage = t.quorum.Size, stageInSync
 	case elected || !r.Sealed.IsZero():
-		count, least = t.quorum.Size, stageSealed
+		nodesAtStage, minStage = t.quorum.Size, stageSealed
 	case !r.Detected.IsZero():
-		count, least = 1, stageElecting
+		nodesAtStage, minStage = 1, stageElecting
 	}
 
 	slices.SortStableFunc(t.nodes, func(a, b *participant) int { return t.rank(b) - t.rank(a) })
 	for i, p := range t.nodes {
-		if i < count {
-			p.stage = max(p.stage, least)
+		if i < nodesAtStage {
+			p.stage = max(p.stage, minStage)
 			p.eventAt = t.s.At
-		} else if least >= stageSealed && p.ID != r.LeaderBefore {
+		} else if minStage >= stageSealed && p.ID != r.LeaderBefore {
 			p.stage = max(p.stage, stageElecting) // the node can no longer follow the old leader
 		}
-		inSealingQuorum := i < count && least == stageSealed
+		inSealingQuorum := i < nodesAtStage && minStage == stageSealed
 		if p.stage > stageSealed || inSealingQuorum {
 			p.sealed = max(r.Epoch, r.EpochBefore+1)
 		}
@@ -202,18 +205,22 @@ func (t *timeline) boundStages() {
 // rank orders the nodes by their progress in the failover. The new leader has the highest rank, and the
 // old leader has the lowest rank of its stage.
 func (t *timeline) rank(p *participant) int {
+	// The current stage decides first. The eventual stage, which is below stageWeight, breaks ties.
+	const stageWeight, newLeaderRank = 10, 100
 	switch p.ID {
 	case t.run.LeaderAfter:
-		return 100
+		return newLeaderRank
 	case t.run.LeaderBefore:
-		return 10 * int(p.stage)
+		return stageWeight * int(p.stage)
 	}
-	return 10*int(p.stage) + int(p.eventual) + 1
+	return stageWeight*int(p.stage) + int(p.eventual) + 1
 }
 
 // setTree sets the election state in ZooKeeper.
+// It also sets the epoch of the displayed failover.
 func (t *timeline) setTree() {
-	tree, r := &t.s.Tree, &t.run
+	tree := &t.s.Tree
+	r := &t.run
 	tree.Epoch = r.EpochBefore
 	tree.Phase = "elected"
 	tree.Leader = r.LeaderBefore
@@ -276,7 +283,8 @@ func (t *timeline) setReachability(p *participant) {
 
 // setStatus sets the role, epoch and replication link of a node.
 func (t *timeline) setStatus(p *participant) {
-	st, r := &p.Status, &t.run
+	st := &p.Status
+	r := &t.run
 	if p.stage == stageOldEpoch && slices.Contains(bystanderRoles, st.Role) {
 		return
 	}
@@ -351,9 +359,9 @@ func (t *timeline) trimLog(p *participant) {
 		endLogAt(st, p.final, oldEpoch) // the log did not grow after the fault
 		return
 	}
-	newer := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > oldEpoch })
-	if newer >= 0 && !t.run.Served() {
-		endLogAt(st, cmp.Or(p.final, st.Epochs[newer].Start), oldEpoch)
+	firstNewerEpoch := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > oldEpoch })
+	if firstNewerEpoch >= 0 && !t.run.Served() {
+		endLogAt(st, cmp.Or(p.final, st.Epochs[firstNewerEpoch].Start), oldEpoch)
 	}
 }
 
@@ -419,8 +427,9 @@ func isBehind(st *adminapi.Status, epoch uint64) bool {
 
 // setFollowers sets the followers and the quorum of a leader from the states of the other nodes.
 func (t *timeline) setFollowers(leader *participant) {
-	st, q := &leader.Status, t.quorum
-	q.Have = 1
+	st := &leader.Status
+	q := t.quorum
+	q.Have = 1 // the leader itself
 	for i := range t.s.Nodes {
 		n := &t.s.Nodes[i]
 		follows := t.follows(n, st.Epoch)
@@ -474,18 +483,18 @@ func (t *timeline) followerRecord(leader *participant, n *data.Node) adminapi.Fo
 
 // alignWithLeader gives an in-sync follower the log that the leader has recorded for it. If the
 // leader's status is older than the follower's connection, the follower gets the committed log.
-func alignWithLeader(f *adminapi.Status, leader *participant) {
-	st := &leader.Status
-	end := min(st.Positions.Commit, st.Positions.Append)
-	for _, r := range leader.polled.Followers {
-		if r.Node == f.Node && r.State == adminapi.StateInSync && leader.polled.Epoch == st.Epoch {
-			end = min(r.Received, st.Positions.Append)
+func alignWithLeader(follower *adminapi.Status, leader *participant) {
+	leaderStatus := &leader.Status
+	end := min(leaderStatus.Positions.Commit, leaderStatus.Positions.Append)
+	for _, reported := range leader.polled.Followers {
+		if reported.Node == follower.Node && reported.State == adminapi.StateInSync && leader.polled.Epoch == leaderStatus.Epoch {
+			end = min(reported.Received, leaderStatus.Positions.Append)
 		}
 	}
-	f.Epochs = st.Epochs
-	f.Positions.Append = end
-	f.Positions.Flush = end
-	f.Positions.Commit = min(end, st.Positions.Commit)
+	follower.Epochs = leaderStatus.Epochs
+	follower.Positions.Append = end
+	follower.Positions.Flush = end
+	follower.Positions.Commit = min(end, leaderStatus.Positions.Commit)
 }
 
 // roundTrip returns the acknowledgement time in milliseconds that a leader reports for a follower

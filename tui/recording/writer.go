@@ -118,6 +118,8 @@ func (w *Writer) Close() error {
 	return w.mu.err
 }
 
+// runWrite writes the queued snapshots until Close, and flushes the file once per second. After a write
+// error, it closes the file and calls Config.OnEnd.
 func (w *Writer) runWrite() {
 	defer close(w.done)
 	flush := time.NewTicker(time.Second)
@@ -141,10 +143,12 @@ func (w *Writer) runWrite() {
 	}
 }
 
+// closeFile closes and syncs the file. It saves err and any new error for Close to return.
 func (w *Writer) closeFile(err error) {
 	err = errors.Join(err, w.file.close())
 	if err == nil {
-		if err = atomicfile.Sync(w.cfg.Path); errors.Is(err, os.ErrNotExist) { // the user moved or deleted the file
+		err = atomicfile.Sync(w.cfg.Path)
+		if errors.Is(err, os.ErrNotExist) { // the user moved or deleted the file
 			err = nil
 		}
 	}
@@ -224,6 +228,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 			w.last[name] = encoded
 		}
 	}
+	// A null part tells the reader to delete that part. An absent optional part is only unchanged.
 	for name := range w.last {
 		_, present := parts[name]
 		optional := name == "queues" || name == "failovers"
@@ -239,6 +244,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 
 // collectParts returns the parts of a snapshot by name. The queues and the failovers are large, so it
 // includes them only in a key frame or after a change.
+// It remembers the lists that it includes.
 func (w *Writer) collectParts(s *data.Snapshot, keyFrame bool) map[string]any {
 	parts := map[string]any{
 		"tree":      s.Tree,
@@ -310,11 +316,13 @@ const (
 func storedQueues(all []data.QueueRow) []data.QueueRow {
 	rows := append([]data.QueueRow{}, all...)
 	slices.SortStableFunc(rows, func(a, b data.QueueRow) int { return cmp.Compare(b.Depth, a.Depth) })
-	kept, size := map[string]bool{}, 0
+	kept := map[string]bool{}
+	size := 0
 	for _, q := range rows {
 		size += queueRowBytes + 2*(len(q.Name)+len(q.ClientID)+len(q.Subscription))
 		kept[q.Name] = size <= queueBytesMax
 	}
+	// Restore the order by name.
 	rows = rows[:0]
 	for _, q := range all {
 		q.Trend = nil
@@ -327,25 +335,26 @@ func storedQueues(all []data.QueueRow) []data.QueueRow {
 
 // newEvents returns the events that have not been recorded yet. It checks the whole list, because a
 // late event can be sorted before recorded ones.
+// It marks them as recorded.
 func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
 	if s.EventsTotal == w.eventsTotal {
 		return nil
 	}
 	w.eventsTotal = s.EventsTotal
-	var fresh []adminapi.Event
+	var unrecorded []adminapi.Event
 	seen := make(map[eventKey]struct{}, len(s.Events))
 	for _, e := range s.Events {
 		k := eventKey{e.Node, e.Kind, e.Text, e.Seq, e.At.UnixNano()}
 		seen[k] = struct{}{}
-		if _, old := w.events[k]; !old {
-			fresh = append(fresh, e)
+		if _, recorded := w.events[k]; !recorded {
+			unrecorded = append(unrecorded, e)
 		}
 	}
 	w.events = seen
-	return fresh
+	return unrecorded
 }
 
-// newLogs returns the log lines of s that are not yet recorded.
+// newLogs returns the log lines of s that are not yet recorded, and marks them as recorded.
 func (w *Writer) newLogs(s *data.Snapshot) []data.LogLine {
 	from := len(s.Logs)
 	for from > 0 && s.Logs[from-1].Seq > w.logs {

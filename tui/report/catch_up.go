@@ -54,37 +54,37 @@ func catchUps(events []adminapi.Event, after time.Time) []runreport.CatchUp {
 		}
 		follower := e.Fields["follower"] // set only in the events of a leader
 		node := cmp.Or(follower, e.Node)
-		j := pending[node]
-		j.Node = node
+		progress := pending[node]
+		progress.Node = node
 		switch {
 		case e.Kind == adminapi.KindRecovered:
-			j = rejoin{restarted: e.Fields["append"] != "0"}
+			progress = rejoin{restarted: e.Fields["append"] != "0"}
 		case e.Kind == adminapi.KindServing:
-			j = rejoin{}
+			progress = rejoin{}
 		case e.Kind == adminapi.KindTruncated:
 			low, high := data.EventRange(e)
-			j.Truncated += high - low
+			progress.Truncated += high - low
 		case follower == "":
 			continue
 		case e.Kind == adminapi.KindAttached:
-			j.begin(e)
+			progress.begin(e)
 		case e.Kind == adminapi.KindSnapshotStarted:
-			j.begin(e)
-			j.Snapshot = true
+			progress.begin(e)
+			progress.Snapshot = true
 		case e.Kind == adminapi.KindCatchUp:
-			_, j.To = data.EventRange(e)
+			_, progress.To = data.EventRange(e)
 		case e.Kind == adminapi.KindInSync:
-			if j.notable() {
-				j.TookMS = new(textfmt.Millis(e.At.Sub(j.At)))
-				list = append(list, j.CatchUp)
+			if progress.notable() {
+				progress.TookMS = new(textfmt.Millis(e.At.Sub(progress.At)))
+				list = append(list, progress.CatchUp)
 			}
-			j = rejoin{}
+			progress = rejoin{}
 		}
-		pending[node] = j
+		pending[node] = progress
 	}
-	for _, j := range pending {
-		if j.notable() {
-			list = append(list, j.CatchUp)
+	for _, progress := range pending {
+		if progress.notable() {
+			list = append(list, progress.CatchUp)
 		}
 	}
 	slices.SortFunc(list, func(a, b runreport.CatchUp) int {

@@ -18,13 +18,13 @@ import (
 // time, and may cover the whole run.
 func NewFailover(run failover.Run, events []adminapi.Event) runreport.Failover {
 	f := runreport.NewFailover(run)
-	own := eventsOfRun(run, events)
-	f.Candidates, f.Rule = data.Ballots(own, run.Epoch)
-	if at := firstInSyncTime(run, own); !at.IsZero() {
+	runEvents := eventsOfRun(run, events)
+	f.Candidates, f.Rule = data.Ballots(runEvents, run.Epoch)
+	if at := firstInSyncTime(run, runEvents); !at.IsZero() {
 		f.RedundantMS = new(textfmt.Millis(at.Sub(run.Fault)))
 	}
 	for i := range f.Phases {
-		f.Phases[i].Why = explainPhase(run, i, own, f)
+		f.Phases[i].Why = explainPhase(run, i, runEvents, f)
 	}
 	return f
 }
@@ -40,7 +40,8 @@ func eventsOfRun(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	}
 	end = end.Add(30 * time.Second)
 	begin := run.Fault.Add(-time.Second)
-	events = events[sort.Search(len(events), func(i int) bool { return events[i].At.After(begin) }):]
+	first := sort.Search(len(events), func(i int) bool { return events[i].At.After(begin) })
+	events = events[first:]
 	count := sort.Search(len(events), func(i int) bool { return !events[i].At.Before(end) })
 	return events[:min(count, runEventsMax)]
 }
@@ -120,29 +121,30 @@ func explainMissingPhase(run failover.Run, phase int) string {
 		return "The console did not observe this phase."
 	}
 
-	next := max(run.Epoch, run.EpochBefore+1)
+	newEpoch := max(run.Epoch, run.EpochBefore+1)
 	switch phase {
 	case phaseSealed:
-		return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", next)
+		return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", newEpoch)
 	case phaseElected:
 		return electionRuleText
 	case phasePromoted:
-		return fmt.Sprintf("The new leader must replicate the first record of epoch %d to a quorum.", next)
+		return fmt.Sprintf("The new leader must replicate the first record of epoch %d to a quorum.", newEpoch)
 	case phaseFirstReceipt:
 		return "The outage ends when the new leader confirms a send."
 	}
 	return ""
 }
 
+// explainDetection explains how the failure of the leader was detected, and names the node that was first.
 func explainDetection(run failover.Run, events []adminapi.Event) string {
-	verb := run.Action
-	shutdown := verb == "stop" || verb == "restart"
-	if verb == "transfer" || (run.Planned && !shutdown) {
+	action := run.Action
+	shutdown := action == "stop" || action == "restart"
+	if action == "transfer" || (run.Planned && !shutdown) {
 		return "This was a planned transfer. The leader started the election after its successor had caught up."
 	}
 
 	var text string
-	switch verb {
+	switch action {
 	case "kill":
 		text = "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire."
 	case "pause", "cut":

@@ -13,16 +13,16 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 		return nil
 	}
 	var handouts []runreport.Lesson
-	for _, e := range append(slices.Clip(l.Earlier), *l) {
-		if e.Name == "" {
+	for _, view := range append(slices.Clip(l.Earlier), *l) {
+		if view.Name == "" {
 			continue
 		}
-		handout := runreport.Lesson{Name: e.Name, Title: e.Title, Failed: e.Failed, Steps: []runreport.LessonStep{}}
-		reached := max(0, min(e.Step+1, len(e.Steps)))
-		for _, s := range e.Steps[:reached] {
+		handout := runreport.Lesson{Name: view.Name, Title: view.Title, Failed: view.Failed, Steps: []runreport.LessonStep{}}
+		reached := max(0, min(view.Step+1, len(view.Steps)))
+		for _, s := range view.Steps[:reached] {
 			step := stepOf(s)
 			if s.Repair {
-				step.Wrong = e.WrongActions
+				step.Wrong = view.WrongActions
 			}
 			handout.Steps = append(handout.Steps, step)
 		}

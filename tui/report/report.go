@@ -45,7 +45,8 @@ func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Re
 		}
 		f := NewFailover(run, events)
 		r.Failovers = append(r.Failovers, f)
-		overdue := !run.Done() && s.At.Sub(run.Fault) > 10*time.Second
+		const maxOutage = 10 * time.Second
+		overdue := !run.Done() && s.At.Sub(run.Fault) > maxOutage
 		if loadRunning && overdue {
 			r.Problems = append(r.Problems, fmt.Sprintf("no send was confirmed after failover %d (%s)", f.ID, f.Cause))
 		}
@@ -121,25 +122,25 @@ const outageGroup = "outage"
 // each group. Failovers that waited for an operator form the group "outage". The largest group
 // comes first.
 func Compare(runs []failover.Run) []runreport.ActionStats {
-	byVerb := map[string][]time.Duration{}
+	outagesByGroup := map[string][]time.Duration{}
 	for _, r := range runs {
 		group := r.Action
 		if r.WaitedForOperator() {
 			group = outageGroup
 		}
 		if r.Served() {
-			byVerb[group] = append(byVerb[group], r.Outage())
+			outagesByGroup[group] = append(outagesByGroup[group], r.Outage())
 		}
 	}
 	out := []runreport.ActionStats{}
-	for verb, d := range byVerb {
-		slices.Sort(d)
+	for action, outages := range outagesByGroup {
+		slices.Sort(outages)
 		out = append(out, runreport.ActionStats{
-			Action:   verb,
-			Runs:     len(d),
-			BestMS:   textfmt.Millis(d[0]),
-			MedianMS: textfmt.Millis(failover.Median(d)),
-			WorstMS:  textfmt.Millis(d[len(d)-1]),
+			Action:   action,
+			Runs:     len(outages),
+			BestMS:   textfmt.Millis(outages[0]),
+			MedianMS: textfmt.Millis(failover.Median(outages)),
+			WorstMS:  textfmt.Millis(outages[len(outages)-1]),
 		})
 	}
 	slices.SortFunc(out, func(a, b runreport.ActionStats) int {

@@ -74,21 +74,21 @@ func (s *Server) serveConn(nc net.Conn, entry *connlimit.Entry) {
 	defer cancel()
 	wg.Go(func() { ssh.DiscardRequests(requests) })
 	wg.Go(func() { runKeepAlive(ctx, conn, s.cfg.KeepAlive) })
-	var open atomic.Int64
+	var openSessions atomic.Int64
 	for offer := range channels {
 		switch {
 		case offer.ChannelType() != "session":
 			_ = offer.Reject(ssh.Prohibited, "this server only shows the Baton console")
-		case open.Load() >= sessionsMax:
+		case openSessions.Load() >= sessionsMax:
 			_ = offer.Reject(ssh.ResourceShortage, fmt.Sprintf("a connection can have at most %d sessions", sessionsMax))
 		default:
 			channel, channelRequests, err := offer.Accept()
 			if err != nil { // the connection is closed
 				continue
 			}
-			open.Add(1)
+			openSessions.Add(1)
 			wg.Go(func() {
-				defer open.Add(-1)
+				defer openSessions.Add(-1)
 				newSession(conn, channel).serve(s.ctx, channelRequests, s.handleSession)
 			})
 		}

@@ -51,11 +51,11 @@ func createHostKey(path string) error {
 
 // checkKeyMode returns an error if anyone but the owner can access the host key file.
 func checkKeyMode(path string) error {
-	st, err := os.Stat(path)
+	info, err := os.Stat(path)
 	if err != nil {
 		return fmt.Errorf("cannot read the host key: %w", err)
 	}
-	mode := st.Mode().Perm()
+	mode := info.Mode().Perm()
 	if mode&0o077 != 0 {
 		return fmt.Errorf("%w: host key %s is accessible to other users (mode %#o); run chmod 600 on it",
 			ErrConfig, path, mode)

@@ -143,17 +143,17 @@ func (s *Server) Close() error {
 	s.mu.Unlock()
 	s.cancel()
 	err := s.ln.Close()
-	left := make(chan struct{})
+	sessionsEnded := make(chan struct{})
 	go func() {
 		s.sessions.Wait()
-		close(left)
+		close(sessionsEnded)
 	}()
 	select {
-	case <-left:
+	case <-sessionsEnded:
 	case <-time.After(closeTimeout):
 	}
 	s.closeConns()
-	<-left
+	<-sessionsEnded
 	s.wg.Wait()
 	if errors.Is(err, net.ErrClosed) {
 		return nil
@@ -180,12 +180,14 @@ var (
 
 // handleSession serves a session that the client has started, and closes it.
 func (s *Server) handleSession(ctx context.Context, sess *session) {
-	if !s.trackSession() {
+	tracked := s.trackSession()
+	if !tracked {
 		sess.exit(errClosed)
 		return
 	}
 	defer s.sessions.Done()
-	sess.exit(s.runSession(ctx, sess))
+	err := s.runSession(ctx, sess)
+	sess.exit(err)
 }
 
 // runSession sends the handout, or shows the console until it ends.
@@ -243,11 +245,13 @@ func (s *Server) runConsole(ctx context.Context, sess *session) error {
 
 // consoleConfig returns the console configuration for a user. The console is read-only unless
 // Config.Seats is set.
+// The caller must call the returned function when the console ends.
 func (s *Server) consoleConfig(user User, disconnect func(error)) (tui.Config, func(), error) {
 	if s.cfg.Seats != nil {
 		return s.cfg.Seats.Join(user, disconnect)
 	}
-	cfg, viewer := s.cfg.Console, s.cfg.Hub.Viewer()
+	cfg := s.cfg.Console
+	viewer := s.cfg.Hub.Viewer()
 	cfg.Source = viewer
 	cfg.ReadOnly = true
 	cfg.Launched = false

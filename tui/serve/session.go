@@ -73,7 +73,8 @@ func (s *session) serve(ctx context.Context, requests <-chan *ssh.Request, handl
 	wg.Go(func() { s.receive(io.Discard, s.channel.Stderr()) })
 	for req := range requests {
 		wasStarted := s.started
-		_ = req.Reply(s.apply(req), nil) // fails only if the channel is closed
+		accepted := s.apply(req)
+		_ = req.Reply(accepted, nil) // fails only if the channel is closed
 		if s.started && !wasStarted {
 			wg.Go(func() { handle(ctx, s) })
 		}
@@ -131,8 +132,8 @@ func (s *session) apply(req *ssh.Request) bool {
 	return true
 }
 
-// parse decodes the payload of a request that the session stores. It reports false if the payload is
-// malformed or exceeds requestBytesMax.
+// parse decodes the payload of a request that the session stores, and counts its size. It reports false if
+// the payload is malformed, or if the total would exceed requestBytesMax.
 func (s *session) parse(req *ssh.Request, payload any) bool {
 	if s.requestBytes+len(req.Payload) > requestBytesMax {
 		return false

@@ -27,42 +27,43 @@ func (d *drawing) drawLines(x, y float64, cells []cell, colour string, faint boo
 	}
 	path := ""
 	for i, c := range cells {
-		path += d.strokePath(strokeCode(c.text), x+float64(i)*d.cw, y)
+		path += d.strokePath(strokeCode(c.text), x+float64(i)*d.cellWidth, y)
 	}
 	fmt.Fprintf(&d.out, `<path d="%s" fill="none" stroke="%s" stroke-width="1.1"%s/>`+"\n", path, colour, opacity)
 }
 
-func (d *drawing) strokePath(s string, x, y float64) string {
-	mx := x + d.cw/2
-	my := y + d.ch/2
-	r := x + d.cw
-	b := y + d.ch
-	if s[0] == 'c' {
-		ex, ey := r, b
-		if s[1] == 'l' {
-			ex = x
+// strokePath returns the SVG path for a stroke code, in the cell whose top left corner is (x, y).
+func (d *drawing) strokePath(code string, x, y float64) string {
+	midX := x + d.cellWidth/2
+	midY := y + d.cellHeight/2
+	right := x + d.cellWidth
+	bottom := y + d.cellHeight
+	if code[0] == 'c' {
+		edgeX, edgeY := right, bottom
+		if code[1] == 'l' {
+			edgeX = x
 		}
-		if s[2] == 'u' {
-			ey = y
+		if code[2] == 'u' {
+			edgeY = y
 		}
-		return fmt.Sprintf("M%.2f %.2fQ%.2f %.2f %.2f %.2f", ex, my, mx, my, mx, ey)
+		return fmt.Sprintf("M%.2f %.2fQ%.2f %.2f %.2f %.2f", edgeX, midY, midX, midY, midX, edgeY)
 	}
-	const g = 1.6 // half the gap of a double line, in pixels
+	const halfGap = 1.6 // half the gap of a double line, in pixels
 	out := ""
-	for _, e := range s {
-		switch e {
+	for _, edge := range code {
+		switch edge {
 		case 'l':
-			out += fmt.Sprintf("M%.2f %.2fH%.2f", x, my, mx)
+			out += fmt.Sprintf("M%.2f %.2fH%.2f", x, midY, midX)
 		case 'r':
-			out += fmt.Sprintf("M%.2f %.2fH%.2f", mx, my, r)
+			out += fmt.Sprintf("M%.2f %.2fH%.2f", midX, midY, right)
 		case 'u':
-			out += fmt.Sprintf("M%.2f %.2fV%.2f", mx, y, my)
+			out += fmt.Sprintf("M%.2f %.2fV%.2f", midX, y, midY)
 		case 'd':
-			out += fmt.Sprintf("M%.2f %.2fV%.2f", mx, my, b)
+			out += fmt.Sprintf("M%.2f %.2fV%.2f", midX, midY, bottom)
 		}
 	}
-	if s == "LR" {
-		return fmt.Sprintf("M%.2f %.2fH%.2fM%.2f %.2fH%.2f", x, my-g, r, x, my+g, r)
+	if code == "LR" {
+		return fmt.Sprintf("M%.2f %.2fH%.2fM%.2f %.2fH%.2f", x, midY-halfGap, right, x, midY+halfGap, right)
 	}
 	return out
 }

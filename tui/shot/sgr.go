@@ -14,28 +14,28 @@ type sgr struct {
 
 // applySequence applies the parameters of one SGR escape sequence.
 func (s *sgr) applySequence(params string) {
-	ps := parseParams(params)
-	for i := 0; i < len(ps); i++ {
-		p := ps[i]
+	codes := parseParams(params)
+	for i := 0; i < len(codes); i++ {
+		code := codes[i]
 		switch {
-		case p == 38 || p == 48:
-			c, used := parseExtendedColour(ps[i+1:])
+		case code == 38 || code == 48: // extended foreground or background colour
+			colour, used := parseExtendedColour(codes[i+1:])
 			i += used
-			if p == 38 {
-				s.fore = c
+			if code == 38 {
+				s.fore = colour
 			} else {
-				s.back = c
+				s.back = colour
 			}
-		case p >= 30 && p <= 37:
-			s.fore = base16[p-30]
-		case p >= 90 && p <= 97:
-			s.fore = base16[p-90+8]
-		case p >= 40 && p <= 47:
-			s.back = base16[p-40]
-		case p >= 100 && p <= 107:
-			s.back = base16[p-100+8]
+		case code >= 30 && code <= 37: // foreground
+			s.fore = base16[code-30]
+		case code >= 90 && code <= 97: // bright foreground
+			s.fore = base16[code-90+8]
+		case code >= 40 && code <= 47: // background
+			s.back = base16[code-40]
+		case code >= 100 && code <= 107: // bright background
+			s.back = base16[code-100+8]
 		default:
-			s.applyAttribute(p)
+			s.applyAttribute(code)
 		}
 	}
 }
@@ -71,6 +71,7 @@ func (s *sgr) applyAttribute(p int) {
 	}
 }
 
+// parseParams returns the numbers in the parameters of an SGR sequence. An empty list means 0, the reset.
 func parseParams(params string) []int {
 	var out []int
 	for f := range strings.FieldsFuncSeq(params, func(r rune) bool { return r == ';' || r == ':' }) {
@@ -87,14 +88,14 @@ func parseParams(params string) []int {
 
 // parseExtendedColour parses the arguments of SGR parameter 38 or 48. It returns the colour and the
 // number of arguments consumed.
-func parseExtendedColour(ps []int) (colour string, used int) {
+func parseExtendedColour(args []int) (colour string, used int) {
 	switch {
-	case len(ps) >= 2 && ps[0] == 5:
-		return colour256(ps[1]), 2
-	case len(ps) >= 4 && ps[0] == 2:
-		return fmt.Sprintf("#%02x%02x%02x", ps[1]&255, ps[2]&255, ps[3]&255), 4
+	case len(args) >= 2 && args[0] == 5: // an index into the 256-colour palette
+		return colour256(args[1]), 2
+	case len(args) >= 4 && args[0] == 2: // red, green and blue
+		return fmt.Sprintf("#%02x%02x%02x", args[1]&255, args[2]&255, args[3]&255), 4
 	}
-	return "", len(ps)
+	return "", len(args)
 }
 
 var base16 = [16]string{
@@ -102,6 +103,8 @@ var base16 = [16]string{
 	"#5a607f", "#ff6b85", "#5fdc87", "#f0be5a", "#7aaaff", "#d09cff", "#6fdcf0", "#ffffff",
 }
 
+// colour256 returns the CSS colour for an index of the xterm palette, or "" for an invalid index. The
+// palette has 16 base colours, a 6x6x6 colour cube and 24 shades of grey.
 func colour256(n int) string {
 	switch {
 	case n < 0 || n > 255:
@@ -113,8 +116,8 @@ func colour256(n int) string {
 		level := [6]int{0, 95, 135, 175, 215, 255}
 		return fmt.Sprintf("#%02x%02x%02x", level[n/36], level[n/6%6], level[n%6])
 	}
-	v := 8 + (n-232)*10
-	return fmt.Sprintf("#%02x%02x%02x", v, v, v)
+	grey := 8 + (n-232)*10
+	return fmt.Sprintf("#%02x%02x%02x", grey, grey, grey)
 }
 
 type colours struct{ fore, back string }

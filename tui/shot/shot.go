@@ -37,11 +37,11 @@ func SVG(screen string, o Options) []byte {
 	o.Size = cmp.Or(o.Size, 14)
 	rows := parseScreen(strings.TrimRight(strings.ToValidUTF8(screen, "?"), "\n"))
 	d := drawing{
-		o:   o,
-		pal: defaultColours(o.Light),
-		cw:  o.Size * cellWidthRatio,
-		ch:  o.Size * lineHeightRatio,
-		top: margin,
+		options:    o,
+		defaults:   defaultColours(o.Light),
+		cellWidth:  o.Size * cellWidthRatio,
+		cellHeight: o.Size * lineHeightRatio,
+		top:        margin,
 	}
 	cols := o.Cols
 	lines := max(o.Rows, len(rows))
@@ -51,11 +51,11 @@ func SVG(screen string, o Options) []byte {
 	if o.Title != "" {
 		d.top = titleBarHeight
 	}
-	w := float64(cols)*d.cw + 2*margin
-	h := float64(lines)*d.ch + d.top + margin
+	w := float64(cols)*d.cellWidth + 2*margin
+	h := float64(lines)*d.cellHeight + d.top + margin
 	fmt.Fprintf(&d.out, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%.0f" viewBox="0 0 %.0f %.0f" `+
 		`font-family="'JetBrains Mono','DejaVu Sans Mono',Menlo,Consolas,monospace" font-size="%g">`+"\n", w, h, w, h, o.Size)
-	fmt.Fprintf(&d.out, `<rect width="100%%" height="100%%" rx="8" fill="%s"/>`+"\n", d.pal.back)
+	fmt.Fprintf(&d.out, `<rect width="100%%" height="100%%" rx="8" fill="%s"/>`+"\n", d.defaults.back)
 	if o.Title != "" {
 		d.drawTitleBar(w)
 	}
@@ -67,10 +67,11 @@ func SVG(screen string, o Options) []byte {
 }
 
 type drawing struct {
-	o           Options
-	pal         colours
-	cw, ch, top float64
-	out         bytes.Buffer
+	options               Options
+	defaults              colours
+	cellWidth, cellHeight float64 // in pixels
+	top                   float64 // y coordinate of the first row, in pixels
+	out                   bytes.Buffer
 }
 
 func (d *drawing) drawTitleBar(w float64) {
@@ -78,7 +79,7 @@ func (d *drawing) drawTitleBar(w float64) {
 		fmt.Fprintf(&d.out, `<circle cx="%d" cy="19" r="6" fill="%s"/>`, 20+i*20, c)
 	}
 	fmt.Fprintf(&d.out, `<text x="%.1f" y="23" text-anchor="middle" fill="%s" opacity=".7" font-size="13">%s</text>`+"\n",
-		w/2, d.pal.fore, escapeXML(d.o.Title))
+		w/2, d.defaults.fore, escapeXML(d.options.Title))
 }
 
 // drawRow draws each run of narrow characters with the same style as one text element. Wide
@@ -118,38 +119,43 @@ func continuesRun(first, next string) bool {
 	return !isGraphic(first) && !isGraphic(next)
 }
 
+// isGraphic reports whether s is a block element or a box-drawing character, which are drawn as shapes.
 func isGraphic(s string) bool {
 	_, block := blockOf(s)
 	return block || strokeCode(s) != ""
 }
 
+// drawRun draws cells of one style, which start at column x of row y and are w columns wide.
 func (d *drawing) drawRun(x, y, w int, cells []cell) {
-	s := cells[0].style
-	fore := cmp.Or(s.fore, d.pal.fore)
-	back := s.back
-	if s.reverse {
-		fore, back = cmp.Or(back, d.pal.back), fore
+	const overlap = .3   // pixels by which a rectangle extends into its neighbors
+	const baseline = .76 // position of the text's baseline, as a fraction of the cell height
+	attrs := cells[0].style
+	fore := cmp.Or(attrs.fore, d.defaults.fore)
+	back := attrs.back
+	if attrs.reverse {
+		fore, back = cmp.Or(back, d.defaults.back), fore
 	}
-	px := margin + float64(x)*d.cw
-	py := d.top + float64(y)*d.ch
-	pw := float64(w) * d.cw
+	left := margin + float64(x)*d.cellWidth
+	top := d.top + float64(y)*d.cellHeight
+	width := float64(w) * d.cellWidth
 	if back != "" {
-		fmt.Fprintf(&d.out, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s"/>`, px, py, pw+.3, d.ch+.3, back)
+		fmt.Fprintf(&d.out, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s"/>`,
+			left, top, width+overlap, d.cellHeight+overlap, back)
 	}
 	if b, ok := blockOf(cells[0].text); ok {
-		if s.faint {
+		if attrs.faint {
 			b.shade *= .6
 		}
-		wide := b.w * d.cw
+		blockWidth := b.w * d.cellWidth
 		if b.w == 1 {
-			wide = pw
+			blockWidth = width
 		}
 		fmt.Fprintf(&d.out, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s" opacity="%.2g"/>`+"\n",
-			px+b.x*d.cw, py+b.y*d.ch, wide, b.h*d.ch+.3, fore, b.shade)
+			left+b.x*d.cellWidth, top+b.y*d.cellHeight, blockWidth, b.h*d.cellHeight+overlap, fore, b.shade)
 		return
 	}
 	if strokeCode(cells[0].text) != "" {
-		d.drawLines(px, py, cells, fore, s.faint)
+		d.drawLines(left, top, cells, fore, attrs.faint)
 		return
 	}
 	var text strings.Builder
@@ -160,7 +166,7 @@ func (d *drawing) drawRun(x, y, w int, cells []cell) {
 		return
 	}
 	fmt.Fprintf(&d.out, `<text x="%.2f" y="%.2f" fill="%s" xml:space="preserve"%s>%s</text>`+"\n",
-		px, py+d.ch*.76, fore, svgAttributes(s), escapeXML(text.String()))
+		left, top+d.cellHeight*baseline, fore, svgAttributes(attrs), escapeXML(text.String()))
 }
 
 // escapeXML escapes s and replaces the characters that XML forbids with "?".
@@ -196,6 +202,7 @@ func svgAttributes(s sgr) string {
 // avoid the gaps that fonts leave between cells.
 type block struct{ x, y, w, h, shade float64 }
 
+// blockOf returns the rectangle of a Unicode block element. It reports false for any other text.
 func blockOf(s string) (block, bool) {
 	r := []rune(s)
 	if len(r) != 1 {
@@ -204,20 +211,20 @@ func blockOf(s string) (block, bool) {
 	c := r[0]
 	switch {
 	case c >= '▁' && c <= '█':
-		f := float64(c-'▁'+1) / 8
-		return block{0, 1 - f, 1, f, 1}, true
+		height := float64(c-'▁'+1) / 8
+		return block{y: 1 - height, w: 1, h: height, shade: 1}, true
 	case c >= '▉' && c <= '▏':
-		return block{0, 0, float64('▏'-c+1) / 8, 1, 1}, true
+		return block{w: float64('▏'-c+1) / 8, h: 1, shade: 1}, true
 	case c == '▀':
-		return block{0, 0, 1, .5, 1}, true
+		return block{w: 1, h: .5, shade: 1}, true
 	case c == '━':
-		return block{0, .42, 1, .16, 1}, true
+		return block{y: .42, w: 1, h: .16, shade: 1}, true
 	case c == '▕':
-		return block{.875, 0, .125, 1, 1}, true
+		return block{x: .875, w: .125, h: 1, shade: 1}, true
 	case c == '▒':
-		return block{0, 0, 1, 1, .4}, true
+		return block{w: 1, h: 1, shade: .4}, true
 	case c == '▓':
-		return block{0, 0, 1, 1, .7}, true
+		return block{w: 1, h: 1, shade: .7}, true
 	}
 	return block{}, false
 }
@@ -236,21 +243,23 @@ func rowWidth(r []cell) int {
 	return n
 }
 
+// parseScreen splits a screen into rows of styled cells. It ignores all escape sequences except SGR.
 func parseScreen(screen string) [][]cell {
 	var rows [][]cell
-	var s sgr
+	var attrs sgr
 	for line := range strings.SplitSeq(screen, "\n") {
 		var row []cell
 		state := byte(0)
 		for len(line) > 0 {
-			seq, w, n, next := ansi.DecodeSequence(line, state, nil) // a parser would panic on more than 32 parameters
+			seq, width, size, next := ansi.DecodeSequence(line, state, nil) // a parser would panic on more than 32 parameters
 			switch {
-			case w > 0:
-				row = append(row, cell{seq, w, s})
+			case width > 0:
+				row = append(row, cell{seq, width, attrs})
 			case strings.HasPrefix(seq, "\x1b[") && strings.HasSuffix(seq, "m"):
-				s.applySequence(seq[2 : len(seq)-1])
+				attrs.applySequence(seq[2 : len(seq)-1])
 			}
-			line, state = line[n:], next
+			line = line[size:]
+			state = next
 		}
 		rows = append(rows, row)
 	}

@@ -122,12 +122,14 @@ func (d *decoder) expire() []tea.Msg {
 	return d.out
 }
 
+// enter switches to a state and discards the incomplete input.
 func (d *decoder) enter(s state) {
 	d.state = s
 	d.pending = d.pending[:0]
 	d.tail = d.tail[:0]
 }
 
+// emit outputs a message and returns to the ground state.
 func (d *decoder) emit(msg tea.Msg) {
 	d.out = append(d.out, msg)
 	d.enter(stateGround)
@@ -135,6 +137,7 @@ func (d *decoder) emit(msg tea.Msg) {
 
 func (d *decoder) emitEscape() { d.emit(tea.KeyMsg{Type: tea.KeyEscape}) }
 
+// step advances the state machine by one input byte.
 func (d *decoder) step(b byte) {
 	switch {
 	case d.state == statePaste:
@@ -166,11 +169,12 @@ func (d *decoder) step(b byte) {
 		if key, ok := keys["["+string(rune(b))]; ok {
 			d.emit(tea.KeyMsg{Type: key})
 		}
-	case b == bel:
+	case b == bel: // only stateString remains, and BEL ends a control string
 		d.enter(stateGround)
 	}
 }
 
+// stepGround handles a byte outside any sequence: a control key, or a part of a UTF-8 character.
 func (d *decoder) stepGround(b byte) {
 	if b < ' ' || b == 0x7f {
 		d.emit(tea.KeyMsg{Type: tea.KeyType(b)})
@@ -194,6 +198,7 @@ func (d *decoder) stepGround(b byte) {
 	}
 }
 
+// stepEscape handles the byte after ESC. The byte starts a sequence, or is a key that was pressed with alt.
 func (d *decoder) stepEscape(b byte) {
 	switch {
 	case b == '[' || b == 'O':
@@ -302,6 +307,7 @@ func (d *decoder) emitMouse(code, x, y int, released bool) {
 	}
 }
 
+// stepPaste adds a byte to a bracketed paste, and emits the paste after its end sequence.
 func (d *decoder) stepPaste(b byte) {
 	if len(d.pending) < maxPaste {
 		d.pending = append(d.pending, b)
@@ -335,9 +341,10 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 	if len(typed) > 1 && flood { // single key presses do not prolong the paste
 		d.floodAt = d.now
 	}
-	if n := min(len(typed), maxPaste-d.floodSize); flood && n > 0 {
-		out = append(out, tea.KeyMsg{Type: tea.KeyRunes, Runes: typed[:n], Paste: true})
-		d.floodSize += n
+	pasteLength := min(len(typed), maxPaste-d.floodSize)
+	if flood && pasteLength > 0 {
+		out = append(out, tea.KeyMsg{Type: tea.KeyRunes, Runes: typed[:pasteLength], Paste: true})
+		d.floodSize += pasteLength
 	}
 
 	var events, interrupts int

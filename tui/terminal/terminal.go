@@ -82,13 +82,13 @@ func (r *reader) Read([]byte) (int, error) {
 		r.timer.Stop()
 		r.timer = nil
 	}
-	r.deliver(r.decoder.decode(r.buffer[:n], time.Now()))
+	r.deliver(r.decoder.decode(r.buffer[:n], time.Now())) // a read can return both bytes and an error
 	if wait := r.decoder.timeout(); wait > 0 {
 		var timer *time.Timer
 		timer = time.AfterFunc(wait, func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if r.timer == timer {
+			if r.timer == timer { // no read has occurred since the timer started
 				r.deliver(r.decoder.expire())
 			}
 		})

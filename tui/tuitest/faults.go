@@ -179,14 +179,16 @@ func startEpoch(s *data.Snapshot, leader int, epoch, size uint64) {
 func Partitioned() *data.Snapshot {
 	s := FailedOver()
 	old := Healthy()
-	s.Nodes[0], s.Processes[0] = old.Nodes[0], old.Processes[0]
+	s.Nodes[0] = old.Nodes[0]
+	s.Processes[0] = old.Processes[0]
 	st := &s.Nodes[0].Status
 	st.State = adminapi.StateNoQuorum
 	st.Followers = nil
 	st.ZooKeeper.Connected = false
 	st.Positions.Append = position + 900
 	st.Positions.Flush = position + 900
-	s.Nodes[0].InRate, s.Nodes[0].OutRate = 0, 0
+	s.Nodes[0].InRate = 0
+	s.Nodes[0].OutRate = 0
 	return s
 }
 
@@ -339,34 +341,34 @@ func FiveNodes() *data.Snapshot {
 // Unsanitized returns a snapshot with unsanitized escape sequences and control characters.
 func Unsanitized() *data.Snapshot {
 	s := Healthy()
-	evil := "\x1b[2J\x1b[31mA\x1b]0;owned\x07\u202eB\r\n\x00\u200fC\u009b31m日本" + strings.Repeat("長", 200)
-	s.Cluster = evil
+	unsafeText := "\x1b[2J\x1b[31mA\x1b]0;owned\x07\u202eB\r\n\x00\u200fC\u009b31m日本" + strings.Repeat("長", 200)
+	s.Cluster = unsafeText
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Status.Reason = evil
-		n.Error = evil
-		n.Status.Sync = evil
-		n.Status.Addresses[listener.STOMP] = evil
+		n.Status.Reason = unsafeText
+		n.Error = unsafeText
+		n.Status.Sync = unsafeText
+		n.Status.Addresses[listener.STOMP] = unsafeText
 		n.Status.Role = adminapi.RoleElecting
-		n.Status.State = evil
+		n.Status.State = unsafeText
 	}
-	s.Nodes[1].ID = evil
-	s.Processes[2].Exit = evil
+	s.Nodes[1].ID = unsafeText
+	s.Processes[2].Exit = unsafeText
 	s.Processes[2].State = data.ProcessExited
-	s.Tree.Path = evil
-	s.Tree.Error = evil
-	s.Tree.Members[0].Node = evil
-	s.Tree.Members[1].Session = evil
+	s.Tree.Path = unsafeText
+	s.Tree.Error = unsafeText
+	s.Tree.Members[0].Node = unsafeText
+	s.Tree.Members[1].Session = unsafeText
 	for i := range s.Queues {
-		s.Queues[i].Name = fmt.Sprint(i, evil)
+		s.Queues[i].Name = fmt.Sprint(i, unsafeText)
 		s.Queues[i].Depth, s.Queues[i].InRate = math.MaxUint64, math.Inf(1)
 	}
 	for i := range s.Events {
-		s.Events[i].Text = evil
-		s.Events[i].Node = evil
-		s.Events[i].Kind = evil
+		s.Events[i].Text = unsafeText
+		s.Events[i].Node = unsafeText
+		s.Events[i].Kind = unsafeText
 	}
-	s.Failovers = []failover.Run{newFailover(1, time.Second, "kill", evil, 0, 0)}
+	s.Failovers = []failover.Run{newFailover(1, time.Second, "kill", unsafeText, 0, 0)}
 	return s
 }
 

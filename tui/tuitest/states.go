@@ -178,29 +178,29 @@ func newFollower(i, replicas int) data.Node {
 }
 
 // makeLeader makes a node the leader of an epoch and fills in its list of followers.
-func makeLeader(s *data.Snapshot, which int, epoch uint64) {
-	l := &s.Nodes[which]
-	l.Status.Role = adminapi.RoleLeader
-	l.Status.State = adminapi.StateServing
-	l.Status.Leader = l.ID
-	l.Status.Epoch = epoch
-	l.Status.Link = nil
-	l.CPU = 8
-	l.InRate = 1250
-	l.OutRate = 1180
-	l.Producers = 5
-	l.Status.Clients = adminapi.Clients{Connections: 12, Subscriptions: 7}
-	l.Status.Counters = adminapi.Counters{Enqueued: 418_203, Acked: 417_990, CommitP50: 1.1, CommitP99: 4}
-	l.Status.Sends = adminapi.Sends{ConfirmMS: 1.3}
-	l.Status.Process.RSSBytes = 61 << 20
-	l.Status.Followers = nil
-	q := &l.Status.Quorum
+func makeLeader(s *data.Snapshot, leaderIndex int, epoch uint64) {
+	leader := &s.Nodes[leaderIndex]
+	leader.Status.Role = adminapi.RoleLeader
+	leader.Status.State = adminapi.StateServing
+	leader.Status.Leader = leader.ID
+	leader.Status.Epoch = epoch
+	leader.Status.Link = nil
+	leader.CPU = 8
+	leader.InRate = 1250
+	leader.OutRate = 1180
+	leader.Producers = 5
+	leader.Status.Clients = adminapi.Clients{Connections: 12, Subscriptions: 7}
+	leader.Status.Counters = adminapi.Counters{Enqueued: 418_203, Acked: 417_990, CommitP50: 1.1, CommitP99: 4}
+	leader.Status.Sends = adminapi.Sends{ConfirmMS: 1.3}
+	leader.Status.Process.RSSBytes = 61 << 20
+	leader.Status.Followers = nil
+	q := &leader.Status.Quorum
 	q.Have = 1
 	q.OK = false
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if i != which && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {
-			l.Status.Followers = append(l.Status.Followers, adminapi.Follower{
+		if i != leaderIndex && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {
+			leader.Status.Followers = append(leader.Status.Followers, adminapi.Follower{
 				LagBytes:   new(uint64),
 				LagSeconds: new(float64),
 				Node:       n.ID,
@@ -216,7 +216,7 @@ func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 		}
 	}
 	q.OK = q.Have >= q.Size
-	s.QueuesFrom = l.ID
+	s.QueuesFrom = leader.ID
 }
 
 // followerStatus returns the leader's status record for a follower, or nil if there is none.
@@ -291,12 +291,12 @@ func addEvents(s *data.Snapshot, lines ...string) {
 		node := words[1]
 		kind := words[2]
 		text := words[3]
-		d, err := time.ParseDuration(ago)
+		offset, err := time.ParseDuration(ago)
 		if err != nil {
 			panic(err)
 		}
 		s.EventsTotal++
-		e := adminapi.Event{At: s.At.Add(d), Node: node, Kind: kind, Text: text}
+		e := adminapi.Event{At: s.At.Add(offset), Node: node, Kind: kind, Text: text}
 		if kind == data.KindConsole {
 			e = data.NewActionEvent(e.At, node, text)
 		}
@@ -328,9 +328,9 @@ func newFailover(id int, ago time.Duration, action, target string, phases ...tim
 		LeaderBefore: "n1",
 		EpochBefore:  7,
 	}
-	for i, to := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {
+	for i, phaseEnd := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {
 		if i < len(phases) {
-			*to = r.Fault.Add(phases[i])
+			*phaseEnd = r.Fault.Add(phases[i])
 		}
 	}
 	if len(phases) > 1 {

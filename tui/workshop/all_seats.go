@@ -40,10 +40,13 @@ func faultName(fault control.Request) string {
 	return strings.TrimSpace(fault.Verb + " " + fault.Target)
 }
 
+// applyToAll calls apply concurrently for every cluster, and shows the notice on each seat where it
+// succeeds. It returns a summary, which is an error if any call failed.
 func (r *Room) applyToAll(action string, notice tui.Notice, apply func(*Cluster) error) (string, error) {
 	all := r.occupants()
 	var failures []string
-	for i, err := range forEach(all, func(o *occupant) error { return apply(o.cluster) }) {
+	errs := forEach(all, func(o *occupant) error { return apply(o.cluster) })
+	for i, err := range errs {
 		if err != nil {
 			failures = append(failures, fmt.Sprintf("; seat %d: %v", all[i].seat.Number, err))
 		} else {
@@ -102,13 +105,14 @@ func (r *Room) Forecast(ctx context.Context, fault control.Request) []string {
 	}
 	all := r.occupants()
 	var groups []group
-	for i, f := range forEach(all, func(o *occupant) seatForecast { return forecastSeat(ctx, o.cluster, fault) }) {
-		at := slices.IndexFunc(groups, func(g group) bool { return g.outcome == f.outcome })
-		if at < 0 {
-			at = len(groups)
+	forecasts := forEach(all, func(o *occupant) seatForecast { return forecastSeat(ctx, o.cluster, fault) })
+	for i, f := range forecasts {
+		index := slices.IndexFunc(groups, func(g group) bool { return g.outcome == f.outcome })
+		if index < 0 {
+			index = len(groups)
 			groups = append(groups, group{seatForecast: f})
 		}
-		groups[at].seats = append(groups[at].seats, strconv.Itoa(all[i].seat.Number))
+		groups[index].seats = append(groups[index].seats, strconv.Itoa(all[i].seat.Number))
 	}
 	slices.SortStableFunc(groups, func(a, b group) int { return len(a.seats) - len(b.seats) })
 	var out []string

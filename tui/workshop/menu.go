@@ -54,7 +54,8 @@ func (d *menu) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
 
 // View implements [dialog.Dialog].
 func (d *menu) View(a dialog.Area) []string {
-	t, keys := a.Theme, "enter select  esc close"
+	t := a.Theme
+	keys := "enter select  esc close"
 	var lines []string
 	if len(d.targets) > 0 {
 		line := "  target: "
@@ -64,19 +65,20 @@ func (d *menu) View(a dialog.Area) []string {
 			}
 			line += name + "  "
 		}
-		lines, keys = []string{line, ""}, "tab target  "+keys
+		lines = []string{line, ""}
+		keys = "tab target  " + keys
 	}
-	show := max(1, min(len(d.items), a.LowerRows()-2-len(lines)))
-	from := component.Scroll(d.cursor.At, show, len(d.items))
-	for i, item := range d.items[from:min(len(d.items), from+show)] {
+	visible := max(1, min(len(d.items), a.LowerRows()-2-len(lines)))
+	firstRow := component.Scroll(d.cursor.At, visible, len(d.items))
+	for i, item := range d.items[firstRow:min(len(d.items), firstRow+visible)] {
 		text := t.Paint(style.Strong, component.Pad(item.name, 17)) + item.help
 		if item.disabled {
 			text = t.Paint(style.Dim, component.Pad(item.name, 17)+"(not available in a workshop)")
 		}
-		lines = append(lines, component.CursorMark(t, from+i == d.cursor.At)+text)
+		lines = append(lines, component.CursorMark(t, firstRow+i == d.cursor.At)+text)
 	}
 	box := a.Box(d.title, keys)
-	if show < len(d.items) {
+	if visible < len(d.items) {
 		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d of %d", d.cursor.At+1, len(d.items)))
 	}
 	return a.Render(box, lines)

@@ -1,7 +1,6 @@
 package workshop
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,20 +126,24 @@ func (r *Room) Join(user serve.User, disconnect func(cause error)) (cfg tui.Conf
 		Lesson:      c.Lessons,
 		Notices:     s.notices,
 	}
-	return cfg, func() {
+	leave = func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if o.session == s {
 			o.session = nil
 		}
-	}, nil
+	}
+	return cfg, leave, nil
 }
 
 // Handout implements [serve.Seats].
 func (r *Room) Handout(user serve.User) (string, error) {
 	o, err := r.findOccupant(user)
+	if err != nil {
+		return "", err
+	}
 	if o == nil {
-		return "", cmp.Or(err, fmt.Errorf("%s has no seat; log in with the name that you used before", user.Name))
+		return "", fmt.Errorf("%s has no seat; log in with the name that you used before", user.Name)
 	}
 	return o.cluster.Handout(), nil
 }
@@ -211,7 +214,8 @@ func (r *Room) occupySeat(number int, user serve.User) (*occupant, error) {
 	})
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	o.seat.BasePort, r.seats[number-1] = c.BasePort, o
+	o.seat.BasePort = c.BasePort
+	r.seats[number-1] = o
 	return o, nil
 }
 
@@ -220,7 +224,8 @@ func (r *Room) occupySeat(number int, user serve.User) (*occupant, error) {
 func (r *Room) vacateSeat(o *occupant, cause error) error {
 	r.mu.Lock()
 	o.disconnectLocked(cause)
-	r.seats[o.seat.Number-1], r.finished = nil, append(r.finished, o.stateLocked())
+	r.finished = append(r.finished, o.stateLocked())
+	r.seats[o.seat.Number-1] = nil
 	r.mu.Unlock()
 	o.cancel()
 	o.wg.Wait()

@@ -24,14 +24,14 @@ func (m *Model) View() string {
 
 	details := m.detailLines(seats[m.cursor.At])
 	details = details[:min(len(details), max(2, height/2))]
-	tb := component.Table{Columns: columns, Cursor: m.cursor.At, Focus: true}
+	table := component.Table{Columns: columns, Cursor: m.cursor.At, Focus: true}
 	for _, s := range seats {
-		tb.Rows = append(tb.Rows, m.seatCells(s))
+		table.Rows = append(table.Rows, m.seatCells(s))
 	}
-	table := tb.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
+	tableLines := table.Render(t, min(m.w-2, maxTableWidth), max(2, height-2-len(details)))
 	box := component.Box{Title: t.Paint(style.Strong, "seats"), Focus: dialogLines == nil}
 
-	lines = append(lines, box.Render(t, append(table, details...), m.w, height)...)
+	lines = append(lines, box.Render(t, append(tableLines, details...), m.w, height)...)
 	lines = append(lines, dialogLines...)
 	lines = append(lines, m.footerLine())
 	return component.Finalize(t, lines, m.w, m.h)
@@ -112,15 +112,15 @@ func (m *Model) seatCells(s Seat) []string {
 		return []string{number, login, t.Paint(style.Accent, "starting")}
 	}
 	_, role := page.HealthStyle(t, snap.Health)
-	count, last := 0, ""
+	failoverCount, lastOutage := 0, ""
 	for _, r := range snap.Failovers {
 		if r.FalseAlarm() {
 			continue
 		}
-		count++
-		last = "ongoing"
+		failoverCount++
+		lastOutage = "ongoing"
 		if r.Done() {
-			last = textfmt.Duration(r.FirstReceipt.Sub(r.Fault))
+			lastOutage = textfmt.Duration(r.FirstReceipt.Sub(r.Fault))
 		}
 	}
 	lost := "0"
@@ -128,8 +128,20 @@ func (m *Model) seatCells(s Seat) []string {
 		lost = t.Paint(style.Bad, fmt.Sprint(snap.Ledger.Lost))
 	}
 	progress, answers, score := lessonCells(t, snap.Lesson)
-	return []string{number, login, t.Paint(role, strings.ToLower(snap.Health.Label())), progress, answers, score, lost, fmt.Sprint(count),
-		last, snap.Leader, fmt.Sprint(snap.Epoch), fmt.Sprint(s.BasePort)}
+	return []string{
+		number,
+		login,
+		t.Paint(role, strings.ToLower(snap.Health.Label())),
+		progress,
+		answers,
+		score,
+		lost,
+		fmt.Sprint(failoverCount),
+		lastOutage,
+		snap.Leader,
+		fmt.Sprint(snap.Epoch),
+		fmt.Sprint(s.BasePort),
+	}
 }
 
 // lessonCells returns the progress and the answers in the current lesson, and the score over all lessons.
@@ -168,12 +180,12 @@ type answer struct {
 func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 	for i, s := range l.Steps[:min(l.Step+1, len(l.Steps))] {
 		a := answer{"?", s.Ask}
-		n := len(l.WrongActions)
+		wrongActions := len(l.WrongActions)
 		switch {
-		case s.Repair && n > 0:
+		case s.Repair && wrongActions > 0:
 			a = answer{
-				fmt.Sprintf("fix+%d", n),
-				textfmt.Count(n, "wrong action") + ": " + component.Clean(strings.Join(l.WrongActions, ", ")),
+				fmt.Sprintf("fix+%d", wrongActions),
+				textfmt.Count(wrongActions, "wrong action") + ": " + component.Clean(strings.Join(l.WrongActions, ", ")),
 			}
 		case s.Repair:
 			a = answer{"fix", "no wrong action"}

@@ -229,7 +229,8 @@ func (m *Model) confirm(question func() dialog.Question, action func(context.Con
 	return m.openDialog(&dialog.Confirm{
 		Question: question,
 		OnAccept: func() tea.Cmd {
-			return tea.Batch(m.status.Info(question().Title+m.cfg.Theme.Glyphs.Ellipsis), func() tea.Msg {
+			status := m.status.Info(question().Title + m.cfg.Theme.Glyphs.Ellipsis)
+			return tea.Batch(status, func() tea.Msg {
 				ctx, cancel := context.WithTimeout(m.ctx, actionTimeout)
 				defer cancel()
 				text, err := action(ctx)
@@ -272,7 +273,8 @@ func (m *Model) watchSeat(s Seat) tea.Cmd {
 	}
 	cfg.Theme = m.cfg.Theme
 	cfg.NoMouse = m.cfg.NoMouse
-	return tea.Exec(terminalFunc(func() error { return tui.Run(m.ctx, cfg) }), func(err error) tea.Msg { return resultMsg{err: err} })
+	console := terminalFunc(func() error { return tui.Run(m.ctx, cfg) })
+	return tea.Exec(console, func(err error) tea.Msg { return resultMsg{err: err} })
 }
 
 // terminalFunc adapts a function that uses the process's terminal to [tea.ExecCommand].
@@ -347,9 +349,9 @@ func (m *Model) fitForecast(paragraphs []string) []string {
 	}
 
 	text := paragraphs
-	for n := len(paragraphs) - 1; n > 0 && !fits(text); n-- {
-		note := "Enlarge the terminal to see " + textfmt.Count(len(paragraphs)-n, "more forecast") + "."
-		text = append(paragraphs[:n:n], note)
+	for kept := len(paragraphs) - 1; kept > 0 && !fits(text); kept-- {
+		note := "Enlarge the terminal to see " + textfmt.Count(len(paragraphs)-kept, "more forecast") + "."
+		text = append(paragraphs[:kept:kept], note)
 	}
 	return text
 }

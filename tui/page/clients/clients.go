@@ -120,7 +120,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			m.loaded = true
 			m.all = msg.list
 			m.err = msg.err
-			m.steadyList()
+			m.smoothFigures()
 			m.updateRows()
 			return m, m.selectWanted()
 		}
@@ -192,7 +192,8 @@ func (m *model) State() page.State {
 
 // loadClients requests the client list from the leader.
 func (m *model) loadClients() tea.Cmd {
-	queues, queue := m.ctx.Queues, m.queue
+	queues := m.ctx.Queues
+	queue := m.queue
 	if queues == nil {
 		return nil
 	}
@@ -229,8 +230,8 @@ func backlog(c adminapi.Connection) int {
 // steadyFigures holds the figures of a client that would otherwise jitter.
 type steadyFigures struct{ in, out, unacked data.Steady }
 
-// steadyList removes the jitter from the figures in m.all.
-func (m *model) steadyList() {
+// smoothFigures removes the jitter from the figures in m.all.
+func (m *model) smoothFigures() {
 	now := m.ctx.Live.At
 	next := make(map[uint64]steadyFigures, len(m.all))
 	for i := range m.all {
@@ -287,8 +288,9 @@ func (m *model) hasSelection() bool {
 }
 
 // updateRows applies the filter and keeps the cursor on the same client.
+// It also counts the rows with a risky setting.
 func (m *model) updateRows() {
-	id := m.selectedClient().ID
+	selectedID := m.selectedClient().ID
 	filter := component.NewPattern(m.filter)
 	m.rows = slices.DeleteFunc(slices.Clone(m.all), func(c adminapi.Connection) bool {
 		return !m.isInView(c) || !slices.ContainsFunc(searchFields(c), filter.Match)
@@ -304,7 +306,7 @@ func (m *model) updateRows() {
 		m.cursor.At = slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.Address == m.linkedAddress })
 		return
 	}
-	if i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == id }); i >= 0 {
+	if i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == selectedID }); i >= 0 {
 		m.cursor.At = i
 	}
 	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
@@ -324,8 +326,8 @@ func (m *model) isInView(c adminapi.Connection) bool {
 // searchFields returns the texts that the filter searches.
 func searchFields(c adminapi.Connection) []string {
 	fields := slices.Concat([]string{c.ClientID, c.Name, c.Login, c.Address, c.Protocol}, c.RiskCodes(), c.Activity.SendsTo)
-	for _, x := range c.Consumers {
-		fields = append(fields, x.Destination)
+	for _, consumer := range c.Consumers {
+		fields = append(fields, consumer.Destination)
 	}
 	return fields
 }

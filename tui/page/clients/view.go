@@ -39,8 +39,9 @@ func (m *model) View() string {
 	}
 
 	details := m.renderDetails(t, w-4)
-	available := max(2, h/4, h-2-len(details))
-	table := m.renderTable(t, w-2, min(len(m.rows)+1, available))
+	// The details shorten the table, but it keeps at least a quarter of the screen.
+	maxTableRows := max(2, h/4, h-2-len(details))
+	table := m.renderTable(t, w-2, min(len(m.rows)+1, maxTableRows))
 	return page.JoinLines(box.Render(t, append(table, details...), w, h))
 }
 
@@ -66,8 +67,9 @@ func (m *model) placeholder() string {
 
 // renderTable draws the header and the visible rows in w by h cells.
 func (m *model) renderTable(t style.Theme, w, h int) []string {
+	const subscriptionsMinWidth, addressMinWidth = 110, 130 // table widths that add these columns
 	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			{Title: "CLIENT"},
 			{Title: "UNACKED", Width: 7, Right: true},
@@ -79,19 +81,20 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 		Cursor: m.cursor.At - first,
 		Focus:  true,
 	}
-	tb.Dim = m.reload.Overdue(m.ctx.Live.At)
-	if w >= 110 {
-		tb.Columns = append(tb.Columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 5})
+	table.Dim = m.reload.Overdue(m.ctx.Live.At)
+	if w >= subscriptionsMinWidth {
+		table.Columns = append(table.Columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 5})
 	}
-	if w >= 130 {
-		tb.Columns = append(tb.Columns, component.Column{Title: "ADDRESS", Width: 21})
+	if w >= addressMinWidth {
+		table.Columns = append(table.Columns, component.Column{Title: "ADDRESS", Width: 21})
 	}
 	for _, c := range m.rows[first:min(len(m.rows), first+h-1)] {
-		tb.Rows = append(tb.Rows, tableRow(t, c))
+		table.Rows = append(table.Rows, tableRow(t, c))
 	}
-	return tb.Render(t, w, h)
+	return table.Render(t, w, h)
 }
 
+// tableRow returns the cells of a client, including those of the optional columns.
 func tableRow(t style.Theme, c adminapi.Connection) []string {
 	subscriptions, risks := "", ""
 	codes := c.RiskCodes()
@@ -157,21 +160,23 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 			risks = append(risks, head+r.Explanation, "    "+t.Paint(style.Dim, "remedy: ")+r.Remedy)
 		}
 	}
-	consumerRows := min(5, max(1, m.ctx.H-12-len(risks)))
+	const maxConsumerRows = 5
+	const reservedRows = 12 // rows for the borders, the table and the facts
+	consumerRows := min(maxConsumerRows, max(1, m.ctx.H-reservedRows-len(risks)))
 	return slices.Concat(facts, consumerLines(t, c, w, consumerRows), risks)
 }
 
 // consumerLines describes up to limit of the client's consumers.
 func consumerLines(t style.Theme, c adminapi.Connection, w, limit int) (lines []string) {
-	for i, x := range c.Consumers {
+	for i, consumer := range c.Consumers {
 		if i == limit {
 			return append(lines, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
 		}
 		text := fmt.Sprintf("  %s %s   %d unacknowledged, prefetch %d, ack mode %s",
-			t.Glyphs.Dot, component.Clean(x.Destination), x.Unacked, x.Prefetch, x.Ack)
+			t.Glyphs.Dot, component.Clean(consumer.Destination), consumer.Unacked, consumer.Prefetch, consumer.Ack)
 		lines = append(lines, component.Cut(text, w, t.Glyphs.Ellipsis))
-		if x.Selector != "" {
-			lines = append(lines, component.WrapHanging("    selector ", component.Clean(x.Selector), w)...)
+		if consumer.Selector != "" {
+			lines = append(lines, component.WrapHanging("    selector ", component.Clean(consumer.Selector), w)...)
 		}
 	}
 	return lines

@@ -43,6 +43,8 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	const pageRows = 10
+	const firstRowY = 2 // the members start below the border and the column titles
 	switch msg := msg.(type) {
 	case page.OpenMsg:
 		if msg.Problem != nil { // the problem concerns the cluster or ZooKeeper, not a member
@@ -58,9 +60,9 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		case page.Right:
 			msg = page.Down
 		}
-		p.cursor.Move(msg, len(memberRows(p.ctx.Snap)), 10)
+		p.cursor.Move(msg, len(memberRows(p.ctx.Snap)), pageRows)
 	case page.ClickMsg:
-		if row := msg.Y - 2; row >= 0 && row < len(memberRows(p.ctx.Snap)) {
+		if row := msg.Y - firstRowY; row >= 0 && row < len(memberRows(p.ctx.Snap)) {
 			p.cursor.At = row
 		}
 	}
@@ -81,8 +83,8 @@ func (p *Page) KeyMap() keymap.Map {
 // State implements [page.Page].
 func (p *Page) State() page.State {
 	node := ""
-	if r := memberRows(p.ctx.Snap); len(r) > 0 && p.cursor.At != page.NoRow {
-		node = r[min(p.cursor.At, len(r)-1)].node
+	if rows := memberRows(p.ctx.Snap); len(rows) > 0 && p.cursor.At != page.NoRow {
+		node = rows[min(p.cursor.At, len(rows)-1)].node
 	}
 	return page.State{Title: "election", Node: node, Link: page.NodeLink(node), Explanation: explanation}
 }

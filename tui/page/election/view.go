@@ -24,6 +24,7 @@ type row struct {
 	member *data.Member
 }
 
+// memberRows returns one row per member znode, followed by the registered nodes that have no znode.
 func memberRows(s *data.Snapshot) []row {
 	var out []row
 	for i := range s.Tree.Members {
@@ -37,42 +38,45 @@ func memberRows(s *data.Snapshot) []row {
 	return out
 }
 
+// render draws the members, four panes in two columns and, if there is room, the events. A small frame
+// shows only the members and the checklist.
 func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
-	all := memberRows(f.Snap)
-	membersHeight := min(max(len(all), 2)+3, f.H)
+	memberList := memberRows(f.Snap)
+	const borderAndHeader = 3
+	membersHeight := min(max(len(memberList), 2)+borderAndHeader, f.H)
 	if f.Small() {
-		members := v.renderMembers(all, f.W, membersHeight)
+		members := v.renderMembers(memberList, f.W, membersHeight)
 		checklist := v.renderChecklist(v.checklistLines(f.W), f.W, f.H-membersHeight)
 		return append(members, checklist...)
 	}
 
 	membersHeight = min(membersHeight, f.H*2/5)
-	rest := f.H - membersHeight
+	rowsLeft := f.H - membersHeight
 	decisionHeight := 9
 	if f.H >= 30 || f.Snap.Tree.Foreign {
 		decisionHeight = 13
 	}
 	eventsHeight := 0
-	if rest-decisionHeight >= 15 {
-		eventsHeight = (rest - decisionHeight) / 2
+	if rowsLeft-decisionHeight >= 15 {
+		eventsHeight = (rowsLeft - decisionHeight) / 2
 	}
-	rest -= eventsHeight
+	rowsLeft -= eventsHeight
 
 	// The checklist pane grows to fit its text. The epoch table gets the remaining rows.
 	leftWidth := f.W * 3 / 5
 	lines := v.checklistLines(leftWidth)
-	checklistHeight := upperPaneHeight(max(decisionHeight, len(lines)+2), rest)
+	checklistHeight := upperPaneHeight(max(decisionHeight, len(lines)+2), rowsLeft)
 	left := v.renderChecklist(lines, leftWidth, checklistHeight)
-	left = append(left, v.renderEpochs(leftWidth, rest-checklistHeight)...)
+	left = append(left, v.renderEpochs(leftWidth, rowsLeft-checklistHeight)...)
 
 	rightWidth := f.W - leftWidth
-	decisionHeight = upperPaneHeight(decisionHeight, rest)
-	right := v.renderDecision(all, rightWidth, decisionHeight)
-	right = append(right, v.renderServers(rightWidth, rest-decisionHeight)...)
+	decisionHeight = upperPaneHeight(decisionHeight, rowsLeft)
+	right := v.renderDecision(memberList, rightWidth, decisionHeight)
+	right = append(right, v.renderServers(rightWidth, rowsLeft-decisionHeight)...)
 
 	return slices.Concat(
-		v.renderMembers(all, f.W, membersHeight),
+		v.renderMembers(memberList, f.W, membersHeight),
 		component.JoinHorizontal([]int{leftWidth, rightWidth}, left, right),
 		v.renderEvents(f.W, eventsHeight),
 	)
@@ -100,7 +104,7 @@ func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 const minStateWidth = 22
 
 // renderMembers draws the pane with the members of the election group.
-func (v view) renderMembers(all []row, w, h int) []string {
+func (v view) renderMembers(members []row, w, h int) []string {
 	tree := &v.s.Tree
 	box := component.Box{Title: v.membersTitle(), Focus: true}
 	switch {
@@ -111,7 +115,7 @@ func (v view) renderMembers(all []row, w, h int) []string {
 		box.Right = v.t.Paint(style.Dim, "reported by the nodes")
 	}
 
-	if len(all) == 0 {
+	if len(members) == 0 {
 		text := "no members are registered"
 		if tree.Derived || tree.Error != "" {
 			text = "the members are unknown without a connection to ZooKeeper"
@@ -123,8 +127,8 @@ func (v view) renderMembers(all []row, w, h int) []string {
 		box.Footer = v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s",
 			v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tree.SessionMS)/1000))
 	}
-	tb := v.memberTable(all, w)
-	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	table := v.memberTable(members, w)
+	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
 }
 
 // membersTitle names the ZooKeeper path, the epoch, the phase and the leader.
@@ -147,9 +151,9 @@ func (v view) membersTitle() string {
 }
 
 // memberTable returns the table of members, with the columns that fit into a pane of w cells.
-func (v view) memberTable(all []row, w int) component.Table {
+func (v view) memberTable(members []row, w int) component.Table {
 	const stateColumn, epochColumn, firstSessionColumn = 1, 3, 6
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			page.NodeColumn(v.s),
 			{Title: "STATE"},
@@ -157,43 +161,44 @@ func (v view) memberTable(all []row, w int) component.Table {
 			{Title: "EPOCH", Width: 5, Right: true},
 			{Title: "SEALED", Width: 6, Right: true},
 			{Title: "SUSPECTS", Width: 8, Right: true},
-			znodeColumn(all),
+			znodeColumn(members),
 			{Title: "SESSION", Width: 16},
 			{Title: "WEIGHT", Width: 6, Right: true},
 		},
-		Cursor: min(v.cursor.At, len(all)-1),
+		Cursor: min(v.cursor.At, len(members)-1),
 		Focus:  true,
 		Dim:    v.s.Tree.Error != "",
 	}
-	for _, r := range all {
-		tb.Rows = append(tb.Rows, v.memberRow(r))
+	for _, r := range members {
+		table.Rows = append(table.Rows, v.memberRow(r))
 	}
 
 	if v.s.Tree.Foreign { // ActiveMQ has no epochs, so drop those columns
-		tb.Columns[0] = component.Column{Title: "MEMBER", Width: 12}
-		tb.Columns = slices.Delete(tb.Columns, epochColumn, firstSessionColumn)
-		for i := range tb.Rows {
-			tb.Rows[i] = slices.Delete(tb.Rows[i], epochColumn, firstSessionColumn)
+		table.Columns[0] = component.Column{Title: "MEMBER", Width: 12}
+		table.Columns = slices.Delete(table.Columns, epochColumn, firstSessionColumn)
+		for i := range table.Rows {
+			table.Rows[i] = slices.Delete(table.Rows[i], epochColumn, firstSessionColumn)
 		}
-		return tb
+		return table
 	}
-	for len(tb.Columns) > epochColumn && tb.Widths(w - 2)[stateColumn] < minStateWidth {
-		tb.Columns = tb.Columns[:len(tb.Columns)-1]
+	for len(table.Columns) > epochColumn && table.Widths(w - 2)[stateColumn] < minStateWidth {
+		table.Columns = table.Columns[:len(table.Columns)-1]
 	}
 	if w >= 132 { // put the spare width into an empty last column
-		tb.Columns[stateColumn].Width = 32
-		tb.Columns = append(tb.Columns, component.Column{})
+		table.Columns[stateColumn].Width = 32
+		table.Columns = append(table.Columns, component.Column{})
 	}
-	return tb
+	return table
 }
 
 // znodeNumber returns the sequence number of a member's znode without leading zeros.
 func znodeNumber(m *data.Member) string { return cmp.Or(strings.TrimLeft(m.Eid, "0"), "0") }
 
-func znodeColumn(all []row) component.Column {
+// znodeColumn returns a column that is wide enough for the znode numbers of the members.
+func znodeColumn(members []row) component.Column {
 	const maxDigits = 11
 	c := component.Column{Title: "ZNODE", Width: len("ZNODE"), Right: true}
-	for _, r := range all {
+	for _, r := range members {
 		if r.member != nil {
 			c.Width = max(c.Width, min(len(znodeNumber(r.member)), maxDigits))
 		}
@@ -273,17 +278,17 @@ func (v view) formatLogEnd(id string) string {
 // activeMQRole returns the role of a member of an ActiveMQ store. The master publishes an address,
 // and the member with the lowest sequence number is the elector.
 func (v view) activeMQRole(m *data.Member) string {
-	word := v.t.Paint(style.Text, v.t.Glyphs.Follower+" slave")
+	text := v.t.Paint(style.Text, v.t.Glyphs.Follower+" slave")
 	if m.Address != "" {
-		word = v.t.Paint(style.Good, v.t.Glyphs.Leader+" master "+m.Address)
+		text = v.t.Paint(style.Good, v.t.Glyphs.Leader+" master "+m.Address)
 	}
 	if m.Eid == v.s.Tree.Members[0].Eid {
-		word += v.t.Paint(style.Accent, " "+v.t.Glyphs.Vote+" elector")
+		text += v.t.Paint(style.Accent, " "+v.t.Glyphs.Vote+" elector")
 		if m.Elected != "" {
-			word += v.t.Paint(style.Dim, ", chose "+cmp.Or(strings.TrimLeft(m.Elected, "0"), "0"))
+			text += v.t.Paint(style.Dim, ", chose "+cmp.Or(strings.TrimLeft(m.Elected, "0"), "0"))
 		}
 	}
-	return word
+	return text
 }
 
 func formatEpoch(n uint64) string {
@@ -327,6 +332,7 @@ type znodeContent struct {
 	Admin    string `json:"admin"`
 }
 
+// isServing reports whether the leader, which may be nil, serves clients and its status is not stale.
 func isServing(leader *data.Node) bool {
 	return leader != nil && leader.State == data.StateLeader && leader.Fresh != data.Stale
 }
@@ -335,20 +341,20 @@ func isServing(leader *data.Node) bool {
 // checklist, wrapped to w cells.
 func (v view) checklistLines(w int) (out []string) {
 	w = component.Box{Pad: true}.Inner(w)
-	text, bad := v.s.NextLeader()
-	l := v.s.LeaderNode()
+	prediction, unelectable := v.s.NextLeader()
+	leader := v.s.LeaderNode()
 	switch {
-	case isServing(l):
-		out = component.Paragraph(v.t, style.Text, "", v.s.WhyLeader(l), w)
-	case text != "" && !bad: // otherwise, the prediction is the answer
+	case isServing(leader):
+		out = component.Paragraph(v.t, style.Text, "", v.s.WhyLeader(leader), w)
+	case prediction != "" && !unelectable: // otherwise, the prediction is the answer
 		out = component.Paragraph(v.t, style.Text, "", v.s.BlockingCondition(), w)
 	}
 	role := style.Dim
-	if bad && v.s.Health != data.HealthHealthy { // a healthy cluster of one node has no next leader either
+	if unelectable && v.s.Health != data.HealthHealthy { // a healthy cluster of one node has no next leader either
 		role = style.Warn
 	}
-	if text != "" {
-		out = append(out, component.Paragraph(v.t, role, "", text+".", w)...)
+	if prediction != "" {
+		out = append(out, component.Paragraph(v.t, role, "", prediction+".", w)...)
 	}
 	if len(out) > 0 && v.H >= 30 {
 		out = append(out, "")
@@ -357,9 +363,9 @@ func (v view) checklistLines(w int) (out []string) {
 }
 
 // renderDecision draws the result of the last election, or the selected member's znode in raw mode.
-func (v view) renderDecision(all []row, w, h int) []string {
+func (v view) renderDecision(members []row, w, h int) []string {
 	if v.showZnode {
-		return v.renderZnode(all, w, h)
+		return v.renderZnode(members, w, h)
 	}
 	if v.s.Tree.Foreign {
 		return v.renderActiveMQRules(w, h)
@@ -378,7 +384,7 @@ func (v view) renderDecision(all []row, w, h int) []string {
 		return box.Render(v.t, lines, w, h)
 	}
 
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			{Title: "NODE", Width: 4},
 			{Title: "EPOCH", Width: 5, Right: true},
@@ -392,10 +398,10 @@ func (v view) renderDecision(all []row, w, h int) []string {
 			name = v.t.Paint(style.Good, name+" "+v.t.Glyphs.Vote)
 		}
 		nameWidth := min(component.Width(name), w/4)
-		tb.Columns[0].Width = max(tb.Columns[0].Width, nameWidth)
-		tb.Rows = append(tb.Rows, []string{name, b.LastEpoch, component.GroupedText(b.Position)})
+		table.Columns[0].Width = max(table.Columns[0].Width, nameWidth)
+		table.Rows = append(table.Rows, []string{name, b.LastEpoch, component.GroupedText(b.Position)})
 	}
-	lines := tb.Render(v.t, w-2, len(ballots)+1)
+	lines := table.Render(v.t, w-2, len(ballots)+1)
 	if rule != "" {
 		lines = append(lines, "", "  "+v.t.Paint(style.Accent, page.RuleLabel(rule)))
 	}
@@ -441,14 +447,14 @@ func (v view) explainRule(rule rules.Rule) string {
 }
 
 // renderZnode draws the znode of the selected member as JSON.
-func (v view) renderZnode(all []row, w, h int) []string {
+func (v view) renderZnode(members []row, w, h int) []string {
 	box := component.Box{Title: v.paintTitle("znode"), Pad: true, Footer: v.t.Paint(style.Dim, "v election result")}
 	if v.cursor.At == page.NoRow {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no member is selected")}, w, h)
 	}
 	var m *data.Member
-	if len(all) > 0 {
-		m = all[min(v.cursor.At, len(all)-1)].member
+	if len(members) > 0 {
+		m = members[min(v.cursor.At, len(members)-1)].member
 	}
 	if m == nil {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no znode: the node has no session")}, w, h)
@@ -468,15 +474,15 @@ func (v view) renderZnode(all []row, w, h int) []string {
 		Clients:  m.Clients,
 		Admin:    m.Admin,
 	}
-	b, err := json.MarshalIndent(content, "", " ")
+	encoded, err := json.MarshalIndent(content, "", " ")
 	if err != nil {
 		return box.Render(v.t, []string{err.Error()}, w, h)
 	}
-	return box.Render(v.t, strings.Split(string(b), "\n"), w, h)
+	return box.Render(v.t, strings.Split(string(encoded), "\n"), w, h)
 }
 
 func (v view) renderEpochs(w, h int) []string {
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			{Title: "EPOCH", Width: 5, Right: true},
 			{Title: "LEADER", Width: 6},
@@ -488,17 +494,19 @@ func (v view) renderEpochs(w, h int) []string {
 		Cursor: -1,
 	}
 	for _, e := range v.s.Epochs() {
-		to, gap := "now", ""
+		to, outage := "now", ""
 		if !e.To.IsZero() {
 			to = e.To.Format("15:04:05")
 		}
 		if e.Gap >= 0 {
-			gap = textfmt.Duration(e.Gap)
+			outage = textfmt.Duration(e.Gap)
 		}
-		tb.Rows = append(tb.Rows, []string{strconv.FormatUint(e.Number, 10), e.Leader, e.From.Format("15:04:05"), to, e.EndedBy, gap})
+		number := strconv.FormatUint(e.Number, 10)
+		from := e.From.Format("15:04:05")
+		table.Rows = append(table.Rows, []string{number, e.Leader, from, to, e.EndedBy, outage})
 	}
-	lines := tb.Render(v.t, w-2, h-2)
-	if len(tb.Rows) == 0 {
+	lines := table.Render(v.t, w-2, h-2)
+	if len(table.Rows) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "  no elections yet")}
 	}
 	box := component.Box{
@@ -541,7 +549,7 @@ func (v view) renderServers(w, h int) []string {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "  server addresses unknown")}, w, h)
 	}
 
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			{Title: "SERVER"},
 			{Title: "MODE", Width: 10},
@@ -551,26 +559,26 @@ func (v view) renderServers(w, h int) []string {
 		},
 		Cursor: -1,
 	}
-	for _, z := range v.s.Servers {
+	for _, server := range v.s.Servers {
 		var mode, connections, znodes, latency string
 		switch {
-		case z.Error != "":
+		case server.Error != "":
 			mode = v.t.Paint(style.Bad, v.t.Glyphs.Down+" down")
-		case z.At.IsZero():
+		case server.At.IsZero():
 			mode = v.t.Paint(style.Dim, v.t.Glyphs.Starting+" checking")
 		default:
-			mode = v.t.Paint(style.Text, z.Mode)
-			connections = strconv.Itoa(z.Connections)
-			znodes = strconv.Itoa(z.NodeCount)
-			latency = latencyText(z.Took)
+			mode = v.t.Paint(style.Text, server.Mode)
+			connections = strconv.Itoa(server.Connections)
+			znodes = strconv.Itoa(server.NodeCount)
+			latency = latencyText(server.Took)
 		}
-		address := strings.TrimPrefix(z.Address, host)
-		for len(tb.Columns) > 2 && tb.Widths(w - 2)[0] < component.Width(address) { // drop columns until the address fits
-			tb.Columns = tb.Columns[:len(tb.Columns)-1]
+		address := strings.TrimPrefix(server.Address, host)
+		for len(table.Columns) > 2 && table.Widths(w - 2)[0] < component.Width(address) { // drop columns until the address fits
+			table.Columns = table.Columns[:len(table.Columns)-1]
 		}
-		tb.Rows = append(tb.Rows, []string{address, mode, connections, znodes, latency})
+		table.Rows = append(table.Rows, []string{address, mode, connections, znodes, latency})
 	}
-	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
 }
 
 func latencyText(d time.Duration) string {

@@ -12,37 +12,41 @@ import (
 )
 
 // hasApplicationClients reports whether a client other than the demo's load clients is listed.
-func hasApplicationClients(i *failover.Impact) bool {
-	return i != nil && len(i.Clients) > 0 && !i.Clients[0].Load
+// The load clients come last in the list.
+func hasApplicationClients(impact *failover.Impact) bool {
+	return impact != nil && len(impact.Clients) > 0 && !impact.Clients[0].Load
 }
 
 // clientSummary returns the totals of the displayed failover, or "" while it is in progress.
 func (v view) clientSummary() string {
-	i := v.r.Clients
+	impact := v.r.Clients
 	switch {
 	case !v.r.Served():
 		return ""
-	case i == nil:
+	case impact == nil:
 		return v.t.Paint(style.Dim, "unknown; the console has no client list for this failover")
-	case i.Returned < i.Connected:
-		return v.t.Paint(style.Warn, i.Summary())
+	case impact.Returned < impact.Connected:
+		return v.t.Paint(style.Warn, impact.Summary())
 	default:
-		return i.Summary()
+		return impact.Summary()
 	}
 }
 
 // renderClientPane draws the first rows of the client table.
 func (v view) renderClientPane(w, h int) []string {
-	foot := "enter details"
-	if hidden := v.r.Clients.Connected - min(len(v.r.Clients.Clients), h-3); hidden > 0 {
-		foot = fmt.Sprintf("%d more  %s", hidden, foot)
+	footer := "enter details"
+	const borderAndHeader = 3
+	shown := min(len(v.r.Clients.Clients), h-borderAndHeader)
+	hidden := v.r.Clients.Connected - shown
+	if hidden > 0 {
+		footer = fmt.Sprintf("%d more  %s", hidden, footer)
 	}
 	if slices.ContainsFunc(v.r.Clients.Clients, func(c failover.ClientImpact) bool { return c.Uncertain }) {
-		foot = "? uncertain match  " + foot
+		footer = "? uncertain match  " + footer
 	}
 	box := component.Box{
 		Title:  v.t.Paint(style.Strong, "clients") + "  " + v.clientSummary(),
-		Footer: v.t.Paint(style.Dim, foot),
+		Footer: v.t.Paint(style.Dim, footer),
 	}
 	return box.Render(v.t, v.clientTable(-1, w-2, h-2), w, h)
 }
@@ -106,8 +110,8 @@ func (v view) renderClientDetails(cursor int) []string {
 		text := component.Cut(fact[1], 2*v.W, v.t.Glyphs.Ellipsis)
 		details = append(details, component.WrapHanging(label, text, v.W-4)...)
 	}
-	available := max(v.H/3, v.H-2-len(details))
-	table := v.clientTable(cursor, v.W-2, min(len(impact.Clients)+1, available))
+	maxTableRows := max(v.H/3, v.H-2-len(details))
+	table := v.clientTable(cursor, v.W-2, min(len(impact.Clients)+1, maxTableRows))
 	return box.Render(v.t, append(table, details...), v.W, v.H)
 }
 

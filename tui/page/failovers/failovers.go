@@ -96,17 +96,20 @@ func (p *Page) State() page.State {
 	return state
 }
 
+// moveCursor selects an older or a newer failover, or scrolls the explanations. While the clients are
+// listed, it also moves the cursor in that list.
 func (p *Page) moveCursor(move page.MoveMsg) {
-	n := len(actualFailovers(p.ctx.Snap))
-	if r, _ := p.selectedFailover(p.ctx.Snap); p.showClients && r.Clients != nil {
+	count := len(actualFailovers(p.ctx.Snap))
+	r, _ := p.selectedFailover(p.ctx.Snap)
+	if p.showClients && r.Clients != nil {
 		p.client.Move(move, len(r.Clients.Clients), p.ctx.H/2)
 	}
 	switch move {
 	case page.Left, page.PrevPane:
-		p.fromNewest = p.fromNewest + 1
+		p.fromNewest++
 		p.scroll.YOffset = 0
 	case page.Right, page.NextPane:
-		p.fromNewest = p.fromNewest - 1
+		p.fromNewest--
 		p.scroll.YOffset = 0
 	case page.Up:
 		p.scroll.ScrollUp(1)
@@ -117,7 +120,7 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	case page.PageDown, page.Bottom:
 		p.scroll.PageDown()
 	}
-	p.fromNewest = max(0, min(p.fromNewest, n-1))
+	p.fromNewest = max(0, min(p.fromNewest, count-1))
 }
 
 // actualFailovers returns the failovers without false alarms, oldest first.

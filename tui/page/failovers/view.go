@@ -41,7 +41,7 @@ func (p *Page) render(f page.Frame) []string {
 		scroll: &p.scroll,
 		r:      run,
 		rep:    report.NewFailover(run, f.Snap.Events),
-		n:      len(actualFailovers(f.Snap)),
+		total:  len(actualFailovers(f.Snap)),
 	}
 	if p.showClients {
 		return v.renderClientDetails(p.client.At)
@@ -49,9 +49,12 @@ func (p *Page) render(f page.Frame) []string {
 	if hasApplicationClients(run.Clients) && f.H >= clientPaneHeight {
 		return v.renderWithClients()
 	}
-	out := v.renderPhases(f.W, min(9, f.H))
+	out := v.renderPhases(f.W, min(phasesHeight, f.H))
 	return append(out, v.renderBelowPhases(f.H-len(out))...)
 }
+
+// phasesHeight is the height of the pane with the waterfall chart.
+const phasesHeight = 9
 
 // clientPaneHeight is the minimum height of the screen for a pane of clients below the phases.
 const clientPaneHeight = 14
@@ -60,11 +63,12 @@ const clientPaneHeight = 14
 // of failovers and the load clients, and shows the message counts in one line.
 func (v view) renderWithClients() []string {
 	const borderAndHeader = 3
-	out := v.renderPhases(v.W, 9)
+	out := v.renderPhases(v.W, phasesHeight)
 	clients := v.r.Clients.Clients
 	if v.H >= 30 {
-		pane := min(len(clients)+borderAndHeader, v.H-len(out)-14)
-		out = append(out, v.renderClientPane(v.W, pane)...)
+		const minRowsBelow = 14 // rows for renderBelowPhases
+		paneHeight := min(len(clients)+borderAndHeader, v.H-len(out)-minRowsBelow)
+		out = append(out, v.renderClientPane(v.W, paneHeight)...)
 		return append(out, v.renderBelowPhases(v.H-len(out))...)
 	}
 
@@ -77,12 +81,12 @@ func (v view) renderWithClients() []string {
 		clients = clients[:firstLoadClient]
 	}
 	rest := v.H - len(out) - len(counts)
-	pane := len(clients) + borderAndHeader
-	if rest-pane < 3 { // the explanation does not fit
-		pane = rest
+	paneHeight := len(clients) + borderAndHeader
+	if rest-paneHeight < 3 { // the explanation does not fit
+		paneHeight = rest
 	}
-	reasons := v.renderReasons(v.reasonLines(v.W), v.W, rest-pane)
-	return slices.Concat(out, v.renderClientPane(v.W, pane), counts, reasons)
+	reasons := v.renderReasons(v.reasonLines(v.W), v.W, rest-paneHeight)
+	return slices.Concat(out, v.renderClientPane(v.W, paneHeight), counts, reasons)
 }
 
 // renderBriefCounts draws a pane with the message counts in one line.
@@ -96,34 +100,38 @@ func (v view) renderBriefCounts() []string {
 }
 
 // renderBelowPhases draws the remaining panes in the given number of rows.
-func (v view) renderBelowPhases(rest int) []string {
+func (v view) renderBelowPhases(rowsLeft int) []string {
 	f := v.Frame
 	if f.Small() {
-		return v.renderReasons(v.reasonLines(f.W), f.W, rest)
+		return v.renderReasons(v.reasonLines(f.W), f.W, rowsLeft)
 	}
-	facts := 7
+	factsHeight := 7
 	if f.H >= 30 {
-		facts = 9
+		factsHeight = 9
 	}
-	facts = min(facts, rest)
-	cols := component.Split(f.W, 3)
-	blocks := [][]string{v.renderMessageCounts(cols[0], facts), v.renderCandidates(cols[1], facts), v.renderComparison(cols[2], facts)}
+	factsHeight = min(factsHeight, rowsLeft)
+	widths := component.Split(f.W, 3)
+	blocks := [][]string{
+		v.renderMessageCounts(widths[0], factsHeight),
+		v.renderCandidates(widths[1], factsHeight),
+		v.renderComparison(widths[2], factsHeight),
+	}
 	if f.W < 110 {
-		cols = component.Split(f.W, 2)
-		blocks = [][]string{v.renderMessageCounts(cols[0], facts), v.renderComparison(cols[1], facts)}
+		widths = component.Split(f.W, 2)
+		blocks = [][]string{v.renderMessageCounts(widths[0], factsHeight), v.renderComparison(widths[1], factsHeight)}
 	}
-	out := component.JoinHorizontal(cols, blocks...)
-	rest -= facts
-	if rest < 3 {
+	out := component.JoinHorizontal(widths, blocks...)
+	rowsLeft -= factsHeight
+	if rowsLeft < 3 {
 		return out
 	}
 	reasons := v.reasonLines(f.W)
-	why := rest
-	if rest > 16 { // give the remaining rows to the timeline
-		why = min(13, len(reasons)+2)
+	reasonsHeight := rowsLeft
+	if rowsLeft > 16 { // give the remaining rows to the timeline
+		reasonsHeight = min(13, len(reasons)+2)
 	}
-	out = append(out, v.renderReasons(reasons, f.W, why)...)
-	return append(out, v.renderTimeline(f.W, rest-why)...)
+	out = append(out, v.renderReasons(reasons, f.W, reasonsHeight)...)
+	return append(out, v.renderTimeline(f.W, rowsLeft-reasonsHeight)...)
 }
 
 // Chart draws the phases of a failover for use on another screen.
@@ -134,11 +142,12 @@ func Chart(f page.Frame, r failover.Run, w, h int) []string {
 		s:        f.Snap,
 		r:        r,
 		rep:      report.NewFailover(r, f.Snap.Events),
-		n:        len(actualFailovers(f.Snap)),
+		total:    len(actualFailovers(f.Snap)),
 		embedded: true,
 	}.renderPhases(w, h)
 }
 
+// view holds the input for drawing the report of one failover.
 type view struct {
 	page.Frame
 	embedded bool // the chart is embedded in another screen and is never focused
@@ -146,13 +155,13 @@ type view struct {
 	s        *data.Snapshot
 	r        failover.Run
 	rep      runreport.Failover
-	n        int
+	total    int             // number of failovers, without false alarms
 	scroll   *viewport.Model // nil in an embedded chart
 }
 
 // renderPhases draws the pane with the waterfall chart and the outcome of the failover.
 func (v view) renderPhases(w, h int) []string {
-	name := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.n))
+	name := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.total))
 	at := v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
 	box := component.Box{Title: name + "  " + v.r.Cause + at, Focus: !v.embedded}
 
@@ -161,7 +170,8 @@ func (v view) renderPhases(w, h int) []string {
 		outcome = v.t.Paint(style.Accent, v.rep.Outcome)
 	}
 	lines := v.waterfallRows(w - 2)
-	fitsInBorder := component.Width(box.Title)+component.Width(outcome)+11 <= w
+	const borderCells = 11 // cells of the top border that are not available for the two texts
+	fitsInBorder := component.Width(box.Title)+component.Width(outcome)+borderCells <= w
 	if fitsInBorder {
 		box.Right = outcome
 		lines = append(lines, "")
@@ -198,31 +208,33 @@ func (v view) leaderChangeLine(w int) string {
 // waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.
 func (v view) waterfallRows(w int) []string {
 	const nameWidth, tookWidth, sinceWidth = 13, 12, 11
-	barWidth := max(4, w-nameWidth-tookWidth-sinceWidth-6)
-	total := v.chartMillis()
-	running := v.r.Running()
+	const spacing = 6 // the state symbol, the blanks between the columns and the right margin
+	const minBarWidth = 4
+	barWidth := max(minBarWidth, w-nameWidth-tookWidth-sinceWidth-spacing)
+	totalMS := v.chartMillis()
+	runningPhase := v.r.Running()
 
 	var lines []string
 	start := 0.0 // start and end of a phase, in milliseconds since the fault
-	for i, p := range v.rep.Phases {
-		name := component.Pad(p.Name, nameWidth)
+	for i, phase := range v.rep.Phases {
+		name := component.Pad(phase.Name, nameWidth)
 		var end float64
 		var mark, fill, took, since string
 		switch {
-		case p.AtMS != nil:
-			end = *p.AtMS
+		case phase.AtMS != nil:
+			end = *phase.AtMS
 			mark = v.t.Glyphs.OK
 			fill = v.t.Glyphs.Block
-			took = "+" + textfmt.DurationMillis(*p.TookMS)
+			took = "+" + textfmt.DurationMillis(*phase.TookMS)
 			since = textfmt.DurationMillis(end)
-		case i == running:
-			end = total
+		case i == runningPhase:
+			end = totalMS
 			mark = v.t.Glyphs.Timer
 			fill = "▒"
 			if v.t.ASCII {
 				fill = "."
 			}
-			took = textfmt.DurationMillis(total-start) + v.t.Glyphs.Ellipsis
+			took = textfmt.DurationMillis(totalMS-start) + v.t.Glyphs.Ellipsis
 		default:
 			missing := component.PadLeft(v.missingPhaseText(i), tookWidth)
 			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+name+missing))
@@ -232,8 +244,8 @@ func (v view) waterfallRows(w int) []string {
 		label := v.t.Paint(style.Accent, mark) + " " + name
 		times := component.PadLeft(took, tookWidth) + v.t.Paint(style.Dim, component.PadLeft(since, sinceWidth))
 		line := " " + label + times + "  "
-		if end <= total {
-			line += v.waterfallBar(fill, start/total, end/total, barWidth)
+		if end <= totalMS {
+			line += v.waterfallBar(fill, start/totalMS, end/totalMS, barWidth)
 		}
 		lines = append(lines, line)
 		start = max(start, end)
@@ -260,12 +272,13 @@ func (v view) chartMillis() float64 {
 
 // missingPhaseText returns the text for a phase that has no recorded time.
 func (v view) missingPhaseText(phase int) string {
+	const phaseDetected, phaseFirstReceipt = 0, 4 // indexes in failover.Run.Phases
 	switch {
 	case !v.r.Served() && phase > v.r.Running():
 		return "–"
-	case phase == 4:
+	case phase == phaseFirstReceipt:
 		return "no sends"
-	case phase == 0:
+	case phase == phaseDetected:
 		return "not needed"
 	}
 	return "unknown"
@@ -286,24 +299,26 @@ func (v view) lostText() string {
 }
 
 func (v view) renderMessageCounts(w, h int) []string {
-	l := v.s.Ledger
+	ledger := v.s.Ledger
 	lines := []string{v.t.Paint(style.Dim, "Message counts require the"), v.t.Paint(style.Dim, "demo's load generator.")}
-	if l.OK {
+	if ledger.OK {
 		lines = []string{
-			component.Spread("confirmed", component.Grouped(l.Receipted), w-4),
-			component.Spread("received", component.Grouped(l.Received), w-4),
-			component.Spread("in doubt", component.Grouped(l.InDoubt), w-4),
-			component.Spread("duplicates", component.Grouped(l.Duplicates), w-4),
-			component.Spread("out of order", component.Grouped(l.OutOfOrder), w-4),
+			component.Spread("confirmed", component.Grouped(ledger.Receipted), w-4),
+			component.Spread("received", component.Grouped(ledger.Received), w-4),
+			component.Spread("in doubt", component.Grouped(ledger.InDoubt), w-4),
+			component.Spread("duplicates", component.Grouped(ledger.Duplicates), w-4),
+			component.Spread("out of order", component.Grouped(ledger.OutOfOrder), w-4),
 			component.Spread("confirmed but lost", v.lostText(), w-4),
 		}
-		if h < 9 {
-			lines = append(lines[:4:4], lines[5])
+		if h < 9 { // a low pane omits one line
+			const outOfOrderLine = 4
+			lines = slices.Delete(lines, outOfOrderLine, outOfOrderLine+1)
 		}
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "message counts"), Pad: true}.Render(v.t, lines, w, h)
 }
 
+// renderCandidates draws the ballots of the election and the rule that decided it.
 func (v view) renderCandidates(w, h int) []string {
 	var lines []string
 	for _, b := range v.rep.Candidates {
@@ -327,6 +342,7 @@ func (v view) renderCandidates(w, h int) []string {
 	return box.Render(v.t, lines, w, h)
 }
 
+// renderComparison draws the best, median and worst outage for each cause of a failover.
 func (v view) renderComparison(w, h int) []string {
 	var lines []string
 	for _, c := range report.Compare(v.s.Failovers) {
@@ -372,14 +388,14 @@ func (v view) reasonLines(w int) []string {
 }
 
 func (v view) renderReasons(lines []string, w, h int) []string {
-	foot := "←→ other failovers"
+	footer := "←→ other failovers"
 	if len(lines) > h-2 {
-		foot = "↑↓ scroll  " + foot
+		footer = "↑↓ scroll  " + footer
 	}
 	box := component.Box{
 		Title:  v.t.Paint(style.Strong, "explanation"),
 		Pad:    true,
-		Footer: v.t.Paint(style.Dim, foot),
+		Footer: v.t.Paint(style.Dim, footer),
 	}
 	return box.Render(v.t, component.Scrolled(v.scroll, lines, h-2), w, h)
 }
@@ -389,17 +405,18 @@ func (v view) renderTimeline(w, h int) []string {
 	if h < 3 {
 		return nil
 	}
+	const maxBefore, maxAfter = 100 * time.Millisecond, 15 * time.Second
 	var lines []string
 	for _, e := range v.s.Events {
-		d := e.At.Sub(v.r.Fault)
-		if d < -100*time.Millisecond || d > 15*time.Second {
+		sinceFault := e.At.Sub(v.r.Fault)
+		if sinceFault < -maxBefore || sinceFault > maxAfter {
 			continue
 		}
 		sign := "+"
-		if d < 0 {
+		if sinceFault < 0 {
 			sign = "-"
 		}
-		offset := fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(d.Abs()))
+		offset := fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(sinceFault.Abs()))
 		head := v.t.Paint(style.Dim, component.PadLeft(offset, 12)) + "  " + component.Pad(e.Node, 9) + " "
 		lines = append(lines, component.WrapHanging(head, e.Text, w-3)...)
 	}

@@ -53,17 +53,18 @@ func (p *Page) selectedRow(all []lesson.CatalogEntry) int {
 }
 
 // visibleRows returns the number of lessons that fit above the description text.
-func (p *Page) visibleRows(f page.Frame, n int) int {
-	about := 4
+func (p *Page) visibleRows(f page.Frame, lessons int) int {
+	descriptionRows := 4
 	if f.Snap.SSH != nil {
-		about += 3
+		descriptionRows += 3 // a blank line, the SSH command and the host key
 	}
-	return max(1, min(n, f.H-2-about))
+	return max(1, min(lessons, f.H-2-descriptionRows))
 }
 
 // renderContents draws the table of contents and the description of the selected lesson.
 func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
-	t, catalog := f.Theme, catalogOf(l)
+	t := f.Theme
+	catalog := catalogOf(l)
 	cursor := p.selectedRow(catalog)
 	var passed, titleWidth int
 	for _, e := range catalog {
@@ -75,11 +76,11 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 
 	inner := f.W - 4
 	visible := p.visibleRows(f, len(catalog))
-	from := component.Scroll(cursor, visible, len(catalog))
+	firstRow := component.Scroll(cursor, visible, len(catalog))
 	aboutInRows := f.W >= titleWidth+60
 	aboutShown := aboutInRows // the selected row shows the whole description
 	var lines []string
-	for i := from; i < min(len(catalog), from+visible); i++ {
+	for i := firstRow; i < min(len(catalog), firstRow+visible); i++ {
 		line := contentsRow(t, catalog[i], i+1, titleWidth, i == cursor)
 		if aboutInRows {
 			line += "  " + t.Paint(style.Dim, catalog[i].About)
@@ -89,7 +90,7 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 		}
 		lines = append(lines, component.Cut(line, inner, t.Glyphs.Ellipsis))
 	}
-	lines = append(lines, t.Paint(style.Dim, describeHiddenRows(t, from, len(catalog)-from-visible)))
+	lines = append(lines, t.Paint(style.Dim, describeHiddenRows(t, firstRow, len(catalog)-firstRow-visible)))
 
 	selected := catalog[cursor]
 	if !aboutShown || selected.Why != "" {
@@ -160,10 +161,10 @@ const maxScores = 5
 // audienceLines returns the SSH command for joining, the number of viewers and the scoreboard.
 func (v view) audienceLines(w int) []string {
 	var out []string
-	if a := v.s.SSH; a != nil {
-		viewers := textfmt.Count(a.Viewers, "viewer")
-		command := component.Spread(v.t.Paint(style.Strong, a.Command), viewers, w)
-		hostKey := component.Cut("host key "+a.Fingerprint, w, v.t.Glyphs.Ellipsis)
+	if ssh := v.s.SSH; ssh != nil {
+		viewers := textfmt.Count(ssh.Viewers, "viewer")
+		command := component.Spread(v.t.Paint(style.Strong, ssh.Command), viewers, w)
+		hostKey := component.Cut("host key "+ssh.Fingerprint, w, v.t.Glyphs.Ellipsis)
 		out = append(out, command, v.t.Paint(style.Dim, hostKey))
 	}
 	if v.l == nil {

@@ -99,6 +99,7 @@ func (p *Page) selectVisibleRow(catalog []lesson.CatalogEntry, row int) {
 }
 
 // reportExercise shows the result of the learner's action in the status line, on any screen.
+// It also saves the state of the exercise for comparison with the next snapshot.
 func (p *Page) reportExercise() tea.Cmd {
 	l := p.ctx.Live.Lesson
 	if l == nil {
@@ -166,7 +167,7 @@ func (p *Page) KeyMap() keymap.Map {
 		},
 	}
 	if noRunner == "" && p.lessonToStart(live) != "" {
-		keys[0].FooterLabel = "start"
+		keys[0].FooterLabel = "start" // the enter key
 	}
 	for i, key := range []string{"a", "b", "c", "d"} {
 		keys = append(keys, keymap.Binding{
@@ -230,13 +231,13 @@ func (p *Page) lessonToStart(s *data.Snapshot) string {
 	l := s.Lesson
 	switch {
 	case p.showsContents(l):
-		all := catalogOf(l)
-		return all[p.selectedRow(all)].Name
+		catalog := catalogOf(l)
+		return catalog[p.selectedRow(catalog)].Name
 	case l.Failed != "":
 		return l.Name
 	case l.Step >= len(l.Steps):
-		n, _ := nextLesson(l)
-		return n.Name
+		next, _ := nextLesson(l)
+		return next.Name
 	}
 	return ""
 }

@@ -13,12 +13,12 @@ import (
 
 // renderStep draws the pane with the current step or the end of the lesson.
 func (v view) renderStep(w, h int) []string {
-	n := len(v.l.Steps)
+	steps := len(v.l.Steps)
 	box := component.Box{
 		Title: v.t.Paint(style.Strong, v.l.Title),
 		Focus: true,
 		Pad:   true,
-		Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, n), n)),
+		Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, steps), steps)),
 	}
 	return box.Render(v.t, v.stepLines(box.Inner(w), h), w, h)
 }
@@ -115,8 +115,8 @@ func (p *textBuilder) addStep(s data.LessonStep) {
 	p.addParagraph(rankRequired, style.Strong, s.Title)
 	p.addBlankLine()
 	if !showsAnswer {
-		rank := min(rankIf(s.Acted, rankRead), rankIf(showHint, rankContext))
-		p.addParagraph(rank, style.Text, s.Story)
+		storyRank := min(rankIf(s.Acted, rankRead), rankIf(showHint, rankContext))
+		p.addParagraph(storyRank, style.Text, s.Story)
 		p.addBlankLine()
 	}
 	p.addQuestion(s)

@@ -20,16 +20,18 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap, l: l}
 	wide := f.W >= 110 && f.H >= 24
-	left := f.W
+	stepWidth := f.W
 	if wide {
-		left = max(50, f.W*55/100)
+		stepWidth = max(50, f.W*55/100)
 	}
-	top := v.renderDiagram(left)
-	h := f.H - len(top)
+	diagramLines := v.renderDiagram(stepWidth)
+	h := f.H - len(diagramLines)
 	if !wide {
-		return append(top, v.renderStep(f.W, h)...)
+		return append(diagramLines, v.renderStep(f.W, h)...)
 	}
-	return append(top, component.JoinHorizontal([]int{left, f.W - left}, v.renderStep(left, h), v.renderSide(f.W-left, h))...)
+	sideWidth := f.W - stepWidth
+	panes := component.JoinHorizontal([]int{stepWidth, sideWidth}, v.renderStep(stepWidth, h), v.renderSide(sideWidth, h))
+	return append(diagramLines, panes...)
 }
 
 // renderDiagram draws the cluster in the rows that the step's text leaves free. The text is w cells
@@ -37,14 +39,14 @@ func (p *Page) render(f page.Frame) []string {
 func (v view) renderDiagram(w int) []string {
 	inner := component.Box{Pad: true}.Inner(w)
 	text := slices.DeleteFunc(v.stepLines(inner, 0), func(line string) bool { return line == "" })
-	full := v.H + v.DialogRows
-	free := min(v.H, full-len(text)-2)
-	h := diagram.Height(len(v.s.Nodes), min(free, full/2))
-	if h > free {
+	fullHeight := v.H + v.DialogRows
+	freeRows := min(v.H, fullHeight-len(text)-2)
+	h := diagram.Height(len(v.s.Nodes), min(freeRows, fullHeight/2))
+	if h > freeRows {
 		return nil
 	}
 	lines := diagram.Render(v.Frame, h, diagram.Focus{})
-	return append(lines, diagram.CatchUpRows(v.Frame, min(2, free-h))...)
+	return append(lines, diagram.CatchUpRows(v.Frame, min(2, freeRows-h))...)
 }
 
 // renderSide draws the panes beside the step in h rows, as far as they fit.
@@ -53,7 +55,7 @@ func (v view) renderSide(w, h int) []string {
 	if rows := len(v.audienceLines(w - 4)); rows > 0 {
 		side = append(side, v.renderAudience(w, min(rows+2, h-len(side)))...)
 	}
-	if run, failed := v.lessonFailover(); failed && h-len(side) >= chartRows {
+	if run, inLesson := v.lessonFailover(); inLesson && h-len(side) >= chartRows {
 		side = append(side, failovers.Chart(v.Frame, run, w, chartRows)...)
 	}
 	if rest := h - len(side); rest > 2 {

@@ -52,6 +52,8 @@ func (p *Page) allLines(s *data.Snapshot) []line {
 	return p.cache.lines
 }
 
+// mergeLines returns the log lines, the events that the logs lack, and one separator per finished failover,
+// sorted by time.
 func mergeLines(s *data.Snapshot) []line {
 	out := make([]line, 0, len(s.Logs)+16)
 	for _, l := range s.Logs {
@@ -93,6 +95,7 @@ func mergeLines(s *data.Snapshot) []line {
 	return out
 }
 
+// levelOf returns the log level under which an event of the given kind is listed.
 func levelOf(kind string) string {
 	switch kind {
 	case adminapi.KindFailed, adminapi.KindRefused, adminapi.KindNoQuorum:
@@ -112,7 +115,8 @@ func (p *Page) passesFilters(l line) bool {
 	if p.logSource != "" && l.source != p.logSource {
 		return false
 	}
-	if i := slices.Index(levels, l.level); i >= 0 && i < p.minLevel {
+	level := slices.Index(levels, l.level)
+	if level >= 0 && level < p.minLevel { // a line with an unknown level passes
 		return false
 	}
 	return p.filter.String() == "" || p.showContext || p.matchesText(l)

@@ -155,18 +155,21 @@ var levels = []string{data.LevelDebug, data.LevelInfo, data.LevelWarn, data.Leve
 
 // findMatch pauses at the next (step 1) or previous (step -1) line that matches the filter,
 // wrapping around at the ends. It reports whether any line matches.
+// It also turns on showContext.
 func (p *Page) findMatch(step int, f page.Frame) bool {
 	p.showContext = true
-	lines, _ := p.visibleLines(f.Snap)
+	visible, _ := p.visibleLines(f.Snap)
 	all := p.filteredLines(f.Snap)
-	at, n := len(lines)-1, len(all)
+	index := len(visible) - 1
+	n := len(all)
 	if !p.paused { // start the search at the newest line
-		at, step = n, -1
+		index = n
+		step = -1
 	}
 	for range n {
-		at = page.Cycle(at, step, n)
-		if p.matchesText(all[at]) {
-			p.pauseAt(all[at], f.Snap, p.paused)
+		index = page.Cycle(index, step, n)
+		if p.matchesText(all[index]) {
+			p.pauseAt(all[index], f.Snap, p.paused)
 			return true
 		}
 	}
@@ -176,17 +179,19 @@ func (p *Page) findMatch(step int, f page.Frame) bool {
 // moveCursor scrolls the log or selects a source. Scrolling up pauses automatic scrolling, and
 // reaching the end resumes it.
 func (p *Page) moveCursor(move page.MoveMsg, f page.Frame) {
+	const wholeLog = 1 << 30 // more lines than any log has
+	pageLines := max(1, f.H-3)
 	switch move {
 	case page.Up:
 		p.scrollBy(-1, f)
 	case page.Down:
 		p.scrollBy(1, f)
 	case page.PageUp:
-		p.scrollBy(-max(1, f.H-3), f)
+		p.scrollBy(-pageLines, f)
 	case page.PageDown:
-		p.scrollBy(max(1, f.H-3), f)
+		p.scrollBy(pageLines, f)
 	case page.Top:
-		p.scrollBy(-1<<30, f)
+		p.scrollBy(-wholeLog, f)
 	case page.Bottom:
 		p.paused = false
 	case page.NextPane, page.Right:
@@ -219,6 +224,8 @@ func (p *Page) scrollBy(step int, f page.Frame) {
 	p.pauseAt(lines[max(0, bottom)], f.Snap, wasPaused)
 }
 
+// pauseAt stops automatic scrolling with l as the last visible line. Unless the view was already paused, it
+// also restarts the count of new lines.
 func (p *Page) pauseAt(l line, s *data.Snapshot, wasPaused bool) {
 	p.paused = true
 	p.pausedAt = l.at

@@ -117,12 +117,12 @@ func describeLink(n *data.Node) string {
 }
 
 // describeAddresses lists a node's published addresses. `admin` is the address that the console uses.
-func describeAddresses(a adminapi.Addresses, admin string) string {
+func describeAddresses(addresses adminapi.Addresses, admin string) string {
 	var clients strings.Builder
 	for _, id := range listener.All() {
-		if s := id.Spec(); s.Client && s.Advertised {
-			fmt.Fprintf(&clients, "%s %s, ", id, a[id])
+		if spec := id.Spec(); spec.Client && spec.Advertised {
+			fmt.Fprintf(&clients, "%s %s, ", id, addresses[id])
 		}
 	}
-	return fmt.Sprintf("%sreplication %s, admin %s", &clients, a[listener.Repl], admin)
+	return fmt.Sprintf("%sreplication %s, admin %s", &clients, addresses[listener.Repl], admin)
 }

@@ -23,8 +23,8 @@ func (p *Page) render(f page.Frame) []string {
 
 	lines, hidden := p.visibleLines(f.Snap)
 	if p.showContext && p.paused { // center the matching line vertically
-		rest := p.filteredLines(f.Snap)[len(lines):]
-		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
+		laterLines := p.filteredLines(f.Snap)[len(lines):]
+		lines = slices.Concat(lines, laterLines[:min(len(laterLines), f.H/2)])
 	}
 
 	t := f.Theme
@@ -74,13 +74,14 @@ func (p *Page) renderLines(f page.Frame, lines []line, w, h int) []string {
 	if len(lines) == 0 {
 		return []string{f.Theme.Paint(style.Dim, "no matching lines (v change level, tab change source, esc clear filter)")}
 	}
-	names := 2
-	for _, l := range lines[max(0, len(lines)-200):] {
-		names = max(names, min(10, component.Width(l.source)))
+	const measuredLines, maxSourceWidth = 200, 10
+	sourceWidth := 2
+	for _, l := range lines[max(0, len(lines)-measuredLines):] {
+		sourceWidth = max(sourceWidth, min(maxSourceWidth, component.Width(l.source)))
 	}
 	var out []string
 	for i := len(lines) - 1; i >= 0 && len(out) < h; i-- {
-		rows := p.renderLine(f, lines[i], names, w)
+		rows := p.renderLine(f, lines[i], sourceWidth, w)
 		out = append(slices.Clone(rows), out...)
 	}
 	return out[max(0, len(out)-h):]
@@ -127,10 +128,10 @@ func (p *Page) renderLine(f page.Frame, l line, sourceWidth, w int) []string {
 
 // paintMessage highlights filter matches and dims the attributes that follow the log message.
 func (p *Page) paintMessage(t style.Theme, text string) string {
-	msg, rest, _ := strings.Cut(text, "  ")
+	msg, attributes, _ := strings.Cut(text, "  ")
 	out := p.filter.Highlight(t, msg)
-	if rest == "" {
+	if attributes == "" {
 		return out
 	}
-	return out + t.PaintAll(style.Dim, "  "+p.filter.Highlight(t, rest))
+	return out + t.PaintAll(style.Dim, "  "+p.filter.Highlight(t, attributes))
 }

@@ -16,28 +16,30 @@ import (
 // eventsPane draws the event timeline, with the newest event at the bottom.
 func (v view) eventsPane(w, h int) []string {
 	title := v.paintTitle("events")
-	back := min(v.eventScroll, max(0, len(v.s.Events)-1))
-	if back > 0 {
-		title += v.t.Paint(style.Accent, "  "+strconv.Itoa(back)+" newer events")
+	skipped := min(v.eventScroll, max(0, len(v.s.Events)-1))
+	if skipped > 0 {
+		title += v.t.Paint(style.Accent, "  "+strconv.Itoa(skipped)+" newer events")
 	}
 	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText(), Pad: true}
-	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, back), w, h)
+	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, skipped), w, h)
 }
 
-func (v view) eventLines(w, h, back int) []string {
-	end := len(v.s.Events) - back
+// eventLines returns the newest events that fit into h rows, oldest first. It omits the given number of
+// newest events, past which the user has scrolled.
+func (v view) eventLines(w, h, skipped int) []string {
+	end := len(v.s.Events) - skipped
 	begin := max(0, end-max(0, h))
 	lines := make([]string, 0, max(0, h))
-	names := 2
+	nodeWidth := 2
 	for _, e := range v.s.Events[begin:max(begin, end)] {
-		names = min(10, max(names, component.Width(e.Node)))
+		nodeWidth = min(10, max(nodeWidth, component.Width(e.Node)))
 	}
 	for _, e := range slices.Backward(v.s.Events[begin:max(begin, end)]) {
-		event := v.renderEvent(e, names, w, h)
-		if len(lines)+len(event) > h { // omit older events that do not fit completely
+		eventRows := v.renderEvent(e, nodeWidth, w, h)
+		if len(lines)+len(eventRows) > h { // omit older events that do not fit completely
 			break
 		}
-		lines = append(event, lines...)
+		lines = append(eventRows, lines...)
 	}
 	if len(lines) == 0 {
 		lines = append(lines, v.t.Paint(style.Dim, "no events yet"))
@@ -46,7 +48,7 @@ func (v view) eventLines(w, h, back int) []string {
 }
 
 // renderEvent draws one event in at most h lines.
-func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
+func (v view) renderEvent(e adminapi.Event, nodeWidth, w, h int) []string {
 	text := briefText(e)
 	if e.Kind == data.KindConsole {
 		text = "you: " + text
@@ -55,11 +57,12 @@ func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
 	if v.s.Health == data.HealthHealthy { // the trouble is over
 		role = style.Dim
 	}
-	head := v.t.Paint(style.Dim, e.At.Format(time.TimeOnly)+"  "+component.Pad(e.Node, names)) + "  "
+	head := v.t.Paint(style.Dim, e.At.Format(time.TimeOnly)+"  "+component.Pad(e.Node, nodeWidth)) + "  "
 	lines := component.WrapHangingStyled(v.t, role, head, text, w)
 	if len(lines) <= h {
 		return lines
 	}
+	// Join the last line with the next one, so that Cut marks the truncation.
 	overlong := lines[h-1] + " " + strings.TrimSpace(lines[h])
 	lines[h-1] = component.Cut(overlong, w, v.t.Glyphs.Ellipsis)
 	return lines[:h]

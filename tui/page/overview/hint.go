@@ -43,23 +43,25 @@ func (p *Page) hint(f page.Frame) string {
 
 // securityWarnings returns the warnings about anonymous access and connections without TLS, or "".
 func securityWarnings(s *data.Snapshot) string {
-	var list []string
+	var warnings []string
 	anonymous := false
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if n.Fresh != data.Fresh {
 			continue
 		}
-		anonymous = anonymous || n.Status.Users != nil && n.Status.Users.Anonymous != nil
+		if n.Status.Users != nil && n.Status.Users.Anonymous != nil {
+			anonymous = true
+		}
 		text := n.Status.PlaintextWarning()
 		if text != "" {
-			list = append(list, text)
+			warnings = append(warnings, text)
 		}
 	}
 	if anonymous {
-		list = slices.Insert(list, 0, "anonymous access is on")
+		warnings = slices.Insert(warnings, 0, "anonymous access is on")
 	}
-	return strings.Join(list, "; ")
+	return strings.Join(warnings, "; ")
 }
 
 // nextStep returns the instruction for the next step of the tour. The function key styles a key name.

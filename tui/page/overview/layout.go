@@ -44,18 +44,18 @@ type layout struct {
 func (p *Page) layoutOf(f page.Frame) layout {
 	var l layout
 	nodes := len(f.Snap.Nodes)
-	full := f.H + f.DialogRows // the diagram keeps its height while a dialog is open
-	limit := min(full/2+1, full/4+3*nodes, full-minRestHeight)
-	l.diagram.h = min(f.H, diagram.Height(nodes, limit))
+	fullRows := f.H + f.DialogRows // the diagram keeps its height while a dialog is open
+	maxDiagramRows := min(fullRows/2+1, fullRows/4+3*nodes, fullRows-minRestHeight)
+	l.diagram.h = min(f.H, diagram.Height(nodes, maxDiagramRows))
 
 	gap := 0
 	if f.H >= airyHeight && f.H-l.diagram.h >= 2 {
 		gap = 1
 	}
-	rest := max(0, f.H-l.diagram.h-2*gap)
+	rowsBelow := max(0, f.H-l.diagram.h-2*gap)
 	pane := p.currentPane(f)
-	l.queues.h = queuesHeight(f, pane == paneProblems || pane == paneEvents, rest)
-	p.layoutMiddle(&l, f, rest-l.queues.h)
+	l.queues.h = queuesHeight(f, pane == paneProblems || pane == paneEvents, rowsBelow)
+	p.layoutMiddle(&l, f, rowsBelow-l.queues.h)
 	if pane != paneEvents && l.queues.h > 0 {
 		l.growQueues(len(f.Snap.Queues))
 	}
@@ -89,12 +89,12 @@ func queuesHeight(f page.Frame, middleFocused bool, rows int) int {
 // growQueues gives rows of the events to the queues, until all queues fit. It also gives them the rows
 // beyond maxEventsHeight. A large terminal keeps a few events beside any number of queues.
 func (l *layout) growQueues(queues int) {
-	const chrome = 3 // the borders and the column titles
+	const borderAndHeader = 3 // the borders and the column titles
 	spare := l.events.h
 	if spare > maxEventsHeight {
 		spare -= maxEventsHeight / 2
 	}
-	wanted := max(queues+chrome-l.queues.h, l.events.h-maxEventsHeight)
+	wanted := max(queues+borderAndHeader-l.queues.h, l.events.h-maxEventsHeight)
 	moved := max(0, min(spare, wanted))
 	l.events.h -= moved
 	l.queues.h += moved
@@ -113,28 +113,30 @@ func (p *Page) layoutMiddle(l *layout, f page.Frame, h int) {
 		return
 	}
 	pane := p.currentPane(f)
-	rows := h - l.hint.h
+	// Limit the caption to the rows that the focused pane leaves.
+	captionLimit := h - l.hint.h
 	switch pane {
 	case paneProblems:
-		rows -= len(p.problems.layoutRows(f, f.W-2, min(rows-2, maxProblemRows), true)) + 2
+		captionLimit -= len(p.problems.layoutRows(f, f.W-2, min(captionLimit-2, maxProblemRows), true)) + 2
 	case paneEvents:
-		rows -= 2 * minPaneHeight
+		captionLimit -= 2 * minPaneHeight
 	}
-	rows = max(0, min(rows, captionRows))
-	l.caption.h = rows // blank rows keep the hint in its place, unless the problems need them
+	captionLimit = max(0, min(captionLimit, captionRows))
+	l.caption.h = captionLimit // blank rows keep the hint in its place, unless the problems need them
 	problems := p.problems.layoutRows(f, f.W-2, maxProblemRows, false)
 	if len(problems) > 0 {
-		l.caption.h = max(0, min(rows, h-l.hint.h-len(problems)-2))
-		rows = min(rows, max(l.caption.h, captionRows-1))
+		l.caption.h = max(0, min(captionLimit, h-l.hint.h-len(problems)-2))
+		captionLimit = min(captionLimit, max(l.caption.h, captionRows-1))
 	}
-	l.captionLines = caption(f, rows)
+	l.captionLines = caption(f, captionLimit)
 	l.caption.h = max(l.caption.h, len(l.captionLines))
-	rest := h - l.hint.h - l.caption.h
-	if pane != paneEvents || rest >= 3*minPaneHeight {
-		l.problemRows = p.problems.layoutRows(f, f.W-2, min(rest-2, maxProblemRows), pane == paneProblems)
+	// The problems and the events share the remaining rows.
+	paneRows := h - l.hint.h - l.caption.h
+	if pane != paneEvents || paneRows >= 3*minPaneHeight {
+		l.problemRows = p.problems.layoutRows(f, f.W-2, min(paneRows-2, maxProblemRows), pane == paneProblems)
 	}
 	if len(l.problemRows) > 0 {
 		l.problems.h = len(l.problemRows) + 2
 	}
-	l.events.h = rest - l.problems.h
+	l.events.h = paneRows - l.problems.h
 }

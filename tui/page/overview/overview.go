@@ -108,10 +108,10 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.ClickMsg:
 		p.focusSet = true
 		p.userFocused = true
-		before := p.State().Link
+		linkBefore := p.State().Link
 		hit := p.focusAt(msg.X, msg.Y, p.ctx.Frame)
-		if hit && msg.Repeat && before == p.State().Link {
-			return p, p.ctx.Open(before)
+		if hit && msg.Repeat && linkBefore == p.State().Link {
+			return p, p.ctx.Open(linkBefore)
 		}
 	case page.FindMsg:
 		p.focusedPane = paneQueues
@@ -223,6 +223,7 @@ func tabStops(f page.Frame) (out []tabStop) {
 	return append(out, tabStop{kind: paneEvents}, tabStop{kind: paneQueues})
 }
 
+// moveFocus handles a movement key. After that, setDefaultFocus no longer changes the focus.
 func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 	p.focusedPane = p.currentPane(f)
 	p.focusSet = true
@@ -258,15 +259,16 @@ func (p *Page) moveInPane(move page.MoveMsg, f page.Frame) {
 	}
 }
 
+// nextPane moves the focus to the next (step 1) or previous (step -1) tab stop.
 func (p *Page) nextPane(f page.Frame, step int) {
-	all := tabStops(f)
-	at := slices.IndexFunc(all, func(r tabStop) bool {
-		return r.kind == p.focusedPane && (r.kind != paneNode || r.node == p.node)
+	stops := tabStops(f)
+	current := slices.IndexFunc(stops, func(stop tabStop) bool {
+		return stop.kind == p.focusedPane && (stop.kind != paneNode || stop.node == p.node)
 	})
-	to := all[page.Cycle(max(0, at), step, len(all))]
-	p.focusedPane = to.kind
-	if to.kind == paneNode {
-		p.node = to.node
+	next := stops[page.Cycle(max(0, current), step, len(stops))]
+	p.focusedPane = next.kind
+	if next.kind == paneNode {
+		p.node = next.node
 	}
 }
 
@@ -292,6 +294,8 @@ func (p *Page) moveNode(move page.MoveMsg, s *data.Snapshot) {
 	}
 }
 
+// cycleNode selects the next (step 1) or previous (step -1) node. If another pane has the focus, it only
+// returns the focus to the selected node.
 func (p *Page) cycleNode(s *data.Snapshot, step int) {
 	if n := len(s.Nodes); n > 0 {
 		if p.focusedPane == paneNode {
@@ -301,6 +305,7 @@ func (p *Page) cycleNode(s *data.Snapshot, step int) {
 	}
 }
 
+// moveEvents scrolls the event pane.
 func (p *Page) moveEvents(move page.MoveMsg, f page.Frame) {
 	newest := max(0, len(f.Snap.Events)-1)
 	cursor := page.Cursor{At: newest - p.eventScroll}

@@ -51,7 +51,8 @@ type problemRow struct {
 // layoutRows returns at most h rows of w cells, including the selected problem. Causes are wrapped,
 // so a problem can take several rows.
 func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []problemRow) {
-	t, list := f.Theme, visibleProblems(f)
+	t := f.Theme
+	list := visibleProblems(f)
 	if len(list) == 0 || h < 1 {
 		return nil
 	}
@@ -62,7 +63,7 @@ func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []pro
 	}
 	labelWidth = max(0, min(labelWidth, w/4))
 
-	render := func(i int) (out []problemRow) {
+	rowsOf := func(i int) (out []problemRow) {
 		p := &list[i]
 		mark := component.CursorMark(t, focus && i == cursor)
 		severity := t.Paint(page.SeverityRole(p.Severity), p.Severity.Label())
@@ -80,14 +81,14 @@ func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []pro
 
 	// Add the selected problem and those above it, and then fill the remaining rows from below.
 	for i := cursor; i >= 0; i-- {
-		above := render(i)
+		above := rowsOf(i)
 		if len(above)+len(rows) > h {
 			break
 		}
 		rows = append(above, rows...)
 	}
 	for i := cursor + 1; i < len(list); i++ {
-		below := render(i)
+		below := rowsOf(i)
 		if len(rows)+len(below) > h {
 			break
 		}

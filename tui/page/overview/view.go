@@ -115,47 +115,49 @@ const chartHeight = 9
 // replayRows draws the explanations of the phases so far in h rows, with the current phase last. A
 // large terminal also shows the phase chart.
 func (v view) replayRows(h int) []string {
-	r := v.s.LastFailover()
-	w := v.W
-	if w >= wideWidth && h >= chartHeight {
-		w = max(80, v.W/2)
+	run := v.s.LastFailover()
+	textWidth := v.W
+	if textWidth >= wideWidth && h >= chartHeight {
+		textWidth = max(80, v.W/2)
 	}
 	var lines []string
-	for i, s := range v.Replay {
+	for i, step := range v.Replay {
 		role := style.Text
 		if i == len(v.Replay)-1 {
 			role = style.Strong
 		}
-		since := v.t.Paint(style.Accent, component.PadLeft(s.Since, 9)) + "  "
-		lines = append(lines, component.WrapHangingStyled(v.t, role, since, s.Text, w-1)...)
+		since := v.t.Paint(style.Accent, component.PadLeft(step.Since, 9)) + "  "
+		lines = append(lines, component.WrapHangingStyled(v.t, role, since, step.Text, textWidth-1)...)
 	}
 	lines = lines[max(0, len(lines)-h):]
-	if w == v.W || r == nil || len(v.Replay) < 2 {
+	if textWidth == v.W || run == nil || len(v.Replay) < 2 {
 		return lines
 	}
-	return component.JoinHorizontal([]int{w, v.W - w}, lines, failovers.Chart(v.Frame, *r, v.W-w, chartHeight))
+	return component.JoinHorizontal([]int{textWidth, v.W - textWidth}, lines, failovers.Chart(v.Frame, *run, v.W-textWidth, chartHeight))
 }
 
 // messageCounts returns the load generator's message counts for the border of the queue pane, least
 // important first.
 func (v view) messageCounts() []string {
-	l, t := v.s.Ledger, v.t
-	if !l.OK {
+	ledger := v.s.Ledger
+	t := v.t
+	if !ledger.OK {
 		return nil
 	}
 	lost := t.Paint(style.Good, t.Glyphs.OK+" LOST 0")
-	if l.Lost > 0 {
-		lost = t.Paint(style.Bad, t.Glyphs.Down+" LOST "+component.Grouped(l.Lost))
+	if ledger.Lost > 0 {
+		lost = t.Paint(style.Bad, t.Glyphs.Down+" LOST "+component.Grouped(ledger.Lost))
 	}
-	parts := []string{t.Paint(style.Dim, "confirmed "+component.Short(float64(l.Receipted)))}
-	for _, c := range []struct {
+	parts := []string{t.Paint(style.Dim, "confirmed "+component.Short(float64(ledger.Receipted)))}
+	anomalies := []struct {
 		name string
 		n    uint64
 	}{
-		{"in doubt", l.InDoubt},
-		{"out of order", l.OutOfOrder},
-		{"duplicates", l.Duplicates},
-	} {
+		{"in doubt", ledger.InDoubt},
+		{"out of order", ledger.OutOfOrder},
+		{"duplicates", ledger.Duplicates},
+	}
+	for _, c := range anomalies {
 		if c.n > 0 {
 			parts = append(parts, t.Paint(style.Dim, c.name+" "+component.Grouped(c.n)))
 		}

@@ -44,8 +44,10 @@ func Key(name string) tea.KeyMsg {
 	if name == " " {
 		return tea.KeyMsg{Type: tea.KeySpace, Runes: []rune(name)}
 	}
-	for typ := tea.KeyType(-60); typ < 128; typ++ {
-		if msg := (tea.KeyMsg{Type: typ}); typ != tea.KeyRunes && msg.String() == name {
+	const firstKeyType, lastKeyType = -60, 127 // special keys are negative, and control keys have their ASCII codes
+	for typ := tea.KeyType(firstKeyType); typ <= lastKeyType; typ++ {
+		msg := tea.KeyMsg{Type: typ}
+		if typ != tea.KeyRunes && msg.String() == name {
 			return msg
 		}
 	}
@@ -58,7 +60,8 @@ func Settle(t *testing.T, update func(tea.Msg) tea.Cmd, msg tea.Msg) (quit bool)
 	t.Helper()
 	synctest.Test(t, func(*testing.T) {
 		results := make(chan tea.Msg, 256)
-		for results <- msg; len(results) > 0; synctest.Wait() {
+		results <- msg
+		for len(results) > 0 {
 			var cmds tea.BatchMsg
 			switch msg := (<-results).(type) {
 			case tea.QuitMsg:
@@ -73,6 +76,7 @@ func Settle(t *testing.T, update func(tea.Msg) tea.Cmd, msg tea.Msg) (quit bool)
 					go func() { results <- cmd() }()
 				}
 			}
+			synctest.Wait() // until each command has returned or waits for a timer
 		}
 		time.Sleep(time.Hour) // advance the fake clock so that the timer goroutines exit
 	})
@@ -139,7 +143,8 @@ func (d *Driver) routeMessage(msg tea.Msg) tea.Cmd {
 		return top.HandleKey(&ctx.Dialogs, key)
 	}
 	keys := d.page.KeyMap()
-	b, ok := append(keys.InScope(keymap.Local), keys.InScope(keymap.Global)...).Find(key.String())
+	active := append(keys.InScope(keymap.Local), keys.InScope(keymap.Global)...)
+	b, ok := active.Find(key.String())
 	if !ok {
 		d.t.Errorf("the screen has no binding for %q", key)
 		return nil

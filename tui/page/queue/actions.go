@@ -70,7 +70,7 @@ func (p *Page) promptSearch() tea.Cmd {
 			"Leave empty to show all messages.",
 		OnSubmit: func(text string) tea.Cmd {
 			p.search = strings.TrimSpace(text)
-			return p.loadPage([]string{""})
+			return p.loadPage([]string{""}) // the empty cursor selects the first page
 		},
 	})
 }
@@ -94,7 +94,8 @@ func (p *Page) promptPublish() tea.Cmd {
 }
 
 func (p *Page) promptMove() tea.Cmd {
-	name, refs := p.name, p.selectedRefs()
+	name := p.name
+	refs := p.selectedRefs()
 	if len(refs) == 0 {
 		return p.ctx.Status.Info("no message is selected to move")
 	}
@@ -145,14 +146,14 @@ func (p *Page) confirmDelete() tea.Cmd {
 
 func (p *Page) confirmPurge() tea.Cmd {
 	name := p.name
-	partial := p.showGroups || p.group != nil || p.search != ""
+	showsSubset := p.showGroups || p.group != nil || p.search != ""
 	question := func() dialog.Question {
 		var text []string
 		if q := p.ctx.Live.QueueByName(name); q != nil {
 			text = append(text, fmt.Sprintf("%s holds %s. The purge keeps %s.",
 				q.Name, textfmt.Count(q.Depth, "message"), textfmt.Count(q.Unacked, "unacknowledged message")))
 		}
-		if partial {
+		if showsSubset {
 			text = append(text, "The purge is not limited to the selected group or the search results.")
 		}
 		return dialog.Question{Title: "purge " + name, Text: append(text, "Purged messages are deleted permanently.")}
@@ -177,18 +178,19 @@ func (p *Page) purgeAction(verb string, refs []string) func() tea.Cmd {
 // togglePause pauses or resumes deliveries from the open queue. On an attached cluster, pausing
 // requires confirmation.
 func (p *Page) togglePause() tea.Cmd {
-	name, row := p.name, p.ctx.Live.QueueByName(p.name)
-	paused := row != nil && row.Paused
+	name := p.name
+	row := p.ctx.Live.QueueByName(name)
+	wasPaused := row != nil && row.Paused
 	toggle := func() tea.Cmd {
 		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 			text := "queue " + name + " paused; press Z to resume delivery"
-			if paused {
+			if wasPaused {
 				text = "queue " + name + " resumed"
 			}
-			return text, q.Pause(ctx, name, !paused)
+			return text, q.Pause(ctx, name, !wasPaused)
 		})
 	}
-	if paused || p.ctx.Launched {
+	if wasPaused || p.ctx.Launched {
 		return toggle()
 	}
 	return p.ctx.Confirm("pause "+name, []string{
@@ -203,7 +205,8 @@ func (p *Page) saveMessages() tea.Cmd {
 	if reason := p.ctx.ExportDisabled(); reason != "" {
 		return p.ctx.Status.Info(reason)
 	}
-	name, refs := p.name, p.selectedRefs()
+	name := p.name
+	refs := p.selectedRefs()
 	return p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		content, count, err := exportMessages(ctx, q, name, refs)
 		return func() tea.Cmd {

@@ -120,9 +120,11 @@ func (p *Page) hasDeadLetters() bool {
 }
 
 // openGroups shows the groups, with the cursor on the group of the selected message.
+// It also starts a count, unless one is pending.
 func (p *Page) openGroups() tea.Cmd {
 	if len(p.letters) > 0 {
-		p.wanted = deadletter.Filter{Group: p.letters[max(0, min(p.cursor.At, len(p.letters)-1))].GroupID()}
+		selected := max(0, min(p.cursor.At, len(p.letters)-1))
+		p.wanted = deadletter.Filter{Group: p.letters[selected].GroupID()}
 	}
 	if p.group == nil { // the user has selected a message of any origin
 		p.linkedOrigin = ""
@@ -160,6 +162,7 @@ func (p *Page) selectedGroup() *deadletter.Group {
 }
 
 // selectWantedGroup moves the cursor to the first group that has the wanted ID or origin.
+// If there is one, it clears p.wanted.
 func (p *Page) selectWantedGroup() {
 	for i, g := range p.groups {
 		sameOrigin := p.wanted.Origin != "" && g.Origin == p.wanted.Origin
@@ -176,17 +179,17 @@ func (p *Page) countGroups() tea.Cmd {
 	if p.counting != nil {
 		return nil
 	}
-	request := new(int)
+	token := new(int) // only its address matters
 	queues := p.ctx.Queues
 	name := p.name
 	if q := p.ctx.Live.QueueByName(name); q != nil {
 		p.counters = countersOf(q)
 	}
-	p.counting = request
+	p.counting = token
 	return p.ctx.Async(scanTimeout, func(ctx context.Context) tea.Msg {
 		groups, err := deadletter.Summarize(ctx, queues, name, deadletter.Filter{})
 		return resultMsg(func() tea.Cmd {
-			if p.counting == request {
+			if p.counting == token {
 				p.applyGroups(groups, err)
 			}
 			return nil
@@ -223,7 +226,8 @@ func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 // confirmRetry moves the messages that the last count found in the selected group. Dead letters
 // that arrived later stay in the queue.
 func (p *Page) confirmRetry() tea.Cmd {
-	g, name := p.selectedGroup(), p.name
+	g := p.selectedGroup()
+	name := p.name
 	switch {
 	case g == nil:
 		return p.ctx.Status.Info("no group is selected to retry")
@@ -231,18 +235,23 @@ func (p *Page) confirmRetry() tea.Cmd {
 		return p.ctx.Status.Error("cannot retry: the messages did not come from another queue; browse them and press M")
 	}
 	origin := escape.Name(g.Origin)
-	text := []string{"Reason: " + component.Cut(component.Clean(g.Reason), 180, p.ctx.Theme.Glyphs.Ellipsis),
+	const maxReasonWidth = 180
+	text := []string{
+		"Reason: " + component.Cut(component.Clean(g.Reason), maxReasonWidth, p.ctx.Theme.Glyphs.Ellipsis),
 		fmt.Sprintf("The messages move from %s to %s. Other groups are not affected.", name, origin),
-		"Fix the cause first, or the messages are dead-lettered again."}
-	return p.ctx.Confirm("retry "+textfmt.Count(g.Count, "dead letter")+" from "+origin, text, name, func() tea.Cmd {
+		"Fix the cause first, or the messages are dead-lettered again.",
+	}
+	title := "retry " + textfmt.Count(g.Count, "dead letter") + " from " + origin
+	return p.ctx.Confirm(title, text, name, func() tea.Cmd {
 		p.showGroups = true
 		p.group = nil
 		p.groups = nil
 		p.countedAt = time.Time{}
 		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-			progress, err := deadletter.Move([]*deadletter.Group{g}, func(refs []string) (adminapi.Progress, error) {
+			moveBatch := func(refs []string) (adminapi.Progress, error) {
 				return q.MoveMessages(ctx, name, adminapi.Move{Refs: refs})
-			}, nil)
+			}
+			progress, err := deadletter.Move([]*deadletter.Group{g}, moveBatch, nil)
 			if err == nil && progress.Kept > 0 {
 				err = fmt.Errorf("%s", formatProgress("retried", progress))
 			}
@@ -275,10 +284,10 @@ func (v view) renderGroups(w, h int) []string {
 		details = append([]string{"", heading}, v.failureLines(g.Letter, g.Cause, w-2)...)
 	}
 
-	available := max(2, (h-2)/2, h-2-len(details))
-	rows := min(len(v.groups)+1, available)
+	maxTableRows := max(2, (h-2)/2, h-2-len(details))
+	rows := min(len(v.groups)+1, maxTableRows)
 	first := component.Scroll(v.groupCursor.At, rows-1, len(v.groups))
-	tb := component.Table{
+	table := component.Table{
 		Cursor: v.groupCursor.At - first,
 		Focus:  true,
 		Columns: []component.Column{
@@ -289,18 +298,19 @@ func (v view) renderGroups(w, h int) []string {
 		},
 	}
 	for _, g := range v.groups[first:min(len(v.groups), first+rows-1)] {
-		tb.Rows = append(tb.Rows, []string{
+		table.Rows = append(table.Rows, []string{
 			component.Grouped(uint64(g.Count)),
-			v.originCell(g.Letter, tb.Columns[1].Width),
+			v.originCell(g.Letter, table.Columns[1].Width),
 			component.Clean(g.Reason),
 			textfmt.Age(v.s.At, g.Last),
 		})
 	}
-	return box.Render(t, append(tb.Render(t, w-2, rows), details...), w, h)
+	return box.Render(t, append(table.Render(t, w-2, rows), details...), w, h)
 }
 
 func (v view) originCell(l deadletter.Letter, w int) string {
-	return component.CutMiddle(cmp.Or(escape.Name(component.Prefix(l.Origin, shownCauseMax)), "-"), w, v.t.Glyphs.Ellipsis)
+	origin := escape.Name(component.Prefix(l.Origin, shownCauseMax))
+	return component.CutMiddle(cmp.Or(origin, "-"), w, v.t.Glyphs.Ellipsis)
 }
 
 func (v view) dateTime(t time.Time) string { return t.In(v.s.At.Location()).Format(time.DateTime) }
@@ -313,14 +323,18 @@ func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []st
 	if l.Kind == deadletter.Poison { // the full reason would repeat the cause
 		l.Reason = "poison ACK"
 	}
-	for _, field := range [][2]string{
+	const labelWidth = 8
+	textWidth := max(8, w-labelWidth)
+	fields := [][2]string{
 		{"origin  ", escape.Name(l.Origin)},
 		{"reason  ", l.Reason},
 		{"cause   ", cause},
-	} {
+	}
+	for _, field := range fields {
 		label := v.t.Paint(style.Dim, field[0])
-		for _, wrapped := range textfmt.Wrap(component.Clean(component.Prefix(field[1], shownCauseMax)), max(8, w-8)) {
-			for _, line := range component.Break(wrapped, max(8, w-8)) {
+		text := component.Clean(component.Prefix(field[1], shownCauseMax))
+		for _, wrapped := range textfmt.Wrap(text, textWidth) {
+			for _, line := range component.Break(wrapped, textWidth) {
 				lines = append(lines, label+line)
 				label = "        "
 			}
@@ -340,10 +354,12 @@ func findDeadLetterQueue(s *data.Snapshot) (name string) {
 			return escape.Name(p.Name)
 		}
 	}
-	var depth uint64
+	var maxDepth uint64
 	for i := range s.Queues {
-		if q := &s.Queues[i]; (name == "" || q.Depth > depth) && q.DeadLetterQueue {
-			name, depth = q.Name, q.Depth
+		q := &s.Queues[i]
+		if q.DeadLetterQueue && (name == "" || q.Depth > maxDepth) {
+			name = q.Name
+			maxDepth = q.Depth
 		}
 	}
 	return name

@@ -370,8 +370,8 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	}
 }
 
-// loadMessages requests the current page of the open queue. If byUser is true, the title shows that a
-// request is pending.
+// loadMessages requests the current page of the open queue and its scheduled messages. If messages wait for
+// a selector, it also requests the consumers. If byUser is true, the title shows that a request is pending.
 func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	p.loading = true
 	p.waiting = byUser
@@ -379,7 +379,12 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 		p.counters = countersOf(q)
 	}
 	wantSelectors := p.counters.waitsForSelector
-	request := adminapi.Browse{Limit: adminapi.BrowseLimit, Body: 8 << 10, After: p.pageStarts[len(p.pageStarts)-1]}
+	const maxBodyBytes = 8 << 10
+	request := adminapi.Browse{
+		Limit: adminapi.BrowseLimit,
+		Body:  maxBodyBytes,
+		After: p.pageStarts[len(p.pageStarts)-1],
+	}
 	if selector, ok := strings.CutPrefix(p.search, "="); ok {
 		request.Selector = selector
 	} else {
@@ -402,7 +407,14 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 		if wantSelectors && err == nil {
 			consumers, err = queues.Connections(ctx, name)
 		}
-		return browseMsg{name, group, result, schedules, adminapi.ConsumerSelectors(consumers), cmp.Or(err, schedulesErr)}
+		return browseMsg{
+			queue:     name,
+			group:     group,
+			result:    result,
+			schedules: schedules,
+			selectors: adminapi.ConsumerSelectors(consumers),
+			err:       cmp.Or(err, schedulesErr),
+		}
 	})
 }
 
@@ -434,6 +446,7 @@ func (p *Page) reloadIfStale() tea.Cmd {
 }
 
 // applyResult shows the result of a browse request and keeps the cursor on the same message.
+// It escapes the IDs and headers of the messages.
 func (p *Page) applyResult(msg browseMsg) {
 	if msg.queue != p.name || msg.group != p.group {
 		return // the user has opened another queue or group

@@ -32,20 +32,22 @@ func (p *Page) openSchedules() tea.Cmd {
 	return d.loadSchedules()
 }
 
+// loadSchedules requests the scheduled messages. If the role may not read bodies, it repeats the request
+// without them.
 func (d *schedulesDialog) loadSchedules() tea.Cmd {
 	d.loading = true
-	l := adminapi.ListSchedules{Queue: d.queue, Limit: adminapi.BrowseLimitMax, Body: 100}
+	request := adminapi.ListSchedules{Queue: d.queue, Limit: adminapi.BrowseLimitMax, Body: 100}
 	if d.bodiesDenied {
-		l.Body = 0
+		request.Body = 0
 	}
 	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
-		result, err := q.Schedules(ctx, l)
-		if l.Body > 0 && errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
-			l.Body = 0
-			result, err = q.Schedules(ctx, l)
+		result, err := q.Schedules(ctx, request)
+		if request.Body > 0 && errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
+			request.Body = 0
+			result, err = q.Schedules(ctx, request)
 		}
 		return func() tea.Cmd {
-			d.bodiesDenied = l.Body == 0 && err == nil
+			d.bodiesDenied = request.Body == 0 && err == nil
 			d.loading = false
 			d.page = result
 			d.err = err
@@ -104,10 +106,10 @@ func (d *schedulesDialog) confirmRemoveAll() tea.Cmd {
 
 // confirmRemove asks before it deletes scheduled messages. On an attached cluster, the user must
 // type the word.
-func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, word, title string, text ...string) tea.Cmd {
+func (d *schedulesDialog) confirmRemove(filter adminapi.ScheduleFilter, word, title string, text ...string) tea.Cmd {
 	return d.owner.ctx.Confirm(title, append(text, "Deletion is permanent."), word, func() tea.Cmd {
 		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-			n, err := q.RemoveSchedules(ctx, which)
+			n, err := q.RemoveSchedules(ctx, filter)
 			return fmt.Sprintf("scheduled messages deleted: %d", n), err
 		})
 	})
@@ -115,7 +117,8 @@ func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, word, tit
 
 // View implements [dialog.Dialog].
 func (d *schedulesDialog) View(a dialog.Area) []string {
-	t, now := a.Theme, d.owner.ctx.Live.At
+	t := a.Theme
+	now := d.owner.ctx.Live.At
 	box := a.Box("scheduled messages", d.owner.ctx.IfWritable("d delete  D delete all  ")+"r refresh  esc close")
 	if d.queue != "" {
 		box.Title += t.Paint(style.Dim, " for ") + component.Cut(d.queue, a.W/2, t.Glyphs.Ellipsis)
@@ -127,7 +130,7 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 	if d.page.Next != "" {
 		box.Right = "first " + box.Right
 	}
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			{Title: "NEXT", Width: 12},
 			{Title: "REPEAT", Width: 22},
@@ -138,20 +141,20 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 		Focus:  true,
 	}
 	for i := range d.page.Schedules {
-		x := &d.page.Schedules[i]
-		body := component.Clean(x.Text)
+		schedule := &d.page.Schedules[i]
+		body := component.Clean(schedule.Text)
 		if d.bodiesDenied {
 			body = "<needs operate role>"
-		} else if x.Body != nil {
-			body = "<binary, " + textfmt.Count(x.BodySize, "byte") + ">"
+		} else if schedule.Body != nil {
+			body = "<binary, " + textfmt.Count(schedule.BodySize, "byte") + ">"
 		}
-		next := component.FormatTime(now, x.Next.Time().In(now.Location()))
-		if x.Waiting != "" {
+		next := component.FormatTime(now, schedule.Next.Time().In(now.Location()))
+		if schedule.Waiting != "" {
 			next = "waiting"
 		}
-		tb.Rows = append(tb.Rows, []string{next, x.Recurrence(), x.Destination, body})
+		table.Rows = append(table.Rows, []string{next, schedule.Recurrence(), schedule.Destination, body})
 	}
-	return a.Render(box, tb.Render(t, a.Inner(), a.LowerRows()-2))
+	return a.Render(box, table.Render(t, a.Inner(), a.LowerRows()-2))
 }
 
 // renderPlaceholder draws a list dialog without rows: a loading notice, an error or a default text.

@@ -89,7 +89,8 @@ func (d *transactionsDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd 
 	return nil
 }
 
-func (d *transactionsDialog) confirmResolve(x adminapi.Transaction, commit bool) tea.Cmd {
+// confirmResolve asks before it commits a prepared transaction, or rolls it back if commit is false.
+func (d *transactionsDialog) confirmResolve(tx adminapi.Transaction, commit bool) tea.Cmd {
 	verb := "roll back"
 	done := "rolled back"
 	effect := "This discards %s and redelivers %s."
@@ -99,12 +100,12 @@ func (d *transactionsDialog) confirmResolve(x adminapi.Transaction, commit bool)
 		effect = "This delivers %s and removes %s."
 	}
 	text := []string{
-		fmt.Sprintf(effect, textfmt.Count(x.Sends, "sent message"), textfmt.Count(x.Acks, "acknowledged message")),
+		fmt.Sprintf(effect, textfmt.Count(tx.Sends, "sent message"), textfmt.Count(tx.Acks, "acknowledged message")),
 		"The decision is permanent. It must match the decision of the transaction manager.",
 	}
-	return d.owner.ctx.Confirm(verb+" transaction "+x.ID, text, x.ID, func() tea.Cmd {
+	return d.owner.ctx.Confirm(verb+" transaction "+tx.ID, text, tx.ID, func() tea.Cmd {
 		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-			return "transaction " + done, q.ResolveTransaction(ctx, x.ID, commit)
+			return "transaction " + done, q.ResolveTransaction(ctx, tx.ID, commit)
 		})
 	})
 }
@@ -116,7 +117,7 @@ func (d *transactionsDialog) View(a dialog.Area) []string {
 	if d.err != nil || len(d.list) == 0 {
 		return renderPlaceholder(a, box, d.loading, d.err, "no prepared transactions")
 	}
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			{Title: "ID"},
 			{Title: "AGE", Width: 8, Right: true},
@@ -127,16 +128,16 @@ func (d *transactionsDialog) View(a dialog.Area) []string {
 		Cursor: d.cursor.At,
 		Focus:  true,
 	}
-	idWidth := tb.Widths(a.Inner())[0]
-	for _, x := range d.list {
-		age := max(0, ctx.Live.At.Sub(x.Prepared.Time()))
-		tb.Rows = append(tb.Rows, []string{
-			component.CutMiddle(x.ID, idWidth, t.Glyphs.Ellipsis),
+	idWidth := table.Widths(a.Inner())[0]
+	for _, tx := range d.list {
+		age := max(0, ctx.Live.At.Sub(tx.Prepared.Time()))
+		table.Rows = append(table.Rows, []string{
+			component.CutMiddle(tx.ID, idWidth, t.Glyphs.Ellipsis),
 			textfmt.Duration(age),
-			strconv.Itoa(x.Sends),
-			strconv.Itoa(x.Acks),
-			x.Login,
+			strconv.Itoa(tx.Sends),
+			strconv.Itoa(tx.Acks),
+			tx.Login,
 		})
 	}
-	return a.Render(box, tb.Render(t, a.Inner(), a.LowerRows()-2))
+	return a.Render(box, table.Render(t, a.Inner(), a.LowerRows()-2))
 }

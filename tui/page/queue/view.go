@@ -32,28 +32,32 @@ var formatNames = [numFormats]string{"auto", "text", "hex"}
 
 var listOptions = queuelist.Options{Title: "queues", Focus: true}
 
+// render draws the list of queues, or the statistics of the open queue above its messages or dead-letter
+// groups.
 func (p *Page) render(f page.Frame) []string {
 	t := f.Theme
 	if p.name == "" {
 		return p.list.Render(f, f.W, f.H, listOptions)
 	}
 	v := view{Page: p, Frame: f, t: t, s: f.Snap}
-	head := v.renderStats(f.W, f.H)
-	rest := f.H - len(head)
-	if rest < 4 {
-		return head
+	stats := v.renderStats(f.W, f.H)
+	rowsLeft := f.H - len(stats)
+	if rowsLeft < 4 {
+		return stats
 	}
 	if p.showGroups {
-		return append(head, v.renderGroups(f.W, rest)...)
+		return append(stats, v.renderGroups(f.W, rowsLeft)...)
 	}
 	if f.W >= 110 && !p.hasDeadLetters() { // reasons need the full width
-		right := f.W * 2 / 5
-		left := f.W - right
-		panes := component.JoinHorizontal([]int{left, right}, v.renderMessageList(left, rest), v.renderMessage(right, rest))
-		return append(head, panes...)
+		messageWidth := f.W * 2 / 5
+		listWidth := f.W - messageWidth
+		list := v.renderMessageList(listWidth, rowsLeft)
+		message := v.renderMessage(messageWidth, rowsLeft)
+		panes := component.JoinHorizontal([]int{listWidth, messageWidth}, list, message)
+		return append(stats, panes...)
 	}
-	list := max(4, rest/2)
-	return slices.Concat(head, v.renderMessageList(f.W, list), v.renderMessage(f.W, rest-list))
+	listHeight := max(4, rowsLeft/2)
+	return slices.Concat(stats, v.renderMessageList(f.W, listHeight), v.renderMessage(f.W, rowsLeft-listHeight))
 }
 
 type view struct {
@@ -80,7 +84,8 @@ func (v view) renderStats(w, h int) []string {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, min(5, h))
 	}
 
-	trendWidth := min(30, max(0, w-70))
+	const maxTrendWidth, figuresWidth = 30, 70
+	trendWidth := min(maxTrendWidth, max(0, w-figuresWidth))
 	backlog := fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s",
 		component.Grouped(q.Depth),
 		v.t.Paint(style.Dim, component.Spark(v.t, q.Trend, trendWidth)),
@@ -137,8 +142,8 @@ func (v view) scheduledText() string {
 		count += " or more"
 	}
 	next := v.schedules.Schedules[0].Next.Time().In(v.s.At.Location())
-	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s",
-		count, component.FormatTime(v.s.At, next))) + v.t.Paint(style.Dim, "  T list")
+	text := fmt.Sprintf("   scheduled %s, next %s", count, component.FormatTime(v.s.At, next))
+	return v.t.Paint(style.Accent, text) + v.t.Paint(style.Dim, "  T list")
 }
 
 // renderMessageList draws the pane with the current page of messages.
@@ -156,8 +161,8 @@ func (v view) renderMessageList(w, h int) []string {
 	if len(v.result.Messages) == 0 && !v.waiting {
 		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  "+v.noMessagesText())}, w, h)
 	}
-	tb := v.messageTable(w)
-	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	table := v.messageTable(w)
+	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
 }
 
 // messageListTitle names the active filters and the page.
@@ -190,7 +195,7 @@ func (v view) noMessagesText() string {
 // messageTable returns the table of the current page for a pane of w cells. For dead letters, the origin
 // and the reason replace the size and the state.
 func (v view) messageTable(w int) component.Table {
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			{Title: "SEQUENCE", Width: 10, Right: true},
 			{Title: "SENT", Width: 12},
@@ -201,14 +206,14 @@ func (v view) messageTable(w int) component.Table {
 	deadLetters := v.hasDeadLetters()
 	originWidth := max(12, w/8)
 	if deadLetters {
-		tb.Columns = append(tb.Columns,
+		table.Columns = append(table.Columns,
 			component.Column{Title: "ORIGIN", Width: originWidth},
 			component.Column{Title: "REASON"})
 		if w >= 110 {
-			tb.Columns = append(tb.Columns, component.Column{Title: "BODY", Width: w / 4})
+			table.Columns = append(table.Columns, component.Column{Title: "BODY", Width: w / 4})
 		}
 	} else {
-		tb.Columns = append(tb.Columns,
+		table.Columns = append(table.Columns,
 			component.Column{Title: "BYTES", Width: 5, Right: true},
 			component.Column{Title: "STATE", Width: 13},
 			component.Column{Title: "BODY"})
@@ -224,13 +229,13 @@ func (v view) messageTable(w int) component.Table {
 		if deadLetters {
 			origin := v.originCell(v.letters[i], originWidth)
 			reason := component.Clean(v.letters[i].Reason)
-			tb.Rows = append(tb.Rows, []string{sequence, sent, origin, reason, previewBody(m)})
+			table.Rows = append(table.Rows, []string{sequence, sent, origin, reason, previewBody(m)})
 		} else {
 			size := component.Short(float64(m.BodySize))
-			tb.Rows = append(tb.Rows, []string{sequence, sent, size, deliveryState(m), previewBody(m)})
+			table.Rows = append(table.Rows, []string{sequence, sent, size, deliveryState(m), previewBody(m)})
 		}
 	}
-	return tb
+	return table
 }
 
 // deliveryState returns the text of a message's STATE column.
@@ -255,6 +260,8 @@ func previewBody(m *adminapi.Message) string {
 	return component.Clean(component.Prefix(m.Text, previewBytes))
 }
 
+// renderMessage draws the selected message: the cause of a dead letter, the replication state, the
+// properties, the headers and the body.
 func (v view) renderMessage(w, h int) []string {
 	box := component.Box{
 		Title:  v.t.Paint(style.Strong, "message"),
@@ -289,14 +296,14 @@ func (v view) renderMessage(w, h int) []string {
 	}
 	lines = append(lines, facts)
 
-	for _, hd := range m.Headers {
-		if letter.Kind != deadletter.Unknown && slices.Contains(failureHeaders, hd.Name) {
+	for _, header := range m.Headers {
+		if letter.Kind != deadletter.Unknown && slices.Contains(failureHeaders, header.Name) {
 			continue // failureLines shows these headers
 		}
-		if t, ok := hd.Time(); ok {
-			hd.Value = v.dateTime(t) + v.t.Paint(style.Dim, " ("+hd.Value+")")
+		if t, ok := header.Time(); ok {
+			header.Value = v.dateTime(t) + v.t.Paint(style.Dim, " ("+header.Value+")")
 		}
-		lines = append(lines, v.t.Paint(style.Dim, hd.Name+": ")+hd.Value)
+		lines = append(lines, v.t.Paint(style.Dim, header.Name+": ")+header.Value)
 	}
 
 	lines = append(lines, "")
@@ -313,7 +320,7 @@ func (v view) replicationLines(m adminapi.Message) []string {
 	if l := v.s.LeaderNode(); l != nil && l.Status.Positions.Commit > m.Position {
 		position += v.t.Paint(style.Good, " committed")
 	}
-	out := v.t.Paint(style.Dim, "stored on   ")
+	storedOn := v.t.Paint(style.Dim, "stored on   ")
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
 		flushed := n.Status.Positions.Flush
@@ -322,27 +329,27 @@ func (v view) replicationLines(m adminapi.Message) []string {
 		}
 		switch {
 		case n.SeenAt.IsZero():
-			out += " " + v.t.Paint(style.Warn, v.t.Glyphs.Unknown+n.ID)
+			storedOn += " " + v.t.Paint(style.Warn, v.t.Glyphs.Unknown+n.ID)
 		case flushed > m.Position:
-			out += " " + v.t.Paint(style.Good, v.t.Glyphs.OK+n.ID)
+			storedOn += " " + v.t.Paint(style.Good, v.t.Glyphs.OK+n.ID)
 		case n.State == data.StateInSync || n.State == data.StateLeader: // the message is on its way
-			out += " " + v.t.Paint(style.Dim, v.t.Glyphs.Pending+n.ID)
+			storedOn += " " + v.t.Paint(style.Dim, v.t.Glyphs.Pending+n.ID)
 		default:
-			out += " " + v.t.Paint(style.Bad, v.t.Glyphs.Down+n.ID)
+			storedOn += " " + v.t.Paint(style.Bad, v.t.Glyphs.Down+n.ID)
 		}
 	}
-	return []string{position, out}
+	return []string{position, storedOn}
 }
 
 // formatBody returns the body to display and its format. It resolves formatAuto to text or
 // hexadecimal, and indents JSON.
-func formatBody(m adminapi.Message, form int) ([]byte, int) {
+func formatBody(m adminapi.Message, format int) ([]byte, int) {
 	raw := m.Body
 	if m.Text != "" {
 		raw = []byte(m.Text)
 	}
-	if form != formatAuto {
-		return raw, form
+	if format != formatAuto {
+		return raw, format
 	}
 	if nestingDepth(raw) <= maxIndentDepth && json.Valid(raw) {
 		var indented bytes.Buffer
@@ -367,7 +374,7 @@ func nestingDepth(text []byte) (deepest int) {
 		c := text[i]
 		switch {
 		case c == '\\':
-			i++
+			i++ // skip the escaped character
 		case c == '"':
 			inString = !inString
 		case !inString && (c == '[' || c == '{'):
@@ -382,9 +389,9 @@ func nestingDepth(text []byte) (deepest int) {
 
 // bodyLines returns the message body in the selected format, wrapped to w cells.
 func (v view) bodyLines(m adminapi.Message, w int) []string {
-	raw, form := formatBody(m, v.format)
+	raw, format := formatBody(m, v.format)
 	var out []string
-	if form == formatHex {
+	if format == formatHex {
 		for _, l := range strings.Split(strings.TrimRight(hex.Dump(raw), "\n"), "\n") {
 			out = append(out, component.Clean(l))
 		}

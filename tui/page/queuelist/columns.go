@@ -193,6 +193,8 @@ func hasProblem(q *data.QueueRow) bool {
 	return status != problem.StatusOK && (status != problem.StatusNoConsumers || q.Symptom != "")
 }
 
+// statusRank returns the sort key of a queue's status. A more urgent status has a higher key, and a healthy
+// queue has 0.
 func statusRank(q *data.QueueRow) float64 {
 	if !hasProblem(q) {
 		return 0
@@ -215,6 +217,7 @@ func paintTrend(t style.Theme, q *data.QueueRow, w int) string {
 	return t.Paint(style.Dim, component.Spark(t, q.Trend, w))
 }
 
+// formatDepth formats a depth exactly up to 9 999 999, and abbreviates a greater one.
 func formatDepth(n uint64) string {
 	s := component.Grouped(n)
 	if len(s) > len("9 999 999") {

@@ -36,21 +36,21 @@ type List struct {
 	only     bool   // no row is selected while that queue is missing
 
 	rows struct { // cached result of filtering and sorting
-		of            *data.QueueRow
-		all           int
+		firstQueue    *data.QueueRow // identifies the queue list of a snapshot
+		queueCount    int
 		order         *column
 		reversed      bool
 		filter        string
 		shown         []row
 		longestStatus int
-		longest       int // length of the longest queue name in bytes
+		longestName   int // length of the longest queue name in bytes
 	}
 }
 
 // row is the sort key of a queue and its index in Snapshot.Queues.
 type row struct {
-	key float64
-	at  int32
+	key   float64
+	index int32
 }
 
 // New returns a list that has the queues with problems first, and is otherwise sorted by name.
@@ -144,31 +144,32 @@ func (l *List) Link(ctx *page.Context) page.Link {
 	}
 }
 
-func (l *List) selectRow(s *data.Snapshot, at int) {
-	if at >= 0 && at < len(l.rows.shown) {
-		l.cursor.At = at
-		l.Select(l.queueAt(s, at))
+func (l *List) selectRow(s *data.Snapshot, rowIndex int) {
+	if rowIndex >= 0 && rowIndex < len(l.rows.shown) {
+		l.cursor.At = rowIndex
+		l.Select(l.queueAt(s, rowIndex))
 	}
 }
 
-func (l *List) queueAt(s *data.Snapshot, at int) string {
-	return s.Queues[l.rows.shown[at].at].Name
+func (l *List) queueAt(s *data.Snapshot, rowIndex int) string {
+	return s.Queues[l.rows.shown[rowIndex].index].Name
 }
 
 // cursorRow returns the current row of the selected queue, or [page.NoRow].
+// If the queue has moved, it also updates l.cursor.
 func (l *List) cursorRow(s *data.Snapshot) int {
-	at := max(0, min(l.cursor.At, len(l.rows.shown)-1))
+	fallback := max(0, min(l.cursor.At, len(l.rows.shown)-1))
 	if l.only {
-		at = page.NoRow
+		fallback = page.NoRow
 	}
 	if l.queue == "" {
-		return at
+		return fallback
 	}
-	if i := slices.IndexFunc(l.rows.shown, func(r row) bool { return s.Queues[r.at].Name == l.queue }); i >= 0 {
+	if i := slices.IndexFunc(l.rows.shown, func(r row) bool { return s.Queues[r.index].Name == l.queue }); i >= 0 {
 		l.cursor.At = i
 		return i
 	}
-	return at
+	return fallback
 }
 
 // refreshRows filters and sorts the queues of s, unless the cached rows are still valid.
@@ -179,9 +180,9 @@ func (l *List) refreshRows(s *data.Snapshot) {
 	}
 	cache := &l.rows
 	filter := l.Filter()
-	sameCount := cache.all == len(s.Queues)
+	sameCount := cache.queueCount == len(s.Queues)
 	sameOrder := cache.order == l.order && cache.reversed == l.reversed
-	sameQueues := sameCount && cache.of == first
+	sameQueues := sameCount && cache.firstQueue == first
 	if sameQueues && sameOrder && cache.filter == filter {
 		return
 	}
@@ -191,30 +192,30 @@ func (l *List) refreshRows(s *data.Snapshot) {
 		previous = cache.shown
 	}
 
-	cache.of = first
-	cache.all = len(s.Queues)
+	cache.firstQueue = first
+	cache.queueCount = len(s.Queues)
 	cache.order = l.order
 	cache.reversed = l.reversed
 	cache.filter = filter
 	cache.shown = make([]row, 0, len(s.Queues))
-	cache.longest = 0
+	cache.longestName = 0
 	cache.longestStatus = 0
 	for i := range s.Queues {
-		at := i
+		index := i
 		if previous != nil {
-			at = int(previous[i].at)
+			index = int(previous[i].index)
 		}
-		q := &s.Queues[at]
+		q := &s.Queues[index]
 		label := q.Label()
 		if !l.filter.Match(label) {
 			continue
 		}
-		cache.longest = max(cache.longest, len(label))
+		cache.longestName = max(cache.longestName, len(label))
 		cache.longestStatus = max(cache.longestStatus, len(problem.QueueStatus(q.Queue)))
-		cache.shown = append(cache.shown, row{key: l.sortKey(q, at), at: int32(at)})
+		cache.shown = append(cache.shown, row{key: l.sortKey(q, index), index: int32(index)})
 	}
 	slices.SortFunc(cache.shown, func(a, b row) int {
-		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.at, b.at))
+		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.index, b.index))
 	})
 }
 

@@ -38,14 +38,14 @@ func (l *List) visibleColumns(w int) []*column {
 		}
 		return c.priority
 	}
-	wanted := slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return c == nameColumn })
-	slices.SortFunc(wanted, func(a, b *column) int { return cmp.Compare(priority(a), priority(b)) })
+	byPriority := slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return c == nameColumn })
+	slices.SortFunc(byPriority, func(a, b *column) int { return cmp.Compare(priority(a), priority(b)) })
 	if l.brief && w <= briefWidth {
-		wanted = wanted[:briefColumns]
+		byPriority = byPriority[:briefColumns]
 	}
 	shown := []*column{nameColumn}
-	widths := []int{max(minNameWidth, min(l.rows.longest, w*2/5))}
-	for _, c := range wanted {
+	widths := []int{max(minNameWidth, min(l.rows.longestName, w*2/5))}
+	for _, c := range byPriority {
 		wider := append(widths, l.columnWidth(c))
 		if component.ColumnsWidth(wider...) <= w {
 			widths = wider
@@ -58,15 +58,15 @@ func (l *List) visibleColumns(w int) []*column {
 // newTable returns an empty table that is w cells wide, and its columns.
 func (l *List) newTable(t style.Theme, w int) (component.Table, []*column) {
 	shown := l.visibleColumns(w)
-	var tb component.Table
+	var table component.Table
 	for _, c := range shown {
 		title := c.title
 		if c == l.order {
 			title += l.sortGlyph(t)
 		}
-		tb.Columns = append(tb.Columns, component.Column{Title: title, Width: l.columnWidth(c), Right: !c.left})
+		table.Columns = append(table.Columns, component.Column{Title: title, Width: l.columnWidth(c), Right: !c.left})
 	}
-	return tb, shown
+	return table, shown
 }
 
 // sortGlyph returns the symbol of the sort direction. By default, only names are in ascending order.
@@ -105,23 +105,23 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 		box.Right = right
 	}
 
-	tb, columns := l.newTable(t, box.Inner(w))
+	table, columns := l.newTable(t, box.Inner(w))
 	visible := max(0, h-3)
-	from := component.Scroll(cursor, visible, count)
-	tb.Cursor = cursor - from
-	tb.Focus = opts.Focus
-	tb.Dim = s.QueuesStale
-	widths := tb.Widths(box.Inner(w))
-	for _, r := range l.rows.shown[from:min(count, from+visible)] {
-		tb.Rows = append(tb.Rows, l.rowCells(t, s, &s.Queues[r.at], columns, widths))
+	firstRow := component.Scroll(cursor, visible, count)
+	table.Cursor = cursor - firstRow
+	table.Focus = opts.Focus
+	table.Dim = s.QueuesStale
+	widths := table.Widths(box.Inner(w))
+	for _, r := range l.rows.shown[firstRow:min(count, firstRow+visible)] {
+		table.Rows = append(table.Rows, l.rowCells(t, s, &s.Queues[r.index], columns, widths))
 	}
 
-	lines := tb.Render(t, box.Inner(w), h-2)
+	lines := table.Render(t, box.Inner(w), h-2)
 	if count == 0 {
 		lines = append(lines, t.Paint(style.Dim, "  "+l.emptyText(s)))
 	} else if cursor != page.NoRow && opts.Focus {
 		selected := l.rows.shown[cursor]
-		box.Footer = footerText(t, &s.Queues[selected.at])
+		box.Footer = footerText(t, &s.Queues[selected.index])
 	}
 	return box.Render(t, lines, w, h)
 }
@@ -179,33 +179,34 @@ func (l *List) emptyText(s *data.Snapshot) string {
 // the queue, and clicking a header sorts by that column. The layout arguments must match those
 // passed to [List.Render].
 func (l *List) Click(x, y int, f page.Frame, w, h int) bool {
+	const headingY, firstRowY = 1, 2
 	l.refreshRows(f.Snap)
-	if y == 1 {
+	if y == headingY {
 		l.clickHeading(x, f.Theme, w)
 		return false
 	}
-	if y < 2 || y >= h-1 {
+	if y < firstRowY || y >= h-1 {
 		return false
 	}
 	first := component.Scroll(l.cursorRow(f.Snap), h-3, len(l.rows.shown))
-	at := first + y - 2
-	l.selectRow(f.Snap, at)
-	return at < len(l.rows.shown)
+	clickedRow := first + y - firstRowY
+	l.selectRow(f.Snap, clickedRow)
+	return clickedRow < len(l.rows.shown)
 }
 
 // clickHeading sorts by the column at cell x of a box of w cells, or reverses the order of that column.
 func (l *List) clickHeading(x int, t style.Theme, w int) {
 	inner := component.Box{}.Inner(w)
 	border := (w - inner) / 2
-	tb, shown := l.newTable(t, inner)
-	at := tb.ColumnAt(inner, x-border)
-	if at < 0 || shown[at].word == "" {
+	table, shown := l.newTable(t, inner)
+	clicked := table.ColumnAt(inner, x-border)
+	if clicked < 0 || shown[clicked].word == "" {
 		return
 	}
-	if shown[at] == l.order {
+	if shown[clicked] == l.order {
 		l.reversed = !l.reversed
 		return
 	}
-	l.order = shown[at]
+	l.order = shown[clicked]
 	l.reversed = false
 }

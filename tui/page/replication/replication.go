@@ -44,6 +44,8 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	const pageRows = 5
+	const firstRowY = 2 // the nodes start below the border and the column titles
 	switch msg := msg.(type) {
 	case page.OpenMsg:
 		if msg.Item != "" {
@@ -56,9 +58,9 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		case page.Right, page.NextPane:
 			msg = page.Down
 		}
-		p.cursor.Move(msg, len(p.ctx.Snap.Nodes), 5)
+		p.cursor.Move(msg, len(p.ctx.Snap.Nodes), pageRows)
 	case page.ClickMsg:
-		if row := msg.Y - 2; row >= 0 && row < len(p.ctx.Snap.Nodes) {
+		if row := msg.Y - firstRowY; row >= 0 && row < len(p.ctx.Snap.Nodes) {
 			p.cursor.At = row
 		}
 	}

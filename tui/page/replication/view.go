@@ -19,18 +19,18 @@ import (
 
 func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
-	table := min(len(f.Snap.Nodes)+3, max(4, f.H/2))
+	tableHeight := min(len(f.Snap.Nodes)+3, max(4, f.H/2))
 	if f.Small() {
-		return append(v.renderPositions(f.W, table), v.renderLagCharts(f.W, max(0, f.H-table))...)
+		return append(v.renderPositions(f.W, tableHeight), v.renderLagCharts(f.W, max(0, f.H-tableHeight))...)
 	}
-	out := v.renderPositions(f.W, table)
-	rest := f.H - table
-	facts := min(9, rest/2)
-	out = append(out, v.renderLagCharts(f.W, rest-facts)...)
-	half := f.W / 2
-	left := v.renderQuorum(half, facts)
-	right := v.renderThroughput(f.W-half, facts)
-	return append(out, component.JoinHorizontal([]int{half, f.W - half}, left, right)...)
+	out := v.renderPositions(f.W, tableHeight)
+	rowsLeft := f.H - tableHeight
+	factsHeight := min(9, rowsLeft/2)
+	out = append(out, v.renderLagCharts(f.W, rowsLeft-factsHeight)...)
+	leftWidth := f.W / 2
+	left := v.renderQuorum(leftWidth, factsHeight)
+	right := v.renderThroughput(f.W-leftWidth, factsHeight)
+	return append(out, component.JoinHorizontal([]int{leftWidth, f.W - leftWidth}, left, right)...)
 }
 
 type view struct {
@@ -43,7 +43,7 @@ type view struct {
 func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
 func (v view) renderPositions(w, h int) []string {
-	tb := component.Table{
+	table := component.Table{
 		Columns: []component.Column{
 			page.NodeColumn(v.s),
 			{Title: "STATE"},
@@ -59,9 +59,9 @@ func (v view) renderPositions(w, h int) []string {
 		Focus:  true,
 	}
 	for i := range v.s.Nodes {
-		tb.Rows = append(tb.Rows, narrowRow(v.nodeRow(&v.s.Nodes[i]), w))
+		table.Rows = append(table.Rows, narrowRow(v.nodeRow(&v.s.Nodes[i]), w))
 	}
-	tb.Columns = narrowRow(tb.Columns, w)
+	table.Columns = narrowRow(table.Columns, w)
 	title := v.paintTitle("log positions") + v.t.Paint(style.Dim, "  bytes")
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
@@ -75,7 +75,7 @@ func (v view) renderPositions(w, h int) []string {
 		Focus:  true,
 		Footer: v.consistencyText(),
 	}
-	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
 }
 
 // narrowRow drops the less important columns on terminals narrower than 120 cells.
@@ -83,7 +83,8 @@ func narrowRow[T any](cells []T, w int) []T {
 	if w >= 120 {
 		return cells
 	}
-	return slices.Concat(cells[:4], cells[6:8])
+	const commitColumn, lagColumn, messagesColumn = 4, 6, 8
+	return slices.Concat(cells[:commitColumn], cells[lagColumn:messagesColumn])
 }
 
 // nodeRow returns the cells of a node: its name, its state, four positions and three lag figures.
@@ -107,12 +108,12 @@ func (v view) nodeRow(n *data.Node) []string {
 	if f := n.Follower; f != nil && f.Connected && f.Flushed > 0 {
 		received, flushed = f.Received, f.Flushed
 	}
-	mark := ""
+	staleMark := ""
 	if n.Fresh != data.Fresh {
-		mark = "?"
+		staleMark = "?"
 	}
 	for _, p := range []uint64{received, flushed, pos.Commit, pos.Applied} {
-		cells = append(cells, component.Grouped(p)+mark)
+		cells = append(cells, component.Grouped(p)+staleMark)
 	}
 	return append(cells, v.lagCells(n)...)
 }
@@ -157,29 +158,30 @@ func (v view) renderLagCharts(w, h int) []string {
 			followers = append(followers, n)
 		}
 	}
-	shared := 0.0
+	sharedPeak := 0.0
 	for _, n := range followers {
-		shared = max(shared, component.Peak(n.Lag))
+		sharedPeak = max(sharedPeak, component.Peak(n.Lag))
 	}
-	text := "  last 2 minutes, shared scale: " + component.Bytes(max(shared, page.LagFloor))
+	text := "  last 2 minutes, shared scale: " + component.Bytes(max(sharedPeak, page.LagFloor))
 	if v.separateScales {
-		text, shared = "  last 2 minutes, separate scales", 0
+		text = "  last 2 minutes, separate scales"
+		sharedPeak = 0
 	}
 	title := v.paintTitle("replication lag") + v.t.Paint(style.Dim, text)
 	if len(followers) == 0 || h < 4 {
 		return component.Box{Title: title, Pad: true}.Render(v.t, []string{v.t.Paint(style.Dim, "no followers")}, w, h)
 	}
-	foot := ""
+	footer := ""
 	if i := slices.IndexFunc(v.s.Links, func(l data.Link) bool { return l.CatchUp }); i >= 0 {
 		l := v.s.Links[i]
 		const format = "the demo limits %s to %s/s; :%s turns this off"
-		foot = v.t.Paint(style.Accent, fmt.Sprintf(format, l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
+		footer = v.t.Paint(style.Accent, fmt.Sprintf(format, l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
 	}
 	var lines []string
 	for i, rows := range component.Split(h-2, len(followers)) {
-		lines = append(lines, v.renderLagChart(followers[i], w-4, rows, shared)...)
+		lines = append(lines, v.renderLagChart(followers[i], w-4, rows, sharedPeak)...)
 	}
-	return component.Box{Title: title, Footer: foot, Pad: true}.Render(v.t, lines, w, h)
+	return component.Box{Title: title, Footer: footer, Pad: true}.Render(v.t, lines, w, h)
 }
 
 // renderLagChart draws one follower's lag. The shared argument is the minimum y-axis range in
@@ -201,7 +203,8 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	}
 
 	minRange := max(shared, page.LagFloor)
-	chartWidth := max(1, w-8-20)
+	const labelWidth, figureWidth = 8, 20 // cells to the left and to the right of the chart
+	chartWidth := max(1, w-labelWidth-figureWidth)
 	if h == 1 {
 		chart := strings.Join(component.Chart(v.t, n.Lag, chartWidth, 1, minRange), "")
 		figure := cmp.Or(page.TimeLeft(n), current) // the table shows the lag
@@ -225,7 +228,7 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 		}
 		out = append(out, component.Pad(label, 7)+v.t.Paint(lagRole, component.Pad(row, chartWidth))+" "+figure)
 	}
-	return append(out, "       "+v.catchUpLine(n, max(0, w-8)))
+	return append(out, "       "+v.catchUpLine(n, max(0, w-labelWidth)))
 }
 
 // catchUpLine returns a progress bar with rate and remaining time, or the link status if the
@@ -235,21 +238,21 @@ func (v view) catchUpLine(n *data.Node, w int) string {
 	if f == nil || f.CatchUp == nil {
 		return v.t.Paint(style.Dim, component.Cut(v.linkText(n), w, v.t.Glyphs.Ellipsis))
 	}
-	c := f.CatchUp
-	copied := float64(c.Done - min(c.Done, c.From))
-	total := float64(c.To - min(c.To, c.From))
+	catchUp := f.CatchUp
+	copied := float64(catchUp.Done - min(catchUp.Done, catchUp.From))
+	total := float64(catchUp.To - min(catchUp.To, catchUp.From))
 	share := 1.0
 	if total > 0 {
 		share = copied / total
 	}
 
 	text := fmt.Sprintf(" %3.0f%%  %s of %s at %s/s",
-		100*share, component.Bytes(copied), component.Bytes(total), component.Bytes(c.Rate))
+		100*share, component.Bytes(copied), component.Bytes(total), component.Bytes(catchUp.Rate))
 	switch {
-	case c.Stalled:
+	case catchUp.Stalled:
 		text += ", cannot catch up"
-	case c.ETASecs > 0:
-		text += ", about " + textfmt.Seconds(c.ETASecs) + " left"
+	case catchUp.ETASecs > 0:
+		text += ", about " + textfmt.Seconds(catchUp.ETASecs) + " left"
 	}
 	barWidth := min(30, w-component.Width(text))
 	return component.Bar(v.t, style.Accent, share, max(0, barWidth)) + text
@@ -279,16 +282,18 @@ func (v view) linkText(n *data.Node) string {
 func (v view) renderQuorum(w, h int) []string {
 	q := v.s.Quorum
 	var lines []string
-	if l := v.s.LeaderNode(); l != nil {
-		lines = append(lines, fmt.Sprintf("%s: %d of %d nodes required", l.Status.Sync, q.Size, q.Replicas))
-		c := l.Status.Counters
-		if c.CommitP99 > 0 {
-			lines = append(lines, fmt.Sprintf("commit p50 %.0f ms  p99 %.0f ms", math.Ceil(c.CommitP50), math.Ceil(c.CommitP99)))
+	if leader := v.s.LeaderNode(); leader != nil {
+		lines = append(lines, fmt.Sprintf("%s: %d of %d nodes required", leader.Status.Sync, q.Size, q.Replicas))
+		counters := leader.Status.Counters
+		if counters.CommitP99 > 0 {
+			p50 := math.Ceil(counters.CommitP50)
+			p99 := math.Ceil(counters.CommitP99)
+			lines = append(lines, fmt.Sprintf("commit p50 %.0f ms  p99 %.0f ms", p50, p99))
 		}
-		if c.NoQuorumMS > 0 {
-			lines = append(lines, v.t.Paint(style.Bad, "no quorum for "+textfmt.Seconds(float64(c.NoQuorumMS)/1000)))
+		if counters.NoQuorumMS > 0 {
+			lines = append(lines, v.t.Paint(style.Bad, "no quorum for "+textfmt.Seconds(float64(counters.NoQuorumMS)/1000)))
 		}
-		lines = append(lines, v.followerLines(l)...)
+		lines = append(lines, v.followerLines(leader)...)
 	} else {
 		lines = append(lines, v.t.Paint(style.Bad, "no commits without a leader"))
 	}
@@ -342,9 +347,9 @@ func (v view) renderThroughput(w, h int) []string {
 	add := func(label, value string) {
 		lines = append(lines, v.t.Paint(style.Dim, component.Pad(label, 14))+value)
 	}
-	rate := func(now float64, history []float64) string {
+	rate := func(current float64, history []float64) string {
 		chart := component.Spark(v.t, history, max(0, w-26))
-		return component.Pad(component.Short(now)+"/s", 8) + v.t.Paint(style.Dim, chart)
+		return component.Pad(component.Short(current)+"/s", 8) + v.t.Paint(style.Dim, chart)
 	}
 	positions := leader.Status.Positions
 	logSize := positions.Append - min(positions.Append, positions.Start)

@@ -97,7 +97,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.err = msg.err
 		if msg.err == nil {
 			m.all = msg.list
-			m.steadyList()
+			m.smoothRates()
 			m.updateRows()
 		}
 	}
@@ -138,6 +138,7 @@ func (m *model) loadTopics() tea.Cmd {
 	return m.ctx.Async(data.ListTimeout, func(ctx context.Context) tea.Msg {
 		list, err := queues.Topics(ctx)
 		slices.SortStableFunc(list, func(x, y adminapi.Topic) int {
+			// Compare only whether a topic has dropped messages, and not how many.
 			return cmp.Compare(min(y.Dropped, 1), min(x.Dropped, 1))
 		})
 		return listMsg{list, err}
@@ -147,15 +148,15 @@ func (m *model) loadTopics() tea.Cmd {
 // steadyRates holds the rates of a topic.
 type steadyRates struct{ in, out data.Steady }
 
-// steadyList removes the jitter from the rates in m.all.
-func (m *model) steadyList() {
+// smoothRates removes the jitter from the rates in m.all.
+func (m *model) smoothRates() {
 	next := make(map[string]steadyRates, len(m.all))
 	for i := range m.all {
-		x := &m.all[i]
-		r := m.rates[x.Name]
-		x.InRate = r.in.Rate(m.ctx.Live.At, x.InRate)
-		x.OutRate = r.out.Rate(m.ctx.Live.At, x.OutRate)
-		next[x.Name] = r
+		topic := &m.all[i]
+		rates := m.rates[topic.Name]
+		topic.InRate = rates.in.Rate(m.ctx.Live.At, topic.InRate)
+		topic.OutRate = rates.out.Rate(m.ctx.Live.At, topic.OutRate)
+		next[topic.Name] = rates
 	}
 	m.rates = next
 }
@@ -172,7 +173,7 @@ func (m *model) updateRows() {
 	}
 	i := slices.IndexFunc(m.rows, func(t adminapi.Topic) bool { return t.Name == name })
 	if i >= 0 || m.linked {
-		m.cursor.At = i
+		m.cursor.At = i // -1 is page.NoRow
 		return
 	}
 	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))

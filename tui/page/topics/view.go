@@ -67,60 +67,66 @@ func (m *model) placeholder() string {
 func (m *model) renderTable(w, h int) []string {
 	t := m.ctx.Theme
 	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
-	number := func(title string) component.Column {
+	numberColumn := func(title string) component.Column {
 		return component.Column{Title: title, Width: max(5, len(title)), Right: true}
 	}
-	tb := component.Table{
+	table := component.Table{
 		Cursor: m.cursor.At - first,
 		Focus:  true,
 		Dim:    m.err != nil || m.reload.Overdue(m.ctx.Live.At),
 		Columns: []component.Column{
 			{Title: "TOPIC"},
-			number("SUBS"),
-			number("DURABLE"),
-			number("IN/s"),
-			number("OUT/s"),
-			number("DROPPED"),
-			number("PUBLISHED"),
-			number("DELIVERED"),
+			numberColumn("SUBS"),
+			numberColumn("DURABLE"),
+			numberColumn("IN/s"),
+			numberColumn("OUT/s"),
+			numberColumn("DROPPED"),
+			numberColumn("PUBLISHED"),
+			numberColumn("DELIVERED"),
 		},
 	}
-	nameWidth := tb.Widths(w)[0]
-	for _, x := range m.rows[first:max(first, min(len(m.rows), first+h-1))] {
+	nameWidth := table.Widths(w)[0]
+	const nameColumn, inRateColumn, droppedColumn = 0, 3, 5
+	end := max(first, min(len(m.rows), first+h-1))
+	for _, topic := range m.rows[first:end] {
 		row := []string{
-			component.CutMiddle(escape.Name(x.Name), nameWidth, t.Glyphs.Ellipsis),
-			fmt.Sprint(x.Subscribers),
-			fmt.Sprint(x.Durable),
+			component.CutMiddle(escape.Name(topic.Name), nameWidth, t.Glyphs.Ellipsis),
+			fmt.Sprint(topic.Subscribers),
+			fmt.Sprint(topic.Durable),
 			"-",
 			"-",
 			"-",
 			"-",
 			"-",
 		}
-		if !x.Wildcard { // messages are counted under their own topics
-			for i, n := range []float64{x.InRate, x.OutRate, float64(x.Dropped), float64(x.Published), float64(x.Delivered)} {
-				row[3+i] = component.Short(n)
+		if !topic.Wildcard { // messages are counted under their own topics
+			figures := []float64{topic.InRate, topic.OutRate, float64(topic.Dropped), float64(topic.Published), float64(topic.Delivered)}
+			for i, n := range figures {
+				row[inRateColumn+i] = component.Short(n)
 			}
 		}
-		if x.Symptom != "" {
-			row[0] = t.Paint(style.Warn, component.CutMiddle("! "+escape.Name(x.Name), nameWidth, t.Glyphs.Ellipsis))
+		if topic.Symptom != "" {
+			row[nameColumn] = t.Paint(style.Warn, component.CutMiddle("! "+escape.Name(topic.Name), nameWidth, t.Glyphs.Ellipsis))
 		}
-		if m.isDropping(x) {
-			row[0], row[5] = t.Paint(style.Warn, row[0]), t.Paint(style.Warn, row[5])
+		if m.isDropping(topic) {
+			row[nameColumn] = t.Paint(style.Warn, row[nameColumn])
+			row[droppedColumn] = t.Paint(style.Warn, row[droppedColumn])
 		}
-		tb.Rows = append(tb.Rows, row)
+		table.Rows = append(table.Rows, row)
 	}
-	return tb.Render(t, w, h)
+	return table.Render(t, w, h)
 }
 
-func (m *model) isDropping(x adminapi.Topic) bool {
-	return x.LastDrop != nil && m.ctx.Live.At.Sub(x.LastDrop.At) < recentDrop
+// isDropping reports whether the topic has dropped a message within recentDrop.
+func (m *model) isDropping(topic adminapi.Topic) bool {
+	return topic.LastDrop != nil && m.ctx.Live.At.Sub(topic.LastDrop.At) < recentDrop
 }
 
 // renderDetails draws the last drop and the subscriptions of the selected topic. The subscriptions
 // with the most dropped messages and the largest backlog come first.
 func (m *model) renderDetails(w, h int) []string {
-	t, topic := m.ctx.Theme, m.selectedTopic()
+	t := m.ctx.Theme
+	topic := m.selectedTopic()
 	if m.cursor.At == page.NoRow {
 		box := component.Box{Title: t.Paint(style.Strong, "subscriptions")}
 		return box.Render(t, []string{t.Paint(style.Dim, "  no topic is selected")}, w, h)
@@ -145,14 +151,14 @@ func (m *model) renderDetails(w, h int) []string {
 		return box.Render(t, lines, w, h)
 	}
 	box.Right = component.Grouped(uint64(len(list)))
-	tb := subscriptionTable(list[:min(len(list), h)], w)
-	lines = append(lines, tb.Render(t, w-2, h-2-len(lines))...)
+	table := subscriptionTable(list[:min(len(list), h)], w)
+	lines = append(lines, table.Render(t, w-2, h-2-len(lines))...)
 	return box.Render(t, lines, w, h)
 }
 
 // subscriptionTable returns the table of subscriptions for a pane of w cells.
 func subscriptionTable(list []subscription, w int) component.Table {
-	tb := component.Table{
+	table := component.Table{
 		Cursor: -1,
 		Columns: []component.Column{
 			{Title: "CLIENT", Width: max(12, w/4)},
@@ -174,7 +180,7 @@ func subscriptionTable(list []subscription, w int) component.Table {
 		if s.Selector != "" {
 			text += " where " + s.Selector
 		}
-		tb.Rows = append(tb.Rows, []string{
+		table.Rows = append(table.Rows, []string{
 			component.Clean(cmp.Or(s.Client, "-")),
 			state,
 			component.Short(float64(s.Backlog)),
@@ -182,7 +188,7 @@ func subscriptionTable(list []subscription, w int) component.Table {
 			component.Clean(component.Prefix(text, 4*w)),
 		})
 	}
-	return tb
+	return table
 }
 
 // subscription pairs a topic subscription with its topic name or wildcard.
