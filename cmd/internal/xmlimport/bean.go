@@ -54,6 +54,7 @@ func (n *node) assignRoles() {
 	}
 }
 
+// findRole derives the role of n from its kind and position. The role of its parent must be set.
 func (n *node) findRole() role {
 	switch n.kind {
 	case Attribute:
@@ -180,6 +181,7 @@ const noSuchBean = "The value does not name a bean of the imported files. Define
 
 // beans returns the beans that a property contains or refers to. The property then needs no
 // status of its own.
+// If the property has a value but no beans, it is reported as unsupported.
 func (n *node) beans() (list []*node) {
 	if n == nil {
 		return nil
@@ -204,13 +206,14 @@ func (n *node) beans() (list []*node) {
 // collection with the collection's beans. expanded holds the collections that were already replaced.
 func (n *node) appendBeans(list []*node, expanded map[*node]bool) []*node {
 	n.markUsed() // the value may be a reference
-	switch t := n.target; {
-	case t == nil || expanded[t]:
-	case t.isCollection():
-		expanded[t], t.container = true, true
-		list = t.appendBeans(list, expanded)
+	switch target := n.target; {
+	case target == nil || expanded[target]:
+	case target.isCollection():
+		expanded[target] = true
+		target.container = true
+		list = target.appendBeans(list, expanded)
 	default:
-		list = append(list, t)
+		list = append(list, target)
 	}
 	for _, child := range n.children {
 		switch child.role {
@@ -344,5 +347,7 @@ func (n *node) intOr(otherwise int64) int64 {
 // that is too large for a Duration becomes the longest whole number of hours.
 func (n *node) millisOr(otherwise time.Duration) time.Duration {
 	const longest = math.MaxInt64 / time.Hour * time.Hour
-	return time.Duration(min(max(n.intOr(otherwise.Milliseconds()), 0), longest.Milliseconds())) * time.Millisecond
+	millis := n.intOr(otherwise.Milliseconds())
+	millis = min(max(millis, 0), longest.Milliseconds())
+	return time.Duration(millis) * time.Millisecond
 }

@@ -28,7 +28,8 @@ func (c *converter) convertBroker() {
 	c.convertUsage()
 	c.convertDeclared()
 	routes := c.convertRoutes()
-	c.reportIneffectiveRoutes(routes, c.convertPolicies())
+	rules := c.convertPolicies()
+	c.reportIneffectiveRoutes(routes, rules)
 }
 
 // invalidInName matches the characters that ActiveMQ replaces in a broker's name.

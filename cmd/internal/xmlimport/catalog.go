@@ -56,11 +56,13 @@ func unsupported(names, explanation string) Entry {
 // containers describes properties that only hold beans.
 func containers(names string) Entry { return Entry{Names: strings.Fields(names)} }
 
+// unless returns a copy of e with the values, in lower case, for which the property is not needed.
 func (e Entry) unless(values ...string) Entry {
 	e.Harmless = values
 	return e
 }
 
+// with returns a copy of e with the entries for the properties of the bean.
 func (e Entry) with(properties ...Entry) Entry {
 	e.Properties = properties
 	return e
@@ -130,6 +132,8 @@ type catalogWalk struct {
 	covered []*node        // targets of the references in covered nodes
 }
 
+// visit applies the catalog to n and its descendants, except for pending beans. isCovered is true if the
+// status of an ancestor, or of a node that refers to n, already applies to n.
 func (w *catalogWalk) visit(n *node, isCovered bool) {
 	if w.pending[n] {
 		return
@@ -150,6 +154,7 @@ func (w *catalogWalk) visit(n *node, isCovered bool) {
 	}
 }
 
+// visitPending visits b if it is pending. b is then no longer pending.
 func (w *catalogWalk) visitPending(b *node, isCovered bool) {
 	if w.pending[b] {
 		delete(w.pending, b)
@@ -159,29 +164,29 @@ func (w *catalogWalk) visitPending(b *node, isCovered bool) {
 
 // applyCatalog sets the status of a node that no converter has handled.
 func (n *node) applyCatalog() {
-	e := n.catalogEntry()
+	entry := n.catalogEntry()
 	isDestination := n.beanType() == "queue" || n.beanType() == "topic"
 	switch {
-	case e == nil && n.kind == Text:
+	case entry == nil && n.kind == Text:
 		n.unsupported("Text is not expected here. Remove it, or make it a comment.")
-	case e == nil && n.role == roleBean && n.attribute("class") != nil:
+	case entry == nil && n.role == roleBean && n.attribute("class") != nil:
 		n.unsupported(noJavaClasses)
-	case e == nil:
+	case entry == nil:
 		n.unsupported("The importer does not know this %s. Check its spelling, and whether clients depend on it.", n.kind)
-	case e.Status == Converted && n.parent.isBeanList() && isDestination:
+	case entry.Status == Converted && n.parent.isBeanList() && isDestination:
 		n.notNeeded("Names a destination for other beans. The broker does not declare it.")
-	case e.Status == Converted:
+	case entry.Status == Converted:
 		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
-	case e.Status == "":
+	case entry.Status == "":
 		n.beans() // reports a value that is not a bean
-	case n.hasValue(e.Harmless...):
+	case n.hasValue(entry.Harmless...):
 		n.valueNode().markUsed()
 		n.notNeeded("With this value, ActiveMQ behaves like Baton.")
 	default:
-		if e.Status == Unsupported && e.Harmless != nil {
+		if entry.Status == Unsupported && entry.Harmless != nil {
 			n.valueNode().markUsed() // the exit code depends on the value
 		}
-		coversAll := e.Status == Unsupported || len(e.Properties) == 0
-		n.setStatus(e.Status, coversAll, "%s", e.Explanation)
+		coversAll := entry.Status == Unsupported || len(entry.Properties) == 0
+		n.setStatus(entry.Status, coversAll, "%s", entry.Explanation)
 	}
 }

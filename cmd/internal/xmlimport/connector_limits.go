@@ -13,26 +13,26 @@ import (
 const unlimitedConnections = 10_000
 
 // convertConnectionLimit sets max-connections, which applies to all ports together.
-func (c *converter) convertConnectionLimit(list []connector) {
+func (c *converter) convertConnectionLimit(connectors []connector) {
 	var sum int64
 	var options []*node
-	for _, t := range list {
-		var p *node
+	for _, t := range connectors {
+		var option *node
 		if !t.isWebSocket() {
-			p = t.exactOption("maximumConnections")
+			option = t.exactOption("maximumConnections")
 		}
-		n := p.intOr(0)
-		if n <= 0 || n >= math.MaxInt32 {
-			n = unlimitedConnections
+		limit := option.intOr(0)
+		if limit <= 0 || limit >= math.MaxInt32 {
+			limit = unlimitedConnections
 		}
-		sum = min(sum+n, math.MaxInt32)
-		options = append(options, p)
+		sum = min(sum+limit, math.MaxInt32)
+		options = append(options, option)
 	}
-	for i, p := range options {
-		if p != nil && p.isUsable() {
-			c.setKey(p, "max-connections", sum)
-			if len(list) > 1 {
-				p.convert(
+	for i, option := range options {
+		if option != nil && option.isUsable() {
+			c.setKey(option, "max-connections", sum)
+			if len(connectors) > 1 {
+				option.convert(
 					"max-connections: %d, which all ports share. "+
 						"It is the sum for all connectors, in which one without a limit counts as %d.",
 					sum,
@@ -40,7 +40,7 @@ func (c *converter) convertConnectionLimit(list []connector) {
 				)
 			}
 		}
-		list[i].ignoreOptions("maximumConnections")
+		connectors[i].ignoreOptions("maximumConnections")
 	}
 }
 
@@ -48,14 +48,14 @@ func (c *converter) convertConnectionLimit(list []connector) {
 // of one port. Each may be nil.
 func (t connector) sizeOptions(port string) (frame, body *node) {
 	find := func(name string) *node {
-		p := t.exactOption("wireFormat." + name)
+		option := t.exactOption("wireFormat." + name)
 		if t.transport() == "auto" {
-			p = cmp.Or(t.exactOption("wireFormat."+wireFormats[port]+"."+name), p)
+			option = cmp.Or(t.exactOption("wireFormat."+wireFormats[port]+"."+name), option)
 		}
 		if port == portStomp {
-			p = cmp.Or(t.exactOption("transport."+name), p)
+			option = cmp.Or(t.exactOption("transport."+name), option)
 		}
-		return p
+		return option
 	}
 	switch {
 	case t.isWebSocket() && t.option("websocket.maxTextMessageSize", "websocket.maxBinaryMessageSize") != nil:
@@ -69,10 +69,10 @@ func (t connector) sizeOptions(port string) (frame, body *node) {
 }
 
 // convertFrameLimit sets max-body, which applies to all ports.
-func (c *converter) convertFrameLimit(list []connector) {
+func (c *converter) convertFrameLimit(connectors []connector) {
 	var largest int64
 	sizes := map[*node]int64{} // limit of the protocol to which each option applies
-	for _, t := range list {
+	for _, t := range connectors {
 		for _, port := range t.ports {
 			frame, body := t.sizeOptions(port)
 			size := positiveOr(frame, math.MaxInt64)
@@ -80,8 +80,8 @@ func (c *converter) convertFrameLimit(list []connector) {
 				size = min(size, positiveOr(body, broker.BodyMax)) // ActiveMQ's default is also 100 MiB
 			}
 			if size > broker.BodyMax {
-				p := cmp.Or(body, frame)
-				p.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.",
+				option := cmp.Or(body, frame)
+				option.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.",
 					bytesize.Format(broker.BodyMax))
 			}
 			size = min(size, broker.BodyMax)
@@ -90,24 +90,24 @@ func (c *converter) convertFrameLimit(list []connector) {
 			sizes[body] = size
 		}
 	}
-	for p, size := range sizes {
-		if p == nil || !p.isUsable() {
+	for option, size := range sizes {
+		if option == nil || !option.isUsable() {
 			continue
 		}
 		switch {
 		case size < largest:
-			p.differs(
+			option.differs(
 				"Baton has one size limit for all ports, so it accepts larger messages than this connector. " +
 					"Set max-body to lower the limit.",
 			)
 		case largest < broker.BodyMax:
-			c.setKey(p, "max-body", bytesize.Format(largest))
+			c.setKey(option, "max-body", bytesize.Format(largest))
 		default: // an explicit max-body of this size would prevent the start of a node with little memory
-			p.convert("With like: activemq, max-body defaults to %s, or less on a node with little memory.",
+			option.convert("With like: activemq, max-body defaults to %s, or less on a node with little memory.",
 				bytesize.Format(broker.BodyMax))
 		}
 	}
-	for _, t := range list {
+	for _, t := range connectors {
 		t.ignoreOptions("maxFrameSize", "maxDataLength")
 	}
 }
@@ -121,26 +121,26 @@ func positiveOr(p *node, otherwise int64) int64 {
 }
 
 // convertConsumerLimit sets max-subscriptions, which applies to all ports.
-func (c *converter) convertConsumerLimit(list []connector) {
+func (c *converter) convertConsumerLimit(connectors []connector) {
 	const name = "maximumConsumersAllowedPerConnection"
 	var largest int64
-	for _, t := range list {
+	for _, t := range connectors {
 		largest = max(largest, t.bean.property(name).intOr(math.MaxInt32))
 	}
-	for _, t := range list {
-		switch p := t.bean.property(name); {
-		case p.intOr(math.MaxInt32) >= math.MaxInt32:
-			p.notNeeded("This value means no limit.")
+	for _, t := range connectors {
+		switch property := t.bean.property(name); {
+		case property.intOr(math.MaxInt32) >= math.MaxInt32:
+			property.notNeeded("This value means no limit.")
 		case largest < 1 || largest >= math.MaxInt32:
-			p.unsupported(
+			property.unsupported(
 				"max-subscriptions applies to all ports, and another connector has no limit. "+
 					"Set it in %s if all clients can observe it.",
 				ConfigName,
 			)
-		case p.intOr(0) < largest:
-			p.differs("max-subscriptions applies to all ports, so the clients of this connector may have %d consumers.", largest)
+		case property.intOr(0) < largest:
+			property.differs("max-subscriptions applies to all ports, so the clients of this connector may have %d consumers.", largest)
 		default:
-			c.setKey(p, "max-subscriptions", largest)
+			c.setKey(property, "max-subscriptions", largest)
 		}
 	}
 }

@@ -220,6 +220,7 @@ type connector struct {
 	ports     []string // Baton's ports for the protocols of the connector; the first one keeps the number
 }
 
+// transport returns the URI scheme without "+nio" and "+ssl".
 func (t connector) transport() string {
 	return strings.TrimSuffix(strings.TrimSuffix(t.scheme, "+ssl"), "+nio")
 }
@@ -272,15 +273,17 @@ func (t connector) ignoreOptions(names ...string) {
 func (c *converter) convertConnectors() {
 	c.connectors = c.parseConnectors()
 	list := slices.Clone(c.connectors)
-	used := map[int]bool{defaultPorts["repl"]: true, defaultPorts["admin"]: true}
-	var plain []string
+	usedPorts := map[int]bool{defaultPorts["repl"]: true, defaultPorts["admin"]: true}
+	var plainPorts []string
 	for _, port := range []string{portOpenwire, portStomp} {
-		if c.convertPort(port, slices.DeleteFunc(slices.Clone(list), func(t connector) bool { return !t.serves(port) }), used) {
-			plain = append(plain, port)
+		serving := slices.DeleteFunc(slices.Clone(list), func(t connector) bool { return !t.serves(port) })
+		needsPlaintext := c.convertPort(port, serving, usedPorts)
+		if needsPlaintext {
+			plainPorts = append(plainPorts, port)
 		}
 	}
-	if plain != nil {
-		c.output.config.set("plain", plain)
+	if plainPorts != nil {
+		c.output.config.set("plain", plainPorts)
 	}
 	list = slices.DeleteFunc(list, func(t connector) bool { return t.bean.status == Unsupported })
 	if len(list) == 0 {
@@ -360,6 +363,7 @@ func (c *converter) splitURI(uri *node) (address string, ok bool) {
 		}
 		c.placeholders.expandNode(n)
 	}
+	// The options now have their own errors. The rest of the address matters only if the scheme is supported.
 	if e := uri.valueNode().expansion; e != nil {
 		scheme, _, _ := strings.Cut(address, ":")
 		_, e.err = c.placeholders.expand(scheme)
@@ -370,13 +374,16 @@ func (c *converter) splitURI(uri *node) (address string, ok bool) {
 	return address, true
 }
 
+// findScheme returns the catalog entry of a URI scheme. The result is never nil: the last entry matches
+// every name without a slash, and PathEscape replaces the slashes.
 func findScheme(scheme string) *Entry {
 	return findEntry(connectorSchemes, url.PathEscape(strings.ToLower(scheme)))
 }
 
 // parseConnector parses the URI of a connector.
+// If Baton cannot replace the connector, it reports the bean as unsupported and returns false.
 func (c *converter) parseConnector(bean, uri *node) (t connector, ok bool) {
-	address, ok := c.splitURI(uri)
+	address, hasURI := c.splitURI(uri)
 	scheme, _, _ := strings.Cut(address, ":")
 	t = connector{bean: bean, uri: uri, scheme: strings.ToLower(scheme)}
 	entry := findScheme(scheme)
@@ -387,7 +394,7 @@ func (c *converter) parseConnector(bean, uri *node) (t connector, ok bool) {
 	}
 	validHost := net.ParseIP(t.host) != nil || resolver.CheckHost(t.host) == nil
 	switch {
-	case !ok:
+	case !hasURI:
 		bean.unsupported("The connector has no usable uri. Set listen-openwire or listen-stomp in %s.", ConfigName)
 	case entry.Status == Unsupported:
 		bean.unsupported("%s", entry.Explanation)
@@ -407,20 +414,21 @@ func (c *converter) parseConnector(bean, uri *node) (t connector, ok bool) {
 }
 
 // listPorts returns Baton's ports for the protocols that a connector accepts.
+// It also sets the status of the option auto.protocols.
 func (t connector) listPorts() (ports []string) {
 	if t.transport() != "auto" {
 		return []string{transports[t.transport()]}
 	}
-	p := t.exactOption("auto.protocols")
-	protocols := strings.Split(cmp.Or(p.textOr(""), "default,stomp"), ",")
+	option := t.exactOption("auto.protocols")
+	protocols := strings.Split(cmp.Or(option.textOr(""), "default,stomp"), ",")
 	for _, port := range []string{portOpenwire, portStomp} {
 		if slices.Contains(protocols, wireFormats[port]) {
 			ports = append(ports, port)
 		}
 	}
-	p.accept()
+	option.accept()
 	if len(ports) < len(protocols) {
-		p.unsupported("Baton supports only OpenWire and STOMP. Move the other clients to one of these protocols.")
+		option.unsupported("Baton supports only OpenWire and STOMP. Move the other clients to one of these protocols.")
 	}
 	return ports
 }
@@ -433,17 +441,18 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 		return false
 	}
 	// Keep the port of the connector that is likely to have the most clients.
+	// Each drawback is one bit of the rank, and the first drawback is the most significant bit.
 	rank := func(t connector) (n int) {
-		for _, worse := range []bool{t.isLocal(), t.ports[0] != port, t.isWebSocket(), t.isSecure()} {
+		for _, hasDrawback := range []bool{t.isLocal(), t.ports[0] != port, t.isWebSocket(), t.isSecure()} {
 			n *= 2
-			if worse {
+			if hasDrawback {
 				n++
 			}
 		}
 		return n
 	}
-	first := slices.MinFunc(list, func(a, b connector) int { return rank(a) - rank(b) })
-	number := first.number
+	preferred := slices.MinFunc(list, func(a, b connector) int { return rank(a) - rank(b) })
+	number := preferred.number
 	takesStompPort := port == portOpenwire && number == defaultPorts[portStomp]
 	if number == 0 || used[number] || takesStompPort {
 		number = defaultPorts[port]
@@ -452,15 +461,15 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 		}
 	}
 	used[number] = true
-	address := net.JoinHostPort(first.host, strconv.Itoa(number))
+	address := net.JoinHostPort(preferred.host, strconv.Itoa(number))
 	c.output.config.set("listen-"+port, address)
-	if first.isLocal() {
+	if preferred.isLocal() {
 		c.warn(
-			first.bean,
+			preferred.bean,
 			"This connector accepts only local clients. baton cluster init opens the port on the address of each node, because clients must reach every node.",
 		)
 	}
-	plain = slices.ContainsFunc(list, func(t connector) bool { return !t.isSecure() && t.isLocal() == first.isLocal() })
+	plain = slices.ContainsFunc(list, func(t connector) bool { return !t.isSecure() && t.isLocal() == preferred.isLocal() })
 	for _, t := range list {
 		c.reportConnector(t, port, address, number, plain)
 	}

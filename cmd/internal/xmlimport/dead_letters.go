@@ -13,60 +13,67 @@ func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.K
 	if len(list) == 0 {
 		return nil
 	}
-	b, queue := list[0], ""
-	switch b.beanType() {
+	strategy := list[0]
+	var queue string
+	switch strategy.beanType() {
 	case "discarding":
-		b.convert("dead-letter.discard: true")
+		strategy.convert("dead-letter.discard: true")
 		return mapping{{"discard", true}}
 	case "individualDeadLetterStrategy":
-		queue = c.parseIndividualQueue(b, kind)
+		queue = c.parseIndividualQueue(strategy, kind)
 	case "sharedDeadLetterStrategy":
-		queue = parseSharedQueue(b.property("deadLetterQueue"))
+		queue = parseSharedQueue(strategy.property("deadLetterQueue"))
 	default:
 		return nil
 	}
 	if queue != sharedDeadLetterQueue {
 		section.set("queue", queue)
 		if err := checkRule(kind, mapping{{"dead-letter", section}}); err != nil {
-			b.unsupported("Dead letters go to %s, because Baton rejects this queue: %v.", sharedDeadLetterQueue, err)
+			strategy.unsupported("Dead letters go to %s, because Baton rejects this queue: %v.", sharedDeadLetterQueue, err)
 			return nil
 		}
 	}
-	if explanation := "dead-letter.queue: " + queue; b.status == Converted && b.explanation != explanation {
-		b.convert("%s for topics; %s", explanation, b.explanation)
+	explanation := "dead-letter.queue: " + queue
+	// An entry that matches queues and topics converts the same strategy twice.
+	if strategy.status == Converted && strategy.explanation != explanation {
+		strategy.convert("%s for topics; %s", explanation, strategy.explanation)
 	} else {
-		b.convert("%s", explanation)
+		strategy.convert("%s", explanation)
 	}
-	expired := b.property("processExpired")
-	nonPersistent := b.property("processNonPersistent")
-	expiration := b.property("expiration")
+	expired := strategy.property("processExpired")
+	nonPersistent := strategy.property("processNonPersistent")
+	expiration := strategy.property("expiration")
 	setRuleKey(expired, &section, "dead-letter.", "expired", expired.boolOr(true))
 	setRuleKey(nonPersistent, &section, "dead-letter.", "non-persistent", nonPersistent.boolOr(false))
-	if d := expiration.millisOr(0); d > 0 {
-		setRuleKey(expiration, &section, "dead-letter.", "expiry", formatDuration(d))
+	if expiry := expiration.millisOr(0); expiry > 0 {
+		setRuleKey(expiration, &section, "dead-letter.", "expiry", formatDuration(expiry))
 	}
 	ignore("Dead letters do not expire, which is Baton's default.", expiration)
 	return section
 }
 
 // parseIndividualQueue returns the template for the names of individual dead-letter queues.
-func (c *converter) parseIndividualQueue(b *node, kind destination.Kind) string {
-	queue := []*node{b.property("queuePrefix"), b.property("queueSuffix"), b.property("useQueueForQueueMessages")}
-	topic := []*node{
-		b.property("topicPrefix"),
-		b.property("topicSuffix"),
-		b.property("useQueueForTopicMessages"),
-		b.property("destinationPerDurableSubscriber"),
+func (c *converter) parseIndividualQueue(strategy *node, kind destination.Kind) string {
+	queueProperties := []*node{
+		strategy.property("queuePrefix"),
+		strategy.property("queueSuffix"),
+		strategy.property("useQueueForQueueMessages"),
 	}
-	own := queue
-	other := topic
+	topicProperties := []*node{
+		strategy.property("topicPrefix"),
+		strategy.property("topicSuffix"),
+		strategy.property("useQueueForTopicMessages"),
+		strategy.property("destinationPerDurableSubscriber"),
+	}
+	own := queueProperties
+	other := topicProperties
 	defaultPrefix := "ActiveMQ.DLQ.Queue."
 	source := "{name}"
 	if kind == destination.Topic {
-		own = topic
-		other = queue
+		own = topicProperties
+		other = queueProperties
 		defaultPrefix = "ActiveMQ.DLQ.Topic."
-		if b.property("destinationPerDurableSubscriber").boolOr(false) {
+		if strategy.property("destinationPerDurableSubscriber").boolOr(false) {
 			source += ".{subscription}"
 		}
 	}

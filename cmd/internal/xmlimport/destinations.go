@@ -28,6 +28,7 @@ func parseDestinations(text string, kind destination.Kind) (list []destination.D
 			d.Kind = destinationKinds[prefix]
 			d.Name = strings.TrimSpace(rest)
 		}
+		// Reduce repeated wildcards at the end, as in a.>.>, to one.
 		for strings.HasSuffix("."+d.Name, ".>.>") {
 			d.Name = strings.TrimSuffix(d.Name, ".>")
 		}
@@ -48,6 +49,7 @@ func parseDestinations(text string, kind destination.Kind) (list []destination.D
 // destinations returns the destinations that a property names. It returns nil for a missing
 // property, and for an invalid one, which it reports as unsupported.
 func (n *node) destinations(kind destination.Kind) []destination.Destination {
+	// The property contains or refers to beans instead of a name. Only the first bean counts.
 	if n != nil && (n.valueNode() == nil || n.target != nil) {
 		for _, b := range n.beans() {
 			return b.destinationsOfBean()
@@ -125,7 +127,8 @@ func (c *converter) convertDeclared() {
 			if d.Pattern {
 				b.unsupported("Baton cannot declare the wildcard name %s. Declare each destination by its full name.", d)
 			} else if !seen[d] {
-				seen[d], names = true, append(names, d.String())
+				seen[d] = true
+				names = append(names, d.String())
 			}
 		}
 		if list != nil {

@@ -27,23 +27,26 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 	if len(definitions) > entitiesMax {
 		return nil, errExpansion
 	}
-	entities, size := map[string]string{}, 0
+	entities := map[string]string{}
+	expandedSize := 0
 	for _, m := range definitions {
-		name, complete := m[1], true
-		value := nestedEntity.ReplaceAllStringFunc(m[2]+m[3], func(reference string) string {
+		name, doubleQuoted, singleQuoted := m[1], m[2], m[3]
+		complete := true // all references in the value were replaced
+		value := nestedEntity.ReplaceAllStringFunc(doubleQuoted+singleQuoted, func(reference string) string {
 			text, ok := entities[reference[1:len(reference)-1]]
 			if !ok {
 				text = html.UnescapeString(reference)
 			}
-			size += len(text)
-			if size > expansionMax || text == reference {
+			expandedSize += len(text)
+			if expandedSize > expansionMax || text == reference {
 				complete = false
 				return ""
 			}
 			return text
 		})
-		size += len(value) * strings.Count(document, "&"+name+";")
-		if size > expansionMax {
+		uses := strings.Count(document, "&"+name+";")
+		expandedSize += len(value) * uses
+		if expandedSize > expansionMax {
 			return nil, errExpansion
 		}
 		if _, defined := entities[name]; complete && !defined {

@@ -140,7 +140,8 @@ func (c *converter) selectBroker() error {
 // warn adds a warning about a node to the report, in addition to its status. It does nothing for a
 // nil node. A warning does not affect the exit code.
 func (c *converter) warn(n *node, format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); n != nil && !slices.Contains(c.warnings[n], text) {
+	text := fmt.Sprintf(format, args...)
+	if n != nil && !slices.Contains(c.warnings[n], text) {
 		c.warnings[n] = append(c.warnings[n], text)
 	}
 }

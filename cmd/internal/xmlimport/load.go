@@ -36,6 +36,7 @@ func describeReadError(path string, err error) error {
 	return fmt.Errorf("cannot read %s: %w", path, err)
 }
 
+// addDocument parses an XML file, adds its top-level beans, and loads the files that they name.
 func (c *converter) addDocument(path string, data []byte) error {
 	document, err := parseXML(path, data)
 	if err != nil {
@@ -70,35 +71,39 @@ func (c *converter) addBeans(parent *node) (err error) {
 	return nil
 }
 
-// loadImport handles an <import> element.
-func (c *converter) loadImport(b *node) error {
-	resource := b.property("resource").valueNode()
+// loadImport adds the document that an <import> element names, and sets the status of the element. An
+// unreadable file is reported in that status and is not an error.
+func (c *converter) loadImport(element *node) error {
+	resource := element.property("resource").valueNode()
 	location, _ := c.placeholders.expand(strings.TrimSpace(resource.peekText())) // checkPlaceholders reports an error
 	isWebServer := webServerFile.MatchString(location)
 	if !isWebServer {
 		resource.markUsed()
 	}
-	switch path, data, err := c.readResource(location, b.file); {
+	path, data, err := c.readResource(location, element.file)
+	switch {
 	case err != nil && isWebServer:
-		b.differs("%s The file was not read. If it configures more than the web server, copy it next to activemq.xml and import again.",
-			noWebServer)
+		element.differs(
+			"%s The file was not read. If it configures more than the web server, copy it next to activemq.xml and import again.",
+			noWebServer,
+		)
 	case err != nil:
-		b.unsupported(
+		element.unsupported(
 			"The file was not imported: %v. "+
 				"Copy it next to activemq.xml, or remove this element if the file does not configure the broker.",
 			err,
 		)
 	case slices.ContainsFunc(c.documents, func(d *node) bool { return filepath.Clean(d.file) == path }):
-		b.notNeeded("The file is already imported.")
+		element.notNeeded("The file is already imported.")
 	case len(c.documents) == documentsMax:
-		b.unsupported("At most %d files are imported. Merge some of them.", documentsMax)
+		element.unsupported("At most %d files are imported. Merge some of them.", documentsMax)
 	default:
-		b.property("resource").accept()
-		b.convert("The settings of %s were imported too.", path)
+		element.property("resource").accept()
+		element.convert("The settings of %s were imported too.", path)
 		if isWebServer {
-			b.differs(noWebServer)
+			element.differs(noWebServer)
 		}
-		c.imports[path] = b
+		c.imports[path] = element
 		return c.addDocument(path, data)
 	}
 	return nil
@@ -136,9 +141,10 @@ func (c *converter) readResource(location, from string) (path string, data []byt
 func (c *converter) resolveReferences() {
 	byID := map[string]*node{}
 	for _, b := range c.beans {
-		byID[b.attribute("name").peekText()], byID[b.attribute("id").peekText()] = b, b
+		byID[b.attribute("name").peekText()] = b
+		byID[b.attribute("id").peekText()] = b
 	}
-	delete(byID, "")
+	delete(byID, "") // the key of a missing name or ID
 	for _, document := range c.documents {
 		for n := range document.all() {
 			n.target = byID[n.reference()]

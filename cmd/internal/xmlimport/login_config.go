@@ -28,15 +28,16 @@ type loginScanner struct {
 // advance consumes the next token, and skips the spaces and comments after it.
 func (s *loginScanner) advance() {
 	for {
-		at := loginToken.FindStringIndex(s.text[len(s.next):])
-		if at == nil {
+		match := loginToken.FindStringIndex(s.text[len(s.next):])
+		if match == nil {
 			s.next, s.text = "", ""
 			return
 		}
-		start := len(s.next) + at[0]
+		start := len(s.next) + match[0]
 		s.line += strings.Count(s.text[:start], "\n")
 		s.text = s.text[start:]
-		s.next = s.text[:at[1]-at[0]]
+		length := match[1] - match[0]
+		s.next = s.text[:length]
 		if !strings.HasPrefix(s.next, "//") && !strings.HasPrefix(s.next, "/*") {
 			return
 		}
@@ -101,20 +102,24 @@ func parseLoginConfig(path string, data []byte) (*node, error) {
 		n.name = s.readWord(expected)
 		return n
 	}
-	for s.advance(); s.next != "" && s.err == nil; s.expect(";") {
+	s.advance()
+	for s.next != "" && s.err == nil {
 		domain := addSetting(document, "the name of a login configuration")
-		for s.expect("{"); s.err == nil && !s.accept("}"); {
+		s.expect("{")
+		for s.err == nil && !s.accept("}") {
 			module := addSetting(domain, `a login module or "}"`)
 			module.value = strings.ToLower(s.next)
 			if !slices.Contains(controlFlags, module.value) {
 				s.fail("required, requisite, sufficient or optional")
 			}
-			for s.advance(); s.err == nil && !s.accept(";"); {
+			s.advance()
+			for s.err == nil && !s.accept(";") {
 				option := addSetting(module, `an option or ";"`)
 				s.expect("=")
 				option.value = s.readWord("a value; put it in double quotes")
 			}
 		}
+		s.expect(";")
 	}
 	return document, s.err
 }

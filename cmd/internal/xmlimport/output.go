@@ -48,7 +48,9 @@ func (o *output) encode(report Report) ([]File, error) {
 	if err := encoder.Encode(o.config); err != nil {
 		return nil, fmt.Errorf("cannot encode %s: %w", ConfigName, err)
 	}
-	return slices.Concat([]File{{ConfigName, config.Bytes()}}, o.files, []File{{ReportName, []byte(report.String())}}), nil
+	configFile := File{ConfigName, config.Bytes()}
+	reportFile := File{ReportName, []byte(report.String())}
+	return slices.Concat([]File{configFile}, o.files, []File{reportFile}), nil
 }
 
 // mapping is a YAML mapping that keeps the order of its keys.
@@ -87,8 +89,8 @@ func checkSection(section mapping, parse func(text []byte) error) error {
 		cycle.OmitLines = true
 		return cycle
 	}
-	if at, ok := errors.AsType[strictyaml.LineError](err); ok {
-		return at.Err
+	if lineErr, ok := errors.AsType[strictyaml.LineError](err); ok {
+		return lineErr.Err
 	}
 	return err
 }

@@ -59,7 +59,8 @@ func mapSource(m map[string]string) propertySource {
 
 // definePlaceholders adds the definitions that do not come from activemq.xml.
 func (c *converter) definePlaceholders() error {
-	p, values := &c.placeholders, map[string]string{}
+	p := &c.placeholders
+	values := map[string]string{}
 	for _, path := range c.PropertyFiles {
 		data, err := c.ReadFile(path)
 		if err != nil {
@@ -130,10 +131,10 @@ func (c *converter) loadConfigurer(b *node) error {
 	b.accept()
 	inline, files := map[string]string{}, map[string]string{}
 	encoding := properties.ISO_8859_1
-	declared := b.property("fileEncoding", "file-encoding")
-	if strings.EqualFold(declared.textOr(""), "UTF-8") {
+	fileEncoding := b.property("fileEncoding", "file-encoding")
+	if strings.EqualFold(fileEncoding.textOr(""), "UTF-8") {
 		encoding = properties.UTF8
-		declared.convert("The properties files were read as UTF-8.")
+		fileEncoding.convert("The properties files were read as UTF-8.")
 	}
 	if p := b.property("location", "locations"); p != nil {
 		if err := c.loadLocations(p, encoding, files); err != nil {
@@ -258,15 +259,16 @@ func (p *placeholders) expandNode(n *node) {
 
 // checkPlaceholders examines the placeholders in the values that the result depends on. The error
 // lists every failure.
+// It also adds warnings for values from the environment and for skipped properties files.
 func (c *converter) checkPlaceholders() error {
 	var errs []error
-	found := false
+	usesPlaceholders := false
 	for _, document := range c.documents {
 		for n := range document.all() {
 			if !n.isUsed || n.expansion == nil {
 				continue
 			}
-			found = true
+			usesPlaceholders = true
 			if n.expansion.err != nil {
 				errs = append(errs, n.errorf("%v", n.expansion.err))
 			}
@@ -275,15 +277,15 @@ func (c *converter) checkPlaceholders() error {
 			}
 		}
 	}
-	for _, f := range c.placeholders.skipped {
+	for _, skipped := range c.placeholders.skipped {
 		if errs != nil {
-			errs = append(errs, f.property.errorf("%v", f.err))
-		} else if found {
+			errs = append(errs, skipped.property.errorf("%v", skipped.err))
+		} else if usesPlaceholders {
 			c.warn(
-				f.property,
+				skipped.property,
 				"A properties file was skipped: %v. "+
 					"If it defines a placeholder of an imported setting, copy it next to activemq.xml and import again.",
-				f.err,
+				skipped.err,
 			)
 		}
 	}
@@ -318,7 +320,8 @@ var systemLookup = regexp.MustCompile(
 // that could not be replaced. Errors name the placeholder, but never a value.
 func (p *placeholders) expand(text string) (string, error) {
 	p.unresolved, p.embedded = nil, false
-	expanded, err := p.expandNested(systemLookup.ReplaceAllString(text, "$${$1$2$3}"), nil)
+	rewritten := systemLookup.ReplaceAllString(text, "$${$1$2$3}") // to ${name} or ${name:default}
+	expanded, err := p.expandNested(rewritten, nil)
 	switch {
 	case err != nil:
 		return text, err
@@ -337,11 +340,11 @@ func (p *placeholders) expandNested(text string, active []string) (string, error
 		if !found || end < 0 { // Spring keeps an unterminated placeholder as text
 			return out.String() + text, nil
 		}
-		known := len(p.unresolved)
+		unresolvedBefore := len(p.unresolved)
 		value, err := p.resolve(rest[:end], active)
 		after := rest[end+1:]
 		hasOtherText := out.Len() > 0 || before != "" || after != ""
-		if len(p.unresolved) > known && hasOtherText {
+		if len(p.unresolved) > unresolvedBefore && hasOtherText {
 			p.embedded = true
 		}
 		p.size += len(value)
@@ -359,13 +362,15 @@ func (p *placeholders) expandNested(text string, active []string) (string, error
 var errTooComplex = errors.New("the placeholders are nested too deeply or expand to too much text")
 
 // resolve returns the value of one placeholder, given the text between its braces.
+// A placeholder without a value is added to p.unresolved and returned as text.
 func (p *placeholders) resolve(content string, active []string) (string, error) {
 	p.count++
 	if p.count > expansionsMax || len(active) > nestingMax {
 		return "", errTooComplex
 	}
-	name, otherwise, hasDefault := cutDefault(content)
-	before := len(p.unresolved)
+	name, defaultValue, hasDefault := cutDefault(content)
+	unresolvedBefore := len(p.unresolved)
+	// An empty entry in active counts towards nestingMax, but does not name a placeholder.
 	name, err := p.expandNested(name, append(active, ""))
 	if err != nil {
 		return "", err
@@ -378,8 +383,8 @@ func (p *placeholders) resolve(content string, active []string) (string, error) 
 			return p.expandNested(value, append(active, name))
 		}
 	}
-	if hasDefault && len(p.unresolved) == before {
-		return p.expandNested(otherwise, append(active, ""))
+	if hasDefault && len(p.unresolved) == unresolvedBefore {
+		return p.expandNested(defaultValue, append(active, ""))
 	}
 	// A name that contains an unresolved placeholder is incomplete, so it is not listed.
 	text := "${" + name + "}"

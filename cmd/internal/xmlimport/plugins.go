@@ -120,59 +120,63 @@ func (c *converter) parseRedeliveryPlugin() []rule {
 // parseRedeliveryPolicy converts a RedeliveryPolicy. In ActiveMQ, the first delay is
 // initialRedeliveryDelay. Each further delay is either redeliveryDelay or a multiple of the last.
 func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
-	const multiplierMax, noLimit = 1000, 365 * 24 * time.Hour
+	const (
+		multiplierMax       = 1000
+		noLimit             = 365 * 24 * time.Hour
+		defaultRedeliveries = 6
+	)
 	count := b.property("maximumRedeliveries")
-	initial := b.property("initialRedeliveryDelay")
-	further := b.property("redeliveryDelay")
+	initialDelay := b.property("initialRedeliveryDelay")
+	furtherDelay := b.property("redeliveryDelay")
 	backoff := b.property("useExponentialBackOff")
 	factor := b.property("backOffMultiplier")
 	ceiling := b.property("maximumRedeliveryDelay")
-	limit := min(max(count.intOr(6), -1), math.MaxInt32)
-	delay := initial.millisOr(time.Second)
-	longest := further.millisOr(time.Second)
+	maxRedeliveries := min(max(count.intOr(defaultRedeliveries), -1), math.MaxInt32)
+	delay := initialDelay.millisOr(time.Second)
+	maxDelay := furtherDelay.millisOr(time.Second)
 	multiplier, err := strconv.ParseFloat(factor.textOr("5"), 64)
 	if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
 		factor.unsupported("Baton needs a number of at most %d. Correct it.", multiplierMax)
 		multiplier = 1
 	}
-	if delay == 0 && longest > 0 { // Baton's 0 disables all delays
-		delay = longest
+	if delay == 0 && maxDelay > 0 { // Baton's 0 disables all delays
+		delay = maxDelay
 		c.warn(
-			initial,
+			initialDelay,
 			"ActiveMQ redelivers a message at once the first time. "+
 				"Baton starts with the second delay, %s, so each redelivery is later.",
 			formatDuration(delay),
 		)
 	}
 	if backoff.boolOr(false) && multiplier > 1 {
-		longest = max(longest, ceiling.millisOr(0))
+		maxDelay = max(maxDelay, ceiling.millisOr(0))
 		if ceiling.millisOr(0) == 0 {
-			longest = noLimit
+			maxDelay = noLimit
 		}
 	} else {
 		ignore("Has no effect without exponential backoff.", factor, ceiling)
 		multiplier = 1
-		if longest > delay { // the second delay reaches max-delay
-			multiplier = min(math.Ceil(float64(longest)/float64(delay)), multiplierMax)
-		} else if longest < delay {
+		if maxDelay > delay { // the second delay reaches max-delay
+			multiplier = min(math.Ceil(float64(maxDelay)/float64(delay)), multiplierMax)
+		} else if maxDelay < delay {
 			c.warn(b, "Baton never shortens the redelivery delay, so every redelivery waits for %s.", formatDuration(delay))
 		}
 	}
-	longest = max(longest, delay)
-	count.convert("redelivery.max: %d", limit)
-	initial.convert("redelivery.delay: %s", formatDuration(delay))
-	for _, p := range []*node{further, backoff, factor, ceiling} {
+	maxDelay = max(maxDelay, delay)
+	count.convert("redelivery.max: %d", maxRedeliveries)
+	initialDelay.convert("redelivery.delay: %s", formatDuration(delay))
+	for _, p := range []*node{furtherDelay, backoff, factor, ceiling} {
 		if p != nil && p.status == "" {
-			p.convert("redelivery.multiplier: %v, redelivery.max-delay: %s", multiplier, formatDuration(longest))
+			p.convert("redelivery.multiplier: %v, redelivery.max-delay: %s", multiplier, formatDuration(maxDelay))
 		}
 	}
 	return mapping{{"redelivery", mapping{
 		{"nack", "redeliver"},
 		{"poison-ack", "redeliver"},
-		{"max", limit},
+		{"max", maxRedeliveries},
 		{"delay", formatDuration(delay)},
 		{"multiplier", multiplier},
-		{"max-delay", formatDuration(longest)},
+		{"max-delay", formatDuration(maxDelay)},
 	}}}
 }
 
@@ -271,38 +275,38 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 	}
 	b.convert("dead-letter.discard: true")
 	plugins := c.broker.property("plugins").beans()
-	redelivery := slices.Index(plugins, c.lastPlugin("redeliveryPlugin"))
-	if redelivery >= 0 && redelivery < slices.Index(plugins, b) {
+	redeliveryIndex := slices.Index(plugins, c.lastPlugin("redeliveryPlugin"))
+	if redeliveryIndex >= 0 && redeliveryIndex < slices.Index(plugins, b) {
 		c.warn(
 			b,
 			"This plugin follows redeliveryPlugin, so ActiveMQ discards a message without redelivering it. "+
 				"Baton redelivers it first. Remove the redelivery settings if that is unwanted.",
 		)
 	}
-	all := b.property("dropAll")
-	only := b.property("dropOnly")
+	dropAll := b.property("dropAll")
+	dropOnly := b.property("dropOnly")
 	var names []string
-	if all.boolOr(true) && all.isUsable() {
+	if dropAll.boolOr(true) && dropAll.isUsable() {
 		names = []string{">"}
-		all.convert("All destinations discard dead letters.")
-		ignore("Has no effect unless dropAll is false.", only, b.property("dropTemporaryQueues"), b.property("dropTemporaryTopics"))
+		dropAll.convert("All destinations discard dead letters.")
+		ignore("Has no effect unless dropAll is false.", dropOnly, b.property("dropTemporaryQueues"), b.property("dropTemporaryTopics"))
 	} else {
-		all.convert("Only the destinations in dropOnly discard dead letters.")
-		for _, expression := range strings.Fields(only.textOr("")) {
+		dropAll.convert("Only the destinations in dropOnly discard dead letters.")
+		for _, expression := range strings.Fields(dropOnly.textOr("")) {
 			switch m := namePattern.FindStringSubmatch(expression); {
 			case m == nil:
-				only.unsupported(
+				dropOnly.unsupported(
 					"Baton matches destinations with wildcards, not with regular expressions such as %s. "+
 						"It keeps their dead letters. Add rules with dead-letter.discard.",
 					expression,
 				)
-			case m[2] == "":
+			case m[2] == "": // a name without the suffix \..* or \..+
 				names = append(names, strings.ReplaceAll(m[1], `\`, ""))
 			default:
 				names = append(names, strings.ReplaceAll(m[1], `\`, "")+".*.>")
 			}
 		}
-		only.convert("Discards the dead letters of: %s", strings.Join(names, ", "))
+		dropOnly.convert("Discards the dead letters of: %s", strings.Join(names, ", "))
 	}
 	for _, name := range names {
 		for _, kind := range bothKinds {

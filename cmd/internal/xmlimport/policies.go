@@ -311,27 +311,30 @@ func (c *converter) parsePolicyEntry(b *node, kind destination.Kind) (settings m
 	return settings
 }
 
-func (c *converter) convertPrefetch(b *node, kind destination.Kind, settings *mapping) {
-	name, other := "queuePrefetch", "topicPrefetch"
+// convertPrefetch adds the queuePrefetch or topicPrefetch of a policyEntry to settings.
+func (c *converter) convertPrefetch(entry *node, kind destination.Kind, settings *mapping) {
+	name, otherName := "queuePrefetch", "topicPrefetch"
 	if kind == destination.Topic {
-		name, other = other, name
+		name, otherName = otherName, name
 	}
-	ignore(otherKind, b.property(other))
-	p := b.property(name)
-	n := min(p.intOr(0), math.MaxInt32)
-	if n < 1 {
-		p.unsupported("Baton needs a prefetch of at least 1. For a prefetch of 0, add jms.prefetchPolicy.%s=0 to the URI of JMS clients.",
-			name)
+	ignore(otherKind, entry.property(otherName))
+	property := entry.property(name)
+	prefetch := min(property.intOr(0), math.MaxInt32)
+	if prefetch < 1 {
+		property.unsupported(
+			"Baton needs a prefetch of at least 1. For a prefetch of 0, add jms.prefetchPolicy.%s=0 to the URI of JMS clients.",
+			name,
+		)
 	}
-	setRuleKey(p, settings, "", "prefetch", n)
-	setRuleKey(p, settings, "", "jms-prefetch", n)
-	p.convert("prefetch: %d, jms-prefetch: %[1]d", n)
+	setRuleKey(property, settings, "", "prefetch", prefetch)
+	setRuleKey(property, settings, "", "jms-prefetch", prefetch)
+	property.convert("prefetch: %d, jms-prefetch: %[1]d", prefetch)
 	const durablePrefetch = 100
 	hasStomp := slices.ContainsFunc(c.connectors, func(t connector) bool { return t.serves(portStomp) })
-	isSmaller := n > 0 && n < durablePrefetch
+	isSmaller := prefetch > 0 && prefetch < durablePrefetch
 	if kind == destination.Topic && isSmaller && hasStomp {
 		c.warn(
-			p,
+			property,
 			"Baton also applies this prefetch to durable STOMP subscribers, which get %d messages in ActiveMQ. "+
 				"Set activemq.prefetchSize in those that acknowledge in batches.",
 			durablePrefetch,
@@ -339,16 +342,19 @@ func (c *converter) convertPrefetch(b *node, kind destination.Kind, settings *ma
 	}
 }
 
-func (c *converter) convertInactivity(b *node, kind destination.Kind, settings *mapping) {
-	enabled := b.property("gcInactiveDestinations")
-	period := c.broker.property("schedulePeriodForDestinationPurge")
-	timeout := b.property("inactiveTimeoutBeforeGC", "inactiveTimoutBeforeGC")
-	switch d := timeout.millisOr(time.Minute); {
+// convertInactivity adds inactive-timeout to settings if ActiveMQ removes the inactive queues of a
+// policyEntry. Otherwise, it reports why the properties have no effect.
+func (c *converter) convertInactivity(entry *node, kind destination.Kind, settings *mapping) {
+	enabled := entry.property("gcInactiveDestinations")
+	purgePeriod := c.broker.property("schedulePeriodForDestinationPurge")
+	timeout := entry.property("inactiveTimeoutBeforeGC", "inactiveTimoutBeforeGC")
+	duration := timeout.millisOr(time.Minute)
+	switch {
 	case !enabled.boolOr(false):
 		ignore("The entry does not remove inactive destinations.", enabled, timeout)
 	case kind == destination.Topic:
 		ignore("Baton keeps no state for an unused topic.", enabled, timeout)
-	case period.millisOr(0) == 0:
+	case purgePeriod.millisOr(0) == 0:
 		ignore(
 			"ActiveMQ removes no queues, because the broker does not set schedulePeriodForDestinationPurge. "+
 				"To remove them in Baton, set inactive-timeout.",
@@ -358,12 +364,12 @@ func (c *converter) convertInactivity(b *node, kind destination.Kind, settings *
 	case !timeout.isUsable():
 		enabled.unsupported("Inactive queues are kept, because the timeout is not usable.")
 	default:
-		if d == 0 {
-			d = period.millisOr(0)
+		if duration == 0 {
+			duration = purgePeriod.millisOr(0)
 		}
-		setRuleKey(enabled, settings, "", "inactive-timeout", formatDuration(d))
-		timeout.convert("inactive-timeout: %s", formatDuration(d))
-		period.convert("Enables inactive-timeout. Baton checks the timeout continuously.")
+		setRuleKey(enabled, settings, "", "inactive-timeout", formatDuration(duration))
+		timeout.convert("inactive-timeout: %s", formatDuration(duration))
+		purgePeriod.convert("Enables inactive-timeout. Baton checks the timeout continuously.")
 	}
 }
 
@@ -393,19 +399,19 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 	)
 	strategies := entry.property("pendingMessageLimitStrategy")
 	var limit int64
-	var p *node
-	b := strategies.bean("constantPendingMessageLimitStrategy")
-	if b != nil {
-		p = b.property("limit")
-		limit = p.intOr(-1)
-	} else if b = strategies.bean("prefetchRatePendingMessageLimitStrategy"); b != nil {
-		p = b.property("multiplier")
-		factor, err := strconv.ParseFloat(p.textOr(defaultMultiplier), 64)
+	var property *node
+	strategy := strategies.bean("constantPendingMessageLimitStrategy")
+	if strategy != nil {
+		property = strategy.property("limit")
+		limit = property.intOr(-1)
+	} else if strategy = strategies.bean("prefetchRatePendingMessageLimitStrategy"); strategy != nil {
+		property = strategy.property("multiplier")
+		factor, err := strconv.ParseFloat(property.textOr(defaultMultiplier), 64)
 		if err != nil || math.IsNaN(factor) {
-			p.unsupported("The value is not a number. Correct it.")
+			property.unsupported("The value is not a number. Correct it.")
 		}
 		c.warn(
-			b,
+			strategy,
 			"ActiveMQ computes the limit from the prefetch of each consumer. "+
 				"Baton has one limit for all subscribers, which is based on the default prefetch of the topic.",
 		)
@@ -413,17 +419,17 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 		messages := max(factor*float64(prefetch), -1)
 		limit = int64(min(messages, math.MaxInt32))
 	}
-	if b == nil || limit < 0 || !p.isUsable() {
-		b.setStatus(NotNeeded, false, "Sets no limit, which is the default with like: activemq.")
-		p.notNeeded("A negative value means no limit.")
+	if strategy == nil || limit < 0 || !property.isUsable() {
+		strategy.setStatus(NotNeeded, false, "Sets no limit, which is the default with like: activemq.")
+		property.notNeeded("A negative value means no limit.")
 		return 0
 	}
 	limit = max(limit, 1) // Baton's 0 means no limit
-	b.convert("slow-subscriber.action: drop-oldest, slow-subscriber.messages: %d", limit)
-	p.accept()
+	strategy.convert("slow-subscriber.action: drop-oldest, slow-subscriber.messages: %d", limit)
+	property.accept()
 	if limit > 1 {
 		c.warn(
-			b,
+			strategy,
 			"Baton also drops a slow subscriber's oldest messages when its backlog reaches a quarter of topic-memory. "+
 				"ActiveMQ keeps such a backlog on disk until it reaches this limit. "+
 				"Raise topic-memory if the messages are large.",
@@ -438,26 +444,26 @@ func (c *converter) convertSendTimeout(b *node, settings *mapping, subscribersBl
 	immediate := b.property("sendFailIfNoSpace")
 	delayed := b.property("sendFailIfNoSpaceAfterTimeout")
 	defer ignore("This value does not change how long a send waits.", immediate, delayed)
-	_, inherited := c.findSendTimeout(c.systemUsage())
-	p, timeout := c.findSendTimeout(b)
-	setsTimeout := timeout > 0 && p.parent == b
-	if !setsTimeout && timeout == inherited {
+	_, inheritedTimeout := c.findSendTimeout(c.systemUsage())
+	property, timeout := c.findSendTimeout(b)
+	setsTimeout := timeout > 0 && property.parent == b
+	if !setsTimeout && timeout == inheritedTimeout {
 		return
 	}
 	wait := "unlimited"
-	slow := mapping{{"action", "block"}}
+	slowSubscriber := mapping{{"action", "block"}}
 	if timeout > 0 {
 		wait = formatDuration(timeout)
-		slow.set("timeout", wait)
+		slowSubscriber.set("timeout", wait)
 	}
 	if !setsTimeout {
-		p = cmp.Or(immediate, delayed)
+		property = cmp.Or(immediate, delayed)
 	}
 	settings.set("limits", mapping{{"wait", wait}})
-	p.convert("limits.wait: %s", wait)
+	property.convert("limits.wait: %s", wait)
 	if subscribersBlock {
-		settings.set("slow-subscriber", slow)
-		p.convert("limits.wait and slow-subscriber.timeout: %s", wait)
+		settings.set("slow-subscriber", slowSubscriber)
+		property.convert("limits.wait and slow-subscriber.timeout: %s", wait)
 	}
 }
 

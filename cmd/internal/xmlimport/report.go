@@ -95,7 +95,8 @@ func (r Report) Summary() string {
 func (r Report) String() string {
 	sections := map[Status][]string{}
 	add := func(status Status, file string, line int, setting, text string) {
-		sections[status] = append(sections[status], escape.Text(fmt.Sprintf("%s:%d: %s: %s", filepath.Base(file), line, setting, text)))
+		entry := fmt.Sprintf("%s:%d: %s: %s", filepath.Base(file), line, setting, text)
+		sections[status] = append(sections[status], escape.Text(entry))
 	}
 	for _, item := range r.Items {
 		add(item.Status, item.File, item.Line, item.Label(), item.Explanation)
@@ -167,12 +168,14 @@ func (c *converter) addToReport(r *Report, n *node, inherited string) {
 // explainUnsupported returns the explanation of an unsupported node. It includes the problems of the
 // descendants, which are its causes, and all their warnings, which are its consequences.
 func (c *converter) explainUnsupported(n *node) string {
-	causes, consequences := []string{n.explanation}, []string{}
-	for d := range n.all() {
-		if d.status == Unsupported && d.explanation != n.explanation {
-			causes = append(causes, cmp.Or(d.item().Name, d.item().Label())+": "+d.explanation)
+	causes := []string{n.explanation}
+	consequences := []string{}
+	for descendant := range n.all() {
+		if descendant.status == Unsupported && descendant.explanation != n.explanation {
+			label := cmp.Or(descendant.item().Name, descendant.item().Label())
+			causes = append(causes, label+": "+descendant.explanation)
 		}
-		consequences = append(consequences, c.warnings[d]...)
+		consequences = append(consequences, c.warnings[descendant]...)
 	}
 	return strings.Join(append(causes, slices.Compact(consequences)...), " ")
 }
@@ -181,7 +184,8 @@ func (c *converter) explainUnsupported(n *node) string {
 // settings. The result is never nil.
 func mergeWarnings(list []Warning) []Warning {
 	type key struct{ file, text string }
-	merged, others := []Warning{}, map[key][]string{}
+	merged := []Warning{}
+	others := map[key][]string{} // settings of the warnings after the first
 	for _, w := range list {
 		k := key{w.File, w.Text}
 		if _, seen := others[k]; seen {
@@ -224,8 +228,8 @@ func (n *node) item() Item {
 	for element.belongsToParent() {
 		element = element.parent
 	}
-	if s := element.subject(); s != nil && s != n {
-		item.Subject = fmt.Sprintf(`%s="%.60s"`, s.name, s.value)
+	if subject := element.subject(); subject != nil && subject != n {
+		item.Subject = fmt.Sprintf(`%s="%.60s"`, subject.name, subject.value)
 	}
 	return item
 }

@@ -79,7 +79,7 @@ func (r importedRoute) isDefault() bool {
 // convertRoutes converts the virtual destinations, and returns their routes.
 func (c *converter) convertRoutes() []importedRoute {
 	interceptors := c.broker.property("destinationInterceptors")
-	enabled := c.broker.property("useVirtualTopics")
+	useVirtualTopics := c.broker.property("useVirtualTopics")
 	var routes []importedRoute
 	for _, interceptor := range interceptors.beans() {
 		if interceptor.beanType() != "virtualDestinationInterceptor" {
@@ -90,21 +90,21 @@ func (c *converter) convertRoutes() []importedRoute {
 			routes = append(routes, c.parseRoutes(b)...)
 		}
 	}
-	withDefault := slices.ContainsFunc(routes, importedRoute.isDefault)
+	hasDefaultRoute := slices.ContainsFunc(routes, importedRoute.isDefault)
 	if interceptors == nil {
-		withDefault = enabled.boolOr(true)
-		enabled.convert("default-virtual-topics: %t", withDefault)
+		hasDefaultRoute = useVirtualTopics.boolOr(true)
+		useVirtualTopics.convert("default-virtual-topics: %t", hasDefaultRoute)
 	} else {
-		enabled.notNeeded("ActiveMQ ignores it, because the broker has its own destinationInterceptors.")
+		useVirtualTopics.notNeeded("ActiveMQ ignores it, because the broker has its own destinationInterceptors.")
 	}
-	if !withDefault {
+	if !hasDefaultRoute {
 		interceptors.convert(
 			"default-virtual-topics: false. " +
 				"As in ActiveMQ, this element disables the default virtual topic unless it defines that topic.",
 		)
 		c.output.config.set("default-virtual-topics", false)
 	}
-	routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), withDefault)
+	routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), hasDefaultRoute)
 	if len(routes) > 0 {
 		c.output.config.set("routes", routes)
 	}
@@ -116,17 +116,19 @@ func (c *converter) convertRoutes() []importedRoute {
 func (c *converter) reportIneffectiveRoutes(routes []importedRoute, rules []rule) {
 	deadLetterQueues := listDeadLetterTemplates(rules)
 	for _, r := range routes {
-		_ = checkSection(mapping{
+		section := mapping{
 			{"default-virtual-topics", false},
 			{"routes", []importedRoute{r}},
-		}, func(text []byte) error {
+		}
+		_ = checkSection(section, func(text []byte) error {
 			table, err := route.Parse(text)
 			if err != nil {
 				return err // keepValidRoutes has accepted the route
 			}
-			harmless := table.WarningsWithoutLines()
+			// A warning that appears only with the dead-letter queues is about a route from one of them.
+			generalWarnings := table.WarningsWithoutLines()
 			for _, warning := range table.WarningsWithoutLines(deadLetterQueues...) {
-				if slices.Contains(harmless, warning) {
+				if slices.Contains(generalWarnings, warning) {
 					c.warn(r.bean, "Check this route: %s.", warning)
 				} else {
 					r.bean.unsupported("In Baton, %s. Consume from the dead-letter queue, or set dead-letter.queue to the target.", warning)
@@ -165,14 +167,17 @@ func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 	name := b.property("name")
 	switch b.beanType() {
 	case "virtualTopic":
-		r, sources = c.parseVirtualTopic(b), name.destinations(destination.Topic)
+		r = c.parseVirtualTopic(b)
+		sources = name.destinations(destination.Topic)
 		if name == nil {
 			sources = []destination.Destination{{Kind: destination.Topic, Pattern: true, Name: ">"}}
 		}
 	case "compositeQueue":
-		r, sources = c.parseComposite(b), name.destinations(destination.Queue)
+		r = c.parseComposite(b)
+		sources = name.destinations(destination.Queue)
 	case "compositeTopic":
-		r, sources = c.parseComposite(b), name.destinations(destination.Topic)
+		r = c.parseComposite(b)
+		sources = name.destinations(destination.Topic)
 	default:
 		return nil
 	}
@@ -182,7 +187,8 @@ func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 	}
 	b.convert("routes: from %s to %s", formatDestinations(sources), formatTargets(r.To))
 	for _, source := range sources {
-		r.From, r.bean = source.String(), b
+		r.From = source.String()
+		r.bean = b
 		routes = append(routes, r)
 		if r.isDefault() {
 			b.convert("This is Baton's default virtual topic.")
@@ -203,12 +209,14 @@ func formatTargets(targets []any) string {
 	return strings.Join(names, ", ")
 }
 
+// parseVirtualTopic returns the route of a virtualTopic without its source, and sets the status of the
+// properties that it reads.
 func (c *converter) parseVirtualTopic(b *node) importedRoute {
 	prefix := b.property("prefix")
 	postfix := b.property("postfix")
-	aware := b.property("selectorAware")
+	selectorAware := b.property("selectorAware")
 	target := "/queue/" + prefix.textOr("Consumer.*.") + "{name}" + postfix.textOr("")
-	r := importedRoute{To: []any{target}, SelectorAware: aware.boolOr(false)}
+	r := importedRoute{To: []any{target}, SelectorAware: selectorAware.boolOr(false)}
 	if !strings.Contains(target, "*") {
 		c.warn(
 			prefix,
@@ -218,7 +226,7 @@ func (c *converter) parseVirtualTopic(b *node) importedRoute {
 	}
 	prefix.accept()
 	postfix.accept()
-	aware.convert("selector-aware: %t", r.SelectorAware)
+	selectorAware.convert("selector-aware: %t", r.SelectorAware)
 	return r
 }
 
@@ -247,23 +255,23 @@ func (c *converter) parseComposite(b *node) (r importedRoute) {
 
 // parseTarget returns the items of "to" for one bean in forwardTo, or nil if it is unsupported.
 func (c *converter) parseTarget(b *node) (targets []any) {
-	list := b.destinationsOfBean()
+	destinations := b.destinationsOfBean()
 	condition := ""
 	if b.beanType() == "filteredDestination" {
-		p := b.property("selector")
-		list, _ = c.selectedDestinations(b)
-		condition = p.textOr("")
+		selectorProperty := b.property("selector")
+		destinations, _ = c.selectedDestinations(b)
+		condition = selectorProperty.textOr("")
 		if _, err := selector.Parse(condition); condition != "" && err != nil {
-			p.unsupported("Baton cannot use this selector: %v. Rewrite it with message properties.", err)
+			selectorProperty.unsupported("Baton cannot use this selector: %v. Rewrite it with message properties.", err)
 		}
-		if condition == "" || list == nil || !p.isUsable() {
+		if condition == "" || destinations == nil || !selectorProperty.isUsable() {
 			b.unsupported("The target was omitted, because it has no usable selector or destination.")
 			return nil
 		}
-		p.accept()
+		selectorProperty.accept()
 		b.accept()
 	}
-	for _, d := range list {
+	for _, d := range destinations {
 		switch {
 		case strings.Contains(d.Name, "{name}"):
 			b.unsupported("Baton reserves {name} in a target. Rename the destination.")

@@ -38,14 +38,14 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 			reportTemporaryEntry(entry, p, settings)
 			continue
 		}
-		list, p := c.selectedDestinations(entry)
+		list, nameProperty := c.selectedDestinations(entry)
 		if list == nil {
 			entry.unsupported("The entry was omitted, because it has no usable queue or topic.")
 		}
 		entry.accept()
 		for _, d := range list {
 			r := rule{match: d, entry: entry, name: d.Name}
-			if name := p.valueNode().rawText(); strings.Contains(name, ",") {
+			if name := nameProperty.valueNode().rawText(); strings.Contains(name, ",") {
 				r.name = strings.TrimSpace(name)
 			}
 			rules = append(rules, r)
@@ -68,32 +68,33 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 
 // removeHiddenRules removes and reports the rules that can never apply.
 func (c *converter) removeHiddenRules(rules []rule) (kept []rule) {
-	winners := map[*node]int{} // line of an entry that takes precedence, by hidden entry
+	winningLines := map[*node]int{} // line of an entry that takes precedence, by hidden entry
 	for _, r := range rules {
 		i := findCovering(kept, r.match)
 		if i < 0 {
 			kept = append(kept, r)
 			continue
 		}
-		winners[r.entry] = kept[i].entry.line
+		winningLines[r.entry] = kept[i].entry.line
 		switch {
-		case kept[i].entry == r.entry:
+		case kept[i].entry == r.entry: // one name of the entry covers another, which needs no warning
 		case kept[i].name == r.name:
 			c.warn(
 				r.entry,
 				"The entry on line %d has the same destination. "+
 					"ActiveMQ applies either of them, and Baton applies the first. Merge the entries if you need both.",
-				winners[r.entry],
+				winningLines[r.entry],
 			)
 		default:
 			c.warn(r.entry, "As in ActiveMQ, this entry never applies to %s, because the entry on line %d takes precedence.",
-				r.match, winners[r.entry])
+				r.match, winningLines[r.entry])
 		}
 	}
+	// An entry remains converted if any of its rules is kept.
 	for _, r := range kept {
-		delete(winners, r.entry)
+		delete(winningLines, r.entry)
 	}
-	for entry, line := range winners {
+	for entry, line := range winningLines {
 		entry.undoConversion()
 		entry.notNeeded("The entry on line %d takes precedence.", line)
 	}
@@ -101,6 +102,7 @@ func (c *converter) removeHiddenRules(rules []rule) (kept []rule) {
 }
 
 // reportTemporaryEntry reports an entry for temporary destinations, which Baton's rules cannot match.
+// flag is its property tempQueue or tempTopic. The entry is unsupported only if it would set something.
 func reportTemporaryEntry(entry, flag *node, settings func(*node, destination.Kind) mapping) {
 	kind := destination.Queue
 	if flag.propertyName() == "tempTopic" {
@@ -162,20 +164,20 @@ const overlapsMax = 1000
 // path holds indexes of rules, and ActiveMQ prefers each of these rules to the one before it. If all
 // rules of a cycle match a destination, ActiveMQ's own choice depends on hash codes.
 func appendOverlap(sorted, rules []rule, part destination.Destination, path []int) []rule {
-	r := rules[path[len(path)-1]]
-	part, ok := intersect(part, r.match)
+	last := rules[path[len(path)-1]]
+	part, ok := intersect(part, last.match)
 	tooMany := len(sorted) > len(rules)+overlapsMax
 	if !ok || tooMany || findCovering(sorted, part) >= 0 {
 		return sorted
 	}
 	for j := range rules {
-		if precedes(rules[j], r) && !slices.Contains(path, j) {
+		if precedes(rules[j], last) && !slices.Contains(path, j) {
 			sorted = appendOverlap(sorted, rules, part, append(path, j))
 		}
 	}
-	r.match = part
+	last.match = part
 	if findCovering(sorted, part) < 0 {
-		sorted = append(sorted, r)
+		sorted = append(sorted, last)
 	}
 	return sorted
 }
@@ -273,14 +275,14 @@ func findCovering(rules []rule, d destination.Destination) int {
 // overlay combines two independent lists of rules into one. A destination gets the settings of its
 // rule in base, and then those of its rule in top. A key of top replaces the same key of base.
 func overlay(base, top []rule) (rules []rule) {
-	rest := []rule{{match: matchAll(destination.Queue)}, {match: matchAll(destination.Topic)}}
-	top = slices.Concat(top, rest)
-	for _, b := range slices.Concat(base, rest) {
-		for _, t := range top {
-			if match, ok := intersect(b.match, t.match); ok && findCovering(rules, match) < 0 {
-				settings := slices.Clone(b.settings)
-				for _, p := range t.settings {
-					settings.set(p.key, p.value)
+	catchAll := []rule{{match: matchAll(destination.Queue)}, {match: matchAll(destination.Topic)}}
+	top = slices.Concat(top, catchAll)
+	for _, baseRule := range slices.Concat(base, catchAll) {
+		for _, topRule := range top {
+			if match, ok := intersect(baseRule.match, topRule.match); ok && findCovering(rules, match) < 0 {
+				settings := slices.Clone(baseRule.settings)
+				for _, setting := range topRule.settings {
+					settings.set(setting.key, setting.value)
 				}
 				rules = append(rules, rule{match: match, settings: settings})
 			}
@@ -292,7 +294,8 @@ func overlay(base, top []rule) (rules []rule) {
 // removeRedundant removes each rule that sets nothing and hides no later rule.
 func removeRedundant(rules []rule) (kept []rule) {
 	for _, r := range slices.Backward(rules) {
-		if len(r.settings) > 0 || slices.ContainsFunc(kept, func(later rule) bool { return overlaps(r.match, later.match) }) {
+		hides := func(later rule) bool { return overlaps(r.match, later.match) }
+		if len(r.settings) > 0 || slices.ContainsFunc(kept, hides) {
 			kept = append(kept, r)
 		}
 	}
@@ -307,7 +310,8 @@ func (r rule) MarshalYAML() (any, error) {
 
 // checkRule returns an error if Baton rejects the settings for a kind of destination.
 func checkRule(kind destination.Kind, settings mapping) error {
-	return checkSection(mapping{{"destinations", []rule{{match: matchAll(kind), settings: settings}}}}, func(text []byte) error {
+	rules := []rule{{match: matchAll(kind), settings: settings}}
+	return checkSection(mapping{{"destinations", rules}}, func(text []byte) error {
 		_, err := policy.Parse(text, policy.Default())
 		return err
 	})

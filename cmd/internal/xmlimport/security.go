@@ -88,39 +88,39 @@ const loginsDiffer = "With logins, Baton removes a JMSXUserID that a producer se
 // convertAuthentication returns the accounts of the broker. Their names are valid and distinct.
 func (c *converter) convertAuthentication(plugins securityPlugins) (accounts []*account) {
 	if len(plugins.authentication) == 0 {
-		return c.admitAllClients(plugins)
+		return c.convertMissingAuthentication(plugins)
 	}
 	last := len(plugins.authentication) - 1
-	for _, p := range plugins.authentication[:last] {
-		p.notNeeded("ActiveMQ uses only the last authentication plugin.")
+	for _, earlier := range plugins.authentication[:last] {
+		earlier.notNeeded("ActiveMQ uses only the last authentication plugin.")
 	}
-	p := plugins.authentication[last]
+	plugin := plugins.authentication[last]
 	switch {
-	case p.beanType() == "simpleAuthenticationPlugin":
-		accounts = c.convertSimpleAuthentication(p)
-	case usesLoginConfig(p):
-		accounts = c.convertJAAS(p)
+	case plugin.beanType() == "simpleAuthenticationPlugin":
+		accounts = c.convertSimpleAuthentication(plugin)
+	case usesLoginConfig(plugin):
+		accounts = c.convertJAAS(plugin)
 	}
 	accounts = slices.DeleteFunc(accounts, func(a *account) bool {
 		if a.anonymous {
 			return !c.restrictAnonymous(a, plugins)
 		}
-		return !checkUserName(a)
+		return !validateUserName(a)
 	})
 	renameAnonymousAccount(accounts)
 	if len(accounts) == 0 {
-		c.warn(p, "No user was imported, so Baton refuses all clients. Add users with baton user add.")
+		c.warn(plugin, "No user was imported, so Baton refuses all clients. Add users with baton user add.")
 	}
 	hasLogins := slices.ContainsFunc(accounts, func(a *account) bool { return !a.anonymous })
 	if hasLogins {
-		c.warn(p, loginsDiffer)
+		c.warn(plugin, loginsDiffer)
 	}
 	return accounts
 }
 
-// admitAllClients returns the anonymous account of a broker without an authentication plugin. It
-// returns nil if the broker may restrict access in another way.
-func (c *converter) admitAllClients(plugins securityPlugins) []*account {
+// convertMissingAuthentication returns the anonymous account of a broker without an authentication plugin.
+// If the broker may restrict access in another way, it reports the reason and returns nil.
+func (c *converter) convertMissingAuthentication(plugins securityPlugins) []*account {
 	for _, p := range plugins.authorization {
 		p.unsupported(
 			"No authentication plugin defines the users and their groups, so no user was imported. " +
@@ -137,14 +137,15 @@ func (c *converter) admitAllClients(plugins securityPlugins) []*account {
 		return nil
 	}
 	a := &account{source: c.broker, name: "anonymous", anonymous: true, acceptAnyLogin: true}
-	if !c.restrictAnonymous(a, plugins) || len(plugins.authorization) > 0 {
+	mayConnect := c.restrictAnonymous(a, plugins)
+	if !mayConnect || len(plugins.authorization) > 0 {
 		return nil
 	}
 	return []*account{a}
 }
 
-// restrictAnonymous applies the restrictions of plugins and connectors to an anonymous account. It
-// reports whether any anonymous client may connect.
+// restrictAnonymous reports whether any anonymous client may connect, and adds a warning if none may. It
+// limits the account to loopback addresses if only local connectors accept clients without a certificate.
 func (c *converter) restrictAnonymous(a *account, plugins securityPlugins) bool {
 	if unconverted := slices.Concat(plugins.restricting, plugins.unknown); len(unconverted) > 0 {
 		for _, n := range unconverted {
@@ -157,6 +158,7 @@ func (c *converter) restrictAnonymous(a *account, plugins securityPlugins) bool 
 		return false
 	}
 	open := slices.DeleteFunc(slices.Clone(c.connectors), connector.requiresCertificate)
+	isRemote := func(t connector) bool { return !t.isLocal() }
 	switch {
 	case len(c.connectors) == 0:
 	case len(open) == 0:
@@ -166,15 +168,15 @@ func (c *converter) restrictAnonymous(a *account, plugins securityPlugins) bool 
 				"Create a user and a certificate for each client with baton user add and baton cert issue.",
 		)
 		return false
-	case !slices.ContainsFunc(open, func(t connector) bool { return !t.isLocal() }):
+	case !slices.ContainsFunc(open, isRemote):
 		a.addresses = []string{"127.0.0.0/8", "::1"}
 	}
 	return true
 }
 
-// checkUserName reports whether Baton accepts the name of an account. The report does not quote a
-// rejected name, because a malformed line may contain a password.
-func checkUserName(a *account) bool {
+// validateUserName reports whether Baton accepts the name of an account, and marks a rejected account as
+// unsupported. The report does not quote the name, because a malformed line may contain a password.
+func validateUserName(a *account) bool {
 	if auth.CheckName(a.name) == nil {
 		return true
 	}
@@ -191,9 +193,12 @@ func checkUserName(a *account) bool {
 // that name.
 func renameAnonymousAccount(accounts []*account) {
 	for _, a := range accounts {
+		if !a.anonymous {
+			continue
+		}
 		conflicts := func(other *account) bool { return other != a && other.name == a.name }
-		for i := 1; a.anonymous && (auth.CheckName(a.name) != nil || slices.ContainsFunc(accounts, conflicts)); i++ {
-			a.name = strings.TrimSuffix(fmt.Sprintf("anonymous-%d", i), "-1")
+		for i := 1; auth.CheckName(a.name) != nil || slices.ContainsFunc(accounts, conflicts); i++ {
+			a.name = strings.TrimSuffix(fmt.Sprintf("anonymous-%d", i), "-1") // anonymous, anonymous-2, ...
 		}
 	}
 }

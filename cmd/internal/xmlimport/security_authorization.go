@@ -78,7 +78,8 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 	return rules
 }
 
-// checkGroupClass reports whether the names in a map or entry are ordinary groups.
+// checkGroupClass reports whether the names in a map or entry are ordinary groups. It also sets the status
+// of the property groupClass.
 func checkGroupClass(bean *node) bool {
 	class := bean.property("groupClass")
 	if class == nil || class.textOr("") == "org.apache.activemq.jaas.GroupPrincipal" {
@@ -95,6 +96,8 @@ func readAccessRule(entry *node) accessRule {
 	return accessRule{source: entry, read: groups("read"), write: groups("write"), admin: groups("admin")}
 }
 
+// convertAccessRule returns the rule of an authorization entry, and reports the entry as converted. Without
+// patterns, or with an unsupported groupClass, it returns a rule that grants nothing.
 func convertAccessRule(entry *node, patterns []destination.Destination) accessRule {
 	if len(patterns) == 0 || !checkGroupClass(entry) {
 		return accessRule{}
@@ -127,17 +130,17 @@ func (c *converter) entryPatterns(entry *node) []destination.Destination {
 		)
 		return nil
 	}
-	list, p := c.selectedDestinations(entry)
-	if list == nil {
+	patterns, nameProperty := c.selectedDestinations(entry)
+	if patterns == nil {
 		entry.unsupported("The entry has no usable queue or topic, and grants nothing. Correct it.")
 		return nil
 	}
-	list = slices.DeleteFunc(list, advisory.IsTopic)
-	if len(list) == 0 {
-		p.accept()
+	patterns = slices.DeleteFunc(patterns, advisory.IsTopic)
+	if len(patterns) == 0 {
+		nameProperty.accept()
 		entry.notNeeded("Advisory topics need no permission. Each user gets the advisories of the destinations that it may use.")
 	}
-	return list
+	return patterns
 }
 
 // convertTemporaryEntry handles a tempDestinationAuthorizationEntry, which Baton cannot enforce.
@@ -163,18 +166,19 @@ func convertTemporaryEntry(entry *node, accounts []*account) {
 
 // warnAboutCreation reports the users that may use a destination but could not create it in ActiveMQ.
 func (c *converter) warnAboutCreation(rules []accessRule, accounts []*account) {
-	gaining := map[*node][]string{}
+	usersByEntry := map[*node][]string{}
 	for _, a := range accounts {
 		creatable := collectPatterns(a, rules, func(r accessRule) []string { return r.admin })
 		for _, r := range rules {
-			isNew := func(d destination.Destination) bool { return !isCovered(creatable, d) }
-			if (a.isInOneOf(r.read) || a.isInOneOf(r.write)) && slices.ContainsFunc(r.patterns, isNew) {
-				gaining[r.source] = append(gaining[r.source], a.name)
+			cannotCreate := func(d destination.Destination) bool { return !isCovered(creatable, d) }
+			mayUse := a.isInOneOf(r.read) || a.isInOneOf(r.write)
+			if mayUse && slices.ContainsFunc(r.patterns, cannotCreate) {
+				usersByEntry[r.source] = append(usersByEntry[r.source], a.name)
 			}
 		}
 	}
 	for _, r := range rules {
-		if names := gaining[r.source]; names != nil {
+		if names := usersByEntry[r.source]; names != nil {
 			c.warn(
 				r.source,
 				"Baton creates a permitted destination on first use. "+
@@ -193,8 +197,10 @@ func grantedPatterns(a *account, rules []accessRule) (send, receive, remove []st
 		}
 		return names
 	}
-	return collect(func(r accessRule) []string { return r.write }), collect(func(r accessRule) []string { return r.read }),
-		collect(func(r accessRule) []string { return r.admin })
+	send = collect(func(r accessRule) []string { return r.write })
+	receive = collect(func(r accessRule) []string { return r.read })
+	remove = collect(func(r accessRule) []string { return r.admin })
+	return send, receive, remove
 }
 
 // collectPatterns returns the patterns of all rules whose selected groups include the account. It
@@ -206,7 +212,8 @@ func collectPatterns(a *account, rules []accessRule, groups func(accessRule) []s
 		}
 		for _, d := range r.patterns {
 			if !isCovered(list, d) {
-				list = append(slices.DeleteFunc(list, func(old destination.Destination) bool { return covers(d, old) }), d)
+				list = slices.DeleteFunc(list, func(old destination.Destination) bool { return covers(d, old) })
+				list = append(list, d)
 			}
 		}
 	}

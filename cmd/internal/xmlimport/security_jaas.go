@@ -32,17 +32,17 @@ func (c *converter) convertJAAS(plugin *node) []*account {
 		return nil
 	}
 	var modules []loginModule
-	complete := true
-	for _, n := range domain.children {
-		if n.name == jaasPackage+"AuditLoginModule" {
-			n.notNeeded("Baton logs failed logins itself.")
+	allConverted := true
+	for _, module := range domain.children {
+		if module.name == jaasPackage+"AuditLoginModule" {
+			module.notNeeded("Baton logs failed logins itself.")
 			continue
 		}
-		modules = append(modules, c.convertLoginModule(n))
-		complete = complete && n.status != Unsupported
+		modules = append(modules, c.convertLoginModule(module))
+		allConverted = allConverted && module.status != Unsupported
 	}
 	accounts := passwordAccounts(modules)
-	if guest := guestAccount(modules); guest != nil && complete {
+	if guest := guestAccount(modules); guest != nil && allConverted {
 		accounts = append(accounts, guest)
 	} else if guest != nil {
 		guest.source.unsupported(
@@ -53,8 +53,8 @@ func (c *converter) convertJAAS(plugin *node) []*account {
 	plugin.property("configuration").accept()
 	plugin.property("discoverLoginConfig").notNeeded("Baton does not use JAAS.")
 	if plugin.beanType() == "jaasDualAuthenticationPlugin" {
-		cmp.Or(plugin.property("sslConfiguration"), plugin).unsupported("Only the users of connections without TLS were imported. %s",
-			certificateAdvice)
+		source := cmp.Or(plugin.property("sslConfiguration"), plugin)
+		source.unsupported("Only the users of connections without TLS were imported. %s", certificateAdvice)
 	}
 	return accounts
 }
@@ -93,6 +93,7 @@ func (c *converter) readLoginConfig() (*node, error) {
 
 // loadLoginDomain returns the entry of login.config that a plugin selects. If there is none, it
 // reports the plugin as unsupported and returns nil.
+// Otherwise, it adds login.config to the documents of the report.
 func (c *converter) loadLoginDomain(plugin *node) *node {
 	document, err := c.readLoginConfig()
 	if err != nil {
@@ -121,15 +122,17 @@ func (c *converter) loadLoginDomain(plugin *node) *node {
 	return domain
 }
 
+// convertLoginModule reads a module of login.config and the files that it names, and sets its status. A
+// module of an unsupported class rejects all logins.
 func (c *converter) convertLoginModule(n *node) loginModule {
 	m := loginModule{flag: n.value}
-	option := func(name, otherwise string) string {
-		o := n.child(Setting, name)
-		if o == nil {
+	readOption := func(name, otherwise string) string {
+		option := n.child(Setting, name)
+		if option == nil {
 			return otherwise
 		}
-		o.accept()
-		value, err := c.placeholders.expand(strings.ReplaceAll(o.value, "${/}", "/"))
+		option.accept()
+		value, err := c.placeholders.expand(strings.ReplaceAll(option.value, "${/}", "/"))
 		if err != nil {
 			n.unsupported("Cannot expand the option %s: %v. Define the placeholder with --set.", name, err)
 		}
@@ -138,17 +141,19 @@ func (c *converter) convertLoginModule(n *node) loginModule {
 	switch {
 	case n.name == jaasPackage+"PropertiesLoginModule":
 		n.convert("Becomes users with a password.")
-		dir := option("baseDir", "")
-		m.users = c.loadLoginFile(n, filepath.Join(dir, option(jaasPackage+"properties.user", "user")))
-		m.group = invertGroups(c.loadLoginFile(n, filepath.Join(dir, option(jaasPackage+"properties.group", "group"))))
+		dir := readOption("baseDir", "")
+		usersFile := filepath.Join(dir, readOption(jaasPackage+"properties.user", "user"))
+		m.users = c.loadLoginFile(n, usersFile)
+		groupsFile := filepath.Join(dir, readOption(jaasPackage+"properties.group", "group"))
+		m.group = invertGroups(c.loadLoginFile(n, groupsFile))
 	case n.name == jaasPackage+"GuestLoginModule":
 		n.convert("Becomes the anonymous user, if the control flags let clients reach this module.")
 		m.guest = &account{
 			source: n,
-			name:   option(jaasPackage+"guest.user", "guest"),
-			groups: []string{option(jaasPackage+"guest.group", "guests")},
+			name:   readOption(jaasPackage+"guest.user", "guest"),
+			groups: []string{readOption(jaasPackage+"guest.group", "guests")},
 		}
-		m.credentialsInvalidate = strings.EqualFold(option("credentialsInvalidate", ""), "true")
+		m.credentialsInvalidate = strings.EqualFold(readOption("credentialsInvalidate", ""), "true")
 	case strings.Contains(strings.ToUpper(n.name), "LDAP"):
 		n.unsupported("Baton cannot authenticate against LDAP, so these users were not imported. Create them with baton user add.")
 		return m
@@ -159,9 +164,9 @@ func (c *converter) convertLoginModule(n *node) loginModule {
 		n.unsupported("Baton cannot run this login module, so its users were not imported. Create them with baton user add.")
 		return m
 	}
-	for _, o := range n.children {
-		if slices.Contains([]string{"debug", "reload", "decrypt", "algorithm"}, o.name) {
-			o.notNeeded("The option does not affect the imported users.")
+	for _, option := range n.children {
+		if slices.Contains([]string{"debug", "reload", "decrypt", "algorithm"}, option.name) {
+			option.notNeeded("The option does not affect the imported users.")
 		}
 	}
 	return m
@@ -198,11 +203,12 @@ func parsePropertyEntries(path string, data []byte) (*node, error) {
 	document := &node{file: path}
 	text := string(data)
 	line := 1
-	end := 0
-	for _, at := range propertyLine.FindAllStringIndex(text, -1) {
-		line += strings.Count(text[end:at[0]], "\n")
-		end = at[0]
-		entry := strings.ReplaceAll(text[at[0]:at[1]], "\r\n", "\n") + "\n"
+	counted := 0 // offset up to which line breaks were counted
+	for _, match := range propertyLine.FindAllStringIndex(text, -1) {
+		start, end := match[0], match[1]
+		line += strings.Count(text[counted:start], "\n")
+		counted = start
+		entry := strings.ReplaceAll(text[start:end], "\r\n", "\n") + "\n"
 		values, err := parseProperties(path, []byte(entry), properties.ISO_8859_1)
 		if err != nil {
 			return nil, err
@@ -216,6 +222,7 @@ func parsePropertyEntries(path string, data []byte) (*node, error) {
 
 // invertGroups returns the groups of each user, given the entries of a groups file. Like ActiveMQ,
 // it does not trim the user names.
+// It reports each entry as converted.
 func invertGroups(entries []*node) map[string][]string {
 	groups := map[string][]string{}
 	for _, entry := range entries {
@@ -235,19 +242,20 @@ func invertGroups(entries []*node) map[string][]string {
 }
 
 // passwordAccounts returns the users of all modules that can log in with their password.
+// It sets the status of each user's entry.
 func passwordAccounts(modules []loginModule) (accounts []*account) {
 	passwords := map[string]string{}
 	for _, m := range modules {
 		for _, user := range m.users {
-			groups, ok := simulateLogin(modules, user)
-			earlier, exists := passwords[user.name]
+			groups, canLogIn := simulateLogin(modules, user)
+			earlierPassword, exists := passwords[user.name]
 			switch {
-			case !ok:
+			case !canLogIn:
 				user.unsupported(
 					"The user was not imported, because another required login module does not accept it. " +
 						"Create the user with baton user add.",
 				)
-			case exists && earlier == user.value:
+			case exists && earlierPassword == user.value:
 				user.notNeeded("An earlier login module defines the same user.")
 			case exists:
 				user.unsupported(
@@ -276,14 +284,17 @@ func guestAccount(modules []loginModule) *account {
 	if !ok {
 		return nil
 	}
-	guest := modules[slices.IndexFunc(modules, func(m loginModule) bool { return m.guest != nil })].guest
-	groupsAfterFailure, acceptsFailure := simulateLogin(modules, &node{})
+	// Only a guest module accepts a client without credentials, so one exists.
+	index := slices.IndexFunc(modules, func(m loginModule) bool { return m.guest != nil })
+	guest := modules[index].guest
+	unknownUser := &node{}
+	unknownUserGroups, acceptsUnknownUser := simulateLogin(modules, unknownUser)
 	return &account{
 		source:         guest.source,
 		name:           guest.name,
 		groups:         groups,
 		anonymous:      true,
-		acceptAnyLogin: acceptsFailure && slices.Equal(groups, groupsAfterFailure),
+		acceptAnyLogin: acceptsUnknownUser && slices.Equal(groups, unknownUserGroups),
 	}
 }
 

@@ -20,28 +20,30 @@ var restrictingType = regexp.MustCompile(
 	`(?i:authent|authoriz|secur|shiro|ldap|jaas|permission|oauth|jwt|whitelist|allowlist)|Auth([^a-z]|$)|Login|Access[^L]|A(cl|CL)`,
 )
 
+// findSecurityPlugins classifies the broker's plugins, and finds the other settings that may restrict
+// access. It reports unresolved plugins, and plugins that only resemble a known bean, as unsupported.
 func (c *converter) findSecurityPlugins() (found securityPlugins) {
 	list := c.broker.property("plugins")
 	search := restrictionSearch{pluginList: list, visited: map[*node]bool{}}
-	for _, p := range list.beans() {
-		entry := p.catalogEntry()
+	for _, plugin := range list.beans() {
+		entry := plugin.catalogEntry()
 		isHarmless := entry != nil && (entry.Status == NotNeeded || entry.Status == Warned)
-		if isHarmless && findEntry(pluginBeans, p.beanType()) == nil {
+		if isHarmless && findEntry(pluginBeans, plugin.beanType()) == nil {
 			entry = nil // the name only resembles that of a harmless bean
-			p.unsupported(noJavaClasses)
+			plugin.unsupported(noJavaClasses)
 		}
-		switch kind := p.beanType(); {
-		case slices.Contains(authenticationPlugins, kind):
-			found.authentication = append(found.authentication, p)
-		case kind == "authorizationPlugin":
-			found.authorization = append(found.authorization, p)
-		case restrictingType.MatchString(kind):
-			found.restricting = append(found.restricting, p)
+		switch beanType := plugin.beanType(); {
+		case slices.Contains(authenticationPlugins, beanType):
+			found.authentication = append(found.authentication, plugin)
+		case beanType == "authorizationPlugin":
+			found.authorization = append(found.authorization, plugin)
+		case restrictingType.MatchString(beanType):
+			found.restricting = append(found.restricting, plugin)
 		case entry == nil:
-			found.unknown = append(found.unknown, p)
+			found.unknown = append(found.unknown, plugin)
 			continue // a misspelled authorization plugin still contains its map
 		}
-		search.visited[p] = true
+		search.visited[plugin] = true
 	}
 	for _, n := range c.broker.children {
 		if n != list && mayAddPlugins(n) {

@@ -50,6 +50,7 @@ func (c *converter) convertSimpleAuthentication(plugin *node) (accounts []*accou
 	return append(accounts, a)
 }
 
+// convertAuthenticationUser returns the account of an authenticationUser, and sets the status of the bean.
 func convertAuthenticationUser(user *node) *account {
 	name := user.argument("username", 0)
 	password := user.argument("password", 1)
@@ -115,6 +116,7 @@ func mapEntries(property *node, explanation string) (entries []*node) {
 }
 
 // groupPrincipals returns the names of the GroupPrincipal beans that a map entry contains or refers to.
+// It reports these beans as converted, or the entry as unsupported if there are none.
 func groupPrincipals(entry *node) (groups []string) {
 	for n := range entry.all() {
 		if b := cmp.Or(n.target, n); b.beanType() == "groupPrincipal" {
@@ -142,6 +144,7 @@ func (n *node) argument(name string, position int) *node {
 		if arg.name != "constructor-arg" {
 			continue
 		}
+		// An argument without an index or a name is identified by its position.
 		key := cmp.Or(arg.attribute("index").rawText(), arg.attribute("name").rawText(), strconv.Itoa(count))
 		count++
 		if key == name || key == strconv.Itoa(position) {

@@ -119,8 +119,10 @@ func (c *converter) convertStore() {
 			defaultPorts["repl"],
 		)
 	}
-	if p := b.property("weight"); c.convertCount(p, "weight", math.MaxInt32) {
-		c.warn(p, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")
+	weight := b.property("weight")
+	hasWeight := c.convertCount(weight, "weight", math.MaxInt32)
+	if hasWeight {
+		c.warn(weight, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")
 	}
 	c.convertSecret(b.property("securityToken"), "repl-token-file", "repl.secret", "")
 }
@@ -142,7 +144,7 @@ func (c *converter) convertCount(p *node, key string, highest int64) bool {
 	return true
 }
 
-// convertSecret writes a secret to a file of its own.
+// convertSecret writes prefix and the value of p to a file, and sets key to the name of that file.
 func (c *converter) convertSecret(p *node, key, file, prefix string) {
 	switch secret, ok := p.text(); {
 	case !ok:
@@ -156,6 +158,7 @@ func (c *converter) convertSecret(p *node, key, file, prefix string) {
 	}
 }
 
+// convertZooKeeper converts the ZooKeeper address, path, password and session timeout of a replicatedLevelDB.
 func (c *converter) convertZooKeeper(b *node) {
 	address := b.property("zkAddress")
 	servers, root, err := zkclient.ParseServers(address.textOr(""))
@@ -166,13 +169,13 @@ func (c *converter) convertZooKeeper(b *node) {
 	}
 	if p := b.property("zkPath"); p.textOr("") != "" {
 		original := path.Clean("/" + p.textOr(""))
-		own := strings.Replace(original+"-baton", "/-baton", "/baton", 1)
-		c.setKey(p, "zk-path", own)
+		batonPath := strings.Replace(original+"-baton", "/-baton", "/baton", 1) // the root path becomes /baton
+		c.setKey(p, "zk-path", batonPath)
 		c.warn(
 			p,
 			"Baton uses the ZooKeeper path %s instead of %s. "+
 				"ActiveMQ keeps running during the migration, and the two brokers must not share an election.",
-			own,
+			batonPath,
 			original,
 		)
 	} else {
@@ -180,15 +183,15 @@ func (c *converter) convertZooKeeper(b *node) {
 	}
 	// ActiveMQ authenticates to ZooKeeper as the user "fabric".
 	c.convertSecret(b.property("zkPassword"), "zk-password-file", "zk.secret", "fabric:")
-	p := b.property("zkSessionTimeout", "zkSessionTmeout")
-	text := p.textOr("")
+	timeout := b.property("zkSessionTimeout", "zkSessionTmeout")
+	text := timeout.textOr("")
 	if _, err := strconv.Atoi(text); err == nil {
 		text += "ms"
 	}
 	if d, err := time.ParseDuration(strings.ReplaceAll(text, " ", "")); err == nil && d > 0 {
-		c.setKey(p, "zk-session-timeout", formatDuration(d))
+		c.setKey(timeout, "zk-session-timeout", formatDuration(d))
 	} else {
-		p.unsupported("The value is not a duration. Use a value such as 4s.")
+		timeout.unsupported("The value is not a duration. Use a value such as 4s.")
 	}
 }
 
@@ -259,9 +262,11 @@ func parseSize(text string) (int64, bool) {
 	if m == nil {
 		return 0, false
 	}
-	n, err := strconv.ParseInt(m[1], 10, 64)
-	shift := map[string]int{"k": 10, "m": 20, "g": 30}[m[2]]
-	return n << shift, err == nil && n <= math.MaxInt64>>shift
+	digits, unit := m[1], m[2]
+	n, err := strconv.ParseInt(digits, 10, 64)
+	shift := map[string]int{"k": 10, "m": 20, "g": 30}[unit]
+	fits := err == nil && n <= math.MaxInt64>>shift
+	return n << shift, fits
 }
 
 // formatDuration is like [time.Duration.String], but omits trailing zero units.

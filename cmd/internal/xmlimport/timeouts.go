@@ -47,22 +47,23 @@ func (t connector) transportOption(name string, applies bool) (found *node) {
 }
 
 // convertHeartbeatGrace sets heartbeat-grace, which applies to all STOMP clients.
+// The value is twice the largest multiplier, because ActiveMQ waits for up to two grace periods.
 func (c *converter) convertHeartbeatGrace(list []connector) {
-	const highest = stompserver.HeartBeatGraceMax / 2
+	const multiplierMax = stompserver.HeartBeatGraceMax / 2
 	largest := 1.0 // ActiveMQ ignores smaller values
 	var options []*node
 	for _, t := range list {
-		p := t.transportOption("hbGracePeriodMultiplier", t.serves(portStomp))
-		n, err := strconv.ParseFloat(p.textOr("1"), 64)
-		if err != nil || math.IsNaN(n) || n > highest {
-			p.unsupported("Baton needs a number up to %d. Set heartbeat-grace in %s.", highest, ConfigName)
-		} else if p != nil {
-			largest = max(largest, n)
-			options = append(options, p)
+		option := t.transportOption("hbGracePeriodMultiplier", t.serves(portStomp))
+		multiplier, err := strconv.ParseFloat(option.textOr("1"), 64)
+		if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
+			option.unsupported("Baton needs a number up to %d. Set heartbeat-grace in %s.", multiplierMax, ConfigName)
+		} else if option != nil {
+			largest = max(largest, multiplier)
+			options = append(options, option)
 		}
 	}
-	for _, p := range options {
-		c.setKey(p, "heartbeat-grace", int64(math.Ceil(2*largest)))
+	for _, option := range options {
+		c.setKey(option, "heartbeat-grace", int64(math.Ceil(2*largest)))
 	}
 }
 
@@ -72,7 +73,8 @@ func (c *converter) convertWriteTimeout(list []connector) {
 	var timeouts []time.Duration
 	for _, t := range list {
 		p := t.transportOption("soWriteTimeout", !t.isWebSocket())
-		options, timeouts = append(options, p), append(timeouts, p.millisOr(0))
+		options = append(options, p)
+		timeouts = append(timeouts, p.millisOr(0))
 	}
 	for i, p := range options {
 		switch {

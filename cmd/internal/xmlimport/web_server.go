@@ -35,7 +35,8 @@ func isPartOfWebServer(b *node) bool {
 // reportWebServer replaces the beans of the web server with one warning for each file. The warning
 // belongs to the element that imports the file. The other beans of that file keep their own status.
 func (c *converter) reportWebServer() {
-	owners, paths := map[string]*node{}, map[string][]string{}
+	owners := map[string]*node{}   // node that gets the warning, by file
+	paths := map[string][]string{} // context paths that noWebServer does not mention, by file
 	for _, b := range c.beans {
 		if !isPartOfWebServer(b) {
 			continue

@@ -157,23 +157,27 @@ func (p *xmlParser) openElement(t xml.StartElement, source string, line int) err
 	nameEnd := strings.IndexAny(source, " \t\n/>")
 	p.current = p.current.add(newNamedNode(Element, t.Name, source[1:nameEnd], line))
 	source = source[nameEnd:]
+	// Package xml returns neither the prefixes nor the lines of attributes, so find them in the source.
 	positions := attributeSyntax.FindAllStringSubmatchIndex(source, -1)
 	if len(positions) != len(t.Attr) {
 		return errors.New("invalid attribute syntax")
 	}
-	seen, offset := map[string]bool{}, 0
+	seen := map[string]bool{}
+	offset := 0
 	for i, a := range t.Attr {
-		from, to := positions[i][2], positions[i][3]
+		from, to := positions[i][2], positions[i][3] // bounds of the first submatch
+		name := source[from:to]
 		line += strings.Count(source[offset:from], "\n")
 		offset = from
 		if !strings.ContainsAny(source[max(from-1, 0):from], " \t\n") {
-			return fmt.Errorf("<%s> needs a space before the attribute %s", p.current.qualifiedName(), source[from:to])
+			return fmt.Errorf("<%s> needs a space before the attribute %s", p.current.qualifiedName(), name)
 		}
-		if seen[source[from:to]] {
-			return fmt.Errorf("<%s> has the attribute %s twice", p.current.qualifiedName(), source[from:to])
+		if seen[name] {
+			return fmt.Errorf("<%s> has the attribute %s twice", p.current.qualifiedName(), name)
 		}
-		seen[source[from:to]] = true
-		p.current.add(newNamedNode(Attribute, a.Name, source[from:to], line)).value = attributeSpaces.Replace(a.Value)
+		seen[name] = true
+		attribute := p.current.add(newNamedNode(Attribute, a.Name, name, line))
+		attribute.value = attributeSpaces.Replace(a.Value)
 	}
 	return nil
 }
