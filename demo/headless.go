@@ -85,12 +85,14 @@ func Headless(ctx context.Context, cfg Config) (runreport.Report, error) {
 		return runreport.Report{}, err
 	}
 	r, err := runOnCluster(ctx, cfg, c, time.Since(began))
-	if cerr := c.Close(); err == nil && cerr != nil {
-		err = fmt.Errorf("stop the cluster: %w", cerr)
+	if closeErr := c.Close(); err == nil && closeErr != nil {
+		err = fmt.Errorf("stop the cluster: %w", closeErr)
 	}
 	return r, err
 }
 
+// runOnCluster starts the load, injects the planned faults, drains the queues and checks the cluster. It
+// returns an error only if the load or cfg.Watch does not start. Other problems are in the report.
 func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Duration) (runreport.Report, error) {
 	l, err := c.StartLoad(cfg.Load)
 	if err != nil {
@@ -105,34 +107,34 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	}
 	began := time.Now()
 	cfg.Progress(fmt.Sprintf("cluster is up after %v; sending for %v", startup.Round(time.Millisecond), cfg.For))
-	r := runreport.Report{From: began, Verification: &runreport.Verification{StartupMS: startup.Milliseconds()}}
-	watch, stopWatch := context.WithCancel(ctx)
+	report := runreport.Report{From: began, Verification: &runreport.Verification{StartupMS: startup.Milliseconds()}}
+	watchCtx, stopWatch := context.WithCancel(ctx)
 	var watching sync.WaitGroup
-	watching.Go(func() { watchStoreLimit(watch, c.Statuses, cfg.Progress) })
-	r.Faults = injectPlan(ctx, cfg, c, began)
+	watching.Go(func() { watchStoreLimit(watchCtx, c.Statuses, cfg.Progress) })
+	report.Faults = injectPlan(ctx, cfg, c, began)
 	stopWatch()
 	watching.Wait()
 	if ctx.Err() != nil {
-		r.Interrupted = true
+		report.Interrupted = true
 		cfg.Progress("interrupted")
 	}
 
 	// Drain and check even if the run was interrupted.
 	ctx = context.WithoutCancel(ctx)
 	cfg.Progress("draining the queues and comparing the logs")
-	drain, cancel := context.WithTimeout(ctx, cfg.DrainTimeout)
-	err = l.Drain(drain)
+	drainCtx, cancel := context.WithTimeout(ctx, cfg.DrainTimeout)
+	err = l.Drain(drainCtx)
 	cancel()
-	r.Drained = err == nil
+	report.Drained = err == nil
 	if err != nil {
-		r.Problems = append(r.Problems, err.Error())
+		report.Problems = append(report.Problems, err.Error())
 	}
-	r.ElapsedMS = time.Since(began).Milliseconds()
-	awaitHealthy(ctx, cfg, c, &r)
-	addMessageCounts(&r, l)
-	addClusterResults(&r, c)
-	r.To = time.Now()
-	return r, nil
+	report.ElapsedMS = time.Since(began).Milliseconds()
+	awaitHealthy(ctx, cfg, c, &report)
+	addMessageCounts(&report, l)
+	addClusterResults(&report, c)
+	report.To = time.Now()
+	return report, nil
 }
 
 // watchStoreLimit prints one progress line when the store limit blocks the producers, because the
@@ -187,34 +189,37 @@ func injectPlan(ctx context.Context, cfg Config, c *cluster.Cluster, began time.
 	return results[:started]
 }
 
+// injectFault injects one fault, prints a progress line, and returns the outcome for the report.
 func injectFault(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fault, began time.Time) runreport.Fault {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
 	at := time.Since(began)
-	res := runreport.Fault{Name: f.Name, Node: f.Node, PlannedMS: f.At.Milliseconds(), AtMS: at.Milliseconds()}
+	result := runreport.Fault{Name: f.Name, Node: f.Node, PlannedMS: f.At.Milliseconds(), AtMS: at.Milliseconds()}
 	node, err := c.Inject(ctx, f)
-	res.Node = cmp.Or(node, res.Node)
-	text := strings.TrimSpace("injected " + f.String() + " " + res.Node)
+	result.Node = cmp.Or(node, result.Node)
+	text := strings.TrimSpace("injected " + f.String() + " " + result.Node)
 	if err != nil {
-		res.Error = err.Error()
-		text += ": " + res.Error
+		result.Error = err.Error()
+		text += ": " + result.Error
 	}
-	res.TookMS = (time.Since(began) - at).Milliseconds()
+	result.TookMS = (time.Since(began) - at).Milliseconds()
 	cfg.Progress(text)
-	return res
+	return result
 }
 
 // awaitHealthy waits until the cluster is healthy and then compares the logs. If the cluster stays
 // unhealthy, it compares the logs once without waiting.
+// It records both results in r.
 func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *runreport.Report) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.HealthTimeout)
 	defer cancel()
 	err := c.WaitHealthy(ctx)
-	r.Healthy, r.Health = err == nil, string(problem.Healthy)
+	r.Healthy = err == nil
+	r.Health = string(problem.Healthy)
 	if !r.Healthy {
 		r.Health = string(c.Health(context.WithoutCancel(ctx)).Condition)
 		r.Problems = append(r.Problems, err.Error())
-		cancel()
+		cancel() // makes WaitLogsEqual return after one attempt
 	}
 	err = c.WaitLogsEqual(ctx)
 	r.ChainsEqual = err == nil

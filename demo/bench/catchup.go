@@ -37,6 +37,7 @@ type CatchUpConfig struct {
 
 const (
 	catchUpBytesMin = 16 << 20 // with less lag, the follower would catch up before the first status poll
+	catchUpBytesMax = 1 << 40
 	fillBody        = 256 << 10
 	fillQueue       = "/queue/bench.fill"
 	fillSenders     = 16
@@ -68,8 +69,9 @@ func (c CatchUpConfig) withDefaults() CatchUpConfig {
 // Validate returns an error if the configuration is invalid.
 func (c CatchUpConfig) Validate() error {
 	c = c.withDefaults()
-	if c.Bytes < catchUpBytesMin || c.Bytes > 1<<40 {
-		return fmt.Errorf("invalid catch-up size of %d bytes: must be between %d and %d", c.Bytes, int64(catchUpBytesMin), int64(1<<40))
+	if c.Bytes < catchUpBytesMin || c.Bytes > catchUpBytesMax {
+		return fmt.Errorf("invalid catch-up size of %d bytes: must be between %d and %d",
+			c.Bytes, int64(catchUpBytesMin), int64(catchUpBytesMax))
 	}
 	if c.Load.Window < 1 || c.Load.Window > windowMax {
 		return fmt.Errorf("invalid window %d: must be between 1 and %d", c.Load.Window, windowMax)
@@ -144,26 +146,26 @@ func CatchUp(ctx context.Context, cfg CatchUpConfig) (CatchUpReport, error) {
 	if err != nil {
 		return CatchUpReport{}, err
 	}
-	b := &catchUpBench{cfg: cfg, c: c}
+	b := &catchUpBench{cfg: cfg, cluster: c}
 	err = b.run(ctx)
-	return b.r, errors.Join(err, c.Close())
+	return b.report, errors.Join(err, c.Close())
 }
 
 type catchUpBench struct {
-	cfg CatchUpConfig
-	c   *cluster.Cluster
-	l   *load.Load
-	r   CatchUpReport
+	cfg     CatchUpConfig
+	cluster *cluster.Cluster
+	load    *load.Load
+	report  CatchUpReport
 }
 
 func (b *catchUpBench) run(ctx context.Context) error {
 	var err error
-	b.l, err = b.c.StartLoad(b.cfg.Load)
+	b.load, err = b.cluster.StartLoad(b.cfg.Load)
 	if err != nil {
 		return err
 	}
 	if !b.cfg.Consume {
-		b.l.PauseConsumers(true)
+		b.load.PauseConsumers(true)
 	}
 	for _, step := range []func(context.Context) error{b.measureBefore, b.buildBacklog, b.measureCatchUp, b.measureAfter} {
 		if err := step(ctx); err != nil {
@@ -175,18 +177,18 @@ func (b *catchUpBench) run(ctx context.Context) error {
 
 // measureRate measures the producer rate for cfg.Measure.
 func (b *catchUpBench) measureRate(ctx context.Context, what string) (float64, error) {
-	m := b.newRateCheckpoint()
+	checkpoint := b.newRateCheckpoint()
 	if !sleep.For(ctx, b.cfg.Measure) {
 		return 0, ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
-	r, err := m.waitRate(ctx, b.receipts)
+	rate, err := checkpoint.waitRate(ctx, b.receipts)
 	if err != nil {
 		return 0, err
 	}
-	b.cfg.Progress(fmt.Sprintf("send rate %s: %.0f messages/s", what, r))
-	return r, nil
+	b.cfg.Progress(fmt.Sprintf("send rate %s: %.0f messages/s", what, rate))
+	return rate, nil
 }
 
 // rateCheckpoint is the starting point of a rate measurement.
@@ -199,7 +201,7 @@ func (b *catchUpBench) newRateCheckpoint() rateCheckpoint {
 	return rateCheckpoint{at: time.Now(), receipts: b.receipts()}
 }
 
-func (b *catchUpBench) receipts() uint64 { return b.l.Summary().Receipted }
+func (b *catchUpBench) receipts() uint64 { return b.load.Summary().Receipted }
 
 // waitRate returns the receipts per second since the checkpoint. It extends the measurement until it
 // includes a receipt, because one slow commit can outlast a short measurement. The rate is therefore
@@ -217,44 +219,44 @@ func (b *catchUpBench) measureBefore(ctx context.Context) (err error) {
 	if !sleep.For(ctx, time.Second) { // warm up connections and caches
 		return ctx.Err()
 	}
-	b.r.Before, err = b.measureRate(ctx, "with all nodes in sync")
+	b.report.Before, err = b.measureRate(ctx, "with all nodes in sync")
 	return err
 }
 
 // buildBacklog kills a follower, measures the producer rate without it, and grows the log.
 func (b *catchUpBench) buildBacklog(ctx context.Context) (err error) {
-	b.r.Follower, err = b.c.Inject(ctx, fault.Fault{Name: "kill-follower"})
+	b.report.Follower, err = b.cluster.Inject(ctx, fault.Fault{Name: "kill-follower"})
 	if err != nil {
 		return err
 	}
-	b.r.Away, err = b.measureRate(ctx, "with "+b.r.Follower+" down")
+	b.report.Away, err = b.measureRate(ctx, "with "+b.report.Follower+" down")
 	if err != nil {
 		return err
 	}
-	b.l.SetRate(0)
+	b.load.SetRate(0)
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
 	b.cfg.Progress(fmt.Sprintf("waiting for the log to grow by %d bytes", b.cfg.Bytes))
 	err = b.growLog(ctx)
-	b.l.SetRate(fullRate)
+	b.load.SetRate(fullRate)
 	return err
 }
 
 // growLog sends cfg.Bytes of large messages to a queue without consumers.
 func (b *catchUpBench) growLog(ctx context.Context) error {
 	body := make([]byte, fillBody)
-	var left atomic.Int64
-	left.Store((b.cfg.Bytes + fillBody - 1) / fillBody)
+	var messagesLeft atomic.Int64
+	messagesLeft.Store((b.cfg.Bytes + fillBody - 1) / fillBody)
 	var senders sync.WaitGroup
 	errs := make([]error, fillSenders)
 	for i := range fillSenders {
-		cl, err := client.New(client.Config{Addresses: b.c.StompAddresses(), ReceiptTimeout: b.cfg.Settle})
+		cl, err := client.New(client.Config{Addresses: b.cluster.StompAddresses(), ReceiptTimeout: b.cfg.Settle})
 		if err != nil {
 			return err
 		}
 		senders.Go(func() {
 			defer cl.Close()
-			for left.Add(-1) >= 0 && errs[i] == nil {
+			for messagesLeft.Add(-1) >= 0 && errs[i] == nil {
 				_, errs[i] = cl.Send(ctx, fillQueue, "application/octet-stream", body, nil)
 			}
 		})
@@ -270,9 +272,9 @@ func followerStatus(statuses []cluster.NodeStatus, follower string) (f adminapi.
 		if s.Err != nil || s.Status.Role != adminapi.RoleLeader {
 			continue
 		}
-		for _, of := range s.Status.Followers {
-			if of.Node == follower {
-				return of, s.Status.Positions.Append
+		for _, candidate := range s.Status.Followers {
+			if candidate.Node == follower {
+				return candidate, s.Status.Positions.Append
 			}
 		}
 	}
@@ -295,77 +297,82 @@ func waitFollowerStatus(
 	}
 }
 
+// measureCatchUp restarts the follower, polls the leader until the follower is in sync, and records the
+// duration and the rates of the catch-up in the report.
 func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
 	// The leader retains the last position of a disconnected follower.
-	lost, end, err := waitFollowerStatus(ctx, b.c.Poll, b.r.Follower)
+	disconnected, end, err := waitFollowerStatus(ctx, b.cluster.Poll, b.report.Follower)
 	if err != nil {
 		return err
 	}
-	from := lost.Flushed
-	b.r.Behind = end - min(from, end)
-	m := b.newRateCheckpoint() // start time to use if the catch-up ends before the first poll
-	if err := b.c.Start(b.r.Follower); err != nil {
+	from := disconnected.Flushed
+	b.report.Behind = end - min(from, end)
+	checkpoint := b.newRateCheckpoint() // start time to use if the catch-up ends before the first poll
+	if err := b.cluster.Start(b.report.Follower); err != nil {
 		return err
 	}
-	seen := false
+	started := false
 	for {
-		f, end := followerStatus(b.c.Poll(ctx), b.r.Follower)
+		follower, end := followerStatus(b.cluster.Poll(ctx), b.report.Follower)
 		// Also check the position, because the reported state may be stale.
-		caughtUp := f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind
+		caughtUp := follower.State == adminapi.StateInSync && follower.Flushed >= from+b.report.Behind
 		switch {
 		case caughtUp:
-			b.r.Seconds = time.Since(m.at).Seconds()
-			b.r.During, err = m.waitRate(ctx, b.receipts)
+			b.report.Seconds = time.Since(checkpoint.at).Seconds()
+			b.report.During, err = checkpoint.waitRate(ctx, b.receipts)
 			if err != nil {
 				return err
 			}
-			b.r.Bytes = f.Flushed - from
-			b.r.Rate = float64(b.r.Bytes) / b.r.Seconds
-			b.r.ToBefore = b.r.During / b.r.Before
-			b.r.ToAway = b.r.During / b.r.Away
+			b.report.Bytes = follower.Flushed - from
+			b.report.Rate = float64(b.report.Bytes) / b.report.Seconds
+			b.report.ToBefore = b.report.During / b.report.Before
+			b.report.ToAway = b.report.During / b.report.Away
 			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s",
-				toMB(b.r.Rate), b.r.During))
+				toMB(b.report.Rate), b.report.During))
 			return nil
-		case f.CatchUp != nil && !seen:
-			seen = true
-			b.r.StartMS = textfmt.Millis(time.Since(m.at))
-			m = b.newRateCheckpoint()
-			from = f.CatchUp.From
-			b.r.Behind = end - from
-		case f.CatchUp != nil:
-			b.r.Samples++
-			if b.r.Samples%20 == 0 {
+		case follower.CatchUp != nil && !started:
+			started = true
+			b.report.StartMS = textfmt.Millis(time.Since(checkpoint.at))
+			checkpoint = b.newRateCheckpoint()
+			from = follower.CatchUp.From
+			b.report.Behind = end - from
+		case follower.CatchUp != nil:
+			const samplesPerLine = 20
+			b.report.Samples++
+			if b.report.Samples%samplesPerLine == 0 {
 				b.cfg.Progress(fmt.Sprintf("%.0f MB behind; copying %.0f MB/s while the log grows by %.0f MB/s",
-					toMB(float64(f.CatchUp.To-f.CatchUp.Done)), toMB(f.CatchUp.Rate), toMB(f.CatchUp.Growth)))
+					toMB(float64(follower.CatchUp.To-follower.CatchUp.Done)), toMB(follower.CatchUp.Rate), toMB(follower.CatchUp.Growth)))
 			}
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
-			return fmt.Errorf("%s did not catch up in time (state: %s)", b.r.Follower, f.State)
+			return fmt.Errorf("%s did not catch up in time (state: %s)", b.report.Follower, follower.State)
 		}
 	}
 }
 
+// measureAfter measures the producer rate, drains the queue, and checks that no message was lost and that
+// the logs are equal. A failed check is recorded in the report and is not an error.
 func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
-	b.r.After, err = b.measureRate(ctx, "with all nodes in sync again")
+	b.report.After, err = b.measureRate(ctx, "with all nodes in sync again")
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
 	b.cfg.Progress("consuming all messages to verify that none was lost")
-	if err := b.l.Drain(ctx); err != nil {
-		b.r.Problems = append(b.r.Problems, err.Error())
+	if err := b.load.Drain(ctx); err != nil {
+		b.report.Problems = append(b.report.Problems, err.Error())
 	}
-	s := b.l.Summary()
-	b.r.Sent = s.Sent
-	b.r.Receipted = s.Receipted
-	b.r.Lost = s.Outstanding
-	err = b.c.WaitLogsEqual(ctx)
-	b.r.ChainsEqual = err == nil
-	if !b.r.ChainsEqual {
-		b.r.Problems = append(b.r.Problems, err.Error())
+	s := b.load.Summary()
+	b.report.Sent = s.Sent
+	b.report.Receipted = s.Receipted
+	b.report.Lost = s.Outstanding
+	err = b.cluster.WaitLogsEqual(ctx)
+	b.report.ChainsEqual = err == nil
+	if !b.report.ChainsEqual {
+		b.report.Problems = append(b.report.Problems, err.Error())
 	}
 	return nil
 }

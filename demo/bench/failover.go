@@ -83,12 +83,13 @@ type DurationSummary struct {
 	Max    float64 `json:"max_ms"`
 }
 
-func summarizeDurations(v []float64) DurationSummary {
-	slices.Sort(v)
-	if len(v) == 0 {
+// summarizeDurations sorts millis in place and summarizes it.
+func summarizeDurations(millis []float64) DurationSummary {
+	slices.Sort(millis)
+	if len(millis) == 0 {
 		return DurationSummary{}
 	}
-	return DurationSummary{Min: v[0], Median: failover.Median(v), Max: v[len(v)-1]}
+	return DurationSummary{Min: millis[0], Median: failover.Median(millis), Max: millis[len(millis)-1]}
 }
 
 // FailoverReport holds the results of [Failover]. Each phase is measured from the time of the
@@ -133,13 +134,15 @@ func Failover(ctx context.Context, cfg FailoverConfig) (FailoverReport, error) {
 	return r, errors.Join(err, c.Close())
 }
 
+// measureFailovers starts the load and the idle clients, measures cfg.Runs failovers, and drains the queue.
+// A failed run ends the measurement. It is recorded in the report and is not an error.
 func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster) (FailoverReport, error) {
-	r := FailoverReport{Fault: cfg.Fault, Runs: cfg.Runs, Phases: map[string]DurationSummary{}}
+	report := FailoverReport{Fault: cfg.Fault, Runs: cfg.Runs, Phases: map[string]DurationSummary{}}
 	l, err := c.StartLoad(cfg.Load)
 	if err != nil {
-		return r, err
+		return report, err
 	}
-	others, err := connectIdleClients(ctx, client.Config{
+	idle, err := connectIdleClients(ctx, client.Config{
 		Name:       "bystander",
 		Resend:     true,
 		Addresses:  c.ClientAddresses(),
@@ -150,42 +153,42 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 		HeartBeat:  10 * time.Second,
 		ProbeAfter: 2 * time.Second,
 	}, cfg.Clients)
-	defer others.closeAll()
+	defer idle.closeAll()
 	if err != nil {
-		return r, err
+		return report, err
 	}
-	figures := map[string][]float64{}
+	millisByPhase := map[string][]float64{}
 	for i := range cfg.Runs {
-		run, back, err := measureFailover(ctx, cfg, c, others)
+		run, allClientsTime, err := measureFailover(ctx, cfg, c, idle)
 		if err != nil {
-			r.Problems = append(r.Problems, fmt.Sprintf("run %d: %v", i+1, err))
+			report.Problems = append(report.Problems, fmt.Sprintf("run %d: %v", i+1, err))
 			break
 		}
 		for _, p := range run.Phases() {
 			if p.At >= 0 {
-				figures[p.Name] = append(figures[p.Name], textfmt.Millis(p.At))
+				millisByPhase[p.Name] = append(millisByPhase[p.Name], textfmt.Millis(p.At))
 			}
 		}
-		if len(others) > 0 {
-			figures[phaseAllClients] = append(figures[phaseAllClients], textfmt.Millis(back))
+		if len(idle) > 0 {
+			millisByPhase[phaseAllClients] = append(millisByPhase[phaseAllClients], textfmt.Millis(allClientsTime))
 		}
 		cfg.Progress(fmt.Sprintf("run %d of %d: %s to %s in %.0f ms", i+1, cfg.Runs, run.LeaderBefore, run.LeaderAfter,
 			textfmt.Millis(run.FirstReceipt.Sub(run.Fault))))
-		r.Failovers = append(r.Failovers, runreport.NewFailover(run))
+		report.Failovers = append(report.Failovers, runreport.NewFailover(run))
 	}
-	for name, v := range figures {
-		r.Phases[name] = summarizeDurations(v)
+	for name, millis := range millisByPhase {
+		report.Phases[name] = summarizeDurations(millis)
 	}
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), cfg.Settle)
+	drainCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cfg.Settle)
 	defer cancel()
-	if err := l.Drain(drain); err != nil {
-		r.Problems = append(r.Problems, err.Error())
+	if err := l.Drain(drainCtx); err != nil {
+		report.Problems = append(report.Problems, err.Error())
 	}
 	s := l.Summary()
-	r.Sent = s.Sent
-	r.Receipted = s.Receipted
-	r.Lost = s.Outstanding
-	return r, nil
+	report.Sent = s.Sent
+	report.Receipted = s.Receipted
+	report.Lost = s.Outstanding
+	return report, nil
 }
 
 // phaseAllClients names the phase that ends when the last idle client has received its receipt.
@@ -194,24 +197,24 @@ const phaseAllClients = "all clients"
 // measureFailover injects the fault, measures the failover, and waits until the cluster is healthy
 // again. It also returns the time from the fault until every idle client had a confirmed send.
 func measureFailover(
-	ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, others idleClients,
-) (run failover.Run, back time.Duration, err error) {
+	ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, idle idleClients,
+) (run failover.Run, allClientsTime time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Settle)
 	defer cancel()
-	before := lastFailover(c).ID
+	previousID := lastFailover(c).ID
 	if _, err := c.Inject(ctx, fault.Fault{Name: cfg.Fault}); err != nil {
 		return run, 0, err
 	}
-	served := others.sendAll(ctx)
+	waitForReceipts := idle.sendAll(ctx)
 	for !run.Done() {
-		if r := lastFailover(c); r.ID > before {
+		if r := lastFailover(c); r.ID > previousID {
 			run = r
 		}
 		if !sleep.For(ctx, 5*time.Millisecond) {
 			return run, 0, errors.New("timed out waiting for a confirmed send after the fault")
 		}
 	}
-	last, err := served()
+	lastReceipt, err := waitForReceipts()
 	if err != nil {
 		return run, 0, err
 	}
@@ -220,7 +223,7 @@ func measureFailover(
 			return run, 0, err
 		}
 	}
-	return run, last.Sub(run.Fault), c.WaitHealthy(ctx)
+	return run, lastReceipt.Sub(run.Fault), c.WaitHealthy(ctx)
 }
 
 // lastFailover returns the latest failover of the cluster, or the zero value if there was none.

@@ -15,31 +15,31 @@ import (
 type idleClients []*client.Client
 
 // connectIdleClients connects n clients. The caller must close the result, even after an error.
-func connectIdleClients(ctx context.Context, cfg client.Config, n int) (c idleClients, err error) {
+func connectIdleClients(ctx context.Context, cfg client.Config, n int) (clients idleClients, err error) {
 	for range n {
-		one, err := client.New(cfg)
+		c, err := client.New(cfg)
 		if err != nil {
-			return c, fmt.Errorf("connect client %d: %w", len(c)+1, err)
+			return clients, fmt.Errorf("connect client %d: %w", len(clients)+1, err)
 		}
-		c = append(c, one)
+		clients = append(clients, c)
 	}
-	for i, one := range c {
-		if err := one.Wait(ctx); err != nil {
-			return c, fmt.Errorf("connect client %d: %w", i+1, err)
+	for i, c := range clients {
+		if err := c.Wait(ctx); err != nil {
+			return clients, fmt.Errorf("connect client %d: %w", i+1, err)
 		}
 	}
-	return c, nil
+	return clients, nil
 }
 
 // sendAll makes each client send one message in the background. The returned function waits for all
 // receipts and returns the time of the last one.
-func (c idleClients) sendAll(ctx context.Context) (done func() (last time.Time, err error)) {
-	var all errgroup.Group
-	at := make([]time.Time, len(c))
-	for i, one := range c {
-		all.Go(func() error {
-			r, err := one.Send(ctx, "/queue/bench.clients", "text/plain", nil, nil)
-			at[i] = r.At
+func (c idleClients) sendAll(ctx context.Context) (wait func() (last time.Time, err error)) {
+	var sends errgroup.Group
+	receiptTimes := make([]time.Time, len(c))
+	for i, idle := range c {
+		sends.Go(func() error {
+			receipt, err := idle.Send(ctx, "/queue/bench.clients", "text/plain", nil, nil)
+			receiptTimes[i] = receipt.At
 			if err != nil {
 				return fmt.Errorf("client %d of %d did not reconnect in time: %w", i+1, len(c), err)
 			}
@@ -47,16 +47,17 @@ func (c idleClients) sendAll(ctx context.Context) (done func() (last time.Time, 
 		})
 	}
 	return func() (time.Time, error) {
-		err := all.Wait()
-		return slices.MaxFunc(append(at, time.Time{}), time.Time.Compare), err
+		err := sends.Wait()
+		// MaxFunc panics on an empty list, so add the zero time.
+		return slices.MaxFunc(append(receiptTimes, time.Time{}), time.Time.Compare), err
 	}
 }
 
 func (c idleClients) closeAll() {
-	for _, one := range c {
-		go one.Close() // close in parallel, because Close waits for a DISCONNECT receipt
+	for _, idle := range c {
+		go idle.Close() // close in parallel, because Close waits for a DISCONNECT receipt
 	}
-	for _, one := range c {
-		one.Close()
+	for _, idle := range c {
+		idle.Close()
 	}
 }

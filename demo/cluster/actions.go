@@ -17,9 +17,9 @@ import (
 
 // actions returns the implementation of every [fault.Verb], by name.
 func actions() map[string]action {
-	slow := func(p *tcpproxy.Proxy) { p.Delay(fault.DelayAmount) }
-	narrow := func(p *tcpproxy.Proxy) { p.Throttle(fault.ThrottleAmount) }
-	silent := func(p *tcpproxy.Proxy) { p.Partition(tcpproxy.PartitionSilent) }
+	delay := func(p *tcpproxy.Proxy) { p.Delay(fault.DelayAmount) }
+	throttle := func(p *tcpproxy.Proxy) { p.Throttle(fault.ThrottleAmount) }
+	partition := func(p *tcpproxy.Proxy) { p.Partition(tcpproxy.PartitionSilent) }
 	return map[string]action{
 		"kill":             onProcess((*supervisor.Process).Kill),
 		"stop":             onProcess((*supervisor.Process).Stop),
@@ -31,14 +31,14 @@ func actions() map[string]action {
 		"cut":              isolate(tcpproxy.PartitionSilent, tcpproxy.PartitionSilent),
 		"cut-in":           isolate(tcpproxy.PartitionToDialler, tcpproxy.PartitionToTarget),
 		"cut-out":          isolate(tcpproxy.PartitionToTarget, tcpproxy.PartitionToDialler),
-		"cut-zookeeper":    onLinks(zooKeeperProxies, silent),
-		"cut-clients":      onLinks(clientProxies, silent),
-		"delay":            onLinks(peerProxies, slow),
-		"throttle":         onLinks(peerProxies, narrow),
+		"cut-zookeeper":    onLinks(zooKeeperProxies, partition),
+		"cut-clients":      onLinks(clientProxies, partition),
+		"delay":            onLinks(peerProxies, delay),
+		"throttle":         onLinks(peerProxies, throttle),
 		fault.CatchUpLimit: toggleCatchUpLimit,
-		"delay-zookeeper":  onLinks(zooKeeperProxies, slow),
-		"delay-clients":    onLinks(clientProxies, slow),
-		"throttle-clients": onLinks(clientProxies, narrow),
+		"delay-zookeeper":  onLinks(zooKeeperProxies, delay),
+		"delay-clients":    onLinks(clientProxies, delay),
+		"throttle-clients": onLinks(clientProxies, throttle),
 		"fill-disk":        onDisk(func(d *diskfault.Faults) { d.Full = true }),
 		"slow-disk":        onDisk(func(d *diskfault.Faults) { d.SyncDelayMS = fault.SyncDelay.Milliseconds() }),
 		"hang-disk":        onDisk(func(d *diskfault.Faults) { d.Hangs = true }),
@@ -102,6 +102,8 @@ func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	return c.do(ctx, verb, target, false)
 }
 
+// do implements [Cluster.Do] and [Cluster.DoWatched]. For the current exercise, it compares the defects
+// before and after the action, even if the action fails.
 func (c *Cluster) do(ctx context.Context, verb, target string, watched bool) error {
 	v, ok := fault.FindVerb(verb)
 	if !ok {
@@ -119,8 +121,9 @@ func (c *Cluster) do(ctx context.Context, verb, target string, watched bool) err
 	return actions()[v.Name](ctx, c, v, target)
 }
 
-// recordFault adds a fault to the event log and the failover tracker. The description defaults to
-// the action name and the target. The last argument is the node that may lose leadership.
+// recordFault adds an action to the event log and the failover tracker, and notes the epoch that it may end.
+// For a hidden fault, it records only the time. text defaults to the action name and the target. node is
+// the node that may lose leadership, or "".
 func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	c.lastAction.Store(new(time.Now()))
 	if v.Hidden {
@@ -129,7 +132,8 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	text = cmp.Or(text, v.Name+" "+target)
 	now := time.Now()
 	c.faultInjected.Store(true)
-	if leader, epoch := c.tracker.Leader(); affectsLeader(v, cmp.Or(node, target), leader) {
+	leader, epoch := c.tracker.Leader()
+	if affectsLeader(v, cmp.Or(node, target), leader) {
 		c.faultedEpoch.Store(epoch)
 	}
 	if v.Effect != fault.EffectNone {

@@ -32,8 +32,8 @@ const (
 	// connectTimeout ends the limit of a node that does not begin to catch up.
 	connectTimeout = 15 * time.Second
 	// maxAckDelay is the lag, in seconds, above which a follower is too slow to replace the limited node.
-	maxAckDelay = 0.5
-	limitEvery  = 50 * time.Millisecond
+	maxAckDelay   = 0.5
+	limitInterval = 50 * time.Millisecond
 )
 
 // DoWatched is like [Cluster.Do], for an action that a person watches. A node that the action starts
@@ -57,6 +57,7 @@ func toggleCatchUpLimit(_ context.Context, c *Cluster, v fault.Verb, _ string) e
 
 // startNamed starts the named process, which must be down. If the action is watched, it limits the
 // catch-up of a node.
+// It then first waits until the node has been down for minDowntime.
 func (c *Cluster) startNamed(ctx context.Context, v fault.Verb, name string) error {
 	p, err := c.findProcess(name)
 	if err != nil {
@@ -71,7 +72,7 @@ func (c *Cluster) startNamed(ctx context.Context, v fault.Verb, name string) err
 		if c.reasonAgainstLimit(m) != "" || p.Status().State.Alive() {
 			break
 		}
-		if !sleep.For(ctx, limitEvery) {
+		if !sleep.For(ctx, limitInterval) {
 			break
 		}
 	}
@@ -84,8 +85,8 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 	if !v.Watched {
 		return m.proc.Start()
 	}
-	if why := c.reasonAgainstLimit(m); why != "" {
-		c.reportFullSpeed(m, why)
+	if reason := c.reasonAgainstLimit(m); reason != "" {
+		c.reportFullSpeed(m, reason)
 		return m.proc.Start()
 	}
 	m.limitMu.Lock() // waits until the limit of the previous process has ended
@@ -101,51 +102,52 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 	pid := m.proc.Status().PID
 	go func() {
 		defer release()
-		if why := c.runLimit(m, pid); why != "" {
-			c.reportFullSpeed(m, why)
+		if reason := c.runLimit(m, pid); reason != "" {
+			c.reportFullSpeed(m, reason)
 		}
 	}()
 	return nil
 }
 
-// runLimit adjusts the limit of a node until it ends. It returns the reason if the limit ends early.
-func (c *Cluster) runLimit(m *member, pid int) (why string) {
-	end := time.Now().Add(connectTimeout)
-	begun := false
-	for sleep.For(c.ctx, limitEvery) && time.Now().Before(end) {
+// runLimit adjusts the limit of a node until the node is in sync, the process pid exits, or the time is up.
+// It returns "" in these cases, and otherwise the reason why the limit must end early.
+func (c *Cluster) runLimit(m *member, pid int) (reason string) {
+	deadline := time.Now().Add(connectTimeout)
+	catchUpBegan := false
+	for sleep.For(c.ctx, limitInterval) && time.Now().Before(deadline) {
 		if p := m.proc.Status(); p.PID != pid || !p.State.Alive() {
 			return ""
 		}
-		if why := c.reasonAgainstLimit(m); why != "" {
-			return why
+		if reason := c.reasonAgainstLimit(m); reason != "" {
+			return reason
 		}
 		leader := c.reportingLeader()
 		if leader == nil {
 			continue
 		}
-		f := leader.FollowerByID(m.name)
-		if f == nil {
+		follower := leader.FollowerByID(m.name)
+		if follower == nil {
 			return ""
 		}
 
 		// The leader's status may still describe the previous process, so the node must be in sync too.
-		own := m.currentStatus()
-		nodeIsInSync := own != nil && own.State == adminapi.StateInSync
-		statusIsCurrent := begun || nodeIsInSync
-		if f.State == adminapi.StateInSync && statusIsCurrent {
+		nodeStatus := m.currentStatus()
+		nodeIsInSync := nodeStatus != nil && nodeStatus.State == adminapi.StateInSync
+		statusIsCurrent := catchUpBegan || nodeIsInSync
+		if follower.State == adminapi.StateInSync && statusIsCurrent {
 			return ""
 		}
-		if f.CatchUp == nil {
+		if follower.CatchUp == nil {
 			continue
 		}
 
-		if !begun {
-			end = time.Now().Add(catchUpTime)
-			begun = true
+		if !catchUpBegan {
+			deadline = time.Now().Add(catchUpTime)
+			catchUpBegan = true
 			c.announceLimit(m)
 		}
-		lag := float64(f.CatchUp.To - f.CatchUp.Done)
-		c.setLimit(m, catchUpRate(lag, f.CatchUp.Growth, time.Until(end)), end)
+		lag := float64(follower.CatchUp.To - follower.CatchUp.Done)
+		c.setLimit(m, catchUpRate(lag, follower.CatchUp.Growth, time.Until(deadline)), deadline)
 	}
 	return ""
 }
@@ -164,9 +166,10 @@ func (c *Cluster) announceLimit(m *member) {
 // catchUpRate returns the bandwidth that reduces a lag to finalLag in the time left. The lag is in
 // bytes. The growth of the log and the result are in bytes per second.
 func catchUpRate(lag, growth float64, left time.Duration) float64 {
+	const minSpeedup = 1.05 // the lag must always shrink
 	excess := lag - growth*finalLag.Seconds()
 	seconds := max(left, time.Second/2).Seconds()
-	return max(growth+excess/seconds, 1.05*growth, minRate)
+	return max(growth+excess/seconds, minSpeedup*growth, minRate)
 }
 
 // reportFullSpeed records why the limit of a node does not apply, or has ended early.
@@ -183,7 +186,8 @@ func (c *Cluster) reportFullSpeed(m *member, why string) {
 // A rate of 0 removes the limit.
 func (c *Cluster) setLimit(m *member, rate float64, end time.Time) {
 	m.mu.Lock()
-	m.limited, m.limitEnd = rate > 0, end
+	m.limited = rate > 0
+	m.limitEnd = end
 	m.mu.Unlock()
 	for l, p := range c.links() {
 		if l.from == m.name {
@@ -207,18 +211,19 @@ func (c *Cluster) CatchUpEnd(name string) time.Time {
 // reasonAgainstLimit returns why the links of a node must not be limited now, or "".
 func (c *Cluster) reasonAgainstLimit(m *member) string {
 	c.mu.Lock()
-	off := c.unlimited || c.cfg.Direct
+	turnedOff := c.unlimited || c.cfg.Direct
 	c.mu.Unlock()
-	leader, others := c.reportingLeader(), 0
+	leader := c.reportingLeader()
+	supporters := 0
 	for _, other := range c.members() {
 		if other != m && c.supportsQuorum(other, leader) {
-			others++
+			supporters++
 		}
 	}
 	switch {
-	case off:
+	case turnedOff:
 		return "the limit was turned off"
-	case others < quorum.Size(len(c.members())):
+	case supporters < quorum.Size(len(c.members())):
 		return "the quorum needs this node"
 	case c.hasLinkFault(m):
 		return "its link has an injected fault"
@@ -282,6 +287,7 @@ func (m *member) currentStatus() *adminapi.Status {
 }
 
 // restartProcess stops a process cleanly and starts it again.
+// A watched restart keeps a node down for a while and limits its catch-up; see [Cluster.DoWatched].
 func restartProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	if !v.Watched {
 		return onProcess((*supervisor.Process).Restart)(ctx, c, v, name)

@@ -111,6 +111,8 @@ func Launch(ctx context.Context, cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
+// runUntilHealthy starts the processes and waits up to StartTimeout for a healthy cluster. After a timeout,
+// the error includes the last output of the nodes.
 func (c *Cluster) runUntilHealthy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.StartTimeout)
 	defer cancel()
@@ -259,13 +261,15 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 	return nil
 }
 
+// nodeArgs returns the command line of a node, whose replication connections use the proxies in t.
 func (c *Cluster) nodeArgs(t *topology, m *member) []string {
-	var via []string
+	var replRoutes []string
 	for _, to := range t.members {
 		if p := t.links[link{m.name, to.name}]; p != nil {
-			via = append(via, to.name+"="+p.Addr())
-			if other := c.replacementName(to.name); other != "" {
-				via = append(via, other+"="+p.Addr())
+			replRoutes = append(replRoutes, to.name+"="+p.Addr())
+			// A replacement takes over the addresses and the proxies of the node that it replaces.
+			if replacement := c.replacementName(to.name); replacement != "" {
+				replRoutes = append(replRoutes, replacement+"="+p.Addr())
 			}
 		}
 	}
@@ -287,8 +291,8 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 	for i, p := range m.zk {
 		args = append(args, "--zk-via", c.zk.addresses[i]+"="+p.Addr())
 	}
-	if len(via) > 0 {
-		args = append(args, "--repl-via", strings.Join(via, ","))
+	if len(replRoutes) > 0 {
+		args = append(args, "--repl-via", strings.Join(replRoutes, ","))
 	}
 	if d := c.cfg.ElectionTimeout; d > 0 {
 		args = append(args, "--election-timeout", d.String())
@@ -305,6 +309,7 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 	return args
 }
 
+// newProcess returns a child process that is not started yet. m is nil for ZooKeeper.
 func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor.Process, error) {
 	env := slices.Clone(c.cfg.Env)
 	if c.dir.marker != nil && !c.cfg.FullSync {

@@ -39,6 +39,12 @@ const DefaultBasePort = 61610
 
 const nodesMax = 9
 
+// Layout of a cluster's port range.
+const (
+	portsPerNode      = 10
+	reservationOffset = 2 // no node or ZooKeeper server uses this port
+)
+
 // Config configures a local cluster. The zero value describes three nodes on the default ports.
 //
 // ZooKeeper listens on BasePort; see [ensemble.PortsAt] for a real ensemble. Node i uses
@@ -85,7 +91,8 @@ func (c Config) withDefaults() Config {
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.ZKPath = cmp.Or(c.ZKPath, c.defaultZKPath())
-	c.ZKPath, c.ZKRoot = c.ZKRoot+c.ZKPath, ""
+	c.ZKPath = c.ZKRoot + c.ZKPath
+	c.ZKRoot = ""
 	return c
 }
 
@@ -108,7 +115,7 @@ func (c Config) defaultZKPath() string {
 }
 
 // basePortMax is the highest base port that leaves ten ports for every node.
-const basePortMax = 65535 - 10*nodesMax
+const basePortMax = 65535 - portsPerNode*nodesMax
 
 // Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
@@ -141,49 +148,51 @@ func (c Config) Validate() error {
 	return nil
 }
 
+// requiredPorts returns the ports on which the nodes and the local ZooKeeper servers listen.
 func (c Config) requiredPorts(base int) []ensemble.Port {
-	var out []ensemble.Port
+	var ports []ensemble.Port
 	switch {
 	case c.Ensemble > 0:
-		out = ensemble.PortsOf(base, c.Ensemble)
+		ports = ensemble.PortsOf(base, c.Ensemble)
 	case len(c.ZooKeeper) == 0:
-		out = append(out, ensemble.Port{Number: base, Use: "ZooKeeper"})
+		ports = append(ports, ensemble.Port{Number: base, Use: "ZooKeeper"})
 	}
 	ids := listener.All()
 	slices.SortFunc(ids, func(a, b listener.ID) int { return a.Spec().DemoOffset - b.Spec().DemoOffset })
 	for i := range c.Nodes {
 		for _, id := range ids {
-			out = append(out, ensemble.Port{
+			ports = append(ports, ensemble.Port{
 				Number: nodePort(base, i, id),
 				Use:    fmt.Sprintf("%s port of n%d", id.Spec().Title, i+1),
 			})
 		}
 	}
-	return out
+	return ports
 }
 
 // nodePort returns the port of a listener of the node with index i, which counts from 0.
-func nodePort(base, i int, id listener.ID) int { return base + 10*i + id.Spec().DemoOffset }
+func nodePort(base, i int, id listener.ID) int { return base + portsPerNode*i + id.Spec().DemoOffset }
 
 // portsStep is the increment by which the base port is raised when a port range is in use.
 const portsStep = 100
 
-// reservePorts finds a free port range and returns its base port. It tries ranges above BasePort
-// only if NextPorts is set. The returned listener keeps other demos from using the range until the
-// caller closes it.
-func (c Config) reservePorts() (base int, claim net.Listener, err error) {
+// reservePorts finds a free port range and returns its base port. If the range at BasePort is in use and
+// NextPorts is not set, it returns an error that suggests the next free range. The returned listener keeps
+// other demos from using the range until the caller closes it.
+func (c Config) reservePorts() (base int, reservation net.Listener, err error) {
 	var firstTaken *ensemble.Port
-	lastBase := min(basePortMax, c.BasePort+99*portsStep)
+	const rangesMax = 100
+	lastBase := min(basePortMax, c.BasePort+(rangesMax-1)*portsStep)
 	for base = c.BasePort; base <= lastBase; base += portsStep {
-		claim, taken := c.tryReservePorts(base)
+		reservation, taken := c.tryReservePorts(base)
 		if taken != nil {
 			firstTaken = cmp.Or(firstTaken, taken)
 			continue
 		}
 		if firstTaken == nil || c.NextPorts {
-			return base, claim, nil
+			return base, reservation, nil
 		}
-		claim.Close()
+		reservation.Close()
 		return 0, nil, fmt.Errorf("%w: %d (%s); another cluster may be running; choose other ports with --base-port %d",
 			ErrPortTaken, firstTaken.Number, firstTaken.Use, base)
 	}
@@ -194,15 +203,15 @@ func (c Config) reservePorts() (base int, claim net.Listener, err error) {
 // before it probes the other ports, because a probe could briefly occupy a port that another
 // starting demo needs.
 func (c Config) tryReservePorts(base int) (net.Listener, *ensemble.Port) {
-	claim, err := net.Listen("tcp", loopbackAddr(base+2)) // no node or ZooKeeper server uses this port
+	reservation, err := net.Listen("tcp", loopbackAddr(base+reservationOffset))
 	if err != nil {
-		return nil, &ensemble.Port{Number: base + 2, Use: "reserved by another cluster"}
+		return nil, &ensemble.Port{Number: base + reservationOffset, Use: "reserved by another cluster"}
 	}
 	if taken, _ := ensemble.FirstPortInUse(c.requiredPorts(base)); taken != nil {
-		claim.Close()
+		reservation.Close()
 		return nil, taken
 	}
-	return claim, nil
+	return reservation, nil
 }
 
 func loopbackAddr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -48,18 +48,19 @@ func onFiles(inject corruption.Func) action {
 	}
 }
 
+// injectStorageFault damages the files of a node, and records the damage for [Cluster.TakeDamage].
 func (c *Cluster) injectStorageFault(m *member, v fault.Verb, inject corruption.Func) error {
 	if v.Needs == fault.NeedsDown && m.proc.Status().State.Alive() {
 		return fmt.Errorf("%s: %w; kill or stop it before %s", m.name, supervisor.ErrRunning, v.Name)
 	}
 	c.storage.Lock()
 	defer c.storage.Unlock()
-	d, err := inject(c.NodeDir(m.name), c.storage.rng)
+	damage, err := inject(c.NodeDir(m.name), c.storage.rng)
 	if err != nil {
 		return err
 	}
-	c.storage.damage = append(c.storage.damage, d)
-	c.recordFault(v, m.name, fmt.Sprintf("%s %s: %s", v.Name, m.name, d.Text), "")
+	c.storage.damage = append(c.storage.damage, damage)
+	c.recordFault(v, m.name, fmt.Sprintf("%s %s: %s", v.Name, m.name, damage.Text), "")
 	return nil
 }
 

@@ -53,6 +53,7 @@ func openDataDir(named string) (dataDir, error) {
 	return d, nil
 }
 
+// createTempDir creates a temporary data directory, and locks its marker file until the directory is closed.
 func createTempDir() (d dataDir, err error) {
 	d.path, err = os.MkdirTemp("", tempPrefix)
 	if err != nil {
@@ -64,7 +65,8 @@ func createTempDir() (d dataDir, err error) {
 	}
 	// Write the name only while the lock is held. The marker stays empty on a file system without
 	// locks, and other demos then never remove the directory.
-	if syscall.Flock(int(d.marker.Fd()), syscall.LOCK_EX) == nil {
+	lockErr := syscall.Flock(int(d.marker.Fd()), syscall.LOCK_EX)
+	if lockErr == nil {
 		if _, err := d.marker.WriteString(filepath.Base(d.path)); err != nil {
 			return dataDir{}, errors.Join(err, d.close())
 		}
@@ -115,16 +117,19 @@ func removeAbandonedDirs() {
 	}
 }
 
+// removeIfAbandoned removes dir if no demo holds the lock of its marker file, and the marker names dir.
 func removeIfAbandoned(dir string) {
 	marker, err := os.Open(filepath.Join(dir, tempMarker))
 	if err != nil {
 		return
 	}
 	defer marker.Close()
-	if syscall.Flock(int(marker.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+	if err := syscall.Flock(int(marker.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return
 	}
-	if name, _ := io.ReadAll(io.LimitReader(marker, 256)); string(name) == filepath.Base(dir) {
+	const nameMax = 256
+	name, _ := io.ReadAll(io.LimitReader(marker, nameMax))
+	if string(name) == filepath.Base(dir) {
 		_ = os.RemoveAll(dir)
 	}
 }

@@ -53,7 +53,7 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	if m.diskFaults.Full {
 		m.diskFreed.Store(false)
 	}
-	m.diskFaults.Quiet = c.Exercise().Active()
+	m.diskFaults.Quiet = c.Exercise().Active() // the node's log must not reveal a hidden fault
 	b, err := json.Marshal(m.diskFaults)
 	if err != nil {
 		return err
@@ -99,16 +99,17 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 			return err
 		}
 	}
-	text, node := "", name
+	text := ""
+	node := name
 	if name == "" {
 		text = v.Name
 		node, _ = c.tracker.Leader()
 	}
 	c.recordFault(v, name, text, node)
-	now := time.Now().Format(time.RFC3339Nano)
+	trigger := time.Now().Format(time.RFC3339Nano) // a node reacts to each new value
 	return forEachParallel(targets, func(m *member) error {
 		return m.proc.ExpectExit(powerLossTimeout, func() error {
-			return c.setDiskFaults(m, func(d *diskfault.Faults) { d.PowerLoss = now })
+			return c.setDiskFaults(m, func(d *diskfault.Faults) { d.PowerLoss = trigger })
 		})
 	})
 }

@@ -31,6 +31,8 @@ type eventLog struct {
 	added   chan struct{} // closed by the next add; nil while no reader waits
 }
 
+// add appends an event and wakes the waiting readers. An event of the demo itself gets its sequence number
+// from the log. An event of a node keeps its own.
 func (l *eventLog) add(e adminapi.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,6 +51,7 @@ func (l *eventLog) add(e adminapi.Event) {
 	}
 }
 
+// nextAdded returns a channel that the next add closes.
 func (l *eventLog) nextAdded() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,9 +61,12 @@ func (l *eventLog) nextAdded() <-chan struct{} {
 	return l.added
 }
 
+// eventsAfter returns at most entriesMax of the newest events after a cursor, and the next cursor.
 func (l *eventLog) eventsAfter(after uint64) (events []adminapi.Event, last uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	fresh := min(l.seq-min(after, l.seq), uint64(len(l.entries)), entriesMax)
-	return slices.Clone(l.entries[len(l.entries)-int(fresh):]), l.seq
+	unread := l.seq - min(after, l.seq)
+	count := min(unread, uint64(len(l.entries)), entriesMax)
+	first := len(l.entries) - int(count)
+	return slices.Clone(l.entries[first:]), l.seq
 }

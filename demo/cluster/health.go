@@ -33,42 +33,45 @@ func (c *Cluster) Health(ctx context.Context) Health {
 // same nodes in the same order. It ignores ZooKeeper connectivity, because a fault plan may stop
 // ZooKeeper.
 func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
-	var h Health
-	c := problem.Cluster{Now: time.Now(), ZooKeeperExpectedDown: true}
+	var health Health
+	cluster := problem.Cluster{Now: time.Now(), ZooKeeperExpectedDown: true}
 	for i, p := range procs {
-		r := adminapi.NodeReport{Node: p.Name, ExpectedDown: p.ExpectedDown()}
+		report := adminapi.NodeReport{Node: p.Name, ExpectedDown: p.ExpectedDown()}
 		switch {
-		case r.ExpectedDown:
-			h.ExpectedDown = append(h.ExpectedDown, p.Name)
+		case report.ExpectedDown:
+			health.ExpectedDown = append(health.ExpectedDown, p.Name)
 		case p.State == supervisor.StateExited:
-			r.Unreachable, r.Error = adminapi.NodeDown, fmt.Sprintf("it exited unexpectedly (%v)", p.Exit)
+			report.Unreachable = adminapi.NodeDown
+			report.Error = fmt.Sprintf("it exited unexpectedly (%v)", p.Exit)
 		case statuses[i].Err != nil:
-			r.Unreachable, r.Error = adminapi.AbsenceOf(statuses[i].Err), statuses[i].Err.Error()
-		case p.PID != statuses[i].Status.PID:
-			r.Unreachable = adminapi.NodeStarting
+			report.Unreachable = adminapi.AbsenceOf(statuses[i].Err)
+			report.Error = statuses[i].Err.Error()
+		case p.PID != statuses[i].Status.PID: // the status is that of an earlier process
+			report.Unreachable = adminapi.NodeStarting
 		default:
 			s := statuses[i].Status
 			if p.DiskFreed && s.DiskFault == adminapi.DiskFull {
 				s.DiskFault = "" // a node reports a full disk for ten more election timeouts
 			}
-			r.Status = &s
+			report.Status = &s
 		}
-		c.Nodes = append(c.Nodes, r)
+		cluster.Nodes = append(cluster.Nodes, report)
 	}
-	found := problem.Find(c)
-	h.OK = found.Condition == problem.Healthy
-	h.Condition = found.Condition
-	h.Problem = found.Reason
+	found := problem.Find(cluster)
+	health.OK = found.Condition == problem.Healthy
+	health.Condition = found.Condition
+	health.Problem = found.Reason
 	if found.Condition.Serves() && found.Leader != nil {
-		h.Leader, h.Epoch = found.Leader.Node, found.Leader.Epoch
+		health.Leader = found.Leader.Node
+		health.Epoch = found.Leader.Epoch
 	}
 	for _, p := range found.Problems {
-		if h.OK && p.Kind == problem.StatusUnavailable { // callers go on to query every node
-			h.OK = false
-			h.Problem = p.Label + " " + p.Cause
+		if health.OK && p.Kind == problem.StatusUnavailable { // callers go on to query every node
+			health.OK = false
+			health.Problem = p.Label + " " + p.Cause
 		}
 	}
-	return h
+	return health
 }
 
 // WaitLogsEqual waits until all available nodes report a log hash for a common position. It returns
@@ -82,11 +85,11 @@ func (c *Cluster) WaitLogsEqual(ctx context.Context) error {
 				chains = append(chains, s.Status.Chain)
 			}
 		}
-		got := adminapi.CompareChains(chains)
+		comparison := adminapi.CompareChains(chains)
 		switch {
-		case got.Differ:
-			return fmt.Errorf("the logs differ at position %d", got.Position)
-		case got.Replicas > 0 && got.Replicas == len(chains):
+		case comparison.Differ:
+			return fmt.Errorf("the logs differ at position %d", comparison.Position)
+		case comparison.Replicas > 0 && comparison.Replicas == len(chains):
 			return nil
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {

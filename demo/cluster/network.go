@@ -72,9 +72,9 @@ func (c *Cluster) ClientAddresses() []string {
 	})
 }
 
-// isolate returns an action that partitions a node from its peers and from ZooKeeper. The arguments
-// are the partition modes for outgoing and incoming connections.
-func isolate(dials, dialled tcpproxy.PartitionMode) action {
+// isolate returns an action that partitions a node from its peers and from ZooKeeper. outgoing applies to
+// the connections that the node opens, and incoming to those that it accepts.
+func isolate(outgoing, incoming tcpproxy.PartitionMode) action {
 	return onMember(func(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
 		if c.cfg.Direct {
 			return ErrDirect
@@ -84,20 +84,21 @@ func isolate(dials, dialled tcpproxy.PartitionMode) action {
 		c.cut[m.name] = true
 		c.mu.Unlock()
 		for _, p := range m.zk {
-			p.Partition(dials)
+			p.Partition(outgoing)
 		}
 		for l, p := range c.links() {
 			switch m.name {
 			case l.from:
-				p.Partition(dials)
+				p.Partition(outgoing)
 			case l.to:
-				p.Partition(dialled)
+				p.Partition(incoming)
 			}
 		}
 		return nil
 	})
 }
 
+// healNode implements [Cluster.Heal]. An empty name selects all nodes.
 func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	text := ""
 	if name == "" {
@@ -106,12 +107,13 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		return err
 	}
 	c.recordFault(v, name, text, "")
+	isTarget := func(node string) bool { return name == "" || node == name }
 	c.mu.Lock()
-	maps.DeleteFunc(c.cut, func(n string, _ bool) bool { return name == "" || n == name })
+	maps.DeleteFunc(c.cut, func(node string, _ bool) bool { return isTarget(node) })
 	stillCut := maps.Clone(c.cut)
 	c.mu.Unlock()
 	for _, m := range c.members() {
-		if name == "" || m.name == name {
+		if isTarget(m.name) {
 			m.healLinks()
 			m.proc.UnblockOutput()
 		}
@@ -120,14 +122,14 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		if !stillCut[l.from] && !stillCut[l.to] {
 			p.Heal()
 		}
-		if name == "" || l.from == name || l.to == name {
+		if isTarget(l.from) || isTarget(l.to) {
 			p.Delay(0)
 			p.Throttle(0)
 		}
 	}
 	var errs []error
 	for _, m := range c.members() {
-		if name == "" || m.name == name {
+		if isTarget(m.name) {
 			errs = append(errs, c.clearDiskFaults(m))
 		}
 	}
@@ -159,7 +161,8 @@ func (c *Cluster) Links() []tcpproxy.State {
 	add := func(p *tcpproxy.Proxy, from, to string) {
 		if p != nil {
 			s := p.State()
-			s.Name, s.Partitioned = from+"->"+to, s.Partitioned && !hidden // a replacement node inherits its proxies
+			s.Name = from + "->" + to // the proxy's own name may be that of a replaced node
+			s.Partitioned = s.Partitioned && !hidden
 			out = append(out, s)
 		}
 	}

@@ -67,6 +67,8 @@ func (c *Cluster) Nodes() []Process {
 	return out
 }
 
+// findProcess returns the process of a node or of a local ZooKeeper server. It returns [ErrExternal] for an
+// external ZooKeeper.
 func (c *Cluster) findProcess(name string) (*supervisor.Process, error) {
 	for _, s := range c.zk.localServers() {
 		if s.name == name {
@@ -118,8 +120,10 @@ func (c *Cluster) Start(name string) error { return c.Do(c.ctx, "start", name) }
 // StartAll starts every node that is down. It does not resume or heal any node.
 func (c *Cluster) StartAll() error { return c.Do(c.ctx, "start-all", "") }
 
+// startProcess starts a process that is down. For a ZooKeeper server, it also waits until ZooKeeper is ready.
 func startProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
-	err := onProcess(func(*supervisor.Process) error { return c.startNamed(ctx, v, name) })(ctx, c, v, name)
+	start := onProcess(func(*supervisor.Process) error { return c.startNamed(ctx, v, name) })
+	err := start(ctx, c, v, name)
 	if err == nil && strings.HasPrefix(name, ZooKeeperName) {
 		ctx, cancel := context.WithTimeout(c.ctx, c.cfg.StartTimeout)
 		defer cancel()
@@ -149,6 +153,7 @@ func startAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 	})
 }
 
+// resumeProcess resumes the named process, or every paused process if name is empty.
 func resumeProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	if name != "" {
 		return onProcess((*supervisor.Process).Resume)(ctx, c, v, name)

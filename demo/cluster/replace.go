@@ -52,7 +52,7 @@ func (c *Cluster) ProvisionReplacement() error {
 	if old.proc.Status().State.Alive() {
 		return fmt.Errorf("%s: %w; kill it before you replace it", old.name, supervisor.ErrRunning)
 	}
-	m := &member{
+	replacement := &member{
 		name:      c.replacementName(old.name),
 		addresses: old.addresses,
 		api:       old.api,
@@ -60,27 +60,30 @@ func (c *Cluster) ProvisionReplacement() error {
 		clients:   old.clients,
 		changed:   make(chan struct{}, 1),
 	}
-	m.last.Node = m.name
+	replacement.last.Node = replacement.name
 	rename := func(name string) string {
 		if name == old.name {
-			return m.name
+			return replacement.name
 		}
 		return name
 	}
 	after := &topology{
-		members: append(slices.Clone(before.members[:c.cfg.Nodes-1]), m),
+		members: append(slices.Clone(before.members[:c.cfg.Nodes-1]), replacement),
 		links:   map[link]*tcpproxy.Proxy{},
 	}
 	for l, p := range before.links {
 		after.links[link{rename(l.from), rename(l.to)}] = p
 	}
 	var err error
-	m.proc, err = c.newProcess(m.name, c.nodeArgs(after, m), m)
+	replacement.proc, err = c.newProcess(replacement.name, c.nodeArgs(after, replacement), replacement)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(c.Heal(old.name), old.proc.Close(), os.RemoveAll(c.NodeDir(old.name))); err != nil {
-		return errors.Join(err, m.proc.Close())
+	healErr := c.Heal(old.name)
+	closeErr := old.proc.Close()
+	removeErr := os.RemoveAll(c.NodeDir(old.name))
+	if err := errors.Join(healErr, closeErr, removeErr); err != nil {
+		return errors.Join(err, replacement.proc.Close())
 	}
 	old.mu.Lock()
 	old.stopWatching()
@@ -89,7 +92,7 @@ func (c *Cluster) ProvisionReplacement() error {
 	c.mu.Lock()
 	c.replaced = old.name
 	c.mu.Unlock()
-	return c.startMember(m)
+	return c.startMember(replacement)
 }
 
 // CompleteReplacement makes the node from [Cluster.ProvisionReplacement] a member in place of the
@@ -107,7 +110,8 @@ func (c *Cluster) CompleteReplacement(ctx context.Context) error {
 	var changeErr error
 	for {
 		if leader, err := c.findMember(c.Health(ctx).Leader); err == nil {
-			if isReplaced(c.pollStatus(ctx, leader).Status, lost, joining) {
+			status := c.pollStatus(ctx, leader).Status
+			if isReplaced(status, lost, joining) {
 				break
 			}
 			_, changeErr = leader.api.ChangeMembers(ctx, []string{joining}, []string{lost})

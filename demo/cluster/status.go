@@ -33,24 +33,25 @@ type NodeStatus struct {
 
 // runStatus keeps the cached status of a node current until ctx is cancelled. It sends no requests of
 // its own while a console polls an undisturbed cluster.
+// It passes each new status to the functions that add missing members and report injected faults.
 func (c *Cluster) runStatus(ctx context.Context, m *member) {
-	var handled time.Time // time of the last status that was acted on
+	var handledAt time.Time // time of the last status that was acted on
 	for ctx.Err() == nil {
-		every := statusEvery
+		interval := statusEvery
 		switch m.proc.Status().State {
 		case supervisor.StateStarting:
-			every = startEvery
+			interval = startEvery
 			c.pollStatus(ctx, m)
 		case supervisor.StateRunning:
 			s := c.recentStatus(ctx, m, c.statusMaxAge())
-			if s.At.After(handled) {
-				handled = s.At
+			if s.At.After(handledAt) {
+				handledAt = s.At
 				c.addMissingMembers(m, s.Status)
 				c.reportInjectedElection(m, s.Status)
 				c.reportInjectedFaults(m, s.Status)
 			}
 		}
-		sleep.UntilTick(ctx, every)
+		sleep.UntilTick(ctx, interval)
 	}
 }
 
@@ -99,7 +100,8 @@ func (c *Cluster) reportInjectedElection(leader *member, s adminapi.Status) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
 	defer cancel()
-	if leader.api.MarkRequested(ctx, epoch) == nil { // after an error, the next status poll tries again
+	err := leader.api.MarkRequested(ctx, epoch)
+	if err == nil { // after an error, the next status poll tries again
 		c.faultedEpoch.CompareAndSwap(epoch, 0)
 	}
 }
@@ -125,6 +127,7 @@ func (c *Cluster) reportInjectedFaults(m *member, s adminapi.Status) {
 }
 
 // pollStatus requests the status of a node and caches the result.
+// A response also marks the process as ready. After an error, the cache keeps the previous status.
 func (c *Cluster) pollStatus(ctx context.Context, m *member) NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -135,7 +138,8 @@ func (c *Cluster) pollStatus(ctx context.Context, m *member) NodeStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil {
-		m.last.Status, m.last.At = s, time.Now()
+		m.last.Status = s
+		m.last.At = time.Now()
 	}
 	m.last.Err = err
 	return m.last
@@ -165,13 +169,13 @@ func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, er
 
 // Poll requests the status of all running nodes, and then returns [Cluster.Statuses].
 func (c *Cluster) Poll(ctx context.Context) []NodeStatus {
-	var asking sync.WaitGroup
+	var polls sync.WaitGroup
 	for _, m := range c.members() {
 		if s := m.proc.Status().State; s == supervisor.StateStarting || s == supervisor.StateRunning {
-			asking.Go(func() { c.pollStatus(ctx, m) })
+			polls.Go(func() { c.pollStatus(ctx, m) })
 		}
 	}
-	asking.Wait()
+	polls.Wait()
 	return c.Statuses()
 }
 

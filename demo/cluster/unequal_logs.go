@@ -42,16 +42,16 @@ func (c *Cluster) KillLeaderWithUnequalLogs(ctx context.Context, leader, ahead s
 		}
 	}
 
-	var end uint64 // no follower behind can receive a record after this position
+	var cutPosition uint64 // no follower behind can receive a record after this position
 	err := l.SendAfter(ctx, func() (err error) {
 		for _, name := range behind {
 			c.links()[link{name, leader}].Partition(tcpproxy.PartitionToDialler)
 		}
-		end, err = c.waitLogEnd(ctx, leader, 0)
+		cutPosition, err = c.waitLogEnd(ctx, leader, 0)
 		return err
 	})
 	if err == nil {
-		_, err = c.waitLogEnd(ctx, ahead, end)
+		_, err = c.waitLogEnd(ctx, ahead, cutPosition)
 	}
 	_, epoch := c.tracker.Leader()
 	if err == nil {
@@ -93,8 +93,8 @@ func (c *Cluster) waitLogEnd(ctx context.Context, name string, after uint64) (ui
 // waitEpochAfter waits until a leader serves clients in an epoch after the given one.
 func (c *Cluster) waitEpochAfter(ctx context.Context, epoch uint64) error {
 	for sleep.For(ctx, unequalLogsPoll) {
-		_, now := c.tracker.Leader()
-		if now > epoch {
+		_, current := c.tracker.Leader()
+		if current > epoch {
 			return nil
 		}
 	}

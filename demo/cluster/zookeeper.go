@@ -32,6 +32,8 @@ type zooKeeper struct {
 	ensemble  *ensemble.Ensemble  // local Apache ZooKeeper servers; nil if they are not used
 }
 
+// openZooKeeper prepares the external, ensemble or embedded ZooKeeper that the configuration selects. It
+// starts no process.
 func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 	switch {
 	case len(c.cfg.ZooKeeper) > 0:
@@ -97,14 +99,15 @@ func (z *zooKeeper) startServers(ctx context.Context) error {
 // waitReady waits until the running ZooKeeper servers accept clients. It returns immediately if too
 // few servers are running to form a quorum.
 func (z *zooKeeper) waitReady(ctx context.Context) error {
-	up, all := 0, z.localServers()
-	for _, s := range all {
-		if st := s.proc.Status().State; st.Alive() && st != supervisor.StatePaused {
-			up++
+	servers := z.localServers()
+	running := 0
+	for _, s := range servers {
+		if state := s.proc.Status().State; state.Alive() && state != supervisor.StatePaused {
+			running++
 		}
 	}
 	switch {
-	case up < quorum.Size(len(all)):
+	case running < quorum.Size(len(servers)):
 		return nil
 	case z.ensemble != nil:
 		if err := z.ensemble.WaitReady(ctx); err != nil {
@@ -146,6 +149,7 @@ func (z *zooKeeper) close() error {
 // checkZooKeeperFault returns an error if the fault targets a ZooKeeper server that the demo does
 // not control.
 func (c Config) checkZooKeeperFault(f fault.Fault) error {
+	targetIsDown := f.Name == "start-zookeeper" || f.Name == "resume-zookeeper" // such a server cannot be the leader
 	switch {
 	case len(c.ZooKeeper) > 0:
 		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, f, ErrExternal)
@@ -153,7 +157,7 @@ func (c Config) checkZooKeeperFault(f fault.Fault) error {
 		return nil
 	case c.Ensemble == 0:
 		return fmt.Errorf("%w: %s: the embedded ZooKeeper has only one server; use --zk ensemble", fault.ErrInvalid, f)
-	case f.Node == fault.LeaderNode && f.Name != "start-zookeeper" && f.Name != "resume-zookeeper":
+	case f.Node == fault.LeaderNode && !targetIsDown:
 		return nil
 	case !slices.Contains(c.serverNumbers(), f.Node):
 		return fmt.Errorf("%w: %s: %w; the servers are %s", fault.ErrInvalid, f, ErrUnknownNode, strings.Join(c.serverNumbers(), ", "))
@@ -205,11 +209,11 @@ func (c *Cluster) applyToAllZooKeepers(ctx context.Context, verb string) error {
 	}
 	var errs []error
 	for _, s := range c.zk.localServers() {
-		st := s.proc.Status().State
+		state := s.proc.Status().State
 		switch {
-		case verb == "kill" && st.Alive():
+		case verb == "kill" && state.Alive():
 			errs = append(errs, s.proc.Kill())
-		case verb == "pause" && st.Alive() && st != supervisor.StatePaused:
+		case verb == "pause" && state.Alive() && state != supervisor.StatePaused:
 			errs = append(errs, s.proc.Pause())
 		case verb == "resume":
 			errs = append(errs, resumePaused(s.proc))
@@ -218,8 +222,8 @@ func (c *Cluster) applyToAllZooKeepers(ctx context.Context, verb string) error {
 	return errors.Join(errs...)
 }
 
-// ReachesZooKeeper reports whether the node's links to all ZooKeeper servers are free of injected
-// partitions. The node's own status shows a partition only after a timeout.
+// ReachesZooKeeper reports whether all local ZooKeeper servers run, and none of the node's links to them is
+// partitioned. The node's own status shows a partition only after a timeout.
 func (c *Cluster) ReachesZooKeeper(name string) bool {
 	m, err := c.findMember(name)
 	if err != nil {

@@ -20,18 +20,20 @@ const responseMax = 1 << 20
 
 // Do asks the demo to apply an action. If r.DryRun is set, the demo only predicts its effect.
 func (c Client) Do(ctx context.Context, r Request) (Response, error) {
-	var a Response
-	b, err := json.Marshal(r)
+	var response Response
+	body, err := json.Marshal(r)
 	if err != nil {
-		return a, err
+		return response, err
 	}
-	return a, c.roundTrip(ctx, http.MethodPost, "/v1/do", bytes.NewReader(b), &a)
+	err = c.roundTrip(ctx, http.MethodPost, "/v1/do", bytes.NewReader(body), &response)
+	return response, err
 }
 
 // State returns the health of the cluster and the processes that actions can target.
 func (c Client) State(ctx context.Context) (State, error) {
 	var s State
-	return s, c.roundTrip(ctx, http.MethodGet, "/v1/state", http.NoBody, &s)
+	err := c.roundTrip(ctx, http.MethodGet, "/v1/state", http.NoBody, &s)
+	return s, err
 }
 
 // isAbsent reports whether a request failed because no process listens on the socket.
@@ -78,17 +80,17 @@ func (c Client) roundTrip(ctx context.Context, method, path string, body io.Read
 
 // decodeError converts an HTTP error response back to the sentinel error that the server returned.
 func decodeError(code int, body []byte) error {
-	var f errorResponse
-	if json.Unmarshal(body, &f) != nil || f.Error == "" {
-		f.Error = http.StatusText(code)
+	var response errorResponse
+	if json.Unmarshal(body, &response) != nil || response.Error == "" {
+		response.Error = http.StatusText(code)
 	}
 	switch code {
 	case http.StatusBadRequest:
-		return remoteError{f.Error, ErrInvalidRequest}
+		return remoteError{response.Error, ErrInvalidRequest}
 	case http.StatusConflict:
-		return remoteError{f.Error, ErrNotApplicable}
+		return remoteError{response.Error, ErrNotApplicable}
 	}
-	return errors.New(f.Error)
+	return errors.New(response.Error)
 }
 
 // remoteError has the text of the server's error, and wraps its sentinel error.

@@ -104,13 +104,13 @@ func (s *Server) handleState(w http.ResponseWriter, _ *http.Request) {
 
 func (s *Server) handleDo(w http.ResponseWriter, r *http.Request) {
 	var req Request
-	d := json.NewDecoder(io.LimitReader(r.Body, requestMax))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&req); err != nil {
+	decoder := json.NewDecoder(io.LimitReader(r.Body, requestMax))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&req); err != nil {
 		writeError(w, http.StatusBadRequest, fmt.Errorf("%w: %w", ErrInvalidRequest, err))
 		return
 	}
-	a, err := s.handler.Do(r.Context(), req)
+	response, err := s.handler.Do(r.Context(), req)
 	switch {
 	case errors.Is(err, ErrInvalidRequest):
 		writeError(w, http.StatusBadRequest, err)
@@ -119,7 +119,7 @@ func (s *Server) handleDo(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		writeError(w, http.StatusInternalServerError, err)
 	default:
-		writeJSON(w, http.StatusOK, a)
+		writeJSON(w, http.StatusOK, response)
 	}
 }
 

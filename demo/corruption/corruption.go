@@ -51,8 +51,8 @@ func (s byteRange) randomOffset(rng *rand.Rand) int64 { return s.from + rng.Int6
 // repair. A single byte could match by chance after the file is rewritten.
 const contextBytes = 32
 
-// flipBit inverts one bit of a file in place. The given byte range must contain the bit, and must
-// be one that a healthy node never rewrites.
+// flipBit inverts one bit of a file in place. The range stable must contain the bit, and must be one that a
+// healthy node never rewrites.
 func flipBit(path string, stable byteRange, offset int64, bit int) (Damage, error) {
 	window := byteRange{max(stable.from, offset-contextBytes), min(stable.to, offset+contextBytes)}
 	damaged, err := readRange(path, window)
@@ -65,14 +65,15 @@ func flipBit(path string, stable byteRange, offset int64, bit int) (Damage, erro
 	if err != nil {
 		return Damage{}, err
 	}
-	_, err = f.WriteAt(target, offset)
-	return Damage{
+	_, writeErr := f.WriteAt(target, offset)
+	damage := Damage{
 		Text: fmt.Sprintf("flipped bit %d of byte %d in %s", bit, offset, filepath.Base(path)),
 		present: func() bool {
 			current, err := readRange(path, window)
 			return err == nil && bytes.Equal(current, damaged)
 		},
-	}, errors.Join(err, f.Close())
+	}
+	return damage, errors.Join(writeErr, f.Close())
 }
 
 func readRange(path string, s byteRange) ([]byte, error) {
@@ -107,13 +108,14 @@ func FlipMeta(dir string, rng *rand.Rand) (Damage, error) {
 // RemoveFlushed removes FLUSHED, the file that records the flushed log position.
 func RemoveFlushed(dir string, _ *rand.Rand) (Damage, error) {
 	path := filepath.Join(dir, store.MarkFile)
-	return Damage{
+	damage := Damage{
 		Text: "removed " + store.MarkFile,
 		present: func() bool {
 			_, err := os.Stat(path)
 			return err != nil
 		},
-	}, os.Remove(path)
+	}
+	return damage, os.Remove(path)
 }
 
 // Typical names of stray files and directories that editors, operators and the OS create.
@@ -130,7 +132,7 @@ func AddStrayFiles(dir string, rng *rand.Rand) (Damage, error) {
 	if err := os.Mkdir(filepath.Join(dir, logDir, subdir), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return Damage{}, err
 	}
-	content := bytes.Repeat([]byte("stray\n"), rng.IntN(2)*1000)
+	content := bytes.Repeat([]byte("stray\n"), rng.IntN(2)*1000) // empty in half of the calls
 	damage := Damage{Text: fmt.Sprintf("created %s and %s/ in %s/", file, subdir, logDir)}
 	return damage, errors.Join(
 		os.WriteFile(filepath.Join(dir, logDir, file), content, 0o600),

@@ -30,6 +30,7 @@ func CopyDir(dir string, _ *rand.Rand) (Damage, error) {
 	return Damage{}, errors.Join(fmt.Errorf("copy %s: %w", dir, err), os.RemoveAll(target))
 }
 
+// copyUnchanged replaces target with a copy of dir. It fails if a file of dir changes during the copy.
 func copyUnchanged(dir, target string) error {
 	if err := os.RemoveAll(target); err != nil {
 		return err

@@ -49,18 +49,20 @@ func (s segment) readBatches() ([]byteRange, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.NewSectionReader(f, wal.SegmentHeaderSize, 1<<62))
+	const unlimited = 1 << 62
+	data, err := io.ReadAll(io.NewSectionReader(f, wal.SegmentHeaderSize, unlimited))
 	if err != nil {
 		return nil, err
 	}
-	var spans []byteRange
-	for at := int64(0); ; {
-		h, err := record.Verify(b[at:])
-		if err != nil || h.Position != s.base+record.Position(at) {
-			return spans, nil
+	var batches []byteRange
+	for offset := int64(0); ; {
+		header, err := record.Verify(data[offset:])
+		if err != nil || header.Position != s.base+record.Position(offset) {
+			return batches, nil
 		}
-		spans = append(spans, byteRange{wal.SegmentHeaderSize + at, wal.SegmentHeaderSize + at + int64(h.Length)})
-		at += int64(h.Length)
+		start := wal.SegmentHeaderSize + offset
+		batches = append(batches, byteRange{start, start + int64(header.Length)})
+		offset += int64(header.Length)
 	}
 }
 
@@ -118,7 +120,7 @@ func FlipTail(dir string, rng *rand.Rand) (Damage, error) {
 // FlipHeader flips one bit in the header of a random segment. In half of the calls it targets the
 // fixed fields, because most of a header is padding.
 func FlipHeader(dir string, rng *rand.Rand) (Damage, error) {
-	const fixedFields = 32
+	const fixedFieldsSize = 32
 	segments, err := listSegments(dir, 1)
 	if err != nil {
 		return Damage{}, err
@@ -126,11 +128,12 @@ func FlipHeader(dir string, rng *rand.Rand) (Damage, error) {
 	header := byteRange{0, wal.ChecksummedHeaderSize}
 	target := header
 	if rng.IntN(2) == 0 {
-		target.to = fixedFields
+		target.to = fixedFieldsSize
 	}
-	d, err := flipBit(segments[rng.IntN(len(segments))].path, header, target.randomOffset(rng), rng.IntN(8))
-	d.StartupOnly = true
-	return d, err
+	path := segments[rng.IntN(len(segments))].path
+	damage, err := flipBit(path, header, target.randomOffset(rng), rng.IntN(8))
+	damage.StartupOnly = true
+	return damage, err
 }
 
 // RemoveNewestSegment removes the last segment, even if it is the only one.
@@ -173,13 +176,13 @@ func TruncateSegment(dir string, rng *rand.Rand) (Damage, error) {
 	}
 	var size int64
 	switch n := rng.IntN(8); {
-	case n == 0 || len(batches) == 0:
+	case n == 0 || len(batches) == 0: // inside the segment header
 		size = rng.Int64N(wal.SegmentHeaderSize)
-	case n < 3:
+	case n < 3: // at the start of any batch
 		size = batches[rng.IntN(len(batches))].from
-	case n < 5:
+	case n < 5: // at the start of a recent batch
 		size = pickTail(batches, rng).from
-	default:
+	default: // inside a recent batch
 		size = pickTail(batches, rng).randomOffset(rng)
 	}
 	text := fmt.Sprintf("truncated %s to %d bytes", filepath.Base(newest.path), size)

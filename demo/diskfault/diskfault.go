@@ -123,6 +123,8 @@ func readFaults(file string) Faults {
 	return f
 }
 
+// injectFaults runs before each file system operation. It blocks, delays or fails the operation as the
+// active faults require.
 func (d *FS) injectFaults(op vfs.Op) error {
 	for d.hangs.Load() && op.Mutates() {
 		time.Sleep(hangInterval)
@@ -158,8 +160,9 @@ func (d *FS) simulateFullDisk(op vfs.Op) error {
 			d.freed.Add(info.Size)
 		}
 	case vfs.OpCreate, vfs.OpWrite:
-		if d.freed.Add(-op.Length) <= 0 {
-			d.freed.Add(op.Length)
+		remaining := d.freed.Add(-op.Length)
+		if remaining <= 0 {
+			d.freed.Add(op.Length) // the failed operation uses no space
 			return vfs.ErrFull
 		}
 	}

@@ -38,13 +38,13 @@ type fileState struct {
 
 	mu         sync.Mutex // mu guards the fields below
 	size       int64
-	synced     int64            // file size as of the last completed Sync
+	syncedSize int64            // file size as of the last completed Sync
 	savedPages map[int64][]byte // previous contents of the pages written since the last Sync began
 	// These fields describe the Sync in progress: the previous contents of the pages being synced,
 	// and the file size when the Sync began.
 	syncingPages map[int64][]byte
 	syncingSize  int64
-	inSync       bool
+	isSyncing    bool
 }
 
 // NewPowerLossFS wraps fsys. It treats the current contents of all files as synced.
@@ -64,17 +64,18 @@ func NewPowerLossFS(fsys vfs.FS) *PowerLossFS {
 func (l *PowerLossFS) PowerOff() error {
 	l.gate.Lock() // never unlocked, so that all later operations block
 	var errs []error
-	for name, v := range l.mu.files { // no other lock is needed while the write lock is held
-		if err := l.revertFile(name, v); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for name, state := range l.mu.files { // no other lock is needed while the write lock is held
+		if err := l.revertFile(name, state); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, fmt.Errorf("discard unsynced writes in %s: %w", name, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (l *PowerLossFS) revertFile(name string, v *fileState) error {
-	maps.Copy(v.savedPages, v.syncingPages) // the pending Sync did not complete, so revert its pages too
-	if len(v.savedPages) == 0 && v.size == v.synced {
+// revertFile restores the saved pages of a file, and truncates it to its synced size.
+func (l *PowerLossFS) revertFile(name string, state *fileState) error {
+	maps.Copy(state.savedPages, state.syncingPages) // the pending Sync did not complete, so revert its pages too
+	if len(state.savedPages) == 0 && state.size == state.syncedSize {
 		return nil
 	}
 	f, err := l.Unwrap().Open(name)
@@ -82,17 +83,18 @@ func (l *PowerLossFS) revertFile(name string, v *fileState) error {
 		return err
 	}
 	defer f.Close()
-	for page, b := range v.savedPages {
+	for page, content := range state.savedPages {
 		off := page * pageSize
-		b = b[:max(0, min(int64(len(b)), v.synced-off))]
-		if len(b) == 0 {
+		syncedBytes := max(0, state.syncedSize-off) // bytes after these are truncated below
+		content = content[:min(int64(len(content)), syncedBytes)]
+		if len(content) == 0 {
 			continue
 		}
-		if _, err := f.WriteAt(b, off); err != nil {
+		if _, err := f.WriteAt(content, off); err != nil {
 			return err
 		}
 	}
-	return f.Truncate(v.synced)
+	return f.Truncate(state.syncedSize)
 }
 
 // Create implements [vfs.FS].
@@ -113,7 +115,7 @@ func (l *PowerLossFS) Create(name string) (vfs.File, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.truncateSynced(0)
-	return &powerLossFile{l: l, f: f, v: v}, nil
+	return &powerLossFile{fs: l, file: f, state: v}, nil
 }
 
 // Open implements [vfs.FS].
@@ -132,10 +134,10 @@ func (l *PowerLossFS) Open(name string) (vfs.File, error) {
 		if err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
-		v = &fileState{size: size, synced: size, savedPages: map[int64][]byte{}}
+		v = &fileState{size: size, syncedSize: size, savedPages: map[int64][]byte{}}
 		l.mu.files[filepath.Clean(name)] = v
 	}
-	return &powerLossFile{l: l, f: f, v: v}, nil
+	return &powerLossFile{fs: l, file: f, state: v}, nil
 }
 
 // Rename implements [vfs.FS].
@@ -147,11 +149,11 @@ func (l *PowerLossFS) Rename(from, to string) error {
 	if err := l.Unwrap().Rename(from, to); err != nil {
 		return err
 	}
-	v := l.mu.files[filepath.Clean(from)]
+	state := l.mu.files[filepath.Clean(from)]
 	delete(l.mu.files, filepath.Clean(from))
 	delete(l.mu.files, filepath.Clean(to))
-	if v != nil {
-		l.mu.files[filepath.Clean(to)] = v
+	if state != nil {
+		l.mu.files[filepath.Clean(to)] = state
 	}
 	return nil
 }
@@ -179,45 +181,46 @@ func (l *PowerLossFS) SyncDir(dir string) error {
 
 // powerLossFile is an open file of a PowerLossFS.
 type powerLossFile struct {
-	l *PowerLossFS
-	f vfs.File
-	v *fileState
+	fs    *PowerLossFS
+	file  vfs.File
+	state *fileState
 }
 
 func (f *powerLossFile) ReadAt(p []byte, off int64) (int, error) {
-	f.l.gate.RLock()
-	defer f.l.gate.RUnlock()
-	return f.f.ReadAt(p, off)
+	f.fs.gate.RLock()
+	defer f.fs.gate.RUnlock()
+	return f.file.ReadAt(p, off)
 }
 
 func (f *powerLossFile) WriteAt(p []byte, off int64) (int, error) {
-	f.l.gate.RLock()
-	defer f.l.gate.RUnlock()
-	f.v.mu.Lock()
-	defer f.v.mu.Unlock()
-	if err := f.v.savePages(f.f, off, off+int64(len(p))); err != nil {
+	f.fs.gate.RLock()
+	defer f.fs.gate.RUnlock()
+	f.state.mu.Lock()
+	defer f.state.mu.Unlock()
+	if err := f.state.savePages(f.file, off, off+int64(len(p))); err != nil {
 		return 0, err
 	}
-	n, err := f.f.WriteAt(p, off)
-	f.v.size = max(f.v.size, off+int64(n))
+	n, err := f.file.WriteAt(p, off)
+	f.state.size = max(f.state.size, off+int64(n))
 	return n, err
 }
 
 func (f *powerLossFile) Allocate(off, want int64) (int64, error) {
-	f.l.gate.RLock()
-	defer f.l.gate.RUnlock()
-	f.v.mu.Lock()
-	defer f.v.mu.Unlock()
-	n, err := vfs.Allocate(f.f, off, want)
-	f.v.size = max(f.v.size, off+n)
+	f.fs.gate.RLock()
+	defer f.fs.gate.RUnlock()
+	f.state.mu.Lock()
+	defer f.state.mu.Unlock()
+	n, err := vfs.Allocate(f.file, off, want)
+	f.state.size = max(f.state.size, off+n)
 	return n, err
 }
 
 // savePages saves the current contents of the pages in the byte range [from, to), unless they are
 // already saved. The caller must hold v.mu.
 func (v *fileState) savePages(f vfs.File, from, to int64) error {
-	end := v.synced
-	if v.inSync {
+	// A power loss truncates the file to its synced size, so later pages need no copy.
+	end := v.syncedSize
+	if v.isSyncing {
 		end = max(end, v.syncingSize)
 	}
 	for page := from / pageSize; page*pageSize < min(to, end); page++ {
@@ -235,22 +238,22 @@ func (v *fileState) savePages(f vfs.File, from, to int64) error {
 }
 
 func (f *powerLossFile) Truncate(size int64) error {
-	f.l.gate.RLock()
-	defer f.l.gate.RUnlock()
-	f.v.mu.Lock()
-	defer f.v.mu.Unlock()
-	if err := f.f.Truncate(size); err != nil {
+	f.fs.gate.RLock()
+	defer f.fs.gate.RUnlock()
+	f.state.mu.Lock()
+	defer f.state.mu.Unlock()
+	if err := f.file.Truncate(size); err != nil {
 		return err
 	}
-	f.v.truncateSynced(min(size, f.v.size))
-	f.v.size = size
+	f.state.truncateSynced(min(size, f.state.size))
+	f.state.size = size
 	return nil
 }
 
 // truncateSynced records a durable truncation to size. The caller must hold v.mu.
 func (v *fileState) truncateSynced(size int64) {
 	v.size = size
-	v.synced = min(v.synced, size)
+	v.syncedSize = min(v.syncedSize, size)
 	v.syncingSize = min(v.syncingSize, size)
 	for _, pages := range []map[int64][]byte{v.savedPages, v.syncingPages} {
 		maps.DeleteFunc(pages, func(page int64, _ []byte) bool { return page*pageSize >= size })
@@ -259,40 +262,42 @@ func (v *fileState) truncateSynced(size int64) {
 
 // Sync makes all previously completed writes durable.
 func (f *powerLossFile) Sync() error {
-	v := f.v
-	v.syncing.Lock()
-	defer v.syncing.Unlock()
-	f.l.gate.RLock()
-	v.mu.Lock()
-	v.syncingPages = v.savedPages
-	v.savedPages = map[int64][]byte{}
-	v.syncingSize, v.inSync = v.size, true
-	v.mu.Unlock()
-	f.l.gate.RUnlock()
+	state := f.state
+	state.syncing.Lock()
+	defer state.syncing.Unlock()
+	f.fs.gate.RLock()
+	state.mu.Lock()
+	state.syncingPages = state.savedPages
+	state.savedPages = map[int64][]byte{}
+	state.syncingSize = state.size
+	state.isSyncing = true
+	state.mu.Unlock()
+	f.fs.gate.RUnlock()
 
-	err := f.f.Sync() // sync without holding the lock, so that a slow sync cannot delay PowerOff
+	err := f.file.Sync() // sync without holding the lock, so that a slow sync cannot delay PowerOff
 
-	f.l.gate.RLock()
-	defer f.l.gate.RUnlock()
-	v.mu.Lock()
-	defer v.mu.Unlock()
+	f.fs.gate.RLock()
+	defer f.fs.gate.RUnlock()
+	state.mu.Lock()
+	defer state.mu.Unlock()
 	if err == nil {
-		v.synced = v.syncingSize
+		state.syncedSize = state.syncingSize
 	} else {
-		maps.Copy(v.savedPages, v.syncingPages)
+		maps.Copy(state.savedPages, state.syncingPages) // these pages are still unsynced
 	}
-	v.syncingPages, v.inSync = nil, false
+	state.syncingPages = nil
+	state.isSyncing = false
 	return err
 }
 
 func (f *powerLossFile) Size() (int64, error) {
-	f.l.gate.RLock()
-	defer f.l.gate.RUnlock()
-	return f.f.Size()
+	f.fs.gate.RLock()
+	defer f.fs.gate.RUnlock()
+	return f.file.Size()
 }
 
 func (f *powerLossFile) Close() error {
-	f.l.gate.RLock()
-	defer f.l.gate.RUnlock()
-	return f.f.Close()
+	f.fs.gate.RLock()
+	defer f.fs.gate.RUnlock()
+	return f.file.Close()
 }

@@ -133,15 +133,15 @@ func FirstPortInUse(ports []Port) (*Port, error) {
 // checkDir rejects a directory created by an ensemble of a different size. New, empty servers could
 // outvote the servers that hold the data.
 func (c Config) checkDir() error {
-	known := 0
+	existing := 0
 	for n := 1; n <= serversMax; n++ {
 		if _, err := os.Stat(filepath.Join(c.Dir, serverName(n))); err == nil {
-			known++
+			existing++
 		}
 	}
-	if known != 0 && known != c.Servers {
+	if existing != 0 && existing != c.Servers {
 		return fmt.Errorf("%w: %s was created for %d ZooKeeper servers, not %d; choose another directory",
-			ErrConfig, c.Dir, known, c.Servers)
+			ErrConfig, c.Dir, existing, c.Servers)
 	}
 	return nil
 }
@@ -219,10 +219,11 @@ func (c Config) writeServerFiles(number int) error {
 	if err := os.MkdirAll(filepath.Join(dir, "data"), 0o700); err != nil {
 		return fmt.Errorf("create directory of ZooKeeper server %d: %w", number, err)
 	}
-	for name, text := range map[string]string{
+	files := map[string]string{
 		"zoo.cfg":   c.zooCfg(number),
 		"data/myid": strconv.Itoa(number) + "\n",
-	} {
+	}
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			return fmt.Errorf("write configuration of ZooKeeper server %d: %w", number, err)
 		}

@@ -45,11 +45,11 @@ type Server struct {
 // Mode returns the role of the server, such as leader or follower, as of at most 500 ms ago. It
 // returns [fourletter.ModeUnknown] while the process is down or paused.
 func (s *Server) Mode() fourletter.Mode {
-	st := s.Process.Status()
+	status := s.Process.Status()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	responsive := st.State.Alive() && st.State != supervisor.StatePaused
-	if !responsive || st.Generation != s.generation {
+	responsive := status.State.Alive() && status.State != supervisor.StatePaused
+	if !responsive || status.Generation != s.generation {
 		return fourletter.ModeUnknown
 	}
 	return s.mode
@@ -97,6 +97,7 @@ func Open(cfg Config) (*Ensemble, error) {
 	return e, nil
 }
 
+// openServer writes the files of a server and creates its process, but does not start it.
 func (e *Ensemble) openServer(number int) (*Server, error) {
 	if err := e.cfg.writeServerFiles(number); err != nil {
 		return nil, err
@@ -176,11 +177,11 @@ func (e *Ensemble) WaitReady(ctx context.Context) error {
 		var problems []string
 		serving := 0
 		for _, s := range e.servers {
-			st := s.Process.Status()
-			if st.State == supervisor.StateExited && !st.Exit.Requested {
-				return fmt.Errorf("%w: server %d exited unexpectedly: %s%s", ErrNotServing, s.Number, st.Exit, s.Process.LogTail())
+			status := s.Process.Status()
+			if status.State == supervisor.StateExited && !status.Exit.Requested {
+				return fmt.Errorf("%w: server %d exited unexpectedly: %s%s", ErrNotServing, s.Number, status.Exit, s.Process.LogTail())
 			}
-			if !st.State.Alive() || st.State == supervisor.StatePaused {
+			if !status.State.Alive() || status.State == supervisor.StatePaused {
 				continue
 			}
 			if s.Mode().Serves() {
@@ -229,13 +230,15 @@ func (e *Ensemble) forEachFollowersFirst(do func(*supervisor.Process) error) err
 			rest = append(rest, s.Process)
 		}
 	}
-	errs := make([]error, len(e.servers))
-	for i, some := range [][]*supervisor.Process{followers, rest} {
-		var all sync.WaitGroup
-		for j, p := range some {
-			all.Go(func() { errs[i*len(followers)+j] = do(p) })
+	var errs []error
+	for _, group := range [][]*supervisor.Process{followers, rest} {
+		groupErrs := make([]error, len(group))
+		var wg sync.WaitGroup
+		for i, p := range group {
+			wg.Go(func() { groupErrs[i] = do(p) })
 		}
-		all.Wait()
+		wg.Wait()
+		errs = append(errs, groupErrs...)
 	}
 	return errors.Join(errs...)
 }
@@ -244,30 +247,33 @@ func (e *Ensemble) forEachFollowersFirst(do func(*supervisor.Process) error) err
 func (e *Ensemble) runProbe(s *Server) {
 	for e.ctx.Err() == nil {
 		mode := fourletter.ModeUnknown
-		var every time.Duration // an interval of 0 suspends probing until the process state changes
-		st := s.Process.Status()
-		switch st.State {
+		var interval time.Duration // an interval of 0 suspends probing until the process state changes
+		status := s.Process.Status()
+		switch status.State {
 		case supervisor.StateStarting:
 			mode = fourletter.QueryMode(e.ctx, s.Address)
-			every = probeStarting
+			interval = probeStarting
 		case supervisor.StateRunning:
 			mode = fourletter.QueryMode(e.ctx, s.Address)
-			every = probeRunning
+			interval = probeRunning
 		}
 		if mode.Serves() {
 			s.Process.MarkReady() // mark the process as ready before callers can see its mode
 		}
 		s.mu.Lock()
-		s.mode, s.generation = mode, st.Generation
+		s.mode = mode
+		s.generation = status.Generation
 		s.mu.Unlock()
-		e.waitForNextProbe(s, every)
+		e.waitForNextProbe(s, interval)
 	}
 }
 
-func (e *Ensemble) waitForNextProbe(s *Server, every time.Duration) {
+// waitForNextProbe waits until the interval has passed, the process changes its state, or the ensemble is
+// closed. An interval of 0 never passes.
+func (e *Ensemble) waitForNextProbe(s *Server, interval time.Duration) {
 	var due <-chan time.Time
-	if every > 0 {
-		due = time.After(every)
+	if interval > 0 {
+		due = time.After(interval)
 	}
 	select {
 	case <-due:

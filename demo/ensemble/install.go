@@ -38,25 +38,25 @@ func Find() (Installation, error) {
 	return findInstallation(jarDir, os.Getenv("JAVA_HOME"))
 }
 
-func findInstallation(jars, javaHome string) (Installation, error) {
-	var in Installation
+func findInstallation(dir, javaHome string) (Installation, error) {
+	var found Installation
 	var missing []string
 	for _, jar := range []string{zookeeperJar, loggingJar} {
-		path := filepath.Join(jars, jar)
+		path := filepath.Join(dir, jar)
 		if _, err := os.Stat(path); err != nil {
 			missing = append(missing, path)
 		}
-		in.ClassPath = append(in.ClassPath, path)
+		found.ClassPath = append(found.ClassPath, path)
 	}
 	java, err := findJava(javaHome)
 	if err != nil {
 		missing = append(missing, "a Java runtime")
 	}
-	in.Java = java
+	found.Java = java
 	if len(missing) > 0 {
 		return Installation{}, fmt.Errorf("%w: %s missing; %s", ErrNotInstalled, strings.Join(missing, " and "), howToInstall)
 	}
-	return in, nil
+	return found, nil
 }
 
 func findJava(home string) (string, error) {

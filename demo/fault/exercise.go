@@ -52,8 +52,9 @@ func NewExercise(hidden Verb, target string) Exercise {
 // Active reports whether the hidden fault is still in effect.
 func (e *Exercise) Active() bool { return e.hidden != Defect{} && !e.Repaired }
 
-// Record grades an action, given the defects of the cluster before and after it. An action that removes
-// another defect is not wrong. It may undo an earlier mistake, or start a node that has exited.
+// Record grades an action, given the defects of the cluster before and after it. Removing the hidden defect
+// sets Repaired, and removing no defect is wrong. An action that removes another defect is not wrong. It
+// may undo an earlier mistake, or start a node that has exited.
 func (e *Exercise) Record(v Verb, target string, before, after []Defect) {
 	if !e.Active() || v.Name == CatchUpLimit {
 		return

@@ -135,26 +135,26 @@ func ParsePlan(s string) ([]Fault, error) {
 }
 
 func parseFault(s string) (Fault, error) {
-	what, when, ok := strings.Cut(s, "@")
+	nameAndTarget, offset, ok := strings.Cut(s, "@")
 	if !ok {
 		return Fault{}, fmt.Errorf("%w: %q has no time; add one, as in %s@5s", ErrInvalid, s, cmp.Or(s, "kill-leader"))
 	}
-	at, err := time.ParseDuration(when)
+	at, err := time.ParseDuration(offset)
 	if err != nil || at < 0 {
-		return Fault{}, fmt.Errorf("%w: %q is not a valid time offset; use a duration such as 5s or 1500ms", ErrInvalid, when)
+		return Fault{}, fmt.Errorf("%w: %q is not a valid time offset; use a duration such as 5s or 1500ms", ErrInvalid, offset)
 	}
-	name, node, named := strings.Cut(what, ":")
+	name, node, hasTarget := strings.Cut(nameAndTarget, ":")
 	acceptsTarget := slices.Contains(NodeFaultNames(), name) || slices.Contains(ZooKeeperFaultNames(), name)
 	validTarget := node != "" && !strings.ContainsAny(node, ":@, ")
 	if acceptsTarget && validTarget {
 		return Fault{Name: name, Node: node, At: at}, nil
 	}
-	if !named && slices.Contains(FaultNames(), name) {
+	if !hasTarget && slices.Contains(FaultNames(), name) {
 		return Fault{Name: name, At: at}, nil
 	}
 	return Fault{}, fmt.Errorf(
 		"%w: %q is unknown. Faults without a target: %s. Faults for a node: %s:n2. Faults for a ZooKeeper server: %s:2",
-		ErrInvalid, what,
+		ErrInvalid, nameAndTarget,
 		strings.Join(FaultNames(), ", "),
 		strings.Join(NodeFaultNames(), ":n2, "),
 		strings.Join(ZooKeeperFaultNames(), ":2, "))

@@ -77,13 +77,13 @@ func (c *Counts) Add(o Counts) {
 type copyKey struct{ place, id string }
 
 // evidence records which effects of an in-doubt operation were observed and which were missing.
-type evidence struct{ happened, not []string }
+type evidence struct{ observed, missing []string }
 
 type checker struct {
 	h            *History
 	counts       Counts
 	violations   []Violation
-	doubts       map[*Message]*evidence     // observed effects of each in-doubt send outside a transaction
+	sends        map[*Message]*evidence     // observed effects of each in-doubt send outside a transaction
 	commits      map[*Transaction]*evidence // observed effects of each in-doubt commit
 	firstMessage map[*Transaction]*Message  // first message of each transaction, used in violation reports
 	transactions map[*Transaction]bool
@@ -94,7 +94,7 @@ type checker struct {
 func (h *History) Check() (Counts, []Violation) {
 	ch := &checker{
 		h:            h,
-		doubts:       map[*Message]*evidence{},
+		sends:        map[*Message]*evidence{},
 		commits:      map[*Transaction]*evidence{},
 		firstMessage: map[*Transaction]*Message{},
 		transactions: map[*Transaction]bool{},
@@ -109,7 +109,7 @@ func (h *History) Check() (Counts, []Violation) {
 	for _, m := range h.Messages {
 		ch.checkMessage(m)
 	}
-	for m, e := range ch.doubts {
+	for m, e := range ch.sends {
 		ch.checkAtomicity(m, "the SEND", e)
 	}
 	for t, e := range ch.commits {
@@ -137,8 +137,8 @@ func (ch *checker) addViolation(kind string, m *Message, format string, args ...
 
 // checkAtomicity reports a violation if an in-doubt operation took effect only in part.
 func (ch *checker) checkAtomicity(m *Message, what string, e *evidence) {
-	if len(e.happened) > 0 && len(e.not) > 0 {
-		ch.addViolation(Torn, m, "%s was not atomic: %s took effect, but %s did not", what, e.happened[0], e.not[0])
+	if len(e.observed) > 0 && len(e.missing) > 0 {
+		ch.addViolation(Torn, m, "%s was not atomic: %s took effect, but %s did not", what, e.observed[0], e.missing[0])
 	}
 }
 
@@ -160,6 +160,8 @@ func (m *Message) outcome() Outcome {
 	return outcome
 }
 
+// checkMessage counts a message, and checks its sends, the deliveries of each copy, and the number of
+// copies in each place.
 func (ch *checker) checkMessage(m *Message) {
 	outcome := m.outcome()
 	ch.countMessage(m, outcome)
@@ -174,17 +176,18 @@ func (ch *checker) checkMessage(m *Message) {
 			ch.addViolation(Corrupted, m, "delivered from %s with a modified body", d.Place)
 		}
 	}
-	firsts := map[string][]time.Duration{} // time of the first delivery of each copy, by queue or subscription
-	for k, chain := range copies {
-		slices.SortFunc(chain, func(a, b *Delivery) int { return cmp.Compare(a.At, b.At) })
-		firsts[k.place] = append(firsts[k.place], chain[0].At)
-		ch.checkDeliveries(m, k, chain)
+	arrivals := map[string][]time.Duration{} // time of the first delivery of each copy, by queue or subscription
+	for k, deliveries := range copies {
+		slices.SortFunc(deliveries, func(a, b *Delivery) int { return cmp.Compare(a.At, b.At) })
+		arrivals[k.place] = append(arrivals[k.place], deliveries[0].At)
+		ch.checkDeliveries(m, k, deliveries)
 	}
 	for _, p := range ch.placesOf(m) {
-		ch.checkArrivals(m, outcome, p, firsts[p.name])
-		delete(firsts, p.name)
+		ch.checkArrivals(m, outcome, p, arrivals[p.name])
+		delete(arrivals, p.name)
 	}
-	for place := range firsts {
+	// The remaining places delivered the message without being one of its destinations.
+	for place := range arrivals {
 		ch.addViolation(Phantom, m, "delivered from %s, but not sent to that destination", place)
 	}
 }
@@ -227,8 +230,10 @@ type place struct {
 	required bool
 }
 
+// placesOf returns the queues and subscriptions that may have received a copy of the message. It omits a
+// subscription that certainly did not exist when the message was stored.
 func (ch *checker) placesOf(m *Message) []place {
-	var out []place
+	var places []place
 	for _, to := range m.To {
 		isTopic := false
 		for _, s := range ch.h.Subscriptions {
@@ -236,20 +241,20 @@ func (ch *checker) placesOf(m *Message) []place {
 				continue
 			}
 			isTopic = true
-			first, last := m.storeInterval()
-			removedBefore := s.Removed.Outcome == Done && s.Removed.Ended < first
-			if s.Made.Outcome == Refused || s.Made.Began > last || removedBefore {
+			earliest, latest := m.storeInterval()
+			removedBefore := s.Removed.Outcome == Done && s.Removed.Ended < earliest
+			if s.Made.Outcome == Refused || s.Made.Began > latest || removedBefore {
 				continue
 			}
-			madeBefore := s.Made.Outcome == Done && s.Made.Ended < first
+			madeBefore := s.Made.Outcome == Done && s.Made.Ended < earliest
 			keepsMessages := s.Durable && s.Removed.Began == 0 // removing a subscription discards its messages
-			out = append(out, place{name: s.Name, required: madeBefore && keepsMessages})
+			places = append(places, place{name: s.Name, required: madeBefore && keepsMessages})
 		}
 		if !isTopic {
-			out = append(out, place{name: to, required: !ch.mayLoseMessages(to)})
+			places = append(places, place{name: to, required: !ch.mayLoseMessages(to)})
 		}
 	}
-	return out
+	return places
 }
 
 // storeInterval returns the period in which the broker may have stored the message. The period is
@@ -266,27 +271,28 @@ func (m *Message) storeInterval() (first, last time.Duration) {
 	return first, last
 }
 
-// checkArrivals checks how many copies of a message a queue or subscription delivered. It also
-// checks that no scheduled copy arrived early.
-func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, firsts []time.Duration) {
-	n := len(firsts)
-	slices.Sort(firsts)
+// checkArrivals checks how many copies of a message a queue or subscription delivered, and that no scheduled
+// copy arrived early. arrivals holds the time of each copy's first delivery. For an in-doubt send, it
+// records whether the message arrived, for checkAtomicity.
+func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, arrivals []time.Duration) {
+	copies := len(arrivals)
+	slices.Sort(arrivals)
 	switch {
-	case n > m.Times:
-		ch.addViolation(Twice, m, "%d copies were delivered from %s, expected %d", n, p.name, m.Times)
-	case n > 0 && outcome == Refused:
+	case copies > m.Times:
+		ch.addViolation(Twice, m, "%d copies were delivered from %s, expected %d", copies, p.name, m.Times)
+	case copies > 0 && outcome == Refused:
 		ch.addViolation(NotRefused, m, "delivered from %s, although the send was rejected or its transaction was aborted", p.name)
-	case n > 0 && n < m.Times:
-		ch.addViolation(Lost, m, "only %d of %d copies were delivered from %s", n, m.Times, p.name)
-	case n == 0 && p.required && outcome == Done:
+	case copies > 0 && copies < m.Times:
+		ch.addViolation(Lost, m, "only %d of %d copies were delivered from %s", copies, m.Times, p.name)
+	case copies == 0 && p.required && outcome == Done:
 		ch.addViolation(Lost, m, "never delivered from %s", p.name)
 	}
 	if outcome == InDoubt && p.required {
-		ch.sendEvidence(m).addEffect(n > 0, fmt.Sprintf("message %d to %s", m.Number, p.name))
+		ch.sendEvidence(m).addEffect(copies > 0, fmt.Sprintf("message %d to %s", m.Number, p.name))
 	}
 	scheduled := m.Delay != 0 || m.Period != 0
-	if scheduled && n <= m.Times {
-		ch.checkSchedule(m, p.name, firsts)
+	if scheduled && copies <= m.Times {
+		ch.checkSchedule(m, p.name, arrivals)
 	}
 }
 
@@ -310,25 +316,30 @@ func (ch *checker) checkSchedule(m *Message, place string, arrivals []time.Durat
 
 func (e *evidence) addEffect(happened bool, what string) {
 	if happened {
-		e.happened = append(e.happened, what)
+		e.observed = append(e.observed, what)
 	} else {
-		e.not = append(e.not, what)
+		e.missing = append(e.missing, what)
 	}
 }
 
+// sendEvidence returns the evidence for the operation that stored m, which is a SEND or a COMMIT. It
+// creates the evidence on first use.
 func (ch *checker) sendEvidence(m *Message) *evidence {
 	if m.Transaction != nil {
 		return ch.commitEvidence(m.Transaction, m)
 	}
-	if ch.doubts[m] == nil {
-		ch.doubts[m] = &evidence{}
+	if ch.sends[m] == nil {
+		ch.sends[m] = &evidence{}
 	}
-	return ch.doubts[m]
+	return ch.sends[m]
 }
 
+// commitEvidence returns the evidence for the COMMIT of t. It creates the evidence on first use, and then
+// notes m as the message that a violation names.
 func (ch *checker) commitEvidence(t *Transaction, m *Message) *evidence {
 	if ch.commits[t] == nil {
-		ch.commits[t], ch.firstMessage[t] = &evidence{}, m
+		ch.commits[t] = &evidence{}
+		ch.firstMessage[t] = m
 	}
 	return ch.commits[t]
 }
@@ -367,48 +378,50 @@ func (ch *checker) checkFencing(m *Message, o Operation) {
 }
 
 // checkDeliveries checks the deliveries of one copy of a message, which must be sorted by time.
-func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
-	ch.checkAckFencing(m, k.place, chain)
+func (ch *checker) checkDeliveries(m *Message, key copyKey, deliveries []*Delivery) {
+	ch.checkAckFencing(m, key.place, deliveries)
 
-	ordered := slices.DeleteFunc(slices.Clone(chain), func(d *Delivery) bool {
+	// A disconnecting consumer or a stale leader can cause a delivery that appears out of order.
+	// Ignore such deliveries, unless there are no others.
+	ordered := slices.DeleteFunc(slices.Clone(deliveries), func(d *Delivery) bool {
 		return d.Left || ch.isStaleLeader(d.Connection, d.At)
 	})
 	if len(ordered) > 0 {
-		chain = ordered
+		deliveries = ordered
 	}
 
 	lastIsAcked := false
-	for i, d := range chain {
+	for i, d := range deliveries {
 		var next *Delivery
-		if i+1 < len(chain) {
-			next = chain[i+1]
+		if i+1 < len(deliveries) {
+			next = deliveries[i+1]
 		}
-		lastIsAcked = ch.checkSettlements(m, k.place, d, next)
-		if !d.Redelivered && repeatsOnConnection(d, chain[:i]) {
+		lastIsAcked = ch.checkSettlements(m, key.place, d, next)
+		if !d.Redelivered && repeatsOnConnection(d, deliveries[:i]) {
 			ch.addViolation(Unmarked, m, "redelivered from %s at %s on the same connection without the redelivered flag",
-				k.place, formatTime(d.At))
+				key.place, formatTime(d.At))
 		}
 		expired := m.Expires > 0 && d.At > m.Expires+expirySlack
 		if expired && d.Dead == nil {
-			ch.addViolation(TooLate, m, "delivered from %s at %s, after it had expired", k.place, formatTime(d.At))
+			ch.addViolation(TooLate, m, "delivered from %s at %s, after it had expired", key.place, formatTime(d.At))
 		}
 	}
-	if !lastIsAcked && !ch.mayLoseMessages(k.place) {
-		ch.addViolation(Lost, m, "delivered from %s, but neither acknowledged nor redelivered", k.place)
+	if !lastIsAcked && !ch.mayLoseMessages(key.place) {
+		ch.addViolation(Lost, m, "delivered from %s, but neither acknowledged nor redelivered", key.place)
 	}
-	ch.checkDeadLetter(m, k.place, chain)
+	ch.checkDeadLetter(m, key.place, deliveries)
 }
 
 // checkAckFencing checks that no stale leader confirmed an ACK. It skips non-durable subscriptions,
 // because a stale leader may confirm an operation that is not replicated.
-func (ch *checker) checkAckFencing(m *Message, place string, chain []*Delivery) {
+func (ch *checker) checkAckFencing(m *Message, place string, deliveries []*Delivery) {
 	inMemory := slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
 		return s.Name == place && !s.Durable
 	})
 	if inMemory {
 		return
 	}
-	for _, d := range chain {
+	for _, d := range deliveries {
 		for _, s := range d.Settled {
 			if !s.Nack {
 				ch.checkFencing(m, s.Operation)
@@ -419,6 +432,7 @@ func (ch *checker) checkAckFencing(m *Message, place string, chain []*Delivery) 
 
 // checkSettlements checks the ACKs of delivery d against the next delivery of the same copy, which is
 // nil if there is none. It reports whether d has an ACK that may have taken effect.
+// For an in-doubt COMMIT, it records whether the ACK took effect, for checkAtomicity.
 func (ch *checker) checkSettlements(m *Message, place string, d, next *Delivery) (acked bool) {
 	for _, s := range d.Settled {
 		if s.Transaction != nil {
@@ -469,44 +483,44 @@ func (ch *checker) mayLoseMessages(place string) bool {
 
 // checkDeadLetter checks that a message was dead-lettered only after it exceeded the redelivery
 // limit or expired.
-func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) {
-	nacks, confirmed := countNacks(chain)
+func (ch *checker) checkDeadLetter(m *Message, place string, deliveries []*Delivery) {
+	nacks, confirmedNacks := countNacks(deliveries)
 	maxRedeliveries, limited := ch.h.Redeliveries[place]
 	maxFailures := maxRedeliveries + 1
-	losses := ch.h.Losses[place]
-	if limited && confirmed > maxFailures+losses {
+	lostConnections := ch.h.Losses[place]
+	if limited && confirmedNacks > maxFailures+lostConnections {
 		ch.addViolation(DeadLetter, m, "rejected %d times in %s, but should have been dead-lettered after %d rejections",
-			confirmed, place, maxFailures)
+			confirmedNacks, place, maxFailures)
 	}
 
-	first := slices.IndexFunc(chain, isDeadLetter)
-	if first < 0 {
+	firstDead := slices.IndexFunc(deliveries, isDeadLetter)
+	if firstDead < 0 {
 		return
 	}
-	if slices.ContainsFunc(chain[first:], func(d *Delivery) bool { return !isDeadLetter(d) }) {
+	if slices.ContainsFunc(deliveries[firstDead:], func(d *Delivery) bool { return !isDeadLetter(d) }) {
 		ch.addViolation(DeadLetter, m, "delivered from %s again after it was dead-lettered", place)
 		return
 	}
 
-	dead := chain[first].Dead
+	dead := deliveries[firstDead].Dead
 	switch {
 	case dead.Expired:
-		if m.Expires == 0 || chain[first].At < m.Expires-clockSlack {
+		if m.Expires == 0 || deliveries[firstDead].At < m.Expires-clockSlack {
 			ch.addViolation(DeadLetter, m, "dead-lettered from %s as expired before its expiry time", place)
 		}
 	case !limited || dead.Count != maxFailures:
 		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, expected %d", place, dead.Count, maxFailures)
-	case nacks+losses < dead.Count:
+	case nacks+lostConnections < dead.Count:
 		ch.addViolation(DeadLetter, m,
 			"dead-lettered from %s after %d failed deliveries, but there were only %d NACKs and %d consumer disconnects",
-			place, dead.Count, nacks, losses)
+			place, dead.Count, nacks, lostConnections)
 	}
 }
 
 // countNacks returns how many NACKs may have taken effect, and how many of those were confirmed. It
 // ignores deliveries from the dead-letter queue.
-func countNacks(chain []*Delivery) (possible, confirmed int) {
-	for _, d := range chain {
+func countNacks(deliveries []*Delivery) (possible, confirmed int) {
+	for _, d := range deliveries {
 		if isDeadLetter(d) {
 			continue
 		}
@@ -560,16 +574,16 @@ func (h *History) Missing() int {
 		if m.outcome() != Done {
 			continue
 		}
-		came := map[string]map[string]bool{}
+		deliveredIDs := map[string]map[string]bool{}
 		for _, d := range m.Deliveries {
-			if came[d.Place] == nil {
-				came[d.Place] = map[string]bool{}
+			if deliveredIDs[d.Place] == nil {
+				deliveredIDs[d.Place] = map[string]bool{}
 			}
-			came[d.Place][d.ID] = true
+			deliveredIDs[d.Place][d.ID] = true
 		}
 		for _, p := range ch.placesOf(m) {
 			if p.required {
-				missing += max(0, m.Times-len(came[p.name]))
+				missing += max(0, m.Times-len(deliveredIDs[p.name]))
 			}
 		}
 	}

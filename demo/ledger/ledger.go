@@ -120,6 +120,9 @@ func (e entry) complete() bool {
 // has reports whether any of the given state flags is set.
 func (e entry) has(flags uint8) bool { return e.bits&flags != 0 }
 
+// outstanding reports whether the message was confirmed but not received.
+func (e entry) outstanding() bool { return e.has(receipted) && !e.has(received) }
+
 // hasOutcome reports whether the result of the send is recorded.
 func (e entry) hasOutcome() bool { return e.has(receipted | refused | inDoubt) }
 
@@ -173,8 +176,8 @@ type Ledger struct {
 	producers []*producer
 	sum       Summary
 
-	due        map[Key]uint64 // for each outstanding message, the receive count at which it is considered lost
-	dueUpdated time.Time
+	lostAfter        map[Key]uint64 // for each outstanding message, the receive count at which it is considered lost
+	lostAfterUpdated time.Time
 }
 
 // AddProducer registers a producer and returns its number. Set ordered if the producer sends to one
@@ -188,16 +191,17 @@ func (l *Ledger) AddProducer(ordered bool) int {
 
 // Sent records that a producer is about to send its next message, and returns the key of that
 // message.
-func (l *Ledger) Sent(p int) Key {
+func (l *Ledger) Sent(number int) Key {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	pr := l.producers[p]
-	pr.slideWindow()
-	pr.entries = append(pr.entries, entry{})
+	p := l.producers[number]
+	p.slideWindow()
+	p.entries = append(p.entries, entry{})
 	l.sum.Sent++
-	return Key{Producer: p, Seq: pr.base + uint64(len(pr.entries))}
+	return Key{Producer: number, Seq: p.base + uint64(len(p.entries))}
 }
 
+// findEntry is like [producer.lookup], and also returns the producer. The caller must hold l.mu.
 func (l *Ledger) findEntry(k Key) (p *producer, e *entry, sent bool) {
 	if k.Producer < 0 || k.Producer >= len(l.producers) {
 		return nil, nil, false
@@ -229,21 +233,21 @@ func (l *Ledger) InDoubt(k Key) { l.setOutcome(k, inDoubt, &l.sum.InDoubt) }
 
 // setOutcome records the outcome of a send, which may arrive after the delivery. It panics if the
 // message is unknown or already has an outcome.
-func (l *Ledger) setOutcome(k Key, bit uint8, count *uint64) {
+func (l *Ledger) setOutcome(k Key, outcome uint8, counter *uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, e, _ := l.findEntry(k)
 	if e == nil || e.hasOutcome() {
-		panic(fmt.Sprintf("ledger: outcome %d of message %v, which was not sent or already has an outcome", bit, k))
+		panic(fmt.Sprintf("ledger: outcome %d of message %v, which was not sent or already has an outcome", outcome, k))
 	}
-	e.bits |= bit
-	*count++
+	e.bits |= outcome
+	*counter++
 	switch {
-	case bit != receipted && e.has(received):
+	case outcome != receipted && e.has(received):
 		l.sum.Recovered++
-	case bit == receipted && !e.has(received):
+	case outcome == receipted && !e.has(received):
 		l.sum.Outstanding++
-	case bit == receipted && e.has(late):
+	case outcome == receipted && e.has(late):
 		l.sum.OutOfOrder++
 	}
 }
@@ -252,7 +256,7 @@ func (l *Ledger) setOutcome(k Key, bit uint8, count *uint64) {
 func (l *Ledger) Received(k Key, d Delivery) {
 	hash := fnv.New32a()
 	hash.Write([]byte(d.MessageID))
-	id := hash.Sum32()
+	idHash := hash.Sum32()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p, e, sent := l.findEntry(k)
@@ -269,7 +273,7 @@ func (l *Ledger) Received(k Key, d Delivery) {
 	}
 	if e.has(received) {
 		unflagged := e.conn == uint16(d.Connection) && !d.Redelivered
-		otherCopy := e.idHash != id
+		otherCopy := e.idHash != idHash
 		if e.has(acked) || otherCopy || unflagged {
 			l.sum.Duplicates++
 		} else {
@@ -279,17 +283,19 @@ func (l *Ledger) Received(k Key, d Delivery) {
 		return
 	}
 	e.bits |= received
-	e.idHash = id
+	e.idHash = idHash
 	e.conn = uint16(d.Connection)
 	l.sum.Received++
 	l.recordFirstDelivery(p, e, k.Seq)
 }
 
+// recordFirstDelivery updates the counts of outstanding, recovered and reordered messages. A late message
+// counts as out of order only once it is confirmed. The caller must hold l.mu.
 func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
 	if e.has(receipted) {
 		l.sum.Outstanding--
 	}
-	if e.bits&(refused|inDoubt) != 0 {
+	if e.has(refused | inDoubt) {
 		l.sum.Recovered++
 	}
 	if seq > p.highest {
@@ -331,23 +337,23 @@ func (l *Ledger) Missing(limit int) []Key {
 }
 
 func (l *Ledger) missingLocked(limit int) []Key {
-	var out []Key
-	for p, pr := range l.producers {
-		var of []Key
-		for seq, e := range pr.incomplete {
-			if e.bits&(receipted|received) == receipted {
-				of = append(of, Key{Producer: p, Seq: seq})
+	var missing []Key
+	for number, p := range l.producers {
+		var keys []Key
+		for seq, e := range p.incomplete {
+			if e.outstanding() {
+				keys = append(keys, Key{Producer: number, Seq: seq})
 			}
 		}
-		slices.SortFunc(of, func(a, b Key) int { return cmp.Compare(a.Seq, b.Seq) })
-		for i, e := range pr.entries {
-			if e.bits&(receipted|received) == receipted {
-				of = append(of, Key{Producer: p, Seq: pr.base + uint64(i) + 1})
+		slices.SortFunc(keys, func(a, b Key) int { return cmp.Compare(a.Seq, b.Seq) })
+		for i, e := range p.entries {
+			if e.outstanding() {
+				keys = append(keys, Key{Producer: number, Seq: p.base + uint64(i) + 1})
 			}
 		}
-		out = append(out, of...)
+		missing = append(missing, keys...)
 	}
-	return out[:min(limit, len(out))]
+	return missing[:min(limit, len(missing))]
 }
 
 // overdueAfter is the number of later messages that must overtake an outstanding message before it
@@ -364,17 +370,18 @@ const overdueMax = 1000
 func (l *Ledger) Overdue(now time.Time) (lost uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.Sub(l.dueUpdated) >= time.Second {
-		due := map[Key]uint64{}
+	if now.Sub(l.lostAfterUpdated) >= time.Second {
+		limits := map[Key]uint64{}
 		for _, k := range l.missingLocked(overdueMax) {
-			due[k] = l.sum.Received + l.sum.Outstanding + overdueAfter
-			if l.isOvertaken(k) {
-				due[k] = cmp.Or(l.due[k], due[k])
+			limits[k] = l.sum.Received + l.sum.Outstanding + overdueAfter
+			if l.isOvertaken(k) { // an overtaken message keeps its limit from the previous refresh
+				limits[k] = cmp.Or(l.lostAfter[k], limits[k])
 			}
 		}
-		l.due, l.dueUpdated = due, now
+		l.lostAfter = limits
+		l.lostAfterUpdated = now
 	}
-	for k, limit := range l.due {
+	for k, limit := range l.lostAfter {
 		_, e, _ := l.findEntry(k)
 		missing := e != nil && !e.has(received)
 		if missing && l.sum.Received > limit && l.isOvertaken(k) {

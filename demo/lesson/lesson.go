@@ -110,19 +110,19 @@ type State struct {
 
 // Problem returns the problem of a kind that concerns the named object, or nil. An empty name
 // matches any object.
-func (f *State) Problem(kind problem.Kind, name string) *problem.Problem {
-	for i, p := range f.Problems {
+func (s *State) Problem(kind problem.Kind, name string) *problem.Problem {
+	for i, p := range s.Problems {
 		nameMatches := name == "" || p.Name == name
 		if p.Kind == kind && nameMatches {
-			return &f.Problems[i]
+			return &s.Problems[i]
 		}
 	}
 	return nil
 }
 
 // Queue returns the statistics of the named queue. They are zero if the queue does not exist.
-func (f *State) Queue(name string) adminapi.Queue {
-	for _, q := range f.Queues {
+func (s *State) Queue(name string) adminapi.Queue {
+	for _, q := range s.Queues {
 		if q.Name == name {
 			return q
 		}
@@ -131,8 +131,8 @@ func (f *State) Queue(name string) adminapi.Queue {
 }
 
 // Node returns the state of the node with the given ID. An unknown node appears as down.
-func (f *State) Node(id string) Node {
-	for _, n := range f.Nodes {
+func (s *State) Node(id string) Node {
+	for _, n := range s.Nodes {
 		if n.ID == id {
 			return n
 		}
@@ -141,10 +141,10 @@ func (f *State) Node(id string) Node {
 }
 
 // Followers returns the IDs of the running nodes other than the leader.
-func (f *State) Followers() []string {
+func (s *State) Followers() []string {
 	var out []string
-	for _, n := range f.Nodes {
-		if n.Up && n.ID != f.Leader {
+	for _, n := range s.Nodes {
+		if n.Up && n.ID != s.Leader {
 			out = append(out, n.ID)
 		}
 	}
@@ -153,13 +153,13 @@ func (f *State) Followers() []string {
 
 // SplitFollowers returns the follower that joined ZooKeeper last, which loses every tie in an election,
 // and the other followers in join order. The results are empty if there is no follower.
-func (f *State) SplitFollowers() (last string, others []string) {
-	all := f.Followers()
+func (s *State) SplitFollowers() (last string, others []string) {
+	all := s.Followers()
 	if len(all) == 0 {
 		return "", nil
 	}
 	slices.SortStableFunc(all, func(a, b string) int {
-		return cmp.Compare(f.Node(a).Status.ZooKeeper.Eid, f.Node(b).Status.ZooKeeper.Eid)
+		return cmp.Compare(s.Node(a).Status.ZooKeeper.Eid, s.Node(b).Status.ZooKeeper.Eid)
 	})
 	return all[len(all)-1], all[:len(all)-1]
 }
@@ -198,11 +198,11 @@ func (s *Observation) NewEvents() []adminapi.Event {
 	return nil
 }
 
-func lastSeq(f State) uint64 {
-	if len(f.Events) == 0 {
+func lastSeq(s State) uint64 {
+	if len(s.Events) == 0 {
 		return 0
 	}
-	return f.Events[len(f.Events)-1].Seq
+	return s.Events[len(s.Events)-1].Seq
 }
 
 // HasEvent reports whether [Observation.NewEvents] includes an event of the given kind from node.

@@ -164,17 +164,18 @@ func wipeFollowerStep() Step {
 // incarnationRegistered reports whether the leader has registered the new disk ID (incarnation) of
 // the wiped node.
 func incarnationRegistered(s *Observation) bool {
-	now := s.Now.Node(s.Notes["follower"]).Status
-	if now.Incarnation == s.Notes["incarnation"] {
+	status := s.Now.Node(s.Notes["follower"]).Status
+	if status.Incarnation == s.Notes["incarnation"] {
 		return false
 	}
 	return slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool {
-		return e.Kind == adminapi.KindRegistered && e.Fields["incarnation"] == now.Incarnation
+		return e.Kind == adminapi.KindRegistered && e.Fields["incarnation"] == status.Incarnation
 	})
 }
 
 // backlogStep pauses the consumers, so that the queues hold messages that a fault could lose.
 func backlogStep() Step {
+	const backlogMin = 30
 	return Step{
 		Title: "Build a backlog",
 		Story: "The consumers are paused, so that messages stay in the queues. A failure can lose only messages that are still queued.",
@@ -182,16 +183,16 @@ func backlogStep() Step {
 		Checks: []Check{{
 			Text: "the queues have a backlog",
 			Holds: func(s *Observation) bool {
-				return s.Acted && s.Now.Messages.Outstanding > 30
+				return s.Acted && s.Now.Messages.Outstanding > backlogMin
 			},
 		}},
 	}
 }
 
-// policyIntroStep returns the first step of a lesson about a sync mode. The promise says when the
-// policy confirms a send.
-func policyIntroStep(policy, promise string) Step {
-	step := introStep("This cluster uses the sync mode " + policy + ". " + promise)
+// policyIntroStep returns the first step of a lesson about a sync mode. promise is the sentence that says
+// when the mode confirms a send.
+func policyIntroStep(mode, promise string) Step {
+	step := introStep("This cluster uses the sync mode " + mode + ". " + promise)
 	step.Explain = func(s *Observation) string { return s.Now.Leader + " is the leader. " + promise }
 	return step
 }
@@ -272,11 +273,11 @@ func healPartitionStep() Step {
 	}
 }
 
-// countLossStep returns a step that waits until the message counts have been stable for three
-// seconds. The argument says whether the step expects confirmed messages to be lost.
-func countLossStep(loses bool) Step {
+// countLossStep returns a step that waits until the message counts have been stable for three seconds, and
+// until messages are missing if and only if expectsLoss is true.
+func countLossStep(expectsLoss bool) Step {
 	text := "no confirmed message is missing"
-	if loses {
+	if expectsLoss {
 		text = "some confirmed messages never arrive"
 	}
 	return Step{
@@ -286,24 +287,24 @@ func countLossStep(loses bool) Step {
 		Checks: []Check{{
 			Text: text,
 			Holds: func(s *Observation) bool {
-				m := s.Now.Messages
+				counts := s.Now.Messages
 				mayBeQueued := s.Now.Leader == "" || totalDepth(&s.Now) > 0 // a queued message is late, not lost
-				restart := !s.Acted || (loses && mayBeQueued)
-				stable := unchangedFor(s, "counts", fmt.Sprint(m.Received, m.Outstanding), 3*time.Second, restart)
-				lost := m.Outstanding > 0
-				return stable && lost == loses
+				restartTimer := !s.Acted || (expectsLoss && mayBeQueued)
+				stable := unchangedFor(s, "counts", fmt.Sprint(counts.Received, counts.Outstanding), 3*time.Second, restartTimer)
+				lost := counts.Outstanding > 0
+				return stable && lost == expectsLoss
 			},
 		}},
 		Explain: func(s *Observation) string {
-			m := s.Now.Messages
-			if loses {
+			counts := s.Now.Messages
+			if expectsLoss {
 				return fmt.Sprintf("%d confirmed messages were lost, because local_disk guarantees only one copy. "+
 					"Use this policy only if you can accept the loss of recent messages in a failover.",
-					m.Outstanding)
+					counts.Outstanding)
 			}
 			return fmt.Sprintf("%d messages were confirmed and none was lost. "+
 				"The isolated leader had no quorum, so it could not confirm any sends.",
-				m.Receipted)
+				counts.Receipted)
 		},
 	}
 }

@@ -63,15 +63,16 @@ func delayFollowersStep() Step {
 		Checks: []Check{{
 			Text: "sends are still confirmed",
 			Holds: func(s *Observation) bool {
+				// More receipts than earlier sends means that a send after the action was confirmed.
 				return s.Elapsed() > 2*fault.DelayAmount && s.Now.Messages.Receipted > s.AtAction.Messages.Sent
 			},
 		}},
 		Explain: func(s *Observation) string {
 			ahead, behind := s.Notes["ahead"], s.Notes["behind"]
-			first, _, several := strings.Cut(behind, ",")
+			firstBehind, _, hasSeveralBehind := strings.Cut(behind, ",")
 			text := fmt.Sprintf("%s now receives each write before %s. A dot in the diagram is a missing write. "+
-				"With equal logs, %s would win an election, because it joined first.", ahead, behind, first)
-			if several {
+				"With equal logs, %s would win an election, because it joined first.", ahead, behind, firstBehind)
+			if hasSeveralBehind {
 				text += " The lesson makes sure that " + ahead + " is among the first voters."
 			}
 			return text
@@ -236,7 +237,8 @@ func stopFollowerStep() Step {
 			{
 				Text: "the log has grown by 256 KiB",
 				Holds: func(s *Observation) bool {
-					return s.Acted && leaderCommit(&s.Now) > leaderCommit(&s.AtAction)+256<<10
+					const growth = 256 << 10
+					return s.Acted && leaderCommit(&s.Now) > leaderCommit(&s.AtAction)+growth
 				},
 			},
 		},
@@ -276,7 +278,7 @@ func restartFollowerStep() Step {
 }
 
 // leaderCommit returns the commit position of the leader, or 0 if there is no leader.
-func leaderCommit(f *State) uint64 { return f.Node(f.Leader).Status.Positions.Commit }
+func leaderCommit(state *State) uint64 { return state.Node(state.Leader).Status.Positions.Commit }
 
 // describeCrashDetection explains the outage after the leader was killed. A follower never suspects a
 // leader to which it is connected, so the closed connection detects a crash however slow the machine is.

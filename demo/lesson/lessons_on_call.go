@@ -90,52 +90,54 @@ func onCallLesson() Lesson {
 // and then the correct one.
 func onCallSteps(seed uint64, auto bool) []Step {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	in := incidents[rng.IntN(len(incidents))]
+	inc := incidents[rng.IntN(len(incidents))]
+	const followers = 2
 	steps := []Step{
 		introStep("You are on call for this cluster. " +
 			"Press 1 to see the overview of a healthy cluster, and 7 to return to this lesson."),
-		in.injectStep(rng.IntN(2)),
+		inc.injectStep(rng.IntN(followers)),
 	}
-	repair := in.repairStep()
+	repair := inc.repairStep()
 	if auto {
-		steps = append(steps, in.wrongRemedySteps()...)
-		steps = append(steps, in.remedyStep())
+		steps = append(steps, inc.wrongRemedySteps()...)
+		steps = append(steps, inc.remedyStep())
 		repair.Verb = "start-all" // a node with a full disk exits if it restarts or votes
 	}
-	return append(steps, repair, in.diagnosisStep(rng, seed), verifyStep())
+	return append(steps, repair, inc.diagnosisStep(rng, seed), verifyStep())
 }
 
 // incidentTarget returns the node that has the hidden fault, or "" for a fault of the load.
 func incidentTarget(s *Observation) string { return s.Notes["target"] }
 
 // isReported reports whether the problem list, with its causes, contains the incident.
-func (in incident) isReported(s *Observation) bool {
-	return s.Now.Problem(in.symptom, incidentTarget(s)) != nil
+func (inc incident) isReported(s *Observation) bool {
+	return s.Now.Problem(inc.symptom, incidentTarget(s)) != nil
 }
 
 // continues reports whether the incident still causes a problem. Any problem of the affected node counts,
 // because a restart can change its kind.
-func (in incident) continues(s *Observation) bool {
-	if in.isReported(s) {
+func (inc incident) continues(s *Observation) bool {
+	if inc.isReported(s) {
 		return true
 	}
 	concernsTarget := func(p problem.Problem) bool { return p.Name == incidentTarget(s) }
-	return in.onNode && slices.ContainsFunc(s.Now.Problems, concernsTarget)
+	return inc.onNode && slices.ContainsFunc(s.Now.Problems, concernsTarget)
 }
 
-// injectStep injects the fault. The argument selects one of the followers.
-func (in incident) injectStep(follower int) Step {
+// injectStep returns the step that injects the hidden fault. For a fault of a node, it notes the follower
+// with the given index as "target", and the next one as "other".
+func (inc incident) injectStep(index int) Step {
 	return Step{
 		Title: "Start the incident",
 		Story: "The lesson injects one random fault and does not tell you which. " +
 			"The problem list shows only the symptom. Some symptoms take a minute to appear.",
-		Verb:  HiddenPrefix + in.verb,
+		Verb:  HiddenPrefix + inc.verb,
 		Label: "inject a hidden fault",
 		Target: func(s *Observation) string {
 			followers := s.Now.Followers()
-			if in.onNode && len(followers) > 0 {
-				s.Notes["target"] = followers[follower%len(followers)]
-				s.Notes["other"] = followers[(follower+1)%len(followers)]
+			if inc.onNode && len(followers) > 0 {
+				s.Notes["target"] = followers[index%len(followers)]
+				s.Notes["other"] = followers[(index+1)%len(followers)]
 			}
 			return incidentTarget(s)
 		},
@@ -144,8 +146,8 @@ func (in incident) injectStep(follower int) Step {
 			Holds: func(s *Observation) bool {
 				// The learner may act at once, which can repair the fault or change its symptom.
 				learnerActed := s.Now.Exercise.Repaired || len(s.Now.Exercise.Wrong) > 0
-				exited := in.onNode && s.Now.Node(incidentTarget(s)).Exited // a node with a full disk exits if it votes
-				noticed := in.isReported(s) || learnerActed || exited
+				exited := inc.onNode && s.Now.Node(incidentTarget(s)).Exited // a node with a full disk exits if it votes
+				noticed := inc.isReported(s) || learnerActed || exited
 				return s.Elapsed() > symptomTime && noticed
 			},
 		}},
@@ -153,7 +155,7 @@ func (in incident) injectStep(follower int) Step {
 	}
 }
 
-func (in incident) repairStep() Step {
+func (inc incident) repairStep() Step {
 	return Step{
 		Title:  "Find and repair the fault",
 		Repair: true,
@@ -169,7 +171,7 @@ func (in incident) repairStep() Step {
 			{
 				Text: "all three nodes are running and in sync, and the symptom has ended",
 				Holds: func(s *Observation) bool {
-					return s.Now.Exercise.Repaired && s.Now.AllInSync && !in.isReported(s)
+					return s.Now.Exercise.Repaired && s.Now.AllInSync && !inc.isReported(s)
 				},
 			},
 		},
@@ -178,13 +180,13 @@ func (in incident) repairStep() Step {
 }
 
 // remedyStep applies the correct remedy in place of the learner.
-func (in incident) remedyStep() Step {
+func (inc incident) remedyStep() Step {
 	return Step{
 		Title:  "Apply the remedy",
 		Story:  "This action removes the cause.",
-		Verb:   in.remedy,
+		Verb:   inc.remedy,
 		Target: incidentTarget,
-		Label:  "apply the remedy " + in.remedy,
+		Label:  "apply the remedy " + inc.remedy,
 		Checks: []Check{{
 			Text: "the action counts as the repair",
 			Holds: func(s *Observation) bool {
@@ -195,25 +197,26 @@ func (in incident) remedyStep() Step {
 }
 
 // wrongRemedySteps returns one step for each plausible action that must not repair the incident.
-func (in incident) wrongRemedySteps() (steps []Step) {
+func (inc incident) wrongRemedySteps() (steps []Step) {
+	// Each action is a verb, optionally followed by the key of a node in Observation.Notes.
 	wrong := []string{normalLoad, "heal other", "restart target"}
-	switch in.remedy {
+	switch inc.remedy {
 	case "start":
 		wrong = append(wrong, "heal")
 	case normalLoad:
 		wrong = []string{"heal", "start-all", "restart other"}
 	}
 	for i, action := range wrong {
-		verb, node, _ := strings.Cut(action, " ")
+		verb, noteKey, _ := strings.Cut(action, " ")
 		steps = append(steps, Step{
 			Title: "Try a wrong remedy",
 			Story: "This action does not remove the cause.",
 			Verb:  AttemptPrefix + verb,
 			Target: func(s *Observation) string {
-				if node != "" && !in.onNode {
+				if noteKey != "" && !inc.onNode {
 					return rememberFollower(s)
 				}
-				return s.Notes[node]
+				return s.Notes[noteKey]
 			},
 			Checks: []Check{
 				{
@@ -224,8 +227,8 @@ func (in incident) wrongRemedySteps() (steps []Step) {
 					Text: "the incident continues",
 					Holds: func(s *Observation) bool {
 						counted := len(s.Now.Exercise.Wrong) > i
-						restart := !counted || !in.continues(s)
-						return unchangedFor(s, "incident", fmt.Sprint(i), symptomTime, restart)
+						restartTimer := !counted || !inc.continues(s)
+						return unchangedFor(s, "incident", fmt.Sprint(i), symptomTime, restartTimer)
 					},
 				},
 			},
@@ -236,11 +239,11 @@ func (in incident) wrongRemedySteps() (steps []Step) {
 
 // diagnosisStep asks for the cause. The choices include all incidents with the same remedy, so a lucky
 // repair does not reveal the answer.
-func (in incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
+func (inc incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 	var similar, others []string
 	for _, i := range rng.Perm(len(incidents)) {
 		candidate := incidents[i]
-		if candidate.remedy == in.remedy {
+		if candidate.remedy == inc.remedy {
 			similar = append(similar, candidate.cause)
 		} else {
 			others = append(others, candidate.cause)
@@ -253,7 +256,7 @@ func (in incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 		Story:    "The incident report needs the root cause.",
 		Question: "What was wrong?",
 		Choices:  causes,
-		Answer:   slices.Index(causes, in.cause),
+		Answer:   slices.Index(causes, inc.cause),
 		Verb:     VerbObserve,
 		Label:    "submit the report",
 		Checks: []Check{{
@@ -262,7 +265,7 @@ func (in incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 		}},
 		Explain: func(s *Observation) string {
 			return fmt.Sprintf("The hidden fault was %q. %s To repeat this incident, run \"baton lesson start on-call --seed %d\".",
-				strings.TrimSpace(in.verb+" "+incidentTarget(s)), in.evidence, seed)
+				strings.TrimSpace(inc.verb+" "+incidentTarget(s)), inc.evidence, seed)
 		},
 	}
 }

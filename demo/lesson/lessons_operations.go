@@ -125,9 +125,9 @@ func repairLogStep() Step {
 }
 
 // logsEqual reports whether all nodes have the same log hash at a common position.
-func logsEqual(f *State) bool {
+func logsEqual(state *State) bool {
 	var chains []adminapi.Chain
-	for _, n := range f.Nodes {
+	for _, n := range state.Nodes {
 		chains = append(chains, n.Status.Chain)
 	}
 	result := adminapi.CompareChains(chains)

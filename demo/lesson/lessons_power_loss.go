@@ -105,11 +105,11 @@ func slowDisksStep(loses bool) Step {
 // powerOnStep restarts the nodes. The first two elect a leader. With quorum_mem, the third node may
 // have committed records that the leader lacks. That node then stops instead of discarding them.
 func powerOnStep(loses bool) Step {
-	back := allInSync()
+	recovered := allInSync()
 	forbidden := []Check{duplicateSeen()}
 	if loses {
 		forbidden = nil // the power loss can also discard acknowledgements, so a message may arrive twice
-		back = Check{
+		recovered = Check{
 			Text: "all nodes are in sync, or one stopped to keep records the leader lacks",
 			Holds: func(s *Observation) bool {
 				return s.Acted && (s.Now.AllInSync || stoppedNode(s) != "")
@@ -122,15 +122,15 @@ func powerOnStep(loses bool) Step {
 			"log, and the first quorum elects a leader.",
 		Verb:       VerbPowerOn,
 		Leaderless: true,
-		Checks:     []Check{back, sendsConfirmed("sends are confirmed again")},
+		Checks:     []Check{recovered, sendsConfirmed("sends are confirmed again")},
 		Forbidden:  forbidden,
 		Explain: func(s *Observation) string {
-			if n := stoppedNode(s); n != "" {
+			if stopped := stoppedNode(s); stopped != "" {
 				return fmt.Sprintf("%s is the leader. "+
 					"%s started after the election and has committed records that the leader lacks. "+
 					"That node stopped to avoid discarding the records. "+
 					"An operator can recover the messages from its log and then wipe the node.",
-					s.Now.Leader, n)
+					s.Now.Leader, stopped)
 			}
 			return describeWinner(s)
 		},
@@ -148,18 +148,19 @@ func stoppedNode(s *Observation) string {
 	return ""
 }
 
+// countPowerLossStep is like countLossStep, with the explanation for a power loss.
 func countPowerLossStep(loses bool) Step {
-	st := countLossStep(loses)
-	st.Explain = func(s *Observation) string {
-		m := s.Now.Messages
+	step := countLossStep(loses)
+	step.Explain = func(s *Observation) string {
+		counts := s.Now.Messages
 		if loses {
 			return fmt.Sprintf("%d confirmed messages were lost, because they were only in memory. "+
 				"With quorum_mem, give each node an independent power supply, or make sure that producers can send their messages again.",
-				m.Outstanding)
+				counts.Outstanding)
 		}
 		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. "+
 			"The producers received no confirmation for %d sends, so they knew which messages to resend.",
-			m.Receipted, m.Resent+m.InDoubt)
+			counts.Receipted, counts.Resent+counts.InDoubt)
 	}
-	return st
+	return step
 }

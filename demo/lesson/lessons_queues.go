@@ -115,20 +115,20 @@ func hasNewDeadLetter(s *Observation) bool {
 }
 
 // totalDepth returns the number of messages in all queues except the dead-letter queue.
-func totalDepth(f *State) uint64 {
-	var n uint64
-	for _, q := range f.Queues {
+func totalDepth(state *State) uint64 {
+	var depth uint64
+	for _, q := range state.Queues {
 		if q.Name != deadLetters {
-			n += q.Depth
+			depth += q.Depth
 		}
 	}
-	return n
+	return depth
 }
 
 // oldestMessageAge returns the age of the oldest message outside of the dead-letter queue.
-func oldestMessageAge(f *State) time.Duration {
+func oldestMessageAge(state *State) time.Duration {
 	var ms int64
-	for _, q := range f.Queues {
+	for _, q := range state.Queues {
 		if q.Name != deadLetters {
 			ms = max(ms, q.OldestMS)
 		}
@@ -210,7 +210,7 @@ func drainBacklogStep() Step {
 }
 
 // smallQueue returns the statistics of the queue that has a limit.
-func smallQueue(f *State) adminapi.Queue { return f.Queue(fault.SmallQueue) }
+func smallQueue(state *State) adminapi.Queue { return state.Queue(fault.SmallQueue) }
 
 func fullQueueLesson() Lesson {
 	return Lesson{

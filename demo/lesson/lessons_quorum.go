@@ -124,7 +124,8 @@ func compareIdleClientsStep() Step {
 		if len(s.Now.Runs) == 0 {
 			return 0
 		}
-		return s.Now.At.Sub(s.Now.Runs[len(s.Now.Runs)-1].Fault)
+		lastFailover := s.Now.Runs[len(s.Now.Runs)-1]
+		return s.Now.At.Sub(lastFailover.Fault)
 	}
 	return Step{
 		Title:    "Check the two clients",

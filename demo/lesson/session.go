@@ -22,20 +22,20 @@ type Session struct {
 
 	mu struct {
 		sync.Mutex
-		steps  []Step
-		view   View
-		seen   Observation
-		opened bool
-		acting bool
-		final  bool // the explanation of the current step no longer changes
-		over   bool
+		steps       []Step
+		view        View
+		observation Observation
+		stepBegun   bool // the current step has been evaluated at least once
+		acting      bool // the action of the current step is running
+		explained   bool // the explanation of the current step no longer changes
+		finished    bool // the lesson has completed or failed
 	}
 }
 
 // NewSession returns a session at the first step of a lesson. The caller must call Run or Poll. In
 // automatic mode, the session skips the questions and advances without user input.
-func NewSession(l Lesson, w Environment, auto bool) *Session {
-	s := &Session{lesson: l, env: w, auto: auto}
+func NewSession(l Lesson, env Environment, auto bool) *Session {
+	s := &Session{lesson: l, env: env, auto: auto}
 	if l.RandomSteps != nil {
 		s.lesson.Seed = cmp.Or(l.Seed, 1+rand.Uint64N(randomSeedMax))
 		s.mu.steps = l.RandomSteps(s.lesson.Seed, auto)
@@ -43,19 +43,19 @@ func NewSession(l Lesson, w Environment, auto bool) *Session {
 		s.mu.steps = l.Steps()
 	}
 	s.mu.view = View{Name: l.Name, Title: l.Title, Begun: time.Now()}
-	s.mu.seen.Notes = map[string]string{}
-	for _, st := range s.mu.steps {
+	s.mu.observation.Notes = map[string]string{}
+	for _, step := range s.mu.steps {
 		v := StepView{
-			Title:   st.Title,
-			Story:   st.Story,
-			Ask:     st.Question,
-			Choices: st.Choices,
+			Title:   step.Title,
+			Story:   step.Story,
+			Ask:     step.Question,
+			Choices: step.Choices,
 			Right:   -1,
 			Guess:   -1,
-			Hint:    st.Hint,
-			Repair:  st.Repair,
+			Hint:    step.Hint,
+			Repair:  step.Repair,
 		}
-		for _, c := range st.Checks {
+		for _, c := range step.Checks {
 			v.Checks = append(v.Checks, CheckView{Text: c.Text})
 		}
 		s.mu.view.Steps = append(s.mu.view.Steps, v)
@@ -75,87 +75,91 @@ const PollInterval = 50 * time.Millisecond
 
 // Run calls Poll repeatedly until the lesson finishes or ctx is cancelled.
 func (s *Session) Run(ctx context.Context) {
-	for ok := true; ok && !s.Finished(); ok = sleep.For(ctx, PollInterval) {
+	for !s.Finished() {
 		s.Poll(ctx)
+		if !sleep.For(ctx, PollInterval) {
+			return
+		}
 	}
 }
 
 // Poll reads the cluster state once and evaluates the current step. In automatic mode, it also
 // performs a pending action.
 func (s *Session) Poll(ctx context.Context) {
-	facts := s.env.State(ctx)
+	state := s.env.State(ctx)
 	if ctx.Err() != nil {
 		return
 	}
 	s.mu.Lock()
-	act := s.evaluateStep(facts)
+	act := s.evaluateStep(state)
 	s.mu.Unlock()
 	if act {
 		_ = s.Act(ctx) // Act also stores the error in the session, where View reports it
 	}
 }
 
-// evaluateStep runs the checks of the current step. It reports whether the action should be
-// performed now. The caller must hold s.mu.
-func (s *Session) evaluateStep(facts State) (act bool) {
+// evaluateStep runs the checks of the current step, updates the view, and completes or fails the step. It
+// reports whether the action should be performed now. The caller must hold s.mu.
+func (s *Session) evaluateStep(state State) (act bool) {
 	m := &s.mu
-	if m.over {
+	if m.finished {
 		return false
 	}
 	i := m.view.Step
-	step, v := &m.steps[i], &m.view.Steps[i]
-	m.seen.Now = facts
+	step := &m.steps[i]
+	stepView := &m.view.Steps[i]
+	m.observation.Now = state
 	if m.view.Incident {
-		m.view.WrongActions = facts.Exercise.Wrong
+		m.view.WrongActions = state.Exercise.Wrong
 	}
-	if !m.opened {
-		m.opened = true
-		m.seen.AtStart = facts
-		m.seen.AtAction = facts
-		m.seen.Acted = false
+	if !m.stepBegun {
+		m.stepBegun = true
+		m.observation.AtStart = state
+		m.observation.AtAction = state
+		m.observation.Acted = false
 	}
 
-	v.Do = ""
+	stepView.Do = ""
 	if s.canAct(step) {
-		v.Do = describeVerb(step.Verb)
+		stepView.Do = describeVerb(step.Verb)
 		if step.Target != nil {
-			v.Do += " " + step.Target(&m.seen)
+			stepView.Do += " " + step.Target(&m.observation)
 		}
-		v.Do = cmp.Or(step.Label, v.Do)
+		stepView.Do = cmp.Or(step.Label, stepView.Do)
 	}
 
 	for _, c := range step.Forbidden {
-		if m.seen.Acted && c.Holds(&m.seen) {
+		if m.observation.Acted && c.Holds(&m.observation) {
 			s.failLesson(fmt.Sprintf("step %d: unexpected result: %s", i+1, c.Text))
 			return false
 		}
 	}
-	all := true
+	allPassed := true
 	for j, c := range step.Checks {
-		if !v.Checks[j].OK && c.Holds(&m.seen) {
-			v.Checks[j].OK = true
+		if !stepView.Checks[j].OK && c.Holds(&m.observation) {
+			stepView.Checks[j].OK = true
 		}
-		all = all && v.Checks[j].OK
+		allPassed = allPassed && stepView.Checks[j].OK
 	}
 
 	switch {
-	case all:
-		s.completeStep(step, v)
+	case allPassed:
+		s.completeStep(step, stepView)
 	case s.auto && s.canAct(step) && !m.acting:
 		return true
-	case s.timedOut() && step.Verb != "" && !m.seen.Acted:
+	case s.timedOut() && step.Verb != "" && !m.observation.Acted:
 		s.failLesson(fmt.Sprintf("step %d: timed out waiting for a leader", i+1))
 	case s.timedOut():
-		s.failLesson(fmt.Sprintf("step %d: timed out waiting for this check: %s", i+1, firstFailedCheck(*v)))
+		s.failLesson(fmt.Sprintf("step %d: timed out waiting for this check: %s", i+1, firstFailedCheck(*stepView)))
 	}
 	return false
 }
 
 // canAct reports whether the current step has a pending action, and the cluster is ready for it.
 func (s *Session) canAct(step *Step) bool {
-	seen := &s.mu.seen
-	pending := step.Verb != "" && !seen.Acted
-	clusterIsReady := seen.Now.Leader != "" || step.Leaderless
+	observation := &s.mu.observation
+	pending := step.Verb != "" && !observation.Acted
+	clusterIsReady := observation.Now.Leader != "" || step.Leaderless
 	return pending && clusterIsReady
 }
 
@@ -163,10 +167,10 @@ func (s *Session) canAct(step *Step) bool {
 // session waits for the learner.
 func (s *Session) timedOut() bool {
 	m := &s.mu
-	if !s.auto && !m.seen.Acted {
+	if !s.auto && !m.observation.Acted {
 		return false
 	}
-	return m.seen.Now.At.Sub(m.seen.AtAction.At) > StepTimeout
+	return m.observation.Now.At.Sub(m.observation.AtAction.At) > StepTimeout
 }
 
 func firstFailedCheck(v StepView) string {
@@ -180,18 +184,20 @@ func firstFailedCheck(v StepView) string {
 
 // completeStep marks a step as passed, and determines its explanation and the correct answer.
 // Both describe the result of the action, so they do not change while the learner reads them.
+// In automatic mode, it then advances to the next step.
 func (s *Session) completeStep(step *Step, v *StepView) {
-	v.Ready, v.Do = true, ""
+	v.Ready = true
+	v.Do = ""
 	if step.Repair {
 		s.mu.view.Incident = false
 	}
-	leaderUnknown := v.Explain != "" && s.mu.seen.Now.Leader == "" // as after one late status report
-	if s.mu.final || leaderUnknown && step.Verb == "" {
+	leaderUnknown := v.Explain != "" && s.mu.observation.Now.Leader == "" // as after one late status report
+	if s.mu.explained || (leaderUnknown && step.Verb == "") {
 		return
 	}
-	s.mu.final = s.mu.seen.Acted && !s.mu.acting
+	s.mu.explained = s.mu.observation.Acted && !s.mu.acting
 	if step.Explain != nil {
-		v.Explain = step.Explain(&s.mu.seen)
+		v.Explain = step.Explain(&s.mu.observation)
 	}
 	if step.Question != "" {
 		v.Right = step.Answer
@@ -204,23 +210,25 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 func (s *Session) advanceStep() {
 	m := &s.mu
 	m.view.Step++
-	m.opened, m.final = false, false
-	m.over = m.view.Step == len(m.steps)
+	m.stepBegun = false
+	m.explained = false
+	m.finished = m.view.Step == len(m.steps)
 }
 
-func (s *Session) failLesson(why string) {
+func (s *Session) failLesson(reason string) {
 	if s.lesson.RandomSteps != nil {
-		why += fmt.Sprintf(" (seed %d)", s.lesson.Seed)
+		reason += fmt.Sprintf(" (seed %d)", s.lesson.Seed)
 	}
-	s.mu.view.Failed, s.mu.view.Incident = why, false
-	s.mu.over = true
+	s.mu.view.Failed = reason
+	s.mu.view.Incident = false
+	s.mu.finished = true
 }
 
 // Finished reports whether the lesson has completed or failed.
 func (s *Session) Finished() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.over
+	return s.mu.finished
 }
 
 // Err returns an error that wraps [ErrFailed] if a step has failed, and nil otherwise.
@@ -250,7 +258,7 @@ func (s *Session) View() *View {
 func (s *Session) Guess(choice int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.over {
+	if s.mu.finished {
 		return
 	}
 	v := &s.mu.view.Steps[s.mu.view.Step]
@@ -263,10 +271,11 @@ func (s *Session) Guess(choice int) {
 
 // Act performs the action of the current step. It returns [ErrNoAction] if no action is pending,
 // or if the action still waits for a leader. It may block for up to [StepTimeout].
+// If the action fails, the lesson fails.
 func (s *Session) Act(ctx context.Context) error {
 	s.mu.Lock()
 	m := &s.mu
-	waiting := m.opened && !m.over && !m.acting
+	waiting := m.stepBegun && !m.finished && !m.acting
 	if !waiting || !s.canAct(&m.steps[m.view.Step]) {
 		s.mu.Unlock()
 		return ErrNoAction
@@ -275,15 +284,15 @@ func (s *Session) Act(ctx context.Context) error {
 	step := m.steps[m.view.Step]
 	target := ""
 	if step.Target != nil {
-		target = step.Target(&m.seen)
+		target = step.Target(&m.observation)
 	}
 	m.acting = true
 	if strings.HasPrefix(step.Verb, HiddenPrefix) {
 		m.view.Incident = true
 	}
-	m.seen.Acted = true
-	m.seen.AtAction = m.seen.Now
-	m.seen.AtAction.At = time.Now()
+	m.observation.Acted = true
+	m.observation.AtAction = m.observation.Now
+	m.observation.AtAction.At = time.Now()
 	v := &m.view.Steps[m.view.Step]
 	v.Acted = true
 	v.Did = cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
@@ -296,7 +305,7 @@ func (s *Session) Act(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m.acting = false
-	if err != nil && !m.over {
+	if err != nil && !m.finished {
 		s.failLesson(fmt.Sprintf("%s %s: %v", step.Verb, target, err))
 	}
 	return err
@@ -306,7 +315,7 @@ func (s *Session) Act(ctx context.Context) error {
 func (s *Session) Next() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.mu.over && s.mu.view.Steps[s.mu.view.Step].Ready {
+	if !s.mu.finished && s.mu.view.Steps[s.mu.view.Step].Ready {
 		s.advanceStep()
 	}
 }

@@ -165,17 +165,17 @@ func introStep(story string) Step {
 // verifyStep returns the last step of a lesson, which stops the producers and checks that no
 // message was lost.
 func verifyStep() Step {
-	var m ledger.Summary
+	var counts ledger.Summary
 	return Step{
 		Title: "Check for lost messages",
 		Story: "The producers stop and the consumers drain the queues. " +
 			"Every message is numbered, so the demo can compare the confirmed messages with the received messages.",
 		Verb:      stopProducers,
-		Checks:    []Check{nothingLost(&m), {Text: "the cluster is healthy", Holds: isHealthy}},
+		Checks:    []Check{nothingLost(&counts), {Text: "the cluster is healthy", Holds: isHealthy}},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(*Observation) string {
 			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.",
-				m.Sent, m.Receipted, m.Received, describeResends(m), m.Outstanding)
+				counts.Sent, counts.Receipted, counts.Received, describeResends(counts), counts.Outstanding)
 		},
 	}
 }
@@ -254,8 +254,8 @@ func choiceIndex(second bool) int {
 	return 0
 }
 
-// unchangedFor reports whether a value has stayed the same for longer than the given duration. It
-// saves the value in Observation.Notes between calls. The last argument restarts the timer.
+// unchangedFor reports whether a value has stayed the same for longer than d. Between calls, it keeps the
+// value and the time of its last change in Observation.Notes, under key. If reset is true, it restarts the timer.
 func unchangedFor(s *Observation, key, value string, d time.Duration, reset bool) bool {
 	if s.Notes[key] != value || reset {
 		s.Notes[key] = value

@@ -36,7 +36,7 @@ func (l *Load) Drain(ctx context.Context) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	last := l.ledger.Summary()
-	quiet := time.Now()
+	lastChange := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
@@ -45,9 +45,10 @@ func (l *Load) Drain(ctx context.Context) error {
 		case now := <-tick.C:
 			s := l.ledger.Summary()
 			if s != last {
-				last, quiet = s, now
+				last = s
+				lastChange = now
 			}
-			if s.Outstanding == 0 && now.Sub(quiet) >= drainQuietTime {
+			if s.Outstanding == 0 && now.Sub(lastChange) >= drainQuietTime {
 				return nil
 			}
 		}

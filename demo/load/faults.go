@@ -46,7 +46,8 @@ func (l *Load) rejectPoison(m *client.Message) bool {
 	if m.Get(PoisonHeader) == "" {
 		return false
 	}
-	if m.Nack(l.ctx) == nil { // if the NACK fails, the broker redelivers anyway
+	err := m.Nack(l.ctx)
+	if err == nil { // if the NACK fails, the broker redelivers anyway
 		l.nacks.Add(1)
 	}
 	return true
@@ -80,7 +81,7 @@ func (l *Load) AddIdleClient(name string, heartbeats bool) error {
 		Logger:    l.cfg.Logger,
 	}
 	if !heartbeats {
-		cfg.HeartBeat = -1
+		cfg.HeartBeat = -1 // disables heartbeats
 	}
 	c, err := client.New(cfg)
 	if err != nil {
@@ -129,10 +130,10 @@ func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 	if err := do(); err != nil {
 		return err
 	}
-	account := l.ledger.AddProducer(false)
+	producer := l.ledger.AddProducer(false)
 	l.prodWG.Go(func() {
 		defer c.Close()
-		l.sendMessage(l.sendCtx, c, account, "/queue/"+l.cfg.Queues[0])
+		l.sendMessage(l.sendCtx, c, producer, "/queue/"+l.cfg.Queues[0])
 	})
 	return nil
 }
@@ -142,7 +143,8 @@ func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 func (l *Load) PauseConsumers(paused bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if paused == (l.resumed != nil) {
+	wasPaused := l.resumed != nil
+	if paused == wasPaused {
 		return
 	}
 	if paused {
@@ -164,13 +166,13 @@ func (l *Load) ConsumersPaused() bool {
 // first.
 func (l *Load) waitWhilePaused() bool {
 	l.mu.Lock()
-	gate := l.resumed
+	resumed := l.resumed
 	l.mu.Unlock()
-	if gate == nil {
+	if resumed == nil {
 		return true
 	}
 	select {
-	case <-gate:
+	case <-resumed:
 		return true
 	case <-l.ctx.Done():
 		return false

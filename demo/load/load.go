@@ -61,7 +61,8 @@ func Start(cfg Config) (*Load, error) {
 		return nil, err
 	}
 	l := &Load{cfg: cfg.withDefaults(), ledger: &ledger.Ledger{}, name: rand.Text()}
-	l.latency = hdrhistogram.New(1, latencyMax.Microseconds(), 2)
+	const significantDigits = 2
+	l.latency = hdrhistogram.New(1, latencyMax.Microseconds(), significantDigits)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.sendCtx, l.stopSending = context.WithCancel(l.ctx)
 	l.SetRate(cfg.Rate)
@@ -73,10 +74,10 @@ func Start(cfg Config) (*Load, error) {
 			bodySize: l.cfg.BodySize,
 		}
 	}
-	perQueue := make([]int, len(l.cfg.Queues))
+	consumersPerQueue := make([]int, len(l.cfg.Queues))
 	for i := range l.cfg.Consumers {
 		q := i % len(l.cfg.Queues)
-		perQueue[q]++
+		consumersPerQueue[q]++
 		if err := l.startConsumer(i, l.cfg.Queues[q]); err != nil {
 			l.Close()
 			return nil, err
@@ -84,7 +85,8 @@ func Start(cfg Config) (*Load, error) {
 	}
 	for i := range l.cfg.Producers {
 		q := i % len(l.cfg.Queues)
-		if err := l.startProducer(l.sendCtx, l.cfg.Queues[q], perQueue[q] == 1); err != nil {
+		ordered := consumersPerQueue[q] == 1
+		if err := l.startProducer(l.sendCtx, l.cfg.Queues[q], ordered); err != nil {
 			l.Close()
 			return nil, err
 		}
@@ -115,6 +117,8 @@ func (l *Load) newClient(name string, resend bool, idleProbe time.Duration) (*cl
 	return c, nil
 }
 
+// startProducer connects a client and starts cfg.Window senders on it. The ledger tracks each sender as a
+// producer, and checks the order of its messages if ordered is true.
 func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) error {
 	c, err := l.newClient(fmt.Sprintf("producer %d", len(l.producers)+1), true, 0)
 	if err != nil {
@@ -124,8 +128,8 @@ func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) er
 	l.producers = append(l.producers, c)
 	l.mu.Unlock()
 	for range l.cfg.Window { // each sender has one unconfirmed send on the shared connection
-		account := l.ledger.AddProducer(ordered)
-		l.prodWG.Go(func() { l.runProducer(ctx, c, account, "/queue/"+queue) })
+		producer := l.ledger.AddProducer(ordered)
+		l.prodWG.Go(func() { l.runProducer(ctx, c, producer, "/queue/"+queue) })
 	}
 	return nil
 }
@@ -162,9 +166,9 @@ func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 	}
 }
 
-// handleMessage records a delivery and acknowledges it. The recorded connection number is unique
-// across all consumers.
-func (l *Load) handleMessage(number int, m *client.Message) {
+// handleMessage waits for any pause or consumer delay, records a delivery and acknowledges it. It rejects a
+// poison message instead. The recorded connection number is unique across all consumers.
+func (l *Load) handleMessage(consumer int, m *client.Message) {
 	if !l.waitWhilePaused() {
 		return
 	}
@@ -175,26 +179,26 @@ func (l *Load) handleMessage(number int, m *client.Message) {
 	if l.rejectPoison(m) {
 		return
 	}
-	run := m.Get(runHeader)
-	if run != "" && run != l.name { // another load sent the message
+	loadName := m.Get(runHeader)
+	if loadName != "" && loadName != l.name { // another load sent the message
 		_ = m.AckAsync(func(error) {})
 		return
 	}
 
-	k, err := ledger.ParseKey(m.Get(KeyHeader))
+	key, err := ledger.ParseKey(m.Get(KeyHeader))
 	if err != nil {
-		k = ledger.Key{Producer: -1} // the message has no valid key; the ledger counts it as never sent
+		key = ledger.Key{Producer: -1} // the message has no valid key; the ledger counts it as never sent
 	}
-	l.ledger.Received(k, ledger.Delivery{
+	l.ledger.Received(key, ledger.Delivery{
 		MessageID:   m.ID,
-		Connection:  m.Connection*l.cfg.Consumers + number,
+		Connection:  m.Connection*l.cfg.Consumers + consumer,
 		Redelivered: m.Redelivered,
-		Corrupt:     err == nil && !bodyMatches(m.Body, k, l.cfg.BodySize),
+		Corrupt:     err == nil && !bodyMatches(m.Body, key, l.cfg.BodySize),
 	})
 	// If the ACK fails, the broker redelivers the message and the ledger checks that delivery.
 	_ = m.AckAsync(func(err error) {
 		if err == nil {
-			l.ledger.Acked(k)
+			l.ledger.Acked(key)
 		}
 	})
 }
@@ -204,11 +208,11 @@ func (l *Load) handleMessage(number int, m *client.Message) {
 const catchUpMax = 250 * time.Millisecond
 
 // runProducer sends messages at this producer's share of the total rate.
-func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, dest string) {
+func (l *Load) runProducer(ctx context.Context, c *client.Client, producer int, dest string) {
 	for ctx.Err() == nil {
 		rate := l.rate.Load()
 		if rate.perSecond > 0 {
-			l.sendAtRate(ctx, rate, func() { l.sendMessage(ctx, c, account, dest) })
+			l.sendAtRate(ctx, rate, func() { l.sendMessage(ctx, c, producer, dest) })
 		}
 		select {
 		case <-ctx.Done():
@@ -227,7 +231,8 @@ func (l *Load) sendAtRate(ctx context.Context, rate *sendRate, send func()) {
 	for ctx.Err() == nil && l.rate.Load() == rate {
 		send()
 		slot += interval
-		if time.Since(rate.since)-slot > interval+catchUpMax {
+		behind := time.Since(rate.since) - slot
+		if behind > interval+catchUpMax { // skip the missed slots
 			slot = currentSlot()
 		}
 		wait := slot + jitter(slot, interval) - time.Since(rate.since)
@@ -252,28 +257,29 @@ func jitter(slot, interval time.Duration) time.Duration {
 	return time.Duration(random % uint64(min(interval/2, maxJitter)+1))
 }
 
-func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, dest string) {
-	if c.Wait(ctx) != nil { // the client is not connected, so there is no send to record
+// sendMessage sends the next message of a producer, waits for the result, and records it in the ledger.
+func (l *Load) sendMessage(ctx context.Context, c *client.Client, producer int, dest string) {
+	if err := c.Wait(ctx); err != nil { // the client is not connected, so there is no send to record
 		return
 	}
-	k := l.ledger.Sent(account)
+	key := l.ledger.Sent(producer)
 	began := time.Now()
-	headers := map[string]string{KeyHeader: k.String(), runHeader: l.name}
+	headers := map[string]string{KeyHeader: key.String(), runHeader: l.name}
 	// Use l.ctx, not ctx: stopping the producers must not leave the last sends in doubt. A pending
 	// send continues until it is confirmed or the load is closed.
-	r, err := c.Send(l.ctx, dest, "application/octet-stream", makeBody(k, l.cfg.BodySize), headers)
-	if r.Attempts > 1 {
-		l.ledger.Resent(k)
+	receipt, err := c.Send(l.ctx, dest, "application/octet-stream", makeBody(key, l.cfg.BodySize), headers)
+	if receipt.Attempts > 1 {
+		l.ledger.Resent(key)
 	}
 	switch {
 	case err == nil:
-		l.ledger.Receipted(k)
-		l.recordReceipt(began, r.At)
-		l.cfg.OnReceipt(r.ConnectedAt, r.At)
+		l.ledger.Receipted(key)
+		l.recordReceipt(began, receipt.At)
+		l.cfg.OnReceipt(receipt.ConnectedAt, receipt.At)
 	case errors.Is(err, client.ErrRefused):
-		l.ledger.Refused(k)
+		l.ledger.Refused(key)
 	default: // any other failure counts as in doubt, even if the message was never written
-		l.ledger.InDoubt(k)
+		l.ledger.InDoubt(key)
 	}
 }
 
@@ -311,7 +317,9 @@ func makeBody(k ledger.Key, size int) []byte {
 	b := make([]byte, 0, max(size, 32))
 	b = append(b, k.String()...)
 	b = append(b, ' ')
-	x := k.Seq*0x9e3779b97f4a7c15 + uint64(k.Producer)
+	// Generate the pattern with xorshift64. The multiplier spreads consecutive keys over the seeds.
+	const goldenRatio = 0x9e3779b97f4a7c15
+	x := k.Seq*goldenRatio + uint64(k.Producer)
 	for len(b) < size {
 		x ^= x << 13
 		x ^= x >> 7

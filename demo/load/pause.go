@@ -29,24 +29,26 @@ type pauser struct {
 
 // delay returns how long a consumer must hold a message that arrives at the given time. The rate is
 // the total number of messages sent per second.
+// Each call counts one message, so that the backlog drains at drainFactor times the send rate.
 func (p *pauser) delay(now time.Time, rate float64) time.Duration {
-	since := now.Sub(p.began) - firstPause
+	elapsed := now.Sub(p.began) - firstPause
 	rate *= p.share
-	if since < 0 || rate <= 0 {
+	if elapsed < 0 || rate <= 0 {
 		return 0
 	}
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	bytesPerSecond := rate * float64(p.bodySize)
 	pause := seconds(min(pauseTime.Seconds(), maxPauseBytes/bytesPerSecond))
-	drained := pause + pause/(drainFactor-1)
-	since %= pauseEvery
-	if since >= drained {
+	// After the pause, the backlog shrinks at drainFactor-1 times the send rate.
+	drainEnd := pause + pause/(drainFactor-1)
+	elapsed %= pauseEvery
+	if elapsed >= drainEnd {
 		p.handled.Store(0)
 		return 0
 	}
 	earlier := p.handled.Add(1) - 1 // messages handled since the pause began
 	due := pause + seconds(float64(earlier)/(drainFactor*rate))
-	return max(0, min(due, drained)-since)
+	return max(0, min(due, drainEnd)-elapsed)
 }
 
 // PausedQueue returns the name of the queue whose consumers are pausing or draining the backlog of a

@@ -23,9 +23,9 @@ type Rates struct {
 
 // receiptStats holds the samples from which Rates is computed.
 type receiptStats struct {
-	at       [samples]time.Time
+	at       [samples]time.Time // ring buffer, like receipts
 	receipts [samples]uint64
-	n        int
+	count    int       // number of samples taken so far
 	last     time.Time // time of the latest receipt
 	gapMax   time.Duration
 }
@@ -33,6 +33,7 @@ type receiptStats struct {
 // latencyMax is the highest send latency that can be recorded. Higher values are clamped to it.
 const latencyMax = 2 * time.Minute
 
+// recordReceipt records the latency of a confirmed send, and the gap since the previous receipt.
 func (l *Load) recordReceipt(began, at time.Time) {
 	l.recordGap(at)
 	l.mu.Lock()
@@ -52,36 +53,37 @@ func (l *Load) recordGap(at time.Time) {
 	}
 }
 
+// runSample samples the number of receipts for [Load.Rates] until the load is closed.
 func (l *Load) runSample() {
 	for sleep.UntilTick(l.ctx, sampleEvery) {
 		s := l.ledger.Summary()
 		l.mu.Lock()
-		i := l.stats.n % samples
+		i := l.stats.count % samples
 		l.stats.at[i] = time.Now()
 		l.stats.receipts[i] = s.Receipted
-		l.stats.n++
+		l.stats.count++
 		l.mu.Unlock()
 	}
 }
 
 // Rates returns the current throughput and latency of the producers.
 func (l *Load) Rates() Rates {
-	s := l.ledger.Summary()
+	summary := l.ledger.Summary()
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	percentile := func(q float64) time.Duration {
 		return time.Duration(l.latency.ValueAtQuantile(q)) * time.Microsecond
 	}
-	g := &l.stats
-	r := Rates{SendP50: percentile(50), SendP99: percentile(99), GapMax: g.gapMax}
-	if g.n > 0 {
+	stats := &l.stats
+	r := Rates{SendP50: percentile(50), SendP99: percentile(99), GapMax: stats.gapMax}
+	if stats.count > 0 {
 		oldest := 0
-		if g.n >= samples {
-			oldest = g.n % samples
+		if stats.count >= samples {
+			oldest = stats.count % samples
 		}
-		if d := now.Sub(g.at[oldest]).Seconds(); d > 0 {
-			r.Sent = float64(s.Receipted-g.receipts[oldest]) / d
+		if seconds := now.Sub(stats.at[oldest]).Seconds(); seconds > 0 {
+			r.Sent = float64(summary.Receipted-stats.receipts[oldest]) / seconds
 		}
 	}
 	return r

@@ -25,12 +25,13 @@ func NewFailover(run failover.Run) Failover {
 	if run.Served() {
 		f.TotalMS = new(textfmt.Millis(run.Outage()))
 	}
-	before := time.Duration(0)
+	previousEnd := time.Duration(0)
 	for _, p := range run.Phases() {
 		phase := Phase{Name: p.Name}
 		if p.At >= 0 {
-			phase.AtMS, phase.TookMS = new(textfmt.Millis(p.At)), new(textfmt.Millis(max(0, p.At-before)))
-			before = max(before, p.At)
+			phase.AtMS = new(textfmt.Millis(p.At))
+			phase.TookMS = new(textfmt.Millis(max(0, p.At-previousEnd)))
+			previousEnd = max(previousEnd, p.At)
 		}
 		f.Phases = append(f.Phases, phase)
 	}
@@ -39,16 +40,16 @@ func NewFailover(run failover.Run) Failover {
 
 // Outcome describes how long the outage lasted and how it ended.
 func Outcome(run failover.Run) string {
-	span := textfmt.Duration(run.Outage())
+	outage := textfmt.Duration(run.Outage())
 	switch {
 	case !run.Served():
 		return "not finished"
 	case run.WaitedForOperator():
-		return span + " outage; waited for an operator"
+		return outage + " outage; waited for an operator"
 	case !run.Done():
-		return "service restored after " + span + "; no sends yet"
+		return "service restored after " + outage + "; no sends yet"
 	case run.Heard || run.Promoted.IsZero():
-		return span + " outage for clients"
+		return outage + " outage for clients"
 	}
-	return "service restored after " + span
+	return "service restored after " + outage
 }

@@ -97,7 +97,8 @@ func FailoversText(failovers []Failover) string {
 
 // clientLegend returns a paragraph that explains the client tables, or "" if there are none.
 func clientLegend(failovers []Failover) string {
-	if !slices.ContainsFunc(failovers, func(f Failover) bool { return f.Clients != nil && len(f.Clients.Clients) > 0 }) {
+	hasClients := func(f Failover) bool { return f.Clients != nil && len(f.Clients.Clients) > 0 }
+	if !slices.ContainsFunc(failovers, hasClients) {
 		return ""
 	}
 	return "\n" + failover.Legend
@@ -228,6 +229,7 @@ func clientsMarkdown(impact *failover.Impact) string {
 	return b.String()
 }
 
+// msText formats a number of milliseconds, or returns "-" for nil.
 func msText(format string, v *float64) string {
 	if v == nil {
 		return "-"

@@ -34,13 +34,13 @@ func (r Report) Summary() string {
 	var b strings.Builder
 	b.WriteString(r.verdictText())
 	r.writeProblems(&b)
-	gap := true
+	needsBlankLine := true
 	for _, e := range r.timeline() {
-		if gap {
+		if needsBlankLine {
 			b.WriteString("\n")
 		}
 		fmt.Fprintf(&b, "%6.1fs  %s", e.at.Sub(r.From).Seconds(), e.text)
-		gap = strings.Count(e.text, "\n") > 1
+		needsBlankLine = strings.Count(e.text, "\n") > 1 // the entry has details
 	}
 	r.writeMessages(&b)
 	b.WriteString(r.messagesText())
@@ -121,7 +121,7 @@ func (f Failover) candidateLogs() []logRow {
 		switch {
 		case c.Won:
 			row.note = "wins"
-		case !winner.Won:
+		case !winner.Won: // there is no winner to compare with
 		case newer && f.Rule == election.RuleSitOut:
 			row.note = "sat out"
 		case newer:

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// childAttr puts a child in its own process group, and makes the kernel kill it when its parent exits.
 func childAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
@@ -20,7 +21,7 @@ const maxPipeSize = 1 << 20
 // shrinkOutputPipes reduces the stdout and stderr pipes of a process to the smallest possible
 // capacity, so that they fill quickly when the parent stops reading. It does nothing without /proc.
 func shrinkOutputPipes(pid int) error {
-	for fd := 1; fd <= 2; fd++ {
+	for _, fd := range []int{unix.Stdout, unix.Stderr} {
 		f, err := os.OpenFile(fmt.Sprintf("/proc/%d/fd/%d", pid, fd), os.O_WRONLY|unix.O_NONBLOCK, 0)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -28,6 +29,7 @@ func shrinkOutputPipes(pid int) error {
 		if err != nil {
 			return err
 		}
+		// Start at one page, and double the capacity until the data in the pipe fits.
 		err = unix.EBUSY // EBUSY means that the pipe holds more data than the requested capacity
 		for size := os.Getpagesize(); err == unix.EBUSY && size <= maxPipeSize; size *= 2 {
 			_, err = unix.FcntlInt(f.Fd(), unix.F_SETPIPE_SZ, size)

@@ -64,14 +64,17 @@ func (r *logRing) close() error {
 	return f.Close()
 }
 
+// addLine keeps a line in memory and appends it to the file. It drops the line if the output exceeds the
+// rate limit, which is a token bucket with one token per byte.
 func (r *logRing) addLine(text string) {
 	r.mu.Lock()
 	now := r.now()
 	if !r.refilled.IsZero() {
-		r.tokens = min(r.rate*rateBurstSeconds, r.tokens+now.Sub(r.refilled).Seconds()*r.rate)
+		refill := now.Sub(r.refilled).Seconds() * r.rate
+		r.tokens = min(r.rate*rateBurstSeconds, r.tokens+refill)
 	}
 	r.refilled = now
-	cost := float64(len(text) + 1)
+	cost := float64(len(text) + len("\n"))
 	if cost > r.tokens {
 		r.dropped++
 		r.mu.Unlock()
@@ -79,11 +82,11 @@ func (r *logRing) addLine(text string) {
 	}
 	r.tokens -= cost
 	r.seq++
-	l := adminapi.LogLine{Seq: r.seq, At: now, Text: text}
+	line := adminapi.LogLine{Seq: r.seq, At: now, Text: text}
 	if len(r.lines) < cap(r.lines) {
-		r.lines = append(r.lines, l)
+		r.lines = append(r.lines, line)
 	} else {
-		r.lines[r.next] = l
+		r.lines[r.next] = line
 		r.next = (r.next + 1) % len(r.lines)
 	}
 	f := r.file
@@ -142,6 +145,7 @@ type lineWriter struct {
 	truncated bool // the current line exceeded the length limit
 }
 
+// Write records each complete line, truncated to the length limit. It blocks while the output is blocked.
 func (w *lineWriter) Write(p []byte) (int, error) {
 	w.ring.waitUnblocked()
 	w.mu.Lock()
@@ -150,7 +154,8 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 	for len(p) > 0 {
 		part, rest, complete := bytes.Cut(p, []byte{'\n'})
 		if room := w.ring.lineMax - len(w.buf); len(part) > room {
-			part, w.truncated = part[:room], true
+			part = part[:room]
+			w.truncated = true
 		}
 		w.buf = append(w.buf, part...)
 		if complete {
@@ -176,6 +181,7 @@ func (w *lineWriter) flushLocked() {
 	if w.truncated {
 		text += " [truncated]"
 	}
-	w.buf, w.truncated = w.buf[:0], false
+	w.buf = w.buf[:0]
+	w.truncated = false
 	w.ring.addLine(text)
 }

@@ -106,8 +106,9 @@ func (p *Process) Logs(after uint64) (lines []adminapi.LogLine, dropped uint64) 
 
 // LastOutput returns the last five output lines.
 func (p *Process) LastOutput() (tail []string) {
+	const tailLines = 5
 	lines, _ := p.Logs(0)
-	for _, l := range lines[max(0, len(lines)-5):] {
+	for _, l := range lines[max(0, len(lines)-tailLines):] {
 		tail = append(tail, l.Text)
 	}
 	return tail
@@ -130,6 +131,7 @@ func (p *Process) Start() error {
 	return p.startLocked()
 }
 
+// startLocked implements Start. The caller must hold the semaphore p.op, but not p.mu.
 func (p *Process) startLocked() error {
 	p.mu.Lock()
 	switch {
@@ -174,21 +176,22 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	if len(oldLines) > 0 {
 		lastOldLine = oldLines[len(oldLines)-1].Seq
 	}
-	out := &lineWriter{ring: p.log}
-	errOut := &lineWriter{ring: p.log}
-	cmd.Stdout, cmd.Stderr = out, errOut
-	r, w, err := os.Pipe()
+	stdout := &lineWriter{ring: p.log}
+	stderr := &lineWriter{ring: p.log}
+	cmd.Stdout, cmd.Stderr = stdout, stderr
+	childEnd, parentEnd, err := os.Pipe() // see WatchParent
 	if err != nil {
 		started <- err
 		return
 	}
-	defer w.Close() // the child would mistake an earlier close for the exit of its parent
-	cmd.ExtraFiles = []*os.File{r}
+	defer parentEnd.Close() // the child would mistake an earlier close for the exit of its parent
+	cmd.ExtraFiles = []*os.File{childEnd}
 	err = cmd.Start()
-	r.Close()
+	childEnd.Close()
 	if err != nil {
 		p.updateStatus(func(s *Status) {
-			s.State, s.Exit = StateExited, &Exit{Code: -1, At: time.Now(), Err: err.Error()}
+			s.State = StateExited
+			s.Exit = &Exit{Code: -1, At: time.Now(), Err: err.Error()}
 		})
 		started <- err
 		return
@@ -202,8 +205,8 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 
 	err = cmd.Wait()
 	p.log.setBlocked(false)
-	out.flushPartialLine()
-	errOut.flushPartialLine()
+	stdout.flushPartialLine()
+	stderr.flushPartialLine()
 	p.recordExit(exitOf(cmd, err), lastOldLine)
 }
 
@@ -239,13 +242,14 @@ func errorMessage(lines []adminapi.LogLine) (last string) {
 		last = cmp.Or(last, line.Text)
 		for _, prefix := range errorPrefixes {
 			if strings.HasPrefix(line.Text, prefix) {
-				return strings.TrimPrefix(line.Text, errorPrefixes[0])
+				return strings.TrimPrefix(line.Text, errorPrefixes[0]) // keep the prefixes of the Go runtime
 			}
 		}
 	}
 	return last
 }
 
+// exitOf describes the exit of a command, given the result of its Wait method.
 func exitOf(cmd *exec.Cmd, err error) Exit {
 	e := Exit{Code: cmd.ProcessState.ExitCode(), At: time.Now()}
 	status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus)

@@ -16,6 +16,7 @@ func (p *Process) Kill() error {
 	return p.killLocked()
 }
 
+// killLocked implements Kill. The caller must hold the semaphore p.op, but not p.mu.
 func (p *Process) killLocked() error {
 	exited, err := p.sendSignal("kill", syscall.SIGKILL, true)
 	if err != nil {
@@ -29,7 +30,7 @@ func (p *Process) killLocked() error {
 
 // ExpectExit calls a function that makes the process exit, and waits for the exit until the timeout
 // elapses. The exit is not reported as a crash.
-func (p *Process) ExpectExit(within time.Duration, cause func() error) error {
+func (p *Process) ExpectExit(timeout time.Duration, triggerExit func() error) error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
 	p.mu.Lock()
@@ -41,9 +42,9 @@ func (p *Process) ExpectExit(within time.Duration, cause func() error) error {
 		return fmt.Errorf("wait for %s to exit: %w", p.cfg.Name, ErrNotRunning)
 	}
 	p.UnblockOutput() // a process that is blocked on its output cannot exit promptly
-	err := cause()
-	if err == nil && !waitFor(exited, within) {
-		err = fmt.Errorf("wait for %s to exit: the process is still running after %v", p.cfg.Name, within)
+	err := triggerExit()
+	if err == nil && !waitFor(exited, timeout) {
+		err = fmt.Errorf("wait for %s to exit: the process is still running after %v", p.cfg.Name, timeout)
 	}
 	if err != nil {
 		p.mu.Lock()
@@ -61,6 +62,7 @@ func (p *Process) Stop() error {
 	return p.stopLocked()
 }
 
+// stopLocked implements Stop. The caller must hold the semaphore p.op, but not p.mu.
 func (p *Process) stopLocked() error {
 	exited, err := p.sendSignal("stop", syscall.SIGTERM, true)
 	if err != nil {
@@ -151,12 +153,12 @@ func (p *Process) Close() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
 	p.mu.Lock()
-	was := p.closed
+	wasClosed := p.closed
 	p.closed = true
 	alive := p.status.State.Alive()
 	exited := p.exited
 	p.mu.Unlock()
-	if was {
+	if wasClosed {
 		return nil
 	}
 	var err error
@@ -169,18 +171,20 @@ func (p *Process) Close() error {
 	return cmp.Or(err, p.log.close())
 }
 
-// sendSignal sends sig to the process group of the child. The returned channel is closed when the
-// child is reaped. If the group no longer exists, the error is ErrNotRunning.
-func (p *Process) sendSignal(verb string, sig syscall.Signal, ends bool) (exited <-chan struct{}, err error) {
+// sendSignal sends sig to the process group of the child. verb starts the text of an error. If requestsExit
+// is true, a following exit does not count as a crash. The returned channel is closed when the child is
+// reaped. If the group no longer exists, the error is ErrNotRunning.
+func (p *Process) sendSignal(verb string, sig syscall.Signal, requestsExit bool) (exited <-chan struct{}, err error) {
 	p.mu.Lock()
 	if !p.status.State.Alive() {
 		p.mu.Unlock()
 		return nil, fmt.Errorf("%s %s: %w", verb, p.cfg.Name, ErrNotRunning)
 	}
-	pid, ch := p.status.PID, p.exited
-	p.exitRequested = p.exitRequested || ends
+	pid := p.status.PID
+	exited = p.exited
+	p.exitRequested = p.exitRequested || requestsExit
 	p.mu.Unlock()
-	if ends {
+	if requestsExit {
 		p.UnblockOutput() // a process that is blocked on its output cannot exit promptly
 	}
 	if err := syscall.Kill(-pid, sig); err != nil {
@@ -189,9 +193,10 @@ func (p *Process) sendSignal(verb string, sig syscall.Signal, ends bool) (exited
 		}
 		return nil, fmt.Errorf("%s %s: %w", verb, p.cfg.Name, err)
 	}
-	return ch, nil
+	return exited, nil
 }
 
+// waitFor reports whether ch is closed within d.
 func waitFor(ch <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-ch:

@@ -32,40 +32,42 @@ type chunk struct {
 
 // proxyConn is one proxied connection.
 type proxyConn struct {
-	p      *Proxy
+	proxy  *Proxy
 	ctx    context.Context // cancelled when the connection is reset or both directions reach EOF
 	cancel context.CancelFunc
 
-	mu     sync.Mutex
-	client net.Conn
-	server net.Conn // connection to the target; nil until it is established
-	dead   bool
+	mu      sync.Mutex
+	client  net.Conn
+	server  net.Conn // connection to the target; nil until it is established
+	isReset bool
 }
 
+// run connects to the target when no partition prevents it, and forwards both directions until they end.
+// It then resets the connection and removes it from the proxy.
 func (pc *proxyConn) run() {
-	defer pc.p.wg.Done()
+	defer pc.proxy.wg.Done()
 	defer func() {
 		pc.reset()
-		pc.p.mu.Lock()
-		delete(pc.p.conns, pc)
-		pc.p.mu.Unlock()
+		pc.proxy.mu.Lock()
+		delete(pc.proxy.conns, pc)
+		pc.proxy.mu.Unlock()
 	}()
-	if !pc.p.waitUnblocked(pc.ctx, toTarget, toDialler) {
+	if !pc.proxy.waitUnblocked(pc.ctx, toTarget, toDialler) {
 		return
 	}
 	d := net.Dialer{Timeout: dialTimeout}
-	server, err := d.DialContext(pc.ctx, "tcp", pc.p.cfg.Target)
+	server, err := d.DialContext(pc.ctx, "tcp", pc.proxy.cfg.Target)
 	if err != nil {
 		return // the deferred reset notifies the client
 	}
-	if wrap := pc.p.cfg.WrapTarget; wrap != nil {
+	if wrap := pc.proxy.cfg.WrapTarget; wrap != nil {
 		server = wrap(server)
 	}
 	pc.mu.Lock()
 	pc.server = server
-	dead := pc.dead
+	isReset := pc.isReset
 	pc.mu.Unlock()
-	if dead {
+	if isReset {
 		resetConn(server)
 		return
 	}
@@ -79,11 +81,11 @@ func (pc *proxyConn) run() {
 func (pc *proxyConn) reset() {
 	pc.cancel()
 	pc.mu.Lock()
-	was := pc.dead
-	pc.dead = true
+	wasReset := pc.isReset
+	pc.isReset = true
 	client, server := pc.client, pc.server
 	pc.mu.Unlock()
-	if was {
+	if wasReset {
 		return
 	}
 	resetConn(client)
@@ -92,6 +94,7 @@ func (pc *proxyConn) reset() {
 	}
 }
 
+// resetConn closes c. A linger time of 0 makes TCP send a reset and discard unsent data.
 func resetConn(c net.Conn) {
 	if t, ok := c.(*net.TCPConn); ok {
 		_ = t.SetLinger(0)
@@ -102,15 +105,15 @@ func resetConn(c net.Conn) {
 // stream is one direction of a proxied connection.
 type stream struct {
 	from, to net.Conn
-	way      direction
+	dir      direction
 	queue    chan chunk   // chunks that a fault holds back
 	queued   atomic.Int32 // number of chunks that are in queue or that runWrite is writing
 }
 
 // forward copies one direction of the connection until it ends. During a fault, the reader runs up to
 // chunksMax chunks ahead of the writer, so a delay adds latency without reducing throughput.
-func (pc *proxyConn) forward(from, to net.Conn, way direction) {
-	s := &stream{from: from, to: to, way: way, queue: make(chan chunk, chunksMax)}
+func (pc *proxyConn) forward(from, to net.Conn, dir direction) {
+	s := &stream{from: from, to: to, dir: dir, queue: make(chan chunk, chunksMax)}
 	var reader sync.WaitGroup
 	reader.Go(func() { pc.runRead(s) })
 	if err := pc.runWrite(s); err != nil {
@@ -122,14 +125,17 @@ func (pc *proxyConn) forward(from, to net.Conn, way direction) {
 // readBuffers holds the read buffers of closed connections.
 var readBuffers = sync.Pool{New: func() any { return new([chunkMax]byte) }}
 
+// runRead relays the data of one direction. It queues the final read error, including EOF, for runWrite.
 func (pc *proxyConn) runRead(s *stream) {
 	buf := readBuffers.Get().(*[chunkMax]byte)
 	defer readBuffers.Put(buf)
 	for {
 		n, err := s.from.Read(buf[:])
-		if n > 0 && pc.relay(s, buf[:n]) != nil {
-			pc.reset()
-			return
+		if n > 0 {
+			if err := pc.relay(s, buf[:n]); err != nil {
+				pc.reset()
+				return
+			}
 		}
 		if err != nil {
 			_ = pc.enqueue(s, chunk{err: err}) // fails only if the connection has ended
@@ -141,15 +147,15 @@ func (pc *proxyConn) runRead(s *stream) {
 // relay writes data at once if the link has no fault and no earlier chunk is waiting. This avoids a
 // copy and the wake-up of runWrite. Otherwise relay queues a copy of the data.
 func (pc *proxyConn) relay(s *stream, data []byte) error {
-	if s.queued.Load() == 0 && !pc.p.hasFault() {
-		return pc.writeChunk(s.to, data, s.way)
+	if s.queued.Load() == 0 && !pc.proxy.hasFault() {
+		return pc.writeChunk(s.to, data, s.dir)
 	}
 	return pc.enqueue(s, chunk{data: bytes.Clone(data)})
 }
 
 // enqueue sets the due time of a chunk and passes the chunk to runWrite.
 func (pc *proxyConn) enqueue(s *stream, c chunk) error {
-	delay, _ := pc.p.delayAndRate(s.way)
+	delay, _ := pc.proxy.delayAndRate(s.dir)
 	c.due = time.Now().Add(delay)
 	s.queued.Add(1)
 	select {
@@ -174,7 +180,7 @@ func (pc *proxyConn) runWrite(s *stream) error {
 		if delay > 0 && !sleep.For(pc.ctx, delay) {
 			return pc.ctx.Err()
 		}
-		if !pc.p.waitUnblocked(pc.ctx, s.way) {
+		if !pc.proxy.waitUnblocked(pc.ctx, s.dir) {
 			return context.Canceled
 		}
 		if c.data == nil {
@@ -183,7 +189,7 @@ func (pc *proxyConn) runWrite(s *stream) error {
 			}
 			return c.err
 		}
-		if err := pc.writeChunk(s.to, c.data, s.way); err != nil {
+		if err := pc.writeChunk(s.to, c.data, s.dir); err != nil {
 			return err
 		}
 		s.queued.Add(-1)
@@ -192,11 +198,12 @@ func (pc *proxyConn) runWrite(s *stream) error {
 
 // writeChunk writes data to the connection. If the link is throttled, it splits the data into
 // pieces that each take 50 ms at the bandwidth limit.
-func (pc *proxyConn) writeChunk(to net.Conn, data []byte, way direction) error {
+func (pc *proxyConn) writeChunk(to net.Conn, data []byte, dir direction) error {
+	const piecesPerSecond = 20
 	for len(data) > 0 {
 		n := len(data)
-		if _, rate := pc.p.delayAndRate(way); rate > 0 {
-			n = min(n, max(1, int(rate/20)))
+		if _, rate := pc.proxy.delayAndRate(dir); rate > 0 {
+			n = min(n, max(1, int(rate/piecesPerSecond)))
 			seconds := float64(n) / rate
 			if !sleep.For(pc.ctx, time.Duration(seconds*float64(time.Second))) {
 				return pc.ctx.Err()
@@ -206,9 +213,9 @@ func (pc *proxyConn) writeChunk(to net.Conn, data []byte, way direction) error {
 			return err
 		}
 		data = data[n:]
-		pc.p.mu.Lock()
-		pc.p.forwarded += uint64(n)
-		pc.p.mu.Unlock()
+		pc.proxy.mu.Lock()
+		pc.proxy.forwarded += uint64(n)
+		pc.proxy.mu.Unlock()
 	}
 	return nil
 }

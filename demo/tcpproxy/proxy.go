@@ -137,7 +137,8 @@ func (p *Proxy) State() State {
 // the partition mode.
 func (p *Proxy) Partition(mode PartitionMode) {
 	p.mu.Lock()
-	p.partitioned, p.mode = true, mode
+	p.partitioned = true
+	p.mode = mode
 	p.notifyPartitionChanged()
 	p.mu.Unlock()
 	if mode == PartitionReset {
@@ -150,8 +151,8 @@ func (p *Proxy) ResetConnections() {
 	p.mu.Lock()
 	all := slices.Collect(maps.Keys(p.conns))
 	p.mu.Unlock()
-	for _, l := range all {
-		l.reset()
+	for _, pc := range all {
+		pc.reset()
 	}
 }
 
@@ -222,30 +223,30 @@ func (p *Proxy) runAccept() {
 // startConn starts forwarding an accepted connection. It resets the connection instead if the mode
 // is PartitionReset, the connection limit is reached, or the proxy is closed.
 func (p *Proxy) startConn(c net.Conn) {
-	l := &proxyConn{p: p, client: c}
-	l.ctx, l.cancel = context.WithCancel(p.ctx)
+	pc := &proxyConn{proxy: p, client: c}
+	pc.ctx, pc.cancel = context.WithCancel(p.ctx)
 	p.mu.Lock()
 	resetting := p.partitioned && p.mode == PartitionReset
 	full := len(p.conns) >= p.cfg.ConnectionsMax
 	refuse := resetting || full || p.ctx.Err() != nil
 	if !refuse {
-		p.conns[l] = struct{}{}
+		p.conns[pc] = struct{}{}
 		p.wg.Add(1)
 	}
 	p.mu.Unlock()
 	if refuse {
-		l.reset()
+		pc.reset()
 		return
 	}
-	go l.run()
+	go pc.run()
 }
 
 // waitUnblocked waits until no partition blocks any of the given directions. It returns false if
 // ctx is cancelled first.
-func (p *Proxy) waitUnblocked(ctx context.Context, ways ...direction) bool {
+func (p *Proxy) waitUnblocked(ctx context.Context, dirs ...direction) bool {
 	for {
 		p.mu.Lock()
-		blocked := p.partitioned && slices.ContainsFunc(ways, p.mode.blocks)
+		blocked := p.partitioned && slices.ContainsFunc(dirs, p.mode.blocks)
 		changed := p.partitionChanged
 		p.mu.Unlock()
 		if !blocked {
@@ -266,10 +267,10 @@ func (p *Proxy) hasFault() bool {
 	return p.partitioned || p.delay > 0 || p.rate > 0 || p.replyRate > 0
 }
 
-func (p *Proxy) delayAndRate(way direction) (time.Duration, float64) {
+func (p *Proxy) delayAndRate(dir direction) (time.Duration, float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if way == toDialler {
+	if dir == toDialler {
 		return p.delay, cmp.Or(p.rate, p.replyRate)
 	}
 	return p.delay, p.rate

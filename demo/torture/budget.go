@@ -105,6 +105,7 @@ func (b *faultBudget) check(name, node string) error {
 }
 
 // record adds an injected fault to the set of unrepaired faults, or starts tracking a copy.
+// It also tracks whether a power loss has occurred since the last restart of all nodes.
 func (b *faultBudget) record(name, node string, damage []corruption.Damage) {
 	switch name {
 	case "copy-dir":
@@ -129,7 +130,8 @@ func (b *faultBudget) record(name, node string, damage []corruption.Damage) {
 	d.cleanAt = time.Time{}
 }
 
-// update returns the nodes that have been repaired, given the current healthy replicas.
+// update advances the tracking of copies and damaged nodes, given the current healthy replicas. It removes
+// and returns the repaired nodes. A node is repaired when it is a healthy replica after its files were found intact.
 func (b *faultBudget) update(now time.Time, replicas map[string]replica) (repaired []string) {
 	for node, c := range b.copies {
 		c.update(replicas[node])
@@ -148,15 +150,19 @@ func (b *faultBudget) update(now time.Time, replicas map[string]replica) (repair
 	return repaired
 }
 
+// update marks a rollback as detectable once the node has flushed new data, and has then stayed in sync for
+// rollbackDetectionTime. It starts again whenever the leader cannot record the node's position.
 func (c *dirCopy) update(r replica) {
 	switch {
 	case c.detectable:
 	case !r.recorded:
 		*c = dirCopy{}
 	case c.since.IsZero():
-		c.since, c.flushed = r.at, r.flushed
+		c.since = r.at
+		c.flushed = r.flushed
 	case !c.advanced && r.flushed > c.flushed:
-		c.since, c.advanced = r.at, true
+		c.since = r.at
+		c.advanced = true
 	case c.advanced:
 		c.detectable = r.at.Sub(c.since) >= rollbackDetectionTime
 	}
@@ -207,14 +213,14 @@ func healthyReplicas(
 	replicas := map[string]replica{}
 	replicas[leader.Node] = replica{at: leader.At, flushed: leader.Status.Positions.Flush, recorded: recorded}
 	for _, f := range leader.Status.Followers {
-		own := current[f.Node]
+		follower := current[f.Node]
 		leaderSeesInSync := f.Voter && f.Connected && f.State == adminapi.StateInSync
-		followerIsInSync := own.Status.Role == adminapi.RoleFollower && own.Status.State == adminapi.StateInSync
-		sameEpoch := own.Status.Epoch == leader.Status.Epoch
+		followerIsInSync := follower.Status.Role == adminapi.RoleFollower && follower.Status.State == adminapi.StateInSync
+		sameEpoch := follower.Status.Epoch == leader.Status.Epoch
 		if !leaderSeesInSync || !followerIsInSync || !sameEpoch {
 			continue
 		}
-		oldest := own.At
+		oldest := follower.At
 		if leader.At.Before(oldest) {
 			oldest = leader.At
 		}

@@ -58,12 +58,13 @@ func (c *conn) sendAsync(command string, body []byte, headers ...header) {
 // and returns InDoubt. The error is nil only if the outcome is Done.
 func (c *conn) request(command string, body []byte, headers ...header) (history.Outcome, error) {
 	err := c.Request(context.Background(), newFrame(command, body, headers))
+	rejected := errors.Is(err, client.ErrRefused)
 	switch {
 	case err == nil:
 		return history.Done, nil
-	case errors.Is(err, client.ErrStale), errors.Is(err, client.ErrRefused) && !errors.Is(err, client.ErrInDoubt):
+	case errors.Is(err, client.ErrStale), rejected && !errors.Is(err, client.ErrInDoubt):
 		return history.Refused, err
-	case !errors.Is(err, client.ErrRefused):
+	case !rejected:
 		c.Close()
 	}
 	return history.InDoubt, err

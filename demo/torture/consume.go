@@ -28,8 +28,8 @@ type consumer struct {
 
 // unacked is a delivery that the consumer has not yet acknowledged.
 type unacked struct {
-	ack header
-	d   *history.Delivery
+	ack      header
+	delivery *history.Delivery
 }
 
 // prefetchMax is the largest prefetch limit that a consumer chooses.
@@ -42,19 +42,21 @@ func (c *consumer) placeName() string {
 	return c.from
 }
 
-// runConsume connects and disconnects at random intervals until the context is cancelled.
-func (c *consumer) runConsume(load context.Context) {
-	for c.offline && c.sub.Made.Outcome != history.Done && load.Err() == nil {
-		life, cancel := context.WithCancel(load)
-		cancel()
-		c.runConnection(load, life, false)
+// runConsume connects and disconnects at random intervals until loadCtx is cancelled. An offline consumer
+// only creates its subscription.
+func (c *consumer) runConsume(loadCtx context.Context) {
+	for c.offline && c.sub.Made.Outcome != history.Done && loadCtx.Err() == nil {
+		consumeCtx, cancel := context.WithCancel(loadCtx)
+		cancel() // disconnect right after the SUBSCRIBE
+		c.runConnection(loadCtx, consumeCtx, false)
 	}
-	for !c.offline && load.Err() == nil {
-		life, cancel := context.WithTimeout(load, time.Duration(100+c.rng.IntN(8000))*time.Millisecond)
-		c.runConnection(load, life, false)
+	for !c.offline && loadCtx.Err() == nil {
+		lifetime := time.Duration(100+c.rng.IntN(8000)) * time.Millisecond
+		consumeCtx, cancel := context.WithTimeout(loadCtx, lifetime)
+		c.runConnection(loadCtx, consumeCtx, false)
 		cancel()
 		if c.rng.IntN(3) == 0 {
-			sleep.For(load, time.Duration(c.rng.IntN(2000))*time.Millisecond)
+			sleep.For(loadCtx, time.Duration(c.rng.IntN(2000))*time.Millisecond)
 		}
 	}
 }
@@ -66,25 +68,27 @@ func (c *consumer) runDrain(ctx context.Context) {
 	}
 }
 
-// runConnection connects, consumes and disconnects once. The first context limits the connection
-// attempt, and the second limits consumption. In drain mode, the consumer acknowledges every
-// message.
-func (c *consumer) runConnection(dialCtx, life context.Context, draining bool) {
+// runConnection connects, consumes and disconnects once. dialCtx limits the connection attempt, and
+// consumeCtx limits consumption. If draining is true, the consumer acknowledges every message.
+func (c *consumer) runConnection(dialCtx, consumeCtx context.Context, draining bool) {
 	cn, err := c.w.dial(dialCtx, c.clientID)
 	if err != nil {
 		return
 	}
-	in := make(chan unacked, prefetchMax)
+	inbox := make(chan unacked, prefetchMax)
 	place := c.placeName()
-	var given []*history.Settlement // implicit ACKs in auto mode
+	var autoAcks []*history.Settlement // implicit ACKs in auto mode
 	cn.Start(func(f *stomp.Frame) {
-		u := unacked{header{Name: "id", Value: f.Get("ack")}, c.w.rec.addDelivery(place, cn, f)}
+		u := unacked{
+			ack:      header{Name: "id", Value: f.Get("ack")},
+			delivery: c.w.rec.addDelivery(place, cn, f),
+		}
 		if c.auto {
-			u.d.Settled = []*history.Settlement{{Operation: c.w.rec.beginOperation(cn), Auto: true}}
-			given = append(given, u.d.Settled[0])
+			u.delivery.Settled = []*history.Settlement{{Operation: c.w.rec.beginOperation(cn), Auto: true}}
+			autoAcks = append(autoAcks, u.delivery.Settled[0])
 		}
 		select {
-		case in <- u:
+		case inbox <- u:
 		case <-cn.Done():
 		}
 	})
@@ -101,29 +105,32 @@ func (c *consumer) runConnection(dialCtx, life context.Context, draining bool) {
 		sleep.For(dialCtx, dialEvery)
 		return
 	}
-	for settling := true; settling; {
+	for consuming := true; consuming; {
 		select {
-		case u := <-in:
-			settling = c.auto || c.handleDelivery(cn, u, in, mode, draining)
-			if settling && !draining && c.delay > 0 {
-				settling = sleep.For(life, c.delay)
+		case u := <-inbox:
+			consuming = c.auto || c.handleDelivery(cn, u, inbox, mode, draining)
+			if consuming && !draining && c.delay > 0 {
+				consuming = sleep.For(consumeCtx, c.delay)
 			}
 		case <-cn.Done():
-			settling = false
-		case <-life.Done():
-			settling = false
+			consuming = false
+		case <-consumeCtx.Done():
+			consuming = false
 		}
 	}
 	// In auto mode, a confirmed DISCONNECT confirms the implicit ACKs of all earlier deliveries.
-	if disconnectOp := c.disconnect(cn); disconnectOp.Outcome == history.Done {
-		for _, s := range given {
+	disconnectOp := c.disconnect(cn)
+	if disconnectOp.Outcome == history.Done {
+		for _, s := range autoAcks {
 			if s.Began < disconnectOp.Began {
-				s.Ended, s.Outcome = disconnectOp.Ended, history.Done
+				s.Ended = disconnectOp.Ended
+				s.Outcome = history.Done
 			}
 		}
 	}
 }
 
+// subscribe sends SUBSCRIBE with a random prefetch, records the attempt, and reports whether it was confirmed.
 func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
 	prefetch := 1 + c.rng.IntN(prefetchMax)
 	headers := []header{
@@ -135,49 +142,47 @@ func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
 	if c.clientID != "" {
 		headers = append(headers, header{Name: "activemq.subscriptionName", Value: c.clientID})
 	}
-	made := c.w.rec.beginOperation(cn)
+	op := c.w.rec.beginOperation(cn)
 	outcome, err := cn.request(stomp.CmdSubscribe, nil, headers...)
-	c.w.endRequest(&made, outcome, err)
+	c.w.endRequest(&op, outcome, err)
 	if c.sub != nil {
-		c.w.rec.addSubscribeAttempt(c.sub, made)
+		c.w.rec.addSubscribeAttempt(c.sub, op)
 	}
 	return outcome == history.Done
 }
 
 // handleDelivery randomly chooses to acknowledge, reject or forward a message, or to leave it
 // unacknowledged. It returns false if the consumer should disconnect.
-func (c *consumer) handleDelivery(cn *conn, u unacked, in chan unacked, mode string, draining bool) bool {
-	n := c.rng.IntN(100)
+func (c *consumer) handleDelivery(cn *conn, u unacked, inbox chan unacked, mode string, draining bool) bool {
+	percent := c.rng.IntN(100)
 	switch {
 	case draining:
-		return c.sendSettlement(cn, stomp.CmdAck, u.ack, u.d)
-	case n < c.nackPercent && mode != "client":
-		return c.sendSettlement(cn, stomp.CmdNack, u.ack, u.d)
-	case n < c.nackPercent+c.forwardPercent:
+		return c.sendSettlement(cn, stomp.CmdAck, u.ack, u.delivery)
+	case percent < c.nackPercent && mode != "client":
+		return c.sendSettlement(cn, stomp.CmdNack, u.ack, u.delivery)
+	case percent < c.nackPercent+c.forwardPercent:
 		return c.forwardInTransaction(cn, u)
-	case n > 97: // disconnect without acknowledging
+	case percent > 97: // disconnect without acknowledging
 		return false
 	}
-	all := []*history.Delivery{u.d}
+	acked := []*history.Delivery{u.delivery}
 	if mode == "client" { // cumulative ACK for several deliveries
 		for range c.rng.IntN(20) {
-			select {
-			case u = <-in:
-				all = append(all, u.d)
-				continue
-			default:
+			if len(inbox) == 0 { // this goroutine is the only receiver
+				break
 			}
-			break
+			u = <-inbox
+			acked = append(acked, u.delivery)
 		}
 	}
-	return c.sendSettlement(cn, stomp.CmdAck, u.ack, all...)
+	return c.sendSettlement(cn, stomp.CmdAck, u.ack, acked...)
 }
 
 // sendSettlement sends one ACK or NACK frame for the given deliveries, and reports whether the
 // broker confirmed it.
-func (c *consumer) sendSettlement(cn *conn, command string, ack header, all ...*history.Delivery) bool {
+func (c *consumer) sendSettlement(cn *conn, command string, ack header, deliveries ...*history.Delivery) bool {
 	s := &history.Settlement{Operation: c.w.rec.beginOperation(cn), Nack: command == stomp.CmdNack}
-	for _, d := range all {
+	for _, d := range deliveries {
 		d.Settled = append(d.Settled, s)
 	}
 	outcome, err := cn.request(command, nil, ack)
@@ -187,6 +192,7 @@ func (c *consumer) sendSettlement(cn *conn, command string, ack header, all ...*
 
 // forwardInTransaction acknowledges a message and sends new ones in one transaction. If it aborts
 // the transaction, it acknowledges the message separately.
+// It returns false if the consumer should disconnect.
 func (c *consumer) forwardInTransaction(cn *conn, u unacked) bool {
 	p := producer{w: c.w, rng: c.rng}
 	t := c.w.beginTransaction(cn)
@@ -197,29 +203,36 @@ func (c *consumer) forwardInTransaction(cn *conn, u unacked) bool {
 		p.addPayload(&d)
 		c.w.sendInTransaction(t, d)
 	}
-	s := &history.Settlement{Operation: c.w.rec.beginOperation(cn), Transaction: t.t}
-	u.d.Settled = append(u.d.Settled, s)
+	s := &history.Settlement{Operation: c.w.rec.beginOperation(cn), Transaction: t.record}
+	u.delivery.Settled = append(u.delivery.Settled, s)
 	cn.sendAsync(stomp.CmdAck, nil, u.ack, t.id)
 	commit := c.rng.IntN(4) > 0
 	outcome := t.finish(commit)
-	s.Ended, s.Outcome = t.t.Ended, outcome
+	s.Ended = t.record.Ended
+	s.Outcome = outcome
 	if commit {
 		return outcome == history.Done
 	}
-	return c.sendSettlement(cn, stomp.CmdAck, u.ack, u.d)
+	return c.sendSettlement(cn, stomp.CmdAck, u.ack, u.delivery)
 }
 
 // disconnect ends the connection in a random way: by closing the socket, with DISCONNECT, or with
 // UNSUBSCRIBE and DISCONNECT.
+// Unless the DISCONNECT is confirmed, it records a lost connection.
 func (c *consumer) disconnect(cn *conn) (disconnectOp history.Operation) {
 	defer cn.Close()
 	disconnectOp = c.w.rec.beginOperation(cn)
 	cn.disconnecting.Store(true)
-	way := c.rng.IntN(4)
-	if way == 1 && c.clientID == "" { // UNSUBSCRIBE would delete a durable subscription
+	const (
+		closeSocket      = 0
+		unsubscribeFirst = 1
+	)
+	// The other two values send only DISCONNECT.
+	method := c.rng.IntN(4)
+	if method == unsubscribeFirst && c.clientID == "" { // UNSUBSCRIBE would delete a durable subscription
 		_, _ = cn.request(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"})
 	}
-	if way > 0 { // otherwise, close the socket without DISCONNECT
+	if method != closeSocket {
 		outcome, _ := cn.request(stomp.CmdDisconnect, nil)
 		c.w.rec.endOperation(&disconnectOp, outcome)
 	}

@@ -31,8 +31,8 @@ func newDedupBudget(window int) *dedupBudget {
 func (b *dedupBudget) reserve(m *history.Message) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, before := range b.unresolved {
-		if b.issued-before >= b.window/2 {
+	for _, issuedBefore := range b.unresolved {
+		if b.issued-issuedBefore >= b.window/2 {
 			return false
 		}
 	}

@@ -89,21 +89,21 @@ func (p *planner) advance(from, to time.Duration) {
 // addTransientFault adds a random fault and the action that undoes it. One third of these faults
 // are still active when the next fault starts.
 func (p *planner) addTransientFault() {
-	m := transientFaults[p.rng.IntN(len(transientFaults))]
+	transient := transientFaults[p.rng.IntN(len(transientFaults))]
 	node := ""
-	if m.targetsNode {
+	if transient.targetsNode {
 		node = fault.LeaderNode
-		if n := p.rng.IntN(2 * p.nodes); n < p.nodes {
+		if n := p.rng.IntN(2 * p.nodes); n < p.nodes { // half of the faults target a fixed node
 			node = nodeName(n)
 		}
 	}
-	p.addFault(m.fault, node)
-	if m.undo == "" {
+	p.addFault(transient.fault, node)
+	if transient.undo == "" {
 		return
 	}
 	began := p.at
-	p.advance(50*time.Millisecond, 50*time.Millisecond+m.maxDuration)
-	p.addFault(m.undo, "")
+	p.advance(50*time.Millisecond, 50*time.Millisecond+transient.maxDuration)
+	p.addFault(transient.undo, "")
 	if p.rng.IntN(3) == 0 {
 		p.at = began
 	}

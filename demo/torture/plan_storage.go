@@ -43,9 +43,9 @@ func (p *planner) addStaleQuorum() {
 	nodes := p.shuffledNodes()
 	minority := p.nodes - quorum.Size(p.nodes)
 	stale, current := nodes[:minority], nodes[minority:]
-	victim := current[0]
-	fault := p.pickOne(offlineFaults...)
-	p.addPrerequisites(fault, victim)
+	corrupted := current[0]
+	storageFault := p.pickOne(offlineFaults...)
+	p.addPrerequisites(storageFault, corrupted)
 	absence := p.pickOne("stop", "kill", "power-loss", "cut")
 	for _, node := range stale {
 		p.addFault(absence, node)
@@ -60,8 +60,8 @@ func (p *planner) addStaleQuorum() {
 			p.addFault(crash, current[i])
 		}
 	}
-	p.addFault(fault, victim)
-	p.addFault("start", victim)
+	p.addFault(storageFault, corrupted)
+	p.addFault("start", corrupted)
 	for _, node := range stale {
 		if absence == "cut" {
 			p.addFault("heal", node)

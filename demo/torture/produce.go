@@ -33,29 +33,30 @@ type draft struct {
 	dedup   bool // use a deduplication ID, and resend the message while its outcome is unknown
 }
 
-// runProduce sends messages until the first context is cancelled. It retries an in-doubt send until
-// the second context is cancelled. Without a generator function, the messages are random.
-func (p *producer) runProduce(load, hard context.Context, every time.Duration, next func() draft) {
+// runProduce sends messages, on average one per interval, until loadCtx is cancelled. It retries an in-doubt
+// send until retryCtx is cancelled. If next is nil, it chooses random messages, transactions and disconnects.
+func (p *producer) runProduce(loadCtx, retryCtx context.Context, interval time.Duration, next func() draft) {
 	defer func() {
 		if p.conn != nil {
 			p.conn.Close()
 		}
 	}()
-	for sleep.For(load, time.Duration(float64(every)*(0.5+p.rng.Float64()))) {
-		if !p.ensureConnected(load) {
+	randomInterval := func() time.Duration { return time.Duration(float64(interval) * (0.5 + p.rng.Float64())) }
+	for sleep.For(loadCtx, randomInterval()) {
+		if !p.ensureConnected(loadCtx) {
 			return
 		}
 		if next != nil {
-			p.send(hard, next())
+			p.send(retryCtx, next())
 			continue
 		}
-		switch n := p.rng.IntN(100); {
-		case n < 18:
+		switch percent := p.rng.IntN(100); {
+		case percent < 18:
 			p.sendTransaction()
-		case n < 20: // close the socket without DISCONNECT
+		case percent < 20: // close the socket without DISCONNECT
 			p.conn.Close()
 		default:
-			p.send(hard, p.randomDraft())
+			p.send(retryCtx, p.randomDraft())
 		}
 	}
 }
@@ -81,26 +82,27 @@ func (p *producer) ensureConnected(ctx context.Context) bool {
 // randomDraft returns a message with a random destination, body and headers.
 func (p *producer) randomDraft() draft {
 	d := draft{m: &history.Message{To: []string{p.randomQueue()}}, dedup: p.rng.IntN(2) == 0}
-	switch n := p.rng.IntN(100); {
-	case n < 25:
+	switch percent := p.rng.IntN(100); {
+	case percent < 25:
 		p.addSchedule(&d)
-	case n < 35:
-		d.m.To, d.dedup = []string{topic}, false // no retries, because topic subscribers could receive the message twice
-	case n < 38:
+	case percent < 35:
+		d.m.To = []string{topic}
+		d.dedup = false // no retries, because topic subscribers could receive the message twice
+	case percent < 38:
 		d.m.To = []string{autoQueue}
-	case n < 42:
+	case percent < 42:
 		d.m.To = queues
-	case n < 47:
+	case percent < 47:
 		d.m.To = []string{p.randomQueue(), topic}
 		d.dedup = false
-	case n < 57:
+	case percent < 57:
 		if p.rng.IntN(2) == 0 {
 			d.m.To = []string{backlogQueue}
 		}
 		p.addExpiry(&d)
-	case n < 60:
+	case percent < 60:
 		p.addExtremeHeaders(&d)
-	case n < 80:
+	case percent < 80:
 		p.addFanOut(&d)
 	}
 	p.addPayload(&d)
@@ -112,12 +114,13 @@ func (p *producer) randomQueue() string { return queues[p.rng.IntN(len(queues))]
 // addFanOut addresses the message to several destinations, of which at least one has no consumer
 // until the drain.
 func (p *producer) addFanOut(d *draft) {
-	d.m.To = [][]string{
+	choices := [][]string{
 		{fanOutTopic},
 		{virtualTopic},
 		{p.randomQueue(), backlogQueue},
 		{fanOutTopic, virtualTopic, p.randomQueue()},
-	}[p.rng.IntN(4)]
+	}
+	d.m.To = choices[p.rng.IntN(len(choices))]
 	if p.rng.IntN(5) == 0 {
 		p.addExpiry(d)
 	}
@@ -135,18 +138,20 @@ func (p *producer) addExpiry(d *draft) {
 // addSchedule adds headers that delay the delivery by up to a few seconds. The delays are random,
 // so scheduled messages become due in a different order than they were sent.
 func (p *producer) addSchedule(d *draft) {
-	ms := func(name string, low, high int) time.Duration {
+	addRandomHeader := func(name string, low, high int) int {
 		n := low + p.rng.IntN(high-low)
 		d.headers = append(d.headers, header{Name: name, Value: strconv.Itoa(n)})
-		return time.Duration(n) * time.Millisecond
+		return n
 	}
 	d.m.Times = 1
 	if p.rng.IntN(4) > 0 {
-		d.m.Delay = ms("AMQ_SCHEDULED_DELAY", 1, 4000)
+		millis := addRandomHeader("AMQ_SCHEDULED_DELAY", 1, 4000)
+		d.m.Delay = time.Duration(millis) * time.Millisecond
 	}
 	if d.m.Delay == 0 || p.rng.IntN(2) == 0 {
-		d.m.Period = ms("AMQ_SCHEDULED_PERIOD", 1, 1000)
-		d.m.Times += int(ms("AMQ_SCHEDULED_REPEAT", 0, 5) / time.Millisecond)
+		millis := addRandomHeader("AMQ_SCHEDULED_PERIOD", 1, 1000)
+		d.m.Period = time.Duration(millis) * time.Millisecond
+		d.m.Times += addRandomHeader("AMQ_SCHEDULED_REPEAT", 0, 5)
 	}
 }
 
@@ -154,19 +159,18 @@ func (p *producer) addSchedule(d *draft) {
 // the message.
 func (p *producer) addExtremeHeaders(d *draft) {
 	d.m.About = "extreme numbers"
-	end := func() string {
-		return []string{
-			"0",
-			"1",
-			"-1",
-			"2147483648",
-			strconv.Itoa(math.MaxInt64 - 1),
-			strconv.Itoa(math.MaxInt64),
-			"9223372036854775808",
-		}[p.rng.IntN(7)]
+	boundaries := []string{
+		"0",
+		"1",
+		"-1",
+		"2147483648",
+		strconv.Itoa(math.MaxInt64 - 1),
+		strconv.Itoa(math.MaxInt64),
+		"9223372036854775808",
 	}
 	if p.rng.IntN(2) == 0 {
-		d.headers = append(d.headers, header{Name: "timestamp", Value: end()})
+		value := boundaries[p.rng.IntN(len(boundaries))]
+		d.headers = append(d.headers, header{Name: "timestamp", Value: value})
 	} else { // Long.MAX_VALUE, which Java clients use for "never"
 		d.headers = append(d.headers, header{Name: "expires", Value: strconv.Itoa(math.MaxInt64)})
 	}
@@ -180,7 +184,8 @@ func (p *producer) addPayload(d *draft) {
 	size := p.rng.IntN(400)
 	if p.rng.IntN(200) == 0 {
 		limit := []int{1 << 20, 3 << 20, 16 << 20}[p.rng.IntN(3)]
-		if slices.ContainsFunc(d.m.To, func(to string) bool { return to == backlogQueue || fanOutSubscribers[to] != nil }) {
+		keptUntilDrain := func(to string) bool { return to == backlogQueue || fanOutSubscribers[to] != nil }
+		if slices.ContainsFunc(d.m.To, keptUntilDrain) {
 			limit = 3 * segmentSize // compaction starts only if most of the log is obsolete
 		}
 		size = p.rng.IntN(limit)
@@ -203,7 +208,7 @@ func (p *producer) addPayload(d *draft) {
 
 // send sends a message. A message with a deduplication ID is retried until its outcome is known or
 // the context is cancelled.
-func (p *producer) send(hard context.Context, d draft) {
+func (p *producer) send(retryCtx context.Context, d draft) {
 	p.w.rec.addMessage(d.m)
 	headers := append(p.w.rec.identityHeaders(d.m, d.body), d.headers...)
 	headers = append(headers, header{Name: "destination", Value: strings.Join(d.m.To, ",")})
@@ -217,12 +222,13 @@ func (p *producer) send(hard context.Context, d draft) {
 		outcome, err := p.conn.request(stomp.CmdSend, d.body, headers...)
 		p.w.endRequest(&op, outcome, err)
 		d.m.Sends = append(d.m.Sends, op)
-		if outcome != history.InDoubt || !d.dedup || !p.ensureConnected(hard) {
+		if outcome != history.InDoubt || !d.dedup || !p.ensureConnected(retryCtx) {
 			return
 		}
 	}
 }
 
+// dedupID returns the header with the producer's next deduplication ID.
 func (p *producer) dedupID() header {
 	p.nextID++
 	return header{Name: "baton-dedup-id", Value: fmt.Sprintf("%s-%d", p.name, p.nextID)}
@@ -235,21 +241,22 @@ func (p *producer) sendTransaction() {
 	for range 1 + p.rng.IntN(5) {
 		d := p.randomDraft()
 		d.dedup = d.dedup && p.rng.IntN(2) == 0 // the ID is optional here, because transactional sends are never retried
-		var more []header
+		var extraHeaders []header
 		if d.dedup && p.w.dedup.reserve(d.m) {
 			p.w.dedup.release(d.m)
-			more = append(more, p.dedupID())
+			extraHeaders = append(extraHeaders, p.dedupID())
 		}
-		p.w.sendInTransaction(t, d, more...)
+		p.w.sendInTransaction(t, d, extraHeaders...)
 	}
-	t.finish(p.rng.IntN(5) > 0)
+	commit := p.rng.IntN(5) > 0
+	t.finish(commit)
 }
 
 // transaction is an open STOMP transaction.
 type transaction struct {
 	w        *workers
-	c        *conn
-	t        *history.Transaction
+	conn     *conn
+	record   *history.Transaction
 	id       header
 	messages []*history.Message
 }
@@ -257,43 +264,45 @@ type transaction struct {
 // beginTransaction opens a transaction. The history treats it as aborted until COMMIT is sent.
 func (w *workers) beginTransaction(c *conn) *transaction {
 	t := &transaction{
-		w:  w,
-		c:  c,
-		t:  &history.Transaction{},
-		id: header{Name: "transaction", Value: fmt.Sprintf("t%d", w.rec.now())},
+		w:      w,
+		conn:   c,
+		record: &history.Transaction{},
+		id:     header{Name: "transaction", Value: fmt.Sprintf("t%d", w.rec.now())},
 	}
-	t.t.Operation = w.rec.beginOperation(c)
-	t.t.Outcome = history.Refused
+	t.record.Operation = w.rec.beginOperation(c)
+	t.record.Outcome = history.Refused
 	c.sendAsync(stomp.CmdBegin, nil, t.id) // the COMMIT request reports any failure
 	return t
 }
 
 // sendInTransaction sends a message in a transaction, without waiting for a receipt.
-func (w *workers) sendInTransaction(t *transaction, d draft, more ...header) {
-	d.m.Transaction, d.m.Sends = t.t, []history.Operation{w.rec.beginOperation(t.c)}
+func (w *workers) sendInTransaction(t *transaction, d draft, extraHeaders ...header) {
+	d.m.Transaction = t.record
+	d.m.Sends = []history.Operation{w.rec.beginOperation(t.conn)}
 	w.rec.addMessage(d.m)
 	headers := append(w.rec.identityHeaders(d.m, d.body), d.headers...)
 	headers = append(headers, header{Name: "destination", Value: strings.Join(d.m.To, ",")}, t.id)
-	t.c.sendAsync(stomp.CmdSend, d.body, append(headers, more...)...)
+	t.conn.sendAsync(stomp.CmdSend, d.body, append(headers, extraHeaders...)...)
 	t.messages = append(t.messages, d.m)
 }
 
 // finish commits or aborts the transaction and returns the outcome.
 func (t *transaction) finish(commit bool) history.Outcome {
 	if !commit {
-		_, _ = t.c.request(stomp.CmdAbort, nil, t.id) // the transaction is aborted regardless of the response
-		t.t.Ended = t.w.rec.now()
+		_, _ = t.conn.request(stomp.CmdAbort, nil, t.id) // the transaction is aborted regardless of the response
+		t.record.Ended = t.w.rec.now()
 		return history.Refused
 	}
-	t.t.Began = t.w.rec.now()
-	t.t.Outcome = history.InDoubt
-	outcome, err := t.c.request(stomp.CmdCommit, nil, t.id)
+	t.record.Began = t.w.rec.now()
+	t.record.Outcome = history.InDoubt
+	outcome, err := t.conn.request(stomp.CmdCommit, nil, t.id)
 	if outcome == history.Refused { // count equal refusals of different transactions together
 		err = errors.New(strings.ReplaceAll(err.Error(), t.id.Value, "ID"))
 	}
-	t.w.endRequest(&t.t.Operation, outcome, err)
+	t.w.endRequest(&t.record.Operation, outcome, err)
 	for _, m := range t.messages {
-		m.Sends[0].Ended, m.Sends[0].Outcome = t.t.Ended, outcome
+		m.Sends[0].Ended = t.record.Ended
+		m.Sends[0].Outcome = outcome
 	}
 	return outcome
 }

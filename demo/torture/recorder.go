@@ -65,8 +65,9 @@ func (r *recorder) identityHeaders(m *history.Message, body []byte) []header {
 // the end of the server header of the CONNECTED frame. The epoch may be followed by "r" and a
 // counter, which are ignored.
 func (r *recorder) addConnection(server string) int {
-	last, _, _ := strings.Cut(server[strings.LastIndexByte(server, '-')+1:], "r")
-	epoch, err := strconv.ParseUint(last, 10, 64)
+	suffix := server[strings.LastIndexByte(server, '-')+1:]
+	epochText, _, _ := strings.Cut(suffix, "r")
+	epoch, err := strconv.ParseUint(epochText, 10, 64)
 	if err != nil {
 		panic(fmt.Sprintf("torture: no epoch in %q", server))
 	}
@@ -93,6 +94,7 @@ func (r *recorder) addSubscription(s *history.Subscription) {
 }
 
 // addDelivery records a MESSAGE frame that was received from a queue or subscription.
+// A dead letter is attributed to its original place. A message that this round has not sent is recorded as unknown.
 func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.Delivery {
 	d := &history.Delivery{
 		At:          r.now(),
@@ -154,7 +156,8 @@ func (r *recorder) beginOperation(c *conn) history.Operation {
 }
 
 func (r *recorder) endOperation(o *history.Operation, outcome history.Outcome) {
-	o.Ended, o.Outcome = r.now(), outcome
+	o.Ended = r.now()
+	o.Outcome = outcome
 }
 
 // missingCopies returns the number of confirmed messages that have not been delivered. All

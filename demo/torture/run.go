@@ -128,7 +128,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	began := time.Now()
 	scanner := &logScanner{}
 	for {
-		one := round{
+		current := round{
 			cfg:     cfg,
 			c:       c,
 			number:  r.Rounds + 1,
@@ -137,7 +137,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 			scanner: scanner,
 			budget:  newFaultBudget(cfg.Cluster.Nodes),
 		}
-		one.run(ctx)
+		current.run(ctx)
 		r.Rounds++
 		if time.Since(began) >= cfg.For || ctx.Err() != nil || r.Err() != nil {
 			break
@@ -170,12 +170,12 @@ func launchCluster(ctx context.Context, cfg Config) (*cluster.Cluster, error) {
 		"--config", file,
 		"--segment-size", strconv.Itoa(segmentSize),
 		"--compact-bytes", strconv.Itoa(2 * segmentSize),
-		"--retain-bytes", "67108864",
+		"--retain-bytes", strconv.Itoa(64 << 20),
 		"--dedup-count", strconv.Itoa(dedupCount(cfg.Rate)),
-		"--scrub-rate", "67108864",
+		"--scrub-rate", strconv.Itoa(64 << 20),
 		"--scrub-interval", "5s",
 		"--dedup-window", (2 * recoveryTimeout).String(),
-		"--dedup-bytes", "1073741824",
+		"--dedup-bytes", strconv.Itoa(1 << 30),
 	}
 	cfg.Cluster.NodeArgs = append(args, cfg.Cluster.NodeArgs...)
 	cfg.Progress("starting the cluster")
@@ -202,6 +202,8 @@ const (
 	faultTimeout    = 15 * time.Second
 )
 
+// run runs the load and injects the faults. It then lets the cluster recover, drains the queues, and checks
+// the history and the logs. It adds all results to r.report.
 func (r *round) run(ctx context.Context) {
 	rng := rand.New(rand.NewPCG(r.seed, 0))
 	plan := r.cfg.Faults
@@ -219,27 +221,27 @@ func (r *round) run(ctx context.Context) {
 		refusals:  map[string]int{},
 	}
 
-	load, stopLoad := context.WithCancel(ctx)
+	loadCtx, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
 	// A started round is always drained and checked, even if ctx is cancelled.
-	hard, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	roundCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	r.w.start(load, hard, r.cfg.Rate, r.cfg.Subscriptions)
+	r.w.start(loadCtx, roundCtx, r.cfg.Rate, r.cfg.Subscriptions)
 	var scanning sync.WaitGroup
-	scanning.Go(func() { r.runScanner(load) })
+	scanning.Go(func() { r.runScanner(loadCtx) })
 
 	// The load continues beyond the last fault, even if that takes longer than cfg.Round.
-	r.injectPlan(load, plan)
-	sleep.For(load, max(r.cfg.Round-time.Since(r.began), lastFaultTime))
+	r.injectPlan(loadCtx, plan)
+	sleep.For(loadCtx, max(r.cfg.Round-time.Since(r.began), lastFaultTime))
 	stopLoad()
 	deadline := time.AfterFunc(2*recoveryTimeout, cancel)
 	defer deadline.Stop()
 	scanning.Wait()
 
-	r.recoverCluster(hard)
+	r.recoverCluster(roundCtx)
 	r.w.load.Wait()
 	if r.report.Err() == nil {
-		r.forceCompaction(hard, r.report.Shared)
+		r.forceCompaction(roundCtx, r.report.Shared)
 		r.verifyLogs()
 	}
 	r.drainQueues()
@@ -282,6 +284,7 @@ func (r *round) addProblem(format string, args ...any) {
 }
 
 // drainQueues consumes until all expected messages have arrived and the queues are empty.
+// It reports a problem if no message arrives for drainTimeout before that.
 func (r *round) drainQueues() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer r.w.drain.Wait()
@@ -289,18 +292,18 @@ func (r *round) drainQueues() {
 	r.w.startDrain(ctx)
 	began := time.Now()
 	for sleep.For(ctx, 100*time.Millisecond) {
-		quiet := min(r.w.rec.sinceLastDelivery(), time.Since(began))
-		if quiet <= quietTime {
+		idleTime := min(r.w.rec.sinceLastDelivery(), time.Since(began))
+		if idleTime <= quietTime {
 			continue // counting the missing copies would delay the consumers
 		}
 		missing := r.w.rec.missingCopies()
-		left := r.describeBacklog(ctx)
+		backlog := r.describeBacklog(ctx)
 		switch {
-		case missing == 0 && left == "":
+		case missing == 0 && backlog == "":
 			return
-		case quiet > drainTimeout:
-			left = cmp.Or(left, "; the queues are empty")
-			r.addProblem("cannot drain the queues: %d messages are missing%s", missing, left)
+		case idleTime > drainTimeout:
+			backlog = cmp.Or(backlog, "; the queues are empty")
+			r.addProblem("cannot drain the queues: %d messages are missing%s", missing, backlog)
 			return
 		}
 	}
@@ -327,6 +330,7 @@ func (r *round) describeBacklog(ctx context.Context) string {
 	return text
 }
 
+// checkHistory compares the logs of the nodes, checks the recorded history, and adds the results to the report.
 func (r *round) checkHistory() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
@@ -350,9 +354,10 @@ func (r *round) finishReport(plan []fault.Fault) {
 	for _, text := range r.scanner.invalid {
 		r.addProblem("%s", text)
 	}
-	before, now := r.report.Shared, r.scanner.shared
-	r.logf("%d shared bodies written, %d moved by compaction", now.Written-before.Written, now.Moved-before.Moved)
-	r.report.Shared = now
+	before := r.report.Shared
+	after := r.scanner.shared
+	r.logf("%d shared bodies written, %d moved by compaction", after.Written-before.Written, after.Moved-before.Moved)
+	r.report.Shared = after
 	if r.report.Err() != nil {
 		faults := "none"
 		if len(plan) > 0 {

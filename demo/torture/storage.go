@@ -36,63 +36,67 @@ type logScanner struct {
 	invalid    []string        // undecodable records and dangling references
 }
 
-// scanLog reads the batches that were committed since the last call. It does nothing while the
-// cluster has no leader.
-func (r *round) scanLog(ctx context.Context) {
+// scanCommittedLog reads the batches that were committed since the last call. In r.scanner, it counts the
+// shared bodies, advances releaseEnd, and collects invalid records. It does nothing while there is no leader.
+func (r *round) scanCommittedLog(ctx context.Context) {
 	leader, err := r.c.Leader(ctx)
 	if err != nil {
 		return
 	}
 	status, err := r.c.Status(ctx, r.c.AdminAddresses()[leader])
-	s := r.scanner
-	commit := record.Position(status.Positions.Commit)
-	if err != nil || commit <= s.next {
+	if err != nil {
 		return
 	}
-	w := inspect.Walker{Dir: r.c.NodeDir(leader), Range: inspect.Range{From: s.next, To: commit}, SkipEarlier: true}
-	w.Batch = func(h record.Header, batch []byte) error {
-		if h.Position < s.next { // the walk restarts if the node deletes a segment
+	scanner := r.scanner
+	commit := record.Position(status.Positions.Commit)
+	if commit <= scanner.next {
+		return
+	}
+	walker := inspect.Walker{Dir: r.c.NodeDir(leader), Range: inspect.Range{From: scanner.next, To: commit}, SkipEarlier: true}
+	walker.Batch = func(h record.Header, batch []byte) error {
+		if h.Position < scanner.next { // the walk restarts if the node deletes a segment
 			return nil
 		}
-		s.next = h.End()
-		if s.shared.AddBatch(batch) {
-			s.releaseEnd = h.End()
+		scanner.next = h.End()
+		if scanner.shared.AddBatch(batch) {
+			scanner.releaseEnd = h.End()
 		}
-		for _, l := range inspect.Lines(h, batch, int(h.Count)) {
-			if l.Type == record.TypeMove.String() { // this may be the last reference of a shared body
-				s.releaseEnd = h.End()
+		for _, line := range inspect.Lines(h, batch, int(h.Count)) {
+			if line.Type == record.TypeMove.String() { // this may be the last reference of a shared body
+				scanner.releaseEnd = h.End()
 			}
-			if l.Error != "" {
-				s.invalid = append(s.invalid, fmt.Sprintf("%s committed an invalid %s record at position %d: %s",
-					leader, l.Type, l.Position, l.Error))
+			if line.Error != "" {
+				scanner.invalid = append(scanner.invalid, fmt.Sprintf("%s committed an invalid %s record at position %d: %s",
+					leader, line.Type, line.Position, line.Error))
 			}
 		}
 		return nil
 	}
-	_ = w.Walk() // a fault may have removed the directory; the next call continues at s.next
+	_ = walker.Walk() // a fault may have removed the directory; the next call continues at scanner.next
 }
 
-// runScanner calls scanLog periodically until ctx is cancelled.
+// runScanner calls scanCommittedLog periodically until ctx is cancelled.
 func (r *round) runScanner(ctx context.Context) {
 	for sleep.For(ctx, scanEvery) {
-		r.scanLog(ctx)
+		r.scanCommittedLog(ctx)
 	}
 }
 
 // forceCompaction makes the leader move shared bodies, unless it has already done so since the
 // given count. The drain then reads moved bodies even in a short round.
 func (r *round) forceCompaction(ctx context.Context, before inspect.SharedBodies) {
-	r.scanLog(ctx)
+	r.scanCommittedLog(ctx)
 	for range fillsMax {
-		now := r.scanner.shared
-		if now.Written <= before.Written || now.Moved != before.Moved {
+		current := r.scanner.shared
+		// Stop if there is no new shared body to move, or if one was moved.
+		if current.Written <= before.Written || current.Moved != before.Moved {
 			return
 		}
 		if err := r.fillLog(ctx); err != nil {
 			r.logf("cannot force a compaction: %v", err)
 		}
 		sleep.For(ctx, fillInterval)
-		r.scanLog(ctx)
+		r.scanCommittedLog(ctx)
 	}
 }
 
@@ -117,20 +121,20 @@ func (r *round) verifyLogs() {
 func (r *round) checkSpaceFreed() {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
-	r.scanLog(ctx)
+	r.scanCommittedLog(ctx)
 	end := r.scanner.next
 	var problem string
-	var filled time.Time
+	var lastFill time.Time
 	for ; ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
-		if time.Since(filled) > 2*fillInterval {
+		if time.Since(lastFill) > 2*fillInterval {
 			if err := r.fillLog(ctx); err != nil {
 				problem = err.Error()
 				continue
 			}
-			filled = time.Now()
+			lastFill = time.Now()
 		}
 		statuses := r.c.Poll(ctx)
-		r.scanLog(ctx)
+		r.scanCommittedLog(ctx)
 		end = max(end, r.scanner.releaseEnd)
 		i := slices.IndexFunc(statuses, func(s cluster.NodeStatus) bool {
 			return s.Status.Positions.Start < uint64(end)
@@ -155,14 +159,15 @@ func (r *round) fillLog(ctx context.Context) error {
 	defer cn.Close()
 	cn.Start(func(*stomp.Frame) {})
 	to := header{Name: "destination", Value: "/queue/" + fillerQueue}
-	for range 8 {
+	const fillerSegments = 8
+	for range fillerSegments {
 		cn.sendAsync(stomp.CmdSend, make([]byte, segmentSize), to)
 	}
 	p := producer{name: fmt.Sprintf("%d-filler", time.Now().UnixNano())}
 	for range r.w.dedup.window {
 		cn.sendAsync(stomp.CmdSend, nil, to, p.dedupID())
 	}
-	_, err = cn.request(stomp.CmdSend, nil, to)
+	_, err = cn.request(stomp.CmdSend, nil, to) // also reports a failure of the earlier sends
 	return errors.Join(err, r.deleteQueue(ctx, fillerQueue))
 }
 

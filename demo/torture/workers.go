@@ -84,10 +84,11 @@ type workers struct {
 // endRequest records the outcome of a request. It also counts ERROR frames by message text, for up
 // to 100 distinct texts.
 func (w *workers) endRequest(op *history.Operation, outcome history.Outcome, err error) {
+	const refusalTextsMax = 100
 	w.rec.endOperation(op, outcome)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if outcome == history.Refused && len(w.refusals) < 100 {
+	if outcome == history.Refused && len(w.refusals) < refusalTextsMax {
 		w.refusals[err.Error()]++
 	}
 }
@@ -97,70 +98,70 @@ func (w *workers) newRand() *rand.Rand {
 	return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64()))
 }
 
-// start starts the producers and consumers, at the given rate in messages per second. It adds the
-// given number of subscriptions to fanOutTopic. The first context stops new sends, and the second
-// context aborts pending sends.
-func (w *workers) start(load, hard context.Context, rate float64, subscriptions int) {
+// start starts the producers and consumers, at the given rate in messages per second. It adds the given
+// number of subscriptions to fanOutTopic. loadCtx stops new sends, and retryCtx stops the retries of in-doubt sends.
+func (w *workers) start(loadCtx, retryCtx context.Context, rate float64, subscriptions int) {
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
-			w.startConsumer(load, &consumer{
+			w.startConsumer(loadCtx, &consumer{
 				from:           q,
 				nackPercent:    []int{0, 20, 70}[w.rng.IntN(3)],
 				forwardPercent: w.rng.IntN(10),
 			})
 		}
 	}
-	w.startConsumer(load, &consumer{from: orderedQueue})
-	w.startConsumer(load, &consumer{from: deadLetters})
-	w.startConsumer(load, &consumer{from: autoQueue, auto: true})
+	w.startConsumer(loadCtx, &consumer{from: orderedQueue})
+	w.startConsumer(loadCtx, &consumer{from: deadLetters})
+	w.startConsumer(loadCtx, &consumer{from: autoQueue, auto: true})
 	for _, to := range []string{fanOutTopic, virtualTopic} {
 		for _, c := range fanOutSubscribers[to] {
-			w.addSubscriber(load, to, true, c)
+			w.addSubscriber(loadCtx, to, true, c)
 		}
 	}
 	for i := range subscriptions {
-		w.addSubscriber(load, fanOutTopic, true, consumer{offline: i%onlineEvery != 0})
+		w.addSubscriber(loadCtx, fanOutTopic, true, consumer{offline: i%onlineEvery != 0})
 	}
-	w.addSubscriber(load, topic, false, consumer{})
+	w.addSubscriber(loadCtx, topic, false, consumer{})
 	for range 1 + w.rng.IntN(3) {
-		w.addSubscriber(load, topic, true, consumer{})
+		w.addSubscriber(loadCtx, topic, true, consumer{})
 	}
 	w.load.Go(func() { // add two subscribers later in the round
 		rng := rand.New(rand.NewPCG(uint64(w.rec.round), 1))
 		for range 2 {
-			if sleep.For(load, time.Duration(rng.IntN(10000))*time.Millisecond) {
-				w.addSubscriber(load, topic, true, consumer{})
+			if sleep.For(loadCtx, time.Duration(rng.IntN(10000))*time.Millisecond) {
+				w.addSubscriber(loadCtx, topic, true, consumer{})
 			}
 		}
 	})
 	producers := 3 + w.rng.IntN(4)
-	every := time.Duration(float64(producers+1) / rate * float64(time.Second))
+	interval := time.Duration(float64(producers+1) / rate * float64(time.Second)) // including the ordered producer
 	for i := range producers {
 		p := &producer{w: w, rng: w.newRand(), name: fmt.Sprintf("%d-p%d", w.rec.began.UnixNano(), i)}
-		w.load.Go(func() { p.runProduce(load, hard, every, nil) })
+		w.load.Go(func() { p.runProduce(loadCtx, retryCtx, interval, nil) })
 	}
 	p := &producer{w: w, rng: w.newRand(), name: fmt.Sprintf("%d-ordered", w.rec.began.UnixNano())}
 	// The ordered messages fill about two segments per second and are consumed soon. The log is
 	// therefore sparse, and compaction runs throughout the round.
-	body := make([]byte, min(segmentSize, int(2*segmentSize*every.Seconds())))
+	body := make([]byte, min(segmentSize, int(2*segmentSize*interval.Seconds())))
 	w.load.Go(func() {
-		p.runProduce(load, hard, every, func() draft {
+		p.runProduce(loadCtx, retryCtx, interval, func() draft {
 			return draft{m: &history.Message{To: []string{orderedQueue}}, body: body, dedup: true}
 		})
 	})
 }
 
-func (w *workers) startConsumer(load context.Context, c *consumer) {
+func (w *workers) startConsumer(loadCtx context.Context, c *consumer) {
 	w.mu.Lock()
-	c.w, c.rng = w, w.newRand()
+	c.w = w
+	c.rng = w.newRand()
 	w.consumers = append(w.consumers, c)
 	w.mu.Unlock()
-	w.load.Go(func() { c.runConsume(load) })
+	w.load.Go(func() { c.runConsume(loadCtx) })
 }
 
 // addSubscriber starts a consumer with a new subscription to a topic. The subscription to the
 // virtual topic is a consumer queue.
-func (w *workers) addSubscriber(load context.Context, to string, durable bool, c consumer) {
+func (w *workers) addSubscriber(loadCtx context.Context, to string, durable bool, c consumer) {
 	w.mu.Lock()
 	name := fmt.Sprintf("subscriber-%d", len(w.consumers)) // later rounds reuse the name and its dead-letter queue
 	w.mu.Unlock()
@@ -173,11 +174,12 @@ func (w *workers) addSubscriber(load context.Context, to string, durable bool, c
 	}
 	c.sub = &history.Subscription{Name: name, Topic: to, Durable: durable}
 	w.rec.addSubscription(c.sub)
-	w.startConsumer(load, &c)
+	w.startConsumer(loadCtx, &c)
 }
 
 // startDrain makes the consumers acknowledge every message until ctx is cancelled. The producers
 // must have stopped.
+// It first adds consumers for the backlog queue and for the dead-letter queues of fanOutTopic.
 func (w *workers) startDrain(ctx context.Context) {
 	w.consumers = append(w.consumers, &consumer{w: w, rng: w.newRand(), from: backlogQueue})
 	for _, c := range w.consumers {

@@ -154,19 +154,19 @@ func (t *Trace) followMessage(ctx context.Context, cfg Config, c *client.Client)
 	if err := t.findMessage(ctx, cfg); err != nil {
 		return err
 	}
-	polling, stopPolling := context.WithTimeout(ctx, followerTimeout)
+	pollCtx, stopPolling := context.WithTimeout(ctx, followerTimeout)
 	defer stopPolling()
 	var polls sync.WaitGroup
-	stamps := make([]nodeTimes, len(cfg.Nodes))
+	times := make([]nodeTimes, len(cfg.Nodes))
 	for i, id := range slices.Sorted(maps.Keys(cfg.Nodes)) {
-		polls.Go(func() { stamps[i] = pollNodeTimes(polling, id, cfg.Nodes[id], t.Position) })
+		polls.Go(func() { times[i] = pollNodeTimes(pollCtx, id, cfg.Nodes[id], t.Position) })
 	}
 	err := t.consumeMessage(ctx, c)
 	if err != nil {
 		stopPolling()
 	}
 	polls.Wait()
-	t.addNodeSteps(stamps)
+	t.addNodeSteps(times)
 	return err
 }
 
@@ -189,10 +189,10 @@ func (t *Trace) checkPermission(ctx context.Context, cfg Config) error {
 // consumeMessage subscribes to the queue, receives the message and acknowledges it.
 func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 	subscribed := time.Now()
-	got := make(chan *client.Message, 1)
+	delivered := make(chan *client.Message, 1)
 	sub, err := c.Subscribe(ctx, t.queueDestination(), client.AckIndividual, 1, func(m *client.Message) {
 		select {
-		case got <- m:
+		case delivered <- m:
 		default:
 		}
 	})
@@ -201,7 +201,7 @@ func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 	}
 	t.addStep(stageSubscribed, subscribed)
 	select {
-	case m := <-got:
+	case m := <-delivered:
 		t.addStep(stageDelivered, time.Now())
 		if err := m.Ack(ctx); err != nil {
 			return fmt.Errorf("acknowledge the trace message: %w", err)
@@ -219,23 +219,23 @@ func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 // deleteQueue purges and deletes the temporary queue. It retries on all nodes, because the leader
 // is unknown and the consumer may still be subscribed.
 func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
-	limit := deleteTimeout
+	timeout := deleteTimeout
 	if ctx.Err() != nil { // do not exceed the caller's time limit by much
-		limit = time.Second
+		timeout = time.Second
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	for {
-		var last error
+		var lastErr error
 		for _, api := range cfg.Nodes {
-			last = api.DeleteQueue(ctx, t.Queue)
-			if last == nil {
+			lastErr = api.DeleteQueue(ctx, t.Queue)
+			if lastErr == nil {
 				return nil
 			}
 			_, _ = api.Purge(ctx, t.Queue, nil)
 		}
 		if !sleep.For(ctx, 5*pollInterval) {
-			return fmt.Errorf("delete the trace queue %s: %w", t.Queue, last)
+			return fmt.Errorf("delete the trace queue %s: %w", t.Queue, lastErr)
 		}
 	}
 }
@@ -243,18 +243,19 @@ func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
 // findMessage browses the queue on each node until one returns the message, and stores its ID and
 // log position.
 func (t *Trace) findMessage(ctx context.Context, cfg Config) error {
-	var last error
+	var lastErr error
 	for {
 		for _, api := range cfg.Nodes {
-			p, err := api.Browse(ctx, t.Queue, adminapi.Browse{Limit: 1, Body: -1})
-			if err == nil && len(p.Messages) == 1 {
-				t.ID, t.Position = p.Messages[0].ID, p.Messages[0].Position
+			page, err := api.Browse(ctx, t.Queue, adminapi.Browse{Limit: 1, Body: -1})
+			if err == nil && len(page.Messages) == 1 {
+				t.ID = page.Messages[0].ID
+				t.Position = page.Messages[0].Position
 				return nil
 			}
-			last = cmp.Or(err, last)
+			lastErr = cmp.Or(err, lastErr)
 		}
 		if !sleep.For(ctx, pollInterval) {
-			return fmt.Errorf("%w waiting for the message to appear in its queue: %w", ErrTimeout, errors.Join(last, ctx.Err()))
+			return fmt.Errorf("%w waiting for the message to appear in its queue: %w", ErrTimeout, errors.Join(lastErr, ctx.Err()))
 		}
 	}
 }
@@ -274,47 +275,47 @@ type nodeTimes struct {
 // pollNodeTimes polls a node until it has flushed and applied the record, or until ctx is
 // cancelled.
 func pollNodeTimes(ctx context.Context, id string, api *adminapi.Client, position uint64) nodeTimes {
-	s := nodeTimes{node: id}
+	times := nodeTimes{node: id}
 	for {
-		asked := time.Now()
-		if p, err := api.RecordTimes(ctx, position); err == nil {
-			s.RecordTimes = p
-			s.offset, s.within = clockOffset(asked, p.Now, time.Now())
+		requestedAt := time.Now()
+		if response, err := api.RecordTimes(ctx, position); err == nil {
+			times.RecordTimes = response
+			times.offset, times.within = clockOffset(requestedAt, response.Now, time.Now())
 		}
-		complete := !s.Applied.IsZero() && !s.Flushed.IsZero()
+		complete := !times.Applied.IsZero() && !times.Flushed.IsZero()
 		if complete || !sleep.For(ctx, pollInterval) {
-			return s
+			return times
 		}
 	}
 }
 
 // clockOffset estimates how far the clock of a node is ahead of the local clock, with a margin of
 // error. The offset is 0 if the node's time lies between the request and the response.
-func clockOffset(asked, now, answered time.Time) (d, within time.Duration) {
-	if !now.Before(asked) && !now.After(answered) {
+func clockOffset(requestedAt, nodeTime, respondedAt time.Time) (offset, margin time.Duration) {
+	if !nodeTime.Before(requestedAt) && !nodeTime.After(respondedAt) {
 		return 0, 0
 	}
-	within = answered.Sub(asked) / 2
-	return now.Sub(asked.Add(within)), within
+	margin = respondedAt.Sub(requestedAt) / 2
+	return nodeTime.Sub(requestedAt.Add(margin)), margin
 }
 
 // addNodeSteps adds the steps recorded by the nodes and sorts all steps. The commit time is taken
 // from the leader only.
-func (t *Trace) addNodeSteps(stamps []nodeTimes) {
-	for _, s := range stamps {
-		step := func(what stage, at time.Time) {
-			st := Step{At: -1, What: stageTexts[what], stage: what, Node: s.node, Within: s.within}
+func (t *Trace) addNodeSteps(times []nodeTimes) {
+	for _, recorded := range times {
+		add := func(what stage, at time.Time) {
+			step := Step{At: -1, What: stageTexts[what], stage: what, Node: recorded.node, Within: recorded.within}
 			if !at.IsZero() {
-				st.At = max(0, at.Add(-s.offset).Sub(t.Begun))
+				step.At = max(0, at.Add(-recorded.offset).Sub(t.Begun))
 			}
-			t.Steps = append(t.Steps, st)
+			t.Steps = append(t.Steps, step)
 		}
-		step(stageWritten, s.Written)
-		step(stageSynced, s.Flushed)
-		if s.Leads {
-			step(stageCommitted, s.Committed)
+		add(stageWritten, recorded.Written)
+		add(stageSynced, recorded.Flushed)
+		if recorded.Leads {
+			add(stageCommitted, recorded.Committed)
 		}
-		step(stageApplied, s.Applied)
+		add(stageApplied, recorded.Applied)
 	}
 	slices.SortStableFunc(t.Steps, compareSteps)
 	for i := range t.Steps { // reorder steps that clock error has placed before their cause
@@ -326,13 +327,13 @@ func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 
 // mustPrecede reports whether this step must happen before the other step, and clock error could
 // explain the difference between their timestamps.
-func (s Step) mustPrecede(o Step) bool {
-	bothObserved := s.At >= 0 && o.At >= 0
-	if !bothObserved || s.stage >= o.stage {
+func (s Step) mustPrecede(other Step) bool {
+	bothObserved := s.At >= 0 && other.At >= 0
+	if !bothObserved || s.stage >= other.stage {
 		return false
 	}
-	clockError := s.Within + o.Within
-	return clockError > 0 && s.At-o.At <= clockError
+	clockError := s.Within + other.Within
+	return clockError > 0 && s.At-other.At <= clockError
 }
 
 // compareSteps orders steps by time, and then by stage. Unobserved steps sort last.

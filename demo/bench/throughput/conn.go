@@ -45,12 +45,12 @@ type stompConn struct{ *client.Client }
 // persistent holds the header that some brokers require to store a message durably.
 var persistent = map[string]string{"persistent": "true"}
 
-func (l stompConn) send(ctx context.Context, queue string, body []byte, done func(error)) error {
-	return l.SendAsync(ctx, "/queue/"+queue, "application/octet-stream", body, persistent, done)
+func (c stompConn) send(ctx context.Context, queue string, body []byte, done func(error)) error {
+	return c.SendAsync(ctx, "/queue/"+queue, "application/octet-stream", body, persistent, done)
 }
 
-func (l stompConn) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
-	_, err := l.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, prefetch, func(m *client.Message) {
+func (c stompConn) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
+	_, err := c.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, prefetch, func(m *client.Message) {
 		began := time.Now()
 		err := m.AckAsync(func(err error) { done(time.Since(began), err) })
 		failed := err != nil && !errors.Is(err, client.ErrStale)

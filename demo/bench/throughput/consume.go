@@ -59,17 +59,17 @@ func measureConsume(ctx context.Context, cfg Config, t Target, w Workload, queue
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	result := newRecorder()
-	var n atomic.Int64
+	var ackCount atomic.Int64
 	done := make(chan struct{})
 	failed := make(chan struct{}, 1)
-	cpu, err := cpuTime(t.PIDs)
+	cpuBefore, err := cpuTime(t.PIDs)
 	if err != nil {
 		return Sample{}, err
 	}
 	acks := callbacks{
 		onReceipt: func(took time.Duration) {
 			result.recordLatency(took)
-			if n.Add(1) == int64(cfg.Backlog) {
+			if ackCount.Add(1) == int64(cfg.Backlog) {
 				close(done)
 			}
 		},
@@ -94,21 +94,23 @@ func measureConsume(ctx context.Context, cfg Config, t Target, w Workload, queue
 	case <-ctx.Done():
 	}
 	took := time.Since(began)
-	after, err := cpuTime(t.PIDs)
-	return result.toSample(took, after-cpu), errors.Join(err, result.firstError(), ctx.Err())
+	cpuAfter, err := cpuTime(t.PIDs)
+	return result.toSample(took, cpuAfter-cpuBefore), errors.Join(err, result.firstError(), ctx.Err())
 }
 
 // drainTimeout limits the time to empty a queue after a measurement.
 const drainTimeout = 2 * time.Minute
 
 // drainQueue empties a queue, so that its messages do not affect the next measurement.
-func drainQueue(ctx context.Context, t Target, queue string, left *atomic.Int64, consuming bool) error {
+// left is the number of messages in the queue. If hasConsumers is false, drainQueue starts a consumer.
+func drainQueue(ctx context.Context, t Target, queue string, left *atomic.Int64, hasConsumers bool) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	result := newRecorder()
-	if !consuming {
+	if !hasConsumers {
 		acks := callbacks{onReceipt: func(time.Duration) { left.Add(-1) }, onError: result.recordError}
-		c, err := startConsumer(ctx, t, queue, 1000, acks)
+		const prefetch = 1000
+		c, err := startConsumer(ctx, t, queue, prefetch, acks)
 		if err != nil {
 			return err
 		}

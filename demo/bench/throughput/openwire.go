@@ -17,63 +17,64 @@ import (
 type openWireConn struct {
 	*openwireclient.Client
 	sent  int64
-	acked atomic.Pointer[func(time.Duration, error)] // ACK callback; nil until consume is called
+	onAck atomic.Pointer[func(time.Duration, error)] // ACK callback; nil until consume is called
 }
 
-func connectOpenWire(ctx context.Context, at client.Config) (_ brokerConn, err error) {
-	l := &openWireConn{}
-	cfg := openwireclient.Config{Login: at.Login, Passcode: at.Passcode, Deliver: l.acknowledge}
-	if at.Secure {
-		cfg.TLS = cmp.Or(at.TLS, &tls.Config{})
+func connectOpenWire(ctx context.Context, target client.Config) (_ brokerConn, err error) {
+	c := &openWireConn{}
+	cfg := openwireclient.Config{Login: target.Login, Passcode: target.Passcode, Deliver: c.acknowledge}
+	if target.Secure {
+		cfg.TLS = cmp.Or(target.TLS, &tls.Config{})
 	}
-	ctx, cancel := context.WithTimeout(ctx, at.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, target.Timeout)
 	defer cancel()
-	l.Client, err = openwireclient.DialAny(ctx, at.Addresses, cfg)
+	c.Client, err = openwireclient.DialAny(ctx, target.Addresses, cfg)
 	if err != nil {
 		return nil, err
 	}
-	if err := l.Request(ctx, &openwire.ProducerInfo{ProducerID: l.ProducerID(1)}); err != nil {
-		l.Close()
+	if err := c.Request(ctx, &openwire.ProducerInfo{ProducerID: c.ProducerID(1)}); err != nil {
+		c.Close()
 		return nil, err
 	}
-	return l, nil
+	return c, nil
 }
 
-func (l *openWireConn) send(_ context.Context, queue string, body []byte, done func(error)) error {
-	l.sent++
-	p := l.ProducerID(1)
-	return l.SendAsync(&openwire.Message{
+func (c *openWireConn) send(_ context.Context, queue string, body []byte, done func(error)) error {
+	const defaultPriority = 4 // as in JMS
+	c.sent++
+	producerID := c.ProducerID(1)
+	return c.SendAsync(&openwire.Message{
 		Kind:        openwire.ActiveMQBytesMessage,
-		ProducerID:  p,
-		MessageID:   openwire.MessageID{ProducerID: p, ProducerSequenceID: l.sent},
+		ProducerID:  producerID,
+		MessageID:   openwire.MessageID{ProducerID: producerID, ProducerSequenceID: c.sent},
 		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue},
 		Persistent:  true,
-		Priority:    4,
+		Priority:    defaultPriority,
 		Timestamp:   time.Now().UnixMilli(),
 		Content:     body,
 	}, done)
 }
 
-func (l *openWireConn) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
-	l.acked.Store(&done)
+func (c *openWireConn) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
+	c.onAck.Store(&done)
 	go func() { // report a lost connection even if no ACK is pending
-		<-l.Done()
-		done(0, l.Err())
+		<-c.Done()
+		done(0, c.Err())
 	}()
-	return l.Request(ctx, &openwire.ConsumerInfo{
-		ConsumerID:    l.ConsumerID(1),
+	return c.Request(ctx, &openwire.ConsumerInfo{
+		ConsumerID:    c.ConsumerID(1),
 		PrefetchSize:  int32(prefetch),
 		DispatchAsync: true,
 		Destination:   openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue},
 	})
 }
 
-func (l *openWireConn) acknowledge(d *openwire.MessageDispatch) {
-	done := l.acked.Load()
+func (c *openWireConn) acknowledge(d *openwire.MessageDispatch) {
+	done := c.onAck.Load()
 	began := time.Now()
 	if done == nil || d.Message == nil {
 		return
 	}
 	// A send error closes the connection, and the goroutine in the consume method reports it.
-	_ = l.SendAsync(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) })
+	_ = c.SendAsync(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) })
 }

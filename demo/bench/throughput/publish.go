@@ -15,37 +15,43 @@ import (
 // recorder counts confirmed operations and records their latency during a measurement.
 type recorder struct {
 	running atomic.Bool
-	n       atomic.Int64
+	count   atomic.Int64
 
 	mu      sync.Mutex // mu guards the fields below
 	latency *hdrhistogram.Histogram
 	err     error
 }
 
+// latencyMicrosMax is the highest latency that a recorder distinguishes, in microseconds.
+const latencyMicrosMax = int64(time.Minute / time.Microsecond)
+
 func newRecorder() *recorder {
-	return &recorder{latency: hdrhistogram.New(1, int64(time.Minute/time.Microsecond), 2)}
+	const significantDigits = 2
+	return &recorder{latency: hdrhistogram.New(1, latencyMicrosMax, significantDigits)}
 }
 
-func (t *recorder) recordLatency(took time.Duration) {
-	if !t.running.Load() {
+// recordLatency counts one confirmed operation and records its latency, if a measurement is running.
+func (r *recorder) recordLatency(took time.Duration) {
+	if !r.running.Load() {
 		return
 	}
-	t.n.Add(1)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	_ = t.latency.RecordValue(min(max(took.Microseconds(), 1), int64(time.Minute/time.Microsecond)))
+	r.count.Add(1)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	micros := min(max(took.Microseconds(), 1), latencyMicrosMax)
+	_ = r.latency.RecordValue(micros) // fails only for a value that is out of range
 }
 
-func (t *recorder) recordError(err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.err = cmp.Or(t.err, err)
+func (r *recorder) recordError(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.err = cmp.Or(r.err, err)
 }
 
-func (t *recorder) firstError() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.err
+func (r *recorder) firstError() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.err
 }
 
 // randomPayload returns an incompressible message body.

@@ -73,12 +73,12 @@ func (s Series) maxLatency() (d time.Duration) {
 
 // ratioTo returns the ratio of the median rates of two series, or 0 if the divisor has no samples.
 func (s Series) ratioTo(other Series) float64 {
-	_, m, _ := s.Rate()
-	_, o, _ := other.Rate()
-	if o == 0 {
+	_, median, _ := s.Rate()
+	_, otherMedian, _ := other.Rate()
+	if otherMedian == 0 {
 		return 0
 	}
-	return m / o
+	return median / otherMedian
 }
 
 func (r Row) progressLine() string {
@@ -114,8 +114,8 @@ func (r Report) Text() string {
 	return b.String()
 }
 
-func valueOrDash(s string, is bool) string {
-	if !is {
+func valueOrDash(s string, isKnown bool) string {
+	if !isKnown {
 		return "-"
 	}
 	return s

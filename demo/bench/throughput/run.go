@@ -87,15 +87,16 @@ func (m measurement) run(ctx context.Context, size int, queue string) (Sample, e
 		return measureConsume(ctx, m.cfg, m.target, w, queue)
 	}
 
+	// With consumers, the sample measures the ACKs. Otherwise, it measures the sends.
 	result := newRecorder()
 	var left atomic.Int64 // messages sent but not yet consumed
-	sent := func(took time.Duration) {
+	onSendReceipt := func(took time.Duration) {
 		left.Add(1)
 		if w.Consumers == 0 {
 			result.recordLatency(took)
 		}
 	}
-	acked := func(took time.Duration) {
+	onAckReceipt := func(took time.Duration) {
 		left.Add(-1)
 		if w.Consumers > 0 {
 			result.recordLatency(took)
@@ -103,27 +104,27 @@ func (m measurement) run(ctx context.Context, size int, queue string) (Sample, e
 	}
 
 	for range w.Consumers {
-		c, err := startConsumer(ctx, m.target, queue, m.cfg.Prefetch, callbacks{onReceipt: acked, onError: result.recordError})
+		c, err := startConsumer(ctx, m.target, queue, m.cfg.Prefetch, callbacks{onReceipt: onAckReceipt, onError: result.recordError})
 		if err != nil {
 			return Sample{}, err
 		}
 		defer c.Close()
 	}
-	s, err := m.measurePublish(ctx, result, producerConfig{
+	sample, err := m.measurePublish(ctx, result, producerConfig{
 		queues:    queues,
 		body:      body,
 		window:    w.Window,
-		callbacks: callbacks{onReceipt: sent, onError: result.recordError},
+		callbacks: callbacks{onReceipt: onSendReceipt, onError: result.recordError},
 	})
 	if err != nil {
-		return s, err
+		return sample, err
 	}
-	return s, drainQueue(ctx, m.target, queue, &left, w.Consumers > 0)
+	return sample, drainQueue(ctx, m.target, queue, &left, w.Consumers > 0)
 }
 
 // measurePublish starts the producers and measures after the warm-up.
 func (m measurement) measurePublish(ctx context.Context, result *recorder, producers producerConfig) (Sample, error) {
-	sending, stop := context.WithCancel(ctx)
+	sendCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
 	for range m.workload.Producers {
@@ -133,11 +134,11 @@ func (m measurement) measurePublish(ctx context.Context, result *recorder, produ
 		}
 		wg.Go(func() {
 			defer p.c.Close()
-			p.run(sending, 0)
+			p.run(sendCtx, 0)
 		})
 	}
 	defer wg.Wait()
-	defer stop()
+	defer stop() // runs before wg.Wait, which would otherwise wait for running producers
 	if !sleep.For(ctx, min(warmUpMax, m.cfg.For)) {
 		return Sample{}, ctx.Err()
 	}
@@ -146,35 +147,35 @@ func (m measurement) measurePublish(ctx context.Context, result *recorder, produ
 
 // sampleFor measures for the given duration and returns the result.
 func sampleFor(ctx context.Context, d time.Duration, t Target, result *recorder) (Sample, error) {
-	cpu, err := cpuTime(t.PIDs)
+	cpuBefore, err := cpuTime(t.PIDs)
 	if err != nil {
 		return Sample{}, err
 	}
 	began := time.Now()
 	result.running.Store(true)
-	ok := sleep.For(ctx, d)
+	completed := sleep.For(ctx, d)
 	result.running.Store(false)
 	took := time.Since(began)
-	after, err := cpuTime(t.PIDs)
-	if !ok {
+	cpuAfter, err := cpuTime(t.PIDs)
+	if !completed {
 		err = ctx.Err()
 	}
-	return result.toSample(took, after-cpu), errors.Join(err, result.firstError())
+	return result.toSample(took, cpuAfter-cpuBefore), errors.Join(err, result.firstError())
 }
 
-func (t *recorder) toSample(took, cpu time.Duration) Sample {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	n := t.n.Load()
+func (r *recorder) toSample(took, cpu time.Duration) Sample {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	count := r.count.Load()
 	s := Sample{
-		Rate: float64(n) / took.Seconds(),
-		P50:  time.Duration(t.latency.ValueAtQuantile(50)) * time.Microsecond,
-		P99:  time.Duration(t.latency.ValueAtQuantile(99)) * time.Microsecond,
-		P999: time.Duration(t.latency.ValueAtQuantile(99.9)) * time.Microsecond,
-		Max:  time.Duration(t.latency.Max()) * time.Microsecond,
+		Rate: float64(count) / took.Seconds(),
+		P50:  time.Duration(r.latency.ValueAtQuantile(50)) * time.Microsecond,
+		P99:  time.Duration(r.latency.ValueAtQuantile(99)) * time.Microsecond,
+		P999: time.Duration(r.latency.ValueAtQuantile(99.9)) * time.Microsecond,
+		Max:  time.Duration(r.latency.Max()) * time.Microsecond,
 	}
-	if n > 0 {
-		s.PerMsg = cpu / time.Duration(n)
+	if count > 0 {
+		s.PerMsg = cpu / time.Duration(count)
 	}
 	return s
 }

@@ -25,14 +25,14 @@ type Workload struct {
 
 // queueNames returns the queues to which the workload sends, and the destination from which it
 // consumes. With several queues, that destination is a wildcard.
-func (w Workload) queueNames(name string) (each []string, all string) {
+func (w Workload) queueNames(name string) (sendTo []string, consumeFrom string) {
 	if w.Queues == 0 {
 		return []string{name}, name
 	}
 	for i := range w.Queues {
-		each = append(each, fmt.Sprintf("bench.many.%d", i)) // all rounds reuse the same queues
+		sendTo = append(sendTo, fmt.Sprintf("bench.many.%d", i)) // all rounds reuse the same queues
 	}
-	return each, "bench.many.>"
+	return sendTo, "bench.many.>"
 }
 
 // workloads lists the available workloads in report order.

@@ -117,7 +117,7 @@ func runZooKeeper(args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	gone, err := supervisor.WatchParent(*fd)
+	parentGone, err := supervisor.WatchParent(*fd)
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func runZooKeeper(args []string) error {
 		return err
 	}
 	select {
-	case <-gone:
+	case <-parentGone:
 	case <-notifySIGTERM():
 	}
 	return nil
@@ -148,17 +148,17 @@ type node struct {
 
 // watchPowerLoss kills the process when the disk fault file signals a power loss.
 func watchPowerLoss(file string) {
-	lost := func() string {
-		var d struct {
+	readPowerLoss := func() string {
+		var faults struct {
 			PowerLoss string `json:"power_loss"`
 		}
 		b, _ := os.ReadFile(file) // a missing file selects no faults
-		_ = json.Unmarshal(b, &d)
-		return d.PowerLoss
+		_ = json.Unmarshal(b, &faults)
+		return faults.PowerLoss
 	}
-	first := lost()
+	initial := readPowerLoss()
 	for {
-		if now := lost(); now != "" && now != first {
+		if current := readPowerLoss(); current != "" && current != initial {
 			self, _ := os.FindProcess(os.Getpid())
 			_ = self.Kill()
 		}
@@ -184,7 +184,7 @@ func runNode(args []string) error {
 		fs.StringVar(&n.addresses[id], id.ListenKey(), "", "")
 	}
 	fs.String("log-format", "", "")
-	drill := fs.String("disk-drill", "", "")
+	faultFile := fs.String("disk-drill", "", "")
 	fs.String("zk-session-timeout", "", "")
 	fs.String("election-timeout", "", "")
 	via := fs.String("repl-via", "", "")
@@ -200,7 +200,7 @@ func runNode(args []string) error {
 			n.via[to] = addr
 		}
 	}
-	gone, err := supervisor.WatchParent(*fd)
+	parentGone, err := supervisor.WatchParent(*fd)
 	if err != nil {
 		return err
 	}
@@ -220,11 +220,11 @@ func runNode(args []string) error {
 	}
 	n.addEvent(adminapi.KindStarted, 0, nil)
 	go n.runPings()
-	go watchPowerLoss(*drill)
+	go watchPowerLoss(*faultFile)
 	failed := make(chan error, 1)
 	go func() { failed <- n.runElections() }()
 	select {
-	case <-gone:
+	case <-parentGone:
 	case <-notifySIGTERM():
 	case err := <-failed:
 		return fmt.Errorf("lead: %w", err)
@@ -253,6 +253,7 @@ func (n *node) currentLeader() (epoch uint64, leader string) {
 	return epoch, leader
 }
 
+// runPings keeps n.zkUp and n.linkUp current. It never returns.
 func (n *node) runPings() {
 	for {
 		firstServer, _, _ := strings.Cut(n.zk, ",")
@@ -265,6 +266,8 @@ func (n *node) runPings() {
 	}
 }
 
+// runElections waits for the shared file lock, leads until a transfer, and then competes again. It returns
+// only after an error.
 func (n *node) runElections() error {
 	for {
 		lock, err := os.OpenFile(filepath.Join(n.shared, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
@@ -302,30 +305,31 @@ func (n *node) mayLead() bool {
 	return true
 }
 
-// serveAsLeader accepts clients until a leadership transfer is requested.
+// serveAsLeader starts the next epoch, replays the shared journal, and accepts clients until a leadership
+// transfer is requested.
 func (n *node) serveAsLeader() error {
-	old, _ := n.currentLeader()
-	epoch := old + 1
-	if old > 0 {
-		n.addEvent(adminapi.KindSuspected, old, nil)
+	previousEpoch, _ := n.currentLeader()
+	epoch := previousEpoch + 1
+	if previousEpoch > 0 {
+		n.addEvent(adminapi.KindSuspected, previousEpoch, nil)
 	}
 	n.addEvent(adminapi.KindQuorumSealed, epoch, nil)
 	n.addEvent(adminapi.KindElected, epoch, map[string]string{"leader": n.id})
-	name := filepath.Join(n.shared, "journal")
-	b, err := os.ReadFile(name)
+	journalPath := filepath.Join(n.shared, "journal")
+	history, err := os.ReadFile(journalPath)
 	if err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	if i := bytes.LastIndexByte(b, '\n'); i+1 < len(b) { // drop a torn last line, which was never confirmed
-		b = b[:i+1]
-		if err := os.Truncate(name, int64(len(b))); err != nil {
+	if i := bytes.LastIndexByte(history, '\n'); i+1 < len(history) { // drop a torn last line, which was never confirmed
+		history = history[:i+1]
+		if err := os.Truncate(journalPath, int64(len(history))); err != nil {
 			return err
 		}
 	}
 	if hasDefect("forget") {
-		b = nil
+		history = nil
 	}
-	journal, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	journal, err := os.OpenFile(journalPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -334,23 +338,24 @@ func (n *node) serveAsLeader() error {
 	if err != nil {
 		return err
 	}
-	s, err := clienttest.New(clienttest.Config{Listener: ln, Journal: journal}, bytes.NewReader(b))
+	server, err := clienttest.New(clienttest.Config{Listener: ln, Journal: journal}, bytes.NewReader(history))
 	if err != nil {
 		return err
 	}
-	s.PauseDelivery(hasDefect("hold") && epoch == 1)
+	server.PauseDelivery(hasDefect("hold") && epoch == 1)
 	if err := os.WriteFile(filepath.Join(n.shared, "leader"), fmt.Appendf(nil, "%d %s", epoch, n.id), 0o600); err != nil {
 		return err
 	}
 	n.mu.Lock()
-	n.server, n.epoch = s, epoch
+	n.server = server
+	n.epoch = epoch
 	n.mu.Unlock()
 	n.addEvent(adminapi.KindServing, epoch, map[string]string{"leader": n.id})
 	<-n.release
 	n.mu.Lock()
 	n.server = nil
 	n.mu.Unlock()
-	s.Close()
+	server.Close()
 	n.addEvent(adminapi.KindSteppedDown, epoch, nil)
 	return nil
 }
@@ -368,16 +373,16 @@ func (n *node) status() adminapi.Status {
 		Quorum:    adminapi.Quorum{Replicas: n.replicas, Size: quorum.Size(n.replicas), Have: n.replicas, OK: true},
 		ZooKeeper: adminapi.ZooKeeper{Connected: n.zkUp.Load()},
 	}
-	b, _ := os.ReadFile(filepath.Join(n.shared, "journal"))
-	h := fnv.New64a()
-	h.Write(b)
+	journal, _ := os.ReadFile(filepath.Join(n.shared, "journal"))
+	hash := fnv.New64a()
+	hash.Write(journal)
 	if hasDefect("diverge") && n.id == "n3" {
-		h.Write([]byte("x"))
+		hash.Write([]byte("x"))
 	}
-	s.Positions.Append = uint64(len(b))
-	s.Positions.Commit = uint64(len(b))
-	s.Positions.Applied = uint64(len(b))
-	s.Chain = adminapi.Chain{Position: uint64(len(b)), Hash: fmt.Sprintf("%016x", h.Sum64())}
+	s.Positions.Append = uint64(len(journal))
+	s.Positions.Commit = uint64(len(journal))
+	s.Positions.Applied = uint64(len(journal))
+	s.Chain = adminapi.Chain{Position: uint64(len(journal)), Hash: fmt.Sprintf("%016x", hash.Sum64())}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
@@ -427,19 +432,20 @@ func (n *node) adminHandler() http.Handler {
 	return mux
 }
 
+// streamEvents writes the events after a sequence number as server-sent events, until ctx is cancelled.
 func (n *node) streamEvents(ctx context.Context, w http.ResponseWriter, after uint64) {
 	flush := w.(http.Flusher).Flush
 	flush()
 	for ctx.Err() == nil {
 		n.mu.Lock()
-		news := slices.Clone(n.events[min(int(after), len(n.events)):])
+		events := slices.Clone(n.events[min(int(after), len(n.events)):])
 		n.mu.Unlock()
-		for _, e := range news {
+		for _, e := range events {
 			b, _ := json.Marshal(e)
 			fmt.Fprintf(w, "data: %s\n\n", b)
 			after = e.Seq
 		}
-		if len(news) > 0 {
+		if len(events) > 0 {
 			flush()
 		}
 		time.Sleep(2 * time.Millisecond)

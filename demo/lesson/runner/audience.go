@@ -24,22 +24,23 @@ type poll struct {
 func (p poll) isOpen(s lesson.StepView) bool { return s.Ask != "" && !s.Ready && !p.revealed }
 
 // trainerView returns the view of the lesson with the tallies of all polls.
-func (n *lessonRun) trainerView() *lesson.View {
-	v := n.Session.View()
-	for i := range v.Steps {
-		s, p := &v.Steps[i], n.polls[i]
-		if s.Ask == "" {
+func (r *lessonRun) trainerView() *lesson.View {
+	view := r.Session.View()
+	for i := range view.Steps {
+		step := &view.Steps[i]
+		p := r.polls[i]
+		if step.Ask == "" {
 			continue
 		}
-		s.Open = p.isOpen(*s)
+		step.Open = p.isOpen(*step)
 		if len(p.votes) > 0 {
-			s.Tally = make([]int, len(s.Choices))
+			step.Tally = make([]int, len(step.Choices))
 		}
 		for _, choice := range p.votes {
-			s.Tally[choice]++
+			step.Tally[choice]++
 		}
 	}
-	return v
+	return view
 }
 
 // Reveal closes the poll of the current step, and shows the tally and the trainer's choice to the
@@ -47,9 +48,9 @@ func (n *lessonRun) trainerView() *lesson.View {
 func (c *Course) Reveal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.mu.now; n != nil {
-		if v := n.Session.View(); v.Step < len(n.polls) {
-			n.polls[v.Step].revealed = true
+	if run := c.mu.current; run != nil {
+		if v := run.Session.View(); v.Step < len(run.polls) {
+			run.polls[v.Step].revealed = true
 		}
 	}
 }
@@ -57,35 +58,35 @@ func (c *Course) Reveal() {
 // scoresLocked returns the scores of all voters over all lessons, best first. The caller must hold
 // c.mu.
 func (c *Course) scoresLocked() []lesson.Score {
-	by := map[string]*lesson.Score{}
-	for _, n := range append(slices.Clone(c.mu.earlier), c.mu.now) {
-		if n == nil {
+	byVoter := map[string]*lesson.Score{}
+	for _, run := range append(slices.Clone(c.mu.earlier), c.mu.current) {
+		if run == nil {
 			continue
 		}
-		steps := n.Session.View().Steps
-		for i, p := range n.polls {
+		steps := run.Session.View().Steps
+		for i, p := range run.polls {
 			for voter, choice := range p.votes {
-				if steps[i].Right < 0 {
+				if steps[i].Right < 0 { // the step has not passed yet
 					continue
 				}
-				if by[voter] == nil {
-					by[voter] = &lesson.Score{Name: c.mu.names[voter]}
+				if byVoter[voter] == nil {
+					byVoter[voter] = &lesson.Score{Name: c.mu.names[voter]}
 				}
-				by[voter].Asked++
+				byVoter[voter].Asked++
 				if choice == steps[i].Right {
-					by[voter].Right++
+					byVoter[voter].Right++
 				}
 			}
 		}
 	}
-	var out []lesson.Score
-	for _, s := range by {
-		out = append(out, *s)
+	var scores []lesson.Score
+	for _, s := range byVoter {
+		scores = append(scores, *s)
 	}
-	slices.SortFunc(out, func(a, b lesson.Score) int {
+	slices.SortFunc(scores, func(a, b lesson.Score) int {
 		return cmp.Or(b.Right-a.Right, a.Asked-b.Asked, cmp.Compare(a.Name, b.Name))
 	})
-	return out
+	return scores
 }
 
 // Voter is one audience member. It has the same methods as a [Course], but can only vote.
@@ -115,16 +116,16 @@ func (c *Course) Voter(id, name string) *Voter {
 func (v *Voter) Guess(choice int) {
 	v.course.mu.Lock()
 	defer v.course.mu.Unlock()
-	n := v.course.mu.now
-	if n == nil {
+	run := v.course.mu.current
+	if run == nil {
 		return
 	}
-	view := n.Session.View()
+	view := run.Session.View()
 	if view.Step >= len(view.Steps) {
 		return
 	}
 	step := view.Steps[view.Step]
-	p := &n.polls[view.Step]
+	p := &run.polls[view.Step]
 	valid := choice >= 0 && choice < len(step.Choices)
 	if !valid || !p.isOpen(step) {
 		return
@@ -155,27 +156,27 @@ func (v *Voter) FilterView(view *lesson.View) *lesson.View {
 	}
 	v.course.mu.Lock()
 	defer v.course.mu.Unlock()
-	out := *view
-	out.Watched = true
-	out.Steps = slices.Clone(view.Steps)
-	for i := range out.Steps {
-		s := &out.Steps[i]
-		awaitsResult := s.Ask != "" && s.Right < 0
-		trainerAnswered := s.Guess >= 0 && s.Guess < len(s.Choices)
-		if s.Open {
-			s.Tally = nil
+	filtered := *view
+	filtered.Watched = true
+	filtered.Steps = slices.Clone(view.Steps)
+	for i := range filtered.Steps {
+		step := &filtered.Steps[i]
+		awaitsResult := step.Ask != "" && step.Right < 0
+		trainerAnswered := step.Guess >= 0 && step.Guess < len(step.Choices)
+		if step.Open {
+			step.Tally = nil
 		} else if awaitsResult && trainerAnswered {
-			s.Trainer = string(rune('a' + s.Guess))
+			step.Trainer = string(rune('a' + step.Guess))
 		}
-		s.Guess = v.ownVote(view.Name, i)
+		step.Guess = v.ownVote(view.Name, i)
 	}
-	return &out
+	return &filtered
 }
 
 // ownVote returns the voter's choice in a step of the named lesson. It returns -1 if there is none, or
 // if another lesson is running. The caller must hold the course's mutex.
 func (v *Voter) ownVote(lessonName string, step int) int {
-	run := v.course.mu.now
+	run := v.course.mu.current
 	if run == nil || step >= len(run.polls) || run.View().Name != lessonName {
 		return -1
 	}

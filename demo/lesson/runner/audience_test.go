@@ -37,8 +37,8 @@ func TestAudienceVotesAreHiddenUntilReveal(t *testing.T) {
 		},
 	}
 	c := NewCourse(t.Context(), CourseConfig{})
-	c.mu.now = &lessonRun{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: make([]poll, 1)}
-	look := func() { c.mu.now.Poll(t.Context()) }
+	c.mu.current = &lessonRun{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: make([]poll, 1)}
+	look := func() { c.mu.current.Poll(t.Context()) }
 	anna := c.Voter("1", "anna")
 	bert := c.Voter("2", "bert")
 	cleo := c.Voter("3", "cleo")

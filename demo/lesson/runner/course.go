@@ -33,7 +33,7 @@ type Course struct {
 
 	mu struct {
 		sync.Mutex
-		now      *lessonRun // current lesson; nil until the first lesson starts
+		current  *lessonRun // current lesson; nil until the first lesson starts
 		earlier  []*lessonRun
 		passed   []string
 		starting bool
@@ -74,11 +74,11 @@ func (c *Course) catalogLocked() []lesson.CatalogEntry {
 // unsupportedReason explains why a lesson cannot run with the given cluster configuration. It
 // returns "" if the lesson can run.
 func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
-	const usual = "quorum_disk"
+	const defaultSync = "quorum_disk"
 	nodes := cmp.Or(c.Nodes, 3)
-	switch sync := cmp.Or(l.Sync, usual); {
-	case sync != cmp.Or(c.Sync, usual):
-		return "this lesson requires the sync mode " + sync + "; run: baton lesson start " + l.Name
+	switch mode := cmp.Or(l.Sync, defaultSync); {
+	case mode != cmp.Or(c.Sync, defaultSync):
+		return "this lesson requires the sync mode " + mode + "; run: baton lesson start " + l.Name
 	case nodes < 3, nodes > 3 && !l.MoreNodes:
 		return "this lesson requires three nodes; run: baton lesson start " + l.Name
 	case l.OwnZooKeeper && len(c.ZooKeeper) > 0:
@@ -91,29 +91,30 @@ func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 
 // Begin starts a lesson without resetting the cluster first. Use it only on a newly launched
 // cluster.
+// It stops the current lesson, and runs the new one in the background.
 func (c *Course) Begin(l lesson.Lesson) {
 	ctx, cancel := context.WithCancel(c.ctx)
-	n := &lessonRun{
+	run := &lessonRun{
 		Session: lesson.NewSession(l, &liveCluster{cluster: c.cfg.Running, watched: true}, false),
 		stop:    cancel,
 	}
-	n.polls = make([]poll, len(n.View().Steps))
+	run.polls = make([]poll, len(run.View().Steps))
 	c.mu.Lock()
-	if c.mu.now != nil {
-		c.mu.now.stop()
-		c.mu.earlier = append(c.mu.earlier, c.mu.now)
+	if c.mu.current != nil {
+		c.mu.current.stop()
+		c.mu.earlier = append(c.mu.earlier, c.mu.current)
 	}
-	c.mu.now = n
+	c.mu.current = run
 	c.mu.Unlock()
 	go func() { // this goroutine exits when the lesson finishes or ctx is cancelled
 		defer cancel()
-		n.Run(ctx)
-		if n.View().Passed() {
+		run.Run(ctx)
+		if run.View().Passed() {
 			c.markPassed(l.Name)
 		}
-		if ld := c.cfg.Running.Load(); ld != nil && ctx.Err() == nil {
+		if generator := c.cfg.Running.Load(); generator != nil && ctx.Err() == nil {
 			c.cfg.Running.EndExercise()
-			ld.Reset() // restart the producers, which the last lesson step stopped
+			generator.Reset() // restart the producers, which the last lesson step stopped
 		}
 	}()
 }
@@ -136,14 +137,14 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if why := unsupportedReason(l, c.cfg.Cluster); why != "" {
-		return fmt.Errorf("%s: %s", l.Title, why)
+	if reason := unsupportedReason(l, c.cfg.Cluster); reason != "" {
+		return fmt.Errorf("%s: %s", l.Title, reason)
 	}
 	c.mu.Lock()
 	busy := c.mu.starting
 	c.mu.starting = true
-	if n := c.mu.now; n != nil && !busy {
-		n.stop() // stop the previous lesson first, or the cluster reset would fail its checks
+	if run := c.mu.current; run != nil && !busy {
+		run.stop() // stop the previous lesson first, or the cluster reset would fail its checks
 	}
 	c.mu.Unlock()
 	if busy {
@@ -169,28 +170,28 @@ func (c *Course) Start(ctx context.Context, name string) error {
 func (c *Course) currentRun() *lessonRun {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.mu.now
+	return c.mu.current
 }
 
 // Guess records the trainer's prediction for the current step. See [lesson.Session.Guess].
 func (c *Course) Guess(choice int) {
-	if n := c.currentRun(); n != nil {
-		n.Guess(choice)
+	if run := c.currentRun(); run != nil {
+		run.Guess(choice)
 	}
 }
 
 // Act performs the action of the current step. See [lesson.Session.Act].
 func (c *Course) Act(ctx context.Context) error {
-	if n := c.currentRun(); n != nil {
-		return n.Act(ctx)
+	if run := c.currentRun(); run != nil {
+		return run.Act(ctx)
 	}
 	return lesson.ErrNoAction
 }
 
 // Next advances to the next step. See [lesson.Session.Next].
 func (c *Course) Next() {
-	if n := c.currentRun(); n != nil {
-		n.Next()
+	if run := c.currentRun(); run != nil {
+		run.Next()
 	}
 }
 
@@ -200,10 +201,11 @@ func (c *Course) View() *lesson.View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v := &lesson.View{}
-	if c.mu.now != nil {
-		v = c.mu.now.trainerView()
+	if c.mu.current != nil {
+		v = c.mu.current.trainerView()
 	}
-	v.Book, v.Scores = c.catalogLocked(), c.scoresLocked()
+	v.Book = c.catalogLocked()
+	v.Scores = c.scoresLocked()
 	for _, e := range c.mu.earlier {
 		v.Earlier = append(v.Earlier, *e.trainerView())
 	}

@@ -91,16 +91,17 @@ func (o Outcome) Text() string {
 const DefaultRate = 300
 
 // Prepare adjusts the cluster and load configurations to the requirements of a lesson.
-func Prepare(l lesson.Lesson, c *cluster.Config, ld *load.Config) {
-	if ld.Rate <= 0 {
-		ld.Rate = DefaultRate
+func Prepare(l lesson.Lesson, clusterCfg *cluster.Config, loadCfg *load.Config) {
+	if loadCfg.Rate <= 0 {
+		loadCfg.Rate = DefaultRate
 	}
 	if l.Sync != "" { // keep messages in the queues, because prefetched messages cannot be lost
-		c.Sync, ld.Prefetch = l.Sync, 1
+		clusterCfg.Sync = l.Sync
+		loadCfg.Prefetch = 1
 	}
-	ld.Window = max(ld.Window, l.SendWindow)
+	loadCfg.Window = max(loadCfg.Window, l.SendWindow)
 	if l.Policies != "" {
-		c.Policies = l.Policies
+		clusterCfg.Policies = l.Policies
 	}
 }
 
@@ -125,47 +126,48 @@ func Play(ctx context.Context, l lesson.Lesson, cfg Config) (Outcome, error) {
 	return o, errors.Join(err, c.Close())
 }
 
+// playOnCluster starts the load and runs a lesson in automatic mode. It prints a progress line for each step.
 func playOnCluster(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.Cluster) (Outcome, error) {
 	if _, err := c.StartLoad(cfg.Load); err != nil {
 		return Outcome{}, err
 	}
-	s := lesson.NewSession(l, &liveCluster{cluster: c}, true)
+	session := lesson.NewSession(l, &liveCluster{cluster: c}, true)
 	if cfg.Watch != nil {
-		stop, err := cfg.Watch(c, s)
+		stop, err := cfg.Watch(c, session)
 		if err != nil {
 			return Outcome{}, fmt.Errorf("watch the lesson: %w", err)
 		}
 		defer stop()
 	}
-	shown := -1
-	for !s.Finished() {
-		if v := s.View(); v.Step != shown && v.Step < len(v.Steps) {
-			shown = v.Step
-			cfg.Progress(fmt.Sprintf("step %d of %d: %s", shown+1, len(v.Steps), v.Steps[shown].Title))
+	reportedStep := -1
+	for !session.Finished() {
+		if v := session.View(); v.Step != reportedStep && v.Step < len(v.Steps) {
+			reportedStep = v.Step
+			cfg.Progress(fmt.Sprintf("step %d of %d: %s", reportedStep+1, len(v.Steps), v.Steps[reportedStep].Title))
 		}
-		s.Poll(ctx)
+		session.Poll(ctx)
 		if !sleep.For(ctx, lesson.PollInterval) {
-			return outcomeOf(l, s), ctx.Err()
+			return outcomeOf(l, session), ctx.Err()
 		}
 	}
-	return outcomeOf(l, s), nil
+	return outcomeOf(l, session), nil
 }
 
 func outcomeOf(l lesson.Lesson, s *lesson.Session) Outcome {
-	v := s.View()
-	o := Outcome{Name: l.Name, Title: l.Title, Failed: v.Failed, Passed: v.Failed == "" && v.Step == len(v.Steps)}
-	if !o.Passed && o.Failed == "" {
-		o.Failed = "interrupted"
+	view := s.View()
+	outcome := Outcome{Name: l.Name, Title: l.Title, Failed: view.Failed, Passed: view.Failed == "" && view.Step == len(view.Steps)}
+	if !outcome.Passed && outcome.Failed == "" {
+		outcome.Failed = "interrupted"
 	}
-	for _, st := range v.Steps {
-		so := StepOutcome{Title: st.Title, Did: st.Did, Explain: st.Explain, Checks: []CheckOutcome{}}
-		for _, c := range st.Checks {
-			so.Checks = append(so.Checks, CheckOutcome{c.Text, c.OK})
+	for _, step := range view.Steps {
+		stepOutcome := StepOutcome{Title: step.Title, Did: step.Did, Explain: step.Explain, Checks: []CheckOutcome{}}
+		for _, c := range step.Checks {
+			stepOutcome.Checks = append(stepOutcome.Checks, CheckOutcome{c.Text, c.OK})
 		}
-		if st.Right >= 0 && st.Right < len(st.Choices) {
-			so.Answer = st.Choices[st.Right]
+		if step.Right >= 0 && step.Right < len(step.Choices) {
+			stepOutcome.Answer = step.Choices[step.Right]
 		}
-		o.Steps = append(o.Steps, so)
+		outcome.Steps = append(outcome.Steps, stepOutcome)
 	}
-	return o
+	return outcome
 }

@@ -36,67 +36,70 @@ const eventsMax = 20_000
 
 // recentEvents returns the recent events of the cluster. Later calls do not modify the returned
 // elements.
-func (w *liveCluster) recentEvents() []adminapi.Event {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	fresh, last := w.cluster.Events(w.last)
+// It first fetches the new events from the cluster.
+func (lc *liveCluster) recentEvents() []adminapi.Event {
+	lc.mu.Lock()
+	defer lc.mu.Unlock()
+	fresh, last := lc.cluster.Events(lc.last)
 	for i := range fresh { // renumber the events, because each node has its own sequence numbers
 		fresh[i].Seq = last - uint64(len(fresh)-1-i)
 	}
-	w.last = last
-	if len(w.events) >= 2*eventsMax { // trim in large batches, because trimming copies the slice
-		w.events = slices.Clone(w.events[len(w.events)-eventsMax:])
+	lc.last = last
+	if len(lc.events) >= 2*eventsMax { // trim in large batches, because trimming copies the slice
+		lc.events = slices.Clone(lc.events[len(lc.events)-eventsMax:])
 	}
-	w.events = append(w.events, fresh...)
-	return w.events
+	lc.events = append(lc.events, fresh...)
+	return lc.events
 }
 
 // freshFor is how long a node counts as responding after its latest status report.
 const freshFor = 400 * time.Millisecond
 
 // State implements [lesson.Environment]. It uses the cached node statuses.
-func (w *liveCluster) State(ctx context.Context) lesson.State {
-	f := lesson.State{
+func (lc *liveCluster) State(ctx context.Context) lesson.State {
+	state := lesson.State{
 		At:       time.Now(),
-		Runs:     w.cluster.Tracker().Runs(),
-		CLIFlags: w.cluster.CLIFlags(),
-		Exercise: *w.cluster.Exercise(),
+		Runs:     lc.cluster.Tracker().Runs(),
+		CLIFlags: lc.cluster.CLIFlags(),
+		Exercise: *lc.cluster.Exercise(),
 	}
-	f.Events = w.recentEvents()
-	for _, p := range w.cluster.Processes() {
+	state.Events = lc.recentEvents()
+	for _, p := range lc.cluster.Processes() {
 		if p.Kind == cluster.KindOfZooKeeper && p.State != supervisor.StateRunning {
-			f.ZKDown = true
+			state.ZKDown = true
 		}
 	}
 
-	nodes := w.cluster.Nodes()
-	statuses := w.cluster.Statuses()
+	nodes := lc.cluster.Nodes()
+	statuses := lc.cluster.Statuses()
 	for i, p := range nodes {
 		s := statuses[i]
 		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Status: s.Status}
 		n.Exited = p.State == supervisor.StateExited
-		n.Responding = n.Up && s.Err == nil && f.At.Sub(s.At) < freshFor
-		f.Nodes = append(f.Nodes, n)
+		n.Responding = n.Up && s.Err == nil && state.At.Sub(s.At) < freshFor
+		state.Nodes = append(state.Nodes, n)
 	}
-	h := cluster.EvaluateHealth(nodes, statuses)
-	f.Leader, f.Epoch = h.Leader, h.Epoch
-	f.Healthy = h.OK
-	f.AllInSync = h.OK && len(h.ExpectedDown) == 0
+	health := cluster.EvaluateHealth(nodes, statuses)
+	state.Leader = health.Leader
+	state.Epoch = health.Epoch
+	state.Healthy = health.OK
+	state.AllInSync = health.OK && len(health.ExpectedDown) == 0
 
-	if l := w.cluster.Load(); l != nil {
-		f.Messages = l.Summary()
-		f.Nacks = l.Nacks()
-		f.IdleClients = l.IdleClients()
+	if l := lc.cluster.Load(); l != nil {
+		state.Messages = l.Summary()
+		state.Nacks = l.Nacks()
+		state.IdleClients = l.IdleClients()
 	}
-	for name, address := range f.IdleClients {
-		if i := slices.Index(w.cluster.ClientAddresses(), address); i >= 0 {
-			f.IdleClients[name] = nodes[i].Name
+	// Replace the address to which each idle client is connected with the name of that node.
+	for name, address := range state.IdleClients {
+		if i := slices.Index(lc.cluster.ClientAddresses(), address); i >= 0 {
+			state.IdleClients[name] = nodes[i].Name
 		}
 	}
-	f.Replaceable, f.Replacement = w.cluster.Replacement()
-	f.Problems = findProblems(f.At, f.Nodes, statuses)
-	f.Queues = w.queueStats(ctx)
-	return f
+	state.Replaceable, state.Replacement = lc.cluster.Replacement()
+	state.Problems = findProblems(state.At, state.Nodes, statuses)
+	state.Queues = lc.queueStats(ctx)
+	return state
 }
 
 // findProblems returns the problem list that an operator would see. Injected faults are not excused.
@@ -114,41 +117,44 @@ func findProblems(now time.Time, nodes []lesson.Node, statuses []cluster.NodeSta
 
 // queueStats returns the queue statistics of the leader, cached for freshFor/2. If the request
 // fails, it returns the previous result.
-func (w *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if time.Since(w.queuesAt) < freshFor/2 {
-		return w.queues
+func (lc *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
+	lc.mu.Lock()
+	defer lc.mu.Unlock()
+	if time.Since(lc.queuesAt) < freshFor/2 {
+		return lc.queues
 	}
 	ctx, cancel := context.WithTimeout(ctx, freshFor)
 	defer cancel()
-	if q, err := w.cluster.Queues(ctx); err == nil {
-		w.queues = q
+	if q, err := lc.cluster.Queues(ctx); err == nil {
+		lc.queues = q
 	}
-	w.queuesAt = time.Now()
-	return w.queues
+	lc.queuesAt = time.Now()
+	return lc.queues
 }
 
 // resetCluster undoes all faults and restarts the load generator with its counters at zero.
-func (w *liveCluster) resetCluster(ctx context.Context, ld load.Config) error {
-	w.cluster.EndExercise()
-	errs := []error{w.cluster.Heal(""), w.cluster.Resume("")}
-	for _, p := range w.cluster.Processes() {
+func (lc *liveCluster) resetCluster(ctx context.Context, loadCfg load.Config) error {
+	lc.cluster.EndExercise()
+	errs := []error{lc.cluster.Heal(""), lc.cluster.Resume("")}
+	for _, p := range lc.cluster.Processes() {
 		if p.Kind == cluster.KindOfZooKeeper && p.State == supervisor.StateExited {
-			errs = append(errs, w.cluster.Do(ctx, "start", p.Name))
+			errs = append(errs, lc.cluster.Do(ctx, "start", p.Name))
 		}
 	}
-	return errors.Join(append(errs, w.cluster.StartAll(), w.cluster.CompleteReplacement(ctx), w.cluster.RestartLoad(ld))...)
+	errs = append(errs, lc.cluster.StartAll())
+	errs = append(errs, lc.cluster.CompleteReplacement(ctx))
+	errs = append(errs, lc.cluster.RestartLoad(loadCfg))
+	return errors.Join(errs...)
 }
 
 // sendPoisonAndWait sends a poison message and waits until a consumer has rejected it twice.
-func (w *liveCluster) sendPoisonAndWait(ctx context.Context) error {
-	l := w.cluster.Load()
+func (lc *liveCluster) sendPoisonAndWait(ctx context.Context) error {
+	l := lc.cluster.Load()
 	if l == nil {
 		return cluster.ErrNoLoad
 	}
 	before := l.Nacks()
-	if err := w.cluster.Do(ctx, "poison", ""); err != nil {
+	if err := lc.cluster.Do(ctx, "poison", ""); err != nil {
 		return err
 	}
 	for l.Nacks() < before+2 {
@@ -160,63 +166,64 @@ func (w *liveCluster) sendPoisonAndWait(ctx context.Context) error {
 }
 
 // Do implements [lesson.Environment].
-func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
+// It implements the actions that only lessons use, and passes the others to the cluster.
+func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 	if name, hidden := strings.CutPrefix(verb, lesson.HiddenPrefix); hidden {
-		return w.cluster.InjectHidden(ctx, name, target)
+		return lc.cluster.InjectHidden(ctx, name, target)
 	}
 	if name, attempt := strings.CutPrefix(verb, lesson.AttemptPrefix); attempt {
-		_ = w.cluster.Do(ctx, name, target) // the checks of the step decide whether the result is correct
+		_ = lc.cluster.Do(ctx, name, target) // the checks of the step decide whether the result is correct
 		return nil
 	}
 	switch verb {
 	case lesson.VerbObserve:
 		return nil
 	case lesson.VerbConnectIdle:
-		l := w.cluster.Load()
+		l := lc.cluster.Load()
 		if l == nil {
 			return cluster.ErrNoLoad
 		}
 		return errors.Join(l.AddIdleClient(lesson.ClientWithHeartbeats, true), l.AddIdleClient(lesson.ClientWithoutHeartbeats, false))
 	case lesson.VerbDeleteQuarantine:
-		return w.cluster.DeleteQuarantinedLogs(target)
+		return lc.cluster.DeleteQuarantinedLogs(target)
 	case lesson.VerbProvision:
-		return w.cluster.ProvisionReplacement()
+		return lc.cluster.ProvisionReplacement()
 	case lesson.VerbReplaceMember:
-		return w.cluster.CompleteReplacement(ctx)
+		return lc.cluster.CompleteReplacement(ctx)
 	case lesson.VerbPowerOn:
-		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll())
+		return errors.Join(lc.cluster.Heal(""), lc.cluster.StartAll())
 	case lesson.VerbDelayFollowers:
 		var errs []error
 		for name := range strings.SplitSeq(target, ", ") {
-			errs = append(errs, w.cluster.Do(ctx, "delay", name))
+			errs = append(errs, lc.cluster.Do(ctx, "delay", name))
 		}
 		return errors.Join(errs...)
 	case lesson.VerbKillWithUnequalLogs:
-		state := w.State(ctx)
+		state := lc.State(ctx)
 		state.Leader = target // the state lacks the leader if one status report is late
 		ahead, behind := state.SplitFollowers()
-		return w.cluster.KillLeaderWithUnequalLogs(ctx, target, ahead, behind)
+		return lc.cluster.KillLeaderWithUnequalLogs(ctx, target, ahead, behind)
 	case lesson.VerbBlackoutDuringSync:
-		return w.cluster.BlackoutDuringSync(ctx)
+		return lc.cluster.BlackoutDuringSync(ctx)
 	case lesson.VerbPoisonAndKill:
-		if err := w.sendPoisonAndWait(ctx); err != nil {
+		if err := lc.sendPoisonAndWait(ctx); err != nil {
 			return err
 		}
 		verb = "kill"
 	case lesson.VerbIsolateAndSend:
-		l := w.cluster.Load()
+		l := lc.cluster.Load()
 		if l == nil {
 			return cluster.ErrNoLoad
 		}
-		return l.SendAfter(ctx, func() error { return w.cluster.Do(ctx, "cut", target) })
+		return l.SendAfter(ctx, func() error { return lc.cluster.Do(ctx, "cut", target) })
 	}
-	if w.watched && (verb == "start" || verb == "wipe") {
-		target, err := w.cluster.ResolveNode(ctx, target)
+	if lc.watched && (verb == "start" || verb == "wipe") {
+		target, err := lc.cluster.ResolveNode(ctx, target)
 		if err != nil {
 			return err
 		}
-		return w.cluster.DoWatched(ctx, verb, target)
+		return lc.cluster.DoWatched(ctx, verb, target)
 	}
-	_, err := w.cluster.Inject(ctx, fault.Fault{Name: verb, Node: target})
+	_, err := lc.cluster.Inject(ctx, fault.Fault{Name: verb, Node: target})
 	return err
 }
