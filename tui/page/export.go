@@ -1,7 +1,6 @@
 package page
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -37,7 +36,8 @@ func (c *Context) Save(name string, files ...File) tea.Cmd {
 		}
 		base := filepath.Join(dir, name)
 		for i := 2; ; i++ {
-			if _, err := os.Stat(base + "." + files[0].Ext); errors.Is(err, os.ErrNotExist) {
+			// After any error, the write either succeeds or reports the cause.
+			if _, err := os.Stat(base + "." + files[0].Ext); err != nil {
 				break
 			}
 			base = filepath.Join(dir, fmt.Sprintf("%s-%d", name, i))
