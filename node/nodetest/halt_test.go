@@ -73,10 +73,20 @@ func restartWithBatch(t *testing.T, c *nodetest.Cluster, b *record.Batch) (first
 	t.Helper()
 	c.Converged()
 	first = c.Leader()
-	c.Stop(c.Followers(first)...)
+	followers := c.Followers(first)
+	c.Stop(followers...)
 	c.Stop(first)
 	at = appendBatch(t, c.NodeConfig(first).DataDir, b)
-	c.StartNodes(c.IDs()...)
+
+	// The two followers could elect one of themselves, which would discard b. One of them must wait.
+	c.StartNodes(first, followers[0])
+	c.Until("a follower has the batch", func() string {
+		if c.Status(followers[0]).Positions.Flush <= uint64(at) {
+			return followers[0] + " lacks it"
+		}
+		return ""
+	})
+	c.StartNodes(followers[1:]...)
 	return first, at
 }
 
