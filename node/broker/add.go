@@ -19,6 +19,9 @@ import (
 //
 // A message that only changes its queue needs no space in the store, so a full store can be drained.
 
+// noSizeHint is the size hint for a batch whose final size is unknown.
+const noSizeHint = 0
+
 // A demand is the capacity that messages need to enter their queues.
 type demand struct {
 	store     capacity.Demand
@@ -110,12 +113,14 @@ func (t *transaction) demand() demand {
 	}
 }
 
-// addMoved adds copies of one message without routing them. The same proposal must remove the messages
-// in `from`, which the copies replace. addMoved empties the group, also on failure. Errors: ErrFull,
+// addMoved adds copies of one message without routing them. The same proposal must remove the messages in
+// `from`, which the copies replace. The store limit applies only if that removal does not free the body,
+// because the body is then stored twice. addMoved empties the group, also on failure. Errors: ErrFull,
 // ErrMessageSize.
 func (b *Broker) addMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error {
 	var store capacity.Demand
-	if b.cfg.StoreBytes > 0 && !b.store.FreesBody(from) {
+	storeIsLimited := b.cfg.StoreBytes > 0
+	if storeIsLimited && !b.store.FreesBody(from) {
 		body := copies.Body()
 		store = capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(&body))}
 	}
@@ -136,7 +141,7 @@ func (b *Broker) addUnrouted(p *proposal.Proposal, copies *message.CopyGroup, d 
 	}
 	return b.addToQueues(p, d, func() error {
 		before := p.Savepoint()
-		group.Flush(p, 0)
+		group.Flush(p, noSizeHint)
 		return p.Check(before)
 	})
 }

@@ -104,6 +104,7 @@ func (f *advisoryFeed) addPage() {
 
 func (f *advisoryFeed) forwardEvents() { f.countDrops() }
 
+// onDelivery implements role. Every message of a feed is an advisory, and none is counted.
 func (f *advisoryFeed) onDelivery(*queue.Delivery) (isAdvisory bool) { return true }
 
 // loadDirectory adds the stored queues to the directory if the kinds include queues.

@@ -7,13 +7,14 @@ import (
 	"baton/store/record"
 )
 
-// Duplicate reports that deduplication dropped a message. Its producer still receives a normal
-// confirmation.
+// Duplicate reports that deduplication dropped a message. Its producer still receives a normal confirmation.
+// Duplicate releases the capacity that the message had reserved in a bounded queue.
 func (b *Broker) Duplicate(name string, e *record.Enqueue) {
 	b.resends.CountDuplicate(e.Message.ID)
 	name, _ = destination.SplitLevel(name)
 	q := b.queues.find(name)
-	if q == nil || q.flow.pending.Load() == 0 {
+	hasReservations := q != nil && q.flow.pending.Load() != 0
+	if !hasReservations {
 		return
 	}
 	q.flow.Lock()
@@ -26,8 +27,9 @@ func (b *Broker) Duplicate(name string, e *record.Enqueue) {
 // reads them from the index.
 func (b *Broker) Redelivered(name string, messages []record.Redelivered) {}
 
-// Enqueued reports that a message is committed and indexed. The applier calls it in log order. The
-// broker does not retain e's body.
+// Enqueued reports that a message is committed and indexed. The applier calls it in log order. The broker does
+// not retain e's body. A scheduled message goes to the scheduler, and a prepared transaction to the XA table.
+// The deadline of any message that is not scheduled is reported to the expiry scan.
 func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	switch name {
 	case destination.Schedule:
@@ -88,17 +90,19 @@ func (b *Broker) Paused(name string, paused bool) {
 	}
 }
 
-// QueueDeleted reports that an empty queue was removed from the index.
+// QueueDeleted reports that an empty priority level of a queue was removed from the index. It drops the level
+// from memory, after any running dispatch, and then drops the queue if it is unused.
 func (b *Broker) QueueDeleted(level string) {
 	name, priority := destination.SplitLevel(level)
-	b.queueCount.SetStored(name, priority, false)
+	const isStored = false
+	b.queueCount.SetStored(name, priority, isStored)
 	d := b.queues.find(name)
 	if d == nil {
 		return
 	}
 	d.mu.Lock()
-	d.counted &^= 1 << priority
-	if d.running { // the running dispatch may refer to the level
+	d.counted &^= 1 << priority // the next message of this priority counts the level again
+	if d.running {              // the running dispatch may refer to the level
 		d.idle = append(d.idle, func() {
 			if _, recreated := b.store.Index().Queue(level); !recreated {
 				d.queue.DropLevel(priority)

@@ -34,7 +34,8 @@ func (b *Broker) proposeAcks(list []*ackSet) bool {
 	p := &proposal.Proposal{}
 	addAckRecords(p, sets) // the acks bypass p.acks, because a refusal must not requeue the messages
 	outcome := b.term.Commit(context.Background(), p)
-	if outcome.End == Committed || outcome.Permanent {
+	needsRetry := outcome.End != Committed && !outcome.Permanent
+	if !needsRetry {
 		return true
 	}
 	if outcome.End == Deposed {

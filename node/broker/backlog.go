@@ -51,8 +51,10 @@ func (d *backlog) forwardEvents() {
 	d.wakeWaiter()
 }
 
+// onDelivery implements role. It counts the delivery in the statistics of its topic.
 func (d *backlog) onDelivery(x *queue.Delivery) (isAdvisory bool) {
-	d.b.topicStats.CountDelivery(x, true)
+	const nonDurable = true
+	d.b.topicStats.CountDelivery(x, nonDurable)
 	return false
 }
 
@@ -72,14 +74,17 @@ type slowSubscribers struct {
 	evicted atomic.Uint64 // subscribers that were disconnected
 }
 
-// backlogLimit returns the subscriber's backlog limit for one topic message. As in ActiveMQ, the
-// subscriber's own limit applies only if the topic's policy drops messages.
+// backlogLimit returns the subscriber's backlog limit for one topic message. As in ActiveMQ, the subscriber's
+// own limit applies only if the topic's policy drops messages. A subscriber that forbids silent drops, and has
+// no limit of its own, is disconnected instead when the topic memory is full.
 func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
 	topicLimit := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
 	if n := p.slow.Messages; n > 0 {
 		topicLimit.Messages = int(min(n, queue.Unlimited))
 	}
-	if ownLimit := t.options.Pending; ownLimit >= 0 && topicLimit.Action == policy.DropOldest {
+	ownLimit := t.options.Pending
+	hasOwnLimit := ownLimit >= 0
+	if hasOwnLimit && topicLimit.Action == policy.DropOldest {
 		return queue.Limit{Action: policy.DropOldest, Messages: min(ownLimit, topicLimit.Messages)}
 	}
 	if t.options.NoSilentDrops && topicLimit.Action == policy.DropOldest {
@@ -203,8 +208,9 @@ func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 	return nil
 }
 
-// tryReserve reserves the claimed capacity, or adds the waiter to the backlog's wait list. A closed
-// backlog needs no reservation. The waiter may be nil.
+// tryReserve reserves the claimed capacity and reports whether the send may proceed. Otherwise it adds the
+// waiter, which may be nil, to the backlog's wait list and logs a rate-limited warning. A closed backlog needs
+// no reservation.
 func (c *backlogClaim) tryReserve(w *waiter) bool {
 	d := c.sub.backlog
 	d.mu.Lock()
@@ -251,6 +257,7 @@ type queuedWaiter struct {
 	demand queue.Demand
 }
 
+// newWaiter returns a waiter that is served after all earlier ones. wake is signaled when it should retry.
 func (b *Broker) newWaiter(wake chan struct{}) *waiter {
 	return &waiter{ticket: b.slow.tickets.Add(1), wake: wake}
 }
@@ -285,7 +292,8 @@ func (w *waiter) moveTo(next *backlog) {
 }
 
 // ShouldRetry reports whether a blocked sender can proceed. A backlog lets it proceed if the backlog was
-// deleted, or if the sender is first in the wait list and there is enough space.
+// deleted, or if the sender is first in the wait list and there is enough space. If no backlog blocks the
+// sender, the queue or store that last refused it decides.
 func (w *waiter) ShouldRetry() bool {
 	blocker := w.blockedBy
 	if blocker == nil {

@@ -106,7 +106,8 @@ func addAckRecords(p *proposal.Proposal, sets []*ackSet) {
 // batchContents is the resource for the acknowledgements and the in-memory messages of a batch.
 type batchContents messageBatch
 
-// End discards the in-memory messages of a failed batch, and settles the acknowledgements.
+// End settles the acknowledgements. If the batch has failed, End also discards its in-memory messages and
+// releases their reservations, except for those of local sends.
 func (p *batchContents) End(o Outcome) {
 	publishes := o.End == Committed || (o.End == InDoubt && p.publishInDoubt)
 	if !publishes {

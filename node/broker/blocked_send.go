@@ -132,10 +132,10 @@ func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
 	}
 }
 
-// addSend takes ownership of a blocked send and buffers it. If the buffer is full, addSend waits.
-// If the connection's own acks could unblock the send, the wait is limited to blockGrace. The send
-// is rejected if that wait times out or Config.WaitingBytes is exceeded. For a send with an unlimited
-// wait, see addUnlimited. Error: ErrClosed.
+// addSend takes ownership of a blocked send and buffers it. If the buffer is full, addSend waits. If the
+// connection's own acks could unblock the send, the wait is limited to blockGrace. The send is rejected if
+// that wait times out or Config.WaitingBytes is exceeded. For a send with an unlimited wait, see addUnlimited.
+// A rejection is reported to the client, and is not returned. Error: ErrClosed.
 func (p *blockedSends) addSend(send *blockedSend) error {
 	b := p.s.b
 	hasAckingConsumer, hasAckingSubscriber := p.s.hasAckingConsumers()
@@ -215,9 +215,12 @@ func (p *blockedSends) addUnlimited(send *blockedSend) error {
 
 	wasUsedUp := p.isUsedUp()
 	send.unlimited = true
-	send.bytesHeld = max(send.bytesHeld, send.memory) + max(send.overhead, transactionBytes)
+	contentBytes := max(send.bytesHeld, send.memory)
+	overheadBytes := max(send.overhead, transactionBytes)
+	send.bytesHeld = contentBytes + overheadBytes
 	fits := b.waiting.Add(int64(send.bytesHeld)) <= b.cfg.WaitingBytes
-	if fits && send.overhead > 0 {
+	usesTransactionMemory := send.overhead > 0
+	if fits && usesTransactionMemory {
 		// Consumers need the transaction memory to drain the store.
 		send.movedBytes = send.memory + send.overhead
 		send.addUsage(-send.movedBytes)
@@ -396,7 +399,8 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 
 		now := p.s.b.cfg.Now()
 		retry := send.retryAt(err, now)
-		if err != nil && retry.After(now) {
+		staysBlocked := err != nil && retry.After(now)
+		if staysBlocked {
 			addKeys(waiting, send.orderKeys)
 			if next.IsZero() || retry.Before(next) {
 				next = retry
@@ -415,27 +419,35 @@ func addKeys(keys map[string]struct{}, more []string) {
 	}
 }
 
-// retryAt returns the latest time for the next attempt of a blocked send, given the error of the
-// last attempt. If that time is not in the future, the send has timed out.
+// retryAt returns the latest time for the next attempt of a blocked send, given the error of the last attempt.
+// If that time is not in the future, the send has timed out. A send that a subscriber backlog blocks is
+// polled, and uses the timeout of the slow-subscriber policy instead of its own.
 func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 	full, ok := errors.AsType[*backlogFullError](err)
 	if !ok {
 		return x.until
 	}
 	poll := now.Add(capacity.BacklogPollInterval)
-	if deadline := x.since.Add(full.timeout); full.timeout > 0 && deadline.Before(poll) {
+	hasTimeout := full.timeout > 0
+	deadline := x.since.Add(full.timeout)
+	if hasTimeout && deadline.Before(poll) {
 		return deadline
 	}
 	return poll
 }
 
-// finishSend proposes a blocked send if err is nil, and otherwise rolls it back.
+// finishSend proposes a blocked send if err is nil, and otherwise rolls it back. A prepare that was canceled
+// meanwhile is rolled back too. The client is told of a failure unless its session was aborted.
 func (p *blockedSends) finishSend(send *blockedSend, err error) {
 	if send.movedBytes > 0 {
 		send.addUsage(send.movedBytes) // the end of the transaction releases them
 	}
-	if send.op.Kind == OpPrepare && !p.s.b.blockedPrepares.CompareAndDelete(send.branch, send) {
-		err = errCanceled
+	if send.op.Kind == OpPrepare {
+		// The goroutine that removes the entry decides whether the prepare is canceled.
+		removed := p.s.b.blockedPrepares.CompareAndDelete(send.branch, send)
+		if !removed {
+			err = errCanceled
+		}
 	}
 
 	if err != nil {
@@ -473,17 +485,19 @@ func (p *blockedSends) waitForCapacity(timeout time.Duration) {
 	}
 }
 
-// countDropped counts the topic messages of a failed send as dropped if the
-// producer requested no receipt. Such a producer cannot tell which sends failed.
+// countDropped counts the topic messages of a failed send as dropped if the producer requested no receipt.
+// Such a producer cannot tell which sends failed. Nothing is counted after the leadership has ended.
 func (p *blockedSends) countDropped(x *blockedSend, why string) {
-	if x.op.Receipt != "" || p.s.b.term.Ended() {
+	wantsReceipt := x.op.Receipt != ""
+	if wantsReceipt || p.s.b.term.Ended() {
 		return
 	}
 	for i := range x.published {
 		p.s.b.dropped.Add(1)
 		p.s.b.dropLog.Add(x.published[i].to.String(), why)
 		if to := x.published[i].to; to.IsTopic() {
-			p.s.b.topicStats.CountDrop(to, "", why)
+			const noSubscriber = ""
+			p.s.b.topicStats.CountDrop(to, noSubscriber, why)
 		}
 	}
 }

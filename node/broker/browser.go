@@ -19,7 +19,9 @@ type browser struct {
 	memory *dispatcher // the in-memory queue being browsed; nil for a persistent queue
 }
 
-// newBrowser returns a browser for the queues and patterns in o.From. Errors: those of Subscribe.
+// newBrowser returns a browser for the queues and patterns in o.From. It subscribes a named consumer queue to
+// its virtual topic, and charges the list of queues to the session's memory. With o.Backlog, the browser
+// delivers only message counts and needs no such list. Errors: those of Subscribe.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
 	w := &browser{sub: sub, Browser: browse.New(s.b.term, browseClient{sub}, sub.newEvaluator(), o.BrowseAhead)}
 	if o.Backlog {
@@ -59,6 +61,7 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 
 func (w *browser) attachQueues() { w.sub.b.subscriptions.Add(1) }
 
+// detachQueues stops the browser. Only the first call lowers the subscription count.
 func (w *browser) detachQueues(queue.Reason, uint64) {
 	if w.Stop() {
 		w.sub.b.subscriptions.Add(-1)
@@ -67,6 +70,8 @@ func (w *browser) detachQueues(queue.Reason, uint64) {
 
 func (w *browser) Resume() { w.Browser.Resume(w.deliverAll) }
 
+// Settle treats every settlement as an ack, which lets the browser read ahead. It changes no queue, and
+// returns sets unchanged.
 func (w *browser) Settle(sets []*ackSet, ref Ref, _ queue.Settlement) ([]*ackSet, error) {
 	w.Ack(ref.Tag)
 	return sets, nil
@@ -82,7 +87,8 @@ func (w *browser) RequestPull()                 {}
 func (w *browser) CancelPull() bool             { return false }
 func (w *browser) currentQueues() []*dispatcher { return nil }
 
-// deliverAll delivers all messages. It returns false if the browser has stopped.
+// deliverAll delivers all messages, or their counts with SubscribeOptions.Backlog. It returns false if the
+// browser has stopped. It disconnects a client that lacks the memory to browse an in-memory queue.
 func (w *browser) deliverAll() bool {
 	if w.sub.options.Backlog {
 		return w.deliverBacklog()
@@ -106,8 +112,9 @@ func (w *browser) deliverAll() bool {
 	}
 	defer account.Add(-size)
 
+	const noStoredQueue = ""
 	for _, m := range all {
-		if !w.Deliver("", m.Content, m.Entry) {
+		if !w.Deliver(noStoredQueue, m.Content, m.Entry) {
 			return false
 		}
 	}
@@ -127,7 +134,8 @@ func (c browseClient) ViewQueue(name string, f func(*queue.Queue)) {
 	}
 }
 
-// Deliver implements browse.Client. It names the source queue only if the browser covers several queues.
+// Deliver implements browse.Client. It names the source queue only if the browser covers several queues. A nil
+// message marks the end of the browse. name is empty for an in-memory queue.
 func (c browseClient) Deliver(name string, m *record.Message, e Entry, tag uint64) {
 	d := Delivery{
 		Subscription: c.sub,

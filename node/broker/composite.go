@@ -21,13 +21,13 @@ type composite struct {
 	attaching sync.Mutex
 }
 
+// newComposite returns a composite without parts. attachQueues adds them.
 func newComposite(sub *Subscription, from []compositeSource) *composite {
 	n := &composite{sub: sub, from: from}
-	n.Mux = multiplex.New[[]*ackSet](sub.b.term, &sub.prefetch, sub.mode == Cumulative, func(size int) bool {
-		return sub.client.Reserve(sub, size)
-	})
+	reserveOutput := func(size int) bool { return sub.client.Reserve(sub, size) }
+	n.Mux = multiplex.New[[]*ackSet](sub.b.term, &sub.prefetch, sub.mode == Cumulative, reserveOutput)
 	for _, source := range from {
-		if source.Kind == destination.Queue && source.Pattern {
+		if source.isQueuePattern() {
 			n.patterns = append(n.patterns, sub.session.newQueuePattern(source.Destination))
 		}
 	}
@@ -39,7 +39,8 @@ type compositeSource struct {
 	queueBinding
 }
 
-// attachQueues adds a consumer to each queue. Delivery starts when Resume is called.
+// attachQueues adds a consumer to each named queue, and registers the patterns so that matching queues get one
+// too. Delivery starts when Resume is called.
 func (n *composite) attachQueues() {
 	b := n.sub.b
 	named := compositeSource{
@@ -47,10 +48,12 @@ func (n *composite) attachQueues() {
 		queueBinding: queueBinding{filters: true},
 	}
 	for _, source := range n.from {
+		// The queue of a consumer group is opened by name, even if the name contains wildcards.
+		asGroup := queuePattern{name: source.Name, isGroup: true}
 		switch {
 		case source.Kind != destination.Queue:
 			n.addPart(source.open(), source)
-		case !source.Pattern || slices.Contains(n.patterns, queuePattern{name: source.Name, isGroup: true}):
+		case !source.Pattern || slices.Contains(n.patterns, asGroup):
 			for !n.addPart(b.queues.open(source.Name).dispatcher, named) {
 				// The queue was dropped after the lookup. The next lookup creates it again.
 			}
@@ -81,6 +84,8 @@ func (x compositeSource) isQueuePattern() bool {
 	return x.Kind == destination.Queue && x.Pattern
 }
 
+// detachQueues stops matching new queues and detaches every part. upTo is a delivery tag of the composite,
+// which Close translates to the tag of each part.
 func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
 	n.sub.b.wildcards.unsubscribe(n)
 	n.attaching.Lock()

@@ -26,7 +26,8 @@ func (o *SubscribeOptions) memorySize() int {
 	}
 	hasBacklog := false
 	for _, d := range o.From {
-		size += sourceBytes + 3*len(d.Name) // the name is also encoded for deliveries and for logs
+		const nameCopies = 3 // the name is also encoded for deliveries and for logs
+		size += sourceBytes + nameCopies*len(d.Name)
 		if d.IsTopic() || d.Pattern {
 			size += destination.TreeBytes(d.Name)
 		}
@@ -46,8 +47,9 @@ type unackedMemory struct {
 	throttled bool // the consumer waits for an acknowledgement or for memory
 }
 
-// mayDeliver reports whether the memory allows another delivery. A consumer without unacknowledged
-// messages always gets one. The caller holds p.d.mu.
+// mayDeliver reports whether the memory allows another delivery. A consumer without unacknowledged messages
+// always gets one. A consumer that is refused is marked as throttled, and retries later. The caller holds
+// p.d.mu.
 func (p *queueConsumer) mayDeliver() bool {
 	if p.unacked.count == 0 || p.sub.session.Memory.MayPrefetch() {
 		return true
@@ -74,9 +76,10 @@ func chargeDeliveries(deliveries []queue.Delivery) {
 // negative if a rollback has restored deliveries. The caller holds p.d.mu.
 func (p *queueConsumer) releaseDeliveries(n int) {
 	unacked := &p.unacked
-	size := n * deliveryBytes
+	size := n * deliveryBytes // the message IDs of restored deliveries are not charged again
 	if n > 0 {
-		size = unacked.bytes * n / max(unacked.count, n)
+		charged := max(unacked.count, n) // never release more than unacked.bytes
+		size = unacked.bytes * n / charged
 	}
 	unacked.count -= n
 	unacked.bytes -= size
@@ -100,7 +103,8 @@ type throttledConsumers struct {
 func (t *throttledConsumers) add(p *queueConsumer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.set == nil {
+	retryScheduled := t.set != nil
+	if !retryScheduled {
 		t.set = map[*queueConsumer]struct{}{}
 		term := p.sub.b.term
 		term.Go(func() {
@@ -112,6 +116,7 @@ func (t *throttledConsumers) add(p *queueConsumer) {
 	t.set[p] = struct{}{}
 }
 
+// retryAll empties the set and unblocks its consumers.
 func (t *throttledConsumers) retryAll() {
 	t.mu.Lock()
 	set := t.set

@@ -45,6 +45,7 @@ type consumerStats struct {
 	delivered uint64 // number of deliveries since the consumer was created
 }
 
+// add adds the counters of other to s, and keeps the time of the oldest unacknowledged delivery.
 func (s *consumerStats) add(other consumerStats) {
 	isOlder := s.count == 0 || other.since < s.since
 	if other.count > 0 && isOlder {
@@ -77,6 +78,7 @@ func (n *composite) deliveryStats(queue string) (total consumerStats, ok bool) {
 	return total, ok || queue == ""
 }
 
+// deliveryStats returns zero counters, and whether queue is empty or one of the browsed queues.
 func (w *browser) deliveryStats(queue string) (consumerStats, bool) {
 	return consumerStats{}, queue == "" || slices.Contains(w.queues, queue)
 }

@@ -121,7 +121,8 @@ func (d *dispatcher) reportChanges() {
 	}
 }
 
-// setTimer sets the timer for the next call of Tick.
+// setTimer sets the timer to call Queue.Tick at d.due, or stops it if d.due is zero. The caller holds d.mu,
+// and calls setTimer only after d.due has changed, so a timer to stop always exists.
 func (d *dispatcher) setTimer() {
 	switch {
 	case d.due.IsZero():
@@ -135,6 +136,7 @@ func (d *dispatcher) setTimer() {
 	}
 }
 
+// onTimer runs the queue's timed work, unless the leadership has ended.
 func (d *dispatcher) onTimer() {
 	if d.b.term.Ended() {
 		return
@@ -153,8 +155,8 @@ func (d *dispatcher) stopTimer() {
 	}
 }
 
-// runDispatch performs the queue's work until it is idle. It releases the lock during reads and
-// deliveries.
+// runDispatch performs the queue's work until it is idle. It releases the lock during reads and deliveries. A
+// read error stops the queue. If the leadership ends, d.running stays set, and no dispatch starts again.
 func (d *dispatcher) runDispatch() {
 	var work queue.Work
 	for {
@@ -228,16 +230,18 @@ func (d *dispatcher) wakeComposites() {
 	}
 }
 
-// Stop stops delivery from the queue after a read error, so that no message is skipped.
+// Stop stops delivery from the queue after a read error, so that no message is skipped. It reports the error
+// to Config.OnFailure.
 func (d *dispatcher) Stop(err error) {
 	d.mu.Lock()
-	d.state = max(d.state, stopped)
+	d.state = max(d.state, stopped) // a closed queue stays closed
 	d.mu.Unlock()
 	d.b.term.Fail(fmt.Errorf("cannot deliver from queue %q: %w", destination.Label(d.name), err))
 }
 
-// Withdraw excludes a message from delivery by calling the callback under the queue's lock.
-// It returns the message, or nil if the message is in use or no longer exists.
+// Withdraw excludes a message from delivery by calling take under the queue's lock. It returns the message, or
+// nil if the message is in use or no longer exists. If the queue cannot tell whether the message still exists,
+// Withdraw reads the index. A read error stops the queue.
 func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.Message {
 	var m *queue.Message
 	needsIndexCheck := false
@@ -261,7 +265,8 @@ func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 
 // newMemoryQueue returns the dispatcher of an in-memory queue. See queue.Memory for releaseDelivered.
 func (b *Broker) newMemoryQueue(name string, p policy.Policy, releaseDelivered bool, r role) *dispatcher {
-	return newDispatcher(b, name, p, &queue.Memory{Budget: &b.inMemory, ReleaseDelivered: releaseDelivered}, r)
+	memory := &queue.Memory{Budget: &b.inMemory, ReleaseDelivered: releaseDelivered}
+	return newDispatcher(b, name, p, memory, r)
 }
 
 // countDrops counts, logs and returns the messages that an in-memory queue has dropped. The caller
@@ -305,7 +310,8 @@ func (d *dispatcher) discardQueue() {
 	}
 }
 
-// onLoaded passes the result of a read to the queue; see storage.Reader.Load.
+// onLoaded passes the result of a read to the queue, and reports whether the queue wants the remaining reads.
+// m is nil if the message no longer exists. See storage.Reader.Load.
 func (d *dispatcher) onLoaded(r queue.Read, m *record.Message) (more bool) {
 	more = true
 	d.Update(func(q *queue.Queue) {

@@ -113,7 +113,7 @@ func (s sessionAdapter) Audit(verb, what string, messages *uint64) {
 	s.auditOutcome(verb, what, messages, nil)
 }
 
-// Commit submits a proposal and waits for all of the session's operations.
+// Commit submits a proposal and waits for all of the session's operations. It takes over the resources of p.
 func (s sessionAdapter) Commit(p *proposal.Proposal) error {
 	batch := newBatch()
 	batch.Adopt(p)
@@ -132,7 +132,9 @@ func (a queueAdapter) FindStored(wanted func(string) bool) []string {
 func (a queueAdapter) Load(wanted func(string) bool) { a.b.queues.loadQueues(wanted) }
 func (a queueAdapter) LoadAll()                      { a.b.queues.loadAll() }
 func (a queueAdapter) IsDeclared(name string) bool   { return a.b.queues.declared[name] }
-func (a queueAdapter) HasGroup(name string) bool     { return a.b.durables.QueueOf("", name) != "" }
+func (a queueAdapter) HasGroup(name string) bool {
+	return a.b.durables.QueueOf(groupClientID, name) != ""
+}
 
 func (a queueAdapter) CheckRoom(name string) error { return a.b.queueCount.check(name) }
 
@@ -159,12 +161,14 @@ func (a queueAdapter) Loaded() []management.Queue {
 	return list
 }
 
+// Abandon marks a queue as abandoned, if it exists.
 func (a queueAdapter) Abandon(name string) {
 	if d := a.b.queues.find(name); d != nil {
 		d.markDeletion(abandoned)
 	}
 }
 
+// HasUnsettled reports whether the named queue exists and has deliveries that are not settled.
 func (a queueAdapter) HasUnsettled(name string) (unsettled bool) {
 	if d := a.b.queues.find(name); d != nil {
 		d.Update(func(q *queue.Queue) { unsettled = q.HasUnsettled() })
@@ -172,6 +176,8 @@ func (a queueAdapter) HasUnsettled(name string) (unsettled bool) {
 	return unsettled
 }
 
+// Activity reports whether the named queue exists, and whether it is active or matches a wildcard consumer. A
+// queue that does not exist can be in use by a wildcard consumer.
 func (a queueAdapter) Activity(name string) (exists, inUse bool) {
 	d := a.b.queues.find(name)
 	inUse = a.HasWildcardConsumer(name)
@@ -221,7 +227,8 @@ func (d *storedQueue) StoredBytes() int64 {
 	return bytes
 }
 
-// Status implements management.Queue.
+// Status implements management.Queue. It takes the flow control lock and the queue's lock in turn, so the
+// result is not one atomic snapshot.
 func (d *storedQueue) Status() management.QueueStatus {
 	s := management.QueueStatus{DeadLetterQueue: d.deadLetters, Dead: d.dead.Totals()}
 	d.flow.Lock()
@@ -344,6 +351,8 @@ func (a routerAdapter) AddMoved(p *proposal.Proposal, copies *message.CopyGroup,
 	return a.b.addMoved(p, copies, from)
 }
 
+// AddNew adds copies of a message that is not in the store yet, without routing them. The store limit applies,
+// but the queue limits do not. Errors: ErrFull, ErrMessageSize.
 func (a routerAdapter) AddNew(p *proposal.Proposal, copies *message.CopyGroup) error {
 	body := copies.Body()
 	store := capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(&body))}
@@ -354,6 +363,7 @@ func (a routerAdapter) IsStoreFull() bool {
 	return !a.b.storeLimit.Fits(capacity.Demand{Grows: true})
 }
 
+// ReserveQueue attaches to p a claim that counts the named queue toward Config.Queues. Error: ErrFull.
 func (a routerAdapter) ReserveQueue(p *proposal.Proposal, name string) error {
 	claim, err := a.b.queueCount.reserve(nil, name, capacity.NoPriority)
 	if err == nil {
@@ -373,17 +383,21 @@ func (a routerAdapter) FindSource(name string) *deadletter.Source {
 	return nil
 }
 
+// MarkIfRouted marks m as unrouted if its original destination has a route.
 func (a routerAdapter) MarkIfRouted(m *record.Message) {
 	if origin, routed := a.b.routedOrigin(m); routed {
 		message.MarkUnrouted(m, origin)
 	}
 }
 
+// CheckSend returns an error if the body exceeds the destination's limit, or if the destination is a wildcard
+// that does not accept sends.
 func (a routerAdapter) CheckSend(to destination.Destination, m *record.Message) error {
 	if err := checkBodyLimit(to, a.b.policyFor(to), m); err != nil {
 		return err
 	}
-	return a.b.checkWildcardSend(to, false)
+	const migrating = false
+	return a.b.checkWildcardSend(to, migrating)
 }
 
 // Publish gives a message a new ID, routes it to a queue and waits for the commit. It returns the ID.
@@ -401,7 +415,7 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 	defer r.reset()
 	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
 	if err == nil {
-		err = r.addMessage(p, &m, 0, demand{store: r.storeDemand(&m)})
+		err = r.addMessage(p, &m, noSizeHint, demand{store: r.storeDemand(&m)})
 	}
 	if err != nil {
 		p.End(proposal.Canceled)
@@ -410,6 +424,7 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 	return m.ID, a.b.commitAndPublish(ctx, p) // a route may lead to a topic
 }
 
+// Decide commits or rolls back a prepared XA branch without a session, and waits for the log.
 func (a routerAdapter) Decide(ctx context.Context, branch xa.Branch, commit bool) error {
 	p, err := a.b.decide(ctx, nil, branch, commit)
 	if err != nil {
@@ -418,6 +433,7 @@ func (a routerAdapter) Decide(ctx context.Context, branch xa.Branch, commit bool
 	return a.b.commitAndPublish(ctx, p)
 }
 
+// NewBatch returns a batch that keeps its in-memory messages after an InDoubt outcome.
 func (a routerAdapter) NewBatch() scheduler.Batch {
 	p := newBatch()
 	p.publishInDoubt = true

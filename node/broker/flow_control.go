@@ -66,7 +66,7 @@ func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 	used := d.usage()
 	why, err := capacity.Check(d.name, &d.policy.Limits, used, x.usage())
 	if err != nil {
-		d.flow.pending.Add(-x.messages)
+		d.flow.pending.Add(-x.messages) // lockFlow has added them
 		d.flow.refusedAt = used.Messages
 		if s != nil {
 			if d.flow.waiting == nil {
@@ -87,7 +87,7 @@ func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 func (x reservation) fits() bool {
 	d := x.d.b.queues.find(x.d.name)
 	if d == nil {
-		return true
+		return true // the queue was dropped, so it is empty
 	}
 	d.flow.Lock()
 	defer d.flow.Unlock()
@@ -163,7 +163,9 @@ func (d *storedQueue) indexedUsage() (messages, bytes int64) {
 			continue
 		}
 		depth := int64(info.Depth)
-		unreported := max(int64(info.Next)-1-int64(level.Last), 0)
+		lastIndexed := int64(info.Next) - 1
+		lastReported := int64(level.Last)
+		unreported := max(lastIndexed-lastReported, 0)
 		messages += max(depth-unreported, 0)
 		bytes += int64(info.Bytes)
 	}
@@ -214,6 +216,7 @@ func (d *storedQueue) wakeProducers() {
 	}
 }
 
+// stopWaiting ends the notifications that a failed tryReserve has started for the session.
 func (d *storedQueue) stopWaiting(s *Session) {
 	d.flow.Lock()
 	defer d.flow.Unlock()

@@ -31,6 +31,7 @@ func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 		case d.Kind == destination.Topic:
 			b.directory.AddReference(d, nil)
 		case d.Kind == destination.Queue && !d.Pattern:
+			// The claim holds a place within Config.Queues while the queue is created.
 			claim, err := b.queueCount.reserve(nil, d.Name, capacity.NoPriority)
 			if err == nil { // otherwise each send gets the error
 				queues = append(queues, b.queues.attachProducer(d.Name))

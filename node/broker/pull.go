@@ -36,6 +36,9 @@ func (c *Subscription) CancelPull(number uint64) {
 	}
 }
 
+// noPull means that there is no pull request. Request numbers start at 1.
+const noPull = 0
+
 // idleWaitMax limits how long CancelPullIfEmpty waits, because other consumers can keep a queue
 // busy indefinitely.
 const idleWaitMax = time.Second
@@ -46,15 +49,17 @@ const idleWaitMax = time.Second
 func (c *Subscription) CancelPullIfEmpty(number uint64) {
 	c.pulls.Lock()
 	defer c.pulls.Unlock()
-	if c.pulls.ifEmpty == 0 {
+	workerRunning := c.pulls.ifEmpty != noPull
+	if !workerRunning {
 		c.b.term.Go(func() { c.cancelEmptyPulls(number) })
 	}
 	c.pulls.ifEmpty = number
 }
 
-// cancelEmptyPulls handles the given request, and then the latest request that has arrived meanwhile.
+// cancelEmptyPulls waits until the subscription has nothing to deliver, and then cancels the given pull
+// request. It repeats this for the latest request that CancelPullIfEmpty has recorded meanwhile.
 func (c *Subscription) cancelEmptyPulls(number uint64) {
-	for number != 0 {
+	for number != noPull {
 		c.b.store.CatchUp()
 		if multi, ok := c.from.(*composite); ok {
 			multi.awaitNewQueues()
@@ -64,7 +69,7 @@ func (c *Subscription) cancelEmptyPulls(number uint64) {
 		c.CancelPull(number)
 		c.pulls.Lock()
 		if c.pulls.ifEmpty == number {
-			c.pulls.ifEmpty = 0
+			c.pulls.ifEmpty = noPull
 		}
 		number = c.pulls.ifEmpty
 		c.pulls.Unlock()

@@ -38,6 +38,7 @@ func (l *queueCount) countStored() {
 	for _, level := range snapshot.FindNames(destination.Consumable) {
 		name, priority := destination.SplitLevel(level)
 		l.UpdateStored(name, priority, func() bool {
+			// The level may have been deleted since the snapshot.
 			_, exists := l.b.store.Index().Queue(level)
 			return exists
 		})
@@ -97,18 +98,23 @@ func (l *queueCount) runReleases() {
 	})
 }
 
+// groupClientID is the client ID under which the subscription of a consumer group is stored.
+const groupClientID = ""
+
 // isSubscribed reports whether a queue belongs to a durable subscription or a consumer group.
 func (l *queueCount) isSubscribed(name string) bool {
-	return destination.Internal(name) || l.b.durables.QueueOf("", name) != ""
+	return destination.Internal(name) || l.b.durables.QueueOf(groupClientID, name) != ""
 }
 
-// reserveTargets reserves the queues and priorities that a message would create, and attaches the
-// reservations to p. On failure it reserves nothing. Error: ErrFull.
+// reserveTargets reserves the queues and priorities that a message would create, and attaches the reservations
+// to p. It skips the queues of durable subscriptions and consumer groups, which were checked when the
+// subscription was created. On failure it reserves nothing. Error: ErrFull.
 func (l *queueCount) reserveTargets(p *proposal.Proposal, targets []target, priority uint8) error {
 	var claim *queueClaim
 	for i := range targets {
 		name := targets[i].queue
-		if destination.Internal(name) || l.IsStored(name, priority) || l.isSubscribed(name) {
+		needsNoClaim := destination.Internal(name) || l.IsStored(name, priority) || l.isSubscribed(name)
+		if needsNoClaim {
 			continue
 		}
 		// The stored priority differs if the queue's policy ignores priorities.

@@ -61,16 +61,23 @@ func (t *queueTable) find(name string) *storedQueue {
 	}
 	t.Lock()
 	defer t.Unlock()
-	if t.loaded == nil || t.loaded[name] { // another goroutine has loaded the queue, and may have dropped it
+	if t.wasLoaded(name) { // another goroutine has loaded the queue, and may have dropped it
 		return t.byName[name]
 	}
 	return t.addLocked(name)
 }
 
+// wasLoaded reports whether the snapshot is no longer needed for a queue, because the queue has been loaded
+// or the snapshot has been released. The caller holds the table's lock.
+func (t *queueTable) wasLoaded(name string) bool {
+	snapshotReleased := t.loaded == nil
+	return snapshotReleased || t.loaded[name]
+}
+
 // unloadedLevels returns the priority levels of a stored queue that has not been loaded. The caller
 // holds the table's lock.
 func (t *queueTable) unloadedLevels(name string) []storage.Level {
-	if t.loaded == nil || t.loaded[name] {
+	if t.wasLoaded(name) {
 		return nil
 	}
 	levels, _ := storage.FindLevels(t.stored.Queue, name) // the only error is ErrNoQueue
@@ -111,6 +118,7 @@ func (t *queueTable) loadAll() {
 	})
 }
 
+// releaseSnapshot frees the snapshot of the stored queues. No further queue can be loaded afterwards.
 func (t *queueTable) releaseSnapshot() {
 	t.Lock()
 	defer t.Unlock()
@@ -137,6 +145,12 @@ func (t *queueTable) loadMatching(from []destination.Destination) {
 		}
 	}
 }
+
+// Values for the exists parameter of noteChange.
+const (
+	queueAdded   = true
+	queueRemoved = false
+)
 
 // noteChange records that a queue was added or removed. The caller holds the table's lock. A second change
 // of the same name cancels the first.
@@ -168,6 +182,8 @@ func (t *queueTable) open(name string) *storedQueue {
 	return d
 }
 
+// findOrAdd returns the named queue, and loads or creates it if necessary. Unlike open, it does not attach
+// wildcard consumers, so the applier may call it.
 func (t *queueTable) findOrAdd(name string) *storedQueue {
 	if d := t.find(name); d != nil {
 		return d
@@ -177,8 +193,9 @@ func (t *queueTable) findOrAdd(name string) *storedQueue {
 	return t.addLocked(name)
 }
 
-// attachProducer returns the named queue, which stays in the table until detachProducer is called or
-// an operator or a client deletes the queue.
+// attachProducer returns the named queue, which stays in the table until detachProducer is called or an
+// operator or a client deletes the queue. It creates the queue if necessary, and retries if the queue is
+// dropped after the lookup.
 func (t *queueTable) attachProducer(name string) *storedQueue {
 	for {
 		d := t.open(name)
@@ -213,7 +230,8 @@ func (t *queueTable) findOrPlaceholder(name string) *storedQueue {
 }
 
 // addLocked returns the named queue. If the table lacks it, addLocked creates it, loads its stored levels,
-// starts its idle timer and announces it. The caller holds the table's lock.
+// starts its idle timer and announces it. It schedules the purge of a queue whose durable subscription is
+// gone. The caller holds the table's lock.
 func (t *queueTable) addLocked(name string) *storedQueue {
 	d := t.byName[name]
 	if d != nil {
@@ -223,10 +241,12 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 	d = newStoredQueue(t.b, name)
 	name = d.name // the argument may be part of a larger string
 	isPublic := !destination.Internal(name)
-	d.held = isPublic && t.b.wildcards.count.Load() > 0
+	hasWildcardConsumers := t.b.wildcards.count.Load() > 0
+	d.held = isPublic && hasWildcardConsumers // delivery waits for attachWildcards
 	d.deadLetters = isPublic && t.b.cfg.Policies.IsDeadLetterQueue(name)
 	for _, l := range t.unloadedLevels(name) {
-		d.queue.Load(l.Priority, l.Head, l.Next, l.Depth == 0)
+		isEmpty := l.Depth == 0
+		d.queue.Load(l.Priority, l.Head, l.Next, isEmpty)
 		t.loaded[name] = true
 	}
 	if isPublic && !t.declared[name] {
@@ -241,7 +261,7 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 		t.b.durables.SchedulePurge(name)
 	}
 	if isPublic {
-		t.noteChange(name, true)
+		t.noteChange(name, queueAdded)
 		t.b.directory.AddReference(destination.QueueNamed(name), nil)
 	}
 	return d
@@ -258,7 +278,8 @@ func (t *queueTable) dropIfUnused(d *storedQueue) {
 	}
 }
 
-// dropQueue removes a queue from the table if it is unused; see storedQueue.isUnused.
+// dropQueue removes a queue from the table if it is unused; see storedQueue.isUnused. It announces the
+// removal, and detaches the queue's wildcard consumers in the background.
 func (t *queueTable) dropQueue(d *storedQueue) {
 	t.Lock()
 	defer t.Unlock()
@@ -270,9 +291,10 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 
 	d.state = closed
 	d.idleTimer.Stop()
-	if remaining := slices.Clone(d.queue.Consumers()); len(remaining) > 0 { // these are wildcard consumers
-		t.b.term.Go(func() {
-			for _, c := range slices.Backward(remaining) {
+	wildcardConsumers := slices.Clone(d.queue.Consumers()) // an unused queue has no other consumers
+	if len(wildcardConsumers) > 0 {
+		t.b.term.Go(func() { // removeIf needs d.mu
+			for _, c := range slices.Backward(wildcardConsumers) {
 				c.Data.(*queueConsumer).removeIf(func() bool { return true })
 			}
 		})
@@ -281,7 +303,7 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 	delete(t.byName, d.name)
 	t.b.queueCount.Release(d.name, capacity.NoPriority)
 	if !destination.Internal(d.name) {
-		t.noteChange(d.name, false)
+		t.noteChange(d.name, queueRemoved)
 		t.b.directory.RemoveReference(destination.QueueNamed(d.name))
 	}
 }

@@ -47,14 +47,16 @@ type rollbackCause struct {
 // action returns how the consumer gets the messages again. The comment at the start of the file explains
 // the behavior of the clients.
 func (c rollbackCause) action() rollbackAction {
+	endedByOtherProcess := !c.sameSession && !c.sameProcess
+	// A recovery manager in the consumer's process has ended the transaction.
+	endedByRecovery := c.joinedSince && c.prepared && !c.sameSession
+	unnoticedByStompClient := !c.clientRedelivers && !c.requested
 	switch {
 	case c.byBroker:
 		return actionGuard
-	case c.rangeAckedSince, !c.sameSession && !c.sameProcess:
+	case c.rangeAckedSince, endedByOtherProcess, endedByRecovery:
 		return actionRequeue
-	case c.joinedSince && c.prepared && !c.sameSession: // a recovery manager in the consumer's process
-		return actionRequeue
-	case c.joinedSince, !c.clientRedelivers && !c.requested:
+	case c.joinedSince, unnoticedByStompClient:
 		return actionGuard
 	}
 	return actionRestore
@@ -72,12 +74,15 @@ type rollbackGuard struct {
 
 	// mu is held from the check of upTo until the acknowledgement is applied.
 	mu      sync.Mutex
-	upTo    uint64 // highest guarded delivery tag; 0 if there is none
+	upTo    uint64 // highest guarded delivery tag, or noGuard
 	expired bool   // the client has discarded an expired message since its last acknowledgement
 	retries bool   // the client has noticed a rollback since then, and redelivers all of its copies
 
 	requeuedUpTo uint64 // highest delivery tag that a rollback has requeued
 }
+
+// noGuard is the value of rollbackGuard.upTo if no delivery is guarded.
+const noGuard = 0
 
 // record notes a rollback of the deliveries up to a tag. The caller must restore them afterwards, not
 // before.
@@ -88,7 +93,7 @@ func (g *rollbackGuard) record(action rollbackAction, tag uint64) {
 	case actionRestore:
 		g.retries = true
 		if g.upTo == tag { // the client has now noticed the failure of this transaction
-			g.upTo = 0
+			g.upTo = noGuard
 		}
 	case actionGuard:
 		g.upTo = max(g.upTo, tag)
@@ -103,15 +108,17 @@ func (g *rollbackGuard) record(action rollbackAction, tag uint64) {
 // taken it. The caller holds c.guard.mu.
 func (c *Subscription) startsWithObsoleteCopy(ref Ref) bool {
 	g := &c.guard
-	if !g.retries || ref.From == 0 {
+	namesFirstMessage := ref.From != 0
+	if !g.retries || !namesFirstMessage {
 		return false
 	}
 	unacked, awaitingAck := c.DeliveryState(ref.From)
 	if unacked {
-		return !awaitingAck
+		return !awaitingAck // an earlier transaction holds the message
 	}
 	// A valid range can start with a message that has expired before its retry.
-	return !g.expired || ref.From <= g.requeuedUpTo
+	mayHaveExpired := g.expired && ref.From > g.requeuedUpTo
+	return !mayHaveExpired
 }
 
 // isHeld reports whether a transaction holds a delivery.
@@ -120,8 +127,9 @@ func (c *Subscription) isHeld(tag uint64) bool {
 	return unacked && !awaitingAck
 }
 
-// rejectGuarded dead-letters messages. It only requeues a range that has failed because it starts with an
-// obsolete copy.
+// rejectGuarded dead-letters messages with the given cause. If the range starts with an obsolete copy, which
+// may be why it has failed, the messages are requeued instead. An expiry is recorded in the guard. Error:
+// ErrUnknownMessage.
 func (c *Subscription) rejectGuarded(ref Ref, cause string) error {
 	g := &c.guard
 	g.mu.Lock()
@@ -139,7 +147,8 @@ func (c *Subscription) rejectGuarded(ref Ref, cause string) error {
 // transaction of a client that redelivers, it returns ErrUnknownMessage instead, because the application
 // may have processed them again. The caller must then fail the transaction, which the client notices.
 func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
-	if c.mode != Cumulative && !ref.UpTo {
+	coversOneDelivery := c.mode != Cumulative && !ref.UpTo
+	if coversOneDelivery {
 		return c.from.Settle(sets, ref, how)
 	}
 	g := &c.guard
@@ -158,7 +167,7 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 	// The acknowledgement covers guarded deliveries without proof if it ends after them, or follows an
 	// expired message; see rollbackGuard.
 	guarded := Ref{UpTo: true, From: ref.From, Tag: min(g.upTo, ref.Tag)}
-	unproven := g.upTo != 0 && (ref.Tag > g.upTo || g.expired)
+	unproven := g.upTo != noGuard && (ref.Tag > g.upTo || g.expired)
 	g.expired = false
 	g.retries = false
 	if unproven && mayBeReprocessed {
@@ -178,7 +187,7 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 	// A client that redelivers one guarded message redelivers all of them.
 	passed := g.upTo <= ref.Tag || c.options.ClientRedelivers
 	if ref.From <= g.upTo && passed {
-		g.upTo = 0
+		g.upTo = noGuard
 	}
 	return sets, nil
 }
@@ -213,11 +222,12 @@ type participant struct {
 // The deliveries of further subscriptions stay guarded.
 const failedParticipantsMax = 8
 
-// addParticipant records an ack or a nack of the transaction.
+// addParticipant records an ack or a nack of the transaction. A failed transaction ignores subscriptions
+// beyond failedParticipantsMax.
 func (t *transaction) addParticipant(sub *Subscription, ref Ref) {
 	i := slices.IndexFunc(t.participants, func(p participant) bool { return p.sub == sub })
 	if i < 0 {
-		if t.refused != nil && len(t.participants) >= failedParticipantsMax {
+		if t.hasFailed() && len(t.participants) >= failedParticipantsMax {
 			return
 		}
 		i = len(t.participants)
@@ -242,8 +252,9 @@ func (o *openTransactions) guardRefused(name string, sub *Subscription, ref Ref)
 	if t != nil {
 		t.addParticipant(sub, ref)
 	}
-	// Otherwise a STOMP client has named a transaction that it never began.
-	if t != nil || o.beginRefused || sub.options.ClientRedelivers {
+	// A STOMP client that names a transaction that it never began needs no guard.
+	mayHaveBegun := t != nil || o.beginRefused
+	if mayHaveBegun || sub.options.ClientRedelivers {
 		sub.guard.record(actionGuard, ref.Tag)
 	}
 }
@@ -256,13 +267,15 @@ type ending struct {
 	prepared  bool
 }
 
+// rollbackCauseFor describes the rollback of t from the view of one participant.
 func (t *transaction) rollbackCauseFor(p participant) rollbackCause {
 	session := p.sub.session
 	endedBy := t.ending.by
 	sameProcess := false
 	if endedBy != nil {
 		process := endedBy.process.Load()
-		sameProcess = process != 0 && process == session.process.Load()
+		isKnown := process != 0
+		sameProcess = isKnown && process == session.process.Load()
 	}
 	return rollbackCause{
 		byBroker:         !t.ending.ended,
@@ -276,7 +289,9 @@ func (t *transaction) rollbackCauseFor(p participant) rollbackCause {
 	}
 }
 
-// returnMessages returns the messages of a transaction that was not stored to their consumers or queues.
+// returnMessages returns the messages of a transaction that was not stored to their consumers or queues. If
+// the outcome or any one participant requires a requeue, all messages are requeued. It also updates the
+// rollback guard of each participant.
 func (t *transaction) returnMessages(o Outcome) {
 	requeue := o.Requeues()
 	for _, p := range t.participants {
@@ -287,12 +302,14 @@ func (t *transaction) returnMessages(o Outcome) {
 			p.sub.guard.requeuedByBroker.Store(true)
 		}
 	}
+	keepWithConsumer := !requeue
 	for _, set := range slices.Concat(t.heldAcks, t.nacks) {
-		set.d.Update(func(q *queue.Queue) { q.Restore(t.number, set.list, !requeue, t.b.cfg.Now()) })
+		set.d.Update(func(q *queue.Queue) { q.Restore(t.number, set.list, keepWithConsumer, t.b.cfg.Now()) })
 	}
 }
 
-// countRangeAcks records that the transaction's acknowledgements are complete.
+// countRangeAcks counts a completed range acknowledgement for each participant that has sent one. A later
+// rollback of an earlier transaction then knows that the client has discarded its copies.
 func (t *transaction) countRangeAcks() {
 	for _, p := range t.participants {
 		if p.hasRange {

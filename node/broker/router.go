@@ -129,11 +129,12 @@ func (r *router) checkCopies() error {
 	return nil
 }
 
-// resolveTargets finds the queues and subscribers for a message that already has its ID. The caller
-// must call reset afterwards, also on failure. Errors: ErrDestination, ErrMessageSize, and ErrFull for
-// too many queues.
+// resolveTargets finds the queues and subscribers for a message that already has its ID, and stores them in r.
+// It follows routes, except in a migration. It also reserves a place within Config.Queues for each queue that
+// the message would create. The caller must call reset afterwards, also on failure. Errors: ErrDestination,
+// ErrMessageSize, and ErrFull for too many queues.
 func (r *router) resolveTargets(to []destination.Destination, m *record.Message) (err error) {
-	original := ""
+	original := "" // the original destination header, which names a composite destination
 	if len(to) > 1 {
 		original = destination.Join(to)
 	}
@@ -160,7 +161,9 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 	return r.b.queueCount.reserveTargets(&r.staged.Proposal, r.targets, m.Priority)
 }
 
-// addDestination adds the queue or the subscribers of one destination, without following routes.
+// addDestination adds the queue or the subscribers of one destination, without following routes. It raises
+// r.wait to the destination's flow control timeout. original is the value of the original destination header,
+// or "". Errors: ErrMessageSize, and those of routeToTemporary.
 func (r *router) addDestination(d destination.Destination, m *record.Message, original string) error {
 	destPolicy := r.b.policyFor(d)
 	if err := checkBodyLimit(d, destPolicy, m); err != nil {
@@ -170,7 +173,7 @@ func (r *router) addDestination(d destination.Destination, m *record.Message, or
 	switch d.Kind {
 	case destination.Queue:
 		t := target{queue: d.Name, original: original, deadline: m.Deadline}
-		if !r.migrating {
+		if !r.migrating { // the source broker of a migration has applied its expiry policy
 			t.deadline = r.expiryFor(destPolicy, m)
 		}
 		r.targets = append(r.targets, t)
@@ -195,7 +198,7 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 		q := r.b.queues.findOrPlaceholder(r.targets[i].queue)
 		storeWait = max(storeWait, q.policy.Limits.Wait)
 		if q.policy.Limits.Bounded() {
-			if size == 0 {
+			if size == 0 { // computed only once, and only for a bounded queue
 				size = message.RecordSize(m)
 			}
 			r.reservations = append(r.reservations, reservationFor(q, m.ID, size))
@@ -208,6 +211,8 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 	}
 }
 
+// checkBodyLimit returns ErrMessageSize if the body of m exceeds the limit in the destination's policy. A
+// limit of 0 allows any size.
 func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Message) error {
 	if maxSize := p.Limits.MessageSize; maxSize > 0 && int64(len(m.Body)) > maxSize {
 		return limit.Errorf("limits.message-size", "%w (the body has %d bytes; the limit for %s is %d)",
@@ -298,11 +303,13 @@ func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
 	return nil
 }
 
-// addOnlyCopy adds m as a plain enqueue record for the only target.
+// addOnlyCopy adds m as a plain enqueue record for the only target. The hint is the expected batch size in
+// bytes.
 func (r *router) addOnlyCopy(p *proposal.Proposal, m *record.Message, hint int) {
 	t := &r.targets[0]
 	headers := m.Headers
-	if t.topic != "" || t.original != "" {
+	needsOriginHeaders := t.topic != "" || t.original != ""
+	if needsOriginHeaders {
 		r.fields = message.AppendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
 		if t.unfiltered {
 			r.fields = queue.MarkUnfiltered(r.fields)
@@ -325,7 +332,7 @@ func (r *router) addCopies(p *proposal.Proposal, m *record.Message, hint int) {
 	for i := range r.targets {
 		t := &r.targets[i]
 		if hasOriginal {
-			t.original = ""
+			t.original = "" // the message keeps its own header
 		}
 		sameOrigin := previous != nil && t.topic == previous.topic && t.original == previous.original
 		if !sameOrigin {
@@ -351,12 +358,13 @@ func (r *router) fillCopy(t *target, m *record.Message, headers []record.HeaderF
 	e.Message = *m
 	e.Message.Headers = headers
 	e.Message.Deadline = t.deadline
-	if t.queue != destination.Schedule {
+	if t.queue != destination.Schedule { // the schedule has no priority levels
 		e.Queue = r.b.levelFor(t.queue, m.Priority)
 	}
 }
 
-// addPublication stages a copy of the message for in-memory queues. All copies share the body.
+// addPublication stages a copy of the message for in-memory queues. All copies share the body. original is the
+// value of the original destination header, or "".
 func (r *router) addPublication(p publication, m *record.Message, original string) {
 	p.from = r.from
 	content := r.b.copyMessage(m, p.to, original)
@@ -398,9 +406,11 @@ func (b *Broker) publishInMemory(published []publication) {
 	}
 }
 
+// releaseReservations returns the capacity that p has reserved in in-memory queues. It is idempotent.
 func (p *publication) releaseReservations() {
 	for _, d := range p.reserved {
-		d.Update(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
+		const messages = 1
+		d.Update(func(q *queue.Queue) { q.Unreserve(messages, p.Size) })
 	}
 	p.reserved = nil
 }
@@ -415,7 +425,7 @@ func (b *Broker) policyOf(queue string) policy.Policy {
 }
 
 // listOrderKeys returns the destinations of the routed message. Blocked sends preserve their order per
-// destination. The result is valid until reset.
+// destination. The result is valid until reset. It omits only consecutive duplicates.
 func (r *router) listOrderKeys() []string {
 	list := r.orderKeys[:0]
 	add := func(key string) {

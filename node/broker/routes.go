@@ -14,10 +14,13 @@ import (
 
 // This file applies the routes of Config.Routes. Package route has the rules.
 
+// noSource is the source argument of topicindex.Select if the caller has none, or sets it later.
+const noSource = ""
+
 // followRoutes adds each destination that a message reaches through routes. original is the
 // original destination header for the destinations that the producer named.
 func (r *router) followRoutes(to []destination.Destination, m *record.Message, original string) error {
-	r.env.Selection = topicindex.Select(m, "", &r.b.evaluations)
+	r.env.Selection = topicindex.Select(m, noSource, &r.b.evaluations)
 	hops, err := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env)
 	r.env.Selection = topicindex.Selection{}
 	if err != nil {
@@ -30,7 +33,9 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 			from = hop.From
 			original = hop.From.String()
 		}
-		if hop.To.Kind == destination.Topic && (hop.Forwarded || !hop.Deliver) {
+		usesRoute := hop.Forwarded || !hop.Deliver
+		if hop.To.Kind == destination.Topic && usesRoute {
+			// A route counts as a subscriber, so the larger limit on topic counters applies.
 			counters := r.b.topicStats.CountersFor(hop.To.Name, topicstats.SubscribedMax)
 			if !hop.Deliver { // otherwise routeToTopic counts the message
 				r.staged.Attach(counters)
@@ -43,7 +48,8 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 	return nil
 }
 
-// addHop adds the queue or the subscribers of one destination that a message reaches.
+// addHop adds the queue or the subscribers of one destination that a message reaches. If a forward-only route
+// drops the message, the drop is counted when the send is stored. A hop that only forwards adds nothing.
 func (r *router) addHop(hop route.Hop, m *record.Message, original string) error {
 	switch {
 	case hop.Dropped():

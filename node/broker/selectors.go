@@ -62,7 +62,7 @@ func (d *dispatcher) runSelectorScan(scan *queue.SelectorScan) error {
 	for i := range work.Deliveries {
 		consumer.deliverMessage(&work.Deliveries[i])
 	}
-	sleep.Wake(d.b.dispatched)
+	sleep.Wake(d.b.dispatched) // starts the periodic checks for stalled consumers
 	return nil
 }
 
@@ -77,7 +77,7 @@ func (d *dispatcher) runFiltering(filtering *queue.Filtering) {
 	}
 	for i := range filtering.List {
 		candidate := &filtering.List[i]
-		if evaluator == nil {
+		if evaluator == nil { // the subscription has no selector
 			candidate.Seen = true
 			candidate.Wanted = true
 			continue
@@ -99,5 +99,6 @@ func (d *dispatcher) runFiltering(filtering *queue.Filtering) {
 			unwanted = nil
 		}
 	})
+	// A persistent queue removes its messages through ack records in the log.
 	d.b.autoAcks.Add(groupByLevel(nil, d, unwanted)...)
 }

@@ -17,6 +17,7 @@ import (
 // m.DedupID is scoped to the session's user and to the destinations. Send does not retain m.
 //
 // Errors: ErrDestination, ErrMessageSize, ErrTransaction, ErrClosed, and errors from [Permissions].
+// A failed send rolls back tx, unless the error is ErrNoTemporary.
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
 	s.b.sendWaits.Begin(&s.routing, s.b.cfg.Now())
 	defer s.b.sendWaits.End(&s.routing)
@@ -50,7 +51,7 @@ func (s *Session) admitSend(to []destination.Destination) error {
 	if err := s.user.MaySend(to); err != nil {
 		return err
 	}
-	if s.router.migrating {
+	if s.router.migrating { // a migration bypasses routes and expiry policies
 		if err := s.mayMigrate(to); err != nil {
 			return err
 		}
@@ -84,13 +85,16 @@ const (
 	wideSendsMax  = 4
 )
 
-// resolveTargets routes a message. A wide send waits until it may proceed, and holds no targets
-// meanwhile. The caller must call endWideSend. Errors: those of router.resolveTargets, and ErrClosed.
+// resolveTargets routes a message. A wide send, which has at least wideSendBytes of references, needs a slot
+// in Broker.wideSends. If none is free, resolveTargets discards the targets, flushes the session, waits for a
+// slot and routes the message again. The caller must call endWideSend. Errors: those of router.resolveTargets,
+// and ErrClosed.
 func (s *Session) resolveTargets(to []destination.Destination, m *record.Message) error {
 	if err := s.router.resolveTargets(to, m); err != nil {
 		return err
 	}
-	if s.router.copyBytes < wideSendBytes {
+	isWide := s.router.copyBytes >= wideSendBytes
+	if !isWide {
 		return nil
 	}
 	s.wide = s.b.wideSends.TryAcquire(1)
@@ -144,6 +148,8 @@ func (s *Session) UseOwnIDPrefix() string {
 	return s.idPrefix
 }
 
+// nextID returns a new message ID. It has the session's own prefix after UseOwnIDPrefix, and otherwise the
+// broker's.
 func (s *Session) nextID() string {
 	if s.idPrefix == "" {
 		return s.b.term.NextID(s.scratch[:])
@@ -154,8 +160,9 @@ func (s *Session) nextID() string {
 	return string(id)
 }
 
-// addRouted adds the routed message to the current batch or to a transaction. If a destination is
-// full, flow control blocks the send.
+// addRouted adds the routed message to the current batch, or to the transaction tx if that is not empty.
+// Outside a transaction, the send joins the blocked sends if a destination is full or has an earlier blocked
+// send. Errors: ErrMessageSize, ErrTransaction, ErrClosed.
 func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	r := s.router
 	if tx != "" {
@@ -186,7 +193,7 @@ func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	if err := s.addOp(op); err != nil {
 		return err
 	}
-	if s.wide {
+	if s.wide { // propose the message before Send releases its slot in Broker.wideSends
 		return s.Flush()
 	}
 	return nil
@@ -218,7 +225,7 @@ func (s *Session) blockRouted(m record.Message, op Op) error {
 		orderKeys:    slices.Clone(r.listOrderKeys()),
 		wait:         r.wait,
 	}
-	if err := r.addTo(t.messageBatch, m, 0); err != nil {
+	if err := r.addTo(t.messageBatch, m, noSizeHint); err != nil {
 		return err
 	}
 	r.reset()

@@ -154,7 +154,7 @@ func (b *Broker) NewSession(c Client) *Session {
 // transaction it takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
 func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error) {
 	if tx != "" {
-		if _, err = s.settleInTransaction(tx, sub, ref, false); err != nil {
+		if _, err = s.settleInTransaction(tx, sub, ref, asAck); err != nil {
 			return err
 		}
 		return s.addOp(Op{Kind: OpAck, Receipt: receipt, Local: true})
@@ -164,7 +164,7 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 		return err
 	}
 	if isRange(ref) {
-		sub.guard.rangeAcks.Add(1)
+		sub.guard.rangeAcks.Add(1) // the client has discarded its copies; see rollbackCause
 	}
 	return s.addOp(Op{Kind: OpAck, Receipt: receipt})
 }
@@ -174,7 +174,7 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 // ErrClosed.
 func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	if tx != "" {
-		if _, err := s.settleInTransaction(tx, sub, ref, true); err != nil {
+		if _, err := s.settleInTransaction(tx, sub, ref, asNack); err != nil {
 			return err
 		}
 	} else if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true}); err != nil {
@@ -202,10 +202,12 @@ func (s *Session) Flush() error {
 	p := s.current
 	ops := s.ops
 	s.current = newBatch()
-	s.ops = make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
+	expectedOps := min(2*len(ops), s.b.cfg.BatchRecords)
+	s.ops = make([]Op, 0, expectedOps)
 	p.appendAcks()
 	if p.HasRecords() {
-		s.hint = min(p.EnsureBatch(0).Len(), s.b.cfg.BatchBytes)
+		batchBytes := p.EnsureBatch(noSizeHint).Len()
+		s.hint = min(batchBytes, s.b.cfg.BatchBytes) // the next batch probably has a similar size
 	}
 	return s.submitProposal(p, ops)
 }
@@ -258,7 +260,7 @@ func (s *Session) acquireWindow(answer *pendingAnswer) bool {
 }
 
 // isWindowFull reports whether the proposal of answer must wait for earlier proposals of the session. The
-// caller holds s.mu.
+// caller holds s.mu. A session without pending proposals never waits here.
 func (s *Session) isWindowFull(answer *pendingAnswer) bool {
 	if len(s.mu.reports) == 0 {
 		return false
@@ -268,8 +270,8 @@ func (s *Session) isWindowFull(answer *pendingAnswer) bool {
 	return tooLarge || tooMany || s.b.proposals.MustWait(s.mu.bytes, answer.bytes)
 }
 
-// End records the outcome and reports all completed proposals to the client in submission order. It
-// runs on the proposer's goroutine.
+// End records the outcome and reports all completed proposals to the client in submission order. It runs on
+// the proposer's goroutine. It also releases the proposal's memory, and ends its entry in Broker.sendWaits.
 func (r *pendingAnswer) End(o Outcome) {
 	s := r.s
 	s.b.proposals.Release(r.held)
@@ -277,7 +279,8 @@ func (r *pendingAnswer) End(o Outcome) {
 	r.done = true
 	r.outcome = o
 	if !s.mu.reporting {
-		s.reportOutcomes(false)
+		const ownGoroutine = false
+		s.reportOutcomes(ownGoroutine)
 	}
 	s.mu.Unlock()
 	if o.End == Committed {
@@ -297,8 +300,9 @@ func (b *Broker) needsOwnGoroutine(published []publication) bool {
 	return possibleCopies > inlineCopiesMax || b.mayEvaluateSelectors(published)
 }
 
-// reportOutcomes publishes and answers the completed proposals at the start of s.mu.reports. The caller
-// holds s.mu. ownGoroutine is true in the goroutine that s.mu.reporting stands for.
+// reportOutcomes publishes and answers the completed proposals at the start of s.mu.reports. The caller holds
+// s.mu. On the proposer's goroutine, it passes expensive publications and all later work to a new goroutine.
+// ownGoroutine is true in that goroutine, which releases s.mu while it publishes.
 func (s *Session) reportOutcomes(ownGoroutine bool) {
 	defer s.mu.changed.Broadcast()
 	for len(s.mu.reports) > 0 && s.mu.reports[0].done {
@@ -322,7 +326,7 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 		s.client.Answer(head.ops, head.outcome)
 	}
 	if len(s.mu.reports) == 0 {
-		s.mu.reports = nil
+		s.mu.reports = nil // free the array
 	}
 }
 
@@ -332,7 +336,8 @@ func (s *Session) startReporting() bool {
 	s.mu.reporting = s.b.term.Go(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.reportOutcomes(true)
+		const ownGoroutine = true
+		s.reportOutcomes(ownGoroutine)
 		s.mu.reporting = false
 	})
 	return s.mu.reporting
@@ -359,7 +364,7 @@ func (s *Session) Drain() error {
 // server can confirm the subscription in between.
 func (s *Session) Start(sub *Subscription) {
 	sub.from.attachQueues()
-	sub.claim.release()
+	sub.claim.release() // the queues now exist and count toward Config.Queues
 	sub.claim = nil
 	s.subs.add(sub)
 }

@@ -15,14 +15,15 @@ func (j JMS) MaySend(to []destination.Destination) error { return j.s.user.MaySe
 // AckCounted is like a transactional Ack without a receipt. It returns the number of messages added
 // to the transaction, which the caller can compare with the client's count.
 func (j JMS) AckCounted(sub *Subscription, ref Ref, tx string) (int, error) {
-	return j.s.settleInTransaction(tx, sub, ref, false)
+	return j.s.settleInTransaction(tx, sub, ref, asAck)
 }
 
 // Release requeues messages at their original positions and marks them as redelivered. Unlike Nack,
 // it does not count a failed delivery and applies no delay. Each redelivery count is raised to at
 // least the number of failures that the client reports. Errors: ErrUnknownMessage, ErrClosed.
 func (j JMS) Release(sub *Subscription, ref Ref, failures uint32, receipt string) error {
-	if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
+	how := queue.Settlement{Requeue: true, Release: true, Failures: failures}
+	if _, err := sub.from.Settle(nil, ref, how); err != nil {
 		return err
 	}
 	return j.s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
@@ -91,7 +92,8 @@ func (j JMS) AckLate(sub *Subscription, match func(queue string, m *record.Messa
 // first use. Errors: ErrDestination, ErrClosed, and errors from [Permissions] and the Proposer.
 func (j JMS) CreateDestination(to []destination.Destination) error {
 	for i, d := range to {
-		if d.Kind != destination.Queue || len(j.s.b.cfg.Routes.Groups(d.Name)) == 0 {
+		namesGroup := d.Kind == destination.Queue && len(j.s.b.cfg.Routes.Groups(d.Name)) > 0
+		if !namesGroup {
 			continue
 		}
 		if err := j.s.user.MayReceive(to[i : i+1]); err != nil {

@@ -37,6 +37,7 @@ func (sc Schedules) Send(to []destination.Destination, m record.Message, p sched
 	if err := s.validateAndAssignID(to, &m); err != nil {
 		return s.FailTransaction(tx, err)
 	}
+	// The message is stored in the schedule now, and is routed only when it is due.
 	defer s.router.reset()
 	s.router.targets = append(s.router.targets, target{queue: destination.Schedule, deadline: m.Deadline})
 	for _, d := range to {
@@ -75,6 +76,8 @@ type scheduledBatch struct {
 func (x scheduledBatch) Proposal() *proposal.Proposal { return &x.p.Proposal }
 func (x scheduledBatch) Publish()                     { x.b.publishInMemory(x.p.published) }
 
+// Send routes a due message and adds it to the batch. recurs is true if the message also stays in the
+// schedule. After a routing error or ErrFull, w reports when to retry.
 func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, recurs bool, w scheduler.Waiter) error {
 	need := demand{waiter: w.(*waiter)}
 	r := newRouter(x.b, nil)
@@ -94,11 +97,14 @@ func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, re
 	case len(r.targets) > 1:
 		need.store = capacity.Demand{Grows: true, Bytes: int64(r.copyBytes), FromSchedule: true}
 	}
-	return r.addMessage(x.p, m, 0, need)
+	return r.addMessage(x.p, m, noSizeHint, need)
 }
 
+// Store adds a message to one queue without routing it, even if the queue is full. The store limit applies
+// only if recurs is true, because the message otherwise replaces its scheduled copy. Errors: ErrFull,
+// ErrMessageSize.
 func (x scheduledBatch) Store(queue string, m *record.Message, recurs bool, w scheduler.Waiter) error {
-	if queue != destination.Schedule {
+	if queue != destination.Schedule { // the schedule has no priority levels
 		queue = x.b.levelFor(queue, m.Priority)
 	}
 	var copies message.CopyGroup

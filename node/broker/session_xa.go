@@ -105,7 +105,7 @@ func (x XA) Decide(id string, commit bool, receipt string) error {
 	}
 	p, err := s.b.decide(s.ctx, s, s.branch(id), commit)
 	if err != nil {
-		return cmp.Or(s.ctx.Err(), err)
+		return cmp.Or(s.ctx.Err(), err) // the error of an aborted session takes precedence
 	}
 	return s.submitProposal(p, []Op{{Kind: OpDecide, Receipt: receipt}})
 }
@@ -115,9 +115,10 @@ func (x XA) Decide(id string, commit bool, receipt string) error {
 // if the transaction is already open. Errors: ErrTransaction, ErrClosed.
 func (x XA) Join(name, receipt string) error {
 	s := x.s
-	s.joins.Add(1)
+	s.joins.Add(1) // see rollbackCause.joinedSince
 	if !s.JMS.IsOpen(name) {
-		if err := s.open.beginTransaction(name, true); err != nil {
+		const isXA = true
+		if err := s.open.beginTransaction(name, isXA); err != nil {
 			return err
 		}
 	}
@@ -131,13 +132,14 @@ func (x XA) Join(name, receipt string) error {
 func (x XA) LimitReplayedBranch(name string, timeout time.Duration) {
 	table, t := x.s.open.lockOwner(name)
 	defer table.Unlock()
-	if t == nil || t.timer != nil {
+	needsTimeout := t != nil && t.timer == nil
+	if !needsTimeout {
 		return
 	}
 	t.timer = time.AfterFunc(timeout, func() {
 		table.Lock()
 		defer table.Unlock()
-		ended := table.byName[name] != t || t.refused != nil
+		ended := table.byName[name] != t || t.hasFailed()
 		if ended || t.hasSettlements() {
 			return
 		}
@@ -166,7 +168,9 @@ func (b *Broker) decide(ctx context.Context, by *Session, branch xa.Branch, comm
 	return p, nil
 }
 
-// Seal implements xa.Transaction.
+// Seal implements xa.Transaction. It marks the acknowledged messages as prepared, and returns the
+// transaction's records as an encoded batch, or nil if there are none. It fails if an acknowledged message has
+// left its queue.
 func (t *transaction) Seal() ([]byte, error) {
 	if err := t.confirmAcks((*queue.Queue).Prepare); err != nil {
 		return nil, err
@@ -177,14 +181,16 @@ func (t *transaction) Seal() ([]byte, error) {
 	}
 	batch := t.TakeBatch()
 	// The batch becomes a message body, so it has no epoch and no log positions.
-	return batch.Seal(0, 0, 0, t.b.cfg.Now(), batch.BodyChecksum()), nil
+	const noEpoch, noPosition = 0, 0
+	return batch.Seal(noEpoch, noPosition, noPosition, t.b.cfg.Now(), batch.BodyChecksum()), nil
 }
 
-// ReleaseBatch implements xa.Transaction. The transaction stays charged for what it keeps until the
-// decision.
+// ReleaseBatch implements xa.Transaction. It drops the state that only flow control needs, and recomputes the
+// memory charge for what the prepared transaction keeps until the decision.
 func (t *transaction) ReleaseBatch() {
 	kept := t.Size() + t.Resources()*resourceBytes
-	kept += (countAckedMessages(t.heldAcks) + countAckedMessages(t.nacks)) * settledBytes
+	settled := countAckedMessages(t.heldAcks) + countAckedMessages(t.nacks)
+	kept += settled * settledBytes
 	for _, x := range t.reservations {
 		kept += len(x.each) * CopyBytes
 	}
@@ -218,7 +224,9 @@ func (b *Broker) readForGroup(name string, priority uint8, e Entry) *record.Mess
 	return &stored.Message
 }
 
-// HoldAcks implements xa.Transaction. It runs before the broker serves clients.
+// HoldAcks implements xa.Transaction. It withholds from delivery the messages that a recovered transaction has
+// acknowledged, and charges their memory. It ignores an unknown queue. It runs before the broker serves
+// clients, and therefore takes no lock.
 func (t *transaction) HoldAcks(name string, priority uint8, entries []Entry) {
 	if d := t.b.queues.find(name); d != nil {
 		for _, e := range entries {
@@ -226,7 +234,8 @@ func (t *transaction) HoldAcks(name string, priority uint8, entries []Entry) {
 			m := d.queue.LoadPrepared(t.number, priority, e, content)
 			t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{m})
 		}
-		t.memory += len(entries) * settledBytes
-		t.addUsage(len(entries) * settledBytes)
+		heldBytes := len(entries) * settledBytes
+		t.memory += heldBytes
+		t.addUsage(heldBytes)
 	}
 }

@@ -115,7 +115,7 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 			m.Redeliveries = uint32(redelivery.Max)
 		}
 	}
-	if m.Redeliveries == 0 {
+	if m.Redeliveries == 0 { // without a count, only the flags can record an earlier delivery
 		message.AddRedeliveryFlags(m, history.Redelivered || history.Redeliveries > 0, history.Inherited)
 	}
 	return nil
@@ -123,20 +123,21 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 
 // withRouteTargets returns the destinations, followed by those that m reaches through routes.
 func (r *router) withRouteTargets(to []destination.Destination, m *record.Message) []destination.Destination {
-	r.env.Selection = topicindex.Select(m, "", &r.b.evaluations)
+	r.env.Selection = topicindex.Select(m, noSource, &r.b.evaluations)
 	hops, _ := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env) // the send reports the error
 	r.env.Selection = topicindex.Selection{}
 	all := slices.Clone(to)
 	for _, hop := range hops {
-		if hop.Deliver && hop.From.Name != "" {
+		reachedByRoute := hop.From.Name != ""
+		if hop.Deliver && reachedByRoute {
 			all = append(all, hop.To)
 		}
 	}
 	return all
 }
 
-// deliverBacklog delivers the backlog counts as one JSON message. It reports whether the browser is
-// still open.
+// deliverBacklog delivers the backlog counts as one JSON message. It reports whether the browser is still
+// open. A failure to count is reported to Config.OnFailure.
 func (w *browser) deliverBacklog() bool {
 	s := w.sub.session
 	o := w.sub.options
@@ -161,5 +162,6 @@ func (w *browser) deliverBacklog() bool {
 		Body:    body,
 		Headers: []record.HeaderField{{Name: jms.HeaderLength}},
 	}
-	return w.Deliver("", m, Entry{Size: message.MemorySize(m)})
+	const noStoredQueue = ""
+	return w.Deliver(noStoredQueue, m, Entry{Size: message.MemorySize(m)})
 }

@@ -41,8 +41,10 @@ const (
 // newStoredQueue returns a queue without adding it to the queue table.
 func newStoredQueue(b *Broker, name string) *storedQueue {
 	d := &storedQueue{path: destination.Destination{Kind: destination.Queue, Name: name}.String()}
-	name = d.path[len(d.path)-len(name):] // the argument may be part of a larger string
-	d.dispatcher = newDispatcher(b, name, b.policyOf(name), nil, d)
+	// Share the memory of d.path, because the argument may be part of a larger string.
+	name = d.path[len(d.path)-len(name):]
+	var noMemory *queue.Memory // the messages are in the log
+	d.dispatcher = newDispatcher(b, name, b.policyOf(name), noMemory, d)
 	d.dead = deadletter.NewSource(d, name, &d.policy)
 	d.queue.Pause(b.store.IsPaused(name))
 	return d
@@ -50,6 +52,8 @@ func newStoredQueue(b *Broker, name string) *storedQueue {
 
 func (d *storedQueue) refill() {}
 
+// forwardEvents implements role. It tells the dead-letter mover that the queue has work for it, and tells the
+// scheduler the expiry time of requeued messages.
 func (d *storedQueue) forwardEvents() {
 	if d.queue.NeedsMaintenance() {
 		d.b.deadLetters.Notify(d.dead)
@@ -59,8 +63,11 @@ func (d *storedQueue) forwardEvents() {
 	}
 }
 
+// onDelivery implements role. It counts the delivery in the topic statistics. A stored message is never an
+// advisory.
 func (d *storedQueue) onDelivery(x *queue.Delivery) (isAdvisory bool) {
-	d.b.topicStats.CountDelivery(x, false)
+	const nonDurable = false // true only for the backlog of a topic subscriber
+	d.b.topicStats.CountDelivery(x, nonDurable)
 	return false
 }
 
@@ -71,7 +78,9 @@ func (d *storedQueue) markDeletion(why deletion) {
 	d.deletion = max(d.deletion, why)
 }
 
-// onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
+// onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped. It releases the
+// message's reservation, and schedules the purge of an abandoned queue or the attachment of wildcard
+// consumers. Only the applier calls it.
 func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
 	if d.policy.Limits.Bounded() {
 		endEnqueue := d.beginEnqueue(e.Message.ID)
@@ -82,9 +91,11 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 	if d.state == closed {
 		return false
 	}
-	if d.counted&(1<<priority) == 0 {
-		d.counted |= 1 << priority
-		d.b.queueCount.SetStored(d.name, priority, true)
+	levelBit := uint16(1) << priority
+	if d.counted&levelBit == 0 { // the first message of this priority
+		d.counted |= levelBit
+		const isStored = true
+		d.b.queueCount.SetStored(d.name, priority, isStored)
 	}
 
 	m := &e.Message
@@ -120,11 +131,12 @@ func (d *storedQueue) beginEnqueue(id string) func() {
 	d.flow.Lock()
 	return func() {
 		defer d.flow.Unlock()
-		if d.flow.pending.Load() == 0 {
+		hasReservations := d.flow.pending.Load() != 0
+		if !hasReservations {
 			return
 		}
 		d.releaseMessage(id)
-		if d.policy.Limits.Bytes > 0 {
+		if d.policy.Limits.Bytes > 0 { // the bytes counted twice until now; see indexedUsage
 			d.wakeProducers()
 		}
 	}
@@ -182,8 +194,8 @@ func (d *storedQueue) isActive(levels []storage.Level) bool {
 	return hasClients || storage.CountMessages(levels) > 0
 }
 
-// loadOldest loads the first index entry of each priority level while no dispatch is running. The
-// caller holds d.mu, which is released during the reads.
+// loadOldest loads the first index entry of each priority level while no dispatch is running. The caller holds
+// d.mu, which is released during the reads. A read error stops the queue.
 func (d *storedQueue) loadOldest() {
 	for !d.running && d.state == active {
 		scan, needed := d.queue.OldestEntryScan()

@@ -112,7 +112,9 @@ func (s *Session) newSubscription(o SubscribeOptions) (*Subscription, error) {
 	return sub, nil
 }
 
-// openSource sets sub.from. Errors: those of Subscribe.
+// openSource sets sub.from to a durable consumer, a browser, a consumer of one queue, or a composite. It
+// reserves the selector's memory and the queues to create, and joins consumer groups. After an error, the
+// caller must call closeSelector. Errors: those of Subscribe.
 func (s *Session) openSource(sub *Subscription) (err error) {
 	o := sub.options
 	sub.openSelector()
@@ -148,7 +150,8 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 		return err
 	}
 
-	if len(parts) == 1 && !parts[0].isQueuePattern() {
+	hasSingleQueue := len(parts) == 1 && !parts[0].isQueuePattern()
+	if hasSingleQueue {
 		sub.from = newQueueConsumer(sub, nil, parts[0].queueBinding)
 	} else {
 		sub.from = newComposite(sub, parts)
@@ -156,8 +159,9 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 	return nil
 }
 
-// openDurableSource creates or resumes a durable subscription, and sets sub.from to a consumer of its
-// queue.
+// openDurableSource creates or resumes a durable subscription, and sets sub.from to a consumer of its queue.
+// It replaces sub.options.Selector with the durable subscription's own selector. Detaching the consumer
+// releases the durable subscription.
 func (s *Session) openDurableSource(sub *Subscription) error {
 	o := sub.options
 	held, err := s.Durables.Subscribe(durable.Options{
@@ -201,7 +205,8 @@ func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:
-		binding := queueBinding{open: func() *dispatcher { return s.b.queues.open(d.Name).dispatcher }, filters: true}
+		open := func() *dispatcher { return s.b.queues.open(d.Name).dispatcher }
+		binding := queueBinding{open: open, filters: true}
 		if !s.joinsGroup(d) {
 			return binding, nil
 		}

@@ -163,15 +163,18 @@ type queueConsumer struct {
 	pullRequested bool
 }
 
+// newQueueConsumer returns a consumer that is not attached to its queue yet. of is the composite that the
+// consumer is a part of, or nil.
 func newQueueConsumer(sub *Subscription, of *composite, binding queueBinding) *queueConsumer {
 	o := sub.options
 	p := &queueConsumer{sub: sub, of: of, binding: binding}
+	isPart := of != nil
 	p.c = queue.Consumer{
 		Data: p,
 		Options: queue.Options{
 			Name:           cmp.Or(sub.clientName, sub.clientAddress),
 			Credit:         p,
-			SharedPrefetch: of != nil,
+			SharedPrefetch: isPart,
 			Prefetch:       int(sub.prefetch.Load()),
 			AckWindow:      sub.b.cfg.AckWindow,
 			IgnoreGroups:   !binding.filters,
@@ -180,13 +183,14 @@ func newQueueConsumer(sub *Subscription, of *composite, binding queueBinding) *q
 			Exclusive:      o.Exclusive,
 			Selective:      o.Selector != nil && binding.filters,
 			Filter:         o.Selector.Filter(),
-			ChargeFilter:   of != nil,
+			ChargeFilter:   isPart,
 		},
 	}
 	return p
 }
 
-// attachQueues adds the consumer to its queue. It receives nothing until Resume.
+// attachQueues adds the consumer to its queue. It receives nothing until Resume. It opens the queue again if
+// the queue is dropped in between.
 func (p *queueConsumer) attachQueues() {
 	for {
 		p.d = p.binding.open()
@@ -210,10 +214,10 @@ func (p *queueConsumer) tryAttach() bool {
 }
 
 // detachQueues removes the consumer and requeues its unacknowledged messages. With Auto mode or
-// SubscribeOptions.Relay, the messages count as never delivered, because no application has
-// received them.
+// SubscribeOptions.Relay, the messages count as never delivered, because no application has received them. It
+// then drops the queue if it is unused, and closes the binding. See source for why and upTo.
 func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
-	if p.d == nil {
+	if p.d == nil { // the consumer was never attached
 		return
 	}
 	if p.sub.mode == Auto || p.sub.options.Relay {
@@ -277,6 +281,7 @@ func (p *queueConsumer) AckWritten(tag uint64) {
 	p.sub.b.autoAcks.Add(groupByLevel(nil, p.d, list)...)
 }
 
+// Settle implements source. It returns ErrUnknownMessage in Auto mode.
 func (p *queueConsumer) Settle(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
 	if p.sub.mode == Auto {
 		return sets, fmt.Errorf("%w (the subscription uses ack mode auto)", ErrUnknownMessage)
@@ -295,7 +300,8 @@ func (p *queueConsumer) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
 	return p.c.Has(tag), p.c.AwaitsAck(tag)
 }
 
-// Reserve implements queue.Credit.
+// Reserve implements queue.Credit. It reports whether the connection has the memory and the output buffer for
+// a delivery of size bytes. A part asks its composite, and uses up its pull request. The caller holds p.d.mu.
 func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 	if !p.mayDeliver() {
 		return false
@@ -308,7 +314,8 @@ func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 	return p.sub.client.Reserve(p.sub, size)
 }
 
-// Settled implements queue.Credit.
+// Settled implements queue.Credit. It releases the memory of n deliveries, and their share of a composite's
+// prefetch.
 func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 	p.releaseDeliveries(n)
 	if p.of != nil {
@@ -316,6 +323,8 @@ func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 	}
 }
 
+// deliverMessage counts a delivery and passes it to the client. For a part, the composite replaces the queue's
+// delivery tag with its own. The caller does not hold p.d.mu.
 func (p *queueConsumer) deliverMessage(assigned *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
 	redelivered, inherited := message.RedeliveryFlags(assigned.Content)

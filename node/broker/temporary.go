@@ -33,7 +33,8 @@ func (b *Broker) openTemporary(d destination.Destination) temporary.Contents {
 
 func (b *Broker) newTemporaryQueue(name string) *temporaryQueue {
 	q := &temporaryQueue{}
-	q.dispatcher = b.newMemoryQueue(name, b.cfg.Policies.Lookup(destination.Queue, name), false, q)
+	const releaseDelivered = false // the queue keeps each message until it is acknowledged
+	q.dispatcher = b.newMemoryQueue(name, b.cfg.Policies.Lookup(destination.Queue, name), releaseDelivered, q)
 	return q
 }
 
@@ -62,16 +63,21 @@ func (q *temporaryQueue) forwardEvents() {
 	}
 }
 
+// onDelivery implements role. It counts the delivery in the topic statistics. A message of a temporary queue
+// is never an advisory.
 func (q *temporaryQueue) onDelivery(x *queue.Delivery) (isAdvisory bool) {
-	q.b.topicStats.CountDelivery(x, false)
+	const nonDurable = false // true only for the backlog of a topic subscriber
+	q.b.topicStats.CountDelivery(x, nonDurable)
 	return false
 }
 
-// routeToTemporary routes a message to a temporary destination. A full temporary queue rejects the
-// message, because only its owner can free space and messages must not be dropped.
+// routeToTemporary routes a message to a temporary destination. A full temporary queue rejects the message,
+// because only its owner can free space and messages must not be dropped. That error is ErrDestination for a
+// client, and ErrFull for a scheduled message.
 func (r *router) routeToTemporary(d destination.Destination, m *record.Message) (err error) {
+	sentByClient := r.from != nil
 	var contents temporary.Contents
-	if r.from != nil {
+	if sentByClient {
 		contents, err = r.from.Temporaries.OpenToSend(d, m)
 	} else {
 		contents, err = r.b.temporaries.Find(d)
@@ -93,7 +99,7 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 		})
 		if !reserved {
 			cause := ErrDestination
-			if r.from == nil {
+			if !sentByClient {
 				cause = ErrFull // a scheduled message waits
 			}
 			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", cause)
@@ -101,7 +107,8 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 		p.tempQueue = t
 		p.reserved = []*dispatcher{t.dispatcher}
 	}
-	r.addPublication(p, m, "")
+	const noOriginal = "" // the copy gets no original destination header
+	r.addPublication(p, m, noOriginal)
 	return nil
 }
 

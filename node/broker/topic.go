@@ -35,7 +35,9 @@ type topicSubscriber struct {
 	earlier []destination.Destination // the preceding topics of the subscription
 }
 
-// verdictFor reports whether the subscriber receives a message.
+// verdictFor reports whether the subscriber receives a message. Of several matching topics of one
+// subscription, only the first receives it. The verdict is Undecided if the selector is too expensive to
+// evaluate here.
 func (t *topicSubscriber) verdictFor(p *publication, selection *topicindex.Selection) selector.Verdict {
 	if t.options.NoLocal && t.session == p.from {
 		return selector.NoMatch
@@ -58,7 +60,8 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	}
 	copyTarget := target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)}
 	stored := m
-	if copyTarget.deadline != m.Deadline || original != "" { // selectors must see the copy that is delivered
+	copyDiffers := copyTarget.deadline != m.Deadline || original != ""
+	if copyDiffers { // selectors must see the copy that is delivered
 		stored = r.b.copyMessage(m, d, original)
 		stored.Deadline = copyTarget.deadline
 	}
@@ -72,8 +75,10 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	r.selection = topicindex.Selection{}
 
 	topics := &r.b.topics
+	// A topic with subscribers has a higher limit on the number of topics with counters.
 	countersMax := topicstats.UnsubscribedMax
-	if len(r.targets) > targetsBefore {
+	hasDurableCopies := len(r.targets) > targetsBefore
+	if hasDurableCopies {
 		countersMax = topicstats.SubscribedMax
 	}
 	topics.RLock()
@@ -98,7 +103,7 @@ var subscriberSearches = sync.Pool{New: func() any { return new(subscriberSearch
 func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber, selector.Verdict)) {
 	search := subscriberSearches.Get().(*subscriberSearch)
 	selection := &search.selection
-	*selection = topicindex.Select(p.Content, "", &b.evaluations)
+	*selection = topicindex.Select(p.Content, noSource, &b.evaluations)
 	if p.to.Temporary() { // the copy has no destination header
 		selection.SetSource(p.to)
 	}
@@ -200,7 +205,8 @@ type topicMembership struct {
 	leave func(*topicSubscriber) // runs when the binding is closed
 }
 
-// newTopicBinding creates a subscriber's in-memory queue.
+// newTopicBinding creates a subscriber with its in-memory queue. Opening the binding adds the subscriber to
+// its topics. Closing it removes the subscriber and discards the queue.
 func (s *Session) newTopicBinding(
 	queueName string, topic destination.Destination, o *SubscribeOptions, membership topicMembership,
 ) queueBinding {

@@ -114,6 +114,7 @@ func (t *transaction) releaseHeld(o Outcome) {
 	t.requeueNacks()
 }
 
+// requeueNacks returns the messages that the transaction has nacked to their queues.
 func (t *transaction) requeueNacks() {
 	for _, set := range t.nacks {
 		set.d.Update(func(q *queue.Queue) { q.RequeueHeld(t.number, set.list, t.b.cfg.Now()) })
@@ -140,7 +141,8 @@ func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Me
 
 // Begin opens a transaction. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Begin(name, receipt string) error {
-	if err := s.open.beginTransaction(name, false); err != nil {
+	const isXA = false
+	if err := s.open.beginTransaction(name, isXA); err != nil {
 		return err
 	}
 	return s.addOp(Op{Kind: OpBegin, Receipt: receipt, Local: true})
@@ -190,15 +192,16 @@ func (o *openTransactions) beginTransaction(name string, isXA bool) error {
 	return nil
 }
 
-// Commit proposes a transaction as one batch, after the session's earlier operations. Errors:
-// ErrTransaction, ErrClosed.
+// Commit proposes a transaction as one batch, after the session's earlier operations. If a destination is
+// full, the commit joins the blocked sends. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Commit(name, receipt string) error {
 	t, err := s.open.takeForCommit(name)
 	if err != nil {
 		return err
 	}
 	op := Op{Kind: OpCommit, Receipt: receipt}
-	if t.HasRecords() || len(t.published) > 0 { // a transaction that only acknowledges is exempt from flow control
+	hasSends := t.HasRecords() || len(t.published) > 0
+	if hasSends { // a transaction that only acknowledges is exempt from flow control
 		reserved := s.tryReserve(t)
 		if !reserved {
 			return s.blocked.addSend(s.blocked.newSend(t, op))
@@ -262,14 +265,15 @@ func (o *openTransactions) takeTransaction(name string) (*transaction, error) {
 	return t, nil
 }
 
-// takeForCommit is like takeTransaction, but also flushes the session's earlier operations and
-// fails for a transaction that was rolled back. Errors: ErrTransaction, ErrClosed.
+// takeForCommit is like takeTransaction, but also flushes the session's earlier operations. It fails for a
+// transaction that was rolled back, or whose copies for subscribers make it too large. After an error, the
+// transaction has ended. Errors: ErrTransaction, ErrClosed.
 func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 	t, err := o.takeTransaction(name)
 	if err != nil {
 		return nil, err
 	}
-	if t.refused != nil {
+	if t.hasFailed() {
 		t.End(proposal.Canceled)
 		return nil, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused)
 	}
@@ -291,13 +295,15 @@ func (t *transaction) checkSubscriberCopies() error {
 	size := int64(t.memory)
 	maxSize := t.b.cfg.TransactionBytes
 	possibleCopies := int64(len(t.published)) * t.b.subscriptions.Load()
-	if size+possibleCopies*CopyBytes <= maxSize {
+	worstCaseSize := size + possibleCopies*CopyBytes
+	if worstCaseSize <= maxSize { // the exact count is not needed
 		return nil
 	}
 	for i := range t.published {
 		var copies int64
 		t.b.eachSubscriber(&t.published[i], func(*topicSubscriber, selector.Verdict) { copies++ })
-		size += max(copies-1, 0) * CopyBytes
+		furtherCopies := max(copies-1, 0)
+		size += furtherCopies * CopyBytes
 		if size > maxSize {
 			return t.b.transactionTooLarge(size)
 		}
@@ -312,14 +318,16 @@ func (b *Broker) transactionTooLarge(size int64) error {
 }
 
 // withTransaction calls f for an open transaction, and rolls the transaction back if f fails.
-// ErrUnknownMessage causes no rollback, because the message may belong to another subscription.
+// ErrUnknownMessage causes no rollback, because the message may belong to another subscription. f runs under
+// the lock of the transaction's table. It is not called for a transaction that has already failed; see
+// AlreadyReported.
 func (o *openTransactions) withTransaction(name string, f func(t *transaction) error) error {
 	table, t := o.lockOwner(name)
 	defer table.Unlock()
 	if t == nil {
 		return fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
-	if t.refused != nil {
+	if t.hasFailed() {
 		alreadyReported := t.reported
 		t.reported = true
 		return &rolledBackError{
@@ -352,7 +360,8 @@ func AlreadyReported(err error) bool {
 	return errors.As(err, &r) && r.reported
 }
 
-// sendInTransaction adds the routed message to a transaction and charges its encoded size.
+// sendInTransaction adds the routed message to a transaction and charges its encoded size, but at least
+// CopyBytes for each copy. A failure rolls the transaction back. Error: ErrTransaction.
 func (s *Session) sendInTransaction(name string, m record.Message) error {
 	r := s.router
 	return s.open.withTransaction(name, func(t *transaction) error {
@@ -360,7 +369,7 @@ func (s *Session) sendInTransaction(name string, m record.Message) error {
 		resources := r.staged.Resources()
 		t.orderKeys = append(t.orderKeys, r.listOrderKeys()...)
 
-		err := r.addTo(t.messageBatch, m, 0)
+		err := r.addTo(t.messageBatch, m, noSizeHint)
 		if sizeBefore > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
 			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", s.b.cfg.TransactionBytes)
 		}
@@ -370,7 +379,8 @@ func (s *Session) sendInTransaction(name string, m record.Message) error {
 
 		added := t.Size() - sizeBefore + resources*resourceBytes
 		minimum := len(r.targets) * CopyBytes
-		if err := t.reserveMemory(max(added, minimum), 0); err != nil {
+		const noAllowance = 0 // only consumers may exceed Config.TransactionMemory
+		if err := t.reserveMemory(max(added, minimum), noAllowance); err != nil {
 			return err
 		}
 		t.mergeReservations(r.reservations)
@@ -384,8 +394,15 @@ func (t *transaction) hasSettlements() bool {
 	return len(t.heldAcks) > 0 || len(t.nacks) > 0
 }
 
-// settleInTransaction adds an ack or nack to a transaction and returns the number of messages
-// added. A repeated ack or nack adds no messages.
+// Values for the nack parameter of settleInTransaction.
+const (
+	asAck  = false
+	asNack = true
+)
+
+// settleInTransaction adds an ack or nack to a transaction and returns the number of messages added. A
+// repeated ack or nack adds no messages. If the transaction refuses it with ErrTransaction, the deliveries are
+// guarded; see rollbackGuard.
 func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, nack bool) (added int, err error) {
 	err = s.open.withTransaction(name, func(t *transaction) error {
 		sets := &t.heldAcks
@@ -403,7 +420,8 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 			return err
 		}
 		added = countAckedMessages(all) - before
-		return t.reserveMemory(settlementBytes+settledBytes*added, consumerAllowance)
+		neededBytes := settlementBytes + settledBytes*added
+		return t.reserveMemory(neededBytes, consumerAllowance)
 	})
 	if errors.Is(err, ErrTransaction) {
 		s.open.guardRefused(name, sub, ref)
@@ -443,13 +461,16 @@ func (t *transaction) addUsage(n int) (total, inSession int64) {
 	return t.b.inTransaction.Add(int64(n)), t.sessionMemory.Add(int64(n))
 }
 
+// hasFailed reports whether the broker has rolled t back; see markFailed.
+func (t *transaction) hasFailed() bool { return t.refused != nil }
+
 // markFailed rolls back a transaction and records the reason. The transaction stays registered, and
 // keeps its overhead, until the client commits or aborts it.
 func (t *transaction) markFailed(why error, o Outcome) {
-	if t.refused != nil {
+	if t.hasFailed() {
 		return
 	}
-	t.addUsage(t.overhead) // End releases the overhead
+	t.addUsage(t.overhead) // End releases the overhead, which must stay charged
 	t.End(o)
 	t.refused = shortenReason(why)
 	t.memory = 0
@@ -459,6 +480,7 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	t.reservationIndex = nil
 	t.orderKeys = nil
 	t.participants = slices.Clone(t.participants[:min(len(t.participants), failedParticipantsMax)])
+	// The new, empty proposal releases the overhead when the client ends the transaction.
 	t.messageBatch = newBatch()
 	t.Attach(proposal.ResourceFunc(t.releaseHeld))
 }
@@ -486,12 +508,12 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 	o.Lock()
 	defer o.Unlock()
 	name := t.branch.Name
-	if o.byName[name] != t {
+	if o.byName[name] != t { // the transaction has ended
 		return
 	}
 
-	notify := hasConsumers
-	if t.refused == nil {
+	notify := hasConsumers // applies to a transaction that was rolled back earlier
+	if !t.hasFailed() {
 		notify = t.hasSettlements()
 		cfg.Logger.Warn("transaction timed out and was rolled back",
 			"transaction", name[:min(len(name), logsummary.ReasonMax)],

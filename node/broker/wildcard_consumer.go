@@ -97,7 +97,7 @@ func (w *wildcards) subscribe(consumer *composite) {
 	for _, p := range consumer.patterns {
 		for _, name := range w.selectQueues(p) {
 			if d := w.b.queues.find(name); d != nil {
-				d.attachWildcards()
+				d.attachWildcards() // the older subscriptions come first
 				w.attach(consumer, d)
 			}
 		}
@@ -188,7 +188,8 @@ func (p *queueConsumer) countConsumer(delta int64) {
 	b.subscriptions.Add(delta)
 	if p.wildcard {
 		weight := wildcardWeight(p.sub.options)
-		b.wildcards.surcharge.Add(delta * (weight - 1))
+		surcharge := weight - 1 // b.subscriptions has counted the consumer once
+		b.wildcards.surcharge.Add(delta * surcharge)
 		p.sub.session.wildcardUsage.Add(delta * weight)
 	}
 }
@@ -200,17 +201,21 @@ func (w *wildcards) usage() int64 { return w.b.subscriptions.Load() + w.surcharg
 // reserved for consumers that name their destination.
 func (w *wildcards) usageMax() int64 {
 	all := int64(w.b.cfg.Consumers)
-	return all - all/10
+	reservedForNamed := all / 10
+	return all - reservedForNamed
 }
 
-// checkConsumerLimit returns ErrDestination if a new subscription would exceed Config.Consumers.
+// checkConsumerLimit returns ErrDestination if a new subscription would exceed Config.Consumers. A queue
+// pattern counts wildcardWeight for each queue that it matches, and every other destination counts once. A
+// subscription with a queue pattern has the lower limit usageMax.
 func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
 	w := s.b.wildcards
 	usage := w.usage()
 	maximum := int64(s.b.cfg.Consumers)
-	scope := ""
+	scope := "" // explains the lower limit in the error
 	for _, d := range o.From {
-		if d.Kind != destination.Queue || !d.Pattern {
+		isQueuePattern := d.Kind == destination.Queue && d.Pattern
+		if !isQueuePattern {
 			usage++
 			continue
 		}
@@ -219,9 +224,10 @@ func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
 		if s.joinsGroup(d) && s.b.queues.find(d.Name) == nil {
 			usage++ // the subscription creates a wildcard queue
 		}
-		if usage <= maximum {
-			queues := w.selectQueues(s.newQueuePattern(d))
-			usage += int64(len(queues)) * wildcardWeight(o)
+		if usage <= maximum { // skip the search if the limit is already exceeded
+			matchingQueues := int64(len(w.selectQueues(s.newQueuePattern(d))))
+			usagePerQueue := wildcardWeight(o)
+			usage += matchingQueues * usagePerQueue
 		}
 	}
 	if usage > maximum {
@@ -232,13 +238,15 @@ func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
 
 // makeRoom reports whether a session may have another wildcard consumer of this weight. At the limit, it
 // closes the connections with the most wildcard consumers. A subscription that stayed open without the new
-// queue would silently miss its messages.
+// queue would silently miss its messages. The closed connection may be that of s, in which case the result is
+// false.
 func (w *wildcards) makeRoom(s *Session, weight int64) bool {
-	isDecided := func() bool { return s.overLimit.Load() || w.usage()+weight <= w.usageMax() }
-	if !isDecided() {
+	fits := func() bool { return w.usage()+weight <= w.usageMax() }
+	mustEvict := func() bool { return !s.overLimit.Load() && !fits() }
+	if mustEvict() {
 		w.evicting.Lock()
 		defer w.evicting.Unlock()
-		for !isDecided() {
+		for mustEvict() {
 			w.evict(w.findLargest(s))
 		}
 	}
@@ -249,12 +257,14 @@ func (w *wildcards) makeRoom(s *Session, weight int64) bool {
 func (w *wildcards) findLargest(s *Session) *Session {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
+	largest := s
 	for other := range w.bySession {
-		if !other.overLimit.Load() && other.wildcardUsage.Load() > s.wildcardUsage.Load() {
-			s = other
+		isOpen := !other.overLimit.Load()
+		if isOpen && other.wildcardUsage.Load() > largest.wildcardUsage.Load() {
+			largest = other
 		}
 	}
-	return s
+	return largest
 }
 
 // evict closes the connection of a session. It removes the wildcard consumers without deliveries at once.

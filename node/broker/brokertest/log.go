@@ -191,7 +191,8 @@ func (l *Log) Reads() int {
 	return l.reads
 }
 
-// Propose implements broker.Proposer.
+// Propose implements broker.Proposer. It refuses an invalid batch. A valid batch is subject to Hold,
+// DelayApply and FailProposals, in that order of precedence. Without them, it commits before Propose returns.
 func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	l.mu.Lock()
 	l.proposed++
@@ -266,6 +267,7 @@ func (l *Log) CatchUp() {
 	l.unapplied = nil
 }
 
+// popHeld removes and returns the oldest held proposal. It returns false if there is none.
 func (l *Log) popHeld() (heldProposal, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -317,11 +319,13 @@ func (l *Log) commitBatch(batch *record.Batch) {
 	l.applyBatch(l.writeBatch(batch), l.currentSink())
 }
 
-// writeBatch seals a batch, appends it to the log and returns its bytes. It does not apply the batch.
+// writeBatch seals a batch, appends it to the log and returns its bytes. It does not apply the batch. It keeps
+// the records that hold or refer to a body for later reads.
 func (l *Log) writeBatch(batch *record.Batch) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b := batch.Seal(1, l.end, l.end, time.Now(), batch.BodyChecksum())
+	const epoch = 1
+	b := batch.Seal(epoch, l.end, l.end, time.Now(), batch.BodyChecksum())
 	l.end += record.Position(len(b))
 	l.raw = append(l.raw, b)
 	for r := range record.Records(b) {
@@ -339,8 +343,8 @@ func (l *Log) applyBatch(b []byte, to index.Sink) {
 	}
 }
 
-// Move rewrites a live message at a new position, as compaction does. The old position becomes
-// unreadable. The broker is notified only if notify is set.
+// Move rewrites a live message at a new position, as compaction does. The old position becomes unreadable. The
+// broker is notified only if notify is set. Move panics if the message is not in the index.
 func (l *Log) Move(name string, seq record.Sequence, notify bool) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
@@ -432,7 +436,7 @@ func (l *Log) Enqueued(at record.Position) (record.Enqueue, error) {
 	return l.readRecord(at)
 }
 
-// ReadAhead implements broker.Messages.
+// ReadAhead implements broker.Messages. It reads at most three messages, and stops at the first error.
 func (l *Log) ReadAhead(at []record.Position) (list []record.Enqueue) {
 	const readAheadMax = 3
 	for _, p := range at[:min(len(at), readAheadMax)] {
@@ -445,6 +449,7 @@ func (l *Log) ReadAhead(at []record.Position) (list []record.Enqueue) {
 	return list
 }
 
+// readRecord returns the message at a log position, with its shared body resolved. It ignores FailReads.
 func (l *Log) readRecord(at record.Position) (record.Enqueue, error) {
 	l.mu.Lock()
 	r, ok := l.records[at]
@@ -496,6 +501,7 @@ func (l *Log) releaseIndex() {
 // Enqueue commits a message to a stored queue.
 func (l *Log) Enqueue(queue string, m record.Message) {
 	p := &proposal.Proposal{}
-	p.Add(record.TypeEnqueue, record.Enqueue{Queue: queue, Message: m}.AppendTo, 1024)
+	const sizeHint = 1024
+	p.Add(record.TypeEnqueue, record.Enqueue{Queue: queue, Message: m}.AppendTo, sizeHint)
 	p.Submit(l)
 }

@@ -31,13 +31,14 @@ type cycleSearch struct {
 	path    []*Target
 }
 
-// checkCycles returns an error if a message could be routed forever.
+// checkCycles returns an error if a message could be routed forever. It also fails if the routes are too
+// complex to check.
 func checkCycles(rules []*rule) error {
 	s := &cycleSearch{rules: rules, acyclic: map[destination.Destination]bool{}}
 	for _, r := range rules {
 		segments := strings.Split(r.from.Name, ".")
 		s.sources = append(s.sources, segments)
-		s.width = max(s.width, len(segments)+1)
+		s.width = max(s.width, len(segments)+1) // one more segment stands for all longer names
 	}
 	for i, r := range rules {
 		name := s.sources[i]
@@ -95,10 +96,12 @@ func (s *cycleSearch) visit(kind destination.Kind, name []string) error {
 	return nil
 }
 
-// intersect returns the names of a set that match a pattern, or false if there are none.
+// intersect returns the subset of the set name that matches a pattern, or false if it is empty. Both are lists
+// of segments, in which "*" is any segment. It does not modify name.
 func intersect(name, pattern []string) ([]string, bool) {
 	last := len(pattern) - 1
-	if pattern[last] == ">" && len(name) >= last {
+	hasTail := pattern[last] == ">" // matches zero or more further segments
+	if hasTail && len(name) >= last {
 		pattern = pattern[:last]
 	} else if len(name) != len(pattern) {
 		return nil, false

@@ -59,8 +59,9 @@ func (t *Table) Groups(queue string) (groups []Group) {
 	return groups
 }
 
-// parseTopic returns the topic name or pattern that replaces the placeholder in a queue name. ok is
-// false if the name does not have the form of the target.
+// parseTopic returns the topic name or pattern that replaces the placeholder in a queue name. ok is false if
+// the name does not have the form of the target. A target without the placeholder receives all topics of its
+// route, so the result is ">".
 func (t *Target) parseTopic(queue string) (topic string, ok bool) {
 	before, after, hasPlaceholder := strings.Cut(t.template.Name, placeholder)
 	segments := strings.Split(queue, ".")
@@ -72,7 +73,8 @@ func (t *Target) parseTopic(queue string) (topic string, ok bool) {
 	first := strings.Count(before, ".")
 	end := len(segments) - strings.Count(after, ".")
 	if strings.HasSuffix(queue, ".>") {
-		if len(segments)-1 <= first { // the ">" includes the whole topic
+		tailIndex := len(segments) - 1
+		if tailIndex <= first { // the ">" includes the whole topic
 			return ">", overlaps(t.queuePattern(), queue)
 		}
 		// The ">" includes the end of the target.
@@ -108,7 +110,9 @@ func (t *Table) UsesSelectorOf(d destination.Destination) bool {
 // queuePattern returns a pattern that matches at least all queues of a group target.
 func (t *Target) queuePattern() string {
 	segments := strings.Split(t.template.Name, ".")
-	if i := slices.IndexFunc(segments, func(s string) bool { return strings.Contains(s, placeholder) }); i >= 0 {
+	hasPlaceholder := func(segment string) bool { return strings.Contains(segment, placeholder) }
+	if i := slices.IndexFunc(segments, hasPlaceholder); i >= 0 {
+		// The placeholder can stand for any number of segments.
 		segments = append(segments[:i], ">")
 	}
 	return strings.Join(segments, ".")

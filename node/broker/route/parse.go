@@ -71,6 +71,7 @@ func Parse(text []byte) (*Table, error) {
 	return newTable(rules), nil
 }
 
+// parseRule converts the item of the "routes" list that starts at the given line. Errors carry a line number.
 func parseRule(item *ruleYAML, line int) (*rule, error) {
 	r := &rule{line: line}
 	err := cmp.Or(
@@ -95,7 +96,7 @@ func parseRule(item *ruleYAML, line int) (*rule, error) {
 		}
 		r.targets = append(r.targets, t)
 	}
-	hasGroup := slices.ContainsFunc(r.targets, func(t *Target) bool { return t.group != nil })
+	hasGroup := slices.ContainsFunc(r.targets, (*Target).isGroup)
 	if r.selectorAware && !hasGroup {
 		return nil, strictyaml.Errorf(item.SelectorAware.Line,
 			"selector-aware applies only to a route from a topic to queues: remove it, or give each target a selector")
@@ -103,6 +104,8 @@ func parseRule(item *ruleYAML, line int) (*rule, error) {
 	return r, nil
 }
 
+// parseTarget converts one item of the "to" list of r. A target from a topic to a queue becomes a group target
+// if its name has a "*" or the route is selector-aware. Errors carry a line number.
 func parseTarget(r *rule, item *targetYAML) (*Target, error) {
 	t := &Target{rule: r, line: item.Line}
 	if item.Fields.Destination.Line == 0 { // a missing key has no line
@@ -127,6 +130,8 @@ func parseTarget(r *rule, item *targetYAML) (*Target, error) {
 	return t, nil
 }
 
+// parseDestination parses one queue or topic, which may be a pattern. The prefix /queue/ or /topic/ is
+// required.
 func parseDestination(text string) (destination.Destination, error) {
 	list, err := destination.Parse(text)
 	if err != nil {

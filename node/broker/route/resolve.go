@@ -96,7 +96,7 @@ func (r *Resolver) applyRules(t *Table, from destination.Destination, env Enviro
 			switch {
 			case target.selector != nil && !env.Selects(target.selector, from):
 				continue
-			case target.group == nil:
+			case !target.isGroup():
 				forward(target, target.expandName(destination.ReplaceWildcards(from.Name)))
 			default:
 				for _, queue := range env.GroupQueues(target, from.Name) {

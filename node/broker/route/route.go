@@ -49,6 +49,9 @@ type Target struct {
 	prefix string // literal start of these queue names
 }
 
+// isGroup reports whether t is a group target.
+func (t *Target) isGroup() bool { return t.group != nil }
+
 // expandName returns the target's name for a source. Any "*" segments remain.
 func (t *Target) expandName(source string) string {
 	return strings.Replace(t.template.Name, placeholder, source, 1)
@@ -66,7 +69,7 @@ func newTable(rules []*rule) *Table {
 	for _, r := range rules {
 		t.bySource[r.from.Kind].Add(r.from.Name, r)
 		for _, target := range r.targets {
-			if target.group != nil {
+			if target.isGroup() {
 				t.groups = append(t.groups, target)
 			}
 		}

@@ -18,15 +18,19 @@ var systemTopics = []string{advisoryTopics, "ActiveMQ.Scheduler.Management"}
 // Warnings describes the routes and options that have no effect. Each warning starts with the line
 // number. The arguments are the names or templates of the dead-letter queues.
 func (t *Table) Warnings(deadLetterQueues ...string) []string {
-	return t.findWarnings(false, deadLetterQueues)
+	const omitLines = false
+	return t.findWarnings(omitLines, deadLetterQueues)
 }
 
 // WarningsWithoutLines is like [Table.Warnings] for generated routes, whose line numbers the user
 // does not see.
 func (t *Table) WarningsWithoutLines(deadLetterQueues ...string) []string {
-	return t.findWarnings(true, deadLetterQueues)
+	const omitLines = true
+	return t.findWarnings(omitLines, deadLetterQueues)
 }
 
+// findWarnings implements Warnings and WarningsWithoutLines. It skips the default route, and gives at most one
+// warning for each target.
 func (t *Table) findWarnings(omitLines bool, deadLetterQueues []string) (warnings []string) {
 	warn := func(line int, format string, args ...any) {
 		text := fmt.Sprintf(format, args...)

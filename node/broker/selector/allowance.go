@@ -30,16 +30,21 @@ type Allowance struct {
 
 // EnqueueAllowance returns an allowance for the keys of one message in the indexes of one queue.
 func EnqueueAllowance() Allowance {
-	return Allowance{keysUsed: keySteps - enqueueSteps}
+	// An allowance counts the steps used, so the steps beyond enqueueSteps start as used.
+	const withheld = keySteps - enqueueSteps
+	return Allowance{keysUsed: withheld}
 }
 
-// Evaluate evaluates s on a message as far as the allowance permits.
+// Evaluate evaluates s on a message. Each selector has selectorSteps of its own, and takes further steps from
+// a pool that all selectors share. The verdict is Undecided if the steps run out.
 func (a *Allowance) Evaluate(s *Selector, p Properties) Verdict {
 	e := &a.evaluation
 	sharedLeft := sharedSteps - a.sharedUsed
-	e.begin(p, selectorSteps+sharedLeft)
+	granted := selectorSteps + sharedLeft
+	e.begin(p, granted)
 	matches := s.root(e).isTrue()
-	a.sharedUsed += max(sharedLeft-e.left, 0) // the steps beyond selectorSteps
+	spent := granted - e.left
+	a.sharedUsed += max(spent-selectorSteps, 0)
 	switch {
 	case e.stopped:
 		return Undecided
@@ -49,13 +54,16 @@ func (a *Allowance) Evaluate(s *Selector, p Properties) Verdict {
 	return NoMatch
 }
 
-// KeyOf returns the key of a message. The verdict is Match if there is a key, and NoMatch if no
-// selector of the shape can match the message, for example because a property is missing.
+// KeyOf returns the key of a message. The verdict is Match if there is a key, and NoMatch if no selector of
+// the shape can match the message, for example because a property is missing. It is Undecided if the steps for
+// keys, which all calls share, run out.
 func (a *Allowance) KeyOf(s *Shape, p Properties) (Key, Verdict) {
 	e := &a.evaluation
-	e.begin(p, keySteps-a.keysUsed)
+	granted := keySteps - a.keysUsed
+	e.begin(p, granted)
 	key, ok := s.keyOf(e)
-	a.keysUsed = keySteps - e.left
+	spent := granted - e.left
+	a.keysUsed += spent
 	switch {
 	case e.stopped:
 		return 0, Undecided

@@ -31,7 +31,7 @@ func (p *parser) parsePredicate() typedExpr {
 		return left
 	case negated:
 		test = negate(test)
-		terms = nil
+		terms = nil // an index cannot find the values that are not in a list
 	}
 	return typedExpr{expression: test, kind: boolean, at: left.at, terms: terms}
 }
@@ -65,7 +65,7 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	if op == "=" && p.err == nil {
 		terms = equalityTerms(left, right)
 	}
-	ifIncompatible := op == "<>"
+	ifIncompatible := op == "<>" // values of incompatible types are unequal
 	evalLeft, evalRight := left.expression, right.expression
 	return typedExpr{
 		kind:  boolean,
@@ -106,11 +106,13 @@ func (e *evaluation) compare(x, y Value, accepts func(int) bool, ifIncompatible 
 }
 
 func (p *parser) requireIdentifier(e typedExpr, keyword string) {
-	if e.name == "" {
+	isIdentifier := e.name != ""
+	if !isIdentifier {
 		p.failAt(e.at, "expected an identifier before %s", keyword)
 	}
 }
 
+// parseIsNull parses "[NOT] NULL" after the keyword IS. The left operand must be an identifier.
 func (p *parser) parseIsNull(left typedExpr) typedExpr {
 	negated := p.acceptKeyword("NOT")
 	p.expectToken(classKeyword, "NULL")
@@ -136,9 +138,14 @@ func (p *parser) parseBetween(left typedExpr) expression {
 	evalOperand := left.expression
 	evalLow := low.expression
 	evalHigh := high.expression
-	return joinConditions(false,
-		func(m *evaluation) Value { return m.compare(evalOperand(m), evalLow(m), comparators[">="], false) },
-		func(m *evaluation) Value { return m.compare(evalOperand(m), evalHigh(m), comparators["<="], false) },
+	const ifIncompatible = false
+	return joinConditions(joinAnd,
+		func(m *evaluation) Value {
+			return m.compare(evalOperand(m), evalLow(m), comparators[">="], ifIncompatible)
+		},
+		func(m *evaluation) Value {
+			return m.compare(evalOperand(m), evalHigh(m), comparators["<="], ifIncompatible)
+		},
 	)
 }
 
@@ -156,11 +163,12 @@ func (p *parser) parseIn(left typedExpr) (expression, []term) {
 	for s := range set {
 		keys = append(keys, hashKey(s))
 	}
-	p.size += 4*memberBytes + len(set)*memberBytes
+	const emptySetBytes = 4 * memberBytes
+	p.size += emptySetBytes + len(set)*memberBytes
 	isMember := func(m *evaluation, s string) bool {
 		return m.spend(operatorSteps+len(s)/comparedPerStep) && set[s]
 	}
-	return stringCondition(left.expression, Null, isMember), newTerms(left.name, true, keys...)
+	return stringCondition(left.expression, Null, isMember), newTerms(left.name, textKeys, keys...)
 }
 
 // stringCondition applies test to a string operand. The result is Null for a null operand, and
@@ -204,5 +212,6 @@ func (p *parser) parseLikeTest(left typedExpr) expression {
 	}
 	pattern := parseLike(source, escape)
 	p.size += tokenBytes + cap(pattern)*runeBytes
-	return stringCondition(left.expression, Bool(false), pattern.matchString)
+	ifNotString := Bool(false)
+	return stringCondition(left.expression, ifNotString, pattern.matchString)
 }

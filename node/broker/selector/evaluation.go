@@ -47,7 +47,8 @@ func unlimitedEvaluation(p Properties) *evaluation {
 	return &evaluation{properties: p, left: math.MaxInt64}
 }
 
-// spend accounts for work that is about to be done. If it returns false, the caller must skip that work.
+// spend accounts for work that is about to be done. If it returns false, the caller must skip that work. It
+// blocks if no steps are left and the evaluation can wait for more.
 func (e *evaluation) spend(steps int) bool {
 	if int64(steps) > e.left || e.stopped {
 		return e.extend(steps)
@@ -67,7 +68,8 @@ func (e *evaluation) extend(steps int) bool {
 	return true
 }
 
-// property returns a property of the message. If convert is set, the result has no declared type.
+// property returns a property of the message. If convert is set, the result has no declared type. It spends
+// the steps of the lookup, and returns Null if the evaluation stops.
 func (e *evaluation) property(name string, convert bool) Value {
 	steps := operatorSteps
 	if e.costs != nil {
@@ -91,7 +93,8 @@ func (e *evaluation) number(v Value) Value {
 
 // conversionSteps returns the cost of v.toNumber().
 func conversionSteps(v Value) int {
-	if v.kind != text || v.typed {
+	isParsed := v.kind == text && !v.typed
+	if !isParsed {
 		return 0
 	}
 	steps := len(v.s) * parseSteps
@@ -103,12 +106,13 @@ func conversionSteps(v Value) int {
 
 // hasLongExponent reports whether s could be a number whose exponent has three or more digits.
 func hasLongExponent(s string) bool {
-	for i := 1; i < len(s)-3; i++ {
+	const longExponentDigits = 3
+	for i := 1; i < len(s)-longExponentDigits; i++ {
 		isE := s[i] == 'e' || s[i] == 'E'
 		mayFollowMantissa := s[i-1] <= '9' // includes the digits and the period
 		if isE && mayFollowMantissa {
 			exponent := strings.TrimLeft(s[i+1:], "+-")
-			return len(exponent) >= 3
+			return len(exponent) >= longExponentDigits
 		}
 	}
 	return false
@@ -130,7 +134,8 @@ func (e *evaluation) arithmetic(op byte, a, b Value) Value {
 		// math.Mod iterates once per bit of the quotient.
 		_, dividendExponent := math.Frexp(a.toFloat())
 		_, divisorExponent := math.Frexp(b.toFloat())
-		if !e.spend(max(dividendExponent-divisorExponent, 0) * operatorSteps) {
+		quotientBits := max(dividendExponent-divisorExponent, 0)
+		if !e.spend(quotientBits * operatorSteps) {
 			return Null
 		}
 	}

@@ -90,7 +90,8 @@ func (v *Evaluator) KeyOf(s *Shape, p Properties) (key Key, ok bool, err error) 
 	return key, ok, nil
 }
 
-// waitForTurn ends the current turn, if any, and waits for the next. It returns false if it is canceled.
+// waitForTurn ends the current turn, if any, and waits for the next. It returns false if it is canceled. A
+// turn needs the client's only slot, which is kept until finish, and a slot of the throttle.
 func (v *Evaluator) waitForTurn() bool {
 	if v.running {
 		v.endTurn()
@@ -121,6 +122,7 @@ func (v *Evaluator) acquire(slots chan<- struct{}) bool {
 	}
 }
 
+// endTurn releases the evaluator's slot of the throttle, if it holds one.
 func (v *Evaluator) endTurn() {
 	if v.running {
 		v.running = false
@@ -138,7 +140,8 @@ func (v *Evaluator) finish() {
 		v.busy = false
 		<-v.client.busy
 	}
-	v.unyielded += messageSteps + granted - v.evaluation.left
+	spent := granted - v.evaluation.left // of a throttled evaluation, only the last turn counts
+	v.unyielded += messageSteps + spent
 	v.evaluation.properties = nil
 	v.evaluation.costs = nil
 	if v.unyielded >= yieldSteps {

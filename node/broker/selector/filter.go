@@ -40,7 +40,8 @@ func (f field) keyOf(v Value) (Key, bool) {
 		if v.kind == text {
 			return hashKey(v.s), true
 		}
-		return keyConverted, v.kind != null && !v.typed
+		mayEqualString := v.kind != null && !v.typed
+		return keyConverted, mayEqualString
 	}
 	if b := v.toBool(); b.kind == boolean {
 		return Key(b.n), true
@@ -51,7 +52,7 @@ func (f field) keyOf(v Value) (Key, bool) {
 		return hashKey(v.n), true
 	case v.kind == null || math.IsNaN(v.f):
 		return 0, false
-	case math.Abs(v.f) < exactFloatMax && v.f == math.Trunc(v.f):
+	case math.Abs(v.f) < exactFloatMax && v.f == math.Trunc(v.f): // 1.0 needs the key of 1
 		return hashKey(int64(v.f)), true
 	}
 	return hashKey(v.f), true
@@ -62,6 +63,12 @@ type term struct {
 	field
 	keys []Key
 }
+
+// Values for the asText parameter of newTerms.
+const (
+	textKeys    = true  // the property is compared with strings
+	nonTextKeys = false // the property is compared with numbers or booleans
+)
 
 // newTerms returns the term for a property and its keys. It returns none for an operand that is not
 // a property, or whose value changes when the message is redelivered.
@@ -96,11 +103,11 @@ func equalityTerms(left, right typedExpr) []term {
 	case text:
 		convertible := v.toNumber().kind != null || v.toBool().kind != null
 		if convertible {
-			return newTerms(f.name, true, key, keyConverted)
+			return newTerms(f.name, textKeys, key, keyConverted)
 		}
 	case whole:
 		if math.Abs(v.toFloat()) >= exactFloatMax { // an equal floating-point property has a different key
-			return newTerms(f.name, false, key, hashKey(v.toFloat()))
+			return newTerms(f.name, nonTextKeys, key, hashKey(v.toFloat()))
 		}
 	}
 	return newTerms(f.name, f.asText, key)
@@ -108,8 +115,9 @@ func equalityTerms(left, right typedExpr) []term {
 
 // conditionTerms returns the terms of an expression that is used as a condition.
 func conditionTerms(e typedExpr) []term {
-	if e.name != "" {
-		return newTerms(e.name, false, keyTrue)
+	isBareProperty := e.name != ""
+	if isBareProperty { // the condition holds only if the property is true
+		return newTerms(e.name, nonTextKeys, keyTrue)
 	}
 	return e.terms
 }
@@ -154,7 +162,8 @@ func (s *Shape) keyOf(m *evaluation) (key Key, ok bool) {
 		if !f.asText {
 			steps = conversionSteps(v)
 		}
-		if !m.spend(2*operatorSteps + steps) {
+		const hashSteps = 2 * operatorSteps // one hash for the field, and one to combine it
+		if !m.spend(hashSteps + steps) {
 			return 0, false
 		}
 		fieldKey, ok := f.keyOf(v)
@@ -205,7 +214,8 @@ func newFilter(terms []term) *Filter {
 	}
 	slices.SortStableFunc(kept, func(a, b term) int { return cmp.Compare(a.name, b.name) })
 
-	f := &Filter{Shape: &Shape{}, Keys: []Key{0}, terms: kept}
+	const emptyPrefix Key = 0 // Shape.keyOf starts with the same key
+	f := &Filter{Shape: &Shape{}, Keys: []Key{emptyPrefix}, terms: kept}
 	for _, t := range kept {
 		t.name = strings.Clone(t.name) // an index outlives the text of the selector
 		f.Shape.fields = append(f.Shape.fields, t.field)
@@ -217,7 +227,8 @@ func newFilter(terms []term) *Filter {
 	return f
 }
 
-// chooseTerms returns the terms that newFilter includes. It reorders terms and their keys.
+// chooseTerms returns the terms that newFilter includes. It takes the terms with the most keys first, while
+// the number of key combinations and of fields stays within the limits. It reorders terms and their keys.
 func chooseTerms(terms []term) (kept []term) {
 	for i := range terms {
 		slices.Sort(terms[i].keys)
@@ -227,7 +238,8 @@ func chooseTerms(terms []term) (kept []term) {
 
 	product := 1
 	for _, t := range terms {
-		productMax := max(combinationsMax, len(terms[0].keys))
+		longestList := len(terms[0].keys)
+		productMax := max(combinationsMax, longestList)
 		if product*len(t.keys) <= productMax && len(kept) < fieldsMax {
 			kept = append(kept, t)
 			product *= len(t.keys)

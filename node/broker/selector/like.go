@@ -13,19 +13,20 @@ const (
 // likeChunk is the number of character comparisons that matchString accounts for at once.
 const likeChunk = 32
 
-// parseLike compiles a LIKE pattern. As in ActiveMQ, the escape character is a literal unless _, %
-// or another escape character follows.
+// parseLike compiles a LIKE pattern. As in ActiveMQ, the escape character is a literal unless _, % or another
+// escape character follows. Consecutive % characters become one element.
 func parseLike(s string, escape rune) likePattern {
 	var pattern likePattern
 	escaped := false
 	for i, r := range s {
 		next, size := utf8.DecodeRuneInString(s[i+utf8.RuneLen(r):])
+		hasNext := size > 0
 		nextIsSpecial := next == '_' || next == '%' || next == escape
 		switch {
 		case escaped:
 			pattern = append(pattern, r)
 			escaped = false
-		case r == escape && size > 0 && nextIsSpecial:
+		case r == escape && hasNext && nextIsSpecial:
 			escaped = true
 		case r == '_':
 			pattern = append(pattern, anyOne)
@@ -40,8 +41,8 @@ func parseLike(s string, escape rune) likePattern {
 	return pattern
 }
 
-// matchString reports whether s matches the pattern. It backtracks only to the last anyMany, so it
-// takes O(len(l) * len(s)) time and does not allocate.
+// matchString reports whether s matches the pattern. It backtracks only to the last anyMany, so it takes
+// O(len(l) * len(s)) time and does not allocate. It returns false if the evaluation stops.
 func (l likePattern) matchString(m *evaluation, s string) bool {
 	var patternPos, textPos int
 	// The positions after the last anyMany. A mismatch backtracks to them.

@@ -101,8 +101,10 @@ func (s *Selector) Excluding(name, prefix string) *Selector {
 	if s != nil {
 		out = *s
 	}
-	out.root = joinConditions(false, out.root, func(m *evaluation) Value {
-		return Bool(!strings.HasPrefix(m.property(name, false).s, prefix))
+	out.root = joinConditions(joinAnd, out.root, func(m *evaluation) Value {
+		const convert = false
+		value := m.property(name, convert)
+		return Bool(!strings.HasPrefix(value.s, prefix))
 	})
 	out.size += selectorBytes + 2*tokenBytes + allocated(len(prefix))
 	return &out
@@ -155,7 +157,7 @@ func (p *parser) asCondition(e typedExpr) expression {
 	switch e.kind {
 	case boolean:
 		return e.expression
-	case null:
+	case null: // the type is known only at evaluation
 		f := e.expression
 		return func(m *evaluation) Value { return f(m).toCondition() }
 	}
@@ -163,11 +165,12 @@ func (p *parser) asCondition(e typedExpr) expression {
 	return nil
 }
 
-func (p *parser) parseOr() typedExpr { return p.parseLogical("OR", p.parseAnd, true) }
+func (p *parser) parseOr() typedExpr { return p.parseLogical("OR", p.parseAnd, joinOr) }
 
-func (p *parser) parseAnd() typedExpr { return p.parseLogical("AND", p.parseNot, false) }
+func (p *parser) parseAnd() typedExpr { return p.parseLogical("AND", p.parseNot, joinAnd) }
 
-// parseLogical parses operands separated by AND or OR, and combines them with joinConditions.
+// parseLogical parses operands separated by AND or OR, and combines them with joinConditions. It returns a
+// single operand unchanged. It also derives the terms for the [Filter].
 func (p *parser) parseLogical(keyword string, parseOperand func() typedExpr, isOr bool) typedExpr {
 	first := parseOperand()
 	if p.next.class != classKeyword || p.next.word != keyword {
@@ -186,6 +189,12 @@ func (p *parser) parseLogical(keyword string, parseOperand func() typedExpr, isO
 	}
 	return typedExpr{expression: joinConditions(isOr, conditions...), kind: boolean, at: first.at, terms: terms}
 }
+
+// Values for the first argument of joinConditions.
+const (
+	joinOr  = true
+	joinAnd = false
+)
 
 // joinConditions combines conditions with three-valued logic. The first argument is the value that
 // short-circuits evaluation: true for OR, false for AND.
@@ -206,6 +215,7 @@ func joinConditions(decisive bool, conditions ...expression) expression {
 	}
 }
 
+// parseNot parses a predicate with any number of leading NOT keywords.
 func (p *parser) parseNot() typedExpr {
 	at := p.next.at
 	if !p.acceptKeyword("NOT") {
@@ -215,6 +225,7 @@ func (p *parser) parseNot() typedExpr {
 	return typedExpr{expression: negate(f), kind: boolean, at: at}
 }
 
+// negate returns the three-valued negation of f: Null stays Null.
 func negate(f expression) expression {
 	return func(m *evaluation) Value {
 		if !m.spend(operatorSteps) {
@@ -245,7 +256,7 @@ func (p *parser) parseArithmetic(operators string, parseOperand func() typedExpr
 		}
 		left = typedExpr{
 			expression: result,
-			kind:       floating,
+			kind:       floating, // the static type of every number
 			at:         left.at,
 			constant:   left.constant && right.constant,
 			isSum:      op == '+',
@@ -263,6 +274,8 @@ func (p *parser) requireNumeric(operands ...typedExpr) {
 	}
 }
 
+// parseUnary parses a primary expression with any number of leading signs. A sign converts its operand to a
+// number.
 func (p *parser) parseUnary() typedExpr {
 	at := p.next.at
 	isSign := p.next.word == "+" || p.next.word == "-"

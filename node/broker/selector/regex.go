@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// parseExtension parses ActiveMQ's extensions that start with an identifier. It supports only
-// REGEX. ok is false if the identifier is a property.
+// parseExtension parses ActiveMQ's extensions that start with an identifier. It supports only REGEX. ok is
+// false if the identifier is a property. For an unsupported extension, it records an error and ok is true.
 func (p *parser) parseExtension(name token) (_ typedExpr, ok bool) {
 	word := strings.ToUpper(name.word)
 	isXMLQuery := word == "XPATH" || word == "XQUERY"
@@ -29,8 +29,8 @@ func (p *parser) parseExtension(name token) (_ typedExpr, ok bool) {
 	return typedExpr{expression: p.parseRegexArguments(), kind: boolean, at: name.at}, true
 }
 
-// parseRegexArguments parses the rest of a call of REGEX. The condition is true if any part of the
-// operand matches, and false for a null operand.
+// parseRegexArguments parses the rest of a call of REGEX. The condition is true if any part of the operand
+// matches, and false for a null operand. A number or a boolean is matched as text.
 func (p *parser) parseRegexArguments() expression {
 	at := p.next.at
 	re := p.compileRegex(at, p.parseString())
@@ -60,7 +60,8 @@ type regex struct {
 	byteSteps int    // worst-case cost of one byte of the operand
 }
 
-// matchString reports whether any part of s matches.
+// matchString reports whether any part of s matches. It spends the worst-case cost in advance if that fits
+// into one turn, and otherwise character by character. The result is meaningless if the evaluation stops.
 func (re *regex) matchString(m *evaluation, s string) bool {
 	if re.prefix != "" {
 		if !m.spend(len(s)) {
@@ -165,6 +166,7 @@ func patternBytes(pattern string) int {
 	if !caseFlag.MatchString(pattern) {
 		return size
 	}
+	// Assume that every "-" after the first "[" forms a range that starts at character 0.
 	_, classes, _ := strings.Cut(pattern, "[")
 	for _, rest := range strings.Split(classes, "-")[1:] {
 		size += min(int(rangeEnd(rest)), foldedMax) * foldedRuneBytes
@@ -182,14 +184,15 @@ const foldedMax = 0x1f000
 func rangeEnd(s string) rune {
 	if digits, ok := strings.CutPrefix(s, `\x{`); ok {
 		digits, _, _ = strings.Cut(digits, "}")
-		n, _ := strconv.ParseUint(digits, 16, 21) // the pattern is invalid if this fails
+		const runeBits = 21
+		n, _ := strconv.ParseUint(digits, 16, runeBits) // the pattern is invalid if this fails
 		return rune(n)
 	}
 	if strings.HasPrefix(s, `\`) {
 		return 0o777 // the largest octal escape
 	}
 	if s == "" {
-		return '-'
+		return '-' // the caller has split the pattern at each dash
 	}
 	c, _ := utf8.DecodeRuneInString(s)
 	return c
@@ -233,7 +236,8 @@ func onePassSize(program *syntax.Prog) int {
 	}
 
 	// The first and the last instruction, which fail and match, have no ranges.
-	copiedRanges := (withoutRanges - 2) * len(distinct)
+	const terminalInstructions = 2
+	copiedRanges := (withoutRanges - terminalInstructions) * len(distinct)
 	return len(program.Inst)*onePassBytes + (ranges+copiedRanges)*rangeBytes
 }
 
@@ -246,5 +250,6 @@ func regexSize(re *syntax.Regexp) int {
 	if re.Op == syntax.OpLiteral {
 		return len(re.Rune)
 	}
-	return 1 + size*max(re.Min, re.Max, 1)
+	repetitions := max(re.Min, re.Max, 1)
+	return 1 + size*repetitions
 }

@@ -45,6 +45,7 @@ func (f *Filter) size() int {
 		return 0
 	}
 	size := filterBytes + 2*allocated(len(f.Shape.id)) + allocated(cap(f.Keys)*keyBytes)
+	// Half of fieldBytes is for each slot of f.terms, and half for each field of the shape.
 	size += (cap(f.terms) + len(f.terms)) * fieldBytes / 2
 	for _, t := range f.terms {
 		size += cap(t.keys) * keyBytes
@@ -52,5 +53,6 @@ func (f *Filter) size() int {
 	return size
 }
 
-// allocated returns an upper bound for the memory that the runtime allocates for n bytes.
+// allocated returns an upper bound for the memory that the runtime allocates for n bytes. It adds a quarter
+// for the rounding to a size class.
 func allocated(n int) int { return n + n/4 }

@@ -126,8 +126,9 @@ func (v Value) logicalNot() Value {
 	return Null
 }
 
-// compareValues orders two non-null values. The boolean result is false if their types differ even
-// after string conversion.
+// compareValues orders two non-null values. The boolean result is false if their types differ even after
+// string conversion. It is also false for NaN. A string is converted only if neither value has a declared
+// type.
 func compareValues(a, b Value) (order int, compatible bool) {
 	if a.kind == text && b.kind == text {
 		return strings.Compare(a.s, b.s), true
