@@ -148,6 +148,7 @@ func CheckName(name string) (pattern bool, err error) {
 		return false, invalidf("a name of the form durable:CLIENT:NAME is reserved for a durable subscription")
 	}
 
+	const asciiDelete = 0x7F
 	ascii := true
 	segmentStart := 0
 	for i := range len(name) {
@@ -155,7 +156,7 @@ func CheckName(name string) (pattern bool, err error) {
 		switch {
 		case c >= utf8.RuneSelf:
 			ascii = false
-		case c < ' ' || c == 0x7F:
+		case c < ' ' || c == asciiDelete:
 			return false, invalidf("the name contains a control character")
 		case c == ',':
 			return false, invalidf("the name contains a comma")
@@ -206,8 +207,9 @@ func ReplaceWildcards(name string) string {
 	return strings.Join(segments, ".")
 }
 
-// Matches reports whether a pattern matches a name. If the name contains wildcards, the pattern
-// must match all of its possible expansions.
+// Matches reports whether a pattern matches a name. Dots separate the levels of both. "*" matches one level,
+// and a final ">" matches zero or more levels. If the name contains wildcards, the pattern must match all of
+// its possible expansions.
 func Matches(pattern, name string) bool {
 	if name == ">" {
 		name = "*.>" // ">" equals "*.>", because every name has at least one segment
@@ -288,7 +290,8 @@ func QueueNamed(name string) Destination {
 // TopicNamed returns the topic with a valid name. It does not set Pattern.
 func TopicNamed(name string) Destination { return Destination{Kind: Topic, Name: name} }
 
-// LogName returns the name of a stored queue for the log output.
+// LogName returns the name of a stored queue for the log output: the [Label] of an internal queue, and the
+// STOMP notation of any other queue.
 func LogName(queue string) string {
 	if Internal(queue) {
 		return Label(queue)

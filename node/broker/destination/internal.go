@@ -26,7 +26,8 @@ const Prepared = markSystem + "prepared"
 // Consumable reports whether clients can consume from the named stored queue.
 func Consumable(name string) bool { return name != Schedule && name != Prepared }
 
-// Level returns the name under which the log stores a queue's messages of one priority (0 to 9).
+// Level returns the name under which the log stores a queue's messages of one priority (0 to 9). For
+// PriorityNormal it is the queue name itself. Any other priority adds a marker byte and a digit as a prefix.
 func Level(queue string, priority uint8) string {
 	if priority == PriorityNormal {
 		return queue
@@ -126,5 +127,6 @@ func CheckIdentity(what, value string) error {
 // IdentityMax is the maximum length of a client ID or subscription name in bytes.
 const IdentityMax = 512
 
-// Internal reports whether name is an internal queue name, which clients cannot use.
+// Internal reports whether name is an internal queue name, which clients cannot use. Such a name starts with a
+// control character.
 func Internal(name string) bool { return name != "" && name[0] < ' ' }

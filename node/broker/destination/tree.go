@@ -54,6 +54,7 @@ func (t *Tree[V]) Add(name string, v V) {
 	t.size++
 }
 
+// addChild creates a node below parent, and adds it to the inverted index.
 func (t *Tree[V]) addChild(parent *node[V], label string) *node[V] {
 	if parent.children == nil {
 		parent.children = map[string]*node[V]{}
@@ -69,7 +70,8 @@ func (t *Tree[V]) addChild(parent *node[V], label string) *node[V] {
 	return n
 }
 
-// Remove removes v from a name and reports whether it was present.
+// Remove removes v from a name and reports whether it was present. It also removes the nodes that become
+// empty.
 func (t *Tree[V]) Remove(name string, v V) bool {
 	n := &t.root
 	for level := range strings.SplitSeq(name, ".") {
@@ -122,6 +124,7 @@ type search[V comparable] struct {
 	visited int // number of nodes examined, excluding those below ">"
 }
 
+// newSearch splits a pattern into levels, and looks up the nodes for each level in the inverted index.
 func (t *Tree[V]) newSearch(pattern string, yield func(V) bool) *search[V] {
 	s := &search[V]{levels: strings.Split(pattern, "."), yield: yield}
 	if last := len(s.levels) - 1; s.levels[last] == ">" {
@@ -147,6 +150,7 @@ func (s *search[V]) visit(n *node[V]) bool {
 		next := n.children[s.levels[n.depth]]
 		return next == nil || s.visit(next)
 	}
+	// The next level of the pattern is "*".
 	if candidates, ok := s.fewerCandidates(n); ok {
 		for _, candidate := range candidates {
 			if s.leadsTo(n, candidate) && !s.visit(candidate) {
@@ -163,8 +167,8 @@ func (s *search[V]) visit(n *node[V]) bool {
 	return true
 }
 
-// fewerCandidates returns the shortest list of nodes for a literal level below n. ok is false if n
-// has fewer children.
+// fewerCandidates finds the remaining literal level of the pattern that the fewest nodes have as their label,
+// and returns those nodes. ok is false if visiting the children of n is no more work.
 func (s *search[V]) fewerCandidates(n *node[V]) (candidates []*node[V], ok bool) {
 	fewest := len(n.children)
 	for i := n.depth; i < len(s.levels); i++ {
@@ -188,6 +192,7 @@ func (s *search[V]) leadsTo(n, candidate *node[V]) bool {
 	return candidate == n
 }
 
+// yieldValues yields the values of n. It returns false if the iteration was stopped.
 func (n *node[V]) yieldValues(yield func(V) bool) bool {
 	for _, v := range n.values {
 		if !yield(v) {
@@ -197,6 +202,7 @@ func (n *node[V]) yieldValues(yield func(V) bool) bool {
 	return true
 }
 
+// yieldSubtree yields the values of n and its descendants. It returns false if the iteration was stopped.
 func (n *node[V]) yieldSubtree(yield func(V) bool) bool {
 	if !n.yieldValues(yield) {
 		return false
@@ -212,7 +218,8 @@ func (n *node[V]) yieldSubtree(yield func(V) bool) bool {
 // PatternsMatching returns the values whose patterns match name. The tree must not be modified
 // during the iteration.
 func (t *Tree[V]) PatternsMatching(name string) iter.Seq[V] {
-	return func(yield func(V) bool) { t.root.yieldPatterns(name, true, yield) }
+	const hasLevels = true // every name has at least one level
+	return func(yield func(V) bool) { t.root.yieldPatterns(name, hasLevels, yield) }
 }
 
 // yieldPatterns yields the values at and below n whose patterns match the remaining levels in name. more

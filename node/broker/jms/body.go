@@ -80,7 +80,7 @@ var errTooLarge = limit.Errorf("--max-body", "the decompressed body exceeds the 
 
 // decompress decompresses all data. It fails if the result has more than sizeMax bytes.
 func decompress(data []byte, sizeMax int) ([]byte, error) {
-	plain, err := inflate(data, sizeMax+1)
+	plain, err := inflate(data, sizeMax+1) // one more byte shows whether the limit is exceeded
 	if err != nil {
 		return nil, err
 	}

@@ -43,6 +43,9 @@ func (d Destination) String() string {
 	return notations[d.Kind].scheme + d.Name
 }
 
+// isZero reports whether d stands for no destination.
+func (d Destination) isZero() bool { return d.Kind == 0 }
+
 // HasScheme reports whether a name starts with a scheme such as "topic://". [Destination.Text] reads
 // such a name as another destination.
 func HasScheme(name string) bool {
@@ -86,12 +89,9 @@ func (d Destination) Text() string {
 func ParseDestination(text string) (d Destination) {
 	var b strings.Builder
 	for i, part := range strings.Split(text, ",") {
-		kind := Queue
-		for kind <= TempTopic && !strings.HasPrefix(part, notations[kind].prefix) {
-			kind++
-		}
+		kind, known := kindOf(part)
 		switch {
-		case kind > TempTopic:
+		case !known:
 			return Destination{}
 		case i == 0:
 			d.Kind = kind
@@ -106,11 +106,21 @@ func ParseDestination(text string) (d Destination) {
 	return d
 }
 
+// kindOf returns the kind of a single destination in STOMP notation. It returns false for an unknown prefix.
+func kindOf(text string) (DestinationKind, bool) {
+	for kind := Queue; kind <= TempTopic; kind++ {
+		if strings.HasPrefix(text, notations[kind].prefix) {
+			return kind, true
+		}
+	}
+	return 0, false
+}
+
 // ParseReplyTo returns the JMSReplyTo field for a producer's reply-to header. It returns the zero value
 // for an invalid header, which has bypassed authorization and must not reach clients. For example, a
 // client would read /queue/secret?a=b as the queue "secret".
 func ParseReplyTo(text string) Destination {
-	_, err := destination.Append(nil, text)
+	_, err := destination.Parse(text)
 	if err != nil {
 		return Destination{}
 	}

@@ -94,6 +94,9 @@ type Envelope struct {
 	Properties []byte        // encoded primitive.Map, as the producer sent it
 }
 
+// isPresent reports whether the message has an envelope. A message sent over STOMP has none.
+func (e Envelope) isPresent() bool { return e.Kind != 0 }
+
 // AppendHeaders appends the encoded envelope to dst as one or more headers named [Header].
 func (e Envelope) AppendHeaders(dst []record.HeaderField) []record.HeaderField {
 	var flags byte
@@ -107,7 +110,8 @@ func (e Envelope) AppendHeaders(dst []record.HeaderField) []record.HeaderField {
 	b := make([]byte, 0, envelopePrefixSize+len(e.Properties))
 	b = append(b, byte(e.Kind), flags)
 	if len(e.Extra) > 0 {
-		b = primitive.AppendMap(b, e.Extra, false)
+		const modifiedUTF8 = false
+		b = primitive.AppendMap(b, e.Extra, modifiedUTF8)
 	}
 	for part := range slices.Chunk(append(b, e.Properties...), record.MaxStringSize) {
 		dst = append(dst, record.HeaderField{Name: Header, Value: string(part)})

@@ -52,7 +52,8 @@ type PlainOptions struct {
 // Properties become headers, and the body is decompressed. A TextMessage becomes UTF-8 text, a
 // MapMessage a JSON object or the text of its transformation, and a StreamMessage a JSON array.
 func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
-	if !hasHeader(m.Headers, Header) {
+	hasEnvelope := hasHeader(m.Headers, Header)
+	if !hasEnvelope {
 		if o.Transformation == "" || hasHeader(m.Headers, HeaderLength) {
 			return m, Exact
 		}
@@ -80,7 +81,7 @@ func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
 	}
 	if envelope.Kind == BytesMessage || form == Opaque || form == Unreadable {
-		out.Headers = setHeader(out.Headers, HeaderLength, "")
+		out.Headers = markBinary(out.Headers)
 	}
 	return &out, form
 }
@@ -88,7 +89,8 @@ func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 // PlainHeaders returns a copy of the headers of m in which the properties replace the envelope. It omits
 // a property that has a reserved name or the name of a stored header.
 func PlainHeaders(m *record.Message) []record.HeaderField {
-	headers := make([]record.HeaderField, 0, len(m.Headers)+4)
+	const expectedProperties = 4
+	headers := make([]record.HeaderField, 0, len(m.Headers)+expectedProperties)
 	for _, h := range m.Headers {
 		if h.Name != Header {
 			headers = append(headers, h)
@@ -132,6 +134,12 @@ func setHeader(headers []record.HeaderField, name, value string) []record.Header
 	return append(headers, record.HeaderField{Name: name, Value: value})
 }
 
+// markBinary marks a body as binary. Only the presence of [HeaderLength] matters, so its value is empty. It
+// modifies the slice.
+func markBinary(headers []record.HeaderField) []record.HeaderField {
+	return setHeader(headers, HeaderLength, "")
+}
+
 // convertShared calls convertBody, through o.Share if the body can grow.
 func convertShared(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, error) {
 	canGrow := e.Compressed || e.Kind == MapMessage || e.Kind == StreamMessage
@@ -142,7 +150,8 @@ func convertShared(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, err
 	return o.Share(key, func() ([]byte, Form, error) { return convertBody(stored, e, o) })
 }
 
-// convertBody converts a stored body for Plain.
+// convertBody decompresses a stored body for Plain, and converts a text, map or stream to UTF-8 text. It fails
+// if the body is malformed, or if the decompressed body or its escape sequences exceed o.BodyMax.
 func convertBody(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, error) {
 	body, err := decodeBody(stored, e, o.BodyMax)
 	if err != nil {
@@ -247,7 +256,7 @@ func appendJSON(b []byte, v any) []byte {
 		return primitive.AppendJSONString(b, v)
 	}
 	out, err := json.Marshal(v)
-	if err != nil {
+	if err != nil { // NaN or an infinity
 		out, _ = json.Marshal(FormatValue(v))
 	}
 	return append(b, out...)

@@ -59,7 +59,7 @@ func previewCompressed(m *record.Message, kind Kind, n int) (Preview, error) {
 	if kind == TextMessage {
 		out.Body = primitive.DecodeText(out.Body)
 	} else {
-		out.Headers = setHeader(out.Headers, HeaderLength, "")
+		out.Headers = markBinary(out.Headers)
 	}
 	if declaredSize <= n { // the body is complete, so its converted size is known
 		declaredSize = len(out.Body)
@@ -67,8 +67,8 @@ func previewCompressed(m *record.Message, kind Kind, n int) (Preview, error) {
 	return Preview{Message: &out, Form: Exact, BodySize: declaredSize}, nil
 }
 
-// openCompressed returns the content and the declared size of a compressed TextMessage or BytesMessage.
-// See decodeBody for the format.
+// openCompressed returns the content and the declared size of a compressed TextMessage or BytesMessage. The
+// size of a BytesMessage precedes the zlib stream. The size of a text is the start of that stream.
 func openCompressed(body []byte, kind Kind) (content io.Reader, size int, err error) {
 	if kind == BytesMessage {
 		size, body = cutLength(body)

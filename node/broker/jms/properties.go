@@ -23,7 +23,8 @@ type Properties struct {
 	typed    primitive.Map
 }
 
-// Property implements selector.Properties.
+// Property implements selector.Properties. It returns a JMS header field, or else a stored header, or else a
+// typed property of the envelope. It returns null for an unknown name.
 func (p *Properties) Property(name string) selector.Value {
 	m := p.Message
 	header := name
@@ -58,7 +59,7 @@ func (p *Properties) Property(name string) selector.Value {
 		header = HeaderReplyTo
 	case HeaderType, HeaderDestination: // in JMS these are ordinary property names
 		typed := p.typedProperties() // also sets p.envelope
-		if p.envelope.Kind != 0 {
+		if p.envelope.isPresent() {
 			return selectorValue(typed.Get(name))
 		}
 	case HeaderCorrelation, HeaderReplyTo, HeaderOriginal, HeaderRedelivered, HeaderPersistent:
@@ -83,17 +84,20 @@ func (p *Properties) Property(name string) selector.Value {
 	return selectorValue(v)
 }
 
+// isRedelivered reports whether the message was delivered before, from this queue or from an earlier one.
 func (p *Properties) isRedelivered() bool {
 	stored := record.HeaderField{Name: HeaderRedelivered, Value: "true"}
 	return p.Redeliveries > 0 || p.Redelivered || slices.Contains(p.Message.Headers, stored)
 }
 
-// LookupSteps implements selector.CostedProperties. It excludes the decoding of the properties, which
-// happens once.
+// LookupSteps implements selector.CostedProperties. It estimates the cost of Property: one name comparison for
+// each header and property, plus the parsing of the values that need it. It excludes the decoding of the
+// properties, which happens once.
 func (p *Properties) LookupSteps(name string) int {
 	const destinationSteps = 16 // per byte of a destination that is parsed
 	comparisons := len(p.Message.Headers) + len(p.typed)
-	stepsPerComparison := 2 + len(name)/32
+	const baseSteps, nameBytesPerStep = 2, 32
+	stepsPerComparison := baseSteps + len(name)/nameBytesPerStep
 	steps := comparisons * stepsPerComparison
 	switch name {
 	case "JMSDestination":
@@ -128,7 +132,7 @@ func (p *Properties) Decode() { p.typedProperties() }
 // a routed copy or a dead letter takes precedence over its current destination.
 func (p *Properties) originalDestination() selector.Value {
 	for _, text := range []string{p.findHeader(HeaderOriginal), p.Source, p.findHeader(HeaderDestination)} {
-		if d := ParseDestination(text); d.Kind != 0 {
+		if d := ParseDestination(text); !d.isZero() {
 			return selector.String(d.String())
 		}
 	}
@@ -157,7 +161,7 @@ func (p *Properties) headerValue(name, text string) selector.Value {
 	p.Decode() // sets p.envelope
 	switch name {
 	case "JMSReplyTo":
-		if d := ParseReplyTo(text); d.Kind != 0 {
+		if d := ParseReplyTo(text); !d.isZero() {
 			return selector.String(d.String())
 		}
 		return selector.Null // a JMS consumer receives such a header as a property
@@ -168,7 +172,7 @@ func (p *Properties) headerValue(name, text string) selector.Value {
 			return selector.Int(n)
 		}
 	}
-	if p.envelope.Kind != 0 {
+	if p.envelope.isPresent() {
 		return selector.Typed(selector.String(text))
 	}
 	return selector.String(text)

@@ -49,7 +49,8 @@ func ApplyTransformation(m *record.Message, name string) error {
 	var body []byte
 	entries, err := parse(m.Body)
 	if err == nil {
-		body = primitive.AppendMap(nil, entries, true)
+		const modifiedUTF8 = true
+		body = primitive.AppendMap(nil, entries, modifiedUTF8)
 		err = primitive.CheckMap(body)
 	}
 	if err != nil {

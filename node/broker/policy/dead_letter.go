@@ -31,6 +31,9 @@ type DeadLetter struct {
 	Shared string
 }
 
+// isTemplate reports whether d.Queue has a placeholder.
+func (d DeadLetter) isTemplate() bool { return d.Shared != "" }
+
 // Accepts reports whether an undeliverable message goes to the dead-letter queue instead of being
 // dropped.
 func (d DeadLetter) Accepts(expired, persistent bool) bool {
@@ -48,7 +51,7 @@ func (d DeadLetter) Accepts(expired, persistent bool) bool {
 // template yields no valid queue name, Resolve selects the shared queue. The result has wildcards only
 // if the source is a queue with wildcards in its name.
 func (d DeadLetter) Resolve(source, subscription string) DeadLetter {
-	if d.Shared == "" {
+	if !d.isTemplate() {
 		return d
 	}
 	if subscription == "" && strings.Contains(d.Queue, placeholderSubscription) {
@@ -70,15 +73,16 @@ func (d DeadLetter) Resolve(source, subscription string) DeadLetter {
 
 // UseShared returns d with the shared queue in place of a template.
 func (d DeadLetter) UseShared() DeadLetter {
-	if d.Shared != "" {
-		d.Queue, d.Shared = d.Shared, ""
+	if d.isTemplate() {
+		d.Queue = d.Shared
+		d.Shared = ""
 	}
 	return d
 }
 
 // fitsTemplate reports whether d.Queue is a template whose prefix and suffix match a name.
 func (d DeadLetter) fitsTemplate(name string) bool {
-	if d.Shared == "" {
+	if !d.isTemplate() {
 		return false
 	}
 	prefix, suffix, _ := splitTemplate(d.Queue)
@@ -119,14 +123,13 @@ func (t Table) DeletesExpiredDeadLetters(queue string) bool {
 		return false
 	}
 	own := &t[i].Policy.DeadLetter
-	hasTemplate := own.Shared != ""
-	return hasTemplate && own.TTL > 0 && t.IsIndividualDeadLetterQueue(queue)
+	return own.isTemplate() && own.TTL > 0 && t.IsIndividualDeadLetterQueue(queue)
 }
 
 // preventChain selects the shared queue if the source is itself a dead-letter queue. This prevents
 // names such as DLQ.DLQ.orders.
 func (t Table) preventChain(queue string, d DeadLetter) DeadLetter {
-	if d.Shared == "" {
+	if !d.isTemplate() {
 		return d
 	}
 	if queue == d.Shared || t.IsIndividualDeadLetterQueue(queue) {

@@ -211,6 +211,7 @@ func (r Rule) DescribeChanges() string {
 	return r.describe(func(k Key) bool { return k.Value(r.Policy) != k.Value(Default()) })
 }
 
+// describe returns the rule's pattern and the settings that apply to it and that include accepts.
 func (r Rule) describe(include func(Key) bool) string {
 	words := []string{r.Match.String()}
 	for _, k := range keys {

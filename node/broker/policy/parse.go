@@ -53,11 +53,13 @@ func parseRule(item *yaml.Node, base Policy) (Rule, error) {
 		rule:  Rule{Policy: base, Line: item.Line},
 		lines: map[string]int{},
 	}
-	if err := p.parseSettings("", settings); err != nil {
+	const noSection = ""
+	if err := p.parseSettings(noSection, settings); err != nil {
 		return Rule{}, err
 	}
 
-	if p.lines["match"] == 0 {
+	hasMatch := p.lines["match"] != 0
+	if !hasMatch {
 		return Rule{}, strictyaml.Errorf(item.Line, `the rule has no "match" key: add one, such as match: /queue/orders.>`)
 	}
 	if err := p.checkRestrictions(); err != nil {
@@ -126,7 +128,8 @@ func (p *ruleParser) checkRestrictions() error {
 	for _, k := range keys {
 		name, _, _ := strings.Cut(k.Name, ".")
 		line := p.lines[name]
-		if line == 0 || k.appliesTo(p.rule.Match.Kind) {
+		isSet := line != 0
+		if !isSet || k.appliesTo(p.rule.Match.Kind) {
 			continue
 		}
 		kinds := "queues"
@@ -154,11 +157,12 @@ func (p *ruleParser) checkCombinations() error {
 
 // ParseMatch parses one queue or topic, such as /queue/orders.>. The name may contain wildcards.
 func ParseMatch(text string) (destination.Destination, error) {
-	list, err := destination.Append(nil, text)
+	list, err := destination.Parse(text)
 	if err != nil {
 		return destination.Destination{}, fmt.Errorf("match: %w", err)
 	}
-	if text[0] != '/' || len(list) != 1 || !isQueueOrTopic(list[0].Kind) {
+	hasPrefix := text[0] == '/' // Parse also accepts a bare queue name
+	if !hasPrefix || len(list) != 1 || !isQueueOrTopic(list[0].Kind) {
 		return destination.Destination{}, fmt.Errorf(
 			"invalid destination %q: use a single /queue/ or /topic/ name, which may contain wildcards", text)
 	}

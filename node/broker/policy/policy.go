@@ -152,7 +152,7 @@ func Like(broker string) (Policy, error) {
 	case "activemq":
 		p.DeadLetter.Queue = "ActiveMQ.DLQ"
 		p.Redelivery.Nack = NackDeadLetter
-		p.Redelivery.Max = -1
+		p.Redelivery.Max = -1 // no limit
 		p.IgnorePriority = true
 		p.RemoveIdleGroups = true
 		p.DeadLetterTemporary = true

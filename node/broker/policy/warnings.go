@@ -53,6 +53,7 @@ func (r Rule) deadLetterQueueWarnings() (list []string) {
 // findCover returns the ascending line numbers of the rules that together match every destination
 // of a pattern. It returns nil if any such destination matches no rule.
 func (t Table) findCover(pattern destination.Destination) (lines []string) {
+	// No rule distinguishes between names that are deeper than the deepest rule, so one more level suffices.
 	depthMax := 0
 	for i := range t {
 		depthMax = max(depthMax, strings.Count(t[i].Match.Name, ".")+1)

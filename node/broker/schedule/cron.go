@@ -185,9 +185,10 @@ func utcOffset(t time.Time) time.Duration {
 // wallClock returns the date and time that t's zone shows, as a time in UTC.
 func wallClock(t time.Time) time.Time { return t.UTC().Add(utcOffset(t)) }
 
-// firstMatch returns the first matching minute at or after t, which is in UTC.
+// firstMatch returns the first matching minute at or after t, which is in UTC. ok is false if no minute
+// matches within yearsMax years.
 func (c Cron) firstMatch(t time.Time) (_ time.Time, ok bool) {
-	t = t.Add(time.Minute - time.Nanosecond).Truncate(time.Minute)
+	t = t.Add(time.Minute - time.Nanosecond).Truncate(time.Minute) // round up to a whole minute
 	lastYear := t.Year() + yearsMax
 	for t.Year() <= lastYear {
 		year, month, day := t.Date()
@@ -210,6 +211,8 @@ func (c Cron) firstMatch(t time.Time) (_ time.Time, ok bool) {
 // hasBit reports whether a bit set contains n.
 func hasBit(bits uint64, n int) bool { return bits&(1<<n) != 0 }
 
+// matchesDay reports whether the date of t matches. As in Unix cron, if both the day of month and the day of
+// week are restricted, either one suffices.
 func (c Cron) matchesDay(t time.Time) bool {
 	day := hasBit(c.day, t.Day())
 	weekday := hasBit(c.weekday, int(t.Weekday()))

@@ -120,6 +120,8 @@ const missedCronMax = 10_000
 // Missed returns the number of further occurrences that have become due since the given due time. For a
 // cron expression the result is at most 10,000.
 func (p *Plan) Missed(due, now time.Time) (n int64) {
+	// The last occurrence of a series has Repeat 0, but has been sent before.
+	isPeriodic := p.Period > 0 && (p.Repeat != 0 || p.Sent)
 	switch {
 	case now.Before(due):
 		return 0
@@ -134,7 +136,7 @@ func (p *Plan) Missed(due, now time.Time) (n int64) {
 				break
 			}
 		}
-	case p.Period > 0 && (p.Repeat != 0 || p.Sent):
+	case isPeriodic:
 		n = now.Sub(due).Milliseconds() / p.Period
 	}
 	return n
@@ -187,6 +189,8 @@ func (p *Plan) Fire(due, now time.Time) Next {
 
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
+// nextCron returns the first time after the given one that the plan's cron expression matches in its time
+// zone.
 func (p *Plan) nextCron(after time.Time) (time.Time, error) {
 	c, err := ParseCron(p.Cron)
 	if err != nil {

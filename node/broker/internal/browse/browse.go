@@ -76,10 +76,21 @@ func (w *Browser) Resume(produce func() bool) {
 		return
 	}
 	w.term.Go(func() {
-		if produce() && w.waitForClient(endSize, 0) {
-			w.client.Deliver("", nil, index.Entry{Size: endSize}, 0)
+		if produce() {
+			w.deliverEndMarker()
 		}
 	})
+}
+
+// deliverEndMarker tells the client that no further message follows. It waits for buffer space, but not for
+// acknowledgements.
+func (w *Browser) deliverEndMarker() {
+	const noAckLimit = 0
+	if !w.waitForClient(endSize, noAckLimit) {
+		return
+	}
+	const noQueue, noTag = "", 0
+	w.client.Deliver(noQueue, nil, index.Entry{Size: endSize}, noTag)
 }
 
 // Ack records the acknowledged tag for flow control. It removes no messages.
@@ -133,7 +144,9 @@ func (w *Browser) selects(name string, m *record.Message, e index.Entry) (select
 // client. It reads a larger message only after it has reserved the output buffer.
 const unreservedMax = 8 << 10
 
-// deliverStored reads a message from a level of a persistent queue, and delivers it like Deliver.
+// deliverStored reads a message from a priority level of a persistent queue, and delivers it like Deliver. It
+// skips a message that was consumed in the meantime. For a large message, it reserves the output buffer before
+// the read. It returns false if the browser has stopped or the read has failed.
 func (w *Browser) deliverStored(name, level string, e index.Entry) bool {
 	reserved := e.Size > unreservedMax
 	if reserved && !w.waitForClient(e.Size, w.ahead) {
@@ -217,7 +230,7 @@ func (w *Browser) listCandidates(name string, level storage.Level) iter.Seq2[ind
 			w.client.ViewQueue(name, func(q *queue.Queue) {
 				seqs, next = q.FindIndexed(filter, level.Priority, from, browsePage)
 			})
-			if next == from {
+			if next == from { // the selector index covers no further messages
 				break
 			}
 			found, err := store.Lookup(level.Name, seqs)
@@ -240,9 +253,9 @@ func (w *Browser) listCandidates(name string, level storage.Level) iter.Seq2[ind
 // endSize is the approximate size of the end marker's frame in bytes.
 const endSize = 256
 
-// waitForClient waits until the client has buffer space and is below the given limit of
-// unacknowledged messages. A limit of 0 means unlimited. It returns false if the browser has
-// stopped.
+// waitForClient waits until the client has buffer space and is below the given limit of unacknowledged
+// messages. A limit of 0 means unlimited. It returns false if the browser has stopped. Otherwise it has
+// reserved size bytes of the buffer.
 func (w *Browser) waitForClient(size int, ahead uint64) bool {
 	for {
 		select {

@@ -64,7 +64,8 @@ func (l *Ledger) Release(id string) bool {
 // Usage is a number of messages and their total size.
 type Usage struct{ Messages, Bytes int64 }
 
-// Check returns an explanation and ErrFull if a queue with the given usage cannot take more.
+// Check returns an explanation and ErrFull if adding more to the used capacity of a queue would exceed its
+// limits. A limit of 0 means no limit.
 func Check(queue string, limits *policy.Limits, used, more Usage) (why string, err error) {
 	setting := ""
 	switch {
@@ -121,8 +122,8 @@ type Demand struct {
 	NonPersistent bool
 }
 
-// Reserve attaches a demand to a proposal. It returns ErrFull if the total size of all queues has reached
-// the limit.
+// Reserve counts d.Bytes toward the limit until the proposal ends. It returns ErrFull if the total size of all
+// queues has reached the limit, and records the reason for [Store.Full].
 func (st *Store) Reserve(p *proposal.Proposal, d Demand) error {
 	if st.limit == 0 || !d.Grows {
 		return nil
@@ -133,7 +134,8 @@ func (st *Store) Reserve(p *proposal.Proposal, d Demand) error {
 		st.why = fmt.Sprintf("the store is full (%d bytes in all queues, limit %d)", st.bytes+st.reserved, st.limit)
 		return errFull("--store-limit", st.why)
 	}
-	if st.bytes+st.reserved < st.limit {
+	isBelowLimit := st.bytes+st.reserved < st.limit // some demands also fit into a full store
+	if isBelowLimit {
 		st.why = ""
 	}
 	if d.Bytes > 0 {
@@ -176,7 +178,8 @@ func (st *Store) fitsLocked(d Demand) bool {
 	}
 	used := st.bytes + st.reserved
 	margin := st.limit / 10 // see Demand.FromSchedule and Demand.NonPersistent
-	if d.FromSchedule && used-st.scheduled <= margin {
+	queuedBytes := used - st.scheduled
+	if d.FromSchedule && queuedBytes <= margin {
 		return true
 	}
 	if d.NonPersistent {

@@ -35,7 +35,8 @@ type queueUsage struct {
 	holds  [NoPriority + 1]int32 // by priority
 }
 
-// weight returns how often the queue with this name counts.
+// weight returns how often the named queue counts toward the limit: once for each priority that is stored or
+// reserved, and at least once. A long name multiplies the result. An unused queue has the weight 0.
 func (u queueUsage) weight(name string) int {
 	if u == (queueUsage{}) {
 		return 0
@@ -55,17 +56,26 @@ func NewQueues(maximum int) *Queues {
 	return &Queues{max: maximum, byName: map[string]queueUsage{}}
 }
 
-// update changes the usage of a queue. If enforceLimit is true, it returns ErrFull instead of raising the count
+// A limitMode selects whether an update may raise the count beyond the limit.
+type limitMode uint8
+
+const (
+	ignoreLimit limitMode = iota
+	enforceLimit
+)
+
+// update changes the usage of a queue. With enforceLimit, it returns ErrFull instead of raising the count
 // beyond the limit.
-func (q *Queues) update(name string, enforceLimit bool, change func(*queueUsage)) error {
+func (q *Queues) update(name string, mode limitMode, change func(*queueUsage)) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	usage := q.byName[name]
 	before := usage.weight(name)
 	change(&usage)
 	added := usage.weight(name) - before
-	if enforceLimit && added > 0 && q.used+added > q.max {
-		return q.refusal(name, before > 0)
+	if mode == enforceLimit && added > 0 && q.used+added > q.max {
+		exists := before > 0
+		return q.refusal(name, exists)
 	}
 	q.used += added
 	if usage == (queueUsage{}) {
@@ -103,7 +113,7 @@ func (q *Queues) SetStored(name string, priority uint8, stored bool) {
 // UpdateStored is like SetStored, but calls isStored under the lock. Its result therefore cannot replace
 // that of a later call.
 func (q *Queues) UpdateStored(name string, priority uint8, isStored func() bool) {
-	_ = q.update(name, false, func(u *queueUsage) {
+	_ = q.update(name, ignoreLimit, func(u *queueUsage) {
 		u.stored &^= 1 << priority
 		if isStored() {
 			u.stored |= 1 << priority
@@ -114,15 +124,15 @@ func (q *Queues) UpdateStored(name string, priority uint8, isStored func() bool)
 // Reserve counts a priority of a queue, or NoPriority, until Release is called. It returns ErrFull if that
 // raises the count beyond the limit.
 func (q *Queues) Reserve(name string, priority uint8) error {
-	return q.update(name, true, func(u *queueUsage) { u.holds[priority]++ })
+	return q.update(name, enforceLimit, func(u *queueUsage) { u.holds[priority]++ })
 }
 
 // Hold is like Reserve for NoPriority, but ignores the limit.
 func (q *Queues) Hold(name string) {
-	_ = q.update(name, false, func(u *queueUsage) { u.holds[NoPriority]++ })
+	_ = q.update(name, ignoreLimit, func(u *queueUsage) { u.holds[NoPriority]++ })
 }
 
 // Release reverses one call of Reserve or Hold.
 func (q *Queues) Release(name string, priority uint8) {
-	_ = q.update(name, false, func(u *queueUsage) { u.holds[priority]-- })
+	_ = q.update(name, ignoreLimit, func(u *queueUsage) { u.holds[priority]-- })
 }

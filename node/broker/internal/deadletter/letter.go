@@ -16,7 +16,7 @@ import (
 // Build returns the dead letter for a message from a destination in STOMP notation. The letter keeps
 // the message ID, and notes the original destination, redelivery count and cause. As in ActiveMQ, a
 // dead letter is always persistent. The policy must be resolved.
-func Build(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause queue.Cause, now time.Time) record.Message {
+func Build(p *policy.DeadLetter, from string, m *record.Message, redeliveries uint32, cause queue.Cause, now time.Time) record.Message {
 	dead := *m
 	dead.Deadline = 0
 	dead.Redeliveries = 0
@@ -39,7 +39,7 @@ func Build(p *policy.DeadLetter, from string, m *record.Message, count uint32, c
 		add(failure.HeaderReason, cause.Summary)
 	}
 	add(failure.HeaderTime, strconv.FormatInt(now.UnixMilli(), 10))
-	add(headerCount, strconv.FormatUint(uint64(count), 10))
+	add(headerCount, strconv.FormatUint(uint64(redeliveries), 10))
 	add(jms.HeaderOriginalExpiration, strconv.FormatInt(m.Deadline, 10))
 	if cause.Client != "" {
 		add(failure.HeaderClient, cause.Client)

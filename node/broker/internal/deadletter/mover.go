@@ -191,8 +191,8 @@ func (mv *Mover) Expire(list []index.Due, now time.Time) (leading bool) {
 // upkeepQueues is the number of queues whose dead letters are collected together.
 const upkeepQueues = 1 << 15
 
-// proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It
-// returns false if the leadership has ended.
+// proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It returns false if
+// the leadership has ended. It pauses for gatherDelay if more copies of a large message are likely to follow.
 func (mv *Mover) proposeUpkeep(sources []*Source) bool {
 	var counts []redeliveryCounts
 	var dead []deadMessage
@@ -204,8 +204,8 @@ func (mv *Mover) proposeUpkeep(sources []*Source) bool {
 			if len(redelivered) > 0 {
 				counts = append(counts, redeliveryCounts{source: source, list: redelivered})
 			}
-			for _, x := range q.TakeDead(perQueue) {
-				dead = append(dead, deadMessage{source: source, Dead: x})
+			for _, letter := range q.TakeDead(perQueue) {
+				dead = append(dead, deadMessage{source: source, Dead: letter})
 			}
 		})
 	}
@@ -235,19 +235,20 @@ func (mv *Mover) isSplittingCopies(dead []deadMessage) bool {
 		return false
 	}
 	largest := slices.MaxFunc(dead, func(a, b deadMessage) int { return cmp.Compare(a.Size, b.Size) })
-	previous := cmp.Or(mv.lastShared, largest.source)
+	previousSource := cmp.Or(mv.lastShared, largest.source)
 	mv.lastShared = nil
 	if largest.Size < queue.LargeMessage {
 		return false
 	}
 	level := destination.Level(largest.source.name, largest.Priority)
 	found, _ := mv.term.Store().Index().Scan(level, largest.Sequence, 1) // an error only prevents the delay
-	if len(found) == 0 || found[0].BodyDistance == 0 {
+	hasSharedBody := len(found) > 0 && found[0].BodyDistance != 0
+	if !hasSharedBody {
 		return false
 	}
 	mv.lastShared = largest.source
 	fromSeveralQueues := dead[0].source != dead[len(dead)-1].source
-	return previous != largest.source || fromSeveralQueues
+	return previousSource != largest.source || fromSeveralQueues
 }
 
 // redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.
@@ -256,7 +257,8 @@ type redeliveryCounts struct {
 	list   []*queue.Message
 }
 
-// proposeCounts stores redelivery counts. It returns false if the leadership has ended.
+// proposeCounts stores redelivery counts. After a temporary refusal, it returns the counts to their queues for
+// a retry. It returns false if the leadership has ended.
 func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 	if len(counts) == 0 {
 		return true
@@ -274,7 +276,8 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 		})
 		for priority, messages := range byPriority {
 			r := record.Redeliver{Queue: destination.Level(queueCounts.source.name, priority), Messages: messages}
-			p.Add(record.TypeRedeliver, r.AppendTo, 1024)
+			const sizeHint = 1024
+			p.Add(record.TypeRedeliver, r.AppendTo, sizeHint)
 		}
 	}
 

@@ -47,6 +47,7 @@ func (mv *Mover) RunParked() {
 			if len(groups) == 0 {
 				break
 			}
+			// A long search is followed by a long pause, which bounds the share of CPU time.
 			pause = max(term.RetryInterval, searchPauseRatio*time.Since(began))
 			if !mv.retryParked(groups) {
 				return
@@ -93,7 +94,7 @@ func (mv *Mover) groupParked() []*parkedGroup {
 	mv.mu.Lock()
 	maps.Copy(mv.parked, sources)
 	mv.mu.Unlock()
-	return slices.SortedFunc(maps.Values(byBody), func(dead, y *parkedGroup) int { return cmp.Compare(dead.body, y.body) })
+	return slices.SortedFunc(maps.Values(byBody), func(a, b *parkedGroup) int { return cmp.Compare(a.body, b.body) })
 }
 
 // retryParked dead-letters the groups for which the store has space, or which need none. It returns false
@@ -102,7 +103,8 @@ func (mv *Mover) retryParked(groups []*parkedGroup) (leading bool) {
 	var dead []deadMessage
 	bytes := 0
 	for _, g := range groups {
-		if !g.hasAllCopies && mv.queues.IsStoreFull() {
+		needsSpace := !g.hasAllCopies // the old body remains for the other messages that refer to it
+		if needsSpace && mv.queues.IsStoreFull() {
 			continue
 		}
 		for _, x := range g.copies {
@@ -112,8 +114,9 @@ func (mv *Mover) retryParked(groups []*parkedGroup) (leading bool) {
 				}
 			})
 		}
-		bytes += g.copies[0].Size
-		if bytes < proposal.BackgroundBytes && len(dead) < proposal.BackgroundRecords {
+		bytes += g.copies[0].Size // the copies share one body
+		batchHasRoom := bytes < proposal.BackgroundBytes && len(dead) < proposal.BackgroundRecords
+		if batchHasRoom {
 			continue
 		}
 		if !mv.removeDead(dead) {

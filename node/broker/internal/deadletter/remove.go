@@ -36,12 +36,12 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 	var group message.CopyGroup // dead letters of one message that are not in p yet
 	var sources []*deadMessage
 	nameBytes := 0 // size of the queue names that the group adds to the batch
-	for _, x := range sortByPosition(dead) {
-		letter, ok := mv.readDead(x, now)
+	for _, m := range sortByPosition(dead) {
+		letter, ok := mv.readDead(m, now)
 		if !ok {
 			continue
 		}
-		needsNewGroup := !x.discarded && !group.Accepts(&letter.Message)
+		needsNewGroup := !m.discarded && !group.Accepts(&letter.Message)
 		if needsNewGroup || nameBytes > message.GroupHeadersMax {
 			mv.addDeadLetters(p, &group, sources)
 			sources = sources[:0]
@@ -54,18 +54,18 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 			}
 			p = &proposal.Proposal{}
 		}
-		if x.discarded {
-			mv.addRemoval(p, x)
+		if m.discarded {
+			mv.addRemoval(p, m)
 			continue
 		}
 		group.Add(letter.Queue, &letter.Message)
-		sources = append(sources, x)
-		nameBytes += len(x.source.name) + len(letter.Queue)
+		sources = append(sources, m)
+		nameBytes += len(m.source.name) + len(letter.Queue)
 	}
 	if len(sources) > 0 {
 		mv.addDeadLetters(p, &group, sources)
 	}
-	if p.Resources() == 0 {
+	if p.Resources() == 0 { // each removal attaches a resource, so the batch removes nothing
 		return true
 	}
 	outcome := mv.term.CommitBackground(p)
@@ -184,20 +184,22 @@ func (mv *Mover) addDeadLetters(p *proposal.Proposal, letters *message.CopyGroup
 	}
 }
 
-// addRemoval adds the record that removes the message.
+// addRemoval adds the record that removes a dead message from its queue. endRemoval receives the outcome.
 func (mv *Mover) addRemoval(p *proposal.Proposal, x *deadMessage) {
 	name := destination.Level(x.source.name, x.Message.Priority)
 	ack := record.Ack{
 		Queue:     name,
 		Sequences: []record.Sequence{x.Message.Sequence},
 	}
-	sizeHint := 64 + len(name)
+	const recordBytes = 64 // estimate
+	sizeHint := recordBytes + len(name)
 	p.Add(record.TypeAck, ack.AppendTo, sizeHint)
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { mv.endRemoval(x, o) }))
 }
 
-// endRemoval counts and logs a message if its removal was stored. After a temporary refusal it
-// schedules a retry.
+// endRemoval handles the outcome of the proposal that removes a dead message. After a temporary refusal, it
+// returns the message to its queue for a retry. If the removal was stored, it updates the counters of the
+// queue, calls Config.OnLoss and logs the message. An expired message that was discarded is only counted.
 func (mv *Mover) endRemoval(x *deadMessage, o proposal.Outcome) {
 	if o.End == proposal.Refused && !o.Permanent {
 		x.source.queue.Update(func(q *queue.Queue) { q.ReturnDead([]queue.Dead{x.Dead}) })

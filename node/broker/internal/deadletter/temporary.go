@@ -28,7 +28,8 @@ func (l *temporaryLetter) size() int64 { return int64(message.MemorySize(&l.mess
 // keeps the message. The source is in STOMP notation. The letter counts against Config.Memory until it is
 // stored. AddTemporary does not block.
 func (mv *Mover) AddTemporary(source string, p *policy.Policy, drop queue.Drop) bool {
-	if !p.DeadLetterTemporary || drop.Content == nil || drop.Cause.Kind == "" {
+	hasCause := drop.Cause.Kind != ""
+	if !p.DeadLetterTemporary || drop.Content == nil || !hasCause {
 		return false
 	}
 	if !p.DeadLetter.Accepts(drop.Cause.Expired(), !drop.Content.Transient) {
@@ -60,11 +61,11 @@ func (mv *Mover) RunTemporary() {
 // storeTemporary stores the first letters in one batch, and returns the number of letters that need no
 // retry. It sleeps if the store is full. It drops the first letter if that cannot be stored for another
 // reason.
-func (mv *Mover) storeTemporary(letters []*temporaryLetter) (n int) {
+func (mv *Mover) storeTemporary(letters []*temporaryLetter) (finished int) {
 	p := &proposal.Proposal{}
 	var err error
-	for ; n < len(letters) && !p.IsFull(proposal.BackgroundBytes); n++ {
-		l := letters[n]
+	for ; finished < len(letters) && !p.IsFull(proposal.BackgroundBytes); finished++ {
+		l := letters[finished]
 		var group message.CopyGroup
 		group.Add(mv.queues.Level(l.target, l.message.Priority), &l.message)
 		err = mv.queues.AddNew(p, &group)
@@ -73,11 +74,11 @@ func (mv *Mover) storeTemporary(letters []*temporaryLetter) (n int) {
 		}
 	}
 
-	if n == 0 && errors.Is(err, brokererr.ErrFull) {
+	if finished == 0 && errors.Is(err, brokererr.ErrFull) {
 		sleep.For(mv.term.Context(), term.RetryInterval)
 		return 0
 	}
-	if n == 0 {
+	if finished == 0 {
 		mv.cfg.DropLog.Add(letters[0].source, "cannot store the dead letter: "+err.Error())
 		mv.cfg.Memory.Release(letters[0].size())
 		return 1
@@ -87,11 +88,11 @@ func (mv *Mover) storeTemporary(letters []*temporaryLetter) (n int) {
 	if o.End == proposal.Refused && !o.Permanent {
 		return 0
 	}
-	for _, l := range letters[:n] {
+	for _, l := range letters[:finished] {
 		mv.cfg.Memory.Release(l.size())
 		if o.Stored() {
 			mv.log.Add(l.source, l.cause.Text)
 		}
 	}
-	return n
+	return finished
 }

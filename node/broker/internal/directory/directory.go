@@ -124,6 +124,7 @@ func (dir *Directory) change(kind destination.Kind, f func(h *history)) {
 	}
 }
 
+// wakeWatchers schedules the wake function of each running watcher that is not direct.
 func (h *history) wakeWatchers() {
 	h.waking.Store(false)
 	h.mu.Lock()
@@ -136,15 +137,17 @@ func (h *history) wakeWatchers() {
 	}
 }
 
-// addEvent appends an event with the next number. The caller holds h.mu.
+// addEvent appends an event with the next number. guest is the invited user of an invitation, and nil for a
+// creation or a removal. The caller holds h.mu.
 func (h *history) addEvent(e *entry, guest *string) {
 	h.last++
 	events := append(*h.events.Load(), event{number: h.last, entry: e, guest: guest})
 	h.events.Store(&events)
 }
 
-// AddReference adds a reference to a destination. The audience is nil unless the destination is
-// temporary.
+// AddReference adds a reference to a destination. The audience is nil unless the destination is temporary. The
+// first reference announces the destination to the watchers. An internal name, a pattern and an advisory topic
+// are ignored.
 func (dir *Directory) AddReference(d destination.Destination, audience *access.Audience) {
 	if !isListed(d) {
 		return
@@ -161,7 +164,8 @@ func (dir *Directory) AddReference(d destination.Destination, audience *access.A
 	})
 }
 
-// RemoveReference reverses one call of AddReference.
+// RemoveReference reverses one call of AddReference. Removing the last reference announces the removal of the
+// destination to the watchers.
 func (dir *Directory) RemoveReference(d destination.Destination) {
 	dir.change(d.Kind, func(h *history) {
 		e := h.entries[d.Name]
@@ -191,16 +195,18 @@ const (
 // beyond removedBytesMax. Its amortized cost per removal is constant. The caller holds h.mu.
 func (h *history) compactIfDue() {
 	events := *h.events.Load()
-	cost := len(events) + len(h.cursors) + len(h.directCursors)
+	cost := len(events) + len(h.cursors) + len(h.directCursors) // elements that a compaction visits
 	const minRemovals, costPerRemoval = 64, 16
-	if h.removals < minRemovals+cost/costPerRemoval {
+	dueAfterRemovals := minRemovals + cost/costPerRemoval
+	if h.removals < dueAfterRemovals {
 		return
 	}
 	h.removals = 0
 
 	discardUpTo := h.last // number of the latest removal to discard
 	for _, c := range slices.Concat(h.cursors, h.directCursors) {
-		if c.watcher.Load() != nil {
+		isRunning := c.watcher.Load() != nil
+		if isRunning {
 			discardUpTo = min(discardUpTo, c.passed())
 		}
 	}
@@ -209,7 +215,8 @@ func (h *history) compactIfDue() {
 		if x.number <= discardUpTo {
 			break
 		}
-		if x.number == x.removed.Load() {
+		isRemoval := x.number == x.removed.Load()
+		if isRemoval {
 			unreadBytes += entryBytes + len(x.Name)
 		}
 		if unreadBytes > removedBytesMax {
@@ -240,7 +247,8 @@ func (dir *Directory) Contains(d destination.Destination) bool {
 // Names returns the names of the destinations of one kind, in any order.
 func (dir *Directory) Names(kind destination.Kind) (names []string) {
 	for _, x := range *dir.byKind[kind].events.Load() {
-		if x.guest == nil && x.removed.Load() == 0 {
+		isInvitation := x.guest != nil
+		if !isInvitation && x.removed.Load() == 0 {
 			names = append(names, x.Name)
 		}
 	}
@@ -258,7 +266,8 @@ func (dir *Directory) Invite(d destination.Destination, audience *access.Audienc
 		if e == nil || e.audience != audience {
 			return
 		}
-		_, alreadyInvited := e.invited.LoadOrStore(user, h.last+1)
+		eventNumber := h.last + 1 // the number that addEvent assigns
+		_, alreadyInvited := e.invited.LoadOrStore(user, eventNumber)
 		if !alreadyInvited {
 			h.addEvent(e, &user)
 		}

@@ -33,7 +33,7 @@ func (id *identity) maySee(e *entry) bool {
 	switch {
 	case id.permissions == nil:
 		return true
-	case e.audience != nil:
+	case e.audience != nil: // a temporary destination
 		return e.audience.MaySendUninvited(id.user, id.permissions) == nil
 	}
 	return id.permissions.MayReceive(e.Destination) == nil || id.permissions.MaySend(e.Destination) == nil
@@ -205,7 +205,7 @@ func (w *Watcher) HasUnread() bool {
 	defer w.mu.Unlock()
 	current := w.viewer.identity.Load()
 	return slices.ContainsFunc(w.cursors, func(c *cursor) bool {
-		if c.previous != nil || c.identity != current {
+		if c.needsRepeat(current) {
 			return true
 		}
 		unread := c.h.eventsAfter(c.read.Load())
@@ -250,11 +250,18 @@ func (c *cursor) passed() uint64 { return max(c.start, c.read.Load()) }
 // hasOverflowed reports whether the history has discarded a removal that the watcher has not read.
 func (c *cursor) hasOverflowed() bool { return c.h.lost.Load() > c.passed() }
 
-// next returns the next event for a viewer with the current identity.
+// needsRepeat reports whether the permissions have changed, and the cursor has not yet repeated its events
+// for the current identity.
+func (c *cursor) needsRepeat(current *identity) bool {
+	return c.previous != nil || c.identity != current
+}
+
+// next returns the next event for a viewer with the current identity. It returns false if there is none, or if
+// the cursor has overflowed.
 func (c *cursor) next(current *identity) (advisory.Event, bool) {
 	// After a change of the permissions, first announce the destinations that have become visible.
-	for c.previous != nil || c.identity != current {
-		if c.previous == nil {
+	for c.needsRepeat(current) {
+		if c.previous == nil { // no repetition is in progress, so start one
 			c.previous = c.identity
 			c.identity = current
 			c.repeated = 0
@@ -279,7 +286,7 @@ func (c *cursor) next(current *identity) (advisory.Event, bool) {
 
 // isToldOf reports whether an event changes the destinations that the user can see.
 func (id *identity) isToldOf(x event) bool {
-	if x.guest != nil {
+	if x.guest != nil { // an invitation matters only to a guest who cannot see the destination otherwise
 		return *x.guest == id.user && !id.maySee(x.entry)
 	}
 	return id.maySee(x.entry) || id.wasInvitedAsOf(x.entry, x.number)
@@ -294,7 +301,8 @@ func (c *cursor) nextNewlyVisible() *entry {
 			break
 		}
 		c.repeated = x.number
-		if x.guest != nil || x.wasRemovedAsOf(c.passed()) {
+		isInvitation := x.guest != nil
+		if isInvitation || x.wasRemovedAsOf(c.passed()) {
 			continue
 		}
 		announced := c.previous.maySee(x.entry) || c.previous.wasInvitedAsOf(x.entry, read)

@@ -62,7 +62,8 @@ func (ds *Table) beginRemoval(id key) (*proposal.Proposal, error) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	name := fmt.Sprintf("%q of client %q", id.name, cmp.Or(id.client, "-"))
-	groupHasMembers := id.client == "" && ds.members[id.name] > 0
+	isGroup := id.client == ""
+	groupHasMembers := isGroup && ds.members[id.name] > 0
 	switch {
 	case ds.byID[id] == nil:
 		return nil, fmt.Errorf("%w: %s", brokererr.ErrNoSubscription, name)
@@ -85,8 +86,8 @@ func (ds *Table) beginChangeLocked(p *proposal.Proposal, id key, cause changeCau
 	change := &pendingChange{cause: cause, done: make(chan struct{})}
 	ds.changes[id] = change
 	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
-		if o.End != proposal.Refused { // the applier ends the change, or the broker closes
-			return
+		if o.End != proposal.Refused {
+			return // the applier ends the change, or the broker closes
 		}
 		ds.mu.Lock()
 		defer ds.mu.Unlock()

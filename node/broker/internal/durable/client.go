@@ -96,7 +96,8 @@ func (c *Client) subscribeRecord(o Options, topics string, existing *subscriptio
 	}
 
 	want.Owner = existing.Owner
-	// The prefix depends on the protocol and the configuration. Its change must not delete messages.
+	// A changed record replaces the subscription and deletes its messages. Keep the stored selector if only
+	// its prefix differs, which depends on the protocol and the configuration.
 	if selector.Condition(existing.Selector) == selector.Condition(want.Selector) {
 		want.Selector = existing.Selector
 	}
@@ -136,7 +137,8 @@ func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *s
 		return hold, nil
 	}
 	// The table has no compiled selector, so the hold reserves the memory for its own copy.
-	memory, err := c.table.cfg.SelectorMemory.ReserveStored(compiled, 0)
+	const indexedDestinations = 0
+	memory, err := c.table.cfg.SelectorMemory.ReserveStored(compiled, indexedDestinations)
 	if err != nil {
 		return Hold{}, err
 	}
@@ -253,6 +255,7 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 		if err := c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled); err != nil {
 			return nil, err
 		}
+		// The next iteration finds the applied subscription.
 	}
 }
 
@@ -277,7 +280,8 @@ func (ds *Table) checkRoom(want *record.Subscribe, replaced *subscription, used 
 	if replaced != nil {
 		return nil
 	}
-	return ds.queues.CheckRoom(queueName(want, 0))
+	const placeholderGeneration = 0 // the record has no generation number yet
+	return ds.queues.CheckRoom(queueName(want, placeholderGeneration))
 }
 
 // Delete deletes a durable subscription of this client, with its messages. Its consumer must be closed

@@ -36,7 +36,7 @@ func (ds *Table) warnUnroutedGroups() {
 	count := 0
 	example := ""
 	for _, sub := range ds.byID {
-		if sub.ClientID == "" && len(sub.groups) == 0 {
+		if sub.isGroup() && len(sub.groups) == 0 {
 			count++
 			example = sub.Name
 		}
@@ -80,7 +80,7 @@ func (ds *Table) AddMember(m *Member, group string) {
 	ds.members[group]++
 }
 
-// RemoveMember reverses all calls of AddMember. It is idempotent.
+// RemoveMember reverses all calls of AddMember, and restarts the idle timer of each group. It is idempotent.
 func (ds *Table) RemoveMember(m *Member) {
 	for _, name := range m.groups {
 		ds.mu.Lock()
@@ -112,7 +112,7 @@ func (c *Client) RegisterSelectors(m *Member, from []destination.Destination, s 
 			return err
 		}
 		m.selectors = append(m.selectors, added)
-		if written == nil {
+		if written == nil { // the consumer has taken over a selector that is already stored
 			continue
 		}
 		selectors.writes.Add(added)

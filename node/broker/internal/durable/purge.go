@@ -41,14 +41,15 @@ func (ds *Table) runPurges() {
 	})
 }
 
-// deleteQueue empties and deletes all priority levels of a removed subscription's queue. It returns
-// false if the leadership has ended.
+// deleteQueue clears the pause state of a removed subscription's queue, and then empties and deletes all of
+// its priority levels. It returns false if the leadership has ended.
 func (ds *Table) deleteQueue(queue string) bool {
 	ds.queues.Abandon(queue)
 	if ds.term.Store().IsPaused(queue) {
 		p := &proposal.Proposal{}
 		resume := record.Pause{Queue: queue, Paused: false}
-		sizeHint := 64 + len(queue)
+		const recordBytes = 64 // estimate
+		sizeHint := recordBytes + len(queue)
 		p.Add(record.TypePause, resume.AppendTo, sizeHint)
 		o := ds.term.CommitBackground(p)
 		if o.End == proposal.Deposed {
@@ -63,7 +64,8 @@ func (ds *Table) deleteQueue(queue string) bool {
 			continue
 		}
 		for {
-			found, err := ds.term.Store().Index().Scan(name, 1, purgeStep)
+			const firstSequence = 1
+			found, err := ds.term.Store().Index().Scan(name, firstSequence, purgeStep)
 			if err != nil {
 				ds.term.Fail(fmt.Errorf("cannot purge queue %q: %w", destination.Label(name), err))
 				return true // the next leader retries the purge
@@ -72,7 +74,7 @@ func (ds *Table) deleteQueue(queue string) bool {
 			if o.End == proposal.Deposed {
 				return false
 			}
-			deleted := o.Stored() && len(found) == 0
+			deleted := o.Stored() && len(found) == 0 // without entries, the proposal deletes the level
 			if deleted || o.Permanent {
 				break
 			}

@@ -60,7 +60,8 @@ type consumerSelector struct {
 	written  chan proposal.Outcome // receives the outcome of the next write; may be nil
 }
 
-// loadSelectors builds the table from the stored selectors and subscriptions.
+// loadSelectors builds the table from the stored selectors and subscriptions. All selectors start as
+// inherited: they apply until their consumers reconnect or selectorGrace ends.
 func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscription, loader *selectorLoader) *selectorTable {
 	t := &selectorTable{
 		term:      tm,
@@ -74,11 +75,12 @@ func loadSelectors(tm *term.Term, routes *route.Table, stored []index.Subscripti
 	}
 	for _, s := range tm.Store().Index().GroupSelectors() {
 		x := &consumerSelector{selectorKey: selectorKey{s.Queue, s.Selector}, id: s.ID}
-		x.compiledSelector = loader.compile(x.text, 1)
+		const destinations = 1
+		x.compiledSelector = loader.compile(x.text, destinations)
 		inherit(x)
 	}
 	for _, sub := range stored {
-		isUnawareGroup := sub.ClientID == "" && !sub.SelectorAware
+		isUnawareGroup := isGroupRecord(&sub.Subscribe) && !sub.SelectorAware
 		if isUnawareGroup && slices.ContainsFunc(routes.Groups(sub.Name), route.Group.SelectorAware) {
 			// The route has just become selector-aware, so the group's selectors are unknown.
 			inherit(&consumerSelector{selectorKey: selectorKey{queue: sub.Name}})
@@ -119,11 +121,13 @@ func (t *selectorTable) add(
 	if list := t.inherited[key]; len(list) > 0 {
 		entry = list[0]
 		t.inherited[key] = list[1:]
-		if entry.id != "" {
+		hasRecord := entry.id != ""
+		if hasRecord {
 			return entry, nil, nil
 		}
 	} else {
-		memory, err := t.memory.ReserveToStore(s, 1)
+		const destinations = 1
+		memory, err := t.memory.ReserveToStore(s, destinations)
 		if err != nil {
 			return nil, nil, err
 		}

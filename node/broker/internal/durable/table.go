@@ -83,8 +83,9 @@ type Table struct {
 	members map[string]int                                   // number of consumers by consumer group
 }
 
-// Load builds the table from the stored subscriptions. It must run before queues are loaded, because
-// the policy of a subscription's queue depends on its topic. The caller must call Start.
+// Load builds the table from the stored subscriptions. It schedules the removal of those with a generated
+// client ID, whose connections have ended. It must run before queues are loaded, because the policy of a
+// subscription's queue depends on its topic. The caller must call Start.
 func Load(t *term.Term, cfg Config, queues Queues, dir Directory, timers *idle.Remover) *Table {
 	stored := t.Store().Index().UnsortedSubscriptions()
 	ds := &Table{
@@ -146,9 +147,16 @@ type subscription struct {
 	compiled compiledSelector
 }
 
-// queueName returns the name of the queue for a subscription whose record has this position.
+// isGroupRecord reports whether a record describes a consumer group, which has no client ID.
+func isGroupRecord(s *record.Subscribe) bool { return s.ClientID == "" }
+
+// isGroup reports whether d is a consumer group of a virtual topic.
+func (d *subscription) isGroup() bool { return isGroupRecord(&d.Subscribe) }
+
+// queueName returns the name of the queue for a subscription whose record has this position. A consumer
+// group is named after its queue.
 func queueName(s *record.Subscribe, at record.Position) string {
-	if s.ClientID == "" {
+	if isGroupRecord(s) {
 		return s.Name
 	}
 	return destination.Durable(s.ClientID, s.Name, uint64(at))
@@ -162,12 +170,14 @@ func weightOf(topics string) int {
 	return 1 + separators/levelsEach
 }
 
+// newSubscription returns the in-memory form of a stored subscription, without its compiled selector and idle
+// timer.
 func (ds *Table) newSubscription(stored index.Subscription) *subscription {
 	sub := &subscription{Subscribe: stored.Subscribe, queue: queueName(&stored.Subscribe, stored.Position)}
 	for name := range strings.SplitSeq(stored.Destination, ",") {
 		sub.topics = append(sub.topics, destination.TopicNamed(name))
 	}
-	if stored.ClientID == "" {
+	if sub.isGroup() {
 		sub.groups = ds.cfg.Routes.Groups(stored.Name)
 	}
 	return sub
@@ -176,7 +186,8 @@ func (ds *Table) newSubscription(stored index.Subscription) *subscription {
 // isUncompiled reports whether the subscription has a selector that senders cannot evaluate.
 func (d *subscription) isUncompiled() bool { return d.Selector != "" && d.compiled.selector == nil }
 
-// verdictFor reports whether the subscription receives a message.
+// verdictFor reports whether the subscription receives a message from a sender, which may be nil. The verdict
+// is Undecided if the consumer must evaluate the selector.
 func (d *subscription) verdictFor(from *access.Identity, selection *topicindex.Selection) selector.Verdict {
 	if d.NoLocal && d.belongsTo(from) {
 		return selector.NoMatch
@@ -192,10 +203,12 @@ func (d *subscription) belongsTo(client *access.Identity) bool {
 	if client == nil || client.DurableID() != d.ClientID {
 		return false
 	}
-	return d.Owner == "" || d.Owner == client.Login
+	hasNoOwner := d.Owner == "" // created anonymously or without authentication
+	return hasNoOwner || d.Owner == client.Login
 }
 
-// Subscribed applies a committed subscription. It replaces any with the same client ID and name.
+// Subscribed applies a committed subscription. It replaces any with the same client ID and name. It schedules
+// the purge of the replaced queue.
 func (ds *Table) Subscribed(stored index.Subscription) {
 	sub := ds.newSubscription(stored)
 	old, _ := ds.swapSubscription(key{client: sub.ClientID, name: sub.Name}, sub)
@@ -204,8 +217,8 @@ func (ds *Table) Subscribed(stored index.Subscription) {
 	}
 }
 
-// Unsubscribed drops a subscription whose deletion is committed. A virtual topic's queue is
-// kept.
+// Unsubscribed drops a subscription whose deletion is committed, and schedules the purge of its queue. The
+// queue of a consumer group is kept.
 func (ds *Table) Unsubscribed(client, name string) {
 	id := key{client, name}
 	old, cause := ds.swapSubscription(id, nil)
@@ -260,7 +273,7 @@ func (ds *Table) release(id key) {
 
 // indexSubscription makes a subscription receive messages. The caller holds ds.mu.
 func (ds *Table) indexSubscription(sub *subscription) {
-	if sub.ClientID != "" {
+	if !sub.isGroup() {
 		for _, topic := range sub.topics {
 			ds.byTopic.Add(topic.Name, sub, sub.compiled.selector)
 		}
@@ -272,7 +285,7 @@ func (ds *Table) indexSubscription(sub *subscription) {
 
 // unindexSubscription reverses indexSubscription.
 func (ds *Table) unindexSubscription(sub *subscription) {
-	if sub.ClientID != "" {
+	if !sub.isGroup() {
 		for _, topic := range sub.topics {
 			ds.byTopic.Remove(topic.Name, sub, sub.compiled.selector)
 		}
@@ -282,8 +295,9 @@ func (ds *Table) unindexSubscription(sub *subscription) {
 	}
 }
 
-// swapSubscription replaces a subscription and returns the previous one. Either may be nil. It
-// ends the subscription's pending change and returns its cause.
+// swapSubscription replaces a subscription and returns the previous one. Either may be nil. It ends the
+// subscription's pending change and returns its cause. Without a pending change, the cause is onRequest. It
+// also updates the idle timers and the topic references in the directory.
 func (ds *Table) swapSubscription(id key, sub *subscription) (old *subscription, cause changeCause) {
 	if sub != nil {
 		sub.idleTimer = ds.newOfflineTimer(sub)

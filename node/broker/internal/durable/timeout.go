@@ -27,14 +27,16 @@ type durableRemover struct {
 // newOfflineTimer returns the timer of a durable subscription, or nil if it has no offline timeout.
 // For the consumer group of a virtual topic, the policy of its queue applies instead.
 func (ds *Table) newOfflineTimer(sub *subscription) *idle.Timer {
-	if sub.ClientID == "" {
+	if sub.isGroup() {
 		return ds.newGroupTimer(sub)
 	}
 	topicPolicy := ds.cfg.Policies.Lookup(destination.Topic, sub.topics[0].Name)
 	return ds.timers.NewTimer(durableRemover{ds, sub}, topicPolicy.IdleTimeout)
 }
 
-// AddRemovalIfIdle implements idle.Removable.
+// AddRemovalIfIdle implements idle.Removable. It adds the Unsubscribe record if the offline timeout has
+// expired and no message of the queue is being settled. It restarts the timer of a subscription that is in
+// use.
 func (r durableRemover) AddRemovalIfIdle(p *proposal.Proposal) {
 	ds := r.ds
 	id := key{client: r.sub.ClientID, name: r.sub.Name}
@@ -62,7 +64,7 @@ func (ds *Table) hasTimedOutLocked(id key, d *subscription) bool {
 
 // reportExpiry reports a removed subscription with its backlog. It must run before the purge.
 func (ds *Table) reportExpiry(sub *subscription) {
-	if sub.ClientID == "" { // a consumer group has no backlog when it is removed
+	if sub.isGroup() { // a consumer group has no backlog when it is removed
 		ds.timers.LogRemoval(sub.Name, "the consumer group had no messages and no consumers for "+sub.idleTimer.Timeout().String())
 		return
 	}
@@ -88,8 +90,9 @@ func (ds *Table) newGroupTimer(d *subscription) *idle.Timer {
 	return ds.timers.NewTimer(groupRemover{ds, d}, p.IdleTimeout)
 }
 
-// AddRemovalIfIdle implements idle.Removable. It waits until the group's queue has been removed. A message
-// that arrives during the removal of the group stays in the queue.
+// AddRemovalIfIdle implements idle.Removable. It adds the Unsubscribe record only after the group's queue has
+// been removed. It restarts the timer of a group that is in use. A message that arrives during the removal of
+// the group stays in the queue.
 func (r groupRemover) AddRemovalIfIdle(p *proposal.Proposal) {
 	ds := r.ds
 	id := key{name: r.sub.Name}

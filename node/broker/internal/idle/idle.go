@@ -86,7 +86,7 @@ type Timer struct {
 	timer   atomic.Pointer[time.Timer] // nil after Stop
 }
 
-// NewTimer returns a running timer, or nil if the timeout is 0.
+// NewTimer returns a running timer. It returns nil if the timeout is 0 or the term has ended.
 func (r *Remover) NewTimer(owner Removable, timeout time.Duration) *Timer {
 	if timeout == 0 || r.term.Ended() {
 		return nil
@@ -101,6 +101,7 @@ func (r *Remover) NewTimer(owner Removable, timeout time.Duration) *Timer {
 
 func (t *Timer) termAge() time.Duration { return t.term.Now().Sub(t.term.Began()) }
 
+// remaining returns the time until the timer expires. It is negative after that time.
 func (t *Timer) remaining() time.Duration {
 	unusedFor := t.termAge() - time.Duration(t.lastUse.Load())
 	return t.timeout - unusedFor

@@ -36,7 +36,8 @@ type eventCount struct {
 	count       int
 }
 
-// Add logs or counts one event.
+// Add records one event. It logs the event immediately and starts an interval, unless an interval is running.
+// In that case the event is logged when the interval ends.
 func (l *Summary) Add(key, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -46,7 +47,7 @@ func (l *Summary) Add(key, reason string) {
 	case len(l.pending) < summaryLinesMax:
 		i = len(l.pending)
 		l.pending = append(l.pending, eventCount{key: key})
-	case len(l.pending) == summaryLinesMax:
+	case len(l.pending) == summaryLinesMax: // add the entry for all further keys
 		l.pending = append(l.pending, eventCount{key: "(other " + l.field + "s)"})
 		i = summaryLinesMax
 	default: // all further keys share the last entry

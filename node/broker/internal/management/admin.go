@@ -177,7 +177,8 @@ func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.En
 		return err
 	}
 	m := stored.Message
-	if to == "" {
+	returnsToOrigin := to == ""
+	if returnsToOrigin {
 		to = a.router.OriginalQueue(&m)
 		if to == "" || to == op.name {
 			op.skipMessage("some messages have no original queue; specify a target queue")
@@ -190,7 +191,7 @@ func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.En
 		}
 	}
 
-	before := op.p.Resources()
+	resourcesBefore := op.p.Resources()
 	err = a.router.ReserveQueue(op.p, to)
 	if err != nil {
 		op.skipMessage(err.Error())
@@ -198,7 +199,7 @@ func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.En
 	}
 	removed, ok := op.withdrawMessage(ref, e)
 	if !ok {
-		op.p.ReleaseSince(before)
+		op.p.ReleaseSince(resourcesBefore) // cancels ReserveQueue
 		return nil
 	}
 
@@ -215,10 +216,8 @@ func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.En
 	if message.IsDeadLetter(&m) && a.policies.IsDeadLetterQueue(op.name) {
 		m.Deadline = 0 // dead-letter.expiry applies only in the dead-letter queue
 	}
-	// Reset the redelivery count, so that the message gets all delivery attempts of the target
-	// queue.
 	m.Deadline = a.router.Deadline(to, &m)
-	m.Redeliveries = 0
+	m.Redeliveries = 0 // the message gets all delivery attempts of the target queue
 	m.DedupID = ""
 	op.addMove(removed, to, m)
 	return nil
@@ -271,7 +270,8 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 		return err
 	}
 	p := &proposal.Proposal{}
-	sizeHint := 64 + len(stored)
+	const recordBytes = 64 // estimate
+	sizeHint := recordBytes + len(stored)
 	p.Add(record.TypePause, record.Pause{Queue: stored, Paused: paused}.AppendTo, sizeHint)
 	if err := a.term.Commit(ctx, p).Err(); err != nil {
 		return fmt.Errorf("queue %q: %w", name, err)
@@ -295,7 +295,8 @@ func (a *Admin) checkUndeclared(name string) error {
 // subscription that has never had a message.
 func (a *Admin) indexLevels(name string) ([]storage.Level, error) {
 	levels, err := a.term.Store().Levels(name)
-	if a.features.Durables.TopicOf(name) != "" || a.queues.IsDeclared(name) {
+	isSubscriptionQueue := a.features.Durables.TopicOf(name) != ""
+	if isSubscriptionQueue || a.queues.IsDeclared(name) {
 		return levels, nil // the only error is ErrNoQueue
 	}
 	return levels, err
@@ -306,14 +307,16 @@ func (a *Admin) indexLevels(name string) ([]storage.Level, error) {
 // queue is kept. Errors: ErrNoSubscription, ErrInUse, ErrClosed, and errors from the Proposer and
 // ctx.
 func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
+	exists := func(clientID string) bool { return a.features.Durables.QueueOf(clientID, name) != "" }
 	clientID := client
-	if client == "-" && a.features.Durables.QueueOf(client, name) == "" {
+	isGroup := client == "-" && !exists(client) // a real client ID "-" takes precedence
+	if isGroup {
 		clientID = "" // a consumer group has no client ID
 	}
-	if client == "" || a.features.Durables.QueueOf(clientID, name) == "" {
+	if client == "" || !exists(clientID) {
 		return fmt.Errorf("%w: %q of client %q", brokererr.ErrNoSubscription, name, client)
 	}
-	if err := a.checkUndeclared(name); err != nil && clientID == "" {
+	if err := a.checkUndeclared(name); err != nil && isGroup {
 		return err
 	}
 	return a.features.Durables.Remove(ctx, clientID, name)

@@ -25,7 +25,8 @@ func (a *Admin) CountBacklog(
 	a.term.Store().CatchUp()
 	var backlog []adminapi.Backlog
 	for _, q := range QueueRows(a.term.Store().Index()) {
-		if q.Depth > 0 && q.Subscription == "" && selected(destination.QueueNamed(q.Name)) {
+		isDurable := q.Subscription != ""
+		if q.Depth > 0 && !isDurable && selected(destination.QueueNamed(q.Name)) {
 			backlog = append(backlog, adminapi.Backlog{
 				Place:    "queue " + q.Name,
 				Messages: q.Depth,
@@ -37,13 +38,13 @@ func (a *Admin) CountBacklog(
 		return backlog, nil
 	}
 
-	all := slices.ContainsFunc(from, func(d destination.Destination) bool {
+	selectsAll := slices.ContainsFunc(from, func(d destination.Destination) bool {
 		return d.Kind == destination.Queue && d.Name == ">"
 	})
 	scheduled := map[string]uint64{}
 	err := a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, x scheduler.Scheduled) bool {
-		to, _ := destination.Append(nil, x.Plan.To)
-		isSelected := all || slices.ContainsFunc(to, selected)
+		to, _ := destination.Parse(x.Plan.To)
+		isSelected := selectsAll || slices.ContainsFunc(to, selected)
 		if isSelected && x.VisibleTo(user) {
 			scheduled[x.Plan.To]++
 		}
@@ -56,7 +57,7 @@ func (a *Admin) CountBacklog(
 			Reason:   "not due yet",
 		})
 	}
-	if all {
+	if selectsAll {
 		backlog = append(backlog, a.backlogOutsideQueues(user)...)
 	}
 	return backlog, err
@@ -88,8 +89,9 @@ func (a *Admin) backlogReason(q adminapi.Queue) string {
 // subscriptions whose topics the user may receive from.
 func (a *Admin) backlogOutsideQueues(user *access.Identity) (backlog []adminapi.Backlog) {
 	for _, sub := range a.DurableSubscriptions() {
-		topics, _ := destination.Append(nil, sub.Destination)
-		if sub.ClientID != "" && sub.Depth > 0 && user.MayReceive(topics) == nil {
+		topics, _ := destination.Parse(sub.Destination)
+		isGroup := sub.ClientID == "" // its messages are in an ordinary queue
+		if !isGroup && sub.Depth > 0 && user.MayReceive(topics) == nil {
 			backlog = append(backlog, adminapi.Backlog{
 				Place:    fmt.Sprintf("durable subscription %s of client %s", sub.Name, sub.ClientID),
 				Messages: sub.Depth,

@@ -36,9 +36,10 @@ const (
 	searchTimeMax = 30 * time.Second
 )
 
-// Browse returns one page of a queue in delivery order, including unacknowledged messages. It does
-// not change the queue. Errors: ErrNoQueue, ErrRef, ErrFull, selector.ErrInvalid, and errors from the
-// index and the log.
+// Browse returns one page of a queue in delivery order, including unacknowledged messages. It does not change
+// the queue. A page also ends at a size, search or time limit, and may then be empty. Page.Next is empty on
+// the last page. Errors: ErrNoQueue, ErrRef, ErrFull, selector.ErrInvalid, and errors from the index and the
+// log.
 func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	page := adminapi.Page{Messages: []adminapi.Message{}}
 	a.term.Store().CatchUp()
@@ -66,7 +67,7 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	var pageBytes, readBytes, examined int
 	deadline := a.term.Now().Add(pageTime)
 	for _, level := range levels {
-		if level.Priority > after.priority {
+		if level.Priority > after.priority { // an earlier page has covered this level
 			continue
 		}
 		from := level.Head
@@ -75,7 +76,8 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 		}
 		for {
 			missing := o.Limit - len(page.Messages)
-			entries, err := a.term.Store().Index().Scan(level.Name, from, filter.scanSize(missing+1))
+			scanLimit := filter.scanSize(missing + 1) // one more entry shows whether another page follows
+			entries, err := a.term.Store().Index().Scan(level.Name, from, scanLimit)
 			if err != nil {
 				return page, fmt.Errorf("cannot read queue %q: %w", destination.Label(name), err)
 			}
@@ -137,11 +139,13 @@ func (a *Admin) newBrowseFilter(ctx context.Context, o *adminapi.Browse) (filter
 		return filter, err
 	}
 	filter.selector = a.features.SelectorThrottle.NewClient().NewEvaluator(ctx.Done(), compiled)
-	filter.memory, err = a.features.SelectorMemory.Reserve(compiled, 0)
+	const indexedDestinations = 0
+	filter.memory, err = a.features.SelectorMemory.Reserve(compiled, indexedDestinations)
 	return filter, err
 }
 
-// scanSize returns how many index entries to read at once when n more messages are needed.
+// scanSize returns how many index entries to read at once when n more messages are needed. With a selector or
+// a search text it returns the maximum, because some entries may not match.
 func (s browseFilter) scanSize(n int) int {
 	const scanMax = 100
 	if s.selector != nil || len(s.text) > 0 {
@@ -183,7 +187,7 @@ func (s browseFilter) matchesText(m *record.Message) bool {
 // input.
 func decodeForBrowse(stored *record.Message, previewBytes, bodyMax int) (p jms.Preview, err error) {
 	defer panics.Recover(&err)
-	if previewBytes != adminapi.BrowseWholeBody {
+	if previewBytes != adminapi.BrowseWholeBody { // a size above bodyMax would decompress the whole body
 		previewBytes = min(previewBytes, bodyMax)
 	}
 	return jms.NewPreview(stored, previewBytes, bodyMax), nil
@@ -204,7 +208,7 @@ func (a *Admin) browseOne(
 		return out, false, err
 	}
 	decodeLimit := bodyLimit
-	if len(filter.text) > 0 {
+	if len(filter.text) > 0 { // the text search also covers the part of the body that is not shown
 		decodeLimit = max(bodyLimit, a.bodyMax)
 	}
 	preview, err := decodeForBrowse(&stored.Message, decodeLimit, a.bodyMax)

@@ -47,7 +47,7 @@ type removal struct {
 }
 
 // withdrawMessage stops the delivery of a message. ok is false if the message no longer exists or is already
-// delivered to a consumer.
+// delivered to a consumer. A delivered message counts as skipped.
 func (w *bulkOperation) withdrawMessage(ref messageRef, e index.Entry) (removed removal, ok bool) {
 	removed = removal{messageRef: ref, redelivered: e.Redeliveries > 0, undo: func() {}}
 	loaded := w.admin.queues.Find(w.name)
@@ -70,7 +70,8 @@ func (w *bulkOperation) withdrawMessage(ref messageRef, e index.Entry) (removed 
 	return removed, m != nil
 }
 
-// addRemoval adds the removal of a withdrawn message to the batch.
+// addRemoval adds the removal of a withdrawn message to the batch. The message returns to its queue if the
+// batch is refused.
 func (w *bulkOperation) addRemoval(x removal) {
 	w.p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
 		if o.End == proposal.Refused {
@@ -81,6 +82,7 @@ func (w *bulkOperation) addRemoval(x removal) {
 	w.count++
 }
 
+// skipMessage counts a message that stays in its queue. The progress reports only the latest reason.
 func (w *bulkOperation) skipMessage(why string) {
 	w.Kept++
 	w.Why = why
@@ -142,7 +144,8 @@ func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	}
 	for priority, seqs := range w.acks {
 		ack := record.Ack{Queue: w.levelName(priority), Sequences: seqs}
-		sizeHint := 64 + 6*w.count
+		const recordBytes, sequenceBytes = 64, 6 // estimates
+		sizeHint := recordBytes + sequenceBytes*w.count
 		w.p.Add(record.TypeAck, ack.AppendTo, sizeHint)
 	}
 	o := w.admin.term.Commit(ctx, w.p)
@@ -155,8 +158,9 @@ func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	return o.Err()
 }
 
-// runBulk calls the callback for each referenced message, or for all current messages if there are
-// no references. It commits the resulting batches one at a time.
+// runBulk calls add for each referenced message, or for all current messages if refTexts is empty. It commits
+// the resulting batches one at a time, and calls progress, if it is not nil, after each full batch. It also
+// commits the last batch after an error, so that no withdrawn message is left behind.
 func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, progress func(adminapi.Progress),
 	add func(*bulkOperation, messageRef, index.Entry) error) (adminapi.Progress, error) {
 	refs, err := parseRefs(refTexts)

@@ -26,7 +26,8 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	if err := a.checkUndeclared(name); err != nil {
 		return err
 	}
-	if a.storedName(name) != name {
+	isDurable := a.storedName(name) != name
+	if isDurable {
 		return fmt.Errorf("%w: %q is a durable subscription; remove it with \"baton subscription delete\"", brokererr.ErrInUse, name)
 	}
 	a.term.Store().CatchUp()
@@ -51,7 +52,7 @@ func (a *Admin) checkUnscheduled(name string) error {
 		if toQueue, _ := s.SendsTo(name); toQueue {
 			id = s.Message.ID
 		}
-		return id == ""
+		return id == "" // stop at the first match
 	})
 	if err == nil && id != "" {
 		err = fmt.Errorf("%w: the queue has a scheduled message; remove it first with: baton schedule delete %s", brokererr.ErrInUse, id)
@@ -108,10 +109,18 @@ func (a *Admin) checkDeleted(name string) error {
 	return nil
 }
 
+// groupClientID is the client ID under which the durable table lists a consumer group.
+const groupClientID = ""
+
+// hasGroup reports whether a queue belongs to a consumer group of a virtual topic.
+func (a *Admin) hasGroup(name string) bool {
+	return a.features.Durables.QueueOf(groupClientID, name) != ""
+}
+
 // removeGroup ends the subscription of a queue to a virtual topic, if it has one, and waits for the
 // commit. Errors: ErrInUse, and errors from the Proposer and ctx.
 func (a *Admin) removeGroup(ctx context.Context, name string) error {
-	err := a.features.Durables.Remove(ctx, "", name)
+	err := a.features.Durables.Remove(ctx, groupClientID, name)
 	if errors.Is(err, brokererr.ErrNoSubscription) {
 		return nil
 	}
@@ -132,7 +141,8 @@ func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64,
 		}
 	}
 	for range deleteAttempts {
-		progress, err := a.Remove(ctx, name, nil, nil)
+		var allMessages []string // nil selects the whole queue
+		progress, err := a.Remove(ctx, name, allMessages, nil)
 		purged += progress.Done
 		if err == nil && progress.Kept > 0 {
 			err = fmt.Errorf("%w: %s", brokererr.ErrInUse, progress.Why)
@@ -144,7 +154,8 @@ func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64,
 		if errors.Is(err, brokererr.ErrNoQueue) {
 			return purged, nil
 		}
-		if !errors.Is(err, errNotEmpty) && !errors.Is(err, errMessageArrived) {
+		wasRefilled := errors.Is(err, errNotEmpty) || errors.Is(err, errMessageArrived)
+		if !wasRefilled {
 			return purged, err
 		}
 		if a.checkNoConsumers(name) != nil {
@@ -178,7 +189,7 @@ func (a *Admin) deleteWithMessages(name string, audit func(purged uint64, err er
 		return err
 	}
 	levels, _ := a.term.Store().Levels(name)
-	if len(levels) == 0 && a.features.Durables.QueueOf("", name) == "" {
+	if len(levels) == 0 && !a.hasGroup(name) {
 		return nil
 	}
 	if a.queues.HasWildcardConsumer(name) { // the queue of a group may not exist yet

@@ -62,7 +62,7 @@ func (a *Admin) Details() adminapi.Details {
 			row.Waits = adminapi.Waits(q.Waits)
 			consumers.addQueue(q, nil)
 		})
-		if limit := loaded.Policy().Limits.Bytes; limit > 0 {
+		if limit := loaded.Policy().Limits.Bytes; limit > 0 { // a bounded queue shows its own limit instead of the cache
 			row.Memory = adminapi.Utilization{Used: loaded.StoredBytes(), Limit: limit}
 		}
 		out.Queues[loaded.Name()] = row
@@ -124,8 +124,9 @@ func measureMemory(q *queue.Queue) adminapi.Utilization {
 // consumerRows collects [adminapi.Details.Consumers] by subscription ID.
 type consumerRows map[uint64]*adminapi.ConsumerDetails
 
-// addQueue adds the statistics of a queue's consumers to the rows of their subscriptions. subscriber is
-// nil unless the queue is a backlog.
+// addQueue adds the statistics of a queue's consumers to the rows of their subscriptions. subscriber is nil
+// for a persistent queue. For the in-memory backlog of a topic subscriber, addQueue also adds the undelivered
+// and dropped messages.
 func (rows consumerRows) addQueue(q *queue.Queue, subscriber *SubscriberStatus) {
 	for _, c := range q.Consumers() {
 		sub := c.Data.(Consumer).Describe()

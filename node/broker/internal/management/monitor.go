@@ -98,6 +98,7 @@ func (a *Admin) Workload() problem.Workload {
 			})
 			continue
 		}
+		// The subscriber no longer blocks a producer.
 		monitor.blocking.Delete(sub)
 		if sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
 			monitor.NoteBlocking(sub)

@@ -20,8 +20,9 @@ import (
 // except those of durable subscriptions.
 func QueueRows(ix storage.Index) []adminapi.Queue { return buildQueueRows(ix, nil, nil) }
 
-// buildQueueRows returns the rows of [QueueRows] and one for each loaded queue. It calls fill for each
-// row that has a loaded queue. It sorts references instead of rows, because a row is large.
+// buildQueueRows returns one row for each queue that is stored, paused or loaded, sorted by name. It sums the
+// counters of the priority levels, and calls fill for each row that has a loaded queue. It sorts references
+// instead of rows, because a row is large.
 func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi.Queue)) []adminapi.Queue {
 	type source struct {
 		name   string
@@ -115,14 +116,14 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 	})
 }
 
-// describeFull returns the value of adminapi.Queue.Full. A queue is full if it has reached a limit,
-// or if it has not shrunk since it refused a send.
+// describeFull describes the limit that a full queue has reached, and returns "" for any other queue. A queue
+// is also full if it blocks a producer, or has not shrunk since it refused a send.
 func describeFull(limits *policy.Limits, s *QueueStatus, row *adminapi.Queue) string {
 	depth := int64(row.Depth)
 	bytes := int64(row.Bytes)
-	stillAtRefusal := s.RefusedAt > 0 && depth >= s.RefusedAt
+	stillAtRefusal := s.RefusedAt > 0 && depth >= s.RefusedAt // RefusedAt is the depth at the last refusal
 	refuses := s.BlockedProducers > 0 || stillAtRefusal
-	refusesByCount := refuses && limits.Bytes == 0
+	refusesByCount := refuses && limits.Bytes == 0 // without a byte limit, only the count can be the cause
 	switch {
 	case limits.Messages > 0 && (depth >= limits.Messages || refusesByCount):
 		return fmt.Sprintf("%d messages (limit %d)", depth, limits.Messages)

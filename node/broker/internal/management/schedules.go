@@ -87,7 +87,8 @@ func parsePageToken(text string) (due index.Due, err error) {
 		return due, fmt.Errorf("%q is %w", text, ErrPage)
 	}
 	for i := range numbers {
-		numbers[i], err = strconv.ParseUint(parts[i], 10, 63)
+		const bitSize = 63 // the deadline must fit into an int64
+		numbers[i], err = strconv.ParseUint(parts[i], 10, bitSize)
 		if err != nil {
 			return due, fmt.Errorf("%q is %w", text, ErrPage)
 		}

@@ -40,7 +40,9 @@ type StallDetector struct {
 	timeout  time.Duration // replaces stallTimeout if it is longer
 }
 
-// observe samples a consumer. It returns how long the consumer has been stalled, or 0.
+// observe samples a consumer. settled is its total number of acks and nacks, unacked is the number of messages
+// that it holds, and oldest is the delivery time of the first of those. observe returns how long the consumer
+// has made no progress, or 0 if that is less than its timeout.
 func (s *StallDetector) observe(now time.Time, settled uint64, unacked int, oldest time.Time) time.Duration {
 	if settled != s.settled {
 		s.settled = settled
@@ -57,7 +59,8 @@ func (s *StallDetector) observe(now time.Time, settled uint64, unacked int, olde
 	}
 
 	timeout := max(stallTimeout, s.timeout)
-	if settled == 0 {
+	hasNeverSettled := settled == 0
+	if hasNeverSettled {
 		timeout = max(timeout, firstStallTimeout)
 	}
 	if s.stalled < timeout {

@@ -31,6 +31,7 @@ func (rows topicRows) findOrAdd(name string) *adminapi.Topic {
 	return rows[name]
 }
 
+// addSubscription adds a subscription to the row of a topic or wildcard, and updates the row's totals.
 func (rows topicRows) addSubscription(name string, s adminapi.TopicSubscription) {
 	row := rows.findOrAdd(name)
 	row.Subscriptions = append(row.Subscriptions, s)
@@ -38,7 +39,8 @@ func (rows topicRows) addSubscription(name string, s adminapi.TopicSubscription)
 	if s.Connected {
 		row.Subscribers++
 	}
-	if s.Durable != "" {
+	isDurable := s.Durable != ""
+	if isDurable {
 		row.Durable++
 	}
 }

@@ -39,13 +39,17 @@ func RedeliveryFlags(m *record.Message) (redelivered, inherited bool) {
 	return m.Headers[i].Value == redeliveredYes, m.Headers[i].Value == redeliveredPossibly
 }
 
-// AddRedeliveryFlags stores the redelivery flags in the message's headers. It never clears an
-// existing flag.
+// AddRedeliveryFlags stores the redelivery flags in the message's headers. It never clears an existing flag.
+// inherited means that an earlier leader may have delivered the message.
 func AddRedeliveryFlags(m *record.Message, redelivered, inherited bool) {
-	value := redeliveredPossibly
-	if stored, _ := RedeliveryFlags(m); stored || redelivered {
+	wasRedelivered, _ := RedeliveryFlags(m)
+	var value string
+	switch {
+	case wasRedelivered || redelivered:
 		value = redeliveredYes
-	} else if !inherited {
+	case inherited:
+		value = redeliveredPossibly
+	default:
 		return
 	}
 	m.Headers = append(WithoutHeader(m.Headers, jms.HeaderRedelivered), record.HeaderField{
@@ -77,7 +81,8 @@ func AppendWithOrigin(dst []record.HeaderField, topic, original string, headers 
 	return append(dst, headers...)
 }
 
-// TopicOf returns the topic that a stored or in-memory copy was published to. m may be nil.
+// TopicOf returns the topic that a stored or in-memory copy was published to. Such a copy has the topic in its
+// first header. ok is false for any other message, and if m is nil.
 func TopicOf(m *record.Message) (topic string, ok bool) {
 	if m == nil || len(m.Headers) == 0 {
 		return "", false

@@ -49,7 +49,8 @@ func (g *CopyGroup) ownBytesWith(headers []record.HeaderField) int {
 		return 0
 	}
 	own, unshared := splitShared(headers, g.body.Headers)
-	return g.ownBytes + headerBytes(own) + len(g.refs)*headerBytes(unshared)
+	movedBytes := len(g.refs) * headerBytes(unshared) // each earlier copy gets the headers that are no longer shared
+	return g.ownBytes + headerBytes(own) + movedBytes
 }
 
 // Add adds a copy that the group accepts. The group retains only the first copy's message.
@@ -115,7 +116,8 @@ func (g *CopyGroup) Flush(p *proposal.Proposal, hint int) {
 // the references to a shared body also share it in memory. Only the applier uses it.
 type BodyCloner struct{ last []byte }
 
-// Clone returns a copy of body, which must not be modified.
+// Clone returns a copy of body. It returns the previous copy again if that is equal, so the caller must not
+// modify the result.
 func (c *BodyCloner) Clone(body []byte) []byte {
 	if len(body) == 0 || !bytes.Equal(c.last, body) {
 		c.last = bytes.Clone(body)

@@ -46,8 +46,8 @@ func CheckSize(m *record.Message) error {
 func MemorySize(m *record.Message) int {
 	const overhead = 256
 	const ordinaryIDs = 64 // the part of the overhead that is for the IDs
-	ids := max(len(m.ID)+len(m.DedupID)-ordinaryIDs, 0)
-	return overhead + ids + len(m.Body) + headerBytes(m.Headers)
+	extraIDBytes := max(len(m.ID)+len(m.DedupID)-ordinaryIDs, 0)
+	return overhead + extraIDBytes + len(m.Body) + headerBytes(m.Headers)
 }
 
 // headerBytes returns the memory that decoded headers take.

@@ -113,7 +113,8 @@ func (mux *Mux[S]) Resume() {
 		list = slices.Collect(maps.Values(mux.parts))
 	}
 	mux.stalled = nil
-	if mux.prefetch.Load() > 0 { // with a prefetch of 0, all queues resume at once
+	// With a prefetch, Wake resumes only a few parts at a time. With a prefetch of 0, all parts resume at once.
+	if mux.prefetch.Load() > 0 {
 		mux.waiting = append(mux.waiting, list...)
 		list = nil
 	}
@@ -135,7 +136,7 @@ func (mux *Mux[S]) ReduceAwaitingAck(amount int) {
 	}
 	mux.mu.Lock()
 	defer mux.mu.Unlock()
-	mux.settledBelow = 0
+	mux.settledBelow = 0 // a rollback can make any earlier delivery unacknowledged again
 }
 
 // freePrefetch returns how many more messages the client may receive, including one for an open pull
@@ -162,13 +163,14 @@ func (mux *Mux[S]) Parts() []Part[S] {
 	return slices.Collect(maps.Values(mux.parts))
 }
 
-// RequestPull allows one message beyond the prefetch limit.
+// RequestPull allows one message beyond the prefetch limit. It repeats the request only for the parts that may
+// have used up the previous one.
 func (mux *Mux[S]) RequestPull() {
 	mux.pulling.Store(true)
 	mux.mu.Lock()
 	list := mux.served
 	mux.served = nil
-	if !mux.pulled {
+	if !mux.pulled { // the first request goes to all parts
 		mux.pulled = true
 		list = slices.Collect(maps.Values(mux.parts))
 	}
@@ -182,7 +184,8 @@ func (mux *Mux[S]) RequestPull() {
 // CancelPull cancels RequestPull, and reports whether the request was still open.
 func (mux *Mux[S]) CancelPull() bool { return mux.pulling.Swap(false) }
 
-// Wake resumes the blocked parts if the prefetch limit allows more messages.
+// Wake resumes the blocked parts if the prefetch limit allows more messages. It does not block, because
+// runWake resumes them in another goroutine.
 func (mux *Mux[S]) Wake() {
 	if mux.freePrefetch() == 0 {
 		return
@@ -190,7 +193,7 @@ func (mux *Mux[S]) Wake() {
 	mux.mu.Lock()
 	defer mux.mu.Unlock()
 	switch {
-	case mux.waking != nil:
+	case mux.waking != nil: // runWake is already running
 		mux.recount = true
 	case len(mux.waiting) > 0:
 		started := mux.term.Go(mux.runWake)
@@ -241,8 +244,9 @@ func (mux *Mux[S]) runWake() {
 	}
 }
 
-// Reserve implements queue.Credit.Reserve for one part. pulled is true for the first call
-// after a call of p.RequestPull.
+// Reserve implements queue.Credit.Reserve for one part. It takes one message of the shared prefetch and size
+// bytes of the output buffer. If either is unavailable, it lists the part for a later wakeup and returns
+// false. pulled is true for the first call after a call of p.RequestPull.
 func (mux *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 	if pulled { // must precede the use of mux.pulling, or the next request could miss p
 		mux.mu.Lock()
@@ -385,7 +389,8 @@ func (mux *Mux[S]) tagsBefore(named delivery[S], how queue.Settlement) map[Part[
 	mux.mu.Lock()
 	defer mux.mu.Unlock()
 	from := 0
-	if how.Tx != 0 { // skip settled messages, so that many acks in a transaction stay cheap
+	inTransaction := how.Tx != 0
+	if inTransaction { // skip settled messages, so that many acks in a transaction stay cheap
 		from, _ = mux.searchTag(mux.settledBelow)
 	}
 	last := map[Part[S]]uint64{}
@@ -398,13 +403,15 @@ func (mux *Mux[S]) tagsBefore(named delivery[S], how queue.Settlement) map[Part[
 	return last
 }
 
-// pruneDeliveries removes settled deliveries from mux.order. It does so after each cumulative ack,
-// and otherwise when the list reaches pruneAt.
+// pruneDeliveries removes settled deliveries from mux.order. It does so after each cumulative ack, and
+// otherwise when the list reaches pruneAt. named is the last delivery that the ack or nack has covered.
+// pruneDeliveries releases mux.mu while it queries the parts.
 func (mux *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
 	mux.mu.Lock()
 	defer mux.mu.Unlock()
-	to := 0
-	if mux.cumulative && how.Tx == 0 {
+	to := 0 // number of deliveries to examine
+	inTransaction := how.Tx != 0
+	if mux.cumulative && !inTransaction {
 		to, _ = mux.searchTag(named.number + 1)
 	} else if len(mux.order) >= mux.pruneAt {
 		to = len(mux.order)
@@ -434,7 +441,8 @@ func (mux *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
 	}
 }
 
-// Add adds the part for a queue and calls attach, unless the queue has a part or mux is closed.
+// Add adds the part for a queue and calls attach, unless the queue has a part or mux is closed. The new part
+// inherits an earlier pull request, and starts at once if delivery has begun.
 func (mux *Mux[S]) Add(q *queue.Queue, p Part[S], attach func()) {
 	mux.mu.Lock()
 	if mux.parts[q] != nil || mux.closed {

@@ -35,8 +35,9 @@ func (m *Memory) MustWait(pending, n int) bool {
 	return full && isExempt && pending+n > exemptBytes
 }
 
-// Acquire waits in FIFO order until n bytes are available, and returns the amount to release.
-// A proposal larger than the limit takes the whole limit.
+// Acquire waits in FIFO order until n bytes are available, and returns the amount to release. A proposal
+// larger than the limit takes the whole limit. A proposal of at most exemptBytes never waits. If it does not
+// fit, Acquire returns 0.
 func (m *Memory) Acquire(ctx context.Context, n int) (held int64, err error) {
 	held = min(int64(n), m.limit)
 	if !m.semaphore.TryAcquire(held) {

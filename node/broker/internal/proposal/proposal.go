@@ -134,7 +134,8 @@ func (p *Proposal) Size() int {
 // batch of fan-out messages delays other clients.
 const batchWork = 2048
 
-// IsFull reports whether the proposal has reached the given size in bytes, or batchWork.
+// IsFull reports whether the proposal has reached the given size in bytes, or the limit on the work that a
+// node needs to apply one batch.
 func (p *Proposal) IsFull(bytes int) bool {
 	if p.Size() >= bytes {
 		return true

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// reserveCredit reserves size bytes from the consumer's Credit, and blocks the consumer if that
-// fails.
+// reserveCredit reserves size bytes from the consumer's Credit, and blocks the consumer if that fails. It
+// reports whether the bytes are reserved.
 func (c *Consumer) reserveCredit(size int) bool {
 	if c.Credit.Reserve(c, size) {
 		return true
@@ -17,8 +17,9 @@ func (c *Consumer) reserveCredit(size int) bool {
 	return false
 }
 
-// nextConsumer returns the next consumer that can take size bytes, or nil. It goes round-robin
-// within each priority, starting with the highest.
+// nextConsumer returns the next consumer that can take size bytes, or nil. It goes round-robin within each
+// priority, starting with the highest. It considers only consumers without a selector, and reserves the bytes
+// from the chosen consumer's Credit.
 func (q *Queue) nextConsumer(size int) *Consumer {
 	for from := 0; from < len(q.plain); {
 		to := from + 1
@@ -112,8 +113,9 @@ func (q *Queue) Unblock(c *Consumer) bool {
 	return c.hasCredit && q.Ready()
 }
 
-// chooseExclusive selects the active exclusive consumer. Other consumers may still acknowledge
-// the messages that they have received.
+// chooseExclusive makes the first exclusive consumer in priority order the active one, if there is any. After
+// a change, it releases all message groups for the new exclusive consumer, and updates the credit of all
+// consumers. Other consumers may still acknowledge the messages that they have received.
 func (q *Queue) chooseExclusive() {
 	var chosen *Consumer
 	if i := slices.IndexFunc(q.consumers, func(c *Consumer) bool { return c.Exclusive }); i >= 0 {

@@ -111,6 +111,9 @@ type Settlement struct {
 	Tx uint64
 }
 
+// isTransactional reports whether the ack or nack is part of a transaction.
+func (how Settlement) isTransactional() bool { return how.Tx != 0 }
+
 // appliesTo reports whether the settlement can be applied to m. An ack outside a transaction also
 // removes messages that an open transaction has acknowledged, unless KeepHeld is set.
 func (how Settlement) appliesTo(m *Message) bool {
@@ -123,7 +126,7 @@ func (how Settlement) appliesTo(m *Message) bool {
 
 // isRepeat reports whether the same transaction has already settled m in the same way.
 func (how Settlement) isRepeat(m *Message) bool {
-	sameTransaction := how.Tx != 0 && m.tx == how.Tx
+	sameTransaction := how.isTransactional() && m.tx == how.Tx
 	wasNacked := m.state == heldNack
 	return sameTransaction && wasNacked == how.Requeue
 }
@@ -206,7 +209,8 @@ func (c *Consumer) findSlot(ref Ref) int {
 	return i
 }
 
-// slotRange returns the range [from, to) of the slots that ref covers. Error: ErrUnknown.
+// slotRange returns the range [from, to) of the slots that ref covers. For a cumulative consumer, it includes
+// the earlier deliveries. Error: ErrUnknown.
 func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) {
 	if ref.UpTo {
 		return c.explicitSlotRange(ref)
@@ -221,7 +225,7 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 	switch {
 	case !c.Cumulative:
 		return i, i + 1, nil
-	case how.Tx != 0: // skip settled messages, so that many acks in a transaction stay cheap
+	case how.isTransactional(): // skip settled messages, so that many acks in a transaction stay cheap
 		return min(c.firstAwaitingAck(), i), i + 1, nil
 	}
 	return 0, i + 1, nil
@@ -257,7 +261,7 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 		} else {
 			c.held--
 		}
-		if how.Tx == 0 {
+		if !how.isTransactional() {
 			c.unacked[i].m = nil
 			continue
 		}
@@ -272,7 +276,8 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 	return list
 }
 
-// reduceAwaitingAck records that n messages no longer await an ack. n is negative after a rollback.
+// reduceAwaitingAck records that n messages no longer await an ack. n is negative after a rollback. It also
+// notifies the consumer's Credit, drops empty slots and updates the statistics.
 func (c *Consumer) reduceAwaitingAck(n int) {
 	c.awaitingAck -= n
 	if n != 0 {
@@ -295,7 +300,8 @@ func (c *Consumer) dropEmptySlots() {
 	}
 	live := c.awaitingAck + c.held
 	const spareSlots = 64
-	if len(c.unacked) > 2*live+spareSlots {
+	isMostlyEmpty := len(c.unacked) > 2*live+spareSlots
+	if isMostlyEmpty {
 		c.unacked = slices.DeleteFunc(c.unacked, func(s slot) bool { return s.m == nil })
 	}
 }
@@ -362,6 +368,8 @@ func (c *Consumer) canTakeMessage() bool {
 	return c.freePrefetch() > 0 && c.acking < c.AckWindow
 }
 
+// freePrefetch returns how many more messages the prefetch limit allows. It is at least 1 during a pull
+// request.
 func (c *Consumer) freePrefetch() int {
 	n := max(c.Prefetch-c.awaitingAck, 0)
 	if c.pulling {

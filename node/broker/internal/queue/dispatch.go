@@ -70,9 +70,10 @@ func (q *Queue) Next(now int64, w *Work) {
 		return
 	}
 	q.yieldTurns = max(q.yieldTurns-1, 0)
+	const plainIdle, plainMayHaveWork = true, false // state of the consumers without selectors
 	q.selectorFirst = !q.selectorFirst
 	if q.selectorFirst { // consumers with and without selectors take turns
-		if c := q.nextSelective(false); c != nil {
+		if c := q.nextSelective(plainMayHaveWork); c != nil {
 			w.SelectorScan = q.beginSelectorScan(c)
 			return
 		}
@@ -81,7 +82,7 @@ func (q *Queue) Next(now int64, w *Work) {
 	if !w.Idle() {
 		return
 	}
-	if c := q.nextSelective(true); c != nil {
+	if c := q.nextSelective(plainIdle); c != nil {
 		w.SelectorScan = q.beginSelectorScan(c)
 	}
 }
@@ -107,18 +108,19 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 		}
 
 		// Scan the index if no assignable message is left in memory.
-		if blocked == len(l.waiting) || l.waiting[blocked].Sequence >= end {
+		hasAssignable := blocked < len(l.waiting) && l.waiting[blocked].Sequence < end
+		if !hasAssignable {
 			if !q.needsScan(l) {
 				break
 			}
 			if len(w.Deliveries) > 0 {
-				return false
+				return false // w holds one kind of task, so the scan waits for the next call
 			}
 			w.Scan = q.nextScan(l, now)
 			if w.Scan.Limit > 0 {
 				return false
 			}
-			blocked = 0
+			blocked = 0 // nextScan has ended a lookahead batch instead, so start again
 			end = l.assignableEnd()
 			continue
 		}
@@ -127,7 +129,7 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			return false
 		}
 		m := l.waiting[blocked]
-		if cause, isDead := q.deadLetterCause(m, now, ""); isDead {
+		if cause, isDead := q.deadLetterCause(m, now, notRejected); isDead {
 			removed := q.removeUndeliverable(m, cause)
 			if !removed {
 				return false
@@ -143,8 +145,9 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 				return false
 			}
 		} else if q.isBlocked(m) || !c.reserveCredit(m.Size) {
-			if !q.cacheHasSpace(0) {
-				q.takeContent(m) // Loaded has exceeded the cache limit
+			isCacheOverLimit := !q.cacheHasSpace(0) // Loaded ignores the limit
+			if isCacheOverLimit {
+				q.takeContent(m)
 			}
 			blocked++
 			continue
@@ -165,7 +168,7 @@ func (q *Queue) needsCaller(l *level, i int, w *Work) bool {
 	m := l.waiting[i]
 	if m.content == nil {
 		if q.isBlocked(m) {
-			return false
+			return false // the message is skipped, so its content is not needed
 		}
 		if len(w.Deliveries) == 0 {
 			w.Reads = q.pendingReads(l, i)
@@ -198,7 +201,8 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 	c.addDelivery(m, now)
 	q.recent.add(now)
 
-	waited := int64(-1)
+	const unknownWait = -1
+	waited := int64(unknownWait)
 	if m.Timestamp > 0 {
 		waited = max(now-m.Timestamp, 0)
 	}
@@ -252,13 +256,13 @@ func (r *rateCounter) count(now int64) int {
 // pendingReads returns the reads for the uncached messages starting at index i. The cache size and
 // the consumers' free prefetch limit their number.
 func (q *Queue) pendingReads(l *level, i int) []Read {
-	credit := max(i-l.countDeliverable(), 0) // a lookahead reads more with each message that it skips
+	wanted := max(i-l.countDeliverable(), 0) // a lookahead reads more with each message that it skips
 	for _, c := range q.plain {
 		if c.hasCredit {
-			credit += c.freePrefetch()
+			wanted += c.freePrefetch()
 		}
 	}
-	readsMax := max(min(credit, stepMax), 1)
+	readsMax := max(min(wanted, stepMax), 1)
 
 	var list []Read
 	size := 0
@@ -291,7 +295,8 @@ func (q *Queue) Loaded(r Read, content *record.Message) bool {
 // commits after its proposal timed out.
 func (q *Queue) MarkMissing(r Read) { q.Acked(r.Priority, []record.Sequence{r.Sequence}) }
 
-// Due returns the time at which to call Tick, or the zero time if no call is needed.
+// Due returns the time at which to call Tick, or the zero time if no call is needed. That is the next delayed
+// redelivery or the expiry of an unused selector index, whichever is earlier.
 func (q *Queue) Due() (due time.Time) {
 	if index := q.oldestUnusedIndex(); index != nil {
 		due = index.expires

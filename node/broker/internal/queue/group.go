@@ -34,6 +34,9 @@ func groupOf(m *record.Message) (id groupID, closesGroup bool) {
 	return id, closesGroup
 }
 
+// hasGroup reports whether m belongs to a message group. It is false until the headers have been read.
+func (m *Message) hasGroup() bool { return m.groupID != (groupID{}) }
+
 // A group is the assignment of a message group to a consumer. It is idle while none of its
 // delivered messages is unacknowledged.
 type group struct {
@@ -106,10 +109,11 @@ func (s *spans) advance(priority uint8, next record.Sequence) {
 // ownerOf returns the consumer that owns m's group, and sets m.group. It returns nil if m has no
 // group, the group has no owner, or m's headers have not been read.
 func (q *Queue) ownerOf(m *Message) *Consumer {
-	if m.groupID == (groupID{}) {
+	if !m.hasGroup() {
 		return nil
 	}
-	if m.group == nil || m.group.owner == nil {
+	needsLookup := m.group == nil || m.group.owner == nil // a released group has no owner
+	if needsLookup {
 		m.group = q.groups.byID[m.groupID]
 		if m.group == nil {
 			return nil
@@ -127,7 +131,7 @@ func (q *Queue) isBlocked(m *Message) bool {
 // assignGroup records the delivery of m to c in m's group. It reports whether the group had no
 // owner. It releases the group if m closes it.
 func (q *Queue) assignGroup(m *Message, c *Consumer) (first bool) {
-	if m.groupID == (groupID{}) || c.IgnoreGroups {
+	if !m.hasGroup() || c.IgnoreGroups {
 		return false
 	}
 	first = q.ownerOf(m) == nil
@@ -148,6 +152,7 @@ func (q *Queue) assignGroup(m *Message, c *Consumer) (first bool) {
 	return first
 }
 
+// addGroup creates a message group and assigns it to a consumer.
 func (q *Queue) addGroup(id groupID, owner *Consumer) *group {
 	table := &q.groups
 	g := &group{id: id, owner: owner}
@@ -194,7 +199,8 @@ func (q *Queue) settleGroup(m *Message) {
 	g := m.group
 	m.counted = false
 	g.unacked--
-	if g.unacked > 0 || g.owner == nil {
+	isReleased := g.owner == nil
+	if g.unacked > 0 || isReleased {
 		return
 	}
 	if g.owner == q.placeholder {
@@ -204,7 +210,8 @@ func (q *Queue) settleGroup(m *Message) {
 	}
 	g.idle = q.groups.idle.PushBack(g)
 	q.cfg.GroupBudget.used.Add(1)
-	if q.groups.idle.Len() == 1 {
+	isFirstIdle := q.groups.idle.Len() == 1
+	if isFirstIdle {
 		q.cfg.GroupBudget.queues.Add(1)
 	}
 	q.TrimGroups()
@@ -271,8 +278,8 @@ func (q *Queue) releaseGroup(g *group) (skipped spans) {
 	return g.skipped
 }
 
-// rewindTo moves the cursors back to messages that they skipped because of a group that is now
-// released.
+// rewindTo moves the lookahead and the selector cursors back to the messages that they skipped because of a
+// group that is now released.
 func (q *Queue) rewindTo(skipped spans) {
 	for _, x := range skipped {
 		l := q.findLevel(x.priority)

@@ -48,12 +48,15 @@ func (l *level) countDeliverable() int {
 	return i
 }
 
-func (l *level) hasWork() bool { return len(l.waiting) > 0 || l.next <= l.last }
+// hasUnread reports whether the index has entries of the level that have not been read into memory.
+func (l *level) hasUnread() bool { return l.next <= l.last }
+
+func (l *level) hasWork() bool { return len(l.waiting) > 0 || l.hasUnread() }
 
 // hasUndeliveredFrom reports whether there may be an undelivered message with a sequence number of at least
 // s.
 func (l *level) hasUndeliveredFrom(s record.Sequence) bool {
-	if l.next <= l.last {
+	if l.hasUnread() {
 		return true
 	}
 	n := len(l.waiting)
@@ -62,8 +65,11 @@ func (l *level) hasUndeliveredFrom(s record.Sequence) bool {
 
 // isUnused reports whether the level has no messages in memory and no scan in progress.
 func (l *level) isUnused() bool {
-	return len(l.waiting) == 0 && len(l.notWaiting) == 0 && l.removed == nil
+	return len(l.waiting) == 0 && len(l.notWaiting) == 0 && !l.isScanning()
 }
+
+// isScanning reports whether an index scan of the level is in progress.
+func (l *level) isScanning() bool { return l.removed != nil }
 
 func (l *level) removeWaiting(i int) { l.waiting = removeAt(l.waiting, i) }
 
@@ -92,12 +98,13 @@ func (l *level) resolveCandidate(m *Message) *Message {
 		return l.waiting[i]
 	}
 	_, wasRemoved := l.removed[m.Sequence]
-	if wasRemoved || m.Sequence < l.next {
+	if wasRemoved || m.Sequence < l.next { // a live message before l.next is in one of the two lists
 		return nil
 	}
 	return m
 }
 
+// findMessage returns the message with a sequence number, or nil if it is not in memory.
 func (l *level) findMessage(s record.Sequence) *Message {
 	if m := l.notWaiting[s]; m != nil {
 		return m
@@ -136,7 +143,9 @@ func (l *level) beginScan(from record.Sequence, limit int) Scan {
 	return Scan{Priority: l.priority, From: from, Limit: limit, level: l, last: l.last}
 }
 
-// Scanned passes the results of an index scan that Next requested to the queue.
+// Scanned passes the results of an index scan that Next requested to the queue. The queue adds the messages
+// that it does not hold yet, except those that were removed during the scan. A lookahead scan does not advance
+// the read position of the level.
 func (q *Queue) Scanned(s Scan, found []Entry) {
 	l := s.level
 	removed := l.removed
@@ -167,7 +176,8 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	if len(found) > 0 {
 		l.next = found[len(found)-1].Sequence + 1
 	}
-	if len(found) < s.Limit {
+	reachedEnd := len(found) < s.Limit
+	if reachedEnd {
 		l.next = max(l.next, s.last+1)
 	}
 }

@@ -23,6 +23,9 @@ type lookahead struct {
 	from, to record.Sequence
 }
 
+// hasBatch reports whether a batch is in memory.
+func (a *lookahead) hasBatch() bool { return a.to != 0 }
+
 // firstMissing returns the first sequence number at which the index may have a message that a consumer
 // without a selector can take now, and that was not read in an earlier batch. It also removes outdated
 // entries from l.ahead.skipped.
@@ -44,12 +47,12 @@ func (l *level) firstMissing() record.Sequence {
 // assignableEnd returns a sequence number before which l.waiting has every message that a consumer without
 // a selector can take now. It ends the lookahead once the whole level is in memory.
 func (l *level) assignableEnd() record.Sequence {
-	if l.next > l.last {
+	if !l.hasUnread() {
 		l.ahead = nil
 	}
 	first := l.firstMissing()
 	if a := l.ahead; a != nil && a.from <= first && first < a.to {
-		return a.to
+		return a.to // that sequence number is in the batch, which is in memory
 	}
 	return first
 }
@@ -57,7 +60,7 @@ func (l *level) assignableEnd() record.Sequence {
 // needsScan reports whether the index may have a message that a consumer without a selector can
 // take, given that all assignable messages are blocked.
 func (q *Queue) needsScan(l *level) bool {
-	if l.next > l.last {
+	if !l.hasUnread() {
 		return false // the whole level is in memory
 	}
 	windowHasRoom := l.countDeliverable() < q.cfg.Window
@@ -76,7 +79,7 @@ func (q *Queue) nextScan(l *level, now int64) Scan {
 
 	if l.ahead == nil {
 		l.ahead = &lookahead{skipped: map[*Consumer]span{}}
-	} else if l.ahead.to != 0 {
+	} else if l.ahead.hasBatch() {
 		q.endBatch(l)
 		return Scan{}
 	}
@@ -103,8 +106,9 @@ func (q *Queue) endBatch(l *level) {
 	window := l.countDeliverable()
 	rest := l.waiting[window:]
 	end := ahead.to
-	if i := slices.IndexFunc(rest, func(m *Message) bool { return m.inBatch && q.ownerOf(m) == nil }); i >= 0 {
-		end = min(end, rest[i].Sequence)
+	firstUnowned := slices.IndexFunc(rest, func(m *Message) bool { return m.inBatch && q.ownerOf(m) == nil })
+	if firstUnowned >= 0 {
+		end = min(end, rest[firstUnowned].Sequence)
 	}
 	ahead.advance(l.next, end)
 	rest = slices.DeleteFunc(rest, func(m *Message) bool {
@@ -130,7 +134,8 @@ func (a *lookahead) advance(windowEnd, end record.Sequence) {
 		a.next = max(a.next, end)
 	}
 	for c, skipped := range a.skipped {
-		if a.from > max(skipped.first, windowEnd) {
+		precedesBatch := max(skipped.first, windowEnd) < a.from
+		if precedesBatch {
 			continue
 		}
 		skipped.first = max(skipped.first, end)
@@ -142,7 +147,9 @@ func (a *lookahead) advance(windowEnd, end record.Sequence) {
 	}
 }
 
-// skip records a dropped message. m.group must have an owner.
+// skip records that the lookahead has dropped a blocked message from memory, so that it is read again later.
+// It notes the message in its group, and also for the group's owner unless that has a selector. m.group must
+// have an owner.
 func (a *lookahead) skip(m *Message) {
 	m.group.skipped.add(spanOf(m))
 	if c := m.group.owner; !c.Selective {

@@ -43,7 +43,10 @@ func (b *Budget) ReserveUpTo(n, limit int64) bool {
 // exceedsShare reports whether an in-memory queue of this size uses too much of the budget. A queue
 // may be as large as half the budget minus the total usage of all queues. The other half is
 // reserved so that each queue can keep its newest message.
-func (b *Budget) exceedsShare(bytes int) bool { return int64(bytes) > b.Max/2-b.Used() }
+func (b *Budget) exceedsShare(bytes int) bool {
+	share := b.Max/2 - b.Used()
+	return int64(bytes) > share
+}
 
 // Memory configures an in-memory queue, whose messages are not in the log. Temporary queues and
 // non-durable topic subscribers use such queues.
@@ -88,6 +91,7 @@ type Payload struct {
 func (q *Queue) Fits(demand Demand) bool {
 	count := q.countUndelivered() + q.reserved.messages
 	needed := count + demand.Messages
+	// Messages that the consumers can take at once do not count toward the limit.
 	tooMany := count > 0 && needed > demand.Limit && needed-q.freePrefetch() > demand.Limit
 	if tooMany {
 		return false
@@ -126,6 +130,7 @@ func (q *Queue) countUndelivered() (n int) {
 	return n
 }
 
+// freePrefetch returns how many more messages the prefetch limits of all consumers allow.
 func (q *Queue) freePrefetch() (n int) {
 	for _, c := range q.consumers {
 		n += c.freePrefetch()
@@ -153,7 +158,7 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	if q.cfg.Policy.IgnorePriority {
 		priority = destination.PriorityNormal
 	}
-	l := q.ensureLevel(priority, 1)
+	l := q.ensureLevel(priority, firstSequence)
 	q.indexMessage(l, l.last+1, content)
 	l.last++
 	l.next = l.last + 1
@@ -167,7 +172,7 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 
 	q.used += p.Size
 	isFirstUser := p.users.Add(1) == 1
-	if isFirstUser {
+	if isFirstUser { // the budget counts the content once, and only an entry for each further queue
 		q.cfg.Memory.Budget.used.Add(int64(p.Size))
 	} else {
 		q.cfg.Memory.Budget.used.Add(entryBytes)
@@ -258,7 +263,8 @@ func (q *Queue) dropMessage(m *Message, why Cause) {
 	q.freePayload(m)
 }
 
-// freePayload releases the memory of a message in an in-memory queue. It is idempotent.
+// freePayload releases the memory of a message in an in-memory queue. It is idempotent. The last queue that
+// holds a shared payload releases its content from the budget.
 func (q *Queue) freePayload(m *Message) {
 	if m.payload == nil {
 		return

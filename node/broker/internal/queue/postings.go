@@ -52,13 +52,14 @@ func (p *postings) canExtend(b *Budget, last record.Sequence) bool {
 	if b.Used()+stepBytesMax > b.Max {
 		return false
 	}
-	return p.bytes() == 0 || last-p.base <= offsetMask/2
+	isEmpty := p.bytes() == 0 // the next posting then sets a new base
+	return isEmpty || last-p.base <= offsetMask/2
 }
 
 // add stores the key of a message after all stored ones. It returns false if there is no room.
 func (p *postings) add(b *Budget, s record.Sequence, key shortKey) bool {
 	before := p.bytes()
-	if before == 0 {
+	if before == 0 { // the first posting has offset 0
 		p.base = s
 	}
 	offset := uint64(s - p.base)
@@ -84,6 +85,7 @@ func (p *postings) keyOf(s record.Sequence) (shortKey, bool) {
 	return 0, false
 }
 
+// remove deletes the posting of a message, if there is one, and returns the freed memory to the budget.
 func (p *postings) remove(b *Budget, s record.Sequence) {
 	if key, ok := p.keyOf(s); ok {
 		before := p.bytes()
@@ -138,7 +140,7 @@ func (p *postings) find(keys []shortKey, from record.Sequence, limit int, skip m
 				matches++
 			}
 		}
-		if len(found) >= 2*limit {
+		if len(found) >= 2*limit { // trim the result, so that the remaining keys stop earlier
 			slices.Sort(found)
 			found = found[:limit]
 			end = found[limit-1]

@@ -79,6 +79,9 @@ type Queue struct {
 	Waits       Waits  // Delivery.Waited of all deliveries
 }
 
+// firstSequence is the lowest sequence number of a message.
+const firstSequence = 1
+
 // New returns an empty queue. Use [Queue.Load] to add existing messages.
 func New(cfg Config) *Queue {
 	if cfg.CloneBody == nil {
@@ -90,12 +93,16 @@ func New(cfg Config) *Queue {
 	return &Queue{cfg: cfg}
 }
 
-// Load initializes a priority level from the index, given its first live sequence number and the
-// next number to be assigned. The first number is ignored if the level is empty.
+// isInMemory reports whether the messages of the queue exist only in memory, and not in the log.
+func (q *Queue) isInMemory() bool { return q.cfg.Memory != nil }
+
+// Load initializes a priority level from the index, given its first live sequence number and the next number
+// to be assigned. The first number is ignored if the level is empty. The loaded messages count as inherited,
+// because an earlier leader may have delivered them.
 func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
-	l := q.ensureLevel(priority, max(next, 1))
+	l := q.ensureLevel(priority, max(next, firstSequence))
 	if !empty {
-		l.next = max(first, 1)
+		l.next = max(first, firstSequence)
 		l.inherited = l.last
 	}
 }
@@ -123,7 +130,9 @@ func (q *Queue) findLevel(priority uint8) *level {
 	return nil
 }
 
-// Enqueued reports that a message is in the index. The queue may cache a copy of content.
+// Enqueued reports that a message is in the index. The queue keeps the message in memory only if it is the
+// next unread one and the window has room. Otherwise a later index scan reads it. The queue may cache a copy
+// of content.
 func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	l := q.ensureLevel(priority, e.Sequence)
 	if e.Sequence <= l.last {
@@ -132,7 +141,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	q.indexMessage(l, e.Sequence, content)
 	l.last = e.Sequence
 
-	isNext := e.Sequence == l.next && l.removed == nil
+	isNext := e.Sequence == l.next && !l.isScanning()
 	if l.findMessage(e.Sequence) != nil { // a scan found the message before the applier reported it
 		if isNext {
 			l.next++
@@ -169,7 +178,8 @@ func (q *Queue) mayCacheNew(size int) bool {
 	if !q.cacheHasSpace(size) {
 		return false
 	}
-	return len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4
+	limitWithoutConsumers := q.cfg.Cache.Max / 4
+	return len(q.consumers) > 0 || q.cfg.Cache.used.Load() < limitWithoutConsumers
 }
 
 // Acked removes messages whose acknowledgement is committed. Unknown sequences are ignored.
@@ -180,11 +190,11 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 	}
 	for _, s := range seqs {
 		q.unindexMessage(l, s)
-		if l.removed != nil && s >= l.next {
-			l.removed[s] = struct{}{}
+		if l.isScanning() && s >= l.next {
+			l.removed[s] = struct{}{} // the running scan may still return the message
 		}
 		if m := l.notWaiting[s]; m != nil {
-			ackedByConsumer := m.state == acking && !m.unfiltered
+			ackedByConsumer := m.state == acking && !m.unfiltered // excludes the acks of Queue.Filtered
 			if ackedByConsumer || m.state == prepared {
 				q.Consumed++
 			}
@@ -264,6 +274,7 @@ func cacheSize(e Entry, content *record.Message) int {
 	return e.Size + HeaderOverhead*len(content.Headers)
 }
 
+// cacheHasSpace reports whether size more bytes fit into both the queue's cache limit and the shared budget.
 func (q *Queue) cacheHasSpace(size int) bool {
 	if q.cached+int64(size) > q.cfg.CacheMax {
 		return false
@@ -272,6 +283,7 @@ func (q *Queue) cacheHasSpace(size int) bool {
 	return shared.used.Load()+int64(size) <= shared.Max
 }
 
+// cacheContent stores the content in m and charges it to the cache. It does not check the limits.
 func (q *Queue) cacheContent(m *Message, content *record.Message) {
 	m.content = content
 	size := int64(cacheSize(m.Entry, content))
@@ -279,11 +291,11 @@ func (q *Queue) cacheContent(m *Message, content *record.Message) {
 	q.cfg.Cache.used.Add(size)
 }
 
-// takeContent removes a message's content from the cache and returns it. It returns nil if the
-// content is not cached.
+// takeContent removes a message's content from the cache and returns it. It returns nil if the content is not
+// cached. An in-memory queue keeps the content.
 func (q *Queue) takeContent(m *Message) *record.Message {
 	content := m.content
-	if content == nil || q.cfg.Memory != nil {
+	if content == nil || q.isInMemory() {
 		return content // an in-memory queue holds the only copy
 	}
 	m.content = nil

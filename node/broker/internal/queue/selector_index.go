@@ -90,8 +90,9 @@ func (q *Queue) countSelectedKeys(property string) (n int) {
 	return n
 }
 
-// ensureIndex returns the index for a shape, and creates it if necessary. It returns nil if the
-// queue already has limit indexes in use, or the budget is exhausted.
+// ensureIndex returns the index for a shape, and creates it if necessary. It returns nil if the queue already
+// has limit indexes in use, or the budget is exhausted. If the queue has indexesMax indexes, the new one
+// replaces the oldest unused one.
 func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
 	if index := q.findIndex(shape); index != nil {
 		return index
@@ -116,6 +117,7 @@ func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
 	return index
 }
 
+// oldestUnusedIndex returns the selector index without consumers that expires first, or nil.
 func (q *Queue) oldestUnusedIndex() (oldest *selectorIndex) {
 	for _, index := range q.indexes {
 		if len(index.consumers.list) > 0 {
@@ -130,11 +132,16 @@ func (q *Queue) oldestUnusedIndex() (oldest *selectorIndex) {
 
 // expireIndexes releases the indexes that have been unused for IndexRetention.
 func (q *Queue) expireIndexes(now time.Time) {
-	for index := q.oldestUnusedIndex(); index != nil && !index.expires.After(now); index = q.oldestUnusedIndex() {
+	for {
+		index := q.oldestUnusedIndex()
+		if index == nil || index.expires.After(now) {
+			return
+		}
 		q.dropIndex(index)
 	}
 }
 
+// dropIndex removes a selector index and returns its memory to the budget. It is idempotent.
 func (q *Queue) dropIndex(index *selectorIndex) {
 	for l := range index.levels {
 		q.dropPostings(index, l)
@@ -145,6 +152,7 @@ func (q *Queue) dropIndex(index *selectorIndex) {
 	q.indexes = slices.DeleteFunc(q.indexes, func(y *selectorIndex) bool { return y == index })
 }
 
+// dropPostings removes one priority level from a selector index, and returns its memory to the budget.
 func (q *Queue) dropPostings(index *selectorIndex, l *level) {
 	if p := index.levels[l]; p != nil {
 		q.cfg.IndexBudget.used.Add(-p.bytes())
@@ -157,8 +165,9 @@ func (q *Queue) dropPostings(index *selectorIndex, l *level) {
 func (x *selectorIndex) postingsOf(l *level) *postings {
 	p := x.levels[l]
 	if p == nil {
-		p = &postings{next: 1}
-		if !l.hasWork() && len(l.notWaiting) == 0 {
+		p = &postings{next: firstSequence}
+		isEmpty := !l.hasWork() && len(l.notWaiting) == 0
+		if isEmpty {
 			p.next = l.last + 1
 		}
 		x.levels[l] = p
@@ -166,7 +175,8 @@ func (x *selectorIndex) postingsOf(l *level) *postings {
 	return p
 }
 
-// addSelective registers a consumer that has a selector.
+// addSelective registers a consumer that has a selector. The consumer joins a selector index if one is
+// available. Otherwise it scans, and starts as a costly consumer.
 func (q *Queue) addSelective(c *Consumer) {
 	q.selective = append(q.selective, c)
 	index, keys := q.joinIndex(c)
@@ -187,7 +197,8 @@ func (q *Queue) addSelective(c *Consumer) {
 	c.cursor.levels = map[*level]*levelCursor{}
 }
 
-// joinIndex is chooseIndex for a new consumer. It charges the consumer's keys to the budget.
+// joinIndex returns the selector index for a new consumer and the keys that it selects, and charges the keys
+// to the budget. It returns nil if the selector is not indexable, indexes are disabled, or a limit is reached.
 func (q *Queue) joinIndex(c *Consumer) (*selectorIndex, []selector.Key) {
 	if c.Filter == nil || q.cfg.IndexBudget == nil {
 		return nil, nil
@@ -205,6 +216,7 @@ func (q *Queue) joinIndex(c *Consumer) (*selectorIndex, []selector.Key) {
 	return index, keys
 }
 
+// chargedKeyBytes returns the bytes that the consumer's filter keys use in Config.IndexBudget.
 func (c *Consumer) chargedKeyBytes() int64 {
 	if !c.ChargeFilter {
 		return 0
@@ -337,15 +349,19 @@ func (q *Queue) IndexStats() (s IndexStats) {
 		}
 	}
 	for _, index := range q.indexes {
-		count := &s.Indexed
+		isLimited := false // the index is incomplete and cannot grow
 		s.Bytes += index.shape.Size() + index.keyBytes
 		for l, p := range index.levels {
 			s.Bytes += p.bytes()
 			if p.next <= l.last && !p.canExtend(q.cfg.IndexBudget, l.last) {
-				count = &s.Limited
+				isLimited = true
 			}
 		}
-		*count += len(index.consumers.list)
+		if isLimited {
+			s.Limited += len(index.consumers.list)
+		} else {
+			s.Indexed += len(index.consumers.list)
+		}
 		s.Properties = append(s.Properties, index.shape.Properties())
 	}
 	return s

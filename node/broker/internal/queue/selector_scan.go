@@ -39,7 +39,7 @@ type levelCursor struct {
 // forLevel returns the position in a priority level. A new position starts at the first message.
 func (cursor *selectorCursor) forLevel(l *level) *levelCursor {
 	if cursor.levels[l] == nil {
-		cursor.levels[l] = &levelCursor{next: 1}
+		cursor.levels[l] = &levelCursor{next: firstSequence}
 	}
 	return cursor.levels[l]
 }
@@ -64,13 +64,14 @@ func (q *Queue) eachCandidate(m *Message, f func(*Consumer)) {
 	q.eachIndexedCandidate(m.level, m.Sequence, f)
 }
 
-// offerRequeued offers a requeued message to the selector consumers.
+// offerRequeued offers a requeued message to the selector consumers. It wakes those that may select it. If a
+// consumer's cursor has passed the message, it lists the message for that consumer to examine again.
 func (q *Queue) offerRequeued(m *Message) {
 	l := m.level
 	q.eachCandidate(m, func(c *Consumer) {
 		c.wake()
 		isScanning := c == q.examining
-		if isScanning && m.groupID != (groupID{}) {
+		if isScanning && m.hasGroup() {
 			if owner := q.ownerOf(m); owner == nil || owner == c {
 				c.cursor.resets++ // the running scan may deliver a later message of the group
 			}
@@ -81,7 +82,8 @@ func (q *Queue) offerRequeued(m *Message) {
 			return
 		}
 		// Bound the list by removing the messages that no longer wait.
-		if len(cursor.requeued) > 2*len(l.waiting)+selectorScanMax {
+		requeuedMax := 2*len(l.waiting) + selectorScanMax
+		if len(cursor.requeued) > requeuedMax {
 			cursor.requeued = slices.DeleteFunc(cursor.requeued, func(s record.Sequence) bool {
 				_, isWaiting := l.searchWaiting(s)
 				return !isWaiting
@@ -117,6 +119,8 @@ func hasRunnable(list *[]*Consumer) bool {
 	return false
 }
 
+// popConsumer removes and returns the first consumer of Queue.cheap or Queue.costly. The list must not be
+// empty.
 func popConsumer(list *[]*Consumer) *Consumer {
 	c := (*list)[0]
 	(*list)[0] = nil
@@ -200,6 +204,12 @@ type SelectorScan struct {
 	resets   int             // the cursor's reset count when the scan began
 }
 
+// buildsIndex reports whether the scan computes keys for a selector index instead of evaluating the selector.
+func (scan *SelectorScan) buildsIndex() bool { return scan.Shape != nil }
+
+// isStale reports whether the consumer's cursor was reset after the scan began.
+func (scan *SelectorScan) isStale() bool { return scan.resets != scan.Consumer.cursor.resets }
+
 // A Candidate is a message that the caller examines. The caller sets Seen, and either Wanted or the
 // key.
 type Candidate struct {
@@ -228,7 +238,7 @@ func (scan *SelectorScan) Properties(candidate *Candidate) jms.Properties {
 // propertiesOf returns the values that a selector sees for an undelivered message. An in-memory queue
 // evaluates selectors only if it is a temporary queue.
 func (q *Queue) propertiesOf(content *record.Message) jms.Properties {
-	return jms.Properties{Message: content, Queue: q.cfg.Name, Temporary: q.cfg.Memory != nil}
+	return jms.Properties{Message: content, Queue: q.cfg.Name, Temporary: q.isInMemory()}
 }
 
 // beginSelectorScan returns the next step for a consumer that has unexamined messages. In order of
@@ -291,7 +301,7 @@ func (scan *SelectorScan) listIndexed(p *postings, from record.Sequence, limit i
 		}
 	}
 	if len(scan.Lookup) > 0 {
-		l.removed = map[record.Sequence]struct{}{}
+		l.removed = map[record.Sequence]struct{}{} // record the acks during the lookup, as beginScan does
 	}
 }
 
@@ -299,11 +309,11 @@ func (scan *SelectorScan) listIndexed(p *postings, from record.Sequence, limit i
 // not ready for delivery, because they may be requeued.
 func (scan *SelectorScan) listRange(from record.Sequence) {
 	l := scan.level
-	if from < l.next {
+	if from < l.next { // the range starts in the part of the level that is in memory
 		first, _ := l.searchWaiting(from)
 		rest := l.waiting[first:l.countDeliverable()]
-		rest = rest[:min(len(rest), selectorScanMax+1)]
-		if scan.Shape != nil {
+		rest = rest[:min(len(rest), selectorScanMax+1)] // the extra message gives scan.next
+		if scan.buildsIndex() {
 			rest = l.mergeNotWaiting(slices.Clone(rest), from)
 		}
 		scan.next = l.next
@@ -339,7 +349,8 @@ func (l *level) mergeNotWaiting(list []*Message, from record.Sequence) []*Messag
 	return list
 }
 
-// AddCandidates adds the result of scan.Scan or scan.Lookup to the candidates.
+// AddCandidates adds the result of scan.Scan or scan.Lookup to the candidates. After an index scan, it also
+// sets the sequence number at which the next scan starts.
 func (scan *SelectorScan) AddCandidates(found []Entry) {
 	for _, e := range found {
 		scan.List = append(scan.List, newCandidate(newMessage(scan.level, e)))
@@ -347,7 +358,7 @@ func (scan *SelectorScan) AddCandidates(found []Entry) {
 	switch {
 	case len(scan.Lookup) > 0:
 		slices.SortFunc(scan.List, func(x, y Candidate) int { return cmp.Compare(x.Sequence, y.Sequence) })
-	case len(found) == scan.Scan.Limit:
+	case len(found) == scan.Scan.Limit: // the level may have further entries
 		scan.next = found[len(found)-1].Sequence + 1
 	case len(found) > 0: // the scan may return messages that Enqueued has not reported yet
 		scan.next = max(scan.Scan.last, found[len(found)-1].Sequence) + 1
@@ -370,19 +381,21 @@ func (q *Queue) DeliverMatches(scan *SelectorScan, now int64, w *Work) {
 	isCurrent := c.attached && q.findLevel(scan.level.priority) == scan.level
 	if isCurrent {
 		switch {
-		case scan.Shape != nil:
+		case scan.buildsIndex():
 			q.addKeys(scan)
-		case scan.resets == c.cursor.resets:
+		case !scan.isStale():
 			remaining := q.deliverCandidates(scan, now, w)
 			scan.advanceCursor(cursor, remaining)
 		default: // an earlier message is available again
 			scan.advanceCursor(cursor, scan.List)
 		}
 	}
-	if scan.Scan.Limit > 0 || len(scan.Lookup) > 0 {
-		scan.level.removed = nil
+	hasReadIndex := scan.Scan.Limit > 0 || len(scan.Lookup) > 0
+	if hasReadIndex {
+		scan.level.removed = nil // stop recording the removed messages
 	}
 
+	// A consumer that examined many messages without a match yields turns to other work.
 	misses := 0
 	for i := range scan.List {
 		if scan.List[i].Seen && !scan.List[i].Wanted {
@@ -402,7 +415,7 @@ func (scan *SelectorScan) advanceCursor(cursor *levelCursor, remaining []Candida
 		for i := range remaining {
 			cursor.addRequeued(remaining[i].Sequence)
 		}
-	case scan.resets != scan.Consumer.cursor.resets:
+	case scan.isStale():
 		// The cursor was reset during the scan, and keeps its position.
 	case len(remaining) > 0:
 		cursor.next = remaining[0].Sequence
@@ -411,7 +424,8 @@ func (scan *SelectorScan) advanceCursor(cursor *levelCursor, remaining []Candida
 	}
 }
 
-// addKeys extends the consumer's index with the keys of the candidates.
+// addKeys extends the consumer's index with the keys of the candidates. It stops at the first candidate that
+// was not examined, or when the budget is exhausted.
 func (q *Queue) addKeys(scan *SelectorScan) {
 	l := scan.level
 	p := scan.Consumer.cursor.index.postingsOf(l)
@@ -424,14 +438,17 @@ func (q *Queue) addKeys(scan *SelectorScan) {
 			continue
 		}
 		live := l.notWaiting[candidate.Sequence] != nil || l.resolveCandidate(candidate.Message) != nil
-		if !q.extendIndex(p, candidate.Sequence, candidate.Key, candidate.HasKey && live) {
+		storesKey := candidate.HasKey && live // a removed message gets no posting
+		if !q.extendIndex(p, candidate.Sequence, candidate.Key, storesKey) {
 			return
 		}
 	}
 	p.next = max(p.next, scan.next)
 }
 
-// deliverCandidates delivers the matches in order, and returns the candidates that remain.
+// deliverCandidates delivers the matches in order, and returns the candidates that remain. It skips a match
+// whose message group has another owner, and removes a match that must be dead-lettered. It stops at the first
+// unexamined candidate, or when the consumer has no credit.
 func (q *Queue) deliverCandidates(scan *SelectorScan, now int64, w *Work) []Candidate {
 	c := scan.Consumer
 	for i := range scan.List {
@@ -449,7 +466,7 @@ func (q *Queue) deliverCandidates(scan *SelectorScan, now int64, w *Work) []Cand
 			m.group.skipped.add(spanOf(m))
 			continue
 		}
-		if cause, isDead := q.deadLetterCause(m, now, ""); isDead {
+		if cause, isDead := q.deadLetterCause(m, now, notRejected); isDead {
 			q.removeUndeliverable(m, cause)
 			continue
 		}

@@ -34,6 +34,9 @@ const Expired = "the message expired"
 // rejected is the cause for a message that is dead-lettered or dropped at its first nack.
 const rejected = "rejected by the consumer"
 
+// notRejected is the rejection reason of a message that no consumer has rejected; see Settlement.Reject.
+const notRejected = ""
+
 // Cause is the reason for dead-lettering a message.
 type Cause struct {
 	Kind failure.Kind
@@ -67,8 +70,8 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 	}
 	list := c.settleSlots(from, to, how)
 	switch {
-	case how.Tx != 0:
-	// The settlement takes effect when the transaction commits.
+	case how.isTransactional():
+		// The settlement takes effect when the transaction commits.
 	case how.Release:
 		for _, m := range list {
 			if m.Redeliveries < how.Failures {
@@ -76,7 +79,7 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 				q.markCountDirty(m)
 			}
 		}
-		q.requeueMessages(list, Left, "", now)
+		q.requeueMessages(list, Left, notRejected, now)
 	case how.Requeue:
 		q.requeueMessages(list, Refused, how.Reject, now)
 	default:
@@ -86,6 +89,8 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 	return list, nil
 }
 
+// markAcking records that the acks of the messages are about to be proposed, and counts them toward the ack
+// window.
 func (c *Consumer) markAcking(list []*Message) {
 	for _, m := range list {
 		m.state = acking
@@ -100,7 +105,7 @@ func (q *Queue) AckRefused(list []*Message, now time.Time) {
 		m.consumer.acking--
 		m.consumer.updateCredit()
 	}
-	q.requeueMessages(list, Left, "", now)
+	q.requeueMessages(list, Left, notRejected, now)
 }
 
 // Acking returns the given messages whose ack is still uncommitted. It reuses the slice.
@@ -119,9 +124,9 @@ func (m *Message) inTransaction() bool {
 	return m.state == held || m.state == heldNack || m.state == prepared
 }
 
-// AckHeld starts to commit a transaction's acks, and returns the messages whose ack must be
-// proposed. It also returns the number of messages that were requeued or removed in the meantime.
-// That number excludes messages that the same consumer has acknowledged again.
+// AckHeld starts to commit a transaction's acks, and returns the messages whose ack must be proposed. lost is
+// the number of messages that were requeued or removed in the meantime. It excludes messages that the same
+// consumer has acknowledged again. The result reuses list.
 func (q *Queue) AckHeld(tx uint64, list []*Message) (acked []*Message, lost int) {
 	acked = list[:0]
 	for _, m := range list {
@@ -138,8 +143,9 @@ func (q *Queue) AckHeld(tx uint64, list []*Message) (acked []*Message, lost int)
 	return acked, lost
 }
 
-// Prepare marks a transaction's acknowledged messages as prepared, so that no other ack can affect
-// them. The results are as for AckHeld.
+// Prepare marks a transaction's acknowledged messages as prepared, so that no other ack can affect them, and
+// returns them. lost is the number of messages that were requeued or removed in the meantime, as in AckHeld.
+// The result reuses list.
 func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) {
 	kept = list[:0]
 	for _, m := range list {
@@ -166,7 +172,7 @@ func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry, content *record
 	if content != nil {
 		m.groupID, _ = groupOf(content)
 	}
-	if m.groupID != (groupID{}) {
+	if m.hasGroup() {
 		q.blockGroup(m)
 	}
 	return m
@@ -178,7 +184,7 @@ func (q *Queue) RequeueHeld(tx uint64, list []*Message, now time.Time) {
 	for _, m := range list {
 		m.consumer.removeDelivery(m)
 	}
-	q.requeueMessages(list, Refused, "", now)
+	q.requeueMessages(list, Refused, notRejected, now)
 }
 
 // Restore returns the messages of a rolled-back transaction to their consumers as unacknowledged.
@@ -191,7 +197,7 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 			continue
 		}
 		c := m.consumer
-		freed := q.cfg.Memory != nil && m.payload == nil
+		freed := q.isInMemory() && m.payload == nil
 		staysWithConsumer := c.attached && (toConsumers || freed)
 		if !staysWithConsumer {
 			c.removeDelivery(m)
@@ -200,11 +206,11 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 		}
 		m.state = awaitingAck
 		c.held--
-		c.reduceAwaitingAck(-1)
+		c.reduceAwaitingAck(-1) // one more message awaits an ack
 		c.minAwaitingTag = min(c.minAwaitingTag, m.tag)
 		c.updateCredit()
 	}
-	q.requeueMessages(requeued, Left, "", now)
+	q.requeueMessages(requeued, Left, notRejected, now)
 }
 
 // All is a delivery tag that is greater than every real tag.
@@ -219,7 +225,7 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 		return false
 	}
 	list := c.settleSlots(0, len(c.unacked), Settlement{Requeue: true})
-	inTransactions := c.unacked
+	inTransactions := c.unacked // only the messages that transactions hold are left
 	c.unacked = nil
 	c.held = 0
 	c.publishUnacked()
@@ -237,8 +243,8 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 		}
 		return 1
 	})
-	q.requeueMessages(list[:seen], why, "", now)
-	q.requeueMessages(list[seen:], Undelivered, "", now)
+	q.requeueMessages(list[:seen], why, notRejected, now)
+	q.requeueMessages(list[seen:], Undelivered, notRejected, now)
 	return true
 }
 
@@ -269,12 +275,13 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		reject := q.rejectionCause(m, why, poison)
 		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), reject); isDead {
 			if failed && !cause.Expired() {
-				cause.addFailure(why, consumer, poison != "")
+				isPoisonAck := poison != notRejected
+				cause.addFailure(why, consumer, isPoisonAck)
 			}
 			q.deadLetter(m, cause)
 			continue
 		}
-		if q.cfg.Memory != nil && m.payload == nil { // the message was freed at delivery or by Discard
+		if q.isInMemory() && m.payload == nil { // the message was freed at delivery or by Discard
 			m.state = gone
 			if why == Refused {
 				q.dropMessage(m, Cause{Text: rejected})
@@ -297,10 +304,11 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 }
 
 // rejectionCause returns the cause for dead-lettering m at once, or "" if the policy redelivers it.
-// m.Redeliveries must already include the failed delivery.
+// m.Redeliveries must already include the failed delivery. poison is the consumer's reason for a poison ack,
+// or "".
 func (q *Queue) rejectionCause(m *Message, why Reason, poison string) string {
 	redelivery := &q.cfg.Policy.Redelivery
-	isPlainNack := poison == "" && why == Refused
+	isPlainNack := poison == notRejected && why == Refused
 	if isPlainNack && redelivery.Nack == policy.NackDeadLetter {
 		return rejected
 	}
@@ -330,6 +338,7 @@ func (c *Cause) addFailure(why Reason, from *Consumer, poison bool) {
 	}
 }
 
+// describeFailure returns a short text for a failed delivery. c may be nil. poison is true for a poison ack.
 func describeFailure(why Reason, c *Consumer, poison bool) string {
 	name := "the consumer"
 	if c != nil && c.Name != "" {
@@ -373,7 +382,7 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 	if q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
 		return Cause{}, false
 	}
-	if reject != "" {
+	if reject != notRejected {
 		return Cause{Kind: failure.Poison, Text: reject, Brief: "rejected"}, true
 	}
 	redelivery := &q.cfg.Policy.Redelivery
@@ -392,7 +401,7 @@ func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bo
 // deadLetter marks m as dead, or drops it from an in-memory queue. m must not be in the waiting
 // list.
 func (q *Queue) deadLetter(m *Message, cause Cause) {
-	if q.cfg.Memory != nil {
+	if q.isInMemory() {
 		q.dropMessage(m, cause)
 		return
 	}
@@ -411,7 +420,7 @@ const LargeMessage = 1 << 10
 // their dead letters share one body.
 func (q *Queue) removeUndeliverable(m *Message, cause Cause) bool {
 	budget := q.cfg.SkipBudget
-	isLargeAndStored := m.Size >= LargeMessage && q.cfg.Memory == nil
+	isLargeAndStored := m.Size >= LargeMessage && !q.isInMemory()
 	maySkip := cause.Expired() && isLargeAndStored && budget != nil
 	if maySkip && budget.reserve(entryBytes) {
 		q.removeIfWaiting(m)
@@ -439,7 +448,7 @@ func (q *Queue) markDead(m *Message) {
 // markCountDirty marks the message's redelivery count for writing to the log. Several changes
 // result in one write.
 func (q *Queue) markCountDirty(m *Message) {
-	if q.cfg.Memory == nil && !m.countDirty {
+	if !q.isInMemory() && !m.countDirty {
 		m.countDirty = true
 		q.counts = append(q.counts, m)
 	}
@@ -464,7 +473,8 @@ func (q *Queue) ReadDead(x Dead) (Read, bool) { return newRead(x.Message), x.sta
 // ReturnDead undoes TakeDead.
 func (q *Queue) ReturnDead(list []Dead) { q.dead = append(q.dead, list...) }
 
-// TakeCounts returns up to n messages whose redelivery counts must be stored.
+// TakeCounts removes and returns up to n messages whose redelivery counts must be stored. It omits those that
+// are dead or removed. Call ReturnCounts if the write fails.
 func (q *Queue) TakeCounts(n int) []*Message {
 	var list []*Message
 	for n = min(n, len(q.counts)); n > 0; n-- {
@@ -491,6 +501,7 @@ func (q *Queue) ReturnCounts(list []*Message) {
 // NeedsMaintenance reports whether TakeDead or TakeCounts would return any messages.
 func (q *Queue) NeedsMaintenance() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
 
+// deferUntil withholds a message until the time of its delayed redelivery; see Tick.
 func (q *Queue) deferUntil(m *Message, until time.Time) {
 	m.state = deferred
 	m.until = until
@@ -510,8 +521,8 @@ func (q *Queue) removeDeferred(m *Message) {
 	}
 }
 
-// Tick makes deferred messages ready if their redelivery delay has elapsed. It also releases
-// unused selector indexes.
+// Tick makes deferred messages ready if their redelivery delay has elapsed. It dead-letters those that have
+// expired in the meantime. It also releases unused selector indexes.
 func (q *Queue) Tick(now time.Time) {
 	q.expireIndexes(now)
 	for len(q.deferred) > 0 && !q.deferred[0].until.After(now) {
@@ -519,7 +530,7 @@ func (q *Queue) Tick(now time.Time) {
 		q.deferred = removeAt(q.deferred, 0)
 		m.level.removeTracked(m)
 		m.state = waiting
-		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), ""); isDead {
+		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), notRejected); isDead {
 			q.deadLetter(m, cause)
 		} else {
 			q.makeWaiting([]*Message{m})
@@ -562,7 +573,8 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 // If so, the caller must look the message up again, and call Acked if it no longer exists.
 func (q *Queue) NeedsIndexCheck(m *Message) bool { return m.Sequence >= m.level.next }
 
-// Return undoes Withdraw, unless the message has been removed.
+// Return undoes Withdraw, unless the message has been removed. A message that was parked before is parked
+// again.
 func (q *Queue) Return(m *Message) {
 	if m.state != dead {
 		return
@@ -589,18 +601,19 @@ func (q *Queue) Return(m *Message) {
 // nothing to remove. See NeedsIndexCheck.
 func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 	if q.isParkingFull() {
+		// Keep the earliest ignored deadline, which Parked reports when there is room again.
 		q.unexpired = min(cmp.Or(q.unexpired, e.Deadline), e.Deadline)
 		return Dead{}, false
 	}
 	m, _ := q.Withdraw(priority, e)
 	_, isParked := q.parked[m]
-	if isParked {
+	if isParked { // the message already waits for its dead letter
 		q.Return(m)
 	}
 	if m == nil || isParked {
 		return Dead{}, false // an unacknowledged message is checked again when it is requeued
 	}
-	cause, expired := q.deadLetterCause(m, now, "")
+	cause, expired := q.deadLetterCause(m, now, notRejected)
 	if !expired { // the system clock was set back
 		q.Return(m)
 	}

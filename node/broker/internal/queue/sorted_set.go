@@ -76,7 +76,8 @@ func (s *sortedSet) insert(v uint64) {
 	s.chunks[chunk] = slices.Insert(s.chunks[chunk], i, v)
 }
 
-// remove removes a value that is in the set.
+// remove removes a value that is in the set. It frees an empty chunk, and halves the capacity of a chunk that
+// is at most a quarter full.
 func (s *sortedSet) remove(v uint64) {
 	chunk, i := s.search(v)
 	values := slices.Delete(s.chunks[chunk], i, i+1)
@@ -99,6 +100,7 @@ func (s *sortedSet) insertChunk(j int, values []uint64) {
 	s.bytes += valueBytes*len(values) + chunkOverhead
 }
 
+// resizeChunk reallocates chunk j with a new capacity, and updates s.bytes.
 func (s *sortedSet) resizeChunk(j, capacity int) {
 	s.bytes += valueBytes * (capacity - cap(s.chunks[j]))
 	s.chunks[j] = append(make([]uint64, 0, capacity), s.chunks[j]...)

@@ -27,7 +27,8 @@ func (q *Queue) Summary() Summary {
 			first = l.waiting[0]
 		}
 		for _, m := range l.notWaiting {
-			if m.consumer != nil {
+			isDelivered := m.consumer != nil
+			if isDelivered {
 				s.Unacked++
 			}
 			if first == nil || m.Sequence < first.Sequence {
@@ -63,7 +64,7 @@ func (q *Queue) blockedReason() string {
 	case !slices.ContainsFunc(q.consumers, hasCredit):
 		return q.consumers[0].noCreditReason()
 	case slices.ContainsFunc(q.selective, isScanning):
-		return ""
+		return "" // a selector may still match
 	case q.placeholder != nil && q.placeholder.groups.Len() > 0:
 		return "a message group waits for an open or prepared transaction"
 	case q.withCredit == 0:
@@ -76,7 +77,7 @@ func (q *Queue) blockedReason() string {
 		if q.isBlocked(l.waiting[0]) {
 			return "the consumer that owns the message group is busy, or its selector does not match"
 		}
-		break
+		break // only the next message in delivery order matters
 	}
 	return ""
 }
@@ -101,7 +102,7 @@ func (c *Consumer) noCreditReason() string {
 // needed.
 func (q *Queue) OldestEntryScan() (Scan, bool) {
 	for _, l := range q.levels {
-		if l.isUnused() && l.next <= l.last {
+		if l.isUnused() && l.hasUnread() {
 			return l.beginScan(l.next, 1), true
 		}
 	}

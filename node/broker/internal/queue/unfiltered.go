@@ -21,6 +21,7 @@ func MarkUnfiltered(headers []record.HeaderField) []record.HeaderField {
 	return slices.Insert(headers, 1, record.HeaderField{Name: headerUnfiltered, Value: "true"})
 }
 
+// isMarkedUnfiltered reports whether m has the mark of MarkUnfiltered, which follows the topic header.
 func isMarkedUnfiltered(m *record.Message) bool {
 	if len(m.Headers) < 2 {
 		return false

@@ -43,7 +43,8 @@ func (b *Budget) NewAccount() *Account { return &Account{budget: b} }
 // Add adds n bytes without a check. A negative n releases memory.
 func (a *Account) Add(n int) { a.add(n) }
 
-// add returns the new usage of the account and of the budget.
+// add adds n bytes, and returns the new usage of the account and of the budget. After Close, it adds nothing
+// and returns zeros.
 func (a *Account) add(n int) (accountUsed, budgetUsed int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -61,7 +62,9 @@ func (a *Account) Reserve(n int) error {
 		return nil
 	}
 	accountUsed, budgetUsed := a.add(n)
-	if n < 0 || budgetUsed <= a.budget.limit || accountUsed <= Allowance {
+	isRelease := n < 0
+	fits := budgetUsed <= a.budget.limit || accountUsed <= Allowance
+	if isRelease || fits {
 		return nil
 	}
 	a.Add(-n)
@@ -83,7 +86,8 @@ func (a *Account) Resize(held *int, n int) error {
 // a quarter of the budget free, so that they cause no refusal. Beyond that, an account may still use half
 // of its Allowance.
 func (a *Account) MayPrefetch() bool {
-	if a.budget.Used() < a.budget.limit/4*3 {
+	deliveryLimit := a.budget.limit / 4 * 3
+	if a.budget.Used() < deliveryLimit {
 		return true
 	}
 	a.mu.Lock()
@@ -96,7 +100,8 @@ func (a *Account) MayPrefetch() bool {
 func (a *Account) ReserveBuffers(n int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.closed || a.budget.Used()+int64(n) > a.budget.limit/4 {
+	bufferLimit := a.budget.limit / 4
+	if a.closed || a.budget.Used()+int64(n) > bufferLimit {
 		return false
 	}
 	a.buffers += int64(n)

@@ -25,7 +25,8 @@ type Table struct {
 
 var resendSeed = maphash.MakeSeed()
 
-// Track records the counter to increment if the message turns out to be a duplicate.
+// Track records the counter to increment if the message turns out to be a duplicate. The table keeps two
+// generations of resendGeneration IDs. A full generation replaces the previous one, which bounds the memory.
 func (t *Table) Track(id string, counter *atomic.Uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -43,7 +43,8 @@ func (sc *Scheduler) NewClient(user *access.Identity, s Session) *Client {
 	return &Client{sc, user, s}
 }
 
-// Remove is like [Scheduler.Remove], but skips messages that the client is not authorized to remove.
+// Remove is like [Scheduler.Remove], but skips messages that the client is not authorized to remove. It
+// records a removal in the audit log.
 func (c *Client) Remove(ctx context.Context, selected Filter) (removed int, err error) {
 	filter := scheduleFilter{Filter: selected}
 	if c.user.Permissions != nil {
@@ -132,13 +133,16 @@ func parseTimeRange(header func(string) (string, bool)) (filter Filter, err erro
 			}
 		}
 	}
-	if (filter.From == 0) != (filter.Until == 0) {
+	hasFrom := filter.From != 0
+	hasUntil := filter.Until != 0
+	if hasFrom != hasUntil {
 		return filter, fmt.Errorf("%w: %s and %s must be set together", schedule.ErrPlan, schedulerFrom, schedulerUntil)
 	}
 	return filter, nil
 }
 
-// browseSchedule sends a copy of each scheduled message to replyTo, in due order.
+// browseSchedule sends a non-persistent copy of each scheduled message to replyTo, in due order, and waits for
+// the outcomes. It omits the messages outside the selected time range, and those that the client may not see.
 func (c *Client) browseSchedule(replyTo string, selected Filter) error {
 	to, err := panics.Parse(destination.Parse, replyTo)
 	if err != nil {
@@ -163,7 +167,8 @@ func (c *Client) browseSchedule(replyTo string, selected Filter) error {
 				m.Headers = append(m.Headers, h)
 			}
 		}
-		sendErr = c.session.Send(to, m, "", "")
+		const noTransaction, noReceipt = "", ""
+		sendErr = c.session.Send(to, m, noTransaction, noReceipt)
 		return sendErr == nil
 	})
 	if err := errors.Join(err, sendErr); err != nil {

@@ -52,7 +52,8 @@ func (s *deadlineScan) noteDeadline(deadline int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	isEarliest := s.earliest == 0 || deadline < s.earliest
-	if deadline <= s.latest && isEarliest {
+	needsWakeup := deadline <= s.latest // the scan reaches a later deadline in time
+	if needsWakeup && isEarliest {
 		s.earliest = deadline
 		sleep.Wake(s.wake)
 	}
@@ -82,6 +83,9 @@ func positionAfter(deadline int64) index.Due {
 	return index.Due{QueueID: math.MaxUint64, Entry: index.Entry{Deadline: deadline}}
 }
 
+// isAfterDeadline reports whether a position is a result of positionAfter.
+func isAfterDeadline(position index.Due) bool { return position.QueueID == math.MaxUint64 }
+
 // rewindTo moves the position before a deadline. It ignores 0.
 func (s *deadlineScan) rewindTo(deadline int64) {
 	if deadline != 0 && deadline <= s.position.Deadline {
@@ -90,8 +94,8 @@ func (s *deadlineScan) rewindTo(deadline int64) {
 	}
 }
 
-// run calls step after each wakeup, until step returns false or the broker closes. step returns the
-// time until the next call.
+// run calls step after each wakeup, until step returns false or the broker closes. step returns the time until
+// the next call. Between the steps, run also executes the functions from s.tasks.
 func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
 	// The timer must not start expired. The race detector of Go 1.26 crashes if two goroutines in a
 	// synctest bubble select on expired timers at the same time.
@@ -116,8 +120,8 @@ func (s *deadlineScan) run(step func() (wait time.Duration, leading bool)) {
 	}
 }
 
-// processAllDue calls processNext until no more messages are due. It returns the time until the
-// scan must continue, and whether this node is still the leader.
+// processAllDue calls processNext until no more messages are due. It returns the time until the scan must
+// continue, and whether this node is still the leader. It reports an index error through Term.Fail.
 func (s *deadlineScan) processAllDue(processNext func() (more, leading bool, err error)) (wait time.Duration, leading bool) {
 	var err error
 	for more := true; more; {
@@ -167,7 +171,7 @@ func (s *deadlineScan) advanceToNext() (time.Duration, error) {
 	}
 	if emptyUntil > s.position.Deadline {
 		s.position = positionAfter(emptyUntil)
-	} else if len(list) == 0 && s.position.QueueID == math.MaxUint64 {
+	} else if len(list) == 0 && isAfterDeadline(s.position) {
 		emptyUntil = s.position.Deadline // an earlier search went further
 	}
 	wait := time.UnixMilli(emptyUntil + 1).Sub(s.term.Now())

@@ -41,7 +41,9 @@ func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p 
 		}
 	}
 	// The next occurrence is stored in the same batch. It has another ID, so it cannot share the body.
-	if size := 2 * message.RecordSize(m); p.Repeats() && size > message.BodyMax {
+	const copiesPerBatch = 2
+	size := copiesPerBatch * message.RecordSize(m)
+	if p.Repeats() && size > message.BodyMax {
 		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", brokererr.ErrMessageSize, size, message.BodyMax)
 	}
 
@@ -52,7 +54,7 @@ func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p 
 	if err != nil {
 		return err
 	}
-	if m.Deadline != 0 {
+	if m.Deadline != 0 { // the plan keeps the time to live, because m.Deadline becomes the due time
 		sent := cmp.Or(m.Timestamp, sc.term.Now().UnixMilli()) // a producer can disable timestamps
 		p.TTL = max(m.Deadline-sent, 1)
 	}
@@ -87,11 +89,12 @@ func splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField
 // their next occurrences. It returns the number of entries processed, whether the batch was stored,
 // and whether this node is still the leader. The caller must retry a batch that was not stored.
 //
-// If `only` is nil, deliverDue passes the messages of postponed streams. Otherwise it sends only the
+// If `only` is nil, deliverDue skips the messages of postponed streams. Otherwise it sends only the
 // messages of that postponement, and stops at the first that does not fit.
 func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponement) (n int, stored, leading bool) {
 	batch := sc.router.NewBatch()
 	p := batch.Proposal()
+	isMainScan := only == nil
 	var last record.Sequence // sequence number of the last message that the batch removes
 	for ; n < len(list) && !p.IsFull(proposal.BackgroundBytes); n++ {
 		due := sc.readDue(list[n], now)
@@ -100,7 +103,7 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 		}
 		postponed := sc.postponed.byKey[due.stream]
 		if postponed != only {
-			if only == nil {
+			if isMainScan {
 				postponed.include(due.Due)
 			}
 			continue
@@ -121,7 +124,7 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 		}
 		if err != nil {
 			sc.postponed.block(due, waiter, err)
-			if only != nil {
+			if !isMainScan {
 				break
 			}
 		} else if p.HasRecords() {
@@ -141,7 +144,8 @@ func (sc *Scheduler) commitDeliveries(batch Batch, last record.Sequence) (stored
 	}
 	o := sc.term.CommitBackground(p)
 	if !o.Stored() {
-		return o.Permanent, o.End != proposal.Deposed
+		needsNoRetry := o.Permanent // an invalid batch would be refused again
+		return needsNoRetry, o.End != proposal.Deposed
 	}
 	if o.End == proposal.Committed {
 		batch.Publish()
@@ -154,8 +158,8 @@ func (sc *Scheduler) commitDeliveries(batch Batch, last record.Sequence) (stored
 	return true, leading
 }
 
-// awaitRemoval blocks until the index reflects the removal of a scheduled message. It
-// returns false if the leadership ends.
+// awaitRemoval blocks until the index reflects the removal of a scheduled message. It returns false if the
+// leadership ends. It reports an index error through Term.Fail, and keeps trying.
 func (sc *Scheduler) awaitRemoval(seq record.Sequence) bool {
 	sc.term.Store().CatchUp()
 	for {
@@ -182,7 +186,8 @@ type dueMessage struct {
 	err     error         // error from decoding the plan
 }
 
-// readDue reads a due message. It returns nil if the message is gone or unreadable.
+// readDue reads a due message. It returns nil if the message is gone or unreadable. It reports a read error
+// through Term.Fail, and stores an error from decoding the plan in the result.
 func (sc *Scheduler) readDue(entry index.Due, now time.Time) *dueMessage {
 	e, gone, err := sc.term.Store().Read(destination.Schedule, entry.Sequence, entry.Position)
 	if err != nil {
@@ -211,7 +216,8 @@ func (due *dueMessage) outgoingMessage(t *term.Term) record.Message {
 	if due.plan.TTL > 0 {
 		m.Deadline = m.Timestamp + min(due.plan.TTL, math.MaxInt64-m.Timestamp) // without overflow
 	}
-	if len(due.next.Plans) > 0 || due.plan.Sent {
+	isRecurring := len(due.next.Plans) > 0 || due.plan.Sent
+	if isRecurring {
 		m.ID = t.NextID(nil)
 		m.DedupID = ""
 	}
@@ -265,19 +271,21 @@ func (sc *Scheduler) appendDelivery(batch Batch, due *dueMessage, w Waiter) erro
 	if !due.next.Send && len(plans) > 1 { // a cron expression starts a series, which is one more copy
 		return due.appendReschedule(batch.Proposal(), plans[:1], func() error {
 			series := due.storedMessage(plans[1])
-			return batch.Store(destination.Schedule, &series, true, w)
+			const recurs = true
+			return batch.Store(destination.Schedule, &series, recurs, w)
 		})
 	}
 	return due.appendReschedule(batch.Proposal(), plans, func() error {
 		if !due.next.Send {
 			return nil
 		}
-		to, err := destination.Append(nil, due.plan.To)
+		to, err := destination.Parse(due.plan.To)
 		if err != nil {
 			return err
 		}
 		m := due.outgoingMessage(sc.term)
-		return batch.Send(to, &m, len(plans) > 0, w)
+		recurs := len(plans) > 0
+		return batch.Send(to, &m, recurs, w)
 	})
 }
 
@@ -286,16 +294,21 @@ func (sc *Scheduler) appendDelivery(batch Batch, due *dueMessage, w Waiter) erro
 // destination is deleted. If nothing can be stored, the message stays in the schedule. appendDeadLetter
 // returns ErrFull if the message recurs and the store is full.
 func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, cause error) error {
+	const (
+		noSubscription = ""
+		expired        = false
+		redeliveries   = 0
+	)
 	dead := due.outgoingMessage(sc.term)
 	policy := policy.Default().DeadLetter
-	to, _ := destination.Append(nil, due.plan.To)
+	to, _ := destination.Parse(due.plan.To)
 	if len(to) > 0 {
-		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, "")
+		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, noSubscription)
 	}
 	dead.Deadline = 0
-	keepsLetter := policy.Accepts(false, !dead.Transient)
+	keepsLetter := policy.Accepts(expired, !dead.Transient)
 	why := queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}
-	letter := deadletter.Build(&policy, due.plan.To, &dead, 0, why, due.now)
+	letter := deadletter.Build(&policy, due.plan.To, &dead, redeliveries, why, due.now)
 	sc.queues.MarkIfRouted(&letter)
 
 	add := func(occurrences []schedule.Occurrence) error {
@@ -303,10 +316,12 @@ func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, ca
 			if !keepsLetter {
 				return nil
 			}
-			return batch.Store(policy.Queue, &letter, len(occurrences) > 0, w)
+			recurs := len(occurrences) > 0
+			return batch.Store(policy.Queue, &letter, recurs, w)
 		})
 	}
-	if errors.Is(cause, brokererr.ErrNoTemporary) && due.now.Sub(sc.term.Began()) > term.ReconnectGrace {
+	ownerMayReconnect := due.now.Sub(sc.term.Began()) <= term.ReconnectGrace
+	if errors.Is(cause, brokererr.ErrNoTemporary) && !ownerMayReconnect {
 		due.next.Plans = nil
 	}
 	err := add(due.next.Plans)
@@ -314,7 +329,7 @@ func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, ca
 		return err
 	}
 	if err != nil && len(due.next.Plans) > 0 {
-		err = add(nil)
+		err = add(nil) // retry without the next occurrences
 	}
 
 	log := sc.term.Logger().With("job", due.job.ID, "destination", due.plan.To, "cause", cause)

@@ -71,7 +71,8 @@ func (ps *postponements) block(due *dueMessage, w Waiter, why error) {
 	p := ps.byKey[due.stream]
 	if p == nil && len(ps.byKey) >= postponementsMax {
 		w.StopWaiting()
-		if ps.overflow == 0 {
+		isFirstOverflow := ps.overflow == 0
+		if isFirstOverflow {
 			ps.overflowAt = due.now.Add(overflowInterval)
 		}
 		ps.overflow = min(cmp.Or(ps.overflow, due.Deadline), due.Deadline)
@@ -96,7 +97,7 @@ func (ps *postponements) block(due *dueMessage, w Waiter, why error) {
 func (p *postponement) include(d index.Due) {
 	p.latest = max(p.latest, d.Deadline)
 	order := cmp.Or(cmp.Compare(d.Deadline, p.after.Deadline), cmp.Compare(d.Sequence, p.after.Sequence))
-	if order <= 0 {
+	if order <= 0 { // the scan position of the postponement has passed the message
 		p.after = positionBefore(d)
 	}
 }
@@ -152,7 +153,9 @@ func (ps *postponements) retryAll() {
 	}
 }
 
-// takeOverflow returns the due time from which the main scan must repeat now, or 0.
+// takeOverflow returns and clears the earliest due time of the messages that got no postponement because of
+// postponementsMax. The main scan must repeat from that time. It returns 0 if there are no such messages, or
+// their retry is not due yet.
 func (ps *postponements) takeOverflow(now time.Time) (deadline int64) {
 	if now.Before(ps.overflowAt) {
 		return 0

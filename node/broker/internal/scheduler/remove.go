@@ -38,7 +38,8 @@ func (sc *Scheduler) removeScheduled(ctx context.Context, filter scheduleFilter)
 	sc.term.Store().CatchUp()
 	// The first search runs on the caller's goroutine, so that it does not delay deliveries. Its result is
 	// incomplete even if it is empty: a recurring message gets a new sequence number when it fires.
-	found, next, err := sc.findScheduled(filter, 0)
+	const fromStart = 0
+	found, next, err := sc.findScheduled(filter, fromStart)
 	if err != nil {
 		return 0, err
 	}
@@ -54,7 +55,7 @@ func (sc *Scheduler) removeScheduled(ctx context.Context, filter scheduleFilter)
 		if inDoubt != 0 {
 			sc.awaitRemoval(inDoubt)
 		}
-		if n > 0 || inDoubt != 0 {
+		if n > 0 || inDoubt != 0 { // a removed message may have blocked others
 			sc.postponed.retryAll()
 			sc.NoteSpace()
 		}
@@ -150,7 +151,8 @@ func (sc *Scheduler) removeMatches(
 	for part := range slices.Chunk(append(found, added...), unscheduleBatch) {
 		ack := record.Ack{Queue: destination.Schedule, Sequences: part}
 		p := &proposal.Proposal{}
-		sizeHint := 64 + 10*len(part)
+		const recordBytes, sequenceBytes = 64, 10 // estimates
+		sizeHint := recordBytes + sequenceBytes*len(part)
 		p.Add(record.TypeAck, ack.AppendTo, sizeHint)
 		o := sc.term.Commit(context.Background(), p)
 		if o.End == proposal.InDoubt {

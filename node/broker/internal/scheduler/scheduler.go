@@ -187,7 +187,8 @@ func (sc *Scheduler) expireOverdue() (leading bool) {
 	list, err := sc.lookupOverdue(keys)
 	if err != nil {
 		sc.term.Fail(fmt.Errorf("cannot read the expired messages: %w", err))
-		sc.expiries.rewindTo(1) // the scan finds the remaining messages
+		const earliestDeadline = 1
+		sc.expiries.rewindTo(earliestDeadline) // the scan finds the remaining messages
 	}
 	return sc.expirer.Expire(list, sc.term.Now())
 }
@@ -232,10 +233,11 @@ func (sc *Scheduler) runDeliveries() {
 		scan.rewindTo(overflowDeadline)
 		wait, leading = scan.processAllDue(sc.deliverNext)
 		postponed.poll()
+		hasWaiting := len(postponed.byKey) > 0 || postponed.overflow != 0
 		switch {
 		case len(postponed.ready) > 0:
 			sleep.Wake(scan.wake)
-		case len(postponed.byKey) > 0 || postponed.overflow != 0:
+		case hasWaiting: // poll for space
 			wait = min(wait, capacity.BacklogPollInterval)
 		}
 		return wait, leading
@@ -264,7 +266,7 @@ func (s *Scheduled) Skipped(now time.Time) int64 {
 
 // SendsTo reports whether the message goes to the queue, and whether it has only one destination.
 func (s *Scheduled) SendsTo(queue string) (toQueue, alone bool) {
-	to, err := destination.Append(nil, s.Plan.To)
+	to, err := destination.Parse(s.Plan.To)
 	toQueue = err == nil && slices.Contains(to, destination.QueueNamed(queue))
 	return toQueue, len(to) == 1
 }
@@ -305,8 +307,9 @@ func (sc *Scheduler) expireMessages(list []index.Due, now time.Time) (stored, le
 	return leading, leading
 }
 
-// deliverNext runs a waiting removal. It then sends one batch of postponed messages, and one batch of
-// messages that have become due. The results are those of deadlineScan.processBatch.
+// deliverNext runs a waiting request to remove scheduled messages. It then sends one batch of postponed
+// messages, and one batch of messages that have become due. It reports whether more messages may be due and
+// whether this node is still the leader. Errors come from the index.
 func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
 	select {
 	case task := <-sc.deliveries.tasks:
@@ -321,8 +324,9 @@ func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
 		return false, leading, err
 	}
 	return sc.deliveries.processBatch(func(list []index.Due, now time.Time) (stored, leading bool) {
+		var mainScan *postponement // nil selects the messages that are not postponed
 		for len(list) > 0 {
-			n, stored, leading := sc.deliverDue(list, now, nil)
+			n, stored, leading := sc.deliverDue(list, now, mainScan)
 			if !stored || !leading {
 				return stored, leading
 			}
@@ -332,11 +336,15 @@ func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
 	})
 }
 
-// deliverPostponed sends one batch for the postponement whose turn it is. Errors come from the index.
+// deliverPostponed sends one batch for the postponement whose turn it is. The postponement gets another turn
+// unless its destination is full again, and ends when it has no messages left. It returns false if the
+// leadership has ended. Errors come from the index.
 func (sc *Scheduler) deliverPostponed() (leading bool, err error) {
 	postponed := sc.postponed
 	now := sc.term.Now()
-	if len(postponed.ready) == 0 && now.Sub(sc.polled) >= capacity.BacklogPollInterval { // the main scan may never be idle
+	// runDeliveries polls only when the main scan is idle, which may never happen.
+	isPollDue := now.Sub(sc.polled) >= capacity.BacklogPollInterval
+	if len(postponed.ready) == 0 && isPollDue {
 		sc.polled = now
 		postponed.poll()
 	}
@@ -355,12 +363,12 @@ func (sc *Scheduler) deliverPostponed() (leading bool, err error) {
 	}
 
 	n, stored, leading := sc.deliverDue(list, now, stream)
-	isBlocked := n < len(list) && stream.after == positionBefore(list[n])
+	isBlocked := n < len(list) && stream.after == positionBefore(list[n]) // set by postponements.block
 	switch {
-	case !stored:
+	case !stored: // retry the same messages
 		stream.after = before
 		postponed.markReady(stream)
-	case !isBlocked:
+	case !isBlocked: // continue after the processed messages
 		stream.after = list[n-1]
 		postponed.markReady(stream)
 	}
@@ -373,7 +381,7 @@ func (s *Scheduled) VisibleTo(user *access.Identity) bool {
 	if user.HasFullAccess() {
 		return true
 	}
-	to, err := destination.Append(nil, s.Plan.To)
+	to, err := destination.Parse(s.Plan.To)
 	if err != nil || slices.ContainsFunc(to, destination.Destination.Temporary) {
 		return false
 	}
@@ -387,7 +395,7 @@ func (s *Scheduled) removableBy(user *access.Identity) bool {
 	if !s.VisibleTo(user) {
 		return false
 	}
-	to, _ := destination.Append(nil, s.Plan.To)
+	to, _ := destination.Parse(s.Plan.To)
 	topics := slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.IsTopic() })
 	return user.MaySend(topics) == nil
 }

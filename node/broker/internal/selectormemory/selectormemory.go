@@ -23,7 +23,8 @@ type Budget struct {
 
 // New returns a budget of the given number of bytes.
 func New(bytes int64) *Budget {
-	return &Budget{shared: queue.Budget{Max: bytes - bytes/4}, max: bytes}
+	indexLimit := bytes - bytes/4 // the last quarter is only for selectors
+	return &Budget{shared: queue.Budget{Max: indexLimit}, max: bytes}
 }
 
 // Indexes returns the budget for the selector indexes of queues.
@@ -55,10 +56,12 @@ func (b *Budget) ReserveStored(s *selector.Selector, destinations int) (Reservat
 	return b.reserve(storedSizeOf(s, destinations), b.max)
 }
 
+// sizeOf returns the bytes of a compiled selector and of its entries in the indexes of that many destinations.
 func sizeOf(s *selector.Selector, destinations int) int64 {
 	return s.Size() + int64(destinations)*s.Filter().IndexSize()
 }
 
+// storedSizeOf is like sizeOf, but adds the selector's text, which the store's index keeps.
 func storedSizeOf(s *selector.Selector, destinations int) int64 {
 	if s == nil {
 		return 0
@@ -69,11 +72,13 @@ func storedSizeOf(s *selector.Selector, destinations int) int64 {
 // reserveNew reserves bytes for a new selector. A large selector may use only seven eighths of the budget.
 func (b *Budget) reserveNew(bytes int64) (Reservation, error) {
 	if bytes > ordinaryMax {
-		return b.reserve(bytes, b.max-b.max/8)
+		largeLimit := b.max - b.max/8
+		return b.reserve(bytes, largeLimit)
 	}
 	return b.reserve(bytes, b.max)
 }
 
+// reserve reserves bytes. It returns ErrFull if the total usage would then exceed available.
 func (b *Budget) reserve(bytes, available int64) (Reservation, error) {
 	if bytes == 0 {
 		return Reservation{}, nil

@@ -21,6 +21,9 @@ type Wait struct {
 	prev, next *Wait
 }
 
+// inProgress reports whether the wait has begun and not ended. The caller holds Meter.mu.
+func (w *Wait) inProgress() bool { return w.id != 0 }
+
 // A Meter tracks the waits that are in progress. The zero value is ready to use. It is safe for
 // concurrent use.
 type Meter struct {
@@ -57,7 +60,7 @@ func (m *Meter) End(w *Wait) {
 func (m *Meter) Confirm(w *Wait, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if w.id == 0 {
+	if !w.inProgress() {
 		return
 	}
 	m.recent[m.confirmed%recentSends] = now.Sub(w.began)
@@ -68,7 +71,7 @@ func (m *Meter) Confirm(w *Wait, now time.Time) {
 
 // remove unlinks a wait from the list, if it is in progress. The caller holds m.mu.
 func (m *Meter) remove(w *Wait) {
-	if w.id == 0 {
+	if !w.inProgress() {
 		return
 	}
 	if w.prev == nil {
@@ -103,7 +106,7 @@ func (m *Meter) Stats(now time.Time) Stats {
 		s.Waiting = true
 		s.Longest = max(now.Sub(m.oldest.began), 0)
 		s.Stalled = min(s.Longest, max(now.Sub(m.confirmedAt), 0))
-		s.Progress += m.oldest.id
+		s.Progress += m.oldest.id // the sum changes when either part does
 	}
 	recent := slices.Clone(m.recent[:min(m.confirmed, recentSends)])
 	m.mu.Unlock()

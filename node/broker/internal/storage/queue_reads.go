@@ -13,8 +13,8 @@ import (
 
 // This file performs the reads that a queue.Queue requests. The name is that of the queue.
 
-// Load reads messages from the log before they are assigned, because the choice of consumer
-// may depend on their headers. It passes each to loaded, or nil if the message is gone.
+// Load reads messages from the log before they are assigned, because the choice of consumer may depend on
+// their headers. It passes each to loaded, or nil if the message is gone. It stops when loaded returns false.
 func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, *record.Message) (more bool)) (err error) {
 	positions := make([]record.Position, len(reads))
 	for i, r := range reads {
@@ -48,7 +48,7 @@ func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, 
 	return nil
 }
 
-// readCandidates reads the index entries that a selector scan needs.
+// readCandidates reads the index entries that a selector scan needs, and adds them to its candidates.
 func (st *Reader) readCandidates(name string, scan *queue.SelectorScan) (err error) {
 	var found []queue.Entry
 	switch {
@@ -100,7 +100,8 @@ func (st *Reader) Evaluate(name string, scan *queue.SelectorScan, evaluator *sel
 			candidate.Content = &e.Message
 		}
 		properties = scan.Properties(candidate)
-		if scan.Shape != nil {
+		buildsIndex := scan.Shape != nil
+		if buildsIndex {
 			candidate.Key, candidate.HasKey, canceled = evaluator.KeyOf(scan.Shape, &properties)
 		} else {
 			evaluations.Add(1)

@@ -77,7 +77,8 @@ func (st *Reader) FindBody(k Key) (body record.Position, references int) {
 		return 0, 0
 	}
 	body = found[0].BodyPosition()
-	if body == 0 {
+	isShared := body != 0
+	if !isShared {
 		return found[0].Position, 1
 	}
 	references, err = ix.References(body)
@@ -126,7 +127,7 @@ func (st *Reader) Read(name string, seq record.Sequence, at record.Position) (e 
 		if len(found) == 0 || found[0].Sequence != seq {
 			return e, true, nil
 		}
-		if found[0].Position == at {
+		if found[0].Position == at { // the message has not moved, so a retry cannot succeed
 			return e, false, err
 		}
 		at = found[0].Position
@@ -200,7 +201,8 @@ func (st *Reader) Lookup(name string, seqs []record.Sequence) (found []index.Ent
 	for len(seqs) > 0 {
 		first := seqs[0]
 		last := lastNearby(seqs)
-		list, err := st.index().Scan(name, first, int(last-first)+1)
+		rangeSize := int(last-first) + 1
+		list, err := st.index().Scan(name, first, rangeSize)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the index of %q: %w", destination.Label(name), err)
 		}
@@ -208,7 +210,7 @@ func (st *Reader) Lookup(name string, seqs []record.Sequence) (found []index.Ent
 			break
 		}
 		for _, e := range list {
-			for len(seqs) > 0 && seqs[0] < e.Sequence {
+			for len(seqs) > 0 && seqs[0] < e.Sequence { // these messages were removed
 				seqs = seqs[1:]
 			}
 			if len(seqs) > 0 && seqs[0] == e.Sequence {

@@ -54,6 +54,7 @@ func connectionOf(name string) (id string, ok bool) {
 	return name[:i], err == nil
 }
 
+// loadClaims returns a table with the claims that the index has stored.
 func loadClaims(tm *term.Term) *claimTable {
 	t := &claimTable{
 		term:   tm,
@@ -120,7 +121,7 @@ func (t *claimTable) acquire(ctx context.Context, name, user string) (*claim, er
 	return c, nil
 }
 
-// release ends one use of a claim, which may be nil.
+// release ends one use of a claim, which may be nil. It marks the claim as the most recently used one.
 func (t *claimTable) release(c *claim) {
 	if c == nil {
 		return
@@ -138,7 +139,7 @@ type claimWrite struct {
 	ended chan proposal.Outcome // capacity 1
 }
 
-// store commits a claim.
+// store passes a claim to runWrites and waits for the commit. If ctx ends first, the claim may still commit.
 func (t *claimTable) store(ctx context.Context, c *claim) error {
 	ended := make(chan proposal.Outcome, 1)
 	t.mu.Lock()
@@ -155,7 +156,8 @@ func (t *claimTable) store(ctx context.Context, c *claim) error {
 // runWrites proposes claims until the term ends. It does not wait for their outcomes. Each batch also
 // evicts up to two claims of the same user, so that a user above the limit returns to it.
 func (t *claimTable) runWrites() {
-	t.writes.Run(t.term.Context(), 1, func(list []claimWrite) bool {
+	const batchMax = 1
+	t.writes.Run(t.term.Context(), batchMax, func(list []claimWrite) bool {
 		c := list[0].claim
 		p := &proposal.Proposal{}
 		const sizeHint, evictionsMax = 512, 2
@@ -163,7 +165,7 @@ func (t *claimTable) runWrites() {
 		for range evictionsMax {
 			old := t.evictOldest(c.owner)
 			if old != nil {
-				p.Add(record.TypeClaim, record.Claim{Connection: old.id, Owner: old.owner, Released: true}.AppendTo, 0)
+				p.Add(record.TypeClaim, record.Claim{Connection: old.id, Owner: old.owner, Released: true}.AppendTo, sizeHint)
 			}
 		}
 		t.release(c) // the reference that store has added
@@ -182,7 +184,8 @@ func (t *claimTable) evictOldest(user string) (oldest *claim) {
 	if len(t.byUser[user]) <= claimsPerUser {
 		return nil
 	}
-	if t.term.Now().Sub(t.term.Began()) < term.ReconnectGrace {
+	termAge := t.term.Now().Sub(t.term.Began())
+	if termAge < term.ReconnectGrace {
 		return nil
 	}
 	for _, c := range t.byUser[user] {

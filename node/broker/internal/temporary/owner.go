@@ -83,7 +83,8 @@ func (o *Owner) Create(d destination.Destination) (err error) {
 		return nil
 	}
 	var nameClaim *claim
-	if o.user.Login != "" {
+	isAuthenticated := o.user.Login != ""
+	if isAuthenticated {
 		nameClaim, err = o.table.claims.acquire(o.ctx, d.Name, o.user.Login)
 		if err != nil {
 			return cmp.Or(o.ctx.Err(), err)
@@ -105,7 +106,9 @@ func (o *Owner) Resolve(d destination.Destination) (_ destination.Destination, e
 	}
 	found := o.aliases[d]
 	if found == nil {
-		found, err = o.add(d, "ID-"+o.table.term.IDPrefix()+rand.Text(), nil)
+		name := "ID-" + o.table.term.IDPrefix() + rand.Text()
+		var noClaim *claim // no client can recreate a generated name
+		found, err = o.add(d, name, noClaim)
 		if err != nil {
 			return d, err
 		}

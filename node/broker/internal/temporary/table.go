@@ -74,7 +74,7 @@ func (t *Table) find(d destination.Destination) *entry {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	x := t.byName[d.Name]
-	if x == nil || x.deleted || x.name != d {
+	if x == nil || x.deleted || x.name != d { // the name may belong to a destination of another kind
 		return nil
 	}
 	return x
@@ -120,7 +120,8 @@ func (t *Table) add(x *entry) bool {
 	return true
 }
 
-// remove deletes a destination and its messages.
+// remove deletes a destination and its messages. The name stays reserved until the removal is announced, so
+// that the announcement precedes a new creation.
 func (t *Table) remove(x *entry) {
 	t.mu.Lock()
 	x.deleted = true

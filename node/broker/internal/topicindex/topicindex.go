@@ -60,8 +60,8 @@ func (t *Table[V]) HasSubscription(topic string) bool {
 // HasSelectors reports whether any subscription has a selector. It may run concurrently with changes.
 func (t *Table[V]) HasSelectors() bool { return t.selectors.Load() > 0 }
 
-// Prepare does the part of a search whose cost depends on the size of the message. Call it before taking
-// the lock of the table.
+// Prepare decodes the properties of a large message if any subscription has a selector. Call it before taking
+// the lock of the table, so that the search does not decode them under that lock.
 func (t *Table[V]) Prepare(selection *Selection) {
 	if t.HasSelectors() && selection.properties.SlowToDecode() {
 		selection.properties.Decode()

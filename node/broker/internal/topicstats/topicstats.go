@@ -86,11 +86,13 @@ func NewTable(now func() time.Time, dir Directory) *Table {
 // Temporary returns the combined counters of all temporary topics.
 func (s *Table) Temporary() *Counters { return &s.temporary }
 
-// CountersFor returns the counters of a topic. It adds the topic if the table has fewer entries
-// than the limit.
+// CountersFor returns the counters of a topic. It adds the topic if the table has fewer entries than the
+// limit, which may evict idle topics first. If there is no room or the name is invalid, it returns the
+// combined counters of all other topics.
 func (s *Table) CountersFor(topic string, limit int) *Counters {
 	s.mu.RLock()
 	c := s.byName[topic]
+	// A full table gets room only from a sweep, which evicts idle topics.
 	full := c == nil && len(s.byName) >= limit && s.now().Before(s.nextSweep)
 	s.mu.RUnlock()
 	switch {
@@ -123,7 +125,9 @@ func (s *Table) addTopic(topic string, limit int) (c *Counters, added bool, evic
 	if c != nil {
 		return c, false, nil
 	}
-	if now := s.now(); len(s.byName) >= limit && !now.Before(s.nextSweep) {
+	now := s.now()
+	isSweepDue := !now.Before(s.nextSweep)
+	if len(s.byName) >= limit && isSweepDue {
 		s.nextSweep = now.Add(topicIdleTime)
 		// Evict the topics whose counters have not changed since the previous sweep.
 		for name, c := range s.byName {
@@ -143,7 +147,8 @@ func (s *Table) addTopic(topic string, limit int) (c *Counters, added bool, evic
 	return c, true, evicted
 }
 
-// Remove removes the counters of a topic, if it has any.
+// Remove removes the counters of a topic, if it has any. It also removes their reference from the directory.
+// It keeps an entry that CountersFor is still adding.
 func (s *Table) Remove(topic string) {
 	s.mu.Lock()
 	c := s.byName[topic]
@@ -162,7 +167,7 @@ func (s *Table) Remove(topic string) {
 func (s *Table) CountDelivery(delivery *queue.Delivery, nonDurable bool) {
 	topic, ok := message.TopicOf(delivery.Content)
 	if !ok {
-		if nonDurable {
+		if nonDurable { // a backlog message without a regular topic belongs to a temporary topic
 			s.temporary.delivered.Add(1)
 		}
 		return

@@ -29,6 +29,7 @@ func (w *List[T]) Add(more ...T) {
 	sleep.Wake(w.wake)
 }
 
+// popOldest removes and returns up to n tasks. Appending to the result does not affect the list.
 func (w *List[T]) popOldest(n int) []T {
 	w.mu.Lock()
 	defer w.mu.Unlock()

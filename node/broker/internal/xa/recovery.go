@@ -47,7 +47,7 @@ func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error 
 	prepared.recovered = true
 	prepared.entry = entry
 	close(prepared.indexed)
-	prepared.releaseToken()
+	prepared.releaseToken() // newPreparedTx acquires the token for a prepare, which is already complete
 	if err := table.addPrepared(prepared); err != nil {
 		return err
 	}

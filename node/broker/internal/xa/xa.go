@@ -158,7 +158,7 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 	if err := message.CheckSize(&m); err != nil {
 		return err
 	}
-	sizeHint := len(m.Body) + 1024
+	sizeHint := len(m.Body) + overheadBytes
 	p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, sizeHint)
 	if err := p.Check(record.Savepoint{}); err != nil {
 		return err
@@ -190,7 +190,7 @@ func (table *Table) Decide(ctx context.Context, p *proposal.Proposal, b Branch, 
 		if o.Stored() {
 			table.removePrepared(prepared)
 			if !commit {
-				o = proposal.Canceled
+				o = proposal.Canceled // a stored rollback cancels the in-memory part
 			}
 			prepared.tx.End(o)
 		}
@@ -202,6 +202,9 @@ func (table *Table) Decide(ctx context.Context, p *proposal.Proposal, b Branch, 
 	}
 	return prepared.tx, nil
 }
+
+// overheadBytes is an estimate of the bytes that a batch needs in addition to the records of a transaction.
+const overheadBytes = 1024
 
 // headerLogin is the header that stores which user prepared a transaction.
 const headerLogin = "login"
@@ -336,7 +339,8 @@ func (table *Table) addPrepared(prepared *preparedTx) error {
 	return nil
 }
 
-// preparedBy returns the user that prepared a stored transaction.
+// preparedBy returns the user that prepared a stored transaction. The only header of such a message is
+// headerLogin.
 func preparedBy(m *record.Message) string {
 	if len(m.Headers) == 0 {
 		return ""
@@ -344,19 +348,21 @@ func preparedBy(m *record.Message) string {
 	return m.Headers[0].Value
 }
 
-// MarkIndexed reports that the applier has indexed a prepared transaction.
+// MarkIndexed reports that the applier has indexed a prepared transaction. It records the index entry, for
+// which a commit or rollback waits.
 func (table *Table) MarkIndexed(entry index.Entry, m *record.Message) {
 	table.mu.Lock()
 	defer table.mu.Unlock()
 	prepared := table.byID[Branch{Login: preparedBy(m), Name: m.ID}]
-	if prepared != nil && prepared.entry.Sequence == 0 {
+	awaitsEntry := prepared != nil && prepared.entry.Sequence == 0
+	if awaitsEntry {
 		prepared.entry = entry
 		close(prepared.indexed)
 	}
 }
 
-// addDecision adds the removal of the prepared transaction to p. For a commit it also adds the
-// transaction's records.
+// addDecision adds the removal of the prepared transaction to p. For a commit it also adds the transaction's
+// records. It first waits until the applier has indexed the transaction.
 func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, prepared *preparedTx, commit bool) error {
 	select {
 	case <-prepared.indexed:
@@ -364,7 +370,7 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, prepa
 		return ctx.Err()
 	}
 	removal := record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{prepared.entry.Sequence}}
-	sizeHint := prepared.entry.Size + 1024
+	sizeHint := prepared.entry.Size + overheadBytes
 	p.Add(record.TypeAck, removal.AppendTo, sizeHint)
 	if !commit {
 		return nil
@@ -393,7 +399,7 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, prepa
 	if len(stored.Message.Body) > 0 {
 		// References stay valid, because all records are copied in order.
 		for r := range record.Records(stored.Message.Body) {
-			p.Add(r.Type, func(b []byte) []byte { return append(b, r.Body...) }, 0)
+			p.Add(r.Type, func(b []byte) []byte { return append(b, r.Body...) }, sizeHint)
 		}
 	}
 	return p.Check(record.Savepoint{})

@@ -104,6 +104,7 @@ type decoder struct {
 	values   int  // number of values read so far
 }
 
+// readMap reads a four-byte count and that many names and values. It returns nil if c only validates.
 func (c *decoder) readMap() Map {
 	count := int32(c.readUint(4))
 	if count == -1 { // a count of -1 encodes a null map
@@ -128,6 +129,7 @@ func (c *decoder) readMap() Map {
 	return m
 }
 
+// readList reads a four-byte count and that many values. It returns nil if c only validates.
 func (c *decoder) readList() []any {
 	count := int32(c.readUint(4))
 	if count < 0 || int(count) > len(c.Buf) {
@@ -236,8 +238,10 @@ func appendShortString(dst []byte, s string, modified bool) []byte {
 	return append(dst, s...)
 }
 
-// appendValue appends the type code and data of v. It panics if a Map cannot hold v's type.
+// appendValue appends the type code and data of v. It panics if a Map cannot hold v's type. If modified is
+// true, a string uses modified UTF-8.
 func appendValue(dst []byte, v any, modified bool) []byte {
+	const nestedModified = true // nested values always use modified UTF-8
 	switch v := v.(type) {
 	case nil:
 		return append(dst, codeNull)
@@ -273,11 +277,11 @@ func appendValue(dst []byte, v any, modified bool) []byte {
 		dst = binary.BigEndian.AppendUint32(append(dst, codeBytes), uint32(len(v)))
 		return append(dst, v...)
 	case Map:
-		return AppendMap(append(dst, codeMap), v, true)
+		return AppendMap(append(dst, codeMap), v, nestedModified)
 	case []any:
 		dst = binary.BigEndian.AppendUint32(append(dst, codeList), uint32(len(v)))
 		for _, x := range v {
-			dst = appendValue(dst, x, true)
+			dst = appendValue(dst, x, nestedModified)
 		}
 		return dst
 	default:

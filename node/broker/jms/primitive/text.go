@@ -28,11 +28,11 @@ func AppendText(dst []byte, s string) []byte {
 // appendModified appends a character or a single surrogate in modified UTF-8.
 func appendModified(dst []byte, r rune) []byte {
 	switch {
-	case r > 0xffff:
+	case r > 0xffff: // a character outside the Basic Multilingual Plane becomes a surrogate pair
 		high, low := utf16.EncodeRune(r)
 		return appendSurrogate(appendSurrogate(dst, high), low)
 	case r == 0:
-		return append(dst, 0xc0, 0x80)
+		return append(dst, 0xc0, 0x80) // the two-byte form of U+0000
 	case utf16.IsSurrogate(r):
 		return appendSurrogate(dst, r)
 	}
@@ -103,7 +103,8 @@ func IsPlain(b []byte) bool {
 func IsText(b []byte) bool {
 	for len(b) > 0 {
 		r, n := decodeUnit(b)
-		if r == utf8.RuneError && n == 1 {
+		isInvalid := r == utf8.RuneError && n == 1 // an encoded U+FFFD has three bytes
+		if isInvalid {
 			return false
 		}
 		b = b[n:]
@@ -120,7 +121,7 @@ func DecodeText(b []byte) []byte {
 	out := make([]byte, 0, len(b))
 	for len(b) > 0 {
 		r, n := decodeUnit(b)
-		pair := utf16.DecodeRune(r, decodeSurrogate(b[n:]))
+		pair := utf16.DecodeRune(r, decodeSurrogate(b[n:])) // RuneError unless r starts a surrogate pair
 		switch {
 		case r == 0:
 			out = append(out, 0)

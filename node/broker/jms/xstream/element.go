@@ -38,7 +38,8 @@ func (b *budget) add(depth int) error {
 	return nil
 }
 
-// elementOf converts a value of a [primitive.Map].
+// elementOf converts a value of a [primitive.Map] to an element, which is named after XStream's name for the
+// Java type.
 func elementOf(value any) element {
 	switch v := value.(type) {
 	case primitive.Map:
@@ -145,7 +146,7 @@ func parseScalar(kind, text string) (any, error) {
 		if len(runes) == 0 {
 			return primitive.Char(0), nil
 		}
-		if len(runes) == 1 && runes[0] <= 0xffff {
+		if len(runes) == 1 && runes[0] <= math.MaxUint16 {
 			return primitive.Char(runes[0]), nil
 		}
 	case "byte-array":

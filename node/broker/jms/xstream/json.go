@@ -34,7 +34,9 @@ func (e element) appendJSON(b []byte) []byte {
 	}
 	separator := byte('{')
 	for _, name := range names {
-		b = append(primitive.AppendJSONString(append(b, separator), name), ':')
+		b = append(b, separator)
+		b = primitive.AppendJSONString(b, name)
+		b = append(b, ':')
 		b = appendGroup(b, groups[name])
 		separator = ','
 	}
@@ -54,8 +56,8 @@ func appendGroup(b []byte, group []element) []byte {
 	return append(b, ']')
 }
 
-// appendJSONText appends the text of e as a JSON string, or without quotes if it is a number or a
-// boolean.
+// appendJSONText appends the text of e as a JSON string, or without quotes if it is a number or a boolean. As
+// in Jettison, it escapes slashes, and omits the ".0" of a floating-point number.
 func (e element) appendJSONText(b []byte) []byte {
 	switch {
 	case !isLiteral(e.text):
@@ -87,7 +89,8 @@ func ParseJSON(text []byte) (primitive.Map, error) {
 	}
 	p := jsonParser{Decoder: json.NewDecoder(bytes.NewReader(text))}
 	p.UseNumber()
-	document, err := p.appendElements(nil, "", 0, false)
+	const rootName, rootDepth = "", 0
+	document, err := p.appendElements(nil, rootName, rootDepth, outsideArray)
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +106,12 @@ type jsonParser struct {
 	budget
 }
 
+// Values of the inArray parameter of appendElements.
+const (
+	insideArray  = true
+	outsideArray = false
+)
+
 // appendElements reads one value, and appends it as an element with the given name. An array gives
 // one element for each of its values.
 func (p *jsonParser) appendElements(list []element, name string, depth int, inArray bool) (_ []element, err error) {
@@ -112,7 +121,7 @@ func (p *jsonParser) appendElements(list []element, name string, depth int, inAr
 			return nil, errors.New("an array must not contain an array")
 		}
 		for err == nil && p.More() {
-			list, err = p.appendElements(list, name, depth, true)
+			list, err = p.appendElements(list, name, depth, insideArray)
 		}
 		_, _ = p.Token() // the closing bracket
 		return list, err
@@ -122,7 +131,7 @@ func (p *jsonParser) appendElements(list []element, name string, depth int, inAr
 	if token == json.Delim('{') {
 		for err == nil && p.More() {
 			member, _ := p.Token()
-			e.children, err = p.appendElements(e.children, fmt.Sprint(member), depth+1, false)
+			e.children, err = p.appendElements(e.children, fmt.Sprint(member), depth+1, outsideArray)
 		}
 		_, _ = p.Token() // the closing brace
 	} else if token != nil {

@@ -65,7 +65,8 @@ func ParseXML(text []byte) (primitive.Map, error) {
 			return nil, fmt.Errorf("no XML element found: %w", err)
 		}
 		if start, ok := token.(xml.StartElement); ok {
-			root, err := p.readElement(start, 1)
+			const rootDepth = 1
+			root, err := p.readElement(start, rootDepth)
 			if err != nil {
 				return nil, err
 			}
@@ -101,7 +102,7 @@ func startsWithTag(text []byte) bool {
 
 // containsTagEnd reports whether the start of a tag has a ">" outside of quotes.
 func containsTagEnd(tag []byte) bool {
-	var quote byte
+	var quote byte // the open quotation mark; 0 outside of quotes
 	for _, c := range tag {
 		switch {
 		case quote == 0 && c == '>':
@@ -115,7 +116,8 @@ func containsTagEnd(tag []byte) bool {
 	return false
 }
 
-// readElement reads the rest of an element.
+// readElement reads the text and the children of an element whose start tag has been read. It ignores
+// attributes, and fails if the document exceeds its limits.
 func (p *xmlParser) readElement(start xml.StartElement, depth int) (element, error) {
 	e := element{name: start.Name.Local}
 	if err := p.add(depth); err != nil {
