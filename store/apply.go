@@ -27,12 +27,13 @@ func (s *Store) openIndex() error {
 
 	if unusableReason == "" {
 		s.recovered.Applied, _ = ix.Applied()
-		if s.recovered.Applied == 0 && s.recovered.Log.Commit > 0 {
+		isEmpty := s.recovered.Applied == 0
+		if isEmpty && s.recovered.Log.Commit > 0 {
 			s.recovered.IndexRebuilt = "the index is missing"
 		}
 	} else {
 		s.recovered.IndexRebuilt = unusableReason
-		if err := s.rebuildIndex(0); err != nil {
+		if err := s.resetIndex(); err != nil {
 			return err
 		}
 	}
@@ -54,7 +55,8 @@ func (s *Store) openIndex() error {
 func (s *Store) indexMismatch(ix *index.Index) string {
 	applied, _ := ix.Applied()
 	pos := s.log.Positions()
-	if applied == 0 && pos.Start > 0 {
+	isEmpty := applied == 0
+	if isEmpty && pos.Start > 0 {
 		return "the index is missing"
 	}
 	if applied < pos.Start {
@@ -66,7 +68,7 @@ func (s *Store) indexMismatch(ix *index.Index) string {
 	if end := ix.SkippedUpTo(); end > pos.Append {
 		return fmt.Sprintf("the index depends on a skip record that ends at position %d, but the log ends at %d", end, pos.Append)
 	}
-	if applied == 0 {
+	if isEmpty {
 		return ""
 	}
 	logEpoch := record.FlushedEnd(applied, s.log.EpochBoundaries()).Epoch
@@ -80,7 +82,7 @@ func (s *Store) indexMismatch(ix *index.Index) string {
 // the disk is full.
 func (s *Store) openIndexFiles() (*index.Index, error) {
 	ix, err := index.Open(s.cfg.FS, s.indexPath())
-	if vfs.IsFull(err) && s.useReserve(s.reserves.index, 0) {
+	if vfs.IsFull(err) && s.useReserve(s.reserves.index, keepNothing) {
 		ix, err = index.Open(s.cfg.FS, s.indexPath())
 	}
 	if err == nil {
@@ -104,6 +106,10 @@ func (s *Store) setIndex(ix *index.Index) {
 	defer s.mu.Unlock()
 	s.mu.index = ix
 }
+
+// resetIndex replaces the index with one to which no batch of the log is applied. The next Apply
+// replays the log. The caller holds s.applying or is opening the store.
+func (s *Store) resetIndex() error { return s.rebuildIndex(0) }
 
 // rebuildIndex replaces the index with one rebuilt from the log up to position upTo, ignoring the
 // batches listed in skipped. The caller holds s.applying or is opening the store.
@@ -263,12 +269,13 @@ func (s *Store) Truncate(to record.Position) error {
 	s.halt = haltState{}
 
 	applied, _ := ix.Applied()
-	if applied > to || ix.SkippedUpTo() > to {
+	dependsOnRemoved := applied > to || ix.SkippedUpTo() > to
+	if dependsOnRemoved {
 		s.cfg.Logger.Warn("rebuilding the index from the log",
 			"reason", "log truncated below the applied position",
 			"position", to,
 			"applied", applied)
-		if err := s.rebuildIndex(0); err != nil {
+		if err := s.resetIndex(); err != nil {
 			return err
 		}
 	}

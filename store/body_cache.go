@@ -28,6 +28,7 @@ type cachedBody struct {
 }
 
 // readBody returns the shared body at a position. The result is read-only.
+// It reads the log only if no other reader still holds the body in memory.
 func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
 	found, ok := c.entries.Load(at)
 	if !ok {

@@ -26,7 +26,7 @@ const (
 func (s *Store) retryApplyWhenSpaceFrees(notified, to record.Position, sink index.Sink, err error) error {
 	s.cfg.Logger.Warn("disk full; index writes are paused", "dir", s.cfg.Dir, "error", err)
 	for vfs.IsFull(err) {
-		freed := s.useReserve(s.reserves.index, 0)
+		freed := s.useReserve(s.reserves.index, keepNothing)
 		if !freed {
 			<-time.After(spacePollInterval)
 		}
@@ -70,6 +70,7 @@ func (s *Store) probeFreeSpace() error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(make([]byte, min(spaceProbe, s.reserves.index.target/2)), 0)
+	size := min(spaceProbe, s.reserves.index.target/2)
+	_, err = f.WriteAt(make([]byte, size), 0)
 	return errors.Join(err, f.Close(), s.cfg.FS.Remove(path))
 }

@@ -29,6 +29,9 @@ const (
 	refillInterval = 250 * time.Millisecond // interval between attempts to refill the reserves
 )
 
+// keepNothing is the size to which a reserve file is shrunk to free all of its space.
+const keepNothing = 0
+
 // reserve is a file that holds disk space for emergencies. It is guarded by Store.reserves.
 type reserve struct {
 	fs     vfs.FS
@@ -42,8 +45,9 @@ func (r *reserve) fill() error {
 	if r.size >= r.target {
 		return nil
 	}
+	isNew := r.size == 0
 	open := r.fs.Open
-	if r.size == 0 {
+	if isNew {
 		open = r.fs.Create
 	}
 	f, err := open(r.path)
@@ -53,7 +57,7 @@ func (r *reserve) fill() error {
 	for off := r.size; off < r.target && err == nil; off += reserveChunk {
 		_, err = vfs.Allocate(f, off, min(reserveChunk, r.target-off))
 	}
-	if err != nil && r.size > 0 {
+	if err != nil && !isNew {
 		err = errors.Join(err, f.Truncate(r.size))
 	}
 	err = cmp.Or(err, f.Close())
@@ -62,14 +66,15 @@ func (r *reserve) fill() error {
 		return nil
 	}
 	err = fmt.Errorf("allocate disk reserve %s: %w", r.path, err)
-	if r.size == 0 {
+	if isNew {
 		err = errors.Join(err, r.removeFile())
 	}
 	return err
 }
 
+// shrinkTo truncates the file to keep bytes, or removes it for keepNothing.
 func (r *reserve) shrinkTo(keep int64) error {
-	if keep == 0 {
+	if keep == keepNothing {
 		return r.removeFile()
 	}
 	f, err := r.fs.Open(r.path)
@@ -83,6 +88,7 @@ func (r *reserve) shrinkTo(keep int64) error {
 	return errors.Join(err, f.Close())
 }
 
+// removeFile deletes the file. A missing file is not an error.
 func (r *reserve) removeFile() error {
 	r.size = 0
 	err := r.fs.Remove(r.path)
@@ -92,6 +98,7 @@ func (r *reserve) removeFile() error {
 	return err
 }
 
+// initReserves sets the initial sizes of the reserves, each at most half a segment. It creates no files.
 func (s *Store) initReserves() {
 	newReserve := func(name string, bytes int64) *reserve {
 		return &reserve{fs: s.cfg.FS, path: filepath.Join(s.cfg.Dir, name), target: min(bytes, s.segmentSize()/2)}

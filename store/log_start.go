@@ -28,6 +28,9 @@ type LogStart struct {
 	files snapshot.TrimFiles
 }
 
+// isTrimmed reports whether the log starts above position 0.
+func (s *LogStart) isTrimmed() bool { return s.Trim.Base > 0 }
+
 // ReadLogStart reads the start of the log in the directory dir, such as DIR/log. It takes no lock
 // and changes nothing. It returns a [*wal.CorruptionError] or an I/O error if START.copy cannot
 // replace a damaged file. The result's Trim is still valid if only the base file is damaged.
@@ -104,7 +107,7 @@ func readStartCopy(fsys vfs.FS, dir string) (start LogStart, ok bool) {
 // copy is enough and the disk may be full. The caller holds s.trimming or is opening the store.
 func (s *Store) repairStart() (LogStart, error) {
 	start, err := ReadLogStart(s.cfg.FS, s.logPath())
-	if err != nil || start.Trim.Base == 0 {
+	if err != nil || !start.isTrimmed() {
 		return start, err
 	}
 	if start.Damage != nil {

@@ -33,7 +33,7 @@ func (s *Store) VerifyPresence() error {
 	replaced := vfs.IsGone(err) || dir.ID.Differs(s.dirID)
 	metaGone := s.isGone(metaFile)
 	switch {
-	case replaced, cause != nil && (metaGone || s.isGone(lockFile)):
+	case replaced, cause != nil && (metaGone || s.isGone(lockFile)): // more than the log is missing
 		cause = fmt.Errorf("the data directory %s %w", s.cfg.Dir, ErrDirLost)
 		log.MarkLost(cause)
 		s.meta.saving.Lock()
@@ -54,7 +54,8 @@ func (s *Store) verifyLogPresence(log *wal.Log) error {
 		return err
 	}
 	start := log.Positions().Start
-	if start > 0 && s.isGone(logDir, wal.StartFile) && s.isGone(logDir, wal.StartCopyFile) {
+	trimmed := start > 0
+	if trimmed && s.isGone(logDir, wal.StartFile) && s.isGone(logDir, wal.StartCopyFile) {
 		return staleStartError(s.logPath(), start)
 	}
 	return nil
@@ -73,7 +74,7 @@ func (s *Store) rewriteMeta() {
 	if s.meta.err != nil {
 		return
 	}
-	err := s.withReserve(0, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, s.Meta()) })
+	err := s.withReserve(keepNothing, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, s.Meta()) })
 	if err != nil {
 		s.cfg.Logger.Error("cannot restore the deleted META file", "dir", s.cfg.Dir, "error", err)
 		return

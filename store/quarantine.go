@@ -56,7 +56,8 @@ func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 	if err := s.updateMeta(func(m *Meta) { m.addLoss(loss) }); err != nil {
 		return err
 	}
-	if (committed && t.Complete) || s.cfg.repairing {
+	committedBatchCorrupt := committed && t.Complete
+	if committedBatchCorrupt || s.cfg.repairing {
 		return corrupt
 	}
 	return nil
@@ -65,7 +66,8 @@ func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 // canQuarantine reports whether err allows Open to quarantine the log and continue.
 func (s *Store) canQuarantine(err error) bool {
 	var c *wal.CorruptionError
-	return s.cfg.Quarantine && s.lock != nil && errors.As(err, &c)
+	ownsDirectory := s.lock != nil
+	return s.cfg.Quarantine && ownsDirectory && errors.As(err, &c)
 }
 
 // reopenWithoutLog quarantines a corrupt log and opens the store with an empty one. Meta.Loss keeps

@@ -72,6 +72,7 @@ func (s *Store) AdoptCluster(id string) error {
 	return s.updateMeta(func(m *Meta) { m.ClusterID = id })
 }
 
+// checkRestoreComplete returns an error if an interrupted Restore has left its marker in the directory.
 func checkRestoreComplete(fsys vfs.FS, dir string) error {
 	_, err := fsys.Stat(filepath.Join(dir, restoringFile))
 	switch {

@@ -25,7 +25,8 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 	} else {
 		start, err = s.repairStart()
 	}
-	if err != nil && start.Trim.Base == 0 { // only an index rebuild needs the base file
+	// An error is tolerated if START itself was read, because only an index rebuild needs the base file.
+	if err != nil && !start.isTrimmed() {
 		return rec, err
 	}
 	s.start = start.Trim
@@ -37,6 +38,8 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 	return rec, s.removeBaseFiles(func(base record.Position) bool { return base < s.start.Base })
 }
 
+// mainLogConfig returns the configuration of the store's own log, as opposed to a received or
+// quarantined one.
 func (s *Store) mainLogConfig() wal.Config {
 	cfg := s.cfg.walConfig()
 	cfg.Start = s.start.Base
@@ -58,6 +61,7 @@ func (s *Store) TrimLimit() (record.Position, error) {
 	return trimLimit(ix)
 }
 
+// trimLimit implements TrimLimit for a given index.
 func trimLimit(ix *index.Index) (record.Position, error) {
 	limit, _ := ix.Applied()
 	if oldest, live := ix.OldestLive(); live {
@@ -136,7 +140,7 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 		return result, err
 	}
 	firstKept := s.lastPossibleStart(bases, min(limit, indexLimit))
-	if firstKept == 0 {
+	if firstKept == 0 { // no segment can be removed
 		return result, nil
 	}
 

@@ -22,7 +22,8 @@ const (
 // segment in the index, grows the disk reserve and writes a base file. A write error is only logged,
 // because the log can be trimmed to a later segment instead.
 func (s *Store) writeBase(ix *index.Index, at record.Position) {
-	if at == 0 || at == s.lastBase || !s.log.IsBase(at) {
+	startsNewSegment := at != 0 && at != s.lastBase && s.log.IsBase(at)
+	if !startsNewSegment {
 		return
 	}
 	s.lastBase = at
@@ -91,7 +92,8 @@ func (s *Store) hasBase(at record.Position) bool {
 // seedIndex initializes an empty index from the base file at the start of a trimmed log.
 func (s *Store) seedIndex(ix *index.Index) error {
 	s.lastBase = 0
-	if s.start.Base == 0 {
+	neverTrimmed := s.start.Base == 0
+	if neverTrimmed {
 		return nil
 	}
 	b, err := s.readBase(s.start.Base)

@@ -50,7 +50,9 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 		return c, err
 	}
 	end, err := src.log.ReadIntact(func([]byte) error { return ctx.Err() })
-	if end.Epoch != 0 && end.Position >= src.start.Trim.Applied {
+	hasBatches := end.Epoch != 0
+	canRebuildIndex := end.Position >= src.start.Trim.Applied
+	if hasBatches && canRebuildIndex {
 		c.Usable = end
 	}
 	return c, err
@@ -91,7 +93,8 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 		return LogCopy{}, errors.New("cannot salvage a quarantined log because the current log is not empty")
 	}
 	best, err := s.BestQuarantined(ctx)
-	if err != nil || best.Name == "" {
+	noneUsable := best.Name == ""
+	if err != nil || noneUsable {
 		return LogCopy{}, err
 	}
 	s.trimming.Lock()
@@ -182,7 +185,8 @@ func Repair(ctx context.Context, cfg Config) (kept LogCopy, err error) {
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	if s.Log().Positions().Append > 0 {
-		if _, err := s.Quarantine(false); err != nil {
+		const newDisk = false
+		if _, err := s.Quarantine(newDisk); err != nil {
 			return kept, err
 		}
 	}

@@ -56,7 +56,8 @@ func (s *Store) handleApplyError(ix *index.Index, to record.Position, sink index
 // registers it with the index. If there is none yet, it returns a HaltError and records in s.halt
 // where the next search resumes.
 func (s *Store) findSkipRecord(ix *index.Index, halt *HaltError, to record.Position) error {
-	if s.halt.err == nil || s.halt.err.Header != halt.Header {
+	resumesSearch := s.halt.err != nil && s.halt.err.Header == halt.Header
+	if !resumesSearch {
 		s.halt = haltState{err: halt, searched: halt.Header.End()}
 	}
 	for s.halt.searched < to {

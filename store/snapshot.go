@@ -42,7 +42,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	if err == nil {
 		err = log.WaitFlushed(ctx, p.Append)
 	}
-	if applied < p.Start {
+	if applied < p.Start { // the check position must lie within the snapshot
 		m.Check = p.Start
 		m.Chain = m.StartChain
 	}
@@ -111,6 +111,7 @@ func (s *Store) installIncoming() error {
 	return err
 }
 
+// takeReceiver returns the latest snapshot receiver, or nil, and removes it from the store.
 func (s *Store) takeReceiver() *snapshot.Receiver {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,7 +165,7 @@ func (s *Store) pinLog() logPin {
 	if s.mu.pins == nil {
 		s.mu.pins = map[uint64]record.Position{}
 	}
-	s.mu.pins[s.mu.pinID] = 0
+	s.mu.pins[s.mu.pinID] = 0 // the snapshot needs the log from position 0
 	return logPin{s, s.mu.pinID}
 }
 

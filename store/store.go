@@ -187,7 +187,7 @@ func Open(cfg Config) (*Store, error) {
 	err := s.openFiles()
 	if s.canQuarantine(err) {
 		s, err = s.reopenWithoutLog(err)
-		if s == nil {
+		if s == nil { // reopenWithoutLog has already closed the files
 			return nil, fmt.Errorf("open data directory %s: %w", cfg.Dir, err)
 		}
 	}
@@ -308,7 +308,8 @@ func (s *Store) rebuildMeta() error {
 	// A member seals an epoch before it appends a batch of that epoch.
 	meta := s.Meta()
 	logEpoch := s.recovered.Log.Epoch
-	if meta.Node != "" && meta.Sealed < logEpoch {
+	isMember := meta.Node != ""
+	if isMember && meta.Sealed < logEpoch {
 		s.recovered.MetaLost = fmt.Sprintf("%s is stale: it has sealed epoch %d, but the log has reached epoch %d",
 			filepath.Join(s.cfg.Dir, metaFile), meta.Sealed, logEpoch)
 	}
@@ -361,7 +362,7 @@ func (s *Store) saveMeta(change func(*Meta)) error {
 	if m == old {
 		return nil
 	}
-	err := s.withReserve(0, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, m) })
+	err := s.withReserve(keepNothing, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, m) })
 	if vfs.IsFull(err) {
 		return err // META is unchanged, so a later save may succeed
 	}

@@ -178,11 +178,14 @@ type scratchLists struct {
 // It holds the encoded record, because a decoded message can take ten times as much memory.
 type messageEvent struct {
 	record.Record
-	seq record.Sequence // 0 for a duplicate or a shared body
+	seq record.Sequence // notEnqueued for a duplicate or a shared body
 }
 
-// addMessageEvent queues the sink call for a message record. seq is 0 for a duplicate or a shared
-// body.
+// notEnqueued is the sequence number of a messageEvent that adds no message to a queue.
+const notEnqueued record.Sequence = 0
+
+// addMessageEvent queues the sink call for a message record. seq is notEnqueued for a duplicate or a
+// shared body.
 func (c *changeSet) addMessageEvent(r record.Record, seq record.Sequence) {
 	if c.sink != nil {
 		c.events = append(c.events, nil)
@@ -215,7 +218,7 @@ func (c *changeSet) notifySink() {
 		default:
 			enqueue, _ = record.ParseEnqueue(m.Body)
 		}
-		if m.seq == 0 {
+		if m.seq == notEnqueued {
 			c.sink.Duplicate(enqueue.Queue, &enqueue)
 		} else {
 			c.sink.Enqueued(enqueue.Queue, m.seq, m.Position, size, &enqueue)
@@ -305,6 +308,7 @@ func (c *changeSet) applyRecord(h record.Header, r record.Record) error {
 	return fmt.Errorf("%w: unknown record type", record.ErrVersion)
 }
 
+// applyEnqueue adds a message to its queue, unless its deduplication ID marks it as a duplicate.
 func (c *changeSet) applyEnqueue(r record.Record) error {
 	e, err := record.SkimEnqueue(r.Body)
 	if err != nil {
@@ -325,7 +329,7 @@ func (c *changeSet) enqueueCopy(r record.Record, queue string, entry Entry, dupl
 		if q != nil {
 			q.Duplicates++
 		}
-		c.addMessageEvent(r, 0)
+		c.addMessageEvent(r, notEnqueued)
 		return nil
 	}
 	if q == nil {
@@ -357,7 +361,7 @@ func (c *changeSet) applyAck(r record.Record) error {
 	q := c.editQueue(ack.Queue)
 	removed := ack.Sequences[:0]
 	for _, seq := range ack.Sequences {
-		if q == nil || seq < q.Head || seq >= q.Next {
+		if q == nil || !q.mayHold(seq) {
 			c.ignored++
 			continue
 		}
@@ -366,7 +370,7 @@ func (c *changeSet) applyAck(r record.Record) error {
 		if err != nil {
 			return err
 		}
-		if acked.size == 0 {
+		if acked.isEmpty() {
 			c.ignored++
 			continue
 		}
@@ -410,6 +414,7 @@ func (c *changeSet) putEntry(b *block, e Entry) error {
 	return c.countLive(+1, stored)
 }
 
+// applyEpochStart records the latest epoch start. The stored value is the epoch followed by the record body.
 func (c *changeSet) applyEpochStart(epoch record.Epoch, r record.Record) error {
 	e, err := record.ParseEpochStart(r.Body)
 	if err != nil {
@@ -421,6 +426,7 @@ func (c *changeSet) applyEpochStart(epoch record.Epoch, r record.Record) error {
 	return nil
 }
 
+// decodeEpochStart decodes the value that applyEpochStart has stored. It returns ErrCorrupt for invalid input.
 func decodeEpochStart(value []byte) (*epochStart, error) {
 	d := fieldReader{b: value}
 	epoch := record.Epoch(d.nextUvarint())
@@ -464,9 +470,8 @@ func (c *changeSet) publish() {
 // The new value is saved with the queue's next change. A stale head only makes scans slower.
 func (c *changeSet) refreshHeads() error {
 	for _, q := range c.editedQueues {
-		deleted := q.ID == 0
 		headIsRecent := uint64(q.Next-q.Head) <= q.Depth+headSlack
-		if deleted || headIsRecent {
+		if !q.exists() || headIsRecent {
 			continue
 		}
 		entries, err := c.ix.Scan(q.Name, q.Head, 1)

@@ -36,6 +36,9 @@ type Base struct {
 	Registrations []record.Record
 }
 
+// hasEpochStart reports whether b.Start holds a record.
+func (b Base) hasEpochStart() bool { return b.StartEpoch != 0 }
+
 // BaseQueue is the state of one queue in a [Base].
 type BaseQueue struct {
 	Name     string
@@ -121,12 +124,13 @@ func (ix *Index) Base() Base {
 //	  per registration: length of the rest, record type, position, record body without a length
 //	CRC-32C of all preceding bytes (4 bytes)
 func (b Base) Encode() []byte {
-	out := make([]byte, 0, 256+32*len(b.Queues))
+	const fixedBytes, bytesPerQueue = 256, 32 // estimates for the initial capacity
+	out := make([]byte, 0, fixedBytes+bytesPerQueue*len(b.Queues))
 	out = append(out, baseMagic...)
 	out = binary.LittleEndian.AppendUint32(out, baseVersion)
 	out = appendUvarints(out, uint64(b.Position), uint64(b.Epoch), b.Chain, uint64(b.StartEpoch))
 	var start []byte
-	if b.StartEpoch != 0 {
+	if b.hasEpochStart() {
 		start = b.Start.AppendTo(nil)
 	}
 	out = appendSized(out, start)
@@ -176,7 +180,7 @@ func DecodeBase(data []byte) (Base, error) {
 		StartEpoch: record.Epoch(d.nextUvarint()),
 	}
 	start := d.nextBytes(d.nextUvarint())
-	if b.StartEpoch != 0 && d.err == nil {
+	if b.hasEpochStart() && d.err == nil {
 		b.Start, err = record.ParseEpochStart(start)
 		if err != nil {
 			return b, fmt.Errorf("%w: %w", ErrBase, err)
@@ -221,6 +225,8 @@ func DecodeBase(data []byte) (Base, error) {
 	return b, nil
 }
 
+// decodeQueues decodes the queue list and validates its IDs against b.IDs. It leaves an error for a
+// truncated field in d.
 func (b *Base) decodeQueues(d *fieldReader) error {
 	n := d.nextUvarint()
 	const minQueueSize = 4 // lower bound for the encoded size of a queue, in bytes
@@ -286,7 +292,7 @@ func DecodeTrim(data []byte) (Trim, error) {
 	d := fieldReader{b: body}
 	t := Trim{Base: record.Position(d.nextUvarint()), Applied: record.Position(d.nextUvarint())}
 	n := d.nextUvarint()
-	if n > uint64(len(d.b)) {
+	if n > uint64(len(d.b)) { // each position takes at least one byte
 		return t, fmt.Errorf("%w: %d no-op records cannot fit in %d bytes", ErrBase, n, len(d.b))
 	}
 	for range n {
@@ -322,6 +328,7 @@ func parseFrame(data []byte, magic string, version uint32) (body []byte, err err
 // InitFromBase initializes an empty index from the state saved at the start of a trimmed log. The
 // index is complete only after the log is applied up to t.Applied, because later move records
 // restore the live messages of the trimmed part.
+// It panics if the index is not empty or if b does not belong to t.
 func (ix *Index) InitFromBase(b Base, t Trim) error {
 	if at, _ := ix.Applied(); at != 0 || b.Position != t.Base {
 		panic(fmt.Sprintf("cannot initialize the index at position %d (log start %d, applied position %d)", b.Position, t.Base, at))
@@ -342,7 +349,7 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 		kv.Put(queueKey(q.Name), info.encode())
 	}
 	var start *epochStart
-	if b.StartEpoch != 0 {
+	if b.hasEpochStart() {
 		start = &epochStart{EpochStart: b.Start, epoch: b.StartEpoch}
 		value := binary.AppendUvarint(nil, uint64(b.StartEpoch))
 		kv.Put(epochStartKey, b.Start.AppendTo(value))
@@ -364,7 +371,8 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 	}
 	kv.Put(trimKey, t.Encode())
 	kv.Put(stateKey, initial.encode())
-	if err := ix.writeBatch(&kv, false); err != nil {
+	const sync = false
+	if err := ix.writeBatch(&kv, sync); err != nil {
 		return fmt.Errorf("initialize index at position %d: %w", b.Position, classifyError(err))
 	}
 	ix.trim = &t
@@ -403,6 +411,7 @@ func (q BaseQueue) emptyQueue() QueueInfo {
 	}
 }
 
+// loadTrim sets ix.trim from the database. It leaves it nil if the index was built from an untrimmed log.
 func (ix *Index) loadTrim() error {
 	value, err := ix.mu.db.Get(trimKey, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {

@@ -36,6 +36,8 @@ type slot struct {
 	bodyDistance uint32
 }
 
+func (p slot) isEmpty() bool { return p.size == 0 }
+
 func (e Entry) toSlot() slot {
 	return slot{
 		at:           e.Position,
@@ -127,7 +129,8 @@ func (s *slotSet) appendTo(b []byte) []byte {
 		b = binary.AppendVarint(b, current.timestamp-previous.timestamp)
 		if extended&(1<<offset) != 0 {
 			b = binary.AppendUvarint(b, uint64(current.deadline))
-			b = binary.AppendUvarint(b, uint64(current.bodyDistance)<<32|uint64(current.redeliveries))
+			packed := uint64(current.bodyDistance)<<32 | uint64(current.redeliveries)
+			b = binary.AppendUvarint(b, packed)
 		}
 		previous = *current
 	}
@@ -190,7 +193,7 @@ func decodeBlockKey(key []byte) (blockID, error) {
 		return blockID{}, fmt.Errorf("%w: invalid block key of %d bytes", ErrCorrupt, len(key))
 	}
 	return blockID{
-		queue:  binary.BigEndian.Uint64(key[1:]),
-		number: binary.BigEndian.Uint64(key[9:]),
+		queue:  binary.BigEndian.Uint64(key[1:]),   // after the prefix
+		number: binary.BigEndian.Uint64(key[1+8:]), // after the queue ID
 	}, nil
 }

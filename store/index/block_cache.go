@@ -56,7 +56,8 @@ func (c *blockCache) get(id blockID) *block {
 // put adds a block to the young generation. It first rotates the generations if the young one is full.
 func (c *blockCache) put(b *block) {
 	c.entered++
-	if c.entered > cacheBlocks+max(c.busy, c.kept) {
+	capacity := cacheBlocks + max(c.busy, c.kept) // see the fields of blockCache
+	if c.entered > capacity {
 		c.rotate()
 	}
 	c.young[b.blockID] = b
@@ -84,6 +85,7 @@ func (c *blockCache) rotate() {
 	c.kept = len(c.young)
 }
 
+// drop evicts a block and releases its slots.
 func (c *blockCache) drop(b *block) {
 	delete(c.young, b.blockID)
 	delete(c.old, b.blockID)
@@ -168,7 +170,7 @@ func (c *changeSet) publishBlocks() {
 		b.list = b.draft.list
 		empty := b.present == 0
 
-		needsWrite := !empty || b.stored
+		needsWrite := !empty || b.stored // an empty block needs a write only to delete its stored version
 		if needsWrite && !b.unwritten {
 			ix.addUnwritten(b)
 		} else if !needsWrite && b.unwritten {
@@ -197,6 +199,7 @@ func (ix *Index) findUnwritten(id blockID) (i int, found bool) {
 	return slices.BinarySearchFunc(list, id.number, func(b *block, n uint64) int { return cmp.Compare(b.number, n) })
 }
 
+// addUnwritten inserts a block into its queue's sorted list of unwritten blocks. The caller holds ix.mu.
 func (ix *Index) addUnwritten(b *block) {
 	i, _ := ix.findUnwritten(b.blockID)
 	ix.mu.unwritten[b.queue] = slices.Insert(ix.mu.unwritten[b.queue], i, b)
@@ -204,6 +207,7 @@ func (ix *Index) addUnwritten(b *block) {
 	ix.unwritten++
 }
 
+// removeUnwritten reverses addUnwritten. The caller holds ix.mu.
 func (ix *Index) removeUnwritten(b *block) {
 	i, _ := ix.findUnwritten(b.blockID)
 	ix.mu.unwritten[b.queue] = slices.Delete(ix.mu.unwritten[b.queue], i, i+1)
@@ -236,5 +240,5 @@ func (ix *Index) lookupEntry(m messageID) (e Entry, ok bool, err error) {
 		}
 		entrySlot = slots.get(m.offset())
 	}
-	return entrySlot.toEntry(m.seq), entrySlot.size > 0, nil
+	return entrySlot.toEntry(m.seq), !entrySlot.isEmpty(), nil
 }

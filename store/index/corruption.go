@@ -57,7 +57,7 @@ const verifyChunk = 256 << 10
 // calls pause with the size in bytes of each chunk that it has read, and stops if pause returns
 // false. It returns nil if the index is closed meanwhile.
 func (ix *Index) Verify(pause func(bytes int) bool) error {
-	from := []byte{}
+	from := []byte{} // the lowest key; nil means that no keys remain
 	for from != nil {
 		var size int
 		err := ix.Read(func() (err error) {
@@ -123,8 +123,10 @@ func VerifyDir(fsys vfs.FS, dir string) error {
 var firstWriteKey = []byte("mwrite")
 
 // writeBatch adds the write markers to a batch and writes it to the database.
+// See firstWriteKey for the purpose of the markers.
 func (ix *Index) writeBatch(kv *leveldb.Batch, sync bool) error {
-	if ix.lastWrite == nil {
+	isFirstWrite := ix.lastWrite == nil
+	if isFirstWrite {
 		kv.Put(firstWriteKey, nil)
 	} else {
 		kv.Delete(ix.lastWrite)
@@ -149,9 +151,9 @@ func (ix *Index) loadWriteMarkers() error {
 	switch {
 	case it.Error() != nil:
 		return classifyError(it.Error())
-	case len(keys) == 0:
+	case len(keys) == 0: // the database is new
 		ix.lastWrite = nil
-	case len(keys) == 2 && bytes.Equal(keys[0], firstWriteKey):
+	case len(keys) == 2 && bytes.Equal(keys[0], firstWriteKey): // the markers of the first and the latest write
 		ix.lastWrite = keys[1]
 	default:
 		return fmt.Errorf("%w: a journal or the manifest is missing, truncated or stale", ErrCorrupt)

@@ -39,11 +39,12 @@ func (k deadlineKey) appendTo(b []byte) []byte {
 	return b
 }
 
+// decodeDeadlineKey reverses deadlineKey.appendTo, which stores the body's position minus one.
 func decodeDeadlineKey(key []byte) (deadlineKey, error) {
 	if len(key) != deadlineKeySize {
 		return deadlineKey{}, fmt.Errorf("%w: invalid deadline key of %d bytes", ErrCorrupt, len(key))
 	}
-	field := func(i int) uint64 { return binary.BigEndian.Uint64(key[1+8*i:]) }
+	field := func(i int) uint64 { return binary.BigEndian.Uint64(key[1+8*i:]) } // 8-byte fields follow the prefix
 	return deadlineKey{
 		deadline:  int64(field(0)),
 		body:      record.Position(field(1) + 1),
@@ -98,7 +99,8 @@ func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue s
 	var due []Due
 	for {
 		full := len(due) >= limit
-		if full && last.body == 0 {
+		lastIsReference := last.body != 0
+		if full && !lastIsReference {
 			break
 		}
 		if !it.Next() {

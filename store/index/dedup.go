@@ -60,7 +60,7 @@ func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
 	d := fieldReader{b: value}
 	entry := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
 	entry.sends = sendCounters{d.nextUvarint(), d.nextUvarint()}
-	entry.id = string(d.b)
+	entry.id = string(d.b) // the ID takes the rest of the value
 	d.b = nil
 	return entry, d.finishValue("id")
 }
@@ -86,7 +86,7 @@ func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (
 		sends: c.sends,
 		id:    m.DedupID,
 	})
-	if duplicate {
+	if duplicate { // a duplicate adds no ID
 		c.sends.ids--
 	}
 	return duplicate, err
@@ -113,7 +113,8 @@ func (c *changeSet) retainID(entry dedupEntry) (known bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if existing != 0 || c.ix.trim.isNoOp(entry.at) {
+	isRetained := existing != 0
+	if isRetained || c.ix.trim.isNoOp(entry.at) {
 		c.markNoOp(entry.at, existing)
 		return true, nil
 	}
@@ -126,8 +127,9 @@ func (c *changeSet) retainID(entry dedupEntry) (known bool, err error) {
 // idPosition returns the position of a deduplication ID, or 0 if the ID is not retained.
 func (c *changeSet) idPosition(id string) (record.Position, error) {
 	ix := c.ix
-	if at := max(c.idPositions[id], ix.mu.newIDs.at[id]); at > 0 && at >= c.forgotten {
-		return at, nil
+	unwrittenAt := max(c.idPositions[id], ix.mu.newIDs.at[id]) // 0 if neither map has the ID
+	if unwrittenAt > 0 && unwrittenAt >= c.forgotten {
+		return unwrittenAt, nil
 	}
 	if !ix.filter.mayContain(id) {
 		return 0, nil
@@ -172,7 +174,8 @@ func (c *changeSet) applyForget(r record.Record) error {
 	}
 	subtractExpired(c.newIDs)
 	subtractExpired(c.ix.mu.newIDs.list)
-	err = c.ix.writtenIDs(nil, c.forgotten, func(entry dedupEntry) bool {
+	var currentState *leveldb.Snapshot // nil reads the database without a snapshot
+	err = c.ix.writtenIDs(currentState, c.forgotten, func(entry dedupEntry) bool {
 		if entry.at >= below {
 			return false
 		}
@@ -184,6 +187,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 	return err
 }
 
+// loadFilter fills the Bloom filter with all retained deduplication IDs.
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
 	return ix.idsFrom(0, func(entry dedupEntry) bool {

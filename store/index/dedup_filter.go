@@ -57,6 +57,7 @@ func (f *idFilter) mayContain(key string) bool {
 	return slices.ContainsFunc(f.generations, func(g *generation) bool { return g.has(h, step) })
 }
 
+// has reports whether all probed bits of a key are set. h and step are the results of hashKey.
 func (g *generation) has(h, step uint64) bool {
 	for range filterProbes {
 		bit := h % generationBits

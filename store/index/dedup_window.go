@@ -57,6 +57,7 @@ func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err er
 	err = ix.idsFrom(0, func(entry dedupEntry) bool {
 		newer := current.sends.minus(entry.sends)
 		beyondBytes := current.applied-entry.at > w.Bytes
+		mostlyMessages := newer.bytes >= uint64(w.Bytes/2) // see DedupWindow.Bytes
 		switch {
 		case entry.at >= current.applied: // the ID was applied after the state was read
 			return false
@@ -65,7 +66,7 @@ func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err er
 		case newer.ids >= w.Count:
 			step.Early = ByCount
 			step.Sent = time.UnixMilli(entry.time)
-		case beyondBytes && newer.bytes >= uint64(w.Bytes/2):
+		case beyondBytes && mostlyMessages:
 			step.Early = ByBytes
 			step.Sent = time.UnixMilli(entry.time)
 		case beyondBytes:

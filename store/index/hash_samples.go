@@ -17,6 +17,7 @@ type hashSamples struct {
 	fine, coarse []Point
 }
 
+// add records a fine sample. The first sample in each interval of coarseBytes is also a coarse sample.
 func (p *hashSamples) add(at record.Position, chain uint64) {
 	point := Point{Position: at, Chain: chain}
 	n := len(p.coarse)

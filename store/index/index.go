@@ -47,6 +47,13 @@ type QueueInfo struct {
 	Duplicates uint64
 }
 
+// exists reports whether the queue has an ID. A queue that is deleted or not yet published has none.
+func (q *QueueInfo) exists() bool { return q.ID != 0 }
+
+// mayHold reports whether a sequence number is in the range of the queued messages. That message may
+// already be acknowledged.
+func (q *QueueInfo) mayHold(seq record.Sequence) bool { return seq >= q.Head && seq < q.Next }
+
 // Entry describes a queued message and the location of its log record.
 type Entry struct {
 	Sequence     record.Sequence
@@ -156,6 +163,7 @@ func Open(fsys vfs.FS, dir string) (*Index, error) {
 	return openStorage(&fileStorage{fs: fsys, dir: dir})
 }
 
+// openStorage opens the database and loads the in-memory state from it. It returns ErrCorrupt as Open does.
 func openStorage(storage *fileStorage) (*Index, error) {
 	db, err := openDB(storage)
 	if err != nil {
@@ -178,6 +186,8 @@ func openStorage(storage *fileStorage) (*Index, error) {
 	return ix, nil
 }
 
+// openDB opens goleveldb. It returns vfs.ErrFull if the disk has no space for the manifest, and ErrCorrupt
+// for a damaged database.
 func openDB(storage *fileStorage) (*leveldb.DB, error) {
 	storage.manifestFull.Store(false)
 	db, err := leveldb.Open(storage, &opt.Options{
@@ -233,7 +243,9 @@ func (ix *Index) checkWritten() error {
 	if err != nil {
 		return classifyError(err)
 	}
-	if stored.applied != ix.written && stored.applied != ix.mu.applied {
+	endsAtLastWrite := stored.applied == ix.written
+	hasFailedWrite := stored.applied == ix.mu.applied
+	if !endsAtLastWrite && !hasFailedWrite {
 		return fmt.Errorf("%w: the stored position is %d, expected %d (applied: %d)", ErrCorrupt, stored.applied, ix.written, ix.mu.applied)
 	}
 	return nil
@@ -271,6 +283,7 @@ func Wipe(fsys vfs.FS, dir string) error {
 	return nil
 }
 
+// wipeOrder returns a sort key that puts CURRENT before all other files.
 func wipeOrder(name string) int {
 	if name == currentFile {
 		return 0

@@ -81,7 +81,8 @@ func (s *fileStorage) SetMeta(fd storage.FileDesc) error {
 
 // GetMeta returns the manifest that CURRENT names.
 func (s *fileStorage) GetMeta() (storage.FileDesc, error) {
-	b, err := vfs.ReadFile(s.fs, filepath.Join(s.dir, currentFile), 1<<10)
+	const sizeLimit = 1 << 10
+	b, err := vfs.ReadFile(s.fs, filepath.Join(s.dir, currentFile), sizeLimit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return storage.FileDesc{}, err // goleveldb creates a database, unless it finds other files
 	}
@@ -288,6 +289,7 @@ func (w *fileWriter) Sync() error {
 	return w.s.fs.SyncDir(w.s.dir)
 }
 
+// Close flushes the buffer, except for a table, and closes the file. It does not sync, and is idempotent.
 func (w *fileWriter) Close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -47,7 +47,8 @@ func (ix *Index) StartSegment() {
 // needs no lock, because only Apply modifies the counters.
 func (c *changeSet) countLive(delta int, entry slot) (err error) {
 	size := entry.size
-	if entry.bodyDistance != 0 {
+	isReference := entry.bodyDistance != 0
+	if isReference {
 		size, err = c.countReference(delta, entry)
 		if err != nil {
 			return err
@@ -213,7 +214,7 @@ func (f *LiveFinder) Find(r record.Record) (l Live, e record.Enqueue, live bool,
 // moved.
 func (f *LiveFinder) lookupEntry(l Live) (e Entry, live bool, err error) {
 	q, ok := f.ix.Queue(l.Queue)
-	if !ok || l.Sequence < q.Head || l.Sequence >= q.Next {
+	if !ok || !q.mayHold(l.Sequence) {
 		return e, false, nil
 	}
 	e, live, err = f.ix.lookupEntry(messageID{q.ID, l.Sequence})
@@ -274,7 +275,7 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 		return l, e, false, err
 	}
 
-	l.Sequence = f.floor
+	l.Sequence = f.floor // the first sequence number of a new queue
 	if next, ok := f.next[e.Queue]; ok {
 		l.Sequence = next
 	}

@@ -39,7 +39,7 @@ func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry)
 		return err
 	}
 
-	queued := old.size > 0
+	queued := !old.isEmpty()
 	switch {
 	case queued && old.at == from:
 		if err := c.countLive(-1, old); err != nil {
@@ -119,7 +119,8 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 		if len(it.Key()) != positionKeySize {
 			return t, false, fmt.Errorf("%w: no-op record: the key has %d bytes", ErrCorrupt, len(it.Key()))
 		}
-		if from < base {
+		causeIsTrimmed := from < base // the earlier record that made this one a no-op
+		if causeIsTrimmed {
 			t.NoOps = append(t.NoOps, record.Position(binary.BigEndian.Uint64(it.Key()[1:])))
 		}
 	}

@@ -15,6 +15,7 @@ func (ix *Index) Paused() []string {
 	return ix.mu.paused
 }
 
+// applyPause pauses or resumes a queue. It does nothing if the queue is already in that state.
 func (c *changeSet) applyPause(r record.Record) error {
 	p, err := record.ParsePause(r.Body)
 	if err != nil {

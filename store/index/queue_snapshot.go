@@ -32,7 +32,8 @@ func (s *QueueSnapshot) Release() {
 
 // saveOriginal preserves the state of a queue that is about to change. The caller holds Index.mu.
 func (s *QueueSnapshot) saveOriginal(q *QueueInfo) {
-	if q.ID == 0 || q.ID > s.lastID {
+	inSnapshot := q.exists() && q.ID <= s.lastID
+	if !inSnapshot {
 		return
 	}
 	if _, ok := s.saved[q.Name]; !ok {

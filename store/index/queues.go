@@ -37,7 +37,7 @@ func (c *changeSet) draftOf(name string) *queueDraft {
 
 // editQueue returns the modifiable copy of a queue, or nil if the queue does not exist.
 func (c *changeSet) editQueue(name string) *queueDraft {
-	if q := c.draftOf(name); q != nil && q.ID != 0 {
+	if q := c.draftOf(name); q != nil && q.exists() {
 		return q
 	}
 	return nil
@@ -68,7 +68,8 @@ func (c *changeSet) applyDeleteQueue(r record.Record) error {
 		return nil
 	}
 	if q.Depth > 0 || c.ix.trim.isNoOp(r.Position) {
-		c.markNoOp(r.Position, 0)
+		const logStart = 0 // makes every trim list the record in Trim.NoOps
+		c.markNoOp(r.Position, logStart)
 		return nil
 	}
 	c.state.deleted++
@@ -92,7 +93,7 @@ func (c *changeSet) publishQueues() {
 		if q.ID != oldID { // the queue was created, deleted or both
 			delete(ix.mu.names, oldID)
 			delete(ix.mu.queues, q.Name)
-			if q.ID != 0 {
+			if q.exists() {
 				ix.addQueue(q)
 			}
 		}
@@ -120,7 +121,7 @@ func (c *changeSet) applyRedeliver(r record.Record) error {
 	q := c.editQueue(redeliver.Queue)
 	queued := redeliver.Messages[:0]
 	for _, m := range redeliver.Messages {
-		if q == nil || m.Sequence < q.Head || m.Sequence >= q.Next {
+		if q == nil || !q.mayHold(m.Sequence) {
 			continue
 		}
 		id := messageID{q.ID, m.Sequence}
@@ -128,7 +129,7 @@ func (c *changeSet) applyRedeliver(r record.Record) error {
 		if err != nil {
 			return err
 		}
-		if entry.size == 0 {
+		if entry.isEmpty() {
 			continue
 		}
 		entry.redeliveries = m.Count

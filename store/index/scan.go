@@ -126,7 +126,8 @@ func (ix *Index) Dump() (string, error) {
 		var from record.Sequence
 		var depth, bytes uint64
 		for {
-			entries, err := ix.Scan(q.Name, from, 1000)
+			const pageSize = 1000
+			entries, err := ix.Scan(q.Name, from, pageSize)
 			if err != nil {
 				return "", err
 			}
@@ -268,6 +269,7 @@ func (ix *Index) emptySpanTotals() spanTotals {
 	return spanTotals{spans, map[record.Position]uint32{}}
 }
 
+// add counts a queued message. It counts a shared body once per reference; compare corrects that.
 func (totals spanTotals) add(e Entry) {
 	if i := spanOf(totals.spans, e.Position); i >= 0 {
 		totals.spans[i].records++

@@ -52,7 +52,7 @@ func (c *changeSet) applySharedBody(r record.Record) error {
 		return err
 	}
 	c.body = sharedSend{SharedBody: body}
-	c.addMessageEvent(r, 0)
+	c.addMessageEvent(r, notEnqueued)
 	if c.bodies == nil {
 		c.bodies = map[record.Position]bodyUsage{}
 	}
@@ -79,7 +79,7 @@ func (c *changeSet) applyReference(r record.Record) error {
 	if r.Type == record.TypeMoveReference {
 		return c.moveMessage(ref.Queue, m.From, entry)
 	}
-	if !body.checked {
+	if !body.checked { // all references to one body are one send
 		body.checked = true
 		body.duplicate, err = c.checkSend(body.Position, body.Size, &body.Message)
 		if err != nil {
@@ -111,7 +111,8 @@ func (c *changeSet) countReference(delta int, ref slot) (uint32, error) {
 		c.bodies = map[record.Position]bodyUsage{}
 	}
 	c.bodies[bodyAt] = body
-	if before == 0 || body.references == 0 {
+	isFirstOrLast := before == 0 || body.references == 0
+	if isFirstOrLast {
 		return ref.size, nil
 	}
 	return ref.size - body.size, nil

@@ -59,6 +59,7 @@ func (c *changeSet) applySubscribe(r record.Record) error {
 	return nil
 }
 
+// applyUnsubscribe deletes a durable subscription. It does nothing if the subscription does not exist.
 func (c *changeSet) applyUnsubscribe(r record.Record) error {
 	u, err := record.ParseUnsubscribe(r.Body)
 	if err != nil {
@@ -84,6 +85,7 @@ func (c *changeSet) applyUnsubscribe(r record.Record) error {
 	return nil
 }
 
+// setSubscription records a changed subscription. A nil s marks a deletion.
 func (c *changeSet) setSubscription(id subscriptionID, s *Subscription) {
 	if c.subs == nil {
 		c.subs = map[subscriptionID]*Subscription{}

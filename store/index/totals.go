@@ -32,7 +32,7 @@ type queueTally struct {
 // update accounts for a queue that was created, changed or deleted.
 func (t *queueTotals) update(q *queue) {
 	var current Counters
-	if q.ID != 0 {
+	if q.exists() {
 		current = Counters{q.Enqueued, q.Acked}
 	}
 	t.sum = t.sum.plus(current).minus(q.tally.summed)

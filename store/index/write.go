@@ -14,14 +14,15 @@ import (
 // Thresholds for writing the accumulated changes to the database. Higher values avoid more writes
 // for short-lived messages, but lengthen the replay after a crash.
 const (
-	writeLogBytes record.Position = 8 << 20  // bytes of log applied since the last write
-	writeBlocks                   = 1024     // number of unwritten blocks, not counting one per queue
-	writeQueues                   = 1 << 14  // number of changed queues
-	queueLogBytes                 = 8 << 10  // log bytes per changed queue; used if the total exceeds writeLogBytes
-	writePending                  = 1 << 20  // bytes of pending keys and values
-	writeIDs                      = 1 << 14  // number of new deduplication IDs; twice as many may have expired
-	writeBodies                   = 1 << 14  // number of shared bodies with a changed reference count
-	syncLogBytes  record.Position = 64 << 20 // bytes of log between database syncs
+	writeLogBytes   record.Position = 8 << 20  // bytes of log applied since the last write
+	writeBlocks                     = 1024     // number of unwritten blocks, not counting one per queue
+	writeQueues                     = 1 << 14  // number of changed queues
+	queueLogBytes                   = 8 << 10  // log bytes per changed queue; used if the total exceeds writeLogBytes
+	writePending                    = 1 << 20  // bytes of pending keys and values
+	writeIDs                        = 1 << 14  // number of new deduplication IDs
+	writeExpiredIDs                 = 1 << 15  // number of expired deduplication IDs
+	writeBodies                     = 1 << 14  // number of shared bodies with a changed reference count
+	syncLogBytes    record.Position = 64 << 20 // bytes of log between database syncs
 )
 
 // newBatch returns a database batch with an initial capacity in bytes. Its buffer doubles when it is
@@ -40,19 +41,23 @@ func (ix *Index) writeIfDue() error {
 
 // writeDue reports whether the unwritten changes have reached one of the write thresholds.
 func (ix *Index) writeDue() bool {
+	// Each write stores every changed queue, so many changed queues allow more log between writes.
 	changedQueues := len(ix.changed.queues)
 	logLimit := max(writeLogBytes, record.Position(changedQueues)*queueLogBytes)
 	logLimit = min(logLimit, syncLogBytes)
 	unwrittenLog := ix.mu.applied - ix.written
 	extraBlocks := ix.unwritten - len(ix.mu.unwritten) // one block per queue is not counted
+	newIDs := len(ix.mu.newIDs.at)
+	expiredIDs := len(ix.changed.ids)
+	changedBodies := len(ix.mu.bodies)
 
 	return unwrittenLog >= logLimit ||
 		extraBlocks >= writeBlocks ||
 		changedQueues >= writeQueues ||
 		ix.mu.pending.Size() >= writePending ||
-		len(ix.mu.newIDs.at) >= writeIDs ||
-		len(ix.changed.ids) >= 2*writeIDs ||
-		len(ix.mu.bodies) >= writeBodies
+		newIDs >= writeIDs ||
+		expiredIDs >= writeExpiredIDs ||
+		changedBodies >= writeBodies
 }
 
 // writeChanges atomically writes all unwritten changes to the database. After an error the index
@@ -102,7 +107,7 @@ func (ix *Index) estimateWriteSize() int {
 func (ix *Index) putQueues(kv *leveldb.Batch) {
 	names := slices.Sorted(maps.Keys(ix.changed.queues)) // goleveldb inserts sorted keys twice as fast
 	for _, name := range names {
-		if q := ix.changed.queues[name]; q.ID != 0 {
+		if q := ix.changed.queues[name]; q.exists() {
 			kv.Put(queueKey(name), q.encode())
 		} else {
 			kv.Delete(queueKey(name))
@@ -134,8 +139,9 @@ func (ix *Index) markWritten() {
 	for _, list := range ix.mu.unwritten {
 		for _, b := range list {
 			b.unwritten = false
-			b.stored = b.present != 0
-			if len(b.list) == blockSize || b.present == 0 {
+			empty := b.present == 0
+			b.stored = !empty
+			if len(b.list) == blockSize || empty {
 				ix.blocks.drop(b) // a full or empty block is unlikely to be needed soon
 			}
 		}

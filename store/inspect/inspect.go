@@ -57,7 +57,8 @@ func (r Range) contains(p record.Position) bool {
 }
 
 func (r Range) endsAfter(p record.Position) bool {
-	return r.To == 0 || p < r.To
+	unbounded := r.To == 0
+	return unbounded || p < r.To
 }
 
 // Walker reads and verifies the log of a data directory.
@@ -129,7 +130,8 @@ func (w *Walker) scanSegments() error {
 	}
 	for i := 0; i < len(bases); i++ {
 		last := i == len(bases)-1
-		if w.SkipEarlier && !last && bases[i+1] <= w.Range.From {
+		endsBeforeRange := !last && bases[i+1] <= w.Range.From
+		if w.SkipEarlier && endsBeforeRange {
 			w.Start = bases[0]
 			w.End = bases[i+1]
 			continue
@@ -342,7 +344,8 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 	for _, finding := range s.found {
 		w.reportFinding(finding)
 	}
-	return head.Sealed && last && head.Flushed == s.at, nil
+	readToEnd := head.Flushed == s.at
+	return head.Sealed && last && readToEnd, nil
 }
 
 type segmentScan struct {
@@ -431,7 +434,8 @@ func (s *segmentScan) scanBatches() error {
 			continue
 		}
 
-		if s.last && s.at >= s.flushed {
+		mayBeTornWrite := s.last && s.at >= s.flushed
+		if mayBeTornWrite {
 			corrupt, err := s.examineTail()
 			if err != nil {
 				return err

@@ -100,7 +100,7 @@ func findSkips(dir string) (map[record.Skip]record.Position, error) {
 				continue
 			}
 			skip, err := record.ParseSkip(r.Body)
-			if err != nil || skip.Position >= h.Position {
+			if err != nil || skip.Position >= h.Position { // a Skip record affects only an earlier batch
 				continue
 			}
 			if _, known := skips[skip]; !known {
@@ -194,6 +194,8 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 	return err
 }
 
+// describeReference describes a reference with the message of its shared body. If the two do not
+// match, it marks the line as dangling and returns the error.
 func (l *Line) describeReference(r record.Record, shared *record.SharedBody) error {
 	m, err := shared.DecodeReference(r)
 	if err != nil {

@@ -93,7 +93,7 @@ func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, erro
 	start, finding := readStart(dir)
 	if finding != nil {
 		r.err = errors.New(finding.String())
-	} else if start.Trim.Base > 0 {
+	} else if start.Trim.Base > 0 { // the log was trimmed
 		r.err = r.ix.InitFromBase(start.Base, start.Trim)
 	}
 	for s, decided := range skips {
@@ -111,7 +111,7 @@ func (r *replay) needsSkips() bool {
 
 // addBatch buffers a batch, and applies the buffer once it holds readSize bytes.
 func (r *replay) addBatch(h record.Header, batch []byte) {
-	if r.ix == nil {
+	if r.ix == nil { // newReplay found no temporary directory
 		return
 	}
 	if at, _ := r.ix.Applied(); h.End() <= at {
@@ -123,6 +123,8 @@ func (r *replay) addBatch(h record.Header, batch []byte) {
 	}
 }
 
+// applyBuffered applies and empties the buffer. After the first error, which it keeps in r.err, it only
+// empties the buffer.
 func (r *replay) applyBuffered() {
 	if r.err == nil {
 		r.err = r.ix.Apply(r.buf, nil)

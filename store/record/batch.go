@@ -105,7 +105,8 @@ func (b *Batch) Add(t Type, encode func([]byte) []byte) {
 		return
 	}
 	if len(b.buf) == 0 {
-		b.buf = make([]byte, HeaderSize, 1024)
+		const initialCapacity = 1024
+		b.buf = make([]byte, HeaderSize, initialCapacity)
 	}
 	offset := len(b.buf)
 	b.buf = append(b.buf, make([]byte, RecordHeaderSize)...)
@@ -225,7 +226,9 @@ func (b *Batch) Seal(epoch Epoch, at, commit Position, now time.Time, bodyCRC ui
 // FindHeader returns the offset of the first batch magic number in b, or -1. Use [ParseHeader] to
 // check that a valid header starts there.
 func FindHeader(b []byte) int {
-	return bytes.Index(b, []byte{batchMagic & 0xff, batchMagic >> 8 & 0xff, batchMagic >> 16 & 0xff, batchMagic >> 24})
+	var magic [4]byte
+	binary.LittleEndian.PutUint32(magic[:], batchMagic)
+	return bytes.Index(b, magic[:])
 }
 
 // IsCorruptHeader reports whether b begins with a corrupt batch header, as opposed to unrelated
@@ -238,7 +241,7 @@ func IsCorruptHeader(b []byte, at Position) bool {
 		return true
 	}
 	position := Position(binary.LittleEndian.Uint64(b[offsetPosition:]))
-	return at != 0 && position == at
+	return at != 0 && position == at // position 0 would also match zeroed space
 }
 
 // ParseHeader decodes and verifies the batch header at the start of b. It ignores the body. Errors:
@@ -256,7 +259,8 @@ func ParseHeader(b []byte) (Header, error) {
 		return Header{}, fmt.Errorf("%w: header checksum is %#x, expected %#x", ErrCorrupt, got, want)
 	}
 	version, flags := b[offsetVersion], b[offsetFlags:offsetLength]
-	if version != batchVersion || [3]byte(flags) != [3]byte{} {
+	hasFlags := [3]byte(flags) != [3]byte{} // this version defines none
+	if version != batchVersion || hasFlags {
 		return Header{}, fmt.Errorf("%w: version %d, flags %#x", ErrVersion, version, flags)
 	}
 

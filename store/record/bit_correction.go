@@ -74,7 +74,7 @@ func correctBit(data []byte, syndrome uint32) int {
 			data[bit/8] ^= 1 << (bit % 8)
 			return bit / 8
 		}
-		bitSyndrome = bitSyndrome>>1 ^ crc32.Castagnoli*(bitSyndrome&1)
+		bitSyndrome = bitSyndrome>>1 ^ crc32.Castagnoli*(bitSyndrome&1) // multiplies by x modulo the polynomial
 	}
 	return -1
 }

@@ -30,7 +30,7 @@ func (e EpochStart) AppendTo(b []byte) []byte {
 	b = appendString(b, e.ClusterID)
 	b = appendString(b, e.Leader)
 	b = appendMembers(b, e.Replicas, e.Members)
-	if e.Changed == 0 {
+	if e.Changed == 0 { // the membership has never changed
 		return b
 	}
 	return appendMembers(binary.AppendUvarint(b, e.Changed), e.OldReplicas, e.OldMembers)
@@ -52,8 +52,9 @@ func ParseEpochStart(b []byte) (EpochStart, error) { return (&decoder{b: b}).rea
 func (d *decoder) readEpochStart() (EpochStart, error) {
 	e := EpochStart{ClusterID: d.readString(), Leader: d.readString()}
 	e.Replicas, e.Members = d.readMembers()
-	if len(d.b) > 0 {
-		e.Changed = d.readUvarint(1 << 63)
+	hasMembershipChange := len(d.b) > 0
+	if hasMembershipChange {
+		e.Changed = d.readUvarint(maxCounter)
 		if e.Changed == 0 && d.err == nil {
 			d.fail(fmt.Errorf("%w: a membership change has no version number", ErrCorrupt))
 		}
@@ -99,7 +100,7 @@ func (d *decoder) readAck() (Ack, error) {
 		a.Sequences = make([]Sequence, 0, n)
 	}
 	for ; n > 0 && d.err == nil; n-- {
-		seq := Sequence(d.readUvarint(1 << 63))
+		seq := Sequence(d.readUvarint(maxCounter))
 		if !d.validateOnly {
 			a.Sequences = append(a.Sequences, seq)
 		}
@@ -158,6 +159,9 @@ func checkBody(t Type, b []byte) (err error) {
 	}
 	return err
 }
+
+// maxCounter is the highest valid value of a sequence number, a version or another counter.
+const maxCounter = 1 << 63
 
 // decoder reads the fields of a record body. After the first error it returns zero values.
 type decoder struct {
@@ -219,7 +223,10 @@ func (d *decoder) readUvarint(limit uint64) uint64 {
 func (d *decoder) readString() string {
 	b := d.readStringBytes()
 	if d.validateOnly {
-		return "?"[:min(len(b), 1)]
+		if len(b) == 0 {
+			return ""
+		}
+		return "?"
 	}
 	return string(b)
 }
@@ -229,7 +236,8 @@ func (d *decoder) readStringBytes() []byte {
 	// Fast path for a length that fits in one byte.
 	if d.err == nil && len(d.b) > 0 {
 		n := int(d.b[0])
-		if n < 0x80 && n < len(d.b) {
+		const continuationBit = 0x80 // set in each byte of a varint except the last
+		if n < continuationBit && n < len(d.b) {
 			b := d.b[1 : 1+n]
 			d.b = d.b[1+n:]
 			return b

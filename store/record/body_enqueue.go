@@ -139,7 +139,8 @@ func (d *decoder) readHeaders() []HeaderField {
 	for i := uint64(0); i < 2*n && d.err == nil; i++ { // validate and skip each name and value
 		d.readStringBytes()
 	}
-	if n == 0 || d.err != nil || d.validateOnly || d.skim {
+	omitHeaders := d.validateOnly || d.skim
+	if n == 0 || d.err != nil || omitHeaders {
 		return nil
 	}
 

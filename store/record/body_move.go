@@ -26,7 +26,7 @@ func (m Move) AppendTo(b []byte) []byte {
 func ParseMove(b []byte) (Move, error) { return (&decoder{b: b}).readMove() }
 
 func (d *decoder) readMove() (Move, error) {
-	m := Move{Sequence: Sequence(d.readUvarint(1 << 63)), From: Position(d.readUvarint(math.MaxUint64))}
+	m := Move{Sequence: Sequence(d.readUvarint(maxCounter)), From: Position(d.readUvarint(math.MaxUint64))}
 	if d.err != nil {
 		return m, d.finishRecord("move")
 	}

@@ -38,7 +38,7 @@ func (d *decoder) readRedeliver() (Redeliver, error) {
 		r.Messages = make([]Redelivered, 0, n)
 	}
 	for ; n > 0 && d.err == nil; n-- {
-		sequence := Sequence(d.readUvarint(1 << 63))
+		sequence := Sequence(d.readUvarint(maxCounter))
 		count := uint32(d.readUvarint(math.MaxUint32))
 		if !d.validateOnly {
 			r.Messages = append(r.Messages, Redelivered{sequence, count})

@@ -70,7 +70,8 @@ func (b *Batch) checkShared(t Type, offset int, body []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	return checkReference(m.Reference.Distance, Position(offset), Position(b.shared.offset), b.shared.headers+d.headers)
+	totalHeaders := b.shared.headers + d.headers
+	return checkReference(m.Reference.Distance, Position(offset), Position(b.shared.offset), totalHeaders)
 }
 
 // checkReference validates the reference at position `at` against the shared body at position
@@ -128,7 +129,7 @@ func (d *decoder) readSharedBody() (Message, error) {
 // readReference decodes either type of reference. Sequence and From are 0 for TypeReference.
 func (d *decoder) readReference(t Type) (m MoveReference, err error) {
 	if t == TypeMoveReference {
-		m.Sequence = Sequence(d.readUvarint(1 << 63))
+		m.Sequence = Sequence(d.readUvarint(maxCounter))
 		m.From = Position(d.readUvarint(math.MaxUint64))
 	}
 	distance := uint32(d.readUvarint(MaxBatchSize))
@@ -144,7 +145,7 @@ func (d *decoder) readReference(t Type) (m MoveReference, err error) {
 		Redeliveries: own.Redeliveries,
 		Headers:      own.Headers,
 	}
-	if d.err == nil && len(d.b) == 0 {
+	if d.err == nil && len(d.b) == 0 { // avoids the cost of t.String
 		return m, nil
 	}
 	return m, d.finishRecord(t.String())
@@ -227,7 +228,8 @@ func (s *SharedBody) DecodeReference(r Record) (MoveReference, error) {
 	if err != nil {
 		return m, err
 	}
-	return m, checkReference(m.Reference.Distance, r.Position, s.Position, len(m.Reference.Headers)+len(s.Message.Headers))
+	totalHeaders := len(m.Reference.Headers) + len(s.Message.Headers)
+	return m, checkReference(m.Reference.Distance, r.Position, s.Position, totalHeaders)
 }
 
 // ResolveMessage decodes the message in an enqueue, move, reference or move-reference record. For a

@@ -22,6 +22,8 @@ const (
 	flagSelectorAware = 4
 )
 
+// AppendTo appends the encoded body: client ID, name, flags, destination, selector, and the owner if
+// there is one.
 func (s Subscribe) AppendTo(b []byte) []byte {
 	b = appendString(b, s.ClientID)
 	b = appendString(b, s.Name)

@@ -25,7 +25,8 @@ func ScopeDedupID(id, user, destination string) string {
 	if id == "" {
 		return ""
 	}
-	if len(destination) > scopeDestinationMax || strings.ContainsAny(destination, idSeparator+userSeparator) {
+	needsDigest := len(destination) > scopeDestinationMax || strings.ContainsAny(destination, idSeparator+userSeparator)
+	if needsDigest {
 		sum := sha256.Sum256([]byte(destination))
 		destination = fmt.Sprintf("%x", sum[:16])
 	}
@@ -53,7 +54,7 @@ func CheckedDedupID(stored string) string {
 
 // Deduplicates reports whether the index checks and retains the message's DedupID.
 func (m *Message) Deduplicates() bool {
-	return m.DedupID != "" && !strings.HasSuffix(m.DedupID, idSeparator)
+	return m.DedupID != "" && !strings.HasSuffix(m.DedupID, idSeparator) // the suffix marks a result of CheckedDedupID
 }
 
 // MoveID rewrites a retained deduplication ID at the end of the log, so that its old segment can be
@@ -81,8 +82,8 @@ func (d *decoder) readMoveID() (MoveID, error) {
 	m := MoveID{
 		ID:    d.readString(),
 		Time:  int64(d.readUvarint(math.MaxInt64)),
-		IDs:   d.readUvarint(1 << 63),
-		Bytes: d.readUvarint(1 << 63),
+		IDs:   d.readUvarint(maxCounter),
+		Bytes: d.readUvarint(maxCounter),
 	}
 	return m, d.finishRecord("move-id")
 }

@@ -163,6 +163,8 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 	return nil
 }
 
+// readManifest reads and decodes the manifest at the start of a backup. It returns ErrNoBackup if the
+// magic number is missing or cannot be read.
 func readManifest(r io.Reader) (Manifest, error) {
 	b := make([]byte, prefixSize)
 	if _, err := io.ReadFull(r, b); err != nil || string(b[:len(magic)]) != magic {

@@ -75,7 +75,7 @@ type Manifest struct {
 func (m Manifest) Encode() []byte {
 	boundaries := m.Boundaries
 	if extra := len(boundaries) - MaxBoundaries; extra > 0 {
-		boundaries = boundaries[extra:]
+		boundaries = boundaries[extra:] // keep the newest
 	}
 	size := encodedSize(len(m.ClusterID), len(boundaries))
 
@@ -122,6 +122,7 @@ func Decode(b []byte) (Manifest, error) {
 
 	u64 := binary.LittleEndian.Uint64
 	idEnd := fixedSize + idLen
+	// The offsets are those of the format in the package comment.
 	m := Manifest{
 		Start:      record.Position(u64(b[16:])),
 		End:        record.Position(u64(b[24:])),
@@ -210,6 +211,7 @@ func (m Manifest) findInconsistency() string {
 	return ""
 }
 
+// boundariesBefore returns the boundaries of the epochs that began before p. The result aliases m.
 func (m Manifest) boundariesBefore(p record.Position) []record.EpochBoundary {
 	for i, b := range m.Boundaries {
 		if b.Start >= p {

@@ -97,12 +97,13 @@ func (r *Receiver) isPrefix() bool {
 		return true // the log is empty
 	}
 	snapshotEpoch := record.FlushedEnd(p.Append, r.m.Boundaries).Epoch
-	return p.Epoch != 0 && p.Epoch == snapshotEpoch
+	epochKnown := p.Epoch != 0
+	return epochKnown && p.Epoch == snapshotEpoch
 }
 
 // reuseTrimFiles keeps the START and base files of an earlier attempt if they match the manifest.
 func (r *Receiver) reuseTrimFiles() error {
-	if r.m.TrimSize == 0 {
+	if r.m.TrimSize == 0 { // the log was never trimmed
 		return nil
 	}
 	trimFiles, err := ReadTrimFiles(r.cfg.FS, r.dir, r.m.Start)

@@ -23,9 +23,10 @@ func baseFile(start record.Position) string { return fmt.Sprintf("%016x.base", u
 // ReadTrimFiles reads the START file and the base file of a trimmed log. It returns fs.ErrNotExist
 // if a file is missing.
 func ReadTrimFiles(fsys vfs.FS, dir string, start record.Position) (s TrimFiles, err error) {
-	s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), MaxTrimSize/2)
+	const fileLimit = MaxTrimSize / 2 // the two files share the limit
+	s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), fileLimit)
 	if err == nil {
-		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), MaxTrimSize/2)
+		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), fileLimit)
 	}
 	return s, err
 }
@@ -51,8 +52,9 @@ func (s TrimFiles) Encode() []byte {
 // DecodeTrimFiles is the inverse of [TrimFiles.Encode]. The result shares memory with b. Errors wrap
 // [ErrChunk].
 func DecodeTrimFiles(b []byte) (TrimFiles, error) {
-	if len(b) >= 8 {
-		startSize, files := binary.LittleEndian.Uint64(b), b[8:]
+	const lengthSize = 8
+	if len(b) >= lengthSize {
+		startSize, files := binary.LittleEndian.Uint64(b), b[lengthSize:]
 		if startSize <= uint64(len(files)) {
 			return TrimFiles{Start: files[:startSize], Base: files[startSize:]}, nil
 		}

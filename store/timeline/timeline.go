@@ -53,5 +53,5 @@ func (m *Timeline) When(p record.Position) (at time.Time) {
 		}
 		at = entry.at
 	}
-	return time.Time{}
+	return time.Time{} // no retained entry precedes the advance past p
 }

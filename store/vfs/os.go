@@ -37,6 +37,7 @@ func (t TemporaryOS) Create(name string) (File, error) { return asTemporary(t.OS
 func (t TemporaryOS) Open(name string) (File, error)   { return asTemporary(t.OS.Open(name)) }
 func (TemporaryOS) SyncDir(dir string) error           { return syncDir(dir, quickSync) }
 
+// asTemporary marks the result of an OS open call as a file of TemporaryOS.
 func asTemporary(f File, err error) (File, error) {
 	if err == nil {
 		f.(*osFile).temporary = true
@@ -159,6 +160,8 @@ func (f *osFile) Truncate(size int64) error {
 	return f.f.Truncate(size)
 }
 
+// Sync uses fdatasync where possible, and a full fsync after a Truncate. A file of TemporaryOS gets
+// quickSync.
 func (f *osFile) Sync() error {
 	if f.temporary {
 		return quickSync(f.f)

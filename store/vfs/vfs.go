@@ -62,6 +62,7 @@ type Info struct {
 
 // MkdirAll durably creates a directory and its missing parents. It also syncs the parent of an
 // existing directory, because a killed process may have created it without syncing.
+// It skips that sync if it has no permission to open the parent.
 func MkdirAll(fsys FS, dir string) error {
 	parent := filepath.Dir(dir)
 	info, err := fsys.Stat(dir)
@@ -78,7 +79,8 @@ func MkdirAll(fsys FS, dir string) error {
 		return err
 	}
 
-	if parent != dir {
+	isRoot := parent == dir
+	if !isRoot {
 		if err := MkdirAll(fsys, parent); err != nil {
 			return err
 		}

@@ -38,6 +38,7 @@ func (w *Watch) Oldest() Call {
 	return w.mu.inProgress[0]
 }
 
+// trackCall runs an operation and lists it as in progress meanwhile.
 func (w *Watch) trackCall(op Op, do func() error) error {
 	w.mu.Lock()
 	w.mu.started++

@@ -30,7 +30,8 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	size := int64(b.Len())
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	tail, err := l.waitForSpace(level, size, size)
+	total := size // the append consists of one batch
+	tail, err := l.waitForSpace(level, total, size)
 	if err != nil {
 		return 0, err
 	}
@@ -101,6 +102,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	return l.mu.pos.Append, nil
 }
 
+// verifyAll verifies each batch in b and returns the headers. b must hold only whole batches.
 func verifyAll(b []byte) ([]record.Header, error) {
 	var headers []record.Header
 	for len(b) > 0 {

@@ -147,7 +147,8 @@ func (c Config) Validate() error {
 		return errors.New("a log directory is required")
 	}
 	sizeInRange := c.SegmentSize >= minSegmentSize && c.SegmentSize <= maxSegmentSize
-	if c.SegmentSize != 0 && !sizeInRange {
+	usesDefault := c.SegmentSize == 0
+	if !usesDefault && !sizeInRange {
 		return fmt.Errorf("segment size %d is out of range: it must be between %d and %d bytes",
 			c.SegmentSize, minSegmentSize, int64(maxSegmentSize))
 	}

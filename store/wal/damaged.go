@@ -96,7 +96,8 @@ func (d *Damaged) readTail(i int) (Tail, error) {
 		from := record.LogEnd{Epoch: lastEpoch(d.segments[i].header.Boundaries), Position: s.base}
 		end, err := s.walkBatches(from, func(record.Header, []byte) error { return nil })
 		if errors.Is(err, errNoBatch) {
-			tail, err = s.examineTail(end, true)
+			const recycled = true // the segment header may be unreadable, so the file may hold stale data
+			tail, err = s.examineTail(end, recycled)
 		}
 		return err
 	})
@@ -129,7 +130,7 @@ func (d *Damaged) Boundaries() ([]record.EpochBoundary, error) {
 func (d *Damaged) ReadIntact(visit func(batch []byte) error) (record.LogEnd, error) {
 	end := record.LogEnd{Position: d.cfg.Start}
 	for i, s := range d.segments {
-		if s.base != end.Position {
+		if s.base != end.Position { // the segment does not continue the intact batches
 			continue
 		}
 		err := d.scanSegment(i, func(scan *scanner) (err error) {

@@ -17,12 +17,13 @@ func (l *Log) runFlusher() {
 		// Yield before the sync blocks this OS thread, so that replication can send a small write
 		// first. Then write any batches that were appended meanwhile.
 		size := l.writeQueued()
-		if 0 < size && size < largeWrite {
+		wroteSmallGroup := 0 < size && size < largeWrite
+		if wroteSmallGroup {
 			runtime.Gosched()
 			l.writeQueued()
 		}
 		s, from, to := l.beginFlush()
-		if s == nil {
+		if s == nil { // no sync is needed or allowed
 			continue
 		}
 		began := time.Now()
@@ -97,7 +98,8 @@ func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 // page, so updating it makes a small sync about 25% slower.
 func (l *Log) syncSegment(s *segment, flushed record.Position) error {
 	flushedBytes := int64(flushed - s.base)
-	if flushedBytes >= s.marked+l.cfg.SegmentSize/markFraction {
+	markInterval := l.cfg.SegmentSize / markFraction
+	if flushedBytes >= s.marked+markInterval {
 		if err := s.writeMark(flushMark{Position: flushed}); err != nil {
 			return err
 		}

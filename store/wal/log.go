@@ -192,7 +192,8 @@ func (l *Log) notifySubscribers() {
 	changed := l.mu.pos.ChangedSince(l.mu.notified)
 	l.mu.notified = l.mu.pos
 	for c, mask := range l.mu.subs {
-		if changed != 0 && changed&mask == 0 {
+		onlyOtherPositions := changed != 0 && changed&mask == 0
+		if onlyOtherPositions {
 			continue
 		}
 		select {

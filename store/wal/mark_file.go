@@ -37,9 +37,10 @@ func ParseMarkFile(b []byte) record.LogEnd {
 	if !intact || string(b[:len(markFileMagic)]) != markFileMagic {
 		return record.LogEnd{}
 	}
+	const epochOffset, positionOffset = 8, 16
 	return record.LogEnd{
-		Epoch:    record.Epoch(binary.LittleEndian.Uint64(b[8:])),
-		Position: record.Position(binary.LittleEndian.Uint64(b[16:])),
+		Epoch:    record.Epoch(binary.LittleEndian.Uint64(b[epochOffset:])),
+		Position: record.Position(binary.LittleEndian.Uint64(b[positionOffset:])),
 	}
 }
 
@@ -58,6 +59,7 @@ func readMarkFile(cfg Config) (record.LogEnd, error) {
 
 // openMarkFile opens or creates Config.MarkFile and durably records the given flush position. It
 // returns nil if the disk has no space for a new file.
+// It also returns nil if Config.MarkFile is empty.
 func openMarkFile(cfg Config, end record.LogEnd) (*markFile, error) {
 	if cfg.MarkFile == "" {
 		return nil, nil

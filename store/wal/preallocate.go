@@ -17,18 +17,22 @@ type allocJob struct {
 	create string // path of the spare file to create, or ""
 }
 
+// createsSpare reports whether the job creates a new spare file.
+func (j *allocJob) createsSpare() bool { return j.create != "" }
+
 // runPreallocator allocates disk space ahead of the append position, and creates spare segments
 // when needed. It is the only goroutine of the log that allocates space.
 func (l *Log) runPreallocator() {
+	chunk := headerBlock + min(allocChunk, l.cfg.SegmentSize)
 	pause := fullPauseMin
 	for {
-		job, ok := l.waitForAllocJob(headerBlock + min(allocChunk, l.cfg.SegmentSize))
+		job, ok := l.waitForAllocJob(chunk)
 		if !ok {
 			return
 		}
 		err := l.runAllocJob(&job)
 		if vfs.IsFull(err) {
-			l.finishAllocJob(job, nil)
+			l.finishAllocJob(job, nil) // a full disk must not stop the log
 			l.backOffAllocation(pause)
 			pause = min(2*pause, fullPauseMax)
 			continue
@@ -77,7 +81,8 @@ func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
 		from = space.demand
 	}
 	available, _ := l.allocatedAfter(from)
-	if available >= l.reserve+l.allocAhead() {
+	target := l.reserve + l.allocAhead()
+	if available >= target {
 		if available > l.reserve {
 			l.setFull(false)
 		}
@@ -108,7 +113,8 @@ func (l *Log) allocJobFor(i int, chunk, targetSize int64) (allocJob, bool) {
 	if i > len(l.mu.space.spares) {
 		return allocJob{create: l.newSparePath(), n: chunk}, true
 	}
-	if i == 0 && l.mu.state.Exclusive() {
+	isActive := i == 0
+	if isActive && l.mu.state.Exclusive() {
 		return allocJob{}, false // the end of the roll or truncation wakes the preallocator
 	}
 	s := l.preparedFile(i)
@@ -118,7 +124,7 @@ func (l *Log) allocJobFor(i int, chunk, targetSize int64) (allocJob, bool) {
 // runAllocJob preallocates the job's range. It sets job.s and job.n to the file and size actually
 // allocated, even after an error.
 func (l *Log) runAllocJob(job *allocJob) error {
-	if job.s == nil {
+	if job.createsSpare() {
 		f, err := l.cfg.FS.Create(job.create)
 		if err != nil {
 			job.n = 0
@@ -129,7 +135,7 @@ func (l *Log) runAllocJob(job *allocJob) error {
 	}
 	n, err := vfs.Allocate(job.f, job.off, job.n)
 	job.n = n
-	if job.create != "" && n < headerBlock { // the new file is too small to be a segment
+	if job.createsSpare() && n < headerBlock { // the new file is too small to be a segment
 		err = errors.Join(err, l.discardSpare(job.s))
 		job.s = nil
 	}
@@ -146,9 +152,9 @@ func (l *Log) finishAllocJob(job allocJob, err error) {
 	defer l.mu.Unlock()
 	l.mu.space.allocating = nil
 	l.mu.space.busy = false
-	if job.s != nil {
+	if job.s != nil { // nil if no spare could be created
 		job.s.allocated = job.off + job.n
-		if job.create != "" {
+		if job.createsSpare() {
 			l.mu.space.spares = append(l.mu.space.spares, job.s)
 		}
 	}
@@ -169,6 +175,7 @@ func (l *Log) backOffAllocation(pause time.Duration) {
 	time.AfterFunc(pause, l.retryAllocation)
 }
 
+// retryAllocation ends the pause that backOffAllocation has started, and wakes the preallocator.
 func (l *Log) retryAllocation() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

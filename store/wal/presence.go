@@ -59,7 +59,7 @@ func (l *Log) VerifyPresence() error {
 
 // identify returns the ID of a cached file, or the zero ID if the file is not open.
 func (c *fileCache) identify(path string) vfs.ID {
-	h := c.addReference(path, nil)
+	h := c.referenceIfCached(path)
 	if h == nil {
 		return vfs.ID{}
 	}

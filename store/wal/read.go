@@ -30,7 +30,8 @@ func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte
 func (l *Log) readFile(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
 	for {
 		v, err := l.viewAt(from)
-		if err != nil || v.end == from {
+		atEnd := v.end == from
+		if err != nil || atEnd {
 			return nil, err
 		}
 		b, err := l.readBatches(buf, v, from, max)
@@ -137,7 +138,7 @@ func (l *Log) readBatches(buf *reuse.Buffer, v segmentView, from record.Position
 		switch {
 		case err == nil && inPlace:
 			verified += int(h.Length)
-		case verified > 0 && isPartialRead(err, h, len(b)-verified):
+		case verified > 0 && isPartialRead(err, h, len(b)-verified): // the limit ends inside a later batch
 			return b[:verified], nil
 		case isPartialRead(err, h, len(b)) && h.Length > 0 && inPlace:
 			// The first batch is larger than the limit, so read it again in full.

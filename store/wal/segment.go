@@ -134,7 +134,7 @@ func newFileCache(fs vfs.FS) *fileCache {
 // acquire returns a reference to a file, and opens the file if it is not cached. The caller must
 // release the reference.
 func (c *fileCache) acquire(path string) (*fileHandle, error) {
-	if h := c.addReference(path, nil); h != nil {
+	if h := c.referenceIfCached(path); h != nil {
 		return h, nil
 	}
 	f, err := c.fs.Open(path)
@@ -147,6 +147,9 @@ func (c *fileCache) acquire(path string) (*fileHandle, error) {
 	}
 	return h, nil
 }
+
+// referenceIfCached returns a new reference to the file at path, or nil if it is not cached.
+func (c *fileCache) referenceIfCached(path string) *fileHandle { return c.addReference(path, nil) }
 
 // addReference returns a new reference to the cached file at path. If there is none, it adds f to the
 // cache, or returns nil if f is nil.

@@ -51,7 +51,7 @@ func (h segmentHeader) encode() []byte {
 	b := make([]byte, headerBlock)
 	boundaries := h.Boundaries
 	if extra := len(boundaries) - maxBoundaries; extra > 0 {
-		boundaries = boundaries[extra:]
+		boundaries = boundaries[extra:] // keep the newest
 	}
 	copy(b, segmentMagic)
 	binary.LittleEndian.PutUint32(b[headerVersion:], segmentVersion)
@@ -163,7 +163,8 @@ func decodeMarks(b []byte) flushMark {
 			Position: record.Position(binary.LittleEndian.Uint64(slot)),
 			Sealed:   binary.LittleEndian.Uint32(slot[markFlags:]) == markSealed,
 		}
-		if m.Position > best.Position || (m.Position == best.Position && m.Sealed) {
+		sealsSamePosition := m.Position == best.Position && m.Sealed
+		if m.Position > best.Position || sealsSamePosition {
 			best = m
 		}
 	}

@@ -51,7 +51,8 @@ type spaceState struct {
 // offsetAfter returns the location of the end of a batch that is appended at the given location. A
 // batch that does not fit in a non-empty segment moves to the next segment.
 func (l *Log) offsetAfter(at fileOffset, size int64) fileOffset {
-	if at.off > headerBlock && at.off-headerBlock+size > l.cfg.SegmentSize {
+	used := at.off - headerBlock // bytes of batches in the segment
+	if used > 0 && used+size > l.cfg.SegmentSize {
 		at = fileOffset{at.file + 1, headerBlock}
 	}
 	at.off += size
@@ -95,10 +96,14 @@ const (
 
 // reservedFrom returns the number of reserved bytes that an append of the given urgency must leave
 // unused.
-func (l *Log) reservedFrom(u urgency) int64 { return l.reserve * int64(u) / 2 }
+func (l *Log) reservedFrom(u urgency) int64 {
+	halvesKept := int64(u)
+	return l.reserve * halvesKept / 2
+}
 
 // waitForSpace waits until space for batches of the given sizes is allocated, and returns the
 // location after them. It returns ErrFull instead of waiting on a full disk. The caller holds l.mu.
+// total is the sum of the sizes. The wait releases l.mu.
 func (l *Log) waitForSpace(level urgency, total int64, sizes ...int64) (fileOffset, error) {
 	for {
 		if err := l.waitForQueue(total); err != nil {

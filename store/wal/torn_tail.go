@@ -66,6 +66,7 @@ type scanner struct {
 func (s *scanner) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
 
 // readBytes returns n bytes at off, or fewer at the end of the file.
+// It reads ahead into s.buf, which the result aliases.
 func (s *scanner) readBytes(off, n int64) ([]byte, error) {
 	n = min(n, s.size-off)
 	if n <= 0 {
@@ -86,8 +87,10 @@ func (s *scanner) readBytes(off, n int64) ([]byte, error) {
 	return s.buf[from : from+n], nil
 }
 
-// readBatch reads and verifies the batch that follows the given log end. It reports an invalid
-// batch as errNoBatch. Other errors are I/O errors.
+// readBatch reads and verifies the batch that follows the given log end. It returns errNoBatch for a
+// batch that is invalid, belongs to another position or has an older epoch. Other errors are I/O
+// errors. If s.correct is set, it first repairs a single flipped bit in the header or the body. The
+// repair changes only s.buf, which the result aliases.
 func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 	off := s.offset(end.Position)
 	b, err := s.readBytes(off, record.HeaderSize)
@@ -108,6 +111,7 @@ func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 	}
 	h, invalid = record.Verify(b)
 	if invalid != nil && s.correct {
+		// The second read may have refilled the buffer, so the header may need its correction again.
 		corrected := record.CorrectHeader(b) && record.CorrectBody(b)
 		if corrected {
 			h, invalid = record.Verify(b)
@@ -117,7 +121,8 @@ func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 		return h, nil, fmt.Errorf("%w: %w", errNoBatch, invalid)
 	}
 
-	if h.Position != end.Position || h.Epoch < end.Epoch {
+	continuesLog := h.Position == end.Position && h.Epoch >= end.Epoch
+	if !continuesLog {
 		return h, nil, fmt.Errorf("%w: a batch for position %d in epoch %d", errNoBatch, h.Position, h.Epoch)
 	}
 	return h, b, nil
@@ -209,7 +214,8 @@ func (s *scanner) endsInsideBatch(end int64) (bool, error) {
 // in a recycled file, whose positions do not match their offsets.
 func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 	for off < s.size {
-		b, err := s.readBytes(off, 16*sectorSize)
+		const searchBytes = 16 * sectorSize
+		b, err := s.readBytes(off, searchBytes)
 		if err != nil {
 			return record.Header{}, false, err
 		}

@@ -107,6 +107,7 @@ func (l *Log) truncatePositions(to record.Position) {
 	pos.Append = to
 	pos.Written = to
 	pos.Flush = min(pos.Flush, to)
+	// Drop the epochs that began in the removed part.
 	for n := len(l.mu.boundaries); n > 0 && l.mu.boundaries[n-1].Start >= to; n-- {
 		l.mu.boundaries = l.mu.boundaries[: n-1 : n-1]
 	}
@@ -213,7 +214,8 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 	}
 
 	s := segments[keep]
-	if keep < len(segments)-1 {
+	wasSealed := keep < len(segments)-1 // only the active segment has an open file
+	if wasSealed {
 		var err error
 		s.file, err = l.files.acquire(s.path)
 		if err != nil {

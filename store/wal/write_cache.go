@@ -39,6 +39,7 @@ func (c *writeCache) add(at record.Position, b []byte) {
 	}
 }
 
+// dropOldest evicts the oldest write. If any writes are applied, the oldest is one of them.
 func (c *writeCache) dropOldest() {
 	w := c.writes[0]
 	c.memory -= cap(w.Bytes)
@@ -80,7 +81,8 @@ func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []b
 	if h, err := record.ParseHeader(b); err != nil || h.Position != from {
 		return nil // let the file read report the error
 	}
-	return b[:wholeBatchBytes(b, int64(limit), true)]
+	const forceFirst = true // a read returns at least one batch
+	return b[:wholeBatchBytes(b, int64(limit), forceFirst)]
 }
 
 // holdCached adds to buf the cached write that contains a position, and returns the position's
@@ -99,7 +101,8 @@ func (l *Log) holdCached(buf *reuse.Buffer, from record.Position, limit int) (sk
 	}
 
 	buf.Hold(first.Shared)
-	if first.end()-from < largeWrite {
+	restIsSmall := first.end()-from < largeWrite
+	if restIsSmall {
 		segmentEnd := l.segmentEnd(segmentOf(l.mu.segments, from))
 		for _, w := range writes[i+1:] {
 			total := int(w.end() - from)

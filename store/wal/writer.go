@@ -73,7 +73,7 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 		room := l.cfg.SegmentSize - int64(at-s.base)
 		segmentEmpty := at == s.base // an empty segment accepts one batch of any size
 		n := nextWriteSize(group, room, segmentEmpty)
-		if n == 0 {
+		if n == 0 { // the next batch does not fit in this segment
 			if err := l.rollSegment(s, at); err != nil {
 				return err
 			}
@@ -103,13 +103,15 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 
 // paddingAfter returns the number of zero bytes to add to a write, and advances s.padded.
 //
-// The first sync of each disk
-// block also commits file system metadata, which doubles the time of a small sync. Padding pays
-// that cost once for many blocks. Large syncs are not padded, to avoid writing every block twice.
+// The first sync of each disk block also commits file system metadata, which doubles the time of a
+// small sync. Padding pays that cost once for many blocks. Large syncs are not padded, to avoid
+// writing every block twice.
 func (l *Log) paddingAfter(s *segment, end int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if end <= s.padded || l.mu.bytesPerSync >= smallSync {
+	alreadyPadded := end <= s.padded
+	syncsAreLarge := l.mu.bytesPerSync >= smallSync
+	if alreadyPadded || syncsAreLarge {
 		return 0
 	}
 	nextMultiple := end - end%padBytes + padBytes
@@ -189,7 +191,8 @@ func (l *Log) advanceWritten(b []byte) {
 	l.notifySubscribers()
 	// The preallocator works ahead, so it need not be woken for every write.
 	l.mu.space.writtenSinceWake += n
-	if l.mu.space.writtenSinceWake >= min(allocChunk, l.cfg.SegmentSize)/allocFraction {
+	wakeInterval := min(allocChunk, l.cfg.SegmentSize) / allocFraction
+	if l.mu.space.writtenSinceWake >= wakeInterval {
 		l.mu.space.writtenSinceWake = 0
 		l.preallocatorWake.Signal()
 	}

@@ -65,7 +65,7 @@ func (d *Disk) Create(name string) (vfs.File, error) {
 		return nil, err
 	}
 	e := d.trackFile(name, 0)
-	d.resizeFile(e, 0)
+	d.resizeFile(e, 0) // Create has truncated an existing file
 	return &diskFile{File: f, d: d, e: e}, nil
 }
 
@@ -97,6 +97,8 @@ func (d *Disk) trackFile(name string, size int64) *diskEntry {
 	return e
 }
 
+// resizeFile records the new size of a file. A removed file that is still open uses no capacity. The
+// caller holds d.mu.
 func (d *Disk) resizeFile(e *diskEntry, size int64) {
 	if !e.removed {
 		d.mu.used += size - e.size
@@ -146,6 +148,7 @@ type diskFile struct {
 	e *diskEntry
 }
 
+// WriteAt writes the bytes that fit on the disk, and returns vfs.ErrFull if some do not.
 func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()

@@ -136,6 +136,7 @@ func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
+// flipBit inverts one bit of p. The index wraps around at the end of p.
 func flipBit(p []byte, bit int64) {
 	if len(p) == 0 {
 		return

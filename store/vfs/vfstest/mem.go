@@ -170,7 +170,7 @@ func (n *node) garbleSector(rng *rand.Rand, sector []byte, at int64) {
 	if at < int64(len(n.synced)) {
 		copy(old, n.synced[at:])
 	}
-	first, last := -1, -1
+	first, last := -1, -1 // offsets of the first and last modified byte; -1 if there is none
 	for i := range sector {
 		if sector[i] != old[i] {
 			if first < 0 {
@@ -187,6 +187,8 @@ func (n *node) garbleSector(rng *rand.Rand, sector []byte, at int64) {
 	}
 }
 
+// clone returns a deep copy of the tree, including its unsynced state. seen maps each visited node to
+// its copy, so that shared nodes stay shared.
 func (n *node) clone(seen map[*node]*node) *node {
 	if n == nil {
 		return nil
@@ -214,6 +216,7 @@ func (n *node) clone(seen map[*node]*node) *node {
 	return c
 }
 
+// applyNames applies a change to the entries of a directory. A nil node removes its entry.
 func applyNames(names, change map[string]*node) {
 	for name, n := range change {
 		if n == nil {
@@ -317,7 +320,9 @@ func (m *Mem) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	if dir == nil || (n.dir && len(n.names) > 0) {
+	isRoot := dir == nil
+	hasEntries := n.dir && len(n.names) > 0
+	if isRoot || hasEntries {
 		return fmt.Errorf("remove %s: directory is not empty", name)
 	}
 	dir.changeEntries(map[string]*node{base: nil})

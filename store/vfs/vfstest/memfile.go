@@ -67,6 +67,7 @@ func (f *memFile) Truncate(size int64) error {
 	return nil
 }
 
+// Sync gives the synced content the current size, and copies the dirty sectors into it.
 func (f *memFile) Sync() error {
 	if err := f.lockIfUsable("sync"); err != nil {
 		return err
