@@ -215,6 +215,7 @@ func (s *Server) currentRevision() uint64 {
 }
 
 // retainClosed adds a connection that has ended to the change log.
+// It skips a connection that never logged in or that ended because the server stopped.
 func (l *changeLog) retainClosed(c *Conn) {
 	info := c.info.Load()
 	if info == nil || c.activity.closedAt.Load() == nil {
@@ -238,9 +239,10 @@ func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, er
 	changes := &s.changes
 	changes.mu.Lock()
 	s.scanChanges()
+	isRetained := after >= changes.oldest && after <= changes.revision
 	out := adminapi.ConnectionChanges{
 		Revision:    changes.revision,
-		Complete:    after < changes.oldest || after > changes.revision,
+		Complete:    !isRetained,
 		Connections: []adminapi.Connection{},
 	}
 	if out.Complete {

@@ -149,7 +149,8 @@ func (in *bodyReader) MayBuffer() bool {
 	return in.buffered
 }
 
-// Reserve implements the decoders' MemoryLimiter. It waits to extend a reservation only with
+// Reserve implements the decoders' MemoryLimiter. It reserves memory for n more bytes of a body,
+// of which the decoder already holds `held` bytes. It waits to extend a reservation only with
 // Config.UnlimitedBodyWait.
 func (in *bodyReader) Reserve(n, held int) error {
 	defer in.exitOnPanic()
@@ -158,10 +159,11 @@ func (in *bodyReader) Reserve(n, held int) error {
 	}
 	// An OpenWire frame with a body of the maximum size can need more than the whole budget.
 	need := min(BodyCopies*int64(n), in.s.bodies.max-in.reservedBytes)
+	isExtension := held > 0
 	timeout := bodyMemoryTimeout
 	if in.s.cfg.UnlimitedBodyWait {
 		timeout = math.MaxInt64
-	} else if held > 0 {
+	} else if isExtension {
 		timeout = 0
 	}
 
@@ -169,7 +171,7 @@ func (in *bodyReader) Reserve(n, held int) error {
 	if err := in.Session.Flush(); err != nil {
 		return err
 	}
-	if held == 0 {
+	if !isExtension {
 		if err := in.Session.AwaitBlockedSends(); err != nil {
 			return err
 		}
@@ -184,6 +186,7 @@ func (in *bodyReader) Reserve(n, held int) error {
 }
 
 // Release implements the decoders' MemoryLimiter.
+// It frees the whole reservation and clears the read deadline that readPart has set.
 func (in *bodyReader) Release(int) {
 	defer in.exitOnPanic()
 	in.s.bodies.release(in.reservedBytes)

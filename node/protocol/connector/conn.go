@@ -164,7 +164,8 @@ func (c *Conn) runConn() {
 
 	// Session.Close can wait for sends that flow control has blocked. The connection counts towards
 	// MaxConnections until then, which bounds such sends.
-	err = errors.Join(err, c.Session.Close(false))
+	const brokenAtClose = false // Leave has already handled a broken connection
+	err = errors.Join(err, c.Session.Close(brokenAtClose))
 	if err != nil && !errors.Is(err, broker.ErrClosed) {
 		c.s.cfg.Logger.Warn("cannot close client session", "error", err)
 	}
@@ -180,7 +181,8 @@ func (c *Conn) runHandler() (graceful bool) {
 		c.s.cfg.Logger.Error("client connection closed after a parser panic", "remote", c.Host, "panic", p.Value, "stack", p.Stack)
 	}
 	c.recordFailedTLS(err)
-	if errors.Is(err, os.ErrDeadlineExceeded) && c.receivedData && !c.isLoggedIn() {
+	loginTimedOut := errors.Is(err, os.ErrDeadlineExceeded) && c.receivedData && !c.isLoggedIn()
+	if loginTimedOut {
 		c.logLimit(limit.Errorf("--connect-timeout", "the client did not log in within %s", c.s.cfg.ConnectTimeout))
 	}
 	return err == nil
@@ -344,7 +346,8 @@ func (c *Conn) readSocket(p []byte) (int, error) {
 	if c.ReadTimeout > 0 {
 		return c.readWithHeartbeats(p)
 	}
-	return c.readWithin(p, 0)
+	const noTimeout = 0
+	return c.readWithin(p, noTimeout)
 }
 
 // readWithin reads from the stream, and fails if nothing arrives within the timeout. Zero means no
@@ -372,8 +375,13 @@ func (c *Conn) prepareRead() error {
 
 // AwaitResponses blocks while the client has too many unread responses. Only the connection's reader may
 // call it.
+// The wait ends early if it delays a large body whose memory other clients need.
 func (c *Conn) AwaitResponses() {
-	c.waitForDrain(func() bool { return c.body.reservedBytes > 0 && c.body.isTooSlow(0) })
+	delaysOtherBodies := func() bool {
+		const bytesJustRead = 0
+		return c.body.reservedBytes > 0 && c.body.isTooSlow(bytesJustRead)
+	}
+	c.waitForDrain(delaysOtherBodies)
 }
 
 // runWriter is the writer goroutine. It writes the outbox, and sends heartbeats while the outbox is
@@ -422,7 +430,8 @@ const heartbeatLead = 50 * time.Millisecond
 func (c *Conn) awaitOutput(beat *time.Timer) bool {
 	var due <-chan time.Time
 	if interval := time.Duration(c.HeartbeatInterval.Load()); interval > 0 {
-		beat.Reset(interval - min(interval/4, heartbeatLead))
+		lead := min(interval/4, heartbeatLead)
+		beat.Reset(interval - lead)
 		due = beat.C
 	}
 	select {

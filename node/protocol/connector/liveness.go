@@ -41,7 +41,8 @@ func (c *Conn) watchHost() *time.Timer {
 			c.CloseSocket()
 			return
 		}
-		timer.Reset(max(unreachableTimeout-peer.Idle, slowInterval))
+		untilTimeout := unreachableTimeout - peer.Idle
+		timer.Reset(max(untilTimeout, slowInterval))
 	})
 	timer.Reset(unreachableTimeout) // starts the timer after the variable is assigned
 	return timer
@@ -53,7 +54,8 @@ func (c *Conn) watchHost() *time.Timer {
 // new deadline therefore covers the last part of the timeout.
 func (c *Conn) readWithHeartbeats(p []byte) (n int, err error) {
 	secondTimeout := c.ReadTimeout / 8
-	firstTimeout := max(time.Until(c.HeartbeatsStart), 0) + c.ReadTimeout - secondTimeout
+	untilHeartbeatsStart := max(time.Until(c.HeartbeatsStart), 0)
+	firstTimeout := untilHeartbeatsStart + c.ReadTimeout - secondTimeout
 	for _, timeout := range [...]time.Duration{firstTimeout, secondTimeout} {
 		n, err = c.readWithin(p, timeout)
 		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {

@@ -111,11 +111,15 @@ func (o *outbox) wakeWriter() { sleep.Wake(o.wake) }
 // Write appends complete frames or a heartbeat by calling the encode function, which must not block.
 // The frames must not contain binary data if the listener accepts WebSocket. Write is safe for
 // concurrent use.
-func (o *outbox) Write(encode func([]byte) []byte) { o.appendOutput(encode, true) }
+func (o *outbox) Write(encode func([]byte) []byte) {
+	const isFrames = true
+	o.appendOutput(encode, isFrames)
+}
 
 // writeRaw appends bytes that are not part of the handler's protocol, such as an HTTP response.
 func (o *outbox) writeRaw(raw []byte) {
-	o.appendOutput(func(b []byte) []byte { return append(b, raw...) }, false)
+	const isFrames = false
+	o.appendOutput(func(b []byte) []byte { return append(b, raw...) }, isFrames)
 }
 
 // appendOutput queues the bytes that encode appends and wakes the writer. If isFrames is true, it wraps
@@ -143,8 +147,10 @@ func (o *outbox) Reserve(sub *broker.Subscription, n int) bool {
 	if o.closed || o.draining {
 		return false
 	}
-	need := chargedBytes(o.totalBytes() - o.detachedBytes() + n)
-	if o.totalBytes() >= o.highWater || !o.budget.tryReserve(o, o.charged, need) {
+	inlineBytes := o.totalBytes() - o.detachedBytes() // detached bodies are charged separately
+	newCharge := chargedBytes(inlineBytes + n)
+	isFull := o.totalBytes() >= o.highWater
+	if isFull || !o.budget.tryReserve(o, o.charged, newCharge) {
 		c := sub.Data.(*Consumer)
 		if !c.stalled && !c.ended {
 			c.stalled = true
@@ -153,7 +159,7 @@ func (o *outbox) Reserve(sub *broker.Subscription, n int) bool {
 		return false
 	}
 	o.reserved += n
-	o.charged = need
+	o.charged = newCharge
 	return true
 }
 
@@ -190,7 +196,8 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	to := len(o.queued.bytes)
 
 	o.queued.detached += len(body.Bytes)
-	if d.End && d.Reserved == 0 { // the response to a pull request
+	isPullResponse := d.End && d.Reserved == 0
+	if isPullResponse {
 		o.queued.responses += to - from
 	}
 	o.messages++
@@ -251,6 +258,7 @@ func (o *outbox) StopDelivery(c *Consumer) {
 }
 
 // removeMessages removes the consumer's messages that start at or after offset.
+// It compacts the buffer in place and releases the detached bodies of those messages from the budget.
 func (f *frameBuffer) removeMessages(c *Consumer, offset int, budget *outputBudget) {
 	kept := f.messages[:0]
 	keptEnd := 0 // end offset of the bytes that are already in their final place
@@ -324,18 +332,21 @@ func (o *outbox) nextPart() (part []byte, caughtUp, exit bool) {
 		caughtUp = true
 		o.swapBuffers()
 	}
+	// Skip the messages that are completely written.
 	for o.writtenMessages < len(o.writing.messages) && o.writing.messages[o.writtenMessages].to <= o.writeOffset {
 		o.writtenMessages++
 	}
 	o.partEnd = min(o.writeOffset+partMax, len(o.writing.bytes))
 	if body := o.nextDetachedBody(); body != nil {
+		// Write the buffer up to the position of the body, and then the body itself.
 		o.partEnd = min(o.partEnd, body.At)
 		o.writingBody = body.At == o.writeOffset
 		if o.writingBody {
 			return body.Bytes[:min(len(body.Bytes), partMax)], false, false
 		}
 	}
-	flushed := o.draining && o.partEnd == 0
+	isEmpty := o.partEnd == 0
+	flushed := o.draining && isEmpty
 	return o.writing.bytes[o.writeOffset:o.partEnd], caughtUp, flushed
 }
 
@@ -362,7 +373,8 @@ func (o *outbox) swapBuffers() {
 	o.queued = spare
 	o.writeOffset = 0
 	o.writtenMessages = 0
-	if len(o.writing.bytes) == 0 {
+	isIdle := len(o.writing.bytes) == 0
+	if isIdle {
 		o.writing.bytes = o.budget.recycleBuffer(o.writing.bytes)
 		o.queued.bytes = o.budget.recycleBuffer(o.queued.bytes)
 		o.writing.messages = nil
@@ -416,6 +428,7 @@ func (o *outbox) takeStalled() []*broker.Subscription {
 	return subs
 }
 
+// usesBudget reports whether the outbox holds shared output memory, including detached bodies.
 func (o *outbox) usesBudget() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

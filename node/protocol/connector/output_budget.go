@@ -101,6 +101,8 @@ func (b *outputBudget) tryReserve(o *outbox, oldSize, newSize int64) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	// The more output a client already holds, the less of the budget it may use; see outputBudget
+	// and shortOutput.
 	ceiling := b.max / 2
 	idle := oldSize == 0 && o.detachedBytes() == 0
 	switch {
@@ -109,11 +111,13 @@ func (b *outputBudget) tryReserve(o *outbox, oldSize, newSize int64) bool {
 	case oldSize >= shortOutput:
 		ceiling = b.max / 8
 	}
-	if b.used.Load()-oldSize+newSize <= ceiling {
+	usedAfter := b.used.Load() - oldSize + newSize
+	if usedAfter <= ceiling {
 		b.used.Add(newSize - oldSize)
 		return true
 	}
-	if idle && o.needed == 0 {
+	isWaiting := o.needed != 0
+	if idle && !isWaiting {
 		b.waiters = append(b.waiters, o)
 		o.needed = newSize
 	}
@@ -140,7 +144,8 @@ func (b *outputBudget) wakeWaiters() {
 	for len(b.waiters) > 0 {
 		o := b.waiters[0]
 		used += o.needed
-		if used > max(b.max, o.needed) {
+		ceiling := max(b.max, o.needed) // an unused budget admits a message of any size
+		if used > ceiling {
 			return
 		}
 		o.needed = 0
@@ -153,7 +158,8 @@ func (b *outputBudget) wakeWaiters() {
 func (b *outputBudget) removeWaiter(o *outbox) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if o.needed > 0 {
+	isWaiting := o.needed > 0
+	if isWaiting {
 		o.needed = 0
 		b.waiters = slices.DeleteFunc(b.waiters, func(x *outbox) bool { return x == o })
 		b.wakeWaiters() // the next waiter may need less memory

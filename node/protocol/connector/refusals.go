@@ -175,7 +175,7 @@ func (c *Conn) recordFailedTLS(err error) {
 		return
 	case errors.Is(refused, certs.ErrRejectedByClient):
 		c.RecordFailedHandshake(problem.SettingClientTrust, refused.Error())
-	case refused.Plaintext == nil || clientGreeting.Match(refused.Plaintext):
+	case refused.Plaintext == nil || clientGreeting.Match(refused.Plaintext): // excludes the probes of load balancers
 		c.RecordFailedHandshake(problem.SettingTLS, refused.Error())
 	}
 }

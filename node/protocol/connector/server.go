@@ -166,7 +166,7 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	s.mu.Lock()
 	limitErr := s.makeRoomFor(host)
 	if refusalErr != nil && limitErr == nil {
-		s.evictUnauthenticated("") // frees a file descriptor for the client's next attempt
+		s.evictUnauthenticated(anyHost) // frees a file descriptor for the client's next attempt
 	}
 	refusalErr = cmp.Or(refusalErr, limitErr)
 	closed := s.mu.closed
@@ -200,11 +200,14 @@ func (s *Server) makeRoomFor(host string) error {
 		}
 		return limit.Errorf("--max-connections-per-address", "too many connections from this address (limit %d)", perAddress)
 	}
-	if len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated("") {
+	if len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated(anyHost) {
 		return limit.Errorf("--max-connections", "too many connections (limit %d)", s.cfg.MaxConnections)
 	}
 	return nil
 }
+
+// anyHost makes evictUnauthenticated consider the connections of all hosts.
+const anyHost = ""
 
 // loginGrace is how long a connection that has not logged in is safe from eviction when a
 // connection limit is reached.
@@ -212,11 +215,11 @@ const loginGrace = time.Second
 
 // evictUnauthenticated closes the oldest connection that has not logged in within loginGrace, and
 // reports whether there was one. Unauthenticated connections thus cannot lock out valid clients.
-// If host is not empty, only its connections are candidates. The caller holds s.mu.
+// Unless host is anyHost, only its connections are candidates. The caller holds s.mu.
 func (s *Server) evictUnauthenticated(host string) bool {
 	var oldest *Conn
 	for c := range s.mu.conns {
-		if host != "" && c.Host != host {
+		if host != anyHost && c.Host != host {
 			continue
 		}
 		if c.isLoggedIn() || c.evicted.Load() {
@@ -240,7 +243,8 @@ func (s *Server) evictUnauthenticated(host string) bool {
 // With TLS or WebSocket, the response depends on the client's first bytes, so a new goroutine sends
 // it. Beyond maxRejecting such goroutines, TLS connections are closed without a reason.
 func (s *Server) rejectConn(l *Listener, nc net.Conn, reason string) {
-	if l.Port != nil || l.WebSocket != nil {
+	usesTLS := l.Port != nil
+	if usesTLS || l.WebSocket != nil {
 		inProgress := s.rejecting.Add(1)
 		if inProgress <= maxRejecting {
 			go func() {
@@ -251,7 +255,7 @@ func (s *Server) rejectConn(l *Listener, nc net.Conn, reason string) {
 		}
 		s.rejecting.Add(-1)
 	}
-	if l.Port == nil {
+	if !usesTLS {
 		nc.SetWriteDeadline(time.Now().Add(time.Second))
 		nc.Write(l.RejectionFrame(reason))
 	}

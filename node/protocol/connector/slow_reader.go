@@ -23,7 +23,8 @@ const recordMax = 16 << 10
 // be written. Without TLS it blocks for at most slowInterval. With TLS it blocks until one TLS
 // record is written.
 func (c *Conn) writePart(part []byte) (n int, err error) {
-	if c.nc == c.socket {
+	usesTLS := c.nc != c.socket
+	if !usesTLS {
 		return c.writeSome(part)
 	}
 	return c.nc.Write(part[:min(len(part), recordMax)])

@@ -97,7 +97,8 @@ func (s rawStream) Read(p []byte) (int, error) { return s.c.readSocket(p) }
 func (s rawStream) Write(b []byte) (int, error) {
 	defer s.c.exitOnPanic()
 	_, unread := s.c.outputStats()
-	if !s.c.isLoggedIn() && unread+len(b) > unchargedOutput {
+	needsSharedMemory := unread+len(b) > unchargedOutput
+	if !s.c.isLoggedIn() && needsSharedMemory {
 		return 0, errSlow
 	}
 	s.c.writeRaw(b)

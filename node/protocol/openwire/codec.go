@@ -81,10 +81,12 @@ func Append(dst []byte, cmd Command) []byte {
 // omitted.
 func AppendExcept(dst []byte, cmd Command, body []byte) (_ []byte, offset int) {
 	frameStart := len(dst)
-	c := codec{Cursor: primitive.Cursor{Buf: append(dst, 0, 0, 0, 0, byte(cmd.Type()))}, writing: true, omit: body}
+	dst = append(dst, 0, 0, 0, 0, byte(cmd.Type())) // the size prefix is filled in below
+	c := codec{Cursor: primitive.Cursor{Buf: dst}, writing: true, omit: body}
 	cmd.visitFields(&c)
 	size := len(c.Buf) - frameStart - sizeLength
-	if c.omittedAt > 0 {
+	bodyOmitted := c.omittedAt > 0
+	if bodyOmitted {
 		size += len(body)
 	}
 	binary.BigEndian.PutUint32(c.Buf[frameStart:], uint32(size))
@@ -105,6 +107,7 @@ type codec struct {
 // arrays list the brokers that a command has passed. An element of a few bytes can need 600 bytes of memory.
 const elementsMax = 64
 
+// visitMagic writes or verifies the magic string that starts a WireFormatInfo.
 func (c *codec) visitMagic() {
 	const magic = "ActiveMQ"
 	if c.writing {
@@ -264,7 +267,8 @@ func (c *codec) visitAny(v *Structure) {
 	if c.writing && *v != nil {
 		t = (*v).Type()
 	}
-	if !c.variantHeader(&t, 1, math.MaxUint8) {
+	const firstType, lastType = 1, math.MaxUint8
+	if !c.variantHeader(&t, firstType, lastType) {
 		return
 	}
 	if !c.writing {
@@ -280,6 +284,7 @@ func (c *codec) visitAny(v *Structure) {
 	}
 }
 
+// visitMessage reads or writes a nullable message. It fails on a structure of another type.
 func (c *codec) visitMessage(v **Message) {
 	var s Structure
 	if *v != nil {

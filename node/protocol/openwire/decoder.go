@@ -156,7 +156,8 @@ func (d *Decoder) readFrame(n int) ([]byte, error) {
 		return nil, d.rejectOversized(n, nil)
 	}
 	if d.limiter != nil && d.isLarge(n) {
-		if err := d.limiter.Reserve(n, 0); err != nil {
+		const alreadyHeld = 0
+		if err := d.limiter.Reserve(n, alreadyHeld); err != nil {
 			return nil, d.rejectOversized(n, err)
 		}
 		d.reserved = n
@@ -179,7 +180,7 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 	if err := d.fillBuffer(headerLength); err != nil {
 		return err
 	}
-	header := d.buf[d.begin+sizeLength:]
+	header := d.buf[d.begin+sizeLength:] // type (1 byte), command ID (4 bytes), response flag (1 byte)
 	tooLarge := &TooLargeError{
 		Type:             Type(header[0]),
 		CommandID:        int32(binary.BigEndian.Uint32(header[1:])),

@@ -25,6 +25,12 @@ func (m MessageID) String() string {
 	return formatID(p.ConnectionID, p.SessionID, p.Value, m.ProducerSequenceID)
 }
 
+// IsNull reports whether d is absent. OpenWire encodes such a destination as null.
+func (d Destination) IsNull() bool { return d.Kind == 0 }
+
+// IsNull reports whether t is absent, which means that a command is not part of a transaction.
+func (t TransactionID) IsNull() bool { return t.Kind == 0 }
+
 // String returns the destination as a URI, such as queue://a.
 func (d Destination) String() string {
 	switch d.Kind {
@@ -42,7 +48,9 @@ func (d Destination) String() string {
 
 // formatID joins a connection ID and numbers with colons.
 func formatID(connection string, numbers ...int64) string {
-	b := append(make([]byte, 0, len(connection)+12*len(numbers)), connection...)
+	const bytesPerNumber = 12 // an estimate that includes the colon
+	b := make([]byte, 0, len(connection)+bytesPerNumber*len(numbers))
+	b = append(b, connection...)
 	for _, n := range numbers {
 		b = strconv.AppendInt(append(b, ':'), n, 10)
 	}

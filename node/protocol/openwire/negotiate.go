@@ -27,6 +27,7 @@ const (
 // enable it, so every client uses loose encoding, no cache and no stack traces. The name and
 // version identify the server software. The extra entries are added to the properties.
 func ServerWireFormat(name, version string, extra ...primitive.Entry) *WireFormatInfo {
+	const modifiedUTF8 = true
 	return &WireFormatInfo{
 		Version: VersionMax,
 		Properties: primitive.AppendMap(nil, append(primitive.Map{
@@ -42,7 +43,7 @@ func ServerWireFormat(name, version string, extra ...primitive.Entry) *WireForma
 			{Name: "MaxInactivityDurationInitialDelay", Value: inactivityDelay.Milliseconds()},
 			{Name: "ProviderName", Value: name},
 			{Name: "ProviderVersion", Value: version},
-		}, extra...), true),
+		}, extra...), modifiedUTF8),
 	}
 }
 
@@ -75,6 +76,7 @@ func Negotiate(client *WireFormatInfo) (WireFormat, error) {
 		return format, err
 	}
 
+	// For each duration, the smaller of the two sides' values applies.
 	if ms, _ := properties.Get("MaxInactivityDuration").(int64); ms > 0 {
 		format.Inactivity = time.Duration(min(ms, inactivity.Milliseconds())) * time.Millisecond
 	}

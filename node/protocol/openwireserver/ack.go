@@ -59,7 +59,8 @@ func usedExtension(ack *openwire.MessageAck) int {
 func (c *conn) handleAck(ack *openwire.MessageAck) error {
 	co := c.consumers[ack.ConsumerID]
 	tx := transactionName(ack.TransactionID)
-	if co == nil && tx != "" {
+	transacted := tx != ""
+	if co == nil && transacted {
 		return c.refuseTransaction(ack)
 	}
 	if co == nil || c.isPrepared(ack.TransactionID) {
@@ -67,7 +68,7 @@ func (c *conn) handleAck(ack *openwire.MessageAck) error {
 	}
 	if co.browser { // a queue browser's acknowledgement frees prefetch credit but removes no message
 		ref := broker.Ref{Tag: c.deliveryTag(ack.LastMessageID.BrokerSequenceID)}
-		return c.Session.Ack(co.sub, ref, "", responseTo(&ack.BaseCommand))
+		return c.Session.Ack(co.sub, ref, noTransaction, responseTo(&ack.BaseCommand))
 	}
 	if co.mayHaveWithheld(ack) {
 		c.p.transacted.Add(c.hashID())
@@ -98,7 +99,8 @@ func (c *conn) handleAck(ack *openwire.MessageAck) error {
 
 	// Repeat the last pull after a suppressed duplicate, because the application is still waiting.
 	suppressed := err == nil && isSuppressed(ack)
-	if suppressed && co.prefetch == 0 && co.lastPull != nil {
+	isPullConsumer := co.prefetch == 0
+	if suppressed && isPullConsumer && co.lastPull != nil {
 		return c.handlePull(co.lastPull)
 	}
 	return err
@@ -125,7 +127,8 @@ func (c *conn) settleAckRange(co *consumer, ack *openwire.MessageAck) error {
 	receipt := responseTo(&ack.BaseCommand)
 	switch {
 	case isSuppressed(ack):
-		return c.Session.JMS.Release(co.sub, ref, 0, receipt)
+		const noFailures = 0 // the application has not received the message
+		return c.Session.JMS.Release(co.sub, ref, noFailures, receipt)
 	case ack.AckType == ackPoison:
 		if failures, early := co.redelivery.rejectedEarly(ack, ref.Tag); early {
 			return c.Session.JMS.Release(co.sub, ref, failures, receipt)
@@ -134,7 +137,7 @@ func (c *conn) settleAckRange(co *consumer, ack *openwire.MessageAck) error {
 	case ack.AckType == ackExpired:
 		return c.Session.JMS.Reject(co.sub, ref, broker.Expired, receipt)
 	}
-	return c.Session.Ack(co.sub, ref, "", receipt)
+	return c.Session.Ack(co.sub, ref, noTransaction, receipt)
 }
 
 // isMiscounted reports whether an acknowledgement's message count differs from the broker's count
@@ -142,14 +145,16 @@ func (c *conn) settleAckRange(co *consumer, ack *openwire.MessageAck) error {
 // messages than the client has consumed. The other checks apply only to failover clients.
 func (c *conn) isMiscounted(ack *openwire.MessageAck, brokerCount int) bool {
 	clientCount := int(ack.MessageCount)
+	hasFirst := ack.FirstMessageID != openwire.MessageID{}
+	reordered := ack.FirstMessageID.BrokerSequenceID > ack.LastMessageID.BrokerSequenceID
 	switch {
-	case ack.FirstMessageID == openwire.MessageID{}:
+	case !hasFirst:
 		return false
 	case brokerCount > clientCount:
 		return true
 	case !c.client.FaultTolerant:
 		return false
-	case ack.FirstMessageID.BrokerSequenceID > ack.LastMessageID.BrokerSequenceID:
+	case reordered:
 		return true
 	case ack.TransactionID.Kind == openwire.XATransactionID: // a resumed XA branch acknowledges its earlier deliveries again
 		return false
@@ -181,11 +186,13 @@ func (c *conn) resyncClient() error {
 }
 
 // settleUnmatched handles an acknowledgement that matches no set of pending deliveries.
+// Depending on the client, it fails the transaction, forces a reconnect, or applies the
+// acknowledgement to a message that the client received before a failover.
 func (c *conn) settleUnmatched(co *consumer, ack *openwire.MessageAck) error {
 	if !c.client.FaultTolerant {
 		return c.refuseTransaction(ack)
 	}
-	transacted := ack.TransactionID.Kind != 0
+	transacted := !ack.TransactionID.IsNull()
 	reconnected := c.client.FailoverReconnect
 
 	// A client retries a transaction with the same stale copies until its redelivery limit is
@@ -219,8 +226,9 @@ func ackMatches(ack *openwire.MessageAck, queue string, stored *record.Message) 
 	if stored.ID != ack.LastMessageID.String() {
 		return false
 	}
-	m := convert.OpenWire(stored, false)
-	if m.Destination.Kind == 0 {
+	const modifiedUTF8 = false // only the destination and the ID of the result are used
+	m := convert.OpenWire(stored, modifiedUTF8)
+	if m.Destination.IsNull() {
 		m.Destination = openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}
 	}
 	return m.Destination == ack.Destination && sameMessage(ack.LastMessageID, m.MessageID)

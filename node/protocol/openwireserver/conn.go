@@ -57,6 +57,9 @@ func (c *conn) AppendDisconnectError(b []byte, why string) []byte {
 	return openwire.Append(b, &openwire.ConnectionError{Exception: c.toException(errors.New(why))})
 }
 
+// hasClient reports whether a client has logged in and has not logged out since.
+func (c *conn) hasClient() bool { return c.client != nil }
+
 // usesModifiedUTF8 reports whether the client expects modified UTF-8 in maps. The NMS client, which
 // uses version 10, does. The Java client expects standard UTF-8.
 func (c *conn) usesModifiedUTF8() bool { return c.format.Version == openwire.VersionMin }
@@ -77,7 +80,7 @@ func (c *conn) ServeClient() error {
 		cmd, err := panics.Parse((*openwire.Decoder).Next, c.dec)
 		if err != nil {
 			tooLarge, skipped := errors.AsType[*openwire.TooLargeError](err)
-			if skipped && c.client != nil && !closesConnection(err) {
+			if skipped && c.hasClient() && !closesConnection(err) {
 				c.refuseOversized(tooLarge)
 				continue
 			}
@@ -96,7 +99,7 @@ func (c *conn) ServeClient() error {
 			return err
 		}
 		c.sendError(operationOf(cmd), cmd.Base(), err)
-		if c.client == nil { // the login was refused
+		if !c.hasClient() { // the login was refused
 			return nil
 		}
 	}
@@ -109,7 +112,7 @@ func (c *conn) handleDecodeError(err error) error {
 		c.sendError(problem.Sends, &openwire.BaseCommand{}, err)
 		return nil
 	}
-	if c.loggedOut && !panics.InParser(err) {
+	if c.loggedOut && !panics.InParser(err) { // a client closes its socket after a logout
 		return nil
 	}
 	c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", err)
@@ -118,7 +121,7 @@ func (c *conn) handleDecodeError(err error) error {
 
 // dispatchCommand passes a command to the handler for the login state of the connection.
 func (c *conn) dispatchCommand(cmd openwire.Command) error {
-	if c.client == nil {
+	if !c.hasClient() {
 		return c.handleBeforeLogin(cmd)
 	}
 	err := c.trackReplay(cmd)

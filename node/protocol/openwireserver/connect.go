@@ -17,7 +17,8 @@ var errUnexpected = errors.New("unexpected command")
 // handleBeforeLogin executes a command while the client is not logged in. The first command must be
 // WireFormatInfo.
 func (c *conn) handleBeforeLogin(cmd openwire.Command) error {
-	if c.format.Version == 0 {
+	negotiated := c.format.Version != 0
+	if !negotiated {
 		if x, ok := cmd.(*openwire.WireFormatInfo); ok {
 			return c.handleWireFormat(x)
 		}
@@ -57,7 +58,8 @@ func (c *conn) handleWireFormat(info *openwire.WireFormatInfo) error {
 	}
 	if err != nil {
 		c.Config().Logger.Warn("client rejected", "remote", c.Host, "cause", err)
-		c.RecordFailedHandshake("", "unsupported OpenWire version or options")
+		const noSetting = ""
+		c.RecordFailedHandshake(noSetting, "unsupported OpenWire version or options")
 		return errUnexpected
 	}
 	c.format = agreed
@@ -165,7 +167,8 @@ func (c *conn) logOut(lastDelivered int64) error {
 	for _, co := range c.consumers {
 		c.removeConsumer(co, lastDelivered)
 	}
-	if err := errors.Join(c.Session.Leave(false), c.Logout()); err != nil {
+	const broken = false
+	if err := errors.Join(c.Session.Leave(broken), c.Logout()); err != nil {
 		return err
 	}
 	c.Session.Advisories.StopAll()

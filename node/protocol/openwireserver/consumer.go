@@ -159,7 +159,9 @@ func (c *conn) choosePrefetch(info *openwire.ConsumerInfo, from []destination.De
 	if slices.ContainsFunc(from, destination.Destination.IsTopic) {
 		clientDefault = defaultTopicPrefetch
 	}
-	if requested != clientDefault || info.Browser || info.OptimizedAcknowledge || c.format.Shovel {
+	chosenByClient := requested != clientDefault
+	exemptFromPolicy := info.Browser || info.OptimizedAcknowledge || c.format.Shovel
+	if chosenByClient || exemptFromPolicy {
 		return requested
 	}
 	_, configured := c.Config().Broker.Prefetch(from)
@@ -173,7 +175,7 @@ func (c *conn) removeConsumer(co *consumer, lastDelivered int64) {
 	co.credit.Lock()
 	co.dropped = true
 	co.credit.Unlock()
-	co.setPullTimeout(0, 0)
+	co.stopPullTimer()
 	c.StopDelivery(&co.Consumer)
 	co.releaseMemory()
 	if lastDelivered == lastUnknown {
@@ -188,7 +190,8 @@ func (co *consumer) releaseMemory() {
 	r := &co.redelivery
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	co.conn.Session.Memory.Add(-co.refusalsMemory - len(r.padded)*tagRangeBytes)
+	charged := co.refusalsMemory + len(r.padded)*tagRangeBytes
+	co.conn.Session.Memory.Add(-charged)
 	co.refusalsMemory = 0
 	r.padded = nil
 }
@@ -202,7 +205,7 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	}
 
 	m := co.conn.convertDelivery(d)
-	if m.Destination.Kind == 0 {
+	if m.Destination.IsNull() {
 		m.Destination = co.from
 		if d.Destination != "" {
 			m.Destination = convert.Destination(d.Destination)
@@ -214,13 +217,14 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	m.BrokerOutTime = time.Now().UnixMilli()
 	co.setRedeliveryFields(m, d)
 	dispatch.RedeliveryCounter = m.RedeliveryCounter
+	redeliversPoison := d.Redelivery != nil && d.Redelivery.RedeliverPoison
 	if co.conn.format.Shovel {
 		m.SetShovelInfo(openwire.ShovelInfo{
 			CopyID:    d.CopyID(),
 			Inherited: d.Inherited,
 			Padded:    int(m.RedeliveryCounter) > d.Redeliveries,
 		})
-	} else if d.Redeliveries > 0 && d.Redelivery != nil && d.Redelivery.RedeliverPoison {
+	} else if d.Redeliveries > 0 && redeliversPoison {
 		delay := d.Redelivery.DelayOf(uint32(d.Redeliveries))
 		convert.SetRedeliveryDelay(m, delay, co.conn.usesModifiedUTF8())
 	}
@@ -238,6 +242,7 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	return b, connector.DetachedBody{At: bodyOffset, Bytes: body}
 }
 
+// convertDelivery converts a delivered message or advisory to its OpenWire form.
 func (c *conn) convertDelivery(d *broker.Delivery) *openwire.Message {
 	if d.Advisory {
 		return convert.Advisory(advisory.EventOf(d.Message), d.Message.ID, c.Config().Broker.Origin(), c.usesModifiedUTF8())
@@ -245,6 +250,7 @@ func (c *conn) convertDelivery(d *broker.Delivery) *openwire.Message {
 	return convert.OpenWire(d.Message, c.usesModifiedUTF8())
 }
 
+// handleConsumerControl changes the prefetch of a consumer. It ignores an unknown consumer.
 func (c *conn) handleConsumerControl(control *openwire.ConsumerControl) error {
 	if co := c.consumers[control.ConsumerID]; co != nil {
 		co.setPrefetch(max(int(control.Prefetch), 0))
@@ -268,11 +274,12 @@ func (co *consumer) updateCredit() {
 // extendPrefetch adds n, which may be negative, to the consumer's prefetch extension. A pull
 // consumer, whose prefetch is 0, gets no extension.
 func (co *consumer) extendPrefetch(n int) {
-	n = max(n, -co.extended)
+	n = max(n, -co.extended) // the extension never becomes negative
 	if n == 0 {
 		return
 	}
-	if n > 0 && co.prefetch <= 0 {
+	isPullConsumer := co.prefetch <= 0
+	if n > 0 && isPullConsumer {
 		return
 	}
 	co.credit.Lock()
@@ -303,13 +310,17 @@ func (c *conn) handlePull(pull *openwire.MessagePull) error {
 	return c.sendResponse(&pull.BaseCommand)
 }
 
-// setPullTimeout replaces the pull timer with one that cancels the given pull after ms
-// milliseconds. A value of 0 only stops the old timer.
-func (co *consumer) setPullTimeout(ms int64, pullID uint64) {
+func (co *consumer) stopPullTimer() {
 	if co.pullTimer != nil {
 		co.pullTimer.Stop()
 		co.pullTimer = nil
 	}
+}
+
+// setPullTimeout replaces the pull timer with one that cancels the given pull after ms
+// milliseconds. A value of 0 only stops the old timer.
+func (co *consumer) setPullTimeout(ms int64, pullID uint64) {
+	co.stopPullTimer()
 	if ms <= 0 {
 		return
 	}
@@ -318,6 +329,7 @@ func (co *consumer) setPullTimeout(ms int64, pullID uint64) {
 	co.pullTimer = time.AfterFunc(timeout, func() { co.sub.CancelPull(pullID) })
 }
 
+// handleRemoveSubscription deletes a durable subscription.
 func (c *conn) handleRemoveSubscription(info *openwire.RemoveSubscriptionInfo) error {
 	if err := c.Session.Durables.Delete(info.SubscriptionName); err != nil {
 		return err

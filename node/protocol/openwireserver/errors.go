@@ -58,7 +58,7 @@ func (c *conn) toException(err error) openwire.Throwable {
 		return openwire.Throwable{Class: "javax.transaction.xa.XAException", Message: err.Error()}
 	case errors.As(err, &clientIDInUse):
 		class = "InvalidClientIDException"
-	case errors.As(err, &tooLarge) && !errors.Is(err, broker.ErrTransaction):
+	case errors.As(err, &tooLarge) && !errors.Is(err, broker.ErrTransaction): // a rollback keeps its own class
 		class = "ResourceAllocationException"
 	case errors.As(err, &denied), errors.Is(err, auth.ErrRefused):
 		return openwire.Throwable{Class: "java.lang.SecurityException", Message: err.Error()}
@@ -89,7 +89,7 @@ func (c *conn) sendError(op problem.Operation, cmd *openwire.BaseCommand, err er
 		return
 	}
 	connectionError := &openwire.ConnectionError{Exception: c.toException(err)}
-	if c.client != nil {
+	if c.hasClient() {
 		connectionError.ConnectionID = c.client.ConnectionID
 	}
 	c.writeCommand(connectionError)

@@ -88,7 +88,8 @@ const tagRangeBytes = 32
 // is full or no memory is available, the new range replaces the oldest.
 func (s *tagSet) add(tag uint64, memory *broker.MemoryAccount) {
 	n := len(*s)
-	if n > 0 && (*s)[n-1].last+1 == tag {
+	extendsLastRange := n > 0 && (*s)[n-1].last+1 == tag
+	if extendsLastRange {
 		(*s)[n-1].last = tag
 		return
 	}
@@ -142,14 +143,15 @@ func (co *consumer) startProbing() {
 // even if it no longer has that copy. With transactedIndividualAck, it also acknowledges the hidden
 // message. The caller must then force a reconnect, after which the client receives alias IDs.
 func (co *consumer) mayHaveWithheld(ack *openwire.MessageAck) bool {
-	transactedIndividual := ack.AckType == ackIndividual && ack.TransactionID.Kind != 0
+	transactedIndividual := ack.AckType == ackIndividual && !ack.TransactionID.IsNull()
 	if !isTransactionDuplicate(ack) && !transactedIndividual {
 		return false
 	}
 	r := &co.redelivery
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.probe != 0 && r.probe == co.conn.deliveryTag(ack.LastMessageID.BrokerSequenceID)
+	hasProbe := r.probe != 0
+	return hasProbe && r.probe == co.conn.deliveryTag(ack.LastMessageID.BrokerSequenceID)
 }
 
 // deliveryLimit returns the maximum number of unacknowledged messages: the prefetch plus its extension,
@@ -199,7 +201,7 @@ func (co *consumer) updateMode(ack *openwire.MessageAck) {
 	r := &co.redelivery
 	r.mu.Lock()
 	before := r.state.Mode()
-	if ack.TransactionID.Kind != 0 {
+	if !ack.TransactionID.IsNull() {
 		r.transacted = true
 	}
 	if suppressed {
@@ -246,7 +248,9 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 
 	m.GroupFirstForConsumer = d.First
 	if alias {
-		if r.groupStart != "" && r.groupStart == d.Message.ID {
+		// The earlier delivery of this message started its group, but the client may have suppressed it.
+		startedGroup := r.groupStart != "" && r.groupStart == d.Message.ID
+		if startedGroup {
 			m.GroupFirstForConsumer = true
 			r.groupStart = ""
 		}
@@ -262,10 +266,12 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 // needsAlias reports whether a delivery gets an alias ID, because the client could suppress it as a
 // duplicate. The caller holds r.mu.
 func (r *redelivery) needsAlias(d *broker.Delivery) bool {
-	if d.Redelivered && (r.reconnected || r.suppressed) {
+	clientMaySuppress := r.reconnected || r.suppressed
+	if d.Redelivered && clientMaySuppress {
 		return true
 	}
-	return d.Inherited && r.state.Mode() == deliverymode.Aliasing && d.Tag <= aliasDepth
+	mayHaveBeenPrefetched := d.Inherited && d.Tag <= aliasDepth
+	return mayHaveBeenPrefetched && r.state.Mode() == deliverymode.Aliasing
 }
 
 // recordProbe records a delivery in probing mode. The caller holds r.mu.

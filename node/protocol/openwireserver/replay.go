@@ -30,10 +30,12 @@ const commandIDsMax = 1<<14/64 + 2
 const replayedTxBytes = 192 + idMax
 
 // recordCommandID records a command ID and reports whether this is certainly its first use on this socket.
+// Once the set of IDs is full, only an ID above all earlier ones counts as new.
 func (r *replayTracker) recordCommandID(id int32) bool {
 	isNew := id > r.highest
 	r.highest = max(r.highest, id)
 	if len(r.commandIDs) < commandIDsMax {
+		// Each entry is a bit set for 64 consecutive IDs.
 		entry := id >> 6
 		bit := uint64(1) << (id & 63)
 		isNew = r.commandIDs[entry]&bit == 0
@@ -57,9 +59,10 @@ var errAckLost = errors.New("the transaction's acknowledgements may have been lo
 func (c *conn) trackReplay(cmd openwire.Command) error {
 	r := &c.replay
 	commandID := cmd.Base().CommandID
-	if r.remaining == 0 && len(r.open) == 0 {
+	replayEnded := r.remaining == 0 && len(r.open) == 0
+	if replayEnded {
 		r.commandIDs = nil
-		return c.reserveOrDisconnect(&r.memory, 0)
+		return c.reserveOrDisconnect(&r.memory, 0) // releases the reservation
 	}
 	isNew := r.recordCommandID(commandID)
 	for _, tx := range r.open {
@@ -112,7 +115,7 @@ func (c *conn) trackReplayedTransaction(info *openwire.TransactionInfo) {
 	}
 
 	if info.Operation == txCommitOnePhase {
-		replay.remaining = 0
+		replay.remaining = 0 // later transactions are not tracked
 	}
 }
 

@@ -42,10 +42,11 @@ func receiptType(receipt string) openwire.Type {
 // operationError converts the broker's reason for rejecting an operation to the error that OpenWire
 // clients expect.
 func operationError(op *broker.Op, why error) error {
+	isXA := receiptType(op.Receipt) == (&openwire.IntegerResponse{}).Type()
 	switch {
 	case op.Kind == broker.OpDecide:
 		return &xaException{xaRetry, why}
-	case receiptType(op.Receipt) == (&openwire.IntegerResponse{}).Type():
+	case isXA:
 		return &xaException{xaRolledBack, why}
 	case op.Kind == broker.OpCommit:
 		return fmt.Errorf("%w: the transaction was rolled back: %w", broker.ErrTransaction, why)
@@ -54,6 +55,7 @@ func operationError(op *broker.Op, why error) error {
 }
 
 // commandOf recovers the command ID and the ResponseRequired flag from an encoded response.
+// It returns the zero command for an empty receipt or a ProducerAck, which answer no command.
 func commandOf(receipt string) *openwire.BaseCommand {
 	if receiptType(receipt) == 0 || isProducerAck(receipt) {
 		return &openwire.BaseCommand{}

@@ -42,7 +42,7 @@ func parseDestination(d openwire.Destination) ([]destination.Destination, error)
 // handleProducerInfo authorizes a new producer, counts it, and registers its flow control window.
 func (c *conn) handleProducerInfo(info *openwire.ProducerInfo) (err error) {
 	var to []destination.Destination
-	if info.Destination.Kind != 0 {
+	if !info.Destination.IsNull() {
 		to, err = c.parseDestinations(info.Destination)
 		if err != nil {
 			return err
@@ -83,7 +83,8 @@ func (c *conn) addWindow(id openwire.ProducerID) error {
 // trackProducer counts a new producer in the broker. Producers beyond the limits can send, but are
 // not tracked.
 func (c *conn) trackProducer(id openwire.ProducerID, to []destination.Destination) {
-	if c.producers[id] != nil || len(c.producers) >= c.Config().MaxSubscriptions {
+	isTracked := c.producers[id] != nil
+	if isTracked || len(c.producers) >= c.Config().MaxSubscriptions {
 		return
 	}
 	size := producerIDBytes(id) + broker.ProducerBytes(to)
@@ -133,6 +134,8 @@ func (c *conn) removeProducers(match func(openwire.ProducerID) bool) {
 func anyProducer(openwire.ProducerID) bool { return true }
 
 // handleMessage handles a send. The message's bytes are copied only once, into the log batch.
+// A send in a prepared XA transaction is a replay, and is only confirmed. A failed send marks its
+// transaction as failed.
 func (c *conn) handleMessage(msg *openwire.Message) error {
 	if c.isPrepared(msg.TransactionID) {
 		c.writeReceipt(c.messageReceipt(msg))
@@ -161,7 +164,8 @@ func (c *conn) refuseOversized(tooLarge *openwire.TooLargeError) {
 		})
 	}
 	var err error = tooLarge
-	if tooLarge.NoMemory == nil {
+	exceedsSizeLimit := tooLarge.NoMemory == nil
+	if exceedsSizeLimit {
 		err = &limit.Error{Setting: "--max-body", Err: tooLarge}
 	}
 	_ = c.Session.FailTransaction(transactionName(tooLarge.Transaction), err) // a later commit then rolls back
@@ -213,7 +217,8 @@ func (c *conn) submitMessage(msg *openwire.Message) error {
 
 	tx := transactionName(msg.TransactionID)
 	confirmed := msg.ResponseRequired || tx != ""
-	c.RecordSend(to, confirmed, m.DedupID != "")
+	hasDedupID := m.DedupID != ""
+	c.RecordSend(to, confirmed, hasDedupID)
 	if plan.IsScheduled() && !c.format.Shovel { // a shoveled message is already due, so it must not be scheduled again
 		return c.Session.Schedules.Send(to, m, plan, tx, c.messageReceipt(msg))
 	}
@@ -222,7 +227,7 @@ func (c *conn) submitMessage(msg *openwire.Message) error {
 
 // checkReplyTo verifies that a reply destination, if there is one, is valid and allowed for the user.
 func (c *conn) checkReplyTo(d openwire.Destination) error {
-	if d.Kind == 0 {
+	if d.IsNull() {
 		return nil
 	}
 	if _, err := panics.Parse(parseDestination, d); err != nil {

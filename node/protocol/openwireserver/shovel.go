@@ -16,7 +16,7 @@ func (c *conn) restoreHistory(msg *openwire.Message, to []destination.Destinatio
 	if !info.Padded {
 		history.Redeliveries = uint32(max(msg.RedeliveryCounter, 0))
 	}
-	if msg.OriginalDestination.Kind != 0 {
+	if !msg.OriginalDestination.IsNull() {
 		history.OriginalDestination = convert.Text(msg.OriginalDestination)
 	}
 	return c.Session.Shovel.RestoreHistory(to, m, history)

@@ -53,12 +53,13 @@ func (co *consumer) coveredRange(ack *openwire.MessageAck) (ref broker.Ref, ok b
 	}
 	// Outside a transaction, apply the part of the range that was delivered on this socket.
 	// Messages from an earlier socket are redelivered.
-	transacted := ack.TransactionID.Kind != 0
+	transacted := !ack.TransactionID.IsNull()
 	return ref, !transacted && isConsumedAck(ack) && !co.isStale(last)
 }
 
 // recordUnmatchedAck records a transacted acknowledgement that matches no delivery. It reports whether an
 // earlier transaction was rejected for acknowledging the same delivery.
+// It forgets all earlier acknowledgements when it reaches refusalsMax or runs out of memory.
 func (co *consumer) recordUnmatchedAck(ack *openwire.MessageAck) (retried bool) {
 	id := ack.FirstMessageID
 	if id == (openwire.MessageID{}) {

@@ -86,12 +86,12 @@ func (c *conn) addTemporaryTracker(info *openwire.ConsumerInfo, from []destinati
 	origin := c.Config().Broker.Origin()
 	modifiedUTF8 := c.usesModifiedUTF8()
 	var listed atomic.Bool // the existing destinations were announced
-	unread := 0
+	unread := 0            // consecutive advisories that were added to a backlog
 	announce := func(e advisory.Event) {
-		if !listed.Load() || !c.Backlogged() {
-			unread = 0
-		} else {
+		if listed.Load() && c.Backlogged() {
 			unread++
+		} else {
+			unread = 0
 		}
 		if unread > unreadAdvisoriesMax {
 			c.Evict("the client does not read the advisories for temporary destinations")

@@ -60,7 +60,7 @@ const xaReadOnly = 3
 
 // handleXA executes an XA operation of a transaction manager, including XA recovery.
 func (c *conn) handleXA(info *openwire.TransactionInfo, name string) error {
-	receipt := ""
+	receipt := noReceipt
 	if info.ResponseRequired {
 		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: info.CommandID}))
 	}
@@ -97,7 +97,7 @@ func (c *conn) handleXA(info *openwire.TransactionInfo, name string) error {
 		if err != nil {
 			return err
 		}
-		if !hasWork && receipt != "" {
+		if !hasWork && receipt != noReceipt {
 			c.writeCommand(&openwire.IntegerResponse{CorrelationID: info.CommandID, Result: xaReadOnly})
 		}
 		return nil
@@ -222,6 +222,7 @@ func (c *conn) branchesMax() int { return 2 * max(c.Config().Broker.Limits().Tra
 
 // startBranch joins an XA transaction. If that fails and the client expects no response, it records the
 // failure for endBranch to report.
+// It returns errUnexpected, which ends the connection, if too many such failures are recorded.
 func (c *conn) startBranch(info *openwire.TransactionInfo, name string) error {
 	err := c.recordBegin(c.joinTransaction(name, responseTo(&info.BaseCommand)))
 	if err != nil && !info.ResponseRequired {
@@ -243,7 +244,7 @@ func (c *conn) joinTransaction(name, receipt string) error {
 		if !errors.Is(err, broker.ErrTransaction) || len(branches.done) == 0 {
 			return err
 		}
-		_ = c.Session.Rollback(branches.done[0], "") // the transaction may already have ended
+		_ = c.Session.Rollback(branches.done[0], noReceipt) // the transaction may already have ended
 		branches.done = branches.done[1:]
 	}
 }
@@ -252,11 +253,12 @@ func (c *conn) joinTransaction(name, receipt string) error {
 // connection could not join it. For a reconnected client, it records the branch as a possible replay.
 func (c *conn) endBranch(info *openwire.TransactionInfo, name string) error {
 	branches := &c.branches
-	if slices.Contains(branches.refused, name) || !c.Session.JMS.IsOpen(name) {
+	joinFailed := slices.Contains(branches.refused, name) || !c.Session.JMS.IsOpen(name)
+	if joinFailed {
 		branches.refused = slices.DeleteFunc(branches.refused, func(n string) bool { return n == name })
 		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
 		// client would acknowledge the consumed messages in its next transaction.
-		_ = c.joinTransaction(name, "")
+		_ = c.joinTransaction(name, noReceipt)
 		err := errors.New("this connection could not join the XA transaction, so its sends and acknowledgements are not part of it")
 		return c.Session.FailTransaction(name, &xaException{xaRolledBack, c.withBeginError(err)})
 	}

@@ -206,6 +206,7 @@ func (d *Decoder) isPadding(c byte) bool {
 	return false
 }
 
+// readFrame reads the command, headers and body into d.frame.
 func (d *Decoder) readFrame() error {
 	line, err := d.readLine(limit.Fixed, "command line", d.limits.Command)
 	if err != nil {
@@ -240,14 +241,15 @@ func (d *Decoder) readHeaders() error {
 		if d.endsHeaders(line) {
 			break
 		}
-		total += len(line) + 1
+		total += len(line) + len("\n")
 		if total > d.limits.HeaderBytes {
 			return tooLargeError("--max-header-size", "total header size in bytes", d.limits.HeaderBytes)
 		}
 		if len(d.spans) == d.limits.Headers {
 			return tooLargeError("--max-headers", "number of headers", d.limits.Headers)
 		}
-		if err := d.reserveHeaders(total + len(d.spans)*headerOverhead); err != nil {
+		memory := total + len(d.spans)*headerOverhead
+		if err := d.reserveHeaders(memory); err != nil {
 			return err
 		}
 		if err := d.addHeader(version, line); err != nil {
@@ -347,6 +349,7 @@ func (d *Decoder) readLine(setting, what string, maximum int) ([]byte, error) {
 	return line, nil
 }
 
+// readBody reads the body into d.frame. It ignores content-length for a command that has no body.
 func (d *Decoder) readBody() (err error) {
 	d.body = d.body[:0]
 	if length, ok := d.frame.Lookup("content-length"); ok && hasBody(d.frame.Command) {
@@ -360,7 +363,8 @@ func (d *Decoder) readBody() (err error) {
 
 // readSizedBody reads content-length bytes and the terminating NUL.
 func (d *Decoder) readSizedBody(length string) error {
-	declared, err := strconv.ParseUint(strings.TrimSpace(length), 10, 62)
+	const lengthBits = 62 // leaves room for adding the sizes of the other frame parts
+	declared, err := strconv.ParseUint(strings.TrimSpace(length), 10, lengthBits)
 	if err != nil {
 		return malformedError("content-length is not a number")
 	}
@@ -368,7 +372,7 @@ func (d *Decoder) readSizedBody(length string) error {
 		return tooLargeError("--max-body", "body size in bytes", d.limits.Body)
 	}
 	n := int(declared)
-	if err := d.countBytes(n + 1); err != nil {
+	if err := d.countBytes(n + 1); err != nil { // includes the NUL
 		return err
 	}
 	if err := d.reserveBody(n); err != nil {
@@ -392,6 +396,7 @@ func (d *Decoder) readSizedBody(length string) error {
 			}
 			continue
 		}
+		// Read a large remainder directly into the body.
 		d.body = growBody(d.body, n)
 		free := d.body[len(d.body):min(cap(d.body), n)]
 		got, err := d.r.Read(free)
@@ -537,7 +542,8 @@ func (l Limits) WithDefaults() Limits {
 	setDefault(&l.Headers, 1000)
 	setDefault(&l.HeaderBytes, 256<<10)
 	setDefault(&l.Body, 16<<20)
-	setDefault(&l.Frame, l.Command+l.HeaderBytes+l.Body+8)
+	const delimiterBytes = 8 // line ends and the final NUL
+	setDefault(&l.Frame, l.Command+l.HeaderBytes+l.Body+delimiterBytes)
 	return l
 }
 

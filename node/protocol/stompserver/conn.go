@@ -51,9 +51,12 @@ func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
 	return c
 }
 
+// noReceipt is the receipt ID of an ERROR frame that answers no receipt request.
+const noReceipt = ""
+
 // RejectionFrame implements [connector.Protocol].
 func (p *Protocol) RejectionFrame(reason string) []byte {
-	return appendError(nil, stomp.V10, reason, "")
+	return appendError(nil, stomp.V10, reason, noReceipt)
 }
 
 func (c *conn) stompVersion() stomp.Version { return stomp.Version(c.version.Load()) }
@@ -66,10 +69,11 @@ func (c *conn) AppendHeartbeat(b []byte) []byte { return append(b, '\n') }
 
 // AppendDisconnectError implements [connector.Handler].
 func (c *conn) AppendDisconnectError(b []byte, reason string) []byte {
-	return appendError(b, c.stompVersion(), reason, "")
+	return appendError(b, c.stompVersion(), reason, noReceipt)
 }
 
 // ServeClient implements [connector.Handler].
+// It answers a refused frame with an ERROR frame, and continues unless the refusal is fatal.
 func (c *conn) ServeClient() error {
 	defer c.dec.Release()
 	for {
@@ -145,7 +149,8 @@ func (c *conn) sendReceipt(id string) {
 	if id == "" {
 		return
 	}
-	c.RecordReceipts(1, false)
+	const confirmsMessage = false
+	c.RecordReceipts(1, confirmsMessage)
 	c.Write(func(b []byte) []byte { return appendReceipt(b, c.stompVersion(), id) })
 }
 

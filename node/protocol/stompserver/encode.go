@@ -68,7 +68,7 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connector.DetachedBody) {
 	v := c.version
 	b = append(b, c.prefix...)
-	if d.End {
+	if d.End { // the end of a browse
 		b = append(b, c.destinationHeader...)
 		b = append(b, "message-id:0\nbrowser:end\n"...)
 		return stomp.AppendBody(b, nil), connector.DetachedBody{}
@@ -88,7 +88,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		messageID = c.deliveries.add(c, d)
 	}
 	b = stomp.AppendHeader(b, v, "message-id", messageID)
-	if v == stomp.V12 && d.Subscription.Mode() != broker.Auto {
+	if v == stomp.V12 && d.Subscription.Mode() != broker.Auto { // see parseAckID for the format
 		b = append(b, "ack:"...)
 		b = strconv.AppendUint(b, c.number, 10)
 		b = append(b, '-')
@@ -156,7 +156,8 @@ func (c *consumer) appendStoredHeaders(b []byte, headers []record.HeaderField) (
 func imitatesCheckedHeader(name string) bool {
 	parsedName, _, _ := strings.Cut(name, ":")
 	parsedName = strings.TrimSpace(parsedName)
-	if len(parsedName) == len(name) {
+	unambiguous := len(parsedName) == len(name)
+	if unambiguous {
 		return false
 	}
 	return parsedName == replyTo || parsedName == jms.HeaderOriginal || parsedName == jms.PropertyUser

@@ -131,12 +131,13 @@ const heartbeatFloor = 100 * time.Millisecond
 
 // handleConnect negotiates the version and heartbeats, and authenticates the client.
 func (c *conn) handleConnect(f *stomp.Frame) error {
+	const noSetting = "" // no broker setting causes these handshake failures
 	version, err := panics.Parse(stomp.Negotiate, f.Get("accept-version"))
 	if panics.InParser(err) {
 		return err
 	}
 	if err != nil {
-		c.RecordFailedHandshake("", "unsupported STOMP version")
+		c.RecordFailedHandshake(noSetting, "unsupported STOMP version")
 		return &refusal{text: err.Error(), fatal: true, versions: stomp.Versions}
 	}
 	c.version.Store(uint32(version))
@@ -146,7 +147,7 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		return err
 	}
 	if err != nil {
-		c.RecordFailedHandshake("", "invalid heart-beat header")
+		c.RecordFailedHandshake(noSetting, "invalid heart-beat header")
 		return newFatalRefusal("%s", err)
 	}
 	heartBeat := stomp.NegotiateHeartBeat(requested, heartbeatFloor)

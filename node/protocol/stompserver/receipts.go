@@ -57,7 +57,8 @@ func (c *conn) refuseOps(ops []broker.Op, o broker.Outcome) {
 			withoutReceipt = connector.OperationOf(op.Kind)
 		}
 	}
-	if withoutReceipt != "" {
-		c.sendRefusal(withoutReceipt, refused, "")
+	anyWithoutReceipt := withoutReceipt != ""
+	if anyWithoutReceipt {
+		c.sendRefusal(withoutReceipt, refused, noReceipt)
 	}
 }

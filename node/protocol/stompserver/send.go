@@ -54,9 +54,11 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 		return err
 	}
 
-	confirmed := f.Get("receipt") != ""
-	c.RecordSend(to, confirmed || tx != "", m.DedupID != "")
-	if tx != "" {
+	transacted := tx != ""
+	confirmed := f.Get("receipt") != "" || transacted
+	hasDedupID := m.DedupID != ""
+	c.RecordSend(to, confirmed, hasDedupID)
+	if transacted {
 		c.transactedSends++
 	}
 	if c.plan.IsScheduled() {

@@ -19,8 +19,10 @@ import (
 func (c *consumer) appendShovelHeaders(b []byte, d *broker.Delivery, m *record.Message, form jms.Form) []byte {
 	v := c.version
 	b = stomp.AppendHeader(b, v, stomp.HeaderCopyID, d.CopyID())
-	b = stomp.AppendHeader(b, v, stomp.HeaderInherited, strconv.FormatBool(d.Inherited && !d.Redelivered))
-	if bytes.IndexByte(m.Body, 0) >= 0 && !slices.ContainsFunc(m.Headers, isContentLength) {
+	onlyInherited := d.Inherited && !d.Redelivered
+	b = stomp.AppendHeader(b, v, stomp.HeaderInherited, strconv.FormatBool(onlyInherited))
+	isTextWithNUL := bytes.IndexByte(m.Body, 0) >= 0 && !slices.ContainsFunc(m.Headers, isContentLength)
+	if isTextWithNUL {
 		b = stomp.AppendHeader(b, v, jms.HeaderKind, "text") // the frame needs a content-length, which implies a BytesMessage
 	}
 	usable := form == jms.Exact || (form == jms.Converted && !c.relay)

@@ -43,7 +43,8 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
-	if co.version != stomp.V12 && options.Mode != broker.Auto && !options.Browse {
+	acksByMessageID := co.version != stomp.V12 && options.Mode != broker.Auto && !options.Browse
+	if acksByMessageID {
 		co.deliveries = &c.deliveries
 	}
 
@@ -51,7 +52,8 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
-	c.RecordSubscription(&options, false)
+	const optimizedAck = false // only OpenWire has this option
+	c.RecordSubscription(&options, optimizedAck)
 	c.consumers = append(c.consumers, co)
 	if id != "" {
 		c.byID[id] = co
@@ -102,7 +104,7 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 		return err
 	}
 	co, err := c.findConsumer(f)
-	if err != nil && durable == "" {
+	if err != nil && durable == "" { // deleting a durable subscription needs no open consumer
 		return err
 	}
 
@@ -148,6 +150,7 @@ func durableName(f *stomp.Frame) (string, error) {
 	return "", nil
 }
 
+// removeConsumer discards the buffered messages of a consumer and ends its subscription.
 func (c *conn) removeConsumer(co *consumer) {
 	c.consumers = slices.DeleteFunc(c.consumers, func(x *consumer) bool { return x == co })
 	if c.byID[co.ID] == co {
@@ -322,6 +325,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		if !c.likeActiveMQ {
 			return o, newRefusal("activemq.noLocal applies only to topics")
 		}
+		// ActiveMQ also applies noLocal to queues. The IDs of this client's messages start with idPrefix.
 		o.NoLocal = false
 		o.Selector = o.Selector.Excluding("JMSMessageID", c.idPrefix)
 	}

@@ -48,7 +48,8 @@ func (c *consumer) plainMessage(d *broker.Delivery) (*record.Message, jms.Form) 
 	if form != jms.Opaque {
 		return m, form
 	}
-	if c.plain.Transformation == "" || len(m.Body) == 0 {
+	wantsContent := c.plain.Transformation != ""
+	if !wantsContent || len(m.Body) == 0 {
 		m.Body = nil
 		m.Headers = slices.DeleteFunc(m.Headers, isContentLength)
 	} else {

@@ -35,7 +35,7 @@ func (r *Refusal) Response() []byte {
 		header[name] = values
 	}
 	header.Set("Connection", "close")
-	header.Set("Content-Length", fmt.Sprint(len(r.Reason)+1))
+	header.Set("Content-Length", fmt.Sprint(len(r.Reason)+len("\n")))
 	return append(encodeResponseHead(r.Status, header), r.Reason+"\n"...)
 }
 
@@ -56,10 +56,11 @@ func Accept(r io.Reader, w io.Writer, origins Origins) (*Conn, error) {
 	limited := &io.LimitedReader{R: t, N: handshakeMax}
 	buffered := bufio.NewReader(limited)
 	req, err := http.ReadRequest(buffered)
+	reachedLimit := limited.N == 0
 	switch {
 	case t.err != nil:
 		return nil, t.err
-	case err != nil && limited.N == 0:
+	case err != nil && reachedLimit:
 		return nil, &Refusal{
 			Status: http.StatusRequestHeaderFieldsTooLarge,
 			Reason: fmt.Sprintf("the WebSocket handshake is larger than %d bytes; send fewer headers or cookies", handshakeMax),
@@ -98,7 +99,8 @@ func Accept(r io.Reader, w io.Writer, origins Origins) (*Conn, error) {
 			header: resp.header,
 		}
 	}
-	ws.SetReadLimit(-1) // messages are streamed to the STOMP decoder, which enforces the size limits
+	const noLimit = -1
+	ws.SetReadLimit(noLimit) // messages are streamed to the STOMP decoder, which enforces the size limits
 	c := &Conn{ws: ws, transport: t}
 	if _, err := w.Write(encodeResponseHead(resp.status, resp.header)); err != nil {
 		c.Release()

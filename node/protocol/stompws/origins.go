@@ -103,6 +103,7 @@ func (l Origins) Allows(originHeader, hostHeader string) bool {
 	return slices.ContainsFunc(l.patterns, o.matches)
 }
 
+// matches reports whether o matches a pattern, which may have a wildcard host or port.
 func (o origin) matches(pattern origin) bool {
 	if o.scheme != pattern.scheme {
 		return false

@@ -88,7 +88,7 @@ func applyHeaders(out *openwire.Message, headers []record.HeaderField) (properti
 			out.GroupSequence = jms.ParseGroupSequence(h.Value)
 		case jms.HeaderReplyTo:
 			out.ReplyTo = wireDestination(jms.ParseReplyTo(h.Value))
-			if out.ReplyTo.Kind == 0 {
+			if out.ReplyTo.IsNull() {
 				properties = append(properties, primitive.Entry{Name: h.Name, Value: h.Value})
 			}
 		default:
@@ -99,6 +99,7 @@ func applyHeaders(out *openwire.Message, headers []record.HeaderField) (properti
 }
 
 // propertyOf converts a header that has no field in an OpenWire message.
+// The original expiration time becomes a number. All other values stay strings.
 func propertyOf(h *record.HeaderField) primitive.Entry {
 	if h.Name == jms.HeaderOriginalExpiration {
 		if n, err := strconv.ParseInt(h.Value, 10, 64); err == nil {
@@ -129,9 +130,11 @@ func mergeProperties(properties []byte, added primitive.Map, modifiedUTF8 bool) 
 
 // stompContent returns the OpenWire message type and content for the body of a STOMP message.
 func stompContent(body []byte, hasLength bool) (openwire.Type, []byte) {
-	if hasLength || (!utf8.Valid(body) && !primitive.IsText(body)) {
+	isBinary := hasLength || (!utf8.Valid(body) && !primitive.IsText(body))
+	if isBinary {
 		return openwire.ActiveMQBytesMessage, body
 	}
+	// The content of a TextMessage is a length followed by modified UTF-8.
 	if !primitive.IsPlain(body) {
 		body = primitive.AppendText(nil, string(body))
 	}
@@ -144,6 +147,7 @@ func stompContent(body []byte, hasLength bool) (openwire.Type, []byte) {
 // messageID converts a stored message ID to its OpenWire form. An ID in a foreign format is kept as
 // TextView. It starts with [jms.IDPrefix], so applications see it unchanged. Its trailing digits become
 // the producer sequence number.
+// If extra holds the producer ID that envelopeOf has saved, that ID is restored instead.
 func messageID(id string, extra primitive.Map) openwire.MessageID {
 	if connection, ok := extra.Get(extraConnection).(string); ok {
 		out := openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: connection}}
@@ -157,7 +161,7 @@ func messageID(id string, extra primitive.Map) openwire.MessageID {
 	}
 	digitsStart := len(strings.TrimRight(id, "0123456789"))
 	sequence, err := strconv.ParseInt(id[digitsStart:], 10, 64)
-	if err != nil {
+	if err != nil { // the ID has no usable trailing number
 		digitsStart = len(id)
 	}
 	return openwire.MessageID{

@@ -60,7 +60,8 @@ func ExtractSchedule(m *openwire.Message, modifiedUTF8 bool) (plan schedule.Plan
 		case e.Name == schedule.HeaderCron:
 			plan.Cron = strings.TrimSpace(jms.FormatValue(e.Value))
 		case field != nil:
-			plan.Timed = plan.Timed || e.Name != schedule.HeaderRepeat
+			isDelayOrPeriod := e.Name != schedule.HeaderRepeat
+			plan.Timed = plan.Timed || isDelayOrPeriod
 			*field, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64)
 			if err != nil {
 				return plan, fmt.Errorf("%w: %s must be a number", schedule.ErrPlan, e.Name)

@@ -35,7 +35,7 @@ func Store(m *openwire.Message, dst []record.HeaderField) (record.Message, error
 	if m.JmsType != nil {
 		add(jms.HeaderType, *m.JmsType)
 	}
-	if m.ReplyTo.Kind != 0 {
+	if !m.ReplyTo.IsNull() {
 		add(jms.HeaderReplyTo, Text(m.ReplyTo))
 	}
 	if m.UserID != "" {
