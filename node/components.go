@@ -136,6 +136,7 @@ func (n *Node) newHealthMonitor() *healthmonitor.Monitor {
 	})
 }
 
+// hostNamesConfig lists the configured addresses whose host names must stay resolved for a failover.
 func (n *Node) hostNamesConfig() hostnames.Config {
 	cfg := &n.cfg
 	listen := n.cfg.listenAddresses()

@@ -145,6 +145,8 @@ type Config struct {
 	Process Process
 }
 
+// withDefaults returns c with the default in place of each zero field. A negative timeout or interval also
+// selects the default. A configured election timeout is its own minimum, so it does not adapt.
 func (c Config) withDefaults() Config {
 	c.Group = cmp.Or(c.Group, "baton")
 	c.Sync = cmp.Or(c.Sync, "quorum_disk")
@@ -181,7 +183,8 @@ func (c Config) heartbeatInterval() time.Duration { return c.ElectionTimeout / 1
 func (c Config) ResendTime() time.Duration {
 	const reconnect = 8 * time.Second // measured for 5,000 clients with TLS
 	c = c.withDefaults()
-	detection := max(c.SessionTimeout, c.QuorumTimeout, stall.Limit(c.ElectionTimeout, 0))
+	const earlierStalls = 0
+	detection := max(c.SessionTimeout, c.QuorumTimeout, stall.Limit(c.ElectionTimeout, earlierStalls))
 	election := 2 * c.ElectionTimeout // allows for one failed attempt
 	return detection + election + reconnect
 }

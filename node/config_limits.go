@@ -69,13 +69,16 @@ func (l Limits) Like(mode string) Limits {
 	if mode != "activemq" {
 		return defaults
 	}
+	// fit rounds a budget down to a multiple of 16 MiB, and keeps it between 16 MiB and maximum.
 	// Rounding gives the same limits to nodes whose memory sizes differ slightly.
 	fit := func(budget, maximum int64) int64 {
 		const step = 16 << 20
 		rounded := max(budget/step*step, step)
 		return min(rounded, maximum)
 	}
-	bodyBudget := min(defaults.Server.BodyMemory/connector.BodyCopies, defaults.Server.OutputMemory/connector.OutputBodies)
+	receivableBody := defaults.Server.BodyMemory / connector.BodyCopies
+	deliverableBody := defaults.Server.OutputMemory / connector.OutputBodies
+	bodyBudget := min(receivableBody, deliverableBody)
 
 	server, b := &l.Server, &l.Broker
 	l.Body = cmp.Or(l.Body, fit(bodyBudget, broker.BodyMax))
@@ -115,8 +118,9 @@ func (l *Limits) frameLimits() stomp.Limits {
 	}
 }
 
+// validate returns an error for each limit that is out of range or conflicts with another limit.
 func (l Limits) validate() (errs []error) {
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	addError := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	const count, size, duration = "a number", "a size in bytes", "a duration"
 	s, b := &l.Server, &l.Broker
 	bounds := []struct {
@@ -156,27 +160,27 @@ func (l Limits) validate() (errs []error) {
 	for _, bound := range bounds {
 		switch {
 		case bound.value < 0:
-			bad("--%s must not be negative: specify %s, or 0 for the default", bound.flag, bound.unit)
+			addError("--%s must not be negative: specify %s, or 0 for the default", bound.flag, bound.unit)
 		case bound.maximum > 0 && bound.value > bound.maximum:
-			bad("--%s is %d, but the log format allows at most %d", bound.flag, bound.value, bound.maximum)
+			addError("--%s is %d, but the log format allows at most %d", bound.flag, bound.value, bound.maximum)
 		}
 	}
 	if b.TransactionTimeout < 0 {
-		bad("--transaction-timeout must not be negative: specify a duration, or 0 for no limit")
+		addError("--transaction-timeout must not be negative: specify a duration, or 0 for no limit")
 	}
 
 	l = l.withDefaults() // also changes *s and *b
 	if n := l.HeartBeatGrace; n < stompserver.HeartBeatGraceMin || n > stompserver.HeartBeatGraceMax {
-		bad("--heartbeat-grace is %d, but must be from %d to %d", n, stompserver.HeartBeatGraceMin, stompserver.HeartBeatGraceMax)
+		addError("--heartbeat-grace is %d, but must be from %d to %d", n, stompserver.HeartBeatGraceMin, stompserver.HeartBeatGraceMax)
 	}
 	if minimum := connector.BodyCopies * l.Body; s.BodyMemory < minimum {
-		bad("--body-memory is %d, but must be at least %d: receiving a message needs twice --max-body", s.BodyMemory, minimum)
+		addError("--body-memory is %d, but must be at least %d: receiving a message needs twice --max-body", s.BodyMemory, minimum)
 	}
 	if minimum := connector.OutputBodies * l.Body; s.OutputMemory < minimum {
-		bad("--output-memory is %d, but must be at least %d (%d times --max-body)", s.OutputMemory, minimum, connector.OutputBodies)
+		addError("--output-memory is %d, but must be at least %d (%d times --max-body)", s.OutputMemory, minimum, connector.OutputBodies)
 	}
 	if b.TransactionMemory < b.TransactionBytes {
-		bad("--transaction-memory is %d, but must be at least --max-transaction-size (%d)", b.TransactionMemory, b.TransactionBytes)
+		addError("--transaction-memory is %d, but must be at least --max-transaction-size (%d)", b.TransactionMemory, b.TransactionBytes)
 	}
 	return errs
 }

@@ -17,10 +17,13 @@ import (
 // listenAddress returns the address of a listener, or "" if it is disabled. It also reports whether
 // the node must be able to listen there, which is false for a derived address.
 func (c Config) listenAddress(id listener.ID) (address string, required bool) {
-	switch address, optional := c.Listen[id], id.Spec().Optional; {
-	case optional && address == listener.None, c.keepsPortClosed(id):
+	optional := id.Spec().Optional
+	disabled := optional && c.Listen[id] == listener.None
+	derived := optional && c.Listen[id] == ""
+	switch {
+	case disabled || c.keepsPortClosed(id):
 		return "", false
-	case optional && address == "":
+	case derived:
 		return id.Derive(c.Listen[listener.STOMP]), false
 	}
 	return c.Listen[id], true
@@ -29,7 +32,8 @@ func (c Config) listenAddress(id listener.ID) (address string, required bool) {
 // keepsPortClosed reports whether the default port of an optional listener stays closed, because it would
 // accept plaintext from the network although --plain does not name it.
 func (c Config) keepsPortClosed(id listener.ID) bool {
-	if !id.Spec().Optional || c.Listen[id] != "" || c.allowsPlaintext(id) {
+	usesDefaultPort := id.Spec().Optional && c.Listen[id] == ""
+	if !usesDefaultPort || c.allowsPlaintext(id) {
 		return false
 	}
 	address := id.Derive(c.Listen[listener.STOMP])

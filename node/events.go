@@ -7,13 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/admin/events"
 	"baton/node/adminapi"
 	"baton/node/listener"
 	"baton/repl"
 )
 
 // reportRefusedPeer logs a failed replication handshake. It also emits an event if the peer is
-// authenticated. The replication server calls it.
+// authenticated. It suppresses repetitions of the same refusal. The replication server calls it.
 func (n *Node) reportRefusedPeer(refusal repl.Refusal) {
 	filter := &n.repeats
 	if !refusal.Authenticated {
@@ -50,11 +51,11 @@ func (n *Node) reportRecovery() {
 	}
 	if recovered.MetaLost != "" {
 		problem := "the META file is unusable; the node keeps its log and rejoins as a learner: " + recovered.MetaLost
-		n.events.Add(adminapi.KindCorruption, 0, problem)
+		n.events.Add(adminapi.KindCorruption, events.NoEpoch, problem)
 	}
 	if recovered.Quarantined != "" {
 		problem := "quarantined the corrupt log; waiting for a copy from the leader: " + recovered.Quarantined
-		n.events.Add(adminapi.KindCorruption, 0, problem)
+		n.events.Add(adminapi.KindCorruption, events.NoEpoch, problem)
 	}
 	if recovered.LogLost {
 		text += "; the log was missing, so the node rejoins as a learner"
@@ -99,7 +100,7 @@ func (n *Node) reportIDClaim(by string) {
 // for lack of encryption.
 func (n *Node) reportStart() {
 	cfg := &n.cfg
-	log := n.events.Add(adminapi.KindStarted, 0, "node started", "version", cfg.Version).With("data_dir", cfg.DataDir)
+	log := n.events.Add(adminapi.KindStarted, events.NoEpoch, "node started", "version", cfg.Version).With("data_dir", cfg.DataDir)
 	for _, id := range listener.All() {
 		address := n.bound[id]
 		if id.Spec().Client {
@@ -112,7 +113,7 @@ func (n *Node) reportStart() {
 		if cfg.keepsPortClosed(id) {
 			advice := fmt.Sprintf("use --tls, add %s to --plain, or set --%s none", id, id.ListenKey())
 			title := id.Spec().Title
-			log := n.events.Add(adminapi.KindCertificates, 0, title+" is disabled because it would be unencrypted; "+advice)
+			log := n.events.Add(adminapi.KindCertificates, events.NoEpoch, title+" is disabled because it would be unencrypted; "+advice)
 			log.Warn("protocol disabled because it would be unencrypted", "protocol", title, "advice", advice)
 		}
 	}

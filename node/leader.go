@@ -185,8 +185,8 @@ func (l *leadership) stop() {
 	}
 }
 
-// runServe serves clients once the epoch's first record is committed and applied. It starts a new
-// broker after each suspension and after each rebuild of the index.
+// runServe serves clients once the epoch's first record is committed and applied. It starts a new broker
+// after each suspension and after each rebuild of the index. Any other failure makes the leader resign.
 func (l *leadership) runServe() {
 	select {
 	case <-l.leader.Ready():
@@ -270,7 +270,8 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 	}
 }
 
-// openService creates a broker, opens the client ports and returns the client server.
+// openService creates a broker, opens the client ports and returns the client server. If the leadership
+// has ended in the meantime, the returned server is already aborted.
 func (l *leadership) openService() (*connector.Server, error) {
 	n := l.n
 	name := l.brokerName()
@@ -367,7 +368,8 @@ func (l *leadership) currentService() (*broker.Broker, *connector.Server) {
 func (l *leadership) isServing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.server == nil {
+	portsOpen := l.mu.server != nil
+	if !portsOpen {
 		return false
 	}
 	interrupted := l.suspendReason.Load() != nil || l.abortReason.Load() != nil
@@ -463,13 +465,14 @@ func (l *leadership) reportFollowerLost(node string, err error) {
 	if st.Transferring || l.leader.Err() != nil {
 		return
 	}
+	const leaderReplica = 1
 	log.Warn("follower disconnected",
-		"in_sync", 1+len(l.followerSummary().InSync),
-		"required", 1+l.n.policy.Followers(st.Quorum.Replicas),
+		"in_sync", leaderReplica+len(l.followerSummary().InSync),
+		"required", leaderReplica+l.n.policy.Followers(st.Quorum.Replicas),
 		"error", err)
 }
 
-// SetMembership implements [election.Leader].
+// SetMembership implements [election.Leader]. It reports whether replication has accepted the membership.
 func (r *role) SetMembership(changed map[string]string, membership election.Membership) bool {
 	return r.leadership.leader.SetMembership(changed, membership) == nil
 }

@@ -34,7 +34,8 @@ func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {
 
 // checkRecordFormat returns an error if the version of a running member cannot decode the batch.
 func (l *leadership) checkRecordFormat(b *record.Batch) error {
-	if b.RequiredType() == 0 {
+	onlyBaselineTypes := b.RequiredType() == 0
+	if onlyBaselineTypes {
 		return nil
 	}
 	return znode.CheckRecordType(l.n.group.Snapshot(), b.RequiredType())

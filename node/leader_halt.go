@@ -76,7 +76,8 @@ func (n *Node) skipBatch(ctx context.Context, request adminapi.Skip) error {
 		Epoch:    record.Epoch(request.Epoch),
 		BodyCRC:  request.Checksum,
 	}
-	batch := record.NewBatch(32)
+	const initialBytes = 32
+	batch := record.NewBatch(initialBytes)
 	batch.Add(record.TypeSkip, skip.AppendTo)
 	err := l.proposeAndWait(batch)
 	if errors.Is(err, repl.ErrNoQuorum) {
@@ -86,14 +87,16 @@ func (n *Node) skipBatch(ctx context.Context, request adminapi.Skip) error {
 		return err
 	}
 	n.applier.Commit(l.leader.Commit())
-	return n.applier.Wait(ctx, record.Position(halted.Position)+record.Position(halted.Bytes))
+	batchEnd := record.Position(halted.Position) + record.Position(halted.Bytes)
+	return n.applier.Wait(ctx, batchEnd)
 }
 
 // handleHalt publishes that the node has halted for the given reason or, if that is empty, has
 // resumed. A halted leader that serves clients resigns.
 func (n *Node) handleHalt(why string) {
 	n.mail.post(func(r *role) {
-		if why != "" && r.leadership != nil && r.leadership.isServing() {
+		halted := why != ""
+		if halted && r.leadership != nil && r.leadership.isServing() {
 			r.Resign(why)
 		}
 	})

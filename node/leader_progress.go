@@ -62,7 +62,8 @@ func (n *Node) minFollowerPosition() (need record.Position, leading bool) {
 		return 0, false
 	}
 	followers := l.leader.Status().Followers
-	if len(followers)+1 < n.clusterSize() {
+	knownMembers := len(followers) + 1 // includes the leader
+	if knownMembers < n.clusterSize() {
 		return 0, true // a member that has never connected needs the whole log
 	}
 	need = math.MaxUint64

@@ -24,17 +24,22 @@ const stopTransferTimeout = 2 * time.Second
 // transferPollInterval is how often a transfer checks the node's view of ZooKeeper.
 const transferPollInterval = 5 * time.Millisecond
 
+// bestFollower is the target of a transfer for which the leader chooses the follower.
+const bestFollower = ""
+
 // Transfer transfers leadership to the named follower, or to the best follower if the name is
 // empty. It waits for the follower to catch up, and returns when the new leader has published its
 // address. If the follower does not catch up before ctx ends, this node remains the leader. The
 // election counts as requested by an operator.
 func (n *Node) Transfer(ctx context.Context, to string) error {
-	return n.transferLeadership(ctx, to, true)
+	const requested = true
+	return n.transferLeadership(ctx, to, requested)
 }
 
 // transfer is like [Node.Transfer] for a transfer that the node itself has decided.
 func (n *Node) transfer(ctx context.Context, to string) error {
-	return n.transferLeadership(ctx, to, false)
+	const requested = false
+	return n.transferLeadership(ctx, to, requested)
 }
 
 // transferLeadership implements [Node.Transfer]. requested is true if an operator asked for the transfer.
@@ -104,7 +109,8 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 		if successorElected && leaderHasAddress(view) {
 			return nil
 		}
-		if view.Connected && view.CountVoters("") < quorum.Size(n.clusterSize()) {
+		const exceptNone = ""
+		if view.Connected && view.CountVoters(exceptNone) < quorum.Size(n.clusterSize()) {
 			return errors.New("too few members are running to elect a new leader")
 		}
 		if !sleep.For(ctx, transferPollInterval) {
@@ -128,7 +134,7 @@ func (n *Node) transferBeforeStop() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), stopTransferTimeout)
 	defer cancel()
-	if err := n.Transfer(ctx, ""); err != nil {
+	if err := n.Transfer(ctx, bestFollower); err != nil {
 		n.cfg.Logger.Info("stopping without a leadership transfer", "error", err)
 	}
 }

@@ -290,7 +290,8 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 		return err
 	}
 	n.snapshots = snapshots.New(n.store)
-	if err := n.store.SetIdentity("", cfg.ID); err != nil {
+	const keepClusterID = ""
+	if err := n.store.SetIdentity(keepClusterID, cfg.ID); err != nil {
 		return err
 	}
 	n.reportRecovery()
@@ -341,16 +342,16 @@ func (n *Node) Run(ctx context.Context) error {
 	select {
 	case <-n.stop.requested:
 	case err = <-n.failed:
-		n.events.Add(adminapi.KindFailed, 0, err.Error()).Error("node failed", "error", err)
+		n.events.Add(adminapi.KindFailed, events.NoEpoch, err.Error()).Error("node failed", "error", err)
 	}
-	if err == nil {
-		n.events.Add(adminapi.KindStopping, 0, "node stopping", "reason", n.stop.cause()).Info("node stopping")
+	requested := err == nil
+	if requested {
+		n.events.Add(adminapi.KindStopping, events.NoEpoch, "node stopping", "reason", n.stop.cause()).Info("node stopping")
 		n.announceExit()
 		n.transferBeforeStop()
 	}
 
 	cancel()
-	requested := err == nil
 	closeErr := n.closeWithDiskTimeout(func() {
 		if requested {
 			n.logCloseError("crash history", n.faults.Close())
@@ -431,6 +432,7 @@ type appliedLog struct {
 	applier *applier.Applier
 }
 
+// AppendRaw appends the batches that a follower has received, and reports their work to the applier.
 func (l appliedLog) AppendRaw(batches []byte) (record.Position, error) {
 	end, err := l.Log.AppendRaw(batches)
 	if err == nil {

@@ -46,12 +46,13 @@ func (r restarter) Check(ctx context.Context) error {
 
 func (r restarter) Restart() { r.stop.begin() }
 
+// Kill implements [admin.Restarter]. It has no effect if the node was already told to stop.
 func (r restarter) Kill(delay time.Duration, announce func()) {
 	if r.stop.exiting.Load() { // a node that was told to stop must not return
 		return
 	}
 	text := fmt.Sprintf("node killed for a drill; it starts again in %v", delay)
-	log := r.events.Add(adminapi.KindStopping, 0, text, "reason", adminapi.CauseKill, "delay", delay.String())
+	log := r.events.Add(adminapi.KindStopping, events.NoEpoch, text, "reason", adminapi.CauseKill, "delay", delay.String())
 	log.Warn("node killed for a drill")
 	r.beforeKill()
 	announce()

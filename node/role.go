@@ -113,7 +113,8 @@ func (r *role) observeZooKeeper(snap group.Snapshot) {
 		r.transferEpoch = record.Epoch(snap.Cluster.Epoch)
 	}
 	for _, m := range snap.Members {
-		if r.newestZnodeOf(m.Data.Node).Sequence < m.Sequence {
+		isNewZnode := r.newestZnodeOf(m.Data.Node).Sequence < m.Sequence
+		if isNewZnode {
 			hostnames.PrefetchMember(m.Data)
 		}
 		if snap.Cluster != nil && m.Data.Requested <= snap.Cluster.Epoch { // a higher epoch belongs to another cluster
@@ -130,18 +131,20 @@ func (r *role) observeZooKeeper(snap group.Snapshot) {
 	r.passViewToLoop()
 }
 
-// runIteration runs one iteration of the election loop and returns the delay until the next.
+// runIteration runs one iteration of the election loop and returns the delay until the next. While this
+// process may not join the cluster, it only publishes the reason in the status.
 func (r *role) runIteration() time.Duration {
+	const joinRetryDelay = claimInterval / 10
 	if !r.joined {
 		if why, ok := r.mayJoin(); !ok {
 			r.n.state.setStatus(r.waitingStatus(why))
-			return claimInterval / 10
+			return joinRetryDelay
 		}
 	}
 	why, ok := r.checkAddresses()
 	if !ok && !r.joined {
 		r.n.state.setStatus(r.waitingStatus(why))
-		return claimInterval / 10
+		return joinRetryDelay
 	}
 
 	_, diskReason := r.n.health.DiskProblem()
@@ -168,7 +171,8 @@ func (r *role) runIteration() time.Duration {
 // incomplete before then.
 func (r *role) checkElectionQuorum() {
 	listed := slices.ContainsFunc(r.View.Members, func(m election.Member) bool { return m.Node == r.Self.Node })
-	if r.last.Suspect == 0 || !listed || !r.View.Connected {
+	suspectsLeader := r.last.Suspect != 0
+	if !suspectsLeader || !listed || !r.View.Connected {
 		return
 	}
 	if outage := election.Diagnose(r.View); outage.TooFewNodes {
@@ -187,7 +191,8 @@ func (r *role) reportDecision(d election.Decision) {
 			r.Self.Node, r.n.cfg.ZKPath)
 	}
 
-	if d.Suspect != 0 && d.Suspect != r.last.Suspect {
+	newSuspicion := d.Suspect != 0 && d.Suspect != r.last.Suspect
+	if newSuspicion {
 		leader := r.View.Cluster.Leader
 		text := fmt.Sprintf("suspects leader %s: %s", leader, d.SuspectReason)
 		log := r.n.events.Add(adminapi.KindSuspected, uint64(d.Suspect), text)

@@ -48,7 +48,8 @@ func (r *role) mayJoin() (reason string, ok bool) {
 	if r.progress.reading {
 		return "checking the data directory against ZooKeeper", false
 	}
-	holder, found := r.findDuplicate(0)
+	const anySequence = 0
+	holder, found := r.findDuplicate(anySequence)
 	if !found {
 		return "", true
 	}
@@ -182,7 +183,8 @@ func (r *role) failIfSuperseded() {
 	if own, ok := r.snap.Member(r.snap.Self); ok {
 		r.own = ownZnode{sequence: own.Sequence, reads: r.snap.Reads, seen: true}
 	}
-	if !r.own.seen || r.own.reads != r.snap.Reads {
+	seenOnThisConnection := r.own.seen && r.own.reads == r.snap.Reads
+	if !seenOnThisConnection {
 		return
 	}
 	if m, ok := r.findDuplicate(r.own.sequence + 1); ok {

@@ -17,7 +17,8 @@ import (
 	"baton/zkclient/group"
 )
 
-// Follow implements [election.Link].
+// Follow implements [election.Link]. It starts the replication link to the leader in step, and reports
+// whether it succeeded. An error stops the node.
 func (r *role) Follow(step election.Step) bool {
 	address, secure := strings.CutPrefix(step.Address, secureScheme)
 	if via := r.n.cfg.ReplVia[step.Leader]; via != "" {
@@ -61,7 +62,8 @@ func (r *role) Follow(step election.Step) bool {
 	return true
 }
 
-// StopFollowing implements [election.Link].
+// StopFollowing implements [election.Link]. It stops the replication link, and caps the commit position at
+// the end of the local log.
 func (r *role) StopFollowing() {
 	if r.follower == nil {
 		return // Follow failed, and the node is stopping

@@ -89,8 +89,8 @@ func (r *role) checkClusterSize() {
 	if r.sizeMismatch == nil || r.sizeMismatch.Advice != advice {
 		r.n.cfg.Logger.Warn("--replicas does not change the cluster size", "advice", advice)
 	}
-	// Version 0 means that the membership has never changed.
-	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: current.Version == 0}
+	membershipNeverChanged := current.Version == 0
+	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: membershipNeverChanged}
 }
 
 // nodesToAdd returns the sorted IDs of the running nodes that have the same --replicas as this
@@ -109,7 +109,7 @@ func (r *role) nodesToAdd(current election.Membership) []string {
 
 // LoggedMembership implements [election.Disk]. It returns the membership in the log's newest
 // epoch-start record, committed or not. This preserves an acknowledged membership change even if
-// ZooKeeper loses its data.
+// ZooKeeper loses its data. The result is false if the log has no such record of this cluster.
 func (r *role) LoggedMembership() (election.Membership, bool) {
 	for {
 		applied, _ := r.n.store.Applied()
@@ -118,7 +118,8 @@ func (r *role) LoggedMembership() (election.Membership, bool) {
 		if !complete { // the log changed during the scan
 			continue
 		}
-		if r.tail.start.Replicas > 0 {
+		tailHasEpochStart := r.tail.start.Replicas > 0
+		if tailHasEpochStart {
 			newest = r.tail.start
 		}
 		// A log that was restored from a backup starts with the records of another cluster.
@@ -140,7 +141,7 @@ func (t *unappliedTail) scanToEnd(log *wal.Log, applied record.Position) bool {
 	const readBytes = 1 << 20
 	p := log.Positions()
 	from := max(applied, p.Start)
-	canResume := t.epoch != 0 && t.end > from && t.stillInLog(log)
+	canResume := t.hasScanned() && t.end > from && t.stillInLog(log)
 	if !canResume {
 		*t = unappliedTail{end: from}
 	}
@@ -175,9 +176,12 @@ func (t *unappliedTail) scanBatches(raw []byte) {
 	}
 }
 
+// hasScanned reports whether the scan has passed at least one batch.
+func (t *unappliedTail) hasScanned() bool { return t.epoch != 0 }
+
 // wasTruncated reports whether log has lost a batch that was already scanned.
 func (t *unappliedTail) wasTruncated(log *wal.Log) bool {
-	return t.epoch != 0 && !t.stillInLog(log)
+	return t.hasScanned() && !t.stillInLog(log)
 }
 
 // stillInLog reports whether the scanned batches are still in log. Batches with the same epoch and

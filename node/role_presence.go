@@ -40,7 +40,8 @@ func (n *Node) runPresenceCheck(ctx context.Context) {
 		}
 		n.mail.post(func(r *role) {
 			following := r.follower != nil && r.Self.LinkUp
-			if following && r.Self.Damaged == "" && n.store.Log() == log {
+			alreadyReported := r.Self.Damaged != ""
+			if following && !alreadyReported && n.store.Log() == log { // the log was not replaced in the meantime
 				r.handleCorruption(err)
 			}
 		})

@@ -30,7 +30,8 @@ func (r *role) passViewToLoop() {
 	view := znode.ViewOf(r.snap)
 	check := &r.progress
 	key := progressKey{reads: view.Reads, exists: view.Exists}
-	if check.key.reads == key.reads {
+	sameConnection := check.key.reads == key.reads
+	if sameConnection {
 		key.newest = check.key.newest
 	}
 	for _, m := range view.Members {
@@ -43,7 +44,8 @@ func (r *role) passViewToLoop() {
 		r.SetView(view)
 		return
 	}
-	if view.Reads != r.View.Reads {
+	reconnected := view.Reads != r.View.Reads
+	if reconnected {
 		view.Connected = false
 		r.SetView(view)
 	}

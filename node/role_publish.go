@@ -15,8 +15,8 @@ import (
 // also accepts plaintext. A follower without certificates ignores the prefix and dials plaintext.
 const secureScheme = "tls://"
 
-// Publish implements [election.ZooKeeper]. It writes the member znode only if its content has
-// changed.
+// Publish implements [election.ZooKeeper]. The first call creates this node's member znode. Later calls
+// write it only if its content has changed. Publish also emits the events for a new decision.
 func (r *role) Publish(decision election.Decision) {
 	r.reportDecision(decision)
 	cfg := &r.n.cfg

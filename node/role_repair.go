@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/internal/inspection"
 	"baton/node/pkg/sleep"
 	"baton/repl"
 	"baton/store"
@@ -38,6 +39,8 @@ func (r *role) ClearLoss(done func(ok bool)) {
 	done(err == nil)
 }
 
+// Quarantine moves the current log to a quarantine directory, and reports whether it succeeded. An error
+// stops the node.
 func (r *role) Quarantine(why string, newDisk bool) bool {
 	var dir string
 	ok := r.replaceLog(func() (err error) {
@@ -52,6 +55,8 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 	return ok
 }
 
+// Salvage replaces the log with the intact part of a quarantined log, and reports whether it succeeded. An
+// error stops the node.
 func (r *role) Salvage() bool {
 	return r.replaceLog(func() error {
 		from, err := r.n.store.Salvage(r.ctx)
@@ -63,11 +68,14 @@ func (r *role) Salvage() bool {
 	})
 }
 
+// noCommit is the commit position after a replacement of the log that keeps no known commit.
+const noCommit record.Position = 0
+
 // replaceLog pauses the applier, calls the function that replaces the log, and reports whether it
 // succeeded. An error stops the node.
 func (r *role) replaceLog(replace func() error) bool {
 	n := r.n
-	if err := n.applier.ReplaceLog(0, replace); err != nil {
+	if err := n.applier.ReplaceLog(noCommit, replace); err != nil {
 		if r.ctx.Err() == nil {
 			n.fail(err)
 		}
@@ -75,7 +83,7 @@ func (r *role) replaceLog(replace func() error) bool {
 	}
 	r.tail = unappliedTail{}
 	sleep.Wake(n.replaced)
-	n.logs.SetDamage("")
+	n.logs.SetDamage(inspection.NoDamage)
 	return true
 }
 
@@ -112,17 +120,18 @@ func (r *role) handleCorruption(err error) {
 
 // markDamaged reports corruption of the log, and passes it to the election loop.
 func (r *role) markDamaged(err error) {
-	if r.Self.Damaged == "" {
+	firstReport := r.Self.Damaged == ""
+	if firstReport {
 		text := fmt.Sprintf("log corruption detected; requesting a snapshot from the leader: %v", err)
 		log := r.n.events.Add(adminapi.KindCorruption, uint64(r.Self.Sealed), text)
 		log.Error("log corruption detected; requesting a snapshot", "error", err)
 		r.n.logs.SetDamage(err.Error())
 	}
-	var after record.Position
+	var damagedAt record.Position // just past the start of the corruption; 0 if unknown
 	if c, ok := errors.AsType[*wal.CorruptionError](err); ok {
-		after = c.Position + 1
+		damagedAt = c.Position + 1
 	}
-	r.MarkCorrupt(err.Error(), after)
+	r.MarkCorrupt(err.Error(), damagedAt)
 }
 
 // drainToFollowers rejects new proposals and waits until every in-sync follower has flushed the
@@ -134,7 +143,7 @@ func (l *leadership) drainToFollowers() {
 	if len(inSync) == 0 {
 		return
 	}
-	if _, err := l.leader.Transfer(ctx, ""); err != nil {
+	if _, err := l.leader.Transfer(ctx, bestFollower); err != nil {
 		return
 	}
 	end := l.n.store.Log().Positions().Append

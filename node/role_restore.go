@@ -15,10 +15,12 @@ import (
 // is still empty, its leader starts a forced recovery from the restored node's log. The restored
 // node then adopts the cluster's ID.
 
-// restoredEnd returns the end of this node's log if the log is a restored backup and no other node
-// has joined yet. Otherwise it returns zero.
+// restoredEnd returns the end of this node's log if the cluster has refused this node, its log is a
+// restored backup, and no other node has joined that log yet. Otherwise it returns zero.
 func (r *role) restoredEnd() group.LogEnd {
-	if r.last.Kind != election.Refuse || !r.n.store.Meta().Restored() || r.Self.LoggedMembership.Replicas != 1 {
+	refused := r.last.Kind == election.Refuse
+	onlyMember := r.Self.LoggedMembership.Replicas == 1
+	if !refused || !r.n.store.Meta().Restored() || !onlyMember {
 		return group.LogEnd{}
 	}
 	return znode.LogEndData(record.LogEnd{Epoch: r.Self.LastEpoch, Position: r.Self.End})
@@ -27,12 +29,14 @@ func (r *role) restoredEnd() group.LogEnd {
 // transferToRestored starts a forced recovery from a waiting node's restored backup, if this node
 // leads an empty cluster.
 func (r *role) transferToRestored() {
-	if r.leadership == nil || !r.View.Connected || r.View.Cluster.Epoch != r.Self.Leading {
+	leadsCurrentEpoch := r.leadership != nil && r.View.Cluster.Epoch == r.Self.Leading
+	if !leadsCurrentEpoch || !r.View.Connected {
 		return
 	}
 	for _, m := range r.snap.Members {
 		d := m.Data
-		if d.Restored == (group.LogEnd{}) || !r.n.logIsUnused() {
+		hasRestoredBackup := d.Restored != group.LogEnd{}
+		if !hasRestoredBackup || !r.n.logIsUnused() {
 			continue
 		}
 		restored := election.Member{

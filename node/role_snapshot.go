@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"baton/node/adminapi"
+	"baton/node/internal/inspection"
 	"baton/node/pkg/sleep"
 	"baton/repl"
 	"baton/repl/election"
@@ -21,7 +22,7 @@ func (r *role) installSnapshot(step election.Step, snapshot repl.SnapshotEvent) 
 			return false
 		}
 		sleep.Wake(n.replaced)
-		n.logs.SetDamage("")
+		n.logs.SetDamage(inspection.NoDamage)
 		took := time.Since(began).Round(time.Millisecond)
 		text := fmt.Sprintf("installed a snapshot from %s (%s) in %s", step.Leader, snapshot, took)
 		fields := []string{"leader", step.Leader, "start", fmt.Sprint(snapshot.Start), "end", fmt.Sprint(snapshot.End)}
@@ -41,7 +42,7 @@ func (r *role) clearLogForSnapshot(step election.Step, snapshot repl.SnapshotEve
 	r.ReplaceLog(func() bool {
 		end := n.store.Log().Positions().Append
 		n.store.Abandon()
-		if err := n.applier.ReplaceLog(0, n.store.Clear); err != nil {
+		if err := n.applier.ReplaceLog(noCommit, n.store.Clear); err != nil {
 			n.fail(fmt.Errorf("cannot free disk space for the snapshot from %s: %w", step.Leader, err))
 			return false
 		}

@@ -44,7 +44,8 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 		if d.Kind == election.Elect || d.Kind == election.BecomeLeader { // these reasons are labels, not sentences
 			s.reason = "waiting for the elected leader to take over"
 		}
-		if r.Self.SealedHere != 0 {
+		isCandidate := r.Self.SealedHere != 0
+		if isCandidate {
 			s.state = adminapi.StateSealed
 		}
 	}
@@ -70,7 +71,8 @@ func (r *role) waitingStatus(why string) roleStatus {
 		reason: why,
 		epoch:  uint64(r.View.Cluster.Epoch),
 	}
-	if r.claim.reason != "" || r.addressProblem.reported != "" {
+	hasIDOrAddressProblem := r.claim.reason != "" || r.addressProblem.reported != ""
+	if hasIDOrAddressProblem {
 		s.role = adminapi.RoleRefused
 	}
 
@@ -105,14 +107,17 @@ func startingStatus(s roleStatus, why string) roleStatus {
 
 // roleName returns the adminapi.Role constant for the node's current activity.
 func (r *role) roleName() string {
+	following := r.follower != nil
+	isVoter := r.View.Cluster.Members[r.Self.Node] == r.Self.Incarnation
+	leaderUnreachable := r.Self.LinkDead != 0
 	switch {
 	case r.leadership != nil:
 		return adminapi.RoleLeader
 	case r.last.Kind == election.Refuse:
 		return adminapi.RoleRefused
-	case r.follower != nil && r.Self.LinkUp && r.View.Cluster.Members[r.Self.Node] != r.Self.Incarnation:
+	case following && r.Self.LinkUp && !isVoter:
 		return adminapi.RoleLearner
-	case r.follower != nil && r.Self.LinkDead == 0:
+	case following && !leaderUnreachable:
 		return adminapi.RoleFollower
 	}
 	return adminapi.RoleElecting

@@ -23,10 +23,11 @@ func (r *role) Write(step election.Step, done func(error)) {
 	ctx := r.ctx
 	version := r.View.Version
 	reads := r.View.Reads
+	leads := r.Self.Leading != 0
 	switch {
 	case step.Kind == election.PromoteLearner:
-		ctx = r.leadership.ctx
-	case step.Kind == election.Elect && r.Self.Leading == 0:
+		ctx = r.leadership.ctx // the end of the leadership cancels the write
+	case step.Kind == election.Elect && !leads:
 		text := fmt.Sprintf("a quorum has sealed epoch %d", step.Cluster.Epoch)
 		n.events.Add(adminapi.KindQuorumSealed, uint64(step.Cluster.Epoch), text).Info("epoch sealed by a quorum")
 	}

@@ -138,7 +138,8 @@ func (n *Node) warnWhileDiskBlocks(opened <-chan struct{}) {
 		case <-tick.C:
 		}
 		call := n.disk.Oldest()
-		if call.Number != 0 && call.Number == last.Number {
+		hung := call.Number != 0 && call.Number == last.Number
+		if hung {
 			n.cfg.Logger.Warn("startup blocked by a slow disk operation", "call", call.Kind, "file", call.Name)
 		}
 		last = call

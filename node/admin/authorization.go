@@ -32,22 +32,24 @@ type callerKey struct{}
 // callerOf returns the caller that requireRole stored in the request's context.
 func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(caller) }
 
-// authenticateRequest identifies the caller by a bearer token, a password or a certificate. A
-// request without valid credentials is anonymous. A failed login also returns an error.
+// authenticateRequest identifies the caller by a bearer token, a password or a certificate. A request
+// without valid credentials is anonymous. A failed login also returns an error. Without a users file, an
+// anonymous plaintext caller has the view role, or the admin role if the node has no token either.
 func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	anonymous := caller{name: adminapi.AnonymousUser}
 	if err := checkCertificate(r); err != nil {
 		return anonymous, err
 	}
 	name, certified, overTLS := peerCertificate(r)
+	hasUsersFile := s.cfg.Users != nil
 	switch {
 	case s.hasToken(r):
 		return caller{name: "token", role: auth.Admin}, nil
-	case certified && (s.cfg.Users == nil || name.Kind == certs.Node):
+	case certified && (!hasUsersFile || name.Kind == certs.Node):
 		return caller{name: string(name.Kind) + " " + name.ID, role: auth.Admin}, nil
-	case s.cfg.Users == nil && overTLS:
+	case !hasUsersFile && overTLS:
 		return anonymous, nil
-	case s.cfg.Users == nil:
+	case !hasUsersFile:
 		anonymous.role = auth.View
 		if s.cfg.Token == "" {
 			anonymous.role = auth.Admin
@@ -118,7 +120,8 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 // admitRequest reports whether a request may use a route, given the result of its authentication. If
 // not, it writes the error response.
 func (s *Server) admitRequest(w http.ResponseWriter, r *http.Request, rt route, authErr error) bool {
-	if rt.role > auth.View && r.Header.Get("Origin") != "" {
+	fromWebPage := r.Header.Get("Origin") != ""
+	if rt.role > auth.View && fromWebPage {
 		writeError(w, http.StatusForbidden, "cross_origin", "cross-origin admin requests are not allowed; omit the Origin header")
 		return false
 	}
@@ -139,8 +142,8 @@ func (s *Server) recordDenial(rt route, r *http.Request, out *auditWriter) {
 		s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "cause", out.failure)
 		return
 	}
-	if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
-		s.auditDenial(rt, r, out, more...)
+	if logFields, ok := s.denialLimiter(who).Allow(time.Now()); ok {
+		s.auditDenial(rt, r, out, logFields...)
 	}
 }
 
@@ -175,16 +178,17 @@ func (s *Server) refuseRebinding(next http.Handler) http.Handler {
 func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Role) bool {
 	who := callerOf(r)
 	_, _, overTLS := peerCertificate(r)
+	hasUsersFile := s.cfg.Users != nil
 	switch {
 	case who.role >= need:
 		return true
 	case who.user != nil:
 		writeError(w, http.StatusForbidden, "role", fmt.Sprintf("user %s has the role %s, but this operation requires the role %s",
 			who.name, who.role, need))
-	case s.cfg.Users == nil && overTLS:
+	case !hasUsersFile && overTLS:
 		writeError(w, http.StatusUnauthorized, "no_certificate",
 			"authentication required; pass a client certificate with --cert, or the admin token with --token-file")
-	case s.cfg.Users == nil:
+	case !hasUsersFile:
 		writeError(w, http.StatusUnauthorized, "wrong_token", "the admin token is missing or wrong; pass it with --token-file")
 	default:
 		s.writeUnauthorized(w, "authentication required; pass --login and --passcode-file, or the admin token with --token-file")
@@ -225,7 +229,8 @@ func (s *Server) auditDenial(rt route, r *http.Request, o *auditWriter, more ...
 	if who.role < rt.role {
 		entry.What = truncateText(entry.What, refusedTextMax)
 	}
-	if who.role == auth.NoRole && who.user == nil {
+	unauthenticated := who.role == auth.NoRole && who.user == nil
+	if unauthenticated {
 		s.cfg.Audit.LogOnly(entry, more...)
 	} else {
 		s.cfg.Audit.AddClient(entry, more...)

@@ -36,6 +36,8 @@ type limitedListener struct {
 	table *connlimit.Table
 }
 
+// Accept returns the next connection after the table has admitted it. If the admission fails, it returns
+// [http.ErrServerClosed].
 func (l limitedListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
 	if err != nil {
@@ -90,7 +92,8 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// setCaller ranks the connection by the caller of its current request.
+// setCaller ranks the connection by the caller of its current request. An anonymous viewer or a caller
+// without a role leaves the rank unchanged.
 func (c *conn) setCaller(who caller) {
 	switch {
 	case who.role >= auth.Operate:

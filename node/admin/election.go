@@ -41,6 +41,8 @@ func (s *Server) handleMarkRequested(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, struct{}{})
 }
 
+// handleMarkFaults removes the crashes and link breaks up to the query parameter "until" from the
+// history of the node, because an operator has caused them.
 func (s *Server) handleMarkFaults(w http.ResponseWriter, r *http.Request) {
 	until, err := time.Parse(time.RFC3339, r.URL.Query().Get("until"))
 	if err != nil {
@@ -58,6 +60,8 @@ const (
 	maxRecoveryValues = 50_000
 )
 
+// recoveryHandler returns the handler that plans a forced recovery. If apply is true, the handler also
+// starts the recovery.
 func (s *Server) recoveryHandler(apply bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(limitBody(w, r, maxRecoveryBytes))

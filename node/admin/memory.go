@@ -103,7 +103,7 @@ func (l *lane) wrap(next http.HandlerFunc) http.HandlerFunc {
 		response := &bufferedResponse{header: w.Header(), conn: connOf(r)}
 		err = l.run(response, r, next)
 		if err != nil {
-			w.Header().Del("Content-Encoding")
+			w.Header().Del("Content-Encoding") // the handler may have set it for the discarded response
 			connOf(r).releaseMemory()
 			writeBusy(w, err)
 			return

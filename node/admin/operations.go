@@ -168,6 +168,8 @@ func writeBodyError(w http.ResponseWriter, err error) {
 	}
 }
 
+// handlePublish stores the message in the request body in a queue, and responds with its ID. The
+// deduplication ID is scoped to the user and the queue.
 func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 	var m adminapi.Publish
 	if !decodeBody(w, r, adminapi.PublishMax, &m) {
@@ -202,6 +204,8 @@ func hasBody(r *http.Request) bool {
 	return err != io.EOF
 }
 
+// handlePurge removes the messages that the request body lists. A request without a body removes all
+// messages of the queue.
 func (s *Server) handlePurge(w http.ResponseWriter, r *http.Request) {
 	var selection adminapi.Purge
 	if hasBody(r) {
@@ -223,7 +227,8 @@ func (s *Server) handleMove(w http.ResponseWriter, r *http.Request) {
 	if !decodeBody(w, r, adminapi.MoveMax, &m) {
 		return
 	}
-	if m.All == (len(m.Refs) > 0) {
+	hasRefs := len(m.Refs) > 0
+	if m.All == hasRefs {
 		badRequest(w, "set exactly one of the fields refs and all")
 		return
 	}
@@ -259,11 +264,12 @@ func (s *Server) streamProgress(w http.ResponseWriter, operation func(report fun
 		}
 	})
 	auditCount(w, p.Done)
+	failedBeforeStart := !headerSent && p.Done == 0
 	switch {
 	case err == nil:
 		p.Finished = true
 		write(p)
-	case !headerSent && p.Done == 0:
+	case failedBeforeStart:
 		writeStatusError(w, err)
 	default:
 		auditFailure(w, err.Error())

@@ -33,7 +33,8 @@ func (s *Server) refusedByGuard(w http.ResponseWriter, check func(QuorumGuard) e
 
 // refusedStop is like refusedByGuard for a request that takes this node out of service.
 func (s *Server) refusedStop(w http.ResponseWriter, r *http.Request) bool {
-	return s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop("", isForced(r)) })
+	const thisNode = ""
+	return s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop(thisNode, isForced(r)) })
 }
 
 func (s *Server) handleReserveStop(w http.ResponseWriter, r *http.Request) {

@@ -20,6 +20,8 @@ type Restarter interface {
 	Kill(delay time.Duration, announce func())
 }
 
+// handleRestart restarts the node after the response is sent. A dry run checks only that the node would
+// start again; it neither checks the quorum nor adds an audit entry.
 func (s *Server) handleRestart(w http.ResponseWriter, r *http.Request) {
 	if s.refusedRestart(w, r) {
 		return

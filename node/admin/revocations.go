@@ -28,6 +28,8 @@ func (s *Server) handleRevocations(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, nonNil(s.cfg.Revoker.Revocations()))
 }
 
+// handleRevoke revokes the certificates that the request body names. If a member does not confirm the
+// revocation, the request succeeds, but its audit entry records a failure.
 func (s *Server) handleRevoke(w http.ResponseWriter, r *http.Request) {
 	const maxBodyBytes = 4 << 10
 	var req adminapi.Revoke

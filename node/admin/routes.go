@@ -27,7 +27,13 @@ func (rt route) changesState() bool {
 // logRoute is the route of the node's log, which every console polls.
 const logRoute = "GET /v1/log"
 
+// routes returns all endpoints, grouped by the role that they require.
 func (s *Server) routes() []route {
+	const (
+		previewRecovery, applyRecovery         = false, true
+		resumeQueue, pauseQueue                = false, true
+		rollBackTransaction, commitTransaction = false, true
+	)
 	source := activemq.Source{
 		BrokerName:    s.cfg.BrokerName,
 		Details:       func() adminapi.Details { return s.cfg.Reporter.Details() },
@@ -44,7 +50,7 @@ func (s *Server) routes() []route {
 
 		{"status", "GET /v1/status", auth.View, s.handleStatus},
 		{"election", "GET /v1/election", auth.View, s.handleElection},
-		{"preview recovery", "POST /v1/recovery/preview", auth.View, inOwnLane(s.recoveryHandler(false))},
+		{"preview recovery", "POST /v1/recovery/preview", auth.View, inOwnLane(s.recoveryHandler(previewRecovery))},
 		{"queues", "GET /v1/queues", auth.View, inOwnLane(s.handleQueues)},
 		{"topics", "GET /v1/topics", auth.View, inOwnLane(s.handleTopics)},
 		{"record times", "GET /v1/record-times", auth.View, s.handleRecordTimes},
@@ -74,19 +80,19 @@ func (s *Server) routes() []route {
 		{"publish", "POST /v1/queues/{queue}/messages", auth.Operate, s.handlePublish},
 		{"purge", "POST /v1/queues/{queue}/purge", auth.Operate, s.handlePurge},
 		{"move", "POST /v1/queues/{queue}/move", auth.Operate, s.handleMove},
-		{"pause", "POST /v1/queues/{queue}/pause", auth.Operate, s.pauseHandler(true)},
-		{"resume", "POST /v1/queues/{queue}/resume", auth.Operate, s.pauseHandler(false)},
+		{"pause", "POST /v1/queues/{queue}/pause", auth.Operate, s.pauseHandler(pauseQueue)},
+		{"resume", "POST /v1/queues/{queue}/resume", auth.Operate, s.pauseHandler(resumeQueue)},
 		{"disconnect", "DELETE /v1/clients/{id}", auth.Operate, s.handleDisconnect},
 		{"unschedule", "DELETE /v1/schedules", auth.Operate, s.handleRemoveSchedules},
-		{"commit", "POST /v1/transactions/{id}/commit", auth.Operate, s.resolveHandler(true)},
-		{"rollback", "POST /v1/transactions/{id}/rollback", auth.Operate, s.resolveHandler(false)},
+		{"commit", "POST /v1/transactions/{id}/commit", auth.Operate, s.resolveHandler(commitTransaction)},
+		{"rollback", "POST /v1/transactions/{id}/rollback", auth.Operate, s.resolveHandler(rollBackTransaction)},
 		{"transfer", "POST /v1/transfer", auth.Operate, s.handleTransfer},
 
 		{"backup", "GET /v1/backup", auth.Admin, s.handleBackup}, // a backup contains all messages
 		{"delete queue", "DELETE /v1/queues/{queue}", auth.Admin, s.handleDeleteQueue},
 		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", auth.Admin, s.handleUnsubscribe},
 		{"skip", "POST /v1/skip", auth.Admin, s.handleSkip},
-		{"recover", "POST /v1/recovery", auth.Admin, s.recoveryHandler(true)},
+		{"recover", "POST /v1/recovery", auth.Admin, s.recoveryHandler(applyRecovery)},
 		{"mark election", "POST /v1/election/requested", auth.Admin, s.handleMarkRequested},
 		{"mark faults", "POST /v1/faults/requested", auth.Admin, s.handleMarkFaults},
 		{"members", "POST /v1/members", auth.Admin, s.handleChangeMembers},

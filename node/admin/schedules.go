@@ -14,7 +14,8 @@ import (
 // handleSchedules lists scheduled messages. Reading their bodies requires the same role as browsing
 // a queue.
 func (s *Server) handleSchedules(w http.ResponseWriter, r *http.Request) {
-	limit, body, err := queryPage(r, 0)
+	const defaultBodyBytes = 0
+	limit, body, err := queryPage(r, defaultBodyBytes)
 	if err != nil {
 		badRequest(w, "%v", err)
 		return

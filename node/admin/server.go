@@ -260,6 +260,8 @@ func (s *Server) handleReadyCheck(w http.ResponseWriter, _ *http.Request) {
 	writeHealth(w, st, st.Ready)
 }
 
+// writeHealth writes the role, state and reason of the node as text. The HTTP status is 503 unless ok is
+// true.
 func writeHealth(w http.ResponseWriter, st adminapi.Status, ok bool) {
 	if !ok {
 		w.WriteHeader(http.StatusServiceUnavailable)

@@ -76,7 +76,8 @@ func (u *Users) admitAnonymous(c anonymousClient) *User {
 		return nil
 	}
 	ranges := u.anonymous.Addresses
-	if ranges != nil && !slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return p.Contains(c.address) }) {
+	restrictsAddresses := ranges != nil
+	if restrictsAddresses && !slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return p.Contains(c.address) }) {
 		return nil
 	}
 	admitted := *u.anonymous

@@ -151,6 +151,8 @@ func (g *Authenticator) Login(ctx context.Context, c Credentials) (*User, error)
 	return u, err
 }
 
+// authenticate returns the user that a certificate or a passcode identifies. If the client has a user
+// certificate, its login and passcode are ignored.
 func (g *Authenticator) authenticate(ctx context.Context, c Credentials) (*User, error) {
 	users := g.Users()
 	if c.Certified != "" {
@@ -194,7 +196,8 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 	begin := time.Now()
 	var delay time.Duration
 	if !g.verifyCached(u, c) {
-		if users.maxRounds > 0 {
+		fileHasPBKDF2Hash := users.maxRounds > 0
+		if fileHasPBKDF2Hash {
 			err = g.verifySlow(ctx, users, u, c)
 			delay = slowFailureDelay
 		} else {
@@ -220,7 +223,7 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 		why = "unknown user"
 	}
 	err = g.refuseLogin(c, why)
-	delay -= time.Since(begin)
+	delay -= time.Since(begin)    // the verification counts toward the delay
 	time.AfterFunc(delay, unlock) // a client cannot shorten the delay by disconnecting
 	sleep.For(ctx, delay)
 	return err
@@ -258,11 +261,13 @@ func (g *Authenticator) verifyCached(u *User, c Credentials) bool {
 }
 
 // recordLogin remembers a user's address. It logs only the first login from each address, because
-// thousands of clients reconnect after a failover.
+// thousands of clients reconnect after a failover. When the set of addresses is full, it forgets all of
+// them.
 func (g *Authenticator) recordLogin(user, address string) {
 	g.knownAddresses.Lock()
 	defer g.knownAddresses.Unlock()
-	if key := user + " " + address; !g.knownAddresses.from[key] {
+	key := user + " " + address
+	if !g.knownAddresses.from[key] {
 		if len(g.knownAddresses.from) >= maxTrackedAddresses || g.knownAddresses.from == nil {
 			g.knownAddresses.from = map[string]bool{}
 		}

@@ -126,7 +126,8 @@ func (u *User) closestRule(verb string, d destination.Destination) string {
 			if ruleVerb == verb {
 				score += verbScore
 			}
-			if score > bestScore && score > verbScore {
+			nameIsSimilar := score > verbScore
+			if nameIsSimilar && score > bestScore {
 				bestScore = score
 				closest = "may " + ruleVerb + " " + rule.String()
 			}

@@ -32,7 +32,8 @@ func newHashScheduler() *hashScheduler {
 	return &hashScheduler{retrySlots: make(semaphore, n), slots: make(semaphore, n)}
 }
 
-// acquireSlot waits until a user name may compute a hash. The caller holds the name's mutex.
+// acquireSlot waits until a user name may compute a hash. A name with a recent failure also needs a retry
+// slot. The caller holds the name's mutex, and calls release unless the error is ErrBusy.
 func (h *hashScheduler) acquireSlot(ctx context.Context, name throttleKey) (release func(), err error) {
 	if h.failures.recent(name) == 0 {
 		return h.slots.release, h.slots.acquire(ctx)

@@ -111,7 +111,8 @@ type keyLock struct {
 	references int // the holder and the waiters
 }
 
-// lock returns ErrBusy if ctx ends first. Any goroutine may call unlock, exactly once.
+// lock waits for the mutex of a key. It returns ErrBusy if ctx ends first. Any goroutine may call unlock,
+// exactly once.
 func (m *keyedMutex) lock(ctx context.Context, key throttleKey) (unlock func(), err error) {
 	m.mu.Lock()
 	if m.locks == nil {

@@ -62,6 +62,7 @@ func newSalt() string {
 	return string(b)
 }
 
+// String returns the hash in the format of the users file; see parsePasscodeHash.
 func (h passcodeHash) String() string {
 	salt := base64.RawURLEncoding.EncodeToString([]byte(h.salt))
 	hash := base64.RawURLEncoding.EncodeToString([]byte(h.hash))
@@ -115,6 +116,8 @@ func (h passcodeHash) computeHash(passcode string) string {
 	return deriveKey(passcode, h.salt, h.rounds)
 }
 
+// verify reports whether a passcode matches the hash. It compares in constant time. An empty passcode
+// never matches.
 func (h passcodeHash) verify(passcode string) bool {
 	hash := h.computeHash(passcode)
 	equal := subtle.ConstantTimeCompare([]byte(hash), []byte(h.hash)) == 1

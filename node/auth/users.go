@@ -86,7 +86,8 @@ func loadIfChanged(path string, before *Users) (*Users, error) {
 	if st.Size() > maxFileSize {
 		return nil, fmt.Errorf("the users file %s is too large (%d bytes, limit %d)", path, st.Size(), maxFileSize)
 	}
-	if st.Mode().Perm()&0o002 != 0 {
+	worldWritable := st.Mode().Perm()&0o002 != 0
+	if worldWritable {
 		return nil, fmt.Errorf("the users file %s is world-writable (mode %#o); run: chmod 640 %s", path, st.Mode().Perm(), path)
 	}
 	text, err := os.ReadFile(path)
@@ -164,6 +165,7 @@ func Parse(text []byte) (*Users, error) {
 	return users, nil
 }
 
+// isBlank reports whether text is valid YAML without a document, such as a file with only comments.
 func isBlank(text []byte) bool {
 	doc, err := strictyaml.Parse(text)
 	return doc == nil && err == nil

@@ -206,10 +206,11 @@ func repairAliases(n *yaml.Node, seen map[*yaml.Node]bool) {
 	}
 	for i, child := range n.Content {
 		switch target := child.Alias; {
-		case target != nil && !seen[target]:
+		case target != nil && !seen[target]: // an alias whose anchor was removed
 			n.Content[i] = target
 			target.LineComment = ""
-			if target.Kind == yaml.ScalarNode || target.Style&yaml.FlowStyle != 0 {
+			isInline := target.Kind == yaml.ScalarNode || target.Style&yaml.FlowStyle != 0
+			if isInline {
 				target.LineComment = child.LineComment
 			} else {
 				target.Content[0].HeadComment = strings.TrimSpace(child.LineComment + "\n" + target.Content[0].HeadComment)

@@ -38,6 +38,8 @@ func (m *Message) ackError(command string, err error) error {
 	return fmt.Errorf("cannot %s message %s: %w", command, m.ID, err)
 }
 
+// ackFrame returns the ACK or NACK frame for the message. STOMP 1.2 identifies the message by the header
+// id, and earlier versions by message-id and subscription.
 func (m *Message) ackFrame(command string) *stomp.Frame {
 	f := &stomp.Frame{Command: command}
 	if m.s.version < stomp.V12 {

@@ -194,6 +194,8 @@ func (c *Client) markStopped(err error) {
 	c.changed = make(chan struct{})
 }
 
+// recordDialError stores the error of a connection attempt for awaitSession. It ignores a cancelled
+// attempt.
 func (c *Client) recordDialError(err error) {
 	if errors.Is(err, context.Canceled) {
 		return

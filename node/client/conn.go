@@ -18,7 +18,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c := &Client{cfg: cfg.withDefaults()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	s, err := c.dialAny(ctx, cfg.Addresses, cfg.MaxReconnectAttempts, false)
+	s, err := c.dialAny(ctx, cfg.Addresses, cfg.MaxReconnectAttempts, retryPermanentErrors)
 	if err != nil {
 		c.cancel()
 		return nil, err

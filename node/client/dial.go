@@ -37,6 +37,9 @@ func (c *activityConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// retryPermanentErrors is a value for the parameter stopIfPermanent of dialAny.
+const retryPermanentErrors = false
+
 // dialAny dials all addresses concurrently, each with its own backoff, and returns the first
 // connection that receives CONNECTED. A positive maxAttempts limits the attempts per address. If
 // stopIfPermanent is true, a permanent error from any address ends all attempts.
@@ -218,7 +221,7 @@ const remoteError = "remote error"
 // rejects line breaks in them.
 func (c *Client) connectFrame(address string) []byte {
 	host, _, _ := net.SplitHostPort(address)
-	beat := max(0, c.cfg.HeartBeat)
+	beat := max(0, c.cfg.HeartBeat) // a negative interval disables heartbeats
 	f := &stomp.Frame{
 		Command: stomp.CmdConnect,
 		Headers: []stomp.Header{

@@ -35,7 +35,7 @@ func (c *Client) findLeader() (*session, error) {
 			defer cancel()
 			c.awaitNewAddress(ctx, known)
 		})
-		s, err := c.dialAny(ctx, known, c.cfg.MaxReconnectAttempts, false)
+		s, err := c.dialAny(ctx, known, c.cfg.MaxReconnectAttempts, retryPermanentErrors)
 		foundNewAddress := ctx.Err() != nil && c.ctx.Err() == nil
 		cancel()
 		if s != nil || !foundNewAddress {

@@ -15,25 +15,32 @@ const idleBackoffDivisor = 16
 // runMonitor detects a server that is frozen or partitioned while the connection stays open. It
 // enforces the heartbeat timeout and probes for a new leader.
 func (s *session) runMonitor() {
+	const (
+		unlimitedAttempts = 0
+		oneAttempt        = 1
+		missedBeatsLimit  = 3 // heartbeat intervals without data, after which the connection is lost
+	)
 	interval := max(s.c.cfg.ProbeAfter/4, 5*time.Millisecond)
 	var idleProbeDue time.Time
 	for s.isAlive() {
 		now := time.Now()
 		silence := s.sinceLastRead(now)
 		idle := now.Sub(time.Unix(0, s.lastFrame.Load()))
+		heartbeatsStopped := s.beatIn > 0 && silence > missedBeatsLimit*s.beatIn
+		idleTooLong := s.c.cfg.IdleProbe > 0 && idle > s.c.cfg.IdleProbe
 		switch {
-		case s.beatIn > 0 && silence > 3*s.beatIn:
+		case heartbeatsStopped:
 			s.closeWithError(fmt.Errorf("connection to %s lost: no data or heartbeat received for %v",
 				s.address, silence.Round(time.Millisecond)))
 		case s.isOverdue(now):
-			s.probeOtherNodes(0)             // no limit on the attempts
+			s.probeOtherNodes(unlimitedAttempts)
 			if time.Since(now) >= interval { // the next check is already due
 				continue
 			}
-		case s.c.cfg.IdleProbe > 0 && idle > s.c.cfg.IdleProbe && now.After(idleProbeDue):
+		case idleTooLong && now.After(idleProbeDue):
 			// An idle connection is usually healthy, so the probes become less frequent.
 			idleProbeDue = now.Add(min(idle/idleBackoffDivisor, s.c.cfg.ProbeAfter))
-			s.probeOtherNodes(1)
+			s.probeOtherNodes(oneAttempt)
 		}
 		select {
 		case <-s.done:
@@ -46,7 +53,8 @@ func (s *session) sinceLastRead(now time.Time) time.Duration {
 	return now.Sub(time.Unix(0, max(s.conn.last.Load(), s.connectedAt.UnixNano())))
 }
 
-// isOverdue reports whether a receipt or heartbeat is late.
+// isOverdue reports whether a receipt has taken longer than ProbeAfter, or whether no data has arrived for
+// one and a half heartbeat intervals.
 func (s *session) isOverdue(now time.Time) bool {
 	if s.beatIn > 0 && s.sinceLastRead(now) > s.beatIn*3/2 {
 		return true
@@ -71,7 +79,7 @@ func (s *session) probeOtherNodes(maxAttempts int) {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.c.cfg.ProbeAfter)
 	defer cancel()
-	next, _ := s.c.dialAny(ctx, others, maxAttempts, false) // keep this connection if no other node accepts
+	next, _ := s.c.dialAny(ctx, others, maxAttempts, retryPermanentErrors) // keep this connection if no other node accepts
 	if next == nil {
 		return
 	}

@@ -102,6 +102,8 @@ func newSendFrame(destination, contentType string, body []byte, headers map[stri
 	return f
 }
 
+// sendOnce sends a message and waits for its receipt. Unlike Send, it never repeats a message that is in
+// doubt.
 func (c *Client) sendOnce(ctx context.Context, m outgoingMessage) (r Receipt, err error) {
 	f := newSendFrame(m.destination, m.contentType, m.body, m.headers)
 	err = c.withSession(ctx, func(s *session) error {

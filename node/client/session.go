@@ -61,6 +61,8 @@ type session struct {
 	successor *session // connection to a new leader, established by runMonitor
 }
 
+// newSession returns a session for a connection, given its CONNECTED frame. It negotiates the
+// STOMP version and the heartbeats. The caller must call start or discardUnstarted.
 func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address string, connected *stomp.Frame) *session {
 	s := &session{
 		c:           c,

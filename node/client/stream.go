@@ -54,13 +54,13 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 		if err == nil {
 			t.inFlight = append(t.inFlight, m)
 			t.bytes += len(body)
-			return t.awaitReceipts(ctx, t.window-1)
+			return t.awaitReceipts(ctx, t.window-1) // leave room for the next message
 		}
 		if !errors.Is(err, ErrStale) {
-			return errors.Join(t.awaitReceipts(ctx, 0), sendError(destination, err))
+			return errors.Join(t.Flush(ctx), sendError(destination, err))
 		}
 		// Resolve the in-doubt messages before using a new connection, to preserve the order.
-		if err := t.awaitReceipts(ctx, 0); err != nil {
+		if err := t.Flush(ctx); err != nil {
 			return err
 		}
 		t.s = nil
@@ -105,6 +105,7 @@ func (t *Stream) awaitReceipts(ctx context.Context, inFlightMax int) error {
 	return nil
 }
 
+// awaitReceipt waits for the outcome of the message. If ctx ends first, the error wraps [ErrInDoubt].
 func (m *streamMessage) awaitReceipt(ctx context.Context) error {
 	select {
 	case err := <-m.receipt:

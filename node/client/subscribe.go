@@ -153,7 +153,8 @@ func (sub *Subscription) awaitConfirmation(ctx context.Context) error {
 	}
 }
 
-// subscribeOn sends SUBSCRIBE on s, at most once per session.
+// subscribeOn sends SUBSCRIBE on s, at most once per session. It does not wait. The response goes to
+// sub.confirmation, and a refusal also ends the subscription.
 func (sub *Subscription) subscribeOn(s *session) {
 	sub.mu.Lock()
 	if sub.session == s || sub.err != nil {

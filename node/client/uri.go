@@ -159,6 +159,7 @@ func (c *Config) parseOptions(query string) error {
 	return nil
 }
 
+// parseOption applies one option of the failover transport to c; see [ParseURI]. Errors wrap [ErrURI].
 func (c *Config) parseOption(name, value string) error {
 	setMillis := func(v *time.Duration) error {
 		n, err := strconv.ParseInt(value, 10, 32)

@@ -23,7 +23,8 @@ func (id ID) Derive(stomp string) string {
 	if err != nil || stompPort == 0 {
 		return ""
 	}
-	derived := stompPort + table[id].Port - table[STOMP].Port
+	defaultDistance := table[id].Port - table[STOMP].Port
+	derived := stompPort + defaultDistance
 	if derived < 1 || derived > 65535 {
 		return ""
 	}

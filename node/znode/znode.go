@@ -127,7 +127,8 @@ func ClusterData(c election.Cluster) group.ClusterData {
 	for node, incarnation := range c.Members {
 		d.Members[node] = group.Registration{Incarnation: incarnation}
 	}
-	if c.Outgoing.Replicas > 0 {
+	inJointConsensus := c.Outgoing.Replicas > 0
+	if inJointConsensus {
 		d.Outgoing = &group.Configuration{Replicas: c.Outgoing.Replicas, Members: map[string]group.Registration{}}
 		for node, incarnation := range c.Outgoing.Members {
 			d.Outgoing.Members[node] = group.Registration{Incarnation: incarnation}

@@ -83,6 +83,7 @@ func (s Source) buildMBeans(broker string) []*mbean {
 	return b.all
 }
 
+// runtimeMBeans returns substitutes for the Memory and Runtime MBeans of a Java virtual machine.
 func runtimeMBeans(st adminapi.Status) []*mbean {
 	return []*mbean{
 		{

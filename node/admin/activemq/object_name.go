@@ -9,12 +9,14 @@ import (
 
 // objectName is a JMX object name or name pattern.
 type objectName struct {
-	domain string
-	keys   map[string]string
-	order  []string // the keys as they were written; nil if their order is sorted
-	more   bool     // the pattern allows additional keys
+	domain         string
+	keys           map[string]string
+	order          []string // the keys as they were written; nil if their order is sorted
+	allowsMoreKeys bool     // the pattern contains the element "*"
 }
 
+// parseName parses a JMX object name or pattern of the form "domain:key=value,...". The element "*" allows
+// additional keys.
 func parseName(text string) (objectName, error) {
 	domain, list, ok := strings.Cut(text, ":")
 	n := objectName{domain: domain, keys: map[string]string{}}
@@ -24,7 +26,7 @@ func parseName(text string) (objectName, error) {
 	}
 	for part := range strings.SplitSeq(list, ",") {
 		if part == "*" {
-			n.more = true
+			n.allowsMoreKeys = true
 			continue
 		}
 		key, value, ok := strings.Cut(part, "=")
@@ -46,7 +48,7 @@ func (n objectName) formatKeys(keys []string) string {
 	for _, key := range keys {
 		parts = append(parts, key+"="+n.keys[key])
 	}
-	if n.more {
+	if n.allowsMoreKeys {
 		parts = append(parts, "*")
 	}
 	return strings.Join(parts, ",")
@@ -62,14 +64,16 @@ func (n objectName) format(canonical bool) string {
 	return n.domain + ":" + n.formatKeys(n.order)
 }
 
-func (n objectName) isPattern() bool { return n.more || strings.ContainsAny(n.String(), "*?") }
+func (n objectName) isPattern() bool {
+	return n.allowsMoreKeys || strings.ContainsAny(n.String(), "*?")
+}
 
 // matchesName reports whether an object name matches this pattern.
 func (n objectName) matchesName(name objectName) bool {
 	if !matchGlob(n.domain, name.domain) {
 		return false
 	}
-	if len(name.keys) > len(n.keys) && !n.more {
+	if len(name.keys) > len(n.keys) && !n.allowsMoreKeys {
 		return false
 	}
 	for key, pattern := range n.keys {

@@ -23,8 +23,9 @@ type view struct {
 // checkBudgets returns an error if the work budget or the result budget is exhausted.
 func (v *view) checkBudgets() error {
 	const format = "the request is too large; request fewer MBeans or attributes; the limit is %d %s"
+	const maxMBeans = workBudget / resultCost
 	if v.workLeft < 0 {
-		return jolokiaError(http.StatusBadRequest, illegalArgument, format, workBudget/resultCost, "MBeans")
+		return jolokiaError(http.StatusBadRequest, illegalArgument, format, maxMBeans, "MBeans")
 	}
 	if v.bytesLeft < 0 {
 		return jolokiaError(http.StatusBadRequest, illegalArgument, format, resultBudget>>20, "MiB of results")
@@ -76,7 +77,8 @@ func (v *view) loadMBeans(asked objectName) {
 	if anyBroker || broker == encodeNamePart(v.source.BrokerName) {
 		broker = v.source.BrokerName
 	}
-	if v.byName != nil {
+	loaded := v.byName != nil
+	if loaded {
 		if v.broker == broker {
 			return
 		}
@@ -104,7 +106,7 @@ func (v *view) findMBeans(n objectName) ([]*mbean, error) {
 			found = append(found, o)
 		}
 	} else {
-		v.workLeft -= len(v.all)
+		v.workLeft -= len(v.all) // examining an MBean costs one unit of workBudget
 		for _, o := range v.all {
 			if n.matchesName(o.name) {
 				found = append(found, o)
@@ -140,7 +142,8 @@ func (v *view) executeRequest(q *request) (any, error) {
 	}
 }
 
-// readOrSearch executes a request that names an MBean or a pattern.
+// readOrSearch executes a request that names an MBean or a pattern. It normalizes q.MBean, which the
+// response echoes.
 func (v *view) readOrSearch(q *request) (any, error) {
 	name, err := parseName(q.MBean)
 	if err != nil {
@@ -212,13 +215,14 @@ func readAttributes(all map[string]any, q *request) (any, error) {
 	return selectPath(all, q.Path)
 }
 
-// readAll returns the requested attributes, keyed by MBean name. It omits MBeans that have none of
-// them.
+// readAll returns the requested attributes, keyed by MBean name. It omits MBeans that have none of them.
+// It fails if no MBean remains, or if a budget is exhausted. asked is the pattern as the client wrote it.
 func (v *view) readAll(found []*mbean, asked string, q *request) (any, error) {
 	wanted, _ := q.Attribute.([]string)
 	if one, ok := q.Attribute.(string); ok {
 		wanted = []string{one}
 	}
+	wantsAll := wanted == nil
 	out := map[string]any{}
 	for _, bean := range found {
 		err := v.checkBudgets()
@@ -226,15 +230,9 @@ func (v *view) readAll(found []*mbean, asked string, q *request) (any, error) {
 			return nil, err
 		}
 		attributes := v.attributesOf(bean)
-		v.workLeft -= len(wanted)
-		if wanted != nil {
-			selected := map[string]any{}
-			for _, name := range wanted {
-				if value, ok := attributes[name]; ok {
-					selected[name] = value
-				}
-			}
-			attributes = selected
+		v.workLeft -= len(wanted) // each lookup of an attribute costs one unit of workBudget
+		if !wantsAll {
+			attributes = selectAttributes(attributes, wanted)
 			if len(attributes) == 0 {
 				continue
 			}
@@ -250,6 +248,17 @@ func (v *view) readAll(found []*mbean, asked string, q *request) (any, error) {
 		return nil, jolokiaError(http.StatusNotFound, noInstance, "No MBean with pattern %s found for reading attributes", asked)
 	}
 	return selectPath(out, q.Path)
+}
+
+// selectAttributes returns the attributes with the given names. It ignores unknown names.
+func selectAttributes(all map[string]any, names []string) map[string]any {
+	selected := map[string]any{}
+	for _, name := range names {
+		if value, ok := all[name]; ok {
+			selected[name] = value
+		}
+	}
+	return selected
 }
 
 // selectPath returns the element of value at a Jolokia inner path.
@@ -290,7 +299,8 @@ func selectFromMap(in map[string]any, step string, rest []string) (selected any,
 			out[key] = value
 		}
 	}
-	return out, len(out) > 0 || len(in) == 0
+	noElementMatches := len(in) > 0 && len(out) == 0
+	return out, !noElementMatches
 }
 
 // selectFromList implements selectSteps for a list, in which a step is an index.
@@ -308,12 +318,13 @@ func selectFromList(in []any, step string, rest []string) (selected any, ok bool
 			out = append(out, value)
 		}
 	}
-	return out, len(out) > 0 || len(in) == 0
+	noElementMatches := len(in) > 0 && len(out) == 0
+	return out, !noElementMatches
 }
 
 // listMBeans returns the metadata of all MBeans, keyed by domain and then by key properties.
 func (v *view) listMBeans(q *request) (any, error) {
-	found, err := v.findMBeans(objectName{domain: "*", more: true})
+	found, err := v.findMBeans(objectName{domain: "*", allowsMoreKeys: true})
 	if err != nil {
 		return nil, err
 	}

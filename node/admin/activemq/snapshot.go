@@ -33,11 +33,14 @@ func (d durableRow) Undelivered() uint64 {
 	return d.Depth - min(uint64(d.Counters.Unacked), d.Depth)
 }
 
+// takeSnapshot reads the destinations and durable subscriptions of the node. A durable subscription to
+// several topics gets one row for each topic.
 func (s Source) takeSnapshot() *snapshot {
 	snap := &snapshot{details: s.Details()}
 	counters := map[[2]string]adminapi.Queue{} // by client ID and subscription name
 	for _, q := range s.Queues() {
-		if q.Subscription != "" {
+		isDurableSubscription := q.Subscription != ""
+		if isDurableSubscription {
 			counters[[2]string{q.ClientID, q.Subscription}] = q
 		} else {
 			snap.queues = append(snap.queues, destinationRow{q, snap.details.Queues[q.Name]})

@@ -140,7 +140,8 @@ func planRecovery(snap group.Snapshot, progress group.ProgressData, nodes []admi
 	if err != nil {
 		return nil, err
 	}
-	if progress.ClusterID == r.next.ID || clusterID == "" {
+	progressMayApply := progress.ClusterID == r.next.ID || clusterID == ""
+	if progressMayApply {
 		r.progress = znode.ProgressOf(progress)
 	}
 	return r, nil
@@ -197,8 +198,9 @@ func checkRecoveryNeeded(nodes []adminapi.RecoveryNode, v election.View) error {
 		}
 	}
 	leaderHasZnode := slices.ContainsFunc(v.Members, func(m election.Member) bool { return m.Node == leader.Node })
+	hasLeader := leader.Node != ""
 	switch {
-	case leader.Node != "" && (!outage.Forcible || !leaderHasZnode):
+	case hasLeader && (!outage.Forcible || !leaderHasZnode):
 		return fmt.Errorf("recovery is not needed: %s is the leader in epoch %d and no data is lost", leader.Node, leader.Epoch)
 	case outage.Forcible || !v.Exists:
 		return nil
@@ -208,7 +210,8 @@ func checkRecoveryNeeded(nodes []adminapi.RecoveryNode, v election.View) error {
 	return errors.New("recovery is not needed: the running nodes can elect a leader without losing data")
 }
 
-// newestUsableLog returns the most recent usable log of a node.
+// newestUsableLog returns the end of the most recent usable log of a node. Salvage is set in the result if
+// that log is corrupt or quarantined.
 func newestUsableLog(s *adminapi.Storage) (o election.Offer) {
 	if s.Corruption == "" {
 		o.End = parseLogEnd(s.End)
@@ -295,18 +298,24 @@ func (r *recovery) memberIDs() []string {
 // diskState describes the current log of a running node: "incomplete", "new disk" or "intact". A disk
 // is new if its incarnation differs from the one in the cluster record or, without that, in the progress record.
 func (r *recovery) diskState(s adminapi.RecoveryNode) string {
+	var diskReplaced bool
+	if r.view.Exists {
+		diskReplaced = r.view.Cluster.Membership().AllNodes()[s.Node] != s.Incarnation
+	} else {
+		recorded := r.progress[s.Node].Incarnation
+		diskReplaced = recorded != "" && recorded != s.Incarnation
+	}
 	switch {
 	case parseLogEnd(s.Storage.End).Before(parseLogEnd(s.Storage.LostEnd)):
 		return "incomplete"
-	case r.view.Exists && r.view.Cluster.Membership().AllNodes()[s.Node] != s.Incarnation,
-		!r.view.Exists && cmp.Or(r.progress[s.Node].Incarnation, s.Incarnation) != s.Incarnation:
+	case diskReplaced:
 		return "new disk"
 	}
 	return "intact"
 }
 
-// describeLoss describes the data that is lost if the cluster recovers from a log with the given
-// end.
+// describeLoss describes the data that is lost if the cluster recovers from a log with the given end.
+// newest is the highest known end of any log, and down lists the members that are not running.
 func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string {
 	s := r.running[r.chosen]
 	switch {

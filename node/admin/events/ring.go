@@ -42,6 +42,9 @@ func New(node string, size int, log *slog.Logger) *Ring {
 	return r
 }
 
+// NoEpoch is the epoch of an event that concerns no particular leadership.
+const NoEpoch = 0
+
 // Add records an event with the current time. The text is a sentence for the console. The fields
 // alternate between name and value.
 //
@@ -50,7 +53,7 @@ func New(node string, size int, log *slog.Logger) *Ring {
 func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) *slog.Logger {
 	e := adminapi.Event{At: time.Now(), Node: r.node, Kind: kind, Epoch: epoch, Text: text}
 	var args []any
-	if epoch != 0 {
+	if epoch != NoEpoch {
 		args = append(args, "epoch", epoch)
 	}
 	for i := 0; i+1 < len(fields); i += 2 {
@@ -91,7 +94,8 @@ func (r *Ring) After(ctx context.Context, seq uint64) ([]adminapi.Event, error) 
 		if seq >= next { // the reader's sequence number is from before a restart
 			seq = 0
 		}
-		from := max(seq+1, next-min(next, size))
+		oldestRetained := next - min(next, size)
+		from := max(seq+1, oldestRetained)
 		var out []adminapi.Event
 		for s := from; s < next; s++ {
 			out = append(out, r.mu.buf[(s-1)%size])

@@ -125,7 +125,8 @@ func (g *Guard) availability(status adminapi.Status) (adminapi.Availability, boo
 	if time.Since(g.targetAt) < changeReservationTime {
 		a.Memberships = append(a.Memberships, g.target)
 	}
-	for _, id := range a.Memberships[0].Nodes {
+	currentMembers := a.Memberships[0].Nodes
+	for _, id := range currentMembers {
 		registered := id == status.Node || slices.ContainsFunc(status.Peers, func(p adminapi.Peer) bool { return p.Node == id })
 		if !status.ZooKeeper.Connected || !registered {
 			a.NoSession = append(a.NoSession, id)

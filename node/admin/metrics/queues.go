@@ -90,8 +90,9 @@ type seriesSet struct {
 	names map[string]bool
 }
 
-// splitSeries separates the destinations that get their own time series from the rest. Below the
-// limit, the destinations with the highest weight are added first.
+// splitSeries separates the destinations that get their own time series from the rest, and stores the
+// choice in series. A destination keeps the series that it has. Up to the limit, the others are added by
+// descending weight.
 func splitSeries[T any](series *seriesSet, all []T, limit int, describe func(T) (name string, weight uint64)) (own, others []T) {
 	series.mu.Lock()
 	defer series.mu.Unlock()
@@ -109,7 +110,8 @@ func splitSeries[T any](series *seriesSet, all []T, limit int, describe func(T) 
 		nameB, weightB := describe(b)
 		return cmp.Or(cmp.Compare(weightB, weightA), cmp.Compare(nameA, nameB))
 	})
-	added := min(limit-len(own), len(others))
+	freeSeries := limit - len(own)
+	added := min(freeSeries, len(others))
 	for _, item := range others[:added] {
 		name, _ := describe(item)
 		names[name] = true

@@ -47,21 +47,27 @@ type Operator struct{ cfg Config }
 // New returns an Operator.
 func New(cfg Config) Operator { return Operator{cfg} }
 
-// callBroker passes the leader's broker to the callback. If `changes` is true, it then waits until
+// Values for the parameter awaitIndex of callBroker.
+const (
+	waitForIndex  = true
+	skipIndexWait = false
+)
+
+// callBroker passes the leader's broker to the callback. If awaitIndex is true, it then waits until
 // the index is up to date, so that later reads see the change.
-func callBroker[T any](o Operator, changes bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
+func callBroker[T any](o Operator, awaitIndex bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
 	s, err := o.cfg.Service()
 	if err == nil {
 		answer, err = do(s.Broker.Admin())
 	}
-	if err == nil && changes {
+	if err == nil && awaitIndex {
 		err = s.AwaitApplied()
 	}
 	return answer, toAPIError(err)
 }
 
 func (o Operator) changeBroker(do func(*broker.Admin) error) error {
-	_, err := callBroker(o, true, func(a *broker.Admin) (struct{}, error) { return struct{}{}, do(a) })
+	_, err := callBroker(o, waitForIndex, func(a *broker.Admin) (struct{}, error) { return struct{}{}, do(a) })
 	return err
 }
 
@@ -99,9 +105,10 @@ func toAPIError(err error) error {
 }
 
 func (o Operator) Browse(_ context.Context, queue string, p adminapi.Browse) (adminapi.Page, error) {
-	return callBroker(o, false, func(a *broker.Admin) (adminapi.Page, error) { return a.Browse(queue, p) })
+	return callBroker(o, skipIndexWait, func(a *broker.Admin) (adminapi.Page, error) { return a.Browse(queue, p) })
 }
 
+// Publish stores a message in a queue and returns its ID. It lowers a priority above 9 to 9.
 func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
 	const maxPriority = 9
 	m := record.Message{
@@ -118,7 +125,7 @@ func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 		m.Body = []byte(p.Text)
 	}
 	m.Headers = storedHeaders(p.Headers)
-	return callBroker(o, true, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
+	return callBroker(o, waitForIndex, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
 }
 
 // storedHeaders omits the headers that only the broker sets. As in STOMP, it keeps only the first header
@@ -135,13 +142,13 @@ func storedHeaders(headers []adminapi.Header) (list []record.HeaderField) {
 }
 
 func (o Operator) Purge(ctx context.Context, queue string, refs []string, report func(adminapi.Progress)) (adminapi.Progress, error) {
-	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) {
+	return callBroker(o, waitForIndex, func(a *broker.Admin) (adminapi.Progress, error) {
 		return a.Remove(ctx, queue, refs, report)
 	})
 }
 
 func (o Operator) Move(ctx context.Context, queue string, m adminapi.Move, report func(adminapi.Progress)) (adminapi.Progress, error) {
-	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) {
+	return callBroker(o, waitForIndex, func(a *broker.Admin) (adminapi.Progress, error) {
 		return a.Move(ctx, queue, m.To, m.Refs, report)
 	})
 }
@@ -168,7 +175,7 @@ func (o Operator) Skip(ctx context.Context, s adminapi.Skip) error {
 }
 
 func (o Operator) Transactions() ([]adminapi.Transaction, error) {
-	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Transaction, error) { return a.Prepared(), nil })
+	return callBroker(o, skipIndexWait, func(a *broker.Admin) ([]adminapi.Transaction, error) { return a.Prepared(), nil })
 }
 
 func (o Operator) ResolveTransaction(ctx context.Context, id string, commit bool) error {
@@ -207,7 +214,7 @@ func (o Operator) Disconnect(id uint64, keepOut time.Duration) error {
 }
 
 func (o Operator) Subscriptions() ([]adminapi.Subscription, error) {
-	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Subscription, error) {
+	return callBroker(o, skipIndexWait, func(a *broker.Admin) ([]adminapi.Subscription, error) {
 		return a.DurableSubscriptions(), nil
 	})
 }
@@ -217,9 +224,9 @@ func (o Operator) Unsubscribe(ctx context.Context, clientID, name string) error 
 }
 
 func (o Operator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
-	return callBroker(o, false, func(a *broker.Admin) (adminapi.SchedulePage, error) { return a.Schedules(l) })
+	return callBroker(o, skipIndexWait, func(a *broker.Admin) (adminapi.SchedulePage, error) { return a.Schedules(l) })
 }
 
 func (o Operator) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (int, error) {
-	return callBroker(o, false, func(a *broker.Admin) (int, error) { return a.RemoveSchedules(ctx, p) })
+	return callBroker(o, skipIndexWait, func(a *broker.Admin) (int, error) { return a.RemoveSchedules(ctx, p) })
 }

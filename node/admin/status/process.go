@@ -82,5 +82,7 @@ func runtimeMemory() uint64 {
 		{Name: "/memory/classes/heap/released:bytes"},
 	}
 	metrics.Read(samples)
-	return samples[0].Value.Uint64() - samples[1].Value.Uint64()
+	total := samples[0].Value.Uint64()
+	released := samples[1].Value.Uint64()
+	return total - released
 }

@@ -33,6 +33,8 @@ func (m *readinessMonitor) run(ctx context.Context) {
 	}
 }
 
+// takeSample passes the ZooKeeper state to the readiness tracker. The sample includes the replication
+// progress only if the node is a connected follower that is in sync.
 func (m *readinessMonitor) takeSample() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -60,6 +62,7 @@ func (m *readinessMonitor) addReadiness(s *adminapi.Status) {
 	defer m.mu.Unlock()
 	broken, reason := m.paths.Observe(s, probes)
 	s.BrokenPaths = broken
-	s.NotReadyReason = cmp.Or(m.tracker.Check(s, s.DiskFault != ""), reason)
+	hasDiskFault := s.DiskFault != ""
+	s.NotReadyReason = cmp.Or(m.tracker.Check(s, hasDiskFault), reason)
 	s.Ready = s.NotReadyReason == ""
 }

@@ -12,7 +12,8 @@ import (
 	"baton/zkclient/group"
 )
 
-// addLeaderStatus adds the leader's quorum, followers and clients to the status.
+// addLeaderStatus adds the leader's quorum, followers and clients to the status. It changes the state of a
+// serving leader that has no quorum or is stalled.
 func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
 	replication := l.Replication.Status()
 	s.Positions.Commit = uint64(replication.Commit)
@@ -60,7 +61,8 @@ func addSendWaits(s *adminapi.Status, waits broker.SendWaits, largeWrite bool) {
 // discountLostData changes the state of the followers that have lost their data. They accept no
 // messages, but their positions show that only after the next send.
 func discountLostData(s *adminapi.Status, snap group.Snapshot) {
-	if s.Link != nil && s.DiskFault == adminapi.DiskDataLost {
+	isFollower := s.Link != nil
+	if isFollower && s.DiskFault == adminapi.DiskDataLost {
 		s.State = adminapi.StateDataLost
 	}
 	faults := map[string]adminapi.DiskFault{}
@@ -72,7 +74,8 @@ func discountLostData(s *adminapi.Status, snap group.Snapshot) {
 			continue
 		}
 		s.Followers[i].State = adminapi.StateDataLost
-		if f.Voter && !slices.Contains(s.Quorum.Missing, f.Node) {
+		countsForQuorum := f.Voter && !slices.Contains(s.Quorum.Missing, f.Node)
+		if countsForQuorum {
 			s.Quorum.Have--
 			s.Quorum.Missing = append(slices.Clip(s.Quorum.Missing), f.Node)
 		}
@@ -133,7 +136,8 @@ func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 	return out
 }
 
-// describeLink adds the state of a follower's replication link to the status.
+// describeLink adds the state of a follower's replication link to the status, and updates the commit
+// positions. It sets Status.State only if that is empty.
 func describeLink(s *adminapi.Status, f *repl.Follower) {
 	link := f.Status()
 	s.Link = &adminapi.Link{
@@ -149,7 +153,8 @@ func describeLink(s *adminapi.Status, f *repl.Follower) {
 		s.Link.WrongToken = repl.IsWrongToken(link.Err)
 	}
 	s.Positions.LeaderCommit = uint64(link.LeaderCommit)
-	s.Positions.Commit = min(max(s.Positions.Commit, s.Positions.LeaderCommit), s.Positions.Append)
+	knownCommit := max(s.Positions.Commit, s.Positions.LeaderCommit)
+	s.Positions.Commit = min(knownCommit, s.Positions.Append) // the local log may end before the leader's commit position
 	if s.State == "" {
 		s.State = linkState(link)
 	}

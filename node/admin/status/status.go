@@ -134,7 +134,8 @@ func (c *Collector) fullestMemoryBudget(used adminapi.ClientMemory) (fullest adm
 	}
 	ratio := func(u adminapi.Utilization) float64 { return float64(u.Used) / float64(u.Limit) }
 	for _, budget := range budgets {
-		if fullest.Limit == 0 || ratio(budget) > ratio(fullest) {
+		noneChosen := fullest.Limit == 0
+		if noneChosen || ratio(budget) > ratio(fullest) {
 			fullest = budget
 		}
 	}
@@ -174,7 +175,8 @@ func (c *Collector) addPositions(s *adminapi.Status) {
 		Append:     uint64(p.Append),
 	}
 	boundaries := c.cfg.Store.Log().EpochBoundaries()
-	for _, b := range boundaries[max(0, len(boundaries)-adminapi.EpochsMax):] {
+	newestBoundaries := boundaries[max(0, len(boundaries)-adminapi.EpochsMax):]
+	for _, b := range newestBoundaries {
 		s.Epochs = append(s.Epochs, adminapi.EpochStart{Epoch: uint64(b.Epoch), Start: uint64(b.Start)})
 	}
 	s.Chain = adminapi.Chain{Position: uint64(applied), Hash: fmt.Sprintf("%016x", chain)}
@@ -239,7 +241,8 @@ func (c *Collector) Queues() []adminapi.Queue {
 	return list
 }
 
-// Details returns the statistics for the ActiveMQ-compatible endpoints.
+// Details returns the statistics for the ActiveMQ-compatible endpoints. They are empty unless this node
+// serves clients.
 func (c *Collector) Details() adminapi.Details {
 	b, server, err := c.cfg.Roles.Service()
 	if err != nil {
@@ -274,7 +277,8 @@ func (c *Collector) AnnotateConnections(list []adminapi.Connection) {
 	}
 }
 
-// addHalt sets Status.Halt if the node cannot apply a committed batch.
+// addHalt sets Status.Halt if the node cannot apply a committed batch. It then also updates the reason,
+// the commit position, and the state of a leader that is being promoted.
 func (c *Collector) addHalt(s *adminapi.Status) {
 	halt := c.cfg.Parts.Halt()
 	if halt == nil {
@@ -282,7 +286,8 @@ func (c *Collector) addHalt(s *adminapi.Status) {
 	}
 	s.Halt = halt
 	s.Reason = halt.String()
-	s.Positions.Commit = max(s.Positions.Commit, min(uint64(c.cfg.Applier.Committed()), s.Positions.Append))
+	committedInLog := min(uint64(c.cfg.Applier.Committed()), s.Positions.Append)
+	s.Positions.Commit = max(s.Positions.Commit, committedInLog)
 	if s.Role == adminapi.RoleLeader && s.State == adminapi.StatePromoting {
 		s.State = adminapi.StateHalted
 	}

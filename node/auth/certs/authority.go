@@ -120,7 +120,8 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 		}
 	}
 
-	if cluster == "" && len(own.URIs) == 1 && own.URIs[0].Scheme == scheme {
+	namesCluster := len(own.URIs) == 1 && own.URIs[0].Scheme == scheme
+	if cluster == "" && namesCluster {
 		cluster = own.URIs[0].Host
 	}
 	dir, _ := filepath.Abs(filepath.Dir(certPath))
@@ -195,7 +196,8 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		return nil, nil, err
 	}
 	chain := append([]*x509.Certificate{leaf}, a.chain...)
-	if a.trust.path != "" { // a CA from NewAuthority has no constraints
+	loadedFromFile := a.trust.path != ""
+	if loadedFromFile { // a CA from NewAuthority has no constraints
 		top := newTrustStore(a.trust.path, chain[len(chain)-1:])
 		for _, usage := range template.ExtKeyUsage {
 			if err := top.verifyChain(chain, now, usage); err != nil {

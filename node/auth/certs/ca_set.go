@@ -54,7 +54,8 @@ func (s CASet) IssuersOf(chain []*x509.Certificate) CASet {
 	candidates := slices.Concat(s, chain[1:])
 	for i := 0; i < len(found); i++ {
 		for _, c := range candidates {
-			if !slices.ContainsFunc(found[1:], c.Equal) && found[i].CheckSignatureFrom(c) == nil {
+			alreadyFound := slices.ContainsFunc(found[1:], c.Equal)
+			if !alreadyFound && found[i].CheckSignatureFrom(c) == nil {
 				found = append(found, c)
 			}
 		}
@@ -65,7 +66,8 @@ func (s CASet) IssuersOf(chain []*x509.Certificate) CASet {
 // Signed reports whether a CA of s is among the issuers of chain[0].
 func (s CASet) Signed(chain []*x509.Certificate) bool { return len(s.IssuersOf(chain)) > 0 }
 
-// CheckSuccessor returns an error unless a rotation can replace the CAs of s with those of next.
+// CheckSuccessor returns an error unless a rotation can replace the CAs of s with those of next. next[0]
+// is the new signing CA. The two sets must share no key, no issuer and no subject.
 func (s CASet) CheckSuccessor(next CASet) error {
 	if s.Contains(next[0]) {
 		return fmt.Errorf("the CA %q has the key of the old CA: create a CA with a new key", subjectOf(next[0]))

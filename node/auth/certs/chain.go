@@ -184,10 +184,12 @@ func isCopyOfIntermediate(c *x509.Certificate, own []*x509.Certificate) bool {
 func (s trustStore) findExpiry(path string, own []*x509.Certificate, now time.Time) Expiry {
 	first := firstToExpire(s.findChain(own, now))
 	expiry := Expiry{At: first.NotAfter, File: path, Subject: subjectOf(first), Position: caPosition(first)}
+	presented := slices.ContainsFunc(own, first.Equal)
+	trustedRoot := isRoot(first) && slices.ContainsFunc(s.anchors, first.Equal)
 	switch {
 	case first == own[0]:
 		expiry.Position = Leaf
-	case !slices.ContainsFunc(own, first.Equal), isRoot(first) && slices.ContainsFunc(s.anchors, first.Equal):
+	case !presented || trustedRoot: // the CA file contains the certificate
 		expiry.File = s.path
 	}
 	return expiry

@@ -118,7 +118,7 @@ func (f file) parseCertificates() (list []*x509.Certificate, err error) {
 		const command = "openssl crl2pkcs7 -nocrl -certfile IN | openssl pkcs7 -print_certs -out OUT"
 		return nil, f.formatError("in OpenSSL's TRUSTED CERTIFICATE format", ".pem", command)
 	}
-	return nil, f.explainContents(false)
+	return nil, f.explainContents(expectCertificate)
 }
 
 // parseKey returns the first private key, which may be in PKCS#8, PKCS#1 or SEC 1 format.
@@ -126,7 +126,7 @@ func (f file) parseKey() (crypto.Signer, error) {
 	block := f.findBlock(pemPrivateKey)
 	switch {
 	case block == nil:
-		return nil, f.explainContents(true)
+		return nil, f.explainContents(expectKey)
 	case block.Type == "ENCRYPTED "+pemPrivateKey, strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
 		const command = "openssl pkey -in IN -out OUT"
 		return nil, f.formatError("an encrypted private key, and Baton cannot ask for its passphrase", ".key", command)
@@ -144,6 +144,8 @@ func (f file) parseKey() (crypto.Signer, error) {
 	return key, nil
 }
 
+// parseDERKey parses a private key in PKCS#1, SEC 1 or PKCS#8 format. If all formats fail, the error is
+// that of PKCS#8.
 func parseDERKey(der []byte) (crypto.Signer, error) {
 	if key, err := x509.ParsePKCS1PrivateKey(der); err == nil {
 		return key, nil
@@ -184,6 +186,12 @@ const (
 	jceksMagic    = "\xce\xce\xce\xce"
 	utf16LEBOM    = "\xff\xfe"
 	utf16BEBOM    = "\xfe\xff"
+)
+
+// Values for the parameter wantKey of explainContents.
+const (
+	expectCertificate = false
+	expectKey         = true
 )
 
 // explainContents returns the error for a file that has no PEM private key, if wantKey is true, or

@@ -53,7 +53,8 @@ func (k *Keys) Reload() (changed bool, err error) {
 	if changed {
 		b, err = parseBundle(latest, k.node, k.now())
 	}
-	if err == nil && k.files.Key != "" && k.files.Key != k.files.CA {
+	hasOwnKeyFile := k.files.Key != "" && k.files.Key != k.files.CA
+	if err == nil && hasOwnKeyFile {
 		err = checkKeyMode(k.files.Key)
 	}
 	if err != nil || !changed {
@@ -170,7 +171,9 @@ func (k *Keys) ClientConfig() *tls.Config {
 // cluster. It is for addresses that come from ZooKeeper or from a node.
 func (k *Keys) DiscoveredClientConfig() *tls.Config {
 	return k.newClientConfig(func(b *bundle, s tls.ConnectionState) error {
-		return cmp.Or(b.verifyNode(s.PeerCertificates[0], ""), verifyBrokerHost(s.PeerCertificates[0], s.ServerName))
+		const anyNode = ""
+		leaf := s.PeerCertificates[0]
+		return cmp.Or(b.verifyNode(leaf, anyNode), verifyBrokerHost(leaf, s.ServerName))
 	})
 }
 

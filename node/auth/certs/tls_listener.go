@@ -219,7 +219,8 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 	// the error message.
 	nc.SetDeadline(time.Now().Add(hintTimeout))
 	hint := p.Hint
-	if first[0] == 'G' && p.HTTPHint != nil {
+	startsLikeGET := first[0] == 'G'
+	if startsLikeGET && p.HTTPHint != nil {
 		hint = p.HTTPHint
 	}
 	if _, err := nc.Write(hint); err == nil {
@@ -275,7 +276,8 @@ func (c *peekedConn) Read(p []byte) (int, error) {
 		return c.first.Read(p)
 	}
 	n, err := c.Conn.Read(p)
-	if c.slot != nil { // during the handshake, keep the last bytes for explainRejection
+	inHandshake := c.slot != nil
+	if inHandshake { // keep the last bytes for explainRejection
 		c.tail = append(c.tail, p[max(n-alertRecordSize, 0):n]...)
 		c.tail = c.tail[max(len(c.tail)-alertRecordSize, 0):]
 	}

@@ -44,7 +44,7 @@ func (f Files) readContents() (read contents, err error) {
 			return read, err
 		}
 		if keystore := findKeystore(f.Cert); keystore.path != "" {
-			return read, fmt.Errorf("%w; %w", err, keystore.explainContents(true))
+			return read, fmt.Errorf("%w; %w", err, keystore.explainContents(expectKey))
 		}
 	}
 	return read, fmt.Errorf("%w; a TLS directory must contain tls.crt, tls.key and ca.crt (\"baton cluster init\" creates them)", err)
@@ -56,7 +56,8 @@ func checkKeyMode(path string) error {
 	if err != nil {
 		return err
 	}
-	if mode := st.Mode().Perm(); mode&0o007 != 0 {
+	const accessByOthers = 0o007
+	if mode := st.Mode().Perm(); mode&accessByOthers != 0 {
 		return fmt.Errorf("the private key %s is world-readable (mode %#o); run: chmod o= %s", path, mode, escape.ShellQuote(path))
 	}
 	return nil
@@ -180,11 +181,13 @@ func checkNodeName(path string, leaf *x509.Certificate, node string) error {
 	return nil
 }
 
-// checkCertificate checks the chain and the key usage of the presented certificate.
+// checkCertificate checks the chain and the key usage of the presented certificate. Without a CA file, it
+// checks only the validity period. node is empty for a client.
 func (b *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
 	leaf := chain[0]
 	err := checkValidity(leaf, Leaf, now)
-	if b.roots != nil {
+	hasCAFile := b.roots != nil
+	if hasCAFile {
 		err = b.verifyChain(chain, now, x509.ExtKeyUsageAny)
 	}
 	if err == nil {
@@ -210,7 +213,8 @@ func (b *bundle) checkCertificate(chain []*x509.Certificate, node string, now ti
 
 // checkKeyUsage checks the extended key usage of a valid chain. node is empty for a client.
 func (b *bundle) checkKeyUsage(chain []*x509.Certificate, node string, now time.Time) error {
-	if b.roots == nil {
+	hasCAFile := b.roots != nil
+	if !hasCAFile {
 		return nil
 	}
 	// A node needs both usages at startup. Otherwise a missing usage would go unnoticed until the

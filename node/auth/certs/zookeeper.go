@@ -16,7 +16,8 @@ func DialZooKeeper(dir string, servers []string) (func(ctx context.Context, netw
 	if dir == "" {
 		return nil, nil
 	}
-	k, err := Open(FilesIn(dir), "", nil)
+	const noNode = "" // the certificate need not name a node
+	k, err := Open(FilesIn(dir), noNode, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -106,26 +106,30 @@ func (c *Certificates) Reload() {
 	isNewError := c.reloadErr.Set(err)
 	if isNewError {
 		text := "cannot reload the certificates; the previous certificates remain in use: " + err.Error()
-		log := c.cfg.Events.Add(adminapi.KindCertificates, 0, text)
+		log := c.cfg.Events.Add(adminapi.KindCertificates, events.NoEpoch, text)
 		log.Error("certificate reload failed; keeping the previous certificates", "error", err)
 	}
 	if changed {
 		at := c.keys.Expiry().At
 		text := "reloaded the certificates; they expire on " + at.Format(time.DateOnly)
-		c.cfg.Events.Add(adminapi.KindCertificates, 0, text).Info("certificates reloaded", "expires", at)
+		c.cfg.Events.Add(adminapi.KindCertificates, events.NoEpoch, text).Info("certificates reloaded", "expires", at)
 	}
 }
 
-// WarnOfExpiry emits one event for each certificate that expires soon.
+// WarnOfExpiry emits an event and logs a warning if the certificate that expires first does so within
+// [adminapi.ExpiryWarning]. It does not repeat the previous warning.
 func (c *Certificates) WarnOfExpiry() {
 	if c.keys == nil {
 		return
 	}
-	s := c.Describe("")
+	const noRevocation = ""
+	s := c.Describe(noRevocation)
 	text := describeExpiry(s, "expires")
-	if time.Until(s.Expires) < adminapi.ExpiryWarning && c.expiryWarned != text {
+	expiresSoon := time.Until(s.Expires) < adminapi.ExpiryWarning
+	alreadyWarned := c.expiryWarned == text
+	if expiresSoon && !alreadyWarned {
 		c.expiryWarned = text
-		log := c.cfg.Events.Add(adminapi.KindCertificates, 0, text)
+		log := c.cfg.Events.Add(adminapi.KindCertificates, events.NoEpoch, text)
 		log.Warn("certificate expires soon", "file", s.File, "position", s.Position, "subject", s.Subject, "expires", s.Expires)
 	}
 }
@@ -242,7 +246,8 @@ func (c *Certificates) PeerHTTP() *http.Client {
 	if c.keys == nil {
 		return nil
 	}
-	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig("")})
+	const anyNode = ""
+	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig(anyNode)})
 	if c.cfg.allowsPlaintext(listener.Admin) {
 		client.Transport = plaintextFallback{client.Transport, adminapi.NewHTTPClient(adminapi.HTTPConfig{}).Transport}
 	}

@@ -121,7 +121,8 @@ func (l List) Check(c Certificate) error {
 // Add returns the list with e. It fails if the list is full and e needs a new entry.
 func (l List) Add(e Entry) (List, error) {
 	added := l.Merge(List{Entries: []Entry{e}})
-	if n := len(added.Entries); n > MaxEntries && n > len(l.Entries) {
+	needsNewEntry := len(added.Entries) > len(l.Entries)
+	if needsNewEntry && len(added.Entries) > MaxEntries {
 		return l, fmt.Errorf("the revocation list is full (%d entries); remove the user, or replace the CA", MaxEntries)
 	}
 	return added, nil
@@ -150,11 +151,13 @@ func (l List) Merge(o List) List {
 // omits are expected to return.
 func (l List) WithMembership(m Membership, now time.Time) List {
 	old := l.Membership
-	if m.ClusterID == old.ClusterID && m.Version < old.Version {
+	sameCluster := m.ClusterID == old.ClusterID
+	if sameCluster && m.Version < old.Version {
 		return l
 	}
 	var removed List
-	if m.ClusterID == old.ClusterID && m.ForcedEpoch <= old.ForcedEpoch {
+	forcedRecovery := m.ForcedEpoch > old.ForcedEpoch
+	if sameCluster && !forcedRecovery {
 		for _, id := range old.Nodes {
 			switch {
 			case slices.Contains(m.Nodes, id): // still a member

@@ -190,7 +190,8 @@ func (v *Revoker) runSave(ctx context.Context) {
 		select {
 		case <-v.unsaved:
 		case <-ctx.Done():
-			if len(v.unsaved) == 0 { // otherwise, save the last change first
+			allSaved := len(v.unsaved) == 0
+			if allSaved { // otherwise, save the last change first
 				return
 			}
 		}
@@ -318,7 +319,7 @@ func (v *Revoker) apply(l revocation.List) revocation.List {
 	previous := v.digest.Swap(digest)
 	if previous != digest {
 		text := fmt.Sprintf("applied the revocation list (entries: %d)", len(l.Entries))
-		v.cfg.Events.Add(adminapi.KindCertificates, 0, text).Info("revocation list applied", "entries", len(l.Entries))
+		v.cfg.Events.Add(adminapi.KindCertificates, events.NoEpoch, text).Info("revocation list applied", "entries", len(l.Entries))
 		v.cfg.OnDigest()
 	}
 	return l
@@ -360,7 +361,8 @@ func (v *Revoker) CheckClient(c revocation.Certificate) error {
 	}
 	members := l.Membership.Nodes
 	isOtherNode := c.Kind == revocation.Node && c.Name != v.cfg.Node
-	if isOtherNode && len(members) > 0 && !slices.Contains(members, c.Name) {
+	membersKnown := len(members) > 0
+	if isOtherNode && membersKnown && !slices.Contains(members, c.Name) {
 		return fmt.Errorf("the certificate belongs to node %s, which is not a cluster member; use an operator's certificate", c.Name)
 	}
 	return nil

@@ -46,12 +46,12 @@ func (f *File) Reload() bool {
 	isNewError := f.reloadErr.Set(err)
 	if isNewError {
 		text := "cannot reload the users file; the previous users remain in effect: " + err.Error()
-		f.events.Add(adminapi.KindUsers, 0, text).Error("users file reload failed; keeping the previous users", "cause", err)
+		f.events.Add(adminapi.KindUsers, events.NoEpoch, text).Error("users file reload failed; keeping the previous users", "cause", err)
 	}
 	if changed {
 		u := f.auth.Users()
 		text := fmt.Sprintf("reloaded the users file (users: %d)", len(u.List))
-		f.events.Add(adminapi.KindUsers, 0, text, "digest", u.Digest).Info("users file reloaded", "users", len(u.List))
+		f.events.Add(adminapi.KindUsers, events.NoEpoch, text, "digest", u.Digest).Info("users file reloaded", "users", len(u.List))
 	}
 	return changed
 }

@@ -58,7 +58,8 @@ func New(cfg Config) *Reloader { return &Reloader{cfg: cfg, wake: make(chan stru
 // Wake makes Run check now. It does not wait.
 func (r *Reloader) Wake() { sleep.Wake(r.wake) }
 
-// Run checks the file and the ACLs periodically until ctx ends.
+// Run checks the file and the ACLs periodically until ctx ends. It returns at once if the node has no
+// ZooKeeper password.
 func (r *Reloader) Run(ctx context.Context) {
 	if len(r.cfg.Client.Passwords()) == 0 {
 		return
@@ -92,10 +93,11 @@ func (r *Reloader) check(ctx context.Context) {
 	if status.Denied {
 		status.Problem = DeniedReason
 	}
-	if err == nil {
+	hasAccess := err == nil
+	if hasAccess {
 		_ = r.cfg.Group.PublishEndpoints(ctx) // the next check retries
 	}
-	if r.cfg.Leads() && err == nil {
+	if r.cfg.Leads() && hasAccess {
 		granted, err := r.cfg.Group.RestrictACLs(ctx)
 		status.ACL = granted.Users()
 		outage := errors.Is(err, zkclient.ErrDisconnected) || errors.Is(err, zkclient.ErrSessionExpired)
@@ -110,12 +112,12 @@ func (r *Reloader) check(ctx context.Context) {
 // reportChanges emits events for a new problem and for changed ACLs.
 func (r *Reloader) reportChanges(old, s *adminapi.ZooKeeperAuth) {
 	if s.Problem != "" && s.Problem != old.Problem {
-		log := r.cfg.Events.Add(adminapi.KindZKPassword, 0, r.cfg.Node+" "+s.Problem)
+		log := r.cfg.Events.Add(adminapi.KindZKPassword, events.NoEpoch, r.cfg.Node+" "+s.Problem)
 		log.Error("ZooKeeper password check failed", "error", s.Problem)
 	}
 	if s.ACL != nil && old.ACL != nil && !slices.Equal(s.ACL, old.ACL) {
 		users := strings.Join(s.ACL, ",")
-		log := r.cfg.Events.Add(adminapi.KindZKPassword, 0, "the ZooKeeper ACLs now name only "+users)
+		log := r.cfg.Events.Add(adminapi.KindZKPassword, events.NoEpoch, "the ZooKeeper ACLs now name only "+users)
 		log.Info("ZooKeeper ACLs changed", "users", users)
 	}
 }
@@ -151,7 +153,7 @@ func (r *Reloader) reload(ctx context.Context) error {
 
 	r.cfg.Client.SetPasswords(next)
 	users := strings.Join(next.Users(), ",")
-	log := r.cfg.Events.Add(adminapi.KindZKPassword, 0, "reloaded the ZooKeeper password file (users: "+users+")")
+	log := r.cfg.Events.Add(adminapi.KindZKPassword, events.NoEpoch, "reloaded the ZooKeeper password file (users: "+users+")")
 	log.Info("ZooKeeper password file reloaded", "users", users)
 	return nil
 }

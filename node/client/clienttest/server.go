@@ -30,12 +30,12 @@ type Config struct {
 
 // entry is a stored message, or an acknowledgement in the journal.
 type entry struct {
-	Seq     uint64            `json:"seq"`
-	Queue   string            `json:"queue,omitempty"` // "" marks an acknowledgement of message Seq
-	Headers map[string]string `json:"headers,omitempty"`
-	Body    []byte            `json:"body,omitempty"`
-	tries   int
-	holder  *subscription // subscription to which the message was delivered; nil if the message is ready
+	Seq        uint64            `json:"seq"`
+	Queue      string            `json:"queue,omitempty"` // "" marks an acknowledgement of message Seq
+	Headers    map[string]string `json:"headers,omitempty"`
+	Body       []byte            `json:"body,omitempty"`
+	deliveries int
+	holder     *subscription // subscription to which the message was delivered; nil if the message is ready
 }
 
 // dedupKey returns the queue and deduplication ID of the message, or "" if it has no such ID.
@@ -69,18 +69,18 @@ type Server struct {
 	cfg Config
 	wg  sync.WaitGroup
 
-	mu     sync.Mutex
-	seq    uint64
-	queues map[string][]*entry // messages by queue, oldest first
-	bySeq  map[uint64]*entry
-	known  map[string]bool // dedupKey of every stored message
-	conns  map[*conn]bool
-	closed bool
-	mute   bool // process frames, but send nothing
-	hold   bool // delivery is paused
-	refuse string
-	doubt  bool // store refused messages and report them as in doubt
-	stats  Stats
+	mu             sync.Mutex
+	seq            uint64
+	queues         map[string][]*entry // messages by queue, oldest first
+	bySeq          map[uint64]*entry
+	dedupKeys      map[string]bool // dedupKey of every stored message
+	conns          map[*conn]bool
+	closed         bool
+	mute           bool // process frames, but send nothing
+	deliveryPaused bool
+	refusalText    string
+	inDoubt        bool // store refused messages and report them as in doubt
+	stats          Stats
 }
 
 // Stats holds the server's event counters.
@@ -90,11 +90,11 @@ type Stats struct{ Enqueued, Duplicates, Delivered, Acked, Connects int }
 // restores its state from it.
 func New(cfg Config, journal io.Reader) (*Server, error) {
 	s := &Server{
-		cfg:    cfg,
-		queues: map[string][]*entry{},
-		bySeq:  map[uint64]*entry{},
-		known:  map[string]bool{},
-		conns:  map[*conn]bool{},
+		cfg:       cfg,
+		queues:    map[string][]*entry{},
+		bySeq:     map[uint64]*entry{},
+		dedupKeys: map[string]bool{},
+		conns:     map[*conn]bool{},
 	}
 	if journal != nil {
 		sc := bufio.NewScanner(journal)
@@ -127,8 +127,8 @@ func (s *Server) Mute(on bool) {
 func (s *Server) Refuse(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refuse = text
-	s.doubt = false
+	s.refusalText = text
+	s.inDoubt = false
 }
 
 // RespondInDoubt is like [Server.Refuse], but the server stores each message and marks the ERROR as in
@@ -136,15 +136,15 @@ func (s *Server) Refuse(text string) {
 func (s *Server) RespondInDoubt(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refuse = text
-	s.doubt = text != ""
+	s.refusalText = text
+	s.inDoubt = text != ""
 }
 
 // PauseDelivery pauses or resumes the delivery of messages.
 func (s *Server) PauseDelivery(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.hold = on
+	s.deliveryPaused = on
 }
 
 // Stats returns a snapshot of the counters.
@@ -302,7 +302,7 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 		if id := f.Get("receipt"); id != "" {
 			e.Set("receipt-id", id)
 		}
-		if f.Command == stomp.CmdSend && s.doubt {
+		if f.Command == stomp.CmdSend && s.inDoubt {
 			e.Set("baton-outcome", "in-doubt")
 		}
 		c.sendFrame(e)
@@ -317,11 +317,11 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 		c.sendFrame(newFrame(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0",
 			stomp.HeaderEpoch, strconv.Itoa(s.cfg.Epoch), stomp.HeaderShovel, strconv.FormatBool(!s.cfg.Plain)))
 	case stomp.CmdSend:
-		if s.doubt {
+		if s.inDoubt {
 			s.storeMessage(f)
 		}
-		if s.refuse != "" {
-			fail(s.refuse)
+		if s.refusalText != "" {
+			fail(s.refusalText)
 			return
 		}
 		s.storeMessage(f)
@@ -386,7 +386,7 @@ func (s *Server) storeMessage(f *stomp.Frame) {
 			e.Headers[h.Name] = h.Value
 		}
 	}
-	if s.known[e.dedupKey()] {
+	if s.dedupKeys[e.dedupKey()] {
 		s.stats.Duplicates++
 		return
 	}
@@ -418,12 +418,13 @@ func (s *Server) writeJournal(e *entry) {
 
 // applyEntry enqueues a message, or removes the message that an acknowledgement names.
 func (s *Server) applyEntry(e *entry) {
-	if e.Queue != "" {
+	isMessage := e.Queue != ""
+	if isMessage {
 		s.seq = e.Seq
 		s.queues[e.Queue] = append(s.queues[e.Queue], e)
 		s.bySeq[e.Seq] = e
 		if key := e.dedupKey(); key != "" {
-			s.known[key] = true
+			s.dedupKeys[key] = true
 		}
 		return
 	}
@@ -443,13 +444,13 @@ func (s *Server) dispatchQueue(queue string) {
 			continue
 		}
 		sub := s.findReadySubscription(queue)
-		if sub == nil || s.hold {
+		if sub == nil || s.deliveryPaused {
 			return
 		}
 		id := "m-" + strconv.FormatUint(e.Seq, 10)
 		f := newFrame(stomp.CmdMessage, "destination", queue, "message-id", id, "subscription", sub.id, "ack", id)
-		e.tries++
-		if e.tries > 1 {
+		e.deliveries++
+		if e.deliveries > 1 {
 			f.Set("redelivered", "true")
 		}
 		for k, v := range e.Headers {

@@ -197,9 +197,10 @@ func (c *Client) negotiateWireFormat() error {
 	if c.cfg.Shovel {
 		properties = append(properties, primitive.Entry{Name: openwire.ShovelProperty, Value: true})
 	}
+	const modifiedUTF8 = true
 	hello := &openwire.WireFormatInfo{
 		Version:    openwire.VersionMax,
-		Properties: primitive.AppendMap(nil, properties, true),
+		Properties: primitive.AppendMap(nil, properties, modifiedUTF8),
 	}
 	if _, err := c.nc.Write(openwire.Append(nil, hello)); err != nil {
 		return err
@@ -368,6 +369,7 @@ func (c *Client) handleCommand(cmd openwire.Command) error {
 	return nil
 }
 
+// completeRequest passes the result of a command to its callback, if the command has one.
 func (c *Client) completeRequest(commandID int32, err error) {
 	c.mu.Lock()
 	done := c.waiting[commandID]

@@ -138,8 +138,8 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 		err := in.runQuery(ctx, query{
 			from:        topicNamed(topic),
 			synchronous: true,
-			visit: func(d *openwire.MessageDispatch) bool {
-				const added = 0
+			visit: func(d *openwire.MessageDispatch) (last bool) {
+				const added = 0 // value of DestinationInfo.OperationType
 				advisoriesEnabled = true
 				if d.Message == nil || names == nil {
 					return false
@@ -186,7 +186,8 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	if err != nil {
 		return backlog, err
 	}
-	if c.probes != nil {
+	sentProbes := c.probes != nil
+	if sentProbes {
 		c.unsubscribed, err = in.findUnsubscribedTopics(ctx, c.topics)
 		if err != nil {
 			return backlog, err
@@ -220,7 +221,8 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 // addRefusedSchedule records that the broker refused to list its scheduled messages. This fails a
 // migration of all queues, because the source is usually shut down afterwards.
 func (b *Backlog) addRefusedSchedule(selected []string, refusal error) {
-	if slices.Contains(selected, ">") {
+	allSelected := slices.Contains(selected, ">")
+	if allSelected {
 		b.Left = append(b.Left, adminapi.Backlog{Place: "schedules", Unknown: true, Reason: refusal.Error()})
 	} else {
 		b.Unchecked = append(b.Unchecked, fmt.Sprintf("Scheduled messages were not checked: %v.", refusal))
@@ -304,7 +306,7 @@ func (in *inspector) countQueue(ctx context.Context, queue string) (count int, e
 	err = in.runQuery(ctx, query{
 		from:   queueNamed(queue),
 		browse: true,
-		visit: func(d *openwire.MessageDispatch) bool {
+		visit: func(d *openwire.MessageDispatch) (last bool) {
 			if d.Message == nil { // the end of the queue
 				return true
 			}

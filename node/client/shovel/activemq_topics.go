@@ -72,7 +72,7 @@ func (in *inspector) sendProbe(ctx context.Context, topic string) (queues []stri
 		from:        topicNamed(expiryAdvisories),
 		synchronous: true,
 		requests:    []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, probe},
-		visit: func(d *openwire.MessageDispatch) bool {
+		visit: func(d *openwire.MessageDispatch) (last bool) {
 			if d.Message == nil {
 				return false
 			}
@@ -100,7 +100,7 @@ func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string
 				&openwire.ConsumerInfo{ConsumerID: id, Destination: topicNamed(topic), PrefetchSize: 1},
 				&openwire.RemoveInfo{ObjectID: &id},
 			},
-			visit: func(d *openwire.MessageDispatch) bool {
+			visit: func(d *openwire.MessageDispatch) (last bool) {
 				if d.Message != nil {
 					properties, _ := primitive.ParseMap(d.Message.Properties)
 					n, _ := properties.Get("consumerCount").(int32)

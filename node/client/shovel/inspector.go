@@ -129,11 +129,12 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 	request := newMessage(1, topicNamed(topic))
 	endMarker := newMessage(2, replyTo)
 	request.ReplyTo = replyTo
-	request.Properties = primitive.AppendMap(nil, properties, false)
+	const modifiedUTF8 = false
+	request.Properties = primitive.AppendMap(nil, properties, modifiedUTF8)
 	return in.runQuery(ctx, query{
 		from:     replyTo,
 		requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, endMarker},
-		visit: func(d *openwire.MessageDispatch) bool {
+		visit: func(d *openwire.MessageDispatch) (last bool) {
 			if d.Message == nil || d.Message.MessageID.String() == endMarker.MessageID.String() {
 				return true
 			}

@@ -9,7 +9,8 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// Backlog implements [Source].
+// Backlog implements [Source]. It closes the source's connection first, and retries after a connection
+// failure.
 func (s *OpenWireSource) Backlog(ctx context.Context) (Backlog, error) {
 	s.Close() // requeues the unacknowledged deliveries
 	for failures := 1; ; failures++ {
@@ -44,7 +45,7 @@ func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err err
 		err := in.runQuery(ctx, query{
 			from:   queueNamed(queue),
 			browse: true,
-			visit: func(d *openwire.MessageDispatch) bool {
+			visit: func(d *openwire.MessageDispatch) (last bool) {
 				if d.Message != nil {
 					body = slices.Clone(d.Message.Content)
 				}

@@ -98,7 +98,8 @@ func (s *OpenWireSource) Close() {
 	}
 }
 
-// Receive implements [Source].
+// Receive implements [Source]. It connects if necessary, and reconnects after a failure until
+// handleFailure returns an error.
 func (s *OpenWireSource) Receive(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
 	for {
 		if s.conn == nil {
@@ -119,7 +120,8 @@ func (s *OpenWireSource) Receive(ctx context.Context, wait time.Duration) (batch
 // handleFailure closes the connection after err. It returns nil if the source should reconnect.
 func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
 	s.failures++
-	if s.conn != nil && time.Since(s.conn.since) > stableConnection {
+	wasStable := s.conn != nil && time.Since(s.conn.since) > stableConnection
+	if wasStable {
 		s.failures = 1
 	}
 	s.Close()

@@ -15,6 +15,9 @@ const (
 	txEnd    = 7 // the broker responds after all earlier commands
 )
 
+// targetProducer is the number of the only producer on the connection to a target.
+const targetProducer = 1
+
 // OpenWireTarget is a [Target] that stores each batch in one transaction. Each copy goes to the
 // queue named by [Copy.Queue]. Set Endpoint before the first call. It is not safe for concurrent
 // use.
@@ -35,7 +38,7 @@ func (t *OpenWireTarget) Connect(ctx context.Context) (err error) {
 		return err
 	}
 	err = t.withDeadline(ctx, t.client, func(ctx context.Context) error {
-		return t.client.Request(ctx, &openwire.ProducerInfo{ProducerID: t.client.ProducerID(1)})
+		return t.client.Request(ctx, &openwire.ProducerInfo{ProducerID: t.client.ProducerID(targetProducer)})
 	})
 	if err != nil {
 		t.Close()
@@ -106,7 +109,7 @@ func (t *OpenWireTarget) outgoingMessage(item OpenWireCopy, tx openwire.Transact
 	m := *item.Message.Message
 	m.MessageID = openwire.ShovelMessageID(item.Key, m.MessageID.String())
 	m.Destination = queueNamed(item.Queue)
-	m.ProducerID = t.client.ProducerID(1)
+	m.ProducerID = t.client.ProducerID(targetProducer)
 	m.TransactionID = tx
 	m.RedeliveryCounter = max(m.RedeliveryCounter, item.Message.RedeliveryCounter)
 	m.OriginalTransactionID = openwire.TransactionID{}

@@ -173,7 +173,8 @@ func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {
 	return backlog, nil
 }
 
-// transferBatch stores the new copies of a batch, and then acknowledges all copies that are stored.
+// transferBatch stores the new copies of a batch, and then acknowledges all copies that are stored, even
+// after an error. It records an acknowledgement in doubt in s.ackInDoubt instead of returning an error.
 func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 	unstored, transferErr := s.selectUnstored(batch)
 	if len(unstored) > 0 {
@@ -211,8 +212,9 @@ func (s *shovel[M]) selectUnstored(batch []Copy[M]) (unstored []Copy[M], err err
 		if s.stored.has(c.Key) || selected[c.Key] {
 			continue
 		}
+		reachesCount := s.opts.Count > 0 && s.result.Stored+len(unstored) == s.opts.Count
 		switch {
-		case s.opts.Count > 0 && s.result.Stored+len(unstored) == s.opts.Count:
+		case reachesCount:
 			return unstored, nil
 		case c.Err != nil:
 			return unstored, c.Err

@@ -101,7 +101,8 @@ func (s *STOMPSource) Close() {
 // Loss returns an error if the subscription may have missed messages of a topic. Call it after
 // [Run] and before Close.
 func (s *STOMPSource) Loss() error {
-	if s.topicConnection == 0 {
+	subscribesToTopic := s.topicConnection != 0
+	if !subscribesToTopic {
 		return s.loss
 	}
 	interrupted := s.Client.Server() == "" || s.Client.Connections() != s.topicConnection
@@ -118,7 +119,8 @@ func (s *STOMPSource) recordLoss(reason string) {
 // checkReconnect records a possible message loss if a topic subscription has reconnected.
 func (s *STOMPSource) checkReconnect() {
 	connection := s.Client.Connections()
-	if s.topicConnection != 0 && connection != s.topicConnection {
+	subscribesToTopic := s.topicConnection != 0
+	if subscribesToTopic && connection != s.topicConnection {
 		s.warn(s.Loss().Error())
 		s.topicConnection = connection
 	}
@@ -154,7 +156,7 @@ func (s *STOMPSource) openSubscription(ctx context.Context) (err error) {
 	return err
 }
 
-// Receive implements [Source].
+// Receive implements [Source]. It subscribes if necessary. The wait starts again after a reconnect.
 func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPCopy, error) {
 	if s.sub == nil {
 		if err := s.openSubscription(ctx); err != nil {
@@ -282,10 +284,12 @@ func (s *STOMPSource) countAckFailure(connection int) error {
 		s.ackFailures, s.ackError)
 }
 
-// Backlog implements [Source]. Only Baton and ActiveMQ can be checked, because another broker
-// would treat the browser as a consumer.
+// Backlog implements [Source]. It ends the subscription first, and records a loss if topic messages are
+// still unacknowledged. Only Baton and ActiveMQ can be checked, because another broker would treat the
+// browser as a consumer.
 func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
-	if s.Loss() == nil && s.sub != nil && s.sub.unacked.Load() > 0 {
+	noLossSoFar := s.Loss() == nil
+	if noLossSoFar && s.sub != nil && s.sub.unacked.Load() > 0 {
 		s.recordLoss("the subscription ended before its backlog was transferred")
 	}
 	s.Close()

@@ -40,7 +40,8 @@ func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error
 	return confirmed, fmt.Errorf("cannot forward message %s, which %s: %w", failed.Message.ID, failed.describeFate(), errors.Join(errs...))
 }
 
-// sendCopies sends copies to one broker. The stream keeps their order and resends those in doubt.
+// sendCopies sends copies to one broker, and returns how many were confirmed. The stream keeps their order
+// and resends those in doubt. Each warning is given only once per target.
 func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies []STOMPCopy) (int, error) {
 	peer, err := c.Peer(ctx)
 	if err != nil {

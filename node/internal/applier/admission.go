@@ -76,7 +76,8 @@ func (a *Admission) Admit(ctx context.Context, work record.Work, appendBatch fun
 	admitted := l.enter(work)
 	if !admitted {
 		err := a.awaitRoom(ctx, l)
-		l.passTurn(work, err == nil)
+		hasRoom := err == nil
+		l.passTurn(work, hasRoom)
 		if err != nil {
 			return err
 		}
@@ -124,7 +125,8 @@ func (l *lane) passTurn(work record.Work, admitted bool) {
 	l.busy = len(l.waiting) > 0
 	if l.busy {
 		// The virtual time advances by each batch's share of the work, and at least by 1.
-		l.clock += 1 + work/record.Work(1+len(l.waiting))
+		contenders := record.Work(1 + len(l.waiting)) // this batch and the waiting ones
+		l.clock += 1 + work/contenders
 		close(l.waiting[0].ready)
 		l.waiting = l.waiting[1:]
 	}
@@ -137,8 +139,9 @@ func (a *Admission) awaitRoom(ctx context.Context, l *lane) error {
 		l.mu.Lock()
 		l.appended.removeApplied(applied)
 		full := l.isFull()
-		oldest := record.Position(0)
-		if len(l.appended.ranges) > 0 {
+		anyAppended := len(l.appended.ranges) > 0
+		oldest := record.Position(0) // end of the oldest unapplied range
+		if anyAppended {
 			oldest = l.appended.ranges[0].end
 		}
 		l.mu.Unlock()
@@ -157,8 +160,9 @@ func (a *Admission) awaitRoom(ctx context.Context, l *lane) error {
 	}
 }
 
-// awaitApplied waits until a position is applied, or until the caller should check again. All batches that
-// wait for one position share the timeout, so that they fail together.
+// awaitApplied waits until a position is applied, or until the caller should check again. It returns
+// ErrStalled after the timeout if the position is not committed or the leader does not serve. All batches
+// that wait for one position share the timeout, so that they fail together.
 func (a *Admission) awaitApplied(ctx context.Context, l *lane, position record.Position) error {
 	if position != l.awaited {
 		l.awaited = position

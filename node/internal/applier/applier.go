@@ -46,7 +46,7 @@ type Applier struct {
 
 	mu struct {
 		sync.Mutex
-		target   record.Position // commit position
+		commit   record.Position // the applier applies the log up to this position
 		sink     index.Sink
 		moved    chan struct{} // closed after the applier's next pass; nil if no call is waiting
 		waiting  int           // number of running Wait calls
@@ -61,18 +61,18 @@ type Applier struct {
 // again with nil when it resumes. The callback runs with no lock held.
 func New(s Store, onHalt func(*store.HaltError)) *Applier {
 	a := &Applier{store: s, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), onHalt: onHalt}
-	a.mu.target, _ = s.Applied()
+	a.mu.commit, _ = s.Applied()
 	return a
 }
 
 // Commit raises the commit position. A lower position has no effect.
 func (a *Applier) Commit(p record.Position) {
 	a.mu.Lock()
-	advanced := p > a.mu.target
+	advanced := p > a.mu.commit
 	if advanced {
 		a.committed.Advance(p, time.Now())
 	}
-	a.mu.target = max(a.mu.target, p)
+	a.mu.commit = max(a.mu.commit, p)
 	a.mu.Unlock()
 	if advanced {
 		a.Wake()
@@ -83,7 +83,7 @@ func (a *Applier) Commit(p record.Position) {
 func (a *Applier) Committed() record.Position {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.mu.target
+	return a.mu.commit
 }
 
 // Wake makes the applier check for committed records. It does not block.
@@ -149,7 +149,7 @@ func (a *Applier) Truncate(to record.Position) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
 	a.mu.Lock()
-	a.mu.target = min(a.mu.target, to)
+	a.mu.commit = min(a.mu.commit, to)
 	a.mu.received = backlog{}
 	a.mu.Unlock()
 	return a.store.Truncate(to)
@@ -160,16 +160,17 @@ func (a *Applier) Truncate(to record.Position) error {
 func (a *Applier) LimitCommit(end record.Position) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.target = min(a.mu.target, end)
+	a.mu.commit = min(a.mu.commit, end)
 }
 
 // ReplaceLog pauses the applier and calls replace, which replaces the log. It caps the commit position at
-// `end`, the end of the new log. The applier then applies the new log up to the commit position.
+// `end`, the end of the new log, and clears an earlier failure. The applier then applies the new log up to
+// the commit position.
 func (a *Applier) ReplaceLog(end record.Position, replace func() error) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
 	a.mu.Lock()
-	a.mu.target = min(a.mu.target, end)
+	a.mu.commit = min(a.mu.commit, end)
 	a.mu.received = backlog{}
 	a.mu.err = nil
 	a.mu.Unlock()
@@ -242,7 +243,7 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 	a.mu.Unlock()
 	a.applying.Lock()
 	a.mu.Lock()
-	target, sink := a.mu.target, a.mu.sink
+	target, sink := a.mu.commit, a.mu.sink
 	a.mu.Unlock()
 	err = a.store.Apply(target, sink)
 	applied, _ := a.store.Applied()

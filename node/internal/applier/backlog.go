@@ -20,6 +20,8 @@ type workRange struct {
 // rangeWork is the work up to which consecutive batches share a range, which keeps a backlog short.
 const rangeWork = 256
 
+// add records the work of batches that end at a log position. It extends the last range if their combined
+// work is at most rangeWork.
 func (b *backlog) add(end record.Position, work record.Work) {
 	b.total += work
 	if n := len(b.ranges); n > 0 && b.ranges[n-1].work+work <= rangeWork {
@@ -64,7 +66,7 @@ func (a *Applier) Backlogged() bool {
 	sleep.Wake(a.hurry)
 	// Sum the committed work after the first range, which the applier is working on.
 	var work record.Work
-	for i := 1; i < len(b.ranges) && b.ranges[i].end <= a.mu.target; i++ {
+	for i := 1; i < len(b.ranges) && b.ranges[i].end <= a.mu.commit; i++ {
 		work += b.ranges[i].work
 	}
 	return work >= followerWork

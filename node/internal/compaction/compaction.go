@@ -69,7 +69,8 @@ func (c Compactor) segmentToCompact() (store.Segment, bool, error) {
 		return seg, false, nil
 	}
 	ix := c.Store.Index()
-	if logBytes > uint64(c.CompactBytes)+sparseRatio*ix.TotalLiveBytes() {
+	logIsSparse := logBytes > uint64(c.CompactBytes)+sparseRatio*ix.TotalLiveBytes()
+	if logIsSparse {
 		return seg, true, nil
 	}
 	segmentIsSparse := ix.LiveBytes(seg.From, seg.To) < uint64(seg.To-seg.From)/sparseRatio

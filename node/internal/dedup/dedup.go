@@ -60,7 +60,8 @@ func (e *Expirer) Expire(ctx context.Context) error {
 			step, err = ix.NextDedupStep(window, batchIDs)
 			return err
 		})
-		if err != nil || step.Below == 0 {
+		allWithinWindow := step.Below == 0
+		if err != nil || allWithinWindow {
 			return err
 		}
 		if err := e.proposeStep(step); err != nil {
@@ -73,7 +74,8 @@ func (e *Expirer) Expire(ctx context.Context) error {
 // proposeStep commits a step. If the disk is too full for its moves, their IDs expire too, because
 // they would prevent the removal of old segments. It records an expiry before Config.Required.
 func (e *Expirer) proposeStep(step index.DedupStep) error {
-	b := record.NewBatch(16)
+	const initialBytes = 16
+	b := record.NewBatch(initialBytes)
 	b.Add(record.TypeForget, record.Forget{Below: step.Below}.AppendTo)
 	for _, m := range step.Moves {
 		b.Add(record.TypeMoveID, m.AppendTo)
@@ -88,7 +90,8 @@ func (e *Expirer) proposeStep(step index.DedupStep) error {
 	}
 	now := time.Now()
 	kept := now.Sub(step.Sent)
-	if err == nil && step.Early != 0 && kept < e.cfg.Required {
+	expiredTooSoon := step.Early != 0 && kept < e.cfg.Required
+	if err == nil && expiredTooSoon {
 		e.earlyExpiry.Store(&earlyExpiry{limit: step.Early, at: now, kept: kept})
 	}
 	return err

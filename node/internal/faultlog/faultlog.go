@@ -63,11 +63,13 @@ func recent(faults []adminapi.Fault) []adminapi.Fault {
 	return slices.DeleteFunc(slices.Clone(faults), expired)
 }
 
+// appendFault returns the recent faults followed by f. It keeps only the newest maxFaults.
 func appendFault(faults []adminapi.Fault, f adminapi.Fault) []adminapi.Fault {
 	faults = append(recent(faults), f)
 	return faults[max(len(faults)-maxFaults, 0):]
 }
 
+// save writes the recent crashes to the file, unless the Log is closed. It only logs an error.
 func (l *Log) save() {
 	l.saving.Lock()
 	defer l.saving.Unlock()
@@ -84,7 +86,8 @@ func (l *Log) save() {
 	}
 }
 
-// Close records that the process ends on request.
+// Close records that the process ends on request. It removes the file, so that the next start counts no
+// crash.
 func (l *Log) Close() error {
 	l.saving.Lock()
 	defer l.saving.Unlock()

@@ -31,10 +31,13 @@ const (
 // Limit is the maximum number of open files of a process. Zero means unknown and rejects nothing.
 type Limit int
 
+// unknown is the Limit of a process whose limit cannot be read.
+const unknown Limit = 0
+
 // Check returns an error if the limit is too low to run a node. It logs a warning if the limit
 // allows fewer clients than the configured maximum.
 func (l Limit) Check(maxConnections int, log *slog.Logger) error {
-	if l == 0 {
+	if l == unknown {
 		return nil
 	}
 	if l < minLimit {
@@ -49,14 +52,16 @@ func (l Limit) Check(maxConnections int, log *slog.Logger) error {
 // AdminConnections returns the number of admin connections that leave enough descriptors for clients.
 // It returns 0 if the limit is unknown.
 func (l Limit) AdminConnections(maxConnections int) int {
-	if l == 0 {
+	if l == unknown {
 		return 0
 	}
 	shared := int(l) - clientReserve
 	// If clients can use all shared descriptors, the admin connections must fit between the two reserves.
 	// Otherwise a new one would be closed before it could evict another.
-	guaranteed := min(shared/4, (clientReserve-adminReserve)*3/4)
-	return max(shared-maxConnections, guaranteed)
+	const betweenReserves = clientReserve - adminReserve
+	guaranteed := min(shared/4, betweenReserves*3/4)
+	unusedByClients := shared - maxConnections
+	return max(unusedByClients, guaranteed)
 }
 
 // AdmitClient returns an error if a new client connection uses a reserved descriptor.
@@ -69,10 +74,10 @@ func (l Limit) AdmitClient(nc net.Conn) error {
 
 // keepsReserve reports whether the reserved number of descriptors is still free after a new
 // connection. The kernel assigns the lowest free descriptor, so the connection's descriptor shows
-// how many are in use.
+// how many are in use. The result is true if the limit or the descriptor is unknown.
 func (l Limit) keepsReserve(nc io.Closer, reserve int) bool {
 	sc, ok := nc.(syscall.Conn)
-	if l == 0 || !ok {
+	if l == unknown || !ok {
 		return true
 	}
 	raw, err := sc.SyscallConn()

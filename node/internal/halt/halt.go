@@ -94,7 +94,8 @@ func (t *Tracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 		Error:    e.Err.Error(),
 		Command:  fmt.Sprintf("%s --position %d", t.cfg.SkipCommand, e.Header.Position),
 	}
-	raw, err := t.cfg.Store.Log().Read(e.Header.Position, 1)
+	const maxBytes = 1 // Read returns at least one batch
+	raw, err := t.cfg.Store.Log().Read(e.Header.Position, maxBytes)
 	if err != nil || len(raw) == 0 {
 		return h // the log was truncated or replaced; the applier reports the batch again if it remains
 	}

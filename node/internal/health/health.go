@@ -123,7 +123,9 @@ const (
 	recoveryTimeouts = 10 // how long a full disk must have free space again, in election timeouts
 )
 
-// Evaluate records an observation with its time, and returns the verdict.
+// Evaluate records an observation with its time, and returns the verdict. The disk counts as full after
+// half an election timeout without space, and as healthy again after recoveryTimeouts with space. Only the
+// verdict for a leader contains actions.
 func (e *Evaluator) Evaluate(now time.Time, obs Observation) Verdict {
 	elapsed := e.elapsedRunning(now)
 	sameCall := obs.Call != 0 && obs.Call == e.call
@@ -169,7 +171,9 @@ func (e *Evaluator) elapsedRunning(now time.Time) time.Duration {
 // been unchanged.
 func (e *Evaluator) trackPositions(obs Observation, elapsed time.Duration) {
 	e.commit.update(obs.Commit, elapsed)
-	e.commitWait.add(obs.Append > obs.Commit && e.commit.unchanged.duration > 0, elapsed)
+	hasUncommitted := obs.Append > obs.Commit
+	commitUnchanged := e.commit.unchanged.duration > 0
+	e.commitWait.add(hasUncommitted && commitUnchanged, elapsed)
 	for _, peer := range obs.Peers {
 		p := e.flushed[peer.Node]
 		if peer.Flushed == 0 { // the follower has sent no acknowledgement on this connection
@@ -183,27 +187,29 @@ func (e *Evaluator) trackPositions(obs Observation, elapsed time.Duration) {
 // isStuck reports whether a position has not advanced for an election timeout.
 func (e *Evaluator) isStuck(p progress) bool { return p.unchanged.duration >= e.timeout }
 
-// checkDisk updates the verdict for a stalled or full disk.
+// checkDisk sets v.Resign or v.TransferTo for a leader whose disk is stalled or full.
 func (e *Evaluator) checkDisk(obs Observation, v *Verdict) {
 	if obs.Superseded && e.stalled.duration >= e.timeout {
 		v.Resign = true // the role loop would step down, but it is blocked on the disk
 		return
 	}
-	limit := e.timeout
 	commitStuck := e.isStuck(e.commit)
 	healthy, successor := e.countHealthyPeers(obs, commitStuck)
 	if healthy < obs.Quorum {
-		return
+		return // the other members could not serve without this node
 	}
-	if e.commitWait.duration < e.timeout {
-		limit *= slowDiskTimeouts
+	stallLimit := e.timeout
+	delaysCommits := e.commitWait.duration >= e.timeout
+	if !delaysCommits {
+		stallLimit *= slowDiskTimeouts
 	}
+	staysFull := e.full.duration >= e.timeout
 	switch {
-	case v.Stalled >= limit:
+	case v.Stalled >= stallLimit:
 		v.Resign = true
-	case e.full.duration >= e.timeout && commitStuck && obs.Append > obs.Commit:
+	case staysFull && commitStuck && obs.Append > obs.Commit:
 		v.Resign = true // the leader cannot even write the records that it has accepted
-	case e.full.duration >= e.timeout:
+	case staysFull:
 		v.TransferTo = successor
 	}
 }

@@ -233,10 +233,11 @@ func (m *Monitor) enforceVerdict(ctx context.Context, leader Leader, verdict hea
 	if verdict.ProbeZooKeeper && m.probing.CompareAndSwap(false, true) {
 		go m.probeZooKeeper(ctx)
 	}
+	hasQuorum := !verdict.ProbeZooKeeper
 	switch {
 	case verdict.Suspend:
 		leader.Suspend(fmt.Sprintf("%s is isolated from the other members and from ZooKeeper; another node may be the leader", m.cfg.Node))
-	case !verdict.ProbeZooKeeper:
+	case hasQuorum:
 		leader.Resume()
 	}
 }

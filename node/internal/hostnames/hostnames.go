@@ -155,16 +155,18 @@ func (m *nameMonitor) update(name string, state nameState, result resolver.Resul
 	if len(result.Addrs) > 0 {
 		state.addrs = fmt.Sprint(slices.SortedFunc(slices.Values(result.Addrs), netip.Addr.Compare))
 	}
+	hasAddresses := state.addrs != ""
 	switch {
-	case result.Err == nil && state.addrs != "":
-		if !state.warned.IsZero() {
+	case result.Err == nil && hasAddresses:
+		wasFailing := !state.warned.IsZero()
+		if wasFailing {
 			m.log.Info("host name resolved", "host", name, "addresses", state.addrs)
 		} else if previous != "" && previous != state.addrs {
 			m.log.Info("host name has new addresses", "host", name, "addresses", state.addrs, "previous", previous)
 		}
 		state.warned = time.Time{}
 	case time.Since(state.warned) < nameLogInterval: // a warning was logged recently
-	case state.addrs != "":
+	case hasAddresses:
 		state.warned = time.Now()
 		m.log.Warn("DNS lookup failed; using the last known addresses", "host", name, "addresses", state.addrs, "error", result.Err)
 	case result.Err != nil || time.Since(state.since) >= time.Second:

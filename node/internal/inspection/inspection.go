@@ -35,12 +35,15 @@ func New(s *store.Store, dir store.Config) *Inspector {
 	return &Inspector{store: s, dir: dir, wake: make(chan struct{}, 1)}
 }
 
-// SetDamage records corruption in the current log and requests a new inspection. An empty string
+// NoDamage is the argument of [Inspector.SetDamage] for an intact log.
+const NoDamage = ""
+
+// SetDamage records corruption in the current log and requests a new inspection. [NoDamage]
 // clears the record. An earlier description is not overwritten.
 func (s *Inspector) SetDamage(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if why != "" && s.damage != "" {
+	if why != NoDamage && s.damage != NoDamage {
 		return
 	}
 	s.damage = why

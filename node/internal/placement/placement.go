@@ -36,8 +36,9 @@ type Placer struct {
 	Logger     *slog.Logger
 }
 
-// Run checks the placement until ctx ends. It returns at once unless this machine runs one of the
-// ZooKeeper servers.
+// Run checks the placement until ctx ends, and transfers leadership while the local ZooKeeper server is
+// ZooKeeper's leader. A leadership that began with a transfer stays until that server has been seen in
+// another mode. Run returns at once unless this machine runs one of the ZooKeeper servers.
 func (p Placer) Run(ctx context.Context) {
 	localServer := host.LocalServer(p.ZooKeeper)
 	if localServer == "" {
@@ -53,7 +54,8 @@ func (p Placer) Run(ctx context.Context) {
 		if !p.IsServing() || !snap.Connected {
 			continue
 		}
-		if snap.Reads == checkedAt {
+		alreadyChecked := snap.Reads == checkedAt
+		if alreadyChecked {
 			continue // a ZooKeeper election would have incremented snap.Reads
 		}
 

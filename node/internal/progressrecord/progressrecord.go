@@ -125,7 +125,8 @@ func (r *Record) Sync(ctx context.Context) (election.Progress, error) {
 
 		id := r.cfg.ClusterID()
 		snap := r.cfg.Group.Snapshot()
-		if id == "" {
+		joinedCluster := id != ""
+		if !joinedCluster {
 			return znode.ProgressOf(stored), nil // the data directory may have been rolled back to before the node first joined
 		}
 		if stored.ClusterID != id {

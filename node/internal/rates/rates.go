@@ -46,7 +46,8 @@ type Tracker struct {
 	queues  map[string]uint64 // enqueued messages by queue name as of the first sample
 }
 
-// Record adds a sample. Its maps must not change afterwards.
+// Record adds a sample, and discards the samples that the window no longer needs. The maps of s must not
+// change afterwards.
 func (t *Tracker) Record(s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,7 +85,8 @@ func (t *Tracker) baseline() (Sample, bool) {
 	return t.samples[0], true
 }
 
-// ratesSince returns the increase per second since an earlier reading.
+// ratesSince returns the increase per second since an earlier reading. An elapsed time below [Interval]
+// counts as one interval.
 func (c Counts) ratesSince(earlier Counts, elapsed time.Duration) (in, out float64) {
 	if c.In < earlier.In || c.Out < earlier.Out { // the queue was deleted and created again
 		earlier = Counts{}

@@ -38,7 +38,8 @@ type PathTracker struct {
 // `probes` has an entry for each other node that ZooKeeper lists. A node without an entry is ignored,
 // because it cannot vote and its address is unknown.
 func (t *PathTracker) Observe(s *adminapi.Status, probes map[string]Probes) (broken []adminapi.BrokenPath, reason string) {
-	if s.Link != nil && s.Link.Since.After(t.connected) {
+	reconnected := s.Link != nil && s.Link.Since.After(t.connected)
+	if reconnected {
 		t.connected = s.Link.Since
 		t.verified = false
 	}
@@ -49,9 +50,10 @@ func (t *PathTracker) Observe(s *adminapi.Status, probes map[string]Probes) (bro
 		return nil, ""
 	}
 	broken = t.findBroken(s, probes)
+	isFollower := s.Link != nil
 	inbound := slices.IndexFunc(broken, func(p adminapi.BrokenPath) bool { return p.To == s.Node })
 	switch {
-	case s.Link == nil: // no member has to reach a leader after it has stopped
+	case !isFollower: // no member has to reach a leader after it has stopped
 	case len(s.Link.Followers) == 0:
 		reason = "the follower is waiting for a heartbeat from the leader"
 	case inbound >= 0:
@@ -68,6 +70,7 @@ func (t *PathTracker) Observe(s *adminapi.Status, probes map[string]Probes) (bro
 
 // findBroken returns the paths without a valid probe, and updates t.since.
 func (t *PathTracker) findBroken(s *adminapi.Status, probes map[string]Probes) (broken []adminapi.BrokenPath) {
+	isFollower := s.Link != nil
 	previous := t.since
 	t.since = map[string]time.Time{}
 	for _, id := range connectedNodes(s) {
@@ -77,7 +80,7 @@ func (t *PathTracker) findBroken(s *adminapi.Status, probes map[string]Probes) (
 		}
 		t.since[id] = cmp.Or(previous[id], s.Now)
 		recent := s.Now.Sub(t.since[id]) <= t.Limit
-		if recent && (t.verified || s.Link == nil) {
+		if recent && (t.verified || !isFollower) {
 			continue // the peer has just connected, and verifies these paths before it becomes ready
 		}
 		if s.Now.Sub(p.Heard) > t.Limit {

@@ -79,7 +79,8 @@ type Tracker struct {
 	zooKeeper time.Time // time of the last sample with a ZooKeeper connection
 }
 
-// Observe records a sample.
+// Observe records a sample, and decides whether the follower has caught up with the leader. A new
+// connection to the leader restarts the measurement.
 func (t *Tracker) Observe(now time.Time, s Sample) {
 	if s.ZooKeeper {
 		t.zooKeeper = now
@@ -112,7 +113,8 @@ func (t *Tracker) Observe(now time.Time, s Sample) {
 	}
 
 	limit := readyLag
-	if t.caughtUp && s.LeaderCommit <= s.Local+largeBacklog {
+	smallBacklog := s.LeaderCommit <= s.Local+largeBacklog
+	if t.caughtUp && smallBacklog {
 		limit = unreadyLag
 	}
 	t.caughtUp = now.Sub(t.reached) <= limit+t.Slack

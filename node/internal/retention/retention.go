@@ -111,7 +111,9 @@ func (t *Trimmer) retainFrom(trimLimit record.Position) record.Position {
 	if !leading {
 		return subtractClamped(trimLimit, followerSpareSegments*t.cfg.SegmentSize)
 	}
-	return max(min(need, trimLimit), subtractClamped(trimLimit, t.cfg.RetainBytes))
+	oldestNeeded := min(need, trimLimit)
+	oldestAllowed := subtractClamped(trimLimit, t.cfg.RetainBytes)
+	return max(oldestNeeded, oldestAllowed)
 }
 
 func subtractClamped(p record.Position, bytes int64) record.Position {
@@ -163,7 +165,8 @@ func (t *Trimmer) reportTrim(result store.TrimResult, err error) {
 // could fill the leader's disk. A transfer that stays ahead of the consumers is not canceled.
 func (t *Trimmer) cancelSlowSnapshots(trimLimit record.Position) {
 	start := t.cfg.Store.Log().Positions().Start
-	limit := subtractClamped(trimLimit, 2*(t.cfg.RetainBytes+t.cfg.SegmentSize))
+	maxPinnedBytes := 2 * (t.cfg.RetainBytes + t.cfg.SegmentSize)
+	limit := subtractClamped(trimLimit, maxPinnedBytes)
 	if start >= limit {
 		return
 	}

@@ -40,7 +40,9 @@ func (s Scrubber) Run(ctx context.Context) {
 		} else if err != nil && ctx.Err() == nil {
 			s.Logger.Warn("background log verification failed; retrying", "error", err)
 		}
-		if !sleep.For(ctx, max(s.Interval/10, s.Interval-time.Since(began))) {
+		minPause := s.Interval / 10
+		untilNextPass := s.Interval - time.Since(began)
+		if !sleep.For(ctx, max(minPause, untilNextPass)) {
 			return
 		}
 	}

@@ -51,7 +51,8 @@ func (p *pinSet) remove(s *snapshot.Snapshot) {
 // releaseFinished releases the snapshots that are in their grace period. The caller must hold mu.
 func (p *pinSet) releaseFinished() {
 	for s, grace := range p.timers {
-		if grace != nil {
+		finished := grace != nil
+		if finished {
 			grace.Stop()
 			delete(p.timers, s)
 			s.Release()

@@ -102,7 +102,8 @@ func (m *Monitor) Servers() []adminapi.ZooKeeperServer {
 	return list
 }
 
-// resolveTargets returns one target for each distinct address. It updates m.known.
+// resolveTargets returns one target for each distinct address, and a target without an address for each
+// name that has not resolved. It updates m.known.
 func (m *Monitor) resolveTargets() []target {
 	var targets []target
 	add := func(t target) {
@@ -176,8 +177,10 @@ func (m *Monitor) setTargets(ctx context.Context, targets []target) {
 		} else {
 			s.status = adminapi.ZooKeeperServer{Address: t.name, Since: time.Now(), Error: t.failure}
 		}
+		probing := s.stop != nil
+		resolved := t.address != ""
 		// The node's own session probes a single server.
-		if s.stop == nil && t.address != "" && len(targets) > 1 {
+		if !probing && resolved && len(targets) > 1 {
 			probeCtx, stop := context.WithCancel(ctx)
 			s.stop = stop
 			m.probes.Go(func() { m.runProbe(probeCtx, s) })
@@ -191,6 +194,8 @@ func (m *Monitor) setTargets(ctx context.Context, targets []target) {
 	}
 }
 
+// runProbe holds a probe session at a server and records its state, until ctx ends. After a failure, it
+// waits for retryInterval and probes again.
 func (m *Monitor) runProbe(ctx context.Context, s *server) {
 	for {
 		err := m.cfg.Client.Probe(ctx, s.address, func() { m.record(s, nil) })
@@ -215,7 +220,8 @@ func (m *Monitor) record(s *server, err error) {
 	}
 }
 
-// countFailures adds one interval to the failure time of the servers that are not serving.
+// countFailures adds one interval to the failure time of the servers that are not serving. It counts
+// nothing while no server is serving, as during an election of ZooKeeper.
 func (m *Monitor) countFailures() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

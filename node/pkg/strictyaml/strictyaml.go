@@ -77,7 +77,7 @@ func parseDocument(text []byte) (*yaml.Node, error) {
 		case count > 0:
 			return nil, Errorf(doc.Line, "the file must contain only one YAML document")
 		default:
-			if err := checkNode(doc.Content[0], "the document", true); err != nil {
+			if err := checkNode(doc.Content[0], "the document", topLevel); err != nil {
 				return nil, err
 			}
 			first = doc
@@ -86,6 +86,12 @@ func parseDocument(text []byte) (*yaml.Node, error) {
 }
 
 func isEmpty(n *yaml.Node) bool { return n.ShortTag() == "!!null" && n.Value == "" }
+
+// Values for the parameter top of checkNode.
+const (
+	topLevel = true
+	nested   = false
+)
 
 // checkNode rejects null values, custom tags, complex keys and invalid merges in a YAML subtree.
 // Errors refer to the subtree by the given name. Top-level values may be empty.
@@ -101,15 +107,15 @@ func checkNode(n *yaml.Node, name string, top bool) error {
 		var err error
 		switch {
 		case n.Kind == yaml.SequenceNode:
-			err = checkNode(child, "a list item", false)
+			err = checkNode(child, "a list item", nested)
 		case isKey && child.Kind != yaml.ScalarNode:
 			err = Errorf(child.Line, "a key must be plain text")
 		case isKey:
-			err = checkNode(child, "a key", false)
+			err = checkNode(child, "a key", nested)
 		case n.Content[i-1].ShortTag() == "!!merge" && !isMergeable(child):
 			err = Errorf(child.Line, "the merge key << needs a mapping or a list of mappings")
 		case !top || !isEmpty(child):
-			err = checkNode(child, fmt.Sprintf("%q", n.Content[i-1].Value), false)
+			err = checkNode(child, fmt.Sprintf("%q", n.Content[i-1].Value), nested)
 		}
 		if err != nil {
 			return err

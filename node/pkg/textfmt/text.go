@@ -21,7 +21,8 @@ func Wrap(text string, w int) []string {
 	used := 0 // width of the last line
 	for _, word := range strings.Fields(text) {
 		width := ansi.StringWidth(word)
-		if len(lines) > 0 && used+1+width <= w {
+		fitsLastLine := len(lines) > 0 && used+1+width <= w
+		if fitsLastLine {
 			lines[len(lines)-1] += " " + word
 			used += 1 + width
 		} else {
