@@ -10,8 +10,9 @@ import (
 // outside a bubble, where it would sleep in real time. Tests use it instead of time.Sleep.
 func AdvanceClock(d time.Duration) {
 	// The first line of a stack trace names the goroutine's bubble.
+	const allGoroutines = false
 	var buf [128]byte
-	header, _, _ := bytes.Cut(buf[:runtime.Stack(buf[:], false)], []byte("\n"))
+	header, _, _ := bytes.Cut(buf[:runtime.Stack(buf[:], allGoroutines)], []byte("\n"))
 	if !bytes.Contains(header, []byte("synctest bubble")) {
 		panic("batontest.AdvanceClock outside a synctest bubble: wait on a condition instead")
 	}

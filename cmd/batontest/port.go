@@ -70,10 +70,11 @@ func lockBlocks(first, n int) (release func(), err error) {
 			release()
 			return nil, err
 		}
-		if f != nil {
+		locked := f != nil
+		if locked {
 			locks = append(locks, f)
 		}
-		if f == nil || !isBlockFree(block) {
+		if !locked || !isBlockFree(block) {
 			release()
 			return nil, nil
 		}

@@ -148,7 +148,8 @@ func (q *query) phraseWeightIn(stems []string) float64 {
 	sum := 0.0
 	for i := range pairs {
 		pair := q.phrase[i : i+2]
-		if q.weightIn(pair) > 0 && countPhrase(stems, pair...) > 0 {
+		hasKeyword := q.weightIn(pair) > 0
+		if hasKeyword && countPhrase(stems, pair...) > 0 {
 			sum += q.weightIn(q.keywords) / float64(pairs)
 		}
 	}
@@ -158,7 +159,9 @@ func (q *query) phraseWeightIn(stems []string) float64 {
 // score returns the relevance of a section, or 0 if the section does not match.
 func (q *query) score(d *document) float64 {
 	matchedWeight := q.weightIn(slices.Concat(d.words, d.title))
-	if q.weightIn(d.words) == 0 || matchedWeight <= minCoverage*q.weightIn(q.keywords) {
+	hasNoKeyword := q.weightIn(d.words) == 0
+	requiredWeight := minCoverage * q.weightIn(q.keywords)
+	if hasNoKeyword || matchedWeight <= requiredWeight {
 		return 0
 	}
 
@@ -204,6 +207,7 @@ var (
 // paragraph. If the heading has all keywords, it returns the first paragraph.
 func (q *query) excerpt(d *document) string {
 	headingMatches := q.weightIn(d.headings[0]) == q.weightIn(q.keywords)
+	// A section without its own text uses the text of its subsections.
 	_, text, _ := strings.Cut(d.section.Text, "\n")
 	if strings.TrimSpace(d.section.body) != "" {
 		text = d.section.body

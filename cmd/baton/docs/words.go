@@ -64,7 +64,8 @@ func (s stemmer) stem(word string) string {
 	if synonym, ok := synonyms[word]; ok {
 		stem = synonym
 	}
-	stem = english.Stem(stem, false)
+	const stemStopWords = false
+	stem = english.Stem(stem, stemStopWords)
 	s[word] = stem
 	return stem
 }

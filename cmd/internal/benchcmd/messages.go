@@ -106,6 +106,7 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 }
 
 // launchSecure starts a second cluster with TLS and authentication.
+// It writes the certificates below dir. The caller must close the cluster.
 func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.Cluster, throughput.Target, error) {
 	var target throughput.Target
 	cfg := b.cluster

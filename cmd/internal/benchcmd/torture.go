@@ -91,6 +91,7 @@ repeat the round, and the data directory.`,
 	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
 }
 
+// storageFaultTable returns the table of storage faults for the help text.
 func storageFaultTable() string {
 	var b strings.Builder
 	t := textfmt.NewTable(&b)
@@ -145,6 +146,7 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 // maxViolations is the maximum number of violations in the text report.
 const maxViolations = 10
 
+// printTorture writes the text report. It lists at most maxViolations violations.
 func printTorture(w io.Writer, r torture.Report) {
 	c := r.Counts
 	elapsed := time.Duration(r.ElapsedMS) * time.Millisecond
@@ -169,13 +171,15 @@ func printTorture(w io.Writer, r torture.Report) {
 		}
 		fmt.Fprintf(w, "VIOLATION %s", v)
 	}
-	if r.Reproduce != "" {
+	failed := r.Reproduce != ""
+	if failed {
 		fmt.Fprintf(w, "to reproduce: baton dev torture --for 1s %s\n", r.Reproduce)
 		return
 	}
 	fmt.Fprintln(w, "passed: no guarantee was violated")
 }
 
+// printCounts writes a heading and one line per key, in sorted order. It writes nothing for an empty map.
 func printCounts(w io.Writer, heading string, counts map[string]int) {
 	if len(counts) == 0 {
 		return

@@ -80,7 +80,9 @@ func (t *Target) CacheAddresses(snap group.Snapshot) {
 	cached := readAddressBook(file, t.Path)
 	book := AddressBook{Path: t.Path, ClusterID: snap.Cluster.ClusterID, Admin: map[string]string{}}
 	for id, address := range cached.Admin {
-		if _, isMember := snap.Cluster.Members[id]; isMember && cached.ClusterID == book.ClusterID {
+		_, isMember := snap.Cluster.Members[id]
+		sameCluster := cached.ClusterID == book.ClusterID
+		if isMember && sameCluster {
 			book.Admin[id] = address
 		}
 	}

@@ -23,7 +23,9 @@ func (c Cluster) NodeIDs() []string {
 		}
 	}
 	for _, n := range c.Nodes {
-		if id := n.Member.Data.Node; id != "" && id != n.Member.Data.Admin { // an unreachable endpoint has no ID
+		id := n.Member.Data.Node
+		isUnidentifiedEndpoint := id == n.Member.Data.Admin // see knownNodes
+		if id != "" && !isUnidentifiedEndpoint {
 			ids = append(ids, id)
 		}
 		for _, f := range n.Status.Followers {
@@ -114,7 +116,8 @@ func (c Cluster) Diagnose() election.Outage {
 // responds reports whether the process of m has returned its status and has a ZooKeeper session.
 func (c Cluster) responds(m election.Member) bool {
 	for _, n := range c.Nodes {
-		if n.Err != nil || n.Member.Eid == "" {
+		hasSession := n.Member.Eid != ""
+		if n.Err != nil || !hasSession {
 			continue
 		}
 		if n.Member.Data.Node == m.Node && n.Status.Incarnation == m.Incarnation {

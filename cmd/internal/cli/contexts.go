@@ -101,10 +101,11 @@ func defaultContext(cmd *cobra.Command) (string, error) {
 		return "", nil
 	}
 	_, demoFlags := RunningDemos(cmd.Context())
+	demoRunning := len(demoFlags) > 0
 	switch {
-	case len(demoFlags) == 0 && current == "":
+	case !demoRunning && current == "":
 		return saved[0], nil
-	case len(demoFlags) == 0, usesEndpoints(cmd.Flags()):
+	case !demoRunning, usesEndpoints(cmd.Flags()):
 		return current, nil
 	case current == "":
 		return "", UsageError("a demo is running and a context exists: select one with --cluster %s, or %s",
@@ -128,7 +129,8 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 	if err != nil || !isPlainName {
 		return UsageError("context %q does not exist: there is no %s (see: baton context list)", name, path)
 	}
-	if fs.Changed("uri") && !OnCommandLine(fs, "uri") {
+	uriFromEnv := fs.Changed("uri") && !OnCommandLine(fs, "uri")
+	if uriFromEnv {
 		_ = fs.Set("uri", "")
 	}
 
@@ -140,6 +142,7 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 		}
 	})
 	if fs.Lookup("endpoints") != nil {
+		// The context's endpoints apply only if the user has named neither endpoints nor ZooKeeper servers.
 		alreadySet["endpoints"] = alreadySet["endpoints"] || usesEndpoints(fs) || alreadySet["zk"]
 		if !alreadySet["endpoints"] {
 			_ = fs.SetAnnotation("endpoints", fromContext, nil) // fails only for an unknown flag

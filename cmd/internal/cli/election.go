@@ -15,6 +15,7 @@ const electionGrace = 150 * time.Millisecond
 // ReadElection returns the newest election state that a node at one of the addresses serves. It
 // ignores nodes that are not connected to ZooKeeper. If clusterID is not empty, it also ignores the
 // nodes of other clusters. It fails if the remaining nodes belong to different clusters.
+// After the first response, it waits at most electionGrace for the other nodes.
 func ReadElection(ctx context.Context, target Target, addresses []string, clusterID string) (newest adminapi.ElectionState, err error) {
 	ctx, cancel := withTimeShare(ctx, nodeTimeout)
 	defer cancel()
@@ -34,7 +35,8 @@ func ReadElection(ctx context.Context, target Target, addresses []string, cluste
 	err = errNoResponse // returned if no node serves a usable state
 	for range addresses {
 		resp := <-responses
-		if resp.err == nil || errors.Is(resp.err, adminapi.ErrDenied) {
+		responded := resp.err == nil || errors.Is(resp.err, adminapi.ErrDenied)
+		if responded {
 			time.AfterFunc(electionGrace, cancel)
 		}
 		if resp.err != nil {
@@ -51,7 +53,8 @@ func ReadElection(ctx context.Context, target Target, addresses []string, cluste
 		if newest.Cluster != nil && isOtherCluster(state, newest.Cluster.ClusterID) {
 			return adminapi.ElectionState{}, errors.New("the node addresses belong to different clusters")
 		}
-		if !newest.Connected || state.Version > newest.Version {
+		isFirstUsable := !newest.Connected
+		if isFirstUsable || state.Version > newest.Version {
 			newest = state
 		}
 	}

@@ -76,7 +76,8 @@ func checkEndpoints(cmd *cobra.Command) error {
 		if !OnCommandLine(fs, name) {
 			continue
 		}
-		if name == ClusterFlag && cmd.Flag(name).Value.String() == "" {
+		disablesContexts := name == ClusterFlag && cmd.Flag(name).Value.String() == ""
+		if disablesContexts {
 			continue
 		}
 		if !OnCommandLine(fs, "endpoints") {

@@ -117,7 +117,8 @@ func connectionFlagValues(fs *pflag.FlagSet, settings map[string]string) map[str
 		flags["cert"] = files.Cert
 	}
 	flags["token-file"] = settings["admin-token-file"]
-	if OnCommandLine(fs, "login") && fs.Lookup("login").Annotations[KeepsNodeCredentials] == nil {
+	loginReplacesCredentials := OnCommandLine(fs, "login") && fs.Lookup("login").Annotations[KeepsNodeCredentials] == nil
+	if loginReplacesCredentials {
 		flags["token-file"] = ""
 		flags["cert"] = ""
 	}

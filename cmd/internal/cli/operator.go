@@ -43,6 +43,7 @@ func AddTokenFlag(c *cobra.Command, file *string) {
 
 // Authenticate reads the token or the password, and configures o.Nodes to use it. Repeated calls
 // have no effect.
+// Only the first call can return an error. Authenticate also installs a livenessTransport.
 func (o *OperatorFlags) Authenticate() (err error) {
 	if o.authenticated {
 		return nil

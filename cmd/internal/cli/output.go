@@ -107,7 +107,10 @@ func PrintTable[T any](cmd *cobra.Command, list []T, heading string, row func(T)
 }
 
 // PrintJSONLine writes v as JSON on one line, for results that arrive as a stream.
-func PrintJSONLine(cmd *cobra.Command, v any) error { return writeJSON(cmd, v, false) }
+func PrintJSONLine(cmd *cobra.Command, v any) error {
+	const indent = false
+	return writeJSON(cmd, v, indent)
+}
 
 // BeginJSONStream reports whether JSON is selected. Commands that stream their own JSON call it, so
 // that [PrintFailure] does not append an error object.
@@ -130,7 +133,9 @@ func writeJSON(cmd *cobra.Command, v any, indent bool) error {
 // written a result.
 func PrintFailure(cmd *cobra.Command, err error, code int) {
 	if WantsJSON(cmd) && !outputOf(cmd).printed {
-		_ = writeJSON(cmd, map[string]any{"error": err.Error(), "exit_code": code}, true) // err also goes to standard error
+		const indent = true
+		failure := map[string]any{"error": err.Error(), "exit_code": code}
+		_ = writeJSON(cmd, failure, indent) // err also goes to standard error
 	}
 }
 

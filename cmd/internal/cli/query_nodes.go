@@ -46,7 +46,8 @@ func (c *Cluster) queryNodes(ctx context.Context, target Target, book AddressBoo
 	}
 	c.identifyEndpoints()
 	wantsPeers := target.FindPeers || !target.endpointsOnly()
-	c.queryReferredNodes(ctx, target, book, wantsPeers && !useMemberList)
+	withPeers := wantsPeers && !useMemberList // the member list already has the peers
+	c.queryReferredNodes(ctx, target, book, withPeers)
 
 	err := c.accessError()
 	if useMemberList {
@@ -165,8 +166,9 @@ func (n *Node) query(ctx context.Context, target Target, book AddressBook) {
 	n.Latency = time.Since(start)
 	n.ClockOffset = time.Until(n.Status.Now)
 	status := n.Status
+	hasMemberRecord := n.Member.Eid != ""
 	switch {
-	case n.Member.Eid != "": // the election state has supplied the member record
+	case hasMemberRecord:
 		if n.Err == nil && status.Node != data.Node {
 			n.Err = fmt.Errorf(
 				"%w: %s advertises %s, but that address belongs to %s: restart %s with a --listen-admin address that other machines can reach",
@@ -319,7 +321,8 @@ func (c Cluster) checkResponses() error {
 	clusterID := ""
 	for _, n := range c.Nodes {
 		id := n.Status.ClusterID
-		if id == "" || n.Status.Leader == "" {
+		knowsLeader := n.Status.Leader != ""
+		if id == "" || !knowsLeader {
 			continue
 		}
 		if clusterID != "" && id != clusterID {
@@ -378,7 +381,7 @@ func (c *Cluster) orderByMembers() {
 	}
 	for _, n := range c.Nodes {
 		m := n.Member.Data
-		hasID := m.Node != m.Admin
+		hasID := m.Node != m.Admin // an endpoint that has not responded has its address as its ID
 		listed := slices.ContainsFunc(ordered, func(other Node) bool { return other.Member.Data.Node == m.Node })
 		if hasID && !listed {
 			n.Member = group.Member{Data: m}

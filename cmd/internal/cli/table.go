@@ -52,15 +52,19 @@ func fitColumns(rows [][]string, width int, optional []string) [][]string {
 		widths, total = measureColumns(rows)
 	}
 
+	// Before a column is dropped, the first column may shrink to these widths.
+	nameWidthBeforeZeroColumns := width / 2
+	nameWidthBeforeOptionalColumns := max(width/4, minNameWidth)
+
 	// This loop keeps the first and the last column.
-	for i := len(widths) - 2; i > 0 && tooWide(width/2); i-- {
+	for i := len(widths) - 2; i > 0 && tooWide(nameWidthBeforeZeroColumns); i-- {
 		if isZeroColumn(rows, i) {
 			drop(i)
 		}
 	}
 	for _, heading := range optional {
 		i := slices.Index(rows[0], heading)
-		if i > 0 && tooWide(max(width/4, minNameWidth)) {
+		if i > 0 && tooWide(nameWidthBeforeOptionalColumns) {
 			drop(i)
 		}
 	}

@@ -189,6 +189,7 @@ func AddZKFlags(c *cobra.Command, t *Target) {
 }
 
 // updatePath sets t.Path from the chroot of --zk and the value of --zk-path.
+// A path without a leading slash is used without the chroot.
 func (t *Target) updatePath() {
 	t.Path = t.relativePath
 	if t.chroot != "" && strings.HasPrefix(t.relativePath, "/") {
@@ -246,6 +247,7 @@ func (f zkFlag) String() string {
 
 func (f zkFlag) Type() string { return "ensemble|host:port,..." }
 
+// Set parses a connection string, "ensemble" or "ensemble:N". It replaces any earlier value.
 func (f zkFlag) Set(s string) (err error) {
 	f.cfg.Ensemble = 0
 	keyword, countText, hasCount := strings.Cut(s, ":")

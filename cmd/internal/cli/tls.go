@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +30,8 @@ func (t *TLSFlags) Keys() (*certs.Keys, error) {
 	if t.Cert != "" {
 		files.Key = strings.TrimSuffix(t.Cert, filepath.Ext(t.Cert)) + ".key"
 	}
-	keys, err := certs.Open(files, "", nil)
+	const notANode = ""
+	keys, err := certs.Open(files, notANode, time.Now)
 	if err != nil {
 		return nil, Exit(ExitUsage, err)
 	}
@@ -51,7 +53,8 @@ func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 	if keys == nil || err != nil {
 		return nil, err
 	}
-	return keys.NodeClientConfig(""), nil
+	const anyNode = ""
+	return keys.NodeClientConfig(anyNode), nil
 }
 
 // CheckIdentity returns a usage error if --cert contains no Baton identity. Call it if the
@@ -72,6 +75,7 @@ func (t *TLSFlags) CheckIdentity() error {
 // OmitUnacceptedCert configures TLS to send the client certificate only if the server trusts its
 // issuer. A server with another CA would otherwise abort the handshake instead of checking the
 // password.
+// It modifies and returns c, which must have GetClientCertificate set.
 func OmitUnacceptedCert(c *tls.Config) *tls.Config {
 	load := c.GetClientCertificate
 	c.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {

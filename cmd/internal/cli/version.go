@@ -15,6 +15,7 @@ type buildInfo struct{ version, commit string }
 // shortCommitLength is the number of hexadecimal digits of the commit in a development version.
 const shortCommitLength = 12
 
+// readBuildInfo returns the version and the commit of the binary. A missing commit is "unknown".
 func readBuildInfo() (b buildInfo) {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

@@ -106,6 +106,8 @@ func replaceScreen(text string, height int) string {
 		clearRest = "\x1b[J"
 	)
 	lines := strings.Split(text, "\n")
-	visible := lines[:min(len(lines)-1, height-1)]
+	completeLines := len(lines) - 1
+	usableRows := height - 1 // the cursor occupies the last row
+	visible := lines[:min(completeLines, usableRows)]
 	return home + strings.Join(visible, clearLine) + clearLine + clearRest
 }

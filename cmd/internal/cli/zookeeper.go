@@ -34,12 +34,13 @@ func (e *ZooKeeperError) Error() string {
 func (e *ZooKeeperError) Unwrap() error { return ErrZooKeeperUnreachable }
 
 // ConnectZooKeeper returns a client that has a session. The caller closes it.
+// It fails at once if all servers refuse the connection, and otherwise waits until ctx ends.
 func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Client, error) {
 	servers := cfg.Servers
 	if err := zkclient.Resolve(ctx, servers); err != nil {
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%w: --zk: %w", ErrZooKeeperUnreachable, err))
 	}
-	if cause, allRefused := probeServers(ctx, servers, true); allRefused {
+	if cause, allRefused := probeServers(ctx, servers, untilFirstSuccess); allRefused {
 		return nil, zkUnreachableError(cause)
 	}
 	zk, err := zkclient.Connect(cfg)
@@ -55,7 +56,7 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 		// ctx may have ended, so the probe that explains the failure has its own time limit.
 		probeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 200*time.Millisecond)
 		defer cancel()
-		cause, _ := probeServers(probeCtx, servers, false)
+		cause, _ := probeServers(probeCtx, servers, untilAllResults)
 		return nil, zkUnreachableError(cause)
 	}
 	return zk, nil
@@ -64,6 +65,12 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 func zkUnreachableError(cause string) error {
 	return Exit(ExitUnreachable, &ZooKeeperError{Cause: cause})
 }
+
+// Values of the parameter stopAtFirst of probeServers.
+const (
+	untilFirstSuccess = true
+	untilAllResults   = false
+)
 
 // probeServers dials each server. It describes the results, and reports whether all servers refused
 // the connection. With `stopAtFirst`, it returns after the first success, and the description is

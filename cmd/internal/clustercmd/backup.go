@@ -109,6 +109,7 @@ func explainTruncation(err error) error {
 	return err
 }
 
+// verifyFile verifies the backup in a file, a FIFO or standard input, and returns its manifest.
 func verifyFile(cmd *cobra.Command, name string) (manifest snapshot.Manifest, err error) {
 	err = readBackup(cmd, name, func(from io.Reader) (err error) {
 		manifest, err = verifyBackup(from)
@@ -200,5 +201,5 @@ func restoreFile(cmd *cobra.Command, name, dir, id string) (meta store.Meta, err
 	if _, hasExitCode := errors.AsType[cli.ExitError](err); hasExitCode {
 		return meta, err
 	}
-	return meta, fmt.Errorf("cannot restore %w", err)
+	return meta, fmt.Errorf("cannot restore %w", err) // err starts with the name of the backup
 }

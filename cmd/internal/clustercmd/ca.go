@@ -66,7 +66,8 @@ and with TLS to ZooKeeper every ZooKeeper server. You can repeat a step.
 				"Step %d is already done, and nothing was changed. Copy the files to the hosts, and then run:\n\n  %s\n",
 				r.step, r.command(r.files.Done+1))
 		case r.offline:
-			return r.change(cmd, nil, revocation.List{})
+			var allNodes []string // nil selects all nodes, because the membership is unknown
+			return r.change(cmd, allNodes, revocation.List{})
 		}
 		return connectAndRun(cmd, args)
 	}
@@ -91,10 +92,11 @@ func (r *caRotation) command(step setupcmd.CAStep) string {
 // load checks the flags, opens r.files, and checks the order of the steps. It also updates the saved
 // contexts from the files.
 func (r *caRotation) load() (err error) {
+	hasCAFlags := r.caCert != "" || r.caKey != ""
 	switch {
 	case r.step < setupcmd.TrustNewCA || r.step > setupcmd.VerifyNewCA:
 		return cli.UsageError("--step must be 1, 2, 3 or 4: begin with %s", r.command(setupcmd.TrustNewCA))
-	case r.step != setupcmd.TrustNewCA && r.caCert+r.caKey != "":
+	case r.step != setupcmd.TrustNewCA && hasCAFlags:
 		return cli.UsageError("--ca-cert and --ca-key apply only to step 1: remove them")
 	case r.step == setupcmd.VerifyNewCA && r.offline:
 		return cli.UsageError("step 4 checks the running cluster: start the nodes, and remove --offline")
@@ -104,9 +106,10 @@ func (r *caRotation) load() (err error) {
 		return err
 	}
 	repeatsVerification := r.step == setupcmd.VerifyNewCA && r.files.New == nil
-	if r.step > r.files.Done+1 && !repeatsVerification {
+	nextStep := r.files.Done + 1
+	if r.step > nextStep && !repeatsVerification {
 		return fmt.Errorf("step %d has not been done, and nothing was changed: run %s",
-			r.files.Done+1, r.command(r.files.Done+1))
+			nextStep, r.command(nextStep))
 	}
 	// An interrupted step may have left the context with a key that does not match its certificate.
 	_, err = r.files.UpdateContexts()
@@ -213,13 +216,15 @@ func (r *caRotation) hasPreviousStep(id string, s adminapi.Security) bool {
 	case setupcmd.VerifyNewCA:
 		nodeCAs, _ := certs.ReadCertificates(certs.FilesIn(filepath.Join(r.dir, id)).CA) // Current suffices for most nodes
 		allowed := r.files.Current.With(nodeCAs).Without(r.files.Old).KeyIDs()
-		return !slices.ContainsFunc(s.Trusted, func(ca string) bool { return !slices.Contains(allowed, ca) })
+		isUnexpected := func(ca string) bool { return !slices.Contains(allowed, ca) }
+		return !slices.ContainsFunc(s.Trusted, isUnexpected)
 	}
 	return true
 }
 
 // waitingForZooKeeper checks the certificate of each server, and the CAs that it accepts. A server that
 // has never used the old CA passes every check.
+// It returns what is missing, or "".
 func (r *caRotation) waitingForZooKeeper(ctx context.Context) string {
 	oldCAs := r.files.Old
 	remainingCAs := r.files.Current.Without(oldCAs)
@@ -247,6 +252,7 @@ func (r *caRotation) waitingForZooKeeper(ctx context.Context) string {
 
 // waitingForContexts checks that the step locks out neither the operator nor another cluster that uses
 // the same ZooKeeper servers.
+// It returns what is missing, or "".
 func (r *caRotation) waitingForContexts() string {
 	for _, c := range r.files.OldContexts() {
 		lacksTrust := r.step == setupcmd.UseNewCA && !c.TrustsNew
@@ -268,6 +274,7 @@ func (r *caRotation) waitingForContexts() string {
 }
 
 // change does one of the steps that change files, and prints what the operator must do next.
+// Only step 2 uses members and revoked, to select the certificates that it renews.
 func (r *caRotation) change(cmd *cobra.Command, members []string, revoked revocation.List) (err error) {
 	var summary, nextAction string
 	renewals := []setupcmd.Renewal{}

@@ -48,6 +48,7 @@ func (f *forceFlag) confirm(cmd *cobra.Command, risk error, describe func() (cli
 
 // availabilityOf returns the input of the quorum rules. A node that denies access is running, so the
 // leader's view of it applies.
+// A node that fails in any other way is reported without a status.
 func availabilityOf(cluster cli.Cluster) adminapi.Availability {
 	var reports []adminapi.NodeReport
 	for _, id := range cluster.NodeIDs() {

@@ -79,7 +79,8 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 	change := memberChange{OperatorFlags: cli.OperatorFlags{Timeout: cli.NoTimeout}}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		change.join, change.leave = parse(args)
-		if slices.Contains(change.join, "") {
+		withFlagMissing := slices.Contains(change.join, "") // "member replace" passes the value of --with
+		if withFlagMissing {
 			return cli.UsageError("--with is missing: specify the new node, as in: %s", strings.TrimSpace(c.Example))
 		}
 		for _, id := range slices.Concat(change.join, change.leave) {
@@ -157,10 +158,11 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 	for {
 		ch.outage = ""
 		waiting, err := ch.step(ctx)
-		if err == nil && waiting == "" {
+		complete := err == nil && waiting == ""
+		if complete {
 			return ch.printResult(cmd)
 		}
-		if ctx.Err() == nil {
+		if ctx.Err() == nil { // after an interruption, the error below names the last reported wait
 			if err != nil {
 				return err
 			}
@@ -196,7 +198,8 @@ func (ch *memberChange) printResult(cmd *cobra.Command) error {
 // step requests the change, or checks its progress. It returns what the change is waiting for, or
 // "" if it is complete.
 func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
-	if ch.target == nil {
+	requestAccepted := ch.target != nil
+	if !requestAccepted {
 		ch.target, err = ch.request(ctx)
 		if errors.Is(err, adminapi.ErrRetryLater) {
 			return ch.withOutage(ctx, "for a leader that has a quorum and no other membership change in progress"), nil
@@ -270,14 +273,16 @@ func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err e
 	}
 	members := slices.Sorted(maps.Keys(record.Members))
 	applied := slices.Equal(members, wanted)
-	if applied && record.Outgoing == nil {
+	inJointConsensus := record.Outgoing != nil
+	if applied && !inJointConsensus {
 		leaderActive := running[record.Leader].Address != ""
 		if !leaderActive {
 			return "for a leader", nil
 		}
 		return "", nil
 	}
-	if !applied && !slices.Equal(record.Target, wanted) {
+	pending := slices.Equal(record.Target, wanted)
+	if !applied && !pending {
 		return "", fmt.Errorf("the change was canceled, or ZooKeeper lost it: the members are %s; run the command again to retry",
 			strings.Join(members, ", "))
 	}

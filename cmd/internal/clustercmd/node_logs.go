@@ -12,6 +12,9 @@ import (
 	"baton/node/pkg/escape"
 )
 
+// fromOldest is the sequence number that selects all log lines or events that a node has retained.
+const fromOldest = 0
+
 // LogsCommand returns the command "node logs".
 func LogsCommand() *cobra.Command {
 	var operator cli.OperatorFlags
@@ -35,7 +38,7 @@ available only where the node's standard error is collected.`,
 			if err != nil {
 				return err
 			}
-			lines, err := admin.Log(cmd.Context(), 0)
+			lines, err := admin.Log(cmd.Context(), fromOldest)
 			if err != nil {
 				return err
 			}

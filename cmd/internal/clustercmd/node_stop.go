@@ -37,6 +37,7 @@ func (f *stopFlags) addFlags(c *cobra.Command) *cobra.Command {
 
 // confirm finds the cluster, checks the quorum and asks for confirmation. `cause` is one of the Cause
 // constants of package adminapi, and `outcome` states what happens after the node has ended.
+// The result ok reports whether the command may proceed. After a dry run, it is false without an error.
 func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (nodes adminapi.Cluster, ok bool, err error) {
 	cluster, err := f.Discover(cmd.Context())
 	if err != nil {
@@ -47,7 +48,8 @@ func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (node
 		return nodes, false, err
 	}
 	ok, err = f.force.confirm(cmd, availabilityOf(cluster).CheckStop(id), func() (cli.Effect, error) {
-		if cause != adminapi.CauseStop {
+		startsAgain := cause != adminapi.CauseStop
+		if startsAgain {
 			if err := client.CheckRestart(cmd.Context()); err != nil {
 				return cli.Effect{}, err
 			}
@@ -84,7 +86,9 @@ func describeQuorumWithout(cluster cli.Cluster, id string) string {
 		return ""
 	}
 	q := leader.Status.Quorum
-	if _, isMember := cluster.Snapshot.Cluster.Members[id]; isMember && !slices.Contains(q.Missing, id) {
+	_, isMember := cluster.Snapshot.Cluster.Members[id]
+	countsTowardQuorum := isMember && !slices.Contains(q.Missing, id)
+	if countsTowardQuorum {
 		q.Have--
 	}
 	text := fmt.Sprintf(" %d of %d members remain in sync, and a quorum needs %d.", q.Have, q.Replicas, q.Size)

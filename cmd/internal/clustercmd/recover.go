@@ -128,6 +128,7 @@ type recoveryPreview struct {
 
 // previewRecovery collects the status of every running node, and asks the first node that is able
 // to plan the recovery.
+// It skips a node that has to be retried later, or from which the credentials are withheld.
 func previewRecovery(ctx context.Context, target cli.Target) (preview recoveryPreview, err error) {
 	cluster, err := discoverUntilReady(ctx, target)
 	if err != nil {
@@ -173,6 +174,7 @@ const settleTimeout = 45 * time.Second
 
 // discoverUntilReady repeats discovery until every node in ZooKeeper responds and has finished
 // reading its quarantined logs.
+// It fails if a node remains unreachable for settleTimeout, or if ctx ends first.
 func discoverUntilReady(ctx context.Context, target cli.Target) (cli.Cluster, error) {
 	start := time.Now()
 	for {
@@ -186,10 +188,11 @@ func discoverUntilReady(ctx context.Context, target cli.Target) (cli.Cluster, er
 			responds := slices.ContainsFunc(cluster.Nodes, func(other cli.Node) bool {
 				return other.Err == nil && other.Status.Node == id
 			})
+			hasSession := n.Member.Eid != ""
 			switch {
 			case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
 				return cluster, n.Err
-			case n.Member.Eid == "" && n.Err != nil: // the node that plans the recovery checks for missing nodes
+			case !hasSession && n.Err != nil: // the node that plans the recovery checks for missing nodes
 				continue
 			case !responds && id != "":
 				notReady = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err)
@@ -206,6 +209,8 @@ func discoverUntilReady(ctx context.Context, target cli.Target) (cli.Cluster, er
 	}
 }
 
+// printRecovery prints the plan of a forced recovery: the log of each node, the source and the possible
+// loss.
 func printRecovery(w io.Writer, r adminapi.Recovery) error {
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tLAST KNOWN END")

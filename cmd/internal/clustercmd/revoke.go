@@ -53,14 +53,16 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 				return revokeOnNodes(ctx, operator.Target, cluster, req, force.set)
 			}
 			describe := func() (cli.Effect, error) {
-				revoked, err := send(cmd.Context(), true)
+				const dryRun = true
+				revoked, err := send(cmd.Context(), dryRun)
 				return cli.Effectf("This permanently revokes %s and closes the affected connections.%s",
 					revoked.Entry, describeInUse(revoked, " ")), err
 			}
 			if ok, err := cli.Confirm(cmd, describe); !ok {
 				return err
 			}
-			revoked, err := send(cmd.Context(), false)
+			const dryRun = false
+			revoked, err := send(cmd.Context(), dryRun)
 			if err != nil {
 				return err
 			}
@@ -94,6 +96,7 @@ func describeInUse(r adminapi.Revoked, separator string) string {
 }
 
 // parseRevocation converts the arguments of "cert revoke" to a request.
+// A single argument that ends in .crt or .pem is treated as --file.
 func parseRevocation(args []string, serial, file string) (req adminapi.Revoke, err error) {
 	if len(args) == 1 && file == "" {
 		if ext := filepath.Ext(args[0]); ext == ".crt" || ext == ".pem" {
@@ -167,6 +170,7 @@ func readRevocation(file string) (req adminapi.Revoke, err error) {
 // revokeOnNodes sends a revocation to one node, which distributes it through ZooKeeper. It then
 // sends the revocation to each reachable node that has not confirmed it. It fails unless all
 // running members enforce the revocation.
+// A dry run returns the first successful response.
 func revokeOnNodes(ctx context.Context, target cli.Target, cluster cli.Cluster, req adminapi.Revoke, force bool) (adminapi.Revoked, error) {
 	var result adminapi.Revoked
 	var enforced, unconfirmed []string
@@ -208,8 +212,10 @@ func revokeOnNodes(ctx context.Context, target cli.Target, cluster cli.Cluster, 
 }
 
 // explainNoResponse returns the error for a request that failed on all nodes.
+// The error has the code [cli.ExitUnreachable], unless a node has returned its status or denied access.
 func explainNoResponse(cluster cli.Cluster, failure error) error {
-	if errors.Is(failure, adminapi.ErrDenied) || slices.ContainsFunc(cluster.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
+	anyNodeResponds := slices.ContainsFunc(cluster.Nodes, func(n cli.Node) bool { return n.Err == nil })
+	if errors.Is(failure, adminapi.ErrDenied) || anyNodeResponds {
 		return failure
 	}
 	return cli.Exit(cli.ExitUnreachable, cmp.Or(failure, errors.New("no node is running: see baton status")))

@@ -82,6 +82,8 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 	return c
 }
 
+// printHalt prints the batch at which a node has halted, its records and the cause. status.Halt must not
+// be nil.
 func printHalt(w io.Writer, status adminapi.Status) error {
 	halt := status.Halt
 	fmt.Fprintf(w, "%s cannot apply the batch at position %d of epoch %d, written at %s: %d records, %d bytes\n\n",

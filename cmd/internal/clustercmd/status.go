@@ -167,6 +167,8 @@ func assessCluster(cluster cli.Cluster) clusterStatus {
 	s.Reason = health.Reason
 	s.Problems = append([]problem.Problem{}, health.Problems...)
 	s.Anonymous = s.findAnonymousAccess()
+
+	// The epoch is the highest one that the leader or one of its followers reports.
 	for _, n := range s.Nodes {
 		if s.Leader == "" || n.Status == nil {
 			continue
@@ -237,6 +239,7 @@ func disconnectedMembers(cluster cli.Cluster) (ids []string) {
 	return ids
 }
 
+// print writes the text form of the status: the health, the table of nodes, the problems and the notes.
 func (s clusterStatus) print(w io.Writer) error {
 	headline := s.Health
 	if headline == "no leader" && s.Leader != "" { // the leader exists, but cannot serve clients
@@ -310,7 +313,8 @@ func (s clusterStatus) describeReplication(status *adminapi.Status) (state, lag 
 		if catchUp := follower.CatchUp; catchUp != nil {
 			state = follower.State
 			if catchUp.ETASecs > 0 {
-				lag += fmt.Sprintf(" (~%s left)", time.Duration(catchUp.ETASecs+1)*time.Second)
+				etaRoundedUp := time.Duration(catchUp.ETASecs+1) * time.Second
+				lag += fmt.Sprintf(" (~%s left)", etaRoundedUp)
 			}
 		}
 	}

@@ -28,13 +28,14 @@ func printProblems(w io.Writer, list []problem.Problem) error {
 	var out strings.Builder
 	writeWrapped := func(prefix, text string) {
 		lines := []string{prefix + text}
-		if width > component.Width(prefix)+maxLabelColumn {
+		hasRoomToWrap := width > component.Width(prefix)+maxLabelColumn // width is 0 without a terminal
+		if hasRoomToWrap {
 			lines = component.WrapHanging(prefix, text, width)
 		}
 		fmt.Fprintln(&out, strings.Join(lines, "\n"))
 	}
 
-	indent := strings.Repeat(" ", len("WARN  ")+labelWidth+2)
+	indent := strings.Repeat(" ", len("WARN  ")+labelWidth+len("  "))
 	for i, p := range list {
 		if i == 0 {
 			out.WriteString("\n")

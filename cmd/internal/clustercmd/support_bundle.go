@@ -172,7 +172,9 @@ func (b *bundle) collect(ctx context.Context, target cli.Target, cluster cli.Clu
 		}
 	}
 	for _, n := range cluster.Nodes {
-		if m := n.Member.Data; m.Node == m.Admin && n.Err != nil { // an unreachable endpoint has no ID
+		m := n.Member.Data
+		lacksID := m.Node == m.Admin // an unreachable endpoint has its address as its ID
+		if lacksID && n.Err != nil {
 			b.add("endpoint "+m.Admin, nil, n.Err)
 		}
 	}
@@ -212,7 +214,7 @@ func (b *bundle) collectNode(ctx context.Context, wg *sync.WaitGroup, dir string
 		b.addJSON(dir+"/events.json", events, err)
 	})
 	wg.Go(func() {
-		lines, err := node.Log(ctx, 0)
+		lines, err := node.Log(ctx, fromOldest)
 		var text []byte
 		for _, line := range lines {
 			text = fmt.Appendln(text, redactLogLine(line.Text))
@@ -221,7 +223,8 @@ func (b *bundle) collectNode(ctx context.Context, wg *sync.WaitGroup, dir string
 	})
 	if status.Role == adminapi.RoleLeader {
 		wg.Go(func() {
-			clients, err := node.Connections(ctx, "")
+			const allQueues = ""
+			clients, err := node.Connections(ctx, allQueues)
 			redactSelectors(clients)
 			b.addJSON(dir+"/clients.json", clients, err)
 		})
@@ -236,11 +239,11 @@ func recentEvents(ctx context.Context, node *adminapi.Client) (list []adminapi.E
 	defer cancel()
 	idle := time.AfterFunc(itemTimeout, cancel)
 	defer idle.Stop()
-	err = node.Events(ctx, 0, func(e adminapi.Event) {
+	err = node.Events(ctx, fromOldest, func(e adminapi.Event) {
 		list = append(list, redactEvent(e))
 		idle.Reset(endOfBurst)
 	})
-	if len(list) > 0 {
+	if len(list) > 0 { // the pause has canceled the request, so err is expected
 		return list, nil
 	}
 	return nil, err
@@ -259,6 +262,7 @@ func (b *bundle) addManifest() manifest {
 	return m
 }
 
+// writeArchive writes the collected files as a tar.gz archive, sorted by name.
 func (b *bundle) writeArchive(w io.Writer) error {
 	compressed := gzip.NewWriter(w)
 	archive := tar.NewWriter(compressed)

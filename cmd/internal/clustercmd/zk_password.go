@@ -108,7 +108,8 @@ func (r *passwordRotation) load(ctx context.Context) error {
 			r.dir, cli.ZKSecretName)
 	}
 	for i, passwords := range contents {
-		if len(passwords) > 0 && !slices.Contains(r.passwords, passwords[0]) {
+		conflicts := len(passwords) > 0 && !slices.Contains(r.passwords, passwords[0])
+		if conflicts {
 			return cli.UsageError(
 				"%s differs from the files of the other members, and nothing was changed: replace it with the file of a healthy node",
 				r.files[i])
@@ -138,7 +139,8 @@ func (r *passwordRotation) start(cmd *cobra.Command) error {
 			"%s does not contain the password that the leader %s uses, and nothing was changed: select the right cluster, or copy the leader's password file to each node directory",
 			r.dir, leader.Status.Node)
 	}
-	if len(r.passwords) == 1 || r.exposed {
+	needsNewPassword := len(r.passwords) == 1 || r.exposed
+	if needsNewPassword {
 		// A new user name identifies the password in the status and in the ACLs.
 		user := "baton-" + strings.ToLower(rand.Text()[:6])
 		r.passwords = slices.Insert(r.passwords, 0, user+":"+rand.Text())
@@ -151,7 +153,7 @@ func (r *passwordRotation) start(cmd *cobra.Command) error {
 func (r *passwordRotation) finish(cmd *cobra.Command) error {
 	user := r.passwords.Users()[0]
 	onlyOnePassword := len(r.passwords) == 1
-	neverRotated := onlyOnePassword && !strings.HasPrefix(user, "baton-")
+	neverRotated := onlyOnePassword && !strings.HasPrefix(user, "baton-") // start gives each new user this prefix
 	if r.exposed || neverRotated {
 		return fmt.Errorf("the files contain no new password that only members have: run %s %s first", rotateZKPassword, r.dir)
 	}

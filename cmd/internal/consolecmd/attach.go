@@ -199,7 +199,8 @@ func (f *attachFlags) clusterName() string {
 // nameWithoutContext returns the ZooKeeper path of a cluster. Many clusters have the default path, so such a
 // cluster is named after its Kubernetes namespace and the start of its ID, as in "mq-k3x9qa".
 func nameWithoutContext(path string, member *adminapi.Status) string {
-	if path != node.DefaultZKPath || member.ZooKeeper.Path != path || member.ClusterID == "" {
+	knowsClusterID := member.ZooKeeper.Path == path && member.ClusterID != ""
+	if path != node.DefaultZKPath || !knowsClusterID {
 		return path
 	}
 	prefix := "baton"
@@ -254,6 +255,7 @@ func (f *attachFlags) useServedState(discovered cli.Cluster) {
 
 // openConsole runs the console on the selected cluster.
 func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, passcode string, theme style.Theme) error {
+	// The console handles signals itself, so that it can restore the terminal.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
@@ -293,7 +295,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	if err != nil {
 		return err
 	}
-	defer finishRecording(rec, true, cmd.ErrOrStderr())
+	defer finishRecording(rec, keepRecording, cmd.ErrOrStderr())
 	cfg := tui.Config{
 		Source:   withRecording(src, rec),
 		Cluster:  name,
@@ -305,5 +307,5 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 		Notices:  notices,
 		Logger:   logger,
 	}
-	return f.serve.runConsole(ctx, cmd, cfg, nil)
+	return f.serve.runConsole(ctx, cmd, cfg, noCourse)
 }

@@ -100,6 +100,7 @@ func findDemoPort(ctx context.Context, target cli.Target, byPath bool) (basePort
 	return ports[0], nil
 }
 
+// verbTable returns the table of chaos verbs with their help texts.
 func verbTable() string {
 	var b strings.Builder
 	t := textfmt.NewTable(&b)
@@ -114,6 +115,8 @@ func verbTable() string {
 	return b.String()
 }
 
+// printChaosResponse prints the forecast and the result of an action. flags holds the command-line flags
+// for the suggested undo command.
 func printChaosResponse(w io.Writer, response control.Response, flags string) {
 	for _, line := range response.Forecast {
 		fmt.Fprintln(w, "  "+line)
@@ -157,7 +160,9 @@ func checkTarget(ctx context.Context, client control.Client, req control.Request
 		return nil
 	}
 	state, err := client.State(ctx)
-	if err != nil || slices.Contains(append(state.Targets, "", "leader", "follower"), req.Target) {
+	const noTarget = ""
+	validTargets := append(state.Targets, noTarget, "leader", "follower")
+	if err != nil || slices.Contains(validTargets, req.Target) {
 		return nil
 	}
 	return cli.UnknownNode(req.Target, state.Targets)
@@ -175,6 +180,7 @@ func controlError(err error) error {
 }
 
 // chaosFlags returns the flags that baton chaos needs to find the demo with the given base port.
+// It returns "" for the default port, unless BATON_BASE_PORT would override that port.
 func chaosFlags(basePort int) string {
 	if basePort == cluster.DefaultBasePort && os.Getenv(cli.EnvName("base-port")) == "" {
 		return ""

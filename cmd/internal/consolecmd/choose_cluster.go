@@ -31,6 +31,7 @@ const (
 
 // findClusters searches for clusters at and below target.Path. A znode is a cluster if it has member
 // znodes or a child named "cluster".
+// The search is limited to maxSearchDepth levels and maxSearchZnodes znodes.
 func findClusters(ctx context.Context, target cli.Target) ([]foundCluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
 	defer cancel()
@@ -66,13 +67,14 @@ func findClusters(ctx context.Context, target cli.Target) ([]foundCluster, error
 		if err != nil {
 			return fmt.Errorf("cannot list the znodes below %s: %w", parent, err)
 		}
-		candidate := foundCluster{path: parent, foreign: !slices.Contains(children, "cluster")}
+		hasClusterRecord := slices.Contains(children, "cluster")
+		candidate := foundCluster{path: parent, foreign: !hasClusterRecord}
 		for _, name := range children {
 			if _, _, ok := group.ParseName(name); ok {
 				candidate.members++
 			}
 		}
-		if candidate.members > 0 || !candidate.foreign {
+		if candidate.members > 0 || hasClusterRecord {
 			clusters = append(clusters, candidate)
 			return nil
 		}

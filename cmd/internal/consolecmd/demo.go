@@ -248,7 +248,8 @@ func (f *demoFlags) prepareLesson() (l lesson.Lesson, err error) {
 		return l, cli.UsageError("the lesson zookeeper stops ZooKeeper: omit --zk, so that the demo starts its own server")
 	}
 	l.Seed = f.seed
-	if l.Seed != 0 && l.RandomSteps == nil {
+	makesRandomChoices := l.RandomSteps != nil
+	if l.Seed != 0 && !makesRandomChoices {
 		return l, cli.UsageError("the lesson %s makes no random choices: omit --seed", l.Name)
 	}
 	runner.Prepare(l, &f.cluster, &f.load)
@@ -285,7 +286,8 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
 		cfg.Progress(browserExampleHint(c))
-		return watchHeadless(c, rec, nil, printWarning(cmd), &observed)
+		var noLesson func() *data.Lesson
+		return watchHeadless(c, rec, noLesson, printWarning(cmd), &observed)
 	}
 	result, err := demo.Headless(cmd.Context(), cfg)
 	if err != nil {
@@ -403,11 +405,11 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 
 	launchErr := <-launchResult
 	if launchErr != nil {
-		finishRecording(rec, false, cmd.ErrOrStderr())
+		finishRecording(rec, discardRecording, cmd.ErrOrStderr())
 		return cli.LaunchFailure(errors.Join(launchErr, c.Close()))
 	}
 	f.shutDown(cmd.ErrOrStderr(), c)
-	finishRecording(rec, true, cmd.ErrOrStderr())
+	finishRecording(rec, keepRecording, cmd.ErrOrStderr())
 	return err
 }
 
@@ -491,6 +493,7 @@ func startCluster(ctx context.Context, c *cluster.Cluster, workload load.Config)
 const drainTimeout = 2 * time.Second
 
 // shutDown stops the workload and the cluster, and prints the message counts and the failovers.
+// Outstanding messages count as lost only if the queues were drained within drainTimeout.
 func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
 	fmt.Fprintln(w, "stopping the workload and the nodes")
 	if workload := c.Load(); workload != nil {

@@ -52,7 +52,8 @@ func dedupBytes(c cluster.Config, workload load.Config) int64 {
 	timeouts := node.Config{ElectionTimeout: c.ElectionTimeout, SessionTimeout: c.ZKSessionTimeout}
 	inFlight := workload.Producers * max(workload.Window, 1)
 	rate := min(headroom*workload.Rate, float64(maxProducerRate*inFlight))
-	bytes := rate * float64(workload.BodySize+messageOverhead) * timeouts.ResendTime().Seconds()
+	bytesPerSecond := rate * float64(workload.BodySize+messageOverhead)
+	bytes := bytesPerSecond * timeouts.ResendTime().Seconds()
 	return int64(min(max(bytes, minDedupBytes), maxDedupBytes))
 }
 
@@ -60,5 +61,6 @@ func dedupBytes(c cluster.Config, workload load.Config) int64 {
 // the messages in flight could fill that limit.
 func storeLimitFor(workload load.Config) int64 {
 	const messagesPerProducer = 16
-	return max(defaultStoreLimit, int64(messagesPerProducer*workload.Producers)*int64(workload.BodySize))
+	inFlightBytes := int64(messagesPerProducer*workload.Producers) * int64(workload.BodySize)
+	return max(defaultStoreLimit, inFlightBytes)
 }

@@ -66,7 +66,8 @@ func (f *recordFlags) openRecording(header recording.Header, warn func(error)) (
 	}
 	var w *recording.Writer
 	dir, err := cli.StateDir()
-	if err != nil && !header.Launched {
+	attached := !header.Launched
+	if err != nil && attached {
 		return nil, nil
 	}
 	if err == nil {
@@ -80,6 +81,12 @@ func (f *recordFlags) openRecording(header recording.Header, warn func(error)) (
 	pruneRecordings(filepath.Dir(cfg.Path))
 	return w, nil
 }
+
+// Values of the parameter runBegan of finishRecording.
+const (
+	keepRecording    = true
+	discardRecording = false
+)
 
 // finishRecording closes a recording and prints the commands that display it. If the run never
 // began, it deletes the new file instead.
@@ -173,7 +180,7 @@ and baton attach record every session and print the file name when they end.`,
 				ReadOnly:       true,
 				ReadOnlyReason: "this is a recording, so actions are not available",
 			}
-			return viewers.runConsole(context.WithoutCancel(cmd.Context()), cmd, cfg, nil)
+			return viewers.runConsole(context.WithoutCancel(cmd.Context()), cmd, cfg, noCourse)
 		},
 	}
 	c.Flags().DurationVar(&offset, "at", 0, "start at this offset from the beginning")

@@ -107,11 +107,13 @@ func (f *workshopFlags) checkBudget(seats int, freeBytes int64, cpus int) (strin
 		limit = freeBytes / 4 * 3
 		limitName = "three quarters of the free memory"
 	}
-	if limit > 0 && neededBytes > limit {
+	limitKnown := limit > 0
+	if limitKnown && neededBytes > limit {
 		return "", cli.UsageError("%d seats need %s of memory, but %s is %s: use at most --seats %d",
 			seats, mebibytes(neededBytes), limitName, mebibytes(limit), limit/seatMemory)
 	}
-	if neededCPUs := float64(seats) * seatCPU; neededCPUs > float64(cpus) {
+	neededCPUs := float64(seats) * seatCPU
+	if neededCPUs > float64(cpus) {
 		return "", cli.UsageError("%d seats use %.1f CPUs when idle, but this machine has %d: use at most --seats %d",
 			seats, neededCPUs, cpus, int(float64(cpus)/seatCPU))
 	}
@@ -120,7 +122,7 @@ func (f *workshopFlags) checkBudget(seats int, freeBytes int64, cpus int) (strin
 		limitText = "(free memory unknown)"
 	}
 	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d CPUs",
-		seats, mebibytes(neededBytes), limitText, float64(seats)*seatCPU, cpus), nil
+		seats, mebibytes(neededBytes), limitText, neededCPUs, cpus), nil
 }
 
 func mebibytes(n int64) string { return fmt.Sprintf("%d MiB", n>>20) }
@@ -286,6 +288,7 @@ func (s seatSource) Snapshot() *data.Snapshot { return s.live.Snapshot() }
 
 // openCluster prepares the cluster of a seat, with its data source, lessons, recording and control
 // server.
+// It does not start the nodes. A failure to create the recording is only a warning.
 func (f *workshopFlags) openCluster(
 	ctx context.Context,
 	cfg cluster.Config,

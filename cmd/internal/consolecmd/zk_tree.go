@@ -120,7 +120,8 @@ func servedTree(target cli.Target, addresses []string) data.TreeReader {
 	return func(ctx context.Context) (data.Tree, error) {
 		all := slices.Concat(addresses, memberAddresses)
 		slices.Sort(all)
-		state, err := cli.ReadElection(ctx, target, slices.Compact(all), "")
+		const anyCluster = ""
+		state, err := cli.ReadElection(ctx, target, slices.Compact(all), anyCluster)
 		if err != nil {
 			return data.Tree{}, err
 		}

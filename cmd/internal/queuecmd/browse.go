@@ -69,6 +69,7 @@ type browseFlags struct {
 }
 
 // browse calls show for each message of the queue that the flags select.
+// It fails if --group or --origin is the only filter and matches no message.
 func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, f browseFlags, show func(adminapi.Message) error) error {
 	const pageSize = 200
 	request := f.request
@@ -95,7 +96,8 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, f browseFl
 			}
 		}
 		shown += len(page.Messages)
-		if page.Next == "" {
+		lastPage := page.Next == ""
+		if lastPage {
 			return nil
 		}
 		if hasLimit && shown >= f.count {
@@ -133,7 +135,8 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 		fmt.Fprintf(w, "\t%s: %s\n", escape.Text(h.Name), escape.Text(h.Value))
 	}
 	body := m.Text
-	if m.Body != nil {
+	isBinary := m.Body != nil
+	if isBinary {
 		body = fmt.Sprintf("% x", m.Body)
 	}
 	if m.Truncated {

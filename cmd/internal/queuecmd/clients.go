@@ -146,7 +146,8 @@ A failover ends the block.`,
 			if err != nil {
 				return err
 			}
-			list, err := admin.Connections(cmd.Context(), "")
+			const allQueues = ""
+			list, err := admin.Connections(cmd.Context(), allQueues)
 			if err != nil {
 				return err
 			}

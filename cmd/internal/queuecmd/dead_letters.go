@@ -126,6 +126,7 @@ func noMatchError(queue string) error {
 // if a group ID is ambiguous, or if a retry selects messages that have no original queue.
 func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string, filter deadletter.Filter) ([]*deadletter.Group, error) {
 	groups, err := deadletter.Summarize(ctx, admin, queue, filter)
+	isRetry := to == ""
 	switch {
 	case err != nil:
 		return nil, err
@@ -134,7 +135,7 @@ func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string,
 	case filter.Group != "" && len(groups) > 1:
 		return nil, fmt.Errorf("%d groups in %q have the ID %s; add --origin, or select the group in the console",
 			len(groups), queue, filter.Group)
-	case to == "" && !slices.ContainsFunc(groups, func(g *deadletter.Group) bool { return g.CanRetry(queue) }):
+	case isRetry && !slices.ContainsFunc(groups, func(g *deadletter.Group) bool { return g.CanRetry(queue) }):
 		return nil, fmt.Errorf("cannot retry these messages, because they did not come from another queue; use baton queue move with --to")
 	}
 	return groups, nil

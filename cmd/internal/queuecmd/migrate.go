@@ -212,7 +212,8 @@ func namesQueue(name string) bool {
 		return false
 	}
 	parsed, _ := destination.Append(nil, name) // ActiveMQ accepts more names than Baton
-	return len(parsed) != 1 || parsed[0].Kind == destination.Queue
+	isOtherKind := len(parsed) == 1 && parsed[0].Kind != destination.Queue
+	return !isOtherKind
 }
 
 // warnOfEmptyQueues prints a warning for each name or pattern for which no message was moved. This
@@ -239,11 +240,12 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 	}
 	queues := map[string]int{}
 	maps.Copy(queues, result.ByQueue)
+	const noText = ""
 	return printSummary(cmd, map[string]any{
 		"moved":  result.Stored,
 		"queues": queues,
 		"left":   remainingBacklog(result),
-	}, err, "")
+	}, err, noText)
 }
 
 // printMoved prints the number of moved messages for each queue, and the total.

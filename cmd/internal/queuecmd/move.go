@@ -57,7 +57,8 @@ func newMoveCommand(move *adminapi.Move, c *cobra.Command) *cobra.Command {
 	c.RunE = operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
 		result := bulkResult{Queue: queueName(args[0])}
 		var groups []*deadletter.Group // the operation moves exactly the messages that the user confirms
-		if filter != (deadletter.Filter{}) {
+		hasFilter := filter != (deadletter.Filter{})
+		if hasFilter {
 			var err error
 			groups, err = selectGroups(cmd.Context(), admin, result.Queue, move.To, filter)
 			if err != nil {
@@ -69,7 +70,7 @@ func newMoveCommand(move *adminapi.Move, c *cobra.Command) *cobra.Command {
 			if move.To != "" {
 				target = fmt.Sprintf("to %q", move.To)
 			}
-			if groups != nil {
+			if hasFilter {
 				return describeGroups(result.Queue, target, groups), nil
 			}
 			count, err := countSelected(cmd.Context(), admin, result.Queue, move.Refs)
@@ -83,9 +84,10 @@ func newMoveCommand(move *adminapi.Move, c *cobra.Command) *cobra.Command {
 
 		move.All = len(move.Refs) == 0
 		result.Progress, err = runBulk(cmd, "moved", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
-			if groups == nil {
+			if !hasFilter {
 				return admin.MoveMessages(cmd.Context(), result.Queue, *move, report)
 			}
+			// deadletter.Move reports the progress, so the single requests need no callback.
 			moveRefs := func(refs []string) (adminapi.Progress, error) {
 				return admin.MoveMessages(cmd.Context(), result.Queue, adminapi.Move{To: move.To, Refs: refs}, nil)
 			}

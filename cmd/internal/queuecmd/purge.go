@@ -74,9 +74,10 @@ declares cannot be deleted.`,
 				return err
 			}
 
+			var allMessages []string // an empty list of references selects all messages
 			filter := adminapi.ScheduleFilter{Queue: result.Queue}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				n, err := countSelected(cmd.Context(), admin, result.Queue, nil)
+				n, err := countSelected(cmd.Context(), admin, result.Queue, allMessages)
 				scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
 				effect := cli.Effectf("This permanently deletes the queue %q with %s and %s.",
 					result.Queue, textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message"))
@@ -94,7 +95,7 @@ declares cannot be deleted.`,
 			if result.SchedulesDeleted > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s deleted\n", textfmt.Count(result.SchedulesDeleted, "scheduled message"))
 			}
-			result.Progress, err = purge(cmd, admin, result.Queue, nil)
+			result.Progress, err = purge(cmd, admin, result.Queue, allMessages)
 			if err != nil {
 				return err
 			}

@@ -105,6 +105,7 @@ consumers have selectors, it also shows the headers of the first waiting message
 	return c
 }
 
+// print writes one row for each value that is not empty, followed by the table of consumers.
 func (q queueInfo) print(w io.Writer) error {
 	state := "active"
 	if q.Paused {
@@ -174,7 +175,8 @@ func describeSelectors(s *adminapi.QueueSelectors) (consumers, indexes string) {
 }
 
 func pauseCommand() *cobra.Command {
-	return newPauseStateCommand(true, &cobra.Command{
+	const paused = true
+	return newPauseStateCommand(paused, &cobra.Command{
 		Use:   "pause QUEUE",
 		Short: "Stop deliveries from a queue",
 		Long: `Stop deliveries from a queue until baton queue resume. Producers can still send,
@@ -185,7 +187,8 @@ replicated, so it survives a failover.`,
 }
 
 func resumeCommand() *cobra.Command {
-	return newPauseStateCommand(false, &cobra.Command{
+	const paused = false
+	return newPauseStateCommand(paused, &cobra.Command{
 		Use:     "resume QUEUE",
 		Short:   "Resume deliveries from a paused queue",
 		Example: "  baton queue resume orders",

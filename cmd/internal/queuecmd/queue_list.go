@@ -67,7 +67,7 @@ func (l *queueList) fetchQueues(ctx context.Context, warn io.Writer) (list []sch
 	}
 	queues, err := l.leaderClient.Queues(ctx)
 	if err != nil {
-		l.leaderClient = nil
+		l.leaderClient = nil // the next refresh of --watch discovers the leader again
 		return nil, 0, err
 	}
 	scheduled, _, err := fetchSchedules(ctx, l.leaderClient, adminapi.ListSchedules{}, maxCountedSchedules)
@@ -91,6 +91,8 @@ func (l *queueList) filterAndSort(list []scheduledQueue) []scheduledQueue {
 	return list
 }
 
+// print fetches and prints the queues. A notice on standard error counts the scheduled messages that
+// belong to no existing queue.
 func (l *queueList) print(cmd *cobra.Command) error {
 	list, otherSchedules, err := l.fetchQueues(cmd.Context(), cmd.ErrOrStderr())
 	if err != nil {

@@ -118,8 +118,9 @@ func fetchSchedules(
 		}
 		list = append(list, page.Schedules...)
 		request.After = page.Next
-		if request.After == "" || len(list) == limit {
-			return list, request.After != "", nil
+		more := page.Next != ""
+		if !more || len(list) == limit {
+			return list, more, nil
 		}
 	}
 }
@@ -127,7 +128,8 @@ func fetchSchedules(
 // scheduleRow formats one schedule as a table row. It quotes the message bodies.
 func scheduleRow(s adminapi.Schedule) string {
 	body := fmt.Sprintf("%q", s.Text)
-	if s.Body != nil {
+	isBinary := s.Body != nil
+	if isBinary {
 		body = fmt.Sprintf("% x", s.Body)
 	}
 	if s.Truncated {
@@ -193,7 +195,8 @@ schedules. After the command returns, no deleted schedule fires again.`,
 
 // countSchedules returns the number of schedules that match a deletion filter.
 func countSchedules(ctx context.Context, admin *adminapi.Client, filter adminapi.ScheduleFilter) (n uint64, err error) {
-	list, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: filter.Queue}, 0)
+	const noLimit = 0
+	list, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: filter.Queue}, noLimit)
 	for _, s := range list {
 		matchesID := filter.ID == "" || s.ID == filter.ID
 		matchesQueue := filter.Queue == "" || s.Destination == "/queue/"+filter.Queue

@@ -72,6 +72,7 @@ func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
 }
 
 // resolveURI sets f.uri to the cluster's client addresses, unless a broker URI was given.
+// It rejects --uri together with --zk or --zk-path. After a discovery, it sets f.discovered.
 func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 	ctx := cmd.Context()
 	if f.timeout < 0 {
@@ -159,9 +160,10 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	if err != nil {
 		return nil, cli.UsageError("--%s: %w", flag, err)
 	}
+	isForwardTarget := flag == "to"
 	cfg.Login = cmp.Or(f.Login, cfg.Login)
 	switch {
-	case flag == "to" && f.PasscodeFile != "":
+	case isForwardTarget && f.PasscodeFile != "":
 		cfg.Passcode, err = cli.ReadSecret("to-passcode-file", f.PasscodeFile)
 	case f.PasscodeFile != "" || f.discovered: // other brokers may need no password, or take it from the URI
 		cfg.Passcode, err = f.Passcode()
@@ -176,17 +178,19 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		case err != nil:
 			return nil, err
 		case f.discovered:
-			if err := f.CheckIdentity(); err != nil && cfg.Login == "" {
+			certificateOnly := cfg.Login == ""
+			if err := f.CheckIdentity(); err != nil && certificateOnly {
 				return nil, err
 			}
 			cfg.TLS = keys.DiscoveredClientConfig()
-		case keys != nil && flag == "to":
+		case keys != nil && isForwardTarget:
 			cfg.TLS = cli.OmitUnacceptedCert(keys.ClientConfig())
 		case keys != nil:
 			cfg.TLS = keys.ClientConfig()
 		}
 	}
-	if f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
+	exposesPassword := f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes)
+	if exposesPassword {
 		return nil, cli.UsageError(
 			"cannot send the password without TLS to discovered addresses: specify the cluster's --ca, or list the brokers with --uri",
 		)
@@ -202,7 +206,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	cfg.Shovel = f.shovel
 	cfg.OnRetry = f.onRetry
 	cfg.LoginHint = loginHint("")
-	if flag == "to" {
+	if isForwardTarget {
 		cfg.LoginHint = loginHint("to-")
 	}
 	cfg.Timeout = cmp.Or(cfg.Timeout, f.timeout)
@@ -344,6 +348,7 @@ type sender struct {
 var errUnconfirmed = errors.New("no confirmation within --timeout")
 
 // withinTimeout calls f with a context that expires after --timeout.
+// An error after the expiry is wrapped in errUnconfirmed, unless no broker was reachable.
 func (s *sender) withinTimeout(ctx context.Context, f func(context.Context) error) error {
 	if s.timeout == 0 {
 		return f(ctx)
@@ -396,7 +401,7 @@ func printSummary(cmd *cobra.Command, result map[string]any, err error, line str
 	if err != nil {
 		result["error"] = err.Error()
 	}
-	return errors.Join(err, cli.Print(cmd, result, nil))
+	return errors.Join(err, cli.Print(cmd, result, nil)) // JSON needs no text function
 }
 
 // sendCopies sends the body count times, and waits for all confirmations.

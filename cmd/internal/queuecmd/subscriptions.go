@@ -83,6 +83,8 @@ name of the queues as NAME. These queues keep their messages.`,
 	return c
 }
 
+// describeUnsubscribe returns the effect of deleting a subscription, or an error if it does not exist. The
+// client ID "-" selects the consumer queues of a virtual topic, which have no client ID.
 func describeUnsubscribe(ctx context.Context, admin *adminapi.Client, clientID, name string) (cli.Effect, error) {
 	list, err := admin.Subscriptions(ctx)
 	if err != nil {

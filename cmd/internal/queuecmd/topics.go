@@ -43,6 +43,8 @@ each topic also lists its subscriptions.`,
 	return c
 }
 
+// printTopics prints the table of topics, followed by notes about their problems and their last dropped
+// messages.
 func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
 	width, _ := cli.TerminalSize(w)
 	t := cli.NewFittedTable(w, width)

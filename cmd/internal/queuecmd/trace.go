@@ -56,6 +56,7 @@ supplies the role, and --login names the user that sends the message.`,
 		},
 	}
 	operator.AddFlags(c)
+	// The value must not be nil, because package cli treats a nil annotation of this name as missing.
 	_ = c.Flags().SetAnnotation("login", cli.KeepsNodeCredentials, []string{}) // fails only for an unknown flag
 	return c
 }

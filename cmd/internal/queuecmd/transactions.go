@@ -16,16 +16,20 @@ import (
 
 // TransactionCommands returns the subcommands of "transaction".
 func TransactionCommands() []*cobra.Command {
+	const (
+		commit   = true
+		rollback = false
+	)
 	return []*cobra.Command{
 		transactionListCommand(),
-		newResolveCommand(true, &cobra.Command{
+		newResolveCommand(commit, &cobra.Command{
 			Use:   "commit ID",
 			Short: "Commit a prepared XA transaction",
 			Long: `Commit a prepared XA transaction without its coordinator. Its messages become
 visible, and the messages that it has acknowledged are deleted.`,
 			Example: "  baton transaction commit 131077:3137:3031",
 		}),
-		newResolveCommand(false, &cobra.Command{
+		newResolveCommand(rollback, &cobra.Command{
 			Use:   "rollback ID",
 			Short: "Roll back a prepared XA transaction",
 			Long: `Roll back a prepared XA transaction without its coordinator. Its messages are

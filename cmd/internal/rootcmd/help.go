@@ -44,7 +44,8 @@ func printHelp(c *cobra.Command, _ []string) {
 		writeCommands(w, c, g.Title, g.ID)
 	}
 	if c.HasParent() && c.HasSubCommands() {
-		writeCommands(w, c, "Commands", "")
+		const noGroup = ""
+		writeCommands(w, c, "Commands", noGroup)
 	}
 	fmt.Fprint(w, "\nExamples:\n")
 	for line := range strings.Lines(c.Example) {
@@ -62,14 +63,18 @@ func printHelp(c *cobra.Command, _ []string) {
 // writeConventions writes the end of the root command's help: global flags, exit codes and the JSON
 // format.
 func writeConventions(w io.Writer) {
+	const (
+		meaningColumn = 8
+		jsonColumn    = 2
+	)
 	fmt.Fprintln(w)
 	writeText(w, globalFlagsHelp)
 	fmt.Fprint(w, "\nExit codes:\n")
 	for _, e := range cli.ExitCodes {
-		writeRow(w, "  "+strconv.Itoa(e.Code), 8, e.Meaning)
+		writeRow(w, "  "+strconv.Itoa(e.Code), meaningColumn, e.Meaning)
 	}
 	fmt.Fprint(w, "\nJSON output:\n")
-	writeRow(w, "", 2, cli.JSONConvention)
+	writeRow(w, "", jsonColumn, cli.JSONConvention)
 	fmt.Fprint(w, "\nRun \"baton COMMAND --help\" for the details of a command.\n")
 	fmt.Fprint(w, "Run \"baton help topics\" to list the pages of the manual.\n")
 	fmt.Fprint(w, "Run \"baton help WORDS\" to search the manual.\n")
@@ -80,7 +85,8 @@ func writeCommands(w io.Writer, c *cobra.Command, title, groupID string) {
 	fmt.Fprintf(w, "\n%s:\n", title)
 	for _, sub := range c.Commands() {
 		if !sub.Hidden && sub.GroupID == groupID {
-			writeRow(w, "  "+sub.Name(), sub.NamePadding()+4, sub.Short)
+			const indentAndGap = 4
+			writeRow(w, "  "+sub.Name(), sub.NamePadding()+indentAndGap, sub.Short)
 		}
 	}
 }
@@ -177,7 +183,7 @@ func writeText(w io.Writer, text string) {
 			fmt.Fprintln(w)
 		}
 		if !strings.HasPrefix(paragraph, " ") {
-			writeRow(w, "", 0, paragraph)
+			writeParagraph(w, paragraph)
 			continue
 		}
 		for line := range strings.SplitSeq(paragraph, "\n") {
@@ -201,10 +207,14 @@ func writeExample(w io.Writer, line string) {
 	fmt.Fprintln(w, line)
 }
 
+// writeParagraph writes wrapped text without a label or an indent.
+func writeParagraph(w io.Writer, text string) { writeRow(w, "", 0, text) }
+
 // writeRow writes a label, followed by wrapped text that starts at the given column. If the label
 // is too long, the text begins on the next line.
 func writeRow(w io.Writer, label string, column int, text string) {
-	if label != "" && len(label)+2 > column {
+	const minGap = 2 // spaces between the label and the text
+	if label != "" && len(label)+minGap > column {
 		fmt.Fprintln(w, label)
 		label = ""
 	}

@@ -36,6 +36,8 @@ sections. The command fails if no section matches.`,
 	}
 }
 
+// runHelpCommand prints the help of the command that args name. For other words, it prints the matching
+// text of the manual, or returns a usage error if there is none.
 func runHelpCommand(cmd *cobra.Command, args []string) error {
 	words := strings.Fields(strings.Join(args, " ")) // an argument may hold several words
 	target, rest := findTarget(cmd.Root(), words)
@@ -77,7 +79,7 @@ func manualText(query string) string {
 	title := fmt.Sprintf("Best sections for %q:", query)
 	term, ok := docs.Define(query)
 	if ok {
-		writeRow(w, "", 0, term.Definition)
+		writeParagraph(w, term.Definition)
 		termSection := term.Section
 		fmt.Fprintf(w, "\nFrom \"baton help %s\":\n\n%s\n", termSection.Page.Topic, strings.TrimSpace(termSection.Text))
 		results = slices.DeleteFunc(results, func(r docs.Result) bool { return strings.Contains(termSection.Text, r.Text) })
@@ -97,11 +99,12 @@ func manualText(query string) string {
 func writeResult(w io.Writer, rank int, r docs.Result) {
 	const ellipsis = " ..."
 	title := r.Heading
-	if r.Anchor != "" {
+	isWholePage := r.Anchor == ""
+	if !isWholePage {
 		title += " (" + r.Page.Title + ")"
 	}
 	fmt.Fprintln(w)
-	writeRow(w, "", 0, fmt.Sprintf("%d. %s", rank, title))
+	writeParagraph(w, fmt.Sprintf("%d. %s", rank, title))
 	lines := textfmt.Wrap(r.Excerpt, helpWidth-len(resultIndent)-len(ellipsis))
 	if len(lines) > excerptLines {
 		lines = lines[:excerptLines]

@@ -30,7 +30,8 @@ func rewriteArgs(cmd *cobra.Command, args []string) []string {
 	if isGroup || cmd.Name() == "help" || wantsHelp(cmd, args) {
 		// Drop the flags of other commands.
 		flags := filterFlags(cmd, args, func(f *pflag.Flag) bool {
-			return f == nil || cmd.Flags().Lookup(f.Name) != nil
+			unknown := f == nil // kept, so that cobra reports it
+			return unknown || cmd.Flags().Lookup(f.Name) != nil
 		})
 		return append(flags, positional...)
 	}
@@ -96,6 +97,7 @@ func filterFlags(scope *cobra.Command, args []string, keep func(*pflag.Flag) boo
 
 func isOutputFlag(f *pflag.Flag) bool { return f != nil && f.Name == "output" }
 
+// wantsHelp reports whether args contain --help or -h as a flag, and not as the value of another flag.
 func wantsHelp(scope *cobra.Command, args []string) bool {
 	help := filterFlags(scope, args, func(f *pflag.Flag) bool { return f != nil && f.Name == "help" })
 	return slices.Contains(help, "--help") || slices.Contains(help, "-h")

@@ -53,6 +53,7 @@ func runSync(cmd *cobra.Command, source, target string, follow bool) error {
 	var lastWarning string
 	for first := true; ; first = false {
 		changed, err := syncDir(source, target)
+		previousFailed := lastWarning != ""
 		switch {
 		case err != nil && !follow:
 			return err
@@ -61,7 +62,7 @@ func runSync(cmd *cobra.Command, source, target string, follow bool) error {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
 			}
 			lastWarning = err.Error()
-		case changed || first || lastWarning != "":
+		case changed || first || previousFailed:
 			lastWarning = ""
 			result := map[string]any{"source": source, "target": target, "changed": changed}
 			if err := cli.Printf(cmd, result, "%s is up to date with %s\n", target, source); err != nil {
@@ -161,6 +162,7 @@ func writeConfigDir(dir string, files map[string]string) error {
 
 // installVersion writes the files to a new subdirectory of dir, and then points dataLink at it. After
 // a failure, it removes the subdirectory.
+// It also creates the missing links from dir to the files.
 func installVersion(dir string, files map[string]string) error {
 	versionDir, err := os.MkdirTemp(dir, dataLink+"-")
 	if err != nil {

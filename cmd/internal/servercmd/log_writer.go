@@ -40,9 +40,11 @@ func newLogWriter(to io.Writer, dropNotice func(dropped uint64) []byte) *logWrit
 }
 
 // Write buffers p, which must consist of complete lines. It never blocks or fails.
+// It drops p if the buffer is full or the writer is closed.
 func (l *logWriter) Write(p []byte) (int, error) {
 	l.mu.Lock()
-	if l.mu.closed || len(l.mu.waiting)+len(p) > maxLogBuffer {
+	overflows := len(l.mu.waiting)+len(p) > maxLogBuffer
+	if l.mu.closed || overflows {
 		l.countDropped(bytes.Count(p, newline))
 	} else {
 		l.mu.waiting = append(l.mu.waiting, p...)

@@ -112,7 +112,9 @@ func RunCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if zone, offset := time.Now().Zone(); offset != 0 && cfg.CronTimeZone == "" {
+			zone, offset := time.Now().Zone()
+			localIsUTC := offset == 0
+			if !localIsUTC && cfg.CronTimeZone == "" {
 				cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", zone)
 			}
 
@@ -187,6 +189,8 @@ func runProcess(ctx context.Context, cfg node.Config, log *logWriter) error {
 }
 
 // runNode runs a node until ctx ends or it fails.
+// It first waits for the delay of a preceding kill. It reloads the node on SIGHUP, and notifies systemd.
+// An invalid configuration has the exit code [cli.ExitUsage].
 func runNode(ctx context.Context, cfg node.Config) error {
 	var running atomic.Pointer[node.Node]
 	cli.OnHangup(ctx, func() {

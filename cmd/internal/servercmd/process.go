@@ -153,7 +153,8 @@ func checkNewAddresses(ctx context.Context, current, next []string) error {
 			continue
 		}
 		host, port, _ := net.SplitHostPort(address) // config check has validated the address
-		if slices.ContainsFunc(current, func(a string) bool { return strings.HasSuffix(a, ":"+port) }) {
+		usesPort := slices.ContainsFunc(current, func(a string) bool { return strings.HasSuffix(a, ":"+port) })
+		if usesPort {
 			port = "0" // this process may hold the port, so only the host can be tested
 		}
 		ln, err := resolver.Listen(ctx, net.JoinHostPort(host, port))

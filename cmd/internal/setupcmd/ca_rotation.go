@@ -80,7 +80,7 @@ func OpenCARotation(dir string) (*CARotation, error) {
 	}
 	r.Cluster = r.holders[0].name.Cluster
 	r.Old, err = certs.ReadCertificates(r.path(oldCAName))
-	if isMissing(r.path(newCAName)) {
+	if isMissing(r.path(newCAName)) { // no rotation is in progress, so the old CA may be missing too
 		return r, nil
 	}
 	if err == nil {
@@ -98,10 +98,12 @@ func OpenCARotation(dir string) (*CARotation, error) {
 		return r, nil
 	}
 	currentKey, _ := os.ReadFile(r.path(authorityKey)) // the old key may be lost
+	usesNewKey := bytes.Equal(currentKey, newKey)
+	trustsOldCA := slices.ContainsFunc(r.Current, r.Old.Contains)
 	switch {
-	case !bytes.Equal(currentKey, newKey):
+	case !usesNewKey:
 		r.Done = TrustNewCA
-	case slices.ContainsFunc(r.Current, r.Old.Contains):
+	case trustsOldCA:
 		r.Done = UseNewCA
 	default:
 		r.Done = RemoveOldCA
@@ -132,7 +134,8 @@ func (r *CARotation) Trust(certFile, keyFile string) error {
 	if err != nil {
 		return cli.UsageError("%w", err)
 	}
-	if r.New == nil {
+	inProgress := r.New != nil
+	if !inProgress {
 		err = r.begin(newCA)
 	} else if certFile != "" && !r.New.Contains(newCA.Chain()[0]) {
 		err = cli.UsageError("a rotation to the CA in %s is in progress, and nothing was changed: "+
@@ -240,7 +243,8 @@ func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal
 	for _, h := range r.holders {
 		renewal := Renewal{Dir: h.dir, Kind: h.name.Kind, Omitted: r.whyOmit(h, members, users, revoked)}
 		renewals = append(renewals, renewal)
-		if renewal.Omitted != "" || r.New.Signed(h.chain) {
+		alreadyRenewed := r.New.Signed(h.chain)
+		if renewal.Omitted != "" || alreadyRenewed {
 			continue
 		}
 		life := certs.Lifetime
@@ -394,7 +398,8 @@ type OldContext struct {
 
 // OldContexts lists the contexts of all clusters that depend on the old CA during a rotation.
 func (r *CARotation) OldContexts() (list []OldContext) {
-	if r.New == nil {
+	inProgress := r.New != nil
+	if !inProgress {
 		return nil
 	}
 	ownServers := r.ZooKeeperServers()

@@ -151,7 +151,8 @@ func checkNodeAddress(holderDir, id string, kind certs.Kind, address string) err
 			"invalid --address %s: specify a host without a port, such as 10.0.0.4; ports are set in the node's %s, and --san adds other names",
 			address, cli.SettingsName)
 	}
-	if kind == "" || kind == certs.Node {
+	isNew := kind == ""
+	if isNew || kind == certs.Node {
 		return nil
 	}
 	if kind == certs.User && id != operatorName {
@@ -164,6 +165,7 @@ func checkNodeAddress(holderDir, id string, kind certs.Kind, address string) err
 
 // writeUserSettings copies the cluster settings to the directory of a user who has a role. The
 // returned note describes the remaining manual steps.
+// A users file that cannot be read is reported in the note, and is not an error.
 func writeUserSettings(dir, name string) (note string, err error) {
 	file := filepath.Join(dir, usersName)
 	users, err := auth.Load(file)
@@ -226,6 +228,7 @@ func writeNodeSettings(dir, id string) error {
 }
 
 // copyNodeFile copies a node's configuration file and its token files to the directory of the node id.
+// It sets the key id. If data-dir ends in the old ID, it replaces that ID too.
 func copyNodeFile(from, to, id string) error {
 	config, settings, err := readNodeFile(from)
 	if err != nil {
@@ -236,9 +239,9 @@ func copyNodeFile(from, to, id string) error {
 			err = errors.Join(err, copyFiles(from, to, name))
 		}
 	}
-	config.set("id", id, 0)
+	config.set("id", id, defaultStyle)
 	if dataDir := settings["data-dir"]; filepath.Base(dataDir) == settings["id"] { // the nodes may share a machine
-		config.set("data-dir", filepath.Join(filepath.Dir(dataDir), id), 0)
+		config.set("data-dir", filepath.Join(filepath.Dir(dataDir), id), defaultStyle)
 	}
 	return errors.Join(err, config.write(to))
 }

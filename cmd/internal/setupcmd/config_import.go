@@ -82,6 +82,8 @@ baton help activemq-import describes how each setting is converted.`,
 	return cli.AddOutputFlag(c)
 }
 
+// run converts the ActiveMQ configuration, writes the files and prints a summary. Unless
+// --allow-unsupported is set, it then fails if any setting is unsupported.
 func (p *configImport) run(cmd *cobra.Command) error {
 	if p.out == "" {
 		return cli.UsageError("--out is empty: name the output directory")
@@ -148,6 +150,7 @@ func (p *configImport) readInput(path string) ([]byte, error) {
 
 // writeFiles writes the output and returns its paths. A new directory appears atomically. In an
 // existing directory, each file is replaced atomically.
+// Without --force, it writes nothing if one of the files exists.
 func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err error) {
 	for _, f := range files {
 		path := filepath.Join(p.out, f.Name)
@@ -176,7 +179,8 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 			return nil, err
 		}
 	}
-	if writeDir != out {
+	staged := writeDir != out
+	if staged {
 		if err := atomicfile.Rename(writeDir, out); err != nil {
 			return nil, fmt.Errorf("cannot create %s: %w", p.out, err)
 		}
@@ -208,7 +212,8 @@ func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths
 // nextCommand returns the command that creates a cluster from the output.
 func (p *configImport) nextCommand(result *xmlimport.Result) string {
 	var nodes []string
-	for i := range cmp.Or(result.Replicas, 3) {
+	const defaultReplicas = 3
+	for i := range cmp.Or(result.Replicas, defaultReplicas) {
 		nodes = append(nodes, fmt.Sprintf("n%d=HOST%[1]d", i+1))
 	}
 	command := fmt.Sprintf("baton cluster init prod --from %s --nodes %s", escape.ShellQuote(p.out), strings.Join(nodes, ","))

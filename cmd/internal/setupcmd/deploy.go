@@ -225,6 +225,8 @@ func (d *deployment) checkZooKeeperPorts() error {
 	return nil
 }
 
+// renderFile returns the file of the given kind from deployKinds. The Grafana dashboard is built in code,
+// and all other files come from templates.
 func (d *deployment) renderFile(kind string) ([]byte, error) {
 	if kind == "grafana" {
 		return json.MarshalIndent(grafanaDashboard(d.Version), "", "  ")
@@ -342,6 +344,7 @@ func (d *deployment) loadAddresses(cmd *cobra.Command, target cli.Target) error 
 	return err
 }
 
+// deployedServers converts host:port addresses to ZooKeeper servers, which are numbered from 1.
 func deployedServers(addresses []string) (servers []deployedServer) {
 	for i, address := range addresses {
 		servers = append(servers, deployedServer{
@@ -423,7 +426,7 @@ func (d *deployment) readClusterDir() error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
-		if len(d.Nodes) == 0 {
+		if len(d.Nodes) == 0 { // the first node supplies the settings of the whole cluster
 			d.Ports = readPorts(settings)
 			d.ZooKeeper = deployedServers(servers)
 			d.Secure = settings["tls"] != ""

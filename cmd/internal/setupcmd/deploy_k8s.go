@@ -74,6 +74,7 @@ func (k *kubernetes) addFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&k.ServiceMonitor, "service-monitor", false, "add a ServiceMonitor for the Prometheus Operator")
 }
 
+// checkFlags returns a usage error if --namespace, --storage or --storage-class has an invalid value.
 func (k *kubernetes) checkFlags(cmd *cobra.Command) error {
 	for _, f := range []struct {
 		name    string
@@ -113,7 +114,8 @@ func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 			"note: no cluster is selected, so the manifests are for the new cluster that their first lines create",
 		)
 	}
-	if len(k.ZooKeeperPods) == 0 {
+	externalZooKeeper := len(k.ZooKeeperPods) == 0
+	if externalZooKeeper {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: the manifests do not include ZooKeeper, because the nodes use the external servers %s\n",
 			d.Nodes[0].settings["zk"])
 	}
@@ -124,7 +126,8 @@ func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 // printPodWarnings reports the properties of the cluster that would interrupt its clients later.
 func (d *deployment) printPodWarnings(w io.Writer) {
 	k := &d.Kubernetes
-	if len(k.Pods) < 3 {
+	quorumNeedsAllNodes := len(k.Pods) < 3
+	if quorumNeedsAllNodes {
 		fmt.Fprintln(w,
 			"warning: the quorum needs every node, so clients wait while any pod is updated or evicted; use at least three nodes",
 		)
@@ -168,15 +171,18 @@ func nodesFlag(namespace string, n int) string {
 	return "--nodes " + strings.Join(list, ",")
 }
 
+// examplePods is the number of nodes, and of ZooKeeper servers, in an example cluster.
+const examplePods = 3
+
 // useExample describes a cluster of three nodes and three ZooKeeper servers with the default ports.
 func (d *deployment) useExample() {
 	k := &d.Kubernetes
 	k.Namespace = cmp.Or(k.Namespace, "default")
-	hosts := serviceHosts("baton", k.Namespace, 3)
-	servers := serviceHosts("zookeeper", k.Namespace, 3)
-	k.Example = nodesFlag(k.Namespace, 3) + " \\\n#     --zk " + strings.Join(servers, ",")
-	k.ZooKeeperPods = podNames("zookeeper", 3)
-	for i, name := range podNames("baton", 3) {
+	hosts := serviceHosts("baton", k.Namespace, examplePods)
+	servers := serviceHosts("zookeeper", k.Namespace, examplePods)
+	k.Example = nodesFlag(k.Namespace, examplePods) + " \\\n#     --zk " + strings.Join(servers, ",")
+	k.ZooKeeperPods = podNames("zookeeper", examplePods)
+	for i, name := range podNames("baton", examplePods) {
 		k.Pods = append(k.Pods, nodePod{Name: name, Host: hosts[i], Dir: filepath.Join(d.Name, name)})
 		servers[i] += ":2181"
 	}
@@ -267,6 +273,7 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 	return nil
 }
 
+// checkPodCertificate fails unless the node's certificate is valid for host, the name of its Service.
 func (d *deployment) checkPodCertificate(n deployedNode, host string) error {
 	chain, err := certs.ReadCertificates(certs.FilesIn(n.dir).Cert)
 	if err == nil {
@@ -282,7 +289,7 @@ func (d *deployment) checkPodCertificate(n deployedNode, host string) error {
 func (d *deployment) assignZooKeeperPods() error {
 	k := &d.Kubernetes
 	expectedPods := podNames("zookeeper", len(d.ZooKeeper))
-	services := serviceHosts("zookeeper", k.Namespace, cmp.Or(len(expectedPods), 3))
+	services := serviceHosts("zookeeper", k.Namespace, cmp.Or(len(expectedPods), examplePods))
 	advice := "set zk to " + strings.Join(services, ",") + " for all nodes, or to external servers"
 	var usedPods []string
 	for _, s := range d.ZooKeeper {

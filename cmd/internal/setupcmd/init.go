@@ -131,6 +131,8 @@ without a port gets the port of the current servers. Running nodes are not chang
 
 type member struct{ id, address string }
 
+// parseMembers parses the entries of --nodes. It returns a usage error if there is none, or if an entry is
+// malformed or has a repeated or reserved ID.
 func (p *clusterPlan) parseMembers() (list []member, err error) {
 	for _, entry := range p.nodes {
 		id, address, ok := strings.Cut(entry, "=")
@@ -232,7 +234,8 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 		dirs[m.id] = filepath.Join(p.name, m.id)
 	}
 	result := map[string]any{"directory": p.name, "nodes": dirs, "user": firstUser, "password": p.passcode}
-	if p.passcode == "" {
+	userWasImported := p.passcode == ""
+	if userWasImported {
 		result["user"] = nil
 		result["password"] = nil
 	}
@@ -379,13 +382,13 @@ func (p *clusterPlan) writeNodeFile(dir string, m member) error {
 		{"users", usersName},
 	} {
 		key, value := setting[0], setting[1]
-		config.set(key, value, 0)
+		config.set(key, value, defaultStyle)
 	}
 	for key := range p.base.secrets {
-		config.set(key, secretFiles[key], 0)
+		config.set(key, secretFiles[key], defaultStyle)
 	}
 	if p.zkTLS {
-		config.set("zk-tls", ".", 0)
+		config.set("zk-tls", ".", defaultStyle)
 	}
 	config.setAddresses(m.address, p.ports)
 	return config.write(dir)
@@ -450,12 +453,14 @@ func (p *clusterPlan) printZooKeeperSteps(out io.Writer) {
 	fmt.Fprintf(out, "\nFor a new ZooKeeper ensemble, generate zoo.cfg and follow its first lines:\n\n"+
 		"  baton deploy zookeeper --cluster %s >zoo.cfg\n\n"+
 		"Do not replace the configuration or the certificates of an ensemble that is in use.\n", p.name)
-	if p.zkTLS && p.caCert == "" {
+	hasNewCA := p.caCert == ""
+	if p.zkTLS && hasNewCA {
 		fmt.Fprint(out, "An ensemble that serves another cluster with TLS trusts only that cluster's CA. To share it,\n"+
 			"create this cluster with --ca-cert OTHER/ca.crt --ca-key OTHER/ca.key instead.\n")
 	}
 }
 
+// printStartCommands prints how to start the nodes: on this machine, in Kubernetes, or on separate hosts.
 func (p *clusterPlan) printStartCommands(out io.Writer) {
 	if p.sharesMachine() {
 		fmt.Fprint(out, "\nStart each node on this machine:\n\n")
@@ -551,6 +556,7 @@ func issueKeyPair(dir string, authority *certs.Authority, r certRequest) error {
 }
 
 // signKeyPair returns a new certificate and its key in PEM format.
+// If the CA rejects a node's certificate, it tries again without the implied names.
 func signKeyPair(authority *certs.Authority, r certRequest) (cert, key []byte, err error) {
 	cert, key, err = authority.Issue(r.kind, r.id, r.hosts, time.Now(), r.life)
 	if err != nil && r.kind == certs.Node {

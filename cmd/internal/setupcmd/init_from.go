@@ -78,7 +78,8 @@ func readBaseConfig(dir string) (base baseConfig, err error) {
 	}
 
 	usersFile := cmp.Or(cfg.Users, filepath.Join(dir, usersName))
-	if _, err := os.Stat(usersFile); os.IsNotExist(err) && cfg.Users == "" {
+	usersOptional := cfg.Users == ""
+	if _, err := os.Stat(usersFile); os.IsNotExist(err) && usersOptional {
 		return base, nil
 	}
 	if _, err := auth.Load(usersFile); err != nil {

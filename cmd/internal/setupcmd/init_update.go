@@ -54,6 +54,8 @@ func (p *clusterPlan) update(cmd *cobra.Command) error {
 		text, strings.Join(files, "\n  "), cli.SettingsName)
 }
 
+// checkUpdateFlags returns a usage error if the flags change nothing, or include one that --update does
+// not accept.
 func checkUpdateFlags(flags *pflag.FlagSet) (err error) {
 	if !flags.Changed("zk") && !flags.Changed("zk-path") {
 		return cli.UsageError("--update has nothing to change: add --zk or --zk-path")
@@ -123,6 +125,7 @@ func replaceServers(current, wanted string) (string, error) {
 
 // checkServerNumbers fails if a replacement moves a remaining server to another position. The
 // position is the server's number in zoo.cfg, which must match the file myid on its host.
+// Lists of different lengths are not checked.
 func checkServerNumbers(old, servers []string) error {
 	if len(old) != len(servers) {
 		return nil
@@ -183,7 +186,7 @@ func writeChanges(dirs []string, changes []settingChange) (paths []string, err e
 			return nil, err
 		}
 		for _, c := range changes {
-			f.set(c.key, c.value, 0)
+			f.set(c.key, c.value, defaultStyle)
 		}
 		files = append(files, f)
 	}

@@ -68,6 +68,9 @@ func (f *nodeFile) findKey(key string) int {
 	return -1
 }
 
+// defaultStyle lets the YAML encoder quote a value only if that is necessary.
+const defaultStyle yaml.Style = 0
+
 // set replaces the value of a key. It inserts a new key after the key of the previous call, or at
 // the start of the file.
 func (f *nodeFile) set(key, value string, style yaml.Style) {
@@ -99,8 +102,9 @@ func (f *nodeFile) setAddresses(host string, p ports) {
 	for _, id := range listener.All() {
 		port := p[id]
 		if id.Spec().Optional {
-			if port == "" {
-				f.set(id.ListenKey(), listener.None, 0)
+			disabled := port == ""
+			if disabled {
+				f.set(id.ListenKey(), listener.None, defaultStyle)
 				continue
 			}
 			hasKey := f.findKey(id.ListenKey()) >= 0

@@ -125,7 +125,8 @@ func readHolder(dir, id string) (h holder, err error) {
 	if err != nil && !os.IsNotExist(err) {
 		return h, fmt.Errorf("cannot read the configuration in %s: %w", holderDir, err)
 	}
-	if settings["id"] != "" {
+	isNode := settings["id"] != ""
+	if isNode {
 		h.kind = certs.Node
 		for i, address := range publishedAddresses(settings) {
 			host := hostOf(address)
@@ -189,7 +190,8 @@ type nameChanges struct {
 // apply returns the host names and IP addresses for the new certificate of dir/id. A node without a
 // certificate inherits the names that the other nodes share. Errors are usage errors.
 func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
-	if h.kind == certs.User && len(c.add)+len(c.remove) > 0 {
+	changesNames := len(c.add) > 0 || len(c.remove) > 0
+	if h.kind == certs.User && changesNames {
 		return nil, cli.UsageError(
 			"--san and --remove-san apply only to nodes and ZooKeeper, but %s is not a node in %s: check the name, or add --address to create a node",
 			id, dir)

@@ -44,7 +44,9 @@ func updateUsersFile(path string, change func([]byte) ([]byte, error)) error {
 // init". They must be kept current, because deploying a stale copy would restore removed users.
 func nodeUsersFiles(path string) (copies []string) {
 	dir := filepath.Dir(path)
-	if _, err := os.Stat(certs.FilesIn(dir).CA); err != nil || filepath.Base(path) != usersName {
+	_, err := os.Stat(certs.FilesIn(dir).CA)
+	isClusterDir := err == nil
+	if !isClusterDir || filepath.Base(path) != usersName {
 		return nil
 	}
 	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is constant and valid
@@ -107,6 +109,7 @@ func checkUsersFile(path string) error {
 }
 
 // writeUsers replaces a users file atomically, so that a node never reads a partial file.
+// It follows symbolic links, and keeps the owner and the mode of an existing file.
 func writeUsers(path string, text []byte) error {
 	path = resolveSymlinks(path)
 	err := atomicfile.Write(path, func(replacement *os.File) error {

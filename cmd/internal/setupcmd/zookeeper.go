@@ -35,7 +35,8 @@ func issueQuorumCertificate(dir string, life time.Duration) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	cert, key, err := authority.Issue(certs.Server, zooKeeperName, nil, time.Now(), life)
+	var noHosts []string
+	cert, key, err := authority.Issue(certs.Server, zooKeeperName, noHosts, time.Now(), life)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -63,6 +64,8 @@ func loadQuorumAuthority(dir string) (*certs.Authority, error) {
 	return authority, nil
 }
 
+// createQuorumAuthority creates the quorum CA, and writes its key and its certificate to the cluster
+// directory dir.
 func createQuorumAuthority(dir string) (*certs.Authority, error) {
 	authority, err := certs.NewAuthority(quorumCAName, time.Now())
 	if err != nil {

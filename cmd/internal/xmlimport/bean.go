@@ -62,13 +62,16 @@ func (n *node) findRole() role {
 	case Element:
 		return n.findElementRole()
 	case Text:
-		if n.parent.valueNode() == n && n.parent.root() == nil {
+		hasSiblingElements := n.parent.root() != nil
+		if n.parent.valueNode() == n && !hasSiblingElements {
 			return roleSyntax
 		}
 	}
 	return roleNone
 }
 
+// findAttributeRole returns the role of an attribute. On a bean, an attribute without a prefix or in
+// Spring's p namespace is a property, unless Spring itself interprets it.
 func (n *node) findAttributeRole() role {
 	declaresNamespace := n.prefix == "xmlns" || n.qualifiedName() == "xmlns"
 	if declaresNamespace || n.space == schemaInstanceSpace {
@@ -88,10 +91,12 @@ func (n *node) findAttributeRole() role {
 	return roleNone
 }
 
+// findElementRole returns the role of an element. Beans and properties alternate as parent and child.
+// Spring's value and collection elements within a property are only syntax.
 func (n *node) findElementRole() role {
 	parent := n.parent
 	switch {
-	case parent.kind == "" || parent.isBeanList():
+	case parent.isDocument() || parent.isBeanList():
 		return roleBean
 	case parent.role == roleBean && !parent.isCollection():
 		return roleProperty
@@ -146,14 +151,17 @@ func (n *node) beanType() string {
 	if class == "" {
 		return n.name
 	}
-	name := strings.TrimPrefix(class[strings.LastIndex(class, ".")+1:], "XBean")
+	simpleName := class[strings.LastIndex(class, ".")+1:]
+	name := strings.TrimPrefix(simpleName, "XBean")
 	if !strings.HasPrefix(class, "org.apache.activemq.") || name == "" {
 		return class
 	}
-	return cmp.Or(classTypes[name], strings.ToLower(name[:1])+name[1:])
+	lowerCamelCase := strings.ToLower(name[:1]) + name[1:]
+	return cmp.Or(classTypes[name], lowerCamelCase)
 }
 
-// propertyName returns the name of a property.
+// propertyName returns the name of a property, which is written as <property name="x">, as the attribute
+// p:x or p:x-ref, or as an element or attribute named x.
 func (n *node) propertyName() string {
 	switch {
 	case n.kind == Element && n.name == "property":
@@ -236,6 +244,7 @@ func (n *node) bean(beanType string) *node {
 }
 
 // reference returns the ID of the bean to which an attribute refers, or "".
+// It recognizes ref="id", <ref bean="id">, p:name-ref="id" and name="#id".
 func (n *node) reference() string {
 	if n.kind != Attribute {
 		return ""
@@ -260,7 +269,7 @@ func (n *node) valueNode() *node {
 	case n.role != roleProperty && n.role != roleSyntax:
 		return nil
 	}
-	return cmp.Or(n.attribute("value"), n.child(Element, "value").child(Text, ""), n.child(Text, ""))
+	return cmp.Or(n.attribute("value"), n.child(Element, "value").textChild(), n.textChild())
 }
 
 // values returns the nodes that hold the values of a property, which may be a list.

@@ -110,21 +110,30 @@ func (c *converter) applyCatalog() {
 			if n.target == nil || n.target.status != "" {
 				continue
 			}
-			if e := n.target.catalogEntry(); e == nil || e.Status == Converted {
+			// A converted entry gives no status, because only a converter can set that one.
+			entry := n.target.catalogEntry()
+			hasOwnVerdict := entry != nil && entry.Status != Converted
+			if !hasOwnVerdict {
 				w.pending[n.target] = true
 			}
 		}
 	}
 	for _, document := range c.documents {
-		w.visit(document, false)
+		w.visit(document, notCovered)
 	}
 	for i := 0; i < len(w.covered); i++ { // the visits append to the list
-		w.visitPending(w.covered[i], true)
+		w.visitPending(w.covered[i], covered)
 	}
 	for _, b := range c.beans { // beans that only refer to each other
-		w.visitPending(b, false)
+		w.visitPending(b, notCovered)
 	}
 }
+
+// Values of the parameter isCovered in the methods of catalogWalk.
+const (
+	covered    = true
+	notCovered = false
+)
 
 // A catalogWalk holds the state of [converter.applyCatalog].
 type catalogWalk struct {
@@ -139,7 +148,7 @@ func (w *catalogWalk) visit(n *node, isCovered bool) {
 		return
 	}
 	isNotation := n.role == roleNamespace || n.role == roleSyntax || n.container
-	needsStatus := n.status == "" && n.kind != "" && !isNotation
+	needsStatus := n.status == "" && !n.isDocument() && !isNotation
 	if needsStatus && !isCovered {
 		n.applyCatalog()
 	}
@@ -147,7 +156,7 @@ func (w *catalogWalk) visit(n *node, isCovered bool) {
 	if isCovered && n.target != nil {
 		w.covered = append(w.covered, n.target)
 	} else {
-		w.visitPending(n.target, false)
+		w.visitPending(n.target, notCovered)
 	}
 	for _, child := range n.children {
 		w.visit(child, isCovered)
@@ -177,7 +186,7 @@ func (n *node) applyCatalog() {
 		n.notNeeded("Names a destination for other beans. The broker does not declare it.")
 	case entry.Status == Converted:
 		n.unsupported("This %s has no effect in this position, or a later one replaces it. Move or remove it.", n.kind)
-	case entry.Status == "":
+	case entry.Status == "": // the property only holds beans
 		n.beans() // reports a value that is not a bean
 	case n.hasValue(entry.Harmless...):
 		n.valueNode().markUsed()

@@ -13,6 +13,7 @@ import (
 const unlimitedConnections = 10_000
 
 // convertConnectionLimit sets max-connections, which applies to all ports together.
+// The value is the sum of the limits of all connectors. It is set only if a connector has the option.
 func (c *converter) convertConnectionLimit(connectors []connector) {
 	var sum int64
 	var options []*node
@@ -22,7 +23,8 @@ func (c *converter) convertConnectionLimit(connectors []connector) {
 			option = t.exactOption("maximumConnections")
 		}
 		limit := option.intOr(0)
-		if limit <= 0 || limit >= math.MaxInt32 {
+		unlimited := limit <= 0 || limit >= math.MaxInt32
+		if unlimited {
 			limit = unlimitedConnections
 		}
 		sum = min(sum+limit, math.MaxInt32)
@@ -69,6 +71,8 @@ func (t connector) sizeOptions(port string) (frame, body *node) {
 }
 
 // convertFrameLimit sets max-body, which applies to all ports.
+// The value is the largest limit of all connectors, up to Baton's maximum. It also sets the status of each
+// size option.
 func (c *converter) convertFrameLimit(connectors []connector) {
 	var largest int64
 	sizes := map[*node]int64{} // limit of the protocol to which each option applies
@@ -121,17 +125,19 @@ func positiveOr(p *node, otherwise int64) int64 {
 }
 
 // convertConsumerLimit sets max-subscriptions, which applies to all ports.
+// The value is the largest limit of all connectors. It is not set if any connector has no limit.
 func (c *converter) convertConsumerLimit(connectors []connector) {
 	const name = "maximumConsumersAllowedPerConnection"
+	const noLimit = math.MaxInt32 // the default of ActiveMQ
 	var largest int64
 	for _, t := range connectors {
-		largest = max(largest, t.bean.property(name).intOr(math.MaxInt32))
+		largest = max(largest, t.bean.property(name).intOr(noLimit))
 	}
 	for _, t := range connectors {
 		switch property := t.bean.property(name); {
-		case property.intOr(math.MaxInt32) >= math.MaxInt32:
+		case property.intOr(noLimit) >= noLimit:
 			property.notNeeded("This value means no limit.")
-		case largest < 1 || largest >= math.MaxInt32:
+		case largest < 1 || largest >= noLimit:
 			property.unsupported(
 				"max-subscriptions applies to all ports, and another connector has no limit. "+
 					"Set it in %s if all clients can observe it.",

@@ -240,6 +240,7 @@ func (t connector) requiresCertificate() bool {
 func (t connector) serves(port string) bool { return slices.Contains(t.ports, port) }
 
 // option returns the last URI option that has one of the given names, or nil.
+// It ignores the prefix of an option, such as "transport.".
 func (t connector) option(names ...string) *node {
 	for _, n := range slices.Backward(t.uri.children) {
 		if n.kind == Option && slices.Contains(names, optionPrefix.ReplaceAllString(n.name, "")) {
@@ -328,12 +329,13 @@ func (c *converter) parseConnectors() (list []connector) {
 	}
 	isAmazonMQ := c.isAmazonMQ()
 	for _, b := range c.broker.property("transportConnectors").beans() {
+		alreadyHandled := b.status != ""
 		switch {
-		case b.beanType() != "transportConnector" || b.status != "":
+		case b.beanType() != "transportConnector" || alreadyHandled:
 		case !b.property("autoStart").boolOr(true):
 			b.notNeeded("ActiveMQ does not start this connector, because autoStart is false.")
 		case isAmazonMQ:
-			b.setStatus(NotNeeded, false, "Sets options of a connector that Amazon MQ provides. Baton uses its default ports.")
+			b.setStatus(NotNeeded, nodeOnly, "Sets options of a connector that Amazon MQ provides. Baton uses its default ports.")
 		default:
 			b.accept()
 			add(b, b.property("uri"))
@@ -359,7 +361,8 @@ func (c *converter) splitURI(uri *node) (address string, ok bool) {
 		name, value, _ := strings.Cut(option, "=")
 		n := uri.add(&node{kind: Option, name: strings.TrimSpace(name), value: value, line: uri.line})
 		if strings.Contains(name, "${") { // the placeholder may contain any option
-			n.value, n.isUsed = option, true
+			n.value = option
+			n.isUsed = true
 		}
 		c.placeholders.expandNode(n)
 	}
@@ -427,7 +430,8 @@ func (t connector) listPorts() (ports []string) {
 		}
 	}
 	option.accept()
-	if len(ports) < len(protocols) {
+	hasOtherProtocols := len(ports) < len(protocols)
+	if hasOtherProtocols {
 		option.unsupported("Baton supports only OpenWire and STOMP. Move the other clients to one of these protocols.")
 	}
 	return ports
@@ -454,7 +458,8 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 	preferred := slices.MinFunc(list, func(a, b connector) int { return rank(a) - rank(b) })
 	number := preferred.number
 	takesStompPort := port == portOpenwire && number == defaultPorts[portStomp]
-	if number == 0 || used[number] || takesStompPort {
+	isRandom := number == 0
+	if isRandom || used[number] || takesStompPort {
 		number = defaultPorts[port]
 		for used[number] {
 			number++
@@ -469,7 +474,9 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 			"This connector accepts only local clients. baton cluster init opens the port on the address of each node, because clients must reach every node.",
 		)
 	}
-	plain = slices.ContainsFunc(list, func(t connector) bool { return !t.isSecure() && t.isLocal() == preferred.isLocal() })
+	// A local connector must not enable plaintext on a port that remote clients can reach.
+	needsPlaintext := func(t connector) bool { return !t.isSecure() && t.isLocal() == preferred.isLocal() }
+	plain = slices.ContainsFunc(list, needsPlaintext)
 	for _, t := range list {
 		c.reportConnector(t, port, address, number, plain)
 	}
@@ -477,8 +484,10 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 }
 
 // reportConnector describes where the clients of a connector connect to Baton.
+// address and number belong to Baton's port, and plain is true if that port accepts plaintext.
 func (c *converter) reportConnector(t connector, port, address string, number int, plain bool) {
 	protocol := map[string]string{portOpenwire: "OpenWire", portStomp: "STOMP"}[port]
+	isSecondProtocol := t.ports[0] != port // STOMP on an auto connector
 	switch {
 	case !t.isSecure() && !plain:
 		t.bean.unsupported(
@@ -488,7 +497,7 @@ func (c *converter) reportConnector(t connector, port, address string, number in
 			number,
 		)
 		return
-	case t.ports[0] != port:
+	case isSecondProtocol:
 		c.warn(
 			t.bean,
 			"Baton does not detect the protocol. STOMP clients of this connector must use port %d. "+

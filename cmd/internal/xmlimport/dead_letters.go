@@ -8,6 +8,7 @@ import (
 const sharedDeadLetterQueue = "ActiveMQ.DLQ"
 
 // parseDeadLetterStrategy returns the dead-letter section of a rule for one kind of destination.
+// It returns nil for a missing or unknown strategy, and for a queue name that Baton rejects.
 func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.Kind) (section mapping) {
 	list := strategies.beans()
 	if len(list) == 0 {
@@ -53,6 +54,8 @@ func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.K
 }
 
 // parseIndividualQueue returns the template for the names of individual dead-letter queues.
+// It reads the properties for the given kind of destination, and reports those for the other kind as not
+// needed.
 func (c *converter) parseIndividualQueue(strategy *node, kind destination.Kind) string {
 	queueProperties := []*node{
 		strategy.property("queuePrefix"),
@@ -100,6 +103,7 @@ func (c *converter) parseIndividualQueue(strategy *node, kind destination.Kind) 
 }
 
 // parseSharedQueue returns the queue that the property deadLetterQueue names.
+// It returns the default queue unless the property names exactly one queue.
 func parseSharedQueue(p *node) string {
 	list := p.destinations(destination.Queue)
 	if len(list) == 1 && list[0].Kind == destination.Queue {

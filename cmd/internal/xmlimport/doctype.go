@@ -38,7 +38,8 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 				text = html.UnescapeString(reference)
 			}
 			expandedSize += len(text)
-			if expandedSize > expansionMax || text == reference {
+			unknown := text == reference
+			if expandedSize > expansionMax || unknown {
 				complete = false
 				return ""
 			}
@@ -53,7 +54,8 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 			entities[name] = value
 		}
 	}
-	if strings.Contains(internalEntity.ReplaceAllString(declaration, ""), "<!") {
+	hasOtherDeclarations := strings.Contains(internalEntity.ReplaceAllString(declaration, ""), "<!")
+	if hasOtherDeclarations {
 		n.unsupported("External entities, entities with markup and DTD declarations are never loaded. Insert their content into the file.")
 	}
 	n.notNeeded("Internal entities were expanded. External DTDs are never loaded.")

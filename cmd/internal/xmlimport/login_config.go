@@ -30,7 +30,8 @@ func (s *loginScanner) advance() {
 	for {
 		match := loginToken.FindStringIndex(s.text[len(s.next):])
 		if match == nil {
-			s.next, s.text = "", ""
+			s.next = ""
+			s.text = ""
 			return
 		}
 		start := len(s.next) + match[0]
@@ -38,7 +39,8 @@ func (s *loginScanner) advance() {
 		s.text = s.text[start:]
 		length := match[1] - match[0]
 		s.next = s.text[:length]
-		if !strings.HasPrefix(s.next, "//") && !strings.HasPrefix(s.next, "/*") {
+		isComment := strings.HasPrefix(s.next, "//") || strings.HasPrefix(s.next, "/*")
+		if !isComment {
 			return
 		}
 	}
@@ -65,6 +67,7 @@ func (s *loginScanner) expect(token string) {
 }
 
 // readWord consumes a word or a quoted string.
+// At any other token, it records an error that names what was expected, and returns "".
 func (s *loginScanner) readWord(expected string) string {
 	word := s.next
 	switch {

@@ -46,6 +46,9 @@ type node struct {
 	container   bool   // the node only holds beans, which have their own status
 }
 
+// isDocument reports whether n is a whole file, which is the parent of the root element.
+func (n *node) isDocument() bool { return n.kind == "" }
+
 // add appends a child, and returns it.
 func (n *node) add(child *node) *node {
 	child.parent, child.file = n, n.file
@@ -58,6 +61,7 @@ func (n *node) all() iter.Seq[*node] {
 	return func(yield func(*node) bool) { n.walk(yield) }
 }
 
+// walk calls yield for n and its descendants in source order. It returns false as soon as yield does.
 func (n *node) walk(yield func(*node) bool) bool {
 	if !yield(n) {
 		return false
@@ -71,6 +75,7 @@ func (n *node) walk(yield func(*node) bool) bool {
 }
 
 // child returns the first child of a kind with the given local name, or nil.
+// An attribute matches only if it has no namespace prefix.
 func (n *node) child(kind Kind, name string) *node {
 	if n == nil {
 		return nil
@@ -88,6 +93,9 @@ func (n *node) child(kind Kind, name string) *node {
 	}
 	return nil
 }
+
+// textChild returns the text node of an element, or nil.
+func (n *node) textChild() *node { return n.child(Text, "") }
 
 // attribute returns the XML attribute with the given name, or nil. Converters use [node.property].
 func (n *node) attribute(name string) *node { return n.child(Attribute, name) }
@@ -129,7 +137,7 @@ func (n *node) errorf(format string, args ...any) error {
 
 // convert reports the node as converted. Its properties and nested beans need their own status.
 func (n *node) convert(format string, args ...any) {
-	n.setStatus(Converted, false, format, args...)
+	n.setStatus(Converted, nodeOnly, format, args...)
 }
 
 // accept is like convert for a node that the report omits, because its parent or its content
@@ -138,17 +146,19 @@ func (n *node) accept() { n.convert("") }
 
 // notNeeded reports the node, and all descendants without a status, as not needed.
 func (n *node) notNeeded(format string, args ...any) {
-	n.setStatus(NotNeeded, true, format, args...)
+	n.setStatus(NotNeeded, withDescendants, format, args...)
 }
 
 // differs reports the node, and all descendants without a status, as one warning. The explanation must
 // state the consequence for clients or operators.
-func (n *node) differs(format string, args ...any) { n.setStatus(Warned, true, format, args...) }
+func (n *node) differs(format string, args ...any) {
+	n.setStatus(Warned, withDescendants, format, args...)
+}
 
 // unsupported reports the node and all its descendants as one unsupported setting. The explanation
 // must say what to do instead.
 func (n *node) unsupported(format string, args ...any) {
-	n.setStatus(Unsupported, true, format, args...)
+	n.setStatus(Unsupported, withDescendants, format, args...)
 }
 
 // undoConversion removes the status of all converted nodes in the subtree of n.
@@ -163,7 +173,14 @@ func (n *node) undoConversion() {
 // isUsable reports whether the node is missing or has not been reported as unsupported.
 func (n *node) isUsable() bool { return n == nil || n.status != Unsupported }
 
-// setStatus sets the status, unless the node is nil or already unsupported.
+// Values of the parameter coversAll of setStatus.
+const (
+	withDescendants = true
+	nodeOnly        = false
+)
+
+// setStatus sets the status, unless the node is nil or already unsupported. If coversAll is true, the
+// status also applies to the descendants that have none.
 func (n *node) setStatus(status Status, coversAll bool, format string, args ...any) {
 	if n != nil && n.status != Unsupported {
 		n.status = status

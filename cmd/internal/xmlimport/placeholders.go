@@ -58,6 +58,8 @@ func mapSource(m map[string]string) propertySource {
 }
 
 // definePlaceholders adds the definitions that do not come from activemq.xml.
+// These are the files of --properties, the values of --set, the environment, and the system properties of
+// ActiveMQ's start script.
 func (c *converter) definePlaceholders() error {
 	p := &c.placeholders
 	values := map[string]string{}
@@ -208,6 +210,7 @@ func (c *converter) loadLocations(p *node, encoding properties.Encoding, values 
 }
 
 // loadInlineProperties adds the entries or the text of a property to values.
+// It also sets the status of the property.
 func loadInlineProperties(p *node, values map[string]string) {
 	if text := p.valueNode(); text != nil {
 		inline, err := parseProperties("The text", []byte(text.value), properties.UTF8)
@@ -218,7 +221,7 @@ func loadInlineProperties(p *node, values map[string]string) {
 	}
 	for n := range p.all() {
 		if n.kind == Element && n.name == "prop" {
-			values[n.attribute("key").rawText()] = strings.TrimSpace(n.child(Text, "").rawText())
+			values[n.attribute("key").rawText()] = strings.TrimSpace(n.textChild().rawText())
 		} else if n.kind == Element && n.name == "property" && n.parent.name == "default-properties" { // OSGi Blueprint
 			values[n.attribute("name").rawText()] = n.attribute("value").rawText()
 			n.convert("Defines a placeholder.")
@@ -278,7 +281,7 @@ func (c *converter) checkPlaceholders() error {
 		}
 	}
 	for _, skipped := range c.placeholders.skipped {
-		if errs != nil {
+		if errs != nil { // the skipped file may define the missing placeholders
 			errs = append(errs, skipped.property.errorf("%v", skipped.err))
 		} else if usesPlaceholders {
 			c.warn(
@@ -319,7 +322,8 @@ var systemLookup = regexp.MustCompile(
 // expand replaces the placeholders in text. After an error, the result still contains the placeholders
 // that could not be replaced. Errors name the placeholder, but never a value.
 func (p *placeholders) expand(text string) (string, error) {
-	p.unresolved, p.embedded = nil, false
+	p.unresolved = nil
+	p.embedded = false
 	rewritten := systemLookup.ReplaceAllString(text, "$${$1$2$3}") // to ${name} or ${name:default}
 	expanded, err := p.expandNested(rewritten, nil)
 	switch {
@@ -383,7 +387,8 @@ func (p *placeholders) resolve(content string, active []string) (string, error) 
 			return p.expandNested(value, append(active, name))
 		}
 	}
-	if hasDefault && len(p.unresolved) == unresolvedBefore {
+	nameResolved := len(p.unresolved) == unresolvedBefore
+	if hasDefault && nameResolved {
 		return p.expandNested(defaultValue, append(active, ""))
 	}
 	// A name that contains an unresolved placeholder is incomplete, so it is not listed.

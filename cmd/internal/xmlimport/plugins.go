@@ -121,9 +121,11 @@ func (c *converter) parseRedeliveryPlugin() []rule {
 // initialRedeliveryDelay. Each further delay is either redeliveryDelay or a multiple of the last.
 func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 	const (
-		multiplierMax       = 1000
-		noLimit             = 365 * 24 * time.Hour
-		defaultRedeliveries = 6
+		multiplierMax         = 1000
+		noLimit               = 365 * 24 * time.Hour
+		defaultRedeliveries   = 6
+		unlimitedRedeliveries = -1
+		defaultMultiplier     = "5"
 	)
 	count := b.property("maximumRedeliveries")
 	initialDelay := b.property("initialRedeliveryDelay")
@@ -131,10 +133,10 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 	backoff := b.property("useExponentialBackOff")
 	factor := b.property("backOffMultiplier")
 	ceiling := b.property("maximumRedeliveryDelay")
-	maxRedeliveries := min(max(count.intOr(defaultRedeliveries), -1), math.MaxInt32)
+	maxRedeliveries := min(max(count.intOr(defaultRedeliveries), unlimitedRedeliveries), math.MaxInt32)
 	delay := initialDelay.millisOr(time.Second)
 	maxDelay := furtherDelay.millisOr(time.Second)
-	multiplier, err := strconv.ParseFloat(factor.textOr("5"), 64)
+	multiplier, err := strconv.ParseFloat(factor.textOr(defaultMultiplier), 64)
 	if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
 		factor.unsupported("Baton needs a number of at most %d. Correct it.", multiplierMax)
 		multiplier = 1
@@ -208,7 +210,8 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 		}
 		ignore("With futureOnly, ActiveMQ does not shorten the expiry of a message.", ceiling)
 	default:
-		if expiry == nil {
+		hasDefaultExpiry := expiry != nil
+		if !hasDefaultExpiry {
 			ceiling.unsupported(
 				"ActiveMQ applies the ceiling only to messages that have an expiry. " +
 					"Baton's expiry.max also expires all other messages, so set it only if that is acceptable.",
@@ -219,7 +222,7 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 	ignore("0 disables this setting.", override, ceiling)
 	futureOnly.accept()
 	if expiry == nil {
-		b.setStatus(NotNeeded, false, "Baton keeps the timestamp that the producer set.")
+		b.setStatus(NotNeeded, nodeOnly, "Baton keeps the timestamp that the producer set.")
 		return nil
 	}
 	b.convert("expiry of all destinations except dead-letter queues")
@@ -229,7 +232,7 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 			"Check that no producer calls setDisableMessageTimestamp.",
 	)
 	for _, queue := range listDeadLetterQueues(policies) {
-		rules = append(rules, rule{match: queue})
+		rules = append(rules, rule{match: queue}) // an earlier rule without settings exempts the queue
 	}
 	for _, kind := range bothKinds {
 		rules = append(rules, rule{match: matchAll(kind), settings: mapping{{"expiry", expiry}}})
@@ -276,7 +279,8 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 	b.convert("dead-letter.discard: true")
 	plugins := c.broker.property("plugins").beans()
 	redeliveryIndex := slices.Index(plugins, c.lastPlugin("redeliveryPlugin"))
-	if redeliveryIndex >= 0 && redeliveryIndex < slices.Index(plugins, b) {
+	followsRedelivery := redeliveryIndex >= 0 && redeliveryIndex < slices.Index(plugins, b)
+	if followsRedelivery {
 		c.warn(
 			b,
 			"This plugin follows redeliveryPlugin, so ActiveMQ discards a message without redelivering it. "+

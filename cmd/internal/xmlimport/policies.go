@@ -206,13 +206,14 @@ var policyBeans = []Entry{
 func (c *converter) convertPolicies() []rule {
 	queues := rule{match: matchAll(destination.Queue)}
 	topics := rule{match: matchAll(destination.Topic)}
-	c.convertSendTimeout(c.systemUsage(), &queues.settings, false)
-	c.convertSendTimeout(c.systemUsage(), &topics.settings, true)
+	c.convertSendTimeout(c.systemUsage(), &queues.settings, subscribersNeverBlock)
+	c.convertSendTimeout(c.systemUsage(), &topics.settings, subscribersMayBlock)
 	if p := c.broker.property("offlineDurableSubscriberTimeout"); p.millisOr(0) > 0 {
 		setRuleKey(p, &topics.settings, "", "offline-timeout", formatDuration(p.millisOr(0)))
 	} else {
 		p.notNeeded("This value disables the timeout, which is Baton's default.")
 	}
+	// convertInactivity replaces this status if an entry needs the property.
 	c.broker.property("schedulePeriodForDestinationPurge").notNeeded("No queue has an inactive-timeout.")
 	policyMap := c.broker.property("destinationPolicy").bean("policyMap")
 	policies := c.parseDestinationMap(policyMap, "policyEntries", "policyEntry", c.parsePolicyEntry)
@@ -267,6 +268,7 @@ func ignoreOtherKind(policies []rule) {
 
 // setRuleKey sets a key in one section of a rule, and reports the property as converted. It does
 // nothing if the property is missing or unsupported.
+// section appears only in the report. It is a prefix such as "expiry.", or "" for a top-level key.
 func setRuleKey(p *node, settings *mapping, section, key string, value any) {
 	if p != nil && p.isUsable() {
 		settings.set(key, value)
@@ -305,7 +307,7 @@ func (c *converter) parsePolicyEntry(b *node, kind destination.Kind) (settings m
 		c.convertSlowSubscriber(b, &settings)
 		return settings
 	}
-	c.convertSendTimeout(b, &settings, false)
+	c.convertSendTimeout(b, &settings, subscribersNeverBlock)
 	ignore("Baton keeps queues on disk, and blocks their producers only at store-limit.", b.property("producerFlowControl"))
 	ignore(otherKind, b.property("pendingMessageLimitStrategy").beans()...)
 	return settings
@@ -379,10 +381,10 @@ func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 	if limit := c.parsePendingLimit(b); limit > 0 {
 		settings.set("slow-subscriber", mapping{{"action", "drop-oldest"}, {"messages", limit}})
 		ignore("The pending message limit drops messages instead of blocking producers.", flowControl)
-		c.convertSendTimeout(b, settings, false)
+		c.convertSendTimeout(b, settings, subscribersNeverBlock)
 		return
 	}
-	c.convertSendTimeout(b, settings, true)
+	c.convertSendTimeout(b, settings, subscribersMayBlock)
 	if flowControl.hasValue("true") {
 		flowControl.convert("With like: activemq, a slow subscriber blocks producers.")
 	} else {
@@ -392,10 +394,12 @@ func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 }
 
 // parsePendingLimit returns the backlog above which a topic drops messages, or 0 for no limit.
+// It also sets the status of the pendingMessageLimitStrategy.
 func (c *converter) parsePendingLimit(entry *node) int64 {
 	const (
 		defaultPrefetch   = math.MaxInt16
 		defaultMultiplier = "0.5"
+		noLimit           = -1 // in ActiveMQ
 	)
 	strategies := entry.property("pendingMessageLimitStrategy")
 	var limit int64
@@ -403,7 +407,7 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 	strategy := strategies.bean("constantPendingMessageLimitStrategy")
 	if strategy != nil {
 		property = strategy.property("limit")
-		limit = property.intOr(-1)
+		limit = property.intOr(noLimit)
 	} else if strategy = strategies.bean("prefetchRatePendingMessageLimitStrategy"); strategy != nil {
 		property = strategy.property("multiplier")
 		factor, err := strconv.ParseFloat(property.textOr(defaultMultiplier), 64)
@@ -416,11 +420,11 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 				"Baton has one limit for all subscribers, which is based on the default prefetch of the topic.",
 		)
 		prefetch := entry.property("topicPrefetch").intOr(defaultPrefetch)
-		messages := max(factor*float64(prefetch), -1)
+		messages := max(factor*float64(prefetch), noLimit)
 		limit = int64(min(messages, math.MaxInt32))
 	}
 	if strategy == nil || limit < 0 || !property.isUsable() {
-		strategy.setStatus(NotNeeded, false, "Sets no limit, which is the default with like: activemq.")
+		strategy.setStatus(NotNeeded, nodeOnly, "Sets no limit, which is the default with like: activemq.")
 		property.notNeeded("A negative value means no limit.")
 		return 0
 	}
@@ -438,8 +442,15 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 	return limit
 }
 
+// Values of the parameter subscribersBlock of convertSendTimeout.
+const (
+	subscribersMayBlock   = true
+	subscribersNeverBlock = false
+)
+
 // convertSendTimeout converts sendFailIfNoSpace and sendFailIfNoSpaceAfterTimeout. b is a policyEntry or
 // the systemUsage. subscribersBlock is true for topics whose slow subscribers block producers.
+// It adds nothing to settings if b only inherits the timeout of the systemUsage.
 func (c *converter) convertSendTimeout(b *node, settings *mapping, subscribersBlock bool) {
 	immediate := b.property("sendFailIfNoSpace")
 	delayed := b.property("sendFailIfNoSpaceAfterTimeout")

@@ -145,6 +145,7 @@ func (c *converter) report() Report {
 func (c *converter) addToReport(r *Report, n *node, inherited string) {
 	item := n.item()
 	warnings := c.warnings[n]
+	hasOwnExplanation := n.explanation != "" && n.explanation != inherited
 	switch {
 	case n.status == Unsupported:
 		item.Explanation = c.explainUnsupported(n)
@@ -154,7 +155,7 @@ func (c *converter) addToReport(r *Report, n *node, inherited string) {
 		warnings = append([]string{n.explanation}, warnings...)
 	case n.status == NotNeeded && warnings != nil:
 		// The warnings replace the item.
-	case n.explanation != "" && n.explanation != inherited && n != n.parent.subject():
+	case hasOwnExplanation && n != n.parent.subject(): // the parent's label already shows its subject
 		r.Items = append(r.Items, item)
 	}
 	for _, text := range warnings {
@@ -206,7 +207,7 @@ func mergeWarnings(list []Warning) []Warning {
 // belongsToParent reports whether a node is an attribute, an option or a text within an element.
 func (n *node) belongsToParent() bool {
 	if n.kind == Text {
-		return n.parent.kind != ""
+		return !n.parent.isDocument()
 	}
 	return n.kind == Attribute || n.kind == Option
 }

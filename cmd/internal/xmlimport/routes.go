@@ -90,6 +90,7 @@ func (c *converter) convertRoutes() []importedRoute {
 			routes = append(routes, c.parseRoutes(b)...)
 		}
 	}
+	// ActiveMQ has the default virtual topic only without interceptors, or if an interceptor defines it.
 	hasDefaultRoute := slices.ContainsFunc(routes, importedRoute.isDefault)
 	if interceptors == nil {
 		hasDefaultRoute = useVirtualTopics.boolOr(true)
@@ -140,6 +141,7 @@ func (c *converter) reportIneffectiveRoutes(routes []importedRoute, rules []rule
 }
 
 // keepValidRoutes returns the routes that Baton accepts together, and reports the others.
+// withDefault is true if the default route for virtual topics applies too.
 func keepValidRoutes(routes []importedRoute, withDefault bool) (valid []importedRoute) {
 	check := func(list []importedRoute) error {
 		return checkSection(mapping{{"default-virtual-topics", withDefault}, {"routes", list}}, func(text []byte) error {
@@ -161,6 +163,8 @@ func keepValidRoutes(routes []importedRoute, withDefault bool) (valid []imported
 }
 
 // parseRoutes returns the routes of one virtual destination.
+// There is one route for each source. The result is nil for another type of bean, and for a bean without a
+// usable name or target.
 func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 	var r importedRoute
 	var sources []destination.Destination
@@ -169,7 +173,7 @@ func (c *converter) parseRoutes(b *node) (routes []importedRoute) {
 	case "virtualTopic":
 		r = c.parseVirtualTopic(b)
 		sources = name.destinations(destination.Topic)
-		if name == nil {
+		if name == nil { // a virtual topic without a name covers all topics
 			sources = []destination.Destination{{Kind: destination.Topic, Pattern: true, Name: ">"}}
 		}
 	case "compositeQueue":
@@ -254,14 +258,18 @@ func (c *converter) parseComposite(b *node) (r importedRoute) {
 }
 
 // parseTarget returns the items of "to" for one bean in forwardTo, or nil if it is unsupported.
+// The bean is either a queue or topic, or a filteredDestination, which adds a selector to its
+// destinations. parseTarget also sets the status of the bean.
 func (c *converter) parseTarget(b *node) (targets []any) {
-	destinations := b.destinationsOfBean()
+	destinations := b.destinationsOfBean() // nil for a filteredDestination
 	condition := ""
-	if b.beanType() == "filteredDestination" {
+	isFiltered := b.beanType() == "filteredDestination"
+	if isFiltered {
 		selectorProperty := b.property("selector")
 		destinations, _ = c.selectedDestinations(b)
 		condition = selectorProperty.textOr("")
-		if _, err := selector.Parse(condition); condition != "" && err != nil {
+		_, err := selector.Parse(condition)
+		if condition != "" && err != nil {
 			selectorProperty.unsupported("Baton cannot use this selector: %v. Rewrite it with message properties.", err)
 		}
 		if condition == "" || destinations == nil || !selectorProperty.isUsable() {
@@ -276,7 +284,7 @@ func (c *converter) parseTarget(b *node) (targets []any) {
 		case strings.Contains(d.Name, "{name}"):
 			b.unsupported("Baton reserves {name} in a target. Rename the destination.")
 			return nil
-		case condition == "":
+		case !isFiltered:
 			targets = append(targets, d.String())
 		default:
 			targets = append(targets, mapping{{"destination", d.String()}, {"selector", condition}})

@@ -108,9 +108,10 @@ func reportTemporaryEntry(entry, flag *node, settings func(*node, destination.Ki
 	if flag.propertyName() == "tempTopic" {
 		kind = destination.Topic
 	}
-	if len(settings(entry, kind)) == 0 {
+	setsNothing := len(settings(entry, kind)) == 0
+	if setsNothing {
 		flag.notNeeded("Selects temporary destinations.")
-		entry.setStatus(NotNeeded, false, "The entry changes nothing that Baton needs.")
+		entry.setStatus(NotNeeded, nodeOnly, "The entry changes nothing that Baton needs.")
 		return
 	}
 	entry.undoConversion()
@@ -257,6 +258,7 @@ func intersectSegments(x, y []string) (segments []string, ok bool) {
 	return segments, true
 }
 
+// overlaps reports whether some destination matches both a and b.
 func overlaps(a, b destination.Destination) bool {
 	if !a.Pattern && !b.Pattern {
 		return a == b
@@ -279,7 +281,9 @@ func overlay(base, top []rule) (rules []rule) {
 	top = slices.Concat(top, catchAll)
 	for _, baseRule := range slices.Concat(base, catchAll) {
 		for _, topRule := range top {
-			if match, ok := intersect(baseRule.match, topRule.match); ok && findCovering(rules, match) < 0 {
+			match, ok := intersect(baseRule.match, topRule.match)
+			reachable := ok && findCovering(rules, match) < 0
+			if reachable {
 				settings := slices.Clone(baseRule.settings)
 				for _, setting := range topRule.settings {
 					settings.set(setting.key, setting.value)

@@ -160,7 +160,7 @@ func (c *converter) restrictAnonymous(a *account, plugins securityPlugins) bool 
 	open := slices.DeleteFunc(slices.Clone(c.connectors), connector.requiresCertificate)
 	isRemote := func(t connector) bool { return !t.isLocal() }
 	switch {
-	case len(c.connectors) == 0:
+	case len(c.connectors) == 0: // no connector restricts the clients
 	case len(open) == 0:
 		c.warn(
 			c.connectors[0].bean,
@@ -228,7 +228,8 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 	e.Send, e.Receive, e.Delete = grantedPatterns(a, rules)
 	if a.password != "" {
 		e.Passcode = hashPassword(a.password)
-		if a.source.kind == Property && strings.Contains(a.password, "${") {
+		fromJAASFile := a.source.kind == Property
+		if fromJAASFile && strings.Contains(a.password, "${") {
 			c.warn(
 				a.source,
 				"The password of user %s looks like a placeholder. As in ActiveMQ, that text is the password. "+
@@ -246,10 +247,13 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 			)
 		}
 	}
+	hasPermissions := len(e.Send)+len(e.Receive)+len(e.Delete) > 0
+	loopbackOnly := a.addresses != nil
+	withoutAuthentication := a.source == c.broker
 	switch {
-	case len(e.Send)+len(e.Receive)+len(e.Delete) == 0:
+	case !hasPermissions:
 		c.warn(a.source, "User %s has no permissions. Grant them in %s if the user needs any.", a.name, UsersName)
-	case a.addresses != nil:
+	case loopbackOnly:
 		c.warn(
 			a.source,
 			"ANONYMOUS ACCESS IS ON, but only for loopback addresses, because ActiveMQ admits only local clients without credentials. "+
@@ -257,7 +261,7 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 			a.name,
 			UsersName,
 		)
-	case a.source == c.broker:
+	case withoutAuthentication:
 		c.warn(
 			a.source,
 			"ANONYMOUS ACCESS IS ON, because this broker has no authentication plugin. "+

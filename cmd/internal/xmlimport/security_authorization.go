@@ -25,6 +25,8 @@ var allDestinations = []destination.Destination{
 }
 
 // convertAuthorization returns the rules of the broker's authorization plugins.
+// Without a plugin, one rule allows everything. If the plugins cannot be converted, the result is nil,
+// which grants nothing.
 func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (rules []accessRule) {
 	if len(plugins) == 0 {
 		return []accessRule{{patterns: allDestinations, unrestricted: true}}
@@ -144,6 +146,7 @@ func (c *converter) entryPatterns(entry *node) []destination.Destination {
 }
 
 // convertTemporaryEntry handles a tempDestinationAuthorizationEntry, which Baton cannot enforce.
+// The entry is unsupported if it restricts any account, and is not needed otherwise.
 func convertTemporaryEntry(entry *node, accounts []*account) {
 	rule := readAccessRule(entry)
 	var excluded []string

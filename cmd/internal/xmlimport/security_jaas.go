@@ -26,6 +26,7 @@ type loginModule struct {
 }
 
 // convertJAAS returns the accounts of a JAAS plugin that authenticates by password.
+// It includes the guest account only if all login modules were converted.
 func (c *converter) convertJAAS(plugin *node) []*account {
 	domain := c.loadLoginDomain(plugin)
 	if domain == nil {
@@ -228,7 +229,9 @@ func invertGroups(entries []*node) map[string][]string {
 	for _, entry := range entries {
 		entry.convert("The group %s selects the permissions of its members.", entry.name)
 		for user := range strings.SplitSeq(entry.value, ",") {
-			if user != strings.TrimSpace(user) && strings.TrimSpace(user) != "" {
+			trimmed := strings.TrimSpace(user)
+			hasSurroundingSpace := user != trimmed && trimmed != ""
+			if hasSurroundingSpace {
 				entry.convert(
 					"The group %s selects the permissions of its members. "+
 						"As in ActiveMQ, spaces are part of a name, so a member with a leading or trailing space matches no user.",
@@ -280,7 +283,8 @@ func passwordAccounts(modules []loginModule) (accounts []*account) {
 
 // guestAccount returns the account of clients without credentials, or nil if JAAS refuses them.
 func guestAccount(modules []loginModule) *account {
-	groups, ok := simulateLogin(modules, nil)
+	var noCredentials *node
+	groups, ok := simulateLogin(modules, noCredentials)
 	if !ok {
 		return nil
 	}
@@ -301,6 +305,7 @@ func guestAccount(modules []loginModule) *account {
 // simulateLogin applies the JAAS control flags to a login, and returns the resulting groups. The
 // name and value of credentials are the user name and password. It is nil for a client that sends
 // no credentials, and has no kind for an unknown user.
+// ok reports whether the login succeeds.
 func simulateLogin(modules []loginModule, credentials *node) (groups []string, ok bool) {
 	isKnown := credentials != nil && credentials.kind != ""
 	isUser := func(user *node) bool {

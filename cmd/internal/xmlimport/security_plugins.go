@@ -51,7 +51,8 @@ func (c *converter) findSecurityPlugins() (found securityPlugins) {
 		}
 	}
 	for _, b := range append([]*node{c.broker}, c.listUnusedBeans()...) {
-		search.visit(b, false)
+		const isListed = false
+		search.visit(b, isListed)
 	}
 	found.restricting = append(found.restricting, search.found...)
 	return found

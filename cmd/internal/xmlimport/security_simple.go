@@ -86,7 +86,7 @@ func convertUserMaps(passwords, groups *node) (accounts []*account) {
 	}
 	for _, entry := range mapEntries(passwords, "Becomes users without an operator role. The passwords are stored as hashes.") {
 		name := entry.attribute("key").rawText()
-		value := cmp.Or(entry.attribute("value"), entry.child(Element, "value").child(Text, ""), entry.child(Text, ""))
+		value := cmp.Or(entry.attribute("value"), entry.child(Element, "value").textChild(), entry.textChild())
 		accounts = append(accounts, &account{
 			source:   entry,
 			name:     name,
@@ -108,7 +108,7 @@ func mapEntries(property *node, explanation string) (entries []*node) {
 			isEntry := n.name == "entry" || n.name == "prop"
 			if isEntry && n.attribute("key") != nil && !slices.Contains(entries, n) {
 				entries = append(entries, n)
-				root.setStatus(Converted, true, "%s", explanation)
+				root.setStatus(Converted, withDescendants, "%s", explanation)
 			}
 		}
 	}
@@ -121,7 +121,7 @@ func groupPrincipals(entry *node) (groups []string) {
 	for n := range entry.all() {
 		if b := cmp.Or(n.target, n); b.beanType() == "groupPrincipal" {
 			groups = append(groups, b.argument("name", 0).textOr(""))
-			b.setStatus(Converted, true, "Selects the permissions of a user.")
+			b.setStatus(Converted, withDescendants, "Selects the permissions of a user.")
 		}
 	}
 	if groups == nil {

@@ -124,7 +124,8 @@ func (c *converter) convertStore() {
 	if hasWeight {
 		c.warn(weight, "Every node gets the same weight. To prefer one node as the leader, raise weight in its baton.yaml.")
 	}
-	c.convertSecret(b.property("securityToken"), "repl-token-file", "repl.secret", "")
+	const noPrefix = ""
+	c.convertSecret(b.property("securityToken"), "repl-token-file", "repl.secret", noPrefix)
 }
 
 // setKey sets a top-level key of the configuration, and reports the property as converted.
@@ -185,7 +186,7 @@ func (c *converter) convertZooKeeper(b *node) {
 	c.convertSecret(b.property("zkPassword"), "zk-password-file", "zk.secret", "fabric:")
 	timeout := b.property("zkSessionTimeout", "zkSessionTmeout")
 	text := timeout.textOr("")
-	if _, err := strconv.Atoi(text); err == nil {
+	if _, err := strconv.Atoi(text); err == nil { // a plain number counts milliseconds
 		text += "ms"
 	}
 	if d, err := time.ParseDuration(strings.ReplaceAll(text, " ", "")); err == nil && d > 0 {

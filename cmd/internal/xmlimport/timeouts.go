@@ -76,11 +76,12 @@ func (c *converter) convertWriteTimeout(list []connector) {
 		options = append(options, p)
 		timeouts = append(timeouts, p.millisOr(0))
 	}
+	anyUnlimited := slices.Contains(timeouts, 0)
 	for i, p := range options {
 		switch {
 		case timeouts[i] == 0:
 			p.notNeeded("By default, Baton has no write timeout either.")
-		case slices.Contains(timeouts, 0):
+		case anyUnlimited:
 			p.differs(
 				"Baton has one write timeout for all ports, so it does not apply %s. "+
 					"A client that stops reading stays connected and keeps its messages. Set write-timeout to disconnect it.",

@@ -169,7 +169,8 @@ func (p *xmlParser) openElement(t xml.StartElement, source string, line int) err
 		name := source[from:to]
 		line += strings.Count(source[offset:from], "\n")
 		offset = from
-		if !strings.ContainsAny(source[max(from-1, 0):from], " \t\n") {
+		followsSpace := strings.ContainsAny(source[max(from-1, 0):from], " \t\n")
+		if !followsSpace {
 			return fmt.Errorf("<%s> needs a space before the attribute %s", p.current.qualifiedName(), name)
 		}
 		if seen[name] {
@@ -207,6 +208,7 @@ func (p *xmlParser) addText(text string, line int) error {
 }
 
 // root returns the root element of a document, or nil.
+// For an element, it returns the first child element.
 func (n *node) root() (root *node) {
 	for _, child := range n.children {
 		if child.kind == Element {
