@@ -94,7 +94,7 @@ func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 // keys of the current screen.
 func (m *Model) footerButtons() (hints []button) {
 	local := m.router.localKeys()
-	global := m.activeKeys(nil)
+	global := m.activeKeys(nil)                   // without the bindings of the screen
 	helpAndQuit, others := global[:2], global[2:] // activeKeys returns help and quit first
 
 	widthLeft := m.w

@@ -93,7 +93,8 @@ func formatQuorum(s *data.Snapshot) string {
 	if s.Health == data.HealthUndetermined {
 		return "quorum unknown"
 	}
-	if q.Replicas == 0 {
+	sizeKnown := q.Replicas != 0
+	if !sizeKnown {
 		return textfmt.Count(q.Have, "member")
 	}
 	if !s.QuorumKnown {

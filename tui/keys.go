@@ -21,6 +21,7 @@ const (
 
 // activeKeys returns all active bindings in display order. The help and quit bindings come first,
 // and the current screen's bindings follow the search keys.
+// The local argument holds the screen's bindings. If it is nil, the result has only the global bindings.
 func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 	helpAndQuit := keymap.Map{
 		{
@@ -110,6 +111,7 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 		}
 		return m.sendAction(step)
 	}
+	const next, previous = 1, -1
 	return keymap.Map{
 		{
 			Keys:     []string{filterKey},
@@ -127,14 +129,14 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 			Label:    "next match",
 			Help:     "go to the next match",
 			Disabled: noFilter,
-			Run:      find(1),
+			Run:      find(next),
 		},
 		{
 			Keys:     []string{"N"},
 			Label:    "previous match",
 			Help:     "go to the previous match",
 			Disabled: noFilter,
-			Run:      find(-1),
+			Run:      find(previous),
 		},
 		{
 			Keys:     []string{sortKey},

@@ -6,6 +6,7 @@ type mailbox[T any] chan T
 
 func newMailbox[T any]() mailbox[T] { return make(mailbox[T], 1) }
 
+// put stores v. It first discards a value that has not been received.
 func (b mailbox[T]) put(v T) {
 	select {
 	case <-b:

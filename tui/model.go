@@ -148,7 +148,8 @@ func (m *Model) fitBody() {
 	fullHeight := bodyHeight(m.h) - len(m.router.renderRemedy(m.h))
 	m.ctx.H = fullHeight
 	if dialogLines := m.ctx.Dialogs.View(); dialogLines != nil {
-		m.ctx.H = max(0, min(fullHeight, m.h-2-len(dialogLines)))
+		const headerAndFooter = 2
+		m.ctx.H = max(0, min(fullHeight, m.h-headerAndFooter-len(dialogLines)))
 	}
 	m.ctx.DialogRows = fullHeight - m.ctx.H
 }
@@ -202,7 +203,7 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 		m.ctx.Status.Clear()
 	}
 	switch {
-	case key == "ctrl+c" && top == m.quitDialog:
+	case key == "ctrl+c" && top == m.quitDialog: // a second ctrl+c confirms
 		return tea.Quit
 	case key == "ctrl+c":
 		m.filter = nil
@@ -228,6 +229,8 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 	return m.ctx.Status.Info(unboundKeyHint(key, len(m.router.screens), m.menu.Offers))
 }
 
+// handleMouse handles the wheel and the left button. It ignores the mouse before the first snapshot and while
+// a dialog is open.
 func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {
 	if m.ctx.Snap == nil || m.ctx.Dialogs.Top() != nil {
 		return nil
@@ -245,13 +248,15 @@ func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {
 
 // handleClick passes a click to the footer, the tab bar or the current screen.
 func (m *Model) handleClick(x, y int) tea.Cmd {
-	if y == m.h-1 {
+	footerRow := m.h - 1
+	tabBarRow := m.h - 2
+	if y == footerRow {
 		if m.footerNotice() != "" {
 			return nil
 		}
 		return clickButton(m.ctx, m.footerButtons(), x)
 	}
-	if y == m.h-2 && m.h >= tabBarHeight {
+	if y == tabBarRow && m.h >= tabBarHeight {
 		return clickButton(m.ctx, tabButtons(m.router), x)
 	}
 	click := page.ClickMsg{X: x, Y: y - 1, Repeat: m.clicked} // the screen starts below the header

@@ -20,7 +20,8 @@ func (m *Model) paletteEntries(query string) []dialog.Entry {
 	entries := slices.Concat(viewEntries(m.router, query), objectEntries(m.ctx, query))
 	for _, b := range m.ctx.Offered(m.activeKeys(m.router.localKeys())) {
 		b.Disabled = m.ctx.DisabledReason(b)
-		if b.Key() == paletteKey || b.Topic == "screens" {
+		listedAsView := b.Topic == "screens"
+		if b.Key() == paletteKey || listedAsView {
 			continue
 		}
 		e := dialog.Entry{Binding: b, Name: b.Label}
@@ -65,7 +66,8 @@ func viewEntries(r *router, query string) []dialog.Entry {
 			noun := cmp.Or(view, s.Name)
 			link := page.Link{Screen: s.Name, View: view}
 			e := linkEntry(r.ctx, dialog.ViewEntry, noun, "open this view on the "+s.Name+" screen", link)
-			if view == "" {
+			isDefaultView := view == ""
+			if isDefaultView {
 				e.Keys = b.Keys
 				e.Help = s.Help
 				screens = append(screens, e)

@@ -82,7 +82,8 @@ func (r *router) renderRemedy(h int) []string {
 // commandLines draws a shell command in lines of w cells. It also breaks the words that are longer than a line.
 func commandLines(t style.Theme, command string, w int) []string {
 	wrapped := strings.Join(textfmt.Wrap("$ "+command, w), "\n")
-	lines := strings.Split(ansi.Hardwrap(wrapped, w, true), "\n")
+	const preserveSpace = true
+	lines := strings.Split(ansi.Hardwrap(wrapped, w, preserveSpace), "\n")
 	for i := range lines {
 		lines[i] = t.Paint(style.Strong, lines[i])
 	}

@@ -182,7 +182,8 @@ func (r *router) screenKeys() keymap.Map {
 				return cmd
 			},
 		}
-		if i < 9 {
+		const numberKeys = 9
+		if i < numberKeys {
 			keys[i].Keys = []string{strconv.Itoa(i + 1)}
 		}
 	}

@@ -100,7 +100,8 @@ func (c Config) withDefaults() Config {
 		c.Clipboard = c.Out
 	}
 	c.Grace = cmp.Or(c.Grace, 2*time.Second)
-	if c.Theme.Glyphs.Leader == "" {
+	hasGlyphs := c.Theme.Glyphs.Leader != ""
+	if !hasGlyphs {
 		c.Theme = style.New(c.Theme.Level, c.Theme.Light, c.Theme.ASCII)
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
@@ -204,6 +205,7 @@ func (c *console) startProgram(ctx context.Context) <-chan error {
 
 // waitForExit waits until the program exits. It asks the program to quit after a signal, a
 // cancellation or a background error.
+// If the program does not quit within Config.Grace, the error wraps [ErrStalled].
 func (c *console) waitForExit(ctx context.Context, signals <-chan os.Signal, ended <-chan error) error {
 	var cause error
 	select {
@@ -334,7 +336,8 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 	})
 
 	ended := c.startProgram(ctx)
-	err := c.waitForExit(ctx, nil, ended)
+	var noSignals <-chan os.Signal // signals to this process do not end a remote console
+	err := c.waitForExit(ctx, noSignals, ended)
 	cancel()
 	c.waitForGoroutines()
 	if errors.Is(err, tea.ErrProgramKilled) || errors.Is(err, context.Canceled) {

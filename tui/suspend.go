@@ -92,6 +92,7 @@ func (s *suspension) execCommand() tea.Cmd {
 	})
 }
 
+// suspendToShell handles ctrl+z. If the console cannot be suspended, it shows the reason instead.
 func (m *Model) suspendToShell() tea.Cmd {
 	switch {
 	case m.cfg.Remote:

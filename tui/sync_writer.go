@@ -19,7 +19,7 @@ func (o syncWriter) Fd() uintptr { return o.fd }
 // minFrameBytes is the minimum size of a frame. Shorter writes are treated as control sequences.
 const minFrameBytes = 64
 
-// Write implements [io.Writer].
+// Write implements [io.Writer]. It passes short writes through unchanged, and wraps the others as frames.
 func (o syncWriter) Write(b []byte) (int, error) {
 	if len(b) < minFrameBytes {
 		return o.File.Write(b)

@@ -241,6 +241,7 @@ func (m *Menu) Offers(action string) bool {
 func (m *Menu) Restarting() bool { return m.restarting != request{} }
 
 // startAction closes the menu and runs an action in the background.
+// A restart on an attached cluster disables the other actions until it ends. The result arrives as a doneMsg.
 func (m *Menu) startAction(v data.Verb, target string) tea.Cmd {
 	r := request{action: v.Name, target: target}
 	cluster := m.cluster

@@ -74,6 +74,7 @@ func (m *Menu) listRows() []row {
 	return first
 }
 
+// moreRow returns the row that switches between the two levels of the menu.
 func (m *Menu) moreRow() row {
 	help := "network, disk and load faults"
 	if !m.ctx.Launched {

@@ -52,7 +52,9 @@ func (m *Menu) NextUndo() string {
 	return strings.TrimSpace(last.action + " " + last.target)
 }
 
-// recordAction updates the undo history after an action. Recording an action twice is harmless.
+// recordAction updates the undo history after an action. It removes the step that the action has performed,
+// and makes the reverse action the newest step, if the cluster supports one. Recording an action twice is
+// harmless.
 func (m *Menu) recordAction(v data.Verb, target string) {
 	done := request{action: v.Name, target: target}
 	undo := request{action: v.Undo, target: target}

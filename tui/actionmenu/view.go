@@ -40,7 +40,8 @@ func (m *Menu) View(a dialog.Area) []string {
 		height = min(secondLevelHeight, a.LowerRows())
 		lines = []string{groupsLine(t, rows, cursor)}
 	}
-	visible := max(1, height-4-len(lines)) // the borders, the detail line and the line above it
+	const fixedRows = 4 // the borders, the detail line and the line above it
+	visible := max(1, height-fixedRows-len(lines))
 	groupStart := slices.IndexFunc(rows, func(r row) bool { return r.Topic == selected.Topic })
 	// Scroll the selected group to the top, or further if the cursor would be hidden.
 	firstRow := max(component.Scroll(cursor, visible, len(rows)), min(groupStart, len(rows)-visible))
@@ -79,7 +80,8 @@ func (m *Menu) unavailableLines(t style.Theme, rows []row, w int) []string {
 	if m.second || m.ctx.Launched || startsWithKill(rows) {
 		return nil
 	}
-	text := "Some actions are unavailable: " + m.allRows()[0].Disabled + "."
+	killRow := m.allRows()[0]
+	text := "Some actions are unavailable: " + killRow.Disabled + "."
 	return append(component.Paragraph(t, style.Text, "", text, w), "")
 }
 
@@ -161,7 +163,8 @@ func targetLabel(t style.Theme, s *data.Snapshot, id string, selected bool) stri
 }
 
 func rowLine(t style.Theme, r row, selected bool) string {
-	label := component.Pad(r.Label, 18)
+	const labelWidth = 18
+	label := component.Pad(r.Label, labelWidth)
 	help := t.Paint(style.Dim, r.Help)
 	if selected {
 		label = t.Paint(style.Strong, label)

@@ -54,13 +54,16 @@ func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 	return append(out, b.renderBottom(t, edge, role, inner))
 }
 
+// labelPadding is the width that a title or a footer leaves free: a border cell and a space on each side.
+const labelPadding = 4
+
 // renderTop draws the top border with the title, and with b.Right if it fits.
 func (b Box) renderTop(t style.Theme, border style.Border, role style.Role, inner int) string {
 	title := b.Title
 	if b.Focus && (b.Title != "" || b.Right != "") {
 		title += " " + t.Paint(style.Focus, t.Glyphs.Cursor)
 	}
-	title = Cut(title, inner-4, t.Glyphs.Ellipsis)
+	title = Cut(title, inner-labelPadding, t.Glyphs.Ellipsis)
 	titleWidth := Width(title)
 	if titleWidth == 0 {
 		return t.Paint(role, border.TL+repeat(border.H, inner)+border.TR)
@@ -81,11 +84,12 @@ func (b Box) renderTop(t style.Theme, border style.Border, role style.Role, inne
 
 // renderBottom draws the bottom border with the footer.
 func (b Box) renderBottom(t style.Theme, border style.Border, role style.Role, inner int) string {
-	footer := Cut(b.Footer, inner-4, t.Glyphs.Ellipsis)
+	footer := Cut(b.Footer, inner-labelPadding, t.Glyphs.Ellipsis)
 	if Width(footer) == 0 {
 		return t.Paint(role, border.BL+repeat(border.H, inner)+border.BR)
 	}
-	rule := t.Paint(role, border.BL+repeat(border.H, inner-3-Width(footer)))
+	const labelMargin = 3 // one border cell, and a space on each side of the footer
+	rule := t.Paint(role, border.BL+repeat(border.H, inner-labelMargin-Width(footer)))
 	rightCorner := t.Paint(role, border.H+border.BR)
 	return rule + " " + footer + " " + rightCorner
 }

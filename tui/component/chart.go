@@ -71,19 +71,19 @@ func chartCell(steps []string, v, top float64, row, h int) string {
 	if math.IsNaN(v) {
 		return " "
 	}
-	level := 0
+	level := 0 // height of the bar; each row has len(steps) levels
 	if top > 0 && v > 0 {
 		levels := float64(h * len(steps))
 		level = max(1, int(math.Round(v/top*levels)))
 	}
-	level -= row * len(steps)
+	levelInRow := level - row*len(steps)
 	switch {
-	case level <= 0 && row == 0:
+	case levelInRow <= 0 && row == 0:
 		return steps[0] // the baseline is always drawn
-	case level <= 0:
+	case levelInRow <= 0:
 		return " "
 	}
-	return steps[min(level, len(steps))-1]
+	return steps[min(levelInRow, len(steps))-1]
 }
 
 // Resample returns exactly w values, with the newest on the right. It pads short input with NaN on

@@ -32,7 +32,8 @@ func NewPattern(text string) Pattern {
 	quoted := regexp.QuoteMeta(text)
 	p := Pattern{text: text, lower: strings.ToLower(text), re: regexp.MustCompile("(?i)" + quoted), literal: true}
 	parsed, err := syntax.Parse(text, syntax.Perl)
-	if err != nil || quoted == text {
+	hasOperators := quoted != text
+	if err != nil || !hasOperators {
 		return p
 	}
 	if program, err := syntax.Compile(parsed.Simplify()); err != nil || len(program.Inst) > maxPatternSize {

@@ -52,7 +52,8 @@ const narrowSymbols = "–…·●○◐◆✗✓‖◌▸→←↗↘↑↓▼�
 func simpleWidth(s string) (n int, ok bool) {
 	for i := 0; i < len(s); {
 		if c := s[i]; c < utf8.RuneSelf {
-			if c >= 0x20 && c < 0x7f {
+			printable := ' ' <= c && c <= '~'
+			if printable {
 				n++
 				i++
 				continue
@@ -203,7 +204,8 @@ func Break(line string, w int) []string {
 	if Width(line) <= w {
 		return []string{line}
 	}
-	return strings.Split(ansi.Hardwrap(line, w, true), "\n")
+	const preserveSpace = true
+	return strings.Split(ansi.Hardwrap(line, w, preserveSpace), "\n")
 }
 
 // WrapHanging wraps text to w cells with a hanging indent. The head argument prefixes the first line.
@@ -213,8 +215,9 @@ func WrapHanging(head, text string, w int) []string {
 
 // WrapHangingStyled is like [WrapHanging], but also styles the text.
 func WrapHangingStyled(t style.Theme, role style.Role, head, text string, w int) []string {
+	const minTextWidth = 8
 	indent := spaces(Width(head))
-	lines := Paragraph(t, role, indent, text, max(8, w-len(indent)))
+	lines := Paragraph(t, role, indent, text, max(minTextWidth, w-len(indent)))
 	if len(lines) == 0 {
 		return []string{head}
 	}

@@ -96,6 +96,7 @@ const KindProgress = "console.progress"
 
 // doRemote performs an action through the admin API of an attached cluster.
 // It adds the action and its progress to the event list.
+// If a node refuses because of the quorum, the error includes the command that forces the action.
 func (s *Source) doRemote(ctx context.Context, v Verb, node string) error {
 	snap := s.Snapshot()
 	command := v.Command(s.cfg.CLI, node, snap.Leader)

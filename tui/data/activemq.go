@@ -41,8 +41,9 @@ func (s *Snapshot) electedActiveMQNode() string {
 	if len(s.Tree.Members) == 0 {
 		return ""
 	}
+	elector := &s.Tree.Members[0]
 	for _, m := range s.Tree.Members {
-		if m.Eid == s.Tree.Members[0].Elected {
+		if m.Eid == elector.Elected {
 			return m.Node
 		}
 	}

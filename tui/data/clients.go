@@ -20,12 +20,13 @@ type clientCursor struct {
 	due             time.Time // earliest time for the next request
 }
 
-// pollClients updates the client history from the leader with the given status. It sends a request
-// only if the status shows a change. The request needs the same role as the status, so it is not
-// refused.
+// pollClients updates the client history from the leader with the given status. It requests the changes only
+// if the status shows a new epoch or revision. Within an epoch, it limits the rate to clientsPerSecond. If
+// nothing has changed, it records an empty change at the time of the status.
 func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 	s, cursor := p.source, &p.clients
-	if st.Clients.Revision == 0 { // the node does not serve clients
+	servesClients := st.Clients.Revision != 0
+	if !servesClients {
 		return
 	}
 
@@ -55,7 +56,7 @@ func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 	s.mu.clients.Observe(st.Now, changes)
 }
 
-// fetchClients returns the changes since the last request.
+// fetchClients returns the changes since the last request. In a new epoch, it first resets the cursor.
 func (p *poller) fetchClients(ctx context.Context, st adminapi.Status) (adminapi.ConnectionChanges, error) {
 	ctx, cancel := context.WithTimeout(ctx, ListTimeout)
 	defer cancel()

@@ -23,7 +23,7 @@ func (s *Snapshot) Derive() {
 		s.forecasts = &forecastCache{}
 	}
 	s.linkNodeData()
-	if s.Tree.Foreign {
+	if s.Tree.Foreign { // an ActiveMQ cluster
 		s.deriveActiveMQ()
 		return
 	}
@@ -51,6 +51,7 @@ func (s *Snapshot) Derive() {
 
 // applyPeerReports sets the state of each node that does not respond to the console, but is connected
 // to other nodes.
+// If such a node is the leader, it also sets s.Leader.
 func (s *Snapshot) applyPeerReports(h problem.Health) {
 	for _, id := range h.Connected {
 		n := s.NodeByID(id)
@@ -131,7 +132,8 @@ func (s *Snapshot) deriveNode(n *Node) {
 
 // hasLostZooKeeper reports whether the node's last status lacks a ZooKeeper connection that it should have.
 func (n *Node) hasLostZooKeeper() bool {
-	return n.Status.ZooKeeper.Path != "" && !n.Status.ZooKeeper.Connected && n.Status.Role != adminapi.RoleStarting
+	usesZooKeeper := n.Status.ZooKeeper.Path != ""
+	return usesZooKeeper && !n.Status.ZooKeeper.Connected && n.Status.Role != adminapi.RoleStarting
 }
 
 // deriveLag sets the lag that the leader reports. A leader knows nothing about a node that has not
@@ -193,11 +195,13 @@ func (s *Snapshot) stateOf(n *Node) State {
 
 // stateWithoutStatus returns the state of a node that has never responded, or whose status has expired.
 func (s *Snapshot) stateWithoutStatus(n *Node) State {
+	launched := n.Process != nil
+	hasAdminAddress := n.Admin != ""
 	switch {
-	case n.Process != nil && (n.Process.State == ProcessStarting || n.Fresh == Never):
+	case launched && (n.Process.State == ProcessStarting || n.Fresh == Never):
 		return StateStarting
-	case n.Admin == "" && s.Tree.Up():
-		return StateDown
+	case !hasAdminAddress && s.Tree.Up():
+		return StateDown // a running node publishes its admin address in ZooKeeper
 	case n.Failure == adminapi.NodePortClosed && s.lacksSession(n):
 		return StateDown // the port is closed and the ZooKeeper session has ended
 	case n.Failure.IsRejection():
@@ -330,7 +334,7 @@ func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
 		return HealthStalled
 	case h.Condition == problem.Promoting:
 		return HealthFailover
-	case s.Epoch == 0:
+	case s.Epoch == 0: // no epoch is known, so this is the first election
 		return HealthElecting
 	}
 	return HealthNoLeader
@@ -341,6 +345,7 @@ func isZooKeeperOutage(p problem.Problem) bool {
 }
 
 // isNonMember reports whether a node is neither a registered member nor in the process of joining.
+// It returns false if the registered members are unknown.
 func (s *Snapshot) isNonMember(n *Node) bool {
 	if n.State.Leads() || n.State.Follows() {
 		return false
@@ -352,7 +357,8 @@ func (s *Snapshot) isNonMember(n *Node) bool {
 // ZooKeeperUp reports whether the console can reach ZooKeeper. If the console has no ZooKeeper
 // connection, it reports whether any node can.
 func (s *Snapshot) ZooKeeperUp() bool {
-	if !s.Tree.Derived {
+	readsZooKeeper := !s.Tree.Derived
+	if readsZooKeeper {
 		return s.Tree.Up()
 	}
 	return s.anyNodeHasSession()

@@ -28,7 +28,9 @@ func (s *Snapshot) drillOf(n *Node) *Drill {
 			continue
 		}
 		delay, err := time.ParseDuration(e.Fields["delay"])
-		if err != nil || e.Fields["reason"] != adminapi.CauseKill || e.At.Before(n.Status.StartedAt) {
+		isDrill := err == nil && e.Fields["reason"] == adminapi.CauseKill
+		fromEarlierProcess := e.At.Before(n.Status.StartedAt)
+		if !isDrill || fromEarlierProcess {
 			return nil
 		}
 		nodeTime := n.Status.Now.Add(s.At.Sub(n.SeenAt)) // the event has the time of the node's clock

@@ -63,6 +63,7 @@ func (s *Snapshot) Checklist() []Check {
 }
 
 // checklistElection returns the steps of a pending election.
+// Only the first incomplete step is CheckWaiting. The incomplete steps after it are CheckLater.
 func (s *Snapshot) checklistElection() []Check {
 	quorumSize := max(1, s.Quorum.Size)
 	checks := []Check{
@@ -95,7 +96,8 @@ func (s *Snapshot) WhyLeader(l *Node) string {
 // it describes the result of the pending election. If no leader can be elected, the text includes
 // the recovery steps and the boolean result is true.
 func (s *Snapshot) NextLeader() (text string, unelectable bool) {
-	if s.Tree.Foreign || s.Tree.Epoch == 0 {
+	neverElected := s.Tree.Epoch == 0
+	if s.Tree.Foreign || neverElected {
 		return "", false
 	}
 	switch s.Health {
@@ -123,7 +125,7 @@ func (s *Snapshot) NextLeader() (text string, unelectable bool) {
 // BlockingCondition describes, in full sentences, why no leader is serving. It includes the
 // recovery steps if no node can lead. It returns "" if nothing blocks the cluster.
 func (s *Snapshot) BlockingCondition() string {
-	if text, bad := s.NextLeader(); bad {
+	if text, unelectable := s.NextLeader(); unelectable {
 		return text + "."
 	}
 	for _, c := range s.Checklist() {
@@ -202,6 +204,7 @@ func (s *Snapshot) checkZooKeeper() Check {
 }
 
 // voters returns the newest member znode of each registered node, by node ID.
+// If the registered nodes are unknown, every node with a member znode counts.
 func (s *Snapshot) voters() map[string]Member {
 	out := map[string]Member{}
 	for _, m := range s.Tree.Members {
@@ -236,6 +239,7 @@ func quorumCheck(name, text string, reached bool, missing []string) Check {
 	return Check{name, CheckWaiting, text + "; waiting for " + joinNames(missing)}
 }
 
+// checkMembers checks whether a quorum of voters has a member znode.
 func (s *Snapshot) checkMembers(quorumSize int) Check {
 	present, missing := s.countVoters(func(Member) bool { return true })
 	text := fmt.Sprintf("%d of %d present, %d required", present, max(s.Quorum.Replicas, present), quorumSize)
@@ -244,7 +248,8 @@ func (s *Snapshot) checkMembers(quorumSize int) Check {
 
 // checkSuspicion checks whether a quorum of nodes suspects the leader of the current epoch.
 func (s *Snapshot) checkSuspicion(quorumSize int) Check {
-	if s.Tree.Epoch == 0 {
+	firstElection := s.Tree.Epoch == 0
+	if firstElection {
 		return Check{"suspicion", CheckDone, "not required for the first election"}
 	}
 	if s.Tree.Phase == "sealing" || s.hasNewLeader() {
@@ -257,6 +262,7 @@ func (s *Snapshot) checkSuspicion(quorumSize int) Check {
 }
 
 // hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
+// The leader counts as new if a member has sealed the leader's epoch and no member suspects the leader.
 func (s *Snapshot) hasNewLeader() bool {
 	tree := &s.Tree
 	if tree.Phase != "elected" || tree.Leader == "" {
@@ -274,6 +280,7 @@ func (s *Snapshot) hasNewLeader() bool {
 	return sealed && !suspected
 }
 
+// checkSealed checks whether a quorum of nodes has sealed the epoch of the election.
 func (s *Snapshot) checkSealed(quorumSize int) Check {
 	epoch := s.Tree.Epoch
 	if s.Tree.Phase != "sealing" && !s.hasNewLeader() {

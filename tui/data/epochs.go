@@ -46,6 +46,7 @@ func (s *Snapshot) Epochs() []Epoch {
 	}
 	slices.SortFunc(epochs, func(a, b Epoch) int { return cmp.Compare(a.Number, b.Number) })
 
+	// The failovers give the end of each epoch and the outage before it.
 	for i := range epochs {
 		e := &epochs[i]
 		for _, run := range s.Failovers {

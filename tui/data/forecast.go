@@ -108,14 +108,16 @@ func (s *Snapshot) CurrentForecast() (f Forecast) {
 }
 
 // setOutcome simulates an election and sets the Outcome, Candidates and Recovery fields.
+// The action and its target affect only the wording. Both are empty if sit is the current situation.
 func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, target string) {
 	result := s.forecasts.simulate(sit)
 	likeliest := result.outcomes[0]
-	if likeliest.Leader == "" && s.InIncident() { // the reason and the recovery steps would solve the exercise
+	unelectable := likeliest.Leader == ""
+	if unelectable && s.InIncident() { // the reason and the recovery steps would solve the exercise
 		f.Outcome = "no node can serve clients (the exercise hides the reason)"
 		return
 	}
-	if likeliest.Leader == "" {
+	if unelectable {
 		f.Recovery = s.describeRecovery(result.recoveries, action, target)
 		f.Outcome = "no leader can be elected: "
 		leader := s.LeaderNode()
@@ -134,7 +136,7 @@ func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, targe
 	all := strings.Join(f.Candidates, " or ")
 	f.startsWithID = true
 	switch {
-	case likeliest.Rule == "":
+	case likeliest.Rule == "": // no election takes place
 		f.Outcome = favorite + " is already the leader"
 	case len(result.outcomes) == 1:
 		f.Outcome = favorite + " becomes leader because " + likeliest.Rule.Explain()
@@ -243,6 +245,7 @@ func (s *Snapshot) downReason(id string) string {
 const maxRecoveryOptions = 3
 
 // describeRecovery formats the alternative sets of steps that restore a leader.
+// The result is, for example, "start n1 or heal n2" or "start any 2 of n1, n2, n3".
 func (s *Snapshot) describeRecovery(plans [][]forecast.Remedy, action, target string) string {
 	if len(plans) == 0 {
 		return ""
@@ -257,7 +260,7 @@ func (s *Snapshot) describeRecovery(plans [][]forecast.Remedy, action, target st
 			verb, name := s.describeRemedy(remedy, action, target)
 			verbs[verb] = true
 			nodes[name] = true
-			if verb == lastVerb {
+			if verb == lastVerb { // do not repeat the verb, as in "start n1 and n2"
 				steps = append(steps, name)
 			} else {
 				steps = append(steps, verb+" "+name)
@@ -289,9 +292,10 @@ func binomial(n, k int) int {
 }
 
 // describeRemedy returns the verb and the target of a recovery step, such as "start" and "n1".
+// The action and the target are those of the forecast, which the step may have to reverse.
 func (s *Snapshot) describeRemedy(r forecast.Remedy, action, target string) (verb, name string) {
 	switch {
-	case r.Node == "":
+	case r.Node == "": // the remedy concerns ZooKeeper
 		return "start", "ZooKeeper"
 	case r.Heal:
 		return "heal", r.Node

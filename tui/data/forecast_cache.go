@@ -36,7 +36,8 @@ func (c *forecastCache) simulate(sit forecast.Situation) simulation {
 		}
 	}
 	result := simulation{outcomes: forecast.Candidates(sit)}
-	if result.outcomes[0].Leader == "" {
+	unelectable := result.outcomes[0].Leader == ""
+	if unelectable {
 		result.recoveries = forecast.RecoveryPlans(sit)
 	}
 	if c != nil {

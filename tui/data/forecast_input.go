@@ -157,10 +157,11 @@ func (s *Snapshot) electionView() election.View {
 	if tree.View.Exists {
 		return tree.View
 	}
+	const placeholder = "-" // stands for an unknown cluster ID or incarnation
 	view := election.View{
 		Exists: tree.Epoch > 0,
 		Cluster: election.Cluster{
-			ID:       "-",
+			ID:       placeholder,
 			Replicas: cmp.Or(tree.Replicas, s.Quorum.Replicas, len(s.Nodes)),
 			Members:  map[string]string{},
 			Epoch:    record.Epoch(tree.Epoch),
@@ -169,8 +170,10 @@ func (s *Snapshot) electionView() election.View {
 		},
 	}
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; len(tree.Registered) == 0 || slices.Contains(tree.Registered, n.ID) {
-			view.Cluster.Members[n.ID] = cmp.Or(n.Status.Incarnation, "-")
+		n := &s.Nodes[i]
+		isVoter := len(tree.Registered) == 0 || slices.Contains(tree.Registered, n.ID)
+		if isVoter {
+			view.Cluster.Members[n.ID] = cmp.Or(n.Status.Incarnation, placeholder)
 		}
 	}
 	for _, m := range tree.Members {

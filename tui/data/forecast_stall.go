@@ -20,7 +20,8 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 	for i := range s.Failovers {
 		r := &s.Failovers[i]
 		onlyThisAction := r.Action == action && !r.Compound
-		if onlyThisAction && r.Heard && r.Automatic() {
+		outageMeasured := r.Heard // a producer has observed the end of the outage
+		if onlyThisAction && outageMeasured && r.Automatic() {
 			stalls = append(stalls, r.Outage())
 		}
 	}

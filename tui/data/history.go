@@ -20,6 +20,7 @@ type series struct {
 	limit  int // maximum length; 0 means seriesMax
 }
 
+// push appends a value. At twice the maximum length, it first copies the newest values to a new array.
 func (s *series) push(v float64) {
 	limit := s.maxLen()
 	if len(s.values) >= 2*limit { // trim rarely, because trimming copies the slice
@@ -177,7 +178,8 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 	if st.State == adminapi.StatePromoting { // the counters advance while the leader applies old records
 		epoch = 0
 	}
-	if l.source != st.Node || l.epoch != epoch || epoch == 0 { // counters of different leaderships are not comparable
+	sameLeadership := epoch != 0 && l.epoch == epoch && l.source == st.Node
+	if !sameLeadership { // counters of different leaderships are not comparable
 		for _, history := range l.history {
 			history.samples = nil
 		}
@@ -208,11 +210,13 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 }
 
 // addSample records the counters of a queue and returns its row, with rates and a steady backlog.
+// An unknown rate is -1. If trendDue is set, it also adds the depth to the trend.
 func (h *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {
 	h.samples = append(h.samples, queueSample{at: at, enqueued: q.Enqueued, consumed: q.Consumed})
 	for len(h.samples) > samplesMax {
 		h.samples = h.samples[1:]
 	}
+	// Drop the oldest sample while the others still span rateWindow.
 	for len(h.samples) > 2 && at.Sub(h.samples[1].at) >= rateWindow {
 		h.samples = h.samples[1:]
 	}

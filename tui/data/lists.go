@@ -17,6 +17,7 @@ func ListInterval(minimum, took time.Duration) time.Duration {
 }
 
 // IsOverdue reports whether a list of the given age should have been replaced by now.
+// It allows one and a half polling intervals, plus a grace period.
 func IsOverdue(age, interval time.Duration) bool {
 	const grace = 3 * time.Second
 	return age > interval*3/2+grace

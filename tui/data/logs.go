@@ -70,7 +70,8 @@ func (p *poller) runLogs(ctx context.Context) {
 			parsed[i] = LogLine{At: s.cfg.Now(), Source: n.ID, Text: l.Text}
 			parseLog(&parsed[i])
 		}
-		s.addLogs(parsed, 0)
+		const dropped = 0
+		s.addLogs(parsed, dropped)
 	})
 }
 
@@ -100,8 +101,9 @@ func (s *Source) collectLogs() {
 }
 
 // addLogs sorts new lines by time, numbers them and appends them to the log buffer.
+// The dropped argument is the number of lost lines, which leave a gap in the numbers.
 func (s *Source) addLogs(fresh []LogLine, dropped uint64) {
-	if len(fresh)+int(dropped) == 0 {
+	if len(fresh) == 0 && dropped == 0 {
 		return
 	}
 	slices.SortStableFunc(fresh, func(a, b LogLine) int { return a.At.Compare(b.At) })

@@ -101,6 +101,7 @@ func (s *Source) fetchStatus(ctx context.Context, c adminapi.Client) (adminapi.S
 	return c.Status(ctx)
 }
 
+// recordError stores the text and the class of a failed status request. It keeps the last status.
 func (p *poller) recordError(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
@@ -180,6 +181,7 @@ func (p *poller) appendSample(st *adminapi.Status) {
 	for len(p.samples) > samplesMax {
 		p.samples = p.samples[1:]
 	}
+	// Drop the oldest sample while the others still span rateWindow.
 	for len(p.samples) > 2 && st.Now.Sub(p.samples[1].at) >= rateWindow {
 		p.samples = p.samples[1:]
 	}

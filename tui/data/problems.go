@@ -64,7 +64,8 @@ func (s *Snapshot) visibleProblems(list []problem.Problem) []problem.Problem {
 
 // awaitsFirstResponse reports whether the first request to the node is still pending.
 func (n Node) awaitsFirstResponse() bool {
-	return n.Fresh == Never && n.Admin != "" && n.Error == ""
+	polled := n.Admin != ""
+	return n.Fresh == Never && polled && n.Error == ""
 }
 
 // InIncident reports whether a learner is looking for a hidden fault. Screens then show what the nodes
@@ -157,10 +158,10 @@ func (s *Snapshot) reportOf(n *Node) adminapi.NodeReport {
 	if n.isResponding() {
 		status := convertSymptomNames(n.Status, escape.ParseName)
 		if s.hasJustFailed(status.Leader) {
-			status.Link = nil
+			status.Link = nil // the status predates the failure, so the link is outdated
 		}
 		report.Status = &status
-		if !status.Now.IsZero() && !s.Launched {
+		if !status.Now.IsZero() && !s.Launched { // the nodes of a demo use the console's clock
 			report.ClockOffset = status.Now.Sub(n.SeenAt)
 		}
 	}

@@ -119,13 +119,15 @@ func (s *Source) Disconnect(ctx context.Context, client uint64, blockFor time.Du
 
 // Purge deletes the messages named by refs from a queue, or all messages if refs is nil. It skips
 // messages that a consumer has received but not acknowledged.
+// It records the result in the event list.
 func (s *Source) Purge(ctx context.Context, queue string, refs []string) (adminapi.Progress, error) {
 	c, err := s.leaderClient()
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
 	var progress adminapi.Progress
-	if refs == nil {
+	allMessages := refs == nil
+	if allMessages {
 		progress, err = c.Purge(ctx, escape.ParseName(queue), nil)
 	} else {
 		progress, err = c.Remove(ctx, escape.ParseName(queue), refs, nil)
@@ -174,7 +176,8 @@ func (s *Source) RemoveSchedules(ctx context.Context, filter adminapi.ScheduleFi
 	return removed, err
 }
 
-// logQueueAction is like logResult, for an operation that changes a queue or a client.
+// logQueueAction adds an operation that changes a queue or a client to the event list. If the operation
+// succeeded, it also calls Config.OnQueueAction.
 func (s *Source) logQueueAction(err error, text string) {
 	if err == nil && s.cfg.OnQueueAction != nil {
 		s.cfg.OnQueueAction(component.Clean(text))

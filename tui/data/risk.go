@@ -35,6 +35,7 @@ func effectOf(action string) fault.Effect {
 // canVote reports whether a node can take part in an election. While ZooKeeper is down, it reports
 // whether the node can take part in a replication quorum.
 func (s *Snapshot) canVote(n *Node) bool {
+	// The incarnation identifies a data directory. It is empty if unknown.
 	registered := s.electionView().Cluster.Members[n.ID]
 	reported := n.Status.Incarnation
 	hasNewDisk := registered != "" && reported != "" && registered != reported
@@ -106,6 +107,7 @@ func (s *Snapshot) powerLossRisk(nodes int) string {
 		return "Confirmed messages may be lost, depending on the sync mode. No node has reported its sync mode yet."
 	}
 	requires := func(flag quorum.Policy) bool { return policy&flag != 0 }
+	// If only a minority loses power, every quorum includes a node that keeps running.
 	minority := nodes < s.Quorum.Size
 
 	var risk string

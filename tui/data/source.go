@@ -246,7 +246,8 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	ctx, p.stop = context.WithCancel(ctx)
 	s.running.Go(func() { p.runStatus(ctx) })
 	s.running.Go(func() { p.runLists(ctx) })
-	if s.cfg.Local == nil {
+	attached := s.cfg.Local == nil // a launched cluster supplies its events and logs through Local
+	if attached {
 		s.running.Go(func() { p.client.WatchEvents(ctx, s.cfg.Refresh, p.reconnect, s.recordEvent) })
 		s.running.Go(func() { p.runLogs(ctx) })
 	}
@@ -268,7 +269,8 @@ func (s *Source) removeFormerNodes() {
 			continue
 		}
 		// Without ZooKeeper, an address that has never responded may belong to any member.
-		identified := !p.seenAt.IsZero() || p.id != address || membersFromZooKeeper
+		hasNodeID := p.id != address // the address stands in for an unknown ID
+		identified := !p.seenAt.IsZero() || hasNodeID || membersFromZooKeeper
 		hasLeftCluster := identified && len(members) > 0 && !slices.Contains(members, p.id)
 		if hasLeftCluster || s.hasNewerAddress(p) {
 			p.stop()
@@ -304,7 +306,8 @@ func (s *Source) memberIDs(now time.Time) []string {
 		for _, f := range st.Followers {
 			ids = append(ids, f.Node)
 		}
-		if len(ids) >= st.Quorum.Replicas {
+		complete := len(ids) >= st.Quorum.Replicas
+		if complete {
 			return ids
 		}
 	}

@@ -36,6 +36,7 @@ func (s *Source) Snapshot() *Snapshot {
 }
 
 // collectState copies the polled state into snap.
+// It assigns the next sequence number to snap.
 func (s *Source) collectState(snap *Snapshot) {
 	now := s.cfg.Now()
 	s.mu.Lock()
@@ -77,6 +78,8 @@ func (s *Source) collectState(snap *Snapshot) {
 }
 
 // nodeState returns the state of the polled node at the given time. The caller must hold Source.mu.
+// A closed port makes the status expire sooner, and a rejected request makes it expire at once. Rates are -1
+// unless the status is fresh.
 func (p *poller) nodeState(now time.Time) Node {
 	cfg := p.source.cfg
 	n := Node{

@@ -86,7 +86,8 @@ func (n *Node) Detail() string {
 	if n.Drill != nil && n.State == StateDown {
 		return "drill"
 	}
-	if n.State.Alive() && (n.Fresh == Never || n.Fresh == Unknown) {
+	knownOnlyFromPeers := n.State.Alive() && (n.Fresh == Never || n.Fresh == Unknown)
+	if knownOnlyFromPeers {
 		return string(cmp.Or(n.Failure, adminapi.NodeSlow))
 	}
 	if n.State == StateStaleLeader {

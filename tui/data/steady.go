@@ -11,6 +11,9 @@ const holdTime = 5 * time.Second
 // rateTolerance is the relative change of a rate that a [Steady] shows at once.
 const rateTolerance = 0.15
 
+// noTolerance makes a [Steady] show every change at once.
+const noTolerance = 0
+
 // Steady removes the jitter from a repeated measurement, so that a healthy cluster looks still. It shows
 // a large change at once, and a small change after it has lasted for five seconds. The result is
 // therefore always a recent measurement. The zero value is ready to use.
@@ -34,7 +37,7 @@ func (s *Steady) observe(now time.Time, value, tolerance float64) float64 {
 // negative rate means unknown and is returned unchanged.
 func (s *Steady) Rate(now time.Time, rate float64) float64 {
 	if rate <= 0 || s.shown <= 0 {
-		return s.observe(now, roundRate(rate), 0)
+		return s.observe(now, roundRate(rate), noTolerance)
 	}
 	return s.observe(now, roundRate(rate), max(1, rateTolerance*s.shown))
 }
@@ -44,7 +47,7 @@ func roundRate(rate float64) float64 {
 	if rate <= 0 {
 		return rate
 	}
-	exponent := int(math.Floor(math.Log10(rate))) - 1
+	exponent := int(math.Floor(math.Log10(rate))) - 1 // power of ten of the second significant digit
 	if exponent < 0 {
 		scale := math.Pow10(-exponent)
 		return math.Round(rate*scale) / scale
@@ -58,7 +61,7 @@ func roundRate(rate float64) float64 {
 func (s *Steady) Latency(now time.Time, ms float64) float64 {
 	const minTolerance = 5
 	if ms == 0 || s.shown == 0 {
-		return s.observe(now, math.Ceil(ms), 0)
+		return s.observe(now, math.Ceil(ms), noTolerance)
 	}
 	return s.observe(now, math.Ceil(ms), max(minTolerance, s.shown/2))
 }
@@ -68,6 +71,7 @@ func (s *Steady) Latency(now time.Time, ms float64) float64 {
 func InTransit(rate float64, oldestMS int64) bool { return rate > 0 && oldestMS < 1000 }
 
 // NormalBacklog returns the number of messages by which a backlog varies at the given rate per second.
+// It is the traffic of 200 ms, and at least 10.
 func NormalBacklog(rate float64) float64 { return max(10, rate/5) }
 
 // Backlog adds a number of waiting messages, and returns the number to show. The result is exact unless the

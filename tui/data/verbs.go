@@ -23,6 +23,7 @@ type Verb struct {
 }
 
 // Verbs returns the actions on a demo, in menu order.
+// It omits the faults that have no menu key.
 func Verbs() []Verb {
 	var out []Verb
 	for _, v := range fault.Verbs() {
@@ -35,6 +36,7 @@ func Verbs() []Verb {
 }
 
 // VerbByName returns the action with the given name, and reports whether it exists.
+// A fault without a menu key does not count as an action.
 func VerbByName(name string) (Verb, bool) {
 	v, ok := fault.FindVerb(name)
 	return Verb{Verb: v}, ok && v.Key != ""
@@ -156,7 +158,7 @@ func canTransfer(s *Snapshot, n *Node, target string) (bool, string) {
 	switch {
 	case s.Leader == "":
 		return false, "the cluster has no leader"
-	case n.ID == s.Leader && s.Quorum.Have < 2:
+	case n.ID == s.Leader && s.Quorum.Have < 2: // the count includes the leader
 		return false, "no follower is in sync"
 	case n.ID == s.Leader || n.State == StateInSync:
 		return true, ""
@@ -178,10 +180,11 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 		return s.blackoutRisk()
 	case v.Scope == ScopeCluster:
 		return []string{v.Note}
-	case n == nil:
+	case n == nil: // the target is a ZooKeeper server
 		return s.zooKeeperRisk(target)
 	}
 	forecast := s.Forecast(v.Name, target)
+	attached := v.remote != nil
 	var out []string
 	if v.Effect != fault.EffectNone || forecast.Unavailable { // otherwise the note describes the effect
 		out = append(out, forecast.Summary())
@@ -189,10 +192,10 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	if v.Effect.TakesDown() {
 		out = append(out, forecast.QuorumText)
 	}
-	if forecast.Recovery != "" && v.remote == nil { // the note says how the node of an attached cluster returns
+	if forecast.Recovery != "" && !attached { // the note says how the node of an attached cluster returns
 		out = append(out, "To recover, "+forecast.Recovery+".")
 	}
-	if v.remote != nil && n.Status.Clients.Connections > 0 {
+	if attached && n.Status.Clients.Connections > 0 {
 		out = append(out, target+" has "+textfmt.Count(n.Status.Clients.Connections, "client connection")+".")
 	}
 	out = append(out, v.Note)

@@ -42,7 +42,8 @@ func Caption(f page.Frame, h int) []string {
 		c.addDivergence()
 		c.addNormalOperation()
 		paused := s.Ledger.PausedQueue
-		if paused != "" && s.Leader != "" && len(c.lines) < 2 {
+		captionIsShort := len(c.lines) < 2
+		if paused != "" && s.Leader != "" && captionIsShort {
 			c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(paused)+" at times, to show queue depth.")
 		}
 	}
@@ -133,7 +134,8 @@ func (c *caption) addCatchUp(n *data.Node) {
 		return
 	}
 	if f := n.Follower; f != nil && f.CatchUp != nil {
-		if f.CatchUp.To > f.CatchUp.From {
+		hasRecordsToCopy := f.CatchUp.To > f.CatchUp.From
+		if hasRecordsToCopy {
 			c.addProgress(n, f.CatchUp)
 		}
 	}

@@ -122,7 +122,8 @@ func (d *drawing) historySegments() []segment {
 	const minWidth = 4
 	historyEnd := d.scale.starts[0]
 	w := d.history - d.gap
-	if historyEnd == 0 || w < 1 {
+	hasHistory := historyEnd > 0
+	if !hasHistory || w < 1 {
 		return nil
 	}
 	var epochs []uint64
@@ -271,7 +272,7 @@ func (d *drawing) legend(w int) string {
 	}
 	thirdItem := item(cellMissing, style.Dim, "missing")
 	for i, l := range d.logs.nodes {
-		if d.logs.diverges(i) || l.cutTo > l.cutFrom {
+		if d.logs.diverges(i) || l.justTruncated() {
 			thirdItem = item(cellDivergent, style.Bad, "divergent")
 		}
 	}

@@ -49,7 +49,7 @@ func clientNames(leader *data.Node) (producers, consumers string) {
 		return "producers", "consumers"
 	}
 	count := func(n int, noun string) string {
-		if n > 99 {
+		if n > 99 { // abbreviate, as in "1.2k prod."
 			return component.Short(float64(n)) + " " + noun[:4] + "."
 		}
 		return textfmt.Count(n, noun)
@@ -92,6 +92,7 @@ func (d *drawing) clientRow() string {
 		leader = nil
 	}
 	producers, consumers := clientNames(leader)
-	line, _ := d.clientLines(leader, 3)
+	const lineWidth = 3
+	line, _ := d.clientLines(leader, lineWidth)
 	return strings.Join([]string{producers, line, name, line, consumers}, " ")
 }

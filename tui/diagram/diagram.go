@@ -35,7 +35,8 @@ func Height(nodes, limit int) int {
 // Render draws the diagram in exactly h rows of at most f.W cells. It omits the nodes that do not fit.
 func Render(f page.Frame, h int, focus Focus) []string {
 	out := make([]string, max(0, h))
-	if h < Height(1, 0) || len(f.Snap.Nodes) == 0 {
+	minHeight := Height(1, 0) // one node, without any spare rows
+	if h < minHeight || len(f.Snap.Nodes) == 0 {
 		return out
 	}
 	d := newDrawing(f, h)

@@ -67,6 +67,7 @@ func newGeometry(f page.Frame, h int) geometry {
 }
 
 // divideWidth sets the widths of the columns, for node IDs of at most idWidth cells.
+// The log gets the remaining width. If that is too little, the clients are omitted first, and then ZooKeeper.
 func (g *geometry) divideWidth(w, idWidth int) {
 	g.clients = 15
 	g.nodes = idWidth + 16
@@ -84,7 +85,8 @@ func (g *geometry) divideWidth(w, idWidth int) {
 		g.nodes += figureWidth
 	}
 	logWidth := func() int { return w - g.clients - g.nodes - g.links - g.zooKeeper }
-	if logWidth() < minLogWidth || g.shown*g.pitch < 2 {
+	clientRowsFit := g.shown*g.pitch >= 2 // the producers and the consumers need one row each
+	if logWidth() < minLogWidth || !clientRowsFit {
 		g.clients = 0
 	}
 	if logWidth() < tinyLogWidth {

@@ -84,6 +84,7 @@ func (d *drawing) proxyBetween(leader, follower string) data.Link {
 }
 
 // linkColumn draws the replication links from the hub to the other nodes.
+// Where several links share the vertical line, the line shows the best of their states.
 func (d *drawing) linkColumn() []string {
 	hub := d.hub()
 	if hub < 0 || d.shown < 2 {
@@ -104,7 +105,8 @@ func (d *drawing) linkColumn() []string {
 		if y < hub*d.pitch {
 			passing = states[:node+1]
 		} else if y > hub*d.pitch {
-			passing = states[node+min(1, offset):]
+			firstBelow := node + min(1, offset) // first node whose arm is in this row or below it
+			passing = states[firstBelow:]
 		}
 		bestState := slices.Max(passing)
 		arm := component.Fill("", armWidth)
@@ -121,7 +123,7 @@ func (d *drawing) linkColumn() []string {
 // uprightGlyph returns the vertical line of the links at an offset below the bar row of node i.
 func (d *drawing) uprightGlyph(i, offset int, state linkState) string {
 	switch {
-	case offset > 0 && state <= linkUnknown:
+	case offset > 0 && state <= linkUnknown: // the link is broken or unknown
 		return d.g.brokenUpright
 	case offset > 0:
 		return d.g.upright

@@ -20,6 +20,9 @@ type nodeLog struct {
 	cutFrom, cutTo uint64
 }
 
+// justTruncated reports whether the node has just truncated a divergent tail.
+func (l nodeLog) justTruncated() bool { return l.cutTo > l.cutFrom }
+
 // logs describes the logs of all nodes at one time.
 type logs struct {
 	nodes  []nodeLog // in the order of Snapshot.Nodes
@@ -64,13 +67,14 @@ func logsOf(s *data.Snapshot) logs {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		l := &all.nodes[i]
-		if n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader {
+		formerLeader := n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader
+		if formerLeader {
 			l.end = max(l.end, all.endOfEpoch(n.Status.Epoch)) // the node wrote every record of its epoch
 		}
 		if l.known {
 			all.oldest = min(all.oldest, l.end)
 		}
-		if l.cutTo > l.cutFrom {
+		if l.justTruncated() {
 			all.oldest = min(all.oldest, l.cutFrom)
 		}
 		if f := n.Follower; f != nil && f.CatchUp != nil {
@@ -117,7 +121,9 @@ func isVoting(s *data.Snapshot, n *data.Node) bool {
 	if m == nil || s.Leader != "" {
 		return false
 	}
-	return m.Sealed == s.Tree.Epoch && m.Sealed > n.Status.Epoch && m.Position >= 0
+	sealedNewEpoch := m.Sealed == s.Tree.Epoch && m.Sealed > n.Status.Epoch
+	publishedPosition := m.Position >= 0
+	return sealedNewEpoch && publishedPosition
 }
 
 // cutDuration is how long a log shows the tail that its node has truncated, unless the node is
@@ -177,7 +183,7 @@ func (all *logs) cellAt(i int, from, to uint64) (cellKind, uint64) {
 		return cellMissing, 0
 	case from >= l.end:
 		return cellEmpty, 0
-	case epoch != 0 && epoch < epochAt(all.epochs, from):
+	case epoch != 0 && epoch < epochAt(all.epochs, from): // a newer epoch has records at this position
 		return cellDivergent, 0
 	case l.flushed < min(to, l.end):
 		return cellInMemory, epoch
@@ -191,7 +197,8 @@ func (all *logs) diverges(i int) bool { return all.divergence(i) < all.nodes[i].
 // divergence returns the position at which the divergent tail of node i starts, or the end of its log.
 func (all *logs) divergence(i int) uint64 {
 	l := &all.nodes[i]
-	tailEpoch := epochAt(l.epochs, max(1, l.end)-1)
+	lastByte := max(1, l.end) - 1
+	tailEpoch := epochAt(l.epochs, lastByte) // 0 if unknown
 	for _, e := range all.epochs {
 		if tailEpoch != 0 && e.Epoch > tailEpoch {
 			return min(e.Start, l.end)

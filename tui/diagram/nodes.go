@@ -145,7 +145,7 @@ func (d *drawing) confirmTime(n *data.Node) string {
 		return ""
 	case wait >= time.Second:
 		return d.t.Paint(style.Warn, "waiting "+textfmt.CoarseDuration(wait))
-	case sends.ConfirmMS == 0:
+	case sends.ConfirmMS == 0: // no send has been confirmed yet
 		return ""
 	}
 	return d.t.Paint(style.Dim, fmt.Sprintf("confirm %.0f ms", math.Ceil(sends.ConfirmMS)))

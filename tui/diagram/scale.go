@@ -45,6 +45,7 @@ func newScale(all logs, cells int) scale {
 	}
 	// The recent writes cover at most three quarters of the log, so that a history remains.
 	recentBytes := min(max(minSpan, all.span), all.commit-all.commit/4)
+	// The cells also reach back to the oldest position that must be shown, with a margin of a third.
 	behind := all.commit - all.oldest
 	behindWithMargin := behind + behind/3 + 1
 	from := all.commit - min(all.commit, max(recentBytes, behindWithMargin))
@@ -79,9 +80,9 @@ func newScale(all logs, cells int) scale {
 func marksOf(all logs, from uint64, cells, waiting int) []mark {
 	var positions []uint64
 	beyondCommit := 0
-	add := func(position uint64, required bool) {
+	add := func(position uint64, isRequired bool) {
 		beyond := position > all.commit
-		waitingFull := beyond && !required && beyondCommit >= waiting
+		waitingFull := beyond && !isRequired && beyondCommit >= waiting
 		full := len(positions) > cells || waitingFull
 		if full || position < from || slices.Contains(positions, position) {
 			return
@@ -91,24 +92,25 @@ func marksOf(all logs, from uint64, cells, waiting int) []mark {
 			beyondCommit++
 		}
 	}
-	add(from, true)
-	add(all.commit, true)
+	const required, optional = true, false
+	add(from, required)
+	add(all.commit, required)
 	for _, l := range all.nodes {
-		add(l.end, true)
+		add(l.end, required)
 	}
 	for i, l := range all.nodes {
-		add(all.divergence(i), true)
-		add(l.cutFrom, true)
-		add(l.cutTo, true)
+		add(all.divergence(i), required)
+		add(l.cutFrom, required)
+		add(l.cutTo, required)
 	}
 	for _, e := range slices.Backward(all.epochs) {
-		add(e.Start, false)
+		add(e.Start, optional)
 	}
 	for i, l := range all.nodes {
-		add(l.flushed, false)
+		add(l.flushed, optional)
 		// A divergent tail gets two cells, so that it stands out.
-		add(middle(all.divergence(i), l.end), false)
-		add(middle(l.cutFrom, l.cutTo), false)
+		add(middle(all.divergence(i), l.end), optional)
+		add(middle(l.cutFrom, l.cutTo), optional)
 	}
 	slices.Sort(positions)
 	marks := make([]mark, len(positions))

@@ -75,7 +75,8 @@ var winnerTexts = map[rules.Rule]string{
 
 // compare describes the log of a ballot relative to the newest log in the election, in at most w cells.
 func (e election) compare(b runreport.Ballot, w int) string {
-	if b.Won && e.rule != "" {
+	decided := e.rule != ""
+	if b.Won && decided {
 		return winnerTexts[e.rule]
 	}
 	var bestOther []uint64
@@ -91,8 +92,8 @@ func (e election) compare(b runreport.Ballot, w int) string {
 		return ""
 	case order > 0 && e.rule == rules.RuleSitOut:
 		return "sat out"
-	case order > 0 && e.rule != "", order == 0 && e.rule == rules.RuleLongestLog:
-		return "voted too late"
+	case order > 0 && decided, order == 0 && e.rule == rules.RuleLongestLog:
+		return "voted too late" // this ballot would have changed the winner or the rule
 	case order == 0:
 		return "had equal log"
 	case order > 0:
@@ -112,8 +113,9 @@ func (d *drawing) zooKeeperBox(h int) []string {
 		Title: d.t.Paint(style.Strong, "zookeeper"),
 		Focus: d.focus.ZooKeeper,
 	}
+	neverRead := tree.At.IsZero() && tree.Error == ""
 	switch {
-	case tree.At.IsZero() && tree.Error == "", d.s.ZooKeeperUnobserved():
+	case neverRead, d.s.ZooKeeperUnobserved():
 		box.Title += " " + d.t.Paint(style.Warn, d.t.Glyphs.Unknown)
 	case !d.s.ZooKeeperUp():
 		box.Title += " " + d.t.Paint(style.Bad, d.t.Glyphs.Down)
@@ -182,12 +184,13 @@ func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 	sealing := tree.Phase == string(rules.PhaseSealing)
 	elected := tree.Leader == n.ID && !sealing
 	voted := ballot != nil || m.Sealed == tree.Epoch
+	suspectsLeader := m.Suspect > 0 && m.Sealed <= m.Suspect // sealing a newer epoch supersedes the suspicion
 	switch {
 	case elected && d.pitch == 1:
 		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" "+cmp.Or(detail, "elected")), ""
 	case elected:
 		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" elected"), d.t.Paint(style.Good, detail)
-	case m.Suspect > 0 && m.Sealed <= m.Suspect:
+	case suspectsLeader:
 		return d.t.Paint(style.Warn, "suspects leader"), ""
 	case sealing && voted:
 		return d.t.Paint(style.Accent, "voted"), detail

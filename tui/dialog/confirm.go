@@ -57,7 +57,8 @@ func (c *Confirm) isConfirmedBy(input string) bool {
 	return c.FullName != "" && input == c.FullName
 }
 
-// HandleKey implements [Dialog].
+// HandleKey implements [Dialog]. If a word is required, keys edit it until enter or esc closes the dialog.
+// Otherwise any key closes the dialog, and only y confirms.
 func (c *Confirm) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 	k := key.String()
 	needsWord := c.Word != ""

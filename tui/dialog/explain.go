@@ -50,7 +50,8 @@ type Explain struct {
 	Forward func(tea.KeyMsg) tea.Cmd // receives keys such as tab, after the dialog has closed
 }
 
-// HandleKey implements [Dialog].
+// HandleKey implements [Dialog]. Every key closes the dialog. A key that does not only mean "close" is then
+// passed to e.Forward.
 func (e *Explain) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 	s.Pop()
 	if slices.Contains([]string{"i", "q", "esc", "enter", " ", "?"}, key.String()) {

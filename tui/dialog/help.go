@@ -75,6 +75,7 @@ func packColumns(blocks [][]string, height, n int) [][]string {
 	return out
 }
 
+// topicLines draws one section of the help in w cells: the heading, the keys and a blank line.
 func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
 	out := []string{t.Paint(style.Strong, topic.Name)}
 	keysWidth := 0

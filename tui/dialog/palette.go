@@ -45,6 +45,7 @@ const (
 )
 
 // rankMatch returns how well a query matches the entry. The words are the query's lowercase fields.
+// A lower rank is a better match.
 func (e *Entry) rankMatch(query string, words []string) int {
 	name := strings.ToLower(e.Name)
 	phrase := strings.Join(words, " ")
@@ -169,7 +170,7 @@ func (p *Palette) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 			s.Pop()
 			return p.run(p.refused.Binding)
 		}
-		if len(p.matches) == 0 {
+		if len(p.matches) == 0 { // a disabled binding makes run show the reason
 			s.Pop()
 			return p.run(keymap.Binding{
 				Label:    p.input.Text(),
@@ -194,9 +195,10 @@ func (p *Palette) View(a Area) []string {
 	firstRow := component.Scroll(p.cursor, rows, len(matches))
 	for i := firstRow; i < len(matches) && i < firstRow+rows; i++ {
 		e := matches[i]
-		name := component.Pad(e.Name, 19) + " " + component.PadLeft(e.Key(), 6)
-		if e.Kind == ObjectEntry {
-			name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), 26)
+		const nameWidth, keyWidth = 19, 6
+		name := component.Pad(e.Name, nameWidth) + " " + component.PadLeft(e.Key(), keyWidth)
+		if e.Kind == ObjectEntry { // an object has no key, so its name takes both columns
+			name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), nameWidth+1+keyWidth)
 		}
 		mark := "  "
 		text := name + "  " + t.Paint(style.Dim, e.Help)

@@ -64,7 +64,8 @@ func (l *Cluster) Supports(action string) (bool, string) {
 // Do implements data.Local. It limits the catch-up of a restarted node, unless a [Controller] has
 // received the action from a script.
 func (l *Cluster) Do(ctx context.Context, action, node string) error {
-	if ctx.Value(scriptedKey{}) != nil {
+	scripted := ctx.Value(scriptedKey{}) != nil
+	if scripted {
 		return l.c.Do(ctx, action, node)
 	}
 	return l.c.DoWatched(ctx, action, node)
@@ -165,7 +166,8 @@ func (l *Cluster) Links() []data.Link {
 			Connections: proxy.Connections,
 			Bytes:       proxy.Bytes,
 		}
-		if proxy.ReplyRate > 0 && proxy.Connections > 0 && !link.Faulty() {
+		limitsCatchUp := proxy.ReplyRate > 0 && proxy.Connections > 0 && !link.Faulty()
+		if limitsCatchUp {
 			link.Rate = proxy.ReplyRate
 			link.CatchUp = true
 			link.CatchUpEnd = l.c.CatchUpEnd(from)

@@ -89,7 +89,8 @@ func (c *Context) DisabledReason(b keymap.Binding) string {
 func (c *Context) Offered(keys keymap.Map) keymap.Map {
 	return slices.DeleteFunc(keys, func(b keymap.Binding) bool {
 		why := c.DisabledReason(b)
-		return why != "" && (b.Mutates || why == c.ReadOnly)
+		needsWriteAccess := b.Mutates || why == c.ReadOnly
+		return why != "" && needsWriteAccess
 	})
 }
 

@@ -34,6 +34,8 @@ func (c *Context) Save(name string, files ...File) tea.Cmd {
 		if err := atomicfile.MkdirAll(dir); err != nil {
 			return resultMsg{err: fmt.Errorf("cannot create %s: %w", dir, err)}
 		}
+
+		// Find a base name that is not in use.
 		base := filepath.Join(dir, name)
 		for i := 2; ; i++ {
 			// After any error, the write either succeeds or reports the cause.

@@ -55,6 +55,7 @@ func (r *Reload) Begin(now time.Time) {
 }
 
 // End records the result of a request. The next request is due at least `minimum` after this one began.
+// A slow request delays the next one further; see [data.ListInterval].
 func (r *Reload) End(now time.Time, minimum time.Duration, err error) {
 	r.interval = minimum
 	if r.pending {

@@ -41,7 +41,8 @@ func (c *Controller) Follow(frame *data.Snapshot) (cmd tea.Cmd) {
 		cmd = c.GoLive()
 	case frame != nil && !state.started:
 		cmd = c.GoLive() // ends the viewer's own replay
-		c.nav.BeginReplay(true)
+		const rememberScreen = true
+		c.nav.BeginReplay(rememberScreen)
 		state.active = true
 	}
 	state.started = frame != nil

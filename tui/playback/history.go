@@ -39,6 +39,7 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 	if s.Playback != nil {
 		return
 	}
+	// The extra row stands for the snapshot itself.
 	e := entry{Snapshot: s, rows: len(s.Queues) + 1 + len(s.Events)}
 	if n := len(h.recent); n > 0 {
 		last := h.recent[n-1]

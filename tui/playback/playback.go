@@ -76,7 +76,8 @@ func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
 		return c.Follow(frame)
 	}
 	c.extendReplay(s)
-	if s.At.Before(c.replayWantedUntil) && !hasNewerFailover(s, lastFinishedFailover(s)) {
+	replayWanted := s.At.Before(c.replayWantedUntil)
+	if replayWanted && !hasNewerFailover(s, lastFinishedFailover(s)) {
 		c.replayWantedUntil = time.Time{}
 		return tea.Batch(c.showSnapshot(c.frozen), c.replayLastFailover())
 	}

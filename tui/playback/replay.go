@@ -43,8 +43,9 @@ func hasNewerFailover(s *data.Snapshot, finished *failover.Run) bool {
 	return active != nil && active != finished
 }
 
-// replayLastFailover starts a slow-motion replay of the newest finished failover.
-// During a failover, it defers the replay until that failover has ended, for at most maxReplayWait.
+// replayLastFailover starts a slow-motion replay of the newest finished failover. If a failover is in
+// progress, it defers the replay only if there is no finished failover, or if the one in progress began less
+// than maxReplayWait ago. A deferred replay waits for at most maxReplayWait.
 func (c *Controller) replayLastFailover() tea.Cmd {
 	live := c.ctx.Live
 	status := &c.ctx.Status
@@ -66,7 +67,8 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 
 	switch {
 	case c.player != nil:
-		c.nav.BeginReplay(false)
+		const rememberScreen = false
+		c.nav.BeginReplay(rememberScreen)
 	case live.Playback != nil:
 		return status.Info("only the presenter can replay this recording")
 	default:
@@ -75,7 +77,8 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 			return status.Info("cannot replay: this console has no data from that failover")
 		}
 		status.Clear()
-		c.nav.BeginReplay(!c.Replaying())
+		rememberScreen := !c.Replaying() // a running replay has already saved the screen
+		c.nav.BeginReplay(rememberScreen)
 		c.following.active = false
 		c.replayed = *run
 		c.replayFrames = frames
@@ -88,7 +91,8 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 func (c *Controller) framesAround(r *failover.Run) []entry {
 	frames := slices.Concat(c.history.pinned, c.history.recent)
 	frames = slices.DeleteFunc(frames, func(e entry) bool { return !recording.InReplayWindow(r, e.At) })
-	if len(frames) >= 2 && !frames[0].At.After(r.Fault) {
+	coversFault := len(frames) >= 2 && !frames[0].At.After(r.Fault)
+	if coversFault {
 		return frames
 	}
 

@@ -67,7 +67,8 @@ func (c *Controller) Caption() string {
 	}
 	text := steps[len(steps)-1].Text
 	since := ""
-	if len(steps) > 1 {
+	afterFault := len(steps) > 1 // the first step describes the state before the fault
+	if afterFault {
 		since = "+" + textfmt.Duration(s.At.Sub(s.LastFailover().Fault))
 	}
 	left := t.Paint(style.Accent, " "+t.Glyphs.Cursor+" ") + t.Paint(style.Strong, text)
@@ -86,7 +87,8 @@ func explainReplay(s *data.Snapshot) []page.ReplayStep {
 	if p == nil {
 		return nil
 	}
-	if !p.Failover && p.Speed >= 1 {
+	atFullSpeed := p.Speed >= 1
+	if !p.Failover && atFullSpeed {
 		return nil
 	}
 	r := s.LastFailover()
@@ -109,7 +111,7 @@ func leaderStep(leader string, epoch uint64) page.ReplayStep {
 func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
 	oldLeader := r.LeaderBefore
 	newLeader := r.LeaderAfter
-	epoch := max(r.Epoch, r.EpochBefore+1)
+	epoch := max(r.Epoch, r.EpochBefore+1) // r.Epoch is 0 until the new epoch is known
 	steps := []page.ReplayStep{leaderStep(oldLeader, r.EpochBefore)}
 	addIfReached := func(at time.Time, text string) {
 		if !at.IsZero() {
@@ -118,10 +120,11 @@ func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
 		}
 	}
 
+	faultPrecedesDetection := !r.Alarm && !r.Fault.Equal(r.Detected)
 	switch {
 	case r.Planned:
 		addIfReached(r.Fault, r.Cause+". The leader starts the election itself.")
-	case !r.Alarm && !r.Fault.Equal(r.Detected):
+	case faultPrecedesDetection:
 		addIfReached(r.Fault, r.Cause+". No follower has detected the fault yet.")
 	}
 	addIfReached(r.Detected, fmt.Sprintf("A follower suspects that %s failed, and reports it in ZooKeeper.", oldLeader))

@@ -55,6 +55,8 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 const ReplayMargin = 2 * time.Second
 
 // InReplayWindow reports whether a time falls within the replay of a failover.
+// The window extends ReplayMargin before the fault and after the end. It has no end until a new leader is
+// promoted.
 func InReplayWindow(r *failover.Run, at time.Time) bool {
 	start := r.Fault.Add(-ReplayMargin)
 	if !at.After(start) {

@@ -103,13 +103,16 @@ func (f *Playback) currentSpeed() (speed float64, until time.Duration) {
 
 // Advance moves the playback forward by an amount of wall-clock time, scaled by the speed. It does
 // nothing while playback is paused.
+// Outside a replay, it skips a gap between frames after maxGap. It pauses at the last frame and at the end of
+// a replay.
 func (f *Playback) Advance(by time.Duration) {
 	if !f.playing {
 		return
 	}
 	speed, until := f.currentSpeed()
 	to := f.now() + time.Duration(float64(by)*speed)
-	if f.segments == nil && f.frame < f.lastFrame() {
+	replaying := f.segments != nil
+	if !replaying && f.frame < f.lastFrame() {
 		entersGap := f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap
 		if entersGap {
 			to = max(to, f.frames.Time(f.frame+1)) // skip to the next frame
@@ -123,6 +126,7 @@ func (f *Playback) Advance(by time.Duration) {
 }
 
 // NextUpdate returns the wall-clock time until the displayed snapshot changes.
+// If playback is paused or has ended, it returns an hour.
 func (f *Playback) NextUpdate() time.Duration {
 	speed, _ := f.currentSpeed()
 	switch {
@@ -241,6 +245,7 @@ const settleTime = 1250 * time.Millisecond
 // replaySegments divides replayDuration among the phases of a failover. Each phase gets
 // minPhaseDuration plus a share of the remainder in proportion to its real length. The first
 // segment shows the moment before the fault, and the last segment shows the recovery.
+// The fault argument and the result begin are offsets from the first frame.
 func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, out []segment) {
 	ends := []time.Duration{0} // times since the fault at which the phases end
 	for _, p := range r.Phases() {
@@ -251,7 +256,7 @@ func replaySegments(r failover.Run, fault time.Duration) (begin time.Duration, o
 	total := ends[len(ends)-1]
 	leadIn := max(time.Millisecond, min(total/8, 250*time.Millisecond))
 	out = append(out, segment{end: fault, speed: float64(leadIn) / float64(minPhaseDuration)})
-	segmentCount := len(ends) + 1
+	segmentCount := len(ends) + 1 // the lead-in, len(ends)-1 phases and the recovery
 	spare := float64(replayDuration - minPhaseDuration*time.Duration(segmentCount))
 	for i := 1; i < len(ends); i++ {
 		took := float64(ends[i] - ends[i-1])
@@ -321,7 +326,8 @@ func (c *frameCache) loadFrame(frames Frames, i int) (*data.Snapshot, error) {
 // snapshotAt returns the snapshot at a playback position, with its Playback field set. It drops the cached
 // frames before that position.
 func (c *frameCache) snapshotAt(frames Frames, pos position) (*data.Snapshot, error) {
-	if pos.frame < c.from || pos.frame > c.from+len(c.snapshots) {
+	cachedOrNext := c.from <= pos.frame && pos.frame <= c.from+len(c.snapshots)
+	if !cachedOrNext {
 		c.from = pos.frame
 		c.snapshots = nil
 	}

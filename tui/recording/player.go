@@ -70,6 +70,7 @@ func (p *Player) advance() (position, time.Duration) {
 
 // Control calls f with exclusive access to the playback, for example to pause or seek. The display
 // is then refreshed.
+// The position is first advanced to the current time.
 func (p *Player) Control(f func(*Playback)) {
 	p.advance()
 	p.mu.Lock()

@@ -125,7 +125,7 @@ func decodeRecording(from io.Reader, memoryLimit int) (*Recording, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	if r.Header.Magic == "" {
+	if r.Header.Magic == "" { // the file has no header line
 		return nil, ErrFormat
 	}
 	if len(r.frames) == 0 {
@@ -135,6 +135,8 @@ func decodeRecording(from io.Reader, memoryLimit int) (*Recording, error) {
 	return r, nil
 }
 
+// parseHeader decodes the first line of a recording into r.Header. It returns [ErrFormat] if the line is not a
+// header, and an error that wraps [ErrVersion] for another format version.
 func (r *Recording) parseHeader(b []byte) error {
 	if err := json.Unmarshal(b, &r.Header); err != nil || r.Header.Magic != magic {
 		return ErrFormat
@@ -284,7 +286,8 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	i = max(0, min(i, len(r.frames)-1))
 	// Frames store only changes. Unless the frame follows the decoded one closely, restart at a key frame
 	// that is early enough to rebuild the time series.
-	if i < r.at || r.at < 0 || i-r.at > seriesMax {
+	followsClosely := r.at >= 0 && i >= r.at && i-r.at <= seriesMax
+	if !followsClosely {
 		keyFrame := max(0, i-seriesMax)
 		for !r.frames[keyFrame].key {
 			keyFrame--
@@ -294,6 +297,8 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 		r.series = nil
 		r.sampledAt = time.Time{}
 	}
+
+	// Apply the frames up to i. The snapshots before i are built only to extend the time series.
 	var s *data.Snapshot
 	for s == nil || r.at < i {
 		var err error
@@ -335,6 +340,7 @@ func (r *Recording) affordsTrend(ahead int) bool {
 
 // applyFrame merges the changes of frame i into the parts of the previous frame. A key frame replaces
 // them.
+// A part with the value null is deleted. It returns an error if the parts exceed the limits of the format.
 func (r *Recording) applyFrame(i int, parts map[string]part) (queuesChanged bool, err error) {
 	f := r.frames[i]
 	if r.unpacked.block != f.block {
@@ -376,7 +382,8 @@ const trendMax = 60
 func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	f := r.frames[r.at]
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
-	if err := r.decodeClusterParts(s, ahead == 0); err != nil {
+	isTarget := ahead == 0
+	if err := r.decodeClusterParts(s, isTarget); err != nil {
 		return nil, err
 	}
 	if err := r.decodeNodeParts(s); err != nil {
@@ -394,7 +401,7 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 		}
 		s.Queues = slices.Clone(r.queues)
 	}
-	if ahead == 0 {
+	if isTarget {
 		eventsEnd := f.events - r.skipped.events
 		logsEnd := f.logs - r.skipped.logs
 		s.Events = slices.Clone(r.events[max(0, eventsEnd-eventsMax):eventsEnd])
@@ -486,7 +493,7 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 	in, out := 0.0, 0.0
 	if l := s.LeaderNode(); l != nil {
 		in, out = l.InRate, l.OutRate
-		if in < 0 || out < 0 {
+		if in < 0 || out < 0 { // the rates are unknown
 			in, out = math.NaN(), math.NaN()
 		}
 	}

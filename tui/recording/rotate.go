@@ -33,6 +33,8 @@ const (
 	keepShare    = 26
 )
 
+// createRotatingFile creates a recording with its header, and starts the first segment. It fails if the file
+// exists, and removes the new file after a write error.
 func createRotatingFile(path string, header Header, bytesMax int64) (*rotatingFile, error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {

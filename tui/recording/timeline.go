@@ -164,6 +164,7 @@ func (t *timeline) apply() {
 }
 
 // boundStages makes the stages of the nodes agree with the phases of the failover.
+// It also sorts t.nodes by descending rank.
 func (t *timeline) boundStages() {
 	r := &t.run
 	elected := r.LeaderAfter != ""
@@ -271,7 +272,7 @@ func (t *timeline) setReachability(p *participant) {
 	switch {
 	case oldLeader && !t.begun, hasRecentEvent:
 		p.Fresh = data.Fresh
-	case failed && t.s.ProcessByName(p.ID) == nil:
+	case failed && t.s.ProcessByName(p.ID) == nil: // no process state shows the failure
 		p.Fresh = data.Unknown
 		p.Error = cmp.Or(later.Error, "no response")
 	case p.Fresh == data.Stale && p.Failure == adminapi.NodePortClosed:
@@ -282,6 +283,7 @@ func (t *timeline) setReachability(p *participant) {
 }
 
 // setStatus sets the role, epoch and replication link of a node.
+// It leaves a node unchanged if the node takes no part in the election.
 func (t *timeline) setStatus(p *participant) {
 	st := &p.Status
 	r := &t.run
@@ -304,12 +306,14 @@ func (t *timeline) setStatus(p *participant) {
 	restarted := process != nil && process.Since.After(r.Fault) && process.PID != polled.PID
 	switch {
 	case p.ID == r.LeaderAfter && r.Served():
-		t.setLeader(p, p.sealed, r.Done())
+		confirmsSends := r.Done()
+		t.setLeader(p, p.sealed, confirmsSends)
 	case p.stage == stageOldEpoch && restarted:
 		st.Role = adminapi.RoleStarting
 		st.Link = nil
 	case p.stage == stageOldEpoch && p.ID == r.LeaderBefore:
-		t.setLeader(p, r.EpochBefore, !t.begun)
+		confirmsSends := !t.begun
+		t.setLeader(p, r.EpochBefore, confirmsSends)
 	case p.stage == stageOldEpoch:
 		inSync := !isBehind(&polled, r.EpochBefore)
 		setFollower(st, &polled, r.LeaderBefore, r.EpochBefore, inSync)
@@ -355,7 +359,8 @@ func (t *timeline) trimLog(p *participant) {
 	st := &p.Status
 	oldEpoch := t.run.EpochBefore
 	inNewEpoch := p.stage > stageSealed && t.run.Served() && hasEpochAfter(st, oldEpoch)
-	if t.begun && p.final > 0 && !inNewEpoch {
+	finalKnown := p.final > 0
+	if t.begun && finalKnown && !inNewEpoch {
 		endLogAt(st, p.final, oldEpoch) // the log did not grow after the fault
 		return
 	}
@@ -382,6 +387,7 @@ func endLogAt(st *adminapi.Status, end, epoch uint64) {
 var bystanderRoles = []string{adminapi.RoleLearner, adminapi.RoleRefused, adminapi.RoleFailed, adminapi.RoleStarting}
 
 // setLeader makes a node the leader of an epoch. Its rates are zero unless it confirms sends.
+// A leader that confirms sends but lists no clients gets the client counts of the later snapshot.
 func (t *timeline) setLeader(p *participant, epoch uint64, confirms bool) {
 	st := &p.Status
 	if confirms && st.Clients.Connections == 0 {
@@ -486,8 +492,9 @@ func (t *timeline) followerRecord(leader *participant, n *data.Node) adminapi.Fo
 func alignWithLeader(follower *adminapi.Status, leader *participant) {
 	leaderStatus := &leader.Status
 	end := min(leaderStatus.Positions.Commit, leaderStatus.Positions.Append)
+	polledInThisEpoch := leader.polled.Epoch == leaderStatus.Epoch
 	for _, reported := range leader.polled.Followers {
-		if reported.Node == follower.Node && reported.State == adminapi.StateInSync && leader.polled.Epoch == leaderStatus.Epoch {
+		if reported.Node == follower.Node && reported.State == adminapi.StateInSync && polledInThisEpoch {
 			end = min(reported.Received, leaderStatus.Positions.Append)
 		}
 	}

@@ -299,6 +299,7 @@ func (w *Writer) writeFrameLine(f frameLine) error {
 		if len(f.Events)+len(f.Logs) == 0 {
 			return err
 		}
+		// Round the dropped half up, so that a single item is also dropped.
 		f.Events = f.Events[(len(f.Events)+1)/2:]
 		f.Logs = f.Logs[(len(f.Logs)+1)/2:]
 	}

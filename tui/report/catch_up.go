@@ -24,7 +24,8 @@ type rejoin struct {
 
 // begin records the leader's first event about the node, and ignores later events.
 func (j *rejoin) begin(e *adminapi.Event) {
-	if j.Leader != "" {
+	alreadyBegun := j.Leader != ""
+	if alreadyBegun {
 		return
 	}
 	j.At = e.At
@@ -35,7 +36,8 @@ func (j *rejoin) begin(e *adminapi.Event) {
 
 // notable reports whether the report lists the catch-up.
 func (j *rejoin) notable() bool {
-	if j.Leader == "" {
+	begun := j.Leader != ""
+	if !begun {
 		return false
 	}
 	large := j.Snapshot || j.To >= j.From+minCatchUp
@@ -44,6 +46,7 @@ func (j *rejoin) notable() bool {
 
 // catchUps returns the catch-ups that began after the given time, sorted by their start. The events
 // must be sorted by time.
+// A catch-up that has not finished has no TookMS.
 func catchUps(events []adminapi.Event, after time.Time) []runreport.CatchUp {
 	list := []runreport.CatchUp{}
 	pending := map[string]rejoin{}
@@ -58,8 +61,9 @@ func catchUps(events []adminapi.Event, after time.Time) []runreport.CatchUp {
 		progress.Node = node
 		switch {
 		case e.Kind == adminapi.KindRecovered:
-			progress = rejoin{restarted: e.Fields["append"] != "0"}
-		case e.Kind == adminapi.KindServing:
+			hasLog := e.Fields["append"] != "0"
+			progress = rejoin{restarted: hasLog}
+		case e.Kind == adminapi.KindServing: // the node leads, so it has nothing to catch up
 			progress = rejoin{}
 		case e.Kind == adminapi.KindTruncated:
 			low, high := data.EventRange(e)

@@ -33,6 +33,7 @@ func NewFailover(run failover.Run, events []adminapi.Event) runreport.Failover {
 const runEventsMax = 10_000
 
 // eventsOfRun returns the first events around a failover, from 1 s before it to at least 30 s after it.
+// If the end of the outage is not known from a producer's receipt, it assumes 10 minutes.
 func eventsOfRun(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	end := run.FirstReceipt
 	if end.IsZero() || !run.Heard {
@@ -101,7 +102,9 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runrep
 	case phasePromoted:
 		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.", leader, epoch)
 	}
-	if !run.Heard {
+
+	// Only phaseFirstReceipt remains.
+	if !run.Heard { // the time comes from the leader, and not from a producer
 		wait := textfmt.Duration(max(0, run.FirstReceipt.Sub(run.Promoted)))
 		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",
 			wait, leader)

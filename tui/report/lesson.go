@@ -8,6 +8,7 @@ import (
 )
 
 // lessonsOf returns the handouts for the earlier lessons and the current lesson, in order.
+// A handout has only the steps that were reached. The last handout also gets the audience's scores.
 func lessonsOf(l *data.Lesson) []runreport.Lesson {
 	if l == nil {
 		return nil
@@ -39,6 +40,7 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 	return handouts
 }
 
+// stepOf converts a lesson step for the handout. It lists only the checks that passed.
 func stepOf(s data.LessonStep) runreport.LessonStep {
 	choice := func(i int) string {
 		if s.Ask == "" || i < 0 || i >= len(s.Choices) {

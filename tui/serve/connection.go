@@ -145,7 +145,8 @@ type limitedConn struct {
 	received   int64 // bytes
 }
 
-// Read implements [io.Reader].
+// Read implements [io.Reader]. It sleeps after each read to enforce readRate. Before the login has ended, it
+// returns errLoginTooLarge once the client has sent more than loginBytesMax.
 func (c *limitedConn) Read(b []byte) (int, error) {
 	if c.received > loginBytesMax && !c.loginEnded.Load() {
 		return 0, errLoginTooLarge
@@ -164,7 +165,8 @@ const keepAliveMisses = 3
 func runKeepAlive(ctx context.Context, conn ssh.Conn, interval time.Duration) {
 	for sleep.For(ctx, interval) {
 		timeout := time.AfterFunc(keepAliveMisses*interval, func() { conn.Close() })
-		_, _, _ = conn.SendRequest("keepalive@openssh.com", true, nil) // a refusal is also a response
+		const wantReply = true
+		_, _, _ = conn.SendRequest("keepalive@openssh.com", wantReply, nil) // a refusal is also a response
 		timeout.Stop()
 	}
 }

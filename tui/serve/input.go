@@ -49,7 +49,7 @@ type consoleInput struct {
 	buffer *inputBuffer
 }
 
-// Read implements [io.Reader].
+// Read implements [io.Reader]. It blocks until there is input, and returns [io.EOF] when the context is done.
 func (in consoleInput) Read(b []byte) (int, error) {
 	for in.ctx.Err() == nil {
 		n := in.buffer.take(b)

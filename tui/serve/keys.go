@@ -37,6 +37,7 @@ func loadHostKey(path string) (ssh.Signer, error) {
 	return key, nil
 }
 
+// createHostKey writes a new Ed25519 key to path, in the OpenSSH format and without a passphrase.
 func createHostKey(path string) error {
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {

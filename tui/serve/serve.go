@@ -191,6 +191,7 @@ func (s *Server) handleSession(ctx context.Context, sess *session) {
 }
 
 // runSession sends the handout, or shows the console until it ends.
+// If a console ends with [ErrRejoin], it starts another one on the same session.
 func (s *Server) runSession(ctx context.Context, sess *session) error {
 	viewers := s.viewers.Add(1)
 	defer s.viewers.Add(-1)
@@ -298,7 +299,8 @@ func externalAddress() string {
 func detectTheme(env map[string]string) style.Theme {
 	t, err := style.Detect(style.Options{}, func(name string) string { return env[name] })
 	if err != nil { // cannot happen with default options
-		return style.New(style.Mono, false, true)
+		const light, ascii = false, true
+		return style.New(style.Mono, light, ascii)
 	}
 	return t
 }

@@ -90,6 +90,7 @@ func (s *session) receive(to io.Writer, from io.Reader) {
 }
 
 // apply carries out a request, and reports whether it was accepted. It never blocks.
+// After the session has started, it accepts only a change of the window size.
 func (s *session) apply(req *ssh.Request) bool {
 	if req.Type == "window-change" {
 		var size windowSize
@@ -193,6 +194,7 @@ func (s *session) exit(cause error) {
 		exit.Status = 1
 		_, _ = s.writeTo(s.channel.Stderr(), []byte("baton: "+cause.Error()+"\n"))
 	}
-	_, _ = s.channel.SendRequest("exit-status", false, ssh.Marshal(exit)) // the client may have left
+	const wantReply = false
+	_, _ = s.channel.SendRequest("exit-status", wantReply, ssh.Marshal(exit)) // the client may have left
 	_ = s.channel.Close()
 }

@@ -38,7 +38,8 @@ func (d *drawing) strokePath(code string, x, y float64) string {
 	midY := y + d.cellHeight/2
 	right := x + d.cellWidth
 	bottom := y + d.cellHeight
-	if code[0] == 'c' {
+	roundedCorner := code[0] == 'c'
+	if roundedCorner {
 		edgeX, edgeY := right, bottom
 		if code[1] == 'l' {
 			edgeX = x

@@ -40,7 +40,8 @@ func (s *sgr) applySequence(params string) {
 	}
 }
 
-// applyAttribute applies an SGR parameter that takes no arguments.
+// applyAttribute applies an SGR parameter that takes no arguments. The numbers are those of ECMA-48, section
+// 8.3.117. It ignores unknown parameters.
 func (s *sgr) applyAttribute(p int) {
 	switch p {
 	case 0:

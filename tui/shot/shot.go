@@ -147,7 +147,7 @@ func (d *drawing) drawRun(x, y, w int, cells []cell) {
 			b.shade *= .6
 		}
 		blockWidth := b.w * d.cellWidth
-		if b.w == 1 {
+		if b.w == 1 { // a run of full-width blocks is one rectangle
 			blockWidth = width
 		}
 		fmt.Fprintf(&d.out, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s" opacity="%.2g"/>`+"\n",
@@ -210,10 +210,10 @@ func blockOf(s string) (block, bool) {
 	}
 	c := r[0]
 	switch {
-	case c >= '▁' && c <= '█':
+	case c >= '▁' && c <= '█': // lower blocks, from one to eight eighths
 		height := float64(c-'▁'+1) / 8
 		return block{y: 1 - height, w: 1, h: height, shade: 1}, true
-	case c >= '▉' && c <= '▏':
+	case c >= '▉' && c <= '▏': // left blocks, from seven eighths down to one
 		return block{w: float64('▏'-c+1) / 8, h: 1, shade: 1}, true
 	case c == '▀':
 		return block{w: 1, h: .5, shade: 1}, true

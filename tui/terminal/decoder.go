@@ -162,7 +162,8 @@ func (d *decoder) step(b byte) {
 			button := int(d.pending[0]) - offset
 			x := int(d.pending[1]) - offset
 			y := int(d.pending[2]) - offset
-			d.emitMouse(button, x, y, false)
+			const released = false
+			d.emitMouse(button, x, y, released)
 		}
 	case d.state == stateLinuxFn:
 		d.enter(stateGround)
@@ -237,16 +238,17 @@ func (d *decoder) stepSequence(b byte) {
 	switch {
 	case isKey:
 		d.emit(tea.KeyMsg{Type: key})
-	case sequence == "200~":
+	case sequence == "200~": // start of a bracketed paste
 		d.enter(statePaste)
 	case sequence == "M":
 		d.enter(stateMouse)
 	case sequence == "[":
 		d.enter(stateLinuxFn)
-	case len(sequence) <= maxSequence && (b == 'M' || b == 'm'):
+	case len(sequence) <= maxSequence && (b == 'M' || b == 'm'): // mouse report in the SGR encoding
 		var button, x, y int
 		if _, err := fmt.Sscanf(sequence, "<%d;%d;%d", &button, &x, &y); err == nil {
-			d.emitMouse(button, x, y, b == 'm')
+			released := b == 'm'
+			d.emitMouse(button, x, y, released)
 		}
 	}
 }
@@ -295,6 +297,7 @@ var mouseButtons = map[int]tea.MouseButton{
 }
 
 // emitMouse reports a button press. The coordinates start at 1.
+// It emits nothing for a release or an unknown button, but always ends the sequence and records its time.
 func (d *decoder) emitMouse(code, x, y int, released bool) {
 	const modifiers = 4 | 8 | 16 // shift, alt and ctrl
 	d.mouseAt = d.now
@@ -337,7 +340,8 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 	}
 
 	var out []tea.Msg
-	flood := len(typed) > maxTypedRunes || d.floodSize > 0
+	floodContinues := d.floodSize > 0
+	flood := len(typed) > maxTypedRunes || floodContinues
 	if len(typed) > 1 && flood { // single key presses do not prolong the paste
 		d.floodAt = d.now
 	}
@@ -358,7 +362,7 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 			}
 		case flood:
 			continue
-		case len(key.Runes) == 0 || key.Paste:
+		case len(key.Runes) == 0 || key.Paste: // a special key, a mouse report or a bracketed paste
 			events++
 			if events > maxReadEvents {
 				continue

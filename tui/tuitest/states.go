@@ -230,6 +230,7 @@ func followerStatus(s *data.Snapshot, leader int, node string) *adminapi.Followe
 	return nil
 }
 
+// newTree returns the ZooKeeper tree of n nodes that have all sealed the given epoch.
 func newTree(epoch uint64, phase, leader string, n int) data.Tree {
 	t := data.Tree{
 		At:        at.Add(-60 * time.Millisecond),

@@ -76,6 +76,8 @@ type seatForecast struct {
 	text    string
 }
 
+// forecastSeat predicts the effect of a fault on one cluster with a dry run. If the cluster refuses the fault,
+// the forecast gives the reason.
 func forecastSeat(ctx context.Context, c *Cluster, fault control.Request) seatForecast {
 	fault.DryRun = true
 	response, err := local.Controller{Source: c.Source}.Do(ctx, fault)

@@ -191,7 +191,7 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 			a = answer{"fix", "no wrong action"}
 		case s.Ask == "":
 			continue
-		case s.Guess >= 0:
+		case s.Guess >= 0: // the participant has answered
 			a = answer{string(rune('a' + s.Guess)), s.Ask + " " + s.Choices[s.Guess]}
 		}
 		graded, right := l.Grade(i)

@@ -144,7 +144,7 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 func (m *Model) keyMap() keymap.Map {
 	seats := m.cfg.Room.Seats()
 	seat := seats[m.cursor.At]
-	isFree := keymap.Unless(seat.Login != "", fmt.Sprintf("seat %d is free", seat.Number))
+	freeReason := keymap.Unless(seat.Login != "", fmt.Sprintf("seat %d is free", seat.Number))
 	noneTaken := keymap.Unless(countTaken(seats) > 0, "no participant has logged in yet")
 
 	general := keymap.Map{
@@ -168,21 +168,21 @@ func (m *Model) keyMap() keymap.Map {
 			Keys:     []string{"enter"},
 			Label:    "watch",
 			Help:     "watch the seat in a read-only console; q returns",
-			Disabled: isFree,
+			Disabled: freeReason,
 			Run:      func() tea.Cmd { return m.watchSeat(seat) },
 		},
 		{
 			Keys:     []string{"f"},
 			Label:    "free",
 			Help:     "disconnect the participant and free the seat",
-			Disabled: isFree,
+			Disabled: freeReason,
 			Run:      func() tea.Cmd { return m.confirmFree(seat) },
 		},
 		{
 			Keys:     []string{"r"},
 			Label:    "reset",
 			Help:     "give the participant a new cluster",
-			Disabled: isFree,
+			Disabled: freeReason,
 			Run:      func() tea.Cmd { return m.confirmReset(seat) },
 		},
 	}
@@ -285,6 +285,8 @@ func (terminalFunc) SetStdin(io.Reader)  {}
 func (terminalFunc) SetStdout(io.Writer) {}
 func (terminalFunc) SetStderr(io.Writer) {}
 
+// openLessonMenu lets the trainer choose a lesson, and starts it on all seats after a confirmation. The list
+// of lessons comes from a seat's snapshot, so it is unavailable while the clusters start.
 func (m *Model) openLessonMenu(seats []Seat) tea.Cmd {
 	var catalog []lesson.CatalogEntry // all seats have the same lessons
 	for _, s := range seats {
@@ -316,6 +318,7 @@ func (m *Model) openLessonMenu(seats []Seat) tea.Cmd {
 	return m.openDialog(d)
 }
 
+// openFaultMenu lets the trainer choose a fault and its target. The confirmation shows each seat's forecast.
 func (m *Model) openFaultMenu() tea.Cmd {
 	verbs := data.Verbs()
 	d := &menu{title: "inject a fault into all clusters", targets: []string{"leader", "follower"}}

@@ -254,6 +254,7 @@ func loadRank(c adminapi.Connection) int {
 }
 
 // selectWanted moves the cursor to the client that a link named.
+// If no client or several clients match, it says so in the status line. It tries only once per link.
 func (m *model) selectWanted() tea.Cmd {
 	name := m.wanted
 	if name == "" || m.err != nil {

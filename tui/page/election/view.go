@@ -53,12 +53,14 @@ func (p *Page) render(f page.Frame) []string {
 
 	membersHeight = min(membersHeight, f.H*2/5)
 	rowsLeft := f.H - membersHeight
+	const tallFrame = 30        // height from which the decision pane is larger
+	const minRowsForEvents = 15 // rows below the decision pane that also fit the events
 	decisionHeight := 9
-	if f.H >= 30 || f.Snap.Tree.Foreign {
+	if f.H >= tallFrame || f.Snap.Tree.Foreign {
 		decisionHeight = 13
 	}
 	eventsHeight := 0
-	if rowsLeft-decisionHeight >= 15 {
+	if rowsLeft-decisionHeight >= minRowsForEvents {
 		eventsHeight = (rowsLeft - decisionHeight) / 2
 	}
 	rowsLeft -= eventsHeight
@@ -181,6 +183,7 @@ func (v view) memberTable(members []row, w int) component.Table {
 		}
 		return table
 	}
+	// Drop columns from the right until the state fits.
 	for len(table.Columns) > epochColumn && table.Widths(w - 2)[stateColumn] < minStateWidth {
 		table.Columns = table.Columns[:len(table.Columns)-1]
 	}
@@ -517,6 +520,7 @@ func (v view) renderEpochs(w, h int) []string {
 }
 
 // renderEvents draws the ZooKeeper, election and console events.
+// It shows the newest ones that fit, and returns nil if there is no room for any.
 func (v view) renderEvents(w, h int) []string {
 	if h < 3 {
 		return nil
@@ -573,7 +577,9 @@ func (v view) renderServers(w, h int) []string {
 			latency = latencyText(server.Took)
 		}
 		address := strings.TrimPrefix(server.Address, host)
-		for len(table.Columns) > 2 && table.Widths(w - 2)[0] < component.Width(address) { // drop columns until the address fits
+		// Drop columns from the right until the address fits.
+		const addressColumn, minColumns = 0, 2
+		for len(table.Columns) > minColumns && table.Widths(w - 2)[addressColumn] < component.Width(address) {
 			table.Columns = table.Columns[:len(table.Columns)-1]
 		}
 		table.Rows = append(table.Rows, []string{address, mode, connections, znodes, latency})

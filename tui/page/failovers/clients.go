@@ -8,6 +8,7 @@ import (
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
 	"baton/tui/component"
+	"baton/tui/page"
 	"baton/tui/style"
 )
 
@@ -48,7 +49,7 @@ func (v view) renderClientPane(w, h int) []string {
 		Title:  v.t.Paint(style.Strong, "clients") + "  " + v.clientSummary(),
 		Footer: v.t.Paint(style.Dim, footer),
 	}
-	return box.Render(v.t, v.clientTable(-1, w-2, h-2), w, h)
+	return box.Render(v.t, v.clientTable(page.NoRow, w-2, h-2), w, h)
 }
 
 // clientTable draws the header and the visible clients. A cursor of -1 selects no row.
@@ -64,7 +65,8 @@ func (v view) clientTable(cursor, w, h int) []string {
 			{Title: "REDELIVERED", Width: 11},
 		},
 	}
-	if w >= 110 {
+	const risksMinWidth = 110 // table width that adds the column
+	if w >= risksMinWidth {
 		table.Columns = append(table.Columns, component.Column{Title: "RISKS", Width: w / 4})
 	}
 	for _, c := range v.r.Clients.Clients {

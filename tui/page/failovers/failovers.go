@@ -106,7 +106,7 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	}
 	switch move {
 	case page.Left, page.PrevPane:
-		p.fromNewest++
+		p.fromNewest++ // an older failover
 		p.scroll.YOffset = 0
 	case page.Right, page.NextPane:
 		p.fromNewest--

@@ -19,6 +19,8 @@ import (
 	"baton/tui/style"
 )
 
+// render draws the report of the selected failover, or its list of clients. If there has been no failover, it
+// draws a notice instead.
 func (p *Page) render(f page.Frame) []string {
 	t := f.Theme
 	run, ok := p.selectedFailover(f.Snap)
@@ -59,13 +61,16 @@ const phasesHeight = 9
 // clientPaneHeight is the minimum height of the screen for a pane of clients below the phases.
 const clientPaneHeight = 14
 
+// tallHeight is the minimum height of the screen for the full set of panes.
+const tallHeight = 30
+
 // renderWithClients draws the report with a pane for the clients. A low terminal omits the comparison
 // of failovers and the load clients, and shows the message counts in one line.
 func (v view) renderWithClients() []string {
 	const borderAndHeader = 3
 	out := v.renderPhases(v.W, phasesHeight)
 	clients := v.r.Clients.Clients
-	if v.H >= 30 {
+	if v.H >= tallHeight {
 		const minRowsBelow = 14 // rows for renderBelowPhases
 		paneHeight := min(len(clients)+borderAndHeader, v.H-len(out)-minRowsBelow)
 		out = append(out, v.renderClientPane(v.W, paneHeight)...)
@@ -106,7 +111,7 @@ func (v view) renderBelowPhases(rowsLeft int) []string {
 		return v.renderReasons(v.reasonLines(f.W), f.W, rowsLeft)
 	}
 	factsHeight := 7
-	if f.H >= 30 {
+	if f.H >= tallHeight {
 		factsHeight = 9
 	}
 	factsHeight = min(factsHeight, rowsLeft)
@@ -116,7 +121,8 @@ func (v view) renderBelowPhases(rowsLeft int) []string {
 		v.renderCandidates(widths[1], factsHeight),
 		v.renderComparison(widths[2], factsHeight),
 	}
-	if f.W < 110 {
+	const threePanesWidth = 110 // a narrower screen omits the candidates
+	if f.W < threePanesWidth {
 		widths = component.Split(f.W, 2)
 		blocks = [][]string{v.renderMessageCounts(widths[0], factsHeight), v.renderComparison(widths[1], factsHeight)}
 	}
@@ -127,8 +133,9 @@ func (v view) renderBelowPhases(rowsLeft int) []string {
 	}
 	reasons := v.reasonLines(f.W)
 	reasonsHeight := rowsLeft
-	if rowsLeft > 16 { // give the remaining rows to the timeline
-		reasonsHeight = min(13, len(reasons)+2)
+	const maxReasonsHeight, minTimelineHeight = 13, 4
+	if rowsLeft >= maxReasonsHeight+minTimelineHeight { // give the remaining rows to the timeline
+		reasonsHeight = min(maxReasonsHeight, len(reasons)+2)
 	}
 	out = append(out, v.renderReasons(reasons, f.W, reasonsHeight)...)
 	return append(out, v.renderTimeline(f.W, rowsLeft-reasonsHeight)...)
@@ -195,7 +202,8 @@ func (v view) leaderChangeLine(w int) string {
 	from := cmp.Or(v.r.LeaderBefore, "–")
 	to := v.t.Paint(style.Good, cmp.Or(v.r.LeaderAfter, v.t.Glyphs.Ellipsis))
 	change := fmt.Sprintf(" %s %s %s   epoch %d", from, arrow, to, v.r.EpochBefore)
-	if v.r.Epoch != 0 {
+	newEpochKnown := v.r.Epoch != 0
+	if newEpochKnown {
 		change += fmt.Sprintf(" %s %d", arrow, v.r.Epoch)
 	}
 	redundant := ""
@@ -221,7 +229,7 @@ func (v view) waterfallRows(w int) []string {
 		var end float64
 		var mark, fill, took, since string
 		switch {
-		case phase.AtMS != nil:
+		case phase.AtMS != nil: // the phase has ended
 			end = *phase.AtMS
 			mark = v.t.Glyphs.OK
 			fill = v.t.Glyphs.Block
@@ -263,6 +271,7 @@ func (v view) waterfallBar(fill string, start, end float64, w int) string {
 }
 
 // chartMillis returns the duration that the waterfall chart covers, in milliseconds.
+// For an unfinished failover, it is the time since the fault. The result is at least 1.
 func (v view) chartMillis() float64 {
 	if v.rep.TotalMS != nil {
 		return max(1, *v.rep.TotalMS)
@@ -298,6 +307,7 @@ func (v view) lostText() string {
 	return v.t.Paint(style.Good, v.t.Glyphs.OK+" 0")
 }
 
+// renderMessageCounts draws the pane with the counts of the demo's load generator, or a notice without one.
 func (v view) renderMessageCounts(w, h int) []string {
 	ledger := v.s.Ledger
 	lines := []string{v.t.Paint(style.Dim, "Message counts require the"), v.t.Paint(style.Dim, "demo's load generator.")}
@@ -372,7 +382,7 @@ func (v view) reasonLines(w int) []string {
 	}
 
 	// List the phase in progress first, with the condition that it waits for.
-	blocked := -1
+	blocked := -1 // index of that phase, or -1
 	if running := v.r.Running(); running >= 0 && v.isNewest() {
 		if condition := v.s.BlockingCondition(); condition != "" {
 			blocked = running

@@ -31,6 +31,7 @@ func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 }
 
 // nextLesson returns the next available lesson that the user has not passed yet.
+// The search wraps around at the end of the catalog. The result is false if there is no such lesson.
 func nextLesson(l *data.Lesson) (lesson.CatalogEntry, bool) {
 	current := slices.IndexFunc(l.Book, func(e lesson.CatalogEntry) bool { return e.Name == l.Name })
 	for i := range l.Book {
@@ -49,7 +50,11 @@ func (p *Page) selectedRow(all []lesson.CatalogEntry) int {
 	if p.cursorMoved {
 		return min(p.cursor.At, len(all)-1)
 	}
-	return max(0, slices.IndexFunc(all, func(e lesson.CatalogEntry) bool { return !e.Passed && e.Why == "" }))
+	isCandidate := func(e lesson.CatalogEntry) bool {
+		available := e.Why == ""
+		return available && !e.Passed
+	}
+	return max(0, slices.IndexFunc(all, isCandidate))
 }
 
 // visibleRows returns the number of lessons that fit above the description text.
@@ -77,8 +82,9 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	inner := f.W - 4
 	visible := p.visibleRows(f, len(catalog))
 	firstRow := component.Scroll(cursor, visible, len(catalog))
-	aboutInRows := f.W >= titleWidth+60
-	aboutShown := aboutInRows // the selected row shows the whole description
+	const minWidthBesideTitle = 60
+	aboutInRows := f.W >= titleWidth+minWidthBesideTitle // each row includes its description
+	aboutShown := aboutInRows                            // the selected row shows the whole description
 	var lines []string
 	for i := firstRow; i < min(len(catalog), firstRow+visible); i++ {
 		line := contentsRow(t, catalog[i], i+1, titleWidth, i == cursor)
@@ -93,10 +99,11 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	lines = append(lines, t.Paint(style.Dim, describeHiddenRows(t, firstRow, len(catalog)-firstRow-visible)))
 
 	selected := catalog[cursor]
-	if !aboutShown || selected.Why != "" {
+	unavailable := selected.Why != ""
+	if !aboutShown || unavailable {
 		lines = append(lines, textfmt.Wrap(selected.About+".", inner)...)
 	}
-	if selected.Why != "" {
+	if unavailable {
 		lines = append(lines, component.Paragraph(t, style.Strong, "", "Unavailable: "+selected.Why, inner)...)
 	} else if l != nil && !l.Watched {
 		key := t.Paint(style.Focus, t.Glyphs.Cursor) + " " + t.Paint(style.Strong, "enter")
@@ -127,7 +134,7 @@ func contentsRow(t style.Theme, e lesson.CatalogEntry, number, titleWidth int, s
 	switch {
 	case selected:
 		role = style.Focus
-	case e.Why != "":
+	case e.Why != "": // the lesson is unavailable
 		role = style.Dim
 	}
 	label := t.Paint(style.Dim, fmt.Sprintf("%2d", number))

@@ -208,17 +208,20 @@ func (p *Page) advanceLesson() tea.Cmd {
 		return tea.Batch(status.Info("repairing the cluster"+p.ctx.Theme.Glyphs.Ellipsis),
 			p.ctx.Async(lesson.StepTimeout, start))
 	}
-	if l.Step >= len(l.Steps) || l.Failed != "" {
+	ended := l.Step >= len(l.Steps) || l.Failed != ""
+	if ended {
 		return status.Info("no lessons remain; the cluster keeps running")
 	}
 	step := l.Steps[l.Step]
+	awaitsAnswer := step.Ask != "" && step.Guess < 0
+	hasAction := step.Do != ""
 	switch {
 	case step.Ready:
 		lessons.Next()
 		return nil
-	case step.Ask != "" && step.Guess < 0:
+	case awaitsAnswer:
 		return status.Info("answer the question first: press the letter of your answer")
-	case step.Do == "":
+	case !hasAction:
 		return status.Info("waiting for the cluster to reach the expected state")
 	}
 	return p.ctx.Async(lesson.StepTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: lessons.Act(ctx)} })

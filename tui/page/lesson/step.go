@@ -122,10 +122,11 @@ func (p *textBuilder) addStep(s data.LessonStep) {
 	p.addQuestion(s)
 
 	awaitsAnswer := hasQuestion && s.Guess < 0
+	hasAction := s.Do != ""
 	switch {
-	case s.Do != "" && p.l.Watched:
+	case hasAction && p.l.Watched:
 		p.addItem(rankRequired, p.t.Paint(style.Dim, p.t.Glyphs.Cursor), style.Text, "the trainer will "+s.Do)
-	case s.Do != "" && !awaitsAnswer:
+	case hasAction && !awaitsAnswer:
 		p.addEnterHint(s.Do)
 	}
 	if !hasQuestion || s.Acted || s.Ready { // the checks would give away the answer
@@ -228,7 +229,7 @@ func (p *textBuilder) addTally(s data.LessonStep) {
 		total += votes
 		line += p.t.Paint(style.Strong, fmt.Sprintf("   %c %d", 'a'+i, votes))
 	}
-	if s.Open {
+	if s.Open { // the votes are not revealed yet
 		line += p.t.Paint(style.Dim, "   r reveal")
 	}
 	if total > 0 {
@@ -260,7 +261,7 @@ func (p *textBuilder) addResult(s data.LessonStep) {
 		switch {
 		case s.Guess == s.Right:
 			p.addItem(rankRequired, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Your answer is correct.")
-		case s.Guess >= 0:
+		case s.Guess >= 0: // the user has answered
 			p.addParagraph(rankRequired, style.Warn, "Incorrect. "+answer)
 		default:
 			p.addParagraph(rankRequired, style.Text, answer)

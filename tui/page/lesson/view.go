@@ -13,6 +13,8 @@ import (
 	"baton/tui/style"
 )
 
+// render draws the table of contents, or the diagram above the current step. A wide screen also has panes
+// beside the step.
 func (p *Page) render(f page.Frame) []string {
 	l := f.Snap.Lesson
 	if p.showsContents(l) {
@@ -38,7 +40,8 @@ func (p *Page) render(f page.Frame) []string {
 // wide. The diagram takes at most half of the screen, and is omitted if not even its smallest form fits.
 func (v view) renderDiagram(w int) []string {
 	inner := component.Box{Pad: true}.Inner(w)
-	text := slices.DeleteFunc(v.stepLines(inner, 0), func(line string) bool { return line == "" })
+	const noRoom = 0 // a pane of this height keeps only the required lines
+	text := slices.DeleteFunc(v.stepLines(inner, noRoom), func(line string) bool { return line == "" })
 	fullHeight := v.H + v.DialogRows
 	freeRows := min(v.H, fullHeight-len(text)-2)
 	h := diagram.Height(len(v.s.Nodes), min(freeRows, fullHeight/2))
@@ -71,6 +74,7 @@ func (v view) renderSide(w, h int) []string {
 const chartRows = 9
 
 // lessonFailover returns the newest failover, and reports whether it began during the lesson.
+// It skips false alarms.
 func (v view) lessonFailover() (failover.Run, bool) {
 	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
 		if r := v.s.Failovers[i]; !r.FalseAlarm() {

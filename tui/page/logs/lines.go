@@ -108,6 +108,7 @@ func levelOf(kind string) string {
 }
 
 // passesFilters reports whether l passes the source, level and text filters.
+// A separator passes unless there is a text filter. With showContext, the text filter hides no other line.
 func (p *Page) passesFilters(l line) bool {
 	if l.separator {
 		return p.filter.String() == ""

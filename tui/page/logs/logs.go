@@ -125,6 +125,7 @@ func (p *Page) State() page.State {
 	return s
 }
 
+// toggleFollow resumes automatic scrolling, or pauses it at the newest visible line.
 func (p *Page) toggleFollow() tea.Cmd {
 	if p.paused {
 		p.paused = false
@@ -134,7 +135,8 @@ func (p *Page) toggleFollow() tea.Cmd {
 	if len(lines) == 0 {
 		return nil
 	}
-	p.pauseAt(lines[len(lines)-1], p.ctx.Snap, false)
+	const wasPaused = false
+	p.pauseAt(lines[len(lines)-1], p.ctx.Snap, wasPaused)
 	return p.ctx.Status.Info("log paused; press f to resume")
 }
 
@@ -212,7 +214,7 @@ func (p *Page) scrollBy(step int, f page.Frame) {
 	}
 
 	last := len(lines) - 1
-	bottom := last
+	bottom := last // index of the line at the bottom of the pane
 	if wasPaused {
 		bottom = len(visible) - 1
 	}

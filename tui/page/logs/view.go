@@ -13,6 +13,8 @@ import (
 	"baton/tui/style"
 )
 
+// render draws the log pane. If the details of the selected node are enabled and fit, it draws them above the
+// log.
 func (p *Page) render(f page.Frame) []string {
 	var details []string
 	node := f.Snap.NodeByID(p.logSource)
@@ -113,7 +115,8 @@ func (p *Page) renderLine(f page.Frame, l line, sourceWidth, w int) []string {
 	head := at + " " + component.Pad(l.source, sourceWidth) + " " + level + " "
 
 	room := w - component.Width(head)
-	if !p.wrap || room < 20 {
+	const minWrapWidth = 20
+	if !p.wrap || room < minWrapWidth {
 		return []string{head + p.paintMessage(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
 	}
 	var out []string

@@ -30,9 +30,10 @@ func (v view) eventLines(w, h, skipped int) []string {
 	end := len(v.s.Events) - skipped
 	begin := max(0, end-max(0, h))
 	lines := make([]string, 0, max(0, h))
+	const maxNodeWidth = 10
 	nodeWidth := 2
 	for _, e := range v.s.Events[begin:max(begin, end)] {
-		nodeWidth = min(10, max(nodeWidth, component.Width(e.Node)))
+		nodeWidth = min(maxNodeWidth, max(nodeWidth, component.Width(e.Node)))
 	}
 	for _, e := range slices.Backward(v.s.Events[begin:max(begin, end)]) {
 		eventRows := v.renderEvent(e, nodeWidth, w, h)

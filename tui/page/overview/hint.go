@@ -32,7 +32,9 @@ func (p *Page) hint(f page.Frame) string {
 	if warnings != "" {
 		warnings = " " + warnings
 	}
-	if !f.Snap.Launched || f.Snap.Playback != nil || f.Hints.ActionMenu == "" {
+	readOnly := f.Hints.ActionMenu == ""
+	showsTour := f.Snap.Launched && f.Snap.Playback == nil && !readOnly
+	if !showsTour {
 		return t.Paint(style.Warn, component.Cut(warnings, f.W, t.Glyphs.Ellipsis))
 	}
 	if f.DialogRows > 0 { // the dialog names its own keys
@@ -68,7 +70,7 @@ func securityWarnings(s *data.Snapshot) string {
 func (p *Page) nextStep(f page.Frame, key func(string) string) string {
 	s := f.Snap
 	switch {
-	case s != p.ctx.Live:
+	case s != p.ctx.Live: // the display is frozen
 		return "press " + key("L") + " to return to the live view"
 	case s.InIncident():
 		return fmt.Sprintf("find the cause, repair it with %s, and press %s to return to the lesson", key(f.Hints.ActionMenu), key("7"))

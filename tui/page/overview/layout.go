@@ -45,10 +45,11 @@ func (p *Page) layoutOf(f page.Frame) layout {
 	var l layout
 	nodes := len(f.Snap.Nodes)
 	fullRows := f.H + f.DialogRows // the diagram keeps its height while a dialog is open
+	// The diagram gets at most about half of the screen, and less if there are few nodes.
 	maxDiagramRows := min(fullRows/2+1, fullRows/4+3*nodes, fullRows-minRestHeight)
 	l.diagram.h = min(f.H, diagram.Height(nodes, maxDiagramRows))
 
-	gap := 0
+	gap := 0 // blank rows above the caption, and also below the hint
 	if f.H >= airyHeight && f.H-l.diagram.h >= 2 {
 		gap = 1
 	}
@@ -112,31 +113,37 @@ func (p *Page) layoutMiddle(l *layout, f page.Frame, h int) {
 		l.caption.h = h - l.hint.h
 		return
 	}
+	const borders = 2
+	const focused, unfocused = true, false
 	pane := p.currentPane(f)
+	innerWidth := f.W - borders
+
 	// Limit the caption to the rows that the focused pane leaves.
 	captionLimit := h - l.hint.h
 	switch pane {
 	case paneProblems:
-		captionLimit -= len(p.problems.layoutRows(f, f.W-2, min(captionLimit-2, maxProblemRows), true)) + 2
+		focusedRows := p.problems.layoutRows(f, innerWidth, min(captionLimit-borders, maxProblemRows), focused)
+		captionLimit -= len(focusedRows) + borders
 	case paneEvents:
 		captionLimit -= 2 * minPaneHeight
 	}
 	captionLimit = max(0, min(captionLimit, captionRows))
 	l.caption.h = captionLimit // blank rows keep the hint in its place, unless the problems need them
-	problems := p.problems.layoutRows(f, f.W-2, maxProblemRows, false)
+	problems := p.problems.layoutRows(f, innerWidth, maxProblemRows, unfocused)
 	if len(problems) > 0 {
-		l.caption.h = max(0, min(captionLimit, h-l.hint.h-len(problems)-2))
+		l.caption.h = max(0, min(captionLimit, h-l.hint.h-len(problems)-borders))
 		captionLimit = min(captionLimit, max(l.caption.h, captionRows-1))
 	}
 	l.captionLines = caption(f, captionLimit)
 	l.caption.h = max(l.caption.h, len(l.captionLines))
+
 	// The problems and the events share the remaining rows.
 	paneRows := h - l.hint.h - l.caption.h
 	if pane != paneEvents || paneRows >= 3*minPaneHeight {
-		l.problemRows = p.problems.layoutRows(f, f.W-2, min(paneRows-2, maxProblemRows), pane == paneProblems)
+		l.problemRows = p.problems.layoutRows(f, innerWidth, min(paneRows-borders, maxProblemRows), pane == paneProblems)
 	}
 	if len(l.problemRows) > 0 {
-		l.problems.h = len(l.problemRows) + 2
+		l.problems.h = len(l.problemRows) + borders
 	}
 	l.events.h = paneRows - l.problems.h
 }

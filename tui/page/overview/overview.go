@@ -110,7 +110,8 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		p.userFocused = true
 		linkBefore := p.State().Link
 		hit := p.focusAt(msg.X, msg.Y, p.ctx.Frame)
-		if hit && msg.Repeat && linkBefore == p.State().Link {
+		clickedAgain := hit && msg.Repeat && linkBefore == p.State().Link
+		if clickedAgain {
 			return p, p.ctx.Open(linkBefore)
 		}
 	case page.FindMsg:

@@ -88,7 +88,8 @@ func phaseRow(f page.Frame, r *failover.Run) string {
 		mark := t.Glyphs.Pending
 		role := style.Dim
 		at := ""
-		if p.At >= 0 {
+		ended := p.At >= 0
+		if ended {
 			mark = t.Glyphs.OK
 			at = " +" + textfmt.Duration(p.At)
 		} else if i == r.Running() {
@@ -130,7 +131,9 @@ func (v view) replayRows(h int) []string {
 		lines = append(lines, component.WrapHangingStyled(v.t, role, since, step.Text, textWidth-1)...)
 	}
 	lines = lines[max(0, len(lines)-h):]
-	if textWidth == v.W || run == nil || len(v.Replay) < 2 {
+	hasRoomForChart := textWidth != v.W
+	beforeFault := len(v.Replay) < 2 // the first step describes the state before the fault
+	if !hasRoomForChart || run == nil || beforeFault {
 		return lines
 	}
 	return component.JoinHorizontal([]int{textWidth, v.W - textWidth}, lines, failovers.Chart(v.Frame, *run, v.W-textWidth, chartHeight))

@@ -57,7 +57,7 @@ func (p *Page) finishChange(text string, err error) tea.Cmd {
 	case p.showGroups:
 		return tea.Batch(status, p.countGroups())
 	case p.name != "":
-		return tea.Batch(status, p.loadMessages(true))
+		return tea.Batch(status, p.loadMessages(requestedByUser))
 	}
 	return status
 }
@@ -93,6 +93,8 @@ func (p *Page) promptPublish() tea.Cmd {
 	})
 }
 
+// promptMove asks for a target queue, and then moves the marked or selected messages. A leading "*" in the
+// answer moves all messages.
 func (p *Page) promptMove() tea.Cmd {
 	name := p.name
 	refs := p.selectedRefs()
@@ -144,6 +146,7 @@ func (p *Page) confirmDelete() tea.Cmd {
 	return p.ctx.Confirm(title, text, p.name, p.purgeAction("deleted", refs))
 }
 
+// confirmPurge asks before it purges the open queue. The counts in the question follow the live snapshot.
 func (p *Page) confirmPurge() tea.Cmd {
 	name := p.name
 	showsSubset := p.showGroups || p.group != nil || p.search != ""
@@ -158,7 +161,8 @@ func (p *Page) confirmPurge() tea.Cmd {
 		}
 		return dialog.Question{Title: "purge " + name, Text: append(text, "Purged messages are deleted permanently.")}
 	}
-	d := &dialog.Confirm{Question: question, Verb: "purge", OnAccept: p.purgeAction("purged", nil)}
+	var allMessages []string // nil selects all messages
+	d := &dialog.Confirm{Question: question, Verb: "purge", OnAccept: p.purgeAction("purged", allMessages)}
 	return p.ctx.OpenConfirmation(d, name)
 }
 

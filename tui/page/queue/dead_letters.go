@@ -129,7 +129,8 @@ func (p *Page) openGroups() tea.Cmd {
 	if p.group == nil { // the user has selected a message of any origin
 		p.linkedOrigin = ""
 	}
-	p.fromList = p.fromList || p.group == nil
+	fromAllMessages := p.group == nil
+	p.fromList = p.fromList || fromAllMessages
 	p.showGroups = true
 	p.group = nil
 	p.marked = nil
@@ -175,6 +176,7 @@ func (p *Page) selectWantedGroup() {
 }
 
 // countGroups reads the whole queue in the background, unless a count is already pending.
+// It discards the result if p.counting has been reset in the meantime.
 func (p *Page) countGroups() tea.Cmd {
 	if p.counting != nil {
 		return nil
@@ -198,6 +200,7 @@ func (p *Page) countGroups() tea.Cmd {
 }
 
 // applyGroups shows the result of a count and keeps the cursor on the same group.
+// If a link has named an origin, the cursor stays on a group of that origin, or on no row.
 func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 	if g := p.selectedGroup(); g != nil && p.wanted == (deadletter.Filter{}) {
 		p.wanted.Group = g.ID

@@ -133,7 +133,8 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // handleClick selects a row of the queue list. A repeated click on the selected row opens the queue.
 func (p *Page) handleClick(msg page.ClickMsg) tea.Cmd {
-	if p.name != "" {
+	queueOpen := p.name != ""
+	if queueOpen {
 		return nil
 	}
 	before := p.list.Link(p.ctx)
@@ -172,7 +173,7 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 			p.linkedOrigin = p.wanted.Origin
 			return p.countGroups()
 		}
-		return p.loadMessages(true)
+		return p.loadMessages(requestedByUser)
 	case l.Problem != nil: // the problem summarizes several queues
 		p.list.SelectOnly("")
 	}
@@ -200,10 +201,11 @@ func (p *Page) KeyMap() keymap.Map {
 		p.menuRow(messageKeys, "Z", "pause queue", "pause or resume delivery"),
 		p.menuRow(messageKeys, "M", "move messages", "move to another queue, or retry dead letters"),
 		p.menuRow(messageKeys, "P", "purge queue", "delete all ready messages"))
-	if p.name != "" {
+	queueOpen := p.name != ""
+	if queueOpen {
 		keys = append(keys, p.deadLetterKeys()...)
 	}
-	if p.name != "" && !p.showGroups {
+	if queueOpen && !p.showGroups {
 		keys = append(keys, messageKeys...)
 	}
 	return keys
@@ -236,7 +238,7 @@ func (p *Page) messageKeys() keymap.Map {
 			Label:    "refresh",
 			Help:     "reload the messages",
 			InFooter: true,
-			Run:      func() tea.Cmd { return p.loadMessages(true) },
+			Run:      func() tea.Cmd { return p.loadMessages(requestedByUser) },
 		},
 		{
 			Keys:        []string{"n"},
@@ -330,7 +332,7 @@ func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding 
 	b.Label = label
 	b.Detail = b.Help
 	b.Help = help
-	if p.showGroups && key == "M" {
+	if p.showGroups && key == "M" { // in the list of groups, a move retries the selected group
 		b.Run = p.confirmRetry
 	}
 	if p.visibleQueue() == "" {
@@ -354,7 +356,7 @@ func (p *Page) visibleQueue() string {
 // moveCursor selects a queue or a message. In an open queue, left and right scroll the message body.
 func (p *Page) moveCursor(move page.MoveMsg) {
 	switch {
-	case p.name == "":
+	case p.name == "": // the list of queues is shown
 		p.list.Move(move, p.ctx.Snap, max(1, p.ctx.H-3))
 	case p.showGroups:
 		p.groupCursor.Move(move, len(p.groups), p.ctx.H/2)
@@ -369,6 +371,12 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 		p.scroll.GotoTop()
 	}
 }
+
+// Values for the byUser argument of loadMessages.
+const (
+	requestedByUser = true
+	automaticReload = false
+)
 
 // loadMessages requests the current page of the open queue and its scheduled messages. If messages wait for
 // a selector, it also requests the consumers. If byUser is true, the title shows that a request is pending.
@@ -418,7 +426,8 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	})
 }
 
-// reloadIfStale reloads the open queue after a change.
+// reloadIfStale reloads the open queue if its counters have changed, at most once per refreshInterval. It does
+// nothing while the display is frozen, or if the reload would scan more than autoCountMax messages.
 func (p *Page) reloadIfStale() tea.Cmd {
 	live := p.ctx.Live
 	if p.visibleQueue() == "" || p.ctx.Snap != live {
@@ -440,7 +449,7 @@ func (p *Page) reloadIfStale() tea.Cmd {
 		return nil
 	}
 	if !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval {
-		return p.loadMessages(false)
+		return p.loadMessages(automaticReload)
 	}
 	return nil
 }
@@ -498,7 +507,7 @@ func (p *Page) previousPage() tea.Cmd {
 func (p *Page) loadPage(starts []string) tea.Cmd {
 	p.pageStarts = starts
 	p.cursor = page.Cursor{}
-	return p.loadMessages(true)
+	return p.loadMessages(requestedByUser)
 }
 
 func (p *Page) cycleFormat() tea.Cmd {
@@ -543,6 +552,7 @@ func (p *Page) selectedRefs() []string {
 }
 
 // selectedBody returns the selected message's body as displayed. The body may be truncated.
+// If no message is selected, it returns the name of the queue.
 func (p *Page) selectedBody() (description, text string) {
 	m, ok := p.selectedMessage()
 	if !ok {

@@ -36,7 +36,8 @@ func (p *Page) openSchedules() tea.Cmd {
 // without them.
 func (d *schedulesDialog) loadSchedules() tea.Cmd {
 	d.loading = true
-	request := adminapi.ListSchedules{Queue: d.queue, Limit: adminapi.BrowseLimitMax, Body: 100}
+	const bodyBytes = 100 // length of the start of each body to fetch
+	request := adminapi.ListSchedules{Queue: d.queue, Limit: adminapi.BrowseLimitMax, Body: bodyBytes}
 	if d.bodiesDenied {
 		request.Body = 0
 	}
@@ -58,6 +59,7 @@ func (d *schedulesDialog) loadSchedules() tea.Cmd {
 }
 
 // HandleKey implements [dialog.Dialog].
+// Any key without a function closes the dialog.
 func (d *schedulesDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
 	key := msg.String()
 	if move, ok := page.ListKeys[key]; ok {

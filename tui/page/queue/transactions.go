@@ -60,6 +60,7 @@ func (d *transactionsDialog) loadTransactions(selected string) tea.Cmd {
 }
 
 // HandleKey implements [dialog.Dialog].
+// The key c commits, b rolls back, and y copies the ID. Any key without a function closes the dialog.
 func (d *transactionsDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
 	key := msg.String()
 	if move, ok := page.ListKeys[key]; ok {

@@ -48,7 +48,8 @@ func (p *Page) render(f page.Frame) []string {
 	if p.showGroups {
 		return append(stats, v.renderGroups(f.W, rowsLeft)...)
 	}
-	if f.W >= 110 && !p.hasDeadLetters() { // reasons need the full width
+	const sideBySideWidth = 110
+	if f.W >= sideBySideWidth && !p.hasDeadLetters() { // reasons need the full width
 		messageWidth := f.W * 2 / 5
 		listWidth := f.W - messageWidth
 		list := v.renderMessageList(listWidth, rowsLeft)
@@ -209,7 +210,8 @@ func (v view) messageTable(w int) component.Table {
 		table.Columns = append(table.Columns,
 			component.Column{Title: "ORIGIN", Width: originWidth},
 			component.Column{Title: "REASON"})
-		if w >= 110 {
+		const bodyMinWidth = 110 // pane width that adds the column
+		if w >= bodyMinWidth {
 			table.Columns = append(table.Columns, component.Column{Title: "BODY", Width: w / 4})
 		}
 	} else {

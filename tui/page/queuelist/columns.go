@@ -151,7 +151,8 @@ var statusColumn = &column{
 func nextSortColumn(c *column) *column {
 	for {
 		c = columns[page.Cycle(slices.Index(columns, c), 1, len(columns))]
-		if c.word != "" {
+		sortable := c.word != ""
+		if sortable {
 			return c
 		}
 	}
@@ -190,7 +191,8 @@ var statusOrder = []string{
 // the leader reports it, because dead-letter queues usually have none.
 func hasProblem(q *data.QueueRow) bool {
 	status := problem.QueueStatus(q.Queue)
-	return status != problem.StatusOK && (status != problem.StatusNoConsumers || q.Symptom != "")
+	reportedByLeader := q.Symptom != ""
+	return status != problem.StatusOK && (status != problem.StatusNoConsumers || reportedByLeader)
 }
 
 // statusRank returns the sort key of a queue's status. A more urgent status has a higher key, and a healthy

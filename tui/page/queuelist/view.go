@@ -126,6 +126,8 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	return box.Render(t, lines, w, h)
 }
 
+// rowCells returns the cells of a queue for the shown columns. While the queue list is stale, each column's
+// stale setting decides what its cell shows.
 func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []*column, widths []int) []string {
 	cells := make([]string, len(shown))
 	for i, c := range shown {

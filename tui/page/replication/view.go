@@ -42,6 +42,8 @@ type view struct {
 
 func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
+// renderPositions draws the table of log positions. Its title gives the age of each status that is not
+// current.
 func (v view) renderPositions(w, h int) []string {
 	table := component.Table{
 		Columns: []component.Column{
@@ -142,7 +144,7 @@ func (v view) consistencyText() string {
 	switch {
 	case c.Differ:
 		return v.t.Paint(style.Bad, "logs DIFFER at "+component.Grouped(c.Position))
-	case c.Replicas < 2:
+	case c.Replicas < 2: // a comparison needs two logs
 		return v.t.Paint(style.Dim, "no common position to compare")
 	default:
 		text := fmt.Sprintf("%d replicas are identical up to %s", c.Replicas, component.Grouped(c.Position))
@@ -165,7 +167,7 @@ func (v view) renderLagCharts(w, h int) []string {
 	text := "  last 2 minutes, shared scale: " + component.Bytes(max(sharedPeak, page.LagFloor))
 	if v.separateScales {
 		text = "  last 2 minutes, separate scales"
-		sharedPeak = 0
+		sharedPeak = 0 // each chart scales to its own peak
 	}
 	title := v.paintTitle("replication lag") + v.t.Paint(style.Dim, text)
 	if len(followers) == 0 || h < 4 {
@@ -279,6 +281,7 @@ func (v view) linkText(n *data.Node) string {
 	return "not connected to a leader"
 }
 
+// renderQuorum draws the pane with the quorum rule, the commit latency and each follower's part in the quorum.
 func (v view) renderQuorum(w, h int) []string {
 	q := v.s.Quorum
 	var lines []string

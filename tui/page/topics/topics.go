@@ -172,7 +172,8 @@ func (m *model) updateRows() {
 		name = escape.ParseName(m.wanted)
 	}
 	i := slices.IndexFunc(m.rows, func(t adminapi.Topic) bool { return t.Name == name })
-	if i >= 0 || m.linked {
+	found := i >= 0
+	if found || m.linked {
 		m.cursor.At = i // -1 is page.NoRow
 		return
 	}

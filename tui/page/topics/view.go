@@ -36,7 +36,8 @@ func (m *model) View() string {
 		box.Title += "  " + age
 	}
 
-	if h < 12 {
+	const minHeightWithDetails = 12
+	if h < minHeightWithDetails {
 		return page.JoinLines(box.Render(t, m.renderTable(w-2, h-2), w, h))
 	}
 	minDetailsHeight := max(7, h/3)
