@@ -61,7 +61,7 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 		case s == nil:
 			a.Unavailable[n.Node] = ReasonDown
 			continue
-		case s.Role == RoleRefused, s.Role == RoleLearner:
+		case s.Role == RoleRefused, s.Role == RoleLearner: // such a node does not count toward a quorum
 			continue
 		case s.Stopping:
 			a.Unavailable[n.Node] = ReasonStopping
@@ -69,7 +69,8 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 			a.NoSession = append(a.NoSession, n.Node)
 		}
 		for _, p := range s.BrokenPaths {
-			if p.To == n.Node && !p.Recent && s.Role == RoleFollower {
+			isLastingPathToNode := p.To == n.Node && !p.Recent
+			if isLastingPathToNode && s.Role == RoleFollower {
 				a.Unreachable[p.To] = p.From
 			}
 		}
@@ -103,6 +104,13 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 	a.Memberships = []Membership{members}
 	return a
 }
+
+// Arguments of lacksQuorum.
+const (
+	exceptNone  = ""    // no node is left out
+	forService  = false // the members must serve clients under the current leader
+	forElection = true  // the members must elect a new leader
+)
 
 // lacksQuorum reports whether less than a majority is available without the node `except`. If so, it
 // also describes the unavailable members. With `electing`, members also need a ZooKeeper session,
@@ -138,10 +146,10 @@ func (a Availability) CheckStop(id string) error {
 		if m.Size <= 1 || !slices.Contains(m.Nodes, id) {
 			continue
 		}
-		if causes, lacks := a.lacksQuorum(m, id, false); lacks {
+		if causes, lacks := a.lacksQuorum(m, id, forService); lacks {
 			return QuorumRiskError(fmt.Sprintf("refusing to stop %s: the cluster would lose quorum (%s)", id, causes))
 		}
-		if causes, lacks := a.lacksQuorum(m, id, true); lacks && id == a.Leader {
+		if causes, lacks := a.lacksQuorum(m, id, forElection); lacks && id == a.Leader {
 			return QuorumRiskError(fmt.Sprintf("refusing to stop the leader %s: no quorum could elect a new leader (%s)", id, causes))
 		}
 		if a.Leader == "" {
@@ -173,7 +181,7 @@ func (a Availability) CheckRollingRestart() error {
 // stepped down.
 func (a Availability) CheckTransfer() error {
 	for _, m := range a.Memberships {
-		if causes, lacks := a.lacksQuorum(m, "", true); lacks && m.Size > 1 {
+		if causes, lacks := a.lacksQuorum(m, exceptNone, forElection); lacks && m.Size > 1 {
 			return QuorumRiskError(fmt.Sprintf("refusing to transfer leadership: no quorum could elect a new leader (%s)", causes))
 		}
 	}
@@ -195,18 +203,18 @@ func (a Availability) MembersAfter(join, leave []string) Membership {
 func (a Availability) CheckChange(join, leave []string) error {
 	current := a.Memberships[0]
 	removesMember := slices.ContainsFunc(leave, func(id string) bool { return slices.Contains(current.Nodes, id) })
-	_, alreadyLost := a.lacksQuorum(current, "", false)
+	_, alreadyLost := a.lacksQuorum(current, exceptNone, forService)
 	after := a.MembersAfter(join, leave)
 	if !removesMember || alreadyLost || after.Size <= 0 {
 		return nil
 	}
 
-	a.Unavailable = maps.Clone(a.Unavailable)
+	a.Unavailable = maps.Clone(a.Unavailable) // the caller shares the map
 	for _, id := range join {
 		delete(a.Unavailable, id)
 	}
 	needsElection := slices.Contains(leave, a.Leader)
-	if causes, lacks := a.lacksQuorum(after, "", needsElection); lacks {
+	if causes, lacks := a.lacksQuorum(after, exceptNone, needsElection); lacks {
 		return QuorumRiskError(fmt.Sprintf("refusing to remove %s: the remaining members would have no quorum (%s)",
 			strings.Join(leave, ", "), causes))
 	}
@@ -220,6 +228,7 @@ func (c *Client) ReserveStop(ctx context.Context, node string) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/stop-reservations", c.withForce(url.Values{"node": {node}}), nil)
 }
 
+// withForce adds force=true to the query if c.Force is set, and returns the query.
 func (c *Client) withForce(q url.Values) url.Values {
 	if c.Force {
 		q.Set("force", "true")

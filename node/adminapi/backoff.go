@@ -38,6 +38,7 @@ type rejection struct {
 	until  time.Time
 }
 
+// result returns the stored error, or a new response with the stored status and body.
 func (r rejection) result() (*http.Response, error) {
 	if r.err != nil {
 		return nil, r.err
@@ -45,6 +46,8 @@ func (r rejection) result() (*http.Response, error) {
 	return &http.Response{StatusCode: r.status, Body: io.NopCloser(bytes.NewReader(r.body))}, nil
 }
 
+// RoundTrip sends a request, unless it is a GET request whose URL was rejected recently. In that case it
+// repeats the rejection. Each new rejection doubles the pause, and any other response resets it.
 func (t *backoffTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method != http.MethodGet {
 		return t.base.RoundTrip(r)

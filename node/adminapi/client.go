@@ -33,6 +33,9 @@ const maxResponseSize = 64 << 20
 // maxErrorSize is the number of bytes of an error response that the client reads.
 const maxErrorSize = 64 << 10
 
+// maxLineSize is the maximum size of one line in a stream of events or progress reports, in bytes.
+const maxLineSize = 1 << 20
+
 // Status returns the node's status.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
@@ -142,9 +145,9 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 	}
 	defer resp.Body.Close()
 	sc := bufio.NewScanner(resp.Body)
-	sc.Buffer(make([]byte, 0, 4096), 1<<20)
+	sc.Buffer(make([]byte, 0, 4096), maxLineSize)
 	for sc.Scan() {
-		data, ok := strings.CutPrefix(sc.Text(), "data: ")
+		data, ok := strings.CutPrefix(sc.Text(), "data: ") // the stream consists of server-sent events
 		if !ok {
 			continue
 		}
@@ -165,6 +168,7 @@ const statusTimeout = 5 * time.Second
 // on the channel `again` triggers an immediate reconnection. Before each reconnection it checks
 // whether the node has restarted, because a restart resets the sequence numbers.
 func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
+	const maxRetry = 2 * time.Second
 	after := uint64(0)
 	process := Status{} // identifies the process to which the sequence number belongs
 	wait := retry
@@ -173,7 +177,8 @@ func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-c
 		st, err := c.Status(statusCtx)
 		cancel()
 		if err == nil {
-			if st.PID != process.PID || !st.StartedAt.Equal(process.StartedAt) {
+			isNewProcess := st.PID != process.PID || !st.StartedAt.Equal(process.StartedAt)
+			if isNewProcess {
 				after = 0
 				process = st
 			}
@@ -188,7 +193,7 @@ func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-c
 		case <-again:
 			wait = retry
 		case <-time.After(wait):
-			wait = min(2*wait, 2*time.Second)
+			wait = min(2*wait, maxRetry)
 		}
 	}
 }
@@ -236,7 +241,7 @@ func (c *Client) callJSON(ctx context.Context, method, path string, q url.Values
 }
 
 // doRequest sends a request and converts a status other than 2xx to an error. The path must already
-// be escaped.
+// be escaped. The query and the body may be nil. The caller must close the body of the response.
 func (c *Client) doRequest(ctx context.Context, method, path string, q url.Values, body io.Reader) (*http.Response, error) {
 	u := "http://" + c.Address + path
 	if len(q) > 0 {
@@ -287,7 +292,8 @@ func (c *Client) transportError(err error) error {
 func (c *Client) responseError(resp *http.Response) error {
 	b, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorSize))
 	var e Error
-	if json.Unmarshal(b, &e) != nil || e.Message == "" {
+	isAPIError := json.Unmarshal(b, &e) == nil && e.Message != ""
+	if !isAPIError {
 		e.Message = cmp.Or(string(bytes.TrimSpace(b)), strings.ToLower(http.StatusText(resp.StatusCode)))
 		if resp.StatusCode == http.StatusNotFound {
 			return fmt.Errorf("node at %s: %w", c.Address, ErrUnsupported)

@@ -94,6 +94,7 @@ func (c *Client) Recover(ctx context.Context, r RecoveryRequest) (Recovery, erro
 	return c.postRecovery(ctx, "/v1/recovery", r)
 }
 
+// postRecovery posts a recovery request to the path, and decodes the response.
 func (c *Client) postRecovery(ctx context.Context, path string, r RecoveryRequest) (result Recovery, err error) {
 	body, err := json.Marshal(r)
 	if err != nil {

@@ -48,7 +48,8 @@ func (r HaltRecord) String() string {
 func (h *Halt) String() string {
 	contents := fmt.Sprintf("records: %d", h.Records)
 	for _, r := range h.Contents {
-		if r.Error != "" || h.Records == 1 {
+		causedHalt := r.Error != "" || h.Records == 1
+		if causedHalt {
 			contents += ", including the " + r.String()
 			break
 		}

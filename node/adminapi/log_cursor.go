@@ -8,7 +8,8 @@ type LogCursor struct{ Last LogLine }
 // Next returns the lines after the cursor and advances it. A restarted node numbers its lines from
 // 1 again. Next detects this by reading the last line again, and then returns the whole new log.
 func (p *LogCursor) Next(ctx context.Context, c *Client) ([]LogLine, error) {
-	lines, err := c.Log(ctx, max(p.Last.Seq, 1)-1)
+	beforeLast := max(p.Last.Seq, 1) - 1
+	lines, err := c.Log(ctx, beforeLast)
 	switch {
 	case err != nil || p.Last.Seq == 0: // there is no last line to compare
 	case len(lines) > 0 && lines[0] == p.Last:

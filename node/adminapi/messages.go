@@ -178,7 +178,7 @@ func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, erro
 	q := url.Values{}
 	setString(q, "after", b.After)
 	setNumber(q, "limit", int64(b.Limit))
-	if b.Body != 0 {
+	if b.Body != 0 { // in the query, 0 means no body, and a missing parameter means the default
 		q.Set("body", strconv.Itoa(max(b.Body, 0)))
 	}
 	setString(q, "selector", b.Selector)
@@ -207,7 +207,8 @@ func (c *Client) Publish(ctx context.Context, queue string, m Publish) (id strin
 		return "", err
 	}
 	defer resp.Body.Close()
-	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&out)
+	const maxIDResponseSize = 1 << 20
+	err = json.NewDecoder(io.LimitReader(resp.Body, maxIDResponseSize)).Decode(&out)
 	return out.ID, textfmt.PlainError(err)
 }
 
@@ -253,7 +254,8 @@ func (c *Client) Unsubscribe(ctx context.Context, clientID, name string) error {
 	return c.callJSON(ctx, http.MethodDelete, "/v1/subscriptions/"+escapeName(clientID)+"/"+escapeName(name), nil, nil)
 }
 
-// postWithProgress sends a POST request and reads the stream of progress reports to its end.
+// postWithProgress sends a POST request and reads the stream of progress reports to its end. It passes
+// the reports to fn, which may be nil, and returns the last one. A report of a failure becomes an error.
 func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn func(Progress)) (p Progress, err error) {
 	resp, err := c.sendJSON(ctx, http.MethodPost, path, nil, body)
 	if err != nil {
@@ -261,7 +263,7 @@ func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn
 	}
 	defer resp.Body.Close()
 	sc := bufio.NewScanner(resp.Body)
-	sc.Buffer(make([]byte, 0, 4096), 1<<20)
+	sc.Buffer(make([]byte, 0, 4096), maxLineSize)
 	for sc.Scan() {
 		p = Progress{}
 		if err := json.Unmarshal(sc.Bytes(), &p); err != nil {

@@ -97,7 +97,8 @@ func (c Cluster) Restart(ctx context.Context, id string) error {
 	if err := c.client(id).CheckRestart(ctx); err != nil {
 		return err
 	}
-	return c.restartChecked(ctx, id, "")
+	const noStepNumber = ""
+	return c.restartChecked(ctx, id, noStepNumber)
 }
 
 // CheckRestartAll returns the members, or an error unless all of them are in sync and would start
@@ -129,7 +130,8 @@ func (c Cluster) RestartAll(ctx context.Context) (restarted []string, err error)
 	total := len(remaining)
 	for len(remaining) > 0 {
 		leader := AvailabilityOf(c.reports(ctx)).Leader // the leader can change between the steps
-		next := max(0, slices.IndexFunc(remaining, func(id string) bool { return id != leader }))
+		firstFollower := slices.IndexFunc(remaining, func(id string) bool { return id != leader })
+		next := max(0, firstFollower) // 0 if only the leader remains
 		id := remaining[next]
 		step := fmt.Sprintf(" (%d of %d)", len(restarted)+1, total)
 		if err := c.restartChecked(ctx, id, step); err != nil {
@@ -205,7 +207,8 @@ func checkReturn(reports []NodeReport, id string, oldStart time.Time) (started b
 }
 
 // reserveStop checks the quorum and asks the leader whether a node may stop. The leader decides one
-// request at a time, so a check that has become outdated cannot cost the quorum.
+// request at a time, so a check that has become outdated cannot cost the quorum. With c.Force, it still
+// informs the leader, but always returns nil.
 func (c Cluster) reserveStop(ctx context.Context, id string) error {
 	availability := AvailabilityOf(c.reports(ctx))
 	if err := availability.CheckStop(id); err != nil && !c.Force {
@@ -248,6 +251,7 @@ func (c Cluster) reports(ctx context.Context) []NodeReport {
 	return slices.DeleteFunc(list, func(r NodeReport) bool { return r.Node == "" })
 }
 
+// status requests the status of one node, with a timeout.
 func (c Cluster) status(ctx context.Context, id string) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
 	defer cancel()
@@ -258,6 +262,7 @@ func (c Cluster) client(id string) *Client {
 	return &Client{Address: c.Nodes[id], HTTP: c.HTTP, Force: c.Force}
 }
 
+// report passes a progress message to c.Progress, if that is set.
 func (c Cluster) report(id, text string) {
 	if c.Progress != nil {
 		c.Progress(id, text)

@@ -43,7 +43,7 @@ func (s Schedule) Recurrence() string {
 		return "series on cron " + cron
 	case s.Cron != "":
 		return "cron " + cron
-	case s.Repeat < 0:
+	case s.Repeat < 0: // unlimited
 		return "every " + every
 	case s.Repeat > 0:
 		return fmt.Sprintf("%d more, every %s", s.Repeat, every)
@@ -113,12 +113,14 @@ type Removed struct {
 	Removed int `json:"removed"`
 }
 
+// setString sets a query parameter, unless the value is empty.
 func setString(q url.Values, name, value string) {
 	if value != "" {
 		q.Set(name, value)
 	}
 }
 
+// setNumber sets a query parameter, unless the value is 0.
 func setNumber(q url.Values, name string, value int64) {
 	if value != 0 {
 		q.Set(name, strconv.FormatInt(value, 10))

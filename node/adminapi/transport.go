@@ -79,6 +79,7 @@ var anonymousClient = NewHTTPClient(HTTPConfig{})
 // MaySendCredentials reports whether credentials may be sent to address, which is host:port. This
 // is true over verified TLS, for "localhost" and loopback IP addresses, and for c.Endpoints.
 func (c HTTPConfig) MaySendCredentials(address string) bool {
+	// With InsecureSkipVerify, VerifyConnection replaces the standard verification.
 	verifiesServer := c.TLS != nil && (!c.TLS.InsecureSkipVerify || c.TLS.VerifyConnection != nil)
 	if verifiesServer || host.IsLocal(address) {
 		return true
@@ -94,6 +95,7 @@ type authTransport struct {
 	base *http.Transport
 }
 
+// RoundTrip adds the credentials to a copy of the request, if its address may receive them.
 func (t *authTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	credentials := t.cfg.Credentials
 	switch {
@@ -111,7 +113,8 @@ func (t *authTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.base.RoundTrip(r)
 }
 
-// roundTripAnonymously handles a request to an address that must not receive the credentials.
+// roundTripAnonymously handles a request to an address that must not receive the credentials. It sends
+// only a GET request. It returns [ErrCredentialsWithheld] for other methods, and if the node denies access.
 func (t *authTransport) roundTripAnonymously(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodGet {
 		resp, err := t.base.RoundTrip(r)
@@ -123,7 +126,7 @@ func (t *authTransport) roundTripAnonymously(r *http.Request) (*http.Response, e
 		}
 		resp.Body.Close()
 	} else if r.Body != nil {
-		r.Body.Close()
+		r.Body.Close() // a RoundTripper must close the body, even after an error
 	}
 	return nil, fmt.Errorf(
 		"%w: credentials were not sent to %s because %w; use TLS (--ca), or pass --endpoints %[2]s if you trust that address",

@@ -54,13 +54,16 @@ const GroupsMax = 10_000
 // be used in a [Filter].
 const OtherGroup = "other"
 
+// noBody is the value of [adminapi.Browse.Body] that requests only the headers.
+const noBody = -1
+
 // Summarize reads the headers of all messages in a queue and returns the groups that match the
 // filter, largest first. It needs about ten bytes of memory per message.
 func Summarize(ctx context.Context, from Browser, queue string, filter Filter) ([]*Group, error) {
 	var groups groupSet
 	var last *Group // group of the previous message, which often has an identical reason
 	var lastLetter Letter
-	request := adminapi.Browse{Limit: adminapi.BrowseLimitMax, Body: -1}
+	request := adminapi.Browse{Limit: adminapi.BrowseLimitMax, Body: noBody}
 	for {
 		page, err := scanPage(ctx, from, queue, request)
 		if err != nil {
@@ -88,7 +91,7 @@ func Summarize(ctx context.Context, from Browser, queue string, filter Filter) (
 	for _, g := range groups.list {
 		g.Reason = strings.Join(g.parts, "")
 	}
-	slices.SortStableFunc(groups.list, func(a, request *Group) int { return cmp.Compare(request.Count, a.Count) })
+	slices.SortStableFunc(groups.list, func(a, b *Group) int { return cmp.Compare(b.Count, a.Count) })
 	return groups.list, nil
 }
 
@@ -164,7 +167,8 @@ func (g *Group) addMessage(m *adminapi.Message) {
 const maxMillis = 253_400_000_000_000
 
 // Browse is like [Browser.Browse], but returns only messages that match the filter. It requests
-// bodies only for those messages.
+// bodies only for those messages: it scans the headers of a page, and then requests each run of
+// consecutive matches again with the bodies.
 func Browse(ctx context.Context, from Browser, queue string, request adminapi.Browse, filter Filter) (adminapi.Page, error) {
 	if filter == (Filter{}) {
 		return from.Browse(ctx, queue, request)
@@ -173,7 +177,7 @@ func Browse(ctx context.Context, from Browser, queue string, request adminapi.Br
 	limit := cmp.Or(request.Limit, adminapi.BrowseLimit)
 	scan := request
 	scan.Limit = adminapi.BrowseLimitMax
-	scan.Body = -1
+	scan.Body = noBody
 	excluded := func(m adminapi.Message) bool { return !filter.matches(Describe(&m)) }
 	for {
 		page, err := scanPage(ctx, from, queue, scan)
@@ -201,7 +205,8 @@ func Browse(ctx context.Context, from Browser, queue string, request adminapi.Br
 			}
 			// The queue may have changed since the scan, and the leader may return a shorter page.
 			result.Messages = append(result.Messages, slices.DeleteFunc(run.Messages, excluded)...)
-			if run.Next == "" || len(result.Messages) == limit {
+			queueEnded := run.Next == ""
+			if queueEnded || len(result.Messages) == limit {
 				result.Next = run.Next
 				return result, nil
 			}

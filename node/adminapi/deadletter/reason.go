@@ -116,7 +116,7 @@ func splitReason(reason string) []string {
 			continue
 		}
 		if m := numberedName.FindStringSubmatch(word); m != nil {
-			start += len(m[1])
+			start += len(m[1]) // the name is constant text, and only its number is a value
 		}
 		if strings.HasSuffix(reason[:start], " -") { // a negative number
 			start--
@@ -148,7 +148,8 @@ func isValue(word string) bool {
 // can have the same ID by chance.
 func (l Letter) GroupID() string { return groupID(groupKey(l.Origin, splitReason(l.Reason))) }
 
-// groupKey returns the exact identity of a group.
+// groupKey returns the exact identity of a group: the origin and the constant text of the reason,
+// separated by zero bytes. parts is the result of splitReason.
 func groupKey(origin string, parts []string) string {
 	var pattern []byte
 	for i := 0; i < len(parts); i += 2 { // the constant text has even indexes

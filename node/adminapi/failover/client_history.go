@@ -71,10 +71,12 @@ func (t *term) applyChanges(changes adminapi.ConnectionChanges) bool {
 // pruneClosed deletes closed connections beyond the limits. It prunes in batches, to sort rarely.
 func (t *term) pruneClosed(closed []connKey) {
 	keepEarliest := 0
-	if t.until.Sub(t.began) < 2*ReturnWindow {
+	isNewTerm := t.until.Sub(t.began) < 2*ReturnWindow // its clients may have returned from the previous failover
+	if isNewTerm {
 		keepEarliest = earliestClosedMax
 	}
-	if len(closed) <= keepEarliest+2*recentClosedMax {
+	pruneThreshold := keepEarliest + 2*recentClosedMax
+	if len(closed) <= pruneThreshold {
 		return
 	}
 	slices.SortFunc(closed, func(a, b connKey) int { return cmp.Compare(a.since, b.since) })
@@ -109,7 +111,8 @@ func (h *ClientHistory) Observe(at time.Time, changes adminapi.ConnectionChanges
 	t := h.terms[i]
 	t.until = at
 	h.changed = t.applyChanges(changes) || h.changed
-	h.terms = slices.Delete(h.terms, 0, max(0, len(h.terms)-termsMax))
+	excessTerms := max(0, len(h.terms)-termsMax)
+	h.terms = slices.Delete(h.terms, 0, excessTerms)
 }
 
 // Producers returns the number of open connections to the leader of an epoch that have sent a
@@ -121,6 +124,7 @@ func (h *ClientHistory) Producers(epoch uint64) int {
 	return 0
 }
 
+// findTerm returns the index at which the epoch's term is or belongs in h.terms, and whether it exists.
 func (h *ClientHistory) findTerm(epoch uint64) (int, bool) {
 	return slices.BinarySearchFunc(h.terms, epoch, func(t *term, epoch uint64) int {
 		return cmp.Compare(t.epoch, epoch)
@@ -143,7 +147,7 @@ func (h *ClientHistory) Annotate(runs []Run) []Run {
 			continue
 		}
 		listed += len(impact.Clients)
-		if listed > listedMax && len(impact.Clients) > 0 {
+		if listed > listedMax && len(impact.Clients) > 0 { // older failovers keep only their totals
 			totals := *impact
 			totals.Clients = []ClientImpact{}
 			impact = &totals
@@ -159,7 +163,8 @@ func (h *ClientHistory) Annotate(runs []Run) []Run {
 // less often.
 const matchedPerSecond = 2000
 
-// updateImpacts recomputes the impacts that are not final, if their inputs have changed.
+// updateImpacts recomputes the impacts that are not final, if their inputs have changed. It makes an
+// impact final when its ReturnWindow has passed, or when the term of the old leader has been dropped.
 func (h *ClientHistory) updateImpacts(runs []Run) {
 	newest := h.terms[len(h.terms)-1]
 	var tracked []Run
@@ -168,7 +173,8 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 		impact := h.impacts[r.EpochBefore]
 		_, hasOldTerm := h.findTerm(r.EpochBefore)
 		isFinal := impact != nil && impact.Final
-		if isFinal || !r.Served() || r.EpochBefore >= newest.epoch {
+		hasLaterTerm := r.EpochBefore < newest.epoch
+		if isFinal || !r.Served() || !hasLaterTerm {
 			continue
 		}
 		switch {
@@ -182,8 +188,9 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 		}
 	}
 
-	delay := time.Duration(len(newest.conns)/matchedPerSecond) * time.Second
-	outdated := h.changed && newest.until.Sub(h.computedAt).Abs() >= delay
+	// With many connections, changes are applied less often, to limit the work of matching.
+	minInterval := time.Duration(len(newest.conns)/matchedPerSecond) * time.Second
+	outdated := h.changed && newest.until.Sub(h.computedAt).Abs() >= minInterval
 	upToDate := !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal)
 	if len(tracked) == 0 || upToDate {
 		return

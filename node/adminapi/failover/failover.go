@@ -128,7 +128,9 @@ func (r Run) Running() (phase int) {
 		return -1
 	}
 	for i, p := range r.Phases() {
-		if p.At >= 0 || (i == 0 && r.Planned) {
+		reached := p.At >= 0
+		skipped := i == 0 && r.Planned
+		if reached || skipped {
 			phase = i + 1
 		}
 	}
@@ -192,7 +194,7 @@ func (t *Tracker) Fault(at time.Time, action, cause, node string) {
 		if len(r.Cause) < causeMax {
 			r.Cause += ", " + cause
 		}
-	case t.epoch != 0 && node == t.leader:
+	case t.knowsLeader() && node == t.leader:
 		t.beginRun(at, action, cause)
 	}
 }
@@ -201,7 +203,8 @@ func (t *Tracker) Fault(at time.Time, action, cause, node string) {
 func (t *Tracker) Repair(at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recordRepair(at, 0)
+	const noDelay = 0
+	t.recordRepair(at, noDelay)
 }
 
 // repairDelayMin is the time after a fault from which the return of a node counts as a repair. An
@@ -230,7 +233,7 @@ func (t *Tracker) Observe(e adminapi.Event) {
 		t.cachedRuns = nil
 		t.observeSuspicion(e)
 	case adminapi.KindStopping:
-		if t.epoch != 0 && e.Node == t.leader {
+		if t.knowsLeader() && e.Node == t.leader {
 			t.cachedRuns = nil
 			action := cmp.Or(e.Fields["reason"], ActionStop)
 			t.observeIntent(e, t.epoch, action, action+" "+e.Node)
@@ -246,7 +249,7 @@ func (t *Tracker) Observe(e adminapi.Event) {
 	case adminapi.KindStarted, adminapi.KindZKConnected:
 		t.recordRepair(e.At, repairDelayMin)
 	case adminapi.KindFollowing:
-		if t.epoch == 0 { // learn the leader from a follower, because the leader's own events may be lost
+		if !t.knowsLeader() { // learn the leader from a follower, because the leader's own events may be lost
 			t.leader = e.Fields["leader"]
 			t.epoch = e.Epoch
 		}
@@ -293,6 +296,10 @@ func (t *Tracker) Runs() []Run {
 	return t.cachedRuns
 }
 
+// knowsLeader reports whether the tracker has seen a leader that served clients.
+func (t *Tracker) knowsLeader() bool { return t.epoch != 0 }
+
+// lastRun returns the newest failover, or nil.
 func (t *Tracker) lastRun() *Run {
 	if len(t.runs) == 0 {
 		return nil
@@ -329,6 +336,7 @@ func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, action, cause st
 		r.Alarm = true
 		return r
 	}
+	// The announcement replaces a cause that was only inferred, or an earlier attempt that led to no election.
 	stale := r.FalseAlarm() && (r.Action == action || e.At.Sub(r.Fault) > alarmMax)
 	unexplained := !r.Compound && (r.Action == ActionSuspected || r.Action == ActionElection)
 	if unexplained || stale {
@@ -342,7 +350,7 @@ func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, action, cause st
 // observeSuspicion records that a node suspects the leader. It starts a failover, unless one is in
 // progress.
 func (t *Tracker) observeSuspicion(e adminapi.Event) {
-	if t.epoch == 0 {
+	if !t.knowsLeader() {
 		return // the first election is not a failover
 	}
 	r := t.lastRun()
@@ -373,7 +381,7 @@ func (t *Tracker) observeSuspicion(e adminapi.Event) {
 // observePhase records a step of an election. It starts a failover if no suspicion preceded it.
 func (t *Tracker) observePhase(e adminapi.Event) {
 	r := t.lastRun()
-	replacesLeader := t.epoch != 0 && e.Epoch > t.epoch
+	replacesLeader := t.knowsLeader() && e.Epoch > t.epoch
 	needsNewRun := r == nil || (r.Served() && r.Epoch < e.Epoch)
 	if replacesLeader && needsNewRun {
 		r = t.beginRun(e.At, ActionElection, "election")

@@ -139,8 +139,8 @@ func (i *Impact) Caveats() (notes []string) {
 		notes = append(notes, fmt.Sprintf("The client list was %s old at the fault, so later changes are missing.",
 			textfmt.DurationMillis(i.ListAgeMS)))
 	}
-	if n := i.Connected - len(i.Clients); n > 0 {
-		notes = append(notes, fmt.Sprintf("%d of the %d clients are counted but not listed.", n, i.Connected))
+	if unlisted := i.Connected - len(i.Clients); unlisted > 0 {
+		notes = append(notes, fmt.Sprintf("%d of the %d clients are counted but not listed.", unlisted, i.Connected))
 	}
 	if i.Final && i.Returned < i.Connected {
 		notes = append(notes, "Tracking has ended, so clients that returned later count as not returned.")

@@ -27,6 +27,7 @@ type client struct {
 // generatedPrefix starts the client IDs that ActiveMQ's clients generate for each new connection.
 const generatedPrefix = "ID:"
 
+// newClient returns a client with the keys by which its later connections are recognized.
 func newClient(c adminapi.Connection) *client {
 	activity := c.Activity
 	c.Consumers = nil // not needed for matching
@@ -46,12 +47,14 @@ func newClient(c adminapi.Connection) *client {
 	return result
 }
 
+// hasGeneratedID reports whether ActiveMQ's client library has chosen the client ID.
 func (c *client) hasGeneratedID() bool {
 	return c.IsOpenWire() && strings.HasPrefix(c.ClientID, generatedPrefix)
 }
 
 func (c *client) isOpen() bool { return c.Closed.IsZero() }
 
+// hostOf returns the host of a host:port address. It returns any other address unchanged.
 func hostOf(address string) string {
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		return host
@@ -78,7 +81,8 @@ func mergeReconnects(conns []*client) (merged []*client) {
 		} else {
 			merged = append(merged, c)
 		}
-		if c.stableID != "" || !c.isOpen() {
+		mayBeContinued := c.stableID != "" || !c.isOpen()
+		if mayBeContinued {
 			indexes = append(indexes, index)
 		}
 		replaceable[key] = indexes
@@ -124,7 +128,8 @@ func matchClients(runs []Run, terms []*term) [][]match {
 	matches := make([][]match, len(runs))
 	for _, t := range terms {
 		var arrivals []*client
-		if runs[0].EpochBefore < t.epoch {
+		followsFailover := runs[0].EpochBefore < t.epoch
+		if followsFailover {
 			arrivals = mergeReconnects(t.clients())
 		}
 		for i, r := range slices.Backward(runs) {
@@ -198,10 +203,11 @@ func isSimilar(before, after *client) bool {
 	}
 	earlier, later := before.Activity, after.Activity
 	compatibleSends := len(earlier.SendsTo) == 0 || len(later.SendsTo) == 0 || overlaps(earlier.SendsTo, later.SendsTo)
-	if len(earlier.ReceivesFrom) > 0 || len(later.ReceivesFrom) > 0 {
+	isConsumer := len(earlier.ReceivesFrom) > 0 || len(later.ReceivesFrom) > 0
+	if isConsumer {
 		return compatibleSends && overlaps(earlier.ReceivesFrom, later.ReceivesFrom)
 	}
-	if len(later.SendsTo) == 0 {
+	if len(later.SendsTo) == 0 { // an idle connection can be the producer only while it is open
 		return after.isOpen()
 	}
 	return compatibleSends
@@ -224,7 +230,7 @@ func overlaps(a, b []string) bool {
 const clientsMax = 200
 
 // summarizeMatches builds the impact of a failover. Clients whose names start with a non-empty
-// loadPrefix belong to the load generator.
+// loadPrefix belong to the load generator. It sorts matches in place.
 func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 	out := &Impact{Connected: len(matches), Clients: []ClientImpact{}}
 	isLoad := func(m match) bool { return loadPrefix != "" && strings.HasPrefix(m.before.Name, loadPrefix) }
@@ -238,6 +244,7 @@ func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 		}
 	}
 
+	// Application clients come first. Within each group, missing clients precede the slowest ones.
 	slices.SortStableFunc(matches, func(a, b match) int {
 		if order := compareBools(isLoad(a), isLoad(b)); order != 0 {
 			return order
@@ -291,7 +298,7 @@ func describeClient(c *client) ClientImpact {
 		Redelivered:  Count{Accuracy: NotApplicable},
 	}
 	if c.hasGeneratedID() {
-		out.Name = c.Login
+		out.Name = c.Login // a generated ID does not name the application
 	}
 	return out
 }

@@ -30,12 +30,15 @@ type backlog struct {
 
 // observe takes a sample of a queue, and returns its symptom if the backlog grows steadily.
 func (b *backlog) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Symptom, growing bool) {
-	drained := q.Depth <= b.base+(b.peak-b.base)/drainedFraction
+	drainedDepth := b.base + (b.peak-b.base)/drainedFraction
+	drained := q.Depth <= drainedDepth
+	wasEmpty := b.peak == 0 // also true in the first sample
 	stoppedGrowing := b.peaks.count > 0 && now.Sub(b.peaks.last) > growthQuietPeriod
-	if b.peak == 0 || drained || stoppedGrowing {
+	if wasEmpty || drained || stoppedGrowing {
 		*b = backlog{base: q.Depth, peak: q.Depth}
 	}
-	if q.Depth > b.peak && q.Depth >= b.base+minBacklogMessages {
+	isNewPeak := q.Depth > b.peak && q.Depth >= b.base+minBacklogMessages
+	if isNewPeak {
 		b.peak = q.Depth
 		if b.peaks.count == 0 {
 			b.enqueued = q.Enqueued

@@ -93,19 +93,21 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	text += prefixed(": ", sec.File)
 
 	if len(holders) == 1 {
-		if left <= 0 && n.Node == f.leaderID() && f.replicas() > 1 {
+		blocksClients := left <= 0 && n.Node == f.leaderID()
+		if blocksClients && f.replicas() > 1 {
 			p.Action += " Until then, stop " + n.Node + ", so that another node accepts the clients."
 		}
-		f.addNode(p, n.Node, "", text)
+		f.addNode(p, n.Node, noState, text)
 		return
 	}
 	p.Object = OnCluster
 	p.nodes = holders
 	p.id = certificate
-	f.add(p, unknownAge, "", text)
+	f.add(p, unknownAge, noState, text)
 }
 
-// addExpiredCA reports f.ExpiredCA.
+// addExpiredCA reports that the caller's own copy of a CA certificate has expired. The caller has then
+// queried no node, so the condition of the cluster is unknown.
 func (f *finder) addExpiredCA() {
 	f.unavailable = Undetermined
 	ago := textfmt.CoarseDuration(f.Now.Sub(f.ExpiredCA.Expires))
@@ -119,10 +121,11 @@ func (f *finder) addExpiredCA() {
 		Command:  command("help security"),
 		reason:   text,
 	}
-	f.add(p, unknownAge, "", text)
+	f.add(p, unknownAge, noState, text)
 }
 
-// nodesWithCA returns the nodes whose chains first expire with the given CA certificate.
+// nodesWithCA returns the nodes whose chains first expire with the given CA certificate. It omits the nodes
+// that are expected to be down, and those whose certificate checkCertificate reports for another reason.
 func (f *finder) nodesWithCA(ca adminapi.Security) (nodes []string) {
 	for _, n := range f.Nodes {
 		sec, left := f.certificateOf(n)
@@ -136,6 +139,7 @@ func (f *finder) nodesWithCA(ca adminapi.Security) (nodes []string) {
 	return nodes
 }
 
+// formatValidity formats the remaining validity of a certificate. From 36 hours, it rounds to whole days.
 func formatValidity(left time.Duration) string {
 	const day = 24 * time.Hour
 	if left >= day+day/2 {

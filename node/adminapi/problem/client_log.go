@@ -119,7 +119,7 @@ func (g *clientGroup) addEvent(now time.Time, c Client, reason string) {
 	g.add(now)
 	i := slices.IndexFunc(g.clients, func(entry clientCount) bool { return entry.Client == c })
 	if i < 0 {
-		i = min(len(g.clients), maxClients-1)
+		i = min(len(g.clients), maxClients-1) // the list is sorted, so the last client has the fewest events
 		g.clients = append(g.clients[:i], clientCount{Client: c})
 	}
 	entry := &g.clients[i]
@@ -137,7 +137,8 @@ func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
 	})
 	var names []string
 	for i, x := range g.clients {
-		if i == maxNamedClients || (i > 0 && x.count == 1) {
+		isOneOff := i > 0 && x.count == 1 // the first client is always named
+		if i == maxNamedClients || isOneOff {
 			names = append(names, "other clients")
 			break
 		}
@@ -165,10 +166,12 @@ func (l *ClientLog) AddRefusal(now time.Time, r Refusal) {
 }
 
 // AddClose records that a client which had logged in has closed a connection of the given age.
+// It counts only short connections, and ignores a new host once the log tracks maxChurnHosts hosts.
 func (l *ClientLog) AddClose(now time.Time, c Client, age time.Duration) {
 	hasRoom := len(l.churn) < maxChurnHosts || l.churn[c.Host] != nil
 	if age < shortConnection && hasRoom {
-		groupOf(&l.churn, c.Host).addEvent(now, c.shortened(), "")
+		const noReason = ""
+		groupOf(&l.churn, c.Host).addEvent(now, c.shortened(), noReason)
 	}
 }
 
@@ -190,7 +193,8 @@ func (l *ClientLog) Symptoms(now time.Time) (list []adminapi.Symptom) {
 	for cause, group := range l.refusals {
 		rate := group.sampleRate(now)
 		persistent := group.count >= minRefusals && group.span() >= minRefusalSpan
-		if group.continues(now) && (cause.operation == Connections || persistent) {
+		atConnectionLimit := cause.operation == Connections // a problem from the first refusal
+		if group.continues(now) && (atConnectionLimit || persistent) {
 			symptom := group.describe(ClientsRefused, rate)
 			symptom.Operation = string(cause.operation)
 			symptom.Setting = cause.setting

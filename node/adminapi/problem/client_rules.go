@@ -57,6 +57,7 @@ func (f *finder) addRefusals(symptom adminapi.Symptom, age time.Duration) {
 	f.add(p, age, state, fmt.Sprintf(": %s%s; %s", formatRate(symptom.Rate), prefixed(" from ", symptom.Client), why))
 }
 
+// addChurn reports a host that keeps opening and closing short connections.
 func (f *finder) addChurn(symptom adminapi.Symptom, age time.Duration) {
 	p := Problem{
 		Kind:    ConnectionChurn,

@@ -71,10 +71,10 @@ func (f *finder) checkCluster() {
 }
 
 // checkAvailability decides whether clients are served. The leader must report that it serves them,
-// and it must have a quorum.
+// and it must have a quorum. Otherwise checkAvailability sets f.unavailable.
 func (f *finder) checkAvailability() {
 	switch leader := f.leader; {
-	case f.witness != nil:
+	case f.witness != nil: // only a follower shows that there is a leader
 		f.checkUnobservedLeader()
 	case leader == nil && f.mayHaveUnobservedQuorum():
 		f.unavailable = Undetermined
@@ -98,7 +98,7 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	f.unavailable = Inquorate
 	q := leader.Quorum
 	cause := fmt.Sprintf("%d of %d replicas in sync, %d required", q.Have, q.Replicas, q.Size)
-	if q.OK {
+	if q.OK { // the leader has suspended its service for another reason
 		cause = cmp.Or(leader.Reason, leader.State)
 	}
 	p := Problem{
@@ -123,7 +123,7 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	}
 
 	withoutQuorum := time.Duration(leader.Counters.NoQuorumMS) * time.Millisecond
-	age := max(withoutQuorum, f.age(NoLeader, ""))
+	age := max(withoutQuorum, f.age(NoLeader, wholeCluster))
 	f.addOutage(p, age, "no quorum", cause+"; sends are blocked")
 }
 
@@ -135,7 +135,7 @@ func (f *finder) addNoLeader() {
 	for _, n := range f.Nodes {
 		s := n.Status
 		switch {
-		case s == nil && n.Unreachable.IsRejection():
+		case s == nil && n.Unreachable.IsRejection(): // a rejection shows that the node is running
 			reachable++
 		case s == nil || n.ExpectedDown:
 			down = append(down, n.Node)
@@ -164,7 +164,7 @@ func (f *finder) addNoLeader() {
 	case f.Outage.Cause != "":
 		p.Kind = QuorumLost
 		cause = f.Outage.Cause
-	case f.leader != nil:
+	case f.leader != nil: // a node was elected, but does not serve yet
 		f.unavailable = Promoting
 	case reachable > 0 && len(disconnected) == reachable:
 		p.Action = "Restore ZooKeeper."
@@ -179,7 +179,7 @@ func (f *finder) addNoLeader() {
 		state = "no quorum"
 		f.unavailable = Inquorate
 	}
-	f.addOutage(p, f.age(NoLeader, ""), state, cause)
+	f.addOutage(p, f.age(NoLeader, wholeCluster), state, cause)
 }
 
 // explainNoLeader explains why there is no leader, and lists the unreachable nodes. If f.Outage has
@@ -287,20 +287,21 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 }
 
 // zooKeeperOutageAge returns the time since the last of the nodes lost its connection, or unknownAge.
+// It prefers the nodes that were running before the outage, because only they know when it began.
 func (f *finder) zooKeeperOutageAge(lost []*adminapi.Status) time.Duration {
 	age := unknownAge
 	for _, s := range lost {
 		lostFor := f.age(ZooKeeperLost, s.Node)
 		uptime := s.Now.Sub(s.StartedAt)
 		startedDuringOutage := uptime-lostFor <= 2*time.Second
-		if lostFor < 0 || startedDuringOutage {
+		if lostFor == unknownAge || startedDuringOutage {
 			continue
 		}
-		if age < 0 || lostFor < age {
+		if age == unknownAge || lostFor < age {
 			age = lostFor
 		}
 	}
-	if age < 0 && len(lost) > 0 { // all nodes started during the outage
+	if age == unknownAge && len(lost) > 0 { // all nodes started during the outage
 		return f.age(ZooKeeperLost, lost[0].Node)
 	}
 	return age
@@ -342,14 +343,15 @@ func (f *finder) addNode(p Problem, node, state, detail string) {
 	p.Object = OnNode
 	p.Name = node
 	p.Command = cmp.Or(p.Command, logsCommand(node))
-	if slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Node == node && f.isNonMember(n) }) {
+	isNonMember := slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Node == node && f.isNonMember(n) })
+	if isNonMember {
 		p.Degrades = false
 	}
 	f.add(p, f.age(p.Kind, node), state, detail)
 }
 
 // checkElections reports repeated leader changes. It merges the elections that the nodes have observed,
-// because a restarted node has lost its history.
+// because a restarted node has lost its history. It omits the elections that checkCrashes explains.
 func (f *finder) checkElections() {
 	ages := map[uint64]time.Duration{} // by epoch
 	var reporter string
@@ -382,7 +384,9 @@ func (f *finder) checkElections() {
 func (f *finder) checkPasswordRotation() {
 	var nodes []string
 	for s := range f.statuses {
-		if a := s.ZooKeeper.Auth; a != nil && len(a.Users) > 1 {
+		auth := s.ZooKeeper.Auth
+		hasOldPassword := auth != nil && len(auth.Users) > 1
+		if hasOldPassword {
 			nodes = append(nodes, s.Node)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 func command(verb string, args ...string) string {
 	line := "baton " + verb
 	if slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "-") }) {
-		line += " --"
+		line += " --" // ends the flags, so that the argument is not parsed as one
 	}
 	for _, a := range args {
 		line += " " + escape.ShellQuote(escape.Name(a))

@@ -42,7 +42,8 @@ func (f *finder) removeConsequences() {
 	f.adviseOutage()
 }
 
-// findCauses returns the entries of f.list that explain a problem, or nil.
+// findCauses returns the entries of f.list that explain a problem, or nil. A problem of several nodes
+// is explained only if each of them has a cause.
 func (f *finder) findCauses(p Problem) (causes []*Problem) {
 	if p.Object == OnNode {
 		cause := f.findCause(p.Name, p.Kind)
@@ -88,7 +89,8 @@ func (f *finder) absorb(cause *Problem, effect Problem) {
 }
 
 // adviseOutage gives an outage the advice of the first known fault. If other nodes are missing without a
-// known fault, the advice names both remedies.
+// known fault, the advice names both remedies. An outage keeps its advice if it has a remedy of its own,
+// or if ZooKeeper is lost.
 func (f *finder) adviseOutage() {
 	outageIndex := slices.IndexFunc(f.list, func(p Problem) bool { return p.Kind == NoLeader || p.Kind == QuorumLost })
 	causeIndex := slices.IndexFunc(f.list, func(p Problem) bool { return len(p.explains) > 0 && p.Degrades })

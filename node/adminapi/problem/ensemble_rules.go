@@ -87,7 +87,7 @@ func (f *finder) checkZooKeeperServers() {
 			switch {
 			case server.Missing && served == unknownAge:
 				failed = append(failed, server)
-			case server.Missing && served >= probeSkew:
+			case server.Missing && served >= probeSkew: // this node has had time to notice that the server is up
 				unreachable = append(unreachable, server)
 			}
 		}
@@ -104,6 +104,7 @@ func (f *finder) checkZooKeeperServers() {
 	}
 }
 
+// addDownServer reports a ZooKeeper server that has served no node for the given time.
 func (f *finder) addDownServer(server adminapi.ZooKeeperServer, age time.Duration) {
 	e := f.countZooKeeperServers()
 	p := Problem{

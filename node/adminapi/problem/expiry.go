@@ -33,7 +33,7 @@ func (t *WorkloadTracker) observeExpiry(queues []adminapi.Queue) (list []adminap
 		if q.Expired == 0 {
 			continue
 		}
-		cond := t.hold(MessagesExpiring, q.Name, 0)
+		cond := t.hold(MessagesExpiring, q.Name, noCounter)
 		if cond.expiry == nil {
 			cond.expiry = &expiry{previous: expiryTotals{at: t.now, consumed: q.Consumed}}
 		}
@@ -49,7 +49,8 @@ func (t *WorkloadTracker) observeExpiry(queues []adminapi.Queue) (list []adminap
 func (e *expiry) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Symptom, expiring bool) {
 	current := expiryTotals{at: now, expired: q.Expired, consumed: q.Consumed}
 	e.advance(current)
-	if e.last.IsZero() {
+	hasRecentExpiry := !e.last.IsZero()
+	if !hasRecentExpiry {
 		return symptom, false
 	}
 	expired := current.expired - e.older.expired
@@ -89,12 +90,13 @@ func (e *expiry) advance(current expiryTotals) {
 		*e = expiry{last: now, older: previous, newer: previous}
 	case current.expired > previous.expired:
 		e.last = now
-	case now.Sub(e.last) > quietPeriod:
+	case now.Sub(e.last) > quietPeriod: // expiry has stopped
 		*e = expiry{}
 	}
 	e.previous = current
 	removed := current.expired - e.newer.expired + current.consumed - e.newer.consumed
-	if now.Sub(e.newer.at) >= gracePeriod && removed >= 2*minExpired {
+	hasEnoughMessages := removed >= 2*minExpired // a slow queue needs a longer period for the comparison
+	if now.Sub(e.newer.at) >= gracePeriod && hasEnoughMessages {
 		e.older = e.newer
 		e.newer = current
 	}

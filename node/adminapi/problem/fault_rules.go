@@ -81,11 +81,17 @@ func (f *finder) checkLinkBreaks() {
 				followers = append(followers, s)
 			}
 		}
-		if len(followers) > 1 && len(followers) >= followers[0].Quorum.Replicas-1 {
+		if len(followers) <= 1 { // one link does not show which end is at fault
+			continue
+		}
+		totalFollowers := followers[0].Quorum.Replicas - 1
+		if len(followers) >= totalFollowers {
 			reportedLeaders[leader] = true
 			f.addUnstableLink(leader, "its followers", followers[0], breaksWith(followers[0], leader))
 		}
 	}
+
+	// Report each follower for the breaks that no reported leader explains.
 	for s := range f.members {
 		isReported := func(fault adminapi.Fault) bool { return reportedLeaders[fault.Leader] }
 		breaks := slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), isReported)
@@ -117,6 +123,8 @@ func breaksWith(s *adminapi.Status, leader string) []adminapi.Fault {
 	return slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), func(x adminapi.Fault) bool { return x.Leader != leader })
 }
 
+// addUnstableLink reports that the link between node and peer keeps breaking. peer is a node ID or a phrase
+// such as "its followers". witness is the follower that has recorded the breaks.
 func (f *finder) addUnstableLink(node, peer string, witness *adminapi.Status, breaks []adminapi.Fault) {
 	p := Problem{
 		Kind:     UnstableLink,

@@ -30,7 +30,7 @@ type lossEntry struct {
 	episode
 }
 
-// Add counts one lost message.
+// Add counts one lost message. It ignores a new destination once the log has maxLosses entries.
 func (l *LossLog) Add(now time.Time, loss Loss) {
 	key := conditionKey{loss.Kind, loss.Name}
 	entry := l.entries[key]

@@ -135,6 +135,7 @@ func (f *finder) addDiskFull(node string) {
 	f.addNode(p, node, "disk full", "; the node cannot store messages")
 }
 
+// addDiskUnresponsive reports a node whose disk calls do not return.
 func (f *finder) addDiskUnresponsive(n adminapi.NodeReport) {
 	p := slowDiskProblem(n.Node)
 	p.Severity = Critical
@@ -148,7 +149,8 @@ func (f *finder) addDiskUnresponsive(n adminapi.NodeReport) {
 	f.addNode(p, n.Node, "disk unresponsive", "; the node cannot store messages")
 }
 
-// checkDiskSpace reports a disk that is nearly full, and a leader that is near --store-limit.
+// checkDiskSpace reports a disk that is nearly full, and a leader that is near --store-limit. A disk
+// with ample free bytes is not reported, because other data often occupies most of a large disk.
 func (f *finder) checkDiskSpace(s *adminapi.Status) {
 	process := s.Process
 	store := s.Usage.Store
@@ -156,7 +158,8 @@ func (f *finder) checkDiskSpace(s *adminapi.Status) {
 	// Without --store-limit, store.Limit is the size of the store plus the free space.
 	hasLimit := store.Limit > 0 && store.Limit != int64(process.StoreBytes+process.DiskFree)
 	ampleBytes := uint64(ampleSpace)
-	if hasLimit && store.Limit < ampleSpace/ampleLimits {
+	hasSmallLimit := hasLimit && store.Limit < ampleSpace/ampleLimits
+	if hasSmallLimit {
 		ampleBytes = ampleLimits * uint64(store.Limit)
 	}
 	hasAmpleSpace := process.DiskFree >= max(ampleBytes, process.StoreBytes)
@@ -209,7 +212,7 @@ func (f *finder) addDataLost(n adminapi.NodeReport) {
 			"Create a backup, or let the consumers drain the queues."
 		p.Command = command("backup create", "FILE")
 	}
-	f.addNode(p, n.Node, "", p.reason+"; it accepts no messages")
+	f.addNode(p, n.Node, noState, p.reason+"; it accepts no messages")
 }
 
 // checkApplyLag reports a leader whose committed messages do not reach the index, and therefore no consumer.
@@ -232,6 +235,7 @@ func (f *finder) checkApplyLag(s *adminapi.Status) {
 	f.add(p, lag, "index behind the log", "; confirmed messages are not delivered yet")
 }
 
+// checkDedupWindow reports a node that keeps deduplication IDs for less time than a failover can take.
 func (f *finder) checkDedupWindow(s *adminapi.Status) {
 	window := s.ShortDedupWindow
 	if window == nil {
@@ -249,6 +253,8 @@ func (f *finder) checkDedupWindow(s *adminapi.Status) {
 	f.add(p, unknownAge, "deduplication window shortened", detail)
 }
 
+// checkCorruption reports a corrupt log and a corrupt index. Both are critical on a leader. It omits the
+// corrupt log of a node that has lost its data, which checkDisk reports.
 func (f *finder) checkCorruption(s *adminapi.Status) {
 	if why := s.Storage.Corruption; why != "" && s.DiskFault != adminapi.DiskDataLost {
 		p := Problem{
@@ -256,7 +262,7 @@ func (f *finder) checkCorruption(s *adminapi.Status) {
 			Degrades: s.Role == adminapi.RoleLeader,
 			Action:   "Check the disk. The node copies the log from a leader.",
 		}
-		if p.Degrades {
+		if s.Role == adminapi.RoleLeader {
 			p.Severity = Critical
 			p.Action = "Transfer leadership, so that the node can copy an intact log."
 			p.Command = command("cluster transfer-leader")
@@ -297,9 +303,10 @@ func (f *finder) checkQuarantine(s *adminapi.Status) {
 		advice = "Delete the quarantined log when you no longer need its messages."
 	}
 	f.addNode(Problem{Kind: QuarantinedLog, Action: advice + " Check the disk for errors."}, s.Node,
-		"", "quarantined log: "+strings.Join(names, ", ")+" in the data directory")
+		noState, "quarantined log: "+strings.Join(names, ", ")+" in the data directory")
 }
 
+// checkZooKeeperPassword reports a node whose password ZooKeeper rejects, or that has another problem with it.
 func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 	auth := s.ZooKeeper.Auth
 	if auth == nil {
@@ -311,11 +318,11 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 		p.explains = passwordEffects
 		p.Action = "Copy the ZooKeeper password file from a healthy node. No restart is needed."
 		p.reason = s.Node + " " + auth.Problem
-		f.addNode(p, s.Node, "", s.Node+" is denied access to ZooKeeper and cannot vote: its password is wrong or was rotated")
+		f.addNode(p, s.Node, noState, s.Node+" is denied access to ZooKeeper and cannot vote: its password is wrong or was rotated")
 	case auth.Problem != "":
 		p.Action = "Correct the error. Do not restart the node before then."
 		p.reason = s.Node + " " + auth.Problem
-		f.addNode(p, s.Node, "", p.reason)
+		f.addNode(p, s.Node, noState, p.reason)
 	}
 }
 
@@ -327,7 +334,7 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	add := func(p Problem, text string) {
 		p.Kind = cmp.Or(p.Kind, Configuration)
 		p.reason = text
-		f.addNode(p, s.Node, "", text)
+		f.addNode(p, s.Node, noState, text)
 	}
 	if mismatch := s.SizeMismatch; mismatch != nil {
 		p := Problem{

@@ -25,7 +25,7 @@ func checkLocal(s *adminapi.Status) *finder {
 	report := adminapi.NodeReport{Node: s.Node, Status: s, UnhealthyReason: s.UnhealthyReason}
 	f := newFinder(Cluster{Now: s.Now, Nodes: []adminapi.NodeReport{report}})
 	if s.Link != nil && s.Link.Connected {
-		f.witness = s
+		f.witness = s // the link shows that a leader is running
 	}
 	f.checkCluster()
 	return f
@@ -98,7 +98,7 @@ func (t *NodeTracker) observeSyncs(now time.Time, syncs Syncs) bool {
 		slow.last = now
 		slow.mean = (syncs.Total - before.Total) / time.Duration(syncs.Count-before.Count)
 		slow.samples++
-		if slow.mean < slowSync {
+		if slow.mean < slowSync { // one fast sample ends the series
 			slow.samples = 0
 		}
 	}
@@ -129,8 +129,10 @@ func (l *ElectionLog) Observe(now time.Time, epoch uint64) {
 	if epoch <= l.Epoch {
 		return
 	}
-	if l.Epoch > 0 {
-		kept := l.Recent[max(len(l.Recent)+1-maxElections, 0):]
+	isLeaderChange := l.Epoch > 0 // the first epoch of a new node is not
+	if isLeaderChange {
+		excess := max(len(l.Recent)+1-maxElections, 0)
+		kept := l.Recent[excess:]
 		l.Recent = append(slices.Clip(kept), adminapi.Election{Epoch: epoch, At: now, Previous: l.Leader})
 	}
 	l.previous = l.Epoch

@@ -83,13 +83,14 @@ func (f *finder) isOnlyUnobserved(n adminapi.NodeReport) bool {
 			return f.leader.Quorum.Have >= f.leader.Quorum.Replicas
 		}
 		return link.Connected && link.State == adminapi.StateInSync
-	case f.witness != nil && len(f.witness.Link.Followers) > 0:
+	case f.witness != nil && len(f.witness.Link.Followers) > 0: // the witness knows which nodes are connected
 		return f.isConnected(n)
 	}
 	return f.isConnected(n) || f.unavailable == Undetermined || n.Unreachable.IsRejection()
 }
 
-// replicas returns the number of members if the leader's status is missing.
+// replicas returns the number of members, without relying on the leader's status. It is the highest number
+// that the caller or a member knows, or else the number of queried nodes.
 func (f *finder) replicas() int {
 	replicas := len(f.Members)
 	for s := range f.members {
@@ -112,7 +113,8 @@ func (f *finder) checkUnobservedLeader() {
 	}
 	connected := 1 // the leader
 	for _, id := range witness.Link.Followers {
-		if len(f.Members) == 0 || slices.Contains(f.Members, id) {
+		mayBeMember := len(f.Members) == 0 || slices.Contains(f.Members, id) // an empty list means unknown members
+		if mayBeMember {
 			connected++
 		}
 	}

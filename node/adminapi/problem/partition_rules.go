@@ -29,7 +29,7 @@ func (f *finder) explainPartitions() {
 		switch {
 		case p == nil, isDenied:
 			continue
-		case s == f.leader && !s.Quorum.OK:
+		case s == f.leader && !s.Quorum.OK: // the leader is cut off, which explains why the others do not replicate
 			p.nodes = f.nodesWithSession()
 		case f.problemOf(s.Node, RedundancyLost) != nil:
 			p.Cause += " and does not replicate"

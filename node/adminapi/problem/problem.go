@@ -268,6 +268,7 @@ type finder struct {
 	list        []Problem
 }
 
+// newFinder drops the non-members that have not responded, and determines the newest epoch and its leader.
 func newFinder(c Cluster) *finder {
 	f := &finder{Cluster: c}
 	f.Nodes = slices.DeleteFunc(slices.Clone(c.Nodes), func(n adminapi.NodeReport) bool {
@@ -373,7 +374,14 @@ func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	}
 }
 
+// unknownAge is the age of a problem whose start is unknown. It is less than every known age.
 const unknownAge time.Duration = -1
+
+// noState is the state of a problem whose detail is a complete phrase; see finder.add.
+const noState = ""
+
+// wholeCluster is the name in a symptom that concerns no single node; see finder.age.
+const wholeCluster = ""
 
 // age returns the longest time for which any node has had a symptom, or unknownAge.
 func (f *finder) age(kind Kind, name string) time.Duration {

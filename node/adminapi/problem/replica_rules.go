@@ -27,7 +27,7 @@ func (f *finder) checkReplicas() {
 	reports := map[string]*adminapi.NodeReport{}
 	if leader != nil {
 		for _, id := range leader.Quorum.Missing {
-			reports[id] = nil
+			reports[id] = nil // stays nil if the caller has not queried the member
 		}
 	}
 	for i, report := range f.Nodes {
@@ -57,7 +57,9 @@ func (f *finder) checkReplicas() {
 		f.explain(reason)
 		return
 	}
-	if q := leader.Quorum; q.Have+expectedDown < q.Replicas {
+	q := leader.Quorum
+	unexpectedlyMissing := q.Replicas - q.Have - expectedDown
+	if unexpectedlyMissing > 0 {
 		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
 		if len(unsynced) == 0 && !f.anyLostData() {
 			p := Problem{
@@ -68,7 +70,7 @@ func (f *finder) checkReplicas() {
 				Command:  command("member list"),
 			}
 			state := fmt.Sprintf("only %d of %d replicas in sync", q.Have, q.Replicas)
-			f.add(p, f.age(RedundancyLost, ""), state, f.describeMargin())
+			f.add(p, f.age(RedundancyLost, wholeCluster), state, f.describeMargin())
 		}
 	}
 	f.explain(reason)
@@ -117,6 +119,7 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 	}
 	age := f.age(RedundancyLost, id)
 	knownConnected := n != nil && f.isConnected(*n)
+	isAbsent := (n != nil && n.Status == nil) || (n == nil && !link.Connected)
 	switch {
 	case publishedProblem(n) != "":
 		p.Action = "Correct the problem on the host of " + id + ", and check that the node is running."
@@ -130,7 +133,7 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 		p.Action = "Check the connection from " + id + " to ZooKeeper."
 		f.add(p, unknownAge, "disconnected from ZooKeeper", "; it cannot vote")
 		return "has no ZooKeeper session"
-	case n != nil && n.Status == nil, n == nil && !link.Connected:
+	case isAbsent:
 		f.addAbsentReplica(p, age, n)
 	case n != nil && n.Status.State == adminapi.StateStalled:
 		p.Action = "Wait until " + id + " rejoins. If it does not, check its CPU and its disk, and restart it."
@@ -165,8 +168,9 @@ func (f *finder) addAbsentReplica(p Problem, age time.Duration, n *adminapi.Node
 		state = stateOf(*n)
 	}
 	if f.leader == nil {
-		age = max(age, f.age(NoLeader, ""))
+		age = max(age, f.age(NoLeader, wholeCluster))
 	}
+	// A new leader does not know how long the node was down before the election, but the caller may.
 	if seen := f.LastSeen[id]; !seen.IsZero() && f.Now.Sub(seen) >= time.Second {
 		age = max(age, f.Now.Sub(seen))
 	}
@@ -205,7 +209,8 @@ func (f *finder) addUnlinkedReplica(p Problem, age time.Duration, s *adminapi.St
 }
 
 // describeReplica explains why a member is not in sync, or returns "". The link is the leader's view
-// of the member. Without a leader, it reports only unreachable members.
+// of the member. Without a leader, it reports only unreachable members. n is nil if the caller has not
+// queried the member.
 func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower) string {
 	switch {
 	case n == nil && link.Connected:
@@ -259,6 +264,8 @@ func publishedProblem(n *adminapi.NodeReport) string {
 	return n.UnhealthyReason
 }
 
+// addLag completes and adds the problem of a connected follower that is not in sync. A lag that is younger
+// than lagGrace degrades the cluster, but is not listed.
 func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	p.recent = age < lagGrace
 	p.Kind = FollowerLagging
@@ -294,7 +301,8 @@ func diagnoseCatchUp(link adminapi.Follower) (cause, remedy string) {
 		formatBytes(uint64(catchUp.Rate)), formatBytes(uint64(catchUp.Growth)))
 	unflushed := link.Received - link.Flushed
 	unwritten := link.Next - min(link.Next, link.Received)
-	if link.Flushed > 0 && unflushed > unwritten {
+	diskIsBottleneck := link.Flushed > 0 && unflushed > unwritten
+	if diskIsBottleneck {
 		return rates + " (slow disk)", "Give " + id + " a faster disk, or reduce the producers' load."
 	}
 	remedy = "Check the bandwidth from the leader to " + id + " and the disk of " + id + ", or reduce the producers' load."
@@ -334,12 +342,12 @@ func (f *finder) checkPaths() {
 			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. " +
 				"Otherwise check its advertised address and the network.",
 		}
-		f.addNode(p, id, "", path.String()+prefixed(": ", path.Error))
+		f.addNode(p, id, noState, path.String()+prefixed(": ", path.Error))
 	}
 }
 
 // describeMargin states how many more failures the quorum tolerates, as a clause with a leading
-// separator. It returns "" if there is no quorum.
+// separator. It returns "" if there is no quorum, or if all replicas are in sync.
 func (f *finder) describeMargin() string {
 	leader := f.leader
 	switch {

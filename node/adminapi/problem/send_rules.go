@@ -63,7 +63,8 @@ func hasKnownDelay(l *adminapi.Status) bool {
 // them receives the leader's log. The probable cause is then the leader's host.
 func (f *finder) leaderReachesNoFollower() bool {
 	l := f.leader
-	if l == nil || l.Quorum.OK || l.Quorum.Have > 1 {
+	isAlone := l != nil && !l.Quorum.OK && l.Quorum.Have <= 1 // Have includes the leader
+	if !isAlone {
 		return false
 	}
 	unreached, absent := f.splitMissingFollowers()
@@ -71,14 +72,14 @@ func (f *finder) leaderReachesNoFollower() bool {
 }
 
 // splitMissingFollowers divides the followers that the leader's quorum lacks. The unreached ones run
-// without a fault of their own, but do not receive the log.
+// without a fault of their own, but do not receive the log. All others count as absent.
 func (f *finder) splitMissingFollowers() (unreached, absent []string) {
 	leader := f.leader
 	statuses := slices.Collect(f.members)
 	for _, id := range leader.Quorum.Missing {
 		i := slices.IndexFunc(statuses, func(s *adminapi.Status) bool { return s.Node == id })
 		link := leader.FollowerByID(id)
-		catchesUp := link != nil && link.CatchUp != nil && link.CatchUp.Rate >= 1
+		catchesUp := link != nil && link.CatchUp != nil && link.CatchUp.Rate >= 1 // bytes per second
 		if i >= 0 && triesToFollow(statuses[i], leader) && !catchesUp {
 			unreached = append(unreached, id)
 		} else {

@@ -86,6 +86,7 @@ func (f *finder) checkWorkload(leader *adminapi.Status) {
 		}
 	}
 
+	// Add one summary entry for each kind of which the leader has omitted symptoms.
 	for _, kind := range Kinds {
 		omitted := leader.History.Omitted[string(kind)]
 		info := workloadKinds[kind]
@@ -158,7 +159,7 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 			detail += "; " + textfmt.Count(symptom.Others, "more stalled consumer")
 		}
 	case DeadLettering:
-		if symptom.Origin == "" {
+		if symptom.Origin == "" { // the queue has no dead-letter queue
 			state = "discarding messages"
 		} else {
 			state = "dead letters from " + escape.Name(symptom.Origin)
@@ -174,7 +175,7 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 		detail = ": " + messages + " waiting"
 	case NoConsumers:
 		detail = fmt.Sprintf(": %s, growing by %s", messages, formatRate(symptom.Rate))
-		if symptom.Detail != "" {
+		if symptom.Detail != "" { // the queue has consumers, but they receive nothing
 			state = "not consumed"
 			detail += "; " + symptom.Detail
 		}
@@ -213,7 +214,7 @@ func adviseSymptom(p *Problem, symptom adminapi.Symptom) {
 		p.Action = "Check whether the client is still working. If it hangs, restart or disconnect it; its messages are then redelivered."
 		p.Command = command("client disconnect", p.Client)
 	case DeadLettering:
-		if symptom.Origin == "" {
+		if symptom.Origin == "" { // the queue has no dead-letter queue
 			p.Action = "Fix the consumer. The queue's policy keeps no dead letters."
 			p.Command = command("client list")
 		} else {
@@ -227,7 +228,7 @@ func adviseSymptom(p *Problem, symptom adminapi.Symptom) {
 		p.Command = command("queue resume", symptom.Name)
 	case NoConsumers:
 		p.Action = "Start a consumer, or stop the producers."
-		if symptom.Detail != "" {
+		if symptom.Detail != "" { // the queue has consumers, but they receive nothing
 			p.Action = "Check the consumers and their selectors."
 		}
 	case BacklogGrowing:
@@ -260,6 +261,7 @@ func describeFlow(x adminapi.Symptom) string {
 	return text
 }
 
+// formatRate formats a rate such as "12/s". A positive rate below 0.1/s is shown per minute, and as at least 1/min.
 func formatRate(perSecond float64) string {
 	switch {
 	case perSecond <= 0:

@@ -112,6 +112,9 @@ type condition struct {
 	expiry  *expiry  // set only for MessagesExpiring
 }
 
+// noCounter is the value of a condition that tracks no counter; see WorkloadTracker.hold.
+const noCounter = 0
+
 // hold records that a condition holds in this sample, and returns it. A new condition starts with the
 // given value. For an existing one, hold also records when the value increases.
 func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition {
@@ -122,7 +125,8 @@ func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition 
 	}
 	c.round = t.round
 	if value > c.value {
-		if t.now.Sub(c.lastChange) > growthQuietPeriod {
+		startsNewSeries := t.now.Sub(c.lastChange) > growthQuietPeriod
+		if startsNewSeries {
 			c.firstChange = t.now
 			c.firstValue = value
 		}
@@ -155,7 +159,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		symptoms = t.appendQueueSymptoms(symptoms, &w.Queues[i], deadLetterQueues[w.Queues[i].Name])
 	}
 	for _, symptom := range w.Blocking {
-		symptom.Since = t.hold(TopicBlocked, symptom.Name+"\x00"+symptom.Remote, 0).since
+		symptom.Since = t.hold(TopicBlocked, symptom.Name+"\x00"+symptom.Remote, noCounter).since
 		if now.Sub(symptom.Since) >= gracePeriod {
 			symptoms = append(symptoms, symptom)
 		}
@@ -173,6 +177,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		}
 	}
 
+	// Expiry and growth come last, because they count only if no other symptom explains them.
 	for _, symptom := range symptoms {
 		findings.mark(workloadKinds[Kind(symptom.Kind)].object, symptom.Name, Kind(symptom.Kind))
 		findings.mark(OnClient, symptom.Remote, Kind(symptom.Kind))
@@ -204,6 +209,7 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 
 // appendQueueSymptoms appends the symptoms that a queue has according to its own statistics.
 func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *adminapi.Queue, receivesDeadLetters bool) []adminapi.Symptom {
+	const noRate = 0
 	add := func(kind Kind, c *condition, rate float64, detail string) {
 		list = append(list, adminapi.Symptom{
 			Kind:     string(kind),
@@ -215,17 +221,17 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 		})
 	}
 	if q.Paused {
-		add(QueuePaused, t.hold(QueuePaused, q.Name, 0), 0, "")
+		add(QueuePaused, t.hold(QueuePaused, q.Name, noCounter), noRate, "")
 	}
 	if len(q.Alarms) > 0 {
-		add(QueueAlarm, t.hold(QueueAlarm, q.Name, 0), 0, q.AlarmText())
+		add(QueueAlarm, t.hold(QueueAlarm, q.Name, noCounter), noRate, q.AlarmText())
 	}
 	if q.Full != "" {
 		c := t.hold(QueueFull, q.Name, q.Acked)
 		fullFor := t.now.Sub(c.since)
 		stuckFor := min(fullFor, t.now.Sub(c.lastChange)) // time without an acknowledgement
 		if fullFor >= gracePeriod || stuckFor >= stuckFullGracePeriod {
-			add(QueueFull, c, 0, describeFullQueue(q))
+			add(QueueFull, c, noRate, describeFullQueue(q))
 		}
 	}
 
@@ -295,7 +301,8 @@ func (t *WorkloadTracker) appendWaitingSchedules(list, waiting []adminapi.Sympto
 		}
 		destinations[x.Name] = true
 		order := cmp.Or(x.Since.Compare(oldest.Since), cmp.Compare(x.Name, oldest.Name))
-		if len(destinations) == 1 || order < 0 {
+		isFirstDestination := len(destinations) == 1
+		if isFirstDestination || order < 0 {
 			oldest = x
 		}
 	}
@@ -321,7 +328,7 @@ func (t *WorkloadTracker) appendWaitingDeadLetters(list []adminapi.Symptom, queu
 	if len(names) == 0 {
 		return list
 	}
-	symptom.Since = t.hold(DeadLettersWaiting, "", 0).since
+	symptom.Since = t.hold(DeadLettersWaiting, "", noCounter).since
 	if t.now.Sub(symptom.Since) < waitingGracePeriod {
 		return list
 	}
@@ -339,7 +346,7 @@ func (t *WorkloadTracker) observeBacklog(q *adminapi.Queue) (x adminapi.Symptom,
 	if q.Depth == 0 || q.Paused || neverConsumed {
 		return x, false
 	}
-	c := t.hold(BacklogGrowing, q.Name, 0)
+	c := t.hold(BacklogGrowing, q.Name, noCounter)
 	if c.backlog == nil {
 		c.backlog = &backlog{}
 	}
