@@ -142,7 +142,9 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 func watchStoreLimit(ctx context.Context, statuses func() []cluster.NodeStatus, progress func(string)) {
 	for sleep.For(ctx, 250*time.Millisecond) {
 		for _, n := range statuses() {
-			if store := n.Status.Usage.Store; store.Limit > 0 && store.Used >= store.Limit {
+			store := n.Status.Usage.Store
+			isFull := store.Limit > 0 && store.Used >= store.Limit
+			if isFull {
 				progress(fmt.Sprintf("the store is full (%s); producers are blocked until consumers catch up (see --store-limit)",
 					humanize.IBytes(uint64(store.Limit))))
 				return

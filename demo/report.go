@@ -42,7 +42,8 @@ func addMessageCounts(r *runreport.Report, l *load.Load) {
 	for _, k := range l.Missing(missingMax) {
 		r.Missing = append(r.Missing, k.String())
 	}
-	r.Problems = append(r.Problems, s.Violations(true)...)
+	const drained = true
+	r.Problems = append(r.Problems, s.Violations(drained)...)
 }
 
 // describeState returns the role and state of a running node, or else the state of its process.

@@ -45,6 +45,7 @@ const (
 	fullRate        = 1e9 // messages per second; effectively unlimited
 )
 
+// withDefaults fills in the unset fields. It also forces an unlimited rate, direct links and real syncs.
 func (c CatchUpConfig) withDefaults() CatchUpConfig {
 	c.Bytes = cmp.Or(c.Bytes, 1<<30)
 	if c.Measure <= 0 {
@@ -76,7 +77,8 @@ func (c CatchUpConfig) Validate() error {
 	if c.Load.Window < 1 || c.Load.Window > windowMax {
 		return fmt.Errorf("invalid window %d: must be between 1 and %d", c.Load.Window, windowMax)
 	}
-	if c.Cluster.Nodes != 0 && c.Cluster.Nodes < 3 {
+	usesDefaultSize := c.Cluster.Nodes == 0
+	if !usesDefaultSize && c.Cluster.Nodes < 3 {
 		return errors.New("the catch-up benchmark requires at least 3 nodes, so that a quorum remains while one follower is down")
 	}
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
@@ -158,6 +160,7 @@ type catchUpBench struct {
 	report  CatchUpReport
 }
 
+// run starts the load and runs the phases of the benchmark, which fill in b.report.
 func (b *catchUpBench) run(ctx context.Context) error {
 	var err error
 	b.load, err = b.cluster.StartLoad(b.cfg.Load)
@@ -233,7 +236,7 @@ func (b *catchUpBench) buildBacklog(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.load.SetRate(0)
+	b.load.SetRate(0) // the producers pause while growLog writes
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
 	b.cfg.Progress(fmt.Sprintf("waiting for the log to grow by %d bytes", b.cfg.Bytes))
@@ -246,7 +249,7 @@ func (b *catchUpBench) buildBacklog(ctx context.Context) (err error) {
 func (b *catchUpBench) growLog(ctx context.Context) error {
 	body := make([]byte, fillBody)
 	var messagesLeft atomic.Int64
-	messagesLeft.Store((b.cfg.Bytes + fillBody - 1) / fillBody)
+	messagesLeft.Store((b.cfg.Bytes + fillBody - 1) / fillBody) // rounded up
 	var senders sync.WaitGroup
 	errs := make([]error, fillSenders)
 	for i := range fillSenders {
@@ -288,7 +291,8 @@ func waitFollowerStatus(
 ) (f adminapi.Follower, end uint64, err error) {
 	for {
 		f, end = followerStatus(poll(ctx), follower)
-		if end > 0 {
+		leaderReported := end > 0
+		if leaderReported {
 			return f, end, nil
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
@@ -332,7 +336,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s",
 				toMB(b.report.Rate), b.report.During))
 			return nil
-		case follower.CatchUp != nil && !started:
+		case follower.CatchUp != nil && !started: // the follower has connected, so the measurement starts again
 			started = true
 			b.report.StartMS = textfmt.Millis(time.Since(checkpoint.at))
 			checkpoint = b.newRateCheckpoint()

@@ -44,6 +44,7 @@ var undoFault = map[string]string{
 	"transfer":     "",
 }
 
+// withDefaults fills in the unset fields. It also forces real syncs, as in a production cluster.
 func (c FailoverConfig) withDefaults() FailoverConfig {
 	c.Cluster.FullSync = true
 	c.Runs = cmp.Or(c.Runs, 20)
@@ -165,7 +166,7 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 			break
 		}
 		for _, p := range run.Phases() {
-			if p.At >= 0 {
+			if p.At >= 0 { // a phase that did not occur has a negative time
 				millisByPhase[p.Name] = append(millisByPhase[p.Name], textfmt.Millis(p.At))
 			}
 		}

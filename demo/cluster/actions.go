@@ -99,7 +99,8 @@ type action func(ctx context.Context, c *Cluster, v fault.Verb, target string) e
 // Do applies the named action to a node or ZooKeeper server. Cluster-wide actions ignore the
 // target. During an exercise, Do grades the action; see [Cluster.InjectHidden].
 func (c *Cluster) Do(ctx context.Context, verb, target string) error {
-	return c.do(ctx, verb, target, false)
+	const watched = false
+	return c.do(ctx, verb, target, watched)
 }
 
 // do implements [Cluster.Do] and [Cluster.DoWatched]. For the current exercise, it compares the defects
@@ -120,6 +121,13 @@ func (c *Cluster) do(ctx context.Context, verb, target string, watched bool) err
 	}()
 	return actions()[v.Name](ctx, c, v, target)
 }
+
+// Arguments of recordFault.
+const (
+	noTarget    = "" // the action has no single target
+	defaultText = "" // the event shows the name of the action and its target
+	noFailover  = "" // the action names no node that may lose leadership
+)
 
 // recordFault adds an action to the event log and the failover tracker, and notes the epoch that it may end.
 // For a hidden fault, it records only the time. text defaults to the action name and the target. node is
@@ -177,7 +185,7 @@ func onLoad(do func(context.Context, *load.Load) error) action {
 		if l == nil {
 			return ErrNoLoad
 		}
-		c.recordFault(v, "", v.Name, "")
+		c.recordFault(v, noTarget, v.Name, noFailover)
 		return do(ctx, l)
 	}
 }

@@ -22,7 +22,7 @@ func (c *Cluster) BrowserExampleURL() string {
 func (c *Cluster) serveBrowserExample() {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
-		if listener.CanRebind(r.Host) {
+		if listener.CanRebind(r.Host) { // guard against DNS rebinding
 			http.Error(w, "open this page at "+c.BrowserExampleURL(), http.StatusForbidden)
 			return
 		}

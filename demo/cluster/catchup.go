@@ -40,7 +40,8 @@ const (
 // stays down for at least 3.5 s, and then catches up over about 6.5 s. Neither delay applies while
 // the quorum needs the node, or after the action catch-up-limit has turned the limit off.
 func (c *Cluster) DoWatched(ctx context.Context, verb, target string) error {
-	return c.do(ctx, verb, target, true)
+	const watched = true
+	return c.do(ctx, verb, target, watched)
 }
 
 func toggleCatchUpLimit(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
@@ -51,13 +52,12 @@ func toggleCatchUpLimit(_ context.Context, c *Cluster, v fault.Verb, _ string) e
 		text = "turn the catch-up limit off"
 	}
 	c.mu.Unlock()
-	c.recordFault(v, "", text, "")
+	c.recordFault(v, noTarget, text, noFailover)
 	return nil
 }
 
 // startNamed starts the named process, which must be down. If the action is watched, it limits the
-// catch-up of a node.
-// It then first waits until the node has been down for minDowntime.
+// catch-up of a node, and first waits until the node has been down for minDowntime.
 func (c *Cluster) startNamed(ctx context.Context, v fault.Verb, name string) error {
 	p, err := c.findProcess(name)
 	if err != nil {
@@ -90,9 +90,11 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 		return m.proc.Start()
 	}
 	m.limitMu.Lock() // waits until the limit of the previous process has ended
-	c.setLimit(m, handshakeRate, time.Time{})
+	const unlimitedRate = 0
+	var noPlannedEnd time.Time
+	c.setLimit(m, handshakeRate, noPlannedEnd)
 	release := func() {
-		c.setLimit(m, 0, time.Time{})
+		c.setLimit(m, unlimitedRate, noPlannedEnd)
 		m.limitMu.Unlock()
 	}
 	if err := m.proc.Start(); err != nil {
@@ -109,8 +111,9 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 	return nil
 }
 
-// runLimit adjusts the limit of a node until the node is in sync, the process pid exits, or the time is up.
-// It returns "" in these cases, and otherwise the reason why the limit must end early.
+// runLimit adjusts the limit of a node until the node is in sync, the process pid exits, the time is up,
+// the leader no longer lists the node, or the cluster closes. It returns "" in these cases, and otherwise
+// the reason why the limit must end early.
 func (c *Cluster) runLimit(m *member, pid int) (reason string) {
 	deadline := time.Now().Add(connectTimeout)
 	catchUpBegan := false
@@ -190,7 +193,7 @@ func (c *Cluster) setLimit(m *member, rate float64, end time.Time) {
 	m.limitEnd = end
 	m.mu.Unlock()
 	for l, p := range c.links() {
-		if l.from == m.name {
+		if l.from == m.name { // a follower opens the connection, so the log arrives in the replies
 			p.LimitReplies(rate)
 		}
 	}

@@ -154,18 +154,18 @@ func Open(cfg Config) (*Cluster, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	base, claim, err := cfg.reservePorts()
+	base, reservation, err := cfg.reservePorts()
 	if err != nil {
 		return nil, err
 	}
 	cfg.BasePort = base
-	c := &Cluster{cfg: cfg, reservation: claim, cut: map[string]bool{}}
+	c := &Cluster{cfg: cfg, reservation: reservation, cut: map[string]bool{}}
 	c.topology.Store(&topology{links: map[link]*tcpproxy.Proxy{}})
 	c.SeedStorageFaults(rand.Uint64())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.dir, err = openDataDir(cfg.DataDir)
 	if err != nil {
-		claim.Close()
+		reservation.Close()
 		return nil, err
 	}
 	if err := c.createMembers(); err != nil {
@@ -312,7 +312,8 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 // newProcess returns a child process that is not started yet. m is nil for ZooKeeper.
 func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor.Process, error) {
 	env := slices.Clone(c.cfg.Env)
-	if c.dir.marker != nil && !c.cfg.FullSync {
+	isTemporary := c.dir.marker != nil
+	if isTemporary && !c.cfg.FullSync { // see IsTemporary
 		env = append(env, tempEnv+"="+c.dir.path)
 	}
 	return supervisor.New(supervisor.Config{
@@ -329,7 +330,7 @@ func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor
 }
 
 // handleProcessEvent logs a state change of a process. For a node, it also wakes runEvents so that
-// the event stream reconnects immediately.
+// the event stream reconnects immediately. m is nil for a ZooKeeper server.
 func (c *Cluster) handleProcessEvent(m *member, e supervisor.Event) {
 	kind := KindProcess
 	text := fmt.Sprintf("%s is %s", e.Name, e.State)
@@ -350,6 +351,7 @@ func (c *Cluster) handleProcessEvent(m *member, e supervisor.Event) {
 	}
 }
 
+// recordUnexpectedExit keeps a description of a crash, with the last output, for [Cluster.TakeUnexpectedExits].
 func (c *Cluster) recordUnexpectedExit(e supervisor.Event) {
 	text := fmt.Sprintf("%s exited unexpectedly: %s", e.Name, e.Exit)
 	if p, err := c.findProcess(e.Name); err == nil {

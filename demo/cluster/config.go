@@ -92,7 +92,7 @@ func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.ZKPath = cmp.Or(c.ZKPath, c.defaultZKPath())
 	c.ZKPath = c.ZKRoot + c.ZKPath
-	c.ZKRoot = ""
+	c.ZKRoot = "" // a second call must not add the prefix again
 	return c
 }
 
@@ -129,6 +129,7 @@ func (c Config) Validate() error {
 		if len(c.ZooKeeper) > 0 {
 			return errors.New("a local ZooKeeper ensemble cannot be combined with external ZooKeeper servers")
 		}
+		// The directory is not known yet, and the port may be unset, so both get valid placeholders.
 		local := ensemble.Config{Servers: c.Ensemble, Dir: "any", BasePort: max(c.BasePort, 1)}
 		if err := local.Validate(); err != nil {
 			return err

@@ -30,14 +30,14 @@ func (c *Cluster) diskFaultFile(name string) string {
 func onDisk(change func(*diskfault.Faults)) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		if name == "" {
-			c.recordFault(v, name, v.Name+" of all nodes", "")
+			c.recordFault(v, name, v.Name+" of all nodes", noFailover)
 			return c.forEachMember(func(m *member) error { return c.setDiskFaults(m, change) })
 		}
 		m, err := c.findMember(name)
 		if err != nil {
 			return err
 		}
-		c.recordFault(v, name, "", name)
+		c.recordFault(v, name, defaultText, name)
 		return c.setDiskFaults(m, change)
 	}
 }
@@ -99,7 +99,7 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 			return err
 		}
 	}
-	text := ""
+	text := defaultText
 	node := name
 	if name == "" {
 		text = v.Name
@@ -130,6 +130,7 @@ func (c *Cluster) BlackoutDuringSync(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Wait for the receipts of sends that began after the stall.
 	const unsyncedSends = 20
 	want := l.Summary().Sent + unsyncedSends
 	for l.Summary().Receipted < want {
@@ -185,7 +186,7 @@ func (c *Cluster) powerLossTargets(name string) ([]*member, error) {
 // wipeDisk simulates a disk replacement. It kills the node, deletes its data directory and restarts
 // it. The new disk has none of the faults of the old disk.
 func wipeDisk(_ context.Context, c *Cluster, v fault.Verb, m *member) error {
-	c.recordFault(v, m.name, "", m.name)
+	c.recordFault(v, m.name, defaultText, m.name)
 	if err := m.proc.Kill(); err != nil && !errors.Is(err, supervisor.ErrNotRunning) {
 		return err
 	}

@@ -86,10 +86,11 @@ func (c *Cluster) WaitLogsEqual(ctx context.Context) error {
 			}
 		}
 		comparison := adminapi.CompareChains(chains)
+		allCompared := comparison.Replicas > 0 && comparison.Replicas == len(chains)
 		switch {
 		case comparison.Differ:
 			return fmt.Errorf("the logs differ at position %d", comparison.Position)
-		case comparison.Replicas > 0 && comparison.Replicas == len(chains):
+		case allCompared:
 			return nil
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {

@@ -142,7 +142,7 @@ func transferLeadership(ctx context.Context, c *Cluster, v fault.Verb, to string
 	switch to {
 	case leader:
 		to = ""
-	case "":
+	case "": // the leader chooses its successor
 	default:
 		if _, err := c.findMember(to); err != nil {
 			return err

@@ -26,7 +26,7 @@ func onLinks(selectProxies func(*Cluster, *member) ([]*tcpproxy.Proxy, error), d
 		if err != nil {
 			return err
 		}
-		c.recordFault(v, m.name, "", m.name)
+		c.recordFault(v, m.name, defaultText, m.name)
 		for _, p := range links {
 			do(p)
 		}
@@ -79,7 +79,7 @@ func isolate(outgoing, incoming tcpproxy.PartitionMode) action {
 		if c.cfg.Direct {
 			return ErrDirect
 		}
-		c.recordFault(v, m.name, "", m.name)
+		c.recordFault(v, m.name, defaultText, m.name)
 		c.mu.Lock()
 		c.cut[m.name] = true
 		c.mu.Unlock()
@@ -100,13 +100,13 @@ func isolate(outgoing, incoming tcpproxy.PartitionMode) action {
 
 // healNode implements [Cluster.Heal]. An empty name selects all nodes.
 func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-	text := ""
+	text := defaultText
 	if name == "" {
 		text = "heal everything"
 	} else if _, err := c.findMember(name); err != nil {
 		return err
 	}
-	c.recordFault(v, name, text, "")
+	c.recordFault(v, name, text, noFailover)
 	isTarget := func(node string) bool { return name == "" || node == name }
 	c.mu.Lock()
 	maps.DeleteFunc(c.cut, func(node string, _ bool) bool { return isTarget(node) })
@@ -119,7 +119,7 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		}
 	}
 	for l, p := range c.links() {
-		if !stillCut[l.from] && !stillCut[l.to] {
+		if !stillCut[l.from] && !stillCut[l.to] { // a link to another partitioned node stays blocked
 			p.Heal()
 		}
 		if isTarget(l.from) || isTarget(l.to) {

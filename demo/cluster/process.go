@@ -106,7 +106,7 @@ func onProcess(do func(*supervisor.Process) error) action {
 		if v.Effect != fault.EffectNone && !p.Status().State.Alive() {
 			return fmt.Errorf("%s: %w", name, supervisor.ErrNotRunning)
 		}
-		c.recordFault(v, name, "", name)
+		c.recordFault(v, name, defaultText, name)
 		return do(p)
 	}
 }
@@ -132,9 +132,10 @@ func startProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) er
 	return err
 }
 
+// killAll kills all nodes concurrently. A node that is already down is not an error.
 func killAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 	leader, _ := c.tracker.Leader()
-	c.recordFault(v, "", "kill all", leader)
+	c.recordFault(v, noTarget, "kill all", leader)
 	return c.forEachMember(func(m *member) error {
 		if err := m.proc.Kill(); !errors.Is(err, supervisor.ErrNotRunning) {
 			return err
@@ -143,8 +144,9 @@ func killAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 	})
 }
 
+// startAll starts all nodes that are down, concurrently.
 func startAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
-	c.recordFault(v, "", "start every node that is down", "")
+	c.recordFault(v, noTarget, "start every node that is down", noFailover)
 	return c.forEachMember(func(m *member) error {
 		if m.proc.Status().State.Alive() {
 			return nil
@@ -158,7 +160,7 @@ func resumeProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) e
 	if name != "" {
 		return onProcess((*supervisor.Process).Resume)(ctx, c, v, name)
 	}
-	c.recordFault(v, "", "resume every paused process", "")
+	c.recordFault(v, noTarget, "resume every paused process", noFailover)
 	errs := []error{c.forEachMember(func(m *member) error { return resumePaused(m.proc) })}
 	for _, s := range c.zk.localServers() {
 		errs = append(errs, resumePaused(s.proc))
@@ -166,6 +168,7 @@ func resumeProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) e
 	return errors.Join(errs...)
 }
 
+// resumePaused resumes a process if it is paused, and otherwise does nothing.
 func resumePaused(p *supervisor.Process) error {
 	if p.Status().State != supervisor.StatePaused {
 		return nil

@@ -60,7 +60,7 @@ func (c *Cluster) runStatus(ctx context.Context, m *member) {
 func (c *Cluster) statusMaxAge() time.Duration {
 	last := c.lastAction.Load()
 	if last != nil && time.Since(*last) < recoveryTime {
-		return 0
+		return 0 // poll every time
 	}
 	return quietMaxAge
 }
@@ -80,7 +80,8 @@ func (c *Cluster) recentStatus(ctx context.Context, m *member, maxAge time.Durat
 // addMissingMembers asks the leader to add the nodes that are running but are not cluster members.
 // Such nodes exist if the data directory holds a restored backup or a smaller cluster.
 func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
-	if s.State != adminapi.StateServing || s.SizeMismatch == nil || !s.SizeMismatch.Degraded {
+	hasTooFewMembers := s.SizeMismatch != nil && s.SizeMismatch.Degraded
+	if s.State != adminapi.StateServing || !hasTooFewMembers {
 		return
 	}
 	missing := slices.DeleteFunc(c.NodeNames(), func(id string) bool {
@@ -95,7 +96,9 @@ func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
 // would otherwise count the election towards the problem repeated-elections.
 func (c *Cluster) reportInjectedElection(leader *member, s adminapi.Status) {
 	epoch := c.faultedEpoch.Load()
-	if epoch == 0 || s.Role != adminapi.RoleLeader || s.Epoch <= epoch {
+	hasUnreportedFault := epoch != 0
+	leadsLaterEpoch := s.Role == adminapi.RoleLeader && s.Epoch > epoch
+	if !hasUnreportedFault || !leadsLaterEpoch {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)

@@ -47,7 +47,8 @@ func (c *Cluster) KillLeaderWithUnequalLogs(ctx context.Context, leader, ahead s
 		for _, name := range behind {
 			c.links()[link{name, leader}].Partition(tcpproxy.PartitionToDialler)
 		}
-		cutPosition, err = c.waitLogEnd(ctx, leader, 0)
+		const logStart = 0
+		cutPosition, err = c.waitLogEnd(ctx, leader, logStart)
 		return err
 	})
 	if err == nil {

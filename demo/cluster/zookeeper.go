@@ -118,6 +118,7 @@ func (z *zooKeeper) waitReady(ctx context.Context) error {
 	return z.waitEmbeddedReady(ctx)
 }
 
+// waitEmbeddedReady waits until the embedded server accepts connections, and then marks its process as ready.
 func (z *zooKeeper) waitEmbeddedReady(ctx context.Context) error {
 	for {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", z.addresses[0])
@@ -153,7 +154,7 @@ func (c Config) checkZooKeeperFault(f fault.Fault) error {
 	switch {
 	case len(c.ZooKeeper) > 0:
 		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, f, ErrExternal)
-	case f.Node == "":
+	case f.Node == "": // the fault affects all servers
 		return nil
 	case c.Ensemble == 0:
 		return fmt.Errorf("%w: %s: the embedded ZooKeeper has only one server; use --zk ensemble", fault.ErrInvalid, f)
@@ -165,6 +166,7 @@ func (c Config) checkZooKeeperFault(f fault.Fault) error {
 	return nil
 }
 
+// serverNumbers returns "1", "2" and so on, one for each server of the local ensemble.
 func (c Config) serverNumbers() []string {
 	var out []string
 	for n := 1; n <= c.Ensemble; n++ {
@@ -200,7 +202,7 @@ func (c *Cluster) applyToAllZooKeepers(ctx context.Context, verb string) error {
 	if len(c.zk.localServers()) == 1 { // treat a single server like any other process
 		return c.Do(ctx, verb, c.zk.localServers()[0].name)
 	}
-	c.recordFault(fault.Verb{Name: verb + "-zookeeper"}, "", verb+" every ZooKeeper server", "")
+	c.recordFault(fault.Verb{Name: verb + "-zookeeper"}, noTarget, verb+" every ZooKeeper server", noFailover)
 	switch verb {
 	case "start":
 		return c.zk.startServers(ctx)

@@ -38,12 +38,14 @@ func (c Client) State(ctx context.Context) (State, error) {
 
 // isAbsent reports whether a request failed because no process listens on the socket.
 func (c Client) isAbsent(err error) bool {
-	if len(c.Path) > pathMax {
+	if len(c.Path) > pathMax { // Listen rejects such a path
 		return true
 	}
 	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENOTDIR)
 }
 
+// roundTrip sends one HTTP request over the socket, and decodes the JSON response into the last argument.
+// It returns [ErrNoCluster] if no process listens on the socket.
 func (c Client) roundTrip(ctx context.Context, method, path string, body io.Reader, into any) error {
 	dialSocket := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		var dialer net.Dialer

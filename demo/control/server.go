@@ -102,6 +102,7 @@ func (s *Server) handleState(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, state)
 }
 
+// handleDo applies an action. Its status codes let decodeError restore the sentinel errors.
 func (s *Server) handleDo(w http.ResponseWriter, r *http.Request) {
 	var req Request
 	decoder := json.NewDecoder(io.LimitReader(r.Body, requestMax))

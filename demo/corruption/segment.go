@@ -16,6 +16,9 @@ import (
 // tailBatches is the number of batches that count as the tail of the log.
 const tailBatches = 32
 
+// minSegments is the number of segments that most faults require.
+const minSegments = 1
+
 // segment is one segment file of the write-ahead log.
 type segment struct {
 	path string
@@ -96,7 +99,7 @@ func flipBatch(segments []segment, rng *rand.Rand, pick func([]byteRange, *rand.
 
 // FlipLog flips one bit in a random batch of a random segment.
 func FlipLog(dir string, rng *rand.Rand) (Damage, error) {
-	segments, err := listSegments(dir, 1)
+	segments, err := listSegments(dir, minSegments)
 	if err != nil {
 		return Damage{}, err
 	}
@@ -109,7 +112,7 @@ func FlipLog(dir string, rng *rand.Rand) (Damage, error) {
 // FlipTail flips one bit in one of the last batches of the log, where damage
 // resembles a torn write.
 func FlipTail(dir string, rng *rand.Rand) (Damage, error) {
-	segments, err := listSegments(dir, 1)
+	segments, err := listSegments(dir, minSegments)
 	if err != nil {
 		return Damage{}, err
 	}
@@ -121,7 +124,7 @@ func FlipTail(dir string, rng *rand.Rand) (Damage, error) {
 // fixed fields, because most of a header is padding.
 func FlipHeader(dir string, rng *rand.Rand) (Damage, error) {
 	const fixedFieldsSize = 32
-	segments, err := listSegments(dir, 1)
+	segments, err := listSegments(dir, minSegments)
 	if err != nil {
 		return Damage{}, err
 	}
@@ -138,19 +141,22 @@ func FlipHeader(dir string, rng *rand.Rand) (Damage, error) {
 
 // RemoveNewestSegment removes the last segment, even if it is the only one.
 func RemoveNewestSegment(dir string, _ *rand.Rand) (Damage, error) {
-	return removeSegment(dir, 1, func(n int) int { return n - 1 })
+	return removeSegment(dir, minSegments, func(n int) int { return n - 1 })
 }
 
 // RemoveOldestSegment removes the first segment, even if it is the only one.
 func RemoveOldestSegment(dir string, _ *rand.Rand) (Damage, error) {
-	return removeSegment(dir, 1, func(int) int { return 0 })
+	return removeSegment(dir, minSegments, func(int) int { return 0 })
 }
 
 // RemoveMiddleSegment removes a segment that is neither the first nor the last.
 func RemoveMiddleSegment(dir string, rng *rand.Rand) (Damage, error) {
-	return removeSegment(dir, 3, func(n int) int { return 1 + rng.IntN(n-2) })
+	const firstMiddleAndLast = 3
+	return removeSegment(dir, firstMiddleAndLast, func(n int) int { return 1 + rng.IntN(n-2) })
 }
 
+// removeSegment removes the segment whose index pick returns, given the number of segments. It returns
+// ErrNoTarget if the log has fewer than atLeast segments.
 func removeSegment(dir string, atLeast int, pick func(n int) int) (Damage, error) {
 	segments, err := listSegments(dir, atLeast)
 	if err != nil {
@@ -165,7 +171,7 @@ func removeSegment(dir string, atLeast int, pick func(n int) int) (Damage, error
 // TruncateSegment truncates the newest segment at a random offset. The offset is at a batch
 // boundary, inside a batch, or inside the segment header.
 func TruncateSegment(dir string, rng *rand.Rand) (Damage, error) {
-	segments, err := listSegments(dir, 1)
+	segments, err := listSegments(dir, minSegments)
 	if err != nil {
 		return Damage{}, err
 	}

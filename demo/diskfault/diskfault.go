@@ -65,6 +65,8 @@ func Start(ctx context.Context, fsys vfs.FS, file string, logger *slog.Logger) *
 	return d
 }
 
+// runWatch reloads the control file periodically and after each signal, until ctx is cancelled. A power
+// loss value that differs from the one at startup kills the process.
 func (d *FS) runWatch(ctx context.Context, file string, reload chan os.Signal, logger *slog.Logger) {
 	defer signal.Stop(reload)
 	for {
@@ -84,7 +86,7 @@ func (d *FS) runWatch(ctx context.Context, file string, reload chan os.Signal, l
 // simulatePowerLoss discards all unsynced writes and kills the process with SIGKILL.
 func (d *FS) simulatePowerLoss(logger *slog.Logger) {
 	logger.Warn("simulating a power loss; discarding unsynced writes")
-	d.hangs.Store(false)
+	d.hangs.Store(false) // PowerOff waits for the operations in progress
 	if err := d.PowerOff(); err != nil {
 		logger.Error("cannot discard all unsynced writes", "error", err)
 	}
@@ -169,7 +171,8 @@ func (d *FS) simulateFullDisk(op vfs.Op) error {
 	return nil
 }
 
-// Free returns the free space in bytes, including the effect of a simulated full disk.
+// Free returns the free space in bytes, including the effect of a simulated full disk. It reports
+// false if the free space is unknown.
 func (d *FS) Free(dir string) (int64, bool) {
 	if d.full.Load() {
 		return max(0, d.freed.Load()), true

@@ -97,7 +97,7 @@ func (l *PowerLossFS) revertFile(name string, state *fileState) error {
 	return f.Truncate(state.syncedSize)
 }
 
-// Create implements [vfs.FS].
+// Create implements [vfs.FS]. The truncation of an existing file is durable at once.
 func (l *PowerLossFS) Create(name string) (vfs.File, error) {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
@@ -118,7 +118,7 @@ func (l *PowerLossFS) Create(name string) (vfs.File, error) {
 	return &powerLossFile{fs: l, file: f, state: v}, nil
 }
 
-// Open implements [vfs.FS].
+// Open implements [vfs.FS]. The contents of a file that is not tracked yet count as synced.
 func (l *PowerLossFS) Open(name string) (vfs.File, error) {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
@@ -140,7 +140,7 @@ func (l *PowerLossFS) Open(name string) (vfs.File, error) {
 	return &powerLossFile{fs: l, file: f, state: v}, nil
 }
 
-// Rename implements [vfs.FS].
+// Rename implements [vfs.FS]. The unsynced changes of the file move to its new name.
 func (l *PowerLossFS) Rename(from, to string) error {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
@@ -192,6 +192,7 @@ func (f *powerLossFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.file.ReadAt(p, off)
 }
 
+// WriteAt first saves the pages that it overwrites, so that a power loss can restore them.
 func (f *powerLossFile) WriteAt(p []byte, off int64) (int, error) {
 	f.fs.gate.RLock()
 	defer f.fs.gate.RUnlock()
@@ -205,6 +206,7 @@ func (f *powerLossFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
+// Allocate preallocates space and tracks the new size, which is not durable until the next Sync.
 func (f *powerLossFile) Allocate(off, want int64) (int64, error) {
 	f.fs.gate.RLock()
 	defer f.fs.gate.RUnlock()
@@ -237,6 +239,7 @@ func (v *fileState) savePages(f vfs.File, from, to int64) error {
 	return nil
 }
 
+// Truncate changes the size of the file. A reduction is durable at once, but an extension only after Sync.
 func (f *powerLossFile) Truncate(size int64) error {
 	f.fs.gate.RLock()
 	defer f.fs.gate.RUnlock()
@@ -260,7 +263,8 @@ func (v *fileState) truncateSynced(size int64) {
 	}
 }
 
-// Sync makes all previously completed writes durable.
+// Sync makes all previously completed writes durable. Writes may continue during the sync, so it keeps
+// the saved pages of the earlier writes separately until it has succeeded.
 func (f *powerLossFile) Sync() error {
 	state := f.state
 	state.syncing.Lock()

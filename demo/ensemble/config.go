@@ -139,7 +139,8 @@ func (c Config) checkDir() error {
 			existing++
 		}
 	}
-	if existing != 0 && existing != c.Servers {
+	isNew := existing == 0
+	if !isNew && existing != c.Servers {
 		return fmt.Errorf("%w: %s was created for %d ZooKeeper servers, not %d; choose another directory",
 			ErrConfig, c.Dir, existing, c.Servers)
 	}

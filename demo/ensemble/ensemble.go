@@ -49,7 +49,8 @@ func (s *Server) Mode() fourletter.Mode {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	responsive := status.State.Alive() && status.State != supervisor.StatePaused
-	if !responsive || status.Generation != s.generation {
+	probedEarlierProcess := status.Generation != s.generation
+	if !responsive || probedEarlierProcess {
 		return fourletter.ModeUnknown
 	}
 	return s.mode

@@ -38,6 +38,7 @@ func Find() (Installation, error) {
 	return findInstallation(jarDir, os.Getenv("JAVA_HOME"))
 }
 
+// findInstallation implements [Find] for the jars in dir. javaHome may be empty.
 func findInstallation(dir, javaHome string) (Installation, error) {
 	var found Installation
 	var missing []string
@@ -59,6 +60,7 @@ func findInstallation(dir, javaHome string) (Installation, error) {
 	return found, nil
 }
 
+// findJava returns the java executable in home, or else the one on PATH.
 func findJava(home string) (string, error) {
 	if home != "" {
 		if path, err := exec.LookPath(filepath.Join(home, "bin", "java")); err == nil {

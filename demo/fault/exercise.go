@@ -66,9 +66,10 @@ func (e *Exercise) Record(v Verb, target string, before, after []Defect) {
 	}
 }
 
-// AddWrong counts an action that cannot repair a fault, such as purging a queue.
+// AddWrong counts an action that cannot repair a fault, such as purging a queue. It does nothing
+// unless the exercise is active, and keeps only the first wrongMax actions.
 func (e *Exercise) AddWrong(action string) {
 	if e.Active() && len(e.Wrong) < wrongMax {
-		e.Wrong = append(slices.Clip(e.Wrong), action)
+		e.Wrong = append(slices.Clip(e.Wrong), action) // Clip keeps copies of the exercise independent
 	}
 }

@@ -134,6 +134,7 @@ func ParsePlan(s string) ([]Fault, error) {
 	return out, nil
 }
 
+// parseFault parses one NAME[:TARGET]@TIME. It does not check that the target exists.
 func parseFault(s string) (Fault, error) {
 	nameAndTarget, offset, ok := strings.Cut(s, "@")
 	if !ok {

@@ -123,6 +123,7 @@ func (h *History) Check() (Counts, []Violation) {
 	return ch.counts, ch.violations
 }
 
+// addViolation records a violation with the timeline of the message, which it formats only once.
 func (ch *checker) addViolation(kind string, m *Message, format string, args ...any) {
 	if ch.stories[m] == "" {
 		ch.stories[m] = m.Text()
@@ -192,6 +193,7 @@ func (ch *checker) checkMessage(m *Message) {
 	}
 }
 
+// countMessage adds a message and its deliveries to ch.counts, and notes its transaction.
 func (ch *checker) countMessage(m *Message, outcome Outcome) {
 	c := &ch.counts
 	c.Messages++
@@ -243,11 +245,13 @@ func (ch *checker) placesOf(m *Message) []place {
 			isTopic = true
 			earliest, latest := m.storeInterval()
 			removedBefore := s.Removed.Outcome == Done && s.Removed.Ended < earliest
-			if s.Made.Outcome == Refused || s.Made.Began > latest || removedBefore {
+			madeAfter := s.Made.Began > latest
+			if s.Made.Outcome == Refused || madeAfter || removedBefore {
 				continue
 			}
 			madeBefore := s.Made.Outcome == Done && s.Made.Ended < earliest
-			keepsMessages := s.Durable && s.Removed.Began == 0 // removing a subscription discards its messages
+			neverRemoved := s.Removed.Began == 0
+			keepsMessages := s.Durable && neverRemoved // removing a subscription discards its messages
 			places = append(places, place{name: s.Name, required: madeBefore && keepsMessages})
 		}
 		if !isTopic {
@@ -356,7 +360,8 @@ func (s *Settlement) effectiveOutcome() Outcome {
 // given time. The evidence is a client connection to a leader of a later epoch.
 func (ch *checker) isStaleLeader(connection int, when time.Duration) bool {
 	epoch := ch.epochOf(connection)
-	return epoch > 0 && slices.ContainsFunc(ch.h.Connections, func(c Connection) bool {
+	epochIsKnown := epoch > 0
+	return epochIsKnown && slices.ContainsFunc(ch.h.Connections, func(c Connection) bool {
 		return c.Epoch > epoch && c.Opened < when
 	})
 }
@@ -476,7 +481,8 @@ func (ch *checker) mayLoseMessages(place string) bool {
 		return true
 	}
 	return slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
-		mayEnd := s.Removed.Began > 0 || !s.Durable
+		removalAttempted := s.Removed.Began > 0
+		mayEnd := removalAttempted || !s.Durable
 		return s.Name == place && mayEnd
 	})
 }
@@ -488,7 +494,8 @@ func (ch *checker) checkDeadLetter(m *Message, place string, deliveries []*Deliv
 	maxRedeliveries, limited := ch.h.Redeliveries[place]
 	maxFailures := maxRedeliveries + 1
 	lostConnections := ch.h.Losses[place]
-	if limited && confirmedNacks > maxFailures+lostConnections {
+	toleratedNacks := maxFailures + lostConnections
+	if limited && confirmedNacks > toleratedNacks {
 		ch.addViolation(DeadLetter, m, "rejected %d times in %s, but should have been dead-lettered after %d rejections",
 			confirmedNacks, place, maxFailures)
 	}
@@ -505,12 +512,13 @@ func (ch *checker) checkDeadLetter(m *Message, place string, deliveries []*Deliv
 	dead := deliveries[firstDead].Dead
 	switch {
 	case dead.Expired:
-		if m.Expires == 0 || deliveries[firstDead].At < m.Expires-clockSlack {
+		neverExpires := m.Expires == 0
+		if neverExpires || deliveries[firstDead].At < m.Expires-clockSlack {
 			ch.addViolation(DeadLetter, m, "dead-lettered from %s as expired before its expiry time", place)
 		}
 	case !limited || dead.Count != maxFailures:
 		ch.addViolation(DeadLetter, m, "dead-lettered from %s after %d failed deliveries, expected %d", place, dead.Count, maxFailures)
-	case nacks+lostConnections < dead.Count:
+	case nacks+lostConnections < dead.Count: // each failed delivery needs a NACK or a lost connection
 		ch.addViolation(DeadLetter, m,
 			"dead-lettered from %s after %d failed deliveries, but there were only %d NACKs and %d consumer disconnects",
 			place, dead.Count, nacks, lostConnections)

@@ -191,6 +191,7 @@ func (d *Delivery) describe() string {
 	return text
 }
 
+// formatOutcome describes the outcome of an operation, or that of its transaction if t is not nil.
 func formatOutcome(o Operation, t *Transaction) string {
 	if t == nil {
 		return fmt.Sprintf("%s at %s", o.Outcome, formatTime(o.Ended))

@@ -232,7 +232,7 @@ func (l *Ledger) Resent(k Key) {
 func (l *Ledger) InDoubt(k Key) { l.setOutcome(k, inDoubt, &l.sum.InDoubt) }
 
 // setOutcome records the outcome of a send, which may arrive after the delivery. It panics if the
-// message is unknown or already has an outcome.
+// message is unknown or already has an outcome. counter is the field of l.sum for that outcome.
 func (l *Ledger) setOutcome(k Key, outcome uint8, counter *uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -243,7 +243,7 @@ func (l *Ledger) setOutcome(k Key, outcome uint8, counter *uint64) {
 	e.bits |= outcome
 	*counter++
 	switch {
-	case outcome != receipted && e.has(received):
+	case outcome != receipted && e.has(received): // the message has arrived without a confirmation
 		l.sum.Recovered++
 	case outcome == receipted && !e.has(received):
 		l.sum.Outstanding++
@@ -252,7 +252,9 @@ func (l *Ledger) setOutcome(k Key, outcome uint8, counter *uint64) {
 	}
 }
 
-// Received records a delivery of the message.
+// Received records a delivery of the message, and classifies it as described in the package comment.
+// A repeated delivery is a duplicate if it follows a confirmed ACK, has another message ID, or lacks the
+// redelivered flag on the same connection.
 func (l *Ledger) Received(k Key, d Delivery) {
 	hash := fnv.New32a()
 	hash.Write([]byte(d.MessageID))
@@ -336,6 +338,7 @@ func (l *Ledger) Missing(limit int) []Key {
 	return l.missingLocked(limit)
 }
 
+// missingLocked implements Missing. The caller must hold l.mu.
 func (l *Ledger) missingLocked(limit int) []Key {
 	var missing []Key
 	for number, p := range l.producers {
@@ -373,6 +376,7 @@ func (l *Ledger) Overdue(now time.Time) (lost uint64) {
 	if now.Sub(l.lostAfterUpdated) >= time.Second {
 		limits := map[Key]uint64{}
 		for _, k := range l.missingLocked(overdueMax) {
+			// The message may wait behind the whole backlog, so only deliveries beyond that overtake it.
 			limits[k] = l.sum.Received + l.sum.Outstanding + overdueAfter
 			if l.isOvertaken(k) { // an overtaken message keeps its limit from the previous refresh
 				limits[k] = cmp.Or(l.lostAfter[k], limits[k])

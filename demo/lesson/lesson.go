@@ -198,6 +198,7 @@ func (s *Observation) NewEvents() []adminapi.Event {
 	return nil
 }
 
+// lastSeq returns the sequence number of the newest event in a state, or 0 if it has no events.
 func lastSeq(s State) uint64 {
 	if len(s.Events) == 0 {
 		return 0

@@ -44,7 +44,9 @@ func isolateLeaderStep() Step {
 			{
 				Text: "producers have reconnected to the new leader",
 				Holds: func(s *Observation) bool {
-					return s.Acted && confirmedMoreThan(s, 50) && outageDuration(s) >= 0
+					const minReceipts = 50
+					failoverEnded := outageDuration(s) >= 0
+					return s.Acted && confirmedMoreThan(s, minReceipts) && failoverEnded
 				},
 			},
 			{
@@ -142,6 +144,7 @@ func wipeFollowerStep() Step {
 				Text: "the node joined as a non-voting learner",
 				Holds: func(s *Observation) bool {
 					isLearner := s.Now.Node(s.Notes["follower"]).Status.Role == adminapi.RoleLearner
+					// The node may have become a voter between two polls.
 					return s.Acted && (isLearner || incarnationRegistered(s))
 				},
 			},
@@ -203,7 +206,7 @@ func syncLocalLesson() Lesson {
 		Title: "Partition with local_disk",
 		About: "Isolate the leader under local_disk and count the lost messages",
 		Sync:  "local_disk",
-	}, true)
+	}, losesMessages)
 }
 
 func syncQuorumLesson() Lesson {
@@ -212,8 +215,14 @@ func syncQuorumLesson() Lesson {
 		Title: "Partition with quorum_disk",
 		About: "Isolate the leader under quorum_disk and verify that no message is lost",
 		Sync:  "quorum_disk",
-	}, false)
+	}, keepsMessages)
 }
+
+// Values of the parameter loses of syncLesson and powerLesson.
+const (
+	losesMessages = true
+	keepsMessages = false
+)
 
 // syncLesson adds the steps that partition the leader to l. The argument loses says whether the sync
 // mode of l then loses confirmed messages.
@@ -235,6 +244,7 @@ func syncLesson(l Lesson, loses bool) Lesson {
 	return l
 }
 
+// isolateUnderPolicyStep partitions the leader. loses says whether the sync mode then loses confirmed messages.
 func isolateUnderPolicyStep(loses bool) Step {
 	return Step{
 		Title: "Isolate the leader",

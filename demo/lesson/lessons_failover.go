@@ -47,6 +47,8 @@ func restartOldLeaderStep() Step {
 	}
 }
 
+// delayFollowersStep delays replication to all followers but the one that joined last. That follower would
+// lose a tie, so it can win the next election only with a longer log.
 func delayFollowersStep() Step {
 	return Step{
 		Title: "Let one follower get ahead",
@@ -135,6 +137,7 @@ func describeWinner(s *Observation) string {
 	rule := election.Rule(result.Fields["rule"])
 	text := winner + " won the election because " + rule.Explain()
 
+	// Find the log ends of the winner and of the runner-up in the seals of that election.
 	var winnerEnd, secondEnd uint64
 	second := ""
 	for _, e := range s.NewEvents() {

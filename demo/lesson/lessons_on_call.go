@@ -155,6 +155,7 @@ func (inc incident) injectStep(index int) Step {
 	}
 }
 
+// repairStep waits until the learner has removed the cause and the cluster has recovered.
 func (inc incident) repairStep() Step {
 	return Step{
 		Title:  "Find and repair the fault",
@@ -213,7 +214,8 @@ func (inc incident) wrongRemedySteps() (steps []Step) {
 			Story: "This action does not remove the cause.",
 			Verb:  AttemptPrefix + verb,
 			Target: func(s *Observation) string {
-				if noteKey != "" && !inc.onNode {
+				needsNode := noteKey != ""
+				if needsNode && !inc.onNode { // an incident of the load has noted no nodes
 					return rememberFollower(s)
 				}
 				return s.Notes[noteKey]

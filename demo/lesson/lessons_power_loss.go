@@ -12,7 +12,7 @@ func powerMemLesson() Lesson {
 		Title: "Power loss with quorum_mem",
 		About: "Power off all nodes under quorum_mem and count the lost messages",
 		Sync:  "quorum_mem",
-	}, true)
+	}, losesMessages)
 }
 
 func powerDiskLesson() Lesson {
@@ -21,7 +21,7 @@ func powerDiskLesson() Lesson {
 		Title: "Power loss with quorum_disk",
 		About: "Power off all nodes under quorum_disk and verify that no message is lost",
 		Sync:  "quorum_disk",
-	}, false)
+	}, keepsMessages)
 }
 
 // powerLesson adds the steps that power off all nodes to l. The argument loses says whether the sync
@@ -45,6 +45,8 @@ func powerLesson(l Lesson, loses bool) Lesson {
 	return l
 }
 
+// powerOffStep powers off all nodes. If the sync mode loses messages, the power fails while a confirmed
+// send is not synced, so that the loss is certain.
 func powerOffStep(loses bool) Step {
 	powerOff := blackout
 	if loses {
@@ -89,7 +91,8 @@ func slowDisksStep(loses bool) Step {
 		},
 		Explain: func(s *Observation) string {
 			confirmed := s.Now.Messages.Receipted - s.AtAction.Messages.Receipted
-			rate := float64(confirmed) / max(0.1, s.Elapsed().Seconds())
+			const minSeconds = 0.1 // avoids a division by zero
+			rate := float64(confirmed) / max(minSeconds, s.Elapsed().Seconds())
 			if loses {
 				return fmt.Sprintf("The cluster still confirms %.0f sends per second, because it does not wait for the disks. "+
 					"This is the benefit of quorum_mem.",

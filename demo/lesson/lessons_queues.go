@@ -282,7 +282,8 @@ func startConsumerStep() Step {
 			{
 				Text: "the producer is sending again",
 				Holds: func(s *Observation) bool {
-					return s.Acted && smallQueue(&s.Now).Enqueued > smallQueue(&s.AtAction).Enqueued+20
+					const minNewMessages = 20
+					return s.Acted && smallQueue(&s.Now).Enqueued > smallQueue(&s.AtAction).Enqueued+minNewMessages
 				},
 			},
 			{

@@ -218,7 +218,8 @@ func killSecondFollowerStep() Step {
 			{
 				Text: "no send has been confirmed for two seconds",
 				Holds: func(s *Observation) bool {
-					stalled := unchangedFor(s, "confirmed", fmt.Sprint(s.Now.Messages.Receipted), 2*time.Second, false)
+					const restartTimer = false
+					stalled := unchangedFor(s, "confirmed", fmt.Sprint(s.Now.Messages.Receipted), 2*time.Second, restartTimer)
 					return s.Acted && stalled
 				},
 			},

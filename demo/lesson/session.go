@@ -142,12 +142,13 @@ func (s *Session) evaluateStep(state State) (act bool) {
 		allPassed = allPassed && stepView.Checks[j].OK
 	}
 
+	actionIsPending := step.Verb != "" && !m.observation.Acted
 	switch {
 	case allPassed:
 		s.completeStep(step, stepView)
 	case s.auto && s.canAct(step) && !m.acting:
 		return true
-	case s.timedOut() && step.Verb != "" && !m.observation.Acted:
+	case s.timedOut() && actionIsPending:
 		s.failLesson(fmt.Sprintf("step %d: timed out waiting for a leader", i+1))
 	case s.timedOut():
 		s.failLesson(fmt.Sprintf("step %d: timed out waiting for this check: %s", i+1, firstFailedCheck(*stepView)))
@@ -167,7 +168,8 @@ func (s *Session) canAct(step *Step) bool {
 // session waits for the learner.
 func (s *Session) timedOut() bool {
 	m := &s.mu
-	if !s.auto && !m.observation.Acted {
+	waitsForLearner := !s.auto && !m.observation.Acted
+	if waitsForLearner {
 		return false
 	}
 	return m.observation.Now.At.Sub(m.observation.AtAction.At) > StepTimeout
@@ -192,10 +194,12 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 		s.mu.view.Incident = false
 	}
 	leaderUnknown := v.Explain != "" && s.mu.observation.Now.Leader == "" // as after one late status report
-	if s.mu.explained || (leaderUnknown && step.Verb == "") {
+	hasAction := step.Verb != ""
+	if s.mu.explained || (leaderUnknown && !hasAction) { // keep the current explanation
 		return
 	}
-	s.mu.explained = s.mu.observation.Acted && !s.mu.acting
+	actionFinished := s.mu.observation.Acted && !s.mu.acting
+	s.mu.explained = actionFinished
 	if step.Explain != nil {
 		v.Explain = step.Explain(&s.mu.observation)
 	}
@@ -207,6 +211,7 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 	}
 }
 
+// advanceStep moves to the next step, or finishes the lesson after the last. The caller must hold s.mu.
 func (s *Session) advanceStep() {
 	m := &s.mu
 	m.view.Step++
@@ -215,6 +220,7 @@ func (s *Session) advanceStep() {
 	m.finished = m.view.Step == len(m.steps)
 }
 
+// failLesson ends the lesson. For a random lesson, the reason includes the seed. The caller must hold s.mu.
 func (s *Session) failLesson(reason string) {
 	if s.lesson.RandomSteps != nil {
 		reason += fmt.Sprintf(" (seed %d)", s.lesson.Seed)

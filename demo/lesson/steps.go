@@ -148,7 +148,8 @@ func introStep(story string) Step {
 			{
 				Text: "sends are confirmed",
 				Holds: func(s *Observation) bool {
-					return s.Now.Leader != "" && s.Now.Messages.Receipted > 50
+					const minReceipts = 50
+					return s.Now.Leader != "" && s.Now.Messages.Receipted > minReceipts
 				},
 			},
 		},

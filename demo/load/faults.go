@@ -54,11 +54,12 @@ func (l *Load) rejectPoison(m *client.Message) bool {
 }
 
 // AddProducer starts another producer for the given queue. The producer stops together with the
-// other producers.
+// other producers. The ledger checks the order of its messages, so the queue must have at most one consumer.
 func (l *Load) AddProducer(queue string) error {
 	l.clientsMu.Lock()
 	defer l.clientsMu.Unlock()
-	return l.startProducer(l.sendCtx, queue, true)
+	const ordered = true
+	return l.startProducer(l.sendCtx, queue, ordered)
 }
 
 // AddConsumer starts another consumer for queue. It runs until the load is closed.
@@ -115,7 +116,7 @@ func (l *Load) IdleClients() map[string]string {
 // background. The send starts even if all other producers are waiting for receipts. The new
 // producer disconnects when its send has ended.
 func (l *Load) SendAfter(ctx context.Context, do func() error) error {
-	c, err := l.newClient("late producer", true, 0)
+	c, err := l.newClient("late producer", withResend, noIdleProbe)
 	if err != nil {
 		return err
 	}
@@ -130,7 +131,8 @@ func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 	if err := do(); err != nil {
 		return err
 	}
-	producer := l.ledger.AddProducer(false)
+	const ordered = false
+	producer := l.ledger.AddProducer(ordered)
 	l.prodWG.Go(func() {
 		defer c.Close()
 		l.sendMessage(l.sendCtx, c, producer, "/queue/"+l.cfg.Queues[0])

@@ -68,9 +68,10 @@ func Start(cfg Config) (*Load, error) {
 	l.SetRate(cfg.Rate)
 	if cfg.PauseLastQueue {
 		queues := len(l.cfg.Queues)
+		lastQueueProducers := l.cfg.Producers / queues // producers are assigned to the queues round-robin
 		l.pauser = &pauser{
 			began:    time.Now(),
-			share:    float64(l.cfg.Producers/queues) / float64(l.cfg.Producers),
+			share:    float64(lastQueueProducers) / float64(l.cfg.Producers),
 			bodySize: l.cfg.BodySize,
 		}
 	}
@@ -99,6 +100,15 @@ func Start(cfg Config) (*Load, error) {
 // the applications that a user connects to the demo.
 const ClientNamePrefix = "demo "
 
+// Arguments of newClient.
+const (
+	withResend    = true
+	withoutResend = false
+	noIdleProbe   = 0
+)
+
+// newClient returns a client that connects in the background. resend and idleProbe set the fields of the
+// same names in [client.Config].
 func (l *Load) newClient(name string, resend bool, idleProbe time.Duration) (*client.Client, error) {
 	c, err := client.New(client.Config{
 		Name:      ClientNamePrefix + name,
@@ -120,7 +130,7 @@ func (l *Load) newClient(name string, resend bool, idleProbe time.Duration) (*cl
 // startProducer connects a client and starts cfg.Window senders on it. The ledger tracks each sender as a
 // producer, and checks the order of its messages if ordered is true.
 func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) error {
-	c, err := l.newClient(fmt.Sprintf("producer %d", len(l.producers)+1), true, 0)
+	c, err := l.newClient(fmt.Sprintf("producer %d", len(l.producers)+1), withResend, noIdleProbe)
 	if err != nil {
 		return err
 	}
@@ -138,8 +148,9 @@ func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) er
 // Heartbeats alone prove nothing, because an isolated leader keeps sending them.
 const idleProbe = time.Second
 
+// startConsumer connects a client and subscribes to the queue in the background. number counts from 0.
 func (l *Load) startConsumer(number int, queue string) error {
-	c, err := l.newClient(fmt.Sprintf("consumer %d", number+1), false, idleProbe)
+	c, err := l.newClient(fmt.Sprintf("consumer %d", number+1), withoutResend, idleProbe)
 	if err != nil {
 		return err
 	}
@@ -207,7 +218,8 @@ func (l *Load) handleMessage(consumer int, m *client.Message) {
 // prevents a burst of messages after a failover.
 const catchUpMax = 250 * time.Millisecond
 
-// runProducer sends messages at this producer's share of the total rate.
+// runProducer sends messages at this producer's share of the total rate, until ctx is cancelled. While the
+// rate is 0, it waits for the next rate.
 func (l *Load) runProducer(ctx context.Context, c *client.Client, producer int, dest string) {
 	for ctx.Err() == nil {
 		rate := l.rate.Load()
@@ -254,7 +266,8 @@ const maxJitter = 20 * time.Millisecond
 // Without the delay, a console that polls periodically could miss every write in flight.
 func jitter(slot, interval time.Duration) time.Duration {
 	random := mathrand.NewPCG(uint64(slot), 0).Uint64()
-	return time.Duration(random % uint64(min(interval/2, maxJitter)+1))
+	limit := min(interval/2, maxJitter)
+	return time.Duration(random % uint64(limit+1))
 }
 
 // sendMessage sends the next message of a producer, waits for the result, and records it in the ledger.
@@ -307,7 +320,8 @@ const maxSendInterval = 365 * 24 * time.Hour
 // sendInterval returns the time between two sends of one producer at a positive total rate. It is 0 if
 // the rate is too high to be paced.
 func (l *Load) sendInterval(perSecond float64) time.Duration {
-	seconds := float64(l.cfg.Producers*l.cfg.Window) / perSecond
+	senders := l.cfg.Producers * l.cfg.Window
+	seconds := float64(senders) / perSecond
 	return time.Duration(min(seconds, maxSendInterval.Seconds()) * float64(time.Second))
 }
 

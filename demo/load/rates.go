@@ -79,7 +79,7 @@ func (l *Load) Rates() Rates {
 	r := Rates{SendP50: percentile(50), SendP99: percentile(99), GapMax: stats.gapMax}
 	if stats.count > 0 {
 		oldest := 0
-		if stats.count >= samples {
+		if stats.count >= samples { // the ring buffer is full, so the next slot holds the oldest sample
 			oldest = stats.count % samples
 		}
 		if seconds := now.Sub(stats.at[oldest]).Seconds(); seconds > 0 {

@@ -28,7 +28,8 @@ func NewFailover(run failover.Run) Failover {
 	previousEnd := time.Duration(0)
 	for _, p := range run.Phases() {
 		phase := Phase{Name: p.Name}
-		if p.At >= 0 {
+		reached := p.At >= 0
+		if reached {
 			phase.AtMS = new(textfmt.Millis(p.At))
 			phase.TookMS = new(textfmt.Millis(max(0, p.At-previousEnd)))
 			previousEnd = max(previousEnd, p.At)
@@ -41,6 +42,7 @@ func NewFailover(run failover.Run) Failover {
 // Outcome describes how long the outage lasted and how it ended.
 func Outcome(run failover.Run) string {
 	outage := textfmt.Duration(run.Outage())
+	endsWithReceipt := run.Heard || run.Promoted.IsZero() // otherwise Run.Outage ends with the promotion
 	switch {
 	case !run.Served():
 		return "not finished"
@@ -48,7 +50,7 @@ func Outcome(run failover.Run) string {
 		return outage + " outage; waited for an operator"
 	case !run.Done():
 		return "service restored after " + outage + "; no sends yet"
-	case run.Heard || run.Promoted.IsZero():
+	case endsWithReceipt:
 		return outage + " outage for clients"
 	}
 	return "service restored after " + outage

@@ -50,12 +50,13 @@ func (s LessonStep) choiceLines() []string {
 	return out
 }
 
-// resultText returns a sentence that compares the prediction with the correct answer.
+// resultText returns a sentence that compares the prediction with the correct answer. For a repair, it
+// lists the wrong actions instead.
 func (s LessonStep) resultText() string {
 	switch {
 	case len(s.Wrong) > 0:
 		return "Actions that did not repair the fault: " + strings.Join(s.Wrong, ", ") + "."
-	case s.Answer == "":
+	case s.Answer == "": // the step has no question, or has not passed
 		return ""
 	case s.Guess == "":
 		return "Result: " + s.Answer + "."

@@ -114,7 +114,8 @@ func (f Failover) Title() string {
 	from := cmp.Or(f.LeaderBefore, "-")
 	to := cmp.Or(f.LeaderAfter, "(none yet)")
 	epochs := fmt.Sprintf("epoch %d", f.EpochBefore)
-	if f.Epoch != 0 {
+	electionStarted := f.Epoch != 0
+	if electionStarted {
 		epochs += fmt.Sprintf(" to %d", f.Epoch)
 	}
 	return fmt.Sprintf("Failover %d: %s, %s to %s, %s, %s", f.ID, f.Cause, from, to, epochs, f.Outcome)
@@ -210,6 +211,7 @@ func (f Failover) Markdown() string {
 	return b.String()
 }
 
+// clientsMarkdown renders a failover's impact on the clients: the totals, the caveats and one row per client.
 func clientsMarkdown(impact *failover.Impact) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\nClients: %s.", impact.Summary())

@@ -173,7 +173,7 @@ func (c CatchUp) summary() string {
 
 // writeLogs draws each log as a bar that starts at position 0. Only the longest logs fill the width.
 func writeLogs(b *strings.Builder, rows []logRow) {
-	longest := uint64(1)
+	longest := uint64(1) // avoids a division by zero
 	for _, row := range rows {
 		longest = max(longest, row.end)
 	}

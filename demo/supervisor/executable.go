@@ -15,7 +15,7 @@ const procSelfExe = "/proc/self/exe"
 func RunningExecutable() (string, error) {
 	path, err := os.Executable()
 	running, procErr := os.Stat(procSelfExe)
-	if procErr != nil {
+	if procErr != nil { // the system has no /proc
 		return path, err
 	}
 	if onDisk, err := os.Stat(path); err != nil || !os.SameFile(onDisk, running) {

@@ -22,6 +22,7 @@ func OpenLogFile(path string, sizeMax int64) (*LogFile, error) {
 	return l, l.openLocked()
 }
 
+// openLocked opens l.path for appending and reads its size. The caller must hold l.mu once l is shared.
 func (l *LogFile) openLocked() (err error) {
 	l.file, err = os.OpenFile(l.path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {

@@ -28,8 +28,11 @@ type logRing struct {
 	blocked  chan struct{} // non-nil while writers are blocked; closed to release them
 }
 
+// rateBurstSeconds is the capacity of the token bucket, in seconds of output at the rate limit.
 const rateBurstSeconds = 4
 
+// newLogRing returns a ring that keeps the given number of lines. lineMax and fileMax are in bytes, and
+// rate is in bytes per second.
 func newLogRing(lines, lineMax int, rate float64, fileMax int64) *logRing {
 	return &logRing{
 		lineMax: lineMax,
@@ -53,6 +56,7 @@ func (r *logRing) openFile(path string) error {
 	return nil
 }
 
+// close closes the log file, if there is one. Later lines stay in memory only.
 func (r *logRing) close() error {
 	r.mu.Lock()
 	f := r.file
@@ -115,6 +119,7 @@ func (r *logRing) isBlocked() bool {
 	return r.blocked != nil
 }
 
+// waitUnblocked waits while setBlocked has blocked the output.
 func (r *logRing) waitUnblocked() {
 	r.mu.Lock()
 	blocked := r.blocked

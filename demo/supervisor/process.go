@@ -157,7 +157,7 @@ func (p *Process) startLocked() error {
 
 // runChild starts the child and waits for it on a locked OS thread. The kernel sends the
 // parent-death signal when the starting thread exits, and the Go runtime may terminate an unlocked
-// thread at any time.
+// thread at any time. runChild sends the result of the start to started, and closes exited when it returns.
 func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -216,7 +216,8 @@ func (p *Process) recordExit(e Exit, lastOldLine uint64) {
 	p.mu.Lock()
 	e.Requested = p.exitRequested
 	p.mu.Unlock()
-	if e.Code > 0 && !e.Requested {
+	failedByItself := e.Code > 0 && !e.Requested // the code is -1 after a signal
+	if failedByItself {
 		lines, _ := p.Logs(lastOldLine)
 		e.Message = errorMessage(lines)
 	}
@@ -278,13 +279,16 @@ func (p *Process) updateStatus(f func(*Status)) {
 	}
 }
 
-// setStateIfAlive changes the state of a live process from one state to another. An empty first
-// argument matches any current state.
+// anyState matches every current state in setStateIfAlive.
+const anyState State = ""
+
+// setStateIfAlive changes the state of a live process from one state to another, and calls OnEvent. It
+// does nothing if the process is in a different state.
 func (p *Process) setStateIfAlive(from State, to State) {
 	p.eventMu.Lock()
 	defer p.eventMu.Unlock()
 	p.mu.Lock()
-	matches := from == "" || p.status.State == from
+	matches := from == anyState || p.status.State == from
 	if !matches || !p.status.State.Alive() {
 		p.mu.Unlock()
 		return

@@ -18,7 +18,7 @@ func (p *Process) Kill() error {
 
 // killLocked implements Kill. The caller must hold the semaphore p.op, but not p.mu.
 func (p *Process) killLocked() error {
-	exited, err := p.sendSignal("kill", syscall.SIGKILL, true)
+	exited, err := p.sendSignal("kill", syscall.SIGKILL, exitExpected)
 	if err != nil {
 		return err
 	}
@@ -64,12 +64,12 @@ func (p *Process) Stop() error {
 
 // stopLocked implements Stop. The caller must hold the semaphore p.op, but not p.mu.
 func (p *Process) stopLocked() error {
-	exited, err := p.sendSignal("stop", syscall.SIGTERM, true)
+	exited, err := p.sendSignal("stop", syscall.SIGTERM, exitExpected)
 	if err != nil {
 		return err
 	}
 	if p.Status().State == StatePaused {
-		_, _ = p.sendSignal("continue", syscall.SIGCONT, true) // the process may have exited already
+		_, _ = p.sendSignal("continue", syscall.SIGCONT, exitExpected) // the process may have exited already
 	}
 	if waitFor(exited, p.cfg.StopTimeout) {
 		return nil
@@ -86,10 +86,10 @@ func (p *Process) stopLocked() error {
 func (p *Process) Pause() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
-	if _, err := p.sendSignal("pause", syscall.SIGSTOP, false); err != nil {
+	if _, err := p.sendSignal("pause", syscall.SIGSTOP, noExitExpected); err != nil {
 		return err
 	}
-	p.setStateIfAlive("", StatePaused)
+	p.setStateIfAlive(anyState, StatePaused)
 	return nil
 }
 
@@ -100,7 +100,7 @@ func (p *Process) Resume() error {
 	if p.Status().State != StatePaused {
 		return fmt.Errorf("resume %s: %w", p.cfg.Name, ErrNotPaused)
 	}
-	if _, err := p.sendSignal("resume", syscall.SIGCONT, false); err != nil {
+	if _, err := p.sendSignal("resume", syscall.SIGCONT, noExitExpected); err != nil {
 		return err
 	}
 	p.setStateIfAlive(StatePaused, StateRunning)
@@ -110,7 +110,7 @@ func (p *Process) Resume() error {
 // Notify sends a signal that neither ends nor pauses the process. It does nothing if the process is
 // down. It does not wait for other operations, so the function passed to ExpectExit may call it.
 func (p *Process) Notify(sig syscall.Signal) {
-	_, _ = p.sendSignal("notify", sig, false)
+	_, _ = p.sendSignal("notify", sig, noExitExpected)
 }
 
 // BlockOutput stops reading stdout and stderr of the process, like a hung log collector. The pipes
@@ -170,6 +170,12 @@ func (p *Process) Close() error {
 	}
 	return cmp.Or(err, p.log.close())
 }
+
+// Values of the parameter requestsExit of sendSignal.
+const (
+	exitExpected   = true
+	noExitExpected = false
+)
 
 // sendSignal sends sig to the process group of the child. verb starts the text of an error. If requestsExit
 // is true, a following exit does not count as a crash. The returned channel is closed when the child is

@@ -183,7 +183,8 @@ func (pc *proxyConn) runWrite(s *stream) error {
 		if !pc.proxy.waitUnblocked(pc.ctx, s.dir) {
 			return context.Canceled
 		}
-		if c.data == nil {
+		endsStream := c.data == nil
+		if endsStream {
 			if t, ok := s.to.(*net.TCPConn); ok && errors.Is(c.err, io.EOF) {
 				return t.CloseWrite()
 			}

@@ -41,6 +41,7 @@ const (
 	toDialler
 )
 
+// blocks reports whether a partition of this mode stops the data in a direction.
 func (m PartitionMode) blocks(d direction) bool {
 	switch m {
 	case PartitionToTarget:
@@ -202,6 +203,7 @@ func (p *Proxy) Close() error {
 	return err
 }
 
+// runAccept accepts connections until the proxy is closed.
 func (p *Proxy) runAccept() {
 	for {
 		c, err := p.ln.Accept()
@@ -267,6 +269,8 @@ func (p *Proxy) hasFault() bool {
 	return p.partitioned || p.delay > 0 || p.rate > 0 || p.replyRate > 0
 }
 
+// delayAndRate returns the latency and the bandwidth limit of a direction. The limit is in bytes per
+// second, and 0 means none.
 func (p *Proxy) delayAndRate(dir direction) (time.Duration, float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

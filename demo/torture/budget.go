@@ -63,6 +63,7 @@ type replica struct {
 	recorded bool // the leader can record the node's flushed position in ZooKeeper
 }
 
+// newFaultBudget returns a budget that allows damage on a minority of the nodes.
 func newFaultBudget(nodes int) *faultBudget {
 	return &faultBudget{
 		limit:   nodes - quorum.Size(nodes),
@@ -86,7 +87,8 @@ func (b *faultBudget) check(name, node string) error {
 	if !isDamaging(name) {
 		return nil
 	}
-	if damage == nil && len(b.damaged) >= b.limit {
+	damagesAnotherNode := damage == nil
+	if damagesAnotherNode && len(b.damaged) >= b.limit {
 		return fmt.Errorf("only a minority of the nodes may have storage faults; unrepaired faults: %s", b)
 	}
 	if damage != nil {
@@ -115,7 +117,8 @@ func (b *faultBudget) record(name, node string, damage []corruption.Damage) {
 	case "power-loss", "blackout":
 		b.powerLost = true
 	case "restart":
-		b.powerLost = b.powerLost && node != ""
+		restartsAllNodes := node == ""
+		b.powerLost = b.powerLost && !restartsAllNodes
 	}
 	if !isDamaging(name) {
 		return
@@ -140,7 +143,7 @@ func (b *faultBudget) update(now time.Time, replicas map[string]replica) (repair
 		switch {
 		case slices.ContainsFunc(d.damage, corruption.Damage.Present):
 			d.cleanAt = time.Time{}
-		case d.cleanAt.IsZero():
+		case d.cleanAt.IsZero(): // the files are intact for the first time
 			d.cleanAt = now
 		case replicas[node].at.After(d.cleanAt.Add(statusLag)):
 			delete(b.damaged, node)
@@ -157,7 +160,7 @@ func (c *dirCopy) update(r replica) {
 	case c.detectable:
 	case !r.recorded:
 		*c = dirCopy{}
-	case c.since.IsZero():
+	case c.since.IsZero(): // the observation period starts
 		c.since = r.at
 		c.flushed = r.flushed
 	case !c.advanced && r.flushed > c.flushed:

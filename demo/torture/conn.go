@@ -27,12 +27,19 @@ type conn struct {
 
 type header = stomp.Header
 
+// noClientID is the client ID of a connection without a durable subscription.
+const noClientID = ""
+
+// ignoreFrames is the frame handler of a connection that has no subscription.
+func ignoreFrames(*stomp.Frame) {}
+
 // dial connects to the current leader, and retries until ctx is cancelled. clientID may be empty.
 func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
+	const noHeartBeats = -1
 	c, err := client.Connect(ctx, client.Config{
 		Addresses:             w.addresses,
 		ClientID:              clientID,
-		HeartBeat:             -1,
+		HeartBeat:             noHeartBeats,
 		ReceiptTimeout:        receiptTimeout,
 		InitialReconnectDelay: dialEvery,
 		MaxReconnectDelay:     dialEvery,

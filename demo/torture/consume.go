@@ -45,17 +45,19 @@ func (c *consumer) placeName() string {
 // runConsume connects and disconnects at random intervals until loadCtx is cancelled. An offline consumer
 // only creates its subscription.
 func (c *consumer) runConsume(loadCtx context.Context) {
+	const draining = false
 	for c.offline && c.sub.Made.Outcome != history.Done && loadCtx.Err() == nil {
 		consumeCtx, cancel := context.WithCancel(loadCtx)
 		cancel() // disconnect right after the SUBSCRIBE
-		c.runConnection(loadCtx, consumeCtx, false)
+		c.runConnection(loadCtx, consumeCtx, draining)
 	}
 	for !c.offline && loadCtx.Err() == nil {
 		lifetime := time.Duration(100+c.rng.IntN(8000)) * time.Millisecond
 		consumeCtx, cancel := context.WithTimeout(loadCtx, lifetime)
-		c.runConnection(loadCtx, consumeCtx, false)
+		c.runConnection(loadCtx, consumeCtx, draining)
 		cancel()
-		if c.rng.IntN(3) == 0 {
+		staysAway := c.rng.IntN(3) == 0
+		if staysAway {
 			sleep.For(loadCtx, time.Duration(c.rng.IntN(2000))*time.Millisecond)
 		}
 	}
@@ -63,8 +65,9 @@ func (c *consumer) runConsume(loadCtx context.Context) {
 
 // runDrain acknowledges every message until ctx is cancelled.
 func (c *consumer) runDrain(ctx context.Context) {
+	const draining = true
 	for ctx.Err() == nil {
-		c.runConnection(ctx, ctx, true)
+		c.runConnection(ctx, ctx, draining)
 	}
 }
 

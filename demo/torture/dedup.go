@@ -27,7 +27,8 @@ func newDedupBudget(window int) *dedupBudget {
 }
 
 // reserve reports whether a message may have a deduplication ID. The caller must call release after
-// the last attempt to send the message.
+// the last attempt to send the message. reserve refuses while an unresolved send is half a window old,
+// because the nodes could otherwise forget the ID of that send before its retry.
 func (b *dedupBudget) reserve(m *history.Message) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -123,7 +123,8 @@ func (r *round) recoverCluster(ctx context.Context) {
 
 // removeFaults undoes all faults and starts every process. It continues after an error.
 func (r *round) removeFaults(ctx context.Context) error {
-	errs := []error{r.c.Resume(""), r.c.Heal("")}
+	const allNodes = ""
+	errs := []error{r.c.Resume(allNodes), r.c.Heal(allNodes)}
 	if _, err := r.c.Inject(ctx, fault.Fault{Name: "start-zookeeper"}); !errors.Is(err, supervisor.ErrRunning) {
 		errs = append(errs, err)
 	}

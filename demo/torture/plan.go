@@ -72,6 +72,9 @@ type planner struct {
 	plan   []fault.Fault
 }
 
+// noTarget is the node of a fault that applies to the whole cluster.
+const noTarget = ""
+
 // addFault appends a fault at the current plan time, unless that time is after the end of the
 // round. Faults with the same time keep their order.
 func (p *planner) addFault(name, node string) {
@@ -103,8 +106,9 @@ func (p *planner) addTransientFault() {
 	}
 	began := p.at
 	p.advance(50*time.Millisecond, 50*time.Millisecond+transient.maxDuration)
-	p.addFault(transient.undo, "")
-	if p.rng.IntN(3) == 0 {
+	p.addFault(transient.undo, noTarget)
+	overlapsNextFault := p.rng.IntN(3) == 0
+	if overlapsNextFault {
 		p.at = began
 	}
 }

@@ -21,6 +21,7 @@ var onlineFaults = []string{"flip-tail", "flip-tail", "flip-log", "flip-log", "f
 const staleQuorumTime = 10 * time.Second
 
 // addStorageFault adds one fault sequence with a storage fault, followed by time for the repair.
+// Half of the sequences are stale quorums, if the round has enough time left.
 func (p *planner) addStorageFault() {
 	switch n := p.rng.IntN(10); {
 	case n < 5 && p.at+staleQuorumTime < p.length:
@@ -54,7 +55,7 @@ func (p *planner) addStaleQuorum() {
 	crash := p.pickOne("kill", "power-loss", "kill-all", "blackout")
 	allDown := crash == "kill-all" || crash == "blackout"
 	if allDown {
-		p.addFault(crash, "")
+		p.addFault(crash, noTarget)
 	} else {
 		for _, i := range p.rng.Perm(len(current)) {
 			p.addFault(crash, current[i])
@@ -71,7 +72,7 @@ func (p *planner) addStaleQuorum() {
 		}
 	}
 	p.advance(3*time.Second, 6*time.Second)
-	p.addFault("restart", "")
+	p.addFault("restart", noTarget)
 }
 
 // addOfflineFault takes one node down, corrupts its files, and restarts it.
@@ -81,13 +82,13 @@ func (p *planner) addOfflineFault() {
 	p.addPrerequisites(fault, node)
 	switch crash := p.pickOne("kill", "power-loss", "stop", "blackout"); crash {
 	case "blackout":
-		p.addFault(crash, "")
+		p.addFault(crash, noTarget)
 	default:
 		p.addFault(crash, node)
 	}
 	p.addFault(fault, node)
 	p.advance(50*time.Millisecond, 2*time.Second)
-	p.addFault("restart", "")
+	p.addFault("restart", noTarget)
 }
 
 // addOnlineFault flips a bit in the log of a running node. If the bit is in a segment header, it
@@ -104,10 +105,10 @@ func (p *planner) addOnlineFault() {
 
 // addStrayFiles puts stray files on all nodes and restarts them.
 func (p *planner) addStrayFiles() {
-	p.addFault("stray-files", "")
-	p.addFault(p.pickOne("kill-all", "blackout"), "")
+	p.addFault("stray-files", noTarget)
+	p.addFault(p.pickOne("kill-all", "blackout"), noTarget)
 	p.advance(50*time.Millisecond, time.Second)
-	p.addFault("restart", "")
+	p.addFault("restart", noTarget)
 }
 
 // addPrerequisites plans the steps that must precede a storage fault. A rollback requires a copy of

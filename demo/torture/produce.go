@@ -70,11 +70,11 @@ func (p *producer) ensureConnected(ctx context.Context) bool {
 			return true
 		}
 	}
-	c, err := p.w.dial(ctx, "")
+	c, err := p.w.dial(ctx, noClientID)
 	if err != nil {
 		return false
 	}
-	c.Start(func(*stomp.Frame) {})
+	c.Start(ignoreFrames)
 	p.conn = c
 	return true
 }
@@ -136,7 +136,8 @@ func (p *producer) addExpiry(d *draft) {
 }
 
 // addSchedule adds headers that delay the delivery by up to a few seconds. The delays are random,
-// so scheduled messages become due in a different order than they were sent.
+// so scheduled messages become due in a different order than they were sent. Some of them
+// also repeat.
 func (p *producer) addSchedule(d *draft) {
 	addRandomHeader := func(name string, low, high int) int {
 		n := low + p.rng.IntN(high-low)
@@ -182,7 +183,8 @@ func (p *producer) addExtremeHeaders(d *draft) {
 // addPayload gives the message a random body and occasionally an unusual header.
 func (p *producer) addPayload(d *draft) {
 	size := p.rng.IntN(400)
-	if p.rng.IntN(200) == 0 {
+	isLarge := p.rng.IntN(200) == 0
+	if isLarge {
 		limit := []int{1 << 20, 3 << 20, 16 << 20}[p.rng.IntN(3)]
 		keptUntilDrain := func(to string) bool { return to == backlogQueue || fanOutSubscribers[to] != nil }
 		if slices.ContainsFunc(d.m.To, keptUntilDrain) {
@@ -196,7 +198,7 @@ func (p *producer) addPayload(d *draft) {
 		d.body[i] = byte(p.rng.Uint32())
 	}
 	switch p.rng.IntN(20) {
-	case 0:
+	case 0: // a header that needs STOMP escaping
 		d.headers = append(d.headers, header{
 			Name:  "odd: name\n",
 			Value: "\\:\r\n" + strings.Repeat("é", p.rng.IntN(500)),
@@ -222,7 +224,8 @@ func (p *producer) send(retryCtx context.Context, d draft) {
 		outcome, err := p.conn.request(stomp.CmdSend, d.body, headers...)
 		p.w.endRequest(&op, outcome, err)
 		d.m.Sends = append(d.m.Sends, op)
-		if outcome != history.InDoubt || !d.dedup || !p.ensureConnected(retryCtx) {
+		needsRetry := outcome == history.InDoubt && d.dedup
+		if !needsRetry || !p.ensureConnected(retryCtx) {
 			return
 		}
 	}

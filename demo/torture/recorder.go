@@ -30,6 +30,7 @@ type recorder struct {
 	last time.Time // time of the latest delivery
 }
 
+// newRecorder returns a recorder whose history knows the policies of the test's queues.
 func newRecorder(round int) *recorder {
 	r := &recorder{round: round, began: time.Now()}
 	r.h.Losses = map[string]int{}
@@ -84,6 +85,7 @@ func (r *recorder) addConnectionLoss(place string) {
 	r.h.Losses[place]++
 }
 
+// addSubscription records a subscription. The queue of a virtual topic also gets its redelivery limit.
 func (r *recorder) addSubscription(s *history.Subscription) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,7 +109,7 @@ func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.D
 	sum := crc32.ChecksumIEEE(f.Body)
 	d.Corrupt = f.Get(sumHeader) != strconv.FormatUint(uint64(sum), 16)
 	if subscription, ok := strings.CutPrefix(place, expiredPrefix); ok {
-		d.Place, _, _ = strings.Cut(subscription, ":")
+		d.Place, _, _ = strings.Cut(subscription, ":") // see expiredQueue
 		d.Dead = parseDeadLetter(f)
 	} else if place == deadLetters {
 		d.Place = f.Get("original-destination")

@@ -88,8 +88,9 @@ func (r *round) forceCompaction(ctx context.Context, before inspect.SharedBodies
 	r.scanCommittedLog(ctx)
 	for range fillsMax {
 		current := r.scanner.shared
-		// Stop if there is no new shared body to move, or if one was moved.
-		if current.Written <= before.Written || current.Moved != before.Moved {
+		hasNewBodies := current.Written > before.Written
+		hasMovedBodies := current.Moved != before.Moved
+		if !hasNewBodies || hasMovedBodies {
 			return
 		}
 		if err := r.fillLog(ctx); err != nil {
@@ -136,9 +137,8 @@ func (r *round) checkSpaceFreed() {
 		statuses := r.c.Poll(ctx)
 		r.scanCommittedLog(ctx)
 		end = max(end, r.scanner.releaseEnd)
-		i := slices.IndexFunc(statuses, func(s cluster.NodeStatus) bool {
-			return s.Status.Positions.Start < uint64(end)
-		})
+		retainsOldLog := func(s cluster.NodeStatus) bool { return s.Status.Positions.Start < uint64(end) }
+		i := slices.IndexFunc(statuses, retainsOldLog)
 		if i < 0 {
 			r.logf("every node has deleted its log up to position %d", end)
 			return
@@ -152,12 +152,12 @@ func (r *round) checkSpaceFreed() {
 // fillLog writes and deletes messages, so that only live messages retain the earlier log. The
 // messages fill the active segment, the spare segments of a follower and the deduplication window.
 func (r *round) fillLog(ctx context.Context) error {
-	cn, err := r.w.dial(ctx, "")
+	cn, err := r.w.dial(ctx, noClientID)
 	if err != nil {
 		return err
 	}
 	defer cn.Close()
-	cn.Start(func(*stomp.Frame) {})
+	cn.Start(ignoreFrames)
 	to := header{Name: "destination", Value: "/queue/" + fillerQueue}
 	const fillerSegments = 8
 	for range fillerSegments {

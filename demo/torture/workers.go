@@ -101,6 +101,7 @@ func (w *workers) newRand() *rand.Rand {
 // start starts the producers and consumers, at the given rate in messages per second. It adds the given
 // number of subscriptions to fanOutTopic. loadCtx stops new sends, and retryCtx stops the retries of in-doubt sends.
 func (w *workers) start(loadCtx, retryCtx context.Context, rate float64, subscriptions int) {
+	const durable, nonDurable = true, false
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
 			w.startConsumer(loadCtx, &consumer{
@@ -115,26 +116,27 @@ func (w *workers) start(loadCtx, retryCtx context.Context, rate float64, subscri
 	w.startConsumer(loadCtx, &consumer{from: autoQueue, auto: true})
 	for _, to := range []string{fanOutTopic, virtualTopic} {
 		for _, c := range fanOutSubscribers[to] {
-			w.addSubscriber(loadCtx, to, true, c)
+			w.addSubscriber(loadCtx, to, durable, c)
 		}
 	}
 	for i := range subscriptions {
-		w.addSubscriber(loadCtx, fanOutTopic, true, consumer{offline: i%onlineEvery != 0})
+		w.addSubscriber(loadCtx, fanOutTopic, durable, consumer{offline: i%onlineEvery != 0})
 	}
-	w.addSubscriber(loadCtx, topic, false, consumer{})
+	w.addSubscriber(loadCtx, topic, nonDurable, consumer{})
 	for range 1 + w.rng.IntN(3) {
-		w.addSubscriber(loadCtx, topic, true, consumer{})
+		w.addSubscriber(loadCtx, topic, durable, consumer{})
 	}
 	w.load.Go(func() { // add two subscribers later in the round
 		rng := rand.New(rand.NewPCG(uint64(w.rec.round), 1))
 		for range 2 {
 			if sleep.For(loadCtx, time.Duration(rng.IntN(10000))*time.Millisecond) {
-				w.addSubscriber(loadCtx, topic, true, consumer{})
+				w.addSubscriber(loadCtx, topic, durable, consumer{})
 			}
 		}
 	})
 	producers := 3 + w.rng.IntN(4)
-	interval := time.Duration(float64(producers+1) / rate * float64(time.Second)) // including the ordered producer
+	senders := producers + 1 // including the ordered producer
+	interval := time.Duration(float64(senders) / rate * float64(time.Second))
 	for i := range producers {
 		p := &producer{w: w, rng: w.newRand(), name: fmt.Sprintf("%d-p%d", w.rec.began.UnixNano(), i)}
 		w.load.Go(func() { p.runProduce(loadCtx, retryCtx, interval, nil) })
@@ -150,6 +152,7 @@ func (w *workers) start(loadCtx, retryCtx context.Context, rate float64, subscri
 	})
 }
 
+// startConsumer gives a consumer its random generator, registers it for the drain, and runs it until loadCtx ends.
 func (w *workers) startConsumer(loadCtx context.Context, c *consumer) {
 	w.mu.Lock()
 	c.w = w
@@ -199,7 +202,7 @@ func expiredQueue(name string) string { return expiredPrefix + name + ":" + name
 // deleteDurables deletes the durable subscriptions. Their consumers must have exited.
 func (w *workers) deleteDurables(ctx context.Context) error {
 	for _, c := range w.consumers {
-		if c.clientID == "" {
+		if c.clientID == "" { // the consumer has no durable subscription
 			continue
 		}
 		if err := w.deleteDurable(ctx, c.clientID); err != nil {
@@ -216,7 +219,7 @@ func (w *workers) deleteDurable(ctx context.Context, clientID string) error {
 		if err != nil {
 			return err
 		}
-		cn.Start(func(*stomp.Frame) {})
+		cn.Start(ignoreFrames)
 		outcome, err := cn.request(stomp.CmdUnsubscribe, nil,
 			header{Name: "id", Value: "s"},
 			header{Name: "activemq.subscriptionName", Value: clientID})

@@ -45,6 +45,9 @@ type Step struct {
 	stage stage
 }
 
+// notObserved is the value of Step.At for a step that no node has reported.
+const notObserved = -1
+
 // stage identifies a type of step. The values are in causal order.
 type stage int
 
@@ -173,7 +176,8 @@ func (t *Trace) followMessage(ctx context.Context, cfg Config, c *client.Client)
 func (t *Trace) queueDestination() string { return "/queue/" + t.Queue }
 
 // checkPermission fails if the caller may not delete the temporary queue, which requires the highest
-// role of all steps. It asks one node to delete the queue before the queue exists.
+// role of all steps. It asks one node to delete the queue before the queue exists, and ignores all
+// errors other than a denial.
 func (t *Trace) checkPermission(ctx context.Context, cfg Config) error {
 	ids := slices.Sorted(maps.Keys(cfg.Nodes))
 	if len(ids) == 0 {
@@ -190,7 +194,8 @@ func (t *Trace) checkPermission(ctx context.Context, cfg Config) error {
 func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 	subscribed := time.Now()
 	delivered := make(chan *client.Message, 1)
-	sub, err := c.Subscribe(ctx, t.queueDestination(), client.AckIndividual, 1, func(m *client.Message) {
+	const prefetch = 1
+	sub, err := c.Subscribe(ctx, t.queueDestination(), client.AckIndividual, prefetch, func(m *client.Message) {
 		select {
 		case delivered <- m:
 		default:
@@ -232,7 +237,7 @@ func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
 			if lastErr == nil {
 				return nil
 			}
-			_, _ = api.Purge(ctx, t.Queue, nil)
+			_, _ = api.Purge(ctx, t.Queue, nil) // only an empty queue can be deleted
 		}
 		if !sleep.For(ctx, 5*pollInterval) {
 			return fmt.Errorf("delete the trace queue %s: %w", t.Queue, lastErr)
@@ -243,10 +248,11 @@ func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
 // findMessage browses the queue on each node until one returns the message, and stores its ID and
 // log position.
 func (t *Trace) findMessage(ctx context.Context, cfg Config) error {
+	const noBody = -1
 	var lastErr error
 	for {
 		for _, api := range cfg.Nodes {
-			page, err := api.Browse(ctx, t.Queue, adminapi.Browse{Limit: 1, Body: -1})
+			page, err := api.Browse(ctx, t.Queue, adminapi.Browse{Limit: 1, Body: noBody})
 			if err == nil && len(page.Messages) == 1 {
 				t.ID = page.Messages[0].ID
 				t.Position = page.Messages[0].Position
@@ -304,7 +310,7 @@ func clockOffset(requestedAt, nodeTime, respondedAt time.Time) (offset, margin t
 func (t *Trace) addNodeSteps(times []nodeTimes) {
 	for _, recorded := range times {
 		add := func(what stage, at time.Time) {
-			step := Step{At: -1, What: stageTexts[what], stage: what, Node: recorded.node, Within: recorded.within}
+			step := Step{At: notObserved, What: stageTexts[what], stage: what, Node: recorded.node, Within: recorded.within}
 			if !at.IsZero() {
 				step.At = max(0, at.Add(-recorded.offset).Sub(t.Begun))
 			}

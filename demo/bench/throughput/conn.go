@@ -54,7 +54,7 @@ func (c stompConn) consume(ctx context.Context, queue string, prefetch int, done
 		began := time.Now()
 		err := m.AckAsync(func(err error) { done(time.Since(began), err) })
 		failed := err != nil && !errors.Is(err, client.ErrStale)
-		if failed && ctx.Err() == nil {
+		if failed && ctx.Err() == nil { // errors after the end of the measurement do not count
 			done(0, err)
 		}
 	})

@@ -20,6 +20,7 @@ type openWireConn struct {
 	onAck atomic.Pointer[func(time.Duration, error)] // ACK callback; nil until consume is called
 }
 
+// connectOpenWire connects to one of the addresses, and registers the producer that send uses.
 func connectOpenWire(ctx context.Context, target client.Config) (_ brokerConn, err error) {
 	c := &openWireConn{}
 	cfg := openwireclient.Config{Login: target.Login, Passcode: target.Passcode, Deliver: c.acknowledge}
@@ -69,6 +70,7 @@ func (c *openWireConn) consume(ctx context.Context, queue string, prefetch int, 
 	})
 }
 
+// acknowledge sends the ACK for a delivery, and passes its latency to the callback of consume.
 func (c *openWireConn) acknowledge(d *openwire.MessageDispatch) {
 	done := c.onAck.Load()
 	began := time.Now()

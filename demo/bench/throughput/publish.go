@@ -42,6 +42,7 @@ func (r *recorder) recordLatency(took time.Duration) {
 	_ = r.latency.RecordValue(micros) // fails only for a value that is out of range
 }
 
+// recordError keeps the first error and ignores later ones.
 func (r *recorder) recordError(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,6 +87,7 @@ type producerConfig struct {
 	callbacks
 }
 
+// newProducer connects a producer. The caller must close its connection.
 func newProducer(ctx context.Context, t Target, cfg producerConfig) (*producer, error) {
 	c, err := connect(ctx, t)
 	if err != nil {
@@ -100,13 +102,16 @@ func newProducer(ctx context.Context, t Target, cfg producerConfig) (*producer, 
 	}, nil
 }
 
-// run sends until ctx is cancelled or the message limit is reached; 0 means no limit. It then waits
+// noMessageLimit makes producer.run send until its context is cancelled.
+const noMessageLimit = 0
+
+// run sends until ctx is cancelled or the message limit is reached. It then waits
 // for the outstanding receipts.
 func (p *producer) run(ctx context.Context, limit int) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for n := 0; ctx.Err() == nil; n++ {
-		if limit != 0 && n >= limit {
+		if limit != noMessageLimit && n >= limit {
 			return
 		}
 		select {

@@ -81,6 +81,7 @@ func (s Series) ratioTo(other Series) float64 {
 	return median / otherMedian
 }
 
+// progressLine returns the median rate of each broker on one line.
 func (r Row) progressLine() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d bytes:", r.Workload, r.Size)

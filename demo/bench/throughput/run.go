@@ -37,7 +37,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	r := Report{For: cfg.For, Rounds: cfg.Rounds}
 	for _, size := range cfg.Sizes {
 		for _, name := range cfg.Workloads {
-			w, _ := findWorkload(name)
+			w, _ := findWorkload(name) // Validate has checked the name
 			row := Row{Workload: name, Size: size}
 			for round := range cfg.Rounds {
 				if err := measureRound(ctx, cfg, w, round, &row); err != nil {
@@ -119,7 +119,8 @@ func (m measurement) run(ctx context.Context, size int, queue string) (Sample, e
 	if err != nil {
 		return sample, err
 	}
-	return sample, drainQueue(ctx, m.target, queue, &left, w.Consumers > 0)
+	hasConsumers := w.Consumers > 0
+	return sample, drainQueue(ctx, m.target, queue, &left, hasConsumers)
 }
 
 // measurePublish starts the producers and measures after the warm-up.
@@ -134,7 +135,7 @@ func (m measurement) measurePublish(ctx context.Context, result *recorder, produ
 		}
 		wg.Go(func() {
 			defer p.c.Close()
-			p.run(sendCtx, 0)
+			p.run(sendCtx, noMessageLimit)
 		})
 	}
 	defer wg.Wait()
@@ -163,6 +164,7 @@ func sampleFor(ctx context.Context, d time.Duration, t Target, result *recorder)
 	return result.toSample(took, cpuAfter-cpuBefore), errors.Join(err, result.firstError())
 }
 
+// toSample summarizes a measurement, given its duration and the broker's CPU time during it.
 func (r *recorder) toSample(took, cpu time.Duration) Sample {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -96,6 +96,7 @@ func serveEcho(addr string) error {
 	return nil
 }
 
+// ping reports whether the echo server at addr responds in time.
 func ping(addr string) bool {
 	c, err := net.DialTimeout("tcp", addr, 200*time.Millisecond)
 	if err != nil {
@@ -108,6 +109,7 @@ func ping(addr string) bool {
 	return err == nil
 }
 
+// runZooKeeper runs an echo server in place of ZooKeeper, until SIGTERM or the exit of the parent process.
 func runZooKeeper(args []string) error {
 	fs := flag.NewFlagSet("zk", flag.ContinueOnError)
 	listen := fs.String("listen", "", "")
@@ -166,6 +168,8 @@ func watchPowerLoss(file string) {
 	}
 }
 
+// runNode runs a fake node until SIGTERM or the exit of the parent process. It accepts the flags that
+// the demo passes to a real node, and ignores those that it does not need.
 func runNode(args []string) error {
 	n := &node{via: map[string]string{}, release: make(chan struct{}, 1), started: time.Now()}
 	fs := flag.NewFlagSet("node", flag.ContinueOnError)
@@ -360,6 +364,8 @@ func (n *node) serveAsLeader() error {
 	return nil
 }
 
+// status derives a node status from the shared directory. The size and the hash of the journal stand for
+// the log positions and the log hash.
 func (n *node) status() adminapi.Status {
 	epoch, leader := n.currentLeader()
 	s := adminapi.Status{
@@ -404,6 +410,7 @@ func (n *node) status() adminapi.Status {
 	return s
 }
 
+// adminHandler serves the admin routes that the demo needs: status, leadership transfer and events.
 func (n *node) adminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {

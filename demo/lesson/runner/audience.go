@@ -49,7 +49,9 @@ func (c *Course) Reveal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if run := c.mu.current; run != nil {
-		if v := run.Session.View(); v.Step < len(run.polls) {
+		v := run.Session.View()
+		lessonComplete := v.Step >= len(run.polls)
+		if !lessonComplete {
 			run.polls[v.Step].revealed = true
 		}
 	}
@@ -121,7 +123,7 @@ func (v *Voter) Guess(choice int) {
 		return
 	}
 	view := run.Session.View()
-	if view.Step >= len(view.Steps) {
+	if view.Step >= len(view.Steps) { // the lesson is complete
 		return
 	}
 	step := view.Steps[view.Step]
@@ -149,7 +151,7 @@ func (v *Voter) Next() {}
 func (v *Voter) Reveal() {}
 
 // FilterView returns a copy of view for this voter. The copy shows the voter's own prediction, and
-// hides the other votes while a poll is open.
+// hides the other votes while a poll is open. From then until the result, it shows the trainer's answer.
 func (v *Voter) FilterView(view *lesson.View) *lesson.View {
 	if view == nil {
 		return nil

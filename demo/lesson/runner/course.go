@@ -90,12 +90,12 @@ func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 }
 
 // Begin starts a lesson without resetting the cluster first. Use it only on a newly launched
-// cluster.
-// It stops the current lesson, and runs the new one in the background.
+// cluster. It stops the current lesson, and runs the new one in the background.
 func (c *Course) Begin(l lesson.Lesson) {
 	ctx, cancel := context.WithCancel(c.ctx)
+	const automatic = false
 	run := &lessonRun{
-		Session: lesson.NewSession(l, &liveCluster{cluster: c.cfg.Running, watched: true}, false),
+		Session: lesson.NewSession(l, &liveCluster{cluster: c.cfg.Running, watched: true}, automatic),
 		stop:    cancel,
 	}
 	run.polls = make([]poll, len(run.View().Steps))
@@ -119,6 +119,7 @@ func (c *Course) Begin(l lesson.Lesson) {
 	}()
 }
 
+// markPassed records that a lesson has passed, and calls OnPass even if it had passed before.
 func (c *Course) markPassed(name string) {
 	c.mu.Lock()
 	if !slices.Contains(c.mu.passed, name) {

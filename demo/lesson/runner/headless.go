@@ -131,7 +131,8 @@ func playOnCluster(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.
 	if _, err := c.StartLoad(cfg.Load); err != nil {
 		return Outcome{}, err
 	}
-	session := lesson.NewSession(l, &liveCluster{cluster: c}, true)
+	const automatic = true
+	session := lesson.NewSession(l, &liveCluster{cluster: c}, automatic)
 	if cfg.Watch != nil {
 		stop, err := cfg.Watch(c, session)
 		if err != nil {
@@ -153,9 +154,11 @@ func playOnCluster(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.
 	return outcomeOf(l, session), nil
 }
 
+// outcomeOf returns the result of a session. A session that is neither complete nor failed counts as interrupted.
 func outcomeOf(l lesson.Lesson, s *lesson.Session) Outcome {
 	view := s.View()
-	outcome := Outcome{Name: l.Name, Title: l.Title, Failed: view.Failed, Passed: view.Failed == "" && view.Step == len(view.Steps)}
+	complete := view.Step == len(view.Steps)
+	outcome := Outcome{Name: l.Name, Title: l.Title, Failed: view.Failed, Passed: view.Failed == "" && complete}
 	if !outcome.Passed && outcome.Failed == "" {
 		outcome.Failed = "interrupted"
 	}
@@ -164,7 +167,8 @@ func outcomeOf(l lesson.Lesson, s *lesson.Session) Outcome {
 		for _, c := range step.Checks {
 			stepOutcome.Checks = append(stepOutcome.Checks, CheckOutcome{c.Text, c.OK})
 		}
-		if step.Right >= 0 && step.Right < len(step.Choices) {
+		answerIsKnown := step.Right >= 0 && step.Right < len(step.Choices)
+		if answerIsKnown {
 			stepOutcome.Answer = step.Choices[step.Right]
 		}
 		outcome.Steps = append(outcome.Steps, stepOutcome)

@@ -34,9 +34,8 @@ type liveCluster struct {
 // eventsMax is the number of events that remain after old events are discarded.
 const eventsMax = 20_000
 
-// recentEvents returns the recent events of the cluster. Later calls do not modify the returned
-// elements.
-// It first fetches the new events from the cluster.
+// recentEvents returns the recent events of the cluster, after it has fetched the new ones. Later calls
+// do not modify the returned elements.
 func (lc *liveCluster) recentEvents() []adminapi.Event {
 	lc.mu.Lock()
 	defer lc.mu.Unlock()
@@ -132,10 +131,13 @@ func (lc *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
 	return lc.queues
 }
 
+// allNodes is the target of an action that applies to every node.
+const allNodes = ""
+
 // resetCluster undoes all faults and restarts the load generator with its counters at zero.
 func (lc *liveCluster) resetCluster(ctx context.Context, loadCfg load.Config) error {
 	lc.cluster.EndExercise()
-	errs := []error{lc.cluster.Heal(""), lc.cluster.Resume("")}
+	errs := []error{lc.cluster.Heal(allNodes), lc.cluster.Resume(allNodes)}
 	for _, p := range lc.cluster.Processes() {
 		if p.Kind == cluster.KindOfZooKeeper && p.State == supervisor.StateExited {
 			errs = append(errs, lc.cluster.Do(ctx, "start", p.Name))
@@ -183,7 +185,10 @@ func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 		if l == nil {
 			return cluster.ErrNoLoad
 		}
-		return errors.Join(l.AddIdleClient(lesson.ClientWithHeartbeats, true), l.AddIdleClient(lesson.ClientWithoutHeartbeats, false))
+		const withHeartbeats, withoutHeartbeats = true, false
+		return errors.Join(
+			l.AddIdleClient(lesson.ClientWithHeartbeats, withHeartbeats),
+			l.AddIdleClient(lesson.ClientWithoutHeartbeats, withoutHeartbeats))
 	case lesson.VerbDeleteQuarantine:
 		return lc.cluster.DeleteQuarantinedLogs(target)
 	case lesson.VerbProvision:
@@ -191,7 +196,7 @@ func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 	case lesson.VerbReplaceMember:
 		return lc.cluster.CompleteReplacement(ctx)
 	case lesson.VerbPowerOn:
-		return errors.Join(lc.cluster.Heal(""), lc.cluster.StartAll())
+		return errors.Join(lc.cluster.Heal(allNodes), lc.cluster.StartAll())
 	case lesson.VerbDelayFollowers:
 		var errs []error
 		for name := range strings.SplitSeq(target, ", ") {
@@ -217,7 +222,8 @@ func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 		}
 		return l.SendAfter(ctx, func() error { return lc.cluster.Do(ctx, "cut", target) })
 	}
-	if lc.watched && (verb == "start" || verb == "wipe") {
+	startsNode := verb == "start" || verb == "wipe"
+	if lc.watched && startsNode { // slow down the catch-up, so that the learner can see it
 		target, err := lc.cluster.ResolveNode(ctx, target)
 		if err != nil {
 			return err
