@@ -25,7 +25,7 @@ func (n *Node) runPresenceCheck(ctx context.Context) {
 		log := n.store.Log()
 		err := n.store.VerifyPresence()
 		if err == nil {
-			// Spend about 1% of the time on the check at most.
+			// Spend about 1% of the time on the check, but pause for at most ten intervals.
 			pause = max(presenceInterval, 100*time.Since(began))
 			pause = min(pause, 10*presenceInterval)
 			continue

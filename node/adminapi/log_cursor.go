@@ -14,7 +14,7 @@ func (p *LogCursor) Next(ctx context.Context, c *Client) ([]LogLine, error) {
 	case err != nil || p.Last.Seq == 0: // there is no last line to compare
 	case len(lines) > 0 && lines[0] == p.Last:
 		lines = lines[1:]
-	default: // the node has restarted
+	default: // the node has restarted, or no longer has the last line
 		lines, err = c.Log(ctx, 0)
 	}
 	if err != nil {

@@ -45,7 +45,7 @@ func (m *Timeline) When(p record.Position) (at time.Time) {
 	defer m.mu.Unlock()
 	size := len(m.ring)
 	newest := m.next + size - 1
-	// Walk back in time. The result is the time of the oldest entry that is beyond p.
+	// Walk back in time to the first entry at or below p. The result is the time of the entry after it.
 	for age := range size {
 		entry := m.ring[(newest-age)%size]
 		if entry.to <= p {
