@@ -235,14 +235,19 @@ func (f *Follower) setCommit(commit record.Position) {
 	}
 }
 
+// unknownEnd is the argument of recordContact for a log end that is not known or does not apply.
+const unknownEnd record.Position = 0
+
 // recordContact records a frame from the leader and updates the lag. Its arguments are the leader's
-// log end (0 if the frame has none) and the local log end.
+// log end and the local log end. Either may be unknownEnd.
 func (f *Follower) recordContact(leaderEnd, localEnd record.Position) {
 	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.heard = now
 	f.mu.status.LeaderEnd = max(f.mu.status.LeaderEnd, leaderEnd)
+	// Under load the follower may never reach the current end. The lag is therefore measured against
+	// the mark, which is the end that the leader's log had at markAt.
 	if localEnd >= f.mu.mark {
 		f.mu.caughtUp = f.mu.markAt
 		f.mu.mark = f.mu.status.LeaderEnd
@@ -259,6 +264,12 @@ func (f *Follower) recordHeartbeat(sent time.Time, followers []string) {
 	f.mu.status.HeartbeatSent = sent
 	f.mu.status.Followers = followers
 }
+
+// Arguments of setLink.
+const (
+	linkUp   = true
+	linkDown = false
+)
 
 // setLink records whether the link is up, and the error that ended it. It clears the in-sync flag and
 // the data of the last heartbeat.

@@ -21,6 +21,9 @@ func (l *link) runAck(done chan<- struct{}) {
 }
 
 // sendAcks sends acks until the link closes. It fails on a send error or a log error.
+// A flush is acknowledged at once. A write is acknowledged at once if the sync mode counts writes, and
+// otherwise after ackDelay. If this node seals a higher epoch, sendAcks records that with l.fail and
+// returns nil.
 func (l *link) sendAcks() error {
 	f := l.f
 	logChanged, cancel := f.cfg.Log.Subscribe(l.ackTriggers())
@@ -32,8 +35,9 @@ func (l *link) sendAcks() error {
 	defer delayTimer.Stop()
 
 	var sent record.Positions // positions in the last ack
-	var checkLog, delayTimerSet bool
-	ackDue := true
+	var checkLog bool         // the log may have failed since the last iteration
+	var delayTimerSet bool
+	ackDue := true // send an ack even if no position has advanced
 	for {
 		if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
 			l.fail(fencedBy(sealed, "this node has sealed epoch %d", sealed))
@@ -114,6 +118,7 @@ func (l *link) answerHeartbeat() error {
 }
 
 // closeWithRefusal sends the pending refusal, if there is one, and closes the connection.
+// If this node has sealed a higher epoch and the link has not failed yet, the refusal reports that epoch.
 func (l *link) closeWithRefusal() {
 	defer l.conn.Close()
 	epoch := l.f.cfg.Epoch
@@ -127,7 +132,7 @@ func (l *link) closeWithRefusal() {
 		return
 	}
 	if refusal.Code == wire.CodeFenced {
-		epoch = refusal.Epoch
+		epoch = refusal.Epoch // the higher epoch in the frame header fences the leader
 	}
 	// The reader discards frames until the leader closes the connection.
 	if l.conn.Send(epoch, *refusal) == nil {

@@ -34,7 +34,8 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 			}
 			return end, nil
 		}
-		if record.IsDecodeError(err) && f.cfg.Log.Err() == nil {
+		leaderSentBadData := record.IsDecodeError(err) && f.cfg.Log.Err() == nil
+		if leaderSentBadData {
 			return 0, l.invalidBatch(l.end, err)
 		}
 		if !errors.Is(err, ErrFull) {

@@ -23,8 +23,9 @@ func (f *Follower) runLink() {
 			f.markEnded(ErrStopped)
 			return
 		}
-		f.setLink(false, err)
-		if uptime > 0 {
+		f.setLink(linkDown, err)
+		wasLinked := uptime > 0
+		if wasLinked {
 			if cb := f.cfg.Listener.LinkLost; cb != nil {
 				cb(err)
 			}
@@ -36,7 +37,8 @@ func (f *Follower) runLink() {
 		}
 
 		f.reportFailure(detector, err, uptime)
-		delay := detector.Wait(time.Now(), func(d time.Duration) time.Duration { return rand.N(d) })
+		jitter := func(d time.Duration) time.Duration { return rand.N(d) }
+		delay := detector.Wait(time.Now(), jitter)
 		select {
 		case <-time.After(delay):
 		case <-f.ctx.Done():
@@ -66,6 +68,7 @@ func classifyOutcome(err error) suspicion.Outcome {
 }
 
 // reportFailure notifies the listener of a new refusal or of a suspected leader.
+// uptime is the duration of the link that err has ended, or 0 if no link was established.
 func (f *Follower) reportFailure(detector *failureDetector, err error, uptime time.Duration) {
 	var refusal *transport.RefusedError
 	refused := errors.As(err, &refusal)
@@ -124,7 +127,7 @@ func (f *Follower) reportEnd(end *terminalError) {
 }
 
 func (f *Follower) markEnded(err error) {
-	f.setLink(false, err)
+	f.setLink(linkDown, err)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.status.Ended = true
@@ -141,7 +144,8 @@ func (f *Follower) followOnce(detector *failureDetector) (uptime time.Duration, 
 		return 0, fmt.Errorf("cannot connect to leader %s at %s: %w", f.cfg.Leader, f.cfg.Address, err)
 	}
 
-	stopHandshake := context.AfterFunc(f.ctx, func() { nc.Close() })
+	// Stop interrupts the handshake and the attach by closing the connection.
+	cancelInterrupt := context.AfterFunc(f.ctx, func() { nc.Close() })
 	options := transport.Options{
 		Identity:        f.cfg.Identity,
 		Epoch:           max(sealed, f.cfg.Epoch),
@@ -151,14 +155,14 @@ func (f *Follower) followOnce(detector *failureDetector) (uptime time.Duration, 
 	}
 	conn, peer, err := transport.Connect(nc, options, f.cfg.Leader)
 	if err != nil {
-		stopHandshake()
+		cancelInterrupt()
 		return 0, err
 	}
 	defer conn.Close()
 
 	l := &link{f: f, conn: conn, stop: make(chan struct{}), wake: make(chan struct{}, 1)}
 	err = l.attach(peer)
-	stopHandshake()
+	cancelInterrupt()
 	if err != nil {
 		return 0, err
 	}

@@ -180,7 +180,7 @@ func (l *link) alignLog(answer wire.Position, local record.Positions) error {
 	l.target = answer.LeaderEnd
 	l.ackWrites = answer.AckWrites
 
-	f.setLink(true, nil)
+	f.setLink(linkUp, nil)
 	f.recordContact(answer.LeaderEnd, l.end)
 	f.cfg.Logger.Debug("following", keyPosition, answer.At, "leader_end", answer.LeaderEnd)
 	if cb := f.cfg.Listener.LinkUp; cb != nil {
@@ -196,13 +196,14 @@ func (l *link) run() error {
 	acksDone := make(chan struct{})
 	go l.runAck(acksDone)
 	// Close the connection after a timeout, so that a stalled leader cannot block Stop.
-	defer context.AfterFunc(l.f.ctx, func() {
+	cancelClose := context.AfterFunc(l.f.ctx, func() {
 		select {
 		case <-time.After(closeTimeout):
 			l.conn.Close()
 		case <-acksDone:
 		}
-	})()
+	})
+	defer cancelClose()
 	err := l.readFrames()
 	close(l.stop)
 	<-acksDone
@@ -235,8 +236,9 @@ func (l *link) readFrames() error {
 func (l *link) checkFrame(epoch record.Epoch, body wire.Body) error {
 	followed := l.f.cfg.Epoch
 	verdict, newer := accept.CheckEpoch(epoch, followed, l.f.cfg.Sealed())
+	fencedByOwnSeal := verdict == accept.Fenced && newer != epoch
 	switch {
-	case verdict == accept.Fenced && newer != epoch:
+	case fencedByOwnSeal:
 		return fencedBy(newer, "this node has sealed epoch %d", newer)
 	case l.f.ctx.Err() != nil:
 		return ErrStopped
@@ -295,6 +297,7 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 
 // appendBatches appends the encoded batches if all are valid and continue the log. Otherwise it
 // appends nothing.
+// After every ackBytes, it wakes runAck.
 func (l *link) appendBatches(b []byte) error {
 	wantEnd, lastEpoch, err := l.checkBatches(b)
 	if err != nil {
@@ -355,7 +358,8 @@ func (l *link) checkSync() {
 		return
 	}
 	maxAge := maxQueueDelay + l.f.cfg.HeartbeatInterval
-	if !l.heartbeatSent.IsZero() && time.Since(l.heartbeatSent) > maxAge {
+	hasHeartbeat := !l.heartbeatSent.IsZero()
+	if hasHeartbeat && time.Since(l.heartbeatSent) > maxAge {
 		return
 	}
 	l.synced = true

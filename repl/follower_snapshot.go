@@ -68,7 +68,7 @@ func (l *link) receiveSnapshot(offer wire.Snapshot) error {
 	event.Resumed = max(event.Resumed, offer.Start)
 	f.setSnapshot(&snapshotTransfer{SnapshotEvent: event, at: event.Resumed})
 	defer f.setSnapshot(nil)
-	f.recordContact(offer.LeaderEnd, 0)
+	f.recordContact(offer.LeaderEnd, unknownEnd)
 	if cb := f.cfg.Listener.SnapshotStarted; cb != nil {
 		cb(event)
 	}
@@ -166,12 +166,12 @@ func (r *snapshotReceiver) handleFrame(epoch record.Epoch, body wire.Body) error
 		r.mu.want = want
 		r.mu.Unlock()
 		f.setSnapshotPosition(at)
-		f.recordContact(0, 0)
+		f.recordContact(unknownEnd, unknownEnd)
 		trySignal(r.wake)
 	case wire.Heartbeat:
 		// Ignore the heartbeat's commit position. The current local log may diverge from the
 		// leader's log before that position.
-		f.recordContact(frame.LeaderEnd, 0)
+		f.recordContact(frame.LeaderEnd, unknownEnd)
 		r.mu.Lock()
 		r.mu.echo = frame.Time
 		r.mu.heartbeatPending = true

@@ -51,7 +51,8 @@ func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
 	var anyBehind, throttle bool
 	for _, p := range l.mu.peers {
 		from, done, behind := p.catchUpRange()
-		if !behind || from != p.trendFrom {
+		isNewCatchUp := from != p.trendFrom
+		if !behind || isNewCatchUp {
 			p.trend = pace.Trend{}
 			p.trendFrom = from
 		}
@@ -61,6 +62,7 @@ func (l *Leader) observeCatchUps(end record.Position, now time.Time) {
 			throttle = throttle || p.isThrottling(now)
 		}
 	}
+	// Without a quorum, commits wait for the catch-up, so it is not paced.
 	l.mu.throttling = throttle && l.mu.quorum.ok
 	if !anyBehind || !l.mu.quorum.ok {
 		l.mu.pacer.Reset()

@@ -91,6 +91,7 @@ func (l *Leader) commitTriggers() record.PositionMask {
 
 // advanceCommit updates the commit position and the quorum state, appends the finished proposals to
 // the slice, and releases their bytes. It calls listeners only after releasing mu.
+// If ticked is true, it also expires proposals and measures the catch-ups.
 func (l *Leader) advanceCommit(positions record.Positions, ticked bool, finished []proposalResult) []proposalResult {
 	now := l.cfg.Now()
 	l.mu.Lock()
@@ -125,13 +126,14 @@ func (l *Leader) advanceCommit(positions record.Positions, ticked bool, finished
 	}
 	l.mu.Unlock()
 
-	if commit != previous {
+	advanced := commit != previous
+	if advanced {
 		l.notifySessions()
 		if previous < l.epochEnd {
 			close(l.ready) // the first advance always includes the epoch-start record
 		}
 	}
-	if commit != previous || freed > 0 {
+	if advanced || freed > 0 {
 		trySignal(l.changed)
 	}
 	for _, notify := range events {
@@ -156,6 +158,7 @@ func (l *Leader) voterAcks() []quorum.Ack {
 }
 
 // notifySessions wakes the sessions so that they send the new commit position.
+// It skips a session that has already set a timer for that.
 func (l *Leader) notifySessions() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -186,8 +189,8 @@ func (l *Leader) expireProposals(now time.Time, finished []proposalResult) []pro
 // must run the returned callbacks after releasing it.
 func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func()) {
 	q := &l.mu.quorum
-	q.have = 1 // the leader
-	q.missing = q.missing[:0:0]
+	q.have = 1                  // the leader
+	q.missing = q.missing[:0:0] // the zero capacity makes append allocate a new array
 	for node, p := range l.mu.peers {
 		events = append(events, l.updatePeer(node, p, end, now)...)
 		_, isMember := l.mu.membership.Members[node]
@@ -232,6 +235,7 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 }
 
 // failPending fails all pending proposals after leadership has ended.
+// The error wraps ErrInDoubt, because a later leader may still commit them.
 func (l *Leader) failPending() {
 	l.completion.Lock()
 	defer l.completion.Unlock()

@@ -36,6 +36,7 @@ func (l *Leader) SetMembership(changed map[string]string, membership quorum.Memb
 		s.conn.Close()
 	}
 
+	// The proposal has size 0, because no bytes were reserved. Nothing waits for its commit.
 	proposal := pendingProposal{at: l.cfg.Now(), done: func(error) {}}
 	if err := l.appendBatch(l.cfg.membershipBatch(membership), &proposal); err != nil {
 		if errors.Is(err, ErrLog) {
@@ -51,7 +52,8 @@ func (l *Leader) SetMembership(changed map[string]string, membership quorum.Memb
 
 // membershipBatch returns a batch with one epoch-start record that stores the membership.
 func (c LeaderConfig) membershipBatch(membership quorum.Membership) *record.Batch {
-	b := record.NewBatch(256)
+	const sizeHint = 256
+	b := record.NewBatch(sizeHint)
 	b.Add(record.TypeEpochStart, membership.Record(c.Identity.ClusterID, c.Identity.Node).AppendTo)
 	return b
 }

@@ -118,7 +118,8 @@ func (l *Leader) appendBatch(b *record.Batch, proposal *pendingProposal) error {
 		return fmt.Errorf("%w: %w", l.mu.ended, ErrInDoubt)
 	}
 	l.mu.waiting.push(*proposal)
-	if l.mu.group.Len() == 0 {
+	groupComplete := l.mu.group.Len() == 0 // joinGroup empties a group that must be written
+	if groupComplete {
 		l.uncork()
 	}
 	if end <= l.Commit() {
@@ -135,7 +136,8 @@ func (l *Leader) joinGroup(size int, now time.Time) error {
 	if l.mu.ended != nil {
 		return l.mu.ended
 	}
-	delay := l.mu.group.Add(size, l.mu.waiting.len()+1, now)
+	outstanding := l.mu.waiting.len() + 1 // includes this proposal
+	delay := l.mu.group.Add(size, outstanding, now)
 	alreadyCorked := l.mu.groupDue != nil
 	if !delay || alreadyCorked {
 		return nil
@@ -145,7 +147,8 @@ func (l *Leader) joinGroup(size int, now time.Time) error {
 	timer = time.AfterFunc(groupcommit.MaxDelay, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.mu.groupDue == timer {
+		stillWaiting := l.mu.groupDue == timer
+		if stillWaiting {
 			l.mu.group.Expire(l.mu.waiting.len())
 			l.uncork()
 		}
@@ -173,10 +176,12 @@ func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
 	var timeout <-chan time.Time
 	for {
 		l.mu.Lock()
-		if timeout == nil { // first attempt
+		firstAttempt := timeout == nil
+		if firstAttempt {
 			admitted = l.awaitAdmission(b, admitted)
 		}
-		full := l.mu.outstanding > 0 && l.mu.outstanding+size > l.cfg.OutstandingBytes
+		exceedsLimit := l.mu.outstanding+size > l.cfg.OutstandingBytes
+		full := exceedsLimit && l.mu.outstanding > 0 // a single proposal may exceed the limit
 		transferring := l.mu.transferring
 		ended := l.mu.ended
 		if ended == nil && !full && !transferring {
@@ -193,7 +198,7 @@ func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
 			return admitted, ended
 		}
 
-		if timeout == nil {
+		if firstAttempt {
 			timer := time.NewTimer(l.cfg.QuorumTimeout)
 			defer timer.Stop()
 			timeout = timer.C

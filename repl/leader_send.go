@@ -14,6 +14,8 @@ import (
 
 // runSend streams the written log to the follower. It reads the log only when it can send, so a
 // slow follower neither uses memory nor blocks the leader.
+// It also sends heartbeats. A new commit position waits up to commitDelay for an Append, and is then sent
+// in a heartbeat.
 func (s *session) runSend() error {
 	defer s.conn.Close() // closing the connection unblocks the reading goroutine
 	logChanged, cancel := s.l.cfg.Log.Subscribe(record.WrittenChanged)
@@ -88,7 +90,9 @@ func (s *session) checkStalled() error {
 	s.l.mu.Lock()
 	match := s.peer.prog.Match()
 	s.l.mu.Unlock()
-	if match >= start || match != s.stalledAt {
+	retained := match >= start
+	advanced := match != s.stalledAt
+	if retained || advanced {
 		s.stalledAt = match
 		s.stalledBeats = 0
 		return nil
@@ -107,6 +111,8 @@ func (s *session) onHeartbeatTick() error {
 	return s.sendHeartbeat()
 }
 
+// sendHeartbeat sends a heartbeat and records its commit position as sent. The time in the heartbeat is
+// relative to the start of the leadership.
 func (s *session) sendHeartbeat() error {
 	l := s.l
 	commit := l.Commit()
@@ -132,13 +138,16 @@ func (s *session) chunkLimit() int {
 
 // sendAppend sends the next batches. It returns false if there is nothing to send or the flow
 // control window is full.
+// It may sleep briefly, for the pacer or to collect more batches. A read error wraps ErrLog unless the
+// position is no longer retained.
 func (s *session) sendAppend() (more bool, err error) {
 	l := s.l
 	written := l.cfg.Log.Positions().Written
 	l.mu.Lock()
 	next := s.peer.prog.Next()
 	freeWindow := s.peer.prog.FreeWindow()
-	action := s.nextPacedAction(int(next - s.peer.prog.Match()))
+	inFlight := int(next - s.peer.prog.Match())
+	action := s.nextPacedAction(inFlight)
 	manySmallProposals := l.mu.waiting.len() > 2 && l.mu.outstanding < smallBytes
 	s.blocked = freeWindow == 0 || action == pace.Drain
 	isCurrentSession := s.peer.session == s
@@ -184,6 +193,7 @@ func (s *session) sendAppend() (more bool, err error) {
 
 // updateAckRedundancy records whether the follower's ack was unnecessary because the records were already
 // committed. The caller passes the commit position from before the ack.
+// If the quorum needs the follower again, it ends the pause in delayForBatching.
 func (s *session) updateAckRedundancy(ack wire.Ack, commit record.Position) {
 	acked := ack.Flushed
 	if s.l.cfg.Policy.Mem() {
@@ -267,10 +277,12 @@ func (s *session) markSent(end record.Position) bool {
 	if s.peer.session != s {
 		return false
 	}
-	s.sentBytes += int(end - s.peer.prog.Next())
-	s.stream.Sent(int(end - s.peer.prog.Next()))
+	size := int(end - s.peer.prog.Next())
+	s.sentBytes += size
+	s.stream.Sent(size)
 	s.peer.prog.Sent(end)
-	if s.rttEnd == 0 {
+	samplePending := s.rttEnd != 0
+	if !samplePending {
 		s.rttEnd = end
 		s.rttAt = s.l.cfg.Now()
 	}

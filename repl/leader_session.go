@@ -96,10 +96,10 @@ func (l *Leader) serveFollower(conn *transport.Conn, remote transport.Peer, requ
 		log.Debug("follower rejected", keyError, err)
 		return err
 	}
-	defer l.wg.Done()
+	defer l.wg.Done() // registerSession has called Add
 	defer l.unregisterSession(s)
 	defer context.AfterFunc(l.ctx, conn.Close)()
-	if old != nil {
+	if old != nil { // end the previous session of the same node first
 		old.conn.Close()
 		<-old.done
 	}
@@ -182,11 +182,12 @@ func (l *Leader) unregisterSession(s *session) {
 // serveSnapshot runs a session that sends a snapshot, and reports its end to the listener.
 func (l *Leader) serveSnapshot(s *session, remote transport.Peer, why string, log *slog.Logger) {
 	err := s.serveSnapshot(remote, why, log)
-	if s.outgoing == nil { // later failures are reported to the listener
+	started := s.outgoing != nil
+	if !started { // later failures are reported to the listener
 		log.Warn("cannot start snapshot transfer", keyError, err)
 	}
 	l.detach(s)
-	if notify := l.cfg.Listener.SnapshotFinished; notify != nil && s.outgoing != nil {
+	if notify := l.cfg.Listener.SnapshotFinished; notify != nil && started {
 		l.mu.Lock()
 		event := s.outgoing.SnapshotEvent
 		l.mu.Unlock()
@@ -223,6 +224,7 @@ func (l *Leader) answerAttach(request wire.Attach) (answer wire.Position, snapsh
 }
 
 // attach starts tracking the session's progress and notifies the listener.
+// It fails if leadership has ended or a newer session has replaced s.
 func (l *Leader) attach(s *session, remote transport.Peer, answer wire.Position) error {
 	l.mu.Lock()
 	if l.mu.ended != nil || s.peer.session != s {
@@ -263,6 +265,7 @@ func (l *Leader) detach(s *session) {
 }
 
 // run sends the start position, starts the sender, and reads frames until the session ends.
+// It returns the cause. If the sender cannot read the log, run also ends leadership.
 func (s *session) run(answer wire.Position) error {
 	if err := s.conn.Send(s.l.cfg.Epoch, answer); err != nil {
 		return fmt.Errorf("send position: %w", err)
@@ -280,6 +283,7 @@ func (s *session) run(answer wire.Position) error {
 }
 
 // readFrames handles the follower's frames until the connection ends.
+// A frame of a higher epoch fences the leader.
 func (s *session) readFrames() error {
 	for {
 		epoch, body, err := s.conn.Next()
@@ -314,6 +318,7 @@ func (s *session) readFrames() error {
 
 // handleAck records an ack and advances the commit position if possible. It fails if a newer
 // session has replaced this one.
+// It also updates the round-trip time, and wakes a sender that waits for the ack.
 func (s *session) handleAck(ack wire.Ack) error {
 	l := s.l
 	now := l.cfg.Now()
@@ -335,7 +340,8 @@ func (s *session) handleAck(ack wire.Ack) error {
 	if ack.Backlogged {
 		s.peer.backlogged = now
 	}
-	if s.rttEnd != 0 && s.peer.prog.Match() >= s.rttEnd {
+	samplePending := s.rttEnd != 0
+	if samplePending && s.peer.prog.Match() >= s.rttEnd {
 		s.peer.rtt = now.Sub(s.rttAt)
 		s.rttEnd = 0
 	}
@@ -356,7 +362,8 @@ func (s *session) handleAck(ack wire.Ack) error {
 	}
 	s.updateAckRedundancy(ack, previousCommit)
 	if advancesCommit || stateChanged {
-		l.completeProposals(false)
+		const ticked = false
+		l.completeProposals(ticked)
 	}
 	if moved {
 		trySignal(l.changed)

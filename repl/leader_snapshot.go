@@ -27,6 +27,7 @@ type snapshotSender struct {
 
 // serveSnapshot sends a snapshot to the follower and returns when the session ends. The error is
 // nil if the follower received all of it.
+// It sets s.outgoing once the snapshot is created. why is the reason why the follower needs it.
 func (s *session) serveSnapshot(remote transport.Peer, why string, log *slog.Logger) error {
 	l := s.l
 	if err := l.discardAcks(s, remote); err != nil {
@@ -123,6 +124,7 @@ func (l *Leader) endSnapshot(s *session) {
 
 // handleWant records the follower's snapshot progress and frees the flow control window. The first
 // Want sets the position from which the transfer starts, and notifies the listener.
+// It fails if the session sends no snapshot, or if the follower claims data that was not sent.
 func (s *session) handleWant(want wire.Want) error {
 	sender := s.outgoing
 	if sender == nil {
@@ -134,7 +136,8 @@ func (s *session) handleWant(want wire.Want) error {
 	if !sender.started {
 		sender.started = true
 		sender.next = want
-		if want.At > sender.Start && want.At <= sender.End {
+		resumes := want.At > sender.Start && want.At <= sender.End
+		if resumes {
 			sender.Resumed = want.At
 			sender.from = want.At
 		}
@@ -192,6 +195,7 @@ func (s *session) sendSnapshot() error {
 
 // sendChunk sends the next chunk. It returns false if there is nothing to send or the flow control
 // window is full.
+// If the pacer pauses the transfer, it sleeps briefly and returns true without sending.
 func (s *session) sendChunk() (more bool, err error) {
 	l := s.l
 	sender := s.outgoing

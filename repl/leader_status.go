@@ -51,6 +51,7 @@ type FollowerStatus struct {
 	Backlogged                bool          // the follower has recently waited for its index; see FollowerConfig.Backlogged
 }
 
+// Status returns a copy of the leader's current state. It is safe for concurrent use.
 func (l *Leader) Status() LeaderStatus {
 	end := l.cfg.Log.Positions().Append
 	now := l.cfg.Now()
@@ -89,6 +90,7 @@ func (l *Leader) Status() LeaderStatus {
 }
 
 // followerStatus describes one follower, given the end of the leader's log. The caller must hold mu.
+// During a snapshot transfer, the positions are those of the snapshot.
 func (l *Leader) followerStatus(node string, p *peer, end record.Position, now time.Time) FollowerStatus {
 	f := FollowerStatus{
 		Node:        node,
@@ -156,6 +158,8 @@ func (r *latencies) add(d time.Duration) {
 	r.n++
 }
 
+// percentiles returns the median and the 99th percentile of the samples in the ring, or zeros if it is
+// empty.
 func (r *latencies) percentiles() (p50, p99 time.Duration) {
 	n := min(r.n, len(r.ring))
 	if n == 0 {

@@ -11,6 +11,9 @@ import (
 	"baton/store/record"
 )
 
+// anyVoter is the node ID that lets a transfer choose its target.
+const anyVoter = ""
+
 // Transfer prepares a leadership transfer to the given node, or to any voter if the ID is "". It
 // waits until the target is in sync and then blocks new proposals. It returns the target's ID once
 // the whole log is committed and the target has flushed it. Proposals stay blocked until Stop or
@@ -86,7 +89,7 @@ func (l *Leader) describeTargetLag(node string) (obstacle string, err error) {
 
 	obstacle = "no voter is in sync"
 	for id, p := range l.mu.peers {
-		requested := node == "" || id == node
+		requested := node == anyVoter || id == node
 		if !requested || !p.IsVoter() {
 			continue
 		}
@@ -131,7 +134,7 @@ func (l *Leader) checkTransferTarget(node string) error {
 	if l.mu.transferring {
 		return ErrTransferring
 	}
-	if node == "" {
+	if node == anyVoter {
 		if !l.hasVoter() {
 			return fmt.Errorf("%w: no voting follower is connected", ErrNotCandidate)
 		}
@@ -161,6 +164,7 @@ func (l *Leader) hasVoter() bool {
 
 // findSuccessor returns a node that can take over now, or "" and the reason why none can. Among
 // several such nodes, it returns the lowest ID.
+// Only the given node is considered, unless it is anyVoter. An error means that the transfer has ended.
 func (l *Leader) findSuccessor(node string) (successor, obstacle string, err error) {
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()
@@ -178,7 +182,7 @@ func (l *Leader) findSuccessor(node string) (successor, obstacle string, err err
 
 	var maxFlushed record.Position
 	for id, p := range l.mu.peers {
-		requested := node == "" || id == node
+		requested := node == anyVoter || id == node
 		if !requested || !p.IsVoter() || p.session == nil {
 			continue
 		}

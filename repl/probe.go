@@ -19,12 +19,12 @@ import (
 func Probe(ctx context.Context, nc net.Conn, self Identity, node string, timeout time.Duration) error {
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	// The epoch is 0, so that a probe never fences a leader.
-	conn, _, err := transport.Connect(nc, transport.Options{Identity: self, Handshake: timeout}, node)
+	const epoch = 0 // a probe must never fence a leader
+	conn, _, err := transport.Connect(nc, transport.Options{Identity: self, Epoch: epoch, Handshake: timeout}, node)
 	if err != nil {
 		return err
 	}
-	if err := conn.Send(0, wire.Probe{}); err != nil {
+	if err := conn.Send(epoch, wire.Probe{}); err != nil {
 		return fmt.Errorf("send probe: %w", err)
 	}
 	return nil

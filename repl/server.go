@@ -141,6 +141,7 @@ func (s *Server) Close() error {
 	return nil
 }
 
+// runAccept accepts connections until the server or its listener is closed.
 func (s *Server) runAccept() {
 	var backoff time.Duration
 	for {
@@ -213,7 +214,7 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 	}
 
 	attach, isAttach := request.(wire.Attach)
-	if !isAttach {
+	if !isAttach { // the request is a wire.Probe
 		if s.cfg.Probed != nil {
 			s.cfg.Probed(peer.Node)
 		}
@@ -231,7 +232,8 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 		return
 	}
 	err = leader.serveFollower(conn, peer, attach)
-	s.reportRefusal(peer.Node, remote, true, err)
+	const authenticated = true
+	s.reportRefusal(peer.Node, remote, authenticated, err)
 }
 
 // reportRefusal passes err to ServerConfig.Refused if it is a refusal that the callback covers.

@@ -104,7 +104,8 @@ func (t *Table) makeRoom() (victim *Entry, wait time.Duration) {
 	if len(t.open) < t.cfg.Conns {
 		return nil, 0
 	}
-	if t.evicted >= t.cfg.Conns { // an evicted connection holds its goroutine until it is removed
+	// An evicted connection holds its goroutine until it is removed, so their number is limited too.
+	if t.evicted >= t.cfg.Conns {
 		return nil, time.Second
 	}
 	oneConnection := func(e *Entry) (int64, time.Time) { return 1, e.admitted }
@@ -136,6 +137,7 @@ func (t *Table) crowdedRank() Rank {
 
 // findVictim returns the oldest entry of the owner with the highest usage in a rank, and that usage. It
 // returns nil if the rank has no usage. The caller holds t.mu.
+// usage returns the amount that an entry uses, and the time from which its age counts.
 func (t *Table) findVictim(rank Rank, usage func(*Entry) (amount int64, since time.Time)) (*Entry, int64) {
 	totals := map[string]int64{}
 	var highest int64
@@ -231,7 +233,8 @@ func (e *Entry) reserve(n int64) (victims []*Entry, err error) {
 		if victim == nil && e.rank == Operator && holdsAllMemory {
 			break
 		}
-		if victim == nil || victim == e {
+		canMakeRoom := victim != nil && victim != e
+		if !canMakeRoom {
 			return victims, ErrMemory
 		}
 		t.evict(victim)

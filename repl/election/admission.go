@@ -43,8 +43,9 @@ func (s Self) admissionConditions(v View) [admissionCount]bool {
 	_, outgoing := c.Outgoing.Members[s.Node]
 
 	sameCluster := s.ClusterID == "" || s.ClusterID == c.ID
+	membershipChanged := max(s.MembershipVersion, c.MembershipVersion) > 0
 	// After a membership change, a leader uses its own copy of the membership; see stepLeader.
-	leadsAfterChange := s.Leading != 0 && max(s.MembershipVersion, c.MembershipVersion) > 0
+	leadsAfterChange := s.isLeading() && membershipChanged
 	// A node must not vote or register under a membership that its log has superseded.
 	znodeOutdated := s.HasNewerMembership(c)
 	znodeApplies := sameCluster && !leadsAfterChange && !znodeOutdated
@@ -52,7 +53,8 @@ func (s Self) admissionConditions(v View) [admissionCount]bool {
 	// A membership change names the nodes that join or leave, so their --replicas is irrelevant.
 	joinsOrLeaves := !listed && (c.isTarget(s.Node) || outgoing)
 	// After a ZooKeeper wipe, a node with too low a --replicas would form a separate cluster.
-	flagTooLow := c.MembershipVersion == 0 && s.Replicas < c.Replicas
+	hasInitialSize := c.MembershipVersion == 0
+	flagTooLow := hasInitialSize && s.Replicas < c.Replicas
 	eligible := znodeApplies && !joinsOrLeaves && !flagTooLow
 
 	// Before the first epoch, a new disk can safely replace the registered disk. Later, the new

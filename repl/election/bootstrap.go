@@ -42,7 +42,7 @@ func recreateAsLeader(v View, s Self) Step {
 // new or ZooKeeper was wiped. A node that does not lead creates the znode only if every check
 // passes. The order of the checks determines only the reported reason and when the timers start.
 func (e *Elector) stepBootstrap(v View, s Self) Step {
-	if s.Leading != 0 {
+	if s.isLeading() {
 		return recreateAsLeader(v, s)
 	}
 	if s.LinkUp {
@@ -59,7 +59,8 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	counted, awaited := s.bootstrapMembers(size, nodes)
 	allLogsEmpty := newestEpoch == 0 && s.LastEpoch == 0
 	if allLogsEmpty && len(counted) < s.Replicas {
-		if step, ok := e.awaitBootstrap(len(counted), s.Replicas, highestSealed(v, s) > 0); !ok {
+		anySealed := highestSealed(v, s) > 0
+		if step, ok := e.awaitBootstrap(len(counted), s.Replicas, anySealed); !ok {
 			return step
 		}
 	}
@@ -67,7 +68,8 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 		return step
 	}
 	for _, m := range nodes {
-		if m.Address != "" && !e.heldFor("leader elsewhere", m.Node, 2*e.cfg.ElectionTimeout) {
+		leads := m.Address != "" // only a leader publishes an address
+		if leads && !e.heldFor("leader elsewhere", m.Node, 2*e.cfg.ElectionTimeout) {
 			return wait("waiting for leader %s to restore the cluster state in ZooKeeper", m.Node)
 		}
 	}
@@ -102,14 +104,16 @@ func (s Self) bootstrapMembers(size clusterSize, nodes []Member) (counted []Memb
 func (e *Elector) checkBootstrapLog(v View, s Self, newestEpoch record.Epoch) (Step, bool) {
 	hasLoss := func(m Member) bool { return m.Loss != record.Loss{} }
 	hadData := len(v.Progress) > 0 || slices.ContainsFunc(v.nodes(), hasLoss)
-	if newestEpoch == 0 && hadData {
+	allLogsEmpty := newestEpoch == 0
+	if allLogsEmpty && hadData {
 		// Bootstrapping the cluster again would silently empty all queues.
 		step := waitForOperator("the cluster had data, but no running node has an intact log; to recover, run")
 		return offerRecovery(step), false
 	}
 
 	needsMembers := newestEpoch > 0 || e.sawMembershipChange
-	if !needsMembers || len(s.LoggedMembership.Members) > 0 {
+	hasMembers := len(s.LoggedMembership.Members) > 0
+	if !needsMembers || hasMembers {
 		return Step{}, true
 	}
 	if s.LastEpoch < newestEpoch {
@@ -122,13 +126,15 @@ func (e *Elector) checkBootstrapLog(v View, s Self, newestEpoch record.Epoch) (S
 // bootstrapCluster returns the content of a new cluster znode. sealed is the highest sealed epoch of
 // the running nodes, and newestEpoch is their newest log epoch.
 func (s Self) bootstrapCluster(size clusterSize, sealed, newestEpoch record.Epoch) Cluster {
-	c := Cluster{ID: s.ClusterID, Epoch: sealed, Phase: PhaseElected, Restored: sealed > 0 || newestEpoch > 0}
+	existedBefore := sealed > 0 || newestEpoch > 0
+	c := Cluster{ID: s.ClusterID, Epoch: sealed, Phase: PhaseElected, Restored: existedBefore}
 	if size.created == fromLog {
 		return c.WithMembership(s.LoggedMembership)
 	}
 	c.Replicas = s.Replicas
 	c.Members = maps.Clone(s.LoggedMembership.Members)
 	if size.state == sizeFlagTooLow {
+		// The nodes continue as a smaller cluster, without the other logged members.
 		c.Epoch += standaloneEpochGap
 	}
 	// If the logged membership is missing or exceeds the cluster size, the first nodes to register
@@ -147,6 +153,7 @@ const bootstrapGrace = 5 * time.Second
 // awaitBootstrap reports whether empty nodes may bootstrap a cluster while other nodes are down.
 // After any epoch was sealed they must not, because a node that is down may hold the only copy of
 // the data.
+// The returned Wait step applies only if the result is false.
 func (e *Elector) awaitBootstrap(running, replicas int, anySealed bool) (Step, bool) {
 	step := wait("%d of %d nodes are running and none has data; start the other nodes", running, replicas)
 	switch {
@@ -155,7 +162,7 @@ func (e *Elector) awaitBootstrap(running, replicas int, anySealed bool) (Step, b
 	case anySealed:
 		return offerRecovery(waitForOperator("%s, or recover without them by running", step.Reason)), false
 	}
-	return step, e.heldFor("bootstrap", "", bootstrapGrace)
+	return step, e.heldFor("bootstrap", fixedTimerKey, bootstrapGrace)
 }
 
 // standaloneEpochGap is added to the epoch when nodes continue without the other members. The gap

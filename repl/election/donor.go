@@ -40,7 +40,8 @@ func (l *Loop) tryBecomeDonor() bool {
 	voters := l.View.voters()
 	sealed := sealedFor(voters, c)
 	best, _, electable := l.View.pickWinner(sealed)
-	if electable || best.Node == "" {
+	hasIntactLog := best.Node != ""
+	if electable || !hasIntactLog {
 		return false
 	}
 	allSealed := len(sealed) >= len(voters)
@@ -71,10 +72,12 @@ func (l *Loop) endDonation() bool {
 	s := &l.Self
 	d := &l.donation
 	now := l.host.Now()
-	if !s.Donor || s.Leading == 0 {
+	if !s.Donor || !s.isLeading() {
 		return false
 	}
-	if d.deadline.IsZero() || s.Followers.Flushed > d.flushed {
+	justStarted := d.deadline.IsZero()
+	madeProgress := s.Followers.Flushed > d.flushed
+	if justStarted || madeProgress {
 		d.flushed = s.Followers.Flushed
 		d.deadline = now.Add(donorTimeouts * l.timeout)
 	}

@@ -68,6 +68,7 @@ type condition struct {
 	touched bool      // the current decision has used the timer
 }
 
+// New returns an Elector that has observed no view yet. Unset fields of cfg get their defaults.
 func New(cfg Config) *Elector {
 	return &Elector{cfg: cfg.withDefaults(), since: map[string]condition{}}
 }
@@ -96,8 +97,8 @@ func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 func (e *Elector) nextStep(v View, s Self) Step {
 	c := v.Cluster
 	if !v.Connected {
-		if v.Exists && s.Leading == 0 && s.LinkDead == c.Epoch {
-			e.suspect = s.LinkDead
+		if v.Exists && !s.isLeading() && s.LinkDead == c.Epoch {
+			e.suspect = s.LinkDead // the connection to the last known leader has failed
 		}
 		return wait("ZooKeeper is unreachable")
 	}
@@ -118,7 +119,7 @@ func (e *Elector) nextStep(v View, s Self) Step {
 	}
 
 	switch {
-	case s.Leading != 0:
+	case s.isLeading():
 		return e.stepLeader(v, s)
 	case c.Phase == PhaseSealing:
 		return e.stepSealing(v, s)
@@ -131,7 +132,8 @@ func (e *Elector) nextStep(v View, s Self) Step {
 // process may decide only such elections. An earlier election may already have had a winner before
 // a ZooKeeper rollback.
 func (e *Elector) observeBallot(v View) {
-	if v.Reads != e.reads || !e.hasView {
+	newConnection := v.Reads != e.reads || !e.hasView
+	if newConnection {
 		e.hasView = true
 		e.reads = v.Reads
 		e.initialBallot = v.Cluster.Ballot
@@ -149,7 +151,7 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 	if s.isLeaderOf(c) && sameMembership {
 		switch {
 		case s.Stalled != "":
-			next := NextElection(c, highestSealed(v, s), "", e.cfg.NewID())
+			next := NextElection(c, highestSealed(v, s), noPreference, e.cfg.NewID())
 			return Step{Kind: StartElection, Cluster: next, Reason: s.Stalled}
 		case c.isJoint():
 			return e.leaveJoint(c, s)
@@ -163,6 +165,7 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper has the newer epoch %d", c.Epoch)}
 	}
 
+	// The znode is older than this leadership, so ZooKeeper was rolled back.
 	restored := c.WithMembership(s.leaderMembership())
 	restored.Epoch = s.Leading
 	restored.Phase = PhaseElected
@@ -188,7 +191,8 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	if s.Sealed < c.Epoch {
 		return Step{Kind: Seal, Epoch: c.Epoch, Ballot: c.Ballot}
 	}
-	if s.SealedHere == c.Epoch && s.SealedFor != c.Ballot {
+	sealedOtherBallot := s.SealedHere == c.Epoch && s.SealedFor != c.Ballot
+	if sealedOtherBallot {
 		reason := fmt.Sprintf("ZooKeeper was rolled back: the election for epoch %d was already started once", c.Epoch)
 		return e.startElection(v, s, voters, reason)
 	}
@@ -316,7 +320,8 @@ func (e *Elector) stepElected(v View, s Self) Step {
 		return Step{Kind: SealLate, Epoch: c.Epoch}
 	}
 
-	if c.Leader == "" {
+	awaitsFirstElection := c.Leader == ""
+	if awaitsFirstElection {
 		if step, ok := e.awaitMembers("first", voters, c.Replicas); !ok {
 			step.Reason += recoveryAdvice(v)
 			return step
@@ -364,10 +369,11 @@ func (e *Elector) stepFollower(v View, s Self, suspicion string) Step {
 	hasAddress := found && leader.Address != ""
 	mayFollow := c.Leader != s.Node && s.Sealed <= c.Epoch
 	alreadyFollows := s.Following == c.Epoch && s.FollowingAt == leader.Address
+	followsOldEpoch := s.isFollowing() && s.Following < c.Epoch
 	switch {
 	case hasAddress && mayFollow && !alreadyFollows:
 		return Step{Kind: Follow, Epoch: c.Epoch, Leader: c.Leader, Address: leader.Address}
-	case s.Following != 0 && s.Following < c.Epoch:
+	case followsOldEpoch:
 		return Step{Kind: Unfollow, Reason: fmt.Sprintf("epoch %d has ended", s.Following)}
 	case suspicion != "":
 		return wait("leader %s is unavailable (%s); waiting for a quorum of members to confirm the failure%s",
@@ -411,7 +417,7 @@ func (e *Elector) startElection(v View, s Self, order []Member, why string) Step
 	if !e.isMyTurn("start", timerKey(v), order, s) {
 		return wait("waiting for %s to start the election for epoch %d: %s", firstNodeID(order), highest+1, why)
 	}
-	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster, highest, "", e.cfg.NewID()), Reason: why}
+	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster, highest, noPreference, e.cfg.NewID()), Reason: why}
 }
 
 // NextElection returns the cluster znode that starts an election for an epoch above both c.Epoch and

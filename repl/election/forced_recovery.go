@@ -123,7 +123,8 @@ func recoveryAdvice(v View) string {
 // whether their disks are registered.
 func (c Cluster) quorumOfIDs(nodes []Member) bool {
 	for _, conf := range []Configuration{c.configuration(), c.Outgoing} {
-		if conf.Replicas > 0 && len(filterMembers(conf, nodes)) < quorum.Size(conf.Replicas) {
+		inUse := conf.Replicas > 0 // Outgoing is empty outside joint consensus
+		if inUse && len(filterMembers(conf, nodes)) < quorum.Size(conf.Replicas) {
 			return false
 		}
 	}
@@ -151,7 +152,8 @@ func filterMembers(conf Configuration, nodes []Member) []Member {
 // its members that are not running.
 func (v View) shortConfiguration() (conf Configuration, down []string) {
 	conf = v.Cluster.configuration()
-	if len(filterMembers(conf, v.nodes())) >= quorum.Size(conf.Replicas) {
+	currentHasQuorum := len(filterMembers(conf, v.nodes())) >= quorum.Size(conf.Replicas)
+	if currentHasQuorum {
 		conf = v.Cluster.Outgoing
 	}
 	return conf, slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool {
@@ -195,7 +197,7 @@ func (v View) describeDataLoss(sealed []Member) string {
 	var usableEnd record.LogEnd
 	text := "no running voter has an intact log"
 	if usable := candidates(sealed); len(usable) > 0 {
-		best, _ := bestCandidate(usable, "")
+		best, _ := bestCandidate(usable, noPreference)
 		usableEnd = best.logEnd()
 		text = fmt.Sprintf("the newest usable log (%s) ends at %v", best.Node, best.logEnd())
 	}
@@ -258,9 +260,9 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	conf, target := c.forcedConfiguration(nodes, offers)
 	nodes = filterMembers(conf, nodes)
 	membership := Membership{Replicas: conf.Replicas, Version: c.MembershipVersion, Target: target}
-	next := NextElection(c.WithMembership(membership), highest, "", ballot)
+	next := NextElection(c.WithMembership(membership), highest, noPreference, ballot)
 	for id := range conf.Members {
-		next.Members[id] = ""
+		next.Members[id] = "" // a member without a registered disk is a learner
 	}
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
 		next.Members[m.Node] = m.Incarnation
@@ -290,7 +292,7 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok bool) {
 	v.Cluster = v.Cluster.clone()
 	if _, isMember := v.Cluster.Members[m.Node]; !isMember {
-		v.Cluster.Members[m.Node] = ""
+		v.Cluster.Members[m.Node] = "" // Force registers the disk
 	}
 	if len(v.Cluster.Members) > v.Cluster.Replicas || m.Replicas != v.Cluster.Replicas {
 		return c, false
@@ -330,8 +332,9 @@ func (v View) hasRunningLeader(epoch record.Epoch) bool {
 
 // compareOffers orders offers by log end. An intact log wins a tie.
 func compareOffers(a, b Offer) int {
+	losesTie := a.End == b.End && a.Salvage && !b.Salvage
 	switch {
-	case a.End.Before(b.End), a.End == b.End && a.Salvage && !b.Salvage:
+	case a.End.Before(b.End), losesTie:
 		return -1
 	case a == b:
 		return 0

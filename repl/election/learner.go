@@ -19,7 +19,8 @@ func (l *Loop) PromoteLearner(node, incarnation string) {
 		return
 	}
 	others := slices.DeleteFunc(l.host.Followers().InSync, func(id string) bool { return id == node })
-	if !CanPromoteLearner(c, node, incarnation, 1+len(others)) {
+	inSync := 1 + len(others) // includes the leader
+	if !CanPromoteLearner(c, node, incarnation, inSync) {
 		return
 	}
 
@@ -91,6 +92,7 @@ func changedIncarnations(before, after map[string]string) map[string]string {
 }
 
 // applyMembership passes the leader the current membership and the changed voting incarnations.
+// If the leader cannot log the membership, syncMembership tries again.
 func (l *Loop) applyMembership(changed map[string]string) {
 	l.unlogged = !l.host.SetMembership(changed, l.Self.leaderMembership())
 }

@@ -184,7 +184,7 @@ func (l *Loop) Advance() (wake time.Duration, idle bool) {
 // refreshSelf updates Self with the current state of the followers, the node's health and the log.
 func (l *Loop) refreshSelf() {
 	l.Self.Followers = Followers{}
-	if l.Self.Leading != 0 {
+	if l.Self.isLeading() {
 		l.Self.Followers = l.host.Followers()
 	}
 	l.Self.Ready = l.Self.Followers.Ready
@@ -211,7 +211,7 @@ func (l *Loop) nextWake(now time.Time, electorWake time.Duration) time.Duration 
 			delay = min(delay, left)
 		}
 	}
-	if l.Self.Leading != 0 {
+	if l.Self.isLeading() {
 		delay = min(delay, l.stallInterval())
 	}
 	if l.Self.Donor {
@@ -242,7 +242,7 @@ func (l *Loop) executeStep(s Step) {
 		l.StepDown(s.Reason)
 		l.changed = true
 	case Refuse:
-		l.changed = l.Self.Leading != 0 || l.Self.Following != 0
+		l.changed = l.Self.isLeading() || l.Self.isFollowing()
 		l.LeaveRoles(s.Reason)
 	case CreateCluster, Register, StartElection, Elect, ChangeMembership:
 		l.writeCluster(s)
@@ -305,6 +305,7 @@ func (l *Loop) clearCandidacy() {
 
 // writeCluster starts a write to the cluster znode, unless a write is in flight or the retry delay
 // has not passed.
+// A successful write is applied to l.View at once. A failed write starts the retry delay.
 func (l *Loop) writeCluster(s Step) {
 	if l.writing || l.host.Now().Before(l.retryAt) {
 		return
@@ -348,6 +349,7 @@ func (l *Loop) startLeading(epoch record.Epoch) {
 }
 
 // startFollowing ends the current role and connects to the step's leader.
+// It does not connect if the cluster ID cannot be stored.
 func (l *Loop) startFollowing(s Step) {
 	l.LeaveRoles("another node is the leader")
 	if l.ensureClusterID() {
@@ -362,6 +364,7 @@ func (l *Loop) startFollowing(s Step) {
 }
 
 // ensureClusterID stores the cluster ID on disk before the node first leads or follows.
+// It returns false if the write to the disk fails.
 func (l *Loop) ensureClusterID() bool {
 	if l.Self.ClusterID == "" {
 		if !l.host.SetClusterID(l.View.Cluster.ID) {
@@ -379,8 +382,9 @@ func (l *Loop) LeaveRoles(why string) {
 }
 
 // StepDown stops leading. It has no effect if the node is not the leader.
+// If the leader has stalled, the stall is recorded and replaces why as the reason.
 func (l *Loop) StepDown(why string) {
-	if l.Self.Leading == 0 {
+	if !l.Self.isLeading() {
 		return
 	}
 	l.recordStall()
@@ -392,8 +396,10 @@ func (l *Loop) StepDown(why string) {
 	l.reloadLogState()
 }
 
+// stopFollowing ends the follower role, if any, and rereads the seal and the log state that the link may
+// have changed.
 func (l *Loop) stopFollowing() {
-	if l.Self.Following == 0 {
+	if !l.Self.isFollowing() {
 		return
 	}
 	l.host.StopFollowing()
@@ -471,15 +477,18 @@ func (l *Loop) SuspendCandidacy(why string) {
 	l.ineligibleUntil = l.host.Now().Add(ineligibleTimeouts * l.timeout)
 }
 
-// updateEligibility lifts an expired suspension unless the node is still unhealthy.
+// updateEligibility lifts an expired suspension of the candidacy. It renews the suspension instead if the
+// node is still unhealthy and does not lead.
 func (l *Loop) updateEligibility(now time.Time) {
-	switch {
-	case l.Self.Ineligible == "" || now.Before(l.ineligibleUntil):
-		// There is no expired suspension.
-	case l.UnhealthyReason != "" && l.Self.Leading == 0:
-		l.SuspendCandidacy(l.UnhealthyReason)
-	default:
-		l.Self.Ineligible = ""
-		l.ineligibleUntil = time.Time{}
+	suspended := l.Self.Ineligible != ""
+	if !suspended || now.Before(l.ineligibleUntil) {
+		return
 	}
+	unhealthy := l.UnhealthyReason != ""
+	if unhealthy && !l.Self.isLeading() {
+		l.SuspendCandidacy(l.UnhealthyReason)
+		return
+	}
+	l.Self.Ineligible = ""
+	l.ineligibleUntil = time.Time{}
 }

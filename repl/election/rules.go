@@ -36,6 +36,7 @@ func joinIDs(members map[string]string) string {
 	return strings.Join(slices.Sorted(maps.Keys(members)), ", ")
 }
 
+// firstNodeID names the first node of the list in a Wait reason. It returns "a member" for an empty list.
 func firstNodeID(order []Member) string {
 	if len(order) == 0 {
 		return "a member"
@@ -45,6 +46,12 @@ func firstNodeID(order []Member) string {
 
 // timerKey identifies a state of the cluster znode. A timer restarts when its key changes.
 func timerKey(v View) string { return fmt.Sprintf("%d/%d", v.Version, v.Cluster.Epoch) }
+
+// fixedTimerKey is the key of a timer that no change of the view restarts.
+const fixedTimerKey = ""
+
+// noPreference means that an election has no preferred node; see Cluster.Prefer.
+const noPreference = ""
 
 // heldFor reports whether the named condition has been true for the given duration. If not, it
 // schedules a wake-up. A different key restarts the timer.
@@ -67,6 +74,7 @@ func (e *Elector) heldFor(name, key string, duration time.Duration) bool {
 
 // isMyTurn staggers ZooKeeper writes. It returns true immediately for the first node in the list,
 // and one election timeout later for each further node.
+// It returns false if this node is not in the list. name and key identify the timer; see heldFor.
 func (e *Elector) isMyTurn(name, key string, order []Member, s Self) bool {
 	i := slices.IndexFunc(order, s.owns)
 	if i < 0 {
@@ -77,6 +85,7 @@ func (e *Elector) isMyTurn(name, key string, order []Member, s Self) bool {
 
 // awaitMembers reports whether enough members are running to create the cluster or start its first
 // election. All members are required at first. After JoinGrace, a quorum is enough.
+// If too few are running, it also returns a Wait step. name identifies the timer.
 func (e *Elector) awaitMembers(name string, members []Member, replicas int) (Step, bool) {
 	need := quorum.Size(replicas)
 	if len(members) < need {

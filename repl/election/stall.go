@@ -67,7 +67,9 @@ type stallDetectors struct {
 // stallInterval returns the longest time between two observations of the leader's progress.
 func (l *Loop) stallInterval() time.Duration { return min(l.timeout, time.Second) / 2 }
 
-// checkProgress updates Self.Confirmed, Self.Stall and Self.Stalled.
+// checkProgress sets Self.Stalled if the leader has made no progress for too long while a quorum of other
+// voters could take over; see stallDetectors. It also updates Self.Confirmed, and clears Self.Stall once a
+// later leader has confirmed a send.
 func (l *Loop) checkProgress(now time.Time) {
 	s := &l.Self
 	s.Stalled = ""
@@ -77,7 +79,7 @@ func (l *Loop) checkProgress(now time.Time) {
 	if !s.Stall.isCurrent(newestConfirmed(l.View, *s)) {
 		s.Stall = Stall{}
 	}
-	if s.Leading == 0 || s.Donor {
+	if !s.isLeading() || s.Donor {
 		return
 	}
 
@@ -106,6 +108,7 @@ func (l *Loop) checkProgress(now time.Time) {
 	}
 }
 
+// describeStall returns the reason why a leader resigns after it has made no progress for the time limit.
 func describeStall(s Self, limit time.Duration) string {
 	progress := s.Followers.Progress
 	symptom := "its records are not committed, although the other members connect to it"
@@ -133,7 +136,8 @@ func (l *Loop) successors() (running, listed []Member) {
 			continue
 		}
 		listed = append(listed, m)
-		if connected || m.Suspect == l.Self.Leading {
+		suspectsLeader := m.Suspect == l.Self.Leading
+		if connected || suspectsLeader {
 			running = append(running, m)
 		}
 	}
@@ -152,7 +156,8 @@ func (l *Loop) recordStall() {
 		l.host.ReportResignation(s.Stalled)
 	}
 	waitsForAcks := followers.Progress.Uncommitted() && followers.Progress.Required > 0
-	if s.Stalled != "" || waitsForAcks && !s.Donor {
+	stalled := s.Stalled != "" || (waitsForAcks && !s.Donor)
+	if stalled {
 		s.Stall = Stall{Epoch: s.Leading, Count: countStalls(l.View, *s) + 1}
 	}
 	l.stalls = nil
@@ -162,11 +167,14 @@ func (l *Loop) recordStall() {
 // The delay equals the extension of the leader's own time limit.
 func (e *Elector) backsOff(v View, s Self) bool {
 	leader, listed := v.findMember(v.Cluster.Leader)
-	if !listed || leader.Suspect == v.Cluster.Epoch {
+	resigned := leader.Suspect == v.Cluster.Epoch // a leader that has resigned suspects itself
+	if !listed || resigned {
 		return false
 	}
 	timeout := e.cfg.ElectionTimeout
-	delay := stall.Limit(timeout, countStalls(v, s)) - stall.Limit(timeout, 0)
+	const noStalls = 0
+	extendedLimit := stall.Limit(timeout, countStalls(v, s))
+	delay := extendedLimit - stall.Limit(timeout, noStalls)
 	return !e.heldFor("backoff", timerKey(v), delay)
 }
 

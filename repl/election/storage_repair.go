@@ -39,10 +39,12 @@ func (l *Loop) repairStorage() bool {
 	if l.View.Connected && !otherCluster {
 		sealed := l.host.SealedEpoch()
 		if why := rollbackEvidence(l.View, *s, sealed, l.baseline.sealed); why != "" {
-			l.changed = l.quarantineLog("the data directory was rolled back: "+why, true)
+			const newDisk = true
+			l.changed = l.quarantineLog("the data directory was rolled back: "+why, newDisk)
 			return true
 		}
-		if sealed < c.Forced.Epoch && l.forced != c.Forced.Epoch {
+		recoveryPending := sealed < c.Forced.Epoch && l.forced != c.Forced.Epoch
+		if recoveryPending {
 			l.applyForced(c.Forced)
 			return true
 		}
@@ -71,7 +73,8 @@ func (l *Loop) applyForced(f Forced) {
 	needsSalvage := chosen && f.Salvage
 	replace := s.Damaged != "" || mayDiverge || needsSalvage
 	if replace && s.End > 0 {
-		if !l.quarantineLog(why, false) {
+		const newDisk = false
+		if !l.quarantineLog(why, newDisk) {
 			return
 		}
 	}
@@ -112,11 +115,10 @@ func (l *Loop) clearLoss(done func()) {
 	l.waitingForDisk = true
 	l.host.ClearLoss(func(ok bool) {
 		l.waitingForDisk = false
-		l.changed = true
+		l.changed = ok
 		if ok {
 			done()
 		} else {
-			l.changed = false
 			l.clearAt = l.host.Now().Add(l.timeout)
 		}
 		l.reloadLogState()
@@ -136,7 +138,7 @@ func (l *Loop) MarkCorrupt(cause string, damagedAt record.Position) {
 
 // LeaderFailed is called when the leader could not read its log. A donor then resigns at once.
 func (l *Loop) LeaderFailed() {
-	if l.Self.Donor && l.Self.Leading != 0 {
+	if l.Self.Donor && l.Self.isLeading() {
 		l.resignDamaged()
 	}
 }

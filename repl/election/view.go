@@ -117,7 +117,9 @@ type Member struct {
 
 // canSeal reports whether the member's seal counts in the current election, or may still arrive.
 func (m Member) canSeal(c Cluster) bool {
-	return m.Sealed < c.Epoch || m.Position >= 0 || m.isWitness()
+	notSealedYet := m.Sealed < c.Epoch
+	isCandidate := m.Position >= 0
+	return notSealedYet || isCandidate || m.isWitness()
 }
 
 // View is one node's snapshot of the state in ZooKeeper.
@@ -162,7 +164,8 @@ func (v View) learners() []Member {
 	all := v.Cluster.Membership().AllNodes()
 	return slices.DeleteFunc(v.nodes(), func(m Member) bool {
 		_, listed := all[m.Node]
-		return !listed || v.Cluster.votingIncarnation(m.Node) != ""
+		hasVotingDisk := v.Cluster.votingIncarnation(m.Node) != ""
+		return !listed || hasVotingDisk
 	})
 }
 
@@ -240,6 +243,7 @@ type Self struct {
 	Stalled           string // why the leader starts an election for its successor, or ""
 }
 
+// leaderMembership returns the leader's own copy of the membership. The Members map is cloned.
 func (s Self) leaderMembership() Membership {
 	return Membership{
 		Replicas: cmp.Or(s.Size, s.Replicas),
@@ -281,7 +285,8 @@ func (s Self) ineligibleReason() string {
 // Candidacy returns the log position and ballot to publish for the current election. The position
 // is -1 if the node is not a candidate. A witness has a ballot but no position.
 func (s Self) Candidacy() (position int64, ballot string) {
-	if s.SealedHere == 0 {
+	takesPart := s.SealedHere != 0
+	if !takesPart {
 		return -1, ""
 	}
 	if s.isWitness() {
@@ -290,9 +295,13 @@ func (s Self) Candidacy() (position int64, ballot string) {
 	return int64(s.SealedEnd), s.SealedFor
 }
 
+func (s Self) isLeading() bool { return s.Leading != 0 }
+
+func (s Self) isFollowing() bool { return s.Following != 0 }
+
 // isLeaderOf reports whether this node leads and the cluster znode names it as the leader.
 func (s Self) isLeaderOf(c Cluster) bool {
-	if s.Leading == 0 || c.Epoch != s.Leading {
+	if !s.isLeading() || c.Epoch != s.Leading {
 		return false
 	}
 	return c.Phase == PhaseElected && c.Leader == s.Node

@@ -17,12 +17,16 @@ func (s Self) isWitness() bool {
 }
 
 // PublishedLoss returns the data loss that this node reports in its member znode.
+// A corrupt log counts as lost up to its end. If this node led the log's last epoch, only the committed
+// part counts.
 func (s Self) PublishedLoss() record.Loss {
-	if s.Damaged == "" || s.Donor {
+	corrupt := s.Damaged != "" && !s.Donor
+	if !corrupt {
 		return s.Loss
 	}
 	end := s.logEnd()
-	if s.LastCommit.Epoch != 0 && s.LastCommit.Epoch == end.Epoch {
+	ledLastEpoch := s.LastCommit.Epoch != 0 && s.LastCommit.Epoch == end.Epoch
+	if ledLastEpoch {
 		end = s.LastCommit
 	}
 	return s.Loss.Merge(record.Loss{Known: end, Possible: end})
@@ -62,6 +66,7 @@ func (v View) pickWinner(sealed []Member) (winner Member, rule Rule, ok bool) {
 	}
 
 	winner, rule = bestCandidate(electable, c.Prefer)
+	// A voter is covered if the winner has everything that the voter may have lost.
 	covered := slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool {
 		return winner.logEnd().Before(m.Loss.Possible)
 	})

@@ -156,12 +156,14 @@ func (f *Follower) Acked(received, flushed, leaderEnd record.Position, now time.
 // While a large write is uncommitted, new bytes restart its grace period. The follower is then no further
 // behind than the quorum.
 func (f *Follower) AckedPartial(bytes uint64, commit record.Position, now time.Time) {
-	arrived := f.received + min(record.Position(bytes), f.next-f.received)
+	inFlight := f.next - f.received
+	arrived := f.received + min(record.Position(bytes), inFlight)
 	if arrived <= f.arrived {
 		return
 	}
 	f.arrived = arrived
-	if max(commit, f.received) < f.largeEnd {
+	awaitsLargeWrite := commit < f.largeEnd && f.received < f.largeEnd
+	if awaitsLargeWrite {
 		f.startGrace(now)
 	}
 }
@@ -194,7 +196,8 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 		// follower has lost its log.
 		wellWithinLimits := lag <= f.cfg.LagBytes && lagTime <= f.cfg.LagTime/2
 		near := lag <= f.cfg.InSyncBytes || wellWithinLimits
-		if near && lagTime <= f.cfg.LagTime && f.Match() >= f.target {
+		reachedTarget := f.Match() >= f.target
+		if near && lagTime <= f.cfg.LagTime && reachedTarget {
 			f.state = InSync
 		}
 	case InSync:

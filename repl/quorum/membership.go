@@ -64,7 +64,8 @@ func (m Membership) AllNodes() map[string]string {
 // Commit returns the new commit position under this membership; see the function [Commit]. During
 // joint consensus it returns the position that both configurations have committed.
 func (m Membership) Commit(policy Policy, leader string, self Self, acks []Ack, epochStart, current record.Position) record.Position {
-	if m.Outgoing.Replicas == 0 {
+	joint := m.Outgoing.Replicas != 0
+	if !joint {
 		return Commit(policy, m.Replicas, self, acks, epochStart, current)
 	}
 
@@ -75,8 +76,10 @@ func (m Membership) Commit(policy Policy, leader string, self Self, acks []Ack, 
 				memberAcks = append(memberAcks, a)
 			}
 		}
-		if c.Members[leader] == "" {
-			c.Replicas += 2 // raise the quorum by one, because Commit counts the non-member leader
+		leaderVotes := c.Members[leader] != ""
+		if !leaderVotes {
+			// Commit always counts the leader. Two more replicas raise the quorum by one to compensate.
+			c.Replicas += 2
 		}
 		return Commit(policy, c.Replicas, self, memberAcks, epochStart, current)
 	}

@@ -119,6 +119,7 @@ func (d *Detector) Observe(now time.Time, o Observation, replaceable bool) time.
 
 // observeLog adds elapsed to the stall time of the log, or resets it after progress or when the log is
 // committed.
+// It also raises the time allowed for the largest pending write.
 func (d *Detector) observeLog(o Observation, elapsed time.Duration) {
 	replicated := d.observeFollowers(o)
 	committed := o.Commit != d.commit
@@ -162,15 +163,16 @@ func (d *Detector) observeFollowers(o Observation) (progress bool) {
 func largestPendingWrite(o Observation) record.Position {
 	bytes := o.Append - min(o.Flush, o.Append)
 	for _, f := range o.Followers {
-		if f.Flushed > 0 && f.Sent > f.Flushed {
+		hasAcked := f.Flushed > 0
+		if hasAcked && f.Sent > f.Flushed {
 			bytes = max(bytes, f.Sent-f.Flushed)
 		}
 	}
 	return bytes
 }
 
-// observeClients counts only the time in which the log is committed. In the remaining time, the clients
-// wait for the log.
+// observeClients adds elapsed to the stall time of the clients, or resets it after progress or when no
+// client waits. It counts only the time in which the log is committed, because observeLog covers the rest.
 func (d *Detector) observeClients(o Observation, elapsed time.Duration) {
 	switch {
 	case !o.ClientWaits || o.ClientProgress != d.clientProgress:

@@ -22,6 +22,7 @@ type AdaptiveTimeout struct {
 }
 
 // Limit returns the current timeout, which is between Min and Max.
+// The extension after a late frame shrinks linearly, by Max-Min in each decayTime.
 func (t *AdaptiveTimeout) Limit(now time.Time) time.Duration {
 	decayed := now.Sub(t.at).Seconds() / decayTime.Seconds()
 	decayed = min(max(decayed, 0), 1)

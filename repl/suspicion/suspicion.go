@@ -79,7 +79,7 @@ func (s *Suspicion) Ended(outcome Outcome, text string, uptime time.Duration, he
 		if s.attached {
 			reason = text
 		}
-	case Refused:
+	case Refused: // a refusal shows that the leader is alive
 		s.failures = 0
 		s.heard = now
 	default:
@@ -87,8 +87,9 @@ func (s *Suspicion) Ended(outcome Outcome, text string, uptime time.Duration, he
 	}
 
 	silence := now.Sub(s.heard)
+	linkTimedOut := uptime > 0 && outcome == Silent
 	switch {
-	case uptime > 0 && outcome == Silent:
+	case linkTimedOut:
 		reason = fmt.Sprintf("no heartbeat for %s", min(silence.Round(time.Millisecond), s.deadAfter))
 	case s.failures >= 2: // the immediate retry has failed too
 		reason = "the connection was lost and reconnecting failed: " + text
@@ -108,11 +109,12 @@ func (s *Suspicion) Ended(outcome Outcome, text string, uptime time.Duration, he
 func (s *Suspicion) Wait(now time.Time, jitter func(time.Duration) time.Duration) time.Duration {
 	delay := s.backoff
 	s.backoff = min(max(2*s.backoff, backoffMin), backoffMax)
-	if delay == 0 && s.failures <= 1 {
+	retryAtOnce := delay == 0 && s.failures <= 1
+	if retryAtOnce {
 		return 0
 	}
 	delay = max(delay, backoffMin)
-	delay = delay/2 + jitter(delay/2+1)
+	delay = delay/2 + jitter(delay/2+1) // between half the delay and all of it
 	untilSuspicion := s.deadAfter - now.Sub(s.heard)
 	if !s.declared && untilSuspicion > 0 {
 		delay = min(delay, untilSuspicion)

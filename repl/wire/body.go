@@ -153,10 +153,11 @@ func (a Attach) appendTo(b []byte) []byte {
 	if a.ForceSnapshot {
 		return append(b, flagForceSnapshot)
 	}
-	return append(b, 0)
+	return append(b, noFlags)
 }
 
 const (
+	noFlags           = 0
 	flagForceSnapshot = 1 // bit in the flags of an Attach
 	flagAckWrites     = 1 // bit in the flags of a Position
 	flagBacklogged    = 1 // bit in the flags of an Ack
@@ -189,7 +190,7 @@ func (a Ack) appendTo(b []byte) []byte {
 	if a.Backlogged {
 		return append(b, flagBacklogged)
 	}
-	return append(b, 0)
+	return append(b, noFlags)
 }
 
 func (h Heartbeat) appendTo(b []byte) []byte {
@@ -296,6 +297,8 @@ type decoder struct {
 	err error
 }
 
+// readBytes consumes n bytes and returns them without copying. It sets d.err and returns nil if fewer
+// remain.
 func (d *decoder) readBytes(n int) []byte {
 	if d.err != nil {
 		return nil
@@ -342,6 +345,8 @@ func (d *decoder) readMAC() (m [MACSize]byte) {
 	return m
 }
 
+// readAttach decodes an Attach. It checks the number of epoch boundaries against the body size before it
+// allocates them.
 func (d *decoder) readAttach() Attach {
 	a := Attach{Start: d.readPosition(), End: d.readPosition()}
 	n := int(d.readUint(4))

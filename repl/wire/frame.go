@@ -207,7 +207,8 @@ func (r *Reader) Next() (Frame, error) {
 	if err != nil {
 		return Frame{}, err
 	}
-	if !callerOwnsBody && cap(body) <= 2*allocStep {
+	const maxReusedBuffer = 2 * allocStep
+	if !callerOwnsBody && cap(body) <= maxReusedBuffer {
 		r.buf = body
 	}
 
@@ -225,7 +226,8 @@ func (r *Reader) Next() (Frame, error) {
 func readBody(r io.Reader, b []byte, n int) ([]byte, error) {
 	for len(b) < n {
 		filled := len(b)
-		size := min(n, filled+max(allocStep, filled))
+		growth := max(allocStep, filled) // at least doubles the buffer
+		size := min(n, filled+growth)
 		if size <= cap(b) {
 			b = b[:size]
 		} else {

@@ -93,7 +93,8 @@ const maxSearchedNodes = 9
 func Candidates(s Situation) []Outcome {
 	first := Simulate(s)
 	outcomes := []Outcome{first}
-	if first.Rule == "" || first.Leader == "" || len(s.Nodes) > maxSearchedNodes {
+	electedLeader := first.Rule != "" && first.Leader != ""
+	if !electedLeader || len(s.Nodes) > maxSearchedNodes {
 		return outcomes
 	}
 
@@ -113,7 +114,8 @@ func Candidates(s Situation) []Outcome {
 
 	// In a busy cluster, any follower may have the longest log.
 	for _, follower := range s.Nodes {
-		if follower.Down || follower.Following == 0 {
+		follows := !follower.Down && follower.Following != 0
+		if !follows {
 			continue
 		}
 		isFollower := func(n *Node) bool { return n.ID == follower.ID }
@@ -191,7 +193,8 @@ func possibleRemedies(s Situation) (remedies []Remedy) {
 // withRemedies returns a copy of the situation in which the remedies were applied.
 func (s Situation) withRemedies(remedies []Remedy) Situation {
 	for _, r := range remedies {
-		if r.Node == "" {
+		startsZooKeeper := r.Node == ""
+		if startsZooKeeper {
 			s.ZooKeeper = true
 			s = s.updateNodes(func(*Node) bool { return true }, func(n *Node) { n.ZooKeeperUnreachable = false })
 			continue

@@ -102,6 +102,8 @@ func (w *world) advanceLoops() time.Duration {
 	return wake
 }
 
+// newWorld starts an election loop for each node of the situation. The virtual clock starts at an
+// arbitrary fixed time.
 func newWorld(s Situation) *world {
 	w := &world{Situation: s, start: time.Unix(1_000_000, 0), members: map[string]election.Member{}}
 	w.now = w.start
@@ -129,7 +131,8 @@ func (n *node) startLoop() {
 		LastEpoch:   n.LastEpoch,
 		Sealed:      n.Sealed,
 	}
-	if n.LastEpoch > 0 || c.Members[n.ID] == n.Incarnation {
+	hasJoined := n.LastEpoch > 0 || c.Members[n.ID] == n.Incarnation
+	if hasJoined {
 		self.ClusterID = c.ID
 	}
 	if n.Leading != 0 {
@@ -155,7 +158,8 @@ func (n *node) startLoop() {
 		n.loop.UnhealthyReason = n.UnhealthyReason
 		n.loop.SuspendCandidacy(n.UnhealthyReason)
 	}
-	if n.Sequence != 0 {
+	hasZnode := n.Sequence != 0
+	if hasZnode {
 		m := n.memberData(election.Decision{})
 		m.Sequence = n.Sequence
 		n.w.members[n.ID] = m
@@ -200,13 +204,16 @@ func (w *world) expireSessions() {
 
 // viewFor updates and returns the node's view of ZooKeeper.
 func (w *world) viewFor(n *node) election.View {
-	if n.reachesZooKeeper() || n.view.Reads == 0 { // a disconnected node keeps its last view
+	hasView := n.view.Reads != 0
+	if n.reachesZooKeeper() || !hasView { // a disconnected node keeps its last view
 		n.view = w.view()
 	}
 	n.view.Connected = n.reachesZooKeeper()
 	return n.view
 }
 
+// view returns the current content of ZooKeeper. The simulation has only one connection, so Reads is
+// constant.
 func (w *world) view() election.View {
 	v := election.View{
 		Connected: w.ZooKeeper,
@@ -235,7 +242,9 @@ func (n *node) advanceRoles() {
 	if n.Down {
 		return
 	}
-	if n.link != nil && n.pendingSeal == nil {
+	follows := n.link != nil
+	sealing := n.pendingSeal != nil
+	if follows && !sealing {
 		n.advanceFollower()
 	}
 	if n.leads != nil {
@@ -316,7 +325,8 @@ func (n *node) canTransferTo(f *node) bool {
 func (n *node) followers() (out []*node) {
 	for _, f := range n.w.nodes {
 		l := f.link
-		if l == nil || !l.up || !l.brokenAt.IsZero() {
+		linkWorks := l != nil && l.up && l.brokenAt.IsZero()
+		if !linkWorks {
 			continue
 		}
 		if l.to == n.ID && n.leadsEpoch(l.epoch) && n.w.canReach(f, n) {
@@ -353,18 +363,22 @@ func (n *node) canCommit() bool {
 	if n.Down || n.Halted {
 		return false
 	}
-	if n.leads == nil || n.leads.commit < n.leads.start {
+	epochStartCommitted := n.leads != nil && n.leads.commit >= n.leads.start
+	if !epochStartCommitted {
 		return false
 	}
+	// Assume one more record, which the leader and all its voting followers have flushed.
 	end := n.End + 1
 	self := quorum.Self{Written: end, Flush: end}
 	acks := slices.Repeat([]quorum.Ack{{Received: end, Flushed: end}}, len(n.votingFollowers()))
-	return quorum.Commit(n.w.Policy, n.Replicas, self, acks, n.leads.start, 0) == end
+	const previousCommit = 0
+	return quorum.Commit(n.w.Policy, n.Replicas, self, acks, n.leads.start, previousCommit) == end
 }
 
 // isDecided reports whether an election was held and its winner can commit.
 func (w *world) isDecided() bool {
-	if w.rule == "" || w.Cluster.Phase != election.PhaseElected {
+	electionHeld := w.rule != ""
+	if !electionHeld || w.Cluster.Phase != election.PhaseElected {
 		return false
 	}
 	n := w.byID(w.Cluster.Leader)
@@ -437,6 +451,7 @@ func (n *node) Flush(_ record.Position, then func(ok bool)) { then(true) }
 
 func (n *node) Log() (record.Epoch, record.Position) { return n.LastEpoch, n.End }
 
+// LoggedMembership assumes that every log that is not empty has the membership of the cluster znode.
 func (n *node) LoggedMembership() (election.Membership, bool) {
 	c := n.w.Cluster
 	epochStart := c.Membership().Record(c.ID, c.Leader)
@@ -453,6 +468,7 @@ func (n *node) ClearLoss(then func(bool)) {
 	then(true)
 }
 
+// Quarantine empties the log. If newDisk is true, it also changes the incarnation. It always succeeds.
 func (n *node) Quarantine(_ string, newDisk bool) bool {
 	n.LastEpoch = 0
 	n.End = 0
@@ -464,6 +480,7 @@ func (n *node) Quarantine(_ string, newDisk bool) bool {
 
 func (n *node) SetClusterID(string) bool { return true }
 
+// Lead appends the epoch-start record and starts the leader role. Each simulated record has length 1.
 func (n *node) Lead(epoch record.Epoch, membership election.Membership) error {
 	if n.LastEpoch >= epoch {
 		return errors.New("the log already contains that epoch")
@@ -481,6 +498,7 @@ func (n *node) StopLeading(string) {
 	n.w.markChanged()
 }
 
+// Followers advances the commit position, and reports every connected voter as in sync.
 func (n *node) Followers() election.Followers {
 	n.advanceCommit()
 	f := election.Followers{Ready: n.leads.commit >= n.leads.start}

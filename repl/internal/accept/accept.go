@@ -72,7 +72,8 @@ func CheckSnapshot(end record.Position, log Log) (Verdict, string) {
 // may then delete its log: a leader discards only committed records, so a quorum without this
 // follower has acknowledged them.
 func Superseded(leaderStart record.Position, log Log) bool {
-	return log.End > log.Start && log.End < leaderStart
+	hasRecords := log.End > log.Start
+	return hasRecords && log.End < leaderStart
 }
 
 // CheckBatch checks that a batch starts at the end of the log. The batch's epoch must lie between

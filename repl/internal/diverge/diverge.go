@@ -54,8 +54,10 @@ func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 	}
 
 	allEpochsKnown := hasAllBoundaries(leader) && hasAllBoundaries(follower)
+	hasCommonEpoch := commonEpoch != 0
+	followerIsEmpty := follower.End == 0
 	switch {
-	case commonEpoch == 0 && follower.End > 0 && !allEpochsKnown:
+	case !hasCommonEpoch && !followerIsEmpty && !allEpochsKnown:
 		return Verdict{Kind: Snapshot, Reason: "the retained logs have no epoch in common, so a snapshot is needed"}
 	case commonEpoch == epoch && follower.End > at:
 		reason := fmt.Sprintf("the follower has epoch %d up to position %d, but the leader of that epoch wrote only up to position %d",

@@ -107,6 +107,7 @@ func (p *Pacer) Appended(n int) { p.appended += float64(n) }
 
 // Next returns the next action for a stream with inFlight unacknowledged bytes. The argument busy
 // reports whether a producer is waiting for a commit.
+// Next also starts and ends the rounds and their pauses.
 func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 	if p.began.IsZero() {
 		p.startRound(now)
@@ -132,6 +133,8 @@ func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 		return Drain
 	}
 
+	// The round is acknowledged. After a delay, a pause would overestimate the baseline, so skip it if
+	// producers have had their guaranteed share.
 	guaranteedBytes := guaranteedShare * p.pauses.rate() * now.Sub(p.began).Seconds()
 	if p.delayed && p.appended >= guaranteedBytes {
 		p.startRound(now)
@@ -164,13 +167,15 @@ func (p *Pacer) endPause(now time.Time) bool {
 		return false
 	}
 
+	// The baseline is the append rate during the pauses. Earlier pauses decay exponentially.
 	decay := math.Exp2(-pause.Seconds() / halfLife.Seconds())
 	baseline := sample{
 		bytes:   decay*p.pauses.bytes + p.appended - p.beforePause,
 		seconds: decay*p.pauses.seconds + pause.Seconds(),
 	}
 	share := maxShare
-	if ratio*p.appended >= p.acked {
+	followerNeedsMore := ratio*p.appended >= p.acked
+	if followerNeedsMore {
 		share = minShare
 	}
 
@@ -194,7 +199,8 @@ func (p *Pacer) Floor() float64 { return max(minShare*p.pauses.rate(), exemptRat
 // caller applies it only while [Trend.Throttle] is true for a follower, and retries after a few
 // milliseconds.
 func (p *Pacer) Admit(size int, now time.Time) bool {
-	measuring := p.pauses.seconds == 0 || p.remeasure || p.isPaused()
+	hasBaseline := p.pauses.seconds != 0
+	measuring := !hasBaseline || p.remeasure || p.isPaused()
 	if measuring || size <= exemptBytes {
 		return true
 	}

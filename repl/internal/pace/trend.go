@@ -66,12 +66,14 @@ func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time)
 	}
 
 	copyRate, growthRate := t.latest.ratesSince(last)
+	fastEnough := copyRate >= sufficientRate*floor
+	worthTrying := copyRate >= trialRate*floor
 	switch {
-	case copyRate >= sufficientRate*floor:
+	case fastEnough:
 		t.throttle = true
 	case !t.throttle: // start a trial if one is due
-		t.throttle = copyRate >= trialRate*floor && !now.Before(t.retryAt)
-	case copyRate <= growthRate || copyRate < trialRate*floor: // admission control does not help
+		t.throttle = worthTrying && !now.Before(t.retryAt)
+	case copyRate <= growthRate || !worthTrying: // admission control does not help
 		t.throttle = false
 		t.retryAt = now.Add(retryAfter)
 	}

@@ -59,14 +59,16 @@ type idleReader struct {
 // Read waits for the last quarter of the timeout separately. If this process or its machine was
 // stalled, that second wait gives the peer time to send.
 func (r *idleReader) Read(b []byte) (int, error) {
-	if r.timeout == nil {
+	hasIdleTimeout := r.timeout != nil
+	if !hasIdleTimeout { // during the handshake, one deadline covers all reads
 		return r.read(b)
 	}
 	began := time.Now()
 	limit := r.timeout.Limit(began)
-	n, err := r.readUntil(b, began.Add(limit-limit/4))
+	lastQuarter := limit / 4
+	n, err := r.readUntil(b, began.Add(limit-lastQuarter))
 	if n == 0 && errors.Is(err, ErrSilent) {
-		n, err = r.readUntil(b, time.Now().Add(limit/4))
+		n, err = r.readUntil(b, time.Now().Add(lastQuarter))
 	}
 	if n > 0 {
 		now := time.Now()
@@ -93,6 +95,7 @@ func (r *idleReader) read(b []byte) (int, error) {
 }
 
 // newConn wraps nc and sets one deadline for the whole handshake.
+// The caller passes the returned reader to finishHandshake.
 func newConn(nc net.Conn, handshake time.Duration) (*Conn, *idleReader, error) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		if err := tcp.SetNoDelay(true); err != nil {
@@ -174,6 +177,7 @@ func (c *Conn) writeVectored(head, payload []byte) error {
 
 // Refuse sends a refusal, waits briefly for the peer to read it, and closes the connection. Only
 // the writing goroutine may call it, and no read may be in progress.
+// It returns the refusal as an error, even if the write fails.
 func (c *Conn) Refuse(epoch record.Epoch, refusal wire.Refuse) *RefusedError {
 	defer c.Close()
 	refused := &RefusedError{Refuse: refusal}

@@ -59,6 +59,7 @@ type explorer struct {
 // Run explores all states within the bounds of cfg. It uses about 18 bytes for each visited state
 // and 300 bytes for each state in the frontier.
 func Run(cfg Config) (Result, error) {
+	// Each epoch starts with one log entry, and each membership change takes two.
 	entries := int(cfg.Epochs + cfg.Records + 2*cfg.Changes)
 	if cfg.Epochs > epochs || entries > logMax {
 		return Result{}, fmt.Errorf(
@@ -68,13 +69,14 @@ func Run(cfg Config) (Result, error) {
 
 	x := &explorer{cfg: cfg, rules: newRules(cfg.Bug)}
 	level := initialStates(cfg)
-	numbers := make([]uint32, len(level))
+	numbers := make([]uint32, len(level)) // state number of each state in level; 0 for all initial states
 	for i := range level {
 		x.seen.add(level[i].canonicalHash())
 	}
 	x.from = append(x.from, 0)
 	x.by = append(x.by, step{})
 
+	// Search breadth first, so that the trace of a violation is as short as possible.
 	var res Result
 	for len(level) > 0 {
 		var nextLevel []state
@@ -144,6 +146,7 @@ func (t *hashSet) add(h uint64) bool {
 	if t.n*4 >= len(t.slot)*3 { // the maximum load factor is 3/4
 		t.grow()
 	}
+	// Probe linearly. A slot that holds 0 is empty.
 	mask := uint64(len(t.slot) - 1)
 	i := h & mask
 	for ; t.slot[i] != 0; i = (i + 1) & mask {

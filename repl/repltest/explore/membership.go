@@ -7,17 +7,21 @@ import (
 	"baton/store/record"
 )
 
+// firstDisk is the incarnation of a node whose disk was never replaced.
+const firstDisk = 0
+
 // nodeSet is a set of nodes, with one bit for each node.
 type nodeSet int8
 
 func (s nodeSet) has(n int8) bool { return s>>n&1 == 1 }
 
+// configuration returns the nodes of the set as voters, each with its first disk.
 func (s nodeSet) configuration() election.Configuration {
 	c := election.Configuration{Members: map[string]string{}}
 	for n := range int8(nodes) {
 		if s.has(n) {
 			c.Replicas++
-			c.Members[nodeID(int(n))] = incarnationName(0)
+			c.Members[nodeID(int(n))] = incarnationName(firstDisk)
 		}
 	}
 	return c
@@ -40,6 +44,11 @@ type membership struct {
 	version  int8 // 16 times the epoch, plus the number of changes in that epoch
 }
 
+// isSet reports whether m has members. It is false for data entries and in runs without membership changes.
+func (m membership) isSet() bool { return m.now != 0 }
+
+func (m membership) isJoint() bool { return m.old != 0 }
+
 // Layout of a membership version.
 const (
 	electionEpochShift = 20 // position of the epoch in election.Cluster.MembershipVersion
@@ -47,6 +56,7 @@ const (
 	changesMask        = 1<<compactEpochShift - 1
 )
 
+// membershipOf returns the cluster's membership in compact form. toElection is the inverse.
 func membershipOf(c election.Cluster) membership {
 	epoch := c.MembershipVersion >> electionEpochShift
 	changes := c.MembershipVersion & changesMask
@@ -57,6 +67,7 @@ func membershipOf(c election.Cluster) membership {
 	}
 }
 
+// toElection expands the compact membership. It is the inverse of membershipOf.
 func (m membership) toElection() election.Membership {
 	c := m.now.configuration()
 	epoch := uint64(m.version >> compactEpochShift)
@@ -73,8 +84,12 @@ func (m membership) toElection() election.Membership {
 func (m membership) permuteNodes(order [nodes]int8) membership {
 	permuted := membership{version: m.version}
 	for from, to := range order {
-		permuted.now |= (m.now >> from & 1) << to
-		permuted.old |= (m.old >> from & 1) << to
+		if m.now.has(int8(from)) {
+			permuted.now |= 1 << to
+		}
+		if m.old.has(int8(from)) {
+			permuted.old |= 1 << to
+		}
 	}
 	return permuted
 }
@@ -82,7 +97,7 @@ func (m membership) permuteNodes(order [nodes]int8) membership {
 // loggedMembership returns the newest membership in the log and the end of its entry.
 func (n *node) loggedMembership() (membership, int8) {
 	for end := n.entries; end > 0; end-- {
-		if r := n.memberships[end-1]; r.now != 0 {
+		if r := n.memberships[end-1]; r.isSet() {
 			return r, end
 		}
 	}
@@ -123,7 +138,7 @@ func (r *rules) decideMembership(input membershipInput) membershipOutput {
 	}.WithMembership(input.shown.toElection())
 	self := election.Self{
 		Node:             nodeID(int(input.n)),
-		Incarnation:      incarnationName(0),
+		Incarnation:      incarnationName(firstDisk),
 		Replicas:         c.Replicas,
 		Sealed:           record.Epoch(input.sealed),
 		LoggedMembership: input.history.toElection(),
@@ -179,6 +194,7 @@ func (x *explorer) takesPart(s *state, n int8) bool {
 func (x *explorer) membershipSteps(s *state, n int8, emit func(step, *state, string)) {
 	replica := &s.node[n]
 	input := x.inputFor(s, n)
+	// write emits a step if the node decides to write the cluster znode, given the current input.
 	write := func(stepKind kind) {
 		output := x.rules.decideMembership(input)
 		next := *s
@@ -198,11 +214,11 @@ func (x *explorer) membershipSteps(s *state, n int8, emit func(step, *state, str
 		if stepKind == stepEnterJoint {
 			next.changes++
 		}
-		emit(step{kind: stepKind, node: n, target: int8(output.membership.now), value: int8(output.membership.old)}, &next, "")
+		emit(step{kind: stepKind, node: n, target: int8(output.membership.now), value: int8(output.membership.old)}, &next, noViolation)
 	}
 
-	leadsCurrentEpoch := replica.lead > 0 && replica.lead == s.epoch && !s.sealing
-	znodeIsCurrent := replica.membership.now != 0 && replica.membership.version <= s.membership.version
+	leadsCurrentEpoch := replica.isLeader() && replica.lead == s.epoch && !s.sealing
+	znodeIsCurrent := replica.membership.isSet() && replica.membership.version <= s.membership.version
 	input.leads = leadsCurrentEpoch && znodeIsCurrent
 	if !input.leads {
 		write(stepRestoreMembership)
@@ -216,12 +232,13 @@ func (x *explorer) membershipSteps(s *state, n int8, emit func(step, *state, str
 	case replica.membership != s.membership:
 		next := *s
 		next.node[n].applyMembership(s.membership)
-		emit(step{kind: stepApplyMembership, node: n}, &next, "")
-	case replica.membership.old != 0:
+		emit(step{kind: stepApplyMembership, node: n}, &next, noViolation)
+	case replica.membership.isJoint():
 		_, end := replica.loggedMembership()
 		input.agreed = replica.commit >= end || x.cfg.Bug == BugEarlyLeaveJoint
 		write(stepLeaveJoint)
 	case s.changes < x.cfg.Changes && replica.commit > 0:
+		// Try every non-empty set of nodes as the new members.
 		for input.wanted = 1; input.wanted < 1<<nodes; input.wanted++ {
 			if input.wanted != replica.membership.now {
 				write(stepEnterJoint)

@@ -68,7 +68,7 @@ func (b ballot) cluster() election.Cluster {
 		Phase:    election.PhaseSealing,
 		Ballot:   "now",
 	}
-	if b.membership.now != 0 {
+	if b.membership.isSet() {
 		return c.WithMembership(b.membership.toElection())
 	}
 	for i, disk := range b.registry {
@@ -110,10 +110,11 @@ func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 	var electorSequence uint64
 	for i, m := range b.member {
 		visible := b.seen&(1<<i) != 0
-		if !visible || m.sealed == 0 {
+		hasPublished := m.sealed != 0
+		if !visible || !hasPublished {
 			continue
 		}
-		member := r.memberZnode(b, i, stalled&(1<<i) != 0)
+		member := r.memberZnode(b, i, nodeSet(stalled).has(int8(i)))
 		view.Members = append(view.Members, member)
 
 		isVoter := m.disk == b.registry[i] || r.bug == BugWipedVotes
@@ -160,7 +161,7 @@ func (r *rules) memberZnode(b ballot, i int, stalled bool) election.Member {
 	member := election.Member{
 		Node:        nodeID(i),
 		Incarnation: incarnationName(seal.disk),
-		Sequence:    uint64(i+nodes-int(b.first)) % nodes,
+		Sequence:    uint64(i+nodes-int(b.first)) % nodes, // the nodes join in cyclic order from b.first
 		LastEpoch:   record.Epoch(seal.last),
 		Position:    int64(seal.end),
 		Sealed:      record.Epoch(seal.sealed),
@@ -180,6 +181,7 @@ func (r *rules) memberZnode(b ballot, i int, stalled bool) election.Member {
 		member.LastEpoch = 0
 		member.Position = 0
 	} else {
+		// The nodes have stalled in different epochs, in join order.
 		member.Stall = election.Stall{Epoch: record.Epoch(member.Sequence + 1), Count: 1}
 	}
 	return member
@@ -275,6 +277,7 @@ func divergeLog(n *node) diverge.Log {
 }
 
 // commitPosition returns the commit position of leader n, given its flushed position.
+// It applies the production commit rule to the acks, as the injected bug distorts them.
 func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	leader := &s.node[n]
 	voters := leader.voters
@@ -282,7 +285,7 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 		voters = s.registry
 	}
 	members := leader.membership
-	if members.old != 0 {
+	if members.isJoint() {
 		switch r.bug {
 		case BugOldCommits:
 			members.now = members.old
@@ -294,7 +297,7 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	var buf [nodes]quorum.Ack
 	acks := buf[:0]
 	for follower := range int8(nodes) {
-		isMember := members.now == 0 || (members.now | members.old).has(follower)
+		isMember := !members.isSet() || (members.now | members.old).has(follower)
 		counts := leader.ackedBy[follower] == voters[follower] || r.bug == BugWipedVotes
 		if follower != n && isMember && counts {
 			acked := record.Position(leader.acked[follower])
@@ -304,7 +307,8 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 
 	var epochStart record.Position
 	if r.bug != BugCommitOld {
-		epochStart = record.Position(slices.Index(leader.log[:leader.entries], leader.lead) + 1)
+		firstOfEpoch := slices.Index(leader.log[:leader.entries], leader.lead)
+		epochStart = record.Position(firstOfEpoch + 1)
 	}
 	self := quorum.Self{Written: record.Position(leader.entries), Flush: record.Position(flushed)}
 	current := record.Position(leader.commit)
@@ -315,11 +319,11 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 // electionMembership converts a membership and caches the result. A membership without members stands for
 // a fixed cluster of all nodes.
 func (r *rules) electionMembership(m membership) election.Membership {
-	if m.now == 0 {
+	if !m.isSet() {
 		return election.Membership{Replicas: nodes}
 	}
-	converted := r.memberships[m]
-	if converted.Replicas == 0 {
+	converted, cached := r.memberships[m]
+	if !cached {
 		converted = m.toElection()
 		r.memberships[m] = converted
 	}

@@ -70,6 +70,8 @@ type state struct {
 	copied    tree
 }
 
+func (n *node) isLeader() bool { return n.lead != 0 }
+
 func (n *node) lastEpoch() int8 {
 	if n.entries == 0 {
 		return 0
@@ -120,17 +122,19 @@ func (x *explorer) normalizeState(s *state) {
 		if !replica.vote {
 			replica.ballot = 0
 		}
-		if !s.sealing || s.member[i].sealed != s.epoch {
+		sealIsCurrent := s.sealing && s.member[i].sealed == s.epoch
+		if !sealIsCurrent {
 			s.member[i] = published{}
 		}
-		if replica.lead > 0 {
+		if replica.isLeader() {
 			x.normalizeLeader(s, int8(i))
 		}
 	}
 	if !s.sealing {
 		s.fresh = false
 	}
-	if s.rollbacks == x.cfg.Rollbacks {
+	noRollbackLeft := s.rollbacks == x.cfg.Rollbacks
+	if noRollbackLeft {
 		s.saved = false
 		s.copied = tree{}
 		x.renumberBallots(s)
@@ -168,7 +172,7 @@ func (t *tree) isElectionOpen(epoch, ballot int8) bool {
 // whole state of a stale leader that can no longer commit.
 func (x *explorer) normalizeLeader(s *state, n int8) {
 	replica := &s.node[n]
-	stale := replica.lead < s.epoch && !s.saved
+	stale := replica.lead < s.epoch && !s.saved // a rollback to a backup could make the epoch current again
 	if stale && !x.mayStillCommit(s, n) {
 		lead := replica.lead
 		replica.clearLeaderState()
@@ -194,6 +198,7 @@ func (x *explorer) mayStillCommit(s *state, n int8) bool {
 }
 
 // mayReceiveAck reports whether leader n can still receive an ack that counts.
+// It is always true if a bug is injected, or if the leader is the only member and needs no ack.
 func (x *explorer) mayReceiveAck(s *state, n int8) bool {
 	onlyMember := s.node[n].membership.now == 1<<n
 	if x.cfg.Bug != BugNone || onlyMember {
@@ -231,7 +236,7 @@ func (s *state) permuteNodes(order [nodes]int8) state {
 			permuted.node[to].ackedBy[peerTo] = s.node[i].ackedBy[j]
 		}
 	}
-	if s.membership.now == 0 {
+	if !s.membership.isSet() {
 		return permuted
 	}
 	permuted.membership = s.membership.permuteNodes(order)

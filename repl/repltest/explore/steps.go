@@ -8,6 +8,9 @@ type step struct {
 	node, target, value int8
 }
 
+// noViolation is the violation of a step that keeps all invariants.
+const noViolation = ""
+
 type kind int8
 
 const (
@@ -78,7 +81,7 @@ func (x *explorer) forEachSuccessor(s *state, emit func(step, *state, string)) {
 		if x.cfg.Changes > 0 {
 			x.membershipSteps(s, n, finish)
 		}
-		if s.node[n].lead > 0 {
+		if s.node[n].isLeader() {
 			x.leaderSteps(s, n, finish)
 		}
 	}
@@ -97,13 +100,13 @@ func (x *explorer) rollbackSteps(s *state, emit func(step, *state, string)) {
 	if !s.saved {
 		next.saved = true
 		next.copied = s.tree
-		emit(step{kind: stepBackup}, &next, "")
+		emit(step{kind: stepBackup}, &next, noViolation)
 		return
 	}
 	next.tree = s.copied
 	next.fresh = x.cfg.Bug == BugStaleSeals
 	next.rollbacks++
-	emit(step{kind: stepRollback}, &next, "")
+	emit(step{kind: stepRollback}, &next, noViolation)
 }
 
 // forEachLogEnd calls visit for each possible end of n's log, with a copy of the state. A leader may
@@ -111,8 +114,10 @@ func (x *explorer) rollbackSteps(s *state, emit func(step, *state, string)) {
 func (x *explorer) forEachLogEnd(s *state, n int8, visit func(next *state, end int8)) {
 	replica := &s.node[n]
 	var maxProposals int8
-	if replica.lead != 0 {
-		maxProposals = max(0, min(x.cfg.Records-s.records, logMax-replica.entries))
+	if replica.isLeader() {
+		proposalsLeft := x.cfg.Records - s.records
+		freeEntries := logMax - replica.entries
+		maxProposals = max(0, min(proposalsLeft, freeEntries))
 	}
 	for proposals := range maxProposals + 1 {
 		next := *s
@@ -156,10 +161,12 @@ func (x *explorer) sealSteps(s *state, n int8, emit func(step, *state, string)) 
 			}
 			// Keep the seal of a replaced but still registered disk, because an elector may still
 			// see it.
-			if old := next.member[n]; old.sealed != next.epoch || old.disk != next.registry[n] {
+			old := next.member[n]
+			registeredDiskSealed := old.sealed == next.epoch && old.disk == next.registry[n]
+			if !registeredDiskSealed {
 				next.member[n] = seal
 			}
-			emit(step{kind: kind, node: n, value: end}, next, "")
+			emit(step{kind: kind, node: n, value: end}, next, noViolation)
 		})
 	}
 
@@ -178,9 +185,10 @@ func (x *explorer) sealSteps(s *state, n int8, emit func(step, *state, string)) 
 // Its published data stays visible.
 func (x *explorer) failureSteps(s *state, n int8, emit func(step, *state, string)) {
 	replica := &s.node[n]
-	hasVolatileState := replica.lead > 0 || replica.vote || replica.flushed < replica.entries
+	hasVolatileState := replica.isLeader() || replica.vote || replica.flushed < replica.entries
 	if s.crashes < x.cfg.Crashes && hasVolatileState {
 		x.forEachLogEnd(s, n, func(extended *state, end int8) {
+			// The crash keeps any prefix of the unflushed entries.
 			for kept := replica.flushed; kept <= end; kept++ {
 				if end > replica.entries && kept < end {
 					continue // a run with fewer proposals reaches the same state
@@ -193,7 +201,7 @@ func (x *explorer) failureSteps(s *state, n int8, emit func(step, *state, string
 				restarted.truncateTo(kept)
 				restarted.flushed = kept
 				next.crashes++
-				emit(step{kind: stepCrash, node: n, value: kept}, &next, "")
+				emit(step{kind: stepCrash, node: n, value: kept}, &next, noViolation)
 			}
 		})
 	}
@@ -203,7 +211,7 @@ func (x *explorer) failureSteps(s *state, n int8, emit func(step, *state, string
 		next := *s
 		next.node[n] = node{disk: replica.disk + 1}
 		next.wipes++
-		emit(step{kind: stepWipe, node: n}, &next, "")
+		emit(step{kind: stepWipe, node: n}, &next, noViolation)
 	}
 }
 
@@ -211,6 +219,7 @@ func (x *explorer) failureSteps(s *state, n int8, emit func(step, *state, string
 // see. The winner starts leading in the same step.
 func (x *explorer) electionSteps(s *state, emit func(step, *state, string)) {
 	var generated [nodes]bool
+	// seen is the bit set of the visible members, and first is the node that joined first.
 	for seen := int8(1); seen < 1<<nodes; seen++ {
 		for first := range int8(nodes) {
 			b := ballot{
@@ -223,7 +232,7 @@ func (x *explorer) electionSteps(s *state, emit func(step, *state, string)) {
 				membership: s.membership,
 			}
 			for i, m := range s.member {
-				if seen>>i&1 == 1 {
+				if nodeSet(seen).has(int8(i)) {
 					b.member[i] = m
 				}
 			}
@@ -239,6 +248,7 @@ func (x *explorer) electionSteps(s *state, emit func(step, *state, string)) {
 }
 
 // leadStep generates the step in which the winner of the current election starts to lead.
+// It reports a violation if the epoch was led before, or if the winner lacks a committed entry.
 func (x *explorer) leadStep(s *state, winner, membershipVersion int8, emit func(step, *state, string)) {
 	replica := &s.node[winner]
 	canStartEpoch := replica.sealed == s.epoch && replica.lastEpoch() < s.epoch && replica.entries < logMax
@@ -275,7 +285,7 @@ func (x *explorer) leaderSteps(s *state, n int8, emit func(step, *state, string)
 		if commits { // a flush that commits nothing can be postponed
 			next := *s
 			next.node[n].flushed = flushed
-			emit(step{kind: stepFlush, node: n, value: flushed}, &next, "")
+			emit(step{kind: stepFlush, node: n, value: flushed}, &next, noViolation)
 		}
 	}
 	for follower := range int8(nodes) {
@@ -306,7 +316,7 @@ func (x *explorer) followerSteps(s *state, n, f int8, emit func(step, *state, st
 		next := *s
 		next.registry[f] = follower.disk
 		next.node[n].voters[f] = follower.disk
-		emit(step{kind: stepPromoteLearner, node: n, target: f}, &next, "")
+		emit(step{kind: stepPromoteLearner, node: n, target: f}, &next, noViolation)
 	}
 }
 
@@ -316,7 +326,8 @@ func (x *explorer) replicationSteps(s *state, n, f int8, emit func(step, *state,
 	before := &s.node[f]
 	epoch := s.node[n].lead
 	common := x.rules.commonPrefix(&s.node[n], before, epoch)
-	if common < 0 {
+	refused := common < 0
+	if refused {
 		return
 	}
 	violation := ""
@@ -368,7 +379,7 @@ func (x *explorer) replicationSteps(s *state, n, f int8, emit func(step, *state,
 func (x *explorer) advanceCommits(s *state) (violation string) {
 	for n := range int8(nodes) {
 		replica := &s.node[n]
-		if replica.lead == 0 {
+		if !replica.isLeader() {
 			continue
 		}
 		commit := x.rules.commitPosition(s, n, replica.flushed)

@@ -102,7 +102,7 @@ func (c *checker) onStart(n *node) {
 // onQuarantine checks that a running node quarantines its log only after a rollback or a forced
 // recovery. A corrupt batch header above the flush mark can look like a rollback by one batch.
 func (c *checker) onQuarantine(n *node, why string, newDisk bool) {
-	justified := n.disk.rolledBack != 0 || n.disk.headerLost || c.s.cfg.Bug == BugWipedVotes
+	justified := n.disk.isRolledBack() || n.disk.headerLost || c.s.cfg.Bug == BugWipedVotes
 	if !newDisk {
 		justified = n.disk.sealed < c.forced.epoch
 	}
@@ -114,7 +114,7 @@ func (c *checker) onQuarantine(n *node, why string, newDisk bool) {
 // onPublish checks that a rolled-back disk never joins under its old incarnation, unless a forced
 // recovery has invalidated the evidence.
 func (c *checker) onPublish(n *node) {
-	if n.disk.rolledBack == 0 || c.s.cfg.Bug == BugRollbackIgnored {
+	if !n.disk.isRolledBack() || c.s.cfg.Bug == BugRollbackIgnored {
 		return
 	}
 	if n.disk.rolledBack >= c.forced.epoch {
@@ -141,7 +141,11 @@ func (c *checker) onLead(p *process, epoch record.Epoch) {
 func (c *checker) checkForcedLog(p *process, e record.Epoch) {
 	f := c.forced
 	pending := c.history < f.epoch && e >= f.epoch
-	if !pending || len(f.log) == 0 || f.hits != f.node.storageFaults {
+	if !pending || len(f.log) == 0 {
+		return
+	}
+	hadAnotherFault := f.hits != f.node.storageFaults
+	if hadAnotherFault {
 		return
 	}
 	last := len(f.log) - 1
@@ -183,7 +187,7 @@ func (c *checker) onCorruption(d *disk, entries []entry, known record.LogEnd) {
 				disks++
 			}
 		}
-		if copies, ok := c.copies[e.chain]; ok && disks >= smallestQuorum(c.s.zk.tree.cluster.Membership(), copies) {
+		if copies, committed := c.copies[e.chain]; committed && disks >= smallestQuorum(c.s.zk.tree.cluster.Membership(), copies) {
 			c.mayLose[e.chain] = true
 		}
 	}
@@ -240,11 +244,13 @@ func (c *checker) onCommit(l *leadership, commit record.Position) {
 		c.discardCommitsFrom(0) // the history continues from the chosen log
 	}
 	log := p.n.disk.log
+	// Record the quorum size of each entry that is committed for the first time.
 	for i := p.n.disk.entriesUpTo(commit) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
 		c.copies[log[i].chain] = smallestQuorum(l.membership, l.membership.Replicas)
 	}
 
-	if !c.s.strict || epoch < c.history {
+	supersededByRecovery := epoch < c.history
+	if !c.s.strict || supersededByRecovery {
 		return
 	}
 	for i, entry := range log {
@@ -320,7 +326,8 @@ func (c *checker) checkReplication(p *process, epoch record.Epoch, replicas int,
 
 // onApply checks that only committed entries are applied.
 func (c *checker) onApply(n *node, e entry) {
-	if c.s.strict && c.copies[e.chain] == 0 {
+	committed := c.copies[e.chain] != 0
+	if c.s.strict && !committed {
 		c.s.failf("%s applies (%d, %d), which is not committed", n.id, e.epoch, e.end)
 	}
 }
@@ -328,7 +335,8 @@ func (c *checker) onApply(n *node, e entry) {
 // onZooKeeperChange counts completed membership changes and records the registered incarnations. It
 // checks that no more disks are registered than the cluster size allows.
 func (c *checker) onZooKeeperChange(t tree) {
-	if t.exists && t.cluster.Outgoing.Replicas == 0 && t.cluster.MembershipVersion > c.changed {
+	joint := t.cluster.Outgoing.Replicas != 0
+	if t.exists && !joint && t.cluster.MembershipVersion > c.changed {
 		c.changed = t.cluster.MembershipVersion
 		c.changes++
 	}
@@ -371,7 +379,7 @@ func (s *Sim) unhealthyReason() string {
 
 	for _, n := range s.memberNodes() {
 		hasLoss := n.disk.loss != record.Loss{}
-		markedDamaged := n.proc != nil && n.proc.role.Self.Damaged != ""
+		markedDamaged := n.isRunning() && n.proc.role.Self.Damaged != ""
 		if !n.disk.isIntact() || hasLoss || markedDamaged {
 			return n.id + " has a damaged log"
 		}

@@ -25,6 +25,8 @@ type entry struct {
 	torn    bool // a power loss interrupted the write of the entry
 }
 
+func (e entry) isEpochStart() bool { return e.start.Members != nil }
+
 // Parameters of the 64-bit FNV hash.
 const (
 	fnvOffset = 14695981039346656037
@@ -62,6 +64,9 @@ type disk struct {
 	headerLost bool         // a batch header is corrupt, so loss.Possible may be too low
 	unproven   []uint64     // chain hashes of the entries lost to corruption above loss.Known
 }
+
+// isRolledBack reports whether the disk was restored from a backup and still has its old incarnation.
+func (d *disk) isRolledBack() bool { return d.rolledBack != 0 }
 
 // endOf returns the end of the first n entries.
 func (d *disk) endOf(n int) record.LogEnd {
@@ -145,15 +150,15 @@ func (n *node) startFlush() {
 	n.flushing = true
 	entries := len(n.disk.log)
 	boot := n.boot
-	cuts := n.cuts
+	rewrites := n.logRewrites
 	n.s.after(n.flushTime(), func() {
-		if n.boot != boot {
+		if n.boot != boot { // the machine has lost power or its disk
 			return
 		}
 		n.flushing = false
-		if n.cuts == cuts { // ignore a flush that started before the log was truncated or replaced
+		if n.logRewrites == rewrites { // ignore a flush that started before the log was truncated or replaced
 			n.disk.flushed = max(n.disk.flushed, entries)
-			if n.proc != nil {
+			if n.isRunning() {
 				n.disk.mark.advance(n.disk.flushed, n.s.now)
 			}
 		}

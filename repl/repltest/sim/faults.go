@@ -20,8 +20,8 @@ func (s *Sim) injectFault() {
 		do func(*node)
 	}
 	all := []fault{
-		{enabled.kill, func(n *node) { s.crashNode(n, false) }},
-		{enabled.power, func(n *node) { s.crashNode(n, true) }},
+		{enabled.kill, func(n *node) { s.crashNode(n, withoutPowerLoss) }},
+		{enabled.power, func(n *node) { s.crashNode(n, withPowerLoss) }},
 		{enabled.pause, s.pauseProcess},
 		{enabled.wipe, s.wipeDisk},
 		{enabled.cut, s.partitionNetwork},
@@ -81,7 +81,7 @@ func (s *Sim) faultDuration() time.Duration { return s.randomDelay(s.swarm.fault
 // crashNode kills the node's process and schedules its restart. One in eight power losses affects all
 // nodes.
 func (s *Sim) crashNode(n *node, losePower bool) {
-	if n.proc == nil {
+	if !n.isRunning() {
 		return
 	}
 	s.tracef("FAULT %s is killed, power lost: %v", n.id, losePower)
@@ -119,7 +119,7 @@ func (s *Sim) resumeProcess(p *process) {
 	}
 	s.tracef("%s resumes", p.n.id)
 	sess := p.zk.session
-	if sess != nil && s.zk.sessions[sess.id] == sess {
+	if sess != nil && s.zk.isAlive(sess) {
 		sess.cut = false
 	} else {
 		p.held = append([]func(){p.zk.onDisconnect}, p.held...)
@@ -139,7 +139,7 @@ func (s *Sim) wipeDisk(n *node) {
 		return
 	}
 	s.recordStorageFault(n, "the disk is replaced")
-	n.stop(true)
+	n.stop(withPowerLoss)
 	n.newDisk()
 	s.after(s.faultDuration(), n.start)
 }
@@ -147,7 +147,7 @@ func (s *Sim) wipeDisk(n *node) {
 // trimLog discards a random prefix of the node's applied and flushed log.
 func (s *Sim) trimLog(n *node) {
 	d := n.disk
-	if n.proc == nil {
+	if !n.isRunning() {
 		return
 	}
 	if end := min(n.proc.applied, d.flushed); end > 0 {
@@ -203,6 +203,8 @@ func (s *Sim) breakLinks(n *node) {
 	s.breakConns(n.i)
 }
 
+// partitionFromZooKeeper isolates the node from ZooKeeper. One in three partitions is extended by the
+// session timeout.
 func (s *Sim) partitionFromZooKeeper(n *node) {
 	d := s.faultDuration()
 	if s.chance(1, 3) {
@@ -210,7 +212,7 @@ func (s *Sim) partitionFromZooKeeper(n *node) {
 	}
 	s.tracef("FAULT %s is partitioned from ZooKeeper for %s", n.id, d)
 	n.zkCut = max(n.zkCut, s.now+d)
-	if n.proc != nil {
+	if n.isRunning() {
 		n.proc.zk.partition()
 	}
 }
@@ -247,7 +249,8 @@ func (s *Sim) quorumKnowsCluster() bool {
 			unaware++
 		}
 	}
-	return s.check.epoch == 0 || unaware < quorum.Size(s.cfg.Replicas)
+	neverLed := s.check.epoch == 0
+	return neverLed || unaware < quorum.Size(s.cfg.Replicas)
 }
 
 // rollBackZooKeeper restores a random recent version of ZooKeeper's data, if the fault model allows
@@ -308,6 +311,8 @@ func (s *Sim) occupyClientPort(n *node) {
 	s.tracef("FAULT the client port of %s is in use for %s", n.id, n.portInUseUntil-s.now)
 }
 
+// transferLeadership asks the newest leader, if it is not paused, to transfer leadership to the given
+// node.
 func (s *Sim) transferLeadership(to *node) {
 	leader := s.newestLeader()
 	if leader == nil || leader == to || leader.proc.paused {
@@ -319,7 +324,8 @@ func (s *Sim) transferLeadership(to *node) {
 // startNonMember starts the spare node, but only after all members have registered.
 func (s *Sim) startNonMember(*node) {
 	n := s.nodes[len(s.nodes)-1]
-	if n.proc == nil && s.zk.tree.exists && len(s.zk.tree.cluster.Members) == s.cfg.Replicas {
+	allRegistered := s.zk.tree.exists && len(s.zk.tree.cluster.Members) == s.cfg.Replicas
+	if !n.isRunning() && allRegistered {
 		n.start()
 	}
 }
@@ -357,7 +363,7 @@ func (s *Sim) clearFaults() {
 		n.portInUseUntil = 0
 		n.zkCut = 0
 		n.losesLargeUntil = 0
-		if n.proc != nil {
+		if n.isRunning() {
 			s.resumeProcess(n.proc)
 		} else if !n.isNonMember() || s.changing {
 			n.start()

@@ -58,6 +58,9 @@ func (f *link) post(callback func(*role)) {
 	})
 }
 
+// isCurrent reports whether the connection attempt is the newest one, and the link has not ended.
+func (f *link) isCurrent(attempt int) bool { return f.attempt == attempt && !f.ended }
+
 // stop closes the link, and notifies the leader if a higher epoch was sealed.
 func (f *link) stop() {
 	f.ended = true
@@ -76,7 +79,7 @@ func (f *link) dialLeader() {
 	attempt := f.attempt
 	p := f.p
 	p.dial(f.leader, func(c *conn) {
-		if f.ended || f.attempt != attempt {
+		if !f.isCurrent(attempt) {
 			c.close()
 			return
 		}
@@ -100,7 +103,7 @@ func (f *link) dialLeader() {
 func (f *link) watchSilence(attempt int, c *conn) {
 	left := c.heard + electionTimeout - f.p.n.s.now
 	f.p.after(max(left, time.Millisecond), func() {
-		if f.attempt != attempt || f.ended {
+		if !f.isCurrent(attempt) {
 			return
 		}
 		if f.p.n.s.now-c.heard >= electionTimeout {
@@ -112,15 +115,16 @@ func (f *link) watchSilence(attempt int, c *conn) {
 }
 
 // onConnectionLost passes a failure to the failure detector and schedules a reconnect.
+// It ignores a failure of an earlier attempt.
 func (f *link) onConnectionLost(attempt int, outcome suspicion.Outcome, why string) {
-	if f.attempt != attempt || f.ended {
+	if !f.isCurrent(attempt) {
 		return
 	}
 	s := f.p.n.s
 	f.attempt++
 	uptime := time.Duration(0)
 	if f.up {
-		uptime = max(s.now-f.began, 1)
+		uptime = max(s.now-f.began, time.Nanosecond) // 0 would mean that no link was established
 		f.post(func(r *role) { r.LinkIsLost() })
 	}
 	if f.conn != nil {
@@ -136,7 +140,7 @@ func (f *link) onConnectionLost(attempt int, outcome suspicion.Outcome, why stri
 	nextAttempt := f.attempt
 	delay := f.suspicion.Wait(f.p.n.clock(), s.upTo)
 	f.p.after(max(time.Nanosecond, delay), func() {
-		if f.attempt == nextAttempt && !f.ended {
+		if f.isCurrent(nextAttempt) {
 			f.dialLeader()
 		}
 	})
@@ -167,6 +171,8 @@ func (f *link) checkEpoch(epoch record.Epoch, ifStale suspicion.Outcome) bool {
 	return false
 }
 
+// handleMessage checks the epoch of a leader's message and passes the message to its handler. A refusal or
+// a stale epoch drops the connection, and a higher epoch ends the link.
 func (f *link) handleMessage(m message) {
 	if f.ended {
 		return
@@ -213,7 +219,7 @@ func (f *link) handleWelcome() {
 	attempt := f.attempt
 	d := f.p.n.disk
 	attach := func() {
-		if f.attempt == attempt && !f.ended && f.conn != nil {
+		if f.isCurrent(attempt) && f.conn != nil {
 			f.conn.send(message{
 				kind:          kindAttach,
 				epoch:         f.epoch,
@@ -229,7 +235,7 @@ func (f *link) handleWelcome() {
 		return
 	}
 	f.p.writeSeal(f.epoch, func(ok bool) {
-		if f.ended || f.attempt != attempt {
+		if !f.isCurrent(attempt) {
 			return
 		}
 		if !ok { // a higher epoch was sealed concurrently
@@ -241,6 +247,7 @@ func (f *link) handleWelcome() {
 }
 
 // handlePosition truncates the log to the leader's position and marks the link as up.
+// An invalid position drops the connection. A truncation of committed entries is a fatal error.
 func (f *link) handlePosition(m message) {
 	d := f.p.n.disk
 	verdict, why := accept.CheckPosition(m.at, m.truncate, accept.Log{
@@ -286,7 +293,7 @@ func (f *link) handleSnapshot(m message) {
 	}
 	attempt := f.attempt
 	f.p.after(f.p.n.flushTime(), func() {
-		if f.attempt == attempt && !f.ended {
+		if f.isCurrent(attempt) {
 			f.stop()
 			f.post(func(r *role) { r.installSnapshot(f.epoch, m) })
 		}
@@ -300,6 +307,7 @@ func (f *link) setCommit(commit record.Position) {
 }
 
 // handleAppend appends the entries if all of them continue the log.
+// It then starts a flush and sends an ack. An invalid entry drops the connection.
 func (f *link) handleAppend(m message) {
 	d := f.p.n.disk
 	end := d.end()
@@ -328,12 +336,14 @@ func (f *link) handleAppend(m message) {
 
 // checkSync reports, once per connection, that the log has caught up.
 func (f *link) checkSync() {
-	if f.syncAt != 0 && f.p.n.disk.end() >= f.syncAt {
+	catchingUp := f.syncAt != 0
+	if catchingUp && f.p.n.disk.end() >= f.syncAt {
 		f.syncAt = 0
 		f.post(func(r *role) { r.LinkIsInSync() })
 	}
 }
 
+// sendAck reports the written and flushed positions to the leader if the link is up.
 func (f *link) sendAck() {
 	if !f.up || f.ended {
 		return

@@ -85,7 +85,7 @@ func startLeadership(p *process, epoch record.Epoch, membership election.Members
 	for _, id := range slices.Sorted(maps.Keys(voters)) {
 		l.addPeer(id).SetVoter(voters[id])
 	}
-	l.onTick()
+	l.onTick() // starts the heartbeats
 	n.startFlush()
 	return l, nil
 }
@@ -105,7 +105,8 @@ func (l *leadership) addPeer(id string) *peer {
 
 // asLogged returns the part of a membership that an epoch-start record stores.
 func asLogged(membership election.Membership) election.Membership {
-	return quorum.MembershipOf(membership.Record("", ""))
+	const clusterID, leader = "", "" // MembershipOf ignores these fields
+	return quorum.MembershipOf(membership.Record(clusterID, leader))
 }
 
 // appendEntry appends an entry of this epoch with a random size, and returns its end. The membership
@@ -129,7 +130,7 @@ func (l *leadership) appendEntry(membership election.Membership) record.Position
 
 // propose appends and replicates an entry. done receives true if it is committed in time.
 func (l *leadership) propose(done func(bool)) {
-	if l.ended || l.draining || l.transferTo != "" {
+	if l.ended || l.draining || l.isTransferring() {
 		done(false)
 		return
 	}
@@ -196,7 +197,7 @@ func (l *leadership) setMembership(membership election.Membership) {
 		return true
 	})
 	l.membership = membership
-	l.membershipEnd = math.MaxInt64
+	l.membershipEnd = math.MaxInt64 // the membership counts as uncommitted until it is appended
 	if !l.ended {
 		l.membershipEnd = l.appendEntry(asLogged(membership))
 		l.p.n.startFlush()
@@ -205,6 +206,8 @@ func (l *leadership) setMembership(membership election.Membership) {
 	}
 }
 
+// isVoter reports whether the follower's acks count. With BugCurrentVoters, it consults ZooKeeper instead
+// of the leader's own voters.
 func (l *leadership) isVoter(id string, follower *peer) bool {
 	if s := l.p.n.s; s.cfg.Bug == BugCurrentVoters {
 		return follower.Incarnation == s.zk.tree.cluster.Members[id]
@@ -283,6 +286,7 @@ func (l *leadership) collectAcks() (tally.Rule, quorum.Self) {
 }
 
 // advanceCommit advances the commit position and completes the committed proposals.
+// Once the epoch-start record is committed, it schedules startServing.
 func (l *leadership) advanceCommit() {
 	if l.ended {
 		return
@@ -309,6 +313,7 @@ func (l *leadership) advanceCommit() {
 }
 
 // startServing starts accepting proposals, or resigns if the client port is in use.
+// A donor never serves.
 func (l *leadership) startServing() {
 	s := l.p.n.s
 	switch {
@@ -376,8 +381,9 @@ func (l *leadership) updatePeer(id string, follower *peer) {
 // lead.
 func (p *process) acceptConn(c *conn) {
 	var node, incarnation string
-	p.after(2*time.Second, func() {
-		silent := p.n.s.now-c.heard >= 2*time.Second
+	const handshakeTimeout = 2 * time.Second
+	p.after(handshakeTimeout, func() {
+		silent := p.n.s.now-c.heard >= handshakeTimeout
 		if !c.closed && silent && !p.hasSession(c) {
 			c.close()
 		}
@@ -487,6 +493,7 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 }
 
 // sendSnapshot discards the follower's acks and then sends the whole log.
+// If the log is corrupt, it closes the session and reports the corruption instead.
 func (l *leadership) sendSnapshot(follower *peer, c *conn, incarnation string) {
 	d := l.p.n.disk
 	follower.ResetForSnapshot(incarnation, l.p.n.clock())
@@ -515,6 +522,8 @@ func (l *leadership) unregisterSession(follower *peer, c *conn) {
 	}
 }
 
+// handleMessage handles a follower's ack. A higher epoch fences the leader, and any other message ends the
+// session. Messages of a replaced session are ignored.
 func (l *leadership) handleMessage(follower *peer, c *conn, m message) {
 	if l.ended || follower.session != c {
 		return
@@ -542,7 +551,8 @@ func (l *leadership) sendEntries() {
 		follower := l.peers[id]
 		for l.canSendTo(follower) {
 			next := follower.Prog.Next()
-			if next < d.start || d.log[d.entriesUpTo(next)].damaged {
+			deleted := next < d.start
+			if deleted || d.log[d.entriesUpTo(next)].damaged {
 				l.onUnreadableEntry(follower)
 				break
 			}
@@ -565,7 +575,8 @@ func (l *leadership) canSendTo(follower *peer) bool {
 // onUnreadableEntry ends a session whose next entry was deleted or is corrupt.
 func (l *leadership) onUnreadableEntry(follower *peer) {
 	c := follower.session
-	if follower.Prog.Next() >= l.p.n.disk.start {
+	retained := follower.Prog.Next() >= l.p.n.disk.start
+	if retained { // the entry is corrupt
 		l.p.onCorruptEntry()
 		l.post(func(r *role) { r.LeaderFailed() })
 	}
@@ -573,10 +584,12 @@ func (l *leadership) onUnreadableEntry(follower *peer) {
 	c.close()
 }
 
+func (l *leadership) isTransferring() bool { return l.transferTo != "" }
+
 // startTransfer blocks proposals for a leadership transfer to a connected voter. The transfer is
 // canceled after five seconds, unless it is being written to ZooKeeper.
 func (l *leadership) startTransfer(to string) {
-	if l.ended || !l.serving || l.transferTo != "" {
+	if l.ended || !l.serving || l.isTransferring() {
 		return
 	}
 	if !l.isConnectedVoter(to) {
@@ -594,8 +607,9 @@ func (l *leadership) startTransfer(to string) {
 
 // tryFinishTransfer starts the election for a pending transfer once the target has flushed the
 // whole log.
+// It cancels the transfer if ZooKeeper does not show this leader, or if the write fails.
 func (l *leadership) tryFinishTransfer() {
-	if l.transferTo == "" || l.writing || l.ended {
+	if !l.isTransferring() || l.writing || l.ended {
 		return
 	}
 	end := l.p.n.disk.end()

@@ -37,7 +37,8 @@ func (s *Sim) changeMembership() {
 			leave = append(leave, n.id)
 		} else if !isMember && wanted {
 			join = append(join, n.id)
-			if n.proc == nil && n.disk.sealed == 0 {
+			isNew := n.disk.sealed == 0
+			if !n.isRunning() && isNew {
 				n.replicas = max(size, s.cfg.Replicas)
 				n.start()
 			}
@@ -54,7 +55,7 @@ func (s *Sim) changeMembership() {
 // a non-member could take a member's place after a ZooKeeper wipe.
 func (s *Sim) isBootstrapped() bool {
 	for _, n := range s.memberNodes() {
-		if n.proc == nil {
+		if !n.isRunning() {
 			return false
 		}
 		logged := n.proc.loggedMembership()
@@ -78,6 +79,7 @@ func (s *Sim) emptyNodesLackQuorum() bool {
 }
 
 // faultTolerance returns the number of disks that the cluster can lose without losing a quorum.
+// During a membership change, the smallest of the current, outgoing and target sizes applies.
 func (s *Sim) faultTolerance() int {
 	size := s.cfg.Replicas
 	if s.changing {

@@ -69,7 +69,7 @@ type conn struct {
 // isLarge reports whether a message needs a packet of the full size. Every message with a client's entry
 // does.
 func (m message) isLarge() bool {
-	return slices.ContainsFunc(m.entries, func(e entry) bool { return e.start.Members == nil })
+	return slices.ContainsFunc(m.entries, func(e entry) bool { return !e.isEpochStart() })
 }
 
 // send queues m for delivery. During a partition the message is delayed, not dropped. A lost large
@@ -164,6 +164,7 @@ func (p *process) dial(to string, connected func(*conn), failed func()) {
 			dialed := &conn{s: s, owner: p, from: n.i, heard: s.now}
 			accepted := &conn{s: s, owner: listener, from: target.i, heard: s.now}
 			dialed.peer, accepted.peer = accepted, dialed
+			// Both ends ignore events until their owners set the callbacks.
 			dialed.recv = func(message) {}
 			dialed.gone = func() {}
 			accepted.recv = dialed.recv

@@ -18,7 +18,7 @@ type node struct {
 	disk            *disk
 	proc            *process
 	boot            int // incremented on power loss or disk replacement, to cancel pending I/O
-	cuts            int // incremented when the log is truncated or replaced, to cancel pending flushes
+	logRewrites     int // incremented when the log is truncated or replaced, to cancel pending flushes
 	flushing        bool
 	poweredOff      bool // the machine has no power, so connection attempts time out
 	slowUntil       time.Duration
@@ -38,7 +38,7 @@ func (n *node) newDisk() {
 	if n.s.cfg.Bug == BugWipedVotes {
 		n.disk.incarnation = n.id + "-disk1"
 	}
-	n.cuts++
+	n.logRewrites++
 	n.boot++
 	n.flushing = false
 }
@@ -64,9 +64,13 @@ type process struct {
 	progress election.Progress
 }
 
+// isRunning reports whether the node has a process, which may be paused.
+func (n *node) isRunning() bool { return n.proc != nil }
+
 // start starts a process, which recovers the disk and joins the cluster.
+// It has no effect if a process is running.
 func (n *node) start() {
-	if n.proc != nil {
+	if n.isRunning() {
 		return
 	}
 	n.poweredOff = false
@@ -75,10 +79,10 @@ func (n *node) start() {
 	d := n.disk
 	n.openStore()
 	n.s.check.onStart(n)
-	n.cuts++
+	n.logRewrites++
 	n.flushing = false
 	n.s.tracef("%s starts: sealed %d, log (%d, %d), %s", n.id, d.sealed, d.lastEpoch(), d.end(), d.incarnation)
-	var commit record.Position
+	var commit record.Position // highest commit position that the log records
 	for _, e := range d.log {
 		commit = max(commit, e.commit)
 	}
@@ -92,6 +96,12 @@ func (n *node) start() {
 	p.zk = newClient(p)
 	p.role.runLoop()
 }
+
+// Arguments of node.stop and Sim.crashNode.
+const (
+	withPowerLoss    = true
+	withoutPowerLoss = false
+)
 
 // stop kills the process, and optionally cuts the machine's power.
 func (n *node) stop(losePower bool) {
@@ -115,7 +125,8 @@ func (p *process) exitWithError(why string) {
 	p.n.s.tracef("%s exits with a fatal error: %s", p.n.id, why)
 	n := p.n
 	s := p.n.s
-	if s.check.undetectable == 0 {
+	lossAllowed := s.check.undetectable != 0
+	if !lossAllowed {
 		s.failf("%s exited with a fatal error: %s", n.id, why)
 		return
 	}
@@ -123,7 +134,7 @@ func (p *process) exitWithError(why string) {
 	// the error message tells an operator to do.
 	s.after(0, func() {
 		if n.proc == p {
-			n.stop(false)
+			n.stop(withoutPowerLoss)
 			n.newDisk()
 			n.start()
 		}
@@ -182,7 +193,7 @@ func (p *process) writeSeal(epoch record.Epoch, done func(ok bool)) {
 	d.sealing = epoch
 	boot := p.n.boot
 	p.after(p.n.flushTime(), func() {
-		if p.n.boot != boot {
+		if p.n.boot != boot { // the machine has lost power or its disk
 			return
 		}
 		d.sealing = 0
@@ -209,7 +220,7 @@ func (p *process) applyUpTo(to record.Position) {
 
 // leadership returns the leader state of the node's process, or nil if the node is down or does not lead.
 func (n *node) leadership() *leadership {
-	if n.proc == nil {
+	if !n.isRunning() {
 		return nil
 	}
 	return n.proc.role.lead
@@ -219,7 +230,7 @@ func (n *node) leadership() *leadership {
 func (p *process) truncateTo(to record.Position) {
 	p.target = min(p.target, to)
 	p.n.disk.truncateTo(to)
-	p.n.cuts++
+	p.n.logRewrites++
 	p.applied = min(p.applied, len(p.n.disk.log))
 }
 
@@ -227,13 +238,14 @@ func (p *process) truncateTo(to record.Position) {
 func (p *process) loggedMembership() election.Membership {
 	log := p.n.disk.log
 	for i := len(log) - 1; i >= 0; i-- {
-		if log[i].start.Members != nil {
+		if log[i].isEpochStart() {
 			return log[i].start
 		}
 	}
 	return election.Membership{}
 }
 
+// onFlush passes a completed flush to the leader or follower role, and to a callback of awaitFlush.
 func (p *process) onFlush() {
 	r := p.role
 	if r.lead != nil {

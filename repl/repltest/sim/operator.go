@@ -23,7 +23,7 @@ func (s *Sim) operatorView() (v election.View, ok bool) {
 	for _, sequence := range t.order {
 		m := t.members[sequence].data
 		n := s.byID[m.Node]
-		if n.proc == nil || n.proc.paused {
+		if !n.isRunning() || n.proc.paused {
 			return v, false
 		}
 		if m.Incarnation == n.disk.incarnation {
@@ -39,7 +39,7 @@ func (s *Sim) needsForcedRecovery() bool {
 	v, ok := s.operatorView()
 	if !v.Exists {
 		offersRecovery := func(n *node) bool {
-			return n.proc != nil && n.proc.role.last.Forcible
+			return n.isRunning() && n.proc.role.last.Forcible
 		}
 		return ok && slices.ContainsFunc(s.nodes, offersRecovery)
 	}
@@ -47,6 +47,7 @@ func (s *Sim) needsForcedRecovery() bool {
 }
 
 // forceEarly forces a recovery while faults are still active.
+// It reschedules itself until the faults end.
 func (s *Sim) forceEarly() {
 	if s.faultsEnded {
 		return
@@ -93,7 +94,7 @@ func (s *Sim) forceRecovery() {
 	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, hits: n.storageFaults}
 	life := s.zk.life
 	s.after(s.randomDelay(s.swarm.zkDelay), func() {
-		if life != s.zk.life {
+		if life != s.zk.life { // ZooKeeper was wiped or rolled back meanwhile
 			return
 		}
 		var written bool
@@ -123,7 +124,7 @@ func (s *Sim) avoidableOutageReason() string {
 	c := s.zk.tree.cluster
 	registered := c.Membership().AllNodes()
 	for _, n := range s.nodes {
-		if n.proc == nil || registered[n.id] != n.disk.incarnation {
+		if !n.isRunning() || registered[n.id] != n.disk.incarnation {
 			continue
 		}
 		end := n.disk.logEnd()
@@ -141,10 +142,11 @@ func (s *Sim) avoidableOutageReason() string {
 
 // quorumReached reports whether the given log end covers the logs of a quorum of voters, including
 // any entries that they may have lost.
+// It returns true if replicas is 0, which stands for an unused configuration.
 func (s *Sim) quorumReached(members map[string]string, replicas int, end record.LogEnd) bool {
 	reached := 0
 	for _, n := range s.nodes {
-		runningVoter := n.proc != nil && members[n.id] == n.disk.incarnation
+		runningVoter := n.isRunning() && members[n.id] == n.disk.incarnation
 		if runningVoter && !end.Before(n.disk.possibleEnd()) {
 			reached++
 		}

@@ -33,13 +33,16 @@ func (p *process) syncProgress(done func(ok bool)) {
 	c := p.zk
 	z := p.n.s.zk
 	p.after(c.delay(), func() {
-		if !c.up || !c.isReachable() || c.life != z.life {
+		connected := c.up && c.isReachable() && c.life == z.life
+		if !connected {
 			done(false)
 			return
 		}
 		clusterID := p.n.disk.cluster
 		p.progress = p.progress.Merge(z.tree.progress.forCluster(clusterID))
-		if clusterID != "" && (!c.view.Exists || c.view.Cluster.ID == clusterID) {
+		hasJoined := clusterID != ""
+		otherCluster := c.view.Exists && c.view.Cluster.ID != clusterID
+		if hasJoined && !otherCluster {
 			z.tree.progress = progressRecord{cluster: clusterID, members: p.progress} // no client watches this znode
 		}
 		done(true)
@@ -115,7 +118,7 @@ func (r *role) readProgress(v election.View) {
 		if r.p.n.s.cfg.Bug == BugRollbackIgnored {
 			next.evidence = nil
 		}
-		pause := heartbeat
+		pause := heartbeat // delays the retry of a failed read
 		if ok {
 			pause = 0
 		}

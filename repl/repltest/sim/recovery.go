@@ -38,20 +38,22 @@ func (m *flushMark) reset(entries int) {
 func (n *node) losePower() {
 	s := n.s
 	d := n.disk
-	keep := d.flushed + s.rng.IntN(len(d.log)-d.flushed+1)
+	unflushed := len(d.log) - d.flushed
+	keep := d.flushed + s.rng.IntN(unflushed+1)
 	d.log = slices.Clip(d.log[:keep])
 	if keep > d.flushed && s.chance(1, 2) {
 		d.log[d.flushed+s.rng.IntN(keep-d.flushed)].torn = true
 	}
 	d.mark.syncIfDue(s.now)
-	d.mark.reset(d.mark.synced + s.rng.IntN(d.mark.written-d.mark.synced+1))
+	unsynced := d.mark.written - d.mark.synced
+	d.mark.reset(d.mark.synced + s.rng.IntN(unsynced+1))
 	if s.chance(1, 16) { // the mark file itself is torn
 		d.mark.reset(0)
 	}
 	s.tracef("%s loses power: %d entries stay, %d were flushed, the mark is at %d", n.id, keep, d.flushed, d.mark.written)
 	d.flushed = keep
 	n.boot++
-	n.cuts++
+	n.logRewrites++
 	n.flushing = false
 }
 
@@ -79,6 +81,7 @@ func (n *node) openStore() {
 	if i := slices.IndexFunc(d.log[lastSegment:], invalid); i >= 0 {
 		validEntries = lastSegment + i
 	}
+	// The log is unusable if a segment is missing, or if an entry below the flush mark is invalid.
 	unusable := d.gap != nil || validEntries < d.mark.written
 	if !unusable && validEntries < len(d.log) {
 		unusable = !n.truncateInvalidTail(validEntries)
@@ -87,6 +90,7 @@ func (n *node) openStore() {
 		n.quarantineAtStart(validEntries)
 	}
 
+	// A disk without META gets a new incarnation. A usable log supplies the seal and the cluster ID.
 	if d.metaLost {
 		loss := d.loss
 		n.newIncarnation()
@@ -130,9 +134,10 @@ func (n *node) truncateInvalidTail(firstInvalid int) bool {
 	}
 	corrupt := !d.log[firstInvalid].torn
 	complete := corrupt || s.chance(1, 2) // a torn batch can look complete
-	if complete || commit > validEnd.Position {
+	commitInTail := commit > validEnd.Position
+	if complete || commitInTail {
 		loss := record.Loss{Possible: n.maxLostLogEnd(firstInvalid)}
-		committed := s.cfg.Policy.Durable() && commit > validEnd.Position
+		committed := s.cfg.Policy.Durable() && commitInTail
 		if committed {
 			loss.Known = record.LogEnd{Epoch: validEnd.Epoch, Position: commit}
 		}
@@ -154,6 +159,7 @@ func (n *node) truncateInvalidTail(firstInvalid int) bool {
 func (n *node) quarantineAtStart(firstInvalid int) {
 	d := n.disk
 	loss := record.Loss{Known: d.endOf(max(firstInvalid, d.mark.written)), Possible: n.maxLostLogEnd(firstInvalid)}
+	// If the last segment is missing, nothing shows where the log ended.
 	if missing := d.gap; missing != nil && missing.last {
 		loss.Known = d.endOf(max(missing.from, d.mark.written))
 		loss.Possible = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
@@ -176,6 +182,8 @@ func (n *node) quarantineAtStart(firstInvalid int) {
 }
 
 // addLoss records a data loss, like store.Meta.addLoss.
+// The sealed epoch replaces an unknown epoch and caps the possible one, because the log cannot have had a
+// later epoch.
 func (d *disk) addLoss(loss record.Loss) {
 	if loss.Known.Epoch == record.UnknownEpoch {
 		loss.Known.Epoch = d.sealed

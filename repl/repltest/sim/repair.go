@@ -26,6 +26,8 @@ func (r *role) ClearLoss(then func(ok bool)) {
 	})
 }
 
+// Quarantine records the end of the log as a loss and begins an empty log. If newDisk is true, the disk
+// gets a new incarnation without that loss. It always succeeds.
 func (r *role) Quarantine(why string, newDisk bool) bool {
 	n := r.p.n
 	d := r.p.n.disk
@@ -37,10 +39,11 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 		n.newIncarnation()
 	}
 	d.moveLogAside()
-	r.p.logReplaced(0)
+	r.p.logReplaced(noCommit)
 	return true
 }
 
+// Salvage restores the newest quarantined log. It is a fatal error if the current log is not empty.
 func (r *role) Salvage() bool {
 	n := r.p.n
 	d := r.p.n.disk
@@ -50,13 +53,16 @@ func (r *role) Salvage() bool {
 	}
 	n.s.tracef("%s: salvages its log up to %v", n.id, d.quarantined.end())
 	d.replaceLog(d.quarantined.log, d.quarantined.start)
-	r.p.logReplaced(0)
+	r.p.logReplaced(noCommit)
 	return true
 }
 
+// noCommit is the commit position of a log of which no part is known to be committed.
+const noCommit record.Position = 0
+
 // logReplaced resets the applied position for a new log, and caps the known commit position.
 func (p *process) logReplaced(commit record.Position) {
-	p.n.cuts++
+	p.n.logRewrites++
 	p.logs++
 	p.applied = 0
 	p.target = min(p.target, commit)
@@ -67,7 +73,7 @@ func (p *process) logReplaced(commit record.Position) {
 func (p *process) onCorruptEntry() {
 	logs := p.logs
 	d := p.n.disk
-	var damagedAt record.Position
+	var damagedAt record.Position // just past the start of the corruption; 0 if unknown
 	if i := slices.IndexFunc(d.log, d.isCorrupt); i >= 0 {
 		damagedAt = d.log[i].at + 1
 	}

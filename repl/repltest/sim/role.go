@@ -30,6 +30,8 @@ type role struct {
 	running bool
 }
 
+// newRole creates the election loop of a process from the state of its disk. With BugResume, the node is a
+// candidate for its sealed epoch from the start.
 func newRole(p *process) *role {
 	n := p.n
 	d := p.n.disk
@@ -106,6 +108,7 @@ func (r *role) Now() time.Time { return r.p.n.clock() }
 
 func (r *role) ReportResignation(why string) { r.p.n.s.tracef("%s: resigns: %s", r.p.n.id, why) }
 
+// Seal writes the seal to the disk, calls then with the result, and resumes the election loop.
 func (r *role) Seal(epoch record.Epoch, then func(ok bool)) {
 	r.p.writeSeal(epoch, func(ok bool) {
 		delay := time.Duration(0)
@@ -121,6 +124,8 @@ func (r *role) Seal(epoch record.Epoch, then func(ok bool)) {
 
 func (r *role) SealedEpoch() record.Epoch { return r.p.n.disk.sealed }
 
+// Flush calls then once the log is on disk up to end. It does not block, and a simulated flush never
+// fails.
 func (r *role) Flush(end record.Position, then func(ok bool)) {
 	r.awaitFlush(end, func() {
 		then(true)
@@ -155,6 +160,7 @@ func (r *role) Log() (record.Epoch, record.Position) {
 	return r.p.n.disk.lastEpoch(), r.p.n.disk.end()
 }
 
+// LoggedMembership returns the newest membership in the log, or false if there is none.
 func (r *role) LoggedMembership() (election.Membership, bool) {
 	membership := r.p.loggedMembership()
 	if r.p.n.s.cfg.Bug == BugIgnoreLoggedMembership {
@@ -203,7 +209,8 @@ func (r *role) Follow(step election.Step) bool {
 }
 
 func (r *role) StopFollowing() {
-	if r.p.n.s.cfg.Bug != BugNoRefusal || r.last.Kind != election.Seal {
+	keepsOldLink := r.p.n.s.cfg.Bug == BugNoRefusal && r.last.Kind == election.Seal
+	if !keepsOldLink {
 		r.closeLink()
 	}
 }
@@ -225,6 +232,7 @@ func (r *role) Publish(d election.Decision) {
 		n.s.tracef("%s: %s epoch %d suspect %d: %s", n.id, d.Kind, max(d.Epoch, d.Cluster.Epoch), d.Suspect, d.Reason)
 	}
 	r.last = d
+	// With rollback detection, the view is connected only after the progress record was read.
 	r.joined = r.joined || r.View.Connected || !n.s.swarm.progress
 	if !r.joined {
 		return
@@ -255,11 +263,13 @@ func (r *role) Publish(d election.Decision) {
 	r.p.zk.syncMember()
 }
 
+// Write stores the cluster znode, and calls then in the election loop. Every failure is reported as
+// election.ErrVersionConflict.
 func (r *role) Write(step election.Step, then func(error)) {
 	version := r.View.Version
-	connection := uint64(0) // 0 allows retries on any connection
+	connection := anyConnection
 	if step.Kind == election.CreateCluster {
-		version = -1 // create the znode
+		version = noZnode
 	}
 	if step.Kind.AtMostOnce() {
 		connection = r.View.Reads
@@ -278,6 +288,8 @@ func (r *role) Write(step election.Step, then func(error)) {
 	})
 }
 
+// installSnapshot replaces the log with the snapshot in m and applies its committed entries. It has no
+// effect if a higher epoch was sealed meanwhile.
 func (r *role) installSnapshot(epoch record.Epoch, m message) {
 	p := r.p
 	d := r.p.n.disk

@@ -28,7 +28,8 @@ type NodeState struct {
 // exists but is not started.
 func NewScenario(cfg Config) *Scenario {
 	ms := time.Millisecond
-	s := newSim(cfg, 1)
+	const randomStream = 1
+	s := newSim(cfg, randomStream)
 	s.swarm = swarm{window: 2000, delay: ms / 10, zkDelay: ms / 2, flush: ms, produce: 20 * ms}
 	s.strict = cfg.Policy.RequiresQuorum()
 	s.tracef("a scenario of %d replicas, %s", cfg.Replicas, cfg.Policy)
@@ -65,7 +66,7 @@ func (c *Scenario) Do(command string) {
 	other := s.byID[words[2]]
 	switch words[0] {
 	case "kill":
-		n.stop(false)
+		n.stop(withoutPowerLoss)
 	case "start":
 		n.start()
 	case "pause":
@@ -74,7 +75,7 @@ func (c *Scenario) Do(command string) {
 	case "continue":
 		s.resumeProcess(n.proc)
 	case "wipe":
-		n.stop(true)
+		n.stop(withPowerLoss)
 		n.newDisk()
 		n.start()
 	case "heavy":
@@ -84,7 +85,7 @@ func (c *Scenario) Do(command string) {
 		n.proc.zk.partition()
 	case "cut":
 		c.partitionUntil(n, other, forever)
-		if other == nil {
+		if other == nil { // "cut A" also isolates A from ZooKeeper
 			n.zkCut = forever
 			n.proc.zk.partition()
 		}
@@ -94,7 +95,7 @@ func (c *Scenario) Do(command string) {
 		n.losesLargeUntil = forever
 	case "heal":
 		n.losesLargeUntil = 0
-		c.partitionUntil(n, nil, 0)
+		c.partitionUntil(n, nil, 0) // ends the partitions from all nodes
 		n.zkCut = 0
 	case "zookeeper-down":
 		s.zk.stopUntil(forever)
@@ -164,7 +165,7 @@ func (c *Scenario) Nodes() (states []NodeState) {
 			if p.role.lead != nil {
 				state.InSync = p.role.lead.followers().InSync
 			}
-		} else if n.disk.sealed == 0 {
+		} else if n.disk.sealed == 0 { // the node has never joined
 			continue
 		} else {
 			state.Self = election.Self{

@@ -54,7 +54,8 @@ func newSim(cfg Config, randomStream uint64) *Sim {
 // Run simulates a cluster until an invariant is violated, or until the cluster has recovered after
 // the fault injection phase.
 func Run(cfg Config) Result {
-	s := newSim(cfg, 0x9e3779b97f4a7c15)
+	const randomStream = 0x9e3779b97f4a7c15 // arbitrary, but each seed depends on it
+	s := newSim(cfg, randomStream)
 	s.randomizeConfig()
 	s.createNodes()
 	s.after(s.swarm.produce, s.produceLoad)
@@ -83,6 +84,7 @@ func Run(cfg Config) Result {
 
 // randomizeConfig chooses the unset configuration fields and the faults from the seed.
 func (s *Sim) randomizeConfig() {
+	// A value that is listed several times is picked more often.
 	pick := func(list ...int) int { return list[s.rng.IntN(len(list))] }
 	replicas := pick(1, 3, 3, 3, 3, 3, 3, 5, 5, 7)
 	faulty := time.Duration(pick(8, 15, 15, 30)) * time.Second
@@ -246,6 +248,7 @@ func (s *Sim) newID() string {
 }
 
 // createNodes creates the machines and starts the initial members at staggered times.
+// In a run with membership changes, it also schedules the first change.
 func (s *Sim) createNodes() {
 	count := s.cfg.Replicas
 	if s.swarm.nonMember {
@@ -308,7 +311,8 @@ func (s *Sim) awaitRecovery() string {
 	s.clearFaults()
 
 	began := s.now
-	var awaitedAck, recoveries int
+	var awaitedAck int // number of the first confirmation after the cluster became healthy; 0 while it is not
+	var recoveries int
 	outageFrom := s.now
 	for s.violation == "" {
 		s.runUntil(s.now + 100*time.Millisecond)
@@ -352,6 +356,6 @@ func (s *Sim) awaitRecovery() string {
 
 func (s *Sim) tracef(format string, args ...any) {
 	if s.cfg.Trace != nil {
-		s.cfg.Trace(fmt.Sprintf("%10.3fms  ", float64(s.now)/1e6) + fmt.Sprintf(format, args...))
+		s.cfg.Trace(fmt.Sprintf("%10.3fms  ", float64(s.now)/float64(time.Millisecond)) + fmt.Sprintf(format, args...))
 	}
 }

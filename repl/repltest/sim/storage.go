@@ -21,7 +21,7 @@ func (s *Sim) recordStorageFault(n *node, format string, args ...any) {
 // repair it. Corrupting a rolled-back disk could hide the evidence of the rollback.
 func (s *Sim) mayCorrupt(n *node) bool {
 	hasPeers := s.cfg.Replicas > 1 && n.replicas > 1
-	return hasPeers && n.disk.rolledBack == 0 && n.disk.gap == nil
+	return hasPeers && !n.disk.isRolledBack() && n.disk.gap == nil
 }
 
 // corruptEntry flips a bit in a flushed entry. The node notices when it reads the entry.
@@ -30,7 +30,8 @@ func (s *Sim) corruptEntry(n *node) { s.flipBit(n, n.disk.flushed) }
 // flipBit corrupts a random entry among the last window flushed entries, if the fault model allows it.
 func (s *Sim) flipBit(n *node, window int) {
 	d := n.disk
-	window = min(window, d.flushed-d.entriesUpTo(d.start))
+	retained := d.flushed - d.entriesUpTo(d.start)
+	window = min(window, retained)
 	if window <= 0 || !s.mayCorrupt(n) {
 		return
 	}
@@ -43,9 +44,10 @@ func (s *Sim) flipBit(n *node, window int) {
 // their logs. After a power loss that bit is often above the flush mark.
 func (s *Sim) corruptLogTails(first *node) {
 	for _, n := range s.nodes {
-		if n.proc != nil && (n == first || s.chance(1, 3)) {
+		if n.isRunning() && (n == first || s.chance(1, 3)) {
 			s.crashBriefly(n)
-			s.flipBit(n, 4)
+			const tailEntries = 4
+			s.flipBit(n, tailEntries)
 		}
 	}
 }
@@ -53,18 +55,20 @@ func (s *Sim) corruptLogTails(first *node) {
 // crashBriefly crashes the node and restarts it later. It may also cut the power if the sync mode
 // tolerates a power loss.
 func (s *Sim) crashBriefly(n *node) {
-	n.stop(s.chance(2, 3) && !s.commitsInMemory())
+	losePower := s.chance(2, 3) && !s.commitsInMemory()
+	n.stop(losePower)
 	s.after(s.faultDuration(), n.start)
 }
 
 // injectLongOutage keeps one node down while the others go through several elections,
 // repairs or forced recoveries.
+// It has no effect if a member is already down.
 func (s *Sim) injectLongOutage(n *node) {
-	if n.proc == nil || slices.ContainsFunc(s.memberNodes(), func(m *node) bool { return m.proc == nil }) {
+	if !n.isRunning() || slices.ContainsFunc(s.memberNodes(), func(m *node) bool { return !m.isRunning() }) {
 		return
 	}
 	s.tracef("FAULT %s is killed and stays down", n.id)
-	n.stop(false)
+	n.stop(withoutPowerLoss)
 	s.after(s.upTo(s.cfg.Faulty), n.start)
 }
 
@@ -74,12 +78,13 @@ func (s *Sim) commitsInMemory() bool {
 }
 
 // powerOffAll cuts the power of all nodes, under any sync mode.
+// If the sync mode does not survive that, the run no longer checks for lost commits.
 func (s *Sim) powerOffAll(*node) {
 	s.tracef("FAULT all nodes lose power")
 	s.strict = s.strict && !s.commitsInMemory()
 	for _, n := range s.nodes {
-		if n.proc != nil {
-			n.stop(true)
+		if n.isRunning() {
+			n.stop(withPowerLoss)
 			s.after(s.faultDuration(), n.start)
 		}
 	}
@@ -89,7 +94,7 @@ func (s *Sim) powerOffAll(*node) {
 func (s *Sim) loseSegment(n *node) {
 	d := n.disk
 	first := d.entriesUpTo(d.start) + 1
-	if n.proc == nil || d.flushed <= first || !s.mayCorrupt(n) {
+	if !n.isRunning() || d.flushed <= first || !s.mayCorrupt(n) {
 		return
 	}
 	d.gap = &gap{from: first + s.rng.IntN(d.flushed-first), last: s.chance(2, 3)}
@@ -99,7 +104,7 @@ func (s *Sim) loseSegment(n *node) {
 
 // loseMeta crashes the node and deletes its META file. The log is kept.
 func (s *Sim) loseMeta(n *node) {
-	if n.proc == nil || !s.mayReplaceDisk(n) {
+	if !n.isRunning() || !s.mayReplaceDisk(n) {
 		return
 	}
 	s.crashBriefly(n)
@@ -111,7 +116,7 @@ func (s *Sim) loseMeta(n *node) {
 // if the progress record in ZooKeeper would reveal the rollback.
 func (s *Sim) rollBack(n *node) {
 	d := n.disk
-	if n.proc == nil || d.rolledBack != 0 {
+	if !n.isRunning() || d.isRolledBack() {
 		return
 	}
 	backup := n.backup
@@ -133,7 +138,7 @@ func (s *Sim) rollBack(n *node) {
 	}
 
 	s.recordStorageFault(n, "the data directory is rolled back to %v", backup.logEnd())
-	n.stop(true)
+	n.stop(withPowerLoss)
 	n.disk = backup
 	n.backup = nil
 	backup.rolledBack = flushed.End.Epoch
@@ -154,7 +159,8 @@ func (d *disk) clone() *disk {
 // registered disks must remain, except in runs with storage faults and a reliable ZooKeeper.
 func (s *Sim) mayReplaceDisk(n *node) bool {
 	t := s.zk.tree
-	if !t.exists || t.cluster.Epoch == 0 {
+	hadElection := t.exists && t.cluster.Epoch != 0
+	if !hadElection {
 		return false
 	}
 	if s.cfg.Changes && !s.changing {
@@ -181,7 +187,7 @@ func (s *Sim) mayReplaceDisk(n *node) bool {
 // hasLostVote reports whether a member's disk does not vote, or will stop voting when its fault is detected.
 func (s *Sim) hasLostVote(n *node) bool {
 	d := n.disk
-	if d.metaLost || d.rolledBack != 0 {
+	if d.metaLost || d.isRolledBack() {
 		return true
 	}
 	registered := s.zk.tree.cluster.Members[n.id] == d.incarnation
@@ -196,7 +202,7 @@ func (s *Sim) mayLoseZooKeeperData() bool {
 	for _, n := range s.nodes {
 		d := n.disk
 		recoveryPending := d.cluster != "" && d.endOf(d.flushed).Epoch < s.check.forced.epoch
-		if d.rolledBack != 0 || recoveryPending {
+		if d.isRolledBack() || recoveryPending {
 			return false
 		}
 	}

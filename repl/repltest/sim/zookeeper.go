@@ -137,6 +137,9 @@ func (z *zookeeper) openSession(c *client) *session {
 	return sess
 }
 
+// isAlive reports whether the session has neither expired nor been lost in a wipe or a rollback.
+func (z *zookeeper) isAlive(sess *session) bool { return z.sessions[sess.id] == sess }
+
 // startSessionTimeout marks a session as disconnected, and expires it unless it reconnects in time.
 func (z *zookeeper) startSessionTimeout(sess *session) {
 	if sess.cut {
@@ -147,7 +150,8 @@ func (z *zookeeper) startSessionTimeout(sess *session) {
 	cutAt := sess.cutAt
 	var checkExpiry func()
 	checkExpiry = func() {
-		if !sess.cut || sess.cutAt != cutAt || z.sessions[sess.id] != sess {
+		reconnected := !sess.cut || sess.cutAt != cutAt
+		if reconnected || !z.isAlive(sess) {
 			return
 		}
 		if z.s.now < z.downUntil { // sessions do not expire while ZooKeeper is down
@@ -161,7 +165,7 @@ func (z *zookeeper) startSessionTimeout(sess *session) {
 
 // expireSession ends a session and removes its znodes.
 func (z *zookeeper) expireSession(sess *session) {
-	if z.sessions[sess.id] != sess {
+	if !z.isAlive(sess) {
 		return
 	}
 	delete(z.sessions, sess.id)
@@ -217,7 +221,7 @@ func (z *zookeeper) rollBackTo(backup tree) {
 
 func (z *zookeeper) disconnectClients() {
 	for _, n := range z.s.nodes {
-		if n.proc != nil {
+		if n.isRunning() {
 			n.proc.zk.onSessionLost()
 		}
 	}
@@ -227,7 +231,7 @@ func (z *zookeeper) disconnectClients() {
 func (z *zookeeper) stopUntil(until time.Duration) {
 	z.downUntil = max(z.downUntil, until)
 	for _, n := range z.s.nodes {
-		if n.proc != nil {
+		if n.isRunning() {
 			n.proc.zk.partition()
 		}
 	}

@@ -31,9 +31,14 @@ type client struct {
 	busy    bool // a write of the member znode is in flight
 }
 
+const (
+	noZnode              = -1 // version of a cluster znode that does not exist
+	anyConnection uint64 = 0  // allows writeCluster to retry on any connection
+)
+
 func newClient(p *process) *client {
 	c := &client{p: p, z: p.n.s.zk, members: map[uint64]znode{}, gone: map[uint64]int64{}}
-	c.view.Version = -1
+	c.view.Version = noZnode
 	c.connect()
 	return c
 }
@@ -46,6 +51,7 @@ func (c *client) isReachable() bool {
 func (c *client) delay() time.Duration { return c.p.n.s.randomDelay(c.p.n.s.swarm.zkDelay) }
 
 // connect retries until it has a connection, and then reads the whole tree.
+// It opens a new session if the old one has ended.
 func (c *client) connect() {
 	s := c.p.n.s
 	c.attempts++
@@ -63,14 +69,14 @@ func (c *client) connect() {
 			return
 		}
 
-		if c.session == nil || c.z.sessions[c.session.id] != c.session {
+		if c.session == nil || !c.z.isAlive(c.session) {
 			if c.session != nil {
 				s.tracef("%s: session %d has expired", c.p.n.id, c.session.id)
 			}
 			c.session = c.z.openSession(c)
 			c.joined = false
 			c.written = election.Member{}
-			c.zxid = -1
+			c.zxid = -1 // any tree counts as newer
 			c.members = map[uint64]znode{}
 			c.gone = map[uint64]int64{}
 		}
@@ -113,8 +119,8 @@ func (c *client) partition() {
 	attempt := c.attempts
 	c.p.after(c.p.n.s.randomDelay(200*time.Millisecond), func() {
 		switch {
-		case c.attempts != attempt || !c.up:
-		case !c.isReachable() || c.z.sessions[c.session.id] != c.session:
+		case c.attempts != attempt || !c.up: // the client has already disconnected
+		case !c.isReachable() || !c.z.isAlive(c.session):
 			c.onDisconnect()
 		default:
 			c.session.cut = false // the partition healed before the client noticed
@@ -180,7 +186,8 @@ func (c *client) deliverWatches() {
 // readTree updates the view from a whole tree, as after a reconnect.
 func (c *client) readTree(t tree) {
 	c.view.Connected = true
-	if c.p.n.s.cfg.Bug != BugStaleSeals || c.view.Reads == 0 {
+	hidesReconnect := c.p.n.s.cfg.Bug == BugStaleSeals && c.view.Reads != 0
+	if !hidesReconnect {
 		c.view.Reads++
 	}
 	c.readCluster(t)
@@ -205,7 +212,7 @@ func (c *client) readCluster(t tree) bool {
 	c.view.Version = t.version
 	c.view.Cluster = t.cluster
 	if !t.exists {
-		c.view.Version = -1
+		c.view.Version = noZnode
 		c.view.Cluster = election.Cluster{}
 	}
 	return changed
@@ -246,10 +253,12 @@ func (c *client) postView() {
 }
 
 // syncMember creates or updates the member znode with the data that the role loop has published.
+// Only one write is in flight at a time, and its reply triggers the next one.
 func (c *client) syncMember() {
 	want := c.p.role.want
 	upToDate := c.joined && want == c.written
-	if want.Node == "" || upToDate {
+	hasPublished := want.Node != ""
+	if !hasPublished || upToDate {
 		return
 	}
 	if !c.up || c.busy {
@@ -262,7 +271,7 @@ func (c *client) syncMember() {
 	sessionID := c.session.id
 	life := c.life
 	s.after(c.delay(), func() { // the request stays in flight even if the process is paused
-		if c.p.dead && s.chance(1, 2) {
+		if c.p.dead && s.chance(1, 2) { // the request of a dead process may be lost
 			return
 		}
 		connectionLost := !c.isReachable() || c.z.life != life || c.attempts != attempt
@@ -380,14 +389,14 @@ func (c *client) removeStaleZnodes(own uint64) {
 	})
 }
 
-// writeCluster writes the cluster znode, or creates it if the version is negative. It retries until
-// the outcome is known or the session times out. If connection is not 0, the request is sent at most
-// once, on the connection with that View.Reads value. The callback receives true only for a
-// confirmed write.
+// writeCluster writes the cluster znode, or creates it if the version is noZnode. It retries until the
+// outcome is known or the session times out. Unless connection is anyConnection, the request is sent at
+// most once, on the connection with that View.Reads value. The callback receives true only for a confirmed
+// write.
 func (c *client) writeCluster(content election.Cluster, version int32, connection uint64, done func(ok bool)) {
 	s := c.p.n.s
 	if s.cfg.Bug == BugStaleSeals {
-		content.Ballot = fmt.Sprint(content.Epoch)
+		content.Ballot = fmt.Sprint(content.Epoch) // two elections for one epoch share a ballot
 	}
 	w := &clusterWrite{
 		client:     c,
@@ -413,7 +422,11 @@ type clusterWrite struct {
 	finished  bool
 }
 
-// send starts an attempt.
+// isAtMostOnce reports whether the write is bound to one connection and must not be retried.
+func (w *clusterWrite) isAtMostOnce() bool { return w.connection != anyConnection }
+
+// send starts an attempt. It fails the write after the deadline, and calls retry if the connection is
+// unusable.
 func (w *clusterWrite) send() {
 	c := w.client
 	s := c.p.n.s
@@ -424,7 +437,7 @@ func (w *clusterWrite) send() {
 		w.finish(false)
 		return
 	}
-	reconnected := w.connection != 0 && c.view.Reads != w.connection
+	reconnected := w.isAtMostOnce() && c.view.Reads != w.connection
 	if !c.up || !c.isReachable() || reconnected {
 		w.retry()
 		return
@@ -433,7 +446,8 @@ func (w *clusterWrite) send() {
 	s.after(c.delay(), func() { w.execute(life) }) // the request stays in flight even if the process dies
 }
 
-// execute runs an attempt on the server. life is the server's life in which the request was sent.
+// execute runs an attempt on the server. life is the value of zookeeper.life when the request was sent. If
+// it differs, ZooKeeper was wiped or rolled back, which breaks the connection.
 func (w *clusterWrite) execute(life int) {
 	c := w.client
 	s := c.p.n.s
@@ -444,7 +458,7 @@ func (w *clusterWrite) execute(life int) {
 	}
 
 	var ok bool
-	if w.version < 0 {
+	if w.version == noZnode {
 		ok = c.z.createCluster(w.content)
 	} else {
 		ok = c.z.setCluster(w.content, w.version)
@@ -453,7 +467,7 @@ func (w *clusterWrite) execute(life int) {
 		ok = c.z.tree.exists && sameCluster(c.z.tree.cluster, w.content) // an earlier attempt succeeded
 	}
 
-	if s.swarm.zkCut && s.chance(1, 8) {
+	if s.swarm.zkCut && s.chance(1, 8) { // the reply is lost
 		w.replyLost = true
 		c.p.dispatch(w.retry)
 		return
@@ -461,9 +475,9 @@ func (w *clusterWrite) execute(life int) {
 	c.p.after(c.delay(), func() { w.finish(ok) })
 }
 
-// retry schedules another attempt, unless the write must be sent at most once.
+// retry schedules another attempt. A write that must be sent at most once fails instead.
 func (w *clusterWrite) retry() {
-	if w.connection != 0 {
+	if w.isAtMostOnce() {
 		w.finish(false)
 		return
 	}
