@@ -158,7 +158,8 @@ func (c *Client) runSessions(s *Session) {
 // servers have refused for longer than RefusedLimit. This is needed because a server that lost its
 // data refuses the session forever, which go-zookeeper does not report as an expiry.
 func (c *Client) watchSession(s *Session) {
-	tick := time.NewTicker(max(c.cfg.RefusedLimit/10, 10*time.Millisecond))
+	pollInterval := max(c.cfg.RefusedLimit/10, 10*time.Millisecond)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		select {

@@ -46,6 +46,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
+// withDefaults fills in the unset fields and adds the default port to the addresses. It leaves an invalid
+// address unchanged.
 func (c Config) withDefaults() Config {
 	c.Servers = slices.Clone(c.Servers)
 	for i, s := range c.Servers {

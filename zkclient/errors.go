@@ -70,6 +70,7 @@ var permanentErrors = []error{
 }
 
 // wrapError adds the operation, the path and this package's sentinel error to a go-zookeeper error.
+// A permanent error or an unknown error code gets no sentinel. Any other error counts as ErrDisconnected.
 func wrapError(verb, path string, err error) error {
 	if err == nil {
 		return nil
@@ -86,7 +87,8 @@ func wrapError(verb, path string, err error) error {
 	}
 	// go-zookeeper reports unknown error codes only as text.
 	if code, ok := strings.CutPrefix(err.Error(), "unknown error: "); ok {
-		if code != "-4" && code != "-7" { // -4 is connection loss; -7 is operation timeout
+		const connectionLoss, operationTimeout = "-4", "-7"
+		if code != connectionLoss && code != operationTimeout {
 			return fmt.Errorf("%s %s: ZooKeeper returned error code %s", verb, path, code)
 		}
 	}

@@ -24,6 +24,7 @@ const (
 	lengthSize    = 4 // size of the length prefix
 	xidAt         = 4 // offset of the xid in a request and in a reply
 	opAt          = 8 // offset of the opcode in a request
+	zxidSize      = 8
 	requestBodyAt = 12
 	codeAt        = 16 // offset of the error code in a reply
 	replyBodyAt   = 20
@@ -36,6 +37,8 @@ const (
 
 // dial is the dialer that go-zookeeper calls. The library passes no context and holds no lock
 // during the call.
+// It waits for the backoff delay, resolves the server, and returns a link. A failure is recorded in the
+// state of the client. The time limit is short while other servers are untried.
 func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, error) {
 	if delay := s.client.selector.backoff(); delay > 0 {
 		select {
@@ -77,7 +80,7 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 func (s *Session) setLink(l *link) bool {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
-	if s.state.cause != nil {
+	if s.hasEndedLocked() {
 		return false
 	}
 	s.state.link = l
@@ -91,18 +94,21 @@ func (s *Session) handshakeTimeout() time.Duration {
 	s.client.mu.Lock()
 	timeout := s.client.cfg.SessionTimeout
 	since := s.state.since
-	if s.state.timeout > 0 {
+	if s.state.timeout > 0 { // a server has granted a timeout
 		timeout = min(timeout, s.state.timeout)
 	}
 	s.client.mu.Unlock()
-	return min(max(timeout/3, time.Since(since)/4, handshakeFloor), handshakeMax)
+	initial := timeout / 3
+	grown := time.Since(since) / 4 // a quarter of the time without a connection
+	return min(max(initial, grown, handshakeFloor), handshakeMax)
 }
 
 // replyTimeout returns the time that one server gets to answer the handshake. A new client moves on
 // sooner while it has other servers to try, so that a frozen server does not delay a command.
 func (s *Session) replyTimeout() time.Duration {
 	timeout := s.handshakeTimeout()
-	if s.client.State().Sessions == 0 && s.client.selector.hasUntriedServers() {
+	neverConnected := s.client.State().Sessions == 0
+	if neverConnected && s.client.selector.hasUntriedServers() {
 		return min(timeout, connectFirst)
 	}
 	return timeout
@@ -139,6 +145,7 @@ func (l *link) SetReadDeadline(t time.Time) error {
 
 // Write sends each password before the library's next request. The library's own AddAuth can
 // block forever if the connection breaks during the call.
+// Write also records the watches that a request sets.
 func (l *link) Write(p []byte) (int, error) {
 	for _, password := range l.s.client.Passwords() {
 		if !l.handshakeDone || slices.Contains(l.authSent, password) {
@@ -151,7 +158,7 @@ func (l *link) Write(p []byte) (int, error) {
 	}
 	if l.handshakeDone {
 		l.watches.observeRequest(p)
-	} else if len(p) >= zxidAt+8 {
+	} else if len(p) >= zxidAt+zxidSize {
 		// Put the latest zxid into the handshake, because readFrame hides it from the library.
 		p = slices.Clone(p)
 		binary.BigEndian.PutUint64(p[zxidAt:], uint64(l.s.zxid.Load()))
@@ -199,8 +206,9 @@ func (l *link) fillBuffer() error {
 
 // readFrame reads and validates one frame. go-zookeeper does not check frame lengths, so an invalid
 // length could cause a panic or a huge allocation.
+// It leaves the frame in l.rest, and updates the latest zxid and the watch table.
 func (l *link) readFrame() error {
-	head := append(l.frame[:0], 0, 0, 0, 0)
+	head := append(l.frame[:0], 0, 0, 0, 0) // room for the length prefix
 	if _, err := io.ReadFull(l.Conn, head); err != nil {
 		return fmt.Errorf("read from %s: %w", l.address, err)
 	}
@@ -219,16 +227,17 @@ func (l *link) readFrame() error {
 		l.s.client.authRequired.Store(true)
 		return fmt.Errorf("read from %s: %w", l.address, ErrAuthRequired)
 	}
-	if xid == xidAuth && code != 0 {
+	if xid == xidAuth && code != codeOK {
 		return fmt.Errorf("authenticate at %s: %w (code %d)", l.address, ErrAuth, code)
 	}
 
 	// go-zookeeper has a data race on its stored zxid. Hide the zxid from the library, and let
 	// Write put the latest one into the next handshake.
 	zxid := int64(binary.BigEndian.Uint64(l.frame[zxidAt:]))
-	if xid >= 0 && zxid > 0 {
+	isOrdinaryReply := xid >= 0 // events, pings and authentication have negative xids
+	if isOrdinaryReply && zxid > 0 {
 		l.s.zxid.Store(zxid)
-		clear(l.frame[zxidAt:][:8])
+		clear(l.frame[zxidAt:][:zxidSize])
 	}
 	l.watches.observeReply(xid, code, l.frame[replyBodyAt:])
 	l.rest = l.frame
@@ -291,7 +300,7 @@ func (l *link) applyHandshake(reply []byte) error {
 	if err := l.s.recordHandshake(h, l.address); err != nil {
 		return err
 	}
-	if h.id != 0 {
+	if h.hasSession() {
 		if err := l.recheckAccess(); err != nil {
 			return err
 		}
@@ -321,6 +330,9 @@ type handshake struct {
 	id      int64
 }
 
+// hasSession reports whether the server has granted a session.
+func (h handshake) hasSession() bool { return h.id != 0 }
+
 // parseHandshake decodes a ConnectResponse without its length prefix. The fields are the protocol
 // version (4 bytes), the timeout (4), the session ID (8) and a length-prefixed password.
 func parseHandshake(b []byte) (handshake, error) {
@@ -333,13 +345,14 @@ func parseHandshake(b []byte) (handshake, error) {
 		id:      int64(binary.BigEndian.Uint64(b[8:])),
 	}
 	passwordLen := int(int32(binary.BigEndian.Uint32(b[16:])))
-	if passwordLen < -1 || passwordLen > len(b)-handshakeLenMin {
+	const nullLength = -1
+	if passwordLen < nullLength || passwordLen > len(b)-handshakeLenMin {
 		return handshake{}, fmt.Errorf("%w: invalid password length of %d bytes", ErrProtocol, passwordLen)
 	}
 
 	// go-zookeeper derives its ping interval from the timeout and panics if the interval is 0.
 	validTimeout := grantedMin <= h.timeout && h.timeout <= sessionTimeoutMax
-	if h.id != 0 && !validTimeout {
+	if h.hasSession() && !validTimeout {
 		return handshake{}, fmt.Errorf("%w: invalid session timeout %v", ErrProtocol, h.timeout)
 	}
 	return h, nil
@@ -348,18 +361,19 @@ func parseHandshake(b []byte) (handshake, error) {
 // recordHandshake stores the session ID and the timeout that the server granted. It ends the session
 // if the server has granted a different ID than before.
 func (s *Session) recordHandshake(h handshake, address string) error {
-	if h.id == 0 {
+	if !h.hasSession() {
 		return nil // go-zookeeper reports the expiry
 	}
 	s.client.mu.Lock()
 	knownID := s.state.id
-	if knownID == 0 || knownID == h.id {
+	replaced := knownID != 0 && knownID != h.id
+	if !replaced {
 		s.state.id = h.id
 		s.state.timeout = h.timeout
 		s.state.server = address
 	}
 	s.client.mu.Unlock()
-	if knownID != 0 && knownID != h.id {
+	if replaced {
 		// A server must report that the old session expired. If it silently opens a new one,
 		// callers would wrongly assume that their ephemeral znodes still exist.
 		s.markEnded(fmt.Errorf("%w: the server at %s replaced it with a new session", ErrSessionExpired, address))

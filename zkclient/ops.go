@@ -114,7 +114,9 @@ func (o Ops) Create(ctx context.Context, path string, data []byte, mode CreateMo
 	return r.path, err
 }
 
-// newNodeACL returns the ACL for a new znode at path.
+// newNodeACL returns the ACL for a new znode at path. Without a password, it allows everything. Otherwise
+// it names the client's passwords that the parent's ACL names. If there are none, it names all identities
+// of the connection.
 func (o Ops) newNodeACL(ctx context.Context, path string) (ACL, error) {
 	passwords := o.passwords()
 	if len(passwords) == 0 {
@@ -223,6 +225,7 @@ func (r result) statValue() Stat {
 
 // runCall adds context support to a go-zookeeper call by running it in a separate goroutine. If the
 // caller gives up, that goroutine ends when the reply arrives or the session ends.
+// verb and path describe the call in error messages.
 func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (result, error)) (result, error) {
 	s, err := o.pick(ctx)
 	if err == nil {
@@ -267,6 +270,7 @@ func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (re
 
 // acquireSlot waits until the session is connected and has fewer than callsMax calls in flight. It
 // then registers the call.
+// After success, the caller must receive from s.slots and call s.calls.Done.
 func (s *Session) acquireSlot(ctx context.Context) error {
 	<-s.started
 	for {
@@ -294,7 +298,7 @@ func (s *Session) acquireSlot(ctx context.Context) error {
 		}
 
 		s.client.mu.Lock()
-		ended := s.state.cause != nil
+		ended := s.hasEndedLocked()
 		if !ended {
 			s.calls.Add(1) // the lock orders this Add before the Wait in shutdown
 		}

@@ -35,6 +35,7 @@ func (c *Client) Probe(ctx context.Context, address string, onReply func()) erro
 		return markTLSError(err)
 	}
 	defer conn.Close()
+	// When ctx ends, allow a short time for closing the session, and then interrupt pending I/O.
 	stop := context.AfterFunc(ctx, func() {
 		time.AfterFunc(probeCloseTimeout, func() { conn.Close() })
 	})
@@ -50,7 +51,8 @@ func (c *Client) Probe(ctx context.Context, address string, onReply func()) erro
 		onReply()
 		select {
 		case <-ctx.Done():
-			_, _ = exchange(conn, requestFrame(1, opClose)) // after an error, the session expires
+			const xid = 1
+			_, _ = exchange(conn, requestFrame(xid, opClose)) // after an error, the session expires
 			return ctx.Err()
 		case <-tick.C:
 		}
@@ -71,7 +73,7 @@ func (c *Client) openProbeSession(conn net.Conn) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	if h.id == 0 {
+	if !h.hasSession() {
 		return 0, ErrRefused
 	}
 	return h.timeout, c.checkAccess(conn)

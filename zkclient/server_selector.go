@@ -37,6 +37,8 @@ type serverSelector struct {
 	}
 }
 
+// newServerSelector returns a selector that starts with the server first, or with a random one if first is
+// not listed. It starts to resolve the host names in the background.
 func newServerSelector(servers []string, first string) *serverSelector {
 	r := &serverSelector{servers: servers}
 	r.mu.dials = map[string]int{}
@@ -82,13 +84,14 @@ func (r *serverSelector) recordUptime(d time.Duration) {
 // then grows slowly.
 func (r *serverSelector) backoff() time.Duration {
 	r.mu.Lock()
-	round := (r.mu.tried - 1) / len(r.servers)
+	round := (r.mu.tried - 1) / len(r.servers) // completed rounds; tried includes the current attempt
 	r.mu.Unlock()
 	if round <= 0 {
 		return 0
 	}
 	delay := backoffBase + rand.N(backoffJitter)
-	return delay * time.Duration(min(1+round/backoffGrowth, backoffFactor))
+	factor := min(1+round/backoffGrowth, backoffFactor)
+	return delay * time.Duration(factor)
 }
 
 // hasUntriedServers reports whether any server has not been tried since the last stable connection.

@@ -72,7 +72,7 @@ func (c *Client) openSession() (*Session, error) {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.state.up = make(chan struct{})
 	s.state.down = make(chan struct{})
-	close(s.state.down)
+	close(s.state.down) // the session starts disconnected
 	s.state.since = time.Now()
 
 	c.mu.Lock()
@@ -104,6 +104,9 @@ func (s *Session) ID() int64 {
 	return s.state.id
 }
 
+// hasEndedLocked reports whether the session has ended. The caller must hold client.mu.
+func (s *Session) hasEndedLocked() bool { return s.state.cause != nil }
+
 // Done returns a channel that is closed when the session expires or the client closes.
 func (s *Session) Done() <-chan struct{} { return s.done }
 
@@ -127,7 +130,7 @@ func (s *Session) onEvent(ev zk.Event) {
 	case zk.StateDisconnected:
 		s.markDetached()
 	case zk.StateExpired:
-		s.client.selector.repeatServer()
+		s.client.selector.repeatServer() // the server has replied, so the next session starts with it
 		s.markEnded(ErrSessionExpired)
 	}
 }
@@ -138,7 +141,7 @@ func (s *Session) markAttached() {
 	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.state.attached || s.state.cause != nil {
+	if s.state.attached || s.hasEndedLocked() {
 		return
 	}
 	s.state.attached = true
@@ -192,7 +195,7 @@ func (s *Session) markEnded(cause error) {
 	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.state.cause != nil {
+	if s.hasEndedLocked() {
 		return
 	}
 	s.state.cause = cause
@@ -202,7 +205,8 @@ func (s *Session) markEnded(cause error) {
 		s.detachLocked()
 	}
 	state := c.mu.state
-	if s.state.id != 0 && !errors.Is(cause, ErrClosed) {
+	established := s.state.id != 0
+	if established && !errors.Is(cause, ErrClosed) {
 		state.Expiries++
 	}
 	state.SessionID = 0
@@ -262,7 +266,7 @@ func (s *Session) recordDialError(server, address string, err error) {
 	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.state.cause != nil || s.state.attached {
+	if s.hasEndedLocked() || s.state.attached {
 		return
 	}
 	if errors.Is(err, ErrRefused) {

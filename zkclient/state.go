@@ -88,8 +88,9 @@ func causeOf(err error) string { return digits.ReplaceAllString(fmt.Sprint(err),
 // logOutage logs the start of an outage, or a new error during the outage.
 func (l *stateLogger) logOutage(now time.Time, s State) {
 	pauseOver := now.Sub(l.loggedAt) >= l.pause
+	failed := l.last.Connected || s.Err != nil // false while the first attempt is in progress
 	switch {
-	case !l.outage && (l.last.Connected || s.Err != nil):
+	case !l.outage && failed:
 		l.pause = relogMin
 	case l.outage && pauseOver && causeOf(s.Err) != l.cause:
 		l.pause = min(2*l.pause, relogMax)

@@ -28,6 +28,7 @@ const (
 	opGetChildren2 = 12
 
 	xidEvent   = -1
+	codeOK     = 0
 	codeNoNode = -101
 
 	eventCreated         = 1
@@ -73,7 +74,9 @@ func (w *watches) observeReply(xid, code int32, body []byte) {
 		return
 	}
 	delete(w.requested, xid)
-	if code == 0 || code == codeNoNode { // the request may be an Exists, which sets a watch; a spurious event is harmless
+	// An Exists request sets its watch even if the znode is missing. For other requests, the extra
+	// entry causes only a spurious event, which is harmless.
+	if code == codeOK || code == codeNoNode {
 		if w.granted == nil {
 			w.granted = make(map[watch]struct{})
 		}
@@ -135,12 +138,12 @@ func appendEvent(b []byte, event uint32, path string) []byte {
 
 // cutString decodes a length-prefixed string from the start of b.
 func cutString(b []byte) (s string, rest []byte, ok bool) {
-	if len(b) < 4 {
+	if len(b) < lengthSize {
 		return "", nil, false
 	}
 	n := int64(int32(binary.BigEndian.Uint32(b)))
-	if n < 0 || n > int64(len(b)-4) {
+	if n < 0 || n > int64(len(b)-lengthSize) {
 		return "", nil, false
 	}
-	return string(b[4 : 4+n]), b[4+n:], true
+	return string(b[lengthSize : lengthSize+n]), b[lengthSize+n:], true
 }

@@ -48,6 +48,7 @@ type outFrame struct {
 	answer bool // the packet is a reply, so writing it frees a request slot
 }
 
+// newConn wraps an accepted connection. Its first identity for ACL checks is the client's IP address.
 func newConn(cfg Config, nc net.Conn) *conn {
 	c := &conn{
 		cfg:    cfg,
@@ -89,13 +90,15 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 	kind := taskConnect
 	for {
 		select {
-		case c.slots <- struct{}{}:
+		case c.slots <- struct{}{}: // the writer frees the slot when it has sent the reply
 		case <-c.done:
 			return
 		}
 		packet, err := wire.ReadFrame(in)
 		var lengthErr *wire.FrameLengthError
-		if errors.As(err, &lengthErr) && kind == taskConnect && atEndOfLine(in) {
+		// The letters of a command look like an invalid frame length.
+		isFourLetter := errors.As(err, &lengthErr) && kind == taskConnect && atEndOfLine(in)
+		if isFourLetter {
 			kind = taskFourLetter
 			packet = lengthErr.Prefix[:]
 			err = nil
@@ -204,6 +207,8 @@ func (c *conn) runWriter() {
 // writeChunk is the number of bytes that a client must read within the write timeout.
 const writeChunk = 64 << 10
 
+// writeFrame writes b with a new deadline for each writeChunk bytes, so that a slow client can receive a
+// large frame.
 func (c *conn) writeFrame(b []byte) error {
 	for chunk := range slices.Chunk(b, writeChunk) {
 		if err := c.net.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout)); err != nil {

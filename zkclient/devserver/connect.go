@@ -35,7 +35,8 @@ func (p *processor) handleConnect(c *conn, t task) {
 
 	requested := time.Duration(request.TimeoutMillis) * time.Millisecond
 	timeout := min(max(requested, p.cfg.MinSessionTimeout), p.cfg.MaxSessionTimeout)
-	if request.SessionID == 0 {
+	wantsNewSession := request.SessionID == 0
+	if wantsNewSession {
 		p.attachSession(c, t, request, p.newSession(c, timeout))
 		return
 	}
@@ -103,6 +104,7 @@ func (p *processor) endSession(s *session.Session) {
 }
 
 // handleAuth adds an authenticated identity to a connection.
+// It returns AuthFailed for an unknown scheme, or if the connection already has idsMax identities.
 func (p *processor) handleAuth(c *conn, d *wire.Decoder) wire.Code {
 	d.Int32() // skip the auth type
 	scheme := d.String()

@@ -118,7 +118,7 @@ func encodeNode(n *tree.Node) []byte {
 // writeChanges atomically writes all changes since the last call. The changes then survive a
 // process crash. If sync is true, they also survive a power loss.
 func (db *database) writeChanges(sync bool) error {
-	touched := db.tree.Touched()
+	touched := db.tree.Touched() // the call also resets the set, so an in-memory server needs it too
 	defer db.batch.Reset()
 	if db.disk == nil {
 		return nil
@@ -165,11 +165,13 @@ func (db *database) beginEpoch(now time.Time) {
 		afterStored = nextEpoch << 32
 	}
 	micros := int64(now.Nanosecond() / int(time.Microsecond))
-	fromClock := now.Unix()<<32 | micros<<12
+	const changesPerMicroBits = 12
+	fromClock := now.Unix()<<32 | micros<<changesPerMicroBits
 	db.zxid = max(afterStored, fromClock)
 
 	const serverBit = 1 << 56 // the top byte of a session ID is the server number
-	counter := (now.UnixMicro() << 5) & (serverBit - 1)
+	const sessionsPerMicroBits = 5
+	counter := (now.UnixMicro() << sessionsPerMicroBits) & (serverBit - 1)
 	db.nextSession = max(db.nextSession, serverBit|counter)
 }
 
@@ -207,8 +209,9 @@ func sessionKey(s *session.Session) []byte {
 func (db *database) closeSession(s *session.Session) (deleted []string) {
 	db.zxid++
 	deleted = db.tree.Ephemerals(s.ID)
+	const unusedTime = 0 // a deletion stores no timestamp
 	for _, path := range deleted {
-		if _, err := db.tree.Apply(tree.Change{Kind: tree.Delete, Path: path}, db.zxid, 0); err != nil {
+		if _, err := db.tree.Apply(tree.Change{Kind: tree.Delete, Path: path}, db.zxid, unusedTime); err != nil {
 			panic(err) // unreachable: ephemeral znodes have no children
 		}
 	}

@@ -23,6 +23,8 @@ func (p *processor) handleFourLetter(c *conn, t task) {
 	p.queueClose(c)
 }
 
+// fourLetterReply returns the reply to a four-letter command. For a ZooKeeper command that is not
+// implemented, it returns ZooKeeper's text for a disabled command. known is false for any other word.
 func (p *processor) fourLetterReply(word string) (text string, known bool) {
 	switch word {
 	case "ruok":
@@ -39,6 +41,7 @@ func (p *processor) fourLetterReply(word string) (text string, known bool) {
 	return "", false
 }
 
+// formatSrvr returns the reply to the srvr command, in the format of a standalone ZooKeeper server.
 func (p *processor) formatSrvr() string {
 	latency := p.counts.latency
 	var b strings.Builder
@@ -75,6 +78,8 @@ func formatMillis(d time.Duration) string {
 	return text
 }
 
+// formatMntr returns the reply to the mntr command: one metric per line, with a tab between key and value.
+// Durations are in milliseconds.
 func (p *processor) formatMntr() string {
 	var b strings.Builder
 	put := func(key string, value any) { fmt.Fprintf(&b, "zk_%s\t%v\n", key, value) }

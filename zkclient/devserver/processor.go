@@ -64,6 +64,8 @@ type processor struct {
 	lastCheck time.Time // time of the last check for expired sessions
 }
 
+// newProcessor loads the state from the data directory, if there is one, and begins a new epoch. The
+// caller must call run, which closes the database.
 func newProcessor(cfg Config, now time.Time) (*processor, error) {
 	p := &processor{
 		cfg:      cfg,
@@ -83,7 +85,8 @@ func newProcessor(cfg Config, now time.Time) (*processor, error) {
 		return nil, fmt.Errorf("open data directory %s: %w", cfg.DataDir, err)
 	}
 	p.db.beginEpoch(now)
-	if err := p.db.writeChanges(true); err != nil { // persist the new epoch before using it
+	const sync = true // persist the new epoch before using it
+	if err := p.db.writeChanges(sync); err != nil {
 		return nil, errors.Join(fmt.Errorf("write data directory %s: %w", cfg.DataDir, err), p.db.close())
 	}
 	cfg.Logger.Info("state recovered", "data_dir", cfg.DataDir, "znodes", p.db.tree.Len(), "sessions", p.db.sessions.Len())
@@ -91,9 +94,12 @@ func newProcessor(cfg Config, now time.Time) (*processor, error) {
 }
 
 // run processes tasks until ctx ends or a write to the data directory fails.
+// It handles tasks in batches, and sends the replies of a batch only after its changes are written. It
+// closes the database when it returns.
 func (p *processor) run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, p.db.close()) }()
-	p.db.sessions.ExtendDeadlines(math.MaxInt32*time.Second, time.Now()) // give every recovered session its full timeout
+	const longerThanAnyTimeout = math.MaxInt32 * time.Second
+	p.db.sessions.ExtendDeadlines(longerThanAnyTimeout, time.Now()) // give every recovered session its full timeout
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	p.nextCheck = time.Now()
@@ -131,6 +137,8 @@ func (p *processor) handleQueuedTasks() {
 	}
 }
 
+// handleTask passes a packet to its handler, or cleans up after a connection has ended. Replies stay in
+// the outbox until the batch is written.
 func (p *processor) handleTask(t task) {
 	p.now = time.Now()
 	c := t.conn
@@ -153,6 +161,7 @@ func (p *processor) handleTask(t task) {
 }
 
 // detachConn separates a connection from its session. The session stays open.
+// The connection's watches are removed.
 func (p *processor) detachConn(c *conn) {
 	p.watches.DropWatcher(c)
 	s := c.session.Load()

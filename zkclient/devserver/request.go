@@ -9,6 +9,8 @@ import (
 )
 
 // handleRequest answers one request on a connection that has a session.
+// It closes the connection after a malformed header, the end of the session, a failed authentication, an
+// unimplemented operation, or too many watches.
 func (p *processor) handleRequest(c *conn, t task) {
 	s := c.session.Load()
 	if s == nil || p.attached[s.ID] != c { // the session has ended or moved to another connection
@@ -27,18 +29,20 @@ func (p *processor) handleRequest(c *conn, t task) {
 	var body wire.Encoder
 	code := p.dispatchOp(c, op, d, &body)
 	zxid := p.db.zxid
+	// As in ZooKeeper, these replies have fixed values in their headers.
+	const unimplementedZxid = -1
 	switch {
 	case op == wire.OpPing:
 		xid = wire.XidPing
 	case op == wire.OpAuth:
 		zxid = 0
 	case code == wire.Unimplemented:
-		zxid = -1
+		zxid = unimplementedZxid
 	}
 	p.queueReply(c, t, wire.Reply(xid, zxid, code, body.Bytes()))
 
 	authFailed := op == wire.OpAuth && code != wire.OK
-	unimplemented := zxid == -1
+	unimplemented := zxid == unimplementedZxid
 	if op == wire.OpCloseSession || authFailed || unimplemented || p.tooManyWatches(c) {
 		p.queueClose(c)
 	}
@@ -91,6 +95,7 @@ func (p *processor) lookupAuthorized(c *conn, path string, perm int32) (*tree.No
 	return n, wire.OK
 }
 
+// handleExists encodes a znode's metadata, and sets a data watch if requested. It checks no ACL.
 func (p *processor) handleExists(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	path := d.String()
 	watched := d.Bool()
@@ -111,6 +116,8 @@ func (p *processor) handleExists(c *conn, d *wire.Decoder, body *wire.Encoder) w
 	return wire.OK
 }
 
+// getData encodes a znode's data and metadata, and sets a data watch if requested. It sets no watch on a
+// missing znode. The caller checks d.Err.
 func (p *processor) getData(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	path := d.String()
 	watched := d.Bool()
@@ -126,6 +133,8 @@ func (p *processor) getData(c *conn, d *wire.Decoder, body *wire.Encoder) wire.C
 	return wire.OK
 }
 
+// getChildren encodes the names of a znode's children, and sets a child watch if requested. OpGetChildren2
+// also gets the metadata. The caller checks d.Err.
 func (p *processor) getChildren(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	path := d.String()
 	watched := d.Bool()
@@ -143,6 +152,8 @@ func (p *processor) getChildren(c *conn, op wire.Op, d *wire.Decoder, body *wire
 	return wire.OK
 }
 
+// getACL encodes a znode's ACL and metadata. It hides the digest hashes from a client without the admin
+// permission. The caller checks d.Err.
 func (p *processor) getACL(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	n, code := p.lookupAuthorized(c, d.String(), wire.PermRead|wire.PermAdmin)
 	if code != wire.OK {

@@ -103,6 +103,7 @@ func (s *Server) closeSockets() {
 	}
 }
 
+// runProcessor runs the processor, and stops the server when it ends. A storage error is recorded for Err.
 func (s *Server) runProcessor() {
 	defer s.cancel()
 	if err := s.processor.run(s.ctx); err != nil {
@@ -113,6 +114,7 @@ func (s *Server) runProcessor() {
 	}
 }
 
+// runAccept accepts connections until the server stops.
 func (s *Server) runAccept() {
 	for {
 		nc, err := s.listener.Accept()
@@ -135,6 +137,7 @@ func (s *Server) runAccept() {
 }
 
 // admitConn starts serving a connection, unless the connection limit is reached.
+// It closes a refused connection, and logs only the first of consecutive refusals.
 func (s *Server) admitConn(nc net.Conn) {
 	c := newConn(s.cfg, nc)
 	s.mu.Lock()

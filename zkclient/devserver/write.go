@@ -13,6 +13,9 @@ import (
 // anyVersion is the version in a request that matches every znode version.
 const anyVersion = -1
 
+// noEvent is the event type of a change that fires no watch.
+const noEvent wire.EventType = 0
+
 // fireWatches sends an event to the connections that watch the znode or its parent.
 func (p *processor) fireWatches(e watch.Event) {
 	parent, _ := tree.Split(e.Path)
@@ -64,7 +67,7 @@ func (p *processor) applyChange(c *conn, tx *transaction, request wire.Change) (
 		return nil, code
 	}
 	n := p.db.tree.Get(change.Path)
-	setsEphemeralData := change.Kind == tree.SetData && n.Owner != 0
+	setsEphemeralData := change.Kind == tree.SetData && n.IsEphemeral()
 	if !setsEphemeralData {
 		tx.sync = true
 	}
@@ -73,7 +76,7 @@ func (p *processor) applyChange(c *conn, tx *transaction, request wire.Change) (
 		panic(fmt.Sprintf("cannot apply a validated change: %v", err))
 	}
 	tx.undo = append(tx.undo, undo)
-	if event != 0 {
+	if event != noEvent {
 		tx.events = append(tx.events, watch.Event{Type: event, Path: change.Path})
 	}
 	var body wire.Encoder
@@ -104,18 +107,18 @@ func (p *processor) prepareChange(c *conn, r wire.Change) (change tree.Change, e
 		change = tree.Change{Kind: tree.SetData, Path: r.Path, Data: r.Data}
 		return change, wire.EventNodeDataChanged, p.checkUpdate(c, r, wire.PermWrite)
 	case wire.OpCheck:
-		return tree.Change{}, 0, p.checkUpdate(c, r, wire.PermRead)
+		return tree.Change{}, noEvent, p.checkUpdate(c, r, wire.PermRead)
 	}
 
 	// The remaining operation is setACL.
 	if !tree.ValidPath(r.Path) {
-		return change, 0, wire.BadArguments
+		return change, noEvent, wire.BadArguments
 	}
 	rules, ok := acl.Resolve(r.ACL, c.ids)
 	if !ok {
-		return change, 0, wire.InvalidACL
+		return change, noEvent, wire.InvalidACL
 	}
-	return tree.Change{Kind: tree.SetACL, Path: r.Path, ACL: rules}, 0, p.checkUpdate(c, r, wire.PermAdmin)
+	return tree.Change{Kind: tree.SetACL, Path: r.Path, ACL: rules}, noEvent, p.checkUpdate(c, r, wire.PermAdmin)
 }
 
 // checkUpdate validates the path, permission and version for a change to an existing znode.
@@ -157,7 +160,8 @@ func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, c
 	}
 
 	path := r.Path
-	if r.Mode&wire.ModePersistentSequential != 0 {
+	sequential := r.Mode&wire.ModePersistentSequential != 0 // ModeEphemeralSequential has this bit too
+	if sequential {
 		path = fmt.Sprintf("%s%010d", path, parent.Creates)
 	}
 	switch {
@@ -165,7 +169,7 @@ func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, c
 		return change, wire.BadArguments
 	case p.db.tree.Get(path) != nil:
 		return change, wire.NodeExists
-	case parent.Owner != 0:
+	case parent.IsEphemeral():
 		return change, wire.NoChildrenForEphemerals
 	}
 
@@ -176,6 +180,7 @@ func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, c
 	return change, wire.OK
 }
 
+// checkDelete validates a delete request. The delete permission comes from the ACL of the parent.
 func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
 	if !strings.Contains(r.Path, "/") || strings.ContainsRune(r.Path, 0) || tree.Reserved(r.Path) {
 		return wire.BadArguments

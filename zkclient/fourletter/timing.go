@@ -65,7 +65,8 @@ func parseConf(conf string) (timing Timing) {
 func probeMinSessionTimeout(ctx context.Context, address string) (Timing, bool) {
 	ctx, cancel := context.WithTimeout(ctx, timingTimeout)
 	defer cancel()
-	c, err := zkclient.Connect(zkclient.Config{Servers: []string{address}, SessionTimeout: 100 * time.Millisecond})
+	const shortestRequest = 100 * time.Millisecond // the server raises it to its own minimum
+	c, err := zkclient.Connect(zkclient.Config{Servers: []string{address}, SessionTimeout: shortestRequest})
 	if err != nil {
 		return Timing{}, false
 	}

@@ -41,7 +41,9 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 		return nil, err
 	}
 	current := original
-	if passwords.NamedIn(original) == nil && len(passwords) > 1 {
+	namesNoPassword := passwords.NamedIn(original) == nil
+	if namesNoPassword && len(passwords) > 1 {
+		// The server expands CallerACL, which reveals its digest algorithm.
 		if err := s.SetACL(ctx, root, zkclient.CallerACL()); err != nil {
 			return nil, err
 		}
@@ -55,7 +57,8 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 	if granted == nil {
 		return nil, nil
 	}
-	if granted[0] != passwords[0] {
+	hasCurrentPassword := granted[0] == passwords[0]
+	if !hasCurrentPassword {
 		granted = slices.Insert(granted, 0, passwords[0])
 	}
 	r := restriction{ctx: ctx, s: s, acl: granted.ACLLike(current)}
@@ -132,7 +135,9 @@ func (r restriction) restrictChildren(root string, evict bool) error {
 	return err
 }
 
-// restrictChild restricts one child of the root znode, or deletes it; see restrictChildren.
+// restrictChild sets the ACL of one child of the root znode and of its descendants. The endpoints znode
+// stays readable for all clients. It deletes a child that denies access. If evict is true, it also deletes
+// a member znode of another session.
 func (r restriction) restrictChild(child string, evict bool) error {
 	name := path.Base(child)
 	_, _, isMember := ParseName(name)
@@ -140,6 +145,7 @@ func (r restriction) restrictChild(child string, evict bool) error {
 	if name == endpointsName {
 		r.acl = zkclient.WithWorldRead(r.acl) // r is a copy, so other children are not affected
 	} else if !known {
+		// A child with its own cluster znode is a nested group, which keeps its ACLs.
 		nested, _, err := r.s.Exists(r.ctx, child+"/"+clusterName)
 		if nested || errors.Is(err, zkclient.ErrAuth) {
 			return nil
@@ -178,6 +184,7 @@ func (r restriction) restrictTree(znode string) error {
 		err = r.s.SetACL(r.ctx, znode, r.acl)
 	}
 	var names []string
+	// After a change, stat may be outdated: a child could have been created under the old ACL.
 	if err == nil && (changed || stat.NumChildren > 0) {
 		names, _, err = r.s.Children(r.ctx, znode)
 	}

@@ -88,7 +88,8 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 // partitioned server still answers reads, so Confirm sends a write with a version that cannot
 // match. The write needs a quorum but changes nothing.
 func (g *Group) Confirm(ctx context.Context) error {
-	_, err := g.cfg.Client.Set(ctx, g.cfg.childPath(clusterName), nil, math.MaxInt32)
+	const impossibleVersion = math.MaxInt32
+	_, err := g.cfg.Client.Set(ctx, g.cfg.childPath(clusterName), nil, impossibleVersion)
 	if errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNoNode) {
 		return nil
 	}
@@ -106,6 +107,8 @@ func (g *Group) encodeUpdate(c ClusterData, version int32) ([]byte, error) {
 // retryConditionalWrite repeats a conditional write until its outcome is known. At most one attempt
 // can succeed. If a conflict follows a lost reply, the znode's content shows whether the earlier
 // attempt succeeded.
+// data is the content that write stores in the cluster znode, and conflict is its error for a failed
+// condition.
 func (g *Group) retryConditionalWrite(ctx context.Context, data []byte, conflict error, write func() error) error {
 	replyLost := false
 	for {

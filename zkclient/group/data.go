@@ -26,6 +26,9 @@ const (
 // versions never take part in the same election.
 const formatVersion = 4
 
+// firstFormatVersion is the version of data that has no version field.
+const firstFormatVersion = 1
+
 // MemberData is the state that a member publishes in its znode. The first six fields have the same
 // order and meaning as in ActiveMQ. The other fields are specific to Baton.
 type MemberData struct {
@@ -210,7 +213,7 @@ func DecodeMember(b []byte) (MemberData, error) {
 	if !isActiveMQ && head.Version != formatVersion {
 		return member, fmt.Errorf("%w: the member has format version %d, but this version reads only version %d; "+
 			"stop that node, or run the same version of Baton on all nodes",
-			ErrVersion, max(head.Version, 1), formatVersion)
+			ErrVersion, max(head.Version, firstFormatVersion), formatVersion)
 	}
 	err := decodeObject(b, memberBytesMax, &member)
 	return member, err
@@ -248,10 +251,11 @@ func DecodeCluster(b []byte) (ClusterData, error) {
 	if err := decodeObject(b, clusterBytesMax, &envelope); err != nil {
 		return cluster, err
 	}
-	if envelope.ClusterID != "" && envelope.Version != formatVersion {
+	isBatonCluster := envelope.ClusterID != "" // every format version has this key
+	if isBatonCluster && envelope.Version != formatVersion {
 		return cluster, fmt.Errorf("%w: cluster %s has format version %d, but this version reads only version %d; "+
 			"use the version of Baton that created the cluster, or create a new cluster with another --zk-path",
-			ErrVersion, envelope.ClusterID, max(envelope.Version, 1), formatVersion)
+			ErrVersion, envelope.ClusterID, max(envelope.Version, firstFormatVersion), formatVersion)
 	}
 	err := decodeObject(envelope.State, clusterBytesMax, &cluster)
 	return cluster, err

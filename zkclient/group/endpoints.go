@@ -15,12 +15,14 @@ const endpointsName = "endpoints"
 
 // PublishEndpoints writes the admin addresses of the current members to the endpoints znode. Any
 // member may call it. It does nothing until this process has a member znode.
+// It creates a missing znode, and makes it readable for all clients.
 func (g *Group) PublishEndpoints(ctx context.Context) error {
 	snap := g.Snapshot()
-	addresses := map[string]string{}
-	if !snap.Connected || snap.Self == "" {
+	isMember := snap.Self != ""
+	if !snap.Connected || !isMember {
 		return nil
 	}
+	addresses := map[string]string{}
 	for _, m := range snap.Members {
 		if m.Data.Admin != "" {
 			addresses[m.Data.Node] = m.Data.Admin

@@ -43,11 +43,17 @@ func New(cfg Config) *Group {
 
 // Join makes this process a member with the given data. It returns immediately, and the member
 // appears in a later snapshot. Further calls act like Publish.
-func (g *Group) Join(data MemberData) { g.setDesired(data, true) }
+func (g *Group) Join(data MemberData) {
+	const join = true
+	g.setDesired(data, join)
+}
 
 // Publish replaces this member's data. It returns immediately. The group retries until ZooKeeper
 // has the latest data, and may skip intermediate values. Before Join, Publish only stores the data.
-func (g *Group) Publish(data MemberData) { g.setDesired(data, false) }
+func (g *Group) Publish(data MemberData) {
+	const join = false
+	g.setDesired(data, join)
+}
 
 // setDesired stores the data for the member znode and wakes the keeper. If join is false, the process
 // stays in or out of the group as before.

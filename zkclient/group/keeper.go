@@ -29,12 +29,14 @@ func (g *Group) runKeeper() {
 			g.setPresent(false)
 			return
 		}
+		// createUncertain makes the keeper search the tree first, which finds the znodes of earlier sessions.
 		k := &keeper{g: g, s: s, history: h, createUncertain: true}
 		k.run()
 		h.past[s.ID()] = true
 		// The session has ended, so ZooKeeper deletes its ephemeral znodes.
 		g.setPresent(false)
-		g.setSelf("", nil)
+		const noZnode = ""
+		g.setSelf(noZnode, nil)
 	}
 }
 
@@ -68,6 +70,7 @@ type staleZnode struct {
 }
 
 // run maintains the member znode until the session ends or the group closes.
+// After an error, it reports the error in the snapshot and retries with exponential backoff.
 func (k *keeper) run() {
 	retryDelay := retryDelayMin
 	for {
@@ -89,7 +92,7 @@ func (k *keeper) run() {
 
 		retryDelay = retryDelayMin
 		k.g.setSelf(k.eid(), nil)
-		k.g.setPresent(k.name != "")
+		k.g.setPresent(k.hasZnode())
 		select {
 		case <-k.g.ctx.Done():
 			return
@@ -100,11 +103,16 @@ func (k *keeper) run() {
 	}
 }
 
+// hasZnode reports whether the keeper knows the name of its member znode.
+func (k *keeper) hasZnode() bool { return k.name != "" }
+
 func (k *keeper) eid() string { return strings.TrimPrefix(k.name, memberPrefix) }
 
 func (k *keeper) path() string { return k.g.cfg.childPath(k.name) }
 
 // reconcile creates, updates or deletes the member znode until it matches the requested state.
+// It then deletes stale znodes. It returns zkclient.ErrSessionExpired if the client has opened another
+// session.
 func (k *keeper) reconcile() error {
 	for {
 		current, err := k.g.cfg.Client.Session(k.g.ctx)
@@ -124,11 +132,11 @@ func (k *keeper) reconcile() error {
 			return err
 		}
 		switch {
-		case !joined && k.name == "":
+		case !joined && !k.hasZnode():
 			return nil
 		case !joined:
 			err = k.deleteZnode()
-		case k.name == "":
+		case !k.hasZnode():
 			err = k.createZnode(data)
 		case !bytes.Equal(k.data, data):
 			err = k.writeZnode(data)
@@ -149,7 +157,7 @@ func (g *Group) mayBePresent() bool {
 
 // mayHaveZnode reports whether the member znode exists, or may exist after a lost reply.
 func (k *keeper) mayHaveZnode() bool {
-	if k.name != "" {
+	if k.hasZnode() {
 		return true
 	}
 	return k.createUncertain && k.g.mayBePresent()
@@ -161,7 +169,7 @@ func (k *keeper) verifyZnode(member MemberData) error {
 	if k.createUncertain {
 		return k.findZnodes(member)
 	}
-	if k.name == "" {
+	if !k.hasZnode() {
 		return nil
 	}
 	view := k.g.Snapshot()
@@ -233,16 +241,17 @@ func (k *keeper) findZnodes(member MemberData) error {
 	for _, znode := range znodes {
 		data, err := DecodeMember(znode.data)
 		sameMember := err == nil && sameIdentity(data, member)
+		hasNodeID := member.Node != "" // members without one cannot be told apart
 		owner := znode.stat.EphemeralOwner
 		isOwn := owner == k.s.ID() && (sameMember || znode.name == k.name)
 		switch {
-		case isOwn && own == "":
+		case isOwn && own == "": // the oldest znode of this session
 			own = znode.name
 			k.data = znode.data
 			k.version = znode.stat.Version
 		case isOwn:
 			duplicates = append(duplicates, znode.name)
-		case sameMember && member.Node != "" && k.mayDeleteZnodeOf(owner):
+		case sameMember && hasNodeID && k.mayDeleteZnodeOf(owner):
 			k.staleZnodes = append(k.staleZnodes, staleZnode{name: znode.name, version: znode.stat.Version})
 		}
 	}
@@ -281,6 +290,7 @@ type nodeRead struct {
 }
 
 // readAll reads the named member znodes in parallel. It omits znodes that were deleted meanwhile.
+// It ignores other names, reads at most membersMax znodes, and modifies the slice.
 func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 	names = slices.DeleteFunc(names, func(n string) bool {
 		_, _, ok := ParseName(n)

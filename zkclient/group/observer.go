@@ -75,6 +75,8 @@ func Observe(cfg Config) *Observer {
 	return o
 }
 
+// newObserver returns an observer that is not running yet. It panics if cfg is invalid. changed is called
+// after each update of the view and must not block.
 func newObserver(cfg Config, changed func()) *Observer {
 	if err := cfg.Validate(); err != nil {
 		panic(err)
@@ -88,7 +90,7 @@ func newObserver(cfg Config, changed func()) *Observer {
 		selfChanged: make(chan struct{}, 1),
 	}
 	o.ctx, o.cancel = context.WithCancel(context.Background())
-	o.mu.snap = Snapshot{ClusterVersion: -1}
+	o.mu.snap = Snapshot{ClusterVersion: noZnodeVersion}
 	return o
 }
 
@@ -143,6 +145,8 @@ func (o *Observer) markDisconnected() {
 
 // publishSnapshot makes s the latest snapshot if it differs from the previous one. Only the
 // runObserve goroutine may call it.
+// It first fills in Self, and the keeper's error if the view has none. The snapshot replaces an unread one
+// in the Updates channel.
 func (o *Observer) publishSnapshot(s Snapshot) {
 	o.mu.Lock()
 	s.Self = ""

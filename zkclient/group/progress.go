@@ -12,6 +12,9 @@ import (
 
 const progressName = "progress"
 
+// noZnodeVersion is the version that this package reports for a znode that does not exist.
+const noZnodeVersion = -1
+
 // LogEnd is the epoch of a log's last batch and the position after that batch.
 type LogEnd struct {
 	Epoch    uint64 `json:"epoch"`
@@ -54,7 +57,7 @@ func DecodeProgress(b []byte) ProgressData {
 func (g *Group) ReadProgress(ctx context.Context) (ProgressData, int32, error) {
 	b, stat, err := g.cfg.Client.Get(ctx, g.cfg.childPath(progressName))
 	if errors.Is(err, zkclient.ErrNoNode) {
-		return ProgressData{}, -1, nil
+		return ProgressData{}, noZnodeVersion, nil
 	}
 	if err != nil {
 		return ProgressData{}, 0, err

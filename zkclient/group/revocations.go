@@ -14,7 +14,7 @@ const revocationsName = "revocations"
 func (g *Group) ReadRevocations(ctx context.Context) ([]byte, int32, error) {
 	b, stat, err := g.cfg.Client.Get(ctx, g.cfg.childPath(revocationsName))
 	if errors.Is(err, zkclient.ErrNoNode) {
-		return nil, -1, nil
+		return nil, noZnodeVersion, nil
 	}
 	if err != nil {
 		return nil, 0, err

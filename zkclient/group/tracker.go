@@ -58,7 +58,7 @@ func newTracker(o *Observer, s *zkclient.Session, reads uint64) *tracker {
 		reads:          reads,
 		updates:        make(chan func()),
 		members:        make(map[string]*memberView),
-		clusterVersion: -1,
+		clusterVersion: noZnodeVersion,
 		unread:         make(map[string]error),
 		malformed:      make(map[string]error),
 	}
@@ -110,7 +110,7 @@ func (t *tracker) applyPending() {
 func (t *tracker) publishView() {
 	// The tree of another version yields no connected view, so that callers do not write to it.
 	if err := t.malformed[t.o.cfg.childPath(clusterName)]; errors.Is(err, ErrVersion) {
-		t.o.publishSnapshot(Snapshot{ClusterVersion: -1, Err: err})
+		t.o.publishSnapshot(Snapshot{ClusterVersion: noZnodeVersion, Err: err})
 		return
 	}
 	if !t.complete {
@@ -185,12 +185,20 @@ func (t *tracker) submitUpdate(ctx context.Context, f func()) {
 	}
 }
 
+// Arguments of the read function of watchZnode.
+const (
+	withWatch    = true
+	withoutWatch = false
+)
+
 // watchZnode reads a znode until it is deleted or ctx ends. It reads once at the start, after each
 // watch event, and periodically in case an event was lost.
+// read reports a deletion with errZnodeDeleted. Any other error appears in the view until a retry
+// succeeds.
 func (t *tracker) watchZnode(ctx context.Context, path string, read func(watch bool) (<-chan zkclient.Event, error)) {
 	failed := false
 	for ctx.Err() == nil {
-		events, err := read(true)
+		events, err := read(withWatch)
 		if errors.Is(err, errZnodeDeleted) {
 			return
 		}
@@ -221,7 +229,7 @@ func (t *tracker) awaitEvent(ctx context.Context, events <-chan zkclient.Event, 
 		case <-events:
 			return false
 		case <-time.After(resyncEvery + rand.N(resyncEvery/2)):
-			if _, err := read(false); errors.Is(err, errZnodeDeleted) {
+			if _, err := read(withoutWatch); errors.Is(err, errZnodeDeleted) {
 				return true
 			}
 		}
@@ -229,6 +237,7 @@ func (t *tracker) awaitEvent(ctx context.Context, events <-chan zkclient.Event, 
 }
 
 // runList watches the list of member znodes.
+// While the group path is missing, the list is empty.
 func (t *tracker) runList() {
 	path := t.o.cfg.Path
 	t.watchZnode(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
@@ -242,7 +251,8 @@ func (t *tracker) runList() {
 		}
 		if errors.Is(err, zkclient.ErrNoNode) && watch {
 			events, err = t.watchCreation(path)
-			if err != nil || events == nil {
+			createdMeanwhile := events == nil
+			if err != nil || createdMeanwhile {
 				return closedEvents(), err
 			}
 			names = nil
@@ -263,13 +273,14 @@ func (t *tracker) runCluster() {
 		switch {
 		case errors.Is(err, zkclient.ErrNoNode) && watch:
 			events, err = t.watchCreation(path)
-			if err != nil || events == nil {
+			createdMeanwhile := events == nil
+			if err != nil || createdMeanwhile {
 				return closedEvents(), err
 			}
-			t.submitUpdate(t.ctx, func() { t.setCluster(nil, -1, nil) })
+			t.submitUpdate(t.ctx, t.setClusterMissing)
 			return events, nil
 		case errors.Is(err, zkclient.ErrNoNode):
-			t.submitUpdate(t.ctx, func() { t.setCluster(nil, -1, nil) })
+			t.submitUpdate(t.ctx, t.setClusterMissing)
 			return nil, nil
 		case err != nil:
 			return nil, err
@@ -314,6 +325,7 @@ func (t *tracker) runMember(ctx context.Context, name string, view *memberView) 
 	})
 }
 
+// readZnode reads a znode, and sets a watch if requested. Without a watch, the returned channel is nil.
 func (t *tracker) readZnode(ctx context.Context, path string, watch bool) ([]byte, zkclient.Stat, <-chan zkclient.Event, error) {
 	if watch {
 		return t.s.GetW(ctx, path)
@@ -379,6 +391,7 @@ func (t *tracker) removeMember(name string, v *memberView) {
 }
 
 // setMember stores the result of reading a member znode. It runs in the main goroutine.
+// m is nil if malformed is set. A result for a member that was removed meanwhile is ignored.
 func (t *tracker) setMember(name string, v *memberView, m *Member, malformed error) {
 	if t.members[name] != v {
 		return
@@ -403,6 +416,9 @@ func (t *tracker) setCluster(c *ClusterData, version int32, malformed error) {
 	t.clusterVersion = version
 	t.setDecodeError(t.o.cfg.childPath(clusterName), malformed)
 }
+
+// setClusterMissing records that the cluster znode does not exist. It runs in the main goroutine.
+func (t *tracker) setClusterMissing() { t.setCluster(nil, noZnodeVersion, nil) }
 
 // setDecodeError records or clears a znode's decoding error. It logs each new error once.
 func (t *tracker) setDecodeError(path string, malformed error) {

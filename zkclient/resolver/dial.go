@@ -114,6 +114,8 @@ type dialResult struct {
 }
 
 // dial implements [Dial]. connect opens a connection to one IP address and port.
+// It starts an attempt for the next address after each attemptDelay, or as soon as an attempt fails. The
+// first connection wins, and later ones are closed.
 func (c *cache) dial(ctx context.Context, address string, connect func(context.Context, string) (net.Conn, error)) (net.Conn, error) {
 	host, port, ok := splitName(address)
 	if !ok {

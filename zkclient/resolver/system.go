@@ -66,10 +66,11 @@ func lookupHedged(ctx context.Context, host string, primary lookupFunc, hedges f
 		}
 	}
 
-	go run(primary, true)
+	const reportError, ignoreError = true, false
+	go run(primary, reportError)
 	timer := time.AfterFunc(hedgeDelay, func() {
 		for _, hedge := range hedges() {
-			go run(hedge, false)
+			go run(hedge, ignoreError)
 		}
 	})
 	defer timer.Stop()

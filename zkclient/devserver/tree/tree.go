@@ -23,6 +23,9 @@ type Node struct {
 	children map[string]struct{}
 }
 
+// IsEphemeral reports whether a session owns the znode.
+func (n *Node) IsEphemeral() bool { return n.Owner != 0 }
+
 // Stat returns the znode's metadata.
 func (n *Node) Stat() wire.Stat {
 	// Cversion counts the creations and the deletions of children.
@@ -114,7 +117,7 @@ func (t *Tree) insertNode(path string, n *Node) {
 		parent, name := Split(path)
 		t.nodes[parent].children[name] = struct{}{}
 	}
-	if n.Owner != 0 {
+	if n.IsEphemeral() {
 		if t.ephemerals[n.Owner] == nil {
 			t.ephemerals[n.Owner] = map[string]struct{}{}
 		}
@@ -128,7 +131,7 @@ func (t *Tree) removeNode(path string, n *Node) {
 	t.dataBytes -= int64(len(path) + len(n.Data))
 	parent, name := Split(path)
 	delete(t.nodes[parent].children, name)
-	if n.Owner != 0 {
+	if n.IsEphemeral() {
 		delete(t.ephemerals[n.Owner], path)
 		if len(t.ephemerals[n.Owner]) == 0 {
 			delete(t.ephemerals, n.Owner)

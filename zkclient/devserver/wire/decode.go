@@ -34,6 +34,7 @@ func (d *Decoder) Err() error { return d.err }
 // Len returns the number of bytes not read yet.
 func (d *Decoder) Len() int { return len(d.rest) }
 
+// readFixed consumes n bytes and returns them without copying. It returns nil after any error.
 func (d *Decoder) readFixed(n int) []byte {
 	if d.err != nil {
 		return nil
@@ -109,6 +110,7 @@ func (d *Decoder) readVariable() (field []byte, ok bool) {
 }
 
 // readCount reads the length of a vector whose items take at least itemMin bytes each.
+// It returns 0 for null, and fails if the remaining bytes cannot hold that many items.
 func (d *Decoder) readCount(itemMin int) int {
 	n := d.Int32()
 	if d.err != nil || n == nullLength {

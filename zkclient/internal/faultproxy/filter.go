@@ -56,7 +56,8 @@ func (f *Filter) Wrap(server net.Conn) net.Conn { return &conn{Conn: server, fil
 func (f *Filter) observeRequest(c *conn, frame []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.opcode == 0 || len(frame) < headerSize {
+	awaitsRequest := f.opcode != 0
+	if !awaitsRequest || len(frame) < headerSize {
 		return
 	}
 	if binary.BigEndian.Uint32(frame[opcodeOffset:]) == f.opcode {
@@ -126,7 +127,8 @@ func readFrame(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint32(head)
-	if n < 4 || n > frameMax {
+	const xidSize = 4
+	if n < xidSize || n > frameMax {
 		return nil, fmt.Errorf("invalid frame length of %d bytes", n)
 	}
 	frame := append(head, make([]byte, n)...)
