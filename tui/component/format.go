@@ -56,12 +56,12 @@ func Bytes(v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) || v < 0 {
 		return "–"
 	}
-	// The limits 9.95 and 1023.5 are the smallest values that round up to 10 and to the next unit.
 	if v < 1024 {
 		return fmt.Sprintf("%.0f B", v)
 	}
 	for _, unit := range []string{"K", "M", "G", "T", "P", "E"} {
 		v /= 1024
+		// The limits 9.95 and 1023.5 are the smallest values that round up to 10 and to the next unit.
 		switch {
 		case v < 9.95:
 			return fmt.Sprintf("%.1f %siB", v, unit)

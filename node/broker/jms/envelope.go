@@ -94,7 +94,7 @@ type Envelope struct {
 	Properties []byte        // encoded primitive.Map, as the producer sent it
 }
 
-// isPresent reports whether the message has an envelope. A message sent over STOMP has none.
+// isPresent reports whether the message has an envelope.
 func (e Envelope) isPresent() bool { return e.Kind != 0 }
 
 // AppendHeaders appends the encoded envelope to dst as one or more headers named [Header].
