@@ -38,12 +38,8 @@ func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err 
 	if err != nil {
 		return queueBinding{}, err
 	}
-	for _, d := range o.From {
-		if advisory.IsTopic(d) && len(advisory.Kinds(d)) == 0 {
-			return queueBinding{}, fmt.Errorf(
-				"%w: Baton publishes no advisories to %s; only the advisory topics Queue, Topic, TempQueue and TempTopic are supported; use the metrics or the admin API instead",
-				ErrDestination, d.Name)
-		}
+	if err := checkAdvisoryTopics(o.From); err != nil {
+		return queueBinding{}, err
 	}
 
 	b.loadDirectory(kinds)
@@ -58,6 +54,18 @@ func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err 
 			f.discardQueue()
 		},
 	}, nil
+}
+
+// checkAdvisoryTopics returns ErrDestination if the list has an advisory topic to which Baton publishes nothing.
+func checkAdvisoryTopics(from []destination.Destination) error {
+	for _, d := range from {
+		if advisory.IsTopic(d) && len(advisory.Kinds(d)) == 0 {
+			return fmt.Errorf(
+				"%w: Baton publishes no advisories to %s; only the advisory topics Queue, Topic, TempQueue and TempTopic are supported; use the metrics or the admin API instead",
+				ErrDestination, d.Name)
+		}
+	}
+	return nil
 }
 
 // refill asks the directory to call addPage if the queue has space for an unread event.
@@ -144,11 +152,15 @@ func (a Advisories) Watch(kinds []destination.Kind, notify func(advisory.Event),
 	if err != nil {
 		return nil, err
 	}
+
+	// Report the existing destinations, with flow control.
 	w.Start()
 	for e, ok := w.Next(); ok; e, ok = w.Next() {
 		notify(e)
 		pace()
 	}
+
+	// Report the changes that occurred meanwhile. The watcher calls deliverAll for all later changes.
 	listed.Store(true)
 	deliverAll()
 	return w.Stop, nil

@@ -22,15 +22,7 @@ func (b *Broker) runAutoAcks() {
 // proposeAcks proposes automatic acks, and returns false if the leadership has ended. The clients
 // already have the messages, so uncommitted acks are retried. A duplicate ack is harmless.
 func (b *Broker) proposeAcks(list []*ackSet) bool {
-	// Merge adjacent sets for the same priority level of a queue.
-	sets := list[:1]
-	for _, set := range list[1:] {
-		if last := sets[len(sets)-1]; last.d == set.d && last.priority == set.priority {
-			last.list = append(last.list, set.list...)
-		} else {
-			sets = append(sets, set)
-		}
-	}
+	sets := mergeAdjacentSets(list)
 	p := &proposal.Proposal{}
 	addAckRecords(p, sets) // the acks bypass p.acks, because a refusal must not requeue the messages
 	outcome := b.term.Commit(context.Background(), p)
@@ -42,6 +34,7 @@ func (b *Broker) proposeAcks(list []*ackSet) bool {
 		return false
 	}
 
+	// After a pause, retry the acks of the messages that still wait for their removal.
 	if !sleep.For(b.term.Context(), term.RetryInterval) {
 		return false
 	}
@@ -52,4 +45,18 @@ func (b *Broker) proposeAcks(list []*ackSet) bool {
 		}
 	}
 	return true
+}
+
+// mergeAdjacentSets merges adjacent sets for the same priority level of a queue. It modifies the list, which
+// must not be empty.
+func mergeAdjacentSets(list []*ackSet) []*ackSet {
+	sets := list[:1]
+	for _, set := range list[1:] {
+		if last := sets[len(sets)-1]; last.d == set.d && last.priority == set.priority {
+			last.list = append(last.list, set.list...)
+		} else {
+			sets = append(sets, set)
+		}
+	}
+	return sets
 }

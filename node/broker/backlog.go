@@ -225,6 +225,14 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 		return false
 	}
 
+	c.addWaiterLocked(w)
+	return false
+}
+
+// addWaiterLocked adds w to the backlog's wait list, or updates its demand there. It logs at most one warning
+// per backlogWarnInterval. The caller holds the backlog's lock.
+func (c *backlogClaim) addWaiterLocked(w *waiter) {
+	d := c.sub.backlog
 	i, found := d.findWaiter(w)
 	if !found {
 		d.waiters = slices.Insert(d.waiters, i, queuedWaiter{waiter: w})
@@ -236,7 +244,6 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 		d.warned = now
 		c.sub.logger().Warn("slow subscriber blocks producers")
 	}
-	return false
 }
 
 // A waiter is a sender that waits for space in subscriber backlogs. It is in at most one wait list

@@ -137,7 +137,6 @@ func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
 // that wait times out or Config.WaitingBytes is exceeded. For a send with an unlimited wait, see addUnlimited.
 // A rejection is reported to the client, and is not returned. Error: ErrClosed.
 func (p *blockedSends) addSend(send *blockedSend) error {
-	b := p.s.b
 	hasAckingConsumer, hasAckingSubscriber := p.s.hasAckingConsumers()
 	// A subscriber that fills its own backlog would wait forever. Its send stores nothing, and may fail.
 	mayBlockItself := hasAckingSubscriber && !send.HasRecords()
@@ -148,7 +147,39 @@ func (p *blockedSends) addSend(send *blockedSend) error {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.s.ctx.Err() == nil && p.isFull(&b.cfg, send) {
+	if err := p.awaitRoomLocked(send, hasAckingConsumer, hasAckingSubscriber); err != nil {
+		p.refuseUnlocked(send, err)
+		return nil
+	}
+	if p.s.ctx.Err() != nil {
+		p.abandonSend(send)
+		return ErrClosed
+	}
+
+	if err := p.s.b.reserveWaitingBytes(int64(send.bytesHeld)); err != nil {
+		p.refuseUnlocked(send, err)
+		return nil
+	}
+	p.appendSend(send)
+	return nil
+}
+
+// reserveWaitingBytes charges the size of a blocked send to Config.WaitingBytes. Error: ErrFull.
+func (b *Broker) reserveWaitingBytes(size int64) error {
+	total := b.waiting.Add(size)
+	if total > b.cfg.WaitingBytes {
+		b.waiting.Add(-size)
+		return limit.Errorf("--waiting-memory",
+			"%w: %d bytes of messages from all connections are already blocked by flow control; try again later",
+			ErrFull, total-size)
+	}
+	return nil
+}
+
+// awaitRoomLocked waits until the buffer has room for the send or the session is aborted. If the connection's own
+// acks could unblock the send, it returns ErrFull after blockGrace. The caller holds p.mu.
+func (p *blockedSends) awaitRoomLocked(send *blockedSend, hasAckingConsumer, hasAckingSubscriber bool) error {
+	for p.s.ctx.Err() == nil && p.isFull(&p.s.b.cfg, send) {
 		// Only a topic subscriber's acks can free space in a subscriber backlog.
 		ownAcksCanUnblock := hasAckingSubscriber || (hasAckingConsumer && p.anyNeedsStore(send))
 		if !ownAcksCanUnblock {
@@ -156,29 +187,11 @@ func (p *blockedSends) addSend(send *blockedSend) error {
 			continue
 		}
 		if !p.waitWithinGrace() {
-			err := limit.Errorf(limit.Fixed,
+			return limit.Errorf(limit.Fixed,
 				"%w: this connection already has %d messages (%d bytes) blocked by flow control; send synchronously, or use a connection without consumers",
 				ErrFull, len(p.items), p.bytes)
-			p.refuseUnlocked(send, err)
-			return nil
 		}
 	}
-	if p.s.ctx.Err() != nil {
-		p.abandonSend(send)
-		return ErrClosed
-	}
-
-	size := int64(send.bytesHeld)
-	total := b.waiting.Add(size)
-	if total > b.cfg.WaitingBytes {
-		b.waiting.Add(-size)
-		err := limit.Errorf("--waiting-memory",
-			"%w: %d bytes of messages from all connections are already blocked by flow control; try again later",
-			ErrFull, total-size)
-		p.refuseUnlocked(send, err)
-		return nil
-	}
-	p.appendSend(send)
 	return nil
 }
 
@@ -215,16 +228,7 @@ func (p *blockedSends) addUnlimited(send *blockedSend) error {
 
 	wasUsedUp := p.isUsedUp()
 	send.unlimited = true
-	contentBytes := max(send.bytesHeld, send.memory)
-	overheadBytes := max(send.overhead, transactionBytes)
-	send.bytesHeld = contentBytes + overheadBytes
-	fits := b.waiting.Add(int64(send.bytesHeld)) <= b.cfg.WaitingBytes
-	usesTransactionMemory := send.overhead > 0
-	if fits && usesTransactionMemory {
-		// Consumers need the transaction memory to drain the store.
-		send.movedBytes = send.memory + send.overhead
-		send.addUsage(-send.movedBytes)
-	}
+	fits := b.chargeUnlimited(send)
 	p.unlimited++
 	p.appendSend(send)
 
@@ -237,10 +241,27 @@ func (p *blockedSends) addUnlimited(send *blockedSend) error {
 		p.waitAtMost(capacity.BacklogPollInterval) // other sessions do not signal p.changed
 	}
 	p.s.endWideSend()
+
+	// Wait for the connection's own budget only if it was used up before this send.
 	if !wasUsedUp {
 		return nil
 	}
 	return p.awaitBudgetLocked()
+}
+
+// chargeUnlimited charges a send to Config.WaitingBytes, even beyond that budget, and reports whether it fits. A
+// send that fits no longer counts as transaction memory, which consumers need to drain the store.
+func (b *Broker) chargeUnlimited(send *blockedSend) (fits bool) {
+	contentBytes := max(send.bytesHeld, send.memory)
+	overheadBytes := max(send.overhead, transactionBytes)
+	send.bytesHeld = contentBytes + overheadBytes
+	fits = b.waiting.Add(int64(send.bytesHeld)) <= b.cfg.WaitingBytes
+	usesTransactionMemory := send.overhead > 0
+	if fits && usesTransactionMemory {
+		send.movedBytes = send.memory + send.overhead
+		send.addUsage(-send.movedBytes)
+	}
+	return fits
 }
 
 // isUsedUp reports whether the buffer is full and holds a send with an unlimited wait. One large send
@@ -387,7 +408,7 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 			p.removeSend(send)
 			continue
 		}
-		if slices.ContainsFunc(send.orderKeys, isWaiting) {
+		if slices.ContainsFunc(send.orderKeys, isWaiting) { // it must not overtake an earlier send to the same destination
 			addKeys(waiting, send.orderKeys)
 			continue
 		}
@@ -451,15 +472,7 @@ func (p *blockedSends) finishSend(send *blockedSend, err error) {
 	}
 
 	if err != nil {
-		send.waiter.StopWaiting()
-		for _, reservation := range send.reservations {
-			reservation.d.stopWaiting(p.s)
-		}
-		if p.s.ctx.Err() != nil {
-			p.abandonSend(send)
-		} else {
-			p.refuseSend(send, err)
-		}
+		p.failSend(send, err)
 		return
 	}
 
@@ -470,6 +483,20 @@ func (p *blockedSends) finishSend(send *blockedSend, err error) {
 	}
 	if errors.Is(err, ErrTransaction) {
 		p.reportRefusal(send.op, err)
+	}
+}
+
+// failSend removes a send from all wait lists and rolls it back. It reports err to the client unless the session
+// was aborted.
+func (p *blockedSends) failSend(send *blockedSend, err error) {
+	send.waiter.StopWaiting()
+	for _, reservation := range send.reservations {
+		reservation.d.stopWaiting(p.s)
+	}
+	if p.s.ctx.Err() != nil {
+		p.abandonSend(send)
+	} else {
+		p.refuseSend(send, err)
 	}
 }
 

@@ -129,6 +129,28 @@ func New(cfg Config) (*Broker, error) {
 	b.wildcards = newWildcards(b)
 	b.autoAcks = worklist.New[*ackSet]()
 	b.createFeatures()
+	b.createBudgets()
+
+	if err := b.xa.Recover(); err != nil {
+		b.Close()
+		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
+	}
+	b.createDeclared()
+	b.startBackgroundWork()
+	return b, nil
+}
+
+// startBackgroundWork starts the goroutines of the broker and of its features.
+func (b *Broker) startBackgroundWork() {
+	b.term.Go(b.runAutoAcks)
+	b.term.Go(b.queueCount.runReleases)
+	b.term.Go(b.wildcards.runTasks)
+	b.term.Go(b.runPeriodicChecks)
+	b.startFeatures()
+}
+
+// createBudgets sets up the limits on the store, on memory and on message groups that all sessions share.
+func (b *Broker) createBudgets() {
 	b.storeLimit = capacity.NewStore(b.term, b.cfg.StoreBytes)
 	b.wideSends = semaphore.NewWeighted(wideSendsMax)
 	b.proposals = proposal.NewMemory(b.cfg.ProposalBytes)
@@ -137,18 +159,6 @@ func New(cfg Config) (*Broker, error) {
 	b.cached.Max = b.cfg.CacheBytes
 	b.inMemory.Max = b.cfg.MemoryBytes
 	b.groups.Max = b.cfg.IdleGroups
-
-	if err := b.xa.Recover(); err != nil {
-		b.Close()
-		return nil, fmt.Errorf("cannot load the prepared transactions: %w", err)
-	}
-	b.createDeclared()
-	b.term.Go(b.runAutoAcks)
-	b.term.Go(b.queueCount.runReleases)
-	b.term.Go(b.wildcards.runTasks)
-	b.term.Go(b.runPeriodicChecks)
-	b.startFeatures()
-	return b, nil
 }
 
 // Close stops the broker's goroutines and waits for them. The caller must close the client

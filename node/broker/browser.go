@@ -28,25 +28,8 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		return w, nil
 	}
 	for _, from := range o.From {
-		temporaryInComposite := from.Temporary() && len(o.From) > 1
-		switch {
-		case from.IsTopic() || o.Durable != "" || temporaryInComposite:
-			return nil, fmt.Errorf("%w: a browser requires queue names or patterns, or a single temporary queue", ErrDestination)
-		case from.Pattern:
-			matches := s.b.wildcards.selectQueues(s.newQueuePattern(from))
-			w.queues = append(w.queues, matches...)
-		case from.Kind == destination.Queue:
-			if err := s.Durables.JoinGroup(from); err != nil {
-				return nil, err
-			}
-			w.queues = append(w.queues, from.Name)
-		default:
-			binding, err := s.subscribeTemporary(from, o)
-			if err != nil {
-				return nil, err
-			}
-			w.memory = binding.open()
-			w.Temporary = w.memory.name
+		if err := w.addSource(s, from, o); err != nil {
+			return nil, err
 		}
 		slices.Sort(w.queues)
 		w.queues = slices.Compact(w.queues) // overlapping patterns must not cause duplicates
@@ -57,6 +40,32 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		return nil, err
 	}
 	return w, nil
+}
+
+// addSource adds one destination of o.From to the browser. A pattern adds the queues that match it now. Errors:
+// those of Subscribe.
+func (w *browser) addSource(s *Session, from destination.Destination, o *SubscribeOptions) error {
+	temporaryInComposite := from.Temporary() && len(o.From) > 1
+	switch {
+	case from.IsTopic() || o.Durable != "" || temporaryInComposite:
+		return fmt.Errorf("%w: a browser requires queue names or patterns, or a single temporary queue", ErrDestination)
+	case from.Pattern:
+		matches := s.b.wildcards.selectQueues(s.newQueuePattern(from))
+		w.queues = append(w.queues, matches...)
+	case from.Kind == destination.Queue:
+		if err := s.Durables.JoinGroup(from); err != nil {
+			return err
+		}
+		w.queues = append(w.queues, from.Name)
+	default:
+		binding, err := s.subscribeTemporary(from, o)
+		if err != nil {
+			return err
+		}
+		w.memory = binding.open()
+		w.Temporary = w.memory.name
+	}
+	return nil
 }
 
 func (w *browser) attachQueues() { w.sub.b.subscriptions.Add(1) }
@@ -96,7 +105,12 @@ func (w *browser) deliverAll() bool {
 	if w.memory == nil {
 		return w.DeliverQueues(w.queues)
 	}
+	return w.deliverInMemory()
+}
 
+// deliverInMemory delivers a snapshot of the in-memory queue, and charges it to the session meanwhile. It
+// disconnects a client that lacks that memory. It returns false if the browser has stopped.
+func (w *browser) deliverInMemory() bool {
 	w.memory.mu.Lock()
 	all := w.memory.queue.InMemory()
 	w.memory.mu.Unlock()

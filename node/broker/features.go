@@ -51,6 +51,11 @@ func (b *Broker) createFeatures() {
 	b.scheduler = scheduler.New(b.term, router, router, b.deadLetters, cfg.CronZone)
 	b.xa = xa.NewTable(b.term, router, cfg.Prepared)
 
+	b.admin = b.newAdmin(queues, router)
+}
+
+// newAdmin returns the implementation of the admin API. All other features must exist.
+func (b *Broker) newAdmin(queues queueAdapter, router routerAdapter) *management.Admin {
 	features := management.Features{
 		Durables:         b.durables,
 		Scheduler:        b.scheduler,
@@ -62,13 +67,13 @@ func (b *Broker) createFeatures() {
 		SelectorMemory:   b.selectorMemory,
 		SelectorThrottle: b.selectorThrottle,
 	}
-	b.admin = management.NewAdmin(b.term, management.AdminConfig{
-		Policies: cfg.Policies,
+	return management.NewAdmin(b.term, management.AdminConfig{
+		Policies: b.cfg.Policies,
 		Queues:   queues,
 		Topics:   topicAdapter{b},
 		Router:   router,
 		Features: features,
-		BodyMax:  cfg.DecodedBodyMax,
+		BodyMax:  b.cfg.DecodedBodyMax,
 	})
 }
 

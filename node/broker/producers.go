@@ -31,11 +31,8 @@ func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 		case d.Kind == destination.Topic:
 			b.directory.AddReference(d, nil)
 		case d.Kind == destination.Queue && !d.Pattern:
-			// The claim holds a place within Config.Queues while the queue is created.
-			claim, err := b.queueCount.reserve(nil, d.Name, capacity.NoPriority)
-			if err == nil { // otherwise each send gets the error
-				queues = append(queues, b.queues.attachProducer(d.Name))
-				claim.release()
+			if q := b.attachProducerIfRoom(d.Name); q != nil {
+				queues = append(queues, q)
 			}
 		}
 	}
@@ -52,4 +49,17 @@ func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 			b.queues.detachProducer(d)
 		}
 	}
+}
+
+// attachProducerIfRoom attaches a producer to the named queue, which it creates if necessary. It returns nil if
+// Config.Queues does not allow the queue. Each send then gets the error.
+func (b *Broker) attachProducerIfRoom(name string) *storedQueue {
+	// The claim holds a place within Config.Queues while the queue is created.
+	claim, err := b.queueCount.reserve(nil, name, capacity.NoPriority)
+	if err != nil {
+		return nil
+	}
+	q := b.queues.attachProducer(name)
+	claim.release()
+	return q
 }

@@ -155,6 +155,7 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
+	// Reject a transactional acknowledgement that refers to outdated deliveries.
 	inTransaction := how.Tx != 0
 	if inTransaction && c.startsWithObsoleteCopy(ref) {
 		return sets, ErrUnknownMessage
@@ -236,6 +237,8 @@ func (t *transaction) addParticipant(sub *Subscription, ref Ref) {
 	p := &t.participants[i]
 	p.upTo = max(p.upTo, ref.Tag)
 	p.hasRange = p.hasRange || isRange(ref)
+
+	// Record the counters, so that a rollback can detect a later XA join or acknowledgement of a range.
 	p.joins = sub.session.joins.Load()
 	p.rangeAcks = sub.guard.rangeAcks.Load()
 }

@@ -309,13 +309,15 @@ func (r *router) addOnlyCopy(p *proposal.Proposal, m *record.Message, hint int) 
 	t := &r.targets[0]
 	headers := m.Headers
 	needsOriginHeaders := t.topic != "" || t.original != ""
-	if needsOriginHeaders {
+	if needsOriginHeaders { // build them in r.fields, which is reused for each message
 		r.fields = message.AppendWithOrigin(r.fields[:0], t.topic, t.original, m.Headers)
-		if t.unfiltered {
+		if t.unfiltered { // the selector of the durable subscription runs before the delivery
 			r.fields = queue.MarkUnfiltered(r.fields)
 		}
 		headers = r.fields
 	}
+
+	// fillCopy sets r.message, and r.encode encodes it. This avoids allocating a closure for each message.
 	r.fillCopy(t, m, headers)
 	const overheadBytes = 1024 // estimate for the headers and the record
 	batch := p.EnsureBatch(max(hint, len(m.Body)+overheadBytes))

@@ -69,6 +69,23 @@ func (d *dispatcher) runSelectorScan(scan *queue.SelectorScan) error {
 // runFiltering evaluates a topic subscription's selector on the messages that their senders have left
 // undecided. It removes those that do not match.
 func (d *dispatcher) runFiltering(filtering *queue.Filtering) {
+	d.evaluateCandidates(filtering)
+
+	var unwanted []*queue.Message
+	d.Update(func(q *queue.Queue) {
+		unwanted = q.Filtered(filtering)
+		if !d.isStored() {
+			q.Done(unwanted)
+			unwanted = nil
+		}
+	})
+	// A persistent queue removes its messages through ack records in the log.
+	d.b.autoAcks.Add(groupByLevel(nil, d, unwanted)...)
+}
+
+// evaluateCandidates records the verdict of the subscription's selector for each candidate. If the subscription
+// ends, the remaining candidates stay unexamined.
+func (d *dispatcher) evaluateCandidates(filtering *queue.Filtering) {
 	sub := filtering.Consumer.Data.(*queueConsumer).sub
 	evaluator := sub.newEvaluator()
 	source := ""
@@ -90,15 +107,4 @@ func (d *dispatcher) runFiltering(filtering *queue.Filtering) {
 		candidate.Seen = true
 		candidate.Wanted = matches
 	}
-
-	var unwanted []*queue.Message
-	d.Update(func(q *queue.Queue) {
-		unwanted = q.Filtered(filtering)
-		if !d.isStored() {
-			q.Done(unwanted)
-			unwanted = nil
-		}
-	})
-	// A persistent queue removes its messages through ack records in the log.
-	d.b.autoAcks.Add(groupByLevel(nil, d, unwanted)...)
 }

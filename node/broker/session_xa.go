@@ -60,7 +60,13 @@ func (x XA) Prepare(id, receipt string) (hasWork bool, err error) {
 	}
 
 	x.CancelPrepare(id) // the client has reconnected and replayed the transaction
-	op := Op{Kind: OpPrepare, Receipt: receipt}
+	return x.proposeOrBlock(t, Op{Kind: OpPrepare, Receipt: receipt})
+}
+
+// proposeOrBlock proposes the prepare of t, or adds it to the blocked sends if a destination lacks capacity. Its
+// results are those of Prepare.
+func (x XA) proposeOrBlock(t *transaction, op Op) (hasWork bool, err error) {
+	s := x.s
 	needsCapacity := t.HasRecords() || mayBlock(t.published)
 	if needsCapacity {
 		reserved := s.tryReserve(t)

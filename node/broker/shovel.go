@@ -91,6 +91,20 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 		}
 	}
 
+	sh.updateUnroutedMark(to, m)
+
+	m.Redeliveries = history.Redeliveries
+	sh.capRedeliveries(to, m)
+	if m.Redeliveries == 0 { // without a count, only the flags can record an earlier delivery
+		message.AddRedeliveryFlags(m, history.Redelivered || history.Redeliveries > 0, history.Inherited)
+	}
+	return nil
+}
+
+// updateUnroutedMark marks the message as unrouted if its original destination has a route that the client may not
+// bypass. It removes the mark if the message is sent to that destination.
+func (sh Shovel) updateUnroutedMark(to []destination.Destination, m *record.Message) {
+	s := sh.s
 	origin, routed := s.b.routedOrigin(m)
 	if slices.Contains(to, origin) {
 		message.UnmarkUnrouted(m, origin) // this send applies the routes, or needs the permission
@@ -100,8 +114,12 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 			message.MarkUnrouted(m, origin)
 		}
 	}
+}
 
-	m.Redeliveries = history.Redeliveries
+// capRedeliveries lowers m.Redeliveries to the redelivery limit of each queue that the message reaches. It clears the
+// count if the message reaches another kind of destination.
+func (sh Shovel) capRedeliveries(to []destination.Destination, m *record.Message) {
+	s := sh.s
 	if m.Redeliveries > 0 && !s.router.migrating {
 		to = s.router.withRouteTargets(to, m)
 	}
@@ -115,10 +133,6 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 			m.Redeliveries = uint32(redelivery.Max)
 		}
 	}
-	if m.Redeliveries == 0 { // without a count, only the flags can record an earlier delivery
-		message.AddRedeliveryFlags(m, history.Redelivered || history.Redeliveries > 0, history.Inherited)
-	}
-	return nil
 }
 
 // withRouteTargets returns the destinations, followed by those that m reaches through routes.

@@ -91,12 +91,7 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 	if d.state == closed {
 		return false
 	}
-	levelBit := uint16(1) << priority
-	if d.counted&levelBit == 0 { // the first message of this priority
-		d.counted |= levelBit
-		const isStored = true
-		d.b.queueCount.SetStored(d.name, priority, isStored)
-	}
+	d.countLevel(priority)
 
 	m := &e.Message
 	entry := queue.Entry{
@@ -109,6 +104,7 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 	}
 	d.queue.Enqueued(priority, entry, m)
 
+	// Schedule the work that the new message causes.
 	if d.deletion == abandoned {
 		d.b.durables.SchedulePurge(d.name)
 	}
@@ -122,6 +118,16 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 	}
 	d.afterChange()
 	return true
+}
+
+// countLevel reports a priority level to the queue count when its first message is stored. The caller holds d.mu.
+func (d *storedQueue) countLevel(priority uint8) {
+	levelBit := uint16(1) << priority
+	if d.counted&levelBit == 0 {
+		d.counted |= levelBit
+		const isStored = true
+		d.b.queueCount.SetStored(d.name, priority, isStored)
+	}
 }
 
 // beginEnqueue locks d.flow while a message is added to the queue. The returned function releases

@@ -129,7 +129,13 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 		sub.from, err = s.newBrowser(sub, o)
 		return err
 	}
+	return s.openQueueSource(sub)
+}
 
+// openQueueSource sets sub.from to a consumer of one queue or to a composite. It reserves the queues to create, and
+// joins consumer groups. It undoes both after an error. Errors: those of Subscribe.
+func (s *Session) openQueueSource(sub *Subscription) error {
+	o := sub.options
 	claim, err := s.b.queueCount.reserveSources(o.From)
 	if err != nil {
 		return err

@@ -93,22 +93,31 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 		p.slow = t.slow
 		r.staged.Attach(r.b.topicStats.Temporary())
 	case *temporaryQueue:
-		reserved := false
-		t.Update(func(q *queue.Queue) {
-			reserved = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
-		})
-		if !reserved {
-			cause := ErrDestination
-			if !sentByClient {
-				cause = ErrFull // a scheduled message waits
-			}
-			return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", cause)
+		if err := t.reserveFor(m, sentByClient); err != nil {
+			return err
 		}
 		p.tempQueue = t
 		p.reserved = []*dispatcher{t.dispatcher}
 	}
 	const noOriginal = "" // the copy gets no original destination header
 	r.addPublication(p, m, noOriginal)
+	return nil
+}
+
+// reserveFor reserves capacity for one message. If the queue is full, it returns ErrDestination for a client, and
+// ErrFull for a scheduled message.
+func (t *temporaryQueue) reserveFor(m *record.Message, sentByClient bool) error {
+	reserved := false
+	t.Update(func(q *queue.Queue) {
+		reserved = q.Reserve(queue.Demand{Messages: 1, Bytes: message.MemorySize(m), Limit: queue.Unlimited})
+	})
+	if !reserved {
+		cause := ErrDestination
+		if !sentByClient {
+			cause = ErrFull // a scheduled message waits
+		}
+		return limit.Errorf("--topic-memory", "%w: the temporary queue is full; its owner must consume messages first", cause)
+	}
 	return nil
 }
 

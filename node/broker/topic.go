@@ -54,6 +54,27 @@ func (t *topicSubscriber) verdictFor(p *publication, selection *topicindex.Selec
 // publication if the topic has non-durable subscribers. It also attaches the topic's counters.
 func (r *router) routeToTopic(d destination.Destination, m *record.Message, original string) {
 	targetsBefore := len(r.targets)
+	r.addDurableTargets(d, m, original)
+	hasDurableCopies := len(r.targets) > targetsBefore
+
+	// A topic with subscribers has a higher limit on the number of topics with counters.
+	countersMax := topicstats.UnsubscribedMax
+	if hasDurableCopies {
+		countersMax = topicstats.SubscribedMax
+	}
+
+	topics := &r.b.topics
+	topics.RLock()
+	defer topics.RUnlock()
+	if topics.subscribers.HasSubscription(d.Name) {
+		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
+		countersMax = topicstats.SubscribedMax
+	}
+	r.staged.Attach(r.b.topicStats.CountersFor(d.Name, countersMax))
+}
+
+// addDurableTargets adds a target for each durable subscription of the topic d whose selector may match the message.
+func (r *router) addDurableTargets(d destination.Destination, m *record.Message, original string) {
 	var sender *access.Identity
 	if r.from != nil {
 		sender = &r.from.user
@@ -73,21 +94,6 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 		r.targets = append(r.targets, copyTarget)
 	})
 	r.selection = topicindex.Selection{}
-
-	topics := &r.b.topics
-	// A topic with subscribers has a higher limit on the number of topics with counters.
-	countersMax := topicstats.UnsubscribedMax
-	hasDurableCopies := len(r.targets) > targetsBefore
-	if hasDurableCopies {
-		countersMax = topicstats.SubscribedMax
-	}
-	topics.RLock()
-	defer topics.RUnlock()
-	if topics.subscribers.HasSubscription(d.Name) {
-		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
-		countersMax = topicstats.SubscribedMax
-	}
-	r.staged.Attach(r.b.topicStats.CountersFor(d.Name, countersMax))
 }
 
 // A subscriberSearch is the reusable memory of eachSubscriber.

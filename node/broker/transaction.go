@@ -154,15 +154,8 @@ func (s *Session) Begin(name, receipt string) error {
 func (o *openTransactions) beginTransaction(name string, isXA bool) error {
 	o.Lock()
 	defer o.Unlock()
-	switch {
-	case name == "":
-		return fmt.Errorf("%w: the transaction ID is empty", ErrTransaction)
-	case o.byName[name] != nil:
-		return fmt.Errorf("%w: %q is already open", ErrTransaction, name)
-	case len(o.byName) >= o.s.b.cfg.Transactions:
-		o.beginRefused = true
-		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions",
-			ErrTransaction, len(o.byName))
+	if err := o.admitLocked(name); err != nil {
+		return err
 	}
 
 	t := newTransaction(o.s.b, o.memory)
@@ -189,6 +182,22 @@ func (o *openTransactions) beginTransaction(name string, isXA bool) error {
 		o.byName = map[string]*transaction{}
 	}
 	o.byName[name] = t
+	return nil
+}
+
+// admitLocked returns ErrTransaction if the name is empty or in use, or if the connection has too many open
+// transactions. It records the last case in o.beginRefused. The caller holds o's lock.
+func (o *openTransactions) admitLocked(name string) error {
+	switch {
+	case name == "":
+		return fmt.Errorf("%w: the transaction ID is empty", ErrTransaction)
+	case o.byName[name] != nil:
+		return fmt.Errorf("%w: %q is already open", ErrTransaction, name)
+	case len(o.byName) >= o.s.b.cfg.Transactions:
+		o.beginRefused = true
+		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions",
+			ErrTransaction, len(o.byName))
+	}
 	return nil
 }
 
@@ -503,30 +512,34 @@ const expiryGrace = time.Minute
 // expireTransaction rolls back a transaction that has timed out and requeues its messages. It runs again
 // after expiryGrace. See JMS.OnExpiry for when it notifies the client.
 func (o *openTransactions) expireTransaction(t *transaction) {
-	cfg := &o.s.b.cfg
 	hasConsumers, _ := o.s.hasAckingConsumers()
 	o.Lock()
 	defer o.Unlock()
-	name := t.branch.Name
-	if o.byName[name] != t { // the transaction has ended
+	if o.byName[t.branch.Name] != t { // the transaction has ended
 		return
 	}
 
 	notify := hasConsumers // applies to a transaction that was rolled back earlier
 	if !t.hasFailed() {
 		notify = t.hasSettlements()
-		cfg.Logger.Warn("transaction timed out and was rolled back",
-			"transaction", name[:min(len(name), logsummary.ReasonMax)],
-			"user", t.branch.Login,
-			"setting", "--transaction-timeout",
-			"timeout", cfg.TransactionTimeout)
-		err := limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout)
-		t.markFailed(err, proposal.Abandoned)
+		t.failWithTimeout(&o.s.b.cfg)
 		t.timer.Reset(expiryGrace)
 	}
 	if notify && o.s.onExpiry != nil {
 		o.s.onExpiry(t.refused)
 	}
+}
+
+// failWithTimeout logs that the transaction has timed out, and rolls it back.
+func (t *transaction) failWithTimeout(cfg *Config) {
+	name := t.branch.Name
+	cfg.Logger.Warn("transaction timed out and was rolled back",
+		"transaction", name[:min(len(name), logsummary.ReasonMax)],
+		"user", t.branch.Login,
+		"setting", "--transaction-timeout",
+		"timeout", cfg.TransactionTimeout)
+	err := limit.Errorf("--transaction-timeout", "the transaction timed out after %s", cfg.TransactionTimeout)
+	t.markFailed(err, proposal.Abandoned)
 }
 
 // abandonAll rolls back all open transactions and requeues their messages.

@@ -204,6 +204,7 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 		l.waiting = append(l.waiting, heldProposal{b, done})
 	}
 	l.mu.Unlock()
+
 	if err := b.Err(); err != nil {
 		l.mu.Lock()
 		l.refused = append(l.refused, err)
@@ -214,6 +215,7 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	if held {
 		return
 	}
+
 	switch {
 	case delayApply:
 		l.apply.Lock()

@@ -148,6 +148,12 @@ func CheckName(name string) (pattern bool, err error) {
 		return false, invalidf("a name of the form durable:CLIENT:NAME is reserved for a durable subscription")
 	}
 
+	return checkCharacters(name)
+}
+
+// checkCharacters rejects the characters that a name must not contain, and reports whether the name contains
+// wildcards. It scans an ASCII name only once. Error: ErrInvalid.
+func checkCharacters(name string) (pattern bool, err error) {
 	const asciiDelete = 0x7F
 	ascii := true
 	segmentStart := 0

@@ -150,7 +150,12 @@ func (s *search[V]) visit(n *node[V]) bool {
 		next := n.children[s.levels[n.depth]]
 		return next == nil || s.visit(next)
 	}
-	// The next level of the pattern is "*".
+	return s.visitAnyChild(n)
+}
+
+// visitAnyChild continues visit at a node where the next level of the pattern is "*". It visits the result of
+// fewerCandidates if there is one, and otherwise all children.
+func (s *search[V]) visitAnyChild(n *node[V]) bool {
 	if candidates, ok := s.fewerCandidates(n); ok {
 		for _, candidate := range candidates {
 			if s.leadsTo(n, candidate) && !s.visit(candidate) {

@@ -53,37 +53,15 @@ type PlainOptions struct {
 // MapMessage a JSON object or the text of its transformation, and a StreamMessage a JSON array.
 func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 	hasEnvelope := hasHeader(m.Headers, Header)
-	if !hasEnvelope {
-		if o.Transformation == "" || hasHeader(m.Headers, HeaderLength) {
-			return m, Exact
-		}
-		out := *m
-		out.Headers = setHeader(slices.Clone(m.Headers), HeaderTransformation, o.Transformation)
-		return &out, Exact
+	if hasEnvelope {
+		return convertJMS(m, o)
 	}
-
-	envelope := EnvelopeOf(m.Headers)
+	if o.Transformation == "" || hasHeader(m.Headers, HeaderLength) {
+		return m, Exact
+	}
 	out := *m
-	out.Headers = PlainHeaders(m)
-	if envelope.Kind == MapMessage {
-		requested := cmp.Or(o.Transformation, headerValue(out.Headers, HeaderTransformation))
-		o.Transformation = mapTransformation(requested)
-	}
-	if o.Transformation != "" && envelope.Kind != BytesMessage {
-		out.Headers = setHeader(out.Headers, HeaderTransformation, o.Transformation)
-	}
-
-	body, form, err := convertShared(m.Body, envelope, o)
-	out.Body = body
-	if err != nil {
-		out.Body = m.Body
-		form = Unreadable
-		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
-	}
-	if envelope.Kind == BytesMessage || form == Opaque || form == Unreadable {
-		out.Headers = markBinary(out.Headers)
-	}
-	return &out, form
+	out.Headers = setHeader(slices.Clone(m.Headers), HeaderTransformation, o.Transformation)
+	return &out, Exact
 }
 
 // PlainHeaders returns a copy of the headers of m in which the properties replace the envelope. It omits
@@ -148,6 +126,33 @@ func convertShared(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, err
 	}
 	key := fmt.Sprintf("%x %d %t %d %s", sha256.Sum256(stored), e.Kind, e.Compressed, o.BodyMax, o.Transformation)
 	return o.Share(key, func() ([]byte, Form, error) { return convertBody(stored, e, o) })
+}
+
+// convertJMS implements Plain for a message with a JMS envelope. If the body cannot be converted, the result has the
+// stored body and a header with the error.
+func convertJMS(m *record.Message, o PlainOptions) (*record.Message, Form) {
+	envelope := EnvelopeOf(m.Headers)
+	out := *m
+	out.Headers = PlainHeaders(m)
+	if envelope.Kind == MapMessage {
+		requested := cmp.Or(o.Transformation, headerValue(out.Headers, HeaderTransformation))
+		o.Transformation = mapTransformation(requested)
+	}
+	if o.Transformation != "" && envelope.Kind != BytesMessage {
+		out.Headers = setHeader(out.Headers, HeaderTransformation, o.Transformation)
+	}
+
+	body, form, err := convertShared(m.Body, envelope, o)
+	out.Body = body
+	if err != nil {
+		out.Body = m.Body
+		form = Unreadable
+		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
+	}
+	if envelope.Kind == BytesMessage || form == Opaque || form == Unreadable {
+		out.Headers = markBinary(out.Headers)
+	}
+	return &out, form
 }
 
 // convertBody decompresses a stored body for Plain, and converts a text, map or stream to UTF-8 text. It fails

@@ -27,7 +27,7 @@ type Properties struct {
 // typed property of the envelope. It returns null for an unknown name.
 func (p *Properties) Property(name string) selector.Value {
 	m := p.Message
-	header := name
+	header := name // the stored header that holds the value
 	switch name {
 	case "JMSPriority":
 		return selector.Int(int64(m.Priority))
@@ -72,6 +72,12 @@ func (p *Properties) Property(name string) selector.Value {
 			return selector.String(id)
 		}
 	}
+	return p.headerOrProperty(name, header)
+}
+
+// headerOrProperty returns the value of the stored header, or else the typed property with the given name, or null.
+func (p *Properties) headerOrProperty(name, header string) selector.Value {
+	m := p.Message
 	for i := range m.Headers {
 		if h := &m.Headers[i]; h.Name == header {
 			return p.headerValue(name, h.Value)

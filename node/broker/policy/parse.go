@@ -69,6 +69,7 @@ func parseRule(item *yaml.Node, base Policy) (Rule, error) {
 		return Rule{}, err
 	}
 
+	// With a template, the dead-letter queue of the base policy becomes the shared queue.
 	deadLetter := &p.rule.Policy.DeadLetter
 	if _, _, isTemplate := splitTemplate(deadLetter.Queue); isTemplate {
 		if err := checkTemplate(deadLetter.Queue, p.rule.Match.Kind); err != nil {

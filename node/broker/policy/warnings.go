@@ -78,7 +78,7 @@ func (t Table) findCover(pattern destination.Destination) (lines []string) {
 // several narrower rules never cover it together.
 func expandTail(pattern string, n int) []string {
 	if pattern == ">" {
-		pattern = "*.>"
+		pattern = "*.>" // equivalent, because every name has at least one segment
 	}
 	head, hasTail := strings.CutSuffix(pattern, ".>")
 	list := []string{head}

@@ -41,24 +41,30 @@ func checkCycles(rules []*rule) error {
 		s.width = max(s.width, len(segments)+1) // one more segment stands for all longer names
 	}
 	for i, r := range rules {
-		name := s.sources[i]
-		hasTail := false
-		if last := len(name) - 1; name[last] == ">" {
-			name = slices.Clone(name[:last])
-			hasTail = true
-		}
-		// A final ">" stands for zero or more segments. Visit each length up to the width.
-		for {
-			if err := s.visit(r.from.Kind, name); err != nil {
-				return err
-			}
-			if !hasTail || len(name) == s.width {
-				break
-			}
-			name = append(name, "*")
+		if err := s.visitSource(r.from.Kind, s.sources[i]); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// visitSource visits the names that the source of a route matches. A final ">" stands for zero or more segments, so
+// visitSource visits each length up to s.width.
+func (s *cycleSearch) visitSource(kind destination.Kind, name []string) error {
+	hasTail := false
+	if last := len(name) - 1; name[last] == ">" {
+		name = slices.Clone(name[:last])
+		hasTail = true
+	}
+	for {
+		if err := s.visit(kind, name); err != nil {
+			return err
+		}
+		if !hasTail || len(name) == s.width {
+			return nil
+		}
+		name = append(name, "*")
+	}
 }
 
 // visit follows all routes from a set of names and records the set as acyclic. It returns an error if a

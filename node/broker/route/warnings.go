@@ -56,18 +56,28 @@ func (t *Table) findWarnings(omitLines bool, deadLetterQueues []string) (warning
 		}
 
 		for _, target := range r.targets {
-			to := target.template
-			if to.Kind == destination.Topic && destination.Matches(advisoryTopics, to.Name) {
-				warn(target.line, "the target %s is an advisory topic, and advisory consumers do not receive routed messages", to)
-			} else if neverMatches(target.selector) {
-				warn(target.line, "the target %s can never match, because its selector is never true", to)
-			} else if other := t.findCovering(target); other != nil {
-				warn(target.line, "the target %s has no effect, because the route from %s%s already sends every message there",
-					to, other.from, other.location(omitLines))
+			if text := t.targetWarning(target, omitLines); text != "" {
+				warn(target.line, "%s", text)
 			}
 		}
 	}
 	return warnings
+}
+
+// targetWarning returns the reason why a target has no effect, or "" if it may have one.
+func (t *Table) targetWarning(target *Target, omitLines bool) string {
+	to := target.template
+	if to.Kind == destination.Topic && destination.Matches(advisoryTopics, to.Name) {
+		return fmt.Sprintf("the target %s is an advisory topic, and advisory consumers do not receive routed messages", to)
+	}
+	if neverMatches(target.selector) {
+		return fmt.Sprintf("the target %s can never match, because its selector is never true", to)
+	}
+	if other := t.findCovering(target); other != nil {
+		return fmt.Sprintf("the target %s has no effect, because the route from %s%s already sends every message there",
+			to, other.from, other.location(omitLines))
+	}
+	return ""
 }
 
 // isFromSystemTopic reports whether the source matches only system topics.

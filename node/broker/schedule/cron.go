@@ -32,6 +32,25 @@ func ParseCron(text string) (Cron, error) {
 	}
 
 	var c Cron
+	if err := c.parseFields(words); err != nil {
+		return Cron{}, err
+	}
+
+	const ( // indexes in words
+		minute  = 0
+		hour    = 1
+		day     = 2
+		weekday = 4
+	)
+	const allHours = 1<<24 - 1
+	isRestricted := func(field int) bool { return words[field][0] != '*' }
+	c.eitherDay = isRestricted(day) && isRestricted(weekday)
+	c.fixedTime = isRestricted(minute) && isRestricted(hour) && c.hour != allHours
+	return c, nil
+}
+
+// parseFields sets the bit sets of c from the five fields of a cron expression. Error: ErrPlan.
+func (c *Cron) parseFields(words []string) error {
 	fields := []struct {
 		name     string
 		min, max int
@@ -47,25 +66,14 @@ func ParseCron(text string) (Cron, error) {
 	for i, field := range fields {
 		bits, err := parseField(words[i], field.min, field.max, field.names)
 		if err != nil {
-			return Cron{}, fmt.Errorf("%w: %s has an invalid %s field %q: %w", ErrPlan, HeaderCron, field.name, words[i], err)
+			return fmt.Errorf("%w: %s has an invalid %s field %q: %w", ErrPlan, HeaderCron, field.name, words[i], err)
 		}
 		*field.to = bits
 	}
 	if hasBit(c.weekday, 7) { // both 0 and 7 mean Sunday
 		c.weekday |= 1 << time.Sunday
 	}
-
-	const ( // indexes in words
-		minute  = 0
-		hour    = 1
-		day     = 2
-		weekday = 4
-	)
-	const allHours = 1<<24 - 1
-	isRestricted := func(field int) bool { return words[field][0] != '*' }
-	c.eitherDay = isRestricted(day) && isRestricted(weekday)
-	c.fixedTime = isRestricted(minute) && isRestricted(hour) && c.hour != allHours
-	return c, nil
+	return nil
 }
 
 // parseField returns a bit set of the values that a field selects. The values range from first to last.
@@ -151,16 +159,7 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 			zoneEnd = from.Truncate(time.Hour).Add(time.Hour)
 		}
 
-		earliest := wallClock(from)
-		if c.fixedTime && !zoneStart.IsZero() {
-			// resumed is the wall-clock time just before the UTC offset changed. Occurrences before
-			// it have already fired.
-			resumed := zoneStart.UTC().Add(utcOffset(zoneStart.Add(-time.Second)))
-			if from.Equal(zoneStart) || resumed.After(earliest) {
-				earliest = resumed
-			}
-		}
-
+		earliest := c.earliestWallClock(from, zoneStart)
 		wall, ok := c.firstMatch(earliest)
 		if !ok {
 			break
@@ -175,6 +174,22 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 		from = zoneEnd
 	}
 	return time.Time{}, fmt.Errorf("%w: %s never matches any date", ErrPlan, HeaderCron)
+}
+
+// earliestWallClock returns the wall-clock time at which the search for a match starts. zoneStart is the last change
+// of the UTC offset at or before from, or zero. For a fixed time of day, the search includes the times that the
+// change has skipped and excludes those that it repeats.
+func (c Cron) earliestWallClock(from, zoneStart time.Time) time.Time {
+	earliest := wallClock(from)
+	if c.fixedTime && !zoneStart.IsZero() {
+		// resumed is the wall-clock time just before the UTC offset changed. Occurrences before
+		// it have already fired.
+		resumed := zoneStart.UTC().Add(utcOffset(zoneStart.Add(-time.Second)))
+		if from.Equal(zoneStart) || resumed.After(earliest) {
+			earliest = resumed
+		}
+	}
+	return earliest
 }
 
 func utcOffset(t time.Time) time.Duration {

@@ -149,42 +149,62 @@ func (p *Plan) Fire(due, now time.Time) Next {
 	if now.Before(due) {
 		now = due
 	}
-	result := Next{Send: true}
-	addIfFuture := func(next Plan, nextDue time.Time) {
-		next.Sent = true
-		if nextDue.UnixMilli() > now.UnixMilli() {
-			result.Plans = append(result.Plans, Occurrence{next, nextDue})
-		}
-	}
 	switch {
 	case p.Cron != "":
-		again := *p
-		again.Skipped += p.Missed(due, now)
-		nextDue, err := p.nextCron(now)
-		if err == nil {
-			addIfFuture(again, nextDue)
-		}
-		if p.Repeat != 0 { // each cron occurrence starts a series, which sends the messages
-			series := *p
-			series.Cron = ""
-			series.Zone = ""
-			result.Send = false
-			series.Skipped = 0
-			addIfFuture(series, now.Add(ms(p.initialDelay())))
-		}
+		return p.fireCron(due, now)
 	case p.Repeat != 0:
-		again := *p
-		again.Skipped += p.Missed(due, now)
-		if p.Repeat != Forever {
-			again.Repeat--
-		}
-		nextDue := due.Add(ms(p.interval()))
-		if !nextDue.After(now) {
-			nextDue = now.Add(ms(p.interval()))
-		}
-		addIfFuture(again, nextDue)
+		return p.firePeriodic(due, now)
+	}
+	return Next{Send: true}
+}
+
+// fireCron implements Fire for a plan with a cron expression. If the plan also has a repeat count, the occurrence
+// sends no message. It starts a periodic series instead, which sends the messages.
+func (p *Plan) fireCron(due, now time.Time) Next {
+	startsSeries := p.Repeat != 0
+	result := Next{Send: !startsSeries}
+
+	again := *p
+	again.Skipped += p.Missed(due, now)
+	nextDue, err := p.nextCron(now)
+	if err == nil {
+		result.addIfFuture(again, nextDue, now)
+	}
+
+	if startsSeries {
+		series := *p
+		series.Cron = ""
+		series.Zone = ""
+		series.Skipped = 0
+		result.addIfFuture(series, now.Add(ms(p.initialDelay())), now)
 	}
 	return result
+}
+
+// firePeriodic implements Fire for a plan that repeats at a fixed interval. If the next due time has already
+// passed, the interval starts at now.
+func (p *Plan) firePeriodic(due, now time.Time) Next {
+	again := *p
+	again.Skipped += p.Missed(due, now)
+	if p.Repeat != Forever {
+		again.Repeat--
+	}
+	nextDue := due.Add(ms(p.interval()))
+	if !nextDue.After(now) {
+		nextDue = now.Add(ms(p.interval()))
+	}
+
+	result := Next{Send: true}
+	result.addIfFuture(again, nextDue, now)
+	return result
+}
+
+// addIfFuture adds an occurrence of the plan, marked as sent, if it is due in a later millisecond than now.
+func (n *Next) addIfFuture(plan Plan, due, now time.Time) {
+	plan.Sent = true
+	if due.UnixMilli() > now.UnixMilli() {
+		n.Plans = append(n.Plans, Occurrence{plan, due})
+	}
 }
 
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

@@ -34,7 +34,9 @@ const (
 // exactFloatMax is the magnitude from which several integers convert to the same float64.
 const exactFloatMax = 1 << 53
 
-// keyOf returns the key of a property value. It returns false if the value equals no constant.
+// keyOf returns the key of a property value. It returns false if the value equals no constant. A text field hashes
+// a string, and uses keyConverted for other values that may equal a string. Any other field first converts the
+// value to a boolean or a number, as a comparison does.
 func (f field) keyOf(v Value) (Key, bool) {
 	if f.asText {
 		if v.kind == text {
@@ -44,7 +46,7 @@ func (f field) keyOf(v Value) (Key, bool) {
 		return keyConverted, mayEqualString
 	}
 	if b := v.toBool(); b.kind == boolean {
-		return Key(b.n), true
+		return Key(b.n), true // keyFalse or keyTrue
 	}
 	v = v.toNumber()
 	switch {
@@ -154,7 +156,8 @@ func (s *Shape) Properties() (names []string) {
 }
 
 // keyOf returns the key of a message. It returns false if no selector of this shape can match the
-// message, for example because a property is missing.
+// message, for example because a property is missing. It charges its work to m, and also returns false
+// if the evaluation stops.
 func (s *Shape) keyOf(m *evaluation) (key Key, ok bool) {
 	for _, f := range s.fields {
 		v := m.property(f.name, f.convert)

@@ -84,13 +84,7 @@ func ignoredPrefix(s string) int {
 
 // nextToken reads the next token into p.next.
 func (p *parser) nextToken() {
-	for {
-		n := ignoredPrefix(p.text[p.at:])
-		if n == 0 {
-			break
-		}
-		p.at += n
-	}
+	p.skipIgnored()
 	p.next = token{at: p.at}
 
 	rest := p.text[p.at:]
@@ -114,6 +108,17 @@ func (p *parser) nextToken() {
 		}
 	}
 	p.scanWord()
+}
+
+// skipIgnored advances p.at past the text between two tokens; see ignoredPrefix.
+func (p *parser) skipIgnored() {
+	for {
+		n := ignoredPrefix(p.text[p.at:])
+		if n == 0 {
+			break
+		}
+		p.at += n
+	}
 }
 
 // scanWord reads a keyword or an identifier without quotes.

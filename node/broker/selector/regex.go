@@ -207,7 +207,17 @@ func onePassSize(program *syntax.Prog) int {
 		return 0
 	}
 
-	var ranges, withoutRanges int
+	ranges, distinctRanges, withoutRanges := countRanges(program)
+
+	// The first and the last instruction, which fail and match, have no ranges.
+	const terminalInstructions = 2
+	copiedRanges := (withoutRanges - terminalInstructions) * distinctRanges
+	return len(program.Inst)*onePassBytes + (ranges+copiedRanges)*rangeBytes
+}
+
+// countRanges returns upper bounds on the total and the distinct character ranges of a program, and the number of
+// instructions that have no range.
+func countRanges(program *syntax.Prog) (ranges, distinctRanges, withoutRanges int) {
 	distinct := map[[2]rune]bool{}
 	visited := map[*rune]bool{} // repeated instructions share their ranges
 	for _, inst := range program.Inst {
@@ -234,11 +244,7 @@ func onePassSize(program *syntax.Prog) int {
 			}
 		}
 	}
-
-	// The first and the last instruction, which fail and match, have no ranges.
-	const terminalInstructions = 2
-	copiedRanges := (withoutRanges - terminalInstructions) * len(distinct)
-	return len(program.Inst)*onePassBytes + (ranges+copiedRanges)*rangeBytes
+	return ranges, len(distinct), withoutRanges
 }
 
 // regexSize returns the number of elements in an expression, with repetitions expanded.

@@ -142,6 +142,12 @@ func compareValues(a, b Value) (order int, compatible bool) {
 		return cmp.Compare(a.n, b.n), a.kind == boolean && b.kind == boolean
 	}
 
+	return compareAsNumbers(a, b)
+}
+
+// compareAsNumbers converts two values to numbers and orders them. It compares a string with a single-precision
+// number in single precision. compatible is false if a value is NaN or cannot be converted.
+func compareAsNumbers(a, b Value) (order int, compatible bool) {
 	singlePrecision := (a.single && b.kind == text) || (b.single && a.kind == text)
 	a, b = a.toNumber(), b.toNumber()
 	if a.kind == null || b.kind == null {

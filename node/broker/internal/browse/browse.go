@@ -165,6 +165,8 @@ func (w *Browser) deliverStored(name, level string, e index.Entry) bool {
 	if !reserved {
 		return w.Deliver(name, &stored.Message, e)
 	}
+
+	// The output buffer is already reserved, so bypass Deliver.
 	selected, running := w.selects(name, &stored.Message, e)
 	if !selected {
 		w.client.Release(e.Size)

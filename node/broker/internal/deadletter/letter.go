@@ -26,9 +26,23 @@ func Build(p *policy.DeadLetter, from string, m *record.Message, redeliveries ui
 		dead.Deadline = now.Add(p.TTL).UnixMilli()
 	}
 
-	dead.Headers = make([]record.HeaderField, 0, len(deadLetterHeaders)+len(m.Headers))
+	dead.Headers = failureHeaders(from, m, redeliveries, cause, now)
+
+	for _, h := range m.Headers { // the producer's headers come last, because only trailing headers can be shared
+		describesDelivery := h.Name == jms.HeaderDestination || h.Name == jms.HeaderRedelivered
+		if !describesDelivery && !slices.Contains(deadLetterHeaders, h.Name) {
+			dead.Headers = append(dead.Headers, h)
+		}
+	}
+	return dead
+}
+
+// failureHeaders returns the headers that record the origin of a dead letter and the cause of its failure. The
+// result has spare capacity for the headers of m.
+func failureHeaders(from string, m *record.Message, redeliveries uint32, cause queue.Cause, now time.Time) []record.HeaderField {
+	headers := make([]record.HeaderField, 0, len(deadLetterHeaders)+len(m.Headers))
 	add := func(name, value string) {
-		dead.Headers = append(dead.Headers, record.HeaderField{Name: name, Value: value})
+		headers = append(headers, record.HeaderField{Name: name, Value: value})
 	}
 	if from != "" {
 		add(failure.HeaderOrigin, from)
@@ -50,14 +64,7 @@ func Build(p *policy.DeadLetter, from string, m *record.Message, redeliveries ui
 	if m.Transient && message.HeaderIndex(m.Headers, jms.Header) < 0 { // jms.Plain adds this header to a JMS message
 		add(jms.HeaderPersistent, "true")
 	}
-
-	for _, h := range m.Headers { // the producer's headers come last, because only trailing headers can be shared
-		describesDelivery := h.Name == jms.HeaderDestination || h.Name == jms.HeaderRedelivered
-		if !describesDelivery && !slices.Contains(deadLetterHeaders, h.Name) {
-			dead.Headers = append(dead.Headers, h)
-		}
-	}
-	return dead
+	return headers
 }
 
 var deadLetterHeaders = []string{

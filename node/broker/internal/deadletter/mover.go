@@ -265,20 +265,7 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 	}
 	p := &proposal.Proposal{}
 	for _, queueCounts := range counts {
-		byPriority := map[uint8][]record.Redelivered{}
-		queueCounts.source.queue.View(func(*queue.Queue) {
-			for _, m := range queueCounts.list {
-				byPriority[m.Priority] = append(byPriority[m.Priority], record.Redelivered{
-					Sequence: m.Sequence,
-					Count:    m.Redeliveries,
-				})
-			}
-		})
-		for priority, messages := range byPriority {
-			r := record.Redeliver{Queue: destination.Level(queueCounts.source.name, priority), Messages: messages}
-			const sizeHint = 1024
-			p.Add(record.TypeRedeliver, r.AppendTo, sizeHint)
-		}
+		queueCounts.addRecords(p)
 	}
 
 	o := mv.term.CommitBackground(p)
@@ -288,4 +275,22 @@ func (mv *Mover) proposeCounts(counts []redeliveryCounts) bool {
 		}
 	}
 	return o.End != proposal.Deposed
+}
+
+// addRecords adds one Redeliver record to p for each priority level that has counts.
+func (c redeliveryCounts) addRecords(p *proposal.Proposal) {
+	byPriority := map[uint8][]record.Redelivered{}
+	c.source.queue.View(func(*queue.Queue) {
+		for _, m := range c.list {
+			byPriority[m.Priority] = append(byPriority[m.Priority], record.Redelivered{
+				Sequence: m.Sequence,
+				Count:    m.Redeliveries,
+			})
+		}
+	})
+	for priority, messages := range byPriority {
+		r := record.Redeliver{Queue: destination.Level(c.source.name, priority), Messages: messages}
+		const sizeHint = 1024
+		p.Add(record.TypeRedeliver, r.AppendTo, sizeHint)
+	}
 }

@@ -66,11 +66,13 @@ type parkedGroup struct {
 // groupParked returns the parked messages of all queues, in the log order of their bodies. It removes the
 // queues without parked messages from mv.parked.
 func (mv *Mover) groupParked() []*parkedGroup {
+	// Take the set of queues, so that mv.mu is not held during the lookups.
 	mv.mu.Lock()
 	sources := mv.parked
 	mv.parked = map[*Source]struct{}{}
 	mv.mu.Unlock()
 
+	// Group the messages by the body that they share.
 	byBody := map[record.Position]*parkedGroup{}
 	store := mv.term.Store()
 	for source := range sources {
@@ -91,6 +93,8 @@ func (mv *Mover) groupParked() []*parkedGroup {
 			group.hasAllCopies = len(group.copies) == references
 		}
 	}
+
+	// Return the queues that still have parked messages to the set.
 	mv.mu.Lock()
 	maps.Copy(mv.parked, sources)
 	mv.mu.Unlock()
@@ -107,13 +111,7 @@ func (mv *Mover) retryParked(groups []*parkedGroup) (leading bool) {
 		if needsSpace && mv.queues.IsStoreFull() {
 			continue
 		}
-		for _, x := range g.copies {
-			x.source.queue.Update(func(q *queue.Queue) {
-				if q.Unpark(x.Dead) {
-					dead = append(dead, x)
-				}
-			})
-		}
+		dead = g.appendUnparked(dead)
 		bytes += g.copies[0].Size // the copies share one body
 		batchHasRoom := bytes < proposal.BackgroundBytes && len(dead) < proposal.BackgroundRecords
 		if batchHasRoom {
@@ -126,6 +124,18 @@ func (mv *Mover) retryParked(groups []*parkedGroup) (leading bool) {
 		bytes = 0
 	}
 	return mv.removeDead(dead)
+}
+
+// appendUnparked unparks the copies that are still parked, and appends them to dead.
+func (g *parkedGroup) appendUnparked(dead []deadMessage) []deadMessage {
+	for _, x := range g.copies {
+		x.source.queue.Update(func(q *queue.Queue) {
+			if q.Unpark(x.Dead) {
+				dead = append(dead, x)
+			}
+		})
+	}
+	return dead
 }
 
 func (x *deadMessage) key() storage.Key {

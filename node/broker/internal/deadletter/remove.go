@@ -41,12 +41,16 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 		if !ok {
 			continue
 		}
+
+		// Add the current group to the batch if it cannot take this letter.
 		needsNewGroup := !m.discarded && !group.Accepts(&letter.Message)
 		if needsNewGroup || nameBytes > message.GroupHeadersMax {
 			mv.addDeadLetters(p, &group, sources)
 			sources = sources[:0]
 			nameBytes = 0
 		}
+
+		// Commit a full batch and start the next one.
 		if p.IsFull(proposal.BackgroundBytes) {
 			outcome := mv.term.CommitBackground(p)
 			if outcome.End == proposal.Deposed {
@@ -54,6 +58,8 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 			}
 			p = &proposal.Proposal{}
 		}
+
+		// A discarded message needs only its removal. Any other message joins the group.
 		if m.discarded {
 			mv.addRemoval(p, m)
 			continue
@@ -62,6 +68,8 @@ func (mv *Mover) removeDead(dead []deadMessage) bool {
 		sources = append(sources, m)
 		nameBytes += len(m.source.name) + len(letter.Queue)
 	}
+
+	// Commit the last group and the last batch.
 	if len(sources) > 0 {
 		mv.addDeadLetters(p, &group, sources)
 	}

@@ -63,17 +63,7 @@ func (mv *Mover) RunTemporary() {
 // reason.
 func (mv *Mover) storeTemporary(letters []*temporaryLetter) (finished int) {
 	p := &proposal.Proposal{}
-	var err error
-	for ; finished < len(letters) && !p.IsFull(proposal.BackgroundBytes); finished++ {
-		l := letters[finished]
-		var group message.CopyGroup
-		group.Add(mv.queues.Level(l.target, l.message.Priority), &l.message)
-		err = mv.queues.AddNew(p, &group)
-		if err != nil {
-			break
-		}
-	}
-
+	finished, err := mv.addTemporary(p, letters)
 	if finished == 0 && errors.Is(err, brokererr.ErrFull) {
 		sleep.For(mv.term.Context(), term.RetryInterval)
 		return 0
@@ -95,4 +85,19 @@ func (mv *Mover) storeTemporary(letters []*temporaryLetter) (finished int) {
 		}
 	}
 	return finished
+}
+
+// addTemporary adds letters to p until p is full or a letter cannot be added. It returns the number of added
+// letters, and the error of the letter that follows them.
+func (mv *Mover) addTemporary(p *proposal.Proposal, letters []*temporaryLetter) (added int, err error) {
+	for ; added < len(letters) && !p.IsFull(proposal.BackgroundBytes); added++ {
+		l := letters[added]
+		var group message.CopyGroup
+		group.Add(mv.queues.Level(l.target, l.message.Priority), &l.message)
+		err = mv.queues.AddNew(p, &group)
+		if err != nil {
+			break
+		}
+	}
+	return added, err
 }

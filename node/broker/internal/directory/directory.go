@@ -203,16 +203,29 @@ func (h *history) compactIfDue() {
 	}
 	h.removals = 0
 
-	discardUpTo := h.last // number of the latest removal to discard
+	discardUpTo := h.limitUnread(events, h.lastReadByAll())
+	kept := slices.DeleteFunc(slices.Clone(events), func(x event) bool { return x.wasRemovedAsOf(discardUpTo) })
+	h.events.Store(&kept)
+}
+
+// lastReadByAll returns the number of the latest event that all running watchers have passed. The caller holds h.mu.
+func (h *history) lastReadByAll() uint64 {
+	last := h.last
 	for _, c := range slices.Concat(h.cursors, h.directCursors) {
 		isRunning := c.watcher.Load() != nil
 		if isRunning {
-			discardUpTo = min(discardUpTo, c.passed())
+			last = min(last, c.passed())
 		}
 	}
+	return last
+}
+
+// limitUnread returns the number of the latest removal to discard. That is readUpTo, unless the unread removals
+// exceed removedBytesMax. It then records in h.lost that watchers will miss events. The caller holds h.mu.
+func (h *history) limitUnread(events []event, readUpTo uint64) uint64 {
 	unreadBytes := 0
 	for _, x := range slices.Backward(events) {
-		if x.number <= discardUpTo {
+		if x.number <= readUpTo {
 			break
 		}
 		isRemoval := x.number == x.removed.Load()
@@ -220,14 +233,11 @@ func (h *history) compactIfDue() {
 			unreadBytes += entryBytes + len(x.Name)
 		}
 		if unreadBytes > removedBytesMax {
-			discardUpTo = x.number
-			h.lost.Store(discardUpTo) // must precede the new list; see cursor.next
-			break
+			h.lost.Store(x.number) // must precede the new list; see cursor.next
+			return x.number
 		}
 	}
-
-	kept := slices.DeleteFunc(slices.Clone(events), func(x event) bool { return x.wasRemovedAsOf(discardUpTo) })
-	h.events.Store(&kept)
+	return readUpTo
 }
 
 // wasRemovedAsOf reports whether the removal of the destination has at most this event number.

@@ -109,8 +109,10 @@ func (c *Client) subscribeRecord(o Options, topics string, existing *subscriptio
 
 // subscribeAcquired stores a subscription that the client has acquired, and returns its hold. After an
 // error, the caller must release the subscription.
-func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *subscription) (hold Hold, err error) {
+func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *subscription) (_ Hold, err error) {
 	id := key{client: want.ClientID, name: want.Name}
+
+	// Compile the selector again if its stored text differs from the text that the client sent.
 	compiled := o.Selector
 	if compiled != nil && compiled.String() != want.Selector {
 		compiled, err = selector.Parse(want.Selector)
@@ -132,20 +134,26 @@ func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *s
 		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
 	}
 
-	hold = Hold{Queue: sub.queue, Selector: sub.compiled.selector, Release: func() { c.table.release(id) }}
+	return c.table.newHold(id, sub, compiled)
+}
+
+// newHold returns the hold of an acquired subscription. compiled is the caller's copy of the selector, which
+// the hold uses only if the table has none.
+func (ds *Table) newHold(id key, sub *subscription, compiled *selector.Selector) (Hold, error) {
+	hold := Hold{Queue: sub.queue, Selector: sub.compiled.selector, Release: func() { ds.release(id) }}
 	if !sub.isUncompiled() {
 		return hold, nil
 	}
 	// The table has no compiled selector, so the hold reserves the memory for its own copy.
 	const indexedDestinations = 0
-	memory, err := c.table.cfg.SelectorMemory.ReserveStored(compiled, indexedDestinations)
+	memory, err := ds.cfg.SelectorMemory.ReserveStored(compiled, indexedDestinations)
 	if err != nil {
 		return Hold{}, err
 	}
 	hold.Selector = compiled
 	hold.Release = func() {
 		memory.Release()
-		c.table.release(id)
+		ds.release(id)
 	}
 	return hold, nil
 }
@@ -246,17 +254,22 @@ func (c *Client) ensureSubscription(want record.Subscribe, s *selector.Selector)
 		if err := c.table.checkRoom(&want, existing, used); err != nil {
 			return nil, err
 		}
-		topics := strings.Count(want.Destination, ",") + 1
-		memory, err := c.table.cfg.SelectorMemory.ReserveToStore(s, topics)
-		if err != nil {
-			return nil, err
-		}
-		compiled := compiledSelector{selector: s, memory: memory}
-		if err := c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled); err != nil {
+		if err := c.proposeSubscribe(id, &want, s); err != nil {
 			return nil, err
 		}
 		// The next iteration finds the applied subscription.
 	}
+}
+
+// proposeSubscribe reserves the memory for the compiled selector s, which may be nil, and proposes the record.
+func (c *Client) proposeSubscribe(id key, want *record.Subscribe, s *selector.Selector) error {
+	topics := strings.Count(want.Destination, ",") + 1
+	memory, err := c.table.cfg.SelectorMemory.ReserveToStore(s, topics)
+	if err != nil {
+		return err
+	}
+	compiled := compiledSelector{selector: s, memory: memory}
+	return c.proposeRecord(id, record.TypeSubscribe, want.AppendTo, compiled)
 }
 
 // checkRoom returns an error if a new subscription would exceed the limit on durable subscriptions or on

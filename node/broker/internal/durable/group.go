@@ -100,30 +100,36 @@ func (ds *Table) RemoveMember(m *Member) {
 // committed. After a success, the caller must call ReleaseSelectors. Errors: ErrFull, ErrClosed and errors
 // from the Proposer.
 func (c *Client) RegisterSelectors(m *Member, from []destination.Destination, s *selector.Selector) error {
-	selectors := c.table.selectors
 	for _, d := range from {
 		if !c.table.cfg.Routes.UsesSelectorOf(d) {
 			continue
 		}
-		added, written, err := selectors.add(d, s)
-		if err != nil {
-			selectors.release(m.selectors)
+		if err := c.registerSelector(m, d, s); err != nil {
+			c.table.selectors.release(m.selectors)
 			m.selectors = nil
 			return err
 		}
-		m.selectors = append(m.selectors, added)
-		if written == nil { // the consumer has taken over a selector that is already stored
-			continue
-		}
-		selectors.writes.Add(added)
-		// Accept the consumer even if the disk is full, because only consumers can free space.
-		// runWrites retries the write.
-		err = selectors.term.Await(c.ctx, written).Err()
-		if err != nil && !errors.Is(err, brokererr.ErrDiskFull) {
-			selectors.release(m.selectors)
-			m.selectors = nil
-			return err
-		}
+	}
+	return nil
+}
+
+// registerSelector adds the consumer's selector for one queue to m.selectors, and waits until it is committed.
+func (c *Client) registerSelector(m *Member, d destination.Destination, s *selector.Selector) error {
+	selectors := c.table.selectors
+	added, written, err := selectors.add(d, s)
+	if err != nil {
+		return err
+	}
+	m.selectors = append(m.selectors, added)
+	if written == nil { // the consumer has taken over a selector that is already stored
+		return nil
+	}
+	selectors.writes.Add(added)
+	// Accept the consumer even if the disk is full, because only consumers can free space.
+	// runWrites retries the write.
+	err = selectors.term.Await(c.ctx, written).Err()
+	if err != nil && !errors.Is(err, brokererr.ErrDiskFull) {
+		return err
 	}
 	return nil
 }

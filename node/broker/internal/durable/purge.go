@@ -45,16 +45,8 @@ func (ds *Table) runPurges() {
 // its priority levels. It returns false if the leadership has ended.
 func (ds *Table) deleteQueue(queue string) bool {
 	ds.queues.Abandon(queue)
-	if ds.term.Store().IsPaused(queue) {
-		p := &proposal.Proposal{}
-		resume := record.Pause{Queue: queue, Paused: false}
-		const recordBytes = 64 // estimate
-		sizeHint := recordBytes + len(queue)
-		p.Add(record.TypePause, resume.AppendTo, sizeHint)
-		o := ds.term.CommitBackground(p)
-		if o.End == proposal.Deposed {
-			return false
-		}
+	if !ds.clearPause(queue) {
+		return false
 	}
 
 	const priorities uint8 = 10
@@ -63,24 +55,50 @@ func (ds *Table) deleteQueue(queue string) bool {
 		if _, ok := ds.term.Store().Index().Queue(name); !ok {
 			continue
 		}
-		for {
-			const firstSequence = 1
-			found, err := ds.term.Store().Index().Scan(name, firstSequence, purgeStep)
-			if err != nil {
-				ds.term.Fail(fmt.Errorf("cannot purge queue %q: %w", destination.Label(name), err))
-				return true // the next leader retries the purge
-			}
-			o := ds.term.CommitBackground(purgeProposal(name, found))
-			if o.End == proposal.Deposed {
-				return false
-			}
-			deleted := o.Stored() && len(found) == 0 // without entries, the proposal deletes the level
-			if deleted || o.Permanent {
-				break
-			}
+		leading, err := ds.deleteLevel(name)
+		if err != nil {
+			ds.term.Fail(fmt.Errorf("cannot purge queue %q: %w", destination.Label(name), err))
+			return true // the next leader retries the purge
+		}
+		if !leading {
+			return false
 		}
 	}
 	return true
+}
+
+// clearPause resumes a queue if it is paused. It returns false if the leadership has ended.
+func (ds *Table) clearPause(queue string) (leading bool) {
+	if !ds.term.Store().IsPaused(queue) {
+		return true
+	}
+	p := &proposal.Proposal{}
+	resume := record.Pause{Queue: queue, Paused: false}
+	const recordBytes = 64 // estimate
+	sizeHint := recordBytes + len(queue)
+	p.Add(record.TypePause, resume.AppendTo, sizeHint)
+	o := ds.term.CommitBackground(p)
+	return o.End != proposal.Deposed
+}
+
+// deleteLevel removes the messages of one priority level in batches of purgeStep, and then deletes the level. It
+// gives up after a permanent refusal. It returns false if the leadership has ended. Errors come from the index.
+func (ds *Table) deleteLevel(name string) (leading bool, err error) {
+	for {
+		const firstSequence = 1
+		found, err := ds.term.Store().Index().Scan(name, firstSequence, purgeStep)
+		if err != nil {
+			return true, err
+		}
+		o := ds.term.CommitBackground(purgeProposal(name, found))
+		if o.End == proposal.Deposed {
+			return false, nil
+		}
+		deleted := o.Stored() && len(found) == 0 // without entries, the proposal deletes the level
+		if deleted || o.Permanent {
+			return true, nil
+		}
+	}
 }
 
 // purgeProposal returns a proposal that removes the entries from a priority level. If there are none, it

@@ -159,15 +159,7 @@ func (t *selectorTable) runWrites() {
 		p, waiting, removed := t.prepareWrites(list)
 		o := t.term.Commit(t.term.Context(), p)
 		if o.End == proposal.Committed {
-			t.mu.Lock()
-			for _, x := range removed {
-				if !x.removed { // a selector can be in the list twice
-					x.removed = true
-					t.byQueue.Remove(x.queue, x, x.selector)
-					x.memory.Release()
-				}
-			}
-			t.mu.Unlock()
+			t.forgetRemoved(removed)
 		}
 		for _, written := range waiting {
 			written <- o
@@ -181,6 +173,19 @@ func (t *selectorTable) runWrites() {
 		}
 		return sleep.For(t.term.Context(), term.RetryInterval)
 	})
+}
+
+// forgetRemoved deletes the selectors whose removal is committed from the table, and releases their memory.
+func (t *selectorTable) forgetRemoved(removed []*consumerSelector) {
+	t.mu.Lock()
+	for _, x := range removed {
+		if !x.removed { // a selector can be in the list twice
+			x.removed = true
+			t.byQueue.Remove(x.queue, x, x.selector)
+			x.memory.Release()
+		}
+	}
+	t.mu.Unlock()
 }
 
 // prepareWrites returns the proposal for the current state of the selectors, the channels that wait

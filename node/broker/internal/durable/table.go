@@ -312,18 +312,7 @@ func (ds *Table) swapSubscription(id key, sub *subscription) (old *subscription,
 	if change != nil {
 		change.passSelector(sub)
 	}
-	old = ds.byID[id]
-	if old != nil {
-		ds.unindexSubscription(old)
-		old.compiled.memory.Release()
-		delete(ds.byID, id)
-		ds.weight -= weightOf(old.Destination)
-	}
-	if sub != nil {
-		ds.byID[id] = sub
-		ds.weight += weightOf(sub.Destination)
-		ds.indexSubscription(sub)
-	}
+	old = ds.replaceLocked(id, sub)
 	ds.mu.Unlock()
 
 	if old != nil { // must follow AddReference, so that a replacement does not remove the topic
@@ -337,6 +326,24 @@ func (ds *Table) swapSubscription(id key, sub *subscription) (old *subscription,
 	}
 	close(change.done)
 	return old, change.cause
+}
+
+// replaceLocked replaces a subscription in the indexes and in the total weight, and returns the previous one.
+// Either may be nil. It releases the selector memory of the previous one. The caller holds ds.mu.
+func (ds *Table) replaceLocked(id key, sub *subscription) (old *subscription) {
+	old = ds.byID[id]
+	if old != nil {
+		ds.unindexSubscription(old)
+		old.compiled.memory.Release()
+		delete(ds.byID, id)
+		ds.weight -= weightOf(old.Destination)
+	}
+	if sub != nil {
+		ds.byID[id] = sub
+		ds.weight += weightOf(sub.Destination)
+		ds.indexSubscription(sub)
+	}
+	return old
 }
 
 // QueueOf returns the name of a subscription's queue, or "" if the subscription does not exist. A

@@ -203,7 +203,15 @@ func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.En
 		return nil
 	}
 
-	message.UnmarkUnrouted(&m, destination.QueueNamed(to))
+	a.adaptToTarget(&m, op.name, to, removed)
+	op.addMove(removed, to, m)
+	return nil
+}
+
+// adaptToTarget updates the headers and the expiry of a message that moves between two queues. It resets the
+// redelivery count and the deduplication ID. Header flags record an earlier delivery instead of the count.
+func (a *Admin) adaptToTarget(m *record.Message, from, to string, removed removal) {
+	message.UnmarkUnrouted(m, destination.QueueNamed(to))
 	// A message from a durable subscription becomes a queue message.
 	if i := message.HeaderIndex(m.Headers, jms.HeaderDestination); i >= 0 {
 		topic := m.Headers[i].Value
@@ -212,15 +220,13 @@ func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.En
 			m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: topic})
 		}
 	}
-	message.AddRedeliveryFlags(&m, removed.redelivered, removed.inherited)
-	if message.IsDeadLetter(&m) && a.policies.IsDeadLetterQueue(op.name) {
+	message.AddRedeliveryFlags(m, removed.redelivered, removed.inherited)
+	if message.IsDeadLetter(m) && a.policies.IsDeadLetterQueue(from) {
 		m.Deadline = 0 // dead-letter.expiry applies only in the dead-letter queue
 	}
-	m.Deadline = a.router.Deadline(to, &m)
+	m.Deadline = a.router.Deadline(to, m)
 	m.Redeliveries = 0 // the message gets all delivery attempts of the target queue
 	m.DedupID = ""
-	op.addMove(removed, to, m)
-	return nil
 }
 
 // DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry

@@ -23,6 +23,26 @@ func (a *Admin) CountBacklog(
 		return d.Kind == destination.Queue && selects(d.Name)
 	}
 	a.term.Store().CatchUp()
+	backlog := a.queueBacklog(selected)
+	if !relay {
+		return backlog, nil
+	}
+
+	selectsAll := slices.ContainsFunc(from, func(d destination.Destination) bool {
+		return d.Kind == destination.Queue && d.Name == ">"
+	})
+	scheduled, err := a.scheduledBacklog(user, func(to []destination.Destination) bool {
+		return selectsAll || slices.ContainsFunc(to, selected)
+	})
+	backlog = append(backlog, scheduled...)
+	if selectsAll {
+		backlog = append(backlog, a.backlogOutsideQueues(user)...)
+	}
+	return backlog, err
+}
+
+// queueBacklog returns the depth of each selected queue that has messages. It omits durable subscriptions.
+func (a *Admin) queueBacklog(selected func(destination.Destination) bool) []adminapi.Backlog {
 	var backlog []adminapi.Backlog
 	for _, q := range QueueRows(a.term.Store().Index()) {
 		isDurable := q.Subscription != ""
@@ -34,18 +54,18 @@ func (a *Admin) CountBacklog(
 			})
 		}
 	}
-	if !relay {
-		return backlog, nil
-	}
+	return backlog
+}
 
-	selectsAll := slices.ContainsFunc(from, func(d destination.Destination) bool {
-		return d.Kind == destination.Queue && d.Name == ">"
-	})
+// scheduledBacklog counts the scheduled messages that the user may see, for each list of destinations that selects
+// accepts. After a read error, it returns the counts so far.
+func (a *Admin) scheduledBacklog(
+	user *access.Identity, selects func(to []destination.Destination) bool,
+) (backlog []adminapi.Backlog, err error) {
 	scheduled := map[string]uint64{}
-	err := a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, x scheduler.Scheduled) bool {
+	err = a.features.Scheduler.ForEach(index.Due{}, func(_ index.Due, x scheduler.Scheduled) bool {
 		to, _ := destination.Parse(x.Plan.To)
-		isSelected := selectsAll || slices.ContainsFunc(to, selected)
-		if isSelected && x.VisibleTo(user) {
+		if selects(to) && x.VisibleTo(user) {
 			scheduled[x.Plan.To]++
 		}
 		return true
@@ -56,9 +76,6 @@ func (a *Admin) CountBacklog(
 			Messages: scheduled[to],
 			Reason:   "not due yet",
 		})
-	}
-	if selectsAll {
-		backlog = append(backlog, a.backlogOutsideQueues(user)...)
 	}
 	return backlog, err
 }

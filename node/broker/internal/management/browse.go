@@ -56,6 +56,7 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 			return page, err
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(a.term.Context(), searchTimeMax)
 	defer cancel()
 	filter, err := a.newBrowseFilter(ctx, &o)
@@ -64,50 +65,103 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	}
 	defer filter.memory.Release()
 
-	var pageBytes, readBytes, examined int
-	deadline := a.term.Now().Add(pageTime)
+	return a.readPage(name, levels, after, &o, filter)
+}
+
+// readPage returns the messages that follow the position after and match the filter. It ends the page at the
+// first limit that it reaches, and then sets Page.Next to the last message that it has examined.
+func (a *Admin) readPage(
+	name string, levels []storage.Level, after messageRef, o *adminapi.Browse, filter browseFilter,
+) (adminapi.Page, error) {
+	r := pageReader{
+		admin:    a,
+		queue:    name,
+		options:  o,
+		filter:   filter,
+		deadline: a.term.Now().Add(pageTime),
+		page:     adminapi.Page{Messages: []adminapi.Message{}},
+		last:     after,
+	}
 	for _, level := range levels {
-		if level.Priority > after.priority { // an earlier page has covered this level
+		if level.Priority > r.last.priority { // an earlier page has covered this level
 			continue
 		}
-		from := level.Head
-		if level.Priority == after.priority {
-			from = max(from, after.seq+1)
-		}
-		for {
-			missing := o.Limit - len(page.Messages)
-			scanLimit := filter.scanSize(missing + 1) // one more entry shows whether another page follows
-			entries, err := a.term.Store().Index().Scan(level.Name, from, scanLimit)
-			if err != nil {
-				return page, fmt.Errorf("cannot read queue %q: %w", destination.Label(name), err)
-			}
-			if len(entries) == 0 {
-				break
-			}
-			for _, e := range entries {
-				full := len(page.Messages) == o.Limit || pageBytes > browseBytes
-				timedOut := examined > 0 && a.term.Now().After(deadline)
-				searchedEnough := readBytes > searchBytes || examined == adminapi.BrowseSearch
-				if full || timedOut || searchedEnough {
-					page.Next = after.String()
-					return page, nil
-				}
-				from = e.Sequence + 1
-				after = messageRef{priority: level.Priority, seq: e.Sequence}
-				m, ok, err := a.browseOne(name, level, e, o.Body, filter)
-				if err != nil {
-					return page, err
-				}
-				examined++
-				readBytes += e.Size
-				if ok {
-					page.Messages = append(page.Messages, m)
-					pageBytes += shownBytes(&m)
-				}
-			}
+		pageEnded, err := r.readLevel(level)
+		if pageEnded || err != nil {
+			return r.page, err
 		}
 	}
-	return page, nil
+	return r.page, nil
+}
+
+// A pageReader collects one page of Browse.
+type pageReader struct {
+	admin    *Admin
+	queue    string
+	options  *adminapi.Browse
+	filter   browseFilter
+	deadline time.Time
+
+	page      adminapi.Page
+	last      messageRef // position of the last examined message
+	examined  int        // number of examined messages
+	readBytes int        // stored size of the examined messages
+	pageBytes int        // shown size of the messages in the page
+}
+
+// readLevel examines the messages of one priority level that follow r.last. If it reaches a limit while a message
+// remains, it sets Page.Next and returns true.
+func (r *pageReader) readLevel(level storage.Level) (pageEnded bool, err error) {
+	from := level.Head
+	if level.Priority == r.last.priority {
+		from = max(from, r.last.seq+1)
+	}
+	for {
+		missing := r.options.Limit - len(r.page.Messages)
+		scanLimit := r.filter.scanSize(missing + 1) // one more entry shows whether another page follows
+		entries, err := r.admin.term.Store().Index().Scan(level.Name, from, scanLimit)
+		if err != nil {
+			return false, fmt.Errorf("cannot read queue %q: %w", destination.Label(r.queue), err)
+		}
+		if len(entries) == 0 {
+			return false, nil
+		}
+		for _, e := range entries {
+			if r.reachedLimit() {
+				r.page.Next = r.last.String()
+				return true, nil
+			}
+			if err := r.examineMessage(level, e); err != nil {
+				return false, err
+			}
+			from = e.Sequence + 1
+		}
+	}
+}
+
+// reachedLimit reports whether the page has reached its size, time or search limit. The time limit applies only
+// after the first message, so that every page makes progress.
+func (r *pageReader) reachedLimit() bool {
+	full := len(r.page.Messages) == r.options.Limit || r.pageBytes > browseBytes
+	timedOut := r.examined > 0 && r.admin.term.Now().After(r.deadline)
+	searchedEnough := r.readBytes > searchBytes || r.examined == adminapi.BrowseSearch
+	return full || timedOut || searchedEnough
+}
+
+// examineMessage reads one message, counts it toward the limits, and adds it to the page if it matches the filter.
+func (r *pageReader) examineMessage(level storage.Level, e index.Entry) error {
+	r.last = messageRef{priority: level.Priority, seq: e.Sequence}
+	m, ok, err := r.admin.browseOne(r.queue, level, e, r.options.Body, r.filter)
+	if err != nil {
+		return err
+	}
+	r.examined++
+	r.readBytes += e.Size
+	if ok {
+		r.page.Messages = append(r.page.Messages, m)
+		r.pageBytes += shownBytes(&m)
+	}
+	return nil
 }
 
 // shownBytes returns the approximate size of a message in a page.
@@ -202,11 +256,13 @@ func (a *Admin) browseOne(
 	if err != nil || gone {
 		return out, false, err
 	}
+
 	properties := &jms.Properties{Message: &stored.Message, Redeliveries: e.Redeliveries, Queue: name}
 	selected, err := filter.matchesSelector(properties)
 	if err != nil || !selected {
 		return out, false, err
 	}
+
 	decodeLimit := bodyLimit
 	if len(filter.text) > 0 { // the text search also covers the part of the body that is not shown
 		decodeLimit = max(bodyLimit, a.bodyMax)
@@ -215,10 +271,20 @@ func (a *Admin) browseOne(
 	if err != nil || !filter.matchesText(preview.Message) {
 		return out, false, err
 	}
+
+	out = describeMessage(level.Priority, e, preview)
+	out.Unacked = a.isUnacked(name, level.Priority, e.Sequence)
+	setBodyPreview(&out, preview, bodyLimit)
+	return out, true, nil
+}
+
+// describeMessage returns the fields and headers of a browsed message, without its body. The length header
+// gives the size of the decoded body.
+func describeMessage(priority uint8, e index.Entry, preview jms.Preview) adminapi.Message {
 	m := preview.Message
 	opaque := preview.Form == jms.Opaque || preview.Form == jms.Unreadable
-	out = adminapi.Message{
-		Ref:          messageRef{level.Priority, e.Sequence}.String(),
+	out := adminapi.Message{
+		Ref:          messageRef{priority, e.Sequence}.String(),
 		ID:           m.ID,
 		Priority:     m.Priority,
 		Sequence:     uint64(e.Sequence),
@@ -229,7 +295,6 @@ func (a *Admin) browseOne(
 		Redeliveries: e.Redeliveries,
 		Persistent:   !m.Transient,
 		BodySize:     preview.BodySize,
-		Unacked:      a.isUnacked(name, level.Priority, e.Sequence),
 		Opaque:       opaque,
 	}
 	for _, h := range m.Headers {
@@ -238,8 +303,7 @@ func (a *Admin) browseOne(
 		}
 		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
 	}
-	setBodyPreview(&out, preview, bodyLimit)
-	return out, true, nil
+	return out
 }
 
 // setBodyPreview stores the body in the result, truncated to the given number of bytes. Valid UTF-8

@@ -173,6 +173,7 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
+
 	op := a.newBulkOperation(name)
 	visit := func(ref messageRef, e index.Entry) error {
 		if err := add(op, ref, e); err != nil {
@@ -187,6 +188,7 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 		}
 		return err
 	}
+
 	op.Total = storage.CountMessages(levels)
 	if refs != nil {
 		op.Total = uint64(len(refs))
@@ -194,6 +196,7 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 	} else {
 		err = a.visitAll(ctx, levels, visit)
 	}
+
 	commitErr := op.commitBatch(ctx)
 	if err == nil {
 		err = commitErr

@@ -83,6 +83,19 @@ func (a *Admin) deleteEmptyQueue(ctx context.Context, name string) error {
 	if err := a.checkNoConsumers(name); err != nil {
 		return err
 	}
+
+	p := a.deletionProposal(name, levels)
+	if d := a.queues.Find(name); d != nil {
+		d.MarkDeleting()
+	}
+	if err := a.term.Commit(ctx, p).Err(); err != nil {
+		return err
+	}
+	return a.checkDeleted(name)
+}
+
+// deletionProposal returns the records that delete the priority levels of a queue and clear its pause state.
+func (a *Admin) deletionProposal(name string, levels []storage.Level) *proposal.Proposal {
 	const sizeHint = 256
 	p := &proposal.Proposal{}
 	for _, l := range levels {
@@ -91,13 +104,7 @@ func (a *Admin) deleteEmptyQueue(ctx context.Context, name string) error {
 	if a.term.Store().IsPaused(name) { // a later queue with this name must not start paused
 		p.Add(record.TypePause, record.Pause{Queue: name, Paused: false}.AppendTo, sizeHint)
 	}
-	if d := a.queues.Find(name); d != nil {
-		d.MarkDeleting()
-	}
-	if err := a.term.Commit(ctx, p).Err(); err != nil {
-		return err
-	}
-	return a.checkDeleted(name)
+	return p
 }
 
 // checkDeleted returns errMessageArrived if a queue exists after the commit of its deletion.

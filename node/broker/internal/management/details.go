@@ -51,6 +51,19 @@ func (a *Admin) Details() adminapi.Details {
 		Producers: total,
 	}
 	consumers := consumerRows{}
+	a.addQueueDetails(out.Queues, consumers, producers)
+	a.addSubscriberDetails(out.Topics, consumers)
+
+	for _, id := range slices.Sorted(maps.Keys(consumers)) {
+		out.Consumers = append(out.Consumers, *consumers[id])
+	}
+	return out
+}
+
+// addQueueDetails adds a row for each queue that is not internal, and adds its consumers to consumers.
+func (a *Admin) addQueueDetails(
+	queues map[string]adminapi.DestinationDetails, consumers consumerRows, producers map[destination.Destination]int,
+) {
 	a.queues.LoadAll()
 	for _, loaded := range a.queues.Loaded() {
 		if destination.Internal(loaded.Name()) {
@@ -65,9 +78,13 @@ func (a *Admin) Details() adminapi.Details {
 		if limit := loaded.Policy().Limits.Bytes; limit > 0 { // a bounded queue shows its own limit instead of the cache
 			row.Memory = adminapi.Utilization{Used: loaded.StoredBytes(), Limit: limit}
 		}
-		out.Queues[loaded.Name()] = row
+		queues[loaded.Name()] = row
 	}
+}
 
+// addSubscriberDetails adds the non-durable subscribers to consumers, and adds their memory and blocked producers
+// to the rows of their topics. It omits the subscribers of temporary topics.
+func (a *Admin) addSubscriberDetails(topics map[string]adminapi.DestinationDetails, consumers consumerRows) {
 	for _, sub := range a.topics.Subscribers() {
 		status := sub.Status()
 		if status.Topic.Temporary() {
@@ -80,17 +97,12 @@ func (a *Admin) Details() adminapi.Details {
 				consumers.addQueue(q, &status)
 			}
 		})
-		if topic, exists := out.Topics[status.Topic.Name]; exists { // a wildcard is not a topic
+		if topic, exists := topics[status.Topic.Name]; exists { // a wildcard is not a topic
 			topic.Memory = adminapi.Utilization{Used: topic.Memory.Used + used.Used, Limit: used.Limit}
 			topic.Blocked += status.Blocked
-			out.Topics[status.Topic.Name] = topic
+			topics[status.Topic.Name] = topic
 		}
 	}
-
-	for _, id := range slices.Sorted(maps.Keys(consumers)) {
-		out.Consumers = append(out.Consumers, *consumers[id])
-	}
-	return out
 }
 
 // describeTopics returns the counters of all existing topics.

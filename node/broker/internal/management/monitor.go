@@ -88,22 +88,7 @@ func (a *Admin) Workload() problem.Workload {
 		workload.Stalled = *list
 	}
 
-	for key := range monitor.blocking.Range {
-		sub := key.(Subscriber)
-		if status := sub.Status(); status.Blocked > 0 {
-			workload.Blocking = append(workload.Blocking, adminapi.Symptom{
-				Kind:   string(problem.TopicBlocked),
-				Name:   topicstats.ListedName(status.Topic),
-				Remote: status.Address,
-			})
-			continue
-		}
-		// The subscriber no longer blocks a producer.
-		monitor.blocking.Delete(sub)
-		if sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
-			monitor.NoteBlocking(sub)
-		}
-	}
+	workload.Blocking = monitor.listBlocking()
 
 	for _, blocked := range a.features.Scheduler.Blocked() {
 		workload.Waiting = append(workload.Waiting, adminapi.Symptom{
@@ -117,4 +102,25 @@ func (a *Admin) Workload() problem.Workload {
 	defer monitor.mu.Unlock()
 	workload.Losses = monitor.losses.Recent(now)
 	return workload
+}
+
+// listBlocking returns a symptom for each subscriber that blocks a producer, and forgets the other subscribers.
+func (m *Monitor) listBlocking() (symptoms []adminapi.Symptom) {
+	for key := range m.blocking.Range {
+		sub := key.(Subscriber)
+		if status := sub.Status(); status.Blocked > 0 {
+			symptoms = append(symptoms, adminapi.Symptom{
+				Kind:   string(problem.TopicBlocked),
+				Name:   topicstats.ListedName(status.Topic),
+				Remote: status.Address,
+			})
+			continue
+		}
+		// The subscriber no longer blocks a producer.
+		m.blocking.Delete(sub)
+		if sub.Status().Blocked > 0 { // NoteBlocking may have preceded Delete
+			m.NoteBlocking(sub)
+		}
+	}
+	return symptoms
 }

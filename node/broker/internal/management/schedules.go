@@ -9,6 +9,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/broker/internal/scheduler"
+	"baton/node/broker/jms"
 	"baton/store/index"
 	"baton/store/record"
 )
@@ -50,29 +51,35 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 			decodeErr = err
 			return false
 		}
-		var body adminapi.Message
-		setBodyPreview(&body, preview, o.Body)
-		page.Schedules = append(page.Schedules, adminapi.Schedule{
-			ID:          s.Message.ID,
-			Destination: s.Plan.To,
-			Next:        adminapi.UnixMilli(s.Next),
-			Timestamp:   adminapi.UnixMilli(s.Message.Timestamp),
-			Period:      s.Plan.Period,
-			Repeat:      s.Plan.Repeat,
-			Cron:        s.Plan.Cron,
-			Zone:        s.Plan.Zone,
-			Waiting:     a.features.Scheduler.WhyWaiting(&s),
-			Skipped:     s.Skipped(a.term.Now()),
-			BodySize:    preview.BodySize,
-			Text:        body.Text,
-			Body:        body.Body,
-			Truncated:   body.Truncated,
-		})
+		row := a.describeSchedule(&s, preview, o.Body)
+		page.Schedules = append(page.Schedules, row)
 		last = due
-		pageBytes += len(s.Plan.To) + len(body.Text) + len(body.Body)
+		pageBytes += len(s.Plan.To) + len(row.Text) + len(row.Body)
 		return true
 	})
 	return page, errors.Join(err, decodeErr)
+}
+
+// describeSchedule returns the row of a scheduled message, with at most bodyLimit bytes of its body.
+func (a *Admin) describeSchedule(s *scheduler.Scheduled, preview jms.Preview, bodyLimit int) adminapi.Schedule {
+	var body adminapi.Message
+	setBodyPreview(&body, preview, bodyLimit)
+	return adminapi.Schedule{
+		ID:          s.Message.ID,
+		Destination: s.Plan.To,
+		Next:        adminapi.UnixMilli(s.Next),
+		Timestamp:   adminapi.UnixMilli(s.Message.Timestamp),
+		Period:      s.Plan.Period,
+		Repeat:      s.Plan.Repeat,
+		Cron:        s.Plan.Cron,
+		Zone:        s.Plan.Zone,
+		Waiting:     a.features.Scheduler.WhyWaiting(s),
+		Skipped:     s.Skipped(a.term.Now()),
+		BodySize:    preview.BodySize,
+		Text:        body.Text,
+		Body:        body.Body,
+		Truncated:   body.Truncated,
+	}
 }
 
 // parsePageToken parses a token of the form DEADLINE-QUEUEID-SEQUENCE. An empty token selects the first

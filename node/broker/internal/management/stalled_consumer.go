@@ -96,29 +96,40 @@ func (m *Monitor) CheckStalledConsumers() (anyUnacked bool) {
 		for _, c := range list {
 			if c.warn {
 				warningsLeft--
-				m.term.Logger().Warn("consumer stalled",
-					"destination", destination.LogName(d.Name()),
-					"client", c.sub.ClientName,
-					"remote", c.sub.Address,
-					"unacked", c.unacked,
-					"prefetch", c.sub.Prefetch,
-					"stalled_for", c.stalled.Round(time.Second))
+				m.logStalled(d.Name(), c)
 			}
 		}
-		longest := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })
-		symptoms = append(symptoms, adminapi.Symptom{
-			Kind:     string(problem.ConsumerStalled),
-			Name:     destination.Label(d.Name()),
-			Since:    now.Add(-longest.stalled),
-			Client:   longest.sub.ClientName,
-			Remote:   longest.sub.Address,
-			Messages: uint64(longest.unacked),
-			Prefetch: longest.sub.Prefetch,
-			Others:   len(list) - 1,
-		})
+		symptoms = append(symptoms, stallSymptom(d.Name(), list, now))
 	}
 	m.stalled.Store(&symptoms)
 	return anyUnacked
+}
+
+// logStalled logs a warning about a stalled consumer of the named queue.
+func (m *Monitor) logStalled(queueName string, c stalledConsumer) {
+	m.term.Logger().Warn("consumer stalled",
+		"destination", destination.LogName(queueName),
+		"client", c.sub.ClientName,
+		"remote", c.sub.Address,
+		"unacked", c.unacked,
+		"prefetch", c.sub.Prefetch,
+		"stalled_for", c.stalled.Round(time.Second))
+}
+
+// stallSymptom describes the consumer of a queue that has stalled longest, and counts the others. The list must
+// not be empty.
+func stallSymptom(queueName string, list []stalledConsumer, now time.Time) adminapi.Symptom {
+	longest := slices.MaxFunc(list, func(x, y stalledConsumer) int { return cmp.Compare(x.stalled, y.stalled) })
+	return adminapi.Symptom{
+		Kind:     string(problem.ConsumerStalled),
+		Name:     destination.Label(queueName),
+		Since:    now.Add(-longest.stalled),
+		Client:   longest.sub.ClientName,
+		Remote:   longest.sub.Address,
+		Messages: uint64(longest.unacked),
+		Prefetch: longest.sub.Prefetch,
+		Others:   len(list) - 1,
+	}
 }
 
 // findStalled samples the progress of the queue's consumers, and returns the stalled ones. It

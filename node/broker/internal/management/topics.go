@@ -59,6 +59,14 @@ func (a *Admin) Topics() []adminapi.Topic {
 		row.Dropped = counters.Dropped
 		row.LastDrop = counters.LastDrop
 	}
+	a.addSubscriberRows(rows)
+	a.addDurableRows(rows)
+
+	return rows.listWithWildcardTotals()
+}
+
+// addSubscriberRows adds each non-durable subscriber to the row of its topic.
+func (a *Admin) addSubscriberRows(rows topicRows) {
 	for _, sub := range a.topics.Subscribers() {
 		status := sub.Status()
 		row := adminapi.TopicSubscription{
@@ -72,6 +80,10 @@ func (a *Admin) Topics() []adminapi.Topic {
 		}
 		rows.addSubscription(topicstats.ListedName(status.Topic), row)
 	}
+}
+
+// addDurableRows adds each durable subscription to the rows of all its topics.
+func (a *Admin) addDurableRows(rows topicRows) {
 	for _, durable := range a.DurableSubscriptions() {
 		for topic := range strings.SplitSeq(durable.Destination, ",") {
 			rows.addSubscription(strings.TrimPrefix(topic, destination.TopicPrefix),
@@ -84,14 +96,18 @@ func (a *Admin) Topics() []adminapi.Topic {
 				})
 		}
 	}
+}
 
-	// A topic also counts the subscribers of the wildcards that match it.
+// listWithWildcardTotals returns the rows and their subscriptions in sorted order. Each topic also counts the
+// subscribers and the backlog of the wildcards that match it.
+func (rows topicRows) listWithWildcardTotals() []adminapi.Topic {
 	var wildcards destination.Tree[*adminapi.Topic]
 	for name, row := range rows {
 		if row.Wildcard {
 			wildcards.Add(name, row)
 		}
 	}
+
 	list := make([]adminapi.Topic, 0, len(rows))
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		row := *rows[name]

@@ -264,6 +264,7 @@ func (mux *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 		return false
 	}
 
+	// Reserve the output buffer. If it is full, return the prefetch that was just taken.
 	mux.mu.Lock()
 	reserved := mux.reserve(size)
 	if !reserved {
@@ -332,16 +333,7 @@ func (mux *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
 		mux.mu.Unlock()
 		return sets
 	}
-	refs := map[Part[S]]queue.Ref{}
-	for _, d := range mux.order[from:to] {
-		partRef, seen := refs[d.part]
-		partRef.Tag = d.tag
-		partRef.UpTo = true
-		if !seen {
-			partRef.From = d.tag
-		}
-		refs[d.part] = partRef
-	}
+	refs := rangesByPart(mux.order[from:to])
 	last := mux.order[to-1]
 	mux.mu.Unlock()
 
@@ -350,6 +342,21 @@ func (mux *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
 	}
 	mux.pruneDeliveries(last, how)
 	return sets
+}
+
+// rangesByPart returns, for each part, the range of the part's own tags that covers its deliveries in the list.
+func rangesByPart[S any](list []delivery[S]) map[Part[S]]queue.Ref {
+	refs := map[Part[S]]queue.Ref{}
+	for _, d := range list {
+		partRef, seen := refs[d.part]
+		partRef.Tag = d.tag
+		partRef.UpTo = true
+		if !seen {
+			partRef.From = d.tag
+		}
+		refs[d.part] = partRef
+	}
+	return refs
 }
 
 // searchTag returns the index of the first delivery in mux.order with at least this tag, and whether the tag
@@ -427,17 +434,22 @@ func (mux *Mux[S]) pruneDeliveries(named delivery[S], how queue.Settlement) {
 	}
 
 	mux.mu.Lock()
-	// Move the kept deliveries to the end of the examined range, and cut off the start.
-	from := to - len(kept)
+	mux.replacePrefix(to, kept)
+	if !how.Requeue { // a nack of a range leaves earlier deliveries unacknowledged
+		mux.settledBelow = max(mux.settledBelow, named.number+1)
+	}
+}
+
+// replacePrefix replaces the first n deliveries of mux.order with kept, which must not be longer. It moves no
+// later delivery. If n is positive, it also sets the length for the next pruning. The caller holds mux.mu.
+func (mux *Mux[S]) replacePrefix(n int, kept []delivery[S]) {
+	from := n - len(kept)
 	copy(mux.order[from:], kept)
 	clear(mux.order[:from])
 	mux.order = mux.order[from:]
-	if to > 0 {
+	if n > 0 {
 		const pruneMin = 64
 		mux.pruneAt = 2*len(mux.order) + pruneMin
-	}
-	if !how.Requeue { // a nack of a range leaves earlier deliveries unacknowledged
-		mux.settledBelow = max(mux.settledBelow, named.number+1)
 	}
 }
 

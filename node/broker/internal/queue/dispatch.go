@@ -125,6 +125,7 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			continue
 		}
 
+		// Take the next message, unless it must be dead-lettered.
 		if q.needsCaller(l, blocked, w) {
 			return false
 		}
@@ -145,6 +146,7 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 				return false
 			}
 		} else if q.isBlocked(m) || !c.reserveCredit(m.Size) {
+			// The owner cannot take the message now. Skip it, so that other groups proceed.
 			isCacheOverLimit := !q.cacheHasSpace(0) // Loaded ignores the limit
 			if isCacheOverLimit {
 				q.takeContent(m)
@@ -152,6 +154,7 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 			blocked++
 			continue
 		}
+
 		l.removeWaiting(blocked)
 		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, nil, now))
 		if m.closesGroup { // the group's later messages may precede end
@@ -201,11 +204,7 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 	c.addDelivery(m, now)
 	q.recent.add(now)
 
-	const unknownWait = -1
-	waited := int64(unknownWait)
-	if m.Timestamp > 0 {
-		waited = max(now-m.Timestamp, 0)
-	}
+	waited := m.waitedUntil(now)
 	q.Waits.Add(waited)
 
 	redelivered, inherited := m.Delivered()
@@ -221,6 +220,15 @@ func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message,
 		First:        first,
 		Waited:       waited,
 	}
+}
+
+// waitedUntil returns the milliseconds from the message's timestamp to now, or -1 if it has no timestamp.
+func (m *Message) waitedUntil(now int64) int64 {
+	const unknownWait = -1
+	if m.Timestamp <= 0 {
+		return unknownWait
+	}
+	return max(now-m.Timestamp, 0)
 }
 
 // A queue reads ahead as many index entries as it has recently delivered, up to Config.Window. Slow

@@ -157,28 +157,35 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 		found = l.ahead.beginBatch(s, found)
 	}
 
-	var list []*Message
-	for _, e := range found {
-		_, wasRemoved := removed[e.Sequence]
-		if !wasRemoved && l.findMessage(e.Sequence) == nil {
-			m := newMessage(l, e)
-			m.inBatch = s.ahead
-			list = append(list, m)
-		}
-	}
-	if len(list) > 0 {
-		l.insertWaiting(list)
-	}
-
+	l.insertScanned(found, removed, s.ahead)
 	if s.ahead {
 		return
 	}
+
+	// Advance the read position past the scanned range.
 	if len(found) > 0 {
 		l.next = found[len(found)-1].Sequence + 1
 	}
 	reachedEnd := len(found) < s.Limit
 	if reachedEnd {
 		l.next = max(l.next, s.last+1)
+	}
+}
+
+// insertScanned adds the entries that the level does not hold yet to its waiting list. It omits those in removed.
+// lookahead is true if the entries form a lookahead batch.
+func (l *level) insertScanned(found []Entry, removed map[record.Sequence]struct{}, lookahead bool) {
+	var list []*Message
+	for _, e := range found {
+		_, wasRemoved := removed[e.Sequence]
+		if !wasRemoved && l.findMessage(e.Sequence) == nil {
+			m := newMessage(l, e)
+			m.inBatch = lookahead
+			list = append(list, m)
+		}
+	}
+	if len(list) > 0 {
+		l.insertWaiting(list)
 	}
 }
 

@@ -153,6 +153,22 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 		q.lost = append(q.lost, Drop{Cause: Cause{Text: disconnected}, Content: p.Content})
 		return false
 	}
+
+	m := q.appendPayload(p, limit)
+	q.chargePayload(p)
+
+	if limit.Action == policy.DropOldest {
+		q.trimBacklog(m, limit.Messages)
+	} else if limit.Action == policy.Disconnect {
+		if q.overLimit(limit.Messages) || q.exceedsEmptyQueueLimit(m, limit.Messages) {
+			q.overflow()
+		}
+	}
+	return q.overflowed
+}
+
+// appendPayload adds a message with the next sequence number to the end of its priority level, and returns it.
+func (q *Queue) appendPayload(p *Payload, limit Limit) *Message {
 	content := p.Content
 	priority := content.Priority
 	if q.cfg.Policy.IgnorePriority {
@@ -169,23 +185,19 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	m.droppable = limit.Action == policy.DropOldest
 	m.unfiltered = limit.Unfiltered
 	l.waiting = append(l.waiting, m)
+	return m
+}
 
+// chargePayload charges a new message to the queue and to the shared budget. The budget counts the content once,
+// and only an entry for each further queue.
+func (q *Queue) chargePayload(p *Payload) {
 	q.used += p.Size
 	isFirstUser := p.users.Add(1) == 1
-	if isFirstUser { // the budget counts the content once, and only an entry for each further queue
+	if isFirstUser {
 		q.cfg.Memory.Budget.used.Add(int64(p.Size))
 	} else {
 		q.cfg.Memory.Budget.used.Add(entryBytes)
 	}
-
-	if limit.Action == policy.DropOldest {
-		q.trimBacklog(m, limit.Messages)
-	} else if limit.Action == policy.Disconnect {
-		if q.overLimit(limit.Messages) || q.exceedsEmptyQueueLimit(m, limit.Messages) {
-			q.overflow()
-		}
-	}
-	return q.overflowed
 }
 
 // overflow drops the whole backlog, and makes Put drop all later messages.

@@ -124,7 +124,14 @@ func (p *postings) find(keys []shortKey, from record.Sequence, limit int, skip m
 		return found
 	}
 
-	// Search for each key, and keep the lowest sequence numbers.
+	return p.searchByKey(found, keys, offset, limit, skip)
+}
+
+// searchByKey completes find with one search for each key, which starts at the given offset from p.base. It adds
+// the matches to found, and returns the lowest limit sequence numbers in ascending order.
+func (p *postings) searchByKey(
+	found []record.Sequence, keys []shortKey, offset uint64, limit int, skip map[record.Sequence]*Message,
+) []record.Sequence {
 	end := p.next
 	for _, key := range keys {
 		matches := 0

@@ -233,11 +233,21 @@ func (q *Queue) removeSelective(c *Consumer, now time.Time) {
 		q.cheap = slices.DeleteFunc(q.cheap, isRemoved)
 		q.costly = slices.DeleteFunc(q.costly, isRemoved)
 	}
+
 	index := c.cursor.index
 	if index == nil {
 		q.unindexed.remove(c)
 		return
 	}
+	q.removeFromIndex(c, index)
+	index.expires = now.Add(IndexRetention)
+	if len(index.consumers.list) == 0 && q.Empty() {
+		q.dropIndex(index) // the caller may be about to drop the queue
+	}
+}
+
+// removeFromIndex removes a consumer and its keys from a selector index, and releases the memory of the keys.
+func (q *Queue) removeFromIndex(c *Consumer, index *selectorIndex) {
 	index.consumers.remove(c)
 	index.keyBytes -= c.chargedKeyBytes()
 	q.cfg.IndexBudget.Release(c.chargedKeyBytes())
@@ -246,10 +256,6 @@ func (q *Queue) removeSelective(c *Consumer, now time.Time) {
 		if len(index.byKey[k].list) == 0 {
 			delete(index.byKey, k)
 		}
-	}
-	index.expires = now.Add(IndexRetention)
-	if len(index.consumers.list) == 0 && q.Empty() {
-		q.dropIndex(index) // the caller may be about to drop the queue
 	}
 }
 

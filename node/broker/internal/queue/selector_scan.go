@@ -81,16 +81,21 @@ func (q *Queue) offerRequeued(m *Message) {
 		if m.Sequence >= cursor.next && !isScanning { // a running scan may be about to pass the message
 			return
 		}
-		// Bound the list by removing the messages that no longer wait.
-		requeuedMax := 2*len(l.waiting) + selectorScanMax
-		if len(cursor.requeued) > requeuedMax {
-			cursor.requeued = slices.DeleteFunc(cursor.requeued, func(s record.Sequence) bool {
-				_, isWaiting := l.searchWaiting(s)
-				return !isWaiting
-			})
-		}
+		cursor.trimRequeued(l)
 		cursor.addRequeued(m.Sequence)
 	})
+}
+
+// trimRequeued bounds the list of requeued messages. If the list is much longer than the waiting list of l, it
+// removes the messages that no longer wait.
+func (cursor *levelCursor) trimRequeued(l *level) {
+	requeuedMax := 2*len(l.waiting) + selectorScanMax
+	if len(cursor.requeued) > requeuedMax {
+		cursor.requeued = slices.DeleteFunc(cursor.requeued, func(s record.Sequence) bool {
+			_, isWaiting := l.searchWaiting(s)
+			return !isWaiting
+		})
+	}
 }
 
 func (cursor *levelCursor) addRequeued(s record.Sequence) {
@@ -396,16 +401,22 @@ func (q *Queue) DeliverMatches(scan *SelectorScan, now int64, w *Work) {
 	}
 
 	// A consumer that examined many messages without a match yields turns to other work.
+	misses := scan.countMisses()
+	q.examining = nil
+	c.cursor.costly = misses >= missesPerTurn
+	q.yieldTurns = max(q.yieldTurns, misses/missesPerTurn)
+	c.wake()
+}
+
+// countMisses returns the number of candidates that were examined and did not match.
+func (scan *SelectorScan) countMisses() int {
 	misses := 0
 	for i := range scan.List {
 		if scan.List[i].Seen && !scan.List[i].Wanted {
 			misses++
 		}
 	}
-	q.examining = nil
-	c.cursor.costly = misses >= missesPerTurn
-	q.yieldTurns = max(q.yieldTurns, misses/missesPerTurn)
-	c.wake()
+	return misses
 }
 
 // advanceCursor moves the cursor past the candidates of a scan, except for the remaining ones.

@@ -236,16 +236,21 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 		}
 	}
 
-	// seen is the number of messages with tags up to upTo.
-	seen, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
+	seen := countUpToTag(list, upTo)
+	q.requeueMessages(list[:seen], why, notRejected, now)
+	q.requeueMessages(list[seen:], Undelivered, notRejected, now)
+	return true
+}
+
+// countUpToTag returns the number of messages whose tag is at most upTo. The list must be in delivery order.
+func countUpToTag(list []*Message, upTo uint64) int {
+	n, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
 		if m.tag <= tag {
 			return -1
 		}
 		return 1
 	})
-	q.requeueMessages(list[:seen], why, notRejected, now)
-	q.requeueMessages(list[seen:], Undelivered, notRejected, now)
-	return true
+	return n
 }
 
 // requeueMessages returns messages to their original queue positions. They must be in delivery
@@ -256,15 +261,9 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now time.Time) {
 	var requeued []*Message
 	for i, m := range list {
-		m.level.removeTracked(m)
-		q.settleGroup(m)
-		consumer := m.consumer
-		m.state = waiting
-		m.consumer = nil
-		if why != Undelivered {
-			m.delivered = true
-		}
+		consumer := q.undoDelivery(m, why)
 
+		// Count a failed delivery.
 		mayHaveCrashed := why == Lost && i == 0
 		failed := why == Refused || why == Seen || mayHaveCrashed
 		if failed {
@@ -272,6 +271,7 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 			q.Redelivered++
 		}
 
+		// Remove a message that cannot be delivered again.
 		reject := q.rejectionCause(m, why, poison)
 		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), reject); isDead {
 			if failed && !cause.Expired() {
@@ -289,6 +289,7 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 			continue
 		}
 
+		// Requeue the message, after the redelivery delay if the consumer has refused it.
 		q.noteDeadline(m)
 		if failed {
 			q.markCountDirty(m)
@@ -301,6 +302,20 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 		requeued = append(requeued, m)
 	}
 	q.makeWaiting(requeued)
+}
+
+// undoDelivery returns a delivered message to the waiting state, and returns its former consumer. It does not add
+// the message to a waiting list.
+func (q *Queue) undoDelivery(m *Message, why Reason) *Consumer {
+	m.level.removeTracked(m)
+	q.settleGroup(m)
+	consumer := m.consumer
+	m.state = waiting
+	m.consumer = nil
+	if why != Undelivered {
+		m.delivered = true
+	}
+	return consumer
 }
 
 // rejectionCause returns the cause for dead-lettering m at once, or "" if the policy redelivers it.

@@ -22,7 +22,7 @@ type Summary struct {
 func (q *Queue) Summary() Summary {
 	s := Summary{Consumers: len(q.consumers), Deferred: len(q.deferred), Parked: len(q.parked)}
 	for _, l := range q.levels {
-		var first *Message
+		var first *Message // the message in memory with the lowest sequence number
 		if len(l.waiting) > 0 {
 			first = l.waiting[0]
 		}

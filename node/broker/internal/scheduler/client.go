@@ -104,9 +104,15 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 		return fmt.Errorf("%w: %s is %q, but must be BROWSE, REMOVE or REMOVEALL", schedule.ErrPlan, schedulerAction, action)
 	}
 
+	return c.removeWithTimeout(selected)
+}
+
+// removeWithTimeout removes the selected messages. It returns ErrNoQuorum after manageTimeout, and the removal may
+// then still take effect.
+func (c *Client) removeWithTimeout(selected Filter) error {
 	ctx, cancel := context.WithTimeout(context.Background(), manageTimeout)
 	defer cancel()
-	_, err = c.Remove(ctx, selected)
+	_, err := c.Remove(ctx, selected)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w: %w", brokererr.ErrNoQuorum, err)
 	}
@@ -156,17 +162,7 @@ func (c *Client) browseSchedule(replyTo string, selected Filter) error {
 		if selected.Until != 0 && scheduled.Next > selected.Until {
 			return false
 		}
-		m := *scheduled.Message
-		m.Transient = true
-		m.Deadline = 0
-		m.DedupID = ""
-		m.ID = ""
-		m.Headers = advisoryHeaders(scheduled)
-		for _, h := range scheduled.Message.Headers {
-			if h.Name != jms.HeaderType && h.Name != jms.HeaderPersistent { // the copy is a non-persistent advisory
-				m.Headers = append(m.Headers, h)
-			}
-		}
+		m := browseCopy(scheduled)
 		const noTransaction, noReceipt = "", ""
 		sendErr = c.session.Send(to, m, noTransaction, noReceipt)
 		return sendErr == nil
@@ -175,6 +171,23 @@ func (c *Client) browseSchedule(replyTo string, selected Filter) error {
 		return err
 	}
 	return c.session.Drain()
+}
+
+// browseCopy returns the copy of a scheduled message that a BROWSE request receives. It is a non-persistent
+// advisory without an ID or an expiry.
+func browseCopy(scheduled Scheduled) record.Message {
+	m := *scheduled.Message
+	m.Transient = true
+	m.Deadline = 0
+	m.DedupID = ""
+	m.ID = ""
+	m.Headers = advisoryHeaders(scheduled)
+	for _, h := range scheduled.Message.Headers {
+		if h.Name != jms.HeaderType && h.Name != jms.HeaderPersistent {
+			m.Headers = append(m.Headers, h)
+		}
+	}
+	return m
 }
 
 // advisoryHeaders returns the headers that ActiveMQ adds to a browsed scheduled message. The repeat

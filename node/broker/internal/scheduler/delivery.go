@@ -35,16 +35,8 @@ const (
 // Prepare adds the plan and the first due time to the message. It rejects a message that
 // is already known to be undeliverable. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
 func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p schedule.Plan) error {
-	for _, d := range to {
-		if err := sc.router.CheckSend(d, m); err != nil {
-			return err
-		}
-	}
-	// The next occurrence is stored in the same batch. It has another ID, so it cannot share the body.
-	const copiesPerBatch = 2
-	size := copiesPerBatch * message.RecordSize(m)
-	if p.Repeats() && size > message.BodyMax {
-		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", brokererr.ErrMessageSize, size, message.BodyMax)
+	if err := sc.checkDeliverable(to, m, p); err != nil {
+		return err
 	}
 
 	if p.Cron != "" {
@@ -64,6 +56,23 @@ func (sc *Scheduler) Prepare(to []destination.Destination, m *record.Message, p 
 	}
 	m.Headers = withPlan(p, m.Headers)
 	m.Deadline = due.UnixMilli()
+	return nil
+}
+
+// checkDeliverable returns an error if a destination rejects the message, or if the message repeats and two copies
+// of it do not fit into one batch.
+func (sc *Scheduler) checkDeliverable(to []destination.Destination, m *record.Message, p schedule.Plan) error {
+	for _, d := range to {
+		if err := sc.router.CheckSend(d, m); err != nil {
+			return err
+		}
+	}
+	// The next occurrence is stored in the same batch. It has another ID, so it cannot share the body.
+	const copiesPerBatch = 2
+	size := copiesPerBatch * message.RecordSize(m)
+	if p.Repeats() && size > message.BodyMax {
+		return limit.Errorf(limit.Fixed, "%w (its 2 copies total %d bytes, limit %d)", brokererr.ErrMessageSize, size, message.BodyMax)
+	}
 	return nil
 }
 
@@ -101,6 +110,8 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 		if due == nil {
 			continue
 		}
+
+		// Leave a message that belongs to another scan.
 		postponed := sc.postponed.byKey[due.stream]
 		if postponed != only {
 			if isMainScan {
@@ -109,12 +120,8 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 			continue
 		}
 
-		var waiter Waiter
-		if postponed != nil {
-			waiter = postponed.Waiter
-		} else {
-			waiter = sc.router.NewWaiter(sc.deliveries.wake)
-		}
+		// Add the delivery, or a dead letter if the message is undeliverable.
+		waiter := sc.waiterFor(postponed)
 		err := sc.appendDelivery(batch, due, waiter)
 		if err != nil && !errors.Is(err, brokererr.ErrFull) {
 			if p.HasRecords() {
@@ -122,6 +129,8 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 			}
 			err = sc.appendDeadLetter(batch, due, waiter, err)
 		}
+
+		// Postpone the stream of a message that must wait.
 		if err != nil {
 			sc.postponed.block(due, waiter, err)
 			if !isMainScan {
@@ -133,6 +142,14 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 	}
 	stored, leading = sc.commitDeliveries(batch, last)
 	return n, stored, leading
+}
+
+// waiterFor returns the waiter of a postponement, or a new waiter if postponed is nil.
+func (sc *Scheduler) waiterFor(postponed *postponement) Waiter {
+	if postponed != nil {
+		return postponed.Waiter
+	}
+	return sc.router.NewWaiter(sc.deliveries.wake)
 }
 
 // commitDeliveries commits a batch, publishes its in-memory messages, and waits until the index no longer
@@ -294,32 +311,17 @@ func (sc *Scheduler) appendDelivery(batch Batch, due *dueMessage, w Waiter) erro
 // destination is deleted. If nothing can be stored, the message stays in the schedule. appendDeadLetter
 // returns ErrFull if the message recurs and the store is full.
 func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, cause error) error {
-	const (
-		noSubscription = ""
-		expired        = false
-		redeliveries   = 0
-	)
-	dead := due.outgoingMessage(sc.term)
-	policy := policy.Default().DeadLetter
-	to, _ := destination.Parse(due.plan.To)
-	if len(to) > 0 {
-		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, noSubscription)
-	}
-	dead.Deadline = 0
-	keepsLetter := policy.Accepts(expired, !dead.Transient)
-	why := queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}
-	letter := deadletter.Build(&policy, due.plan.To, &dead, redeliveries, why, due.now)
-	sc.queues.MarkIfRouted(&letter)
-
+	letter, target, keepsLetter := sc.buildDeadLetter(due, cause)
 	add := func(occurrences []schedule.Occurrence) error {
 		return due.appendReschedule(batch.Proposal(), occurrences, func() error {
 			if !keepsLetter {
 				return nil
 			}
 			recurs := len(occurrences) > 0
-			return batch.Store(policy.Queue, &letter, recurs, w)
+			return batch.Store(target, &letter, recurs, w)
 		})
 	}
+
 	ownerMayReconnect := due.now.Sub(sc.term.Began()) <= term.ReconnectGrace
 	if errors.Is(cause, brokererr.ErrNoTemporary) && !ownerMayReconnect {
 		due.next.Plans = nil
@@ -336,9 +338,31 @@ func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, ca
 	if err != nil {
 		log.Error("cannot send or dead-letter a scheduled message; it remains scheduled", "error", err)
 	} else {
-		log.Warn("cannot send a scheduled message", "dead_letter_queue", policy.Queue, "dead_lettered", keepsLetter)
+		log.Warn("cannot send a scheduled message", "dead_letter_queue", target, "dead_lettered", keepsLetter)
 	}
 	return nil
+}
+
+// buildDeadLetter returns the dead letter for an undeliverable scheduled message, the dead-letter queue of its first
+// destination, and whether the policy keeps the letter. The default policy applies if the destination is invalid.
+func (sc *Scheduler) buildDeadLetter(due *dueMessage, cause error) (letter record.Message, target string, keepsLetter bool) {
+	const (
+		noSubscription = ""
+		expired        = false
+		redeliveries   = 0
+	)
+	dead := due.outgoingMessage(sc.term)
+	policy := policy.Default().DeadLetter
+	to, _ := destination.Parse(due.plan.To)
+	if len(to) > 0 {
+		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, noSubscription)
+	}
+	dead.Deadline = 0
+	keepsLetter = policy.Accepts(expired, !dead.Transient)
+	why := queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}
+	letter = deadletter.Build(&policy, due.plan.To, &dead, redeliveries, why, due.now)
+	sc.queues.MarkIfRouted(&letter)
+	return letter, policy.Queue, keepsLetter
 }
 
 // firstDue validates a client's plan, including its cron expression, and returns its first due time.

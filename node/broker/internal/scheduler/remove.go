@@ -148,7 +148,13 @@ func (sc *Scheduler) removeMatches(
 	for _, e := range stillStored {
 		found = append(found, e.Sequence)
 	}
-	for part := range slices.Chunk(append(found, added...), unscheduleBatch) {
+	return sc.removeSequences(append(found, added...))
+}
+
+// removeSequences removes scheduled messages in batches, and waits until each batch is applied. It stops at the
+// first failure. Its results are those of removeMatches.
+func (sc *Scheduler) removeSequences(list []record.Sequence) (removed int, inDoubt record.Sequence, err error) {
+	for part := range slices.Chunk(list, unscheduleBatch) {
 		ack := record.Ack{Queue: destination.Schedule, Sequences: part}
 		p := &proposal.Proposal{}
 		const recordBytes, sequenceBytes = 64, 10 // estimates

@@ -207,6 +207,8 @@ func (sc *Scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err err
 		if !isStored || found[0].Deadline == 0 {
 			continue
 		}
+
+		// List all copies of a shared body, once for each body and deadline.
 		e := found[0]
 		beforeCopies := index.Due{Body: e.BodyPosition(), Entry: index.Entry{Deadline: e.Deadline}}
 		isReference := beforeCopies.Body != 0

@@ -20,8 +20,10 @@ func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, 
 	for i, r := range reads {
 		positions[i] = r.Position
 	}
+
 	var ahead []record.Enqueue // records already read for the following entries
 	for i, r := range reads {
+		// Take the record from the read-ahead, and refill that when it is used up.
 		if len(ahead) == 0 {
 			ahead = st.messages.ReadAhead(positions[i:])
 		}
@@ -30,6 +32,7 @@ func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, 
 			e = ahead[0]
 			ahead = ahead[1:]
 		}
+
 		gone := false
 		if e.Queue != destination.Level(name, r.Priority) { // the read-ahead failed or the record has moved
 			e, gone, err = st.readMessage(name, &r)
@@ -37,6 +40,7 @@ func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, 
 				return err
 			}
 		}
+
 		m := &e.Message
 		if gone {
 			m = nil
@@ -89,6 +93,8 @@ func (st *Reader) Evaluate(name string, scan *queue.SelectorScan, evaluator *sel
 		candidate := &scan.List[i]
 		candidate.Seen = true
 		bytes += candidate.Size
+
+		// Read the message unless it is in memory.
 		if candidate.Content == nil {
 			e, gone, err := st.readMessage(name, &candidate.Read)
 			if err != nil {
@@ -99,6 +105,8 @@ func (st *Reader) Evaluate(name string, scan *queue.SelectorScan, evaluator *sel
 			}
 			candidate.Content = &e.Message
 		}
+
+		// Compute the key or the verdict. After a cancellation, the candidate counts as unexamined.
 		properties = scan.Properties(candidate)
 		buildsIndex := scan.Shape != nil
 		if buildsIndex {

@@ -97,6 +97,8 @@ func (t *claimTable) acquire(ctx context.Context, name, user string) (*claim, er
 		return nil, fmt.Errorf("%w: the name of a temporary destination must be the connection ID, a colon and a number",
 			brokererr.ErrDestination)
 	}
+
+	// Take a reference to the claim on the connection ID. The first user of an ID owns it.
 	t.mu.Lock()
 	c := t.byID[id]
 	if c == nil {
@@ -112,6 +114,8 @@ func (t *claimTable) acquire(ctx context.Context, name, user string) (*claim, er
 	c.refs++
 	stored := c.stored
 	t.mu.Unlock()
+
+	// Store the claim unless it is already stored.
 	if !stored {
 		if err := t.store(ctx, c); err != nil {
 			t.release(c)

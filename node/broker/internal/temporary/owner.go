@@ -148,6 +148,7 @@ func (o *Owner) add(alias destination.Destination, name string, nameClaim *claim
 	if err := o.memory.Reserve(memorySize(alias)); err != nil {
 		return nil, err
 	}
+
 	d := destination.Destination{Kind: destination.RemoteTempQueue, Name: name}
 	if alias.IsTopic() {
 		d.Kind = destination.RemoteTempTopic
@@ -164,6 +165,7 @@ func (o *Owner) add(alias destination.Destination, name string, nameClaim *claim
 		o.memory.Add(-memorySize(alias))
 		return nil, fmt.Errorf("%w: another connection owns the temporary destination %s", brokererr.ErrDestination, alias)
 	}
+
 	if o.aliases == nil {
 		o.aliases = map[destination.Destination]*entry{}
 	}

@@ -129,15 +129,7 @@ func (s *Table) addTopic(topic string, limit int) (c *Counters, added bool, evic
 	isSweepDue := !now.Before(s.nextSweep)
 	if len(s.byName) >= limit && isSweepDue {
 		s.nextSweep = now.Add(topicIdleTime)
-		// Evict the topics whose counters have not changed since the previous sweep.
-		for name, c := range s.byName {
-			before := c.swept
-			c.swept = c.sum() + 1 // never 0, so that a new topic survives its first sweep
-			if c.swept == before && c.referenced.Load() {
-				delete(s.byName, name)
-				evicted = append(evicted, name)
-			}
-		}
+		evicted = s.evictIdle()
 	}
 	if len(s.byName) >= limit {
 		return &s.other, false, evicted
@@ -145,6 +137,20 @@ func (s *Table) addTopic(topic string, limit int) (c *Counters, added bool, evic
 	c = &Counters{}
 	s.byName[topic] = c
 	return c, true, evicted
+}
+
+// evictIdle removes the topics whose counters have not changed since the previous sweep, and returns their names.
+// It keeps a topic whose directory reference is still being added. The caller holds s.mu.
+func (s *Table) evictIdle() (evicted []string) {
+	for name, c := range s.byName {
+		before := c.swept
+		c.swept = c.sum() + 1 // never 0, so that a new topic survives its first sweep
+		if c.swept == before && c.referenced.Load() {
+			delete(s.byName, name)
+			evicted = append(evicted, name)
+		}
+	}
+	return evicted
 }
 
 // Remove removes the counters of a topic, if it has any. It also removes their reference from the directory.

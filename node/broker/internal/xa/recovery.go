@@ -54,7 +54,12 @@ func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error 
 	if err := prepared.countRecords(m.Body); err != nil {
 		return err
 	}
-	for r := range recordsOf(m.Body) {
+	return table.holdAcked(t, m.Body)
+}
+
+// holdAcked makes t hold the messages that the acks in its stored batch name, so that they are not redelivered.
+func (table *Table) holdAcked(t Transaction, batch []byte) error {
+	for r := range recordsOf(batch) {
 		ack, ok := r.(record.Ack)
 		if !ok {
 			continue

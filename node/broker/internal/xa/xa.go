@@ -148,19 +148,7 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 		return limit.Errorf(limit.Fixed, "the XA transaction is too large to prepare (%d bytes, limit %d)", len(batch), message.BodyMax)
 	}
 
-	m := record.Message{
-		ID:        b.Name,
-		Timestamp: prepared.since,
-		Priority:  destination.PriorityNormal,
-		Headers:   []record.HeaderField{{Name: headerLogin, Value: b.Login}},
-		Body:      batch,
-	}
-	if err := message.CheckSize(&m); err != nil {
-		return err
-	}
-	sizeHint := len(m.Body) + overheadBytes
-	p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, sizeHint)
-	if err := p.Check(record.Savepoint{}); err != nil {
+	if err := addPrepareRecord(p, b, prepared.since, batch); err != nil {
 		return err
 	}
 
@@ -176,6 +164,24 @@ func (table *Table) Prepare(p *proposal.Proposal, b Branch, t Transaction) error
 		prepared.releaseToken()
 	}))
 	return nil
+}
+
+// addPrepareRecord adds the message that stores a prepared transaction to p. Its body is the transaction's batch.
+// since is the time of the prepare in Unix milliseconds.
+func addPrepareRecord(p *proposal.Proposal, b Branch, since int64, batch []byte) error {
+	m := record.Message{
+		ID:        b.Name,
+		Timestamp: since,
+		Priority:  destination.PriorityNormal,
+		Headers:   []record.HeaderField{{Name: headerLogin, Value: b.Login}},
+		Body:      batch,
+	}
+	if err := message.CheckSize(&m); err != nil {
+		return err
+	}
+	sizeHint := len(m.Body) + overheadBytes
+	p.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, sizeHint)
+	return p.Check(record.Savepoint{})
 }
 
 // Decide makes the empty proposal p commit or roll back a branch, and returns its transaction. On
@@ -383,17 +389,8 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, prepa
 	if gone {
 		return fmt.Errorf("%w: %q was already committed or rolled back", brokererr.ErrTransaction, prepared.id)
 	}
-	for r, err := range recordsOf(stored.Message.Body) {
-		if err != nil {
-			return fmt.Errorf("%w: prepared transaction %q is unreadable and can only be rolled back: %w",
-				brokererr.ErrTransaction, prepared.id, err)
-		}
-		// A transaction recovered after a failover has not reserved queue capacity yet.
-		if r, ok := r.(record.Enqueue); ok && prepared.recovered {
-			if name, _ := destination.SplitLevel(r.Queue); destination.Consumable(name) {
-				table.queues.Reserve(p, name, &r.Message)
-			}
-		}
+	if err := table.checkAndReserve(p, prepared, stored.Message.Body); err != nil {
+		return err
 	}
 
 	if len(stored.Message.Body) > 0 {
@@ -403,6 +400,23 @@ func (table *Table) addDecision(ctx context.Context, p *proposal.Proposal, prepa
 		}
 	}
 	return p.Check(record.Savepoint{})
+}
+
+// checkAndReserve returns ErrTransaction if the stored batch of a transaction is unreadable. If the transaction was
+// recovered after a failover, it also reserves the queue capacity for its messages in p.
+func (table *Table) checkAndReserve(p *proposal.Proposal, prepared *preparedTx, batch []byte) error {
+	for r, err := range recordsOf(batch) {
+		if err != nil {
+			return fmt.Errorf("%w: prepared transaction %q is unreadable and can only be rolled back: %w",
+				brokererr.ErrTransaction, prepared.id, err)
+		}
+		if r, ok := r.(record.Enqueue); ok && prepared.recovered {
+			if name, _ := destination.SplitLevel(r.Queue); destination.Consumable(name) {
+				table.queues.Reserve(p, name, &r.Message)
+			}
+		}
+	}
+	return nil
 }
 
 // List returns the prepared transactions, oldest first. It qualifies an ID that several
