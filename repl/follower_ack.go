@@ -21,9 +21,9 @@ func (l *link) runAck(done chan<- struct{}) {
 }
 
 // sendAcks sends acks until the link closes. It fails on a send error or a log error.
-// A flush is acknowledged at once. A write is acknowledged at once if the sync mode counts writes, and
-// otherwise after ackDelay. If this node seals a higher epoch, sendAcks records that with l.fail and
-// returns nil.
+// A flush is acknowledged at once. A write is acknowledged at once if l.ackWrites is set. Otherwise a
+// write does not wake the loop: it is acknowledged with the next ack, or ackDelay after the next wake-up.
+// If this node seals a higher epoch, sendAcks records that with l.fail and returns nil.
 func (l *link) sendAcks() error {
 	f := l.f
 	logChanged, cancel := f.cfg.Log.Subscribe(l.ackTriggers())
@@ -39,6 +39,7 @@ func (l *link) sendAcks() error {
 	var delayTimerSet bool
 	ackDue := true // send an ack even if no position has advanced
 	for {
+		// Stop if this node is fenced, or if the link or the log has failed.
 		if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
 			l.fail(fencedBy(sealed, "this node has sealed epoch %d", sealed))
 		}
@@ -52,17 +53,11 @@ func (l *link) sendAcks() error {
 			}
 		}
 
+		// Send an ack now, or schedule one for an unacknowledged write.
 		flushed := positions.Flush > sent.Flush
 		written := positions.Written > sent.Written
 		if ackDue || flushed || (written && l.ackWrites) {
-			err := l.conn.Send(f.cfg.Epoch, wire.Ack{
-				Received:   positions.Written,
-				Flushed:    positions.Flush,
-				Applied:    f.cfg.Applied(),
-				Partial:    l.conn.Partial(),
-				Backlogged: l.backlogged.Swap(false),
-			})
-			if err != nil {
+			if err := l.sendAck(positions); err != nil {
 				return err
 			}
 			sent = positions
@@ -74,6 +69,7 @@ func (l *link) sendAcks() error {
 			return err
 		}
 
+		// Wait for the next event.
 		checkLog = false
 		ackDue = false
 		select {
@@ -93,6 +89,18 @@ func (l *link) sendAcks() error {
 			return nil
 		}
 	}
+}
+
+// sendAck sends one ack for the given log positions. The ack also reports whether the node was backlogged
+// since the previous ack.
+func (l *link) sendAck(positions record.Positions) error {
+	return l.conn.Send(l.f.cfg.Epoch, wire.Ack{
+		Received:   positions.Written,
+		Flushed:    positions.Flush,
+		Applied:    l.f.cfg.Applied(),
+		Partial:    l.conn.Partial(),
+		Backlogged: l.backlogged.Swap(false),
+	})
 }
 
 // ackTriggers returns the log events that trigger an ack: flushes, and writes if the leader's sync

@@ -18,11 +18,8 @@ const (
 // and keeps sending acks, and the leader commits without this node.
 func (l *link) appendRaw(b []byte) (record.Position, error) {
 	f := l.f
-	for f.cfg.Backlogged() {
-		l.backlogged.Store(true)
-		if err := l.pause(backlogRetry); err != nil {
-			return 0, err
-		}
+	if err := l.awaitBacklog(); err != nil {
+		return 0, err
 	}
 
 	warned := false
@@ -49,6 +46,18 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 			return 0, err
 		}
 	}
+}
+
+// awaitBacklog waits until the node is no longer backlogged. If it has to wait, the next ack reports the
+// backlog to the leader.
+func (l *link) awaitBacklog() error {
+	for l.f.cfg.Backlogged() {
+		l.backlogged.Store(true)
+		if err := l.pause(backlogRetry); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // pause sleeps before an append is retried. It returns an error if the link must close.

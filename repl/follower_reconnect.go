@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"time"
 
 	"baton/repl/internal/transport"
@@ -23,12 +24,11 @@ func (f *Follower) runLink() {
 			f.markEnded(ErrStopped)
 			return
 		}
+
 		f.setLink(linkDown, err)
 		wasLinked := uptime > 0
-		if wasLinked {
-			if cb := f.cfg.Listener.LinkLost; cb != nil {
-				cb(err)
-			}
+		if cb := f.cfg.Listener.LinkLost; cb != nil && wasLinked {
+			cb(err)
 		}
 		var terminal *terminalError
 		if errors.As(err, &terminal) {
@@ -37,14 +37,19 @@ func (f *Follower) runLink() {
 		}
 
 		f.reportFailure(detector, err, uptime)
-		jitter := func(d time.Duration) time.Duration { return rand.N(d) }
-		delay := detector.Wait(time.Now(), jitter)
-		select {
-		case <-time.After(delay):
-		case <-f.ctx.Done():
-		}
+		f.awaitReconnect(detector)
 	}
 	f.markEnded(ErrStopped)
+}
+
+// awaitReconnect waits for the detector's backoff delay, or until the follower is stopped.
+func (f *Follower) awaitReconnect(detector *failureDetector) {
+	jitter := func(d time.Duration) time.Duration { return rand.N(d) }
+	delay := detector.Wait(time.Now(), jitter)
+	select {
+	case <-time.After(delay):
+	case <-f.ctx.Done():
+	}
 }
 
 // failureDetector adds the last reported refusal to a Suspicion, to suppress duplicate reports.
@@ -72,14 +77,10 @@ func classifyOutcome(err error) suspicion.Outcome {
 func (f *Follower) reportFailure(detector *failureDetector, err error, uptime time.Duration) {
 	var refusal *transport.RefusedError
 	refused := errors.As(err, &refusal)
-	repeated := refused && refusal.Code == detector.refusal.Code && refusal.Text == detector.refusal.Text
-	if refused && !repeated {
-		detector.refusal = refusal.Refuse
-		f.cfg.Logger.Debug("connection rejected; retrying", keyError, err)
-		if cb := f.cfg.Listener.Refused; cb != nil {
-			cb(refusal.Code, refusal.Text)
-		}
+	if refused {
+		f.reportNewRefusal(detector, refusal.Refuse, err)
 	}
+
 	f.mu.Lock()
 	lastHeard := f.mu.heard
 	f.mu.Unlock()
@@ -94,6 +95,19 @@ func (f *Follower) reportFailure(detector *failureDetector, err error, uptime ti
 		if cb := f.cfg.Listener.LeaderDead; cb != nil {
 			cb(reason)
 		}
+	}
+}
+
+// reportNewRefusal logs err and notifies the listener of the refusal, unless it repeats the previous one.
+func (f *Follower) reportNewRefusal(detector *failureDetector, refusal wire.Refuse, err error) {
+	repeated := refusal.Code == detector.refusal.Code && refusal.Text == detector.refusal.Text
+	if repeated {
+		return
+	}
+	detector.refusal = refusal
+	f.cfg.Logger.Debug("connection rejected; retrying", keyError, err)
+	if cb := f.cfg.Listener.Refused; cb != nil {
+		cb(refusal.Code, refusal.Text)
 	}
 }
 
@@ -137,11 +151,9 @@ func (f *Follower) markEnded(err error) {
 // of the link, or 0 if none was established.
 func (f *Follower) followOnce(detector *failureDetector) (uptime time.Duration, err error) {
 	sealed := f.cfg.Sealed()
-	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.DeadAfter)
-	nc, err := f.cfg.Dial(ctx, f.cfg.Address)
-	cancel()
+	nc, err := f.dialLeader()
 	if err != nil {
-		return 0, fmt.Errorf("cannot connect to leader %s at %s: %w", f.cfg.Leader, f.cfg.Address, err)
+		return 0, err
 	}
 
 	// Stop interrupts the handshake and the attach by closing the connection.
@@ -172,6 +184,17 @@ func (f *Follower) followOnce(detector *failureDetector) (uptime time.Duration, 
 	detector.refusal = wire.Refuse{}
 	err = l.run()
 	return max(time.Since(began), time.Nanosecond), err // 0 would mean that no link was established
+}
+
+// dialLeader opens a connection to the leader. It gives up after DeadAfter.
+func (f *Follower) dialLeader() (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.DeadAfter)
+	nc, err := f.cfg.Dial(ctx, f.cfg.Address)
+	cancel()
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to leader %s at %s: %w", f.cfg.Leader, f.cfg.Address, err)
+	}
+	return nc, nil
 }
 
 // IsWrongToken reports whether a link has failed because the nodes have different replication tokens.

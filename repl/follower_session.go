@@ -75,6 +75,13 @@ func (l *link) attach(peer transport.Peer) error {
 		return fmt.Errorf("send attach: %w", err)
 	}
 
+	return l.handleAttachReply(peer, positions)
+}
+
+// handleAttachReply reads the leader's reply to the Attach frame, and aligns the log or receives a snapshot.
+// positions are the log positions that the Attach frame reported.
+func (l *link) handleAttachReply(peer transport.Peer, positions record.Positions) error {
+	f := l.f
 	epoch, body, err := l.conn.Next()
 	if err != nil {
 		return fmt.Errorf("read position: %w", err)
@@ -137,6 +144,8 @@ func (l *link) sealLeaderEpoch(peer transport.Peer) error {
 }
 
 // alignLog truncates the log to the leader's position if necessary, and marks the link as up.
+// It rejects an invalid position. A position below the local commit position can be a terminal error; see
+// accept.CheckPosition.
 func (l *link) alignLog(answer wire.Position, local record.Positions) error {
 	f := l.f
 	verdict, why := accept.CheckPosition(answer.At, answer.Truncate, accept.Log{
@@ -154,24 +163,42 @@ func (l *link) alignLog(answer wire.Position, local record.Positions) error {
 	}
 
 	if answer.At < local.Append {
-		if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
-			l.conn.Refuse(sealed, l.fencedRefusal(sealed))
-			return fencedBy(sealed, "epoch %d was sealed before the log was truncated", sealed)
-		}
-		err := f.cfg.Log.TruncateTo(answer.At)
-		if errors.Is(err, ErrFull) {
-			// The follower retries, because disk space may become available.
-			return fmt.Errorf("cannot truncate the log from position %d to %d: %w", local.Append, answer.At, err)
-		}
-		if err != nil {
-			return logFailure(fmt.Sprintf("cannot truncate the log from position %d to %d", local.Append, answer.At), err)
-		}
-		if cb := f.cfg.Listener.Truncated; cb != nil {
-			cb(local.Append, answer.At, local.Epoch)
+		if err := l.truncateLog(local, answer.At); err != nil {
+			return err
 		}
 	}
 
-	local = f.cfg.Log.Positions()
+	l.startReplication(answer)
+	return nil
+}
+
+// truncateLog truncates the log to the given end and notifies the listener. local holds the positions before
+// the truncation. If this node has sealed a higher epoch, it refuses the leader and keeps the log.
+func (l *link) truncateLog(local record.Positions, end record.Position) error {
+	f := l.f
+	if sealed := f.cfg.Sealed(); sealed > f.cfg.Epoch {
+		l.conn.Refuse(sealed, l.fencedRefusal(sealed))
+		return fencedBy(sealed, "epoch %d was sealed before the log was truncated", sealed)
+	}
+	err := f.cfg.Log.TruncateTo(end)
+	if errors.Is(err, ErrFull) {
+		// The follower retries, because disk space may become available.
+		return fmt.Errorf("cannot truncate the log from position %d to %d: %w", local.Append, end, err)
+	}
+	if err != nil {
+		return logFailure(fmt.Sprintf("cannot truncate the log from position %d to %d", local.Append, end), err)
+	}
+	if cb := f.cfg.Listener.Truncated; cb != nil {
+		cb(local.Append, end, local.Epoch)
+	}
+	return nil
+}
+
+// startReplication marks the link as up, notifies the listener and adopts the leader's commit position. The
+// log must end at answer.At.
+func (l *link) startReplication(answer wire.Position) {
+	f := l.f
+	local := f.cfg.Log.Positions()
 	if local.Append != answer.At {
 		panic(fmt.Sprintf("repl: log ends at %d after it was cut at %d", local.Append, answer.At))
 	}
@@ -188,7 +215,6 @@ func (l *link) alignLog(answer wire.Position, local record.Positions) error {
 	}
 	f.setCommit(answer.Commit)
 	l.checkSync()
-	return nil
 }
 
 // run replicates until the link is lost, and returns the cause.
@@ -236,9 +262,9 @@ func (l *link) readFrames() error {
 func (l *link) checkFrame(epoch record.Epoch, body wire.Body) error {
 	followed := l.f.cfg.Epoch
 	verdict, newer := accept.CheckEpoch(epoch, followed, l.f.cfg.Sealed())
-	fencedByOwnSeal := verdict == accept.Fenced && newer != epoch
+	sealedOtherEpoch := verdict == accept.Fenced && newer != epoch
 	switch {
-	case fencedByOwnSeal:
+	case sealedOtherEpoch:
 		return fencedBy(newer, "this node has sealed epoch %d", newer)
 	case l.f.ctx.Err() != nil:
 		return ErrStopped
@@ -277,22 +303,28 @@ func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 		f.recordContact(l.end, l.end)
 		f.setCommit(frame.Commit)
 	case wire.Heartbeat:
-		now := time.Now()
-		queueDelay := l.delay.Observe(time.Duration(frame.Time), now)
-		l.heartbeatSent = now.Add(-queueDelay)
-		f.recordHeartbeat(l.heartbeatSent, frame.Followers)
-		f.recordContact(frame.LeaderEnd, l.end)
-		f.setCommit(frame.Commit)
-		l.mu.Lock()
-		l.mu.echo = frame.Time
-		l.mu.heartbeatPending = true
-		l.mu.Unlock()
-		trySignal(l.wake)
+		l.handleHeartbeat(frame)
 	default:
 		return newRefusal(wire.CodeProtocol, epoch, "unexpected %s frame", body.Type())
 	}
 	l.checkSync()
 	return nil
+}
+
+// handleHeartbeat records a heartbeat and its commit position, and wakes sendAcks to answer it.
+func (l *link) handleHeartbeat(frame wire.Heartbeat) {
+	f := l.f
+	now := time.Now()
+	queueDelay := l.delay.Observe(time.Duration(frame.Time), now)
+	l.heartbeatSent = now.Add(-queueDelay)
+	f.recordHeartbeat(l.heartbeatSent, frame.Followers)
+	f.recordContact(frame.LeaderEnd, l.end)
+	f.setCommit(frame.Commit)
+	l.mu.Lock()
+	l.mu.echo = frame.Time
+	l.mu.heartbeatPending = true
+	l.mu.Unlock()
+	trySignal(l.wake)
 }
 
 // appendBatches appends the encoded batches if all are valid and continue the log. Otherwise it

@@ -33,16 +33,11 @@ type snapshotReceiver struct {
 func (l *link) receiveSnapshot(offer wire.Snapshot) error {
 	f := l.f
 	epoch := f.cfg.Epoch
-	if f.cfg.Snapshots == nil {
-		return newRefusal(wire.CodeSnapshot, epoch, "node %s needs a snapshot from node %s but cannot receive snapshots",
-			f.cfg.Identity.Node, f.cfg.Leader)
-	}
-	local := accept.Log{Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()}
-	if verdict, why := accept.CheckSnapshot(offer.End, local); verdict != accept.OK {
-		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d requested %s (sync mode %s)",
-			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
+	if err := f.checkSnapshotOffer(offer); err != nil {
+		return err
 	}
 
+	// Prepare the storage for the snapshot.
 	stopKeepAlive := l.keepAlive()
 	snapshot, err := f.cfg.Snapshots.Receive(offer.Manifest)
 	stopKeepAlive()
@@ -57,6 +52,7 @@ func (l *link) receiveSnapshot(offer wire.Snapshot) error {
 	}
 	defer snapshot.Close()
 
+	// Find the position from which the transfer resumes, and report the start.
 	receiver := &snapshotReceiver{
 		f:        f,
 		l:        l,
@@ -73,11 +69,7 @@ func (l *link) receiveSnapshot(offer wire.Snapshot) error {
 		cb(event)
 	}
 
-	writerDone := make(chan struct{})
-	go receiver.runWant(writerDone)
-	err = receiver.readChunks()
-	close(receiver.stop)
-	<-writerDone
+	err = receiver.run()
 	l.conn.Close()
 	if l.canDeleteLogForSnapshot(offer.Start, err) {
 		return &terminalError{err: err, noSpace: &event}
@@ -86,6 +78,32 @@ func (l *link) receiveSnapshot(offer wire.Snapshot) error {
 		return err
 	}
 	return &terminalError{err: fmt.Errorf("%w: %s", ErrSnapshot, event), received: &event}
+}
+
+// checkSnapshotOffer returns a refusal if this node cannot receive snapshots, and a *terminalError if the
+// snapshot would discard committed records.
+func (f *Follower) checkSnapshotOffer(offer wire.Snapshot) error {
+	if f.cfg.Snapshots == nil {
+		return newRefusal(wire.CodeSnapshot, f.cfg.Epoch, "node %s needs a snapshot from node %s but cannot receive snapshots",
+			f.cfg.Identity.Node, f.cfg.Leader)
+	}
+	local := accept.Log{Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()}
+	if verdict, why := accept.CheckSnapshot(offer.End, local); verdict != accept.OK {
+		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d requested %s (sync mode %s)",
+			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
+	}
+	return nil
+}
+
+// run reads chunks until the transfer ends, while runWant sends the replies. It returns after runWant has
+// stopped.
+func (r *snapshotReceiver) run() error {
+	writerDone := make(chan struct{})
+	go r.runWant(writerDone)
+	err := r.readChunks()
+	close(r.stop)
+	<-writerDone
+	return err
 }
 
 // canDeleteLogForSnapshot reports whether the disk is full and the local log can be deleted to free

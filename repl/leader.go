@@ -188,9 +188,18 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 		return nil, fmt.Errorf("cannot append the first record of the epoch: %w: %w", ErrLog, err)
 	}
 
+	l := newLeader(cfg, end)
+	l.wg.Go(l.runCommit)
+	cfg.Logger.Debug("leading", keyEpoch, cfg.Epoch, keyPosition, end)
+	return l, nil
+}
+
+// newLeader returns a leader with one peer for each node of the membership. epochEnd is the end of the
+// epoch-start record, which also stores the membership.
+func newLeader(cfg LeaderConfig, epochEnd record.Position) *Leader {
 	l := &Leader{
 		cfg:      cfg,
-		epochEnd: end,
+		epochEnd: epochEnd,
 		started:  cfg.Now(),
 		kick:     make(chan struct{}, 1),
 		ready:    make(chan struct{}),
@@ -199,16 +208,13 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.commit.Store(uint64(cfg.Commit))
 	l.mu.membership = cfg.Membership
-	l.mu.membershipEnd = end
+	l.mu.membershipEnd = epochEnd
 	l.mu.peers = map[string]*peer{}
 	l.mu.quorum.since = l.started
 	for node, incarnation := range cfg.Membership.AllNodes() {
 		l.addPeer(node).SetVoter(incarnation)
 	}
-
-	l.wg.Go(l.runCommit)
-	cfg.Logger.Debug("leading", keyEpoch, cfg.Epoch, keyPosition, end)
-	return l, nil
+	return l
 }
 
 // Ready returns a channel that is closed when the epoch-start record is committed. From then on,

@@ -104,26 +104,14 @@ func (l *Leader) advanceCommit(positions record.Positions, ticked bool, finished
 	previous := l.Commit()
 	commit := l.computeCommit(previous)
 	l.commit.Store(uint64(commit))
-	for l.mu.waiting.len() > 0 && l.mu.waiting.first().end <= commit {
-		proposal := l.mu.waiting.pop()
-		finished = append(finished, proposalResult{pendingProposal: proposal})
-		latency := now.Sub(proposal.at)
-		l.mu.latency.add(latency)
-		l.mu.group.Committed(latency)
-	}
+	finished = l.dequeueCommitted(commit, now, finished)
 
 	events := l.updateQuorum(positions.Append, now)
 	if ticked {
 		l.observeCatchUps(positions.Append, now)
 		finished = l.expireProposals(now, finished)
 	}
-	freed := 0
-	for _, result := range finished {
-		freed += result.size
-	}
-	if freed > 0 {
-		l.releaseBytes(freed)
-	}
+	freed := l.releaseProposals(finished)
 	l.mu.Unlock()
 
 	advanced := commit != previous
@@ -140,6 +128,32 @@ func (l *Leader) advanceCommit(positions record.Positions, ticked bool, finished
 		notify()
 	}
 	return finished
+}
+
+// dequeueCommitted dequeues the proposals up to commit, records their latency and appends them to the slice.
+// The caller must hold mu.
+func (l *Leader) dequeueCommitted(commit record.Position, now time.Time, finished []proposalResult) []proposalResult {
+	for l.mu.waiting.len() > 0 && l.mu.waiting.first().end <= commit {
+		proposal := l.mu.waiting.pop()
+		finished = append(finished, proposalResult{pendingProposal: proposal})
+		latency := now.Sub(proposal.at)
+		l.mu.latency.add(latency)
+		l.mu.group.Committed(latency)
+	}
+	return finished
+}
+
+// releaseProposals releases the bytes that the finished proposals have reserved, and returns their sum. The
+// caller must hold mu.
+func (l *Leader) releaseProposals(finished []proposalResult) int {
+	freed := 0
+	for _, result := range finished {
+		freed += result.size
+	}
+	if freed > 0 {
+		l.releaseBytes(freed)
+	}
+	return freed
 }
 
 // computeCommit computes the new commit position from the previous one. The caller must hold mu.
@@ -207,31 +221,41 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 
 	followers := q.have - 1
 	ok := followers >= l.cfg.Policy.Followers(l.mu.membership.Replicas)
+	if event := l.setQuorumState(ok, now); event != nil {
+		events = append(events, event)
+	}
+	return events
+}
+
+// setQuorumState records whether enough followers are in sync. It returns the callback that reports a lost
+// or restored quorum, or nil if there is nothing to report. The caller must hold mu.
+func (l *Leader) setQuorumState(ok bool, now time.Time) (event func()) {
+	q := &l.mu.quorum
 	if ok != q.ok {
 		q.ok = ok
 		q.since = now
 	}
 	if ok {
 		if q.lost {
-			events = append(events, orNoop(l.cfg.Listener.QuorumRestored))
+			event = orNoop(l.cfg.Listener.QuorumRestored)
 		}
 		q.lost = false
 		q.everOK = true
-		return events
+		return event
 	}
 
 	// Followers need time to connect to a new leader, and are expected to disconnect during a transfer.
 	starting := !q.everOK && now.Sub(l.started) < quorumGrace
 	if q.lost || starting || l.mu.transferring {
-		return events
+		return nil
 	}
 	q.lost = true
 	missing := slices.Clone(q.missing)
-	return append(events, func() {
+	return func() {
 		if l.cfg.Listener.QuorumLost != nil {
 			l.cfg.Listener.QuorumLost(missing)
 		}
-	})
+	}
 }
 
 // failPending fails all pending proposals after leadership has ended.

@@ -20,6 +20,20 @@ func (l *Leader) SetMembership(changed map[string]string, membership quorum.Memb
 	for node, incarnation := range changed {
 		l.addPeer(node).SetVoter(incarnation)
 	}
+	removed := l.removePeersExcept(nodes)
+	l.mu.Unlock()
+
+	trySignal(l.kick)
+	for _, s := range removed {
+		s.conn.Close()
+	}
+
+	return l.appendMembership(membership)
+}
+
+// removePeersExcept removes the peers whose IDs are not keys of nodes, and returns their sessions. The caller
+// must hold mu, and must close the sessions.
+func (l *Leader) removePeersExcept(nodes map[string]string) []*session {
 	var removed []*session
 	for node, p := range l.mu.peers {
 		if _, ok := nodes[node]; !ok {
@@ -29,13 +43,11 @@ func (l *Leader) SetMembership(changed map[string]string, membership quorum.Memb
 			}
 		}
 	}
-	l.mu.Unlock()
+	return removed
+}
 
-	trySignal(l.kick)
-	for _, s := range removed {
-		s.conn.Close()
-	}
-
+// appendMembership appends the membership to the log and records the end of its batch in membershipEnd.
+func (l *Leader) appendMembership(membership quorum.Membership) error {
 	// The proposal has size 0, because no bytes were reserved. Nothing waits for its commit.
 	proposal := pendingProposal{at: l.cfg.Now(), done: func(error) {}}
 	if err := l.appendBatch(l.cfg.membershipBatch(membership), &proposal); err != nil {

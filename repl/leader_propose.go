@@ -111,7 +111,12 @@ func (l *Leader) appendBatch(b *record.Batch, proposal *pendingProposal) error {
 		return fmt.Errorf("cannot append to the log: %w: %w", ErrLog, err)
 	}
 	proposal.end = end
+	return l.queueProposal(proposal)
+}
 
+// queueProposal queues a proposal whose batch is in the log, and lets the log write if the group is complete.
+// If leadership has ended, the error wraps ErrInDoubt. The caller must hold appendMu.
+func (l *Leader) queueProposal(proposal *pendingProposal) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.ended != nil {
@@ -122,7 +127,7 @@ func (l *Leader) appendBatch(b *record.Batch, proposal *pendingProposal) error {
 	if groupComplete {
 		l.uncork()
 	}
-	if end <= l.Commit() {
+	if proposal.end <= l.Commit() {
 		trySignal(l.kick) // the batch was committed before it was queued
 	}
 	return nil
@@ -143,6 +148,12 @@ func (l *Leader) joinGroup(size int, now time.Time) error {
 		return nil
 	}
 
+	l.cork()
+	return nil
+}
+
+// cork delays log writes until uncork is called, or for at most groupcommit.MaxDelay. The caller must hold mu.
+func (l *Leader) cork() {
 	var timer *time.Timer
 	timer = time.AfterFunc(groupcommit.MaxDelay, func() {
 		l.mu.Lock()
@@ -155,7 +166,6 @@ func (l *Leader) joinGroup(size int, now time.Time) error {
 	})
 	l.mu.groupDue = timer
 	l.cfg.Log.Cork(true)
-	return nil
 }
 
 // uncork lets the log write the delayed batches. The caller must hold mu.
@@ -175,6 +185,7 @@ func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
 	admitted = l.cfg.Now()
 	var timeout <-chan time.Time
 	for {
+		// Reserve the bytes if possible. Admission control applies only once.
 		l.mu.Lock()
 		firstAttempt := timeout == nil
 		if firstAttempt {
@@ -189,6 +200,8 @@ func (l *Leader) reserveBytes(b *record.Batch) (admitted time.Time, err error) {
 			l.mu.Unlock()
 			return admitted, nil
 		}
+
+		// Wait until the blocked proposals are woken, and try again. All attempts share one timeout.
 		if l.mu.admission == nil {
 			l.mu.admission = make(chan struct{})
 		}

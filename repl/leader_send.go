@@ -22,10 +22,8 @@ func (s *session) runSend() error {
 	defer cancel()
 	heartbeat := time.NewTimer(tick.Next(s.l.cfg.HeartbeatInterval))
 	defer heartbeat.Stop()
-	commitTimer := time.NewTimer(time.Hour) // stopped until a commit position is delayed
-	commitTimer.Stop()
-	defer commitTimer.Stop()
-	var delayedCommit record.Position // commit position to send when commitTimer fires
+	delayed := newDelayedCommit()
+	defer delayed.timer.Stop()
 
 	if err := s.sendHeartbeat(); err != nil {
 		return err
@@ -35,12 +33,8 @@ func (s *session) runSend() error {
 		if err != nil {
 			return err
 		}
-		commit := s.l.Commit()
-		commitUnsent := !more && commit > s.sentCommit
-		if commitUnsent && !s.commitTimerSet.Load() {
-			delayedCommit = commit
-			s.commitTimerSet.Store(true)
-			commitTimer.Reset(commitDelay)
+		if !more {
+			s.scheduleCommit(&delayed)
 		}
 
 		select {
@@ -52,16 +46,48 @@ func (s *session) runSend() error {
 		case <-heartbeat.C:
 			heartbeat.Reset(tick.Next(s.l.cfg.HeartbeatInterval))
 			err = s.onHeartbeatTick()
-		case <-commitTimer.C:
-			s.commitTimerSet.Store(false)     // must be cleared before the commit position is read again
-			if s.sentCommit < delayedCommit { // no Append has carried the commit position
-				err = s.sendHeartbeat()
-			}
+		case <-delayed.timer.C:
+			err = s.sendDelayedCommit(delayed.position)
 		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// A delayedCommit is a commit position that waits for an Append to carry it to the follower.
+type delayedCommit struct {
+	position record.Position
+	timer    *time.Timer // fires when the position has waited for commitDelay
+}
+
+// newDelayedCommit returns a delayedCommit whose timer is stopped.
+func newDelayedCommit() delayedCommit {
+	timer := time.NewTimer(time.Hour)
+	timer.Stop()
+	return delayedCommit{timer: timer}
+}
+
+// scheduleCommit starts the timer of d if the commit position is unsent and the timer is not running.
+// While s.commitTimerSet is true, notifySessions does not wake this session.
+func (s *session) scheduleCommit(d *delayedCommit) {
+	commit := s.l.Commit()
+	if commit <= s.sentCommit || s.commitTimerSet.Load() {
+		return
+	}
+	d.position = commit
+	s.commitTimerSet.Store(true)
+	d.timer.Reset(commitDelay)
+}
+
+// sendDelayedCommit handles the expiry of the commit timer. It sends a heartbeat, unless another frame has
+// carried the delayed commit position.
+func (s *session) sendDelayedCommit(delayed record.Position) error {
+	s.commitTimerSet.Store(false) // must be cleared before the commit position is read again
+	if s.sentCommit >= delayed {
+		return nil
+	}
+	return s.sendHeartbeat()
 }
 
 // readyIf returns a closed channel for true and nil for false, to enable or disable a select case.
@@ -160,17 +186,10 @@ func (s *session) sendAppend() (more bool, err error) {
 		return false, nil
 	}
 
-	read := l.cfg.Log.ReadInto
-	if written-next > chunkSize { // the next batch may be large and slow to read
-		read = s.readWithHeartbeats
-	}
 	defer s.buf.Reset()
-	batches, err := read(&s.buf, next, min(freeWindow, s.chunkLimit()))
+	batches, err := s.readBatches(next, written, freeWindow)
 	if err != nil {
-		if next < l.cfg.Log.Positions().Start {
-			return false, fmt.Errorf("log position %d is no longer retained: %w", next, err)
-		}
-		return false, fmt.Errorf("cannot read the log at position %d: %w: %w", next, ErrLog, err)
+		return false, err
 	}
 	if len(batches) == 0 {
 		return false, nil
@@ -189,6 +208,24 @@ func (s *session) sendAppend() (more bool, err error) {
 		s.delayForBatching(manySmallProposals)
 	}
 	return true, nil
+}
+
+// readBatches reads the batches for one Append into s.buf, starting at next. written is the end of the
+// written log. An error wraps ErrLog unless the position is no longer retained.
+func (s *session) readBatches(next, written record.Position, freeWindow int) ([]byte, error) {
+	l := s.l
+	read := l.cfg.Log.ReadInto
+	if written-next > chunkSize { // the next batch may be large and slow to read
+		read = s.readWithHeartbeats
+	}
+	batches, err := read(&s.buf, next, min(freeWindow, s.chunkLimit()))
+	if err != nil {
+		if next < l.cfg.Log.Positions().Start {
+			return nil, fmt.Errorf("log position %d is no longer retained: %w", next, err)
+		}
+		return nil, fmt.Errorf("cannot read the log at position %d: %w: %w", next, ErrLog, err)
+	}
+	return batches, nil
 }
 
 // updateAckRedundancy records whether the follower's ack was unnecessary because the records were already
@@ -245,6 +282,8 @@ func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, ma
 	interval := s.l.cfg.HeartbeatInterval
 	var mu sync.Mutex // keeps these heartbeats from overlapping later writes by runSend
 	heartbeatsLeft := int(maxSlowRead / interval)
+
+	// Start the heartbeats. The lock makes the callback wait until timer is assigned.
 	mu.Lock()
 	var timer *time.Timer
 	timer = time.AfterFunc(interval, func() {
@@ -260,7 +299,10 @@ func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, ma
 		timer.Reset(interval)
 	})
 	mu.Unlock()
+
 	batches, err := s.l.cfg.Log.ReadInto(buf, from, maxBytes)
+
+	// Stop the heartbeats.
 	mu.Lock()
 	defer mu.Unlock()
 	heartbeatsLeft = 0 // a callback that has already started must not send

@@ -76,15 +76,7 @@ type session struct {
 // serveFollower runs a session until the connection closes or leadership ends. It returns a
 // *transport.RefusedError if the leader refused the follower, and nil otherwise.
 func (l *Leader) serveFollower(conn *transport.Conn, remote transport.Peer, request wire.Attach) error {
-	s := &session{
-		l:      l,
-		node:   remote.Node,
-		conn:   conn,
-		kick:   make(chan struct{}, 1),
-		needed: make(chan struct{}, 1),
-		stop:   make(chan struct{}),
-		done:   make(chan struct{}),
-	}
+	s := l.newSession(conn, remote.Node)
 	defer close(s.done)
 	defer conn.Close()
 	log := l.cfg.Logger.With(keyFollower, remote.Node, keyEpoch, l.cfg.Epoch, keyRemote, conn.Remote())
@@ -92,9 +84,7 @@ func (l *Leader) serveFollower(conn *transport.Conn, remote transport.Peer, requ
 	l.checkPeerEpoch(remote)
 	refusal, old := l.registerSession(s, remote)
 	if refusal != nil {
-		err := conn.Refuse(l.cfg.Epoch, *refusal)
-		log.Debug("follower rejected", keyError, err)
-		return err
+		return l.refuseFollower(conn, *refusal, log)
 	}
 	defer l.wg.Done() // registerSession has called Add
 	defer l.unregisterSession(s)
@@ -110,14 +100,18 @@ func (l *Leader) serveFollower(conn *transport.Conn, remote transport.Peer, requ
 		return nil
 	}
 	if refusal != nil {
-		err := conn.Refuse(l.cfg.Epoch, *refusal)
-		log.Debug("follower rejected", keyError, err)
-		return err
+		return l.refuseFollower(conn, *refusal, log)
 	}
 
+	l.serveLog(s, remote, answer, log)
+	return nil
+}
+
+// serveLog replicates the log from answer.At until the session ends, and then notifies the listener.
+func (l *Leader) serveLog(s *session, remote transport.Peer, answer wire.Position, log *slog.Logger) {
 	if err := l.attach(s, remote, answer); err != nil {
 		log.Info("follower connection failed", keyError, err)
-		return nil
+		return
 	}
 	log.Debug("replication session started", keyPosition, answer.At, "truncate", answer.Truncate, "incarnation", remote.Incarnation)
 	err := s.run(answer)
@@ -125,7 +119,26 @@ func (l *Leader) serveFollower(conn *transport.Conn, remote transport.Peer, requ
 	if notify := l.cfg.Listener.FollowerLost; notify != nil {
 		notify(remote.Node, err)
 	}
-	return nil
+}
+
+// newSession returns an unregistered session for the connection of the given node.
+func (l *Leader) newSession(conn *transport.Conn, node string) *session {
+	return &session{
+		l:      l,
+		node:   node,
+		conn:   conn,
+		kick:   make(chan struct{}, 1),
+		needed: make(chan struct{}, 1),
+		stop:   make(chan struct{}),
+		done:   make(chan struct{}),
+	}
+}
+
+// refuseFollower sends the refusal, logs it, and returns it as an error.
+func (l *Leader) refuseFollower(conn *transport.Conn, refusal wire.Refuse, log *slog.Logger) error {
+	err := conn.Refuse(l.cfg.Epoch, refusal)
+	log.Debug("follower rejected", keyError, err)
+	return err
 }
 
 // checkPeerEpoch fences the leader if a member's handshake shows a higher epoch. The member may
@@ -241,6 +254,12 @@ func (l *Leader) attach(s *session, remote transport.Peer, answer wire.Position)
 	voter := p.IsVoter()
 	l.mu.Unlock()
 
+	l.reportAttached(s, remote, answer, voter)
+	return nil
+}
+
+// reportAttached notifies the listener of the new session, and of a catch-up if the follower is behind.
+func (l *Leader) reportAttached(s *session, remote transport.Peer, answer wire.Position, voter bool) {
 	if notify := l.cfg.Listener.FollowerAttached; notify != nil {
 		notify(FollowerAttached{
 			Node:        remote.Node,
@@ -255,7 +274,6 @@ func (l *Leader) attach(s *session, remote transport.Peer, answer wire.Position)
 	if notify := l.cfg.Listener.CatchUp; notify != nil && behind {
 		notify(remote.Node, answer.At, answer.LeaderEnd)
 	}
-	return nil
 }
 
 // detach unregisters an ended session and wakes a pending leadership transfer.
@@ -290,15 +308,8 @@ func (s *session) readFrames() error {
 		if err != nil {
 			return err
 		}
-		if epoch > s.l.cfg.Epoch {
-			s.l.onFenced(epoch)
-			return fmt.Errorf("%w: follower has sealed epoch %d", ErrFenced, epoch)
-		}
-		if r, ok := body.(wire.Refuse); ok {
-			return &transport.RefusedError{Refuse: r, ByPeer: true}
-		}
-		if epoch != s.l.cfg.Epoch {
-			return fmt.Errorf("received a %s frame of epoch %d in a session of epoch %d", body.Type(), epoch, s.l.cfg.Epoch)
+		if err := s.checkFrame(epoch, body); err != nil {
+			return err
 		}
 
 		switch b := body.(type) {
@@ -316,6 +327,22 @@ func (s *session) readFrames() error {
 	}
 }
 
+// checkFrame returns an error if the frame has the wrong epoch or is a refusal. A higher epoch also fences
+// the leader.
+func (s *session) checkFrame(epoch record.Epoch, body wire.Body) error {
+	if epoch > s.l.cfg.Epoch {
+		s.l.onFenced(epoch)
+		return fmt.Errorf("%w: follower has sealed epoch %d", ErrFenced, epoch)
+	}
+	if r, ok := body.(wire.Refuse); ok {
+		return &transport.RefusedError{Refuse: r, ByPeer: true}
+	}
+	if epoch != s.l.cfg.Epoch {
+		return fmt.Errorf("received a %s frame of epoch %d in a session of epoch %d", body.Type(), epoch, s.l.cfg.Epoch)
+	}
+	return nil
+}
+
 // handleAck records an ack and advances the commit position if possible. It fails if a newer
 // session has replaced this one.
 // It also updates the round-trip time, and wakes a sender that waits for the ack.
@@ -330,20 +357,10 @@ func (s *session) handleAck(ack wire.Ack) error {
 	}
 
 	previousState := s.peer.prog.State()
-	moved, err := s.peer.prog.Acked(ack.Received, ack.Flushed, end, now)
+	moved, err := s.recordAck(ack, end, now)
 	if err != nil {
 		l.mu.Unlock()
 		return err
-	}
-	s.peer.prog.AckedPartial(ack.Partial, l.Commit(), now)
-	s.peer.applied = ack.Applied
-	if ack.Backlogged {
-		s.peer.backlogged = now
-	}
-	samplePending := s.rttEnd != 0
-	if samplePending && s.peer.prog.Match() >= s.rttEnd {
-		s.peer.rtt = now.Sub(s.rttAt)
-		s.rttEnd = 0
 	}
 
 	wakeSender := moved && s.blocked
@@ -369,4 +386,25 @@ func (s *session) handleAck(ack wire.Ack) error {
 		trySignal(l.changed)
 	}
 	return nil
+}
+
+// recordAck updates the follower's progress, and completes the round-trip sample that the ack covers. end is
+// the end of the leader's log. It reports whether the follower has advanced. The caller must hold Leader.mu.
+func (s *session) recordAck(ack wire.Ack, end record.Position, now time.Time) (bool, error) {
+	moved, err := s.peer.prog.Acked(ack.Received, ack.Flushed, end, now)
+	if err != nil {
+		return false, err
+	}
+	s.peer.prog.AckedPartial(ack.Partial, s.l.Commit(), now)
+	s.peer.applied = ack.Applied
+	if ack.Backlogged {
+		s.peer.backlogged = now
+	}
+
+	samplePending := s.rttEnd != 0
+	if samplePending && s.peer.prog.Match() >= s.rttEnd {
+		s.peer.rtt = now.Sub(s.rttAt)
+		s.rttEnd = 0
+	}
+	return moved, nil
 }

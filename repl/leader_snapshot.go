@@ -33,6 +33,7 @@ func (s *session) serveSnapshot(remote transport.Peer, why string, log *slog.Log
 	if err := l.discardAcks(s, remote); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
 	snapshot, err := l.cfg.Snapshots.Snapshot(ctx)
@@ -45,6 +46,8 @@ func (s *session) serveSnapshot(remote transport.Peer, why string, log *slog.Log
 		return fmt.Errorf("cannot create a snapshot: %w", err)
 	}
 	defer snapshot.Release()
+
+	// Register the transfer, so that the follower's status shows it.
 	start, end, manifest := snapshot.Describe()
 	sender := &snapshotSender{
 		snapshot: snapshot,
@@ -72,21 +75,7 @@ func (s *session) serveSnapshot(remote transport.Peer, why string, log *slog.Log
 		return fmt.Errorf("send snapshot: %w", err)
 	}
 	log.Debug("snapshot offered", "reason", why, "start", start, "end", end)
-	sendResult := make(chan error, 1)
-	go s.runSendSnapshot(sendResult)
-	err = s.readFrames()
-	close(s.stop)
-	s.conn.Close()
-	if sendErr := <-sendResult; sendErr != nil {
-		err = sendErr
-	}
-	l.mu.Lock()
-	complete := sender.at >= sender.End && sender.started
-	l.mu.Unlock()
-	if complete {
-		return nil
-	}
-	return err
+	return s.streamSnapshot(sender)
 }
 
 // discardAcks discards the follower's earlier acks, because its log is about to be replaced. It
@@ -108,6 +97,27 @@ func (l *Leader) discardAcks(s *session, remote transport.Peer) error {
 	p.ResetForSnapshot(remote.Incarnation, l.cfg.Now())
 	p.state = progress.Probing
 	return nil
+}
+
+// streamSnapshot sends chunks and reads the follower's frames until the connection ends. It returns nil if
+// the follower has confirmed the whole snapshot. Otherwise a send error takes precedence over a read error.
+func (s *session) streamSnapshot(sender *snapshotSender) error {
+	sendResult := make(chan error, 1)
+	go s.runSendSnapshot(sendResult)
+	err := s.readFrames()
+	close(s.stop)
+	s.conn.Close()
+	if sendErr := <-sendResult; sendErr != nil {
+		err = sendErr
+	}
+
+	s.l.mu.Lock()
+	complete := sender.at >= sender.End && sender.started
+	s.l.mu.Unlock()
+	if complete {
+		return nil
+	}
+	return err
 }
 
 // endSnapshot detaches the session's snapshot from the peer, and records the range that was
@@ -134,13 +144,7 @@ func (s *session) handleWant(want wire.Want) error {
 	s.l.mu.Lock()
 	var startEvent *SnapshotEvent
 	if !sender.started {
-		sender.started = true
-		sender.next = want
-		resumes := want.At > sender.Start && want.At <= sender.End
-		if resumes {
-			sender.Resumed = want.At
-			sender.from = want.At
-		}
+		sender.startAt(want)
 		startEvent = &sender.SnapshotEvent
 	}
 	if wantLess(sender.next, want) {
@@ -159,6 +163,18 @@ func (s *session) handleWant(want wire.Want) error {
 	}
 	trySignal(s.kick)
 	return nil
+}
+
+// startAt starts the transfer at the follower's first Want. A position inside the snapshot resumes an earlier
+// transfer. The caller must hold Leader.mu.
+func (s *snapshotSender) startAt(want wire.Want) {
+	s.started = true
+	s.next = want
+	resumes := want.At > s.Start && want.At <= s.End
+	if resumes {
+		s.Resumed = want.At
+		s.from = want.At
+	}
 }
 
 // runSendSnapshot sends the chunks of a snapshot as the flow control window allows.

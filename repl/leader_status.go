@@ -90,7 +90,8 @@ func (l *Leader) Status() LeaderStatus {
 }
 
 // followerStatus describes one follower, given the end of the leader's log. The caller must hold mu.
-// During a snapshot transfer, the positions are those of the snapshot.
+// During a snapshot transfer, the follower is reported as catching up, and the position in the snapshot
+// replaces Received and Arrived.
 func (l *Leader) followerStatus(node string, p *peer, end record.Position, now time.Time) FollowerStatus {
 	f := FollowerStatus{
 		Node:        node,

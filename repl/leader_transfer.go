@@ -31,32 +31,7 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 		return "", err
 	}
 
-	deadline := time.NewTimer(l.cfg.TransferTimeout)
-	defer deadline.Stop()
-	for {
-		successor, obstacle, err := l.findSuccessor(node)
-		if err != nil {
-			l.Resume()
-			return "", err
-		}
-		if successor != "" {
-			l.cfg.Logger.Debug("transfer target caught up", keyFollower, successor, keyEpoch, l.cfg.Epoch, keyPosition, l.Commit())
-			return successor, nil
-		}
-		select {
-		case <-l.changed:
-		case <-poll.C:
-		case <-l.ctx.Done():
-			l.Resume()
-			return "", l.Err()
-		case <-ctx.Done():
-			l.Resume()
-			return "", fmt.Errorf("%w: %s", context.Cause(ctx), obstacle)
-		case <-deadline.C:
-			l.Resume()
-			return "", fmt.Errorf("%w: the follower did not catch up within %s: %s", ErrNotCandidate, l.cfg.TransferTimeout, obstacle)
-		}
-	}
+	return l.awaitSuccessor(ctx, poll.C, node)
 }
 
 // awaitInSync waits until a transfer target is in sync. Proposals continue meanwhile, so a lagging
@@ -74,6 +49,37 @@ func (l *Leader) awaitInSync(ctx context.Context, poll <-chan time.Time, node st
 			return l.Err()
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %s", context.Cause(ctx), obstacle)
+		}
+	}
+}
+
+// awaitSuccessor waits until findSuccessor finds a node that can take over, and returns its ID. It unblocks
+// proposals and fails if the transfer or the leadership ends, ctx is canceled, or TransferTimeout passes.
+func (l *Leader) awaitSuccessor(ctx context.Context, poll <-chan time.Time, node string) (string, error) {
+	deadline := time.NewTimer(l.cfg.TransferTimeout)
+	defer deadline.Stop()
+	for {
+		successor, obstacle, err := l.findSuccessor(node)
+		if err != nil {
+			l.Resume()
+			return "", err
+		}
+		if successor != "" {
+			l.cfg.Logger.Debug("transfer target caught up", keyFollower, successor, keyEpoch, l.cfg.Epoch, keyPosition, l.Commit())
+			return successor, nil
+		}
+		select {
+		case <-l.changed:
+		case <-poll:
+		case <-l.ctx.Done():
+			l.Resume()
+			return "", l.Err()
+		case <-ctx.Done():
+			l.Resume()
+			return "", fmt.Errorf("%w: %s", context.Cause(ctx), obstacle)
+		case <-deadline.C:
+			l.Resume()
+			return "", fmt.Errorf("%w: the follower did not catch up within %s: %s", ErrNotCandidate, l.cfg.TransferTimeout, obstacle)
 		}
 	}
 }

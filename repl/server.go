@@ -213,6 +213,12 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 		return
 	}
 
+	s.serveRequest(conn, peer, remote, request)
+}
+
+// serveRequest reports a probe, or passes an attach request to the current leader. It refuses the follower if
+// this node does not lead.
+func (s *Server) serveRequest(conn *transport.Conn, peer transport.Peer, remote net.Addr, request wire.Body) {
 	attach, isAttach := request.(wire.Attach)
 	if !isAttach { // the request is a wire.Probe
 		if s.cfg.Probed != nil {
@@ -231,7 +237,7 @@ func (s *Server) runConn(nc net.Conn, pending *connlimit.Entry) {
 		s.cfg.Logger.Debug("follower rejected", keyRemote, remote, keyFollower, peer.Node, keyError, refusal)
 		return
 	}
-	err = leader.serveFollower(conn, peer, attach)
+	err := leader.serveFollower(conn, peer, attach)
 	const authenticated = true
 	s.reportRefusal(peer.Node, remote, authenticated, err)
 }
@@ -277,18 +283,25 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.B
 		l.checkPeerEpoch(peer)
 	}
 
+	request, err := readRequest(conn, epoch)
+	return conn, peer, request, err
+}
+
+// readRequest reads the first frame after the handshake, which must be a wire.Attach or a wire.Probe. It
+// returns a refusal by the peer as an error, and refuses any other frame in the given epoch.
+func readRequest(conn *transport.Conn, epoch record.Epoch) (wire.Body, error) {
 	_, body, err := conn.Next()
 	if err != nil {
-		return conn, peer, nil, fmt.Errorf("read attach: %w", err)
+		return nil, fmt.Errorf("read attach: %w", err)
 	}
 	switch b := body.(type) {
 	case wire.Attach, wire.Probe:
-		return conn, peer, b, nil
+		return b, nil
 	case wire.Refuse:
-		return conn, peer, nil, &transport.RefusedError{Refuse: b, ByPeer: true}
+		return nil, &transport.RefusedError{Refuse: b, ByPeer: true}
 	}
 	text := fmt.Sprintf("received a %s frame, expected an attach frame", body.Type())
-	return conn, peer, nil, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol, Text: text})
+	return nil, conn.Refuse(epoch, wire.Refuse{Code: wire.CodeProtocol, Text: text})
 }
 
 func (s *Server) currentLeader() *Leader {

@@ -56,6 +56,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 		newestEpoch = max(newestEpoch, m.LastEpoch)
 	}
 
+	// Wait for enough members, and for a leader that may restore the znode itself.
 	counted, awaited := s.bootstrapMembers(size, nodes)
 	allLogsEmpty := newestEpoch == 0 && s.LastEpoch == 0
 	if allLogsEmpty && len(counted) < s.Replicas {
@@ -67,11 +68,8 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if step, ok := e.awaitMembers("form", counted, awaited); !ok {
 		return step
 	}
-	for _, m := range nodes {
-		leads := m.Address != "" // only a leader publishes an address
-		if leads && !e.heldFor("leader elsewhere", m.Node, 2*e.cfg.ElectionTimeout) {
-			return wait("waiting for leader %s to restore the cluster state in ZooKeeper", m.Node)
-		}
+	if step, ok := e.awaitRunningLeader(nodes); !ok {
+		return step
 	}
 	if step, ok := e.checkBootstrapLog(v, s, newestEpoch); !ok {
 		return step
@@ -87,6 +85,18 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 		Cluster: s.bootstrapCluster(size, highestSealed(v, s), newestEpoch),
 		Reason:  s.Node + " bootstrapped the cluster",
 	}
+}
+
+// awaitRunningLeader gives a running leader two election timeouts to restore the cluster znode. It returns
+// false and a Wait step during that time.
+func (e *Elector) awaitRunningLeader(nodes []Member) (Step, bool) {
+	for _, m := range nodes {
+		leads := m.Address != "" // only a leader publishes an address
+		if leads && !e.heldFor("leader elsewhere", m.Node, 2*e.cfg.ElectionTimeout) {
+			return wait("waiting for leader %s to restore the cluster state in ZooKeeper", m.Node), false
+		}
+	}
+	return Step{}, true
 }
 
 // bootstrapMembers returns the running nodes that count towards the quorum for a bootstrap, and the

@@ -37,20 +37,10 @@ func (l *Loop) tryBecomeDonor() bool {
 		return false
 	}
 
-	voters := l.View.voters()
-	sealed := sealedFor(voters, c)
-	best, _, electable := l.View.pickWinner(sealed)
-	hasIntactLog := best.Node != ""
-	if electable || !hasIntactLog {
+	intactEnd, blocked := l.View.blockedElection(s.Node)
+	if !blocked {
 		return false
 	}
-	allSealed := len(sealed) >= len(voters)
-	selfSealed := slices.ContainsFunc(sealed, func(m Member) bool { return m.Node == s.Node })
-	if !allSealed || !selfSealed {
-		return false
-	}
-
-	intactEnd := best.logEnd()
 	if intactEnd == l.donation.tried {
 		return false
 	}
@@ -64,6 +54,24 @@ func (l *Loop) tryBecomeDonor() bool {
 	s.Ineligible = ""
 	l.donation = donation{tried: intactEnd}
 	return true
+}
+
+// blockedElection reports whether the election has an intact log but no safe winner, although all running
+// voters have sealed, including the node self. If so, it returns the end of the newest intact log.
+func (v View) blockedElection(self string) (intactEnd record.LogEnd, blocked bool) {
+	voters := v.voters()
+	sealed := sealedFor(voters, v.Cluster)
+	best, _, electable := v.pickWinner(sealed)
+	hasIntactLog := best.Node != ""
+	if electable || !hasIntactLog {
+		return record.LogEnd{}, false
+	}
+	allSealed := len(sealed) >= len(voters)
+	selfSealed := slices.ContainsFunc(sealed, func(m Member) bool { return m.Node == self })
+	if !allSealed || !selfSealed {
+		return record.LogEnd{}, false
+	}
+	return best.logEnd(), true
 }
 
 // endDonation makes a donor resign when its followers have its whole log, or

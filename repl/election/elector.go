@@ -165,7 +165,12 @@ func (e *Elector) stepLeader(v View, s Self) Step {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper has the newer epoch %d", c.Epoch)}
 	}
 
-	// The znode is older than this leadership, so ZooKeeper was rolled back.
+	return restoreLeadership(c, s)
+}
+
+// restoreLeadership returns the step that writes this leader's epoch and membership to the cluster znode. It
+// applies if the znode is older than the leadership, which means that ZooKeeper was rolled back.
+func restoreLeadership(c Cluster, s Self) Step {
 	restored := c.WithMembership(s.leaderMembership())
 	restored.Epoch = s.Leading
 	restored.Phase = PhaseElected
@@ -221,12 +226,7 @@ func (e *Elector) stepWithoutWinner(v View, s Self, voters, sealed []Member) Ste
 	}
 
 	required := quorum.Size(c.Replicas)
-	canSeal := 0 // voters that have sealed or can still seal
-	for _, m := range voters {
-		if m.canSeal(c) {
-			canSeal++
-		}
-	}
+	canSeal := countCanSeal(voters, c)
 	// Wait before starting another election, even if this one cannot succeed. An immediate retry
 	// would find the same nodes ineligible.
 	cannotSucceed := canSeal < required && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4)
@@ -239,6 +239,17 @@ func (e *Elector) stepWithoutWinner(v View, s Self, voters, sealed []Member) Ste
 		return wait("waiting for more members to seal epoch %d: %s", c.Epoch, v.describeDataLoss(sealed))
 	}
 	return wait("waiting for a quorum to seal epoch %d (%d sealed, %d required)%s", c.Epoch, len(sealed), required, recoveryAdvice(v))
+}
+
+// countCanSeal returns the number of voters that have sealed the current election or can still seal it.
+func countCanSeal(voters []Member, c Cluster) int {
+	n := 0
+	for _, m := range voters {
+		if m.canSeal(c) {
+			n++
+		}
+	}
+	return n
 }
 
 // alreadySealedReason explains an election that starts because a node has sealed a higher epoch than
@@ -260,6 +271,7 @@ func (e *Elector) decideElection(v View, s Self, winner Member, rule Rule) Step 
 	sealed := sealedFor(voters, c)
 	timedOut := func(timer string) bool { return e.heldFor(timer, timerKey(v), e.cfg.ElectionTimeout) }
 
+	// Wait for a better candidate that has not sealed yet, and avoid a leader that has stalled.
 	if awaitsTransferTarget(voters, sealed, c.Prefer) && !timedOut("prefer") {
 		return wait("waiting for %s, the target of the leadership transfer", c.Prefer)
 	}
@@ -275,6 +287,7 @@ func (e *Elector) decideElection(v View, s Self, winner Member, rule Rule) Step 
 		rule = RuleSitOut
 	}
 
+	// Only a node that saw the election start may record the result, and the nodes take turns.
 	sawStart := e.observedBallot != "" && e.observedBallot == c.Ballot
 	if !sawStart {
 		if !timedOut("unwatched") {
@@ -287,6 +300,11 @@ func (e *Elector) decideElection(v View, s Self, winner Member, rule Rule) Step 
 		return wait("waiting for %s to elect the leader", sealed[0].Node)
 	}
 
+	return electStep(c, winner, rule)
+}
+
+// electStep returns the step that records winner as the leader of the current epoch. rule explains the choice.
+func electStep(c Cluster, winner Member, rule Rule) Step {
 	next := c.clone()
 	next.Phase = PhaseElected
 	next.Leader = winner.Node
@@ -303,6 +321,8 @@ func (e *Elector) decideElection(v View, s Self, winner Member, rule Rule) Step 
 }
 
 // stepElected returns the next step when the epoch has a leader, or the cluster was just created.
+// It starts an election if a node has sealed a higher epoch while this node has no link, if no leader was
+// elected yet, or if the znode contradicts an earlier result. Otherwise the node leads or follows.
 func (e *Elector) stepElected(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
@@ -338,6 +358,13 @@ func (e *Elector) stepElected(v View, s Self) Step {
 		return Step{Kind: BecomeLeader, Epoch: c.Epoch, Reason: "elected"}
 	}
 
+	return e.followOrReplaceLeader(v, s, voters)
+}
+
+// followOrReplaceLeader records whether this node suspects the leader. It starts an election if this node and
+// a quorum of voters suspect the leader, unless it backs off. Otherwise it returns a follower's next step.
+func (e *Elector) followOrReplaceLeader(v View, s Self, voters []Member) Step {
+	c := v.Cluster
 	suspicion := e.suspicionReason(v, s)
 	if suspicion != "" {
 		e.suspect = c.Epoch

@@ -245,17 +245,9 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		return c, "", ErrTooFewNodes
 	}
 
-	highest := highestSealed(v, Self{})
-	for _, o := range offers {
-		highest = max(highest, o.End.Epoch) // a disk without a META file reports no sealed epoch
-	}
-	// After a ZooKeeper wipe, an absent member may have a higher epoch and a newer membership.
-	absentAfterWipe := c.Restored && !c.allMembersIn(nodes)
-	mayBeStale := highest > 0 && (!v.Exists || absentAfterWipe)
-	if mayBeStale {
-		highest += standaloneEpochGap
-	}
+	highest, mayBeStale := highestPossibleEpoch(v, c, offers)
 
+	// Start an election in which only the quorum of disks with the best offers may vote.
 	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
 	conf, target := c.forcedConfiguration(nodes, offers)
 	nodes = filterMembers(conf, nodes)
@@ -273,17 +265,38 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	}
 
 	best := nodes[0]
-	offer := offers[best.Node]
-	next.Forced = Forced{
-		Epoch:       next.Epoch,
-		Incarnation: best.Incarnation,
+	next.Forced = v.forcedChoice(next.Epoch, best, offers[best.Node])
+	return next, best.Node, nil
+}
+
+// highestPossibleEpoch returns the epoch that a forced recovery of cluster c must exceed. After a ZooKeeper
+// wipe, an absent member may have a higher epoch and a newer membership than any running node. In that case
+// mayBeStale is true, and the epoch includes standaloneEpochGap.
+func highestPossibleEpoch(v View, c Cluster, offers map[string]Offer) (highest record.Epoch, mayBeStale bool) {
+	highest = highestSealed(v, Self{})
+	for _, o := range offers {
+		highest = max(highest, o.End.Epoch) // a disk without a META file reports no sealed epoch
+	}
+	absentAfterWipe := c.Restored && !c.allMembersIn(v.nodes())
+	mayBeStale = highest > 0 && (!v.Exists || absentAfterWipe)
+	if mayBeStale {
+		highest += standaloneEpochGap
+	}
+	return highest, mayBeStale
+}
+
+// forcedChoice returns the record of a forced recovery in the given epoch from the log that m has offered.
+func (v View) forcedChoice(epoch record.Epoch, m Member, offer Offer) Forced {
+	forced := Forced{
+		Epoch:       epoch,
+		Incarnation: m.Incarnation,
 		End:         offer.End,
 		Salvage:     offer.Salvage,
 	}
 	if v.hasRunningLeader(offer.End.Epoch) {
-		next.Forced.End.Position = record.UnknownPosition // the running leader's log may still grow
+		forced.End.Position = record.UnknownPosition // the running leader's log may still grow
 	}
-	return next, best.Node, nil
+	return forced
 }
 
 // Restore returns the cluster znode that makes the cluster continue from a backup restored on node

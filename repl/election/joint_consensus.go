@@ -71,22 +71,8 @@ func (c Cluster) membersAfter(join, leave []string) ([]string, error) {
 	after = slices.DeleteFunc(after, func(id string) bool { return slices.Contains(leave, id) })
 	alreadyApplied := slices.Equal(after, current)
 
-	for _, id := range slices.Concat(join, leave) {
-		joins := slices.Contains(join, id)
-		leaves := slices.Contains(leave, id)
-		if joins && leaves {
-			return nil, fmt.Errorf("%s cannot replace itself; to replace its disk, restart it with an empty data directory", id)
-		}
-		if alreadyApplied {
-			continue
-		}
-		_, isMember := c.Members[id]
-		if joins && isMember {
-			return nil, fmt.Errorf("%s is already a member (members: %s)", id, joinIDs(c.Members))
-		}
-		if leaves && !isMember {
-			return nil, fmt.Errorf("%s is not a cluster member (members: %s)", id, joinIDs(c.Members))
-		}
+	if err := c.checkChangedNodes(join, leave, alreadyApplied); err != nil {
+		return nil, err
 	}
 
 	switch {
@@ -97,6 +83,29 @@ func (c Cluster) membersAfter(join, leave []string) ([]string, error) {
 			len(c.Members), c.Replicas, joinIDs(c.Members))
 	}
 	return after, nil
+}
+
+// checkChangedNodes returns an error if a node both joins and leaves, if a member joins, or if a non-member
+// leaves. If the change is already applied, only the first check applies, so that a request can be repeated.
+func (c Cluster) checkChangedNodes(join, leave []string, alreadyApplied bool) error {
+	for _, id := range slices.Concat(join, leave) {
+		joins := slices.Contains(join, id)
+		leaves := slices.Contains(leave, id)
+		if joins && leaves {
+			return fmt.Errorf("%s cannot replace itself; to replace its disk, restart it with an empty data directory", id)
+		}
+		if alreadyApplied {
+			continue
+		}
+		_, isMember := c.Members[id]
+		if joins && isMember {
+			return fmt.Errorf("%s is already a member (members: %s)", id, joinIDs(c.Members))
+		}
+		if leaves && !isMember {
+			return fmt.Errorf("%s is not a cluster member (members: %s)", id, joinIDs(c.Members))
+		}
+	}
+	return nil
 }
 
 func (c Cluster) isTarget(node string) bool { return slices.Contains(c.Target, node) }
@@ -122,6 +131,7 @@ func enterJoint(c Cluster, s Self) Step {
 	next.Outgoing = c.configuration()
 	next.MembershipVersion = c.nextMembershipVersion()
 
+	// Find the disk of each new member, and collect the disks that are in sync.
 	inSync := []Member{{Node: s.Node, Incarnation: s.Incarnation}}
 	for _, node := range s.Followers.InSync {
 		inSync = append(inSync, Member{Node: node, Incarnation: s.Voters[node]})

@@ -83,6 +83,13 @@ func (l *Loop) checkProgress(now time.Time) {
 		return
 	}
 
+	l.detectStall(now)
+}
+
+// detectStall passes the leader's progress to both stall detectors. It sets Self.Stalled if a detector has
+// reached its limit and the voters that it counts can elect another leader.
+func (l *Loop) detectStall(now time.Time) {
+	s := &l.Self
 	if l.stalls == nil {
 		l.stalls = &stallDetectors{
 			running: stall.NewDetector(l.stallInterval()),

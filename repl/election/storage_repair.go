@@ -35,6 +35,7 @@ func (l *Loop) repairStorage() bool {
 		return true
 	}
 
+	// Perform the repairs that the view of this node's cluster demands.
 	otherCluster := l.View.Exists && s.ClusterID != "" && s.ClusterID != c.ID
 	if l.View.Connected && !otherCluster {
 		sealed := l.host.SealedEpoch()
@@ -50,6 +51,7 @@ func (l *Loop) repairStorage() bool {
 		}
 	}
 
+	// Clear a recorded loss once the log is intact and the node is in sync or is a ready leader.
 	hasLoss := s.Loss != record.Loss{}
 	repaired := s.Damaged == "" && (l.inSync || s.Ready)
 	if hasLoss && repaired && !l.host.Now().Before(l.clearAt) {

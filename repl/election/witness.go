@@ -17,16 +17,16 @@ func (s Self) isWitness() bool {
 }
 
 // PublishedLoss returns the data loss that this node reports in its member znode.
-// A corrupt log counts as lost up to its end. If this node led the log's last epoch, only the committed
-// part counts.
+// A corrupt log counts as lost up to its end. A node that resigned as the ready leader of the log's last
+// epoch because of the corruption knows the final commit position, so only the committed part counts.
 func (s Self) PublishedLoss() record.Loss {
 	corrupt := s.Damaged != "" && !s.Donor
 	if !corrupt {
 		return s.Loss
 	}
 	end := s.logEnd()
-	ledLastEpoch := s.LastCommit.Epoch != 0 && s.LastCommit.Epoch == end.Epoch
-	if ledLastEpoch {
+	knowsFinalCommit := s.LastCommit.Epoch != 0 && s.LastCommit.Epoch == end.Epoch
+	if knowsFinalCommit {
 		end = s.LastCommit
 	}
 	return s.Loss.Merge(record.Loss{Known: end, Possible: end})

@@ -191,24 +191,35 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	lagTime := now.Sub(f.caughtUp)
 	switch f.state {
 	case CatchingUp, Lagging:
-		// Check the lag time too, or a follower that has just reconnected would be marked as
-		// lagging at the next tick. The lag time alone is too low if the leader is new or the
-		// follower has lost its log.
-		wellWithinLimits := lag <= f.cfg.LagBytes && lagTime <= f.cfg.LagTime/2
-		near := lag <= f.cfg.InSyncBytes || wellWithinLimits
-		reachedTarget := f.Match() >= f.target
-		if near && lagTime <= f.cfg.LagTime && reachedTarget {
+		if f.hasCaughtUp(lag, lagTime) {
 			f.state = InSync
 		}
 	case InSync:
-		inGrace := now.Before(f.graceUntil) && lag <= f.cfg.LagBytes+record.MaxBatchSize
-		tooFar := lag > f.cfg.LagBytes
-		tooLate := lag > 0 && lagTime > f.cfg.LagTime
-		if !inGrace && (tooFar || tooLate) {
+		if f.hasFallenBehind(lag, lagTime, now) {
 			f.state = Lagging
 			f.from = f.received
 		}
 	}
+}
+
+// hasCaughtUp reports whether a follower with the given lag may become InSync.
+func (f *Follower) hasCaughtUp(lag uint64, lagTime time.Duration) bool {
+	// Check the lag time too, or a follower that has just reconnected would be marked as
+	// lagging at the next tick. The lag time alone is too low if the leader is new or the
+	// follower has lost its log.
+	wellWithinLimits := lag <= f.cfg.LagBytes && lagTime <= f.cfg.LagTime/2
+	near := lag <= f.cfg.InSyncBytes || wellWithinLimits
+	reachedTarget := f.Match() >= f.target
+	return near && lagTime <= f.cfg.LagTime && reachedTarget
+}
+
+// hasFallenBehind reports whether an InSync follower exceeds a lag limit. Until graceUntil, the lag may exceed
+// LagBytes by one batch, and the lag time does not count.
+func (f *Follower) hasFallenBehind(lag uint64, lagTime time.Duration, now time.Time) bool {
+	inGrace := now.Before(f.graceUntil) && lag <= f.cfg.LagBytes+record.MaxBatchSize
+	tooFar := lag > f.cfg.LagBytes
+	tooLate := lag > 0 && lagTime > f.cfg.LagTime
+	return !inGrace && (tooFar || tooLate)
 }
 
 // updateCaughtUp advances the last time at which the leader's log held nothing that the follower now

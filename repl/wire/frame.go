@@ -185,18 +185,13 @@ func (r *Reader) Next() (Frame, error) {
 		return Frame{}, err
 	}
 	size := int64(binary.LittleEndian.Uint32(header))
-	switch {
-	case size < HeaderSize:
-		return Frame{}, fmt.Errorf("%w: invalid length %d", ErrCorrupt, size)
-	case header[versionOffset] != Version:
-		return Frame{}, &VersionError{Theirs: header[versionOffset]}
-	case size > int64(r.limit):
-		return Frame{}, fmt.Errorf("%w: frame of %d bytes (limit: %d)", ErrTooLarge, size, r.limit)
-	case header[reservedOffset] != 0 || header[reservedOffset+1] != 0:
-		return Frame{}, fmt.Errorf("%w: reserved bytes are not zero (%#x)", ErrCorrupt, header[reservedOffset:epochOffset])
+	if err := r.checkHeader(header, size); err != nil {
+		return Frame{}, err
 	}
 
 	f := Frame{Type: Type(header[typeOffset]), Epoch: record.Epoch(binary.LittleEndian.Uint64(header[epochOffset:]))}
+
+	// Read the body. Only a Chunk gets its own buffer; the other frames reuse r.buf.
 	var buf []byte
 	callerOwnsBody := f.Type == TypeChunk
 	if !callerOwnsBody {
@@ -219,6 +214,21 @@ func (r *Reader) Next() (Frame, error) {
 	}
 	f.Body = body
 	return f, nil
+}
+
+// checkHeader validates the version and the reserved bytes of a frame header, and the frame's size in bytes.
+func (r *Reader) checkHeader(header []byte, size int64) error {
+	switch {
+	case size < HeaderSize:
+		return fmt.Errorf("%w: invalid length %d", ErrCorrupt, size)
+	case header[versionOffset] != Version:
+		return &VersionError{Theirs: header[versionOffset]}
+	case size > int64(r.limit):
+		return fmt.Errorf("%w: frame of %d bytes (limit: %d)", ErrTooLarge, size, r.limit)
+	case header[reservedOffset] != 0 || header[reservedOffset+1] != 0:
+		return fmt.Errorf("%w: reserved bytes are not zero (%#x)", ErrCorrupt, header[reservedOffset:epochOffset])
+	}
+	return nil
 }
 
 // readBody reads n bytes into b. It grows b as data arrives, so that a peer cannot force a large

@@ -199,23 +199,31 @@ func (s Situation) withRemedies(remedies []Remedy) Situation {
 			s = s.updateNodes(func(*Node) bool { return true }, func(n *Node) { n.ZooKeeperUnreachable = false })
 			continue
 		}
-		s = s.updateNodes(func(n *Node) bool { return n.ID == r.Node }, func(n *Node) {
-			if r.Heal {
-				n.ZooKeeperUnreachable = false
-			} else { // a restarted process has no role yet
-				n.Down = false
-				n.Leading = 0
-				n.Following = 0
-				n.Sequence = 0
-			}
-		})
-		if !r.Heal {
-			continue
+		if r.Heal {
+			s = s.withHealedNode(r.Node)
+		} else {
+			s = s.withStartedNode(r.Node)
 		}
-		s.Cut = maps.Clone(s.Cut)
-		maps.DeleteFunc(s.Cut, func(route Route, _ bool) bool { return route.From == r.Node || route.To == r.Node })
 	}
 	return s
+}
+
+// withHealedNode returns a copy of the situation in which the node reaches ZooKeeper and all other nodes.
+func (s Situation) withHealedNode(id string) Situation {
+	s = s.updateNodes(func(n *Node) bool { return n.ID == id }, func(n *Node) { n.ZooKeeperUnreachable = false })
+	s.Cut = maps.Clone(s.Cut)
+	maps.DeleteFunc(s.Cut, func(route Route, _ bool) bool { return route.From == id || route.To == id })
+	return s
+}
+
+// withStartedNode returns a copy of the situation in which the node has just started and has no role yet.
+func (s Situation) withStartedNode(id string) Situation {
+	return s.updateNodes(func(n *Node) bool { return n.ID == id }, func(n *Node) {
+		n.Down = false
+		n.Leading = 0
+		n.Following = 0
+		n.Sequence = 0
+	})
 }
 
 // subsets returns all subsets of the given size, in lexicographic order.

@@ -144,13 +144,7 @@ func (n *node) startLoop() {
 	}
 	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.w.newBallot}, n, self)
 
-	leader := n.w.findNode(func(m *node) bool { return m.Leading == n.Following })
-	if n.Following != 0 && leader != nil {
-		n.link = &link{to: leader.ID, epoch: n.Following, up: true}
-		n.loop.Self.Following = n.Following
-		n.loop.Self.FollowingAt = leader.ID
-		n.loop.Self.LinkUp = true
-	}
+	n.restoreLink()
 	if n.Damaged {
 		n.loop.Self.Damaged = "its log is corrupt"
 	}
@@ -163,6 +157,17 @@ func (n *node) startLoop() {
 		m := n.memberData(election.Decision{})
 		m.Sequence = n.Sequence
 		n.w.members[n.ID] = m
+	}
+}
+
+// restoreLink connects a follower to the leader of the epoch that it follows, if there is such a leader.
+func (n *node) restoreLink() {
+	leader := n.w.findNode(func(m *node) bool { return m.Leading == n.Following })
+	if n.Following != 0 && leader != nil {
+		n.link = &link{to: leader.ID, epoch: n.Following, up: true}
+		n.loop.Self.Following = n.Following
+		n.loop.Self.FollowingAt = leader.ID
+		n.loop.Self.LinkUp = true
 	}
 }
 

@@ -65,6 +65,13 @@ func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time)
 		t.throttled = 0
 	}
 
+	t.updateThrottle(last, floor, now)
+}
+
+// updateThrottle turns admission control on or off, given the rates since the point last. It is on while the
+// follower copies fast enough relative to floor. At a lower rate it is tried, and a trial that does not help
+// is repeated only after retryAfter.
+func (t *Trend) updateThrottle(last point, floor float64, now time.Time) {
 	copyRate, growthRate := t.latest.ratesSince(last)
 	fastEnough := copyRate >= sufficientRate*floor
 	worthTrying := copyRate >= trialRate*floor

@@ -83,23 +83,8 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 		return Peer{}, err
 	}
 	peer := Peer{Node: hello.Node, Incarnation: hello.Incarnation, Epoch: helloEpoch}
-	if hello.ClusterID != o.Identity.ClusterID {
-		return peer, newRefusal(wire.CodeCluster,
-			"node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
-			hello.Node, hello.ClusterID, o.Identity.Node, o.Identity.ClusterID)
-	}
-	if hello.Leader != o.Identity.Node {
-		return peer, newRefusal(wire.CodeWrongNode,
-			"node %s tried to connect to node %s but reached node %s; check the advertised addresses",
-			hello.Node, hello.Leader, o.Identity.Node)
-	}
-	if hello.Node == o.Identity.Node {
-		return peer, newRefusal(wire.CodeNotMember, "both nodes use the ID %s; give each node a unique --id", hello.Node)
-	}
-	if o.VerifyPeer != nil {
-		if err := o.VerifyPeer(c.nc, hello.Node); err != nil {
-			return peer, newRefusal(wire.CodeNotMember, "%s", err)
-		}
+	if err := c.checkHello(o, hello); err != nil {
+		return peer, err
 	}
 
 	challenge := wire.Challenge{ClusterID: o.Identity.ClusterID, Node: o.Identity.Node, Nonce: newNonce()}
@@ -125,6 +110,30 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 		return peer, fmt.Errorf("send welcome: %w", err)
 	}
 	return peer, nil
+}
+
+// checkHello returns a refusal if the follower belongs to another cluster, expects another leader, uses this
+// node's ID, or fails o.VerifyPeer.
+func (c *Conn) checkHello(o Options, hello wire.Hello) error {
+	if hello.ClusterID != o.Identity.ClusterID {
+		return newRefusal(wire.CodeCluster,
+			"node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
+			hello.Node, hello.ClusterID, o.Identity.Node, o.Identity.ClusterID)
+	}
+	if hello.Leader != o.Identity.Node {
+		return newRefusal(wire.CodeWrongNode,
+			"node %s tried to connect to node %s but reached node %s; check the advertised addresses",
+			hello.Node, hello.Leader, o.Identity.Node)
+	}
+	if hello.Node == o.Identity.Node {
+		return newRefusal(wire.CodeNotMember, "both nodes use the ID %s; give each node a unique --id", hello.Node)
+	}
+	if o.VerifyPeer != nil {
+		if err := o.VerifyPeer(c.nc, hello.Node); err != nil {
+			return newRefusal(wire.CodeNotMember, "%s", err)
+		}
+	}
+	return nil
 }
 
 // Connect performs the follower's side of the handshake and checks the leader's node ID. Errors and
@@ -162,15 +171,8 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 		return Peer{}, err
 	}
 	peer := Peer{Node: challenge.Node, Epoch: epoch}
-	if challenge.ClusterID != id.ClusterID {
-		return peer, newRefusal(wire.CodeCluster,
-			"node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
-			challenge.Node, challenge.ClusterID, id.Node, id.ClusterID)
-	}
-	if challenge.Node != leader {
-		return peer, newRefusal(wire.CodeWrongNode,
-			"node %s tried to connect to node %s but reached node %s; check the advertised addresses",
-			id.Node, leader, challenge.Node)
+	if err := checkChallenge(challenge, id, leader); err != nil {
+		return peer, err
 	}
 
 	t := transcript{
@@ -190,6 +192,21 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 		return peer, refuseToken(challenge.Node, id.Node)
 	}
 	return peer, nil
+}
+
+// checkChallenge returns a refusal unless the challenge comes from the given leader in the cluster of id.
+func checkChallenge(challenge wire.Challenge, id Identity, leader string) error {
+	if challenge.ClusterID != id.ClusterID {
+		return newRefusal(wire.CodeCluster,
+			"node %s belongs to cluster %q, but node %s belongs to cluster %q; check --zk-path and --data-dir",
+			challenge.Node, challenge.ClusterID, id.Node, id.ClusterID)
+	}
+	if challenge.Node != leader {
+		return newRefusal(wire.CodeWrongNode,
+			"node %s tried to connect to node %s but reached node %s; check the advertised addresses",
+			id.Node, leader, challenge.Node)
+	}
+	return nil
 }
 
 // finishHandshake raises the frame size limit and replaces the handshake deadline with the idle

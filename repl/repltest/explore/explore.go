@@ -68,7 +68,13 @@ func Run(cfg Config) (Result, error) {
 	}
 
 	x := &explorer{cfg: cfg, rules: newRules(cfg.Bug)}
-	level := initialStates(cfg)
+	return x.search(), nil
+}
+
+// search visits the states breadth first, so that the trace of a violation is as short as possible. It stops
+// at the first violation, or when it has visited cfg.States states.
+func (x *explorer) search() Result {
+	level := initialStates(x.cfg)
 	numbers := make([]uint32, len(level)) // state number of each state in level; 0 for all initial states
 	for i := range level {
 		x.seen.add(level[i].canonicalHash())
@@ -76,7 +82,6 @@ func Run(cfg Config) (Result, error) {
 	x.from = append(x.from, 0)
 	x.by = append(x.by, step{})
 
-	// Search breadth first, so that the trace of a violation is as short as possible.
 	var res Result
 	for len(level) > 0 {
 		var nextLevel []state
@@ -96,10 +101,10 @@ func Run(cfg Config) (Result, error) {
 					res.Trace = x.traceTo(number)
 				}
 			})
-			limitReached := cfg.States > 0 && len(x.from) >= cfg.States
+			limitReached := x.cfg.States > 0 && len(x.from) >= x.cfg.States
 			if res.Violation != "" || limitReached {
 				res.States = len(x.from)
-				return res, nil
+				return res
 			}
 		}
 		level = nextLevel
@@ -108,7 +113,7 @@ func Run(cfg Config) (Result, error) {
 	}
 	res.States = len(x.from)
 	res.Complete = true
-	return res, nil
+	return res
 }
 
 // initialStates returns the states from which the search starts. With membership changes, there is one

@@ -131,6 +131,21 @@ func (r *rules) decideMembership(input membershipInput) membershipOutput {
 	if cached, ok := r.answers[input]; ok {
 		return cached
 	}
+	c, self := input.toElection()
+
+	view := election.View{Connected: true, Exists: true, Cluster: c}
+	decision := election.New(election.Config{}).Decide(time.Unix(1, 0), view, self)
+	r.answers[input] = membershipOutput{
+		kind:       decision.Kind,
+		epoch:      int8(decision.Cluster.Epoch),
+		membership: membershipOf(decision.Cluster),
+	}
+	return r.answers[input]
+}
+
+// toElection returns the cluster znode and the node state that the input describes. For a leader, all other
+// members are in sync and all wanted nodes have caught up.
+func (input membershipInput) toElection() (election.Cluster, election.Self) {
 	c := election.Cluster{
 		ID:    "c",
 		Epoch: record.Epoch(input.epoch),
@@ -161,15 +176,7 @@ func (r *rules) decideMembership(input membershipInput) membershipOutput {
 			}
 		}
 	}
-
-	view := election.View{Connected: true, Exists: true, Cluster: c}
-	decision := election.New(election.Config{}).Decide(time.Unix(1, 0), view, self)
-	r.answers[input] = membershipOutput{
-		kind:       decision.Kind,
-		epoch:      int8(decision.Cluster.Epoch),
-		membership: membershipOf(decision.Cluster),
-	}
-	return r.answers[input]
+	return c, self
 }
 
 // inputFor returns the decision inputs of node n, assuming that it does not lead.
@@ -194,34 +201,11 @@ func (x *explorer) takesPart(s *state, n int8) bool {
 func (x *explorer) membershipSteps(s *state, n int8, emit func(step, *state, string)) {
 	replica := &s.node[n]
 	input := x.inputFor(s, n)
-	// write emits a step if the node decides to write the cluster znode, given the current input.
-	write := func(stepKind kind) {
-		output := x.rules.decideMembership(input)
-		next := *s
-		writes := output.kind == election.ChangeMembership || output.kind == election.StartElection
-		if !writes || output.epoch > x.cfg.Epochs {
-			return
-		}
-		next.membership = output.membership
-		if output.kind == election.StartElection {
-			next.ballots++
-			next.epoch = output.epoch
-			next.sealing = true
-			next.member = [nodes]published{}
-			next.ballot = next.ballots
-			next.fresh = true
-		}
-		if stepKind == stepEnterJoint {
-			next.changes++
-		}
-		emit(step{kind: stepKind, node: n, target: int8(output.membership.now), value: int8(output.membership.old)}, &next, noViolation)
-	}
-
 	leadsCurrentEpoch := replica.isLeader() && replica.lead == s.epoch && !s.sealing
 	znodeIsCurrent := replica.membership.isSet() && replica.membership.version <= s.membership.version
 	input.leads = leadsCurrentEpoch && znodeIsCurrent
 	if !input.leads {
-		write(stepRestoreMembership)
+		x.membershipWriteStep(s, input, stepRestoreMembership, emit)
 		return
 	}
 	if replica.entries == logMax {
@@ -236,13 +220,34 @@ func (x *explorer) membershipSteps(s *state, n int8, emit func(step, *state, str
 	case replica.membership.isJoint():
 		_, end := replica.loggedMembership()
 		input.agreed = replica.commit >= end || x.cfg.Bug == BugEarlyLeaveJoint
-		write(stepLeaveJoint)
+		x.membershipWriteStep(s, input, stepLeaveJoint, emit)
 	case s.changes < x.cfg.Changes && replica.commit > 0:
 		// Try every non-empty set of nodes as the new members.
 		for input.wanted = 1; input.wanted < 1<<nodes; input.wanted++ {
 			if input.wanted != replica.membership.now {
-				write(stepEnterJoint)
+				x.membershipWriteStep(s, input, stepEnterJoint, emit)
 			}
 		}
 	}
+}
+
+// membershipWriteStep generates a step of the given kind if the node of the input decides to write the
+// cluster znode.
+func (x *explorer) membershipWriteStep(s *state, input membershipInput, stepKind kind, emit func(step, *state, string)) {
+	output := x.rules.decideMembership(input)
+	writes := output.kind == election.ChangeMembership || output.kind == election.StartElection
+	if !writes || output.epoch > x.cfg.Epochs {
+		return
+	}
+
+	next := *s
+	next.membership = output.membership
+	if output.kind == election.StartElection {
+		next.startElection(output.epoch)
+	}
+	if stepKind == stepEnterJoint {
+		next.changes++
+	}
+	action := step{kind: stepKind, node: input.n, target: int8(output.membership.now), value: int8(output.membership.old)}
+	emit(action, &next, noViolation)
 }

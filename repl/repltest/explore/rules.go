@@ -98,7 +98,7 @@ func (r *rules) electLeader(b ballot) outcome {
 }
 
 // decideElection runs the production Elector on an election state. stalled is a bit set of the nodes that
-// have stalled. If the elector waits, it is asked again after its timer.
+// have stalled. It returns the zero Decision if no visible voter has sealed the epoch.
 func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 	view := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
 	if r.bug == BugIgnoreOutgoing {
@@ -140,11 +140,17 @@ func (r *rules) decideElection(b ballot, stalled int8) election.Decision {
 		SealedHere:  epoch,
 		SealedFor:   "now",
 	}
+	return runElector(view, self, b.fresh)
+}
+
+// runElector returns the decision of a new production Elector. If sawStart is true, the Elector first observes
+// the epoch before the election. If it waits, it is asked again after its timer.
+func runElector(view election.View, self election.Self, sawStart bool) election.Decision {
 	production := election.New(election.Config{})
 	now := time.Unix(1, 0)
-	if b.fresh { // let the elector observe the start of the election
+	if sawStart {
 		before := view
-		before.Cluster.Epoch = epoch - 1
+		before.Cluster.Epoch = self.Sealed - 1
 		before.Cluster.Ballot = "before"
 		production.Decide(now, before, self)
 	}
@@ -284,16 +290,9 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	if r.bug == BugCurrentVoters {
 		voters = s.registry
 	}
-	members := leader.membership
-	if members.isJoint() {
-		switch r.bug {
-		case BugOldCommits:
-			members.now = members.old
-		case BugNewCommits:
-			members.old = members.now
-		}
-	}
+	members := r.commitMembership(leader.membership)
 
+	// Collect the acks that come from the voting disks of the members.
 	var buf [nodes]quorum.Ack
 	acks := buf[:0]
 	for follower := range int8(nodes) {
@@ -314,6 +313,20 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	current := record.Position(leader.commit)
 	commit := r.electionMembership(members).Commit(quorum.QuorumDisk, nodeID(int(n)), self, acks, epochStart, current)
 	return int8(commit)
+}
+
+// commitMembership returns the membership whose quorums a commit needs. During joint consensus, BugOldCommits
+// and BugNewCommits ignore one of the two configurations.
+func (r *rules) commitMembership(members membership) membership {
+	if members.isJoint() {
+		switch r.bug {
+		case BugOldCommits:
+			members.now = members.old
+		case BugNewCommits:
+			members.old = members.now
+		}
+	}
+	return members
 }
 
 // electionMembership converts a membership and caches the result. A membership without members stands for

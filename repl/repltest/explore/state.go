@@ -113,22 +113,7 @@ func (s *state) hasCommitted(n int8) bool {
 // equal.
 func (x *explorer) normalizeState(s *state) {
 	for i := range s.node {
-		replica := &s.node[i]
-		open := s.isElectionOpen(replica.sealed, replica.ballot)
-		openInCopy := s.saved && s.copied.isElectionOpen(replica.sealed, replica.ballot)
-		if !open && !openInCopy && x.cfg.Bug != BugStaleSeals {
-			replica.vote = false
-		}
-		if !replica.vote {
-			replica.ballot = 0
-		}
-		sealIsCurrent := s.sealing && s.member[i].sealed == s.epoch
-		if !sealIsCurrent {
-			s.member[i] = published{}
-		}
-		if replica.isLeader() {
-			x.normalizeLeader(s, int8(i))
-		}
+		x.normalizeNode(s, int8(i))
 	}
 	if !s.sealing {
 		s.fresh = false
@@ -141,6 +126,27 @@ func (x *explorer) normalizeState(s *state) {
 	}
 	if x.cfg.Rollbacks == 0 { // without rollbacks, an epoch cannot recur
 		s.led = 0
+	}
+}
+
+// normalizeNode clears the candidacy of node i if its election is over, and its published seal if that is not
+// for the current election. It also normalizes the state of a leader.
+func (x *explorer) normalizeNode(s *state, i int8) {
+	replica := &s.node[i]
+	open := s.isElectionOpen(replica.sealed, replica.ballot)
+	openInCopy := s.saved && s.copied.isElectionOpen(replica.sealed, replica.ballot)
+	if !open && !openInCopy && x.cfg.Bug != BugStaleSeals {
+		replica.vote = false
+	}
+	if !replica.vote {
+		replica.ballot = 0
+	}
+	sealIsCurrent := s.sealing && s.member[i].sealed == s.epoch
+	if !sealIsCurrent {
+		s.member[i] = published{}
+	}
+	if replica.isLeader() {
+		x.normalizeLeader(s, i)
 	}
 }
 

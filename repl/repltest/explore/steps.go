@@ -1,6 +1,9 @@
 package explore
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // step is one state transition. Its kind defines the meaning of the operands.
 type step struct {
@@ -131,53 +134,61 @@ func (x *explorer) forEachLogEnd(s *state, n int8, visit func(next *state, end i
 
 // sealSteps generates the steps in which n seals the current election or starts the next one.
 func (x *explorer) sealSteps(s *state, n int8, emit func(step, *state, string)) {
-	emitSeals := func(kind kind) {
-		x.forEachLogEnd(s, n, func(next *state, end int8) {
-			if kind == stepStartElection {
-				next.ballots++
-				next.epoch = max(next.epoch, next.node[n].sealed) + 1
-				next.sealing = true
-				next.member = [nodes]published{}
-				next.ballot = next.ballots
-				next.fresh = true
-			}
-			replica := &next.node[n]
-			replica.sealed = next.epoch
-			replica.vote = true
-			replica.ballot = next.ballot
-			replica.flushed = replica.entries
-			replica.clearLeaderState()
-
-			seal := published{
-				sealed: next.epoch,
-				ballot: next.ballot,
-				last:   replica.lastEpoch(),
-				end:    replica.entries,
-				disk:   replica.disk,
-			}
-			if x.cfg.Bug == BugMemoryPosition {
-				replica.high = max(replica.high, replica.entries)
-				seal.end = replica.high
-			}
-			// Keep the seal of a replaced but still registered disk, because an elector may still
-			// see it.
-			old := next.member[n]
-			registeredDiskSealed := old.sealed == next.epoch && old.disk == next.registry[n]
-			if !registeredDiskSealed {
-				next.member[n] = seal
-			}
-			emit(step{kind: kind, node: n, value: end}, next, noViolation)
-		})
-	}
-
 	if x.cfg.Changes > 0 && !x.takesPart(s, n) {
 		return
 	}
 	if max(s.epoch, s.node[n].sealed) < x.cfg.Epochs {
-		emitSeals(stepStartElection)
+		x.forEachLogEnd(s, n, func(next *state, end int8) {
+			next.startElection(max(next.epoch, next.node[n].sealed) + 1)
+			x.sealElection(next, n)
+			emit(step{kind: stepStartElection, node: n, value: end}, next, noViolation)
+		})
 	}
 	if s.sealing && s.node[n].sealed < s.epoch {
-		emitSeals(stepSeal)
+		x.forEachLogEnd(s, n, func(next *state, end int8) {
+			x.sealElection(next, n)
+			emit(step{kind: stepSeal, node: n, value: end}, next, noViolation)
+		})
+	}
+}
+
+// startElection starts an election for the given epoch with a new ballot, and clears the published seals.
+func (s *state) startElection(epoch int8) {
+	s.ballots++
+	s.epoch = epoch
+	s.sealing = true
+	s.member = [nodes]published{}
+	s.ballot = s.ballots
+	s.fresh = true
+}
+
+// sealElection modifies s so that node n seals the current election: the node stops leading, flushes its log,
+// becomes a candidate and publishes its log end.
+func (x *explorer) sealElection(s *state, n int8) {
+	replica := &s.node[n]
+	replica.sealed = s.epoch
+	replica.vote = true
+	replica.ballot = s.ballot
+	replica.flushed = replica.entries
+	replica.clearLeaderState()
+
+	seal := published{
+		sealed: s.epoch,
+		ballot: s.ballot,
+		last:   replica.lastEpoch(),
+		end:    replica.entries,
+		disk:   replica.disk,
+	}
+	if x.cfg.Bug == BugMemoryPosition {
+		replica.high = max(replica.high, replica.entries)
+		seal.end = replica.high
+	}
+
+	// Keep the seal of a replaced but still registered disk, because an elector may still see it.
+	old := s.member[n]
+	registeredDiskSealed := old.sealed == s.epoch && old.disk == s.registry[n]
+	if !registeredDiskSealed {
+		s.member[n] = seal
 	}
 }
 
@@ -194,12 +205,7 @@ func (x *explorer) failureSteps(s *state, n int8, emit func(step, *state, string
 					continue // a run with fewer proposals reaches the same state
 				}
 				next := *extended
-				restarted := &next.node[n]
-				restarted.vote = false
-				restarted.high = 0
-				restarted.clearLeaderState()
-				restarted.truncateTo(kept)
-				restarted.flushed = kept
+				next.node[n].restart(kept)
 				next.crashes++
 				emit(step{kind: stepCrash, node: n, value: kept}, &next, noViolation)
 			}
@@ -215,6 +221,15 @@ func (x *explorer) failureSteps(s *state, n int8, emit func(step, *state, string
 	}
 }
 
+// restart clears the state that a crash loses, and keeps the given number of log entries.
+func (n *node) restart(kept int8) {
+	n.vote = false
+	n.high = 0
+	n.clearLeaderState()
+	n.truncateTo(kept)
+	n.flushed = kept
+}
+
 // electionSteps generates an election result for each subset of the members that an elector may
 // see. The winner starts leading in the same step.
 func (x *explorer) electionSteps(s *state, emit func(step, *state, string)) {
@@ -222,20 +237,7 @@ func (x *explorer) electionSteps(s *state, emit func(step, *state, string)) {
 	// seen is the bit set of the visible members, and first is the node that joined first.
 	for seen := int8(1); seen < 1<<nodes; seen++ {
 		for first := range int8(nodes) {
-			b := ballot{
-				registry:   s.registry,
-				seen:       seen,
-				epoch:      s.epoch,
-				first:      first,
-				current:    s.ballot,
-				fresh:      s.fresh,
-				membership: s.membership,
-			}
-			for i, m := range s.member {
-				if nodeSet(seen).has(int8(i)) {
-					b.member[i] = m
-				}
-			}
+			b := s.visibleBallot(seen, first)
 			result := x.rules.electLeader(b)
 			for winner := range int8(nodes) {
 				if result.winners[winner] && !generated[winner] {
@@ -245,6 +247,26 @@ func (x *explorer) electionSteps(s *state, emit func(step, *state, string)) {
 			}
 		}
 	}
+}
+
+// visibleBallot returns the election state that an elector sees. seen is the bit set of the visible members,
+// and first is the node that joined first.
+func (s *state) visibleBallot(seen, first int8) ballot {
+	b := ballot{
+		registry:   s.registry,
+		seen:       seen,
+		epoch:      s.epoch,
+		first:      first,
+		current:    s.ballot,
+		fresh:      s.fresh,
+		membership: s.membership,
+	}
+	for i, m := range s.member {
+		if nodeSet(seen).has(int8(i)) {
+			b.member[i] = m
+		}
+	}
+	return b
 }
 
 // leadStep generates the step in which the winner of the current election starts to lead.
@@ -344,33 +366,39 @@ func (x *explorer) replicationSteps(s *state, n, f int8, emit func(step, *state,
 		}
 		for copied := from; copied <= end; copied++ {
 			next := *extended
-			follower := &next.node[f]
-			if x.cfg.Bug != BugNoSeal {
-				follower.sealed = max(follower.sealed, epoch)
-			}
-			follower.vote = false
-			follower.clearLeaderState()
-			follower.truncateTo(common)
-			for i := common; i < copied; i++ {
-				follower.memberships[i] = next.node[n].memberships[i]
-				follower.appendEntry(next.node[n].log[i])
-			}
-			if x.cfg.Bug == BugMemoryPosition {
-				follower.high = max(follower.high, copied)
-			}
-			if x.cfg.Bug != BugAckEarly {
-				follower.flushed = follower.entries
-			}
-
-			leader := &next.node[n]
-			if leader.ackedBy[f] != follower.disk { // the follower has a new incarnation
-				leader.ackedBy[f] = follower.disk
-				leader.acked[f] = 0
-			}
-			leader.acked[f] = max(leader.acked[f], copied)
+			x.replicate(&next, n, f, common, copied)
 			emit(step{kind: stepReplicate, node: n, target: f, value: copied}, &next, violation)
 		}
 	})
+}
+
+// replicate modifies s so that node f follows leader n: it seals the leader's epoch, truncates its log to
+// common entries, copies the leader's entries up to copied, and acknowledges them.
+func (x *explorer) replicate(s *state, n, f, common, copied int8) {
+	follower := &s.node[f]
+	if x.cfg.Bug != BugNoSeal {
+		follower.sealed = max(follower.sealed, s.node[n].lead)
+	}
+	follower.vote = false
+	follower.clearLeaderState()
+	follower.truncateTo(common)
+	for i := common; i < copied; i++ {
+		follower.memberships[i] = s.node[n].memberships[i]
+		follower.appendEntry(s.node[n].log[i])
+	}
+	if x.cfg.Bug == BugMemoryPosition {
+		follower.high = max(follower.high, copied)
+	}
+	if x.cfg.Bug != BugAckEarly {
+		follower.flushed = follower.entries
+	}
+
+	leader := &s.node[n]
+	if leader.ackedBy[f] != follower.disk { // the follower has a new incarnation
+		leader.ackedBy[f] = follower.disk
+		leader.acked[f] = 0
+	}
+	leader.acked[f] = max(leader.acked[f], copied)
 }
 
 // advanceCommits advances every leader's commit position as far as possible, and returns the
@@ -387,21 +415,30 @@ func (x *explorer) advanceCommits(s *state) (violation string) {
 			continue
 		}
 		replica.commit = commit
-		for i := range commit {
-			switch {
-			case i < s.length && s.committed[i] != replica.log[i]:
-				violation = fmt.Sprintf("node %d commits in epoch %d a record %d that differs from the committed record",
-					n, replica.lead, i)
-			case i >= s.length:
-				s.committed[i] = replica.log[i]
-				s.length = i + 1
-			}
+		violation = cmp.Or(s.recordCommit(n), violation)
+	}
+	return violation
+}
+
+// recordCommit adds the entries up to the commit position of leader n to the committed log. It returns a
+// violation if an entry differs from a committed one, or if a later leader lacks a committed entry.
+func (s *state) recordCommit(n int8) (violation string) {
+	replica := &s.node[n]
+	commit := replica.commit
+	for i := range commit {
+		switch {
+		case i < s.length && s.committed[i] != replica.log[i]:
+			violation = fmt.Sprintf("node %d commits in epoch %d a record %d that differs from the committed record",
+				n, replica.lead, i)
+		case i >= s.length:
+			s.committed[i] = replica.log[i]
+			s.length = i + 1
 		}
-		for other := range int8(nodes) {
-			if later := &s.node[other]; later.lead > replica.lead && !s.hasCommitted(other) {
-				violation = fmt.Sprintf("node %d commits up to %d in epoch %d, node %d leads epoch %d without it",
-					n, commit, replica.lead, other, later.lead)
-			}
+	}
+	for other := range int8(nodes) {
+		if later := &s.node[other]; later.lead > replica.lead && !s.hasCommitted(other) {
+			violation = fmt.Sprintf("node %d commits up to %d in epoch %d, node %d leads epoch %d without it",
+				n, commit, replica.lead, other, later.lead)
 		}
 	}
 	return violation

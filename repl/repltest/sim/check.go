@@ -253,19 +253,8 @@ func (c *checker) onCommit(l *leadership, commit record.Position) {
 	if !c.s.strict || supersededByRecovery {
 		return
 	}
-	for i, entry := range log {
-		if entry.end > commit {
-			break
-		}
-		switch {
-		case i < len(c.log) && c.log[i] != entry.chain:
-			c.s.failf("%s commits (%d, %d), but a different entry was committed there", p.n.id, entry.epoch, entry.end)
-			return
-		case i >= len(c.log):
-			c.log = append(c.log, entry.chain)
-			c.ends = append(c.ends, entry.end)
-			c.commitEpochs = append(c.commitEpochs, epoch)
-		}
+	if !c.extendCommittedLog(p, epoch, commit) {
+		return
 	}
 
 	// A leader of a later epoch may already exist. It must also have the newly committed entries.
@@ -275,6 +264,26 @@ func (c *checker) onCommit(l *leadership, commit record.Position) {
 			c.checkLeaderCompleteness(n.proc, "the leader of epoch %d, %s, lacks position %d, which a stale leader committed", later.epoch)
 		}
 	}
+}
+
+// extendCommittedLog adds the entries of p up to commit to the committed log. If an entry differs from the one
+// that was committed at its position, it reports a violation and returns false.
+func (c *checker) extendCommittedLog(p *process, epoch record.Epoch, commit record.Position) bool {
+	for i, entry := range p.n.disk.log {
+		if entry.end > commit {
+			break
+		}
+		switch {
+		case i < len(c.log) && c.log[i] != entry.chain:
+			c.s.failf("%s commits (%d, %d), but a different entry was committed there", p.n.id, entry.epoch, entry.end)
+			return false
+		case i >= len(c.log):
+			c.log = append(c.log, entry.chain)
+			c.ends = append(c.ends, entry.end)
+			c.commitEpochs = append(c.commitEpochs, epoch)
+		}
+	}
+	return true
 }
 
 // checkReplication checks that a committed entry really is on as many disks as the sync mode
@@ -288,18 +297,7 @@ func (c *checker) checkReplication(p *process, epoch record.Epoch, replicas int,
 	}
 
 	last := p.n.disk.log[p.n.disk.entriesUpTo(commit)-1]
-	var written, flushed int // followers that have the entry
-	for _, n := range c.s.nodes {
-		d := n.disk
-		i := d.entriesUpTo(last.end) - 1
-		if n == p.n || i < 0 || d.log[i].chain != last.chain {
-			continue
-		}
-		written++
-		if d.flushed > i {
-			flushed++
-		}
-	}
+	written, flushed := c.countFollowerCopies(p.n, last)
 	leaderFlushed := 0
 	if p.n.disk.flushEnd() >= commit {
 		leaderFlushed = 1
@@ -322,6 +320,23 @@ func (c *checker) checkReplication(p *process, epoch record.Epoch, replicas int,
 			c.s.failf("%s commits %d under %s: %d replicas satisfy %s, %d required", p.n.id, commit, policy, rule.have, rule.bit, rule.need)
 		}
 	}
+}
+
+// countFollowerCopies returns how many nodes other than the leader have written the entry, and how many have
+// flushed it.
+func (c *checker) countFollowerCopies(leader *node, e entry) (written, flushed int) {
+	for _, n := range c.s.nodes {
+		d := n.disk
+		i := d.entriesUpTo(e.end) - 1
+		if n == leader || i < 0 || d.log[i].chain != e.chain {
+			continue
+		}
+		written++
+		if d.flushed > i {
+			flushed++
+		}
+	}
+	return written, flushed
 }
 
 // onApply checks that only committed entries are applied.
@@ -355,16 +370,7 @@ func (c *checker) onZooKeeperChange(t tree) {
 // unhealthyReason returns "" if a leader serves and all members are in sync with it. Otherwise it
 // names the first problem.
 func (s *Sim) unhealthyReason() string {
-	var newest *leadership
-	for _, n := range s.nodes {
-		l := n.leadership()
-		if l == nil || !l.serving {
-			continue
-		}
-		if newest == nil || l.epoch > newest.epoch {
-			newest = l
-		}
-	}
+	newest := s.newestServingLeadership()
 	if newest == nil {
 		return "no leader serves"
 	}
@@ -394,6 +400,21 @@ func (s *Sim) unhealthyReason() string {
 		}
 	}
 	return ""
+}
+
+// newestServingLeadership returns the serving leadership with the highest epoch, or nil if there is none.
+func (s *Sim) newestServingLeadership() *leadership {
+	var newest *leadership
+	for _, n := range s.nodes {
+		l := n.leadership()
+		if l == nil || !l.serving {
+			continue
+		}
+		if newest == nil || l.epoch > newest.epoch {
+			newest = l
+		}
+	}
+	return newest
 }
 
 // foreignDisk describes a disk that belongs to another cluster, or returns "". The liveness check

@@ -14,11 +14,27 @@ func (s *Sim) injectFault() {
 	if s.faultsEnded {
 		return
 	}
-	enabled := s.swarm
-	type fault struct {
-		on bool
-		do func(*node)
+	all := s.enabledFaults()
+	if len(all) > 0 {
+		n := s.nodes[s.randomNodeIndex()]
+		if leader := s.newestLeader(); leader != nil && s.chance(1, 3) {
+			n = leader // faults on the leader expose the most bugs
+		}
+		s.faults++
+		all[s.rng.IntN(len(all))].do(n)
 	}
+	s.after(s.randomDelay(s.swarm.every), s.injectFault)
+}
+
+// A fault is one kind of failure that the simulation can inject on a node.
+type fault struct {
+	on bool // the fault is enabled in this run
+	do func(*node)
+}
+
+// enabledFaults returns the faults that this run may inject.
+func (s *Sim) enabledFaults() []fault {
+	enabled := s.swarm
 	all := []fault{
 		{enabled.kill, func(n *node) { s.crashNode(n, withoutPowerLoss) }},
 		{enabled.power, func(n *node) { s.crashNode(n, withPowerLoss) }},
@@ -48,17 +64,7 @@ func (s *Sim) injectFault() {
 		{enabled.longOutage, s.injectLongOutage},
 		{enabled.loseLarge, s.loseLargeFrames},
 	}
-
-	all = slices.DeleteFunc(all, func(f fault) bool { return !f.on })
-	if len(all) > 0 {
-		n := s.nodes[s.randomNodeIndex()]
-		if leader := s.newestLeader(); leader != nil && s.chance(1, 3) {
-			n = leader // faults on the leader expose the most bugs
-		}
-		s.faults++
-		all[s.rng.IntN(len(all))].do(n)
-	}
-	s.after(s.randomDelay(enabled.every), s.injectFault)
+	return slices.DeleteFunc(all, func(f fault) bool { return !f.on })
 }
 
 // newestLeader returns the leading node with the highest epoch, or nil.

@@ -137,10 +137,16 @@ func (f *link) onConnectionLost(attempt int, outcome suspicion.Outcome, why stri
 	if suspectReason != "" {
 		f.post(func(r *role) { r.LinkIsDead() })
 	}
-	nextAttempt := f.attempt
-	delay := f.suspicion.Wait(f.p.n.clock(), s.upTo)
+	f.scheduleReconnect()
+}
+
+// scheduleReconnect dials the leader after the failure detector's backoff delay, unless the current attempt
+// has been superseded by then.
+func (f *link) scheduleReconnect() {
+	attempt := f.attempt
+	delay := f.suspicion.Wait(f.p.n.clock(), f.p.n.s.upTo)
 	f.p.after(max(time.Nanosecond, delay), func() {
-		if f.isCurrent(nextAttempt) {
+		if f.isCurrent(attempt) {
 			f.dialLeader()
 		}
 	})
@@ -181,15 +187,7 @@ func (f *link) handleMessage(m message) {
 		return
 	}
 	if m.kind == kindRefuse {
-		switch {
-		case m.epoch > f.epoch:
-			f.onFenced(m.epoch)
-		case m.refusal == refusedNotLeader:
-			f.onConnectionLost(f.attempt, suspicion.NotLeader, "not the leader")
-		default:
-			f.p.n.s.tracef("%s: refused by %s: %d", f.p.n.id, f.leader, m.refusal)
-			f.onConnectionLost(f.attempt, suspicion.Refused, "refused")
-		}
+		f.handleRefuse(m)
 		return
 	}
 	ifStale := suspicion.Refused
@@ -211,6 +209,19 @@ func (f *link) handleMessage(m message) {
 	case kindHeartbeat:
 		f.setCommit(m.commit)
 		f.sendAck()
+	}
+}
+
+// handleRefuse ends the link if the refusal has a higher epoch, and otherwise drops the connection.
+func (f *link) handleRefuse(m message) {
+	switch {
+	case m.epoch > f.epoch:
+		f.onFenced(m.epoch)
+	case m.refusal == refusedNotLeader:
+		f.onConnectionLost(f.attempt, suspicion.NotLeader, "not the leader")
+	default:
+		f.p.n.s.tracef("%s: refused by %s: %d", f.p.n.id, f.leader, m.refusal)
+		f.onConnectionLost(f.attempt, suspicion.Refused, "refused")
 	}
 }
 

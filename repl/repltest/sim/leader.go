@@ -333,7 +333,6 @@ func (l *leadership) onTick() {
 		return
 	}
 	s := l.p.n.s
-	d := l.p.n.disk
 	for _, id := range l.order {
 		follower := l.peers[id]
 		if c := follower.session; c != nil {
@@ -342,23 +341,34 @@ func (l *leadership) onTick() {
 				c.close()
 				continue
 			}
-			beat := message{kind: kindHeartbeat, epoch: l.epoch, leaderEnd: d.end()}
-			if follower.Prog.IsAttached() { // a follower that needs a snapshot may diverge before the commit position
-				beat.commit = l.commit
-			}
-			c.send(beat)
+			l.sendHeartbeat(follower)
 		}
 		l.updatePeer(id, follower)
 	}
-	for len(l.waiting) > 0 && s.now-l.waiting[0].at > proposalTimeout {
-		l.waiting[0].done(false)
-		l.waiting = l.waiting[1:]
-	}
+	l.expireProposals()
 	l.sendEntries()
 	l.advanceCommit()
 	l.tryFinishTransfer()
 	l.recordProgress()
 	l.p.after(heartbeat, l.onTick)
+}
+
+// expireProposals fails the proposals that have waited longer than proposalTimeout.
+func (l *leadership) expireProposals() {
+	for len(l.waiting) > 0 && l.p.n.s.now-l.waiting[0].at > proposalTimeout {
+		l.waiting[0].done(false)
+		l.waiting = l.waiting[1:]
+	}
+}
+
+// sendHeartbeat sends a heartbeat to a connected follower. Only an attached follower gets the commit position,
+// because a follower that needs a snapshot may diverge before that position.
+func (l *leadership) sendHeartbeat(follower *peer) {
+	beat := message{kind: kindHeartbeat, epoch: l.epoch, leaderEnd: l.p.n.disk.end()}
+	if follower.Prog.IsAttached() {
+		beat.commit = l.commit
+	}
+	follower.session.send(beat)
 }
 
 // updatePeer updates a follower's state and requests its promotion if it is a caught-up learner.
@@ -381,13 +391,7 @@ func (l *leadership) updatePeer(id string, follower *peer) {
 // lead.
 func (p *process) acceptConn(c *conn) {
 	var node, incarnation string
-	const handshakeTimeout = 2 * time.Second
-	p.after(handshakeTimeout, func() {
-		silent := p.n.s.now-c.heard >= handshakeTimeout
-		if !c.closed && silent && !p.hasSession(c) {
-			c.close()
-		}
-	})
+	p.startHandshakeTimeout(c)
 	c.recv = func(m message) {
 		l := p.role.lead
 		d := p.n.disk
@@ -419,6 +423,17 @@ func (p *process) acceptConn(c *conn) {
 			c.close()
 		}
 	}
+}
+
+// startHandshakeTimeout closes the connection after a timeout if it has stayed silent and has no session.
+func (p *process) startHandshakeTimeout(c *conn) {
+	const handshakeTimeout = 2 * time.Second
+	p.after(handshakeTimeout, func() {
+		silent := p.n.s.now-c.heard >= handshakeTimeout
+		if !c.closed && silent && !p.hasSession(c) {
+			c.close()
+		}
+	})
 }
 
 func (p *process) hasSession(c *conn) bool {
@@ -477,6 +492,12 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 		return
 	}
 
+	l.attach(follower, c, incarnation, verdict)
+}
+
+// attach tells the follower the position from which replication continues, and starts sending entries.
+func (l *leadership) attach(follower *peer, c *conn, incarnation string, verdict diverge.Verdict) {
+	d := l.p.n.disk
 	follower.earlier = quorum.Ack{Received: follower.Prog.Received(), Flushed: follower.Prog.Flushed()}
 	follower.Attached(incarnation, verdict.At, d.end(), l.p.n.clock())
 	c.recv = func(m message) { l.handleMessage(follower, c, m) }

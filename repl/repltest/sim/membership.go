@@ -26,9 +26,19 @@ func (s *Sim) changeMembership() {
 	}
 	s.changing = true
 
+	join, leave := s.chooseMembershipChange(leader)
+	leader.proc.role.post(func(r *role) {
+		r.ChangeMembership(join, leave, func(_ []string, err error) {
+			s.tracef("membership change: add %v, remove %v: %v", join, leave, err)
+		})
+	})
+}
+
+// chooseMembershipChange picks a random set of members, and returns how it differs from the leader's voters.
+// It starts each joining node that is not running and has never sealed an epoch.
+func (s *Sim) chooseMembershipChange(leader *node) (join, leave []string) {
 	sizes := []int{1, 1, 2, 3, 3, 3, 4, 5, 5}
 	size := sizes[s.rng.IntN(len(sizes))]
-	var join, leave []string
 	for place, i := range s.rng.Perm(len(s.nodes)) {
 		n := s.nodes[i]
 		_, isMember := leader.proc.role.Self.Voters[n.id]
@@ -44,11 +54,7 @@ func (s *Sim) changeMembership() {
 			}
 		}
 	}
-	leader.proc.role.post(func(r *role) {
-		r.ChangeMembership(join, leave, func(_ []string, err error) {
-			s.tracef("membership change: add %v, remove %v: %v", join, leave, err)
-		})
-	})
+	return join, leave
 }
 
 // isBootstrapped reports whether all initial members have flushed the full membership. Until then,

@@ -161,15 +161,7 @@ func (p *process) dial(to string, connected func(*conn), failed func()) {
 		case listener == nil:
 			s.after(s.randomDelay(s.swarm.delay), func() { p.dispatch(failed) }) // the connection is refused
 		default:
-			dialed := &conn{s: s, owner: p, from: n.i, heard: s.now}
-			accepted := &conn{s: s, owner: listener, from: target.i, heard: s.now}
-			dialed.peer, accepted.peer = accepted, dialed
-			// Both ends ignore events until their owners set the callbacks.
-			dialed.recv = func(message) {}
-			dialed.gone = func() {}
-			accepted.recv = dialed.recv
-			accepted.gone = dialed.gone
-			s.conns = append(s.conns, dialed, accepted)
+			dialed, accepted := s.newConnPair(p, listener)
 			s.after(s.randomDelay(s.swarm.delay), func() {
 				p.dispatch(func() {
 					if !dialed.closed {
@@ -182,6 +174,20 @@ func (p *process) dial(to string, connected func(*conn), failed func()) {
 			listener.acceptConn(accepted)
 		}
 	})
+}
+
+// newConnPair creates and registers the two ends of a connection from p to listener.
+func (s *Sim) newConnPair(p, listener *process) (dialed, accepted *conn) {
+	dialed = &conn{s: s, owner: p, from: p.n.i, heard: s.now}
+	accepted = &conn{s: s, owner: listener, from: listener.n.i, heard: s.now}
+	dialed.peer, accepted.peer = accepted, dialed
+	// Both ends ignore events until their owners set the callbacks.
+	dialed.recv = func(message) {}
+	dialed.gone = func() {}
+	accepted.recv = dialed.recv
+	accepted.gone = dialed.gone
+	s.conns = append(s.conns, dialed, accepted)
+	return dialed, accepted
 }
 
 // breakConns resets all connections of node i. Both ends notice.

@@ -82,6 +82,18 @@ func (n *node) start() {
 	n.logRewrites++
 	n.flushing = false
 	n.s.tracef("%s starts: sealed %d, log (%d, %d), %s", n.id, d.sealed, d.lastEpoch(), d.end(), d.incarnation)
+	p.replayLog()
+	p.copyProgress()
+	p.role = newRole(p)
+	p.zk = newClient(p)
+	p.role.runLoop()
+}
+
+// replayLog loads the progress record from the disk, and applies the entries that the log records as
+// committed.
+func (p *process) replayLog() {
+	n := p.n
+	d := n.disk
 	var commit record.Position // highest commit position that the log records
 	for _, e := range d.log {
 		commit = max(commit, e.commit)
@@ -91,10 +103,6 @@ func (n *node) start() {
 	}
 	p.progress = d.progress.forCluster(d.cluster)
 	p.applyUpTo(min(commit, d.end()))
-	p.copyProgress()
-	p.role = newRole(p)
-	p.zk = newClient(p)
-	p.role.runLoop()
 }
 
 // Arguments of node.stop and Sim.crashNode.

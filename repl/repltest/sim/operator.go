@@ -81,17 +81,16 @@ func (s *Sim) forceRecovery() {
 		s.failf("the outage is forcible, but Force fails: %v", err)
 		return
 	}
-	members := v.Cluster.Membership().AllNodes()
-	for _, id := range slices.Sorted(maps.Keys(offers)) {
-		_, isMember := members[id]
-		eligible := isMember || !v.Exists
-		if eligible && offers[chosen].End.Before(offers[id].End) {
-			s.failf("Force chooses %s at %v, although %s offers %v", chosen, offers[chosen].End, id, offers[id].End)
-		}
-	}
+	s.checkChosenOffer(v, offers, chosen)
 
 	n := s.byID[chosen]
 	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, hits: n.storageFaults}
+	s.writeForcedCluster(v, c, plan)
+}
+
+// writeForcedCluster writes the cluster znode c after a delay, provided that the znode is still as in v. After
+// a successful write, it passes the plan to the checker.
+func (s *Sim) writeForcedCluster(v election.View, c election.Cluster, plan forcedRecovery) {
 	life := s.zk.life
 	s.after(s.randomDelay(s.swarm.zkDelay), func() {
 		if life != s.zk.life { // ZooKeeper was wiped or rolled back meanwhile
@@ -104,11 +103,25 @@ func (s *Sim) forceRecovery() {
 			written = s.zk.createCluster(c)
 		}
 		if written {
-			s.tracef("OPERATOR forces epoch %d from %s, %+v, members %v: %s", c.Epoch, chosen, c.Forced, c.Members, election.Diagnose(v))
+			s.tracef("OPERATOR forces epoch %d from %s, %+v, members %v: %s",
+				c.Epoch, plan.node.id, c.Forced, c.Members, election.Diagnose(v))
 			s.check.forced = plan
 			s.check.forcedEpochs = append(s.check.forcedEpochs, c.Epoch)
 		}
 	})
+}
+
+// checkChosenOffer reports a violation if a member offers a newer log than the chosen node. Without a cluster
+// znode, every node counts as a member.
+func (s *Sim) checkChosenOffer(v election.View, offers map[string]election.Offer, chosen string) {
+	members := v.Cluster.Membership().AllNodes()
+	for _, id := range slices.Sorted(maps.Keys(offers)) {
+		_, isMember := members[id]
+		eligible := isMember || !v.Exists
+		if eligible && offers[chosen].End.Before(offers[id].End) {
+			s.failf("Force chooses %s at %v, although %s offers %v", chosen, offers[chosen].End, id, offers[id].End)
+		}
+	}
 }
 
 // avoidableOutageReason returns the reason why the cluster should have recovered without an operator, or

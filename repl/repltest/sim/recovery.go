@@ -72,15 +72,7 @@ func (n *node) openStore() {
 		d.loss = record.Loss{}
 	}
 
-	lastSegment := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
-	if !d.isIntact() {
-		lastSegment += s.rng.IntN(d.mark.written - lastSegment + 1)
-	}
-	validEntries := len(d.log)
-	invalid := func(e entry) bool { return d.isCorrupt(e) || e.torn }
-	if i := slices.IndexFunc(d.log[lastSegment:], invalid); i >= 0 {
-		validEntries = lastSegment + i
-	}
+	validEntries := n.verifyLastSegment()
 	// The log is unusable if a segment is missing, or if an entry below the flush mark is invalid.
 	unusable := d.gap != nil || validEntries < d.mark.written
 	if !unusable && validEntries < len(d.log) {
@@ -90,16 +82,8 @@ func (n *node) openStore() {
 		n.quarantineAtStart(validEntries)
 	}
 
-	// A disk without META gets a new incarnation. A usable log supplies the seal and the cluster ID.
 	if d.metaLost {
-		loss := d.loss
-		n.newIncarnation()
-		if unusable {
-			d.loss = loss
-		} else if len(d.log) > 0 {
-			d.sealed = d.lastEpoch()
-			d.cluster = d.log[len(d.log)-1].cluster
-		}
+		n.recreateMeta(unusable)
 	}
 	if s.cfg.Bug == BugLossForgotten {
 		d.loss = record.Loss{}
@@ -107,6 +91,35 @@ func (n *node) openStore() {
 	d.metaLost = false
 	d.flushed = len(d.log)
 	d.mark.reset(len(d.log))
+}
+
+// verifyLastSegment returns the index of the first corrupt or torn entry in the last segment, or the length of
+// the log if there is none. If the disk is not intact, the last segment starts at a random entry.
+func (n *node) verifyLastSegment() int {
+	d := n.disk
+	lastSegment := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
+	if !d.isIntact() {
+		lastSegment += n.s.rng.IntN(d.mark.written - lastSegment + 1)
+	}
+	invalid := func(e entry) bool { return d.isCorrupt(e) || e.torn }
+	if i := slices.IndexFunc(d.log[lastSegment:], invalid); i >= 0 {
+		return lastSegment + i
+	}
+	return len(d.log)
+}
+
+// recreateMeta gives a disk without META a new incarnation. A usable log supplies the seal and the cluster ID.
+// If the log was unusable, the recorded loss is kept.
+func (n *node) recreateMeta(unusable bool) {
+	d := n.disk
+	loss := d.loss
+	n.newIncarnation()
+	if unusable {
+		d.loss = loss
+	} else if len(d.log) > 0 {
+		d.sealed = d.lastEpoch()
+		d.cluster = d.log[len(d.log)-1].cluster
+	}
 }
 
 // maxLostLogEnd returns an upper bound for the former end of a log, given the index of its first

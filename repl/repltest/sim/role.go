@@ -239,6 +239,13 @@ func (r *role) Publish(d election.Decision) {
 	}
 
 	n.s.check.onPublish(n)
+	r.want = r.memberData(d)
+	r.p.zk.syncMember()
+}
+
+// memberData returns the content of the member znode after the decision, as the injected bug distorts it.
+func (r *role) memberData(d election.Decision) election.Member {
+	n := r.p.n
 	m := election.Member{
 		Node:        n.id,
 		Incarnation: r.Self.Incarnation,
@@ -259,8 +266,7 @@ func (r *role) Publish(d election.Decision) {
 	if n.s.cfg.Bug == BugNoEpoch {
 		m.LastEpoch = min(m.LastEpoch, 1)
 	}
-	r.want = m
-	r.p.zk.syncMember()
+	return m
 }
 
 // Write stores the cluster znode, and calls then in the election loop. Every failure is reported as

@@ -84,10 +84,26 @@ func Run(cfg Config) Result {
 
 // randomizeConfig chooses the unset configuration fields and the faults from the seed.
 func (s *Sim) randomizeConfig() {
-	// A value that is listed several times is picked more often.
-	pick := func(list ...int) int { return list[s.rng.IntN(len(list))] }
-	replicas := pick(1, 3, 3, 3, 3, 3, 3, 5, 5, 7)
-	faulty := time.Duration(pick(8, 15, 15, 30)) * time.Second
+	s.randomizeCluster()
+	faults := s.randomSwarm()
+	faults = s.restrictSwarm(faults)
+	if s.cfg.Blackouts {
+		s.cfg.Storage = false
+		faults = swarmForBlackouts(faults)
+	}
+	if s.cfg.Bug != BugNone {
+		faults = s.swarmForBug(faults)
+	}
+	s.strict = s.cfg.Policy.RequiresQuorum()
+	s.swarm = faults
+	s.tracef("seed %d: %d replicas, %s, faults for %s: %+v", s.cfg.Seed, s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty, faults)
+}
+
+// randomizeCluster chooses the cluster size, the duration of the faults and the sync mode, unless they are
+// configured. It draws the same random numbers in either case.
+func (s *Sim) randomizeCluster() {
+	replicas := s.pick(1, 3, 3, 3, 3, 3, 3, 5, 5, 7)
+	faulty := time.Duration(s.pick(8, 15, 15, 30)) * time.Second
 	policy := quorum.Default
 	if s.chance(1, 6) {
 		others := []quorum.Policy{
@@ -104,19 +120,24 @@ func (s *Sim) randomizeConfig() {
 	s.cfg.Replicas = cmp.Or(s.cfg.Replicas, replicas)
 	s.cfg.Faulty = cmp.Or(s.cfg.Faulty, faulty)
 	s.cfg.Policy = cmp.Or(s.cfg.Policy, policy)
+}
 
+// randomSwarm chooses the timings and enables a random subset of the faults. It may also set cfg.Storage,
+// which allows the storage faults.
+func (s *Sim) randomSwarm() swarm {
 	ms := time.Millisecond
 	faults := swarm{
-		window:        pick(400, 400, 2000),
-		every:         time.Duration(pick(200, 500, 1000, 2000)) * ms,
-		delay:         time.Duration(pick(1, 1, 5, 50)) * ms,
-		zkDelay:       time.Duration(pick(2, 2, 20, 150)) * ms,
-		flush:         time.Duration(pick(1, 5, 50)) * ms,
-		produce:       time.Duration(pick(30, 100, 300)) * ms,
-		faultDuration: time.Duration(pick(300, 1000, 3000)) * ms,
+		window:        s.pick(400, 400, 2000),
+		every:         time.Duration(s.pick(200, 500, 1000, 2000)) * ms,
+		delay:         time.Duration(s.pick(1, 1, 5, 50)) * ms,
+		zkDelay:       time.Duration(s.pick(2, 2, 20, 150)) * ms,
+		flush:         time.Duration(s.pick(1, 5, 50)) * ms,
+		produce:       time.Duration(s.pick(30, 100, 300)) * ms,
+		faultDuration: time.Duration(s.pick(300, 1000, 3000)) * ms,
 		weights:       s.chance(1, 4),
 		progress:      true,
 	}
+
 	generalFaults := []*bool{
 		&faults.kill, &faults.power, &faults.pause, &faults.wipe,
 		&faults.cut, &faults.oneway, &faults.breakLinks,
@@ -129,6 +150,7 @@ func (s *Sim) randomizeConfig() {
 	}
 	faults.blackout = s.chance(1, 8)
 	faults.loseLarge = s.chance(2, 5)
+
 	if s.chance(1, 4) && s.cfg.Bug == BugNone {
 		s.cfg.Storage = true
 	}
@@ -141,7 +163,12 @@ func (s *Sim) randomizeConfig() {
 			*enabled = s.chance(1, 2)
 		}
 	}
+	return faults
+}
 
+// restrictSwarm disables the faults that conflict with other faults or with the configuration. It also makes
+// ZooKeeper rollbacks rarer, and likewise disk wipes if the sync mode needs no quorum.
+func (s *Sim) restrictSwarm(faults swarm) swarm {
 	faults.nonMember = faults.nonMember && !faults.zkWipe // after a wipe, a non-member is indistinguishable from a member
 	faults.zkRollback = faults.zkRollback && s.chance(1, 2)
 	faults.nonMember = faults.nonMember && !s.cfg.Changes
@@ -152,28 +179,26 @@ func (s *Sim) randomizeConfig() {
 		faults.power = false
 		faults.wipe = false
 	}
-
-	if s.cfg.Blackouts {
-		s.cfg.Storage = false
-		faults = swarm{
-			blackout:      true,
-			progress:      true,
-			window:        2000,
-			every:         3 * time.Second,
-			delay:         faults.delay,
-			zkDelay:       faults.zkDelay,
-			flush:         faults.flush,
-			produce:       10 * ms,
-			faultDuration: faults.faultDuration,
-		}
-	}
-	if s.cfg.Bug != BugNone {
-		faults = s.swarmForBug(faults)
-	}
-	s.strict = s.cfg.Policy.RequiresQuorum()
-	s.swarm = faults
-	s.tracef("seed %d: %d replicas, %s, faults for %s: %+v", s.cfg.Seed, s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty, faults)
+	return faults
 }
+
+// swarmForBlackouts returns a swarm whose only fault is the blackout. It keeps the delays of random.
+func swarmForBlackouts(random swarm) swarm {
+	return swarm{
+		blackout:      true,
+		progress:      true,
+		window:        2000,
+		every:         3 * time.Second,
+		delay:         random.delay,
+		zkDelay:       random.zkDelay,
+		flush:         random.flush,
+		produce:       10 * time.Millisecond,
+		faultDuration: random.faultDuration,
+	}
+}
+
+// pick returns a random value from the list. A value that is listed several times is picked more often.
+func (s *Sim) pick(list ...int) int { return list[s.rng.IntN(len(list))] }
 
 // swarmForBug returns faults that expose the injected bug quickly, with frequent leader changes and
 // uncommitted tails. It disables rollback detection, which would mask some bugs.
@@ -320,20 +345,18 @@ func (s *Sim) awaitRecovery() string {
 			s.nodes[s.rng.IntN(len(s.nodes))].scrubLog()
 		}
 
+		// Force a recovery if the cluster has needed one for operatorDelay.
 		if !s.needsForcedRecovery() {
 			outageFrom = s.now
 		} else if s.now-outageFrom > operatorDelay && s.foreignDisk() == "" {
 			recoveries++
-			if why := s.avoidableOutageReason(); why != "" {
-				s.failf("the cluster waits for an operator, although %s", why)
-			} else if recoveries > len(s.nodes) { // undetected corruption can make one recovery per node fail
-				s.failf("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))
-			}
+			s.checkOutage(recoveries)
 			s.forceRecovery()
 			began = s.now
 			outageFrom = s.now
 		}
 
+		// The cluster has recovered once it stays healthy for two confirmations.
 		problem := s.unhealthyReason()
 		if problem != "" {
 			awaitedAck = 0
@@ -352,6 +375,16 @@ func (s *Sim) awaitRecovery() string {
 		}
 	}
 	return ""
+}
+
+// checkOutage reports a violation if the cluster should have recovered without an operator, or if it needs too
+// many forced recoveries. recoveries includes the one that is about to start.
+func (s *Sim) checkOutage(recoveries int) {
+	if why := s.avoidableOutageReason(); why != "" {
+		s.failf("the cluster waits for an operator, although %s", why)
+	} else if recoveries > len(s.nodes) { // undetected corruption can make one recovery per node fail
+		s.failf("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))
+	}
 }
 
 func (s *Sim) tracef(format string, args ...any) {

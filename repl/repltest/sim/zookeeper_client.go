@@ -69,25 +69,8 @@ func (c *client) connect() {
 			return
 		}
 
-		if c.session == nil || !c.z.isAlive(c.session) {
-			if c.session != nil {
-				s.tracef("%s: session %d has expired", c.p.n.id, c.session.id)
-			}
-			c.session = c.z.openSession(c)
-			c.joined = false
-			c.written = election.Member{}
-			c.zxid = -1 // any tree counts as newer
-			c.members = map[uint64]znode{}
-			c.gone = map[uint64]int64{}
-		}
-		c.session.cut = false
-		c.life = c.z.life
-
-		t := c.z.tree
-		versions := len(c.z.past)
-		if s.swarm.staleReads && versions > 0 && s.chance(1, 3) {
-			t = c.z.past[versions-1-s.rng.IntN(min(versions, 8))] // simulate a lagging server
-		}
+		c.attachSession()
+		t := c.serverTree()
 		c.p.after(c.delay(), func() {
 			if c.attempts != attempt {
 				return
@@ -99,6 +82,37 @@ func (c *client) connect() {
 			c.postView()
 		})
 	})
+}
+
+// attachSession resumes the client's session. If there is none or it has expired, it opens a new session and
+// resets the state that belongs to the old one.
+func (c *client) attachSession() {
+	s := c.p.n.s
+	if c.session == nil || !c.z.isAlive(c.session) {
+		if c.session != nil {
+			s.tracef("%s: session %d has expired", c.p.n.id, c.session.id)
+		}
+		c.session = c.z.openSession(c)
+		c.joined = false
+		c.written = election.Member{}
+		c.zxid = -1 // any tree counts as newer
+		c.members = map[uint64]znode{}
+		c.gone = map[uint64]int64{}
+	}
+	c.session.cut = false
+	c.life = c.z.life
+}
+
+// serverTree returns the tree that a new connection reads. In runs with stale reads, it is sometimes one of the
+// last eight versions before the current one.
+func (c *client) serverTree() tree {
+	s := c.p.n.s
+	t := c.z.tree
+	versions := len(c.z.past)
+	if s.swarm.staleReads && versions > 0 && s.chance(1, 3) {
+		t = c.z.past[versions-1-s.rng.IntN(min(versions, 8))] // simulate a lagging server
+	}
+	return t
 }
 
 // onDisconnect starts to reconnect, and passes a disconnected view to the election loop.
@@ -152,35 +166,38 @@ func (c *client) deliverWatches() {
 		return // the connection is broken, and the client will notice
 	}
 	t := c.z.tree
-	attempt := c.attempts
-	deliver := func(read func() bool) {
-		c.p.after(c.delay(), func() {
-			if c.attempts != attempt || !c.up {
-				return
-			}
-			if !c.isReachable() {
-				c.onDisconnect() // the reconnect rereads the whole tree
-				return
-			}
-			if read() {
-				c.postView()
-			}
-		})
-	}
 	if t.zxid > c.zxid {
-		deliver(func() bool { return c.readCluster(t) })
+		c.deliverWatch(func() bool { return c.readCluster(t) })
 	}
 	for _, sequence := range t.order {
 		m := t.members[sequence]
 		if old, ok := c.members[sequence]; !ok || old.zxid != m.zxid {
-			deliver(func() bool { return c.readMember(sequence, m) })
+			c.deliverWatch(func() bool { return c.readMember(sequence, m) })
 		}
 	}
 	for _, sequence := range slices.Sorted(maps.Keys(c.members)) {
 		if _, ok := t.members[sequence]; !ok {
-			deliver(func() bool { return c.readRemovedMember(sequence, t.zxid) })
+			c.deliverWatch(func() bool { return c.readRemovedMember(sequence, t.zxid) })
 		}
 	}
+}
+
+// deliverWatch calls read after a delay, unless the connection is lost by then. It posts the view if read
+// returns true.
+func (c *client) deliverWatch(read func() bool) {
+	attempt := c.attempts
+	c.p.after(c.delay(), func() {
+		if c.attempts != attempt || !c.up {
+			return
+		}
+		if !c.isReachable() {
+			c.onDisconnect() // the reconnect rereads the whole tree
+			return
+		}
+		if read() {
+			c.postView()
+		}
+	})
 }
 
 // readTree updates the view from a whole tree, as after a reconnect.
