@@ -136,20 +136,27 @@ func (c *Client) runSessions(s *Session) {
 		}
 		old := s
 		c.wg.Go(func() { old.shutdown(ErrSessionExpired) })
-		for {
-			next, err := c.openSession()
-			if err == nil {
-				s = next
-				break
-			}
-			// The configuration was valid for the first session, so this error is unexpected.
-			// Retry.
-			c.log.Error("cannot open a ZooKeeper session", "error", err)
-			select {
-			case <-c.ctx.Done():
-				return
-			case <-time.After(time.Second):
-			}
+		s = c.reopenSession()
+		if s == nil {
+			return
+		}
+	}
+}
+
+// reopenSession opens a new session, and retries every second after an error. It returns nil if the client is
+// closed while it waits to retry.
+func (c *Client) reopenSession() *Session {
+	for {
+		s, err := c.openSession()
+		if err == nil {
+			return s
+		}
+		// The configuration was valid for the first session, so this error is unexpected.
+		c.log.Error("cannot open a ZooKeeper session", "error", err)
+		select {
+		case <-c.ctx.Done():
+			return nil
+		case <-time.After(time.Second):
 		}
 	}
 }

@@ -70,7 +70,8 @@ var permanentErrors = []error{
 }
 
 // wrapError adds the operation, the path and this package's sentinel error to a go-zookeeper error.
-// A permanent error or an unknown error code gets no sentinel. Any other error counts as ErrDisconnected.
+// A permanent error or an unknown error code gets no sentinel, except that the codes for connection loss
+// and operation timeout get ErrDisconnected. Any other error also gets ErrDisconnected.
 func wrapError(verb, path string, err error) error {
 	if err == nil {
 		return nil

@@ -204,21 +204,11 @@ func (l *link) fillBuffer() error {
 	return err
 }
 
-// readFrame reads and validates one frame. go-zookeeper does not check frame lengths, so an invalid
-// length could cause a panic or a huge allocation.
+// readFrame reads and validates one frame. It fails if the server requires or rejects authentication.
 // It leaves the frame in l.rest, and updates the latest zxid and the watch table.
 func (l *link) readFrame() error {
-	head := append(l.frame[:0], 0, 0, 0, 0) // room for the length prefix
-	if _, err := io.ReadFull(l.Conn, head); err != nil {
-		return fmt.Errorf("read from %s: %w", l.address, err)
-	}
-	n := int(binary.BigEndian.Uint32(head))
-	if n < replyLenMin || n > replyMax {
-		return fmt.Errorf("read from %s: %w: invalid frame length of %d bytes", l.address, ErrProtocol, n)
-	}
-	l.frame = slices.Grow(head, n)[:lengthSize+n]
-	if _, err := io.ReadFull(l.Conn, l.frame[lengthSize:]); err != nil {
-		return fmt.Errorf("read from %s: %w", l.address, err)
+	if err := l.receiveFrame(); err != nil {
+		return err
 	}
 
 	xid := int32(binary.BigEndian.Uint32(l.frame[xidAt:]))
@@ -243,6 +233,24 @@ func (l *link) readFrame() error {
 	l.rest = l.frame
 	if cap(l.frame) > frameKeep {
 		l.frame = nil // release the oversized buffer
+	}
+	return nil
+}
+
+// receiveFrame reads one frame, including its length prefix, into l.frame. go-zookeeper does not check frame
+// lengths, so an invalid length could cause a panic or a huge allocation.
+func (l *link) receiveFrame() error {
+	head := append(l.frame[:0], 0, 0, 0, 0) // room for the length prefix
+	if _, err := io.ReadFull(l.Conn, head); err != nil {
+		return fmt.Errorf("read from %s: %w", l.address, err)
+	}
+	n := int(binary.BigEndian.Uint32(head))
+	if n < replyLenMin || n > replyMax {
+		return fmt.Errorf("read from %s: %w: invalid frame length of %d bytes", l.address, ErrProtocol, n)
+	}
+	l.frame = slices.Grow(head, n)[:lengthSize+n]
+	if _, err := io.ReadFull(l.Conn, l.frame[lengthSize:]); err != nil {
+		return fmt.Errorf("read from %s: %w", l.address, err)
 	}
 	return nil
 }

@@ -252,15 +252,7 @@ func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (re
 		if out.err == nil {
 			return out.result, nil
 		}
-		select {
-		case <-s.done: // the session has ended, so the library's error is irrelevant
-			return result{}, fmt.Errorf("%s %s: %w", verb, path, s.endedError())
-		default:
-		}
-		if s.client.authRequired.Load() {
-			return result{}, fmt.Errorf("%s %s: %w: %w", verb, path, ErrDisconnected, ErrAuthRequired)
-		}
-		return result{}, wrapError(verb, path, out.err)
+		return result{}, s.callError(verb, path, out.err)
 	case <-s.done:
 		return result{}, fmt.Errorf("%s %s: %w", verb, path, s.endedError())
 	case <-ctx.Done():
@@ -268,45 +260,65 @@ func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (re
 	}
 }
 
+// callError converts the error of a go-zookeeper call. The end of the session and a server that requires
+// authentication take precedence over err.
+func (s *Session) callError(verb, path string, err error) error {
+	select {
+	case <-s.done: // the session has ended, so the library's error is irrelevant
+		return fmt.Errorf("%s %s: %w", verb, path, s.endedError())
+	default:
+	}
+	if s.client.authRequired.Load() {
+		return fmt.Errorf("%s %s: %w: %w", verb, path, ErrDisconnected, ErrAuthRequired)
+	}
+	return wrapError(verb, path, err)
+}
+
 // acquireSlot waits until the session is connected and has fewer than callsMax calls in flight. It
 // then registers the call.
 // After success, the caller must receive from s.slots and call s.calls.Done.
 func (s *Session) acquireSlot(ctx context.Context) error {
 	<-s.started
+	if err := s.awaitAttached(ctx); err != nil {
+		return err
+	}
+	select {
+	case s.slots <- struct{}{}:
+	case <-s.done:
+		return s.endedError()
+	case <-ctx.Done():
+		return s.client.timeoutError(ctx)
+	}
+
+	s.client.mu.Lock()
+	ended := s.hasEndedLocked()
+	if !ended {
+		s.calls.Add(1) // the lock orders this Add before the Wait in shutdown
+	}
+	s.client.mu.Unlock()
+	if ended {
+		<-s.slots
+		return s.endedError()
+	}
+	return nil
+}
+
+// awaitAttached waits until the session is connected. It fails if the session or ctx ends while it waits.
+func (s *Session) awaitAttached(ctx context.Context) error {
 	for {
 		s.client.mu.Lock()
 		up := s.state.up
 		attached := s.state.attached
 		s.client.mu.Unlock()
-		if !attached {
-			select {
-			case <-up:
-				continue
-			case <-s.done:
-				return s.endedError()
-			case <-ctx.Done():
-				return s.client.timeoutError(ctx)
-			}
+		if attached {
+			return nil
 		}
-
 		select {
-		case s.slots <- struct{}{}:
+		case <-up:
 		case <-s.done:
 			return s.endedError()
 		case <-ctx.Done():
 			return s.client.timeoutError(ctx)
 		}
-
-		s.client.mu.Lock()
-		ended := s.hasEndedLocked()
-		if !ended {
-			s.calls.Add(1) // the lock orders this Add before the Wait in shutdown
-		}
-		s.client.mu.Unlock()
-		if ended {
-			<-s.slots
-			return s.endedError()
-		}
-		return nil
 	}
 }

@@ -45,7 +45,13 @@ func (c *Client) Probe(ctx context.Context, address string, onReply func()) erro
 	if err != nil {
 		return err
 	}
-	tick := time.NewTicker(min(probeInterval, timeout/3))
+	return pingSession(ctx, conn, min(probeInterval, timeout/3), onReply)
+}
+
+// pingSession pings the server at the given interval until a ping fails or ctx ends. It calls onReply at the
+// start and after each reply. When ctx ends, it closes the session.
+func pingSession(ctx context.Context, conn net.Conn, interval time.Duration, onReply func()) error {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		onReply()

@@ -62,19 +62,7 @@ type Session struct {
 
 // openSession starts a session and makes it the current one.
 func (c *Client) openSession() (*Session, error) {
-	s := &Session{
-		client:  c,
-		started: make(chan struct{}),
-		done:    make(chan struct{}),
-		slots:   make(chan struct{}, callsMax),
-	}
-	s.Ops = Ops{pick: func(context.Context) (*Session, error) { return s, nil }, passwords: c.Passwords}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.state.up = make(chan struct{})
-	s.state.down = make(chan struct{})
-	close(s.state.down) // the session starts disconnected
-	s.state.since = time.Now()
-
+	s := c.newSession()
 	c.mu.Lock()
 	c.mu.session = s
 	c.mu.Unlock()
@@ -94,6 +82,23 @@ func (c *Client) openSession() (*Session, error) {
 	s.events = events
 	close(s.started)
 	return s, nil
+}
+
+// newSession returns a disconnected session that has no go-zookeeper connection yet.
+func (c *Client) newSession() *Session {
+	s := &Session{
+		client:  c,
+		started: make(chan struct{}),
+		done:    make(chan struct{}),
+		slots:   make(chan struct{}, callsMax),
+	}
+	s.Ops = Ops{pick: func(context.Context) (*Session, error) { return s, nil }, passwords: c.Passwords}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.state.up = make(chan struct{})
+	s.state.down = make(chan struct{})
+	close(s.state.down) // the session starts disconnected
+	s.state.since = time.Now()
+	return s
 }
 
 // ID returns the session ID, which ZooKeeper records as the owner of the session's ephemeral
@@ -239,6 +244,7 @@ func (s *Session) shutdown(cause error) {
 		}
 	}
 
+	// Close the connection, so that the library does not keep waiting for the server.
 	s.client.mu.Lock()
 	link := s.state.link
 	s.client.mu.Unlock()

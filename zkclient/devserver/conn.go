@@ -94,17 +94,12 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 		case <-c.done:
 			return
 		}
-		packet, err := wire.ReadFrame(in)
-		var lengthErr *wire.FrameLengthError
-		// The letters of a command look like an invalid frame length.
-		isFourLetter := errors.As(err, &lengthErr) && kind == taskConnect && atEndOfLine(in)
-		if isFourLetter {
-			kind = taskFourLetter
-			packet = lengthErr.Prefix[:]
-			err = nil
-		}
+		packet, isFourLetter, err := readPacket(in, kind == taskConnect)
 		if err != nil {
 			return
+		}
+		if isFourLetter {
+			kind = taskFourLetter
 		}
 
 		now := time.Now()
@@ -116,17 +111,29 @@ func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 		case <-ctx.Done():
 			return
 		}
+
 		switch kind {
 		case taskFourLetter:
 			<-c.done // the reply to a four-letter command ends the connection
 			return
-		case taskConnect:
+		case taskConnect: // the handshake timeout applies only to the first packet
 			kind = taskPacket
 			if err := c.net.SetReadDeadline(time.Time{}); err != nil {
 				return
 			}
 		}
 	}
+}
+
+// readPacket reads one packet. The first packet of a connection may be a four-letter command, whose letters
+// look like an invalid frame length.
+func readPacket(in *bufio.Reader, first bool) (packet []byte, isFourLetter bool, err error) {
+	packet, err = wire.ReadFrame(in)
+	var lengthErr *wire.FrameLengthError
+	if errors.As(err, &lengthErr) && first && atEndOfLine(in) {
+		return lengthErr.Prefix[:], true, nil
+	}
+	return packet, false, err
 }
 
 // enqueueFrame queues a reply or a watch event. It disconnects a client whose queued events exceed
@@ -185,23 +192,32 @@ func (c *conn) runWriter() {
 		last := c.out.last
 		c.out.frames = nil
 		c.out.Unlock()
-		for _, frame := range frames {
-			if err := c.writeFrame(frame.bytes); err != nil {
-				c.closeAfterFlush() // later frames are discarded
-				return
-			}
-			if frame.answer {
-				<-c.slots
-				continue
-			}
-			c.out.Lock()
-			c.out.events -= len(frame.bytes)
-			c.out.Unlock()
+		if err := c.writeFrames(frames); err != nil {
+			c.closeAfterFlush() // later frames are discarded
+			return
 		}
 		if last {
 			return
 		}
 	}
+}
+
+// writeFrames writes the frames in order, and stops at the first error. Each written reply frees a request slot,
+// and each written watch event is subtracted from the queued bytes.
+func (c *conn) writeFrames(frames []outFrame) error {
+	for _, frame := range frames {
+		if err := c.writeFrame(frame.bytes); err != nil {
+			return err
+		}
+		if frame.answer {
+			<-c.slots
+			continue
+		}
+		c.out.Lock()
+		c.out.events -= len(frame.bytes)
+		c.out.Unlock()
+	}
+	return nil
 }
 
 // writeChunk is the number of bytes that a client must read within the write timeout.

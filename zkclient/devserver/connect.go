@@ -41,6 +41,12 @@ func (p *processor) handleConnect(c *conn, t task) {
 		return
 	}
 
+	p.resumeSession(c, t, request, timeout)
+}
+
+// resumeSession moves the requested session to the connection and updates its timeout. If the session does not
+// exist or the password is wrong, it replies with session ID 0 and closes the connection.
+func (p *processor) resumeSession(c *conn, t task, request wire.ConnectRequest, timeout time.Duration) {
 	s := p.db.sessions.Get(request.SessionID)
 	if s == nil || !s.CheckPassword(request.Password) {
 		expired := wire.ConnectResponse{

@@ -123,14 +123,7 @@ func (db *database) writeChanges(sync bool) error {
 	if db.disk == nil {
 		return nil
 	}
-	for path := range touched {
-		key := append([]byte{keyNode}, path...)
-		if n := db.tree.Get(path); n != nil {
-			db.batch.Put(key, encodeNode(n))
-		} else {
-			db.batch.Delete(key)
-		}
-	}
+	db.putNodes(touched)
 	if db.batch.Len() == 0 && !sync {
 		return nil
 	}
@@ -145,6 +138,18 @@ func (db *database) writeChanges(sync bool) error {
 		db.syncs.add(time.Since(began))
 	}
 	return err
+}
+
+// putNodes adds the current state of each path to the batch: the znode, or its deletion.
+func (db *database) putNodes(paths map[string]struct{}) {
+	for path := range paths {
+		key := append([]byte{keyNode}, path...)
+		if n := db.tree.Get(path); n != nil {
+			db.batch.Put(key, encodeNode(n))
+		} else {
+			db.batch.Delete(key)
+		}
+	}
 }
 
 func (db *database) close() error {

@@ -28,6 +28,8 @@ func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
 	if d.Err() != nil {
 		return wire.MarshallingError
 	}
+
+	// A data watch fires if the znode was deleted or its data has changed.
 	for _, path := range dataWatches {
 		if n := p.db.tree.Get(path); n == nil {
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
@@ -37,6 +39,8 @@ func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
 			p.watches.AddData(path, c)
 		}
 	}
+
+	// An exist watch was set on a missing znode, and fires if the znode now exists.
 	for _, path := range existWatches {
 		if p.db.tree.Get(path) != nil {
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeCreated, Path: path})
@@ -44,6 +48,8 @@ func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
 			p.watches.AddData(path, c)
 		}
 	}
+
+	// A child watch fires if the znode was deleted or its list of children has changed.
 	for _, path := range childWatches {
 		if n := p.db.tree.Get(path); n == nil {
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})

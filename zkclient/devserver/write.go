@@ -79,18 +79,23 @@ func (p *processor) applyChange(c *conn, tx *transaction, request wire.Change) (
 	if event != noEvent {
 		tx.events = append(tx.events, watch.Event{Type: event, Path: change.Path})
 	}
+	return p.encodeResult(request.Op, change.Path), wire.OK
+}
+
+// encodeResult returns the body of the reply to a successful change of the znode at path.
+func (p *processor) encodeResult(op wire.Op, path string) []byte {
 	var body wire.Encoder
-	switch request.Op {
+	switch op {
 	case wire.OpDelete: // the reply has no body
 	case wire.OpCreate:
-		body.String(change.Path)
+		body.String(path)
 	case wire.OpCreate2:
-		body.String(change.Path)
-		body.Stat(p.db.tree.Get(change.Path).Stat())
+		body.String(path)
+		body.Stat(p.db.tree.Get(path).Stat())
 	default:
-		body.Stat(p.db.tree.Get(change.Path).Stat())
+		body.Stat(p.db.tree.Get(path).Stat())
 	}
-	return body.Bytes(), wire.OK
+	return body.Bytes()
 }
 
 // prepareChange validates a request and converts it into a tree change. It also returns the watch

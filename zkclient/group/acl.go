@@ -40,17 +40,9 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 	if err != nil {
 		return nil, err
 	}
-	current := original
-	namesNoPassword := passwords.NamedIn(original) == nil
-	if namesNoPassword && len(passwords) > 1 {
-		// The server expands CallerACL, which reveals its digest algorithm.
-		if err := s.SetACL(ctx, root, zkclient.CallerACL()); err != nil {
-			return nil, err
-		}
-		current, _, err = s.GetACL(ctx, root)
-		if err != nil {
-			return nil, err
-		}
+	current, err := g.adoptRoot(ctx, s, passwords, original)
+	if err != nil {
+		return nil, err
 	}
 
 	granted := passwords.NamedIn(current)
@@ -61,31 +53,47 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 	if !hasCurrentPassword {
 		granted = slices.Insert(granted, 0, passwords[0])
 	}
-	r := restriction{ctx: ctx, s: s, acl: granted.ACLLike(current)}
-	if !sameACL(current, r.acl) {
-		if err := r.updateParents(root, current); err != nil {
-			return nil, err
-		}
-		if err := s.SetACL(ctx, root, r.acl); err != nil {
-			return nil, err
-		}
-	}
 
-	// The cluster znode changes last, so its ACL shows whether an earlier call was interrupted.
-	cluster := g.cfg.childPath(clusterName)
-	clusterACL, _, err := s.GetACL(ctx, cluster)
-	if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
+	r := restriction{ctx: ctx, s: s, acl: granted.ACLLike(current)}
+	if err := r.restrictRoot(root, current); err != nil {
 		return nil, err
 	}
-	evict := revokesAccess(slices.Concat(original, clusterACL, g.appliedACL), r.acl)
-	if err := r.restrictChildren(root, evict); err != nil {
-		return nil, err
-	}
-	if err := r.restrictTree(cluster); err != nil {
+	if err := g.restrictDescendants(r, original); err != nil {
 		return nil, err
 	}
 	g.appliedACL = r.acl
 	return granted, nil
+}
+
+// adoptRoot gives the root znode the caller's ACL if its ACL names none of the passwords and the client has
+// several. It takes the root's ACL before the call and returns its ACL after the call.
+func (g *Group) adoptRoot(ctx context.Context, s *zkclient.Session, passwords zkclient.Passwords, acl zkclient.ACL) (zkclient.ACL, error) {
+	namesPassword := passwords.NamedIn(acl) != nil
+	if namesPassword || len(passwords) <= 1 {
+		return acl, nil
+	}
+	// The server expands CallerACL, which reveals its digest algorithm.
+	if err := s.SetACL(ctx, g.cfg.Path, zkclient.CallerACL()); err != nil {
+		return nil, err
+	}
+	expanded, _, err := s.GetACL(ctx, g.cfg.Path)
+	return expanded, err
+}
+
+// restrictDescendants sets the ACL of the znodes below the root. If an identity loses access, it also deletes
+// the member znodes of other sessions. oldRootACL is the ACL that the root znode had before RestrictACLs.
+func (g *Group) restrictDescendants(r restriction, oldRootACL zkclient.ACL) error {
+	// The cluster znode changes last, so its ACL shows whether an earlier call was interrupted.
+	cluster := g.cfg.childPath(clusterName)
+	clusterACL, _, err := r.s.GetACL(r.ctx, cluster)
+	if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
+		return err
+	}
+	evict := revokesAccess(slices.Concat(oldRootACL, clusterACL, g.appliedACL), r.acl)
+	if err := r.restrictChildren(g.cfg.Path, evict); err != nil {
+		return err
+	}
+	return r.restrictTree(cluster)
 }
 
 // restriction applies one ACL to a tree of znodes.
@@ -93,6 +101,17 @@ type restriction struct {
 	ctx context.Context
 	s   *zkclient.Session
 	acl zkclient.ACL
+}
+
+// restrictRoot updates the parents of the root znode and then sets its ACL, unless current already equals r.acl.
+func (r restriction) restrictRoot(root string, current zkclient.ACL) error {
+	if sameACL(current, r.acl) {
+		return nil
+	}
+	if err := r.updateParents(root, current); err != nil {
+		return err
+	}
+	return r.s.SetACL(r.ctx, root, r.acl)
 }
 
 // updateParents changes the parents that were created together with the root znode. Such a parent

@@ -62,15 +62,8 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	g.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if conn.reads != reads {
-		return fmt.Errorf("write %s: %w: the client reconnected after the cluster state was read",
-			g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
-	}
-	select {
-	case <-conn.detached:
-		return fmt.Errorf("write %s: %w: the connection was lost after the cluster state was read",
-			g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
-	default:
+	if err := conn.checkCurrent(reads); err != nil {
+		return fmt.Errorf("write %s: %w", g.cfg.childPath(clusterName), err)
 	}
 
 	go func() { // cancel the request if this connection is lost
@@ -82,6 +75,20 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	}()
 	_, err = conn.session.Set(ctx, g.cfg.childPath(clusterName), data, version)
 	return err
+}
+
+// checkCurrent returns an error that wraps zkclient.ErrDisconnected unless l is the connection that reads
+// identifies and is still connected.
+func (l link) checkCurrent(reads uint64) error {
+	if l.reads != reads {
+		return fmt.Errorf("%w: the client reconnected after the cluster state was read", zkclient.ErrDisconnected)
+	}
+	select {
+	case <-l.detached:
+		return fmt.Errorf("%w: the connection was lost after the cluster state was read", zkclient.ErrDisconnected)
+	default:
+	}
+	return nil
 }
 
 // Confirm returns nil if this client reaches a ZooKeeper server that is part of a quorum. A

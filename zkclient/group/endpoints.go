@@ -33,6 +33,12 @@ func (g *Group) PublishEndpoints(ctx context.Context) error {
 		return err
 	}
 
+	return g.writeEndpoints(ctx, data)
+}
+
+// writeEndpoints stores data in the endpoints znode, unless the znode already has it. It creates a missing znode
+// and makes it readable for all clients.
+func (g *Group) writeEndpoints(ctx context.Context, data []byte) error {
 	c := g.cfg.Client
 	path := g.cfg.childPath(endpointsName)
 	old, _, err := c.Get(ctx, path)

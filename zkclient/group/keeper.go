@@ -235,8 +235,21 @@ func (k *keeper) findZnodes(member MemberData) error {
 		return err
 	}
 
-	var own string
-	var duplicates []string
+	own, duplicates := k.classifyZnodes(znodes, member)
+	for _, name := range duplicates {
+		err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(name), zkclient.AnyVersion)
+		if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
+			return err
+		}
+	}
+	k.name = own
+	k.createUncertain = false
+	return nil
+}
+
+// classifyZnodes returns the name of this session's oldest member znode, or "", and the names of its duplicates.
+// It records the data and version of that znode, and replaces k.staleZnodes. znodes must be sorted oldest first.
+func (k *keeper) classifyZnodes(znodes []nodeRead, member MemberData) (own string, duplicates []string) {
 	k.staleZnodes = nil
 	for _, znode := range znodes {
 		data, err := DecodeMember(znode.data)
@@ -255,16 +268,7 @@ func (k *keeper) findZnodes(member MemberData) error {
 			k.staleZnodes = append(k.staleZnodes, staleZnode{name: znode.name, version: znode.stat.Version})
 		}
 	}
-
-	for _, name := range duplicates {
-		err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(name), zkclient.AnyVersion)
-		if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
-			return err
-		}
-	}
-	k.name = own
-	k.createUncertain = false
-	return nil
+	return own, duplicates
 }
 
 // mayDeleteZnodeOf reports whether the keeper may delete a stale znode of another session. It may when

@@ -145,8 +145,8 @@ func (o *Observer) markDisconnected() {
 
 // publishSnapshot makes s the latest snapshot if it differs from the previous one. Only the
 // runObserve goroutine may call it.
-// It first fills in Self, and the keeper's error if the view has none. The snapshot replaces an unread one
-// in the Updates channel.
+// It first fills in Self, and gives a connected view without an error the keeper's error. The snapshot
+// replaces an unread one in the Updates channel.
 func (o *Observer) publishSnapshot(s Snapshot) {
 	o.mu.Lock()
 	s.Self = ""

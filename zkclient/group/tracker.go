@@ -121,6 +121,13 @@ func (t *tracker) publishView() {
 		t.complete = true
 	}
 
+	snapshot := t.connectedSnapshot()
+	t.o.publishSnapshot(snapshot.clone())
+}
+
+// connectedSnapshot returns the view as a snapshot, with the members sorted by sequence number. Members with
+// another group ID go to OtherMembers. The snapshot shares memory with the tracker.
+func (t *tracker) connectedSnapshot() Snapshot {
 	snapshot := Snapshot{
 		Connected:      true,
 		Reads:          t.reads,
@@ -142,7 +149,7 @@ func (t *tracker) publishView() {
 	bySequence := func(a, b Member) int { return cmp.Compare(a.Sequence, b.Sequence) }
 	slices.SortFunc(snapshot.Members, bySequence)
 	slices.SortFunc(snapshot.OtherMembers, bySequence)
-	t.o.publishSnapshot(snapshot.clone())
+	return snapshot
 }
 
 // hasReadAll reports whether the member list, the cluster znode and every member znode have been read.

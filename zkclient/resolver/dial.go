@@ -127,6 +127,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 	}
 	addrs = c.withPreferred(host, addrs)
 
+	// An attempt reports its result, or closes its connection if dial has already returned.
 	attemptCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	returned := make(chan struct{})
@@ -148,6 +149,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 	pending := 0 // running attempts
 	due := true  // the next attempt may start
 	for {
+		// Start the next attempt if it is due. Fail with the first error if no attempt is running.
 		i := slices.IndexFunc(addrs, func(a netip.Addr) bool { return !tried[a] })
 		if i >= 0 && due && ctx.Err() == nil {
 			target := net.JoinHostPort(addrs[i].String(), port)
@@ -161,6 +163,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 			return nil, cmp.Or(err, ctx.Err())
 		}
 
+		// Wait for a result, for the time of the next attempt, or for refreshed addresses.
 		due = true
 		select {
 		case r := <-results:

@@ -46,30 +46,41 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 	if n == nil {
 		return nil, fmt.Errorf("%w: %q does not exist", ErrInapplicable, c.Path)
 	}
-	old := *n
 	switch c.Kind {
 	case SetData:
-		t.dataBytes += int64(len(c.Data) - len(n.Data))
-		n.Data = c.Data
-		n.Version = nextVersion(n.Version)
-		n.Mzxid = zxid
-		n.Mtime = now
-		return func() {
-			t.dataBytes += int64(len(old.Data) - len(n.Data))
-			n.Data = old.Data
-			n.Version = old.Version
-			n.Mzxid = old.Mzxid
-			n.Mtime = old.Mtime
-		}, nil
+		return t.applySetData(n, c, zxid, now), nil
 	case SetACL:
-		n.ACL = c.ACL
-		n.Aversion = nextVersion(n.Aversion)
-		return func() {
-			n.ACL = old.ACL
-			n.Aversion = old.Aversion
-		}, nil
+		return applySetACL(n, c), nil
 	}
 	return nil, fmt.Errorf("%w: unknown kind %d", ErrInapplicable, c.Kind)
+}
+
+// applySetData replaces the data of n and updates its version. It returns the function that undoes the change.
+func (t *Tree) applySetData(n *Node, c Change, zxid, now int64) func() {
+	old := *n
+	t.dataBytes += int64(len(c.Data) - len(n.Data))
+	n.Data = c.Data
+	n.Version = nextVersion(n.Version)
+	n.Mzxid = zxid
+	n.Mtime = now
+	return func() {
+		t.dataBytes += int64(len(old.Data) - len(n.Data))
+		n.Data = old.Data
+		n.Version = old.Version
+		n.Mzxid = old.Mzxid
+		n.Mtime = old.Mtime
+	}
+}
+
+// applySetACL replaces the ACL of n and updates its ACL version. It returns the function that undoes the change.
+func applySetACL(n *Node, c Change) func() {
+	old := *n
+	n.ACL = c.ACL
+	n.Aversion = nextVersion(n.Aversion)
+	return func() {
+		n.ACL = old.ACL
+		n.Aversion = old.Aversion
+	}
 }
 
 // nextVersion skips -1 when the counter wraps, since -1 means "any version" in
