@@ -121,42 +121,41 @@ func (m *Model) footerButtons() (hints []button) {
 // tabButtons returns the tab bar, with one button per screen. If the names do not fit, it uses the
 // short names, and then only the name of the current screen.
 func tabButtons(r *router) (tabs []button) {
-	t, keys := r.ctx.Theme, r.screenKeys()
-	widestFirst := []struct {
-		gap    string // text after each tab
-		short  bool   // use the short names
-		digits bool   // show only the numbers of the other screens
-	}{
-		{gap: " "},
-		{},
-		{short: true},
-		{digits: true},
-	}
-	for _, form := range widestFirst {
+	keys := r.screenKeys()
+	widestFirst := []tabFormat{{gap: " "}, {}, {short: true}, {digits: true}}
+	for _, format := range widestFirst {
 		tabs = tabs[:0]
 		for i, b := range keys {
-			name := b.Label
-			if form.short {
-				name = cmp.Or(r.screens[i].Short, b.Label)
-			}
-			number := strconv.Itoa(i + 1)
-			text := number + " " + t.Paint(style.Dim, name)
-			switch {
-			case i == r.current && form.gap == "": // a marker before the number would touch the previous name
-				text = t.Paint(style.Focus, number+t.Glyphs.Cursor+name)
-			case i == r.current:
-				text = t.Paint(style.Focus, t.Glyphs.Cursor+number+" "+name)
-			case form.digits:
-				text = number
-			}
-			if i != r.current || form.gap == "" {
-				text = " " + text
-			}
-			tabs = append(tabs, button{text + form.gap, b})
+			tabs = append(tabs, button{format.renderTab(r, i, b.Label), b})
 		}
 		if component.Width(joinButtons(tabs)) <= r.ctx.W {
 			break
 		}
 	}
 	return tabs
+}
+
+// A tabFormat selects how much the tab bar abbreviates.
+type tabFormat struct {
+	gap    string // text after each tab
+	short  bool   // use the short names
+	digits bool   // show only the numbers of the other screens
+}
+
+// renderTab draws the tab of screen i, which has the given full name. It marks the current screen.
+func (f tabFormat) renderTab(r *router, i int, name string) string {
+	t := r.ctx.Theme
+	if f.short {
+		name = cmp.Or(r.screens[i].Short, name)
+	}
+	number := strconv.Itoa(i + 1)
+	switch {
+	case i == r.current && f.gap == "": // a marker before the number would touch the previous name
+		return " " + t.Paint(style.Focus, number+t.Glyphs.Cursor+name)
+	case i == r.current:
+		return t.Paint(style.Focus, t.Glyphs.Cursor+number+" "+name) + f.gap
+	case f.digits:
+		return " " + number + f.gap
+	}
+	return " " + number + " " + t.Paint(style.Dim, name) + f.gap
 }

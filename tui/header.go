@@ -26,11 +26,7 @@ func (m *Model) renderHeader() string {
 	mode := m.modeBadge()
 	glyph, label, role := describeHealth(t, s)
 	health := t.Paint(role, glyph) + " " + t.Paint(style.Strong, t.Paint(role, label))
-	replicas := t.Paint(style.Dim, formatQuorum(s))
-	quorumKnown := s.Health != data.HealthUndetermined && s.Health != data.HealthStarting
-	if quorumKnown && !s.Quorum.OK {
-		replicas = t.Paint(style.Bad, formatQuorum(s))
-	}
+	replicas := renderQuorum(t, s)
 	unusual := describeUnusual(t, s)
 	title := m.router.currentState().Title
 	bothRates, inRate := formatRates(m.ctx.Frame)
@@ -53,6 +49,15 @@ func (m *Model) renderHeader() string {
 		{left(health), playback},
 	}
 	return component.FitSpread(m.w, longestFirst...)
+}
+
+// renderQuorum draws the replica count, highlighted if the quorum is known to be lost.
+func renderQuorum(t style.Theme, s *data.Snapshot) string {
+	quorumKnown := s.Health != data.HealthUndetermined && s.Health != data.HealthStarting
+	if quorumKnown && !s.Quorum.OK {
+		return t.Paint(style.Bad, formatQuorum(s))
+	}
+	return t.Paint(style.Dim, formatQuorum(s))
 }
 
 // joinParts joins the parts of the header that are not empty.

@@ -108,19 +108,8 @@ func (h *Hub) Viewer() *Viewer {
 
 // Run implements [Source].
 func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
-	h := v.hub
-	h.mu.Lock()
-	h.mu.viewers[v] = struct{}{}
-	if h.mu.last != nil {
-		v.box.put(h.mu.last)
-		v.replay.put(h.mu.replay)
-	}
-	h.mu.Unlock()
-	defer func() {
-		h.mu.Lock()
-		delete(h.mu.viewers, v)
-		h.mu.Unlock()
-	}()
+	v.hub.addViewer(v)
+	defer v.hub.removeViewer(v)
 	for {
 		select {
 		case <-ctx.Done():
@@ -133,6 +122,24 @@ func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 			}
 		}
 	}
+}
+
+// addViewer subscribes v to the hub, and gives it the latest snapshot and replay frame.
+func (h *Hub) addViewer(v *Viewer) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.mu.viewers[v] = struct{}{}
+	if h.mu.last != nil {
+		v.box.put(h.mu.last)
+		v.replay.put(h.mu.replay)
+	}
+}
+
+// removeViewer ends the subscription of v.
+func (h *Hub) removeViewer(v *Viewer) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.mu.viewers, v)
 }
 
 // filter returns the part of a snapshot that the viewer may see. s may be nil.

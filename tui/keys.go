@@ -70,6 +70,7 @@ func (m *Model) activeKeys(local keymap.Map) keymap.Map {
 	)
 }
 
+// navigationKeys returns the bindings that act on the selection, and the binding that goes back.
 func (m *Model) navigationKeys(state page.State) keymap.Map {
 	return keymap.Map{
 		{
@@ -100,6 +101,7 @@ func (m *Model) navigationKeys(state page.State) keymap.Map {
 	}
 }
 
+// searchKeys returns the bindings that filter and sort the screen, and the binding of the command palette.
 func (m *Model) searchKeys(state page.State) keymap.Map {
 	noSort := keymap.Unless(state.Sortable, "this screen cannot be sorted; press 6 for the queue list")
 	noFilter := keymap.Unless(state.Filterable, "this screen has no search; press 4 for logs or 6 for queues")
@@ -163,6 +165,7 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 	}
 }
 
+// exportKeys returns the undo binding, and the bindings that save or copy data.
 func (m *Model) exportKeys(state page.State) keymap.Map {
 	noExport := m.ctx.ExportDisabled()
 	return keymap.Map{

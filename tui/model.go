@@ -132,6 +132,13 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	default:
 		cmd = m.broadcast(msg)
 	}
+	m.refreshDerivedState()
+	return m, cmd
+}
+
+// refreshDerivedState updates the state that any message can invalidate: the filter bar, the undo hint, the size
+// of the body, and the replay frame that a presenter shares.
+func (m *Model) refreshDerivedState() {
 	if m.filter != nil && m.filter.screen != m.ctx.Screen { // a click or a snapshot switched screens
 		m.filter = nil
 	}
@@ -140,7 +147,6 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	if p, ok := m.cfg.Source.(presenter); ok {
 		p.presentReplay(m.playback.ReplayFrame())
 	}
-	return m, cmd
 }
 
 // fitBody gives the current screen the rows that the open dialog or the next action of a problem leaves.
@@ -209,14 +215,7 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 		m.filter = nil
 		return m.requestQuit()
 	case m.filter != nil:
-		text, done := m.filter.handleKey(msg)
-		if done {
-			m.filter = nil
-		}
-		if key == "enter" { // the screen already has the text
-			return nil
-		}
-		return m.router.sendToCurrent(page.FilterMsg(text))
+		return m.handleFilterKey(msg)
 	case keymap.IsNonLatin(msg) && !dialog.AcceptsText(top):
 		return m.ctx.Status.Info(keymap.LayoutHint)
 	case top != nil:
@@ -227,6 +226,18 @@ func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 		return m.ctx.Run(b)
 	}
 	return m.ctx.Status.Info(unboundKeyHint(key, len(m.router.screens), m.menu.Offers))
+}
+
+// handleFilterKey passes a key press to the filter bar, and sends the resulting text to the current screen.
+func (m *Model) handleFilterKey(msg tea.KeyMsg) tea.Cmd {
+	text, done := m.filter.handleKey(msg)
+	if done {
+		m.filter = nil
+	}
+	if msg.String() == "enter" { // the screen already has the text
+		return nil
+	}
+	return m.router.sendToCurrent(page.FilterMsg(text))
 }
 
 // handleMouse handles the wheel and the left button. It ignores the mouse before the first snapshot and while
@@ -327,13 +338,10 @@ func (m *Model) View() string {
 const minRowsAboveDialog = 6
 
 // renderLines draws the header, the current screen, the tab bar and the footer. An open dialog replaces
-// the tab bar and the key hints.
+// the tab bar and the key hints. A very small terminal shows only the dialog or a summary line.
 func (m *Model) renderLines() []string {
-	t := m.ctx.Theme
 	if m.ctx.Snap == nil {
-		title := " " + t.Paint(style.Strong, "baton") + "  " + m.cfg.Cluster
-		status := t.Paint(style.Accent, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis
-		return []string{title, "", "  " + status + "  (press q to quit)"}
+		return m.renderConnecting()
 	}
 	dialogLines := m.ctx.Dialogs.View()
 	if m.w < minWidth || m.h < minHeight {
@@ -359,4 +367,12 @@ func (m *Model) renderLines() []string {
 		lines[m.h-2] = joinButtons(tabButtons(m.router))
 	}
 	return lines
+}
+
+// renderConnecting draws the screen that is shown until the first snapshot arrives.
+func (m *Model) renderConnecting() []string {
+	t := m.ctx.Theme
+	title := " " + t.Paint(style.Strong, "baton") + "  " + m.cfg.Cluster
+	status := t.Paint(style.Accent, t.Glyphs.Starting) + " connecting to the cluster" + t.Glyphs.Ellipsis
+	return []string{title, "", "  " + status + "  (press q to quit)"}
 }

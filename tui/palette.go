@@ -50,18 +50,9 @@ func linkEntry(ctx *page.Context, kind dialog.EntryKind, name, help string, l pa
 // viewEntries returns an entry for each screen and each of its nouns. For a query of the form
 // "NOUN NAME", it also returns an entry that opens the view with the named object selected.
 func viewEntries(r *router, query string) []dialog.Entry {
-	firstWord, item, _ := strings.Cut(query, " ")
-	firstWord = strings.ToLower(firstWord)
-	item = strings.TrimSpace(item)
-	phrase := firstWord + "-" + strings.ToLower(item)
-
 	var screens, nouns []dialog.Entry
 	for i, b := range r.screenKeys() {
 		s := r.screens[i]
-		// A query such as "dead letter" is one noun, and does not name an object.
-		isPhrase := slices.ContainsFunc(s.Nouns, func(n string) bool { return strings.HasPrefix(n+"s", phrase) })
-		namesObject := item != "" && !isPhrase
-
 		for _, view := range append([]string{""}, s.Nouns...) {
 			noun := cmp.Or(view, s.Name)
 			link := page.Link{Screen: s.Name, View: view}
@@ -75,13 +66,24 @@ func viewEntries(r *router, query string) []dialog.Entry {
 				e.Aliases = []string{strings.ReplaceAll(noun, "-", " "), strings.ReplaceAll(noun, "-", "")}
 				nouns = append(nouns, e)
 			}
-			if namesObject && dialog.IsNoun(firstWord, noun) {
-				link.Item = item
+			if name, ok := parseObjectQuery(query, noun, s.Nouns); ok {
+				link.Item = name
 				nouns = append(nouns, linkEntry(r.ctx, dialog.ObjectEntry, query, s.Name+" screen", link))
 			}
 		}
 	}
 	return append(screens, nouns...)
+}
+
+// parseObjectQuery returns NAME if the query has the form "NOUN NAME" for the given noun. A query such as
+// "dead letter" names no object if it is the start of one of screenNouns.
+func parseObjectQuery(query, noun string, screenNouns []string) (name string, ok bool) {
+	firstWord, name, _ := strings.Cut(query, " ")
+	firstWord = strings.ToLower(firstWord)
+	name = strings.TrimSpace(name)
+	phrase := firstWord + "-" + strings.ToLower(name)
+	isOneNoun := slices.ContainsFunc(screenNouns, func(n string) bool { return strings.HasPrefix(n+"s", phrase) })
+	return name, name != "" && !isOneNoun && dialog.IsNoun(firstWord, noun)
 }
 
 // objectEntries returns an entry for each node and queue. A query that starts with /queue/ or /topic/

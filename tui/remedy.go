@@ -48,8 +48,7 @@ func (r *router) renderRemedy(h int) []string {
 	label := component.CutMiddle(r.problem.Label, w/2, t.Glyphs.Ellipsis)
 	p := r.openProblem()
 	if p == nil {
-		box := component.Box{Title: t.Paint(style.Good, t.Glyphs.OK+" "+label), Alarm: style.Good, Pad: true}
-		return box.Render(t, []string{"The problem is no longer reported. Press esc to go back."}, ctx.W, 3)
+		return renderResolved(t, label, ctx.W)
 	}
 
 	role := page.SeverityRole(p.Severity)
@@ -58,6 +57,8 @@ func (r *router) renderRemedy(h int) []string {
 		Alarm: role,
 		Pad:   true,
 	}
+
+	// Show the cause in the title if it fits, and otherwise above the next action.
 	var lines []string
 	if title := box.Title + " " + p.Cause; component.Width(title) <= w-2 {
 		box.Title = title
@@ -67,6 +68,7 @@ func (r *router) renderRemedy(h int) []string {
 	}
 	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Next: "), p.Action, w)...)
 
+	// Add the command, if the problem has one, and the key hints.
 	keys := "esc back"
 	if command := ctx.ProblemCommand(p); command != "" {
 		keys = copyCommandKey + " copy command  " + keys
@@ -77,6 +79,12 @@ func (r *router) renderRemedy(h int) []string {
 	}
 	box.Footer += t.Paint(style.Dim, keys)
 	return box.Render(t, lines, ctx.W, min(len(lines)+2, bodyHeight(h)/2))
+}
+
+// renderResolved draws the pane, w cells wide, for a problem that is no longer reported.
+func renderResolved(t style.Theme, label string, w int) []string {
+	box := component.Box{Title: t.Paint(style.Good, t.Glyphs.OK+" "+label), Alarm: style.Good, Pad: true}
+	return box.Render(t, []string{"The problem is no longer reported. Press esc to go back."}, w, 3)
 }
 
 // commandLines draws a shell command in lines of w cells. It also breaks the words that are longer than a line.

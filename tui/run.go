@@ -140,6 +140,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := CheckTerminal(cfg.In, cfg.Out); err != nil {
 		return err
 	}
+
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
@@ -148,18 +149,16 @@ func Run(ctx context.Context, cfg Config) error {
 
 	terminalState, _ := term.GetState(cfg.In.Fd())
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
-	options := []tea.ProgramOption{
-		tea.WithAltScreen(), tea.WithFPS(20), tea.WithoutSignalHandler(), tea.WithOutput(syncWriter{cfg.Out, cfg.Out.Fd()}),
-	}
-	if !cfg.NoMouse {
-		options = append(options, tea.WithMouseCellMotion())
-	}
 	model := newModel(ctx, cfg, screens)
-	c.program = terminal.NewProgram(model, cfg.In, options...)
+	c.program = terminal.NewProgram(model, cfg.In, localProgramOptions(cfg)...)
+
+	// Handle suspending and resuming by the shell.
 	jobControlSignals := make(chan os.Signal, 4)
 	signal.Notify(jobControlSignals, syscall.SIGTSTP, syscall.SIGCONT)
 	defer signal.Stop(jobControlSignals)
 	c.startGoroutine(func() { model.suspension.runSignals(ctx, jobControlSignals, c.program.Send) })
+
+	// Run until the console ends, and then stop its goroutines.
 	ended := c.startProgram(ctx)
 	err := c.waitForExit(ctx, signals, ended)
 	cancel()
@@ -170,6 +169,20 @@ func Run(ctx context.Context, cfg Config) error {
 	return err
 }
 
+// localProgramOptions returns the Bubble Tea options for the terminal of this process.
+func localProgramOptions(cfg Config) []tea.ProgramOption {
+	options := []tea.ProgramOption{
+		tea.WithAltScreen(),
+		tea.WithFPS(20),
+		tea.WithoutSignalHandler(),
+		tea.WithOutput(syncWriter{cfg.Out, cfg.Out.Fd()}),
+	}
+	if !cfg.NoMouse {
+		options = append(options, tea.WithMouseCellMotion())
+	}
+	return options
+}
+
 // startProgram starts the source and the Bubble Tea program. The returned channel receives the
 // program's result.
 func (c *console) startProgram(ctx context.Context) <-chan error {
@@ -177,18 +190,7 @@ func (c *console) startProgram(ctx context.Context) <-chan error {
 	if v, ok := c.cfg.Source.(*Viewer); ok {
 		v.onReplay = func(frame *data.Snapshot) { c.program.Send(playback.FollowMsg{Frame: frame}) }
 	}
-	c.startGoroutine(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case s := <-newest:
-				c.program.Send(s) // blocks while the program draws on a slow terminal
-			case n := <-c.cfg.Notices:
-				c.program.Send(n)
-			}
-		}
-	})
+	c.startGoroutine(func() { c.forwardMessages(ctx, newest) })
 	c.startGoroutine(func() {
 		err := c.cfg.Source.Run(ctx, func(s *data.Snapshot) { newest.put(snapshotMsg{s, time.Now()}) })
 		if err != nil && ctx.Err() == nil {
@@ -201,6 +203,20 @@ func (c *console) startProgram(ctx context.Context) <-chan error {
 		ended <- err
 	}()
 	return ended
+}
+
+// forwardMessages sends the snapshots and the notices to the program until ctx is done.
+func (c *console) forwardMessages(ctx context.Context, newest mailbox[snapshotMsg]) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case s := <-newest:
+			c.program.Send(s) // blocks while the program draws on a slow terminal
+		case n := <-c.cfg.Notices:
+			c.program.Send(n)
+		}
+	}
 }
 
 // waitForExit waits until the program exits. It asks the program to quit after a signal, a
@@ -317,6 +333,21 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 		tea.WithOutput(out),
 		tea.WithContext(ctx))
 
+	c.startResizing(ctx, sizes)
+	ended := c.startProgram(ctx)
+	var noSignals <-chan os.Signal // signals to this process do not end a remote console
+	err := c.waitForExit(ctx, noSignals, ended)
+	cancel()
+	c.waitForGoroutines()
+	if errors.Is(err, tea.ErrProgramKilled) || errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return err
+}
+
+// startResizing forwards the newest size of a remote terminal to the program, at most once per
+// remoteResizeInterval. It limits the size to maxRemoteWidth and maxRemoteHeight.
+func (c *console) startResizing(ctx context.Context, sizes iter.Seq2[int, int]) {
 	newest := newMailbox[tea.WindowSizeMsg]()
 	go func() { // not waited for, because sizes stops only when the caller's context is done
 		for w, h := range sizes {
@@ -334,14 +365,4 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 			}
 		}
 	})
-
-	ended := c.startProgram(ctx)
-	var noSignals <-chan os.Signal // signals to this process do not end a remote console
-	err := c.waitForExit(ctx, noSignals, ended)
-	cancel()
-	c.waitForGoroutines()
-	if errors.Is(err, tea.ErrProgramKilled) || errors.Is(err, context.Canceled) {
-		return nil
-	}
-	return err
 }

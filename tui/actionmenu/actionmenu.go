@@ -163,34 +163,40 @@ func (m *Menu) confirm(v data.Verb, target string) tea.Cmd {
 		subject = m.ctx.Live.Cluster
 	}
 	wasLeader := r.target == m.ctx.Live.Leader
-	refusal := func() string {
-		reason := m.disabledReason(v, target)
-		isLeader := r.target == m.ctx.Live.Leader
-		switch {
-		case reason != "" || isLeader == wasLeader:
-			return reason
-		case isLeader:
-			return target + " is now the leader"
-		}
-		return target + " is no longer the leader"
-	}
+
 	question := func() dialog.Question {
 		live := m.ctx.Live
 		return dialog.Question{
 			Title:   title,
 			Text:    v.Warning(live, target),
 			Severe:  v.StopsCluster(live, target),
-			Refusal: refusal(),
+			Refusal: m.refusalReason(v, target, wasLeader),
 		}
 	}
 	accept := func() tea.Cmd {
-		reason := refusal()
+		reason := m.refusalReason(v, target, wasLeader)
 		if reason != "" {
 			return m.ctx.Status.Error(r.String() + " was not run: " + reason)
 		}
 		return m.startAction(v, r.target)
 	}
 	return m.ctx.OpenConfirmation(&dialog.Confirm{Question: question, Verb: v.Name, OnAccept: accept}, subject)
+}
+
+// refusalReason returns why an action that awaits confirmation cannot run now, or "" if it can. wasLeader
+// reports whether the target was the leader when the confirmation opened.
+func (m *Menu) refusalReason(v data.Verb, target string, wasLeader bool) string {
+	if reason := m.disabledReason(v, target); reason != "" {
+		return reason
+	}
+	isLeader := v.EffectiveTarget(target) == m.ctx.Live.Leader
+	switch {
+	case isLeader == wasLeader:
+		return ""
+	case isLeader:
+		return target + " is now the leader"
+	}
+	return target + " is no longer the leader"
 }
 
 // roleSuffix names the role of a node for the title of a confirmation. It returns "" for other targets.
@@ -290,26 +296,37 @@ func (m *Menu) Update(msg tea.Msg) tea.Cmd {
 		m.trackActions(m.ctx.Live)
 		return m.showProgress()
 	case doneMsg:
-		if msg.request == m.restarting {
-			m.restarting = request{}
-		}
-		if msg.err != nil {
-			return m.ctx.Status.Error(msg.err.Error())
-		}
-		text := msg.String() + ": done in " + textfmt.Duration(msg.took)
-		verb, known := data.VerbByName(msg.action)
-		if known && m.ctx.Launched {
-			m.recordAction(verb, msg.target)
-		}
-		if len(m.undo) > 0 {
-			last := m.undo[len(m.undo)-1]
-			next := last.String()
-			if last.target == msg.target { // the text already names the target
-				next = last.action
-			}
-			text += "   " + undoKey + " undo (" + next + ")"
-		}
-		return m.ctx.Status.Info(text)
+		return m.finishAction(msg)
 	}
 	return nil
+}
+
+// finishAction shows the result of an action in the status line. In a demo, it also records a successful
+// action for undo.
+func (m *Menu) finishAction(msg doneMsg) tea.Cmd {
+	if msg.request == m.restarting {
+		m.restarting = request{}
+	}
+	if msg.err != nil {
+		return m.ctx.Status.Error(msg.err.Error())
+	}
+	verb, known := data.VerbByName(msg.action)
+	if known && m.ctx.Launched {
+		m.recordAction(verb, msg.target)
+	}
+	return m.ctx.Status.Info(msg.String() + ": done in " + textfmt.Duration(msg.took) + m.undoSuffix(msg.target))
+}
+
+// undoSuffix names the next undo step for a status text, or returns "" if there is none. It omits the target
+// of the step if that is namedTarget, which the text already contains.
+func (m *Menu) undoSuffix(namedTarget string) string {
+	if len(m.undo) == 0 {
+		return ""
+	}
+	last := m.undo[len(m.undo)-1]
+	step := last.String()
+	if last.target == namedTarget {
+		step = last.action
+	}
+	return "   " + undoKey + " undo (" + step + ")"
 }

@@ -116,22 +116,29 @@ func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 	case slices.Contains([]string{"up", "down", "pgup", "pgdown", "enter", "y"}, k):
 		return m.handleCursorKey(s, k)
 	default:
-		// The key of an action works on both levels. The key of an unavailable action shows the reason.
-		rows := m.allRows()
-		// These rows come last, so they match only the demo actions that this cluster lacks.
-		for _, v := range data.Verbs() {
-			rows = append(rows, row{Binding: keymap.Binding{
-				Keys:     []string{v.Key},
-				Label:    v.Name,
-				Disabled: data.DemoOnly,
-			}})
-		}
-		if i := slices.IndexFunc(rows, func(r row) bool { return r.Key() == k }); i >= 0 {
-			m.selected = k // the menu returns to this row if the user cancels
-			return m.runRow(s, rows[i])
-		}
+		return m.handleActionKey(s, k)
 	}
 	return nil
+}
+
+// handleActionKey runs the action that has the given key, on either level of the menu. For an unavailable
+// action, it shows the reason. It ignores other keys.
+func (m *Menu) handleActionKey(s *dialog.Stack, key string) tea.Cmd {
+	rows := m.allRows()
+	// These rows come last, so they match only the demo actions that this cluster lacks.
+	for _, v := range data.Verbs() {
+		rows = append(rows, row{Binding: keymap.Binding{
+			Keys:     []string{v.Key},
+			Label:    v.Name,
+			Disabled: data.DemoOnly,
+		}})
+	}
+	i := slices.IndexFunc(rows, func(r row) bool { return r.Key() == key })
+	if i < 0 {
+		return nil
+	}
+	m.selected = key // the menu returns to this row if the user cancels
+	return m.runRow(s, rows[i])
 }
 
 // handleCursorKey handles a key that moves the cursor or applies to the selected row.

@@ -80,15 +80,19 @@ func (m *Menu) trackActions(live *data.Snapshot) {
 			m.recordAction(verb, target)
 		}
 	}
-	m.undo = slices.DeleteFunc(m.undo, func(s undoStep) bool {
-		if live.Lesson != nil && s.at.Before(live.Lesson.Begun) { // a lesson begins with a repaired cluster
-			return true
-		}
-		if live.At.Sub(s.at) < effectDelay {
-			return false
-		}
-		v, _ := data.VerbByName(s.action)
-		applies, _ := v.Applicable(live, s.target)
-		return !applies
-	})
+	m.undo = slices.DeleteFunc(m.undo, func(s undoStep) bool { return s.isObsolete(live) })
+}
+
+// isObsolete reports whether the step no longer applies. A step younger than effectDelay is kept, because the
+// snapshot may not show the effect of its action yet.
+func (s undoStep) isObsolete(live *data.Snapshot) bool {
+	if live.Lesson != nil && s.at.Before(live.Lesson.Begun) { // a lesson begins with a repaired cluster
+		return true
+	}
+	if live.At.Sub(s.at) < effectDelay {
+		return false
+	}
+	v, _ := data.VerbByName(s.action)
+	applies, _ := v.Applicable(live, s.target)
+	return !applies
 }

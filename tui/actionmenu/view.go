@@ -22,7 +22,7 @@ const (
 // maxRowWidth keeps the name of a group close to its first action in a wide terminal.
 const maxRowWidth = 84
 
-// View implements [dialog.Dialog].
+// View implements [dialog.Dialog]. It draws the visible rows and, below them, the details of the selected row.
 func (m *Menu) View(a dialog.Area) []string {
 	t, w := a.Theme, a.Inner()
 	rows := m.listRows()
@@ -30,37 +30,43 @@ func (m *Menu) View(a dialog.Area) []string {
 	box := a.Box("actions", m.footer(rows))
 	const borders = 16 // cells of the top border that are not available for the targets
 	box.Title += "  " + targetsLine(t, m.ctx.Live, m.target, a.W-borders)
+
 	height := min(firstLevelHeight, a.LowerRows())
 	lines := m.unavailableLines(t, rows, w)
 	if len(rows) == 0 {
 		return box.Render(t, lines, a.W, height)
 	}
-	selected := rows[cursor]
-	if m.second {
+	if m.second { // the second level starts with the names of its groups
 		height = min(secondLevelHeight, a.LowerRows())
 		lines = []string{groupsLine(t, rows, cursor)}
 	}
+
 	const fixedRows = 4 // the borders, the detail line and the line above it
 	visible := max(1, height-fixedRows-len(lines))
-	groupStart := slices.IndexFunc(rows, func(r row) bool { return r.Topic == selected.Topic })
-	// Scroll the selected group to the top, or further if the cursor would be hidden.
-	firstRow := max(component.Scroll(cursor, visible, len(rows)), min(groupStart, len(rows)-visible))
-	for i := firstRow; i < firstRow+visible; i++ {
-		line := ""
-		if i < len(rows) {
-			line = rowLine(t, rows[i], i == cursor)
-		}
-		if i < len(rows) && startsGroup(rows, i) {
+	lines = append(lines, renderRows(t, rows, cursor, visible, w)...)
+	lines = append(lines, t.Paint(style.Dim, "  "+m.detail(rows[cursor])))
+	return box.Render(t, lines, a.W, height)
+}
+
+// renderRows draws the given number of visible rows, and one more line that shows whether further rows follow.
+// It scrolls the selected group to the top, or further if the cursor would be hidden.
+func renderRows(t style.Theme, rows []row, cursor, visible, w int) []string {
+	groupStart := slices.IndexFunc(rows, func(r row) bool { return r.Topic == rows[cursor].Topic })
+	first := max(component.Scroll(cursor, visible, len(rows)), min(groupStart, len(rows)-visible))
+	end := min(first+visible, len(rows))
+
+	lines := make([]string, visible+1)
+	for i := first; i < end; i++ {
+		line := rowLine(t, rows[i], i == cursor)
+		if startsGroup(rows, i) {
 			line = component.Spread(line, t.Paint(style.Dim, rows[i].Topic), min(w, maxRowWidth))
 		}
-		lines = append(lines, line)
+		lines[i-first] = line
 	}
-	more := ""
-	if firstRow+visible < len(rows) {
-		more = t.Paint(style.Dim, "  ↓ more")
+	if end < len(rows) {
+		lines[visible] = t.Paint(style.Dim, "  ↓ more")
 	}
-	lines = append(lines, more, t.Paint(style.Dim, "  "+m.detail(selected)))
-	return box.Render(t, lines, a.W, height)
+	return lines
 }
 
 // footer lists the keys of the current level.

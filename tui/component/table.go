@@ -1,6 +1,10 @@
 package component
 
-import "baton/tui/style"
+import (
+	"slices"
+
+	"baton/tui/style"
+)
 
 // Column describes a table column. At most one column may have Width 0. That flexible column takes
 // the remaining width.
@@ -102,36 +106,43 @@ func (t Table) ColumnAt(w, x int) int {
 	return -1
 }
 
-// Widths returns the column widths for a table that is w cells wide. Hidden columns have width 0.
-// Columns are hidden from right to left until the flexible column has at least eight cells.
+// Widths returns the column widths for a table that is w cells wide. The flexible column gets the cells that
+// the fixed columns leave, and at least one. Fixed columns are hidden from right to left until it has eight
+// cells. The result is 0 for a hidden column.
 func (t Table) Widths(w int) []int {
-	const minFlexibleWidth = 8
-	out := make([]int, len(t.Columns))
-	flexible := -1
+	const minFlexibleWidth, hidden = 8, 0
+	widths := make([]int, len(t.Columns))
+	remaining := w - cursorWidth - rightMargin
 	for i, c := range t.Columns {
-		out[i] = c.Width
+		widths[i] = c.Width
+		if c.Width > 0 {
+			remaining -= c.Width + columnGap
+		}
+	}
+	flexible, ok := t.flexibleColumn()
+	if !ok {
+		return widths
+	}
+
+	for i := len(widths) - 1; i >= 0 && remaining < minFlexibleWidth; i-- {
+		isFixed := t.Columns[i].Width > 0
+		if isFixed {
+			remaining += widths[i] + columnGap
+			widths[i] = hidden
+		}
+	}
+	widths[flexible] = max(remaining, 1)
+	return widths
+}
+
+// flexibleColumn returns the index of the last column without a fixed width, or false if there is none.
+func (t Table) flexibleColumn() (index int, ok bool) {
+	for i, c := range slices.Backward(t.Columns) {
 		if c.Width == 0 {
-			flexible = i
+			return i, true
 		}
 	}
-	if flexible < 0 {
-		return out
-	}
-	for nextToHide := len(out) - 1; ; nextToHide-- {
-		rest := w - cursorWidth - rightMargin
-		for i, width := range out {
-			if width > 0 && i != flexible {
-				rest -= width + columnGap
-			}
-		}
-		if rest >= minFlexibleWidth || nextToHide < 0 {
-			out[flexible] = max(rest, 1)
-			return out
-		}
-		if nextToHide != flexible {
-			out[nextToHide] = 0
-		}
-	}
+	return 0, false
 }
 
 // Scroll returns the smallest scroll offset that keeps the cursor visible.

@@ -59,26 +59,33 @@ func (s *Snapshot) checklistActiveMQ() []Check {
 	if len(s.Tree.Members) == 0 {
 		return out
 	}
-	var withoutPosition []string
-	for _, m := range s.Tree.Members {
-		if m.Position < 0 {
-			withoutPosition = append(withoutPosition, m.Node)
-		}
-	}
-	positions := Check{"positions", CheckDone, "every member published its log position"}
-	if len(withoutPosition) > 0 {
-		positions.Text = "published only during elections; missing from " + strings.Join(withoutPosition, ", ")
-		if s.Leader == "" {
-			positions.State = CheckWaiting
-		}
-	}
-	elected := Check{"elected", CheckWaiting, "waiting for the elector (" + s.Tree.Members[0].Node + ")"}
+	elector := s.Tree.Members[0].Node
+	elected := Check{"elected", CheckWaiting, "waiting for the elector (" + elector + ")"}
 	if winner := s.electedActiveMQNode(); winner != "" {
-		elected = Check{"elected", CheckDone, "the elector (" + s.Tree.Members[0].Node + ") chose " + winner}
+		elected = Check{"elected", CheckDone, "the elector (" + elector + ") chose " + winner}
 	}
 	serves := Check{"serving", CheckWaiting, "the elected member has not published an address"}
 	if s.Leader != "" {
 		serves = Check{"serving", CheckDone, s.Leader + " published its address"}
 	}
-	return append(out, positions, elected, serves)
+	return append(out, s.checkActiveMQPositions(), elected, serves)
+}
+
+// checkActiveMQPositions checks that every member has published its log position. ActiveMQ publishes positions
+// only during elections, so a missing position blocks the check only while there is no leader.
+func (s *Snapshot) checkActiveMQPositions() Check {
+	var missing []string
+	for _, m := range s.Tree.Members {
+		if m.Position < 0 {
+			missing = append(missing, m.Node)
+		}
+	}
+	if len(missing) == 0 {
+		return Check{"positions", CheckDone, "every member published its log position"}
+	}
+	check := Check{"positions", CheckDone, "published only during elections; missing from " + strings.Join(missing, ", ")}
+	if s.Leader == "" {
+		check.State = CheckWaiting
+	}
+	return check
 }

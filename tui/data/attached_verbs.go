@@ -128,15 +128,7 @@ func (v Verb) checkAttached(s *Snapshot, target string) error {
 	if why := s.MissingRole(v.remote.role); why != "" {
 		return errors.New(why)
 	}
-	var reports []adminapi.NodeReport
-	for i := range s.Nodes {
-		r := adminapi.NodeReport{Node: s.Nodes[i].ID}
-		if s.Nodes[i].Fresh == Fresh {
-			r.Status = &s.Nodes[i].Status
-		}
-		reports = append(reports, r)
-	}
-	availability := adminapi.AvailabilityOf(reports)
+	availability := adminapi.AvailabilityOf(s.nodeReports())
 	n := s.NodeByID(target)
 	switch {
 	case v.Scope == ScopeCluster:
@@ -150,4 +142,17 @@ func (v Verb) checkAttached(s *Snapshot, target string) error {
 	default:
 		return availability.CheckStop(target)
 	}
+}
+
+// nodeReports returns one report per node. Only a fresh status is included.
+func (s *Snapshot) nodeReports() []adminapi.NodeReport {
+	var reports []adminapi.NodeReport
+	for i := range s.Nodes {
+		r := adminapi.NodeReport{Node: s.Nodes[i].ID}
+		if s.Nodes[i].Fresh == Fresh {
+			r.Status = &s.Nodes[i].Status
+		}
+		reports = append(reports, r)
+	}
+	return reports
 }

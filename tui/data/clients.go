@@ -39,21 +39,32 @@ func (p *poller) pollClients(ctx context.Context, st adminapi.Status) {
 		if !newEpoch && s.cfg.Now().Before(cursor.due) {
 			return
 		}
-		fetched, err := p.fetchClients(ctx, st)
-		if err != nil {
-			cursor.due = s.cfg.Now().Add(clientsRetry)
+		fetched, ok := p.advanceClients(ctx, st)
+		if !ok {
 			return
 		}
-		delay := time.Duration(len(fetched.Connections)) * time.Second / clientsPerSecond
-		cursor.due = s.cfg.Now().Add(delay)
-		cursor.epoch = fetched.Epoch
-		cursor.revision = fetched.Revision
 		changes = Sanitized(fetched)
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.clients.Observe(st.Now, changes)
+}
+
+// advanceClients fetches the connection changes, moves the cursor past them, and sets the earliest time of the
+// next request. It returns false if the request failed.
+func (p *poller) advanceClients(ctx context.Context, st adminapi.Status) (adminapi.ConnectionChanges, bool) {
+	s, cursor := p.source, &p.clients
+	fetched, err := p.fetchClients(ctx, st)
+	if err != nil {
+		cursor.due = s.cfg.Now().Add(clientsRetry)
+		return adminapi.ConnectionChanges{}, false
+	}
+	delay := time.Duration(len(fetched.Connections)) * time.Second / clientsPerSecond
+	cursor.due = s.cfg.Now().Add(delay)
+	cursor.epoch = fetched.Epoch
+	cursor.revision = fetched.Revision
+	return fetched, true
 }
 
 // fetchClients returns the changes since the last request. In a new epoch, it first resets the cursor.

@@ -27,6 +27,7 @@ func (s *Snapshot) Derive() {
 		s.deriveActiveMQ()
 		return
 	}
+
 	s.findLeader()
 	for i := range s.Nodes {
 		s.deriveNode(&s.Nodes[i])
@@ -34,9 +35,17 @@ func (s *Snapshot) Derive() {
 	health := problem.Find(s.healthInput())
 	s.applyPeerReports(health)
 	s.deriveQuorum()
+
 	leader := s.LeaderNode()
 	fromLeader := leader != nil && leader.Fresh == Fresh && s.QueuesFrom == s.Leader
 	s.QueuesStale = !fromLeader || IsOverdue(s.At.Sub(s.QueuesAt), s.QueuesInterval)
+	s.setHealth(health, leader)
+	s.explainDrills()
+}
+
+// setHealth stores the condition and the problems of the cluster. During an incident exercise, it stores only
+// the symptom and hides the reason.
+func (s *Snapshot) setHealth(health problem.Health, leader *Node) {
 	s.Condition = health.Condition
 	s.DegradedReason = health.Reason
 	s.Ensemble = health.ZooKeeper
@@ -46,7 +55,6 @@ func (s *Snapshot) Derive() {
 		s.Problems = symptomOf(health)
 		s.DegradedReason = "the exercise hides the reason"
 	}
-	s.explainDrills()
 }
 
 // applyPeerReports sets the state of each node that does not respond to the console, but is connected
@@ -163,18 +171,8 @@ func (s *Snapshot) stateOf(n *Node) State {
 	if n.Drill != nil {
 		return StateDown
 	}
-	if p := n.Process; p != nil {
-		switch p.State {
-		case ProcessExited:
-			return StateDown
-		case ProcessPaused:
-			return StatePaused
-		}
-		fromPreviousProcess := n.Status.PID != 0 && n.Status.PID != p.PID
-		justStarted := s.At.Sub(p.Since) < time.Second
-		if n.Fresh != Fresh && fromPreviousProcess && justStarted {
-			return StateStarting
-		}
+	if state, ok := s.stateFromProcess(n); ok {
+		return state
 	}
 	if n.Fresh == Never || n.Fresh == Unknown {
 		return s.stateWithoutStatus(n)
@@ -191,6 +189,27 @@ func (s *Snapshot) stateOf(n *Node) State {
 		return StateUnknown // the node has not responded since a newer epoch began
 	}
 	return roleState(n)
+}
+
+// stateFromProcess returns the state of a node whose process has exited, is paused, or has just started and not
+// yet responded. Otherwise, it returns false.
+func (s *Snapshot) stateFromProcess(n *Node) (state State, ok bool) {
+	p := n.Process
+	if p == nil {
+		return StateUnknown, false
+	}
+	switch p.State {
+	case ProcessExited:
+		return StateDown, true
+	case ProcessPaused:
+		return StatePaused, true
+	}
+	fromPreviousProcess := n.Status.PID != 0 && n.Status.PID != p.PID
+	justStarted := s.At.Sub(p.Since) < time.Second
+	if n.Fresh != Fresh && fromPreviousProcess && justStarted {
+		return StateStarting, true
+	}
+	return StateUnknown, false
 }
 
 // stateWithoutStatus returns the state of a node that has never responded, or whose status has expired.
@@ -215,17 +234,7 @@ func roleState(n *Node) State {
 	state := n.Status.State
 	switch n.Status.Role {
 	case adminapi.RoleLeader:
-		switch state {
-		case adminapi.StatePromoting:
-			return StatePromoting
-		case adminapi.StateNoQuorum:
-			return StateNoQuorum
-		case adminapi.StateStalled:
-			return StateStalled
-		case adminapi.StateHalted:
-			return StateHalted
-		}
-		return StateLeader
+		return leaderState(state)
 	case adminapi.RoleFollower:
 		if n.Follower != nil && n.Follower.State != "" {
 			state = n.Follower.State // prefer the state that the leader reports for this follower
@@ -248,6 +257,21 @@ func roleState(n *Node) State {
 		return StateStopping
 	}
 	return StateUnknown
+}
+
+// leaderState maps the state that a leader reports to a State.
+func leaderState(state string) State {
+	switch state {
+	case adminapi.StatePromoting:
+		return StatePromoting
+	case adminapi.StateNoQuorum:
+		return StateNoQuorum
+	case adminapi.StateStalled:
+		return StateStalled
+	case adminapi.StateHalted:
+		return StateHalted
+	}
+	return StateLeader
 }
 
 // followerStates maps the state that a follower reports to a State. Any other state means StateProbing.
@@ -288,19 +312,7 @@ func (s *Snapshot) deriveQuorum() {
 // labelHealth selects the label for the condition of the cluster. It adds only what the console itself
 // knows: whether its data is current, and whether a failover is in progress.
 func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
-	var anyAnswered, anyFresh, anyResponding bool
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		if n.isResponding() {
-			anyResponding = true
-		}
-		if !n.SeenAt.IsZero() {
-			anyAnswered = true
-		}
-		if n.Fresh == Fresh {
-			anyFresh = true
-		}
-	}
+	anyAnswered := slices.ContainsFunc(s.Nodes, func(n Node) bool { return !n.SeenAt.IsZero() })
 	if !anyAnswered {
 		if s.Launched {
 			return HealthStarting
@@ -310,10 +322,7 @@ func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
 		}
 	}
 
-	// The condition is outdated if it depends on a stale status.
-	allStale := anyResponding && !anyFresh
-	leaderStale := h.Leader != nil && leader != nil && leader.Fresh != Fresh
-	outdated := allStale || leaderStale
+	outdated := s.isOutdated(h, leader)
 	leaderUnknown := outdated || h.LeaderID == ""
 	switch {
 	case h.Condition == problem.Undetermined:
@@ -338,6 +347,16 @@ func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
 		return HealthElecting
 	}
 	return HealthNoLeader
+}
+
+// isOutdated reports whether h depends on a stale status: either the leader's status is stale, or the statuses
+// of all responding nodes are.
+func (s *Snapshot) isOutdated(h problem.Health, leader *Node) bool {
+	anyResponding := slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.isResponding() })
+	anyFresh := slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh == Fresh })
+	allStale := anyResponding && !anyFresh
+	leaderStale := h.Leader != nil && leader != nil && leader.Fresh != Fresh
+	return allStale || leaderStale
 }
 
 func isZooKeeperOutage(p problem.Problem) bool {
@@ -401,18 +420,24 @@ func (s *Snapshot) ActiveFailover() *failover.Run {
 		return run
 	}
 
-	leader := s.LeaderNode()
-	if leader == nil {
-		return run
-	}
-	newEpochServes := s.Condition.Serves() && s.Epoch > run.EpochBefore
-	if newEpochServes && !leader.isResponding() {
-		return nil // the console does not receive the events of the new leader
-	}
-	oldLeaderServes := leader.Fresh == Fresh && leader.State == StateLeader && leader.Status.Epoch <= run.EpochBefore
-	timedOut := s.At.Sub(run.Fault) > firstReceiptTimeout
-	if oldLeaderServes && (run.FalseAlarm() || timedOut) {
+	if s.servesDespite(run) {
 		return nil
 	}
 	return run
+}
+
+// servesDespite reports whether a leader serves clients although run has not recorded a promotion. Either the
+// new leader is unreachable for the console, or the old leader was never replaced.
+func (s *Snapshot) servesDespite(run *failover.Run) bool {
+	leader := s.LeaderNode()
+	if leader == nil {
+		return false
+	}
+	newEpochServes := s.Condition.Serves() && s.Epoch > run.EpochBefore
+	if newEpochServes && !leader.isResponding() {
+		return true // the console does not receive the events of the new leader
+	}
+	oldLeaderServes := leader.Fresh == Fresh && leader.State == StateLeader && leader.Status.Epoch <= run.EpochBefore
+	timedOut := s.At.Sub(run.Fault) > firstReceiptTimeout
+	return oldLeaderServes && (run.FalseAlarm() || timedOut)
 }

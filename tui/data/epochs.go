@@ -10,6 +10,7 @@ import (
 
 	"baton/demo/runreport"
 	"baton/node/adminapi"
+	"baton/node/adminapi/failover"
 	"baton/repl/election"
 	"baton/tui/component"
 )
@@ -26,6 +27,21 @@ type Epoch struct {
 
 // Epochs returns the observed epochs, newest first.
 func (s *Snapshot) Epochs() []Epoch {
+	epochs := s.collectEpochs()
+	for i := range epochs {
+		e := &epochs[i]
+		e.applyFailovers(s.Failovers)
+		if i+1 < len(epochs) && e.To.IsZero() { // without a known failover, it ends when the next epoch starts
+			e.To = epochs[i+1].From
+		}
+	}
+	slices.Reverse(epochs)
+	return epochs
+}
+
+// collectEpochs returns the number, leader and start of each observed epoch, oldest first. The failovers supply
+// the epochs whose events were lost when their leader restarted.
+func (s *Snapshot) collectEpochs() []Epoch {
 	var epochs []Epoch
 	addOnce := func(number uint64, leader string, from time.Time) {
 		listed := slices.ContainsFunc(epochs, func(e Epoch) bool { return e.Number == number })
@@ -38,35 +54,30 @@ func (s *Snapshot) Epochs() []Epoch {
 			addOnce(e.Epoch, e.Node, e.At)
 		}
 	}
-	for _, run := range s.Failovers { // add the epochs whose events were lost when their leader restarted
+	for _, run := range s.Failovers {
 		isPast := run.Epoch > 0 && run.Epoch < s.Epoch
 		if isPast && !run.Promoted.IsZero() {
 			addOnce(run.Epoch, run.LeaderAfter, run.Promoted)
 		}
 	}
 	slices.SortFunc(epochs, func(a, b Epoch) int { return cmp.Compare(a.Number, b.Number) })
+	return epochs
+}
 
-	// The failovers give the end of each epoch and the outage before it.
-	for i := range epochs {
-		e := &epochs[i]
-		for _, run := range s.Failovers {
-			if run.FalseAlarm() {
-				continue
-			}
-			if run.EpochBefore == e.Number {
-				e.To = run.Fault
-				e.EndedBy = run.Cause
-			}
-			if run.Epoch == e.Number {
-				e.Gap = e.From.Sub(run.Fault)
-			}
+// applyFailovers sets the end of the epoch and the outage before it, from the failovers that ended and began it.
+func (e *Epoch) applyFailovers(runs []failover.Run) {
+	for _, run := range runs {
+		if run.FalseAlarm() {
+			continue
 		}
-		if i+1 < len(epochs) && e.To.IsZero() {
-			e.To = epochs[i+1].From
+		if run.EpochBefore == e.Number {
+			e.To = run.Fault
+			e.EndedBy = run.Cause
+		}
+		if run.Epoch == e.Number {
+			e.Gap = e.From.Sub(run.Fault)
 		}
 	}
-	slices.Reverse(epochs)
-	return epochs
 }
 
 // Lengths in bytes at which the texts of a ballot are cut. Valid texts are not longer.

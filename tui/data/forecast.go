@@ -30,7 +30,8 @@ type Forecast struct {
 	takeover     bool // one of the candidates replaces the leader
 }
 
-// Forecast predicts the result of applying an action to a target.
+// Forecast predicts the result of applying an action to a target: the remaining quorum, the next leader and
+// the wait for producers. For an ActiveMQ cluster, it predicts only the quorum.
 func (s *Snapshot) Forecast(action, target string) Forecast {
 	f := Forecast{
 		Remaining:  s.VotersAfter(action, target),
@@ -38,19 +39,13 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 		Replicas:   s.Quorum.Replicas,
 		Stall:      -1,
 	}
-	effect := effectOf(action)
-	f.QuorumText = fmt.Sprintf("%d of %d nodes remain", f.Remaining, f.Replicas)
-	switch {
-	case f.Remaining < f.QuorumSize:
-		f.QuorumText = fmt.Sprintf("The quorum will be lost: %s, %d required.", f.QuorumText, f.QuorumSize)
-	case f.Remaining == f.QuorumSize:
-		f.QuorumText += ". One more failure stops the cluster."
-	default:
-		f.QuorumText += fmt.Sprintf(", %d required.", f.QuorumSize)
-	}
+	f.QuorumText = f.describeQuorum()
 	if s.Tree.Foreign {
 		return f
 	}
+
+	// A transfer names its winner, so it needs no simulation.
+	effect := effectOf(action)
 	if effect == fault.EffectTransfer && target != s.Leader {
 		f.Candidates = []string{target}
 		f.Outcome = target + " becomes leader as soon as it has caught up"
@@ -58,6 +53,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 		s.forecastStall(&f, action)
 		return f
 	}
+
 	f.setOutcome(s, s.situationAfter(action, target), action, target)
 	switch {
 	case len(f.Candidates) == 0:
@@ -74,6 +70,18 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 		s.forecastStall(&f, action)
 	}
 	return f
+}
+
+// describeQuorum compares the number of remaining voters with the quorum size.
+func (f *Forecast) describeQuorum() string {
+	remain := fmt.Sprintf("%d of %d nodes remain", f.Remaining, f.Replicas)
+	switch {
+	case f.Remaining < f.QuorumSize:
+		return fmt.Sprintf("The quorum will be lost: %s, %d required.", remain, f.QuorumSize)
+	case f.Remaining == f.QuorumSize:
+		return remain + ". One more failure stops the cluster."
+	}
+	return fmt.Sprintf("%s, %d required.", remain, f.QuorumSize)
 }
 
 // Summary returns the next leader and the wait for producers in at most two sentences. Unlike Outcome, it
@@ -112,42 +120,47 @@ func (s *Snapshot) CurrentForecast() (f Forecast) {
 func (f *Forecast) setOutcome(s *Snapshot, sit forecast.Situation, action, target string) {
 	result := s.forecasts.simulate(sit)
 	likeliest := result.outcomes[0]
-	unelectable := likeliest.Leader == ""
-	if unelectable && s.InIncident() { // the reason and the recovery steps would solve the exercise
-		f.Outcome = "no node can serve clients (the exercise hides the reason)"
-		return
-	}
-	if unelectable {
-		f.Recovery = s.describeRecovery(result.recoveries, action, target)
-		f.Outcome = "no leader can be elected: "
-		leader := s.LeaderNode()
-		if leader != nil && leader.ID != target && leader.State.Leads() {
-			f.Outcome = leader.ID + " remains leader but cannot commit: "
-			f.startsWithID = true
-		}
-		f.Outcome += cmp.Or(s.describeUnavailable(sit, target), likeliest.OperatorAction, describeVoterCount(sit))
-		return
-	}
-
-	for _, o := range result.outcomes {
-		f.Candidates = append(f.Candidates, o.Leader)
-	}
-	favorite := f.Candidates[0]
-	all := strings.Join(f.Candidates, " or ")
-	f.startsWithID = true
 	switch {
-	case likeliest.Rule == "": // no election takes place
-		f.Outcome = favorite + " is already the leader"
-	case len(result.outcomes) == 1:
-		f.Outcome = favorite + " becomes leader because " + likeliest.Rule.Explain()
-	case sit.Busy:
-		f.startsWithID = false
-		f.Outcome = fmt.Sprintf("the node with the longest log becomes leader (%s). Tie-break: %s (%s)",
-			all, favorite, describeTieBreak(likeliest.Rule))
+	case likeliest.Leader != "":
+		for _, o := range result.outcomes {
+			f.Candidates = append(f.Candidates, o.Leader)
+		}
+		f.Outcome, f.startsWithID = describeWinner(f.Candidates, likeliest.Rule, sit.Busy)
+	case s.InIncident(): // the reason and the recovery steps would solve the exercise
+		f.Outcome = "no node can serve clients (the exercise hides the reason)"
 	default:
-		f.Outcome = fmt.Sprintf("%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first",
-			all, favorite, describeTieBreak(likeliest.Rule))
+		f.Recovery = s.describeRecovery(result.recoveries, action, target)
+		reason := cmp.Or(s.describeUnavailable(sit, target), likeliest.OperatorAction, describeVoterCount(sit))
+		f.Outcome, f.startsWithID = s.describeOutage(reason, target)
 	}
+}
+
+// describeWinner says which of the candidates becomes leader, and why. The first candidate is the most likely
+// one, and wins by the given rule. busy reports whether the leader's log is growing.
+func describeWinner(candidates []string, rule election.Rule, busy bool) (text string, startsWithID bool) {
+	favorite := candidates[0]
+	all := strings.Join(candidates, " or ")
+	switch {
+	case rule == "": // no election takes place
+		return favorite + " is already the leader", true
+	case len(candidates) == 1:
+		return favorite + " becomes leader because " + rule.Explain(), true
+	case busy:
+		const format = "the node with the longest log becomes leader (%s). Tie-break: %s (%s)"
+		return fmt.Sprintf(format, all, favorite, describeTieBreak(rule)), false
+	}
+	const format = "%s becomes leader. The logs are equal, so %s (%s) wins unless the other nodes form a quorum first"
+	return fmt.Sprintf(format, all, favorite, describeTieBreak(rule)), true
+}
+
+// describeOutage says that the cluster cannot serve clients for the given reason. The current leader keeps its
+// role unless it is the target of the action.
+func (s *Snapshot) describeOutage(reason, target string) (text string, startsWithID bool) {
+	leader := s.LeaderNode()
+	if leader != nil && leader.ID != target && leader.State.Leads() {
+		return leader.ID + " remains leader but cannot commit: " + reason, true
+	}
+	return "no leader can be elected: " + reason, false
 }
 
 // describeVoterCount returns the number of running voters and the quorum size as text.
@@ -197,15 +210,24 @@ func (s *Snapshot) describeUnavailable(sit forecast.Situation, target string) st
 		case n.UnhealthyReason != "" && !n.Damaged: // a corrupt log is reported through Outcome.OperatorAction instead
 			out = append(out, n.ID+" is temporarily ineligible ("+n.UnhealthyReason+")")
 		default:
-			for _, peer := range sit.Nodes[i+1:] {
-				available := peer.ID != target && !peer.Down && !isolated[peer.ID]
-				if available && sit.Partitioned(n.ID, peer.ID) {
-					out = append(out, n.ID+" and "+peer.ID+" cannot reach each other")
-				}
-			}
+			out = append(out, describePartitions(sit, i, target, isolated)...)
 		}
 	}
 	return strings.Join(out, ", ")
+}
+
+// describePartitions lists the partitions between node i and the available nodes after it, so that each pair
+// is named once.
+func describePartitions(sit forecast.Situation, i int, target string, isolated map[string]bool) []string {
+	var out []string
+	n := sit.Nodes[i]
+	for _, peer := range sit.Nodes[i+1:] {
+		available := peer.ID != target && !peer.Down && !isolated[peer.ID]
+		if available && sit.Partitioned(n.ID, peer.ID) {
+			out = append(out, n.ID+" and "+peer.ID+" cannot reach each other")
+		}
+	}
+	return out
 }
 
 // isolatedNodes returns the IDs of the nodes that reach no other node. With only two nodes, a partition
@@ -250,6 +272,8 @@ func (s *Snapshot) describeRecovery(plans [][]forecast.Remedy, action, target st
 	if len(plans) == 0 {
 		return ""
 	}
+
+	// Format each plan, and collect the verbs and nodes of all plans.
 	verbs := map[string]bool{}
 	nodes := map[string]bool{}
 	var texts []string
@@ -270,6 +294,7 @@ func (s *Snapshot) describeRecovery(plans [][]forecast.Remedy, action, target st
 		texts = append(texts, strings.Join(steps, " and "))
 	}
 
+	// List the first few plans, unless "any N of" covers all of them.
 	stepsPerPlan := len(plans[0])
 	if stepsPerPlan <= 1 {
 		return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], " or ")

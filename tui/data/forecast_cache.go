@@ -22,31 +22,37 @@ type simulation struct {
 // forecastCacheSize limits the number of cached simulations. The menu needs one per action.
 const forecastCacheSize = 200
 
-// simulate returns the possible election outcomes. If no leader can be elected, the result includes
-// the recovery options.
+// simulate returns the result of simulateElection, from the cache if possible. A full cache is emptied. A nil
+// cache stores nothing.
 func (c *forecastCache) simulate(sit forecast.Situation) simulation {
-	key := ""
-	if c != nil {
-		key = fmt.Sprintf("%+v", sit)
-		c.mu.Lock()
-		result, ok := c.results[key]
-		c.mu.Unlock()
-		if ok {
-			return result
-		}
+	if c == nil {
+		return simulateElection(sit)
 	}
+	key := fmt.Sprintf("%+v", sit)
+	c.mu.Lock()
+	result, ok := c.results[key]
+	c.mu.Unlock()
+	if ok {
+		return result
+	}
+
+	result = simulateElection(sit)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.results == nil || len(c.results) >= forecastCacheSize {
+		c.results = map[string]simulation{}
+	}
+	c.results[key] = result
+	return result
+}
+
+// simulateElection returns the possible election outcomes. If no leader can be elected, the result includes
+// the recovery options.
+func simulateElection(sit forecast.Situation) simulation {
 	result := simulation{outcomes: forecast.Candidates(sit)}
 	unelectable := result.outcomes[0].Leader == ""
 	if unelectable {
 		result.recoveries = forecast.RecoveryPlans(sit)
-	}
-	if c != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.results == nil || len(c.results) >= forecastCacheSize {
-			c.results = map[string]simulation{}
-		}
-		c.results[key] = result
 	}
 	return result
 }

@@ -16,7 +16,8 @@ import (
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// situation converts the snapshot to the input of the election simulator.
+// situation converts the snapshot to the input of the election simulator. It assumes the default sync policy
+// if the reported one is invalid.
 func (s *Snapshot) situation() forecast.Situation {
 	view := s.electionView()
 	policy, err := quorum.Parse(s.syncPolicy())
@@ -30,28 +31,34 @@ func (s *Snapshot) situation() forecast.Situation {
 		Cluster:   view.Cluster,
 		Policy:    policy,
 		Busy:      leader != nil && leader.ByteRate > 0,
-		Cut:       map[forecast.Route]bool{},
+		Cut:       s.partitionedRoutes(view, leader),
 	}
 	for i := range s.Nodes {
 		sit.Nodes = append(sit.Nodes, s.forecastNode(&s.Nodes[i], view, leader))
 	}
 	normalizePositions(sit.Nodes)
+	return sit
+}
 
+// partitionedRoutes returns the replication routes that are known to be partitioned. It also assumes a
+// partition if a member suspects a healthy leader. The leader may be nil.
+func (s *Snapshot) partitionedRoutes(view election.View, leader *Node) map[forecast.Route]bool {
+	routes := map[forecast.Route]bool{}
 	for _, l := range s.Links {
 		if l.Kind == LinkReplication && l.Cut {
-			sit.Cut[forecast.Route{From: l.From, To: l.To}] = true
+			routes[forecast.Route{From: l.From, To: l.To}] = true
 		}
 	}
 	if leader == nil || leader.State != StateLeader {
-		return sit
+		return routes
 	}
-	for _, m := range view.Members { // assume a partition if a member suspects a healthy leader
+	for _, m := range view.Members {
 		suspectsLeader := m.Suspect != 0 && m.Suspect == view.Cluster.Epoch
 		if suspectsLeader && m.Node != leader.ID {
-			sit.Cut[forecast.Route{From: m.Node, To: leader.ID}] = true
+			routes[forecast.Route{From: m.Node, To: leader.ID}] = true
 		}
 	}
-	return sit
+	return routes
 }
 
 // normalizePositions replaces log positions with their ranks. Elections depend only on the order of
@@ -97,19 +104,12 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 		Halted:               status.Halt != nil,
 		Damaged:              status.Storage.Corruption != "" && replicas > 1,
 	}
-	for _, m := range view.Members {
-		sequence := m.Sequence + 1 // ZooKeeper sequence numbers start at 0, the simulator's at 1
-		if m.Node == n.ID && sequence >= f.Sequence {
-			f.Sequence = sequence
-			f.Weight = m.Weight
-			f.LastEpoch = max(m.LastEpoch, 0)
-			f.Loss = m.Loss
-		}
-	}
+	applyNewestMember(&f, view.Members)
 	if n.Member != nil {
 		f.UnhealthyReason = n.Member.UnhealthyReason
 	}
 
+	// Take what the node has not reported from the cluster state in ZooKeeper.
 	neverSeen := n.SeenAt.IsZero()
 	if neverSeen || status.Incarnation == "" {
 		f.Incarnation = view.Cluster.Members[n.ID]
@@ -121,12 +121,26 @@ func (s *Snapshot) forecastNode(n *Node, view election.View, leader *Node) forec
 	if !f.Down {
 		s.setForecastRole(&f, n)
 	}
+
 	// Ignore position differences caused by polling at different times.
 	if leader != nil && (n.State == StateInSync || neverSeen) {
 		f.End = record.Position(leader.Status.Positions.Append)
 		f.LastEpoch = record.Epoch(s.Epoch)
 	}
 	return f
+}
+
+// applyNewestMember copies the election data of the node's newest ZooKeeper member, if it has one, to f.
+func applyNewestMember(f *forecast.Node, members []election.Member) {
+	for _, m := range members {
+		sequence := m.Sequence + 1 // ZooKeeper sequence numbers start at 0, the simulator's at 1
+		if m.Node == f.ID && sequence >= f.Sequence {
+			f.Sequence = sequence
+			f.Weight = m.Weight
+			f.LastEpoch = max(m.LastEpoch, 0)
+			f.Loss = m.Loss
+		}
+	}
 }
 
 // setForecastRole sets the epoch that a running node leads or follows. If the node does not respond,
@@ -176,14 +190,22 @@ func (s *Snapshot) electionView() election.View {
 			view.Cluster.Members[n.ID] = cmp.Or(n.Status.Incarnation, placeholder)
 		}
 	}
-	for _, m := range tree.Members {
+	view.Members = electionMembers(tree.Members, view.Cluster.Members)
+	return view
+}
+
+// electionMembers converts the members of a Tree, given the incarnations by node ID. It skips a member whose
+// Eid is not a sequence number.
+func electionMembers(members []Member, incarnations map[string]string) []election.Member {
+	var out []election.Member
+	for _, m := range members {
 		sequence, err := strconv.ParseUint(m.Eid, 10, 64)
 		if err != nil {
 			continue
 		}
-		view.Members = append(view.Members, election.Member{
+		out = append(out, election.Member{
 			Node:        m.Node,
-			Incarnation: view.Cluster.Members[m.Node],
+			Incarnation: incarnations[m.Node],
 			Sequence:    sequence,
 			LastEpoch:   record.Epoch(m.Epoch),
 			Position:    m.Position,
@@ -193,7 +215,7 @@ func (s *Snapshot) electionView() election.View {
 			Address:     m.Address,
 		})
 	}
-	return view
+	return out
 }
 
 // isDisconnectedFromZooKeeper reports whether the node says that it has lost ZooKeeper, or all of its

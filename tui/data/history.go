@@ -174,16 +174,8 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 	if l.history == nil {
 		l.history = map[string]*queueHistory{}
 	}
-	epoch := st.Epoch
-	if st.State == adminapi.StatePromoting { // the counters advance while the leader applies old records
-		epoch = 0
-	}
-	sameLeadership := epoch != 0 && l.epoch == epoch && l.source == st.Node
-	if !sameLeadership { // counters of different leaderships are not comparable
-		for _, history := range l.history {
-			history.samples = nil
-		}
-	}
+	l.trackLeadership(st)
+
 	trendDue := now.Sub(l.trendAt) >= time.Second
 	if trendDue {
 		l.trendAt = now
@@ -198,43 +190,45 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 		rows[i] = history.addSample(q, now, trendDue)
 		history.seen = now
 	}
+
 	for name, history := range l.history {
 		if history.seen != now && now.Sub(history.seen) > time.Minute {
 			delete(l.history, name)
 		}
 	}
 	l.rows = rows
+	l.at = now
+}
+
+// trackLeadership records the leader and the epoch that the counters come from. It drops the samples if they
+// are from another leadership, and while the leader is being promoted.
+func (l *queueLog) trackLeadership(st *adminapi.Status) {
+	epoch := st.Epoch
+	if st.State == adminapi.StatePromoting { // the counters advance while the leader applies old records
+		epoch = 0
+	}
+	sameLeadership := epoch != 0 && l.epoch == epoch && l.source == st.Node
+	if !sameLeadership { // counters of different leaderships are not comparable
+		for _, history := range l.history {
+			history.samples = nil
+		}
+	}
 	l.source = st.Node
 	l.epoch = epoch
-	l.at = now
 }
 
 // addSample records the counters of a queue and returns its row, with rates and a steady backlog.
 // An unknown rate is -1. If trendDue is set, it also adds the depth to the trend.
 func (h *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) QueueRow {
-	h.samples = append(h.samples, queueSample{at: at, enqueued: q.Enqueued, consumed: q.Consumed})
-	for len(h.samples) > samplesMax {
-		h.samples = h.samples[1:]
-	}
-	// Drop the oldest sample while the others still span rateWindow.
-	for len(h.samples) > 2 && at.Sub(h.samples[1].at) >= rateWindow {
-		h.samples = h.samples[1:]
-	}
+	h.pushSample(q, at)
 	if trendDue {
 		h.trend.push(float64(q.Depth))
 	}
 
-	row := QueueRow{Queue: q, InRate: -1, OutRate: -1, Trend: h.trend.list()}
-	first := h.samples[0]
-	last := h.samples[len(h.samples)-1]
-	seconds := last.at.Sub(first.at).Seconds()
-	countersReset := last.enqueued < first.enqueued || last.consumed < first.consumed
-	if seconds > 0 && !countersReset {
-		row.InRate = float64(last.enqueued-first.enqueued) / seconds
-		row.OutRate = float64(last.consumed-first.consumed) / seconds
-	}
-	row.InRate = h.in.Rate(at, row.InRate)
-	row.OutRate = h.out.Rate(at, row.OutRate)
+	row := QueueRow{Queue: q, Trend: h.trend.list()}
+	in, out := h.sampledRates()
+	row.InRate = h.in.Rate(at, in)
+	row.OutRate = h.out.Rate(at, out)
 
 	depth := h.depth.Backlog(at, q.Depth, row.OutRate, q.OldestMS)
 	// Update the three values together, so that the row shows a consistent state.
@@ -245,4 +239,31 @@ func (h *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) 
 	row.Unacked = h.shown.unacked
 	row.Bytes = h.shown.bytes
 	return row
+}
+
+// sampledRates returns the enqueued and consumed messages per second between the first and the last sample.
+// Both are -1 if the samples span no time or the counters were reset.
+func (h *queueHistory) sampledRates() (in, out float64) {
+	first := h.samples[0]
+	last := h.samples[len(h.samples)-1]
+	seconds := last.at.Sub(first.at).Seconds()
+	countersReset := last.enqueued < first.enqueued || last.consumed < first.consumed
+	if seconds > 0 && !countersReset {
+		in = float64(last.enqueued-first.enqueued) / seconds
+		out = float64(last.consumed-first.consumed) / seconds
+		return in, out
+	}
+	return -1, -1
+}
+
+// pushSample appends the counters of a queue, and drops the samples that the rates no longer need.
+func (h *queueHistory) pushSample(q adminapi.Queue, at time.Time) {
+	h.samples = append(h.samples, queueSample{at: at, enqueued: q.Enqueued, consumed: q.Consumed})
+	for len(h.samples) > samplesMax {
+		h.samples = h.samples[1:]
+	}
+	// Drop the oldest sample while the others still span rateWindow.
+	for len(h.samples) > 2 && at.Sub(h.samples[1].at) >= rateWindow {
+		h.samples = h.samples[1:]
+	}
 }

@@ -18,24 +18,27 @@ import (
 func parseLog(l *LogLine) {
 	text := strings.Clone(component.Prefix(l.Text, logLineMax)) // a substring would keep the whole line in memory
 	l.Text = component.Clean(text)
-	var fields map[string]any
 	switch {
 	case strings.HasPrefix(text, "{"):
-		if json.Unmarshal([]byte(l.Text), &fields) != nil {
-			return
+		var fields map[string]any
+		if json.Unmarshal([]byte(l.Text), &fields) == nil {
+			setLogFields(l, fields)
 		}
 	case strings.HasPrefix(text, "time="):
-		fields = parseTextFields(l.Text)
-		if fields == nil {
-			return
+		if fields := parseTextFields(l.Text); fields != nil {
+			setLogFields(l, fields)
 		}
 	default:
 		if m := zookeeperLine.FindStringSubmatch(l.Text); m != nil {
 			l.Level = m[1]
 			l.Text = m[2]
 		}
-		return
 	}
+}
+
+// setLogFields sets the time, level and text of l from the fields of a slog record. It omits the attributes
+// that repeat the message or the source. It modifies fields.
+func setLogFields(l *LogLine, fields map[string]any) {
 	takeField := func(key string) string {
 		v, _ := fields[key].(string)
 		delete(fields, key)
@@ -47,18 +50,24 @@ func parseLog(l *LogLine) {
 	}
 	l.Level = takeField("level")
 	msg := takeField("msg")
+
 	if _, isEvent := fields["kind"]; isEvent {
-		fields = nil // omit the attributes, because the event message already contains them
+		fields = nil // the message of an event already contains its attributes
 	}
 	if node, ok := fields["node"].(string); ok && node == l.Source {
 		delete(fields, "node")
 	}
+	l.Text = strings.TrimSpace(msg + "  " + formatAttributes(fields))
+}
+
+// formatAttributes returns the fields as sorted key=value pairs, separated by spaces.
+func formatAttributes(fields map[string]any) string {
 	var attrs []string
 	for k, v := range fields {
 		attrs = append(attrs, k+"="+formatValue(v))
 	}
 	slices.Sort(attrs)
-	l.Text = strings.TrimSpace(msg + "  " + strings.Join(attrs, " "))
+	return strings.Join(attrs, " ")
 }
 
 // formatValue formats a decoded JSON value for display. Strings are not quoted.

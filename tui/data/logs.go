@@ -65,14 +65,19 @@ func (p *poller) runLogs(ctx context.Context) {
 		if errors.Is(err, adminapi.ErrDenied) {
 			deniedProcessStart = &n.Status.StartedAt
 		}
-		parsed := make([]LogLine, len(lines))
-		for i, l := range lines {
-			parsed[i] = LogLine{At: s.cfg.Now(), Source: n.ID, Text: l.Text}
-			parseLog(&parsed[i])
-		}
-		const dropped = 0
-		s.addLogs(parsed, dropped)
+		s.addRemoteLogs(n.ID, lines)
 	})
+}
+
+// addRemoteLogs parses and stores the log lines that the admin API of a node returned.
+func (s *Source) addRemoteLogs(node string, lines []adminapi.LogLine) {
+	parsed := make([]LogLine, len(lines))
+	for i, l := range lines {
+		parsed[i] = LogLine{At: s.cfg.Now(), Source: node, Text: l.Text}
+		parseLog(&parsed[i])
+	}
+	const dropped = 0
+	s.addLogs(parsed, dropped)
 }
 
 // collectLogs adds the new output of the launched processes to the log buffer.

@@ -137,12 +137,15 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	now := s.cfg.Now()
 
 	s.mu.Lock()
+	// Compare the status with the previous one.
 	seenBefore := !p.seenAt.IsZero()
 	sameProcess := p.status.PID == st.PID && p.status.StartedAt.Equal(st.StartedAt)
 	restarted := seenBefore && !sameProcess
 	returned := seenBefore && p.overdue(now) > s.cfg.UnknownAfter
 	roleChanged := p.status.Role != st.Role
 	stateChanged := roleChanged || p.status.State != st.State
+
+	// Update the rates.
 	if restarted || roleChanged || p.status.State == adminapi.StatePromoting {
 		p.samples = nil // the counters also count the old records that a follower or a new leader applies
 	}
@@ -150,14 +153,8 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	p.appendSample(&st)
 	p.updateRates(now)
 	st.Sends.ConfirmMS = p.confirm.Latency(now, st.Sends.ConfirmMS)
-	p.status = st
-	p.seenAt = now
-	p.err = ""
-	p.failure = ""
-	p.expired = nil
-	if st.Node != "" {
-		p.id = st.Node
-	}
+
+	p.storeStatus(&st, now)
 	s.mu.Unlock()
 
 	if restarted || returned {
@@ -165,6 +162,18 @@ func (p *poller) recordStatus(st adminapi.Status) {
 	}
 	if stateChanged {
 		sleep.Wake(s.wake)
+	}
+}
+
+// storeStatus makes st the node's current status and clears the last error. The caller must hold Source.mu.
+func (p *poller) storeStatus(st *adminapi.Status, now time.Time) {
+	p.status = *st
+	p.seenAt = now
+	p.err = ""
+	p.failure = ""
+	p.expired = nil
+	if st.Node != "" {
+		p.id = st.Node
 	}
 }
 

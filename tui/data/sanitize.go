@@ -49,27 +49,37 @@ func sanitizeValue(v reflect.Value) {
 			v.Set(sanitizedCopy(v.Elem()).Addr())
 		}
 	case reflect.Slice:
-		elem := v.Type().Elem().Kind()
-		numeric := elem >= reflect.Bool && elem <= reflect.Complex128
-		if numeric || v.IsNil() {
-			return // the slice contains no strings
-		}
-		clone := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
-		reflect.Copy(clone, v)
-		for i := range clone.Len() {
-			sanitizeValue(clone.Index(i))
-		}
-		v.Set(clone)
+		sanitizeSlice(v)
 	case reflect.Map:
-		if v.IsNil() {
-			return
-		}
-		clone := reflect.MakeMapWithSize(v.Type(), v.Len())
-		for key, value := range v.Seq2() {
-			clone.SetMapIndex(sanitizedCopy(key), sanitizedCopy(value))
-		}
-		v.Set(clone)
+		sanitizeMap(v)
 	}
+}
+
+// sanitizeMap replaces the map v with a copy that has sanitized keys and values, unless it is nil.
+func sanitizeMap(v reflect.Value) {
+	if v.IsNil() {
+		return
+	}
+	clone := reflect.MakeMapWithSize(v.Type(), v.Len())
+	for key, value := range v.Seq2() {
+		clone.SetMapIndex(sanitizedCopy(key), sanitizedCopy(value))
+	}
+	v.Set(clone)
+}
+
+// sanitizeSlice replaces the slice v with a sanitized copy, unless it is nil or numeric.
+func sanitizeSlice(v reflect.Value) {
+	elem := v.Type().Elem().Kind()
+	numeric := elem >= reflect.Bool && elem <= reflect.Complex128
+	if numeric || v.IsNil() {
+		return // the slice contains no strings
+	}
+	clone := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
+	reflect.Copy(clone, v)
+	for i := range clone.Len() {
+		sanitizeValue(clone.Index(i))
+	}
+	v.Set(clone)
 }
 
 // sanitizedCopy returns an addressable, sanitized copy of v.

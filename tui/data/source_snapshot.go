@@ -57,6 +57,15 @@ func (s *Source) collectState(snap *Snapshot) {
 		snap.Failovers = s.mu.runs.list()
 	}
 	snap.Failovers = s.mu.clients.Annotate(snap.Failovers)
+	s.collectNodesLocked(snap, now)
+	snap.Tree = s.mu.tree
+	if s.cfg.Tree == nil {
+		snap.Tree = treeFromStatuses(snap.Nodes, now)
+	}
+}
+
+// collectNodesLocked adds the state of each polled node to snap, sorted by ID. The caller must hold s.mu.
+func (s *Source) collectNodesLocked(snap *Snapshot, now time.Time) {
 	newest := map[string]*poller{}
 	for _, p := range s.mu.pollers {
 		if old := newest[p.id]; old == nil || p.seenAt.After(old.seenAt) {
@@ -71,17 +80,11 @@ func (s *Source) collectState(snap *Snapshot) {
 		snap.Nodes = append(snap.Nodes, n)
 	}
 	slices.SortFunc(snap.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
-	snap.Tree = s.mu.tree
-	if s.cfg.Tree == nil {
-		snap.Tree = treeFromStatuses(snap.Nodes, now)
-	}
 }
 
 // nodeState returns the state of the polled node at the given time. The caller must hold Source.mu.
-// A closed port makes the status expire sooner, and a rejected request makes it expire at once. Rates are -1
-// unless the status is fresh.
+// Rates are -1 unless the status is fresh.
 func (p *poller) nodeState(now time.Time) Node {
-	cfg := p.source.cfg
 	n := Node{
 		ID:         p.id,
 		Admin:      p.client.Address,
@@ -98,26 +101,34 @@ func (p *poller) nodeState(now time.Time) Node {
 		Lag:        p.lag.list(),
 		LastCommit: p.commit,
 	}
+	n.Fresh = p.freshness(now)
+	if n.Fresh != Fresh {
+		return n
+	}
+	if cpu := p.counterRate(func(s sample) float64 { return s.cpu }); cpu >= 0 {
+		n.CPU = 100 * cpu
+	}
+	n.InRate = p.rates.in.shown
+	n.OutRate = p.rates.out.shown
+	n.ByteRate = p.rates.bytes.shown
+	return n
+}
+
+// freshness classifies the age of the node's status. A closed port makes the status expire sooner, and a rejected
+// request makes it expire at once. The caller must hold Source.mu.
+func (p *poller) freshness(now time.Time) Freshness {
+	cfg := p.source.cfg
 	portClosed := p.failure == adminapi.NodePortClosed
 	age := p.overdue(now)
 	switch {
 	case p.seenAt.IsZero():
-		n.Fresh = Never
-		return n
+		return Never
 	case age > cfg.UnknownAfter, portClosed && age > cfg.StaleAfter, p.failure.IsRejection():
-		n.Fresh = Unknown
+		return Unknown
 	case age > cfg.StaleAfter, portClosed:
-		n.Fresh = Stale
-	default:
-		n.Fresh = Fresh
-		if cpu := p.counterRate(func(s sample) float64 { return s.cpu }); cpu >= 0 {
-			n.CPU = 100 * cpu
-		}
-		n.InRate = p.rates.in.shown
-		n.OutRate = p.rates.out.shown
-		n.ByteRate = p.rates.bytes.shown
+		return Stale
 	}
-	return n
+	return Fresh
 }
 
 // alignLeaderPositions raises each leader's log position to the highest position of its in-sync

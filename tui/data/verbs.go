@@ -105,13 +105,7 @@ func (v Verb) applicableToState(s *Snapshot, target string) (bool, string) {
 	if n == nil && v.Scope == fault.ScopeNode {
 		return false, "the target must be a broker node"
 	}
-	state := ProcessRunning
-	switch {
-	case p != nil:
-		state = p.State
-	case n != nil && n.State == StateDown:
-		state = ProcessExited
-	}
+	state := processStateOf(p, n)
 	switch v.Needs {
 	case fault.NeedsPaused:
 		return state == ProcessPaused, target + " is not paused"
@@ -127,6 +121,19 @@ func (v Verb) applicableToState(s *Snapshot, target string) (bool, string) {
 		}
 	}
 	return state != ProcessExited, target + " is down"
+}
+
+// processStateOf returns the state of a target's process. If p is nil, it infers the state from n, which may
+// also be nil.
+func processStateOf(p *Process, n *Node) string {
+	state := ProcessRunning
+	switch {
+	case p != nil:
+		state = p.State
+	case n != nil && n.State == StateDown:
+		state = ProcessExited
+	}
+	return state
 }
 
 // applicableToCluster checks the states of all nodes against [fault.Verb.Needs]. The reason is meaningful
@@ -183,6 +190,11 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	case n == nil: // the target is a ZooKeeper server
 		return s.zooKeeperRisk(target)
 	}
+	return v.nodeWarning(s, n, target)
+}
+
+// nodeWarning returns the lines of [Verb.Warning] for an action whose target is the broker node n.
+func (v Verb) nodeWarning(s *Snapshot, n *Node, target string) []string {
 	forecast := s.Forecast(v.Name, target)
 	attached := v.remote != nil
 	var out []string

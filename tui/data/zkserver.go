@@ -73,27 +73,32 @@ func parseSrvr(answer string) (out ZKServer, err error) {
 			}
 			continue
 		}
-		switch key {
-		case "Zookeeper version":
-			out.Version, _, _ = strings.Cut(value, ",")
-		case "Latency min/avg/max":
-			if latencies := strings.Split(value, "/"); len(latencies) == 3 {
-				out.LatencyMS, _ = strconv.ParseFloat(latencies[1], 64)
-			}
-		case "Connections":
-			out.Connections, _ = strconv.Atoi(value)
-		case "Outstanding":
-			out.Outstanding, _ = strconv.Atoi(value)
-		case "Zxid":
-			out.Zxid = value
-		case "Mode":
-			out.Mode = value
-		case "Node count":
-			out.NodeCount, _ = strconv.Atoi(value)
-		}
+		out.setField(key, value)
 	}
 	if out.Mode == "" {
 		return out, errSrvrDisabled
 	}
 	return out, nil
+}
+
+// setField stores one line of the response to srvr. It ignores unknown keys.
+func (z *ZKServer) setField(key, value string) {
+	switch key {
+	case "Zookeeper version":
+		z.Version, _, _ = strings.Cut(value, ",")
+	case "Latency min/avg/max":
+		if latencies := strings.Split(value, "/"); len(latencies) == 3 {
+			z.LatencyMS, _ = strconv.ParseFloat(latencies[1], 64)
+		}
+	case "Connections":
+		z.Connections, _ = strconv.Atoi(value)
+	case "Outstanding":
+		z.Outstanding, _ = strconv.Atoi(value)
+	case "Zxid":
+		z.Zxid = value
+	case "Mode":
+		z.Mode = value
+	case "Node count":
+		z.NodeCount, _ = strconv.Atoi(value)
+	}
 }

@@ -82,6 +82,8 @@ func (c *Confirm) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 func (c *Confirm) View(a Area) []string {
 	t := a.Theme
 	q := c.Question()
+
+	// The user confirms with y, or by typing a word.
 	confirmKey := "y"
 	var input []string
 	if c.Word != "" {
@@ -89,6 +91,8 @@ func (c *Confirm) View(a Area) []string {
 		input = []string{"", "type " + t.Paint(style.Strong, c.Word) + " to confirm > " + c.wordInput().View(t)}
 	}
 	keys := confirmKey + " " + cmp.Or(c.Verb, "confirm") + "  esc cancel"
+
+	// A refusal replaces the question, and leaves only the key that cancels.
 	text := q.Text
 	role := style.Text
 	switch {
@@ -100,6 +104,8 @@ func (c *Confirm) View(a Area) []string {
 	case q.Severe:
 		role = style.Warn
 	}
+
+	// Wrap the text, and truncate it so that the input stays visible.
 	var lines []string
 	for _, s := range text {
 		lines = append(lines, component.Paragraph(t, role, "", s, a.Inner())...)

@@ -70,6 +70,12 @@ func (e *Entry) rankMatch(query string, words []string) int {
 		return noMatch
 	}
 
+	return e.rankWords(name, phrase, words)
+}
+
+// rankWords ranks an entry whose name, keywords and help must together contain all words of the query. name is
+// the entry's name in lowercase, and phrase is the words joined by spaces.
+func (e *Entry) rankWords(name, phrase string, words []string) int {
 	text := name + " " + strings.ToLower(e.Keywords+" "+e.Help)
 	lacksWord := slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) })
 	verb, _, _ := strings.Cut(name, " ")
@@ -162,24 +168,31 @@ func (p *Palette) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 	case "down", "tab":
 		p.cursor = min(p.cursor+1, len(p.matches)-1)
 	case "enter":
-		if p.cursor >= 0 {
-			s.Pop()
-			return p.run(p.matches[p.cursor].Binding)
-		}
-		if p.refused != nil {
-			s.Pop()
-			return p.run(p.refused.Binding)
-		}
-		if len(p.matches) == 0 { // a disabled binding makes run show the reason
-			s.Pop()
-			return p.run(keymap.Binding{
-				Label:    p.input.Text(),
-				Disabled: "no view, queue, node or action has this name",
-			})
-		}
+		return p.runSelection(s)
 	default:
 		p.input.HandleKey(key)
 		p.updateMatches()
+	}
+	return nil
+}
+
+// runSelection closes the palette and runs the selected entry. If the query names a disabled entry or nothing,
+// it shows the reason instead. The palette stays open if there are matches but none is selected.
+func (p *Palette) runSelection(s *Stack) tea.Cmd {
+	if p.cursor >= 0 {
+		s.Pop()
+		return p.run(p.matches[p.cursor].Binding)
+	}
+	if p.refused != nil {
+		s.Pop()
+		return p.run(p.refused.Binding)
+	}
+	if len(p.matches) == 0 { // a disabled binding makes run show the reason
+		s.Pop()
+		return p.run(keymap.Binding{
+			Label:    p.input.Text(),
+			Disabled: "no view, queue, node or action has this name",
+		})
 	}
 	return nil
 }
@@ -190,39 +203,47 @@ func (p *Palette) View(a Area) []string {
 	w := a.Inner()
 	h := min(maxPaletteHeight, a.LowerRows())
 	matches := p.matches
-	lines := []string{t.Paint(style.Focus, ":") + p.input.View(t), ""}
+	keys, notice := p.hints(t, w)
+
+	lines := []string{t.Paint(style.Focus, ":") + p.input.View(t), notice}
 	rows := h - 4 // without the borders, the input and the line below it
 	firstRow := component.Scroll(p.cursor, rows, len(matches))
 	for i := firstRow; i < len(matches) && i < firstRow+rows; i++ {
-		e := matches[i]
-		const nameWidth, keyWidth = 19, 6
-		name := component.Pad(e.Name, nameWidth) + " " + component.PadLeft(e.Key(), keyWidth)
-		if e.Kind == ObjectEntry { // an object has no key, so its name takes both columns
-			name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), nameWidth+1+keyWidth)
-		}
-		mark := "  "
-		text := name + "  " + t.Paint(style.Dim, e.Help)
-		if i == p.cursor {
-			mark = t.Paint(style.Focus, t.Glyphs.Cursor+" ")
-			text = t.Paint(style.Strong, name) + "  " + e.Help
-		}
-		lines = append(lines, mark+text)
+		lines = append(lines, renderEntry(t, matches[i], i == p.cursor, w))
 	}
 	if len(matches) == 0 && p.refused == nil {
 		lines = append(lines, t.Paint(style.Dim, "  no matches"))
 	}
 
-	keys := "↑↓ select  esc close"
+	return a.Box("command", keys).Render(t, lines, a.W, h)
+}
+
+// hints returns the key hints for the footer, and a notice that explains why nothing is selected, if any.
+func (p *Palette) hints(t style.Theme, w int) (keys, notice string) {
+	keys = "↑↓ select  esc close"
 	switch {
-	case p.cursor >= 0 && matches[p.cursor].Kind == ActionEntry:
+	case p.cursor >= 0 && p.matches[p.cursor].Kind == ActionEntry:
 		keys = "enter run  " + keys
 	case p.cursor >= 0:
 		keys = "enter open  " + keys
 	case p.refused != nil:
 		text := "  " + p.refused.Name + " is unavailable: " + p.refused.Disabled
-		lines[1] = t.Paint(style.Accent, component.Cut(text, w, t.Glyphs.Ellipsis))
-	case len(matches) > 0:
-		lines[1] = t.Paint(style.Accent, "  no view has this name; press ↓ to select a related action")
+		notice = t.Paint(style.Accent, component.Cut(text, w, t.Glyphs.Ellipsis))
+	case len(p.matches) > 0:
+		notice = t.Paint(style.Accent, "  no view has this name; press ↓ to select a related action")
 	}
-	return a.Box("command", keys).Render(t, lines, a.W, h)
+	return keys, notice
+}
+
+// renderEntry draws the name, key and help of an entry for a palette that is w cells wide.
+func renderEntry(t style.Theme, e Entry, selected bool, w int) string {
+	const nameWidth, keyWidth = 19, 6
+	name := component.Pad(e.Name, nameWidth) + " " + component.PadLeft(e.Key(), keyWidth)
+	if e.Kind == ObjectEntry { // an object has no key, so its name takes both columns
+		name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), nameWidth+1+keyWidth)
+	}
+	if selected {
+		return t.Paint(style.Focus, t.Glyphs.Cursor+" ") + t.Paint(style.Strong, name) + "  " + e.Help
+	}
+	return "  " + name + "  " + t.Paint(style.Dim, e.Help)
 }

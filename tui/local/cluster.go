@@ -144,20 +144,13 @@ func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 	return out
 }
 
-// Links implements data.Local.
+// Links implements data.Local. An open link without a fault reports its catch-up rate limit, if it has one.
 func (l *Cluster) Links() []data.Link {
 	var out []data.Link
 	for _, proxy := range l.c.Links() {
 		from, to, _ := strings.Cut(proxy.Name, "->")
-		kind := data.LinkReplication
-		switch {
-		case from == "clients":
-			kind = data.LinkClient
-		case strings.HasPrefix(to, cluster.ZooKeeperName):
-			kind = data.LinkZooKeeper
-		}
 		link := data.Link{
-			Kind:        kind,
+			Kind:        linkKind(from, to),
 			From:        from,
 			To:          to,
 			Cut:         proxy.Partitioned,
@@ -175,4 +168,15 @@ func (l *Cluster) Links() []data.Link {
 		out = append(out, link)
 	}
 	return out
+}
+
+// linkKind classifies a proxied link by the names of its two ends.
+func linkKind(from, to string) string {
+	switch {
+	case from == "clients":
+		return data.LinkClient
+	case strings.HasPrefix(to, cluster.ZooKeeperName):
+		return data.LinkZooKeeper
+	}
+	return data.LinkReplication
 }

@@ -99,18 +99,23 @@ func resolveTarget(s *data.Snapshot, v data.Verb, name string) (string, error) {
 		}
 		return s.Leader, nil
 	case "follower":
-		for i := range s.Nodes {
-			if s.Nodes[i].State.Follows() {
-				return s.Nodes[i].ID, nil
-			}
-		}
-		return "", fmt.Errorf("%w: the cluster has no follower", control.ErrNotApplicable)
+		return firstFollower(s)
 	}
 	if targets := s.Targets(); !slices.Contains(targets, name) {
 		return "", fmt.Errorf("%w: unknown target %q (available: leader, follower, %s)",
 			control.ErrInvalidRequest, name, strings.Join(targets, ", "))
 	}
 	return name, nil
+}
+
+// firstFollower returns the ID of the first node that is a follower.
+func firstFollower(s *data.Snapshot) (string, error) {
+	for i := range s.Nodes {
+		if s.Nodes[i].State.Follows() {
+			return s.Nodes[i].ID, nil
+		}
+	}
+	return "", fmt.Errorf("%w: the cluster has no follower", control.ErrNotApplicable)
 }
 
 func verbNames() []string {

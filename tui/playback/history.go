@@ -56,12 +56,18 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 	h.recent = append(h.recent, e)
 	h.rows += e.rows
 
+	h.evictOldest(s)
+}
+
+// evictOldest removes entries until the history is within its limits. It first offers them to pinFailover, so
+// that the last finished failover of the newest snapshot can still be replayed.
+func (h *history) evictOldest(newest *data.Snapshot) {
 	evicted := 0
 	for exceedsLimits(len(h.recent)-evicted, h.rows) {
 		h.rows -= h.recent[evicted].rows
 		evicted++
 	}
-	if r := lastFinishedFailover(s); r != nil {
+	if r := lastFinishedFailover(newest); r != nil {
 		h.pinFailover(r, h.recent[:evicted])
 	}
 	clear(h.recent[:evicted])

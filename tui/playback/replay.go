@@ -65,11 +65,18 @@ func (c *Controller) replayLastFailover() tea.Cmd {
 		return status.Info(text)
 	}
 
+	return c.startReplay(run)
+}
+
+// startReplay replays a finished failover, from the recording that is playing or else from the history. If
+// neither is possible, it shows the reason.
+func (c *Controller) startReplay(run *failover.Run) tea.Cmd {
+	status := &c.ctx.Status
 	switch {
 	case c.player != nil:
 		const rememberScreen = false
 		c.nav.BeginReplay(rememberScreen)
-	case live.Playback != nil:
+	case c.ctx.Live.Playback != nil:
 		return status.Info("only the presenter can replay this recording")
 	default:
 		frames := c.framesAround(run)

@@ -23,21 +23,10 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s.Tree.Members = slices.Clone(before.Tree.Members)
 	s.Processes = processesAt(before, after, at)
 	s.Failovers = runsAt(after.Failovers, at)
+	s.Events, s.EventsTotal = eventsUntil(after, at)
+	s.Logs, s.LogsTotal = logsUntil(after, at)
 
-	cutoff := at.Add(clockSlack)
-	eventCount := sort.Search(len(after.Events), func(i int) bool { return after.Events[i].At.After(cutoff) })
-	laterEvents := uint64(len(after.Events) - eventCount)
-	s.Events = slices.Clip(after.Events[:eventCount])
-	s.EventsTotal = after.EventsTotal - min(after.EventsTotal, laterEvents)
-
-	lineCount := len(after.Logs)
-	for lineCount > 0 && after.Logs[lineCount-1].At.After(at) {
-		lineCount--
-	}
-	laterLines := uint64(len(after.Logs) - lineCount)
-	s.Logs = slices.Clip(after.Logs[:lineCount])
-	s.LogsTotal = after.LogsTotal - min(after.LogsTotal, laterLines)
-
+	// An action since the earlier snapshot may have changed the links.
 	isNewAction := func(e adminapi.Event) bool { return e.Kind == data.KindConsole && e.At.After(before.At) }
 	if slices.ContainsFunc(s.Events, isNewAction) {
 		s.Links = after.Links
@@ -49,6 +38,28 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 		s.Derive()
 	}
 	return &s
+}
+
+// logsUntil returns the log lines of s up to the given time, and the total count at that time.
+func logsUntil(s *data.Snapshot, at time.Time) (lines []data.LogLine, total uint64) {
+	lineCount := len(s.Logs)
+	for lineCount > 0 && s.Logs[lineCount-1].At.After(at) {
+		lineCount--
+	}
+	laterLines := uint64(len(s.Logs) - lineCount)
+	lines = slices.Clip(s.Logs[:lineCount])
+	total = s.LogsTotal - min(s.LogsTotal, laterLines)
+	return lines, total
+}
+
+// eventsUntil returns the events of s up to the given time plus clockSlack, and the total count at that time.
+func eventsUntil(s *data.Snapshot, at time.Time) (events []adminapi.Event, total uint64) {
+	cutoff := at.Add(clockSlack)
+	eventCount := sort.Search(len(s.Events), func(i int) bool { return s.Events[i].At.After(cutoff) })
+	laterEvents := uint64(len(s.Events) - eventCount)
+	events = slices.Clip(s.Events[:eventCount])
+	total = s.EventsTotal - min(s.EventsTotal, laterEvents)
+	return events, total
 }
 
 // ReplayMargin is the time before and after a failover that belongs to its replay.
@@ -135,9 +146,11 @@ func runAt(r failover.Run, at time.Time) failover.Run {
 	return r
 }
 
-// ReconstructBefore estimates the cluster state just before a failover that the console did not
-// observe. It assumes that all followers were in sync with the old leader, and keeps the current
-// counters. It returns nil if the events of the failover are no longer available.
+// ReconstructBefore estimates the cluster state just before a failover that the console did not observe. It
+// returns nil if the events of the failover are no longer available.
+//
+// It copies the current snapshot with its counters, and resets every node to a running, in-sync follower of the
+// old epoch. [Interpolate] then restores the old leader from the timeline of the failover.
 func ReconstructBefore(current *data.Snapshot, r failover.Run) *data.Snapshot {
 	endsFailover := func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing && e.Epoch == r.Epoch }
 	if !slices.ContainsFunc(current.Events, endsFailover) {
@@ -154,19 +167,23 @@ func ReconstructBefore(current *data.Snapshot, r failover.Run) *data.Snapshot {
 		s.Processes[i].Since = s.At
 	}
 	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		n.Fresh = data.Fresh
-		n.SeenAt = s.At
-		n.Failure = ""
-		n.Error = ""
-		st := &n.Status
-		st.Node = n.ID
-		st.Epoch = r.EpochBefore
-		st.Sealed = r.EpochBefore
-		st.Quorum = s.Quorum
-		st.Role = adminapi.RoleFollower
-		st.State = adminapi.StateInSync
-		st.ZooKeeper.Connected = true
+		resetToFollower(&s.Nodes[i], r.EpochBefore, s.Quorum, s.At)
 	}
 	return Interpolate(&s, current, s.At)
+}
+
+// resetToFollower makes n an in-sync follower of the given epoch that responded at the given time.
+func resetToFollower(n *data.Node, epoch uint64, quorum adminapi.Quorum, at time.Time) {
+	n.Fresh = data.Fresh
+	n.SeenAt = at
+	n.Failure = ""
+	n.Error = ""
+	st := &n.Status
+	st.Node = n.ID
+	st.Epoch = epoch
+	st.Sealed = epoch
+	st.Quorum = quorum
+	st.Role = adminapi.RoleFollower
+	st.State = adminapi.StateInSync
+	st.ZooKeeper.Connected = true
 }

@@ -82,7 +82,7 @@ func Read(path string) (*Recording, error) {
 }
 
 // decodeRecording loads a gzip-compressed recording. It skips the oldest frames to stay within about
-// memoryLimit bytes.
+// memoryLimit bytes. If the file ends unexpectedly, it keeps the complete frames and sets Truncated.
 func decodeRecording(from io.Reader, memoryLimit int) (*Recording, error) {
 	file := &countingReader{Reader: from}
 	zip, err := gzip.NewReader(file)
@@ -93,31 +93,15 @@ func decodeRecording(from io.Reader, memoryLimit int) (*Recording, error) {
 	lines := bufio.NewScanner(zip)
 	lines.Buffer(make([]byte, 0, 64<<10), lineMax+1)
 	l := loader{Recording: r, block: &block{}}
-	for lineIndex := 0; lines.Scan(); lineIndex++ {
-		if lineIndex == 0 {
-			if err := r.parseHeader(lines.Bytes()); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		if l.used > memoryLimit {
-			skipped := l.skipOldest()
-			if !skipped {
-				return nil, ErrTooBig
-			}
-		}
-		err := cmp.Or(checkLine(lines.Bytes()), checkExpansion(l.processed, file.bytes))
-		if err != nil {
+	if lines.Scan() {
+		if err := r.parseHeader(lines.Bytes()); err != nil {
 			return nil, err
 		}
-		if err := l.addFrame(lines.Bytes()); err != nil {
-			hasNextLine := lines.Scan()
-			if hasNextLine { // only the last line may be incomplete
-				return nil, fmt.Errorf("%w: line %d: %w", ErrFormat, lineIndex+1, err)
-			}
-			r.Truncated = true
+		if err := l.loadFrames(lines, file, memoryLimit); err != nil {
+			return nil, err
 		}
 	}
+
 	err = lines.Err()
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
@@ -133,6 +117,32 @@ func decodeRecording(from io.Reader, memoryLimit int) (*Recording, error) {
 	}
 	l.endBlock()
 	return r, nil
+}
+
+// loadFrames adds the lines that follow the header as frames. An invalid last line sets Truncated, and any
+// other invalid line is an error. file counts the compressed bytes, which limit the decompressed size. The caller
+// must check lines.Err.
+func (l *loader) loadFrames(lines *bufio.Scanner, file *countingReader, memoryLimit int) error {
+	for lineNumber := 2; lines.Scan(); lineNumber++ {
+		if l.used > memoryLimit {
+			skipped := l.skipOldest()
+			if !skipped {
+				return ErrTooBig
+			}
+		}
+		err := cmp.Or(checkLine(lines.Bytes()), checkExpansion(l.processed, file.bytes))
+		if err != nil {
+			return err
+		}
+		if err := l.addFrame(lines.Bytes()); err != nil {
+			hasNextLine := lines.Scan()
+			if hasNextLine {
+				return fmt.Errorf("%w: line %d: %w", ErrFormat, lineNumber, err)
+			}
+			l.Truncated = true
+		}
+	}
+	return nil
 }
 
 // parseHeader decodes the first line of a recording into r.Header. It returns [ErrFormat] if the line is not a
@@ -177,15 +187,7 @@ func (l *loader) addFrame(line []byte) error {
 	if n := len(l.frames); n > 0 {
 		f.T = max(f.T, l.frames[n-1].t) // the clock may have moved backward
 	}
-	cost := itemCost
-	for _, e := range data.Sanitized(f.Events) {
-		l.events = append(l.events, e)
-		cost += eventCost(e)
-	}
-	for _, logLine := range data.Sanitized(f.Logs) {
-		l.logs = append(l.logs, logLine)
-		cost += itemCost + len(logLine.Source) + len(logLine.Level) + len(logLine.Text)
-	}
+	cost := itemCost + l.addEventsAndLogs(f.Events, f.Logs)
 	l.block.cost += cost
 	l.processed += int64(len(line) + cost)
 	l.frames = append(l.frames, frame{
@@ -196,13 +198,32 @@ func (l *loader) addFrame(line []byte) error {
 		events: l.skipped.events + len(l.events),
 		logs:   l.skipped.logs + len(l.logs),
 	})
+	l.appendToBlock(line)
+	return nil
+}
+
+// appendToBlock adds a line to the incomplete block, and ends the block if it is full.
+func (l *loader) appendToBlock(line []byte) {
 	l.lines = append(l.lines, line...)
 	l.lines = append(l.lines, '\n')
 	l.count++
 	if max(len(l.lines), l.block.cost) >= blockBytes {
 		l.endBlock()
 	}
-	return nil
+}
+
+// addEventsAndLogs stores sanitized copies of the events and log lines of a frame. It returns their estimated
+// memory use in bytes.
+func (l *loader) addEventsAndLogs(events []adminapi.Event, logs []data.LogLine) (cost int) {
+	for _, e := range data.Sanitized(events) {
+		l.events = append(l.events, e)
+		cost += eventCost(e)
+	}
+	for _, logLine := range data.Sanitized(logs) {
+		l.logs = append(l.logs, logLine)
+		cost += itemCost + len(logLine.Source) + len(logLine.Level) + len(logLine.Text)
+	}
+	return cost
 }
 
 // eventCost returns the estimated memory for an event, in bytes.
@@ -284,18 +305,10 @@ const seriesMax = 480
 // Snapshot returns the snapshot of frame i. The index is clamped to the valid range.
 func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	i = max(0, min(i, len(r.frames)-1))
-	// Frames store only changes. Unless the frame follows the decoded one closely, restart at a key frame
-	// that is early enough to rebuild the time series.
+	// Frames store only changes. Continue from the decoded frame only if frame i follows it closely.
 	followsClosely := r.at >= 0 && i >= r.at && i-r.at <= seriesMax
 	if !followsClosely {
-		keyFrame := max(0, i-seriesMax)
-		for !r.frames[keyFrame].key {
-			keyFrame--
-		}
-		r.at = keyFrame - 1
-		r.parts = map[string]part{}
-		r.series = nil
-		r.sampledAt = time.Time{}
+		r.rewindFor(i)
 	}
 
 	// Apply the frames up to i. The snapshots before i are built only to extend the time series.
@@ -303,12 +316,7 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	for s == nil || r.at < i {
 		var err error
 		if r.at < i {
-			r.at++
-			var queuesChanged bool
-			queuesChanged, err = r.applyFrame(r.at, r.parts)
-			if queuesChanged {
-				r.queues = nil
-			}
+			err = r.advanceFrame()
 		}
 		if err == nil && r.affordsTrend(i-r.at) {
 			s, err = r.buildSnapshot(i - r.at)
@@ -320,6 +328,29 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 		}
 	}
 	return s, nil
+}
+
+// advanceFrame applies the frame after r.at. It drops the decoded queues if the frame changes them.
+func (r *Recording) advanceFrame() error {
+	r.at++
+	queuesChanged, err := r.applyFrame(r.at, r.parts)
+	if queuesChanged {
+		r.queues = nil
+	}
+	return err
+}
+
+// rewindFor discards the decoded state. Decoding then resumes at a key frame that is early enough to rebuild
+// the time series of frame i.
+func (r *Recording) rewindFor(i int) {
+	keyFrame := max(0, i-seriesMax)
+	for !r.frames[keyFrame].key {
+		keyFrame--
+	}
+	r.at = keyFrame - 1
+	r.parts = map[string]part{}
+	r.series = nil
+	r.sampledAt = time.Time{}
 }
 
 // affordsTrend reports whether frame r.at is decoded on the way to the frame that is `ahead` frames later.
@@ -343,13 +374,8 @@ func (r *Recording) affordsTrend(ahead int) bool {
 // A part with the value null is deleted. It returns an error if the parts exceed the limits of the format.
 func (r *Recording) applyFrame(i int, parts map[string]part) (queuesChanged bool, err error) {
 	f := r.frames[i]
-	if r.unpacked.block != f.block {
-		lines, err := io.ReadAll(flate.NewReader(bytes.NewReader(f.block.compressed)))
-		if err != nil {
-			return false, err
-		}
-		r.unpacked.block = f.block
-		r.unpacked.lines = bytes.Split(lines, []byte{'\n'})
+	if err := r.unpackBlock(f.block); err != nil {
+		return false, err
 	}
 	var line struct{ Parts map[string]json.RawMessage }
 	if err := json.Unmarshal(r.unpacked.lines[f.line], &line); err != nil {
@@ -369,6 +395,20 @@ func (r *Recording) applyFrame(i int, parts map[string]part) (queuesChanged bool
 		}
 	}
 	return f.key || line.Parts["queues"] != nil, checkParts(parts)
+}
+
+// unpackBlock decompresses the lines of b into r.unpacked, unless they are already there.
+func (r *Recording) unpackBlock(b *block) error {
+	if r.unpacked.block == b {
+		return nil
+	}
+	lines, err := io.ReadAll(flate.NewReader(bytes.NewReader(b.compressed)))
+	if err != nil {
+		return err
+	}
+	r.unpacked.block = b
+	r.unpacked.lines = bytes.Split(lines, []byte{'\n'})
+	return nil
 }
 
 // eventsMax is the maximum number of events in a snapshot.
@@ -392,26 +432,41 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	*s = data.Sanitized(*s)
 
 	if ahead <= trendMax {
-		if p, ok := r.parts["queues"]; ok && r.queues == nil {
-			if err := json.Unmarshal(p.raw, &r.queues); err != nil {
-				r.queues = nil
-				return nil, fmt.Errorf("queues: %w", err)
-			}
-			r.queues = data.Sanitized(r.queues)
+		if err := r.decodeQueues(); err != nil {
+			return nil, err
 		}
 		s.Queues = slices.Clone(r.queues)
 	}
 	if isTarget {
-		eventsEnd := f.events - r.skipped.events
-		logsEnd := f.logs - r.skipped.logs
-		s.Events = slices.Clone(r.events[max(0, eventsEnd-eventsMax):eventsEnd])
-		slices.SortStableFunc(s.Events, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
-		const logsMax = 5000
-		s.Logs = r.logs[max(0, logsEnd-logsMax):logsEnd]
+		r.setEventsAndLogs(s, f)
 	}
 	s.Derive()
 	r.updateTrends(s)
 	return s, nil
+}
+
+// setEventsAndLogs gives s the newest events and log lines up to frame f. The events are sorted by time.
+func (r *Recording) setEventsAndLogs(s *data.Snapshot, f frame) {
+	eventsEnd := f.events - r.skipped.events
+	logsEnd := f.logs - r.skipped.logs
+	s.Events = slices.Clone(r.events[max(0, eventsEnd-eventsMax):eventsEnd])
+	slices.SortStableFunc(s.Events, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
+	const logsMax = 5000
+	s.Logs = r.logs[max(0, logsEnd-logsMax):logsEnd]
+}
+
+// decodeQueues decodes the current queues part into r.queues, unless it is absent or already decoded.
+func (r *Recording) decodeQueues() error {
+	p, ok := r.parts["queues"]
+	if !ok || r.queues != nil {
+		return nil
+	}
+	if err := json.Unmarshal(p.raw, &r.queues); err != nil {
+		r.queues = nil
+		return fmt.Errorf("queues: %w", err)
+	}
+	r.queues = data.Sanitized(r.queues)
+	return nil
 }
 
 // decodeClusterParts decodes the current parts into s, except for the nodes and the queues.
@@ -441,6 +496,12 @@ func (r *Recording) decodeClusterParts(s *data.Snapshot, withFailovers bool) err
 		}
 	}
 
+	c.copyTo(s)
+	return nil
+}
+
+// copyTo sets the fields of s that the counts part stores.
+func (c counts) copyTo(s *data.Snapshot) {
 	s.Seq = c.Seq
 	s.EventsTotal = c.EventsAll
 	s.LogsTotal = c.LogsAll
@@ -449,7 +510,6 @@ func (r *Recording) decodeClusterParts(s *data.Snapshot, withFailovers bool) err
 	s.Launched = c.Launched
 	s.LogSpan = c.LogSpan
 	s.QueuesInterval = c.QueuesInterval
-	return nil
 }
 
 // decodeNodeParts decodes the current parts of the nodes into s.Nodes, sorted by ID.
@@ -490,13 +550,7 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 		return values
 	}
 
-	in, out := 0.0, 0.0
-	if l := s.LeaderNode(); l != nil {
-		in, out = l.InRate, l.OutRate
-		if in < 0 || out < 0 { // the rates are unknown
-			in, out = math.NaN(), math.NaN()
-		}
-	}
+	in, out := leaderRates(s)
 	s.InRate = extend("in", in, seriesMax)
 	s.OutRate = extend("out", out, seriesMax)
 	for i := range s.Nodes {
@@ -505,6 +559,18 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 	for i := range s.Queues {
 		s.Queues[i].Trend = extend("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), trendMax)
 	}
+}
+
+// leaderRates returns the message rates of the leader. Both are 0 without a leader, and NaN if they are unknown.
+func leaderRates(s *data.Snapshot) (in, out float64) {
+	l := s.LeaderNode()
+	switch {
+	case l == nil:
+		return 0, 0
+	case l.InRate < 0 || l.OutRate < 0:
+		return math.NaN(), math.NaN()
+	}
+	return l.InRate, l.OutRate
 }
 
 // Last returns the snapshot of the last frame.

@@ -119,6 +119,8 @@ func (f *rotatingFile) rotate() error {
 	}
 	first, _ := slices.BinarySearch(f.segments, f.size-f.share(keepShare))
 	kept := f.segments[min(first, len(f.segments)-1):]
+
+	// Write a header and the kept segments to a temporary file, and rename it over the recording.
 	file, err := os.CreateTemp(filepath.Dir(f.path), "."+filepath.Base(f.path)+".*.tmp")
 	if err != nil {
 		return err
@@ -139,6 +141,8 @@ func (f *rotatingFile) rotate() error {
 	if err != nil {
 		return errors.Join(err, file.Close(), os.Remove(file.Name()))
 	}
+
+	// Continue in the new file.
 	for i := range kept {
 		kept[i] += shift
 	}

@@ -148,10 +148,14 @@ func (t *timeline) apply() {
 	}
 	s := t.s
 	s.Derive()
-	if s.ActiveFailover() == nil {
-		return
+	if s.ActiveFailover() != nil {
+		s.Health = t.failoverHealth()
 	}
-	s.Health = data.HealthFailover
+}
+
+// failoverHealth returns the health to show during the failover. It is HealthNoQuorum if too few nodes are
+// running to complete the failover.
+func (t *timeline) failoverHealth() data.Health {
 	running := 0
 	for _, p := range t.nodes {
 		if p.State.Alive() {
@@ -159,8 +163,9 @@ func (t *timeline) apply() {
 		}
 	}
 	if running < t.quorum.Size {
-		s.Health = data.HealthNoQuorum
+		return data.HealthNoQuorum
 	}
+	return data.HealthFailover
 }
 
 // boundStages makes the stages of the nodes agree with the phases of the failover.
@@ -169,25 +174,11 @@ func (t *timeline) boundStages() {
 	r := &t.run
 	elected := r.LeaderAfter != ""
 	if !elected {
-		for _, p := range t.nodes {
-			if p.stage > stageSealed && p.sealed == r.EpochBefore {
-				p.stage = stageOldEpoch // the status is newer than the events
-			}
-			p.stage = min(p.stage, stageSealed)
-		}
+		t.capStagesBeforeElection()
 	}
 
-	// The current phase implies that a number of nodes have reached a stage.
-	nodesAtStage, minStage := 0, stageOldEpoch
-	switch {
-	case r.Served():
-		nodesAtStage, minStage = t.quorum.Size, stageInSync
-	case elected || !r.Sealed.IsZero():
-		nodesAtStage, minStage = t.quorum.Size, stageSealed
-	case !r.Detected.IsZero():
-		nodesAtStage, minStage = 1, stageElecting
-	}
-
+	// Advance the highest-ranked nodes to the stage that the current phase implies.
+	nodesAtStage, minStage := t.impliedStage()
 	slices.SortStableFunc(t.nodes, func(a, b *participant) int { return t.rank(b) - t.rank(a) })
 	for i, p := range t.nodes {
 		if i < nodesAtStage {
@@ -201,6 +192,31 @@ func (t *timeline) boundStages() {
 			p.sealed = max(r.Epoch, r.EpochBefore+1)
 		}
 	}
+}
+
+// capStagesBeforeElection limits every node to stageSealed, because no node can follow a leader that has not
+// been elected yet.
+func (t *timeline) capStagesBeforeElection() {
+	for _, p := range t.nodes {
+		if p.stage > stageSealed && p.sealed == t.run.EpochBefore {
+			p.stage = stageOldEpoch // the status is newer than the events
+		}
+		p.stage = min(p.stage, stageSealed)
+	}
+}
+
+// impliedStage returns how many nodes must have reached which stage in the current phase of the failover.
+func (t *timeline) impliedStage() (nodes int, reached stage) {
+	r := &t.run
+	switch {
+	case r.Served():
+		return t.quorum.Size, stageInSync
+	case r.LeaderAfter != "" || !r.Sealed.IsZero():
+		return t.quorum.Size, stageSealed
+	case !r.Detected.IsZero():
+		return 1, stageElecting
+	}
+	return 0, stageOldEpoch
 }
 
 // rank orders the nodes by their progress in the failover. The new leader has the highest rank, and the
@@ -231,18 +247,7 @@ func (t *timeline) setTree() {
 			tree.Phase = "sealing"
 			tree.Leader = ""
 		}
-		for i := range tree.Members {
-			m := &tree.Members[i]
-			if m.Node != p.ID {
-				continue
-			}
-			m.Sealed = p.sealed
-			m.Position = cmp.Or(int64(p.position), m.Position) // the position was parsed with 63 bits
-			m.Suspect = 0
-			if p.stage == stageElecting && p.ID != r.LeaderBefore {
-				m.Suspect = r.EpochBefore
-			}
-		}
+		t.setMember(p)
 	}
 	if r.LeaderAfter != "" {
 		tree.Phase = "elected"
@@ -254,6 +259,24 @@ func (t *timeline) setTree() {
 		shown.Epoch = 0 // unknown until a node has sealed the new epoch
 		if tree.Epoch != r.EpochBefore {
 			shown.Epoch = tree.Epoch
+		}
+	}
+}
+
+// setMember sets the sealed epoch, the log position and the suspected epoch in the ZooKeeper members of a node.
+func (t *timeline) setMember(p *participant) {
+	tree := &t.s.Tree
+	r := &t.run
+	for i := range tree.Members {
+		m := &tree.Members[i]
+		if m.Node != p.ID {
+			continue
+		}
+		m.Sealed = p.sealed
+		m.Position = cmp.Or(int64(p.position), m.Position) // the position was parsed with 63 bits
+		m.Suspect = 0
+		if p.stage == stageElecting && p.ID != r.LeaderBefore {
+			m.Suspect = r.EpochBefore
 		}
 	}
 }

@@ -217,7 +217,17 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	}
 	w.frames++
 
-	parts := w.collectParts(s, f.Key)
+	if err := w.addChangedParts(&f, w.collectParts(s, f.Key)); err != nil {
+		return err
+	}
+	f.Events = w.newEvents(s)
+	f.Logs = w.newLogs(s)
+	return w.writeFrameLine(f)
+}
+
+// addChangedParts adds to f the parts that differ from their last written encoding, or all parts if f is a key
+// frame. It also marks the parts that no longer exist.
+func (w *Writer) addChangedParts(f *frameLine, parts map[string]any) error {
 	for name, part := range parts {
 		encoded, err := json.Marshal(part)
 		if err != nil {
@@ -228,6 +238,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 			w.last[name] = encoded
 		}
 	}
+
 	// A null part tells the reader to delete that part. An absent optional part is only unchanged.
 	for name := range w.last {
 		_, present := parts[name]
@@ -237,9 +248,7 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 			delete(w.last, name)
 		}
 	}
-	f.Events = w.newEvents(s)
-	f.Logs = w.newLogs(s)
-	return w.writeFrameLine(f)
+	return nil
 }
 
 // collectParts returns the parts of a snapshot by name. The queues and the failovers are large, so it
@@ -254,16 +263,7 @@ func (w *Writer) collectParts(s *data.Snapshot, keyFrame bool) map[string]any {
 		"links":     s.Links,
 		"lesson":    s.Lesson,
 		"chains":    s.Chains,
-		"counts": counts{
-			Seq:            s.Seq,
-			EventsAll:      s.EventsTotal,
-			LogsAll:        s.LogsTotal,
-			QueuesOf:       s.QueuesFrom,
-			QueuesAt:       s.QueuesAt,
-			Launched:       s.Launched,
-			LogSpan:        s.LogSpan,
-			QueuesInterval: s.QueuesInterval,
-		},
+		"counts":    countsOf(s),
 	}
 	for i := range s.Nodes {
 		parts["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}
@@ -282,6 +282,20 @@ func (w *Writer) collectParts(s *data.Snapshot, keyFrame bool) map[string]any {
 		parts["failovers"] = s.Failovers
 	}
 	return parts
+}
+
+// countsOf returns the counts part of a snapshot.
+func countsOf(s *data.Snapshot) counts {
+	return counts{
+		Seq:            s.Seq,
+		EventsAll:      s.EventsTotal,
+		LogsAll:        s.LogsTotal,
+		QueuesOf:       s.QueuesFrom,
+		QueuesAt:       s.QueuesAt,
+		Launched:       s.Launched,
+		LogSpan:        s.LogSpan,
+		QueuesInterval: s.QueuesInterval,
+	}
 }
 
 // writeFrameLine encodes and writes a frame. While the line exceeds the limits of the format, it drops

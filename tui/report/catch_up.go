@@ -59,33 +59,19 @@ func catchUps(events []adminapi.Event, after time.Time) []runreport.CatchUp {
 		node := cmp.Or(follower, e.Node)
 		progress := pending[node]
 		progress.Node = node
-		switch {
-		case e.Kind == adminapi.KindRecovered:
-			hasLog := e.Fields["append"] != "0"
-			progress = rejoin{restarted: hasLog}
-		case e.Kind == adminapi.KindServing: // the node leads, so it has nothing to catch up
-			progress = rejoin{}
-		case e.Kind == adminapi.KindTruncated:
-			low, high := data.EventRange(e)
-			progress.Truncated += high - low
-		case follower == "":
-			continue
-		case e.Kind == adminapi.KindAttached:
-			progress.begin(e)
-		case e.Kind == adminapi.KindSnapshotStarted:
-			progress.begin(e)
-			progress.Snapshot = true
-		case e.Kind == adminapi.KindCatchUp:
-			_, progress.To = data.EventRange(e)
-		case e.Kind == adminapi.KindInSync:
+		if follower != "" && e.Kind == adminapi.KindInSync {
 			if progress.notable() {
 				progress.TookMS = new(textfmt.Millis(e.At.Sub(progress.At)))
 				list = append(list, progress.CatchUp)
 			}
-			progress = rejoin{}
+			delete(pending, node)
+			continue
 		}
+		progress.applyEvent(e)
 		pending[node] = progress
 	}
+
+	// Add the catch-ups that have not finished.
 	for _, progress := range pending {
 		if progress.notable() {
 			list = append(list, progress.CatchUp)
@@ -95,4 +81,26 @@ func catchUps(events []adminapi.Event, after time.Time) []runreport.CatchUp {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Node, b.Node))
 	})
 	return list
+}
+
+// applyEvent updates an unfinished catch-up from an event of the node, or from a leader's event about the node.
+func (j *rejoin) applyEvent(e *adminapi.Event) {
+	fromLeader := e.Fields["follower"] != ""
+	switch {
+	case e.Kind == adminapi.KindRecovered:
+		hasLog := e.Fields["append"] != "0"
+		*j = rejoin{restarted: hasLog}
+	case e.Kind == adminapi.KindServing: // the node leads, so it has nothing to catch up
+		*j = rejoin{}
+	case e.Kind == adminapi.KindTruncated:
+		low, high := data.EventRange(e)
+		j.Truncated += high - low
+	case fromLeader && e.Kind == adminapi.KindAttached:
+		j.begin(e)
+	case fromLeader && e.Kind == adminapi.KindSnapshotStarted:
+		j.begin(e)
+		j.Snapshot = true
+	case fromLeader && e.Kind == adminapi.KindCatchUp:
+		_, j.To = data.EventRange(e)
+	}
 }

@@ -85,15 +85,7 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runrep
 	case phaseDetected:
 		return explainDetection(run, events)
 	case phaseSealed:
-		if len(f.Candidates) == 0 {
-			return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", epoch)
-		}
-		var positions []string
-		for _, b := range f.Candidates {
-			positions = append(positions, b.Node+" at "+b.Position)
-		}
-		return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.",
-			run.Epoch, strings.Join(positions, ", "))
+		return explainSeal(run, epoch, f.Candidates)
 	case phaseElected:
 		if f.Rule == "" {
 			return electionRuleText
@@ -103,13 +95,31 @@ func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runrep
 		return fmt.Sprintf("%s committed the first record of epoch %d and started to accept clients.", leader, epoch)
 	}
 
-	// Only phaseFirstReceipt remains.
+	return explainFirstReceipt(run, leader) // only phaseFirstReceipt remains
+}
+
+// explainFirstReceipt explains the last phase, which ends when the new leader confirms a send.
+func explainFirstReceipt(run failover.Run, leader string) string {
 	if !run.Heard { // the time comes from the leader, and not from a producer
 		wait := textfmt.Duration(max(0, run.FirstReceipt.Sub(run.Promoted)))
 		return fmt.Sprintf("The first send was confirmed %s after %s was ready. The producer may have been idle during that time.",
 			wait, leader)
 	}
 	return "A producer reconnected and its send was confirmed. This ends the outage for clients."
+}
+
+// explainSeal explains the phase in which a quorum seals the new epoch. It lists the log positions if they are
+// known.
+func explainSeal(run failover.Run, epoch uint64, ballots []runreport.Ballot) string {
+	if len(ballots) == 0 {
+		return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", epoch)
+	}
+	var positions []string
+	for _, b := range ballots {
+		positions = append(positions, b.Node+" at "+b.Position)
+	}
+	return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.",
+		run.Epoch, strings.Join(positions, ", "))
 }
 
 // explainMissingPhase explains a phase that has no time, because it is pending or was not observed.
@@ -146,19 +156,7 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 		return "This was a planned transfer. The leader started the election after its successor had caught up."
 	}
 
-	var text string
-	switch action {
-	case "kill":
-		text = "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire."
-	case "pause", "cut":
-		text = "The leader stopped responding. Followers suspect a leader after one election timeout without a heartbeat."
-	case "stop", "restart":
-		text = "On a clean shutdown, the leader transfers leadership before it closes its connections."
-	case "wipe":
-		text = "The leader was killed and its disk was erased. Its connections closed immediately."
-	default:
-		text = "A follower lost its connection to the leader and could not reconnect."
-	}
+	text := explainFault(action)
 	for _, e := range events {
 		suspectsOldLeader := e.Kind == adminapi.KindSuspected && e.Epoch == run.EpochBefore
 		if suspectsOldLeader && !e.At.Before(run.Fault) {
@@ -166,4 +164,20 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 		}
 	}
 	return text
+}
+
+// explainFault explains how the followers notice the given action on the leader.
+func explainFault(action string) string {
+	switch action {
+	case "kill":
+		return "The killed leader's connections closed immediately, so the followers did not wait for its ZooKeeper session to expire."
+	case "pause", "cut":
+		return "The leader stopped responding. Followers suspect a leader after one election timeout without a heartbeat."
+	case "stop", "restart":
+		return "On a clean shutdown, the leader transfers leadership before it closes its connections."
+	case "wipe":
+		return "The leader was killed and its disk was erased. Its connections closed immediately."
+	default:
+		return "A follower lost its connection to the leader and could not reconnect."
+	}
 }

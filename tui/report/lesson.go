@@ -18,16 +18,7 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 		if view.Name == "" {
 			continue
 		}
-		handout := runreport.Lesson{Name: view.Name, Title: view.Title, Failed: view.Failed, Steps: []runreport.LessonStep{}}
-		reached := max(0, min(view.Step+1, len(view.Steps)))
-		for _, s := range view.Steps[:reached] {
-			step := stepOf(s)
-			if s.Repair {
-				step.Wrong = view.WrongActions
-			}
-			handout.Steps = append(handout.Steps, step)
-		}
-		handouts = append(handouts, handout)
+		handouts = append(handouts, handoutOf(&view))
 	}
 	if len(handouts) == 0 {
 		return nil
@@ -38,6 +29,20 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 		last.Scores = append(last.Scores, runreport.Score{Name: s.Name, Right: s.Right, Asked: s.Asked})
 	}
 	return handouts
+}
+
+// handoutOf returns the handout for one lesson, with the steps that were reached.
+func handoutOf(l *data.Lesson) runreport.Lesson {
+	handout := runreport.Lesson{Name: l.Name, Title: l.Title, Failed: l.Failed, Steps: []runreport.LessonStep{}}
+	reached := max(0, min(l.Step+1, len(l.Steps)))
+	for _, s := range l.Steps[:reached] {
+		step := stepOf(s)
+		if s.Repair {
+			step.Wrong = l.WrongActions
+		}
+		handout.Steps = append(handout.Steps, step)
+	}
+	return handout
 }
 
 // stepOf converts a lesson step for the handout. It lists only the checks that passed.

@@ -20,7 +20,8 @@ import (
 	"baton/tui/data"
 )
 
-// New builds a report from the start time, the events and the last snapshot of a run.
+// New builds a report from the start time, the events and the last snapshot of a run. It omits false alarms.
+// While the load generator runs, a failover without a confirmed send after 10 seconds counts as a problem.
 func New(s *data.Snapshot, events []adminapi.Event, from time.Time) runreport.Report {
 	r := runreport.Report{
 		Cluster:   s.Cluster,

@@ -74,6 +74,12 @@ func (s *Server) serveConn(nc net.Conn, entry *connlimit.Entry) {
 	defer cancel()
 	wg.Go(func() { ssh.DiscardRequests(requests) })
 	wg.Go(func() { runKeepAlive(ctx, conn, s.cfg.KeepAlive) })
+	s.acceptSessions(conn, channels, &wg)
+}
+
+// acceptSessions serves each session channel in a goroutine of wg, until the connection is closed. It rejects
+// other channel types, and sessions beyond sessionsMax.
+func (s *Server) acceptSessions(conn *ssh.ServerConn, channels <-chan ssh.NewChannel, wg *sync.WaitGroup) {
 	var openSessions atomic.Int64
 	for offer := range channels {
 		switch {

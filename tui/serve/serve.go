@@ -96,10 +96,7 @@ func Start(cfg Config) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.ViewersMax = cmp.Or(cfg.ViewersMax, 100)
-	cfg.LoginTimeout = cmp.Or(cfg.LoginTimeout, 30*time.Second)
-	cfg.KeepAlive = cmp.Or(cfg.KeepAlive, 10*time.Second)
-	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg = cfg.withDefaults()
 	if cfg.AuthorizedKeys != "" {
 		_, err := os.ReadFile(cfg.AuthorizedKeys)
 		if err != nil {
@@ -124,6 +121,15 @@ func Start(cfg Config) (*Server, error) {
 	s.connsCtx, s.closeConns = context.WithCancel(context.Background())
 	s.wg.Go(s.runAccept)
 	return s, nil
+}
+
+// withDefaults returns c with defaults for its unset limits, timeouts and logger.
+func (c Config) withDefaults() Config {
+	c.ViewersMax = cmp.Or(c.ViewersMax, 100)
+	c.LoginTimeout = cmp.Or(c.LoginTimeout, 30*time.Second)
+	c.KeepAlive = cmp.Or(c.KeepAlive, 10*time.Second)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	return c
 }
 
 // Addr returns the listen address.

@@ -32,12 +32,19 @@ func (d *drawing) drawLines(x, y float64, cells []cell, colour string, faint boo
 	fmt.Fprintf(&d.out, `<path d="%s" fill="none" stroke="%s" stroke-width="1.1"%s/>`+"\n", path, colour, opacity)
 }
 
-// strokePath returns the SVG path for a stroke code, in the cell whose top left corner is (x, y).
+// strokePath returns the SVG path for a stroke code, in the cell whose top left corner is (x, y). The letters
+// l, r, u and d each stand for a line from the center to that edge. The prefix c joins two edges with a rounded
+// corner. The code LR is a double horizontal line.
 func (d *drawing) strokePath(code string, x, y float64) string {
 	midX := x + d.cellWidth/2
 	midY := y + d.cellHeight/2
 	right := x + d.cellWidth
 	bottom := y + d.cellHeight
+	if code == "LR" {
+		const halfGap = 1.6 // half the gap of a double line, in pixels
+		return fmt.Sprintf("M%.2f %.2fH%.2fM%.2f %.2fH%.2f", x, midY-halfGap, right, x, midY+halfGap, right)
+	}
+
 	roundedCorner := code[0] == 'c'
 	if roundedCorner {
 		edgeX, edgeY := right, bottom
@@ -49,7 +56,7 @@ func (d *drawing) strokePath(code string, x, y float64) string {
 		}
 		return fmt.Sprintf("M%.2f %.2fQ%.2f %.2f %.2f %.2f", edgeX, midY, midX, midY, midX, edgeY)
 	}
-	const halfGap = 1.6 // half the gap of a double line, in pixels
+
 	out := ""
 	for _, edge := range code {
 		switch edge {
@@ -62,9 +69,6 @@ func (d *drawing) strokePath(code string, x, y float64) string {
 		case 'd':
 			out += fmt.Sprintf("M%.2f %.2fV%.2f", midX, midY, bottom)
 		}
-	}
-	if code == "LR" {
-		return fmt.Sprintf("M%.2f %.2fH%.2fM%.2f %.2fH%.2f", x, midY-halfGap, right, x, midY+halfGap, right)
 	}
 	return out
 }

@@ -43,6 +43,8 @@ func SVG(screen string, o Options) []byte {
 		cellHeight: o.Size * lineHeightRatio,
 		top:        margin,
 	}
+
+	// Size the image for the larger of the requested size and the content.
 	cols := o.Cols
 	lines := max(o.Rows, len(rows))
 	for _, r := range rows {
@@ -53,17 +55,23 @@ func SVG(screen string, o Options) []byte {
 	}
 	w := float64(cols)*d.cellWidth + 2*margin
 	h := float64(lines)*d.cellHeight + d.top + margin
-	fmt.Fprintf(&d.out, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%.0f" viewBox="0 0 %.0f %.0f" `+
-		`font-family="'JetBrains Mono','DejaVu Sans Mono',Menlo,Consolas,monospace" font-size="%g">`+"\n", w, h, w, h, o.Size)
-	fmt.Fprintf(&d.out, `<rect width="100%%" height="100%%" rx="8" fill="%s"/>`+"\n", d.defaults.back)
-	if o.Title != "" {
-		d.drawTitleBar(w)
-	}
+
+	d.drawWindow(w, h)
 	for y, r := range rows {
 		d.drawRow(y, r)
 	}
 	d.out.WriteString("</svg>\n")
 	return d.out.Bytes()
+}
+
+// drawWindow opens an SVG element of w by h pixels, and draws the background and the optional title bar.
+func (d *drawing) drawWindow(w, h float64) {
+	fmt.Fprintf(&d.out, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%.0f" viewBox="0 0 %.0f %.0f" `+
+		`font-family="'JetBrains Mono','DejaVu Sans Mono',Menlo,Consolas,monospace" font-size="%g">`+"\n", w, h, w, h, d.options.Size)
+	fmt.Fprintf(&d.out, `<rect width="100%%" height="100%%" rx="8" fill="%s"/>`+"\n", d.defaults.back)
+	if d.options.Title != "" {
+		d.drawTitleBar(w)
+	}
 }
 
 type drawing struct {
@@ -127,8 +135,7 @@ func isGraphic(s string) bool {
 
 // drawRun draws cells of one style, which start at column x of row y and are w columns wide.
 func (d *drawing) drawRun(x, y, w int, cells []cell) {
-	const overlap = .3   // pixels by which a rectangle extends into its neighbors
-	const baseline = .76 // position of the text's baseline, as a fraction of the cell height
+	const overlap = .3 // pixels by which a rectangle extends into its neighbors
 	attrs := cells[0].style
 	fore := cmp.Or(attrs.fore, d.defaults.fore)
 	back := attrs.back
@@ -138,10 +145,14 @@ func (d *drawing) drawRun(x, y, w int, cells []cell) {
 	left := margin + float64(x)*d.cellWidth
 	top := d.top + float64(y)*d.cellHeight
 	width := float64(w) * d.cellWidth
+
+	// Fill the background.
 	if back != "" {
 		fmt.Fprintf(&d.out, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s"/>`,
 			left, top, width+overlap, d.cellHeight+overlap, back)
 	}
+
+	// Block elements become rectangles, box drawing characters become lines, and the rest is text.
 	if b, ok := blockOf(cells[0].text); ok {
 		if attrs.faint {
 			b.shade *= .6
@@ -158,6 +169,12 @@ func (d *drawing) drawRun(x, y, w int, cells []cell) {
 		d.drawLines(left, top, cells, fore, attrs.faint)
 		return
 	}
+	d.drawText(left, top, cells, fore)
+}
+
+// drawText draws cells of one style as text, unless they are blank. The first cell's corner is at (left, top).
+func (d *drawing) drawText(left, top float64, cells []cell, fore string) {
+	const baseline = .76 // position of the text's baseline, as a fraction of the cell height
 	var text strings.Builder
 	for _, c := range cells {
 		text.WriteString(c.text)
@@ -166,7 +183,7 @@ func (d *drawing) drawRun(x, y, w int, cells []cell) {
 		return
 	}
 	fmt.Fprintf(&d.out, `<text x="%.2f" y="%.2f" fill="%s" xml:space="preserve"%s>%s</text>`+"\n",
-		left, top+d.cellHeight*baseline, fore, svgAttributes(attrs), escapeXML(text.String()))
+		left, top+d.cellHeight*baseline, fore, svgAttributes(cells[0].style), escapeXML(text.String()))
 }
 
 // escapeXML escapes s and replaces the characters that XML forbids with "?".

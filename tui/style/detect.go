@@ -20,6 +20,7 @@ type Options struct {
 // Detect chooses a theme from the options and the environment. It does not query the terminal,
 // because a terminal that does not respond would delay startup by seconds.
 func Detect(o Options, env func(string) string) (Theme, error) {
+	// The environment gives the defaults.
 	level := Colour
 	ascii := o.ASCII || !utf8Locale(env)
 	if env("NO_COLOR") != "" {
@@ -28,6 +29,8 @@ func Detect(o Options, env func(string) string) (Theme, error) {
 	if t := env("TERM"); t == "dumb" || t == "" {
 		level, ascii = Mono, true
 	}
+
+	// The color mode overrides the environment.
 	switch o.Color {
 	case "", "auto":
 	case "always":
@@ -37,6 +40,8 @@ func Detect(o Options, env func(string) string) (Theme, error) {
 	default:
 		return Theme{}, fmt.Errorf("%w: unknown color mode %q (use auto, always or never)", ErrBadOption, o.Color)
 	}
+
+	// The theme selects the background. The mono theme also overrides the color mode.
 	light := false
 	switch o.Theme {
 	case "", "auto":

@@ -156,15 +156,7 @@ func (d *decoder) step(b byte) {
 	case d.state == stateCSI:
 		d.stepSequence(b)
 	case d.state == stateMouse:
-		d.pending = append(d.pending, b)
-		if len(d.pending) == 3 {
-			const offset = 32 // the X10 encoding adds 32 to each value
-			button := int(d.pending[0]) - offset
-			x := int(d.pending[1]) - offset
-			y := int(d.pending[2]) - offset
-			const released = false
-			d.emitMouse(button, x, y, released)
-		}
+		d.stepMouse(b)
 	case d.state == stateLinuxFn:
 		d.enter(stateGround)
 		if key, ok := keys["["+string(rune(b))]; ok {
@@ -172,6 +164,19 @@ func (d *decoder) step(b byte) {
 		}
 	case b == bel: // only stateString remains, and BEL ends a control string
 		d.enter(stateGround)
+	}
+}
+
+// stepMouse adds a byte to a mouse report in the X10 encoding, and emits the report after its third byte.
+func (d *decoder) stepMouse(b byte) {
+	d.pending = append(d.pending, b)
+	if len(d.pending) == 3 {
+		const offset = 32 // the X10 encoding adds 32 to each value
+		button := int(d.pending[0]) - offset
+		x := int(d.pending[1]) - offset
+		y := int(d.pending[2]) - offset
+		const released = false
+		d.emitMouse(button, x, y, released)
 	}
 }
 
@@ -234,6 +239,12 @@ func (d *decoder) stepSequence(b byte) {
 
 	sequence := string(d.pending)
 	d.enter(stateGround)
+	d.handleSequence(sequence, b)
+}
+
+// handleSequence emits the key or mouse report of a complete control sequence, or enters the state that the
+// sequence starts. It ignores unknown sequences.
+func (d *decoder) handleSequence(sequence string, final byte) {
 	key, isKey := keys[sequence]
 	switch {
 	case isKey:
@@ -244,10 +255,10 @@ func (d *decoder) stepSequence(b byte) {
 		d.enter(stateMouse)
 	case sequence == "[":
 		d.enter(stateLinuxFn)
-	case len(sequence) <= maxSequence && (b == 'M' || b == 'm'): // mouse report in the SGR encoding
+	case len(sequence) <= maxSequence && (final == 'M' || final == 'm'): // mouse report in the SGR encoding
 		var button, x, y int
 		if _, err := fmt.Sscanf(sequence, "<%d;%d;%d", &button, &x, &y); err == nil {
-			released := b == 'm'
+			released := final == 'm'
 			d.emitMouse(button, x, y, released)
 		}
 	}
@@ -329,12 +340,7 @@ func (d *decoder) stepPaste(b byte) {
 // can type, limit converts them to a paste. Further input is also a paste until the next pause.
 // Ctrl+c is always delivered.
 func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
-	var typed []rune
-	for _, msg := range msgs {
-		if key, ok := msg.(tea.KeyMsg); ok && !key.Paste {
-			typed = append(typed, key.Runes...)
-		}
-	}
+	typed := typedRunes(msgs)
 	if d.now.Sub(d.floodAt) >= burstTimeout {
 		d.floodSize = 0
 	}
@@ -351,6 +357,12 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 		d.floodSize += pasteLength
 	}
 
+	return appendAllowed(out, msgs, flood)
+}
+
+// appendAllowed appends to out the messages of one read that are within the limits: two presses of ctrl+c,
+// typed characters, and maxReadEvents other events. During a flood, it appends only ctrl+c.
+func appendAllowed(out, msgs []tea.Msg, flood bool) []tea.Msg {
 	var events, interrupts int
 	for _, msg := range msgs {
 		key, _ := msg.(tea.KeyMsg)
@@ -371,4 +383,15 @@ func (d *decoder) limit(msgs []tea.Msg) []tea.Msg {
 		out = append(out, msg)
 	}
 	return out
+}
+
+// typedRunes returns the characters of the key presses in msgs, without those of bracketed pastes.
+func typedRunes(msgs []tea.Msg) []rune {
+	var typed []rune
+	for _, msg := range msgs {
+		if key, ok := msg.(tea.KeyMsg); ok && !key.Paste {
+			typed = append(typed, key.Runes...)
+		}
+	}
+	return typed
 }

@@ -19,6 +19,8 @@ const ms = time.Millisecond
 func CatchingUp() *data.Snapshot {
 	s := Healthy()
 	s.Chains.Replicas = 2
+
+	// Set the state that n3 reports.
 	n := &s.Nodes[2]
 	n.CPU = 9
 	n.Status.StartedAt = at.Add(-9 * time.Second)
@@ -30,6 +32,8 @@ func CatchingUp() *data.Snapshot {
 	for i := range 90 {
 		n.Lag = append(n.Lag, 1_048_210*math.Exp(-float64(i)/45))
 	}
+
+	// Set the state that the leader reports.
 	f := followerStatus(s, 0, "n3")
 	f.State = adminapi.StateCatchingUp
 	f.LagBytes = new(uint64(146_233))
@@ -51,6 +55,7 @@ func CatchingUp() *data.Snapshot {
 		Name:  "n3",
 		Since: at.Add(-8 * time.Second),
 	}}}
+
 	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill", "n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
 	addEvents(s,
 		"-9s n3 console.action start n3",
@@ -378,50 +383,63 @@ func Ensemble() *data.Snapshot {
 	s.Processes = s.Processes[:3]
 	s.Servers = nil
 	for i, mode := range []string{"follower", "", "leader"} {
-		name := fmt.Sprintf("zookeeper%d", i+1)
-		address := fmt.Sprintf("127.0.0.1:%d", 61610+10*i)
-		p := data.Process{
-			Name:  name,
-			Kind:  data.KindZooKeeper,
-			State: data.ProcessRunning,
-			PID:   4700 + i,
-			Since: at.Add(-843 * time.Second),
-			Mode:  mode,
-		}
-		server := data.ZKServer{
-			Address:     address,
-			At:          at.Add(-time.Second),
-			Mode:        mode,
-			Version:     "3.8.0",
-			Connections: 2 + i,
-			NodeCount:   11,
-			Zxid:        "0x10000002f",
-			LatencyMS:   0.2,
-			Took:        600 * time.Microsecond,
-		}
-		if mode == "" {
-			p.State = data.ProcessExited
-			p.PID = 0
-			p.Exit = "signal killed"
-			p.Since = at.Add(-7 * time.Second)
-			server = data.ZKServer{
-				Address: address,
-				At:      at.Add(-9 * time.Second),
-				Error:   "dial tcp " + address + ": connect: connection refused",
-			}
-		}
-		s.Processes = append(s.Processes, p)
-		s.Servers = append(s.Servers, server)
-		seen := adminapi.ZooKeeperServer{Address: address, Serving: mode != "", Since: p.Since}
-		for n := range s.Nodes {
-			z := &s.Nodes[n].Status.ZooKeeper
-			z.Ensemble = append(z.Ensemble, seen)
+		addZooKeeperServer(s, i, mode)
+	}
+	s.Links = ensembleLinks()
+	return s
+}
+
+// addZooKeeperServer adds server i of an ensemble to the processes, the servers and the node statuses. An empty
+// mode means that the server was killed.
+func addZooKeeperServer(s *data.Snapshot, i int, mode string) {
+	name := fmt.Sprintf("zookeeper%d", i+1)
+	address := fmt.Sprintf("127.0.0.1:%d", 61610+10*i)
+	p := data.Process{
+		Name:  name,
+		Kind:  data.KindZooKeeper,
+		State: data.ProcessRunning,
+		PID:   4700 + i,
+		Since: at.Add(-843 * time.Second),
+		Mode:  mode,
+	}
+	server := data.ZKServer{
+		Address:     address,
+		At:          at.Add(-time.Second),
+		Mode:        mode,
+		Version:     "3.8.0",
+		Connections: 2 + i,
+		NodeCount:   11,
+		Zxid:        "0x10000002f",
+		LatencyMS:   0.2,
+		Took:        600 * time.Microsecond,
+	}
+	if mode == "" {
+		p.State = data.ProcessExited
+		p.PID = 0
+		p.Exit = "signal killed"
+		p.Since = at.Add(-7 * time.Second)
+		server = data.ZKServer{
+			Address: address,
+			At:      at.Add(-9 * time.Second),
+			Error:   "dial tcp " + address + ": connect: connection refused",
 		}
 	}
-	s.Links = nil
+	s.Processes = append(s.Processes, p)
+	s.Servers = append(s.Servers, server)
+	seen := adminapi.ZooKeeperServer{Address: address, Serving: mode != "", Since: p.Since}
+	for n := range s.Nodes {
+		z := &s.Nodes[n].Status.ZooKeeper
+		z.Ensemble = append(z.Ensemble, seen)
+	}
+}
+
+// ensembleLinks returns the links of three nodes with three ZooKeeper servers. Every node is connected to the
+// third server.
+func ensembleLinks() []data.Link {
+	var links []data.Link
 	for _, l := range healthyLinks(3) {
 		if l.Kind != data.LinkZooKeeper {
-			s.Links = append(s.Links, l)
+			links = append(links, l)
 			continue
 		}
 		for i := range 3 {
@@ -430,8 +448,8 @@ func Ensemble() *data.Snapshot {
 			if i == 2 {
 				l.Connections = 1
 			}
-			s.Links = append(s.Links, l)
+			links = append(links, l)
 		}
 	}
-	return s
+	return links
 }

@@ -193,6 +193,8 @@ func makeLeader(s *data.Snapshot, leaderIndex int, epoch uint64) {
 	leader.Status.Counters = adminapi.Counters{Enqueued: 418_203, Acked: 417_990, CommitP50: 1.1, CommitP99: 4}
 	leader.Status.Sends = adminapi.Sends{ConfirmMS: 1.3}
 	leader.Status.Process.RSSBytes = 61 << 20
+
+	// The leader and its responding followers count toward the quorum.
 	leader.Status.Followers = nil
 	q := &leader.Status.Quorum
 	q.Have = 1
@@ -200,23 +202,28 @@ func makeLeader(s *data.Snapshot, leaderIndex int, epoch uint64) {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if i != leaderIndex && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {
-			leader.Status.Followers = append(leader.Status.Followers, adminapi.Follower{
-				LagBytes:   new(uint64),
-				LagSeconds: new(float64),
-				Node:       n.ID,
-				State:      adminapi.StateInSync,
-				Voter:      true,
-				Connected:  true,
-				Received:   position,
-				Flushed:    position,
-				Next:       position,
-				RTTMillis:  0.4,
-			})
+			leader.Status.Followers = append(leader.Status.Followers, inSyncFollower(n.ID))
 			q.Have++
 		}
 	}
 	q.OK = q.Have >= q.Size
 	s.QueuesFrom = leader.ID
+}
+
+// inSyncFollower returns the leader's view of a follower that has the whole log.
+func inSyncFollower(id string) adminapi.Follower {
+	return adminapi.Follower{
+		LagBytes:   new(uint64),
+		LagSeconds: new(float64),
+		Node:       id,
+		State:      adminapi.StateInSync,
+		Voter:      true,
+		Connected:  true,
+		Received:   position,
+		Flushed:    position,
+		Next:       position,
+		RTTMillis:  0.4,
+	}
 }
 
 // followerStatus returns the leader's status record for a follower, or nil if there is none.

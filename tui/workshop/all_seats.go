@@ -105,6 +105,8 @@ func (r *Room) Forecast(ctx context.Context, fault control.Request) []string {
 		seatForecast
 		seats []string
 	}
+
+	// Group the seats by their outcome.
 	all := r.occupants()
 	var groups []group
 	forecasts := forEach(all, func(o *occupant) seatForecast { return forecastSeat(ctx, o.cluster, fault) })
@@ -117,6 +119,8 @@ func (r *Room) Forecast(ctx context.Context, fault control.Request) []string {
 		groups[index].seats = append(groups[index].seats, strconv.Itoa(all[i].seat.Number))
 	}
 	slices.SortStableFunc(groups, func(a, b group) int { return len(a.seats) - len(b.seats) })
+
+	// Describe each group with the forecast of its first seat.
 	var out []string
 	for _, g := range groups {
 		label := "Seat " + g.seats[0]

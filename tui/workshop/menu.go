@@ -58,16 +58,10 @@ func (d *menu) View(a dialog.Area) []string {
 	keys := "enter select  esc close"
 	var lines []string
 	if len(d.targets) > 0 {
-		line := "  target: "
-		for i, name := range d.targets {
-			if i == d.target {
-				name = t.Paint(style.Badge, "["+name+"]")
-			}
-			line += name + "  "
-		}
-		lines = []string{line, ""}
+		lines = []string{d.renderTargets(t), ""}
 		keys = "tab target  " + keys
 	}
+
 	visible := max(1, min(len(d.items), a.LowerRows()-2-len(lines)))
 	firstRow := component.Scroll(d.cursor.At, visible, len(d.items))
 	for i, item := range d.items[firstRow:min(len(d.items), firstRow+visible)] {
@@ -77,9 +71,22 @@ func (d *menu) View(a dialog.Area) []string {
 		}
 		lines = append(lines, component.CursorMark(t, firstRow+i == d.cursor.At)+text)
 	}
+
 	box := a.Box(d.title, keys)
 	if visible < len(d.items) {
 		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d of %d", d.cursor.At+1, len(d.items)))
 	}
 	return a.Render(box, lines)
+}
+
+// renderTargets draws the list of targets, with the selected one in brackets.
+func (d *menu) renderTargets(t style.Theme) string {
+	line := "  target: "
+	for i, name := range d.targets {
+		if i == d.target {
+			name = t.Paint(style.Badge, "["+name+"]")
+		}
+		line += name + "  "
+	}
+	return line
 }

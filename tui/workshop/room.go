@@ -115,8 +115,22 @@ func (r *Room) Join(user serve.User, disconnect func(cause error)) (cfg tui.Conf
 	if o.seat.Problem != "" {
 		s.notices.Post(tui.Notice{Text: o.seat.Problem, IsError: true})
 	}
+	cfg = o.consoleConfig(s)
+	leave = func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if o.session == s {
+			o.session = nil
+		}
+	}
+	return cfg, leave, nil
+}
+
+// consoleConfig returns the configuration of the occupant's console for the session s. The caller must hold
+// Room.mu.
+func (o *occupant) consoleConfig(s *session) tui.Config {
 	c := o.cluster
-	cfg = tui.Config{
+	return tui.Config{
 		Source:      o.hub.Console(),
 		Cluster:     o.seat.Title(),
 		Launched:    true,
@@ -126,14 +140,6 @@ func (r *Room) Join(user serve.User, disconnect func(cause error)) (cfg tui.Conf
 		Lesson:      c.Lessons,
 		Notices:     s.notices,
 	}
-	leave = func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if o.session == s {
-			o.session = nil
-		}
-	}
-	return cfg, leave, nil
 }
 
 // Handout implements [serve.Seats].
@@ -205,6 +211,19 @@ func (r *Room) occupySeat(number int, user serve.User) (*occupant, error) {
 		return nil, fmt.Errorf("cannot create a cluster: %w", err)
 	}
 	o.cluster = c
+	o.startCluster(ctx, warn)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	o.seat.BasePort = c.BasePort
+	r.seats[number-1] = o
+	return o, nil
+}
+
+// startCluster starts the occupant's cluster and the hub that publishes its snapshots, both in the background.
+// It passes a start error to warn, unless ctx is done.
+func (o *occupant) startCluster(ctx context.Context, warn func(error)) {
+	c := o.cluster
 	o.hub = tui.NewHub(c.Source)
 	o.wg.Go(func() { _ = o.hub.Run(ctx, func(*data.Snapshot) {}) }) // returns when ctx is canceled
 	o.wg.Go(func() {
@@ -212,11 +231,6 @@ func (r *Room) occupySeat(number int, user serve.User) (*occupant, error) {
 			warn(err)
 		}
 	})
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	o.seat.BasePort = c.BasePort
-	r.seats[number-1] = o
-	return o, nil
 }
 
 // vacateSeat ends the occupant's console with the given cause, and closes the cluster. The seat is

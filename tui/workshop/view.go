@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"baton/node/adminapi/failover"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -112,17 +113,7 @@ func (m *Model) seatCells(s Seat) []string {
 		return []string{number, login, t.Paint(style.Accent, "starting")}
 	}
 	_, role := page.HealthStyle(t, snap.Health)
-	failoverCount, lastOutage := 0, ""
-	for _, r := range snap.Failovers {
-		if r.FalseAlarm() {
-			continue
-		}
-		failoverCount++
-		lastOutage = "ongoing"
-		if r.Done() {
-			lastOutage = textfmt.Duration(r.FirstReceipt.Sub(r.Fault))
-		}
-	}
+	failoverCount, lastOutage := summarizeFailovers(snap.Failovers)
 	lost := "0"
 	if snap.Ledger.Lost > 0 {
 		lost = t.Paint(style.Bad, fmt.Sprint(snap.Ledger.Lost))
@@ -142,6 +133,21 @@ func (m *Model) seatCells(s Seat) []string {
 		fmt.Sprint(snap.Epoch),
 		fmt.Sprint(s.BasePort),
 	}
+}
+
+// summarizeFailovers counts the failovers, without false alarms, and formats the outage of the last one.
+func summarizeFailovers(runs []failover.Run) (count int, lastOutage string) {
+	for _, r := range runs {
+		if r.FalseAlarm() {
+			continue
+		}
+		count++
+		lastOutage = "ongoing"
+		if r.Done() {
+			lastOutage = textfmt.Duration(r.FirstReceipt.Sub(r.Fault))
+		}
+	}
+	return count, lastOutage
 }
 
 // lessonCells returns the progress and the answers in the current lesson, and the score over all lessons.

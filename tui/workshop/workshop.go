@@ -111,6 +111,8 @@ func (m *Model) setSize(w, h int) {
 	m.dialogs.Area = dialog.Area{Theme: m.cfg.Theme, W: w, H: max(2, h-2)}
 }
 
+// handleKey routes a key press to the top dialog, the seat list or the bindings, in that order. Ctrl+c opens the
+// quit dialog, and a second ctrl+c confirms it.
 func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
 	key := msg.String()
 	top := m.dialogs.Top()
@@ -302,20 +304,24 @@ func (m *Model) openLessonMenu(seats []Seat) tea.Cmd {
 		d.items = append(d.items, menuItem{name: e.Name, help: e.Title, disabled: e.Why != ""})
 	}
 	d.onSelect = func(item int, _ string) tea.Cmd {
-		e := catalog[item]
-		if e.Why != "" {
-			return m.status.Error(e.Why)
-		}
-		text := []string{
-			"Every cluster is restored to a healthy state, and lessons in progress end.",
-			"Every participant's console shows the lesson: " + e.Title + ".",
-		}
-		question := dialog.Ask("start the lesson "+e.Name+" on all seats", text...)
-		return m.confirm(question, func(ctx context.Context) (string, error) {
-			return m.cfg.Room.StartLesson(ctx, e.Name)
-		})
+		return m.confirmLesson(catalog[item])
 	}
 	return m.openDialog(d)
+}
+
+// confirmLesson starts a lesson on all seats after a confirmation. For an unavailable lesson, it shows the reason.
+func (m *Model) confirmLesson(e lesson.CatalogEntry) tea.Cmd {
+	if e.Why != "" {
+		return m.status.Error(e.Why)
+	}
+	text := []string{
+		"Every cluster is restored to a healthy state, and lessons in progress end.",
+		"Every participant's console shows the lesson: " + e.Title + ".",
+	}
+	question := dialog.Ask("start the lesson "+e.Name+" on all seats", text...)
+	return m.confirm(question, func(ctx context.Context) (string, error) {
+		return m.cfg.Room.StartLesson(ctx, e.Name)
+	})
 }
 
 // openFaultMenu lets the trainer choose a fault and its target. The confirmation shows each seat's forecast.
