@@ -105,15 +105,11 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 		}
 		defer stop()
 	}
+
 	began := time.Now()
 	cfg.Progress(fmt.Sprintf("cluster is up after %v; sending for %v", startup.Round(time.Millisecond), cfg.For))
 	report := runreport.Report{From: began, Verification: &runreport.Verification{StartupMS: startup.Milliseconds()}}
-	watchCtx, stopWatch := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() { watchStoreLimit(watchCtx, c.Statuses, cfg.Progress) })
-	report.Faults = injectPlan(ctx, cfg, c, began)
-	stopWatch()
-	watching.Wait()
+	report.Faults = injectAndWatch(ctx, cfg, c, began)
 	if ctx.Err() != nil {
 		report.Interrupted = true
 		cfg.Progress("interrupted")
@@ -122,19 +118,35 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	// Drain and check even if the run was interrupted.
 	ctx = context.WithoutCancel(ctx)
 	cfg.Progress("draining the queues and comparing the logs")
-	drainCtx, cancel := context.WithTimeout(ctx, cfg.DrainTimeout)
-	err = l.Drain(drainCtx)
-	cancel()
-	report.Drained = err == nil
-	if err != nil {
-		report.Problems = append(report.Problems, err.Error())
-	}
+	drainLoad(ctx, l, cfg.DrainTimeout, &report)
 	report.ElapsedMS = time.Since(began).Milliseconds()
 	awaitHealthy(ctx, cfg, c, &report)
 	addMessageCounts(&report, l)
 	addClusterResults(&report, c)
 	report.To = time.Now()
 	return report, nil
+}
+
+// injectAndWatch runs injectPlan, and meanwhile watches the store limit of the nodes.
+func injectAndWatch(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) []runreport.Fault {
+	watchCtx, stopWatch := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { watchStoreLimit(watchCtx, c.Statuses, cfg.Progress) })
+	faults := injectPlan(ctx, cfg, c, began)
+	stopWatch()
+	watching.Wait()
+	return faults
+}
+
+// drainLoad drains the queues within the timeout, and records the result in the report.
+func drainLoad(ctx context.Context, l *load.Load, timeout time.Duration, report *runreport.Report) {
+	drainCtx, cancel := context.WithTimeout(ctx, timeout)
+	err := l.Drain(drainCtx)
+	cancel()
+	report.Drained = err == nil
+	if err != nil {
+		report.Problems = append(report.Problems, err.Error())
+	}
 }
 
 // watchStoreLimit prints one progress line when the store limit blocks the producers, because the

@@ -73,6 +73,11 @@ func addClusterResults(r *runreport.Report, c *cluster.Cluster) {
 			r.Failovers = append(r.Failovers, runreport.NewFailover(run))
 		}
 	}
+	addNodeStates(r, c)
+}
+
+// addNodeStates adds the last known state and log positions of each node.
+func addNodeStates(r *runreport.Report, c *cluster.Cluster) {
 	statuses := c.Statuses()
 	for i, p := range c.Nodes() {
 		s := statuses[i].Status

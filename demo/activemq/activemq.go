@@ -72,16 +72,7 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 	}
 	path = cmp.Or(cfg.File, path)
 
-	cmd := exec.Command("java", cfg.JVMArgs...)
-	cmd.Args = append(cmd.Args,
-		"-Dactivemq.home="+cfg.Home,
-		"-Dactivemq.base="+cfg.Dir,
-		"-Dactivemq.conf="+cfg.Dir,
-		"-Dactivemq.data="+cfg.Dir,
-		"-Djava.io.tmpdir="+cfg.Dir,
-		"-jar", jarPath(cfg.Home),
-		"start", "xbean:file:"+path,
-	)
+	cmd := javaCommand(cfg, path)
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Start(); err != nil {
@@ -93,17 +84,41 @@ func Start(ctx context.Context, cfg Config) (*Broker, error) {
 		close(b.exited)
 	}()
 
-	for !isListening(cfg.STOMP) { // ActiveMQ opens the STOMP port last
+	if err := b.waitListening(ctx, cfg.STOMP, &output); err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// javaCommand returns the command that runs a broker with the given XML configuration file.
+func javaCommand(cfg Config, path string) *exec.Cmd {
+	cmd := exec.Command("java", cfg.JVMArgs...)
+	cmd.Args = append(cmd.Args,
+		"-Dactivemq.home="+cfg.Home,
+		"-Dactivemq.base="+cfg.Dir,
+		"-Dactivemq.conf="+cfg.Dir,
+		"-Dactivemq.data="+cfg.Dir,
+		"-Djava.io.tmpdir="+cfg.Dir,
+		"-jar", jarPath(cfg.Home),
+		"start", "xbean:file:"+path,
+	)
+	return cmd
+}
+
+// waitListening waits until the broker listens on its STOMP address. If the process exits first, the error
+// includes its output. If ctx ends first, waitListening closes the broker.
+func (b *Broker) waitListening(ctx context.Context, address string, output *bytes.Buffer) error {
+	for !isListening(address) { // ActiveMQ opens the STOMP port last
 		select {
 		case <-b.exited:
-			return nil, fmt.Errorf("ActiveMQ exited during startup:\n%s", &output)
+			return fmt.Errorf("ActiveMQ exited during startup:\n%s", output)
 		case <-ctx.Done():
 			b.Close()
-			return nil, fmt.Errorf("ActiveMQ did not start: %w", context.Cause(ctx))
+			return fmt.Errorf("ActiveMQ did not start: %w", context.Cause(ctx))
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
-	return b, nil
+	return nil
 }
 
 func isListening(address string) bool {

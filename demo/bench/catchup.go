@@ -317,6 +317,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	if err := b.cluster.Start(b.report.Follower); err != nil {
 		return err
 	}
+
 	started := false
 	for {
 		follower, end := followerStatus(b.cluster.Poll(ctx), b.report.Follower)
@@ -324,18 +325,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 		caughtUp := follower.State == adminapi.StateInSync && follower.Flushed >= from+b.report.Behind
 		switch {
 		case caughtUp:
-			b.report.Seconds = time.Since(checkpoint.at).Seconds()
-			b.report.During, err = checkpoint.waitRate(ctx, b.receipts)
-			if err != nil {
-				return err
-			}
-			b.report.Bytes = follower.Flushed - from
-			b.report.Rate = float64(b.report.Bytes) / b.report.Seconds
-			b.report.ToBefore = b.report.During / b.report.Before
-			b.report.ToAway = b.report.During / b.report.Away
-			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s",
-				toMB(b.report.Rate), b.report.During))
-			return nil
+			return b.recordCatchUp(ctx, checkpoint, follower.Flushed-from)
 		case follower.CatchUp != nil && !started: // the follower has connected, so the measurement starts again
 			started = true
 			b.report.StartMS = textfmt.Millis(time.Since(checkpoint.at))
@@ -343,16 +333,38 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 			from = follower.CatchUp.From
 			b.report.Behind = end - from
 		case follower.CatchUp != nil:
-			const samplesPerLine = 20
-			b.report.Samples++
-			if b.report.Samples%samplesPerLine == 0 {
-				b.cfg.Progress(fmt.Sprintf("%.0f MB behind; copying %.0f MB/s while the log grows by %.0f MB/s",
-					toMB(float64(follower.CatchUp.To-follower.CatchUp.Done)), toMB(follower.CatchUp.Rate), toMB(follower.CatchUp.Growth)))
-			}
+			b.reportProgress(follower.CatchUp)
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("%s did not catch up in time (state: %s)", b.report.Follower, follower.State)
 		}
+	}
+}
+
+// recordCatchUp records the duration and the rates of a catch-up that began at the checkpoint and copied
+// the given number of bytes.
+func (b *catchUpBench) recordCatchUp(ctx context.Context, checkpoint rateCheckpoint, copied uint64) (err error) {
+	b.report.Seconds = time.Since(checkpoint.at).Seconds()
+	b.report.During, err = checkpoint.waitRate(ctx, b.receipts)
+	if err != nil {
+		return err
+	}
+	b.report.Bytes = copied
+	b.report.Rate = float64(b.report.Bytes) / b.report.Seconds
+	b.report.ToBefore = b.report.During / b.report.Before
+	b.report.ToAway = b.report.During / b.report.Away
+	b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s",
+		toMB(b.report.Rate), b.report.During))
+	return nil
+}
+
+// reportProgress counts a sample of the catch-up, and prints a line for every 20th sample.
+func (b *catchUpBench) reportProgress(catchUp *adminapi.CatchUp) {
+	const samplesPerLine = 20
+	b.report.Samples++
+	if b.report.Samples%samplesPerLine == 0 {
+		b.cfg.Progress(fmt.Sprintf("%.0f MB behind; copying %.0f MB/s while the log grows by %.0f MB/s",
+			toMB(float64(catchUp.To-catchUp.Done)), toMB(catchUp.Rate), toMB(catchUp.Growth)))
 	}
 }
 

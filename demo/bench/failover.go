@@ -158,6 +158,24 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 	if err != nil {
 		return report, err
 	}
+
+	measureRuns(ctx, cfg, c, idle, &report)
+
+	drainCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cfg.Settle)
+	defer cancel()
+	if err := l.Drain(drainCtx); err != nil {
+		report.Problems = append(report.Problems, err.Error())
+	}
+	s := l.Summary()
+	report.Sent = s.Sent
+	report.Receipted = s.Receipted
+	report.Lost = s.Outstanding
+	return report, nil
+}
+
+// measureRuns measures cfg.Runs failovers, and adds them and the statistics of each phase to the report.
+// It stops at the first failed run, which it records as a problem.
+func measureRuns(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, idle idleClients, report *FailoverReport) {
 	millisByPhase := map[string][]float64{}
 	for i := range cfg.Runs {
 		run, allClientsTime, err := measureFailover(ctx, cfg, c, idle)
@@ -180,16 +198,6 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 	for name, millis := range millisByPhase {
 		report.Phases[name] = summarizeDurations(millis)
 	}
-	drainCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cfg.Settle)
-	defer cancel()
-	if err := l.Drain(drainCtx); err != nil {
-		report.Problems = append(report.Problems, err.Error())
-	}
-	s := l.Summary()
-	report.Sent = s.Sent
-	report.Receipted = s.Receipted
-	report.Lost = s.Outstanding
-	return report, nil
 }
 
 // phaseAllClients names the phase that ends when the last idle client has received its receipt.
@@ -206,6 +214,8 @@ func measureFailover(
 	if _, err := c.Inject(ctx, fault.Fault{Name: cfg.Fault}); err != nil {
 		return run, 0, err
 	}
+
+	// Wait until the failover has ended and every idle client has a confirmed send.
 	waitForReceipts := idle.sendAll(ctx)
 	for !run.Done() {
 		if r := lastFailover(c); r.ID > previousID {
@@ -219,6 +229,8 @@ func measureFailover(
 	if err != nil {
 		return run, 0, err
 	}
+
+	// Restore the cluster for the next run.
 	if undo := undoFault[cfg.Fault]; undo != "" {
 		if _, err := c.Inject(ctx, fault.Fault{Name: undo}); err != nil {
 			return run, 0, err

@@ -89,6 +89,8 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 		c.reportFullSpeed(m, reason)
 		return m.proc.Start()
 	}
+
+	// Set the limit before the process starts. release removes the limit and unlocks limitMu.
 	m.limitMu.Lock() // waits until the limit of the previous process has ended
 	const unlimitedRate = 0
 	var noPlannedEnd time.Time
@@ -101,6 +103,8 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 		release()
 		return err
 	}
+
+	// Adjust the limit in the background until it ends.
 	pid := m.proc.Status().PID
 	go func() {
 		defer release()
@@ -118,6 +122,7 @@ func (c *Cluster) runLimit(m *member, pid int) (reason string) {
 	deadline := time.Now().Add(connectTimeout)
 	catchUpBegan := false
 	for sleep.For(c.ctx, limitInterval) && time.Now().Before(deadline) {
+		// End the limit if the process has exited or there is a reason against the limit.
 		if p := m.proc.Status(); p.PID != pid || !p.State.Alive() {
 			return ""
 		}
@@ -144,6 +149,7 @@ func (c *Cluster) runLimit(m *member, pid int) (reason string) {
 			continue
 		}
 
+		// Allow catchUpTime from the start of the catch-up, and derive the rate from the remaining time.
 		if !catchUpBegan {
 			deadline = time.Now().Add(catchUpTime)
 			catchUpBegan = true

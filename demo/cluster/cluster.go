@@ -192,6 +192,22 @@ func (c *Cluster) createMembers() error {
 		return err
 	}
 	c.zk = zk
+	c.addMembers()
+	for _, m := range c.members() {
+		if err := c.openProxies(m, zk.addresses); err != nil {
+			return err
+		}
+	}
+	for _, m := range c.members() {
+		if err := c.createNodeProcess(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addMembers adds a member with a name and listen addresses to the topology for each configured node.
+func (c *Cluster) addMembers() {
 	for i := range c.cfg.Nodes {
 		m := &member{name: c.nodeName(i), changed: make(chan struct{}, 1)}
 		for _, id := range listener.All() {
@@ -199,20 +215,18 @@ func (c *Cluster) createMembers() error {
 		}
 		c.topology.Load().members = append(c.members(), m)
 	}
-	for _, m := range c.members() {
-		if err := c.openProxies(m, zk.addresses); err != nil {
-			return err
-		}
+}
+
+// createNodeProcess creates the process and the admin client of a member. The proxies must be open, because
+// the command line contains their addresses.
+func (c *Cluster) createNodeProcess(m *member) error {
+	p, err := c.newProcess(m.name, c.nodeArgs(c.topology.Load(), m), m)
+	if err != nil {
+		return err
 	}
-	for _, m := range c.members() {
-		p, err := c.newProcess(m.name, c.nodeArgs(c.topology.Load(), m), m)
-		if err != nil {
-			return err
-		}
-		m.proc = p
-		m.api = &adminapi.Client{Address: m.addresses[listener.Admin], HTTP: c.cfg.Admin}
-		m.last = NodeStatus{Node: m.name}
-	}
+	m.proc = p
+	m.api = &adminapi.Client{Address: m.addresses[listener.Admin], HTTP: c.cfg.Admin}
+	m.last = NodeStatus{Node: m.name}
 	return nil
 }
 
@@ -222,6 +236,8 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 	if c.cfg.Direct {
 		return nil
 	}
+
+	// Proxy the connections to each ZooKeeper server.
 	for i, server := range zk {
 		p, err := tcpproxy.New(tcpproxy.Config{
 			Name:   fmt.Sprintf("%s->zookeeper%d", m.name, i+1),
@@ -233,6 +249,8 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		}
 		m.zk = append(m.zk, p)
 	}
+
+	// Proxy the connections from clients.
 	if c.cfg.ClientProxies {
 		p, err := tcpproxy.New(tcpproxy.Config{
 			Name:   "clients->" + m.name,
@@ -244,6 +262,8 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 		}
 		m.clients = p
 	}
+
+	// Proxy the replication connections to each other node.
 	for _, to := range c.members() {
 		if to == m {
 			continue
@@ -263,16 +283,6 @@ func (c *Cluster) openProxies(m *member, zk []string) error {
 
 // nodeArgs returns the command line of a node, whose replication connections use the proxies in t.
 func (c *Cluster) nodeArgs(t *topology, m *member) []string {
-	var replRoutes []string
-	for _, to := range t.members {
-		if p := t.links[link{m.name, to.name}]; p != nil {
-			replRoutes = append(replRoutes, to.name+"="+p.Addr())
-			// A replacement takes over the addresses and the proxies of the node that it replaces.
-			if replacement := c.replacementName(to.name); replacement != "" {
-				replRoutes = append(replRoutes, replacement+"="+p.Addr())
-			}
-		}
-	}
 	args := []string{
 		"node", "run", "--id", m.name, "--data-dir", c.NodeDir(m.name),
 		"--zk", strings.Join(c.zk.addresses, ","), "--zk-path", c.cfg.ZKPath,
@@ -291,8 +301,8 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 	for i, p := range m.zk {
 		args = append(args, "--zk-via", c.zk.addresses[i]+"="+p.Addr())
 	}
-	if len(replRoutes) > 0 {
-		args = append(args, "--repl-via", strings.Join(replRoutes, ","))
+	if routes := c.replRoutes(t, m); len(routes) > 0 {
+		args = append(args, "--repl-via", strings.Join(routes, ","))
 	}
 	if d := c.cfg.ElectionTimeout; d > 0 {
 		args = append(args, "--election-timeout", d.String())
@@ -307,6 +317,22 @@ func (c *Cluster) nodeArgs(t *topology, m *member) []string {
 		args = append(args, strings.ReplaceAll(a, "{node}", m.name))
 	}
 	return args
+}
+
+// replRoutes returns the values for --repl-via, which route the replication connections of a node through
+// the proxies in t. Each has the form node=address.
+func (c *Cluster) replRoutes(t *topology, m *member) []string {
+	var routes []string
+	for _, to := range t.members {
+		if p := t.links[link{m.name, to.name}]; p != nil {
+			routes = append(routes, to.name+"="+p.Addr())
+			// A replacement takes over the addresses and the proxies of the node that it replaces.
+			if replacement := c.replacementName(to.name); replacement != "" {
+				routes = append(routes, replacement+"="+p.Addr())
+			}
+		}
+	}
+	return routes
 }
 
 // newProcess returns a child process that is not started yet. m is nil for ZooKeeper.

@@ -125,6 +125,11 @@ func (c Config) Validate() error {
 	if c.BasePort < 0 || c.BasePort > basePortMax {
 		return fmt.Errorf("invalid base port %d: must be between 1 and %d", c.BasePort, basePortMax)
 	}
+	return c.validateZooKeeper()
+}
+
+// validateZooKeeper checks the local ensemble, the external servers and the ZooKeeper path.
+func (c Config) validateZooKeeper() error {
 	if c.Ensemble != 0 {
 		if len(c.ZooKeeper) > 0 {
 			return errors.New("a local ZooKeeper ensemble cannot be combined with external ZooKeeper servers")

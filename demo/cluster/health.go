@@ -36,27 +36,12 @@ func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 	var health Health
 	cluster := problem.Cluster{Now: time.Now(), ZooKeeperExpectedDown: true}
 	for i, p := range procs {
-		report := adminapi.NodeReport{Node: p.Name, ExpectedDown: p.ExpectedDown()}
-		switch {
-		case report.ExpectedDown:
+		if p.ExpectedDown() {
 			health.ExpectedDown = append(health.ExpectedDown, p.Name)
-		case p.State == supervisor.StateExited:
-			report.Unreachable = adminapi.NodeDown
-			report.Error = fmt.Sprintf("it exited unexpectedly (%v)", p.Exit)
-		case statuses[i].Err != nil:
-			report.Unreachable = adminapi.AbsenceOf(statuses[i].Err)
-			report.Error = statuses[i].Err.Error()
-		case p.PID != statuses[i].Status.PID: // the status is that of an earlier process
-			report.Unreachable = adminapi.NodeStarting
-		default:
-			s := statuses[i].Status
-			if p.DiskFreed && s.DiskFault == adminapi.DiskFull {
-				s.DiskFault = "" // a node reports a full disk for ten more election timeouts
-			}
-			report.Status = &s
 		}
-		cluster.Nodes = append(cluster.Nodes, report)
+		cluster.Nodes = append(cluster.Nodes, nodeReportOf(p, statuses[i]))
 	}
+
 	found := problem.Find(cluster)
 	health.OK = found.Condition == problem.Healthy
 	health.Condition = found.Condition
@@ -72,6 +57,30 @@ func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 		}
 	}
 	return health
+}
+
+// nodeReportOf combines the state of a process with the last status of its node. The report has a status
+// only if the current process sent it.
+func nodeReportOf(p Process, last NodeStatus) adminapi.NodeReport {
+	report := adminapi.NodeReport{Node: p.Name, ExpectedDown: p.ExpectedDown()}
+	switch {
+	case report.ExpectedDown: // the node needs no status
+	case p.State == supervisor.StateExited:
+		report.Unreachable = adminapi.NodeDown
+		report.Error = fmt.Sprintf("it exited unexpectedly (%v)", p.Exit)
+	case last.Err != nil:
+		report.Unreachable = adminapi.AbsenceOf(last.Err)
+		report.Error = last.Err.Error()
+	case p.PID != last.Status.PID: // the status is that of an earlier process
+		report.Unreachable = adminapi.NodeStarting
+	default:
+		s := last.Status
+		if p.DiskFreed && s.DiskFault == adminapi.DiskFull {
+			s.DiskFault = "" // a node reports a full disk for ten more election timeouts
+		}
+		report.Status = &s
+	}
+	return report
 }
 
 // WaitLogsEqual waits until all available nodes report a log hash for a common position. It returns

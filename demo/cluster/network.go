@@ -108,6 +108,20 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	}
 	c.recordFault(v, name, text, noFailover)
 	isTarget := func(node string) bool { return name == "" || node == name }
+	c.healNetwork(isTarget)
+
+	var errs []error
+	for _, m := range c.members() {
+		if isTarget(m.name) {
+			errs = append(errs, c.clearDiskFaults(m))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// healNetwork removes the partitions, delays and bandwidth limits of the selected nodes, and resumes
+// reading their log output.
+func (c *Cluster) healNetwork(isTarget func(node string) bool) {
 	c.mu.Lock()
 	maps.DeleteFunc(c.cut, func(node string, _ bool) bool { return isTarget(node) })
 	stillCut := maps.Clone(c.cut)
@@ -127,13 +141,6 @@ func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 			p.Throttle(0)
 		}
 	}
-	var errs []error
-	for _, m := range c.members() {
-		if isTarget(m.name) {
-			errs = append(errs, c.clearDiskFaults(m))
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // proxies returns the ZooKeeper proxies of the node, followed by its client proxy if it has one.

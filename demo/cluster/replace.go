@@ -52,6 +52,8 @@ func (c *Cluster) ProvisionReplacement() error {
 	if old.proc.Status().State.Alive() {
 		return fmt.Errorf("%s: %w; kill it before you replace it", old.name, supervisor.ErrRunning)
 	}
+
+	// Create the new node with the addresses and the proxies of the old one.
 	replacement := &member{
 		name:      c.replacementName(old.name),
 		addresses: old.addresses,
@@ -61,24 +63,14 @@ func (c *Cluster) ProvisionReplacement() error {
 		changed:   make(chan struct{}, 1),
 	}
 	replacement.last.Node = replacement.name
-	rename := func(name string) string {
-		if name == old.name {
-			return replacement.name
-		}
-		return name
-	}
-	after := &topology{
-		members: append(slices.Clone(before.members[:c.cfg.Nodes-1]), replacement),
-		links:   map[link]*tcpproxy.Proxy{},
-	}
-	for l, p := range before.links {
-		after.links[link{rename(l.from), rename(l.to)}] = p
-	}
+	after := before.withReplacement(c.cfg.Nodes-1, replacement)
 	var err error
 	replacement.proc, err = c.newProcess(replacement.name, c.nodeArgs(after, replacement), replacement)
 	if err != nil {
 		return err
 	}
+
+	// Remove the faults, the process and the data of the old node.
 	healErr := c.Heal(old.name)
 	closeErr := old.proc.Close()
 	removeErr := os.RemoveAll(c.NodeDir(old.name))
@@ -88,11 +80,33 @@ func (c *Cluster) ProvisionReplacement() error {
 	old.mu.Lock()
 	old.stopWatching()
 	old.mu.Unlock()
+
+	// Switch to the new topology, and start the new node.
 	c.topology.Store(after)
 	c.mu.Lock()
 	c.replaced = old.name
 	c.mu.Unlock()
 	return c.startMember(replacement)
+}
+
+// withReplacement returns a copy of t in which replacement takes over the position and the links of the
+// last member, which has the given index.
+func (t *topology) withReplacement(last int, replacement *member) *topology {
+	old := t.members[last]
+	rename := func(name string) string {
+		if name == old.name {
+			return replacement.name
+		}
+		return name
+	}
+	after := &topology{
+		members: append(slices.Clone(t.members[:last]), replacement),
+		links:   map[link]*tcpproxy.Proxy{},
+	}
+	for l, p := range t.links {
+		after.links[link{rename(l.from), rename(l.to)}] = p
+	}
+	return after
 }
 
 // CompleteReplacement makes the node from [Cluster.ProvisionReplacement] a member in place of the

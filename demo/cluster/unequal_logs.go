@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"baton/demo/load"
 	"baton/demo/tcpproxy"
 	"baton/node/pkg/sleep"
 	"baton/repl/quorum"
@@ -42,18 +43,7 @@ func (c *Cluster) KillLeaderWithUnequalLogs(ctx context.Context, leader, ahead s
 		}
 	}
 
-	var cutPosition uint64 // no follower behind can receive a record after this position
-	err := l.SendAfter(ctx, func() (err error) {
-		for _, name := range behind {
-			c.links()[link{name, leader}].Partition(tcpproxy.PartitionToDialler)
-		}
-		const logStart = 0
-		cutPosition, err = c.waitLogEnd(ctx, leader, logStart)
-		return err
-	})
-	if err == nil {
-		_, err = c.waitLogEnd(ctx, ahead, cutPosition)
-	}
+	err := c.createUnequalLogs(ctx, l, leader, ahead, behind)
 	_, epoch := c.tracker.Leader()
 	if err == nil {
 		err = c.Do(ctx, "kill", leader)
@@ -63,6 +53,25 @@ func (c *Cluster) KillLeaderWithUnequalLogs(ctx context.Context, leader, ahead s
 		return err
 	}
 	return c.waitEpochAfter(ctx, epoch)
+}
+
+// createUnequalLogs stops the replication to the followers behind, sends a message, and waits until the
+// log of the follower ahead is longer than theirs can be.
+func (c *Cluster) createUnequalLogs(ctx context.Context, l *load.Load, leader, ahead string, behind []string) error {
+	var cutPosition uint64 // no follower behind can receive a record after this position
+	err := l.SendAfter(ctx, func() (err error) {
+		for _, name := range behind {
+			c.links()[link{name, leader}].Partition(tcpproxy.PartitionToDialler)
+		}
+		const logStart = 0
+		cutPosition, err = c.waitLogEnd(ctx, leader, logStart)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	_, err = c.waitLogEnd(ctx, ahead, cutPosition)
+	return err
 }
 
 // resetLinks discards the data in transit on all replication links, and ends their delays and partitions.

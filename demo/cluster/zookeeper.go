@@ -39,19 +39,29 @@ func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 	case len(c.cfg.ZooKeeper) > 0:
 		return zooKeeper{addresses: c.cfg.ZooKeeper}, nil
 	case c.cfg.Ensemble > 0:
-		e, err := ensemble.Open(ensemble.Config{
-			Servers:     c.cfg.Ensemble,
-			Dir:         c.dir.path,
-			BasePort:    c.cfg.BasePort,
-			StopTimeout: c.cfg.StopTimeout,
-			Logger:      c.cfg.Logger,
-			OnEvent:     func(e supervisor.Event) { c.handleProcessEvent(nil, e) },
-		})
-		if err != nil {
-			return zooKeeper{}, err
-		}
-		return zooKeeper{addresses: e.Addresses(), ensemble: e}, nil
+		return c.openEnsemble()
 	}
+	return c.openEmbeddedZooKeeper()
+}
+
+// openEnsemble prepares a local ensemble of Apache ZooKeeper servers.
+func (c *Cluster) openEnsemble() (zooKeeper, error) {
+	e, err := ensemble.Open(ensemble.Config{
+		Servers:     c.cfg.Ensemble,
+		Dir:         c.dir.path,
+		BasePort:    c.cfg.BasePort,
+		StopTimeout: c.cfg.StopTimeout,
+		Logger:      c.cfg.Logger,
+		OnEvent:     func(e supervisor.Event) { c.handleProcessEvent(nil, e) },
+	})
+	if err != nil {
+		return zooKeeper{}, err
+	}
+	return zooKeeper{addresses: e.Addresses(), ensemble: e}, nil
+}
+
+// openEmbeddedZooKeeper prepares the process of the embedded ZooKeeper server, which listens on the base port.
+func (c *Cluster) openEmbeddedZooKeeper() (zooKeeper, error) {
 	address := loopbackAddr(c.cfg.BasePort)
 	args := []string{"dev", "zookeeper", "--listen", address, "--data-dir", filepath.Join(c.dir.path, "zk"),
 		"--parent-fd", strconv.Itoa(supervisor.ParentFD)}

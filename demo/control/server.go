@@ -34,6 +34,28 @@ type Server struct {
 // Listen serves h on a Unix socket with mode 0600, and creates its directory if necessary. It
 // replaces a stale socket, but fails if another server listens on it.
 func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server, error) {
+	ln, err := listenUnix(path)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{handler: h, location: at, path: path}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /v1/do", s.handleDo)
+	mux.HandleFunc("GET /v1/state", s.handleState)
+	s.http = http.Server{
+		Handler:           mux,
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       10 * time.Second,
+		BaseContext:       func(net.Listener) context.Context { return s.ctx },
+	}
+	s.wg.Go(func() { s.runServe(ln, logger) })
+	return s, nil
+}
+
+// listenUnix creates the socket and its directory, and restricts the socket to its owner. It replaces a
+// socket on which no process listens.
+func listenUnix(path string) (net.Listener, error) {
 	if len(path) > pathMax {
 		return nil, fmt.Errorf("open the control socket: the path %s exceeds the limit of %d bytes for socket paths", path, pathMax)
 	}
@@ -53,19 +75,7 @@ func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the control socket: %w", err), ln.Close())
 	}
-	s := &Server{handler: h, location: at, path: path}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	mux := http.NewServeMux()
-	mux.HandleFunc("POST /v1/do", s.handleDo)
-	mux.HandleFunc("GET /v1/state", s.handleState)
-	s.http = http.Server{
-		Handler:           mux,
-		ReadHeaderTimeout: 5 * time.Second,
-		ReadTimeout:       10 * time.Second,
-		BaseContext:       func(net.Listener) context.Context { return s.ctx },
-	}
-	s.wg.Go(func() { s.runServe(ln, logger) })
-	return s, nil
+	return ln, nil
 }
 
 // IsListening reports whether a process accepts connections on the socket at path.

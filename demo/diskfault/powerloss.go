@@ -266,9 +266,17 @@ func (v *fileState) truncateSynced(size int64) {
 // Sync makes all previously completed writes durable. Writes may continue during the sync, so it keeps
 // the saved pages of the earlier writes separately until it has succeeded.
 func (f *powerLossFile) Sync() error {
+	f.state.syncing.Lock()
+	defer f.state.syncing.Unlock()
+	f.beginSync()
+	err := f.file.Sync() // sync without holding the lock, so that a slow sync cannot delay PowerOff
+	f.endSync(err)
+	return err
+}
+
+// beginSync sets aside the saved pages and the file size that the sync will cover.
+func (f *powerLossFile) beginSync() {
 	state := f.state
-	state.syncing.Lock()
-	defer state.syncing.Unlock()
 	f.fs.gate.RLock()
 	state.mu.Lock()
 	state.syncingPages = state.savedPages
@@ -277,9 +285,11 @@ func (f *powerLossFile) Sync() error {
 	state.isSyncing = true
 	state.mu.Unlock()
 	f.fs.gate.RUnlock()
+}
 
-	err := f.file.Sync() // sync without holding the lock, so that a slow sync cannot delay PowerOff
-
+// endSync discards the pages that beginSync set aside if the sync succeeded, and restores them otherwise.
+func (f *powerLossFile) endSync(err error) {
+	state := f.state
 	f.fs.gate.RLock()
 	defer f.fs.gate.RUnlock()
 	state.mu.Lock()
@@ -291,7 +301,6 @@ func (f *powerLossFile) Sync() error {
 	}
 	state.syncingPages = nil
 	state.isSyncing = false
-	return err
 }
 
 func (f *powerLossFile) Size() (int64, error) {

@@ -175,21 +175,9 @@ func (e *Ensemble) Start() error {
 // error includes the last log lines of the server.
 func (e *Ensemble) WaitReady(ctx context.Context) error {
 	for {
-		var problems []string
-		serving := 0
-		for _, s := range e.servers {
-			status := s.Process.Status()
-			if status.State == supervisor.StateExited && !status.Exit.Requested {
-				return fmt.Errorf("%w: server %d exited unexpectedly: %s%s", ErrNotServing, s.Number, status.Exit, s.Process.LogTail())
-			}
-			if !status.State.Alive() || status.State == supervisor.StatePaused {
-				continue
-			}
-			if s.Mode().Serves() {
-				serving++
-			} else {
-				problems = append(problems, fmt.Sprintf("server %d at %s has no quorum or is unreachable", s.Number, s.Address))
-			}
+		serving, problems, err := e.checkServers()
+		if err != nil {
+			return err
 		}
 		if len(problems) == 0 && serving > 0 {
 			return nil
@@ -199,6 +187,27 @@ func (e *Ensemble) WaitReady(ctx context.Context) error {
 			return fmt.Errorf("%w: %s: %w", ErrNotServing, reason, context.Cause(ctx))
 		}
 	}
+}
+
+// checkServers counts the running servers that accept clients, and describes those that do not. It ignores
+// paused servers, and returns an error if a server has exited unexpectedly.
+func (e *Ensemble) checkServers() (serving int, problems []string, err error) {
+	for _, s := range e.servers {
+		status := s.Process.Status()
+		if status.State == supervisor.StateExited && !status.Exit.Requested {
+			return 0, nil, fmt.Errorf("%w: server %d exited unexpectedly: %s%s",
+				ErrNotServing, s.Number, status.Exit, s.Process.LogTail())
+		}
+		if !status.State.Alive() || status.State == supervisor.StatePaused {
+			continue
+		}
+		if s.Mode().Serves() {
+			serving++
+		} else {
+			problems = append(problems, fmt.Sprintf("server %d at %s has no quorum or is unreachable", s.Number, s.Address))
+		}
+	}
+	return serving, problems, nil
 }
 
 // Stop stops all running servers. It stops the followers before the leader to avoid an election.

@@ -169,20 +169,7 @@ func (ch *checker) checkMessage(m *Message) {
 	for _, s := range m.Sends {
 		ch.checkFencing(m, s)
 	}
-	copies := map[copyKey][]*Delivery{}
-	for _, d := range m.Deliveries {
-		k := copyKey{d.Place, d.ID}
-		copies[k] = append(copies[k], d)
-		if d.Corrupt {
-			ch.addViolation(Corrupted, m, "delivered from %s with a modified body", d.Place)
-		}
-	}
-	arrivals := map[string][]time.Duration{} // time of the first delivery of each copy, by queue or subscription
-	for k, deliveries := range copies {
-		slices.SortFunc(deliveries, func(a, b *Delivery) int { return cmp.Compare(a.At, b.At) })
-		arrivals[k.place] = append(arrivals[k.place], deliveries[0].At)
-		ch.checkDeliveries(m, k, deliveries)
-	}
+	arrivals := ch.checkCopies(m)
 	for _, p := range ch.placesOf(m) {
 		ch.checkArrivals(m, outcome, p, arrivals[p.name])
 		delete(arrivals, p.name)
@@ -191,6 +178,26 @@ func (ch *checker) checkMessage(m *Message) {
 	for place := range arrivals {
 		ch.addViolation(Phantom, m, "delivered from %s, but not sent to that destination", place)
 	}
+}
+
+// checkCopies checks the deliveries of each copy of a message. It returns the time of the first delivery
+// of each copy, by queue or subscription.
+func (ch *checker) checkCopies(m *Message) map[string][]time.Duration {
+	copies := map[copyKey][]*Delivery{}
+	for _, d := range m.Deliveries {
+		k := copyKey{d.Place, d.ID}
+		copies[k] = append(copies[k], d)
+		if d.Corrupt {
+			ch.addViolation(Corrupted, m, "delivered from %s with a modified body", d.Place)
+		}
+	}
+	arrivals := map[string][]time.Duration{}
+	for k, deliveries := range copies {
+		slices.SortFunc(deliveries, func(a, b *Delivery) int { return cmp.Compare(a.At, b.At) })
+		arrivals[k.place] = append(arrivals[k.place], deliveries[0].At)
+		ch.checkDeliveries(m, k, deliveries)
+	}
+	return arrivals
 }
 
 // countMessage adds a message and its deliveries to ch.counts, and notes its transaction.
@@ -243,22 +250,31 @@ func (ch *checker) placesOf(m *Message) []place {
 				continue
 			}
 			isTopic = true
-			earliest, latest := m.storeInterval()
-			removedBefore := s.Removed.Outcome == Done && s.Removed.Ended < earliest
-			madeAfter := s.Made.Began > latest
-			if s.Made.Outcome == Refused || madeAfter || removedBefore {
-				continue
+			if p, ok := subscriptionPlace(m, s); ok {
+				places = append(places, p)
 			}
-			madeBefore := s.Made.Outcome == Done && s.Made.Ended < earliest
-			neverRemoved := s.Removed.Began == 0
-			keepsMessages := s.Durable && neverRemoved // removing a subscription discards its messages
-			places = append(places, place{name: s.Name, required: madeBefore && keepsMessages})
 		}
 		if !isTopic {
 			places = append(places, place{name: to, required: !ch.mayLoseMessages(to)})
 		}
 	}
 	return places
+}
+
+// subscriptionPlace returns the place of a subscription to a topic of the message. It reports false if the
+// subscription certainly did not exist when the message was stored. A copy is required only in a durable
+// subscription that certainly existed and was never removed.
+func subscriptionPlace(m *Message, s *Subscription) (place, bool) {
+	earliest, latest := m.storeInterval()
+	removedBefore := s.Removed.Outcome == Done && s.Removed.Ended < earliest
+	madeAfter := s.Made.Began > latest
+	if s.Made.Outcome == Refused || madeAfter || removedBefore {
+		return place{}, false
+	}
+	madeBefore := s.Made.Outcome == Done && s.Made.Ended < earliest
+	neverRemoved := s.Removed.Began == 0
+	keepsMessages := s.Durable && neverRemoved // removing a subscription discards its messages
+	return place{name: s.Name, required: madeBefore && keepsMessages}, true
 }
 
 // storeInterval returns the period in which the broker may have stored the message. The period is
@@ -402,19 +418,25 @@ func (ch *checker) checkDeliveries(m *Message, key copyKey, deliveries []*Delive
 			next = deliveries[i+1]
 		}
 		lastIsAcked = ch.checkSettlements(m, key.place, d, next)
-		if !d.Redelivered && repeatsOnConnection(d, deliveries[:i]) {
-			ch.addViolation(Unmarked, m, "redelivered from %s at %s on the same connection without the redelivered flag",
-				key.place, formatTime(d.At))
-		}
-		expired := m.Expires > 0 && d.At > m.Expires+expirySlack
-		if expired && d.Dead == nil {
-			ch.addViolation(TooLate, m, "delivered from %s at %s, after it had expired", key.place, formatTime(d.At))
-		}
+		ch.checkDelivery(m, key.place, d, deliveries[:i])
 	}
 	if !lastIsAcked && !ch.mayLoseMessages(key.place) {
 		ch.addViolation(Lost, m, "delivered from %s, but neither acknowledged nor redelivered", key.place)
 	}
 	ch.checkDeadLetter(m, key.place, deliveries)
+}
+
+// checkDelivery checks that a delivery has the redelivered flag if it repeats an earlier one on the same
+// connection, and that the message had not expired.
+func (ch *checker) checkDelivery(m *Message, place string, d *Delivery, earlier []*Delivery) {
+	if !d.Redelivered && repeatsOnConnection(d, earlier) {
+		ch.addViolation(Unmarked, m, "redelivered from %s at %s on the same connection without the redelivered flag",
+			place, formatTime(d.At))
+	}
+	expired := m.Expires > 0 && d.At > m.Expires+expirySlack
+	if expired && d.Dead == nil {
+		ch.addViolation(TooLate, m, "delivered from %s at %s, after it had expired", place, formatTime(d.At))
+	}
 }
 
 // checkAckFencing checks that no stale leader confirmed an ACK. It skips non-durable subscriptions,
@@ -490,6 +512,7 @@ func (ch *checker) mayLoseMessages(place string) bool {
 // checkDeadLetter checks that a message was dead-lettered only after it exceeded the redelivery
 // limit or expired.
 func (ch *checker) checkDeadLetter(m *Message, place string, deliveries []*Delivery) {
+	// The message must not outlast the redelivery limit.
 	nacks, confirmedNacks := countNacks(deliveries)
 	maxRedeliveries, limited := ch.h.Redeliveries[place]
 	maxFailures := maxRedeliveries + 1
@@ -500,6 +523,7 @@ func (ch *checker) checkDeadLetter(m *Message, place string, deliveries []*Deliv
 			confirmedNacks, place, maxFailures)
 	}
 
+	// A dead letter must not return to its original place.
 	firstDead := slices.IndexFunc(deliveries, isDeadLetter)
 	if firstDead < 0 {
 		return
@@ -509,6 +533,7 @@ func (ch *checker) checkDeadLetter(m *Message, place string, deliveries []*Deliv
 		return
 	}
 
+	// The reason of the dead letter must match the history.
 	dead := deliveries[firstDead].Dead
 	switch {
 	case dead.Expired:
@@ -554,16 +579,10 @@ func (ch *checker) checkOrder(place string) {
 		if !slices.Contains(m.To, place) || m.outcome() != Done {
 			continue
 		}
-		var times []time.Duration
-		for _, d := range m.Deliveries {
-			if d.Place == place {
-				times = append(times, d.At)
-			}
-		}
-		if len(times) == 0 {
+		first, delivered := firstDeliveryTime(m, place)
+		if !delivered {
 			continue
 		}
-		first := slices.Min(times)
 		if first < latestAt {
 			ch.addViolation(OutOfOrder, m, "first delivered from %s before message %d, which was sent earlier", place, latestNumber)
 			continue
@@ -571,6 +590,20 @@ func (ch *checker) checkOrder(place string) {
 		latestAt = first
 		latestNumber = m.Number
 	}
+}
+
+// firstDeliveryTime returns the time of the earliest delivery of a message from a place, if there is one.
+func firstDeliveryTime(m *Message, place string) (at time.Duration, delivered bool) {
+	var times []time.Duration
+	for _, d := range m.Deliveries {
+		if d.Place == place {
+			times = append(times, d.At)
+		}
+	}
+	if len(times) == 0 {
+		return 0, false
+	}
+	return slices.Min(times), true
 }
 
 // Missing returns the number of confirmed messages that have not been delivered yet. A message

@@ -158,17 +158,22 @@ func (m *Message) Text() string {
 		fmt.Fprintf(&b, "  %s sent, %s\n", formatTime(s.Began), formatOutcome(s, m.Transaction))
 	}
 	for _, d := range m.Deliveries {
-		fmt.Fprintf(&b, "  %s %s", formatTime(d.At), d.describe())
-		for _, s := range d.Settled {
-			verb := "ACK"
-			if s.Nack {
-				verb = "NACK"
-			}
-			fmt.Fprintf(&b, "; %s at %s, %s", verb, formatTime(s.Began), formatOutcome(s.Operation, s.Transaction))
-		}
-		b.WriteByte('\n')
+		d.writeLine(&b)
 	}
 	return b.String()
+}
+
+// writeLine writes the timeline entry of a delivery, with its ACKs and NACKs.
+func (d *Delivery) writeLine(b *strings.Builder) {
+	fmt.Fprintf(b, "  %s %s", formatTime(d.At), d.describe())
+	for _, s := range d.Settled {
+		verb := "ACK"
+		if s.Nack {
+			verb = "NACK"
+		}
+		fmt.Fprintf(b, "; %s at %s, %s", verb, formatTime(s.Began), formatOutcome(s.Operation, s.Transaction))
+	}
+	b.WriteByte('\n')
 }
 
 func (d *Delivery) describe() string {

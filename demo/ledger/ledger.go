@@ -259,6 +259,7 @@ func (l *Ledger) Received(k Key, d Delivery) {
 	hash := fnv.New32a()
 	hash.Write([]byte(d.MessageID))
 	idHash := hash.Sum32()
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p, e, sent := l.findEntry(k)
@@ -273,6 +274,8 @@ func (l *Ledger) Received(k Key, d Delivery) {
 		l.sum.Duplicates++
 		return
 	}
+
+	// Classify a repeated delivery.
 	if e.has(received) {
 		unflagged := e.conn == uint16(d.Connection) && !d.Redelivered
 		otherCopy := e.idHash != idHash
@@ -284,6 +287,8 @@ func (l *Ledger) Received(k Key, d Delivery) {
 		e.conn = uint16(d.Connection)
 		return
 	}
+
+	// Record the first delivery.
 	e.bits |= received
 	e.idHash = idHash
 	e.conn = uint16(d.Connection)

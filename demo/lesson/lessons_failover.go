@@ -137,12 +137,19 @@ func describeWinner(s *Observation) string {
 	rule := election.Rule(result.Fields["rule"])
 	text := winner + " won the election because " + rule.Explain()
 
-	// Find the log ends of the winner and of the runner-up in the seals of that election.
-	var winnerEnd, secondEnd uint64
-	second := ""
+	winnerEnd, second, secondEnd := findLogEnds(s, winner, result.Epoch)
+	if rule == election.RuleLongestLog && second != "" && winnerEnd > secondEnd {
+		text += fmt.Sprintf(", %d bytes longer than that of %s", winnerEnd-secondEnd, second)
+	}
+	return text + "."
+}
+
+// findLogEnds returns the log ends of the winner and of the runner-up, from the seals of the election for
+// an epoch. second is "" if there is no runner-up.
+func findLogEnds(s *Observation, winner string, epoch uint64) (winnerEnd uint64, second string, secondEnd uint64) {
 	for _, e := range s.NewEvents() {
 		end, err := strconv.ParseUint(e.Fields["position"], 10, 64)
-		if e.Kind != adminapi.KindSealed || e.Epoch != result.Epoch || err != nil {
+		if e.Kind != adminapi.KindSealed || e.Epoch != epoch || err != nil {
 			continue
 		}
 		if e.Node == winner {
@@ -152,10 +159,7 @@ func describeWinner(s *Observation) string {
 			secondEnd = end
 		}
 	}
-	if rule == election.RuleLongestLog && second != "" && winnerEnd > secondEnd {
-		text += fmt.Sprintf(", %d bytes longer than that of %s", winnerEnd-secondEnd, second)
-	}
-	return text + "."
+	return winnerEnd, second, secondEnd
 }
 
 func transferLesson() Lesson {

@@ -208,51 +208,47 @@ func (inc incident) wrongRemedySteps() (steps []Step) {
 		wrong = []string{"heal", "start-all", "restart other"}
 	}
 	for i, action := range wrong {
-		verb, noteKey, _ := strings.Cut(action, " ")
-		steps = append(steps, Step{
-			Title: "Try a wrong remedy",
-			Story: "This action does not remove the cause.",
-			Verb:  AttemptPrefix + verb,
-			Target: func(s *Observation) string {
-				needsNode := noteKey != ""
-				if needsNode && !inc.onNode { // an incident of the load has noted no nodes
-					return rememberFollower(s)
-				}
-				return s.Notes[noteKey]
-			},
-			Checks: []Check{
-				{
-					Text:  "the action counts as wrong",
-					Holds: func(s *Observation) bool { return len(s.Now.Exercise.Wrong) == i+1 },
-				},
-				{
-					Text: "the incident continues",
-					Holds: func(s *Observation) bool {
-						counted := len(s.Now.Exercise.Wrong) > i
-						restartTimer := !counted || !inc.continues(s)
-						return unchangedFor(s, "incident", fmt.Sprint(i), symptomTime, restartTimer)
-					},
-				},
-			},
-		})
+		steps = append(steps, inc.wrongRemedyStep(action, i))
 	}
 	return steps
+}
+
+// wrongRemedyStep returns a step that tries an action and checks that the incident continues. i is the
+// number of wrong actions before this one.
+func (inc incident) wrongRemedyStep(action string, i int) Step {
+	verb, noteKey, _ := strings.Cut(action, " ")
+	return Step{
+		Title: "Try a wrong remedy",
+		Story: "This action does not remove the cause.",
+		Verb:  AttemptPrefix + verb,
+		Target: func(s *Observation) string {
+			needsNode := noteKey != ""
+			if needsNode && !inc.onNode { // an incident of the load has noted no nodes
+				return rememberFollower(s)
+			}
+			return s.Notes[noteKey]
+		},
+		Checks: []Check{
+			{
+				Text:  "the action counts as wrong",
+				Holds: func(s *Observation) bool { return len(s.Now.Exercise.Wrong) == i+1 },
+			},
+			{
+				Text: "the incident continues",
+				Holds: func(s *Observation) bool {
+					counted := len(s.Now.Exercise.Wrong) > i
+					restartTimer := !counted || !inc.continues(s)
+					return unchangedFor(s, "incident", fmt.Sprint(i), symptomTime, restartTimer)
+				},
+			},
+		},
+	}
 }
 
 // diagnosisStep asks for the cause. The choices include all incidents with the same remedy, so a lucky
 // repair does not reveal the answer.
 func (inc incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
-	var similar, others []string
-	for _, i := range rng.Perm(len(incidents)) {
-		candidate := incidents[i]
-		if candidate.remedy == inc.remedy {
-			similar = append(similar, candidate.cause)
-		} else {
-			others = append(others, candidate.cause)
-		}
-	}
-	causes := append(similar, others...)[:onCallChoices]
-	rng.Shuffle(len(causes), func(i, j int) { causes[i], causes[j] = causes[j], causes[i] })
+	causes := inc.chooseCauses(rng)
 	return Step{
 		Title:    "Report the cause",
 		Story:    "The incident report needs the root cause.",
@@ -270,4 +266,20 @@ func (inc incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 				strings.TrimSpace(inc.verb+" "+incidentTarget(s)), inc.evidence, seed)
 		},
 	}
+}
+
+// chooseCauses returns onCallChoices causes in random order. It prefers the incidents with the same remedy.
+func (inc incident) chooseCauses(rng *rand.Rand) []string {
+	var similar, others []string
+	for _, i := range rng.Perm(len(incidents)) {
+		candidate := incidents[i]
+		if candidate.remedy == inc.remedy {
+			similar = append(similar, candidate.cause)
+		} else {
+			others = append(others, candidate.cause)
+		}
+	}
+	causes := append(similar, others...)[:onCallChoices]
+	rng.Shuffle(len(causes), func(i, j int) { causes[i], causes[j] = causes[j], causes[i] })
+	return causes
 }

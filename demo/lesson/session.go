@@ -45,22 +45,27 @@ func NewSession(l Lesson, env Environment, auto bool) *Session {
 	s.mu.view = View{Name: l.Name, Title: l.Title, Begun: time.Now()}
 	s.mu.observation.Notes = map[string]string{}
 	for _, step := range s.mu.steps {
-		v := StepView{
-			Title:   step.Title,
-			Story:   step.Story,
-			Ask:     step.Question,
-			Choices: step.Choices,
-			Right:   -1,
-			Guess:   -1,
-			Hint:    step.Hint,
-			Repair:  step.Repair,
-		}
-		for _, c := range step.Checks {
-			v.Checks = append(v.Checks, CheckView{Text: c.Text})
-		}
-		s.mu.view.Steps = append(s.mu.view.Steps, v)
+		s.mu.view.Steps = append(s.mu.view.Steps, newStepView(step))
 	}
 	return s
+}
+
+// newStepView returns the view of a step that has not begun.
+func newStepView(step Step) StepView {
+	v := StepView{
+		Title:   step.Title,
+		Story:   step.Story,
+		Ask:     step.Question,
+		Choices: step.Choices,
+		Right:   -1,
+		Guess:   -1,
+		Hint:    step.Hint,
+		Repair:  step.Repair,
+	}
+	for _, c := range step.Checks {
+		v.Checks = append(v.Checks, CheckView{Text: c.Text})
+	}
+	return v
 }
 
 // randomSeedMax keeps a random seed short enough to type.
@@ -108,25 +113,8 @@ func (s *Session) evaluateStep(state State) (act bool) {
 	i := m.view.Step
 	step := &m.steps[i]
 	stepView := &m.view.Steps[i]
-	m.observation.Now = state
-	if m.view.Incident {
-		m.view.WrongActions = state.Exercise.Wrong
-	}
-	if !m.stepBegun {
-		m.stepBegun = true
-		m.observation.AtStart = state
-		m.observation.AtAction = state
-		m.observation.Acted = false
-	}
-
-	stepView.Do = ""
-	if s.canAct(step) {
-		stepView.Do = describeVerb(step.Verb)
-		if step.Target != nil {
-			stepView.Do += " " + step.Target(&m.observation)
-		}
-		stepView.Do = cmp.Or(step.Label, stepView.Do)
-	}
+	s.recordState(state)
+	s.updateActionText(step, stepView)
 
 	for _, c := range step.Forbidden {
 		if m.observation.Acted && c.Holds(&m.observation) {
@@ -134,13 +122,7 @@ func (s *Session) evaluateStep(state State) (act bool) {
 			return false
 		}
 	}
-	allPassed := true
-	for j, c := range step.Checks {
-		if !stepView.Checks[j].OK && c.Holds(&m.observation) {
-			stepView.Checks[j].OK = true
-		}
-		allPassed = allPassed && stepView.Checks[j].OK
-	}
+	allPassed := runChecks(step, stepView, &m.observation)
 
 	actionIsPending := step.Verb != "" && !m.observation.Acted
 	switch {
@@ -154,6 +136,48 @@ func (s *Session) evaluateStep(state State) (act bool) {
 		s.failLesson(fmt.Sprintf("step %d: timed out waiting for this check: %s", i+1, firstFailedCheck(*stepView)))
 	}
 	return false
+}
+
+// recordState stores the current state in the observation. The first state of a step also becomes its
+// baseline. The caller must hold s.mu.
+func (s *Session) recordState(state State) {
+	m := &s.mu
+	m.observation.Now = state
+	if m.view.Incident {
+		m.view.WrongActions = state.Exercise.Wrong
+	}
+	if !m.stepBegun {
+		m.stepBegun = true
+		m.observation.AtStart = state
+		m.observation.AtAction = state
+		m.observation.Acted = false
+	}
+}
+
+// updateActionText describes the action of a step in its view, or clears the text if the action is not
+// available. The caller must hold s.mu.
+func (s *Session) updateActionText(step *Step, stepView *StepView) {
+	stepView.Do = ""
+	if s.canAct(step) {
+		stepView.Do = describeVerb(step.Verb)
+		if step.Target != nil {
+			stepView.Do += " " + step.Target(&s.mu.observation)
+		}
+		stepView.Do = cmp.Or(step.Label, stepView.Do)
+	}
+}
+
+// runChecks marks the checks that hold, and reports whether all checks have passed. A check that has
+// passed once is not run again.
+func runChecks(step *Step, stepView *StepView, observation *Observation) bool {
+	allPassed := true
+	for j, c := range step.Checks {
+		if !stepView.Checks[j].OK && c.Holds(observation) {
+			stepView.Checks[j].OK = true
+		}
+		allPassed = allPassed && stepView.Checks[j].OK
+	}
+	return allPassed
 }
 
 // canAct reports whether the current step has a pending action, and the cluster is ready for it.
@@ -288,6 +312,26 @@ func (s *Session) Act(ctx context.Context) error {
 	}
 
 	step := m.steps[m.view.Step]
+	target := s.beginAction(step)
+	s.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
+	defer cancel()
+	err := textfmt.PlainError(s.env.Do(ctx, step.Verb, target))
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m.acting = false
+	if err != nil && !m.finished {
+		s.failLesson(fmt.Sprintf("%s %s: %v", step.Verb, target, err))
+	}
+	return err
+}
+
+// beginAction selects the target of the current step and records that its action has begun. It returns the
+// target. The caller must hold s.mu.
+func (s *Session) beginAction(step Step) string {
+	m := &s.mu
 	target := ""
 	if step.Target != nil {
 		target = step.Target(&m.observation)
@@ -302,19 +346,7 @@ func (s *Session) Act(ctx context.Context) error {
 	v := &m.view.Steps[m.view.Step]
 	v.Acted = true
 	v.Did = cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
-	s.mu.Unlock()
-
-	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
-	defer cancel()
-	err := textfmt.PlainError(s.env.Do(ctx, step.Verb, target))
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	m.acting = false
-	if err != nil && !m.finished {
-		s.failLesson(fmt.Sprintf("%s %s: %v", step.Verb, target, err))
-	}
-	return err
+	return target
 }
 
 // Next advances to the next step if all checks of the current step have passed.

@@ -23,6 +23,14 @@ func (l *Load) Drain(ctx context.Context) error {
 	}
 	l.stopSending()
 	l.PauseConsumers(false)
+	if err := l.waitProducers(ctx); err != nil {
+		return err
+	}
+	return l.waitReceived(ctx)
+}
+
+// waitProducers waits until the producers have finished their pending sends and exited.
+func (l *Load) waitProducers(ctx context.Context) error {
 	stopped := make(chan struct{})
 	go func() { // this goroutine exits when the producers stop, at the latest in Close
 		l.prodWG.Wait()
@@ -33,6 +41,12 @@ func (l *Load) Drain(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("cannot drain the queues: a send is still unconfirmed: %w", ctx.Err())
 	}
+	return nil
+}
+
+// waitReceived waits until every confirmed message has been received and the ledger has not changed for
+// drainQuietTime.
+func (l *Load) waitReceived(ctx context.Context) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	last := l.ledger.Summary()

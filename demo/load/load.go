@@ -75,25 +75,33 @@ func Start(cfg Config) (*Load, error) {
 			bodySize: l.cfg.BodySize,
 		}
 	}
+	if err := l.startClients(); err != nil {
+		l.Close()
+		return nil, err
+	}
+	l.wg.Go(l.runSample)
+	return l, nil
+}
+
+// startClients assigns the consumers and the producers to the queues round-robin, and starts them. The
+// order of messages is checked only on a queue with one consumer.
+func (l *Load) startClients() error {
 	consumersPerQueue := make([]int, len(l.cfg.Queues))
 	for i := range l.cfg.Consumers {
 		q := i % len(l.cfg.Queues)
 		consumersPerQueue[q]++
 		if err := l.startConsumer(i, l.cfg.Queues[q]); err != nil {
-			l.Close()
-			return nil, err
+			return err
 		}
 	}
 	for i := range l.cfg.Producers {
 		q := i % len(l.cfg.Queues)
 		ordered := consumersPerQueue[q] == 1
 		if err := l.startProducer(l.sendCtx, l.cfg.Queues[q], ordered); err != nil {
-			l.Close()
-			return nil, err
+			return err
 		}
 	}
-	l.wg.Go(l.runSample)
-	return l, nil
+	return nil
 }
 
 // ClientNamePrefix starts the name of each client of the load generator. It distinguishes them from
@@ -196,6 +204,12 @@ func (l *Load) handleMessage(consumer int, m *client.Message) {
 		return
 	}
 
+	l.recordAndAck(consumer, m)
+}
+
+// recordAndAck records a delivery in the ledger, and acknowledges it. It records the ACK when the broker
+// confirms it.
+func (l *Load) recordAndAck(consumer int, m *client.Message) {
 	key, err := ledger.ParseKey(m.Get(KeyHeader))
 	if err != nil {
 		key = ledger.Key{Producer: -1} // the message has no valid key; the ledger counts it as never sent

@@ -25,6 +25,14 @@ func NewFailover(run failover.Run) Failover {
 	if run.Served() {
 		f.TotalMS = new(textfmt.Millis(run.Outage()))
 	}
+	f.Phases = convertPhases(run)
+	return f
+}
+
+// convertPhases returns the phases of a run. A phase that was reached has its time since the fault, and its
+// duration since the latest earlier phase.
+func convertPhases(run failover.Run) []Phase {
+	var phases []Phase
 	previousEnd := time.Duration(0)
 	for _, p := range run.Phases() {
 		phase := Phase{Name: p.Name}
@@ -34,9 +42,9 @@ func NewFailover(run failover.Run) Failover {
 			phase.TookMS = new(textfmt.Millis(max(0, p.At-previousEnd)))
 			previousEnd = max(previousEnd, p.At)
 		}
-		f.Phases = append(f.Phases, phase)
+		phases = append(phases, phase)
 	}
-	return f
+	return phases
 }
 
 // Outcome describes how long the outage lasted and how it ended.

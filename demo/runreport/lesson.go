@@ -72,22 +72,7 @@ func (l Lesson) Text() string {
 	fmt.Fprintf(&b, "Lesson: %s\n", l.Title)
 	for i, s := range l.Steps {
 		fmt.Fprintf(&b, "\n  %d  %s\n", i+1, s.Title)
-		writeWrapped(&b, "     ", s.Story)
-		if s.Question != "" {
-			writeWrapped(&b, "     ? ", s.Question)
-		}
-		for _, c := range s.choiceLines() {
-			fmt.Fprintf(&b, "       %s\n", c)
-		}
-		if s.Did != "" {
-			fmt.Fprintf(&b, "     > %s\n", s.Did)
-		}
-		for _, c := range s.Observed {
-			writeWrapped(&b, "     + ", c)
-		}
-		for _, t := range []string{s.resultText(), s.Explanation} {
-			writeWrapped(&b, "     ", t)
-		}
+		s.writeText(&b)
 	}
 	if l.Failed != "" {
 		fmt.Fprintf(&b, "\n  ! failed check: %s\n", l.Failed)
@@ -98,32 +83,33 @@ func (l Lesson) Text() string {
 	return b.String()
 }
 
+// writeText writes the body of a step as plain text.
+func (s LessonStep) writeText(b *strings.Builder) {
+	writeWrapped(b, "     ", s.Story)
+	if s.Question != "" {
+		writeWrapped(b, "     ? ", s.Question)
+	}
+	for _, c := range s.choiceLines() {
+		fmt.Fprintf(b, "       %s\n", c)
+	}
+	if s.Did != "" {
+		fmt.Fprintf(b, "     > %s\n", s.Did)
+	}
+	for _, c := range s.Observed {
+		writeWrapped(b, "     + ", c)
+	}
+	for _, t := range []string{s.resultText(), s.Explanation} {
+		writeWrapped(b, "     ", t)
+	}
+}
+
 // Markdown renders the handout as Markdown.
 func (l Lesson) Markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "## Lesson: %s\n", escapeMarkdown(l.Title))
 	for i, s := range l.Steps {
 		fmt.Fprintf(&b, "\n### %d. %s\n\n%s\n", i+1, escapeMarkdown(s.Title), escapeMarkdown(s.Story))
-		if s.Question != "" {
-			fmt.Fprintf(&b, "\n**%s**\n\n", escapeMarkdown(s.Question))
-		}
-		for _, c := range s.choiceLines() {
-			fmt.Fprintf(&b, "- %s\n", escapeMarkdown(c))
-		}
-		if s.Did != "" {
-			fmt.Fprintf(&b, "\nAction: %s. Observed:\n", escapeMarkdown(s.Did))
-		} else if len(s.Observed) > 0 {
-			b.WriteString("\nObserved:\n")
-		}
-		b.WriteString("\n")
-		for _, c := range s.Observed {
-			fmt.Fprintf(&b, "- %s\n", escapeMarkdown(c))
-		}
-		for _, t := range []string{s.resultText(), s.Explanation} {
-			if t != "" {
-				fmt.Fprintf(&b, "\n%s\n", escapeMarkdown(t))
-			}
-		}
+		s.writeMarkdown(&b)
 	}
 	if l.Failed != "" {
 		fmt.Fprintf(&b, "\n**Failed check: %s**\n", escapeMarkdown(l.Failed))
@@ -135,4 +121,28 @@ func (l Lesson) Markdown() string {
 		fmt.Fprintf(&b, "| %s | %d | %d |\n", escapeMarkdown(s.Name), s.Right, s.Asked)
 	}
 	return b.String()
+}
+
+// writeMarkdown writes the question, the action and the results of a step as Markdown.
+func (s LessonStep) writeMarkdown(b *strings.Builder) {
+	if s.Question != "" {
+		fmt.Fprintf(b, "\n**%s**\n\n", escapeMarkdown(s.Question))
+	}
+	for _, c := range s.choiceLines() {
+		fmt.Fprintf(b, "- %s\n", escapeMarkdown(c))
+	}
+	if s.Did != "" {
+		fmt.Fprintf(b, "\nAction: %s. Observed:\n", escapeMarkdown(s.Did))
+	} else if len(s.Observed) > 0 {
+		b.WriteString("\nObserved:\n")
+	}
+	b.WriteString("\n")
+	for _, c := range s.Observed {
+		fmt.Fprintf(b, "- %s\n", escapeMarkdown(c))
+	}
+	for _, t := range []string{s.resultText(), s.Explanation} {
+		if t != "" {
+			fmt.Fprintf(b, "\n%s\n", escapeMarkdown(t))
+		}
+	}
 }

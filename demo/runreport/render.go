@@ -35,26 +35,38 @@ func (r Report) Text() string {
 		b.WriteString("\n" + l.Text())
 	}
 	b.WriteString(FailoversText(r.Failovers))
-	if len(r.Compared) > 0 {
-		b.WriteString("\nOutage by action, in milliseconds\n")
-		t := textfmt.NewTable(&b)
-		fmt.Fprintln(t, "  action\truns\tbest\tmedian\tworst")
-		for _, c := range r.Compared {
-			fmt.Fprintf(t, "  %s\t%d\t%.1f\t%.1f\t%.1f\n", c.Action, c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
-		}
-		t.Flush()
-	}
-	if len(r.Actions) > 0 {
-		b.WriteString("\nActions\n")
-		for _, a := range r.Actions {
-			writeWrapped(&b, a.At.Format("  15:04:05.000  "), a.Text)
-			for _, command := range a.repeatCommands() {
-				fmt.Fprintf(&b, "%18s%s\n", "", command)
-			}
-		}
-	}
+	r.writeOutages(&b)
+	r.writeActions(&b)
 	r.writeNodes(&b)
 	return b.String()
+}
+
+// writeOutages writes the table of outages by action as plain text, if there are any.
+func (r Report) writeOutages(b *strings.Builder) {
+	if len(r.Compared) == 0 {
+		return
+	}
+	b.WriteString("\nOutage by action, in milliseconds\n")
+	t := textfmt.NewTable(b)
+	fmt.Fprintln(t, "  action\truns\tbest\tmedian\tworst")
+	for _, c := range r.Compared {
+		fmt.Fprintf(t, "  %s\t%d\t%.1f\t%.1f\t%.1f\n", c.Action, c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
+	}
+	t.Flush()
+}
+
+// writeActions writes the actions and the commands that repeat them as plain text, if there are any.
+func (r Report) writeActions(b *strings.Builder) {
+	if len(r.Actions) == 0 {
+		return
+	}
+	b.WriteString("\nActions\n")
+	for _, a := range r.Actions {
+		writeWrapped(b, a.At.Format("  15:04:05.000  "), a.Text)
+		for _, command := range a.repeatCommands() {
+			fmt.Fprintf(b, "%18s%s\n", "", command)
+		}
+	}
 }
 
 func (r Report) writeProblems(b *strings.Builder) {
@@ -148,13 +160,7 @@ func (r Report) Markdown() string {
 	for _, p := range r.Problems {
 		fmt.Fprintf(&b, "\n**%s**\n", escapeMarkdown(p))
 	}
-	if m := r.Messages; m != nil {
-		b.WriteString("\n| sent | confirmed | received | lost | duplicates | out of order | in doubt | resent |\n")
-		b.WriteString("|--:|--:|--:|--:|--:|--:|--:|--:|\n")
-		fmt.Fprintf(&b, "| %d | %d | %d | %d | %d | %d | %d | %d |\n",
-			m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
-	}
-
+	r.writeMessagesMarkdown(&b)
 	for _, l := range r.Lessons {
 		b.WriteString("\n" + l.Markdown())
 	}
@@ -163,29 +169,56 @@ func (r Report) Markdown() string {
 	}
 	b.WriteString(clientLegend(r.Failovers))
 
-	if len(r.Compared) > 0 {
-		b.WriteString("\n## Outage by action\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
-		for _, c := range r.Compared {
-			fmt.Fprintf(&b, "| %s | %d | %.1f | %.1f | %.1f |\n", escapeMarkdown(c.Action), c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
-		}
-	}
+	r.writeOutagesMarkdown(&b)
+	r.writeActionsMarkdown(&b)
+	r.writeNodesMarkdown(&b)
+	return b.String()
+}
 
-	if len(r.Actions) > 0 {
-		b.WriteString("\n## Actions\n\n| time | action | command |\n|---|---|---|\n")
-		for _, a := range r.Actions {
-			commands := ""
-			if list := a.repeatCommands(); len(list) > 0 {
-				commands = "`" + strings.Join(list, "`, `") + "`"
-			}
-			fmt.Fprintf(&b, "| %s | %s | %s |\n", a.At.Format("15:04:05.000"), escapeMarkdown(a.Text), commands)
-		}
+// writeMessagesMarkdown writes the table of message counts, if there are any.
+func (r Report) writeMessagesMarkdown(b *strings.Builder) {
+	m := r.Messages
+	if m == nil {
+		return
 	}
+	b.WriteString("\n| sent | confirmed | received | lost | duplicates | out of order | in doubt | resent |\n")
+	b.WriteString("|--:|--:|--:|--:|--:|--:|--:|--:|\n")
+	fmt.Fprintf(b, "| %d | %d | %d | %d | %d | %d | %d | %d |\n",
+		m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
+}
 
+// writeOutagesMarkdown writes the table of outages by action, if there are any.
+func (r Report) writeOutagesMarkdown(b *strings.Builder) {
+	if len(r.Compared) == 0 {
+		return
+	}
+	b.WriteString("\n## Outage by action\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
+	for _, c := range r.Compared {
+		fmt.Fprintf(b, "| %s | %d | %.1f | %.1f | %.1f |\n", escapeMarkdown(c.Action), c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
+	}
+}
+
+// writeActionsMarkdown writes the table of actions and the commands that repeat them, if there are any.
+func (r Report) writeActionsMarkdown(b *strings.Builder) {
+	if len(r.Actions) == 0 {
+		return
+	}
+	b.WriteString("\n## Actions\n\n| time | action | command |\n|---|---|---|\n")
+	for _, a := range r.Actions {
+		commands := ""
+		if list := a.repeatCommands(); len(list) > 0 {
+			commands = "`" + strings.Join(list, "`, `") + "`"
+		}
+		fmt.Fprintf(b, "| %s | %s | %s |\n", a.At.Format("15:04:05.000"), escapeMarkdown(a.Text), commands)
+	}
+}
+
+// writeNodesMarkdown writes the table of final node states.
+func (r Report) writeNodesMarkdown(b *strings.Builder) {
 	b.WriteString("\n## Final node states\n\n| node | state | epoch | log position | commit |\n|---|---|--:|--:|--:|\n")
 	for _, n := range r.Nodes {
-		fmt.Fprintf(&b, "| %s | %s | %d | %d | %d |\n", escapeMarkdown(n.ID), escapeMarkdown(n.State), n.Epoch, n.Append, n.Commit)
+		fmt.Fprintf(b, "| %s | %s | %d | %d | %d |\n", escapeMarkdown(n.ID), escapeMarkdown(n.State), n.Epoch, n.Append, n.Commit)
 	}
-	return b.String()
 }
 
 // Markdown renders the failover as Markdown.

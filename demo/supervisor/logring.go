@@ -73,18 +73,11 @@ func (r *logRing) close() error {
 func (r *logRing) addLine(text string) {
 	r.mu.Lock()
 	now := r.now()
-	if !r.refilled.IsZero() {
-		refill := now.Sub(r.refilled).Seconds() * r.rate
-		r.tokens = min(r.rate*rateBurstSeconds, r.tokens+refill)
-	}
-	r.refilled = now
-	cost := float64(len(text) + len("\n"))
-	if cost > r.tokens {
+	if !r.takeTokens(now, len(text)+len("\n")) {
 		r.dropped++
 		r.mu.Unlock()
 		return
 	}
-	r.tokens -= cost
 	r.seq++
 	line := adminapi.LogLine{Seq: r.seq, At: now, Text: text}
 	if len(r.lines) < cap(r.lines) {
@@ -98,6 +91,22 @@ func (r *logRing) addLine(text string) {
 	if f != nil { // write errors must not affect the child, and the line is still in memory
 		_, _ = f.Write([]byte(text + "\n"))
 	}
+}
+
+// takeTokens refills the token bucket, and takes size tokens from it. It reports false if the bucket has
+// too few. The caller must hold r.mu.
+func (r *logRing) takeTokens(now time.Time, size int) bool {
+	if !r.refilled.IsZero() {
+		refill := now.Sub(r.refilled).Seconds() * r.rate
+		r.tokens = min(r.rate*rateBurstSeconds, r.tokens+refill)
+	}
+	r.refilled = now
+	cost := float64(size)
+	if cost > r.tokens {
+		return false
+	}
+	r.tokens -= cost
+	return true
 }
 
 // setBlocked blocks or releases the goroutines that copy the output of the process.

@@ -163,22 +163,13 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	defer runtime.UnlockOSThread()
 	defer close(exited)
 
-	cmd := exec.Command(p.cfg.Path, p.cfg.Args...)
-	if p.cfg.Path == "" {
-		cmd.Path, cmd.Err = RunningExecutable()
-		cmd.Args[0], _ = os.Executable() // the name is only displayed
-	}
-	cmd.Env = append(inheritedEnv(), p.cfg.Env...)
-	cmd.SysProcAttr = childAttr()
-	cmd.WaitDelay = time.Second // a grandchild may keep the output pipes open
-	var lastOldLine uint64
-	oldLines, _ := p.Logs(0)
-	if len(oldLines) > 0 {
-		lastOldLine = oldLines[len(oldLines)-1].Seq
-	}
+	cmd := p.newCommand()
+	lastOldLine := p.lastLogSeq()
 	stdout := &lineWriter{ring: p.log}
 	stderr := &lineWriter{ring: p.log}
 	cmd.Stdout, cmd.Stderr = stdout, stderr
+
+	// Start the child with a pipe that closes when this process exits.
 	childEnd, parentEnd, err := os.Pipe() // see WatchParent
 	if err != nil {
 		started <- err
@@ -203,11 +194,34 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	})
 	started <- nil
 
+	// Wait for the exit, and collect the remaining output.
 	err = cmd.Wait()
 	p.log.setBlocked(false)
 	stdout.flushPartialLine()
 	stderr.flushPartialLine()
 	p.recordExit(exitOf(cmd, err), lastOldLine)
+}
+
+// newCommand returns the command of the child. An empty path selects the running executable.
+func (p *Process) newCommand() *exec.Cmd {
+	cmd := exec.Command(p.cfg.Path, p.cfg.Args...)
+	if p.cfg.Path == "" {
+		cmd.Path, cmd.Err = RunningExecutable()
+		cmd.Args[0], _ = os.Executable() // the name is only displayed
+	}
+	cmd.Env = append(inheritedEnv(), p.cfg.Env...)
+	cmd.SysProcAttr = childAttr()
+	cmd.WaitDelay = time.Second // a grandchild may keep the output pipes open
+	return cmd
+}
+
+// lastLogSeq returns the sequence number of the newest log line, or 0 if there is none.
+func (p *Process) lastLogSeq() uint64 {
+	lines, _ := p.Logs(0)
+	if len(lines) == 0 {
+		return 0
+	}
+	return lines[len(lines)-1].Seq
 }
 
 // recordExit records the end of the child. Output lines up to the sequence number lastOldLine belong to

@@ -52,13 +52,26 @@ func (pc *proxyConn) run() {
 		delete(pc.proxy.conns, pc)
 		pc.proxy.mu.Unlock()
 	}()
+	server, ok := pc.connectTarget()
+	if !ok {
+		return // the deferred reset notifies the client
+	}
+	var both sync.WaitGroup
+	both.Go(func() { pc.forward(pc.client, server, toTarget) })
+	both.Go(func() { pc.forward(server, pc.client, toDialler) })
+	both.Wait()
+}
+
+// connectTarget waits until no partition blocks the connection, dials the target, and stores the result in
+// pc.server. It reports false if the dial fails or the connection is reset meanwhile.
+func (pc *proxyConn) connectTarget() (net.Conn, bool) {
 	if !pc.proxy.waitUnblocked(pc.ctx, toTarget, toDialler) {
-		return
+		return nil, false
 	}
 	d := net.Dialer{Timeout: dialTimeout}
 	server, err := d.DialContext(pc.ctx, "tcp", pc.proxy.cfg.Target)
 	if err != nil {
-		return // the deferred reset notifies the client
+		return nil, false
 	}
 	if wrap := pc.proxy.cfg.WrapTarget; wrap != nil {
 		server = wrap(server)
@@ -69,12 +82,9 @@ func (pc *proxyConn) run() {
 	pc.mu.Unlock()
 	if isReset {
 		resetConn(server)
-		return
+		return nil, false
 	}
-	var both sync.WaitGroup
-	both.Go(func() { pc.forward(pc.client, server, toTarget) })
-	both.Go(func() { pc.forward(server, pc.client, toDialler) })
-	both.Wait()
+	return server, true
 }
 
 // reset aborts both sides of the connection with a TCP reset.

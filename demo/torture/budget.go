@@ -199,14 +199,7 @@ func (b *faultBudget) String() string {
 func healthyReplicas(
 	procs []cluster.Process, statuses []cluster.NodeStatus, reachesZooKeeper func(node string) bool,
 ) map[string]replica {
-	current := map[string]cluster.NodeStatus{}
-	for i, p := range procs {
-		status := statuses[i]
-		isCurrent := status.Err == nil && status.Status.PID == p.PID
-		if isCurrent && !p.ExpectedDown() {
-			current[p.Name] = status
-		}
-	}
+	current := currentStatuses(procs, statuses)
 	leader, ok := current[cluster.EvaluateHealth(procs, statuses).Leader]
 	if !ok {
 		return nil
@@ -230,4 +223,18 @@ func healthyReplicas(
 		replicas[f.Node] = replica{at: oldest, flushed: f.Flushed, recorded: recorded}
 	}
 	return replicas
+}
+
+// currentStatuses returns the statuses that come from the current processes, by node. It omits the nodes
+// that are expected to be down.
+func currentStatuses(procs []cluster.Process, statuses []cluster.NodeStatus) map[string]cluster.NodeStatus {
+	current := map[string]cluster.NodeStatus{}
+	for i, p := range procs {
+		status := statuses[i]
+		isCurrent := status.Err == nil && status.Status.PID == p.PID
+		if isCurrent && !p.ExpectedDown() {
+			current[p.Name] = status
+		}
+	}
+	return current
 }

@@ -78,6 +78,8 @@ func (c *consumer) runConnection(dialCtx, consumeCtx context.Context, draining b
 	if err != nil {
 		return
 	}
+
+	// Record each delivery when it arrives, and pass it to the loop below.
 	inbox := make(chan unacked, prefetchMax)
 	place := c.placeName()
 	var autoAcks []*history.Settlement // implicit ACKs in auto mode
@@ -95,19 +97,16 @@ func (c *consumer) runConnection(dialCtx, consumeCtx context.Context, draining b
 		case <-cn.Done():
 		}
 	})
-	mode := "client-individual"
-	switch {
-	case c.auto:
-		mode = "auto"
-	case !draining && c.rng.IntN(4) == 0:
-		mode = "client"
-	}
+
+	mode := c.chooseAckMode(draining)
 	if !c.subscribe(cn, mode, draining) {
 		cn.Close()
 		c.w.rec.addConnectionLoss(place)
 		sleep.For(dialCtx, dialEvery)
 		return
 	}
+
+	// Handle deliveries until the consumer leaves, the connection closes or consumeCtx ends.
 	for consuming := true; consuming; {
 		select {
 		case u := <-inbox:
@@ -121,14 +120,32 @@ func (c *consumer) runConnection(dialCtx, consumeCtx context.Context, draining b
 			consuming = false
 		}
 	}
-	// In auto mode, a confirmed DISCONNECT confirms the implicit ACKs of all earlier deliveries.
+
 	disconnectOp := c.disconnect(cn)
 	if disconnectOp.Outcome == history.Done {
-		for _, s := range autoAcks {
-			if s.Began < disconnectOp.Began {
-				s.Ended = disconnectOp.Ended
-				s.Outcome = history.Done
-			}
+		confirmAutoAcks(autoAcks, disconnectOp)
+	}
+}
+
+// chooseAckMode returns the STOMP ack mode for a connection. Unless it is draining, a consumer without
+// auto mode uses cumulative ACKs on one connection in four.
+func (c *consumer) chooseAckMode(draining bool) string {
+	switch {
+	case c.auto:
+		return "auto"
+	case !draining && c.rng.IntN(4) == 0:
+		return "client"
+	}
+	return "client-individual"
+}
+
+// confirmAutoAcks marks the implicit ACKs of auto mode as done. The DISCONNECT must be confirmed, because
+// only then does it confirm the ACKs of all earlier deliveries.
+func confirmAutoAcks(autoAcks []*history.Settlement, disconnectOp history.Operation) {
+	for _, s := range autoAcks {
+		if s.Began < disconnectOp.Began {
+			s.Ended = disconnectOp.Ended
+			s.Outcome = history.Done
 		}
 	}
 }

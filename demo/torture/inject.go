@@ -60,6 +60,8 @@ func (r *round) reportPending(pending []fault.Fault) {
 func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
+
+	// Check a storage fault against the budget of its target node.
 	if isDamaging(f.Name) || f.Name == "copy-dir" {
 		node, err := r.c.ResolveNode(ctx, f.Node)
 		if err == nil {
@@ -72,6 +74,7 @@ func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 		}
 		f.Node = node
 	}
+
 	node, err := r.c.Inject(ctx, f)
 	damage := r.c.TakeDamage()
 	if err != nil { // for example, an earlier fault has already stopped the target
@@ -79,6 +82,8 @@ func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 		r.logf("%s %s: %v", f.Name, node, err)
 		return
 	}
+
+	// Record the fault and the damage that it caused.
 	r.budget.record(f.Name, node, damage)
 	r.report.Faults[f.Name]++
 	text := strings.TrimSpace(f.Name + " " + node)

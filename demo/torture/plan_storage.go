@@ -47,11 +47,15 @@ func (p *planner) addStaleQuorum() {
 	corrupted := current[0]
 	storageFault := p.pickOne(offlineFaults...)
 	p.addPrerequisites(storageFault, corrupted)
+
+	// Remove the minority while the majority stores messages.
 	absence := p.pickOne("stop", "kill", "power-loss", "cut")
 	for _, node := range stale {
 		p.addFault(absence, node)
 	}
 	p.advance(2*time.Second, 4*time.Second)
+
+	// Crash the majority.
 	crash := p.pickOne("kill", "power-loss", "kill-all", "blackout")
 	allDown := crash == "kill-all" || crash == "blackout"
 	if allDown {
@@ -61,6 +65,8 @@ func (p *planner) addStaleQuorum() {
 			p.addFault(crash, current[i])
 		}
 	}
+
+	// Bring back the corrupted node and the minority first.
 	p.addFault(storageFault, corrupted)
 	p.addFault("start", corrupted)
 	for _, node := range stale {
@@ -71,6 +77,7 @@ func (p *planner) addStaleQuorum() {
 			p.addFault("start", node)
 		}
 	}
+
 	p.advance(3*time.Second, 6*time.Second)
 	p.addFault("restart", noTarget)
 }

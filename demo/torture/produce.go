@@ -197,6 +197,11 @@ func (p *producer) addPayload(d *draft) {
 	for i := range d.body {
 		d.body[i] = byte(p.rng.Uint32())
 	}
+	p.addUnusualHeader(d)
+}
+
+// addUnusualHeader gives one message in 20 a header that needs escaping, and one in 20 a priority.
+func (p *producer) addUnusualHeader(d *draft) {
 	switch p.rng.IntN(20) {
 	case 0: // a header that needs STOMP escaping
 		d.headers = append(d.headers, header{

@@ -98,6 +98,27 @@ func (r *recorder) addSubscription(s *history.Subscription) {
 // addDelivery records a MESSAGE frame that was received from a queue or subscription.
 // A dead letter is attributed to its original place. A message that this round has not sent is recorded as unknown.
 func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.Delivery {
+	d := r.parseDelivery(place, c, f)
+
+	round, number, _ := strings.Cut(f.Get(numberHeader), "-")
+	n, err := strconv.Atoi(number)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.last = time.Now()
+	inThisRound := err == nil && round == strconv.Itoa(r.round)
+	if !inThisRound || n < 1 || n > len(r.h.Messages) {
+		d.Place += " (number " + f.Get(numberHeader) + ")"
+		r.h.Unknown = append(r.h.Unknown, d)
+		return d
+	}
+	m := r.h.Messages[n-1]
+	m.Deliveries = append(m.Deliveries, d)
+	return d
+}
+
+// parseDelivery converts a MESSAGE frame to a delivery at the current time, and verifies the checksum of
+// its body. The place of a dead letter is its original place.
+func (r *recorder) parseDelivery(place string, c *conn, f *stomp.Frame) *history.Delivery {
 	d := &history.Delivery{
 		At:          r.now(),
 		Place:       place,
@@ -115,20 +136,6 @@ func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.D
 		d.Place = f.Get("original-destination")
 		d.Dead = parseDeadLetter(f)
 	}
-
-	round, number, _ := strings.Cut(f.Get(numberHeader), "-")
-	n, err := strconv.Atoi(number)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.last = time.Now()
-	inThisRound := err == nil && round == strconv.Itoa(r.round)
-	if !inThisRound || n < 1 || n > len(r.h.Messages) {
-		d.Place += " (number " + f.Get(numberHeader) + ")"
-		r.h.Unknown = append(r.h.Unknown, d)
-		return d
-	}
-	m := r.h.Messages[n-1]
-	m.Deliveries = append(m.Deliveries, d)
 	return d
 }
 

@@ -125,6 +125,16 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		return r, err
 	}
 
+	runRounds(ctx, cfg, c, &r)
+	if err := c.Close(); err != nil {
+		return r, fmt.Errorf("stop the cluster: %w", err)
+	}
+	return r, nil
+}
+
+// runRounds runs at least one round, and continues until cfg.For has elapsed, ctx is cancelled or a round
+// fails. Each round uses the next seed, and adds its results to r.
+func runRounds(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report) {
 	began := time.Now()
 	scanner := &logScanner{}
 	for {
@@ -133,7 +143,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 			c:       c,
 			number:  r.Rounds + 1,
 			seed:    cfg.Seed + uint64(r.Rounds),
-			report:  &r,
+			report:  r,
 			scanner: scanner,
 			budget:  newFaultBudget(cfg.Cluster.Nodes),
 		}
@@ -144,10 +154,6 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		}
 	}
 	r.ElapsedMS = time.Since(began).Milliseconds()
-	if err := c.Close(); err != nil {
-		return r, fmt.Errorf("stop the cluster: %w", err)
-	}
-	return r, nil
 }
 
 // launchCluster writes the configuration of the nodes and starts them.
@@ -238,10 +244,16 @@ func (r *round) run(ctx context.Context) {
 	defer deadline.Stop()
 	scanning.Wait()
 
-	r.recoverCluster(roundCtx)
+	r.recoverAndCheck(roundCtx, plan)
+}
+
+// recoverAndCheck lets the cluster recover, drains the queues, and checks the logs, the history and the
+// disk space. After a failure, it skips the steps that compact or delete data.
+func (r *round) recoverAndCheck(ctx context.Context, plan []fault.Fault) {
+	r.recoverCluster(ctx)
 	r.w.load.Wait()
 	if r.report.Err() == nil {
-		r.forceCompaction(roundCtx, r.report.Shared)
+		r.forceCompaction(ctx, r.report.Shared)
 		r.verifyLogs()
 	}
 	r.drainQueues()

@@ -54,25 +54,31 @@ func (r *round) scanCommittedLog(ctx context.Context) {
 	}
 	walker := inspect.Walker{Dir: r.c.NodeDir(leader), Range: inspect.Range{From: scanner.next, To: commit}, SkipEarlier: true}
 	walker.Batch = func(h record.Header, batch []byte) error {
-		if h.Position < scanner.next { // the walk restarts if the node deletes a segment
-			return nil
-		}
-		scanner.next = h.End()
-		if scanner.shared.AddBatch(batch) {
-			scanner.releaseEnd = h.End()
-		}
-		for _, line := range inspect.Lines(h, batch, int(h.Count)) {
-			if line.Type == record.TypeMove.String() { // this may be the last reference of a shared body
-				scanner.releaseEnd = h.End()
-			}
-			if line.Error != "" {
-				scanner.invalid = append(scanner.invalid, fmt.Sprintf("%s committed an invalid %s record at position %d: %s",
-					leader, line.Type, line.Position, line.Error))
-			}
-		}
+		scanner.scanBatch(leader, h, batch)
 		return nil
 	}
 	_ = walker.Walk() // a fault may have removed the directory; the next call continues at scanner.next
+}
+
+// scanBatch counts the shared bodies of a committed batch, advances releaseEnd, and collects invalid
+// records. It ignores a batch that it has already scanned.
+func (s *logScanner) scanBatch(leader string, h record.Header, batch []byte) {
+	if h.Position < s.next { // the walk restarts if the node deletes a segment
+		return
+	}
+	s.next = h.End()
+	if s.shared.AddBatch(batch) {
+		s.releaseEnd = h.End()
+	}
+	for _, line := range inspect.Lines(h, batch, int(h.Count)) {
+		if line.Type == record.TypeMove.String() { // this may be the last reference of a shared body
+			s.releaseEnd = h.End()
+		}
+		if line.Error != "" {
+			s.invalid = append(s.invalid, fmt.Sprintf("%s committed an invalid %s record at position %d: %s",
+				leader, line.Type, line.Position, line.Error))
+		}
+	}
 }
 
 // runScanner calls scanCommittedLog periodically until ctx is cancelled.
@@ -127,6 +133,7 @@ func (r *round) checkSpaceFreed() {
 	var problem string
 	var lastFill time.Time
 	for ; ctx.Err() == nil; sleep.For(ctx, 100*time.Millisecond) {
+		// Fill the log periodically, so that only live messages retain the log of the round.
 		if time.Since(lastFill) > 2*fillInterval {
 			if err := r.fillLog(ctx); err != nil {
 				problem = err.Error()
@@ -134,6 +141,8 @@ func (r *round) checkSpaceFreed() {
 			}
 			lastFill = time.Now()
 		}
+
+		// Look for a node that still has the log of the round.
 		statuses := r.c.Poll(ctx)
 		r.scanCommittedLog(ctx)
 		end = max(end, r.scanner.releaseEnd)

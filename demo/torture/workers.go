@@ -101,7 +101,14 @@ func (w *workers) newRand() *rand.Rand {
 // start starts the producers and consumers, at the given rate in messages per second. It adds the given
 // number of subscriptions to fanOutTopic. loadCtx stops new sends, and retryCtx stops the retries of in-doubt sends.
 func (w *workers) start(loadCtx, retryCtx context.Context, rate float64, subscriptions int) {
-	const durable, nonDurable = true, false
+	w.startQueueConsumers(loadCtx)
+	w.startSubscribers(loadCtx, subscriptions)
+	w.startProducers(loadCtx, retryCtx, rate)
+}
+
+// startQueueConsumers starts one or two consumers with random behavior for each entry of queues, and one
+// consumer each for orderedQueue, deadLetters and autoQueue.
+func (w *workers) startQueueConsumers(loadCtx context.Context) {
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
 			w.startConsumer(loadCtx, &consumer{
@@ -114,6 +121,12 @@ func (w *workers) start(loadCtx, retryCtx context.Context, rate float64, subscri
 	w.startConsumer(loadCtx, &consumer{from: orderedQueue})
 	w.startConsumer(loadCtx, &consumer{from: deadLetters})
 	w.startConsumer(loadCtx, &consumer{from: autoQueue, auto: true})
+}
+
+// startSubscribers starts the subscribers of all topics, including the given number of additional durable
+// subscriptions to fanOutTopic.
+func (w *workers) startSubscribers(loadCtx context.Context, subscriptions int) {
+	const durable, nonDurable = true, false
 	for _, to := range []string{fanOutTopic, virtualTopic} {
 		for _, c := range fanOutSubscribers[to] {
 			w.addSubscriber(loadCtx, to, durable, c)
@@ -134,6 +147,11 @@ func (w *workers) start(loadCtx, retryCtx context.Context, rate float64, subscri
 			}
 		}
 	})
+}
+
+// startProducers starts three to six producers of random messages, and the producer for orderedQueue.
+// Together they send rate messages per second.
+func (w *workers) startProducers(loadCtx, retryCtx context.Context, rate float64) {
 	producers := 3 + w.rng.IntN(4)
 	senders := producers + 1 // including the ordered producer
 	interval := time.Duration(float64(senders) / rate * float64(time.Second))

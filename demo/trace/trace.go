@@ -118,19 +118,9 @@ const (
 // if the trace fails.
 func Run(ctx context.Context, cfg Config) (Trace, error) {
 	t := Trace{Queue: fmt.Sprintf("baton.trace.%d", time.Now().UnixNano())}
-	broker := client.Config{
-		Name:      "trace",
-		Addresses: cfg.Stomp,
-		Secure:    cfg.TLS != nil,
-		TLS:       cfg.TLS,
-		Login:     cfg.Login,
-		Passcode:  cfg.Passcode,
-		LoginHint: "to log in, pass --login and --passcode-file",
-	}
-	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
-		return t, fmt.Errorf(
-			"refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca",
-			cfg.Stomp[i])
+	broker, err := clientConfig(cfg)
+	if err != nil {
+		return t, err
 	}
 	if err := t.checkPermission(ctx, cfg); err != nil {
 		return t, err
@@ -140,6 +130,7 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 		return t, fmt.Errorf("trace a message: %w", err)
 	}
 	defer c.Close()
+
 	t.Begun = time.Now()
 	t.addStep(stageSent, t.Begun)
 	if _, err := c.Send(ctx, t.queueDestination(), "text/plain", []byte("trace"), nil); err != nil {
@@ -150,6 +141,26 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 	err = t.followMessage(ctx, cfg, c)
 	err = errors.Join(err, t.deleteQueue(ctx, cfg))
 	return t, err
+}
+
+// clientConfig returns the configuration of the STOMP client. It fails if the client would send the
+// password to an unverified address without TLS.
+func clientConfig(cfg Config) (client.Config, error) {
+	broker := client.Config{
+		Name:      "trace",
+		Addresses: cfg.Stomp,
+		Secure:    cfg.TLS != nil,
+		TLS:       cfg.TLS,
+		Login:     cfg.Login,
+		Passcode:  cfg.Passcode,
+		LoginHint: "to log in, pass --login and --passcode-file",
+	}
+	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
+		return client.Config{}, fmt.Errorf(
+			"refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca",
+			cfg.Stomp[i])
+	}
+	return broker, nil
 }
 
 // followMessage finds and consumes the confirmed message, and adds the steps that the nodes recorded.

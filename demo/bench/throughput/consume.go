@@ -66,6 +66,8 @@ func measureConsume(ctx context.Context, cfg Config, t Target, w Workload, queue
 	if err != nil {
 		return Sample{}, err
 	}
+
+	// Record each confirmed ACK, and signal the last ACK or an error.
 	acks := callbacks{
 		onReceipt: func(took time.Duration) {
 			result.recordLatency(took)
@@ -79,6 +81,7 @@ func measureConsume(ctx context.Context, cfg Config, t Target, w Workload, queue
 		},
 	}
 
+	// Consume until the queue is empty or a consumer fails.
 	result.running.Store(true)
 	began := time.Now()
 	for range w.Consumers {

@@ -124,46 +124,54 @@ func valueOrDash(s string, isKnown bool) string {
 
 // MarshalJSON encodes the medians and the individual rounds. Each key includes its unit.
 func (r Report) MarshalJSON() ([]byte, error) {
-	type sample struct {
-		Rate   float64 `json:"per_second"`
-		P50us  int64   `json:"p50_us"`
-		P99us  int64   `json:"p99_us"`
-		P999us int64   `json:"p999_us"`
-		Maxus  int64   `json:"max_us"`
-		CPUus  float64 `json:"cpu_us_per_message"`
-	}
-	type series struct {
-		Name   string   `json:"name"`
-		Median float64  `json:"median_per_second"`
-		Rounds []sample `json:"rounds"`
-	}
-	type row struct {
-		Workload string   `json:"workload"`
-		Size     int      `json:"size"`
-		Brokers  []series `json:"brokers"`
-	}
-	convert := func(s Series) series {
-		_, m, _ := s.Rate()
-		out := series{Name: s.Name, Median: m}
-		for _, x := range s.Samples {
-			out.Rounds = append(out.Rounds, sample{
-				x.Rate,
-				x.P50.Microseconds(),
-				x.P99.Microseconds(),
-				x.P999.Microseconds(),
-				x.Max.Microseconds(),
-				float64(x.PerMsg) / float64(time.Microsecond),
-			})
-		}
-		return out
-	}
-	rows := make([]row, 0, len(r.Rows))
-	for _, x := range r.Rows {
-		out := row{Workload: x.Workload, Size: x.Size}
-		for _, t := range x.Targets {
-			out.Brokers = append(out.Brokers, convert(t))
+	rows := make([]rowJSON, 0, len(r.Rows))
+	for _, row := range r.Rows {
+		out := rowJSON{Workload: row.Workload, Size: row.Size}
+		for _, series := range row.Targets {
+			out.Brokers = append(out.Brokers, newSeriesJSON(series))
 		}
 		rows = append(rows, out)
 	}
 	return json.Marshal(map[string]any{"for_ms": r.For.Milliseconds(), "rounds": r.Rounds, "workloads": rows})
+}
+
+// newSeriesJSON converts a series to its JSON form, in which durations are in microseconds.
+func newSeriesJSON(s Series) seriesJSON {
+	_, median, _ := s.Rate()
+	out := seriesJSON{Name: s.Name, Median: median}
+	for _, sample := range s.Samples {
+		out.Rounds = append(out.Rounds, sampleJSON{
+			Rate:   sample.Rate,
+			P50us:  sample.P50.Microseconds(),
+			P99us:  sample.P99.Microseconds(),
+			P999us: sample.P999.Microseconds(),
+			Maxus:  sample.Max.Microseconds(),
+			CPUus:  float64(sample.PerMsg) / float64(time.Microsecond),
+		})
+	}
+	return out
+}
+
+// rowJSON is the JSON form of the results of one workload and message size.
+type rowJSON struct {
+	Workload string       `json:"workload"`
+	Size     int          `json:"size"`
+	Brokers  []seriesJSON `json:"brokers"`
+}
+
+// seriesJSON is the JSON form of a [Series].
+type seriesJSON struct {
+	Name   string       `json:"name"`
+	Median float64      `json:"median_per_second"`
+	Rounds []sampleJSON `json:"rounds"`
+}
+
+// sampleJSON is the JSON form of a [Sample].
+type sampleJSON struct {
+	Rate   float64 `json:"per_second"`
+	P50us  int64   `json:"p50_us"`
+	P99us  int64   `json:"p99_us"`
+	P999us int64   `json:"p999_us"`
+	Maxus  int64   `json:"max_us"`
+	CPUus  float64 `json:"cpu_us_per_message"`
 }

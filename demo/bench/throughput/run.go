@@ -87,6 +87,14 @@ func (m measurement) run(ctx context.Context, size int, queue string) (Sample, e
 		return measureConsume(ctx, m.cfg, m.target, w, queue)
 	}
 
+	return m.measureFlow(ctx, queues, queue, body)
+}
+
+// measureFlow sends body to queues while the consumers of the workload, if any, receive from queue. It then
+// empties queue.
+func (m measurement) measureFlow(ctx context.Context, queues []string, queue string, body []byte) (Sample, error) {
+	w := m.workload
+
 	// With consumers, the sample measures the ACKs. Otherwise, it measures the sends.
 	result := newRecorder()
 	var left atomic.Int64 // messages sent but not yet consumed

@@ -172,9 +172,74 @@ func watchPowerLoss(file string) {
 // the demo passes to a real node, and ignores those that it does not need.
 func runNode(args []string) error {
 	n := &node{via: map[string]string{}, release: make(chan struct{}, 1), started: time.Now()}
+	flags, err := n.parseFlags(args)
+	if err != nil {
+		return err
+	}
+	if hasDefect("die") && n.id == "n2" {
+		return fmt.Errorf("cannot open the store")
+	}
+	for pair := range strings.SplitSeq(flags.replVia, ",") {
+		if to, addr, ok := strings.Cut(pair, "="); ok {
+			n.via[to] = addr
+		}
+	}
+	parentGone, err := supervisor.WatchParent(flags.parentFD)
+	if err != nil {
+		return err
+	}
+	n.shared = filepath.Join(filepath.Dir(flags.dataDir), "shared")
+	if err := os.MkdirAll(n.shared, 0o700); err != nil {
+		return err
+	}
+	if err := n.startListeners(); err != nil {
+		return err
+	}
+
+	n.addEvent(adminapi.KindStarted, 0, nil)
+	go n.runPings()
+	go watchPowerLoss(flags.faultFile)
+	failed := make(chan error, 1)
+	go func() { failed <- n.runElections() }()
+	select {
+	case <-parentGone:
+	case <-notifySIGTERM():
+	case err := <-failed:
+		return fmt.Errorf("lead: %w", err)
+	}
+	return nil
+}
+
+// startListeners serves the replication port and, unless the node has the defect "mute", the admin API.
+func (n *node) startListeners() error {
+	if err := serveEcho(n.addresses[listener.Repl]); err != nil {
+		return err
+	}
+	if !hasDefect("mute") {
+		ln, err := net.Listen("tcp", n.addresses[listener.Admin])
+		if err != nil {
+			return err
+		}
+		go http.Serve(ln, n.adminHandler())
+	}
+	return nil
+}
+
+// nodeFlags holds the flags that a fake node needs only at startup.
+type nodeFlags struct {
+	dataDir   string
+	faultFile string
+	replVia   string // comma-separated routes of the form node=address
+	parentFD  int
+}
+
+// parseFlags stores the ID, the addresses and the replica count in n, and returns the other flags that a
+// fake node needs.
+func (n *node) parseFlags(args []string) (nodeFlags, error) {
+	var flags nodeFlags
 	fs := flag.NewFlagSet("node", flag.ContinueOnError)
 	fs.StringVar(&n.id, "id", "", "")
-	dir := fs.String("data-dir", "", "")
+	fs.StringVar(&flags.dataDir, "data-dir", "", "")
 	fs.StringVar(&n.zk, "zk", "", "")
 	fs.Func("zk-via", "", func(route string) error {
 		server, proxy, _ := strings.Cut(route, "=")
@@ -188,52 +253,13 @@ func runNode(args []string) error {
 		fs.StringVar(&n.addresses[id], id.ListenKey(), "", "")
 	}
 	fs.String("log-format", "", "")
-	faultFile := fs.String("disk-drill", "", "")
+	fs.StringVar(&flags.faultFile, "disk-drill", "", "")
 	fs.String("zk-session-timeout", "", "")
 	fs.String("election-timeout", "", "")
-	via := fs.String("repl-via", "", "")
-	fd := fs.Int("parent-fd", 0, "")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-	if hasDefect("die") && n.id == "n2" {
-		return fmt.Errorf("cannot open the store")
-	}
-	for pair := range strings.SplitSeq(*via, ",") {
-		if to, addr, ok := strings.Cut(pair, "="); ok {
-			n.via[to] = addr
-		}
-	}
-	parentGone, err := supervisor.WatchParent(*fd)
-	if err != nil {
-		return err
-	}
-	n.shared = filepath.Join(filepath.Dir(*dir), "shared")
-	if err := os.MkdirAll(n.shared, 0o700); err != nil {
-		return err
-	}
-	if err := serveEcho(n.addresses[listener.Repl]); err != nil {
-		return err
-	}
-	if !hasDefect("mute") {
-		ln, err := net.Listen("tcp", n.addresses[listener.Admin])
-		if err != nil {
-			return err
-		}
-		go http.Serve(ln, n.adminHandler())
-	}
-	n.addEvent(adminapi.KindStarted, 0, nil)
-	go n.runPings()
-	go watchPowerLoss(*faultFile)
-	failed := make(chan error, 1)
-	go func() { failed <- n.runElections() }()
-	select {
-	case <-parentGone:
-	case <-notifySIGTERM():
-	case err := <-failed:
-		return fmt.Errorf("lead: %w", err)
-	}
-	return nil
+	fs.StringVar(&flags.replVia, "repl-via", "", "")
+	fs.IntVar(&flags.parentFD, "parent-fd", 0, "")
+	err := fs.Parse(args)
+	return flags, err
 }
 
 func (n *node) addEvent(kind string, epoch uint64, fields map[string]string) {
@@ -312,26 +338,12 @@ func (n *node) mayLead() bool {
 // serveAsLeader starts the next epoch, replays the shared journal, and accepts clients until a leadership
 // transfer is requested.
 func (n *node) serveAsLeader() error {
-	previousEpoch, _ := n.currentLeader()
-	epoch := previousEpoch + 1
-	if previousEpoch > 0 {
-		n.addEvent(adminapi.KindSuspected, previousEpoch, nil)
-	}
-	n.addEvent(adminapi.KindQuorumSealed, epoch, nil)
-	n.addEvent(adminapi.KindElected, epoch, map[string]string{"leader": n.id})
+	epoch := n.announceElection()
+
 	journalPath := filepath.Join(n.shared, "journal")
-	history, err := os.ReadFile(journalPath)
-	if err != nil && !os.IsNotExist(err) {
+	history, err := recoverJournal(journalPath)
+	if err != nil {
 		return err
-	}
-	if i := bytes.LastIndexByte(history, '\n'); i+1 < len(history) { // drop a torn last line, which was never confirmed
-		history = history[:i+1]
-		if err := os.Truncate(journalPath, int64(len(history))); err != nil {
-			return err
-		}
-	}
-	if hasDefect("forget") {
-		history = nil
 	}
 	journal, err := os.OpenFile(journalPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -350,6 +362,44 @@ func (n *node) serveAsLeader() error {
 	if err := os.WriteFile(filepath.Join(n.shared, "leader"), fmt.Appendf(nil, "%d %s", epoch, n.id), 0o600); err != nil {
 		return err
 	}
+	n.serveUntilTransfer(server, epoch)
+	return nil
+}
+
+// announceElection emits the events of an election that this node wins, and returns the new epoch.
+func (n *node) announceElection() uint64 {
+	previousEpoch, _ := n.currentLeader()
+	epoch := previousEpoch + 1
+	if previousEpoch > 0 {
+		n.addEvent(adminapi.KindSuspected, previousEpoch, nil)
+	}
+	n.addEvent(adminapi.KindQuorumSealed, epoch, nil)
+	n.addEvent(adminapi.KindElected, epoch, map[string]string{"leader": n.id})
+	return epoch
+}
+
+// recoverJournal returns the complete lines of the journal, and truncates the file after them. It returns
+// no lines if the file does not exist or the node has the defect "forget".
+func recoverJournal(journalPath string) ([]byte, error) {
+	history, err := os.ReadFile(journalPath)
+	if err != nil && !os.IsNotExist(err) {
+		return nil, err
+	}
+	if i := bytes.LastIndexByte(history, '\n'); i+1 < len(history) { // drop a torn last line, which was never confirmed
+		history = history[:i+1]
+		if err := os.Truncate(journalPath, int64(len(history))); err != nil {
+			return nil, err
+		}
+	}
+	if hasDefect("forget") {
+		history = nil
+	}
+	return history, nil
+}
+
+// serveUntilTransfer reports the node as the leader until a leadership transfer is requested. It then
+// closes the server.
+func (n *node) serveUntilTransfer(server *clienttest.Server, epoch uint64) {
 	n.mu.Lock()
 	n.server = server
 	n.epoch = epoch
@@ -361,7 +411,6 @@ func (n *node) serveAsLeader() error {
 	n.mu.Unlock()
 	server.Close()
 	n.addEvent(adminapi.KindSteppedDown, epoch, nil)
-	return nil
 }
 
 // status derives a node status from the shared directory. The size and the hash of the journal stand for
@@ -379,16 +428,8 @@ func (n *node) status() adminapi.Status {
 		Quorum:    adminapi.Quorum{Replicas: n.replicas, Size: quorum.Size(n.replicas), Have: n.replicas, OK: true},
 		ZooKeeper: adminapi.ZooKeeper{Connected: n.zkUp.Load()},
 	}
-	journal, _ := os.ReadFile(filepath.Join(n.shared, "journal"))
-	hash := fnv.New64a()
-	hash.Write(journal)
-	if hasDefect("diverge") && n.id == "n3" {
-		hash.Write([]byte("x"))
-	}
-	s.Positions.Append = uint64(len(journal))
-	s.Positions.Commit = uint64(len(journal))
-	s.Positions.Applied = uint64(len(journal))
-	s.Chain = adminapi.Chain{Position: uint64(len(journal)), Hash: fmt.Sprintf("%016x", hash.Sum64())}
+	n.setLogStatus(&s)
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
@@ -408,6 +449,21 @@ func (n *node) status() adminapi.Status {
 		s.State = adminapi.StateProbing
 	}
 	return s
+}
+
+// setLogStatus sets the log positions to the size of the journal, and the log hash to its hash. With the
+// defect "diverge", n3 reports a different hash.
+func (n *node) setLogStatus(s *adminapi.Status) {
+	journal, _ := os.ReadFile(filepath.Join(n.shared, "journal"))
+	hash := fnv.New64a()
+	hash.Write(journal)
+	if hasDefect("diverge") && n.id == "n3" {
+		hash.Write([]byte("x"))
+	}
+	s.Positions.Append = uint64(len(journal))
+	s.Positions.Commit = uint64(len(journal))
+	s.Positions.Applied = uint64(len(journal))
+	s.Chain = adminapi.Chain{Position: uint64(len(journal)), Hash: fmt.Sprintf("%016x", hash.Sum64())}
 }
 
 // adminHandler serves the admin routes that the demo needs: status, leadership transfer and events.

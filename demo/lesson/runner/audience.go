@@ -65,21 +65,7 @@ func (c *Course) scoresLocked() []lesson.Score {
 		if run == nil {
 			continue
 		}
-		steps := run.Session.View().Steps
-		for i, p := range run.polls {
-			for voter, choice := range p.votes {
-				if steps[i].Right < 0 { // the step has not passed yet
-					continue
-				}
-				if byVoter[voter] == nil {
-					byVoter[voter] = &lesson.Score{Name: c.mu.names[voter]}
-				}
-				byVoter[voter].Asked++
-				if choice == steps[i].Right {
-					byVoter[voter].Right++
-				}
-			}
-		}
+		c.countVotesLocked(run, byVoter)
 	}
 	var scores []lesson.Score
 	for _, s := range byVoter {
@@ -89,6 +75,26 @@ func (c *Course) scoresLocked() []lesson.Score {
 		return cmp.Or(b.Right-a.Right, a.Asked-b.Asked, cmp.Compare(a.Name, b.Name))
 	})
 	return scores
+}
+
+// countVotesLocked adds the votes on the passed steps of a lesson to the scores of the voters. The caller
+// must hold c.mu.
+func (c *Course) countVotesLocked(run *lessonRun, byVoter map[string]*lesson.Score) {
+	steps := run.Session.View().Steps
+	for i, p := range run.polls {
+		for voter, choice := range p.votes {
+			if steps[i].Right < 0 { // the step has not passed yet
+				continue
+			}
+			if byVoter[voter] == nil {
+				byVoter[voter] = &lesson.Score{Name: c.mu.names[voter]}
+			}
+			byVoter[voter].Asked++
+			if choice == steps[i].Right {
+				byVoter[voter].Right++
+			}
+		}
+	}
 }
 
 // Voter is one audience member. It has the same methods as a [Course], but can only vote.

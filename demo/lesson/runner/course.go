@@ -99,6 +99,8 @@ func (c *Course) Begin(l lesson.Lesson) {
 		stop:    cancel,
 	}
 	run.polls = make([]poll, len(run.View().Steps))
+
+	// Replace the current lesson.
 	c.mu.Lock()
 	if c.mu.current != nil {
 		c.mu.current.stop()
@@ -106,17 +108,24 @@ func (c *Course) Begin(l lesson.Lesson) {
 	}
 	c.mu.current = run
 	c.mu.Unlock()
+
 	go func() { // this goroutine exits when the lesson finishes or ctx is cancelled
 		defer cancel()
-		run.Run(ctx)
-		if run.View().Passed() {
-			c.markPassed(l.Name)
-		}
-		if generator := c.cfg.Running.Load(); generator != nil && ctx.Err() == nil {
-			c.cfg.Running.EndExercise()
-			generator.Reset() // restart the producers, which the last lesson step stopped
-		}
+		c.playLesson(ctx, run, l.Name)
 	}()
+}
+
+// playLesson runs a lesson and records whether it passed. Unless ctx is cancelled, it then ends the
+// exercise and restores the load.
+func (c *Course) playLesson(ctx context.Context, run *lessonRun, name string) {
+	run.Run(ctx)
+	if run.View().Passed() {
+		c.markPassed(name)
+	}
+	if generator := c.cfg.Running.Load(); generator != nil && ctx.Err() == nil {
+		c.cfg.Running.EndExercise()
+		generator.Reset() // restart the producers, which the last lesson step stopped
+	}
 }
 
 // markPassed records that a lesson has passed, and calls OnPass even if it had passed before.
@@ -141,14 +150,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	if reason := unsupportedReason(l, c.cfg.Cluster); reason != "" {
 		return fmt.Errorf("%s: %s", l.Title, reason)
 	}
-	c.mu.Lock()
-	busy := c.mu.starting
-	c.mu.starting = true
-	if run := c.mu.current; run != nil && !busy {
-		run.stop() // stop the previous lesson first, or the cluster reset would fail its checks
-	}
-	c.mu.Unlock()
-	if busy {
+	if !c.reserveStart() {
 		return errors.New("another lesson is already starting")
 	}
 	defer func() {
@@ -166,6 +168,19 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	}
 	c.Begin(l)
 	return nil
+}
+
+// reserveStart sets c.mu.starting and stops the current lesson. It returns false if another lesson is
+// already starting. After a true result, the caller must clear c.mu.starting.
+func (c *Course) reserveStart() bool {
+	c.mu.Lock()
+	busy := c.mu.starting
+	c.mu.starting = true
+	if run := c.mu.current; run != nil && !busy {
+		run.stop() // stop the previous lesson first, or the cluster reset would fail its checks
+	}
+	c.mu.Unlock()
+	return !busy
 }
 
 func (c *Course) currentRun() *lessonRun {

@@ -66,25 +66,31 @@ func (o Outcome) Text() string {
 	fmt.Fprintf(&b, "%s: %s  %s\n", o.Name, o.Title, verdict)
 	for i, s := range o.Steps {
 		fmt.Fprintf(&b, "\n%d  %s", i+1, s.Title)
-		if s.Did != "" {
-			fmt.Fprintf(&b, "  (%s)", s.Did)
-		}
-		b.WriteString("\n")
-		for _, c := range s.Checks {
-			mark := "ok  "
-			if !c.Passed {
-				mark = "FAIL"
-			}
-			fmt.Fprintf(&b, "   %s %s\n", mark, c.Text)
-		}
-		if s.Answer != "" {
-			fmt.Fprintf(&b, "   Correct answer: %s\n", s.Answer)
-		}
-		if s.Explain != "" {
-			fmt.Fprintf(&b, "   %s\n", s.Explain)
-		}
+		s.writeResults(&b)
 	}
 	return b.String()
+}
+
+// writeResults ends the title line of a step with its action, and writes its checks, its correct answer
+// and its explanation.
+func (s StepOutcome) writeResults(b *strings.Builder) {
+	if s.Did != "" {
+		fmt.Fprintf(b, "  (%s)", s.Did)
+	}
+	b.WriteString("\n")
+	for _, c := range s.Checks {
+		mark := "ok  "
+		if !c.Passed {
+			mark = "FAIL"
+		}
+		fmt.Fprintf(b, "   %s %s\n", mark, c.Text)
+	}
+	if s.Answer != "" {
+		fmt.Fprintf(b, "   Correct answer: %s\n", s.Answer)
+	}
+	if s.Explain != "" {
+		fmt.Fprintf(b, "   %s\n", s.Explain)
+	}
 }
 
 // DefaultRate is the default load of a lesson in messages per second.

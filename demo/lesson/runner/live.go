@@ -72,11 +72,7 @@ func (lc *liveCluster) State(ctx context.Context) lesson.State {
 	nodes := lc.cluster.Nodes()
 	statuses := lc.cluster.Statuses()
 	for i, p := range nodes {
-		s := statuses[i]
-		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Status: s.Status}
-		n.Exited = p.State == supervisor.StateExited
-		n.Responding = n.Up && s.Err == nil && state.At.Sub(s.At) < freshFor
-		state.Nodes = append(state.Nodes, n)
+		state.Nodes = append(state.Nodes, lessonNode(p, statuses[i], state.At))
 	}
 	health := cluster.EvaluateHealth(nodes, statuses)
 	state.Leader = health.Leader
@@ -84,6 +80,24 @@ func (lc *liveCluster) State(ctx context.Context) lesson.State {
 	state.Healthy = health.OK
 	state.AllInSync = health.OK && len(health.ExpectedDown) == 0
 
+	lc.addLoadState(&state, nodes)
+	state.Replaceable, state.Replacement = lc.cluster.Replacement()
+	state.Problems = findProblems(state.At, state.Nodes, statuses)
+	state.Queues = lc.queueStats(ctx)
+	return state
+}
+
+// lessonNode combines the state of a process with the last status of its node. The node counts as
+// responding only if that status is younger than freshFor.
+func lessonNode(p cluster.Process, s cluster.NodeStatus, now time.Time) lesson.Node {
+	n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Status: s.Status}
+	n.Exited = p.State == supervisor.StateExited
+	n.Responding = n.Up && s.Err == nil && now.Sub(s.At) < freshFor
+	return n
+}
+
+// addLoadState adds the message counts of the load, and the node to which each idle client is connected.
+func (lc *liveCluster) addLoadState(state *lesson.State, nodes []cluster.Process) {
 	if l := lc.cluster.Load(); l != nil {
 		state.Messages = l.Summary()
 		state.Nacks = l.Nacks()
@@ -95,10 +109,6 @@ func (lc *liveCluster) State(ctx context.Context) lesson.State {
 			state.IdleClients[name] = nodes[i].Name
 		}
 	}
-	state.Replaceable, state.Replacement = lc.cluster.Replacement()
-	state.Problems = findProblems(state.At, state.Nodes, statuses)
-	state.Queues = lc.queueStats(ctx)
-	return state
 }
 
 // findProblems returns the problem list that an operator would see. Injected faults are not excused.
@@ -181,14 +191,7 @@ func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 	case lesson.VerbObserve:
 		return nil
 	case lesson.VerbConnectIdle:
-		l := lc.cluster.Load()
-		if l == nil {
-			return cluster.ErrNoLoad
-		}
-		const withHeartbeats, withoutHeartbeats = true, false
-		return errors.Join(
-			l.AddIdleClient(lesson.ClientWithHeartbeats, withHeartbeats),
-			l.AddIdleClient(lesson.ClientWithoutHeartbeats, withoutHeartbeats))
+		return lc.connectIdleClients()
 	case lesson.VerbDeleteQuarantine:
 		return lc.cluster.DeleteQuarantinedLogs(target)
 	case lesson.VerbProvision:
@@ -198,11 +201,7 @@ func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 	case lesson.VerbPowerOn:
 		return errors.Join(lc.cluster.Heal(allNodes), lc.cluster.StartAll())
 	case lesson.VerbDelayFollowers:
-		var errs []error
-		for name := range strings.SplitSeq(target, ", ") {
-			errs = append(errs, lc.cluster.Do(ctx, "delay", name))
-		}
-		return errors.Join(errs...)
+		return lc.delayNodes(ctx, target)
 	case lesson.VerbKillWithUnequalLogs:
 		state := lc.State(ctx)
 		state.Leader = target // the state lacks the leader if one status report is late
@@ -214,7 +213,7 @@ func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 		if err := lc.sendPoisonAndWait(ctx); err != nil {
 			return err
 		}
-		verb = "kill"
+		return lc.doClusterAction(ctx, "kill", target)
 	case lesson.VerbIsolateAndSend:
 		l := lc.cluster.Load()
 		if l == nil {
@@ -222,6 +221,32 @@ func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 		}
 		return l.SendAfter(ctx, func() error { return lc.cluster.Do(ctx, "cut", target) })
 	}
+	return lc.doClusterAction(ctx, verb, target)
+}
+
+// connectIdleClients adds one idle client with heartbeats and one without to the load.
+func (lc *liveCluster) connectIdleClients() error {
+	l := lc.cluster.Load()
+	if l == nil {
+		return cluster.ErrNoLoad
+	}
+	const withHeartbeats, withoutHeartbeats = true, false
+	return errors.Join(
+		l.AddIdleClient(lesson.ClientWithHeartbeats, withHeartbeats),
+		l.AddIdleClient(lesson.ClientWithoutHeartbeats, withoutHeartbeats))
+}
+
+// delayNodes delays the replication traffic of the nodes in a list that is separated by ", ".
+func (lc *liveCluster) delayNodes(ctx context.Context, list string) error {
+	var errs []error
+	for name := range strings.SplitSeq(list, ", ") {
+		errs = append(errs, lc.cluster.Do(ctx, "delay", name))
+	}
+	return errors.Join(errs...)
+}
+
+// doClusterAction performs an action that the cluster implements.
+func (lc *liveCluster) doClusterAction(ctx context.Context, verb, target string) error {
 	startsNode := verb == "start" || verb == "wipe"
 	if lc.watched && startsNode { // slow down the catch-up, so that the learner can see it
 		target, err := lc.cluster.ResolveNode(ctx, target)
