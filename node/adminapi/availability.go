@@ -53,8 +53,23 @@ type Availability struct {
 // relies on the leader's status.
 func AvailabilityOf(nodes []NodeReport) Availability {
 	a := Availability{Unavailable: map[string]string{}, Unreachable: map[string]string{}}
-	var members Membership
-	var leader *Status
+	members, leader := a.addReports(nodes)
+	if leader == nil {
+		members.Nodes = slices.AppendSeq(members.Nodes, maps.Keys(a.Unavailable))
+	} else {
+		a.Leader = leader.Node
+		members = membershipFromLeader(leader)
+		a.addMissingMembers(leader)
+	}
+	slices.Sort(members.Nodes)
+	members.Nodes = slices.Compact(members.Nodes)
+	a.Memberships = []Membership{members}
+	return a
+}
+
+// addReports records the unavailable, unreachable and sessionless nodes according to their own reports.
+// It returns the responding voters, and the leader with the highest epoch or nil.
+func (a *Availability) addReports(nodes []NodeReport) (members Membership, leader *Status) {
 	for _, n := range nodes {
 		s := n.Status
 		switch {
@@ -80,29 +95,35 @@ func AvailabilityOf(nodes []NodeReport) Availability {
 			leader = s
 		}
 	}
+	return members, leader
+}
 
-	if leader == nil {
-		members.Nodes = slices.AppendSeq(members.Nodes, maps.Keys(a.Unavailable))
-	} else {
-		a.Leader = leader.Node
-		members.Nodes = append([]string{leader.Node}, leader.Quorum.Missing...)
-		members.Size = leader.Quorum.Replicas
-		for _, f := range leader.Followers {
-			if f.Voter {
-				members.Nodes = append(members.Nodes, f.Node)
-			}
-			if f.Connected && slices.Contains(leader.Quorum.Missing, f.Node) {
-				a.Unavailable[f.Node] = cmp.Or(a.Unavailable[f.Node], ReasonOutOfSync)
-			}
-		}
-		for _, id := range leader.Quorum.Missing {
-			a.Unavailable[id] = cmp.Or(a.Unavailable[id], ReasonDown)
+// membershipFromLeader returns the voting members that the leader knows. The list is unsorted and may
+// contain duplicates.
+func membershipFromLeader(leader *Status) Membership {
+	members := Membership{
+		Nodes: append([]string{leader.Node}, leader.Quorum.Missing...),
+		Size:  leader.Quorum.Replicas,
+	}
+	for _, f := range leader.Followers {
+		if f.Voter {
+			members.Nodes = append(members.Nodes, f.Node)
 		}
 	}
-	slices.Sort(members.Nodes)
-	members.Nodes = slices.Compact(members.Nodes)
-	a.Memberships = []Membership{members}
-	return a
+	return members
+}
+
+// addMissingMembers marks the members that the leader reports as missing as unavailable. It keeps a reason
+// that is already set.
+func (a *Availability) addMissingMembers(leader *Status) {
+	for _, f := range leader.Followers {
+		if f.Connected && slices.Contains(leader.Quorum.Missing, f.Node) {
+			a.Unavailable[f.Node] = cmp.Or(a.Unavailable[f.Node], ReasonOutOfSync)
+		}
+	}
+	for _, id := range leader.Quorum.Missing {
+		a.Unavailable[id] = cmp.Or(a.Unavailable[id], ReasonDown)
+	}
 }
 
 // Arguments of lacksQuorum.

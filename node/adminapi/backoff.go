@@ -52,6 +52,8 @@ func (t *backoffTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method != http.MethodGet {
 		return t.base.RoundTrip(r)
 	}
+
+	// Repeat a recent rejection.
 	key := r.URL.String() // a query parameter can require a higher role
 	t.mu.Lock()
 	last := t.rejections[key]
@@ -59,6 +61,8 @@ func (t *backoffTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if time.Now().Before(last.until) {
 		return last.result()
 	}
+
+	// Send the request, and return any result that is not a rejection.
 	resp, err := t.base.RoundTrip(r)
 	next := rejection{err: err}
 	switch {
@@ -75,10 +79,15 @@ func (t *backoffTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		t.mu.Unlock()
 		return resp, nil
 	}
-	next.pause = min(max(2*last.pause, minRejectionPause), maxRejectionPause)
+	t.recordRejection(key, next, last.pause)
+	return next.result()
+}
+
+// recordRejection stores the rejection of a URL with twice the previous pause, within the limits.
+func (t *backoffTransport) recordRejection(key string, next rejection, previousPause time.Duration) {
+	next.pause = min(max(2*previousPause, minRejectionPause), maxRejectionPause)
 	next.until = time.Now().Add(next.pause)
 	t.mu.Lock()
 	t.rejections[key] = next
 	t.mu.Unlock()
-	return next.result()
 }

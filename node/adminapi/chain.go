@@ -13,6 +13,8 @@ func CompareChains(chains []Chain) Chains {
 		hash  string
 		nodes int
 	}
+
+	// Count the replicas that report each position, and look for different hashes.
 	points := map[uint64]point{}
 	var differ bool
 	var differAt uint64 // highest position with different hashes

@@ -173,6 +173,7 @@ func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-c
 	process := Status{} // identifies the process to which the sequence number belongs
 	wait := retry
 	for ctx.Err() == nil {
+		// Read the events of the current process until the stream ends.
 		statusCtx, cancel := context.WithTimeout(ctx, statusTimeout)
 		st, err := c.Status(statusCtx)
 		cancel()
@@ -188,6 +189,8 @@ func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-c
 				wait = retry
 			}
 		}
+
+		// Wait before the next attempt.
 		select {
 		case <-ctx.Done():
 		case <-again:

@@ -157,11 +157,16 @@ func (c Cluster) restartChecked(ctx context.Context, id, step string) error {
 		return err
 	}
 	c.report(id, "restarting "+id+step)
+	return c.waitReturn(ctx, id, step, old.StartedAt)
+}
 
+// waitReturn waits for up to c.ReturnTimeout until a restarted node is in sync, and reports the progress.
+// oldStart is the start time of the previous process. step is appended to the progress messages.
+func (c Cluster) waitReturn(ctx context.Context, id, step string, oldStart time.Time) error {
 	deadline := time.Now().Add(c.ReturnTimeout)
 	reportedStart := false
 	for {
-		started, pending := checkReturn(c.reports(ctx), id, old.StartedAt)
+		started, pending := checkReturn(c.reports(ctx), id, oldStart)
 		switch {
 		case ctx.Err() != nil:
 			return fmt.Errorf("stopped waiting for %s: %w", id, ctx.Err())

@@ -60,6 +60,20 @@ const noBody = -1
 // Summarize reads the headers of all messages in a queue and returns the groups that match the
 // filter, largest first. It needs about ten bytes of memory per message.
 func Summarize(ctx context.Context, from Browser, queue string, filter Filter) ([]*Group, error) {
+	groups, err := scanGroups(ctx, from, queue, filter)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range groups.list {
+		g.Reason = strings.Join(g.parts, "")
+	}
+	slices.SortStableFunc(groups.list, func(a, b *Group) int { return cmp.Compare(b.Count, a.Count) })
+	return groups.list, nil
+}
+
+// scanGroups reads the headers of a queue page by page, and adds each message that matches the filter to
+// its group.
+func scanGroups(ctx context.Context, from Browser, queue string, filter Filter) (*groupSet, error) {
 	var groups groupSet
 	var last *Group // group of the previous message, which often has an identical reason
 	var lastLetter Letter
@@ -84,15 +98,9 @@ func Summarize(ctx context.Context, from Browser, queue string, filter Filter) (
 		}
 		request.After = page.Next
 		if request.After == "" {
-			break
+			return &groups, nil
 		}
 	}
-
-	for _, g := range groups.list {
-		g.Reason = strings.Join(g.parts, "")
-	}
-	slices.SortStableFunc(groups.list, func(a, b *Group) int { return cmp.Compare(b.Count, a.Count) })
-	return groups.list, nil
 }
 
 // groupSet holds the groups of one queue. The zero value is an empty set.
@@ -186,17 +194,16 @@ func Browse(ctx context.Context, from Browser, queue string, request adminapi.Br
 		}
 		remaining := page.Messages
 		for len(remaining) > 0 {
+			// Measure the next run of matches, or skip one excluded message.
 			room := limit - len(result.Messages)
-			runLength := 0 // length of the next run of matching messages
-			for runLength < min(len(remaining), room) && !excluded(remaining[runLength]) {
-				runLength++
-			}
+			runLength := countLeadingMatches(remaining, filter, room)
 			if runLength == 0 {
 				scan.After = remaining[0].Ref
 				remaining = remaining[1:]
 				continue
 			}
 
+			// Request the run again, with the bodies.
 			request.After = scan.After
 			request.Limit = runLength
 			run, err := from.Browse(ctx, queue, request)
@@ -211,6 +218,7 @@ func Browse(ctx context.Context, from Browser, queue string, request adminapi.Br
 				return result, nil
 			}
 
+			// Continue after the last message that the leader returned.
 			scan.After = run.Next
 			last := slices.IndexFunc(remaining, func(m adminapi.Message) bool { return m.Ref == run.Next })
 			if last < 0 { // the scanned page is outdated, so scan again after the run
@@ -224,6 +232,15 @@ func Browse(ctx context.Context, from Browser, queue string, request adminapi.Br
 			return result, nil
 		}
 	}
+}
+
+// countLeadingMatches returns the number of consecutive messages at the start that match the filter, up to limit.
+func countLeadingMatches(messages []adminapi.Message, filter Filter, limit int) int {
+	n := 0
+	for n < min(len(messages), limit) && filter.matches(Describe(&messages[n])) {
+		n++
+	}
+	return n
 }
 
 // moveRefsMax is the number of references in one move request. It is far below [adminapi.MoveMax].

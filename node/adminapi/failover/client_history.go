@@ -167,8 +167,27 @@ const matchedPerSecond = 2000
 // impact final when its ReturnWindow has passed, or when the term of the old leader has been dropped.
 func (h *ClientHistory) updateImpacts(runs []Run) {
 	newest := h.terms[len(h.terms)-1]
-	var tracked []Run
-	faults := map[uint64]time.Time{}
+	tracked, faults := h.finalizeImpacts(runs)
+
+	// With many connections, changes are applied less often, to limit the work of matching.
+	minInterval := time.Duration(len(newest.conns)/matchedPerSecond) * time.Second
+	outdated := h.changed && newest.until.Sub(h.computedAt).Abs() >= minInterval
+	upToDate := !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal)
+	if len(tracked) == 0 || upToDate {
+		return
+	}
+
+	h.changed = false
+	h.computedAt = newest.until
+	h.faults = faults
+	h.computeImpacts(tracked)
+}
+
+// finalizeImpacts makes an impact final if its ReturnWindow has passed or the term of the old leader has
+// been dropped. It returns the runs whose impacts can still change, and their fault times by old epoch.
+func (h *ClientHistory) finalizeImpacts(runs []Run) (tracked []Run, faults map[uint64]time.Time) {
+	newest := h.terms[len(h.terms)-1]
+	faults = map[uint64]time.Time{}
 	for _, r := range runs {
 		impact := h.impacts[r.EpochBefore]
 		_, hasOldTerm := h.findTerm(r.EpochBefore)
@@ -187,18 +206,11 @@ func (h *ClientHistory) updateImpacts(runs []Run) {
 			faults[r.EpochBefore] = r.Fault
 		}
 	}
+	return tracked, faults
+}
 
-	// With many connections, changes are applied less often, to limit the work of matching.
-	minInterval := time.Duration(len(newest.conns)/matchedPerSecond) * time.Second
-	outdated := h.changed && newest.until.Sub(h.computedAt).Abs() >= minInterval
-	upToDate := !outdated && maps.EqualFunc(faults, h.faults, time.Time.Equal)
-	if len(tracked) == 0 || upToDate {
-		return
-	}
-
-	h.changed = false
-	h.computedAt = newest.until
-	h.faults = faults
+// computeImpacts matches the clients before and after each run, and stores the resulting impacts.
+func (h *ClientHistory) computeImpacts(tracked []Run) {
 	if h.impacts == nil {
 		h.impacts = map[uint64]*Impact{}
 	}

@@ -165,14 +165,7 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 		{key: byOrigin, accepts: isSimilar},
 	}
 	for _, pass := range passes {
-		unassigned := map[string][]int{} // indexes into arrivals, by key
-		for i, c := range arrivals {
-			if c != nil && c.Since.Before(deadline) {
-				key := pass.key(c)
-				unassigned[key] = append(unassigned[key], i)
-			}
-		}
-
+		unassigned := indexArrivals(arrivals, deadline, pass.key)
 		for i := range matches {
 			m := &matches[i]
 			if m.after != nil {
@@ -193,6 +186,18 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 			unassigned[key] = list[1:]
 		}
 	}
+}
+
+// indexArrivals returns the indexes of the unassigned clients that arrived before the deadline, by key.
+func indexArrivals(arrivals []*client, deadline time.Time, keyOf func(*client) string) map[string][]int {
+	unassigned := map[string][]int{}
+	for i, c := range arrivals {
+		if c != nil && c.Since.Before(deadline) {
+			key := keyOf(c)
+			unassigned[key] = append(unassigned[key], i)
+		}
+	}
+	return unassigned
 }
 
 // isSimilar reports whether two anonymous clients of the same origin can be the same application. A
@@ -235,6 +240,8 @@ func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 	out := &Impact{Connected: len(matches), Clients: []ClientImpact{}}
 	isLoad := func(m match) bool { return loadPrefix != "" && strings.HasPrefix(m.before.Name, loadPrefix) }
 	reconnect := func(m match) time.Duration { return max(0, m.after.Since.Sub(r.Fault)) }
+
+	// Count the clients that returned, and the clients with the same identity.
 	identical := map[string]int{}
 	for _, m := range matches {
 		identical[m.before.identity]++
@@ -254,6 +261,8 @@ func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 		}
 		return cmp.Compare(reconnect(b), reconnect(a))
 	})
+
+	// Describe the first clientsMax clients.
 	for _, m := range matches[:min(len(matches), clientsMax)] {
 		c := describeClient(m.before)
 		c.Load = isLoad(m)
@@ -261,15 +270,20 @@ func summarizeMatches(r Run, matches []match, loadPrefix string) *Impact {
 			c.Identical = n
 		}
 		if m.after != nil {
-			c.Returned = true
-			c.ReconnectMS = new(textfmt.Millis(reconnect(m)))
-			c.Epoch = m.epoch
-			c.Resent = m.countResent()
-			c.Redelivered = m.countRedelivered()
+			m.describeReturn(&c, reconnect(m))
 		}
 		out.Clients = append(out.Clients, c)
 	}
 	return out
+}
+
+// describeReturn records in c how a client returned after the failover. m.after must not be nil.
+func (m *match) describeReturn(c *ClientImpact, reconnect time.Duration) {
+	c.Returned = true
+	c.ReconnectMS = new(textfmt.Millis(reconnect))
+	c.Epoch = m.epoch
+	c.Resent = m.countResent()
+	c.Redelivered = m.countRedelivered()
 }
 
 // compareBools orders false before true.

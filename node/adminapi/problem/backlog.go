@@ -30,23 +30,7 @@ type backlog struct {
 
 // observe takes a sample of a queue, and returns its symptom if the backlog grows steadily.
 func (b *backlog) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Symptom, growing bool) {
-	drainedDepth := b.base + (b.peak-b.base)/drainedFraction
-	drained := q.Depth <= drainedDepth
-	wasEmpty := b.peak == 0 // also true in the first sample
-	stoppedGrowing := b.peaks.count > 0 && now.Sub(b.peaks.last) > growthQuietPeriod
-	if wasEmpty || drained || stoppedGrowing {
-		*b = backlog{base: q.Depth, peak: q.Depth}
-	}
-	isNewPeak := q.Depth > b.peak && q.Depth >= b.base+minBacklogMessages
-	if isNewPeak {
-		b.peak = q.Depth
-		if b.peaks.count == 0 {
-			b.enqueued = q.Enqueued
-			b.acked = q.Acked
-			b.consumed = q.Consumed
-		}
-		b.peaks.add(now)
-	}
+	b.trackPeak(now, q)
 	minSpan := max(backlogPeriod, backlogPauses*b.peaks.longestGap)
 	if b.peaks.span() < minSpan || !b.peaks.continues(now) {
 		return symptom, false
@@ -73,4 +57,26 @@ func (b *backlog) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Sy
 		Others:   q.Consumers,
 		Detail:   fmt.Sprintf("%s in, %s out", formatRate(inRate), formatRate(consumeRate)),
 	}, true
+}
+
+// trackPeak records a new peak of the queue depth. It starts the measurement again if the queue was
+// empty, has drained or has stopped growing. The first peak saves the counters from which rates are computed.
+func (b *backlog) trackPeak(now time.Time, q *adminapi.Queue) {
+	drainedDepth := b.base + (b.peak-b.base)/drainedFraction
+	drained := q.Depth <= drainedDepth
+	wasEmpty := b.peak == 0 // also true in the first sample
+	stoppedGrowing := b.peaks.count > 0 && now.Sub(b.peaks.last) > growthQuietPeriod
+	if wasEmpty || drained || stoppedGrowing {
+		*b = backlog{base: q.Depth, peak: q.Depth}
+	}
+	isNewPeak := q.Depth > b.peak && q.Depth >= b.base+minBacklogMessages
+	if isNewPeak {
+		b.peak = q.Depth
+		if b.peaks.count == 0 {
+			b.enqueued = q.Enqueued
+			b.acked = q.Acked
+			b.consumed = q.Consumed
+		}
+		b.peaks.add(now)
+	}
 }

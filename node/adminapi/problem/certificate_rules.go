@@ -66,6 +66,7 @@ func (f *finder) checkCertificate(n adminapi.NodeReport) {
 // addExpiry completes and adds the problem of a certificate that has expired or expires soon. A CA
 // certificate has one entry for all nodes that depend on it.
 func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Security, left time.Duration) {
+	// Identify the certificate and the nodes that depend on it.
 	certificate := "certificate"
 	holders := []string{n.Node}
 	if sec.ExpiringCA() != "" {
@@ -78,6 +79,7 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 		return
 	}
 
+	// Derive the text and the severity from the remaining validity.
 	text := "the " + certificate + " of " + joinList(holders)
 	if left > 0 {
 		text += " expires in " + formatValidity(left)
@@ -92,6 +94,7 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	}
 	text += prefixed(": ", sec.File)
 
+	// Add the problem to the only holder, or else to the cluster.
 	if len(holders) == 1 {
 		blocksClients := left <= 0 && n.Node == f.leaderID()
 		if blocksClients && f.replicas() > 1 {

@@ -135,16 +135,7 @@ func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
 	g.clients = slices.DeleteFunc(g.clients, func(x clientCount) bool {
 		return g.last.Sub(x.last) > max(minQuietPeriod, 2*g.longestGap)
 	})
-	var names []string
-	for i, x := range g.clients {
-		isOneOff := i > 0 && x.count == 1 // the first client is always named
-		if i == maxNamedClients || isOneOff {
-			names = append(names, "other clients")
-			break
-		}
-		names = append(names, x.String())
-	}
-	names = slices.DeleteFunc(names, func(name string) bool { return strings.TrimSpace(name) == "" })
+	names := g.clientNames()
 	x := adminapi.Symptom{
 		Kind:     string(kind),
 		Name:     g.clients[0].label(),
@@ -157,6 +148,21 @@ func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
 		x.Client = joinList(names)
 	}
 	return x
+}
+
+// clientNames returns the non-blank names of up to maxNamedClients clients, followed by "other clients"
+// if it omits any.
+func (g *clientGroup) clientNames() []string {
+	var names []string
+	for i, x := range g.clients {
+		isOneOff := i > 0 && x.count == 1 // the first client is always named
+		if i == maxNamedClients || isOneOff {
+			names = append(names, "other clients")
+			break
+		}
+		names = append(names, x.String())
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return strings.TrimSpace(name) == "" })
 }
 
 // AddRefusal counts a refused operation.
@@ -189,6 +195,13 @@ func groupOf[K comparable](groups *map[K]*clientGroup, key K) *clientGroup {
 // Symptoms returns the current symptoms in no particular order, and forgets old events. Call it
 // periodically.
 func (l *ClientLog) Symptoms(now time.Time) (list []adminapi.Symptom) {
+	list = l.appendRefusals(list, now)
+	return l.appendChurn(list, now)
+}
+
+// appendRefusals appends a symptom for each cause of continuing refusals. It forgets the causes without a
+// refusal during quietPeriod.
+func (l *ClientLog) appendRefusals(list []adminapi.Symptom, now time.Time) []adminapi.Symptom {
 	maps.DeleteFunc(l.refusals, func(_ refusalCause, group *clientGroup) bool { return now.Sub(group.last) > quietPeriod })
 	for cause, group := range l.refusals {
 		rate := group.sampleRate(now)
@@ -201,7 +214,12 @@ func (l *ClientLog) Symptoms(now time.Time) (list []adminapi.Symptom) {
 			list = append(list, symptom)
 		}
 	}
+	return list
+}
 
+// appendChurn appends a symptom for each host whose connection rate has been at least churnRate for
+// churnPeriod. It forgets the hosts without an event during churnPause.
+func (l *ClientLog) appendChurn(list []adminapi.Symptom, now time.Time) []adminapi.Symptom {
 	maps.DeleteFunc(l.churn, func(_ string, group *clientGroup) bool { return now.Sub(group.last) > churnPause })
 	for host, group := range l.churn {
 		rate := group.sampleRate(now)

@@ -27,19 +27,7 @@ func (f *finder) checkCluster() {
 		return
 	}
 	if f.ZooKeeperUnreachable && len(f.Nodes) == 0 { // the state of the nodes is unknown
-		f.unavailable = Undetermined
-		p := Problem{
-			Kind:     ZooKeeperLost,
-			Severity: Critical,
-			Object:   OnZooKeeper,
-			Degrades: true,
-			Command:  command("status"),
-			reason:   "ZooKeeper is unreachable",
-			Action: "Restore ZooKeeper, or correct its address. " +
-				"To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host.",
-		}
-		detail := "; the node addresses are unknown, but the cluster may still serve clients" + prefixed("; ", f.ZooKeeperError)
-		f.add(p, unknownAge, "unreachable", detail)
+		f.addUnknownNodes()
 		return
 	}
 
@@ -68,6 +56,23 @@ func (f *finder) checkCluster() {
 	for s := range f.statuses {
 		f.checkQuarantine(s) // last, because its advice depends on the condition
 	}
+}
+
+// addUnknownNodes reports that the nodes cannot be found because ZooKeeper is unreachable.
+func (f *finder) addUnknownNodes() {
+	f.unavailable = Undetermined
+	p := Problem{
+		Kind:     ZooKeeperLost,
+		Severity: Critical,
+		Object:   OnZooKeeper,
+		Degrades: true,
+		Command:  command("status"),
+		reason:   "ZooKeeper is unreachable",
+		Action: "Restore ZooKeeper, or correct its address. " +
+			"To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host.",
+	}
+	detail := "; the node addresses are unknown, but the cluster may still serve clients" + prefixed("; ", f.ZooKeeperError)
+	f.add(p, unknownAge, "unreachable", detail)
 }
 
 // checkAvailability decides whether clients are served. The leader must report that it serves them,
@@ -106,7 +111,15 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 		Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
 		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", leader.Node, cause),
 	}
+	f.adviseNoQuorum(&p, leader)
 
+	withoutQuorum := time.Duration(leader.Counters.NoQuorumMS) * time.Millisecond
+	age := max(withoutQuorum, f.age(NoLeader, wholeCluster))
+	f.addOutage(p, age, "no quorum", cause+"; sends are blocked")
+}
+
+// adviseNoQuorum replaces the advice in p if a network fault or lost data explains the lost quorum.
+func (f *finder) adviseNoQuorum(p *Problem, leader *adminapi.Status) {
 	const networkFaults = " for a firewall, packet loss or a wrong MTU."
 	unreached, absent := f.splitMissingFollowers()
 	switch {
@@ -121,34 +134,18 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 		p.Action = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."
 		p.Command = command("help disaster-recovery")
 	}
-
-	withoutQuorum := time.Duration(leader.Counters.NoQuorumMS) * time.Millisecond
-	age := max(withoutQuorum, f.age(NoLeader, wholeCluster))
-	f.addOutage(p, age, "no quorum", cause+"; sends are blocked")
 }
 
 // addNoLeader reports that no node leads yet, as a lost quorum if too few nodes can vote.
 func (f *finder) addNoLeader() {
 	p := Problem{Kind: NoLeader, Action: "Check that the nodes can reach each other and ZooKeeper."}
-	var down, disconnected []string
-	var reachable int
-	for _, n := range f.Nodes {
-		s := n.Status
-		switch {
-		case s == nil && n.Unreachable.IsRejection(): // a rejection shows that the node is running
-			reachable++
-		case s == nil || n.ExpectedDown:
-			down = append(down, n.Node)
-		case !f.isNonMember(n):
-			reachable++
-			p.Command = logsCommand(n.Node)
-			if !s.ZooKeeper.Connected && s.Role != adminapi.RoleStarting {
-				disconnected = append(disconnected, n.Node)
-			}
-		}
-	}
-	slices.Sort(down)
 
+	voters := f.classifyVoters()
+	if voters.responding != nil {
+		p.Command = logsCommand(voters.responding.Node)
+	}
+
+	// Select the most specific cause.
 	replicas := f.replicas()
 	required := quorum.Size(replicas)
 	tolerated := replicas - required
@@ -156,22 +153,22 @@ func (f *finder) addNoLeader() {
 	cause := p.reason
 	f.unavailable = Leaderless
 	switch {
-	case len(down) > tolerated:
+	case len(voters.down) > tolerated:
 		p.Kind = QuorumLost
 		p.Command = ""
-		p.Action = "Start or reconnect " + cmp.Or(strings.Join(down, " or "), "the nodes") + "."
-		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", reachable, replicas, required)
+		p.Action = "Start or reconnect " + cmp.Or(strings.Join(voters.down, " or "), "the nodes") + "."
+		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", voters.reachable, replicas, required)
 	case f.Outage.Cause != "":
 		p.Kind = QuorumLost
 		cause = f.Outage.Cause
 	case f.leader != nil: // a node was elected, but does not serve yet
 		f.unavailable = Promoting
-	case reachable > 0 && len(disconnected) == reachable:
+	case voters.reachable > 0 && voters.disconnected == voters.reachable:
 		p.Action = "Restore ZooKeeper."
 		cause = "an election requires ZooKeeper"
-	case len(down)+len(disconnected) > tolerated:
+	case len(voters.down)+voters.disconnected > tolerated:
 		p.Kind = QuorumLost
-		cause = fmt.Sprintf("%d of %d nodes can vote, %d required", reachable-len(disconnected), replicas, required)
+		cause = fmt.Sprintf("%d of %d nodes can vote, %d required", voters.reachable-voters.disconnected, replicas, required)
 	}
 
 	state := "no leader"
@@ -180,6 +177,36 @@ func (f *finder) addNoLeader() {
 		f.unavailable = Inquorate
 	}
 	f.addOutage(p, f.age(NoLeader, wholeCluster), state, cause)
+}
+
+// voterStates describes which nodes can take part in an election.
+type voterStates struct {
+	down         []string             // sorted IDs of the nodes that are down
+	reachable    int                  // number of running nodes, without the known non-members
+	disconnected int                  // number of reachable nodes that have started but have no ZooKeeper connection
+	responding   *adminapi.NodeReport // last member that has a status, or nil
+}
+
+// classifyVoters classifies the nodes by whether they can vote.
+func (f *finder) classifyVoters() voterStates {
+	var voters voterStates
+	for i, n := range f.Nodes {
+		s := n.Status
+		switch {
+		case s == nil && n.Unreachable.IsRejection(): // a rejection shows that the node is running
+			voters.reachable++
+		case s == nil || n.ExpectedDown:
+			voters.down = append(voters.down, n.Node)
+		case !f.isNonMember(n):
+			voters.reachable++
+			voters.responding = &f.Nodes[i]
+			if !s.ZooKeeper.Connected && s.Role != adminapi.RoleStarting {
+				voters.disconnected++
+			}
+		}
+	}
+	slices.Sort(voters.down)
+	return voters
 }
 
 // explainNoLeader explains why there is no leader, and lists the unreachable nodes. If f.Outage has
@@ -353,17 +380,7 @@ func (f *finder) addNode(p Problem, node, state, detail string) {
 // checkElections reports repeated leader changes. It merges the elections that the nodes have observed,
 // because a restarted node has lost its history. It omits the elections that checkCrashes explains.
 func (f *finder) checkElections() {
-	ages := map[uint64]time.Duration{} // by epoch
-	var reporter string
-	for s := range f.statuses {
-		for _, e := range s.History.Elections {
-			ages[e.Epoch] = max(ages[e.Epoch], s.Now.Sub(e.At))
-			reporter = s.Node
-		}
-	}
-	maps.DeleteFunc(ages, func(epoch uint64, age time.Duration) bool {
-		return age > electionWindow || f.followsRepeatedCrash(epoch)
-	})
+	ages, reporter := f.recentElections()
 	if len(ages) < electionsMin {
 		return
 	}
@@ -378,6 +395,22 @@ func (f *finder) checkElections() {
 	}
 	detail := fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), textfmt.CoarseDuration(newest))
 	f.add(p, oldest, "repeated elections", detail)
+}
+
+// recentElections returns the ages of the elections within electionWindow by epoch, except those that
+// follow a repeated crash. It also returns a node that has observed an election.
+func (f *finder) recentElections() (ages map[uint64]time.Duration, reporter string) {
+	ages = map[uint64]time.Duration{}
+	for s := range f.statuses {
+		for _, e := range s.History.Elections {
+			ages[e.Epoch] = max(ages[e.Epoch], s.Now.Sub(e.At))
+			reporter = s.Node
+		}
+	}
+	maps.DeleteFunc(ages, func(epoch uint64, age time.Duration) bool {
+		return age > electionWindow || f.followsRepeatedCrash(epoch)
+	})
+	return ages, reporter
 }
 
 // checkPasswordRotation reports the nodes that have more than one ZooKeeper password.

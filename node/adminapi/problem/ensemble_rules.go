@@ -81,16 +81,7 @@ func (f *finder) checkZooKeeperServers() {
 		if !s.ZooKeeper.Connected {
 			continue
 		}
-		var failed, unreachable []adminapi.ZooKeeperServer
-		for _, server := range s.ZooKeeper.Ensemble {
-			served := f.servingFor(server.Address)
-			switch {
-			case server.Missing && served == unknownAge:
-				failed = append(failed, server)
-			case server.Missing && served >= probeSkew: // this node has had time to notice that the server is up
-				unreachable = append(unreachable, server)
-			}
-		}
+		failed, unreachable := f.splitMissingServers(s)
 		if len(failed) > len(down) {
 			witness = s
 			down = failed
@@ -102,6 +93,21 @@ func (f *finder) checkZooKeeperServers() {
 	for _, server := range down {
 		f.addDownServer(server, witness.Now.Sub(server.Since))
 	}
+}
+
+// splitMissingServers divides the ZooKeeper servers that a node misses into those that serve no node and
+// those that serve other nodes. It omits a server that began to serve less than probeSkew ago.
+func (f *finder) splitMissingServers(s *adminapi.Status) (failed, unreachable []adminapi.ZooKeeperServer) {
+	for _, server := range s.ZooKeeper.Ensemble {
+		served := f.servingFor(server.Address)
+		switch {
+		case server.Missing && served == unknownAge:
+			failed = append(failed, server)
+		case server.Missing && served >= probeSkew: // this node has had time to notice that the server is up
+			unreachable = append(unreachable, server)
+		}
+	}
+	return failed, unreachable
 }
 
 // addDownServer reports a ZooKeeper server that has served no node for the given time.

@@ -53,12 +53,16 @@ func (e *expiry) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Sym
 	if !hasRecentExpiry {
 		return symptom, false
 	}
+
+	// A queue without consumers starts the measurement again.
 	expired := current.expired - e.older.expired
 	consumed := current.consumed - e.older.consumed
 	if q.Consumers == 0 && consumed == 0 { // a polling client is absent in most samples
 		*e = expiry{previous: current}
 		return symptom, false
 	}
+
+	// Report only if expiry has exceeded consumption for gracePeriod.
 	if expired <= consumed {
 		e.since = time.Time{}
 		return symptom, false

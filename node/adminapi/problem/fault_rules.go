@@ -73,6 +73,27 @@ func (f *finder) followsRepeatedCrash(epoch uint64) bool {
 // checkLinkBreaks reports each follower whose replication link keeps breaking. If that is true of all
 // followers of a leader, it reports the leader instead.
 func (f *finder) checkLinkBreaks() {
+	reportedLeaders := f.checkLeaderLinks()
+
+	// Report each follower for the breaks that no reported leader explains.
+	for s := range f.members {
+		isReported := func(fault adminapi.Fault) bool { return reportedLeaders[fault.Leader] }
+		breaks := slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), isReported)
+		breaks = repeatedFaults(s, breaks)
+		if breaks == nil || reportedLeaders[s.Node] {
+			continue
+		}
+		peer := breaks[0].Leader
+		if slices.ContainsFunc(breaks, func(fault adminapi.Fault) bool { return fault.Leader != peer }) {
+			peer = "its leaders"
+		}
+		f.addUnstableLink(s.Node, peer, s, breaks)
+	}
+}
+
+// checkLeaderLinks reports each leader whose links to all of its followers keep breaking, and returns the
+// set of these leaders.
+func (f *finder) checkLeaderLinks() map[string]bool {
 	reportedLeaders := map[string]bool{}
 	for _, leader := range f.leadersOfBrokenLinks() {
 		var followers []*adminapi.Status
@@ -90,21 +111,7 @@ func (f *finder) checkLinkBreaks() {
 			f.addUnstableLink(leader, "its followers", followers[0], breaksWith(followers[0], leader))
 		}
 	}
-
-	// Report each follower for the breaks that no reported leader explains.
-	for s := range f.members {
-		isReported := func(fault adminapi.Fault) bool { return reportedLeaders[fault.Leader] }
-		breaks := slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), isReported)
-		breaks = repeatedFaults(s, breaks)
-		if breaks == nil || reportedLeaders[s.Node] {
-			continue
-		}
-		peer := breaks[0].Leader
-		if slices.ContainsFunc(breaks, func(fault adminapi.Fault) bool { return fault.Leader != peer }) {
-			peer = "its leaders"
-		}
-		f.addUnstableLink(s.Node, peer, s, breaks)
-	}
+	return reportedLeaders
 }
 
 // leadersOfBrokenLinks returns the sorted IDs of the nodes to which a member has lost its link.

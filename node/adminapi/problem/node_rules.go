@@ -37,31 +37,37 @@ func (f *finder) checkNode(n adminapi.NodeReport) {
 	if s == nil {
 		return
 	}
-	if halt := s.Halt; halt != nil {
-		p := Problem{
-			Kind:     Halted,
-			Degrades: true,
-			Action:   "Inspect the batch, and skip it if necessary.",
-			Command:  halt.Command,
-		}
-		p.explains = replicationEffects
-		why := halt.Error
-		if halt.Newer {
-			p.Action = "Upgrade " + s.Node + ". Do not skip the batch, because it may hold confirmed messages."
-			p.Command = ""
-			why = "a newer version wrote it"
-		}
-		if !f.serves() { // otherwise checkReplicas gives the reason
-			p.Severity = Critical
-			p.reason = s.Node + " " + halt.String()
-		}
-		f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", halt.Position, why))
+	if s.Halt != nil {
+		f.addHalt(s)
 	}
 	f.checkApplyLag(s)
 	f.checkDedupWindow(s)
 	f.checkCorruption(s)
 	f.checkZooKeeperPassword(s)
 	f.checkConfiguration(n)
+}
+
+// addHalt reports a node that has stopped applying the log. s.Halt must not be nil.
+func (f *finder) addHalt(s *adminapi.Status) {
+	halt := s.Halt
+	p := Problem{
+		Kind:     Halted,
+		Degrades: true,
+		Action:   "Inspect the batch, and skip it if necessary.",
+		Command:  halt.Command,
+	}
+	p.explains = replicationEffects
+	why := halt.Error
+	if halt.Newer {
+		p.Action = "Upgrade " + s.Node + ". Do not skip the batch, because it may hold confirmed messages."
+		p.Command = ""
+		why = "a newer version wrote it"
+	}
+	if !f.serves() { // otherwise checkReplicas gives the reason
+		p.Severity = Critical
+		p.reason = s.Node + " " + halt.String()
+	}
+	f.addNode(p, s.Node, "halted", fmt.Sprintf(": cannot apply the batch at position %d: %s", halt.Position, why))
 }
 
 // checkDisk reports a node whose disk has failed, is slow or is nearly full.
@@ -87,6 +93,15 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		return
 	}
 
+	f.checkUnableToLead(n)
+	f.checkSlowDisk(n)
+	f.checkDiskSpace(s)
+}
+
+// checkUnableToLead reports a node that declares itself unhealthy, unless a halt or a certificate problem
+// is reported for it. n.Status must not be nil.
+func (f *finder) checkUnableToLead(n adminapi.NodeReport) {
+	s := n.Status
 	reportedElsewhere := s.Halt != nil || s.Security.Problem != ""
 	if n.UnhealthyReason != "" && !reportedElsewhere {
 		p := Problem{
@@ -97,6 +112,11 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 		}
 		f.addNode(p, n.Node, "unable to lead", ": "+n.UnhealthyReason)
 	}
+}
+
+// checkSlowDisk reports the slow syncs that a node has measured. n.Status must not be nil.
+func (f *finder) checkSlowDisk(n adminapi.NodeReport) {
+	s := n.Status
 	for _, symptom := range s.History.Symptoms {
 		if Kind(symptom.Kind) == DiskSlow && symptom.Detail != "" {
 			p := slowDiskProblem(n.Node)
@@ -104,7 +124,6 @@ func (f *finder) checkDisk(n adminapi.NodeReport) {
 			f.addNode(p, s.Node, "disk slow", ": "+symptom.Detail)
 		}
 	}
-	f.checkDiskSpace(s)
 }
 
 // diskSpaceProblem returns the fields that all problems of disk space start with.
@@ -157,6 +176,8 @@ func (f *finder) checkDiskSpace(s *adminapi.Status) {
 	disk := adminapi.Utilization{Used: int64(process.DiskTotal - process.DiskFree), Limit: int64(process.DiskTotal)}
 	// Without --store-limit, store.Limit is the size of the store plus the free space.
 	hasLimit := store.Limit > 0 && store.Limit != int64(process.StoreBytes+process.DiskFree)
+
+	// Free space is ample if it is at least the size of the store and a threshold, which a small limit lowers.
 	ampleBytes := uint64(ampleSpace)
 	hasSmallLimit := hasLimit && store.Limit < ampleSpace/ampleLimits
 	if hasSmallLimit {
@@ -164,24 +185,30 @@ func (f *finder) checkDiskSpace(s *adminapi.Status) {
 	}
 	hasAmpleSpace := process.DiskFree >= max(ampleBytes, process.StoreBytes)
 
-	p := diskSpaceProblem()
 	switch {
 	case disk.Percent() >= fillingPercent && !hasAmpleSpace:
 		detail := fmt.Sprintf(": %d%% used, %s free", disk.Percent(), formatBytes(process.DiskFree))
-		f.addNode(p, s.Node, "disk nearly full", detail)
+		f.addNode(diskSpaceProblem(), s.Node, "disk nearly full", detail)
 	case hasLimit && store.Percent() >= fillingPercent && s == f.leader:
-		p.Action = "Drain the largest queues, or raise --store-limit."
-		state := "store nearly full"
-		detail := fmt.Sprintf(": %d%% of the %s limit used", store.Percent(), formatBytes(uint64(store.Limit)))
-		if store.Used >= store.Limit {
-			state = "store full"
-			detail += "; producers are blocked"
-			p.Severity = Critical
-			p.Degrades = true
-			p.reason = "the store has reached --store-limit; producers are blocked"
-		}
-		f.addNode(p, s.Node, state, detail)
+		f.addStoreLimit(s)
 	}
+}
+
+// addStoreLimit reports a leader whose store is near --store-limit or has reached it.
+func (f *finder) addStoreLimit(s *adminapi.Status) {
+	store := s.Usage.Store
+	p := diskSpaceProblem()
+	p.Action = "Drain the largest queues, or raise --store-limit."
+	state := "store nearly full"
+	detail := fmt.Sprintf(": %d%% of the %s limit used", store.Percent(), formatBytes(uint64(store.Limit)))
+	if store.Used >= store.Limit {
+		state = "store full"
+		detail += "; producers are blocked"
+		p.Severity = Critical
+		p.Degrades = true
+		p.reason = "the store has reached --store-limit; producers are blocked"
+	}
+	f.addNode(p, s.Node, state, detail)
 }
 
 // hasLostData reports whether a node has the fault DiskDataLost, by its status or by its znode.
@@ -257,34 +284,44 @@ func (f *finder) checkDedupWindow(s *adminapi.Status) {
 // corrupt log of a node that has lost its data, which checkDisk reports.
 func (f *finder) checkCorruption(s *adminapi.Status) {
 	if why := s.Storage.Corruption; why != "" && s.DiskFault != adminapi.DiskDataLost {
-		p := Problem{
-			Kind:     CorruptLog,
-			Degrades: s.Role == adminapi.RoleLeader,
-			Action:   "Check the disk. The node copies the log from a leader.",
-		}
-		if s.Role == adminapi.RoleLeader {
-			p.Severity = Critical
-			p.Action = "Transfer leadership, so that the node can copy an intact log."
-			p.Command = command("cluster transfer-leader")
-			p.reason = s.Node + " is the leader and has a corrupt log: " + why
-		}
-		p.explains = replicationEffects
-		f.addNode(p, s.Node, "corrupt log", ": "+why)
+		f.addCorruptLog(s, why)
 	}
 	if why := s.Storage.IndexCorruption; why != "" {
-		p := Problem{
-			Kind:     CorruptIndex,
-			Degrades: true,
-			Action:   "Wait for the rebuild, which loses no message. Check the disk.",
-			reason:   s.Node + " is rebuilding its corrupt index",
-		}
-		if s == f.leader {
-			p.Severity = Critical
-			p.reason = "leader " + s.Node + " serves no clients while it rebuilds its corrupt index"
-		}
-		p.explains = replicationEffects
-		f.addNode(p, s.Node, "rebuilding the index", ": "+why)
+		f.addCorruptIndex(s, why)
 	}
+}
+
+// addCorruptLog reports a corrupt log, which is critical on a leader.
+func (f *finder) addCorruptLog(s *adminapi.Status, why string) {
+	p := Problem{
+		Kind:     CorruptLog,
+		Degrades: s.Role == adminapi.RoleLeader,
+		Action:   "Check the disk. The node copies the log from a leader.",
+	}
+	if s.Role == adminapi.RoleLeader {
+		p.Severity = Critical
+		p.Action = "Transfer leadership, so that the node can copy an intact log."
+		p.Command = command("cluster transfer-leader")
+		p.reason = s.Node + " is the leader and has a corrupt log: " + why
+	}
+	p.explains = replicationEffects
+	f.addNode(p, s.Node, "corrupt log", ": "+why)
+}
+
+// addCorruptIndex reports a node that is rebuilding its index, which is critical on the leader.
+func (f *finder) addCorruptIndex(s *adminapi.Status, why string) {
+	p := Problem{
+		Kind:     CorruptIndex,
+		Degrades: true,
+		Action:   "Wait for the rebuild, which loses no message. Check the disk.",
+		reason:   s.Node + " is rebuilding its corrupt index",
+	}
+	if s == f.leader {
+		p.Severity = Critical
+		p.reason = "leader " + s.Node + " serves no clients while it rebuilds its corrupt index"
+	}
+	p.explains = replicationEffects
+	f.addNode(p, s.Node, "rebuilding the index", ": "+why)
 }
 
 // checkQuarantine reports the logs that a node keeps besides its current log.
@@ -331,22 +368,32 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	s := n.Status
 	leader := f.leader
-	add := func(p Problem, text string) {
-		p.Kind = cmp.Or(p.Kind, Configuration)
-		p.reason = text
-		f.addNode(p, s.Node, noState, text)
+	f.checkOwnSettings(n)
+	if leader == nil {
+		return
 	}
+
+	if diffs := adminapi.DiffSettings(s.Settings, leader.Settings); len(diffs) > 0 {
+		p := Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."}
+		f.addConfigurationError(p, s.Node, describeDiffs(s.Node, leader.Node, diffs))
+	}
+	f.checkClockSkew(n)
+}
+
+// checkOwnSettings reports the configuration errors that a node has detected itself. n.Status must not be nil.
+func (f *finder) checkOwnSettings(n adminapi.NodeReport) {
+	s := n.Status
 	if mismatch := s.SizeMismatch; mismatch != nil {
 		p := Problem{
 			Degrades: mismatch.Degraded,
 			Action:   "Add members, or correct --replicas.",
 			Command:  command("member list"),
 		}
-		add(p, mismatch.Advice)
+		f.addConfigurationError(p, s.Node, mismatch.Advice)
 	}
 	if u := s.Users; u != nil && u.Problem != "" {
 		p := Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."}
-		add(p, s.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
+		f.addConfigurationError(p, s.Node, s.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
 	}
 	if s.Link != nil && s.Link.WrongToken {
 		p := Problem{
@@ -354,19 +401,26 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 			Action:   "Give all nodes the same --repl-token-file, and restart the node whose file was wrong.",
 			explains: tokenEffects,
 		}
-		add(p, s.Node+" and the leader "+s.Leader+" have different replication tokens")
+		f.addConfigurationError(p, s.Node, s.Node+" and the leader "+s.Leader+" have different replication tokens")
 	}
-	if s.Role == adminapi.RoleRefused && (leader == nil || f.isNonMember(n)) {
-		add(Problem{Action: "Correct the node's configuration, or stop the node."}, s.Reason)
+	if s.Role == adminapi.RoleRefused && (f.leader == nil || f.isNonMember(n)) {
+		p := Problem{Action: "Correct the node's configuration, or stop the node."}
+		f.addConfigurationError(p, s.Node, s.Reason)
 	}
-	if leader == nil {
-		return
-	}
+}
 
-	if diffs := adminapi.DiffSettings(s.Settings, leader.Settings); len(diffs) > 0 {
-		p := Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."}
-		add(p, describeDiffs(s.Node, leader.Node, diffs))
-	}
+// addConfigurationError adds p as a configuration problem of a node. text is both its reason and its detail.
+func (f *finder) addConfigurationError(p Problem, node, text string) {
+	p.Kind = Configuration
+	p.reason = text
+	f.addNode(p, node, noState, text)
+}
+
+// checkClockSkew reports a node whose clock differs from that of the leader by more than maxClockSkew.
+// Neither n.Status nor f.leader may be nil.
+func (f *finder) checkClockSkew(n adminapi.NodeReport) {
+	s := n.Status
+	leader := f.leader
 	for _, leaderReport := range f.Nodes {
 		if leaderReport.Status != leader {
 			continue
@@ -380,7 +434,8 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 				Command:  "timedatectl status",
 				Action:   "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock.",
 			}
-			add(p, fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, leader.Node, skew.Round(time.Second)))
+			p.reason = fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, leader.Node, skew.Round(time.Second))
+			f.addNode(p, s.Node, noState, p.reason)
 		}
 	}
 }

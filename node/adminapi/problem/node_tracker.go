@@ -56,20 +56,7 @@ func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom
 	s.History = adminapi.History{}
 	var onsets []adminapi.Symptom
 	for _, p := range checkLocal(&s).sorted() {
-		symptom := adminapi.Symptom{Kind: string(p.Kind), Name: p.Name, Since: s.Now}
-		switch p.Kind { // one incident keeps its start time when its kind changes
-		case QuorumLost:
-			symptom.Kind = string(NoLeader)
-		case FollowerLagging:
-			symptom.Kind = string(RedundancyLost)
-		case ZooKeeperLost:
-			symptom.Name = s.Node
-		}
-		same := func(old adminapi.Symptom) bool { return old.Kind == symptom.Kind && old.Name == symptom.Name }
-		if i := slices.IndexFunc(t.onsets, same); i >= 0 {
-			symptom.Since = t.onsets[i].Since
-		}
-		onsets = append(onsets, symptom)
+		onsets = append(onsets, t.onsetOf(p, &s))
 	}
 	t.onsets = onsets
 	if t.observeSyncs(s.Now, syncs) {
@@ -81,6 +68,25 @@ func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom
 		})
 	}
 	return onsets
+}
+
+// onsetOf returns the symptom that records when a problem began. The start time is that of the same
+// symptom in the previous sample, or s.Now for a new one.
+func (t *NodeTracker) onsetOf(p Problem, s *adminapi.Status) adminapi.Symptom {
+	symptom := adminapi.Symptom{Kind: string(p.Kind), Name: p.Name, Since: s.Now}
+	switch p.Kind { // one incident keeps its start time when its kind changes
+	case QuorumLost:
+		symptom.Kind = string(NoLeader)
+	case FollowerLagging:
+		symptom.Kind = string(RedundancyLost)
+	case ZooKeeperLost:
+		symptom.Name = s.Node
+	}
+	same := func(old adminapi.Symptom) bool { return old.Kind == symptom.Kind && old.Name == symptom.Name }
+	if i := slices.IndexFunc(t.onsets, same); i >= 0 {
+		symptom.Since = t.onsets[i].Since
+	}
+	return symptom
 }
 
 // observeSyncs records the mean fsync time since the previous call, and reports whether the disk is slow.

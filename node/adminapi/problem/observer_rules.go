@@ -111,13 +111,8 @@ func (f *finder) checkUnobservedLeader() {
 		f.unavailable = Undetermined
 		return
 	}
-	connected := 1 // the leader
-	for _, id := range witness.Link.Followers {
-		mayBeMember := len(f.Members) == 0 || slices.Contains(f.Members, id) // an empty list means unknown members
-		if mayBeMember {
-			connected++
-		}
-	}
+
+	connected := f.countWitnessedMembers()
 	replicas := f.replicas()
 	required := quorum.Size(replicas)
 	if connected >= required {
@@ -131,6 +126,19 @@ func (f *finder) checkUnobservedLeader() {
 		reason: fmt.Sprintf("leader %s has no quorum (%s)", witness.Leader, cause),
 	}
 	f.addOutage(p, unknownAge, "no quorum", cause)
+}
+
+// countWitnessedMembers returns the number of members that are connected according to f.witness,
+// including the leader.
+func (f *finder) countWitnessedMembers() int {
+	connected := 1 // the leader
+	for _, id := range f.witness.Link.Followers {
+		mayBeMember := len(f.Members) == 0 || slices.Contains(f.Members, id) // an empty list means unknown members
+		if mayBeMember {
+			connected++
+		}
+	}
+	return connected
 }
 
 // mayHaveUnobservedQuorum reports whether the nodes without a status could serve clients on their own.
@@ -215,6 +223,8 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 	for _, n := range nodes {
 		ids = append(ids, n.Node)
 	}
+
+	// Describe the failure as a problem of one node or of the cluster.
 	failure := accessFailureOf(nodes[0].Unreachable)
 	rejected := nodes[0].Unreachable.IsRejection()
 	p := Problem{
@@ -236,9 +246,18 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 		state = failure.state
 	}
 
+	evidence := f.assessAccessFailure(&p, rejected)
+	p.reason = names + ": " + failure.state + evidence
+	f.add(p, unknownAge, state, evidence+prefixed("; error: ", nodes[0].Error))
+}
+
+// assessAccessFailure returns what other sources show about the nodes of p, as clauses that start with "; ".
+// It makes p degrade the cluster if the leader is affected or the availability is unknown. rejected says
+// whether the nodes have rejected the status requests.
+func (f *finder) assessAccessFailure(p *Problem, rejected bool) string {
 	var evidence string
 	switch leader := f.leaderID(); {
-	case f.leader == nil && slices.Contains(ids, leader):
+	case f.leader == nil && slices.Contains(p.nodes, leader):
 		p.Degrades = true
 		evidence = fmt.Sprintf("; %s is the leader, and its follower %s is %s", leader, f.witness.Node, f.witness.State)
 	case f.unavailable == Undetermined:
@@ -252,9 +271,8 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 	case leader != "":
 		evidence = "; connected to the leader"
 	}
-	if f.ZooKeeperUnreachable && len(nodes) == len(f.Nodes) && !rejected {
+	if f.ZooKeeperUnreachable && len(p.nodes) == len(f.Nodes) && !rejected {
 		evidence += "; ZooKeeper is not reachable either"
 	}
-	p.reason = names + ": " + failure.state + evidence
-	f.add(p, unknownAge, state, evidence+prefixed("; error: ", nodes[0].Error))
+	return evidence
 }

@@ -23,17 +23,7 @@ func (f *finder) checkReplicas() {
 	if f.leader != nil && f.leader.State == adminapi.StateNoQuorum && f.leaderReachesNoFollower() {
 		return // addNoQuorum has reported the cause
 	}
-	leader := f.leader
-	reports := map[string]*adminapi.NodeReport{}
-	if leader != nil {
-		for _, id := range leader.Quorum.Missing {
-			reports[id] = nil // stays nil if the caller has not queried the member
-		}
-	}
-	for i, report := range f.Nodes {
-		reports[report.Node] = &f.Nodes[i]
-	}
-
+	reports := f.reportsByNode()
 	var unsynced []string
 	expectedDown := 0
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
@@ -52,12 +42,33 @@ func (f *finder) checkReplicas() {
 		return
 	}
 
+	f.explainRedundancy(unsynced, expectedDown)
+}
+
+// reportsByNode returns the reports by node ID. It includes the members that the leader reports as missing.
+func (f *finder) reportsByNode() map[string]*adminapi.NodeReport {
+	leader := f.leader
+	reports := map[string]*adminapi.NodeReport{}
+	if leader != nil {
+		for _, id := range leader.Quorum.Missing {
+			reports[id] = nil // stays nil if the caller has not queried the member
+		}
+	}
+	for i, report := range f.Nodes {
+		reports[report.Node] = &f.Nodes[i]
+	}
+	return reports
+}
+
+// explainRedundancy adds the states of the unsynced members to the reason. If the leader lacks replicas
+// that no problem of a node accounts for, it also adds a problem for the cluster.
+func (f *finder) explainRedundancy(unsynced []string, expectedDown int) {
 	reason := strings.Join(unsynced, "; ")
-	if leader == nil {
+	if f.leader == nil {
 		f.explain(reason)
 		return
 	}
-	q := leader.Quorum
+	q := f.leader.Quorum
 	unexpectedlyMissing := q.Replicas - q.Have - expectedDown
 	if unexpectedlyMissing > 0 {
 		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
@@ -110,6 +121,13 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 		return ""
 	}
 
+	return f.addUnsyncedReplica(id, n, link, why)
+}
+
+// addUnsyncedReplica adds the problem that best describes a member that is not in sync. The link is the
+// leader's view of the member, and n may be nil. It returns why, or a more specific phrase if the member
+// is known to be connected.
+func (f *finder) addUnsyncedReplica(id string, n *adminapi.NodeReport, link adminapi.Follower, why string) string {
 	p := Problem{
 		Kind:     RedundancyLost,
 		Object:   OnNode,
@@ -319,31 +337,37 @@ func (f *finder) checkPaths() {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(byTarget)) {
-		var from []string
-		path := byTarget[id][0]
-		allRecent := true
-		for _, p := range byTarget[id] {
-			from = append(from, p.From)
-			allRecent = allRecent && p.Recent
-			if p.Error != "" {
-				path = p
-			}
-		}
-		slices.Sort(from)
-		from = slices.Compact(from)
-		path.From = joinList(from)
-		p := Problem{
-			Kind:     PeerUnreachable,
-			Degrades: true,
-			Command:  command("status --watch"),
-			reason:   path.String(),
-			recent:   allRecent,
-			nodes:    from,
-			Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. " +
-				"Otherwise check its advertised address and the network.",
-		}
-		f.addNode(p, id, noState, path.String()+prefixed(": ", path.Error))
+		f.addBrokenPaths(id, byTarget[id])
 	}
+}
+
+// addBrokenPaths adds one problem for all broken paths to a node. It shows the last error that a path
+// reports. paths must not be empty.
+func (f *finder) addBrokenPaths(id string, paths []adminapi.BrokenPath) {
+	var from []string
+	path := paths[0]
+	allRecent := true
+	for _, p := range paths {
+		from = append(from, p.From)
+		allRecent = allRecent && p.Recent
+		if p.Error != "" {
+			path = p
+		}
+	}
+	slices.Sort(from)
+	from = slices.Compact(from)
+	path.From = joinList(from)
+	p := Problem{
+		Kind:     PeerUnreachable,
+		Degrades: true,
+		Command:  command("status --watch"),
+		reason:   path.String(),
+		recent:   allRecent,
+		nodes:    from,
+		Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. " +
+			"Otherwise check its advertised address and the network.",
+	}
+	f.addNode(p, id, noState, path.String()+prefixed(": ", path.Error))
 }
 
 // describeMargin states how many more failures the quorum tolerates, as a clause with a leading

@@ -86,7 +86,11 @@ func (f *finder) checkWorkload(leader *adminapi.Status) {
 		}
 	}
 
-	// Add one summary entry for each kind of which the leader has omitted symptoms.
+	f.addOmittedSymptoms(leader)
+}
+
+// addOmittedSymptoms adds one summary entry for each kind of which the leader has omitted symptoms.
+func (f *finder) addOmittedSymptoms(leader *adminapi.Status) {
 	for _, kind := range Kinds {
 		omitted := leader.History.Omitted[string(kind)]
 		info := workloadKinds[kind]
@@ -109,6 +113,20 @@ func (f *finder) checkWorkload(leader *adminapi.Status) {
 
 // addSymptom adds the problem for a symptom of a destination or a transaction.
 func (f *finder) addSymptom(symptom adminapi.Symptom, age time.Duration) {
+	p := symptomProblem(symptom)
+	adviseSymptom(&p, symptom)
+	client, name, isSubscription := destination.ParseLabel(symptom.Name)
+	mayBeAbandoned := p.Kind == NoConsumers || p.Kind == QueueFull || p.Kind == QueueAlarm
+	if isSubscription && mayBeAbandoned {
+		p.Action += " If the subscription is abandoned, delete it: " + command("subscription delete", client, name)
+	}
+	state, detail := describeSymptom(symptom)
+	f.add(p, age, state, detail)
+}
+
+// symptomProblem returns a problem that identifies the object and the client of a symptom. It has no
+// action yet.
+func symptomProblem(symptom adminapi.Symptom) Problem {
 	p := Problem{
 		Kind:    Kind(symptom.Kind),
 		Object:  workloadKinds[Kind(symptom.Kind)].object,
@@ -135,15 +153,7 @@ func (f *finder) addSymptom(symptom adminapi.Symptom, age time.Duration) {
 			p.Label = "xa:..." + symptom.Name[len(symptom.Name)-shownSuffix:]
 		}
 	}
-
-	adviseSymptom(&p, symptom)
-	client, name, isSubscription := destination.ParseLabel(symptom.Name)
-	mayBeAbandoned := p.Kind == NoConsumers || p.Kind == QueueFull || p.Kind == QueueAlarm
-	if isSubscription && mayBeAbandoned {
-		p.Action += " If the subscription is abandoned, delete it: " + command("subscription delete", client, name)
-	}
-	state, detail := describeSymptom(symptom)
-	f.add(p, age, state, detail)
+	return p
 }
 
 // describeSymptom returns the state and the detail of a symptom, as arguments for finder.add.
@@ -159,15 +169,7 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 			detail += "; " + textfmt.Count(symptom.Others, "more stalled consumer")
 		}
 	case DeadLettering:
-		if symptom.Origin == "" { // the queue has no dead-letter queue
-			state = "discarding messages"
-		} else {
-			state = "dead letters from " + escape.Name(symptom.Origin)
-			if symptom.Others > 0 {
-				state += " and " + textfmt.Count(symptom.Others, "other queue")
-			}
-		}
-		state += " (" + symptom.Detail + ")"
+		state = describeDeadLettering(symptom) + " (" + symptom.Detail + ")"
 		detail = ": " + describeFlow(symptom)
 	case MessagesExpiring:
 		detail += ", " + formatRate(symptom.Rate)
@@ -203,6 +205,18 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 		detail = ": " + messages + " waiting for commit or rollback"
 	}
 	return state, detail
+}
+
+// describeDeadLettering says from which queues the dead letters come, or that they are discarded.
+func describeDeadLettering(symptom adminapi.Symptom) string {
+	if symptom.Origin == "" { // the queue has no dead-letter queue
+		return "discarding messages"
+	}
+	state := "dead letters from " + escape.Name(symptom.Origin)
+	if symptom.Others > 0 {
+		state += " and " + textfmt.Count(symptom.Others, "other queue")
+	}
+	return state
 }
 
 // adviseSymptom sets p.Action for a symptom. It replaces p.Command if a more specific one exists.

@@ -144,30 +144,62 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 		t.conditions = map[conditionKey]*condition{}
 	}
 
+	// Collect the symptoms that do not depend on other symptoms.
 	findings := Findings{affected: map[objectKey]Kind{}}
 	expiring := t.observeExpiry(w.Queues)
 	losses := t.reportedLosses(w.Losses)
 	symptoms := slices.Concat(summarizeLosses(losses), w.Stalled, w.Clients)
-	deadLetterQueues := map[string]bool{}
 	for _, l := range losses {
 		findings.mark(workloadKinds[l.Kind].object, l.Name, l.Kind)
 	}
+	symptoms = t.appendAllQueueSymptoms(symptoms, w)
+	symptoms = t.appendBlockedTopics(symptoms, w)
+	symptoms = t.appendWaitingSchedules(symptoms, w.Waiting)
+	symptoms = t.appendWaitingDeadLetters(symptoms, w.Queues, &findings)
+	symptoms = t.appendOldTransactions(symptoms, w)
+
+	// Expiry and growth come last, because they count only if no other symptom explains them.
+	for _, symptom := range symptoms {
+		findings.mark(workloadKinds[Kind(symptom.Kind)].object, symptom.Name, Kind(symptom.Kind))
+		findings.mark(OnClient, symptom.Remote, Kind(symptom.Kind))
+	}
+	symptoms = appendUnexplainedExpiry(symptoms, expiring, &findings)
+	symptoms = t.appendGrowingBacklogs(symptoms, w, &findings)
+
+	t.forgetEndedConditions()
+	findings.Symptoms, findings.Omitted = limitSymptoms(symptoms)
+	return findings
+}
+
+// appendAllQueueSymptoms appends the symptoms of every queue. A queue that is the target of a loss counts
+// as a dead-letter queue.
+func (t *WorkloadTracker) appendAllQueueSymptoms(symptoms []adminapi.Symptom, w Workload) []adminapi.Symptom {
+	deadLetterQueues := map[string]bool{}
 	for _, l := range w.Losses {
 		deadLetterQueues[l.Target] = true
 	}
 	for i := range w.Queues {
 		symptoms = t.appendQueueSymptoms(symptoms, &w.Queues[i], deadLetterQueues[w.Queues[i].Name])
 	}
+	return symptoms
+}
+
+// appendBlockedTopics appends the symptoms in w.Blocking that have lasted for gracePeriod. It tracks each
+// pair of a topic and a subscriber separately.
+func (t *WorkloadTracker) appendBlockedTopics(symptoms []adminapi.Symptom, w Workload) []adminapi.Symptom {
 	for _, symptom := range w.Blocking {
 		symptom.Since = t.hold(TopicBlocked, symptom.Name+"\x00"+symptom.Remote, noCounter).since
-		if now.Sub(symptom.Since) >= gracePeriod {
+		if t.now.Sub(symptom.Since) >= gracePeriod {
 			symptoms = append(symptoms, symptom)
 		}
 	}
-	symptoms = t.appendWaitingSchedules(symptoms, w.Waiting)
-	symptoms = t.appendWaitingDeadLetters(symptoms, w.Queues, &findings)
+	return symptoms
+}
+
+// appendOldTransactions appends a symptom for each transaction that has been prepared for gracePeriod.
+func (t *WorkloadTracker) appendOldTransactions(symptoms []adminapi.Symptom, w Workload) []adminapi.Symptom {
 	for _, tx := range w.Prepared {
-		if since := tx.Prepared.Time(); now.Sub(since) >= gracePeriod {
+		if since := tx.Prepared.Time(); t.now.Sub(since) >= gracePeriod {
 			symptoms = append(symptoms, adminapi.Symptom{
 				Kind:     string(OldTransaction),
 				Name:     tx.ID,
@@ -176,18 +208,24 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 			})
 		}
 	}
+	return symptoms
+}
 
-	// Expiry and growth come last, because they count only if no other symptom explains them.
-	for _, symptom := range symptoms {
-		findings.mark(workloadKinds[Kind(symptom.Kind)].object, symptom.Name, Kind(symptom.Kind))
-		findings.mark(OnClient, symptom.Remote, Kind(symptom.Kind))
-	}
+// appendUnexplainedExpiry appends the expiry symptoms that no other finding explains, and marks their
+// queues in findings.
+func appendUnexplainedExpiry(symptoms, expiring []adminapi.Symptom, findings *Findings) []adminapi.Symptom {
 	for _, symptom := range expiring {
 		if !findings.explainsExpiry(symptom.Name) {
 			symptoms = append(symptoms, symptom)
 			findings.mark(OnQueue, symptom.Name, MessagesExpiring)
 		}
 	}
+	return symptoms
+}
+
+// appendGrowingBacklogs samples the backlog of every queue. It appends a symptom for each growing queue
+// that has no other symptom, and marks that queue in findings.
+func (t *WorkloadTracker) appendGrowingBacklogs(symptoms []adminapi.Symptom, w Workload, findings *Findings) []adminapi.Symptom {
 	for i := range w.Queues {
 		q := &w.Queues[i]
 		symptom, growing := t.observeBacklog(q)
@@ -196,15 +234,16 @@ func (t *WorkloadTracker) Observe(now time.Time, w Workload) Findings {
 			findings.mark(OnQueue, q.Name, BacklogGrowing)
 		}
 	}
+	return symptoms
+}
 
-	// Forget the conditions that did not hold in this sample.
+// forgetEndedConditions removes the conditions that did not hold in the current sample.
+func (t *WorkloadTracker) forgetEndedConditions() {
 	for key, c := range t.conditions {
 		if c.round != t.round {
 			delete(t.conditions, key)
 		}
 	}
-	findings.Symptoms, findings.Omitted = limitSymptoms(symptoms)
-	return findings
 }
 
 // appendQueueSymptoms appends the symptoms that a queue has according to its own statistics.
@@ -220,6 +259,8 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 			Detail:   detail,
 		})
 	}
+
+	// Report a pause and an alarm at once, and a full queue after a grace period.
 	if q.Paused {
 		add(QueuePaused, t.hold(QueuePaused, q.Name, noCounter), noRate, "")
 	}
@@ -235,6 +276,7 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 		}
 	}
 
+	// Report a growing queue without consumption, unless it is paused or full.
 	if q.Paused || q.Full != "" || !isUnconsumed(q) {
 		return list
 	}
@@ -362,13 +404,7 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 	byTarget := map[string]int{} // index into list, by dead-letter queue
 	for _, loss := range losses {
 		if i, ok := byTarget[loss.Target]; ok {
-			symptom := &list[i]
-			symptom.Messages += loss.Messages
-			symptom.Rate += loss.Rate
-			symptom.Others++
-			if loss.Since.Before(symptom.Since) {
-				symptom.Since = loss.Since
-			}
+			mergeLoss(&list[i], loss)
 			continue
 		}
 		symptom := adminapi.Symptom{
@@ -387,6 +423,16 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 		list = append(list, symptom)
 	}
 	return list
+}
+
+// mergeLoss adds the loss of one more origin to the symptom of a dead-letter queue.
+func mergeLoss(symptom *adminapi.Symptom, loss Loss) {
+	symptom.Messages += loss.Messages
+	symptom.Rate += loss.Rate
+	symptom.Others++
+	if loss.Since.Before(symptom.Since) {
+		symptom.Since = loss.Since
+	}
 }
 
 // limitSymptoms keeps the oldest symptoms of each kind, and counts the others.
