@@ -165,24 +165,33 @@ func (q *query) score(d *document) float64 {
 		return 0
 	}
 
-	// The body is scored with Okapi BM25.
+	score := q.bodyScore(d)
+	score += q.headingScore(d)
+	score += titleWeight * q.weightIn(d.title)
+	score += phraseWeight * q.phraseWeightIn(d.words)
+	score *= matchedWeight / q.weightIn(q.keywords)
+	return score * cmp.Or(pageWeights[d.section.Page.Topic], 1)
+}
+
+// bodyScore returns the Okapi BM25 score of the section's body.
+func (q *query) bodyScore(d *document) float64 {
 	score := 0.0
 	lengthNorm := 1 - lengthBias + lengthBias*float64(len(d.body))/q.meanLength
 	for _, word := range q.keywords {
 		count := float64(countPhrase(d.body, word))
 		score += q.weights[word] * count * (saturation + 1) / (count + saturation*lengthNorm)
 	}
+	return score
+}
 
-	headingScore := 0.0
+// headingScore returns the score of the section's heading that matches the query best.
+func (q *query) headingScore(d *document) float64 {
+	best := 0.0
 	for _, heading := range d.headings {
 		weight := headingWeight + wholeHeadingWeight*shareIn(q.keywords, heading)
-		headingScore = max(headingScore, weight*q.weightIn(heading))
+		best = max(best, weight*q.weightIn(heading))
 	}
-	score += headingScore
-	score += titleWeight * q.weightIn(d.title)
-	score += phraseWeight * q.phraseWeightIn(d.words)
-	score *= matchedWeight / q.weightIn(q.keywords)
-	return score * cmp.Or(pageWeights[d.section.Page.Topic], 1)
+	return best
 }
 
 // shareIn returns the share of a heading's keywords that the query contains, from 0 to 1.
@@ -207,18 +216,11 @@ var (
 // paragraph. If the heading has all keywords, it returns the first paragraph.
 func (q *query) excerpt(d *document) string {
 	headingMatches := q.weightIn(d.headings[0]) == q.weightIn(q.keywords)
-	// A section without its own text uses the text of its subsections.
-	_, text, _ := strings.Cut(d.section.Text, "\n")
-	if strings.TrimSpace(d.section.body) != "" {
-		text = d.section.body
-	}
+
 	best := ""
 	bestWeight := -1.0
-	for _, paragraph := range paragraphBreak.Split("\n"+tableRule.ReplaceAllString(text, ""), -1) {
-		if strings.HasPrefix(paragraph, "#") {
-			continue
-		}
-		sentences := strings.SplitAfter(strings.TrimSuffix(plainText(paragraph), " |"), ". ")
+	for _, paragraph := range proseParagraphs(d.section) {
+		sentences := strings.SplitAfter(paragraph, ". ")
 		for i, sentence := range sentences {
 			stems := q.stems.split(sentence)
 			weight := q.weightIn(stems) + q.phraseWeightIn(stems)
@@ -233,4 +235,20 @@ func (q *query) excerpt(d *document) string {
 		}
 	}
 	return best
+}
+
+// proseParagraphs returns the paragraphs of a section as plain text, without headings and table rules.
+// A section without its own text uses the text of its subsections.
+func proseParagraphs(s Section) []string {
+	_, text, _ := strings.Cut(s.Text, "\n")
+	if strings.TrimSpace(s.body) != "" {
+		text = s.body
+	}
+	var paragraphs []string
+	for _, paragraph := range paragraphBreak.Split("\n"+tableRule.ReplaceAllString(text, ""), -1) {
+		if !strings.HasPrefix(paragraph, "#") {
+			paragraphs = append(paragraphs, strings.TrimSuffix(plainText(paragraph), " |"))
+		}
+	}
+	return paragraphs
 }

@@ -60,8 +60,23 @@ var (
 
 // sections returns the sections of the page in order. The first section is the whole page.
 func (p Page) sections() []Section {
-	var sections []Section
-	var starts []int // offset of each heading in p.Text
+	sections, starts := p.findHeadings()
+
+	starts = append(starts, len(p.Text)) // the end of the last section
+	for i := range sections {
+		end := i + 1 // becomes the first section that is not a subsection of section i
+		for end < len(sections) && sections[end].level > sections[i].level {
+			end++
+		}
+		sections[i].Text = p.Text[starts[i]:starts[end]]
+		_, sections[i].body, _ = strings.Cut(p.Text[starts[i]:starts[i+1]], "\n")
+	}
+	return sections
+}
+
+// findHeadings returns a section without text for each heading outside code blocks, and the byte offset
+// of each heading in p.Text.
+func (p Page) findHeadings() (sections []Section, starts []int) {
 	offset := 0
 	inCode := false
 	for line := range strings.Lines(p.Text) {
@@ -80,17 +95,7 @@ func (p Page) sections() []Section {
 		}
 		offset += len(line)
 	}
-
-	starts = append(starts, len(p.Text))
-	for i := range sections {
-		end := i + 1 // becomes the first section that is not a subsection of section i
-		for end < len(sections) && sections[end].level > sections[i].level {
-			end++
-		}
-		sections[i].Text = p.Text[starts[i]:starts[end]]
-		_, sections[i].body, _ = strings.Cut(p.Text[starts[i]:starts[i+1]], "\n")
-	}
-	return sections
+	return sections, starts
 }
 
 var (

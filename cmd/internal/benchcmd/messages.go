@@ -76,6 +76,8 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 		return err
 	}
 	b.plan.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
+
+	// Without --uri, a new local cluster is the first target.
 	if b.uri == "" {
 		b.cluster.Direct = true
 		c, err := cluster.Launch(cmd.Context(), b.cluster)
@@ -85,6 +87,8 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 		defer c.Close()
 		b.plan.Targets = append([]throughput.Target{b.localTarget(c)}, b.plan.Targets...)
 	}
+
+	// With --tls, a second local cluster that uses TLS is the last target.
 	if b.tls {
 		dir, err := os.MkdirTemp(b.cluster.DataDir, "baton-bench-")
 		if err != nil {
@@ -98,6 +102,7 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 		defer c.Close()
 		b.plan.Targets = append(b.plan.Targets, secureTarget)
 	}
+
 	report, err := throughput.Run(cmd.Context(), b.plan)
 	if err != nil {
 		return err
@@ -132,20 +137,11 @@ const tlsPortOffset = 100
 
 // parseTargets adds the brokers from --uri and --vs to the plan, and validates the configuration.
 func (b *benchMessages) parseTargets() error {
-	if b.uri != "" {
-		b.plan.Targets = append(b.plan.Targets, throughput.Target{Name: "broker", URI: b.uri, PIDs: b.pids})
+	if err := b.addNamedTargets(); err != nil {
+		return err
 	}
-	for i, arg := range b.vs {
-		name, uri, ok := strings.Cut(arg, "=")
-		if !ok || name == "" {
-			return cli.UsageError("--vs: %q is not NAME=URI", arg)
-		}
-		t := throughput.Target{Name: name, URI: uri}
-		if i == 0 {
-			t.PIDs = b.vsPIDs
-		}
-		b.plan.Targets = append(b.plan.Targets, t)
-	}
+
+	// Apply the protocol and the TLS settings to each broker, and check its address.
 	keys, err := b.trust.Keys()
 	if err != nil {
 		return err
@@ -160,6 +156,7 @@ func (b *benchMessages) parseTargets() error {
 			return cli.UsageError("address of %s: %w", t.Name, err)
 		}
 	}
+
 	// The local cluster has not started yet, so a placeholder represents it in the validation.
 	fullPlan := b.plan
 	if b.uri == "" {
@@ -167,6 +164,25 @@ func (b *benchMessages) parseTargets() error {
 	}
 	if err := errors.Join(fullPlan.Validate(), b.cluster.Validate()); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
+	}
+	return nil
+}
+
+// addNamedTargets adds the brokers from --uri and --vs to the plan. --vs-pid applies to the first --vs broker.
+func (b *benchMessages) addNamedTargets() error {
+	if b.uri != "" {
+		b.plan.Targets = append(b.plan.Targets, throughput.Target{Name: "broker", URI: b.uri, PIDs: b.pids})
+	}
+	for i, arg := range b.vs {
+		name, uri, ok := strings.Cut(arg, "=")
+		if !ok || name == "" {
+			return cli.UsageError("--vs: %q is not NAME=URI", arg)
+		}
+		t := throughput.Target{Name: name, URI: uri}
+		if i == 0 {
+			t.PIDs = b.vsPIDs
+		}
+		b.plan.Targets = append(b.plan.Targets, t)
 	}
 	return nil
 }

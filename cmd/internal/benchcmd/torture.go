@@ -115,6 +115,7 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 	for cfg.Seed == 0 {
 		cfg.Seed = uint64(rand.Uint32())
 	}
+
 	temporary := cfg.Cluster.DataDir == ""
 	if temporary {
 		dir, err := os.MkdirTemp("", "baton-torture-")
@@ -123,6 +124,7 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 		}
 		cfg.Cluster.DataDir = dir
 	}
+
 	cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
 	report, err := torture.Run(cmd.Context(), cfg)
 	if temporary && report.Err() == nil && err == nil {
@@ -133,6 +135,7 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
+
 	err = cli.Print(cmd, report, func(w io.Writer) error {
 		printTorture(w, report)
 		return nil
@@ -148,19 +151,7 @@ const maxViolations = 10
 
 // printTorture writes the text report. It lists at most maxViolations violations.
 func printTorture(w io.Writer, r torture.Report) {
-	c := r.Counts
-	elapsed := time.Duration(r.ElapsedMS) * time.Millisecond
-	fmt.Fprintf(w, "seed %d, %d rounds in %v\n", r.Seed, r.Rounds, elapsed.Round(time.Second))
-	fmt.Fprintf(w, "messages: %d (%d confirmed, %d in doubt, %d rejected or aborted); %d scheduled; %d transactions\n",
-		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)
-	fmt.Fprintf(w, "deliveries: %d (%d redelivered, %d dead-lettered, %d expired)\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
-	fmt.Fprintf(w, "shared bodies: %v\n", r.Shared)
-	fmt.Fprintf(w, "longest time without a confirmed send: %d ms\n", r.OutageMS)
-	printCounts(w, "faults", r.Faults)
-	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)
-	printCounts(w, "faults that were not injected", r.NotInjected)
-	fmt.Fprintf(w, "repairs after storage faults and wipes: %d\n", r.Repairs)
-	printCounts(w, "rejections", r.Refusals)
+	printTortureStatistics(w, r)
 	for _, p := range r.Problems {
 		fmt.Fprintln(w, "PROBLEM:", p)
 	}
@@ -177,6 +168,23 @@ func printTorture(w io.Writer, r torture.Report) {
 		return
 	}
 	fmt.Fprintln(w, "passed: no guarantee was violated")
+}
+
+// printTortureStatistics writes the counts of messages, deliveries and faults.
+func printTortureStatistics(w io.Writer, r torture.Report) {
+	c := r.Counts
+	elapsed := time.Duration(r.ElapsedMS) * time.Millisecond
+	fmt.Fprintf(w, "seed %d, %d rounds in %v\n", r.Seed, r.Rounds, elapsed.Round(time.Second))
+	fmt.Fprintf(w, "messages: %d (%d confirmed, %d in doubt, %d rejected or aborted); %d scheduled; %d transactions\n",
+		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)
+	fmt.Fprintf(w, "deliveries: %d (%d redelivered, %d dead-lettered, %d expired)\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
+	fmt.Fprintf(w, "shared bodies: %v\n", r.Shared)
+	fmt.Fprintf(w, "longest time without a confirmed send: %d ms\n", r.OutageMS)
+	printCounts(w, "faults", r.Faults)
+	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)
+	printCounts(w, "faults that were not injected", r.NotInjected)
+	fmt.Fprintf(w, "repairs after storage faults and wipes: %d\n", r.Repairs)
+	printCounts(w, "rejections", r.Refusals)
 }
 
 // printCounts writes a heading and one line per key, in sorted order. It writes nothing for an empty map.

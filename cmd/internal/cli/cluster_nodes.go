@@ -78,6 +78,12 @@ func (c Cluster) Outage() string {
 		}
 		return ""
 	}
+	return c.describeMissingLeader()
+}
+
+// describeMissingLeader explains why no leader has responded. It names the leader that the other nodes
+// report if this host cannot reach it, or else the unreachable nodes.
+func (c Cluster) describeMissingLeader() string {
 	linkedID := c.linkedLeader().Member.Data.Node
 	linkedNode, queried := c.Node(linkedID)
 	if linkedID != "" && queried && linkedNode.Err != nil {

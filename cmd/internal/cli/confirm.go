@@ -77,11 +77,7 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 		effect.Text += fmt.Sprintf(" The cluster is %q.", f.Value)
 	}
 	if DryRun(cmd) {
-		result := struct {
-			DryRun bool `json:"dry_run"`
-			Effect
-		}{DryRun: true, Effect: effect}
-		return false, Printf(cmd, result, "%s\nDry run: nothing was changed.\n", effect.Text)
+		return false, printDryRun(cmd, effect)
 	}
 	if !isTerminal {
 		return false, UsageError("%s Use --yes to confirm.", effect.Text)
@@ -90,6 +86,15 @@ func Confirm(cmd *cobra.Command, describe func() (Effect, error)) (bool, error) 
 	err = promptConfirmation(cmd, effect.Text)
 	restartTimeout(cmd)
 	return err == nil, err
+}
+
+// printDryRun prints the effect that the command would have without --dry-run.
+func printDryRun(cmd *cobra.Command, effect Effect) error {
+	result := struct {
+		DryRun bool `json:"dry_run"`
+		Effect
+	}{DryRun: true, Effect: effect}
+	return Printf(cmd, result, "%s\nDry run: nothing was changed.\n", effect.Text)
 }
 
 // promptConfirmation shows text on standard error, and returns an error unless the user answers y

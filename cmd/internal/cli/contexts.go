@@ -129,11 +129,20 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 	if err != nil || !isPlainName {
 		return UsageError("context %q does not exist: there is no %s (see: baton context list)", name, path)
 	}
+
 	uriFromEnv := fs.Changed("uri") && !OnCommandLine(fs, "uri")
 	if uriFromEnv {
 		_ = fs.Set("uri", "")
 	}
 
+	alreadySet := markContextFlags(fs)
+	file := &ConfigFile{path: path}
+	return file.load(fs, alreadySet)
+}
+
+// markContextFlags annotates the flags that a context may set. It returns a map that is true for the
+// flags that the context must not change.
+func markContextFlags(fs *pflag.FlagSet) map[string]bool {
 	alreadySet := map[string]bool{}
 	fs.VisitAll(func(f *pflag.Flag) {
 		alreadySet[f.Name] = OnCommandLine(fs, f.Name)
@@ -148,8 +157,7 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 			_ = fs.SetAnnotation("endpoints", fromContext, nil) // fails only for an unknown flag
 		}
 	}
-	file := &ConfigFile{path: path}
-	return file.load(fs, alreadySet)
+	return alreadySet
 }
 
 // fromContext is the annotation for a flag that only a context can have set.

@@ -112,16 +112,18 @@ func isolateDemo(cmd *cobra.Command) {
 	})
 	envSelectsCluster := slices.Contains(selectorFlags, fromEnv[0])
 	explicitZK := OnCommandLine(fs, "zk")
-	if explicitZK && !zkNamesDemo {
+	switch {
+	case explicitZK && !zkNamesDemo: // the command line selects another cluster
 		return
-	}
-	if !explicitZK && envSelectsCluster {
+	case !explicitZK && envSelectsCluster: // the environment selects the cluster
 		if !zkNamesDemo {
 			fmt.Fprintf(cmd.ErrOrStderr(), "baton: using the cluster in %s; select the running demo with %s\n",
 				EnvName(fromEnv[0]), strings.Join(demoFlags, ", or "))
 		}
 		return
 	}
+
+	// The command selects a demo, so the values from the environment do not apply.
 	for _, name := range fromEnv {
 		_ = fs.Lookup(name).Value.Set("") // checkEndpoints has cleared --endpoints, and the other flags are strings
 	}

@@ -87,21 +87,26 @@ func discover(ctx context.Context, target Target, needStatus bool) (cluster Clus
 		err = cluster.queryNodes(ctx, target, book)
 	}
 
-	noResponse := errors.Is(err, errNoResponse)
-	switch {
-	case noResponse && target.endpointsOnly():
-		err = Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", cluster.describeErrors()))
-	case noResponse:
-		err = fmt.Errorf("%w at its last known address: %s; if the nodes have other addresses, use --endpoints",
-			err, cluster.describeErrors())
-		if cluster.ZooKeeperErr != nil {
-			err = fmt.Errorf("%w; %w", cluster.ZooKeeperErr, err)
-		}
-		err = Exit(ExitUnreachable, err)
-	case cluster.ZooKeeperErr != nil:
+	if errors.Is(err, errNoResponse) {
+		return cluster, Exit(ExitUnreachable, cluster.explainNoResponse(target, err))
+	}
+	if cluster.ZooKeeperErr != nil {
 		target.reportFallback()
 	}
 	return cluster, err
+}
+
+// explainNoResponse returns the error for the case that no node has responded. It lists the error of
+// each node. Unless only --endpoints were used, it wraps err and any ZooKeeper error.
+func (c *Cluster) explainNoResponse(target Target, err error) error {
+	if target.endpointsOnly() {
+		return fmt.Errorf("no node at --endpoints responds: %s", c.describeErrors())
+	}
+	err = fmt.Errorf("%w at its last known address: %s; if the nodes have other addresses, use --endpoints", err, c.describeErrors())
+	if c.ZooKeeperErr != nil {
+		return fmt.Errorf("%w; %w", c.ZooKeeperErr, err)
+	}
+	return err
 }
 
 // readElectionState sets c.Snapshot from ZooKeeper or from the copy that the nodes serve; see
@@ -130,6 +135,13 @@ func (c *Cluster) readElectionState(ctx context.Context, target Target, book *Ad
 		return nil
 	}
 
+	return c.fallBackToNodes(ctx, target, *book, err, nodesFirst)
+}
+
+// fallBackToNodes handles the error err of a read from ZooKeeper. It returns nil if the command can
+// continue with the known node addresses. nodesFirst means that the nodes were already asked for the
+// election state. Otherwise it asks them if ZooKeeper is unreachable.
+func (c *Cluster) fallBackToNodes(ctx context.Context, target Target, book AddressBook, err error, nodesFirst bool) error {
 	unreachable := errors.Is(err, ErrZooKeeperUnreachable)
 	knowsAddresses := len(book.addresses(target.Endpoints)) > 0
 	if unreachable && !knowsAddresses {
@@ -142,7 +154,7 @@ func (c *Cluster) readElectionState(ctx context.Context, target Target, book *Ad
 	if unreachable {
 		c.ZooKeeperErr = err
 		if !nodesFirst { // the nodes may still be connected to ZooKeeper
-			c.readStateFromNodes(ctx, target, *book)
+			c.readStateFromNodes(ctx, target, book)
 		}
 		return nil
 	}

@@ -19,18 +19,7 @@ const electionGrace = 150 * time.Millisecond
 func ReadElection(ctx context.Context, target Target, addresses []string, clusterID string) (newest adminapi.ElectionState, err error) {
 	ctx, cancel := withTimeShare(ctx, nodeTimeout)
 	defer cancel()
-	type response struct {
-		state adminapi.ElectionState
-		err   error
-	}
-	responses := make(chan response, len(addresses))
-	for _, address := range addresses {
-		go func() {
-			client := &adminapi.Client{Address: address, HTTP: target.Nodes}
-			state, err := client.Election(ctx)
-			responses <- response{state: state, err: err}
-		}()
-	}
+	responses := requestElectionStates(ctx, target, addresses)
 
 	err = errNoResponse // returned if no node serves a usable state
 	for range addresses {
@@ -42,6 +31,8 @@ func ReadElection(ctx context.Context, target Target, addresses []string, cluste
 		if resp.err != nil {
 			continue
 		}
+
+		// Keep the newest state of a connected node of the expected cluster.
 		state := resp.state
 		if clusterID != "" && isOtherCluster(state, clusterID) {
 			continue
@@ -62,6 +53,26 @@ func ReadElection(ctx context.Context, target Target, addresses []string, cluste
 		return newest, nil
 	}
 	return newest, err
+}
+
+// An electionResponse is the result of requesting the election state from one node.
+type electionResponse struct {
+	state adminapi.ElectionState
+	err   error
+}
+
+// requestElectionStates queries all addresses concurrently. The channel receives one response per
+// address. It is buffered, so the caller need not read all responses.
+func requestElectionStates(ctx context.Context, target Target, addresses []string) <-chan electionResponse {
+	responses := make(chan electionResponse, len(addresses))
+	for _, address := range addresses {
+		go func() {
+			client := &adminapi.Client{Address: address, HTTP: target.Nodes}
+			state, err := client.Election(ctx)
+			responses <- electionResponse{state: state, err: err}
+		}()
+	}
+	return responses
 }
 
 // isOtherCluster reports whether state has a cluster record with an ID other than clusterID.

@@ -71,13 +71,36 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 	}
 
 	configOnCommandLine := OnCommandLine(fs, "config")
-	for name, value := range connectionFlagValues(fs, settings) {
+	if err := setConnectionFlags(fs, connectionFlagValues(fs, settings), configOnCommandLine); err != nil {
+		return fmt.Errorf("--config %s: %w", c.path, err)
+	}
+
+	// An explicit --config also overrides the endpoints from the environment.
+	if configOnCommandLine && !OnCommandLine(fs, "endpoints") {
+		*fs.Lookup("endpoints").Value.(*endpointList) = nil
+	}
+	if !fs.Changed("zk") && !usesEndpoints(fs) {
+		return fmt.Errorf("--config %s has no key \"zk\": add --zk or --endpoints", c.path)
+	}
+
+	// Record the admin address of the node that the file configures.
+	if id := settings["id"]; id != "" && !OnCommandLine(fs, "zk") {
+		listen := cmp.Or(settings["listen-admin"], listener.Admin.Default())
+		c.localNode = map[string]string{id: dialAddress(listen)}
+	}
+	return nil
+}
+
+// setConnectionFlags sets the flags that are not on the command line to the values, which are keyed by
+// flag name. It replaces a value from the environment only if overrideEnv is true.
+func setConnectionFlags(fs *pflag.FlagSet, values map[string]string, overrideEnv bool) error {
+	for name, value := range values {
 		f := fs.Lookup(name)
 		if f == nil || OnCommandLine(fs, name) {
 			continue
 		}
 		fromEnv := f.Changed
-		if fromEnv && !configOnCommandLine {
+		if fromEnv && !overrideEnv {
 			continue
 		}
 		// An empty value clears a value from the environment, except for the location of ZooKeeper.
@@ -87,19 +110,8 @@ func (c *nodeConfigFlag) apply(fs *pflag.FlagSet) error {
 		}
 		_ = fs.SetAnnotation(name, inherited, nil) // fails only for an unknown flag
 		if err := fs.Set(name, value); err != nil {
-			return fmt.Errorf("--config %s: %w", c.path, err)
+			return err
 		}
-	}
-
-	if configOnCommandLine && !OnCommandLine(fs, "endpoints") {
-		*fs.Lookup("endpoints").Value.(*endpointList) = nil
-	}
-	if !fs.Changed("zk") && !usesEndpoints(fs) {
-		return fmt.Errorf("--config %s has no key \"zk\": add --zk or --endpoints", c.path)
-	}
-	if id := settings["id"]; id != "" && !OnCommandLine(fs, "zk") {
-		listen := cmp.Or(settings["listen-admin"], listener.Admin.Default())
-		c.localNode = map[string]string{id: dialAddress(listen)}
 	}
 	return nil
 }

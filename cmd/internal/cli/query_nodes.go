@@ -38,12 +38,7 @@ func (c *Cluster) queryNodes(ctx context.Context, target Target, book AddressBoo
 		c.addNode(n)
 	}
 
-	firstResponding := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Err == nil })
-	if firstResponding >= 0 {
-		status := c.Nodes[firstResponding].Status
-		book.ClusterID = cmp.Or(status.ClusterID, book.ClusterID)
-		book.Path = status.ZooKeeper.Path
-	}
+	book = c.withRespondingCluster(book)
 	c.identifyEndpoints()
 	wantsPeers := target.FindPeers || !target.endpointsOnly()
 	withPeers := wantsPeers && !useMemberList // the member list already has the peers
@@ -55,7 +50,14 @@ func (c *Cluster) queryNodes(ctx context.Context, target Target, book AddressBoo
 		return err
 	}
 	err = cmp.Or(err, c.checkResponses())
-	foundPeers := err == nil && target.FindPeers
+	c.reconcileWithElectionState(err == nil && target.FindPeers)
+	return err
+}
+
+// reconcileWithElectionState completes a cluster whose nodes were not taken from the member list. It uses
+// that list only if the peers were found and all members are reachable. Otherwise it sets
+// c.WithoutZooKeeper. If there is no election state, it derives one from the nodes' responses.
+func (c *Cluster) reconcileWithElectionState(foundPeers bool) {
 	switch {
 	case !c.Snapshot.Connected:
 		c.Snapshot = c.deriveSnapshot()
@@ -65,7 +67,18 @@ func (c *Cluster) queryNodes(ctx context.Context, target Target, book AddressBoo
 	default:
 		c.WithoutZooKeeper = true
 	}
-	return err
+}
+
+// withRespondingCluster returns book with the cluster ID and the ZooKeeper path of the first node that
+// has responded. If no node has responded, it returns book unchanged.
+func (c *Cluster) withRespondingCluster(book AddressBook) AddressBook {
+	firstResponding := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.Err == nil })
+	if firstResponding >= 0 {
+		status := c.Nodes[firstResponding].Status
+		book.ClusterID = cmp.Or(status.ClusterID, book.ClusterID)
+		book.Path = status.ZooKeeper.Path
+	}
+	return book
 }
 
 // queryReferredNodes adds the nodes that [Cluster.referredNodes] returns to c.Nodes.
@@ -165,6 +178,7 @@ func (n *Node) query(ctx context.Context, target Target, book AddressBook) {
 	n.Status, n.Err = client.Status(ctx)
 	n.Latency = time.Since(start)
 	n.ClockOffset = time.Until(n.Status.Now)
+
 	status := n.Status
 	hasMemberRecord := n.Member.Eid != ""
 	switch {
@@ -190,6 +204,13 @@ func (n *Node) query(ctx context.Context, target Target, book AddressBook) {
 	case n.Err != nil:
 		return
 	}
+	n.deriveMember(status, book)
+}
+
+// deriveMember fills in the member record from the node's status. If the status belongs to another node
+// or cluster than book expects, it discards the status and sets n.Err instead.
+func (n *Node) deriveMember(status adminapi.Status, book AddressBook) {
+	data := &n.Member.Data
 	// An endpoint may be any node. The book has no path if all endpoints have denied access.
 	isEndpoint := data.Node == data.Admin // see knownNodes
 	if !isEndpoint && book.Path != "" {
@@ -366,18 +387,7 @@ func (c Cluster) reachesAllMembers() bool {
 func (c *Cluster) orderByMembers() {
 	var ordered []Node
 	for _, m := range c.Snapshot.Members {
-		n, queried := c.Node(m.Data.Node)
-		sameProcess := func(other Node) bool { return other.Member.Eid == m.Eid && other.Member.Data.Node == m.Data.Node }
-		if i := slices.IndexFunc(c.Nodes, sameProcess); i >= 0 {
-			n = c.Nodes[i] // two processes may have the same node ID
-		}
-		if queried && n.Err == nil {
-			m.Data.Admin = n.Member.Data.Admin // the published address may be unreachable from this host
-		} else {
-			n.Err = cmp.Or(n.Err, errors.New("no response at "+m.Data.Admin))
-		}
-		n.Member = m
-		ordered = append(ordered, n)
+		ordered = append(ordered, c.nodeForMember(m))
 	}
 	for _, n := range c.Nodes {
 		m := n.Member.Data
@@ -389,6 +399,23 @@ func (c *Cluster) orderByMembers() {
 		}
 	}
 	c.Nodes = ordered
+}
+
+// nodeForMember combines a member of the election state with the result of querying it. The node has an
+// error if it was not queried.
+func (c *Cluster) nodeForMember(m group.Member) Node {
+	n, queried := c.Node(m.Data.Node)
+	sameProcess := func(other Node) bool { return other.Member.Eid == m.Eid && other.Member.Data.Node == m.Data.Node }
+	if i := slices.IndexFunc(c.Nodes, sameProcess); i >= 0 {
+		n = c.Nodes[i] // two processes may have the same node ID
+	}
+	if queried && n.Err == nil {
+		m.Data.Admin = n.Member.Data.Admin // the published address may be unreachable from this host
+	} else {
+		n.Err = cmp.Or(n.Err, errors.New("no response at "+m.Data.Admin))
+	}
+	n.Member = m
+	return n
 }
 
 // deriveSnapshot derives the election state from the statuses.

@@ -122,6 +122,23 @@ func EnvName(flag string) string {
 func applySettings(fs *pflag.FlagSet) error {
 	alreadySet := map[string]bool{}
 	fs.Visit(func(f *pflag.Flag) { alreadySet[f.Name] = true })
+	if err := applyEnvironment(fs, alreadySet); err != nil {
+		return err
+	}
+
+	config := fs.Lookup("config")
+	if config == nil || config.Value.String() == "" {
+		return nil
+	}
+	if file, ok := config.Value.(*ConfigFile); ok {
+		return file.load(fs, alreadySet)
+	}
+	return nil
+}
+
+// applyEnvironment sets flags from their environment variables, and adds their names to alreadySet. It
+// skips the flags that are in alreadySet or that are [CommandLineOnly].
+func applyEnvironment(fs *pflag.FlagSet, alreadySet map[string]bool) error {
 	var flags []*pflag.Flag
 	fs.VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
 
@@ -139,14 +156,6 @@ func applySettings(fs *pflag.FlagSet) error {
 		if err := fs.Set(f.Name, value); err != nil {
 			return fmt.Errorf("environment variable %s is %q: %w", EnvName(f.Name), value, err)
 		}
-	}
-
-	config := fs.Lookup("config")
-	if config == nil || config.Value.String() == "" {
-		return nil
-	}
-	if file, ok := config.Value.(*ConfigFile); ok {
-		return file.load(fs, alreadySet)
 	}
 	return nil
 }
@@ -225,25 +234,33 @@ func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, alreadySet map[string
 			sections = append(sections, section)
 			continue
 		}
-		if !isConfigKey(fs, s.Key) {
-			return strictyaml.Errorf(s.Line, "unknown key %q", s.Key)
-		}
-		value, err := s.Text()
-		if err != nil {
+		if err := c.setFlag(fs, s, alreadySet); err != nil {
 			return err
-		}
-		if alreadySet[s.Key] {
-			continue
-		}
-		value = resolvePathSetting(c.path, s.Key, value)
-		if err := fs.Set(s.Key, value); err != nil {
-			return strictyaml.Errorf(s.Line, "%w", err)
 		}
 	}
 	for _, parse := range sections {
 		if err := parse(text); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// setFlag validates one setting of the file, and sets its flag unless the flag is in alreadySet.
+func (c *ConfigFile) setFlag(fs *pflag.FlagSet, s strictyaml.Setting, alreadySet map[string]bool) error {
+	if !isConfigKey(fs, s.Key) {
+		return strictyaml.Errorf(s.Line, "unknown key %q", s.Key)
+	}
+	value, err := s.Text()
+	if err != nil {
+		return err
+	}
+	if alreadySet[s.Key] {
+		return nil
+	}
+	value = resolvePathSetting(c.path, s.Key, value)
+	if err := fs.Set(s.Key, value); err != nil {
+		return strictyaml.Errorf(s.Line, "%w", err)
 	}
 	return nil
 }

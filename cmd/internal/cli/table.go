@@ -69,13 +69,19 @@ func fitColumns(rows [][]string, width int, optional []string) [][]string {
 		}
 	}
 	if excess := total - width; excess > 0 {
-		narrowest := min(minNameWidth, widths[0])
-		nameWidth := max(narrowest, widths[0]-excess)
-		for _, row := range rows {
-			row[0] = component.CutMiddle(row[0], nameWidth, "…")
-		}
+		shortenFirstColumn(rows, widths[0], excess)
 	}
 	return rows
+}
+
+// shortenFirstColumn narrows the first column, which is `width` cells wide, by up to excess cells. It does
+// not narrow the column below minNameWidth.
+func shortenFirstColumn(rows [][]string, width, excess int) {
+	narrowest := min(minNameWidth, width)
+	nameWidth := max(narrowest, width-excess)
+	for _, row := range rows {
+		row[0] = component.CutMiddle(row[0], nameWidth, "…")
+	}
 }
 
 // deleteColumn replaces each row that has column i with a copy that lacks it.

@@ -66,6 +66,7 @@ type frame struct {
 // output replaces the previous screen and is cut to the screen height. Only usage errors are
 // returned. Other errors are displayed, so that a watch continues through a failover.
 func drawFrame(cmd *cobra.Command, run func() error) error {
+	// Collect the output in a buffer. In text mode, the buffer also receives the time and the errors.
 	out := cmd.OutOrStdout()
 	errOut := cmd.ErrOrStderr()
 	buffer := &frame{screen: out}

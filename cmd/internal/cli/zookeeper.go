@@ -50,16 +50,22 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 	if _, err := zk.Session(ctx); err != nil {
 		lastErr := zk.State().Err
 		zk.Close()
-		if errors.Is(lastErr, zkclient.ErrTLS) { // probeServers does not use TLS
-			return nil, zkUnreachableError(textfmt.PlainError(lastErr).Error())
-		}
-		// ctx may have ended, so the probe that explains the failure has its own time limit.
-		probeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 200*time.Millisecond)
-		defer cancel()
-		cause, _ := probeServers(probeCtx, servers, untilAllResults)
-		return nil, zkUnreachableError(cause)
+		return nil, explainSessionFailure(ctx, servers, lastErr)
 	}
 	return zk, nil
+}
+
+// explainSessionFailure returns the error for a client that did not get a session. lastErr is the client's
+// last connection error. Unless that is a TLS error, it probes the servers to find the cause.
+func explainSessionFailure(ctx context.Context, servers []string, lastErr error) error {
+	if errors.Is(lastErr, zkclient.ErrTLS) { // probeServers does not use TLS
+		return zkUnreachableError(textfmt.PlainError(lastErr).Error())
+	}
+	// ctx may have ended, so the probe that explains the failure has its own time limit.
+	probeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 200*time.Millisecond)
+	defer cancel()
+	cause, _ := probeServers(probeCtx, servers, untilAllResults)
+	return zkUnreachableError(cause)
 }
 
 func zkUnreachableError(cause string) error {
@@ -86,25 +92,31 @@ func probeServers(ctx context.Context, servers []string, stopAtFirst bool) (desc
 			dialCtx, cancelDial := context.WithTimeout(ctx, time.Second)
 			defer cancelDial()
 			conn, err := resolver.Dial(dialCtx, "tcp", server)
-			refused[i] = errors.Is(err, syscall.ECONNREFUSED)
-			switch {
-			case err == nil:
+			if err == nil {
 				conn.Close()
 				if stopAtFirst {
 					cancel()
 				}
-				results[i] = server + ": connected, but it is not a ZooKeeper server, has no quorum or is frozen"
-			case refused[i]:
-				results[i] = server + ": connection refused"
-			case errors.As(err, new(*net.DNSError)):
-				results[i] = err.Error()
-			default:
-				results[i] = server + ": connection timed out"
 			}
+			refused[i] = errors.Is(err, syscall.ECONNREFUSED)
+			results[i] = describeProbe(server, err)
 		})
 	}
 	wg.Wait()
 	return strings.Join(results, "; "), !slices.Contains(refused, false)
+}
+
+// describeProbe explains why a server gave no session. err is the result of dialing the server.
+func describeProbe(server string, err error) string {
+	switch {
+	case err == nil:
+		return server + ": connected, but it is not a ZooKeeper server, has no quorum or is frozen"
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return server + ": connection refused"
+	case errors.As(err, new(*net.DNSError)):
+		return err.Error()
+	}
+	return server + ": connection timed out"
 }
 
 // CheckZooKeeper returns an error if it cannot open a session with the given servers. An empty list
@@ -136,6 +148,8 @@ func readZooKeeper(ctx context.Context, target Target) (snap group.Snapshot, pub
 		return snap, nil, err
 	}
 	defer zk.Close()
+
+	// Wait for the first snapshot that is connected or that has a permanent error.
 	observer := group.Observe(group.Config{Client: zk, Path: target.Path})
 	defer observer.Close()
 	for {
@@ -154,13 +168,19 @@ func readZooKeeper(ctx context.Context, target Target) (snap group.Snapshot, pub
 		case <-ctx.Done():
 			s := observer.Snapshot()
 			lastErr := zk.State().Err
-			if errors.Is(lastErr, zkclient.ErrAuthRequired) {
-				return s, nil, UsageError("cannot use ZooKeeper: %w. %s", lastErr, problem.ZooKeeperAuthAdvice)
-			}
-			cause := cmp.Or(s.Err, errors.New("no response"))
-			return s, nil, zkUnreachableError(fmt.Sprintf("cannot read %s: %v", target.Path, cause))
+			return s, nil, explainReadTimeout(target.Path, lastErr, s.Err)
 		}
 	}
+}
+
+// explainReadTimeout returns the error for a read of path that did not finish in time. clientErr and
+// observerErr are the last errors of the ZooKeeper client and of the observer. Both may be nil.
+func explainReadTimeout(path string, clientErr, observerErr error) error {
+	if errors.Is(clientErr, zkclient.ErrAuthRequired) {
+		return UsageError("cannot use ZooKeeper: %w. %s", clientErr, problem.ZooKeeperAuthAdvice)
+	}
+	cause := cmp.Or(observerErr, errors.New("no response"))
+	return zkUnreachableError(fmt.Sprintf("cannot read %s: %v", path, cause))
 }
 
 func noClusterError(target Target) error {

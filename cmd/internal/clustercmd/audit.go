@@ -66,26 +66,21 @@ func fetchAuditEntries(ctx context.Context, target cli.Target, warnings io.Write
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
-	defer cancel()
-	lists := make([][]adminapi.AuditEntry, len(cluster.Nodes))
-	errs := make([]error, len(cluster.Nodes))
-	var wg sync.WaitGroup
-	for i, n := range cluster.Nodes {
-		errs[i] = n.Err
-		if n.Err == nil {
-			wg.Go(func() {
-				client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes}
-				lists[i], errs[i] = client.Audit(ctx)
-			})
-		}
-	}
-	wg.Wait()
+	lists, errs := readAuditLogs(ctx, target, cluster.Nodes)
 
 	allFailed := len(errs) > 0 && !slices.Contains(errs, nil)
 	if allFailed {
 		return nil, errors.Join(errs...)
 	}
+	warnUnreadAuditLogs(warnings, cluster, errs)
+	list := slices.Concat(lists...)
+	slices.SortStableFunc(list, func(a, b adminapi.AuditEntry) int { return a.At.Compare(b.At) })
+	return list, nil
+}
+
+// warnUnreadAuditLogs writes a warning for each node that has an error in errs, and for each member
+// that is not registered in ZooKeeper. errs has one element per node in cluster.Nodes.
+func warnUnreadAuditLogs(warnings io.Writer, cluster cli.Cluster, errs []error) {
 	for i, err := range errs {
 		if err != nil {
 			fmt.Fprintf(warnings, "warning: cannot read the audit log of %s: %v\n", cluster.Nodes[i].Member.Data.Node, err)
@@ -100,9 +95,26 @@ func fetchAuditEntries(ctx context.Context, target cli.Target, warnings io.Write
 			}
 		}
 	}
-	list := slices.Concat(lists...)
-	slices.SortStableFunc(list, func(a, b adminapi.AuditEntry) int { return a.At.Compare(b.At) })
-	return list, nil
+}
+
+// readAuditLogs reads the audit logs of the nodes concurrently. Both results have one element per node.
+func readAuditLogs(ctx context.Context, target cli.Target, nodes []cli.Node) ([][]adminapi.AuditEntry, []error) {
+	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
+	defer cancel()
+	lists := make([][]adminapi.AuditEntry, len(nodes))
+	errs := make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		errs[i] = n.Err
+		if n.Err == nil {
+			wg.Go(func() {
+				client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes}
+				lists[i], errs[i] = client.Audit(ctx)
+			})
+		}
+	}
+	wg.Wait()
+	return lists, errs
 }
 
 // auditRow formats one audit entry as a table row. It escapes client-supplied text.

@@ -38,32 +38,37 @@ an incomplete backup, so check the exit code (set -o pipefail).
 The backup is not encrypted. Store it where others cannot read it.`,
 		Example: "  baton backup create monday.backup\n  baton backup create - | gzip >monday.backup.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			stream, err := openOutputStream(cmd, args[0], "a backup")
-			if err != nil {
-				return err
-			}
-			admin, err := operator.Leader(cmd.Context())
-			if err != nil {
-				return err
-			}
-			from, err := admin.Backup(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer from.Close()
-			var manifest snapshot.Manifest
-			err = writeOutput(cmd.Context(), args[0], stream, func(to io.Writer) (err error) {
-				manifest, err = copyBackup(to, from)
-				return err
-			})
-			if err != nil {
-				return fmt.Errorf("cannot write the backup to %s: %w", describeFile(args[0], "standard output"), explainTruncation(err))
-			}
-			return printBackup(cmd, args[0], "standard output", manifest)
+			return createBackup(cmd, &operator, args[0])
 		},
 	}
 	operator.AddFlags(c)
 	return c
+}
+
+// createBackup copies a backup from the leader to the named file or stream, and prints its summary.
+func createBackup(cmd *cobra.Command, operator *cli.OperatorFlags, name string) error {
+	stream, err := openOutputStream(cmd, name, "a backup")
+	if err != nil {
+		return err
+	}
+	admin, err := operator.Leader(cmd.Context())
+	if err != nil {
+		return err
+	}
+	from, err := admin.Backup(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	var manifest snapshot.Manifest
+	err = writeOutput(cmd.Context(), name, stream, func(to io.Writer) (err error) {
+		manifest, err = copyBackup(to, from)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("cannot write the backup to %s: %w", describeFile(name, "standard output"), explainTruncation(err))
+	}
+	return printBackup(cmd, name, "standard output", manifest)
 }
 
 // copyBackup verifies a backup while it copies it.
@@ -161,12 +166,7 @@ Nodes of the old cluster cannot join the new one.`,
 				return cli.UsageError("%w", err)
 			}
 			if cli.DryRun(cmd) {
-				_, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-					m, err := verifyFile(cmd, args[0])
-					return cli.Effectf("This restores %d bytes of log to %s as node %s. The directory must be empty.",
-						m.End-m.Start, dir, id), err
-				})
-				return err
+				return previewRestore(cmd, args[0], dir, id)
 			}
 			m, err := restoreFile(cmd, args[0], dir, id)
 			if err != nil {
@@ -183,6 +183,16 @@ Nodes of the old cluster cannot join the new one.`,
 	cli.AddConfirmFlags(c)
 	c.Flags().Lookup("yes").Hidden = true // this command never prompts for confirmation
 	return cli.AddOutputFlag(c)
+}
+
+// previewRestore implements --dry-run. It verifies the backup and prints the effect of restoring it.
+func previewRestore(cmd *cobra.Command, file, dir, id string) error {
+	_, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+		m, err := verifyFile(cmd, file)
+		return cli.Effectf("This restores %d bytes of log to %s as node %s. The directory must be empty.",
+			m.End-m.Start, dir, id), err
+	})
+	return err
 }
 
 // restoreFile restores a backup into dir. After a failure, it removes the directories that it created.

@@ -141,22 +141,28 @@ func readBackup(cmd *cobra.Command, name string, read func(io.Reader) error) err
 			"refusing to read a backup from a terminal: redirect the input from a file or a pipe, and run kubectl exec or docker exec with -i but without -t",
 		)
 	}
-	buffered := bufio.NewReaderSize(interruptibleReader{ctx, from}, backupBuffer)
-	_, err := buffered.Peek(1)
-	switch {
-	case errors.Is(err, io.EOF) && name == cli.StandardStream:
-		err = errors.New(
-			"not a Baton backup: the input is empty; check the command that writes it, and run kubectl exec or docker exec with -i",
-		)
-	case errors.Is(err, io.EOF):
-		err = errors.New("not a Baton backup: the input is empty")
-	case err == nil:
-		err = explainTruncation(read(buffered))
-	}
+	err := readNonEmpty(interruptibleReader{ctx, from}, name, read)
 	if err != nil {
 		return fmt.Errorf("%s: %w", describeFile(name, "standard input"), err)
 	}
 	return nil
+}
+
+// readNonEmpty calls `read` with the buffered content of the named backup. It fails if the input is empty.
+func readNonEmpty(from io.Reader, name string, read func(io.Reader) error) error {
+	buffered := bufio.NewReaderSize(from, backupBuffer)
+	_, err := buffered.Peek(1)
+	switch {
+	case errors.Is(err, io.EOF) && name == cli.StandardStream:
+		return errors.New(
+			"not a Baton backup: the input is empty; check the command that writes it, and run kubectl exec or docker exec with -i",
+		)
+	case errors.Is(err, io.EOF):
+		return errors.New("not a Baton backup: the input is empty")
+	case err != nil:
+		return err
+	}
+	return explainTruncation(read(buffered))
 }
 
 // describeFile returns the name of a file for messages, or `stream` if the name is "-".

@@ -54,6 +54,8 @@ and with TLS to ZooKeeper every ZooKeeper server. You can repeat a step.
 		_ = flags.SetAnnotation(name, cli.CommandLineOnly, nil) // fails only for an unknown flag
 	}
 	r.AddFlags(c)
+
+	// Wrap the RunE that AddFlags has installed, so that a completed or offline step needs no cluster.
 	connectAndRun := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		r.dir = args[0]
@@ -119,19 +121,20 @@ func (r *caRotation) load() (err error) {
 // runOnline waits until the previous step has reached the cluster, and then does the step.
 func (r *caRotation) runOnline(cmd *cobra.Command) error {
 	ctx := cmd.Context()
-	err := r.discover(ctx)
-	if err == nil {
-		err = r.checkCluster()
+	if err := r.discover(ctx); err != nil {
+		return err
 	}
-	if err == nil {
-		err = r.await(cmd, func() string { return r.waitingFor(ctx) })
+	if err := r.checkCluster(); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := r.await(cmd, func() string { return r.waitingFor(ctx) }); err != nil {
 		return err
 	}
 	if r.step == setupcmd.VerifyNewCA {
 		return r.finish(cmd)
 	}
+
+	// The other steps change files. The renewal needs the members and the revoked certificates.
 	leader, err := r.LeaderOf(r.cluster)
 	if err != nil {
 		return err
@@ -296,11 +299,24 @@ func (r *caRotation) change(cmd *cobra.Command, members []string, revoked revoca
 	if err != nil {
 		return err
 	}
+
 	contexts, err := r.files.UpdateContexts()
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("Step %d of 4: %s\n", r.step, summary)
+	text := fmt.Sprintf("Step %d of 4: %s\n", r.step, summary) + r.describeChangedFiles(renewals, contexts)
+	result := map[string]any{
+		"step":         r.step,
+		"certificates": renewals,
+		"contexts":     append([]string{}, contexts...),
+	}
+	return cli.Printf(cmd, result, "%s%s Then run:\n\n  %s\n", text, nextAction, r.command(r.step+1))
+}
+
+// describeChangedFiles lists the renewed certificates and the updated contexts, and says which files
+// the operator must copy to the hosts.
+func (r *caRotation) describeChangedFiles(renewals []setupcmd.Renewal, contexts []string) string {
+	text := ""
 	for _, renewal := range renewals {
 		if renewal.Omitted == "" {
 			text += fmt.Sprintf("Renewed %s (%s).\n", renewal.Dir, renewal.Kind)
@@ -316,17 +332,28 @@ func (r *caRotation) change(cmd *cobra.Command, members []string, revoked revoca
 		text += fmt.Sprintf("Copy ca.crt and server.pem from %s to each ZooKeeper server, and restart it.\n",
 			filepath.Join(r.dir, "zookeeper"))
 	}
-	result := map[string]any{
-		"step":         r.step,
-		"certificates": renewals,
-		"contexts":     append([]string{}, contexts...),
-	}
-	return cli.Printf(cmd, result, "%s%s Then run:\n\n  %s\n", text, nextAction, r.command(r.step+1))
+	return text
 }
 
 // finish ends the rotation, and prints what the operator must still do.
 func (r *caRotation) finish(cmd *cobra.Command) error {
 	complete := len(r.skip) == 0
+	text := r.describeOutcome(complete)
+	err := r.files.Finish(complete)
+	if err != nil {
+		return err
+	}
+	result := map[string]any{
+		"step":     r.step,
+		"complete": complete,
+		"skipped":  append([]string{}, r.skip...),
+	}
+	return cli.Printf(cmd, result, "%s", text)
+}
+
+// describeOutcome says what may still trust the old CA, and what the operator must still do. complete
+// means that --skip excluded nothing.
+func (r *caRotation) describeOutcome(complete bool) string {
 	text := "Step 4 of 4: the rotation is complete. Nothing in the cluster trusts the old CA.\n"
 	switch {
 	case !complete:
@@ -342,14 +369,5 @@ func (r *caRotation) finish(cmd *cobra.Command) error {
 	for _, c := range r.files.OldContexts() {
 		text += fmt.Sprintf("The context %s of the cluster %s still depends on the old CA.\n", c.Name, c.Identity.Cluster)
 	}
-	err := r.files.Finish(complete)
-	if err != nil {
-		return err
-	}
-	result := map[string]any{
-		"step":     r.step,
-		"complete": complete,
-		"skipped":  append([]string{}, r.skip...),
-	}
-	return cli.Printf(cmd, result, "%s", text)
+	return text
 }

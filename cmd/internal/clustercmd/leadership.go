@@ -26,44 +26,51 @@ clients reconnect to the new leader. With --to, the command fails if another nod
 is elected. Without --force, it fails if no quorum could elect a new leader.`,
 		Example: "  baton cluster transfer-leader\n  baton cluster transfer-leader --to n2",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx := cmd.Context()
-			cluster, err := operator.Discover(ctx)
-			if err == nil && to != "" {
-				err = cluster.CheckNodes(to)
-			}
-			if err != nil {
-				return err
-			}
-			admin, err := operator.LeaderOf(cluster)
-			if err != nil {
-				return err
-			}
-			admin.Force = force.set
-			if !force.set {
-				if err := availabilityOf(cluster).CheckTransfer(); err != nil {
-					return err
-				}
-			}
-			if err := admin.Transfer(ctx, to); err != nil {
-				return err
-			}
-
-			after, err := awaitSuccessor(ctx, operator.Target, cluster)
-			if err != nil {
-				return err
-			}
-			if err := checkSuccessor(after.Cluster, to); err != nil {
-				return err
-			}
-			record := after.Cluster
-			result := map[string]any{"leader": record.Leader, "epoch": record.Epoch}
-			return cli.Printf(cmd, result, "%s is the leader in epoch %d\n", record.Leader, record.Epoch)
+			return transferLeadership(cmd, &operator, to, force.set)
 		},
 	}
 	c.Flags().StringVar(&to, "to", "", "`ID` of the new leader (default: the most up-to-date follower)")
 	force.addFlag(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// transferLeadership asks the leader to transfer leadership, waits for the new leader, and prints it. If
+// `to` is empty, the leader chooses the follower. Unless force is true, it first checks that a quorum
+// could elect a new leader.
+func transferLeadership(cmd *cobra.Command, operator *cli.OperatorFlags, to string, force bool) error {
+	ctx := cmd.Context()
+	cluster, err := operator.Discover(ctx)
+	if err == nil && to != "" {
+		err = cluster.CheckNodes(to)
+	}
+	if err != nil {
+		return err
+	}
+	admin, err := operator.LeaderOf(cluster)
+	if err != nil {
+		return err
+	}
+	admin.Force = force
+	if !force {
+		if err := availabilityOf(cluster).CheckTransfer(); err != nil {
+			return err
+		}
+	}
+	if err := admin.Transfer(ctx, to); err != nil {
+		return err
+	}
+
+	after, err := awaitSuccessor(ctx, operator.Target, cluster)
+	if err != nil {
+		return err
+	}
+	if err := checkSuccessor(after.Cluster, to); err != nil {
+		return err
+	}
+	record := after.Cluster
+	result := map[string]any{"leader": record.Leader, "epoch": record.Epoch}
+	return cli.Printf(cmd, result, "%s is the leader in epoch %d\n", record.Leader, record.Epoch)
 }
 
 // awaitSuccessor reads the election state until it shows a successor of the leader in `before`. The

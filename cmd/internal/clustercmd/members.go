@@ -89,27 +89,9 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 			}
 		}
 
-		cluster, err := change.Discover(cmd.Context())
-		if err != nil {
+		if ok, err := change.prepare(cmd); !ok {
 			return err
 		}
-		if err := cluster.CheckNodes(change.leave...); err != nil {
-			return err
-		}
-		leader, hasLeader := cluster.Leader()
-		if hasLeader && cluster.WithoutZooKeeper && !leader.Status.ZooKeeper.Connected {
-			err := fmt.Errorf("cannot change the membership, because the leader %s cannot reach ZooKeeper: restore ZooKeeper first",
-				leader.Status.Node)
-			return cli.Exit(cli.ExitUnreachable, err)
-		}
-		if len(change.leave) > 0 || cli.DryRun(cmd) {
-			risk := availabilityOf(cluster).CheckChange(change.join, change.leave)
-			describe := func() (cli.Effect, error) { return change.describe(cluster) }
-			if ok, err := change.force.confirm(cmd, risk, describe); !ok {
-				return err
-			}
-		}
-		change.advice = rotationAdvice(cluster, change.leave)
 		return change.run(cmd)
 	}
 	cli.AddConfirmFlags(c)
@@ -118,6 +100,33 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 	}
 	change.AddFlags(c)
 	return c
+}
+
+// prepare checks that the cluster can make the change, and reports whether to proceed. It asks for
+// confirmation if nodes leave, and prints the effect for --dry-run. It also sets ch.advice.
+func (ch *memberChange) prepare(cmd *cobra.Command) (bool, error) {
+	cluster, err := ch.Discover(cmd.Context())
+	if err != nil {
+		return false, err
+	}
+	if err := cluster.CheckNodes(ch.leave...); err != nil {
+		return false, err
+	}
+	leader, hasLeader := cluster.Leader()
+	if hasLeader && cluster.WithoutZooKeeper && !leader.Status.ZooKeeper.Connected {
+		err := fmt.Errorf("cannot change the membership, because the leader %s cannot reach ZooKeeper: restore ZooKeeper first",
+			leader.Status.Node)
+		return false, cli.Exit(cli.ExitUnreachable, err)
+	}
+	if len(ch.leave) > 0 || cli.DryRun(cmd) {
+		risk := availabilityOf(cluster).CheckChange(ch.join, ch.leave)
+		describe := func() (cli.Effect, error) { return ch.describe(cluster) }
+		if ok, err := ch.force.confirm(cmd, risk, describe); !ok {
+			return false, err
+		}
+	}
+	ch.advice = rotationAdvice(cluster, ch.leave)
+	return true, nil
 }
 
 // memberChange is one request to change the membership.
@@ -209,6 +218,8 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 		}
 		ch.accepted = time.Now()
 	}
+
+	// Read the progress from the election state.
 	snap, err := cli.ReadTree(ctx, ch.Target)
 	if err != nil || !snap.Connected || snap.Cluster == nil {
 		return "for ZooKeeper, or for a node that is connected to it", nil
@@ -287,6 +298,12 @@ func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err e
 			strings.Join(members, ", "))
 	}
 
+	return cmp.Or(describeJoining(wanted, members, running), waitingForQuorums), nil
+}
+
+// describeJoining says what each wanted node that is not yet a member must still do. It returns "" if
+// all wanted nodes are members.
+func describeJoining(wanted, members []string, running map[string]group.MemberData) string {
 	var waits []string
 	for _, id := range wanted {
 		if slices.Contains(members, id) {
@@ -302,7 +319,7 @@ func changeProgress(snap group.Snapshot, wanted []string) (waiting string, err e
 			waits = append(waits, "for "+id+" to catch up")
 		}
 	}
-	return cmp.Or(strings.Join(waits, ", "), waitingForQuorums), nil
+	return strings.Join(waits, ", ")
 }
 
 // member is one row of baton member list.
@@ -369,25 +386,30 @@ func listMembers(cluster cli.Cluster) (list []member) {
 			m.Membership = "leaving"
 		}
 
-		n, listed := cluster.Node(id)
-		m.StompAddress = n.Member.Data.Clients
-		m.AdminAddress = n.Member.Data.Admin
-		if listed && n.Err == nil {
-			m.Reachable = true
-			m.Role = n.Status.Role
-			m.State = n.Status.State
-			m.Version = n.Status.Version
-		}
-		for _, f := range leader.Status.Followers {
-			if !listed && f.Node == id && f.Connected { // use the leader's view of a node that is not in --endpoints
-				m.Reachable = true
-				m.Role = adminapi.RoleFollower
-				m.State = f.State
-			}
-		}
+		m.setStatus(cluster, leader)
 		list = append(list, m)
 	}
 	return list
+}
+
+// setStatus sets the member's addresses, reachability, role, state and version from the queried nodes.
+func (m *member) setStatus(cluster cli.Cluster, leader cli.Node) {
+	n, listed := cluster.Node(m.Node)
+	m.StompAddress = n.Member.Data.Clients
+	m.AdminAddress = n.Member.Data.Admin
+	if listed && n.Err == nil {
+		m.Reachable = true
+		m.Role = n.Status.Role
+		m.State = n.Status.State
+		m.Version = n.Status.Version
+	}
+	for _, f := range leader.Status.Followers {
+		if !listed && f.Node == m.Node && f.Connected { // use the leader's view of a node that is not in --endpoints
+			m.Reachable = true
+			m.Role = adminapi.RoleFollower
+			m.State = f.State
+		}
+	}
 }
 
 func memberRow(m member) string {

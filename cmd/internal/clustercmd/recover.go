@@ -71,25 +71,9 @@ func runRecovery(cmd *cobra.Command, operator *cli.OperatorFlags) error {
 		}
 	}
 
-	prompted := false
-	describe := func() (cli.Effect, error) {
-		prompted = true
-		return cli.Effect{
-			Text:    "This discards all data that is not in the log of " + report.Source + ".",
-			Details: report,
-		}, nil
-	}
-	if ok, err := cli.Confirm(cmd, describe); !ok {
+	preview, ok, err := confirmRecovery(ctx, cmd, operator.Target, preview)
+	if !ok {
 		return err
-	}
-	if prompted { // nodes may have started or stopped during the prompt
-		preview, err = previewRecovery(ctx, operator.Target)
-		if err != nil {
-			return err
-		}
-		if !slices.Equal(preview.report.Logs, report.Logs) {
-			return errors.New("recovery canceled because the logs changed after they were listed: run the command again")
-		}
 	}
 
 	leader, err := preview.apply(ctx, operator.Target)
@@ -99,6 +83,30 @@ func runRecovery(cmd *cobra.Command, operator *cli.OperatorFlags) error {
 	report.Leader = leader.Node
 	report.Epoch = leader.Epoch
 	return cli.Printf(cmd, report, "\nRecovered: %s is the leader in epoch %d.\n", leader.Node, leader.Epoch)
+}
+
+// confirmRecovery asks for confirmation, and returns the plan to apply. Nodes may start or stop during a
+// prompt, so it then plans the recovery again, and fails if the logs have changed.
+func confirmRecovery(ctx context.Context, cmd *cobra.Command, target cli.Target, shown recoveryPreview) (recoveryPreview, bool, error) {
+	prompted := false
+	describe := func() (cli.Effect, error) {
+		prompted = true
+		return cli.Effect{
+			Text:    "This discards all data that is not in the log of " + shown.report.Source + ".",
+			Details: shown.report,
+		}, nil
+	}
+	if ok, err := cli.Confirm(cmd, describe); !ok || !prompted {
+		return shown, ok, err
+	}
+	current, err := previewRecovery(ctx, target)
+	if err != nil {
+		return current, false, err
+	}
+	if !slices.Equal(current.report.Logs, shown.report.Logs) {
+		return current, false, errors.New("recovery canceled because the logs changed after they were listed: run the command again")
+	}
+	return current, true, nil
 }
 
 // switchToZooKeeper makes the target discover nodes through ZooKeeper instead of --endpoints. The
@@ -137,20 +145,8 @@ func previewRecovery(ctx context.Context, target cli.Target) (preview recoveryPr
 	if cluster.ZooKeeperErr != nil {
 		return preview, cluster.ZooKeeperErr
 	}
-	for _, n := range cluster.Nodes {
-		if n.Err == nil {
-			status := n.Status
-			preview.nodes = append(preview.nodes, adminapi.RecoveryNode{
-				Node:        status.Node,
-				ClusterID:   status.ClusterID,
-				Incarnation: status.Incarnation,
-				Version:     status.Version,
-				Role:        status.Role,
-				Epoch:       status.Epoch,
-				Storage:     &status.Storage,
-			})
-		}
-	}
+	preview.nodes = recoveryNodes(cluster)
+
 	// The loop overwrites this error if any node has responded.
 	err = cli.Exit(cli.ExitUnreachable, errors.New("no node is running: start the nodes first"))
 	for _, address := range cluster.RespondingAddresses() {
@@ -164,6 +160,26 @@ func previewRecovery(ctx context.Context, target cli.Target) (preview recoveryPr
 		}
 	}
 	return preview, err
+}
+
+// recoveryNodes returns the state of each responding node, in the form that a recovery request needs.
+func recoveryNodes(cluster cli.Cluster) []adminapi.RecoveryNode {
+	var nodes []adminapi.RecoveryNode
+	for _, n := range cluster.Nodes {
+		if n.Err == nil {
+			status := n.Status
+			nodes = append(nodes, adminapi.RecoveryNode{
+				Node:        status.Node,
+				ClusterID:   status.ClusterID,
+				Incarnation: status.Incarnation,
+				Version:     status.Version,
+				Role:        status.Role,
+				Epoch:       status.Epoch,
+				Storage:     &status.Storage,
+			})
+		}
+	}
+	return nodes
 }
 
 const recoveryPollInterval = 100 * time.Millisecond
@@ -182,31 +198,37 @@ func discoverUntilReady(ctx context.Context, target cli.Target) (cli.Cluster, er
 		if err != nil {
 			return cluster, err
 		}
-		var notReady error
-		for _, n := range cluster.Nodes {
-			id := n.Member.Data.Node
-			responds := slices.ContainsFunc(cluster.Nodes, func(other cli.Node) bool {
-				return other.Err == nil && other.Status.Node == id
-			})
-			hasSession := n.Member.Eid != ""
-			switch {
-			case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
-				return cluster, n.Err
-			case !hasSession && n.Err != nil: // the node that plans the recovery checks for missing nodes
-				continue
-			case !responds && id != "":
-				notReady = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err)
-				if time.Since(start) > settleTimeout {
-					return cluster, notReady
-				}
-			case n.Err == nil && !n.Status.Storage.Surveyed:
-				notReady = fmt.Errorf("%s is still reading its logs: use a longer --timeout", id)
-			}
-		}
-		if notReady == nil || !sleep.For(ctx, recoveryPollInterval) {
+		canWait, notReady := checkRecoveryReady(cluster, time.Since(start) > settleTimeout)
+		if !canWait || !sleep.For(ctx, recoveryPollInterval) {
 			return cluster, notReady
 		}
 	}
+}
+
+// checkRecoveryReady returns an error if the log of a running node cannot be checked yet. canWait is true
+// only with an error that may be temporary. If settled is true, an unreachable node is a permanent failure.
+func checkRecoveryReady(cluster cli.Cluster, settled bool) (canWait bool, notReady error) {
+	for _, n := range cluster.Nodes {
+		id := n.Member.Data.Node
+		responds := slices.ContainsFunc(cluster.Nodes, func(other cli.Node) bool {
+			return other.Err == nil && other.Status.Node == id
+		})
+		hasSession := n.Member.Eid != ""
+		switch {
+		case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
+			return false, n.Err
+		case !hasSession && n.Err != nil: // the node that plans the recovery checks for missing nodes
+			continue
+		case !responds && id != "":
+			notReady = fmt.Errorf("%s is running but unreachable, so its log cannot be checked: %w", id, n.Err)
+			if settled {
+				return false, notReady
+			}
+		case n.Err == nil && !n.Status.Storage.Surveyed:
+			notReady = fmt.Errorf("%s is still reading its logs: use a longer --timeout", id)
+		}
+	}
+	return notReady != nil, notReady
 }
 
 // printRecovery prints the plan of a forced recovery: the log of each node, the source and the possible

@@ -43,35 +43,7 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 			if err != nil {
 				return err
 			}
-			cluster, err := operator.Discover(cmd.Context())
-			if err != nil {
-				return err
-			}
-			send := func(ctx context.Context, dryRun bool) (adminapi.Revoked, error) {
-				req.DryRun = dryRun
-				req.RevokedAt = time.Now()
-				return revokeOnNodes(ctx, operator.Target, cluster, req, force.set)
-			}
-			describe := func() (cli.Effect, error) {
-				const dryRun = true
-				revoked, err := send(cmd.Context(), dryRun)
-				return cli.Effectf("This permanently revokes %s and closes the affected connections.%s",
-					revoked.Entry, describeInUse(revoked, " ")), err
-			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
-				return err
-			}
-			const dryRun = false
-			revoked, err := send(cmd.Context(), dryRun)
-			if err != nil {
-				return err
-			}
-			note := describeInUse(revoked, "\n")
-			if len(revoked.Offline) > 0 {
-				offline := strings.Join(revoked.Offline, ", ")
-				note += "\nNot connected to ZooKeeper: " + offline + ". A node applies the revocation when it connects."
-			}
-			return cli.Printf(cmd, revoked, "Revoked %s on %s.%s\n", revoked.Entry, strings.Join(revoked.Enforced, ", "), note)
+			return runRevocation(cmd, &operator, req, force.set)
 		},
 	}
 	c.Flags().StringVar(&file, "file", "", "revoke only the certificate in this PEM `file`")
@@ -84,6 +56,40 @@ member that is down applies the revocation when it connects to ZooKeeper.`,
 	force.addFlag(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// runRevocation asks for confirmation, sends the revocation to the nodes, and prints the result. The text
+// of the confirmation comes from a dry run on the nodes.
+func runRevocation(cmd *cobra.Command, operator *cli.OperatorFlags, req adminapi.Revoke, force bool) error {
+	cluster, err := operator.Discover(cmd.Context())
+	if err != nil {
+		return err
+	}
+	send := func(ctx context.Context, dryRun bool) (adminapi.Revoked, error) {
+		req.DryRun = dryRun
+		req.RevokedAt = time.Now()
+		return revokeOnNodes(ctx, operator.Target, cluster, req, force)
+	}
+	describe := func() (cli.Effect, error) {
+		const dryRun = true
+		revoked, err := send(cmd.Context(), dryRun)
+		return cli.Effectf("This permanently revokes %s and closes the affected connections.%s",
+			revoked.Entry, describeInUse(revoked, " ")), err
+	}
+	if ok, err := cli.Confirm(cmd, describe); !ok {
+		return err
+	}
+	const dryRun = false
+	revoked, err := send(cmd.Context(), dryRun)
+	if err != nil {
+		return err
+	}
+	note := describeInUse(revoked, "\n")
+	if len(revoked.Offline) > 0 {
+		offline := strings.Join(revoked.Offline, ", ")
+		note += "\nNot connected to ZooKeeper: " + offline + ". A node applies the revocation when it connects."
+	}
+	return cli.Printf(cmd, revoked, "Revoked %s on %s.%s\n", revoked.Entry, strings.Join(revoked.Enforced, ", "), note)
 }
 
 // describeInUse returns the separator and a warning about the nodes that use a revoked certificate, or
@@ -199,6 +205,12 @@ func revokeOnNodes(ctx context.Context, target cli.Target, cluster cli.Cluster, 
 		return result, explainNoResponse(cluster, failure)
 	}
 
+	return summarizeRevocation(result, enforced, unconfirmed)
+}
+
+// summarizeRevocation completes the last response with the node IDs from all responses. A node that
+// enforces the revocation is neither unconfirmed nor offline. It fails if a node remains unconfirmed.
+func summarizeRevocation(result adminapi.Revoked, enforced, unconfirmed []string) (adminapi.Revoked, error) {
 	result.Enforced = sortedExcept(enforced, nil)
 	result.Unconfirmed = sortedExcept(unconfirmed, enforced)
 	result.Offline = sortedExcept(result.Offline, enforced)
@@ -236,28 +248,37 @@ until the time of the revocation.`,
 			if err != nil {
 				return err
 			}
-			var all revocation.List
-			var failure error
-			answered := false
-			for _, n := range cluster.Nodes {
-				var list revocation.List
-				err := n.Err
-				if err == nil {
-					client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: operator.Nodes}
-					list.Entries, err = client.Revocations(cmd.Context())
-				}
-				all = all.Merge(list)
-				failure = cmp.Or(err, failure)
-				answered = answered || err == nil
-			}
-			if !answered {
-				return explainNoResponse(cluster, failure)
+			all, err := mergeRevocations(cmd.Context(), operator.Target, cluster)
+			if err != nil {
+				return err
 			}
 			return cli.PrintTable(cmd, all.Entries, "KIND\tNAME\tSERIAL\tREVOKED\tREASON", revocationRow)
 		},
 	}
 	operator.AddFlags(c)
 	return c
+}
+
+// mergeRevocations returns the union of the revocation lists of all nodes. It fails only if no node responds.
+func mergeRevocations(ctx context.Context, target cli.Target, cluster cli.Cluster) (revocation.List, error) {
+	var all revocation.List
+	var failure error
+	answered := false
+	for _, n := range cluster.Nodes {
+		var list revocation.List
+		err := n.Err
+		if err == nil {
+			client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes}
+			list.Entries, err = client.Revocations(ctx)
+		}
+		all = all.Merge(list)
+		failure = cmp.Or(err, failure)
+		answered = answered || err == nil
+	}
+	if !answered {
+		return all, explainNoResponse(cluster, failure)
+	}
+	return all, nil
 }
 
 func revocationRow(e revocation.Entry) string {

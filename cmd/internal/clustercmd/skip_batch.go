@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -29,57 +30,72 @@ it. If a version exists that can apply the batch, upgrade instead. Without
 --position, the command only shows the batch.`,
 		Example: "  baton cluster skip-batch\n  baton cluster skip-batch --position 4711",
 		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
-			status, err := admin.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-			result := map[string]any{"node": status.Node, "halt": status.Halt, "skipped": false}
-			hasPosition := cmd.Flags().Changed("position")
-			switch {
-			case status.Halt == nil && hasPosition:
-				return fmt.Errorf("no batch was skipped: the leader %s is not halted", status.Node)
-			case status.Halt == nil:
-				return cli.Printf(cmd, result, "no batch to skip: the leader %s is not halted\n", status.Node)
-			}
-			if !cli.WantsJSON(cmd) {
-				if err := printHalt(cmd.OutOrStdout(), status); err != nil {
-					return err
-				}
-			}
-			if hasPosition && position != status.Halt.Position {
-				return fmt.Errorf("no batch was skipped: --position is %d, but %s is halted at position %d",
-					position, status.Node, status.Halt.Position)
-			}
-			if !hasPosition || cli.DryRun(cmd) {
-				return cli.Printf(cmd, result, "\nNothing was changed. To skip this batch and lose its records, run: %s\n",
-					status.Halt.Command)
-			}
-			describe := func() (cli.Effect, error) {
-				return cli.Effectf("This permanently discards %s at position %d on all nodes.",
-					textfmt.Count(status.Halt.Records, "record"), position), nil
-			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
-				return err
-			}
-			if err := admin.Skip(cmd.Context(), status.Halt.Skip()); err != nil {
-				return err
-			}
-			result["skipped"] = true
-			err = cli.Printf(cmd, result, "skipped the batch at position %d; a quorum has stored this decision\n", position)
-			if err != nil {
-				return err
-			}
-			status, err = admin.Status(cmd.Context())
-			if err == nil && status.Halt != nil { // the node cannot apply a later batch either
-				err = errors.New(status.Node + " " + status.Halt.String())
-			}
-			return err
+			return runSkipBatch(cmd, admin, position)
 		}),
 	}
 	c.Flags().Uint64Var(&position, "position", 0, "log `position` of the batch to skip; omit the flag to see the position")
 	cli.AddConfirmFlags(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// runSkipBatch shows the batch at which the leader is halted. It skips the batch only if --position names
+// it and the user confirms. It fails if the leader then halts at a later batch.
+func runSkipBatch(cmd *cobra.Command, admin *adminapi.Client, position uint64) error {
+	status, err := admin.Status(cmd.Context())
+	if err != nil {
+		return err
+	}
+	result := map[string]any{"node": status.Node, "halt": status.Halt, "skipped": false}
+	hasPosition := cmd.Flags().Changed("position")
+	switch {
+	case status.Halt == nil && hasPosition:
+		return fmt.Errorf("no batch was skipped: the leader %s is not halted", status.Node)
+	case status.Halt == nil:
+		return cli.Printf(cmd, result, "no batch to skip: the leader %s is not halted\n", status.Node)
+	}
+
+	// Show the batch, and stop unless --position names it.
+	if !cli.WantsJSON(cmd) {
+		if err := printHalt(cmd.OutOrStdout(), status); err != nil {
+			return err
+		}
+	}
+	if hasPosition && position != status.Halt.Position {
+		return fmt.Errorf("no batch was skipped: --position is %d, but %s is halted at position %d",
+			position, status.Node, status.Halt.Position)
+	}
+	if !hasPosition || cli.DryRun(cmd) {
+		return cli.Printf(cmd, result, "\nNothing was changed. To skip this batch and lose its records, run: %s\n",
+			status.Halt.Command)
+	}
+
+	// Skip the batch after confirmation.
+	describe := func() (cli.Effect, error) {
+		return cli.Effectf("This permanently discards %s at position %d on all nodes.",
+			textfmt.Count(status.Halt.Records, "record"), position), nil
+	}
+	if ok, err := cli.Confirm(cmd, describe); !ok {
+		return err
+	}
+	if err := admin.Skip(cmd.Context(), status.Halt.Skip()); err != nil {
+		return err
+	}
+	result["skipped"] = true
+	err = cli.Printf(cmd, result, "skipped the batch at position %d; a quorum has stored this decision\n", position)
+	if err != nil {
+		return err
+	}
+	return checkNotHalted(cmd.Context(), admin)
+}
+
+// checkNotHalted returns an error if the node is halted at a batch that it cannot apply.
+func checkNotHalted(ctx context.Context, admin *adminapi.Client) error {
+	status, err := admin.Status(ctx)
+	if err == nil && status.Halt != nil {
+		return errors.New(status.Node + " " + status.Halt.String())
+	}
+	return err
 }
 
 // printHalt prints the batch at which a node has halted, its records and the cause. status.Halt must not

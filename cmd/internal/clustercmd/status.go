@@ -73,41 +73,7 @@ reports the cluster as degraded.`,
 			"  baton status --config /etc/baton/baton.yaml\n" +
 			"  baton status --zk zk1:2181,zk2:2181,zk3:2181 -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cluster, err := operator.Discover(cmd.Context())
-			if slices.ContainsFunc(cluster.Nodes, hasExpiredCertificate) {
-				err = nil // the problem list has the cause and the remedy
-			}
-			if err != nil && !errors.Is(err, adminapi.ErrDenied) { // the problem list reports a denial
-				unknown := clusterStatus{
-					Health:   "unknown",
-					Reason:   err.Error(),
-					Error:    err.Error(),
-					Nodes:    []nodeStatus{},
-					Problems: []problem.Problem{},
-				}
-				return errors.Join(err, cli.Printf(cmd, unknown, "")) // only JSON has output
-			}
-			cluster.RefreshAfterTimeout(cmd.Context(), operator.Target)
-			status := assessCluster(cluster)
-			status.Incompatible = cluster.Snapshot.Incompatible
-			addConnectionFlags(cmd, status.Problems)
-			if !cluster.WithoutZooKeeper && cluster.ZooKeeperErr == nil {
-				if timing, ok := fourletter.QueryTiming(cmd.Context(), operator.PlaintextServers()); ok {
-					status.Advice = timing.Advice()
-				}
-			}
-			if err := cli.Print(cmd, status, status.print); err != nil {
-				return err
-			}
-			switch status.Health {
-			case "healthy":
-				return nil
-			case "degraded":
-				return cli.Exit(cli.ExitFailure, nil)
-			case "unknown":
-				return cli.Exit(cli.ExitUnreachable, err)
-			}
-			return cli.Exit(cli.ExitNoLeader, nil)
+			return runStatus(cmd, &operator)
 		},
 	}
 	cli.AddWatchFlag(c)
@@ -115,6 +81,57 @@ reports the cluster as degraded.`,
 	run := c.RunE // includes the loading of this host's certificates
 	c.RunE = func(cmd *cobra.Command, args []string) error { return reportExpiredCA(cmd, run(cmd, args)) }
 	return c
+}
+
+// runStatus prints the status of the cluster. Its error carries the exit code for the cluster's health.
+func runStatus(cmd *cobra.Command, operator *cli.OperatorFlags) error {
+	cluster, err := operator.Discover(cmd.Context())
+	if slices.ContainsFunc(cluster.Nodes, hasExpiredCertificate) {
+		err = nil // the problem list has the cause and the remedy
+	}
+	if err != nil && !errors.Is(err, adminapi.ErrDenied) { // the problem list reports a denial
+		return errors.Join(err, printUnknownStatus(cmd, err))
+	}
+
+	cluster.RefreshAfterTimeout(cmd.Context(), operator.Target)
+	status := assessCluster(cluster)
+	status.Incompatible = cluster.Snapshot.Incompatible
+	addConnectionFlags(cmd, status.Problems)
+	if !cluster.WithoutZooKeeper && cluster.ZooKeeperErr == nil {
+		if timing, ok := fourletter.QueryTiming(cmd.Context(), operator.PlaintextServers()); ok {
+			status.Advice = timing.Advice()
+		}
+	}
+	if err := cli.Print(cmd, status, status.print); err != nil {
+		return err
+	}
+	return healthExitError(status.Health, err)
+}
+
+// healthExitError returns the error that carries the exit code for a health value, or nil for "healthy".
+// cause is reported only if the health is unknown.
+func healthExitError(health string, cause error) error {
+	switch health {
+	case "healthy":
+		return nil
+	case "degraded":
+		return cli.Exit(cli.ExitFailure, nil)
+	case "unknown":
+		return cli.Exit(cli.ExitUnreachable, cause)
+	}
+	return cli.Exit(cli.ExitNoLeader, nil)
+}
+
+// printUnknownStatus prints the JSON status of a cluster that could not be queried. It prints no text.
+func printUnknownStatus(cmd *cobra.Command, err error) error {
+	unknown := clusterStatus{
+		Health:   "unknown",
+		Reason:   err.Error(),
+		Error:    err.Error(),
+		Nodes:    []nodeStatus{},
+		Problems: []problem.Problem{},
+	}
+	return cli.Printf(cmd, unknown, "")
 }
 
 // reportExpiredCA prints a status if an expired CA certificate in this host's files has caused err. It
@@ -137,21 +154,7 @@ func hasExpiredCertificate(n cli.Node) bool { return adminapi.ExpiredCertificate
 // assessCluster presents the result of [problem.Find]. The values "healthy", "degraded", "no leader"
 // and "unknown" correspond to the exit codes 0, 1, 2 and 3.
 func assessCluster(cluster cli.Cluster) clusterStatus {
-	observed := problem.Cluster{
-		Now:                  time.Now(),
-		ZooKeeperUnreachable: cluster.ZooKeeperErr != nil,
-		ExpiredCA:            cluster.ExpiredCA,
-	}
-	if failure, ok := errors.AsType[*cli.ZooKeeperError](cluster.ZooKeeperErr); ok {
-		observed.ZooKeeperError = failure.Cause
-	}
-	if !cluster.WithoutZooKeeper {
-		observed.Outage = cluster.Diagnose()
-		if record := cluster.Snapshot.Cluster; record != nil {
-			observed.Members = slices.Sorted(maps.Keys(record.Members))
-			observed.Epoch = record.Epoch
-		}
-	}
+	observed := observeCluster(cluster)
 	s := clusterStatus{Health: "no leader", Cluster: cluster.Snapshot.Cluster}
 	s.Nodes, observed.Nodes = listNodes(cluster, observed.Members)
 
@@ -168,16 +171,41 @@ func assessCluster(cluster cli.Cluster) clusterStatus {
 	s.Problems = append([]problem.Problem{}, health.Problems...)
 	s.Anonymous = s.findAnonymousAccess()
 
-	// The epoch is the highest one that the leader or one of its followers reports.
-	for _, n := range s.Nodes {
-		if s.Leader == "" || n.Status == nil {
+	s.Epoch = leaderEpoch(s.Nodes, s.Leader)
+	return s
+}
+
+// leaderEpoch returns the highest epoch that the leader or one of its followers reports, or 0 if leader is empty.
+func leaderEpoch(nodes []nodeStatus, leader string) (epoch uint64) {
+	for _, n := range nodes {
+		if leader == "" || n.Status == nil {
 			continue
 		}
-		if n.Node == s.Leader || n.Status.Leader == s.Leader {
-			s.Epoch = max(s.Epoch, n.Status.Epoch)
+		if n.Node == leader || n.Status.Leader == leader {
+			epoch = max(epoch, n.Status.Epoch)
 		}
 	}
-	return s
+	return epoch
+}
+
+// observeCluster returns the input for [problem.Find], without the reports of the nodes.
+func observeCluster(cluster cli.Cluster) problem.Cluster {
+	observed := problem.Cluster{
+		Now:                  time.Now(),
+		ZooKeeperUnreachable: cluster.ZooKeeperErr != nil,
+		ExpiredCA:            cluster.ExpiredCA,
+	}
+	if failure, ok := errors.AsType[*cli.ZooKeeperError](cluster.ZooKeeperErr); ok {
+		observed.ZooKeeperError = failure.Cause
+	}
+	if !cluster.WithoutZooKeeper {
+		observed.Outage = cluster.Diagnose()
+		if record := cluster.Snapshot.Cluster; record != nil {
+			observed.Members = slices.Sorted(maps.Keys(record.Members))
+			observed.Epoch = record.Epoch
+		}
+	}
+	return observed
 }
 
 // listNodes returns a row and a report for each node and for each member that is down, sorted by ID.
@@ -191,28 +219,12 @@ func listNodes(cluster cli.Cluster, members []string) (rows []nodeStatus, report
 		if superseded {
 			continue // a killed process's znode remains until its session expires
 		}
-		row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
-		report := adminapi.NodeReport{
-			Node:            m.Node,
-			UnhealthyReason: m.UnhealthyReason,
-			DiskFault:       adminapi.DiskFault(m.DiskFault),
-			ClockOffset:     n.ClockOffset,
-			Latency:         n.Latency,
-		}
-		if n.Err != nil {
-			report.Unreachable = adminapi.AbsenceOf(n.Err)
-			report.Error = n.Err.Error()
-			report.Expired = adminapi.ExpiredCertificateOf(n.Err)
-			row.Unreachable = report.Unreachable
-			row.Error = report.Error
-		} else {
-			row.Status = &n.Status
-			report.Status = &n.Status
-		}
+		row, report := summarizeNode(n)
 		rows = append(rows, row)
 		reports = append(reports, report)
 	}
 
+	// Add the members that are down.
 	for _, id := range slices.Concat(members, disconnectedMembers(cluster)) {
 		if !slices.ContainsFunc(rows, func(row nodeStatus) bool { return row.Node == id }) {
 			rows = append(rows, nodeStatus{Node: id, Error: cli.MemberDown, Unreachable: adminapi.NodeNoSession})
@@ -222,6 +234,30 @@ func listNodes(cluster cli.Cluster, members []string) (rows []nodeStatus, report
 	slices.SortStableFunc(rows, func(a, b nodeStatus) int { return strings.Compare(a.Node, b.Node) })
 	slices.SortStableFunc(reports, func(a, b adminapi.NodeReport) int { return strings.Compare(a.Node, b.Node) })
 	return rows, reports
+}
+
+// summarizeNode returns the row that the status shows for a node, and the report that [problem.Find] reads.
+func summarizeNode(n cli.Node) (nodeStatus, adminapi.NodeReport) {
+	m := n.Member.Data
+	row := nodeStatus{Node: m.Node, Eid: n.Member.Eid}
+	report := adminapi.NodeReport{
+		Node:            m.Node,
+		UnhealthyReason: m.UnhealthyReason,
+		DiskFault:       adminapi.DiskFault(m.DiskFault),
+		ClockOffset:     n.ClockOffset,
+		Latency:         n.Latency,
+	}
+	if n.Err != nil {
+		report.Unreachable = adminapi.AbsenceOf(n.Err)
+		report.Error = n.Err.Error()
+		report.Expired = adminapi.ExpiredCertificateOf(n.Err)
+		row.Unreachable = report.Unreachable
+		row.Error = report.Error
+	} else {
+		row.Status = &n.Status
+		report.Status = &n.Status
+	}
+	return row, report
 }
 
 // disconnectedMembers returns the IDs of the members that the leader reports as down. It returns nil
@@ -241,6 +277,46 @@ func disconnectedMembers(cluster cli.Cluster) (ids []string) {
 
 // print writes the text form of the status: the health, the table of nodes, the problems and the notes.
 func (s clusterStatus) print(w io.Writer) error {
+	fmt.Fprintf(w, "%s\n\n", s.headline())
+	t := textfmt.NewTable(w)
+	fmt.Fprintln(t, "NODE\tROLE\tSTATE\tEPOCH\tAPPEND\tCOMMIT\tLAG\tCLIENTS\tADMIN")
+	for _, n := range s.Nodes {
+		s.printNodeRow(t, n)
+	}
+	err := errors.Join(t.Flush(), s.printZooKeeper(w), printProblems(w, s.Problems))
+	for _, note := range append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.Advice) {
+		if note != "" && err == nil {
+			_, err = fmt.Fprintf(w, "\n%s\n", note)
+		}
+	}
+	return err
+}
+
+// printNodeRow writes the table row of a node. For an unreachable node, it writes only the first three columns.
+func (s clusterStatus) printNodeRow(w io.Writer, n nodeStatus) {
+	if n.Status == nil {
+		role := "?"
+		if n.Node == s.Leader {
+			role = adminapi.RoleLeader
+		}
+		state := n.Unreachable
+		switch state {
+		case adminapi.NodeNoSession:
+			state = adminapi.NodeDown
+		case adminapi.NodePortClosed:
+			state = adminapi.NodeUnreachable
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", n.Node, role, state)
+		return
+	}
+	st := n.Status
+	state, lag := s.describeReplication(st)
+	fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, state, st.Epoch,
+		st.Positions.Append, st.Positions.Commit, lag, st.Addresses[listener.STOMP], st.Addresses[listener.Admin])
+}
+
+// headline returns the health, followed by its reason or by the number of problems.
+func (s clusterStatus) headline() string {
 	headline := s.Health
 	if headline == "no leader" && s.Leader != "" { // the leader exists, but cannot serve clients
 		headline = "unavailable"
@@ -250,37 +326,7 @@ func (s clusterStatus) print(w io.Writer) error {
 	} else if n := problem.Total(s.Problems); n > 0 {
 		headline += ", but with " + textfmt.Count(n, "problem")
 	}
-	fmt.Fprintf(w, "%s\n\n", headline)
-	t := textfmt.NewTable(w)
-	fmt.Fprintln(t, "NODE\tROLE\tSTATE\tEPOCH\tAPPEND\tCOMMIT\tLAG\tCLIENTS\tADMIN")
-	for _, n := range s.Nodes {
-		if n.Status == nil {
-			role := "?"
-			if n.Node == s.Leader {
-				role = adminapi.RoleLeader
-			}
-			state := n.Unreachable
-			switch state {
-			case adminapi.NodeNoSession:
-				state = adminapi.NodeDown
-			case adminapi.NodePortClosed:
-				state = adminapi.NodeUnreachable
-			}
-			fmt.Fprintf(t, "%s\t%s\t%s\n", n.Node, role, state)
-			continue
-		}
-		st := n.Status
-		state, lag := s.describeReplication(st)
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, state, st.Epoch,
-			st.Positions.Append, st.Positions.Commit, lag, st.Addresses[listener.STOMP], st.Addresses[listener.Admin])
-	}
-	err := errors.Join(t.Flush(), s.printZooKeeper(w), printProblems(w, s.Problems))
-	for _, note := range append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.Advice) {
-		if note != "" && err == nil {
-			_, err = fmt.Fprintf(w, "\n%s\n", note)
-		}
-	}
-	return err
+	return headline
 }
 
 // printZooKeeper prints the number of ZooKeeper servers, if there are several.

@@ -26,14 +26,6 @@ func printProblems(w io.Writer, list []problem.Problem) error {
 		labelWidth = max(labelWidth, min(component.Width(p.Label), maxLabelColumn))
 	}
 	var out strings.Builder
-	writeWrapped := func(prefix, text string) {
-		lines := []string{prefix + text}
-		hasRoomToWrap := width > component.Width(prefix)+maxLabelColumn // width is 0 without a terminal
-		if hasRoomToWrap {
-			lines = component.WrapHanging(prefix, text, width)
-		}
-		fmt.Fprintln(&out, strings.Join(lines, "\n"))
-	}
 
 	indent := strings.Repeat(" ", len("WARN  ")+labelWidth+len("  "))
 	for i, p := range list {
@@ -41,14 +33,25 @@ func printProblems(w io.Writer, list []problem.Problem) error {
 			out.WriteString("\n")
 		}
 		label := component.Fill(p.Label, max(labelWidth, component.Width(p.Label)))
-		writeWrapped(p.Severity.Label()+"  "+label+"  ", p.Cause)
+		writeWrapped(&out, width, p.Severity.Label()+"  "+label+"  ", p.Cause)
 		if i == 0 || p.Action != list[i-1].Action {
-			writeWrapped(indent, p.Action)
+			writeWrapped(&out, width, indent, p.Action)
 		}
 		fmt.Fprintf(&out, "%s$ %s\n", indent, p.Command)
 	}
 	_, err := io.WriteString(w, out.String())
 	return err
+}
+
+// writeWrapped writes prefix and text to w. It wraps the text at `width` cells with a hanging indent,
+// unless little room remains after the prefix.
+func writeWrapped(w io.Writer, width int, prefix, text string) {
+	lines := []string{prefix + text}
+	hasRoomToWrap := width > component.Width(prefix)+maxLabelColumn // width is 0 without a terminal
+	if hasRoomToWrap {
+		lines = component.WrapHanging(prefix, text, width)
+	}
+	fmt.Fprintln(w, strings.Join(lines, "\n"))
 }
 
 // addConnectionFlags adds the connection flags of the command line to each problem's command, so
@@ -69,21 +72,26 @@ func addConnectionFlags(cmd *cobra.Command, list []problem.Problem) {
 			continue
 		}
 
-		flags := ""
-		for _, f := range given {
-			accepted := target.Flags().Lookup(f.Name) != nil
-			present := strings.Contains(p.Command, " --"+f.Name+" ")
-			if accepted && !present {
-				flags += " " + formatFlag(f)
-			}
-		}
-		path := target.CommandPath()
-		if args, ok := strings.CutPrefix(p.Command, path+" -- "); ok {
-			p.Command = path + flags + " -- " + args
-		} else {
-			p.Command += flags
+		p.Command = insertFlags(p.Command, target, given)
+	}
+}
+
+// insertFlags adds to a command line the given flags that target accepts and that the line lacks. The
+// flags precede a "--" separator that follows the command's name.
+func insertFlags(line string, target *cobra.Command, given []*pflag.Flag) string {
+	flags := ""
+	for _, f := range given {
+		accepted := target.Flags().Lookup(f.Name) != nil
+		present := strings.Contains(line, " --"+f.Name+" ")
+		if accepted && !present {
+			flags += " " + formatFlag(f)
 		}
 	}
+	path := target.CommandPath()
+	if args, ok := strings.CutPrefix(line, path+" -- "); ok {
+		return path + flags + " -- " + args
+	}
+	return line + flags
 }
 
 // givenConnectionFlags returns the flags on the command line that select a cluster or supply

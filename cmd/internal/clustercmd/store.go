@@ -60,42 +60,47 @@ func storeVerifyCommand() *cobra.Command {
 			"what to do.\n\n" + inspectHelp,
 		Example: "  baton store verify /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			found := &findings{out: cmd.OutOrStdout()}
-			list := []inspect.Finding{}
-			walker := inspect.Walker{Dir: args[0], Finding: found.add}
-			if cli.WantsJSON(cmd) {
-				walker.Finding = func(finding inspect.Finding) {
-					found.count++
-					list = append(list, finding)
-				}
-			}
-			walker.Batch = walker.CheckBodies
-			if err := walker.Walk(); err != nil {
-				return found.exitError(err)
-			}
-			walker.CheckRepairable()
-
-			notes := verifyNotes(&walker)
-			text := ""
-			if found.count == 0 {
-				text = fmt.Sprintf("no corruption found: %d segments, positions %d to %d, %d epochs\n",
-					walker.Segments, walker.Start, walker.End, len(walker.Boundaries))
-			}
-			for _, note := range notes {
-				text += "note: " + note + "\n"
-			}
-			result := map[string]any{
-				"ok":       found.count == 0,
-				"findings": list,
-				"notes":    notes,
-				"segments": walker.Segments,
-				"start":    walker.Start,
-				"end":      walker.End,
-				"epochs":   len(walker.Boundaries),
-			}
-			return found.exitError(cli.Printf(cmd, result, "%s", text))
+			return verifyStore(cmd, args[0])
 		},
 	})
+}
+
+// verifyStore checks a data directory. It prints each finding at once, or collects the findings for JSON.
+func verifyStore(cmd *cobra.Command, dir string) error {
+	found := &findings{out: cmd.OutOrStdout()}
+	list := []inspect.Finding{}
+	walker := inspect.Walker{Dir: dir, Finding: found.add}
+	if cli.WantsJSON(cmd) {
+		walker.Finding = func(finding inspect.Finding) {
+			found.count++
+			list = append(list, finding)
+		}
+	}
+	walker.Batch = walker.CheckBodies
+	if err := walker.Walk(); err != nil {
+		return found.exitError(err)
+	}
+	walker.CheckRepairable()
+
+	notes := verifyNotes(&walker)
+	text := ""
+	if found.count == 0 {
+		text = fmt.Sprintf("no corruption found: %d segments, positions %d to %d, %d epochs\n",
+			walker.Segments, walker.Start, walker.End, len(walker.Boundaries))
+	}
+	for _, note := range notes {
+		text += "note: " + note + "\n"
+	}
+	result := map[string]any{
+		"ok":       found.count == 0,
+		"findings": list,
+		"notes":    notes,
+		"segments": walker.Segments,
+		"start":    walker.Start,
+		"end":      walker.End,
+		"epochs":   len(walker.Boundaries),
+	}
+	return found.exitError(cli.Printf(cmd, result, "%s", text))
 }
 
 // verifyNotes returns informational notes about a verified data directory, such as ignored files.
@@ -218,45 +223,53 @@ rejects clients until you accept the loss with baton cluster recover.
 In a cluster of several nodes, the leader repairs a corrupt follower automatically.`,
 		Example: "  baton store repair /var/lib/baton --dry-run\n  baton store repair /var/lib/baton",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			cfg := store.Config{Dir: args[0], DurableCommits: true}
-			found := &findings{out: io.Discard}
-			walker := inspect.Walker{Dir: cfg.Dir, Finding: found.add}
-			if err := walker.Walk(); err != nil {
-				return found.exitError(err)
-			}
-			survey, err := store.SurveyLog(cmd.Context(), cfg, store.CurrentLog)
-			if err != nil {
-				return found.exitError(err)
-			}
-			if found.count == 0 {
-				return fmt.Errorf("the log in %s is not corrupt; nothing was changed; the node repairs its other files when it starts",
-					cfg.Dir)
-			}
-			result := map[string]any{"intact_up_to": apiLogEnd(survey.Usable), "had_reached": apiLogEnd(survey.End)}
-			if !cli.WantsJSON(cmd) {
-				fmt.Fprintf(cmd.OutOrStdout(), "Intact up to:   %s.\nLast known end: %s.\n",
-					describeEnd(survey.Usable), describeEnd(survey.End))
-			}
-			describe := func() (cli.Effect, error) {
-				return cli.Effect{
-					Text:    "This quarantines the log in " + cfg.Dir + " and replaces it with its intact part.",
-					Details: result,
-				}, nil
-			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
-				return err
-			}
-			repaired, err := store.Repair(cmd.Context(), cfg)
-			if err != nil {
-				return err
-			}
-			incomplete := repaired.Usable.Before(survey.End)
-			return printRepair(cmd, cfg, result, incomplete)
+			return repairStore(cmd, args[0])
 		},
 	}
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
 	return cli.AddOutputFlag(c)
+}
+
+// repairStore replaces the corrupt log in dir with its intact part, after it has shown the extent of that
+// part and the user has confirmed. It fails if the log is not corrupt.
+func repairStore(cmd *cobra.Command, dir string) error {
+	cfg := store.Config{Dir: dir, DurableCommits: true}
+	found := &findings{out: io.Discard}
+	walker := inspect.Walker{Dir: cfg.Dir, Finding: found.add}
+	if err := walker.Walk(); err != nil {
+		return found.exitError(err)
+	}
+	survey, err := store.SurveyLog(cmd.Context(), cfg, store.CurrentLog)
+	if err != nil {
+		return found.exitError(err)
+	}
+	if found.count == 0 {
+		return fmt.Errorf("the log in %s is not corrupt; nothing was changed; the node repairs its other files when it starts",
+			cfg.Dir)
+	}
+
+	result := map[string]any{"intact_up_to": apiLogEnd(survey.Usable), "had_reached": apiLogEnd(survey.End)}
+	if !cli.WantsJSON(cmd) {
+		fmt.Fprintf(cmd.OutOrStdout(), "Intact up to:   %s.\nLast known end: %s.\n",
+			describeEnd(survey.Usable), describeEnd(survey.End))
+	}
+	describe := func() (cli.Effect, error) {
+		return cli.Effect{
+			Text:    "This quarantines the log in " + cfg.Dir + " and replaces it with its intact part.",
+			Details: result,
+		}, nil
+	}
+	if ok, err := cli.Confirm(cmd, describe); !ok {
+		return err
+	}
+
+	repaired, err := store.Repair(cmd.Context(), cfg)
+	if err != nil {
+		return err
+	}
+	incomplete := repaired.Usable.Before(survey.End)
+	return printRepair(cmd, cfg, result, incomplete)
 }
 
 // printRepair prints the result of a repair and the next steps.

@@ -52,40 +52,48 @@ func SupportBundleCommand() *cobra.Command {
 			"  baton support-bundle incident.tar.gz --config /etc/baton/baton.yaml\n" +
 			"  kubectl exec baton-0 -- baton support-bundle - >incident.tar.gz",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b := &bundle{
-				createdAt: time.Now().UTC().Truncate(time.Second),
-				files:     map[string][]byte{},
-				missing:   []missingItem{},
-			}
-			file := b.directory() + ".tar.gz"
-			if len(args) > 0 {
-				file = args[0]
-			}
-			stream, err := openOutputStream(cmd, file, "a support bundle")
-			if err != nil {
-				return err
-			}
-			cluster, err := operator.Discover(cmd.Context())
-			if err != nil {
-				return err
-			}
-			b.collect(cmd.Context(), operator.Target, cluster)
-			if errors.Is(cmd.Context().Err(), context.Canceled) {
-				return cmd.Context().Err()
-			}
-			summary := b.addManifest()
-			if err := writeOutput(cmd.Context(), file, stream, b.writeArchive); err != nil {
-				return fmt.Errorf("cannot write the support bundle to %s: %w", describeFile(file, "standard output"), err)
-			}
-			if !slices.ContainsFunc(cluster.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
-				err = cli.Exit(cli.ExitUnreachable, errors.New("no node responds, so the support bundle contains only the ZooKeeper state"))
-			}
-			summary.File = file
-			return errors.Join(err, cli.Print(cmd, summary, summary.print))
+			return writeSupportBundle(cmd, &operator, args)
 		},
 	}
 	operator.AddFlags(c)
 	return c
+}
+
+// writeSupportBundle collects a bundle, writes it to the file in args or to a file with a default name,
+// and prints a summary. If no node responds, it still writes the bundle, and then returns an error.
+func writeSupportBundle(cmd *cobra.Command, operator *cli.OperatorFlags, args []string) error {
+	b := &bundle{
+		createdAt: time.Now().UTC().Truncate(time.Second),
+		files:     map[string][]byte{},
+		missing:   []missingItem{},
+	}
+	file := b.directory() + ".tar.gz"
+	if len(args) > 0 {
+		file = args[0]
+	}
+	stream, err := openOutputStream(cmd, file, "a support bundle")
+	if err != nil {
+		return err
+	}
+
+	cluster, err := operator.Discover(cmd.Context())
+	if err != nil {
+		return err
+	}
+	b.collect(cmd.Context(), operator.Target, cluster)
+	if errors.Is(cmd.Context().Err(), context.Canceled) {
+		return cmd.Context().Err()
+	}
+
+	summary := b.addManifest()
+	if err := writeOutput(cmd.Context(), file, stream, b.writeArchive); err != nil {
+		return fmt.Errorf("cannot write the support bundle to %s: %w", describeFile(file, "standard output"), err)
+	}
+	if !slices.ContainsFunc(cluster.Nodes, func(n cli.Node) bool { return n.Err == nil }) {
+		err = cli.Exit(cli.ExitUnreachable, errors.New("no node responds, so the support bundle contains only the ZooKeeper state"))
+	}
+	summary.File = file
+	return errors.Join(err, cli.Print(cmd, summary, summary.print))
 }
 
 // manifest describes a support bundle. It is the command's result and the file manifest.json.
@@ -151,11 +159,7 @@ func (b *bundle) collect(ctx context.Context, target cli.Target, cluster cli.Clu
 	for i := range cluster.Nodes {
 		redactStatus(&cluster.Nodes[i].Status)
 	}
-	status := assessCluster(cluster)
-	var text bytes.Buffer
-	err := status.print(&text)
-	b.add("status.txt", text.Bytes(), err)
-	b.addJSON("status.json", status, nil)
+	b.addClusterStatus(cluster)
 
 	var wg sync.WaitGroup
 	wg.Go(func() { b.collectZooKeeper(ctx, target, cluster) })
@@ -171,6 +175,12 @@ func (b *bundle) collect(ctx context.Context, target cli.Target, cluster cli.Clu
 			b.collectNode(ctx, &wg, dir, n.Status, &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes})
 		}
 	}
+	b.addUnreachableEndpoints(cluster)
+	wg.Wait()
+}
+
+// addUnreachableEndpoints records the error of each endpoint that did not respond with a node ID.
+func (b *bundle) addUnreachableEndpoints(cluster cli.Cluster) {
 	for _, n := range cluster.Nodes {
 		m := n.Member.Data
 		lacksID := m.Node == m.Admin // an unreachable endpoint has its address as its ID
@@ -178,7 +188,15 @@ func (b *bundle) collect(ctx context.Context, target cli.Target, cluster cli.Clu
 			b.add("endpoint "+m.Admin, nil, n.Err)
 		}
 	}
-	wg.Wait()
+}
+
+// addClusterStatus adds the output of "baton status" as text and as JSON.
+func (b *bundle) addClusterStatus(cluster cli.Cluster) {
+	status := assessCluster(cluster)
+	var text bytes.Buffer
+	err := status.print(&text)
+	b.add("status.txt", text.Bytes(), err)
+	b.addJSON("status.json", status, nil)
 }
 
 // collectZooKeeper adds the cluster's znodes and the statistics of each ZooKeeper server.

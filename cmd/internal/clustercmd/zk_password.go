@@ -77,6 +77,7 @@ func (r *passwordRotation) load(ctx context.Context) error {
 		return err
 	}
 
+	// Read the file of each member, and keep the longest list of passwords. The files of other nodes are obsolete.
 	members := listMembers(r.cluster)
 	var contents []zkclient.Passwords
 	for _, entry := range entries {
@@ -89,13 +90,9 @@ func (r *passwordRotation) load(ctx context.Context) error {
 			continue
 		}
 		r.files = append(r.files, file)
-		text, err := os.ReadFile(file)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		passwords, err := zkclient.ParsePasswords(string(text))
+		passwords, err := readPasswordFile(file)
 		if err != nil {
-			return cli.UsageError("%s: %w", file, err)
+			return err
 		}
 		contents = append(contents, passwords)
 		if len(passwords) > len(r.passwords) {
@@ -103,6 +100,20 @@ func (r *passwordRotation) load(ctx context.Context) error {
 		}
 	}
 
+	if err := r.checkPasswords(contents); err != nil {
+		return err
+	}
+	// A node that is not a member may still have a current password.
+	r.exposed = slices.ContainsFunc(r.obsolete, func(file string) bool {
+		text, _ := os.ReadFile(file)
+		return strings.Contains(string(text), r.passwords[0])
+	})
+	return nil
+}
+
+// checkPasswords fails if no member has a password, or if the first password of a file is not in
+// r.passwords. contents holds the passwords of each file in r.files.
+func (r *passwordRotation) checkPasswords(contents []zkclient.Passwords) error {
 	if len(r.passwords) == 0 {
 		return cli.UsageError("%s contains no %s of a member: specify the directory that baton cluster init created",
 			r.dir, cli.ZKSecretName)
@@ -115,11 +126,20 @@ func (r *passwordRotation) load(ctx context.Context) error {
 				r.files[i])
 		}
 	}
-	r.exposed = slices.ContainsFunc(r.obsolete, func(file string) bool {
-		text, _ := os.ReadFile(file)
-		return strings.Contains(string(text), r.passwords[0])
-	})
 	return nil
+}
+
+// readPasswordFile returns the ZooKeeper passwords in a file. A missing file counts as an empty file.
+func readPasswordFile(file string) (zkclient.Passwords, error) {
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	passwords, err := zkclient.ParsePasswords(string(text))
+	if err != nil {
+		return nil, cli.UsageError("%s: %w", file, err)
+	}
+	return passwords, nil
 }
 
 // start adds a new password to the files, unless they already have one that only members know.

@@ -175,10 +175,14 @@ func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint,
 	if !discovered.FromZooKeeper {
 		nodes = consoleEndpoints(discovered)
 	}
+
+	// Use the election state that the nodes serve, if the flags prefer it.
 	if len(nodes) > 0 && f.PrefersNodes() {
 		f.useServedState(discovered)
 		return nodes, nil
 	}
+
+	// Otherwise watch ZooKeeper, and let the user choose among the clusters below the path.
 	f.watchesZooKeeper = true
 	if errors.Is(cmp.Or(discovered.ZooKeeperErr, err), cli.ErrZooKeeperUnreachable) {
 		return nodes, nil // the console reports the outage and waits for ZooKeeper
@@ -261,6 +265,8 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	logger := slog.New(slog.DiscardHandler)
 	cliSettings := data.CLI{Flags: f.Args()}
 	name := f.clusterName()
+
+	// Create the data source. It reads the election state from the nodes or from a ZooKeeper watch.
 	clientTLS, err := f.MessagingTLS()
 	if err != nil {
 		return err
@@ -290,6 +296,8 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 	if err != nil {
 		return err
 	}
+
+	// Record the session, and run the console.
 	notices := tui.NewNotices()
 	rec, err := f.record.openRecording(recording.Header{Cluster: name}, consoleWarning(src, notices))
 	if err != nil {

@@ -53,15 +53,7 @@ the verbs and the current targets.
 			if len(args) > 1 {
 				req.Target = args[1]
 			}
-			response, err := client.Do(cmd.Context(), req)
-			if err != nil {
-				return cmp.Or(checkTarget(cmd.Context(), client, req), controlError(err))
-			}
-			if cli.WantsJSON(cmd) {
-				return cli.PrintJSONLine(cmd, response)
-			}
-			printChaosResponse(cmd.OutOrStdout(), response, chaosFlags(basePort))
-			return nil
+			return injectFault(cmd, client, req, basePort)
 		},
 	}
 	c.Flags().IntVar(&basePort, "base-port", 0, "base `port` of the demo, if several are running")
@@ -69,6 +61,19 @@ the verbs and the current targets.
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the expected effect and change nothing")
 	cli.AddTimeoutFlag(c, cli.NoTimeout, nil)
 	return cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
+}
+
+// injectFault sends a request to the demo at basePort, and prints the response.
+func injectFault(cmd *cobra.Command, client control.Client, req control.Request, basePort int) error {
+	response, err := client.Do(cmd.Context(), req)
+	if err != nil {
+		return cmp.Or(checkTarget(cmd.Context(), client, req), controlError(err))
+	}
+	if cli.WantsJSON(cmd) {
+		return cli.PrintJSONLine(cmd, response)
+	}
+	printChaosResponse(cmd.OutOrStdout(), response, chaosFlags(basePort))
+	return nil
 }
 
 // findDemoPort returns the base port of the local demo that matches the ZooKeeper flags. It returns

@@ -49,49 +49,60 @@ func findClusters(ctx context.Context, target cli.Target) ([]foundCluster, error
 		return nil, err
 	}
 
-	var clusters []foundCluster
-	znodesLeft := maxSearchZnodes
-	var walk func(parent string, depthLeft int) error
-	walk = func(parent string, depthLeft int) error {
-		znodesLeft--
-		if znodesLeft < 0 {
-			return nil
-		}
-		children, _, err := session.Children(ctx, parent)
-		if errors.Is(err, zkclient.ErrNoNode) {
-			return nil
-		}
-		if errors.Is(err, zkclient.ErrAuth) {
-			return cli.ZKAuthError(target)
-		}
-		if err != nil {
-			return fmt.Errorf("cannot list the znodes below %s: %w", parent, err)
-		}
-		hasClusterRecord := slices.Contains(children, "cluster")
-		candidate := foundCluster{path: parent, foreign: !hasClusterRecord}
-		for _, name := range children {
-			if _, _, ok := group.ParseName(name); ok {
-				candidate.members++
-			}
-		}
-		if candidate.members > 0 || hasClusterRecord {
-			clusters = append(clusters, candidate)
-			return nil
-		}
-		for _, name := range children {
-			if child := path.Join(parent, name); depthLeft > 0 && child != "/zookeeper" {
-				if err := walk(child, depthLeft-1); err != nil {
-					return err
-				}
-			}
-		}
+	search := clusterSearch{session: session, target: target, znodesLeft: maxSearchZnodes}
+	root := cmp.Or(strings.TrimRight(target.Path, "/"), "/")
+	err = search.walk(ctx, root, maxSearchDepth)
+	slices.SortFunc(search.clusters, func(a, b foundCluster) int { return strings.Compare(a.path, b.path) })
+	return search.clusters, err
+}
+
+// A clusterSearch is a depth-first search for clusters in ZooKeeper.
+type clusterSearch struct {
+	session    *zkclient.Session
+	target     cli.Target
+	znodesLeft int            // number of znodes that the search may still list
+	clusters   []foundCluster // the results so far
+}
+
+// walk adds parent to s.clusters if it is a cluster. Otherwise it searches up to depthLeft levels below it.
+func (s *clusterSearch) walk(ctx context.Context, parent string, depthLeft int) error {
+	s.znodesLeft--
+	if s.znodesLeft < 0 {
 		return nil
 	}
+	children, _, err := s.session.Children(ctx, parent)
+	switch {
+	case errors.Is(err, zkclient.ErrNoNode):
+		return nil
+	case errors.Is(err, zkclient.ErrAuth):
+		return cli.ZKAuthError(s.target)
+	case err != nil:
+		return fmt.Errorf("cannot list the znodes below %s: %w", parent, err)
+	}
+	if found, ok := recognizeCluster(parent, children); ok {
+		s.clusters = append(s.clusters, found)
+		return nil
+	}
+	for _, name := range children {
+		if child := path.Join(parent, name); depthLeft > 0 && child != "/zookeeper" {
+			if err := s.walk(ctx, child, depthLeft-1); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
 
-	root := cmp.Or(strings.TrimRight(target.Path, "/"), "/")
-	err = walk(root, maxSearchDepth)
-	slices.SortFunc(clusters, func(a, b foundCluster) int { return strings.Compare(a.path, b.path) })
-	return clusters, err
+// recognizeCluster reports whether a znode with these children is a cluster, and describes it.
+func recognizeCluster(znodePath string, children []string) (foundCluster, bool) {
+	hasClusterRecord := slices.Contains(children, "cluster")
+	found := foundCluster{path: znodePath, foreign: !hasClusterRecord}
+	for _, name := range children {
+		if _, _, ok := group.ParseName(name); ok {
+			found.members++
+		}
+	}
+	return found, found.members > 0 || hasClusterRecord
 }
 
 // promptForCluster asks the user to select a cluster and returns its path. It does not prompt if
@@ -104,13 +115,9 @@ func promptForCluster(clusters []foundCluster, searchPath string, in io.Reader, 
 		return clusters[0].path, nil
 	}
 	fmt.Fprintf(out, "There are several clusters below %s:\n", searchPath)
-	for i, c := range clusters {
-		kind := ""
-		if c.foreign {
-			kind = "  (ActiveMQ)"
-		}
-		fmt.Fprintf(out, "  %d  %s  %d members%s\n", i+1, c.path, c.members, kind)
-	}
+	printClusterChoices(out, clusters)
+
+	// Repeat the prompt until the answer is valid.
 	lines := bufio.NewScanner(in)
 	for {
 		fmt.Fprintf(out, "Select a cluster (1 to %d): ", len(clusters))
@@ -121,5 +128,16 @@ func promptForCluster(clusters []foundCluster, searchPath string, in io.Reader, 
 		if err == nil && n >= 1 && n <= len(clusters) {
 			return clusters[n-1].path, nil
 		}
+	}
+}
+
+// printClusterChoices lists the clusters, numbered from 1.
+func printClusterChoices(out io.Writer, clusters []foundCluster) {
+	for i, c := range clusters {
+		kind := ""
+		if c.foreign {
+			kind = "  (ActiveMQ)"
+		}
+		fmt.Fprintf(out, "  %d  %s  %d members%s\n", i+1, c.path, c.members, kind)
 	}
 }

@@ -169,6 +169,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	f.cluster.NodeArgs = storageArgs(f.cluster, f.load, f.storeLimit) // a lesson can change the workload
 	cli.IgnoreSIGPIPE()                                               // SIGPIPE would kill this process and therefore its nodes
 	if err := cli.CheckZooKeeper(cmd.Context(), f.cluster.ZooKeeper); err != nil {
@@ -273,6 +274,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 	if notice != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), notice)
 	}
+
 	cfg.Progress = timedProgress(cmd)
 	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
 	if err != nil {
@@ -294,6 +296,12 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 		return cli.LaunchFailure(err)
 	}
 
+	return printHeadlessReport(cmd, result, observed)
+}
+
+// printHeadlessReport completes the result with the console's observations, prints it, and returns the
+// run's error. A closed output pipe is not an error.
+func printHeadlessReport(cmd *cobra.Command, result, observed runreport.Report) error {
 	// Only the console has the events, which explain the failovers and list the actions.
 	result.Cluster = observed.Cluster
 	result.Failovers = observed.Failovers
@@ -334,6 +342,8 @@ func watchHeadless(
 		cancel()
 		return nil, err
 	}
+
+	// Run the data source in the background, and record each snapshot.
 	start := time.Now()
 	record := func(s *data.Snapshot) {
 		if rec != nil {
@@ -345,6 +355,7 @@ func watchHeadless(
 		defer close(done)
 		_ = src.Run(ctx, record) // returns when ctx is canceled
 	}()
+
 	stopControl := serveControl(c, src, logger, warn)
 	return func() {
 		stopControl()
@@ -389,17 +400,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		logger:  logger,
 	}
 
-	launchResult := make(chan error, 1)
-	go func() {
-		err := startCluster(ctx, c, f.consoleLoad())
-		if ctx.Err() != nil { // the console ended first
-			err = nil
-		}
-		launchResult <- err
-		if err != nil {
-			cancel()
-		}
-	}()
+	launchResult := startInBackground(ctx, cancel, c, f.consoleLoad())
 	rec, err := f.showConsole(ctx, cmd, console)
 	cancel()
 
@@ -411,6 +412,23 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	f.shutDown(cmd.ErrOrStderr(), c)
 	finishRecording(rec, keepRecording, cmd.ErrOrStderr())
 	return err
+}
+
+// startInBackground starts the cluster and its workload in a goroutine. The channel receives the result,
+// which is nil if ctx ended first. After a failure, it calls closeConsole.
+func startInBackground(ctx context.Context, closeConsole func(), c *cluster.Cluster, workload load.Config) <-chan error {
+	launchResult := make(chan error, 1)
+	go func() {
+		err := startCluster(ctx, c, workload)
+		if ctx.Err() != nil { // the console ended first
+			err = nil
+		}
+		launchResult <- err
+		if err != nil {
+			closeConsole()
+		}
+	}()
+	return launchResult
 }
 
 // demoConsole holds what the console of a demo needs from its command.
@@ -434,16 +452,7 @@ func (f *demoFlags) showConsole(ctx context.Context, cmd *cobra.Command, console
 
 	notices := tui.NewNotices()
 	warn := consoleWarning(src, notices)
-	workload := f.consoleLoad()
-	hasWorkload := workload.Rate > 0 && len(workload.Queues) > 0
-	if hasWorkload && workload.PauseLastQueue {
-		paused := workload.Queues[len(workload.Queues)-1]
-		src.AddEvent("", "the demo pauses the consumers of "+paused+" for up to 8 s in every 30 s")
-	}
-	if f.lesson == "" {
-		src.AddEvent("", browserExampleHint(c))
-		notices.Post(tui.Notice{Text: browserExampleHint(c)})
-	}
+	f.postStartupHints(c, src, notices)
 
 	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, warn)
 	if err != nil {
@@ -464,6 +473,20 @@ func (f *demoFlags) showConsole(ctx context.Context, cmd *cobra.Command, console
 		Logger:   console.logger,
 	}
 	return rec, f.serve.runConsole(ctx, cmd, cfg, course)
+}
+
+// postStartupHints explains the pauses of the workload. Outside a lesson, it also announces the browser example.
+func (f *demoFlags) postStartupHints(c *cluster.Cluster, src *data.Source, notices tui.Notices) {
+	workload := f.consoleLoad()
+	hasWorkload := workload.Rate > 0 && len(workload.Queues) > 0
+	if hasWorkload && workload.PauseLastQueue {
+		paused := workload.Queues[len(workload.Queues)-1]
+		src.AddEvent("", "the demo pauses the consumers of "+paused+" for up to 8 s in every 30 s")
+	}
+	if f.lesson == "" {
+		src.AddEvent("", browserExampleHint(c))
+		notices.Post(tui.Notice{Text: browserExampleHint(c)})
+	}
 }
 
 // consoleLoad returns the workload with which the console starts. Its consumers pause periodically,

@@ -36,16 +36,22 @@ func (f *demoFlags) selectMode(fs *pflag.FlagSet, hasTerminal bool) (notice stri
 	if err != nil {
 		return "", err
 	}
+	return f.fallBackToHeadless(fs), nil
+}
+
+// fallBackToHeadless makes the run headless, and returns the notice that explains it. Unless --fault is
+// set, it plans the tour.
+func (f *demoFlags) fallBackToHeadless(fs *pflag.FlagSet) (notice string) {
 	f.headless = true
 	notice = "Run baton demo in a terminal for the interactive console. This run is headless"
 	if fs.Changed("fault") {
-		return notice + ".", nil
+		return notice + "."
 	}
 	if !fs.Changed("for") {
 		f.duration = tourDuration
 	}
 	f.faults = fault.FormatPlan(tourPlan(f.duration))
-	return notice + ":\nit kills the leader, restarts it, and checks that no message is lost.", nil
+	return notice + ":\nit kills the leader, restarts it, and checks that no message is lost."
 }
 
 // tourPlan returns the faults of the tour for a run of the given duration.

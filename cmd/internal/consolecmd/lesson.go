@@ -87,6 +87,7 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	}
 	launched := false
 	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
+
 	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: timedProgress(cmd)}
 	var observed runreport.Report
 	cfg.Watch = func(c *cluster.Cluster, session *lesson.Session) (func(), error) {
@@ -98,6 +99,7 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
+
 	result := struct {
 		runner.Outcome
 		Failovers []runreport.Failover `json:"failovers"`

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/demo/runreport"
 	"baton/node/pkg/escape"
 	"baton/tui"
 	"baton/tui/recording"
@@ -64,22 +65,29 @@ func (f *recordFlags) openRecording(header recording.Header, warn func(error)) (
 		}
 		return w, nil
 	}
+	return createAutomaticRecording(cfg, warn), nil
+}
+
+// createAutomaticRecording creates a recording in the state directory, named after its start time, and
+// deletes old ones. After a failure it calls warn and returns nil. It does not warn if an attached
+// console has no state directory, as in a container.
+func createAutomaticRecording(cfg recording.Config, warn func(error)) *recording.Writer {
 	var w *recording.Writer
 	dir, err := cli.StateDir()
-	attached := !header.Launched
+	attached := !cfg.Header.Launched
 	if err != nil && attached {
-		return nil, nil
+		return nil
 	}
 	if err == nil {
-		cfg.Path = filepath.Join(dir, "runs", header.At.Format("20060102-150405.000")+recordSuffix)
+		cfg.Path = filepath.Join(dir, "runs", cfg.Header.At.Format("20060102-150405.000")+recordSuffix)
 		w, err = recording.Create(cfg)
 	}
 	if err != nil {
 		warn(fmt.Errorf("this session is not recorded: %w", err))
-		return nil, nil
+		return nil
 	}
 	pruneRecordings(filepath.Dir(cfg.Path))
-	return w, nil
+	return w
 }
 
 // Values of the parameter runBegan of finishRecording.
@@ -206,21 +214,9 @@ func ReportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			last, err := rec.Last()
+			summary, err := summarizeRecording(rec)
 			if err != nil {
 				return err
-			}
-			start := rec.Header.At
-			if rec.Header.Rotated {
-				start = rec.Start()
-			}
-			summary := report.New(last, rec.Events(), start)
-			if rec.Header.Rotated {
-				began := rec.Header.At.Format(time.DateTime)
-				summary.Problems = append(summary.Problems, "the session began at "+began+"; the recording keeps only its most recent part")
-			}
-			if rec.Truncated {
-				summary.Problems = append(summary.Problems, "the recording is truncated, so later events are missing")
 			}
 			if markdown {
 				return cli.Printf(cmd, summary, "%s", summary.Markdown())
@@ -230,4 +226,25 @@ func ReportCommand() *cobra.Command {
 	}
 	c.Flags().BoolVar(&markdown, "markdown", false, "print Markdown")
 	return cli.AddOutputFlag(c)
+}
+
+// summarizeRecording returns the report for a recording. The report lists a missing beginning or end as a problem.
+func summarizeRecording(rec *recording.Recording) (runreport.Report, error) {
+	last, err := rec.Last()
+	if err != nil {
+		return runreport.Report{}, err
+	}
+	start := rec.Header.At
+	if rec.Header.Rotated {
+		start = rec.Start()
+	}
+	summary := report.New(last, rec.Events(), start)
+	if rec.Header.Rotated {
+		began := rec.Header.At.Format(time.DateTime)
+		summary.Problems = append(summary.Problems, "the session began at "+began+"; the recording keeps only its most recent part")
+	}
+	if rec.Truncated {
+		summary.Problems = append(summary.Problems, "the recording is truncated, so later events are missing")
+	}
+	return summary, nil
 }

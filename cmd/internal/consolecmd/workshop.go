@@ -169,6 +169,8 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 		return cli.LaunchFailure(err)
 	}
 	defer zk.Close()
+
+	// Create the room, which opens a cluster for each seat, and serve it over SSH.
 	clustersOpened := 0 // a new cluster must not find the znodes of the seat's previous one
 	room := workshop.NewRoom(workshop.RoomConfig{
 		Seats:      f.seats,
@@ -183,6 +185,7 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 
+	// Show the instructor's console. Without a terminal, wait for an interrupt.
 	out := cmd.OutOrStdout()
 	sshInfo := server.SSHInfo()
 	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", describeBudget(f.seats), sshInfo.Command, sshInfo.Fingerprint)
@@ -200,12 +203,17 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping all clusters")
 	err = errors.Join(err, server.Close())
-	seats, closeErr := room.Close()
+	return consoleError(errors.Join(err, f.closeRoom(out, room)))
+}
+
+// closeRoom stops the clusters of all seats, and prints their summaries and the location of their files.
+func (f *workshopFlags) closeRoom(out io.Writer, room *workshop.Room) error {
+	seats, err := room.Close()
 	printSeatSummaries(out, seats)
 	if len(seats) > 0 {
 		fmt.Fprintf(out, "the recordings and handouts are in %s\n", escape.ShellQuote(f.recordDir))
 	}
-	return consoleError(errors.Join(err, closeErr))
+	return err
 }
 
 // prepareRecordDir creates the directory of --record-dir. Without that flag, it only sets f.recordDir to

@@ -87,30 +87,35 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 	// An ActiveMQ tree has members, but no cluster record and no node IDs.
 	tree.Foreign = s.Cluster == nil && len(s.Members) > 0
 	for _, m := range s.Members {
-		d := m.Data
-		tree.Foreign = tree.Foreign && d.Node == ""
-		if d.Node == "" { // ActiveMQ members have only a sequence number
-			d.Node = cmp.Or(d.Container, "broker") + "-" + cmp.Or(strings.TrimLeft(m.Eid, "0"), "0")
-		}
-		tree.Members = append(tree.Members, data.Member{
-			Eid:             m.Eid,
-			Node:            d.Node,
-			Session:         fmt.Sprintf("%x", uint64(m.Session)),
-			Position:        d.Position,
-			Epoch:           d.Epoch,
-			Weight:          d.Weight,
-			Sealed:          d.Sealed,
-			Suspect:         d.Suspect,
-			UnhealthyReason: d.UnhealthyReason,
-			DiskFault:       adminapi.DiskFault(d.DiskFault),
-			Elected:         d.Elected,
-			State:           d.State,
-			Address:         d.Address,
-			Clients:         d.Clients,
-			Admin:           d.Admin,
-		})
+		tree.Foreign = tree.Foreign && m.Data.Node == ""
+		tree.Members = append(tree.Members, consoleMember(m))
 	}
 	return tree
+}
+
+// consoleMember converts a member znode for the console. It invents a node ID for an ActiveMQ member.
+func consoleMember(m group.Member) data.Member {
+	d := m.Data
+	if d.Node == "" { // ActiveMQ members have only a sequence number
+		d.Node = cmp.Or(d.Container, "broker") + "-" + cmp.Or(strings.TrimLeft(m.Eid, "0"), "0")
+	}
+	return data.Member{
+		Eid:             m.Eid,
+		Node:            d.Node,
+		Session:         fmt.Sprintf("%x", uint64(m.Session)),
+		Position:        d.Position,
+		Epoch:           d.Epoch,
+		Weight:          d.Weight,
+		Sealed:          d.Sealed,
+		Suspect:         d.Suspect,
+		UnhealthyReason: d.UnhealthyReason,
+		DiskFault:       adminapi.DiskFault(d.DiskFault),
+		Elected:         d.Elected,
+		State:           d.State,
+		Address:         d.Address,
+		Clients:         d.Clients,
+		Admin:           d.Admin,
+	}
 }
 
 // servedTree returns a reader of the election state that the nodes serve. It needs no access to

@@ -110,6 +110,39 @@ func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, f browseFl
 
 // printMessage prints a message with its headers and body. It escapes terminal control characters.
 func printMessage(out io.Writer, m adminapi.Message) error {
+	notes := messageNotes(m)
+	w := bufio.NewWriter(out)
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Ref, formatMillis(m.Timestamp), escape.Text(m.ID), strings.Join(notes, ", "))
+	if letter := deadletter.Describe(&m); letter.Kind != deadletter.Unknown {
+		fmt.Fprintf(w, "\tORIGIN %s  REASON %s\n", escape.Name(letter.Origin), escape.Text(letter.Reason))
+	}
+	for _, h := range m.Headers {
+		if t, ok := h.Time(); ok {
+			h.Value += " (" + t.Format(time.RFC3339) + ")"
+		}
+		fmt.Fprintf(w, "\t%s: %s\n", escape.Text(h.Name), escape.Text(h.Value))
+	}
+	printMessageBody(w, m)
+	return w.Flush()
+}
+
+// printMessageBody writes the indented body of a message. A binary body is written in hexadecimal.
+func printMessageBody(w io.Writer, m adminapi.Message) {
+	body := m.Text
+	isBinary := m.Body != nil
+	if isBinary {
+		body = fmt.Sprintf("% x", m.Body)
+	}
+	if m.Truncated {
+		body += " ..."
+	}
+	for line := range strings.Lines(body) {
+		fmt.Fprintf(w, "\t%s\n", escape.Text(strings.TrimSuffix(line, "\n")))
+	}
+}
+
+// messageNotes returns the size and the notable properties of a message, for the first line of its listing.
+func messageNotes(m adminapi.Message) []string {
 	notes := []string{fmt.Sprintf("%d bytes", m.BodySize)}
 	if m.Opaque {
 		notes = append(notes, "encoded JMS body")
@@ -123,29 +156,7 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	if m.Expires > 0 {
 		notes = append(notes, "expires "+formatMillis(m.Expires))
 	}
-	w := bufio.NewWriter(out)
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", m.Ref, formatMillis(m.Timestamp), escape.Text(m.ID), strings.Join(notes, ", "))
-	if letter := deadletter.Describe(&m); letter.Kind != deadletter.Unknown {
-		fmt.Fprintf(w, "\tORIGIN %s  REASON %s\n", escape.Name(letter.Origin), escape.Text(letter.Reason))
-	}
-	for _, h := range m.Headers {
-		if t, ok := h.Time(); ok {
-			h.Value += " (" + t.Format(time.RFC3339) + ")"
-		}
-		fmt.Fprintf(w, "\t%s: %s\n", escape.Text(h.Name), escape.Text(h.Value))
-	}
-	body := m.Text
-	isBinary := m.Body != nil
-	if isBinary {
-		body = fmt.Sprintf("% x", m.Body)
-	}
-	if m.Truncated {
-		body += " ..."
-	}
-	for line := range strings.Lines(body) {
-		fmt.Fprintf(w, "\t%s\n", escape.Text(strings.TrimSuffix(line, "\n")))
-	}
-	return w.Flush()
+	return notes
 }
 
 // formatMillis formats a time as RFC 3339 in UTC.

@@ -146,36 +146,7 @@ A failover ends the block.`,
 			if err != nil {
 				return err
 			}
-			const allQueues = ""
-			list, err := admin.Connections(cmd.Context(), allQueues)
-			if err != nil {
-				return err
-			}
-			conn, err := findConnection(list, escape.ParseName(args[0]))
-			if err != nil {
-				return err
-			}
-			name := fmt.Sprintf("connection %d from %s", conn.ID, conn.Address)
-			if conn.DisplayName() != "" {
-				name = fmt.Sprintf("client %q (%s)", conn.DisplayName(), name)
-			}
-			describe := func() (cli.Effect, error) {
-				return cli.Effectf("This disconnects %s and redelivers %s.",
-					name, textfmt.Count(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
-			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
-				return err
-			}
-			if err := admin.Disconnect(cmd.Context(), conn.ID, keepOut); err != nil {
-				return err
-			}
-			result := map[string]any{
-				"id":           conn.ID,
-				"client_id":    conn.ClientID,
-				"address":      conn.Address,
-				"disconnected": true,
-			}
-			return cli.Printf(cmd, result, "%s disconnected\n", name)
+			return disconnectClient(cmd, admin, args[0], keepOut)
 		},
 	}
 	c.Flags().DurationVar(&keepOut, "keep-out", 0, "block reconnects for this long")
@@ -183,6 +154,43 @@ A failover ends the block.`,
 	cli.AddConfirmFlags(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// disconnectClient closes a client's connection after confirmation, and blocks reconnection for keepOut.
+// nameOrID is a client ID or a connection number.
+func disconnectClient(cmd *cobra.Command, admin *adminapi.Client, nameOrID string, keepOut time.Duration) error {
+	const allQueues = ""
+	list, err := admin.Connections(cmd.Context(), allQueues)
+	if err != nil {
+		return err
+	}
+	conn, err := findConnection(list, escape.ParseName(nameOrID))
+	if err != nil {
+		return err
+	}
+
+	name := fmt.Sprintf("connection %d from %s", conn.ID, conn.Address)
+	if conn.DisplayName() != "" {
+		name = fmt.Sprintf("client %q (%s)", conn.DisplayName(), name)
+	}
+	describe := func() (cli.Effect, error) {
+		return cli.Effectf("This disconnects %s and redelivers %s.",
+			name, textfmt.Count(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
+	}
+	if ok, err := cli.Confirm(cmd, describe); !ok {
+		return err
+	}
+
+	if err := admin.Disconnect(cmd.Context(), conn.ID, keepOut); err != nil {
+		return err
+	}
+	result := map[string]any{
+		"id":           conn.ID,
+		"client_id":    conn.ClientID,
+		"address":      conn.Address,
+		"disconnected": true,
+	}
+	return cli.Printf(cmd, result, "%s disconnected\n", name)
 }
 
 // findConnection looks up a connection by number, then by client ID, and then by display name. The

@@ -59,15 +59,7 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 		_, err := fmt.Fprintln(w, "no dead letters")
 		return err
 	}
-	total := 0
-	originWidth := len("ORIGIN")
-	for _, g := range groups {
-		total += g.Count
-		originWidth = max(originWidth, component.Width(escape.Name(g.Origin)))
-	}
-	const otherColumns = 31 // cells for GROUP, COUNT, LAST and the gaps
-	const minReasonWidth = 24
-	reasonWidth := max(minReasonWidth, outputWidth(w)-otherColumns-originWidth)
+	reasonWidth := reasonColumnWidth(groups, outputWidth(w))
 
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "GROUP\tCOUNT\tORIGIN\tLAST\tREASON")
@@ -81,11 +73,27 @@ func printGroups(w io.Writer, queue string, groups []*deadletter.Group, now time
 	if err := t.Flush(); err != nil {
 		return err
 	}
+
+	total := 0
+	for _, g := range groups {
+		total += g.Count
+	}
 	_, err := fmt.Fprintf(w, "\n%s in %s. To inspect or retry a group:\n"+
 		"  baton queue browse %[3]s --group %[4]s\n"+
 		"  baton queue retry %[3]s --group %[4]s\n",
 		textfmt.Count(total, "message"), textfmt.Count(len(groups), "group"), queueArgument(queue), groups[0].ID)
 	return err
+}
+
+// reasonColumnWidth returns the cells that remain for the REASON column in a table of the given width.
+func reasonColumnWidth(groups []*deadletter.Group, tableWidth int) int {
+	originWidth := len("ORIGIN")
+	for _, g := range groups {
+		originWidth = max(originWidth, component.Width(escape.Name(g.Origin)))
+	}
+	const otherColumns = 31 // cells for GROUP, COUNT, LAST and the gaps
+	const minReasonWidth = 24
+	return max(minReasonWidth, tableWidth-otherColumns-originWidth)
 }
 
 // addDeadLetterFlags adds --group and --origin. Call it after c.RunE is set.

@@ -60,6 +60,8 @@ func forwardCommand() *cobra.Command {
 				Destination: parseDestination(cmp.Or(toQueue, args[0])),
 				Warn:        newWarningPrinter(cmd),
 			}
+
+			// Validate the flags, and ask for confirmation.
 			if err := checkLimits(opts); err != nil {
 				return err
 			}
@@ -75,11 +77,8 @@ func forwardCommand() *cobra.Command {
 				return err
 			}
 
-			to.timeout = from.timeout
-			if to.CA == "" {
-				to.CA = from.CA
-				to.Cert = cmp.Or(to.Cert, from.Cert)
-			}
+			// Connect to the targets and to the source.
+			to.inheritFrom(&from)
 			for _, uri := range uris {
 				broker, err := to.dialTo("to", uri)
 				if err != nil {
@@ -100,16 +99,7 @@ func forwardCommand() *cobra.Command {
 			}
 
 			result, err := runShovel(cmd, source, target, opts, "forwarded")
-			summary := map[string]any{
-				"forwarded": result.Stored,
-				"source":    source.Destination,
-				"target":    target.Destination,
-				"left":      remainingBacklog(result),
-			}
-			outcome := errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())
-			text := fmt.Sprintf("%d forwarded from %s to %s on %s",
-				result.Stored, source.Destination, target.Destination, textfmt.Count(len(uris), "broker"))
-			return printSummary(cmd, summary, outcome, text)
+			return reportForward(cmd, source, target, result, err)
 		},
 	}
 	from.addFlags(c)
@@ -125,6 +115,31 @@ func forwardCommand() *cobra.Command {
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
 	return c
+}
+
+// reportForward prints the summary of "queue forward", and returns the command's final error. err is the
+// error of the transfer.
+func reportForward(cmd *cobra.Command, source *shovel.STOMPSource, target *shovel.STOMPTarget, result shovel.Result, err error) error {
+	summary := map[string]any{
+		"forwarded": result.Stored,
+		"source":    source.Destination,
+		"target":    target.Destination,
+		"left":      remainingBacklog(result),
+	}
+	outcome := errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())
+	text := fmt.Sprintf("%d forwarded from %s to %s on %s",
+		result.Stored, source.Destination, target.Destination, textfmt.Count(len(target.Clients), "broker"))
+	return printSummary(cmd, summary, outcome, text)
+}
+
+// inheritFrom copies the source's timeout to the flags of a target. Without --to-ca, it also copies the CA,
+// and the certificate unless --to-cert is set.
+func (f *clientFlags) inheritFrom(source *clientFlags) {
+	f.timeout = source.timeout
+	if f.CA == "" {
+		f.CA = source.CA
+		f.Cert = cmp.Or(f.Cert, source.Cert)
+	}
 }
 
 // checkTargets validates the values of --to and resolves the source address. `overlap` means that

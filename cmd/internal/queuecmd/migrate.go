@@ -72,6 +72,7 @@ func migrateCommand() *cobra.Command {
 			if shareAddress(from.Addresses, to.Addresses) {
 				return errSameBroker
 			}
+
 			queues, err := migrateQueues(args)
 			if err != nil {
 				return err
@@ -84,22 +85,7 @@ func migrateCommand() *cobra.Command {
 				return err
 			}
 
-			source := &shovel.OpenWireSource{Endpoint: from.Endpoint, Queues: queues}
-			defer source.Close()
-			target := &shovel.OpenWireTarget{Endpoint: to.Endpoint}
-			defer target.Close()
-			var result shovel.Result
-			sameBroker, err := shovel.SameOpenWireBroker(cmd.Context(), source, target)
-			if sameBroker {
-				return errSameBroker
-			}
-			if err == nil {
-				result, err = runShovel(cmd, source, target, opts, "moved")
-			}
-			if allowUncounted {
-				result.Backlog = excludeUncounted(result.Backlog)
-			}
-			return reportMigration(cmd, queues, result, err)
+			return runMigration(cmd, from.Endpoint, to.Endpoint, queues, opts, allowUncounted)
 		},
 	}
 	from.addFlags(c, "from", "source")
@@ -113,6 +99,27 @@ func migrateCommand() *cobra.Command {
 	c.Flags().BoolVar(&allowUncounted, "allow-uncounted", false,
 		"only warn of backlogs that ActiveMQ does not report, such as those of durable subscriptions")
 	return c
+}
+
+// runMigration moves the messages of the queues and prints the report. It fails if both endpoints belong
+// to the same broker.
+func runMigration(cmd *cobra.Command, from, to shovel.Endpoint, queues []string, opts shovel.Options, allowUncounted bool) error {
+	source := &shovel.OpenWireSource{Endpoint: from, Queues: queues}
+	defer source.Close()
+	target := &shovel.OpenWireTarget{Endpoint: to}
+	defer target.Close()
+	var result shovel.Result
+	sameBroker, err := shovel.SameOpenWireBroker(cmd.Context(), source, target)
+	if sameBroker {
+		return errSameBroker
+	}
+	if err == nil {
+		result, err = runShovel(cmd, source, target, opts, "moved")
+	}
+	if allowUncounted {
+		result.Backlog = excludeUncounted(result.Backlog)
+	}
+	return reportMigration(cmd, queues, result, err)
 }
 
 // reportMigration prints the result of a migration that ended with err, and returns the command's

@@ -55,58 +55,68 @@ func newMoveCommand(move *adminapi.Move, c *cobra.Command) *cobra.Command {
 	operator := cli.OperatorFlags{Timeout: cli.NoTimeout}
 	var filter deadletter.Filter
 	c.RunE = operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-		result := bulkResult{Queue: queueName(args[0])}
-		var groups []*deadletter.Group // the operation moves exactly the messages that the user confirms
-		hasFilter := filter != (deadletter.Filter{})
-		if hasFilter {
-			var err error
-			groups, err = selectGroups(cmd.Context(), admin, result.Queue, move.To, filter)
-			if err != nil {
-				return err
-			}
-		}
-		describe := func() (cli.Effect, error) {
-			target := "back to their original queues"
-			if move.To != "" {
-				target = fmt.Sprintf("to %q", move.To)
-			}
-			if hasFilter {
-				return describeGroups(result.Queue, target, groups), nil
-			}
-			count, err := countSelected(cmd.Context(), admin, result.Queue, move.Refs)
-			effect := cli.Effectf("This moves %s from %q %s.", textfmt.Count(count, "message"), result.Queue, target)
-			return effect.WithMessageCount(count), err
-		}
-		ok, err := cli.Confirm(cmd, describe)
-		if !ok {
-			return err
-		}
-
-		move.All = len(move.Refs) == 0
-		result.Progress, err = runBulk(cmd, "moved", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
-			if !hasFilter {
-				return admin.MoveMessages(cmd.Context(), result.Queue, *move, report)
-			}
-			// deadletter.Move reports the progress, so the single requests need no callback.
-			moveRefs := func(refs []string) (adminapi.Progress, error) {
-				return admin.MoveMessages(cmd.Context(), result.Queue, adminapi.Move{To: move.To, Refs: refs}, nil)
-			}
-			return deadletter.Move(groups, moveRefs, report)
-		})
-		if err != nil {
-			return err
-		}
-		if err := result.print(cmd, "moved"); err != nil {
-			return err
-		}
-		if result.Kept > 0 {
-			return cli.Exit(cli.ExitFailure, nil) // the output already explains the failure
-		}
-		return nil
+		return runMove(cmd, admin, queueName(args[0]), move, filter)
 	})
 	addMessageFlag(c, &move.Refs)
 	addDeadLetterFlags(c, &filter)
 	cli.AddConfirmFlags(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// runMove moves messages from queue after confirmation, and prints the result. With a filter, it moves
+// only the dead letters that match before the confirmation. It fails if a message is kept in the queue.
+func runMove(cmd *cobra.Command, admin *adminapi.Client, queue string, move *adminapi.Move, filter deadletter.Filter) error {
+	result := bulkResult{Queue: queue}
+	var groups []*deadletter.Group // the operation moves exactly the messages that the user confirms
+	hasFilter := filter != (deadletter.Filter{})
+	if hasFilter {
+		var err error
+		groups, err = selectGroups(cmd.Context(), admin, queue, move.To, filter)
+		if err != nil {
+			return err
+		}
+	}
+
+	// Ask for confirmation.
+	describe := func() (cli.Effect, error) {
+		target := "back to their original queues"
+		if move.To != "" {
+			target = fmt.Sprintf("to %q", move.To)
+		}
+		if hasFilter {
+			return describeGroups(queue, target, groups), nil
+		}
+		count, err := countSelected(cmd.Context(), admin, queue, move.Refs)
+		effect := cli.Effectf("This moves %s from %q %s.", textfmt.Count(count, "message"), queue, target)
+		return effect.WithMessageCount(count), err
+	}
+	ok, err := cli.Confirm(cmd, describe)
+	if !ok {
+		return err
+	}
+
+	// Move the messages.
+	move.All = len(move.Refs) == 0
+	result.Progress, err = runBulk(cmd, "moved", func(report func(adminapi.Progress)) (adminapi.Progress, error) {
+		if !hasFilter {
+			return admin.MoveMessages(cmd.Context(), queue, *move, report)
+		}
+		// deadletter.Move reports the progress, so the single requests need no callback.
+		moveRefs := func(refs []string) (adminapi.Progress, error) {
+			return admin.MoveMessages(cmd.Context(), queue, adminapi.Move{To: move.To, Refs: refs}, nil)
+		}
+		return deadletter.Move(groups, moveRefs, report)
+	})
+	if err != nil {
+		return err
+	}
+
+	if err := result.print(cmd, "moved"); err != nil {
+		return err
+	}
+	if result.Kept > 0 {
+		return cli.Exit(cli.ExitFailure, nil) // the output already explains the failure
+	}
+	return nil
 }

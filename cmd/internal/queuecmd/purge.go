@@ -69,44 +69,49 @@ purged but not deleted, and the command fails. A queue that the configuration
 declares cannot be deleted.`,
 		Example: "  baton queue delete orders.old\n  baton queue delete orders.old --dry-run",
 		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			result := bulkResult{Queue: queueName(args[0])}
-			if err := checkDeletable(cmd.Context(), admin, result.Queue); err != nil {
-				return err
-			}
-
-			var allMessages []string // an empty list of references selects all messages
-			filter := adminapi.ScheduleFilter{Queue: result.Queue}
-			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-				n, err := countSelected(cmd.Context(), admin, result.Queue, allMessages)
-				scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
-				effect := cli.Effectf("This permanently deletes the queue %q with %s and %s.",
-					result.Queue, textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message"))
-				return effect.WithMessageCount(n), cmp.Or(err, scheduleErr)
-			})
-			if !ok {
-				return err
-			}
-
-			// Delete the schedules first, so that they cannot refill the queue.
-			result.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), filter)
-			if err != nil {
-				return err
-			}
-			if result.SchedulesDeleted > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "%s deleted\n", textfmt.Count(result.SchedulesDeleted, "scheduled message"))
-			}
-			result.Progress, err = purge(cmd, admin, result.Queue, allMessages)
-			if err != nil {
-				return err
-			}
-			err = admin.DeleteQueue(cmd.Context(), result.Queue)
-			result.Deleted = err == nil
-			return errors.Join(err, result.print(cmd, "purged"))
+			return deleteQueue(cmd, admin, queueName(args[0]))
 		}),
 	}
 	cli.AddConfirmFlags(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// deleteQueue asks for confirmation, and then deletes the queue's schedules, its messages and the queue.
+func deleteQueue(cmd *cobra.Command, admin *adminapi.Client, queue string) error {
+	result := bulkResult{Queue: queue}
+	if err := checkDeletable(cmd.Context(), admin, queue); err != nil {
+		return err
+	}
+
+	var allMessages []string // an empty list of references selects all messages
+	filter := adminapi.ScheduleFilter{Queue: queue}
+	ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+		n, err := countSelected(cmd.Context(), admin, queue, allMessages)
+		scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
+		effect := cli.Effectf("This permanently deletes the queue %q with %s and %s.",
+			queue, textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message"))
+		return effect.WithMessageCount(n), cmp.Or(err, scheduleErr)
+	})
+	if !ok {
+		return err
+	}
+
+	// Delete the schedules first, so that they cannot refill the queue.
+	result.SchedulesDeleted, err = admin.RemoveSchedules(cmd.Context(), filter)
+	if err != nil {
+		return err
+	}
+	if result.SchedulesDeleted > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s deleted\n", textfmt.Count(result.SchedulesDeleted, "scheduled message"))
+	}
+	result.Progress, err = purge(cmd, admin, queue, allMessages)
+	if err != nil {
+		return err
+	}
+	err = admin.DeleteQueue(cmd.Context(), queue)
+	result.Deleted = err == nil
+	return errors.Join(err, result.print(cmd, "purged"))
 }
 
 // checkDeletable returns an error if the leader would refuse to delete a queue after it has been purged,

@@ -74,35 +74,42 @@ being delivered or producers are blocked, the output gives the reason. If
 consumers have selectors, it also shows the headers of the first waiting message.`,
 		Example: "  baton queue info orders\n  baton queue info orders --watch",
 		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
-			ctx := cmd.Context()
-			q, err := findQueue(ctx, admin, queueName(args[0]))
-			if err != nil {
-				return err
-			}
-			scheduled, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: q.Name}, maxCountedSchedules)
-			if err != nil {
-				return err
-			}
-			clients, err := admin.Connections(ctx, q.Name)
-			if err != nil {
-				return err
-			}
-			annotated, _ := withSchedules([]adminapi.Queue{q}, scheduled)
-			info := queueInfo{scheduledQueue: annotated[0], Clients: append([]adminapi.Connection{}, clients...)}
-			if q.WaitsForSelector() {
-				page, err := admin.Browse(ctx, q.Name, adminapi.Browse{Limit: 1, Body: 1})
-				if err != nil {
-					fmt.Fprintf(cmd.ErrOrStderr(), "cannot show the first message: %v\n", err)
-				} else if len(page.Messages) > 0 {
-					info.First = &page.Messages[0]
-				}
-			}
-			return cli.Print(cmd, info, info.print)
+			return showQueue(cmd, admin, queueName(args[0]))
 		}),
 	}
 	cli.AddWatchFlag(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// showQueue prints the statistics and the consumers of a queue. If messages wait because of selectors, it
+// also prints the headers of the first message. A failure to read that message is only a warning.
+func showQueue(cmd *cobra.Command, admin *adminapi.Client, name string) error {
+	ctx := cmd.Context()
+	q, err := findQueue(ctx, admin, name)
+	if err != nil {
+		return err
+	}
+	scheduled, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: q.Name}, maxCountedSchedules)
+	if err != nil {
+		return err
+	}
+	clients, err := admin.Connections(ctx, q.Name)
+	if err != nil {
+		return err
+	}
+
+	annotated, _ := withSchedules([]adminapi.Queue{q}, scheduled)
+	info := queueInfo{scheduledQueue: annotated[0], Clients: append([]adminapi.Connection{}, clients...)}
+	if q.WaitsForSelector() {
+		page, err := admin.Browse(ctx, q.Name, adminapi.Browse{Limit: 1, Body: 1})
+		if err != nil {
+			fmt.Fprintf(cmd.ErrOrStderr(), "cannot show the first message: %v\n", err)
+		} else if len(page.Messages) > 0 {
+			info.First = &page.Messages[0]
+		}
+	}
+	return cli.Print(cmd, info, info.print)
 }
 
 // print writes one row for each value that is not empty, followed by the table of consumers.

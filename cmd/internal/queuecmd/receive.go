@@ -68,26 +68,34 @@ reports them and exits with 1.`,
 				Warn:        newWarningPrinter(cmd),
 			}
 			defer source.Close()
-			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
-			if cli.BeginJSONStream(cmd) {
-				target.Format = formatJSON
-			} else if cli.IsTerminal(target.Out) {
-				target.Format = formatEscapedBody
-			}
-			var result shovel.Result
-			if cli.IsTerminal(target.Out) { // a progress line would mix with the messages
-				result, err = shovel.Run(cmd.Context(), source, target, opts)
-			} else {
-				result, err = runShovel(cmd, source, target, opts, "received")
-			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, escape.Name(source.Destination))
-			backlog := shovel.Backlog{Left: result.Backlog.Left} // omits the warnings about unchecked backlogs
-			return errors.Join(shovelOutcome(cmd, backlog, err), source.Loss())
+			return receiveMessages(cmd, source, opts)
 		},
 	}
 	f.addFlags(c)
 	addLimitFlags(c, &opts)
 	return c
+}
+
+// receiveMessages writes the messages from source to standard output, and their number to standard error.
+func receiveMessages(cmd *cobra.Command, source *shovel.STOMPSource, opts shovel.Options) error {
+	target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
+	if cli.BeginJSONStream(cmd) {
+		target.Format = formatJSON
+	} else if cli.IsTerminal(target.Out) {
+		target.Format = formatEscapedBody
+	}
+
+	var result shovel.Result
+	var err error
+	if cli.IsTerminal(target.Out) { // a progress line would mix with the messages
+		result, err = shovel.Run(cmd.Context(), source, target, opts)
+	} else {
+		result, err = runShovel(cmd, source, target, opts, "received")
+	}
+
+	fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, escape.Name(source.Destination))
+	backlog := shovel.Backlog{Left: result.Backlog.Left} // omits the warnings about unchecked backlogs
+	return errors.Join(shovelOutcome(cmd, backlog, err), source.Loss())
 }
 
 func formatBody(m *client.Message) ([]byte, error) { return append(slices.Clip(m.Body), '\n'), nil }

@@ -51,28 +51,7 @@ not use up its repeat count.`,
 			if err != nil {
 				return err
 			}
-			list, more, err := fetchSchedules(cmd.Context(), admin, request, count)
-			if errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
-				request.Body = 0
-				list, more, err = fetchSchedules(cmd.Context(), admin, request, count)
-				if err == nil && len(list) > 0 {
-					fmt.Fprintln(cmd.ErrOrStderr(), "message bodies are omitted because they need the operate role")
-				}
-			}
-			if err != nil {
-				return err
-			}
-			err = cli.PrintTable(cmd, list, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tSKIPPED\tBYTES\tBODY", scheduleRow)
-			if err != nil {
-				return err
-			}
-			if !cli.WantsJSON(cmd) {
-				printWaiting(cmd.OutOrStdout(), list)
-			}
-			if more {
-				fmt.Fprintln(cmd.ErrOrStderr(), "more schedules exist; use --count 0 to list all")
-			}
-			return nil
+			return listSchedules(cmd, admin, request, count)
 		},
 	}
 	cli.AddWatchFlag(c)
@@ -80,6 +59,34 @@ not use up its repeat count.`,
 	c.Flags().StringVar(&request.Queue, "queue", "", "list only the schedules for this `queue`")
 	c.Flags().IntVar(&count, "count", 100, "maximum number of schedules; 0 means all")
 	return c
+}
+
+// listSchedules prints at most count schedules, or all if count is 0. It omits the message bodies if the
+// user's role may not read them.
+func listSchedules(cmd *cobra.Command, admin *adminapi.Client, request adminapi.ListSchedules, count int) error {
+	list, more, err := fetchSchedules(cmd.Context(), admin, request, count)
+	if errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
+		request.Body = 0
+		list, more, err = fetchSchedules(cmd.Context(), admin, request, count)
+		if err == nil && len(list) > 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), "message bodies are omitted because they need the operate role")
+		}
+	}
+	if err != nil {
+		return err
+	}
+
+	err = cli.PrintTable(cmd, list, "ID\tDESTINATION\tNEXT\tDUE IN\tREPEAT\tSKIPPED\tBYTES\tBODY", scheduleRow)
+	if err != nil {
+		return err
+	}
+	if !cli.WantsJSON(cmd) {
+		printWaiting(cmd.OutOrStdout(), list)
+	}
+	if more {
+		fmt.Fprintln(cmd.ErrOrStderr(), "more schedules exist; use --count 0 to list all")
+	}
+	return nil
 }
 
 // printWaiting prints each reason why listed schedules wait, once per destination.
@@ -164,26 +171,7 @@ schedules. After the command returns, no deleted schedule fires again.`,
 			return nil
 		},
 		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
-			notFound := fmt.Errorf("schedule %q does not exist; it may have been delivered or deleted (see: baton schedule list)",
-				filter.ID)
-			describe := func() (cli.Effect, error) {
-				n, err := countSchedules(cmd.Context(), admin, filter)
-				if err == nil && n == 0 && filter.ID != "" {
-					err = notFound
-				}
-				return cli.Effectf("This permanently deletes %s.", textfmt.Count(n, "scheduled message")).WithMessageCount(n), err
-			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
-				return err
-			}
-			n, err := admin.RemoveSchedules(cmd.Context(), filter)
-			if err != nil {
-				return err
-			}
-			if n == 0 && filter.ID != "" {
-				return notFound
-			}
-			return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%s deleted\n", textfmt.Count(n, "scheduled message"))
+			return deleteSchedules(cmd, admin, filter)
 		}),
 	}
 	c.Flags().StringVar(&filter.Queue, "queue", "", "delete the schedules whose only destination is this `queue`")
@@ -191,6 +179,30 @@ schedules. After the command returns, no deleted schedule fires again.`,
 	cli.AddConfirmFlags(c)
 	operator.AddFlags(c)
 	return c
+}
+
+// deleteSchedules deletes the selected schedules after confirmation. It fails if the filter has an unknown ID.
+func deleteSchedules(cmd *cobra.Command, admin *adminapi.Client, filter adminapi.ScheduleFilter) error {
+	notFound := fmt.Errorf("schedule %q does not exist; it may have been delivered or deleted (see: baton schedule list)",
+		filter.ID)
+	describe := func() (cli.Effect, error) {
+		n, err := countSchedules(cmd.Context(), admin, filter)
+		if err == nil && n == 0 && filter.ID != "" {
+			err = notFound
+		}
+		return cli.Effectf("This permanently deletes %s.", textfmt.Count(n, "scheduled message")).WithMessageCount(n), err
+	}
+	if ok, err := cli.Confirm(cmd, describe); !ok {
+		return err
+	}
+	n, err := admin.RemoveSchedules(cmd.Context(), filter)
+	if err != nil {
+		return err
+	}
+	if n == 0 && filter.ID != "" {
+		return notFound
+	}
+	return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%s deleted\n", textfmt.Count(n, "scheduled message"))
 }
 
 // countSchedules returns the number of schedules that match a deletion filter.

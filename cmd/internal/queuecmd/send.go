@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"baton/cmd/internal/cli"
 	"baton/node/adminapi"
@@ -85,24 +86,15 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 	}
 
 	if !f.discovered {
-		flags := cmd.Flags()
-		for _, name := range []string{"zk", "zk-path"} {
-			if !cli.OnCommandLine(flags, name) {
-				continue
-			}
-			if cli.OnCommandLine(flags, "uri") {
-				return cli.UsageError("--uri and --%s cannot be used together", name)
-			}
-			f.uri = "" // explicit ZooKeeper flags override BATON_URI
-		}
-		if cli.OnCommandLine(flags, "endpoints") {
-			f.uri = "" // overrides BATON_URI
+		if err := f.clearOverriddenURI(cmd.Flags()); err != nil {
+			return err
 		}
 	}
 	if f.uri != "" {
 		return nil
 	}
 
+	// Discover the addresses.
 	if err := f.Locate(cmd); err != nil {
 		return err
 	}
@@ -118,6 +110,24 @@ func (f *clientFlags) resolveURI(cmd *cobra.Command) error {
 	f.uri = strings.Join(addresses, ",")
 	if secure {
 		f.uri = "stomp+ssl://" + f.uri
+	}
+	return nil
+}
+
+// clearOverriddenURI clears f.uri, which may come from BATON_URI, if the command line has --zk, --zk-path
+// or --endpoints. It rejects --uri together with --zk or --zk-path.
+func (f *clientFlags) clearOverriddenURI(flags *pflag.FlagSet) error {
+	for _, name := range []string{"zk", "zk-path"} {
+		if !cli.OnCommandLine(flags, name) {
+			continue
+		}
+		if cli.OnCommandLine(flags, "uri") {
+			return cli.UsageError("--uri and --%s cannot be used together", name)
+		}
+		f.uri = ""
+	}
+	if cli.OnCommandLine(flags, "endpoints") {
+		f.uri = ""
 	}
 	return nil
 }
@@ -161,6 +171,8 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		return nil, cli.UsageError("--%s: %w", flag, err)
 	}
 	isForwardTarget := flag == "to"
+
+	// The flags override the credentials in the URI.
 	cfg.Login = cmp.Or(f.Login, cfg.Login)
 	switch {
 	case isForwardTarget && f.PasscodeFile != "":
@@ -173,22 +185,13 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	}
 
 	if cfg.Secure {
-		keys, err := f.Keys()
-		switch {
-		case err != nil:
+		cfg.TLS, err = f.brokerTLS(cfg, isForwardTarget)
+		if err != nil {
 			return nil, err
-		case f.discovered:
-			certificateOnly := cfg.Login == ""
-			if err := f.CheckIdentity(); err != nil && certificateOnly {
-				return nil, err
-			}
-			cfg.TLS = keys.DiscoveredClientConfig()
-		case keys != nil && isForwardTarget:
-			cfg.TLS = cli.OmitUnacceptedCert(keys.ClientConfig())
-		case keys != nil:
-			cfg.TLS = keys.ClientConfig()
 		}
 	}
+
+	// Never send the password to a discovered address that would expose it, now or after a later discovery.
 	exposesPassword := f.discovered && slices.ContainsFunc(cfg.Addresses, cfg.Exposes)
 	if exposesPassword {
 		return nil, cli.UsageError(
@@ -211,6 +214,27 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	}
 	cfg.Timeout = cmp.Or(cfg.Timeout, f.timeout)
 	return client.New(cfg)
+}
+
+// brokerTLS returns the TLS configuration for the secure addresses in cfg. It returns cfg.TLS unchanged
+// for an explicit address without certificate flags.
+func (f *clientFlags) brokerTLS(cfg client.Config, isForwardTarget bool) (*tls.Config, error) {
+	keys, err := f.Keys()
+	switch {
+	case err != nil:
+		return nil, err
+	case f.discovered:
+		certificateOnly := cfg.Login == ""
+		if err := f.CheckIdentity(); err != nil && certificateOnly {
+			return nil, err
+		}
+		return keys.DiscoveredClientConfig(), nil
+	case keys != nil && isForwardTarget:
+		return cli.OmitUnacceptedCert(keys.ClientConfig()), nil
+	case keys != nil:
+		return keys.ClientConfig(), nil
+	}
+	return cfg.TLS, nil
 }
 
 // loginHint names the login flags that have the given prefix.
@@ -267,19 +291,9 @@ func SendCommand() *cobra.Command {
 		Example: "  baton send orders --body hello\n" +
 			"  seq 1 1000 | baton send orders --window 100",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if window < 1 || window > windowMax {
-				return cli.UsageError("--window is %d: it must be between 1 and %d", window, windowMax)
-			}
-			if count < 0 {
-				return cli.UsageError("--count cannot be negative")
-			}
 			fromStdin := !cmd.Flags().Changed("body")
-			if fromStdin && cli.OnCommandLine(cmd.Flags(), "count") {
-				newWarningPrinter(cmd)("--count has no effect without --body")
-			}
-			if flag := cli.StdinFlag(cmd); flag != "" && fromStdin {
-				return cli.UsageError("--%s reads standard input, so the messages cannot come from there: specify the message with --body",
-					flag)
+			if err := checkSendFlags(cmd, window, count, fromStdin); err != nil {
+				return err
 			}
 
 			f.onRetry = newRetryReporter(cmd.ErrOrStderr())
@@ -311,6 +325,24 @@ func SendCommand() *cobra.Command {
 	c.Flags().IntVar(&window, "window", 1, "maximum number of unconfirmed messages")
 	c.Flags().BoolVar(&transient, "non-persistent", false, "send non-persistent messages")
 	return c
+}
+
+// checkSendFlags validates the flags of "send". fromStdin means that the messages come from standard input.
+func checkSendFlags(cmd *cobra.Command, window, count int, fromStdin bool) error {
+	if window < 1 || window > windowMax {
+		return cli.UsageError("--window is %d: it must be between 1 and %d", window, windowMax)
+	}
+	if count < 0 {
+		return cli.UsageError("--count cannot be negative")
+	}
+	if fromStdin && cli.OnCommandLine(cmd.Flags(), "count") {
+		newWarningPrinter(cmd)("--count has no effect without --body")
+	}
+	if flag := cli.StdinFlag(cmd); flag != "" && fromStdin {
+		return cli.UsageError("--%s reads standard input, so the messages cannot come from there: specify the message with --body",
+			flag)
+	}
+	return nil
 }
 
 // withPersistence sets the header "persistent" and returns the map, which it creates if necessary. It

@@ -79,6 +79,11 @@ func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error 
 	if len(backlog.Left) == 0 {
 		return nil
 	}
+	return leftoverError(backlog)
+}
+
+// leftoverError returns an error that lists the messages that remain at the source.
+func leftoverError(backlog shovel.Backlog) error {
 	var list strings.Builder
 	verb := "may be" // becomes "are" if the size of any backlog is known
 	for _, b := range backlog.Left {

@@ -33,20 +33,9 @@ supplies the role, and --login names the user that sends the message.`,
 			if _, err := operator.LeaderOf(cluster); err != nil {
 				return err
 			}
-			clientTLS, err := operator.MessagingTLS()
+			cfg, err := traceConfig(&operator, cluster)
 			if err != nil {
 				return err
-			}
-			passcode, err := operator.Passcode()
-			if err != nil {
-				return err
-			}
-			cfg := trace.Config{TLS: clientTLS, Login: operator.Login, Passcode: passcode, Nodes: map[string]*adminapi.Client{}}
-			for _, n := range cluster.Nodes {
-				if n.Err == nil {
-					cfg.Nodes[n.Status.Node] = &adminapi.Client{Address: n.Member.Data.Admin, HTTP: operator.Nodes}
-					cfg.Stomp = append(cfg.Stomp, n.Status.Addresses[listener.STOMP])
-				}
 			}
 			result, err := trace.Run(cmd.Context(), cfg)
 			if err != nil {
@@ -59,4 +48,24 @@ supplies the role, and --login names the user that sends the message.`,
 	// The value must not be nil, because package cli treats a nil annotation of this name as missing.
 	_ = c.Flags().SetAnnotation("login", cli.KeepsNodeCredentials, []string{}) // fails only for an unknown flag
 	return c
+}
+
+// traceConfig returns the credentials and the addresses of the responding nodes for a trace.
+func traceConfig(operator *cli.OperatorFlags, cluster cli.Cluster) (trace.Config, error) {
+	clientTLS, err := operator.MessagingTLS()
+	if err != nil {
+		return trace.Config{}, err
+	}
+	passcode, err := operator.Passcode()
+	if err != nil {
+		return trace.Config{}, err
+	}
+	cfg := trace.Config{TLS: clientTLS, Login: operator.Login, Passcode: passcode, Nodes: map[string]*adminapi.Client{}}
+	for _, n := range cluster.Nodes {
+		if n.Err == nil {
+			cfg.Nodes[n.Status.Node] = &adminapi.Client{Address: n.Member.Data.Admin, HTTP: operator.Nodes}
+			cfg.Stomp = append(cfg.Stomp, n.Status.Addresses[listener.STOMP])
+		}
+	}
+	return cfg, nil
 }

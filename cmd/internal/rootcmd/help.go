@@ -97,8 +97,21 @@ func writeFlags(w io.Writer, c *cobra.Command) {
 	if !c.HasParent() {
 		c = withGlobalFlags(c)
 	}
-	var titles []string
-	sections := map[string][]*pflag.Flag{}
+	titles, sections := groupFlags(c)
+
+	for _, title := range append(titles, globalTitle) {
+		fmt.Fprintf(w, "\n%s:\n", title)
+		for _, f := range sections[title] {
+			name, usage := describeFlag(f)
+			writeRow(w, name, flagColumn, usage)
+		}
+	}
+}
+
+// groupFlags returns the visible flags of a command by section title, and the titles in the order of
+// their definition. The titles do not include globalTitle.
+func groupFlags(c *cobra.Command) (titles []string, sections map[string][]*pflag.Flag) {
+	sections = map[string][]*pflag.Flag{}
 	c.Flags().AddFlagSet(c.InheritedFlags())
 	c.Flags().SortFlags = false
 	c.Flags().VisitAll(func(f *pflag.Flag) {
@@ -114,14 +127,7 @@ func writeFlags(w io.Writer, c *cobra.Command) {
 	slices.SortFunc(sections[globalTitle], func(a, b *pflag.Flag) int {
 		return slices.Index(globalFlags, a.Name) - slices.Index(globalFlags, b.Name)
 	})
-
-	for _, title := range append(titles, globalTitle) {
-		fmt.Fprintf(w, "\n%s:\n", title)
-		for _, f := range sections[title] {
-			name, usage := describeFlag(f)
-			writeRow(w, name, flagColumn, usage)
-		}
-	}
+	return titles, sections
 }
 
 // withGlobalFlags returns a command that has all global flags and the flags of root. It is used only

@@ -76,15 +76,21 @@ func unknownCommand(parent *cobra.Command, name string) error {
 func suggestCommands(parent *cobra.Command, name string) []string {
 	name = strings.ToLower(name)
 	typed := strings.TrimSpace(pathOf(parent) + " " + name)
-	var commands []string
 	for _, guess := range guesses {
 		if slices.Contains(guess.typed, typed) {
+			var commands []string
 			for _, command := range guess.commands {
 				commands = append(commands, "baton "+command)
 			}
 			return commands
 		}
 	}
+	return similarCommands(parent, name)
+}
+
+// similarCommands returns the paths of the children or grandchildren of parent whose names resemble name.
+// It returns nil if there are none or more than maxSuggestions.
+func similarCommands(parent *cobra.Command, name string) (commands []string) {
 	children := parent.Commands()
 	var grandchildren []*cobra.Command
 	for _, child := range children {

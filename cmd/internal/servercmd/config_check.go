@@ -64,29 +64,34 @@ defaults because of a setting, --like or little memory. The JSON output lists al
 			if err := node.CheckConfig(cfg); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
 			}
-			warnings := append([]string{}, cfg.Warnings()...)
-			for _, warning := range warnings {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, warning)
-			}
-			result := checkResult{
-				Valid:     true,
-				Node:      cfg.ID,
-				DataDir:   cfg.DataDir,
-				Listen:    listenAddresses(cfg),
-				Warnings:  warnings,
-				Limits:    flagValues(settings.limits.FlagSet),
-				Anonymous: findAnonymousAccess(cfg.Users),
-			}
-			notice := ""
-			if result.Anonymous != nil {
-				notice = result.Anonymous.String() + "\n"
-			}
-			return cli.Printf(cmd, result, "the configuration of node %q is valid\n%s%s", cfg.ID, notice, settings.limits.describeChanges())
+			return printValidConfig(cmd, cfg, settings.limits)
 		},
 	}
 	settings.addFlags(c)
 	c.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "config" }) // "baton node run --help" already lists these flags
 	return cli.AddOutputFlag(c)
+}
+
+// printValidConfig prints the warnings and the summary of a configuration that has passed the check.
+func printValidConfig(cmd *cobra.Command, cfg node.Config, limits limitFlags) error {
+	warnings := append([]string{}, cfg.Warnings()...)
+	for _, warning := range warnings {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s, %s\n", cmd.Flag("config").Value, warning)
+	}
+	result := checkResult{
+		Valid:     true,
+		Node:      cfg.ID,
+		DataDir:   cfg.DataDir,
+		Listen:    listenAddresses(cfg),
+		Warnings:  warnings,
+		Limits:    flagValues(limits.FlagSet),
+		Anonymous: findAnonymousAccess(cfg.Users),
+	}
+	notice := ""
+	if result.Anonymous != nil {
+		notice = result.Anonymous.String() + "\n"
+	}
+	return cli.Printf(cmd, result, "the configuration of node %q is valid\n%s%s", cfg.ID, notice, limits.describeChanges())
 }
 
 // findAnonymousAccess returns the anonymous user of a users file that was already validated. It

@@ -140,17 +140,15 @@ func writeConfigDir(dir string, files map[string]string) error {
 	if err != nil {
 		return err
 	}
-	for _, e := range oldEntries {
-		link, _ := os.Readlink(filepath.Join(dir, e.Name()))
-		isOwn := link == filepath.Join(dataLink, e.Name()) || strings.HasPrefix(e.Name(), dataLink)
-		if !isOwn {
-			return fmt.Errorf("it contains %s, which this command has not created: choose an empty directory", e.Name())
-		}
+	if err := checkOwnEntries(dir, oldEntries); err != nil {
+		return err
 	}
 
 	if err := installVersion(dir, files); err != nil {
 		return err
 	}
+
+	// Remove the earlier versions, and the links to files that no longer exist.
 	for _, e := range oldEntries {
 		_, keep := files[e.Name()]
 		if !keep && e.Name() != dataLink {
@@ -158,6 +156,18 @@ func writeConfigDir(dir string, files map[string]string) error {
 		}
 	}
 	return err
+}
+
+// checkOwnEntries fails if an entry of dir was not created by "config sync".
+func checkOwnEntries(dir string, entries []os.DirEntry) error {
+	for _, e := range entries {
+		link, _ := os.Readlink(filepath.Join(dir, e.Name()))
+		isOwn := link == filepath.Join(dataLink, e.Name()) || strings.HasPrefix(e.Name(), dataLink)
+		if !isOwn {
+			return fmt.Errorf("it contains %s, which this command has not created: choose an empty directory", e.Name())
+		}
+	}
+	return nil
 }
 
 // installVersion writes the files to a new subdirectory of dir, and then points dataLink at it. After

@@ -25,13 +25,8 @@ func (l *logFlags) newLogger(w io.Writer, extraWriters ...io.Writer) (*slog.Logg
 		return nil, nil, cli.UsageError("--log-level is %q: use debug, info, warn or error", l.level)
 	}
 	options := &slog.HandlerOptions{
-		Level: level,
-		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-			if a.Value.Kind() == slog.KindDuration { // JSON would print nanoseconds without a unit
-				a.Value = slog.StringValue(a.Value.Duration().String())
-			}
-			return a
-		},
+		Level:       level,
+		ReplaceAttr: durationAsText,
 	}
 	var newHandler func(io.Writer) slog.Handler
 	switch l.format {
@@ -42,6 +37,7 @@ func (l *logFlags) newLogger(w io.Writer, extraWriters ...io.Writer) (*slog.Logg
 	default:
 		return nil, nil, cli.UsageError("--log-format is %q: use text or json", l.format)
 	}
+
 	out := newLogWriter(w, func(dropped uint64) []byte {
 		var b bytes.Buffer
 		slog.New(newHandler(&b)).Error("log lines dropped because the output was too slow", "lines", dropped)
@@ -49,4 +45,12 @@ func (l *logFlags) newLogger(w io.Writer, extraWriters ...io.Writer) (*slog.Logg
 	})
 	all := io.MultiWriter(append(extraWriters, out)...)
 	return slog.New(newHandler(all)), out, nil
+}
+
+// durationAsText converts a duration attribute to a string, because JSON would print nanoseconds without a unit.
+func durationAsText(_ []string, a slog.Attr) slog.Attr {
+	if a.Value.Kind() == slog.KindDuration {
+		a.Value = slog.StringValue(a.Value.Duration().String())
+	}
+	return a
 }

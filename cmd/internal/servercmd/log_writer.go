@@ -114,7 +114,8 @@ func (l *logWriter) takeBatch() (batch []byte, droppedInNotice uint64, closed bo
 }
 
 // recordShortWrite counts the unwritten lines of a batch as dropped, for example on a full disk.
-// The next batch reports their number.
+// The next batch reports their number. If droppedInNotice is not 0, the batch ends with a notice about
+// that many earlier dropped lines. That notice was not written completely, so they are reported again.
 func (l *logWriter) recordShortWrite(batch []byte, written int, droppedInNotice uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

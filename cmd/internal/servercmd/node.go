@@ -3,6 +3,7 @@ package servercmd
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -112,25 +113,37 @@ func RunCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			zone, offset := time.Now().Zone()
-			localIsUTC := offset == 0
-			if !localIsUTC && cfg.CronTimeZone == "" {
-				cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", zone)
-			}
+			logCronTimeZone(cfg)
 
 			limitHeap(memoryLimit("/"))
-			cfg.FS = vfs.OS{}
-			if cluster.IsTemporary(cfg.DataDir) {
-				cfg.FS = vfs.TemporaryOS{}
-			}
-			if s.drillFile != "" {
-				cfg.FS = diskfault.Start(ctx, cfg.FS, s.drillFile, cfg.Logger)
-			}
+			cfg.FS = selectFileSystem(ctx, cfg, s.drillFile)
 			return runProcess(ctx, cfg, logOutput)
 		},
 	}
 	s.addFlags(c)
 	return c
+}
+
+// selectFileSystem returns the file system for the node's data directory. If drillFile is not empty, the
+// file system injects the faults that this file describes.
+func selectFileSystem(ctx context.Context, cfg node.Config, drillFile string) vfs.FS {
+	var files vfs.FS = vfs.OS{}
+	if cluster.IsTemporary(cfg.DataDir) {
+		files = vfs.TemporaryOS{}
+	}
+	if drillFile != "" {
+		return diskfault.Start(ctx, files, drillFile, cfg.Logger)
+	}
+	return files
+}
+
+// logCronTimeZone logs a notice if cron schedules default to UTC although the host uses another time zone.
+func logCronTimeZone(cfg node.Config) {
+	zone, offset := time.Now().Zone()
+	localIsUTC := offset == 0
+	if !localIsUTC && cfg.CronTimeZone == "" {
+		cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", zone)
+	}
 }
 
 // config returns the node's configuration, with the secrets read from their files.
@@ -199,16 +212,12 @@ func runNode(ctx context.Context, cfg node.Config) error {
 			n.Reload()
 		}
 	})
-	delay, err := takeStartDelay()
-	if err != nil {
+	if err := awaitStartDelay(ctx, cfg.Logger); err != nil {
 		return cli.Exit(cli.ExitUsage, err)
 	}
-	if delay > 0 {
-		cfg.Logger.Info("waiting before the start because the node was killed for a drill", "delay", delay)
-		sleep.For(ctx, delay)
-	}
+
 	var n *node.Node
-	err = node.WaitForNames(ctx, cfg)
+	err := node.WaitForNames(ctx, cfg)
 	if ctx.Err() != nil {
 		cfg.Logger.Info("node stopped during startup")
 		return nil
@@ -223,9 +232,23 @@ func runNode(ctx context.Context, cfg node.Config) error {
 		return err
 	}
 	running.Store(n)
+
 	if err := notifySystemd("READY=1"); err != nil {
 		cfg.Logger.Warn("cannot notify the service manager", "error", err)
 	}
 	context.AfterFunc(ctx, func() { _ = notifySystemd("STOPPING=1") }) // systemd does not depend on this notice, so errors are ignored
 	return n.Run(ctx)
+}
+
+// awaitStartDelay waits for the delay that a preceding "node kill" has requested, or until ctx ends.
+func awaitStartDelay(ctx context.Context, logger *slog.Logger) error {
+	delay, err := takeStartDelay()
+	if err != nil {
+		return err
+	}
+	if delay > 0 {
+		logger.Info("waiting before the start because the node was killed for a drill", "delay", delay)
+		sleep.For(ctx, delay)
+	}
+	return nil
 }

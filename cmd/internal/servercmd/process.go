@@ -93,13 +93,22 @@ func (p *process) Check(ctx context.Context) error {
 	case <-ctx.Done():
 		return errors.New("another configuration check is still running; try again")
 	}
-	for _, flag := range []string{"config", "users", "repl-token-file", "admin-token-file", "zk-password-file"} {
-		if info, err := os.Stat(p.cfg.Flags[flag]); err == nil && !info.Mode().IsRegular() {
-			return fmt.Errorf("--%s %s is not a regular file, so it cannot be read again; restart the node on its host",
-				flag, p.cfg.Flags[flag])
-		}
+	if err := p.checkRereadable(); err != nil {
+		return err
 	}
 
+	result, err := p.runConfigCheck(ctx)
+	if err != nil {
+		return err
+	}
+	if result.Node != p.cfg.ID || result.DataDir != p.cfg.DataDir {
+		return errors.New("--id or --data-dir has changed; undo the change, or restart the node on its host")
+	}
+	return checkNewAddresses(ctx, listenAddresses(p.cfg), result.Listen)
+}
+
+// runConfigCheck runs "config check" with the node's flags in a child process, and returns its result.
+func (p *process) runConfigCheck(ctx context.Context) (checkResult, error) {
 	var stdout, stderr bytes.Buffer
 	args := slices.Concat([]string{"config", "check", "--output=json"}, p.flags)
 	check := exec.CommandContext(ctx, p.program, args...)
@@ -113,19 +122,28 @@ func (p *process) Check(ctx context.Context) error {
 	parseErr := json.Unmarshal(stdout.Bytes(), &result)
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("%s config check did not finish within %v", p.program, checkTimeout)
+		return result, fmt.Errorf("%s config check did not finish within %v", p.program, checkTimeout)
 	case err != nil && stderr.Len() > 0:
 		message := strings.TrimPrefix(stderr.String(), "baton: ")
 		oneLine := strings.Join(strings.Fields(message), " ")
-		return fmt.Errorf("%.2000s", oneLine)
+		return result, fmt.Errorf("%.2000s", oneLine)
 	case err != nil:
-		return fmt.Errorf("cannot run the program %s: %w; install it again", p.program, err)
+		return result, fmt.Errorf("cannot run the program %s: %w; install it again", p.program, err)
 	case parseErr != nil || !result.Valid:
-		return fmt.Errorf("%s is not a Baton program; install it again", p.program)
-	case result.Node != p.cfg.ID || result.DataDir != p.cfg.DataDir:
-		return errors.New("--id or --data-dir has changed; undo the change, or restart the node on its host")
+		return result, fmt.Errorf("%s is not a Baton program; install it again", p.program)
 	}
-	return checkNewAddresses(ctx, listenAddresses(p.cfg), result.Listen)
+	return result, nil
+}
+
+// checkRereadable fails if a setting comes from a file that cannot be read again, such as a pipe.
+func (p *process) checkRereadable() error {
+	for _, flag := range []string{"config", "users", "repl-token-file", "admin-token-file", "zk-password-file"} {
+		if info, err := os.Stat(p.cfg.Flags[flag]); err == nil && !info.Mode().IsRegular() {
+			return fmt.Errorf("--%s %s is not a regular file, so it cannot be read again; restart the node on its host",
+				flag, p.cfg.Flags[flag])
+		}
+	}
+	return nil
 }
 
 // listenAddresses returns the addresses at which a node must be able to listen. Those of optional

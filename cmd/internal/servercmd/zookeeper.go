@@ -98,19 +98,11 @@ func runEmbedded(ctx context.Context, out io.Writer, cfg devserver.Config) error
 
 // runEnsemble runs real ZooKeeper servers until ctx ends.
 func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir string, logger *slog.Logger) error {
-	host, port, err := net.SplitHostPort(listen)
-	basePort, portErr := strconv.Atoi(port)
-	if err != nil || portErr != nil || host != "127.0.0.1" {
-		return cli.UsageError("--listen is %q: --ensemble requires the form 127.0.0.1:port", listen)
-	}
-	if dir == "" {
-		return cli.UsageError("--ensemble needs --data-dir")
-	}
-	absDir, err := filepath.Abs(dir)
+	cfg, err := ensembleConfig(servers, listen, dir, logger)
 	if err != nil {
-		return cli.UsageError("--data-dir: %w", err)
+		return err
 	}
-	zk, err := ensemble.Open(ensemble.Config{Servers: servers, Dir: absDir, BasePort: basePort, Logger: logger})
+	zk, err := ensemble.Open(cfg)
 	if errors.Is(err, ensemble.ErrConfig) {
 		return cli.Exit(cli.ExitUsage, err)
 	}
@@ -129,4 +121,21 @@ func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir st
 		err = nil // an interruption during startup is not an error
 	}
 	return errors.Join(err, zk.Close())
+}
+
+// ensembleConfig converts the flags of "dev zookeeper --ensemble". Errors are usage errors.
+func ensembleConfig(servers int, listen, dir string, logger *slog.Logger) (ensemble.Config, error) {
+	host, port, err := net.SplitHostPort(listen)
+	basePort, portErr := strconv.Atoi(port)
+	if err != nil || portErr != nil || host != "127.0.0.1" {
+		return ensemble.Config{}, cli.UsageError("--listen is %q: --ensemble requires the form 127.0.0.1:port", listen)
+	}
+	if dir == "" {
+		return ensemble.Config{}, cli.UsageError("--ensemble needs --data-dir")
+	}
+	absDir, err := filepath.Abs(dir)
+	if err != nil {
+		return ensemble.Config{}, cli.UsageError("--data-dir: %w", err)
+	}
+	return ensemble.Config{Servers: servers, Dir: absDir, BasePort: basePort, Logger: logger}, nil
 }

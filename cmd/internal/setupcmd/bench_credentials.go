@@ -25,6 +25,8 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (client load.Config, er
 	if err != nil {
 		return client, err
 	}
+
+	// Write the users file, and the certificates of the operator and of each node.
 	path := func(name string) string { return filepath.Join(dir, name) }
 	issue := func(kind certs.Kind, id string) error {
 		return issueCertificate(path(id), authority, certRequest{kind: kind, id: id, life: certs.Lifetime})
@@ -38,6 +40,7 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (client load.Config, er
 		return client, err
 	}
 
+	// The admin client presents the operator's certificate. The messaging client only trusts the CA, and logs in.
 	const notANode = ""
 	operatorKeys, err := certs.Open(certs.FilesIn(path(operatorName)), notANode, time.Now)
 	if err != nil {
@@ -47,6 +50,7 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (client load.Config, er
 	if err != nil {
 		return client, err
 	}
+
 	const anyNode = ""
 	cfg.NodeArgs = append(cfg.NodeArgs, "--tls", path("{node}"), "--users", path(usersName))
 	cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operatorKeys.NodeClientConfig(anyNode)})

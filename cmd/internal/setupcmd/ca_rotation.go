@@ -79,6 +79,8 @@ func OpenCARotation(dir string) (*CARotation, error) {
 			"specify the directory that baton cluster init created", dir)
 	}
 	r.Cluster = r.holders[0].name.Cluster
+
+	// Read the files of a rotation in progress.
 	r.Old, err = certs.ReadCertificates(r.path(oldCAName))
 	if isMissing(r.path(newCAName)) { // no rotation is in progress, so the old CA may be missing too
 		return r, nil
@@ -94,8 +96,14 @@ func OpenCARotation(dir string) (*CARotation, error) {
 		return nil, fmt.Errorf("cannot continue the CA rotation: %w; restore that file", err)
 	}
 
+	r.detectCompletedStep(newKey)
+	return r, nil
+}
+
+// detectCompletedStep sets r.Done from the CAs that ca.crt contains, and from whether ca.key is newKey.
+func (r *CARotation) detectCompletedStep(newKey []byte) {
 	if !r.Current.Contains(r.Signer()) { // no step is complete
-		return r, nil
+		return
 	}
 	currentKey, _ := os.ReadFile(r.path(authorityKey)) // the old key may be lost
 	usesNewKey := bytes.Equal(currentKey, newKey)
@@ -108,7 +116,6 @@ func OpenCARotation(dir string) (*CARotation, error) {
 	default:
 		r.Done = RemoveOldCA
 	}
-	return r, nil
 }
 
 // Signer returns the certificate of the new CA itself, without its issuers. A rotation must have begun.
@@ -157,16 +164,10 @@ func (r *CARotation) begin(newCA *certs.Authority) error {
 		return cli.UsageError("no CA in %s has signed the certificates in %s: restore that file",
 			certs.FilesIn(r.dir).CA, r.dir)
 	}
-	err := old.CheckSuccessor(newCA.Chain())
-	if err != nil {
-		return cli.UsageError("cannot use --ca-cert, and nothing was changed: %w", err)
+	if err := r.checkNewCA(old, newCA); err != nil {
+		return err
 	}
-	for _, h := range r.holders { // the constraints of the new CA must permit every certificate
-		_, _, err := signKeyPair(newCA, h.renewal(certs.Lifetime))
-		if err != nil {
-			return err
-		}
-	}
+
 	_, key, err := newCA.PEM()
 	if err == nil {
 		err = writePrivateFile(r.dir, oldCAName, old.PEM())
@@ -180,6 +181,21 @@ func (r *CARotation) begin(newCA *certs.Authority) error {
 	r.Old = old
 	r.New = newCA.Chain()
 	return writePrivateFile(r.dir, newCAName, r.New.PEM())
+}
+
+// checkNewCA fails if newCA cannot succeed the old CAs, or if its constraints forbid a certificate of the cluster.
+func (r *CARotation) checkNewCA(old certs.CASet, newCA *certs.Authority) error {
+	err := old.CheckSuccessor(newCA.Chain())
+	if err != nil {
+		return cli.UsageError("cannot use --ca-cert, and nothing was changed: %w", err)
+	}
+	for _, h := range r.holders {
+		_, _, err := signKeyPair(newCA, h.renewal(certs.Lifetime))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // hosts returns the host names and IP addresses of the certificate, with a node's own address first.
@@ -239,6 +255,7 @@ func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal
 	if err != nil {
 		return nil, err
 	}
+
 	var renewals []Renewal
 	for _, h := range r.holders {
 		renewal := Renewal{Dir: h.dir, Kind: h.name.Kind, Omitted: r.whyOmit(h, members, users, revoked)}
@@ -256,6 +273,8 @@ func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal
 			return nil, err
 		}
 	}
+
+	// Replace ca.key only after all certificates are renewed.
 	key, err := os.ReadFile(r.path(newCAKeyName))
 	if err != nil {
 		return nil, err

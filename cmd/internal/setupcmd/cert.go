@@ -74,6 +74,7 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 		return runQuorumCertIssue(cmd, dir, names, life)
 	}
 
+	// Determine the kind of the holder and its host names. A new holder is a user, unless it has an address.
 	holderDir := filepath.Join(dir, id)
 	h, err := readHolder(dir, id)
 	if err != nil {
@@ -94,6 +95,7 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 		return err
 	}
 
+	// Issue the certificate.
 	note, err := renewQuorumCertificate(dir, kind, life)
 	if err != nil {
 		return err
@@ -102,6 +104,8 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	if err := issueCertificate(holderDir, authority, request); err != nil {
 		return err
 	}
+
+	// Create or update the holder's other files.
 	switch {
 	case kind == certs.User:
 		note, err = writeUserSettings(dir, id)
@@ -122,25 +126,31 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 			id, address, cli.SettingsName)
 	}
 	note += missingRootNote(authority, dir)
-	_, hosts, _ = readCertificateIdentity(holderDir)
+	return printIssued(cmd, holderDir, id, request, authority.Expiry(), note)
+}
+
+// printIssued prints the names and the expiry of the new certificate in holderDir, followed by the note.
+// The certificate expires no later than caExpiry.
+func printIssued(cmd *cobra.Command, holderDir, id string, request certRequest, caExpiry time.Time, note string) error {
+	_, hosts, _ := readCertificateIdentity(holderDir)
 	if len(hosts) > 0 {
 		note += "The certificate is valid for " + strings.Join(hosts, ", ") + ".\n"
 	}
-	expiry := time.Now().Add(life)
-	if expiry.After(authority.Expiry()) {
-		expiry = authority.Expiry()
+	expiry := time.Now().Add(request.life)
+	if expiry.After(caExpiry) {
+		expiry = caExpiry
 		note = "The validity is shorter than --valid-for, because the CA expires on that date.\n" + note
 	}
 	result := map[string]any{
 		"directory": holderDir,
-		"kind":      kind,
+		"kind":      request.kind,
 		"name":      id,
 		"sans":      append([]string{}, hosts...),
 		"expires":   expiry.UTC().Truncate(time.Second),
 		"note":      strings.TrimSpace(note),
 	}
 	return cli.Printf(cmd, result, "Issued a certificate for %s %s in %s, valid until %s.\n%s",
-		kind, id, holderDir, expiry.Format(time.DateOnly), note)
+		request.kind, id, holderDir, expiry.Format(time.DateOnly), note)
 }
 
 // checkNodeAddress validates --address for the holder id, whose directory is holderDir. The kind is empty

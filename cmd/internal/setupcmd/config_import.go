@@ -90,14 +90,11 @@ func (p *configImport) run(cmd *cobra.Command) error {
 	}
 	p.options.ReadFile = p.readInput
 	p.options.LookupEnv = os.LookupEnv
-	p.options.Properties = map[string]string{}
-	for _, definition := range p.definitions {
-		name, value, ok := strings.Cut(definition, "=")
-		if !ok || name == "" {
-			return cli.UsageError("--set needs a name and a value, as in --set zk.hosts=zk1:2181")
-		}
-		p.options.Properties[name] = value
+	properties, err := parseDefinitions(p.definitions)
+	if err != nil {
+		return err
 	}
+	p.options.Properties = properties
 
 	result, err := xmlimport.Import(p.options)
 	if err != nil {
@@ -124,6 +121,19 @@ func (p *configImport) run(cmd *cobra.Command) error {
 		return errors.New("some settings are unsupported, and the written configuration omits them; --allow-unsupported accepts this")
 	}
 	return err
+}
+
+// parseDefinitions parses the values of --set, which have the form name=value.
+func parseDefinitions(definitions []string) (map[string]string, error) {
+	values := map[string]string{}
+	for _, definition := range definitions {
+		name, value, ok := strings.Cut(definition, "=")
+		if !ok || name == "" {
+			return nil, cli.UsageError("--set needs a name and a value, as in --set zk.hosts=zk1:2181")
+		}
+		values[name] = value
+	}
+	return values, nil
 }
 
 // readInput reads a file of at most [xmlimport.FileSizeMax] bytes. Only the command line may name a
@@ -162,6 +172,7 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 		paths = append(paths, path)
 	}
 
+	// Stage a new directory under a temporary name, and rename it when it is complete.
 	out := filepath.Clean(p.out)
 	writeDir := out
 	if _, err := os.Stat(out); errors.Is(err, os.ErrNotExist) {

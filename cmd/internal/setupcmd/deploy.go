@@ -74,12 +74,15 @@ type deployedServer struct {
 	Host, Port string
 }
 
-// deployKinds lists the files that baton deploy can print. prepare loads the data that a file needs,
-// and fails if the file cannot match the cluster.
-var deployKinds = []struct {
+// A deployKind is one kind of file that "deploy" prints.
+type deployKind struct {
 	name, short, file string
 	prepare           func(*deployment, *cobra.Command, cli.Target) error
-}{
+}
+
+// deployKinds lists the files that baton deploy can print. prepare loads the data that a file needs,
+// and fails if the file cannot match the cluster.
+var deployKinds = []deployKind{
 	{"systemd", "Print a systemd unit for a node", "/etc/systemd/system/baton.service", (*deployment).prepareSystemd},
 	{"zookeeper", "Print zoo.cfg for the ZooKeeper servers", "zoo.cfg", (*deployment).prepareZooKeeper},
 	{"compose", "Print a Compose file for the nodes and ZooKeeper", "compose.yaml", (*deployment).prepareCompose},
@@ -105,37 +108,42 @@ func DeployCommand() *cobra.Command {
 		Long:  deployLong,
 	}
 	for _, kind := range deployKinds {
-		var target cli.Target
-		d := deployment{Version: cli.Version(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
-		sub := &cobra.Command{
-			Use:     kind.name,
-			Short:   kind.short,
-			Example: "  baton deploy " + kind.name + " >" + kind.file,
-			RunE: func(cmd *cobra.Command, _ []string) error {
-				d.Name = cmp.Or(cmd.Flag(cli.ClusterFlag).Value.String(), "baton")
-				if err := kind.prepare(&d, cmd, target); err != nil {
-					return err
-				}
-				text, err := d.renderFile(kind.name)
-				if err != nil {
-					return err
-				}
-				_, err = cmd.OutOrStdout().Write(text)
-				return err
-			},
-		}
-		if kind.name == "k8s" || kind.name == "compose" {
-			sub.Flags().StringVar(&d.Image, "image", "",
-				"`name` of the Baton image (default: the output of baton version --image-name)")
-		}
-		if kind.name == "k8s" {
-			d.Kubernetes.addFlags(sub)
-		}
-		cli.AddClusterFlags(sub, &target)
-		cli.AddTimeoutFlag(sub, cli.DefaultTimeout, nil)
-		c.AddCommand(sub)
+		c.AddCommand(deploySubcommand(kind))
 	}
 	return c
+}
+
+// deploySubcommand returns the command that prints one kind of file.
+func deploySubcommand(kind deployKind) *cobra.Command {
+	var target cli.Target
+	d := deployment{Version: cli.Version(), Ports: readPorts(nil), Pace: fourletter.RecommendedConfig()}
+	sub := &cobra.Command{
+		Use:     kind.name,
+		Short:   kind.short,
+		Example: "  baton deploy " + kind.name + " >" + kind.file,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			d.Name = cmp.Or(cmd.Flag(cli.ClusterFlag).Value.String(), "baton")
+			if err := kind.prepare(&d, cmd, target); err != nil {
+				return err
+			}
+			text, err := d.renderFile(kind.name)
+			if err != nil {
+				return err
+			}
+			_, err = cmd.OutOrStdout().Write(text)
+			return err
+		},
+	}
+	if kind.name == "k8s" || kind.name == "compose" {
+		sub.Flags().StringVar(&d.Image, "image", "",
+			"`name` of the Baton image (default: the output of baton version --image-name)")
+	}
+	if kind.name == "k8s" {
+		d.Kubernetes.addFlags(sub)
+	}
+	cli.AddClusterFlags(sub, &target)
+	cli.AddTimeoutFlag(sub, cli.DefaultTimeout, nil)
+	return sub
 }
 
 // findConnectionFlag returns a flag on the command line that describes the connection to a running
@@ -492,23 +500,12 @@ func grafanaDashboard(version string) map[string]any {
 	source := map[string]string{"type": "prometheus", "uid": "${source}"}
 	var charts []any
 	for i, p := range panels {
-		var targets []any
-		for j, query := range p.queries {
-			promQL, legend := query[0], query[1]
-			expr := strings.ReplaceAll(promQL, "@", `cluster="$cluster"`)
-			targets = append(targets, map[string]any{
-				"refId":        string(rune('A' + j)),
-				"datasource":   source,
-				"expr":         expr,
-				"legendFormat": legend,
-			})
-		}
 		charts = append(charts, map[string]any{
 			"id":          i + 1,
 			"type":        "timeseries",
 			"title":       p.title,
 			"datasource":  source,
-			"targets":     targets,
+			"targets":     grafanaTargets(p.queries, source),
 			"gridPos":     map[string]int{"h": height, "w": width, "x": width * (i % 2), "y": height * (i / 2)},
 			"fieldConfig": map[string]any{"defaults": map[string]any{"unit": p.unit, "min": 0}, "overrides": []any{}},
 		})
@@ -535,4 +532,21 @@ func grafanaDashboard(version string) map[string]any {
 		"panels":        charts,
 		"templating":    map[string]any{"list": variables},
 	}
+}
+
+// grafanaTargets returns the JSON model of a panel's queries. Each query is a PromQL expression and a
+// legend. An @ in the expression stands for the label matcher of the selected cluster.
+func grafanaTargets(queries [][2]string, source map[string]string) []any {
+	var targets []any
+	for j, query := range queries {
+		promQL, legend := query[0], query[1]
+		expr := strings.ReplaceAll(promQL, "@", `cluster="$cluster"`)
+		targets = append(targets, map[string]any{
+			"refId":        string(rune('A' + j)),
+			"datasource":   source,
+			"expr":         expr,
+			"legendFormat": legend,
+		})
+	}
+	return targets
 }

@@ -243,6 +243,32 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 		return fmt.Errorf("zk differs from that of %s: use the same value for all nodes", first.ID)
 	}
 
+	if err := d.checkPodAddresses(n, host); err != nil {
+		return err
+	}
+
+	return checkPodFiles(n)
+}
+
+// checkPodFiles fails if a setting names a file that is not directly in the node's directory.
+func checkPodFiles(n deployedNode) error {
+	for _, key := range fileKeys() {
+		path := n.settings[key]
+		if filepath.Clean(path) == "." { // the key is unset, or names the node's directory
+			continue
+		}
+		info, err := os.Stat(filepath.Join(n.dir, path))
+		isFile := err == nil && !info.IsDir()
+		if !isFile || filepath.Dir(path) != "." {
+			return fmt.Errorf("%s is %q, but a pod gets only the files directly in %s: copy the files there, and use a relative path",
+				key, path, n.dir)
+		}
+	}
+	return nil
+}
+
+// checkPodAddresses fails unless the node listens on all interfaces, and advertises its Service, host.
+func (d *deployment) checkPodAddresses(n deployedNode, host string) error {
 	for _, id := range listener.All() {
 		port := d.Ports[id]
 		if port == "" {
@@ -255,19 +281,6 @@ func (d *deployment) checkPodSettings(n deployedNode, host string) error {
 		want := net.JoinHostPort(host, port)
 		if id.Spec().Advertised && n.Addresses[id] != want {
 			return fmt.Errorf("the node must advertise its Service: set %s to %s", id.AdvertiseKey(), want)
-		}
-	}
-
-	for _, key := range fileKeys() {
-		path := n.settings[key]
-		if filepath.Clean(path) == "." { // the key is unset, or names the node's directory
-			continue
-		}
-		info, err := os.Stat(filepath.Join(n.dir, path))
-		isFile := err == nil && !info.IsDir()
-		if !isFile || filepath.Dir(path) != "." {
-			return fmt.Errorf("%s is %q, but a pod gets only the files directly in %s: copy the files there, and use a relative path",
-				key, path, n.dir)
 		}
 	}
 	return nil

@@ -208,27 +208,21 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 	if err != nil {
 		return cli.UsageError("%w", err)
 	}
-	staging, err := os.MkdirTemp(".", "."+p.name+"-") // created with mode 0700
-	if err != nil {
-		return fmt.Errorf("cannot create the cluster directory: %w", err)
-	}
-	defer os.RemoveAll(staging) // does nothing after a successful rename
-	if err := p.writeFiles(staging, authority); err != nil {
+	if err := p.createDirectory(authority); err != nil {
 		return err
 	}
-	if p.from != "" {
-		if err := p.checkNodeConfig(filepath.Join(staging, p.members[0].id)); err != nil {
-			return err
-		}
-	}
-	if err := atomicfile.Rename(staging, p.name); err != nil {
-		return fmt.Errorf("cannot create the cluster directory: %w", err)
-	}
+
 	fmt.Fprint(cmd.ErrOrStderr(), missingRootNote(authority, p.name))
 	for _, text := range p.listWarnings() {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text)
 	}
 	contextDir, contextErr := saveContext(p.name, filepath.Join(p.name, operatorName))
+	result := p.jsonResult(contextDir, contextErr)
+	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, contextDir, contextErr) })
+}
+
+// jsonResult returns the JSON output of "cluster init". The arguments are the results of saveContext.
+func (p *clusterPlan) jsonResult(contextDir string, contextErr error) map[string]any {
 	dirs := map[string]string{}
 	for _, m := range p.members {
 		dirs[m.id] = filepath.Join(p.name, m.id)
@@ -247,7 +241,29 @@ func (p *clusterPlan) run(cmd *cobra.Command) error {
 		result["context"] = nil
 		result["context_error"] = contextErr.Error()
 	}
-	return cli.Print(cmd, result, func(w io.Writer) error { return p.printSteps(w, contextDir, contextErr) })
+	return result
+}
+
+// createDirectory writes the cluster directory under a temporary name, and then renames it. With --from,
+// it first validates the configuration of the first node.
+func (p *clusterPlan) createDirectory(authority *certs.Authority) error {
+	staging, err := os.MkdirTemp(".", "."+p.name+"-") // created with mode 0700
+	if err != nil {
+		return fmt.Errorf("cannot create the cluster directory: %w", err)
+	}
+	defer os.RemoveAll(staging) // does nothing after a successful rename
+	if err := p.writeFiles(staging, authority); err != nil {
+		return err
+	}
+	if p.from != "" {
+		if err := p.checkNodeConfig(filepath.Join(staging, p.members[0].id)); err != nil {
+			return err
+		}
+	}
+	if err := atomicfile.Rename(staging, p.name); err != nil {
+		return fmt.Errorf("cannot create the cluster directory: %w", err)
+	}
+	return nil
 }
 
 // loadAuthority returns the CA that the flags name, or a new CA.
@@ -282,6 +298,7 @@ func (p *clusterPlan) writeFiles(dir string, authority *certs.Authority) error {
 		book.Admin[m.id] = net.JoinHostPort(m.address, p.ports[listener.Admin])
 	}
 
+	// Write the directory of each node. The first iteration also returns any error from above.
 	for _, m := range p.members {
 		holderDir := filepath.Join(dir, m.id)
 		for key, secret := range secrets {
@@ -304,15 +321,22 @@ func (p *clusterPlan) writeFiles(dir string, authority *certs.Authority) error {
 	if _, err := issueQuorumCertificate(dir, certs.Lifetime); err != nil {
 		return err
 	}
-	var zkErr error
-	if p.zkTLS {
-		request := certRequest{kind: certs.Server, id: zooKeeperName, hosts: mergeNames(p.zkHosts()), life: certs.Lifetime}
-		zkErr = issueCertificate(filepath.Join(dir, zooKeeperName), authority, request)
-	}
+	return errors.Join(p.issueZooKeeperCertificate(dir, authority), p.writeOperatorFiles(dir, authority, book))
+}
 
+// issueZooKeeperCertificate issues the server certificate of ZooKeeper if --zk-tls is set.
+func (p *clusterPlan) issueZooKeeperCertificate(dir string, authority *certs.Authority) error {
+	if !p.zkTLS {
+		return nil
+	}
+	request := certRequest{kind: certs.Server, id: zooKeeperName, hosts: mergeNames(p.zkHosts()), life: certs.Lifetime}
+	return issueCertificate(filepath.Join(dir, zooKeeperName), authority, request)
+}
+
+// writeOperatorFiles writes the operator's certificate, settings and address book to a subdirectory of dir.
+func (p *clusterPlan) writeOperatorFiles(dir string, authority *certs.Authority, book cli.AddressBook) error {
 	holderDir := filepath.Join(dir, operatorName)
 	return errors.Join(
-		zkErr,
 		issueCertificate(holderDir, authority, certRequest{kind: certs.User, id: p.operator, life: certs.Lifetime}),
 		writePrivateFile(holderDir, cli.SettingsName, []byte(p.operatorSettings())),
 		book.Write(filepath.Join(holderDir, cli.AddressBookName)),
@@ -505,6 +529,11 @@ func (p *clusterPlan) printClientSettings(out io.Writer) {
 	fmt.Fprintf(out, "To add a user, run baton user add NAME --users %s, and copy that file to all nodes.\n",
 		filepath.Join(p.name, usersName))
 
+	p.printJMSSettings(out, ca)
+}
+
+// printJMSSettings prints the URI for JMS clients, and how to make Java trust the CA file ca.
+func (p *clusterPlan) printJMSSettings(out io.Writer, ca string) {
 	if p.ports[listener.OpenWire] == "" {
 		fmt.Fprint(out, "\nOpenWire is disabled. JMS clients and baton queue migrate need the key listen-openwire on every node.\n")
 		return

@@ -59,12 +59,8 @@ func readBaseConfig(dir string) (base baseConfig, err error) {
 		return base, err
 	}
 
-	for _, id := range listener.All() {
-		address := base.settings[id.ListenKey()]
-		enabled := address != "" && !isDisabled(id, address)
-		if enabled && portOf(address) == "" {
-			return base, fmt.Errorf("%s: invalid listen-%s %q: expected host:port", base.path, id, address)
-		}
+	if err := base.checkListenAddresses(); err != nil {
+		return base, err
 	}
 	secrets := map[string]string{
 		"zk-password-file": cfg.ZKPassword,
@@ -77,16 +73,34 @@ func readBaseConfig(dir string) (base baseConfig, err error) {
 		}
 	}
 
-	usersFile := cmp.Or(cfg.Users, filepath.Join(dir, usersName))
-	usersOptional := cfg.Users == ""
+	base.users, err = readBaseUsers(dir, cfg.Users)
+	return base, err
+}
+
+// readBaseUsers validates the configured users file and returns its content. If none is configured, it reads
+// users.yaml in dir, and returns nil if that file does not exist.
+func readBaseUsers(dir, configured string) ([]byte, error) {
+	usersFile := cmp.Or(configured, filepath.Join(dir, usersName))
+	usersOptional := configured == ""
 	if _, err := os.Stat(usersFile); os.IsNotExist(err) && usersOptional {
-		return base, nil
+		return nil, nil
 	}
 	if _, err := auth.Load(usersFile); err != nil {
-		return base, err
+		return nil, err
 	}
-	base.users, err = os.ReadFile(usersFile)
-	return base, err
+	return os.ReadFile(usersFile)
+}
+
+// checkListenAddresses fails if the address of an enabled listener has no port.
+func (b baseConfig) checkListenAddresses() error {
+	for _, id := range listener.All() {
+		address := b.settings[id.ListenKey()]
+		enabled := address != "" && !isDisabled(id, address)
+		if enabled && portOf(address) == "" {
+			return fmt.Errorf("%s: invalid listen-%s %q: expected host:port", b.path, id, address)
+		}
+	}
+	return nil
 }
 
 // checkImportDir returns an error unless dir is a directory with a configuration file. If dir is or
@@ -132,26 +146,14 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 			p.base.path)
 	}
 
-	defaults := []struct {
-		key   string
-		value *string
-	}{
-		{"zk", &p.zk},
-		{"zk-path", &p.zkPath},
-		{"data-dir", &p.dataDir},
-	}
-	for _, setting := range defaults {
-		imported := settings[setting.key]
-		if imported == "" {
-			continue
-		}
-		if !flags.Changed(setting.key) {
-			*setting.value = imported
-		} else if imported != *setting.value {
-			p.notef("--%s %s overrides %q.", setting.key, *setting.value, setting.key+": "+imported)
-		}
-	}
+	p.adoptImportedDefaults(flags)
+	p.noteReplacedSettings()
+	p.noteListenAddresses()
+	return nil
+}
 
+// noteReplacedSettings records a note for each imported setting that a new cluster always replaces.
+func (p *clusterPlan) noteReplacedSettings() {
 	overridden := []struct{ key, reason string }{
 		{"id", "--nodes"},
 		{"advertise-stomp", "--nodes"},
@@ -161,12 +163,34 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 		{"zk-tls", "--zk-tls"},
 	}
 	for _, setting := range overridden {
-		if value := settings[setting.key]; value != "" {
+		if value := p.base.settings[setting.key]; value != "" {
 			p.notef("%s overrides %q.", setting.reason, setting.key+": "+value)
 		}
 	}
-	p.noteListenAddresses()
-	return nil
+}
+
+// adoptImportedDefaults uses the imported values for the flags --zk, --zk-path and --data-dir that are not
+// set. It records a note for each flag that overrides an imported value.
+func (p *clusterPlan) adoptImportedDefaults(flags *pflag.FlagSet) {
+	defaults := []struct {
+		key   string
+		value *string
+	}{
+		{"zk", &p.zk},
+		{"zk-path", &p.zkPath},
+		{"data-dir", &p.dataDir},
+	}
+	for _, setting := range defaults {
+		imported := p.base.settings[setting.key]
+		if imported == "" {
+			continue
+		}
+		if !flags.Changed(setting.key) {
+			*setting.value = imported
+		} else if imported != *setting.value {
+			p.notef("--%s %s overrides %q.", setting.key, *setting.value, setting.key+": "+imported)
+		}
+	}
 }
 
 func (p *clusterPlan) notef(format string, args ...any) {
@@ -221,9 +245,15 @@ func (p *clusterPlan) listWarnings() (warnings []string) {
 		warnings = append(warnings, users.AnonymousAccess().String())
 	}
 
+	return append(warnings, p.portsInUseWarnings()...)
+}
+
+// portsInUseWarnings returns a warning for each port of the first node that is in use. It checks only an
+// imported configuration whose first node has a loopback address.
+func (p *clusterPlan) portsInUseWarnings() (warnings []string) {
 	first := p.members[0]
 	if p.from == "" || !isLoopback(first.address) {
-		return warnings
+		return nil
 	}
 	for _, id := range listener.All() {
 		address := net.JoinHostPort(first.address, p.ports[id])

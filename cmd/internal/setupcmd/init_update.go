@@ -39,12 +39,14 @@ func (p *clusterPlan) update(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	// The contexts are written first, because the old settings in the cluster directory identify them.
 	dirs = append(findContexts(dirs), dirs...)
 	files, err := writeChanges(dirs, changes)
 	if err != nil {
 		return err
 	}
+
 	text := ""
 	for _, c := range changes {
 		text += fmt.Sprintf("Set %s to %s.\n", c.key, c.value)

@@ -121,6 +121,8 @@ func readHolder(dir, id string) (h holder, err error) {
 	if id == operatorName {
 		h.operator = identity.ID
 	}
+
+	// Find the addresses at which the holder runs.
 	settings, err := readSettings(filepath.Join(holderDir, cli.SettingsName))
 	if err != nil && !os.IsNotExist(err) {
 		return h, fmt.Errorf("cannot read the configuration in %s: %w", holderDir, err)
@@ -139,6 +141,8 @@ func readHolder(dir, id string) (h holder, err error) {
 		h.addresses = readZooKeeperHosts(dir)
 	}
 	h.addresses = mergeNames(h.addresses)
+
+	// The extra names are the certificate's names that do not follow from those addresses.
 	h.extra = withoutNames(mergeNames(certifiedHosts), h.addresses)
 	if h.kind == certs.Node {
 		h.extra = withoutNames(h.extra, impliedNames(h.addresses...))
@@ -215,14 +219,22 @@ func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
 		required = mergeNames(required, impliedNames(required...))
 	}
 
+	if err := c.checkRemovals(id, required, h.extra); err != nil {
+		return nil, err
+	}
+	return mergeNames(required, withoutNames(h.extra, c.remove), c.add), nil
+}
+
+// checkRemovals fails unless each name of --remove-san is an extra name of id, and not a required one.
+func (c nameChanges) checkRemovals(id string, required, extra []string) error {
 	for _, name := range c.remove {
 		switch {
 		case slices.Contains(required, name):
-			return nil, cli.UsageError("cannot remove %s, because it is an address of %s: to move a node, use --address", name, id)
-		case !slices.Contains(h.extra, name):
-			return nil, cli.UsageError("cannot remove %s, because the certificate of %s does not have that name; its extra names are: %s",
-				name, id, cmp.Or(strings.Join(h.extra, ", "), "none"))
+			return cli.UsageError("cannot remove %s, because it is an address of %s: to move a node, use --address", name, id)
+		case !slices.Contains(extra, name):
+			return cli.UsageError("cannot remove %s, because the certificate of %s does not have that name; its extra names are: %s",
+				name, id, cmp.Or(strings.Join(extra, ", "), "none"))
 		}
 	}
-	return mergeNames(required, withoutNames(h.extra, c.remove), c.add), nil
+	return nil
 }

@@ -59,21 +59,8 @@ func userAddCommand(file *string) *cobra.Command {
 			"  baton user add anonymous --anonymous --addresses 10.0.0.0/8 --send orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			entry.Name = args[0]
-			if err := auth.CheckName(entry.Name); err != nil {
-				return cli.UsageError("%w", err)
-			}
-			if clusterFile := findClusterUsersFile(*file); clusterFile != "" && !cmd.Flags().Changed("users") {
-				return cli.UsageError(
-					"%s does not exist in this directory: use --users %s for the cluster's users file, or --users %[1]s to create a new file",
-					*file, clusterFile)
-			}
-			if err := checkAnonymousFlags(cmd, entry, ownPasscode); err != nil {
+			if err := checkNewUser(cmd, *file, entry, ownPasscode); err != nil {
 				return err
-			}
-			if entry.Role != "" {
-				if _, err := auth.ParseRole(entry.Role); err != nil {
-					return cli.UsageError("--role: %w", err)
-				}
 			}
 			if err := normalizeDestinations(&entry); err != nil {
 				return err
@@ -100,6 +87,28 @@ func userAddCommand(file *string) *cobra.Command {
 	return c
 }
 
+// checkNewUser validates the name and the flags of "user add". Without --users, it refuses to create file
+// if it finds the users file of a cluster.
+func checkNewUser(cmd *cobra.Command, file string, entry auth.Entry, ownPasscode bool) error {
+	if err := auth.CheckName(entry.Name); err != nil {
+		return cli.UsageError("%w", err)
+	}
+	if clusterFile := findClusterUsersFile(file); clusterFile != "" && !cmd.Flags().Changed("users") {
+		return cli.UsageError(
+			"%s does not exist in this directory: use --users %s for the cluster's users file, or --users %[1]s to create a new file",
+			file, clusterFile)
+	}
+	if err := checkAnonymousFlags(cmd, entry, ownPasscode); err != nil {
+		return err
+	}
+	if entry.Role != "" {
+		if _, err := auth.ParseRole(entry.Role); err != nil {
+			return cli.UsageError("--role: %w", err)
+		}
+	}
+	return nil
+}
+
 // findClusterUsersFile looks below the current directory for a users file from "baton cluster
 // init". It returns "" if there is none, or if the given file exists.
 func findClusterUsersFile(file string) string {
@@ -124,35 +133,40 @@ func userRemoveCommand(file *string) *cobra.Command {
 			"The user's certificates stay invalid even if you add the name again.",
 		Example: "  baton user remove billing",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkUsersFile(*file); err != nil {
-				return err
-			}
-			remove := func(text []byte) ([]byte, error) {
-				text, err := auth.Remove(text, args[0])
-				if err != nil {
-					return nil, err
-				}
-				return auth.RecordRemoval(text, args[0], time.Now())
-			}
-			describe := func() (cli.Effect, error) {
-				text, err := os.ReadFile(*file)
-				if err == nil {
-					_, err = remove(text)
-				}
-				return cli.Effectf("This removes the user %q from %s and ends the user's connections.", args[0], *file), err
-			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
-				return err
-			}
-			if err := updateUsersFile(*file, remove); err != nil {
-				return err
-			}
-			return cli.Printf(cmd, map[string]any{"user": args[0], "removed": true}, "user %q removed\n", args[0])
+			return removeUser(cmd, *file, args[0])
 		},
 	}
 	cli.Annotate(c, cli.Unattended)
 	cli.AddConfirmFlags(c)
 	return c
+}
+
+// removeUser removes a user from the users file after confirmation, and records the time of the removal.
+func removeUser(cmd *cobra.Command, file, name string) error {
+	if err := checkUsersFile(file); err != nil {
+		return err
+	}
+	remove := func(text []byte) ([]byte, error) {
+		text, err := auth.Remove(text, name)
+		if err != nil {
+			return nil, err
+		}
+		return auth.RecordRemoval(text, name, time.Now())
+	}
+	describe := func() (cli.Effect, error) {
+		text, err := os.ReadFile(file)
+		if err == nil {
+			_, err = remove(text)
+		}
+		return cli.Effectf("This removes the user %q from %s and ends the user's connections.", name, file), err
+	}
+	if ok, err := cli.Confirm(cmd, describe); !ok {
+		return err
+	}
+	if err := updateUsersFile(file, remove); err != nil {
+		return err
+	}
+	return cli.Printf(cmd, map[string]any{"user": name, "removed": true}, "user %q removed\n", name)
 }
 
 func userPasswdCommand(file *string) *cobra.Command {
@@ -190,17 +204,7 @@ func userListCommand(file *string) *cobra.Command {
 			}
 			var list []userInfo
 			for _, u := range users.List {
-				list = append(list, userInfo{
-					Name:           u.Name,
-					Role:           u.Role.String(),
-					Send:           destinationNames(u.Send),
-					Receive:        destinationNames(u.Receive),
-					Delete:         destinationNames(u.Delete),
-					Bypass:         destinationNames(u.Bypass),
-					Anonymous:      u.Anonymous,
-					AcceptAnyLogin: u.AcceptAnyLogin,
-					Addresses:      u.Addresses,
-				})
+				list = append(list, newUserInfo(u))
 			}
 			err = cli.PrintTable(cmd, list, "USER\tROLE\tMAY SEND TO\tMAY RECEIVE FROM\tMAY DELETE\tMAY BYPASS", userRow)
 			if err != nil || cli.WantsJSON(cmd) {
@@ -211,6 +215,21 @@ func userListCommand(file *string) *cobra.Command {
 			}
 			return err
 		},
+	}
+}
+
+// newUserInfo returns the entry of a user in the output of "user list".
+func newUserInfo(u *auth.User) userInfo {
+	return userInfo{
+		Name:           u.Name,
+		Role:           u.Role.String(),
+		Send:           destinationNames(u.Send),
+		Receive:        destinationNames(u.Receive),
+		Delete:         destinationNames(u.Delete),
+		Bypass:         destinationNames(u.Bypass),
+		Anonymous:      u.Anonymous,
+		AcceptAnyLogin: u.AcceptAnyLogin,
+		Addresses:      u.Addresses,
 	}
 }
 

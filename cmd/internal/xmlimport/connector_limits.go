@@ -15,6 +15,7 @@ const unlimitedConnections = 10_000
 // convertConnectionLimit sets max-connections, which applies to all ports together.
 // The value is the sum of the limits of all connectors. It is set only if a connector has the option.
 func (c *converter) convertConnectionLimit(connectors []connector) {
+	// Add up the limits. options has one element per connector, which is nil without the option.
 	var sum int64
 	var options []*node
 	for _, t := range connectors {
@@ -30,6 +31,8 @@ func (c *converter) convertConnectionLimit(connectors []connector) {
 		sum = min(sum+limit, math.MaxInt32)
 		options = append(options, option)
 	}
+
+	// Set the key, and report the sum at each option.
 	for i, option := range options {
 		if option != nil && option.isUsable() {
 			c.setKey(option, "max-connections", sum)
@@ -74,26 +77,7 @@ func (t connector) sizeOptions(port string) (frame, body *node) {
 // The value is the largest limit of all connectors, up to Baton's maximum. It also sets the status of each
 // size option.
 func (c *converter) convertFrameLimit(connectors []connector) {
-	var largest int64
-	sizes := map[*node]int64{} // limit of the protocol to which each option applies
-	for _, t := range connectors {
-		for _, port := range t.ports {
-			frame, body := t.sizeOptions(port)
-			size := positiveOr(frame, math.MaxInt64)
-			if port == portStomp {
-				size = min(size, positiveOr(body, broker.BodyMax)) // ActiveMQ's default is also 100 MiB
-			}
-			if size > broker.BodyMax {
-				option := cmp.Or(body, frame)
-				option.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.",
-					bytesize.Format(broker.BodyMax))
-			}
-			size = min(size, broker.BodyMax)
-			largest = max(largest, size)
-			sizes[frame] = size
-			sizes[body] = size
-		}
-	}
+	sizes, largest := readSizeLimits(connectors)
 	for option, size := range sizes {
 		if option == nil || !option.isUsable() {
 			continue
@@ -114,6 +98,32 @@ func (c *converter) convertFrameLimit(connectors []connector) {
 	for _, t := range connectors {
 		t.ignoreOptions("maxFrameSize", "maxDataLength")
 	}
+}
+
+// readSizeLimits returns the size limit in bytes of the protocol to which each option applies, and the
+// largest limit. It lowers a limit to Baton's maximum, and then reports the option as unsupported.
+// The map may have a nil key, which stands for a missing option.
+func readSizeLimits(connectors []connector) (sizes map[*node]int64, largest int64) {
+	sizes = map[*node]int64{}
+	for _, t := range connectors {
+		for _, port := range t.ports {
+			frame, body := t.sizeOptions(port)
+			size := positiveOr(frame, math.MaxInt64)
+			if port == portStomp {
+				size = min(size, positiveOr(body, broker.BodyMax)) // ActiveMQ's default is also 100 MiB
+			}
+			if size > broker.BodyMax {
+				option := cmp.Or(body, frame)
+				option.unsupported("Baton accepts messages of at most %s. Split larger messages, or send a reference to external storage.",
+					bytesize.Format(broker.BodyMax))
+			}
+			size = min(size, broker.BodyMax)
+			largest = max(largest, size)
+			sizes[frame] = size
+			sizes[body] = size
+		}
+	}
+	return sizes, largest
 }
 
 // positiveOr is like [node.intOr], but also returns the default for a value below 1.

@@ -274,38 +274,13 @@ func (t connector) ignoreOptions(names ...string) {
 func (c *converter) convertConnectors() {
 	c.connectors = c.parseConnectors()
 	list := slices.Clone(c.connectors)
-	usedPorts := map[int]bool{defaultPorts["repl"]: true, defaultPorts["admin"]: true}
-	var plainPorts []string
-	for _, port := range []string{portOpenwire, portStomp} {
-		serving := slices.DeleteFunc(slices.Clone(list), func(t connector) bool { return !t.serves(port) })
-		needsPlaintext := c.convertPort(port, serving, usedPorts)
-		if needsPlaintext {
-			plainPorts = append(plainPorts, port)
-		}
-	}
-	if plainPorts != nil {
-		c.output.config.set("plain", plainPorts)
-	}
+	c.convertPorts(list)
 	list = slices.DeleteFunc(list, func(t connector) bool { return t.bean.status == Unsupported })
 	if len(list) == 0 {
-		c.warn(
-			c.broker,
-			"The file has no connector that Baton supports. "+
-				"Baton uses its default ports with TLS: %d for OpenWire and %d for STOMP. "+
-				"To change them, set listen-openwire and listen-stomp in %s.",
-			defaultPorts[portOpenwire],
-			defaultPorts[portStomp],
-			ConfigName,
-		)
+		c.warnNoConnector()
 	}
 	if i := slices.IndexFunc(list, connector.isWebSocket); i >= 0 {
-		c.output.config.set("websocket", true)
-		c.output.config.set("websocket-origins", "*")
-		c.warn(
-			list[i].bean,
-			"As in ActiveMQ, every web page may connect with WebSocket. List your own sites in websocket-origins. "+
-				"Baton supports only STOMP over WebSocket, not MQTT.",
-		)
+		c.enableWebSocket(list[i].bean)
 	}
 	if i := slices.IndexFunc(list, connector.isSecure); i >= 0 {
 		c.warn(
@@ -318,6 +293,46 @@ func (c *converter) convertConnectors() {
 	c.convertFrameLimit(list)
 	c.convertConsumerLimit(list)
 	c.convertTimeouts(list)
+}
+
+// enableWebSocket allows WebSocket connections from all origins, and adds a warning to the connector's bean.
+func (c *converter) enableWebSocket(bean *node) {
+	c.output.config.set("websocket", true)
+	c.output.config.set("websocket-origins", "*")
+	c.warn(
+		bean,
+		"As in ActiveMQ, every web page may connect with WebSocket. List your own sites in websocket-origins. "+
+			"Baton supports only STOMP over WebSocket, not MQTT.",
+	)
+}
+
+// warnNoConnector warns that Baton uses its default ports.
+func (c *converter) warnNoConnector() {
+	c.warn(
+		c.broker,
+		"The file has no connector that Baton supports. "+
+			"Baton uses its default ports with TLS: %d for OpenWire and %d for STOMP. "+
+			"To change them, set listen-openwire and listen-stomp in %s.",
+		defaultPorts[portOpenwire],
+		defaultPorts[portStomp],
+		ConfigName,
+	)
+}
+
+// convertPorts sets the addresses of the OpenWire port and the STOMP port, and the key "plain".
+func (c *converter) convertPorts(list []connector) {
+	usedPorts := map[int]bool{defaultPorts["repl"]: true, defaultPorts["admin"]: true}
+	var plainPorts []string
+	for _, port := range []string{portOpenwire, portStomp} {
+		serving := slices.DeleteFunc(slices.Clone(list), func(t connector) bool { return !t.serves(port) })
+		needsPlaintext := c.convertPort(port, serving, usedPorts)
+		if needsPlaintext {
+			plainPorts = append(plainPorts, port)
+		}
+	}
+	if plainPorts != nil {
+		c.output.config.set("plain", plainPorts)
+	}
 }
 
 // parseConnectors returns the supported connectors, and reports the others.
@@ -444,27 +459,8 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 	if len(list) == 0 {
 		return false
 	}
-	// Keep the port of the connector that is likely to have the most clients.
-	// Each drawback is one bit of the rank, and the first drawback is the most significant bit.
-	rank := func(t connector) (n int) {
-		for _, hasDrawback := range []bool{t.isLocal(), t.ports[0] != port, t.isWebSocket(), t.isSecure()} {
-			n *= 2
-			if hasDrawback {
-				n++
-			}
-		}
-		return n
-	}
-	preferred := slices.MinFunc(list, func(a, b connector) int { return rank(a) - rank(b) })
-	number := preferred.number
-	takesStompPort := port == portOpenwire && number == defaultPorts[portStomp]
-	isRandom := number == 0
-	if isRandom || used[number] || takesStompPort {
-		number = defaultPorts[port]
-		for used[number] {
-			number++
-		}
-	}
+	preferred := preferredConnector(port, list)
+	number := choosePortNumber(port, preferred.number, used)
 	used[number] = true
 	address := net.JoinHostPort(preferred.host, strconv.Itoa(number))
 	c.output.config.set("listen-"+port, address)
@@ -481,6 +477,36 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 		c.reportConnector(t, port, address, number, plain)
 	}
 	return plain
+}
+
+// choosePortNumber returns the wanted number if Baton's port can use it. Otherwise it returns the first
+// unused number from the port's default upwards.
+func choosePortNumber(port string, wanted int, used map[int]bool) int {
+	number := wanted
+	takesStompPort := port == portOpenwire && number == defaultPorts[portStomp]
+	isRandom := number == 0
+	if isRandom || used[number] || takesStompPort {
+		number = defaultPorts[port]
+		for used[number] {
+			number++
+		}
+	}
+	return number
+}
+
+// preferredConnector returns the connector that is likely to have the most clients. list must not be empty.
+func preferredConnector(port string, list []connector) connector {
+	// Each drawback is one bit of the rank, and the first drawback is the most significant bit.
+	rank := func(t connector) (n int) {
+		for _, hasDrawback := range []bool{t.isLocal(), t.ports[0] != port, t.isWebSocket(), t.isSecure()} {
+			n *= 2
+			if hasDrawback {
+				n++
+			}
+		}
+		return n
+	}
+	return slices.MinFunc(list, func(a, b connector) int { return rank(a) - rank(b) })
 }
 
 // reportConnector describes where the clients of a connector connect to Baton.

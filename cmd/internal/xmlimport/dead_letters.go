@@ -27,6 +27,7 @@ func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.K
 	default:
 		return nil
 	}
+
 	if queue != sharedDeadLetterQueue {
 		section.set("queue", queue)
 		if err := checkRule(kind, mapping{{"dead-letter", section}}); err != nil {
@@ -34,6 +35,7 @@ func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.K
 			return nil
 		}
 	}
+
 	explanation := "dead-letter.queue: " + queue
 	// An entry that matches queues and topics converts the same strategy twice.
 	if strategy.status == Converted && strategy.explanation != explanation {
@@ -41,16 +43,21 @@ func (c *converter) parseDeadLetterStrategy(strategies *node, kind destination.K
 	} else {
 		strategy.convert("%s", explanation)
 	}
+	convertDeadLetterOptions(strategy, &section)
+	return section
+}
+
+// convertDeadLetterOptions adds to section which messages become dead letters, and when those expire.
+func convertDeadLetterOptions(strategy *node, section *mapping) {
 	expired := strategy.property("processExpired")
 	nonPersistent := strategy.property("processNonPersistent")
 	expiration := strategy.property("expiration")
-	setRuleKey(expired, &section, "dead-letter.", "expired", expired.boolOr(true))
-	setRuleKey(nonPersistent, &section, "dead-letter.", "non-persistent", nonPersistent.boolOr(false))
+	setRuleKey(expired, section, "dead-letter.", "expired", expired.boolOr(true))
+	setRuleKey(nonPersistent, section, "dead-letter.", "non-persistent", nonPersistent.boolOr(false))
 	if expiry := expiration.millisOr(0); expiry > 0 {
-		setRuleKey(expiration, &section, "dead-letter.", "expiry", formatDuration(expiry))
+		setRuleKey(expiration, section, "dead-letter.", "expiry", formatDuration(expiry))
 	}
 	ignore("Dead letters do not expire, which is Baton's default.", expiration)
-	return section
 }
 
 // parseIndividualQueue returns the template for the names of individual dead-letter queues.
@@ -68,6 +75,7 @@ func (c *converter) parseIndividualQueue(strategy *node, kind destination.Kind) 
 		strategy.property("useQueueForTopicMessages"),
 		strategy.property("destinationPerDurableSubscriber"),
 	}
+
 	own := queueProperties
 	other := topicProperties
 	defaultPrefix := "ActiveMQ.DLQ.Queue."
@@ -80,9 +88,8 @@ func (c *converter) parseIndividualQueue(strategy *node, kind destination.Kind) 
 			source += ".{subscription}"
 		}
 	}
-	prefix := own[0]
-	suffix := own[1]
-	useQueue := own[2]
+
+	prefix, suffix, useQueue := own[0], own[1], own[2] // both lists begin with these properties
 	template := prefix.textOr(defaultPrefix) + source + suffix.textOr("")
 	if !useQueue.boolOr(true) {
 		useQueue.unsupported("Baton never sends dead letters to a topic. They go to the queue %s, so consume them from there.", template)
@@ -95,6 +102,7 @@ func (c *converter) parseIndividualQueue(strategy *node, kind destination.Kind) 
 			sharedDeadLetterQueue,
 		)
 	}
+
 	for _, p := range own {
 		p.accept()
 	}

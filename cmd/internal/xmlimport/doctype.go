@@ -31,20 +31,7 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 	expandedSize := 0
 	for _, m := range definitions {
 		name, doubleQuoted, singleQuoted := m[1], m[2], m[3]
-		complete := true // all references in the value were replaced
-		value := nestedEntity.ReplaceAllStringFunc(doubleQuoted+singleQuoted, func(reference string) string {
-			text, ok := entities[reference[1:len(reference)-1]]
-			if !ok {
-				text = html.UnescapeString(reference)
-			}
-			expandedSize += len(text)
-			unknown := text == reference
-			if expandedSize > expansionMax || unknown {
-				complete = false
-				return ""
-			}
-			return text
-		})
+		value, complete := expandReferences(doubleQuoted+singleQuoted, entities, &expandedSize)
 		uses := strings.Count(document, "&"+name+";")
 		expandedSize += len(value) * uses
 		if expandedSize > expansionMax {
@@ -54,10 +41,32 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 			entities[name] = value
 		}
 	}
+
 	hasOtherDeclarations := strings.Contains(internalEntity.ReplaceAllString(declaration, ""), "<!")
 	if hasOtherDeclarations {
 		n.unsupported("External entities, entities with markup and DTD declarations are never loaded. Insert their content into the file.")
 	}
 	n.notNeeded("Internal entities were expanded. External DTDs are never loaded.")
 	return entities, nil
+}
+
+// expandReferences replaces the entity and character references in value, and reports whether it could
+// replace all. It adds the length of each replacement to *expandedSize, and omits the replacements
+// beyond expansionMax.
+func expandReferences(value string, entities map[string]string, expandedSize *int) (expanded string, complete bool) {
+	complete = true
+	expanded = nestedEntity.ReplaceAllStringFunc(value, func(reference string) string {
+		text, ok := entities[reference[1:len(reference)-1]]
+		if !ok {
+			text = html.UnescapeString(reference)
+		}
+		*expandedSize += len(text)
+		unknown := text == reference
+		if *expandedSize > expansionMax || unknown {
+			complete = false
+			return ""
+		}
+		return text
+	})
+	return expanded, complete
 }

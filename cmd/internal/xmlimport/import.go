@@ -120,6 +120,12 @@ func (c *converter) selectBroker() error {
 	if c.broker == nil {
 		return fmt.Errorf("%s has no broker %q: set --broker to one of %s", c.Path, c.Broker, strings.Join(names, ", "))
 	}
+	c.reportOtherBrokers(brokers, names)
+	return nil
+}
+
+// reportOtherBrokers sets the status of the brokers that are not imported. names holds the name of each broker.
+func (c *converter) reportOtherBrokers(brokers []*node, names []string) {
 	for i, b := range brokers {
 		if b == c.broker {
 			continue
@@ -134,7 +140,6 @@ func (c *converter) selectBroker() error {
 			)
 		}
 	}
-	return nil
 }
 
 // warn adds a warning about a node to the report, in addition to its status. It does nothing for a

@@ -85,15 +85,19 @@ func (c *converter) definePlaceholders() error {
 		}
 		return value, ok
 	}
-	conf := filepath.Dir(c.Path)
-	p.builtIn = map[string]string{
+	p.builtIn = startScriptProperties(filepath.Dir(c.Path))
+	return nil
+}
+
+// startScriptProperties returns the system properties that ActiveMQ has if its configuration directory is conf.
+func startScriptProperties(conf string) map[string]string {
+	return map[string]string{
 		"activemq.conf":  conf,
 		"activemq.base":  filepath.Join(conf, ".."),
 		"activemq.home":  filepath.Join(conf, ".."),
 		"activemq.data":  filepath.Join(conf, "..", "data"),
 		"java.io.tmpdir": "/tmp",
 	}
-	return nil
 }
 
 // parseProperties parses a file in the format of java.util.Properties.
@@ -132,12 +136,7 @@ func isPlaceholderConfigurer(b *node) bool { return configurerType.MatchString(b
 func (c *converter) loadConfigurer(b *node) error {
 	b.accept()
 	inline, files := map[string]string{}, map[string]string{}
-	encoding := properties.ISO_8859_1
-	fileEncoding := b.property("fileEncoding", "file-encoding")
-	if strings.EqualFold(fileEncoding.textOr(""), "UTF-8") {
-		encoding = properties.UTF8
-		fileEncoding.convert("The properties files were read as UTF-8.")
-	}
+	encoding := convertFileEncoding(b)
 	if p := b.property("location", "locations"); p != nil {
 		if err := c.loadLocations(p, encoding, files); err != nil {
 			return err
@@ -154,6 +153,28 @@ func (c *converter) loadConfigurer(b *node) error {
 				"If it exists, pass its .cfg file with --properties.",
 		)
 	}
+	c.placeholders.sources = append(c.placeholders.sources, c.orderSources(b, files, inline)...)
+	for _, p := range b.children {
+		if p.role == roleProperty && configurerOptions.MatchString(p.propertyName()) {
+			p.notNeeded("Each placeholder that Baton needs must have a value, and ENC(...) values are never decrypted.")
+		}
+	}
+	return nil
+}
+
+// convertFileEncoding returns the encoding of the properties files that the configurer b names.
+func convertFileEncoding(b *node) properties.Encoding {
+	fileEncoding := b.property("fileEncoding", "file-encoding")
+	if !strings.EqualFold(fileEncoding.textOr(""), "UTF-8") {
+		return properties.ISO_8859_1
+	}
+	fileEncoding.convert("The properties files were read as UTF-8.")
+	return properties.UTF8
+}
+
+// orderSources returns the sources of the configurer b in the order of precedence. The environment comes
+// first if the configurer's mode says so. It accepts the properties that determine the order.
+func (c *converter) orderSources(b *node, files, inline map[string]string) []propertySource {
 	sources := []propertySource{mapSource(files), mapSource(inline)}
 	override := b.property("localOverride", "local-override")
 	localOverride := override.boolOr(false)
@@ -171,13 +192,7 @@ func (c *converter) loadConfigurer(b *node) error {
 	}
 	override.accept()
 	mode.accept()
-	c.placeholders.sources = append(c.placeholders.sources, sources...)
-	for _, p := range b.children {
-		if p.role == roleProperty && configurerOptions.MatchString(p.propertyName()) {
-			p.notNeeded("Each placeholder that Baton needs must have a value, and ENC(...) values are never decrypted.")
-		}
-	}
-	return nil
+	return sources
 }
 
 var configurerOptions = regexp.MustCompile(`^(ignore.*|order|searchSystemEnvironment|constructor-arg|update-strategy)$`)
@@ -264,22 +279,7 @@ func (p *placeholders) expandNode(n *node) {
 // lists every failure.
 // It also adds warnings for values from the environment and for skipped properties files.
 func (c *converter) checkPlaceholders() error {
-	var errs []error
-	usesPlaceholders := false
-	for _, document := range c.documents {
-		for n := range document.all() {
-			if !n.isUsed || n.expansion == nil {
-				continue
-			}
-			usesPlaceholders = true
-			if n.expansion.err != nil {
-				errs = append(errs, n.errorf("%v", n.expansion.err))
-			}
-			for _, name := range n.expansion.fromEnvironment {
-				c.warn(n, "${%s} was taken from the environment of this command. Check that ActiveMQ runs with the same value.", name)
-			}
-		}
-	}
+	usesPlaceholders, errs := c.checkUsedExpansions()
 	for _, skipped := range c.placeholders.skipped {
 		if errs != nil { // the skipped file may define the missing placeholders
 			errs = append(errs, skipped.property.errorf("%v", skipped.err))
@@ -296,6 +296,26 @@ func (c *converter) checkPlaceholders() error {
 		return nil
 	}
 	return errors.Join(append(errs, errors.New("define placeholders with --set NAME=VALUE, --properties FILE or environment variables"))...)
+}
+
+// checkUsedExpansions reports whether a value that the result depends on has a placeholder, and returns the
+// errors of those values. It warns about each placeholder that was taken from the environment.
+func (c *converter) checkUsedExpansions() (usesPlaceholders bool, errs []error) {
+	for _, document := range c.documents {
+		for n := range document.all() {
+			if !n.isUsed || n.expansion == nil {
+				continue
+			}
+			usesPlaceholders = true
+			if n.expansion.err != nil {
+				errs = append(errs, n.errorf("%v", n.expansion.err))
+			}
+			for _, name := range n.expansion.fromEnvironment {
+				c.warn(n, "${%s} was taken from the environment of this command. Check that ActiveMQ runs with the same value.", name)
+			}
+		}
+	}
+	return usesPlaceholders, errs
 }
 
 var errPlaceholderInSecret = errors.New(

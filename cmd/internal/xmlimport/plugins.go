@@ -121,11 +121,9 @@ func (c *converter) parseRedeliveryPlugin() []rule {
 // initialRedeliveryDelay. Each further delay is either redeliveryDelay or a multiple of the last.
 func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 	const (
-		multiplierMax         = 1000
 		noLimit               = 365 * 24 * time.Hour
 		defaultRedeliveries   = 6
 		unlimitedRedeliveries = -1
-		defaultMultiplier     = "5"
 	)
 	count := b.property("maximumRedeliveries")
 	initialDelay := b.property("initialRedeliveryDelay")
@@ -133,14 +131,11 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 	backoff := b.property("useExponentialBackOff")
 	factor := b.property("backOffMultiplier")
 	ceiling := b.property("maximumRedeliveryDelay")
+
 	maxRedeliveries := min(max(count.intOr(defaultRedeliveries), unlimitedRedeliveries), math.MaxInt32)
 	delay := initialDelay.millisOr(time.Second)
 	maxDelay := furtherDelay.millisOr(time.Second)
-	multiplier, err := strconv.ParseFloat(factor.textOr(defaultMultiplier), 64)
-	if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
-		factor.unsupported("Baton needs a number of at most %d. Correct it.", multiplierMax)
-		multiplier = 1
-	}
+	multiplier := parseBackoffMultiplier(factor)
 	if delay == 0 && maxDelay > 0 { // Baton's 0 disables all delays
 		delay = maxDelay
 		c.warn(
@@ -150,6 +145,8 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 			formatDuration(delay),
 		)
 	}
+
+	// Express the further delays as Baton's multiplier and max-delay.
 	if backoff.boolOr(false) && multiplier > 1 {
 		maxDelay = max(maxDelay, ceiling.millisOr(0))
 		if ceiling.millisOr(0) == 0 {
@@ -165,6 +162,8 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 		}
 	}
 	maxDelay = max(maxDelay, delay)
+
+	// Report the result at each property.
 	count.convert("redelivery.max: %d", maxRedeliveries)
 	initialDelay.convert("redelivery.delay: %s", formatDuration(delay))
 	for _, p := range []*node{furtherDelay, backoff, factor, ceiling} {
@@ -182,6 +181,21 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 	}}}
 }
 
+// multiplierMax is the largest redelivery multiplier that the importer writes.
+const multiplierMax = 1000
+
+// parseBackoffMultiplier returns the value of backOffMultiplier. It reports an invalid value as
+// unsupported, and then returns 1.
+func parseBackoffMultiplier(factor *node) float64 {
+	const defaultMultiplier = "5"
+	multiplier, err := strconv.ParseFloat(factor.textOr(defaultMultiplier), 64)
+	if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
+		factor.unsupported("Baton needs a number of at most %d. Correct it.", multiplierMax)
+		multiplier = 1
+	}
+	return multiplier
+}
+
 // parseTimeStampingPlugin returns rules with only the section "expiry". As in ActiveMQ, the
 // dead-letter queues of the given rules are exempt.
 func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
@@ -195,6 +209,30 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 			"Synchronize the clocks of the producers and the nodes.",
 	)
 	override := b.property("zeroExpirationOverride")
+	expiry := convertExpiryLimits(b, override)
+	if expiry == nil {
+		b.setStatus(NotNeeded, nodeOnly, "Baton keeps the timestamp that the producer set.")
+		return nil
+	}
+	b.convert("expiry of all destinations except dead-letter queues")
+	c.warn(
+		override,
+		"Baton also expires messages without a timestamp, which ActiveMQ keeps. "+
+			"Check that no producer calls setDisableMessageTimestamp.",
+	)
+
+	for _, queue := range listDeadLetterQueues(policies) {
+		rules = append(rules, rule{match: queue}) // an earlier rule without settings exempts the queue
+	}
+	for _, kind := range bothKinds {
+		rules = append(rules, rule{match: matchAll(kind), settings: mapping{{"expiry", expiry}}})
+	}
+	return rules
+}
+
+// convertExpiryLimits returns the section "expiry" for the timeStampingBrokerPlugin b, or nil if the plugin
+// changes no expiry. override is its property zeroExpirationOverride.
+func convertExpiryLimits(b, override *node) mapping {
 	ceiling := b.property("ttlCeiling")
 	futureOnly := b.property("futureOnly")
 	var expiry mapping
@@ -221,23 +259,7 @@ func (c *converter) parseTimeStampingPlugin(policies []rule) (rules []rule) {
 	}
 	ignore("0 disables this setting.", override, ceiling)
 	futureOnly.accept()
-	if expiry == nil {
-		b.setStatus(NotNeeded, nodeOnly, "Baton keeps the timestamp that the producer set.")
-		return nil
-	}
-	b.convert("expiry of all destinations except dead-letter queues")
-	c.warn(
-		override,
-		"Baton also expires messages without a timestamp, which ActiveMQ keeps. "+
-			"Check that no producer calls setDisableMessageTimestamp.",
-	)
-	for _, queue := range listDeadLetterQueues(policies) {
-		rules = append(rules, rule{match: queue}) // an earlier rule without settings exempts the queue
-	}
-	for _, kind := range bothKinds {
-		rules = append(rules, rule{match: matchAll(kind), settings: mapping{{"expiry", expiry}}})
-	}
-	return rules
+	return expiry
 }
 
 var trailingPlaceholders = regexp.MustCompile(`\.\{name\}(\.\{subscription\})?$`)
@@ -287,6 +309,19 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 				"Baton redelivers it first. Remove the redelivery settings if that is unwanted.",
 		)
 	}
+	names := discardedNames(b)
+	for _, name := range names {
+		for _, kind := range bothKinds {
+			match := destination.Destination{Kind: kind, Pattern: strings.HasSuffix(name, ">"), Name: name}
+			rules = append(rules, rule{match: match, settings: mapping{{"dead-letter", mapping{{"discard", true}}}}})
+		}
+	}
+	return rules
+}
+
+// discardedNames returns the destination names and patterns whose dead letters the plugin b discards. It
+// sets the status of the plugin's properties.
+func discardedNames(b *node) []string {
 	dropAll := b.property("dropAll")
 	dropOnly := b.property("dropOnly")
 	var names []string
@@ -312,11 +347,5 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 		}
 		dropOnly.convert("Discards the dead letters of: %s", strings.Join(names, ", "))
 	}
-	for _, name := range names {
-		for _, kind := range bothKinds {
-			match := destination.Destination{Kind: kind, Pattern: strings.HasSuffix(name, ">"), Name: name}
-			rules = append(rules, rule{match: match, settings: mapping{{"dead-letter", mapping{{"discard", true}}}}})
-		}
-	}
-	return rules
+	return names
 }

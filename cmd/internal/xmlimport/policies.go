@@ -204,6 +204,30 @@ var policyBeans = []Entry{
 // policy map and each plugin independently, so each of them yields a separate list of rules. It
 // returns the merged rules.
 func (c *converter) convertPolicies() []rule {
+	defaults := c.brokerWideRules()
+	// convertInactivity replaces this status if an entry needs the property.
+	c.broker.property("schedulePeriodForDestinationPurge").notNeeded("No queue has an inactive-timeout.")
+	policyMap := c.broker.property("destinationPolicy").bean("policyMap")
+	policies := c.parseDestinationMap(policyMap, "policyEntries", "policyEntry", c.parsePolicyEntry)
+	rules := overlay(defaults, policies)
+	ignoreOtherKind(policies)
+	if slices.ContainsFunc(rules, blocksProducers) {
+		c.warn(cmp.Or(c.systemUsage().property("tempUsage").bean("tempUsage"), c.broker), noSpooling)
+	}
+
+	rules = overlay(rules, c.parseRedeliveryPlugin())
+	rules = overlay(rules, c.parseTimeStampingPlugin(rules))
+	rules = overlay(rules, c.parseDiscardingPlugin())
+	rules = removeRedundant(rules)
+	if len(rules) > 0 {
+		c.output.config.set("destinations", rules)
+	}
+	return rules
+}
+
+// brokerWideRules returns one rule for all queues and one for all topics, with the settings of the broker
+// element and its systemUsage.
+func (c *converter) brokerWideRules() []rule {
 	queues := rule{match: matchAll(destination.Queue)}
 	topics := rule{match: matchAll(destination.Topic)}
 	c.convertSendTimeout(c.systemUsage(), &queues.settings, subscribersNeverBlock)
@@ -213,23 +237,7 @@ func (c *converter) convertPolicies() []rule {
 	} else {
 		p.notNeeded("This value disables the timeout, which is Baton's default.")
 	}
-	// convertInactivity replaces this status if an entry needs the property.
-	c.broker.property("schedulePeriodForDestinationPurge").notNeeded("No queue has an inactive-timeout.")
-	policyMap := c.broker.property("destinationPolicy").bean("policyMap")
-	policies := c.parseDestinationMap(policyMap, "policyEntries", "policyEntry", c.parsePolicyEntry)
-	rules := overlay([]rule{queues, topics}, policies)
-	ignoreOtherKind(policies)
-	if slices.ContainsFunc(rules, blocksProducers) {
-		c.warn(cmp.Or(c.systemUsage().property("tempUsage").bean("tempUsage"), c.broker), noSpooling)
-	}
-	rules = overlay(rules, c.parseRedeliveryPlugin())
-	rules = overlay(rules, c.parseTimeStampingPlugin(rules))
-	rules = overlay(rules, c.parseDiscardingPlugin())
-	rules = removeRedundant(rules)
-	if len(rules) > 0 {
-		c.output.config.set("destinations", rules)
-	}
-	return rules
+	return []rule{queues, topics}
 }
 
 // blocksProducers reports whether a slow subscriber of a rule's topics blocks their producers.
@@ -396,33 +404,18 @@ func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 // parsePendingLimit returns the backlog above which a topic drops messages, or 0 for no limit.
 // It also sets the status of the pendingMessageLimitStrategy.
 func (c *converter) parsePendingLimit(entry *node) int64 {
-	const (
-		defaultPrefetch   = math.MaxInt16
-		defaultMultiplier = "0.5"
-		noLimit           = -1 // in ActiveMQ
-	)
 	strategies := entry.property("pendingMessageLimitStrategy")
 	var limit int64
 	var property *node
 	strategy := strategies.bean("constantPendingMessageLimitStrategy")
 	if strategy != nil {
 		property = strategy.property("limit")
-		limit = property.intOr(noLimit)
+		limit = property.intOr(noPendingLimit)
 	} else if strategy = strategies.bean("prefetchRatePendingMessageLimitStrategy"); strategy != nil {
 		property = strategy.property("multiplier")
-		factor, err := strconv.ParseFloat(property.textOr(defaultMultiplier), 64)
-		if err != nil || math.IsNaN(factor) {
-			property.unsupported("The value is not a number. Correct it.")
-		}
-		c.warn(
-			strategy,
-			"ActiveMQ computes the limit from the prefetch of each consumer. "+
-				"Baton has one limit for all subscribers, which is based on the default prefetch of the topic.",
-		)
-		prefetch := entry.property("topicPrefetch").intOr(defaultPrefetch)
-		messages := max(factor*float64(prefetch), noLimit)
-		limit = int64(min(messages, math.MaxInt32))
+		limit = c.parsePrefetchRateLimit(entry, strategy, property)
 	}
+
 	if strategy == nil || limit < 0 || !property.isUsable() {
 		strategy.setStatus(NotNeeded, nodeOnly, "Sets no limit, which is the default with like: activemq.")
 		property.notNeeded("A negative value means no limit.")
@@ -440,6 +433,30 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 		)
 	}
 	return limit
+}
+
+// noPendingLimit is ActiveMQ's value for an unlimited backlog.
+const noPendingLimit = -1
+
+// parsePrefetchRateLimit returns the backlog limit of a prefetchRatePendingMessageLimitStrategy: the
+// topicPrefetch of the entry times the multiplier.
+func (c *converter) parsePrefetchRateLimit(entry, strategy, multiplier *node) int64 {
+	const (
+		defaultPrefetch   = math.MaxInt16
+		defaultMultiplier = "0.5"
+	)
+	factor, err := strconv.ParseFloat(multiplier.textOr(defaultMultiplier), 64)
+	if err != nil || math.IsNaN(factor) {
+		multiplier.unsupported("The value is not a number. Correct it.")
+	}
+	c.warn(
+		strategy,
+		"ActiveMQ computes the limit from the prefetch of each consumer. "+
+			"Baton has one limit for all subscribers, which is based on the default prefetch of the topic.",
+	)
+	prefetch := entry.property("topicPrefetch").intOr(defaultPrefetch)
+	messages := max(factor*float64(prefetch), noPendingLimit)
+	return int64(min(messages, math.MaxInt32))
 }
 
 // Values of the parameter subscribersBlock of convertSendTimeout.

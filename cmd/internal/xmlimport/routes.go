@@ -90,6 +90,17 @@ func (c *converter) convertRoutes() []importedRoute {
 			routes = append(routes, c.parseRoutes(b)...)
 		}
 	}
+	hasDefaultRoute := c.convertDefaultVirtualTopic(interceptors, useVirtualTopics, routes)
+	routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), hasDefaultRoute)
+	if len(routes) > 0 {
+		c.output.config.set("routes", routes)
+	}
+	return routes
+}
+
+// convertDefaultVirtualTopic reports whether the broker has the default virtual topic, and disables Baton's
+// if it does not.
+func (c *converter) convertDefaultVirtualTopic(interceptors, useVirtualTopics *node, routes []importedRoute) bool {
 	// ActiveMQ has the default virtual topic only without interceptors, or if an interceptor defines it.
 	hasDefaultRoute := slices.ContainsFunc(routes, importedRoute.isDefault)
 	if interceptors == nil {
@@ -105,11 +116,7 @@ func (c *converter) convertRoutes() []importedRoute {
 		)
 		c.output.config.set("default-virtual-topics", false)
 	}
-	routes = keepValidRoutes(slices.DeleteFunc(routes, importedRoute.isDefault), hasDefaultRoute)
-	if len(routes) > 0 {
-		c.output.config.set("routes", routes)
-	}
-	return routes
+	return hasDefaultRoute
 }
 
 // reportIneffectiveRoutes reports the warnings of each route. A route from a dead-letter queue is

@@ -31,30 +31,18 @@ func matchAll(kind destination.Kind) destination.Destination {
 func (c *converter) parseDestinationMap(b *node, entries, entryType string, settings func(*node, destination.Kind) mapping) (rules []rule) {
 	b.accept()
 	for _, entry := range b.property(entries).beans() {
-		if entry.beanType() != entryType {
-			continue
-		}
-		if p := entry.property("tempQueue", "tempTopic"); p != nil {
-			reportTemporaryEntry(entry, p, settings)
-			continue
-		}
-		list, nameProperty := c.selectedDestinations(entry)
-		if list == nil {
-			entry.unsupported("The entry was omitted, because it has no usable queue or topic.")
-		}
-		entry.accept()
-		for _, d := range list {
-			r := rule{match: d, entry: entry, name: d.Name}
-			if name := nameProperty.valueNode().rawText(); strings.Contains(name, ",") {
-				r.name = strings.TrimSpace(name)
-			}
-			rules = append(rules, r)
+		if entry.beanType() == entryType {
+			rules = append(rules, c.entryRules(entry, settings)...)
 		}
 	}
+
+	// Convert the settings only of the rules that can apply.
 	rules = c.removeHiddenRules(sortBySpecificity(rules))
 	for i, r := range rules {
 		rules[i].settings = settings(r.entry, r.match.Kind)
 	}
+
+	// The default entry comes last.
 	if entry := b.property("defaultEntry").bean(entryType); entry != nil {
 		entry.convert("Applies to the queues and topics that match no other entry.")
 		entry.property("queue").notNeeded("ActiveMQ ignores the destination of a default entry.")
@@ -62,6 +50,28 @@ func (c *converter) parseDestinationMap(b *node, entries, entryType string, sett
 		for _, kind := range bothKinds {
 			rules = append(rules, rule{match: matchAll(kind), settings: settings(entry, kind)})
 		}
+	}
+	return rules
+}
+
+// entryRules returns a rule without settings for each destination of a map entry. An entry for temporary
+// destinations has no rules, and is only reported.
+func (c *converter) entryRules(entry *node, settings func(*node, destination.Kind) mapping) (rules []rule) {
+	if p := entry.property("tempQueue", "tempTopic"); p != nil {
+		reportTemporaryEntry(entry, p, settings)
+		return nil
+	}
+	list, nameProperty := c.selectedDestinations(entry)
+	if list == nil {
+		entry.unsupported("The entry was omitted, because it has no usable queue or topic.")
+	}
+	entry.accept()
+	for _, d := range list {
+		r := rule{match: d, entry: entry, name: d.Name}
+		if name := nameProperty.valueNode().rawText(); strings.Contains(name, ",") {
+			r.name = strings.TrimSpace(name)
+		}
+		rules = append(rules, r)
 	}
 	return rules
 }

@@ -228,26 +228,15 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 	e.Send, e.Receive, e.Delete = grantedPatterns(a, rules)
 	if a.password != "" {
 		e.Passcode = hashPassword(a.password)
-		fromJAASFile := a.source.kind == Property
-		if fromJAASFile && strings.Contains(a.password, "${") {
-			c.warn(
-				a.source,
-				"The password of user %s looks like a placeholder. As in ActiveMQ, that text is the password. "+
-					"If a script replaces the text at startup, import the script's output instead.",
-				a.name,
-			)
-		}
-		if utf8.RuneCountInString(a.password) < auth.MinPasswordLength {
-			c.warn(
-				a.source,
-				"The password of user %s is shorter than %d characters. It was imported and works. "+
-					"Replace it with baton user passwd.",
-				a.name,
-				auth.MinPasswordLength,
-			)
-		}
+		c.warnAboutPassword(a)
 	}
 	hasPermissions := len(e.Send)+len(e.Receive)+len(e.Delete) > 0
+	c.warnAboutAccess(a, hasPermissions)
+	return e
+}
+
+// warnAboutAccess warns if an account has no permissions, or if it admits anonymous clients.
+func (c *converter) warnAboutAccess(a *account, hasPermissions bool) {
 	loopbackOnly := a.addresses != nil
 	withoutAuthentication := a.source == c.broker
 	switch {
@@ -279,7 +268,28 @@ func (c *converter) newUser(a *account, rules []accessRule) auth.Entry {
 			UsersName,
 		)
 	}
-	return e
+}
+
+// warnAboutPassword warns if an account's password looks like a placeholder, or is short.
+func (c *converter) warnAboutPassword(a *account) {
+	fromJAASFile := a.source.kind == Property
+	if fromJAASFile && strings.Contains(a.password, "${") {
+		c.warn(
+			a.source,
+			"The password of user %s looks like a placeholder. As in ActiveMQ, that text is the password. "+
+				"If a script replaces the text at startup, import the script's output instead.",
+			a.name,
+		)
+	}
+	if utf8.RuneCountInString(a.password) < auth.MinPasswordLength {
+		c.warn(
+			a.source,
+			"The password of user %s is shorter than %d characters. It was imported and works. "+
+				"Replace it with baton user passwd.",
+			a.name,
+			auth.MinPasswordLength,
+		)
+	}
 }
 
 // splitGroups splits a comma-separated list of group names.

@@ -47,17 +47,22 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 	if plugin.status == Unsupported {
 		return nil
 	}
+
 	plugin.convert("Becomes the permissions in %s.", UsersName)
 	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups.")
-	c.warn(
-		authorizationMap,
-		"Baton refuses three operations that ActiveMQ can allow: a send whose reply address the user may not use, a wildcard subscription that no single permission covers, and a reply to a temporary destination by a user without any receive permission. "+
-			"Grant these permissions in %s if clients need them.",
-		UsersName,
-	)
-	c.warn(authorizationMap, "Baton refuses a scheduled message for a temporary destination, such as a delayed reply, "+
-		"unless the user may send to and receive from all queues and topics.")
+	c.warnAboutStricterChecks(authorizationMap)
 	mapHasGroups := checkGroupClass(authorizationMap)
+	rules = c.convertAuthorizationEntries(authorizationMap, accounts)
+	if !mapHasGroups || len(plugins) > 1 {
+		return nil
+	}
+	c.warnAboutCreation(rules, accounts)
+	return rules
+}
+
+// convertAuthorizationEntries returns a rule for each entry of the map and for its default entry. It also
+// converts the entry for temporary destinations.
+func (c *converter) convertAuthorizationEntries(authorizationMap *node, accounts []*account) (rules []accessRule) {
 	for _, entry := range authorizationMap.argument("authorizationEntries", 0).beans() {
 		if entry.beanType() == "authorizationEntry" {
 			rules = append(rules, convertAccessRule(entry, c.entryPatterns(entry)))
@@ -73,11 +78,19 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 	if entry := temporary.bean("tempDestinationAuthorizationEntry"); entry != nil {
 		convertTemporaryEntry(entry, accounts)
 	}
-	if !mapHasGroups || len(plugins) > 1 {
-		return nil
-	}
-	c.warnAboutCreation(rules, accounts)
 	return rules
+}
+
+// warnAboutStricterChecks lists the operations that Baton refuses although ActiveMQ's map may allow them.
+func (c *converter) warnAboutStricterChecks(authorizationMap *node) {
+	c.warn(
+		authorizationMap,
+		"Baton refuses three operations that ActiveMQ can allow: a send whose reply address the user may not use, a wildcard subscription that no single permission covers, and a reply to a temporary destination by a user without any receive permission. "+
+			"Grant these permissions in %s if clients need them.",
+		UsersName,
+	)
+	c.warn(authorizationMap, "Baton refuses a scheduled message for a temporary destination, such as a delayed reply, "+
+		"unless the user may send to and receive from all queues and topics.")
 }
 
 // checkGroupClass reports whether the names in a map or entry are ordinary groups. It also sets the status

@@ -42,6 +42,7 @@ func (c *converter) convertJAAS(plugin *node) []*account {
 		modules = append(modules, c.convertLoginModule(module))
 		allConverted = allConverted && module.status != Unsupported
 	}
+
 	accounts := passwordAccounts(modules)
 	if guest := guestAccount(modules); guest != nil && allConverted {
 		accounts = append(accounts, guest)
@@ -50,6 +51,8 @@ func (c *converter) convertJAAS(plugin *node) []*account {
 			"Another login module was not converted, so anonymous access is off. Resolve that module and import again.",
 		)
 	}
+
+	// Set the status of the plugin and its properties.
 	plugin.convert("The login modules in %s become the users in %s.", domain.file, UsersName)
 	plugin.property("configuration").accept()
 	plugin.property("discoverLoginConfig").notNeeded("Baton does not use JAAS.")
@@ -127,18 +130,7 @@ func (c *converter) loadLoginDomain(plugin *node) *node {
 // module of an unsupported class rejects all logins.
 func (c *converter) convertLoginModule(n *node) loginModule {
 	m := loginModule{flag: n.value}
-	readOption := func(name, otherwise string) string {
-		option := n.child(Setting, name)
-		if option == nil {
-			return otherwise
-		}
-		option.accept()
-		value, err := c.placeholders.expand(strings.ReplaceAll(option.value, "${/}", "/"))
-		if err != nil {
-			n.unsupported("Cannot expand the option %s: %v. Define the placeholder with --set.", name, err)
-		}
-		return value
-	}
+	readOption := func(name, otherwise string) string { return c.readModuleOption(n, name, otherwise) }
 	switch {
 	case n.name == jaasPackage+"PropertiesLoginModule":
 		n.convert("Becomes users with a password.")
@@ -171,6 +163,21 @@ func (c *converter) convertLoginModule(n *node) loginModule {
 		}
 	}
 	return m
+}
+
+// readModuleOption accepts an option of the login module n and returns its expanded value, or `otherwise` if
+// the option is missing. If a placeholder cannot be expanded, it reports the module as unsupported.
+func (c *converter) readModuleOption(n *node, name, otherwise string) string {
+	option := n.child(Setting, name)
+	if option == nil {
+		return otherwise
+	}
+	option.accept()
+	value, err := c.placeholders.expand(strings.ReplaceAll(option.value, "${/}", "/"))
+	if err != nil {
+		n.unsupported("Cannot expand the option %s: %v. Define the placeholder with --set.", name, err)
+	}
+	return value
 }
 
 // loadLoginFile returns the effective entries of a properties file that a login module names. If the

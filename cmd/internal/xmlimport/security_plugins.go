@@ -45,11 +45,15 @@ func (c *converter) findSecurityPlugins() (found securityPlugins) {
 		}
 		search.visited[plugin] = true
 	}
+
+	// Other settings of the broker may add plugins.
 	for _, n := range c.broker.children {
 		if n != list && mayAddPlugins(n) {
 			found.unknown = append(found.unknown, n)
 		}
 	}
+
+	// Search the rest of the broker and the unused beans for restrictions.
 	for _, b := range append([]*node{c.broker}, c.listUnusedBeans()...) {
 		const isListed = false
 		search.visit(b, isListed)

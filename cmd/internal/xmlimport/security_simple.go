@@ -19,6 +19,38 @@ func (c *converter) convertSimpleAuthentication(plugin *node) (accounts []*accou
 	} else {
 		defined = convertUserMaps(plugin.property("userPasswords"), plugin.property("userGroups"))
 	}
+	accounts = keepLastOfEachName(defined)
+
+	if anonymous := convertAnonymousAccess(plugin); anonymous != nil {
+		accounts = append(accounts, anonymous)
+	}
+	return accounts
+}
+
+// convertAnonymousAccess returns the anonymous account of a simpleAuthenticationPlugin, or nil if it has none.
+func convertAnonymousAccess(plugin *node) *account {
+	allowed := plugin.property("anonymousAccessAllowed")
+	name := plugin.property("anonymousUser")
+	group := plugin.property("anonymousGroup")
+	if !allowed.boolOr(false) {
+		allowed.convert("There is no anonymous user.")
+		name.notNeeded("Anonymous access is off.")
+		group.notNeeded("Anonymous access is off.")
+		return nil
+	}
+	allowed.convert("Becomes a user with anonymous: true.")
+	name.convert("Names the anonymous user, unless the name is invalid or in use.")
+	group.convert("Selects the permissions of the anonymous user.")
+	a := &account{source: allowed, name: name.textOr("anonymous"), groups: []string{"anonymous"}, anonymous: true}
+	if group != nil {
+		a.groups = []string{group.textOr("")}
+	}
+	return a
+}
+
+// keepLastOfEachName returns the accounts in order, without those that a later account of the same name
+// replaces. It reports the replaced accounts as not needed.
+func keepLastOfEachName(defined []*account) (accounts []*account) {
 	names := map[string]bool{}
 	for _, a := range slices.Backward(defined) {
 		if names[a.name] {
@@ -30,24 +62,7 @@ func (c *converter) convertSimpleAuthentication(plugin *node) (accounts []*accou
 		accounts = append(accounts, a)
 	}
 	slices.Reverse(accounts)
-
-	allowed := plugin.property("anonymousAccessAllowed")
-	name := plugin.property("anonymousUser")
-	group := plugin.property("anonymousGroup")
-	if !allowed.boolOr(false) {
-		allowed.convert("There is no anonymous user.")
-		name.notNeeded("Anonymous access is off.")
-		group.notNeeded("Anonymous access is off.")
-		return accounts
-	}
-	allowed.convert("Becomes a user with anonymous: true.")
-	name.convert("Names the anonymous user, unless the name is invalid or in use.")
-	group.convert("Selects the permissions of the anonymous user.")
-	a := &account{source: allowed, name: name.textOr("anonymous"), groups: []string{"anonymous"}, anonymous: true}
-	if group != nil {
-		a.groups = []string{group.textOr("")}
-	}
-	return append(accounts, a)
+	return accounts
 }
 
 // convertAuthenticationUser returns the account of an authenticationUser, and sets the status of the bean.

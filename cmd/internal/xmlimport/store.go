@@ -168,23 +168,14 @@ func (c *converter) convertZooKeeper(b *node) {
 	} else {
 		c.setKey(address, "zk", strings.Join(servers, ",")+root)
 	}
-	if p := b.property("zkPath"); p.textOr("") != "" {
-		original := path.Clean("/" + p.textOr(""))
-		batonPath := strings.Replace(original+"-baton", "/-baton", "/baton", 1) // the root path becomes /baton
-		c.setKey(p, "zk-path", batonPath)
-		c.warn(
-			p,
-			"Baton uses the ZooKeeper path %s instead of %s. "+
-				"ActiveMQ keeps running during the migration, and the two brokers must not share an election.",
-			batonPath,
-			original,
-		)
-	} else {
-		p.notNeeded("The value is empty.")
-	}
+	c.convertZooKeeperPath(b.property("zkPath"))
 	// ActiveMQ authenticates to ZooKeeper as the user "fabric".
 	c.convertSecret(b.property("zkPassword"), "zk-password-file", "zk.secret", "fabric:")
-	timeout := b.property("zkSessionTimeout", "zkSessionTmeout")
+	c.convertSessionTimeout(b.property("zkSessionTimeout", "zkSessionTmeout"))
+}
+
+// convertSessionTimeout sets zk-session-timeout from a duration, or from a number of milliseconds.
+func (c *converter) convertSessionTimeout(timeout *node) {
 	text := timeout.textOr("")
 	if _, err := strconv.Atoi(text); err == nil { // a plain number counts milliseconds
 		text += "ms"
@@ -194,6 +185,24 @@ func (c *converter) convertZooKeeper(b *node) {
 	} else {
 		timeout.unsupported("The value is not a duration. Use a value such as 4s.")
 	}
+}
+
+// convertZooKeeperPath sets zk-path to a path that differs from ActiveMQ's zkPath, p.
+func (c *converter) convertZooKeeperPath(p *node) {
+	if p.textOr("") == "" {
+		p.notNeeded("The value is empty.")
+		return
+	}
+	original := path.Clean("/" + p.textOr(""))
+	batonPath := strings.Replace(original+"-baton", "/-baton", "/baton", 1) // the root path becomes /baton
+	c.setKey(p, "zk-path", batonPath)
+	c.warn(
+		p,
+		"Baton uses the ZooKeeper path %s instead of %s. "+
+			"ActiveMQ keeps running during the migration, and the two brokers must not share an election.",
+		batonPath,
+		original,
+	)
 }
 
 // convertSync keeps an explicit sync mode, and warns if it is weaker than Baton's default.

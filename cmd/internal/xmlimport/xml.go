@@ -156,7 +156,12 @@ func (p *xmlParser) openElement(t xml.StartElement, source string, line int) err
 	}
 	nameEnd := strings.IndexAny(source, " \t\n/>")
 	p.current = p.current.add(newNamedNode(Element, t.Name, source[1:nameEnd], line))
-	source = source[nameEnd:]
+	return p.addAttributes(t, source[nameEnd:], line)
+}
+
+// addAttributes adds the attributes of t to the current element. source is the start tag after the
+// element's name, and begins on line.
+func (p *xmlParser) addAttributes(t xml.StartElement, source string, line int) error {
 	// Package xml returns neither the prefixes nor the lines of attributes, so find them in the source.
 	positions := attributeSyntax.FindAllStringSubmatchIndex(source, -1)
 	if len(positions) != len(t.Attr) {
