@@ -34,20 +34,30 @@ func Caption(f page.Frame, h int) []string {
 	case s.InIncident():
 		return nil // an explanation would solve the exercise
 	default:
-		c.addObstacle()
-		for i := range s.Nodes {
-			c.addCatchUp(&s.Nodes[i])
-		}
-		c.addTakeover()
-		c.addDivergence()
-		c.addNormalOperation()
-		paused := s.Ledger.PausedQueue
-		captionIsShort := len(c.lines) < 2
-		if paused != "" && s.Leader != "" && captionIsShort {
-			c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(paused)+" at times, to show queue depth.")
-		}
+		c.addClusterState()
 	}
 	return c.lines
+}
+
+// addClusterState adds the statements about a cluster whose state is known, most important first.
+func (c *caption) addClusterState() {
+	c.addObstacle()
+	for i := range c.s.Nodes {
+		c.addCatchUp(&c.s.Nodes[i])
+	}
+	c.addTakeover()
+	c.addDivergence()
+	c.addNormalOperation()
+	c.addPausedConsumer()
+}
+
+// addPausedConsumer explains that the demo pauses a consumer, unless the caption already has two rows.
+func (c *caption) addPausedConsumer() {
+	paused := c.s.Ledger.PausedQueue
+	captionIsShort := len(c.lines) < 2
+	if paused != "" && c.s.Leader != "" && captionIsShort {
+		c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(paused)+" at times, to show queue depth.")
+	}
 }
 
 // CatchUpRows returns only the rows of the [Caption] that describe nodes which rejoin the cluster.
@@ -234,16 +244,20 @@ func (c *caption) addTakeover() {
 	recent := c.s.At.Sub(endedAt) <= captionDuration
 	old := c.s.NodeByID(r.LeaderBefore)
 	oldIsMissing := old != nil && old.State != data.StateInSync && old.ID != r.LeaderAfter
-	if !recent && !oldIsMissing {
-		return
+	if recent || oldIsMissing {
+		_, rule := data.Ballots(c.s.Events, r.Epoch)
+		c.add(style.Text, describeTakeover(r, rule))
 	}
+}
 
+// describeTakeover states who leads after a finished failover and how long the outage lasted.
+// Unless the election rule is empty, it also states why that node won.
+func describeTakeover(r *failover.Run, rule rules.Rule) string {
 	outage := textfmt.Duration(r.Outage())
 	text := fmt.Sprintf("%s took over from %s in %s.", r.LeaderAfter, cmp.Or(r.LeaderBefore, "the old leader"), outage)
 	if r.LeaderAfter == r.LeaderBefore {
 		text = fmt.Sprintf("%s leads again after %s.", r.LeaderAfter, outage)
 	}
-	_, rule := data.Ballots(c.s.Events, r.Epoch)
 	switch {
 	case rule == rules.RuleLongestLog:
 		text += " It won because it had the longest log."
@@ -252,7 +266,7 @@ func (c *caption) addTakeover() {
 	case rule != "":
 		text += " It won because " + rule.Explain() + "."
 	}
-	c.add(style.Text, text)
+	return text
 }
 
 // addDivergence explains each divergent tail that a node has not cut off yet.

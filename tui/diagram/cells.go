@@ -181,21 +181,26 @@ func (d *drawing) epochRow() (row string) {
 		if i+1 < len(segments) {
 			w-- // a blank separates two epochs
 		}
-		number := strconv.FormatUint(s.epoch, 10)
-		label := ""
-		// Use the longest label that fits.
-		for _, text := range []string{number, "epoch " + number} {
-			if len(text) <= w && s.epoch > 0 {
-				label = text
-			}
-		}
-		rule := ""
-		if label != "" && w > len(label)+1 {
-			rule = " " + strings.Repeat(d.g.line, w-len(label)-1)
-		}
-		row += component.Fill(d.t.Paint(d.epochColor(s.epoch), label)+d.t.Paint(style.Dim, rule), s.width)
+		row += component.Fill(d.epochLabel(s.epoch, w), s.width)
 	}
 	return row
+}
+
+// epochLabel returns the longest name of an epoch that fits in w cells, followed by a line that fills
+// the remaining cells. Epoch 0 is unknown and has no label.
+func (d *drawing) epochLabel(epoch uint64, w int) string {
+	number := strconv.FormatUint(epoch, 10)
+	label := ""
+	for _, text := range []string{number, "epoch " + number} {
+		if len(text) <= w && epoch > 0 {
+			label = text
+		}
+	}
+	rule := ""
+	if label != "" && w > len(label)+1 {
+		rule = " " + strings.Repeat(d.g.line, w-len(label)-1)
+	}
+	return d.t.Paint(d.epochColor(epoch), label) + d.t.Paint(style.Dim, rule)
 }
 
 // logTitles names the two parts of the logs.

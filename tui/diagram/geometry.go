@@ -69,6 +69,23 @@ func newGeometry(f page.Frame, h int) geometry {
 // divideWidth sets the widths of the columns, for node IDs of at most idWidth cells.
 // The log gets the remaining width. If that is too little, the clients are omitted first, and then ZooKeeper.
 func (g *geometry) divideWidth(w, idWidth int) {
+	g.setPreferredWidths(w, idWidth)
+
+	logWidth := func() int { return w - g.clients - g.nodes - g.links - g.zooKeeper }
+	clientRowsFit := g.shown*g.pitch >= 2 // the producers and the consumers need one row each
+	if logWidth() < minLogWidth || !clientRowsFit {
+		g.clients = 0
+	}
+	if logWidth() < tinyLogWidth {
+		g.zooKeeper = 0
+	}
+	g.nodes = min(g.nodes, max(0, w-g.links))
+	g.log = max(0, logWidth())
+}
+
+// setPreferredWidths sets the widths of all columns except the log, for a terminal of w cells.
+// Their sum can exceed w.
+func (g *geometry) setPreferredWidths(w, idWidth int) {
 	g.clients = 15
 	g.nodes = idWidth + 16
 	g.links = 4
@@ -84,16 +101,6 @@ func (g *geometry) divideWidth(w, idWidth int) {
 	case g.pitch == 1:
 		g.nodes += figureWidth
 	}
-	logWidth := func() int { return w - g.clients - g.nodes - g.links - g.zooKeeper }
-	clientRowsFit := g.shown*g.pitch >= 2 // the producers and the consumers need one row each
-	if logWidth() < minLogWidth || !clientRowsFit {
-		g.clients = 0
-	}
-	if logWidth() < tinyLogWidth {
-		g.zooKeeper = 0
-	}
-	g.nodes = min(g.nodes, max(0, w-g.links))
-	g.log = max(0, logWidth())
 }
 
 // divideLog gives about a fifth of the log's width to the history, and the rest to the latest writes.

@@ -96,28 +96,45 @@ func (d *drawing) linkColumn() []string {
 			states[i] = d.linkTo(&d.s.Nodes[hub], &d.s.Nodes[i])
 		}
 	}
-	armWidth := (d.links + 1) / 2
+
+	// The vertical line runs from the main row of the first node to that of the last node.
 	out := make([]string, d.mainRow())
-	for y := range (d.shown-1)*d.pitch + 1 {
-		node := y / d.pitch
-		offset := y % d.pitch
-		passing := states // the links that pass through this row
-		if y < hub*d.pitch {
-			passing = states[:node+1]
-		} else if y > hub*d.pitch {
-			firstBelow := node + min(1, offset) // first node whose arm is in this row or below it
-			passing = states[firstBelow:]
-		}
-		bestState := slices.Max(passing)
-		arm := component.Fill("", armWidth)
-		if offset == 0 && node == hub {
-			arm = d.t.Paint(linkRoles[bestState], strings.Repeat(d.lineGlyph(bestState), armWidth))
-		} else if offset == 0 {
-			arm = d.followerArm(states[node], armWidth)
-		}
-		out = append(out, arm+d.t.Paint(linkRoles[bestState], d.uprightGlyph(node, offset, bestState)))
+	lineHeight := (d.shown-1)*d.pitch + 1
+	for y := range lineHeight {
+		out = append(out, d.linkRow(states, hub, y))
 	}
 	return out
+}
+
+// linkRow draws row y of the vertical line. In the main row of a node, a horizontal arm connects the
+// node to the line. states holds the state of the link from the hub to each node.
+func (d *drawing) linkRow(states []linkState, hub, y int) string {
+	node := y / d.pitch
+	offset := y % d.pitch
+	bestState := slices.Max(d.linksThroughRow(states, hub, y))
+
+	armWidth := (d.links + 1) / 2
+	arm := component.Fill("", armWidth)
+	if offset == 0 && node == hub {
+		arm = d.t.Paint(linkRoles[bestState], strings.Repeat(d.lineGlyph(bestState), armWidth))
+	} else if offset == 0 {
+		arm = d.followerArm(states[node], armWidth)
+	}
+	return arm + d.t.Paint(linkRoles[bestState], d.uprightGlyph(node, offset, bestState))
+}
+
+// linksThroughRow returns the states of the links that pass through row y of the vertical line.
+func (d *drawing) linksThroughRow(states []linkState, hub, y int) []linkState {
+	hubY := hub * d.pitch
+	switch {
+	case y < hubY:
+		lastAbove := y / d.pitch // last node whose arm is in this row or above it
+		return states[:lastAbove+1]
+	case y > hubY:
+		firstBelow := (y + d.pitch - 1) / d.pitch // first node whose arm is in this row or below it
+		return states[firstBelow:]
+	}
+	return states
 }
 
 // uprightGlyph returns the vertical line of the links at an offset below the bar row of node i.

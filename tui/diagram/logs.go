@@ -49,43 +49,61 @@ func lastEpoch(epochs []adminapi.EpochStart) uint64 { return epochAt(epochs, mat
 
 // logsOf combines the statuses of a snapshot, which were polled at different times.
 func logsOf(s *data.Snapshot) logs {
-	all := logs{span: s.LogSpan}
+	all := logs{span: s.LogSpan, commit: commitPosition(s)}
 	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		l := logOf(s, n)
+		l := logOf(s, &s.Nodes[i])
 		all.nodes = append(all.nodes, l)
-		all.commit = max(all.commit, n.Status.Positions.Commit)
 		if lastEpoch(l.epochs) > lastEpoch(all.epochs) {
 			all.epochs = l.epochs
 		}
 	}
-	if l := s.LeaderNode(); l != nil && l.Fresh == data.Fresh && l.State != data.StatePromoting {
-		all.commit = l.Status.Positions.Commit // from the same response as the followers' positions
-	}
 
-	all.oldest = all.commit
+	// A former leader wrote every record of its epoch, even if its last status reports fewer.
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		l := &all.nodes[i]
-		formerLeader := n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader
-		if formerLeader {
-			l.end = max(l.end, all.endOfEpoch(n.Status.Epoch)) // the node wrote every record of its epoch
-		}
-		if l.known {
-			all.oldest = min(all.oldest, l.end)
-		}
-		if l.justTruncated() {
-			all.oldest = min(all.oldest, l.cutFrom)
-		}
-		if f := n.Follower; f != nil && f.CatchUp != nil {
-			all.oldest = min(all.oldest, f.CatchUp.From)
+		if n.Status.Role == adminapi.RoleLeader && n.ID != s.Leader {
+			all.nodes[i].end = max(all.nodes[i].end, all.endOfEpoch(n.Status.Epoch))
 		}
 	}
+
+	all.oldest = oldestPosition(s, all)
 	return all
 }
 
+// commitPosition returns the highest commit position that a node reports. It prefers the position of a
+// responding leader, which comes from the same response as the followers' positions.
+func commitPosition(s *data.Snapshot) uint64 {
+	if l := s.LeaderNode(); l != nil && l.Fresh == data.Fresh && l.State != data.StatePromoting {
+		return l.Status.Positions.Commit
+	}
+	var commit uint64
+	for i := range s.Nodes {
+		commit = max(commit, s.Nodes[i].Status.Positions.Commit)
+	}
+	return commit
+}
+
+// oldestPosition returns the lowest position that the cells must show: the commit position, the end of
+// a log, the start of a truncated tail, or the start of a catch-up.
+func oldestPosition(s *data.Snapshot, all logs) uint64 {
+	oldest := all.commit
+	for i, l := range all.nodes {
+		if l.known {
+			oldest = min(oldest, l.end)
+		}
+		if l.justTruncated() {
+			oldest = min(oldest, l.cutFrom)
+		}
+		if f := s.Nodes[i].Follower; f != nil && f.CatchUp != nil {
+			oldest = min(oldest, f.CatchUp.From)
+		}
+	}
+	return oldest
+}
+
 // logOf returns the log of a node from the most recent source: the leader's record of a connected
-// follower, the node's vote in a running election, or the node's own status.
+// follower, the node's vote in a running election, or the node's own status. Until the node is in sync,
+// the result also includes a tail that it has recently truncated.
 func logOf(s *data.Snapshot, n *data.Node) nodeLog {
 	reported := n.Status.Positions
 	logOpened := reported.Append > 0 || n.Status.Role != adminapi.RoleStarting

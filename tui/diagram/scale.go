@@ -1,6 +1,7 @@
 package diagram
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -43,15 +44,11 @@ func newScale(all logs, cells int) scale {
 	if cells < 2 {
 		return scale{}
 	}
-	// The recent writes cover at most three quarters of the log, so that a history remains.
-	recentBytes := min(max(minSpan, all.span), all.commit-all.commit/4)
-	// The cells also reach back to the oldest position that must be shown, with a margin of a third.
-	behind := all.commit - all.oldest
-	behindWithMargin := behind + behind/3 + 1
-	from := all.commit - min(all.commit, max(recentBytes, behindWithMargin))
+	from := firstCellPosition(all)
 	confirmedCells := cells - min(waitingCells, cells/3)
 	bytesPerCell := float64(max(1, all.commit-from)) / float64(confirmedCells)
 
+	// Place the marks in proportion to their positions, and then move apart those that share a cell.
 	marks := marksOf(all, from, cells, cells-confirmedCells)
 	for i := range marks {
 		cell := float64(marks[i].position-from) / bytesPerCell
@@ -60,64 +57,85 @@ func newScale(all logs, cells int) scale {
 	commitMark := slices.IndexFunc(marks, func(m mark) bool { return m.position == all.commit })
 	spread(marks, commitMark, cells)
 
-	// Divide the positions between two marks equally among their cells.
-	s := scale{commit: marks[commitMark].cell}
-	last := marks[len(marks)-1]
+	return scale{commit: marks[commitMark].cell, starts: cellStarts(marks, cells)}
+}
+
+// firstCellPosition returns the log position at which the history ends and the cells start.
+func firstCellPosition(all logs) uint64 {
+	// The recent writes cover at most three quarters of the log, so that a history remains.
+	recentBytes := min(max(minSpan, all.span), all.commit-all.commit/4)
+	// The cells also reach back to the oldest position that must be shown, with a margin of a third.
+	behind := all.commit - all.oldest
+	behindWithMargin := behind + behind/3 + 1
+	return all.commit - min(all.commit, max(recentBytes, behindWithMargin))
+}
+
+// cellStarts returns the first log position of each cell. It divides the positions between two marks
+// equally among their cells. The cells after the last mark all start at that mark.
+func cellStarts(marks []mark, cells int) []uint64 {
+	var starts []uint64
 	for i, m := range marks[:len(marks)-1] {
 		next := marks[i+1]
 		step := (next.position - m.position) / uint64(next.cell-m.cell)
 		for x := range next.cell - m.cell {
-			s.starts = append(s.starts, m.position+step*uint64(x))
+			starts = append(starts, m.position+step*uint64(x))
 		}
 	}
-	s.starts = append(s.starts, slices.Repeat([]uint64{last.position}, cells-last.cell)...)
-	return s
+	last := marks[len(marks)-1]
+	return append(starts, slices.Repeat([]uint64{last.position}, cells-last.cell)...)
 }
 
 // marksOf returns the positions that get a cell boundary, in ascending order. The first one is from. If
 // the cells do not suffice, the ends of the logs take precedence. Other positions beyond the commit get a
 // boundary only if it fits into the waiting cells.
 func marksOf(all logs, from uint64, cells, waiting int) []mark {
-	var positions []uint64
+	required := requiredBoundaries(all, from)
+	candidates := slices.Concat(required, optionalBoundaries(all))
+
+	var marks []mark
 	beyondCommit := 0
-	add := func(position uint64, isRequired bool) {
-		beyond := position > all.commit
-		waitingFull := beyond && !isRequired && beyondCommit >= waiting
-		full := len(positions) > cells || waitingFull
-		if full || position < from || slices.Contains(positions, position) {
-			return
+	for i, position := range candidates {
+		isOptional := i >= len(required)
+		isBeyond := position > all.commit
+		noRoom := len(marks) > cells || (isOptional && isBeyond && beyondCommit >= waiting)
+		if noRoom || position < from || slices.Contains(marks, mark{position: position}) {
+			continue
 		}
-		positions = append(positions, position)
-		if beyond {
+		marks = append(marks, mark{position: position})
+		if isBeyond {
 			beyondCommit++
 		}
 	}
-	const required, optional = true, false
-	add(from, required)
-	add(all.commit, required)
-	for _, l := range all.nodes {
-		add(l.end, required)
-	}
-	for i, l := range all.nodes {
-		add(all.divergence(i), required)
-		add(l.cutFrom, required)
-		add(l.cutTo, required)
-	}
-	for _, e := range slices.Backward(all.epochs) {
-		add(e.Start, optional)
-	}
-	for i, l := range all.nodes {
-		add(l.flushed, optional)
-		// A divergent tail gets two cells, so that it stands out.
-		add(middle(all.divergence(i), l.end), optional)
-		add(middle(l.cutFrom, l.cutTo), optional)
-	}
-	slices.Sort(positions)
-	marks := make([]mark, len(positions))
-	for i, position := range positions {
-		marks[i].position = position
-	}
+	slices.SortFunc(marks, func(a, b mark) int { return cmp.Compare(a.position, b.position) })
 	return marks
+}
+
+// requiredBoundaries returns the positions that need a cell boundary, most important first: from, the
+// commit position, the ends of the logs, and the limits of divergent and truncated tails.
+func requiredBoundaries(all logs, from uint64) []uint64 {
+	positions := []uint64{from, all.commit}
+	for _, l := range all.nodes {
+		positions = append(positions, l.end)
+	}
+	for i, l := range all.nodes {
+		positions = append(positions, all.divergence(i), l.cutFrom, l.cutTo)
+	}
+	return positions
+}
+
+// optionalBoundaries returns the positions that get a cell boundary if there is room, most important
+// first: the starts of the epochs, the flushed positions, and the middles of divergent and truncated tails.
+func optionalBoundaries(all logs) []uint64 {
+	var positions []uint64
+	for _, e := range slices.Backward(all.epochs) {
+		positions = append(positions, e.Start)
+	}
+	for i, l := range all.nodes {
+		positions = append(positions, l.flushed)
+		// A divergent tail gets two cells, so that it stands out.
+		positions = append(positions, middle(all.divergence(i), l.end), middle(l.cutFrom, l.cutTo))
+	}
+	return positions
 }
 
 func middle(from, to uint64) uint64 { return from + (to-from)/2 }

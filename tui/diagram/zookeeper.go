@@ -54,12 +54,22 @@ func (e election) ballotOf(node string) *runreport.Ballot {
 	return nil
 }
 
-// logEnd returns the epoch of the last record and the end position that a ballot reports.
-// The slice has these two elements, so that [slices.Compare] orders logs as an election does.
-func logEnd(b runreport.Ballot) []uint64 {
+// logEnd returns the end of the log that a ballot reports.
+func logEnd(b runreport.Ballot) logPosition {
 	epoch, _ := strconv.ParseUint(b.LastEpoch, 10, 64)
-	position, _ := strconv.ParseUint(b.Position, 10, 64)
-	return []uint64{epoch, position}
+	offset, _ := strconv.ParseUint(b.Position, 10, 64)
+	return logPosition{epoch: epoch, offset: offset}
+}
+
+// logPosition identifies the end of a log.
+type logPosition struct {
+	epoch  uint64 // epoch of the last record
+	offset uint64 // in bytes
+}
+
+// compare orders two logs as an election does: by epoch, and then by offset.
+func (p logPosition) compare(other logPosition) int {
+	return cmp.Or(cmp.Compare(p.epoch, other.epoch), cmp.Compare(p.offset, other.offset))
 }
 
 // winnerTexts summarizes each election rule in at most 13 cells.
@@ -73,41 +83,76 @@ var winnerTexts = map[rules.Rule]string{
 	rules.RuleSitOut:        "other stalled",
 }
 
-// compare describes the log of a ballot relative to the newest log in the election, in at most w cells.
+// compare describes the log of a ballot relative to the newest log of the other nodes, in at most w cells.
+// For the winner, it names the deciding rule instead. It returns "" if no other node has voted.
 func (e election) compare(b runreport.Ballot, w int) string {
 	decided := e.rule != ""
 	if b.Won && decided {
 		return winnerTexts[e.rule]
 	}
-	var bestOther []uint64
-	for _, other := range e.ballots {
-		if other.Node != b.Node && slices.Compare(logEnd(other), bestOther) > 0 {
-			bestOther = logEnd(other)
-		}
+	other, ok := e.newestLogExcept(b.Node)
+	if !ok {
+		return ""
 	}
 	own := logEnd(b)
-	order := slices.Compare(own, bestOther)
+	ahead := own.compare(other) > 0
 	switch {
-	case bestOther == nil:
-		return ""
-	case order > 0 && e.rule == rules.RuleSitOut:
+	case ahead && e.rule == rules.RuleSitOut:
 		return "sat out"
-	case order > 0 && decided, order == 0 && e.rule == rules.RuleLongestLog:
+	case ahead && decided, own == other && e.rule == rules.RuleLongestLog:
 		return "voted too late" // this ballot would have changed the winner or the rule
-	case order == 0:
+	case own == other:
 		return "had equal log"
-	case order > 0:
+	case ahead:
 		return "had longest log"
-	case own[0] < bestOther[0]: // compare the epochs
+	case own.epoch < other.epoch:
 		return "had older log"
 	}
-	bytesBehind := bestOther[1] - own[1]
-	less := component.Bytes(float64(bytesBehind)) + " less"
+	less := component.Bytes(float64(other.offset-own.offset)) + " less"
 	return component.Fit(w, "had "+less, less)
+}
+
+// newestLogExcept returns the end of the newest log among the ballots of all nodes but one.
+// It reports false if there is no such ballot.
+func (e election) newestLogExcept(node string) (newest logPosition, ok bool) {
+	for _, b := range e.ballots {
+		if b.Node == node {
+			continue
+		}
+		ok = true
+		if end := logEnd(b); end.compare(newest) > 0 {
+			newest = end
+		}
+	}
+	return newest, ok
 }
 
 // zooKeeperBox draws the election state in h rows. The text for each node is in the rows of that node.
 func (d *drawing) zooKeeperBox(h int) []string {
+	box := d.zooKeeperBorder()
+	lines := make([]string, h)
+	rowsAboveNodes := d.margin - 1 // the top border takes one row of the margin
+	if rowsAboveNodes > 0 {
+		lines[0] = " " + d.describeElection()
+	}
+
+	oneRowPerNode := d.pitch == 1
+	for i := range d.shown {
+		vote, detail := d.describeMember(&d.s.Nodes[i])
+		nodeTop := rowsAboveNodes + i*d.pitch
+		y := nodeTop + d.mainRow()
+		if oneRowPerNode {
+			lines[y] = " " + cmp.Or(detail, vote)
+		} else {
+			lines[y] = " " + vote
+			lines[y+1] = " " + detail
+		}
+	}
+	return box.Render(d.t, lines, d.zooKeeper, h)
+}
+
+// zooKeeperBorder returns a box whose border shows whether ZooKeeper is unobserved, down, or sealing an epoch.
+func (d *drawing) zooKeeperBorder() component.Box {
 	tree := &d.s.Tree
 	box := component.Box{
 		Title: d.t.Paint(style.Strong, "zookeeper"),
@@ -125,21 +170,7 @@ func (d *drawing) zooKeeperBox(h int) []string {
 		box.Alarm = style.Accent
 	}
 	box.Footer = cmp.Or(box.Footer, d.serverCount())
-	lines := make([]string, h)
-	if d.margin > 1 {
-		lines[0] = " " + d.describeElection()
-	}
-	for i := range d.shown {
-		vote, detail := d.describeMember(&d.s.Nodes[i])
-		y := d.margin - 1 + i*d.pitch + d.mainRow()
-		if d.pitch == 1 {
-			lines[y] = " " + cmp.Or(detail, vote)
-			continue
-		}
-		lines[y] = " " + vote
-		lines[y+1] = " " + detail
-	}
-	return box.Render(d.t, lines, d.zooKeeper, h)
+	return box
 }
 
 // describeElection returns the heading of the votes, or "" if ZooKeeper shows no election.
@@ -158,35 +189,34 @@ func (d *drawing) describeElection() string {
 
 // describeMember returns two rows about a node's session and its vote in the newest election.
 func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
-	tree := &d.s.Tree
-	m := n.Member
 	session := sessionOf(d.s, n)
 	switch {
 	case !d.s.ZooKeeperUp():
 		return d.t.Paint(style.Dim, "unknown"), ""
-	case session == sessionLost && m != nil:
+	case session == sessionLost && n.Member != nil:
 		return d.t.Paint(style.Warn, "disconnected"), d.t.Paint(style.Warn, "not yet expired")
 	case session != sessionActive:
 		return d.t.Paint(style.Warn, "no session"), ""
 	}
+	return d.describeVote(n)
+}
 
-	width := d.zooKeeper - 3
+// describeVote returns two rows about the part that a node with an active session has in the newest election.
+func (d *drawing) describeVote(n *data.Node) (vote, detail string) {
+	tree := &d.s.Tree
+	m := n.Member
 	ballot := d.election.ballotOf(n.ID)
 	if ballot != nil {
-		detail = d.election.compare(*ballot, width)
-	}
-	tie := d.election.rule == rules.RuleJoinOrder || d.election.rule == rules.RuleWeight
-	wonTie := tie && tree.Leader == n.ID
-	if wonTie && detail != "" && d.pitch > 1 {
-		detail = component.Fit(width, "tie: "+detail, detail)
+		detail = d.describeBallot(*ballot)
 	}
 
 	sealing := tree.Phase == string(rules.PhaseSealing)
 	elected := tree.Leader == n.ID && !sealing
 	voted := ballot != nil || m.Sealed == tree.Epoch
 	suspectsLeader := m.Suspect > 0 && m.Sealed <= m.Suspect // sealing a newer epoch supersedes the suspicion
+	oneRowPerNode := d.pitch == 1
 	switch {
-	case elected && d.pitch == 1:
+	case elected && oneRowPerNode:
 		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" "+cmp.Or(detail, "elected")), ""
 	case elected:
 		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" elected"), d.t.Paint(style.Good, detail)
@@ -198,6 +228,22 @@ func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
 		return d.t.Paint(style.Dim, cmp.Or(detail, "voted")), ""
 	}
 	return d.t.Paint(style.Dim, "has a session"), ""
+}
+
+// describeBallot compares a ballot with the others. If its node won by a tie-break and there is room,
+// the text starts with "tie: ".
+func (d *drawing) describeBallot(b runreport.Ballot) string {
+	const borderAndIndent = 3
+	width := d.zooKeeper - borderAndIndent
+	text := d.election.compare(b, width)
+
+	tie := d.election.rule == rules.RuleJoinOrder || d.election.rule == rules.RuleWeight
+	wonTie := tie && d.s.Tree.Leader == b.Node
+	hasOwnRow := d.pitch > 1
+	if wonTie && text != "" && hasOwnRow {
+		return component.Fit(width, "tie: "+text, text)
+	}
+	return text
 }
 
 // serverCount returns the serving and the known ZooKeeper servers, as in "2/3 servers". It returns "" for a

@@ -34,16 +34,7 @@ func (c *Context) Save(name string, files ...File) tea.Cmd {
 		if err := atomicfile.MkdirAll(dir); err != nil {
 			return resultMsg{err: fmt.Errorf("cannot create %s: %w", dir, err)}
 		}
-
-		// Find a base name that is not in use.
-		base := filepath.Join(dir, name)
-		for i := 2; ; i++ {
-			// After any error, the write either succeeds or reports the cause.
-			if _, err := os.Stat(base + "." + files[0].Ext); err != nil {
-				break
-			}
-			base = filepath.Join(dir, fmt.Sprintf("%s-%d", name, i))
-		}
+		base := unusedBasePath(dir, name, files[0].Ext)
 		var exts []string
 		for _, f := range files {
 			if err := atomicfile.WriteFile(base+"."+f.Ext, f.Content); err != nil {
@@ -52,6 +43,19 @@ func (c *Context) Save(name string, files ...File) tea.Cmd {
 			exts = append(exts, f.Ext)
 		}
 		return resultMsg{text: fmt.Sprintf("saved %s (%s)", base, strings.Join(exts, " "))}
+	}
+}
+
+// unusedBasePath returns the first of dir/name, dir/name-2, dir/name-3 and so on for which no file with
+// the extension ext exists.
+func unusedBasePath(dir, name, ext string) string {
+	base := filepath.Join(dir, name)
+	for i := 2; ; i++ {
+		// After any error, the caller's write either succeeds or reports the cause.
+		if _, err := os.Stat(base + "." + ext); err != nil {
+			return base
+		}
+		base = filepath.Join(dir, fmt.Sprintf("%s-%d", name, i))
 	}
 }
 

@@ -115,19 +115,25 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.filter = string(msg)
 		m.updateRows()
 	case listMsg:
-		if msg.queue == m.queue {
-			m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
-			m.loaded = true
-			m.all = msg.list
-			m.err = msg.err
-			m.smoothFigures()
-			m.updateRows()
-			return m, m.selectWanted()
-		}
+		return m, m.applyList(msg)
 	case disconnectMsg:
 		return m, tea.Batch(m.ctx.Status.Report("disconnected "+msg.name, msg.err), m.loadClients())
 	}
 	return m, nil
+}
+
+// applyList shows the result of a list request. It ignores a result for another queue.
+func (m *model) applyList(msg listMsg) tea.Cmd {
+	if msg.queue != m.queue {
+		return nil
+	}
+	m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
+	m.loaded = true
+	m.all = msg.list
+	m.err = msg.err
+	m.smoothFigures()
+	m.updateRows()
+	return m.selectWanted()
 }
 
 // KeyMap implements [page.Page].

@@ -15,25 +15,13 @@ import (
 func (m *model) View() string {
 	t := m.ctx.Theme
 	w, h := m.ctx.W, m.ctx.H
-	box := component.Box{Title: t.Paint(style.Strong, "clients"), Focus: true}
-	if m.view == consumerView || m.view == producerView {
-		box.Title = t.Paint(style.Strong, m.view+"s")
-	}
-	if m.queue != "" {
-		box.Title += t.Paint(style.Dim, " of ") + component.Cut(m.queue, w/2, t.Glyphs.Ellipsis)
-	}
-	if m.filter != "" {
-		box.Title += t.Paint(style.Accent, "  /"+m.filter)
-	}
+	box := component.Box{Title: m.titleText(t, w), Focus: true}
 	if text := m.placeholder(); text != "" {
 		lines := append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...)
 		return page.JoinLines(box.Render(t, lines, w, h))
 	}
 
-	box.Right = component.Grouped(uint64(len(m.rows))) + " listed"
-	if m.risky > 0 {
-		box.Right += t.Paint(style.Warn, ", "+component.Grouped(uint64(m.risky))+" with risky settings")
-	}
+	box.Right = m.countText(t)
 	if age := m.reload.AgeNote(t, m.ctx.Live.At); age != "" {
 		box.Title += "  " + age
 	}
@@ -43,6 +31,30 @@ func (m *model) View() string {
 	maxTableRows := max(2, h/4, h-2-len(details))
 	table := m.renderTable(t, w-2, min(len(m.rows)+1, maxTableRows))
 	return page.JoinLines(box.Render(t, append(table, details...), w, h))
+}
+
+// titleText names the kind of clients, their queue and the filter, for a pane of w cells.
+func (m *model) titleText(t style.Theme, w int) string {
+	title := t.Paint(style.Strong, "clients")
+	if m.view == consumerView || m.view == producerView {
+		title = t.Paint(style.Strong, m.view+"s")
+	}
+	if m.queue != "" {
+		title += t.Paint(style.Dim, " of ") + component.Cut(m.queue, w/2, t.Glyphs.Ellipsis)
+	}
+	if m.filter != "" {
+		title += t.Paint(style.Accent, "  /"+m.filter)
+	}
+	return title
+}
+
+// countText states how many clients are listed, and how many have risky settings.
+func (m *model) countText(t style.Theme) string {
+	text := component.Grouped(uint64(len(m.rows))) + " listed"
+	if m.risky > 0 {
+		text += t.Paint(style.Warn, ", "+component.Grouped(uint64(m.risky))+" with risky settings")
+	}
+	return text
 }
 
 // placeholder returns the text that replaces an empty table, or "" if there are rows.
@@ -96,21 +108,6 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 
 // tableRow returns the cells of a client, including those of the optional columns.
 func tableRow(t style.Theme, c adminapi.Connection) []string {
-	subscriptions, risks := "", ""
-	codes := c.RiskCodes()
-	switch {
-	case len(codes) == 1:
-		risks = t.Paint(style.Warn, codes[0])
-	case len(codes) > 1:
-		risks = t.Paint(style.Warn, fmt.Sprintf("%s +%d", codes[0], len(codes)-1))
-	}
-	oldest := page.OldestText(uint64(c.Unacked), c.OutRate, c.UnackedMS)
-	if len(c.Consumers) > 0 {
-		subscriptions = component.Clean(c.Consumers[0].Destination)
-	}
-	if c.Subscriptions > 1 {
-		subscriptions = fmt.Sprintf("%d: %s", c.Subscriptions, subscriptions)
-	}
 	name := clientName(c)
 	if c.Symptom != "" {
 		name = t.Paint(style.Warn, "! "+name)
@@ -118,13 +115,38 @@ func tableRow(t style.Theme, c adminapi.Connection) []string {
 	return []string{
 		name,
 		component.Grouped(uint64(c.Unacked)),
-		oldest,
+		page.OldestText(uint64(c.Unacked), c.OutRate, c.UnackedMS),
 		component.Short(c.OutRate),
 		component.Short(c.InRate),
-		risks,
-		subscriptions,
+		risksCell(t, c),
+		subscriptionsCell(c),
 		c.Address,
 	}
+}
+
+// risksCell returns the code of a client's first risk and the number of further risks.
+func risksCell(t style.Theme, c adminapi.Connection) string {
+	codes := c.RiskCodes()
+	switch len(codes) {
+	case 0:
+		return ""
+	case 1:
+		return t.Paint(style.Warn, codes[0])
+	}
+	return t.Paint(style.Warn, fmt.Sprintf("%s +%d", codes[0], len(codes)-1))
+}
+
+// subscriptionsCell returns the destination of a client's first subscription. If there are several
+// subscriptions, their number precedes it.
+func subscriptionsCell(c adminapi.Connection) string {
+	first := ""
+	if len(c.Consumers) > 0 {
+		first = component.Clean(c.Consumers[0].Destination)
+	}
+	if c.Subscriptions > 1 {
+		return fmt.Sprintf("%d: %s", c.Subscriptions, first)
+	}
+	return first
 }
 
 // renderDetails describes the selected client, its destinations and its risks.
@@ -133,6 +155,17 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 		return []string{"", t.Paint(style.Dim, "  no client is selected")}
 	}
 	c := m.selectedClient()
+	facts := factLines(t, c, w)
+	risks := riskLines(t, c, w)
+
+	const maxConsumerRows = 5
+	const reservedRows = 12 // rows for the borders, the table and the facts
+	consumerRows := min(maxConsumerRows, max(1, m.ctx.H-reservedRows-len(risks)))
+	return slices.Concat(facts, consumerLines(t, c, w, consumerRows), risks)
+}
+
+// factLines describes the connection, the traffic and the problem of a client, below a blank line.
+func factLines(t style.Theme, c adminapi.Connection, w int) []string {
 	connection := fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Address, c.Since.Format("15:04:05"))
 	if c.Unread > 0 {
 		connection += "   unread " + component.Bytes(float64(c.Unread))
@@ -145,25 +178,26 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 		destinations := component.Clean(strings.Join(c.Activity.SendsTo, ", "))
 		traffic = component.Cut(traffic+" to "+destinations, w, t.Glyphs.Ellipsis)
 	}
-	facts := []string{"", connection, traffic}
+	lines := []string{"", connection, traffic}
 	if c.Symptom != "" {
-		facts = append(facts, t.Paint(style.Warn, "  ! problem: "+c.Symptom))
+		lines = append(lines, t.Paint(style.Warn, "  ! problem: "+c.Symptom))
 	}
+	return lines
+}
 
-	var risks []string
+// riskLines explains each risk of a client. A remedy that does not fit in w cells gets its own line.
+func riskLines(t style.Theme, c adminapi.Connection, w int) []string {
+	var lines []string
 	for _, r := range c.Risks() {
 		head := "  " + t.Paint(style.Warn, "! "+component.Pad(r.Code, 19))
 		line := head + r.Explanation + " " + r.Remedy
 		if component.Width(line) <= w {
-			risks = append(risks, line)
+			lines = append(lines, line)
 		} else {
-			risks = append(risks, head+r.Explanation, "    "+t.Paint(style.Dim, "remedy: ")+r.Remedy)
+			lines = append(lines, head+r.Explanation, "    "+t.Paint(style.Dim, "remedy: ")+r.Remedy)
 		}
 	}
-	const maxConsumerRows = 5
-	const reservedRows = 12 // rows for the borders, the table and the facts
-	consumerRows := min(maxConsumerRows, max(1, m.ctx.H-reservedRows-len(risks)))
-	return slices.Concat(facts, consumerLines(t, c, w, consumerRows), risks)
+	return lines
 }
 
 // consumerLines describes up to limit of the client's consumers.

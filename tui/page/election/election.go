@@ -43,7 +43,6 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 
 // Update implements [tea.Model].
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
-	const pageRows = 10
 	const firstRowY = 2 // the members start below the border and the column titles
 	switch msg := msg.(type) {
 	case page.OpenMsg:
@@ -51,22 +50,29 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			p.cursor.At = page.NoRow
 		}
 	case page.MoveMsg:
-		switch msg {
-		case page.NextPane, page.PrevPane:
-			p.showZnode = !p.showZnode
-			return p, nil
-		case page.Left:
-			msg = page.Up
-		case page.Right:
-			msg = page.Down
-		}
-		p.cursor.Move(msg, len(memberRows(p.ctx.Snap)), pageRows)
+		p.handleMove(msg)
 	case page.ClickMsg:
 		if row := msg.Y - firstRowY; row >= 0 && row < len(memberRows(p.ctx.Snap)) {
 			p.cursor.At = row
 		}
 	}
 	return p, nil
+}
+
+// handleMove moves the cursor among the members. Left and right act as up and down. A move to another
+// pane switches between the election result and the raw znode.
+func (p *Page) handleMove(move page.MoveMsg) {
+	switch move {
+	case page.NextPane, page.PrevPane:
+		p.showZnode = !p.showZnode
+		return
+	case page.Left:
+		move = page.Up
+	case page.Right:
+		move = page.Down
+	}
+	const pageRows = 10
+	p.cursor.Move(move, len(memberRows(p.ctx.Snap)), pageRows)
 }
 
 // KeyMap implements [page.Page].

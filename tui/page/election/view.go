@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/demo/runreport"
 	"baton/node/pkg/textfmt"
 	rules "baton/repl/election"
 	"baton/tui/component"
@@ -53,35 +54,49 @@ func (p *Page) render(f page.Frame) []string {
 
 	membersHeight = min(membersHeight, f.H*2/5)
 	rowsLeft := f.H - membersHeight
-	const tallFrame = 30        // height from which the decision pane is larger
-	const minRowsForEvents = 15 // rows below the decision pane that also fit the events
-	decisionHeight := 9
-	if f.H >= tallFrame || f.Snap.Tree.Foreign {
-		decisionHeight = 13
-	}
-	eventsHeight := 0
-	if rowsLeft-decisionHeight >= minRowsForEvents {
-		eventsHeight = (rowsLeft - decisionHeight) / 2
-	}
-	rowsLeft -= eventsHeight
-
-	// The checklist pane grows to fit its text. The epoch table gets the remaining rows.
-	leftWidth := f.W * 3 / 5
-	lines := v.checklistLines(leftWidth)
-	checklistHeight := upperPaneHeight(max(decisionHeight, len(lines)+2), rowsLeft)
-	left := v.renderChecklist(lines, leftWidth, checklistHeight)
-	left = append(left, v.renderEpochs(leftWidth, rowsLeft-checklistHeight)...)
-
-	rightWidth := f.W - leftWidth
-	decisionHeight = upperPaneHeight(decisionHeight, rowsLeft)
-	right := v.renderDecision(memberList, rightWidth, decisionHeight)
-	right = append(right, v.renderServers(rightWidth, rowsLeft-decisionHeight)...)
-
+	eventsHeight := v.eventsHeight(rowsLeft)
 	return slices.Concat(
 		v.renderMembers(memberList, f.W, membersHeight),
-		component.JoinHorizontal([]int{leftWidth, rightWidth}, left, right),
+		v.renderColumns(memberList, f.W, rowsLeft-eventsHeight),
 		v.renderEvents(f.W, eventsHeight),
 	)
+}
+
+// decisionHeight returns the preferred height of the decision pane.
+func (v view) decisionHeight() int {
+	const tallFrame = 30 // height from which the pane is larger
+	if v.H >= tallFrame || v.s.Tree.Foreign {
+		return 13
+	}
+	return 9
+}
+
+// eventsHeight returns how many of the h rows below the members show events: half of the rows below
+// the decision pane, or none if those are too few.
+func (v view) eventsHeight(h int) int {
+	const minRowsForEvents = 15
+	belowDecision := h - v.decisionHeight()
+	if belowDecision < minRowsForEvents {
+		return 0
+	}
+	return belowDecision / 2
+}
+
+// renderColumns draws the checklist above the epochs on the left, and the decision above the ZooKeeper
+// servers on the right. The checklist grows to fit its text.
+func (v view) renderColumns(members []row, w, h int) []string {
+	leftWidth := w * 3 / 5
+	lines := v.checklistLines(leftWidth)
+	checklistHeight := upperPaneHeight(max(v.decisionHeight(), len(lines)+2), h)
+	left := v.renderChecklist(lines, leftWidth, checklistHeight)
+	left = append(left, v.renderEpochs(leftWidth, h-checklistHeight)...)
+
+	rightWidth := w - leftWidth
+	decisionHeight := upperPaneHeight(v.decisionHeight(), h)
+	right := v.renderDecision(members, rightWidth, decisionHeight)
+	right = append(right, v.renderServers(rightWidth, h-decisionHeight)...)
+
+	return component.JoinHorizontal([]int{leftWidth, rightWidth}, left, right)
 }
 
 // upperPaneHeight returns the height of the upper of two stacked panes. The upper pane gets the total
@@ -154,7 +169,6 @@ func (v view) membersTitle() string {
 
 // memberTable returns the table of members, with the columns that fit into a pane of w cells.
 func (v view) memberTable(members []row, w int) component.Table {
-	const stateColumn, epochColumn, firstSessionColumn = 1, 3, 6
 	table := component.Table{
 		Columns: []component.Column{
 			page.NodeColumn(v.s),
@@ -174,24 +188,37 @@ func (v view) memberTable(members []row, w int) component.Table {
 	for _, r := range members {
 		table.Rows = append(table.Rows, v.memberRow(r))
 	}
-
-	if v.s.Tree.Foreign { // ActiveMQ has no epochs, so drop those columns
-		table.Columns[0] = component.Column{Title: "MEMBER", Width: 12}
-		table.Columns = slices.Delete(table.Columns, epochColumn, firstSessionColumn)
-		for i := range table.Rows {
-			table.Rows[i] = slices.Delete(table.Rows[i], epochColumn, firstSessionColumn)
-		}
-		return table
-	}
-	// Drop columns from the right until the state fits.
-	for len(table.Columns) > epochColumn && table.Widths(w - 2)[stateColumn] < minStateWidth {
-		table.Columns = table.Columns[:len(table.Columns)-1]
-	}
-	if w >= 132 { // put the spare width into an empty last column
-		table.Columns[stateColumn].Width = 32
-		table.Columns = append(table.Columns, component.Column{})
+	if v.s.Tree.Foreign {
+		adaptToActiveMQ(&table)
+	} else {
+		fitMemberColumns(&table, w)
 	}
 	return table
+}
+
+// adaptToActiveMQ renames the first column of the member table, and removes the columns about epochs.
+// ActiveMQ has no epochs.
+func adaptToActiveMQ(table *component.Table) {
+	const epochColumn, firstSessionColumn = 3, 6
+	table.Columns[0] = component.Column{Title: "MEMBER", Width: 12}
+	table.Columns = slices.Delete(table.Columns, epochColumn, firstSessionColumn)
+	for i := range table.Rows {
+		table.Rows[i] = slices.Delete(table.Rows[i], epochColumn, firstSessionColumn)
+	}
+}
+
+// fitMemberColumns drops columns from the right of the member table until the state fits into a pane
+// of w cells. In a wide pane, an empty last column takes the spare width.
+func fitMemberColumns(table *component.Table, w int) {
+	const stateColumn, minColumns = 1, 3
+	for len(table.Columns) > minColumns && table.Widths(w - 2)[stateColumn] < minStateWidth {
+		table.Columns = table.Columns[:len(table.Columns)-1]
+	}
+	const widePane, wideStateWidth = 132, 32
+	if w >= widePane {
+		table.Columns[stateColumn].Width = wideStateWidth
+		table.Columns = append(table.Columns, component.Column{})
+	}
 }
 
 // znodeNumber returns the sequence number of a member's znode without leading zeros.
@@ -366,6 +393,7 @@ func (v view) checklistLines(w int) (out []string) {
 }
 
 // renderDecision draws the result of the last election, or the selected member's znode in raw mode.
+// For an ActiveMQ cluster, or if no ballots were recorded, it draws the election rules instead of the result.
 func (v view) renderDecision(members []row, w, h int) []string {
 	if v.showZnode {
 		return v.renderZnode(members, w, h)
@@ -379,14 +407,29 @@ func (v view) renderDecision(members []row, w, h int) []string {
 	title := v.paintTitle(fmt.Sprintf("election for epoch %d", epoch))
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
-		const summary = "A quorum seals the epoch. Among those nodes, the newest log wins. " +
-			"Tie-breaks: weight, then join order."
 		box.Pad = true
-		lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", box.Inner(w))
-		lines = append(lines, textfmt.Wrap(summary, box.Inner(w))...)
-		return box.Render(v.t, lines, w, h)
+		return box.Render(v.t, v.noBallotsLines(box.Inner(w)), w, h)
 	}
 
+	lines := v.ballotTable(ballots, w).Render(v.t, w-2, len(ballots)+1)
+	if rule != "" {
+		lines = append(lines, "", "  "+v.t.Paint(style.Accent, page.RuleLabel(rule)))
+	}
+	lines = append(lines, component.Paragraph(v.t, style.Dim, "  ", v.explainRule(rule), w-5)...)
+	return box.Render(v.t, lines, w, h)
+}
+
+// noBallotsLines states that no ballots were recorded and summarizes the election rules, in lines of w cells.
+func (v view) noBallotsLines(w int) []string {
+	const summary = "A quorum seals the epoch. Among those nodes, the newest log wins. " +
+		"Tie-breaks: weight, then join order."
+	lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", w)
+	return append(lines, textfmt.Wrap(summary, w)...)
+}
+
+// ballotTable returns the table of ballots for a pane of w cells, with the winner marked.
+// The node column grows to fit the names, up to a quarter of the pane.
+func (v view) ballotTable(ballots []runreport.Ballot, w int) component.Table {
 	table := component.Table{
 		Columns: []component.Column{
 			{Title: "NODE", Width: 4},
@@ -395,21 +438,16 @@ func (v view) renderDecision(members []row, w, h int) []string {
 		},
 		Cursor: -1,
 	}
+	nodeColumn := &table.Columns[0]
 	for _, b := range ballots {
 		name := b.Node
 		if b.Won {
 			name = v.t.Paint(style.Good, name+" "+v.t.Glyphs.Vote)
 		}
-		nameWidth := min(component.Width(name), w/4)
-		table.Columns[0].Width = max(table.Columns[0].Width, nameWidth)
+		nodeColumn.Width = max(nodeColumn.Width, min(component.Width(name), w/4))
 		table.Rows = append(table.Rows, []string{name, b.LastEpoch, component.GroupedText(b.Position)})
 	}
-	lines := table.Render(v.t, w-2, len(ballots)+1)
-	if rule != "" {
-		lines = append(lines, "", "  "+v.t.Paint(style.Accent, page.RuleLabel(rule)))
-	}
-	lines = append(lines, component.Paragraph(v.t, style.Dim, "  ", v.explainRule(rule), w-5)...)
-	return box.Render(v.t, lines, w, h)
+	return table
 }
 
 // renderActiveMQRules draws the pane that explains how an ActiveMQ cluster elects its master.
@@ -462,8 +500,12 @@ func (v view) renderZnode(members []row, w, h int) []string {
 	if m == nil {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no znode: the node has no session")}, w, h)
 	}
-
 	box.Title = v.paintTitle("znode " + m.Eid)
+	return box.Render(v.t, znodeLines(m), w, h)
+}
+
+// znodeLines returns the content of a member's znode as indented JSON, or the text of the encoding error.
+func znodeLines(m *data.Member) []string {
 	content := znodeContent{
 		Node:     m.Node,
 		Position: m.Position,
@@ -479,12 +521,26 @@ func (v view) renderZnode(members []row, w, h int) []string {
 	}
 	encoded, err := json.MarshalIndent(content, "", " ")
 	if err != nil {
-		return box.Render(v.t, []string{err.Error()}, w, h)
+		return []string{err.Error()}
 	}
-	return box.Render(v.t, strings.Split(string(encoded), "\n"), w, h)
+	return strings.Split(string(encoded), "\n")
 }
 
+// renderEpochs draws the pane with the history of epochs.
 func (v view) renderEpochs(w, h int) []string {
+	box := component.Box{
+		Title:  v.paintTitle("epochs"),
+		Footer: v.t.Paint(style.Dim, "[ ] step through history"),
+	}
+	table := v.epochTable()
+	if len(table.Rows) == 0 {
+		return box.Render(v.t, []string{v.t.Paint(style.Dim, "  no elections yet")}, w, h)
+	}
+	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
+}
+
+// epochTable returns a table with one row per epoch.
+func (v view) epochTable() component.Table {
 	table := component.Table{
 		Columns: []component.Column{
 			{Title: "EPOCH", Width: 5, Right: true},
@@ -508,15 +564,7 @@ func (v view) renderEpochs(w, h int) []string {
 		from := e.From.Format("15:04:05")
 		table.Rows = append(table.Rows, []string{number, e.Leader, from, to, e.EndedBy, outage})
 	}
-	lines := table.Render(v.t, w-2, h-2)
-	if len(table.Rows) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "  no elections yet")}
-	}
-	box := component.Box{
-		Title:  v.paintTitle("epochs"),
-		Footer: v.t.Paint(style.Dim, "[ ] step through history"),
-	}
-	return box.Render(v.t, lines, w, h)
+	return table
 }
 
 // renderEvents draws the ZooKeeper, election and console events.
@@ -552,7 +600,13 @@ func (v view) renderServers(w, h int) []string {
 	if len(v.s.Servers) == 0 {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "  server addresses unknown")}, w, h)
 	}
+	table := v.serverTable(host, w-2)
+	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
+}
 
+// serverTable returns the table of ZooKeeper servers, with host removed from their addresses.
+// It drops columns from the right until the addresses fit into a table of w cells.
+func (v view) serverTable(host string, w int) component.Table {
 	table := component.Table{
 		Columns: []component.Column{
 			{Title: "SERVER"},
@@ -563,28 +617,32 @@ func (v view) renderServers(w, h int) []string {
 		},
 		Cursor: -1,
 	}
+	const addressColumn, minColumns = 0, 2
 	for _, server := range v.s.Servers {
-		var mode, connections, znodes, latency string
-		switch {
-		case server.Error != "":
-			mode = v.t.Paint(style.Bad, v.t.Glyphs.Down+" down")
-		case server.At.IsZero():
-			mode = v.t.Paint(style.Dim, v.t.Glyphs.Starting+" checking")
-		default:
-			mode = v.t.Paint(style.Text, server.Mode)
-			connections = strconv.Itoa(server.Connections)
-			znodes = strconv.Itoa(server.NodeCount)
-			latency = latencyText(server.Took)
-		}
 		address := strings.TrimPrefix(server.Address, host)
-		// Drop columns from the right until the address fits.
-		const addressColumn, minColumns = 0, 2
-		for len(table.Columns) > minColumns && table.Widths(w - 2)[addressColumn] < component.Width(address) {
+		for len(table.Columns) > minColumns && table.Widths(w)[addressColumn] < component.Width(address) {
 			table.Columns = table.Columns[:len(table.Columns)-1]
 		}
-		table.Rows = append(table.Rows, []string{address, mode, connections, znodes, latency})
+		table.Rows = append(table.Rows, v.serverRow(server, address))
 	}
-	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
+	return table
+}
+
+// serverRow returns the cells of a ZooKeeper server. Only a server that has responded has figures.
+func (v view) serverRow(server data.ZKServer, address string) []string {
+	var mode, connections, znodes, latency string
+	switch {
+	case server.Error != "":
+		mode = v.t.Paint(style.Bad, v.t.Glyphs.Down+" down")
+	case server.At.IsZero():
+		mode = v.t.Paint(style.Dim, v.t.Glyphs.Starting+" checking")
+	default:
+		mode = v.t.Paint(style.Text, server.Mode)
+		connections = strconv.Itoa(server.Connections)
+		znodes = strconv.Itoa(server.NodeCount)
+		latency = latencyText(server.Took)
+	}
+	return []string{address, mode, connections, znodes, latency}
 }
 
 func latencyText(d time.Duration) string {

@@ -54,11 +54,12 @@ func (v view) renderClientPane(w, h int) []string {
 
 // clientTable draws the header and the visible clients. A cursor of -1 selects no row.
 func (v view) clientTable(cursor, w, h int) []string {
+	labelWidth := max(18, w/5)
 	table := component.Table{
 		Cursor: cursor,
 		Focus:  true,
 		Columns: []component.Column{
-			{Title: "CLIENT", Width: max(18, w/5)},
+			{Title: "CLIENT", Width: labelWidth},
 			{Title: "DESTINATIONS"},
 			{Title: "RECONNECT", Width: 14},
 			{Title: "RESENT", Width: 11},
@@ -70,24 +71,29 @@ func (v view) clientTable(cursor, w, h int) []string {
 		table.Columns = append(table.Columns, component.Column{Title: "RISKS", Width: w / 4})
 	}
 	for _, c := range v.r.Clients.Clients {
-		role := style.Text
-		if !c.Returned {
-			role = style.Bad
-		}
-		label := component.CutMiddle(c.Label(), table.Columns[0].Width, v.t.Glyphs.Ellipsis)
-		if c.Load {
-			label = v.t.Paint(style.Dim, label)
-		}
-		table.Rows = append(table.Rows, []string{
-			label,
-			c.Destinations(),
-			v.t.Paint(role, c.Reconnect()),
-			c.Resent.String(),
-			c.Redelivered.String(),
-			v.t.Paint(style.Warn, strings.Join(c.Risks, " ")),
-		})
+		table.Rows = append(table.Rows, v.clientRow(c, labelWidth))
 	}
 	return table.Render(v.t, w, h)
+}
+
+// clientRow returns the cells of a client, including the optional risks. The label of a load client is dimmed.
+func (v view) clientRow(c failover.ClientImpact, labelWidth int) []string {
+	label := component.CutMiddle(c.Label(), labelWidth, v.t.Glyphs.Ellipsis)
+	if c.Load {
+		label = v.t.Paint(style.Dim, label)
+	}
+	reconnectRole := style.Text
+	if !c.Returned {
+		reconnectRole = style.Bad
+	}
+	return []string{
+		label,
+		c.Destinations(),
+		v.t.Paint(reconnectRole, c.Reconnect()),
+		c.Resent.String(),
+		c.Redelivered.String(),
+		v.t.Paint(style.Warn, strings.Join(c.Risks, " ")),
+	}
 }
 
 // renderClientDetails draws all listed clients, and explains the results of the selected one.

@@ -22,23 +22,13 @@ import (
 // render draws the report of the selected failover, or its list of clients. If there has been no failover, it
 // draws a notice instead.
 func (p *Page) render(f page.Frame) []string {
-	t := f.Theme
 	run, ok := p.selectedFailover(f.Snap)
 	if !ok {
-		lines := []string{"", "  No failovers yet.", "", "  Every failover is timed automatically, regardless of its cause."}
-		if p.ctx.Launched && p.ctx.ReadOnly == "" {
-			lines = append(lines, "  To cause a failover, press x and kill the leader, or press 7 for lessons.")
-		}
-		lines = append(lines, "")
-		box := component.Box{
-			Title: t.Paint(style.Strong, "failovers"),
-			Focus: true,
-		}
-		return box.Render(t, lines, f.W, min(f.H, len(lines)+2))
+		return p.renderNoFailovers(f)
 	}
 	v := view{
 		Frame:  f,
-		t:      t,
+		t:      f.Theme,
 		s:      f.Snap,
 		scroll: &p.scroll,
 		r:      run,
@@ -55,6 +45,21 @@ func (p *Page) render(f page.Frame) []string {
 	return append(out, v.renderBelowPhases(f.H-len(out))...)
 }
 
+// renderNoFailovers draws the notice that there has been no failover. If this console can cause one,
+// the notice explains how.
+func (p *Page) renderNoFailovers(f page.Frame) []string {
+	lines := []string{"", "  No failovers yet.", "", "  Every failover is timed automatically, regardless of its cause."}
+	if p.ctx.Launched && p.ctx.ReadOnly == "" {
+		lines = append(lines, "  To cause a failover, press x and kill the leader, or press 7 for lessons.")
+	}
+	lines = append(lines, "")
+	box := component.Box{
+		Title: f.Theme.Paint(style.Strong, "failovers"),
+		Focus: true,
+	}
+	return box.Render(f.Theme, lines, f.W, min(f.H, len(lines)+2))
+}
+
 // phasesHeight is the height of the pane with the waterfall chart.
 const phasesHeight = 9
 
@@ -68,30 +73,41 @@ const tallHeight = 30
 // of failovers and the load clients, and shows the message counts in one line.
 func (v view) renderWithClients() []string {
 	const borderAndHeader = 3
-	out := v.renderPhases(v.W, phasesHeight)
+	phases := v.renderPhases(v.W, phasesHeight)
+	rowsLeft := v.H - len(phases)
 	clients := v.r.Clients.Clients
-	if v.H >= tallHeight {
-		const minRowsBelow = 14 // rows for renderBelowPhases
-		paneHeight := min(len(clients)+borderAndHeader, v.H-len(out)-minRowsBelow)
-		out = append(out, v.renderClientPane(v.W, paneHeight)...)
-		return append(out, v.renderBelowPhases(v.H-len(out))...)
+	if v.H < tallHeight {
+		paneHeight := countBeforeLoadClients(clients) + borderAndHeader
+		return append(phases, v.renderClientsAndReasons(paneHeight, rowsLeft)...)
 	}
 
+	const minRowsBelow = 14 // rows for renderBelowPhases
+	pane := v.renderClientPane(v.W, min(len(clients)+borderAndHeader, rowsLeft-minRowsBelow))
+	return slices.Concat(phases, pane, v.renderBelowPhases(rowsLeft-len(pane)))
+}
+
+// countBeforeLoadClients returns the number of clients that precede the first load client.
+func countBeforeLoadClients(clients []failover.ClientImpact) int {
+	if i := slices.IndexFunc(clients, func(c failover.ClientImpact) bool { return c.Load }); i >= 0 {
+		return i
+	}
+	return len(clients)
+}
+
+// renderClientsAndReasons draws a client pane of paneHeight rows, the brief message counts and the
+// explanation in h rows. If the explanation does not fit, the client pane takes its rows.
+func (v view) renderClientsAndReasons(paneHeight, h int) []string {
 	var counts []string
 	if v.s.Ledger.OK && !v.Small() {
 		counts = v.renderBriefCounts()
 	}
-	firstLoadClient := slices.IndexFunc(clients, func(c failover.ClientImpact) bool { return c.Load })
-	if firstLoadClient >= 0 {
-		clients = clients[:firstLoadClient]
+	rowsLeft := h - len(counts)
+	const minReasonsHeight = 3
+	if rowsLeft-paneHeight < minReasonsHeight {
+		paneHeight = rowsLeft
 	}
-	rest := v.H - len(out) - len(counts)
-	paneHeight := len(clients) + borderAndHeader
-	if rest-paneHeight < 3 { // the explanation does not fit
-		paneHeight = rest
-	}
-	reasons := v.renderReasons(v.reasonLines(v.W), v.W, rest-paneHeight)
-	return slices.Concat(out, v.renderClientPane(v.W, paneHeight), counts, reasons)
+	reasons := v.renderReasons(v.reasonLines(v.W), v.W, rowsLeft-paneHeight)
+	return slices.Concat(v.renderClientPane(v.W, paneHeight), counts, reasons)
 }
 
 // renderBriefCounts draws a pane with the message counts in one line.
@@ -104,41 +120,48 @@ func (v view) renderBriefCounts() []string {
 	return box.Render(v.t, []string{line}, v.W, 3)
 }
 
-// renderBelowPhases draws the remaining panes in the given number of rows.
-func (v view) renderBelowPhases(rowsLeft int) []string {
-	f := v.Frame
-	if f.Small() {
-		return v.renderReasons(v.reasonLines(f.W), f.W, rowsLeft)
+// renderBelowPhases draws the facts, the explanation and the timeline in h rows. A small frame shows only
+// the explanation.
+func (v view) renderBelowPhases(h int) []string {
+	if v.Small() {
+		return v.renderReasons(v.reasonLines(v.W), v.W, h)
 	}
 	factsHeight := 7
-	if f.H >= tallHeight {
+	if v.H >= tallHeight {
 		factsHeight = 9
 	}
-	factsHeight = min(factsHeight, rowsLeft)
-	widths := component.Split(f.W, 3)
-	blocks := [][]string{
-		v.renderMessageCounts(widths[0], factsHeight),
-		v.renderCandidates(widths[1], factsHeight),
-		v.renderComparison(widths[2], factsHeight),
+	factsHeight = min(factsHeight, h)
+	return append(v.renderFacts(factsHeight), v.renderReasonsAndTimeline(h-factsHeight)...)
+}
+
+// renderFacts draws the message counts, the candidates and the comparison of failovers side by side
+// in h rows. A narrow frame omits the candidates.
+func (v view) renderFacts(h int) []string {
+	const threePanesWidth = 110
+	if v.W < threePanesWidth {
+		widths := component.Split(v.W, 2)
+		return component.JoinHorizontal(widths, v.renderMessageCounts(widths[0], h), v.renderComparison(widths[1], h))
 	}
-	const threePanesWidth = 110 // a narrower screen omits the candidates
-	if f.W < threePanesWidth {
-		widths = component.Split(f.W, 2)
-		blocks = [][]string{v.renderMessageCounts(widths[0], factsHeight), v.renderComparison(widths[1], factsHeight)}
+	widths := component.Split(v.W, 3)
+	return component.JoinHorizontal(widths,
+		v.renderMessageCounts(widths[0], h),
+		v.renderCandidates(widths[1], h),
+		v.renderComparison(widths[2], h))
+}
+
+// renderReasonsAndTimeline draws the explanation in h rows. If there is room for both, the timeline gets
+// the rows that the explanation does not need.
+func (v view) renderReasonsAndTimeline(h int) []string {
+	const minReasonsHeight, maxReasonsHeight, minTimelineHeight = 3, 13, 4
+	if h < minReasonsHeight {
+		return nil
 	}
-	out := component.JoinHorizontal(widths, blocks...)
-	rowsLeft -= factsHeight
-	if rowsLeft < 3 {
-		return out
-	}
-	reasons := v.reasonLines(f.W)
-	reasonsHeight := rowsLeft
-	const maxReasonsHeight, minTimelineHeight = 13, 4
-	if rowsLeft >= maxReasonsHeight+minTimelineHeight { // give the remaining rows to the timeline
+	reasons := v.reasonLines(v.W)
+	reasonsHeight := h
+	if h >= maxReasonsHeight+minTimelineHeight {
 		reasonsHeight = min(maxReasonsHeight, len(reasons)+2)
 	}
-	out = append(out, v.renderReasons(reasons, f.W, reasonsHeight)...)
-	return append(out, v.renderTimeline(f.W, rowsLeft-reasonsHeight)...)
+	return append(v.renderReasons(reasons, v.W, reasonsHeight), v.renderTimeline(v.W, h-reasonsHeight)...)
 }
 
 // Chart draws the phases of a failover for use on another screen.
@@ -166,7 +189,8 @@ type view struct {
 	scroll   *viewport.Model // nil in an embedded chart
 }
 
-// renderPhases draws the pane with the waterfall chart and the outcome of the failover.
+// renderPhases draws the pane with the waterfall chart and the outcome of the failover. The outcome is in
+// the top border if it fits. If the clients have no pane of their own, the footer summarizes them.
 func (v view) renderPhases(w, h int) []string {
 	name := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.total))
 	at := v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
@@ -213,52 +237,84 @@ func (v view) leaderChangeLine(w int) string {
 	return component.FitSpread(w, [2]string{change, v.t.Paint(style.Dim, redundant)}, [2]string{change, ""})
 }
 
+// Widths of the text columns of the waterfall chart, in cells.
+const (
+	phaseNameWidth  = 13
+	phaseTookWidth  = 12
+	phaseSinceWidth = 11
+)
+
 // waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.
 func (v view) waterfallRows(w int) []string {
-	const nameWidth, tookWidth, sinceWidth = 13, 12, 11
-	const spacing = 6 // the state symbol, the blanks between the columns and the right margin
-	const minBarWidth = 4
-	barWidth := max(minBarWidth, w-nameWidth-tookWidth-sinceWidth-spacing)
 	totalMS := v.chartMillis()
 	runningPhase := v.r.Running()
 
 	var lines []string
-	start := 0.0 // start and end of a phase, in milliseconds since the fault
+	startMS := 0.0
 	for i, phase := range v.rep.Phases {
-		name := component.Pad(phase.Name, nameWidth)
-		var end float64
-		var mark, fill, took, since string
+		row := waterfallRow{name: phase.Name, startMS: startMS}
 		switch {
 		case phase.AtMS != nil: // the phase has ended
-			end = *phase.AtMS
-			mark = v.t.Glyphs.OK
-			fill = v.t.Glyphs.Block
-			took = "+" + textfmt.DurationMillis(*phase.TookMS)
-			since = textfmt.DurationMillis(end)
+			row.endMS = *phase.AtMS
+			row.mark = v.t.Glyphs.OK
+			row.fill = v.t.Glyphs.Block
+			row.took = "+" + textfmt.DurationMillis(*phase.TookMS)
+			row.since = textfmt.DurationMillis(row.endMS)
 		case i == runningPhase:
-			end = totalMS
-			mark = v.t.Glyphs.Timer
-			fill = "▒"
-			if v.t.ASCII {
-				fill = "."
-			}
-			took = textfmt.DurationMillis(totalMS-start) + v.t.Glyphs.Ellipsis
+			row.endMS = totalMS
+			row.mark = v.t.Glyphs.Timer
+			row.fill = runningFill(v.t)
+			row.took = textfmt.DurationMillis(totalMS-startMS) + v.t.Glyphs.Ellipsis
 		default:
-			missing := component.PadLeft(v.missingPhaseText(i), tookWidth)
-			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+name+missing))
+			lines = append(lines, v.missingPhaseLine(i))
 			continue
 		}
-
-		label := v.t.Paint(style.Accent, mark) + " " + name
-		times := component.PadLeft(took, tookWidth) + v.t.Paint(style.Dim, component.PadLeft(since, sinceWidth))
-		line := " " + label + times + "  "
-		if end <= totalMS {
-			line += v.waterfallBar(fill, start/totalMS, end/totalMS, barWidth)
-		}
-		lines = append(lines, line)
-		start = max(start, end)
+		lines = append(lines, v.waterfallLine(row, totalMS, w))
+		startMS = max(startMS, row.endMS)
 	}
 	return lines
+}
+
+// waterfallRow describes a phase that has ended or is running.
+type waterfallRow struct {
+	name           string
+	mark           string  // state symbol
+	fill           string  // symbol of the bar
+	took           string  // duration of the phase
+	since          string  // time from the fault to the end of the phase; empty while it runs
+	startMS, endMS float64 // milliseconds since the fault
+}
+
+// runningFill returns the symbol for the bar of the running phase.
+func runningFill(t style.Theme) string {
+	if t.ASCII {
+		return "."
+	}
+	return "▒"
+}
+
+// waterfallLine draws a phase in w cells, on a time axis of totalMS milliseconds. A phase that ends
+// beyond the axis has no bar.
+func (v view) waterfallLine(row waterfallRow, totalMS float64, w int) string {
+	const spacing = 6 // the state symbol, the blanks between the columns and the right margin
+	const minBarWidth = 4
+	barWidth := max(minBarWidth, w-phaseNameWidth-phaseTookWidth-phaseSinceWidth-spacing)
+
+	label := v.t.Paint(style.Accent, row.mark) + " " + component.Pad(row.name, phaseNameWidth)
+	took := component.PadLeft(row.took, phaseTookWidth)
+	since := v.t.Paint(style.Dim, component.PadLeft(row.since, phaseSinceWidth))
+	line := " " + label + took + since + "  "
+	if row.endMS <= totalMS {
+		line += v.waterfallBar(row.fill, row.startMS/totalMS, row.endMS/totalMS, barWidth)
+	}
+	return line
+}
+
+// missingPhaseLine draws phase i, which has no end time and is not running.
+func (v view) missingPhaseLine(i int) string {
+	name := component.Pad(v.rep.Phases[i].Name, phaseNameWidth)
+	missing := component.PadLeft(v.missingPhaseText(i), phaseTookWidth)
+	return v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+name+missing)
 }
 
 // waterfallBar draws a bar of at least one cell in a chart of w cells. Its start and end are fractions

@@ -69,46 +69,17 @@ func (p *Page) visibleRows(f page.Frame, lessons int) int {
 // renderContents draws the table of contents and the description of the selected lesson.
 func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 	t := f.Theme
+	inner := f.W - 4
 	catalog := catalogOf(l)
 	cursor := p.selectedRow(catalog)
-	var passed, titleWidth int
-	for _, e := range catalog {
-		titleWidth = max(titleWidth, component.Width(e.Title))
-		if e.Passed {
-			passed++
-		}
-	}
-
-	inner := f.W - 4
-	visible := p.visibleRows(f, len(catalog))
-	firstRow := component.Scroll(cursor, visible, len(catalog))
-	const minWidthBesideTitle = 60
-	aboutInRows := f.W >= titleWidth+minWidthBesideTitle // each row includes its description
-	aboutShown := aboutInRows                            // the selected row shows the whole description
-	var lines []string
-	for i := firstRow; i < min(len(catalog), firstRow+visible); i++ {
-		line := contentsRow(t, catalog[i], i+1, titleWidth, i == cursor)
-		if aboutInRows {
-			line += "  " + t.Paint(style.Dim, catalog[i].About)
-		}
-		if i == cursor && component.Width(line) > inner {
-			aboutShown = false
-		}
-		lines = append(lines, component.Cut(line, inner, t.Glyphs.Ellipsis))
-	}
-	lines = append(lines, t.Paint(style.Dim, describeHiddenRows(t, firstRow, len(catalog)-firstRow-visible)))
-
 	selected := catalog[cursor]
+
+	lines, aboutShown := p.catalogLines(f, catalog, cursor, inner)
 	unavailable := selected.Why != ""
 	if !aboutShown || unavailable {
 		lines = append(lines, textfmt.Wrap(selected.About+".", inner)...)
 	}
-	if unavailable {
-		lines = append(lines, component.Paragraph(t, style.Strong, "", "Unavailable: "+selected.Why, inner)...)
-	} else if l != nil && !l.Watched {
-		key := t.Paint(style.Focus, t.Glyphs.Cursor) + " " + t.Paint(style.Strong, "enter")
-		lines = append(lines, key+" repair all faults in this cluster and start the lesson")
-	}
+	lines = append(lines, startHintLines(t, l, selected, inner)...)
 	v := view{Page: p, Frame: f, t: t, s: f.Snap, l: l}
 	if audience := v.audienceLines(inner); len(audience) > 0 {
 		lines = append(lines, "")
@@ -117,11 +88,64 @@ func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
 
 	box := component.Box{
 		Title: t.Paint(style.Strong, "lessons"),
-		Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", passed, len(catalog))),
+		Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", countPassed(catalog), len(catalog))),
 		Focus: true,
 		Pad:   true,
 	}
 	return box.Render(t, lines, f.W, min(f.H, len(lines)+2))
+}
+
+// catalogLines draws the visible lessons in lines of w cells, followed by the number of hidden ones.
+// In a wide frame, each line includes the lesson's description. aboutShown reports whether the line at
+// the cursor shows the whole description.
+func (p *Page) catalogLines(f page.Frame, catalog []lesson.CatalogEntry, cursor, w int) (lines []string, aboutShown bool) {
+	t := f.Theme
+	titleWidth := 0
+	for _, e := range catalog {
+		titleWidth = max(titleWidth, component.Width(e.Title))
+	}
+	const minWidthBesideTitle = 60
+	wide := f.W >= titleWidth+minWidthBesideTitle
+
+	visible := p.visibleRows(f, len(catalog))
+	firstRow := component.Scroll(cursor, visible, len(catalog))
+	selectedIsCut := false
+	for i := firstRow; i < min(len(catalog), firstRow+visible); i++ {
+		line := contentsRow(t, catalog[i], i+1, titleWidth, i == cursor)
+		if wide {
+			line += "  " + t.Paint(style.Dim, catalog[i].About)
+		}
+		if i == cursor {
+			selectedIsCut = component.Width(line) > w
+		}
+		lines = append(lines, component.Cut(line, w, t.Glyphs.Ellipsis))
+	}
+	hidden := describeHiddenRows(t, firstRow, len(catalog)-firstRow-visible)
+	return append(lines, t.Paint(style.Dim, hidden)), wide && !selectedIsCut
+}
+
+// startHintLines explains why the selected lesson is unavailable, or how to start it. A console that
+// cannot start lessons gets no instruction.
+func startHintLines(t style.Theme, l *data.Lesson, selected lesson.CatalogEntry, w int) []string {
+	if selected.Why != "" {
+		return component.Paragraph(t, style.Strong, "", "Unavailable: "+selected.Why, w)
+	}
+	if l == nil || l.Watched {
+		return nil
+	}
+	key := t.Paint(style.Focus, t.Glyphs.Cursor) + " " + t.Paint(style.Strong, "enter")
+	return []string{key + " repair all faults in this cluster and start the lesson"}
+}
+
+// countPassed returns the number of passed lessons.
+func countPassed(catalog []lesson.CatalogEntry) int {
+	passed := 0
+	for _, e := range catalog {
+		if e.Passed {
+			passed++
+		}
+	}
+	return passed
 }
 
 // contentsRow draws the cursor, the mark, the number and the title of a lesson.

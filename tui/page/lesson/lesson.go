@@ -129,15 +129,20 @@ func (p *Page) KeyMap() keymap.Map {
 	live, lessons := p.ctx.Live, p.ctx.Lessons
 	noRunner := keymap.Unless(live.Lesson != nil && lessons != nil, "this console cannot control lessons")
 	noLesson := keymap.Unless(inProgress(live), "no lesson is in progress")
+	enterLabel := ""
+	if noRunner == "" && p.lessonToStart(live) != "" {
+		enterLabel = "start"
+	}
 	keys := keymap.Map{
 		{
-			Keys:     []string{"enter"},
-			Label:    "continue",
-			Help:     "start or continue the lesson",
-			InFooter: true,
-			Mutates:  true,
-			Disabled: noRunner,
-			Run:      p.advanceLesson,
+			Keys:        []string{"enter"},
+			Label:       "continue",
+			FooterLabel: enterLabel,
+			Help:        "start or continue the lesson",
+			InFooter:    true,
+			Mutates:     true,
+			Disabled:    noRunner,
+			Run:         p.advanceLesson,
 		},
 		{
 			Keys:     []string{"t"},
@@ -166,15 +171,20 @@ func (p *Page) KeyMap() keymap.Map {
 			Run:      keymap.Toggle(&p.showHint),
 		},
 	}
-	if noRunner == "" && p.lessonToStart(live) != "" {
-		keys[0].FooterLabel = "start" // the enter key
-	}
+	return append(keys, p.answerKeys(noRunner)...)
+}
+
+// answerKeys returns the bindings that answer a question. A nonempty disabled is the reason why they
+// are unavailable.
+func (p *Page) answerKeys(disabled string) keymap.Map {
+	lessons := p.ctx.Lessons
+	var keys keymap.Map
 	for i, key := range []string{"a", "b", "c", "d"} {
 		keys = append(keys, keymap.Binding{
 			Keys:     []string{key},
 			Label:    "answer " + key,
 			Help:     "choose answer " + key,
-			Disabled: noRunner,
+			Disabled: disabled,
 			Run: func() tea.Cmd {
 				lessons.Guess(i)
 				return nil
@@ -198,21 +208,30 @@ func (p *Page) toggleContents() tea.Cmd {
 // advanceLesson handles the enter key. It starts the selected lesson, performs the action of the
 // current step, or continues with the next step.
 func (p *Page) advanceLesson() tea.Cmd {
-	l := p.ctx.Live.Lesson
-	lessons := p.ctx.Lessons
-	status := &p.ctx.Status
 	if name := p.lessonToStart(p.ctx.Live); name != "" {
-		start := func(ctx context.Context) tea.Msg {
-			return doneMsg{started: true, err: lessons.Start(ctx, name)}
-		}
-		return tea.Batch(status.Info("repairing the cluster"+p.ctx.Theme.Glyphs.Ellipsis),
-			p.ctx.Async(lesson.StepTimeout, start))
+		return p.startLesson(name)
 	}
+	l := p.ctx.Live.Lesson
 	ended := l.Step >= len(l.Steps) || l.Failed != ""
 	if ended {
-		return status.Info("no lessons remain; the cluster keeps running")
+		return p.ctx.Status.Info("no lessons remain; the cluster keeps running")
 	}
-	step := l.Steps[l.Step]
+	return p.advanceStep(l.Steps[l.Step])
+}
+
+// startLesson returns a command that repairs the cluster and starts the named lesson.
+func (p *Page) startLesson(name string) tea.Cmd {
+	lessons := p.ctx.Lessons
+	start := func(ctx context.Context) tea.Msg {
+		return doneMsg{started: true, err: lessons.Start(ctx, name)}
+	}
+	return tea.Batch(p.ctx.Status.Info("repairing the cluster"+p.ctx.Theme.Glyphs.Ellipsis),
+		p.ctx.Async(lesson.StepTimeout, start))
+}
+
+// advanceStep leaves a finished step, performs the step's action, or reports what the step waits for.
+func (p *Page) advanceStep(step data.LessonStep) tea.Cmd {
+	lessons := p.ctx.Lessons
 	awaitsAnswer := step.Ask != "" && step.Guess < 0
 	hasAction := step.Do != ""
 	switch {
@@ -220,9 +239,9 @@ func (p *Page) advanceLesson() tea.Cmd {
 		lessons.Next()
 		return nil
 	case awaitsAnswer:
-		return status.Info("answer the question first: press the letter of your answer")
+		return p.ctx.Status.Info("answer the question first: press the letter of your answer")
 	case !hasAction:
-		return status.Info("waiting for the cluster to reach the expected state")
+		return p.ctx.Status.Info("waiting for the cluster to reach the expected state")
 	}
 	return p.ctx.Async(lesson.StepTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: lessons.Act(ctx)} })
 }

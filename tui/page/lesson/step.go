@@ -110,25 +110,12 @@ func (v view) stepLines(w, h int) []string {
 func (p *textBuilder) addStep(s data.LessonStep) {
 	showHint := p.showHint && s.Hint != "" && !s.Ready
 	hasQuestion := s.Ask != ""
-	showsAnswer := s.Ready && (hasQuestion || s.Repair)
 
 	p.addParagraph(rankRequired, style.Strong, s.Title)
 	p.addBlankLine()
-	if !showsAnswer {
-		storyRank := min(rankIf(s.Acted, rankRead), rankIf(showHint, rankContext))
-		p.addParagraph(storyRank, style.Text, s.Story)
-		p.addBlankLine()
-	}
+	p.addStory(s, showHint)
 	p.addQuestion(s)
-
-	awaitsAnswer := hasQuestion && s.Guess < 0
-	hasAction := s.Do != ""
-	switch {
-	case hasAction && p.l.Watched:
-		p.addItem(rankRequired, p.t.Paint(style.Dim, p.t.Glyphs.Cursor), style.Text, "the trainer will "+s.Do)
-	case hasAction && !awaitsAnswer:
-		p.addEnterHint(s.Do)
-	}
+	p.addAction(s)
 	if !hasQuestion || s.Acted || s.Ready { // the checks would give away the answer
 		p.addChecks(s)
 	}
@@ -141,6 +128,33 @@ func (p *textBuilder) addStep(s data.LessonStep) {
 	if showHint {
 		p.addBlankLine()
 		p.addParagraph(rankRequired, style.Accent, "Hint: "+s.Hint)
+	}
+}
+
+// addStory appends the story of a step, unless the step shows its answer. After the action, or while
+// the hint is shown, the story may be omitted for lack of room.
+func (p *textBuilder) addStory(s data.LessonStep, showHint bool) {
+	showsAnswer := s.Ready && (s.Ask != "" || s.Repair)
+	if showsAnswer {
+		return
+	}
+	storyRank := min(rankIf(s.Acted, rankRead), rankIf(showHint, rankContext))
+	p.addParagraph(storyRank, style.Text, s.Story)
+	p.addBlankLine()
+}
+
+// addAction appends the action of a step, if it has one. A user who controls the lesson sees the action
+// only after answering the question.
+func (p *textBuilder) addAction(s data.LessonStep) {
+	if s.Do == "" {
+		return
+	}
+	awaitsAnswer := s.Ask != "" && s.Guess < 0
+	switch {
+	case p.l.Watched:
+		p.addItem(rankRequired, p.t.Paint(style.Dim, p.t.Glyphs.Cursor), style.Text, "the trainer will "+s.Do)
+	case !awaitsAnswer:
+		p.addEnterHint(s.Do)
 	}
 }
 
@@ -162,6 +176,18 @@ func describeWrongActions(l *data.Lesson) string {
 
 // addSummary appends the result, the next lesson, and as many explanations as fit into the given rows.
 func (p *textBuilder) addSummary(rows int) {
+	p.addOutcome()
+	p.addBlankLine()
+	if e, ok := nextLesson(p.l); ok && !p.l.Watched {
+		p.addParagraph(rankRequired, style.Strong, "Next lesson: "+e.Title)
+		p.addEnterHint("start the next lesson")
+		p.addBlankLine()
+	}
+	p.addExplanations(rows)
+}
+
+// addOutcome appends whether the lesson was passed, the wrong actions and the score.
+func (p *textBuilder) addOutcome() {
 	wrong := p.l.WrongActions
 	watchedWithoutFault := p.l.Watched && len(wrong) == 0
 	if p.l.Passed() || watchedWithoutFault {
@@ -177,14 +203,10 @@ func (p *textBuilder) addSummary(rows int) {
 	if score := p.l.Score(); score.Asked > 0 {
 		p.addParagraph(rankRequired, style.Strong, fmt.Sprintf("Your score: %d of %d.", score.Right, score.Asked))
 	}
-	p.addBlankLine()
+}
 
-	if e, ok := nextLesson(p.l); ok && !p.l.Watched {
-		p.addParagraph(rankRequired, style.Strong, "Next lesson: "+e.Title)
-		p.addEnterHint("start the next lesson")
-		p.addBlankLine()
-	}
-
+// addExplanations appends the explanation of each step, unless the text would then exceed the given rows.
+func (p *textBuilder) addExplanations(rows int) {
 	for i, s := range p.l.Steps {
 		if i == 0 || s.Explain == "" { // the first step names the leader before the lesson
 			continue

@@ -56,6 +56,15 @@ func (p *Page) allLines(s *data.Snapshot) []line {
 // sorted by time.
 func mergeLines(s *data.Snapshot) []line {
 	out := make([]line, 0, len(s.Logs)+16)
+	out = appendLogLines(out, s)
+	out = appendEventLines(out, s)
+	out = appendFailoverSeparators(out, s)
+	slices.SortStableFunc(out, func(a, b line) int { return a.at.Compare(b.at) })
+	return out
+}
+
+// appendLogLines appends the log lines of s to out.
+func appendLogLines(out []line, s *data.Snapshot) []line {
 	for _, l := range s.Logs {
 		out = append(out, line{
 			at:     l.At,
@@ -65,6 +74,11 @@ func mergeLines(s *data.Snapshot) []line {
 			text:   l.Text,
 		})
 	}
+	return out
+}
+
+// appendEventLines appends one line for each event that the logs of s lack.
+func appendEventLines(out []line, s *data.Snapshot) []line {
 	for i, e := range s.Events {
 		fromNode := e.Kind != data.KindConsole && !strings.HasPrefix(e.Kind, "demo.")
 		if fromNode && len(s.Logs) > 0 {
@@ -82,6 +96,11 @@ func mergeLines(s *data.Snapshot) []line {
 			text:   text,
 		})
 	}
+	return out
+}
+
+// appendFailoverSeparators appends a separator for the end of each finished failover.
+func appendFailoverSeparators(out []line, s *data.Snapshot) []line {
 	for _, r := range s.Failovers {
 		if r.Served() {
 			out = append(out, line{
@@ -91,7 +110,6 @@ func mergeLines(s *data.Snapshot) []line {
 			})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b line) int { return a.at.Compare(b.at) })
 	return out
 }
 

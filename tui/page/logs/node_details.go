@@ -26,20 +26,28 @@ func renderNodeDetails(f page.Frame, n *data.Node) []string {
 		box.Title += "  " + age
 	}
 
+	w := f.W - 4
+	lines := nodeErrorLines(t, n, w)
+	for _, field := range nodeFields(f, n) {
+		name, value := field[0], field[1]
+		label := " " + t.Paint(style.Dim, component.Pad(name, 11)) + " "
+		lines = append(lines, component.WrapHanging(label, value, w+1)...)
+	}
+	return box.Render(t, lines, f.W, min(len(lines)+2, f.H/2))
+}
+
+// nodeErrorLines returns the reason for a node's state and its error, wrapped at w cells.
+// The exit error of its process replaces both.
+func nodeErrorLines(t style.Theme, n *data.Node, w int) []string {
 	reasons := []string{n.Status.Reason, n.Error}
 	if n.Process != nil && n.Process.Error != "" {
 		reasons = []string{"exited with an error: " + n.Process.Error}
 	}
-	w := f.W - 4
 	var lines []string
 	for _, reason := range reasons {
 		lines = append(lines, component.Paragraph(t, style.Warn, " ", reason, w)...)
 	}
-	for _, field := range nodeFields(f, n) {
-		label := " " + t.Paint(style.Dim, component.Pad(field[0], 11)) + " "
-		lines = append(lines, component.WrapHanging(label, field[1], w+1)...)
-	}
-	return box.Render(t, lines, f.W, min(len(lines)+2, f.H/2))
+	return lines
 }
 
 // nodeFields returns the label and value of each line in the node details.

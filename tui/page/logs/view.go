@@ -16,13 +16,18 @@ import (
 // render draws the log pane. If the details of the selected node are enabled and fit, it draws them above the
 // log.
 func (p *Page) render(f page.Frame) []string {
+	const minHeightWithDetails = 12
 	var details []string
 	node := f.Snap.NodeByID(p.logSource)
-	if node != nil && p.showDetails && f.H >= 12 {
+	if node != nil && p.showDetails && f.H >= minHeightWithDetails {
 		details = renderNodeDetails(f, node)
 		f.H -= len(details)
 	}
+	return append(details, p.renderLogPane(f)...)
+}
 
+// renderLogPane draws the visible lines in a box that fills the frame.
+func (p *Page) renderLogPane(f page.Frame) []string {
 	lines, hidden := p.visibleLines(f.Snap)
 	if p.showContext && p.paused { // center the matching line vertically
 		laterLines := p.filteredLines(f.Snap)[len(lines):]
@@ -32,18 +37,23 @@ func (p *Page) render(f page.Frame) []string {
 	t := f.Theme
 	box := component.Box{
 		Title:  p.title(t),
-		Right:  t.Paint(style.Dim, "following"),
+		Right:  p.followStatus(f),
 		Footer: t.Paint(style.Dim, describeLineCounts(f.Snap, len(lines), hidden)),
 		Focus:  true,
 		Pad:    true,
 	}
-	if p.paused {
-		total := f.Snap.LogsTotal + f.Snap.EventsTotal
-		added := total - min(p.totalAtPause, total)
-		box.Right = t.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", added))
-	}
 	body := p.renderLines(f, lines, box.Inner(f.W), f.H-2)
-	return append(details, box.Render(t, body, f.W, f.H)...)
+	return box.Render(t, body, f.W, f.H)
+}
+
+// followStatus states that the pane follows the log, or how many lines and events have arrived since it paused.
+func (p *Page) followStatus(f page.Frame) string {
+	if !p.paused {
+		return f.Theme.Paint(style.Dim, "following")
+	}
+	total := f.Snap.LogsTotal + f.Snap.EventsTotal
+	added := total - min(p.totalAtPause, total)
+	return f.Theme.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", added))
 }
 
 // title names the active filters.
@@ -93,11 +103,35 @@ func (p *Page) renderLines(f page.Frame, lines []line, w, h int) []string {
 func (p *Page) renderLine(f page.Frame, l line, sourceWidth, w int) []string {
 	t := f.Theme
 	if l.separator {
-		side := max(0, (w-component.Width(l.text)-2)/2)
-		rule := strings.Repeat(t.Glyphs.Border.H, side)
-		return []string{t.Paint(style.Accent, rule+" "+l.text+" "+rule)}
+		return []string{renderSeparator(t, l.text, w)}
 	}
 
+	head := p.linePrefix(t, l, sourceWidth)
+	room := w - component.Width(head)
+	const minWrapWidth = 20
+	if !p.wrap || room < minWrapWidth {
+		return []string{head + p.paintMessage(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
+	}
+	var out []string
+	for i, part := range textfmt.Wrap(l.text, room) {
+		if i > 0 { // indent the continuation rows
+			head = component.Fill("", w-room)
+		}
+		out = append(out, head+p.filter.Highlight(t, component.Cut(part, room, t.Glyphs.Ellipsis)))
+	}
+	return out
+}
+
+// renderSeparator centers text in a horizontal line of w cells.
+func renderSeparator(t style.Theme, text string, w int) string {
+	side := max(0, (w-component.Width(text)-2)/2)
+	rule := strings.Repeat(t.Glyphs.Border.H, side)
+	return t.Paint(style.Accent, rule+" "+text+" "+rule)
+}
+
+// linePrefix returns the time, source and level columns of a line. While a match is shown in its context,
+// the time of the matching line is highlighted.
+func (p *Page) linePrefix(t style.Theme, l line, sourceWidth int) string {
 	levelRole := style.Dim
 	switch l.level {
 	case data.LevelWarn:
@@ -112,21 +146,7 @@ func (p *Page) renderLine(f page.Frame, l line, sourceWidth, w int) []string {
 	}
 	at := t.Paint(timeRole, l.at.Format("15:04:05.000"))
 	level := t.Paint(levelRole, component.Pad(cmp.Or(l.level, "-"), 5))
-	head := at + " " + component.Pad(l.source, sourceWidth) + " " + level + " "
-
-	room := w - component.Width(head)
-	const minWrapWidth = 20
-	if !p.wrap || room < minWrapWidth {
-		return []string{head + p.paintMessage(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
-	}
-	var out []string
-	for i, part := range textfmt.Wrap(l.text, room) {
-		if i > 0 {
-			head = component.Fill("", w-room)
-		}
-		out = append(out, head+p.filter.Highlight(t, component.Cut(part, room, t.Glyphs.Ellipsis)))
-	}
-	return out
+	return at + " " + component.Pad(l.source, sourceWidth) + " " + level + " "
 }
 
 // paintMessage highlights filter matches and dims the attributes that follow the log message.

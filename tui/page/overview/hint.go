@@ -13,34 +13,43 @@ import (
 	"baton/tui/style"
 )
 
-// hint returns the line that suggests the next key, or "". A demo leads the user through a tour: kill
-// the leader, replay the failover, restart the node, and start the first lesson. Any other
-// console shows the security warnings in this line.
+// hint returns the line that suggests the next key, or "". A replay shows its keys. A demo leads the user
+// through a tour: kill the leader, replay the failover, restart the node, and start the first lesson.
+// Any other console shows the security warnings in this line.
 func (p *Page) hint(f page.Frame) string {
 	t := f.Theme
 	key := func(k string) string { return t.Paint(style.Badge, " "+k+" ") }
-	if len(f.Replay) > 0 {
-		keys := t.Paint(style.Dim, " space pause/play  - slower  + faster")
-		if p.ctx.Live.Playback != nil {
-			return keys
-		}
-		long := "press " + key("esc") + " to return to the live view "
-		short := key("esc") + " live "
-		return component.FitSpread(f.W, [2]string{keys, long}, [2]string{keys, short})
+	readOnly := f.Hints.ActionMenu == ""
+	showsTour := f.Snap.Launched && f.Snap.Playback == nil && !readOnly
+	switch {
+	case len(f.Replay) > 0:
+		return p.replayHint(f, key)
+	case !showsTour:
+		return warningsLine(f)
+	case f.DialogRows > 0: // the dialog names its own keys
+		return ""
 	}
+	return component.Cut(" "+t.Paint(style.Focus, "Next:")+" "+p.nextStep(f, key), f.W, t.Glyphs.Ellipsis)
+}
+
+// replayHint lists the keys that control a replay. The playback of a recording has no live view to return to.
+func (p *Page) replayHint(f page.Frame, key func(string) string) string {
+	keys := f.Theme.Paint(style.Dim, " space pause/play  - slower  + faster")
+	if p.ctx.Live.Playback != nil {
+		return keys
+	}
+	long := "press " + key("esc") + " to return to the live view "
+	short := key("esc") + " live "
+	return component.FitSpread(f.W, [2]string{keys, long}, [2]string{keys, short})
+}
+
+// warningsLine returns the security warnings, cut to the width of the frame.
+func warningsLine(f page.Frame) string {
 	warnings := securityWarnings(f.Snap)
 	if warnings != "" {
 		warnings = " " + warnings
 	}
-	readOnly := f.Hints.ActionMenu == ""
-	showsTour := f.Snap.Launched && f.Snap.Playback == nil && !readOnly
-	if !showsTour {
-		return t.Paint(style.Warn, component.Cut(warnings, f.W, t.Glyphs.Ellipsis))
-	}
-	if f.DialogRows > 0 { // the dialog names its own keys
-		return ""
-	}
-	return component.Cut(" "+t.Paint(style.Focus, "Next:")+" "+p.nextStep(f, key), f.W, t.Glyphs.Ellipsis)
+	return f.Theme.Paint(style.Warn, component.Cut(warnings, f.W, f.Theme.Glyphs.Ellipsis))
 }
 
 // securityWarnings returns the warnings about anonymous access and connections without TLS, or "".
@@ -94,16 +103,12 @@ func survivedFirstFailover(s *data.Snapshot) bool {
 
 // repairStep returns the instruction that leads back to a healthy cluster, or "" if none is needed.
 func repairStep(f page.Frame, key func(string) string) string {
-	s := f.Snap
-	undo := f.Hints.Undo
-	if s.Leader == "" && s.LastFailover() != nil {
-		recovery := s.CurrentForecast().Recovery // what makes an election possible
-		undoHelps := undo != "" && strings.Contains(strings.ToLower(recovery), strings.ToLower(undo))
-		if recovery != "" && !undoHelps {
-			return "press " + key(f.Hints.ActionMenu) + " to " + recovery
-		}
+	if recovery := recoveryBeyondUndo(f); recovery != "" {
+		return "press " + key(f.Hints.ActionMenu) + " to " + recovery
 	}
 
+	s := f.Snap
+	undo := f.Hints.Undo
 	down := firstNodeIn(s, data.StateDown)
 	returning := firstNodeIn(s, data.StateStarting, data.StateProbing, data.StateCatchingUp, data.StateLearner)
 	healthy := s.Health == data.HealthHealthy
@@ -122,6 +127,22 @@ func repairStep(f page.Frame, key func(string) string) string {
 		return "press " + key(f.Hints.ActionMenu) + " for the actions that repair the cluster"
 	}
 	return ""
+}
+
+// recoveryBeyondUndo returns the action that makes an election possible after the cluster has lost its
+// leader. It returns "" if there is no such action, or if that action includes the one of the undo key.
+func recoveryBeyondUndo(f page.Frame) string {
+	s := f.Snap
+	if s.Leader != "" || s.LastFailover() == nil {
+		return ""
+	}
+	recovery := s.CurrentForecast().Recovery
+	undo := f.Hints.Undo
+	undoHelps := undo != "" && strings.Contains(strings.ToLower(recovery), strings.ToLower(undo))
+	if undoHelps {
+		return ""
+	}
+	return recovery
 }
 
 // firstNodeIn returns the first node that is in one of the states, or nil.

@@ -43,16 +43,13 @@ type layout struct {
 // layoutOf divides the rows of the screen among its areas.
 func (p *Page) layoutOf(f page.Frame) layout {
 	var l layout
-	nodes := len(f.Snap.Nodes)
-	fullRows := f.H + f.DialogRows // the diagram keeps its height while a dialog is open
-	// The diagram gets at most about half of the screen, and less if there are few nodes.
-	maxDiagramRows := min(fullRows/2+1, fullRows/4+3*nodes, fullRows-minRestHeight)
-	l.diagram.h = min(f.H, diagram.Height(nodes, maxDiagramRows))
-
+	l.diagram.h = diagramHeight(f)
 	gap := 0 // blank rows above the caption, and also below the hint
 	if f.H >= airyHeight && f.H-l.diagram.h >= 2 {
 		gap = 1
 	}
+
+	// Divide the rows below the diagram, starting with the queues.
 	rowsBelow := max(0, f.H-l.diagram.h-2*gap)
 	pane := p.currentPane(f)
 	l.queues.h = queuesHeight(f, pane == paneProblems || pane == paneEvents, rowsBelow)
@@ -60,17 +57,32 @@ func (p *Page) layoutOf(f page.Frame) layout {
 	if pane != paneEvents && l.queues.h > 0 {
 		l.growQueues(len(f.Snap.Queues))
 	}
-	if gap == 0 && l.events.h == minPaneHeight-1 && l.problems.h == 0 { // too few rows for a pane
+
+	// If the events are one row short of a pane, use their rows for the gaps.
+	if gap == 0 && l.events.h == minPaneHeight-1 && l.problems.h == 0 {
 		gap = 1
 		l.events.h = 0
 	}
+	l.stackAreas(gap)
+	return l
+}
 
+// diagramHeight returns the rows of the diagram: at most about half of the screen, and less if there are
+// few nodes.
+func diagramHeight(f page.Frame) int {
+	nodes := len(f.Snap.Nodes)
+	fullRows := f.H + f.DialogRows // the diagram keeps its height while a dialog is open
+	maxRows := min(fullRows/2+1, fullRows/4+3*nodes, fullRows-minRestHeight)
+	return min(f.H, diagram.Height(nodes, maxRows))
+}
+
+// stackAreas places the areas below each other, with gap blank rows above the caption and below the hint.
+func (l *layout) stackAreas(gap int) {
 	l.caption.y = l.diagram.end() + gap
 	l.hint.y = l.caption.end()
 	l.problems.y = l.hint.end() + gap
 	l.events.y = l.problems.end()
 	l.queues.y = l.events.end()
-	return l
 }
 
 // queuesHeight returns how many of the rows below the diagram are reserved for the queues. On a low
@@ -101,6 +113,9 @@ func (l *layout) growQueues(queues int) {
 	l.queues.h += moved
 }
 
+// paneBorders is the number of rows, and also of columns, that the borders of a pane take.
+const paneBorders = 2
+
 // layoutMiddle divides the h rows between the diagram and the queues. A replay takes all of them for
 // its explanations. Otherwise the problems take precedence over the events, and a focused pane takes
 // rows from the caption.
@@ -109,41 +124,53 @@ func (p *Page) layoutMiddle(l *layout, f page.Frame, h int) {
 	if l.hintLine != "" && h > 1 {
 		l.hint.h = 1
 	}
+	rowsLeft := h - l.hint.h
 	if len(f.Replay) > 0 {
-		l.caption.h = h - l.hint.h
+		l.caption.h = rowsLeft
 		return
 	}
-	const borders = 2
-	const focused, unfocused = true, false
-	pane := p.currentPane(f)
-	innerWidth := f.W - borders
+	p.layoutCaption(l, f, rowsLeft)
+	p.layoutPanes(l, f, rowsLeft-l.caption.h)
+}
 
-	// Limit the caption to the rows that the focused pane leaves.
-	captionLimit := h - l.hint.h
-	switch pane {
-	case paneProblems:
-		focusedRows := p.problems.layoutRows(f, innerWidth, min(captionLimit-borders, maxProblemRows), focused)
-		captionLimit -= len(focusedRows) + borders
-	case paneEvents:
-		captionLimit -= 2 * minPaneHeight
-	}
-	captionLimit = max(0, min(captionLimit, captionRows))
-	l.caption.h = captionLimit // blank rows keep the hint in its place, unless the problems need them
-	problems := p.problems.layoutRows(f, innerWidth, maxProblemRows, unfocused)
+// layoutCaption sets the text and the height of the caption, which shares h rows with the problems and
+// the events. Blank rows below a short caption keep the hint in its place, unless the problems need them.
+func (p *Page) layoutCaption(l *layout, f page.Frame, h int) {
+	const unfocused = false
+	textRows := max(0, min(h-p.focusedPaneHeight(f, h), captionRows))
+	paddedRows := textRows
+	problems := p.problems.layoutRows(f, f.W-paneBorders, maxProblemRows, unfocused)
 	if len(problems) > 0 {
-		l.caption.h = max(0, min(captionLimit, h-l.hint.h-len(problems)-borders))
-		captionLimit = min(captionLimit, max(l.caption.h, captionRows-1))
+		paddedRows = max(0, min(textRows, h-len(problems)-paneBorders))
+		textRows = min(textRows, max(paddedRows, captionRows-1)) // the problems take at most one row of text
 	}
-	l.captionLines = caption(f, captionLimit)
-	l.caption.h = max(l.caption.h, len(l.captionLines))
+	l.captionLines = caption(f, textRows)
+	l.caption.h = max(paddedRows, len(l.captionLines))
+}
 
-	// The problems and the events share the remaining rows.
-	paneRows := h - l.hint.h - l.caption.h
-	if pane != paneEvents || paneRows >= 3*minPaneHeight {
-		l.problemRows = p.problems.layoutRows(f, innerWidth, min(paneRows-borders, maxProblemRows), pane == paneProblems)
+// focusedPaneHeight returns the rows that the problems or the events claim, out of h rows, while they
+// have the focus. It returns 0 if neither has the focus.
+func (p *Page) focusedPaneHeight(f page.Frame, h int) int {
+	const focused = true
+	switch p.currentPane(f) {
+	case paneProblems:
+		rows := p.problems.layoutRows(f, f.W-paneBorders, min(h-paneBorders, maxProblemRows), focused)
+		return len(rows) + paneBorders
+	case paneEvents:
+		return 2 * minPaneHeight
+	}
+	return 0
+}
+
+// layoutPanes gives the problems as many of h rows as they need, and the rest to the events.
+// If the events have the focus and the rows are few, the problems are hidden.
+func (p *Page) layoutPanes(l *layout, f page.Frame, h int) {
+	pane := p.currentPane(f)
+	if pane != paneEvents || h >= 3*minPaneHeight {
+		l.problemRows = p.problems.layoutRows(f, f.W-paneBorders, min(h-paneBorders, maxProblemRows), pane == paneProblems)
 	}
 	if len(l.problemRows) > 0 {
-		l.problems.h = len(l.problemRows) + borders
+		l.problems.h = len(l.problemRows) + paneBorders
 	}
-	l.events.h = paneRows - l.problems.h
+	l.events.h = h - l.problems.h
 }

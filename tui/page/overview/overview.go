@@ -106,14 +106,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.MoveMsg:
 		p.moveFocus(msg, p.ctx.Frame)
 	case page.ClickMsg:
-		p.focusSet = true
-		p.userFocused = true
-		linkBefore := p.State().Link
-		hit := p.focusAt(msg.X, msg.Y, p.ctx.Frame)
-		clickedAgain := hit && msg.Repeat && linkBefore == p.State().Link
-		if clickedAgain {
-			return p, p.ctx.Open(linkBefore)
-		}
+		return p, p.handleClick(msg)
 	case page.FindMsg:
 		p.focusedPane = paneQueues
 		p.userFocused = true
@@ -122,6 +115,19 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		return p, p.queues.Update(p.ctx, msg)
 	}
 	return p, nil
+}
+
+// handleClick focuses the clicked item. A repeated click on the focused item opens it.
+func (p *Page) handleClick(msg page.ClickMsg) tea.Cmd {
+	p.focusSet = true
+	p.userFocused = true
+	linkBefore := p.State().Link
+	hit := p.focusAt(msg.X, msg.Y, p.ctx.Frame)
+	clickedAgain := hit && msg.Repeat && linkBefore == p.State().Link
+	if clickedAgain {
+		return p.ctx.Open(linkBefore)
+	}
+	return nil
 }
 
 // setDefaultFocus chooses the focus until the user has done so.

@@ -50,8 +50,7 @@ type problemRow struct {
 
 // layoutRows returns at most h rows of w cells, including the selected problem. Causes are wrapped,
 // so a problem can take several rows.
-func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []problemRow) {
-	t := f.Theme
+func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) []problemRow {
 	list := visibleProblems(f)
 	if len(list) == 0 || h < 1 {
 		return nil
@@ -63,23 +62,37 @@ func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []pro
 	}
 	labelWidth = max(0, min(labelWidth, w/4))
 
-	rowsOf := func(i int) (out []problemRow) {
-		p := &list[i]
-		mark := component.CursorMark(t, focus && i == cursor)
-		severity := t.Paint(page.SeverityRole(p.Severity), p.Severity.Label())
-		label := component.Fill(component.CutMiddle(p.Label, labelWidth, t.Glyphs.Ellipsis), labelWidth)
-		head := mark + severity + " " + t.Paint(style.Strong, label) + " "
-		lines := component.WrapHanging(head, p.Cause, w)
-		for _, line := range lines[:min(len(lines), maxCauseRows, h)] {
-			out = append(out, problemRow{text: line, index: i})
+	rowsOf := func(i int) (rows []problemRow) {
+		head := component.CursorMark(f.Theme, focus && i == cursor) + problemHeading(f.Theme, &list[i], labelWidth)
+		for _, line := range wrapCause(f.Theme, head, list[i].Cause, w, min(maxCauseRows, h)) {
+			rows = append(rows, problemRow{text: line, index: i})
 		}
-		if len(out) < len(lines) {
-			out[len(out)-1].text += " " + t.Glyphs.Ellipsis
-		}
-		return out
+		return rows
 	}
+	return rowsAround(cursor, len(list), h, rowsOf)
+}
 
-	// Add the selected problem and those above it, and then fill the remaining rows from below.
+// problemHeading returns the severity of a problem, and its label in labelWidth cells.
+func problemHeading(t style.Theme, p *problem.Problem, labelWidth int) string {
+	severity := t.Paint(page.SeverityRole(p.Severity), p.Severity.Label())
+	label := component.Fill(component.CutMiddle(p.Label, labelWidth, t.Glyphs.Ellipsis), labelWidth)
+	return severity + " " + t.Paint(style.Strong, label) + " "
+}
+
+// wrapCause wraps cause beside head in at most h lines of w cells. An ellipsis marks omitted lines.
+// h must be positive.
+func wrapCause(t style.Theme, head, cause string, w, h int) []string {
+	lines := component.WrapHanging(head, cause, w)
+	if len(lines) > h {
+		lines = lines[:h]
+		lines[h-1] += " " + t.Glyphs.Ellipsis
+	}
+	return lines
+}
+
+// rowsAround returns the rows of as many of count problems as fit in h rows. It takes the problem at
+// the cursor and those above it first, and then those below it.
+func rowsAround(cursor, count, h int, rowsOf func(i int) []problemRow) (rows []problemRow) {
 	for i := cursor; i >= 0; i-- {
 		above := rowsOf(i)
 		if len(above)+len(rows) > h {
@@ -87,7 +100,7 @@ func (l *problemList) layoutRows(f page.Frame, w, h int, focus bool) (rows []pro
 		}
 		rows = append(above, rows...)
 	}
-	for i := cursor + 1; i < len(list); i++ {
+	for i := cursor + 1; i < count; i++ {
 		below := rowsOf(i)
 		if len(rows)+len(below) > h {
 			break

@@ -80,10 +80,21 @@ func caption(f page.Frame, h int) []string {
 	return lines
 }
 
-// phaseRow shows the duration of a failover, and marks the phases that have ended.
+// phaseRow shows the duration of a failover, and marks the phases that have ended. If the frame is too
+// narrow, it omits the times of the phases, and then the phases.
 func phaseRow(f page.Frame, r *failover.Run) string {
-	t := f.Theme
-	var timed, plain []string
+	elapsed := r.Outage()
+	if f.Snap.ActiveFailover() != nil {
+		elapsed = max(0, f.Now.Sub(r.Fault))
+	}
+	name := f.Theme.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID))
+	title := " " + name + " " + textfmt.Duration(elapsed) + " "
+	timed, plain := phaseLabels(f.Theme, r)
+	return component.Fit(f.W, title+" "+strings.Join(timed, "  "), title+strings.Join(plain, " "), title)
+}
+
+// phaseLabels returns the state symbol and the name of each phase, with and without the time at which it ended.
+func phaseLabels(t style.Theme, r *failover.Run) (timed, plain []string) {
 	for i, p := range r.Phases() {
 		mark := t.Glyphs.Pending
 		role := style.Dim
@@ -100,14 +111,7 @@ func phaseRow(f page.Frame, r *failover.Run) string {
 		plain = append(plain, phase)
 		timed = append(timed, phase+t.Paint(style.Dim, at))
 	}
-
-	elapsed := r.Outage()
-	if f.Snap.ActiveFailover() != nil {
-		elapsed = max(0, f.Now.Sub(r.Fault))
-	}
-	name := t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID))
-	title := " " + name + " " + textfmt.Duration(elapsed) + " "
-	return component.Fit(f.W, title+" "+strings.Join(timed, "  "), title+strings.Join(plain, " "), title)
+	return timed, plain
 }
 
 // chartHeight is the height of the phase chart of a failover.

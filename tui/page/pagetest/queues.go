@@ -16,12 +16,25 @@ type Queues struct {
 	Err   error    // error that every method returns
 }
 
-// Browse implements [page.Queues].
+// Browse implements [page.Queues]. It returns four sample messages. In the queue "DLQ", they are dead
+// letters and there is no next page.
 func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adminapi.Page, error) {
 	s.Calls = append(s.Calls, "browse "+queue+" after "+b.After)
 	if s.Err != nil {
 		return adminapi.Page{}, s.Err
 	}
+	messages := sampleMessages()
+	if queue != "DLQ" {
+		return adminapi.Page{Messages: messages, Next: "4-1047009"}, nil
+	}
+	for i := range messages {
+		messages[i].Headers = append(messages[i].Headers, deadLetterHeaders()...)
+	}
+	return adminapi.Page{Messages: messages}, nil
+}
+
+// sampleMessages returns four messages whose bodies are JSON, long text, truncated binary data and markup.
+func sampleMessages() []adminapi.Message {
 	at := time.Date(2026, 5, 14, 12, 40, 0, 0, time.UTC)
 	bodies := []string{
 		`{"order":88121,"sku":"A-17","qty":2,"customer":"東京-0042"}`,
@@ -29,7 +42,7 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 		"",
 		"<b>not markup</b>",
 	}
-	p := adminapi.Page{Next: "4-1047009"}
+	var messages []adminapi.Message
 	for i, body := range bodies {
 		m := adminapi.Message{
 			Ref:          fmt.Sprintf("4-%d", 1_047_006+i),
@@ -50,19 +63,19 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 			m.BodySize = 401
 			m.Truncated = true
 		}
-		if queue == "DLQ" { // one page of dead letters
-			p.Next = ""
-			m.Headers = append(m.Headers, adminapi.Header{Name: deadletter.HeaderOrigin, Value: "/queue/payments"},
-				adminapi.Header{
-					Name:  deadletter.HeaderCause,
-					Value: "redelivery limit (6) exceeded; last failure: NACK from pay-1",
-				},
-				adminapi.Header{Name: deadletter.HeaderKind, Value: string(deadletter.RedeliveryLimit)},
-				adminapi.Header{Name: deadletter.HeaderReason, Value: "redelivery limit (6): NACK from pay-1"})
-		}
-		p.Messages = append(p.Messages, m)
+		messages = append(messages, m)
 	}
-	return p, nil
+	return messages
+}
+
+// deadLetterHeaders returns the headers of a message that exceeded its redelivery limit.
+func deadLetterHeaders() []adminapi.Header {
+	return []adminapi.Header{
+		{Name: deadletter.HeaderOrigin, Value: "/queue/payments"},
+		{Name: deadletter.HeaderCause, Value: "redelivery limit (6) exceeded; last failure: NACK from pay-1"},
+		{Name: deadletter.HeaderKind, Value: string(deadletter.RedeliveryLimit)},
+		{Name: deadletter.HeaderReason, Value: "redelivery limit (6): NACK from pay-1"},
+	}
 }
 
 // Publish implements [page.Queues].

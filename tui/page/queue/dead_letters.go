@@ -66,7 +66,9 @@ func (p *Page) deadLetterKeys() keymap.Map {
 		Mutates:  true,
 		Run:      p.confirmRetry,
 	}
-	back := keymap.Binding{Keys: []string{"esc"}, Label: "back", Help: "return to the previous list", Run: p.openGroups}
+	if p.showGroups {
+		return p.groupListKeys(retry)
+	}
 	groups := keymap.Binding{
 		Keys:     []string{"o"},
 		Label:    "groups",
@@ -74,41 +76,48 @@ func (p *Page) deadLetterKeys() keymap.Map {
 		InFooter: p.hasDeadLetters(),
 		Run:      p.openGroups,
 	}
-	switch {
-	case p.showGroups:
-		back.Run = func() tea.Cmd { return p.browseGroup(nil) }
-		keys := keymap.Map{
-			{
-				Keys:     []string{"enter"},
-				Label:    "browse",
-				Help:     "list the messages of the group",
-				InFooter: true,
-				Run:      func() tea.Cmd { return p.browseGroup(p.selectedGroup()) },
-			},
-			retry,
-			{
-				Keys:     []string{"o"},
-				Label:    "all messages",
-				Help:     "list the messages of all groups",
-				InFooter: true,
-				Run:      back.Run,
-			},
-			{
-				Keys:     []string{"r"},
-				Label:    "refresh",
-				Help:     "count the dead letters again",
-				InFooter: true,
-				Run:      p.countGroups,
-			},
-		}
-		if p.fromList {
-			keys = append(keys, back)
-		}
-		return keys
-	case p.group != nil:
-		return keymap.Map{retry, groups, back}
+	if p.group != nil {
+		return keymap.Map{retry, groups, backKey(p.openGroups)}
 	}
 	return keymap.Map{groups}
+}
+
+// groupListKeys returns the bindings for the list of groups, including retry.
+func (p *Page) groupListKeys(retry keymap.Binding) keymap.Map {
+	browseAll := func() tea.Cmd { return p.browseGroup(nil) }
+	keys := keymap.Map{
+		{
+			Keys:     []string{"enter"},
+			Label:    "browse",
+			Help:     "list the messages of the group",
+			InFooter: true,
+			Run:      func() tea.Cmd { return p.browseGroup(p.selectedGroup()) },
+		},
+		retry,
+		{
+			Keys:     []string{"o"},
+			Label:    "all messages",
+			Help:     "list the messages of all groups",
+			InFooter: true,
+			Run:      browseAll,
+		},
+		{
+			Keys:     []string{"r"},
+			Label:    "refresh",
+			Help:     "count the dead letters again",
+			InFooter: true,
+			Run:      p.countGroups,
+		},
+	}
+	if p.fromList {
+		keys = append(keys, backKey(browseAll))
+	}
+	return keys
+}
+
+// backKey returns the binding of the escape key, which calls open to show the previous list.
+func backKey(open func() tea.Cmd) keymap.Binding {
+	return keymap.Binding{Keys: []string{"esc"}, Label: "back", Help: "return to the previous list", Run: open}
 }
 
 // hasDeadLetters reports whether the current page has a dead letter from another destination. A
@@ -226,8 +235,8 @@ func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 	}
 }
 
-// confirmRetry moves the messages that the last count found in the selected group. Dead letters
-// that arrived later stay in the queue.
+// confirmRetry asks for confirmation, and then moves the messages that the last count found in the
+// selected group. Dead letters that arrived later stay in the queue.
 func (p *Page) confirmRetry() tea.Cmd {
 	g := p.selectedGroup()
 	name := p.name
@@ -245,21 +254,25 @@ func (p *Page) confirmRetry() tea.Cmd {
 		"Fix the cause first, or the messages are dead-lettered again.",
 	}
 	title := "retry " + textfmt.Count(g.Count, "dead letter") + " from " + origin
-	return p.ctx.Confirm(title, text, name, func() tea.Cmd {
-		p.showGroups = true
-		p.group = nil
-		p.groups = nil
-		p.countedAt = time.Time{}
-		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-			moveBatch := func(refs []string) (adminapi.Progress, error) {
-				return q.MoveMessages(ctx, name, adminapi.Move{Refs: refs})
-			}
-			progress, err := deadletter.Move([]*deadletter.Group{g}, moveBatch, nil)
-			if err == nil && progress.Kept > 0 {
-				err = fmt.Errorf("%s", formatProgress("retried", progress))
-			}
-			return formatProgress("retried", progress), err
-		})
+	return p.ctx.Confirm(title, text, name, func() tea.Cmd { return p.startRetry(name, g) })
+}
+
+// startRetry returns to the list of groups, discards the last count, and starts to move the messages of g
+// from the named queue to their origin. If messages remain, the result is reported as an error.
+func (p *Page) startRetry(name string, g *deadletter.Group) tea.Cmd {
+	p.showGroups = true
+	p.group = nil
+	p.groups = nil
+	p.countedAt = time.Time{}
+	return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+		moveBatch := func(refs []string) (adminapi.Progress, error) {
+			return q.MoveMessages(ctx, name, adminapi.Move{Refs: refs})
+		}
+		progress, err := deadletter.Move([]*deadletter.Group{g}, moveBatch, nil)
+		if err == nil && progress.Kept > 0 {
+			err = fmt.Errorf("%s", formatProgress("retried", progress))
+		}
+		return formatProgress("retried", progress), err
 	})
 }
 
@@ -268,47 +281,66 @@ func (v view) renderGroups(w, h int) []string {
 	t := v.t
 	box := component.Box{Title: t.Paint(style.Strong, "dead letters by origin and reason"), Focus: true}
 	if len(v.groups) == 0 {
-		text := "the queue is empty"
-		if v.counting != nil || v.countedAt.IsZero() {
-			text = "counting" + t.Glyphs.Ellipsis
-		} else if v.countErr != "" {
-			text = t.Glyphs.Down + " " + v.countErr
-		}
-		return box.Render(t, append([]string{""}, component.Paragraph(t, style.Dim, "  ", text, w-6)...), w, h)
+		text := component.Paragraph(t, style.Dim, "  ", v.noGroupsText(), w-6)
+		return box.Render(t, append([]string{""}, text...), w, h)
 	}
 	box.Right = t.Paint(style.Dim, textfmt.Count(len(v.groups), "group")+" at "+v.countedAt.Format(time.TimeOnly))
 
-	g := v.selectedGroup()
-	details := []string{"", t.Paint(style.Dim, "no group is selected")}
-	if g != nil {
-		heading := t.Paint(style.Dim, "group   ") + g.ID
-		heading += t.Paint(style.Dim, "   first ") + v.dateTime(g.First)
-		heading += t.Paint(style.Dim, "   last ") + v.dateTime(g.Last)
-		details = append([]string{"", heading}, v.failureLines(g.Letter, g.Cause, w-2)...)
-	}
-
+	// The details shorten the table, but it keeps at least half of the pane.
+	details := v.groupDetailLines(w - 2)
 	maxTableRows := max(2, (h-2)/2, h-2-len(details))
 	rows := min(len(v.groups)+1, maxTableRows)
-	first := component.Scroll(v.groupCursor.At, rows-1, len(v.groups))
+	table := v.groupTable(w, rows-1).Render(t, w-2, rows)
+	return box.Render(t, append(table, details...), w, h)
+}
+
+// noGroupsText explains why the list of groups is empty.
+func (v view) noGroupsText() string {
+	switch {
+	case v.counting != nil || v.countedAt.IsZero():
+		return "counting" + v.t.Glyphs.Ellipsis
+	case v.countErr != "":
+		return v.t.Glyphs.Down + " " + v.countErr
+	}
+	return "the queue is empty"
+}
+
+// groupDetailLines describes the selected group in lines of w cells, below a blank line.
+func (v view) groupDetailLines(w int) []string {
+	g := v.selectedGroup()
+	if g == nil {
+		return []string{"", v.t.Paint(style.Dim, "no group is selected")}
+	}
+	heading := v.t.Paint(style.Dim, "group   ") + g.ID
+	heading += v.t.Paint(style.Dim, "   first ") + v.dateTime(g.First)
+	heading += v.t.Paint(style.Dim, "   last ") + v.dateTime(g.Last)
+	return append([]string{"", heading}, v.failureLines(g.Letter, g.Cause, w)...)
+}
+
+// groupTable returns the table of groups for a pane of w cells. It holds at most visible groups,
+// including the selected one.
+func (v view) groupTable(w, visible int) component.Table {
+	first := component.Scroll(v.groupCursor.At, visible, len(v.groups))
+	originWidth := max(12, w/5)
 	table := component.Table{
 		Cursor: v.groupCursor.At - first,
 		Focus:  true,
 		Columns: []component.Column{
 			{Title: "COUNT", Width: 9, Right: true},
-			{Title: "ORIGIN", Width: max(12, w/5)},
+			{Title: "ORIGIN", Width: originWidth},
 			{Title: "REASON"},
 			{Title: "LAST", Width: 6, Right: true},
 		},
 	}
-	for _, g := range v.groups[first:min(len(v.groups), first+rows-1)] {
+	for _, g := range v.groups[first:min(len(v.groups), first+visible)] {
 		table.Rows = append(table.Rows, []string{
 			component.Grouped(uint64(g.Count)),
-			v.originCell(g.Letter, table.Columns[1].Width),
+			v.originCell(g.Letter, originWidth),
 			component.Clean(g.Reason),
 			textfmt.Age(v.s.At, g.Last),
 		})
 	}
-	return box.Render(t, append(table.Render(t, w-2, rows), details...), w, h)
+	return table
 }
 
 func (v view) originCell(l deadletter.Letter, w int) string {

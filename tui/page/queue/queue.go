@@ -165,19 +165,25 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 	case l.View == "transaction" || l.View == "xa":
 		return p.openTransactions(l)
 	case l.Item != "":
-		p.list.Select(l.Item)
-		p.browser = browser{name: l.Item, pageStarts: []string{""}}
-		if l.Group != "" {
-			p.showGroups = true
-			p.wanted.Origin = escape.ParseName(strings.TrimPrefix(l.Group, "/queue/"))
-			p.linkedOrigin = p.wanted.Origin
-			return p.countGroups()
-		}
-		return p.loadMessages(requestedByUser)
+		return p.openQueue(l.Item, l.Group)
 	case l.Problem != nil: // the problem summarizes several queues
 		p.list.SelectOnly("")
 	}
 	return nil
+}
+
+// openQueue shows the messages of the named queue. If origin is not empty, it shows the groups of dead
+// letters instead, and requests that the group from that origin be selected.
+func (p *Page) openQueue(name, origin string) tea.Cmd {
+	p.list.Select(name)
+	p.browser = browser{name: name, pageStarts: []string{""}}
+	if origin == "" {
+		return p.loadMessages(requestedByUser)
+	}
+	p.showGroups = true
+	p.wanted.Origin = escape.ParseName(strings.TrimPrefix(origin, "/queue/"))
+	p.linkedOrigin = p.wanted.Origin
+	return p.countGroups()
 }
 
 // KeyMap implements [page.Page].
@@ -386,7 +392,22 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	if q := p.ctx.Live.QueueByName(p.name); q != nil {
 		p.counters = countersOf(q)
 	}
-	wantSelectors := p.counters.waitsForSelector
+	query := messageQuery{
+		queue:         p.name,
+		group:         p.group,
+		request:       p.browseRequest(),
+		wantSelectors: p.counters.waitsForSelector,
+	}
+	timeout := requestTimeout
+	if p.group != nil {
+		timeout = scanTimeout
+	}
+	queues := p.ctx.Queues
+	return p.ctx.Async(timeout, func(ctx context.Context) tea.Msg { return query.run(ctx, queues) })
+}
+
+// browseRequest returns the request for the current page. A search that starts with "=" is a selector.
+func (p *Page) browseRequest() adminapi.Browse {
 	const maxBodyBytes = 8 << 10
 	request := adminapi.Browse{
 		Limit: adminapi.BrowseLimit,
@@ -398,32 +419,40 @@ func (p *Page) loadMessages(byUser bool) tea.Cmd {
 	} else {
 		request.Text = p.search
 	}
-	queues := p.ctx.Queues
-	name := p.name
-	group := p.group
-	var filter deadletter.Filter
-	timeout := requestTimeout
-	if group != nil { // the limit ends the scan at the last message of a small group
-		filter.Group = group.ID
-		request.Limit = min(request.Limit, group.Count)
-		timeout = scanTimeout
+	if p.group != nil { // the limit ends the scan at the last message of a small group
+		request.Limit = min(request.Limit, p.group.Count)
 	}
-	return p.ctx.Async(timeout, func(ctx context.Context) tea.Msg {
-		result, err := deadletter.Browse(ctx, queues, name, request, filter)
-		schedules, schedulesErr := queues.Schedules(ctx, adminapi.ListSchedules{Queue: name})
-		var consumers []adminapi.Connection
-		if wantSelectors && err == nil {
-			consumers, err = queues.Connections(ctx, name)
-		}
-		return browseMsg{
-			queue:     name,
-			group:     group,
-			result:    result,
-			schedules: schedules,
-			selectors: adminapi.ConsumerSelectors(consumers),
-			err:       cmp.Or(err, schedulesErr),
-		}
-	})
+	return request
+}
+
+// messageQuery holds the arguments for loading one page of messages in the background.
+type messageQuery struct {
+	queue         string
+	group         *deadletter.Group // nil selects all messages
+	request       adminapi.Browse
+	wantSelectors bool // also load the selectors of the consumers
+}
+
+// run loads the messages, the scheduled messages and, if requested, the selectors of the consumers.
+func (q messageQuery) run(ctx context.Context, queues page.Queues) browseMsg {
+	var filter deadletter.Filter
+	if q.group != nil {
+		filter.Group = q.group.ID
+	}
+	result, err := deadletter.Browse(ctx, queues, q.queue, q.request, filter)
+	schedules, schedulesErr := queues.Schedules(ctx, adminapi.ListSchedules{Queue: q.queue})
+	var consumers []adminapi.Connection
+	if q.wantSelectors && err == nil {
+		consumers, err = queues.Connections(ctx, q.queue)
+	}
+	return browseMsg{
+		queue:     q.queue,
+		group:     q.group,
+		result:    result,
+		schedules: schedules,
+		selectors: adminapi.ConsumerSelectors(consumers),
+		err:       cmp.Or(err, schedulesErr),
+	}
 }
 
 // reloadIfStale reloads the open queue if its counters have changed, at most once per refreshInterval. It does
@@ -454,8 +483,7 @@ func (p *Page) reloadIfStale() tea.Cmd {
 	return nil
 }
 
-// applyResult shows the result of a browse request and keeps the cursor on the same message.
-// It escapes the IDs and headers of the messages.
+// applyResult shows the result of a browse request. After an error, it keeps the previous messages.
 func (p *Page) applyResult(msg browseMsg) {
 	if msg.queue != p.name || msg.group != p.group {
 		return // the user has opened another queue or group
@@ -470,23 +498,33 @@ func (p *Page) applyResult(msg browseMsg) {
 		p.err = component.Clean(msg.err.Error())
 		return
 	}
+	p.setMessages(msg.result)
+}
+
+// setMessages replaces the page of messages and keeps the cursor on the same message, if it still exists.
+func (p *Page) setMessages(result adminapi.Page) {
 	selected, _ := p.selectedMessage()
-	p.result = msg.result
+	p.result = result
 	p.letters = nil
 	for i := range p.result.Messages {
 		m := &p.result.Messages[i]
 		p.letters = append(p.letters, deadletter.Describe(m))
-		m.Ref = escape.Text(m.Ref)
-		m.ID = escape.Text(m.ID)
-		m.Headers = slices.Clone(m.Headers)
-		for j, h := range m.Headers {
-			m.Headers[j] = adminapi.Header{Name: escape.Text(h.Name), Value: escape.Text(h.Value)}
-		}
+		escapeMessage(m)
 	}
 	if i := slices.IndexFunc(p.result.Messages, func(m adminapi.Message) bool { return m.Ref == selected.Ref }); i >= 0 {
 		p.cursor.At = i
 	}
 	p.cursor.At = max(0, min(p.cursor.At, len(p.result.Messages)-1))
+}
+
+// escapeMessage escapes the IDs and the headers of m for display. It does not modify the original header slice.
+func escapeMessage(m *adminapi.Message) {
+	m.Ref = escape.Text(m.Ref)
+	m.ID = escape.Text(m.ID)
+	m.Headers = slices.Clone(m.Headers)
+	for i, h := range m.Headers {
+		m.Headers[i] = adminapi.Header{Name: escape.Text(h.Name), Value: escape.Text(h.Value)}
+	}
 }
 
 func (p *Page) nextPage() tea.Cmd {

@@ -120,7 +120,6 @@ func (d *schedulesDialog) confirmRemove(filter adminapi.ScheduleFilter, word, ti
 // View implements [dialog.Dialog].
 func (d *schedulesDialog) View(a dialog.Area) []string {
 	t := a.Theme
-	now := d.owner.ctx.Live.At
 	box := a.Box("scheduled messages", d.owner.ctx.IfWritable("d delete  D delete all  ")+"r refresh  esc close")
 	if d.queue != "" {
 		box.Title += t.Paint(style.Dim, " for ") + component.Cut(d.queue, a.W/2, t.Glyphs.Ellipsis)
@@ -132,6 +131,11 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 	if d.page.Next != "" {
 		box.Right = "first " + box.Right
 	}
+	return a.Render(box, d.scheduleTable().Render(t, a.Inner(), a.LowerRows()-2))
+}
+
+// scheduleTable returns a table with one row per scheduled message.
+func (d *schedulesDialog) scheduleTable() component.Table {
 	table := component.Table{
 		Columns: []component.Column{
 			{Title: "NEXT", Width: 12},
@@ -143,20 +147,25 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 		Focus:  true,
 	}
 	for i := range d.page.Schedules {
-		schedule := &d.page.Schedules[i]
-		body := component.Clean(schedule.Text)
-		if d.bodiesDenied {
-			body = "<needs operate role>"
-		} else if schedule.Body != nil {
-			body = "<binary, " + textfmt.Count(schedule.BodySize, "byte") + ">"
-		}
-		next := component.FormatTime(now, schedule.Next.Time().In(now.Location()))
-		if schedule.Waiting != "" {
-			next = "waiting"
-		}
-		table.Rows = append(table.Rows, []string{next, schedule.Recurrence(), schedule.Destination, body})
+		table.Rows = append(table.Rows, d.scheduleRow(&d.page.Schedules[i]))
 	}
-	return a.Render(box, table.Render(t, a.Inner(), a.LowerRows()-2))
+	return table
+}
+
+// scheduleRow returns the cells of a scheduled message.
+func (d *schedulesDialog) scheduleRow(schedule *adminapi.Schedule) []string {
+	now := d.owner.ctx.Live.At
+	next := component.FormatTime(now, schedule.Next.Time().In(now.Location()))
+	if schedule.Waiting != "" {
+		next = "waiting"
+	}
+	body := component.Clean(schedule.Text)
+	if d.bodiesDenied {
+		body = "<needs operate role>"
+	} else if schedule.Body != nil {
+		body = "<binary, " + textfmt.Count(schedule.BodySize, "byte") + ">"
+	}
+	return []string{next, schedule.Recurrence(), schedule.Destination, body}
 }
 
 // renderPlaceholder draws a list dialog without rows: a loading notice, an error or a default text.

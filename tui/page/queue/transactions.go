@@ -13,6 +13,7 @@ import (
 	"baton/tui/component"
 	"baton/tui/dialog"
 	"baton/tui/page"
+	"baton/tui/style"
 )
 
 // transactionsDialog lists the prepared XA transactions, oldest first.
@@ -70,24 +71,36 @@ func (d *transactionsDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd 
 	switch key {
 	case "r":
 		return d.loadTransactions(d.selectedID())
-	case "c", "b", "y":
-		if d.selectedID() == "" {
-			return nil
-		}
-		ctx := d.owner.ctx
-		selected := d.list[d.cursor.At]
-		if key == "y" {
-			return ctx.Copy("the transaction ID", selected.ID)
-		}
-		if ctx.ReadOnly != "" {
-			s.Pop()
-			return ctx.Status.Error(ctx.ReadOnly)
-		}
+	case "y":
+		return d.copySelectedID()
+	case "c", "b":
 		commit := key == "c"
-		return d.confirmResolve(selected, commit)
+		return d.resolveSelected(s, commit)
 	}
 	s.Pop()
 	return nil
+}
+
+// copySelectedID copies the ID of the selected transaction, if there is one.
+func (d *transactionsDialog) copySelectedID() tea.Cmd {
+	if d.selectedID() == "" {
+		return nil
+	}
+	return d.owner.ctx.Copy("the transaction ID", d.list[d.cursor.At].ID)
+}
+
+// resolveSelected asks for confirmation to commit or roll back the selected transaction, if there is one.
+// In a read-only console, it closes the dialog and shows the reason.
+func (d *transactionsDialog) resolveSelected(s *dialog.Stack, commit bool) tea.Cmd {
+	if d.selectedID() == "" {
+		return nil
+	}
+	ctx := d.owner.ctx
+	if ctx.ReadOnly != "" {
+		s.Pop()
+		return ctx.Status.Error(ctx.ReadOnly)
+	}
+	return d.confirmResolve(d.list[d.cursor.At], commit)
 }
 
 // confirmResolve asks before it commits a prepared transaction, or rolls it back if commit is false.
@@ -113,11 +126,16 @@ func (d *transactionsDialog) confirmResolve(tx adminapi.Transaction, commit bool
 
 // View implements [dialog.Dialog].
 func (d *transactionsDialog) View(a dialog.Area) []string {
-	t, ctx := a.Theme, d.owner.ctx
-	box := a.Box("prepared transactions", ctx.IfWritable("c commit  b roll back  ")+"y copy ID  r refresh  esc close")
+	box := a.Box("prepared transactions", d.owner.ctx.IfWritable("c commit  b roll back  ")+"y copy ID  r refresh  esc close")
 	if d.err != nil || len(d.list) == 0 {
 		return renderPlaceholder(a, box, d.loading, d.err, "no prepared transactions")
 	}
+	table := d.transactionTable(a.Theme, a.Inner())
+	return a.Render(box, table.Render(a.Theme, a.Inner(), a.LowerRows()-2))
+}
+
+// transactionTable returns a table of w cells with one row per prepared transaction.
+func (d *transactionsDialog) transactionTable(t style.Theme, w int) component.Table {
 	table := component.Table{
 		Columns: []component.Column{
 			{Title: "ID"},
@@ -129,9 +147,9 @@ func (d *transactionsDialog) View(a dialog.Area) []string {
 		Cursor: d.cursor.At,
 		Focus:  true,
 	}
-	idWidth := table.Widths(a.Inner())[0]
+	idWidth := table.Widths(w)[0]
 	for _, tx := range d.list {
-		age := max(0, ctx.Live.At.Sub(tx.Prepared.Time()))
+		age := max(0, d.owner.ctx.Live.At.Sub(tx.Prepared.Time()))
 		table.Rows = append(table.Rows, []string{
 			component.CutMiddle(tx.ID, idWidth, t.Glyphs.Ellipsis),
 			textfmt.Duration(age),
@@ -140,5 +158,5 @@ func (d *transactionsDialog) View(a dialog.Area) []string {
 			tx.Login,
 		})
 	}
-	return a.Render(box, table.Render(t, a.Inner(), a.LowerRows()-2))
+	return table
 }

@@ -35,11 +35,10 @@ var listOptions = queuelist.Options{Title: "queues", Focus: true}
 // render draws the list of queues, or the statistics of the open queue above its messages or dead-letter
 // groups.
 func (p *Page) render(f page.Frame) []string {
-	t := f.Theme
 	if p.name == "" {
 		return p.list.Render(f, f.W, f.H, listOptions)
 	}
-	v := view{Page: p, Frame: f, t: t, s: f.Snap}
+	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
 	stats := v.renderStats(f.W, f.H)
 	rowsLeft := f.H - len(stats)
 	if rowsLeft < 4 {
@@ -48,17 +47,22 @@ func (p *Page) render(f page.Frame) []string {
 	if p.showGroups {
 		return append(stats, v.renderGroups(f.W, rowsLeft)...)
 	}
+	return append(stats, v.renderMessagePanes(f.W, rowsLeft)...)
+}
+
+// renderMessagePanes draws the message list and the selected message: side by side in a wide frame,
+// and otherwise one above the other.
+func (v view) renderMessagePanes(w, h int) []string {
 	const sideBySideWidth = 110
-	if f.W >= sideBySideWidth && !p.hasDeadLetters() { // reasons need the full width
-		messageWidth := f.W * 2 / 5
-		listWidth := f.W - messageWidth
-		list := v.renderMessageList(listWidth, rowsLeft)
-		message := v.renderMessage(messageWidth, rowsLeft)
-		panes := component.JoinHorizontal([]int{listWidth, messageWidth}, list, message)
-		return append(stats, panes...)
+	if w >= sideBySideWidth && !v.hasDeadLetters() { // reasons need the full width
+		messageWidth := w * 2 / 5
+		listWidth := w - messageWidth
+		list := v.renderMessageList(listWidth, h)
+		message := v.renderMessage(messageWidth, h)
+		return component.JoinHorizontal([]int{listWidth, messageWidth}, list, message)
 	}
-	listHeight := max(4, rowsLeft/2)
-	return slices.Concat(stats, v.renderMessageList(f.W, listHeight), v.renderMessage(f.W, rowsLeft-listHeight))
+	listHeight := max(4, h/2)
+	return slices.Concat(v.renderMessageList(w, listHeight), v.renderMessage(w, h-listHeight))
 }
 
 type view struct {
@@ -84,7 +88,13 @@ func (v view) renderStats(w, h int) []string {
 	if q == nil {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "this queue does not exist")}, w, min(5, h))
 	}
+	lines := v.statsLines(q, w)
+	return box.Render(v.t, lines, w, min(len(lines)+2, h))
+}
 
+// statsLines describes the backlog, the consumers and the totals of a queue, for a pane of w cells.
+// If there are selectors to show, they replace the totals.
+func (v view) statsLines(q *data.QueueRow, w int) []string {
 	const maxTrendWidth, figuresWidth = 30, 70
 	trendWidth := min(maxTrendWidth, max(0, w-figuresWidth))
 	backlog := fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s",
@@ -97,12 +107,10 @@ func (v view) renderStats(w, h int) []string {
 	consumers := fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Unacked)
 	lines := []string{backlog, consumers + v.pausedText(q) + v.scheduledText()}
 	if selectors := v.selectorLines(w - 4); selectors != nil {
-		lines = append(lines, selectors...)
-	} else {
-		totals := fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked))
-		lines = append(lines, totals)
+		return append(lines, selectors...)
 	}
-	return box.Render(v.t, lines, w, min(len(lines)+2, h))
+	totals := fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked))
+	return append(lines, totals)
 }
 
 // maxSelectorRows limits the rows for the selectors, and the rows for the headers below them.
@@ -196,48 +204,57 @@ func (v view) noMessagesText() string {
 // messageTable returns the table of the current page for a pane of w cells. For dead letters, the origin
 // and the reason replace the size and the state.
 func (v view) messageTable(w int) component.Table {
-	table := component.Table{
-		Columns: []component.Column{
-			{Title: "SEQUENCE", Width: 10, Right: true},
-			{Title: "SENT", Width: 12},
-		},
-		Cursor: v.cursor.At,
-		Focus:  true,
-	}
 	deadLetters := v.hasDeadLetters()
 	originWidth := max(12, w/8)
-	if deadLetters {
-		table.Columns = append(table.Columns,
-			component.Column{Title: "ORIGIN", Width: originWidth},
-			component.Column{Title: "REASON"})
-		const bodyMinWidth = 110 // pane width that adds the column
-		if w >= bodyMinWidth {
-			table.Columns = append(table.Columns, component.Column{Title: "BODY", Width: w / 4})
+	table := component.Table{
+		Columns: messageColumns(deadLetters, originWidth, w),
+		Cursor:  v.cursor.At,
+		Focus:   true,
+	}
+	for i := range v.result.Messages {
+		m := &v.result.Messages[i]
+		row := v.sequenceAndTimeCells(m)
+		if deadLetters {
+			row = append(row, v.originCell(v.letters[i], originWidth), component.Clean(v.letters[i].Reason))
+		} else {
+			row = append(row, component.Short(float64(m.BodySize)), deliveryState(m))
 		}
-	} else {
-		table.Columns = append(table.Columns,
+		table.Rows = append(table.Rows, append(row, previewBody(m)))
+	}
+	return table
+}
+
+// messageColumns returns the columns of the message table for a pane of w cells.
+// Dead letters have a body column only in a wide pane.
+func messageColumns(deadLetters bool, originWidth, w int) []component.Column {
+	columns := []component.Column{
+		{Title: "SEQUENCE", Width: 10, Right: true},
+		{Title: "SENT", Width: 12},
+	}
+	if !deadLetters {
+		return append(columns,
 			component.Column{Title: "BYTES", Width: 5, Right: true},
 			component.Column{Title: "STATE", Width: 13},
 			component.Column{Title: "BODY"})
 	}
-
-	for i := range v.result.Messages {
-		m := &v.result.Messages[i]
-		sequence := component.Grouped(m.Sequence)
-		if v.marked[m.Ref] {
-			sequence = v.t.Paint(style.Accent, v.t.Glyphs.OK+sequence)
-		}
-		sent := m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000")
-		if deadLetters {
-			origin := v.originCell(v.letters[i], originWidth)
-			reason := component.Clean(v.letters[i].Reason)
-			table.Rows = append(table.Rows, []string{sequence, sent, origin, reason, previewBody(m)})
-		} else {
-			size := component.Short(float64(m.BodySize))
-			table.Rows = append(table.Rows, []string{sequence, sent, size, deliveryState(m), previewBody(m)})
-		}
+	columns = append(columns,
+		component.Column{Title: "ORIGIN", Width: originWidth},
+		component.Column{Title: "REASON"})
+	const bodyMinWidth = 110
+	if w >= bodyMinWidth {
+		columns = append(columns, component.Column{Title: "BODY", Width: w / 4})
 	}
-	return table
+	return columns
+}
+
+// sequenceAndTimeCells returns the first two cells of a message. A marked message has a check mark.
+func (v view) sequenceAndTimeCells(m *adminapi.Message) []string {
+	sequence := component.Grouped(m.Sequence)
+	if v.marked[m.Ref] {
+		sequence = v.t.Paint(style.Accent, v.t.Glyphs.OK+sequence)
+	}
+	sent := m.Timestamp.Time().In(v.s.At.Location()).Format("15:04:05.000")
+	return []string{sequence, sent}
 }
 
 // deliveryState returns the text of a message's STATE column.
@@ -262,8 +279,7 @@ func previewBody(m *adminapi.Message) string {
 	return component.Clean(component.Prefix(m.Text, previewBytes))
 }
 
-// renderMessage draws the selected message: the cause of a dead letter, the replication state, the
-// properties, the headers and the body.
+// renderMessage draws the pane with the selected message.
 func (v view) renderMessage(w, h int) []string {
 	box := component.Box{
 		Title:  v.t.Paint(style.Strong, "message"),
@@ -275,31 +291,53 @@ func (v view) renderMessage(w, h int) []string {
 		return box.Render(v.t, nil, w, max(0, h))
 	}
 	box.Title = v.t.Paint(style.Strong, "message ") + component.Cut(m.ID, w-24, v.t.Glyphs.Ellipsis)
-
-	var lines []string
 	letter := v.letters[max(0, min(v.cursor.At, len(v.letters)-1))]
-	if letter.Kind != deadletter.Unknown {
-		lines = v.failureLines(letter, m.Header(deadletter.HeaderCause), box.Inner(w))
+	lines := v.messageLines(m, letter, box.Inner(w))
+	return box.Render(v.t, component.Scrolled(&v.scroll, lines, h-2), w, h)
+}
+
+// messageLines describes a message in lines of w cells: the cause of a dead letter, the replication
+// state, the properties, the headers and the body.
+func (v view) messageLines(m adminapi.Message, letter deadletter.Letter, w int) []string {
+	var lines []string
+	isDeadLetter := letter.Kind != deadletter.Unknown
+	if isDeadLetter {
+		lines = v.failureLines(letter, m.Header(deadletter.HeaderCause), w)
 	}
 	lines = append(lines, v.replicationLines(m)...)
+	lines = append(lines, v.propertiesLine(m))
+	lines = append(lines, v.headerLines(m, isDeadLetter)...)
+	lines = append(lines, "")
+	lines = append(lines, v.bodyLines(m, w)...)
+	if m.Truncated {
+		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s truncated; full size %d bytes", v.t.Glyphs.Ellipsis, m.BodySize)))
+	}
+	return lines
+}
 
-	facts := fmt.Sprintf("priority %d", m.Priority)
+// propertiesLine lists the priority of a message, and its other properties that differ from the defaults.
+func (v view) propertiesLine(m adminapi.Message) string {
+	line := fmt.Sprintf("priority %d", m.Priority)
 	if !m.Persistent {
-		facts += "   non-persistent"
+		line += "   non-persistent"
 	}
 	if m.Expires > 0 {
-		facts += "   expires " + m.Expires.Time().In(v.s.At.Location()).Format("15:04:05")
+		line += "   expires " + m.Expires.Time().In(v.s.At.Location()).Format("15:04:05")
 	}
 	if m.Unacked {
-		facts += "   unacknowledged"
+		line += "   unacknowledged"
 	}
 	if m.Redeliveries > 0 {
-		facts += fmt.Sprintf("   redelivered %d", m.Redeliveries)
+		line += fmt.Sprintf("   redelivered %d", m.Redeliveries)
 	}
-	lines = append(lines, facts)
+	return line
+}
 
+// headerLines returns one line per header. A timestamp is shown as a date, followed by its raw value.
+func (v view) headerLines(m adminapi.Message, isDeadLetter bool) []string {
+	var lines []string
 	for _, header := range m.Headers {
-		if letter.Kind != deadletter.Unknown && slices.Contains(failureHeaders, header.Name) {
+		if isDeadLetter && slices.Contains(failureHeaders, header.Name) {
 			continue // failureLines shows these headers
 		}
 		if t, ok := header.Time(); ok {
@@ -307,13 +345,7 @@ func (v view) renderMessage(w, h int) []string {
 		}
 		lines = append(lines, v.t.Paint(style.Dim, header.Name+": ")+header.Value)
 	}
-
-	lines = append(lines, "")
-	lines = append(lines, v.bodyLines(m, box.Inner(w))...)
-	if m.Truncated {
-		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s truncated; full size %d bytes", v.t.Glyphs.Ellipsis, m.BodySize)))
-	}
-	return box.Render(v.t, component.Scrolled(&v.scroll, lines, h-2), w, h)
+	return lines
 }
 
 // replicationLines shows a message's log position, its commit state and the nodes that store it.

@@ -186,17 +186,24 @@ func (l *List) refreshRows(s *data.Snapshot) {
 	if sameQueues && sameOrder && cache.filter == filter {
 		return
 	}
+
 	var previous []row // reuse the previous order, because nearly sorted input sorts faster
 	unfiltered := cache.filter == "" && filter == ""
 	if sameCount && sameOrder && unfiltered {
 		previous = cache.shown
 	}
-
 	cache.firstQueue = first
 	cache.queueCount = len(s.Queues)
 	cache.order = l.order
 	cache.reversed = l.reversed
 	cache.filter = filter
+	l.rebuildRows(s, previous)
+}
+
+// rebuildRows caches the sorted rows of the queues that match the filter, and the lengths of their longest
+// name and status. If previous is not nil, it holds one row per queue and gives the order before sorting.
+func (l *List) rebuildRows(s *data.Snapshot, previous []row) {
+	cache := &l.rows
 	cache.shown = make([]row, 0, len(s.Queues))
 	cache.longestName = 0
 	cache.longestStatus = 0

@@ -29,6 +29,24 @@ func (l *List) columnWidth(c *column) int {
 // visibleColumns returns the columns that fit in w cells, in display order. The name and the sort column have
 // the highest priority.
 func (l *List) visibleColumns(w int) []*column {
+	candidates := l.columnsByPriority()
+	if l.brief && w <= briefWidth {
+		candidates = candidates[:briefColumns]
+	}
+	shown := []*column{nameColumn}
+	widths := []int{max(minNameWidth, min(l.rows.longestName, w*2/5))}
+	for _, c := range candidates {
+		wider := append(widths, l.columnWidth(c))
+		if component.ColumnsWidth(wider...) <= w {
+			widths = wider
+			shown = append(shown, c)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return !slices.Contains(shown, c) })
+}
+
+// columnsByPriority returns all columns except the name, most important first. The sort column comes first.
+func (l *List) columnsByPriority() []*column {
 	priority := func(c *column) int {
 		switch {
 		case c == l.order:
@@ -38,21 +56,9 @@ func (l *List) visibleColumns(w int) []*column {
 		}
 		return c.priority
 	}
-	byPriority := slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return c == nameColumn })
-	slices.SortFunc(byPriority, func(a, b *column) int { return cmp.Compare(priority(a), priority(b)) })
-	if l.brief && w <= briefWidth {
-		byPriority = byPriority[:briefColumns]
-	}
-	shown := []*column{nameColumn}
-	widths := []int{max(minNameWidth, min(l.rows.longestName, w*2/5))}
-	for _, c := range byPriority {
-		wider := append(widths, l.columnWidth(c))
-		if component.ColumnsWidth(wider...) <= w {
-			widths = wider
-			shown = append(shown, c)
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return !slices.Contains(shown, c) })
+	sorted := slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return c == nameColumn })
+	slices.SortFunc(sorted, func(a, b *column) int { return cmp.Compare(priority(a), priority(b)) })
+	return sorted
 }
 
 // newTable returns an empty table that is w cells wide, and its columns.
@@ -96,26 +102,10 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	count := len(l.rows.shown)
 
 	box := component.Box{Title: l.titleText(f, opts.Title, count), Focus: opts.Focus}
-	const borders = 11 // cells of the top border around the title and the texts, including the focus marker
-	for i := range slices.Backward(opts.Right) {
-		right := strings.Join(opts.Right[i:], "  ")
-		if component.Width(box.Title+right)+borders > w {
-			break
-		}
-		box.Right = right
-	}
+	box.Right = fitBesideTitle(box.Title, opts.Right, w)
 
-	table, columns := l.newTable(t, box.Inner(w))
-	visible := max(0, h-3)
-	firstRow := component.Scroll(cursor, visible, count)
-	table.Cursor = cursor - firstRow
+	table := l.visibleTable(f, cursor, box.Inner(w), max(0, h-3))
 	table.Focus = opts.Focus
-	table.Dim = s.QueuesStale
-	widths := table.Widths(box.Inner(w))
-	for _, r := range l.rows.shown[firstRow:min(count, firstRow+visible)] {
-		table.Rows = append(table.Rows, l.rowCells(t, s, &s.Queues[r.index], columns, widths))
-	}
-
 	lines := table.Render(t, box.Inner(w), h-2)
 	if count == 0 {
 		lines = append(lines, t.Paint(style.Dim, "  "+l.emptyText(s)))
@@ -124,6 +114,35 @@ func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 		box.Footer = footerText(t, &s.Queues[selected.index])
 	}
 	return box.Render(t, lines, w, h)
+}
+
+// fitBesideTitle joins as many of the last texts as fit beside the title in a top border of w cells.
+func fitBesideTitle(title string, texts []string, w int) string {
+	const borders = 11 // cells of the top border around the title and the texts, including the focus marker
+	fitting := ""
+	for i := range slices.Backward(texts) {
+		joined := strings.Join(texts[i:], "  ")
+		if component.Width(title+joined)+borders > w {
+			break
+		}
+		fitting = joined
+	}
+	return fitting
+}
+
+// visibleTable returns a table of w cells that holds at most visible queues, including the one at the cursor.
+func (l *List) visibleTable(f page.Frame, cursor, w, visible int) component.Table {
+	t, s := f.Theme, f.Snap
+	count := len(l.rows.shown)
+	firstRow := component.Scroll(cursor, visible, count)
+	table, columns := l.newTable(t, w)
+	table.Cursor = cursor - firstRow
+	table.Dim = s.QueuesStale
+	widths := table.Widths(w)
+	for _, r := range l.rows.shown[firstRow:min(count, firstRow+visible)] {
+		table.Rows = append(table.Rows, l.rowCells(t, s, &s.Queues[r.index], columns, widths))
+	}
+	return table
 }
 
 // rowCells returns the cells of a queue for the shown columns. While the queue list is stale, each column's

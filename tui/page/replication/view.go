@@ -42,42 +42,45 @@ type view struct {
 
 func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
-// renderPositions draws the table of log positions. Its title gives the age of each status that is not
-// current.
+// renderPositions draws the table of log positions.
 func (v view) renderPositions(w, h int) []string {
+	columns := []component.Column{
+		page.NodeColumn(v.s),
+		{Title: "STATE"},
+		{Title: "RECEIVED", Width: 13, Right: true},
+		{Title: "FLUSHED", Width: 13, Right: true},
+		{Title: "COMMIT", Width: 13, Right: true},
+		{Title: "APPLIED", Width: 13, Right: true},
+		{Title: "LAG", Width: 8, Right: true},
+		{Title: "BYTES", Width: 8, Right: true},
+		{Title: "MSGS", Width: 5, Right: true},
+	}
 	table := component.Table{
-		Columns: []component.Column{
-			page.NodeColumn(v.s),
-			{Title: "STATE"},
-			{Title: "RECEIVED", Width: 13, Right: true},
-			{Title: "FLUSHED", Width: 13, Right: true},
-			{Title: "COMMIT", Width: 13, Right: true},
-			{Title: "APPLIED", Width: 13, Right: true},
-			{Title: "LAG", Width: 8, Right: true},
-			{Title: "BYTES", Width: 8, Right: true},
-			{Title: "MSGS", Width: 5, Right: true},
-		},
-		Cursor: min(v.cursor.At, len(v.s.Nodes)-1),
-		Focus:  true,
+		Columns: narrowRow(columns, w),
+		Cursor:  min(v.cursor.At, len(v.s.Nodes)-1),
+		Focus:   true,
 	}
 	for i := range v.s.Nodes {
 		table.Rows = append(table.Rows, narrowRow(v.nodeRow(&v.s.Nodes[i]), w))
 	}
-	table.Columns = narrowRow(table.Columns, w)
-	title := v.paintTitle("log positions") + v.t.Paint(style.Dim, "  bytes")
-	for i := range v.s.Nodes {
-		n := &v.s.Nodes[i]
-		age := page.StatusAgeNote(v.Frame, n)
-		if age != "" {
-			title += "  " + n.ID + " " + age
-		}
-	}
 	box := component.Box{
-		Title:  title,
+		Title:  v.positionsTitle(),
 		Focus:  true,
 		Footer: v.consistencyText(),
 	}
 	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
+}
+
+// positionsTitle returns the title of the table of log positions, with the age of each status that is not current.
+func (v view) positionsTitle() string {
+	title := v.paintTitle("log positions") + v.t.Paint(style.Dim, "  bytes")
+	for i := range v.s.Nodes {
+		n := &v.s.Nodes[i]
+		if age := page.StatusAgeNote(v.Frame, n); age != "" {
+			title += "  " + n.ID + " " + age
+		}
+	}
+	return title
 }
 
 // narrowRow drops the less important columns on terminals narrower than 120 cells.
@@ -91,6 +94,16 @@ func narrowRow[T any](cells []T, w int) []T {
 
 // nodeRow returns the cells of a node: its name, its state, four positions and three lag figures.
 func (v view) nodeRow(n *data.Node) []string {
+	cells := []string{n.ID, v.stateCell(n)}
+	if n.SeenAt.IsZero() {
+		return append(cells, "–", "–", "–", "–", "", "", "")
+	}
+	return slices.Concat(cells, positionCells(n), v.lagCells(n))
+}
+
+// stateCell returns the symbol and the state of a node. The node's detail replaces the name of the
+// state, except that a stale leader shows both.
+func (v view) stateCell(n *data.Node) string {
 	glyph, role := page.StateStyle(v.t, n.State)
 	state := n.State.Label()
 	detail := n.Detail()
@@ -99,11 +112,12 @@ func (v view) nodeRow(n *data.Node) []string {
 	} else if detail != "" {
 		state = detail
 	}
-	cells := []string{n.ID, v.t.Paint(role, glyph+" "+state)}
-	if n.SeenAt.IsZero() {
-		return append(cells, "–", "–", "–", "–", "", "", "")
-	}
+	return v.t.Paint(role, glyph+" "+state)
+}
 
+// positionCells returns the received, flushed, commit and applied positions of a node.
+// If its status is not current, each is followed by a question mark.
+func positionCells(n *data.Node) []string {
 	pos := n.Status.Positions
 	received, flushed := pos.Append, pos.Flush
 	// Prefer the positions that the leader reports, because commits depend on them.
@@ -114,10 +128,11 @@ func (v view) nodeRow(n *data.Node) []string {
 	if n.Fresh != data.Fresh {
 		staleMark = "?"
 	}
+	var cells []string
 	for _, p := range []uint64{received, flushed, pos.Commit, pos.Applied} {
 		cells = append(cells, component.Grouped(p)+staleMark)
 	}
-	return append(cells, v.lagCells(n)...)
+	return cells
 }
 
 // lagCells returns a node's lag in seconds, bytes and messages.
@@ -160,77 +175,98 @@ func (v view) renderLagCharts(w, h int) []string {
 			followers = append(followers, n)
 		}
 	}
-	sharedPeak := 0.0
-	for _, n := range followers {
-		sharedPeak = max(sharedPeak, component.Peak(n.Lag))
+	sharedPeak, scaleText := v.lagScale(followers)
+	box := component.Box{
+		Title: v.paintTitle("replication lag") + v.t.Paint(style.Dim, "  last 2 minutes, "+scaleText),
+		Pad:   true,
 	}
-	text := "  last 2 minutes, shared scale: " + component.Bytes(max(sharedPeak, page.LagFloor))
-	if v.separateScales {
-		text = "  last 2 minutes, separate scales"
-		sharedPeak = 0 // each chart scales to its own peak
-	}
-	title := v.paintTitle("replication lag") + v.t.Paint(style.Dim, text)
 	if len(followers) == 0 || h < 4 {
-		return component.Box{Title: title, Pad: true}.Render(v.t, []string{v.t.Paint(style.Dim, "no followers")}, w, h)
+		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no followers")}, w, h)
 	}
-	footer := ""
-	if i := slices.IndexFunc(v.s.Links, func(l data.Link) bool { return l.CatchUp }); i >= 0 {
-		l := v.s.Links[i]
-		const format = "the demo limits %s to %s/s; :%s turns this off"
-		footer = v.t.Paint(style.Accent, fmt.Sprintf(format, l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
-	}
+
+	box.Footer = v.catchUpLimitText()
 	var lines []string
 	for i, rows := range component.Split(h-2, len(followers)) {
 		lines = append(lines, v.renderLagChart(followers[i], w-4, rows, sharedPeak)...)
 	}
-	return component.Box{Title: title, Footer: footer, Pad: true}.Render(v.t, lines, w, h)
+	return box.Render(v.t, lines, w, h)
 }
 
-// renderLagChart draws one follower's lag. The shared argument is the minimum y-axis range in
-// bytes.
+// lagScale returns the highest lag of the followers in bytes, and a description of the scale.
+// If each chart scales to its own peak, the lag is 0.
+func (v view) lagScale(followers []*data.Node) (sharedPeak float64, text string) {
+	if v.separateScales {
+		return 0, "separate scales"
+	}
+	for _, n := range followers {
+		sharedPeak = max(sharedPeak, component.Peak(n.Lag))
+	}
+	return sharedPeak, "shared scale: " + component.Bytes(max(sharedPeak, page.LagFloor))
+}
+
+// catchUpLimitText states the rate to which the demo limits a catch-up, or returns "" if there is no limit.
+func (v view) catchUpLimitText() string {
+	i := slices.IndexFunc(v.s.Links, func(l data.Link) bool { return l.CatchUp })
+	if i < 0 {
+		return ""
+	}
+	l := v.s.Links[i]
+	const format = "the demo limits %s to %s/s; :%s turns this off"
+	return v.t.Paint(style.Accent, fmt.Sprintf(format, l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
+}
+
+// renderLagChart draws one follower's lag in h rows. If h is more than 1, the last row shows the catch-up
+// progress. The shared argument is the minimum y-axis range in bytes.
 func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	if h <= 0 {
 		return nil
 	}
 	glyph, role := page.StateStyle(v.t, n.State)
 	head := v.t.Paint(role, glyph) + " " + component.Pad(n.ID, 4)
-	current := component.Bytes(n.LagBytes)
-	if n.LagBytes > 0 && n.LagSeconds > 0 {
-		current += ", " + textfmt.Seconds(n.LagSeconds)
-	}
-	lagRole := page.LagRole(n)
-	if page.HasNormalLag(n) {
-		current = ""
-		lagRole = style.Dim
-	}
-
-	minRange := max(shared, page.LagFloor)
+	current, lagRole := currentLag(n)
 	const labelWidth, figureWidth = 8, 20 // cells to the left and to the right of the chart
 	chartWidth := max(1, w-labelWidth-figureWidth)
+	chart := component.Chart(v.t, n.Lag, chartWidth, max(1, h-1), max(shared, page.LagFloor))
 	if h == 1 {
-		chart := strings.Join(component.Chart(v.t, n.Lag, chartWidth, 1, minRange), "")
 		figure := cmp.Or(page.TimeLeft(n), current) // the table shows the lag
-		return []string{head + " " + v.t.Paint(lagRole, chart) + " " + component.PadLeft(figure, 9)}
+		return []string{head + " " + v.t.Paint(lagRole, strings.Join(chart, "")) + " " + component.PadLeft(figure, 9)}
 	}
 
-	peak := "max " + component.Bytes(component.Peak(n.Lag))
-	if component.Peak(n.Lag) <= page.LagFloor {
-		peak = ""
-	}
-	chart := component.Chart(v.t, n.Lag, chartWidth, h-1, minRange)
+	// The first row names the node and its peak lag. The last row of the chart gives the current lag.
 	var out []string
 	for i, row := range chart {
 		var label, figure string
 		switch i {
 		case 0:
 			label = head + " "
-			figure = v.t.Paint(style.Dim, peak)
+			figure = v.t.Paint(style.Dim, peakLagText(n))
 		case len(chart) - 1:
 			figure = v.t.Paint(style.Strong, current)
 		}
 		out = append(out, component.Pad(label, 7)+v.t.Paint(lagRole, component.Pad(row, chartWidth))+" "+figure)
 	}
 	return append(out, "       "+v.catchUpLine(n, max(0, w-labelWidth)))
+}
+
+// currentLag returns the lag of a follower as text, and the color role of its chart. A normal lag has no text.
+func currentLag(n *data.Node) (text string, role style.Role) {
+	if page.HasNormalLag(n) {
+		return "", style.Dim
+	}
+	text = component.Bytes(n.LagBytes)
+	if n.LagBytes > 0 && n.LagSeconds > 0 {
+		text += ", " + textfmt.Seconds(n.LagSeconds)
+	}
+	return text, page.LagRole(n)
+}
+
+// peakLagText returns the highest lag in a follower's chart, or "" if it does not exceed [page.LagFloor].
+func peakLagText(n *data.Node) string {
+	peak := component.Peak(n.Lag)
+	if peak <= page.LagFloor {
+		return ""
+	}
+	return "max " + component.Bytes(peak)
 }
 
 // catchUpLine returns a progress bar with rate and remaining time, or the link status if the
@@ -334,6 +370,18 @@ func (v view) followerLines(leader *data.Node) (lines []string) {
 
 // renderThroughput draws the pane with the faulty links and the leader's rates and counters.
 func (v view) renderThroughput(w, h int) []string {
+	lines := v.faultyLinkLines()
+	if leader := v.s.LeaderNode(); leader != nil {
+		lines = append(lines, v.throughputLines(leader, w)...)
+	} else {
+		lines = append(lines, v.t.Paint(style.Dim, "no leader"))
+	}
+	box := component.Box{Title: v.paintTitle("throughput"), Pad: true}
+	return box.Render(v.t, lines, w, h)
+}
+
+// faultyLinkLines returns one line for each replication link that has a fault.
+func (v view) faultyLinkLines() []string {
 	var lines []string
 	for _, link := range v.s.Links {
 		if link.Kind == data.LinkReplication && link.Faulty() {
@@ -341,14 +389,13 @@ func (v view) renderThroughput(w, h int) []string {
 			lines = append(lines, v.t.Paint(style.Warn, text))
 		}
 	}
-	box := component.Box{Title: v.paintTitle("throughput"), Pad: true}
-	leader := v.s.LeaderNode()
-	if leader == nil {
-		return box.Render(v.t, append(lines, v.t.Paint(style.Dim, "no leader")), w, h)
-	}
+	return lines
+}
 
-	add := func(label, value string) {
-		lines = append(lines, v.t.Paint(style.Dim, component.Pad(label, 14))+value)
+// throughputLines lists the rates and the counters of the leader, for a pane of w cells.
+func (v view) throughputLines(leader *data.Node, w int) []string {
+	field := func(label, value string) string {
+		return v.t.Paint(style.Dim, component.Pad(label, 14)) + value
 	}
 	rate := func(current float64, history []float64) string {
 		chart := component.Spark(v.t, history, max(0, w-26))
@@ -357,12 +404,13 @@ func (v view) renderThroughput(w, h int) []string {
 	positions := leader.Status.Positions
 	logSize := positions.Append - min(positions.Append, positions.Start)
 	counters := leader.Status.Counters
-	add("messages in", rate(leader.InRate, v.s.InRate))
-	add("messages out", rate(leader.OutRate, v.s.OutRate))
-	add("log growth", component.Bytes(leader.ByteRate)+"/s")
-	add("log size", component.Bytes(float64(logSize)))
-	add("batches", component.Short(float64(counters.Batches)))
-	add("flushes", component.Short(float64(counters.Flushes)))
-	add("commits", component.Short(float64(counters.Commits)))
-	return box.Render(v.t, lines, w, h)
+	return []string{
+		field("messages in", rate(leader.InRate, v.s.InRate)),
+		field("messages out", rate(leader.OutRate, v.s.OutRate)),
+		field("log growth", component.Bytes(leader.ByteRate)+"/s"),
+		field("log size", component.Bytes(float64(logSize))),
+		field("batches", component.Short(float64(counters.Batches))),
+		field("flushes", component.Short(float64(counters.Flushes))),
+		field("commits", component.Short(float64(counters.Commits))),
+	}
 }

@@ -92,16 +92,21 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.filter = string(msg)
 		m.updateRows()
 	case listMsg:
-		m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
-		m.loaded = true
-		m.err = msg.err
-		if msg.err == nil {
-			m.all = msg.list
-			m.smoothRates()
-			m.updateRows()
-		}
+		m.applyList(msg)
 	}
 	return m, nil
+}
+
+// applyList shows the result of a list request. After an error, it keeps the previous topics.
+func (m *model) applyList(msg listMsg) {
+	m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
+	m.loaded = true
+	m.err = msg.err
+	if msg.err == nil {
+		m.all = msg.list
+		m.smoothRates()
+		m.updateRows()
+	}
 }
 
 // KeyMap implements [page.Page].

@@ -35,15 +35,21 @@ func (m *model) View() string {
 	if age := m.reload.AgeNote(t, m.ctx.Live.At); age != "" {
 		box.Title += "  " + age
 	}
+	return page.JoinLines(m.renderPanes(box, w, h))
+}
 
+// renderPanes draws the table of topics in box and, if there is room, the subscriptions below it.
+func (m *model) renderPanes(box component.Box, w, h int) []string {
+	t := m.ctx.Theme
 	const minHeightWithDetails = 12
 	if h < minHeightWithDetails {
-		return page.JoinLines(box.Render(t, m.renderTable(w-2, h-2), w, h))
+		return box.Render(t, m.renderTable(w-2, h-2), w, h)
 	}
+	const borderAndHeader = 3
 	minDetailsHeight := max(7, h/3)
-	listHeight := min(len(m.rows)+3, h-minDetailsHeight)
+	listHeight := min(len(m.rows)+borderAndHeader, h-minDetailsHeight)
 	list := box.Render(t, m.renderTable(w-2, listHeight-2), w, listHeight)
-	return page.JoinLines(append(list, m.renderDetails(w, h-listHeight)...))
+	return append(list, m.renderDetails(w, h-listHeight)...)
 }
 
 // placeholder returns the text that replaces an empty table, or "" if there are rows.
@@ -66,7 +72,6 @@ func (m *model) placeholder() string {
 
 // renderTable draws the header and the visible rows in w by h cells.
 func (m *model) renderTable(w, h int) []string {
-	t := m.ctx.Theme
 	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
 	numberColumn := func(title string) component.Column {
 		return component.Column{Title: title, Width: max(5, len(title)), Right: true}
@@ -87,35 +92,47 @@ func (m *model) renderTable(w, h int) []string {
 		},
 	}
 	nameWidth := table.Widths(w)[0]
-	const nameColumn, inRateColumn, droppedColumn = 0, 3, 5
 	end := max(first, min(len(m.rows), first+h-1))
 	for _, topic := range m.rows[first:end] {
-		row := []string{
-			component.CutMiddle(escape.Name(topic.Name), nameWidth, t.Glyphs.Ellipsis),
-			fmt.Sprint(topic.Subscribers),
-			fmt.Sprint(topic.Durable),
-			"-",
-			"-",
-			"-",
-			"-",
-			"-",
-		}
-		if !topic.Wildcard { // messages are counted under their own topics
-			figures := []float64{topic.InRate, topic.OutRate, float64(topic.Dropped), float64(topic.Published), float64(topic.Delivered)}
-			for i, n := range figures {
-				row[inRateColumn+i] = component.Short(n)
-			}
-		}
-		if topic.Symptom != "" {
-			row[nameColumn] = t.Paint(style.Warn, component.CutMiddle("! "+escape.Name(topic.Name), nameWidth, t.Glyphs.Ellipsis))
-		}
-		if m.isDropping(topic) {
-			row[nameColumn] = t.Paint(style.Warn, row[nameColumn])
-			row[droppedColumn] = t.Paint(style.Warn, row[droppedColumn])
-		}
-		table.Rows = append(table.Rows, row)
+		table.Rows = append(table.Rows, m.topicRow(topic, nameWidth))
 	}
-	return table.Render(t, w, h)
+	return table.Render(m.ctx.Theme, w, h)
+}
+
+// topicRow returns the cells of a topic. If the topic drops messages, its name and that count are highlighted.
+func (m *model) topicRow(topic adminapi.Topic, nameWidth int) []string {
+	t := m.ctx.Theme
+	figure := func(n float64) string {
+		if topic.Wildcard { // messages are counted under their own topics
+			return "-"
+		}
+		return component.Short(n)
+	}
+	name := nameCell(t, topic, nameWidth)
+	dropped := figure(float64(topic.Dropped))
+	if m.isDropping(topic) {
+		name = t.Paint(style.Warn, name)
+		dropped = t.Paint(style.Warn, dropped)
+	}
+	return []string{
+		name,
+		fmt.Sprint(topic.Subscribers),
+		fmt.Sprint(topic.Durable),
+		figure(topic.InRate),
+		figure(topic.OutRate),
+		dropped,
+		figure(float64(topic.Published)),
+		figure(float64(topic.Delivered)),
+	}
+}
+
+// nameCell returns the name of a topic in at most w cells. An exclamation mark precedes a topic with a problem.
+func nameCell(t style.Theme, topic adminapi.Topic, w int) string {
+	name := escape.Name(topic.Name)
+	if topic.Symptom != "" {
+		return t.Paint(style.Warn, component.CutMiddle("! "+name, w, t.Glyphs.Ellipsis))
+	}
+	return component.CutMiddle(name, w, t.Glyphs.Ellipsis)
 }
 
 // isDropping reports whether the topic has dropped a message within recentDrop.
@@ -135,17 +152,7 @@ func (m *model) renderDetails(w, h int) []string {
 	name := component.CutMiddle(escape.Name(topic.Name), max(8, w-26), t.Glyphs.Ellipsis)
 	box := component.Box{Title: t.Paint(style.Strong, "subscriptions of ") + name}
 
-	var lines []string
-	if drop := topic.LastDrop; drop != nil {
-		role := style.Dim
-		if m.isDropping(topic) {
-			role = style.Warn
-		}
-		age := textfmt.Age(m.ctx.Live.At, drop.At)
-		text := fmt.Sprintf("Last drop %s ago, for %s: %s.", age, cmp.Or(drop.Subscriber, "all subscribers"), drop.Reason)
-		lines = component.Paragraph(t, role, "  ", component.Clean(text), w-6)
-	}
-
+	lines := m.lastDropLines(topic, w-6)
 	list := m.subscriptionsOf(topic)
 	if len(list) == 0 {
 		lines = append(lines, t.Paint(style.Dim, "  no subscriptions; messages sent to this topic are discarded"))
@@ -155,6 +162,21 @@ func (m *model) renderDetails(w, h int) []string {
 	table := subscriptionTable(list[:min(len(list), h)], w)
 	lines = append(lines, table.Render(t, w-2, h-2-len(lines))...)
 	return box.Render(t, lines, w, h)
+}
+
+// lastDropLines describes the last dropped message of a topic, wrapped at w cells. It returns nil if there is none.
+func (m *model) lastDropLines(topic adminapi.Topic, w int) []string {
+	drop := topic.LastDrop
+	if drop == nil {
+		return nil
+	}
+	role := style.Dim
+	if m.isDropping(topic) {
+		role = style.Warn
+	}
+	age := textfmt.Age(m.ctx.Live.At, drop.At)
+	text := fmt.Sprintf("Last drop %s ago, for %s: %s.", age, cmp.Or(drop.Subscriber, "all subscribers"), drop.Reason)
+	return component.Paragraph(m.ctx.Theme, role, "  ", component.Clean(text), w)
 }
 
 // subscriptionTable returns the table of subscriptions for a pane of w cells.
@@ -170,26 +192,31 @@ func subscriptionTable(list []subscription, w int) component.Table {
 		},
 	}
 	for _, s := range list {
-		state := "offline"
-		if s.Connected {
-			state = "connected"
-		}
-		text := s.topic
-		if s.Durable != "" {
-			text = "durable " + s.Durable + ": " + text
-		}
-		if s.Selector != "" {
-			text += " where " + s.Selector
-		}
-		table.Rows = append(table.Rows, []string{
-			component.Clean(cmp.Or(s.Client, "-")),
-			state,
-			component.Short(float64(s.Backlog)),
-			component.Short(float64(s.Dropped)),
-			component.Clean(component.Prefix(text, 4*w)),
-		})
+		table.Rows = append(table.Rows, subscriptionRow(s, w))
 	}
 	return table
+}
+
+// subscriptionRow returns the cells of a subscription for a pane of w cells.
+func subscriptionRow(s subscription, w int) []string {
+	state := "offline"
+	if s.Connected {
+		state = "connected"
+	}
+	text := s.topic
+	if s.Durable != "" {
+		text = "durable " + s.Durable + ": " + text
+	}
+	if s.Selector != "" {
+		text += " where " + s.Selector
+	}
+	return []string{
+		component.Clean(cmp.Or(s.Client, "-")),
+		state,
+		component.Short(float64(s.Backlog)),
+		component.Short(float64(s.Dropped)),
+		component.Clean(component.Prefix(text, 4*w)),
+	}
 }
 
 // subscription pairs a topic subscription with its topic name or wildcard.
