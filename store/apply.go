@@ -26,11 +26,7 @@ func (s *Store) openIndex() error {
 	s.setIndex(ix)
 
 	if unusableReason == "" {
-		s.recovered.Applied, _ = ix.Applied()
-		isEmpty := s.recovered.Applied == 0
-		if isEmpty && s.recovered.Log.Commit > 0 {
-			s.recovered.IndexRebuilt = "the index is missing"
-		}
+		s.recordRecoveredIndex(ix)
 	} else {
 		s.recovered.IndexRebuilt = unusableReason
 		if err := s.resetIndex(); err != nil {
@@ -40,12 +36,27 @@ func (s *Store) openIndex() error {
 	if reason := s.recovered.IndexRebuilt; reason != "" {
 		s.cfg.Logger.Warn("rebuilding the index from the log", "reason", reason, "position", s.recovered.Log.Commit)
 	}
+	return s.applyRecoveredLog()
+}
 
+// recordRecoveredIndex adds the applied position of a usable index to the recovery report. It reports
+// an empty index as missing if the log has committed batches.
+func (s *Store) recordRecoveredIndex(ix *index.Index) {
+	s.recovered.Applied, _ = ix.Applied()
+	isEmpty := s.recovered.Applied == 0
+	if isEmpty && s.recovered.Log.Commit > 0 {
+		s.recovered.IndexRebuilt = "the index is missing"
+	}
+}
+
+// applyRecoveredLog applies the batches that are known to be committed when the store opens. A halt is
+// not an error here, because the next call of Apply reports it.
+func (s *Store) applyRecoveredLog() error {
 	// Apply at least up to the applied position of the last trim, which is known to be committed.
 	// An index at a lower position may still refer to trimmed messages.
-	err = s.Apply(max(s.recovered.Log.Commit, s.start.Applied), nil)
+	err := s.Apply(max(s.recovered.Log.Commit, s.start.Applied), nil)
 	if _, halted := errors.AsType[*HaltError](err); halted {
-		return nil // the next call of Apply reports the halt
+		return nil
 	}
 	return err
 }

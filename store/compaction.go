@@ -73,6 +73,9 @@ func (m *moveBuilder) addMove(move record.Move, size int) error {
 
 // addPending adds the pending references and their body to the batch. A single reference becomes a
 // plain move, which is smaller and cheaper to read.
+//
+// A moved reference is a few bytes larger than the original. If the original batch was nearly
+// MaxBatchSize, the last references therefore need another batch and another copy of the body.
 func (m *moveBuilder) addPending() error {
 	refs := m.pending
 	m.pending = refs[:0]
@@ -84,21 +87,26 @@ func (m *moveBuilder) addPending() error {
 			Enqueue:  r.Reference.Resolve(&m.body.Message),
 		}, m.size)
 	}
+
 	for len(refs) > 0 {
 		if err := m.makeRoom(1+len(refs), m.size); err != nil {
 			return err
 		}
 		m.batch.AddSharedBody(m.body.Message)
-		// A moved reference is a few bytes larger than the original. If the original batch was nearly
-		// MaxBatchSize, the last references therefore need another batch and another copy of the body.
-		for added := 0; len(refs) > 0; added++ {
-			savepoint := m.batch.Savepoint()
-			m.batch.AddMoveReference(refs[0])
-			if added > 0 && m.batch.Len() > record.MaxBatchSize {
-				m.batch.RollbackTo(savepoint)
-				break
-			}
-			refs = refs[1:]
+		refs = m.addReferences(refs)
+	}
+	return nil
+}
+
+// addReferences adds references until the batch is full, and returns the remaining ones. It always adds
+// the first reference.
+func (m *moveBuilder) addReferences(refs []record.MoveReference) (rest []record.MoveReference) {
+	for i := range refs {
+		savepoint := m.batch.Savepoint()
+		m.batch.AddMoveReference(refs[i])
+		if i > 0 && m.batch.Len() > record.MaxBatchSize {
+			m.batch.RollbackTo(savepoint)
+			return refs[i:]
 		}
 	}
 	return nil

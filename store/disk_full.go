@@ -30,37 +30,51 @@ func (s *Store) retryApplyWhenSpaceFrees(notified, to record.Position, sink inde
 		if !freed {
 			<-time.After(spacePollInterval)
 		}
-		s.mu.Lock()
-		closed, abandoned := s.mu.closed, s.mu.abandoned
-		s.mu.Unlock()
-		if abandoned {
-			return fmt.Errorf("%w while waiting for disk space: %w", ErrAbandoned, err)
-		}
-		if closed {
-			return fmt.Errorf("%w while waiting for disk space: %w", ErrClosed, err)
+		if stopErr := s.checkStopped(); stopErr != nil {
+			return fmt.Errorf("%w while waiting for disk space: %w", stopErr, err)
 		}
 		if s.probeFreeSpace() != nil {
 			continue // any probe error leaves the index untouched, so keep waiting
 		}
 
-		if applied, _ := s.Index().Applied(); applied > notified {
-			notified = applied
-		}
-		err = s.Index().Reopen()
-		if errors.Is(err, index.ErrCorrupt) {
-			s.Index().MarkCorrupt(err)
-		}
-		if s.Index().Corruption() != nil {
-			err = s.rebuildIndex(notified)
-		}
-		if err == nil {
-			err = s.applyToIndex(s.Index(), notified, nil) // finish an interrupted index rebuild without notifying the sink
-		}
+		applied, _ := s.Index().Applied()
+		notified = max(notified, applied)
+		err = s.reopenIndexAt(notified)
 		if err == nil {
 			err = s.applyToIndex(s.Index(), to, sink)
 		}
 	}
 	return err
+}
+
+// checkStopped returns ErrAbandoned if the store is abandoned, or else ErrClosed if it is closed.
+func (s *Store) checkStopped() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.mu.abandoned:
+		return ErrAbandoned
+	case s.mu.closed:
+		return ErrClosed
+	}
+	return nil
+}
+
+// reopenIndexAt makes the index writable after a failed write, and rebuilds it if it is corrupt. It then
+// applies the log up to position notified without a sink, which finishes an interrupted rebuild. The
+// caller holds s.applying.
+func (s *Store) reopenIndexAt(notified record.Position) error {
+	err := s.Index().Reopen()
+	if errors.Is(err, index.ErrCorrupt) {
+		s.Index().MarkCorrupt(err)
+	}
+	if s.Index().Corruption() != nil {
+		err = s.rebuildIndex(notified)
+	}
+	if err != nil {
+		return err
+	}
+	return s.applyToIndex(s.Index(), notified, nil)
 }
 
 // probeFreeSpace writes and removes a temporary file to test whether the disk has space.

@@ -54,22 +54,32 @@ func (r *reserve) fill() error {
 	if err != nil {
 		return fmt.Errorf("open %s: %w", r.path, err)
 	}
-	for off := r.size; off < r.target && err == nil; off += reserveChunk {
-		_, err = vfs.Allocate(f, off, min(reserveChunk, r.target-off))
-	}
+
+	err = r.allocateToTarget(f)
 	if err != nil && !isNew {
 		err = errors.Join(err, f.Truncate(r.size))
 	}
 	err = cmp.Or(err, f.Close())
-	if err == nil {
-		r.size = r.target
-		return nil
+	if err != nil {
+		err = fmt.Errorf("allocate disk reserve %s: %w", r.path, err)
+		if isNew {
+			err = errors.Join(err, r.removeFile())
+		}
+		return err
 	}
-	err = fmt.Errorf("allocate disk reserve %s: %w", r.path, err)
-	if isNew {
-		err = errors.Join(err, r.removeFile())
+	r.size = r.target
+	return nil
+}
+
+// allocateToTarget allocates the range of f between the current size and the target size, one chunk at a
+// time.
+func (r *reserve) allocateToTarget(f vfs.File) error {
+	for off := r.size; off < r.target; off += reserveChunk {
+		if _, err := vfs.Allocate(f, off, min(reserveChunk, r.target-off)); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // shrinkTo truncates the file to keep bytes, or removes it for keepNothing.

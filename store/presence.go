@@ -29,6 +29,8 @@ func (s *Store) VerifyPresence() error {
 	if cause == nil {
 		cause = s.verifyLogPresence(log)
 	}
+
+	// Determine whether the loss affects the whole directory, only the log or only META.
 	dir, err := s.cfg.FS.Stat(s.cfg.Dir)
 	replaced := vfs.IsGone(err) || dir.ID.Differs(s.dirID)
 	metaGone := s.isGone(metaFile)

@@ -16,13 +16,16 @@ import (
 // deletes them.
 const quarantineDir = "damaged-%d"
 
-// addLoss records that the log may have lost acknowledged batches. It uses the sealed epoch in
-// place of an unknown epoch, because the node acknowledged nothing in a later one.
+// addLoss records that the log may have lost acknowledged batches. It widens m.Loss to cover l.
 func (m *Meta) addLoss(l record.Loss) {
+	// The node acknowledged nothing after the sealed epoch. That epoch therefore replaces an unknown
+	// epoch in the lower bound, and limits the epoch of the upper bound.
 	if l.Known.Epoch == record.UnknownEpoch {
 		l.Known.Epoch = m.Sealed
 	}
 	l.Possible.Epoch = min(l.Possible.Epoch, m.Sealed)
+
+	// The upper bound must not be below the lower bound.
 	l.Possible = l.Possible.Max(l.Known)
 	m.Loss = m.Loss.Merge(l)
 }

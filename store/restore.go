@@ -86,11 +86,27 @@ func checkRestoreComplete(fsys vfs.FS, dir string) error {
 
 // restoreBackup installs a backup as the log, assigns a new cluster ID and starts a new epoch.
 func (s *Store) restoreBackup(ctx context.Context, node string, backup io.Reader) (Meta, error) {
+	manifest, err := s.receiveBackup(ctx, node, backup)
+	if err != nil {
+		return Meta{}, err
+	}
+	if err := s.Install(); err != nil {
+		return Meta{}, err
+	}
+	if err := s.updateMeta(func(m *Meta) { m.ClusterID = restoredPrefix + rand.Text() }); err != nil {
+		return Meta{}, err
+	}
+	return s.Meta(), s.appendRestoredEpoch(ctx, manifest.Epoch+restoredEpochGap)
+}
+
+// receiveBackup receives a backup as a snapshot that is ready for Install, and returns its manifest. The
+// store takes the backup's cluster ID, because Receive accepts only a snapshot of the store's own cluster.
+func (s *Store) receiveBackup(ctx context.Context, node string, backup io.Reader) (snapshot.Manifest, error) {
 	var receiver *snapshot.Receiver
 	var manifest snapshot.Manifest
 	err := snapshot.ReadBackup(backup, func(m snapshot.Manifest) (snapshot.ChunkWriter, error) {
 		manifest = m
-		err := s.SetIdentity(m.ClusterID, node) // Receive accepts only a snapshot of the store's own cluster
+		err := s.SetIdentity(m.ClusterID, node)
 		if err == nil {
 			receiver, err = s.Receive(m)
 		}
@@ -102,16 +118,7 @@ func (s *Store) restoreBackup(ctx context.Context, node string, backup io.Reader
 	if receiver != nil {
 		err = errors.Join(err, receiver.Close())
 	}
-	if err != nil {
-		return Meta{}, err
-	}
-	if err := s.Install(); err != nil {
-		return Meta{}, err
-	}
-	if err := s.updateMeta(func(m *Meta) { m.ClusterID = restoredPrefix + rand.Text() }); err != nil {
-		return Meta{}, err
-	}
-	return s.Meta(), s.appendRestoredEpoch(ctx, manifest.Epoch+restoredEpochGap)
+	return manifest, err
 }
 
 // appendRestoredEpoch starts an epoch in which this node is the only voter, so that every election

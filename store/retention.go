@@ -104,10 +104,13 @@ func (s *Store) Trim(ctx context.Context, limit record.Position) (TrimResult, er
 	if result.From == result.To {
 		return result, nil
 	}
+
 	// Update START.copy while the log that its old content describes still exists.
 	if _, err := s.repairStart(); err != nil {
 		return TrimResult{From: result.From, To: result.From}, fmt.Errorf("trim log: %w", err)
 	}
+
+	// Remove the trimmed segments and their base files.
 	if err := s.Log().TrimTo(result.To); err != nil {
 		return result, err
 	}
@@ -115,6 +118,8 @@ func (s *Store) Trim(ctx context.Context, limit record.Position) (TrimResult, er
 	if err := s.removeBaseFiles(func(base record.Position) bool { return base < result.To }); err != nil {
 		return result, err
 	}
+
+	// Remove the index's information about the trimmed range.
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	if ix := s.Index(); ix != nil {
@@ -132,6 +137,7 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 		return TrimResult{}, ErrClosed
 	}
 
+	// Find the first segment that a pin or the index still needs.
 	limit = s.lowestPinned(limit)
 	bases := s.log.Bases()
 	result := TrimResult{From: bases[0], To: bases[0]}
@@ -159,6 +165,7 @@ func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimRe
 		return result, err
 	}
 
+	// Save the new start.
 	oldBase := s.start.Base
 	s.start = start // the new start is valid even if writing START fails
 	if err := s.writeStart(oldBase); err != nil {

@@ -15,38 +15,38 @@ import (
 func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	// Read the applied position first, so that it cannot exceed the end of the snapshot.
 	applied, chain := s.Applied()
+
+	// Pin the whole log, because its start is not yet known.
 	s.trimming.Lock() // a concurrent Trim either sees the pin or has already finished
 	log := s.Log()
-	pin := s.pinLog() // pin the whole log, because its start is not yet known
+	pin := s.pinLog()
 	start, err := ReadLogStart(s.cfg.FS, s.logPath())
 	s.trimming.Unlock()
-
 	p := log.Positions()
 	if err == nil && start.Trim.Base != p.Start {
 		err = fmt.Errorf("START names position %d", start.Trim.Base)
 	}
+
+	// Describe the pinned range.
 	m := snapshot.Manifest{
-		ClusterID: s.Meta().ClusterID,
-		Start:     p.Start,
-		End:       p.Append,
-		Epoch:     p.Epoch,
-		Check:     applied,
-		Chain:     chain,
-	}
-	for _, b := range log.EpochBoundaries() {
-		if b.Start < p.Append && b.Epoch <= p.Epoch {
-			m.Boundaries = append(m.Boundaries, b)
-		}
-	}
-	m.StartChain = start.Base.Chain
-	if err == nil {
-		err = log.WaitFlushed(ctx, p.Append)
+		ClusterID:  s.Meta().ClusterID,
+		Start:      p.Start,
+		End:        p.Append,
+		Epoch:      p.Epoch,
+		StartChain: start.Base.Chain,
+		Check:      applied,
+		Chain:      chain,
+		Boundaries: boundariesWithin(log.EpochBoundaries(), p),
 	}
 	if applied < p.Start { // the check position must lie within the snapshot
 		m.Check = p.Start
 		m.Chain = m.StartChain
 	}
 
+	// Create the snapshot when the whole range is on disk.
+	if err == nil {
+		err = log.WaitFlushed(ctx, p.Append)
+	}
 	var snap *snapshot.Snapshot
 	if err == nil {
 		snap, err = snapshot.New(m, log, start.files, pin)
@@ -56,6 +56,17 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 		return nil, fmt.Errorf("create snapshot from position %d: %w", p.Start, err)
 	}
 	return snap, nil
+}
+
+// boundariesWithin returns the boundaries of the epochs that had begun when the log had the positions p.
+func boundariesWithin(all []record.EpochBoundary, p record.Positions) []record.EpochBoundary {
+	var within []record.EpochBoundary
+	for _, b := range all {
+		if b.Start < p.Append && b.Epoch <= p.Epoch {
+			within = append(within, b)
+		}
+	}
+	return within
 }
 
 // Receive starts or resumes receiving a snapshot from another node. The current log stays in use

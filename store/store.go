@@ -214,6 +214,37 @@ func (s *Store) openFiles() error {
 	if err := CheckVersion(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
+	if err := s.lockDataDir(); err != nil {
+		return err
+	}
+
+	// Handle an interrupted restore or snapshot installation, and repair small files before reading them.
+	if err := checkRestoreComplete(s.cfg.FS, s.cfg.Dir); err != nil {
+		return err
+	}
+	if _, err := snapshot.Resume(s.cfg.FS, s.cfg.Dir); err != nil {
+		return err
+	}
+	s.repairFlippedBits()
+
+	if err := s.openMeta(); err != nil {
+		return err
+	}
+	if err := s.openReserves(); err != nil {
+		return err
+	}
+	if err := s.openAndPublishLog(); err != nil {
+		return err
+	}
+	if err := s.openIndex(); err != nil {
+		return err
+	}
+	return s.rebuildMeta()
+}
+
+// lockDataDir creates and locks the data directory. It stores the directory's file ID, so that
+// VerifyPresence can detect a replacement.
+func (s *Store) lockDataDir() error {
 	if err := vfs.MkdirAll(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
@@ -225,26 +256,18 @@ func (s *Store) openFiles() error {
 		return err
 	}
 	s.lock = lock
+
 	dir, err := s.cfg.FS.Stat(s.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	s.dirID = dir.ID
+	return nil
+}
 
-	if err := checkRestoreComplete(s.cfg.FS, s.cfg.Dir); err != nil {
-		return err
-	}
-	if _, err := snapshot.Resume(s.cfg.FS, s.cfg.Dir); err != nil {
-		return err
-	}
-	s.repairFlippedBits()
-	if err := s.openMeta(); err != nil {
-		return err
-	}
-	if err := s.openReserves(); err != nil {
-		return err
-	}
-
+// openAndPublishLog recovers the log and makes it available to other goroutines. It records in META that
+// a log exists, so that the next start can detect its loss.
+func (s *Store) openAndPublishLog() (err error) {
 	s.recovered.Log, err = s.openLog()
 	if err != nil {
 		return err
@@ -254,16 +277,11 @@ func (s *Store) openFiles() error {
 	s.mu.Unlock()
 	s.bodies.Store(&bodyCache{log: s.log})
 	s.startLogAllocation()
-	if !s.meta.HasLog {
-		if err := s.updateMeta(func(m *Meta) { m.HasLog = true }); err != nil {
-			return err
-		}
-	}
 
-	if err := s.openIndex(); err != nil {
-		return err
+	if s.meta.HasLog {
+		return nil
 	}
-	return s.rebuildMeta()
+	return s.updateMeta(func(m *Meta) { m.HasLog = true })
 }
 
 // openMeta loads or creates META, and detects whether META or the log has been lost.
@@ -282,22 +300,27 @@ func (s *Store) openMeta() error {
 		s.recovered.MetaLost = filepath.Join(s.cfg.Dir, metaFile) + " is missing"
 	}
 	s.meta.Meta = m
+
 	if found && m.HasLog && !hasLog {
 		s.recovered.LogLost = true
 		s.cfg.Logger.Warn("log missing; the node starts empty and rejoins as a new disk", "dir", s.cfg.Dir)
 	}
+
+	// After the loss of META alone, keep the log. rebuildMeta saves these values later.
 	if s.recovered.MetaLost != "" && hasLog {
-		// rebuildMeta saves these values later.
 		s.meta.HasLog = true
 		s.meta.Incarnation = newIncarnation()
 		return nil
 	}
+
+	// A new directory, or one that has lost its log, starts a new incarnation.
 	if !found || s.recovered.LogLost {
 		return s.updateMeta(func(m *Meta) {
 			m.resetIncarnation()
 			m.HasLog = false
 		})
 	}
+
 	// Sync the directory, because a killed process may have renamed META without syncing.
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }

@@ -102,15 +102,36 @@ func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) 
 		spans:        map[int]*span{},
 		sink:         sink,
 	}
+	c.copyPublishedState()
+	defer c.releaseDrafts()
+
+	rest, err = c.applyBatches(raw)
+	if err != nil {
+		return nil, err
+	}
+	if len(c.points) == 0 { // no batch was applied
+		return rest, nil
+	}
+	c.publish()
+	c.notifySink()
+	return rest, c.refreshHeads()
+}
+
+// copyPublishedState starts the change set from the state that readers currently see.
+func (c *changeSet) copyPublishedState() {
+	ix := c.ix
 	ix.mu.RLock()
+	defer ix.mu.RUnlock()
 	c.state = ix.mu.state
 	c.start = ix.mu.start
 	c.forgotten = ix.mu.forgotten
 	c.skips = ix.mu.skips
 	c.paused = ix.mu.paused
-	ix.mu.RUnlock()
-	defer c.releaseDrafts()
+}
 
+// applyBatches adds batches to the change set until it has edited maxEdited blocks, and returns the
+// remaining batches. It skips batches that are already applied, and returns ErrGap if one is missing.
+func (c *changeSet) applyBatches(raw []byte) (rest []byte, err error) {
 	rest = raw
 	for h, b := range record.Batches(raw) {
 		if len(c.editedBlocks) >= maxEdited {
@@ -127,13 +148,7 @@ func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) 
 			return nil, err
 		}
 	}
-
-	if len(c.points) == 0 { // no batch was applied
-		return rest, nil
-	}
-	c.publish()
-	c.notifySink()
-	return rest, c.refreshHeads()
+	return rest, nil
 }
 
 // changeSet accumulates the effect of several batches, so that it can be published atomically or
@@ -361,39 +376,49 @@ func (c *changeSet) applyAck(r record.Record) error {
 	q := c.editQueue(ack.Queue)
 	removed := ack.Sequences[:0]
 	for _, seq := range ack.Sequences {
-		if q == nil || !q.mayHold(seq) {
-			c.ignored++
-			continue
-		}
-		id := messageID{q.ID, seq}
-		b, acked, err := c.findSlot(id)
+		found, err := c.removeAcked(q, seq)
 		if err != nil {
 			return err
 		}
-		if acked.isEmpty() {
+		if found {
+			removed = append(removed, seq)
+		} else {
 			c.ignored++
-			continue
 		}
-
-		c.editBlock(b).remove(id.offset())
-		c.dropDeadline(q.ID, acked.toEntry(seq))
-		if err := c.countLive(-1, acked); err != nil {
-			return err
-		}
-		q.Depth--
-		q.Acked++
-		q.Bytes -= uint64(acked.size)
-		if q.Depth == 0 {
-			q.Head = q.Next
-		} else if seq == q.Head {
-			q.Head++
-		}
-		removed = append(removed, seq)
 	}
 	if c.sink != nil && len(removed) > 0 {
 		c.events = append(c.events, func(s Sink) { s.Acked(ack.Queue, removed) })
 	}
 	return nil
+}
+
+// removeAcked removes one acknowledged message and updates the counters of its queue. It reports whether
+// the message was queued. q is nil if the queue does not exist.
+func (c *changeSet) removeAcked(q *queueDraft, seq record.Sequence) (found bool, err error) {
+	if q == nil || !q.mayHold(seq) {
+		return false, nil
+	}
+	id := messageID{q.ID, seq}
+	b, acked, err := c.findSlot(id)
+	if err != nil || acked.isEmpty() {
+		return false, err
+	}
+
+	c.editBlock(b).remove(id.offset())
+	c.dropDeadline(q.ID, acked.toEntry(seq))
+	if err := c.countLive(-1, acked); err != nil {
+		return false, err
+	}
+
+	q.Depth--
+	q.Acked++
+	q.Bytes -= uint64(acked.size)
+	if q.Depth == 0 {
+		q.Head = q.Next
+	} else if seq == q.Head {
+		q.Head++
+	}
+	return true, nil
 }
 
 func entryOf(r record.Record, m *record.Message) Entry {

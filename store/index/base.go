@@ -174,29 +174,49 @@ func DecodeBase(data []byte) (Base, error) {
 	}
 	d := fieldReader{b: body}
 	b := Base{
-		Position:   record.Position(d.nextUvarint()),
-		Epoch:      record.Epoch(d.nextUvarint()),
-		Chain:      d.nextUvarint(),
-		StartEpoch: record.Epoch(d.nextUvarint()),
+		Position: record.Position(d.nextUvarint()),
+		Epoch:    record.Epoch(d.nextUvarint()),
+		Chain:    d.nextUvarint(),
 	}
+
+	// Each section leaves the error for a truncated field in d, and finishValue returns it.
+	sections := []func(*fieldReader) error{
+		b.decodeStart,
+		b.decodeQueues,
+		b.decodeSubscriptions,
+		b.decodeSkips,
+		b.decodePaused,
+		b.decodeRegistrations,
+	}
+	for _, decode := range sections {
+		if err := decode(&d); err != nil {
+			return b, err
+		}
+	}
+	if err := d.finishValue("base"); err != nil {
+		return b, fmt.Errorf("%w: %w", ErrBase, err)
+	}
+	return b, nil
+}
+
+// decodeStart decodes the last epoch-start record and its epoch. Without an epoch, the record must be
+// empty.
+func (b *Base) decodeStart(d *fieldReader) (err error) {
+	b.StartEpoch = record.Epoch(d.nextUvarint())
 	start := d.nextBytes(d.nextUvarint())
 	if b.hasEpochStart() && d.err == nil {
 		b.Start, err = record.ParseEpochStart(start)
 		if err != nil {
-			return b, fmt.Errorf("%w: %w", ErrBase, err)
+			return fmt.Errorf("%w: %w", ErrBase, err)
 		}
 	} else if len(start) > 0 {
-		return b, fmt.Errorf("%w: an epoch-start record has no epoch", ErrBase)
+		return fmt.Errorf("%w: an epoch-start record has no epoch", ErrBase)
 	}
+	return nil
+}
 
-	b.IDs = d.nextUvarint()
-	b.Floor = record.Sequence(d.nextUvarint())
-	if err := b.decodeQueues(&d); err != nil {
-		return b, err
-	}
-	if err := b.decodeSubscriptions(&d); err != nil {
-		return b, err
-	}
+// decodeSkips decodes the list of skipped batches. It accepts any values, so it always returns nil.
+func (b *Base) decodeSkips(d *fieldReader) error {
 	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
 		s := record.Skip{
 			Position: record.Position(d.nextUvarint()),
@@ -206,33 +226,43 @@ func DecodeBase(data []byte) (Base, error) {
 		decided := record.Position(d.nextUvarint())
 		b.Skips = append(b.Skips, Skipped{Skip: s, Decided: decided})
 	}
+	return nil
+}
+
+// decodePaused decodes the names of the paused queues, which must be sorted.
+func (b *Base) decodePaused(d *fieldReader) error {
 	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
 		b.Paused = append(b.Paused, string(d.nextBytes(d.nextUvarint())))
 	}
 	if !slices.IsSorted(b.Paused) {
-		return b, fmt.Errorf("%w: paused queues are out of order", ErrBase)
+		return fmt.Errorf("%w: paused queues are out of order", ErrBase)
 	}
+	return nil
+}
+
+// decodeRegistrations decodes and validates the list of registration records.
+func (b *Base) decodeRegistrations(d *fieldReader) error {
 	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
 		_, r, err := decodeRegistration(d.nextBytes(d.nextUvarint()))
 		if err != nil {
-			return b, fmt.Errorf("%w: %w", ErrBase, err)
+			return fmt.Errorf("%w: %w", ErrBase, err)
 		}
 		b.Registrations = append(b.Registrations, r)
 	}
-	if err := d.finishValue("base"); err != nil {
-		return b, fmt.Errorf("%w: %w", ErrBase, err)
-	}
-	return b, nil
+	return nil
 }
 
-// decodeQueues decodes the queue list and validates its IDs against b.IDs. It leaves an error for a
-// truncated field in d.
+// decodeQueues decodes the number of assigned queue IDs, the sequence floor and the queue list. The IDs
+// in the list must ascend and must not exceed that number. It leaves an error for a truncated field in d.
 func (b *Base) decodeQueues(d *fieldReader) error {
+	b.IDs = d.nextUvarint()
+	b.Floor = record.Sequence(d.nextUvarint())
 	n := d.nextUvarint()
 	const minQueueSize = 4 // lower bound for the encoded size of a queue, in bytes
 	if n > uint64(len(d.b))/minQueueSize {
 		return fmt.Errorf("%w: %d queues cannot fit in %d bytes", ErrBase, n, len(d.b))
 	}
+
 	b.Queues = make([]BaseQueue, 0, n)
 	var previousID uint64
 	for range n {
@@ -342,15 +372,29 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 		floor:   b.Floor,
 	}
 
-	// Write the state to the database.
 	var kv leveldb.Batch
+	b.putTables(&kv)
+	kv.Put(trimKey, t.Encode())
+	kv.Put(stateKey, initial.encode())
+	const sync = false
+	if err := ix.writeBatch(&kv, sync); err != nil {
+		return fmt.Errorf("initialize index at position %d: %w", b.Position, classifyError(err))
+	}
+	ix.trim = &t
+	ix.written = b.Position
+	ix.synced = b.Position
+
+	ix.publishBase(b, initial)
+	return nil
+}
+
+// putTables adds the database entries for the epoch-start record and the lists of b to kv.
+func (b *Base) putTables(kv *leveldb.Batch) {
 	for _, q := range b.Queues {
 		info := q.emptyQueue()
 		kv.Put(queueKey(q.Name), info.encode())
 	}
-	var start *epochStart
 	if b.hasEpochStart() {
-		start = &epochStart{EpochStart: b.Start, epoch: b.StartEpoch}
 		value := binary.AppendUvarint(nil, uint64(b.StartEpoch))
 		kv.Put(epochStartKey, b.Start.AppendTo(value))
 	}
@@ -363,23 +407,24 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 	for _, name := range b.Paused {
 		kv.Put(pausedKey(name), nil)
 	}
+	for _, r := range b.Registrations {
+		key, _, _ := registrationKey(r) // DecodeBase has validated the record
+		kv.Put([]byte(key), encodeRegistration(r))
+	}
+}
+
+// publishBase makes the initial state and the content of b visible to readers.
+func (ix *Index) publishBase(b Base, initial state) {
+	var start *epochStart
+	if b.hasEpochStart() {
+		start = &epochStart{EpochStart: b.Start, epoch: b.StartEpoch}
+	}
 	registrations := map[string]record.Record{}
 	for _, r := range b.Registrations {
 		key, _, _ := registrationKey(r) // DecodeBase has validated the record
 		registrations[key] = r
-		kv.Put([]byte(key), encodeRegistration(r))
 	}
-	kv.Put(trimKey, t.Encode())
-	kv.Put(stateKey, initial.encode())
-	const sync = false
-	if err := ix.writeBatch(&kv, sync); err != nil {
-		return fmt.Errorf("initialize index at position %d: %w", b.Position, classifyError(err))
-	}
-	ix.trim = &t
-	ix.written = b.Position
-	ix.synced = b.Position
 
-	// Make the state visible to readers.
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	ix.mu.state = initial
@@ -394,7 +439,6 @@ func (ix *Index) InitFromBase(b Base, t Trim) error {
 		ix.mu.subs[sub.subscriptionID()] = sub
 	}
 	ix.mu.points.add(b.Position, b.Chain)
-	return nil
 }
 
 // emptyQueue returns the queue with all trimmed messages counted as acknowledged. A later move

@@ -80,7 +80,8 @@ func (ix *Index) DueBefore(t int64, after Due, limit int, match func(queue strin
 	return list, err
 }
 
-// scanDeadlines implements DueBefore. It must run in Read.
+// scanDeadlines implements DueBefore. It must run in Read. It exceeds the limit to return the remaining
+// references of the last shared body.
 func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue string) bool) ([]Due, error) {
 	if t < after.Deadline {
 		return nil, nil
@@ -95,15 +96,11 @@ func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue s
 	it := ix.newCursor(start, end)
 	defer it.Release()
 
-	// The scan exceeds the limit to return the remaining references of the last shared body.
 	var due []Due
 	for {
 		full := len(due) >= limit
 		lastIsReference := last.body != 0
-		if full && !lastIsReference {
-			break
-		}
-		if !it.Next() {
+		if (full && !lastIsReference) || !it.Next() {
 			break
 		}
 		key, err := decodeDeadlineKey(it.Key())
@@ -115,26 +112,39 @@ func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue s
 			break
 		}
 
-		ix.mu.RLock()
-		name, known := ix.mu.names[key.queue]
-		ix.mu.RUnlock()
-		if !known || !match(name) { // an unknown queue is being created or was just deleted
-			continue
-		}
-		e, ok, err := ix.lookupEntry(key.messageID)
+		message, ok, err := ix.lookupDue(key, match)
 		if err != nil {
-			return due, fmt.Errorf("read due message: %w", err)
+			return due, err
 		}
-		if !ok || e.Deadline != key.deadline {
-			continue // the message was acknowledged or moved after the cursor was created
+		if ok {
+			due = append(due, message)
+			last = key
 		}
-		due = append(due, Due{Queue: name, QueueID: key.queue, Body: key.body, Entry: e})
-		last = key
 	}
 	if err := it.Error(); err != nil {
 		return due, fmt.Errorf("scan deadlines: %w", err)
 	}
 	return due, nil
+}
+
+// lookupDue returns the message that a deadline key names. It returns false if the key is outdated or
+// match rejects the message's queue.
+func (ix *Index) lookupDue(key deadlineKey, match func(queue string) bool) (Due, bool, error) {
+	ix.mu.RLock()
+	name, known := ix.mu.names[key.queue]
+	ix.mu.RUnlock()
+	if !known || !match(name) { // an unknown queue is being created or was just deleted
+		return Due{}, false, nil
+	}
+
+	e, ok, err := ix.lookupEntry(key.messageID)
+	if err != nil {
+		return Due{}, false, fmt.Errorf("read due message: %w", err)
+	}
+	if !ok || e.Deadline != key.deadline { // the message was acknowledged or moved after the key was read
+		return Due{}, false, nil
+	}
+	return Due{Queue: name, QueueID: key.queue, Body: key.body, Entry: e}, true, nil
 }
 
 func (ix *Index) countDeadlines() (n uint64, err error) {

@@ -165,6 +165,8 @@ func (c *changeSet) applyForget(r record.Record) error {
 	if below <= c.forgotten {
 		return nil
 	}
+
+	// Subtract the expired IDs that are not yet written to the database.
 	subtractExpired := func(ids []dedupEntry) {
 		for _, entry := range ids {
 			if entry.at >= c.forgotten && entry.at < below {
@@ -174,6 +176,8 @@ func (c *changeSet) applyForget(r record.Record) error {
 	}
 	subtractExpired(c.newIDs)
 	subtractExpired(c.ix.mu.newIDs.list)
+
+	// Subtract the expired IDs in the database, and collect them for deletion.
 	var currentState *leveldb.Snapshot // nil reads the database without a snapshot
 	err = c.ix.writtenIDs(currentState, c.forgotten, func(entry dedupEntry) bool {
 		if entry.at >= below {

@@ -329,28 +329,34 @@ func (ix *Index) loadState() error {
 	ix.synced = published.applied
 	published.points.add(published.applied, published.chain)
 
-	value, err = ix.mu.db.Get(epochStartKey, nil)
-	if err == nil {
-		published.start, err = decodeEpochStart(value)
-	}
-	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
-		return classifyError(err)
-	}
-
 	loaders := []func() error{
+		ix.loadEpochStart,
 		ix.loadTrim,
 		ix.loadSubscriptions,
 		ix.loadRegistrations,
 		ix.loadSpans,
 		ix.loadSkips,
 		ix.loadPaused,
+		ix.loadQueues,
 	}
 	for _, load := range loaders {
 		if err := load(); err != nil {
 			return err
 		}
 	}
-	return ix.loadQueues()
+	return nil
+}
+
+// loadEpochStart loads the last epoch-start record, if the database has one.
+func (ix *Index) loadEpochStart() error {
+	value, err := ix.mu.db.Get(epochStartKey, nil)
+	if err == nil {
+		ix.mu.start, err = decodeEpochStart(value)
+	}
+	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
+		return classifyError(err)
+	}
+	return nil
 }
 
 // loadEach calls load for each database key with a prefix. It ignores unwritten changes.

@@ -242,45 +242,65 @@ func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue,
 		l.Body = f.body
 		l.Reference = m.Reference
 		l.Size += f.body.Size
-	case record.TypeSharedBody:
-		var body record.SharedBody
-		body, err = record.DecodeSharedBody(r)
-		if err == nil {
-			f.body = &body
-			f.duplicate, err = f.isDuplicate(r, &body.Message)
-			return l, e, false, err
-		}
-	case record.TypeDeleteQueue:
-		var d record.DeleteQueue
-		d, err = record.ParseDeleteQueue(r.Body)
-		if err == nil {
-			return l, e, false, f.trackDeletion(r.Position, d.Queue)
-		}
 	default:
-		return l, e, false, nil
+		return l, e, false, f.trackRecord(r)
 	}
 	if err != nil {
-		return l, e, false, fmt.Errorf("%w: %s at position %d: %w", ErrRecord, r.Type, r.Position, err)
+		return l, e, false, undecodableError(r, err)
 	}
-
 	l.Queue = e.Queue
+
+	// A move names its sequence number. A new message gets the next one, unless its send is a duplicate.
 	if r.Type == record.TypeMove || r.Type == record.TypeMoveReference {
 		return l, e, true, nil
 	}
-	duplicate := f.duplicate
+	duplicate := f.duplicate // a reference belongs to the send of its shared body
 	if r.Type == record.TypeEnqueue {
 		duplicate, err = f.isDuplicate(r, &e.Message)
 	}
 	if err != nil || duplicate {
 		return l, e, false, err
 	}
-
-	l.Sequence = f.floor // the first sequence number of a new queue
-	if next, ok := f.next[e.Queue]; ok {
-		l.Sequence = next
-	}
-	f.next[e.Queue] = l.Sequence + 1
+	l.Sequence = f.assignSequence(e.Queue)
 	return l, e, true, nil
+}
+
+// trackRecord advances the finder over a record that adds no message. Only a shared body and a queue
+// deletion affect later records.
+func (f *LiveFinder) trackRecord(r record.Record) error {
+	switch r.Type {
+	case record.TypeSharedBody:
+		body, err := record.DecodeSharedBody(r)
+		if err != nil {
+			return undecodableError(r, err)
+		}
+		f.body = &body
+		f.duplicate, err = f.isDuplicate(r, &body.Message)
+		return err
+	case record.TypeDeleteQueue:
+		d, err := record.ParseDeleteQueue(r.Body)
+		if err != nil {
+			return undecodableError(r, err)
+		}
+		return f.trackDeletion(r.Position, d.Queue)
+	}
+	return nil
+}
+
+// assignSequence returns the next sequence number of a queue and advances it. A new queue starts at the
+// sequence floor.
+func (f *LiveFinder) assignSequence(queue string) record.Sequence {
+	seq, ok := f.next[queue]
+	if !ok {
+		seq = f.floor
+	}
+	f.next[queue] = seq + 1
+	return seq
+}
+
+// undecodableError returns an ErrRecord that names the record and wraps its decoding error.
+func undecodableError(r record.Record, err error) error {
+	return fmt.Errorf("%w: %s at position %d: %w", ErrRecord, r.Type, r.Position, err)
 }
 
 // isDuplicate reports whether deduplication dropped the send in an enqueue record or shared body.

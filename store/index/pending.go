@@ -113,6 +113,8 @@ func (c *cursor) Next() bool {
 	if c.err != nil {
 		return false
 	}
+
+	// Advance the iterator that supplied the previous key, or both on the first call.
 	if !c.began {
 		c.began = true
 		c.memValid = c.mem.Next()
@@ -123,6 +125,7 @@ func (c *cursor) Next() bool {
 		c.dbValid = c.db.Next()
 	}
 
+	// Choose the lower of the two keys.
 	for c.memValid {
 		order := -1 // the pending key comes first if the database has no more keys
 		if c.dbValid {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/iterator"
 	"github.com/syndtr/goleveldb/leveldb/opt"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
@@ -76,8 +77,17 @@ func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Ent
 	const maxPreallocated = 1000
 	expected := min(uint64(limit), q.Depth, maxPreallocated)
 	out := make([]Entry, 0, expected+blockSize)
+	out, err = mergeBlocks(out, it, unwritten, from, limit)
+	if err != nil {
+		return nil, fmt.Errorf("scan queue %q: %w", queue, err)
+	}
+	return out, nil
+}
 
-	// Merge the stored and the unwritten blocks in the order of their numbers.
+// mergeBlocks appends the entries of a queue's stored and unwritten blocks to out, in the order of the
+// block numbers, and returns at most limit entries. It omits stored entries before sequence number from.
+// An unwritten block replaces the stored block with the same number.
+func mergeBlocks(out []Entry, it iterator.Iterator, unwritten []blockEntries, from record.Sequence, limit int) ([]Entry, error) {
 	var stored slotSet
 	for len(out) < limit && it.Next() {
 		id, err := decodeBlockKey(it.Key())
@@ -85,7 +95,7 @@ func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Ent
 			err = stored.decode(it.Value())
 		}
 		if err != nil {
-			return nil, fmt.Errorf("scan queue %q: %w", queue, err)
+			return nil, err
 		}
 		for len(unwritten) > 0 && unwritten[0].number < id.number {
 			out = append(out, unwritten[0].entries...)
@@ -97,8 +107,9 @@ func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Ent
 		}
 	}
 	if err := it.Error(); err != nil {
-		return nil, fmt.Errorf("scan queue %q: %w", queue, classifyError(err))
+		return nil, classifyError(err)
 	}
+
 	for _, b := range unwritten {
 		out = append(out, b.entries...)
 	}
@@ -114,58 +125,12 @@ func (ix *Index) Dump() (string, error) {
 	ix.mu.RUnlock()
 	fmt.Fprintf(&b, "applied %d epoch %d chain %016x queue ids %d deleted %d floor %d ids %d\n",
 		s.applied, s.epoch, s.chain, s.queues, s.deleted, s.floor, s.ids)
-	recounted := ix.emptySpanTotals()
-	var withDeadline uint64
 	if e, epoch, ok := ix.LastEpochStart(); ok {
 		fmt.Fprintf(&b, "epoch-start %d %x\n", epoch, e.AppendTo(nil))
 	}
-
-	for _, q := range ix.Queues() {
-		fmt.Fprintf(&b, "queue %q id %d next %d depth %d bytes %d enqueued %d acked %d duplicates %d\n",
-			q.Name, q.ID, q.Next, q.Depth, q.Bytes, q.Enqueued, q.Acked, q.Duplicates)
-		var from record.Sequence
-		var depth, bytes uint64
-		for {
-			const pageSize = 1000
-			entries, err := ix.Scan(q.Name, from, pageSize)
-			if err != nil {
-				return "", err
-			}
-			if len(entries) == 0 {
-				break
-			}
-			for _, e := range entries {
-				fmt.Fprintf(&b, "  %d at %d size %d time %d deadline %d redeliveries %d\n",
-					e.Sequence, e.Position, e.Size, e.Timestamp, e.Deadline, e.Redeliveries)
-				if e.Deadline != 0 {
-					withDeadline++
-				}
-				if err := ix.checkDeadline(q.ID, e); err != nil {
-					return "", err
-				}
-				depth++
-				bytes += uint64(e.Size)
-				from = e.Sequence + 1
-				recounted.add(e)
-			}
-		}
-		if depth != q.Depth || bytes != q.Bytes {
-			return "", fmt.Errorf("%w: queue %q has %d messages and %d bytes, expected %d and %d",
-				ErrCorrupt, q.Name, depth, bytes, q.Depth, q.Bytes)
-		}
-	}
-
-	if err := recounted.compare(ix); err != nil {
+	if err := ix.dumpQueues(&b); err != nil {
 		return "", err
 	}
-	deadlines, err := ix.countDeadlines()
-	if err != nil {
-		return "", fmt.Errorf("%w: read the deadline table: %w", ErrCorrupt, err)
-	}
-	if deadlines != withDeadline {
-		return "", fmt.Errorf("%w: %d messages have a deadline, but the deadline table has %d entries", ErrCorrupt, withDeadline, deadlines)
-	}
-
 	for _, name := range ix.Paused() {
 		fmt.Fprintf(&b, "paused %q\n", name)
 	}
@@ -179,6 +144,73 @@ func (ix *Index) Dump() (string, error) {
 		return "", err
 	}
 	return b.String(), nil
+}
+
+// dumpQueues writes all queues with their messages. It verifies that the messages match the counters of
+// the segments and the size of the deadline table.
+func (ix *Index) dumpQueues(b *strings.Builder) error {
+	recounted := ix.emptySpanTotals()
+	var withDeadline uint64
+	count := func(e Entry) {
+		recounted.add(e)
+		if e.Deadline != 0 {
+			withDeadline++
+		}
+	}
+	for _, q := range ix.Queues() {
+		if err := ix.dumpQueue(b, q, count); err != nil {
+			return err
+		}
+	}
+
+	if err := recounted.compare(ix); err != nil {
+		return err
+	}
+	deadlines, err := ix.countDeadlines()
+	if err != nil {
+		return fmt.Errorf("%w: read the deadline table: %w", ErrCorrupt, err)
+	}
+	if deadlines != withDeadline {
+		return fmt.Errorf("%w: %d messages have a deadline, but the deadline table has %d entries", ErrCorrupt, withDeadline, deadlines)
+	}
+	return nil
+}
+
+// dumpQueue writes a queue and its messages, and calls visit for each message. It verifies each message's
+// deadline and the queue's counters.
+func (ix *Index) dumpQueue(b *strings.Builder, q QueueInfo, visit func(Entry)) error {
+	fmt.Fprintf(b, "queue %q id %d next %d depth %d bytes %d enqueued %d acked %d duplicates %d\n",
+		q.Name, q.ID, q.Next, q.Depth, q.Bytes, q.Enqueued, q.Acked, q.Duplicates)
+
+	const pageSize = 1000
+	var from record.Sequence
+	var depth, bytes uint64
+	for {
+		entries, err := ix.Scan(q.Name, from, pageSize)
+		if err != nil {
+			return err
+		}
+		if len(entries) == 0 {
+			break
+		}
+		for _, e := range entries {
+			fmt.Fprintf(b, "  %d at %d size %d time %d deadline %d redeliveries %d\n",
+				e.Sequence, e.Position, e.Size, e.Timestamp, e.Deadline, e.Redeliveries)
+			if err := ix.checkDeadline(q.ID, e); err != nil {
+				return err
+			}
+			depth++
+			bytes += uint64(e.Size)
+			from = e.Sequence + 1
+			visit(e)
+		}
+	}
+
+	if depth != q.Depth || bytes != q.Bytes {
+		return fmt.Errorf("%w: queue %q has %d messages and %d bytes, expected %d and %d",
+			ErrCorrupt, q.Name, depth, bytes, q.Depth, q.Bytes)
+	}
+	return nil
 }
 
 // dumpIDs writes the deduplication IDs in position order, and verifies that each can also be looked

@@ -153,26 +153,35 @@ func (w *Walker) scanSegments() error {
 		}
 
 		if sealed && last {
-			// The last listed segment is sealed, so a later one was just created or is missing.
-			current, err := w.listSegments()
+			bases, i, err = w.listSuccessors(bases[i])
 			if err != nil {
 				return err
 			}
-			if n := slices.Index(current, bases[i]); n >= 0 && n < len(current)-1 {
-				bases = current
-				i = n
-				continue
-			}
-			w.reportFinding(Finding{
-				File:     filepath.Join(w.Dir, "log"),
-				Position: w.End,
-				Expected: "the next segment",
-				Found:    "no such file",
-				Hint:     hintRepair,
-			})
 		}
 	}
 	return nil
+}
+
+// listSuccessors lists the segments again after the last listed one turned out to be sealed. It returns
+// the new list and the index of the sealed segment in it. If no later segment has been created, it reports
+// that segment as missing and returns an empty list.
+func (w *Walker) listSuccessors(sealed record.Position) (bases []record.Position, i int, err error) {
+	bases, err = w.listSegments()
+	if err != nil {
+		return nil, 0, err
+	}
+	i = slices.Index(bases, sealed)
+	if i >= 0 && i < len(bases)-1 {
+		return bases, i, nil
+	}
+	w.reportFinding(Finding{
+		File:     filepath.Join(w.Dir, "log"),
+		Position: w.End,
+		Expected: "the next segment",
+		Found:    "no such file",
+		Hint:     hintRepair,
+	})
+	return nil, 0, nil
 }
 
 // checkLoss reports a log that ends before the known end of the loss that META records.
@@ -296,56 +305,68 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 		at:   base,
 		last: last,
 	}
-	head, err := wal.ReadSegmentInfo(f)
-	if err == nil && head.Base != base {
-		err = fmt.Errorf("base position %d", head.Base)
-	}
-	if err != nil {
-		s.addFinding(Finding{
-			File:     path,
-			Position: base,
-			Expected: fmt.Sprintf("a segment header with base position %d", base),
-			Found:    err.Error(),
-			Hint:     hintFor(err),
-		})
-	}
-	if i == 0 {
-		w.Start = base
-		w.End = base
-		w.Boundaries = head.Boundaries
-	} else if w.End != base {
-		w.reportFinding(Finding{
-			File:     path,
-			Position: w.End,
-			Expected: fmt.Sprintf("a segment that starts at position %d", w.End),
-			Found:    fmt.Sprintf("one that starts at %d", base),
-			Hint:     hintRepair,
-		})
-		w.End = base
-	}
-
-	s.head = head
-	s.head.Base = base
-	s.flushed = head.Flushed
+	s.loadHeader()
 	if !last {
 		s.flushed = bases[i+1] // a segment is fully synced before its successor is created
 	}
+	if i == 0 {
+		w.Start = base
+		w.Boundaries = s.head.Boundaries
+	} else {
+		w.checkSegmentStart(path, base)
+	}
+	w.End = base
+
 	if err := s.scanBatches(); err != nil {
 		return false, err
 	}
 	w.End = s.at
 
+	// A segment that was trimmed during the scan may have been recycled, so discard its findings.
 	if _, err := os.Stat(path); !last && errors.Is(err, fs.ErrNotExist) {
-		// The segment was trimmed during the scan and may have been recycled, so discard its
-		// findings.
 		w.End = bases[i+1]
 		return false, nil
 	}
 	for _, finding := range s.found {
 		w.reportFinding(finding)
 	}
-	readToEnd := head.Flushed == s.at
-	return head.Sealed && last && readToEnd, nil
+	readToEnd := s.head.Flushed == s.at
+	return s.head.Sealed && last && readToEnd, nil
+}
+
+// loadHeader sets s.head and s.flushed from the segment header. It adds a finding if the header is
+// invalid or does not match the file name. The base position from the file name always applies.
+func (s *segmentScan) loadHeader() {
+	head, err := wal.ReadSegmentInfo(s.f)
+	if err == nil && head.Base != s.base {
+		err = fmt.Errorf("base position %d", head.Base)
+	}
+	if err != nil {
+		s.addFinding(Finding{
+			File:     s.path,
+			Position: s.base,
+			Expected: fmt.Sprintf("a segment header with base position %d", s.base),
+			Found:    err.Error(),
+			Hint:     hintFor(err),
+		})
+	}
+	s.head = head
+	s.head.Base = s.base
+	s.flushed = head.Flushed
+}
+
+// checkSegmentStart reports a finding unless a segment starts where the previous one ended.
+func (w *Walker) checkSegmentStart(path string, base record.Position) {
+	if base == w.End {
+		return
+	}
+	w.reportFinding(Finding{
+		File:     path,
+		Position: w.End,
+		Expected: fmt.Sprintf("a segment that starts at position %d", w.End),
+		Found:    fmt.Sprintf("one that starts at %d", base),
+		Hint:     hintRepair,
+	})
 }
 
 type segmentScan struct {
@@ -434,63 +455,80 @@ func (s *segmentScan) scanBatches() error {
 			continue
 		}
 
-		mayBeTornWrite := s.last && s.at >= s.flushed
-		if mayBeTornWrite {
-			corrupt, err := s.examineTail()
-			if err != nil {
-				return err
-			}
-			if !corrupt {
-				break
-			}
-			s.buf = nil // a running node may have completed the batch since it was read
-			_, _, invalid, err = s.readBatch(s.at)
-			if err != nil {
-				return err
-			}
-			if invalid == nil {
-				continue
-			}
-		}
-
-		next, err := s.findNextBatch()
+		torn, err := s.handleInvalidBatch(invalid)
 		if err != nil {
 			return err
 		}
-		found := fmt.Sprintf("%v (the next valid batch is at position %d)", invalid, next)
-		if s.last && s.offset(next) >= s.size {
-			found = fmt.Sprintf("%v (no valid batch follows)", invalid)
+		if torn {
+			break
 		}
-		s.addFinding(Finding{
-			File:     s.path,
-			Position: s.at,
-			Expected: "a valid batch",
-			Found:    found,
-			Hint:     hintFor(invalid),
-		})
-		s.at = next
+	}
+	s.checkFlushedEnd()
+	return nil
+}
+
+// handleInvalidBatch reports whether the invalid batch at s.at is a torn write. If the batch is corrupt
+// instead, it adds a finding and advances s.at. If the batch has become valid, it leaves s.at unchanged.
+func (s *segmentScan) handleInvalidBatch(invalid error) (torn bool, err error) {
+	mayBeTornWrite := s.last && s.at >= s.flushed
+	if !mayBeTornWrite {
+		return false, s.skipCorruptData(invalid)
+	}
+	corrupt, err := s.examineTail()
+	if err != nil {
+		return false, err
+	}
+	if !corrupt {
+		return true, nil
 	}
 
-	if !s.last && s.at != s.flushed {
-		s.addFinding(Finding{
-			File:     s.path,
-			Position: s.at,
-			Expected: fmt.Sprintf("batches up to position %d, where the next segment starts", s.flushed),
-			Found:    "the end of the file",
-			Hint:     hintRepair,
-		})
+	s.buf = nil // a running node may have completed the batch since it was read
+	_, _, invalid, err = s.readBatch(s.at)
+	if err != nil || invalid == nil {
+		return false, err
+	}
+	return false, s.skipCorruptData(invalid)
+}
+
+// skipCorruptData adds a finding for the invalid batch at s.at, and advances s.at to the next valid batch.
+func (s *segmentScan) skipCorruptData(invalid error) error {
+	next, err := s.findNextBatch()
+	if err != nil {
+		return err
+	}
+	found := fmt.Sprintf("%v (the next valid batch is at position %d)", invalid, next)
+	if s.last && s.offset(next) >= s.size {
+		found = fmt.Sprintf("%v (no valid batch follows)", invalid)
+	}
+	s.addFinding(Finding{
+		File:     s.path,
+		Position: s.at,
+		Expected: "a valid batch",
+		Found:    found,
+		Hint:     hintFor(invalid),
+	})
+	s.at = next
+	return nil
+}
+
+// checkFlushedEnd adds a finding if the last segment ends before its flushed position, or if an earlier
+// segment does not end where the next one starts. In the second case, it moves s.at to that start.
+func (s *segmentScan) checkFlushedEnd() {
+	finding := Finding{
+		File:     s.path,
+		Position: s.at,
+		Found:    "the end of the file",
+		Hint:     hintRepair,
+	}
+	switch {
+	case s.last && s.at < s.flushed:
+		finding.Expected = fmt.Sprintf("batches up to the flushed position %d", s.flushed)
+		s.addFinding(finding)
+	case !s.last && s.at != s.flushed:
+		finding.Expected = fmt.Sprintf("batches up to position %d, where the next segment starts", s.flushed)
+		s.addFinding(finding)
 		s.at = s.flushed
 	}
-	if s.last && s.at < s.flushed {
-		s.addFinding(Finding{
-			File:     s.path,
-			Position: s.at,
-			Expected: fmt.Sprintf("batches up to the flushed position %d", s.flushed),
-			Found:    "the end of the file",
-			Hint:     hintRepair,
-		})
-	}
-	return nil
 }
 
 // visitBatch tracks the epoch boundaries, adds a finding if the epoch decreases, and passes a batch

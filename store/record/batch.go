@@ -108,19 +108,25 @@ func (b *Batch) Add(t Type, encode func([]byte) []byte) {
 		const initialCapacity = 1024
 		b.buf = make([]byte, HeaderSize, initialCapacity)
 	}
+
+	// Encode the record, and then fill in its header.
 	offset := len(b.buf)
 	b.buf = append(b.buf, make([]byte, RecordHeaderSize)...)
 	b.buf = encode(b.buf)
 	rec := b.buf[offset:]
 	binary.LittleEndian.PutUint32(rec[0:], uint32(len(rec)))
 	rec[recordOffsetType] = byte(t)
+	binary.LittleEndian.PutUint32(rec[recordOffsetCRC:], recordCRC(rec))
+
+	// Update the totals of the batch.
 	b.hasNonUrgent = b.hasNonUrgent || !t.Urgent()
 	if t > BaselineType {
 		b.requiredType = max(b.requiredType, t)
 	}
-	binary.LittleEndian.PutUint32(rec[recordOffsetCRC:], recordCRC(rec))
 	b.count++
 	b.work += workOf(t, len(rec))
+
+	// Validate the body, and keep the first error.
 	var err error
 	if t == TypeSharedBody || t.IsReference() {
 		err = b.checkShared(t, offset, rec[RecordHeaderSize:])

@@ -138,19 +138,12 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 	for !writer.Complete() {
 		part, at := writer.Next()
 		if part == PartTrim {
-			remaining := m.TrimSize - int64(at)
-			buf = buf[:min(remaining, backupChunk)]
-			if _, err := io.ReadFull(r, buf); err != nil {
-				return unexpectedEOF(err)
-			}
+			buf, err = readTrimChunk(r, buf, m.TrimSize-int64(at))
 		} else {
-			buf = buf[:0]
-			for len(buf) < backupChunk && at+record.Position(len(buf)) < m.End {
-				buf, err = readBatch(r, buf)
-				if err != nil {
-					return err
-				}
-			}
+			buf, err = readLogChunk(r, buf, at, m.End)
+		}
+		if err != nil {
+			return err
 		}
 		if err := writer.Write(part, at, buf, sha256.Sum256(buf)); err != nil {
 			return err
@@ -161,6 +154,30 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 		return fmt.Errorf("%w: unexpected data after the end of the backup", ErrChunk)
 	}
 	return nil
+}
+
+// readTrimChunk reads up to backupChunk of the remaining bytes of trim metadata into buf, which must have
+// that capacity.
+func readTrimChunk(r io.Reader, buf []byte, remaining int64) ([]byte, error) {
+	buf = buf[:min(remaining, backupChunk)]
+	if _, err := io.ReadFull(r, buf); err != nil {
+		return nil, unexpectedEOF(err)
+	}
+	return buf, nil
+}
+
+// readLogChunk reads whole batches that start at position at, and reuses the memory of buf. It stops when
+// it has at least backupChunk bytes or reaches position end.
+func readLogChunk(r io.Reader, buf []byte, at, end record.Position) ([]byte, error) {
+	buf = buf[:0]
+	for len(buf) < backupChunk && at+record.Position(len(buf)) < end {
+		var err error
+		buf, err = readBatch(r, buf)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return buf, nil
 }
 
 // readManifest reads and decodes the manifest at the start of a backup. It returns ErrNoBackup if the

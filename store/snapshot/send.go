@@ -84,28 +84,34 @@ func (s *Snapshot) readPart(part Part, at record.Position, limit int) ([]byte, e
 		s.mu.read = max(s.mu.read, at)
 	}
 	s.mu.Unlock()
-	if released {
-		return nil, ErrReleased
-	}
+
 	switch {
+	case released:
+		return nil, ErrReleased
 	case part == PartTrim && at <= record.Position(len(s.trimData)):
 		b := s.trimData[at:]
 		return b[:min(len(b), limit)], nil
 	case part == PartLog && at >= s.manifest.Start && at <= s.manifest.End:
-		if at == s.manifest.End {
-			return nil, nil
-		}
-		b, err := s.log.Read(at, limit)
-		if err != nil {
-			return nil, err
-		}
-		b = record.BatchesUpTo(b, s.manifest.End)
-		if len(b) == 0 {
-			return nil, fmt.Errorf("%w: no batch starts at position %d", ErrChunk, at)
-		}
-		return b, nil
+		return s.readLogPart(at, limit)
 	}
 	return nil, fmt.Errorf("%w: snapshot part %d does not contain position %d", ErrChunk, part, at)
+}
+
+// readLogPart reads whole batches from position at, but none beyond the end of the snapshot. It returns
+// nil at that end.
+func (s *Snapshot) readLogPart(at record.Position, limit int) ([]byte, error) {
+	if at == s.manifest.End {
+		return nil, nil
+	}
+	b, err := s.log.Read(at, limit)
+	if err != nil {
+		return nil, err
+	}
+	b = record.BatchesUpTo(b, s.manifest.End)
+	if len(b) == 0 {
+		return nil, fmt.Errorf("%w: no batch starts at position %d", ErrChunk, at)
+	}
+	return b, nil
 }
 
 // Release unpins the log's segments. It is safe to call more than once.

@@ -54,6 +54,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 // It may use half of the disk reserve, or all of it if every record is urgent. Errors: ErrGap,
 // ErrEpoch, and those of [record.Verify] and [Log.Append].
 func (l *Log) AppendRaw(b []byte) (record.Position, error) {
+	// Verify and copy the batches outside the lock.
 	headers, err := verifyAll(b)
 	if err != nil {
 		return 0, fmt.Errorf("append replicated batches: %w", err)
@@ -70,19 +71,11 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	if err := l.waitForQueue(int64(len(b))); err != nil {
 		return 0, err
 	}
-	at, epoch := l.mu.pos.Append, l.mu.pos.Epoch
-	for _, h := range headers {
-		if h.Position != at {
-			return 0, fmt.Errorf("%w: the batch starts at position %d, but the log ends at %d", ErrGap, h.Position, at)
-		}
-		if h.Epoch < epoch {
-			return 0, fmt.Errorf("%w: the batch has epoch %d at position %d, but the log is in epoch %d", ErrEpoch, h.Epoch, at, epoch)
-		}
-		at = h.End()
-		epoch = h.Epoch
-	}
 	if len(headers) == 0 {
-		return at, nil
+		return l.mu.pos.Append, nil
+	}
+	if err := checkContinuation(headers, l.mu.pos.Append, l.mu.pos.Epoch); err != nil {
+		return 0, err
 	}
 
 	tail, err := l.waitForSpace(level, int64(len(b)), sizes...)
@@ -100,6 +93,22 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	l.mu.space.tail = tail
 	l.enqueueWrite(owned)
 	return l.mu.pos.Append, nil
+}
+
+// checkContinuation verifies that batches continue a log that ends at the given position and epoch. It
+// returns ErrGap if they are not contiguous, and ErrEpoch if the epoch decreases.
+func checkContinuation(headers []record.Header, at record.Position, epoch record.Epoch) error {
+	for _, h := range headers {
+		if h.Position != at {
+			return fmt.Errorf("%w: the batch starts at position %d, but the log ends at %d", ErrGap, h.Position, at)
+		}
+		if h.Epoch < epoch {
+			return fmt.Errorf("%w: the batch has epoch %d at position %d, but the log is in epoch %d", ErrEpoch, h.Epoch, at, epoch)
+		}
+		at = h.End()
+		epoch = h.Epoch
+	}
+	return nil
 }
 
 // verifyAll verifies each batch in b and returns the headers. b must hold only whole batches.

@@ -68,6 +68,7 @@ func (d *Damaged) Loss() (record.Loss, error) {
 	}
 	tail, err := d.readTail(last)
 
+	// The lower bound is the highest position that any source confirms.
 	loss.Known = marked.Max(record.LogEnd{
 		Epoch:    tail.From.Epoch,
 		Position: max(tail.From.Position, headerMark.Position, d.cfg.Flushed),
@@ -82,6 +83,7 @@ func (d *Damaged) Loss() (record.Loss, error) {
 		}
 	}
 
+	// Without a mark file, an unknown upper bound makes the lower bound unknown too.
 	noMarkFile := marked == record.LogEnd{}
 	if noMarkFile && loss.Possible.Position == record.UnknownPosition {
 		loss.Known = loss.Possible

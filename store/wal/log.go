@@ -72,6 +72,36 @@ func Open(cfg Config) (*Log, Recovery, error) {
 		return nil, Recovery{}, err
 	}
 	cfg = cfg.withDefaults()
+	l := newUnopenedLog(cfg)
+
+	recovered, err := recoverLog(cfg, l.files)
+	if err == nil {
+		l.mark, err = openMarkFile(cfg, record.LogEnd{Epoch: recovered.report.Epoch, Position: recovered.report.Append})
+	}
+	if err != nil {
+		l.files.close()
+		return nil, Recovery{}, err
+	}
+	l.initFromRecovery(recovered)
+	if r := recovered.report; r.TornBytes > 0 {
+		cfg.Logger.Warn("incomplete write removed from the end of the log",
+			"file", r.TornFile,
+			"position", r.Append,
+			"bytes", r.TornBytes,
+			"copy", r.TornCopy)
+	}
+
+	l.wg.Go(l.runWriter)
+	l.wg.Go(l.runFlusher)
+	l.wg.Go(l.runPreallocator)
+	if l.mark != nil {
+		l.wg.Go(l.runMarkSync)
+	}
+	return l, recovered.report, nil
+}
+
+// newUnopenedLog returns a Log that has no segments and no goroutines yet.
+func newUnopenedLog(cfg Config) *Log {
 	l := &Log{
 		cfg:     cfg,
 		files:   newFileCache(cfg.FS),
@@ -83,16 +113,13 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	l.preallocatorWake = sync.NewCond(&l.mu)
 	l.changed = sync.NewCond(&l.mu)
 	l.mu.subs = map[chan struct{}]record.PositionMask{}
+	l.mu.space.held = cfg.StartHeld
+	return l
+}
 
-	recovered, err := recoverLog(cfg, l.files)
-	if err == nil {
-		l.mark, err = openMarkFile(cfg, record.LogEnd{Epoch: recovered.report.Epoch, Position: recovered.report.Append})
-	}
-	if err != nil {
-		l.files.close()
-		return nil, Recovery{}, err
-	}
-
+// initFromRecovery sets the segments and positions of the log. All recovered batches count as flushed.
+// It needs no lock, because the goroutines have not started.
+func (l *Log) initFromRecovery(recovered recoveredLog) {
 	l.mu.segments = recovered.segments
 	l.mu.boundaries = recovered.boundaries
 	l.mu.commit = recovered.report.Commit
@@ -105,24 +132,8 @@ func Open(cfg Config) (*Log, Recovery, error) {
 		Epoch:   lastEpoch(recovered.boundaries),
 	}
 	l.mu.notified = l.mu.pos
-	if r := recovered.report; r.TornBytes > 0 {
-		cfg.Logger.Warn("incomplete write removed from the end of the log",
-			"file", r.TornFile,
-			"position", r.Append,
-			"bytes", r.TornBytes,
-			"copy", r.TornCopy)
-	}
 	active := recovered.segments[len(recovered.segments)-1]
 	l.mu.space.tail = fileOffset{file: 0, off: active.offset(end)}
-	l.mu.space.held = cfg.StartHeld
-
-	l.wg.Go(l.runWriter)
-	l.wg.Go(l.runFlusher)
-	l.wg.Go(l.runPreallocator)
-	if l.mark != nil {
-		l.wg.Go(l.runMarkSync)
-	}
-	return l, recovered.report, nil
 }
 
 func lastEpoch(b []record.EpochBoundary) record.Epoch {
@@ -259,6 +270,7 @@ func (l *Log) awaitTruncation() {
 // Close writes and syncs all appended batches, stops the goroutines and closes the files. It
 // returns the log's fatal error, if any.
 func (l *Log) Close() error {
+	// Stop the goroutines and wait until they have exited.
 	l.mu.Lock()
 	l.awaitTruncation()
 	if l.mu.state.Closed() {
@@ -271,6 +283,7 @@ func (l *Log) Close() error {
 	l.mu.Unlock()
 	l.wg.Wait()
 
+	// Record the final flush position.
 	l.mu.Lock()
 	err := l.mu.err
 	active := l.mu.segments[len(l.mu.segments)-1]
@@ -281,6 +294,8 @@ func (l *Log) Close() error {
 		// No I/O is in progress, so the flush mark can record the exact end.
 		err = errors.Join(active.writeMark(flushMark{Position: flushed}), active.file.Sync())
 	}
+
+	// Release the files.
 	for _, s := range l.mu.space.spares { // no lock is needed, because the goroutines have exited
 		err = cmp.Or(err, l.discardSpare(s))
 	}

@@ -70,12 +70,15 @@ func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
 	space := &l.mu.space
 	fullSize := headerBlock + l.cfg.SegmentSize
+
+	// Allocate the space that blocked appends need.
 	for i, need := range space.needs {
 		if s := l.preparedFile(i); s == nil || s.allocated < need {
 			return l.allocJobFor(i, chunk, max(need, fullSize))
 		}
 	}
 
+	// Stop if the reserve and the look-ahead are allocated after those appends.
 	from := space.tail
 	if from.before(space.demand) {
 		from = space.demand

@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 
+	"baton/store/record"
 	"baton/store/vfs"
 )
 
@@ -31,19 +32,7 @@ func (l *Log) VerifyPresence() error {
 		} else {
 			openID = l.files.identify(s.path)
 		}
-
-		var found string
-		info, err := l.cfg.FS.Stat(s.path)
-		switch {
-		case vfs.IsGone(err):
-			found = "no file"
-		case err != nil:
-			// Other errors do not show that the file is lost.
-		case info.ID.Differs(openID):
-			found = "another file"
-		case info.Size < s.offset(end):
-			found = "a truncated file"
-		}
+		found := l.describeLostFile(s, end, openID)
 		if found != "" && !l.changedSince(view) {
 			return &CorruptionError{
 				File:     s.path,
@@ -55,6 +44,24 @@ func (l *Log) VerifyPresence() error {
 		}
 	}
 	return nil
+}
+
+// describeLostFile describes what is at the path of a segment whose file was deleted, replaced or
+// truncated before position end. It returns "" if it finds no such loss. openID is the ID of the open
+// file, or zero if that is unknown.
+func (l *Log) describeLostFile(s *segment, end record.Position, openID vfs.ID) string {
+	info, err := l.cfg.FS.Stat(s.path)
+	switch {
+	case vfs.IsGone(err):
+		return "no file"
+	case err != nil:
+		return "" // other errors do not show that the file is lost
+	case info.ID.Differs(openID):
+		return "another file"
+	case info.Size < s.offset(end):
+		return "a truncated file"
+	}
+	return ""
 }
 
 // identify returns the ID of a cached file, or the zero ID if the file is not open.

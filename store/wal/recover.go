@@ -78,21 +78,28 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	if len(segments) == 0 {
 		return createEmptyLog(cfg, files)
 	}
+	return recoverSegments(cfg, files, segments, sizes[len(sizes)-1], lastMark.Position)
+}
 
+// recoverSegments opens, scans and syncs the last of the segments, whose headers are already verified
+// (rules 4 to 6 of recoverLog). lastSize is the file size of that segment, and flushed is its flush mark.
+func recoverSegments(cfg Config, files *fileCache, segments []*segment, lastSize int64, flushed record.Position) (recoveredLog, error) {
 	r := recoveredLog{segments: segments}
 	for _, s := range segments {
 		for _, b := range s.header.Boundaries {
 			r.addBoundary(b)
 		}
 	}
+
 	active := segments[len(segments)-1]
 	active.slot = markA
+	var err error
 	active.file, err = files.acquire(active.path)
 	if err != nil {
 		return recoveredLog{}, fmt.Errorf("open segment: %w", err)
 	}
 	r.report = Recovery{Start: segments[0].base, Segments: len(segments), Commit: active.header.Commit}
-	if err := r.recoverActive(cfg, active, sizes[len(sizes)-1], lastMark.Position); err != nil {
+	if err := r.recoverActive(cfg, active, lastSize, flushed); err != nil {
 		return recoveredLog{}, err
 	}
 
@@ -100,7 +107,7 @@ func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	if err := active.file.Sync(); err != nil {
 		return recoveredLog{}, fmt.Errorf("sync %s: %w", active.path, err)
 	}
-	if err := cfg.FS.SyncDir(dir); err != nil {
+	if err := cfg.FS.SyncDir(filepath.Join(cfg.Dir, cfg.Name)); err != nil {
 		return recoveredLog{}, fmt.Errorf("sync log directory: %w", err)
 	}
 	r.report.Commit = min(r.report.Commit, r.report.Append)
@@ -166,28 +173,17 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 
 	var lastMark flushMark
 	for i, s := range segments {
-		m, err := readHeader(cfg, s)
+		var err error
+		lastMark, err = readHeader(cfg, s)
+		if err == nil && i > 0 {
+			err = checkContiguous(segments[i-1], sizes[i-1], s)
+		}
 		if err != nil {
 			return flushMark{}, err
 		}
-		lastMark = m
-		if i == 0 {
-			continue
-		}
-		previous := segments[i-1]
-		end := previous.base + record.Position(sizes[i-1]-headerBlock)
-		if end != s.base {
-			return flushMark{}, &CorruptionError{
-				File:     previous.path,
-				Position: min(end, s.base),
-				Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(s.base-previous.base)+headerBlock, filepath.Base(s.path)),
-				Found:    fmt.Sprintf("%d bytes (the file is corrupt or a segment is missing)", sizes[i-1]),
-				Hint:     HintRepair,
-			}
-		}
 	}
 
-	if lastMark.Sealed {
+	if lastMark.Sealed { // a segment is sealed only after its successor exists
 		return flushMark{}, &CorruptionError{
 			File:     segmentPath(cfg, lastMark.Position),
 			Position: lastMark.Position,
@@ -197,6 +193,22 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 		}
 	}
 	return lastMark, nil
+}
+
+// checkContiguous returns a *CorruptionError unless segment s, whose file has the given size, ends where
+// next starts.
+func checkContiguous(s *segment, size int64, next *segment) error {
+	end := s.base + record.Position(size-headerBlock)
+	if end == next.base {
+		return nil
+	}
+	return &CorruptionError{
+		File:     s.path,
+		Position: min(end, next.base),
+		Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(next.base-s.base)+headerBlock, filepath.Base(next.path)),
+		Found:    fmt.Sprintf("%d bytes (the file is corrupt or a segment is missing)", size),
+		Hint:     HintRepair,
+	}
 }
 
 // readHeader verifies the header block of a segment, stores it in s.header, and returns the segment's
@@ -252,6 +264,15 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 	s.allocated = size
 
 	marked = marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)})
+	if err := checkScanEnd(s, end, marked, scanErr); err != nil {
+		return err
+	}
+	return r.removeTornTail(cfg, s, scan, end)
+}
+
+// checkScanEnd examines the error that ended the scan of segment s. It returns nil only if the scan
+// reached the marked end and stopped at bytes that are not a batch of any version.
+func checkScanEnd(s *segment, end, marked record.LogEnd, scanErr error) error {
 	switch {
 	case !errors.Is(scanErr, errNoBatch):
 		return fmt.Errorf("scan %s: %w", s.path, scanErr)
@@ -268,7 +289,12 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 			Err:      scanErr,
 		}
 	}
+	return nil
+}
 
+// removeTornTail saves and removes any invalid bytes after the last valid batch of segment s, and adds
+// them to the report. Config.BeforeSuspectCut can prevent the removal of a corrupt or truncated tail.
+func (r *recoveredLog) removeTornTail(cfg Config, s *segment, scan *scanner, end record.LogEnd) error {
 	tail, err := scan.examineTail(end, s.header.Recycled)
 	if err != nil {
 		return fmt.Errorf("scan %s: %w", s.path, err)

@@ -72,20 +72,9 @@ func (h segmentHeader) encode() []byte {
 // decodeHeader verifies and decodes a header block. It corrects a single flipped bit in b. It
 // returns ErrVersion for another format. Any other error means corruption.
 func decodeHeader(b []byte) (segmentHeader, error) {
-	if len(b) < headerBlock {
-		return segmentHeader{}, fmt.Errorf("a truncated header (%d of %d bytes)", len(b), headerBlock)
+	if err := verifyHeaderBlock(b); err != nil {
+		return segmentHeader{}, err
 	}
-	_, intact := record.CorrectChecksummed(b[:ChecksummedHeaderSize])
-	if string(b[:len(segmentMagic)]) != segmentMagic {
-		return segmentHeader{}, fmt.Errorf("invalid magic number %q", b[:len(segmentMagic)])
-	}
-	if !intact {
-		return segmentHeader{}, errors.New("an invalid checksum")
-	}
-	if v := binary.LittleEndian.Uint32(b[headerVersion:]); v != segmentVersion {
-		return segmentHeader{}, fmt.Errorf("%w %d (supported: %d)", ErrVersion, v, segmentVersion)
-	}
-
 	h := segmentHeader{
 		Base:     record.Position(binary.LittleEndian.Uint64(b[headerBase:])),
 		Commit:   record.Position(binary.LittleEndian.Uint64(b[headerCommit:])),
@@ -97,6 +86,7 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 		return segmentHeader{}, err
 	}
 
+	// The bytes between the boundaries and the checksum are reserved, except for the recycled flag.
 	reservedStart := headerFixed + boundarySize*len(h.Boundaries)
 	for i := reservedStart; i < headerCRC; i++ {
 		knownFlag := i == headerFlags && h.Recycled
@@ -108,6 +98,25 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 		return segmentHeader{}, fmt.Errorf("commit position %d beyond base position %d", h.Commit, h.Base)
 	}
 	return h, nil
+}
+
+// verifyHeaderBlock checks the size, magic number, checksum and version of a header block, after
+// correcting a single flipped bit in b.
+func verifyHeaderBlock(b []byte) error {
+	if len(b) < headerBlock {
+		return fmt.Errorf("a truncated header (%d of %d bytes)", len(b), headerBlock)
+	}
+	_, intact := record.CorrectChecksummed(b[:ChecksummedHeaderSize])
+	if string(b[:len(segmentMagic)]) != segmentMagic {
+		return fmt.Errorf("invalid magic number %q", b[:len(segmentMagic)])
+	}
+	if !intact {
+		return errors.New("an invalid checksum")
+	}
+	if v := binary.LittleEndian.Uint32(b[headerVersion:]); v != segmentVersion {
+		return fmt.Errorf("%w %d (supported: %d)", ErrVersion, v, segmentVersion)
+	}
+	return nil
 }
 
 // decodeBoundaries decodes the epoch boundaries of a header block. They must ascend and start below

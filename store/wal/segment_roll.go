@@ -25,21 +25,7 @@ func (l *Log) beginExclusive(e logstate.Event) {
 // Recovery depends on the order of the steps. First the old segment's final size is synced, then
 // the new segment appears, and then the old segment is marked as sealed.
 func (l *Log) rollSegment(old *segment, base record.Position) error {
-	l.mu.Lock()
-	l.beginExclusive(logstate.BeginRoll)
-	h := segmentHeader{Base: base, Commit: min(l.mu.commit, base)}
-	for _, b := range l.mu.boundaries {
-		if b.Start < base {
-			h.Boundaries = append(h.Boundaries, b)
-		}
-	}
-	if len(l.mu.space.spares) == 0 {
-		panic(fmt.Sprintf("no preallocated segment for position %d", base))
-	}
-	next := l.mu.space.spares[0]
-	h.Recycled = next.recycled
-	l.mu.Unlock()
-
+	next, h := l.beginRoll(base)
 	path := segmentPath(l.cfg, base)
 	err := l.retryWhileFull(func() error { return l.replaceActive(old, next, path, h) })
 	if err == nil {
@@ -50,14 +36,7 @@ func (l *Log) rollSegment(old *segment, base record.Position) error {
 	defer l.mu.Unlock()
 	if err == nil {
 		old.file = nil
-		next.base = base
-		next.path = path
-		next.header = h
-		next.slot = markA
-		next.file = l.files.addReference(path, next.file.File)
-		l.mu.space.spares = l.mu.space.spares[1:]
-		l.mu.space.tail.file-- // the files are numbered from the active segment
-		l.mu.segments = append(l.mu.segments, next)
+		l.activateSpare(next, path, h)
 		l.advanceFlush(base) // replaceActive has synced the old segment
 	}
 	l.resetDemand()
@@ -68,15 +47,51 @@ func (l *Log) rollSegment(old *segment, base record.Position) error {
 	return nil
 }
 
+// beginRoll obtains exclusive access to the files. It returns the first spare segment and the header for
+// starting it at position base. It panics if there is no spare.
+func (l *Log) beginRoll(base record.Position) (next *segment, h segmentHeader) {
+	l.mu.Lock()
+	l.beginExclusive(logstate.BeginRoll)
+	h = segmentHeader{Base: base, Commit: min(l.mu.commit, base)}
+	for _, b := range l.mu.boundaries {
+		if b.Start < base {
+			h.Boundaries = append(h.Boundaries, b)
+		}
+	}
+	if len(l.mu.space.spares) == 0 {
+		panic(fmt.Sprintf("no preallocated segment for position %d", base))
+	}
+	next = l.mu.space.spares[0]
+	h.Recycled = next.recycled
+	l.mu.Unlock()
+	return next, h
+}
+
+// activateSpare makes the first spare the active segment, after its file was renamed to path. The caller
+// holds l.mu.
+func (l *Log) activateSpare(next *segment, path string, h segmentHeader) {
+	next.base = h.Base
+	next.path = path
+	next.header = h
+	next.slot = markA
+	next.file = l.files.addReference(path, next.file.File)
+	l.mu.space.spares = l.mu.space.spares[1:]
+	l.mu.space.tail.file-- // the files are numbered from the active segment
+	l.mu.segments = append(l.mu.segments, next)
+}
+
 // replaceActive performs the file operations of a segment roll. It can be retried if it fails
 // before the rename.
 func (l *Log) replaceActive(old, next *segment, path string, h segmentHeader) error {
+	// Give the old segment its final size.
 	if err := old.file.Truncate(old.offset(h.Base)); err != nil {
 		return err
 	}
 	if err := vfs.NonRetryable(old.file.Sync()); err != nil {
 		return err
 	}
+
+	// Write the new segment's header, and then give it its name.
 	if _, err := next.file.WriteAt(h.encode(), 0); err != nil {
 		return err
 	}
@@ -89,6 +104,8 @@ func (l *Log) replaceActive(old, next *segment, path string, h segmentHeader) er
 	if err := vfs.NonRetryable(l.cfg.FS.SyncDir(filepath.Dir(path))); err != nil {
 		return err
 	}
+
+	// Mark the old segment as sealed.
 	if err := vfs.NonRetryable(old.writeMark(flushMark{Position: h.Base, Sealed: true})); err != nil {
 		return err
 	}

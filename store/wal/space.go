@@ -109,19 +109,7 @@ func (l *Log) waitForSpace(level urgency, total int64, sizes ...int64) (fileOffs
 		if err := l.waitForQueue(total); err != nil {
 			return fileOffset{}, err
 		}
-
-		end := l.mu.space.tail
-		allocated := true
-		for _, size := range sizes {
-			end = l.offsetAfter(end, size)
-			s := l.preparedFile(end.file)
-			if s == nil || end.off > s.allocated {
-				allocated = false
-			}
-		}
-		remaining, ok := l.allocatedAfter(end)
-		keepsReserve := ok && remaining >= l.reservedFrom(level)
-		fits := allocated && keepsReserve
+		end, fits := l.placeBatches(level, sizes)
 
 		// After the loss of a file, the log accepts only urgent batches in allocated space.
 		if l.mu.space.lost != nil && (level != urgent || !fits) {
@@ -136,6 +124,24 @@ func (l *Log) waitForSpace(level urgency, total int64, sizes ...int64) (fileOffs
 		l.requestSpace(end, sizes)
 		l.changed.Wait()
 	}
+}
+
+// placeBatches returns the location after batches of the given sizes, if they were appended now. They fit
+// if their space is allocated and they leave the part of the reserve that their urgency may not use. The
+// caller holds l.mu.
+func (l *Log) placeBatches(level urgency, sizes []int64) (end fileOffset, fits bool) {
+	end = l.mu.space.tail
+	allocated := true
+	for _, size := range sizes {
+		end = l.offsetAfter(end, size)
+		s := l.preparedFile(end.file)
+		if s == nil || end.off > s.allocated {
+			allocated = false
+		}
+	}
+	remaining, ok := l.allocatedAfter(end)
+	keepsReserve := ok && remaining >= l.reservedFrom(level)
+	return end, allocated && keepsReserve
 }
 
 // requestSpace asks the preallocator to allocate space for blocked batches. The caller holds l.mu.

@@ -92,6 +92,7 @@ func (s *scanner) readBytes(off, n int64) ([]byte, error) {
 // errors. If s.correct is set, it first repairs a single flipped bit in the header or the body. The
 // repair changes only s.buf, which the result aliases.
 func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
+	// Read the header to learn the length of the batch.
 	off := s.offset(end.Position)
 	b, err := s.readBytes(off, record.HeaderSize)
 	if err != nil {
@@ -105,6 +106,7 @@ func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 		return h, nil, fmt.Errorf("%w: %w", errNoBatch, invalid)
 	}
 
+	// Read and verify the whole batch.
 	b, err = s.readBytes(off, int64(h.Length))
 	if err != nil {
 		return h, nil, err
@@ -148,44 +150,14 @@ func (s *scanner) walkBatches(end record.LogEnd, visit func(record.Header, []byt
 func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 	t := Tail{From: from, Reach: from}
 	off := s.offset(from.Position)
-
-	// Follow the valid batch headers in the tail.
-	var firstEnd record.Position // end of the first invalid batch; 0 if no such batch is found
-	next := off
-	for {
-		h, found, err := s.findHeader(next)
-		if err != nil {
-			return t, err
-		}
-		if !found {
-			break
-		}
-		if firstEnd == 0 {
-			firstEnd = h.Position // if the first header is invalid, its batch ends where this one starts
-			if h.Position == from.Position {
-				firstEnd = h.End()
-			}
-		}
-		t.Reach = t.Reach.Max(record.LogEnd{Epoch: h.Epoch, Position: h.End()})
-		t.Commit = max(t.Commit, min(h.Commit, h.Position))
-		next = s.offset(h.End())
-		t.Bytes = min(next, s.size) - off
+	firstEnd, err := s.followValidHeaders(&t)
+	if err == nil && firstEnd == 0 {
+		firstEnd, err = s.includeCorruptHeader(&t)
+	}
+	if err != nil {
+		return t, err
 	}
 
-	// Without a valid header, the tail can still begin with a corrupt one.
-	if firstEnd == 0 {
-		b, err := s.readBytes(off, record.HeaderSize)
-		if err != nil {
-			return t, err
-		}
-		if record.IsCorruptHeader(b, from.Position) {
-			firstEnd = from.Position + record.HeaderSize
-			t.Bytes = record.HeaderSize
-			t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: firstEnd}
-		}
-	}
-
-	var err error
 	if firstEnd != 0 {
 		t.Complete, err = s.fullyWritten(off, s.offset(firstEnd))
 	}
@@ -195,11 +167,47 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 	if err == nil {
 		t.Truncated, err = s.endsInsideBatch(s.offset(t.Reach.Position))
 	}
-	if t.Truncated {
+	if t.Truncated { // the missing part of the file may have held any number of batches
 		t.Bytes = s.size - off
 		t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
 	}
 	return t, err
+}
+
+// followValidHeaders extends t over all valid batch headers after t.From. It returns the end of the
+// tail's first batch, or 0 if there is no valid header.
+func (s *scanner) followValidHeaders(t *Tail) (firstEnd record.Position, err error) {
+	off := s.offset(t.From.Position)
+	next := off
+	for {
+		h, found, err := s.findHeader(next)
+		if err != nil || !found {
+			return firstEnd, err
+		}
+		if firstEnd == 0 {
+			firstEnd = h.Position // if the first header is invalid, its batch ends where this one starts
+			if h.Position == t.From.Position {
+				firstEnd = h.End()
+			}
+		}
+		t.Reach = t.Reach.Max(record.LogEnd{Epoch: h.Epoch, Position: h.End()})
+		t.Commit = max(t.Commit, min(h.Commit, h.Position))
+		next = s.offset(h.End())
+		t.Bytes = min(next, s.size) - off
+	}
+}
+
+// includeCorruptHeader extends the empty tail t over a corrupt batch header at t.From. It returns the end
+// of that header, or 0 if there is none.
+func (s *scanner) includeCorruptHeader(t *Tail) (record.Position, error) {
+	b, err := s.readBytes(s.offset(t.From.Position), record.HeaderSize)
+	if err != nil || !record.IsCorruptHeader(b, t.From.Position) {
+		return 0, err
+	}
+	end := t.From.Position + record.HeaderSize
+	t.Bytes = record.HeaderSize
+	t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: end}
+	return end, nil
 }
 
 // endsInsideBatch reports whether the file is shorter than the expected end of its last batch, or

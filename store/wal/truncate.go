@@ -55,50 +55,67 @@ func (l *Log) beginTruncate() error {
 	return nil
 }
 
-// truncateLog performs a truncation and returns the previous end of the log.
+// truncateLog performs a truncation and returns the previous end of the log. An error while it saves or
+// removes the batches is fatal for the log, unless the disk has no space to save them.
 func (l *Log) truncateLog(to record.Position) (record.Position, error) {
 	pos := l.Positions()
 	if to == pos.Append {
 		return pos.Append, nil
 	}
-	if to < pos.Start {
-		return 0, fmt.Errorf("%w (start %d)", ErrBelowStart, pos.Start)
-	}
-	if to > pos.Append {
-		return 0, fmt.Errorf("%w: the log ends at %d", ErrPosition, pos.Append)
-	}
-	if err := l.checkBoundary(to); err != nil {
+	if err := l.checkTruncationTarget(to, pos); err != nil {
 		return 0, err
 	}
 	if err := l.saveDiverged(to, pos); err != nil {
 		if vfs.IsFull(err) { // the log is unchanged, so the error is not fatal
 			return 0, fmt.Errorf("%w: %w", ErrFull, err)
 		}
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.fail(err)
+		l.lockAndFail(err)
 		return 0, err
 	}
 
-	l.mu.Lock()
-	l.beginExclusive(logstate.BeginRemove)
-	if l.mu.err != nil {
-		defer l.mu.Unlock()
-		return 0, l.mu.err
-	}
-	segments := l.mu.segments
-	lastKept := segmentOf(segments, to)
-	l.mu.segments = segments[: lastKept+1 : lastKept+1]
-	l.truncatePositions(to)
-	l.mu.Unlock()
-
-	err := l.truncateFiles(segments, lastKept, to)
+	segments, lastKept, err := l.truncateInMemory(to)
 	if err != nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.fail(err)
+		return 0, err
+	}
+	err = l.truncateFiles(segments, lastKept, to)
+	if err != nil {
+		l.lockAndFail(err)
 	}
 	return pos.Append, err
+}
+
+// checkTruncationTarget returns an error unless `to` is a batch boundary in a log with the positions pos.
+func (l *Log) checkTruncationTarget(to record.Position, pos record.Positions) error {
+	if to < pos.Start {
+		return fmt.Errorf("%w (start %d)", ErrBelowStart, pos.Start)
+	}
+	if to > pos.Append {
+		return fmt.Errorf("%w: the log ends at %d", ErrPosition, pos.Append)
+	}
+	return l.checkBoundary(to)
+}
+
+// truncateInMemory obtains exclusive access to the files and lowers the end of the log, but changes no
+// file. It returns the previous list of segments and the index of the last one that remains.
+func (l *Log) truncateInMemory(to record.Position) (segments []*segment, lastKept int, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.beginExclusive(logstate.BeginRemove)
+	if l.mu.err != nil {
+		return nil, 0, l.mu.err
+	}
+	segments = l.mu.segments
+	lastKept = segmentOf(segments, to)
+	l.mu.segments = segments[: lastKept+1 : lastKept+1]
+	l.truncatePositions(to)
+	return segments, lastKept, nil
+}
+
+// lockAndFail records a fatal error for a caller that does not hold l.mu.
+func (l *Log) lockAndFail(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.fail(err)
 }
 
 // truncatePositions updates the in-memory state after a truncation. The caller holds l.mu.
@@ -194,22 +211,9 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 			return fmt.Errorf("reset flush mark of %s: %w", s.path, err)
 		}
 	}
-
 	for i := len(segments) - 1; i > keep; i-- {
-		s := segments[i]
-		if s.file != nil {
-			if err := l.files.release(s.file); err != nil {
-				return err
-			}
-		}
-		if err := l.files.drop(s.path); err != nil {
+		if err := l.removeSegmentFile(segments[i]); err != nil {
 			return err
-		}
-		if err := l.cfg.FS.Remove(s.path); err != nil {
-			return fmt.Errorf("remove segment: %w", err)
-		}
-		if err := l.cfg.FS.SyncDir(filepath.Dir(s.path)); err != nil {
-			return fmt.Errorf("sync log directory: %w", err)
 		}
 	}
 
@@ -222,6 +226,31 @@ func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) e
 			return fmt.Errorf("open segment: %w", err)
 		}
 	}
+	return l.shortenActive(s, to)
+}
+
+// removeSegmentFile closes and durably removes the file of a segment.
+func (l *Log) removeSegmentFile(s *segment) error {
+	if s.file != nil {
+		if err := l.files.release(s.file); err != nil {
+			return err
+		}
+	}
+	if err := l.files.drop(s.path); err != nil {
+		return err
+	}
+	if err := l.cfg.FS.Remove(s.path); err != nil {
+		return fmt.Errorf("remove segment: %w", err)
+	}
+	if err := l.cfg.FS.SyncDir(filepath.Dir(s.path)); err != nil {
+		return fmt.Errorf("sync log directory: %w", err)
+	}
+	return nil
+}
+
+// shortenActive durably truncates the open file of the active segment s at position `to`, and then
+// reports that position as flushed.
+func (l *Log) shortenActive(s *segment, to record.Position) error {
 	// Write the flush position into the mark, because the new end may not be synced yet.
 	if err := resetMarks(s.file, flushMark{Position: l.Positions().Flush}); err != nil {
 		return fmt.Errorf("reset flush mark of %s: %w", s.path, err)

@@ -79,6 +79,8 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 			}
 			continue
 		}
+
+		// Combine the next n bytes into one buffer. Padding goes into a copy, because it is not part of the log.
 		var b []byte
 		b, group = coalesceBuffers(group, n)
 		data, off := b, s.offset(at)
@@ -88,6 +90,7 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 			data = append(data, make([]byte, pad)...)
 			defer reuse.Put(data)
 		}
+
 		err := l.retryWhileFull(func() error {
 			_, err := s.file.WriteAt(data, off)
 			return err

@@ -35,6 +35,7 @@ func CheckContract(t *testing.T, fsys vfs.FS) {
 	require.NoError(t, vfs.MkdirAll(fsys, dir))
 	require.NoError(t, fsys.Mkdir(dir))
 
+	// Operations on a missing file fail with ErrNotExist.
 	_, err := fsys.Open(path("x"))
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	_, err = fsys.Stat(path("x"))
@@ -44,6 +45,7 @@ func CheckContract(t *testing.T, fsys vfs.FS) {
 	_, err = fsys.List(path("x"))
 	require.ErrorIs(t, err, fs.ErrNotExist)
 
+	// A file supports writes, reads and truncation.
 	f, err := fsys.Create(path("x"))
 	require.NoError(t, err)
 	Write(t, f, 3, "def")
@@ -63,6 +65,7 @@ func CheckContract(t *testing.T, fsys vfs.FS) {
 	_, err = vfs.ReadFile(fsys, path("x"), 5)
 	require.ErrorContains(t, err, "limit of 5")
 
+	// WriteFile, Rename and Create replace an existing file. Remove rejects a directory that is not empty.
 	require.NoError(t, vfs.WriteFile(fsys, path("y"), []byte("one")))
 	require.NoError(t, vfs.WriteFile(fsys, path("y"), []byte("2")))
 	require.Equal(t, "2", Content(t, fsys, path("y")))
@@ -78,6 +81,7 @@ func CheckContract(t *testing.T, fsys vfs.FS) {
 	require.NoError(t, fsys.Remove(path("x")))
 	require.NoError(t, fsys.SyncDir(dir))
 
+	// A lock is exclusive until it is closed.
 	lock, err := fsys.Lock(path("lock"))
 	require.NoError(t, err)
 	_, err = fsys.Lock(path("lock"))
