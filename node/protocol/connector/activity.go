@@ -236,11 +236,27 @@ func (l *changeLog) retainClosed(c *Conn) {
 // complete list if some of those changes are no longer retained. It returns [ErrClosed] after the
 // server has stopped, because an empty list would overwrite the caller's record of the clients.
 func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, error) {
+	out, changed, stopped := s.collectChanges(after)
+	if stopped {
+		return adminapi.ConnectionChanges{}, ErrClosed
+	}
+	for _, c := range changed {
+		if info := c.info.Load(); info != nil {
+			out.Connections = append(out.Connections, c.describeChange(info))
+		}
+	}
+	return out, nil
+}
+
+// collectChanges returns the changes after a revision with only the closed connections. It returns the
+// changed open connections separately, so that the caller can describe them without holding a lock.
+func (s *Server) collectChanges(after uint64) (out adminapi.ConnectionChanges, open []*Conn, stopped bool) {
 	changes := &s.changes
 	changes.mu.Lock()
+	defer changes.mu.Unlock()
 	s.scanChanges()
 	isRetained := after >= changes.oldest && after <= changes.revision
-	out := adminapi.ConnectionChanges{
+	out = adminapi.ConnectionChanges{
 		Revision:    changes.revision,
 		Complete:    !isRetained,
 		Connections: []adminapi.Connection{},
@@ -248,25 +264,17 @@ func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, er
 	if out.Complete {
 		after = 0
 	}
+
 	s.mu.Lock()
-	conns := slices.Collect(maps.Keys(s.mu.conns))
-	stopped := s.mu.closed
+	open = slices.Collect(maps.Keys(s.mu.conns))
+	stopped = s.mu.closed
 	s.mu.Unlock()
-	conns = slices.DeleteFunc(conns, func(c *Conn) bool { return c.activity.revision <= after })
+	open = slices.DeleteFunc(open, func(c *Conn) bool { return c.activity.revision <= after })
+
 	for _, c := range changes.closed {
 		if c.revision > after {
 			out.Connections = append(out.Connections, c.Connection)
 		}
 	}
-	changes.mu.Unlock()
-
-	if stopped {
-		return adminapi.ConnectionChanges{}, ErrClosed
-	}
-	for _, c := range conns {
-		if info := c.info.Load(); info != nil {
-			out.Connections = append(out.Connections, c.describeChange(info))
-		}
-	}
-	return out, nil
+	return out, open, stopped
 }

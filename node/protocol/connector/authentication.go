@@ -33,6 +33,7 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 	if afterLogout {
 		c.loginDeadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	}
+
 	if err := c.checkCertificate(); err != nil {
 		return auth.CertificateError{Reason: err}
 	}
@@ -45,7 +46,20 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 	if err := c.authenticate(credentials); err != nil {
 		return err
 	}
+	info := c.newClientInfo(req)
+	if banLeft := c.s.bans.remainingTime(info, time.Now()); banLeft > 0 {
+		return newRefusedError("an operator has blocked this client; try again in %s", banLeft.Round(time.Second))
+	}
+	if err := c.acquireClientID(req.ID, req.ConnectionID); err != nil {
+		return err
+	}
+	c.completeLogin(info)
+	return nil
+}
 
+// newClientInfo describes an authenticated client. The name of the authenticated user, if there is one,
+// replaces the login that the client sent.
+func (c *Conn) newClientInfo(req LoginRequest) *clientInfo {
 	info := &clientInfo{
 		clientID:          req.ID,
 		login:             req.Login,
@@ -58,20 +72,17 @@ func (c *Conn) Login(req LoginRequest) (err error) {
 	if u := c.user.Load(); u != nil {
 		info.login = u.Name
 	}
-	if banLeft := c.s.bans.remainingTime(info, time.Now()); banLeft > 0 {
-		return newRefusedError("an operator has blocked this client; try again in %s", banLeft.Round(time.Second))
-	}
-	if err := c.acquireClientID(req.ID, req.ConnectionID); err != nil {
-		return err
-	}
+	return info
+}
 
+// completeLogin publishes the identity of an accepted client and removes the read deadline of the login.
+func (c *Conn) completeLogin(info *clientInfo) {
 	c.info.Store(info)
 	c.activity.changes.Add(1)
 	c.refreshUser() // the users file may have been reloaded during the login
-	c.Session.Identity.SetClientID(req.ID)
-	c.Session.Identity.SetClientName(req.Name)
+	c.Session.Identity.SetClientID(info.clientID)
+	c.Session.Identity.SetClientName(info.name)
 	c.nc.SetReadDeadline(time.Time{})
-	return nil
 }
 
 // authenticate verifies the client's password or certificate, and sets the permissions of the

@@ -67,7 +67,12 @@ func (r *bodyLimiter) acquire(n, held int64, timeout time.Duration, canceled <-c
 		r.waiting = append(r.waiting, waiter)
 	}
 	r.mu.Unlock()
+	return r.awaitGrant(waiter, timeout, canceled)
+}
 
+// awaitGrant waits for the memory of a queued waiter and reports whether it was granted. It removes the
+// waiter from the queue if the timeout expires or canceled is closed first.
+func (r *bodyLimiter) awaitGrant(waiter *bodyWaiter, timeout time.Duration, canceled <-chan struct{}) bool {
 	select {
 	case <-waiter.granted:
 		return true

@@ -70,6 +70,7 @@ func (c *Conn) acquireClientID(id, connectionID string) error {
 			return nil
 		}
 
+		// A holder with the same connection ID and host is this client's old connection, so it needs no probe.
 		sameClient := connectionID != "" && connectionID == holder.connectionID && c.Host == holder.Host
 		state := holderUnreachable
 		if !sameClient {
@@ -112,26 +113,29 @@ func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 			return holderAlive
 		case <-ticker.C:
 		}
-
-		elapsed := time.Since(began)
-		peer, known := c.s.cfg.TCPState(holder.socket)
-		closing := !known || peer.Closed || holder.leaving.Load()
-		responded := peer.Idle+clockSlack < elapsed // a packet has arrived since the probe began
-		if !closing && responded {
-			return holderAlive
-		}
-		if elapsed < c.s.cfg.HolderTimeout {
-			continue
-		}
-		switch {
-		case closing: // the old connection is still storing its client's last messages
-			return holderAlive
-		case peer.Pending && peer.Unanswered == 0: // TCP sends no keep-alive probes to a busy client with a full receive window
-			return holderAlive
-		default:
-			return holderUnreachable
+		if state, decided := c.classifyHolder(holder, time.Since(began)); decided {
+			return state
 		}
 	}
+}
+
+// classifyHolder derives the state of a client ID's holder from its TCP state, after probing it for the
+// elapsed time. Before HolderTimeout expires, only a response from the client decides the state.
+func (c *Conn) classifyHolder(holder *clientIDLease, elapsed time.Duration) (state holderState, decided bool) {
+	peer, known := c.s.cfg.TCPState(holder.socket)
+	closing := !known || peer.Closed || holder.leaving.Load()
+	responded := peer.Idle+clockSlack < elapsed // a packet has arrived since the probe began
+	switch {
+	case !closing && responded:
+		return holderAlive, true
+	case elapsed < c.s.cfg.HolderTimeout:
+		return state, false
+	case closing: // the old connection is still storing its client's last messages
+		return holderAlive, true
+	case peer.Pending && peer.Unanswered == 0: // TCP sends no keep-alive probes to a busy client with a full receive window
+		return holderAlive, true
+	}
+	return holderUnreachable, true
 }
 
 // Logout waits for the client's pending operations and then releases its client ID. The caller must

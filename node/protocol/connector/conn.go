@@ -144,17 +144,30 @@ func (c *Conn) runConn() {
 	if c.s.isClosed() {
 		c.Session.Durables.KeepSelectors()
 	}
+	c.stopOutput(graceful)
+	c.endSession(graceful)
+}
+
+// stopOutput ends the deliveries to a client that is leaving. A graceful close lets the writer send the
+// queued output. Otherwise stopOutput closes the socket and waits until the writer has recorded which
+// auto-ack messages were written.
+func (c *Conn) stopOutput(graceful bool) {
 	if graceful {
 		c.handler.CloseConsumers()
 		c.closeAfterFlush()
-	} else {
-		c.CloseSocket()
-		<-c.writerDone // the writer must first record which auto-ack messages were written
+		return
 	}
+	c.CloseSocket()
+	<-c.writerDone
+}
 
+// endSession leaves the broker session, releases the client ID, closes the socket and then closes the
+// session. After a graceful close, it waits for the queued output before it closes the socket.
+func (c *Conn) endSession(graceful bool) {
 	broken := !graceful && !c.s.isClosed() && !c.evicted.Load()
 	err := c.Session.Leave(broken)
 	c.releaseID()
+
 	if graceful {
 		c.awaitFlush()
 		c.lingerClose()

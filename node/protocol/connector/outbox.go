@@ -172,22 +172,29 @@ func (o *outbox) Release(n int) {
 	o.wakeWriter() // the released reservation may unblock a stalled subscription
 }
 
-// Deliver implements [broker.Client]. It encodes a message unless its subscription has ended.
+// Deliver implements [broker.Client]. It encodes a message unless its subscription has ended. In either
+// case, it releases the memory that was reserved for the delivery and wakes the writer.
 func (o *outbox) Deliver(d broker.Delivery) {
 	c := d.Subscription.Data.(*Consumer)
 	o.mu.Lock()
 	o.reserved -= d.Reserved
-	if o.closed || o.draining || c.ended {
-		o.updateBudget()
-		o.mu.Unlock()
-		o.wakeWriter() // the released reservation may unblock a stalled subscription
-		return
+	discard := o.closed || o.draining || c.ended
+	if !discard {
+		o.queueDelivery(c, &d)
 	}
+	o.updateBudget()
+	o.mu.Unlock()
+	o.wakeWriter() // also for a discarded message, whose reservation may unblock a stalled subscription
+}
 
+// queueDelivery appends the frame of a delivery to the queued output and records its span. The caller
+// holds o.mu.
+func (o *outbox) queueDelivery(c *Consumer, d *broker.Delivery) {
+	// Encode the frame.
 	o.growQueued(d.Reserved)
 	from := len(o.queued.bytes)
 	var body DetachedBody
-	o.queued.bytes, body = c.Append(o.queued.bytes, &d)
+	o.queued.bytes, body = c.Append(o.queued.bytes, d)
 	if o.webSocket != nil {
 		var headerSize int
 		o.queued.bytes, headerSize = stompws.WrapFrame(o.queued.bytes, from, body.Bytes)
@@ -195,6 +202,7 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	}
 	to := len(o.queued.bytes)
 
+	// Count the frame and record its position.
 	o.queued.detached += len(body.Bytes)
 	isPullResponse := d.End && d.Reserved == 0
 	if isPullResponse {
@@ -212,9 +220,6 @@ func (o *outbox) Deliver(d broker.Delivery) {
 		body:     body,
 		retained: o.budget.retainBody(body.Bytes, o.unwrittenBytes()),
 	})
-	o.updateBudget()
-	o.mu.Unlock()
-	o.wakeWriter()
 }
 
 // growQueued prepares the queued buffer for a message of about `size` bytes. It doubles a large
@@ -400,6 +405,8 @@ func (o *outbox) markWritten(n int) {
 	}
 	o.updateBudget()
 	o.drained.Broadcast()
+
+	// Collect the completed auto-mode messages, and acknowledge them outside the lock.
 	var done []messageSpan
 	for _, span := range o.writing.messages[o.writtenMessages:] {
 		if span.to > o.writeOffset {

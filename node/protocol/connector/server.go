@@ -157,26 +157,13 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	if err != nil {
 		host = nc.RemoteAddr().String()
 	}
-	var refusalErr error
+	var admitErr error
 	if s.cfg.Admit != nil {
-		refusalErr = s.cfg.Admit(nc)
+		admitErr = s.cfg.Admit(nc)
 	}
 	c := newConn(s, l, nc, host)
 
-	s.mu.Lock()
-	limitErr := s.makeRoomFor(host)
-	if refusalErr != nil && limitErr == nil {
-		s.evictUnauthenticated(anyHost) // frees a file descriptor for the client's next attempt
-	}
-	refusalErr = cmp.Or(refusalErr, limitErr)
-	closed := s.mu.closed
-	if !closed && refusalErr == nil {
-		s.mu.conns[c] = struct{}{}
-		s.mu.addresses[host]++
-		s.wg.Add(1)
-	}
-	s.mu.Unlock()
-
+	closed, refusalErr := s.registerConn(c, host, admitErr)
 	switch {
 	case closed:
 		nc.Close()
@@ -188,6 +175,24 @@ func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	default:
 		go c.runConn()
 	}
+}
+
+// registerConn adds a connection to the server, unless the server is closed or the connection is refused.
+// refusalErr is admitErr, the result of Config.Admit, or else the error for a connection limit.
+func (s *Server) registerConn(c *Conn, host string, admitErr error) (closed bool, refusalErr error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	limitErr := s.makeRoomFor(host)
+	if admitErr != nil && limitErr == nil {
+		s.evictUnauthenticated(anyHost) // frees a file descriptor for the client's next attempt
+	}
+	refusalErr = cmp.Or(admitErr, limitErr)
+	if !s.mu.closed && refusalErr == nil {
+		s.mu.conns[c] = struct{}{}
+		s.mu.addresses[host]++
+		s.wg.Add(1)
+	}
+	return s.mu.closed, refusalErr
 }
 
 // makeRoomFor enforces the connection limits for a new connection from a host. At a limit, it evicts

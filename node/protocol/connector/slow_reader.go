@@ -38,11 +38,8 @@ func (c *Conn) exceedsWriteTimeout(stalledFor time.Duration) bool {
 	return c.s.cfg.WriteTimeout > 0 && stalledFor >= c.s.cfg.WriteTimeout
 }
 
-// writeSome writes to the socket for at most slowInterval. It returns errSlow if the client has not
-// read partMax bytes within one of these limits:
-//   - WriteTimeout, if it is set
-//   - ConnectTimeout, before the login
-//   - slowGrace, if the client holds output memory that other clients are waiting for
+// writeSome writes to the socket for at most slowInterval, and tracks the client's progress. An
+// incomplete write is not an error, unless checkStalled finds that the client is too slow.
 func (c *Conn) writeSome(b []byte) (n int, err error) {
 	progress := &c.progress
 	caughtUp := c.caughtUp.Swap(false)
@@ -56,25 +53,33 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	if progress.bytes >= partMax {
 		*progress = writeProgress{since: time.Now()}
 	}
-	if err == nil {
-		return n, nil
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, err
 	}
 
-	stalledFor := time.Since(progress.since)
-	switch {
-	case !errors.Is(err, os.ErrDeadlineExceeded):
+	if err := c.checkStalled(time.Since(progress.since)); err != nil {
 		return n, err
-	case c.exceedsWriteTimeout(stalledFor):
-		c.logLimit(&limit.Error{Setting: "--write-timeout", Err: errSlow})
-		return n, errSlow
-	case stalledFor >= c.s.cfg.ConnectTimeout && !c.isLoggedIn():
-		return n, errSlow
-	case stalledFor >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
-		c.s.cfg.Logger.Warn("slow client disconnected to free output memory", "remote", c.Host, "setting", "--output-memory")
-		return n, errSlow
 	}
 	c.drained.Broadcast() // waitForDrain also depends on the memory use of other clients
 	return n, nil
+}
+
+// checkStalled returns errSlow if the client has not read partMax bytes within one of these limits:
+//   - WriteTimeout, if it is set
+//   - ConnectTimeout, before the login
+//   - slowGrace, if the client holds output memory that other clients are waiting for
+func (c *Conn) checkStalled(stalledFor time.Duration) error {
+	switch {
+	case c.exceedsWriteTimeout(stalledFor):
+		c.logLimit(&limit.Error{Setting: "--write-timeout", Err: errSlow})
+		return errSlow
+	case stalledFor >= c.s.cfg.ConnectTimeout && !c.isLoggedIn():
+		return errSlow
+	case stalledFor >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
+		c.s.cfg.Logger.Warn("slow client disconnected to free output memory", "remote", c.Host, "setting", "--output-memory")
+		return errSlow
+	}
+	return nil
 }
 
 // fullWriter is the socket beneath a TLS connection. TLS cannot resume a partly written record, so

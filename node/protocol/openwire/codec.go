@@ -298,21 +298,25 @@ func (c *codec) visitMessage(v **Message) {
 	}
 }
 
-// visitArray reads or writes an array of structures. It appends one element at a time, so a false
-// count cannot cause a large allocation.
+// visitArray reads or writes an array of structures. It writes at most math.MaxInt16 elements.
 func (c *codec) visitArray(v *[]Structure) {
 	if !c.presenceFlag(*v != nil) {
 		return
 	}
-	if c.writing {
-		elements := (*v)[:min(len(*v), math.MaxInt16)]
-		c.Buf = binary.BigEndian.AppendUint16(c.Buf, uint16(len(elements)))
-		for i := range elements {
-			c.visitAny(&elements[i])
-		}
+	if !c.writing {
+		c.readArray(v)
 		return
 	}
+	elements := (*v)[:min(len(*v), math.MaxInt16)]
+	c.Buf = binary.BigEndian.AppendUint16(c.Buf, uint16(len(elements)))
+	for i := range elements {
+		c.visitAny(&elements[i])
+	}
+}
 
+// readArray reads a 16-bit count and that number of structures. It appends one element at a time, so a
+// false count cannot cause a large allocation.
+func (c *codec) readArray(v *[]Structure) {
 	b := c.Next(2)
 	if b == nil {
 		return
@@ -327,6 +331,7 @@ func (c *codec) visitArray(v *[]Structure) {
 		c.Fail("the arrays of the command have too many elements")
 		return
 	}
+
 	*v = []Structure{}
 	for i := 0; i < n && c.Err == nil; i++ {
 		var s Structure

@@ -192,18 +192,8 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 
 	m, isMessage := newStructure(tooLarge.Type).(*Message)
 	if isMessage && d.limit > bufferMax {
-		prefix := min(sizeLength+n, bufferMax)
-		if err := d.fillBuffer(prefix); err != nil {
+		if err := d.peekMessage(m, n, noMemory); err != nil {
 			return err
-		}
-		// Decode the leading fields that fit in the buffer.
-		frame := d.buf[d.begin:]
-		fields := frame[sizeLength+1 : prefix]
-		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: fields}})
-		// The message ID follows the transaction ID on the wire, so its presence shows that the
-		// producer and transaction were decoded.
-		if m.MessageID == (MessageID{}) {
-			return cmp.Or(noMemory, fmt.Errorf("%w: a message of %d bytes does not start with a message ID", ErrMalformed, n))
 		}
 		tooLarge.Producer = m.ProducerID
 		tooLarge.Transaction = m.TransactionID
@@ -211,6 +201,26 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 	d.begin += headerLength
 	d.skip = n - (headerLength - sizeLength)
 	return tooLarge
+}
+
+// peekMessage decodes into m the leading fields of a frame of n bytes, as far as they fit in the buffer.
+// It consumes no input. If the producer and the transaction do not fit, it returns noMemory, or
+// ErrMalformed if that is nil.
+func (d *Decoder) peekMessage(m *Message, n int, noMemory error) error {
+	prefix := min(sizeLength+n, bufferMax)
+	if err := d.fillBuffer(prefix); err != nil {
+		return err
+	}
+	frame := d.buf[d.begin:]
+	fields := frame[sizeLength+1 : prefix] // the fields follow the size and the type byte
+	m.visitFields(&codec{Cursor: primitive.Cursor{Buf: fields}})
+
+	// The message ID follows the transaction ID on the wire, so its presence shows that the
+	// producer and transaction were decoded.
+	if m.MessageID == (MessageID{}) {
+		return cmp.Or(noMemory, fmt.Errorf("%w: a message of %d bytes does not start with a message ID", ErrMalformed, n))
+	}
+	return nil
 }
 
 // skipOversized discards the rest of the frame that rejectOversized has rejected, if any.

@@ -76,6 +76,13 @@ func (c *conn) handleAck(ack *openwire.MessageAck) error {
 	}
 
 	co.updateMode(ack)
+	return c.applyAck(co, ack, tx)
+}
+
+// applyAck executes an acknowledgement according to its type. An unknown type fails the transaction tx.
+// For a pull consumer that has suppressed a duplicate, it repeats the last pull, because the application
+// is still waiting.
+func (c *conn) applyAck(co *consumer, ack *openwire.MessageAck, tx string) error {
 	var err error
 	switch ack.AckType {
 	case ackDelivered:
@@ -97,7 +104,6 @@ func (c *conn) handleAck(ack *openwire.MessageAck) error {
 		return nil
 	}
 
-	// Repeat the last pull after a suppressed duplicate, because the application is still waiting.
 	suppressed := err == nil && isSuppressed(ack)
 	isPullConsumer := co.prefetch == 0
 	if suppressed && isPullConsumer && co.lastPull != nil {

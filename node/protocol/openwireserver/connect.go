@@ -76,8 +76,7 @@ func (c *conn) handleWireFormat(info *openwire.WireFormatInfo) error {
 	return nil
 }
 
-// handleConnectionInfo logs the client in, and sets the read timeout and the frame size limit. For a
-// reconnected client, it starts to track replayed transactions.
+// handleConnectionInfo logs the client in and configures the connection for it.
 func (c *conn) handleConnectionInfo(info *openwire.ConnectionInfo) error {
 	// After a logout, the frame can be larger than the first login.
 	if size := len(info.ConnectionID.Value) + len(info.ClientID) + len(info.UserName); size > openwire.LoginMax {
@@ -98,8 +97,18 @@ func (c *conn) handleConnectionInfo(info *openwire.ConnectionInfo) error {
 		c.Session.Shovel.RequireReceiver()
 		c.Session.Shovel.EnableMigration() // the client is "baton queue migrate"
 	}
+	c.setClient(info)
 
-	// The connection retains the command, so clear the password and the unused fields.
+	// Disconnect on expiry, or the client would suppress the requeued messages as duplicates.
+	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) })
+	c.Session.JMS.SetProcess(c.processID())
+	c.setReadLimits()
+	return c.sendResponse(&info.BaseCommand)
+}
+
+// setClient retains the command of a successful login, without its password and its unused fields. For a
+// reconnected client, it starts to track replayed transactions.
+func (c *conn) setClient(info *openwire.ConnectionInfo) {
 	info.Password = ""
 	info.ClientIP = ""
 	info.BrokerPath = nil
@@ -112,14 +121,13 @@ func (c *conn) handleConnectionInfo(info *openwire.ConnectionInfo) error {
 			commandIDs: map[int32]uint64{},
 		}
 	}
+}
 
-	// Disconnect on expiry, or the client would suppress the requeued messages as duplicates.
-	c.Session.JMS.OnExpiry(func(why error) { c.Evict(why.Error()) })
-	c.Session.JMS.SetProcess(c.processID())
+// setReadLimits sets the read timeout and the frame size limit for a client that has logged in.
+func (c *conn) setReadLimits() {
 	c.ReadTimeout = 2 * c.format.Inactivity
 	overhead := max(c.Config().MaxPropertiesSize+fieldsMax, frameOverhead)
 	c.dec.Limit(int(c.Config().BodyMax + overhead))
-	return c.sendResponse(&info.BaseCommand)
 }
 
 // CloseConsumers implements [connector.Handler].

@@ -65,6 +65,16 @@ func (c *conn) handleConsumerInfo(info *openwire.ConsumerInfo) error {
 			broker.ErrFull, len(c.consumers))
 	}
 
+	co, err := c.addConsumer(info, from)
+	if err != nil {
+		return err
+	}
+	return c.startConsumer(co, info)
+}
+
+// addConsumer subscribes a new consumer and adds it to the connection. The consumer of a reconnected
+// client begins in probing mode, unless it is a browser.
+func (c *conn) addConsumer(info *openwire.ConsumerInfo, from []destination.Destination) (*consumer, error) {
 	co := &consumer{
 		conn:     c,
 		id:       info.ConsumerID,
@@ -76,17 +86,22 @@ func (c *conn) handleConsumerInfo(info *openwire.ConsumerInfo) error {
 	if c.client.FailoverReconnect && !info.Browser {
 		co.startProbing()
 	}
+
 	options, err := co.subscribeOptions(info, from)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	co.sub, err = c.Session.Subscribe(options)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c.RecordSubscription(&options, info.OptimizedAcknowledge)
 	c.consumers[co.id] = co
+	return co, nil
+}
 
+// startConsumer sends the response to a ConsumerInfo, and then starts the deliveries to its consumer.
+func (c *conn) startConsumer(co *consumer, info *openwire.ConsumerInfo) error {
 	c.Session.Start(co.sub)
 	co.setPrefetch(co.prefetch) // reapply the prefetch, which is limited to 1 in probing mode
 	if info.Browser {
@@ -197,7 +212,7 @@ func (co *consumer) releaseMemory() {
 }
 
 // appendDelivery appends a MessageDispatch. A dispatch without a message marks the end of a browse
-// or an empty pull.
+// or an empty pull. A large body is returned as a detached body instead of being copied.
 func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connector.DetachedBody) {
 	dispatch := openwire.MessageDispatch{ConsumerID: co.id}
 	if d.End {
@@ -205,29 +220,10 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 	}
 
 	m := co.conn.convertDelivery(d)
-	if m.Destination.IsNull() {
-		m.Destination = co.from
-		if d.Destination != "" {
-			m.Destination = convert.Destination(d.Destination)
-		}
-	}
-	co.lastTag.Store(d.Tag)
-	m.MessageID.BrokerSequenceID = co.conn.tagOffset + int64(d.Tag)
-	m.BrokerInTime = m.Timestamp
-	m.BrokerOutTime = time.Now().UnixMilli()
+	co.setDeliveryFields(m, d)
 	co.setRedeliveryFields(m, d)
 	dispatch.RedeliveryCounter = m.RedeliveryCounter
-	redeliversPoison := d.Redelivery != nil && d.Redelivery.RedeliverPoison
-	if co.conn.format.Shovel {
-		m.SetShovelInfo(openwire.ShovelInfo{
-			CopyID:    d.CopyID(),
-			Inherited: d.Inherited,
-			Padded:    int(m.RedeliveryCounter) > d.Redeliveries,
-		})
-	} else if d.Redeliveries > 0 && redeliversPoison {
-		delay := d.Redelivery.DelayOf(uint32(d.Redeliveries))
-		convert.SetRedeliveryDelay(m, delay, co.conn.usesModifiedUTF8())
-	}
+	co.addDeliveryProperties(m, d)
 	dispatch.Destination = m.Destination
 	dispatch.Message = m
 
@@ -240,6 +236,37 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) ([]byte, connec
 		body = nil
 	}
 	return b, connector.DetachedBody{At: bodyOffset, Bytes: body}
+}
+
+// setDeliveryFields sets the broker's sequence ID and times in an outgoing message, and its destination
+// if it has none. It records the delivery as the consumer's latest.
+func (co *consumer) setDeliveryFields(m *openwire.Message, d *broker.Delivery) {
+	if m.Destination.IsNull() {
+		m.Destination = co.from
+		if d.Destination != "" {
+			m.Destination = convert.Destination(d.Destination)
+		}
+	}
+	co.lastTag.Store(d.Tag)
+	m.MessageID.BrokerSequenceID = co.conn.tagOffset + int64(d.Tag)
+	m.BrokerInTime = m.Timestamp
+	m.BrokerOutTime = time.Now().UnixMilli()
+}
+
+// addDeliveryProperties adds the shovel information to a message for a shovel. For other clients, it adds
+// the redelivery delay if the policy redelivers poison messages. Call it after setRedeliveryFields.
+func (co *consumer) addDeliveryProperties(m *openwire.Message, d *broker.Delivery) {
+	redeliversPoison := d.Redelivery != nil && d.Redelivery.RedeliverPoison
+	if co.conn.format.Shovel {
+		m.SetShovelInfo(openwire.ShovelInfo{
+			CopyID:    d.CopyID(),
+			Inherited: d.Inherited,
+			Padded:    int(m.RedeliveryCounter) > d.Redeliveries,
+		})
+	} else if d.Redeliveries > 0 && redeliversPoison {
+		delay := d.Redelivery.DelayOf(uint32(d.Redeliveries))
+		convert.SetRedeliveryDelay(m, delay, co.conn.usesModifiedUTF8())
+	}
 }
 
 // convertDelivery converts a delivered message or advisory to its OpenWire form.

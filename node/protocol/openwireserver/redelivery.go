@@ -197,33 +197,39 @@ func (co *consumer) updateMode(ack *openwire.MessageAck) {
 		return
 	}
 	acksLatest := co.conn.deliveryTag(ack.LastMessageID.BrokerSequenceID) == co.lastTag.Load()
+	modeChanged := co.recordAckEvent(ack, acksLatest)
+	if modeChanged {
+		co.setPrefetch(co.prefetch)
+	}
+}
 
+// recordAckEvent passes an acknowledgement to the delivery mode's state machine, and reports whether the
+// mode has changed. acksLatest is true if it acknowledges the consumer's latest delivery.
+func (co *consumer) recordAckEvent(ack *openwire.MessageAck, acksLatest bool) (modeChanged bool) {
 	r := &co.redelivery
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	before := r.state.Mode()
 	if !ack.TransactionID.IsNull() {
 		r.transacted = true
 	}
-	if suppressed {
+
+	switch {
+	case isSuppressed(ack):
 		// The client also suppresses an alias that it has seen, so the next alias must differ.
 		if !r.suppressed || isAlias(ack.LastMessageID) {
 			r.nonce = rand.Uint32()
 		}
 		r.suppressed = true
 		r.handle(deliverymode.Suppressed)
-	} else if r.probing() && acksLatest {
-		if r.transacted || ack.AckType == ackDelivered {
-			r.handle(deliverymode.Retained)
-		} else {
-			r.handle(deliverymode.Acknowledged)
-		}
+	case !r.probing() || !acksLatest:
+		// The acknowledgement does not answer a probe.
+	case r.transacted || ack.AckType == ackDelivered:
+		r.handle(deliverymode.Retained)
+	default:
+		r.handle(deliverymode.Acknowledged)
 	}
-	changed := r.state.Mode() != before
-	r.mu.Unlock()
-
-	if changed {
-		co.setPrefetch(co.prefetch)
-	}
+	return r.state.Mode() != before
 }
 
 // setRedeliveryFields sets the ID and the redelivery fields of an outgoing message.

@@ -64,12 +64,15 @@ func (c *conn) trackReplay(cmd openwire.Command) error {
 		r.commandIDs = nil
 		return c.reserveOrDisconnect(&r.memory, 0) // releases the reservation
 	}
+
+	// Count the command for each open transaction that began before it, to detect missing commands.
 	isNew := r.recordCommandID(commandID)
 	for _, tx := range r.open {
 		if isNew && commandID > tx.begin {
 			tx.received++
 		}
 	}
+
 	switch x := cmd.(type) {
 	case *openwire.Message:
 		if tx := r.open[x.TransactionID]; tx != nil {

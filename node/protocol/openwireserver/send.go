@@ -175,24 +175,10 @@ func (c *conn) refuseOversized(tooLarge *openwire.TooLargeError) {
 // submitMessage validates and converts a message, and passes it to the broker as a send, a scheduled
 // send or a request to the scheduler.
 func (c *conn) submitMessage(msg *openwire.Message) error {
-	if maximum := c.Config().BodyMax; int64(len(msg.Content)) > maximum {
-		return limit.Errorf("--max-body", "%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(msg.Content), maximum)
-	}
-	if err := c.checkProperties(msg.Properties); err != nil {
-		return err
-	}
-	to, err := c.parseDestinations(msg.Destination)
+	to, err := c.validateMessage(msg)
 	if err != nil {
 		return err
 	}
-	c.Session.Temporaries.Await(to)
-	if err := c.checkReplyTo(msg.ReplyTo); err != nil {
-		return err
-	}
-	if err := checkMessageID(msg.MessageID); err != nil {
-		return err
-	}
-
 	m, plan, err := c.parseMessage(msg)
 	defer func() { c.headers = broker.ReuseHeaders(m.Headers) }()
 	if err != nil {
@@ -223,6 +209,29 @@ func (c *conn) submitMessage(msg *openwire.Message) error {
 		return c.Session.Schedules.Send(to, m, plan, tx, c.messageReceipt(msg))
 	}
 	return c.Session.Send(to, m, tx, c.messageReceipt(msg))
+}
+
+// validateMessage checks the body size, properties, addresses and ID of a message, and returns its
+// destinations. It can wait for a temporary destination among them.
+func (c *conn) validateMessage(msg *openwire.Message) ([]destination.Destination, error) {
+	if maximum := c.Config().BodyMax; int64(len(msg.Content)) > maximum {
+		return nil, limit.Errorf("--max-body", "%w (the body has %d bytes, limit %d)", broker.ErrMessageSize, len(msg.Content), maximum)
+	}
+	if err := c.checkProperties(msg.Properties); err != nil {
+		return nil, err
+	}
+	to, err := c.parseDestinations(msg.Destination)
+	if err != nil {
+		return nil, err
+	}
+	c.Session.Temporaries.Await(to)
+	if err := c.checkReplyTo(msg.ReplyTo); err != nil {
+		return nil, err
+	}
+	if err := checkMessageID(msg.MessageID); err != nil {
+		return nil, err
+	}
+	return to, nil
 }
 
 // checkReplyTo verifies that a reply destination, if there is one, is valid and allowed for the user.

@@ -58,7 +58,8 @@ func (c *conn) isPrepared(id openwire.TransactionID) bool {
 // xaReadOnly is XA_RDONLY, the result of preparing a transaction that has nothing to commit.
 const xaReadOnly = 3
 
-// handleXA executes an XA operation of a transaction manager, including XA recovery.
+// handleXA executes an XA operation of a transaction manager, including XA recovery. A rollback first
+// cancels a pending prepare, and is complete if that leaves no open transaction.
 func (c *conn) handleXA(info *openwire.TransactionInfo, name string) error {
 	receipt := noReceipt
 	if info.ResponseRequired {
@@ -73,56 +74,73 @@ func (c *conn) handleXA(info *openwire.TransactionInfo, name string) error {
 		}
 	}
 
-	open := c.Session.JMS.IsOpen(name)
-	prepared := c.Session.XA.IsPrepared(name)
+	tx := xaStatus{
+		name:     name,
+		open:     c.Session.JMS.IsOpen(name),
+		prepared: c.Session.XA.IsPrepared(name),
+	}
 	switch info.Operation {
 	case txRecover:
 		c.sendPreparedList(info.CommandID)
 		return nil
-
 	case txBegin, txEnd:
-		if prepared {
+		if tx.prepared {
 			return c.sendResponse(&info.BaseCommand)
 		}
 		if info.Operation == txBegin {
 			return c.startBranch(info, name)
 		}
 		return c.endBranch(info, name)
-
 	case txPrepare:
-		if !open && !prepared {
-			return &xaException{xaUnknown, errors.New("unknown XA transaction")}
-		}
-		hasWork, err := c.Session.XA.Prepare(name, receipt)
-		if err != nil {
-			return err
-		}
-		if !hasWork && receipt != noReceipt {
-			c.writeCommand(&openwire.IntegerResponse{CorrelationID: info.CommandID, Result: xaReadOnly})
-		}
-		return nil
-
+		return c.prepareXA(info, tx, receipt)
 	case txCommitOnePhase, txCommit, txRollback, txForget:
-		commit := info.Operation == txCommitOnePhase || info.Operation == txCommit
-		prepareReplayed := c.replay.endTransaction(info.TransactionID)
-		switch {
-		case prepared:
-			return c.completePrepared(name, commit, receipt)
-		case prepareReplayed && !open && info.Operation != txCommitOnePhase:
-			// The previous leader completed the transaction, but its response was lost.
-			c.writeReceipt(receipt)
-			return nil
-		case !open:
-			return &xaException{xaUnknown, errors.New("unknown XA transaction")}
-		case info.Operation == txCommit:
-			return &xaException{xaProtocol, errors.New("the transaction is not prepared")}
-		case commit:
-			return c.Session.Commit(name, receipt)
-		default:
-			return c.Session.Rollback(name, receipt)
-		}
+		return c.completeXA(info, tx, receipt)
 	}
 	return &xaException{xaInvalid, fmt.Errorf("unknown XA operation %d", info.Operation)}
+}
+
+// xaStatus is the state of an XA transaction before an operation is executed.
+type xaStatus struct {
+	name     string
+	open     bool
+	prepared bool
+}
+
+// prepareXA prepares an XA transaction. It answers that the transaction is read-only if it has no work.
+func (c *conn) prepareXA(info *openwire.TransactionInfo, tx xaStatus, receipt string) error {
+	if !tx.open && !tx.prepared {
+		return &xaException{xaUnknown, errors.New("unknown XA transaction")}
+	}
+	hasWork, err := c.Session.XA.Prepare(tx.name, receipt)
+	if err != nil {
+		return err
+	}
+	if !hasWork && receipt != noReceipt {
+		c.writeCommand(&openwire.IntegerResponse{CorrelationID: info.CommandID, Result: xaReadOnly})
+	}
+	return nil
+}
+
+// completeXA commits or rolls back an XA transaction. It treats a forget operation as a rollback.
+func (c *conn) completeXA(info *openwire.TransactionInfo, tx xaStatus, receipt string) error {
+	commit := info.Operation == txCommitOnePhase || info.Operation == txCommit
+	prepareReplayed := c.replay.endTransaction(info.TransactionID)
+	switch {
+	case tx.prepared:
+		return c.completePrepared(tx.name, commit, receipt)
+	case prepareReplayed && !tx.open && info.Operation != txCommitOnePhase:
+		// The previous leader completed the transaction, but its response was lost.
+		c.writeReceipt(receipt)
+		return nil
+	case !tx.open:
+		return &xaException{xaUnknown, errors.New("unknown XA transaction")}
+	case info.Operation == txCommit:
+		return &xaException{xaProtocol, errors.New("the transaction is not prepared")}
+	case commit:
+		return c.Session.Commit(tx.name, receipt)
+	default:
+		return c.Session.Rollback(tx.name, receipt)
+	}
 }
 
 // sendPreparedList answers an XA recovery request with the IDs of the prepared transactions.

@@ -222,8 +222,8 @@ func (d *Decoder) readFrame() error {
 	return d.readBody()
 }
 
-// readHeaders reads and unescapes the headers. Small headers are substrings of one string, which
-// saves allocations. Large headers are not, or a short name that is kept would retain all of them.
+// readHeaders reads and unescapes the headers, and enforces their limits. The headers of a CONNECT frame
+// follow the rules of STOMP 1.0, which has no escapes.
 func (d *Decoder) readHeaders() error {
 	d.head = d.head[:0]
 	d.spans = d.spans[:0]
@@ -239,7 +239,8 @@ func (d *Decoder) readHeaders() error {
 			return err
 		}
 		if d.endsHeaders(line) {
-			break
+			d.buildHeaders()
+			return nil
 		}
 		total += len(line) + len("\n")
 		if total > d.limits.HeaderBytes {
@@ -256,20 +257,24 @@ func (d *Decoder) readHeaders() error {
 			return err
 		}
 	}
+}
 
+// buildHeaders converts d.head and d.spans to the frame's headers. Small headers are substrings of one
+// string, which saves allocations. Large headers are not, or a short name that is kept would retain all
+// of them.
+func (d *Decoder) buildHeaders() {
 	if len(d.head) > sharedTextMax {
 		for _, s := range d.spans {
 			text := string(d.head[s.name:s.end])
 			split := s.value - s.name
 			d.frame.Headers = append(d.frame.Headers, Header{Name: text[:split], Value: text[split:]})
 		}
-		return nil
+		return
 	}
 	text := string(d.head)
 	for _, s := range d.spans {
 		d.frame.Headers = append(d.frame.Headers, Header{Name: text[s.name:s.value], Value: text[s.value:s.end]})
 	}
-	return nil
 }
 
 // endsHeaders reports whether a line is the blank line after the headers. A lenient decoder also
@@ -311,6 +316,7 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 // readLine returns the next line without its terminator. The result aliases the read buffer. If the
 // line is longer than maximum bytes, the error names the setting and calls the line `what`.
 func (d *Decoder) readLine(setting, what string, maximum int) ([]byte, error) {
+	// Read until the buffer contains a newline.
 	length := 0 // bytes of the line that have been searched
 	for {
 		unsearched := d.buf[d.begin+length : d.end]
@@ -331,6 +337,7 @@ func (d *Decoder) readLine(setting, what string, maximum int) ([]byte, error) {
 		}
 	}
 
+	// Consume the line and remove its terminator.
 	line := d.buf[d.begin : d.begin+length]
 	d.begin += length + 1
 	if err := d.countBytes(length + 1); err != nil {
@@ -340,6 +347,8 @@ func (d *Decoder) readLine(setting, what string, maximum int) ([]byte, error) {
 	if endsWithCR && d.version != V11 { // in STOMP 1.1, a carriage return is part of the line
 		line = line[:length-1]
 	}
+
+	// Validate the content.
 	if len(line) > maximum {
 		return nil, tooLargeError(setting, what+" length in bytes", maximum)
 	}
@@ -382,30 +391,41 @@ func (d *Decoder) readSizedBody(length string) error {
 		d.body = d.limiter.Buffer(n)
 	}
 
+	if err := d.fillBody(n); err != nil {
+		return err
+	}
+	return d.readTerminator()
+}
+
+// fillBody reads until d.body has n bytes. It takes the bytes in the read buffer first.
+func (d *Decoder) fillBody(n int) error {
 	for len(d.body) < n {
-		if d.begin < d.end {
-			take := min(d.end-d.begin, n-len(d.body))
+		missing := n - len(d.body)
+		switch {
+		case d.begin < d.end:
+			take := min(d.end-d.begin, missing)
 			d.body = growBody(d.body, n)
 			d.body = append(d.body, d.buf[d.begin:d.begin+take]...)
 			d.begin += take
-			continue
-		}
-		if n-len(d.body) < bufferMin { // use the read buffer, so that one read can also fetch the next frame
+		case missing < bufferMin: // use the read buffer, so that one read can also fetch the next frame
 			if err := d.fillBuffer(); err != nil {
 				return err
 			}
-			continue
-		}
-		// Read a large remainder directly into the body.
-		d.body = growBody(d.body, n)
-		free := d.body[len(d.body):min(cap(d.body), n)]
-		got, err := d.r.Read(free)
-		d.body = d.body[:len(d.body)+got]
-		if got == 0 && err != nil {
-			return err
+		default: // read a large remainder directly into the body
+			d.body = growBody(d.body, n)
+			free := d.body[len(d.body):min(cap(d.body), n)]
+			got, err := d.r.Read(free)
+			d.body = d.body[:len(d.body)+got]
+			if got == 0 && err != nil {
+				return err
+			}
 		}
 	}
+	return nil
+}
 
+// readTerminator reads the NUL byte that must follow a body with a content-length.
+func (d *Decoder) readTerminator() error {
 	for d.begin == d.end {
 		if err := d.fillBuffer(); err != nil {
 			return err

@@ -23,6 +23,8 @@ func adaptFrame(f *stomp.Frame) {
 	case stomp.CmdSend:
 		adaptSend(f)
 	}
+
+	// Normalize the header values that any command can have.
 	for i := range f.Headers {
 		h := &f.Headers[i]
 		switch h.Name {

@@ -92,18 +92,25 @@ func (c *conn) ServeClient() error {
 			return err
 		}
 
-		receipt := ""
-		if f != nil {
-			receipt = f.Get("receipt")
-		} else if errors.Is(refused.cause, stomp.ErrTooLarge) { // without the receipt ID, the client would resend the frame
-			receipt = c.dec.RejectedHeader("receipt")
-		}
-		c.sendRefusal(operationOf(f), refused, receipt)
+		c.sendRefusal(operationOf(f), refused, c.refusedReceipt(f, refused))
 		if refused.fatal {
 			c.Config().Logger.Debug("client rejected", "remote", c.Host, "cause", refused.text)
 			return nil
 		}
 	}
+}
+
+// refusedReceipt returns the receipt header of a refused frame, or "". f is nil if the frame could not be
+// decoded. For a frame that is too large, it asks the decoder, because the client would resend the frame
+// without the receipt ID.
+func (c *conn) refusedReceipt(f *stomp.Frame, refused *refusal) string {
+	switch {
+	case f != nil:
+		return f.Get("receipt")
+	case errors.Is(refused.cause, stomp.ErrTooLarge):
+		return c.dec.RejectedHeader("receipt")
+	}
+	return ""
 }
 
 // serveFrame reads and handles one frame. For a malformed or oversized frame, it returns no frame

@@ -63,10 +63,8 @@ func (c *conn) newConsumer(id string, destinations []destination.Destination) *c
 }
 
 // appendMessage appends a MESSAGE frame. The broker's headers precede the producer's, so they take
-// precedence. For a message that was published to a topic, the first stored header is the
-// destination.
+// precedence. A large body is returned as a detached body instead of being copied.
 func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connector.DetachedBody) {
-	v := c.version
 	b = append(b, c.prefix...)
 	if d.End { // the end of a browse
 		b = append(b, c.destinationHeader...)
@@ -75,30 +73,57 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	}
 
 	m, form := c.plainMessage(d)
-	storesDestination := len(m.Headers) > 0 && m.Headers[0].Name == "destination"
-	if !storesDestination {
-		if d.Destination != "" {
-			b = stomp.AppendHeader(b, v, "destination", d.Destination)
-		} else {
-			b = append(b, c.destinationHeader...)
-		}
+	b = c.appendDestination(b, d, m)
+	b = c.appendIDs(b, d, m)
+	if c.shovel {
+		b = c.appendShovelHeaders(b, d, m, form)
 	}
+	b = c.appendDeliveryHeaders(b, d, m)
+	b, hasLength := c.appendStoredHeaders(b, m.Headers)
+	if hasLength || bytes.IndexByte(m.Body, 0) >= 0 { // without a length, a NUL byte would end the frame
+		b = stomp.AppendNumber(b, contentLength, int64(len(m.Body)))
+	}
+
+	if len(m.Body) >= connector.DetachMin { // the body follows the newline that ends the headers
+		return stomp.AppendBody(b, nil), connector.DetachedBody{At: len(b) + 1, Bytes: m.Body}
+	}
+	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
+}
+
+// appendDestination appends the destination header. It appends nothing for a message that was published
+// to a topic, because the first stored header of that message is the destination.
+func (c *consumer) appendDestination(b []byte, d *broker.Delivery, m *record.Message) []byte {
+	storesDestination := len(m.Headers) > 0 && m.Headers[0].Name == "destination"
+	switch {
+	case storesDestination:
+		return b
+	case d.Destination != "":
+		return stomp.AppendHeader(b, c.version, "destination", d.Destination)
+	}
+	return append(b, c.destinationHeader...)
+}
+
+// appendIDs appends the headers that the client uses to acknowledge a delivery: message-id and, in
+// STOMP 1.2, ack. It records the delivery if the consumer acknowledges by message ID.
+func (c *consumer) appendIDs(b []byte, d *broker.Delivery, m *record.Message) []byte {
 	messageID := m.ID
 	if c.deliveries != nil {
 		messageID = c.deliveries.add(c, d)
 	}
-	b = stomp.AppendHeader(b, v, "message-id", messageID)
-	if v == stomp.V12 && d.Subscription.Mode() != broker.Auto { // see parseAckID for the format
+	b = stomp.AppendHeader(b, c.version, "message-id", messageID)
+	if c.version == stomp.V12 && d.Subscription.Mode() != broker.Auto { // see parseAckID for the format
 		b = append(b, "ack:"...)
 		b = strconv.AppendUint(b, c.number, 10)
 		b = append(b, '-')
 		b = strconv.AppendUint(b, d.Tag, 10)
 		b = append(b, '\n')
 	}
-	if c.shovel {
-		b = c.appendShovelHeaders(b, d, m, form)
-	}
+	return b
+}
 
+// appendDeliveryHeaders appends the headers that come from the state of a delivery and from the fields of
+// its message.
+func (c *consumer) appendDeliveryHeaders(b []byte, d *broker.Delivery, m *record.Message) []byte {
 	if d.Redelivered || d.Inherited {
 		b = append(b, "redelivered:true\n"...)
 	}
@@ -107,7 +132,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	}
 	b = c.appendField(b, m.Headers, "expires", m.Deadline)
 	if id, _, _ := record.SplitDedupID(m.DedupID); id != "" {
-		b = stomp.AppendHeader(b, v, DedupHeader, id)
+		b = stomp.AppendHeader(b, c.version, DedupHeader, id)
 	}
 	if d.First {
 		b = append(b, "JMSXGroupFirstForConsumer:true\n"...)
@@ -117,15 +142,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 	if m.Transient && c.markTransient {
 		b = append(b, "persistent:false\n"...)
 	}
-
-	b, hasLength := c.appendStoredHeaders(b, m.Headers)
-	if hasLength || bytes.IndexByte(m.Body, 0) >= 0 { // without a length, a NUL byte would end the frame
-		b = stomp.AppendNumber(b, contentLength, int64(len(m.Body)))
-	}
-	if len(m.Body) >= connector.DetachMin { // the body follows the newline that ends the headers
-		return stomp.AppendBody(b, nil), connector.DetachedBody{At: len(b) + 1, Bytes: m.Body}
-	}
-	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
+	return b
 }
 
 // appendStoredHeaders appends the producer's headers except content-length, and reports whether

@@ -131,32 +131,71 @@ const heartbeatFloor = 100 * time.Millisecond
 
 // handleConnect negotiates the version and heartbeats, and authenticates the client.
 func (c *conn) handleConnect(f *stomp.Frame) error {
-	const noSetting = "" // no broker setting causes these handshake failures
+	version, err := c.negotiateVersion(f)
+	if err != nil {
+		return err
+	}
+	heartBeat, err := c.negotiateHeartBeat(f)
+	if err != nil {
+		return err
+	}
+	c.shovel = f.Get(stomp.HeaderShovel) == "true"
+	c.likeActiveMQ = c.cfg.LikeActiveMQ && !c.shovel
+	clientID, err := c.logIn(f, heartBeat)
+	if err != nil {
+		return err
+	}
+
+	c.connected = true
+	c.dec.Configure(version, c.cfg.Limits)
+	if c.likeActiveMQ {
+		c.idPrefix = c.Session.UseOwnIDPrefix()
+	}
+	if c.likeActiveMQ && clientID == "" {
+		c.Session.Durables.GenerateClientID()
+	}
+	return c.confirmConnect(f, clientID, heartBeat)
+}
+
+// noSetting is the setting that is reported for a handshake failure that no broker setting causes.
+const noSetting = ""
+
+// negotiateVersion sets and returns the STOMP version for a CONNECT frame. If the client accepts no
+// supported version, it returns a fatal refusal that lists them.
+func (c *conn) negotiateVersion(f *stomp.Frame) (stomp.Version, error) {
 	version, err := panics.Parse(stomp.Negotiate, f.Get("accept-version"))
 	if panics.InParser(err) {
-		return err
+		return version, err
 	}
 	if err != nil {
 		c.RecordFailedHandshake(noSetting, "unsupported STOMP version")
-		return &refusal{text: err.Error(), fatal: true, versions: stomp.Versions}
+		return version, &refusal{text: err.Error(), fatal: true, versions: stomp.Versions}
 	}
 	c.version.Store(uint32(version))
+	return version, nil
+}
 
+// negotiateHeartBeat sets the heartbeat interval and the read timeout for a CONNECT frame, and returns the
+// broker's heart-beat values. It returns a fatal refusal for an invalid heart-beat header.
+func (c *conn) negotiateHeartBeat(f *stomp.Frame) (stomp.HeartBeat, error) {
 	requested, err := panics.Parse(stomp.ParseHeartBeat, f.Get("heart-beat"))
 	if panics.InParser(err) {
-		return err
+		return stomp.HeartBeat{}, err
 	}
 	if err != nil {
 		c.RecordFailedHandshake(noSetting, "invalid heart-beat header")
-		return newFatalRefusal("%s", err)
+		return stomp.HeartBeat{}, newFatalRefusal("%s", err)
 	}
 	heartBeat := stomp.NegotiateHeartBeat(requested, heartbeatFloor)
 	c.HeartbeatInterval.Store(int64(heartBeat.Offer))
 	c.ReadTimeout = heartBeat.Want * time.Duration(c.cfg.HeartBeatGrace)
+	return heartBeat, nil
+}
 
-	c.shovel = f.Get(stomp.HeaderShovel) == "true"
-	c.likeActiveMQ = c.cfg.LikeActiveMQ && !c.shovel
-	clientID := f.Get("client-id")
+// logIn authenticates the client of a CONNECT frame and returns its client ID, which may be empty. It
+// returns connector.ErrDisconnected or a fatal refusal.
+func (c *conn) logIn(f *stomp.Frame, heartBeat stomp.HeartBeat) (clientID string, err error) {
+	clientID = f.Get("client-id")
 	if id := stomp.Unescape(clientID); c.likeActiveMQ && !strings.ContainsAny(id, "\r\n") {
 		clientID = id // ActiveMQ stores durable subscriptions under the unescaped ID
 	}
@@ -170,21 +209,12 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		SendsHeartbeats:   heartBeat.Want > 0,
 	})
 	if errors.Is(err, connector.ErrDisconnected) {
-		return err
+		return "", err
 	}
 	if err != nil {
-		return newFatalRefusal("%s", err)
+		return "", newFatalRefusal("%s", err)
 	}
-
-	c.connected = true
-	c.dec.Configure(version, c.cfg.Limits)
-	if c.likeActiveMQ {
-		c.idPrefix = c.Session.UseOwnIDPrefix()
-	}
-	if c.likeActiveMQ && clientID == "" {
-		c.Session.Durables.GenerateClientID()
-	}
-	return c.confirmConnect(f, clientID, heartBeat)
+	return clientID, nil
 }
 
 // confirmConnect answers the CONNECT frame of a client that has logged in. The client ID may be empty.

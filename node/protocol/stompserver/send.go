@@ -162,52 +162,18 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 	var hasLength, hasTimestamp bool
 	isFirst := firstOccurrences(f.Headers)
 	for i := range f.Headers {
-		h := &f.Headers[i]
 		if !isFirst(i) {
 			continue
 		}
-		switch h.Name {
-		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "transaction",
-			deliveryCount, schedule.HeaderJob, jms.Header, stomp.HeaderInherited, broker.HeaderOriginalDestination:
-			// These headers are not stored. A forged original destination would let a dead-letter retry
-			// bypass authorization.
-		case jms.PropertyUser: // ActiveMQ also removes this header, but a shovel copies it from a JMS message
-			if c.shovel && !c.Session.Identity.Isolated() {
-				c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
-			}
-		case contentLength:
-			hasLength = true
-		case "persistent":
-			// Like ActiveMQ, deliver persistent:true only if the producer sent it.
-			if value := strings.TrimSpace(h.Value); strings.EqualFold(value, "true") {
-				c.headers = append(c.headers, headerField{Name: h.Name, Value: "true"})
-				m.Transient = false
-			} else if strings.EqualFold(value, "false") {
-				m.Transient = true
-			}
-		case "timestamp":
-			hasTimestamp = true
-			if err := parseBounded(h, &m.Timestamp, 0, math.MaxInt64); err != nil {
-				return m, err
-			}
-		case "priority", "expires", DedupHeader, schedule.HeaderDelay, schedule.HeaderPeriod, schedule.HeaderRepeat, schedule.HeaderCron:
-			if err := c.parseDeliveryHeader(&m, h); err != nil {
-				return m, err
-			}
-		case replyTo:
-			to, err := c.resolveReplyTo(h.Value)
-			if err != nil {
-				return m, err
-			}
-			c.headers = append(c.headers, headerField{Name: h.Name, Value: to})
-		default:
-			if strings.HasPrefix(h.Name, "AMQ_SCHEDULE") && !c.likeActiveMQ { // ignoring the header would deliver the message early
-				return m, newRefusal("the %s header is not supported", h.Name)
-			}
-			c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
+		h := &f.Headers[i]
+		hasLength = hasLength || h.Name == contentLength
+		hasTimestamp = hasTimestamp || h.Name == "timestamp"
+		if err := c.parseSendHeader(&m, h); err != nil {
+			return m, err
 		}
 	}
 
+	// A stored content-length header marks a bytes message. Its value is computed for each delivery.
 	if kind, ok := f.Lookup("amq-msg-type"); ok {
 		hasLength = strings.EqualFold(kind, "bytes")
 		if !hasLength && !strings.EqualFold(kind, "text") {
@@ -215,14 +181,54 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 		}
 	}
 	if hasLength {
-		// Record only that content-length was present. Its value is computed for each delivery.
 		c.headers = append(c.headers, headerField{Name: contentLength})
 	}
+
 	if !hasTimestamp {
 		m.Timestamp = time.Now().UnixMilli()
 	}
 	m.Headers = c.headers
 	return m, nil
+}
+
+// parseSendHeader applies one header of a SEND frame to m or c.plan, adds it to c.headers, or drops it.
+func (c *conn) parseSendHeader(m *record.Message, h *stomp.Header) error {
+	switch h.Name {
+	case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "transaction",
+		deliveryCount, schedule.HeaderJob, jms.Header, stomp.HeaderInherited, broker.HeaderOriginalDestination:
+		// These headers are not stored. A forged original destination would let a dead-letter retry
+		// bypass authorization.
+	case contentLength:
+		// parseMessage stores this header without its value.
+	case jms.PropertyUser: // ActiveMQ also removes this header, but a shovel copies it from a JMS message
+		if c.shovel && !c.Session.Identity.Isolated() {
+			c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
+		}
+	case "persistent":
+		// Like ActiveMQ, deliver persistent:true only if the producer sent it.
+		if value := strings.TrimSpace(h.Value); strings.EqualFold(value, "true") {
+			c.headers = append(c.headers, headerField{Name: h.Name, Value: "true"})
+			m.Transient = false
+		} else if strings.EqualFold(value, "false") {
+			m.Transient = true
+		}
+	case "timestamp":
+		return parseBounded(h, &m.Timestamp, 0, math.MaxInt64)
+	case "priority", "expires", DedupHeader, schedule.HeaderDelay, schedule.HeaderPeriod, schedule.HeaderRepeat, schedule.HeaderCron:
+		return c.parseDeliveryHeader(m, h)
+	case replyTo:
+		to, err := c.resolveReplyTo(h.Value)
+		if err != nil {
+			return err
+		}
+		c.headers = append(c.headers, headerField{Name: h.Name, Value: to})
+	default:
+		if strings.HasPrefix(h.Name, "AMQ_SCHEDULE") && !c.likeActiveMQ { // ignoring the header would deliver the message early
+			return newRefusal("the %s header is not supported", h.Name)
+		}
+		c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})
+	}
+	return nil
 }
 
 // DedupHeader carries the producer's deduplication ID. Within the deduplication window, a queue

@@ -22,41 +22,13 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 		return err
 	}
 	id := f.Get("id")
-	switch {
-	case id == "" && c.stompVersion() != stomp.V10:
-		return newRefusal("SUBSCRIBE requires an id header")
-	case c.byID[id] != nil && !c.likeActiveMQ: // in ActiveMQ, the ID then names the newest subscription
-		return newRefusal("a subscription with this ID already exists")
-	case len(c.consumers) >= c.Config().MaxSubscriptions:
-		return refusalFor(limit.Errorf("--max-subscriptions", "too many subscriptions on this connection (limit %d)",
-			c.Config().MaxSubscriptions))
+	if err := c.checkNewSubscription(id); err != nil {
+		return err
 	}
-
 	receipt := f.Get("receipt")
-	co := c.newConsumer(id, options.From)
-	co.durable = options.Durable
-	co.browser = options.Browse
-	co.relay = options.Relay
-	options.Data = &co.Consumer
-	options.DataBytes = len(id) + cap(co.prefix)
-	co.plain.Transformation, err = requestedTransformation(f, options.From)
+	co, err := c.addConsumer(f, id, options)
 	if err != nil {
 		return err
-	}
-	acksByMessageID := co.version != stomp.V12 && options.Mode != broker.Auto && !options.Browse
-	if acksByMessageID {
-		co.deliveries = &c.deliveries
-	}
-
-	co.sub, err = c.Session.Subscribe(options)
-	if err != nil {
-		return err
-	}
-	const optimizedAck = false // only OpenWire has this option
-	c.RecordSubscription(&options, optimizedAck)
-	c.consumers = append(c.consumers, co)
-	if id != "" {
-		c.byID[id] = co
 	}
 	c.Session.Start(co.sub)
 
@@ -70,6 +42,51 @@ func (c *conn) handleSubscribe(f *stomp.Frame) error {
 	}
 	co.sub.Resume()
 	return nil
+}
+
+// checkNewSubscription returns a refusal if the connection cannot add a subscription with the given ID.
+func (c *conn) checkNewSubscription(id string) error {
+	switch {
+	case id == "" && c.stompVersion() != stomp.V10:
+		return newRefusal("SUBSCRIBE requires an id header")
+	case c.byID[id] != nil && !c.likeActiveMQ: // in ActiveMQ, the ID then names the newest subscription
+		return newRefusal("a subscription with this ID already exists")
+	case len(c.consumers) >= c.Config().MaxSubscriptions:
+		return refusalFor(limit.Errorf("--max-subscriptions", "too many subscriptions on this connection (limit %d)",
+			c.Config().MaxSubscriptions))
+	}
+	return nil
+}
+
+// addConsumer subscribes a new consumer for a SUBSCRIBE frame and adds it to the connection. The caller
+// starts its deliveries.
+func (c *conn) addConsumer(f *stomp.Frame, id string, options broker.SubscribeOptions) (co *consumer, err error) {
+	co = c.newConsumer(id, options.From)
+	co.durable = options.Durable
+	co.browser = options.Browse
+	co.relay = options.Relay
+	co.plain.Transformation, err = requestedTransformation(f, options.From)
+	if err != nil {
+		return nil, err
+	}
+	acksByMessageID := co.version != stomp.V12 && options.Mode != broker.Auto && !options.Browse
+	if acksByMessageID {
+		co.deliveries = &c.deliveries
+	}
+
+	options.Data = &co.Consumer
+	options.DataBytes = len(id) + cap(co.prefix)
+	co.sub, err = c.Session.Subscribe(options)
+	if err != nil {
+		return nil, err
+	}
+	const optimizedAck = false // only OpenWire has this option
+	c.RecordSubscription(&options, optimizedAck)
+	c.consumers = append(c.consumers, co)
+	if id != "" {
+		c.byID[id] = co
+	}
+	return co, nil
 }
 
 // findConsumer returns the consumer that an UNSUBSCRIBE frame names by ID. A STOMP 1.0 frame
@@ -177,28 +194,27 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
-	settle := c.Session.Ack
-	if f.Command == stomp.CmdNack {
-		if c.stompVersion() == stomp.V10 {
-			return newRefusal("NACK requires STOMP 1.1 or later")
-		}
-		settle = c.nack
+	if f.Command == stomp.CmdNack && c.stompVersion() == stomp.V10 {
+		return newRefusal("NACK requires STOMP 1.1 or later")
 	}
-	receipt := f.Get("receipt")
+	if c.stompVersion() != stomp.V12 {
+		return c.settleByMessageID(f, tx)
+	}
 
 	// In STOMP 1.2, the id header identifies the consumer and the delivery.
-	if c.stompVersion() == stomp.V12 {
-		co, tag, err := c.parseAckID(f)
-		if err != nil {
-			return err
-		}
-		if co == nil {
-			return c.handleOrphanedAck(f)
-		}
-		return settle(co.sub, broker.Ref{Tag: tag}, tx, receipt)
+	co, tag, err := c.parseAckID(f)
+	if err != nil {
+		return err
 	}
+	if co == nil {
+		return c.handleOrphanedAck(f)
+	}
+	return c.settleDelivery(f, co.sub, broker.Ref{Tag: tag}, tx)
+}
 
-	// Earlier versions name the message. The subscription header is optional in STOMP 1.0.
+// settleByMessageID handles an ACK or NACK of STOMP 1.0 or 1.1, which names a message ID. The subscription
+// header is optional in STOMP 1.0.
+func (c *conn) settleByMessageID(f *stomp.Frame, tx string) error {
 	key := newDeliveryKey(f.Get("message-id"))
 	if key.messageID == "" {
 		return newRefusal("%s requires a message-id header", f.Command)
@@ -210,13 +226,14 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 			return newRefusal("this connection has no subscription with this ID")
 		}
 		if co.deliveries == nil { // a browser ignores the frame, and ack mode auto rejects it
-			return settle(co.sub, broker.Ref{}, tx, receipt)
+			return c.settleDelivery(f, co.sub, broker.Ref{}, tx)
 		}
 		key = co.deliveryKey(key.messageID)
 	}
+
 	if d, ok := c.deliveries.find(key, co); ok {
 		sub := d.consumer.sub
-		err := settle(sub, sub.RefByID(d.tag, d.redelivered), tx, receipt)
+		err := c.settleDelivery(f, sub, sub.RefByID(d.tag, d.redelivered), tx)
 		c.deliveries.prune(key)
 		c.deliveries.sweep()
 		return err
@@ -224,14 +241,27 @@ func (c *conn) handleAck(f *stomp.Frame) error {
 	if co != nil {
 		return newRefusal("%s", broker.ErrUnknownMessage)
 	}
+	return c.settleUnrecorded(f, tx)
+}
 
-	// The message may have come from a browser, whose deliveries are not recorded.
-	for _, other := range c.consumers {
-		if other.browser {
-			return settle(other.sub, broker.Ref{}, tx, receipt)
+// settleUnrecorded handles an ACK or NACK that names neither a subscription nor a recorded delivery. It
+// passes the frame to a browser if there is one, because a browser's deliveries are not recorded.
+func (c *conn) settleUnrecorded(f *stomp.Frame, tx string) error {
+	for _, co := range c.consumers {
+		if co.browser {
+			return c.settleDelivery(f, co.sub, broker.Ref{}, tx)
 		}
 	}
 	return c.handleOrphanedAck(f)
+}
+
+// settleDelivery applies an ACK or NACK frame to a delivery of a subscription.
+func (c *conn) settleDelivery(f *stomp.Frame, sub *broker.Subscription, ref broker.Ref, tx string) error {
+	receipt := f.Get("receipt")
+	if f.Command == stomp.CmdNack {
+		return c.nack(sub, ref, tx, receipt)
+	}
+	return c.Session.Ack(sub, ref, tx, receipt)
 }
 
 // handleOrphanedAck handles an ACK or NACK that belongs to no open consumer. ActiveMQ confirms and
@@ -292,19 +322,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 	if err != nil {
 		return o, err
 	}
-
-	onlyTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
-	o.From = slices.Clone(from)
-	o.Durable = durable
-	o.Pending = -1 // the client sets no limit
-	o.Prefetch = c.cfg.Prefetch
-	o.SharedTemporaries = c.likeActiveMQ
-	if onlyTopics && durable == "" {
-		o.Prefetch = topicPrefetch
-	}
-	if configured, _ := c.Config().Broker.Prefetch(from); configured > 0 {
-		o.Prefetch = configured
-	}
+	o = c.defaultSubscribeOptions(from, durable)
 
 	isFirst := firstOccurrences(f.Headers)
 	for i, h := range f.Headers {
@@ -321,7 +339,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		o.Relay = f.Get(stomp.HeaderRelay) == "true"
 		o.NoSilentDrops = true
 	}
-	if o.NoLocal && !onlyTopics {
+	if o.NoLocal && includesQueue(from) {
 		if !c.likeActiveMQ {
 			return o, newRefusal("activemq.noLocal applies only to topics")
 		}
@@ -330,6 +348,29 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		o.Selector = o.Selector.Excluding("JMSMessageID", c.idPrefix)
 	}
 	return o, nil
+}
+
+// defaultSubscribeOptions returns the options of a subscription before the frame's headers are applied.
+func (c *conn) defaultSubscribeOptions(from []destination.Destination, durable string) broker.SubscribeOptions {
+	o := broker.SubscribeOptions{
+		From:              slices.Clone(from),
+		Durable:           durable,
+		Pending:           -1, // the client sets no limit
+		Prefetch:          c.cfg.Prefetch,
+		SharedTemporaries: c.likeActiveMQ,
+	}
+	if !includesQueue(from) && durable == "" {
+		o.Prefetch = topicPrefetch
+	}
+	if configured, _ := c.Config().Broker.Prefetch(from); configured > 0 {
+		o.Prefetch = configured
+	}
+	return o
+}
+
+// includesQueue reports whether any of the destinations is not a topic.
+func includesQueue(from []destination.Destination) bool {
+	return slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
 }
 
 // parseSubscribeOption applies one SUBSCRIBE header to the options. Like ActiveMQ, it ignores

@@ -53,30 +53,10 @@ func encodeResponseHead(status int, header http.Header) []byte {
 // After a success, the caller must call [Conn.Release].
 func Accept(r io.Reader, w io.Writer, origins Origins) (*Conn, error) {
 	t := &transport{r: r, w: w}
-	limited := &io.LimitedReader{R: t, N: handshakeMax}
-	buffered := bufio.NewReader(limited)
-	req, err := http.ReadRequest(buffered)
-	reachedLimit := limited.N == 0
-	switch {
-	case t.err != nil:
-		return nil, t.err
-	case err != nil && reachedLimit:
-		return nil, &Refusal{
-			Status: http.StatusRequestHeaderFieldsTooLarge,
-			Reason: fmt.Sprintf("the WebSocket handshake is larger than %d bytes; send fewer headers or cookies", handshakeMax),
-		}
-	case err != nil:
-		return nil, &Refusal{
-			Status: http.StatusBadRequest,
-			Reason: "the WebSocket handshake is not a valid HTTP request",
-		}
-	case req.Header.Get("Upgrade") == "":
-		return nil, &Refusal{
-			Status: http.StatusBadRequest,
-			Reason: "the request has no Upgrade header; this port accepts STOMP over TCP or WebSocket, and the admin port serves the HTTP API",
-		}
+	req, buffered, err := readUpgradeRequest(t)
+	if err != nil {
+		return nil, err
 	}
-
 	origin := strings.Join(req.Header.Values("Origin"), ",")
 	if !origins.Allows(origin, req.Host) {
 		return nil, &Refusal{
@@ -85,7 +65,42 @@ func Accept(r io.Reader, w io.Writer, origins Origins) (*Conn, error) {
 				origin),
 		}
 	}
+	return upgradeConn(t, req, buffered, w)
+}
 
+// readUpgradeRequest reads an HTTP request of at most handshakeMax bytes that has an Upgrade header. The
+// returned reader holds any bytes that were read beyond the request. It returns an error of t or a
+// *Refusal.
+func readUpgradeRequest(t *transport) (*http.Request, *bufio.Reader, error) {
+	limited := &io.LimitedReader{R: t, N: handshakeMax}
+	buffered := bufio.NewReader(limited)
+	req, err := http.ReadRequest(buffered)
+	reachedLimit := limited.N == 0
+	switch {
+	case t.err != nil:
+		return nil, nil, t.err
+	case err != nil && reachedLimit:
+		return nil, nil, &Refusal{
+			Status: http.StatusRequestHeaderFieldsTooLarge,
+			Reason: fmt.Sprintf("the WebSocket handshake is larger than %d bytes; send fewer headers or cookies", handshakeMax),
+		}
+	case err != nil:
+		return nil, nil, &Refusal{
+			Status: http.StatusBadRequest,
+			Reason: "the WebSocket handshake is not a valid HTTP request",
+		}
+	case req.Header.Get("Upgrade") == "":
+		return nil, nil, &Refusal{
+			Status: http.StatusBadRequest,
+			Reason: "the request has no Upgrade header; this port accepts STOMP over TCP or WebSocket, and the admin port serves the HTTP API",
+		}
+	}
+	return req, buffered, nil
+}
+
+// upgradeConn passes a request with an allowed origin to the WebSocket library, and writes the response
+// to w. It returns a *Refusal if the library rejects the request.
+func upgradeConn(t *transport, req *http.Request, buffered *bufio.Reader, w io.Writer) (*Conn, error) {
 	resp := &responseRecorder{header: http.Header{}, transport: t, input: buffered}
 	// InsecureSkipVerify disables only the library's origin check, which permits DNS rebinding.
 	ws, err := websocket.Accept(resp, req, &websocket.AcceptOptions{
@@ -99,6 +114,7 @@ func Accept(r io.Reader, w io.Writer, origins Origins) (*Conn, error) {
 			header: resp.header,
 		}
 	}
+
 	const noLimit = -1
 	ws.SetReadLimit(noLimit) // messages are streamed to the STOMP decoder, which enforces the size limits
 	c := &Conn{ws: ws, transport: t}

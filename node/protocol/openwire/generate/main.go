@@ -98,7 +98,12 @@ func writeKinds(out *bytes.Buffer, all []structure) {
 		}
 	}
 	fmt.Fprint(out, ")\n")
+	writeNewStructure(out, all)
+}
 
+// writeNewStructure writes the function newStructure. A structure with several type numbers stores its
+// number in the Kind field.
+func writeNewStructure(out *bytes.Buffer, all []structure) {
 	fmt.Fprint(out, "\n// newStructure returns an empty structure of type t, or nil if t is unknown.\n")
 	fmt.Fprint(out, "func newStructure(t Type) Structure {\nswitch t {\n")
 	for _, s := range all {
@@ -141,7 +146,11 @@ func (s structure) writeType(out *bytes.Buffer, all []structure) {
 	case len(s.kinds) == 1:
 		fmt.Fprintf(out, "\nfunc (*%s) Type() Type { return %s }\n", s.name, s.kinds[0].number)
 	}
+	s.writeVisitFields(out, all)
+}
 
+// writeVisitFields writes the method visitFields, which visits the fields of the base structure first.
+func (s structure) writeVisitFields(out *bytes.Buffer, all []structure) {
 	fmt.Fprintf(out, "\nfunc (s *%s) visitFields(c *codec) {\n", s.name)
 	if s.base != "" {
 		fmt.Fprintf(out, "s.%s.visitFields(c)\n", s.base)

@@ -83,9 +83,8 @@ var controlChars = strings.NewReplacer("␀", "\x00", "␊", "\n", "␍", "\r")
 // runLines executes the lines of one test case. Each line names a connection, which is opened on first
 // use, and a step.
 func (s *script) runLines(lines []string) {
-	for i := 0; i < len(lines); i++ {
-		line := lines[i]
-		if prefix, step, _ := strings.Cut(line, ": "); linePrefixes[prefix] != nil {
+	for _, line := range lines {
+		if prefix, step, _ := strings.Cut(line, ": "); linePrefixes[prefix] != nil { // the line applies only to some brokers
 			if !slices.Contains(linePrefixes[prefix], s.broker) {
 				continue
 			}
@@ -96,21 +95,27 @@ func (s *script) runLines(lines []string) {
 		}
 		connName, step, ok := strings.Cut(line, " ")
 		require.True(s.t, ok, "no step: %s", line)
-		c := s.conns[connName]
-		if c == nil {
-			nc, err := net.Dial("tcp", s.address)
-			require.NoError(s.t, err)
-			c = &scriptConn{Conn: NewConn(nc), seen: map[string]int{}}
-			s.t.Cleanup(c.Close)
-			s.conns[connName] = c
-		}
+		c := s.openConn(connName)
 		verb, rest, _ := strings.Cut(step, " ")
-		if verb != "<*" {
+		if verb != "<*" { // any other step ends a group of frames that may arrive in any order
 			s.matchUnordered(line)
 		}
 		s.runStep(c, verb, rest, line)
 	}
 	s.matchUnordered("the end of the case")
+}
+
+// openConn returns the connection with the given name, and opens it on first use.
+func (s *script) openConn(name string) *scriptConn {
+	if c := s.conns[name]; c != nil {
+		return c
+	}
+	nc, err := net.Dial("tcp", s.address)
+	require.NoError(s.t, err)
+	c := &scriptConn{Conn: NewConn(nc), seen: map[string]int{}}
+	s.t.Cleanup(c.Close)
+	s.conns[name] = c
+	return c
 }
 
 // runStep executes one step on a connection. line is the whole line, for failure messages.
@@ -215,41 +220,52 @@ func (s *script) expandVariables(text string) string {
 func (s *script) matchFrame(f *stomp.Frame, want string) error {
 	head, body, hasBody := strings.Cut(want, " | ")
 	parts := strings.Split(head, "; ")
-	if f.Command != parts[0] {
-		return fmt.Errorf("want a %s", parts[0])
+	command, headers := parts[0], parts[1:]
+	if f.Command != command {
+		return fmt.Errorf("want a %s", command)
 	}
-
 	newValues := map[string]string{}
-	for _, part := range parts[1:] {
-		if name, ok := strings.CutPrefix(part, "!"); ok {
-			if v, present := f.Lookup(name); present {
-				return fmt.Errorf("want no %s:%s", name, v)
-			}
-			continue
-		}
-		name, value, _ := strings.Cut(part, ":")
-		got, present := f.Lookup(name)
-		isVariable := value != "" && variable.FindString(value) == value
-		_, bound := s.values[value]
-		if isVariable && !bound {
-			newValues[value] = got
-		} else {
-			value = s.expandVariables(controlChars.Replace(value))
-			if value != "*" && value != got {
-				return fmt.Errorf("want %s:%s", name, value)
-			}
-		}
-		if !present {
-			return fmt.Errorf("want a header %s", name)
+	for _, header := range headers {
+		if err := s.matchHeader(f, header, newValues); err != nil {
+			return err
 		}
 	}
 
+	// The body can use the new variables, so bind them first and undo that after a mismatch.
 	oldValues := maps.Clone(s.values)
 	maps.Copy(s.values, newValues)
 	body = s.expandVariables(controlChars.Replace(body))
 	if hasBody && body != string(f.Body) {
 		s.values = oldValues
 		return fmt.Errorf("want the body %q", body)
+	}
+	return nil
+}
+
+// matchHeader returns an error unless a frame meets the expectation "name:value" or "!name". The value *
+// matches any value. An unbound variable also does, and is added to newValues.
+func (s *script) matchHeader(f *stomp.Frame, want string, newValues map[string]string) error {
+	if name, ok := strings.CutPrefix(want, "!"); ok {
+		if v, present := f.Lookup(name); present {
+			return fmt.Errorf("want no %s:%s", name, v)
+		}
+		return nil
+	}
+
+	name, value, _ := strings.Cut(want, ":")
+	got, present := f.Lookup(name)
+	isVariable := value != "" && variable.FindString(value) == value
+	_, bound := s.values[value]
+	if isVariable && !bound {
+		newValues[value] = got
+	} else {
+		value = s.expandVariables(controlChars.Replace(value))
+		if value != "*" && value != got {
+			return fmt.Errorf("want %s:%s", name, value)
+		}
+	}
+	if !present {
+		return fmt.Errorf("want a header %s", name)
 	}
 	return nil
 }
