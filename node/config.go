@@ -245,6 +245,24 @@ func (c Config) Validate() error {
 		addError("--like: %w", err)
 	}
 
+	errs = append(errs, c.validateSizes()...)
+	errs = append(errs, c.Limits.validate()...)
+	if _, err := c.webSocketOrigins(); err != nil {
+		errs = append(errs, err)
+	}
+	if _, err := quorum.Parse(c.Sync); err != nil {
+		addError("--sync: %w", err)
+	}
+	errs = append(errs, c.validateListeners()...)
+	if len(errs) > 0 {
+		return configError{errors.Join(errs...)}
+	}
+	return nil
+}
+
+// validateSizes returns the errors for negative storage and deduplication settings.
+func (c Config) validateSizes() (errs []error) {
+	addError := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	sizes := []struct {
 		flag  string
 		value int64
@@ -263,19 +281,7 @@ func (c Config) Validate() error {
 		addError("--dedup-window (%s), --dedup-count (%d) and --dedup-bytes (%d) must not be negative",
 			c.DedupWindow, c.DedupCount, c.DedupBytes)
 	}
-
-	errs = append(errs, c.Limits.validate()...)
-	if _, err := c.webSocketOrigins(); err != nil {
-		errs = append(errs, err)
-	}
-	if _, err := quorum.Parse(c.Sync); err != nil {
-		addError("--sync: %w", err)
-	}
-	errs = append(errs, c.validateListeners()...)
-	if len(errs) > 0 {
-		return configError{errors.Join(errs...)}
-	}
-	return nil
+	return errs
 }
 
 // CheckConfig validates the options and the files that they name, as [Start] does. Errors match

@@ -169,7 +169,14 @@ func (l Limits) validate() (errs []error) {
 		addError("--transaction-timeout must not be negative: specify a duration, or 0 for no limit")
 	}
 
-	l = l.withDefaults() // also changes *s and *b
+	return append(errs, l.withDefaults().validateEffective()...)
+}
+
+// validateEffective checks the heartbeat grace, and that each memory budget fits its largest item. The
+// defaults must already be applied.
+func (l Limits) validateEffective() (errs []error) {
+	addError := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	s, b := &l.Server, &l.Broker
 	if n := l.HeartBeatGrace; n < stompserver.HeartBeatGraceMin || n > stompserver.HeartBeatGraceMax {
 		addError("--heartbeat-grace is %d, but must be from %d to %d", n, stompserver.HeartBeatGraceMin, stompserver.HeartBeatGraceMax)
 	}

@@ -38,6 +38,8 @@ func (n *Node) reportRefusedPeer(refusal repl.Refusal) {
 // reportRecovery emits the events for the recovery of the store. It does not log problems, because
 // the store logs them.
 func (n *Node) reportRecovery() {
+	n.reportRecoveredCorruption()
+
 	recovered := n.store.Recovered()
 	positions := n.store.Log().Positions()
 	size := positions.Append - positions.Start
@@ -49,14 +51,6 @@ func (n *Node) reportRecovery() {
 	if recovered.Log.TornCopy != "" {
 		text += " (saved in " + recovered.Log.TornCopy + ")"
 	}
-	if recovered.MetaLost != "" {
-		problem := "the META file is unusable; the node keeps its log and rejoins as a learner: " + recovered.MetaLost
-		n.events.Add(adminapi.KindCorruption, events.NoEpoch, problem)
-	}
-	if recovered.Quarantined != "" {
-		problem := "quarantined the corrupt log; waiting for a copy from the leader: " + recovered.Quarantined
-		n.events.Add(adminapi.KindCorruption, events.NoEpoch, problem)
-	}
 	if recovered.LogLost {
 		text += "; the log was missing, so the node rejoins as a learner"
 	}
@@ -65,6 +59,19 @@ func (n *Node) reportRecovery() {
 	}
 	log := n.events.Add(adminapi.KindRecovered, uint64(positions.Epoch), text, "append", fmt.Sprint(positions.Append))
 	log.Info("store opened", "bytes", size, "duration", took)
+}
+
+// reportRecoveredCorruption emits an event for an unusable META file and for a quarantined log.
+func (n *Node) reportRecoveredCorruption() {
+	recovered := n.store.Recovered()
+	if recovered.MetaLost != "" {
+		problem := "the META file is unusable; the node keeps its log and rejoins as a learner: " + recovered.MetaLost
+		n.events.Add(adminapi.KindCorruption, events.NoEpoch, problem)
+	}
+	if recovered.Quarantined != "" {
+		problem := "quarantined the corrupt log; waiting for a copy from the leader: " + recovered.Quarantined
+		n.events.Add(adminapi.KindCorruption, events.NoEpoch, problem)
+	}
 }
 
 // logQuorumLost logs "quorum lost" once per outage. Both the leader and the election loop call it.

@@ -76,20 +76,7 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	if r.Self.Donor {
 		source = nil // offer no snapshots, because they would include the corrupt part of the log
 	}
-	leader, err := repl.StartLeader(repl.LeaderConfig{
-		Identity:          n.replIdentity(),
-		Epoch:             epoch,
-		Log:               n.replLog(),
-		Membership:        membership,
-		Policy:            n.policy,
-		Commit:            n.knownCommit(),
-		Snapshots:         source,
-		HeartbeatInterval: n.cfg.heartbeatInterval(),
-		QuorumTimeout:     n.cfg.QuorumTimeout,
-		TransferTimeout:   n.cfg.ElectionTimeout,
-		Listener:          l.leaderListener(),
-		Logger:            n.cfg.Logger,
-	})
+	leader, err := repl.StartLeader(l.replConfig(membership, source))
 	if err != nil {
 		cancel()
 		return err
@@ -97,15 +84,7 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 
 	l.leader = leader
 	l.admission = n.applier.NewAdmission(n.cfg.QuorumTimeout, l.isServing)
-	l.dedup = dedup.New(dedup.Config{
-		Window:       n.cfg.DedupWindow,
-		Count:        n.cfg.DedupCount,
-		Bytes:        n.cfg.DedupBytes,
-		Required:     n.cfg.ResendTime(),
-		Index:        n.store.Index,
-		AwaitApplied: l.awaitApplied,
-		Propose:      l.proposeAndWait,
-	})
+	l.dedup = l.newDedupExpirer()
 
 	r.leadership = l
 	n.server.SetLeader(leader)
@@ -120,6 +99,39 @@ func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	l.wg.Go(l.transferIfHalted)
 	l.startMaintenance()
 	return nil
+}
+
+// newDedupExpirer returns the component that removes the IDs outside the deduplication window.
+func (l *leadership) newDedupExpirer() *dedup.Expirer {
+	n := l.n
+	return dedup.New(dedup.Config{
+		Window:       n.cfg.DedupWindow,
+		Count:        n.cfg.DedupCount,
+		Bytes:        n.cfg.DedupBytes,
+		Required:     n.cfg.ResendTime(),
+		Index:        n.store.Index,
+		AwaitApplied: l.awaitApplied,
+		Propose:      l.proposeAndWait,
+	})
+}
+
+// replConfig returns the configuration of the replication leader. A nil source disables snapshots.
+func (l *leadership) replConfig(membership election.Membership, source repl.SnapshotSource) repl.LeaderConfig {
+	n := l.n
+	return repl.LeaderConfig{
+		Identity:          n.replIdentity(),
+		Epoch:             l.epoch,
+		Log:               n.replLog(),
+		Membership:        membership,
+		Policy:            n.policy,
+		Commit:            n.knownCommit(),
+		Snapshots:         source,
+		HeartbeatInterval: n.cfg.heartbeatInterval(),
+		QuorumTimeout:     n.cfg.QuorumTimeout,
+		TransferTimeout:   n.cfg.ElectionTimeout,
+		Listener:          l.leaderListener(),
+		Logger:            n.cfg.Logger,
+	}
 }
 
 // startMaintenance starts the background tasks of a leader that serves clients.
@@ -194,6 +206,8 @@ func (l *leadership) runServe() {
 		return
 	}
 	l.n.applier.Commit(l.leader.Commit())
+
+	// The first broker needs the committed log. A later broker needs the whole log.
 	for upTo := l.leader.Commit(); ; upTo = l.n.store.Log().Positions().Append {
 		ix := l.awaitIntactIndex()
 		if ix == nil || l.waitUntilResumed() != nil {
@@ -279,34 +293,14 @@ func (l *leadership) openService() (*connector.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	var b *broker.Broker
-	brokerCfg := l.brokerConfig(name)
-	err = n.applier.BuildSink(func() (index.Sink, error) {
-		var err error
-		b, err = broker.New(brokerCfg)
-		return b, err
-	})
+	b, err := l.newBroker(name)
 	if err != nil {
 		closeClientPorts(listeners)
 		return nil, err
 	}
 	b.SubscribeDeclared(l.ctx)
 
-	epoch := uint64(l.epoch)
-	serverCfg := connector.Config{
-		Broker:            b,
-		Limits:            n.cfg.Limits.Server,
-		BodyMax:           n.cfg.Limits.Body,
-		Users:             n.users.Authenticator(),
-		Admit:             n.fdLimit.AdmitClient,
-		Logger:            n.cfg.Logger,
-		ServerName:        "baton-" + name,
-		UnlimitedBodyWait: n.cfg.Like == "activemq",
-		OnFirstReceipt: func() {
-			n.events.Add(adminapi.KindFirstReceipt, epoch, "first send confirmed", "leader", n.cfg.ID).Info("first send confirmed")
-		},
-	}
-	server, err := connector.New(serverCfg, listeners...)
+	server, err := connector.New(l.serverConfig(b, name), listeners...)
 	if err != nil {
 		n.applier.SetSink(nil)
 		b.Close()
@@ -323,13 +317,50 @@ func (l *leadership) openService() (*connector.Server, error) {
 		return server, nil
 	}
 
+	l.reportServing()
+	return server, nil
+}
+
+// newBroker creates a broker with the given name, and makes it the applier's sink.
+func (l *leadership) newBroker(name string) (*broker.Broker, error) {
+	var b *broker.Broker
+	brokerCfg := l.brokerConfig(name)
+	err := l.n.applier.BuildSink(func() (index.Sink, error) {
+		var err error
+		b, err = broker.New(brokerCfg)
+		return b, err
+	})
+	return b, err
+}
+
+// serverConfig returns the configuration of the client server for the broker b with the given name.
+func (l *leadership) serverConfig(b *broker.Broker, name string) connector.Config {
+	n := l.n
+	epoch := uint64(l.epoch)
+	return connector.Config{
+		Broker:            b,
+		Limits:            n.cfg.Limits.Server,
+		BodyMax:           n.cfg.Limits.Body,
+		Users:             n.users.Authenticator(),
+		Admit:             n.fdLimit.AdmitClient,
+		Logger:            n.cfg.Logger,
+		ServerName:        "baton-" + name,
+		UnlimitedBodyWait: n.cfg.Like == "activemq",
+		OnFirstReceipt: func() {
+			n.events.Add(adminapi.KindFirstReceipt, epoch, "first send confirmed", "leader", n.cfg.ID).Info("first send confirmed")
+		},
+	}
+}
+
+// reportServing announces in the events, the log and the status that the leader accepts clients.
+func (l *leadership) reportServing() {
+	n, epoch := l.n, uint64(l.epoch)
 	n.logQuorumRestored(epoch)
 	address := n.cfg.Listen[listener.STOMP]
 	text := fmt.Sprintf("%s is accepting connections on %s in epoch %d", n.cfg.ID, address, l.epoch)
 	log := n.events.Add(adminapi.KindServing, epoch, text, "leader", n.cfg.ID)
 	log.Info("accepting client connections", "listen_stomp", address)
 	l.postToLoop(func(r *role) {}) // wakes the role loop to update the status
-	return server, nil
 }
 
 // brokerName returns the prefix for the session and message IDs of a new broker. A broker that is

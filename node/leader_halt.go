@@ -71,6 +71,16 @@ func (n *Node) skipBatch(ctx context.Context, request adminapi.Skip) error {
 			errNotHalted, to))
 	}
 
+	if err := l.commitSkip(request); err != nil {
+		return err
+	}
+	n.applier.Commit(l.leader.Commit())
+	batchEnd := record.Position(halted.Position) + record.Position(halted.Bytes)
+	return n.applier.Wait(ctx, batchEnd)
+}
+
+// commitSkip proposes the skip record for request, and waits for the result.
+func (l *leadership) commitSkip(request adminapi.Skip) error {
 	skip := record.Skip{
 		Position: record.Position(request.Position),
 		Epoch:    record.Epoch(request.Epoch),
@@ -83,12 +93,7 @@ func (n *Node) skipBatch(ctx context.Context, request adminapi.Skip) error {
 	if errors.Is(err, repl.ErrNoQuorum) {
 		return &admin.StatusError{Status: http.StatusServiceUnavailable, Code: "no_quorum", Err: err}
 	}
-	if err != nil {
-		return err
-	}
-	n.applier.Commit(l.leader.Commit())
-	batchEnd := record.Position(halted.Position) + record.Position(halted.Bytes)
-	return n.applier.Wait(ctx, batchEnd)
+	return err
 }
 
 // handleHalt publishes that the node has halted for the given reason or, if that is empty, has

@@ -218,24 +218,9 @@ func (n *Node) openComponents() (err error) {
 		ClusterID: n.clusterID,
 		Logger:    cfg.Logger,
 	})
-	n.revocations = n.newRevoker()
-	n.zkAuth = n.newZKPassword()
-	n.health = n.newHealthMonitor()
-	n.prober = n.newProber()
-	n.zkServers = n.newZKMonitor()
-	n.status = n.newStatusCollector()
-	n.guard = guard.New(n.status.Status, n.group.Snapshot)
+	n.createMonitors()
 
-	n.server, err = repl.NewServer(repl.ServerConfig{
-		Listener:   n.certs.WrapListener(listener.Repl, replLn, n.revocations),
-		VerifyPeer: nodetls.VerifyPeer,
-		Identity:   n.replIdentity,
-		Sealed:     n.sealedEpoch,
-		DeadAfter:  cfg.ElectionTimeout,
-		Refused:    n.reportRefusedPeer,
-		Probed:     n.prober.Heard,
-		Logger:     cfg.Logger,
-	})
+	n.server, err = n.newReplServer(replLn)
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
@@ -244,6 +229,32 @@ func (n *Node) openComponents() (err error) {
 	n.audit = audit.Open(cfg.DataDir, cfg.ID, cfg.Logger)
 	n.admin = n.startAdmin(adminLn)
 	return nil
+}
+
+// newReplServer returns the server that accepts replication connections on ln.
+func (n *Node) newReplServer(ln net.Listener) (*repl.Server, error) {
+	return repl.NewServer(repl.ServerConfig{
+		Listener:   n.certs.WrapListener(listener.Repl, ln, n.revocations),
+		VerifyPeer: nodetls.VerifyPeer,
+		Identity:   n.replIdentity,
+		Sealed:     n.sealedEpoch,
+		DeadAfter:  n.cfg.ElectionTimeout,
+		Refused:    n.reportRefusedPeer,
+		Probed:     n.prober.Heard,
+		Logger:     n.cfg.Logger,
+	})
+}
+
+// createMonitors creates the components that observe the node and the cluster. They need the store and
+// the election group.
+func (n *Node) createMonitors() {
+	n.revocations = n.newRevoker()
+	n.zkAuth = n.newZKPassword()
+	n.health = n.newHealthMonitor()
+	n.prober = n.newProber()
+	n.zkServers = n.newZKMonitor()
+	n.status = n.newStatusCollector()
+	n.guard = guard.New(n.status.Status, n.group.Snapshot)
 }
 
 // openPorts checks the client ports, binds the replication and admin ports, and determines the
@@ -314,6 +325,46 @@ func (n *Node) Run(ctx context.Context) error {
 	// transfer at shutdown.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+	loops := n.startLoops(ctx)
+
+	var err error
+	select {
+	case <-n.stop.requested:
+	case err = <-n.failed:
+		n.events.Add(adminapi.KindFailed, events.NoEpoch, err.Error()).Error("node failed", "error", err)
+	}
+	requested := err == nil
+	if requested {
+		n.events.Add(adminapi.KindStopping, events.NoEpoch, "node stopping", "reason", n.stop.cause()).Info("node stopping")
+		n.announceExit()
+		n.transferBeforeStop()
+	}
+
+	cancel()
+	closeErr := n.closeWithDiskTimeout(func() { n.finishStop(loops, requested) })
+	err = errors.Join(err, closeErr)
+	if err == nil && n.stop.cause() == adminapi.CauseRestart {
+		return ErrRestart
+	}
+	return err
+}
+
+// finishStop waits for the cancelled loops and other goroutines, saves the progress record and closes the
+// components. It closes the crash history only after a requested stop.
+func (n *Node) finishStop(loops *sync.WaitGroup, requested bool) {
+	if requested {
+		n.logCloseError("crash history", n.faults.Close())
+	}
+	loops.Wait()
+	n.wg.Wait()
+	saveCtx, cancel := context.WithTimeout(context.Background(), progressInterval)
+	defer cancel()
+	n.progress.Save(saveCtx)
+	n.close()
+}
+
+// startLoops starts the node's background loops, which run until ctx ends. It returns their wait group.
+func (n *Node) startLoops(ctx context.Context) *sync.WaitGroup {
 	scrub := scrubber.Scrubber{
 		Store:        n.store,
 		Rate:         n.cfg.ScrubRate,
@@ -337,37 +388,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.revocations.Run(ctx) })
 	loops.Go(func() { hostnames.Run(ctx, n.hostNamesConfig()) })
 	loops.Go(func() { n.zkAuth.Run(ctx) })
-
-	var err error
-	select {
-	case <-n.stop.requested:
-	case err = <-n.failed:
-		n.events.Add(adminapi.KindFailed, events.NoEpoch, err.Error()).Error("node failed", "error", err)
-	}
-	requested := err == nil
-	if requested {
-		n.events.Add(adminapi.KindStopping, events.NoEpoch, "node stopping", "reason", n.stop.cause()).Info("node stopping")
-		n.announceExit()
-		n.transferBeforeStop()
-	}
-
-	cancel()
-	closeErr := n.closeWithDiskTimeout(func() {
-		if requested {
-			n.logCloseError("crash history", n.faults.Close())
-		}
-		loops.Wait()
-		n.wg.Wait()
-		saveCtx, cancel := context.WithTimeout(context.Background(), progressInterval)
-		defer cancel()
-		n.progress.Save(saveCtx)
-		n.close()
-	})
-	err = errors.Join(err, closeErr)
-	if err == nil && n.stop.cause() == adminapi.CauseRestart {
-		return ErrRestart
-	}
-	return err
+	return &loops
 }
 
 // Status returns the response of GET /v1/status.

@@ -52,22 +52,7 @@ type role struct {
 
 // runRole runs the role loop. When ctx ends, it gives up the current role and returns.
 func (n *Node) runRole(ctx context.Context) {
-	r := &role{n: n, ctx: ctx, began: time.Now()}
-	meta := n.store.Meta()
-	r.leaderTimeout = suspicion.AdaptiveTimeout{
-		Min:       n.cfg.minElectionTimeout,
-		Max:       n.cfg.ElectionTimeout,
-		Heartbeat: n.cfg.heartbeatInterval(),
-	}
-	self := election.Self{
-		Node:        n.cfg.ID,
-		Incarnation: meta.Incarnation,
-		ClusterID:   meta.ClusterID,
-		Replicas:    n.cfg.Replicas,
-		Sealed:      meta.Sealed,
-	}
-	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, NewID: rand.Text}, r, self)
-
+	r := n.newRole(ctx)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -87,6 +72,26 @@ func (n *Node) runRole(ctx context.Context) {
 	}
 }
 
+// newRole returns the initial state of the role loop, with the identity that the store has saved.
+func (n *Node) newRole(ctx context.Context) *role {
+	r := &role{n: n, ctx: ctx, began: time.Now()}
+	meta := n.store.Meta()
+	r.leaderTimeout = suspicion.AdaptiveTimeout{
+		Min:       n.cfg.minElectionTimeout,
+		Max:       n.cfg.ElectionTimeout,
+		Heartbeat: n.cfg.heartbeatInterval(),
+	}
+	self := election.Self{
+		Node:        n.cfg.ID,
+		Incarnation: meta.Incarnation,
+		ClusterID:   meta.ClusterID,
+		Replicas:    n.cfg.Replicas,
+		Sealed:      meta.Sealed,
+	}
+	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, NewID: rand.Text}, r, self)
+	return r
+}
+
 // observeZooKeeper stores a new ZooKeeper snapshot, emits events for its changes, and passes it to the
 // components and the election loop. It stops the node if the format is incompatible, or if a newer
 // process has its ID.
@@ -95,6 +100,39 @@ func (r *role) observeZooKeeper(snap group.Snapshot) {
 		r.n.fail(fmt.Errorf("cannot join the cluster: %w", snap.Err))
 	}
 
+	r.reportSessionChanges(snap)
+	if snap.Cluster != nil && snap.Cluster.Prefer == r.n.cfg.ID {
+		r.transferEpoch = record.Epoch(snap.Cluster.Epoch)
+	}
+	r.observeMembers(snap)
+
+	listed := snap.Self != ""
+	r.snap = snap
+	r.listed = r.listed || listed
+	r.n.revocations.Wake()
+	r.n.prober.Wake()
+	r.n.status.SetMember(listed)
+	r.failIfSuperseded()
+	r.passViewToLoop()
+}
+
+// observeMembers prefetches the host names in the member znodes that r.snap lacks. It also records the
+// elections that members have marked as requested.
+func (r *role) observeMembers(snap group.Snapshot) {
+	for _, m := range snap.Members {
+		isNewZnode := r.newestZnodeOf(m.Data.Node).Sequence < m.Sequence
+		if isNewZnode {
+			hostnames.PrefetchMember(m.Data)
+		}
+		if snap.Cluster != nil && m.Data.Requested <= snap.Cluster.Epoch { // a higher epoch belongs to another cluster
+			r.n.state.markRequested(m.Data.Requested)
+		}
+	}
+}
+
+// reportSessionChanges emits an event if the connection to ZooKeeper or this node's member znode differs
+// between r.snap and snap. A new znode also makes the node publish its admin address.
+func (r *role) reportSessionChanges(snap group.Snapshot) {
 	epoch := uint64(r.Self.Sealed)
 	listed := snap.Self != ""
 	if snap.Connected != r.snap.Connected { // package zkclient logs connection changes
@@ -108,27 +146,6 @@ func (r *role) observeZooKeeper(snap group.Snapshot) {
 		r.n.events.Add(adminapi.KindJoined, epoch, "joined the election group", "eid", snap.Self).Info("joined election group")
 		r.n.zkAuth.Wake() // publishes the admin address
 	}
-
-	if snap.Cluster != nil && snap.Cluster.Prefer == r.n.cfg.ID {
-		r.transferEpoch = record.Epoch(snap.Cluster.Epoch)
-	}
-	for _, m := range snap.Members {
-		isNewZnode := r.newestZnodeOf(m.Data.Node).Sequence < m.Sequence
-		if isNewZnode {
-			hostnames.PrefetchMember(m.Data)
-		}
-		if snap.Cluster != nil && m.Data.Requested <= snap.Cluster.Epoch { // a higher epoch belongs to another cluster
-			r.n.state.markRequested(m.Data.Requested)
-		}
-	}
-
-	r.snap = snap
-	r.listed = r.listed || listed
-	r.n.revocations.Wake()
-	r.n.prober.Wake()
-	r.n.status.SetMember(listed)
-	r.failIfSuperseded()
-	r.passViewToLoop()
 }
 
 // runIteration runs one iteration of the election loop and returns the delay until the next. While this

@@ -27,17 +27,8 @@ func (r *role) findAddressProblem() (why string, own bool) {
 		if !onOtherMachine || peer.Node == n.cfg.ID || peer.State == adminapi.RoleRefused {
 			continue
 		}
-		for _, id := range []listener.ID{listener.Admin, listener.Repl} {
-			address := n.published[id]
-			if !host.IsLoopback(address) {
-				continue
-			}
-			example := net.JoinHostPort(n.host.IP, portOf(address))
-			why = fmt.Sprintf(
-				"%s runs on another host and cannot reach %s at %s; "+
-					"set --listen-%s to an address of this host, such as %s, or set --advertise-%s",
-				peer.Node, n.cfg.ID, address, id, example, id)
-			return why, true
+		if problem := n.describeOwnLoopback(peer.Node); problem != "" {
+			return problem, true
 		}
 		if host.IsLoopback(peer.Admin) {
 			why = fmt.Sprintf(
@@ -47,6 +38,23 @@ func (r *role) findAddressProblem() (why string, own bool) {
 		}
 	}
 	return why, false
+}
+
+// describeOwnLoopback explains that peer, which runs on another host, cannot reach a loopback address of
+// this node. It returns "" if neither the admin nor the replication address is a loopback address.
+func (n *Node) describeOwnLoopback(peer string) string {
+	for _, id := range []listener.ID{listener.Admin, listener.Repl} {
+		address := n.published[id]
+		if !host.IsLoopback(address) {
+			continue
+		}
+		example := net.JoinHostPort(n.host.IP, portOf(address))
+		return fmt.Sprintf(
+			"%s runs on another host and cannot reach %s at %s; "+
+				"set --listen-%s to an address of this host, such as %s, or set --advertise-%s",
+			peer, n.cfg.ID, address, id, example, id)
+	}
+	return ""
 }
 
 func portOf(address string) string {

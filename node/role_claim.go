@@ -53,6 +53,8 @@ func (r *role) mayJoin() (reason string, ok bool) {
 	if !found {
 		return "", true
 	}
+
+	// Start a new claim if the holder has changed, and probe the holder once per claimInterval.
 	claim := &r.claim
 	if claim.probed != holder.Data.Process {
 		*claim = idClaim{probing: claim.probing, probed: holder.Data.Process}

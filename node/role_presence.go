@@ -6,6 +6,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/pkg/sleep"
+	"baton/store/wal"
 )
 
 // presenceInterval is the minimum time between two checks. A store with many segments is checked
@@ -38,12 +39,18 @@ func (n *Node) runPresenceCheck(ctx context.Context) {
 		if !n.isRepairable(err) {
 			continue
 		}
-		n.mail.post(func(r *role) {
-			following := r.follower != nil && r.Self.LinkUp
-			alreadyReported := r.Self.Damaged != ""
-			if following && !alreadyReported && n.store.Log() == log { // the log was not replaced in the meantime
-				r.handleCorruption(err)
-			}
-		})
+		n.requestLogRepair(log, err)
 	}
+}
+
+// requestLogRepair makes the role loop treat the loss err as corruption of log. It has an effect only on
+// a connected follower that has not reported damage yet.
+func (n *Node) requestLogRepair(log *wal.Log, err error) {
+	n.mail.post(func(r *role) {
+		following := r.follower != nil && r.Self.LinkUp
+		alreadyReported := r.Self.Damaged != ""
+		if following && !alreadyReported && n.store.Log() == log { // the log was not replaced in the meantime
+			r.handleCorruption(err)
+		}
+	})
 }

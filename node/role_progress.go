@@ -50,10 +50,15 @@ func (r *role) passViewToLoop() {
 		r.SetView(view)
 	}
 
-	if check.reading {
-		return
+	if !check.reading {
+		r.startProgressRead(key)
 	}
-	check.reading = true
+}
+
+// startProgressRead reads the progress record in the background. The role loop then stores the result
+// under key and calls passViewToLoop, which retries a failed read.
+func (r *role) startProgressRead(key progressKey) {
+	r.progress.reading = true
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
 		evidence, err := n.progress.Sync(ctx)

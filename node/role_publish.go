@@ -19,6 +19,19 @@ const secureScheme = "tls://"
 // write it only if its content has changed. Publish also emits the events for a new decision.
 func (r *role) Publish(decision election.Decision) {
 	r.reportDecision(decision)
+	member := r.memberData(decision)
+	switch {
+	case !r.joined:
+		r.n.group.Join(member)
+		r.joined = true
+	case !member.Equal(r.published):
+		r.n.group.Publish(member)
+	}
+	r.published = member
+}
+
+// memberData returns the content of this node's member znode. Only a leader sets Address.
+func (r *role) memberData(decision election.Decision) group.MemberData {
 	cfg := &r.n.cfg
 	diskFault, diskReason := r.n.health.DiskProblem()
 	member := group.MemberData{
@@ -63,13 +76,5 @@ func (r *role) Publish(decision election.Decision) {
 			member.Address = secureScheme + r.n.published[listener.Repl]
 		}
 	}
-
-	switch {
-	case !r.joined:
-		r.n.group.Join(member)
-		r.joined = true
-	case !member.Equal(r.published):
-		r.n.group.Publish(member)
-	}
-	r.published = member
+	return member
 }

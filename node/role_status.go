@@ -53,14 +53,22 @@ func (r *role) statusAfter(d election.Decision) roleStatus {
 	if r.isStarting(s) {
 		return startingStatus(s, "joining the election group")
 	}
-	readingProgress := r.snap.Connected && r.progress.reading
-	if !r.View.Connected && !readingProgress {
-		s.reason = "ZooKeeper is unreachable; failover is not possible until it returns"
-		if errors.Is(r.snap.Err, zkclient.ErrAuth) {
-			s.reason = r.Self.Node + " " + zkpassword.DeniedReason
-		}
+	if problem := r.describeZooKeeperProblem(); problem != "" {
+		s.reason = problem
 	}
 	return s
+}
+
+// describeZooKeeperProblem returns why the node cannot use ZooKeeper, or "".
+func (r *role) describeZooKeeperProblem() string {
+	readingProgress := r.snap.Connected && r.progress.reading
+	switch {
+	case r.View.Connected || readingProgress:
+		return ""
+	case errors.Is(r.snap.Err, zkclient.ErrAuth):
+		return r.Self.Node + " " + zkpassword.DeniedReason
+	}
+	return "ZooKeeper is unreachable; failover is not possible until it returns"
 }
 
 // waitingStatus returns the status of a node that is neither leader nor follower.

@@ -21,8 +21,7 @@ import (
 func (r *role) Write(step election.Step, done func(error)) {
 	n := r.n
 	ctx := r.ctx
-	version := r.View.Version
-	reads := r.View.Reads
+	view := r.View
 	leads := r.Self.Leading != 0
 	switch {
 	case step.Kind == election.PromoteLearner:
@@ -33,18 +32,7 @@ func (r *role) Write(step election.Step, done func(error)) {
 	}
 
 	n.wg.Go(func() {
-		writeCtx, cancel := context.WithTimeout(ctx, n.cfg.SessionTimeout)
-		defer cancel()
-		var err error
-		switch {
-		case step.Kind == election.CreateCluster:
-			err = n.group.CreateCluster(writeCtx, znode.ClusterData(step.Cluster))
-		case step.Kind.AtMostOnce():
-			err = n.group.WriteClusterNow(writeCtx, znode.ClusterData(step.Cluster), version, reads)
-		default:
-			err = n.group.WriteCluster(writeCtx, znode.ClusterData(step.Cluster), version)
-		}
-
+		err := n.writeStep(ctx, step, view)
 		n.mail.post(func(r *role) {
 			switch {
 			case errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists):
@@ -58,6 +46,22 @@ func (r *role) Write(step election.Step, done func(error)) {
 			}
 		})
 	})
+}
+
+// writeStep stores the cluster state of step in ZooKeeper, within one session timeout. An update succeeds
+// only if the znode still has the version in view.
+func (n *Node) writeStep(ctx context.Context, step election.Step, view election.View) error {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.SessionTimeout)
+	defer cancel()
+	data := znode.ClusterData(step.Cluster)
+	switch {
+	case step.Kind == election.CreateCluster:
+		return n.group.CreateCluster(ctx, data)
+	case step.Kind.AtMostOnce():
+		return n.group.WriteClusterNow(ctx, data, view.Version, view.Reads)
+	default:
+		return n.group.WriteCluster(ctx, data, view.Version)
+	}
 }
 
 // reportWrite emits the event for a step that was written to ZooKeeper. After an election, it also

@@ -56,6 +56,13 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 		}
 		return anonymous, nil
 	}
+	return s.logIn(r, name.ID, certified)
+}
+
+// logIn authenticates a caller against the users file, by password or else by the name in its
+// certificate. A caller with neither is anonymous.
+func (s *Server) logIn(r *http.Request, certifiedName string, certified bool) (caller, error) {
+	anonymous := caller{name: adminapi.AnonymousUser}
 	credentials := auth.Credentials{}
 	credentials.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
 	var hasPassword bool
@@ -64,7 +71,7 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 		if !certified {
 			return anonymous, nil
 		}
-		credentials.Certified = name.ID
+		credentials.Certified = certifiedName
 	}
 	u, err := s.cfg.Users.Login(r.Context(), credentials)
 	if err != nil {
@@ -101,19 +108,25 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		}
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 
-		out := &auditWriter{ResponseWriter: w}
-		if !s.admitRequest(out, r, rt, authErr) {
-			s.recordDenial(rt, r, out)
-			return
-		}
-		rt.handler(out, r)
-		if rt.changesState() && !out.dryRun {
-			s.auditRequest(rt.verb, r, out)
-		}
-		if out.afterResponse != nil {
-			_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
-			out.afterResponse()
-		}
+		s.serveAudited(w, r, rt, authErr)
+	}
+}
+
+// serveAudited runs the handler of rt if the request is admitted, and records a denial or a change in the
+// audit log. If the handler has set an afterResponse action, it flushes the response and runs the action.
+func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, rt route, authErr error) {
+	out := &auditWriter{ResponseWriter: w}
+	if !s.admitRequest(out, r, rt, authErr) {
+		s.recordDenial(rt, r, out)
+		return
+	}
+	rt.handler(out, r)
+	if rt.changesState() && !out.dryRun {
+		s.auditRequest(rt.verb, r, out)
+	}
+	if out.afterResponse != nil {
+		_ = http.NewResponseController(w).Flush() // fails only if the client has disconnected
+		out.afterResponse()
 	}
 }
 

@@ -64,20 +64,8 @@ const (
 // starts the recovery.
 func (s *Server) recoveryHandler(apply bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(limitBody(w, r, maxRecoveryBytes))
-		if err != nil {
-			writeBodyError(w, err)
-			return
-		}
-		if bytes.Count(body, []byte(",")) > maxRecoveryValues {
-			text := fmt.Sprintf("the request body exceeds the limit of %d values", maxRecoveryValues)
-			writeError(w, http.StatusRequestEntityTooLarge, "too_large", text)
-			return
-		}
-		var request adminapi.RecoveryRequest
-		err = json.Unmarshal(body, &request)
-		if err != nil || len(request.Nodes) == 0 {
-			badRequest(w, "the body must be a JSON object whose key nodes lists the status of every running node")
+		request, ok := readRecoveryRequest(w, r)
+		if !ok {
 			return
 		}
 		result, err := s.cfg.Elections.Recover(r.Context(), request, apply)
@@ -92,4 +80,25 @@ func (s *Server) recoveryHandler(apply bool) http.HandlerFunc {
 			writeJSON(w, result)
 		}
 	}
+}
+
+// readRecoveryRequest decodes the body of r. If the body is too large or invalid, it writes the error
+// response and returns false.
+func readRecoveryRequest(w http.ResponseWriter, r *http.Request) (request adminapi.RecoveryRequest, ok bool) {
+	body, err := io.ReadAll(limitBody(w, r, maxRecoveryBytes))
+	if err != nil {
+		writeBodyError(w, err)
+		return request, false
+	}
+	if bytes.Count(body, []byte(",")) > maxRecoveryValues {
+		text := fmt.Sprintf("the request body exceeds the limit of %d values", maxRecoveryValues)
+		writeError(w, http.StatusRequestEntityTooLarge, "too_large", text)
+		return request, false
+	}
+	err = json.Unmarshal(body, &request)
+	if err != nil || len(request.Nodes) == 0 {
+		badRequest(w, "the body must be a JSON object whose key nodes lists the status of every running node")
+		return request, false
+	}
+	return request, true
 }

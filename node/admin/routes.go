@@ -34,13 +34,7 @@ func (s *Server) routes() []route {
 		resumeQueue, pauseQueue                = false, true
 		rollBackTransaction, commitTransaction = false, true
 	)
-	source := activemq.Source{
-		BrokerName:    s.cfg.BrokerName,
-		Details:       func() adminapi.Details { return s.cfg.Reporter.Details() },
-		Status:        func() adminapi.Status { return s.cfg.Reporter.Status() },
-		Queues:        func() []adminapi.Queue { return s.cfg.Reporter.Queues() },
-		Subscriptions: func() ([]adminapi.Subscription, error) { return s.cfg.Operator.Subscriptions() },
-	}
+	source := s.activeMQSource()
 	monitoring := newLane() // each of ActiveMQ's endpoints takes a snapshot of all destinations
 	return []route{
 		{"health", "GET /healthz", auth.NoRole, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }},
@@ -102,5 +96,16 @@ func (s *Server) routes() []route {
 		{"shutdown", "POST /v1/shutdown", auth.Admin, s.handleShutdown},
 		{"restart", "POST /v1/restart", auth.Admin, s.handleRestart},
 		{"kill", "POST /v1/kill", auth.Admin, s.handleKill},
+	}
+}
+
+// activeMQSource returns the data source of ActiveMQ's monitoring endpoints.
+func (s *Server) activeMQSource() activemq.Source {
+	return activemq.Source{
+		BrokerName:    s.cfg.BrokerName,
+		Details:       func() adminapi.Details { return s.cfg.Reporter.Details() },
+		Status:        func() adminapi.Status { return s.cfg.Reporter.Status() },
+		Queues:        func() []adminapi.Queue { return s.cfg.Reporter.Queues() },
+		Subscriptions: func() ([]adminapi.Subscription, error) { return s.cfg.Operator.Subscriptions() },
 	}
 }

@@ -270,7 +270,7 @@ func writeHealth(w http.ResponseWriter, st adminapi.Status, ok bool) {
 }
 
 // handleEvents streams server-sent events. It writes a comment line after five idle seconds, so
-// that both sides can detect a dead connection.
+// that both sides can detect a dead connection. The stream ends when the user's credentials become invalid.
 func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil && r.URL.Query().Has("after") {
@@ -281,6 +281,8 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 	rc := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
+
+	// Publish the last sequence number that this stream has sent.
 	sent := new(atomic.Uint64)
 	s.streams.Store(sent, nil)
 	defer s.streams.Delete(sent)
@@ -301,17 +303,25 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprintf(w, ": %v\n\n", err)
 		}
 		for _, e := range list {
-			data, err := json.Marshal(e)
-			if err != nil {
+			if writeEvent(w, e) != nil {
 				return
 			}
-			fmt.Fprintf(w, "id: %d\ndata: %s\n\n", e.Seq, data)
 			after = e.Seq
 		}
 		if rc.Flush() != nil {
 			return
 		}
 	}
+}
+
+// writeEvent writes e as a server-sent event. It fails only if e cannot be encoded.
+func writeEvent(w io.Writer, e adminapi.Event) error {
+	data, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(w, "id: %d\ndata: %s\n\n", e.Seq, data)
+	return nil
 }
 
 func (s *Server) handleLog(w http.ResponseWriter, r *http.Request) {

@@ -188,22 +188,15 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 		return nil
 	}
 
+	// Wait until the previous attempt of this source has finished.
 	g.guesses.add(source)
 	unlock, err := g.attempts.lock(ctx, source)
 	if err != nil {
 		return err
 	}
+
 	begin := time.Now()
-	var delay time.Duration
-	if !g.verifyCached(u, c) {
-		fileHasPBKDF2Hash := users.maxRounds > 0
-		if fileHasPBKDF2Hash {
-			err = g.verifySlow(ctx, users, u, c)
-			delay = slowFailureDelay
-		} else {
-			err = ErrRefused
-		}
-	}
+	delay, err := g.verifyOnce(ctx, users, u, c)
 	if err == nil {
 		g.recordLogin(u.Name, c.Address) // lets the waiting duplicates bypass the throttle
 	}
@@ -212,21 +205,39 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 		return err
 	}
 
+	// Delay the refusal and the next attempt of this source.
 	if g.failures.add(keyOf(network)) > failuresBeforeThrottle {
 		delay = failureDelay
 	}
-	why := "wrong password"
-	switch {
-	case c.Login == "" && c.Passcode == "":
-		why = "no credentials, and no anonymous user for this address"
-	case u == nil:
-		why = "unknown user"
-	}
-	err = g.refuseLogin(c, why)
+	err = g.refuseLogin(c, refusalReason(u, c))
 	delay -= time.Since(begin)    // the verification counts toward the delay
 	time.AfterFunc(delay, unlock) // a client cannot shorten the delay by disconnecting
 	sleep.For(ctx, delay)
 	return err
+}
+
+// verifyOnce verifies the passcode of u without throttling. delay is the minimum duration of the attempt
+// if err is ErrRefused.
+func (g *Authenticator) verifyOnce(ctx context.Context, users *Users, u *User, c Credentials) (delay time.Duration, err error) {
+	if g.verifyCached(u, c) {
+		return 0, nil
+	}
+	fileHasPBKDF2Hash := users.maxRounds > 0
+	if !fileHasPBKDF2Hash {
+		return 0, ErrRefused
+	}
+	return slowFailureDelay, g.verifySlow(ctx, users, u, c)
+}
+
+// refusalReason explains why a login with c has failed. u is nil for an unknown user.
+func refusalReason(u *User, c Credentials) string {
+	switch {
+	case c.Login == "" && c.Passcode == "":
+		return "no credentials, and no anonymous user for this address"
+	case u == nil:
+		return "unknown user"
+	}
+	return "wrong password"
 }
 
 // bypassesThrottle reports whether a login succeeds immediately. A chosen passcode qualifies only

@@ -79,17 +79,26 @@ func (g *Authenticator) verifySlow(ctx context.Context, users *Users, u *User, c
 		time.Sleep(timing.duration * time.Duration(len(c.passcodes()))) // like a hash, this ignores ctx
 	} else {
 		defer release()
-		for _, passcode := range c.passcodes() {
-			begin := time.Now()
-			if users.verifyPBKDF2(u, passcode) {
-				g.cachePasscode(u, passcode)
-				return nil
-			}
-			scheduler.latest.Store(&hashTiming{duration: time.Since(begin), at: time.Now()})
+		if g.hashPasscodes(users, u, c) {
+			return nil
 		}
 	}
 	scheduler.failures.add(name)
 	return ErrRefused
+}
+
+// hashPasscodes reports whether a passcode of c matches u, and caches a match. It records the duration of
+// each failed hash, which verifySlow imitates for names without a hash. The caller holds a slot.
+func (g *Authenticator) hashPasscodes(users *Users, u *User, c Credentials) bool {
+	for _, passcode := range c.passcodes() {
+		begin := time.Now()
+		if users.verifyPBKDF2(u, passcode) {
+			g.cachePasscode(u, passcode)
+			return true
+		}
+		g.hashes.latest.Store(&hashTiming{duration: time.Since(begin), at: time.Now()})
+	}
+	return false
 }
 
 // verifyPBKDF2 reports whether the passcode matches the user's PBKDF2 hash. It always computes maxRounds

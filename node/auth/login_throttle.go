@@ -114,7 +114,21 @@ type keyLock struct {
 // lock waits for the mutex of a key. It returns ErrBusy if ctx ends first. Any goroutine may call unlock,
 // exactly once.
 func (m *keyedMutex) lock(ctx context.Context, key throttleKey) (unlock func(), err error) {
+	l := m.reference(key)
+	if err := l.acquire(ctx); err != nil {
+		m.dereference(key, l)
+		return nil, err
+	}
+	return func() {
+		l.release()
+		m.dereference(key, l)
+	}, nil
+}
+
+// reference returns the lock of a key, and creates it if necessary. The caller must call dereference.
+func (m *keyedMutex) reference(key throttleKey) *keyLock {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	if m.locks == nil {
 		m.locks = map[throttleKey]*keyLock{}
 	}
@@ -124,21 +138,15 @@ func (m *keyedMutex) lock(ctx context.Context, key throttleKey) (unlock func(), 
 		m.locks[key] = l
 	}
 	l.references++
-	m.mu.Unlock()
-	dereference := func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		l.references--
-		if l.references == 0 {
-			delete(m.locks, key)
-		}
+	return l
+}
+
+// dereference drops a reference to the lock l of a key. It deletes the lock after the last reference.
+func (m *keyedMutex) dereference(key throttleKey, l *keyLock) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l.references--
+	if l.references == 0 {
+		delete(m.locks, key)
 	}
-	if err := l.acquire(ctx); err != nil {
-		dereference()
-		return nil, err
-	}
-	return func() {
-		l.release()
-		dereference()
-	}, nil
 }

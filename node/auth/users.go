@@ -136,26 +136,9 @@ func Parse(text []byte) (*Users, error) {
 
 	users := &Users{Digest: fileDigest(text), removed: removed, byName: map[string]*User{}}
 	for _, item := range file.Users {
-		user, err := parseUser(item.Fields)
-		switch {
-		case err != nil:
+		if err := users.addParsed(item); err != nil {
 			return nil, err
-		case user.Name == "":
-			return nil, strictyaml.Errorf(item.Line, "the user has no name")
-		case users.byName[user.Name] != nil:
-			return nil, strictyaml.Errorf(item.Line, "duplicate user %s", user.Name)
-		case user.Anonymous && users.anonymous != nil:
-			return nil, strictyaml.Errorf(item.Line, "users %s and %s are both anonymous; only one user can be anonymous",
-				users.anonymous.Name, user.Name)
-		case user.Anonymous:
-			users.anonymous = user
 		}
-		if err := user.checkAnonymous(); err != nil {
-			return nil, strictyaml.Errorf(item.Line, "%v", err)
-		}
-		users.byName[user.Name] = user
-		users.List = append(users.List, user)
-		users.maxRounds = max(users.maxRounds, user.passcode.rounds)
 	}
 
 	isolated := users.hasLogins()
@@ -163,6 +146,31 @@ func Parse(text []byte) (*Users, error) {
 		user.isolated = isolated
 	}
 	return users, nil
+}
+
+// addParsed parses one item of a users file, checks it against the earlier users, and adds it.
+func (u *Users) addParsed(item strictyaml.Mapping[userYAML]) error {
+	user, err := parseUser(item.Fields)
+	switch {
+	case err != nil:
+		return err
+	case user.Name == "":
+		return strictyaml.Errorf(item.Line, "the user has no name")
+	case u.byName[user.Name] != nil:
+		return strictyaml.Errorf(item.Line, "duplicate user %s", user.Name)
+	case user.Anonymous && u.anonymous != nil:
+		return strictyaml.Errorf(item.Line, "users %s and %s are both anonymous; only one user can be anonymous",
+			u.anonymous.Name, user.Name)
+	case user.Anonymous:
+		u.anonymous = user
+	}
+	if err := user.checkAnonymous(); err != nil {
+		return strictyaml.Errorf(item.Line, "%v", err)
+	}
+	u.byName[user.Name] = user
+	u.List = append(u.List, user)
+	u.maxRounds = max(u.maxRounds, user.passcode.rounds)
+	return nil
 }
 
 // isBlank reports whether text is valid YAML without a document, such as a file with only comments.

@@ -117,14 +117,7 @@ func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 		if item.Kind == yaml.AliasNode {
 			return errSideEffect
 		}
-		if k := keyIndex(item, key.Value); k >= 0 {
-			old := item.Content[k+1]
-			value.LineComment = old.LineComment
-			old.LineComment = ""
-			item.Content[k+1] = value
-		} else {
-			item.Content = append(item.Content, key, value)
-		}
+		replaceValue(item, key, value)
 		return nil
 	})
 	if !errors.Is(err, errSideEffect) {
@@ -133,17 +126,35 @@ func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 	// Other users inherit from this entry through YAML merge keys. Leave the entry unchanged, and
 	// wrap it in a mapping that overrides the passcode.
 	return editUser(text, name, func(_, list *yaml.Node, i int) error {
-		item := list.Content[i]
-		merge := &yaml.Node{Kind: yaml.ScalarNode, Value: "<<"}
-		list.Content[i] = &yaml.Node{
-			Kind:        yaml.MappingNode,
-			HeadComment: item.HeadComment,
-			Content:     []*yaml.Node{key, value, merge, item},
-		}
-		item.HeadComment = ""
-		value.LineComment = ""
+		list.Content[i] = overrideKey(list.Content[i], key, value)
 		return nil
 	})
+}
+
+// replaceValue sets key to value in the mapping item. The line comment of an old value moves to the new one.
+func replaceValue(item, key, value *yaml.Node) {
+	if k := keyIndex(item, key.Value); k >= 0 {
+		old := item.Content[k+1]
+		value.LineComment = old.LineComment
+		old.LineComment = ""
+		item.Content[k+1] = value
+	} else {
+		item.Content = append(item.Content, key, value)
+	}
+}
+
+// overrideKey returns a mapping that merges item and sets key to value. The comment above item moves to
+// the new mapping, and value loses its line comment.
+func overrideKey(item, key, value *yaml.Node) *yaml.Node {
+	merge := &yaml.Node{Kind: yaml.ScalarNode, Value: "<<"}
+	wrapper := &yaml.Node{
+		Kind:        yaml.MappingNode,
+		HeadComment: item.HeadComment,
+		Content:     []*yaml.Node{key, value, merge, item},
+	}
+	item.HeadComment = ""
+	value.LineComment = ""
+	return wrapper
 }
 
 // keyIndex returns the index of a key in mapping.Content, or -1.
@@ -181,20 +192,29 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 		return nil, err
 	}
 
-	after, err := Parse(out)
-	if err != nil {
+	if err := checkOthersUnchanged(before, out, isNamed); err != nil {
 		return nil, err
+	}
+	return out, nil
+}
+
+// checkOthersUnchanged parses the edited file. It returns errSideEffect if a user for whom isEdited is
+// false differs from before. It modifies before.
+func checkOthersUnchanged(before *Users, edited []byte, isEdited func(*User) bool) error {
+	after, err := Parse(edited)
+	if err != nil {
+		return err
 	}
 	equal := func(a, b *User) bool {
 		a.isolated = b.isolated // derived from the whole file, so any edit may change it
 		return reflect.DeepEqual(a, b)
 	}
-	othersBefore := slices.DeleteFunc(before.List, isNamed)
-	othersAfter := slices.DeleteFunc(after.List, isNamed)
+	othersBefore := slices.DeleteFunc(before.List, isEdited)
+	othersAfter := slices.DeleteFunc(after.List, isEdited)
 	if !slices.EqualFunc(othersBefore, othersAfter, equal) {
-		return nil, errSideEffect
+		return errSideEffect
 	}
-	return out, nil
+	return nil
 }
 
 // repairAliases fixes YAML aliases whose anchor an edit has removed. It moves the anchored value to

@@ -123,42 +123,48 @@ func (c *Client) Connections() int {
 // runSessions connects, and reconnects after each failure, until the client is closed or runs out
 // of attempts.
 func (c *Client) runSessions() {
-	var next *session // a connection that is established but not started
+	var s *session // a connection that is established but not started
 	for {
-		if next == nil {
-			s, err := c.findLeader()
+		if s == nil {
+			var err error
+			s, err = c.findLeader()
 			if err != nil {
 				c.markStopped(err)
 				return
 			}
-			next = s
 		}
-
-		s := next
-		c.activateSession(s)
-		select {
-		case <-s.done:
-		case <-c.ctx.Done():
-			c.disconnectGracefully(s)
-		}
-
-		s.wg.Wait()
-		c.mu.Lock()
-		c.current = nil
-		c.mu.Unlock()
-		s.mu.Lock()
-		err := s.err
-		next = s.successor
-		s.mu.Unlock()
-		c.cfg.Logger.Info("disconnected", "server", s.address, "error", err)
+		s = c.runSession(s)
 		if c.ctx.Err() != nil {
-			if next != nil {
-				next.discardUnstarted()
+			if s != nil {
+				s.discardUnstarted()
 			}
 			c.markStopped(ErrClosed)
 			return
 		}
 	}
+}
+
+// runSession uses s as the current connection until it ends or the client is closed. It returns the
+// unstarted connection that replaces s, or nil.
+func (c *Client) runSession(s *session) (successor *session) {
+	c.activateSession(s)
+	select {
+	case <-s.done:
+	case <-c.ctx.Done():
+		c.disconnectGracefully(s)
+	}
+	s.wg.Wait()
+
+	c.mu.Lock()
+	c.current = nil
+	c.mu.Unlock()
+
+	s.mu.Lock()
+	err := s.err
+	successor = s.successor
+	s.mu.Unlock()
+	c.cfg.Logger.Info("disconnected", "server", s.address, "error", err)
+	return successor
 }
 
 // activateSession makes s the current connection and resubscribes on it.
@@ -230,15 +236,20 @@ func (c *Client) awaitSession(ctx context.Context) (*session, error) {
 		select {
 		case <-changed: // a connection was established or the client has stopped
 		case <-ctx.Done():
-			c.mu.Lock()
-			dialErr := c.lastDialErr
-			c.mu.Unlock()
-			if dialErr != nil {
-				return nil, fmt.Errorf("%w: %w (last attempt: %v)", ErrNoServer, ctx.Err(), dialErr)
-			}
-			return nil, fmt.Errorf("%w: %w", ErrNoServer, ctx.Err())
+			return nil, c.noServerError(ctx.Err())
 		}
 	}
+}
+
+// noServerError returns an error that wraps ErrNoServer and cause, and mentions the last failed dial.
+func (c *Client) noServerError(cause error) error {
+	c.mu.Lock()
+	dialErr := c.lastDialErr
+	c.mu.Unlock()
+	if dialErr != nil {
+		return fmt.Errorf("%w: %w (last attempt: %v)", ErrNoServer, cause, dialErr)
+	}
+	return fmt.Errorf("%w: %w", ErrNoServer, cause)
 }
 
 // disconnectGracefully sends DISCONNECT, waits up to closeWait for the receipt and closes s.

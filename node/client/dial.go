@@ -64,6 +64,7 @@ func (c *Client) dialAny(ctx context.Context, addresses []string, maxAttempts in
 	wg.Wait() // the wait is short, because cancel aborts dials and handshakes
 	close(connected)
 
+	// Several dials may have succeeded. Keep only the first connection.
 	first := <-connected
 	for s := range connected {
 		s.discardUnstarted()
@@ -71,12 +72,17 @@ func (c *Client) dialAny(ctx context.Context, addresses []string, maxAttempts in
 	if first != nil {
 		return first, nil
 	}
+	return nil, combineDialErrors(errs)
+}
+
+// combineDialErrors returns the first permanent error, or else all errors joined.
+func combineDialErrors(errs []error) error {
 	for _, err := range errs {
 		if isPermanent(err) {
-			return nil, err
+			return err
 		}
 	}
-	return nil, errors.Join(errs...)
+	return errors.Join(errs...)
 }
 
 // dialWithRetry dials one address until it succeeds. The backoff is an eighth of the time since the
@@ -114,10 +120,7 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, maxAttempts 
 			return nil, err
 		}
 
-		backoff := max(time.Since(began)/8, c.cfg.InitialReconnectDelay)
-		backoff = min(backoff, c.cfg.MaxReconnectDelay)
-		jitter := 0.75 + rand.Float64()/2
-		retryAt := time.Now().Add(time.Duration(float64(backoff) * jitter))
+		retryAt := time.Now().Add(c.retryDelay(time.Since(began)))
 		if !sleep.For(ctx, time.Until(retryAt)) {
 			// The dial was cancelled, usually because another address succeeded. Delay the release
 			// of the dial slot, because the next client would probably fail at this address too.
@@ -126,6 +129,14 @@ func (c *Client) dialWithRetry(ctx context.Context, address string, maxAttempts 
 		}
 		release()
 	}
+}
+
+// retryDelay returns an eighth of elapsed, within the configured bounds and with a jitter of 25%.
+func (c *Client) retryDelay(elapsed time.Duration) time.Duration {
+	backoff := max(elapsed/8, c.cfg.InitialReconnectDelay)
+	backoff = min(backoff, c.cfg.MaxReconnectDelay)
+	jitter := 0.75 + rand.Float64()/2
+	return time.Duration(float64(backoff) * jitter)
 }
 
 // These timeouts are long because all clients start expensive TLS handshakes at once after a
@@ -149,6 +160,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 		return nil, err
 	}
 
+	// Close the connection if a handshake fails or the attempt times out.
 	ctx, cancel = context.WithDeadline(ctx, began.Add(timeout))
 	defer cancel()
 	defer func() {
@@ -160,6 +172,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 		}
 	}()
 	stopCloseOnCancel := context.AfterFunc(ctx, func() { raw.Close() })
+
 	conn := &activityConn{Conn: raw}
 	if c.cfg.Secure {
 		conn.Conn, err = c.handshakeTLS(ctx, raw, address)
@@ -176,20 +189,29 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	if err == nil && !stopCloseOnCancel() { // ctx has ended, so raw is being closed
 		err = context.Cause(ctx)
 	}
+	if err := c.checkConnectResponse(f, err); err != nil {
+		return nil, err
+	}
+	return newSession(c, conn, decoder, address, f), nil
+}
+
+// checkConnectResponse returns an error unless f, the response to CONNECT, is a CONNECTED frame. err is
+// the error from reading f.
+func (c *Client) checkConnectResponse(f *stomp.Frame, err error) error {
 	alert, isOpError := errors.AsType[*net.OpError](err)
 	switch {
 	case isOpError && alert.Op == remoteError: // TLS 1.3 reports a rejected certificate only after the handshake
-		return nil, fmt.Errorf("%w: the client certificate is missing, or the broker rejected it (%w)", ErrUntrusted, err)
+		return fmt.Errorf("%w: the client certificate is missing, or the broker rejected it (%w)", ErrUntrusted, err)
 	case err != nil:
-		return nil, err
+		return err
 	case f.Command == stomp.CmdError && c.cfg.Login == "" && c.cfg.LoginHint != "":
-		return nil, fmt.Errorf("%w; %s", RefusedError{errorText(f)}, c.cfg.LoginHint)
+		return fmt.Errorf("%w; %s", RefusedError{errorText(f)}, c.cfg.LoginHint)
 	case f.Command == stomp.CmdError:
-		return nil, RefusedError{errorText(f)}
+		return RefusedError{errorText(f)}
 	case f.Command != stomp.CmdConnected:
-		return nil, fmt.Errorf("received a %s frame instead of CONNECTED", f.Command)
+		return fmt.Errorf("received a %s frame instead of CONNECTED", f.Command)
 	}
-	return newSession(c, conn, decoder, address, f), nil
+	return nil
 }
 
 // handshakeTLS performs the TLS handshake on raw. The error wraps ErrUntrusted, unless its cause is the

@@ -86,16 +86,24 @@ func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address st
 	s.version, _ = stomp.Negotiate(connected.Get("version")) // an unknown version is treated as 1.0
 	frames.Configure(s.version, frameLimits)
 
-	server, err := stomp.ParseHeartBeat(connected.Get("heart-beat"))
-	if err == nil && c.cfg.HeartBeat > 0 {
-		if server.Offer > 0 {
-			s.beatIn = max(server.Offer, c.cfg.HeartBeat)
-		}
-		if server.Want > 0 {
-			s.beatOut = max(server.Want, c.cfg.HeartBeat)
-		}
-	}
+	s.beatIn, s.beatOut = negotiateHeartbeats(connected.Get("heart-beat"), c.cfg.HeartBeat)
 	return s
+}
+
+// negotiateHeartbeats returns the intervals of incoming and outgoing heartbeats, given the server's
+// heart-beat header and the client's interval. An interval of 0 means no heartbeats.
+func negotiateHeartbeats(header string, own time.Duration) (in, out time.Duration) {
+	server, err := stomp.ParseHeartBeat(header)
+	if err != nil || own <= 0 {
+		return 0, 0
+	}
+	if server.Offer > 0 {
+		in = max(server.Offer, own)
+	}
+	if server.Want > 0 {
+		out = max(server.Want, own)
+	}
+	return in, out
 }
 
 func (s *session) start(deliver func(*stomp.Frame)) {
@@ -245,17 +253,25 @@ func (s *session) runWrite() {
 			buf = stomp.AppendFrame(buf[:0], s.version, f)
 		}
 		buf = s.appendQueued(buf)
-		for part := range slices.Chunk(buf, 2*outBytesMax) { // renew the deadline for each chunk of a large message
-			_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
-			if _, err := s.conn.Write(part); err != nil {
-				s.closeWithError(fmt.Errorf("connection to %s lost: %w", s.address, err))
-				return
-			}
+		if err := s.writeChunks(buf); err != nil {
+			s.closeWithError(fmt.Errorf("connection to %s lost: %w", s.address, err))
+			return
 		}
 		if cap(buf) > 4*outBytesMax { // do not retain the buffer of a large message
 			buf = nil
 		}
 	}
+}
+
+// writeChunks writes buf in chunks and renews the deadline for each, so that a large message has more time.
+func (s *session) writeChunks(buf []byte) error {
+	for part := range slices.Chunk(buf, 2*outBytesMax) {
+		_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
+		if _, err := s.conn.Write(part); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // appendQueued appends the queued frames to buf until it holds outBytesMax bytes. It does not block.

@@ -100,18 +100,11 @@ func (c *Client) Subscribe(
 	}
 	sub.ctx, sub.cancel = context.WithCancel(c.ctx)
 
-	c.mu.Lock()
-	if c.ctx.Err() != nil || c.stopErr != nil {
-		err := c.stopErr
-		c.mu.Unlock()
+	s, err := c.registerSubscription(sub)
+	if err != nil {
 		sub.cancel()
-		return nil, fmt.Errorf("cannot subscribe to %s: %w", destination, errors.Join(ErrClosed, err))
+		return nil, fmt.Errorf("cannot subscribe to %s: %w", destination, err)
 	}
-	c.subs[sub.id] = sub
-	s := c.current
-	c.wg.Go(sub.runHandler)
-	c.mu.Unlock()
-
 	if s != nil {
 		sub.subscribeOn(s)
 	}
@@ -120,6 +113,19 @@ func (c *Client) Subscribe(
 		return nil, fmt.Errorf("cannot subscribe to %s: %w", destination, err)
 	}
 	return sub, nil
+}
+
+// registerSubscription adds sub to the client and starts its handler. It returns the current connection,
+// or nil if there is none. It fails if the client has stopped.
+func (c *Client) registerSubscription(sub *Subscription) (*session, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil || c.stopErr != nil {
+		return nil, errors.Join(ErrClosed, c.stopErr)
+	}
+	c.subs[sub.id] = sub
+	c.wg.Go(sub.runHandler)
+	return c.current, nil
 }
 
 // awaitConfirmation waits for the first response to SUBSCRIBE, across reconnects.
@@ -131,26 +137,29 @@ func (sub *Subscription) awaitConfirmation(ctx context.Context) error {
 		defer cancel()
 	}
 	ended := make(chan error, 1)
-	go func() { // this goroutine detects a closed client, and exits when awaitConfirmation returns
-		for waitCtx.Err() == nil {
-			s, err := sub.c.awaitSession(waitCtx)
-			if err != nil {
-				ended <- err
-				return
-			}
-			select {
-			case <-s.done:
-			case <-waitCtx.Done():
-			}
-		}
-		ended <- fmt.Errorf("the broker did not confirm in time: %w", waitCtx.Err())
-	}()
+	go func() { ended <- sub.c.awaitStop(waitCtx) }() // exits when awaitConfirmation cancels waitCtx
 	select {
 	case err := <-sub.confirmation:
 		return err
 	case err := <-ended:
 		return err
 	}
+}
+
+// awaitStop blocks until the client stops, no server is found in time, or ctx ends. It returns the reason
+// as the error of an unconfirmed request.
+func (c *Client) awaitStop(ctx context.Context) error {
+	for ctx.Err() == nil {
+		s, err := c.awaitSession(ctx)
+		if err != nil {
+			return err
+		}
+		select {
+		case <-s.done:
+		case <-ctx.Done():
+		}
+	}
+	return fmt.Errorf("the broker did not confirm in time: %w", ctx.Err())
 }
 
 // subscribeOn sends SUBSCRIBE on s, at most once per session. It does not wait. The response goes to
@@ -163,17 +172,8 @@ func (sub *Subscription) subscribeOn(s *session) {
 	}
 	sub.session = s
 	sub.mu.Unlock()
-	f := &stomp.Frame{
-		Command: stomp.CmdSubscribe,
-		Headers: []stomp.Header{
-			{Name: "id", Value: sub.id},
-			{Name: "destination", Value: sub.dest},
-			{Name: "ack", Value: string(sub.mode)},
-		},
-	}
-	for k, v := range sub.headers {
-		f.Set(k, v)
-	}
+
+	f := sub.subscribeFrame()
 	// An error means that s has ended. The next connection subscribes again.
 	_, _ = s.sendWithReceipt(sub.ctx, f, func(err error) {
 		if err != nil && !s.isAlive() {
@@ -187,6 +187,22 @@ func (sub *Subscription) subscribeOn(s *session) {
 			sub.closeLocally(err)
 		}
 	})
+}
+
+// subscribeFrame returns the SUBSCRIBE frame of sub.
+func (sub *Subscription) subscribeFrame() *stomp.Frame {
+	f := &stomp.Frame{
+		Command: stomp.CmdSubscribe,
+		Headers: []stomp.Header{
+			{Name: "id", Value: sub.id},
+			{Name: "destination", Value: sub.dest},
+			{Name: "ack", Value: string(sub.mode)},
+		},
+	}
+	for k, v := range sub.headers {
+		f.Set(k, v)
+	}
+	return f
 }
 
 // deliverMessage queues a message for its subscription's handler. It blocks while the queue is

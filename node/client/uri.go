@@ -48,23 +48,9 @@ var userInfoPattern = regexp.MustCompile(`(?s)^([^@]*?://)?.*@`)
 
 // parseURI is like [ParseURI], but its errors may contain the password.
 func parseURI(s string) (Config, error) {
-	list, failover := cutScheme(strings.TrimSpace(s), "failover:")
-	if failover {
-		list = strings.TrimPrefix(list, "//")
-	}
-	var options string
-	if failover && strings.HasPrefix(list, "(") {
-		inner, after, closed := strings.Cut(list[1:], ")")
-		if !closed {
-			return Config{}, fmt.Errorf("%w: the closing parenthesis of failover:(...) is missing", ErrURI)
-		}
-		if after != "" && after[0] != '?' {
-			return Config{}, fmt.Errorf("%w: unexpected text %q after failover:(...)", ErrURI, after)
-		}
-		list = inner
-		options = strings.TrimPrefix(after, "?")
-	} else if failover || strings.Contains(list, "://") {
-		list, options, _ = strings.Cut(list, "?")
+	list, options, err := splitURI(s)
+	if err != nil {
+		return Config{}, err
 	}
 
 	var c Config
@@ -80,6 +66,28 @@ func parseURI(s string) (Config, error) {
 		}
 	}
 	return c, nil
+}
+
+// splitURI returns the comma-separated address list of a URI, and the options that follow the "?".
+func splitURI(s string) (list, options string, err error) {
+	list, failover := cutScheme(strings.TrimSpace(s), "failover:")
+	if failover {
+		list = strings.TrimPrefix(list, "//")
+	}
+	if failover && strings.HasPrefix(list, "(") {
+		inner, after, closed := strings.Cut(list[1:], ")")
+		if !closed {
+			return "", "", fmt.Errorf("%w: the closing parenthesis of failover:(...) is missing", ErrURI)
+		}
+		if after != "" && after[0] != '?' {
+			return "", "", fmt.Errorf("%w: unexpected text %q after failover:(...)", ErrURI, after)
+		}
+		list = inner
+		options = strings.TrimPrefix(after, "?")
+	} else if failover || strings.Contains(list, "://") {
+		list, options, _ = strings.Cut(list, "?")
+	}
+	return list, options, nil
 }
 
 // addAddress parses one element of an address list and adds it to c.Addresses. It also sets c.Secure
@@ -103,14 +111,9 @@ func (c *Config) addAddress(s string) error {
 	c.Secure = secure
 
 	if strings.Contains(s, "://") {
-		u, err := url.Parse(s)
-		switch {
-		case err != nil:
-			return fmt.Errorf("%w: %v", ErrURI, err)
-		case u.Scheme != "stomp":
-			return fmt.Errorf("%w: unsupported scheme %q; use stomp:// or stomp+ssl://", ErrURI, u.Scheme)
-		case u.Path != "" && u.Path != "/", u.RawQuery != "", u.Fragment != "":
-			return fmt.Errorf("%w: %q must contain only a host and a port; put options after the closing parenthesis", ErrURI, s)
+		u, err := parseAddressURL(s)
+		if err != nil {
+			return err
 		}
 		address = u.Host
 		if u.User != nil {
@@ -125,6 +128,20 @@ func (c *Config) addAddress(s string) error {
 		c.Addresses = append(c.Addresses, address)
 	}
 	return nil
+}
+
+// parseAddressURL parses stomp://HOST:PORT with optional credentials. Errors wrap [ErrURI].
+func parseAddressURL(s string) (*url.URL, error) {
+	u, err := url.Parse(s)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w: %v", ErrURI, err)
+	case u.Scheme != "stomp":
+		return nil, fmt.Errorf("%w: unsupported scheme %q; use stomp:// or stomp+ssl://", ErrURI, u.Scheme)
+	case u.Path != "" && u.Path != "/", u.RawQuery != "", u.Fragment != "":
+		return nil, fmt.Errorf("%w: %q must contain only a host and a port; put options after the closing parenthesis", ErrURI, s)
+	}
+	return u, nil
 }
 
 func checkAddress(address string) error {

@@ -44,19 +44,7 @@ type mbeanBuilder struct {
 func (s Source) buildMBeans(broker string) []*mbean {
 	st := s.Status()
 	snap := s.takeSnapshot()
-	b := &mbeanBuilder{
-		broker:        broker,
-		all:           runtimeMBeans(st),
-		subscriptions: map[string]*destination.Tree[*mbean]{"Queue": {}, "Topic": {}},
-		lists: map[string][]*mbean{
-			"Queues":                          nil,
-			"Topics":                          nil,
-			"QueueSubscribers":                nil,
-			"TopicSubscribers":                nil,
-			"DurableTopicSubscribers":         nil,
-			"InactiveDurableTopicSubscribers": nil,
-		},
-	}
+	b := newMBeanBuilder(broker, st)
 	b.addMBean("HealthView", func() map[string]any {
 		return map[string]any{"CurrentStatus": cmp.Or(st.Reason, "Good")}
 	}, "service", "Health")
@@ -81,6 +69,24 @@ func (s Source) buildMBeans(broker string) []*mbean {
 		return attributes
 	})
 	return b.all
+}
+
+// newMBeanBuilder returns a builder that holds only the runtime MBeans. Each list of the broker's MBean
+// starts empty.
+func newMBeanBuilder(broker string, st adminapi.Status) *mbeanBuilder {
+	return &mbeanBuilder{
+		broker:        broker,
+		all:           runtimeMBeans(st),
+		subscriptions: map[string]*destination.Tree[*mbean]{"Queue": {}, "Topic": {}},
+		lists: map[string][]*mbean{
+			"Queues":                          nil,
+			"Topics":                          nil,
+			"QueueSubscribers":                nil,
+			"TopicSubscribers":                nil,
+			"DurableTopicSubscribers":         nil,
+			"InactiveDurableTopicSubscribers": nil,
+		},
+	}
 }
 
 // runtimeMBeans returns substitutes for the Memory and Runtime MBeans of a Java virtual machine.

@@ -322,18 +322,30 @@ func selectFromList(in []any, step string, rest []string) (selected any, ok bool
 	return out, !noElementMatches
 }
 
-// listMBeans returns the metadata of all MBeans, keyed by domain and then by key properties.
+// listMBeans returns the metadata of all MBeans, keyed by domain and then by key properties. The path and
+// the maximum depth of q select a part of the result.
 func (v *view) listMBeans(q *request) (any, error) {
+	byDomain, err := v.collectMetadata()
+	if err != nil {
+		return nil, err
+	}
+	value, err := selectPath(byDomain, normalizeListPath(q.Path))
+	if err != nil || q.options.maxDepth <= 0 {
+		return value, err
+	}
+	return limitDepth(value, q.options.maxDepth), nil
+}
+
+// collectMetadata returns the metadata of all MBeans, keyed by domain and then by key properties. It
+// fails if a budget is exhausted.
+func (v *view) collectMetadata() (map[string]any, error) {
 	found, err := v.findMBeans(objectName{domain: "*", allowsMoreKeys: true})
 	if err != nil {
 		return nil, err
 	}
 	byDomain := map[string]any{}
 	for _, bean := range found {
-		attributes := map[string]any{}
-		for name, value := range v.attributesOf(bean) {
-			attributes[name] = map[string]any{"rw": false, "type": javaType(value), "desc": ""}
-		}
+		attributes := attributeMetadata(v.attributesOf(bean))
 		err = v.chargeResult(bean.name.String(), attributes)
 		if err != nil {
 			return nil, err
@@ -350,17 +362,29 @@ func (v *view) listMBeans(q *request) (any, error) {
 			"desc":  "",
 		}
 	}
-	steps := splitPath(q.Path)
-	if len(steps) > 1 { // the key properties may have any order
-		if name, err := parseName(steps[0] + ":" + steps[1]); err == nil && !name.isPattern() {
+	return byDomain, nil
+}
+
+// attributeMetadata describes each attribute as a read-only attribute with the Java type of its value.
+func attributeMetadata(attributes map[string]any) map[string]any {
+	metadata := map[string]any{}
+	for name, value := range attributes {
+		metadata[name] = map[string]any{"rw": false, "type": javaType(value), "desc": ""}
+	}
+	return metadata
+}
+
+// normalizeListPath sorts the key properties in a path of the form DOMAIN/KEYS/..., because a client may
+// write them in any order.
+func normalizeListPath(path string) string {
+	steps := splitPath(path)
+	if len(steps) > 1 {
+		domain, keys := steps[0], steps[1]
+		if name, err := parseName(domain + ":" + keys); err == nil && !name.isPattern() {
 			steps[1] = name.keyProperties()
 		}
 	}
-	value, err := selectPath(byDomain, joinPath(steps))
-	if err != nil || q.options.maxDepth <= 0 {
-		return value, err
-	}
-	return limitDepth(value, q.options.maxDepth), nil
+	return joinPath(steps)
 }
 
 // limitDepth replaces maps that are nested deeper than depth with "1", as Jolokia does.

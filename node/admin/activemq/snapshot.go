@@ -46,6 +46,14 @@ func (s Source) takeSnapshot() *snapshot {
 			snap.queues = append(snap.queues, destinationRow{q, snap.details.Queues[q.Name]})
 		}
 	}
+	snap.durables = s.listDurables(counters)
+	snap.topics = snap.aggregateTopics()
+	return snap
+}
+
+// listDurables returns one row for each topic of each durable subscription, sorted by topic. counters is
+// keyed by client ID and subscription name.
+func (s Source) listDurables(counters map[[2]string]adminapi.Queue) (rows []durableRow) {
 	subscriptions, _ := s.Subscriptions() // Subscriptions fails only if this node is not the leader
 	for _, sub := range subscriptions {
 		if sub.ClientID == "" { // ActiveMQ lists the queue of a virtual topic only as a queue
@@ -53,14 +61,13 @@ func (s Source) takeSnapshot() *snapshot {
 		}
 		for topic := range strings.SplitSeq(sub.Destination, ",") {
 			sub.Destination = strings.TrimPrefix(topic, "/topic/")
-			snap.durables = append(snap.durables, durableRow{sub, counters[[2]string{sub.ClientID, sub.Name}]})
+			rows = append(rows, durableRow{sub, counters[[2]string{sub.ClientID, sub.Name}]})
 		}
 	}
-	slices.SortStableFunc(snap.durables, func(a, b durableRow) int {
+	slices.SortStableFunc(rows, func(a, b durableRow) int {
 		return strings.Compare(a.Destination, b.Destination)
 	})
-	snap.topics = snap.aggregateTopics()
-	return snap
+	return rows
 }
 
 // aggregateTopics combines the counters of each topic with those of its subscriptions. As in
@@ -68,55 +75,18 @@ func (s Source) takeSnapshot() *snapshot {
 // matching wildcard subscribers.
 func (snap *snapshot) aggregateTopics() (list []destinationRow) {
 	topics := map[string]*destinationRow{}
-	findOrAdd := func(name string) *destinationRow {
-		if topics[name] == nil {
-			d := snap.details.Topics[name]
-			topics[name] = &destinationRow{
-				Queue: adminapi.Queue{
-					Name:             name,
-					Enqueued:         d.Published,
-					Acked:            d.Delivered,
-					Expired:          d.Expired,
-					BlockedProducers: d.Blocked,
-				},
-				Details: d,
-			}
-		}
-		return topics[name]
-	}
 	for name := range snap.details.Topics {
-		findOrAdd(name)
+		topics[name] = snap.newTopicRow(name)
 	}
-
-	var subscribed destination.Tree[struct{}]
-	for _, c := range snap.details.Consumers {
-		for _, name := range c.Topics {
-			subscribed.Add(name, struct{}{})
-		}
-		// The unacknowledged messages of a composite or wildcard subscription have no single topic.
-		if len(c.Topics) != 1 || len(c.Queues) > 0 {
-			continue
-		}
-		if t := topics[c.Topics[0]]; t != nil {
-			// Acked starts as the number of deliveries, which includes the unacknowledged ones.
-			unacked := min(uint64(c.Unacked), t.Acked)
-			t.Unacked += int(unacked)
-			t.Acked -= unacked
-		}
-	}
-
+	snap.countUnacked(topics)
 	for _, d := range snap.durables {
-		subscribed.Add(d.Destination, struct{}{})
-		t := findOrAdd(d.Destination)
-		c := d.Counters
-		t.Enqueued = max(t.Enqueued, c.Enqueued) // the stored counter includes earlier leadership terms
-		t.Bytes = max(t.Bytes, c.Bytes)
-		t.Acked += c.Acked
-		t.Unacked += c.Unacked
-		t.Redelivered += c.Redelivered
-		t.Expired += c.Expired
+		if topics[d.Destination] == nil {
+			topics[d.Destination] = snap.newTopicRow(d.Destination)
+		}
+		topics[d.Destination].addDurableCounters(d.Counters)
 	}
 
+	subscribed := snap.indexSubscribers()
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[name]
 		for range subscribed.PatternsMatching(name) {
@@ -125,4 +95,60 @@ func (snap *snapshot) aggregateTopics() (list []destinationRow) {
 		list = append(list, *t)
 	}
 	return list
+}
+
+// newTopicRow returns a row with the topic's own counters.
+func (snap *snapshot) newTopicRow(name string) *destinationRow {
+	d := snap.details.Topics[name]
+	return &destinationRow{
+		Queue: adminapi.Queue{
+			Name:             name,
+			Enqueued:         d.Published,
+			Acked:            d.Delivered,
+			Expired:          d.Expired,
+			BlockedProducers: d.Blocked,
+		},
+		Details: d,
+	}
+}
+
+// countUnacked moves each consumer's unacknowledged messages from Acked to Unacked in the row of its
+// topic. Acked starts as the number of deliveries, which includes those messages.
+func (snap *snapshot) countUnacked(topics map[string]*destinationRow) {
+	for _, c := range snap.details.Consumers {
+		// The unacknowledged messages of a composite or wildcard subscription have no single topic.
+		if len(c.Topics) != 1 || len(c.Queues) > 0 {
+			continue
+		}
+		if t := topics[c.Topics[0]]; t != nil {
+			unacked := min(uint64(c.Unacked), t.Acked)
+			t.Unacked += int(unacked)
+			t.Acked -= unacked
+		}
+	}
+}
+
+// addDurableCounters includes the counters of a durable subscription in the row of its topic.
+func (t *destinationRow) addDurableCounters(c adminapi.Queue) {
+	t.Enqueued = max(t.Enqueued, c.Enqueued) // the stored counter includes earlier leadership terms
+	t.Bytes = max(t.Bytes, c.Bytes)
+	t.Acked += c.Acked
+	t.Unacked += c.Unacked
+	t.Redelivered += c.Redelivered
+	t.Expired += c.Expired
+}
+
+// indexSubscribers returns a tree with one entry for each topic name or pattern of each consumer and
+// durable subscription.
+func (snap *snapshot) indexSubscribers() *destination.Tree[struct{}] {
+	var subscribed destination.Tree[struct{}]
+	for _, c := range snap.details.Consumers {
+		for _, name := range c.Topics {
+			subscribed.Add(name, struct{}{})
+		}
+	}
+	for _, d := range snap.durables {
+		subscribed.Add(d.Destination, struct{}{})
+	}
+	return &subscribed
 }

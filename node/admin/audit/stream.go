@@ -40,24 +40,29 @@ func openStream(path string, log *slog.Logger, end <-chan struct{}) *stream {
 		end:   end,
 		done:  make(chan struct{}),
 	}
-	for _, file := range []string{rotatedPath(path), path} {
-		text, err := os.ReadFile(file)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			log.Warn("cannot read the audit log file", "error", err)
-		}
-		for line := range bytes.Lines(text) {
-			var entry adminapi.AuditEntry
-			if json.Unmarshal(line, &entry) == nil { // skip a line that a crash left incomplete
-				s.addToList(entry)
-			}
-		}
-		lastLineIncomplete := len(text) > 0 && !bytes.HasSuffix(text, []byte{'\n'})
-		if file == path && lastLineIncomplete {
-			s.lines <- []byte{'\n'} // the next entry must start on its own line
-		}
+	s.loadFile(rotatedPath(path))
+	lastLineIncomplete := s.loadFile(path)
+	if lastLineIncomplete {
+		s.lines <- []byte{'\n'} // the next entry must start on its own line
 	}
 	go s.runWrite()
 	return s
+}
+
+// loadFile adds the entries of a file to the list, and reports whether the last line lacks its newline.
+// A missing file is not an error.
+func (s *stream) loadFile(path string) (lastLineIncomplete bool) {
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.log.Warn("cannot read the audit log file", "error", err)
+	}
+	for line := range bytes.Lines(text) {
+		var entry adminapi.AuditEntry
+		if json.Unmarshal(line, &entry) == nil { // skip a line that a crash left incomplete
+			s.addToList(entry)
+		}
+	}
+	return len(text) > 0 && !bytes.HasSuffix(text, []byte{'\n'})
 }
 
 func rotatedPath(path string) string { return path + ".1" }

@@ -233,41 +233,15 @@ func (r *recovery) report() adminapi.Recovery {
 	var logs []adminapi.RecoveryLog
 	var newest record.LogEnd // highest known end of any log
 	var down []string
-	addLog := func(id, name, state, intact string, end record.LogEnd) {
-		logs = append(logs, adminapi.RecoveryLog{
-			Node:       id,
-			Log:        name,
-			State:      state,
-			IntactUpTo: intact,
-			HadReached: describeRecoveryEnd(end),
-		})
-		newest = newest.Max(end)
-	}
 	for _, id := range r.memberIDs() {
-		status, isRunning := r.running[id]
-		if !isRunning {
-			logs = append(logs, adminapi.RecoveryLog{
-				Node:       id,
-				Log:        "?",
-				State:      "down",
-				IntactUpTo: "?",
-				HadReached: describeRecorded(r.progress[id].End),
-			})
+		if _, isRunning := r.running[id]; isRunning {
+			memberLogs, reached := r.describeRunningMember(id)
+			logs = append(logs, memberLogs...)
+			newest = newest.Max(reached)
+		} else {
+			logs = append(logs, r.describeDownMember(id))
 			newest = newest.Max(r.progress[id].End)
 			down = append(down, id)
-			continue
-		}
-		storage := status.Storage
-		if storage.Corruption == "" {
-			reached := parseLogEnd(storage.End).Max(parseLogEnd(storage.LostEnd)).Max(r.progress[id].End)
-			addLog(id, store.CurrentLog, r.diskState(status), describeRecoveryEnd(parseLogEnd(storage.End)), reached)
-		}
-		for _, stored := range storage.Logs {
-			state := "quarantined"
-			if stored.Name == store.CurrentLog {
-				state = "corrupt"
-			}
-			addLog(id, stored.Name, state, cmp.Or(stored.Error, describeRecoveryEnd(parseLogEnd(stored.Usable))), parseLogEnd(stored.End))
 		}
 	}
 	end := r.offers[r.chosen].End
@@ -278,6 +252,52 @@ func (r *recovery) report() adminapi.Recovery {
 		End:     recoveryLogEnd(end),
 		Loss:    r.describeLoss(end, newest, down),
 	}
+}
+
+// describeDownMember describes the log of a member that is not running. Only its entry in the progress
+// record is known.
+func (r *recovery) describeDownMember(id string) adminapi.RecoveryLog {
+	return adminapi.RecoveryLog{
+		Node:       id,
+		Log:        "?",
+		State:      "down",
+		IntactUpTo: "?",
+		HadReached: describeRecorded(r.progress[id].End),
+	}
+}
+
+// describeRunningMember describes the intact, corrupt and quarantined logs of a running member. newest
+// is the highest end that any of them had reached.
+func (r *recovery) describeRunningMember(id string) (logs []adminapi.RecoveryLog, newest record.LogEnd) {
+	status := r.running[id]
+	storage := status.Storage
+	if storage.Corruption == "" {
+		end := parseLogEnd(storage.End)
+		newest = end.Max(parseLogEnd(storage.LostEnd)).Max(r.progress[id].End)
+		logs = append(logs, adminapi.RecoveryLog{
+			Node:       id,
+			Log:        store.CurrentLog,
+			State:      r.diskState(status),
+			IntactUpTo: describeRecoveryEnd(end),
+			HadReached: describeRecoveryEnd(newest),
+		})
+	}
+	for _, stored := range storage.Logs {
+		state := "quarantined"
+		if stored.Name == store.CurrentLog {
+			state = "corrupt"
+		}
+		reached := parseLogEnd(stored.End)
+		logs = append(logs, adminapi.RecoveryLog{
+			Node:       id,
+			Log:        stored.Name,
+			State:      state,
+			IntactUpTo: cmp.Or(stored.Error, describeRecoveryEnd(parseLogEnd(stored.Usable))),
+			HadReached: describeRecoveryEnd(reached),
+		})
+		newest = newest.Max(reached)
+	}
+	return logs, newest
 }
 
 func recoveryLogEnd(e record.LogEnd) adminapi.LogEnd {

@@ -101,8 +101,10 @@ func (r *Ring) After(ctx context.Context, seq uint64) ([]adminapi.Event, error) 
 			out = append(out, r.mu.buf[(s-1)%size])
 		}
 		r.mu.Unlock()
+
 		if len(out) > 0 {
-			if from > seq+1 {
+			overwritten := from > seq+1
+			if overwritten {
 				return out, ErrMissed
 			}
 			return out, nil

@@ -105,36 +105,50 @@ func (g *Guard) CheckTransfer() error {
 	return nil // the operation itself fails
 }
 
-// availability combines the node's status, its view of ZooKeeper and the reservations. It also
-// reports whether this node leads. The caller holds g.mu.
+// availability combines the node's status, its view of ZooKeeper and the reservations. It deletes expired
+// stop reservations, and reports whether this node leads. The caller holds g.mu.
 func (g *Guard) availability(status adminapi.Status) (adminapi.Availability, bool) {
 	a := adminapi.AvailabilityOf([]adminapi.NodeReport{{Node: status.Node, Status: &status}})
-	snap := g.snapshot()
-	if c := snap.Cluster; c != nil {
-		a.Memberships = []adminapi.Membership{
-			{Nodes: slices.Sorted(maps.Keys(c.Members)), Size: c.Replicas},
-			{Nodes: c.Target, Size: len(c.Target)},
-		}
-		if old := c.Outgoing; old != nil {
-			a.Memberships = append(a.Memberships, adminapi.Membership{
-				Nodes: slices.Sorted(maps.Keys(old.Members)),
-				Size:  old.Replicas,
-			})
-		}
+	if cluster := g.snapshot().Cluster; cluster != nil {
+		a.Memberships = membershipsOf(cluster)
 	}
-	if time.Since(g.targetAt) < changeReservationTime {
+	changeReserved := time.Since(g.targetAt) < changeReservationTime
+	if changeReserved {
 		a.Memberships = append(a.Memberships, g.target)
 	}
+
 	currentMembers := a.Memberships[0].Nodes
 	for _, id := range currentMembers {
-		registered := id == status.Node || slices.ContainsFunc(status.Peers, func(p adminapi.Peer) bool { return p.Node == id })
-		if !status.ZooKeeper.Connected || !registered {
+		if !hasSession(&status, id) {
 			a.NoSession = append(a.NoSession, id)
 		}
 	}
+
 	maps.DeleteFunc(g.stopping, func(_ string, at time.Time) bool { return time.Since(at) > stopReservationTime })
 	for id := range g.stopping {
 		a.Unavailable[id] = cmp.Or(a.Unavailable[id], adminapi.ReasonStopping)
 	}
 	return a, a.Leader != ""
+}
+
+// membershipsOf returns the current membership, the target membership and, during joint consensus, the
+// outgoing membership.
+func membershipsOf(c *group.ClusterData) []adminapi.Membership {
+	memberships := []adminapi.Membership{
+		{Nodes: slices.Sorted(maps.Keys(c.Members)), Size: c.Replicas},
+		{Nodes: c.Target, Size: len(c.Target)},
+	}
+	if old := c.Outgoing; old != nil {
+		memberships = append(memberships, adminapi.Membership{
+			Nodes: slices.Sorted(maps.Keys(old.Members)),
+			Size:  old.Replicas,
+		})
+	}
+	return memberships
+}
+
+// hasSession reports whether status shows that the node id has a ZooKeeper session.
+func hasSession(status *adminapi.Status, id string) bool {
+	isPeer := slices.ContainsFunc(status.Peers, func(p adminapi.Peer) bool { return p.Node == id })
+	return status.ZooKeeper.Connected && (id == status.Node || isPeer)
 }

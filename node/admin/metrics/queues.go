@@ -96,6 +96,8 @@ type seriesSet struct {
 func splitSeries[T any](series *seriesSet, all []T, limit int, describe func(T) (name string, weight uint64)) (own, others []T) {
 	series.mu.Lock()
 	defer series.mu.Unlock()
+
+	// Find the destinations that already have a series.
 	names := make(map[string]bool, min(len(all), limit))
 	for _, item := range all {
 		if name, _ := describe(item); series.names[name] {
@@ -105,6 +107,8 @@ func splitSeries[T any](series *seriesSet, all []T, limit int, describe func(T) 
 			others = append(others, item)
 		}
 	}
+
+	// Give the free series to the other destinations with the highest weights.
 	slices.SortStableFunc(others, func(a, b T) int {
 		nameA, weightA := describe(a)
 		nameB, weightB := describe(b)
@@ -120,35 +124,13 @@ func splitSeries[T any](series *seriesSet, all []T, limit int, describe func(T) 
 	return append(own, others[:added]...), others[added:]
 }
 
+// collectQueues reports up to QueuesMax queues individually, and the other queues as totals.
 func (c collector) collectQueues(out output) {
 	all := c.src.Queues()
 	nameAndSize := func(q adminapi.Queue) (string, uint64) { return q.Name, q.Depth }
 	own, others := splitSeries(c.queueSeries, all, QueuesMax, nameAndSize)
 	for i := range own {
-		q := &own[i]
-		label := q.Label()
-		out.gauge(depth, float64(q.Depth), label)
-		out.gauge(queueBytes, float64(q.Bytes), label)
-		out.gauge(unacked, float64(q.Unacked), label)
-		out.gauge(delayed, float64(q.Delayed), label)
-		out.gauge(consumers, float64(q.Consumers), label)
-		out.gauge(oldest, float64(q.OldestMS)/1000, label)
-		out.gauge(waiting, boolToFloat(q.Waiting != ""), label)
-		out.gauge(blocked, boolToFloat(q.Blocked != ""), label)
-		out.counter(enqueued, q.Enqueued, label)
-		out.counter(acked, q.Acked, label)
-		out.counter(consumed, q.Consumed, label)
-		out.counter(duplicates, q.Duplicates, label)
-		out.counter(redelivered, q.Redelivered, label)
-		out.counter(expired, q.Expired, label)
-		out.counter(deadLettered, q.DeadLettered, label)
-		out.counter(discarded, q.Discarded, label)
-		if s := q.Selectors; s != nil {
-			out.gauge(indexBytes, float64(s.Bytes), label)
-			out.gauge(selectors, float64(s.Indexed), label, "indexed")
-			out.gauge(selectors, float64(s.Scanning), label, "scanning")
-			out.gauge(selectors, float64(s.Limited), label, "limited")
-		}
+		collectQueue(out, &own[i])
 	}
 	c.collectAlarms(out, all)
 
@@ -161,6 +143,33 @@ func (c collector) collectQueues(out output) {
 	out.gauge(unlisted, float64(len(others)))
 	out.gauge(unlistedDepth, float64(restDepth))
 	out.gauge(unlistedBytes, float64(restBytes))
+}
+
+// collectQueue reports the metrics of a queue that has its own time series.
+func collectQueue(out output, q *adminapi.Queue) {
+	label := q.Label()
+	out.gauge(depth, float64(q.Depth), label)
+	out.gauge(queueBytes, float64(q.Bytes), label)
+	out.gauge(unacked, float64(q.Unacked), label)
+	out.gauge(delayed, float64(q.Delayed), label)
+	out.gauge(consumers, float64(q.Consumers), label)
+	out.gauge(oldest, float64(q.OldestMS)/1000, label)
+	out.gauge(waiting, boolToFloat(q.Waiting != ""), label)
+	out.gauge(blocked, boolToFloat(q.Blocked != ""), label)
+	out.counter(enqueued, q.Enqueued, label)
+	out.counter(acked, q.Acked, label)
+	out.counter(consumed, q.Consumed, label)
+	out.counter(duplicates, q.Duplicates, label)
+	out.counter(redelivered, q.Redelivered, label)
+	out.counter(expired, q.Expired, label)
+	out.counter(deadLettered, q.DeadLettered, label)
+	out.counter(discarded, q.Discarded, label)
+	if s := q.Selectors; s != nil {
+		out.gauge(indexBytes, float64(s.Bytes), label)
+		out.gauge(selectors, float64(s.Indexed), label, "indexed")
+		out.gauge(selectors, float64(s.Scanning), label, "scanning")
+		out.gauge(selectors, float64(s.Limited), label, "limited")
+	}
 }
 
 // collectAlarms reports queue alarms, even for queues that are omitted from the other per-queue

@@ -74,34 +74,43 @@ func (c *Collector) basicStatus(r Role) adminapi.Status {
 		ApplyLagMS:   cfg.Applier.Lag().Milliseconds(),
 	}
 
-	snapshot := cfg.Snapshot()
-	s.Peers = znode.PeersOf(snapshot, cfg.Node)
-	s.Stopping = parts.Stopping()
-	for _, m := range snapshot.Members {
-		if m.Eid == r.Eid {
-			s.UnhealthyReason = m.Data.UnhealthyReason
-		}
-	}
-
+	c.addMemberState(&s, r.Eid)
 	c.addPositions(&s)
-	switch {
-	case r.Leadership != nil:
-		r.Leadership.addLeaderStatus(&s)
-		// The log is read again, so that the leader has every record that it reports as replicated.
-		log := c.cfg.Store.Log().Positions()
-		s.Positions.Flush = uint64(log.Flush)
-		s.Positions.Append = uint64(log.Append)
-	case r.Follower != nil:
-		describeLink(&s, r.Follower)
-		s.Link.Stomp = r.LeaderAt[listener.STOMP]
-		s.Link.Admin = r.LeaderAt[listener.Admin]
-	}
-
+	c.addReplication(&s, r)
 	discountLostData(&s, cfg.Snapshot())
 	s.Usage = c.computeUsage(&s)
 	c.addHalt(&s)
 	c.ready.addReadiness(&s)
 	return s
+}
+
+// addMemberState adds the peers, whether the node is stopping, and the health that the node has published
+// in its member znode eid.
+func (c *Collector) addMemberState(s *adminapi.Status, eid string) {
+	snapshot := c.cfg.Snapshot()
+	s.Peers = znode.PeersOf(snapshot, c.cfg.Node)
+	s.Stopping = c.cfg.Parts.Stopping()
+	for _, m := range snapshot.Members {
+		if m.Eid == eid {
+			s.UnhealthyReason = m.Data.UnhealthyReason
+		}
+	}
+}
+
+// addReplication adds the leader's view of its followers, or the follower's view of its leader.
+func (c *Collector) addReplication(s *adminapi.Status, r Role) {
+	switch {
+	case r.Leadership != nil:
+		r.Leadership.addLeaderStatus(s)
+		// The log is read again, so that the leader has every record that it reports as replicated.
+		log := c.cfg.Store.Log().Positions()
+		s.Positions.Flush = uint64(log.Flush)
+		s.Positions.Append = uint64(log.Append)
+	case r.Follower != nil:
+		describeLink(s, r.Follower)
+		s.Link.Stomp = r.LeaderAt[listener.STOMP]
+		s.Link.Admin = r.LeaderAt[listener.Admin]
+	}
 }
 
 // summarizeUsers describes the users for Status.Settings. It is empty if authentication is disabled.

@@ -84,8 +84,53 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 
 	list = rootsFirst(list)
 	a := &Authority{key: key, trust: newTrustStore(certPath, list)}
-	for _, c := range list { // a renewed or cross-signed CA has several certificates
-		if !matchesKey(c, key) {
+	a.selectChain(list, now)
+	if a.chain == nil {
+		return nil, fmt.Errorf(
+			"the private key %s does not match any certificate in %s; "+
+				"if it is the key of an intermediate CA, add that CA's certificate with: cat intermediate.crt >> %s",
+			keyPath, certPath, escape.ShellQuote(certPath))
+	}
+
+	if err := a.checkCanSign(certPath, now); err != nil {
+		return nil, err
+	}
+
+	own := a.chain[0]
+	namesCluster := len(own.URIs) == 1 && own.URIs[0].Scheme == scheme
+	if cluster == "" && namesCluster {
+		cluster = own.URIs[0].Host
+	}
+	dir, _ := filepath.Abs(filepath.Dir(certPath))
+	a.cluster = cmp.Or(cluster, filepath.Base(dir))
+	return a, Name{Cluster: a.cluster, ID: "ca"}.Validate()
+}
+
+// checkCanSign checks that the CA's certificate may sign others, and that its whole chain is valid at
+// now. Errors name the file certPath.
+func (a *Authority) checkCanSign(certPath string, now time.Time) error {
+	own := a.chain[0]
+	usageAllowsSigning := own.KeyUsage == 0 || own.KeyUsage&x509.KeyUsageCertSign != 0
+	if !own.IsCA || !usageAllowsSigning {
+		return fmt.Errorf(
+			"the certificate %q in %s cannot sign certificates; a CA needs basicConstraints=CA:TRUE and keyUsage=keyCertSign",
+			subjectOf(own), certPath)
+	}
+	for _, c := range a.chain {
+		if err := checkValidity(c, caPosition(c), now); err != nil {
+			return fmt.Errorf("the %s CA certificate %q in %s %w; replace it with a valid certificate",
+				caPosition(c), subjectOf(c), certPath, err)
+		}
+	}
+	return nil
+}
+
+// selectChain sets a.chain to the chain of a certificate in list that matches a.key. A renewed or
+// cross-signed CA has several such certificates. A later one wins if it is already valid and its chain
+// expires later.
+func (a *Authority) selectChain(list []*x509.Certificate, now time.Time) {
+	for _, c := range list {
+		if !matchesKey(c, a.key) {
 			continue
 		}
 		chain := a.trust.findChain([]*x509.Certificate{c}, now)
@@ -99,34 +144,6 @@ func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority
 			a.chain = chain
 		}
 	}
-	if a.chain == nil {
-		return nil, fmt.Errorf(
-			"the private key %s does not match any certificate in %s; "+
-				"if it is the key of an intermediate CA, add that CA's certificate with: cat intermediate.crt >> %s",
-			keyPath, certPath, escape.ShellQuote(certPath))
-	}
-
-	own := a.chain[0]
-	usageAllowsSigning := own.KeyUsage == 0 || own.KeyUsage&x509.KeyUsageCertSign != 0
-	if !own.IsCA || !usageAllowsSigning {
-		return nil, fmt.Errorf(
-			"the certificate %q in %s cannot sign certificates; a CA needs basicConstraints=CA:TRUE and keyUsage=keyCertSign",
-			subjectOf(own), certPath)
-	}
-	for _, c := range a.chain {
-		if err := checkValidity(c, caPosition(c), now); err != nil {
-			return nil, fmt.Errorf("the %s CA certificate %q in %s %w; replace it with a valid certificate",
-				caPosition(c), subjectOf(c), certPath, err)
-		}
-	}
-
-	namesCluster := len(own.URIs) == 1 && own.URIs[0].Scheme == scheme
-	if cluster == "" && namesCluster {
-		cluster = own.URIs[0].Host
-	}
-	dir, _ := filepath.Abs(filepath.Dir(certPath))
-	a.cluster = cmp.Or(cluster, filepath.Base(dir))
-	return a, Name{Cluster: a.cluster, ID: "ca"}.Validate()
 }
 
 // rootsFirst returns a copy of list in which the roots precede the intermediates, because keytool imports
@@ -165,9 +182,44 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		return nil, nil, fmt.Errorf("cannot generate a private key: %w", err)
 	}
 
+	template := a.leafTemplate(name, hosts, now, life)
+	leaf, err := signCertificate(template, a.chain[0], leafKey.Public(), a.key)
+	if err != nil {
+		return nil, nil, err
+	}
+	chain := append([]*x509.Certificate{leaf}, a.chain...)
+	if err := a.checkConstraints(chain, template.ExtKeyUsage, now); err != nil {
+		return nil, nil, err
+	}
+	if a.HasRoot() {
+		chain = chain[:len(chain)-1]
+	}
+	key, err = encodeKey(leafKey)
+	return encodeCertificates(chain...), key, err
+}
+
+// checkConstraints verifies a new chain, leaf first, for each usage. It thus detects a leaf that the
+// constraints of a CA forbid.
+func (a *Authority) checkConstraints(chain []*x509.Certificate, usages []x509.ExtKeyUsage, now time.Time) error {
+	loadedFromFile := a.trust.path != ""
+	if !loadedFromFile {
+		return nil // a CA from NewAuthority has no constraints
+	}
+	top := newTrustStore(a.trust.path, chain[len(chain)-1:])
+	for _, usage := range usages {
+		if err := top.verifyChain(chain, now, usage); err != nil {
+			return fmt.Errorf("the CA in %s cannot issue this certificate: for %v, the certificate %w", a.trust.path, usage, err)
+		}
+	}
+	return nil
+}
+
+// leafTemplate returns the template of a certificate that expires no later than the CA. A user's
+// certificate is valid only for TLS clients.
+func (a *Authority) leafTemplate(name Name, hosts []string, now time.Time, life time.Duration) *x509.Certificate {
 	template := &x509.Certificate{
 		Subject: pkix.Name{
-			CommonName:   id,
+			CommonName:   name.ID,
 			SerialNumber: issuedPrefix + now.UTC().Format(time.RFC3339Nano),
 		},
 		URIs:                  []*url.URL{name.uri()},
@@ -180,7 +232,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 	if template.NotAfter.After(a.Expiry()) {
 		template.NotAfter = a.Expiry()
 	}
-	if kind != User {
+	if name.Kind != User {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	}
 	for _, h := range hosts {
@@ -190,27 +242,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 			template.DNSNames = append(template.DNSNames, h)
 		}
 	}
-
-	leaf, err := signCertificate(template, a.chain[0], leafKey.Public(), a.key)
-	if err != nil {
-		return nil, nil, err
-	}
-	chain := append([]*x509.Certificate{leaf}, a.chain...)
-	loadedFromFile := a.trust.path != ""
-	if loadedFromFile { // a CA from NewAuthority has no constraints
-		top := newTrustStore(a.trust.path, chain[len(chain)-1:])
-		for _, usage := range template.ExtKeyUsage {
-			if err := top.verifyChain(chain, now, usage); err != nil {
-				return nil, nil, fmt.Errorf("the CA in %s cannot issue this certificate: for %v, the certificate %w",
-					a.trust.path, usage, err)
-			}
-		}
-	}
-	if a.HasRoot() {
-		chain = chain[:len(chain)-1]
-	}
-	key, err = encodeKey(leafKey)
-	return encodeCertificates(chain...), key, err
+	return template
 }
 
 // signCertificate creates a certificate from a template, with a random serial number.

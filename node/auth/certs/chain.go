@@ -213,15 +213,18 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 		CurrentTime:   now,
 		KeyUsages:     []x509.ExtKeyUsage{usage},
 	})
-	if err == nil {
-		return nil
+	if err != nil {
+		return s.explainInvalidChain(chain, now, err)
 	}
+	return nil
+}
 
-	// Find the cause by names only. The chain may come from an unauthenticated peer, so the work is
-	// bounded and includes no signature checks.
-	// An expired CA takes precedence over an expired leaf, because a new leaf would not help.
+// explainInvalidChain follows the issuers of the leaf to find the cause of verifyErr: a missing issuer, or
+// a certificate outside its validity period. The chain may come from an unauthenticated peer, so the
+// search is bounded and compares only names, not signatures.
+func (s trustStore) explainInvalidChain(chain []*x509.Certificate, now time.Time, verifyErr error) error {
 	leafErr := checkValidity(chain[0], Leaf, now)
-	_, unknownAuthority := errors.AsType[x509.UnknownAuthorityError](err)
+	_, unknownAuthority := errors.AsType[x509.UnknownAuthorityError](verifyErr)
 	current := chain[0]
 	for range maxChainLength {
 		issuer := findIssuer(current, slices.Concat(s.anchors, chain[1:]), now)
@@ -235,6 +238,7 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 			}
 			break
 		}
+		// An expired CA takes precedence over an expired leaf, because a new leaf would not help.
 		err := checkValidity(issuer, caPosition(issuer), now)
 		if err != nil && (leafErr == nil || now.After(issuer.NotAfter)) {
 			return fmt.Errorf("depends on the %s CA certificate %q, which %w", caPosition(issuer), subjectOf(issuer), err)
@@ -244,7 +248,7 @@ func (s trustStore) verifyChain(chain []*x509.Certificate, now time.Time, usage 
 			break
 		}
 	}
-	return cmp.Or(leafErr, fmt.Errorf("is invalid: %w", err))
+	return cmp.Or(leafErr, fmt.Errorf("is invalid: %w", verifyErr))
 }
 
 // findIssuer returns the candidate that c names as its issuer, or nil. It prefers a candidate that

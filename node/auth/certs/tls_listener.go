@@ -199,10 +199,6 @@ func isDisconnect(err error) bool {
 // handshake reads the first byte of a connection, and performs the TLS handshake if the client uses
 // TLS. If the port refuses plaintext, it sends the hint to a plaintext client and returns a HandshakeError.
 func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
-	const (
-		keptBytes      = 4 << 10 // for HandshakeError.Plaintext
-		discardedBytes = 60 << 10
-	)
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(nc, first); err != nil {
 		return nil, err
@@ -215,8 +211,16 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 		return peeked, nil
 	}
 
-	// Drain the input. Closing with unread data would reset the connection before the client reads
-	// the error message.
+	return nil, p.refusePlaintext(nc, peeked, first)
+}
+
+// refusePlaintext sends the hint to a plaintext client, and returns a HandshakeError with the start of
+// the client's input. first is the byte that was already read from nc. peeked reads all of the input.
+func (p *Port) refusePlaintext(nc net.Conn, peeked io.Reader, first []byte) error {
+	const (
+		keptBytes      = 4 << 10 // for HandshakeError.Plaintext
+		discardedBytes = 60 << 10
+	)
 	nc.SetDeadline(time.Now().Add(hintTimeout))
 	hint := p.Hint
 	startsLikeGET := first[0] == 'G'
@@ -225,10 +229,12 @@ func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 	}
 	if _, err := nc.Write(hint); err == nil {
 		closeWrite(nc) // after an error, the deadline ends the reads
+		// Drain the input. Closing with unread data would reset the connection before the client reads
+		// the error message.
 		first, _ = io.ReadAll(io.LimitReader(peeked, keptBytes))
 		io.CopyN(io.Discard, nc, discardedBytes)
 	}
-	return nil, &HandshakeError{Err: errors.New("the client did not use TLS, which this port requires"), Plaintext: first}
+	return &HandshakeError{Err: errors.New("the client did not use TLS, which this port requires"), Plaintext: first}
 }
 
 // handshakeTLS performs the server side of a TLS handshake. It acquires a handshake slot only after

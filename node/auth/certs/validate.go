@@ -78,15 +78,9 @@ type bundle struct {
 func parseBundle(files contents, node string, now time.Time) (*bundle, error) {
 	b := &bundle{contents: files}
 	if files.ca.path != "" {
-		list, err := files.ca.parseCertificates()
+		list, err := parseTrustedCAs(files.ca, now)
 		if err != nil {
-			return nil, fmt.Errorf("cannot load the CA certificate: %w", err)
-		}
-		unexpired := func(c *x509.Certificate) bool { return !now.After(c.NotAfter) }
-		if !slices.ContainsFunc(list, unexpired) {
-			return nil, fmt.Errorf("%s: the CA certificate %w, so all certificates that it signed are invalid; "+
-				`install the renewed CA certificate, or create a new CA with "baton cluster rotate-ca --offline"`,
-				files.ca.path, checkValidity(list[0], caPosition(list[0]), now))
+			return nil, err
 		}
 		b.trustStore = newTrustStore(files.ca.path, list)
 	}
@@ -112,6 +106,21 @@ func parseBundle(files contents, node string, now time.Time) (*bundle, error) {
 	b.expiry = b.findExpiry(files.cert.path, chain, now)
 	b.name, _ = NameOf(chain[0])
 	return b, nil
+}
+
+// parseTrustedCAs parses a CA file. It fails if all of its certificates have expired.
+func parseTrustedCAs(ca file, now time.Time) ([]*x509.Certificate, error) {
+	list, err := ca.parseCertificates()
+	if err != nil {
+		return nil, fmt.Errorf("cannot load the CA certificate: %w", err)
+	}
+	unexpired := func(c *x509.Certificate) bool { return !now.After(c.NotAfter) }
+	if !slices.ContainsFunc(list, unexpired) {
+		return nil, fmt.Errorf("%s: the CA certificate %w, so all certificates that it signed are invalid; "+
+			`install the renewed CA certificate, or create a new CA with "baton cluster rotate-ca --offline"`,
+			ca.path, checkValidity(list[0], caPosition(list[0]), now))
+	}
+	return list, nil
 }
 
 // parseKeyPair parses a certificate chain and the private key of its first certificate. If the key
@@ -194,7 +203,11 @@ func (b *bundle) checkCertificate(chain []*x509.Certificate, node string, now ti
 		return b.checkKeyUsage(chain, node, now)
 	}
 
-	path := b.contents.cert.path
+	return addChainAdvice(err, b.contents.cert.path, leaf, now)
+}
+
+// addChainAdvice adds the path of the certificate and a remedy to an error from the verification of leaf.
+func addChainAdvice(err error, path string, leaf *x509.Certificate, now time.Time) error {
 	_, isMissingIssuer := errors.AsType[missingIssuerError](err)
 	expired, isExpired := errors.AsType[expiredError](err)
 	switch {

@@ -148,27 +148,12 @@ func (c *Certificates) PortConfig(id listener.ID, revocations Revocations) *cert
 	if c.keys == nil {
 		return nil
 	}
-	requirement := certs.OptionalCert
+	requirement := c.certRequirement(id)
 	check := revocations.CheckClient
-	var hint, httpHint []byte
-	switch {
-	case id.Spec().Client:
-		if !c.cfg.allowsPlaintext(id) && !c.cfg.HasUsers {
-			requirement = certs.RequireClusterCert // without a users file, the certificate is the only authentication
-		}
-		hint = []byte(id.Spec().TLSRequired)
-		httpHint = c.cfg.plaintextHTTPRefusal(id)
-	case id == listener.Repl:
-		requirement = certs.RequireNodeCert
+	if id == listener.Repl {
 		check = revocations.CheckPeer
-		text := fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.Node)
-		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember, Text: text})
-	case id == listener.Admin:
-		const header = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"
-		const message = "this port requires TLS; use https, or pass --ca to the baton command"
-		body := fmt.Sprintf(`{"code":%q,"message":%q}`, adminapi.CodeTLSRequired, message)
-		hint = []byte(header + body + "\n")
 	}
+	hint, httpHint := c.plaintextHints(id)
 
 	ownName, _ := c.keys.Name()
 	server := c.keys.ServerConfig(requirement)
@@ -186,6 +171,36 @@ func (c *Certificates) PortConfig(id listener.ID, revocations Revocations) *cert
 			c.cfg.Logger.Info("TLS connection rejected", "port", id.String(), "remote", remote, "error", why)
 		},
 	}
+}
+
+// certRequirement returns which certificate the clients of a listener must present.
+func (c *Certificates) certRequirement(id listener.ID) certs.ClientAuth {
+	switch {
+	case id.Spec().Client && !c.cfg.allowsPlaintext(id) && !c.cfg.HasUsers:
+		return certs.RequireClusterCert // without a users file, the certificate is the only authentication
+	case id == listener.Repl:
+		return certs.RequireNodeCert
+	}
+	return certs.OptionalCert
+}
+
+// plaintextHints returns the refusals that a listener sends to plaintext clients: hint in its own
+// protocol, and httpHint for an HTTP request to a client port.
+func (c *Certificates) plaintextHints(id listener.ID) (hint, httpHint []byte) {
+	switch {
+	case id.Spec().Client:
+		hint = []byte(id.Spec().TLSRequired)
+		httpHint = c.cfg.plaintextHTTPRefusal(id)
+	case id == listener.Repl:
+		text := fmt.Sprintf("node %s requires TLS for replication; start this node with --tls", c.cfg.Node)
+		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember, Text: text})
+	case id == listener.Admin:
+		const header = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"
+		const message = "this port requires TLS; use https, or pass --ca to the baton command"
+		body := fmt.Sprintf(`{"code":%q,"message":%q}`, adminapi.CodeTLSRequired, message)
+		hint = []byte(header + body + "\n")
+	}
+	return hint, httpHint
 }
 
 // WrapListener adds TLS to a listener, if TLS is enabled.

@@ -42,7 +42,6 @@ func (v *Revoker) pollPeers(ctx context.Context) {
 		return
 	}
 	defer client.CloseIdleConnections()
-	var mu sync.Mutex
 	lists := map[string][]revocation.Entry{}
 	for {
 		select {
@@ -54,20 +53,7 @@ func (v *Revoker) pollPeers(ctx context.Context) {
 		case <-time.After(peerPollInterval):
 		}
 
-		var requests sync.WaitGroup
-		for id, address := range *v.peers.Load() {
-			requests.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, peerPollInterval)
-				defer cancel()
-				peer := &adminapi.Client{Address: address, HTTP: client}
-				if entries, err := peer.Revocations(ctx); err == nil {
-					mu.Lock()
-					defer mu.Unlock()
-					lists[id] = entries
-				}
-			})
-		}
-		requests.Wait()
+		v.fetchPeerLists(ctx, lists)
 
 		var all revocation.List
 		for _, entries := range lists {
@@ -78,4 +64,24 @@ func (v *Revoker) pollPeers(ctx context.Context) {
 			v.cfg.CloseRejected()
 		}
 	}
+}
+
+// fetchPeerLists asks all peers concurrently for their revocations, and stores them in lists by node ID.
+// A peer that does not answer keeps its previous entry.
+func (v *Revoker) fetchPeerLists(ctx context.Context, lists map[string][]revocation.Entry) {
+	var mu sync.Mutex // guards lists
+	var requests sync.WaitGroup
+	for id, address := range *v.peers.Load() {
+		requests.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, peerPollInterval)
+			defer cancel()
+			peer := &adminapi.Client{Address: address, HTTP: v.cfg.PeerHTTP}
+			if entries, err := peer.Revocations(ctx); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				lists[id] = entries
+			}
+		})
+	}
+	requests.Wait()
 }

@@ -55,13 +55,20 @@ func (v *Revoker) Revoke(ctx context.Context, request adminapi.Revoke, force boo
 		return result, nil
 	}
 
+	v.awaitConfirmations(ctx, &result)
+	return result, nil
+}
+
+// awaitConfirmations waits up to two session timeouts until no member is unconfirmed. It stores the last
+// state of the members in result.
+func (v *Revoker) awaitConfirmations(ctx context.Context, result *adminapi.Revoked) {
 	// The znode of a node that has just crashed expires within this time.
 	ctx, cancel := context.WithTimeout(ctx, 2*v.cfg.Timeout)
 	defer cancel()
 	for {
 		result.Enforced, result.Unconfirmed, result.Offline = v.sortByConfirmation(v.cfg.Group.Snapshot())
 		if len(result.Unconfirmed) == 0 || !sleep.For(ctx, confirmPollInterval) {
-			return result, nil
+			return
 		}
 	}
 }
@@ -77,15 +84,10 @@ func (v *Revoker) completeEntry(request adminapi.Revoke) (e revocation.Entry, er
 			request.Cluster, own.Cluster)
 	}
 
-	// Certificates carry the time of the operator's clock, so the later of the two clocks applies.
-	e = revocation.Entry{Kind: request.Kind, Name: request.Name, RevokedAt: time.Now().UTC()}
-	clockLead := request.RevokedAt.Sub(e.RevokedAt)
-	if clockLead > maxClockLead {
-		return e, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks",
-			clockLead.Round(time.Second), v.cfg.Node)
-	}
-	if clockLead > 0 {
-		e.RevokedAt = request.RevokedAt.UTC()
+	e = revocation.Entry{Kind: request.Kind, Name: request.Name}
+	e.RevokedAt, err = v.revocationTime(request.RevokedAt)
+	if err != nil {
+		return e, err
 	}
 
 	if request.Serial != "" {
@@ -97,6 +99,28 @@ func (v *Revoker) completeEntry(request adminapi.Revoke) (e revocation.Entry, er
 		}
 	}
 
+	err = v.completeSubject(&e)
+	return e, err
+}
+
+// revocationTime returns the later of the client's time and the node's time, because certificates carry
+// the time of the operator's clock. If the client's clock is more than maxClockLead ahead, it returns the
+// node's time and an error.
+func (v *Revoker) revocationTime(clientTime time.Time) (time.Time, error) {
+	now := time.Now().UTC()
+	clockLead := clientTime.Sub(now)
+	if clockLead > maxClockLead {
+		return now, fmt.Errorf("the client's clock is %s ahead of the clock of %s; correct the clocks",
+			clockLead.Round(time.Second), v.cfg.Node)
+	}
+	if clockLead > 0 {
+		return clientTime.UTC(), nil
+	}
+	return now, nil
+}
+
+// completeSubject validates the kind and the name of e, and fills in a missing kind.
+func (v *Revoker) completeSubject(e *revocation.Entry) (err error) {
 	if e.Kind == "" {
 		e.Kind, err = v.resolveKind(e.Name)
 	} else if e.Kind != revocation.Node && e.Kind != revocation.User {
@@ -106,7 +130,7 @@ func (v *Revoker) completeEntry(request adminapi.Revoke) (e revocation.Entry, er
 	if err == nil && znode.CheckID(e.Name) != nil {
 		err = auth.CheckName(e.Name)
 	}
-	return e, err
+	return err
 }
 
 // resolveKind returns whether a name belongs to a node or a user. It rejects an unknown name, so

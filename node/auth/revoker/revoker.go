@@ -250,6 +250,7 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 			return errors.New("the ZooKeeper path belongs to another cluster")
 		}
 
+		// Enforce the stored list.
 		data, version, err := v.cfg.Group.ReadRevocations(ctx)
 		if err != nil {
 			return err
@@ -263,6 +264,7 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 			return nil
 		}
 
+		// Store the local and the added entries, unless ZooKeeper already has them.
 		merged = stored.Merge(merged).Merge(added)
 		// A removal takes effect only after the conditional write, so all nodes use the same time.
 		merged = merged.WithMembership(membershipOf(snap.Cluster), now).Prune(now)
@@ -339,12 +341,7 @@ func (v *Revoker) CheckPeer(c revocation.Certificate) error { return v.list.Load
 // CheckClient returns an error if a certificate grants no access to the client and admin ports.
 // Shortly after the node's start, it waits for the list in ZooKeeper.
 func (v *Revoker) CheckClient(c revocation.Certificate) error {
-	if left := firstSyncTimeout - time.Since(v.cfg.Started); left > 0 {
-		select {
-		case <-v.synced:
-		case <-time.After(left):
-		}
-	}
+	v.awaitFirstSync()
 
 	l := v.list.Load()
 	if err := l.Check(c); err != nil {
@@ -366,6 +363,17 @@ func (v *Revoker) CheckClient(c revocation.Certificate) error {
 		return fmt.Errorf("the certificate belongs to node %s, which is not a cluster member; use an operator's certificate", c.Name)
 	}
 	return nil
+}
+
+// awaitFirstSync waits until the list in ZooKeeper has been read, or until firstSyncTimeout after the
+// node's start.
+func (v *Revoker) awaitFirstSync() {
+	if left := firstSyncTimeout - time.Since(v.cfg.Started); left > 0 {
+		select {
+		case <-v.synced:
+		case <-time.After(left):
+		}
+	}
 }
 
 // OwnProblem returns a description if this node's own certificate is revoked, and "" otherwise.

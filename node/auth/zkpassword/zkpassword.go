@@ -83,11 +83,14 @@ func (r *Reloader) check(ctx context.Context) {
 	old := r.Describe()
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
+
 	var status adminapi.ZooKeeperAuth
 	if err := r.reload(ctx); err != nil {
 		status.Problem = "cannot reload the ZooKeeper password file and keeps the previous passwords: " + err.Error()
 	}
 	status.Users = r.cfg.Client.Passwords().Users()
+
+	// Reading the ACL shows whether ZooKeeper accepts the passwords.
 	_, err := r.cfg.Group.RootACL(ctx)
 	status.Denied = errors.Is(err, zkclient.ErrAuth)
 	if status.Denied {
@@ -97,6 +100,7 @@ func (r *Reloader) check(ctx context.Context) {
 	if hasAccess {
 		_ = r.cfg.Group.PublishEndpoints(ctx) // the next check retries
 	}
+
 	if r.cfg.Leads() && hasAccess {
 		granted, err := r.cfg.Group.RestrictACLs(ctx)
 		status.ACL = granted.Users()

@@ -297,21 +297,25 @@ func (s *Server) removeConn(c *conn) {
 func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	fail := func(text string) {
-		e := newFrame(stomp.CmdError, "message", text)
-		if id := f.Get("receipt"); id != "" {
-			e.Set("receipt-id", id)
-		}
-		if f.Command == stomp.CmdSend && s.inDoubt {
-			e.Set("baton-outcome", "in-doubt")
-		}
-		c.sendFrame(e)
+	if refusal := s.executeFrame(c, f); refusal != "" {
+		c.sendFrame(s.errorFrame(f, refusal))
+		return
 	}
+	if id, ok := f.Lookup("receipt"); ok && !s.mute {
+		c.sendFrame(newFrame(stomp.CmdReceipt, "receipt-id", id))
+	}
+	for q := range s.queues {
+		s.dispatchQueue(q)
+	}
+}
+
+// executeFrame executes the command of f. It returns the text of the ERROR frame, or "" after success.
+// The caller holds s.mu.
+func (s *Server) executeFrame(c *conn, f *stomp.Frame) (refusal string) {
 	switch f.Command {
 	case stomp.CmdConnect, stomp.CmdStomp:
 		if s.cfg.Passcode != "" && f.Get("passcode") != s.cfg.Passcode {
-			fail("wrong passcode")
-			return
+			return "wrong passcode"
 		}
 		s.stats.Connects++
 		c.sendFrame(newFrame(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0",
@@ -321,15 +325,13 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 			s.storeMessage(f)
 		}
 		if s.refusalText != "" {
-			fail(s.refusalText)
-			return
+			return s.refusalText
 		}
 		s.storeMessage(f)
 	case stomp.CmdSubscribe:
 		dest := f.Get("destination")
 		if !strings.HasPrefix(dest, "/queue/") {
-			fail("unknown destination " + dest)
-			return
+			return "unknown destination " + dest
 		}
 		if f.Get("browser") == "true" {
 			c.sendFrame(s.backlogFrame(f.Get("id"), dest))
@@ -347,16 +349,22 @@ func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 		delete(c.subs, f.Get("id"))
 	case stomp.CmdAck:
 		if !s.ackMessage(c, f.Get("id")) {
-			fail("unknown ack id " + f.Get("id"))
-			return
+			return "unknown ack id " + f.Get("id")
 		}
 	}
-	if id, ok := f.Lookup("receipt"); ok && !s.mute {
-		c.sendFrame(newFrame(stomp.CmdReceipt, "receipt-id", id))
+	return ""
+}
+
+// errorFrame returns the ERROR frame that refuses f. The caller holds s.mu.
+func (s *Server) errorFrame(f *stomp.Frame, text string) *stomp.Frame {
+	e := newFrame(stomp.CmdError, "message", text)
+	if id := f.Get("receipt"); id != "" {
+		e.Set("receipt-id", id)
 	}
-	for q := range s.queues {
-		s.dispatchQueue(q)
+	if f.Command == stomp.CmdSend && s.inDoubt {
+		e.Set("baton-outcome", "in-doubt")
 	}
+	return e
 }
 
 // backlogFrame returns the backlog report that the shovel extension sends to a queue browser.
@@ -447,19 +455,8 @@ func (s *Server) dispatchQueue(queue string) {
 		if sub == nil || s.deliveryPaused {
 			return
 		}
-		id := "m-" + strconv.FormatUint(e.Seq, 10)
-		f := newFrame(stomp.CmdMessage, "destination", queue, "message-id", id, "subscription", sub.id, "ack", id)
 		e.deliveries++
-		if e.deliveries > 1 {
-			f.Set("redelivered", "true")
-		}
-		for k, v := range e.Headers {
-			f.Set(k, v)
-		}
-		if !s.cfg.Plain {
-			f.Set(stomp.HeaderCopyID, s.Addr()+"-"+id)
-		}
-		f.Body = e.Body
+		f := s.messageFrame(e, queue, sub)
 		s.stats.Delivered++
 		if sub.auto {
 			s.writeJournal(&entry{Seq: e.Seq})
@@ -470,6 +467,23 @@ func (s *Server) dispatchQueue(queue string) {
 		}
 		sub.c.sendFrame(f)
 	}
+}
+
+// messageFrame returns the MESSAGE frame for a delivery that e.deliveries already counts.
+func (s *Server) messageFrame(e *entry, queue string, sub *subscription) *stomp.Frame {
+	id := "m-" + strconv.FormatUint(e.Seq, 10)
+	f := newFrame(stomp.CmdMessage, "destination", queue, "message-id", id, "subscription", sub.id, "ack", id)
+	if e.deliveries > 1 {
+		f.Set("redelivered", "true")
+	}
+	for k, v := range e.Headers {
+		f.Set(k, v)
+	}
+	if !s.cfg.Plain {
+		f.Set(stomp.HeaderCopyID, s.Addr()+"-"+id)
+	}
+	f.Body = e.Body
+	return f
 }
 
 func (s *Server) findReadySubscription(queue string) *subscription {

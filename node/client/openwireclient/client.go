@@ -75,15 +75,10 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	if cfg.TLS != nil {
-		secure := resolver.TLSClient(nc, cfg.Address, cfg.TLS)
-		if err := secure.HandshakeContext(ctx); err != nil {
-			nc.Close()
-			if ctx.Err() == nil && !isNetworkError(err) {
-				err = fmt.Errorf("%w: %w", errUntrusted, err)
-			}
-			return nil, fmt.Errorf("%s: %w", cfg.Address, err)
+		nc, err = handshakeTLS(ctx, nc, cfg)
+		if err != nil {
+			return nil, err
 		}
-		nc = secure
 	}
 
 	c := &Client{
@@ -105,25 +100,44 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	go c.runRead()
 
-	err = c.Request(ctx, &openwire.ConnectionInfo{
-		ConnectionID:  c.id,
-		ClientID:      c.id.Value,
-		UserName:      cfg.Login,
-		Password:      cfg.Passcode,
-		FaultTolerant: true,
-	})
-	if errors.Is(err, ErrRefused) && cfg.Login == "" && cfg.LoginHint != "" {
-		err = fmt.Errorf("%w; %s", err, cfg.LoginHint)
-	}
-	if err == nil {
-		session := openwire.SessionID{ConnectionID: c.id.Value, Value: 1}
-		err = c.SendAsync(&openwire.SessionInfo{SessionID: session}, nil)
-	}
-	if err != nil {
+	if err := c.openSession(ctx); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("cannot connect to %s: %w", cfg.Address, err)
 	}
 	return c, nil
+}
+
+// openSession logs in and opens session number 1.
+func (c *Client) openSession(ctx context.Context) error {
+	err := c.Request(ctx, &openwire.ConnectionInfo{
+		ConnectionID:  c.id,
+		ClientID:      c.id.Value,
+		UserName:      c.cfg.Login,
+		Password:      c.cfg.Passcode,
+		FaultTolerant: true,
+	})
+	if errors.Is(err, ErrRefused) && c.cfg.Login == "" && c.cfg.LoginHint != "" {
+		return fmt.Errorf("%w; %s", err, c.cfg.LoginHint)
+	}
+	if err != nil {
+		return err
+	}
+	session := openwire.SessionID{ConnectionID: c.id.Value, Value: 1}
+	return c.SendAsync(&openwire.SessionInfo{SessionID: session}, nil)
+}
+
+// handshakeTLS returns a TLS connection on top of nc. After a failure, it closes nc. The error wraps
+// errUntrusted unless the cause is the network or ctx.
+func handshakeTLS(ctx context.Context, nc net.Conn, cfg Config) (net.Conn, error) {
+	secure := resolver.TLSClient(nc, cfg.Address, cfg.TLS)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		nc.Close()
+		if ctx.Err() == nil && !isNetworkError(err) {
+			err = fmt.Errorf("%w: %w", errUntrusted, err)
+		}
+		return nil, fmt.Errorf("%s: %w", cfg.Address, err)
+	}
+	return secure, nil
 }
 
 // isNetworkError reports whether err comes from the network, or from a connection that has ended.

@@ -71,17 +71,23 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 		err = in.probeTopics(ctx, &c)
 	}
 
-	for _, name := range selected {
+	c.queues = in.selectQueues(c.queues)
+	slices.Sort(c.topics)
+	return c, err
+}
+
+// selectQueues adds the selected names to the listed queues, and returns those that the source selects,
+// sorted and without duplicates.
+func (in *inspector) selectQueues(queues []string) []string {
+	for _, name := range in.source.Queues {
 		firstLevel, _, _ := strings.Cut(name, ".")
 		if !destination.IsPattern(firstLevel) { // such a pattern can be the name of a wildcard queue
-			c.queues = append(c.queues, name)
+			queues = append(queues, name)
 		}
 	}
-	c.queues = slices.DeleteFunc(c.queues, func(name string) bool { return !in.source.selectsQueue(name) })
-	slices.Sort(c.queues)
-	slices.Sort(c.topics)
-	c.queues = slices.Compact(c.queues)
-	return c, err
+	queues = slices.DeleteFunc(queues, func(name string) bool { return !in.source.selectsQueue(name) })
+	slices.Sort(queues)
+	return slices.Compact(queues)
 }
 
 // topicsWithoutQueues returns the topics whose probe reached no queue. Each is an ordinary topic, a
@@ -135,22 +141,11 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 		if topic == connectionAdvisories && in.client.Baton() { // Baton rejects the subscription
 			continue
 		}
-		err := in.runQuery(ctx, query{
-			from:        topicNamed(topic),
-			synchronous: true,
-			visit: func(d *openwire.MessageDispatch) (last bool) {
-				const added = 0 // value of DestinationInfo.OperationType
-				advisoriesEnabled = true
-				if d.Message == nil || names == nil {
-					return false
-				}
-				info, ok := d.Message.DataStructure.(*openwire.DestinationInfo)
-				if ok && info.OperationType == added {
-					*names = append(*names, info.Destination.PhysicalName)
-				}
-				return false
-			},
-		})
+		added, received, err := in.readAdvisories(ctx, topic)
+		advisoriesEnabled = advisoriesEnabled || received
+		if names != nil {
+			*names = append(*names, added...)
+		}
 		if errors.Is(err, openwireclient.ErrRefused) {
 			return c, fmt.Errorf("%w (%w)", errNoQueueList, err)
 		}
@@ -162,6 +157,28 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 		return c, errNoQueueList
 	}
 	return c, nil
+}
+
+// readAdvisories subscribes briefly to an advisory topic. It returns the destinations that the advisories
+// report as added, and whether any advisory arrived.
+func (in *inspector) readAdvisories(ctx context.Context, topic string) (names []string, received bool, err error) {
+	err = in.runQuery(ctx, query{
+		from:        topicNamed(topic),
+		synchronous: true,
+		visit: func(d *openwire.MessageDispatch) (last bool) {
+			const added = 0 // value of DestinationInfo.OperationType
+			received = true
+			if d.Message == nil {
+				return false
+			}
+			info, ok := d.Message.DataStructure.(*openwire.DestinationInfo)
+			if ok && info.OperationType == added {
+				names = append(names, info.Destination.PhysicalName)
+			}
+			return false
+		},
+	})
+	return names, received, err
 }
 
 // findWildcardQueues lists the source's wildcard queues that match Queues. It ignores errors,

@@ -89,32 +89,37 @@ func (in *inspector) sendProbe(ctx context.Context, topic string) (queues []stri
 // findUnsubscribedTopics returns the topics that are known to have no subscriber.
 func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string) (unsubscribed []string, err error) {
 	for _, topic := range slices.DeleteFunc(slices.Clone(topics), destination.IsPattern) {
-		// Subscribe briefly. The advisory for this consumer counts all subscribers of the topic,
-		// including offline durable subscribers.
-		id := in.client.ConsumerID(in.nextID())
-		subscribers := int32(0)
-		err := in.runQuery(ctx, query{
-			from:        topicNamed(consumerAdvisories + topic),
-			synchronous: true,
-			requests: []openwire.Command{
-				&openwire.ConsumerInfo{ConsumerID: id, Destination: topicNamed(topic), PrefetchSize: 1},
-				&openwire.RemoveInfo{ObjectID: &id},
-			},
-			visit: func(d *openwire.MessageDispatch) (last bool) {
-				if d.Message != nil {
-					properties, _ := primitive.ParseMap(d.Message.Properties)
-					n, _ := properties.Get("consumerCount").(int32)
-					subscribers = max(subscribers, n)
-				}
-				return false
-			},
-		})
+		subscribers, err := in.countSubscribers(ctx, topic)
 		if err != nil && !errors.Is(err, openwireclient.ErrRefused) {
 			return nil, err
 		}
-		if err == nil && subscribers == 1 { // the only subscriber was this consumer
+		if err == nil && subscribers == 1 { // the only subscriber was countSubscribers itself
 			unsubscribed = append(unsubscribed, topic)
 		}
 	}
 	return unsubscribed, nil
+}
+
+// countSubscribers subscribes to a topic briefly, and reads the number of subscribers from the resulting
+// advisory. The number includes this consumer and offline durable subscribers.
+func (in *inspector) countSubscribers(ctx context.Context, topic string) (int32, error) {
+	id := in.client.ConsumerID(in.nextID())
+	subscribers := int32(0)
+	err := in.runQuery(ctx, query{
+		from:        topicNamed(consumerAdvisories + topic),
+		synchronous: true,
+		requests: []openwire.Command{
+			&openwire.ConsumerInfo{ConsumerID: id, Destination: topicNamed(topic), PrefetchSize: 1},
+			&openwire.RemoveInfo{ObjectID: &id},
+		},
+		visit: func(d *openwire.MessageDispatch) (last bool) {
+			if d.Message != nil {
+				properties, _ := primitive.ParseMap(d.Message.Properties)
+				n, _ := properties.Get("consumerCount").(int32)
+				subscribers = max(subscribers, n)
+			}
+			return false
+		},
+	})
+	return subscribers, err
 }

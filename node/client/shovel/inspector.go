@@ -79,26 +79,33 @@ func (in *inspector) runQuery(ctx context.Context, q query) error {
 	if q.browse {
 		info.PrefetchSize = browseLimit + 1 // one extra message marks the end of the queue
 	}
-	return in.source.withDeadline(ctx, in.client, func(ctx context.Context) (err error) {
-		if err := in.client.Request(ctx, info); err != nil {
-			return err
-		}
-		for _, request := range q.requests {
-			err = in.client.Request(ctx, request)
-			if err != nil {
-				break
-			}
-		}
-		if err == nil && !q.synchronous {
-			select {
-			case <-done:
-			case <-in.client.Done():
-				return in.client.Err()
-			}
-		}
-		removeErr := in.client.Request(ctx, &openwire.RemoveInfo{ObjectID: &id})
-		return cmp.Or(err, removeErr)
+	return in.source.withDeadline(ctx, in.client, func(ctx context.Context) error {
+		return in.runConsumer(ctx, info, q, done)
 	})
+}
+
+// runConsumer creates the consumer info and sends the requests of q. Unless q is synchronous, it then
+// waits for done. It removes the consumer even if a request of q fails.
+func (in *inspector) runConsumer(ctx context.Context, info *openwire.ConsumerInfo, q query, done <-chan struct{}) (err error) {
+	id := info.ConsumerID
+	if err := in.client.Request(ctx, info); err != nil {
+		return err
+	}
+	for _, request := range q.requests {
+		err = in.client.Request(ctx, request)
+		if err != nil {
+			break
+		}
+	}
+	if err == nil && !q.synchronous {
+		select {
+		case <-done:
+		case <-in.client.Done():
+			return in.client.Err()
+		}
+	}
+	removeErr := in.client.Request(ctx, &openwire.RemoveInfo{ObjectID: &id})
+	return cmp.Or(err, removeErr)
 }
 
 // queryManagement sends a request to a management topic and passes each reply to the callback. The

@@ -41,21 +41,7 @@ func (s *OpenWireSource) inspectBacklog(ctx context.Context) (Backlog, error) {
 // queue name, because the length of a composite destination is limited.
 func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err error) {
 	for _, queue := range in.source.Queues {
-		var body []byte
-		err := in.runQuery(ctx, query{
-			from:   queueNamed(queue),
-			browse: true,
-			visit: func(d *openwire.MessageDispatch) (last bool) {
-				if d.Message != nil {
-					body = slices.Clone(d.Message.Content)
-				}
-				return true
-			},
-		})
-		if err != nil {
-			return backlog, err
-		}
-		left, err := parseBacklog(body)
+		left, err := in.queryBacklog(ctx, queue)
 		if err != nil {
 			return backlog, err
 		}
@@ -67,4 +53,24 @@ func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err err
 		}
 	}
 	return backlog, nil
+}
+
+// queryBacklog returns the backlog report for a queue name or pattern. With the shovel extension, the
+// report is the first message that a browser receives.
+func (in *inspector) queryBacklog(ctx context.Context, queue string) ([]adminapi.Backlog, error) {
+	var body []byte
+	err := in.runQuery(ctx, query{
+		from:   queueNamed(queue),
+		browse: true,
+		visit: func(d *openwire.MessageDispatch) (last bool) {
+			if d.Message != nil {
+				body = slices.Clone(d.Message.Content)
+			}
+			return true
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return parseBacklog(body)
 }

@@ -90,7 +90,9 @@ func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy)
 			return err
 		}
 	}
-	for _, op := range []int8{txEnd, txCommit} { // check for rejected sends first, because ActiveMQ would commit the transaction anyway
+
+	// Check for rejected sends after txEnd, because ActiveMQ would commit the transaction anyway.
+	for _, op := range []int8{txEnd, txCommit} {
 		err := c.Request(ctx, operation(op))
 		if refusal := refused.takeFirst(); refusal != nil {
 			return refusal

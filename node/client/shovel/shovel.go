@@ -178,13 +178,7 @@ func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {
 func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 	unstored, transferErr := s.selectUnstored(batch)
 	if len(unstored) > 0 {
-		confirmed, err := s.target.Store(ctx, unstored)
-		for _, c := range unstored[:confirmed] {
-			s.stored.add(c.Key)
-			s.result.Stored++
-			s.result.ByQueue[c.Queue]++
-		}
-		if err != nil {
+		if err := s.storeCopies(ctx, unstored); err != nil {
 			transferErr = err
 		}
 	}
@@ -201,6 +195,18 @@ func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 		err = nil
 	}
 	return errors.Join(transferErr, err)
+}
+
+// storeCopies sends copies to the target. It records those that the target has confirmed, even after an
+// error.
+func (s *shovel[M]) storeCopies(ctx context.Context, copies []Copy[M]) error {
+	confirmed, err := s.target.Store(ctx, copies)
+	for _, c := range copies[:confirmed] {
+		s.stored.add(c.Key)
+		s.result.Stored++
+		s.result.ByQueue[c.Queue]++
+	}
+	return err
 }
 
 // selectUnstored returns the copies of a batch that are not stored yet, up to [Options.Count]. It stops

@@ -243,20 +243,12 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 	inDoubt := false
 	for range copies {
 		select {
-		case err := <-receipts:
-			switch {
-			case err == nil:
-				s.ackFailures = 0
-				s.ackError = nil
-			case errors.Is(err, client.ErrInDoubt):
-				inDoubt = true
-				s.ackError = err
-			case errors.Is(err, client.ErrStale): // ErrStale does not include the reason why the connection ended
-				inDoubt = true
-				s.ackError = cmp.Or(s.ackError, err)
-			default:
-				return fmt.Errorf("the message was transferred, but also remains in the source queue: %w", err)
+		case result := <-receipts:
+			doubtful, err := s.recordAckResult(result)
+			if err != nil {
+				return err
 			}
+			inDoubt = inDoubt || doubtful
 		case <-ctx.Done():
 			return ErrAckInDoubt
 		}
@@ -265,6 +257,25 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 		return nil
 	}
 	return s.countAckFailure(copies[len(copies)-1].Message.Connection)
+}
+
+// recordAckResult updates s.ackFailures and s.ackError with the result of one acknowledgement. It returns
+// an error if the acknowledgement has failed for certain.
+func (s *STOMPSource) recordAckResult(result error) (inDoubt bool, err error) {
+	switch {
+	case result == nil:
+		s.ackFailures = 0
+		s.ackError = nil
+	case errors.Is(result, client.ErrInDoubt):
+		inDoubt = true
+		s.ackError = result
+	case errors.Is(result, client.ErrStale): // ErrStale does not include the reason why the connection ended
+		inDoubt = true
+		s.ackError = cmp.Or(s.ackError, result)
+	default:
+		return false, fmt.Errorf("the message was transferred, but also remains in the source queue: %w", result)
+	}
+	return inDoubt, nil
 }
 
 // countAckFailure records that a connection lost an acknowledgement. It returns ErrAckInDoubt, or a

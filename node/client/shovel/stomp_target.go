@@ -47,17 +47,7 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	if err != nil {
 		return 0, err
 	}
-	if !peer.Shovel && t.Warn != nil {
-		t.warnedIDs.Do(func() {
-			t.Warn(fmt.Sprintf(
-				"%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. "+
-					"\"baton queue migrate\" keeps both.",
-				peer.Address, headerOriginalID, headerOriginalRedelivered))
-		})
-	}
-	if hasTopic(t.Destination) && t.Warn != nil {
-		t.warnedTopic.Do(func() { t.Warn(t.topicWarning(ctx)) })
-	}
+	t.warnOnce(ctx, peer)
 
 	stream := c.NewStream(len(copies) + 1) // the window exceeds the batch, so only Flush blocks
 	for _, item := range copies {
@@ -69,6 +59,22 @@ func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies [
 	}
 	err = stream.Flush(ctx)
 	return stream.Sent(), err
+}
+
+// warnOnce warns if peer assigns new message IDs, and if the destination includes a topic. Each warning
+// is given only once per target.
+func (t *STOMPTarget) warnOnce(ctx context.Context, peer client.Peer) {
+	if !peer.Shovel && t.Warn != nil {
+		t.warnedIDs.Do(func() {
+			t.Warn(fmt.Sprintf(
+				"%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. "+
+					"\"baton queue migrate\" keeps both.",
+				peer.Address, headerOriginalID, headerOriginalRedelivered))
+		})
+	}
+	if hasTopic(t.Destination) && t.Warn != nil {
+		t.warnedTopic.Do(func() { t.Warn(t.topicWarning(ctx)) })
+	}
 }
 
 // topicWarning returns a warning that messages forwarded to a topic can be lost.

@@ -254,8 +254,17 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 	if errors.As(err, &halt) {
 		err = nil // a batch that cannot be applied is not fatal, so calls of Wait keep blocking
 	}
+	previousHalt := a.publishResult(halt, err)
+	if !sameHalt(previousHalt, halt) {
+		a.onHalt(halt)
+	}
+	return applied < target, err
+}
+
+// publishResult stores the outcome of applyCommitted and wakes the calls of Wait.
+func (a *Applier) publishResult(halt *store.HaltError, err error) (previousHalt *store.HaltError) {
 	a.mu.Lock()
-	previousHalt := a.mu.halt
+	previousHalt = a.mu.halt
 	a.mu.err = err
 	a.mu.halt = halt
 	a.mu.started = time.Time{}
@@ -264,10 +273,7 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 		a.mu.moved = nil
 	}
 	a.mu.Unlock()
-	if !sameHalt(previousHalt, halt) {
-		a.onHalt(halt)
-	}
-	return applied < target, err
+	return previousHalt
 }
 
 // sameHalt reports whether a and b are both nil, or refer to the same batch.

@@ -128,20 +128,8 @@ const (
 // verdict for a leader contains actions.
 func (e *Evaluator) Evaluate(now time.Time, obs Observation) Verdict {
 	elapsed := e.elapsedRunning(now)
-	sameCall := obs.Call != 0 && obs.Call == e.call
-	e.call = obs.Call
-	e.stalled.add(sameCall, elapsed)
-	if !sameCall {
-		e.allowance = 0
-	}
-	e.allowance = max(e.allowance, stall.WriteTime(obs.Unflushed))
-	e.full.add(obs.Full, elapsed)
-	e.hasSpace.add(!obs.Full, elapsed)
-	if e.full.duration >= e.timeout/2 {
-		e.isFull = true
-	} else if e.hasSpace.duration >= recoveryTimeouts*e.timeout {
-		e.isFull = false
-	}
+	e.trackStall(obs, elapsed)
+	e.trackSpace(obs, elapsed)
 	v := Verdict{Stalled: max(e.stalled.duration-e.allowance, 0), Full: e.isFull}
 	if !obs.Leads {
 		e.commitWait = streak{}
@@ -154,6 +142,29 @@ func (e *Evaluator) Evaluate(now time.Time, obs Observation) Verdict {
 	e.checkDisk(obs, &v)
 	e.checkPartition(now, obs, &v)
 	return v
+}
+
+// trackSpace updates e.isFull once the disk has been full, or has had space, for long enough.
+func (e *Evaluator) trackSpace(obs Observation, elapsed time.Duration) {
+	e.full.add(obs.Full, elapsed)
+	e.hasSpace.add(!obs.Full, elapsed)
+	if e.full.duration >= e.timeout/2 {
+		e.isFull = true
+	} else if e.hasSpace.duration >= recoveryTimeouts*e.timeout {
+		e.isFull = false
+	}
+}
+
+// trackStall measures how long the same disk call has been pending. It also sets e.allowance, the time
+// that the call may need for the unflushed bytes.
+func (e *Evaluator) trackStall(obs Observation, elapsed time.Duration) {
+	sameCall := obs.Call != 0 && obs.Call == e.call
+	e.call = obs.Call
+	e.stalled.add(sameCall, elapsed)
+	if !sameCall {
+		e.allowance = 0
+	}
+	e.allowance = max(e.allowance, stall.WriteTime(obs.Unflushed))
 }
 
 // elapsedRunning records the time of an observation, and returns the time since the last one, capped at

@@ -116,10 +116,16 @@ func (m *Monitor) observeNode(leader Leader, call vfs.Call) health.Observation {
 	m.refusedForLoss = m.lost != nil || (m.refusedForLoss && !log.Full())
 	full := log.Full() || m.lost != nil
 	obs := health.Observation{Call: call.Number, Full: full, Unflushed: positions.Append - positions.Flush}
-	if leader == nil {
-		return obs
+	if leader != nil {
+		obs.Append = positions.Append
+		m.observeLeader(leader, &obs)
 	}
+	return obs
+}
 
+// observeLeader adds the leader's view of replication and ZooKeeper to obs. A follower is healthy if its
+// incarnation is registered and its znode reports no problem.
+func (m *Monitor) observeLeader(leader Leader, obs *health.Observation) {
 	snap := m.cfg.Group.Snapshot()
 	healthy := map[string]bool{}
 	if snap.Connected && snap.Cluster != nil {
@@ -133,7 +139,6 @@ func (m *Monitor) observeNode(leader Leader, call vfs.Call) health.Observation {
 
 	obs.Leads = true
 	obs.Commit = leader.Replication().Commit()
-	obs.Append = positions.Append
 	obs.Quorum = quorum.Size(m.cfg.ClusterSize())
 	obs.Confirmed = time.Unix(0, m.zkConfirmedAt.Load())
 	for _, f := range leader.Replication().Status().Followers {
@@ -145,7 +150,6 @@ func (m *Monitor) observeNode(leader Leader, call vfs.Call) health.Observation {
 			Flushed:  f.Flushed,
 		})
 	}
-	return obs
 }
 
 // describeVerdict returns the disk problem in a verdict.

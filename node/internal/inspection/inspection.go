@@ -60,23 +60,7 @@ func (s *Inspector) Run(ctx context.Context) {
 	tick := time.NewTicker(inspectionInterval)
 	defer tick.Stop()
 	for {
-		s.mu.Lock()
-		damaged := s.damage != ""
-		changes := s.changes
-		known := s.logs
-		if !s.current {
-			known = nil
-		}
-		s.mu.Unlock()
-		names, _ := store.QuarantinedLogs(s.dir) // the store itself reports an unreadable directory
-		if damaged {
-			names = append(names, store.CurrentLog)
-		}
-		logs := inspectLogs(ctx, s.dir, names, known)
-		s.mu.Lock()
-		s.logs = logs
-		s.current = s.changes == changes // false if SetDamage was called during the inspection
-		s.mu.Unlock()
+		s.refreshLogs(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -84,6 +68,30 @@ func (s *Inspector) Run(ctx context.Context) {
 		case <-tick.C:
 		}
 	}
+}
+
+// refreshLogs inspects the quarantined logs and a damaged current log, and stores the results. It reuses
+// earlier results unless SetDamage has invalidated them.
+func (s *Inspector) refreshLogs(ctx context.Context) {
+	s.mu.Lock()
+	damaged := s.damage != ""
+	changes := s.changes
+	known := s.logs
+	if !s.current {
+		known = nil
+	}
+	s.mu.Unlock()
+
+	names, _ := store.QuarantinedLogs(s.dir) // the store itself reports an unreadable directory
+	if damaged {
+		names = append(names, store.CurrentLog)
+	}
+	logs := inspectLogs(ctx, s.dir, names, known)
+
+	s.mu.Lock()
+	s.logs = logs
+	s.current = s.changes == changes // false if SetDamage was called during the inspection
+	s.mu.Unlock()
 }
 
 // inspectLogs inspects the named logs. It reuses earlier results that have no error.

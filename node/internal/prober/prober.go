@@ -128,12 +128,16 @@ func (p *Prober) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		targets := p.listTargets()
 		joined := p.cfg.Joined()
+
+		// Stop the probes of processes that are gone, or all probes if this node has not joined.
 		for t, cancel := range running {
 			if targets[t.node] != t || !joined {
 				cancel()
 				delete(running, t)
 			}
 		}
+
+		// Start a probe loop for each sealed target that has none.
 		for _, t := range targets {
 			if running[t] == nil && t.sealed && joined {
 				ctx, cancel := context.WithCancel(ctx)
@@ -141,6 +145,7 @@ func (p *Prober) Run(ctx context.Context) {
 				loops.Go(func() { p.runProbes(ctx, t) })
 			}
 		}
+
 		p.forgetOthers(targets)
 		select {
 		case <-ctx.Done():

@@ -134,6 +134,7 @@ func (r *Record) Sync(ctx context.Context) (election.Progress, error) {
 		}
 		merged, _ := r.Merge(znode.ProgressOf(stored))
 
+		// Write the result back if it has changed. After a conflict, start again.
 		foreign := snap.Cluster != nil && snap.Cluster.ClusterID != id
 		writable := err == nil && !foreign && snap.Connected
 		if !writable || maps.Equal(merged, znode.ProgressOf(stored)) {

@@ -98,6 +98,20 @@ func (t *Tracker) Observe(now time.Time, s Sample) {
 	if t.shouldKeep(s) {
 		t.pending = append(t.pending, s)
 	}
+	t.advancePending(now, s)
+
+	// A follower that has caught up may lag more, so that its readiness does not flap.
+	limit := readyLag
+	smallBacklog := s.LeaderCommit <= s.Local+largeBacklog
+	if t.caughtUp && smallBacklog {
+		limit = unreadyLag
+	}
+	t.caughtUp = now.Sub(t.reached) <= limit+t.Slack
+}
+
+// advancePending removes the pending samples whose commit position s has reached, and sets t.reached to
+// the leader's time of the last one. It also discards samples that are too old.
+func (t *Tracker) advancePending(now time.Time, s Sample) {
 	for len(t.pending) > 0 {
 		oldest := t.pending[0]
 		reached := s.Local >= oldest.LeaderCommit
@@ -111,13 +125,6 @@ func (t *Tracker) Observe(now time.Time, s Sample) {
 		}
 		t.pending = t.pending[1:]
 	}
-
-	limit := readyLag
-	smallBacklog := s.LeaderCommit <= s.Local+largeBacklog
-	if t.caughtUp && smallBacklog {
-		limit = unreadyLag
-	}
-	t.caughtUp = now.Sub(t.reached) <= limit+t.Slack
 }
 
 // shouldKeep reports whether s belongs in t.pending. A follower that lags keeps at most one sample

@@ -80,15 +80,10 @@ func (t *Trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
 
-	// A finished transfer pins the log for its follower. The pin is obsolete once every follower has
-	// flushed the log that could be deleted. A follower that still installs a snapshot is at 0.
-	slowest, leading := t.cfg.MinFollowerPosition()
-	allFlushed := slowest > 0 && slowest >= trimLimit
-	if !leading || allFlushed {
-		t.cfg.Snapshots.ReleaseFinished()
-	}
+	t.releaseObsoletePins(trimLimit)
 	t.cancelSlowSnapshots(trimLimit)
 
+	// Raise the limit in steps until at least one segment is deleted.
 	to := t.retainFrom(trimLimit)
 	for limit := t.cfg.Store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
 		result, err := t.cfg.Store.Trim(ctx, limit)
@@ -101,6 +96,17 @@ func (t *Trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 		}
 	}
 	return t.cfg.Store.Trim(ctx, to)
+}
+
+// releaseObsoletePins releases the finished snapshot transfers, each of which pins the log for its
+// follower. The pins are obsolete if this node does not lead, or if every follower has flushed the log up
+// to trimLimit.
+func (t *Trimmer) releaseObsoletePins(trimLimit record.Position) {
+	slowest, leading := t.cfg.MinFollowerPosition()
+	allFlushed := slowest > 0 && slowest >= trimLimit // a follower that still installs a snapshot is at 0
+	if !leading || allFlushed {
+		t.cfg.Snapshots.ReleaseFinished()
+	}
 }
 
 // retainFrom returns the lowest log position to retain. The argument is the lowest position that a
@@ -134,14 +140,9 @@ type trimReport struct {
 
 // reportTrim logs a new error at once, and the deleted segments at most once per trimReportInterval.
 func (t *Trimmer) reportTrim(result store.TrimResult, err error) {
+	t.reportTrimError(err)
+
 	report := &t.pending
-	if err != nil && err.Error() != report.err {
-		t.cfg.Logger.Warn("log retention failed; retrying", "error", err)
-	}
-	report.err = ""
-	if err != nil {
-		report.err = err.Error()
-	}
 	if result.To > result.From {
 		if report.segments == 0 {
 			report.from = result.From
@@ -159,6 +160,17 @@ func (t *Trimmer) reportTrim(result store.TrimResult, err error) {
 		"to", report.to)
 	report.segments = 0
 	report.at = time.Now()
+}
+
+// reportTrimError logs err unless the previous round had the same error.
+func (t *Trimmer) reportTrimError(err error) {
+	if err != nil && err.Error() != t.pending.err {
+		t.cfg.Logger.Warn("log retention failed; retrying", "error", err)
+	}
+	t.pending.err = ""
+	if err != nil {
+		t.pending.err = err.Error()
+	}
 }
 
 // cancelSlowSnapshots limits the obsolete log that snapshots keep on disk. Otherwise a slow transfer

@@ -58,6 +58,12 @@ func (s Scrubber) verifyStore(ctx context.Context, log *wal.Log) error {
 	if err != nil && !errors.Is(err, index.ErrCorrupt) { // the store reports and rebuilds a corrupt index
 		return err
 	}
+	return s.verifyLog(ctx, log)
+}
+
+// verifyLog reads the flushed part of log at s.Rate. It stops without an error if the log is replaced or
+// truncated.
+func (s Scrubber) verifyLog(ctx context.Context, log *wal.Log) error {
 	at := log.Positions().Start
 	end := log.Positions().Flush
 	for at < end {

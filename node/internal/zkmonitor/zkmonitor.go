@@ -106,37 +106,45 @@ func (m *Monitor) Servers() []adminapi.ZooKeeperServer {
 // name that has not resolved. It updates m.known.
 func (m *Monitor) resolveTargets() []target {
 	var targets []target
-	add := func(t target) {
-		same := func(other target) bool {
-			sameAddress := t.address != "" && other.address == t.address
-			return other.name == t.name || sameAddress
-		}
-		if !slices.ContainsFunc(targets, same) {
-			targets = append(targets, t)
-		}
-	}
 	for _, entry := range m.cfg.Servers {
-		full, _ := zkclient.FullAddress(cmp.Or(m.cfg.Via[entry], entry)) // the client has validated it
-		host, port, _ := net.SplitHostPort(full)
-		found := m.cfg.Resolve(host)
-		addrs := mergeAddresses(m.known[entry], found.Addrs)
-		m.known[entry] = addrs
-		if len(addrs) == 0 {
-			t := target{name: entry}
-			if found.Err != nil {
-				t.failure = textfmt.PlainError(found.Err).Error()
+		for _, t := range m.resolveEntry(entry) {
+			if !slices.ContainsFunc(targets, t.isSameServer) {
+				targets = append(targets, t)
 			}
-			add(t)
-		}
-		for _, ip := range addrs {
-			t := target{name: entry, address: net.JoinHostPort(ip.String(), port)}
-			if len(addrs) > 1 {
-				t.name = t.address
-			}
-			add(t)
 		}
 	}
 	return targets
+}
+
+// resolveEntry returns the targets for one configured server, and updates m.known. If the entry has
+// several addresses, each target is named after its address.
+func (m *Monitor) resolveEntry(entry string) (targets []target) {
+	full, _ := zkclient.FullAddress(cmp.Or(m.cfg.Via[entry], entry)) // the client has validated it
+	host, port, _ := net.SplitHostPort(full)
+	found := m.cfg.Resolve(host)
+	addrs := mergeAddresses(m.known[entry], found.Addrs)
+	m.known[entry] = addrs
+	if len(addrs) == 0 {
+		t := target{name: entry}
+		if found.Err != nil {
+			t.failure = textfmt.PlainError(found.Err).Error()
+		}
+		return []target{t}
+	}
+	for _, ip := range addrs {
+		t := target{name: entry, address: net.JoinHostPort(ip.String(), port)}
+		if len(addrs) > 1 {
+			t.name = t.address
+		}
+		targets = append(targets, t)
+	}
+	return targets
+}
+
+// isSameServer reports whether two targets have the same name or the same resolved address.
+func (t target) isSameServer(other target) bool {
+	sameAddress := t.address != "" && other.address == t.address
+	return other.name == t.name || sameAddress
 }
 
 // mergeAddresses returns one address for each server behind a host name, in ascending order.
