@@ -63,6 +63,11 @@ func Start(t testing.TB, servers int) *ensemble.Ensemble {
 		t.Fatalf("open ZooKeeper: %v", err)
 	}
 	t.Cleanup(func() {
+		if t.Failed() {
+			for _, s := range e.Servers() {
+				t.Logf("%s is in mode %q%s", s.Name, s.Mode(), s.Process.LogTail())
+			}
+		}
 		if err := e.Close(); err != nil {
 			t.Errorf("stop ZooKeeper: %v", err)
 		}
