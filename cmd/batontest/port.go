@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // The reserved ports are below the kernel's ephemeral port range.
@@ -102,15 +103,20 @@ func lockBlock(block int) (*os.File, error) {
 	return f, nil
 }
 
-// isBlockFree reports whether every port of a block accepts a listener. Programs other than tests
+// isBlockFree reports whether every port of a block refuses connections. Programs other than tests
 // do not take the locks.
+//
+// The check must not listen on the ports. A process that another test starts meanwhile would hold a copy
+// of the listener until its exec, and the port would still be in use after the check.
 func isBlockFree(block int) bool {
 	for p := firstPort + blockSize*block; p < firstPort+blockSize*(block+1); p++ {
-		ln, err := net.Listen("tcp", Loopback(p))
-		if err != nil {
+		conn, err := net.DialTimeout("tcp", Loopback(p), time.Second)
+		if err == nil {
+			conn.Close()
+		}
+		if !errors.Is(err, syscall.ECONNREFUSED) {
 			return false
 		}
-		ln.Close()
 	}
 	return true
 }

@@ -1,10 +1,12 @@
 package batontest_test
 
 import (
+	"context"
 	"net"
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -67,4 +69,29 @@ func TestReservationsHoldAcrossProcesses(t *testing.T) {
 	}
 	require.NoError(t, in.Close())
 	require.NoError(t, cmd.Wait())
+}
+
+// A child process holds copies of all sockets between its fork and its exec.
+func TestReservedPortIsFreeWhileProcessesStart(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	defer stop()
+	for range 4 {
+		starting.Go(func() {
+			for ctx.Err() == nil {
+				_ = exec.Command("true").Run()
+			}
+		})
+	}
+
+	const blockSize = 10
+	for range 20 {
+		first := batontest.ReservePorts(t, blockSize)
+		for port := first; port < first+blockSize; port++ {
+			listener, err := net.Listen("tcp", batontest.Loopback(port))
+			require.NoError(t, err)
+			listener.Close()
+		}
+	}
 }
