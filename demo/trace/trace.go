@@ -335,8 +335,10 @@ func (t *Trace) addNodeSteps(times []nodeTimes) {
 		add(stageApplied, recorded.Applied)
 	}
 	slices.SortStableFunc(t.Steps, compareSteps)
-	for i := range t.Steps { // reorder steps that clock error has placed before their cause
-		for ; i > 0 && t.Steps[i].mustPrecede(t.Steps[i-1]); i-- {
+
+	// Clock error can place a cause after its effect. Move each such step back to where it belongs.
+	for next := range t.Steps {
+		for i := next; i > 0 && t.Steps[i].mustPrecede(t.Steps[i-1]); i-- {
 			t.Steps[i], t.Steps[i-1] = t.Steps[i-1], t.Steps[i]
 		}
 	}

@@ -30,7 +30,9 @@ func Define(term string) (Term, bool) {
 		if match == nil {
 			continue
 		}
-		fullName, abbreviation, link := match[1], match[2], match[3]
+		fullName := match[1]
+		abbreviation := match[2]
+		link := match[3]
 		names := []string{fullName, abbreviation, fullName + abbreviation}
 		for _, emphasized := range emphasis.FindAllStringSubmatch(entry, -1) {
 			if strings.Contains(emphasized[1], " ") { // a single word, such as "ready", has other meanings too

@@ -89,7 +89,10 @@ func (c *converter) parseIndividualQueue(strategy *node, kind destination.Kind) 
 		}
 	}
 
-	prefix, suffix, useQueue := own[0], own[1], own[2] // both lists begin with these properties
+	// Both lists begin with these three properties.
+	prefix := own[0]
+	suffix := own[1]
+	useQueue := own[2]
 	template := prefix.textOr(defaultPrefix) + source + suffix.textOr("")
 	if !useQueue.boolOr(true) {
 		useQueue.unsupported("Baton never sends dead letters to a topic. They go to the queue %s, so consume them from there.", template)

@@ -30,7 +30,9 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 	entities := map[string]string{}
 	expandedSize := 0
 	for _, m := range definitions {
-		name, doubleQuoted, singleQuoted := m[1], m[2], m[3]
+		name := m[1]
+		doubleQuoted := m[2]
+		singleQuoted := m[3]
 		value, complete := expandReferences(doubleQuoted+singleQuoted, entities, &expandedSize)
 		uses := strings.Count(document, "&"+name+";")
 		expandedSize += len(value) * uses
