@@ -13,6 +13,7 @@ import (
 	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
+	"baton/node/client"
 	"baton/node/nodetest"
 	"baton/store/vfs"
 )
@@ -109,7 +110,7 @@ func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
 		id := cfg.ID
 		cfg.ElectionTimeout = electionTimeout
-		cfg.QuorumTimeout = time.Minute
+		cfg.QuorumTimeout = nodetest.WaitTimeout
 		cfg.Limits.Body = 64 << 20
 		cfg.FS = vfs.NewHook(vfs.OS{}, func(op vfs.Op) error {
 			slow := slowNode.Load()
@@ -121,6 +122,14 @@ func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
 	}})
 	leader := c.Healthy()
 	slowNode.Store(&leader)
-	c.Traffic("large").Padded(size).Send(1)
+
+	// With the race detector on a busy machine, the send can outlast the client's default timeouts.
+	producer := c.Client(func(cfg *client.Config) {
+		cfg.Timeout = nodetest.WaitTimeout
+		cfg.ReceiptTimeout = nodetest.WaitTimeout
+	})
+	defer producer.Close()
+	_, err := producer.Send(t.Context(), "/queue/large", "text/plain", make([]byte, size), nil)
+	require.NoError(t, err)
 	require.Empty(t, c.Events(leader, adminapi.KindResigned, adminapi.KindSteppedDown))
 }
