@@ -10,7 +10,7 @@ import (
 
 // handleRequest answers one request on a connection that has a session.
 // It closes the connection after a malformed header, the end of the session, a failed authentication, an
-// unimplemented operation, or too many watches.
+// operation that gets ZooKeeper's error code Unimplemented, or too many watches.
 func (p *processor) handleRequest(c *conn, t task) {
 	s := c.session.Load()
 	if s == nil || p.attached[s.ID] != c { // the session has ended or moved to another connection
@@ -30,20 +30,19 @@ func (p *processor) handleRequest(c *conn, t task) {
 	code := p.dispatchOp(c, op, d, &body)
 	zxid := p.db.zxid
 	// As in ZooKeeper, these replies have fixed values in their headers.
-	const unimplementedZxid = -1
 	switch {
 	case op == wire.OpPing:
 		xid = wire.XidPing
 	case op == wire.OpAuth:
 		zxid = 0
 	case code == wire.Unimplemented:
-		zxid = unimplementedZxid
+		zxid = -1
 	}
 	p.queueReply(c, t, wire.Reply(xid, zxid, code, body.Bytes()))
 
 	authFailed := op == wire.OpAuth && code != wire.OK
-	unimplemented := zxid == unimplementedZxid
-	if op == wire.OpCloseSession || authFailed || unimplemented || p.tooManyWatches(c) {
+	unknownOperation := code == wire.Unimplemented
+	if op == wire.OpCloseSession || authFailed || unknownOperation || p.tooManyWatches(c) {
 		p.queueClose(c)
 	}
 }
