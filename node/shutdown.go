@@ -60,7 +60,8 @@ func (n *Node) closeWithDiskTimeout(closeAll func()) error {
 		if hung {
 			n.forceDisconnect()
 			return fmt.Errorf(
-				"%s stopped without closing its store because a %s call on %s has not returned; no confirmed messages are lost; check the disk",
+				"%s stopped without closing its store because a %s call on %s has not returned; no confirmed messages are lost; "+
+					"check the disk",
 				n.cfg.ID, call.Kind, call.Name)
 		}
 	}

@@ -278,7 +278,8 @@ func Verbs() []Verb {
 			Scope:   ScopeNode,
 			Confirm: true,
 			Undo:    "heal",
-			Note:    "No failover occurs. A synchronous producer slows to 2 or 3 sends per second. An asynchronous producer is barely affected.",
+			Note: "No failover occurs. A synchronous producer slows to 2 or 3 sends per second. " +
+				"An asynchronous producer is barely affected.",
 		},
 		{
 			Name:    "throttle-clients",
@@ -298,7 +299,8 @@ func Verbs() []Verb {
 			Scope:   ScopeNode,
 			Confirm: true,
 			Undo:    "heal",
-			Note:    "A leader with a full disk transfers leadership or waits for space. A follower with a full disk falls behind. Confirmed messages are not affected.",
+			Note: "A leader with a full disk transfers leadership or waits for space. A follower with a full disk falls behind. " +
+				"Confirmed messages are not affected.",
 		},
 		{
 			Name:           "slow-disk",
@@ -319,7 +321,8 @@ func Verbs() []Verb {
 			Scope:   ScopeNode,
 			Confirm: true,
 			Undo:    "heal",
-			Note:    "A leader with a hung disk disconnects its clients, and another node becomes the leader. A follower with a hung disk falls behind.",
+			Note: "A leader with a hung disk disconnects its clients, and another node becomes the leader. " +
+				"A follower with a hung disk falls behind.",
 		},
 		{
 			Name:    "ignore-log",

@@ -32,7 +32,8 @@ const (
 )
 
 // StopNotice tells an operator how a stopped node returns.
-const StopNotice = "The node stays down until you start it on its host, for example with systemctl start baton. A container may restart automatically."
+const StopNotice = "The node stays down until you start it on its host, for example with systemctl start baton. " +
+	"A container may restart automatically."
 
 // RollingRestartNotice tells an operator how a rolling restart of a cluster with the given number of
 // members affects clients.

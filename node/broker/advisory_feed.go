@@ -61,7 +61,9 @@ func checkAdvisoryTopics(from []destination.Destination) error {
 	for _, d := range from {
 		if advisory.IsTopic(d) && len(advisory.Kinds(d)) == 0 {
 			return fmt.Errorf(
-				"%w: Baton publishes no advisories to %s; only the advisory topics Queue, Topic, TempQueue and TempTopic are supported; use the metrics or the admin API instead",
+				"%w: Baton publishes no advisories to %s; "+
+					"only the advisory topics Queue, Topic, TempQueue and TempTopic are supported; "+
+					"use the metrics or the admin API instead",
 				ErrDestination, d.Name)
 		}
 	}

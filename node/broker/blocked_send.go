@@ -188,7 +188,8 @@ func (p *blockedSends) awaitRoomLocked(send *blockedSend, hasAckingConsumer, has
 		}
 		if !p.waitWithinGrace() {
 			return limit.Errorf(limit.Fixed,
-				"%w: this connection already has %d messages (%d bytes) blocked by flow control; send synchronously, or use a connection without consumers",
+				"%w: this connection already has %d messages (%d bytes) blocked by flow control; "+
+					"send synchronously, or use a connection without consumers",
 				ErrFull, len(p.items), p.bytes)
 		}
 	}

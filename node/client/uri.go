@@ -39,7 +39,8 @@ func ParseURI(s string) (Config, error) {
 		return Config{}, err
 	}
 	return Config{}, fmt.Errorf(
-		"%w: cannot parse the credentials; write stomp://USER:PASSWORD@HOST:PORT, and percent-encode special characters, such as %%2F for a slash",
+		"%w: cannot parse the credentials; "+
+			"write stomp://USER:PASSWORD@HOST:PORT, and percent-encode special characters, such as %%2F for a slash",
 		ErrURI)
 }
 
@@ -210,6 +211,7 @@ func (c *Config) parseOption(name, value string) error {
 		return nil
 	}
 	return fmt.Errorf(
-		"%w: unknown option %q; the supported options are initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout, randomize",
+		"%w: unknown option %q; the supported options are initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout, "+
+			"randomize",
 		ErrURI, name)
 }

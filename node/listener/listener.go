@@ -61,7 +61,8 @@ var table = [count]Spec{
 		DemoOffset: 6,
 		Client:     true,
 		Optional:   true,
-		Usage:      "`address` for OpenWire clients, or none; open only on the leader (default: three ports above --listen-stomp, if that port is free)",
+		Usage: "`address` for OpenWire clients, or none; open only on the leader (default: " +
+			"three ports above --listen-stomp, if that port is free)",
 	},
 	Repl: {
 		Name:       "repl",

@@ -28,7 +28,8 @@ func recreateAsLeader(v View, s Self) Step {
 	v.Cluster = c
 	if !c.quorumOfIDs(v.nodes()) {
 		return wait(
-			"waiting to restore the cluster state in ZooKeeper: %s; start the other members, with empty data directories if their disks are lost",
+			"waiting to restore the cluster state in ZooKeeper: %s; "+
+				"start the other members, with empty data directories if their disks are lost",
 			v.tooFewNodes().Cause)
 	}
 	return Step{

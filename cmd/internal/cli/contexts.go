@@ -63,7 +63,8 @@ const ClusterFlag = "cluster"
 
 func addClusterFlag(c *cobra.Command) {
 	c.Flags().String(ClusterFlag, "",
-		"`context` created by baton cluster init (default: the current context, else the running demo or the only context); an empty value disables contexts")
+		"`context` created by baton cluster init (default: the current context, else the running demo or the only context); "+
+			"an empty value disables contexts")
 }
 
 // selectContext returns the name of the context that a command uses, or "" if it uses none.

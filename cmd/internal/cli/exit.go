@@ -28,12 +28,14 @@ var ExitCodes = []struct {
 	{ExitNoLeader, "For status only: the cluster has no leader or no quorum."},
 	{
 		ExitUnreachable,
-		"The cluster could not be reached or started, it has no leader to run the command, or --timeout expired. For status: the health is unknown.",
+		"The cluster could not be reached or started, it has no leader to run the command, or --timeout expired. For status: " +
+			"the health is unknown.",
 	},
 	{ExitLesson, "A headless lesson did not produce the expected result."},
 	{
 		ExitUsage,
-		"Usage error: the command, a flag, an argument or the configuration is invalid, an input file is missing, or the command needs --yes or a terminal.",
+		"Usage error: the command, a flag, an argument or the configuration is invalid, an input file is missing, " +
+			"or the command needs --yes or a terminal.",
 	},
 	{ExitInterrupted, "The command was interrupted before it finished."},
 }

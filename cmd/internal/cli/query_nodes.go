@@ -185,7 +185,8 @@ func (n *Node) query(ctx context.Context, target Target, book AddressBook) {
 	case hasMemberRecord:
 		if n.Err == nil && status.Node != data.Node {
 			n.Err = fmt.Errorf(
-				"%w: %s advertises %s, but that address belongs to %s: restart %s with a --listen-admin address that other machines can reach",
+				"%w: %s advertises %s, but that address belongs to %s: "+
+					"restart %s with a --listen-admin address that other machines can reach",
 				ErrWrongNode, data.Node, data.Admin, status.Node, data.Node)
 		}
 		return

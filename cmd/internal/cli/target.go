@@ -234,7 +234,8 @@ type zkFlag struct{ cfg *cluster.Config }
 // AddLaunchZKFlag adds --zk to a command that launches a local cluster. See also [IgnoreClusterEnv].
 func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
 	fs.Var(zkFlag{cfg}, "zk",
-		"ZooKeeper `servers` as host:port,..., or \"ensemble\" to start three local servers from Debian's packages (\"ensemble:1\" starts one); "+
+		"ZooKeeper `servers` as host:port,..., "+
+			"or \"ensemble\" to start three local servers from Debian's packages (\"ensemble:1\" starts one); "+
 			"the default is an embedded server, and BATON_ZK is not used")
 }
 

@@ -90,7 +90,8 @@ func warnUnreadAuditLogs(warnings io.Writer, cluster cli.Cluster, errs []error) 
 		for _, id := range slices.Sorted(maps.Keys(record.Members)) {
 			if _, registered := cluster.Node(id); !registered {
 				fmt.Fprintf(warnings,
-					"warning: cannot read the audit log of %s: the node is not registered in ZooKeeper; start it, or read audit.jsonl in its data directory\n",
+					"warning: cannot read the audit log of %s: the node is not registered in ZooKeeper; "+
+						"start it, or read audit.jsonl in its data directory\n",
 					id)
 			}
 		}

@@ -138,7 +138,8 @@ func readBackup(cmd *cobra.Command, name string, read func(io.Reader) error) err
 	}
 	if cli.IsTerminal(from) {
 		return cli.UsageError(
-			"refusing to read a backup from a terminal: redirect the input from a file or a pipe, and run kubectl exec or docker exec with -i but without -t",
+			"refusing to read a backup from a terminal: " +
+				"redirect the input from a file or a pipe, and run kubectl exec or docker exec with -i but without -t",
 		)
 	}
 	err := readNonEmpty(interruptibleReader{ctx, from}, name, read)

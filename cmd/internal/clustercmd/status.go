@@ -387,7 +387,8 @@ func (s clusterStatus) membershipNote() string {
 func (s clusterStatus) versionNote() string {
 	if s.Incompatible > 0 {
 		return fmt.Sprintf(
-			"nodes that cannot join, because they run an incompatible version of Baton: %d; stop them, or run the cluster's version with an empty data directory",
+			"nodes that cannot join, because they run an incompatible version of Baton: %d; "+
+				"stop them, or run the cluster's version with an empty data directory",
 			s.Incompatible)
 	}
 	nodesByVersion := map[string][]string{}

@@ -156,7 +156,8 @@ func (r *passwordRotation) start(cmd *cobra.Command) error {
 	isInUse := func(user string) bool { return slices.Contains(inUse, user) }
 	if !slices.ContainsFunc(r.passwords.Users(), isInUse) {
 		return cli.UsageError(
-			"%s does not contain the password that the leader %s uses, and nothing was changed: select the right cluster, or copy the leader's password file to each node directory",
+			"%s does not contain the password that the leader %s uses, and nothing was changed: "+
+				"select the right cluster, or copy the leader's password file to each node directory",
 			r.dir, leader.Status.Node)
 	}
 	needsNewPassword := len(r.passwords) == 1 || r.exposed

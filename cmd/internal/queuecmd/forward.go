@@ -195,7 +195,8 @@ func awaitTargets(ctx context.Context, source *client.Client, targets []*client.
 
 func loopError(uri string) error {
 	return cli.UsageError(
-		"--to %s is the source broker, so messages would be forwarded in a loop: specify another broker, or a --to-queue that does not match QUEUE",
+		"--to %s is the source broker, so messages would be forwarded in a loop: "+
+			"specify another broker, or a --to-queue that does not match QUEUE",
 		uri)
 }
 

@@ -127,11 +127,13 @@ func checkDeletable(ctx context.Context, admin *adminapi.Client, name string) er
 		return nil
 	case queues[i].Declared:
 		return fmt.Errorf(
-			"cannot delete queue %q, because the configuration declares it: remove it from \"declare\" on all nodes first, or empty it with baton queue purge",
+			"cannot delete queue %q, because the configuration declares it: "+
+				"remove it from \"declare\" on all nodes first, or empty it with baton queue purge",
 			name)
 	case queues[i].Subscription != "":
 		return fmt.Errorf(
-			"cannot delete queue %q, because it belongs to a durable subscription: use baton subscription delete, or empty it with baton queue purge",
+			"cannot delete queue %q, because it belongs to a durable subscription: "+
+				"use baton subscription delete, or empty it with baton queue purge",
 			name)
 	}
 	return nil

@@ -47,7 +47,8 @@ type clientFlags struct {
 func (f *clientFlags) addFlags(c *cobra.Command) {
 	cli.AddClusterFlags(c, &f.Target)
 	c.Flags().StringVar(&f.uri, "uri", "",
-		"broker `address` to use instead of --zk: stomp://host:port, stomp+ssl://host:port, host:port,... or failover:(stomp://host:port,...)")
+		"broker `address` to use instead of --zk: stomp://host:port, stomp+ssl://host:port, host:port,... "+
+			"or failover:(stomp://host:port,...)")
 	f.LoginFlags.AddFlags(c)
 	cli.AddOutputFlag(c)
 	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second,

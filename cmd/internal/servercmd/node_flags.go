@@ -34,7 +34,8 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 		f.IntVar(&cfg.Replicas, "replicas", 3,
 			"number of members in a new cluster; a majority is a quorum; use baton member add or remove to resize an existing cluster")
 		f.StringVar(&cfg.Sync, "sync", "quorum_disk",
-			"`mode` for confirming a send: local_mem, local_disk, remote_mem, remote_disk, quorum_mem or quorum_disk; combine several with commas")
+			"`mode` for confirming a send: local_mem, local_disk, remote_mem, remote_disk, quorum_mem or quorum_disk; "+
+				"combine several with commas")
 		f.DurationVar(&cfg.QuorumTimeout, "quorum-timeout", node.DefaultQuorumTimeout,
 			"how long a producer waits for a quorum before it gets an error")
 		f.DurationVar(&cfg.ElectionTimeout, "election-timeout", 0,
@@ -47,7 +48,8 @@ func (s *nodeSettings) addFlags(c *cobra.Command) {
 			if id.Spec().WebSocket {
 				f.BoolVar(&cfg.WebSocket, "websocket", false, "also accept STOMP over WebSocket on the STOMP port")
 				f.StringSliceVar(&cfg.WebSocketOrigins, "websocket-origins", nil,
-					"`origins` of the web pages that may use WebSocket, such as https://shop.example.com or https://*.example.org, or * for all (default: no web page)")
+					"`origins` of the web pages that may use WebSocket, such as https://shop.example.com or https://*.example.org, "+
+						"or * for all (default: no web page)")
 			}
 		}
 		for _, id := range listener.All() {

@@ -158,7 +158,8 @@ func printIssued(cmd *cobra.Command, holderDir, id string, request certRequest, 
 func checkNodeAddress(holderDir, id string, kind certs.Kind, address string) error {
 	if !isHost(address) {
 		return cli.UsageError(
-			"invalid --address %s: specify a host without a port, such as 10.0.0.4; ports are set in the node's %s, and --san adds other names",
+			"invalid --address %s: specify a host without a port, such as 10.0.0.4; "+
+				"ports are set in the node's %s, and --san adds other names",
 			address, cli.SettingsName)
 	}
 	isNew := kind == ""

@@ -30,7 +30,8 @@ func (d *deployment) prepareCompose(cmd *cobra.Command, target cli.Target) error
 		})
 		if conflict >= 0 && isHost(hostOf(address)) {
 			return cli.UsageError(
-				"%s and %s both use %s, but the containers share the network of their host: give each node its own address or its own ports",
+				"%s and %s both use %s, but the containers share the network of their host: "+
+					"give each node its own address or its own ports",
 				d.Nodes[conflict].ID, n.ID, address)
 		}
 		warnOfUnmountedFiles(cmd.ErrOrStderr(), n)
@@ -43,14 +44,16 @@ func (d *deployment) prepareCompose(cmd *cobra.Command, target cli.Target) error
 func (d *deployment) checkZooKeeperContainers() error {
 	if d.ZooKeeperTLS {
 		return cli.UsageError(
-			"the nodes connect to ZooKeeper with TLS, which the ZooKeeper containers of the Compose file do not offer: create the cluster without --zk-tls",
+			"the nodes connect to ZooKeeper with TLS, which the ZooKeeper containers of the Compose file do not offer: " +
+				"create the cluster without --zk-tls",
 		)
 	}
 	for i, s := range d.ZooKeeper {
 		sameHost := func(other deployedServer) bool { return other.Host == s.Host }
 		if slices.ContainsFunc(d.ZooKeeper[:i], sameHost) {
 			return cli.UsageError(
-				"two ZooKeeper servers have the host %s, so their containers would use the same peer ports: give each server its own address",
+				"two ZooKeeper servers have the host %s, so their containers would use the same peer ports: "+
+					"give each server its own address",
 				s.Host)
 		}
 		sameName := func(n deployedNode) bool { return n.ID == s.ID || n.ID == s.ID+"-log" }

@@ -106,7 +106,8 @@ func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 		}
 	case cmd.Flag(cli.ClusterFlag).Value.String() != "":
 		return cli.UsageError(
-			"the manifests need the cluster directory %s, which is not in the current directory: change to the directory that contains it, or use --cluster= to print an example",
+			"the manifests need the cluster directory %s, which is not in the current directory: "+
+				"change to the directory that contains it, or use --cluster= to print an example",
 			d.Name)
 	default:
 		d.useExample()
@@ -204,7 +205,8 @@ func (d *deployment) assignPods() error {
 		switch {
 		case !namesFreePod:
 			return fmt.Errorf(
-				"%s has the address %s, but each node needs the address of its own Service, numbered from 0: move the node with baton cert issue --address, or create the cluster with %s",
+				"%s has the address %s, but each node needs the address of its own Service, numbered from 0: "+
+					"move the node with baton cert issue --address, or create the cluster with %s",
 				n.ID, host, nodesFlag(cmp.Or(k.Namespace, "NAMESPACE"), len(names)))
 		case !namespacePattern.MatchString(namespace):
 			return fmt.Errorf(
@@ -212,7 +214,8 @@ func (d *deployment) assignPods() error {
 				n.ID, host, namespace)
 		case namespace != k.Namespace:
 			return fmt.Errorf(
-				"the manifests are for the namespace %s, but the address and the certificate of %s are for the namespace %s: use that namespace, or run: baton cert issue %s %[2]s --address %[5]s.%[1]s.svc",
+				"the manifests are for the namespace %s, but the address and the certificate of %s are for the namespace %s: "+
+					"use that namespace, or run: baton cert issue %s %[2]s --address %[5]s.%[1]s.svc",
 				k.Namespace, n.ID, namespace, d.Name, name)
 		}
 		k.Pods[i] = nodePod{Name: name, Host: host, Dir: n.dir}
@@ -325,7 +328,8 @@ func (d *deployment) assignZooKeeperPods() error {
 		return fmt.Errorf("the ZooKeeper servers %s are not the pods of one StatefulSet: %s", d.Nodes[0].settings["zk"], advice)
 	case d.ZooKeeperTLS:
 		return fmt.Errorf(
-			"the nodes connect to ZooKeeper with TLS, which the ZooKeeper pods do not offer: remove zk-tls from %s, or use external servers",
+			"the nodes connect to ZooKeeper with TLS, which the ZooKeeper pods do not offer: "+
+				"remove zk-tls from %s, or use external servers",
 			filepath.Join(d.Name, "*", cli.SettingsName))
 	}
 	k.ZooKeeperPods = expectedPods

@@ -142,7 +142,8 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 	}
 	if settings["zk-tls"] != "" && !p.zkTLS {
 		return cli.UsageError(
-			"%s sets zk-tls, but the certificates of the new nodes cannot be used with that directory: add --zk-tls to create certificates for ZooKeeper",
+			"%s sets zk-tls, but the certificates of the new nodes cannot be used with that directory: "+
+				"add --zk-tls to create certificates for ZooKeeper",
 			p.base.path)
 	}
 

@@ -58,7 +58,8 @@ func (l *sanList) Set(list string) error {
 		name = canonicalHost(name)
 		if !isSAN(name) {
 			return fmt.Errorf(
-				"%q is not a host name, a wildcard name or an IP address: specify a name without a port, such as mq.example.com, *.example.com or 10.0.0.9",
+				"%q is not a host name, a wildcard name or an IP address: "+
+					"specify a name without a port, such as mq.example.com, *.example.com or 10.0.0.9",
 				text)
 		}
 		*l = append(*l, name)
@@ -197,7 +198,8 @@ func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
 	changesNames := len(c.add) > 0 || len(c.remove) > 0
 	if h.kind == certs.User && changesNames {
 		return nil, cli.UsageError(
-			"--san and --remove-san apply only to nodes and ZooKeeper, but %s is not a node in %s: check the name, or add --address to create a node",
+			"--san and --remove-san apply only to nodes and ZooKeeper, but %s is not a node in %s: "+
+				"check the name, or add --address to create a node",
 			id, dir)
 	}
 
@@ -212,7 +214,8 @@ func (c nameChanges) apply(dir, id string, h holder) ([]string, error) {
 			address := required[0]
 			if slices.Contains(shared, address) && !slices.Contains(h.addresses, address) {
 				return nil, cli.UsageError(
-					"--address would move %s to %s, which is an extra name of the other nodes: to add the name to the certificate, use --san %s",
+					"--address would move %s to %s, which is an extra name of the other nodes: "+
+						"to add the name to the certificate, use --san %s",
 					id, address, address)
 			}
 		}

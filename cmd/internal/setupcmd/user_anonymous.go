@@ -28,7 +28,8 @@ func checkAnonymousFlags(cmd *cobra.Command, e auth.Entry, ownPasscode bool) err
 	switch {
 	case e.Name == adminapi.AnonymousUser && !cmd.Flags().Changed("anonymous"):
 		return cli.UsageError(
-			"to admit clients without a login, repeat the command with --anonymous; to create a user with this name and a password, add --anonymous=false",
+			"to admit clients without a login, repeat the command with --anonymous; " +
+				"to create a user with this name and a password, add --anonymous=false",
 		)
 	case !e.Anonymous && (e.AcceptAnyLogin || hasAddresses):
 		return cli.UsageError("--accept-any-login and --addresses apply only to the anonymous user: add --anonymous")

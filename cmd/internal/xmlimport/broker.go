@@ -244,7 +244,8 @@ const (
 		"Move the stored messages with baton queue migrate."
 	noJMX = "Baton has no JMX connector, so tools such as JConsole cannot connect. " +
 		"Its admin port serves Jolokia, the XML pages and Prometheus metrics."
-	fixedMBeanNames = "Baton's MBeans have ActiveMQ's default names in the domain org.apache.activemq, so a Jolokia request for another name fails. " +
+	fixedMBeanNames = "Baton's MBeans have ActiveMQ's default names in the domain org.apache.activemq, " +
+		"so a Jolokia request for another name fails. " +
 		"Change the names in the monitoring tools."
 	noJavaClasses   = "Baton cannot run Java classes. If clients depend on this bean, move its function into an application."
 	noMessagePolicy = "Baton cannot run Java classes, and grants permissions per destination. " +

@@ -78,7 +78,8 @@ var connectorOptions = []Entry{
 	converted("protocols", "Selects the ports of an auto connector. AMQP and MQTT are unsupported."),
 	converted(
 		"hbGracePeriodMultiplier",
-		"heartbeat-grace is twice the largest value of all connectors, because ActiveMQ disconnects a client after up to two grace periods.",
+		"heartbeat-grace is twice the largest value of all connectors, "+
+			"because ActiveMQ disconnects a client after up to two grace periods.",
 	),
 	converted(
 		"soWriteTimeout",
@@ -467,7 +468,8 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 	if preferred.isLocal() {
 		c.warn(
 			preferred.bean,
-			"This connector accepts only local clients. baton cluster init opens the port on the address of each node, because clients must reach every node.",
+			"This connector accepts only local clients. "+
+				"baton cluster init opens the port on the address of each node, because clients must reach every node.",
 		)
 	}
 	// A local connector must not enable plaintext on a port that remote clients can reach.

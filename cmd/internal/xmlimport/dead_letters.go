@@ -100,7 +100,8 @@ func (c *converter) parseIndividualQueue(strategy *node, kind destination.Kind) 
 	if kind == destination.Queue && suffix.textOr("") != "" {
 		c.warn(
 			suffix,
-			"If a consumer of a virtual topic uses a pattern that ends with >, its dead letters go to %s, because nothing may follow > in a name. "+
+			"If a consumer of a virtual topic uses a pattern that ends with >, its dead letters go to %s, "+
+				"because nothing may follow > in a name. "+
 				"Use queuePrefix for such consumers.",
 			sharedDeadLetterQueue,
 		)

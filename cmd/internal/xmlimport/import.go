@@ -104,7 +104,8 @@ func (c *converter) selectBroker() error {
 	brokers := slices.DeleteFunc(slices.Clone(c.beans), func(b *node) bool { return !b.isBroker() })
 	if len(brokers) == 0 {
 		return fmt.Errorf(
-			"%s has no <broker> element directly in <beans> or in a readable import: name the activemq.xml of ActiveMQ Classic (Artemis is not supported)",
+			"%s has no <broker> element directly in <beans> or in a readable import: "+
+				"name the activemq.xml of ActiveMQ Classic (Artemis is not supported)",
 			c.Path,
 		)
 	}

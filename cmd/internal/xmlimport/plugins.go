@@ -76,7 +76,8 @@ var pluginBeans = []Entry{
 	),
 	unsupported(
 		"virtualSelectorCacheBrokerPlugin",
-		"Baton does not remember the selectors of disconnected consumers, so a selector-aware group misses messages while it has no consumer. "+
+		"Baton does not remember the selectors of disconnected consumers, "+
+			"so a selector-aware group misses messages while it has no consumer. "+
 			"Remove selector-aware, or use a route whose target has a selector.",
 	),
 	unsupported("destinationPathSeparatorPlugin", "Baton separates the segments of a name only with dots. Use dots in the clients."),

@@ -85,7 +85,9 @@ func (c *converter) convertAuthorizationEntries(authorizationMap *node, accounts
 func (c *converter) warnAboutStricterChecks(authorizationMap *node) {
 	c.warn(
 		authorizationMap,
-		"Baton refuses three operations that ActiveMQ can allow: a send whose reply address the user may not use, a wildcard subscription that no single permission covers, and a reply to a temporary destination by a user without any receive permission. "+
+		"Baton refuses three operations that ActiveMQ can allow: "+
+			"a send whose reply address the user may not use, a wildcard subscription that no single permission covers, "+
+			"and a reply to a temporary destination by a user without any receive permission. "+
 			"Grant these permissions in %s if clients need them.",
 		UsersName,
 	)

@@ -96,7 +96,8 @@ func (c *converter) convertWriteTimeout(list []connector) {
 // describeTimeoutDifference returns the consequence of ignoring an option, or "" if there is none.
 func (t connector) describeTimeoutDifference(p *node) string {
 	const (
-		openwireCheck = "It disconnects an OpenWire client that sends nothing for 60 seconds, or for twice the client's own value if that is shorter. " +
+		openwireCheck = "It disconnects an OpenWire client that sends nothing for 60 seconds, " +
+			"or for twice the client's own value if that is shorter. " +
 			"Set wireFormat.maxInactivityDuration in the URI of clients that need a shorter time, or to 0 for no limit."
 		stompCheck = "It disconnects a STOMP client that offers heartbeats and does not send them. " +
 			"Raise heartbeat-grace, or connect such clients with heart-beat:0,0."

@@ -83,7 +83,8 @@ var (
 		"Replication lag of the follower in bytes. Reported by the leader only, after the follower has connected to it.",
 		"follower")
 	lagSeconds = newDesc("follower_lag_seconds",
-		"Seconds since the follower last had the leader's entire log, at most the age of the leadership. Reported together with baton_follower_lag_bytes.",
+		"Seconds since the follower last had the leader's entire log, at most the age of the leadership. "+
+			"Reported together with baton_follower_lag_bytes.",
 		"follower")
 	inSync = newDesc("follower_in_sync",
 		"Whether the follower is in sync (1) or not (0). Reported by the leader only.",
@@ -113,7 +114,9 @@ var (
 	evaluations = newDesc("selector_evaluations_total",
 		"Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
 	messageEvents = newDesc("messages_total",
-		"Total number of messages, by event: enqueued, delivered, consumed, acked (consumed or otherwise removed), receipts, dropped, or unrouted (dropped by a forward-only route).",
+		"Total number of messages, by event: "+
+			"enqueued, delivered, consumed, acked (consumed or otherwise removed), receipts, dropped, "+
+			"or unrouted (dropped by a forward-only route).",
 		"event")
 	storeEvents = newDesc("store_events_total",
 		"Total number of write-ahead log operations, by event: batch, flush or commit.",
@@ -126,7 +129,8 @@ var (
 	logDropped = newDesc("log_lines_dropped_total",
 		"Total number of log lines dropped because the log output was too slow.")
 	certificate = newDesc("certificate_expiry_seconds",
-		"Expiry time of the certificate that expires first in this node's chain, in Unix seconds. The position is leaf, intermediate or root.",
+		"Expiry time of the certificate that expires first in this node's chain, in Unix seconds. "+
+			"The position is leaf, intermediate or root.",
 		"file", "position", "subject")
 	diskSize = newDesc("disk_size_bytes",
 		"Size of the data directory's file system in bytes.")
@@ -142,7 +146,8 @@ var (
 	replicasInSync = newDesc("replicas_in_sync",
 		"Number of in-sync replicas, including the leader. Always 0 on followers.")
 	problems = newDesc("problems",
-		"Number of problems that this node can see, by kind and severity. Only the leader reports the problems of followers, destinations and transactions.",
+		"Number of problems that this node can see, by kind and severity. "+
+			"Only the leader reports the problems of followers, destinations and transactions.",
 		"kind", "severity")
 	diskFree = newDesc("disk_free_bytes",
 		"Free space on the data directory's file system in bytes.")

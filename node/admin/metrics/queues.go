@@ -66,7 +66,8 @@ var (
 		"Memory used by the queue's selector indexes in bytes. Reported only for queues with selectors.",
 		"queue")
 	selectors = newDesc("queue_selector_consumers",
-		"Number of consumers with selectors, by mode: indexed, scanning (the selector cannot be indexed) or limited (an index limit was reached).",
+		"Number of consumers with selectors, by mode: "+
+			"indexed, scanning (the selector cannot be indexed) or limited (an index limit was reached).",
 		"queue", "mode")
 
 	alarmed = newDesc("queue_alarm",

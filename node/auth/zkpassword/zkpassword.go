@@ -127,7 +127,8 @@ func (r *Reloader) reportChanges(old, s *adminapi.ZooKeeperAuth) {
 }
 
 // DeniedReason describes a node whose passwords are all invalid. It follows the node's name.
-const DeniedReason = "is denied access to ZooKeeper: its password is missing, wrong or was rotated; copy the file in --zk-password-file from a healthy node"
+const DeniedReason = "is denied access to ZooKeeper: its password is missing, wrong or was rotated; " +
+	"copy the file in --zk-password-file from a healthy node"
 
 // reload applies a changed password file, unless the node would lose access to ZooKeeper.
 func (r *Reloader) reload(ctx context.Context) error {

@@ -27,7 +27,8 @@ const (
 func CheckTransformation(name string) error {
 	if name == "jms-object-json" || name == "jms-object-xml" {
 		return fmt.Errorf(
-			"the transformation %s is not supported, because the broker does not convert Java objects; use jms-json or jms-xml for maps and text",
+			"the transformation %s is not supported, because the broker does not convert Java objects; "+
+				"use jms-json or jms-xml for maps and text",
 			name)
 	}
 	return nil

@@ -148,7 +148,8 @@ var keys = []Key{
 		Name:  "jms-prefetch",
 		field: bind(intType("jms-prefetch", 1), func(p *Policy) *int { return &p.JMSPrefetch }),
 		Description: "" +
-			"[Replaces the default prefetch](../clients.md#unacknowledged-messages-and-prefetch) of JMS consumers; 0 keeps the client's default",
+			"[Replaces the default prefetch](../clients.md#unacknowledged-messages-and-prefetch) of JMS consumers; " +
+			"0 keeps the client's default",
 	},
 	{
 		Name:        "ignore-priority",
@@ -168,7 +169,8 @@ var keys = []Key{
 		field: bind(durationType, func(p *Policy) *time.Duration { return &p.IdleTimeout }),
 		only:  &restriction{kind: destination.Topic, alternative: "inactive-timeout for queues"},
 		Description: "" +
-			"Topic rules: [remove a durable subscription](../operations/maintenance.md#remove-offline-durable-subscriptions), with its messages, that has had no consumer for this time; " +
+			"Topic rules: [remove a durable subscription](../operations/maintenance.md#remove-offline-durable-subscriptions), " +
+			"with its messages, that has had no consumer for this time; " +
 			"0 means never",
 	},
 	{

@@ -271,7 +271,8 @@ func uncountableBacklogs(c catalog, selected []string) (left []adminapi.Backlog)
 		left = append(left, adminapi.Backlog{
 			Place:   "queues of wildcard consumers of " + summarizeNames(virtual),
 			Unknown: true,
-			Reason:  "ActiveMQ lists all of them only after a restart or with its statisticsBrokerPlugin; you can also pass the exact pattern of each consumer, such as 'Consumer.A.VirtualTopic.>'",
+			Reason: "ActiveMQ lists all of them only after a restart or with its statisticsBrokerPlugin; " +
+				"you can also pass the exact pattern of each consumer, such as 'Consumer.A.VirtualTopic.>'",
 		})
 	}
 	return left

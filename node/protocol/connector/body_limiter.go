@@ -210,7 +210,8 @@ func (in *bodyReader) readPart(p []byte, timeout time.Duration) (int, error) {
 		n, err := in.nc.Read(p)
 		if in.isTooSlow(n) {
 			return 0, limit.Errorf("--body-memory",
-				"message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; send it again later",
+				"message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; "+
+					"send it again later",
 				slowRate)
 		}
 		mayRetry := errors.Is(err, os.ErrDeadlineExceeded) && time.Since(began) < timeout

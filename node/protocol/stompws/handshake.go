@@ -92,7 +92,8 @@ func readUpgradeRequest(t *transport) (*http.Request, *bufio.Reader, error) {
 	case req.Header.Get("Upgrade") == "":
 		return nil, nil, &Refusal{
 			Status: http.StatusBadRequest,
-			Reason: "the request has no Upgrade header; this port accepts STOMP over TCP or WebSocket, and the admin port serves the HTTP API",
+			Reason: "the request has no Upgrade header; " +
+				"this port accepts STOMP over TCP or WebSocket, and the admin port serves the HTTP API",
 		}
 	}
 	return req, buffered, nil

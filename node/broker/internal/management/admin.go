@@ -186,7 +186,8 @@ func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.En
 		}
 		if message.IsUnrouted(&m, destination.QueueNamed(to)) {
 			op.skipMessage(
-				"some messages have not passed the routes of their original queue; use baton queue forward to route them, or specify that queue as the target")
+				"some messages have not passed the routes of their original queue; " +
+					"use baton queue forward to route them, or specify that queue as the target")
 			return nil
 		}
 	}

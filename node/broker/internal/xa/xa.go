@@ -117,7 +117,8 @@ func (table *Table) Resolve(id string) (Branch, error) {
 		}
 		if found {
 			return match, fmt.Errorf(
-				"%w: several users have prepared a transaction with the ID %q; append @USER to the ID, as \"baton transaction list\" shows it",
+				"%w: several users have prepared a transaction with the ID %q; "+
+					"append @USER to the ID, as \"baton transaction list\" shows it",
 				brokererr.ErrTransaction, id)
 		}
 		match = branch
@@ -338,7 +339,8 @@ func (table *Table) addPrepared(prepared *preparedTx) error {
 	}
 	if len(table.byID) >= table.max && !prepared.recovered {
 		return limit.Errorf("--max-prepared-transactions",
-			"the cluster already has the maximum of %d prepared transactions; commit or roll back some of them (see \"baton transaction list\")",
+			"the cluster already has the maximum of %d prepared transactions; "+
+				"commit or roll back some of them (see \"baton transaction list\")",
 			table.max)
 	}
 	table.byID[branch] = prepared
