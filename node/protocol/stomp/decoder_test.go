@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
+	"unicode"
 
 	"github.com/stretchr/testify/require"
 
@@ -259,17 +261,29 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// Encoding and decoding preserve a frame in every version that can represent it.
+// keepsName reports whether version v can represent a header name.
+func keepsName(v stomp.Version, name string) bool {
+	if strings.ContainsRune(name, 0) {
+		return false
+	}
+	if v != stomp.V10 {
+		return true
+	}
+	// Java's String.trim also removes control characters, so the encoder marks a name that starts or ends with one.
+	trimmed := strings.TrimFunc(name, func(r rune) bool { return r <= ' ' || unicode.IsSpace(r) })
+	return trimmed == name && !strings.ContainsAny(name, ":\r\n")
+}
+
+// Encoding and decoding preserve the body and the number of headers. They preserve a header name if the
+// version can represent it, and ReceivedValue predicts the value.
 func FuzzRoundTrip(f *testing.F) {
 	f.Add("a", "b:\\\r\n", []byte("x\x00y"), uint8(2))
+	f.Add("\x1fa", "b", []byte("x"), uint8(0))
+	f.Add("a:\n", " b\x00\r", []byte("x"), uint8(0))
 	f.Fuzz(func(t *testing.T, name, value string, body []byte, version uint8) {
 		v := stomp.Version(version % 3)
-		if name == "" || name == "content-length" || strings.ContainsRune(name+value, 0) || len(name)+len(value) > 4000 {
+		if name == "" || name == "content-length" || len(name)+len(value) > 4000 {
 			t.Skip()
-		}
-		if v == stomp.V10 && (strings.ContainsAny(name+value, "\r\n") || strings.ContainsRune(name, ':') ||
-			strings.TrimSpace(name) != name || strings.TrimSpace(value) != value) {
-			t.Skip() // STOMP 1.0 cannot represent this header
 		}
 		in := stomp.AppendFrame(nil, v, &stomp.Frame{
 			Command: "MESSAGE",
@@ -280,7 +294,12 @@ func FuzzRoundTrip(f *testing.F) {
 		d.Configure(v, stomp.Limits{})
 		got, err := d.Next()
 		require.NoError(t, err, "%q", in)
-		require.Equal(t, value, got.Get(name))
+		headers := slices.DeleteFunc(got.Headers, func(h stomp.Header) bool { return h.Name == "content-length" })
+		require.Len(t, headers, 1)
+		if keepsName(v, name) {
+			require.Equal(t, name, headers[0].Name)
+		}
+		require.Equal(t, stomp.ReceivedValue(v, value), headers[0].Value)
 		require.Equal(t, string(body), string(got.Body))
 		_, err = d.Next()
 		require.ErrorIs(t, err, io.EOF)
