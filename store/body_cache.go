@@ -27,6 +27,29 @@ type cachedBody struct {
 	from, to   int                // range of Message.Body in the record's body
 }
 
+// set caches shared, which was decoded from recordBody. The message body is the end of recordBody,
+// and the entry refers to it only through a weak pointer. The caller holds the lock of b.
+func (b *cachedBody) set(shared record.SharedBody, recordBody []byte) {
+	b.shared = shared
+	b.shared.Message.Body = nil
+	b.data = weak.Make(&recordBody[0])
+	b.from = len(recordBody) - len(shared.Message.Body)
+	b.to = len(recordBody)
+}
+
+// get returns the cached value. It reports false if none was set, or if the garbage collector has
+// freed the body. The caller holds the lock of b.
+func (b *cachedBody) get() (record.SharedBody, bool) {
+	data := b.data.Value()
+	if data == nil {
+		return record.SharedBody{}, false
+	}
+	recordBody := unsafe.Slice(data, b.to)
+	shared := b.shared
+	shared.Message.Body = recordBody[b.from:]
+	return shared, true
+}
+
 // readBody returns the shared body at a position. The result is read-only.
 // It reads the log only if no other reader still holds the body in memory.
 func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
@@ -37,13 +60,11 @@ func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
 	entry := found.(*cachedBody)
 	entry.Lock()
 	defer entry.Unlock()
-	if data := entry.data.Value(); data != nil {
-		shared := entry.shared
-		shared.Message.Body = unsafe.Slice(data, entry.to)[entry.from:]
+	shared, ok := entry.get()
+	if ok {
 		return shared, nil
 	}
 
-	var shared record.SharedBody
 	r, err := c.log.ReadRecord(at)
 	if err == nil {
 		shared, err = record.DecodeSharedBody(r)
@@ -52,13 +73,7 @@ func (c *bodyCache) readBody(at record.Position) (record.SharedBody, error) {
 		c.entries.CompareAndDelete(at, entry)
 		return shared, err
 	}
-
-	// The entry refers to the message body only through the weak pointer.
-	entry.shared = shared
-	entry.shared.Message.Body = nil
-	entry.data = weak.Make(&r.Body[0])
-	entry.from = len(r.Body) - len(shared.Message.Body)
-	entry.to = len(r.Body)
+	entry.set(shared, r.Body)
 	runtime.AddCleanup(&r.Body[0], c.removeIfFreed, at)
 	return shared, nil
 }

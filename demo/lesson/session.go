@@ -217,13 +217,21 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 	if step.Repair {
 		s.mu.view.Incident = false
 	}
-	leaderUnknown := v.Explain != "" && s.mu.observation.Now.Leader == "" // as after one late status report
-	hasAction := step.Verb != ""
-	if s.mu.explained || (leaderUnknown && !hasAction) { // keep the current explanation
+	if s.mu.explained {
 		return
 	}
-	actionFinished := s.mu.observation.Acted && !s.mu.acting
-	s.mu.explained = actionFinished
+
+	// A step without an action explains the current state. One late status report can hide the leader,
+	// so the step keeps its explanation until the leader is known again.
+	hasAction := step.Verb != ""
+	hasExplanation := v.Explain != ""
+	leaderUnknown := s.mu.observation.Now.Leader == ""
+	if !hasAction && hasExplanation && leaderUnknown {
+		return
+	}
+
+	// The first explanation after the action has finished is final.
+	s.mu.explained = s.mu.observation.Acted && !s.mu.acting
 	if step.Explain != nil {
 		v.Explain = step.Explain(&s.mu.observation)
 	}

@@ -103,7 +103,8 @@ func (x XA) CancelPrepare(id string) bool {
 }
 
 // Decide commits or rolls back a transaction that the session's user has prepared. It returns
-// ErrTransaction if the ID is unknown or already decided. It may also return ErrClosed.
+// ErrTransaction if the ID is unknown or already decided. It returns ErrClosed if the session has
+// ended, and context.Canceled if the session ends while Decide waits for the branch.
 func (x XA) Decide(id string, commit bool, receipt string) error {
 	s := x.s
 	if err := s.Flush(); err != nil {

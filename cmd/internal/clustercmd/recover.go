@@ -71,12 +71,12 @@ func runRecovery(cmd *cobra.Command, operator *cli.OperatorFlags) error {
 		}
 	}
 
-	preview, ok, err := confirmRecovery(ctx, cmd, operator.Target, preview)
-	if !ok {
-		return err
+	plan, confirmed, err := confirmRecovery(ctx, cmd, operator.Target, preview)
+	if !confirmed {
+		return err // nil after --dry-run
 	}
 
-	leader, err := preview.apply(ctx, operator.Target)
+	leader, err := plan.apply(ctx, operator.Target)
 	if err != nil {
 		return err
 	}

@@ -38,16 +38,25 @@ func addLimitFlags(fs *pflag.FlagSet, l *node.Limits) limitFlags {
 // applyDefaults gives the defaults of a compatibility mode to the limits that the user has not set.
 func (f limitFlags) applyDefaults(mode string) {
 	if mode != "" {
-		standard := newLimitFlags(new(node.DefaultLimits()))
-		compatible := newLimitFlags(new(node.Limits{}.Like(mode)))
-		f.VisitAll(func(flag *pflag.Flag) {
-			modeChangesDefault := compatible.Lookup(flag.Name).DefValue != standard.Lookup(flag.Name).DefValue
-			if !flag.Changed && modeChangesDefault {
-				_ = flag.Value.Set("0") // valid for every limit; Like replaces it with the default of the mode
-			}
-		})
+		f.clearStandardDefaults(mode)
 	}
-	*f.limits = f.limits.Like(mode)
+	*f.limits = f.limits.Like(mode) // replaces each zero with the default of the mode
+}
+
+// clearStandardDefaults sets a limit to zero if the user has not set it and the mode has another
+// default for it.
+func (f limitFlags) clearStandardDefaults(mode string) {
+	standardLimits := node.DefaultLimits()
+	modeLimits := node.Limits{}.Like(mode)
+	standardFlags := newLimitFlags(&standardLimits)
+	modeFlags := newLimitFlags(&modeLimits)
+	f.VisitAll(func(flag *pflag.Flag) {
+		standardDefault := standardFlags.Lookup(flag.Name).DefValue
+		modeDefault := modeFlags.Lookup(flag.Name).DefValue
+		if !flag.Changed && modeDefault != standardDefault {
+			_ = flag.Value.Set("0") // every limit accepts 0
+		}
+	})
 }
 
 // describeChanges lists the limits that differ from [node.DefaultLimits], or returns "" if none does.

@@ -82,8 +82,9 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	}
 	isNew := h.kind == ""
 	kind := cmp.Or(h.kind, certs.User)
-	address := strings.Trim(strings.Join(names.address, ""), "[]")
+	address := ""
 	if len(names.address) > 0 {
+		address = strings.Trim(names.address[0], "[]") // an IPv6 address may have brackets
 		if err := checkNodeAddress(holderDir, id, h.kind, address); err != nil {
 			return err
 		}

@@ -61,7 +61,12 @@ type heldProposal struct {
 
 // NewLog returns an empty log. It is closed when the tests of all its brokers have ended.
 func NewLog() *Log {
-	return &Log{Index: <-opened, clusterID: rand.Text(), records: map[record.Position]record.Record{}}
+	emptyIndex := <-opened
+	return &Log{
+		Index:     emptyIndex,
+		clusterID: rand.Text(),
+		records:   map[record.Position]record.Record{},
+	}
 }
 
 // Policies returns a table that applies one policy to all queues and topics. The callback receives

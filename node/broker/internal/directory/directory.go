@@ -203,7 +203,13 @@ func (h *history) compactIfDue() {
 	}
 	h.removals = 0
 
-	discardUpTo := h.limitUnread(events, h.lastReadByAll())
+	discardUpTo := h.lastReadByAll()
+	excess, found := latestExcessRemoval(events, discardUpTo)
+	if found {
+		// Slow watchers will miss events. They must see h.lost before the new list; see cursor.next.
+		h.lost.Store(excess)
+		discardUpTo = excess
+	}
 	kept := slices.DeleteFunc(slices.Clone(events), func(x event) bool { return x.wasRemovedAsOf(discardUpTo) })
 	h.events.Store(&kept)
 }
@@ -220,9 +226,9 @@ func (h *history) lastReadByAll() uint64 {
 	return last
 }
 
-// limitUnread returns the number of the latest removal to discard. That is readUpTo, unless the unread removals
-// exceed removedBytesMax. It then records in h.lost that watchers will miss events. The caller holds h.mu.
-func (h *history) limitUnread(events []event, readUpTo uint64) uint64 {
+// latestExcessRemoval adds up the sizes of the removals after event readUpTo, newest first. It returns
+// the number of the first one that does not fit in removedBytesMax, or false if all of them fit.
+func latestExcessRemoval(events []event, readUpTo uint64) (number uint64, found bool) {
 	unreadBytes := 0
 	for _, x := range slices.Backward(events) {
 		if x.number <= readUpTo {
@@ -233,11 +239,10 @@ func (h *history) limitUnread(events []event, readUpTo uint64) uint64 {
 			unreadBytes += entryBytes + len(x.Name)
 		}
 		if unreadBytes > removedBytesMax {
-			h.lost.Store(x.number) // must precede the new list; see cursor.next
-			return x.number
+			return x.number, true
 		}
 	}
-	return readUpTo
+	return 0, false
 }
 
 // wasRemovedAsOf reports whether the removal of the destination has at most this event number.
