@@ -56,9 +56,9 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 	batontest.Long(t, "runs a load for seconds")
 	r := runOnCluster(t, headlessConfig(t, 2*time.Second, "kill-leader@500ms,restart@1s,transfer@1500ms", ""))
 	require.NoError(t, r.Err())
-	require.Greater(t, r.Receipted, uint64(30))
+	require.Greater(t, r.Confirmed, uint64(30))
 	require.Zero(t, r.Lost+r.Duplicates+r.OutOfOrder+r.Phantom+r.Corrupt)
-	require.Equal(t, r.Receipted+r.Recovered, r.Received)
+	require.Equal(t, r.Confirmed+r.Recovered, r.Received)
 	require.True(t, r.Drained && r.Healthy && r.ChainsEqual)
 	require.Len(t, r.Failovers, 2)
 	f := r.Failovers[0]
@@ -87,7 +87,7 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 	var fields map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal(b, &fields))
 	for _, name := range []string{
-		"sent", "receipted", "received", "lost", "duplicates", "out_of_order", "elapsed_ms",
+		"sent", "confirmed", "received", "lost", "duplicates", "out_of_order", "elapsed_ms",
 		"failovers", "nodes",
 	} {
 		require.Contains(t, fields, name)

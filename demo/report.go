@@ -22,7 +22,7 @@ func addMessageCounts(r *runreport.Report, l *load.Load) {
 	rates := l.Rates()
 	r.Messages = &runreport.Messages{
 		Sent:       s.Sent,
-		Receipted:  s.Receipted,
+		Confirmed:  s.Confirmed,
 		Received:   s.Received,
 		Lost:       s.Outstanding,
 		Duplicates: s.Duplicates,

@@ -125,8 +125,8 @@ func (l *leadership) reportExpiredSubscription(sub broker.ExpiredSubscription) {
 	log.Warn("offline durable subscription removed", "offline_timeout", sub.Timeout)
 	l.n.audit.AddClient(adminapi.AuditEntry{
 		User:     "(offline-timeout)",
-		Verb:     "unsubscribe",
-		What:     sub.ClientID + " " + sub.Name,
+		Action:   "unsubscribe",
+		Details:  sub.ClientID + " " + sub.Name,
 		Messages: &sub.Messages,
 		Outcome:  adminapi.OutcomeDone,
 	})

@@ -23,7 +23,7 @@ func TestBackupAndRestore(t *testing.T) {
 	sent, stop := produce(t, c, "q", 4)
 	await(t, "some are stored", func() bool { return sent.receipts() > 500 })
 	sent.mu.Lock()
-	before := maps.Clone(sent.receipted)
+	before := maps.Clone(sent.confirmed)
 	sent.mu.Unlock()
 	file := filepath.Join(t.TempDir(), "today.backup")
 	where := []string{"--zk", c.ZooKeeper()[0], "--zk-path", c.ZKPath()}

@@ -115,7 +115,7 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 		sum := d.load.Summary()
 		q := s.Queues[0]
 		clients := s.LeaderNode().Status.Clients
-		return q.Depth == sum.Outstanding && q.Enqueued == sum.Receipted && q.Acked == sum.Received && q.InRate == 0 && q.OutRate == 0 &&
+		return q.Depth == sum.Outstanding && q.Enqueued == sum.Confirmed && q.Acked == sum.Received && q.InRate == 0 && q.OutRate == 0 &&
 			q.Consumers == 1 && q.Unacked == 100 && q.OldestMS > 0 && clients.Connections == 3 && clients.Subscriptions == 1 &&
 			s.Ledger.Lost == 0 && s.Quorum.Have == 3
 	})
@@ -159,7 +159,7 @@ func TestCatchUpLimitEndsEarly(t *testing.T) {
 
 	d.do("kill", node)
 	d.until("the node is down", func(s *data.Snapshot) bool { return s.NodeByID(node).State == data.StateDown })
-	_, err := local.Controller{Source: d}.Do(within(t), control.Request{Verb: "start", Target: node})
+	_, err := local.Controller{Source: d}.Do(within(t), control.Request{Action: "start", Target: node})
 	require.NoError(t, err)
 	require.False(t, hasLimit(), "a script is never slowed")
 	require.NoError(t, d.c.WaitHealthy(within(t)))

@@ -77,7 +77,7 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	require.Contains(t, batonWith(t, env, "", "chaos").stdout, "targets: leader", "the only demo needs no name, whatever its ports are")
 	require.Contains(t, batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:"+base).stdout, "targets: leader")
 	batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:1", "kill", "n1").refused(t, exitUsage, "which demo", "--zk 127.0.0.1:"+base)
-	chaos("explode n2").refused(t, exitUsage, "unknown fault", "kill, stop")
+	chaos("explode n2").refused(t, exitUsage, "unknown action", "kill, stop")
 	chaos("start n2").refused(t, 1, "n2 is running")
 	require.NoError(t, demo.Process.Signal(os.Interrupt))
 	_ = demo.Wait() // an interrupted demo has a nonzero exit code

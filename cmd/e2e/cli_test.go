@@ -517,15 +517,15 @@ func TestDemoHeadless(t *testing.T) {
 		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var r struct {
-		Sent, Receipted, Received, Lost, Duplicates int
+		Sent, Confirmed, Received, Lost, Duplicates int
 		Failovers                                   []struct {
 			Before string `json:"leader_before"`
 			After  string `json:"leader_after"`
 		}
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &r), o.stdout)
-	require.NotZero(t, r.Receipted)
-	require.GreaterOrEqual(t, r.Received, r.Receipted)
+	require.NotZero(t, r.Confirmed)
+	require.GreaterOrEqual(t, r.Received, r.Confirmed)
 	require.Zero(t, r.Lost)
 	require.NotEmpty(t, r.Failovers)
 	require.NotEqual(t, r.Failovers[0].Before, r.Failovers[0].After)

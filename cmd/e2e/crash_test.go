@@ -22,20 +22,20 @@ import (
 // tally records the outcome of each send.
 type tally struct {
 	mu        sync.Mutex
-	receipted map[string]bool
+	confirmed map[string]bool
 	doubtful  map[string]bool
 }
 
 func (a *tally) receipts() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.receipted)
+	return len(a.confirmed)
 }
 
 // produce sends from n producers until stop is called. Unconfirmed messages are not resent.
 func produce(t *testing.T, c *cluster.Cluster, queue string, n int) (a *tally, stop func()) {
 	t.Helper()
-	a = &tally{receipted: map[string]bool{}, doubtful: map[string]bool{}}
+	a = &tally{confirmed: map[string]bool{}, doubtful: map[string]bool{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for p := range n {
@@ -48,7 +48,7 @@ func produce(t *testing.T, c *cluster.Cluster, queue string, n int) (a *tally, s
 				_, err := cl.Send(ctx, "/queue/"+queue, "", []byte(body), nil)
 				a.mu.Lock()
 				if err == nil {
-					a.receipted[body] = true
+					a.confirmed[body] = true
 				} else {
 					a.doubtful[body] = true
 				}
@@ -131,15 +131,15 @@ func (a *tally) exactlyOnce(t *testing.T, received map[string]int) {
 	t.Helper()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	require.NotEmpty(t, a.receipted)
-	for body := range a.receipted {
-		require.Equal(t, 1, received[body], "%s was receipted", body)
+	require.NotEmpty(t, a.confirmed)
+	for body := range a.confirmed {
+		require.Equal(t, 1, received[body], "%s was confirmed", body)
 	}
 	for body, n := range received {
-		require.True(t, a.receipted[body] || a.doubtful[body], "%s was never sent", body)
+		require.True(t, a.confirmed[body] || a.doubtful[body], "%s was never sent", body)
 		require.Equal(t, 1, n, "%s", body)
 	}
-	t.Logf("%d receipted, %d in doubt, %d received", len(a.receipted), len(a.doubtful), len(received))
+	t.Logf("%d confirmed, %d in doubt, %d received", len(a.confirmed), len(a.doubtful), len(received))
 }
 
 func await(t *testing.T, what string, condition func() bool) {

@@ -26,12 +26,12 @@ func TestDemoOnARealEnsemble(t *testing.T) {
 		"kill-zookeeper:1@1s,start-zookeeper@3s,kill-zookeeper:leader@6s,kill-leader@6s,restart@8s,start-zookeeper@8s,stop-zookeeper@11s,start-zookeeper@12s")
 	require.Zero(t, o.code, o.stderr)
 	var r struct {
-		Receipted, Lost, Refused int
+		Confirmed, Lost, Refused int
 		Failovers                []struct{ Cause string }
 		Faults                   []struct{ Name, Node, Error string }
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &r), o.stdout)
-	require.NotZero(t, r.Receipted)
+	require.NotZero(t, r.Confirmed)
 	require.Zero(t, r.Lost)
 	require.Zero(t, r.Refused, "no producer receives an error")
 	require.Len(t, r.Failovers, 1, "only Baton's own leader was lost: %s", o.stdout)

@@ -245,11 +245,11 @@ func TestConfirmedMessagesSurvivePowerLoss(t *testing.T) {
 			var got struct {
 				Lost       uint64 `json:"lost"`
 				Duplicates uint64 `json:"duplicates"`
-				Receipted  uint64 `json:"receipted"`
+				Confirmed  uint64 `json:"confirmed"`
 			}
 			require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
 			require.Zero(t, got.Lost+got.Duplicates)
-			require.NotZero(t, got.Receipted)
+			require.NotZero(t, got.Confirmed)
 		})
 	}
 }

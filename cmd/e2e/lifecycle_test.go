@@ -209,8 +209,8 @@ func (l *lifecycle) leaderLast() (ids []string) {
 
 // awaitConfirmations waits for 500 more confirmations.
 func (l *lifecycle) awaitConfirmations() {
-	from := l.load.Summary().Receipted
-	await(l.t, "producers continue", func() bool { return l.load.Summary().Receipted >= from+500 })
+	from := l.load.Summary().Confirmed
+	await(l.t, "producers continue", func() bool { return l.load.Summary().Confirmed >= from+500 })
 }
 
 func (l *lifecycle) roll(program string) {
@@ -244,13 +244,13 @@ func (l *lifecycle) step(name string, do func()) {
 	}
 	longest()
 	began := time.Now()
-	from := l.load.Summary().Receipted
+	from := l.load.Summary().Confirmed
 	do()
 	l.awaitConfirmations()
 	took := time.Since(began).Seconds()
 	pause := longest()
 	l.t.Logf("%-33s %4.1f s, %4.0f messages a second, longest pause %3d ms",
-		name, took, float64(l.load.Summary().Receipted-from)/took, pause.Milliseconds())
+		name, took, float64(l.load.Summary().Confirmed-from)/took, pause.Milliseconds())
 	if v := os.Getenv("BATON_PAUSE_MAX"); v != "" {
 		limit, err := time.ParseDuration(v)
 		require.NoError(l.t, err)

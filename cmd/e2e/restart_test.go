@@ -64,7 +64,7 @@ func TestAttachedKillAndRollingRestart(t *testing.T) {
 	traffic, err := load.Start(cfg)
 	require.NoError(t, err)
 	defer traffic.Close()
-	await(t, "sends are confirmed", func() bool { return traffic.Summary().Receipted > 100 })
+	await(t, "sends are confirmed", func() bool { return traffic.Summary().Confirmed > 100 })
 
 	c := openConsole(t, "attach", "--cluster", "prod", "--allow-actions")
 	c.until("prod  [attached]")

@@ -103,7 +103,7 @@ type CatchUpReport struct {
 	ToAway   float64 `json:"ratio_to_away"`   // ratio of the producer rate during the catch-up to the rate with the follower down
 
 	Sent        uint64   `json:"sent"`
-	Receipted   uint64   `json:"receipted"`
+	Confirmed   uint64   `json:"confirmed"`
 	Lost        uint64   `json:"lost"`
 	ChainsEqual bool     `json:"chains_equal"`
 	Problems    []string `json:"problems,omitempty"`
@@ -131,7 +131,7 @@ func (r CatchUpReport) Text() string {
 		r.Before, r.Away, r.During, r.After)
 	fmt.Fprintf(&b, "send rate during catch-up: %.0f %% of the initial rate, %.0f %% of the rate with the follower down\n",
 		100*r.ToBefore, 100*r.ToAway)
-	fmt.Fprintf(&b, "sent %d, confirmed %d, lost %d\n", r.Sent, r.Receipted, r.Lost)
+	fmt.Fprintf(&b, "sent %d, confirmed %d, lost %d\n", r.Sent, r.Confirmed, r.Lost)
 	return b.String()
 }
 
@@ -204,7 +204,7 @@ func (b *catchUpBench) newRateCheckpoint() rateCheckpoint {
 	return rateCheckpoint{at: time.Now(), receipts: b.receipts()}
 }
 
-func (b *catchUpBench) receipts() uint64 { return b.load.Summary().Receipted }
+func (b *catchUpBench) receipts() uint64 { return b.load.Summary().Confirmed }
 
 // waitRate returns the receipts per second since the checkpoint. It extends the measurement until it
 // includes a receipt, because one slow commit can outlast a short measurement. The rate is therefore
@@ -383,7 +383,7 @@ func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
 	}
 	s := b.load.Summary()
 	b.report.Sent = s.Sent
-	b.report.Receipted = s.Receipted
+	b.report.Confirmed = s.Confirmed
 	b.report.Lost = s.Outstanding
 	err = b.cluster.WaitLogsEqual(ctx)
 	b.report.ChainsEqual = err == nil

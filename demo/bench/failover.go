@@ -101,7 +101,7 @@ type FailoverReport struct {
 	Phases    map[string]DurationSummary `json:"phases"`
 	Failovers []runreport.Failover       `json:"failovers"`
 	Sent      uint64                     `json:"sent"`
-	Receipted uint64                     `json:"receipted"`
+	Confirmed uint64                     `json:"confirmed"`
 	Lost      uint64                     `json:"lost"`
 	Problems  []string                   `json:"problems,omitempty"`
 }
@@ -168,7 +168,7 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 	}
 	s := l.Summary()
 	report.Sent = s.Sent
-	report.Receipted = s.Receipted
+	report.Confirmed = s.Confirmed
 	report.Lost = s.Outstanding
 	return report, nil
 }
@@ -263,6 +263,6 @@ func (r FailoverReport) Text() string {
 		fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\n", phaseAllClients, s.Min, s.Median, s.Max)
 	}
 	t.Flush()
-	fmt.Fprintf(&b, "\nsent %d, confirmed %d, lost %d\n", r.Sent, r.Receipted, r.Lost)
+	fmt.Fprintf(&b, "\nsent %d, confirmed %d, lost %d\n", r.Sent, r.Confirmed, r.Lost)
 	return b.String()
 }

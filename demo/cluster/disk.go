@@ -133,7 +133,7 @@ func (c *Cluster) BlackoutDuringSync(ctx context.Context) error {
 	// Wait for the receipts of sends that began after the stall.
 	const unsyncedSends = 20
 	want := l.Summary().Sent + unsyncedSends
-	for l.Summary().Receipted < want {
+	for l.Summary().Confirmed < want {
 		if !sleep.For(ctx, startEvery) {
 			return fmt.Errorf("wait for confirmed sends: %w", ctx.Err())
 		}

@@ -35,14 +35,14 @@ type Handler interface {
 
 // Request asks the demo to apply an action, such as kill or heal.
 type Request struct {
-	Verb   string `json:"verb"`
+	Action string `json:"action"`
 	Target string `json:"target,omitempty"` // process name, "leader" or "follower"; empty for the whole cluster
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
 // Response holds the predicted effects and the result of a [Request].
 type Response struct {
-	Verb     string   `json:"verb"`
+	Action   string   `json:"action"`
 	Target   string   `json:"target"`
 	Forecast []string `json:"forecast"` // predicted effects; empty for a harmless action
 	Done     bool     `json:"done"`     // the action was applied; false after a dry run

@@ -79,7 +79,7 @@ func TestCloseCancelsPendingRequest(t *testing.T) {
 	s, c := listen(t, f)
 	done := make(chan error, 1)
 	go func() {
-		_, err := c.Do(context.Background(), control.Request{Verb: "kill", Target: "n1"})
+		_, err := c.Do(context.Background(), control.Request{Action: "kill", Target: "n1"})
 		done <- err
 	}()
 	<-f

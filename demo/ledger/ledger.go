@@ -62,7 +62,7 @@ type Delivery struct {
 // Summary holds the message counts of a run. The package comment defines the categories.
 type Summary struct {
 	Sent        uint64 `json:"sent"`
-	Receipted   uint64 `json:"receipted"`
+	Confirmed   uint64 `json:"confirmed"`
 	Refused     uint64 `json:"refused"`
 	InDoubt     uint64 `json:"in_doubt"`
 	Resent      uint64 `json:"resent"`      // in-doubt messages that were sent again
@@ -98,7 +98,7 @@ func (s Summary) Violations(drained bool) []string {
 
 // State flags of a message, stored in entry.bits.
 const (
-	receipted = 1 << iota
+	confirmed = 1 << iota
 	refused
 	inDoubt
 	received
@@ -121,10 +121,10 @@ func (e entry) complete() bool {
 func (e entry) has(flags uint8) bool { return e.bits&flags != 0 }
 
 // outstanding reports whether the message was confirmed but not received.
-func (e entry) outstanding() bool { return e.has(receipted) && !e.has(received) }
+func (e entry) outstanding() bool { return e.has(confirmed) && !e.has(received) }
 
 // hasOutcome reports whether the result of the send is recorded.
-func (e entry) hasOutcome() bool { return e.has(receipted | refused | inDoubt) }
+func (e entry) hasOutcome() bool { return e.has(confirmed | refused | inDoubt) }
 
 // window is the minimum number of recent messages that the ledger keeps per producer.
 const window = 4096
@@ -211,8 +211,8 @@ func (l *Ledger) findEntry(k Key) (p *producer, e *entry, sent bool) {
 	return p, e, sent
 }
 
-// Receipted records that the broker confirmed the message.
-func (l *Ledger) Receipted(k Key) { l.setOutcome(k, receipted, &l.sum.Receipted) }
+// Confirmed records that the broker confirmed the message.
+func (l *Ledger) Confirmed(k Key) { l.setOutcome(k, confirmed, &l.sum.Confirmed) }
 
 // Refused records that the broker rejected the message with an ERROR frame.
 func (l *Ledger) Refused(k Key) { l.setOutcome(k, refused, &l.sum.Refused) }
@@ -243,11 +243,11 @@ func (l *Ledger) setOutcome(k Key, outcome uint8, counter *uint64) {
 	e.bits |= outcome
 	*counter++
 	switch {
-	case outcome != receipted && e.has(received): // the message has arrived without a confirmation
+	case outcome != confirmed && e.has(received): // the message has arrived without a confirmation
 		l.sum.Recovered++
-	case outcome == receipted && !e.has(received):
+	case outcome == confirmed && !e.has(received):
 		l.sum.Outstanding++
-	case outcome == receipted && e.has(late):
+	case outcome == confirmed && e.has(late):
 		l.sum.OutOfOrder++
 	}
 }
@@ -299,7 +299,7 @@ func (l *Ledger) Received(k Key, d Delivery) {
 // recordFirstDelivery updates the counts of outstanding, recovered and reordered messages. A late message
 // counts as out of order only once it is confirmed. The caller must hold l.mu.
 func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
-	if e.has(receipted) {
+	if e.has(confirmed) {
 		l.sum.Outstanding--
 	}
 	if e.has(refused | inDoubt) {
@@ -311,7 +311,7 @@ func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
 	}
 	if p.ordered {
 		e.bits |= late
-		if e.has(receipted) {
+		if e.has(confirmed) {
 			l.sum.OutOfOrder++
 		}
 	}

@@ -47,7 +47,7 @@ func replayHistory(t *testing.T, l *ledger.Ledger, history string) ledger.Summar
 		k := ledger.Key{Producer: p, Seq: n}
 		switch verb {
 		case 'r':
-			l.Receipted(k)
+			l.Confirmed(k)
 		case 'x':
 			l.Refused(k)
 		case 'd':
@@ -70,25 +70,25 @@ func TestLedgerClassifiesHistories(t *testing.T) {
 		{
 			"all messages are delivered and acknowledged",
 			"s r1 g1 a1 s g2 r2 a2",
-			ledger.Summary{Sent: 2, Receipted: 2, Received: 2, Acked: 2},
+			ledger.Summary{Sent: 2, Confirmed: 2, Received: 2, Acked: 2},
 			nil,
 		},
 		{
 			"confirmed message is lost",
 			"s r1 s r2 g2 a2",
-			ledger.Summary{Sent: 2, Receipted: 2, Received: 1, Acked: 1, Outstanding: 1},
+			ledger.Summary{Sent: 2, Confirmed: 2, Received: 1, Acked: 1, Outstanding: 1},
 			[]string{"1 lost"},
 		},
 		{
 			"one of three confirmed messages is lost",
 			"s r1 s r2 s r3 g1 g3",
-			ledger.Summary{Sent: 3, Receipted: 3, Received: 2, Outstanding: 1},
+			ledger.Summary{Sent: 3, Confirmed: 3, Received: 2, Outstanding: 1},
 			[]string{"1 lost"},
 		},
 		{
 			"delivered message was never sent",
 			"s r1 g1 g2",
-			ledger.Summary{Sent: 1, Receipted: 1, Received: 1, Phantom: 1},
+			ledger.Summary{Sent: 1, Confirmed: 1, Received: 1, Phantom: 1},
 			[]string{"1 never sent"},
 		},
 		{"in-doubt message is not delivered", "s d1", ledger.Summary{Sent: 1, InDoubt: 1}, nil},
@@ -112,77 +112,77 @@ func TestLedgerClassifiesHistories(t *testing.T) {
 		}, nil},
 		{"redelivered after a failover", "s r1 g1 g1/2", ledger.Summary{
 			Sent:        1,
-			Receipted:   1,
+			Confirmed:   1,
 			Received:    1,
 			Redelivered: 1,
 		}, nil},
 		{"message is redelivered twice", "s r1 g1 g1/2 g1!/2", ledger.Summary{
 			Sent:        1,
-			Receipted:   1,
+			Confirmed:   1,
 			Received:    1,
 			Redelivered: 2,
 		}, nil},
 		{"redelivery has the redelivered flag", "s r1 g1 g1!", ledger.Summary{
 			Sent:        1,
-			Receipted:   1,
+			Confirmed:   1,
 			Received:    1,
 			Redelivered: 1,
 		}, nil},
 		{
 			"duplicate delivery on one connection",
 			"s r1 g1 g1",
-			ledger.Summary{Sent: 1, Receipted: 1, Received: 1, Duplicates: 1},
+			ledger.Summary{Sent: 1, Confirmed: 1, Received: 1, Duplicates: 1},
 			[]string{"1 duplicated"},
 		},
 		{
 			"duplicate delivery after a reconnect",
 			"s r1 g1 g1/2 g1/2",
-			ledger.Summary{Sent: 1, Receipted: 1, Received: 1, Redelivered: 1, Duplicates: 1},
+			ledger.Summary{Sent: 1, Confirmed: 1, Received: 1, Redelivered: 1, Duplicates: 1},
 			[]string{"1 duplicated"},
 		},
 		{
 			"redelivery after a confirmed ACK",
 			"s r1 g1 a1 g1!/2",
-			ledger.Summary{Sent: 1, Receipted: 1, Received: 1, Acked: 1, Duplicates: 1},
+			ledger.Summary{Sent: 1, Confirmed: 1, Received: 1, Acked: 1, Duplicates: 1},
 			[]string{"1 duplicated"},
 		},
 		{
 			"message is stored twice",
 			"s r1 g1 g1=b!/2",
-			ledger.Summary{Sent: 1, Receipted: 1, Received: 1, Duplicates: 1},
+			ledger.Summary{Sent: 1, Confirmed: 1, Received: 1, Duplicates: 1},
 			[]string{"1 duplicated"},
 		},
 		{
 			"messages are delivered out of order",
 			"s r1 s r2 g2 g1",
-			ledger.Summary{Sent: 2, Receipted: 2, Received: 2, OutOfOrder: 1},
+			ledger.Summary{Sent: 2, Confirmed: 2, Received: 2, OutOfOrder: 1},
 			[]string{"1 out of order"},
 		},
 		{
 			"message is delivered out of order before its receipt",
 			"s s r2 g2 g1 r1",
-			ledger.Summary{Sent: 2, Receipted: 2, Received: 2, OutOfOrder: 1},
+			ledger.Summary{Sent: 2, Confirmed: 2, Received: 2, OutOfOrder: 1},
 			[]string{"1 out of order"},
 		},
 		{
 			"in-doubt message may arrive out of order",
 			"s s r2 g2 g1 d1",
-			ledger.Summary{Sent: 2, Receipted: 1, InDoubt: 1, Received: 2, Recovered: 1},
+			ledger.Summary{Sent: 2, Confirmed: 1, InDoubt: 1, Received: 2, Recovered: 1},
 			nil,
 		},
 		{
 			"a redelivery is not out of order",
 			"s r1 s r2 g1 g2 g1!/2",
-			ledger.Summary{Sent: 2, Receipted: 2, Received: 2, Redelivered: 1},
+			ledger.Summary{Sent: 2, Confirmed: 2, Received: 2, Redelivered: 1},
 			nil,
 		},
 		{"message body is corrupt", "s r1 g1~", ledger.Summary{
 			Sent:      1,
-			Receipted: 1,
+			Confirmed: 1,
 			Received:  1,
 			Corrupt:   1,
 		}, []string{"1 corrupt"}},
-		{"repeated ACK is counted once", "s r1 g1 a1 a1", ledger.Summary{Sent: 1, Receipted: 1, Received: 1, Acked: 1}, nil},
+		{"repeated ACK is counted once", "s r1 g1 a1 a1", ledger.Summary{Sent: 1, Confirmed: 1, Received: 1, Acked: 1}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := replayHistory(t, &ledger.Ledger{}, c.history)
@@ -205,8 +205,8 @@ func TestOrderIsCheckedOnlyWithOneConsumer(t *testing.T) {
 	l := &ledger.Ledger{}
 	p := l.AddProducer(false)
 	a, b := l.Sent(p), l.Sent(p)
-	l.Receipted(a)
-	l.Receipted(b)
+	l.Confirmed(a)
+	l.Confirmed(b)
 	l.Received(b, ledger.Delivery{})
 	l.Received(a, ledger.Delivery{})
 	require.Zero(t, l.Summary().OutOfOrder)
@@ -215,12 +215,12 @@ func TestOrderIsCheckedOnlyWithOneConsumer(t *testing.T) {
 func TestRecordingSecondSendOutcomePanics(t *testing.T) {
 	l := &ledger.Ledger{}
 	k := l.Sent(l.AddProducer(true))
-	l.Receipted(k)
+	l.Confirmed(k)
 	require.Panics(t, func() { l.InDoubt(k) })
-	require.Panics(t, func() { l.Receipted(ledger.Key{Producer: 5, Seq: 1}) })
+	require.Panics(t, func() { l.Confirmed(ledger.Key{Producer: 5, Seq: 1}) })
 }
 
-// A random valid history has no violation; with one receipted delivery taken
+// A random valid history has no violation; with one confirmed delivery taken
 // out it has exactly one message lost.
 func TestRandomHistories(t *testing.T) {
 	seed := batontest.Seed(t)
@@ -236,7 +236,7 @@ func TestRandomHistories(t *testing.T) {
 			if doubt {
 				l.InDoubt(k)
 			} else {
-				l.Receipted(k)
+				l.Confirmed(k)
 			}
 			if i == skip {
 				if !doubt {

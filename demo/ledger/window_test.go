@@ -13,7 +13,7 @@ import (
 func completeMessages(l *ledger.Ledger, p, n int) {
 	for range n {
 		k := l.Sent(p)
-		l.Receipted(k)
+		l.Confirmed(k)
 		l.Received(k, ledger.Delivery{MessageID: "m", Connection: 1})
 		l.Acked(k)
 	}
@@ -49,7 +49,7 @@ func TestLedgerClassifiesMessagesOutsideWindow(t *testing.T) {
 	unacked := l.Sent(p)
 	waiting := l.Sent(p)
 	for _, k := range []ledger.Key{over, lost, late, unacked} {
-		l.Receipted(k)
+		l.Confirmed(k)
 	}
 	l.InDoubt(doubt)
 	for _, k := range []ledger.Key{over, unacked} {
@@ -75,10 +75,10 @@ func TestLedgerClassifiesMessagesOutsideWindow(t *testing.T) {
 	l.Received(ledger.Key{Producer: p, Seq: before.Sent + 1}, at)
 	require.Equal(t, uint64(1), l.Summary().Phantom)
 	l.Resent(waiting)
-	l.Receipted(waiting)
+	l.Confirmed(waiting)
 	require.Equal(t, []ledger.Key{lost, waiting}, l.Missing(10))
 	require.Equal(t, uint64(2), l.Summary().Outstanding)
-	require.Panics(t, func() { l.Receipted(over) }, "it has its outcome")
+	require.Panics(t, func() { l.Confirmed(over) }, "it has its outcome")
 	completeMessages(l, p, 50_000)
 	require.Equal(t, []ledger.Key{lost, waiting}, l.Missing(10), "and after as many again")
 }
@@ -88,7 +88,7 @@ func TestOverdueCountsOnlyOvertakenMessages(t *testing.T) {
 	now := time.Unix(1700000000, 0)
 	p := l.AddProducer(false)
 	missing := l.Sent(p)
-	l.Receipted(missing)
+	l.Confirmed(missing)
 	require.Zero(t, l.Overdue(now))
 	require.Zero(t, l.Overdue(now.Add(time.Hour)), "an outage is not a loss")
 	completeMessages(l, p, 2001)
@@ -104,7 +104,7 @@ func TestOverdueIgnoresAPausedQueue(t *testing.T) {
 	now := time.Unix(1700000000, 0)
 	paused := l.AddProducer(true)
 	other := l.AddProducer(true)
-	l.Receipted(l.Sent(paused))
+	l.Confirmed(l.Sent(paused))
 	require.Zero(t, l.Overdue(now))
 	completeMessages(l, other, 5000)
 	require.Zero(t, l.Overdue(now.Add(time.Second)))

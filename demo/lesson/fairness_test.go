@@ -34,7 +34,7 @@ func observe(now lesson.State) *lesson.Observation {
 
 // A busy machine can elect a new leader during any step.
 func TestUnrelatedElectionFailsNoStep(t *testing.T) {
-	s := observe(lesson.State{Leader: "n2", Epoch: 2, AllInSync: true, Messages: ledger.Summary{Receipted: 100}})
+	s := observe(lesson.State{Leader: "n2", Epoch: 2, AllInSync: true, Messages: ledger.Summary{Confirmed: 100}})
 	s.Now.Runs = []failover.Run{{Fault: s.Now.At, Elected: s.Now.At}}
 	for _, l := range lesson.Catalog() {
 		if l.Steps == nil {
@@ -67,9 +67,9 @@ func TestStartingNodeIsNotReportedAsStopped(t *testing.T) {
 
 func TestMessagesInTransitAreNotReportedAsLost(t *testing.T) {
 	verify := stepsOf(t, "failover")["Check for lost messages"]
-	drained := observe(lesson.State{Messages: ledger.Summary{Sent: 9, Receipted: 9, Received: 9}})
+	drained := observe(lesson.State{Messages: ledger.Summary{Sent: 9, Confirmed: 9, Received: 9}})
 	require.True(t, verify.Checks[0].Holds(drained))
-	late := observe(lesson.State{Messages: ledger.Summary{Sent: 10, Receipted: 10, Received: 9, Outstanding: 1}})
+	late := observe(lesson.State{Messages: ledger.Summary{Sent: 10, Confirmed: 10, Received: 9, Outstanding: 1}})
 	assert.Contains(t, verify.Explain(late), "lost: 0")
 }
 
@@ -116,7 +116,7 @@ func TestIntroductionSurvivesLateStatus(t *testing.T) {
 	env := &fakeEnvironment{facts: lesson.State{
 		Leader:    "n1",
 		AllInSync: true,
-		Messages:  ledger.Summary{Receipted: 100},
+		Messages:  ledger.Summary{Confirmed: 100},
 	}}
 	s := lesson.NewSession(l, env, false)
 	s.Poll(t.Context())

@@ -314,7 +314,7 @@ func countLossStep(expectsLoss bool) Step {
 			}
 			return fmt.Sprintf("%d messages were confirmed and none was lost. "+
 				"The isolated leader had no quorum, so it could not confirm any sends.",
-				counts.Receipted)
+				counts.Confirmed)
 		},
 	}
 }

@@ -66,7 +66,7 @@ func delayFollowersStep() Step {
 			Text: "sends are still confirmed",
 			Holds: func(s *Observation) bool {
 				// More receipts than earlier sends means that a send after the action was confirmed.
-				return s.Elapsed() > 2*fault.DelayAmount && s.Now.Messages.Receipted > s.AtAction.Messages.Sent
+				return s.Elapsed() > 2*fault.DelayAmount && s.Now.Messages.Confirmed > s.AtAction.Messages.Sent
 			},
 		}},
 		Explain: func(s *Observation) string {

@@ -36,7 +36,7 @@ func startOnCall(t *testing.T, seed uint64) *onCall {
 		Leader:    "n1",
 		Healthy:   true,
 		AllInSync: true,
-		Messages:  ledger.Summary{Receipted: 100},
+		Messages:  ledger.Summary{Confirmed: 100},
 		Nodes:     []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}, {ID: "n3", Up: true}},
 	}}
 	c := &onCall{Session: lesson.NewSession(l, w, false), t: t, env: w}
@@ -147,7 +147,7 @@ func playOnCallWithExitedNode(t *testing.T) {
 		Leader:    "n1",
 		Healthy:   true,
 		AllInSync: true,
-		Messages:  ledger.Summary{Receipted: 100},
+		Messages:  ledger.Summary{Confirmed: 100},
 		Nodes:     []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}},
 	}}
 	s := lesson.NewSession(l, w, true)

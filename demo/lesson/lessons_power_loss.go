@@ -90,7 +90,7 @@ func slowDisksStep(loses bool) Step {
 			sendsConfirmed("sends are confirmed while every disk is slow"),
 		},
 		Explain: func(s *Observation) string {
-			confirmed := s.Now.Messages.Receipted - s.AtAction.Messages.Receipted
+			confirmed := s.Now.Messages.Confirmed - s.AtAction.Messages.Confirmed
 			const minSeconds = 0.1 // avoids a division by zero
 			rate := float64(confirmed) / max(minSeconds, s.Elapsed().Seconds())
 			if loses {
@@ -163,7 +163,7 @@ func countPowerLossStep(loses bool) Step {
 		}
 		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. "+
 			"The producers received no confirmation for %d sends, so they knew which messages to resend.",
-			counts.Receipted, counts.Resent+counts.InDoubt)
+			counts.Confirmed, counts.Resent+counts.InDoubt)
 	}
 	return step
 }

@@ -198,7 +198,7 @@ func reachAction(t *testing.T, name string, auto bool) (*lesson.Session, *fakeEn
 		Leader:    "n1",
 		Epoch:     1,
 		AllInSync: true,
-		Messages:  ledger.Summary{Receipted: 100},
+		Messages:  ledger.Summary{Confirmed: 100},
 		Nodes:     []lesson.Node{{ID: "n1", Up: true}, {ID: "n2", Up: true}, {ID: "n3", Up: true}},
 	}}
 	s := lesson.NewSession(l, w, auto)

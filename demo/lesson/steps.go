@@ -32,7 +32,7 @@ func sendsConfirmed(text string) Check {
 
 // confirmedMoreThan reports whether producers have received more than n receipts since the action.
 func confirmedMoreThan(s *Observation, n uint64) bool {
-	return s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+n
+	return s.Now.Messages.Confirmed > s.AtAction.Messages.Confirmed+n
 }
 
 // nothingLost checks that the consumers have received every confirmed message. It stores the counts
@@ -44,9 +44,9 @@ func nothingLost(counts *ledger.Summary) Check {
 			m := s.Now.Messages
 			*counts = m
 			// Wait for the last sends, so that the counts add up.
-			countsAddUp := m.Sent == m.Receipted+m.InDoubt+m.Refused
+			countsAddUp := m.Sent == m.Confirmed+m.InDoubt+m.Refused
 			settled := countsAddUp || s.Elapsed() > 2*time.Second
-			allReceived := m.Outstanding == 0 && m.Receipted > 0
+			allReceived := m.Outstanding == 0 && m.Confirmed > 0
 			return s.Acted && settled && allReceived
 		},
 	}
@@ -149,7 +149,7 @@ func introStep(story string) Step {
 				Text: "sends are confirmed",
 				Holds: func(s *Observation) bool {
 					const minReceipts = 50
-					return s.Now.Leader != "" && s.Now.Messages.Receipted > minReceipts
+					return s.Now.Leader != "" && s.Now.Messages.Confirmed > minReceipts
 				},
 			},
 		},
@@ -176,7 +176,7 @@ func verifyStep() Step {
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(*Observation) string {
 			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.",
-				counts.Sent, counts.Receipted, counts.Received, describeResends(counts), counts.Outstanding)
+				counts.Sent, counts.Confirmed, counts.Received, describeResends(counts), counts.Outstanding)
 		},
 	}
 }

@@ -300,7 +300,7 @@ func (l *Load) sendMessage(ctx context.Context, c *client.Client, producer int, 
 	}
 	switch {
 	case err == nil:
-		l.ledger.Receipted(key)
+		l.ledger.Confirmed(key)
 		l.recordReceipt(began, receipt.At)
 		l.cfg.OnReceipt(receipt.ConnectedAt, receipt.At)
 	case errors.Is(err, client.ErrRefused):

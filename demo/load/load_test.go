@@ -80,9 +80,9 @@ func TestLoadDeliversEveryMessage(t *testing.T) {
 	require.NoError(t, l.Drain(timeoutContext(t, waitTimeout)))
 	sum := l.Summary()
 	require.Empty(t, sum.Violations(true))
-	require.Equal(t, sum.Sent, sum.Receipted)
+	require.Equal(t, sum.Sent, sum.Confirmed)
 	require.Equal(t, sum.Sent, sum.Received)
-	require.Equal(t, int64(sum.Receipted), receipts.Load())
+	require.Equal(t, int64(sum.Confirmed), receipts.Load())
 	require.Eventually(t, func() bool {
 		return s.Depth("/queue/a")+s.Depth("/queue/b") == 0
 	}, waitTimeout, time.Millisecond, "acked")
@@ -108,7 +108,7 @@ func TestFailoverLosesNothing(t *testing.T) {
 	require.Empty(t, sum.Violations(true), "%+v", sum)
 	require.Zero(t, sum.InDoubt, "what was in doubt was sent again")
 	require.LessOrEqual(t, sum.Resent, uint64(4), "one per producer at most")
-	require.Equal(t, sum.Receipted, sum.Received)
+	require.Equal(t, sum.Confirmed, sum.Received)
 	require.Eventually(t, func() bool {
 		return b.Depth("/queue/demo.orders") == 0
 	}, waitTimeout, time.Millisecond, "acked")
@@ -168,7 +168,7 @@ func TestLoadCountsRefusedSends(t *testing.T) {
 	l.SetRate(0)
 	require.NoError(t, l.Drain(timeoutContext(t, waitTimeout)))
 	sum := l.Summary()
-	require.Equal(t, sum.Sent, sum.Receipted+sum.Refused)
+	require.Equal(t, sum.Sent, sum.Confirmed+sum.Refused)
 	require.Empty(t, sum.Violations(true))
 }
 

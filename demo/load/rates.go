@@ -60,7 +60,7 @@ func (l *Load) runSample() {
 		l.mu.Lock()
 		i := l.stats.count % samples
 		l.stats.at[i] = time.Now()
-		l.stats.receipts[i] = s.Receipted
+		l.stats.receipts[i] = s.Confirmed
 		l.stats.count++
 		l.mu.Unlock()
 	}
@@ -83,7 +83,7 @@ func (l *Load) Rates() Rates {
 			oldest = stats.count % samples
 		}
 		if seconds := now.Sub(stats.at[oldest]).Seconds(); seconds > 0 {
-			r.Sent = float64(summary.Receipted-stats.receipts[oldest]) / seconds
+			r.Sent = float64(summary.Confirmed-stats.receipts[oldest]) / seconds
 		}
 	}
 	return r

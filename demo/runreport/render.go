@@ -81,7 +81,7 @@ func (r Report) writeMessages(b *strings.Builder) {
 	if m == nil {
 		return
 	}
-	fmt.Fprintf(b, "\nMessages\n  sent %d, confirmed %d, received %d\n", m.Sent, m.Receipted, m.Received)
+	fmt.Fprintf(b, "\nMessages\n  sent %d, confirmed %d, received %d\n", m.Sent, m.Confirmed, m.Received)
 	fmt.Fprintf(b, "  lost %d, duplicates %d, out of order %d, in doubt %d, resent %d\n",
 		m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 }
@@ -184,7 +184,7 @@ func (r Report) writeMessagesMarkdown(b *strings.Builder) {
 	b.WriteString("\n| sent | confirmed | received | lost | duplicates | out of order | in doubt | resent |\n")
 	b.WriteString("|--:|--:|--:|--:|--:|--:|--:|--:|\n")
 	fmt.Fprintf(b, "| %d | %d | %d | %d | %d | %d | %d | %d |\n",
-		m.Sent, m.Receipted, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
+		m.Sent, m.Confirmed, m.Received, m.Lost, m.Duplicates, m.OutOfOrder, m.InDoubt, m.Resent)
 }
 
 // writeOutagesMarkdown writes the table of outages by action, if there are any.

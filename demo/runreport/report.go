@@ -35,7 +35,7 @@ type Report struct {
 // Messages counts the messages of the load generator by outcome.
 type Messages struct {
 	Sent       uint64 `json:"sent"`
-	Receipted  uint64 `json:"receipted"`
+	Confirmed  uint64 `json:"confirmed"`
 	Received   uint64 `json:"received"`
 	Lost       uint64 `json:"lost"` // confirmed messages that were not received
 	Duplicates uint64 `json:"duplicates"`

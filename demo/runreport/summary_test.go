@@ -13,7 +13,7 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	r := Report{
 		From:         start,
-		Messages:     &Messages{Sent: 30, Receipted: 30, Received: 30},
+		Messages:     &Messages{Sent: 30, Confirmed: 30, Received: 30},
 		Verification: &Verification{Drained: true, Healthy: true, ChainsEqual: true},
 		Actions: []Action{
 			{At: start.Add(3 * time.Second), Text: "kill n1"},

@@ -240,7 +240,7 @@ func (s *Server) auditDenial(rt route, r *http.Request, o *auditWriter, more ...
 	who := callerOf(r)
 	entry := newAuditEntry(rt.verb, r, o)
 	if who.role < rt.role {
-		entry.What = truncateText(entry.What, refusedTextMax)
+		entry.Details = truncateText(entry.Details, refusedTextMax)
 	}
 	unauthenticated := who.role == auth.NoRole && who.user == nil
 	if unauthenticated {
@@ -254,8 +254,8 @@ func newAuditEntry(verb string, r *http.Request, o *auditWriter) adminapi.AuditE
 	return adminapi.AuditEntry{
 		User:     callerOf(r).name,
 		Remote:   r.RemoteAddr,
-		Verb:     verb,
-		What:     truncateText(strings.TrimSpace(auditSubject(r)+o.detail), textMax),
+		Action:   verb,
+		Details:  truncateText(strings.TrimSpace(auditSubject(r)+o.detail), textMax),
 		Messages: o.messages,
 		Outcome:  truncateText(cmp.Or(o.failure, adminapi.OutcomeDone), textMax),
 	}

@@ -278,7 +278,7 @@ func TestDeniedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 	require.Eventually(t, func() bool {
 		return len(p.audit.List()) == 1
 	}, time.Minute, time.Millisecond, "strangers hide no user")
-	require.Regexp(t, `^orders x{121}\.\.\.$`, p.audit.List()[0].What)
+	require.Regexp(t, `^orders x{121}\.\.\.$`, p.audit.List()[0].Details)
 }
 
 // A console polls the node's log whether or not it may read it.
@@ -332,7 +332,7 @@ func TestDeniedRequestsDoNotDisplaceAuditedChanges(t *testing.T) {
 	p := startWithUsers(t)
 	const retained = 1000
 	for range retained {
-		p.audit.AddOperator(adminapi.AuditEntry{Verb: "pause"})
+		p.audit.AddOperator(adminapi.AuditEntry{Action: "pause"})
 	}
 	p.requestStatus(t, "POST /v1/shutdown", func(r *http.Request) { r.SetBasicAuth("none", p.passcode) })
 	require.Eventually(t, func() bool {

@@ -70,5 +70,5 @@ func TestKillFollowsTheResponseAndTheAuditEntry(t *testing.T) {
 	require.NoError(t, c.Kill(t.Context(), 5*time.Second))
 	list := <-audited
 	last := list[len(list)-1]
-	require.Equal(t, []string{"kill", "delay=5s", adminapi.OutcomeDone}, []string{last.Verb, last.What, last.Outcome})
+	require.Equal(t, []string{"kill", "delay=5s", adminapi.OutcomeDone}, []string{last.Action, last.Details, last.Outcome})
 }

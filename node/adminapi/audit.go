@@ -13,8 +13,8 @@ type AuditEntry struct {
 	Node     string    `json:"node"`
 	User     string    `json:"user"`   // "anonymous" for an anonymous caller
 	Remote   string    `json:"remote"` // caller's address as host:port
-	Verb     string    `json:"action"`
-	What     string    `json:"details,omitempty"`  // target of the operation, usually a queue
+	Action   string    `json:"action"`
+	Details  string    `json:"details,omitempty"`  // target of the operation, usually a queue
 	Messages *uint64   `json:"messages,omitempty"` // number of affected messages; nil if not applicable
 	Outcome  string    `json:"outcome"`            // OutcomeDone, or the error message
 }

@@ -123,13 +123,13 @@ type Purge struct {
 
 // Publish is a message to add to a queue.
 type Publish struct {
-	Headers   []Header  `json:"headers,omitempty"`
-	Text      string    `json:"text,omitempty"` // text body; cannot be combined with Body
-	Body      []byte    `json:"body,omitempty"` // binary body, base64 in JSON; cannot be combined with Text
-	Priority  *uint8    `json:"priority,omitempty"`
-	Expires   UnixMilli `json:"expires,omitempty"` // 0 means never
-	Transient bool      `json:"non_persistent,omitempty"`
-	DedupID   string    `json:"dedup_id,omitempty"` // deduplication ID
+	Headers       []Header  `json:"headers,omitempty"`
+	Text          string    `json:"text,omitempty"` // text body; cannot be combined with Body
+	Body          []byte    `json:"body,omitempty"` // binary body, base64 in JSON; cannot be combined with Text
+	Priority      *uint8    `json:"priority,omitempty"`
+	Expires       UnixMilli `json:"expires,omitempty"` // 0 means never
+	NonPersistent bool      `json:"non_persistent,omitempty"`
+	DedupID       string    `json:"dedup_id,omitempty"` // deduplication ID
 }
 
 // Progress reports on a running purge or move. The last report has Finished or Error set. An error
@@ -140,8 +140,8 @@ type Progress struct {
 	Total    uint64 `json:"total"` // number of messages at the start
 	Finished bool   `json:"finished,omitempty"`
 	Error    *Error `json:"error,omitempty"`
-	// Why explains why messages were skipped, if that is known.
-	Why string `json:"reason,omitempty"`
+	// Reason explains why messages were skipped, if that is known.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Subscription is a durable subscription.

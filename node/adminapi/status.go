@@ -486,13 +486,13 @@ func (s Utilization) Percent() int {
 
 // Process holds the resource usage of the node's process.
 type Process struct {
-	CPUSeconds float64 `json:"cpu_seconds"`
-	RSSBytes   uint64  `json:"rss_bytes"`
-	Goroutines int     `json:"goroutines"`
-	StoreBytes uint64  `json:"store_bytes"`
-	DiskFree   uint64  `json:"disk_free_bytes"`
-	DiskTotal  uint64  `json:"disk_size_bytes"`
-	LogDropped uint64  `json:"log_lines_dropped"` // log lines dropped because the output was too slow
+	CPUSeconds      float64 `json:"cpu_seconds"`
+	RSSBytes        uint64  `json:"rss_bytes"`
+	Goroutines      int     `json:"goroutines"`
+	StoreBytes      uint64  `json:"store_bytes"`
+	DiskFree        uint64  `json:"disk_free_bytes"`
+	DiskSize        uint64  `json:"disk_size_bytes"`
+	LogLinesDropped uint64  `json:"log_lines_dropped"` // log lines dropped because the output was too slow
 }
 
 // Queue holds the statistics of one queue. Only the leader reports Consumers, Unacked and the

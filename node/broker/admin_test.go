@@ -144,7 +144,7 @@ func TestPurge(t *testing.T) {
 		Kept:     3,
 		Total:    n,
 		Finished: true,
-		Why:      "some messages are delivered but unacknowledged",
+		Reason:   "some messages are delivered but unacknowledged",
 	}, p)
 	require.NotEmpty(t, told)
 	left := browse(t, b, "q", 10)
@@ -221,7 +221,7 @@ func TestMove(t *testing.T) {
 	p, err = b.Admin().Move(context.Background(), "DLQ", "", nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, []uint64{1, 3, 4}, []uint64{p.Done, p.Kept, p.Total})
-	require.Contains(t, p.Why, "specify a target queue")
+	require.Contains(t, p.Reason, "specify a target queue")
 	require.Equal(t, []string{"1", "3"}, texts(browse(t, b, "a", 10)))
 	require.Equal(t, []string{"4", "5", "6"}, texts(browse(t, b, "DLQ", 10)))
 	p, err = b.Admin().Move(context.Background(), "DLQ", "a", nil, nil)

@@ -42,8 +42,8 @@ func (s *Session) auditOutcome(verb, what string, messages *uint64, err error) {
 	s.b.cfg.OnChange(adminapi.AuditEntry{
 		User:     cmp.Or(s.user.Login, adminapi.AnonymousUser),
 		Remote:   s.address,
-		Verb:     verb,
-		What:     what,
+		Action:   verb,
+		Details:  what,
 		Messages: messages,
 		Outcome:  outcome,
 	})

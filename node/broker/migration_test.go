@@ -57,7 +57,7 @@ func TestMigrationNeedsBypassPermission(t *testing.T) {
 func TestBypassIsAuditedOncePerLogin(t *testing.T) {
 	var entries []string
 	b := brokertest.NewLog().Broker(t, withRoutes(t, "from: /queue/routed.*, to: [/queue/audit]"), func(c *broker.Config) {
-		c.OnChange = func(e adminapi.AuditEntry) { entries = append(entries, e.User+" "+e.Verb+" "+e.What) }
+		c.OnChange = func(e adminapi.AuditEntry) { entries = append(entries, e.User+" "+e.Action+" "+e.Details) }
 	})
 	c := attach(t, b)
 	c.sess.Shovel.EnableMigration()
@@ -114,7 +114,7 @@ func TestRetryDoesNotBypassRoutes(t *testing.T) {
 				p, err := b.Admin().Move(t.Context(), dlq, "", nil, nil)
 				require.NoError(t, err)
 				if !x.retried {
-					require.Contains(t, p.Why, "have not passed the routes")
+					require.Contains(t, p.Reason, "have not passed the routes")
 					require.Equal(t, map[string]uint64{dlq: 1}, depths(b))
 					_, err = b.Admin().Move(t.Context(), dlq, "in", nil, nil)
 					require.NoError(t, err)

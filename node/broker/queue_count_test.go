@@ -54,7 +54,7 @@ func TestEveryPathRespectsTheQueueLimit(t *testing.T) {
 		"move": func(t *testing.T, b *broker.Broker, _ *consumer) error {
 			progress, err := b.Admin().Move(t.Context(), "a", "new", nil, nil)
 			require.NoError(t, err)
-			return fmt.Errorf("%w: %s", broker.ErrFull, progress.Why)
+			return fmt.Errorf("%w: %s", broker.ErrFull, progress.Reason)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -155,8 +155,8 @@ func TestDeletedGroupCollectsNothing(t *testing.T) {
 			}
 			require.Equal(t, []adminapi.AuditEntry{{
 				User:     adminapi.AnonymousUser,
-				Verb:     "delete queue",
-				What:     groupQueue,
+				Action:   "delete queue",
+				Details:  groupQueue,
 				Messages: &backlog,
 				Outcome:  adminapi.OutcomeDone,
 			}}, audit)

@@ -73,7 +73,7 @@ func (t *Traffic) sendNext(ctx context.Context, cl *client.Client) error {
 		t.sendErrors = append(t.sendErrors, err)
 		return err
 	}
-	t.ledger.Receipted(key)
+	t.ledger.Confirmed(key)
 	if !t.lastReceipt.IsZero() {
 		t.longestGap = max(t.longestGap, time.Since(t.lastReceipt))
 	}
@@ -133,7 +133,7 @@ func (t *Traffic) Produce(producers int) (stop func()) {
 }
 
 // Receipts returns the number of confirmed messages.
-func (t *Traffic) Receipts() int { return int(t.ledger.Summary().Receipted) }
+func (t *Traffic) Receipts() int { return int(t.ledger.Summary().Confirmed) }
 
 // AwaitRefusal waits until a send has failed with an error that contains text.
 func (t *Traffic) AwaitRefusal(text string) {
@@ -211,8 +211,8 @@ func (t *Traffic) AtLeastOnce(redeliveries uint64) {
 	if violations := sum.Violations(true); len(violations) > 0 {
 		t.c.t.Errorf("%s: %s", t.queue, strings.Join(violations, ", "))
 	}
-	if sum.Receipted == 0 {
+	if sum.Confirmed == 0 {
 		t.c.t.Errorf("%s: no message was confirmed, so the test proves nothing", t.queue)
 	}
-	t.c.t.Logf("%s: %d sent, %d confirmed, %d in doubt, %d received", t.queue, sum.Sent, sum.Receipted, sum.InDoubt, sum.Received)
+	t.c.t.Logf("%s: %d sent, %d confirmed, %d in doubt, %d received", t.queue, sum.Sent, sum.Confirmed, sum.InDoubt, sum.Received)
 }

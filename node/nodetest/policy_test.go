@@ -53,6 +53,6 @@ destinations:
 	entries, err := admin.Audit(t.Context())
 	require.NoError(t, err)
 	require.True(t, slices.ContainsFunc(entries, func(e adminapi.AuditEntry) bool {
-		return e.Verb == "unsubscribe" && e.What == "app s" && *e.Messages == 1
+		return e.Action == "unsubscribe" && e.Details == "app s" && *e.Messages == 1
 	}), "%+v", entries)
 }

@@ -173,7 +173,7 @@ func (q *QueueRow) Label() string { return escape.Text(q.Name) }
 type Ledger struct {
 	OK         bool // a load generator is running, so the counters are valid
 	Sent       uint64
-	Receipted  uint64
+	Confirmed  uint64
 	Received   uint64
 	Lost       uint64 // messages that were confirmed but never delivered
 	Duplicates uint64

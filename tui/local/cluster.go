@@ -82,7 +82,7 @@ func (l *Cluster) Ledger() data.Ledger {
 	return data.Ledger{
 		OK:          true,
 		Sent:        summary.Sent,
-		Receipted:   summary.Receipted,
+		Confirmed:   summary.Confirmed,
 		Received:    summary.Received,
 		Lost:        generator.Overdue(),
 		Duplicates:  summary.Duplicates,

@@ -41,7 +41,7 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Respon
 	if err != nil {
 		return control.Response{}, err
 	}
-	response := control.Response{Verb: verb.Name, Target: target, Forecast: verb.Warning(snap, target), Undo: verb.Undo}
+	response := control.Response{Action: verb.Name, Target: target, Forecast: verb.Warning(snap, target), Undo: verb.Undo}
 	if req.DryRun {
 		return response, nil
 	}
@@ -58,10 +58,10 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Respon
 
 // resolveRequest looks up the action and the target of a request, and checks the preconditions.
 func resolveRequest(src Source, r control.Request) (data.Verb, string, *data.Snapshot, error) {
-	v, ok := data.VerbByName(r.Verb)
+	v, ok := data.VerbByName(r.Action)
 	if !ok {
-		return v, "", nil, fmt.Errorf("%w: unknown fault %q (available: %s)",
-			control.ErrInvalidRequest, r.Verb, strings.Join(verbNames(), ", "))
+		return v, "", nil, fmt.Errorf("%w: unknown action %q (available: %s)",
+			control.ErrInvalidRequest, r.Action, strings.Join(verbNames(), ", "))
 	}
 	if ok, why := src.Can(v.Name); !ok {
 		return v, "", nil, fmt.Errorf("%w: %s: %s", control.ErrNotApplicable, v.Name, why)

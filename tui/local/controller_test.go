@@ -79,7 +79,7 @@ func TestControllerResolvesVerbsAndTargets(t *testing.T) {
 		{"wipe", "n1", "", control.ErrNotApplicable, "not here"},
 	} {
 		f.did = nil
-		a, err := c.Do(t.Context(), control.Request{Verb: r.verb, Target: r.target})
+		a, err := c.Do(t.Context(), control.Request{Action: r.verb, Target: r.target})
 		if r.err != nil {
 			require.ErrorIs(t, err, r.err, "%s %s", r.verb, r.target)
 			require.ErrorContains(t, err, r.says)
@@ -105,7 +105,7 @@ func TestControllerResolvesVerbsAndTargets(t *testing.T) {
 func TestControllerDryRunAppliesNothing(t *testing.T) {
 	f := &fakeSource{}
 	c := listen(t, f)
-	a, err := c.Do(t.Context(), control.Request{Verb: "kill", Target: "n1", DryRun: true})
+	a, err := c.Do(t.Context(), control.Request{Action: "kill", Target: "n1", DryRun: true})
 	require.NoError(t, err)
 	require.False(t, a.Done)
 	require.Equal(t, "start", a.Undo)
@@ -116,6 +116,6 @@ func TestControllerDryRunAppliesNothing(t *testing.T) {
 func TestControllerReturnsActionError(t *testing.T) {
 	f := &fakeSource{err: errors.New("the process does not end")}
 	c := listen(t, f)
-	_, err := c.Do(t.Context(), control.Request{Verb: "kill", Target: "n1"})
+	_, err := c.Do(t.Context(), control.Request{Action: "kill", Target: "n1"})
 	require.EqualError(t, err, "the process does not end")
 }

@@ -60,7 +60,7 @@ func addMessages(r *runreport.Report, s *data.Snapshot) {
 	l := s.Ledger
 	r.Messages = &runreport.Messages{
 		Sent:       l.Sent,
-		Receipted:  l.Receipted,
+		Confirmed:  l.Confirmed,
 		Received:   l.Received,
 		Lost:       l.Lost,
 		Duplicates: l.Duplicates,

@@ -83,7 +83,7 @@ func Healthy() *data.Snapshot {
 		Ledger: data.Ledger{
 			OK:        true,
 			Sent:      418_204,
-			Receipted: 418_203,
+			Confirmed: 418_203,
 			Received:  417_990,
 			Rate:      1250,
 		},
@@ -171,7 +171,7 @@ func newFollower(i, replicas int) data.Node {
 				Goroutines: 64,
 				StoreBytes: 212 << 20,
 				DiskFree:   98 << 30,
-				DiskTotal:  100 << 30,
+				DiskSize:   100 << 30,
 			},
 		},
 	}

@@ -37,7 +37,7 @@ func (r *Room) StartLesson(ctx context.Context, name string) (string, error) {
 }
 
 func faultName(fault control.Request) string {
-	return strings.TrimSpace(fault.Verb + " " + fault.Target)
+	return strings.TrimSpace(fault.Action + " " + fault.Target)
 }
 
 // applyToAll calls apply concurrently for every cluster, and shows the notice on each seat where it
@@ -90,7 +90,7 @@ func forecastSeat(ctx context.Context, c *Cluster, fault control.Request) seatFo
 	s := c.Source.Snapshot()
 	o := outcome{health: s.Health, warnings: len(response.Forecast)}
 	if s.NodeByID(response.Target) != nil {
-		f := s.Forecast(response.Verb, response.Target)
+		f := s.Forecast(response.Action, response.Target)
 		o.onLeader = response.Target == s.Leader
 		o.remaining = f.Remaining
 		o.unavailable = f.Unavailable

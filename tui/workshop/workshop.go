@@ -332,8 +332,8 @@ func (m *Model) openFaultMenu() tea.Cmd {
 		d.items = append(d.items, menuItem{name: v.Name, help: v.Help})
 	}
 	d.onSelect = func(item int, target string) tea.Cmd {
-		fault := control.Request{Verb: verbs[item].Name, Target: target}
-		if verbs[item].Scope == data.ScopeCluster || fault.Verb == data.ActionHeal { // heal without a target applies to all nodes
+		fault := control.Request{Action: verbs[item].Name, Target: target}
+		if verbs[item].Scope == data.ScopeCluster || fault.Action == data.ActionHeal { // heal without a target applies to all nodes
 			fault.Target = ""
 		}
 		question := func() dialog.Question {

@@ -45,7 +45,7 @@ Denied requests appear in the node's logs.`,
 				return err
 			}
 			list = slices.DeleteFunc(list, func(e adminapi.AuditEntry) bool {
-				text := strings.Join([]string{e.Node, e.User, e.Remote, e.Verb, e.What, e.Outcome}, " ")
+				text := strings.Join([]string{e.Node, e.User, e.Remote, e.Action, e.Details, e.Outcome}, " ")
 				matches := strings.Contains(strings.ToLower(text), strings.ToLower(match))
 				tooOld := since > 0 && time.Since(e.At) > since
 				return tooOld || !matches
@@ -125,5 +125,5 @@ func auditRow(entry adminapi.AuditEntry) string {
 		messages = strconv.FormatUint(*entry.Messages, 10)
 	}
 	return cli.Row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s",
-		entry.At.Local().Format(time.DateTime), entry.Node, entry.User, entry.Remote, entry.Verb, entry.What, messages, entry.Outcome)
+		entry.At.Local().Format(time.DateTime), entry.Node, entry.User, entry.Remote, entry.Action, entry.Details, messages, entry.Outcome)
 }

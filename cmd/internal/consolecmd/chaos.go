@@ -28,12 +28,12 @@ func ChaosCommand() *cobra.Command {
 	var target cli.Target
 	var dryRun bool
 	c := &cobra.Command{
-		Use:   "chaos [VERB [TARGET]]",
+		Use:   "chaos [ACTION [TARGET]]",
 		Short: "Inject a fault into a running demo",
 		Long: `Inject a fault into a demo that runs in another terminal, and print its expected
-effect. VERB is an action from the console's action menu (key x). TARGET is a
-node ID, a ZooKeeper server, "leader" or "follower". Without a verb, the command lists
-the verbs and the current targets.
+effect. ACTION is an entry of the console's action menu (key x). TARGET is a
+node ID, a ZooKeeper server, "leader" or "follower". Without an action, the command lists
+the actions and the current targets.
 
 ` + verbTable(),
 		Example: "  baton chaos kill leader\n" +
@@ -49,7 +49,7 @@ the verbs and the current targets.
 			if len(args) == 0 {
 				return printChaosState(cmd, client)
 			}
-			req := control.Request{Verb: args[0], DryRun: dryRun}
+			req := control.Request{Action: args[0], DryRun: dryRun}
 			if len(args) > 1 {
 				req.Target = args[1]
 			}
@@ -126,9 +126,9 @@ func printChaosResponse(w io.Writer, response control.Response, flags string) {
 	for _, line := range response.Forecast {
 		fmt.Fprintln(w, "  "+line)
 	}
-	action := strings.TrimSpace(response.Verb + " " + response.Target)
+	action := strings.TrimSpace(response.Action + " " + response.Target)
 	if response.Target == data.TargetAll {
-		action = response.Verb
+		action = response.Action
 	}
 	if !response.Done {
 		fmt.Fprintf(w, "%s: not executed (dry run)\n", action)
@@ -161,7 +161,7 @@ func printChaosState(cmd *cobra.Command, client control.Client) error {
 
 // checkTarget returns [cli.UnknownNode] if the request targets a node that the demo does not have.
 func checkTarget(ctx context.Context, client control.Client, req control.Request) error {
-	if verb, ok := data.VerbByName(req.Verb); !ok || verb.Scope == data.ScopeCluster {
+	if verb, ok := data.VerbByName(req.Action); !ok || verb.Scope == data.ScopeCluster {
 		return nil
 	}
 	state, err := client.State(ctx)

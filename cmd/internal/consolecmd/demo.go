@@ -524,7 +524,7 @@ func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster) {
 		defer cancel()
 		err := workload.Drain(ctx)
 		summary := workload.Summary()
-		fmt.Fprintf(w, "sent %d, confirmed %d, received %d", summary.Sent, summary.Receipted, summary.Received)
+		fmt.Fprintf(w, "sent %d, confirmed %d, received %d", summary.Sent, summary.Confirmed, summary.Received)
 		if err == nil {
 			fmt.Fprintf(w, ", lost %d\n", summary.Outstanding)
 		} else {

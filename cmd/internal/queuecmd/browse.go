@@ -143,7 +143,7 @@ func printMessageBody(w io.Writer, m adminapi.Message) {
 
 // messageNotes returns the size and the notable properties of a message, for the first line of its listing.
 func messageNotes(m adminapi.Message) []string {
-	notes := []string{fmt.Sprintf("%d bytes", m.BodySize)}
+	notes := []string{textfmt.Count(m.BodySize, "byte")}
 	if m.Opaque {
 		notes = append(notes, "encoded JMS body")
 	}

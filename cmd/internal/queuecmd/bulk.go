@@ -37,7 +37,7 @@ func runBulk(cmd *cobra.Command, verb string, run bulkOperation) (adminapi.Progr
 func (r bulkResult) print(cmd *cobra.Command, verb string) error {
 	text := fmt.Sprintf("%d %s", r.Done, verb)
 	if r.Kept > 0 {
-		text += fmt.Sprintf(", %d remaining: %s", r.Kept, r.Why)
+		text += fmt.Sprintf(", %d remaining: %s", r.Kept, r.Reason)
 	}
 	if r.Deleted {
 		text += fmt.Sprintf(", queue %q deleted", r.Queue)

@@ -155,7 +155,7 @@ func newSeriesJSON(s Series) seriesJSON {
 // rowJSON is the JSON form of the results of one workload and message size.
 type rowJSON struct {
 	Workload string       `json:"workload"`
-	Size     int          `json:"size"`
+	Size     int          `json:"body_size"`
 	Brokers  []seriesJSON `json:"brokers"`
 }
 

@@ -24,12 +24,12 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 	l.AddOperator(adminapi.AuditEntry{
 		User:     "ann",
 		Remote:   "10.0.0.9:5",
-		Verb:     "purge",
-		What:     "orders",
+		Action:   "purge",
+		Details:  "orders",
 		Messages: &n,
 		Outcome:  adminapi.OutcomeDone,
 	})
-	l.LogOnly(adminapi.AuditEntry{User: "anonymous", Verb: "purge", Outcome: "no"}, "more", 1)
+	l.LogOnly(adminapi.AuditEntry{User: "anonymous", Action: "purge", Outcome: "no"}, "more", 1)
 	require.Contains(t, log.String(), `msg=audit operation=purge user=ann remote=10.0.0.9:5 target=orders messages=7 outcome=done`)
 	require.Contains(t, log.String(), `user=anonymous remote="" target="" outcome=no more=1`)
 	l.Close()
@@ -46,7 +46,7 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 	defer l.Close()
 	list := l.List()
 	require.Len(t, list, 2)
-	require.Equal(t, []string{"ann", "n1", "orders"}, []string{list[0].User, list[0].Node, list[0].What})
+	require.Equal(t, []string{"ann", "n1", "orders"}, []string{list[0].User, list[0].Node, list[0].Details})
 	require.EqualValues(t, 7, *list[0].Messages)
 	require.False(t, list[0].At.IsZero())
 	require.Equal(t, "bob", list[1].User)
@@ -63,7 +63,7 @@ func TestAuditLogIsBounded(t *testing.T) {
 	for i := range rounds {
 		l := audit.Open(dir, "n1", nil)
 		for j := range each {
-			l.AddOperator(adminapi.AuditEntry{What: strings.Repeat("x", 1000), Verb: fmt.Sprint(i*each + j)})
+			l.AddOperator(adminapi.AuditEntry{Details: strings.Repeat("x", 1000), Action: fmt.Sprint(i*each + j)})
 		}
 		l.Close()
 	}
@@ -71,7 +71,7 @@ func TestAuditLogIsBounded(t *testing.T) {
 	defer l.Close()
 	list := l.List()
 	require.Len(t, list, 1000)
-	require.Equal(t, fmt.Sprint(rounds*each-1), list[999].Verb)
+	require.Equal(t, fmt.Sprint(rounds*each-1), list[999].Action)
 	for _, p := range []string{path, path + ".1"} {
 		st, err := os.Stat(p)
 		require.NoError(t, err)
@@ -82,17 +82,17 @@ func TestAuditLogIsBounded(t *testing.T) {
 func TestClientsDoNotDisplaceOperators(t *testing.T) {
 	dir := t.TempDir()
 	l := audit.Open(dir, "n1", nil)
-	l.AddOperator(adminapi.AuditEntry{Verb: "purge"})
+	l.AddOperator(adminapi.AuditEntry{Action: "purge"})
 	for range 4 { // fills both generations of a file
 		for range 900 {
-			l.AddClient(adminapi.AuditEntry{Verb: "subscribe", What: strings.Repeat("x", 1000)})
+			l.AddClient(adminapi.AuditEntry{Action: "subscribe", Details: strings.Repeat("x", 1000)})
 		}
-		require.Equal(t, "purge", l.List()[0].Verb)
+		require.Equal(t, "purge", l.List()[0].Action)
 		l.Close()
 		l = audit.Open(dir, "n1", nil)
 	}
 	defer l.Close()
 	list := l.List()
 	require.Equal(t, 1001, len(list))
-	require.Equal(t, "purge", list[0].Verb)
+	require.Equal(t, "purge", list[0].Action)
 }

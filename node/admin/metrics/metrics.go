@@ -179,7 +179,7 @@ func collectNode(out output, s *adminapi.Status) {
 	out.gauge(buildInfo, 1, s.Version)
 	out.gauge(settingsHash, float64(crc32.ChecksumIEEE([]byte(s.Settings))))
 	out.gauge(clock, float64(s.Now.UnixMicro())/1e6)
-	out.counter(logDropped, s.Process.LogDropped)
+	out.counter(logDropped, s.Process.LogLinesDropped)
 }
 
 func collectSecurity(out output, s *adminapi.Status) {
@@ -227,7 +227,7 @@ func collectStore(out output, s *adminapi.Status) {
 	out.counter(storeEvents, s.Counters.Commits, "commit")
 
 	out.gauge(storeBytes, float64(s.Process.StoreBytes))
-	out.gauge(diskSize, float64(s.Process.DiskTotal))
+	out.gauge(diskSize, float64(s.Process.DiskSize))
 	out.gauge(diskFree, float64(s.Process.DiskFree))
 }
 

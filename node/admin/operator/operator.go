@@ -113,7 +113,7 @@ func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 	const maxPriority = 9
 	m := record.Message{
 		Priority:  destination.PriorityNormal,
-		Transient: p.Transient,
+		Transient: p.NonPersistent,
 		Deadline:  max(int64(p.Expires), 0),
 		DedupID:   p.DedupID,
 		Body:      p.Body,

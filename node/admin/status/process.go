@@ -46,7 +46,7 @@ func (s *sampler) latestSample() adminapi.Process {
 	defer s.mu.Unlock()
 	p := s.process
 	if s.cfg.Parts.LogDropped != nil {
-		p.LogDropped = s.cfg.Parts.LogDropped()
+		p.LogLinesDropped = s.cfg.Parts.LogDropped()
 	}
 	return p
 }
@@ -70,7 +70,7 @@ func readProcessStats(dir string) adminapi.Process {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) == nil {
 		p.DiskFree = fs.Bavail * uint64(fs.Bsize)
-		p.DiskTotal = fs.Blocks * uint64(fs.Bsize)
+		p.DiskSize = fs.Blocks * uint64(fs.Bsize)
 	}
 	return p
 }

@@ -158,10 +158,10 @@ func TestSummarizeBrowseAndMoveOneGroup(t *testing.T) {
 	}, nil)
 	require.ErrorContains(t, err, "at least 5255 of 6300")
 	require.Equal(t, adminapi.Progress{
-		Done:  5255,
-		Kept:  1,
-		Total: 6300,
-		Why:   "some messages are no longer in the queue",
+		Done:   5255,
+		Kept:   1,
+		Total:  6300,
+		Reason: "some messages are no longer in the queue",
 	}, progress)
 	require.Equal(t, groups[0].Refs()[:5000], moved)
 }

@@ -265,7 +265,7 @@ func Move(groups []*Group, move func(refs []string) (adminapi.Progress, error), 
 		}
 		if requested := uint64(len(batch)); p.Done < requested {
 			total.Kept += requested - p.Done
-			total.Why = cmp.Or(p.Why, "some messages are no longer in the queue")
+			total.Reason = cmp.Or(p.Reason, "some messages are no longer in the queue")
 		}
 		total.Finished = total.Done+total.Kept == total.Total
 		if report != nil {

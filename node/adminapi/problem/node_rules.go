@@ -173,7 +173,7 @@ func (f *finder) addDiskUnresponsive(n adminapi.NodeReport) {
 func (f *finder) checkDiskSpace(s *adminapi.Status) {
 	process := s.Process
 	store := s.Usage.Store
-	disk := adminapi.Utilization{Used: int64(process.DiskTotal - process.DiskFree), Limit: int64(process.DiskTotal)}
+	disk := adminapi.Utilization{Used: int64(process.DiskSize - process.DiskFree), Limit: int64(process.DiskSize)}
 	// Without --store-limit, store.Limit is the size of the store plus the free space.
 	hasLimit := store.Limit > 0 && store.Limit != int64(process.StoreBytes+process.DiskFree)
 

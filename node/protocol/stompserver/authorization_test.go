@@ -188,7 +188,7 @@ func TestAudit(t *testing.T) {
 				if x.Messages != nil {
 					n = *x.Messages
 				}
-				changes = append(changes, fmt.Sprintf("%s %s %s %d %s", x.User, x.Verb, x.What, n, x.Outcome))
+				changes = append(changes, fmt.Sprintf("%s %s %s %d %s", x.User, x.Action, x.Details, n, x.Outcome))
 			}
 		})
 	})

@@ -114,7 +114,7 @@ func (v view) renderClientsAndReasons(paneHeight, h int) []string {
 func (v view) renderBriefCounts() []string {
 	l := v.s.Ledger
 	line := fmt.Sprintf("confirmed %s  received %s  in doubt %s  lost %s",
-		component.Grouped(l.Receipted), component.Grouped(l.Received), component.Grouped(l.InDoubt), v.lostText())
+		component.Grouped(l.Confirmed), component.Grouped(l.Received), component.Grouped(l.InDoubt), v.lostText())
 	line = component.Fit(v.W-4, line+"  duplicates "+component.Grouped(l.Duplicates), line)
 	box := component.Box{Title: v.t.Paint(style.Strong, "message counts"), Pad: true}
 	return box.Render(v.t, []string{line}, v.W, 3)
@@ -369,7 +369,7 @@ func (v view) renderMessageCounts(w, h int) []string {
 	lines := []string{v.t.Paint(style.Dim, "Message counts require the"), v.t.Paint(style.Dim, "demo's load generator.")}
 	if ledger.OK {
 		lines = []string{
-			component.Spread("confirmed", component.Grouped(ledger.Receipted), w-4),
+			component.Spread("confirmed", component.Grouped(ledger.Confirmed), w-4),
 			component.Spread("received", component.Grouped(ledger.Received), w-4),
 			component.Spread("in doubt", component.Grouped(ledger.InDoubt), w-4),
 			component.Spread("duplicates", component.Grouped(ledger.Duplicates), w-4),

@@ -99,7 +99,7 @@ func (v view) renderMessageCounts(w, h int) []string {
 		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
 	}
 	sent := component.Grouped(l.Sent)
-	confirmed := component.Grouped(l.Receipted)
+	confirmed := component.Grouped(l.Confirmed)
 	received := component.Grouped(l.Received)
 	lines := []string{
 		fmt.Sprintf(" sent %s   confirmed %s   received %s", sent, confirmed, received),

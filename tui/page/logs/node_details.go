@@ -98,7 +98,7 @@ func describeLog(st *adminapi.Status) string {
 func describeDisk(st *adminapi.Status) string {
 	store := component.Bytes(float64(st.Process.StoreBytes))
 	free := component.Bytes(float64(st.Process.DiskFree))
-	total := component.Bytes(float64(st.Process.DiskTotal))
+	total := component.Bytes(float64(st.Process.DiskSize))
 	return fmt.Sprintf("store %s, free %s of %s", store, free, total)
 }
 

@@ -155,7 +155,7 @@ func (v view) messageCounts() []string {
 	if ledger.Lost > 0 {
 		lost = t.Paint(style.Bad, t.Glyphs.Down+" LOST "+component.Grouped(ledger.Lost))
 	}
-	parts := []string{t.Paint(style.Dim, "confirmed "+component.Short(float64(ledger.Receipted)))}
+	parts := []string{t.Paint(style.Dim, "confirmed "+component.Short(float64(ledger.Confirmed)))}
 	anomalies := []struct {
 		name string
 		n    uint64

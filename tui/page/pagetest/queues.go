@@ -95,7 +95,7 @@ func (s *Queues) Purge(_ context.Context, queue string, refs []string) (adminapi
 		Done:     1203,
 		Kept:     1,
 		Total:    1204,
-		Why:      "some messages are delivered but unacknowledged",
+		Reason:   "some messages are delivered but unacknowledged",
 		Finished: true,
 	}, s.Err
 }

@@ -256,8 +256,8 @@ func formatProgress(verb string, p adminapi.Progress) string {
 	text := fmt.Sprintf("%s %d of %s", verb, p.Done, textfmt.Count(p.Total, "message"))
 	if p.Kept > 0 {
 		text += fmt.Sprintf(", %d kept", p.Kept)
-		if p.Why != "" {
-			text += ": " + p.Why
+		if p.Reason != "" {
+			text += ": " + p.Reason
 		}
 	}
 	return text

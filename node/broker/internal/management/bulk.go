@@ -85,7 +85,7 @@ func (w *bulkOperation) addRemoval(x removal) {
 // skipMessage counts a message that stays in its queue. The progress reports only the latest reason.
 func (w *bulkOperation) skipMessage(why string) {
 	w.Kept++
-	w.Why = why
+	w.Reason = why
 }
 
 // movedSharedMax is the largest size of a moved message that waits for further copies. The next

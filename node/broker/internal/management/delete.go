@@ -152,7 +152,7 @@ func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64,
 		progress, err := a.Remove(ctx, name, allMessages, nil)
 		purged += progress.Done
 		if err == nil && progress.Kept > 0 {
-			err = fmt.Errorf("%w: %s", brokererr.ErrInUse, progress.Why)
+			err = fmt.Errorf("%w: %s", brokererr.ErrInUse, progress.Reason)
 		}
 		if err == nil && !declared {
 			a.term.Store().CatchUp()
