@@ -235,7 +235,7 @@ func (f Failover) Markdown() string {
 			if c.Won {
 				won = "elected"
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", escapeMarkdown(c.Node), escapeMarkdown(c.LastEpoch), escapeMarkdown(c.Position), won)
+			fmt.Fprintf(&b, "| %s | %d | %d | %s |\n", escapeMarkdown(c.Node), c.LastEpoch, c.Position, won)
 		}
 	}
 	if f.Clients != nil {

@@ -81,8 +81,8 @@ type CatchUp struct {
 // Ballot is the log position that a member published for an election.
 type Ballot struct {
 	Node      string `json:"node"`
-	Position  string `json:"position"` // end of the member's log
-	LastEpoch string `json:"last_epoch"`
+	Position  uint64 `json:"position"` // end of the member's log
+	LastEpoch uint64 `json:"last_epoch"`
 	Won       bool   `json:"won,omitempty"`
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -112,10 +111,10 @@ func (f Failover) candidateLogs() []logRow {
 			winner = c
 		}
 	}
-	winnerEpoch, winnerEnd := winner.logEnd()
+	winnerEpoch, winnerEnd := winner.LastEpoch, winner.Position
 	var rows []logRow
 	for _, c := range f.Candidates {
-		epoch, end := c.logEnd()
+		epoch, end := c.LastEpoch, c.Position
 		newer := cmp.Or(cmp.Compare(epoch, winnerEpoch), cmp.Compare(end, winnerEnd)) > 0
 		row := logRow{node: c.Node, end: end}
 		switch {
@@ -134,13 +133,6 @@ func (f Failover) candidateLogs() []logRow {
 		rows = append(rows, row)
 	}
 	return rows
-}
-
-// logEnd returns the epoch and the position at which the log ends. An invalid number is 0.
-func (b Ballot) logEnd() (epoch, position uint64) {
-	epoch, _ = strconv.ParseUint(b.LastEpoch, 10, 64)
-	position, _ = strconv.ParseUint(b.Position, 10, 64)
-	return epoch, position
 }
 
 // summary returns the timeline entry of the catch-up.

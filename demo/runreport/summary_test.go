@@ -29,10 +29,10 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
 			Phases:      []Phase{{Name: "elected", AtMS: new(100.0)}},
 			Rule:        election.RuleLongestLog,
 			Candidates: []Ballot{
-				{Node: "n2", LastEpoch: "2", Position: "3900"},
-				{Node: "n3", LastEpoch: "2", Position: "4000", Won: true},
-				{Node: "n4", LastEpoch: "1", Position: "5000"},
-				{Node: "n5", LastEpoch: "2", Position: "4100"},
+				{Node: "n2", LastEpoch: 2, Position: 3900},
+				{Node: "n3", LastEpoch: 2, Position: 4000, Won: true},
+				{Node: "n4", LastEpoch: 1, Position: 5000},
+				{Node: "n5", LastEpoch: 2, Position: 4100},
 			},
 		}},
 		CatchUps: []CatchUp{{

@@ -20,14 +20,6 @@ func Grouped(n uint64) string {
 	return string(out)
 }
 
-// GroupedText is like [Grouped] for a decimal string. It returns any other text unchanged.
-func GroupedText(s string) string {
-	if n, err := strconv.ParseUint(s, 10, 64); err == nil {
-		return Grouped(n)
-	}
-	return s
-}
-
 // Short formats a count in at most five cells, such as "940", "1.2k" or "3.4M". Negative and
 // non-finite values become a dash.
 func Short(v float64) string {

@@ -80,11 +80,8 @@ func (e *Epoch) applyFailovers(runs []failover.Run) {
 	}
 }
 
-// Lengths in bytes at which the texts of a ballot are cut. Valid texts are not longer.
-const (
-	nodeIDMax = 255
-	numberMax = 20
-)
+// nodeIDMax is the length in bytes at which the node ID of a ballot is cut. A valid ID is not longer.
+const nodeIDMax = 255
 
 // Ballots returns the ballots of the nodes that sealed an epoch, sorted by node ID, and the rule
 // that decided the election. It returns at most [election.MaxReplicas] ballots.
@@ -103,10 +100,13 @@ func Ballots(events []adminapi.Event, epoch uint64) (out []runreport.Ballot, rul
 				continue
 			}
 			sealed[node] = true
+			// An invalid number is 0.
+			lastEpoch, _ := strconv.ParseUint(e.Fields["last_epoch"], 10, 64)
+			position, _ := strconv.ParseUint(e.Fields["position"], 10, 64)
 			out = append(out, runreport.Ballot{
 				Node:      node,
-				LastEpoch: component.Prefix(e.Fields["last_epoch"], numberMax),
-				Position:  component.Prefix(e.Fields["position"], numberMax),
+				LastEpoch: lastEpoch,
+				Position:  position,
 			})
 		case adminapi.KindElected:
 			winner, rule = e.Fields["leader"], election.Rule(e.Fields["rule"])

@@ -136,9 +136,9 @@ func TestLongestLogWinsByOneByte(t *testing.T) {
 func TestLateVoterDoesNotContradictTheWinner(t *testing.T) {
 	e := election{
 		ballots: []runreport.Ballot{
-			{Node: "n1", LastEpoch: "1", Position: "200", Won: true},
-			{Node: "n2", LastEpoch: "1", Position: "100"},
-			{Node: "n3", LastEpoch: "1", Position: "300"},
+			{Node: "n1", LastEpoch: 1, Position: 200, Won: true},
+			{Node: "n2", LastEpoch: 1, Position: 100},
+			{Node: "n3", LastEpoch: 1, Position: 300},
 		},
 		rule: rules.RuleLongestLog,
 	}

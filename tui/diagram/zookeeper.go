@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"baton/demo/runreport"
 	rules "baton/repl/election"
@@ -56,9 +55,7 @@ func (e election) ballotOf(node string) *runreport.Ballot {
 
 // logEnd returns the end of the log that a ballot reports.
 func logEnd(b runreport.Ballot) logPosition {
-	epoch, _ := strconv.ParseUint(b.LastEpoch, 10, 64)
-	offset, _ := strconv.ParseUint(b.Position, 10, 64)
-	return logPosition{epoch: epoch, offset: offset}
+	return logPosition{epoch: b.LastEpoch, offset: b.Position}
 }
 
 // logPosition identifies the end of a log.

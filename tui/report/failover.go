@@ -116,7 +116,7 @@ func explainSeal(run failover.Run, epoch uint64, ballots []runreport.Ballot) str
 	}
 	var positions []string
 	for _, b := range ballots {
-		positions = append(positions, b.Node+" at "+b.Position)
+		positions = append(positions, fmt.Sprintf("%s at %d", b.Node, b.Position))
 	}
 	return fmt.Sprintf("A quorum sealed epoch %d on disk and published its log positions: %s.",
 		run.Epoch, strings.Join(positions, ", "))

@@ -32,8 +32,8 @@ func TestReportDescribesFailover(t *testing.T) {
 	}
 	require.InDelta(t, *f.TotalMS, sum, 0.5, "the phases are the whole")
 	require.Equal(t, []runreport.Ballot{
-		{Node: "n2", Position: "1048210", LastEpoch: "7", Won: true},
-		{Node: "n3", Position: "1048208", LastEpoch: "7"},
+		{Node: "n2", Position: 1048210, LastEpoch: 7, Won: true},
+		{Node: "n3", Position: 1048208, LastEpoch: 7},
 	}, f.Candidates)
 	require.Contains(t, f.Phases[0].Why, "n2 detected the failure first")
 	require.Contains(t, f.Phases[1].Why, "n2 at 1048210")

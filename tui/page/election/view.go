@@ -445,7 +445,7 @@ func (v view) ballotTable(ballots []runreport.Ballot, w int) component.Table {
 			name = v.t.Paint(style.Good, name+" "+v.t.Glyphs.Vote)
 		}
 		nodeColumn.Width = max(nodeColumn.Width, min(component.Width(name), w/4))
-		table.Rows = append(table.Rows, []string{name, b.LastEpoch, component.GroupedText(b.Position)})
+		table.Rows = append(table.Rows, []string{name, fmt.Sprint(b.LastEpoch), component.Grouped(b.Position)})
 	}
 	return table
 }

@@ -392,8 +392,8 @@ func (v view) renderCandidates(w, h int) []string {
 		if b.Won {
 			mark = v.t.Paint(style.Good, v.t.Glyphs.Vote+" ")
 		}
-		candidate := mark + b.Node + v.t.Paint(style.Dim, " epoch "+b.LastEpoch)
-		lines = append(lines, component.Spread(candidate, component.GroupedText(b.Position), w-4))
+		candidate := mark + b.Node + v.t.Paint(style.Dim, fmt.Sprintf(" epoch %d", b.LastEpoch))
+		lines = append(lines, component.Spread(candidate, component.Grouped(b.Position), w-4))
 	}
 	if len(lines) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "no candidates recorded")}
