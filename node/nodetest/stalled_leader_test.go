@@ -101,9 +101,11 @@ func TestStuckLeaderStaysWithoutZooKeeper(t *testing.T) {
 }
 
 // The allocation and the write of one large message each take longer than the election timeout and than the limit for a stall.
+//
+// With the race detector on a busy machine, the copies of this message can pause the whole process for seconds.
+// The test is not parallel, because such a pause would cause timeouts in the clusters of other tests.
 func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
 	skipUnlessLong(t)
-	t.Parallel()
 	const electionTimeout = 2 * time.Second
 	const size = 50e6
 	var slowNode atomic.Pointer[string]
@@ -123,8 +125,9 @@ func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
 	leader := c.Healthy()
 	slowNode.Store(&leader)
 
-	// With the race detector on a busy machine, the send can outlast the client's default timeouts.
+	// The producer runs in this process, so it can exceed its default timeouts and miss heartbeats.
 	producer := c.Client(func(cfg *client.Config) {
+		cfg.HeartBeat = -1 // disabled
 		cfg.Timeout = nodetest.WaitTimeout
 		cfg.ReceiptTimeout = nodetest.WaitTimeout
 	})
