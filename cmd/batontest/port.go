@@ -71,11 +71,12 @@ func lockBlocks(first, n int) (release func(), err error) {
 			release()
 			return nil, err
 		}
-		locked := f != nil
-		if locked {
-			locks = append(locks, f)
+		if f == nil { // another test holds the lock
+			release()
+			return nil, nil
 		}
-		if !locked || !isBlockFree(block) {
+		locks = append(locks, f)
+		if !isBlockFree(block) {
 			release()
 			return nil, nil
 		}
@@ -109,7 +110,8 @@ func lockBlock(block int) (*os.File, error) {
 // The check must not listen on the ports. A process that another test starts meanwhile would hold a copy
 // of the listener until its exec, and the port would still be in use after the check.
 func isBlockFree(block int) bool {
-	for p := firstPort + blockSize*block; p < firstPort+blockSize*(block+1); p++ {
+	start := firstPort + blockSize*block
+	for p := start; p < start+blockSize; p++ {
 		conn, err := net.DialTimeout("tcp", Loopback(p), time.Second)
 		if err == nil {
 			conn.Close()

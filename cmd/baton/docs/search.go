@@ -75,7 +75,8 @@ func Search(text string, limit int) []Result {
 	slices.SortStableFunc(documents, func(a, b document) int { return cmp.Compare(b.score, a.score) })
 	var results []Result
 	for _, d := range documents {
-		if len(results) == limit || d.score <= minScore*documents[0].score {
+		bestScore := documents[0].score
+		if len(results) == limit || d.score <= minScore*bestScore {
 			break
 		}
 		results = append(results, Result{Section: d.section, Excerpt: q.excerpt(&d)})
@@ -98,7 +99,8 @@ func readDocuments(stems stemmer, query []string) []document {
 			}
 			for _, alias := range aliases[s.Name()] {
 				heading := stems.split(alias)
-				if shareIn(query, heading) == 1 {
+				queryHasAllKeywords := shareIn(query, heading) == 1
+				if queryHasAllKeywords {
 					d.headings = append(d.headings, heading)
 				}
 			}
@@ -215,26 +217,34 @@ var (
 // excerpt returns the text from the sentence that matches the query best to the end of its
 // paragraph. If the heading has all keywords, it returns the first paragraph.
 func (q *query) excerpt(d *document) string {
-	headingMatches := q.weightIn(d.headings[0]) == q.weightIn(q.keywords)
-
-	best := ""
-	bestWeight := -1.0
+	type candidate struct {
+		text   string  // from one sentence to the end of its paragraph
+		weight float64 // of that sentence
+	}
+	var candidates []candidate
 	for _, paragraph := range proseParagraphs(d.section) {
 		sentences := strings.SplitAfter(paragraph, ". ")
 		for i, sentence := range sentences {
 			stems := q.stems.split(sentence)
-			weight := q.weightIn(stems) + q.phraseWeightIn(stems)
-			if len(stems) == 0 || weight <= bestWeight {
+			if len(stems) == 0 {
 				continue
 			}
-			best = strings.Join(sentences[i:], "")
-			bestWeight = weight
-			if headingMatches {
-				return best
-			}
+			candidates = append(candidates, candidate{
+				text:   strings.Join(sentences[i:], ""),
+				weight: q.weightIn(stems) + q.phraseWeightIn(stems),
+			})
 		}
 	}
-	return best
+	if len(candidates) == 0 {
+		return ""
+	}
+
+	headingHasAllKeywords := q.weightIn(d.headings[0]) == q.weightIn(q.keywords)
+	if headingHasAllKeywords {
+		return candidates[0].text
+	}
+	best := slices.MaxFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.weight, b.weight) })
+	return best.text
 }
 
 // proseParagraphs returns the paragraphs of a section as plain text, without headings and table rules.
@@ -245,9 +255,13 @@ func proseParagraphs(s Section) []string {
 		text = s.body
 	}
 	var paragraphs []string
-	for _, paragraph := range paragraphBreak.Split("\n"+tableRule.ReplaceAllString(text, ""), -1) {
-		if !strings.HasPrefix(paragraph, "#") {
-			paragraphs = append(paragraphs, strings.TrimSuffix(plainText(paragraph), " |"))
+	withoutRules := tableRule.ReplaceAllString(text, "")
+	// The added newline lets paragraphBreak match at the first line too.
+	for _, paragraph := range paragraphBreak.Split("\n"+withoutRules, -1) {
+		isHeading := strings.HasPrefix(paragraph, "#")
+		if !isHeading {
+			const tableRowEnd = " |"
+			paragraphs = append(paragraphs, strings.TrimSuffix(plainText(paragraph), tableRowEnd))
 		}
 	}
 	return paragraphs

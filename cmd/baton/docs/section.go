@@ -39,6 +39,7 @@ func Find(name string) (Section, bool) {
 	for _, p := range Pages() {
 		file := strings.TrimSuffix(strings.ToLower(p.Path), ".md")
 		for _, pageName := range []string{p.Topic, file} {
+			// The added slashes let a page name match alone. Its anchor is empty, which selects the whole page.
 			anchor, ok := strings.CutPrefix(name+"/", pageName+"/")
 			if !ok {
 				continue
@@ -69,7 +70,8 @@ func (p Page) sections() []Section {
 			end++
 		}
 		sections[i].Text = p.Text[starts[i]:starts[end]]
-		_, sections[i].body, _ = strings.Cut(p.Text[starts[i]:starts[i+1]], "\n")
+		withoutSubsections := p.Text[starts[i]:starts[i+1]]
+		_, sections[i].body, _ = strings.Cut(withoutSubsections, "\n") // the first line is the heading
 	}
 	return sections
 }

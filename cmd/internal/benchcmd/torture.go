@@ -68,7 +68,10 @@ repeat the round, and the data directory.`,
 			cfg.NoStorageFaults = !storageFaults
 			if faults == "none" {
 				cfg.Faults = []fault.Fault{} // nil would select random faults
-			} else if cfg.Faults, err = fault.ParsePlan(faults); err != nil {
+				return runTorture(cmd, cfg)
+			}
+			cfg.Faults, err = fault.ParsePlan(faults)
+			if err != nil {
 				return cli.UsageError("--fault: %w", err)
 			}
 			return runTorture(cmd, cfg)
@@ -127,7 +130,8 @@ func runTorture(cmd *cobra.Command, cfg torture.Config) error {
 
 	cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
 	report, err := torture.Run(cmd.Context(), cfg)
-	if temporary && report.Err() == nil && err == nil {
+	passed := err == nil && report.Err() == nil
+	if temporary && passed {
 		err = os.RemoveAll(cfg.Cluster.DataDir)
 	} else {
 		fmt.Fprintf(cmd.ErrOrStderr(), "data and logs are kept in %s\n", cfg.Cluster.DataDir)

@@ -78,7 +78,7 @@ func selectContext(cmd *cobra.Command) (string, error) {
 		return f.Value.String(), nil
 	case OnCommandLine(fs, "zk"), OnCommandLine(fs, "uri"):
 		return "", nil
-	case usesEndpoints(fs) && slices.ContainsFunc(credentialFlags, fs.Changed):
+	case usesEndpoints(fs) && slices.ContainsFunc(credentialFlags, fs.Changed): // nothing is needed from a context
 		return "", nil
 	case f.Value.String() != "": // BATON_CLUSTER names a context
 		return f.Value.String(), nil
@@ -103,12 +103,17 @@ func defaultContext(cmd *cobra.Command) (string, error) {
 	}
 	_, demoFlags := RunningDemos(cmd.Context())
 	demoRunning := len(demoFlags) > 0
-	switch {
-	case !demoRunning && current == "":
-		return saved[0], nil
-	case !demoRunning, usesEndpoints(cmd.Flags()):
+	if !demoRunning {
+		if current == "" {
+			return saved[0], nil
+		}
 		return current, nil
-	case current == "":
+	}
+
+	if usesEndpoints(cmd.Flags()) {
+		return current, nil
+	}
+	if current == "" {
 		return "", UsageError("a demo is running and a context exists: select one with --cluster %s, or %s",
 			saved[0], strings.Join(demoFlags, ", or "))
 	}

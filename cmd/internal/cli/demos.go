@@ -125,7 +125,7 @@ func isolateDemo(cmd *cobra.Command) {
 
 	// The command selects a demo, so the values from the environment do not apply.
 	for _, name := range fromEnv {
-		_ = fs.Lookup(name).Value.Set("") // checkEndpoints has cleared --endpoints, and the other flags are strings
+		_ = fs.Lookup(name).Value.Set("") // resolveEndpoints has cleared --endpoints, and the other flags are strings
 	}
 }
 

@@ -110,8 +110,9 @@ func (c *Cluster) explainNoResponse(target Target, err error) error {
 }
 
 // readElectionState sets c.Snapshot from ZooKeeper or from the copy that the nodes serve; see
-// [Target.PrefersNodes]. If neither has the state, it fails only if the known addresses cannot be used
-// instead. If ZooKeeper denies access, the addresses that it shows to every client replace `book`.
+// [Target.PrefersNodes]. A missing state is not an error if the command can continue with the addresses
+// in book. If ZooKeeper denies access, it may replace them with the addresses that the nodes publish for
+// clients without the password.
 func (c *Cluster) readElectionState(ctx context.Context, target Target, book *AddressBook) error {
 	nodesFirst := target.PrefersNodes()
 	if nodesFirst {
@@ -175,18 +176,21 @@ func (c *Cluster) readStateFromNodes(ctx context.Context, target Target, book Ad
 // readZooKeeperUntilOutage is like [readZooKeeper]. It stops waiting for a frozen ZooKeeper as soon
 // as the known nodes confirm the outage.
 func readZooKeeperUntilOutage(ctx context.Context, target Target, book AddressBook) (group.Snapshot, map[string]string, error) {
-	if addresses := book.addresses(target.Endpoints); len(addresses) > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = withTimeShare(ctx, DiscoverTimeout)
-		defer cancel()
-		go func() {
-			for sleep.For(ctx, fallbackDelay) {
-				if _, err := ReadElection(ctx, target, addresses, book.ClusterID); errors.Is(err, ErrZooKeeperUnreachable) {
-					cancel()
-				}
-			}
-		}()
+	addresses := book.addresses(target.Endpoints)
+	if len(addresses) == 0 {
+		return readZooKeeper(ctx, target)
 	}
+
+	ctx, cancel := withTimeShare(ctx, DiscoverTimeout)
+	defer cancel()
+	go func() {
+		for sleep.For(ctx, fallbackDelay) {
+			_, err := ReadElection(ctx, target, addresses, book.ClusterID)
+			if errors.Is(err, ErrZooKeeperUnreachable) {
+				cancel()
+			}
+		}
+	}()
 	return readZooKeeper(ctx, target)
 }
 

@@ -64,9 +64,9 @@ func usesEndpoints(fs *pflag.FlagSet) bool {
 // nodes in ZooKeeper, and --endpoints only lists the addresses that may receive credentials.
 const CombinesEndpoints = "baton-combines-endpoints"
 
-// checkEndpoints rejects --endpoints if another flag on the command line also selects a cluster. If the
+// resolveEndpoints rejects --endpoints if another flag on the command line also selects a cluster. If the
 // endpoints came from BATON_ENDPOINTS, it clears them instead.
-func checkEndpoints(cmd *cobra.Command) error {
+func resolveEndpoints(cmd *cobra.Command) error {
 	fs := cmd.Flags()
 	if !usesEndpoints(fs) {
 		return nil

@@ -52,7 +52,9 @@ func ReadFile(name string) ([]byte, error) {
 	if NamesStream(name, os.Stdin) {
 		return readPipeOnce(StandardStream, readStdin)
 	}
-	if info, err := os.Stat(name); err != nil || info.Mode().IsRegular() {
+	info, err := os.Stat(name)
+	isStream := err == nil && !info.Mode().IsRegular()
+	if !isStream {
 		return os.ReadFile(name)
 	}
 	return readPipeOnce(name, func() ([]byte, error) { return os.ReadFile(name) })
@@ -107,7 +109,8 @@ func ReadSecret(flag, path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	if info, err := os.Stat(path); err == nil {
+	info, err := os.Stat(path)
+	if err == nil { // ReadFile reports a missing file
 		mode := info.Mode().Perm()
 		othersHaveAccess := mode&0o007 != 0
 		if othersHaveAccess && !NamesStream(path, os.Stdin) {

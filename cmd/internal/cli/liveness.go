@@ -50,10 +50,13 @@ func (t livenessTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (t livenessTransport) probeTimesOut(ctx context.Context, address string, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/healthz", nil); err == nil {
-		if resp, err := t.base.RoundTrip(r); err == nil {
-			resp.Body.Close()
-		}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/healthz", nil)
+	if err != nil {
+		return ctx.Err() != nil
+	}
+	resp, err := t.base.RoundTrip(r)
+	if err == nil {
+		resp.Body.Close()
 	}
 	return ctx.Err() != nil
 }

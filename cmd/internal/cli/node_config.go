@@ -29,9 +29,9 @@ func (c *nodeConfigFlag) Set(s string) error {
 	return nil
 }
 
-// selectedNodeConfig returns the value of --config if it selects the cluster, or else nil. If the value
+// resolveNodeConfig returns the value of --config if it selects the cluster, or else nil. If the value
 // came from BATON_CONFIG and the command line selects a cluster in another way, it clears the value.
-func selectedNodeConfig(fs *pflag.FlagSet) (*nodeConfigFlag, error) {
+func resolveNodeConfig(fs *pflag.FlagSet) (*nodeConfigFlag, error) {
 	f := fs.Lookup("config")
 	if f == nil {
 		return nil, nil

@@ -51,15 +51,20 @@ func (o *OperatorFlags) Authenticate() (err error) {
 	o.authenticated = true
 	credentials := adminapi.Credentials{Login: o.Login}
 	credentials.Token, err = ReadSecret("token-file", o.tokenFile)
-	if err == nil && credentials.Token == "" {
-		credentials.Password, err = o.Passcode()
-	}
 	if err != nil {
 		return err
 	}
+	if credentials.Token == "" {
+		credentials.Password, err = o.Passcode()
+		if err != nil {
+			return err
+		}
+	}
+
 	certificateOnly := credentials == adminapi.Credentials{}
-	if err := o.CheckIdentity(); err != nil && certificateOnly {
-		return err
+	identityErr := o.CheckIdentity()
+	if identityErr != nil && certificateOnly {
+		return identityErr
 	}
 	if err := o.SetCredentials(credentials); err != nil {
 		return err

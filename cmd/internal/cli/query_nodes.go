@@ -50,7 +50,8 @@ func (c *Cluster) queryNodes(ctx context.Context, target Target, book AddressBoo
 		return err
 	}
 	err = cmp.Or(err, c.checkResponses())
-	c.reconcileWithElectionState(err == nil && target.FindPeers)
+	foundPeers := err == nil && target.FindPeers
+	c.reconcileWithElectionState(foundPeers)
 	return err
 }
 
@@ -114,9 +115,9 @@ func nodeAt(id, address string) Node {
 	return Node{Member: group.Member{Data: group.MemberData{Node: id, Admin: address}}}
 }
 
-// queryEach requests the status of all given nodes concurrently, and returns the same slice. After the
-// first response, it waits for the other nodes as long again, but at least until nodeTimeout. A frozen
-// node therefore costs little time, and a slow link still works.
+// queryEach requests the status of all given nodes concurrently, and returns the same slice. Once a node
+// has responded, the total wait is limited to twice its latency or to nodeTimeout, whichever is longer. A
+// frozen node therefore costs little time, and a slow link still works.
 func queryEach(ctx context.Context, target Target, nodes []Node, book AddressBook, limit time.Duration) []Node {
 	ctx, cancel := withTimeShare(ctx, limit)
 	defer cancel()
@@ -179,33 +180,31 @@ func (n *Node) query(ctx context.Context, target Target, book AddressBook) {
 	n.Latency = time.Since(start)
 	n.ClockOffset = time.Until(n.Status.Now)
 
-	status := n.Status
 	hasMemberRecord := n.Member.Eid != ""
 	switch {
 	case hasMemberRecord:
-		if n.Err == nil && status.Node != data.Node {
+		if n.Err == nil && n.Status.Node != data.Node {
 			n.Err = fmt.Errorf(
 				"%w: %s advertises %s, but that address belongs to %s: "+
 					"restart %s with a --listen-admin address that other machines can reach",
-				ErrWrongNode, data.Node, data.Admin, status.Node, data.Node)
+				ErrWrongNode, data.Node, data.Admin, n.Status.Node, data.Node)
 		}
-		return
+	case n.Err == nil:
+		n.deriveMember(n.Status, book)
 	case errors.Is(n.Err, adminapi.ErrDenied):
 		identity, err := client.Identity(ctx)
 		if err != nil {
-			return
+			return // n.Err keeps the denial
 		}
 		n.Status.Peers = identity.Peers
-		status = adminapi.Status{
+		publicStatus := adminapi.Status{
 			Node:      identity.Node,
 			ClusterID: identity.ClusterID,
 			ZooKeeper: adminapi.ZooKeeper{Path: identity.ZKPath},
 			Addresses: adminapi.Addresses{listener.STOMP: identity.Stomp},
 		}
-	case n.Err != nil:
-		return
+		n.deriveMember(publicStatus, book)
 	}
-	n.deriveMember(status, book)
 }
 
 // deriveMember fills in the member record from the node's status. If the status belongs to another node
@@ -395,7 +394,7 @@ func (c *Cluster) orderByMembers() {
 		hasID := m.Node != m.Admin // an endpoint that has not responded has its address as its ID
 		listed := slices.ContainsFunc(ordered, func(other Node) bool { return other.Member.Data.Node == m.Node })
 		if hasID && !listed {
-			n.Member = group.Member{Data: m}
+			n.Member = group.Member{Data: m} // clears the fields that describe a member znode
 			ordered = append(ordered, n)
 		}
 	}
@@ -407,7 +406,8 @@ func (c *Cluster) orderByMembers() {
 func (c *Cluster) nodeForMember(m group.Member) Node {
 	n, queried := c.Node(m.Data.Node)
 	sameProcess := func(other Node) bool { return other.Member.Eid == m.Eid && other.Member.Data.Node == m.Data.Node }
-	if i := slices.IndexFunc(c.Nodes, sameProcess); i >= 0 {
+	i := slices.IndexFunc(c.Nodes, sameProcess)
+	if i >= 0 {
 		n = c.Nodes[i] // two processes may have the same node ID
 	}
 	if queried && n.Err == nil {

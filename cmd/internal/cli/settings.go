@@ -56,10 +56,10 @@ func configure(cmd *cobra.Command) (contextName string, err error) {
 	if err := applySettings(cmd.Flags()); err != nil {
 		return "", err
 	}
-	if err := checkEndpoints(cmd); err != nil {
+	if err := resolveEndpoints(cmd); err != nil {
 		return "", err
 	}
-	nodeConfig, err := selectedNodeConfig(cmd.Flags())
+	nodeConfig, err := resolveNodeConfig(cmd.Flags())
 	if err != nil {
 		return "", err
 	}

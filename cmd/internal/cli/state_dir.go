@@ -27,15 +27,19 @@ func StateDir() (dir string, err error) {
 // UseStateDir creates the possible state directories in order of preference, and calls use with each
 // until a call succeeds. If none succeeds, it returns the error of the first directory.
 func UseStateDir(use func(dir string) error) error {
+	createAndUse := func(d stateDir) error {
+		if err := os.MkdirAll(d.path, 0o700); err != nil {
+			return err
+		}
+		if err := d.checkAccess(); err != nil {
+			return err
+		}
+		return use(d.path)
+	}
+
 	var errs []error
 	for _, d := range stateDirs() {
-		err := os.MkdirAll(d.path, 0o700)
-		if err == nil {
-			err = d.checkAccess()
-		}
-		if err == nil {
-			err = use(d.path)
-		}
+		err := createAndUse(d)
 		if err == nil {
 			return nil
 		}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -79,17 +80,19 @@ func (t *Target) Args() string {
 	}
 	addIfSet(ClusterFlag)
 	addIfSet("config")
-	hasSettings := len(args) > 0
-	if !hasSettings {
+	hasContextOrConfig := len(args) > 0
+	if !hasContextOrConfig {
 		args = append(args, t.addressArgs())
-	}
-	for _, name := range []string{"endpoints", "zk", "zk-path", "zk-password-file", "zk-tls"} {
-		if hasSettings && OnCommandLine(fs, name) {
+		for _, name := range credentialFlags {
 			addIfSet(name)
 		}
+		return strings.Join(args, " ")
 	}
-	for _, name := range credentialFlags {
-		if !hasSettings || OnCommandLine(fs, name) {
+
+	// Add only the flags that override the context or the file.
+	addressFlags := []string{"endpoints", "zk", "zk-path", "zk-password-file", "zk-tls"}
+	for _, name := range slices.Concat(addressFlags, credentialFlags) {
+		if OnCommandLine(fs, name) {
 			addIfSet(name)
 		}
 	}

@@ -72,12 +72,14 @@ func (l *timeLimit) timeoutError(err error, diagnose func(context.Context) strin
 
 // restartTimeout gives the command a new context with the full --timeout.
 func restartTimeout(cmd *cobra.Command) {
-	if limit, ok := cmd.Context().Value(timeLimitKey{}).(*timeLimit); ok && limit.duration > 0 {
-		limit.cancel()
-		ctx, cancel := context.WithTimeout(limit.parent, limit.duration)
-		limit.cancel = cancel
-		cmd.SetContext(ctx)
+	limit, ok := cmd.Context().Value(timeLimitKey{}).(*timeLimit)
+	if !ok || limit.duration <= 0 {
+		return
 	}
+	limit.cancel()
+	ctx, cancel := context.WithTimeout(limit.parent, limit.duration)
+	limit.cancel = cancel
+	cmd.SetContext(ctx)
 }
 
 // withoutTimeout returns the command's context without the limit of --timeout.

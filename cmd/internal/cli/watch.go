@@ -44,7 +44,9 @@ func Repeat(cmd *cobra.Command, interval time.Duration, step func() error) error
 	defer tick.Stop()
 	for {
 		restartTimeout(cmd)
-		if err := step(); err != nil && ctx.Err() == nil {
+		err := step()
+		interrupted := ctx.Err() != nil
+		if err != nil && !interrupted {
 			return err
 		}
 		select {

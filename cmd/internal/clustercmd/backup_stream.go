@@ -86,7 +86,8 @@ func openOutputStream(cmd *cobra.Command, name, description string) (stream io.W
 // file. The file appears only when it is complete.
 func writeOutput(ctx context.Context, name string, stream io.Writer, write func(io.Writer) error) error {
 	if stream != nil {
-		if _, err := interruptible(ctx, func() (any, error) { return nil, write(stream) }); err != nil {
+		_, err := interruptible(ctx, func() (any, error) { return nil, write(stream) })
+		if err != nil {
 			return err
 		}
 		return syncIfRegular(stream)
@@ -100,12 +101,16 @@ func writeOutput(ctx context.Context, name string, stream io.Writer, write func(
 
 // syncIfRegular flushes a stream to the disk if it was redirected to a file.
 func syncIfRegular(stream io.Writer) error {
-	if f, ok := stream.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			return f.Sync()
-		}
+	f, ok := stream.(*os.File)
+	if !ok {
+		return nil
 	}
-	return nil
+	info, err := f.Stat()
+	isRegular := err == nil && info.Mode().IsRegular()
+	if !isRegular {
+		return nil
+	}
+	return f.Sync()
 }
 
 // interruptibleReader is a reader whose reads fail when ctx ends.

@@ -185,7 +185,8 @@ func (r *caRotation) waitingFor(ctx context.Context) string {
 	return waiting
 }
 
-// waitingForMembers is like waitingFor, but checks only the members.
+// waitingForMembers returns what the members must do before r.step can run, as a phrase that follows
+// "waiting". It returns "" if all members are ready.
 func (r *caRotation) waitingForMembers() string {
 	withoutTLS := r.members(func(_ string, s adminapi.Security) bool { return !s.TLS })
 	if len(withoutTLS) > 0 {

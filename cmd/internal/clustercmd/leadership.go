@@ -41,11 +41,13 @@ is elected. Without --force, it fails if no quorum could elect a new leader.`,
 func transferLeadership(cmd *cobra.Command, operator *cli.OperatorFlags, to string, force bool) error {
 	ctx := cmd.Context()
 	cluster, err := operator.Discover(ctx)
-	if err == nil && to != "" {
-		err = cluster.CheckNodes(to)
-	}
 	if err != nil {
 		return err
+	}
+	if to != "" {
+		if err := cluster.CheckNodes(to); err != nil {
+			return err
+		}
 	}
 	admin, err := operator.LeaderOf(cluster)
 	if err != nil {

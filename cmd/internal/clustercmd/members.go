@@ -89,9 +89,18 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 			}
 		}
 
-		if ok, err := change.prepare(cmd); !ok {
+		cluster, err := change.Discover(cmd.Context())
+		if err != nil {
 			return err
 		}
+		if err := change.checkPreconditions(cluster); err != nil {
+			return err
+		}
+		proceed, err := change.confirm(cmd, cluster)
+		if !proceed {
+			return err
+		}
+		change.advice = rotationAdvice(cluster, change.leave)
 		return change.run(cmd)
 	}
 	cli.AddConfirmFlags(c)
@@ -102,31 +111,29 @@ func newMembershipCommand(c *cobra.Command, parse func(args []string) (join, lea
 	return c
 }
 
-// prepare checks that the cluster can make the change, and reports whether to proceed. It asks for
-// confirmation if nodes leave, and prints the effect for --dry-run. It also sets ch.advice.
-func (ch *memberChange) prepare(cmd *cobra.Command) (bool, error) {
-	cluster, err := ch.Discover(cmd.Context())
-	if err != nil {
-		return false, err
-	}
+// checkPreconditions fails if a leaving node is unknown, or if the leader cannot reach ZooKeeper.
+func (ch *memberChange) checkPreconditions(cluster cli.Cluster) error {
 	if err := cluster.CheckNodes(ch.leave...); err != nil {
-		return false, err
+		return err
 	}
 	leader, hasLeader := cluster.Leader()
 	if hasLeader && cluster.WithoutZooKeeper && !leader.Status.ZooKeeper.Connected {
 		err := fmt.Errorf("cannot change the membership, because the leader %s cannot reach ZooKeeper: restore ZooKeeper first",
 			leader.Status.Node)
-		return false, cli.Exit(cli.ExitUnreachable, err)
+		return cli.Exit(cli.ExitUnreachable, err)
 	}
-	if len(ch.leave) > 0 || cli.DryRun(cmd) {
-		risk := availabilityOf(cluster).CheckChange(ch.join, ch.leave)
-		describe := func() (cli.Effect, error) { return ch.describe(cluster) }
-		if ok, err := ch.force.confirm(cmd, risk, describe); !ok {
-			return false, err
-		}
+	return nil
+}
+
+// confirm reports whether the change may proceed. It asks for confirmation only if nodes leave. With
+// --dry-run, it prints the effect and returns false.
+func (ch *memberChange) confirm(cmd *cobra.Command, cluster cli.Cluster) (bool, error) {
+	if len(ch.leave) == 0 && !cli.DryRun(cmd) {
+		return true, nil
 	}
-	ch.advice = rotationAdvice(cluster, ch.leave)
-	return true, nil
+	risk := availabilityOf(cluster).CheckChange(ch.join, ch.leave)
+	describe := func() (cli.Effect, error) { return ch.describe(cluster) }
+	return ch.force.confirm(cmd, risk, describe)
 }
 
 // memberChange is one request to change the membership.
@@ -148,7 +155,9 @@ func (ch *memberChange) describe(cluster cli.Cluster) (cli.Effect, error) {
 			cmp.Or(cluster.Outage(), "see baton status")))
 	}
 	before := slices.Sorted(maps.Keys(cluster.Snapshot.Cluster.Members))
-	after := slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, ch.join))))
+	after := slices.Concat(before, ch.join)
+	slices.Sort(after)
+	after = slices.Compact(after)
 	after = slices.DeleteFunc(after, func(id string) bool { return slices.Contains(ch.leave, id) })
 	if len(after) == 0 {
 		return cli.Effect{}, errors.New("a cluster needs at least one member")
@@ -211,31 +220,38 @@ func (ch *memberChange) step(ctx context.Context) (waiting string, err error) {
 	if !requestAccepted {
 		ch.target, err = ch.request(ctx)
 		if errors.Is(err, adminapi.ErrRetryLater) {
-			return ch.withOutage(ctx, "for a leader that has a quorum and no other membership change in progress"), nil
+			return ch.recordOutage(ctx, "for a leader that has a quorum and no other membership change in progress"), nil
 		}
 		if err != nil {
 			return "", err
 		}
 		ch.accepted = time.Now()
 	}
+	return ch.readProgress(ctx)
+}
 
-	// Read the progress from the election state.
+// readProgress reads the election state, and returns what the accepted change is waiting for. It returns
+// "" if the change is complete, and an error if it was canceled.
+func (ch *memberChange) readProgress(ctx context.Context) (waiting string, err error) {
 	snap, err := cli.ReadTree(ctx, ch.Target)
 	if err != nil || !snap.Connected || snap.Cluster == nil {
 		return "for ZooKeeper, or for a node that is connected to it", nil
 	}
 	waiting, err = changeProgress(snap, ch.target)
-	if waiting == waitingForQuorums {
-		waiting = ch.withOutage(ctx, waiting)
-	}
 	if err != nil && time.Since(ch.accepted) < propagationDelay {
 		// The election state may not show the change yet, which looks like a canceled change.
 		return "for the leader", nil
 	}
-	if waiting != "" {
-		waiting += describeProblems(snap, ch.join)
+	if err != nil {
+		return "", err
 	}
-	return waiting, err
+	if waiting == "" {
+		return "", nil
+	}
+	if waiting == waitingForQuorums {
+		waiting = ch.recordOutage(ctx, waiting)
+	}
+	return waiting + describeProblems(snap, ch.join), nil
 }
 
 // describeProblems returns a suffix for a progress message. It lists the problems that the joining
@@ -251,8 +267,8 @@ func describeProblems(snap group.Snapshot, joining []string) (suffix string) {
 
 const waitingForQuorums = "for quorums of both the old and the new members"
 
-// withOutage queries the cluster, sets ch.outage, and appends it to a progress message.
-func (ch *memberChange) withOutage(ctx context.Context, waiting string) string {
+// recordOutage queries the cluster, sets ch.outage, and appends it to a progress message.
+func (ch *memberChange) recordOutage(ctx context.Context, waiting string) string {
 	ch.outage = ch.DescribeOutage(ctx)
 	if ch.outage == "" {
 		return waiting
@@ -363,9 +379,10 @@ membership change, a node is shown as joining or leaving.`,
 // must not be nil.
 func listMembers(cluster cli.Cluster) (list []member) {
 	record := cluster.Snapshot.Cluster
-	before := slices.Collect(maps.Keys(record.Members))
-	after := before
-	if record.Outgoing != nil {
+	current := slices.Collect(maps.Keys(record.Members))
+	before := current
+	after := current
+	if record.Outgoing != nil { // in joint consensus, record.Members is already the new membership
 		before = slices.Collect(maps.Keys(record.Outgoing.Members))
 	}
 	if len(record.Target) > 0 {
@@ -403,8 +420,13 @@ func (m *member) setStatus(cluster cli.Cluster, leader cli.Node) {
 		m.State = n.Status.State
 		m.Version = n.Status.Version
 	}
+	if listed {
+		return
+	}
+
+	// Use the leader's view of a node that is not in --endpoints.
 	for _, f := range leader.Status.Followers {
-		if !listed && f.Node == m.Node && f.Connected { // use the leader's view of a node that is not in --endpoints
+		if f.Node == m.Node && f.Connected {
 			m.Reachable = true
 			m.Role = adminapi.RoleFollower
 			m.State = f.State

@@ -47,7 +47,7 @@ func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (node
 	if err != nil {
 		return nodes, false, err
 	}
-	ok, err = f.force.confirm(cmd, availabilityOf(cluster).CheckStop(id), func() (cli.Effect, error) {
+	describe := func() (cli.Effect, error) {
 		startsAgain := cause != adminapi.CauseStop
 		if startsAgain {
 			if err := client.CheckRestart(cmd.Context()); err != nil {
@@ -55,9 +55,12 @@ func (f *stopFlags) confirm(cmd *cobra.Command, id, cause, outcome string) (node
 			}
 		}
 		n, _ := cluster.Node(id)
-		return cli.Effectf("This %ss %s (%s).%s %s%s",
-			cause, id, n.Status.Role, describeQuorumWithout(cluster, id), outcome, describeCluster(&f.Target, cluster)), nil
-	})
+		verb := cause + "s" // such as "stops"
+		return cli.Effectf("This %s %s (%s).%s %s%s",
+			verb, id, n.Status.Role, describeQuorumWithout(cluster, id), outcome, describeCluster(&f.Target, cluster)), nil
+	}
+	risk := availabilityOf(cluster).CheckStop(id)
+	ok, err = f.force.confirm(cmd, risk, describe)
 	nodes = clusterOf(cmd, &f.OperatorFlags, cluster)
 	nodes.Force = f.force.set
 	return nodes, ok, err
@@ -247,11 +250,15 @@ changes nothing unless all members are in sync and would start again.
 			nodes.ReturnTimeout = returnTimeout.limit
 			describe := func() (cli.Effect, error) {
 				members, err := nodes.CheckRestartAll(cmd.Context())
+				if err != nil {
+					return cli.Effect{}, err
+				}
 				notice := adminapi.RollingRestartNotice(len(members))
 				location := describeCluster(&operator.Target, cluster)
-				return cli.Effectf("This restarts %s. %s%s", strings.Join(members, ", "), notice, location), err
+				return cli.Effectf("This restarts %s. %s%s", strings.Join(members, ", "), notice, location), nil
 			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
+			proceed, err := cli.Confirm(cmd, describe)
+			if !proceed {
 				return err
 			}
 			restarted, err := nodes.RestartAll(cmd.Context())

@@ -96,8 +96,12 @@ func confirmRecovery(ctx context.Context, cmd *cobra.Command, target cli.Target,
 			Details: shown.report,
 		}, nil
 	}
-	if ok, err := cli.Confirm(cmd, describe); !ok || !prompted {
-		return shown, ok, err
+	proceed, err := cli.Confirm(cmd, describe)
+	if !proceed {
+		return shown, false, err
+	}
+	if !prompted { // with --yes, Confirm does not call describe
+		return shown, true, nil
 	}
 	current, err := previewRecovery(ctx, target)
 	if err != nil {
@@ -118,13 +122,16 @@ func switchToZooKeeper(ctx context.Context, target *cli.Target) error {
 		return nil
 	}
 	snap, err := cli.ReadTree(ctx, *target)
+	if err != nil {
+		return err
+	}
 	isEndpoint := func(m group.Member) bool { return slices.Contains(endpoints, m.Data.Admin) }
-	if err == nil && !slices.ContainsFunc(snap.Members, isEndpoint) {
+	if !slices.ContainsFunc(snap.Members, isEndpoint) {
 		return cli.UsageError(
 			"--endpoints does not match any node of the cluster at ZooKeeper path %s: check --zk, --zk-path and --cluster",
 			target.Path)
 	}
-	return err
+	return nil
 }
 
 // recoveryPreview is a forced recovery that a node has planned, but not started.
@@ -147,19 +154,24 @@ func previewRecovery(ctx context.Context, target cli.Target) (preview recoveryPr
 	}
 	preview.nodes = recoveryNodes(cluster)
 
-	// The loop overwrites this error if any node has responded.
-	err = cli.Exit(cli.ExitUnreachable, errors.New("no node is running: start the nodes first"))
-	for _, address := range cluster.RespondingAddresses() {
+	addresses := cluster.RespondingAddresses()
+	if len(addresses) == 0 {
+		return preview, cli.Exit(cli.ExitUnreachable, errors.New("no node is running: start the nodes first"))
+	}
+	var lastErr error
+	for _, address := range addresses {
 		preview.node = &adminapi.Client{Address: address, HTTP: target.Nodes}
 		preview.report, err = preview.node.PreviewRecovery(ctx, adminapi.RecoveryRequest{Nodes: preview.nodes})
 		switch {
 		case errors.Is(err, adminapi.ErrRetryLater):
-			err = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w: restore ZooKeeper first", err))
-		case !errors.Is(err, adminapi.ErrCredentialsWithheld):
+			lastErr = cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w: restore ZooKeeper first", err))
+		case errors.Is(err, adminapi.ErrCredentialsWithheld):
+			lastErr = err
+		default:
 			return preview, err
 		}
 	}
-	return preview, err
+	return preview, lastErr
 }
 
 // recoveryNodes returns the state of each responding node, in the form that a recovery request needs.
@@ -272,7 +284,8 @@ func (p recoveryPreview) apply(ctx context.Context, target cli.Target) (adminapi
 		return adminapi.Status{}, fmt.Errorf("cannot start the forced recovery: %w; see baton status before you repeat the command", err)
 	}
 	for {
-		if cluster, err := cli.Discover(ctx, target); err == nil {
+		cluster, err := cli.Discover(ctx, target)
+		if err == nil { // a failed discovery is retried
 			leader, found := cluster.Leader()
 			elected := found && leader.Status.Epoch >= started.Epoch
 			if elected && leader.Status.State != adminapi.StatePromoting {

@@ -73,10 +73,14 @@ func runRevocation(cmd *cobra.Command, operator *cli.OperatorFlags, req adminapi
 	describe := func() (cli.Effect, error) {
 		const dryRun = true
 		revoked, err := send(cmd.Context(), dryRun)
+		if err != nil {
+			return cli.Effect{}, err
+		}
 		return cli.Effectf("This permanently revokes %s and closes the affected connections.%s",
-			revoked.Entry, describeInUse(revoked, " ")), err
+			revoked.Entry, describeInUse(revoked, " ")), nil
 	}
-	if ok, err := cli.Confirm(cmd, describe); !ok {
+	proceed, err := cli.Confirm(cmd, describe)
+	if !proceed {
 		return err
 	}
 	const dryRun = false
@@ -183,8 +187,11 @@ func revokeOnNodes(ctx context.Context, target cli.Target, cluster cli.Cluster, 
 	var failure error
 	for _, n := range cluster.Nodes {
 		id := n.Member.Data.Node
-		if n.Err != nil || slices.Contains(enforced, id) {
+		if n.Err != nil {
 			failure = cmp.Or(failure, n.Err)
+			continue
+		}
+		if slices.Contains(enforced, id) {
 			continue
 		}
 		client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes, Force: force}
@@ -265,15 +272,18 @@ func mergeRevocations(ctx context.Context, target cli.Target, cluster cli.Cluste
 	var failure error
 	answered := false
 	for _, n := range cluster.Nodes {
-		var list revocation.List
-		err := n.Err
-		if err == nil {
-			client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes}
-			list.Entries, err = client.Revocations(ctx)
+		if n.Err != nil {
+			failure = n.Err
+			continue
 		}
-		all = all.Merge(list)
-		failure = cmp.Or(err, failure)
-		answered = answered || err == nil
+		client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes}
+		entries, err := client.Revocations(ctx)
+		if err != nil {
+			failure = err
+		} else {
+			answered = true
+		}
+		all = all.Merge(revocation.List{Entries: entries})
 	}
 	if !answered {
 		return all, explainNoResponse(cluster, failure)

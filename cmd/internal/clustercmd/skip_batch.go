@@ -75,7 +75,8 @@ func runSkipBatch(cmd *cobra.Command, admin *adminapi.Client, position uint64) e
 		return cli.Effectf("This permanently discards %s at position %d on all nodes.",
 			textfmt.Count(status.Halt.Records, "record"), position), nil
 	}
-	if ok, err := cli.Confirm(cmd, describe); !ok {
+	proceed, err := cli.Confirm(cmd, describe)
+	if !proceed {
 		return err
 	}
 	if err := admin.Skip(cmd.Context(), status.Halt.Skip()); err != nil {

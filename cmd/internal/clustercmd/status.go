@@ -98,7 +98,8 @@ func runStatus(cmd *cobra.Command, operator *cli.OperatorFlags) error {
 	status.Incompatible = cluster.Snapshot.Incompatible
 	addConnectionFlags(cmd, status.Problems)
 	if !cluster.WithoutZooKeeper && cluster.ZooKeeperErr == nil {
-		if timing, ok := fourletter.QueryTiming(cmd.Context(), operator.PlaintextServers()); ok {
+		timing, ok := fourletter.QueryTiming(cmd.Context(), operator.PlaintextServers())
+		if ok {
 			status.Advice = timing.Advice()
 		}
 	}
@@ -177,8 +178,11 @@ func assessCluster(cluster cli.Cluster) clusterStatus {
 
 // leaderEpoch returns the highest epoch that the leader or one of its followers reports, or 0 if leader is empty.
 func leaderEpoch(nodes []nodeStatus, leader string) (epoch uint64) {
+	if leader == "" {
+		return 0
+	}
 	for _, n := range nodes {
-		if leader == "" || n.Status == nil {
+		if n.Status == nil {
 			continue
 		}
 		if n.Node == leader || n.Status.Leader == leader {
@@ -263,6 +267,7 @@ func summarizeNode(n cli.Node) (nodeStatus, adminapi.NodeReport) {
 // disconnectedMembers returns the IDs of the members that the leader reports as down. It returns nil
 // if ZooKeeper was used, or if an unreachable endpoint could be one of them.
 func disconnectedMembers(cluster cli.Cluster) (ids []string) {
+	// An endpoint that has not responded has its address as its ID.
 	lacksID := func(n cli.Node) bool { return n.Member.Data.Node == n.Member.Data.Admin }
 	if !cluster.WithoutZooKeeper || slices.ContainsFunc(cluster.Nodes, lacksID) {
 		return nil
@@ -284,12 +289,20 @@ func (s clusterStatus) print(w io.Writer) error {
 		s.printNodeRow(t, n)
 	}
 	err := errors.Join(t.Flush(), s.printZooKeeper(w), printProblems(w, s.Problems))
-	for _, note := range append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.Advice) {
-		if note != "" && err == nil {
-			_, err = fmt.Fprintf(w, "\n%s\n", note)
+	if err != nil {
+		return err
+	}
+
+	notes := append(s.plaintextNotes(), s.anonymousNote(), s.membershipNote(), s.versionNote(), s.Advice)
+	for _, note := range notes {
+		if note == "" {
+			continue
+		}
+		if _, err := fmt.Fprintf(w, "\n%s\n", note); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // printNodeRow writes the table row of a node. For an unreachable node, it writes only the first three columns.
@@ -322,9 +335,11 @@ func (s clusterStatus) headline() string {
 		headline = "unavailable"
 	}
 	if s.Reason != "" {
-		headline += ": " + s.Reason
-	} else if n := problem.Total(s.Problems); n > 0 {
-		headline += ", but with " + textfmt.Count(n, "problem")
+		return headline + ": " + s.Reason
+	}
+	problemCount := problem.Total(s.Problems)
+	if problemCount > 0 {
+		return headline + ", but with " + textfmt.Count(problemCount, "problem")
 	}
 	return headline
 }

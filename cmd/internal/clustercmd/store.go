@@ -260,7 +260,8 @@ func repairStore(cmd *cobra.Command, dir string) error {
 			Details: result,
 		}, nil
 	}
-	if ok, err := cli.Confirm(cmd, describe); !ok {
+	proceed, err := cli.Confirm(cmd, describe)
+	if !proceed {
 		return err
 	}
 

@@ -84,7 +84,9 @@ func (r *passwordRotation) load(ctx context.Context) error {
 		file := filepath.Join(r.dir, entry.Name(), cli.ZKSecretName)
 		isMember := slices.ContainsFunc(members, func(m member) bool { return m.Node == entry.Name() })
 		if !isMember {
-			if _, err := os.Stat(file); err == nil && cli.IsNodeDir(filepath.Dir(file)) {
+			_, err := os.Stat(file)
+			exists := err == nil
+			if exists && cli.IsNodeDir(filepath.Dir(file)) {
 				r.obsolete = append(r.obsolete, file)
 			}
 			continue

@@ -164,7 +164,8 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint, err error) {
 	f.FindPeers = true // otherwise a console that is attached to one follower would miss the other nodes
 	discovered, err := cli.Discover(ctx, f.Target)
-	if exitErr, ok := errors.AsType[cli.ExitError](err); ok && exitErr.Code == cli.ExitUsage { // the console itself reports any other error
+	exitErr, hasExitCode := errors.AsType[cli.ExitError](err)
+	if hasExitCode && exitErr.Code == cli.ExitUsage { // the console itself reports any other error
 		return nil, err
 	}
 	for _, n := range discovered.Nodes {
@@ -187,12 +188,18 @@ func (f *attachFlags) selectCluster(ctx context.Context) (nodes []data.Endpoint,
 	if errors.Is(cmp.Or(discovered.ZooKeeperErr, err), cli.ErrZooKeeperUnreachable) {
 		return nodes, nil // the console reports the outage and waits for ZooKeeper
 	}
+	return nil, f.choosePath(ctx)
+}
+
+// choosePath lets the user choose among the clusters at and below f.Path, and stores the choice in f.Path.
+// If the search fails with an error that has no exit code, it offers the clusters found so far.
+func (f *attachFlags) choosePath(ctx context.Context) error {
 	clusters, err := findClusters(ctx, f.Target)
 	if exitErr, ok := errors.AsType[cli.ExitError](err); ok {
-		return nil, exitErr
+		return exitErr
 	}
 	f.Path, err = promptForCluster(clusters, f.Path, os.Stdin, os.Stdout)
-	return nil, err
+	return err
 }
 
 // clusterName returns the name that the console shows, and that the user types to confirm a rolling restart.
@@ -251,10 +258,15 @@ func (f *attachFlags) useServedState(discovered cli.Cluster) {
 			addresses = append(addresses, n.Member.Data.Admin)
 		}
 	}
-	membersUnreached := discovered.WithoutZooKeeper && (discovered.Snapshot.Connected || len(discovered.RespondingAddresses()) == 0)
-	if len(f.Endpoints) == 0 || !membersUnreached {
-		f.served = servedTree(f.Target, addresses)
+
+	if len(f.Endpoints) > 0 && discovered.WithoutZooKeeper {
+		reachesNoNode := len(discovered.RespondingAddresses()) == 0
+		reachesOnlySomeMembers := discovered.Snapshot.Connected // see cli.Cluster.WithoutZooKeeper
+		if reachesNoNode || reachesOnlySomeMembers {
+			return
+		}
 	}
+	f.served = servedTree(f.Target, addresses)
 }
 
 // openConsole runs the console on the selected cluster.

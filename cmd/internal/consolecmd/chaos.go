@@ -161,13 +161,17 @@ func printChaosState(cmd *cobra.Command, client control.Client) error {
 
 // checkTarget returns [cli.UnknownNode] if the request targets a node that the demo does not have.
 func checkTarget(ctx context.Context, client control.Client, req control.Request) error {
-	if verb, ok := data.VerbByName(req.Action); !ok || verb.Scope == data.ScopeCluster {
+	verb, ok := data.VerbByName(req.Action)
+	if !ok || verb.Scope == data.ScopeCluster {
 		return nil
 	}
 	state, err := client.State(ctx)
+	if err != nil {
+		return nil // the target cannot be checked without the list of nodes
+	}
 	const noTarget = ""
 	validTargets := append(state.Targets, noTarget, "leader", "follower")
-	if err != nil || slices.Contains(validTargets, req.Target) {
+	if slices.Contains(validTargets, req.Target) {
 		return nil
 	}
 	return cli.UnknownNode(req.Target, state.Targets)

@@ -83,11 +83,16 @@ func (s *clusterSearch) walk(ctx context.Context, parent string, depthLeft int) 
 		s.clusters = append(s.clusters, found)
 		return nil
 	}
+	if depthLeft <= 0 {
+		return nil
+	}
 	for _, name := range children {
-		if child := path.Join(parent, name); depthLeft > 0 && child != "/zookeeper" {
-			if err := s.walk(ctx, child, depthLeft-1); err != nil {
-				return err
-			}
+		child := path.Join(parent, name)
+		if child == "/zookeeper" { // reserved for ZooKeeper's own data
+			continue
+		}
+		if err := s.walk(ctx, child, depthLeft-1); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -162,7 +162,7 @@ func (f *demoFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := f.validate(cmd.Flags()); err != nil {
+	if err := f.completeConfig(cmd.Flags()); err != nil {
 		return err
 	}
 	selectedLesson, err := f.prepareLesson()
@@ -197,9 +197,9 @@ func rejectDemoArgs(_ *cobra.Command, args []string) error {
 	return cli.UsageError("unexpected argument %q: baton demo accepts only flags (see: baton demo --help, baton lesson list)", args[0])
 }
 
-// validate rejects an invalid sync mode or SSH address. It also completes the cluster configuration
-// and the workload of the lessons.
-func (f *demoFlags) validate(fs *pflag.FlagSet) error {
+// completeConfig completes the cluster configuration and the workload of the lessons. It rejects an
+// invalid sync mode or SSH address.
+func (f *demoFlags) completeConfig(fs *pflag.FlagSet) error {
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {
 		return cli.UsageError("--sync: %w", err)
 	}
@@ -309,7 +309,8 @@ func printHeadlessReport(cmd *cobra.Command, result, observed runreport.Report) 
 	result.Compared = observed.Compared
 	result.Actions = observed.Actions
 	fmt.Fprintln(cmd.ErrOrStderr()) // separates the progress lines from the report
-	if err := cli.Printf(cmd, result, "%s", result.Summary()); err != nil && !errors.Is(err, syscall.EPIPE) {
+	err := cli.Printf(cmd, result, "%s", result.Summary())
+	if err != nil && !errors.Is(err, syscall.EPIPE) {
 		return err
 	}
 	return result.Err()

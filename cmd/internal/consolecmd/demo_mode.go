@@ -24,11 +24,11 @@ func (f *demoFlags) selectMode(fs *pflag.FlagSet, hasTerminal bool) (notice stri
 		return "", cli.UsageError("--for is %v: it must be positive", f.duration)
 	}
 	consoleOnly := []string{"theme", "color", "ascii", "no-mouse", "serve", "serve-keys"}
-	needsConsole := fs.Changed("headless") || f.lesson != "" // the second case sees only --headless=false
-	switch {
-	case f.headless:
+	if f.headless {
 		return "", rejectFlags(fs, consoleOnly, "is a console flag and cannot be combined with --headless")
-	case hasTerminal || needsConsole:
+	}
+	headlessDisabled := fs.Changed("headless") // by --headless=false
+	if hasTerminal || headlessDisabled || f.lesson != "" {
 		headlessOnly := []string{"for", "fault", "output"}
 		return "", rejectFlags(fs, headlessOnly, "needs --headless, because the console is interactive")
 	}

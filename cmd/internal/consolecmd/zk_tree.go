@@ -85,9 +85,9 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 		tree.Registered = slices.Collect(maps.Keys(c.Members))
 	}
 	// An ActiveMQ tree has members, but no cluster record and no node IDs.
-	tree.Foreign = s.Cluster == nil && len(s.Members) > 0
+	hasNodeIDs := slices.ContainsFunc(s.Members, func(m group.Member) bool { return m.Data.Node != "" })
+	tree.Foreign = s.Cluster == nil && len(s.Members) > 0 && !hasNodeIDs
 	for _, m := range s.Members {
-		tree.Foreign = tree.Foreign && m.Data.Node == ""
 		tree.Members = append(tree.Members, consoleMember(m))
 	}
 	return tree
@@ -97,7 +97,8 @@ func treeOf(s group.Snapshot, path, server string, sessionMS int) data.Tree {
 func consoleMember(m group.Member) data.Member {
 	d := m.Data
 	if d.Node == "" { // ActiveMQ members have only a sequence number
-		d.Node = cmp.Or(d.Container, "broker") + "-" + cmp.Or(strings.TrimLeft(m.Eid, "0"), "0")
+		unpaddedSequence := cmp.Or(strings.TrimLeft(m.Eid, "0"), "0")
+		d.Node = cmp.Or(d.Container, "broker") + "-" + unpaddedSequence
 	}
 	return data.Member{
 		Eid:             m.Eid,

@@ -46,7 +46,8 @@ do not change the exit code.`,
 			})
 			rows := make([]clientRow, len(list))
 			for i, conn := range list {
-				rows[i] = clientRow{Connection: conn, Risks: append([]adminapi.Risk{}, conn.Risks()...)}
+				risks := append([]adminapi.Risk{}, conn.Risks()...) // never nil, so that JSON shows an array
+				rows[i] = clientRow{Connection: conn, Risks: risks}
 			}
 			return cli.PrintList(cmd, rows, func(w io.Writer, _ []clientRow) error { return printClients(w, list) })
 		}),
@@ -177,7 +178,8 @@ func disconnectClient(cmd *cobra.Command, admin *adminapi.Client, nameOrID strin
 		return cli.Effectf("This disconnects %s and redelivers %s.",
 			name, textfmt.Count(conn.Unacked, "unacknowledged message")).WithMessageCount(uint64(conn.Unacked)), nil
 	}
-	if ok, err := cli.Confirm(cmd, describe); !ok {
+	proceed, err := cli.Confirm(cmd, describe)
+	if !proceed {
 		return err
 	}
 

@@ -73,7 +73,8 @@ func forwardCommand() *cobra.Command {
 				return cli.Effectf("This removes messages from %s at %s and sends them to %s at %s.",
 					source.Destination, hostsOf(from.uri), target.Destination, hostsOf(uris...)), nil
 			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
+			proceed, err := cli.Confirm(cmd, describe)
+			if !proceed {
 				return err
 			}
 
@@ -94,7 +95,8 @@ func forwardCommand() *cobra.Command {
 			defer source.Client.Close()
 			defer source.Close()
 			err = awaitTargets(cmd.Context(), source.Client, target.Clients, uris, overlap)
-			if err != nil && cmd.Context().Err() == nil {
+			interrupted := cmd.Context().Err() != nil
+			if err != nil && !interrupted { // an interrupted command still prints its report
 				return clientError(err)
 			}
 

@@ -81,7 +81,8 @@ func migrateCommand() *cobra.Command {
 				return cli.Effectf("This moves the messages of the queues that match %q from %s to %s.",
 					strings.Join(queues, ","), hostsOf(from.uri), hostsOf(to.uri)), nil
 			}
-			if ok, err := cli.Confirm(cmd, describe); !ok {
+			proceed, err := cli.Confirm(cmd, describe)
+			if !proceed {
 				return err
 			}
 

@@ -88,8 +88,11 @@ func runMove(cmd *cobra.Command, admin *adminapi.Client, queue string, move *adm
 			return describeGroups(queue, target, groups), nil
 		}
 		count, err := countSelected(cmd.Context(), admin, queue, move.Refs)
+		if err != nil {
+			return cli.Effect{}, err
+		}
 		effect := cli.Effectf("This moves %s from %q %s.", textfmt.Count(count, "message"), queue, target)
-		return effect.WithMessageCount(count), err
+		return effect.WithMessageCount(count), nil
 	}
 	ok, err := cli.Confirm(cmd, describe)
 	if !ok {

@@ -29,8 +29,11 @@ those named with --message. Unacknowledged messages are kept.`,
 			result := bulkResult{Queue: queueName(args[0])}
 			ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
 				n, err := countSelected(cmd.Context(), admin, result.Queue, refs)
+				if err != nil {
+					return cli.Effect{}, err
+				}
 				effect := cli.Effectf("This permanently deletes %s from %q.", textfmt.Count(n, "message"), result.Queue)
-				return effect.WithMessageCount(n), err
+				return effect.WithMessageCount(n), nil
 			})
 			if !ok {
 				return err
@@ -87,11 +90,14 @@ func deleteQueue(cmd *cobra.Command, admin *adminapi.Client, queue string) error
 	var allMessages []string // an empty list of references selects all messages
 	filter := adminapi.ScheduleFilter{Queue: queue}
 	ok, err := cli.Confirm(cmd, func() (cli.Effect, error) {
-		n, err := countSelected(cmd.Context(), admin, queue, allMessages)
+		n, countErr := countSelected(cmd.Context(), admin, queue, allMessages)
 		scheduled, scheduleErr := countSchedules(cmd.Context(), admin, filter)
+		if err := cmp.Or(countErr, scheduleErr); err != nil {
+			return cli.Effect{}, err
+		}
 		effect := cli.Effectf("This permanently deletes the queue %q with %s and %s.",
 			queue, textfmt.Count(n, "message"), textfmt.Count(scheduled, "scheduled message"))
-		return effect.WithMessageCount(n), cmp.Or(err, scheduleErr)
+		return effect.WithMessageCount(n), nil
 	})
 	if !ok {
 		return err

@@ -124,8 +124,7 @@ func (q queueInfo) print(w io.Writer) error {
 	if q.First != nil {
 		headers = q.First.DescribeHeaders(selectorTexts)
 	}
-	t := textfmt.NewTable(w)
-	for _, row := range [][2]any{
+	rows := [][2]any{
 		{"Queue", q.Label()},
 		{"State", state},
 		{"Status", q.Status},
@@ -149,14 +148,20 @@ func (q queueInfo) print(w io.Writer) error {
 		{"First message", headers},
 		{"Producers blocked", q.Blocked},
 		{"Alarms", q.AlarmText()},
-	} {
+	}
+
+	t := textfmt.NewTable(w)
+	for _, row := range rows {
 		label, value := row[0], row[1]
 		if value != "" {
 			fmt.Fprintln(t, cli.Row("%s:\t%v", label, value))
 		}
 	}
-	if err := t.Flush(); err != nil || len(q.Clients) == 0 {
+	if err := t.Flush(); err != nil {
 		return err
+	}
+	if len(q.Clients) == 0 {
+		return nil
 	}
 	fmt.Fprintln(w)
 	return printClients(w, q.Clients)

@@ -187,12 +187,16 @@ func deleteSchedules(cmd *cobra.Command, admin *adminapi.Client, filter adminapi
 		filter.ID)
 	describe := func() (cli.Effect, error) {
 		n, err := countSchedules(cmd.Context(), admin, filter)
-		if err == nil && n == 0 && filter.ID != "" {
-			err = notFound
+		if err != nil {
+			return cli.Effect{}, err
 		}
-		return cli.Effectf("This permanently deletes %s.", textfmt.Count(n, "scheduled message")).WithMessageCount(n), err
+		if n == 0 && filter.ID != "" {
+			return cli.Effect{}, notFound
+		}
+		return cli.Effectf("This permanently deletes %s.", textfmt.Count(n, "scheduled message")).WithMessageCount(n), nil
 	}
-	if ok, err := cli.Confirm(cmd, describe); !ok {
+	proceed, err := cli.Confirm(cmd, describe)
+	if !proceed {
 		return err
 	}
 	n, err := admin.RemoveSchedules(cmd.Context(), filter)
@@ -209,6 +213,9 @@ func deleteSchedules(cmd *cobra.Command, admin *adminapi.Client, filter adminapi
 func countSchedules(ctx context.Context, admin *adminapi.Client, filter adminapi.ScheduleFilter) (n uint64, err error) {
 	const noLimit = 0
 	list, _, err := fetchSchedules(ctx, admin, adminapi.ListSchedules{Queue: filter.Queue}, noLimit)
+	if err != nil {
+		return 0, err
+	}
 	for _, s := range list {
 		matchesID := filter.ID == "" || s.ID == filter.ID
 		matchesQueue := filter.Queue == "" || s.Destination == "/queue/"+filter.Queue
@@ -216,7 +223,7 @@ func countSchedules(ctx context.Context, admin *adminapi.Client, filter adminapi
 			n++
 		}
 	}
-	return n, err
+	return n, nil
 }
 
 // scheduledQueue is a queue with a summary of its scheduled messages.

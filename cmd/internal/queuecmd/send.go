@@ -148,8 +148,11 @@ func (f *clientFlags) discoverAddresses(ctx context.Context) ([]string, error) {
 	if err != nil && !onlyStatusDenied {
 		return nil, err
 	}
+	if snap.Cluster == nil {
+		return addresses, nil
+	}
 	isLeader := func(m group.Member) bool { return m.Data.Node == snap.Cluster.Leader }
-	if snap.Cluster == nil || slices.ContainsFunc(snap.Members, isLeader) {
+	if slices.ContainsFunc(snap.Members, isLeader) {
 		return addresses, nil
 	}
 
@@ -226,8 +229,9 @@ func (f *clientFlags) brokerTLS(cfg client.Config, isForwardTarget bool) (*tls.C
 		return nil, err
 	case f.discovered:
 		certificateOnly := cfg.Login == ""
-		if err := f.CheckIdentity(); err != nil && certificateOnly {
-			return nil, err
+		identityErr := f.CheckIdentity()
+		if identityErr != nil && certificateOnly {
+			return nil, identityErr
 		}
 		return keys.DiscoveredClientConfig(), nil
 	case keys != nil && isForwardTarget:

@@ -64,7 +64,8 @@ name of the queues as NAME. These queues keep their messages.`,
 			clientID := escape.ParseName(args[0])
 			name := escape.ParseName(args[1])
 			describe := func() (cli.Effect, error) { return describeUnsubscribe(cmd.Context(), admin, clientID, name) }
-			if ok, err := cli.Confirm(cmd, describe); !ok {
+			proceed, err := cli.Confirm(cmd, describe)
+			if !proceed {
 				return err
 			}
 			if err := admin.Unsubscribe(cmd.Context(), clientID, name); err != nil {

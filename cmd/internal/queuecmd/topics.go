@@ -67,8 +67,11 @@ func printTopics(w io.Writer, list []adminapi.Topic, now time.Time) error {
 			notes = append(notes, textfmt.Wrap(escape.Text(text), outputWidth(w))...)
 		}
 	}
-	if err := t.Flush(); err != nil || len(notes) == 0 {
+	if err := t.Flush(); err != nil {
 		return err
+	}
+	if len(notes) == 0 {
+		return nil
 	}
 	fmt.Fprintln(w)
 	for _, line := range notes {

@@ -88,7 +88,8 @@ func newResolveCommand(commit bool, c *cobra.Command) *cobra.Command {
 			return cli.Effectf("This %s the transaction %s with %s and %s, regardless of its coordinator.", verb, id,
 				textfmt.Count(list[i].Sends, "send"), textfmt.Count(list[i].Acks, "acknowledgement")), nil
 		}
-		if ok, err := cli.Confirm(cmd, describe); !ok {
+		proceed, err := cli.Confirm(cmd, describe)
+		if !proceed {
 			return err
 		}
 		if err := admin.ResolveTransaction(cmd.Context(), id, commit); err != nil {

@@ -97,7 +97,7 @@ func similarCommands(parent *cobra.Command, name string) (commands []string) {
 		grandchildren = append(grandchildren, child.Commands()...)
 	}
 	// The first rule that matches a command wins.
-	for _, rule := range []struct {
+	rules := []struct {
 		candidates []*cobra.Command
 		matches    func(typed, name string) bool
 	}{
@@ -105,7 +105,8 @@ func similarCommands(parent *cobra.Command, name string) (commands []string) {
 		{grandchildren, strings.EqualFold},
 		{children, isTypo},
 		{grandchildren, isTypo},
-	} {
+	}
+	for _, rule := range rules {
 		for _, c := range rule.candidates {
 			if !c.Hidden && rule.matches(name, c.Name()) {
 				commands = append(commands, c.CommandPath())

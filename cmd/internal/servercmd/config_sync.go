@@ -50,27 +50,33 @@ container sees only the secret of its own node.`,
 // runSync copies source to target once, or with follow until the command is interrupted. With follow,
 // a failed copy is only a warning. The result is printed after the first copy, a change or a recovery.
 func runSync(cmd *cobra.Command, source, target string, follow bool) error {
+	printResult := func(changed bool) error {
+		result := map[string]any{"source": source, "target": target, "changed": changed}
+		return cli.Printf(cmd, result, "%s is up to date with %s\n", target, source)
+	}
+	if !follow {
+		changed, err := syncDir(source, target)
+		if err != nil {
+			return err
+		}
+		return printResult(changed)
+	}
+
 	var lastWarning string
-	for first := true; ; first = false {
+	for attempt := 1; ; attempt++ {
 		changed, err := syncDir(source, target)
 		previousFailed := lastWarning != ""
 		switch {
-		case err != nil && !follow:
-			return err
 		case err != nil: // the node keeps the previous files
 			if err.Error() != lastWarning {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
 			}
 			lastWarning = err.Error()
-		case changed || first || previousFailed:
+		case attempt == 1 || changed || previousFailed:
 			lastWarning = ""
-			result := map[string]any{"source": source, "target": target, "changed": changed}
-			if err := cli.Printf(cmd, result, "%s is up to date with %s\n", target, source); err != nil {
+			if err := printResult(changed); err != nil {
 				return err
 			}
-		}
-		if !follow {
-			return nil
 		}
 		if !sleep.For(cmd.Context(), syncInterval) {
 			return nil
@@ -81,13 +87,15 @@ func runSync(cmd *cobra.Command, source, target string, follow bool) error {
 // syncDir makes the files in target equal to those in source, and reports whether they differed.
 func syncDir(source, target string) (changed bool, err error) {
 	want, err := readConfigDir(source)
-	if err == nil && len(want) == 0 {
-		err = errors.New("the directory contains no files")
-	}
 	if err != nil {
 		return false, fmt.Errorf("cannot read %s: %w", source, err)
 	}
-	if have, err := readConfigDir(target); err == nil && maps.Equal(have, want) {
+	if len(want) == 0 {
+		return false, fmt.Errorf("cannot read %s: the directory contains no files", source)
+	}
+	have, err := readConfigDir(target)
+	upToDate := err == nil && maps.Equal(have, want)
+	if upToDate {
 		return false, nil
 	}
 	if err := writeConfigDir(target, want); err != nil {
@@ -102,7 +110,8 @@ func readConfigDir(dir string) (map[string]string, error) {
 	for {
 		versionBefore, _ := os.Readlink(filepath.Join(dir, dataLink))
 		files, err := readFiles(dir)
-		if versionAfter, _ := os.Readlink(filepath.Join(dir, dataLink)); versionAfter == versionBefore {
+		versionAfter, _ := os.Readlink(filepath.Join(dir, dataLink))
+		if versionAfter == versionBefore {
 			return files, err
 		}
 	}
@@ -118,7 +127,8 @@ func readFiles(dir string) (map[string]string, error) {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
-		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		info, err := os.Stat(path)
+		if err == nil && !info.Mode().IsRegular() { // ReadFile reports an inaccessible file
 			continue
 		}
 		text, err := os.ReadFile(path)

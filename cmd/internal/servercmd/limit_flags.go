@@ -24,7 +24,10 @@ type limitFlags struct {
 func addLimitFlags(fs *pflag.FlagSet, l *node.Limits) limitFlags {
 	*l = node.DefaultLimits().Within(memoryLimit("/"))
 	flags := newLimitFlags(l)
-	activeMQ := newLimitFlags(new(*l))
+
+	// The help also shows each default that --like activemq changes.
+	activeMQLimits := *l
+	activeMQ := newLimitFlags(&activeMQLimits)
 	activeMQ.applyDefaults("activemq")
 	flags.VisitAll(func(flag *pflag.Flag) {
 		if value := activeMQ.Lookup(flag.Name).Value.String(); value != flag.DefValue {

@@ -87,7 +87,8 @@ func (l *logWriter) writeLoop() {
 			if len(batch) == 0 {
 				break
 			}
-			if written, err := l.to.Write(batch); err != nil {
+			written, err := l.to.Write(batch)
+			if err != nil {
 				l.recordShortWrite(batch, written, droppedInNotice)
 			}
 		}

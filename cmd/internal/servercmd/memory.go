@@ -20,7 +20,8 @@ func memoryLimit(root string) int64 {
 		return 0
 	}
 	var limits []int64
-	if m, err := fs.Meminfo(); err == nil && m.MemTotal != nil {
+	m, err := fs.Meminfo()
+	if err == nil && m.MemTotal != nil {
 		limits = append(limits, int64(*m.MemTotal)<<10) // MemTotal is in KiB
 	}
 	for _, file := range cgroupLimitFiles(fs) {
@@ -28,10 +29,11 @@ func memoryLimit(root string) int64 {
 		if err != nil {
 			continue
 		}
-		// A cgroup without a limit has the value "max".
-		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
-			limits = append(limits, limit)
+		limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+		if err != nil {
+			continue // a cgroup without a limit has the value "max"
 		}
+		limits = append(limits, limit)
 	}
 
 	limits = slices.DeleteFunc(limits, func(limit int64) bool { return limit <= 0 })

@@ -216,20 +216,17 @@ func runNode(ctx context.Context, cfg node.Config) error {
 		return cli.Exit(cli.ExitUsage, err)
 	}
 
-	var n *node.Node
 	err := node.WaitForNames(ctx, cfg)
 	if ctx.Err() != nil {
 		cfg.Logger.Info("node stopped during startup")
 		return nil
 	}
-	if err == nil {
-		n, err = node.Start(cfg)
-	}
-	if errors.Is(err, node.ErrConfig) {
-		return cli.Exit(cli.ExitUsage, err)
-	}
 	if err != nil {
-		return err
+		return startupError(err)
+	}
+	n, err := node.Start(cfg)
+	if err != nil {
+		return startupError(err)
 	}
 	running.Store(n)
 
@@ -238,6 +235,14 @@ func runNode(ctx context.Context, cfg node.Config) error {
 	}
 	context.AfterFunc(ctx, func() { _ = notifySystemd("STOPPING=1") }) // systemd does not depend on this notice, so errors are ignored
 	return n.Run(ctx)
+}
+
+// startupError gives a configuration error the exit code [cli.ExitUsage]. It returns other errors unchanged.
+func startupError(err error) error {
+	if errors.Is(err, node.ErrConfig) {
+		return cli.Exit(cli.ExitUsage, err)
+	}
+	return err
 }
 
 // awaitStartDelay waits for the delay that a preceding "node kill" has requested, or until ctx ends.

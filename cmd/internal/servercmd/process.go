@@ -138,7 +138,8 @@ func (p *process) runConfigCheck(ctx context.Context) (checkResult, error) {
 // checkRereadable fails if a setting comes from a file that cannot be read again, such as a pipe.
 func (p *process) checkRereadable() error {
 	for _, flag := range []string{"config", "users", "repl-token-file", "admin-token-file", "zk-password-file"} {
-		if info, err := os.Stat(p.cfg.Flags[flag]); err == nil && !info.Mode().IsRegular() {
+		info, err := os.Stat(p.cfg.Flags[flag])
+		if err == nil && !info.Mode().IsRegular() {
 			return fmt.Errorf("--%s %s is not a regular file, so it cannot be read again; restart the node on its host",
 				flag, p.cfg.Flags[flag])
 		}

@@ -110,17 +110,24 @@ func runEnsemble(ctx context.Context, out io.Writer, servers int, listen, dir st
 		return err
 	}
 
-	err = zk.Start()
-	if err == nil {
-		err = zk.WaitReady(ctx)
+	err = startEnsemble(ctx, zk)
+	if err != nil && ctx.Err() != nil {
+		return zk.Close() // an interruption during startup is not an error
 	}
-	if err == nil {
-		fmt.Fprintln(out, "listening on", strings.Join(zk.Addresses(), ","))
-		<-ctx.Done()
-	} else if ctx.Err() != nil {
-		err = nil // an interruption during startup is not an error
+	if err != nil {
+		return errors.Join(err, zk.Close())
 	}
-	return errors.Join(err, zk.Close())
+	fmt.Fprintln(out, "listening on", strings.Join(zk.Addresses(), ","))
+	<-ctx.Done()
+	return zk.Close()
+}
+
+// startEnsemble starts the servers and waits until they are ready.
+func startEnsemble(ctx context.Context, zk *ensemble.Ensemble) error {
+	if err := zk.Start(); err != nil {
+		return err
+	}
+	return zk.WaitReady(ctx)
 }
 
 // ensembleConfig converts the flags of "dev zookeeper --ensemble". Errors are usage errors.

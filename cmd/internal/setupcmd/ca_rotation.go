@@ -85,15 +85,17 @@ func OpenCARotation(dir string) (*CARotation, error) {
 	if isMissing(r.path(newCAName)) { // no rotation is in progress, so the old CA may be missing too
 		return r, nil
 	}
-	if err == nil {
-		r.New, err = certs.ReadCertificates(r.path(newCAName))
-	}
-	var newKey []byte
-	if err == nil {
-		newKey, err = os.ReadFile(r.path(newCAKeyName))
-	}
+	const unreadableFile = "cannot continue the CA rotation: %w; restore that file"
 	if err != nil {
-		return nil, fmt.Errorf("cannot continue the CA rotation: %w; restore that file", err)
+		return nil, fmt.Errorf(unreadableFile, err)
+	}
+	r.New, err = certs.ReadCertificates(r.path(newCAName))
+	if err != nil {
+		return nil, fmt.Errorf(unreadableFile, err)
+	}
+	newKey, err := os.ReadFile(r.path(newCAKeyName))
+	if err != nil {
+		return nil, fmt.Errorf(unreadableFile, err)
 	}
 
 	r.detectCompletedStep(newKey)
@@ -142,14 +144,15 @@ func (r *CARotation) Trust(certFile, keyFile string) error {
 		return cli.UsageError("%w", err)
 	}
 	inProgress := r.New != nil
-	if !inProgress {
-		err = r.begin(newCA)
-	} else if certFile != "" && !r.New.Contains(newCA.Chain()[0]) {
-		err = cli.UsageError("a rotation to the CA in %s is in progress, and nothing was changed: "+
+	namesOtherCA := inProgress && certFile != "" && !r.New.Contains(newCA.Chain()[0])
+	if namesOtherCA {
+		return cli.UsageError("a rotation to the CA in %s is in progress, and nothing was changed: "+
 			"complete it, and then rotate again", r.path(newCAName))
 	}
-	if err != nil {
-		return err
+	if !inProgress {
+		if err := r.begin(newCA); err != nil {
+			return err
+		}
 	}
 	return r.writeTrust(TrustNewCA)
 }
@@ -243,9 +246,9 @@ type Renewal struct {
 	Omitted string     `json:"omitted,omitempty"` // why the certificate was not renewed
 }
 
-// Renew is the step [UseNewCA]. It renews the certificates that are valid, so that it restores nobody's
-// access. members lists the nodes to renew; nil stands for all. Finally it replaces ca.key with the key of
-// the new CA.
+// Renew performs the step [UseNewCA]. It renews the certificates with the new CA, and then replaces ca.key
+// with the key of that CA. It omits holders that have lost their access, because a new certificate would
+// restore it. members lists the nodes to renew; nil stands for all.
 func (r *CARotation) Renew(members []string, revoked revocation.List) ([]Renewal, error) {
 	newCA, err := certs.OpenAuthority(r.Cluster, r.path(newCAName), r.path(newCAKeyName), time.Now())
 	if err != nil {
@@ -395,10 +398,9 @@ func (r *CARotation) UpdateContexts() (names []string, err error) {
 			return h.name == saved.name && r.New.Signed(h.chain)
 		})
 		if renewed >= 0 && !r.New.Signed(saved.chain) {
-			err = copyFiles(r.holders[renewed].dir, saved.dir, "tls.key", "tls.crt")
-		}
-		if err != nil {
-			return nil, err
+			if err := copyFiles(r.holders[renewed].dir, saved.dir, "tls.key", "tls.crt"); err != nil {
+				return nil, err
+			}
 		}
 		names = append(names, filepath.Base(saved.dir))
 	}

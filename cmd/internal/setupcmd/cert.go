@@ -115,11 +115,13 @@ func runCertIssue(cmd *cobra.Command, dir, id string, names nameChanges, life ti
 	case kind == certs.Node:
 		err = errors.Join(refreshUsers(dir, id), restoreZKPassword(dir, id))
 	}
-	if err == nil && address != "" {
-		err = setNodeAddress(holderDir, address)
-	}
 	if err != nil {
 		return err
+	}
+	if address != "" {
+		if err := setNodeAddress(holderDir, address); err != nil {
+			return err
+		}
 	}
 
 	if address != "" && !isNew {
@@ -206,7 +208,11 @@ func writeUserSettings(dir, name string) (note string, err error) {
 // rotation deletes the password of nodes that are not members.
 func restoreZKPassword(dir, id string) error {
 	nodeDir := filepath.Join(dir, id)
-	if _, err := os.Stat(filepath.Join(nodeDir, zkSecretName)); !errors.Is(err, fs.ErrNotExist) {
+	_, err := os.Stat(filepath.Join(nodeDir, zkSecretName))
+	if err == nil {
+		return nil // the node has a password
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, file := range cli.MatchFiles(dir, "*/"+zkSecretName) {
@@ -247,7 +253,8 @@ func copyNodeFile(from, to, id string) error {
 		return err
 	}
 	for key, name := range secretFiles {
-		if settings[key] == name && name != zkSecretName {
+		isTokenFile := name != zkSecretName
+		if isTokenFile && settings[key] == name {
 			err = errors.Join(err, copyFiles(from, to, name))
 		}
 	}
@@ -310,14 +317,18 @@ func readCertificateIdentity(dir string) (name certs.Name, hosts []string, err e
 // openAuthority loads the CA of a cluster directory. The existing certificates supply the cluster
 // name, because a company CA does not contain it.
 func openAuthority(dir string) (*certs.Authority, error) {
-	name, _, _ := readCertificateIdentity(filepath.Join(dir, operatorName))
+	// Prefer the operator's certificate. Otherwise use the first readable one that names a cluster.
+	identity, _, _ := readCertificateIdentity(filepath.Join(dir, operatorName))
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		if name.Cluster == "" {
-			name, _, _ = readCertificateIdentity(filepath.Join(dir, e.Name()))
+		if identity.Cluster != "" {
+			break
 		}
+		identity, _, _ = readCertificateIdentity(filepath.Join(dir, e.Name()))
 	}
-	authority, err := certs.OpenAuthority(name.Cluster, certs.FilesIn(dir).CA, filepath.Join(dir, authorityKey), time.Now())
+
+	keyFile := filepath.Join(dir, authorityKey)
+	authority, err := certs.OpenAuthority(identity.Cluster, certs.FilesIn(dir).CA, keyFile, time.Now())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, cli.UsageError("%s was not created by baton cluster init, or lacks its %s: %w", dir, authorityKey, err)
 	}

@@ -117,10 +117,13 @@ func (p *configImport) run(cmd *cobra.Command) error {
 		Files:       paths,
 	}
 	err = cli.Print(cmd, summary, func(w io.Writer) error { return p.printSummary(w, result, paths) })
-	if err == nil && unsupported > 0 && !p.allowUnsupported {
+	if err != nil {
+		return err
+	}
+	if unsupported > 0 && !p.allowUnsupported {
 		return errors.New("some settings are unsupported, and the written configuration omits them; --allow-unsupported accepts this")
 	}
-	return err
+	return nil
 }
 
 // parseDefinitions parses the values of --set, which have the form name=value.
@@ -164,7 +167,9 @@ func (p *configImport) readInput(path string) ([]byte, error) {
 func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err error) {
 	for _, f := range files {
 		path := filepath.Join(p.out, f.Name)
-		if _, err := os.Lstat(path); err == nil && !p.force {
+		_, err := os.Lstat(path)
+		exists := err == nil
+		if exists && !p.force {
 			return nil, cli.UsageError(
 				"%s already exists, and nothing was written: choose another directory with --out, or replace the files with --force",
 				path)
@@ -172,49 +177,72 @@ func (p *configImport) writeFiles(files []xmlimport.File) (paths []string, err e
 		paths = append(paths, path)
 	}
 
-	// Stage a new directory under a temporary name, and rename it when it is complete.
 	out := filepath.Clean(p.out)
-	writeDir := out
-	if _, err := os.Stat(out); errors.Is(err, os.ErrNotExist) {
-		err := atomicfile.MkdirAll(filepath.Dir(out))
-		if err == nil {
-			writeDir, err = os.MkdirTemp(filepath.Dir(out), ".import-")
-		}
-		if err != nil {
-			return nil, fmt.Errorf("cannot create %s: %w", p.out, err)
-		}
-		defer os.RemoveAll(writeDir) // does nothing after a successful rename
+	_, statErr := os.Stat(out)
+	if errors.Is(statErr, os.ErrNotExist) {
+		err = p.createOutputDir(files)
+	} else {
+		err = writeImportedFiles(out, files)
 	}
-	for _, f := range files {
-		if err := writePrivateFile(writeDir, f.Name, f.Content); err != nil {
-			return nil, err
-		}
-	}
-	staged := writeDir != out
-	if staged {
-		if err := atomicfile.Rename(writeDir, out); err != nil {
-			return nil, fmt.Errorf("cannot create %s: %w", p.out, err)
-		}
+	if err != nil {
+		return nil, err
 	}
 	return paths, nil
+}
+
+// createOutputDir writes the files to a temporary directory, and then renames that directory to p.out.
+func (p *configImport) createOutputDir(files []xmlimport.File) error {
+	out := filepath.Clean(p.out)
+	if err := atomicfile.MkdirAll(filepath.Dir(out)); err != nil {
+		return fmt.Errorf("cannot create %s: %w", p.out, err)
+	}
+	tempDir, err := os.MkdirTemp(filepath.Dir(out), ".import-")
+	if err != nil {
+		return fmt.Errorf("cannot create %s: %w", p.out, err)
+	}
+	defer os.RemoveAll(tempDir) // does nothing after a successful rename
+
+	if err := writeImportedFiles(tempDir, files); err != nil {
+		return err
+	}
+	if err := atomicfile.Rename(tempDir, out); err != nil {
+		return fmt.Errorf("cannot create %s: %w", p.out, err)
+	}
+	return nil
+}
+
+// writeImportedFiles writes the files to dir. It stops at the first error.
+func writeImportedFiles(dir string, files []xmlimport.File) error {
+	for _, f := range files {
+		if err := writePrivateFile(dir, f.Name, f.Content); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // printSummary prints the unsupported items, the warnings and the next step.
 func (p *configImport) printSummary(w io.Writer, result *xmlimport.Result, paths []string) error {
 	report := result.Report
 	fmt.Fprintf(w, "Imported %s with %s.\n", p.options.Path, report.Summary())
-	heading := "\nUnsupported:\n" // printed only before the first item
+
+	isUnsupported := func(item xmlimport.Item) bool { return item.Status == xmlimport.Unsupported }
+	if slices.ContainsFunc(report.Items, isUnsupported) {
+		fmt.Fprint(w, "\nUnsupported:\n")
+	}
 	for _, item := range report.Items {
-		if item.Status == xmlimport.Unsupported {
-			fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(item.File, item.Line), item.Label(), indentParagraph(item.Explanation))
-			heading = ""
+		if isUnsupported(item) {
+			fmt.Fprintf(w, "  %s: %s\n%s\n", p.position(item.File, item.Line), item.Label(), indentParagraph(item.Explanation))
 		}
 	}
-	heading = "\nWarnings:\n"
-	for _, warning := range report.Warnings {
-		fmt.Fprintf(w, "%s  %s: %s\n%s\n", heading, p.position(warning.File, warning.Line), warning.Setting, indentParagraph(warning.Text))
-		heading = ""
+
+	if len(report.Warnings) > 0 {
+		fmt.Fprint(w, "\nWarnings:\n")
 	}
+	for _, warning := range report.Warnings {
+		fmt.Fprintf(w, "  %s: %s\n%s\n", p.position(warning.File, warning.Line), warning.Setting, indentParagraph(warning.Text))
+	}
+
 	_, err := fmt.Fprintf(w, "\nWrote:\n  %s\n\nRead the report, and then create the cluster:\n  %s\n",
 		strings.Join(paths, "\n  "), p.nextCommand(result))
 	return err

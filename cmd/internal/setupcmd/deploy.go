@@ -169,7 +169,10 @@ func rejectConnectionFlags(cmd *cobra.Command) error {
 // prepareSystemd reads the cluster directory, and warns if a node has a data directory other than that
 // of the unit.
 func (d *deployment) prepareSystemd(cmd *cobra.Command, _ cli.Target) error {
-	if err := cmp.Or(rejectConnectionFlags(cmd), d.readClusterDir()); err != nil {
+	if err := rejectConnectionFlags(cmd); err != nil {
+		return err
+	}
+	if err := d.readClusterDir(); err != nil {
 		return err
 	}
 	for _, n := range d.Nodes {
@@ -331,8 +334,11 @@ func portOf(address string) string {
 // created, or else from the running cluster. It returns a usage error if neither is available.
 func (d *deployment) loadAddresses(cmd *cobra.Command, target cli.Target) error {
 	if findConnectionFlag(cmd) == "" {
-		if err := d.readClusterDir(); err != nil || len(d.Nodes) > 0 {
+		if err := d.readClusterDir(); err != nil {
 			return err
+		}
+		if len(d.Nodes) > 0 {
+			return nil
 		}
 	}
 	if len(target.Servers) == 0 && len(target.Endpoints) == 0 {
@@ -426,7 +432,8 @@ func (d *deployment) readClusterDir() error {
 		if settings["id"] == "" { // the operator's configuration has no node ID
 			continue
 		}
-		if i := slices.IndexFunc(d.Nodes, func(n deployedNode) bool { return n.ID == settings["id"] }); i >= 0 {
+		i := slices.IndexFunc(d.Nodes, func(n deployedNode) bool { return n.ID == settings["id"] })
+		if i >= 0 {
 			return cli.UsageError("%s and %s both contain the node %s: move the copy out of %s",
 				d.Nodes[i].dir, filepath.Dir(file), settings["id"], d.Name)
 		}

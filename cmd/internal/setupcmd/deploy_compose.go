@@ -17,7 +17,9 @@ import (
 
 // prepareCompose loads the addresses, and fails if the services of the Compose file could not run them.
 func (d *deployment) prepareCompose(cmd *cobra.Command, target cli.Target) error {
-	if err := cmp.Or(d.resolveImage(cmd), d.loadWithZooKeeper(cmd, target)); err != nil {
+	imageErr := d.resolveImage(cmd)
+	loadErr := d.loadWithZooKeeper(cmd, target)
+	if err := cmp.Or(imageErr, loadErr); err != nil {
 		return err
 	}
 	if err := d.checkZooKeeperContainers(); err != nil {

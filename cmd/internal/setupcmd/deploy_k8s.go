@@ -76,7 +76,7 @@ func (k *kubernetes) addFlags(c *cobra.Command) {
 
 // checkFlags returns a usage error if --namespace, --storage or --storage-class has an invalid value.
 func (k *kubernetes) checkFlags(cmd *cobra.Command) error {
-	for _, f := range []struct {
+	rules := []struct {
 		name    string
 		pattern *regexp.Regexp
 		want    string
@@ -84,9 +84,11 @@ func (k *kubernetes) checkFlags(cmd *cobra.Command) error {
 		{"namespace", namespacePattern, "at most 63 lowercase letters, digits and hyphens"},
 		{"storage", storagePattern, "a Kubernetes quantity with a unit, such as 500Mi or 50Gi"},
 		{"storage-class", storageClassPattern, "a name from kubectl get storageclass"},
-	} {
-		if flag := cmd.Flag(f.name); flag.Changed && !f.pattern.MatchString(flag.Value.String()) {
-			return cli.UsageError("--%s is %q: specify %s", f.name, flag.Value, f.want)
+	}
+	for _, rule := range rules {
+		flag := cmd.Flag(rule.name)
+		if flag.Changed && !rule.pattern.MatchString(flag.Value.String()) {
+			return cli.UsageError("--%s is %q: specify %s", rule.name, flag.Value, rule.want)
 		}
 	}
 	return nil
@@ -96,12 +98,19 @@ func (k *kubernetes) checkFlags(cmd *cobra.Command) error {
 // is selected. It prints notes and warnings on standard error.
 func (d *deployment) prepareKubernetes(cmd *cobra.Command, _ cli.Target) error {
 	k := &d.Kubernetes
-	if err := cmp.Or(rejectConnectionFlags(cmd), d.resolveImage(cmd), k.checkFlags(cmd), d.readClusterDir()); err != nil {
+	connectionErr := rejectConnectionFlags(cmd)
+	imageErr := d.resolveImage(cmd)
+	flagErr := k.checkFlags(cmd)
+	readErr := d.readClusterDir()
+	if err := cmp.Or(connectionErr, imageErr, flagErr, readErr); err != nil {
 		return err
 	}
 	switch {
 	case len(d.Nodes) > 0:
-		if err := cmp.Or(d.assignPods(), d.assignZooKeeperPods()); err != nil {
+		if err := d.assignPods(); err != nil {
+			return cli.UsageError("%w", err)
+		}
+		if err := d.assignZooKeeperPods(); err != nil {
 			return cli.UsageError("%w", err)
 		}
 	case cmd.Flag(cli.ClusterFlag).Value.String() != "":
@@ -138,7 +147,8 @@ func (d *deployment) printPodWarnings(w io.Writer) {
 		return
 	}
 	for _, n := range d.Nodes {
-		if limit, _ := bytesize.Parse(n.settings["store-limit"]); limit >= volumeBytes {
+		limit, _ := bytesize.Parse(n.settings["store-limit"])
+		if limit >= volumeBytes {
 			fmt.Fprintf(w,
 				"warning: %s has store-limit: %s, but its volume has %s and would fill up first; raise --storage, or lower store-limit\n",
 				n.ID, n.settings["store-limit"], k.Storage)
@@ -181,10 +191,13 @@ func (d *deployment) useExample() {
 	k.Namespace = cmp.Or(k.Namespace, "default")
 	hosts := serviceHosts("baton", k.Namespace, examplePods)
 	servers := serviceHosts("zookeeper", k.Namespace, examplePods)
-	k.Example = nodesFlag(k.Namespace, examplePods) + " \\\n#     --zk " + strings.Join(servers, ",")
+	const continuation = " \\\n#     " // continues a shell command in a YAML comment
+	k.Example = nodesFlag(k.Namespace, examplePods) + continuation + "--zk " + strings.Join(servers, ",")
 	k.ZooKeeperPods = podNames("zookeeper", examplePods)
 	for i, name := range podNames("baton", examplePods) {
 		k.Pods = append(k.Pods, nodePod{Name: name, Host: hosts[i], Dir: filepath.Join(d.Name, name)})
+	}
+	for i := range servers {
 		servers[i] += ":2181"
 	}
 	d.ZooKeeper = deployedServers(servers)

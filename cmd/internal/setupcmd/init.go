@@ -377,8 +377,11 @@ func (p *clusterPlan) initialUsers() (text []byte, err error) {
 		Receive: allDestinations,
 		Bypass:  allDestinations,
 	})
-	if err != nil || imported.Find(firstUser) != nil {
+	if err != nil {
 		return text, err
+	}
+	if imported.Find(firstUser) != nil {
+		return text, nil
 	}
 	var hash string
 	p.passcode, hash = auth.NewPasscode()

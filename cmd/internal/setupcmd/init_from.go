@@ -110,6 +110,11 @@ func checkImportDir(dir string) error {
 		info, err := os.Stat(path)
 		return err == nil && !info.IsDir()
 	}
+	suggestImport := func(xmlFile string) error {
+		return fmt.Errorf(
+			"%s is not an imported configuration: run baton config import %s --out imported, read the report, and then pass --from imported",
+			dir, escape.ShellQuote(xmlFile))
+	}
 	xmlFile := filepath.Join(dir, "activemq.xml")
 	switch {
 	case dir == "":
@@ -119,13 +124,11 @@ func checkImportDir(dir string) error {
 	case isFile(dir) && filepath.Base(dir) == cli.SettingsName:
 		return fmt.Errorf("%s is a file: pass its directory, %s", dir, filepath.Dir(dir))
 	case isFile(dir):
-		xmlFile = dir
-	case !isFile(xmlFile):
-		return fmt.Errorf("%s does not exist: pass the directory that baton config import wrote", filepath.Join(dir, cli.SettingsName))
+		return suggestImport(dir)
+	case isFile(xmlFile):
+		return suggestImport(xmlFile)
 	}
-	return fmt.Errorf(
-		"%s is not an imported configuration: run baton config import %s --out imported, read the report, and then pass --from imported",
-		dir, escape.ShellQuote(xmlFile))
+	return fmt.Errorf("%s does not exist: pass the directory that baton config import wrote", filepath.Join(dir, cli.SettingsName))
 }
 
 // applyBase reads the directory of --from. Imported settings supply the values of unset flags.
@@ -136,7 +139,9 @@ func (p *clusterPlan) applyBase(flags *pflag.FlagSet) (err error) {
 		return cli.UsageError("--from: %w", err)
 	}
 	settings := p.base.settings
-	if replicas, err := strconv.Atoi(settings["replicas"]); err == nil && replicas != len(p.members) {
+	replicas, parseErr := strconv.Atoi(settings["replicas"])
+	hasReplicas := parseErr == nil
+	if hasReplicas && replicas != len(p.members) {
 		return cli.UsageError("%s has replicas: %d, but --nodes lists %s: list %s, or change that key",
 			p.base.path, replicas, textfmt.Count(len(p.members), "node"), textfmt.Count(replicas, "node"))
 	}

@@ -92,8 +92,8 @@ func (p *clusterPlan) resolveChanges(flags *pflag.FlagSet, currentZK string) (ch
 	return changes, nil
 }
 
-// replaceServers returns the ZooKeeper connection string that replaces current. The ports and the
-// chroot path that wanted omits are those of current.
+// replaceServers returns the ZooKeeper connection string that replaces current. If wanted omits a port
+// or the chroot path, the result takes it from current.
 func replaceServers(current, wanted string) (string, error) {
 	oldServers, chroot, err := zkclient.ParseServers(current)
 	if err != nil {
@@ -106,6 +106,8 @@ func replaceServers(current, wanted string) (string, error) {
 	if wantedChroot != "" {
 		chroot = wantedChroot
 	}
+
+	// ParseServers adds the default port, so only the original entries show which ports were omitted.
 	list, _, _ := strings.Cut(wanted, "/")
 	entries := strings.Fields(strings.ReplaceAll(list, ",", " "))
 	if len(entries) == 0 {

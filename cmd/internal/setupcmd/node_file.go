@@ -74,6 +74,7 @@ const defaultStyle yaml.Style = 0
 // set replaces the value of a key. It inserts a new key after the key of the previous call, or at
 // the start of the file.
 func (f *nodeFile) set(key, value string, style yaml.Style) {
+	// In f.top.Content, each key is followed by its value.
 	valueNode := &yaml.Node{Kind: yaml.ScalarNode, Value: value, Style: style}
 	if i := f.findKey(key); i >= 0 {
 		valueNode.LineComment = f.top.Content[i+1].LineComment

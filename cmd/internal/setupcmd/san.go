@@ -169,19 +169,21 @@ func readZooKeeperHosts(dir string) (hosts []string) {
 // common, such as the name of a load balancer. It skips unreadable directories.
 func readSharedNames(dir, id string) (shared []string) {
 	entries, _ := os.ReadDir(dir)
-	first := true
+	var otherNodes []holder
 	for _, e := range entries {
 		h, err := readHolder(dir, e.Name())
 		isCertifiedNode := err == nil && h.kind == certs.Node && h.certified
-		if !isCertifiedNode || e.Name() == id {
-			continue
+		if isCertifiedNode && e.Name() != id {
+			otherNodes = append(otherNodes, h)
 		}
-		if first {
-			shared = h.extra
-			first = false
-		} else {
-			shared = slices.DeleteFunc(shared, func(name string) bool { return !slices.Contains(h.extra, name) })
-		}
+	}
+	if len(otherNodes) == 0 {
+		return nil
+	}
+
+	shared = otherNodes[0].extra
+	for _, h := range otherNodes[1:] {
+		shared = slices.DeleteFunc(shared, func(name string) bool { return !slices.Contains(h.extra, name) })
 	}
 	return shared
 }

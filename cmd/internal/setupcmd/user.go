@@ -93,7 +93,8 @@ func checkNewUser(cmd *cobra.Command, file string, entry auth.Entry, ownPasscode
 	if err := auth.CheckName(entry.Name); err != nil {
 		return cli.UsageError("%w", err)
 	}
-	if clusterFile := findClusterUsersFile(file); clusterFile != "" && !cmd.Flags().Changed("users") {
+	clusterFile := findClusterUsersFile(file)
+	if clusterFile != "" && !cmd.Flags().Changed("users") {
 		return cli.UsageError(
 			"%s does not exist in this directory: use --users %s for the cluster's users file, or --users %[1]s to create a new file",
 			file, clusterFile)
@@ -113,7 +114,9 @@ func checkNewUser(cmd *cobra.Command, file string, entry auth.Entry, ownPasscode
 // init". It returns "" if there is none, or if the given file exists.
 func findClusterUsersFile(file string) string {
 	configs, _ := filepath.Glob(filepath.Join("*", operatorName, cli.SettingsName))
-	if _, err := os.Stat(file); err == nil || len(configs) == 0 {
+	_, err := os.Stat(file)
+	fileExists := err == nil
+	if fileExists || len(configs) == 0 {
 		return ""
 	}
 	clusterDir := filepath.Dir(filepath.Dir(configs[0]))
@@ -155,12 +158,16 @@ func removeUser(cmd *cobra.Command, file, name string) error {
 	}
 	describe := func() (cli.Effect, error) {
 		text, err := os.ReadFile(file)
-		if err == nil {
-			_, err = remove(text)
+		if err != nil {
+			return cli.Effect{}, err
 		}
-		return cli.Effectf("This removes the user %q from %s and ends the user's connections.", name, file), err
+		if _, err := remove(text); err != nil { // only checks that the removal is possible
+			return cli.Effect{}, err
+		}
+		return cli.Effectf("This removes the user %q from %s and ends the user's connections.", name, file), nil
 	}
-	if ok, err := cli.Confirm(cmd, describe); !ok {
+	proceed, err := cli.Confirm(cmd, describe)
+	if !proceed {
 		return err
 	}
 	if err := updateUsersFile(file, remove); err != nil {
@@ -280,8 +287,9 @@ func setPassword(cmd *cobra.Command, file, name string, ownPasscode bool, change
 	if ownPasscode {
 		return cli.Printf(cmd, map[string]string{"user": name}, "user %q saved\n", name)
 	}
-	defer fmt.Fprintln(cmd.ErrOrStderr(), "Save this password. It is shown only once.")
-	return cli.Printf(cmd, map[string]string{"user": name, "password": passcode}, "%s\n", passcode)
+	err := cli.Printf(cmd, map[string]string{"user": name, "password": passcode}, "%s\n", passcode)
+	fmt.Fprintln(cmd.ErrOrStderr(), "Save this password. It is shown only once.")
+	return err
 }
 
 // promptPassword reads a password. On a terminal it prompts twice without echo. Otherwise it reads

@@ -51,7 +51,8 @@ func checkAnonymousFlags(cmd *cobra.Command, e auth.Entry, ownPasscode bool) err
 // addAnonymousUser adds e to the users file and its copies, and prints the access that anonymous clients
 // now have.
 func addAnonymousUser(cmd *cobra.Command, file string, e auth.Entry) error {
-	if err := updateUsersFile(file, func(text []byte) ([]byte, error) { return auth.Add(text, e) }); err != nil {
+	add := func(text []byte) ([]byte, error) { return auth.Add(text, e) }
+	if err := updateUsersFile(file, add); err != nil {
 		return err
 	}
 	users, err := auth.Load(file)

@@ -52,7 +52,8 @@ func nodeUsersFiles(path string) (copies []string) {
 	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is constant and valid
 	for _, name := range found {
 		nodeCopy := filepath.Join(dir, name)
-		if owner, _, _ := readCertificateIdentity(filepath.Dir(nodeCopy)); owner.Kind == certs.Node {
+		owner, _, _ := readCertificateIdentity(filepath.Dir(nodeCopy))
+		if owner.Kind == certs.Node {
 			copies = append(copies, nodeCopy)
 		}
 	}
