@@ -281,6 +281,7 @@ func (n *node) values() (list []*node) {
 		if v.kind == Element {
 			continue
 		}
+		// A property that is an attribute holds its own value. An element has its value in a child.
 		if v == n || v.parent.valueNode() == v {
 			list = append(list, v)
 		}
@@ -343,13 +344,16 @@ func (n *node) boolOr(otherwise bool) bool {
 
 // intOr is like boolOr for an integer property.
 func (n *node) intOr(otherwise int64) int64 {
-	if value, ok := n.text(); ok {
-		if i, err := strconv.ParseInt(value, 10, 64); err == nil {
-			return i
-		}
-		n.unsupported("The value is not an integer. Correct it.")
+	value, ok := n.text()
+	if !ok {
+		return otherwise
 	}
-	return otherwise
+	i, err := strconv.ParseInt(value, 10, 64)
+	if err != nil {
+		n.unsupported("The value is not an integer. Correct it.")
+		return otherwise
+	}
+	return i
 }
 
 // millisOr is like boolOr for a number of milliseconds. A negative number becomes 0, and a number

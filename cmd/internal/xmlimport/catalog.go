@@ -101,23 +101,10 @@ func (n *node) catalogEntry() *Entry {
 }
 
 // applyCatalog sets the status of the nodes that no converter has handled, and that the status of no
-// ancestor covers. A top-level bean without a verdict of its own is also covered if only covered nodes
+// ancestor covers. A top-level bean without a status of its own is also covered if only covered nodes
 // refer to it, such as the connection pool of a JDBC store.
 func (c *converter) applyCatalog() {
-	w := catalogWalk{pending: map[*node]bool{}}
-	for _, document := range c.documents {
-		for n := range document.all() {
-			if n.target == nil || n.target.status != "" {
-				continue
-			}
-			// A converted entry gives no status, because only a converter can set that one.
-			entry := n.target.catalogEntry()
-			hasOwnVerdict := entry != nil && entry.Status != Converted
-			if !hasOwnVerdict {
-				w.pending[n.target] = true
-			}
-		}
-	}
+	w := catalogWalk{pending: c.findPendingBeans()}
 	for _, document := range c.documents {
 		w.visit(document, notCovered)
 	}
@@ -127,6 +114,25 @@ func (c *converter) applyCatalog() {
 	for _, b := range c.beans { // beans that only refer to each other
 		w.visitPending(b, notCovered)
 	}
+}
+
+// findPendingBeans returns the referenced beans that get a status neither from a converter nor from their
+// catalog entry.
+func (c *converter) findPendingBeans() map[*node]bool {
+	pending := map[*node]bool{}
+	for _, document := range c.documents {
+		for n := range document.all() {
+			if n.target == nil || n.target.status != "" {
+				continue
+			}
+			entry := n.target.catalogEntry()
+			catalogSetsStatus := entry != nil && entry.Status != Converted // only a converter can set Converted
+			if !catalogSetsStatus {
+				pending[n.target] = true
+			}
+		}
+	}
+	return pending
 }
 
 // Values of the parameter isCovered in the methods of catalogWalk.
@@ -152,14 +158,16 @@ func (w *catalogWalk) visit(n *node, isCovered bool) {
 	if needsStatus && !isCovered {
 		n.applyCatalog()
 	}
-	isCovered = isCovered || n.coversAll
-	if isCovered && n.target != nil {
+
+	coversContent := isCovered || n.coversAll
+	if coversContent && n.target != nil {
+		// Visit the target later, because a node that is not covered may also refer to it.
 		w.covered = append(w.covered, n.target)
 	} else {
 		w.visitPending(n.target, notCovered)
 	}
 	for _, child := range n.children {
-		w.visit(child, isCovered)
+		w.visit(child, coversContent)
 	}
 }
 
@@ -171,17 +179,26 @@ func (w *catalogWalk) visitPending(b *node, isCovered bool) {
 	}
 }
 
-// applyCatalog sets the status of a node that no converter has handled.
+// reportUnknown reports a node that has no catalog entry as unsupported.
+func (n *node) reportUnknown() {
+	switch {
+	case n.kind == Text:
+		n.unsupported("Text is not expected here. Remove it, or make it a comment.")
+	case n.role == roleBean && n.attribute("class") != nil:
+		n.unsupported(noJavaClasses)
+	default:
+		n.unsupported("The importer does not know this %s. Check its spelling, and whether clients depend on it.", n.kind)
+	}
+}
+
+// applyCatalog sets the status of a node that no converter has handled. If the catalog lists such a node
+// as converted, the node is in a position that no converter reads.
 func (n *node) applyCatalog() {
 	entry := n.catalogEntry()
 	isDestination := n.beanType() == "queue" || n.beanType() == "topic"
 	switch {
-	case entry == nil && n.kind == Text:
-		n.unsupported("Text is not expected here. Remove it, or make it a comment.")
-	case entry == nil && n.role == roleBean && n.attribute("class") != nil:
-		n.unsupported(noJavaClasses)
 	case entry == nil:
-		n.unsupported("The importer does not know this %s. Check its spelling, and whether clients depend on it.", n.kind)
+		n.reportUnknown()
 	case entry.Status == Converted && n.parent.isBeanList() && isDestination:
 		n.notNeeded("Names a destination for other beans. The broker does not declare it.")
 	case entry.Status == Converted:

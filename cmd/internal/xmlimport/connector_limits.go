@@ -52,6 +52,7 @@ func (c *converter) convertConnectionLimit(connectors []connector) {
 // sizeOptions returns the options with which ActiveMQ limits the frames and the bodies of the protocol
 // of one port. Each may be nil.
 func (t connector) sizeOptions(port string) (frame, body *node) {
+	// An option can have several prefixes. Each prefix in find overrides those before it.
 	find := func(name string) *node {
 		option := t.exactOption("wireFormat." + name)
 		if t.transport() == "auto" {
@@ -144,8 +145,10 @@ func (c *converter) convertConsumerLimit(connectors []connector) {
 		largest = max(largest, t.bean.property(name).intOr(noLimit))
 	}
 	for _, t := range connectors {
-		switch property := t.bean.property(name); {
-		case property.intOr(noLimit) >= noLimit:
+		property := t.bean.property(name)
+		limit := property.intOr(noLimit)
+		switch {
+		case limit >= noLimit:
 			property.notNeeded("This value means no limit.")
 		case largest < 1 || largest >= noLimit:
 			property.unsupported(
@@ -153,7 +156,7 @@ func (c *converter) convertConsumerLimit(connectors []connector) {
 					"Set it in %s if all clients can observe it.",
 				ConfigName,
 			)
-		case property.intOr(0) < largest:
+		case limit < largest:
 			property.differs("max-subscriptions applies to all ports, so the clients of this connector may have %d consumers.", largest)
 		default:
 			c.setKey(property, "max-subscriptions", largest)

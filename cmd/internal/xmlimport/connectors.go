@@ -339,15 +339,18 @@ func (c *converter) convertPorts(list []connector) {
 // parseConnectors returns the supported connectors, and reports the others.
 func (c *converter) parseConnectors() (list []connector) {
 	add := func(bean, uri *node) {
-		if t, ok := c.parseConnector(bean, uri); ok {
+		t, ok := c.parseConnector(bean, uri)
+		if ok {
 			list = append(list, t)
 		}
 	}
 	isAmazonMQ := c.isAmazonMQ()
 	for _, b := range c.broker.property("transportConnectors").beans() {
 		alreadyHandled := b.status != ""
+		if b.beanType() != "transportConnector" || alreadyHandled {
+			continue
+		}
 		switch {
-		case b.beanType() != "transportConnector" || alreadyHandled:
 		case !b.property("autoStart").boolOr(true):
 			b.notNeeded("ActiveMQ does not start this connector, because autoStart is false.")
 		case isAmazonMQ:
@@ -359,7 +362,7 @@ func (c *converter) parseConnectors() (list []connector) {
 	}
 	uris := c.broker.property("transportConnectorURIs")
 	for _, value := range uris.values() {
-		add(value, value)
+		add(value, value) // there is no bean, so the URI itself gets the status
 		uris.accept()
 	}
 	return list
@@ -382,15 +385,25 @@ func (c *converter) splitURI(uri *node) (address string, ok bool) {
 		}
 		c.placeholders.expandNode(n)
 	}
-	// The options now have their own errors. The rest of the address matters only if the scheme is supported.
-	if e := uri.valueNode().expansion; e != nil {
-		scheme, _, _ := strings.Cut(address, ":")
-		_, e.err = c.placeholders.expand(scheme)
-		if e.err == nil && findScheme(scheme).Status == Converted {
-			_, e.err = c.placeholders.expand(address)
-		}
+	// The options now have their own errors, so the URI keeps only the error of its address.
+	if expansion := uri.valueNode().expansion; expansion != nil {
+		expansion.err = c.checkAddressPlaceholders(address)
 	}
 	return address, true
+}
+
+// checkAddressPlaceholders returns an error if a placeholder in the address of a connector cannot be
+// expanded. The part after the scheme matters only if the scheme is supported.
+func (c *converter) checkAddressPlaceholders(address string) error {
+	scheme, _, _ := strings.Cut(address, ":")
+	if _, err := c.placeholders.expand(scheme); err != nil {
+		return err
+	}
+	if findScheme(scheme).Status != Converted {
+		return nil
+	}
+	_, err := c.placeholders.expand(address)
+	return err
 }
 
 // findScheme returns the catalog entry of a URI scheme. The result is never nil: the last entry matches
@@ -401,35 +414,49 @@ func findScheme(scheme string) *Entry {
 
 // parseConnector parses the URI of a connector.
 // If Baton cannot replace the connector, it reports the bean as unsupported and returns false.
-func (c *converter) parseConnector(bean, uri *node) (t connector, ok bool) {
-	address, hasURI := c.splitURI(uri)
-	scheme, _, _ := strings.Cut(address, ":")
-	t = connector{bean: bean, uri: uri, scheme: strings.ToLower(scheme)}
-	entry := findScheme(scheme)
-	u, err := url.Parse(address)
-	if err == nil {
-		t.host = cmp.Or(u.Hostname(), "0.0.0.0")
-		t.number, err = strconv.Atoi(u.Port())
-	}
-	validHost := net.ParseIP(t.host) != nil || resolver.CheckHost(t.host) == nil
-	switch {
-	case !hasURI:
+func (c *converter) parseConnector(bean, uri *node) (connector, bool) {
+	address, ok := c.splitURI(uri)
+	if !ok {
 		bean.unsupported("The connector has no usable uri. Set listen-openwire or listen-stomp in %s.", ConfigName)
-	case entry.Status == Unsupported:
-		bean.unsupported("%s", entry.Explanation)
-	case err != nil || t.number > math.MaxUint16 || !validHost:
-		bean.unsupported("The uri has no valid host and port. Use a value such as tcp://0.0.0.0:61616.")
-	default:
-		if !t.isSecure() {
-			t.ignoreOptions("needClientAuth", "wantClientAuth", "enabledProtocols", "enabledCipherSuites", "namedGroups", "verifyHostName")
-		}
-		t.ports = t.listPorts()
-		if t.ports != nil {
-			return t, true
-		}
-		bean.unsupported("The connector accepts neither OpenWire nor STOMP.")
+		return connector{}, false
 	}
-	return t, false
+	scheme, _, _ := strings.Cut(address, ":")
+	if entry := findScheme(scheme); entry.Status == Unsupported {
+		bean.unsupported("%s", entry.Explanation)
+		return connector{}, false
+	}
+	host, number, ok := parseHostAndPort(address)
+	if !ok {
+		bean.unsupported("The uri has no valid host and port. Use a value such as tcp://0.0.0.0:61616.")
+		return connector{}, false
+	}
+
+	t := connector{bean: bean, uri: uri, scheme: strings.ToLower(scheme), host: host, number: number}
+	if !t.isSecure() {
+		t.ignoreOptions("needClientAuth", "wantClientAuth", "enabledProtocols", "enabledCipherSuites", "namedGroups", "verifyHostName")
+	}
+	t.ports = t.listPorts()
+	if t.ports == nil {
+		bean.unsupported("The connector accepts neither OpenWire nor STOMP.")
+		return connector{}, false
+	}
+	return t, true
+}
+
+// parseHostAndPort returns the host and the port number of a URI, and reports whether both are valid.
+// The default host is 0.0.0.0.
+func parseHostAndPort(address string) (host string, number int, ok bool) {
+	u, err := url.Parse(address)
+	if err != nil {
+		return "", 0, false
+	}
+	number, err = strconv.Atoi(u.Port())
+	if err != nil || number > math.MaxUint16 {
+		return "", 0, false
+	}
+	host = cmp.Or(u.Hostname(), "0.0.0.0")
+	validHost := net.ParseIP(host) != nil || resolver.CheckHost(host) == nil
+	return host, number, validHost
 }
 
 // listPorts returns Baton's ports for the protocols that a connector accepts.
@@ -484,38 +511,49 @@ func (c *converter) convertPort(port string, list []connector, used map[int]bool
 // choosePortNumber returns the wanted number if Baton's port can use it. Otherwise it returns the first
 // unused number from the port's default upwards.
 func choosePortNumber(port string, wanted int, used map[int]bool) int {
-	number := wanted
-	takesStompPort := port == portOpenwire && number == defaultPorts[portStomp]
-	isRandom := number == 0
-	if isRandom || used[number] || takesStompPort {
-		number = defaultPorts[port]
-		for used[number] {
-			number++
-		}
+	takesStompPort := port == portOpenwire && wanted == defaultPorts[portStomp]
+	isRandom := wanted == 0
+	if !isRandom && !used[wanted] && !takesStompPort {
+		return wanted
+	}
+	number := defaultPorts[port]
+	for used[number] {
+		number++
 	}
 	return number
 }
 
 // preferredConnector returns the connector that is likely to have the most clients. list must not be empty.
 func preferredConnector(port string, list []connector) connector {
-	// Each drawback is one bit of the rank, and the first drawback is the most significant bit.
-	rank := func(t connector) (n int) {
-		for _, hasDrawback := range []bool{t.isLocal(), t.ports[0] != port, t.isWebSocket(), t.isSecure()} {
-			n *= 2
-			if hasDrawback {
-				n++
-			}
-		}
-		return n
-	}
-	return slices.MinFunc(list, func(a, b connector) int { return rank(a) - rank(b) })
+	return slices.MinFunc(list, func(a, b connector) int {
+		return cmp.Or(
+			compareFalseFirst(a.isLocal(), b.isLocal()),
+			compareFalseFirst(a.isSecondPort(port), b.isSecondPort(port)),
+			compareFalseFirst(a.isWebSocket(), b.isWebSocket()),
+			compareFalseFirst(a.isSecure(), b.isSecure()),
+		)
+	})
 }
+
+// compareFalseFirst is like [cmp.Compare], with false less than true.
+func compareFalseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+// isSecondPort reports whether port, which must be in t.ports, serves the second protocol of the
+// connector. That protocol is STOMP on an auto connector.
+func (t connector) isSecondPort(port string) bool { return t.ports[0] != port }
 
 // reportConnector describes where the clients of a connector connect to Baton.
 // address and number belong to Baton's port, and plain is true if that port accepts plaintext.
 func (c *converter) reportConnector(t connector, port, address string, number int, plain bool) {
 	protocol := map[string]string{portOpenwire: "OpenWire", portStomp: "STOMP"}[port]
-	isSecondProtocol := t.ports[0] != port // STOMP on an auto connector
 	switch {
 	case !t.isSecure() && !plain:
 		t.bean.unsupported(
@@ -525,7 +563,7 @@ func (c *converter) reportConnector(t connector, port, address string, number in
 			number,
 		)
 		return
-	case isSecondProtocol:
+	case t.isSecondPort(port):
 		c.warn(
 			t.bean,
 			"Baton does not detect the protocol. STOMP clients of this connector must use port %d. "+
@@ -533,6 +571,9 @@ func (c *converter) reportConnector(t connector, port, address string, number in
 			number,
 		)
 		return
+	}
+
+	switch {
 	case t.number == 0:
 		c.warn(t.bean, "ActiveMQ chooses a random port, but Baton needs a fixed port. Clients must use port %d.", number)
 	case t.number != number && t.isWebSocket():

@@ -19,17 +19,21 @@ func parseDestinations(text string, kind destination.Kind) (list []destination.D
 	}
 	for name := range strings.SplitSeq(text, ",") {
 		d := destination.Destination{Kind: kind, Name: strings.TrimSpace(name)}
-		switch prefix, rest, qualified := strings.Cut(d.Name, "://"); {
-		case d.Name == "":
+		if d.Name == "" {
 			continue
-		case qualified && (prefix == "temp-queue" || prefix == "temp-topic"):
-			return nil, errors.New("temporary destinations cannot be configured")
-		case qualified && (prefix == "queue" || prefix == "topic"):
-			d.Kind = destinationKinds[prefix]
-			d.Name = strings.TrimSpace(rest)
+		}
+		prefix, rest, hasPrefix := strings.Cut(d.Name, "://")
+		if hasPrefix {
+			switch prefix {
+			case "temp-queue", "temp-topic":
+				return nil, errors.New("temporary destinations cannot be configured")
+			case "queue", "topic":
+				d.Kind = destinationKinds[prefix]
+				d.Name = strings.TrimSpace(rest)
+			}
 		}
 		// Reduce repeated wildcards at the end, as in a.>.>, to one.
-		for strings.HasSuffix("."+d.Name, ".>.>") {
+		for d.Name == ">.>" || strings.HasSuffix(d.Name, ".>.>") {
 			d.Name = strings.TrimSuffix(d.Name, ".>")
 		}
 		d.Pattern, err = destination.CheckName(d.Name)
@@ -49,10 +53,14 @@ func parseDestinations(text string, kind destination.Kind) (list []destination.D
 // destinations returns the destinations that a property names. It returns nil for a missing
 // property, and for an invalid one, which it reports as unsupported.
 func (n *node) destinations(kind destination.Kind) []destination.Destination {
-	// The property contains or refers to beans instead of a name. Only the first bean counts.
-	if n != nil && (n.valueNode() == nil || n.target != nil) {
-		for _, b := range n.beans() {
-			return b.destinationsOfBean()
+	if n == nil {
+		return nil
+	}
+	mayHaveBeans := n.valueNode() == nil || n.target != nil
+	if mayHaveBeans {
+		beans := n.beans()
+		if len(beans) > 0 {
+			return beans[0].destinationsOfBean() // only the first bean counts
 		}
 	}
 	text, ok := n.text()
@@ -62,6 +70,7 @@ func (n *node) destinations(kind destination.Kind) []destination.Destination {
 	list, err := parseDestinations(text, kind)
 	if err != nil {
 		n.unsupported("Baton cannot use this name: %v. Correct it.", err)
+		return nil
 	}
 	n.accept()
 	return list
@@ -80,11 +89,14 @@ func (n *node) destinationsOfBean() []destination.Destination {
 		n.property("name").notNeeded("physicalName overrides it.")
 	}
 	var list []destination.Destination
-	if _, ok := name.text(); ok && name.target == nil {
+	_, hasText := name.text()
+	isLiteral := hasText && name.target == nil // not a reference to another bean
+	if isLiteral {
 		list = name.destinations(kind)
 	}
 	if list == nil {
 		n.unsupported("The destination has no usable physicalName, so it was omitted.")
+		return nil
 	}
 	n.accept()
 	return list

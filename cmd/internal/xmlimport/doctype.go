@@ -39,7 +39,8 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 		if expandedSize > expansionMax {
 			return nil, errExpansion
 		}
-		if _, defined := entities[name]; complete && !defined {
+		_, defined := entities[name] // in XML, the first definition applies
+		if complete && !defined {
 			entities[name] = value
 		}
 	}
@@ -47,8 +48,9 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 	hasOtherDeclarations := strings.Contains(internalEntity.ReplaceAllString(declaration, ""), "<!")
 	if hasOtherDeclarations {
 		n.unsupported("External entities, entities with markup and DTD declarations are never loaded. Insert their content into the file.")
+	} else {
+		n.notNeeded("Internal entities were expanded. External DTDs are never loaded.")
 	}
-	n.notNeeded("Internal entities were expanded. External DTDs are never loaded.")
 	return entities, nil
 }
 
@@ -58,7 +60,8 @@ func parseDoctype(n *node, declaration, document string) (map[string]string, err
 func expandReferences(value string, entities map[string]string, expandedSize *int) (expanded string, complete bool) {
 	complete = true
 	expanded = nestedEntity.ReplaceAllStringFunc(value, func(reference string) string {
-		text, ok := entities[reference[1:len(reference)-1]]
+		name := reference[1 : len(reference)-1] // between & and ;
+		text, ok := entities[name]
 		if !ok {
 			text = html.UnescapeString(reference)
 		}

@@ -99,9 +99,10 @@ func (c *converter) loadImport(element *node) error {
 		element.unsupported("At most %d files are imported. Merge some of them.", documentsMax)
 	default:
 		element.property("resource").accept()
-		element.convert("The settings of %s were imported too.", path)
 		if isWebServer {
 			element.differs(noWebServer)
+		} else {
+			element.convert("The settings of %s were imported too.", path)
 		}
 		c.imports[path] = element
 		return c.addDocument(path, data)

@@ -28,17 +28,18 @@ type loginScanner struct {
 // advance consumes the next token, and skips the spaces and comments after it.
 func (s *loginScanner) advance() {
 	for {
-		match := loginToken.FindStringIndex(s.text[len(s.next):])
+		consumed := len(s.next) // s.text starts with s.next
+		match := loginToken.FindStringIndex(s.text[consumed:])
 		if match == nil {
 			s.next = ""
 			s.text = ""
 			return
 		}
-		start := len(s.next) + match[0]
+		start := consumed + match[0]
+		end := consumed + match[1]
 		s.line += strings.Count(s.text[:start], "\n")
+		s.next = s.text[start:end]
 		s.text = s.text[start:]
-		length := match[1] - match[0]
-		s.next = s.text[:length]
 		isComment := strings.HasPrefix(s.next, "//") || strings.HasPrefix(s.next, "/*")
 		if !isComment {
 			return

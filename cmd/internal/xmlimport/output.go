@@ -63,7 +63,8 @@ type pair struct {
 
 // set adds a key or replaces its value.
 func (m *mapping) set(key string, value any) {
-	if i := slices.IndexFunc(*m, func(p pair) bool { return p.key == key }); i >= 0 {
+	i := slices.IndexFunc(*m, func(p pair) bool { return p.key == key })
+	if i >= 0 {
 		(*m)[i].value = value
 		return
 	}
@@ -72,8 +73,10 @@ func (m *mapping) set(key string, value any) {
 
 // get returns the value of a key, or nil.
 func (m mapping) get(key string) any {
-	if i := slices.IndexFunc(m, func(p pair) bool { return p.key == key }); i >= 0 {
-		return m[i].value
+	for _, p := range m {
+		if p.key == key {
+			return p.value
+		}
 	}
 	return nil
 }

@@ -77,11 +77,12 @@ func (c *converter) definePlaceholders() error {
 	maps.Copy(values, c.Properties)
 	p.sources = []propertySource{mapSource(values)}
 	p.environment = func(name string) (value string, ok bool) {
-		if c.LookupEnv != nil {
-			value, ok = c.LookupEnv(name)
-			if ok {
-				p.fromEnvironment = append(p.fromEnvironment, name)
-			}
+		if c.LookupEnv == nil {
+			return "", false
+		}
+		value, ok = c.LookupEnv(name)
+		if ok {
+			p.fromEnvironment = append(p.fromEnvironment, name)
 		}
 		return value, ok
 	}
@@ -229,15 +230,19 @@ func (c *converter) loadLocations(p *node, encoding properties.Encoding, values 
 func loadInlineProperties(p *node, values map[string]string) {
 	if text := p.valueNode(); text != nil {
 		inline, err := parseProperties("The text", []byte(text.value), properties.UTF8)
-		maps.Copy(values, inline)
 		if err != nil {
 			p.unsupported("%v.", err)
 		}
+		maps.Copy(values, inline)
 	}
 	for n := range p.all() {
-		if n.kind == Element && n.name == "prop" {
+		if n.kind != Element {
+			continue
+		}
+		switch {
+		case n.name == "prop": // Spring
 			values[n.attribute("key").rawText()] = strings.TrimSpace(n.textChild().rawText())
-		} else if n.kind == Element && n.name == "property" && n.parent.name == "default-properties" { // OSGi Blueprint
+		case n.name == "property" && n.parent.name == "default-properties": // OSGi Blueprint
 			values[n.attribute("name").rawText()] = n.attribute("value").rawText()
 			n.convert("Defines a placeholder.")
 		}
@@ -280,22 +285,25 @@ func (p *placeholders) expandNode(n *node) {
 // It also adds warnings for values from the environment and for skipped properties files.
 func (c *converter) checkPlaceholders() error {
 	usesPlaceholders, errs := c.checkUsedExpansions()
-	for _, skipped := range c.placeholders.skipped {
-		if errs != nil { // the skipped file may define the missing placeholders
+	if errs != nil {
+		for _, skipped := range c.placeholders.skipped { // a skipped file may define the missing placeholders
 			errs = append(errs, skipped.property.errorf("%v", skipped.err))
-		} else if usesPlaceholders {
-			c.warn(
-				skipped.property,
-				"A properties file was skipped: %v. "+
-					"If it defines a placeholder of an imported setting, copy it next to activemq.xml and import again.",
-				skipped.err,
-			)
 		}
+		errs = append(errs, errors.New("define placeholders with --set NAME=VALUE, --properties FILE or environment variables"))
+		return errors.Join(errs...)
 	}
-	if errs == nil {
+	if !usesPlaceholders {
 		return nil
 	}
-	return errors.Join(append(errs, errors.New("define placeholders with --set NAME=VALUE, --properties FILE or environment variables"))...)
+	for _, skipped := range c.placeholders.skipped {
+		c.warn(
+			skipped.property,
+			"A properties file was skipped: %v. "+
+				"If it defines a placeholder of an imported setting, copy it next to activemq.xml and import again.",
+			skipped.err,
+		)
+	}
+	return nil
 }
 
 // checkUsedExpansions reports whether a value that the result depends on has a placeholder, and returns the
@@ -387,29 +395,34 @@ var errTooComplex = errors.New("the placeholders are nested too deeply or expand
 
 // resolve returns the value of one placeholder, given the text between its braces.
 // A placeholder without a value is added to p.unresolved and returned as text.
+// active lists the placeholders that are being expanded.
 func (p *placeholders) resolve(content string, active []string) (string, error) {
+	const unnamed = "" // an entry of active that only counts towards nestingMax
 	p.count++
 	if p.count > expansionsMax || len(active) > nestingMax {
 		return "", errTooComplex
 	}
-	name, defaultValue, hasDefault := cutDefault(content)
+
+	// The name may itself contain placeholders.
+	rawName, defaultValue, hasDefault := cutDefault(content)
 	unresolvedBefore := len(p.unresolved)
-	// An empty entry in active counts towards nestingMax, but does not name a placeholder.
-	name, err := p.expandNested(name, append(active, ""))
+	name, err := p.expandNested(rawName, append(active, unnamed))
 	if err != nil {
 		return "", err
 	}
-	if name != "" && slices.Contains(active, name) {
+	if name != unnamed && slices.Contains(active, name) {
 		return "", fmt.Errorf("the placeholder ${%s} refers to itself", name)
 	}
-	for _, source := range append(slices.Clip(p.sources), p.environment, mapSource(p.builtIn)) {
+
+	allSources := append(slices.Clip(p.sources), p.environment, mapSource(p.builtIn))
+	for _, source := range allSources {
 		if value, ok := source(name); ok {
 			return p.expandNested(value, append(active, name))
 		}
 	}
 	nameResolved := len(p.unresolved) == unresolvedBefore
 	if hasDefault && nameResolved {
-		return p.expandNested(defaultValue, append(active, ""))
+		return p.expandNested(defaultValue, append(active, unnamed))
 	}
 	// A name that contains an unresolved placeholder is incomplete, so it is not listed.
 	text := "${" + name + "}"

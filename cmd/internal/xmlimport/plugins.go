@@ -149,9 +149,11 @@ func (c *converter) parseRedeliveryPolicy(b *node, _ destination.Kind) mapping {
 
 	// Express the further delays as Baton's multiplier and max-delay.
 	if backoff.boolOr(false) && multiplier > 1 {
-		maxDelay = max(maxDelay, ceiling.millisOr(0))
-		if ceiling.millisOr(0) == 0 {
+		limit := ceiling.millisOr(0)
+		if limit == 0 {
 			maxDelay = noLimit
+		} else {
+			maxDelay = max(maxDelay, limit)
 		}
 	} else {
 		ignore("Has no effect without exponential backoff.", factor, ceiling)
@@ -240,12 +242,13 @@ func convertExpiryLimits(b, override *node) mapping {
 	if d := override.millisOr(0); d > 0 {
 		setRuleKey(override, &expiry, "expiry.", "default", formatDuration(d))
 	}
-	switch d := ceiling.millisOr(0); {
-	case d == 0:
-	case futureOnly.boolOr(false):
-		if override.millisOr(0) > d {
+	maxTTL := ceiling.millisOr(0)
+	switch {
+	case maxTTL == 0: // there is no ceiling
+	case futureOnly.boolOr(false): // the ceiling limits only the default expiry
+		if override.millisOr(0) > maxTTL {
 			override.accept()
-			setRuleKey(ceiling, &expiry, "expiry.", "default", formatDuration(d))
+			setRuleKey(ceiling, &expiry, "expiry.", "default", formatDuration(maxTTL))
 		}
 		ignore("With futureOnly, ActiveMQ does not shorten the expiry of a message.", ceiling)
 	default:
@@ -256,9 +259,9 @@ func convertExpiryLimits(b, override *node) mapping {
 					"Baton's expiry.max also expires all other messages, so set it only if that is acceptable.",
 			)
 		}
-		setRuleKey(ceiling, &expiry, "expiry.", "max", formatDuration(d))
+		setRuleKey(ceiling, &expiry, "expiry.", "max", formatDuration(maxTTL)) // does nothing if ceiling is unsupported
 	}
-	ignore("0 disables this setting.", override, ceiling)
+	ignore("0 disables this setting.", override, ceiling) // applies only to a property without a status
 	futureOnly.accept()
 	return expiry
 }
@@ -283,7 +286,12 @@ func listDeadLetterTemplates(rules []rule) []string {
 func listDeadLetterQueues(rules []rule) (list []destination.Destination) {
 	for _, template := range listDeadLetterTemplates(rules) {
 		name := trailingPlaceholders.ReplaceAllString(template, ".*.>")
-		if queues, err := parseDestinations(name, destination.Queue); err == nil && !strings.Contains(name, "{") {
+		hasOtherPlaceholder := strings.Contains(name, "{")
+		if hasOtherPlaceholder {
+			continue
+		}
+		queues, err := parseDestinations(name, destination.Queue)
+		if err == nil {
 			list = append(list, queues...)
 		}
 	}
@@ -310,7 +318,7 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 				"Baton redelivers it first. Remove the redelivery settings if that is unwanted.",
 		)
 	}
-	names := discardedNames(b)
+	names := parseDiscardedNames(b)
 	for _, name := range names {
 		for _, kind := range bothKinds {
 			match := destination.Destination{Kind: kind, Pattern: strings.HasSuffix(name, ">"), Name: name}
@@ -320,33 +328,36 @@ func (c *converter) parseDiscardingPlugin() (rules []rule) {
 	return rules
 }
 
-// discardedNames returns the destination names and patterns whose dead letters the plugin b discards. It
+// parseDiscardedNames returns the destination names and patterns whose dead letters the plugin b discards. It
 // sets the status of the plugin's properties.
-func discardedNames(b *node) []string {
+func parseDiscardedNames(b *node) []string {
 	dropAll := b.property("dropAll")
 	dropOnly := b.property("dropOnly")
-	var names []string
 	if dropAll.boolOr(true) && dropAll.isUsable() {
-		names = []string{">"}
 		dropAll.convert("All destinations discard dead letters.")
 		ignore("Has no effect unless dropAll is false.", dropOnly, b.property("dropTemporaryQueues"), b.property("dropTemporaryTopics"))
-	} else {
-		dropAll.convert("Only the destinations in dropOnly discard dead letters.")
-		for _, expression := range strings.Fields(dropOnly.textOr("")) {
-			switch m := namePattern.FindStringSubmatch(expression); {
-			case m == nil:
-				dropOnly.unsupported(
-					"Baton matches destinations with wildcards, not with regular expressions such as %s. "+
-						"It keeps their dead letters. Add rules with dead-letter.discard.",
-					expression,
-				)
-			case m[2] == "": // a name without the suffix \..* or \..+
-				names = append(names, strings.ReplaceAll(m[1], `\`, ""))
-			default:
-				names = append(names, strings.ReplaceAll(m[1], `\`, "")+".*.>")
-			}
-		}
-		dropOnly.convert("Discards the dead letters of: %s", strings.Join(names, ", "))
+		return []string{">"}
 	}
+
+	dropAll.convert("Only the destinations in dropOnly discard dead letters.")
+	var names []string
+	for _, expression := range strings.Fields(dropOnly.textOr("")) {
+		match := namePattern.FindStringSubmatch(expression)
+		if match == nil {
+			dropOnly.unsupported(
+				"Baton matches destinations with wildcards, not with regular expressions such as %s. "+
+					"It keeps their dead letters. Add rules with dead-letter.discard.",
+				expression,
+			)
+			continue
+		}
+		name := strings.ReplaceAll(match[1], `\`, "")
+		hasWildcardSuffix := match[2] != "" // \..* or \..+
+		if hasWildcardSuffix {
+			name += ".*.>"
+		}
+		names = append(names, name)
+	}
+	dropOnly.convert("Discards the dead letters of: %s", strings.Join(names, ", "))
 	return names
 }

@@ -232,10 +232,12 @@ func (c *converter) brokerWideRules() []rule {
 	topics := rule{match: matchAll(destination.Topic)}
 	c.convertSendTimeout(c.systemUsage(), &queues.settings, subscribersNeverBlock)
 	c.convertSendTimeout(c.systemUsage(), &topics.settings, subscribersMayBlock)
-	if p := c.broker.property("offlineDurableSubscriberTimeout"); p.millisOr(0) > 0 {
-		setRuleKey(p, &topics.settings, "", "offline-timeout", formatDuration(p.millisOr(0)))
+	offlineTimeout := c.broker.property("offlineDurableSubscriberTimeout")
+	duration := offlineTimeout.millisOr(0)
+	if duration > 0 {
+		setRuleKey(offlineTimeout, &topics.settings, "", "offline-timeout", formatDuration(duration))
 	} else {
-		p.notNeeded("This value disables the timeout, which is Baton's default.")
+		offlineTimeout.notNeeded("This value disables the timeout, which is Baton's default.")
 	}
 	return []rule{queues, topics}
 }
@@ -295,13 +297,15 @@ func ignore(explanation string, properties ...*node) {
 
 // parsePolicyEntry returns the settings of a policyEntry for one kind of destination.
 func (c *converter) parsePolicyEntry(b *node, kind destination.Kind) (settings mapping) {
-	if deadLetter := c.parseDeadLetterStrategy(b.property("deadLetterStrategy"), kind); len(deadLetter) > 0 {
+	deadLetter := c.parseDeadLetterStrategy(b.property("deadLetterStrategy"), kind)
+	if len(deadLetter) > 0 {
 		settings.set("dead-letter", deadLetter)
 	}
-	if p := b.property("prioritizedMessages"); p.boolOr(false) {
-		setRuleKey(p, &settings, "", "ignore-priority", false)
+	prioritized := b.property("prioritizedMessages")
+	if prioritized.boolOr(false) {
+		setRuleKey(prioritized, &settings, "", "ignore-priority", false)
 	} else {
-		ignore("With like: activemq, Baton ignores priorities by default.", p)
+		ignore("With like: activemq, Baton ignores priorities by default.", prioritized)
 	}
 	if p := b.property("expireMessagesPeriod"); p.hasValue("0") {
 		p.differs("Baton removes or dead-letters a message when it expires. With 0, ActiveMQ keeps it until it is due for delivery.")
@@ -386,7 +390,8 @@ func (c *converter) convertInactivity(entry *node, kind destination.Kind, settin
 // convertSlowSubscriber converts the pending message limit and the flow control of a topic.
 func (c *converter) convertSlowSubscriber(b *node, settings *mapping) {
 	flowControl := b.property("producerFlowControl")
-	if limit := c.parsePendingLimit(b); limit > 0 {
+	limit := c.parsePendingLimit(b)
+	if limit > 0 {
 		settings.set("slow-subscriber", mapping{{"action", "drop-oldest"}, {"messages", limit}})
 		ignore("The pending message limit drops messages instead of blocking producers.", flowControl)
 		c.convertSendTimeout(b, settings, subscribersNeverBlock)
@@ -411,12 +416,16 @@ func (c *converter) parsePendingLimit(entry *node) int64 {
 	if strategy != nil {
 		property = strategy.property("limit")
 		limit = property.intOr(noPendingLimit)
-	} else if strategy = strategies.bean("prefetchRatePendingMessageLimitStrategy"); strategy != nil {
+	} else {
+		strategy = strategies.bean("prefetchRatePendingMessageLimitStrategy")
+		if strategy == nil {
+			return 0
+		}
 		property = strategy.property("multiplier")
 		limit = c.parsePrefetchRateLimit(entry, strategy, property)
 	}
 
-	if strategy == nil || limit < 0 || !property.isUsable() {
+	if limit < 0 || !property.isUsable() {
 		strategy.setStatus(NotNeeded, nodeOnly, "Sets no limit, which is the default with like: activemq.")
 		property.notNeeded("A negative value means no limit.")
 		return 0
@@ -471,7 +480,9 @@ const (
 func (c *converter) convertSendTimeout(b *node, settings *mapping, subscribersBlock bool) {
 	immediate := b.property("sendFailIfNoSpace")
 	delayed := b.property("sendFailIfNoSpaceAfterTimeout")
+	// This applies only to the properties that still have no status on return.
 	defer ignore("This value does not change how long a send waits.", immediate, delayed)
+
 	_, inheritedTimeout := c.findSendTimeout(c.systemUsage())
 	property, timeout := c.findSendTimeout(b)
 	setsTimeout := timeout > 0 && property.parent == b
@@ -484,7 +495,7 @@ func (c *converter) convertSendTimeout(b *node, settings *mapping, subscribersBl
 		wait = formatDuration(timeout)
 		slowSubscriber.set("timeout", wait)
 	}
-	if !setsTimeout {
+	if !setsTimeout { // a property of b disables the inherited timeout
 		property = cmp.Or(immediate, delayed)
 	}
 	settings.set("limits", mapping{{"wait", wait}})
@@ -499,10 +510,10 @@ func (c *converter) convertSendTimeout(b *node, settings *mapping, subscribersBl
 // it. A policyEntry inherits each of the two properties from the systemUsage.
 func (c *converter) findSendTimeout(b *node) (p *node, timeout time.Duration) {
 	find := func(name string) *node { return cmp.Or(b.property(name), c.systemUsage().property(name)) }
-	p = find("sendFailIfNoSpace")
-	if p.boolOr(false) {
-		return p, time.Millisecond // Baton's 0 means no limit
+	immediate := find("sendFailIfNoSpace")
+	if immediate.boolOr(false) {
+		return immediate, time.Millisecond // Baton's 0 means no limit
 	}
-	p = find("sendFailIfNoSpaceAfterTimeout")
-	return p, p.millisOr(0)
+	delayed := find("sendFailIfNoSpaceAfterTimeout")
+	return delayed, delayed.millisOr(0)
 }

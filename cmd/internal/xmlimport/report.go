@@ -263,7 +263,8 @@ func (n *node) elementLabel() string {
 		return n.parent.elementLabel()
 	case n.name == "bean":
 		class := n.attribute("class").peekText()
-		return strings.TrimSpace(n.qualifiedName() + " " + class[strings.LastIndex(class, ".")+1:])
+		withoutPackage := class[strings.LastIndex(class, ".")+1:]
+		return strings.TrimSpace(n.qualifiedName() + " " + withoutPackage)
 	case n.name == "property":
 		return strings.TrimSpace(n.qualifiedName() + " " + n.propertyName())
 	}

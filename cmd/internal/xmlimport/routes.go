@@ -244,15 +244,17 @@ func (c *converter) parseVirtualTopic(b *node) importedRoute {
 // parseComposite returns the targets of a composite destination. If a target is unsupported, the
 // source keeps its messages, so that none is lost.
 func (c *converter) parseComposite(b *node) (r importedRoute) {
-	complete := !b.property("sendWhenNotMatched").boolOr(false)
+	hasUnsupportedPart := b.property("sendWhenNotMatched").boolOr(false)
 	for _, target := range b.property("forwardTo").beans() {
 		list := c.parseTarget(target)
+		if len(list) == 0 {
+			hasUnsupportedPart = true
+		}
 		r.To = append(r.To, list...)
-		complete = complete && len(list) > 0
 	}
 	forwardOnly := b.property("forwardOnly")
 	r.ForwardOnly = forwardOnly.boolOr(true) && forwardOnly.isUsable()
-	if r.ForwardOnly && !complete {
+	if r.ForwardOnly && hasUnsupportedPart {
 		r.ForwardOnly = false
 		c.warn(
 			b,
@@ -270,32 +272,39 @@ func (c *converter) parseComposite(b *node) (r importedRoute) {
 func (c *converter) parseTarget(b *node) (targets []any) {
 	destinations := b.destinationsOfBean() // nil for a filteredDestination
 	condition := ""
-	isFiltered := b.beanType() == "filteredDestination"
-	if isFiltered {
-		selectorProperty := b.property("selector")
-		destinations, _ = c.selectedDestinations(b)
-		condition = selectorProperty.textOr("")
-		_, err := selector.Parse(condition)
-		if condition != "" && err != nil {
-			selectorProperty.unsupported("Baton cannot use this selector: %v. Rewrite it with message properties.", err)
-		}
-		if condition == "" || destinations == nil || !selectorProperty.isUsable() {
-			b.unsupported("The target was omitted, because it has no usable selector or destination.")
-			return nil
-		}
-		selectorProperty.accept()
-		b.accept()
+	if b.beanType() == "filteredDestination" {
+		destinations, condition = c.parseFilteredDestination(b)
 	}
 	for _, d := range destinations {
-		switch {
-		case strings.Contains(d.Name, "{name}"):
+		if strings.Contains(d.Name, "{name}") {
 			b.unsupported("Baton reserves {name} in a target. Rename the destination.")
 			return nil
-		case !isFiltered:
+		}
+		if condition == "" {
 			targets = append(targets, d.String())
-		default:
+		} else {
 			targets = append(targets, mapping{{"destination", d.String()}, {"selector", condition}})
 		}
 	}
 	return targets
+}
+
+// parseFilteredDestination returns the destinations and the selector of a filteredDestination, and sets the
+// status of the bean. If either is missing or unusable, it returns neither.
+func (c *converter) parseFilteredDestination(b *node) (destinations []destination.Destination, condition string) {
+	selectorProperty := b.property("selector")
+	destinations, _ = c.selectedDestinations(b)
+	condition = selectorProperty.textOr("")
+	if condition != "" {
+		if _, err := selector.Parse(condition); err != nil {
+			selectorProperty.unsupported("Baton cannot use this selector: %v. Rewrite it with message properties.", err)
+		}
+	}
+	if condition == "" || destinations == nil || !selectorProperty.isUsable() {
+		b.unsupported("The target was omitted, because it has no usable selector or destination.")
+		return nil, ""
+	}
+	selectorProperty.accept()
+	b.accept()
+	return destinations, condition
 }

@@ -64,12 +64,14 @@ func (c *converter) entryRules(entry *node, settings func(*node, destination.Kin
 	list, nameProperty := c.selectedDestinations(entry)
 	if list == nil {
 		entry.unsupported("The entry was omitted, because it has no usable queue or topic.")
+		return nil
 	}
 	entry.accept()
 	for _, d := range list {
 		r := rule{match: d, entry: entry, name: d.Name}
-		if name := nameProperty.valueNode().rawText(); strings.Contains(name, ",") {
-			r.name = strings.TrimSpace(name)
+		fullName := nameProperty.valueNode().rawText()
+		if strings.Contains(fullName, ",") { // ActiveMQ orders the entry by the whole list
+			r.name = strings.TrimSpace(fullName)
 		}
 		rules = append(rules, r)
 	}
@@ -140,6 +142,7 @@ func reportTemporaryEntry(entry, flag *node, settings func(*node, destination.Ki
 func sortBySpecificity(rules []rule) (sorted []rule) {
 	visited := make([]bool, len(rules))
 	added := make([]bool, len(rules))
+	// visit adds the rules that must come before rule i, and then rule i.
 	var visit func(i int)
 	visit = func(i int) {
 		if visited[i] {
@@ -155,7 +158,8 @@ func sortBySpecificity(rules []rule) (sorted []rule) {
 				continue
 			}
 			visit(j)
-			if !added[j] { // j waits for i, so only their overlap can come first
+			isCycle := !added[j] // the visit of j began earlier and has not returned
+			if isCycle {
 				sorted = appendOverlap(sorted, rules, rules[i].match, []int{i, j})
 			}
 		}
@@ -176,38 +180,48 @@ const overlapsMax = 1000
 // rules of a cycle match a destination, ActiveMQ's own choice depends on hash codes.
 func appendOverlap(sorted, rules []rule, part destination.Destination, path []int) []rule {
 	last := rules[path[len(path)-1]]
-	part, ok := intersect(part, last.match)
+	overlap, ok := intersect(part, last.match)
 	tooMany := len(sorted) > len(rules)+overlapsMax
-	if !ok || tooMany || findCovering(sorted, part) >= 0 {
+	if !ok || tooMany || findCovering(sorted, overlap) >= 0 {
 		return sorted
 	}
+
+	// The rules that ActiveMQ prefers to last come first. One of them may cover the whole overlap.
 	for j := range rules {
 		if precedes(rules[j], last) && !slices.Contains(path, j) {
-			sorted = appendOverlap(sorted, rules, part, append(path, j))
+			sorted = appendOverlap(sorted, rules, overlap, append(path, j))
 		}
 	}
-	last.match = part
-	if findCovering(sorted, part) < 0 {
-		sorted = append(sorted, last)
+	if findCovering(sorted, overlap) >= 0 {
+		return sorted
 	}
-	return sorted
+	narrowed := last
+	narrowed.match = overlap
+	return append(sorted, narrowed)
 }
 
 // precedes reports whether ActiveMQ prefers a to b for a destination that both match. It follows
 // DestinationMap.chooseValue and ActiveMQDestination.compare of ActiveMQ 5.17: an exact name comes
 // first, a pattern comes after the names that it matches, and other names are in lexical order.
 func precedes(a, b rule) bool {
-	isExact := func(r rule) bool { return !r.match.Pattern && r.name == r.match.Name }
-	covers := func(r rule, name string) bool { return r.name == r.match.Name && filterMatches(r.name, name) }
-	switch {
-	case a.name == b.name || isExact(b):
+	isList := func(r rule) bool { return r.name != r.match.Name }
+	isExact := func(r rule) bool { return !r.match.Pattern && !isList(r) }
+	if a.name == b.name || isExact(b) {
 		return false
-	case isExact(a):
+	}
+	if isExact(a) {
 		return true
-	case covers(a, b.name) != covers(b, a.name):
-		return covers(b, a.name)
-	case covers(a, b.name): // ActiveMQ's choice is arbitrary
+	}
+
+	aCoversB := !isList(a) && filterMatches(a.name, b.name)
+	bCoversA := !isList(b) && filterMatches(b.name, a.name)
+	switch {
+	case aCoversB && bCoversA: // ActiveMQ's choice is arbitrary
 		return destination.Matches(b.name, a.name)
+	case aCoversB:
+		return false
+	case bCoversA:
+		return true
 	}
 	return a.name < b.name
 }

@@ -197,8 +197,12 @@ func renameAnonymousAccount(accounts []*account) {
 			continue
 		}
 		conflicts := func(other *account) bool { return other != a && other.name == a.name }
-		for i := 1; auth.CheckName(a.name) != nil || slices.ContainsFunc(accounts, conflicts); i++ {
-			a.name = strings.TrimSuffix(fmt.Sprintf("anonymous-%d", i), "-1") // anonymous, anonymous-2, ...
+		if auth.CheckName(a.name) == nil && !slices.ContainsFunc(accounts, conflicts) {
+			continue
+		}
+		a.name = "anonymous"
+		for suffix := 2; slices.ContainsFunc(accounts, conflicts); suffix++ {
+			a.name = fmt.Sprintf("anonymous-%d", suffix)
 		}
 	}
 }

@@ -52,6 +52,7 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 	authorizationMap.convert("Each user gets the permissions of all entries that list one of its groups.")
 	c.warnAboutStricterChecks(authorizationMap)
 	mapHasGroups := checkGroupClass(authorizationMap)
+	// Convert the entries even if their rules are discarded, so that each entry gets a status.
 	rules = c.convertAuthorizationEntries(authorizationMap, accounts)
 	if !mapHasGroups || len(plugins) > 1 {
 		return nil

@@ -44,9 +44,12 @@ func (c *converter) convertJAAS(plugin *node) []*account {
 	}
 
 	accounts := passwordAccounts(modules)
-	if guest := guestAccount(modules); guest != nil && allConverted {
+	guest := guestAccount(modules)
+	switch {
+	case guest == nil: // JAAS refuses clients without credentials
+	case allConverted:
 		accounts = append(accounts, guest)
-	} else if guest != nil {
+	default:
 		guest.source.unsupported(
 			"Another login module was not converted, so anonymous access is off. Resolve that module and import again.",
 		)
@@ -119,7 +122,9 @@ func (c *converter) loadLoginDomain(plugin *node) *node {
 		return nil
 	}
 	for _, other := range document.children {
-		other.notNeeded("The broker does not use this entry for password logins.")
+		if other != domain {
+			other.notNeeded("The broker does not use this entry for password logins.")
+		}
 	}
 	domain.accept()
 	c.documents = append(c.documents, document)
@@ -309,32 +314,44 @@ func guestAccount(modules []loginModule) *account {
 	}
 }
 
-// simulateLogin applies the JAAS control flags to a login, and returns the resulting groups. The
-// name and value of credentials are the user name and password. It is nil for a client that sends
-// no credentials, and has no kind for an unknown user.
-// ok reports whether the login succeeds.
+// simulateLogin applies the JAAS control flags to a login. It returns the resulting groups, and reports
+// whether the login succeeds. credentials is nil for a client that sends none.
 func simulateLogin(modules []loginModule, credentials *node) (groups []string, ok bool) {
-	isKnown := credentials != nil && credentials.kind != ""
-	isUser := func(user *node) bool {
-		return isKnown && user.name == credentials.name && user.value == credentials.value
-	}
 	for _, m := range modules {
-		switch {
-		case m.guest != nil && m.credentialsInvalidate && credentials != nil:
-			continue // JAAS ignores the module, even if it is required
-		case m.guest != nil:
-			groups = append(groups, m.guest.groups...)
-		case slices.ContainsFunc(m.users, isUser):
-			groups = append(groups, m.group[credentials.name]...)
-		case m.flag == "required" || m.flag == "requisite":
-			return nil, false
-		default:
+		isIgnored := m.guest != nil && m.credentialsInvalidate && credentials != nil
+		if isIgnored { // even if the module is required
 			continue
 		}
-		ok = true
-		if m.flag == "sufficient" {
-			break
+		moduleGroups, accepted := m.authenticate(credentials)
+		if !accepted {
+			if m.flag == "required" || m.flag == "requisite" {
+				return nil, false
+			}
+			continue
 		}
+		groups = append(groups, moduleGroups...)
+		if m.flag == "sufficient" {
+			return groups, true
+		}
+		ok = true // unless a later module is required and refuses the login
 	}
 	return groups, ok
+}
+
+// authenticate returns the groups that the module gives to a client, and reports whether it accepts the
+// client. The name and value of credentials are the user name and password. A nil node stands for a client
+// without credentials, and a node without a kind stands for an unknown user.
+func (m loginModule) authenticate(credentials *node) (groups []string, ok bool) {
+	if m.guest != nil {
+		return m.guest.groups, true
+	}
+	if credentials == nil || credentials.kind == "" {
+		return nil, false
+	}
+	for _, user := range m.users {
+		if user.name == credentials.name && user.value == credentials.value {
+			return m.group[user.name], true
+		}
+	}
+	return nil, false
 }

@@ -28,22 +28,23 @@ func (c *converter) findSecurityPlugins() (found securityPlugins) {
 	for _, plugin := range list.beans() {
 		entry := plugin.catalogEntry()
 		isHarmless := entry != nil && (entry.Status == NotNeeded || entry.Status == Warned)
-		if isHarmless && findEntry(pluginBeans, plugin.beanType()) == nil {
-			entry = nil // the name only resembles that of a harmless bean
+		beanType := plugin.beanType()
+		onlyResemblesHarmless := isHarmless && findEntry(pluginBeans, beanType) == nil
+		if onlyResemblesHarmless {
 			plugin.unsupported(noJavaClasses)
 		}
-		switch beanType := plugin.beanType(); {
+		switch {
 		case slices.Contains(authenticationPlugins, beanType):
 			found.authentication = append(found.authentication, plugin)
 		case beanType == "authorizationPlugin":
 			found.authorization = append(found.authorization, plugin)
 		case restrictingType.MatchString(beanType):
 			found.restricting = append(found.restricting, plugin)
-		case entry == nil:
+		case entry == nil || onlyResemblesHarmless:
 			found.unknown = append(found.unknown, plugin)
-			continue // a misspelled authorization plugin still contains its map
+			continue // search it below, because a misspelled authorization plugin still contains its map
 		}
-		search.visited[plugin] = true
+		search.visited[plugin] = true // the search skips a known plugin
 	}
 
 	// Other settings of the broker may add plugins.
@@ -97,17 +98,17 @@ func (s *restrictionSearch) visit(n *node, isListed bool) {
 	}
 	s.visited[n] = true
 	isNotation := n.role != roleBean || n.isCollection()
-	isListed = n == s.pluginList || (isListed && isNotation)
+	holdsPlugins := n == s.pluginList || (isListed && isNotation)
 	switch {
-	case isListed && s.namesMissingBean(n):
+	case holdsPlugins && s.namesMissingBean(n):
 		n.unsupported(noSuchBean)
 		s.found = append(s.found, n)
 	case restrictsAccess(n):
 		s.found = append(s.found, n)
 	default:
-		s.visit(n.target, isListed)
+		s.visit(n.target, holdsPlugins)
 		for _, child := range n.children {
-			s.visit(child, isListed)
+			s.visit(child, holdsPlugins)
 		}
 	}
 }

@@ -21,7 +21,8 @@ func (c *converter) convertSimpleAuthentication(plugin *node) (accounts []*accou
 	}
 	accounts = keepLastOfEachName(defined)
 
-	if anonymous := convertAnonymousAccess(plugin); anonymous != nil {
+	anonymous := convertAnonymousAccess(plugin)
+	if anonymous != nil {
 		accounts = append(accounts, anonymous)
 	}
 	return accounts
@@ -134,7 +135,8 @@ func mapEntries(property *node, explanation string) (entries []*node) {
 // It reports these beans as converted, or the entry as unsupported if there are none.
 func groupPrincipals(entry *node) (groups []string) {
 	for n := range entry.all() {
-		if b := cmp.Or(n.target, n); b.beanType() == "groupPrincipal" {
+		b := cmp.Or(n.target, n) // follow a reference
+		if b.beanType() == "groupPrincipal" {
 			groups = append(groups, b.argument("name", 0).textOr(""))
 			b.setStatus(Converted, withDescendants, "Selects the permissions of a user.")
 		}

@@ -180,11 +180,12 @@ func (c *converter) convertSessionTimeout(timeout *node) {
 	if _, err := strconv.Atoi(text); err == nil { // a plain number counts milliseconds
 		text += "ms"
 	}
-	if d, err := time.ParseDuration(strings.ReplaceAll(text, " ", "")); err == nil && d > 0 {
-		c.setKey(timeout, "zk-session-timeout", formatDuration(d))
-	} else {
+	d, err := time.ParseDuration(strings.ReplaceAll(text, " ", ""))
+	if err != nil || d <= 0 {
 		timeout.unsupported("The value is not a duration. Use a value such as 4s.")
+		return
 	}
+	c.setKey(timeout, "zk-session-timeout", formatDuration(d))
 }
 
 // convertZooKeeperPath sets zk-path to a path that differs from ActiveMQ's zkPath, p.

@@ -35,12 +35,14 @@ func (c *converter) convertTimeouts(list []connector) {
 // ignores, because it has another prefix or does not apply to the connector.
 func (t connector) transportOption(name string, applies bool) (found *node) {
 	for _, p := range t.uri.children {
-		if p.kind == Option && optionPrefix.ReplaceAllString(p.name, "") == name {
-			if applies && p.name == "transport."+name {
-				found = p
-			} else {
-				p.notNeeded(ignoredOption)
-			}
+		hasName := p.kind == Option && optionPrefix.ReplaceAllString(p.name, "") == name
+		if !hasName {
+			continue
+		}
+		if applies && p.name == "transport."+name {
+			found = p
+		} else {
+			p.notNeeded(ignoredOption)
 		}
 	}
 	return found
@@ -54,13 +56,16 @@ func (c *converter) convertHeartbeatGrace(list []connector) {
 	var options []*node
 	for _, t := range list {
 		option := t.transportOption("hbGracePeriodMultiplier", t.serves(portStomp))
+		if option == nil {
+			continue
+		}
 		multiplier, err := strconv.ParseFloat(option.textOr("1"), 64)
 		if err != nil || math.IsNaN(multiplier) || multiplier > multiplierMax {
 			option.unsupported("Baton needs a number up to %d. Set heartbeat-grace in %s.", multiplierMax, ConfigName)
-		} else if option != nil {
-			largest = max(largest, multiplier)
-			options = append(options, option)
+			continue
 		}
+		largest = max(largest, multiplier)
+		options = append(options, option)
 	}
 	for _, option := range options {
 		c.setKey(option, "heartbeat-grace", int64(math.Ceil(2*largest)))

@@ -51,8 +51,9 @@ func (c *converter) reportWebServer() {
 		}
 	}
 	for file, owner := range owners {
-		owner.differs(noWebServer)
-		if paths[file] != nil {
+		if paths[file] == nil {
+			owner.differs(noWebServer)
+		} else {
 			owner.differs("%s Baton does not serve %s either.", noWebServer, strings.Join(paths[file], ", "))
 		}
 	}

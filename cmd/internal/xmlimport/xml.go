@@ -30,24 +30,43 @@ var (
 	attributeSpaces     = strings.NewReplacer("\n", " ", "\t", " ")
 )
 
-// decodeText converts an XML file to UTF-8 with Unix line breaks. It detects the encoding as
-// described in appendix F of the XML specification.
+// decodeText converts an XML file to UTF-8 with Unix line breaks and without a byte order mark.
 func decodeText(data []byte) (string, error) {
-	var enc encoding.Encoding = encoding.Nop
-	switch declared := encodingDeclaration.FindSubmatch(data); {
-	case bytes.HasPrefix(data, []byte("\xff\xfe")), bytes.HasPrefix(data, []byte("<\x00")):
-		enc = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
-	case bytes.HasPrefix(data, []byte("\xfe\xff")), bytes.HasPrefix(data, []byte("\x00<")):
-		enc = unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
-	case declared != nil && !strings.HasPrefix(strings.ToLower(string(declared[1])), "utf"):
-		var err error
-		enc, err = htmlindex.Get(string(declared[1]))
-		if err != nil {
-			return "", fmt.Errorf("unknown encoding %q: convert the file to UTF-8", declared[1])
-		}
+	enc, err := detectEncoding(data)
+	if err != nil {
+		return "", err
 	}
-	data, err := enc.NewDecoder().Bytes(data)
-	return lineBreaks.Replace(strings.TrimPrefix(string(data), "\ufeff")), err
+	decoded, err := enc.NewDecoder().Bytes(data)
+	if err != nil {
+		return "", err
+	}
+	return lineBreaks.Replace(strings.TrimPrefix(string(decoded), "\ufeff")), nil
+}
+
+// detectEncoding returns the encoding of an XML file, as described in appendix F of the XML specification.
+// The result for UTF-8 is [encoding.Nop].
+func detectEncoding(data []byte) (encoding.Encoding, error) {
+	// A file in UTF-16 starts with a byte order mark, or with "<" as two bytes.
+	switch {
+	case bytes.HasPrefix(data, []byte("\xff\xfe")), bytes.HasPrefix(data, []byte("<\x00")):
+		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), nil
+	case bytes.HasPrefix(data, []byte("\xfe\xff")), bytes.HasPrefix(data, []byte("\x00<")):
+		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM), nil
+	}
+
+	declaration := encodingDeclaration.FindSubmatch(data)
+	if declaration == nil {
+		return encoding.Nop, nil
+	}
+	name := string(declaration[1])
+	if strings.HasPrefix(strings.ToLower(name), "utf") { // the first bytes have ruled out UTF-16
+		return encoding.Nop, nil
+	}
+	enc, err := htmlindex.Get(name)
+	if err != nil {
+		return nil, fmt.Errorf("unknown encoding %q: convert the file to UTF-8", name)
+	}
+	return enc, nil
 }
 
 // xmlParser builds the nodes of one document. Package xml never loads DTDs or external entities.
@@ -84,13 +103,7 @@ func parseXML(file string, data []byte) (*node, error) {
 		texts:    map[*node]*pendingText{},
 	}
 	p.decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // already decoded
-	for err == nil {
-		err = p.readToken()
-	}
-	if err == io.EOF && document.root() == nil {
-		err = errors.New("the file has no root element")
-	}
-	if err != io.EOF {
+	if err := p.readDocument(); err != nil {
 		line, _ := p.decoder.InputPos()
 		return nil, fmt.Errorf("%s:%d: malformed XML: %s", file, line, p.describeError(err))
 	}
@@ -114,6 +127,23 @@ func (p *xmlParser) describeError(err error) string {
 	return syntax.Msg
 }
 
+// readDocument adds all tokens to the document, and checks that it has a root element.
+func (p *xmlParser) readDocument() error {
+	for {
+		err := p.readToken()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if p.document.root() == nil {
+		return errors.New("the file has no root element")
+	}
+	return nil
+}
+
 // readToken adds the next token to the document. It returns io.EOF at the end.
 func (p *xmlParser) readToken() error {
 	start := p.decoder.InputOffset()
@@ -131,15 +161,18 @@ func (p *xmlParser) readToken() error {
 		p.depth--
 	case xml.CharData:
 		leadingSpace := strings.TrimSuffix(source, strings.TrimLeft(source, " \t\n"))
-		return p.addText(string(t), line+strings.Count(leadingSpace, "\n"))
+		firstTextLine := line + strings.Count(leadingSpace, "\n")
+		return p.addText(string(t), firstTextLine)
 	case xml.Directive:
-		if !bytes.HasPrefix(t, []byte("DOCTYPE")) || len(p.document.children) > 0 {
+		isLeadingDoctype := bytes.HasPrefix(t, []byte("DOCTYPE")) && len(p.document.children) == 0
+		if !isLeadingDoctype {
 			return errors.New("unexpected <! declaration: a comment starts with <!--")
 		}
 		doctype := p.document.add(&node{kind: Doctype, name: "DOCTYPE", line: line})
 		p.decoder.Entity, err = parseDoctype(doctype, string(t), p.text)
+		return err
 	}
-	return err
+	return nil
 }
 
 // openElement adds an element and its attributes. source is the start tag, which begins on line.
@@ -155,7 +188,8 @@ func (p *xmlParser) openElement(t xml.StartElement, source string, line int) err
 		return fmt.Errorf("<%s> has more than %d attributes", t.Name.Local, attributesMax)
 	}
 	nameEnd := strings.IndexAny(source, " \t\n/>")
-	p.current = p.current.add(newNamedNode(Element, t.Name, source[1:nameEnd], line))
+	qualifiedName := source[len("<"):nameEnd]
+	p.current = p.current.add(newNamedNode(Element, t.Name, qualifiedName, line))
 	return p.addAttributes(t, source[nameEnd:], line)
 }
 
@@ -174,7 +208,7 @@ func (p *xmlParser) addAttributes(t xml.StartElement, source string, line int) e
 		name := source[from:to]
 		line += strings.Count(source[offset:from], "\n")
 		offset = from
-		followsSpace := strings.ContainsAny(source[max(from-1, 0):from], " \t\n")
+		followsSpace := from > 0 && strings.ContainsRune(" \t\n", rune(source[from-1]))
 		if !followsSpace {
 			return fmt.Errorf("<%s> needs a space before the attribute %s", p.current.qualifiedName(), name)
 		}
