@@ -183,7 +183,7 @@ func injectPlan(ctx context.Context, cfg Config, c *cluster.Cluster, began time.
 			break
 		}
 		started++
-		earlier := undoable
+		earlier := undoable // without this fault and later ones
 		done := make(chan struct{})
 		if f.Verb().Undo != "" {
 			undoable = append(undoable, done)

@@ -312,8 +312,8 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 		return err
 	}
 	from := disconnected.Flushed
-	b.report.Behind = end - min(from, end)
-	checkpoint := b.newRateCheckpoint() // start time to use if the catch-up ends before the first poll
+	b.report.Behind = end - min(from, end) // 0 if the follower is ahead
+	checkpoint := b.newRateCheckpoint()    // start time to use if the catch-up ends before the first poll
 	if err := b.cluster.Start(b.report.Follower); err != nil {
 		return err
 	}
@@ -322,7 +322,8 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	for {
 		follower, end := followerStatus(b.cluster.Poll(ctx), b.report.Follower)
 		// Also check the position, because the reported state may be stale.
-		caughtUp := follower.State == adminapi.StateInSync && follower.Flushed >= from+b.report.Behind
+		target := from + b.report.Behind
+		caughtUp := follower.State == adminapi.StateInSync && follower.Flushed >= target
 		switch {
 		case caughtUp:
 			return b.recordCatchUp(ctx, checkpoint, follower.Flushed-from)

@@ -48,8 +48,10 @@ func (c idleClients) sendAll(ctx context.Context) (wait func() (last time.Time, 
 	}
 	return func() (time.Time, error) {
 		err := sends.Wait()
-		// MaxFunc panics on an empty list, so add the zero time.
-		return slices.MaxFunc(append(receiptTimes, time.Time{}), time.Time.Compare), err
+		if len(receiptTimes) == 0 {
+			return time.Time{}, err
+		}
+		return slices.MaxFunc(receiptTimes, time.Time.Compare), err
 	}
 }
 

@@ -119,7 +119,8 @@ func (c *Cluster) do(ctx context.Context, verb, target string, watched bool) err
 		after := c.defects()
 		c.updateExercise(func(e *fault.Exercise) { e.Record(v, target, before, after) })
 	}()
-	return actions()[v.Name](ctx, c, v, target)
+	perform := actions()[v.Name]
+	return perform(ctx, c, v, target)
 }
 
 // Arguments of recordFault.

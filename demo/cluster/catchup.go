@@ -66,10 +66,11 @@ func (c *Cluster) startNamed(ctx context.Context, v fault.Verb, name string) err
 	m, err := c.findMember(name)
 	isNode := err == nil
 	if !isNode || !v.Watched || p.Status().State.Alive() {
-		return p.Start()
+		return p.Start() // fails if the process is alive
 	}
 	for time.Since(p.Status().Since) < minDowntime {
-		if c.reasonAgainstLimit(m) != "" || p.Status().State.Alive() {
+		willBeLimited := c.reasonAgainstLimit(m) == ""
+		if !willBeLimited || p.Status().State.Alive() { // another action may start the node meanwhile
 			break
 		}
 		if !sleep.For(ctx, limitInterval) {
@@ -115,15 +116,16 @@ func (c *Cluster) startLimited(v fault.Verb, m *member) error {
 	return nil
 }
 
-// runLimit adjusts the limit of a node until the node is in sync, the process pid exits, the time is up,
-// the leader no longer lists the node, or the cluster closes. It returns "" in these cases, and otherwise
-// the reason why the limit must end early.
+// runLimit adjusts the bandwidth limit of a node during its catch-up. If the limit must end early, it returns
+// the reason. It returns "" when the node is in sync, the process pid exits, the time is up, the leader no
+// longer lists the node, or the cluster closes.
 func (c *Cluster) runLimit(m *member, pid int) (reason string) {
 	deadline := time.Now().Add(connectTimeout)
 	catchUpBegan := false
 	for sleep.For(c.ctx, limitInterval) && time.Now().Before(deadline) {
-		// End the limit if the process has exited or there is a reason against the limit.
-		if p := m.proc.Status(); p.PID != pid || !p.State.Alive() {
+		process := m.proc.Status()
+		exited := process.PID != pid || !process.State.Alive()
+		if exited {
 			return ""
 		}
 		if reason := c.reasonAgainstLimit(m); reason != "" {
@@ -299,13 +301,16 @@ func (m *member) currentStatus() *adminapi.Status {
 // A watched restart keeps a node down for a while and limits its catch-up; see [Cluster.DoWatched].
 func restartProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	if !v.Watched {
-		return onProcess((*supervisor.Process).Restart)(ctx, c, v, name)
+		restart := onProcess((*supervisor.Process).Restart)
+		return restart(ctx, c, v, name)
 	}
-	if err := onProcess((*supervisor.Process).Stop)(ctx, c, v, name); err != nil {
+	stop := onProcess((*supervisor.Process).Stop)
+	if err := stop(ctx, c, v, name); err != nil {
 		return err
 	}
-	if err := c.startNamed(ctx, v, name); !errors.Is(err, supervisor.ErrRunning) { // another action may have started it
-		return err
+	err := c.startNamed(ctx, v, name)
+	if errors.Is(err, supervisor.ErrRunning) { // another action has started it
+		return nil
 	}
-	return nil
+	return err
 }

@@ -135,7 +135,8 @@ func (c *Cluster) WaitStarted(ctx context.Context) error {
 		if err := c.checkCrashes(); err != nil {
 			return err
 		}
-		if leader, _ := c.tracker.Leader(); leader != "" || c.faultInjected.Load() {
+		leader, _ := c.tracker.Leader()
+		if leader != "" || c.faultInjected.Load() { // a fault may prevent the election
 			return nil
 		}
 		if time.Now().After(deadline) {
@@ -192,7 +193,7 @@ func (c *Cluster) createMembers() error {
 		return err
 	}
 	c.zk = zk
-	c.addMembers()
+	c.topology.Load().members = c.configuredMembers() // the topology is mutable until Open returns
 	for _, m := range c.members() {
 		if err := c.openProxies(m, zk.addresses); err != nil {
 			return err
@@ -206,15 +207,17 @@ func (c *Cluster) createMembers() error {
 	return nil
 }
 
-// addMembers adds a member with a name and listen addresses to the topology for each configured node.
-func (c *Cluster) addMembers() {
+// configuredMembers returns a new member with a name and listen addresses for each configured node.
+func (c *Cluster) configuredMembers() []*member {
+	var members []*member
 	for i := range c.cfg.Nodes {
 		m := &member{name: c.nodeName(i), changed: make(chan struct{}, 1)}
 		for _, id := range listener.All() {
 			m.addresses[id] = loopbackAddr(nodePort(c.cfg.BasePort, i, id))
 		}
-		c.topology.Load().members = append(c.members(), m)
+		members = append(members, m)
 	}
+	return members
 }
 
 // createNodeProcess creates the process and the admin client of a member. The proxies must be open, because

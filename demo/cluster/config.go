@@ -186,16 +186,19 @@ const portsStep = 100
 // NextPorts is not set, it returns an error that suggests the next free range. The returned listener keeps
 // other demos from using the range until the caller closes it.
 func (c Config) reservePorts() (base int, reservation net.Listener, err error) {
-	var firstTaken *ensemble.Port
-	const rangesMax = 100
-	lastBase := min(basePortMax, c.BasePort+(rangesMax-1)*portsStep)
-	for base = c.BasePort; base <= lastBase; base += portsStep {
+	reservation, firstTaken := c.tryReservePorts(c.BasePort)
+	if firstTaken == nil {
+		return c.BasePort, reservation, nil
+	}
+
+	const furtherRangesMax = 99
+	lastBase := min(basePortMax, c.BasePort+furtherRangesMax*portsStep)
+	for base = c.BasePort + portsStep; base <= lastBase; base += portsStep {
 		reservation, taken := c.tryReservePorts(base)
 		if taken != nil {
-			firstTaken = cmp.Or(firstTaken, taken)
 			continue
 		}
-		if firstTaken == nil || c.NextPorts {
+		if c.NextPorts {
 			return base, reservation, nil
 		}
 		reservation.Close()

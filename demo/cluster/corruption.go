@@ -76,7 +76,8 @@ func whilePaused(do action) action {
 		if err := m.proc.Pause(); err != nil {
 			return err
 		}
-		return errors.Join(do(ctx, c, v, m.name), m.proc.Resume())
+		err := do(ctx, c, v, m.name)
+		return errors.Join(err, m.proc.Resume())
 	})
 }
 

@@ -100,12 +100,12 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 		}
 	}
 	text := defaultText
-	node := name
+	affectedNode := name
 	if name == "" {
 		text = v.Name
-		node, _ = c.tracker.Leader()
+		affectedNode, _ = c.tracker.Leader()
 	}
-	c.recordFault(v, name, text, node)
+	c.recordFault(v, name, text, affectedNode)
 	trigger := time.Now().Format(time.RFC3339Nano) // a node reacts to each new value
 	return forEachParallel(targets, func(m *member) error {
 		return m.proc.ExpectExit(powerLossTimeout, func() error {

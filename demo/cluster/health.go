@@ -50,10 +50,16 @@ func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 		health.Leader = found.Leader.Node
 		health.Epoch = found.Leader.Epoch
 	}
+	if !health.OK {
+		return health
+	}
+
+	// Also require the status of every node, because callers go on to query all nodes.
 	for _, p := range found.Problems {
-		if health.OK && p.Kind == problem.StatusUnavailable { // callers go on to query every node
+		if p.Kind == problem.StatusUnavailable {
 			health.OK = false
 			health.Problem = p.Label + " " + p.Cause
+			break
 		}
 	}
 	return health

@@ -137,10 +137,11 @@ func killAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 	leader, _ := c.tracker.Leader()
 	c.recordFault(v, noTarget, "kill all", leader)
 	return c.forEachMember(func(m *member) error {
-		if err := m.proc.Kill(); !errors.Is(err, supervisor.ErrNotRunning) {
-			return err
+		err := m.proc.Kill()
+		if errors.Is(err, supervisor.ErrNotRunning) {
+			return nil
 		}
-		return nil
+		return err
 	})
 }
 
@@ -158,7 +159,8 @@ func startAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 // resumeProcess resumes the named process, or every paused process if name is empty.
 func resumeProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	if name != "" {
-		return onProcess((*supervisor.Process).Resume)(ctx, c, v, name)
+		resume := onProcess((*supervisor.Process).Resume)
+		return resume(ctx, c, v, name)
 	}
 	c.recordFault(v, noTarget, "resume every paused process", noFailover)
 	errs := []error{c.forEachMember(func(m *member) error { return resumePaused(m.proc) })}

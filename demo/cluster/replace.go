@@ -123,7 +123,9 @@ func (c *Cluster) CompleteReplacement(ctx context.Context) error {
 	joining := c.replacementName(lost)
 	var changeErr error
 	for {
-		if leader, err := c.findMember(c.Health(ctx).Leader); err == nil {
+		leader, err := c.findMember(c.Health(ctx).Leader)
+		hasLeader := err == nil
+		if hasLeader {
 			status := c.pollStatus(ctx, leader).Status
 			if isReplaced(status, lost, joining) {
 				break

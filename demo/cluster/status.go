@@ -84,9 +84,8 @@ func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
 	if s.State != adminapi.StateServing || !hasTooFewMembers {
 		return
 	}
-	missing := slices.DeleteFunc(c.NodeNames(), func(id string) bool {
-		return id == s.Node || slices.ContainsFunc(s.Followers, func(f adminapi.Follower) bool { return f.Node == id })
-	})
+	isMember := func(id string) bool { return id == s.Node || s.FollowerByID(id) != nil }
+	missing := slices.DeleteFunc(c.NodeNames(), isMember)
 	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
 	defer cancel()
 	_, _ = leader.api.ChangeMembers(ctx, missing, nil) // after an error, the next status poll tries again

@@ -36,18 +36,19 @@ func (c *Cluster) KillLeaderWithUnequalLogs(ctx context.Context, leader, ahead s
 	surplus := behind[min(len(behind), belowQuorum):]
 	for _, m := range c.members() {
 		if slices.Contains(surplus, m.name) {
-			defer m.healLinks()
+			defer m.healLinks() // after the election
 			for _, p := range m.zk {
 				p.Partition(tcpproxy.PartitionSilent)
 			}
 		}
 	}
 
-	err := c.createUnequalLogs(ctx, l, leader, ahead, behind)
-	_, epoch := c.tracker.Leader()
-	if err == nil {
-		err = c.Do(ctx, "kill", leader)
+	if err := c.createUnequalLogs(ctx, l, leader, ahead, behind); err != nil {
+		c.resetLinks()
+		return err
 	}
+	_, epoch := c.tracker.Leader()
+	err := c.Do(ctx, "kill", leader)
 	c.resetLinks()
 	if err != nil || len(surplus) == 0 {
 		return err

@@ -54,18 +54,19 @@ const contextBytes = 32
 // flipBit inverts one bit of a file in place. The range stable must contain the bit, and must be one that a
 // healthy node never rewrites.
 func flipBit(path string, stable byteRange, offset int64, bit int) (Damage, error) {
+	// The damage counts as present while the bytes in this window stay unchanged.
 	window := byteRange{max(stable.from, offset-contextBytes), min(stable.to, offset+contextBytes)}
 	damaged, err := readRange(path, window)
 	if err != nil {
 		return Damage{}, err
 	}
-	target := damaged[offset-window.from:][:1]
-	target[0] ^= 1 << bit
+	index := offset - window.from
+	damaged[index] ^= 1 << bit
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return Damage{}, err
 	}
-	_, writeErr := f.WriteAt(target, offset)
+	_, writeErr := f.WriteAt([]byte{damaged[index]}, offset)
 	damage := Damage{
 		Text: fmt.Sprintf("flipped bit %d of byte %d in %s", bit, offset, filepath.Base(path)),
 		present: func() bool {

@@ -23,7 +23,8 @@ func CopyDir(dir string, _ *rand.Rand) (Damage, error) {
 	target := CopyPath(dir)
 	var err error
 	for range copyAttempts {
-		if err = copyUnchanged(dir, target); err == nil {
+		err = copyUnchanged(dir, target)
+		if err == nil {
 			return Damage{Text: "copied the data directory to " + filepath.Base(target)}, nil
 		}
 	}
@@ -59,10 +60,11 @@ func listVersions(dir string) (versions []string, err error) {
 			return err
 		}
 		info, err := e.Info()
-		if err == nil {
-			versions = append(versions, fmt.Sprintln(path, info.Size(), info.ModTime().UnixNano()))
+		if err != nil {
+			return err
 		}
-		return err
+		versions = append(versions, fmt.Sprintln(path, info.Size(), info.ModTime().UnixNano()))
+		return nil
 	})
 	return versions, err
 }

@@ -55,14 +55,15 @@ func (c Config) withDefaults() Config {
 // Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
 	c = c.withDefaults()
+	highestBasePort := 65535 - portStep*c.Servers
 	switch {
 	case c.Servers < 1 || c.Servers > serversMax || c.Servers%2 == 0:
 		return fmt.Errorf("%w: %d servers requested; use 1, 3, 5 or %d, because an even number adds no fault tolerance",
 			ErrConfig, c.Servers, serversMax)
 	case c.Dir == "":
 		return fmt.Errorf("%w: a directory is required", ErrConfig)
-	case c.BasePort < 1 || c.BasePort+portStep*c.Servers > 65535:
-		return fmt.Errorf("%w: base port %d must be between 1 and %d", ErrConfig, c.BasePort, 65535-portStep*c.Servers)
+	case c.BasePort < 1 || c.BasePort > highestBasePort:
+		return fmt.Errorf("%w: base port %d must be between 1 and %d", ErrConfig, c.BasePort, highestBasePort)
 	case c.StopTimeout < 0:
 		return fmt.Errorf("%w: stop timeout %v must not be negative", ErrConfig, c.StopTimeout)
 	}

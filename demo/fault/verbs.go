@@ -486,9 +486,10 @@ func StorageVerbs() []Verb {
 
 // FindVerb returns the action with the given name and reports whether it exists.
 func FindVerb(name string) (Verb, bool) {
-	all := Verbs()
-	if i := slices.IndexFunc(all, func(v Verb) bool { return v.Name == name }); i >= 0 {
-		return all[i], true
+	for _, v := range Verbs() {
+		if v.Name == name {
+			return v, true
+		}
 	}
 	return Verb{}, false
 }

@@ -319,11 +319,11 @@ func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, arrivals 
 // checkSchedule checks that no copy of a scheduled message arrived early. The arrival times must be
 // sorted.
 func (ch *checker) checkSchedule(m *Message, place string, arrivals []time.Duration) {
-	stored, _ := m.storeInterval()
+	delayBegan, _ := m.storeInterval()
 	if m.Transaction != nil {
-		stored = m.Sends[0].Began // the scheduling delay starts at the SEND, not at the COMMIT
+		delayBegan = m.Sends[0].Began // the scheduling delay starts at the SEND, not at the COMMIT
 	}
-	firstDue := stored + cmp.Or(m.Delay, m.Period)
+	firstDue := delayBegan + cmp.Or(m.Delay, m.Period) // without a delay, the first copy is due after one period
 	for i, arrival := range arrivals {
 		due := firstDue + time.Duration(i)*m.Period
 		if arrival < due-clockSlack {
@@ -479,7 +479,8 @@ func (ch *checker) checkSettlements(m *Message, place string, d, next *Delivery)
 		}
 		if outcome == InDoubt && s.Transaction != nil {
 			effect := fmt.Sprintf("the ACK of message %d from %s", m.Number, place)
-			ch.commitEvidence(s.Transaction, m).addEffect(next == nil, effect)
+			tookEffect := next == nil
+			ch.commitEvidence(s.Transaction, m).addEffect(tookEffect, effect)
 		}
 	}
 	return acked
@@ -512,10 +513,10 @@ func (ch *checker) mayLoseMessages(place string) bool {
 // checkDeadLetter checks that a message was dead-lettered only after it exceeded the redelivery
 // limit or expired.
 func (ch *checker) checkDeadLetter(m *Message, place string, deliveries []*Delivery) {
-	// The message must not outlast the redelivery limit.
+	// The message must be dead-lettered when it exceeds the redelivery limit.
 	nacks, confirmedNacks := countNacks(deliveries)
 	maxRedeliveries, limited := ch.h.Redeliveries[place]
-	maxFailures := maxRedeliveries + 1
+	maxFailures := maxRedeliveries + 1 // including the first delivery
 	lostConnections := ch.h.Losses[place]
 	toleratedNacks := maxFailures + lostConnections
 	if limited && confirmedNacks > toleratedNacks {

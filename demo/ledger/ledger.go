@@ -137,6 +137,9 @@ type producer struct {
 	highest    uint64            // highest sequence number received
 }
 
+// seqAt returns the sequence number of p.entries[i]. The entries start right after p.base.
+func (p *producer) seqAt(i int) uint64 { return p.base + 1 + uint64(i) }
+
 // slideWindow evicts the older half of the entries when their number reaches 2*window. It keeps the
 // unfinished messages among them in a separate map.
 func (p *producer) slideWindow() {
@@ -144,8 +147,9 @@ func (p *producer) slideWindow() {
 		return
 	}
 	for i := range window {
-		if e := p.entries[i]; !e.complete() {
-			p.incomplete[p.base+uint64(i)+1] = &e
+		e := p.entries[i] // a copy, because the slice is overwritten below
+		if !e.complete() {
+			p.incomplete[p.seqAt(i)] = &e
 		}
 	}
 	for seq, e := range p.incomplete {
@@ -356,7 +360,7 @@ func (l *Ledger) missingLocked(limit int) []Key {
 		slices.SortFunc(keys, func(a, b Key) int { return cmp.Compare(a.Seq, b.Seq) })
 		for i, e := range p.entries {
 			if e.outstanding() {
-				keys = append(keys, Key{Producer: number, Seq: p.base + uint64(i) + 1})
+				keys = append(keys, Key{Producer: number, Seq: p.seqAt(i)})
 			}
 		}
 		missing = append(missing, keys...)
@@ -379,15 +383,7 @@ func (l *Ledger) Overdue(now time.Time) (lost uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now.Sub(l.lostAfterUpdated) >= time.Second {
-		limits := map[Key]uint64{}
-		for _, k := range l.missingLocked(overdueMax) {
-			// The message may wait behind the whole backlog, so only deliveries beyond that overtake it.
-			limits[k] = l.sum.Received + l.sum.Outstanding + overdueAfter
-			if l.isOvertaken(k) { // an overtaken message keeps its limit from the previous refresh
-				limits[k] = cmp.Or(l.lostAfter[k], limits[k])
-			}
-		}
-		l.lostAfter = limits
+		l.lostAfter = l.overdueLimitsLocked()
 		l.lostAfterUpdated = now
 	}
 	for k, limit := range l.lostAfter {
@@ -398,6 +394,22 @@ func (l *Ledger) Overdue(now time.Time) (lost uint64) {
 		}
 	}
 	return lost
+}
+
+// overdueLimitsLocked returns, for each outstanding message, the total of received messages above which it
+// counts as lost. An overtaken message keeps its limit from l.lostAfter. The caller must hold l.mu.
+func (l *Ledger) overdueLimitsLocked() map[Key]uint64 {
+	// A message may wait behind the whole backlog, so only deliveries beyond that overtake it.
+	newLimit := l.sum.Received + l.sum.Outstanding + overdueAfter
+	limits := map[Key]uint64{}
+	for _, k := range l.missingLocked(overdueMax) {
+		if l.isOvertaken(k) {
+			limits[k] = cmp.Or(l.lostAfter[k], newLimit)
+		} else {
+			limits[k] = newLimit
+		}
+	}
+	return limits
 }
 
 // isOvertaken reports whether a later message from the same producer has been received.

@@ -218,17 +218,17 @@ func syncQuorumLesson() Lesson {
 	}, keepsMessages)
 }
 
-// Values of the parameter loses of syncLesson and powerLesson.
+// Values of the parameter expectsLoss of syncLesson and powerLesson.
 const (
 	losesMessages = true
 	keepsMessages = false
 )
 
-// syncLesson adds the steps that partition the leader to l. The argument loses says whether the sync
+// syncLesson adds the steps that partition the leader to l. The argument expectsLoss says whether the sync
 // mode of l then loses confirmed messages.
-func syncLesson(l Lesson, loses bool) Lesson {
+func syncLesson(l Lesson, expectsLoss bool) Lesson {
 	promise := "A send is confirmed after a quorum (2 of 3 nodes) has the message on disk."
-	if loses {
+	if expectsLoss {
 		promise = "A send is confirmed as soon as the leader has the message on its own disk. " +
 			"This policy is faster, but is no safer than a single broker."
 	}
@@ -236,16 +236,16 @@ func syncLesson(l Lesson, loses bool) Lesson {
 		return []Step{
 			policyIntroStep(l.Sync, promise),
 			backlogStep(),
-			isolateUnderPolicyStep(loses),
+			isolateUnderPolicyStep(expectsLoss),
 			healPartitionStep(),
-			countLossStep(loses),
+			countLossStep(expectsLoss),
 		}
 	}
 	return l
 }
 
-// isolateUnderPolicyStep partitions the leader. loses says whether the sync mode then loses confirmed messages.
-func isolateUnderPolicyStep(loses bool) Step {
+// isolateUnderPolicyStep partitions the leader. expectsLoss says whether the sync mode then loses confirmed messages.
+func isolateUnderPolicyStep(expectsLoss bool) Step {
 	return Step{
 		Title: "Isolate the leader",
 		Story: "A network partition separates the leader from the followers and from ZooKeeper. " +
@@ -253,7 +253,7 @@ func isolateUnderPolicyStep(loses bool) Step {
 			"The followers elect a new leader, which lacks the old leader's latest messages.",
 		Question: "Will confirmed messages be lost?",
 		Choices:  []string{"no", "yes, the messages that only the isolated leader has"},
-		Answer:   choiceIndex(loses),
+		Answer:   choiceIndex(expectsLoss),
 		Verb:     VerbIsolateAndSend,
 		Target:   rememberLeader,
 		Checks: []Check{
@@ -283,8 +283,8 @@ func healPartitionStep() Step {
 	}
 }
 
-// countLossStep returns a step that waits until the message counts have been stable for three seconds, and
-// until messages are missing if and only if expectsLoss is true.
+// countLossStep returns a step that waits until the message counts have been stable for three seconds. If
+// expectsLoss is true, a confirmed message must then be missing. Otherwise, none may be missing.
 func countLossStep(expectsLoss bool) Step {
 	text := "no confirmed message is missing"
 	if expectsLoss {

@@ -148,8 +148,11 @@ func describeWinner(s *Observation) string {
 // an epoch. second is "" if there is no runner-up.
 func findLogEnds(s *Observation, winner string, epoch uint64) (winnerEnd uint64, second string, secondEnd uint64) {
 	for _, e := range s.NewEvents() {
+		if e.Kind != adminapi.KindSealed || e.Epoch != epoch {
+			continue
+		}
 		end, err := strconv.ParseUint(e.Fields["position"], 10, 64)
-		if e.Kind != adminapi.KindSealed || e.Epoch != epoch || err != nil {
+		if err != nil {
 			continue
 		}
 		if e.Node == winner {

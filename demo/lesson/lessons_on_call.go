@@ -213,8 +213,9 @@ func (inc incident) wrongRemedySteps() (steps []Step) {
 	return steps
 }
 
-// wrongRemedyStep returns a step that tries an action and checks that the incident continues. i is the
-// number of wrong actions before this one.
+// wrongRemedyStep returns a step that tries an action and checks that the incident continues. The action is
+// a verb, optionally followed by a space and the key of its target in Observation.Notes. i is the number of
+// wrong actions before this one.
 func (inc incident) wrongRemedyStep(action string, i int) Step {
 	verb, noteKey, _ := strings.Cut(action, " ")
 	return Step{

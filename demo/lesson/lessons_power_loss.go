@@ -24,11 +24,11 @@ func powerDiskLesson() Lesson {
 	}, keepsMessages)
 }
 
-// powerLesson adds the steps that power off all nodes to l. The argument loses says whether the sync
+// powerLesson adds the steps that power off all nodes to l. The argument expectsLoss says whether the sync
 // mode of l then loses confirmed messages.
-func powerLesson(l Lesson, loses bool) Lesson {
+func powerLesson(l Lesson, expectsLoss bool) Lesson {
 	promise := "A send is confirmed after a quorum (2 of 3 nodes) has synced the message to disk with fsync."
-	if loses {
+	if expectsLoss {
 		promise = "A send is confirmed after a quorum (2 of 3 nodes) has the message in memory. " +
 			"The nodes sync it to disk a fraction of a second later."
 	}
@@ -36,10 +36,10 @@ func powerLesson(l Lesson, loses bool) Lesson {
 		return []Step{
 			policyIntroStep(l.Sync, promise),
 			backlogStep(),
-			slowDisksStep(loses),
-			powerOffStep(loses),
-			powerOnStep(loses),
-			countPowerLossStep(loses),
+			slowDisksStep(expectsLoss),
+			powerOffStep(expectsLoss),
+			powerOnStep(expectsLoss),
+			countPowerLossStep(expectsLoss),
 		}
 	}
 	return l
@@ -47,9 +47,9 @@ func powerLesson(l Lesson, loses bool) Lesson {
 
 // powerOffStep powers off all nodes. If the sync mode loses messages, the power fails while a confirmed
 // send is not synced, so that the loss is certain.
-func powerOffStep(loses bool) Step {
+func powerOffStep(expectsLoss bool) Step {
 	powerOff := blackout
-	if loses {
+	if expectsLoss {
 		powerOff = VerbBlackoutDuringSync
 	}
 	return Step{
@@ -58,7 +58,7 @@ func powerOffStep(loses bool) Step {
 			"Unlike a process crash, a power loss also discards writes that the operating system has not yet synced to disk.",
 		Question: "Will confirmed messages be lost?",
 		Choices:  []string{"no", "yes, the messages that were not yet on any disk"},
-		Answer:   choiceIndex(loses),
+		Answer:   choiceIndex(expectsLoss),
 		Hint:     "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
 		Verb:     powerOff,
 		Checks: []Check{{
@@ -74,13 +74,13 @@ func powerOffStep(loses bool) Step {
 }
 
 // slowDisksStep delays every sync, so that enough writes are unsynced when the power fails.
-func slowDisksStep(loses bool) Step {
+func slowDisksStep(expectsLoss bool) Step {
 	return Step{
 		Title:    "Slow down the disks",
 		Story:    "Every disk sync (fsync) now takes 200 ms longer, as it can on a busy disk.",
 		Question: "Will producers notice?",
 		Choices:  []string{"no, confirmations do not wait for the disks", "yes, every confirmation waits for the disks"},
-		Answer:   choiceIndex(!loses),
+		Answer:   choiceIndex(!expectsLoss),
 		Verb:     slowAll,
 		Checks: []Check{
 			{
@@ -93,7 +93,7 @@ func slowDisksStep(loses bool) Step {
 			confirmed := s.Now.Messages.Confirmed - s.AtAction.Messages.Confirmed
 			const minSeconds = 0.1 // avoids a division by zero
 			rate := float64(confirmed) / max(minSeconds, s.Elapsed().Seconds())
-			if loses {
+			if expectsLoss {
 				return fmt.Sprintf("The cluster still confirms %.0f sends per second, because it does not wait for the disks. "+
 					"This is the benefit of quorum_mem.",
 					rate)
@@ -107,10 +107,10 @@ func slowDisksStep(loses bool) Step {
 
 // powerOnStep restarts the nodes. The first two elect a leader. With quorum_mem, the third node may
 // have committed records that the leader lacks. That node then stops instead of discarding them.
-func powerOnStep(loses bool) Step {
+func powerOnStep(expectsLoss bool) Step {
 	recovered := allInSync()
 	forbidden := []Check{duplicateSeen()}
-	if loses {
+	if expectsLoss {
 		forbidden = nil // the power loss can also discard acknowledgements, so a message may arrive twice
 		recovered = Check{
 			Text: "all nodes are in sync, or one stopped to keep records the leader lacks",
@@ -152,11 +152,11 @@ func stoppedNode(s *Observation) string {
 }
 
 // countPowerLossStep is like countLossStep, with the explanation for a power loss.
-func countPowerLossStep(loses bool) Step {
-	step := countLossStep(loses)
+func countPowerLossStep(expectsLoss bool) Step {
+	step := countLossStep(expectsLoss)
 	step.Explain = func(s *Observation) string {
 		counts := s.Now.Messages
-		if loses {
+		if expectsLoss {
 			return fmt.Sprintf("%d confirmed messages were lost, because they were only in memory. "+
 				"With quorum_mem, give each node an independent power supply, or make sure that producers can send their messages again.",
 				counts.Outstanding)

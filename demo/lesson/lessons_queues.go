@@ -51,7 +51,7 @@ func poisonStep() Step {
 			},
 			{
 				Text:  "the message was redelivered and rejected again",
-				Holds: func(s *Observation) bool { return s.Acted && s.Now.Nacks > s.AtAction.Nacks+1 },
+				Holds: func(s *Observation) bool { return s.Acted && s.Now.Nacks >= s.AtAction.Nacks+2 },
 			},
 			sendsConfirmed("other sends are still confirmed"),
 			{

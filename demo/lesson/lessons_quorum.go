@@ -280,9 +280,8 @@ func stopZooKeeperStep() Step {
 			{
 				Text: "every node has lost its ZooKeeper connection",
 				Holds: func(s *Observation) bool {
-					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
-						return !n.Responding || n.Status.ZooKeeper.Connected
-					})
+					isDisconnected := func(n Node) bool { return n.Responding && !n.Status.ZooKeeper.Connected }
+					return s.Acted && everyNode(s.Now.Nodes, isDisconnected)
 				},
 			},
 			{
@@ -311,9 +310,8 @@ func restartZooKeeperStep() Step {
 			{
 				Text: "every node is connected to ZooKeeper again",
 				Holds: func(s *Observation) bool {
-					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool {
-						return !n.Responding || !n.Status.ZooKeeper.Connected
-					})
+					isConnected := func(n Node) bool { return n.Responding && n.Status.ZooKeeper.Connected }
+					return s.Acted && everyNode(s.Now.Nodes, isConnected)
 				},
 			},
 			{

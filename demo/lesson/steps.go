@@ -255,6 +255,16 @@ func choiceIndex(second bool) int {
 	return 0
 }
 
+// everyNode reports whether all nodes meet the condition.
+func everyNode(nodes []Node, condition func(Node) bool) bool {
+	for _, n := range nodes {
+		if !condition(n) {
+			return false
+		}
+	}
+	return true
+}
+
 // unchangedFor reports whether a value has stayed the same for longer than d. Between calls, it keeps the
 // value and the time of its last change in Observation.Notes, under key. If reset is true, it restarts the timer.
 func unchangedFor(s *Observation, key, value string, d time.Duration, reset bool) bool {

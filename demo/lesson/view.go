@@ -34,7 +34,9 @@ func (v *View) Grade(i int) (graded, right bool) {
 	if s.Repair {
 		return s.Ready, s.Ready && len(v.WrongActions) == 0
 	}
-	graded = s.Ask != "" && s.Guess >= 0 && s.Right >= 0
+	hasPrediction := s.Ask != "" && s.Guess >= 0
+	answerIsKnown := s.Right >= 0
+	graded = hasPrediction && answerIsKnown
 	return graded, graded && s.Guess == s.Right
 }
 

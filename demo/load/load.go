@@ -186,7 +186,7 @@ func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 }
 
 // handleMessage waits for any pause or consumer delay, records a delivery and acknowledges it. It rejects a
-// poison message instead. The recorded connection number is unique across all consumers.
+// poison message instead.
 func (l *Load) handleMessage(consumer int, m *client.Message) {
 	if !l.waitWhilePaused() {
 		return
@@ -216,7 +216,7 @@ func (l *Load) recordAndAck(consumer int, m *client.Message) {
 	}
 	l.ledger.Received(key, ledger.Delivery{
 		MessageID:   m.ID,
-		Connection:  m.Connection*l.cfg.Consumers + consumer,
+		Connection:  m.Connection*l.cfg.Consumers + consumer, // unique across all consumers
 		Redelivered: m.Redelivered,
 		Corrupt:     err == nil && !bodyMatches(m.Body, key, l.cfg.BodySize),
 	})
@@ -252,6 +252,7 @@ func (l *Load) runProducer(ctx context.Context, c *client.Client, producer int, 
 // wake-ups of the nodes, which halves the CPU time of a demo.
 func (l *Load) sendAtRate(ctx context.Context, rate *sendRate, send func()) {
 	interval := l.sendInterval(rate.perSecond)
+	// A slot is the planned time of a send: a multiple of interval, counted from rate.since.
 	currentSlot := func() time.Duration { return time.Since(rate.since).Truncate(interval) }
 	slot := currentSlot()
 	for ctx.Err() == nil && l.rate.Load() == rate {

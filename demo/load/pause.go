@@ -31,23 +31,25 @@ type pauser struct {
 // the total number of messages sent per second.
 // Each call counts one message, so that the backlog drains at drainFactor times the send rate.
 func (p *pauser) delay(now time.Time, rate float64) time.Duration {
-	elapsed := now.Sub(p.began) - firstPause
-	rate *= p.share
-	if elapsed < 0 || rate <= 0 {
+	sinceFirstPause := now.Sub(p.began) - firstPause
+	ownRate := rate * p.share
+	if sinceFirstPause < 0 || ownRate <= 0 {
 		return 0
 	}
 	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
-	bytesPerSecond := rate * float64(p.bodySize)
-	pause := seconds(min(pauseTime.Seconds(), maxPauseBytes/bytesPerSecond))
-	// After the pause, the backlog shrinks at drainFactor-1 times the send rate.
-	drainEnd := pause + pause/(drainFactor-1)
-	elapsed %= pauseEvery
+	bytesPerSecond := ownRate * float64(p.bodySize)
+
+	// The following times count from the start of the latest pause.
+	elapsed := sinceFirstPause % pauseEvery
+	pauseEnd := seconds(min(pauseTime.Seconds(), maxPauseBytes/bytesPerSecond))
+	drainEnd := pauseEnd + pauseEnd/(drainFactor-1) // the backlog shrinks at drainFactor-1 times the send rate
 	if elapsed >= drainEnd {
 		p.handled.Store(0)
 		return 0
 	}
 	earlier := p.handled.Add(1) - 1 // messages handled since the pause began
-	due := pause + seconds(float64(earlier)/(drainFactor*rate))
+	drainRate := drainFactor * ownRate
+	due := pauseEnd + seconds(float64(earlier)/drainRate)
 	return max(0, min(due, drainEnd)-elapsed)
 }
 

@@ -1,7 +1,6 @@
 package runreport
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -111,12 +110,11 @@ func (f Failover) candidateLogs() []logRow {
 			winner = c
 		}
 	}
-	winnerEpoch, winnerEnd := winner.LastEpoch, winner.Position
 	var rows []logRow
 	for _, c := range f.Candidates {
-		epoch, end := c.LastEpoch, c.Position
-		newer := cmp.Or(cmp.Compare(epoch, winnerEpoch), cmp.Compare(end, winnerEnd)) > 0
-		row := logRow{node: c.Node, end: end}
+		longerInSameEpoch := c.LastEpoch == winner.LastEpoch && c.Position > winner.Position
+		newer := c.LastEpoch > winner.LastEpoch || longerInSameEpoch
+		row := logRow{node: c.Node, end: c.Position}
 		switch {
 		case c.Won:
 			row.note = "wins"
@@ -125,10 +123,10 @@ func (f Failover) candidateLogs() []logRow {
 			row.note = "sat out"
 		case newer:
 			row.note = "sealed too late"
-		case epoch < winnerEpoch:
+		case c.LastEpoch < winner.LastEpoch:
 			row.note = "older epoch"
-		case end < winnerEnd:
-			row.note = humanize.IBytes(winnerEnd-end) + " behind"
+		case c.Position < winner.Position:
+			row.note = humanize.IBytes(winner.Position-c.Position) + " behind"
 		}
 		rows = append(rows, row)
 	}

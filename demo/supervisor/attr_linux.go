@@ -29,15 +29,24 @@ func shrinkOutputPipes(pid int) error {
 		if err != nil {
 			return err
 		}
-		// Start at one page, and double the capacity until the data in the pipe fits.
-		err = unix.EBUSY // EBUSY means that the pipe holds more data than the requested capacity
-		for size := os.Getpagesize(); err == unix.EBUSY && size <= maxPipeSize; size *= 2 {
-			_, err = unix.FcntlInt(f.Fd(), unix.F_SETPIPE_SZ, size)
-		}
+		err = shrinkPipe(f)
 		f.Close()
 		if err != nil {
 			return fmt.Errorf("shrink the pipe buffer of descriptor %d: %w", fd, err)
 		}
 	}
 	return nil
+}
+
+// shrinkPipe sets the capacity of a pipe to the smallest size that holds its data. It starts at one page,
+// and doubles the size up to maxPipeSize.
+func shrinkPipe(pipe *os.File) error {
+	for size := os.Getpagesize(); size <= maxPipeSize; size *= 2 {
+		_, err := unix.FcntlInt(pipe.Fd(), unix.F_SETPIPE_SZ, size)
+		tooSmall := err == unix.EBUSY
+		if !tooSmall {
+			return err
+		}
+	}
+	return unix.EBUSY
 }

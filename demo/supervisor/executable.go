@@ -13,12 +13,16 @@ const procSelfExe = "/proc/self/exe"
 // regular path, because that path determines the process name in ps and top. On Linux, it returns
 // /proc/self/exe if the file was deleted or replaced.
 func RunningExecutable() (string, error) {
-	path, err := os.Executable()
-	running, procErr := os.Stat(procSelfExe)
-	if procErr != nil { // the system has no /proc
-		return path, err
+	running, err := os.Stat(procSelfExe)
+	if err != nil { // the system has no /proc
+		return os.Executable()
 	}
-	if onDisk, err := os.Stat(path); err != nil || !os.SameFile(onDisk, running) {
+	path, err := os.Executable()
+	if err != nil {
+		return procSelfExe, nil
+	}
+	onDisk, err := os.Stat(path)
+	if err != nil || !os.SameFile(onDisk, running) {
 		return procSelfExe, nil
 	}
 	return path, nil

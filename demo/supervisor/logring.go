@@ -143,8 +143,9 @@ func (r *logRing) linesAfter(after uint64) (lines []adminapi.LogLine, dropped ui
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.lines {
-		if l := r.lines[(r.next+i)%len(r.lines)]; l.Seq > after {
-			lines = append(lines, l)
+		line := r.lines[(r.next+i)%len(r.lines)] // the oldest line is at r.next
+		if line.Seq > after {
+			lines = append(lines, line)
 		}
 	}
 	return lines, r.dropped

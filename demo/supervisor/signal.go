@@ -75,11 +75,12 @@ func (p *Process) stopLocked() error {
 		return nil
 	}
 	p.cfg.Logger.Warn("shutdown timed out; killing the process", "process", p.cfg.Name, "timeout", p.cfg.StopTimeout)
-	if err := p.killLocked(); !errors.Is(err, ErrNotRunning) {
-		return err
+	err = p.killLocked()
+	if errors.Is(err, ErrNotRunning) {
+		waitFor(exited, killWait) // the process just exited; wait for the status update
+		return nil
 	}
-	waitFor(exited, killWait) // the process just exited; wait for the status update
-	return nil
+	return err
 }
 
 // Pause freezes the process with SIGSTOP. The process keeps its memory, sockets and locks.
@@ -161,12 +162,13 @@ func (p *Process) Close() error {
 	if wasClosed {
 		return nil
 	}
-	var err error
-	if alive {
-		if err = p.stopLocked(); errors.Is(err, ErrNotRunning) { // the process exited concurrently
-			err = nil
-			waitFor(exited, killWait)
-		}
+	if !alive {
+		return p.log.close()
+	}
+	err := p.stopLocked()
+	if errors.Is(err, ErrNotRunning) { // the process exited concurrently
+		waitFor(exited, killWait)
+		return p.log.close()
 	}
 	return cmp.Or(err, p.log.close())
 }

@@ -213,8 +213,10 @@ func (pc *proxyConn) writeChunk(to net.Conn, data []byte, dir direction) error {
 	const piecesPerSecond = 20
 	for len(data) > 0 {
 		n := len(data)
-		if _, rate := pc.proxy.delayAndRate(dir); rate > 0 {
-			n = min(n, max(1, int(rate/piecesPerSecond)))
+		_, rate := pc.proxy.delayAndRate(dir)
+		if rate > 0 {
+			pieceSize := max(1, int(rate/piecesPerSecond))
+			n = min(n, pieceSize)
 			seconds := float64(n) / rate
 			if !sleep.For(pc.ctx, time.Duration(seconds*float64(time.Second))) {
 				return pc.ctx.Err()

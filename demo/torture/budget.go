@@ -118,7 +118,9 @@ func (b *faultBudget) record(name, node string, damage []corruption.Damage) {
 		b.powerLost = true
 	case "restart":
 		restartsAllNodes := node == ""
-		b.powerLost = b.powerLost && !restartsAllNodes
+		if restartsAllNodes {
+			b.powerLost = false
+		}
 	}
 	if !isDamaging(name) {
 		return
@@ -173,8 +175,9 @@ func (c *dirCopy) update(r replica) {
 
 // nodesNeedingRestart returns the nodes that must restart to detect their corrupt files.
 func (b *faultBudget) nodesNeedingRestart() (nodes []string) {
-	for node, d := range b.damaged {
-		if slices.ContainsFunc(d.damage, func(d corruption.Damage) bool { return d.StartupOnly && d.Present() }) {
+	needsRestart := func(d corruption.Damage) bool { return d.StartupOnly && d.Present() }
+	for node, state := range b.damaged {
+		if slices.ContainsFunc(state.damage, needsRestart) {
 			nodes = append(nodes, node)
 		}
 	}

@@ -65,13 +65,15 @@ func (c *conn) sendAsync(command string, body []byte, headers ...header) {
 // and returns InDoubt. The error is nil only if the outcome is Done.
 func (c *conn) request(command string, body []byte, headers ...header) (history.Outcome, error) {
 	err := c.Request(context.Background(), newFrame(command, body, headers))
-	rejected := errors.Is(err, client.ErrRefused)
-	switch {
-	case err == nil:
+	if err == nil {
 		return history.Done, nil
-	case errors.Is(err, client.ErrStale), rejected && !errors.Is(err, client.ErrInDoubt):
+	}
+	brokerResponded := errors.Is(err, client.ErrRefused)
+	certainlyRefused := brokerResponded && !errors.Is(err, client.ErrInDoubt)
+	if certainlyRefused || errors.Is(err, client.ErrStale) {
 		return history.Refused, err
-	case !rejected:
+	}
+	if !brokerResponded {
 		c.Close()
 	}
 	return history.InDoubt, err

@@ -46,12 +46,15 @@ func (c *consumer) placeName() string {
 // only creates its subscription.
 func (c *consumer) runConsume(loadCtx context.Context) {
 	const draining = false
-	for c.offline && c.sub.Made.Outcome != history.Done && loadCtx.Err() == nil {
-		consumeCtx, cancel := context.WithCancel(loadCtx)
-		cancel() // disconnect right after the SUBSCRIBE
-		c.runConnection(loadCtx, consumeCtx, draining)
+	if c.offline {
+		for c.sub.Made.Outcome != history.Done && loadCtx.Err() == nil {
+			consumeCtx, cancel := context.WithCancel(loadCtx)
+			cancel() // disconnect right after the SUBSCRIBE
+			c.runConnection(loadCtx, consumeCtx, draining)
+		}
+		return
 	}
-	for !c.offline && loadCtx.Err() == nil {
+	for loadCtx.Err() == nil {
 		lifetime := time.Duration(100+c.rng.IntN(8000)) * time.Millisecond
 		consumeCtx, cancel := context.WithTimeout(loadCtx, lifetime)
 		c.runConnection(loadCtx, consumeCtx, draining)
@@ -79,7 +82,7 @@ func (c *consumer) runConnection(dialCtx, consumeCtx context.Context, draining b
 		return
 	}
 
-	// Record each delivery when it arrives, and pass it to the loop below.
+	// Record each delivery when it arrives, and pass it to handleDeliveries.
 	inbox := make(chan unacked, prefetchMax)
 	place := c.placeName()
 	var autoAcks []*history.Settlement // implicit ACKs in auto mode
@@ -106,24 +109,34 @@ func (c *consumer) runConnection(dialCtx, consumeCtx context.Context, draining b
 		return
 	}
 
-	// Handle deliveries until the consumer leaves, the connection closes or consumeCtx ends.
-	for consuming := true; consuming; {
-		select {
-		case u := <-inbox:
-			consuming = c.auto || c.handleDelivery(cn, u, inbox, mode, draining)
-			if consuming && !draining && c.delay > 0 {
-				consuming = sleep.For(consumeCtx, c.delay)
-			}
-		case <-cn.Done():
-			consuming = false
-		case <-consumeCtx.Done():
-			consuming = false
-		}
-	}
-
+	c.handleDeliveries(consumeCtx, cn, inbox, mode, draining)
 	disconnectOp := c.disconnect(cn)
 	if disconnectOp.Outcome == history.Done {
 		confirmAutoAcks(autoAcks, disconnectOp)
+	}
+}
+
+// handleDeliveries handles the deliveries in inbox until the consumer decides to disconnect, the connection
+// closes or ctx is cancelled.
+func (c *consumer) handleDeliveries(ctx context.Context, cn *conn, inbox chan unacked, mode string, draining bool) {
+	isSlow := c.delay > 0 && !draining
+	for {
+		select {
+		case u := <-inbox:
+			if !c.auto {
+				staysConnected := c.handleDelivery(cn, u, inbox, mode, draining)
+				if !staysConnected {
+					return
+				}
+			}
+			if isSlow && !sleep.For(ctx, c.delay) {
+				return
+			}
+		case <-cn.Done():
+			return
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
@@ -174,11 +187,12 @@ func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
 // handleDelivery randomly chooses to acknowledge, reject or forward a message, or to leave it
 // unacknowledged. It returns false if the consumer should disconnect.
 func (c *consumer) handleDelivery(cn *conn, u unacked, inbox chan unacked, mode string, draining bool) bool {
+	isCumulative := mode == "client" // one ACK covers several deliveries
 	percent := c.rng.IntN(100)
 	switch {
 	case draining:
 		return c.sendSettlement(cn, stomp.CmdAck, u.ack, u.delivery)
-	case percent < c.nackPercent && mode != "client":
+	case percent < c.nackPercent && !isCumulative:
 		return c.sendSettlement(cn, stomp.CmdNack, u.ack, u.delivery)
 	case percent < c.nackPercent+c.forwardPercent:
 		return c.forwardInTransaction(cn, u)
@@ -186,16 +200,17 @@ func (c *consumer) handleDelivery(cn *conn, u unacked, inbox chan unacked, mode 
 		return false
 	}
 	acked := []*history.Delivery{u.delivery}
-	if mode == "client" { // cumulative ACK for several deliveries
+	last := u
+	if isCumulative {
 		for range c.rng.IntN(20) {
 			if len(inbox) == 0 { // this goroutine is the only receiver
 				break
 			}
-			u = <-inbox
-			acked = append(acked, u.delivery)
+			last = <-inbox
+			acked = append(acked, last.delivery)
 		}
 	}
-	return c.sendSettlement(cn, stomp.CmdAck, u.ack, acked...)
+	return c.sendSettlement(cn, stomp.CmdAck, last.ack, acked...)
 }
 
 // sendSettlement sends one ACK or NACK frame for the given deliveries, and reports whether the

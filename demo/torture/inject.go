@@ -130,11 +130,13 @@ func (r *round) recoverCluster(ctx context.Context) {
 func (r *round) removeFaults(ctx context.Context) error {
 	const allNodes = ""
 	errs := []error{r.c.Resume(allNodes), r.c.Heal(allNodes)}
-	if _, err := r.c.Inject(ctx, fault.Fault{Name: "start-zookeeper"}); !errors.Is(err, supervisor.ErrRunning) {
+	_, err := r.c.Inject(ctx, fault.Fault{Name: "start-zookeeper"})
+	if err != nil && !errors.Is(err, supervisor.ErrRunning) {
 		errs = append(errs, err)
 	}
 	for _, node := range r.budget.nodesNeedingRestart() {
-		if err := r.c.Do(ctx, "stop", node); !errors.Is(err, supervisor.ErrNotRunning) {
+		err := r.c.Do(ctx, "stop", node)
+		if err != nil && !errors.Is(err, supervisor.ErrNotRunning) {
 			errs = append(errs, err)
 		}
 	}
@@ -163,13 +165,14 @@ func (r *round) removeUnusedFiles() {
 	for _, node := range r.c.NodeNames() {
 		dir := r.c.NodeDir(node)
 		errs := []error{os.RemoveAll(corruption.CopyPath(dir))}
-		entries, err := os.ReadDir(dir)
+		entries, readErr := os.ReadDir(dir) // after an error, entries holds those that were read
 		for _, e := range entries {
 			if strings.HasPrefix(e.Name(), "damaged-") {
 				errs = append(errs, os.RemoveAll(filepath.Join(dir, e.Name())))
 			}
 		}
-		if err := errors.Join(append(errs, err)...); err != nil {
+		errs = append(errs, readErr)
+		if err := errors.Join(errs...); err != nil {
 			r.logf("cannot remove the quarantined logs of %s: %v", node, err)
 		}
 	}

@@ -96,7 +96,8 @@ func (p *planner) addTransientFault() {
 	node := ""
 	if transient.targetsNode {
 		node = fault.LeaderNode
-		if n := p.rng.IntN(2 * p.nodes); n < p.nodes { // half of the faults target a fixed node
+		n := p.rng.IntN(2 * p.nodes)
+		if n < p.nodes { // half of the faults target a fixed node
 			node = nodeName(n)
 		}
 	}

@@ -23,8 +23,10 @@ const staleQuorumTime = 10 * time.Second
 // addStorageFault adds one fault sequence with a storage fault, followed by time for the repair.
 // Half of the sequences are stale quorums, if the round has enough time left.
 func (p *planner) addStorageFault() {
-	switch n := p.rng.IntN(10); {
-	case n < 5 && p.at+staleQuorumTime < p.length:
+	staleQuorumFits := p.at+staleQuorumTime < p.length
+	n := p.rng.IntN(10)
+	switch {
+	case n < 5 && staleQuorumFits:
 		p.addStaleQuorum()
 	case n < 7:
 		p.addOfflineFault()
@@ -73,7 +75,8 @@ func (p *planner) addStaleQuorum() {
 		if absence == "cut" {
 			p.addFault("heal", node)
 		}
-		if absence != "cut" || allDown {
+		isDown := absence != "cut" || allDown
+		if isDown {
 			p.addFault("start", node)
 		}
 	}

@@ -128,11 +128,10 @@ func (p *producer) addFanOut(d *draft) {
 
 // addExpiry makes the message expire within a few seconds.
 func (p *producer) addExpiry(d *draft) {
-	d.m.Expires = p.w.rec.now() + time.Duration(50+p.rng.IntN(3000))*time.Millisecond
-	d.headers = append(d.headers, header{
-		Name:  "expires",
-		Value: strconv.FormatInt(p.w.rec.began.Add(d.m.Expires).UnixMilli(), 10),
-	})
+	timeToLive := time.Duration(50+p.rng.IntN(3000)) * time.Millisecond
+	d.m.Expires = p.w.rec.now() + timeToLive // relative to the start of the recorder
+	expiresAt := p.w.rec.began.Add(d.m.Expires)
+	d.headers = append(d.headers, header{Name: "expires", Value: strconv.FormatInt(expiresAt.UnixMilli(), 10)})
 }
 
 // addSchedule adds headers that delay the delivery by up to a few seconds. The delays are random,
@@ -185,7 +184,8 @@ func (p *producer) addPayload(d *draft) {
 	size := p.rng.IntN(400)
 	isLarge := p.rng.IntN(200) == 0
 	if isLarge {
-		limit := []int{1 << 20, 3 << 20, 16 << 20}[p.rng.IntN(3)]
+		limits := []int{1 << 20, 3 << 20, 16 << 20}
+		limit := limits[p.rng.IntN(len(limits))]
 		keptUntilDrain := func(to string) bool { return to == backlogQueue || fanOutSubscribers[to] != nil }
 		if slices.ContainsFunc(d.m.To, keptUntilDrain) {
 			limit = 3 * segmentSize // compaction starts only if most of the log is obsolete
@@ -219,8 +219,8 @@ func (p *producer) send(retryCtx context.Context, d draft) {
 	p.w.rec.addMessage(d.m)
 	headers := append(p.w.rec.identityHeaders(d.m, d.body), d.headers...)
 	headers = append(headers, header{Name: "destination", Value: strings.Join(d.m.To, ",")})
-	d.dedup = d.dedup && p.w.dedup.reserve(d.m)
-	if d.dedup {
+	hasDedupID := d.dedup && p.w.dedup.reserve(d.m)
+	if hasDedupID {
 		defer p.w.dedup.release(d.m)
 		headers = append(headers, p.dedupID())
 	}
@@ -229,7 +229,7 @@ func (p *producer) send(retryCtx context.Context, d draft) {
 		outcome, err := p.conn.request(stomp.CmdSend, d.body, headers...)
 		p.w.endRequest(&op, outcome, err)
 		d.m.Sends = append(d.m.Sends, op)
-		needsRetry := outcome == history.InDoubt && d.dedup
+		needsRetry := outcome == history.InDoubt && hasDedupID
 		if !needsRetry || !p.ensureConnected(retryCtx) {
 			return
 		}

@@ -67,7 +67,8 @@ func (s *logScanner) scanBatch(leader string, h record.Header, batch []byte) {
 		return
 	}
 	s.next = h.End()
-	if s.shared.AddBatch(batch) {
+	hasSharedBody := s.shared.AddBatch(batch)
+	if hasSharedBody {
 		s.releaseEnd = h.End()
 	}
 	for _, line := range inspect.Lines(h, batch, int(h.Count)) {

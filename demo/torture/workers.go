@@ -162,12 +162,12 @@ func (w *workers) startProducers(loadCtx, retryCtx context.Context, rate float64
 	p := &producer{w: w, rng: w.newRand(), name: fmt.Sprintf("%d-ordered", w.rec.began.UnixNano())}
 	// The ordered messages fill about two segments per second and are consumed soon. The log is
 	// therefore sparse, and compaction runs throughout the round.
-	body := make([]byte, min(segmentSize, int(2*segmentSize*interval.Seconds())))
-	w.load.Go(func() {
-		p.runProduce(loadCtx, retryCtx, interval, func() draft {
-			return draft{m: &history.Message{To: []string{orderedQueue}}, body: body, dedup: true}
-		})
-	})
+	bytesPerInterval := int(2 * segmentSize * interval.Seconds())
+	body := make([]byte, min(segmentSize, bytesPerInterval))
+	nextOrdered := func() draft {
+		return draft{m: &history.Message{To: []string{orderedQueue}}, body: body, dedup: true}
+	}
+	w.load.Go(func() { p.runProduce(loadCtx, retryCtx, interval, nextOrdered) })
 }
 
 // startConsumer gives a consumer its random generator, registers it for the drain, and runs it until loadCtx ends.
@@ -203,11 +203,14 @@ func (w *workers) addSubscriber(loadCtx context.Context, to string, durable bool
 // It first adds consumers for the backlog queue and for the dead-letter queues of fanOutTopic.
 func (w *workers) startDrain(ctx context.Context) {
 	w.consumers = append(w.consumers, &consumer{w: w, rng: w.newRand(), from: backlogQueue})
+	var deadLetterConsumers []*consumer
 	for _, c := range w.consumers {
 		if c.from == fanOutTopic {
-			w.consumers = append(w.consumers, &consumer{w: w, rng: w.newRand(), from: expiredQueue(c.clientID)})
+			queue := expiredQueue(c.clientID)
+			deadLetterConsumers = append(deadLetterConsumers, &consumer{w: w, rng: w.newRand(), from: queue})
 		}
 	}
+	w.consumers = append(w.consumers, deadLetterConsumers...)
 	for _, c := range w.consumers {
 		w.drain.Go(func() { c.runDrain(ctx) })
 	}

@@ -295,7 +295,8 @@ func pollNodeTimes(ctx context.Context, id string, api *adminapi.Client, positio
 	times := nodeTimes{node: id}
 	for {
 		requestedAt := time.Now()
-		if response, err := api.RecordTimes(ctx, position); err == nil {
+		response, err := api.RecordTimes(ctx, position)
+		if err == nil {
 			times.RecordTimes = response
 			times.offset, times.within = clockOffset(requestedAt, response.Now, time.Now())
 		}
@@ -323,7 +324,8 @@ func (t *Trace) addNodeSteps(times []nodeTimes) {
 		add := func(what stage, at time.Time) {
 			step := Step{At: notObserved, What: stageTexts[what], stage: what, Node: recorded.node, Within: recorded.within}
 			if !at.IsZero() {
-				step.At = max(0, at.Add(-recorded.offset).Sub(t.Begun))
+				localTime := at.Add(-recorded.offset)
+				step.At = max(0, localTime.Sub(t.Begun))
 			}
 			t.Steps = append(t.Steps, step)
 		}
@@ -357,10 +359,12 @@ func (s Step) mustPrecede(other Step) bool {
 
 // compareSteps orders steps by time, and then by stage. Unobserved steps sort last.
 func compareSteps(a, b Step) int {
+	aObserved := a.At >= 0
+	bObserved := b.At >= 0
 	switch {
-	case a.At < 0 && b.At >= 0:
+	case !aObserved && bObserved:
 		return 1
-	case a.At >= 0 && b.At < 0:
+	case aObserved && !bObserved:
 		return -1
 	}
 	return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.stage, b.stage))

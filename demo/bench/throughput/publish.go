@@ -132,7 +132,7 @@ func (p *producer) run(ctx context.Context, limit int) {
 			p.onReceipt(time.Since(began))
 		})
 		if err != nil {
-			wg.Done()
+			wg.Done() // the callback does not run
 			p.onError(fmt.Errorf("publish: %w", err))
 			return
 		}

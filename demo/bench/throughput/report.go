@@ -53,7 +53,7 @@ func (s Series) medianSample() Sample {
 		return Sample{}
 	}
 	sorted := s.sortedSamples()
-	a, b := sorted[(n-1)/2], sorted[n/2]
+	a, b := sorted[(n-1)/2], sorted[n/2] // the same sample if n is odd
 	return Sample{
 		Rate:   (a.Rate + b.Rate) / 2,
 		P50:    (a.P50 + b.P50) / 2,

@@ -79,20 +79,20 @@ type measurement struct {
 func (m measurement) run(ctx context.Context, size int, queue string) (Sample, error) {
 	w := m.workload
 	body := randomPayload(size)
-	queues, queue := w.queueNames(queue)
+	sendTo, consumeFrom := w.queueNames(queue)
 	if w.Producers == 0 {
-		if err := fillQueue(ctx, m.target, queue, body, m.cfg.Backlog); err != nil {
+		if err := fillQueue(ctx, m.target, consumeFrom, body, m.cfg.Backlog); err != nil {
 			return Sample{}, err
 		}
-		return measureConsume(ctx, m.cfg, m.target, w, queue)
+		return measureConsume(ctx, m.cfg, m.target, w, consumeFrom)
 	}
 
-	return m.measureFlow(ctx, queues, queue, body)
+	return m.measureFlow(ctx, sendTo, consumeFrom, body)
 }
 
-// measureFlow sends body to queues while the consumers of the workload, if any, receive from queue. It then
-// empties queue.
-func (m measurement) measureFlow(ctx context.Context, queues []string, queue string, body []byte) (Sample, error) {
+// measureFlow sends body to the queues in sendTo while the consumers of the workload, if any, receive from
+// consumeFrom. It then empties consumeFrom.
+func (m measurement) measureFlow(ctx context.Context, sendTo []string, consumeFrom string, body []byte) (Sample, error) {
 	w := m.workload
 
 	// With consumers, the sample measures the ACKs. Otherwise, it measures the sends.
@@ -112,14 +112,15 @@ func (m measurement) measureFlow(ctx context.Context, queues []string, queue str
 	}
 
 	for range w.Consumers {
-		c, err := startConsumer(ctx, m.target, queue, m.cfg.Prefetch, callbacks{onReceipt: onAckReceipt, onError: result.recordError})
+		acks := callbacks{onReceipt: onAckReceipt, onError: result.recordError}
+		c, err := startConsumer(ctx, m.target, consumeFrom, m.cfg.Prefetch, acks)
 		if err != nil {
 			return Sample{}, err
 		}
 		defer c.Close()
 	}
 	sample, err := m.measurePublish(ctx, result, producerConfig{
-		queues:    queues,
+		queues:    sendTo,
 		body:      body,
 		window:    w.Window,
 		callbacks: callbacks{onReceipt: onSendReceipt, onError: result.recordError},
@@ -128,7 +129,7 @@ func (m measurement) measureFlow(ctx context.Context, queues []string, queue str
 		return sample, err
 	}
 	hasConsumers := w.Consumers > 0
-	return sample, drainQueue(ctx, m.target, queue, &left, hasConsumers)
+	return sample, drainQueue(ctx, m.target, consumeFrom, &left, hasConsumers)
 }
 
 // measurePublish starts the producers and measures after the warm-up.

@@ -301,14 +301,16 @@ func (n *node) runPings() {
 func (n *node) runElections() error {
 	for {
 		lock, err := os.OpenFile(filepath.Join(n.shared, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
-		if err == nil {
-			err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
-		}
-		if err == nil && n.mayLead() {
-			err = n.serveAsLeader()
-		}
 		if err != nil {
 			return err
+		}
+		if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+			return err
+		}
+		if n.mayLead() {
+			if err := n.serveAsLeader(); err != nil {
+				return err
+			}
 		}
 		lock.Close()
 		time.Sleep(50 * time.Millisecond) // let another node acquire the lock
@@ -385,8 +387,9 @@ func recoverJournal(journalPath string) ([]byte, error) {
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
 	}
-	if i := bytes.LastIndexByte(history, '\n'); i+1 < len(history) { // drop a torn last line, which was never confirmed
-		history = history[:i+1]
+	completeSize := bytes.LastIndexByte(history, '\n') + 1
+	if completeSize < len(history) { // drop a torn last line, which was never confirmed
+		history = history[:completeSize]
 		if err := os.Truncate(journalPath, int64(len(history))); err != nil {
 			return nil, err
 		}

@@ -74,10 +74,10 @@ func Start(t testing.TB, servers int) *ensemble.Ensemble {
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	if err = e.Start(); err == nil {
-		err = e.WaitReady(ctx)
+	if err := e.Start(); err != nil {
+		t.Fatalf("start ZooKeeper: %v", err)
 	}
-	if err != nil {
+	if err := e.WaitReady(ctx); err != nil {
 		t.Fatalf("start ZooKeeper: %v", err)
 	}
 	return e

@@ -72,7 +72,11 @@ func (c *Course) scoresLocked() []lesson.Score {
 		scores = append(scores, *s)
 	}
 	slices.SortFunc(scores, func(a, b lesson.Score) int {
-		return cmp.Or(b.Right-a.Right, a.Asked-b.Asked, cmp.Compare(a.Name, b.Name))
+		return cmp.Or(
+			cmp.Compare(b.Right, a.Right), // more correct answers first
+			cmp.Compare(a.Asked, b.Asked),
+			cmp.Compare(a.Name, b.Name),
+		)
 	})
 	return scores
 }

@@ -76,10 +76,12 @@ func (c *Course) catalogLocked() []lesson.CatalogEntry {
 func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 	const defaultSync = "quorum_disk"
 	nodes := cmp.Or(c.Nodes, 3)
-	switch mode := cmp.Or(l.Sync, defaultSync); {
+	sizeIsSupported := nodes == 3 || (nodes > 3 && l.MoreNodes)
+	mode := cmp.Or(l.Sync, defaultSync)
+	switch {
 	case mode != cmp.Or(c.Sync, defaultSync):
 		return "this lesson requires the sync mode " + mode + "; run: baton lesson start " + l.Name
-	case nodes < 3, nodes > 3 && !l.MoreNodes:
+	case !sizeIsSupported:
 		return "this lesson requires three nodes; run: baton lesson start " + l.Name
 	case l.OwnZooKeeper && len(c.ZooKeeper) > 0:
 		return "this lesson stops ZooKeeper, so it cannot use an external ZooKeeper"
@@ -122,7 +124,8 @@ func (c *Course) playLesson(ctx context.Context, run *lessonRun, name string) {
 	if run.View().Passed() {
 		c.markPassed(name)
 	}
-	if generator := c.cfg.Running.Load(); generator != nil && ctx.Err() == nil {
+	generator := c.cfg.Running.Load()
+	if generator != nil && ctx.Err() == nil {
 		c.cfg.Running.EndExercise()
 		generator.Reset() // restart the producers, which the last lesson step stopped
 	}

@@ -146,11 +146,13 @@ func playOnCluster(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.
 		}
 		defer stop()
 	}
-	reportedStep := -1
+	reportedNumber := 0 // steps are numbered from 1
 	for !session.Finished() {
-		if v := session.View(); v.Step != reportedStep && v.Step < len(v.Steps) {
-			reportedStep = v.Step
-			cfg.Progress(fmt.Sprintf("step %d of %d: %s", reportedStep+1, len(v.Steps), v.Steps[reportedStep].Title))
+		view := session.View()
+		number := view.Step + 1
+		if number != reportedNumber && number <= len(view.Steps) {
+			cfg.Progress(fmt.Sprintf("step %d of %d: %s", number, len(view.Steps), view.Steps[view.Step].Title))
+			reportedNumber = number
 		}
 		session.Poll(ctx)
 		if !sleep.For(ctx, lesson.PollInterval) {
