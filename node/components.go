@@ -164,12 +164,15 @@ func (n *Node) newProber() *prober.Prober {
 			role := n.state.currentView().status.role
 			return n.clusterID() != "" && role != adminapi.RoleStarting && role != adminapi.RoleRefused
 		},
-		Dial: func(node string, secure bool) func(context.Context, string) (net.Conn, error) {
-			return n.certs.DialPeer(node, secure, func(_ net.Conn, c revocation.Certificate) error {
-				return n.revocations.CheckPeer(c)
-			})
-		},
+		Dial: n.probeDialer,
 	})
+}
+
+// probeDialer returns the function with which the prober connects to a node. It rejects a revoked
+// certificate. secure means that the node accepts TLS.
+func (n *Node) probeDialer(node string, secure bool) func(context.Context, string) (net.Conn, error) {
+	checkRevocation := func(_ net.Conn, c revocation.Certificate) error { return n.revocations.CheckPeer(c) }
+	return n.certs.DialPeer(node, secure, checkRevocation)
 }
 
 func (n *Node) newStatusCollector() *status.Collector {

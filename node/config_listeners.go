@@ -158,14 +158,15 @@ func (c Config) listenOn(id listener.ID) (net.Listener, error) {
 // client ports, so a port conflict would otherwise stay hidden until a failover.
 func (c Config) checkClientPorts() error {
 	for _, id := range listener.All() {
-		if _, required := c.listenAddress(id); !required || !id.Spec().Client {
+		_, required := c.listenAddress(id)
+		if !required || !id.Spec().Client {
 			continue
 		}
 		ln, err := c.listenOn(id)
-		if err == nil {
-			err = ln.Close()
-		}
 		if err != nil {
+			return err
+		}
+		if err := ln.Close(); err != nil {
 			return err
 		}
 	}

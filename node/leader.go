@@ -220,13 +220,14 @@ func (l *leadership) runServe() {
 		}
 
 		server, err := l.openService()
-		if ix.Corruption() != nil { // handleIndexCorruption may have run before the server existed
-			if err != nil {
-				continue
-			}
-			l.closeConnections()
+		indexIsCorrupt := ix.Corruption() != nil
+		if err != nil && indexIsCorrupt {
+			continue // try again with the rebuilt index
 		}
 		if err == nil {
+			if indexIsCorrupt { // handleIndexCorruption may have run before the server existed
+				l.closeConnections()
+			}
 			err = server.Serve()
 		}
 		if l.ctx.Err() != nil {
@@ -522,17 +523,22 @@ func (l *leadership) followerSummary() election.Followers {
 	end := l.n.store.Log().Positions().Append
 	summary.Confirmed, summary.Progress = l.observeProgress(replStatus)
 	for _, peer := range replStatus.Followers {
-		if !peer.Voter && peer.Connected && peer.State == progress.InSync {
-			summary.Learners[peer.Node] = peer.Incarnation
+		if !peer.Connected {
+			continue
 		}
-		if peer.Voter && peer.Connected {
-			summary.Flushed += peer.Flushed
-			if peer.Flushed >= end {
-				summary.Complete++
+		inSync := peer.State == progress.InSync
+		if !peer.Voter {
+			if inSync {
+				summary.Learners[peer.Node] = peer.Incarnation
 			}
-			if peer.State == progress.InSync {
-				summary.InSync = append(summary.InSync, peer.Node)
-			}
+			continue
+		}
+		summary.Flushed += peer.Flushed
+		if peer.Flushed >= end {
+			summary.Complete++
+		}
+		if inSync {
+			summary.InSync = append(summary.InSync, peer.Node)
 		}
 	}
 	return summary

@@ -88,8 +88,11 @@ func (l *leadership) proposeAndWait(b *record.Batch) error {
 	report := func(err error) { done <- err }
 	if b.Urgent() { // a skip record must pass a halted applier
 		l.leader.Propose(b, report)
-	} else if err := l.admitAndPropose(b, report); err != nil {
-		return err
+	} else {
+		err := l.admitAndPropose(b, report)
+		if err != nil {
+			return err
+		}
 	}
 	select {
 	case err := <-done:

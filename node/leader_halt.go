@@ -27,7 +27,8 @@ func (l *leadership) transferIfHalted() {
 		if !ok {
 			continue
 		}
-		if err := l.n.transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
+		err := l.n.transfer(l.ctx, to)
+		if err != nil && l.ctx.Err() == nil {
 			l.n.cfg.Logger.Warn("leadership transfer failed", "to", to, "reason", "leader halted", "error", err)
 		}
 	}

@@ -31,11 +31,12 @@ func (l *leadership) runProgress() {
 			return
 		case <-time.After(tick.Next(5 * progressInterval)): // a follower may catch up while the log is idle
 		case <-flushed:
-			sleep.For(l.ctx, progressAckDelay)
+			sleep.For(l.ctx, progressAckDelay) // lets the followers acknowledge the same records
 		}
 		_, changed := n.progress.Merge(l.flushedEnds())
 		if changed && n.group.Snapshot().Connected {
 			_, _ = n.progress.Sync(l.ctx) // the next periodic save retries a failed write
+			// Together with the delay above, this pause allows one write per progressInterval.
 			sleep.For(l.ctx, progressInterval-progressAckDelay)
 		}
 	}

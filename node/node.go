@@ -320,7 +320,8 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 // It then stops all components. It returns nil after a requested, clean stop, and [ErrRestart] if
 // the request was a restart.
 func (n *Node) Run(ctx context.Context) error {
-	defer context.AfterFunc(ctx, n.Shutdown)()
+	unregister := context.AfterFunc(ctx, n.Shutdown)
+	defer unregister()
 	// The background loops must outlive the caller's context, because they carry out the leadership
 	// transfer at shutdown.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -474,13 +475,13 @@ func (n *Node) runApplier(ctx context.Context) {
 		if err == nil {
 			return
 		}
-		abandoned := errors.Is(err, store.ErrAbandoned)
-		if !abandoned && !n.isRepairable(err) {
+		switch {
+		case errors.Is(err, store.ErrAbandoned): // the log is already being replaced
+		case n.isRepairable(err):
+			n.mail.post(func(r *role) { r.handleCorruption(err) })
+		default:
 			n.fail(fmt.Errorf("cannot apply the log to the index: %w", err))
 			return
-		}
-		if !abandoned {
-			n.mail.post(func(r *role) { r.handleCorruption(err) })
 		}
 		select {
 		case <-n.replaced:

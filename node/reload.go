@@ -48,9 +48,12 @@ func (n *Node) closeRejected() {
 		c, ok := nc.(*certs.Conn)
 		return ok && c.CheckCertificate() != nil
 	})
-	if l, _ := n.state.currentLeadership(); l != nil {
-		if _, server := l.currentService(); server != nil {
-			server.RefreshUsers()
-		}
+	l, _ := n.state.currentLeadership()
+	if l == nil {
+		return
+	}
+	_, server := l.currentService()
+	if server != nil {
+		server.RefreshUsers()
 	}
 }

@@ -153,12 +153,13 @@ func (r *role) reportSessionChanges(snap group.Snapshot) {
 func (r *role) runIteration() time.Duration {
 	const joinRetryDelay = claimInterval / 10
 	if !r.joined {
-		if why, ok := r.mayJoin(); !ok {
+		why, ok := r.claimNodeID()
+		if !ok {
 			r.n.state.setStatus(r.waitingStatus(why))
 			return joinRetryDelay
 		}
 	}
-	why, ok := r.checkAddresses()
+	why, ok := r.checkAddresses() // it also reports the problems of a node that has joined
 	if !ok && !r.joined {
 		r.n.state.setStatus(r.waitingStatus(why))
 		return joinRetryDelay
@@ -192,7 +193,8 @@ func (r *role) checkElectionQuorum() {
 	if !suspectsLeader || !listed || !r.View.Connected {
 		return
 	}
-	if outage := election.Diagnose(r.View); outage.TooFewNodes {
+	outage := election.Diagnose(r.View)
+	if outage.TooFewNodes {
 		r.n.logQuorumLost(r.n.cfg.Logger.With("epoch", r.View.Cluster.Epoch, "reason", outage.String()))
 	}
 }
@@ -246,8 +248,8 @@ func (r *role) Seal(epoch record.Epoch, done func(ok bool)) {
 
 func (r *role) SealedEpoch() record.Epoch { return r.n.sealedEpoch() }
 
-// Flush waits until the log is on disk up to end, and then emits the event for the sealed epoch. An error
-// stops the node.
+// Flush waits until the log is on disk up to end, and passes the outcome to done. It then emits the event
+// for the sealed epoch. An error stops the node, unless it is already stopping.
 func (r *role) Flush(end record.Position, done func(ok bool)) {
 	epoch := uint64(r.n.sealedEpoch())
 	err := r.n.store.Log().WaitFlushed(r.ctx, end)

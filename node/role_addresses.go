@@ -18,7 +18,8 @@ type addressProblem struct {
 }
 
 // findAddressProblem looks for a published address that cannot be reached from another machine. It
-// returns an explanation, or "", and reports whether the address is this node's own.
+// returns an explanation, or "", and reports whether the address is this node's own. An own address takes
+// precedence over that of a peer.
 func (r *role) findAddressProblem() (why string, own bool) {
 	n := r.n
 	for _, m := range r.snap.Members {
@@ -71,7 +72,9 @@ func (r *role) checkAddresses() (why string, ok bool) {
 		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), why).Error("cannot join the cluster", "reason", why)
 	}
 	r.addressProblem.reported = why
-	if !isOwnAddress || r.leadership != nil {
+
+	mustStop := isOwnAddress && r.leadership == nil
+	if !mustStop {
 		r.addressProblem.since = time.Time{}
 		return why, why == ""
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -36,9 +37,10 @@ type idClaim struct {
 	at     time.Time
 }
 
-// mayJoin reports whether this process may create its member znode. If not, it returns the reason. If
-// another process has a znode with this node's ID, mayJoin starts a probe of that process.
-func (r *role) mayJoin() (reason string, ok bool) {
+// claimNodeID continues the check that no other process uses this node's ID. If another process has a
+// znode with the ID, it starts a probe of that process. ok is true once this process may create its member
+// znode. Until then, reason explains the wait.
+func (r *role) claimNodeID() (reason string, ok bool) {
 	if r.claim.lost {
 		return r.claim.reason, false
 	}
@@ -75,16 +77,16 @@ func (r *role) mayJoin() (reason string, ok bool) {
 
 // findDuplicate returns the newest member znode that another process created with this node's ID.
 // It ignores znodes below the given sequence number.
-func (r *role) findDuplicate(from uint64) (found group.Member, ok bool) {
-	for _, m := range r.snap.Members { // members are sorted by sequence number, so the last match is the newest
+func (r *role) findDuplicate(from uint64) (group.Member, bool) {
+	for _, m := range slices.Backward(r.snap.Members) { // members are sorted by sequence number
 		if m.Sequence < from || m.Data.State == adminapi.RoleRefused {
 			continue
 		}
 		if m.Data.Node == r.n.cfg.ID && m.Data.Process != r.n.process {
-			found, ok = m, true
+			return m, true
 		}
 	}
-	return found, ok
+	return group.Member{}, false
 }
 
 // errNotProbeable means that a member on another machine published a loopback admin address.
@@ -119,7 +121,7 @@ func (n *Node) identifyProcess(ctx context.Context, d group.MemberData) (node st
 	if err != nil {
 		return id.Node, err
 	}
-	if id.Process == n.process {
+	if id.Process == n.process { // the address leads to this process, so the other one cannot be reached
 		return id.Node, errNotProbeable
 	}
 	if id.Node == n.cfg.ID {

@@ -44,7 +44,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	})
 	select {
 	case err := <-done:
-		if err == nil && slices.Contains(leave, n.cfg.ID) {
+		if err == nil && slices.Contains(leave, n.cfg.ID) { // removing the leader causes a planned election
 			n.markRequested(uint64(l.epoch))
 		}
 		return wanted, err
@@ -169,8 +169,9 @@ func (t *unappliedTail) scanBatches(raw []byte) {
 			if rec.Type != record.TypeEpochStart {
 				continue
 			}
-			if e, err := record.ParseEpochStart(rec.Body); err == nil {
-				t.start = e
+			start, err := record.ParseEpochStart(rec.Body)
+			if err == nil {
+				t.start = start
 			}
 		}
 	}

@@ -29,14 +29,7 @@ type progressKey struct {
 func (r *role) passViewToLoop() {
 	view := znode.ViewOf(r.snap)
 	check := &r.progress
-	key := progressKey{reads: view.Reads, exists: view.Exists}
-	sameConnection := check.key.reads == key.reads
-	if sameConnection {
-		key.newest = check.key.newest
-	}
-	for _, m := range view.Members {
-		key.newest = max(key.newest, m.Sequence)
-	}
+	key := nextProgressKey(check.key, view)
 	view.Progress = check.evidence
 
 	recordIsCurrent := check.done && check.key == key
@@ -53,6 +46,20 @@ func (r *role) passViewToLoop() {
 	if !check.reading {
 		r.startProgressRead(key)
 	}
+}
+
+// nextProgressKey returns the key for a view. On the same ZooKeeper connection, the newest sequence
+// number never decreases, so a member that leaves does not change the key.
+func nextProgressKey(previous progressKey, view election.View) progressKey {
+	key := progressKey{reads: view.Reads, exists: view.Exists}
+	sameConnection := previous.reads == key.reads
+	if sameConnection {
+		key.newest = previous.newest
+	}
+	for _, m := range view.Members {
+		key.newest = max(key.newest, m.Sequence)
+	}
+	return key
 }
 
 // startProgressRead reads the progress record in the background. The role loop then stores the result

@@ -36,7 +36,6 @@ func (r *role) memberData(decision election.Decision) group.MemberData {
 	diskFault, diskReason := r.n.health.DiskProblem()
 	member := group.MemberData{
 		ID:              cfg.Group,
-		Position:        -1,
 		Weight:          cfg.Weight,
 		Node:            cfg.ID,
 		Incarnation:     r.Self.Incarnation,

@@ -120,7 +120,9 @@ func (s *roleState) currentView() roleView {
 		v.status.reason = *why
 		v.status.leader = ""
 		v.leadership = nil
-	} else if why := l.suspendReason.Load(); why != nil {
+		return v
+	}
+	if why := l.suspendReason.Load(); why != nil {
 		v.status.state = adminapi.StateNoQuorum
 		v.status.reason = *why
 	}

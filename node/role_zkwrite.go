@@ -33,19 +33,25 @@ func (r *role) Write(step election.Step, done func(error)) {
 
 	n.wg.Go(func() {
 		err := n.writeStep(ctx, step, view)
-		n.mail.post(func(r *role) {
-			switch {
-			case errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists):
-				err = election.ErrVersionConflict
-			case err != nil && ctx.Err() == nil:
-				n.cfg.Logger.Warn("ZooKeeper write failed", "step", step.Kind.String(), "error", err)
-			}
-			done(err)
-			if err == nil {
-				r.reportWrite(step)
-			}
-		})
+		n.mail.post(func(r *role) { r.finishWrite(ctx, step, err, done) })
 	})
+}
+
+// finishWrite passes the result of a ZooKeeper write to done, and reports a success or an unexpected
+// failure. ctx is the context of the write.
+func (r *role) finishWrite(ctx context.Context, step election.Step, err error, done func(error)) {
+	switch {
+	case err == nil:
+		done(nil)
+		r.reportWrite(step)
+	case errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists):
+		done(election.ErrVersionConflict)
+	default:
+		if ctx.Err() == nil {
+			r.n.cfg.Logger.Warn("ZooKeeper write failed", "step", step.Kind.String(), "error", err)
+		}
+		done(err)
+	}
 }
 
 // writeStep stores the cluster state of step in ZooKeeper, within one session timeout. An update succeeds

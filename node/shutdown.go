@@ -56,7 +56,8 @@ func (n *Node) closeWithDiskTimeout(closeAll func()) error {
 		case <-time.After(stopDiskTimeout):
 		}
 		call := n.disk.Oldest()
-		hung := call.Number != 0 && call.Number == before.Number
+		inProgress := call.Number != 0
+		hung := inProgress && call.Number == before.Number
 		if hung {
 			n.forceDisconnect()
 			return fmt.Errorf(
@@ -139,7 +140,8 @@ func (n *Node) warnWhileDiskBlocks(opened <-chan struct{}) {
 		case <-tick.C:
 		}
 		call := n.disk.Oldest()
-		hung := call.Number != 0 && call.Number == last.Number
+		inProgress := call.Number != 0
+		hung := inProgress && call.Number == last.Number
 		if hung {
 			n.cfg.Logger.Warn("startup blocked by a slow disk operation", "call", call.Kind, "file", call.Name)
 		}

@@ -42,10 +42,12 @@ func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	}
 	name, certified, overTLS := peerCertificate(r)
 	hasUsersFile := s.cfg.Users != nil
+	// With a users file, the role of a user's certificate comes from that file.
+	hasAdminCertificate := certified && (!hasUsersFile || name.Kind == certs.Node)
 	switch {
 	case s.hasToken(r):
 		return caller{name: "token", role: auth.Admin}, nil
-	case certified && (!hasUsersFile || name.Kind == certs.Node):
+	case hasAdminCertificate:
 		return caller{name: string(name.Kind) + " " + name.ID, role: auth.Admin}, nil
 	case !hasUsersFile && overTLS:
 		return anonymous, nil
@@ -155,7 +157,8 @@ func (s *Server) recordDenial(rt route, r *http.Request, out *auditWriter) {
 		s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "cause", out.failure)
 		return
 	}
-	if logFields, ok := s.denialLimiter(who).Allow(time.Now()); ok {
+	logFields, withinRateLimit := s.denialLimiter(who).Allow(time.Now())
+	if withinRateLimit {
 		s.auditDenial(rt, r, out, logFields...)
 	}
 }
@@ -283,8 +286,9 @@ func auditSubject(r *http.Request) string {
 			parts = append(parts, pathName(r, segment))
 		}
 	}
-	if q, err := url.QueryUnescape(r.URL.RawQuery); err == nil && q != "" {
-		parts = append(parts, q)
+	query, err := url.QueryUnescape(r.URL.RawQuery)
+	if err == nil && query != "" {
+		parts = append(parts, query)
 	}
 	return strings.Join(parts, " ")
 }

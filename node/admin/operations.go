@@ -113,17 +113,18 @@ func queryInt(r *http.Request, name string, def, maximum int) (int, error) {
 }
 
 // queryPage parses the query parameters for the page size and the body size limit. Only a page of one
-// message may request the whole body.
+// message may request the whole body. The error describes each invalid parameter.
 func queryPage(r *http.Request, defaultBody int) (limit, body int, err error) {
-	limit, err = queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
-	if err == nil && limit == 0 {
-		err = errors.New("the parameter limit must be at least 1")
+	limit, limitErr := queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
+	if limitErr == nil && limit == 0 {
+		limitErr = errors.New("the parameter limit must be at least 1")
 	}
-	if limit == 1 && r.URL.Query().Get("body") == strconv.Itoa(adminapi.BrowseWholeBody) {
-		return limit, adminapi.BrowseWholeBody, err
+	wantsWholeBody := r.URL.Query().Get("body") == strconv.Itoa(adminapi.BrowseWholeBody)
+	if limit == 1 && wantsWholeBody {
+		return limit, adminapi.BrowseWholeBody, limitErr
 	}
 	body, bodyErr := queryInt(r, "body", defaultBody, adminapi.BrowseBodyMax)
-	return limit, body, errors.Join(err, bodyErr)
+	return limit, body, errors.Join(limitErr, bodyErr)
 }
 
 func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {

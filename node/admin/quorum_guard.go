@@ -18,23 +18,24 @@ type QuorumGuard interface {
 
 func isForced(r *http.Request) bool { return r.URL.Query().Get("force") == "true" }
 
-// refusedByGuard runs a check of the guard, if there is a guard. If the check fails, it writes the
-// error response and returns true.
-func (s *Server) refusedByGuard(w http.ResponseWriter, check func(QuorumGuard) error) bool {
+// checkGuard runs a check of the quorum guard, if there is one, and reports whether the request may
+// proceed. If not, it writes the error response.
+func (s *Server) checkGuard(w http.ResponseWriter, check func(QuorumGuard) error) bool {
 	if s.cfg.Guard == nil {
+		return true
+	}
+	if err := check(s.cfg.Guard); err != nil {
+		writeError(w, http.StatusConflict, adminapi.CodeQuorumRisk, err.Error())
 		return false
 	}
-	err := check(s.cfg.Guard)
-	if err != nil {
-		writeError(w, http.StatusConflict, adminapi.CodeQuorumRisk, err.Error())
-	}
-	return err != nil
+	return true
 }
 
-// refusedStop is like refusedByGuard for a request that takes this node out of service.
-func (s *Server) refusedStop(w http.ResponseWriter, r *http.Request) bool {
+// reserveOwnStop asks the quorum guard to count this node as unavailable, and reports whether the node
+// may stop. If not, it writes the error response.
+func (s *Server) reserveOwnStop(w http.ResponseWriter, r *http.Request) bool {
 	const thisNode = ""
-	return s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop(thisNode, isForced(r)) })
+	return s.checkGuard(w, func(g QuorumGuard) error { return g.ReserveStop(thisNode, isForced(r)) })
 }
 
 func (s *Server) handleReserveStop(w http.ResponseWriter, r *http.Request) {
@@ -43,8 +44,8 @@ func (s *Server) handleReserveStop(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "the parameter node is required")
 		return
 	}
-	refused := s.refusedByGuard(w, func(g QuorumGuard) error { return g.ReserveStop(node, isForced(r)) })
-	if !refused {
+	allowed := s.checkGuard(w, func(g QuorumGuard) error { return g.ReserveStop(node, isForced(r)) })
+	if allowed {
 		writeJSON(w, struct{}{})
 	}
 }

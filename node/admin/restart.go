@@ -23,40 +23,48 @@ type Restarter interface {
 // handleRestart restarts the node after the response is sent. A dry run checks only that the node would
 // start again; it neither checks the quorum nor adds an audit entry.
 func (s *Server) handleRestart(w http.ResponseWriter, r *http.Request) {
-	if s.refusedRestart(w, r) {
+	if !s.checkRestart(w, r) {
 		return
 	}
 	if r.URL.Query().Get("dry_run") == "true" {
-		w.(*auditWriter).dryRun = true
+		skipAudit(w)
 		writeJSON(w, struct{}{})
 		return
 	}
-	if s.refusedStop(w, r) {
+	if !s.reserveOwnStop(w, r) {
 		return
 	}
 	respondThen(w, s.cfg.Restarter.Restart)
 }
 
+// handleKill ends the process without clean-up after the response is sent. The node starts again after
+// the requested delay.
 func (s *Server) handleKill(w http.ResponseWriter, r *http.Request) {
 	delay, err := time.ParseDuration(r.URL.Query().Get("delay"))
 	if err != nil || delay < 0 || delay > adminapi.MaxKillDelay {
 		badRequest(w, "the parameter delay must be a duration from 0s to %v", adminapi.MaxKillDelay)
 		return
 	}
-	if s.refusedRestart(w, r) || s.refusedStop(w, r) {
+	if !s.checkRestart(w, r) || !s.reserveOwnStop(w, r) {
 		return
 	}
 	respondThen(w, func() { s.cfg.Restarter.Kill(delay, s.flushEvents) })
 }
 
-// refusedRestart checks that the node would start again. If not, it writes the error response and
-// returns true. The parameter force does not skip this check.
-func (s *Server) refusedRestart(w http.ResponseWriter, r *http.Request) bool {
-	err := s.cfg.Restarter.Check(r.Context())
-	if err != nil {
+// checkRestart reports whether the node would start again. If not, it writes the error response. The
+// parameter force does not skip this check.
+func (s *Server) checkRestart(w http.ResponseWriter, r *http.Request) bool {
+	if err := s.cfg.Restarter.Check(r.Context()); err != nil {
 		writeError(w, http.StatusConflict, "restart_refused", err.Error())
+		return false
 	}
-	return err != nil
+	return true
+}
+
+// skipAudit marks a request as a dry run, which gets no audit entry. w must be the *auditWriter that
+// serveAudited passes to the handler.
+func skipAudit(w http.ResponseWriter) {
+	w.(*auditWriter).dryRun = true
 }
 
 // respondThen writes an empty response. The function runs after the response was sent and the

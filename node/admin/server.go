@@ -147,9 +147,11 @@ func Start(cfg Config) *Server {
 func (s *Server) handlePanics(rt route, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
-			switch p := recover(); {
-			case p == nil:
+			p := recover()
+			if p == nil {
 				return
+			}
+			switch {
 			case p == http.ErrAbortHandler: // the handler aborted its response on purpose
 			case rt.changesState():
 				panics.Exit(r.Method+" "+r.URL.Path, p)
@@ -160,7 +162,7 @@ func (s *Server) handlePanics(rt route, next http.HandlerFunc) http.HandlerFunc 
 					"panic", p,
 					"stack", string(debug.Stack()))
 			}
-			panic(http.ErrAbortHandler)
+			panic(http.ErrAbortHandler) // package http aborts the response and logs nothing
 		}()
 		next(w, r)
 	}
@@ -219,7 +221,8 @@ func (s *Server) handleIdentity(w http.ResponseWriter, _ *http.Request) {
 // handleClaim reports that another process has tried to join with this node's ID.
 func (s *Server) handleClaim(w http.ResponseWriter, r *http.Request) {
 	by := r.URL.Query().Get("by")
-	if _, _, err := net.SplitHostPort(by); err != nil || len(by) > maxAddressLen {
+	_, _, err := net.SplitHostPort(by)
+	if err != nil || len(by) > maxAddressLen {
 		badRequest(w, "the parameter by must be an admin address as host:port")
 		return
 	}
@@ -282,7 +285,7 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 
-	// Publish the last sequence number that this stream has sent.
+	// Publish the last sequence number that this stream has sent, so that flushEvents can wait for it.
 	sent := new(atomic.Uint64)
 	s.streams.Store(sent, nil)
 	defer s.streams.Delete(sent)
@@ -295,8 +298,10 @@ func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 		if r.Context().Err() != nil {
 			return
 		}
-		if user := callerOf(r).user; user != nil && s.cfg.Users.Revalidate(user) == nil {
-			return // the user's credentials are no longer valid
+		user := callerOf(r).user
+		lostAccess := user != nil && s.cfg.Users.Revalidate(user) == nil
+		if lostAccess {
+			return
 		}
 
 		if err != nil { // the idle timeout or events.ErrMissed
@@ -338,7 +343,7 @@ func (s *Server) handleAudit(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (s *Server) handleTransfer(w http.ResponseWriter, r *http.Request) {
-	if !isForced(r) && s.refusedByGuard(w, QuorumGuard.CheckTransfer) {
+	if !isForced(r) && !s.checkGuard(w, QuorumGuard.CheckTransfer) {
 		return
 	}
 	if err := s.cfg.Controller.Transfer(r.Context(), r.URL.Query().Get("to")); err != nil {
@@ -348,9 +353,12 @@ func (s *Server) handleTransfer(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, struct{}{})
 }
 
+// handleChangeMembers starts a membership change, and responds with the new members. A forced request
+// skips the quorum check.
 func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	if !isForced(r) && s.refusedByGuard(w, func(g QuorumGuard) error { return g.CheckChange(q["join"], q["leave"]) }) {
+	checkChange := func(g QuorumGuard) error { return g.CheckChange(q["join"], q["leave"]) }
+	if !isForced(r) && !s.checkGuard(w, checkChange) {
 		return
 	}
 	wanted, err := s.cfg.Controller.ChangeMembers(r.Context(), q["join"], q["leave"])
@@ -365,7 +373,7 @@ func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) handleShutdown(w http.ResponseWriter, r *http.Request) {
-	if s.refusedStop(w, r) {
+	if !s.reserveOwnStop(w, r) {
 		return
 	}
 	writeJSON(w, struct{}{})

@@ -84,8 +84,8 @@ func (a *Availability) addReports(nodes []NodeReport) (members Membership, leade
 			a.NoSession = append(a.NoSession, n.Node)
 		}
 		for _, p := range s.BrokenPaths {
-			isLastingPathToNode := p.To == n.Node && !p.Recent
-			if isLastingPathToNode && s.Role == RoleFollower {
+			staysUnreachable := p.To == n.Node && !p.Recent
+			if staysUnreachable && s.Role == RoleFollower {
 				a.Unreachable[p.To] = p.From
 			}
 		}
@@ -143,9 +143,9 @@ func (a Availability) lacksQuorum(m Membership, except string, electing bool) (c
 		if id == except {
 			continue
 		}
-		switch why := a.Unavailable[id]; {
-		case why != "":
-			reasons = append(reasons, id+" "+why)
+		switch {
+		case a.Unavailable[id] != "":
+			reasons = append(reasons, id+" "+a.Unavailable[id])
 		case electing && slices.Contains(a.NoSession, id):
 			reasons = append(reasons, id+" "+ReasonNoSession)
 		case electing && a.Unreachable[id] != "":
@@ -167,10 +167,12 @@ func (a Availability) CheckStop(id string) error {
 		if m.Size <= 1 || !slices.Contains(m.Nodes, id) {
 			continue
 		}
-		if causes, lacks := a.lacksQuorum(m, id, forService); lacks {
+		causes, cannotServe := a.lacksQuorum(m, id, forService)
+		if cannotServe {
 			return QuorumRiskError(fmt.Sprintf("refusing to stop %s: the cluster would lose quorum (%s)", id, causes))
 		}
-		if causes, lacks := a.lacksQuorum(m, id, forElection); lacks && id == a.Leader {
+		causes, cannotElect := a.lacksQuorum(m, id, forElection)
+		if cannotElect && id == a.Leader {
 			return QuorumRiskError(fmt.Sprintf("refusing to stop the leader %s: no quorum could elect a new leader (%s)", id, causes))
 		}
 		if a.Leader == "" {
@@ -202,7 +204,8 @@ func (a Availability) CheckRollingRestart() error {
 // stepped down.
 func (a Availability) CheckTransfer() error {
 	for _, m := range a.Memberships {
-		if causes, lacks := a.lacksQuorum(m, exceptNone, forElection); lacks && m.Size > 1 {
+		causes, cannotElect := a.lacksQuorum(m, exceptNone, forElection)
+		if cannotElect && m.Size > 1 {
 			return QuorumRiskError(fmt.Sprintf("refusing to transfer leadership: no quorum could elect a new leader (%s)", causes))
 		}
 	}
@@ -235,7 +238,8 @@ func (a Availability) CheckChange(join, leave []string) error {
 		delete(a.Unavailable, id)
 	}
 	needsElection := slices.Contains(leave, a.Leader)
-	if causes, lacks := a.lacksQuorum(after, exceptNone, needsElection); lacks {
+	causes, losesQuorum := a.lacksQuorum(after, exceptNone, needsElection)
+	if losesQuorum {
 		return QuorumRiskError(fmt.Sprintf("refusing to remove %s: the remaining members would have no quorum (%s)",
 			strings.Join(leave, ", "), causes))
 	}

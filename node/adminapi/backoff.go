@@ -64,11 +64,12 @@ func (t *backoffTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	// Send the request, and return any result that is not a rejection.
 	resp, err := t.base.RoundTrip(r)
-	next := rejection{err: err}
+	var next rejection
 	switch {
-	case err != nil && !AbsenceOf(err).IsRejection():
+	case err != nil && AbsenceOf(err).IsRejection(): // the TLS handshake was rejected
+		next.err = err
+	case err != nil:
 		return nil, err
-	case err != nil: // the TLS handshake was rejected; next holds the error
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:
 		next.status = resp.StatusCode
 		next.body, _ = io.ReadAll(io.LimitReader(resp.Body, maxErrorSize)) // the status code suffices

@@ -82,8 +82,10 @@ func DiffSettings(a, b string) (list []SettingDiff) {
 
 // firstMissing returns the first entry of a list that the other list lacks, or "".
 func firstMissing(list, other []string) string {
-	if i := slices.IndexFunc(list, func(entry string) bool { return !slices.Contains(other, entry) }); i >= 0 {
-		return list[i]
+	for _, entry := range list {
+		if !slices.Contains(other, entry) {
+			return entry
+		}
 	}
 	return ""
 }

@@ -158,26 +158,26 @@ func (c Cluster) restartChecked(ctx context.Context, id, step string) error {
 		return err
 	}
 	c.report(id, "restarting "+id+step)
-	return c.waitReturn(ctx, id, step, old.StartedAt)
+	return c.awaitRestarted(ctx, id, step, old.StartedAt)
 }
 
-// waitReturn waits for up to c.ReturnTimeout until a restarted node is in sync, and reports the progress.
+// awaitRestarted waits for up to c.ReturnTimeout until a restarted node is in sync, and reports the progress.
 // oldStart is the start time of the previous process. step is appended to the progress messages.
-func (c Cluster) waitReturn(ctx context.Context, id, step string, oldStart time.Time) error {
+func (c Cluster) awaitRestarted(ctx context.Context, id, step string, oldStart time.Time) error {
 	deadline := time.Now().Add(c.ReturnTimeout)
 	reportedStart := false
 	for {
-		started, pending := checkReturn(c.reports(ctx), id, oldStart)
+		started, notReadyReason := restartProgress(c.reports(ctx), id, oldStart)
 		switch {
 		case ctx.Err() != nil:
 			return fmt.Errorf("stopped waiting for %s: %w", id, ctx.Err())
-		case pending == "":
+		case notReadyReason == "":
 			c.report(id, id+" is in sync"+step)
 			return nil
 		case time.Now().After(deadline) && !started:
-			return fmt.Errorf("%s did not return within %v (%s): see its log on its host", id, c.ReturnTimeout, pending)
+			return fmt.Errorf("%s did not return within %v (%s): see its log on its host", id, c.ReturnTimeout, notReadyReason)
 		case time.Now().After(deadline):
-			return fmt.Errorf("%s did not catch up within %v (%s): see baton node logs %[1]s", id, c.ReturnTimeout, pending)
+			return fmt.Errorf("%s did not catch up within %v (%s): see baton node logs %[1]s", id, c.ReturnTimeout, notReadyReason)
 		case started && !reportedStart:
 			reportedStart = true
 			c.report(id, id+" has started and is catching up"+step)
@@ -189,12 +189,14 @@ func (c Cluster) waitReturn(ctx context.Context, id, step string, oldStart time.
 	}
 }
 
-// checkReturn reports whether a new process of the node responds. `pending` is the reason why the
-// quorum cannot rely on that process yet, or "". The process ID does not change in a restart, so the
-// start time identifies the old process.
-func checkReturn(reports []NodeReport, id string, oldStart time.Time) (started bool, pending string) {
+// restartProgress returns the state of the restart of node id. started is true if the new process
+// responds. notReadyReason explains why the node is not in sync yet, and is "" once it is.
+//
+// oldStart is the start time of the old process. The process ID cannot identify that process, because a
+// restart keeps the ID.
+func restartProgress(reports []NodeReport, id string, oldStart time.Time) (started bool, notReadyReason string) {
 	i := slices.IndexFunc(reports, func(r NodeReport) bool { return r.Node == id })
-	if i < 0 { // Cluster.reports omits such a node
+	if i < 0 { // the reports omit only the nodes that deny access
 		return false, "it denies access"
 	}
 	s := reports[i].Status
@@ -217,7 +219,8 @@ func checkReturn(reports []NodeReport, id string, oldStart time.Time) (started b
 // informs the leader, but always returns nil.
 func (c Cluster) reserveStop(ctx context.Context, id string) error {
 	availability := AvailabilityOf(c.reports(ctx))
-	if err := availability.CheckStop(id); err != nil && !c.Force {
+	err := availability.CheckStop(id)
+	if err != nil && !c.Force {
 		return err
 	}
 	if availability.Leader == "" || availability.Leader == id { // a leader checks the request itself
@@ -225,7 +228,7 @@ func (c Cluster) reserveStop(ctx context.Context, id string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
 	defer cancel()
-	err := c.client(availability.Leader).ReserveStop(ctx, id)
+	err = c.client(availability.Leader).ReserveStop(ctx, id)
 	if c.Force {
 		return nil
 	}
@@ -248,7 +251,8 @@ func (c Cluster) reports(ctx context.Context) []NodeReport {
 			switch {
 			case err == nil:
 				list[i] = NodeReport{Node: id, Status: &s}
-			case !errors.Is(err, ErrDenied):
+			case errors.Is(err, ErrDenied): // the entry stays empty, and is deleted below
+			default:
 				list[i] = NodeReport{Node: id, Unreachable: AbsenceOf(err), Error: err.Error()}
 			}
 		})

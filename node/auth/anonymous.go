@@ -110,10 +110,7 @@ func (u *Users) AnonymousAccess() *adminapi.AnonymousAccess {
 // ParseAddressRange parses an IP address or a range in CIDR notation. It converts an IPv4-mapped
 // IPv6 range to IPv4.
 func ParseAddressRange(text string) (netip.Prefix, error) {
-	p, err := netip.ParsePrefix(text)
-	if ip, ipErr := netip.ParseAddr(text); ipErr == nil && ip.Zone() == "" {
-		p, err = ip.Prefix(ip.BitLen())
-	}
+	p, err := parseAddressOrPrefix(text)
 	if err != nil {
 		return p, fmt.Errorf("invalid address range %q: use an IP address or a range such as 10.0.0.0/8 or fd00::/8", text)
 	}
@@ -125,6 +122,16 @@ func ParseAddressRange(text string) (netip.Prefix, error) {
 		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-mappedPrefixBits)
 	}
 	return p.Masked(), nil
+}
+
+// parseAddressOrPrefix parses a range in CIDR notation, or an IP address without a zone as a range of
+// one address.
+func parseAddressOrPrefix(text string) (netip.Prefix, error) {
+	ip, err := netip.ParseAddr(text)
+	if err == nil && ip.Zone() == "" {
+		return ip.Prefix(ip.BitLen())
+	}
+	return netip.ParsePrefix(text)
 }
 
 // checkAnonymous rejects settings that conflict with the value of u.Anonymous.

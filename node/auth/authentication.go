@@ -199,6 +199,8 @@ func (g *Authenticator) verifyThrottled(ctx context.Context, users *Users, u *Us
 	delay, err := g.verifyOnce(ctx, users, u, c)
 	if err == nil {
 		g.recordLogin(u.Name, c.Address) // lets the waiting duplicates bypass the throttle
+		unlock()
+		return nil
 	}
 	if !errors.Is(err, ErrRefused) {
 		unlock()

@@ -74,14 +74,18 @@ func (g *Authenticator) verifySlow(ctx context.Context, users *Users, u *User, c
 
 	timing := scheduler.latest.Load()
 	haveTiming := timing != nil && time.Since(timing.at) < hashTimingLifetime
-	if !u.hasChosenPasscode() && haveTiming {
+	simulatesHash := !u.hasChosenPasscode() && haveTiming
+	if simulatesHash {
 		release()
 		time.Sleep(timing.duration * time.Duration(len(c.passcodes()))) // like a hash, this ignores ctx
-	} else {
-		defer release()
-		if g.hashPasscodes(users, u, c) {
-			return nil
-		}
+		scheduler.failures.add(name)
+		return ErrRefused
+	}
+
+	defer release()
+	matches := g.hashPasscodes(users, u, c)
+	if matches {
+		return nil
 	}
 	scheduler.failures.add(name)
 	return ErrRefused

@@ -123,7 +123,10 @@ func Parse(text []byte) (*Users, error) {
 		Users   []strictyaml.Mapping[userYAML]
 		Removed map[string]strictyaml.Scalar
 	}
-	if err := cmp.Or(checkRemovalComments(text), strictyaml.Unmarshal(text, &file)); err != nil {
+	if err := checkRemovalComments(text); err != nil {
+		return nil, err
+	}
+	if err := strictyaml.Unmarshal(text, &file); err != nil {
 		return nil, err
 	}
 	if file.Users == nil && isBlank(text) { // a truncated file must not remove all users

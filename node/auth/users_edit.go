@@ -75,7 +75,9 @@ func Remove(text []byte, name string) ([]byte, error) {
 		}
 		comments := detachComments(list.Content[i])
 		list.Content = slices.Delete(list.Content, i, i+1)
-		if i < len(list.Content) && comments != "" {
+		// Move the remaining comments above the next user, or below the list.
+		hasNextUser := i < len(list.Content)
+		if hasNextUser && comments != "" {
 			list.Content[i].HeadComment = comments + "\n\n" + list.Content[i].HeadComment
 		} else {
 			key.FootComment = strings.TrimSpace(comments + "\n" + key.FootComment)
@@ -178,12 +180,13 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	doc, _ := strictyaml.Parse(text) // Parse has already validated the text
 	top := doc.Content[0]
 	isNamed := func(u *User) bool { return u.Name == name }
-	k := keyIndex(top, "users")
+	k := keyIndex(top, "users") // keys and values alternate in top.Content
 	if k < 0 || top.Content[k+1].Kind == yaml.AliasNode {
 		return nil, errors.New("line 1: the key \"users\" is missing")
 	}
 	key, list := top.Content[k], top.Content[k+1]
-	if err := change(key, list, slices.IndexFunc(before.List, isNamed)); err != nil {
+	userIndex := slices.IndexFunc(before.List, isNamed)
+	if err := change(key, list, userIndex); err != nil {
 		return nil, err
 	}
 	repairAliases(doc, map[*yaml.Node]bool{})
@@ -225,19 +228,27 @@ func repairAliases(n *yaml.Node, seen map[*yaml.Node]bool) {
 		n.Tag = "" // yaml/v3 would write "!!merge <<"
 	}
 	for i, child := range n.Content {
-		switch target := child.Alias; {
+		target := child.Alias
+		switch {
 		case target != nil && !seen[target]: // an alias whose anchor was removed
 			n.Content[i] = target
-			target.LineComment = ""
-			isInline := target.Kind == yaml.ScalarNode || target.Style&yaml.FlowStyle != 0
-			if isInline {
-				target.LineComment = child.LineComment
-			} else {
-				target.Content[0].HeadComment = strings.TrimSpace(child.LineComment + "\n" + target.Content[0].HeadComment)
-			}
+			replaceLineComment(target, child.LineComment)
 		case seen[child]: // this anchored value was already moved, so refer to it by alias
 			n.Content[i] = &yaml.Node{Kind: yaml.AliasNode, Value: child.Anchor, Alias: child}
 		}
 		repairAliases(n.Content[i], seen)
 	}
+}
+
+// replaceLineComment replaces the line comment of n. A list or mapping in block style gets the comment
+// above its first item instead.
+func replaceLineComment(n *yaml.Node, comment string) {
+	isInline := n.Kind == yaml.ScalarNode || n.Style&yaml.FlowStyle != 0
+	if isInline {
+		n.LineComment = comment
+		return
+	}
+	n.LineComment = ""
+	first := n.Content[0]
+	first.HeadComment = strings.TrimSpace(comment + "\n" + first.HeadComment)
 }

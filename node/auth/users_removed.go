@@ -87,7 +87,7 @@ func ensureValue(mapping *yaml.Node, key string) *yaml.Node {
 		k = len(mapping.Content)
 		mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key}, &yaml.Node{})
 	}
-	return mapping.Content[k+1]
+	return mapping.Content[k+1] // keys and values alternate
 }
 
 // Knows reports whether the file contains the user or records the user's removal.

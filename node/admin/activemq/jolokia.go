@@ -117,8 +117,9 @@ func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost {
 		out = v.handlePost(r)
 	} else {
-		req, err := panics.Parse(parsePath, cmp.Or(r.PathValue("path"), v.query.Get("p")))
-		out = v.respondTo(req, err, nil)
+		path := cmp.Or(r.PathValue("path"), v.query.Get("p"))
+		req, parseErr := panics.Parse(parsePath, path)
+		out = v.respondTo(req, parseErr, nil)
 	}
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
@@ -137,22 +138,24 @@ func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(bytes.ReplaceAll(bytes.TrimSpace(body.Bytes()), []byte("/"), []byte(`\/`)))
 }
 
-// splitPath splits a path at slashes. An exclamation mark escapes the next character.
+// splitPath splits a path at slashes, and ignores leading and trailing slashes. An exclamation mark
+// escapes the next character.
 func splitPath(path string) (parts []string) {
 	var part strings.Builder
 	escaped := false
 	for _, c := range strings.TrimLeft(path, "/") {
 		switch {
-		case !escaped && c == '!':
+		case escaped:
+			part.WriteRune(c)
+			escaped = false
+		case c == '!':
 			escaped = true
-			continue
-		case !escaped && c == '/':
+		case c == '/':
 			parts = append(parts, part.String())
 			part.Reset()
 		default:
 			part.WriteRune(c)
 		}
-		escaped = false
 	}
 	parts = append(parts, part.String())
 	for len(parts) > 0 && parts[len(parts)-1] == "" {
@@ -172,7 +175,8 @@ func joinPath(parts []string) string {
 
 var escapePathPart = strings.NewReplacer("!", "!!", "/", "!/").Replace
 
-// parsePath parses the path of a GET request.
+// parsePath parses the path of a GET request: list[/PATH], search/MBEAN or read/MBEAN[/ATTRIBUTES[/PATH]].
+// Of any other request, it returns only the type.
 func parsePath(path string) (request, error) {
 	parts := splitPath(path)
 	if len(parts) == 0 {
@@ -271,7 +275,8 @@ func checkRequestCount(b []byte) error {
 // attributeOf parses the attribute field of a request. It returns a string, a []string or nil.
 func attributeOf(b json.RawMessage) (any, error) {
 	var text string
-	if len(b) == 0 || json.Unmarshal(b, &text) == nil {
+	isStringOrMissing := len(b) == 0 || json.Unmarshal(b, &text) == nil
+	if isStringOrMissing {
 		return splitAttributes(text), nil
 	}
 	var all []string
@@ -284,12 +289,14 @@ func attributeOf(b json.RawMessage) (any, error) {
 	return all, nil
 }
 
-// respondTo executes a request and returns its response. If parsing the request failed, it returns
-// that error as the response.
-func (v *view) respondTo(req request, err error, config map[string]json.RawMessage) any {
-	if err == nil {
-		req.options, err = parseOptions(v.query, config)
+// respondTo executes a request and returns its response. If parseErr is not nil, the request is
+// invalid, and the response describes that error.
+func (v *view) respondTo(req request, parseErr error, config map[string]json.RawMessage) any {
+	if parseErr != nil {
+		return errorResponseOf(parseErr)
 	}
+	var err error
+	req.options, err = parseOptions(v.query, config)
 	if err != nil {
 		return errorResponseOf(err)
 	}

@@ -202,10 +202,10 @@ func readAttributes(all map[string]any, q *request) (any, error) {
 		out := map[string]any{}
 		for _, name := range want {
 			value, ok := all[name]
-			switch {
-			case !ok && !q.options.ignoreErrors:
-				return nil, jolokiaError(http.StatusNotFound, noAttribute, "No such attribute: %s", name)
-			case !ok:
+			if !ok {
+				if !q.options.ignoreErrors {
+					return nil, jolokiaError(http.StatusNotFound, noAttribute, "No such attribute: %s", name)
+				}
 				value = fmt.Sprintf("ERROR: No such attribute: %s (class %s)", name, noAttribute)
 			}
 			out[name] = value
@@ -285,7 +285,7 @@ func selectSteps(value any, steps []string) (selected any, ok bool) {
 	return nil, false
 }
 
-// selectFromMap implements selectSteps for a map, in which a step is a key.
+// selectFromMap implements selectSteps for a map, in which a step is a key, or "*" for all elements.
 func selectFromMap(in map[string]any, step string, rest []string) (selected any, ok bool) {
 	if element, ok := in[step]; ok {
 		return selectSteps(element, rest)
@@ -303,7 +303,7 @@ func selectFromMap(in map[string]any, step string, rest []string) (selected any,
 	return out, !noElementMatches
 }
 
-// selectFromList implements selectSteps for a list, in which a step is an index.
+// selectFromList implements selectSteps for a list, in which a step is an index, or "*" for all elements.
 func selectFromList(in []any, step string, rest []string) (selected any, ok bool) {
 	if step != "*" {
 		i, err := strconv.Atoi(step)
@@ -380,7 +380,8 @@ func normalizeListPath(path string) string {
 	steps := splitPath(path)
 	if len(steps) > 1 {
 		domain, keys := steps[0], steps[1]
-		if name, err := parseName(domain + ":" + keys); err == nil && !name.isPattern() {
+		name, err := parseName(domain + ":" + keys)
+		if err == nil && !name.isPattern() {
 			steps[1] = name.keyProperties()
 		}
 	}

@@ -191,7 +191,7 @@ func (r *recovery) checkPreview(confirmed adminapi.RecoveryRequest) error {
 // checkRecoveryNeeded refuses a forced recovery of a cluster that does not need one.
 func checkRecoveryNeeded(nodes []adminapi.RecoveryNode, v election.View) error {
 	outage := election.Diagnose(v)
-	var leader adminapi.RecoveryNode
+	var leader adminapi.RecoveryNode // the leader with the highest epoch
 	for _, s := range nodes {
 		if s.Role == adminapi.RoleLeader && s.Epoch >= leader.Epoch {
 			leader = s
@@ -199,8 +199,10 @@ func checkRecoveryNeeded(nodes []adminapi.RecoveryNode, v election.View) error {
 	}
 	leaderHasZnode := slices.ContainsFunc(v.Members, func(m election.Member) bool { return m.Node == leader.Node })
 	hasLeader := leader.Node != ""
+	// The outage is diagnosed from the znodes, so it does not account for a leader that has none.
+	needsRecoveryDespiteLeader := outage.Forcible && leaderHasZnode
 	switch {
-	case hasLeader && (!outage.Forcible || !leaderHasZnode):
+	case hasLeader && !needsRecoveryDespiteLeader:
 		return fmt.Errorf("recovery is not needed: %s is the leader in epoch %d and no data is lost", leader.Node, leader.Epoch)
 	case outage.Forcible || !v.Exists:
 		return nil

@@ -45,6 +45,7 @@ func (l *Lines) After(seq uint64) []adminapi.LogLine {
 	}
 	list := []adminapi.LogLine{}
 	overwritten := l.last - min(l.last, linesMax)
+	// n counts the lines from 0, and sequence numbers start at 1.
 	for n := max(seq, overwritten); n < l.last; n++ {
 		list = append(list, adminapi.LogLine{Seq: n + 1, Text: l.kept[n%linesMax]})
 	}

@@ -28,7 +28,7 @@ type Ring struct {
 		sync.Mutex
 		buf   []adminapi.Event // ring buffer; the event with number seq is at index (seq-1) % len(buf)
 		next  uint64           // sequence number of the next event
-		moved chan struct{}    // closed and replaced whenever an event is added
+		added chan struct{}    // closed and replaced whenever an event is added
 	}
 }
 
@@ -38,7 +38,7 @@ func New(node string, size int, log *slog.Logger) *Ring {
 	r := &Ring{node: node, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	r.mu.buf = make([]adminapi.Event, max(size, 1))
 	r.mu.next = 1
-	r.mu.moved = make(chan struct{})
+	r.mu.added = make(chan struct{})
 	return r
 }
 
@@ -65,10 +65,10 @@ func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) *sl
 	}
 	r.mu.Lock()
 	e.Seq = r.mu.next
-	r.mu.buf[(e.Seq-1)%uint64(len(r.mu.buf))] = e
+	r.mu.buf[r.indexOf(e.Seq)] = e
 	r.mu.next++
-	close(r.mu.moved)
-	r.mu.moved = make(chan struct{})
+	close(r.mu.added) // wakes the callers of After
+	r.mu.added = make(chan struct{})
 	r.mu.Unlock()
 	if r.Observer != nil {
 		r.Observer(e)
@@ -83,6 +83,11 @@ func (r *Ring) Last() uint64 {
 	return r.mu.next - 1
 }
 
+// indexOf returns the index of an event in the buffer. Sequence numbers start at 1. The caller holds r.mu.
+func (r *Ring) indexOf(seq uint64) uint64 {
+	return (seq - 1) % uint64(len(r.mu.buf))
+}
+
 // After returns the retained events with a sequence number greater than seq, oldest first. It waits
 // for at least one event, or returns the error of ctx. If some of the requested events were
 // overwritten, it returns the rest together with [ErrMissed].
@@ -90,7 +95,7 @@ func (r *Ring) After(ctx context.Context, seq uint64) ([]adminapi.Event, error) 
 	for {
 		r.mu.Lock()
 		size := uint64(len(r.mu.buf))
-		moved, next := r.mu.moved, r.mu.next
+		added, next := r.mu.added, r.mu.next
 		if seq >= next { // the reader's sequence number is from before a restart
 			seq = 0
 		}
@@ -98,7 +103,7 @@ func (r *Ring) After(ctx context.Context, seq uint64) ([]adminapi.Event, error) 
 		from := max(seq+1, oldestRetained)
 		var out []adminapi.Event
 		for s := from; s < next; s++ {
-			out = append(out, r.mu.buf[(s-1)%size])
+			out = append(out, r.mu.buf[r.indexOf(s)])
 		}
 		r.mu.Unlock()
 
@@ -110,7 +115,7 @@ func (r *Ring) After(ctx context.Context, seq uint64) ([]adminapi.Event, error) 
 			return out, nil
 		}
 		select {
-		case <-moved:
+		case <-added:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

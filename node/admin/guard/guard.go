@@ -56,7 +56,8 @@ func (g *Guard) ReserveStop(id string, force bool) error {
 		return adminapi.QuorumRiskError("refusing to stop " + id + ": the leader has just changed, so the quorum cannot be checked")
 	}
 
-	if err := availability.CheckStop(id); err != nil && !force {
+	err := availability.CheckStop(id)
+	if err != nil && !force {
 		return err
 	}
 	isMember := slices.ContainsFunc(availability.Memberships, func(m adminapi.Membership) bool { return slices.Contains(m.Nodes, id) })

@@ -193,6 +193,8 @@ func collectSecurity(out output, s *adminapi.Status) {
 	}
 }
 
+// collectReplication sends the metrics of the quorum, the followers and the commit latency. It converts
+// milliseconds to seconds.
 func collectReplication(out output, s *adminapi.Status) {
 	out.gauge(quorumOK, boolToFloat(s.Quorum.OK))
 	out.gauge(noQuorum, float64(s.Counters.NoQuorumMS)/1000)

@@ -101,7 +101,8 @@ func splitSeries[T any](series *seriesSet, all []T, limit int, describe func(T) 
 	// Find the destinations that already have a series.
 	names := make(map[string]bool, min(len(all), limit))
 	for _, item := range all {
-		if name, _ := describe(item); series.names[name] {
+		name, _ := describe(item)
+		if series.names[name] {
 			names[name] = true
 			own = append(own, item)
 		} else {

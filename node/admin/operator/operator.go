@@ -66,6 +66,7 @@ func callBroker[T any](o Operator, awaitIndex bool, do func(*broker.Admin) (T, e
 	return answer, toAPIError(err)
 }
 
+// changeBroker is like callBroker with waitForIndex, for an operation that returns only an error.
 func (o Operator) changeBroker(do func(*broker.Admin) error) error {
 	_, err := callBroker(o, waitForIndex, func(a *broker.Admin) (struct{}, error) { return struct{}{}, do(a) })
 	return err

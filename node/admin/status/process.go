@@ -28,8 +28,9 @@ func (s *sampler) run(ctx context.Context) {
 	for {
 		began := time.Now()
 		p := readProcessStats(s.cfg.DataDir)
-		if b, err := s.cfg.Store.DiskBytes(); err == nil {
-			p.StoreBytes = uint64(b)
+		storeBytes, err := s.cfg.Store.DiskBytes()
+		if err == nil {
+			p.StoreBytes = uint64(storeBytes)
 		}
 		s.mu.Lock()
 		s.process = p
@@ -54,25 +55,36 @@ func (s *sampler) latestSample() adminapi.Process {
 // readProcessStats returns the resource usage of this process and of the file system that holds
 // dir. Unavailable values are zero.
 func readProcessStats(dir string) adminapi.Process {
-	p := adminapi.Process{Goroutines: runtime.NumGoroutine()}
-	if self, err := procfs.Self(); err == nil { // procfs is available only on Linux
-		if stat, err := self.Stat(); err == nil {
-			p.RSSBytes = uint64(stat.ResidentMemory())
-		}
-	}
+	p := adminapi.Process{Goroutines: runtime.NumGoroutine(), RSSBytes: residentMemory()}
 	if p.RSSBytes == 0 {
 		p.RSSBytes = runtimeMemory()
 	}
-	var ru unix.Rusage
-	if unix.Getrusage(unix.RUSAGE_SELF, &ru) == nil {
-		p.CPUSeconds = time.Duration(ru.Utime.Nano() + ru.Stime.Nano()).Seconds()
+	var usage unix.Rusage
+	err := unix.Getrusage(unix.RUSAGE_SELF, &usage)
+	if err == nil {
+		p.CPUSeconds = time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds()
 	}
 	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) == nil {
+	err = unix.Statfs(dir, &fs)
+	if err == nil {
 		p.DiskFree = fs.Bavail * uint64(fs.Bsize)
 		p.DiskSize = fs.Blocks * uint64(fs.Bsize)
 	}
 	return p
+}
+
+// residentMemory returns the resident set size of this process in bytes. It returns 0 if it cannot read
+// procfs, which is available only on Linux.
+func residentMemory() uint64 {
+	self, err := procfs.Self()
+	if err != nil {
+		return 0
+	}
+	stat, err := self.Stat()
+	if err != nil {
+		return 0
+	}
+	return uint64(stat.ResidentMemory())
 }
 
 // runtimeMemory returns the bytes that the Go runtime holds. It approximates the resident memory.

@@ -16,7 +16,8 @@ func (c *Collector) sampleRates(ctx context.Context) {
 	for {
 		changes, first := c.cfg.Store.Index().TakeQueueChanges()
 		sample := rates.Sample{At: time.Now(), Enqueued: sumLevels(changes), ResetQueues: first}
-		if b, server, err := c.cfg.Roles.Service(); err == nil {
+		b, server, err := c.cfg.Roles.Service()
+		if err == nil { // this node serves clients
 			sample.Connections = server.MessageCounts()
 			sample.Consumed = b.Admin().TakeConsumed()
 			sample.Topics = map[string]rates.Counts{}

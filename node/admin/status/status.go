@@ -130,7 +130,7 @@ func (c *Collector) computeUsage(s *adminapi.Status) adminapi.Usage {
 }
 
 // fullestMemoryBudget returns the budget with the highest utilization.
-func (c *Collector) fullestMemoryBudget(used adminapi.ClientMemory) (fullest adminapi.Utilization) {
+func (c *Collector) fullestMemoryBudget(used adminapi.ClientMemory) adminapi.Utilization {
 	limits := c.cfg.MemoryLimits
 	budgets := []adminapi.Utilization{
 		{Used: used.Bodies, Limit: limits.Bodies},
@@ -142,9 +142,10 @@ func (c *Collector) fullestMemoryBudget(used adminapi.ClientMemory) (fullest adm
 		{Used: used.Connections, Limit: limits.Connections},
 	}
 	ratio := func(u adminapi.Utilization) float64 { return float64(u.Used) / float64(u.Limit) }
-	for _, budget := range budgets {
-		noneChosen := fullest.Limit == 0
-		if noneChosen || ratio(budget) > ratio(fullest) {
+	fullest := budgets[0]
+	for _, budget := range budgets[1:] {
+		hasNoLimit := fullest.Limit == 0 // its ratio is undefined
+		if hasNoLimit || ratio(budget) > ratio(fullest) {
 			fullest = budget
 		}
 	}
@@ -237,7 +238,8 @@ func (c *Collector) addCounters(s *adminapi.Status, totals Totals) {
 // the depth.
 func (c *Collector) Queues() []adminapi.Queue {
 	var list []adminapi.Queue
-	if b, _, err := c.cfg.Roles.Service(); err == nil {
+	b, _, err := c.cfg.Roles.Service()
+	if err == nil { // this node serves clients
 		list = b.Admin().Snapshot()
 		found := c.currentWorkload()
 		for i := range list {

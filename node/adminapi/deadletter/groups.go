@@ -75,7 +75,8 @@ func Summarize(ctx context.Context, from Browser, queue string, filter Filter) (
 // its group.
 func scanGroups(ctx context.Context, from Browser, queue string, filter Filter) (*groupSet, error) {
 	var groups groupSet
-	var last *Group // group of the previous message, which often has an identical reason
+	// Consecutive messages often have the same origin and reason, so the last lookup is cached.
+	var group *Group // group of lastLetter, or nil if the filter excludes it
 	var lastLetter Letter
 	request := adminapi.Browse{Limit: adminapi.BrowseLimitMax, Body: noBody}
 	for {
@@ -85,15 +86,16 @@ func scanGroups(ctx context.Context, from Browser, queue string, filter Filter) 
 		}
 		for i := range page.Messages {
 			m := &page.Messages[i]
-			if letter := Describe(m); letter != lastLetter {
+			letter := Describe(m)
+			if letter != lastLetter {
 				lastLetter = letter
-				last = nil
+				group = nil
 				if filter.matches(letter) {
-					last = groups.groupFor(letter, m)
+					group = groups.groupFor(letter, m)
 				}
 			}
-			if last != nil {
-				last.addMessage(m)
+			if group != nil {
+				group.addMessage(m)
 			}
 		}
 		request.After = page.Next
@@ -168,7 +170,8 @@ func (g *Group) addMessage(m *adminapi.Message) {
 		g.Last = at
 	}
 	g.Count++
-	g.refs = append(append(g.refs, m.Ref...), ' ')
+	g.refs = append(g.refs, m.Ref...)
+	g.refs = append(g.refs, ' ') // separates the references
 }
 
 // maxMillis is a time in the year 9999. JSON cannot encode much later times.

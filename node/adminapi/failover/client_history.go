@@ -68,7 +68,8 @@ func (t *term) applyChanges(changes adminapi.ConnectionChanges) bool {
 	return true
 }
 
-// pruneClosed deletes closed connections beyond the limits. It prunes in batches, to sort rarely.
+// pruneClosed deletes closed connections, except the recentClosedMax that closed last. A new term also
+// keeps the earliestClosedMax that opened first. It prunes in batches, to sort rarely.
 func (t *term) pruneClosed(closed []connKey) {
 	keepEarliest := 0
 	isNewTerm := t.until.Sub(t.began) < 2*ReturnWindow // its clients may have returned from the previous failover
@@ -79,10 +80,12 @@ func (t *term) pruneClosed(closed []connKey) {
 	if len(closed) <= pruneThreshold {
 		return
 	}
-	slices.SortFunc(closed, func(a, b connKey) int { return cmp.Compare(a.since, b.since) })
-	closed = closed[keepEarliest:]
-	slices.SortFunc(closed, func(a, b connKey) int { return t.conns[b].Closed.Compare(t.conns[a].Closed) })
-	for _, key := range closed[recentClosedMax:] {
+	earliestOpenedFirst := func(a, b connKey) int { return cmp.Compare(a.since, b.since) }
+	latestClosedFirst := func(a, b connKey) int { return t.conns[b].Closed.Compare(t.conns[a].Closed) }
+	slices.SortFunc(closed, earliestOpenedFirst)
+	candidates := closed[keepEarliest:]
+	slices.SortFunc(candidates, latestClosedFirst)
+	for _, key := range candidates[recentClosedMax:] {
 		delete(t.conns, key)
 	}
 }
@@ -110,7 +113,8 @@ func (h *ClientHistory) Observe(at time.Time, changes adminapi.ConnectionChanges
 	}
 	t := h.terms[i]
 	t.until = at
-	h.changed = t.applyChanges(changes) || h.changed
+	termChanged := t.applyChanges(changes)
+	h.changed = h.changed || termChanged
 	excessTerms := max(0, len(h.terms)-termsMax)
 	h.terms = slices.Delete(h.terms, 0, excessTerms)
 }
@@ -196,9 +200,10 @@ func (h *ClientHistory) finalizeImpacts(runs []Run) (tracked []Run, faults map[u
 		if isFinal || !r.Served() || !hasLaterTerm {
 			continue
 		}
+		canChange := hasOldTerm && !newest.until.After(r.returnDeadline())
 		switch {
-		case impact != nil && (!hasOldTerm || newest.until.After(r.returnDeadline())):
-			final := *impact
+		case impact != nil && !canChange:
+			final := *impact // callers of Annotate share the original
 			final.Final = true
 			h.impacts[r.EpochBefore] = &final
 		case hasOldTerm:

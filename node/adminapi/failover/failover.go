@@ -328,8 +328,10 @@ func (t *Tracker) beginRun(at time.Time, action, cause string) *Run {
 // after the election events that it caused. It returns the affected failover, or nil.
 func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, action, cause string) *Run {
 	r := t.lastRun()
-	if r == nil || r.EpochBefore != epoch {
-		if epoch != t.epoch || epoch == 0 {
+	concernsLastRun := r != nil && r.EpochBefore == epoch
+	if !concernsLastRun {
+		concernsCurrentLeader := epoch != 0 && epoch == t.epoch
+		if !concernsCurrentLeader {
 			return nil // a late event about an earlier leader
 		}
 		r = t.beginRun(e.At, action, cause)
@@ -337,9 +339,9 @@ func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, action, cause st
 		return r
 	}
 	// The announcement replaces a cause that was only inferred, or an earlier attempt that led to no election.
-	stale := r.FalseAlarm() && (r.Action == action || e.At.Sub(r.Fault) > alarmMax)
-	unexplained := !r.Compound && (r.Action == ActionSuspected || r.Action == ActionElection)
-	if unexplained || stale {
+	causeWasInferred := !r.Compound && (r.Action == ActionSuspected || r.Action == ActionElection)
+	isEarlierAttempt := r.FalseAlarm() && (r.Action == action || e.At.Sub(r.Fault) > alarmMax)
+	if causeWasInferred || isEarlierAttempt {
 		r.Action = action
 		r.Cause = cause
 		r.Fault = e.At
@@ -364,7 +366,8 @@ func (t *Tracker) observeSuspicion(e adminapi.Event) {
 		if !concernsLastRun || e.Epoch == 0 {
 			return
 		}
-	case r == nil || r.Served():
+		// The event belongs to the last failover, and can still correct its detection time.
+	case r == nil || r.Served(): // no failover is in progress
 		r = t.beginRun(e.At, ActionSuspected, "suspected")
 		r.Alarm = true
 	case r.FalseAlarm() && e.At.Sub(r.Fault) > alarmMax: // the suspicion replaces an old false alarm

@@ -36,8 +36,9 @@ func newClient(c adminapi.Connection) *client {
 	result.settings = fmt.Sprint(c.Protocol, activity.BrokerHeartbeatMS, activity.ClientHeartbeats, activity.FailoverTransport)
 	// The failover transport keeps the generated client ID, which is as unique as the connection ID.
 	// Without that transport, the application gets new IDs when it connects again.
+	keepsClientID := c.ClientID != "" && (!result.hasGeneratedID() || activity.FailoverTransport)
 	switch {
-	case c.ClientID != "" && (!result.hasGeneratedID() || activity.FailoverTransport):
+	case keepsClientID:
 		result.stableID = fmt.Sprintf("client %q%q", c.Login, c.ClientID)
 	case activity.FailoverTransport && activity.ConnectionID != "":
 		result.stableID = "connection " + activity.ConnectionID
@@ -71,14 +72,17 @@ func mergeReconnects(conns []*client) (merged []*client) {
 	for _, c := range conns {
 		key := c.identity
 		indexes := replaceable[key]
-		index := len(merged)
 		candidates := indexes[:min(len(indexes), candidatesMax)]
 		canContinue := func(i int) bool { return c.stableID != "" || !merged[i].Closed.After(c.Since) }
-		if i := slices.IndexFunc(candidates, canContinue); i >= 0 {
-			index = indexes[i]
-			indexes = slices.Delete(indexes, i, i+1)
+		found := slices.IndexFunc(candidates, canContinue)
+
+		var index int // index of c in merged
+		if found >= 0 {
+			index = indexes[found]
+			indexes = slices.Delete(indexes, found, found+1)
 			merged[index] = merged[index].continuedBy(c)
 		} else {
+			index = len(merged)
 			merged = append(merged, c)
 		}
 		mayBeContinued := c.stableID != "" || !c.isOpen()
@@ -109,9 +113,11 @@ type match struct {
 // connectedAt returns an unmatched entry for each client that the fault affected. It omits clients
 // that disconnected before the fault, and those that both connected and disconnected after it.
 func connectedAt(t *term, fault time.Time) (matches []match) {
-	conns := slices.DeleteFunc(t.clients(), func(c *client) bool { return !c.isOpen() && c.Closed.Before(fault) })
+	closedBeforeFault := func(c *client) bool { return !c.isOpen() && c.Closed.Before(fault) }
+	conns := slices.DeleteFunc(t.clients(), closedBeforeFault)
 	for _, c := range mergeReconnects(conns) {
-		if c.isOpen() || !c.Since.After(fault) {
+		openedAndClosedAfterFault := !c.isOpen() && c.Since.After(fault)
+		if !openedAndClosedAfterFault {
 			matches = append(matches, match{before: c})
 		}
 	}
@@ -134,9 +140,9 @@ func matchClients(runs []Run, terms []*term) [][]match {
 		}
 		for i, r := range slices.Backward(runs) {
 			switch {
-			case r.EpochBefore == t.epoch:
+			case r.EpochBefore == t.epoch: // the failover ended this term
 				matches[i] = connectedAt(t, r.Fault)
-			case r.EpochBefore < t.epoch:
+			case r.EpochBefore < t.epoch: // an earlier term has filled matches[i], and its clients may return in this one
 				matchArrivals(matches[i], arrivals, t.epoch, r.returnDeadline())
 			}
 		}
@@ -174,18 +180,24 @@ func matchArrivals(matches []match, arrivals []*client, epoch uint64, deadline t
 			key := pass.key(m.before)
 			list := unassigned[key]
 			candidates := list[:min(len(list), candidatesMax)]
-			found := slices.IndexFunc(candidates, func(i int) bool { return pass.accepts(m.before, arrivals[i]) })
+			found := slices.IndexFunc(candidates, func(j int) bool { return pass.accepts(m.before, arrivals[j]) })
 			if found < 0 {
 				continue
 			}
-			m.after = arrivals[list[found]]
+			arrivalIndex := list[found]
+			m.after = arrivals[arrivalIndex]
 			m.epoch = epoch
-			arrivals[list[found]] = nil
-			// Delete list[found] by moving the earlier elements, of which there are few.
-			copy(list[1:], list[:found])
-			unassigned[key] = list[1:]
+			arrivals[arrivalIndex] = nil
+			unassigned[key] = deleteNearFront(list, found)
 		}
 	}
+}
+
+// deleteNearFront removes list[i] in place and returns the shorter list. Unlike [slices.Delete], it moves
+// the elements before i, so it is fast for a small i.
+func deleteNearFront(list []int, i int) []int {
+	copy(list[1:], list[:i])
+	return list[1:]
 }
 
 // indexArrivals returns the indexes of the unassigned clients that arrived before the deadline, by key.
@@ -332,8 +344,10 @@ func (m match) countResent() Count {
 
 // countRedelivered returns an upper bound for the messages that the client received again.
 func (m match) countRedelivered() Count {
-	switch n := m.after.Activity.PossiblyRedelivered; {
-	case len(m.before.Activity.ReceivesFrom)+len(m.after.Activity.ReceivesFrom) == 0:
+	n := m.after.Activity.PossiblyRedelivered
+	isConsumer := len(m.before.Activity.ReceivesFrom) > 0 || len(m.after.Activity.ReceivesFrom) > 0
+	switch {
+	case !isConsumer:
 		return Count{Accuracy: NotApplicable}
 	case n == 0:
 		return Count{Exact, &n}

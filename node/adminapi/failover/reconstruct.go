@@ -34,7 +34,8 @@ func FromEvents(events []adminapi.Event) []Run {
 	var t Tracker
 	for _, e := range events {
 		l := leadership{node: e.Fields["leader"], epoch: e.Epoch}
-		if e.Kind == adminapi.KindInSync && l.node != "" && !observed[l] {
+		leaderEventsLost := l.node != "" && !observed[l]
+		if e.Kind == adminapi.KindInSync && leaderEventsLost { // convert it to the leader's missing event
 			observed[l] = true
 			e.Kind = adminapi.KindServing
 			e.Node = l.node

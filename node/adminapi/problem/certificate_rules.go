@@ -133,8 +133,9 @@ func (f *finder) nodesWithCA(ca adminapi.Security) (nodes []string) {
 	for _, n := range f.Nodes {
 		sec, left := f.certificateOf(n)
 		sameCA := sec.ExpiringCA() == ca.ExpiringCA() && sec.Expires.Equal(ca.Expires)
-		unusable := sec.Problem != "" && (left > 0 || f.isNonMember(n))
-		hasOtherProblem := sec.Revoked || unusable
+		reloadFailed := sec.Problem != "" && left > 0
+		unusableOnNonMember := sec.Problem != "" && f.isNonMember(n)
+		hasOtherProblem := sec.Revoked || reloadFailed || unusableOnNonMember
 		if sameCA && !n.ExpectedDown && !hasOtherProblem {
 			nodes = append(nodes, n.Node)
 		}

@@ -119,8 +119,11 @@ func (g *clientGroup) addEvent(now time.Time, c Client, reason string) {
 	g.add(now)
 	i := slices.IndexFunc(g.clients, func(entry clientCount) bool { return entry.Client == c })
 	if i < 0 {
-		i = min(len(g.clients), maxClients-1) // the list is sorted, so the last client has the fewest events
-		g.clients = append(g.clients[:i], clientCount{Client: c})
+		if len(g.clients) >= maxClients {
+			g.clients = g.clients[:maxClients-1] // the list is sorted, so the last client has the fewest events
+		}
+		i = len(g.clients)
+		g.clients = append(g.clients, clientCount{Client: c})
 	}
 	entry := &g.clients[i]
 	entry.count++
@@ -223,7 +226,7 @@ func (l *ClientLog) appendChurn(list []adminapi.Symptom, now time.Time) []admina
 	maps.DeleteFunc(l.churn, func(_ string, group *clientGroup) bool { return now.Sub(group.last) > churnPause })
 	for host, group := range l.churn {
 		rate := group.sampleRate(now)
-		if rate < churnRate || group.fastSince.IsZero() {
+		if rate < churnRate || group.fastSince.IsZero() { // the period starts at the first sample, and again at each slow one
 			group.fastSince = now
 		}
 		if now.Sub(group.fastSince) >= churnPeriod {

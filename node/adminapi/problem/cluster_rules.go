@@ -78,12 +78,14 @@ func (f *finder) addUnknownNodes() {
 // checkAvailability decides whether clients are served. The leader must report that it serves them,
 // and it must have a quorum. Otherwise checkAvailability sets f.unavailable.
 func (f *finder) checkAvailability() {
-	switch leader := f.leader; {
+	leader := f.leader
+	leaderCannotApply := leader != nil && (leader.Halt != nil || leader.Storage.IndexCorruption != "")
+	switch {
 	case f.witness != nil: // only a follower shows that there is a leader
 		f.checkUnobservedLeader()
 	case leader == nil && f.mayHaveUnobservedQuorum():
 		f.unavailable = Undetermined
-	case leader != nil && (leader.Halt != nil || leader.Storage.IndexCorruption != ""): // checkNode reports the cause
+	case leaderCannotApply: // checkNode reports the cause
 		f.unavailable = Leaderless
 	case leader == nil, leader.State == adminapi.StatePromoting:
 		f.addNoLeader()
@@ -218,16 +220,9 @@ func (f *finder) explainNoLeader() string {
 		}
 		return f.leader.Node + " was elected and is waiting for a quorum of followers"
 	}
-	why := "no reachable node is the leader"
-	for s := range f.members {
-		reportedElsewhere := s.Halt != nil || s.DiskFault != "" || hasLostZooKeeper(s)
-		if s.Reason != "" && !reportedElsewhere {
-			why = s.Reason
-		}
-	}
 	var clauses []string
 	if f.Outage.Cause == "" {
-		clauses = append(clauses, why)
+		clauses = append(clauses, f.reportedNoLeaderReason())
 	}
 	for _, n := range f.Nodes {
 		if n.Status == nil && !n.ExpectedDown {
@@ -235,6 +230,19 @@ func (f *finder) explainNoLeader() string {
 		}
 	}
 	return strings.Join(clauses, "; ")
+}
+
+// reportedNoLeaderReason returns the last reason that a member gives for having no leader, or a general
+// one. It skips the members whose fault is listed as a separate problem.
+func (f *finder) reportedNoLeaderReason() string {
+	why := "no reachable node is the leader"
+	for s := range f.members {
+		hasOwnProblem := s.Halt != nil || s.DiskFault != "" || hasLostZooKeeper(s)
+		if s.Reason != "" && !hasOwnProblem {
+			why = s.Reason
+		}
+	}
+	return why
 }
 
 // addOutage adds a critical problem of the cluster. If f.Outage has a remedy, it replaces the action.
@@ -269,12 +277,14 @@ func (f *finder) checkZooKeeper() {
 			lost = append(lost, s)
 		}
 	}
-	if !anyConnected && len(lost) == 0 && f.unavailable == Undetermined {
+	connectionsUnknown := !anyConnected && len(lost) == 0
+	if connectionsUnknown && f.unavailable == Undetermined {
 		return // checkAccess reports the cause
 	}
 
 	p := Problem{Kind: ZooKeeperLost, Object: OnZooKeeper, Degrades: true, Command: command("status --watch")}
-	if !anyConnected && (len(lost) > 0 || f.ZooKeeperUnreachable) {
+	anyFailed := len(lost) > 0 || f.ZooKeeperUnreachable
+	if anyFailed && !anyConnected {
 		f.addZooKeeperOutage(p, lost)
 		return
 	}
@@ -302,6 +312,7 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 	p.Action = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
 	p.reason = "ZooKeeper is unreachable; failover is unavailable"
 
+	// Prefer the error and the advice of the first node that ZooKeeper has rejected.
 	why := f.ZooKeeperError
 	for _, s := range lost {
 		why = cmp.Or(s.ZooKeeper.Error, why)
@@ -316,22 +327,23 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 // zooKeeperOutageAge returns the time since the last of the nodes lost its connection, or unknownAge.
 // It prefers the nodes that were running before the outage, because only they know when it began.
 func (f *finder) zooKeeperOutageAge(lost []*adminapi.Status) time.Duration {
-	age := unknownAge
+	if len(lost) == 0 {
+		return unknownAge
+	}
+	const startupTolerance = 2 * time.Second
+	var ages []time.Duration
 	for _, s := range lost {
 		lostFor := f.age(ZooKeeperLost, s.Node)
 		uptime := s.Now.Sub(s.StartedAt)
-		startedDuringOutage := uptime-lostFor <= 2*time.Second
-		if lostFor == unknownAge || startedDuringOutage {
-			continue
-		}
-		if age == unknownAge || lostFor < age {
-			age = lostFor
+		ranBeforeOutage := uptime-lostFor > startupTolerance
+		if lostFor != unknownAge && ranBeforeOutage {
+			ages = append(ages, lostFor)
 		}
 	}
-	if age == unknownAge && len(lost) > 0 { // all nodes started during the outage
+	if len(ages) == 0 { // all nodes started during the outage
 		return f.age(ZooKeeperLost, lost[0].Node)
 	}
-	return age
+	return slices.Min(ages)
 }
 
 // addLostSession reports a node that has lost ZooKeeper while other nodes are connected.

@@ -24,13 +24,14 @@ var (
 // An outage stays in the list. It gets the advice of a known fault.
 func (f *finder) removeConsequences() {
 	all := f.sorted()
+	// The causes point into all, so every merge must precede the copy to the new list.
 	causes := make([][]*Problem, len(all))
 	for i, p := range all {
 		causes[i] = f.findCauses(p)
 	}
 	for i, p := range all {
 		for _, cause := range causes[i] {
-			f.absorb(cause, p)
+			f.mergeIntoCause(cause, p)
 		}
 	}
 	f.list = nil
@@ -42,17 +43,24 @@ func (f *finder) removeConsequences() {
 	f.adviseOutage()
 }
 
-// findCauses returns the entries of f.list that explain a problem, or nil. A problem of several nodes
-// is explained only if each of them has a cause.
-func (f *finder) findCauses(p Problem) (causes []*Problem) {
+// findCauses returns the entries of f.list that explain p, or nil. If p is the problem of one node, a
+// fault of that node suffices. Without such a fault, each of the involved nodes in p.nodes must have one.
+func (f *finder) findCauses(p Problem) []*Problem {
 	if p.Object == OnNode {
-		cause := f.findCause(p.Name, p.Kind)
-		if cause != nil {
-			return []*Problem{cause}
+		ownFault := f.findCause(p.Name, p.Kind)
+		if ownFault != nil {
+			return []*Problem{ownFault}
 		}
 	}
-	for _, node := range p.nodes {
-		cause := f.findCause(node, p.Kind)
+	return f.findCauseOnEach(p.nodes, p.Kind)
+}
+
+// findCauseOnEach returns one fault per node that explains a kind of problem. It returns nil if any of
+// the nodes has no such fault.
+func (f *finder) findCauseOnEach(nodes []string, effect Kind) []*Problem {
+	var causes []*Problem
+	for _, node := range nodes {
+		cause := f.findCause(node, effect)
 		if cause == nil {
 			return nil
 		}
@@ -79,21 +87,28 @@ func (f *finder) findCause(node string, effect Kind) *Problem {
 	return nil
 }
 
-// absorb updates a cause for the removal of its consequence, and removes the consequence from f.reasons.
-func (f *finder) absorb(cause *Problem, effect Problem) {
-	cause.Degrades = cause.Degrades || effect.Degrades
-	if slices.Contains(replicationEffects, effect.Kind) && cause.Object == OnNode {
-		cause.Cause += f.describeMargin()
+// mergeIntoCause makes a fault report the impact of its consequence, which will not be listed. It also
+// removes the consequence from f.reasons.
+func (f *finder) mergeIntoCause(fault *Problem, consequence Problem) {
+	if consequence.Degrades {
+		fault.Degrades = true
 	}
-	f.reasons = slices.DeleteFunc(f.reasons, func(reason string) bool { return reason == effect.reason })
+	reducesRedundancy := slices.Contains(replicationEffects, consequence.Kind)
+	if reducesRedundancy && fault.Object == OnNode {
+		remainingRedundancy := f.describeMargin()
+		fault.Cause += remainingRedundancy
+	}
+	f.reasons = slices.DeleteFunc(f.reasons, func(reason string) bool { return reason == consequence.reason })
 }
 
 // adviseOutage gives an outage the advice of the first known fault. If other nodes are missing without a
 // known fault, the advice names both remedies. An outage keeps its advice if it has a remedy of its own,
 // or if ZooKeeper is lost.
 func (f *finder) adviseOutage() {
-	outageIndex := slices.IndexFunc(f.list, func(p Problem) bool { return p.Kind == NoLeader || p.Kind == QuorumLost })
-	causeIndex := slices.IndexFunc(f.list, func(p Problem) bool { return len(p.explains) > 0 && p.Degrades })
+	isOutage := func(p Problem) bool { return p.Kind == NoLeader || p.Kind == QuorumLost }
+	isKnownFault := func(p Problem) bool { return len(p.explains) > 0 && p.Degrades }
+	outageIndex := slices.IndexFunc(f.list, isOutage)
+	causeIndex := slices.IndexFunc(f.list, isKnownFault)
 	lostZooKeeper := slices.ContainsFunc(f.list, func(p Problem) bool { return p.Kind == ZooKeeperLost })
 	if outageIndex < 0 || causeIndex < 0 || lostZooKeeper || f.Outage.Remedy != "" {
 		return

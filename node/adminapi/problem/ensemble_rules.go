@@ -45,7 +45,8 @@ func (f *finder) countZooKeeperServers() Ensemble {
 	for s := range f.statuses {
 		e := Ensemble{Servers: len(s.ZooKeeper.Ensemble)}
 		for _, server := range s.ZooKeeper.Ensemble {
-			if f.servingFor(server.Address) == unknownAge {
+			servesNoNode := f.servingFor(server.Address) == unknownAge
+			if servesNoNode {
 				e.Down = append(e.Down, server.Address)
 			} else {
 				e.Serving++

@@ -53,5 +53,7 @@ func (e *episode) sampleRate(now time.Time) float64 {
 		e.older = e.newer
 		e.newer = episodeMark{at: now, count: e.count}
 	}
-	return float64(e.count-e.older.count) / max(now.Sub(e.older.at), time.Second).Seconds()
+	events := e.count - e.older.count
+	elapsed := max(now.Sub(e.older.at), time.Second)
+	return float64(events) / elapsed.Seconds()
 }

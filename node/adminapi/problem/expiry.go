@@ -33,7 +33,7 @@ func (t *WorkloadTracker) observeExpiry(queues []adminapi.Queue) (list []adminap
 		if q.Expired == 0 {
 			continue
 		}
-		cond := t.hold(MessagesExpiring, q.Name, noCounter)
+		cond := t.trackCondition(MessagesExpiring, q.Name, noCounter)
 		if cond.expiry == nil {
 			cond.expiry = &expiry{previous: expiryTotals{at: t.now, consumed: q.Consumed}}
 		}
@@ -83,7 +83,8 @@ func (e *expiry) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Sym
 	}, true
 }
 
-// advance records a sample, and moves the start of the comparison.
+// advance records a sample, and moves the window in which expired and consumed messages are compared.
+// The window starts at e.older, and e.newer is its next start.
 func (e *expiry) advance(current expiryTotals) {
 	now, previous := current.at, e.previous
 	recreated := current.expired < previous.expired || current.consumed < previous.consumed
@@ -98,7 +99,8 @@ func (e *expiry) advance(current expiryTotals) {
 		*e = expiry{}
 	}
 	e.previous = current
-	removed := current.expired - e.newer.expired + current.consumed - e.newer.consumed
+
+	removed := (current.expired - e.newer.expired) + (current.consumed - e.newer.consumed)
 	hasEnoughMessages := removed >= 2*minExpired // a slow queue needs a longer period for the comparison
 	if now.Sub(e.newer.at) >= gracePeriod && hasEnoughMessages {
 		e.older = e.newer
@@ -118,7 +120,7 @@ func (t *WorkloadTracker) reportedLosses(losses []Loss) (list []Loss) {
 	for _, l := range losses {
 		if l.Kind == MessagesExpiring {
 			c := t.conditions[conditionKey{MessagesExpiring, l.Name}]
-			hasConsumers := c != nil && !c.expiry.last.IsZero()
+			hasConsumers := c != nil && !c.expiry.last.IsZero() // observeExpiry clears last if there are none
 			if hasConsumers || l.Messages < minExpired {
 				continue
 			}

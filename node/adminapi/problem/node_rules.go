@@ -230,7 +230,8 @@ func (f *finder) addDataLost(n adminapi.NodeReport) {
 	if n.Status != nil {
 		p.reason = cmp.Or(n.Status.Reason, p.reason)
 	}
-	intactLeader := f.leaderID() != "" && (f.leader == nil || f.leader.DiskFault != adminapi.DiskDataLost)
+	leaderLostData := f.leader != nil && f.leader.DiskFault == adminapi.DiskDataLost
+	intactLeader := f.leaderID() != "" && !leaderLostData
 	if intactLeader {
 		p.Action = "Find out what removed the files. Then restart " + n.Node + ", which copies the log from the leader."
 		p.Command = command("node restart", n.Node)
@@ -403,7 +404,11 @@ func (f *finder) checkOwnSettings(n adminapi.NodeReport) {
 		}
 		f.addConfigurationError(p, s.Node, s.Node+" and the leader "+s.Leader+" have different replication tokens")
 	}
-	if s.Role == adminapi.RoleRefused && (f.leader == nil || f.isNonMember(n)) {
+	if s.Role != adminapi.RoleRefused {
+		return
+	}
+	isReplicaOfLeader := f.leader != nil && !f.isNonMember(n) // checkReplicas handles such a node
+	if !isReplicaOfLeader {
 		p := Problem{Action: "Correct the node's configuration, or stop the node."}
 		f.addConfigurationError(p, s.Node, s.Reason)
 	}

@@ -83,7 +83,8 @@ func (t *NodeTracker) onsetOf(p Problem, s *adminapi.Status) adminapi.Symptom {
 		symptom.Name = s.Node
 	}
 	same := func(old adminapi.Symptom) bool { return old.Kind == symptom.Kind && old.Name == symptom.Name }
-	if i := slices.IndexFunc(t.onsets, same); i >= 0 {
+	i := slices.IndexFunc(t.onsets, same)
+	if i >= 0 {
 		symptom.Since = t.onsets[i].Since
 	}
 	return symptom
@@ -137,7 +138,8 @@ func (l *ElectionLog) Observe(now time.Time, epoch uint64) {
 	}
 	isLeaderChange := l.Epoch > 0 // the first epoch of a new node is not
 	if isLeaderChange {
-		excess := max(len(l.Recent)+1-maxElections, 0)
+		newLength := len(l.Recent) + 1
+		excess := max(newLength-maxElections, 0)
 		kept := l.Recent[excess:]
 		l.Recent = append(slices.Clip(kept), adminapi.Election{Epoch: epoch, At: now, Previous: l.Leader})
 	}

@@ -74,9 +74,11 @@ func (f *finder) isConnected(n adminapi.NodeReport) bool {
 
 // isOnlyUnobserved reports whether the failed status request is the only known problem of a node.
 func (f *finder) isOnlyUnobserved(n adminapi.NodeReport) bool {
-	switch {
-	case n.Status != nil, !n.Unreachable.IsRequestFailure(), publishedProblem(&n) != "":
+	requestFailed := n.Status == nil && n.Unreachable.IsRequestFailure()
+	if !requestFailed || publishedProblem(&n) != "" {
 		return false
+	}
+	switch {
 	case f.leader != nil:
 		link := f.leader.FollowerByID(n.Node)
 		if link == nil { // the caller knows only the address of the node
@@ -152,11 +154,14 @@ func (f *finder) mayHaveUnobservedQuorum() bool {
 	}
 	candidates := 0
 	for _, n := range f.Nodes {
-		switch {
-		case n.Status != nil, n.ExpectedDown, !n.Unreachable.IsRequestFailure(): // the state of the node is known
-		case n.Unreachable.IsRejection(), !anyResponds:
-			candidates++
-		case !anyHasSession && n.Unreachable != adminapi.NodePortClosed: // the caller may be on the minority side
+		stateIsKnown := n.Status != nil || n.ExpectedDown || !n.Unreachable.IsRequestFailure()
+		if stateIsKnown {
+			continue
+		}
+		isRunning := n.Unreachable.IsRejection()
+		// The caller and the responding members may be on the minority side of a partition.
+		mayBePartitioned := !anyHasSession && n.Unreachable != adminapi.NodePortClosed
+		if isRunning || !anyResponds || mayBePartitioned {
 			candidates++
 		}
 	}
@@ -256,8 +261,10 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 // whether the nodes have rejected the status requests.
 func (f *finder) assessAccessFailure(p *Problem, rejected bool) string {
 	var evidence string
-	switch leader := f.leaderID(); {
-	case f.leader == nil && slices.Contains(p.nodes, leader):
+	leader := f.leaderID() // without the leader's status, the ID comes from f.witness
+	affectsLeader := f.leader == nil && slices.Contains(p.nodes, leader)
+	switch {
+	case affectsLeader:
 		p.Degrades = true
 		evidence = fmt.Sprintf("; %s is the leader, and its follower %s is %s", leader, f.witness.Node, f.witness.State)
 	case f.unavailable == Undetermined:

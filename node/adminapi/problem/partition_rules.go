@@ -26,9 +26,10 @@ func (f *finder) explainPartitions() {
 	for s := range f.members {
 		p := f.problemOf(s.Node, ZooKeeperLost)
 		isDenied := s.ZooKeeper.Auth != nil && s.ZooKeeper.Auth.Denied
-		switch {
-		case p == nil, isDenied:
+		if p == nil || isDenied { // a denial shows that the node reaches ZooKeeper
 			continue
+		}
+		switch {
 		case s == f.leader && !s.Quorum.OK: // the leader is cut off, which explains why the others do not replicate
 			p.nodes = f.nodesWithSession()
 		case f.problemOf(s.Node, RedundancyLost) != nil:

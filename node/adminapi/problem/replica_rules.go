@@ -27,13 +27,17 @@ func (f *finder) checkReplicas() {
 	var unsynced []string
 	expectedDown := 0
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
-		switch report := reports[id]; {
-		case report != nil && report.ExpectedDown:
+		report := reports[id]
+		queried := report != nil
+		switch {
+		case queried && report.ExpectedDown:
 			expectedDown++
-		case report != nil && f.isOnlyUnobserved(*report):
+		case queried && f.isOnlyUnobserved(*report):
 			f.unobserved = append(f.unobserved, *report)
-		case report == nil || !f.isNonMember(*report):
-			if why := f.checkReplica(id, report); why != "" {
+		case queried && f.isNonMember(*report): // not a replica
+		default:
+			why := f.checkReplica(id, report)
+			if why != "" {
 				unsynced = append(unsynced, id+" "+why)
 			}
 		}
@@ -125,8 +129,8 @@ func (f *finder) checkReplica(id string, n *adminapi.NodeReport) (why string) {
 }
 
 // addUnsyncedReplica adds the problem that best describes a member that is not in sync. The link is the
-// leader's view of the member, and n may be nil. It returns why, or a more specific phrase if the member
-// is known to be connected.
+// leader's view of the member. n is nil if the caller has not queried the member. why describes the
+// member's state. The result is why, or a more specific phrase if the member is known to be connected.
 func (f *finder) addUnsyncedReplica(id string, n *adminapi.NodeReport, link adminapi.Follower, why string) string {
 	p := Problem{
 		Kind:     RedundancyLost,
@@ -158,7 +162,7 @@ func (f *finder) addUnsyncedReplica(id string, n *adminapi.NodeReport, link admi
 		f.add(p, age, "stuck after it resigned as leader", f.describeMargin())
 	case link.Connected:
 		f.addLag(p, age, link)
-	default:
+	default: // the member is neither absent nor connected, so it has a status
 		f.addUnlinkedReplica(p, age, n.Status, why)
 	}
 	return why
@@ -236,7 +240,9 @@ func (f *finder) describeReplica(n *adminapi.NodeReport, link adminapi.Follower)
 	case n == nil:
 		return "is disconnected from the leader"
 	}
-	switch s, leader := n.Status, f.leader; {
+	s := n.Status
+	leader := f.leader
+	switch {
 	case s == nil:
 		return describeUnreachable(*n)
 	case leader == nil, s == leader:
@@ -299,7 +305,7 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 		detail += " and cannot catch up: " + cause
 		p.Action = remedy
 	case catchUp != nil && catchUp.ETASecs > 0: // without an estimate, the lag may be growing
-		left := time.Duration(catchUp.ETASecs+1) * time.Second
+		left := time.Duration(catchUp.ETASecs+1) * time.Second // round up to the next second
 		detail += ", catching up, about " + textfmt.CoarseDuration(left) + " left"
 		p.Action = "Wait until " + p.Name + " is in sync. Do not restart another node until then."
 		p.Command = command("status --watch")

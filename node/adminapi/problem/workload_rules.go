@@ -29,7 +29,9 @@ const (
 // It describes the present state, so PAUSED, FULL and NO CONSUMERS can appear before [Find]
 // reports a problem. The result is not OK while the queue is the object of a problem.
 func QueueStatus(q adminapi.Queue) string {
-	switch kind := Kind(q.Symptom); {
+	kind := Kind(q.Symptom)
+	producesDeadLetters := kind == DeadLettering && !q.DeadLetterQueue
+	switch { // the cases are in order of precedence
 	case q.Paused:
 		return StatusPaused
 	case q.Blocked != "" || q.Full != "":
@@ -38,14 +40,14 @@ func QueueStatus(q adminapi.Queue) string {
 		return StatusStalled
 	case q.WaitingDeadLetters > 0:
 		return StatusDeadLettering
-	case kind == DeadLettering && !q.DeadLetterQueue, kind == BacklogGrowing, kind == MessagesExpiring:
+	case producesDeadLetters || kind == BacklogGrowing || kind == MessagesExpiring:
 		return workloadKinds[kind].status
 	case q.Consumers == 0 && q.Depth > 0:
 		return StatusNoConsumers
 	case len(q.Alarms) > 0:
 		return StatusAlarm
 	}
-	return cmp.Or(workloadKinds[Kind(q.Symptom)].status, StatusOK)
+	return cmp.Or(workloadKinds[kind].status, StatusOK)
 }
 
 // workloadKinds describes the kinds that concern destinations, transactions and clients.

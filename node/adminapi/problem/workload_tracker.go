@@ -112,12 +112,12 @@ type condition struct {
 	expiry  *expiry  // set only for MessagesExpiring
 }
 
-// noCounter is the value of a condition that tracks no counter; see WorkloadTracker.hold.
+// noCounter is the value of a condition that tracks no counter; see WorkloadTracker.trackCondition.
 const noCounter = 0
 
-// hold records that a condition holds in this sample, and returns it. A new condition starts with the
-// given value. For an existing one, hold also records when the value increases.
-func (t *WorkloadTracker) hold(kind Kind, name string, value uint64) *condition {
+// trackCondition records that a condition is true in this sample, and returns it. A new condition starts
+// with the given value. For an existing one, it also records when the value increases.
+func (t *WorkloadTracker) trackCondition(kind Kind, name string, value uint64) *condition {
 	c := t.conditions[conditionKey{kind, name}]
 	if c == nil {
 		c = &condition{since: t.now, value: value}
@@ -188,7 +188,7 @@ func (t *WorkloadTracker) appendAllQueueSymptoms(symptoms []adminapi.Symptom, w 
 // pair of a topic and a subscriber separately.
 func (t *WorkloadTracker) appendBlockedTopics(symptoms []adminapi.Symptom, w Workload) []adminapi.Symptom {
 	for _, symptom := range w.Blocking {
-		symptom.Since = t.hold(TopicBlocked, symptom.Name+"\x00"+symptom.Remote, noCounter).since
+		symptom.Since = t.trackCondition(TopicBlocked, symptom.Name+"\x00"+symptom.Remote, noCounter).since
 		if t.now.Sub(symptom.Since) >= gracePeriod {
 			symptoms = append(symptoms, symptom)
 		}
@@ -199,7 +199,8 @@ func (t *WorkloadTracker) appendBlockedTopics(symptoms []adminapi.Symptom, w Wor
 // appendOldTransactions appends a symptom for each transaction that has been prepared for gracePeriod.
 func (t *WorkloadTracker) appendOldTransactions(symptoms []adminapi.Symptom, w Workload) []adminapi.Symptom {
 	for _, tx := range w.Prepared {
-		if since := tx.Prepared.Time(); t.now.Sub(since) >= gracePeriod {
+		since := tx.Prepared.Time()
+		if t.now.Sub(since) >= gracePeriod {
 			symptoms = append(symptoms, adminapi.Symptom{
 				Kind:     string(OldTransaction),
 				Name:     tx.ID,
@@ -262,13 +263,13 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 
 	// Report a pause and an alarm at once, and a full queue after a grace period.
 	if q.Paused {
-		add(QueuePaused, t.hold(QueuePaused, q.Name, noCounter), noRate, "")
+		add(QueuePaused, t.trackCondition(QueuePaused, q.Name, noCounter), noRate, "")
 	}
 	if len(q.Alarms) > 0 {
-		add(QueueAlarm, t.hold(QueueAlarm, q.Name, noCounter), noRate, q.AlarmText())
+		add(QueueAlarm, t.trackCondition(QueueAlarm, q.Name, noCounter), noRate, q.AlarmText())
 	}
 	if q.Full != "" {
-		c := t.hold(QueueFull, q.Name, q.Acked)
+		c := t.trackCondition(QueueFull, q.Name, q.Acked)
 		fullFor := t.now.Sub(c.since)
 		stuckFor := min(fullFor, t.now.Sub(c.lastChange)) // time without an acknowledgement
 		if fullFor >= gracePeriod || stuckFor >= stuckFullGracePeriod {
@@ -280,7 +281,8 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 	if q.Paused || q.Full != "" || !isUnconsumed(q) {
 		return list
 	}
-	if c, growing := t.observeUnconsumed(q, receivesDeadLetters); growing {
+	c, growing := t.observeUnconsumed(q, receivesDeadLetters)
+	if growing {
 		var detail string
 		if q.Consumers > 0 {
 			detail = q.Waiting
@@ -313,7 +315,7 @@ func isUnconsumed(q *adminapi.Queue) bool {
 // observeUnconsumed updates the condition of an unconsumed queue, and reports whether the queue has
 // grown for long enough to be a problem. A queue that has received dead letters is never a problem.
 func (t *WorkloadTracker) observeUnconsumed(q *adminapi.Queue, receivesDeadLetters bool) (c *condition, growing bool) {
-	c = t.hold(NoConsumers, q.Name, q.Depth)
+	c = t.trackCondition(NoConsumers, q.Name, q.Depth)
 	if q.Acked != c.acked { // a consumer came and went between two samples
 		*c = condition{since: t.now, round: t.round, value: q.Depth, deadLetters: c.deadLetters}
 	}
@@ -370,7 +372,7 @@ func (t *WorkloadTracker) appendWaitingDeadLetters(list []adminapi.Symptom, queu
 	if len(names) == 0 {
 		return list
 	}
-	symptom.Since = t.hold(DeadLettersWaiting, "", noCounter).since
+	symptom.Since = t.trackCondition(DeadLettersWaiting, "", noCounter).since
 	if t.now.Sub(symptom.Since) < waitingGracePeriod {
 		return list
 	}
@@ -388,7 +390,7 @@ func (t *WorkloadTracker) observeBacklog(q *adminapi.Queue) (x adminapi.Symptom,
 	if q.Depth == 0 || q.Paused || neverConsumed {
 		return x, false
 	}
-	c := t.hold(BacklogGrowing, q.Name, noCounter)
+	c := t.trackCondition(BacklogGrowing, q.Name, noCounter)
 	if c.backlog == nil {
 		c.backlog = &backlog{}
 	}
@@ -440,7 +442,8 @@ func limitSymptoms(all []adminapi.Symptom) (kept []adminapi.Symptom, omitted map
 	slices.SortFunc(all, func(a, b adminapi.Symptom) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name))
 	})
-	count, omitted := map[string]int{}, map[string]int{}
+	omitted = map[string]int{}
+	count := map[string]int{}
 	for _, x := range all {
 		count[x.Kind]++
 		if count[x.Kind] <= maxPerKind {

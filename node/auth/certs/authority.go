@@ -71,14 +71,14 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 // certificate and, in any order, its issuers and other trusted CAs. If cluster is empty, the name
 // comes from a certificate that [NewAuthority] created, or else from the directory of certPath.
 func OpenAuthority(cluster, certPath, keyPath string, now time.Time) (*Authority, error) {
-	certFile, err := readFile(certPath)
+	certFile, certErr := readFile(certPath)
 	keyFile, keyErr := readFile(keyPath)
-	if err := cmp.Or(err, keyErr); err != nil {
+	if err := cmp.Or(certErr, keyErr); err != nil {
 		return nil, err
 	}
-	list, err := certFile.parseCertificates()
+	list, certErr := certFile.parseCertificates()
 	key, keyErr := keyFile.parseKey()
-	if err := cmp.Or(err, certFile.checkSyntax(), keyErr); err != nil {
+	if err := cmp.Or(certErr, certFile.checkSyntax(), keyErr); err != nil {
 		return nil, err
 	}
 
@@ -191,7 +191,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 	if err := a.checkConstraints(chain, template.ExtKeyUsage, now); err != nil {
 		return nil, nil, err
 	}
-	if a.HasRoot() {
+	if a.HasRoot() { // omit the root, because a verifier uses its own copy
 		chain = chain[:len(chain)-1]
 	}
 	key, err = encodeKey(leafKey)

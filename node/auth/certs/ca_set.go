@@ -49,18 +49,21 @@ func (s CASet) PEM() []byte { return encodeCertificates(rootsFirst(s)...) }
 // IssuersOf returns the CAs of s that have signed chain[0], directly or through other certificates of s
 // or chain. chain must not be empty.
 func (s CASet) IssuersOf(chain []*x509.Certificate) CASet {
-	// This is a breadth-first search, in which found is also the queue.
-	found := CASet{chain[0]}
+	issuers := CASet{}
 	candidates := slices.Concat(s, chain[1:])
-	for i := 0; i < len(found); i++ {
+	queue := []*x509.Certificate{chain[0]}
+	for len(queue) > 0 {
+		current := queue[0]
+		queue = queue[1:]
 		for _, c := range candidates {
-			alreadyFound := slices.ContainsFunc(found[1:], c.Equal)
-			if !alreadyFound && found[i].CheckSignatureFrom(c) == nil {
-				found = append(found, c)
+			alreadyFound := slices.ContainsFunc(issuers, c.Equal)
+			if !alreadyFound && current.CheckSignatureFrom(c) == nil {
+				issuers = append(issuers, c)
+				queue = append(queue, c)
 			}
 		}
 	}
-	return slices.DeleteFunc(found[1:], func(c *x509.Certificate) bool { return !s.Contains(c) })
+	return slices.DeleteFunc(issuers, func(c *x509.Certificate) bool { return !s.Contains(c) })
 }
 
 // Signed reports whether a CA of s is among the issuers of chain[0].
@@ -74,7 +77,8 @@ func (s CASet) CheckSuccessor(next CASet) error {
 	}
 	for _, c := range next {
 		for _, old := range s {
-			if next.Contains(old) || old.CheckSignatureFrom(c) == nil {
+			trustsOldCA := next.Contains(old) || old.CheckSignatureFrom(c) == nil
+			if trustsOldCA {
 				return fmt.Errorf("the old and the new CA have a common issuer, so the nodes would still accept "+
 					"the old CA: remove all certificates except that of %q from the file", subjectOf(next[0]))
 			}

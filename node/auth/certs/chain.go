@@ -240,7 +240,8 @@ func (s trustStore) explainInvalidChain(chain []*x509.Certificate, now time.Time
 		}
 		// An expired CA takes precedence over an expired leaf, because a new leaf would not help.
 		err := checkValidity(issuer, caPosition(issuer), now)
-		if err != nil && (leafErr == nil || now.After(issuer.NotAfter)) {
+		issuerTakesPrecedence := leafErr == nil || now.After(issuer.NotAfter)
+		if err != nil && issuerTakesPrecedence {
 			return fmt.Errorf("depends on the %s CA certificate %q, which %w", caPosition(issuer), subjectOf(issuer), err)
 		}
 		current = issuer
@@ -316,7 +317,8 @@ func verifyBrokerHost(c *x509.Certificate, host string) error {
 	}
 	label, domain, _ := strings.Cut(host, ".")
 	usable := *c
-	if strings.Contains(label, "_") || !strings.Contains(domain, ".") {
+	rejectsWildcards := strings.Contains(label, "_") || !strings.Contains(domain, ".")
+	if rejectsWildcards {
 		usable.DNSNames = slices.DeleteFunc(slices.Clone(c.DNSNames), func(name string) bool {
 			return strings.HasPrefix(name, "*")
 		})

@@ -27,6 +27,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -73,24 +74,23 @@ func (n Name) Validate() error {
 
 // NameOf returns the identity in a certificate. ok is false unless the certificate has exactly one
 // valid baton:// URI.
-func NameOf(c *x509.Certificate) (found Name, ok bool) {
-	for _, u := range c.URIs {
-		if u.Scheme != scheme {
-			continue
-		}
-		if ok {
-			return Name{}, false // a second baton:// URI
-		}
-		parts := strings.Split(u.Path, "/") // the path is /KIND/ID
-		if len(parts) != 3 {
-			return Name{}, false
-		}
-		found = Name{Cluster: u.Host, Kind: Kind(parts[1]), ID: parts[2]}
-		knownKind := found.Kind == Node || found.Kind == User || found.Kind == Server
-		if !knownKind || found.Validate() != nil {
-			return Name{}, false
-		}
-		ok = true
+func NameOf(c *x509.Certificate) (name Name, ok bool) {
+	isBatonURI := func(u *url.URL) bool { return u.Scheme == scheme }
+	first := slices.IndexFunc(c.URIs, isBatonURI)
+	hasExactlyOne := first >= 0 && !slices.ContainsFunc(c.URIs[first+1:], isBatonURI)
+	if !hasExactlyOne {
+		return Name{}, false
 	}
-	return found, ok
+
+	uri := c.URIs[first]
+	parts := strings.Split(uri.Path, "/") // the path is /KIND/ID
+	if len(parts) != 3 {
+		return Name{}, false
+	}
+	name = Name{Cluster: uri.Host, Kind: Kind(parts[1]), ID: parts[2]}
+	knownKind := name.Kind == Node || name.Kind == User || name.Kind == Server
+	if !knownKind || name.Validate() != nil {
+		return Name{}, false
+	}
+	return name, true
 }

@@ -50,8 +50,10 @@ var keystoreExtensions = []string{".p12", ".pfx", ".jks"}
 // findKeystore returns the keystore whose path differs from path only in its extension, or the zero
 // file.
 func findKeystore(path string) file {
+	stem := strings.TrimSuffix(path, filepath.Ext(path))
 	for _, ext := range keystoreExtensions {
-		if f, err := readFile(strings.TrimSuffix(path, filepath.Ext(path)) + ext); err == nil {
+		f, err := readFile(stem + ext)
+		if err == nil {
 			return f
 		}
 	}
@@ -194,8 +196,9 @@ const (
 	expectKey         = true
 )
 
-// explainContents returns the error for a file that has no PEM private key, if wantKey is true, or
-// no PEM certificate.
+// explainContents returns the error for a file that lacks the wanted PEM block: a private key if wantKey
+// is true, and otherwise a certificate. If the file may hold that item in another format, the error has
+// the command that converts it. Otherwise the error says what the file contains.
 func (f file) explainContents(wantKey bool) error {
 	want := "certificate"
 	ext := ".pem"

@@ -25,8 +25,11 @@ func Describe(c *x509.Certificate) revocation.Certificate {
 		Serial: fmt.Sprintf("%X", c.SerialNumber),
 		Issued: c.NotBefore,
 	}
-	if text, ok := strings.CutPrefix(c.Subject.SerialNumber, issuedPrefix); ok {
-		if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
+	// An Authority stores the exact time of issue in the subject.
+	text, hasIssueTime := strings.CutPrefix(c.Subject.SerialNumber, issuedPrefix)
+	if hasIssueTime {
+		at, err := time.Parse(time.RFC3339Nano, text)
+		if err == nil {
 			d.Issued = at
 		}
 	}

@@ -48,21 +48,29 @@ func (k *Keys) Reload() (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	b := k.current.Load()
-	changed = b == nil || b.contents != latest
-	if changed {
-		b, err = parseBundle(latest, k.node, k.now())
+	current := k.current.Load()
+	if current != nil && current.contents == latest {
+		return false, k.checkKeyFileMode() // the mode can change independently of the contents
 	}
-	hasOwnKeyFile := k.files.Key != "" && k.files.Key != k.files.CA
-	if err == nil && hasOwnKeyFile {
-		err = checkKeyMode(k.files.Key)
+
+	b, err := parseBundle(latest, k.node, k.now())
+	if err != nil {
+		return false, err
 	}
-	if err != nil || !changed {
+	if err := k.checkKeyFileMode(); err != nil {
 		return false, err
 	}
 	b.trust = b.describeTrust(k.current.Load())
 	k.current.Store(b)
 	return true, nil
+}
+
+// checkKeyFileMode checks the permissions of the key file, if there is one apart from the CA file.
+func (k *Keys) checkKeyFileMode() error {
+	if k.files.Key == "" || k.files.Key == k.files.CA {
+		return nil
+	}
+	return checkKeyMode(k.files.Key)
 }
 
 // Name returns the identity in the certificate. The result is false if there is no certificate or
@@ -181,9 +189,14 @@ func (k *Keys) DiscoveredClientConfig() *tls.Config {
 // server certificate must match the dialed host name or one of hosts.
 func (k *Keys) HostsClientConfig(hosts ...string) *tls.Config {
 	return k.newClientConfig(func(_ *bundle, s tls.ConnectionState) error {
-		err := verifyHost(s.PeerCertificates[0], cmp.Or(s.ServerName, cmp.Or(hosts...)))
+		leaf := s.PeerCertificates[0]
+		firstHost := cmp.Or(hosts...)
+		err := verifyHost(leaf, cmp.Or(s.ServerName, firstHost))
+		if err == nil {
+			return nil
+		}
 		for _, host := range hosts {
-			if err != nil && s.PeerCertificates[0].VerifyHostname(host) == nil {
+			if leaf.VerifyHostname(host) == nil {
 				return nil
 			}
 		}

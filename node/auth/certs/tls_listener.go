@@ -52,6 +52,7 @@ type handshakeSlot struct {
 	held bool
 }
 
+// acquire waits for one of the port's GOMAXPROCS handshake slots, unless s already holds one.
 func (s *handshakeSlot) acquire() {
 	s.port.once.Do(func() { s.port.slots = make(chan struct{}, runtime.GOMAXPROCS(0)) })
 	if !s.held {
@@ -227,14 +228,17 @@ func (p *Port) refusePlaintext(nc net.Conn, peeked io.Reader, first []byte) erro
 	if startsLikeGET && p.HTTPHint != nil {
 		hint = p.HTTPHint
 	}
-	if _, err := nc.Write(hint); err == nil {
-		closeWrite(nc) // after an error, the deadline ends the reads
-		// Drain the input. Closing with unread data would reset the connection before the client reads
-		// the error message.
-		first, _ = io.ReadAll(io.LimitReader(peeked, keptBytes))
-		io.CopyN(io.Discard, nc, discardedBytes)
+	refusal := errors.New("the client did not use TLS, which this port requires")
+	if _, err := nc.Write(hint); err != nil {
+		return &HandshakeError{Err: refusal, Plaintext: first}
 	}
-	return &HandshakeError{Err: errors.New("the client did not use TLS, which this port requires"), Plaintext: first}
+	closeWrite(nc) // after an error, the deadline ends the reads
+
+	// Drain the input. Closing with unread data would reset the connection before the client reads
+	// the error message.
+	input, _ := io.ReadAll(io.LimitReader(peeked, keptBytes))
+	io.CopyN(io.Discard, nc, discardedBytes)
+	return &HandshakeError{Err: refusal, Plaintext: input}
 }
 
 // handshakeTLS performs the server side of a TLS handshake. It acquires a handshake slot only after
@@ -284,8 +288,13 @@ func (c *peekedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	inHandshake := c.slot != nil
 	if inHandshake { // keep the last bytes for explainRejection
-		c.tail = append(c.tail, p[max(n-alertRecordSize, 0):n]...)
-		c.tail = c.tail[max(len(c.tail)-alertRecordSize, 0):]
+		c.tail = append(c.tail, lastBytes(p[:n], alertRecordSize)...)
+		c.tail = lastBytes(c.tail, alertRecordSize)
 	}
 	return n, err
+}
+
+// lastBytes returns the last n bytes of b, or all of b if it is shorter.
+func lastBytes(b []byte, n int) []byte {
+	return b[max(len(b)-n, 0):]
 }

@@ -39,11 +39,14 @@ func (f Files) readContents() (read contents, err error) {
 		return read, err
 	}
 
-	if err == keyErr { // a keystore contains the key, so a missing key file is only a consequence
-		if _, err := read.cert.parseCertificates(); err != nil {
-			return read, err
+	onlyKeyIsMissing := err == keyErr
+	if onlyKeyIsMissing {
+		// The key may be in a keystore, which is either the certificate file or a file next to it.
+		if _, parseErr := read.cert.parseCertificates(); parseErr != nil {
+			return read, parseErr
 		}
-		if keystore := findKeystore(f.Cert); keystore.path != "" {
+		keystore := findKeystore(f.Cert)
+		if keystore.path != "" {
 			return read, fmt.Errorf("%w; %w", err, keystore.explainContents(expectKey))
 		}
 	}
@@ -89,23 +92,29 @@ func parseBundle(files contents, node string, now time.Time) (*bundle, error) {
 	}
 
 	chain, pair, err := parseKeyPair(files.cert, files.key)
+	// The chain is also set if only the key does not match. A wrong node name takes precedence over that error.
 	if chain != nil && node != "" {
 		err = cmp.Or(checkNodeName(files.cert.path, chain[0], node), err)
 	}
-	if err == nil {
-		err = b.checkCertificate(chain, node, now)
-	}
 	if err != nil {
-		// A malformed PEM block is the cause if the skipped certificate was needed.
-		if files.cert.findBlock(pemCertificate) != nil {
-			err = cmp.Or(files.cert.checkSyntax(), files.ca.checkSyntax(), err)
-		}
-		return nil, err
+		return nil, preferSyntaxError(files, err)
+	}
+	if err := b.checkCertificate(chain, node, now); err != nil {
+		return nil, preferSyntaxError(files, err)
 	}
 	b.certificate = pair
 	b.expiry = b.findExpiry(files.cert.path, chain, now)
 	b.name, _ = NameOf(chain[0])
 	return b, nil
+}
+
+// preferSyntaxError returns the error for a malformed PEM block in the certificate file or the CA file, or
+// else err. The decoder skips such a block, which may have caused err.
+func preferSyntaxError(files contents, err error) error {
+	if files.cert.findBlock(pemCertificate) == nil {
+		return err // err already describes the contents of the file
+	}
+	return cmp.Or(files.cert.checkSyntax(), files.ca.checkSyntax(), err)
 }
 
 // parseTrustedCAs parses a CA file. It fails if all of its certificates have expired.
@@ -245,7 +254,8 @@ func (b *bundle) checkKeyUsage(chain []*x509.Certificate, node string, now time.
 			continue
 		}
 		cause := "its extended key usage (EKU)"
-		if len(leaf.ExtKeyUsage) == 0 || slices.Contains(leaf.ExtKeyUsage, usage) {
+		leafAllowsUsage := len(leaf.ExtKeyUsage) == 0 || slices.Contains(leaf.ExtKeyUsage, usage)
+		if leafAllowsUsage {
 			cause = "the extended key usage (EKU) of its CA"
 		}
 		return fmt.Errorf("%s must allow %s, but %s lacks %v; add that usage, or %s",

@@ -65,10 +65,12 @@ func ProbeServer(ctx context.Context, address string) (ServerHello, error) {
 		},
 	}
 	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
-	if err == nil {
-		conn.Close()
-	} else if !requested { // a server that requires a certificate ends the handshake after its request
+	if err != nil && requested { // a server that requires a certificate ends the handshake after its request
+		return hello, nil
+	}
+	if err != nil {
 		return ServerHello{}, err
 	}
+	conn.Close()
 	return hello, nil
 }

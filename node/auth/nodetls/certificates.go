@@ -82,8 +82,9 @@ func Open(cfg Config) (c *Certificates, err error) {
 		return nil, fmt.Errorf("--tls: %w", err)
 	}
 	if cfg.ZKDir != "" && cfg.ZKDir != cfg.Dir {
-		if k, err := certs.Open(certs.FilesIn(cfg.ZKDir), "", nil); err == nil { // certs.DialZooKeeper reports the error
-			c.zkKeys = k
+		zkKeys, err := certs.Open(certs.FilesIn(cfg.ZKDir), "", nil)
+		if err == nil { // certs.DialZooKeeper reports the error
+			c.zkKeys = zkKeys
 		}
 	}
 	return c, nil
@@ -229,8 +230,9 @@ func VerifyPeer(nc net.Conn, node string) error {
 func (c *Certificates) DialPeer(
 	node string, secure bool, check func(net.Conn, revocation.Certificate) error,
 ) func(context.Context, string) (net.Conn, error) {
+	usesPlaintext := c.keys == nil || (!secure && c.cfg.allowsPlaintext(listener.Repl))
 	switch {
-	case c.keys == nil || (!secure && c.cfg.allowsPlaintext(listener.Repl)):
+	case usesPlaintext:
 		return func(ctx context.Context, address string) (net.Conn, error) { return resolver.Dial(ctx, "tcp", address) }
 	case !secure:
 		return func(context.Context, string) (net.Conn, error) {
@@ -246,7 +248,7 @@ func (c *Certificates) DialPeer(
 		if err != nil {
 			return nil, err
 		}
-		leaf := net.Conn(conn).(*tls.Conn).ConnectionState().PeerCertificates[0]
+		leaf := conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
 		if err := check(conn, certs.Describe(leaf)); err != nil {
 			conn.Close()
 			return nil, fmt.Errorf("%s is not trusted: %w", node, err)

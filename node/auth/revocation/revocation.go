@@ -159,13 +159,14 @@ func (l List) WithMembership(m Membership, now time.Time) List {
 	forcedRecovery := m.ForcedEpoch > old.ForcedEpoch
 	if sameCluster && !forcedRecovery {
 		for _, id := range old.Nodes {
-			switch {
-			case slices.Contains(m.Nodes, id): // still a member
-			case m.Version == old.Version: // nodes register without a new version, so m is outdated
-				return l
-			default:
-				removed.Entries = append(removed.Entries, Entry{Kind: Node, Name: id, RevokedAt: now, Removed: true})
+			if slices.Contains(m.Nodes, id) {
+				continue
 			}
+			// Within one version, nodes can only register. If m lacks a node, m is therefore outdated.
+			if m.Version == old.Version {
+				return l
+			}
+			removed.Entries = append(removed.Entries, Entry{Kind: Node, Name: id, RevokedAt: now, Removed: true})
 		}
 	}
 	l.Membership = m

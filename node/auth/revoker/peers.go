@@ -60,7 +60,8 @@ func (v *Revoker) pollPeers(ctx context.Context) {
 			all = all.Merge(revocation.List{Entries: entries})
 		}
 		old := v.fromPeers.Swap(&all)
-		if old != nil && old.Digest() != all.Digest() { // requests wait for the first result
+		isFirstResult := old == nil // requests wait for the first result
+		if !isFirstResult && old.Digest() != all.Digest() {
 			v.cfg.CloseRejected()
 		}
 	}
@@ -76,11 +77,13 @@ func (v *Revoker) fetchPeerLists(ctx context.Context, lists map[string][]revocat
 			ctx, cancel := context.WithTimeout(ctx, peerPollInterval)
 			defer cancel()
 			peer := &adminapi.Client{Address: address, HTTP: v.cfg.PeerHTTP}
-			if entries, err := peer.Revocations(ctx); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				lists[id] = entries
+			entries, err := peer.Revocations(ctx)
+			if err != nil {
+				return
 			}
+			mu.Lock()
+			defer mu.Unlock()
+			lists[id] = entries
 		})
 	}
 	requests.Wait()

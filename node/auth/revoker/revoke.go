@@ -44,11 +44,12 @@ func (v *Revoker) Revoke(ctx context.Context, request adminapi.Revoke, force boo
 		return result, err
 	}
 
-	err = v.syncWith(ctx, list)
-	v.apply(list) // also without ZooKeeper
-	if err != nil {
+	syncErr := v.syncWith(ctx, list)
+	v.apply(list) // this node enforces the list even if ZooKeeper has not stored it
+	if syncErr != nil {
 		if saveErr := v.save(); saveErr != nil {
-			return result, fmt.Errorf("cannot store the revocation in ZooKeeper (%w) or on disk (%w); run the command again", err, saveErr)
+			return result, fmt.Errorf("cannot store the revocation in ZooKeeper (%w) or on disk (%w); run the command again",
+				syncErr, saveErr)
 		}
 		result.Enforced = []string{v.cfg.Node}
 		result.Unconfirmed = slices.DeleteFunc(slices.Clone(list.Membership.Nodes), func(id string) bool { return id == v.cfg.Node })
@@ -66,7 +67,7 @@ func (v *Revoker) awaitConfirmations(ctx context.Context, result *adminapi.Revok
 	ctx, cancel := context.WithTimeout(ctx, 2*v.cfg.Timeout)
 	defer cancel()
 	for {
-		result.Enforced, result.Unconfirmed, result.Offline = v.sortByConfirmation(v.cfg.Group.Snapshot())
+		result.Enforced, result.Unconfirmed, result.Offline = v.groupByConfirmation(v.cfg.Group.Snapshot())
 		if len(result.Unconfirmed) == 0 || !sleep.For(ctx, confirmPollInterval) {
 			return
 		}
@@ -93,9 +94,12 @@ func (v *Revoker) completeEntry(request adminapi.Revoke) (e revocation.Entry, er
 	if request.Serial != "" {
 		e.Expires = request.Expires
 		e.Serial, err = revocation.ParseSerial(request.Serial)
-		onlySerial := e.Name == "" && e.Kind == ""
-		if err != nil || onlySerial {
+		if err != nil {
 			return e, err
+		}
+		onlySerial := e.Name == "" && e.Kind == ""
+		if onlySerial {
+			return e, nil
 		}
 	}
 
@@ -123,14 +127,18 @@ func (v *Revoker) revocationTime(clientTime time.Time) (time.Time, error) {
 func (v *Revoker) completeSubject(e *revocation.Entry) (err error) {
 	if e.Kind == "" {
 		e.Kind, err = v.resolveKind(e.Name)
-	} else if e.Kind != revocation.Node && e.Kind != revocation.User {
-		err = fmt.Errorf("cannot revoke a certificate of the kind %.20q: use node or user", e.Kind)
+		if err != nil {
+			return err
+		}
+	}
+	if e.Kind != revocation.Node && e.Kind != revocation.User {
+		return fmt.Errorf("cannot revoke a certificate of the kind %.20q: use node or user", e.Kind)
 	}
 	// The name must be valid as a node ID or as a user name.
-	if err == nil && znode.CheckID(e.Name) != nil {
-		err = auth.CheckName(e.Name)
+	if znode.CheckID(e.Name) == nil {
+		return nil
 	}
-	return err
+	return auth.CheckName(e.Name)
 }
 
 // resolveKind returns whether a name belongs to a node or a user. It rejects an unknown name, so
@@ -206,8 +214,8 @@ func (v *Revoker) checkQuorum(e revocation.Entry) (inUse []string, err error) {
 	return inUse, err
 }
 
-// sortByConfirmation groups the members by whether they enforce this node's list.
-func (v *Revoker) sortByConfirmation(snap group.Snapshot) (enforced, pending, offline []string) {
+// groupByConfirmation groups the members by whether they enforce this node's list.
+func (v *Revoker) groupByConfirmation(snap group.Snapshot) (enforced, pending, offline []string) {
 	l := v.list.Load()
 	digest := l.Digest()
 	ids := slices.Concat(l.Membership.Nodes, []string{v.cfg.Node})

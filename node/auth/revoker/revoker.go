@@ -153,25 +153,33 @@ func (v *Revoker) load() {
 	if v.cfg.Keys == nil {
 		return
 	}
-	const maxFileBytes = 4 << 20
-	var file revocationsFile
-	data, err := vfs.ReadFile(v.cfg.FS, v.filePath(), maxFileBytes)
-	correctedOffset, intact := record.CorrectChecksummed(data)
-	if intact {
-		err = json.Unmarshal(data[:len(data)-record.ChecksumSize], &file)
-	} else if err == nil {
-		err = errors.New("invalid checksum")
-	}
-	if correctedOffset >= 0 {
-		v.cfg.Logger.Warn("flipped bit corrected; check the disk", "file", v.filePath(), "offset", correctedOffset)
-		sleep.Wake(v.unsaved)
-	}
+	file, err := v.readLocalCopy()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		v.cfg.Logger.Warn("cannot read the local revocation list; waiting for the list in ZooKeeper", "file", v.filePath(), "error", err)
 	}
 	v.list.Store(&file.List)
 	v.peers.Store(&file.Peers)
 	v.digest.Store(file.Digest())
+}
+
+// readLocalCopy reads and decodes the revocations file. If it corrects a flipped bit, it logs a warning and
+// requests a save. With an error, it returns the part that it has decoded, which is usually empty.
+func (v *Revoker) readLocalCopy() (file revocationsFile, err error) {
+	const maxFileBytes = 4 << 20
+	data, err := vfs.ReadFile(v.cfg.FS, v.filePath(), maxFileBytes)
+	if err != nil {
+		return file, err
+	}
+	correctedOffset, intact := record.CorrectChecksummed(data)
+	if !intact {
+		return file, errors.New("invalid checksum")
+	}
+	if correctedOffset >= 0 {
+		v.cfg.Logger.Warn("flipped bit corrected; check the disk", "file", v.filePath(), "offset", correctedOffset)
+		sleep.Wake(v.unsaved)
+	}
+	err = json.Unmarshal(data[:len(data)-record.ChecksumSize], &file)
+	return file, err
 }
 
 func (v *Revoker) save() error {
@@ -196,10 +204,13 @@ func (v *Revoker) runSave(ctx context.Context) {
 			}
 		}
 		err := v.save()
-		if err != nil && v.repeats.Allow("save revocations") {
+		if err == nil {
+			continue
+		}
+		if v.repeats.Allow("save revocations") {
 			v.cfg.Logger.Warn("cannot save the revocation list; retrying", "error", err)
 		}
-		if err != nil && sleep.For(ctx, retryInterval) {
+		if sleep.For(ctx, retryInterval) {
 			sleep.Wake(v.unsaved)
 		}
 	}
@@ -272,9 +283,10 @@ func (v *Revoker) syncWith(ctx context.Context, added revocation.List) error {
 			return nil
 		}
 		data, err = merged.Encode()
-		if err == nil {
-			err = v.cfg.Group.WriteRevocations(ctx, data, version)
+		if err != nil {
+			return err
 		}
+		err = v.cfg.Group.WriteRevocations(ctx, data, version)
 		conflict := errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists)
 		if err != nil && !conflict {
 			return err
@@ -314,7 +326,9 @@ func (v *Revoker) apply(l revocation.List) revocation.List {
 	v.list.Store(&l)
 	sleep.Wake(v.unsaved)
 	v.cfg.CloseRejected()
-	if link := v.leaderLink.Load(); link != nil && v.CheckPeer(link.certificate) != nil {
+	link := v.leaderLink.Load()
+	leaderIsRevoked := link != nil && v.CheckPeer(link.certificate) != nil
+	if leaderIsRevoked {
 		link.conn.Close()
 	}
 	digest := l.Digest()

@@ -140,8 +140,11 @@ func (r *Reloader) reload(ctx context.Context) error {
 		return err
 	}
 	next, err := zkclient.ParsePasswords(text)
-	if err != nil || slices.Equal(next, r.cfg.Client.Passwords()) {
+	if err != nil {
 		return err
+	}
+	if slices.Equal(next, r.cfg.Client.Passwords()) {
+		return nil
 	}
 
 	acl, err := r.cfg.Group.RootACL(ctx)
@@ -150,7 +153,8 @@ func (r *Reloader) reload(ctx context.Context) error {
 		return nil // the next check retries
 	}
 	// The new file must hold a password that the ACL names, or the current password.
-	if err == nil && next.NamedIn(acl) == nil && !slices.Contains(next, r.cfg.Client.Passwords()[0]) {
+	isSafe := noAccessToLose || next.NamedIn(acl) != nil || slices.Contains(next, r.cfg.Client.Passwords()[0])
+	if !isSafe {
 		return fmt.Errorf(
 			"the ACL of %s names no password in the file; keep the previous password on the second line until all nodes have the new one",
 			r.cfg.Path)
@@ -165,8 +169,12 @@ func (r *Reloader) reload(ctx context.Context) error {
 
 // Describe returns the value of Status.ZooKeeper.Auth, which is nil without a password.
 func (r *Reloader) Describe() *adminapi.ZooKeeperAuth {
-	if s := r.status.Load(); s != nil || len(r.cfg.Client.Passwords()) == 0 {
+	if s := r.status.Load(); s != nil {
 		return s
 	}
+	if len(r.cfg.Client.Passwords()) == 0 {
+		return nil
+	}
+	// The first check has not finished, so only the users are known.
 	return &adminapi.ZooKeeperAuth{Users: r.cfg.Client.Passwords().Users()}
 }
