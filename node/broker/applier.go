@@ -38,8 +38,12 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 	case destination.Prepared:
 		b.xa.MarkIndexed(Entry{Sequence: seq, Position: at, Size: size}, &e.Message)
 	default:
-		name, priority := destination.SplitLevel(name)
-		for !b.queues.findOrAdd(name).onEnqueued(priority, seq, at, size, e) {
+		queueName, priority := destination.SplitLevel(name)
+		for {
+			added := b.queues.findOrAdd(queueName).onEnqueued(priority, seq, at, size, e)
+			if added {
+				break
+			}
 			// The queue was dropped after the lookup. The next lookup creates it again.
 		}
 	}

@@ -52,7 +52,9 @@ func (b *Broker) proposeAcks(list []*ackSet) bool {
 func mergeAdjacentSets(list []*ackSet) []*ackSet {
 	sets := list[:1]
 	for _, set := range list[1:] {
-		if last := sets[len(sets)-1]; last.d == set.d && last.priority == set.priority {
+		last := sets[len(sets)-1]
+		isSameLevel := last.d == set.d && last.priority == set.priority
+		if isSameLevel {
 			last.list = append(last.list, set.list...)
 		} else {
 			sets = append(sets, set)

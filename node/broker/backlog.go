@@ -240,7 +240,8 @@ func (c *backlogClaim) addWaiterLocked(w *waiter) {
 		d.b.monitor.NoteBlocking(c.sub)
 	}
 	d.waiters[i].demand = c.Demand
-	if now := d.b.cfg.Now(); now.Sub(d.warned) >= backlogWarnInterval {
+	now := d.b.cfg.Now()
+	if now.Sub(d.warned) >= backlogWarnInterval {
 		d.warned = now
 		c.sub.logger().Warn("slow subscriber blocks producers")
 	}

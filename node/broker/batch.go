@@ -62,7 +62,7 @@ func (a *ackSet) end(o Outcome) {
 
 // groupByLevel adds messages of a queue to the set for their priority, creating sets as needed.
 func groupByLevel(sets []*ackSet, d *dispatcher, list []*queue.Message) []*ackSet {
-	var set *ackSet
+	var set *ackSet // the set of the previous message, which saves a search if the priority is the same
 	for _, m := range list {
 		if set == nil || set.priority != m.Priority {
 			i := slices.IndexFunc(sets, func(a *ackSet) bool { return a.d == d && a.priority == m.Priority })

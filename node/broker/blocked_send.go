@@ -235,7 +235,9 @@ func (p *blockedSends) addUnlimited(send *blockedSend) error {
 
 	// A send beyond Config.WaitingBytes stays within the limits for bodies, wide sends and transactions,
 	// because the reader holds its share of them.
-	for !fits && b.waiting.Load() > b.cfg.WaitingBytes && slices.Contains(p.items, send) {
+	isOverBudget := func() bool { return b.waiting.Load() > b.cfg.WaitingBytes }
+	isStillBlocked := func() bool { return slices.Contains(p.items, send) }
+	for !fits && isOverBudget() && isStillBlocked() {
 		if p.s.connected.Err() != nil {
 			return ErrClosed
 		}
@@ -389,7 +391,8 @@ func (p *blockedSends) runRetries() {
 			return
 		}
 		p.mu.Unlock()
-		if next := p.retryAll(items); !next.IsZero() {
+		next := p.retryAll(items)
+		if !next.IsZero() {
 			p.waitForCapacity(next.Sub(p.s.b.cfg.Now()))
 		}
 	}

@@ -54,7 +54,11 @@ func (n *composite) attachQueues() {
 		case source.Kind != destination.Queue:
 			n.addPart(source.open(), source)
 		case !source.Pattern || slices.Contains(n.patterns, asGroup):
-			for !n.addPart(b.queues.open(source.Name).dispatcher, named) {
+			for {
+				added := n.addPart(b.queues.open(source.Name).dispatcher, named)
+				if added {
+					break
+				}
 				// The queue was dropped after the lookup. The next lookup creates it again.
 			}
 		}

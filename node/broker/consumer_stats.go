@@ -70,7 +70,8 @@ func (p *queueConsumer) deliveryStats(queue string) (stats consumerStats, ok boo
 // ok is false if no part consumes from the named queue.
 func (n *composite) deliveryStats(queue string) (total consumerStats, ok bool) {
 	for _, p := range n.Parts() {
-		if stats, consumes := p.(*queueConsumer).deliveryStats(queue); consumes {
+		stats, consumes := p.(*queueConsumer).deliveryStats(queue)
+		if consumes {
 			total.add(stats)
 			ok = true
 		}

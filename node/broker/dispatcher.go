@@ -202,6 +202,8 @@ func (d *dispatcher) doWork(w *queue.Work) error {
 		d.runFiltering(w.Filtering)
 		return nil
 	}
+
+	// The only remaining kind of work is an index scan.
 	found, err := d.b.store.ScanQueue(d.name, w.Scan)
 	if err != nil {
 		return err
@@ -255,7 +257,9 @@ func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 	found, err := d.b.store.ScanQueue(d.name, queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
 	if err != nil {
 		d.Stop(err)
-	} else if len(found) > 0 && found[0].Sequence == m.Sequence {
+	}
+	isInIndex := err == nil && len(found) > 0 && found[0].Sequence == m.Sequence
+	if isInIndex {
 		return m
 	}
 	// The index does not confirm the message, so remove it from the queue.

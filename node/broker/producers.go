@@ -31,7 +31,8 @@ func (b *Broker) AddProducer(to []destination.Destination) (remove func()) {
 		case d.Kind == destination.Topic:
 			b.directory.AddReference(d, nil)
 		case d.Kind == destination.Queue && !d.Pattern:
-			if q := b.attachProducerIfRoom(d.Name); q != nil {
+			q := b.attachProducerIfRoom(d.Name)
+			if q != nil {
 				queues = append(queues, q)
 			}
 		}

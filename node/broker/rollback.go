@@ -171,7 +171,7 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 	unproven := g.upTo != noGuard && (ref.Tag > g.upTo || g.expired)
 	g.expired = false
 	g.retries = false
-	if unproven && mayBeReprocessed {
+	if unproven && mayBeReprocessed { // the transaction must fail if it takes any guarded delivery
 		before := countAckedMessages(sets)
 		sets, _ = c.from.Settle(sets, guarded, how) // a range without a message ID cannot fail
 		if countAckedMessages(sets) > before {
@@ -186,8 +186,9 @@ func (c *Subscription) settleGuarded(sets []*ackSet, ref Ref, how queue.Settleme
 		return sets, err
 	}
 	// A client that redelivers one guarded message redelivers all of them.
-	passed := g.upTo <= ref.Tag || c.options.ClientRedelivers
-	if ref.From <= g.upTo && passed {
+	reachesGuardEnd := g.upTo <= ref.Tag || c.options.ClientRedelivers
+	startsWithinGuard := ref.From <= g.upTo
+	if startsWithinGuard && reachesGuardEnd {
 		g.upTo = noGuard
 	}
 	return sets, nil
@@ -301,7 +302,8 @@ func (t *transaction) returnMessages(o Outcome) {
 		action := t.rollbackCauseFor(p).action()
 		requeue = requeue || action == actionRequeue
 		p.sub.guard.record(action, p.upTo)
-		if o.Requeues() && !t.ending.ended {
+		endedByClient := t.ending.ended
+		if o.Requeues() && !endedByClient {
 			p.sub.guard.requeuedByBroker.Store(true)
 		}
 	}

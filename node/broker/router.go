@@ -149,9 +149,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 	if routed && !r.migrating {
 		err = r.followRoutes(to, m, original)
 	} else {
-		for i := 0; i < len(to) && err == nil; i++ {
-			err = r.addDestination(to[i], m, original)
-		}
+		err = r.addDestinations(to, m, original)
 	}
 	if err != nil {
 		return err
@@ -159,6 +157,16 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 
 	r.applyQueuePolicies(m)
 	return r.b.queueCount.reserveTargets(&r.staged.Proposal, r.targets, m.Priority)
+}
+
+// addDestinations adds each destination without following routes. It stops at the first error.
+func (r *router) addDestinations(to []destination.Destination, m *record.Message, original string) error {
+	for _, d := range to {
+		if err := r.addDestination(d, m, original); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addDestination adds the queue or the subscribers of one destination, without following routes. It raises
@@ -214,7 +222,8 @@ func (r *router) applyQueuePolicies(m *record.Message) {
 // checkBodyLimit returns ErrMessageSize if the body of m exceeds the limit in the destination's policy. A
 // limit of 0 allows any size.
 func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Message) error {
-	if maxSize := p.Limits.MessageSize; maxSize > 0 && int64(len(m.Body)) > maxSize {
+	maxSize := p.Limits.MessageSize
+	if maxSize > 0 && int64(len(m.Body)) > maxSize {
 		return limit.Errorf("limits.message-size", "%w (the body has %d bytes; the limit for %s is %d)",
 			ErrMessageSize, len(m.Body), d, maxSize)
 	}
@@ -431,7 +440,8 @@ func (b *Broker) policyOf(queue string) policy.Policy {
 func (r *router) listOrderKeys() []string {
 	list := r.orderKeys[:0]
 	add := func(key string) {
-		if n := len(list); n == 0 || list[n-1] != key {
+		repeatsLast := len(list) > 0 && list[len(list)-1] == key
+		if !repeatsLast {
 			list = append(list, key)
 		}
 	}

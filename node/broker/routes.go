@@ -22,14 +22,16 @@ const noSource = ""
 func (r *router) followRoutes(to []destination.Destination, m *record.Message, original string) error {
 	r.env.Selection = topicindex.Select(m, noSource, &r.b.evaluations)
 	hops, err := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env)
-	r.env.Selection = topicindex.Selection{}
+	r.env.Selection = topicindex.Selection{} // the router must not retain the message
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrDestination, err)
 	}
 
 	var from destination.Destination
 	for _, hop := range hops {
-		if hop.From != from { // the hops without a source come first
+		// The hops that the producer named come first and have no source, so they keep the caller's header.
+		// For each later hop, the header names the source of its route.
+		if hop.From != from {
 			from = hop.From
 			original = hop.From.String()
 		}

@@ -173,11 +173,13 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 // In a transaction it takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction,
 // ErrClosed.
 func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
+	var err error
 	if tx != "" {
-		if _, err := s.settleInTransaction(tx, sub, ref, asNack); err != nil {
-			return err
-		}
-	} else if _, err := sub.from.Settle(nil, ref, queue.Settlement{Requeue: true}); err != nil {
+		_, err = s.settleInTransaction(tx, sub, ref, asNack)
+	} else {
+		_, err = sub.from.Settle(nil, ref, queue.Settlement{Requeue: true})
+	}
+	if err != nil {
 		return err
 	}
 	return s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
@@ -313,8 +315,12 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 			s.mu.Unlock()
 			s.b.publishInMemory(published)
 			s.mu.Lock()
-		case s.b.needsOwnGoroutine(published) && s.startReporting():
-			return
+		case s.b.needsOwnGoroutine(published):
+			started := s.startReporting()
+			if started {
+				return // the new goroutine continues with this report
+			}
+			s.b.publishInMemory(published)
 		default:
 			s.b.publishInMemory(published)
 		}

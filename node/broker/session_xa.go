@@ -235,14 +235,16 @@ func (b *Broker) readForGroup(name string, priority uint8, e Entry) *record.Mess
 // acknowledged, and charges their memory. It ignores an unknown queue. It runs before the broker serves
 // clients, and therefore takes no lock.
 func (t *transaction) HoldAcks(name string, priority uint8, entries []Entry) {
-	if d := t.b.queues.find(name); d != nil {
-		for _, e := range entries {
-			content := t.b.readForGroup(name, priority, e)
-			m := d.queue.LoadPrepared(t.number, priority, e, content)
-			t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{m})
-		}
-		heldBytes := len(entries) * settledBytes
-		t.memory += heldBytes
-		t.addUsage(heldBytes)
+	d := t.b.queues.find(name)
+	if d == nil {
+		return
 	}
+	for _, e := range entries {
+		content := t.b.readForGroup(name, priority, e)
+		m := d.queue.LoadPrepared(t.number, priority, e, content)
+		t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{m})
+	}
+	heldBytes := len(entries) * settledBytes
+	t.memory += heldBytes
+	t.addUsage(heldBytes)
 }

@@ -56,15 +56,23 @@ func (s *Session) mayMigrate(to []destination.Destination) error {
 
 // hasReceiver reports whether a queue or a subscriber would receive the routed message.
 func (r *router) hasReceiver() bool {
-	found := len(r.targets) > 0
-	for i := 0; i < len(r.staged.published) && !found; i++ {
-		if p := &r.staged.published[i]; p.tempQueue != nil {
-			found = true
-		} else {
-			r.b.eachSubscriber(p, func(*topicSubscriber, selector.Verdict) { found = true })
+	if len(r.targets) > 0 {
+		return true
+	}
+	for i := range r.staged.published {
+		p := &r.staged.published[i]
+		if p.tempQueue != nil || r.b.countReceivingSubscribers(p) > 0 {
+			return true
 		}
 	}
-	return found
+	return false
+}
+
+// countReceivingSubscribers returns the number of non-durable subscribers that may receive a publication.
+func (b *Broker) countReceivingSubscribers(p *publication) int64 {
+	var count int64
+	b.eachSubscriber(p, func(*topicSubscriber, selector.Verdict) { count++ })
+	return count
 }
 
 // History is the delivery history of a message that a shovel copied from another broker.
@@ -139,7 +147,7 @@ func (sh Shovel) capRedeliveries(to []destination.Destination, m *record.Message
 func (r *router) withRouteTargets(to []destination.Destination, m *record.Message) []destination.Destination {
 	r.env.Selection = topicindex.Select(m, noSource, &r.b.evaluations)
 	hops, _ := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env) // the send reports the error
-	r.env.Selection = topicindex.Selection{}
+	r.env.Selection = topicindex.Selection{}                  // the router must not retain the message
 	all := slices.Clone(to)
 	for _, hop := range hops {
 		reachedByRoute := hop.From.Name != ""

@@ -223,11 +223,11 @@ func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 	if p.sub.mode == Auto || p.sub.options.Relay {
 		why = queue.Undelivered
 	}
-	removed := false
-	stored, _ := p.d.role.(*storedQueue)
+	stored, _ := p.d.role.(*storedQueue) // nil for an in-memory queue
 	if stored != nil {
 		stored.idleTimer.Restart()
 	}
+	removed := false
 	p.d.Update(func(q *queue.Queue) { removed = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
 	if !removed {
 		return

@@ -93,7 +93,7 @@ func (r *router) addDurableTargets(d destination.Destination, m *record.Message,
 		copyTarget.unfiltered = verdict == selector.Undecided
 		r.targets = append(r.targets, copyTarget)
 	})
-	r.selection = topicindex.Selection{}
+	r.selection = topicindex.Selection{} // the router must not retain the message
 }
 
 // A subscriberSearch is the reusable memory of eachSubscriber.
@@ -119,7 +119,8 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber, selecto
 	candidates := t.subscribers.AppendCandidates(search.candidates, name, selection)
 	t.RUnlock()
 	for _, sub := range candidates {
-		if verdict := sub.verdictFor(p, selection); verdict != selector.NoMatch {
+		verdict := sub.verdictFor(p, selection)
+		if verdict != selector.NoMatch {
 			f(sub, verdict)
 		}
 	}
@@ -144,7 +145,8 @@ func (b *Broker) mayEvaluateSelectors(published []publication) bool {
 		if p.tempQueue != nil {
 			continue
 		}
-		if t, _ := b.subscribersOf(p); t.subscribers.HasSelectors() {
+		t, _ := b.subscribersOf(p)
+		if t.subscribers.HasSelectors() {
 			return true
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"baton/node/broker/internal/queue"
 	"baton/node/broker/internal/xa"
 	"baton/node/broker/limit"
-	"baton/node/broker/selector"
 	"baton/store/record"
 )
 
@@ -309,8 +308,7 @@ func (t *transaction) checkSubscriberCopies() error {
 		return nil
 	}
 	for i := range t.published {
-		var copies int64
-		t.b.eachSubscriber(&t.published[i], func(*topicSubscriber, selector.Verdict) { copies++ })
+		copies := t.b.countReceivingSubscribers(&t.published[i])
 		furtherCopies := max(copies-1, 0)
 		size += furtherCopies * CopyBytes
 		if size > maxSize {

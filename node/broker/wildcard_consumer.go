@@ -150,7 +150,8 @@ func (d *storedQueue) attachWildcards() {
 		matching := slices.Collect(w.patterns.PatternsMatching(d.name))
 		w.mu.RUnlock()
 		for _, consumer := range matching {
-			if slices.ContainsFunc(consumer.patterns, func(p queuePattern) bool { return p.selects(d.name) }) {
+			selectsQueue := slices.ContainsFunc(consumer.patterns, func(p queuePattern) bool { return p.selects(d.name) })
+			if selectsQueue {
 				w.attach(consumer, d)
 			}
 		}
@@ -243,7 +244,7 @@ func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
 func (w *wildcards) makeRoom(s *Session, weight int64) bool {
 	fits := func() bool { return w.usage()+weight <= w.usageMax() }
 	mustEvict := func() bool { return !s.overLimit.Load() && !fits() }
-	if mustEvict() {
+	if mustEvict() { // the loop repeats this check under the lock
 		w.evicting.Lock()
 		defer w.evicting.Unlock()
 		for mustEvict() {

@@ -116,7 +116,8 @@ func parseOne(text string) (Destination, error) {
 		if err != nil {
 			return Destination{}, err
 		}
-		if pattern && Kind(kind) >= TempQueue {
+		isTemporary := Kind(kind) >= TempQueue
+		if pattern && isTemporary {
 			return Destination{}, invalidf("a temporary destination cannot contain wildcards")
 		}
 		return Destination{Kind: Kind(kind), Pattern: pattern, Name: name}, nil
@@ -227,7 +228,7 @@ func Matches(pattern, name string) bool {
 		}
 		nameLevel, nameRest, nameHasMore := strings.Cut(name, ".")
 		if nameLevel == ">" && !nameHasMore {
-			return false
+			return false // only a ">" in the pattern matches all expansions of a ">" in the name
 		}
 		if patternLevel != "*" && patternLevel != nameLevel {
 			return false
@@ -272,12 +273,15 @@ func Normalize(text string) string {
 // normalizeOne applies [Normalize] to one part of a composite destination.
 func normalizeOne(text string) string {
 	for _, prefix := range prefixes {
-		if name, ok := strings.CutPrefix(text, prefix); ok {
-			if trimmed := strings.TrimSpace(name); trimmed != name {
-				return prefix + trimmed
-			}
-			return text
+		name, ok := strings.CutPrefix(text, prefix)
+		if !ok {
+			continue
 		}
+		trimmed := strings.TrimSpace(name)
+		if trimmed == name {
+			return text // avoids an allocation
+		}
+		return prefix + trimmed
 	}
 	if strings.HasPrefix(text, "/") {
 		return prefixes[Queue] + text

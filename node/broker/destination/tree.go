@@ -132,7 +132,8 @@ func (t *Tree[V]) newSearch(pattern string, yield func(V) bool) *search[V] {
 		s.subtree = true
 	}
 	for i, level := range s.levels {
-		s.labeled = append(s.labeled, t.byLabel[labelKey{i + 1, level}])
+		depth := i + 1 // the root has depth 0 and no label
+		s.labeled = append(s.labeled, t.byLabel[labelKey{depth, level}])
 	}
 	return s
 }
@@ -156,7 +157,8 @@ func (s *search[V]) visit(n *node[V]) bool {
 // visitAnyChild continues visit at a node where the next level of the pattern is "*". It visits the result of
 // fewerCandidates if there is one, and otherwise all children.
 func (s *search[V]) visitAnyChild(n *node[V]) bool {
-	if candidates, ok := s.fewerCandidates(n); ok {
+	candidates, ok := s.fewerCandidates(n)
+	if ok {
 		for _, candidate := range candidates {
 			if s.leadsTo(n, candidate) && !s.visit(candidate) {
 				return false
@@ -190,7 +192,8 @@ func (s *search[V]) fewerCandidates(n *node[V]) (candidates []*node[V], ok bool)
 func (s *search[V]) leadsTo(n, candidate *node[V]) bool {
 	s.visited++
 	for ; candidate.depth > n.depth; candidate = candidate.parent {
-		if level := s.levels[candidate.depth-1]; level != "*" && level != candidate.label {
+		level := s.levels[candidate.depth-1] // the first level has depth 1
+		if level != "*" && level != candidate.label {
 			return false
 		}
 	}
@@ -227,28 +230,36 @@ func (t *Tree[V]) PatternsMatching(name string) iter.Seq[V] {
 	return func(yield func(V) bool) { t.root.yieldPatterns(name, hasLevels, yield) }
 }
 
-// yieldPatterns yields the values at and below n whose patterns match the remaining levels in name. more
+// yieldPatterns yields the values at and below n whose patterns match the remaining levels in name. hasLevels
 // is false if no level remains. It returns false if the iteration was stopped.
-func (n *node[V]) yieldPatterns(name string, more bool, yield func(V) bool) bool {
-	if len(n.children) == 0 && more {
+func (n *node[V]) yieldPatterns(name string, hasLevels bool, yield func(V) bool) bool {
+	if len(n.children) == 0 && hasLevels {
 		return true
 	}
-	if subtree := n.children[">"]; subtree != nil && !subtree.yieldValues(yield) {
+
+	// A ">" matches zero or more levels.
+	subtree := n.children[">"]
+	if subtree != nil && !subtree.yieldValues(yield) {
 		return false
 	}
-	if !more {
+	if !hasLevels {
 		return n.yieldValues(yield)
 	}
-	level, rest, more := strings.Cut(name, ".")
-	if next := n.children["*"]; next != nil && !next.yieldPatterns(rest, more, yield) {
+
+	// A "*" matches the next level, whatever its text is.
+	level, rest, restHasLevels := strings.Cut(name, ".")
+	anyLevel := n.children["*"]
+	if anyLevel != nil && !anyLevel.yieldPatterns(rest, restHasLevels, yield) {
 		return false
 	}
-	isWildcard := level == "*" || (level == ">" && !more)
+
+	isWildcard := level == "*" || (level == ">" && !restHasLevels)
 	if isWildcard {
 		return true // the wildcard branches have already been visited
 	}
-	if next := n.children[level]; next != nil {
-		return next.yieldPatterns(rest, more, yield)
+	literal := n.children[level]
+	if literal == nil {
+		return true
 	}
-	return true
+	return literal.yieldPatterns(rest, restHasLevels, yield)
 }

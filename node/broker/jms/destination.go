@@ -70,10 +70,12 @@ func (d Destination) Text() string {
 		if i > 0 {
 			b.WriteByte(',')
 		}
+		// A part with a scheme, such as topic://, overrides the kind of d.
 		prefix := notations[d.Kind].prefix
 		name := part
 		for _, notation := range notations[Queue:] {
-			if rest, ok := strings.CutPrefix(strings.TrimLeft(part, " "), notation.scheme); ok {
+			rest, hasScheme := strings.CutPrefix(strings.TrimLeft(part, " "), notation.scheme)
+			if hasScheme {
 				prefix = notation.prefix
 				name = rest
 			}

@@ -113,7 +113,8 @@ func (e Envelope) AppendHeaders(dst []record.HeaderField) []record.HeaderField {
 		const modifiedUTF8 = false
 		b = primitive.AppendMap(b, e.Extra, modifiedUTF8)
 	}
-	for part := range slices.Chunk(append(b, e.Properties...), record.MaxStringSize) {
+	b = append(b, e.Properties...)
+	for part := range slices.Chunk(b, record.MaxStringSize) {
 		dst = append(dst, record.HeaderField{Name: Header, Value: string(part)})
 	}
 	return dst

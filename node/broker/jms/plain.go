@@ -143,12 +143,12 @@ func convertJMS(m *record.Message, o PlainOptions) (*record.Message, Form) {
 	}
 
 	body, form, err := convertShared(m.Body, envelope, o)
-	out.Body = body
 	if err != nil {
-		out.Body = m.Body
+		body = m.Body
 		form = Unreadable
 		out.Headers = setHeader(out.Headers, HeaderTransformationError, err.Error())
 	}
+	out.Body = body
 	if envelope.Kind == BytesMessage || form == Opaque || form == Unreadable {
 		out.Headers = markBinary(out.Headers)
 	}
@@ -175,11 +175,14 @@ func convertBody(stored []byte, e Envelope, o PlainOptions) ([]byte, Form, error
 	default:
 		return body, Exact, nil
 	}
-	if err == nil && escapeBytes*countEscapes(value) > o.BodyMax {
-		err = limit.Errorf("--max-body", "the body as text exceeds the maximum body size")
-	}
 	if err != nil {
 		return nil, Unreadable, err
+	}
+
+	// Only a map or a stream remains to be formatted.
+	escapesSize := escapeBytes * countEscapes(value)
+	if escapesSize > o.BodyMax {
+		return nil, Unreadable, limit.Errorf("--max-body", "the body as text exceeds the maximum body size")
 	}
 	if m, isMap := value.(primitive.Map); isMap {
 		return formatMap(m, o.Transformation), Converted, nil

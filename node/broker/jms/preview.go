@@ -49,11 +49,12 @@ func previewCompressed(m *record.Message, kind Kind, n int) (Preview, error) {
 	}
 	out := *m
 	out.Headers = PlainHeaders(m)
-	out.Body, err = io.ReadAll(io.LimitReader(content, int64(min(declaredSize, n))))
+	wanted := min(declaredSize, n)
+	out.Body, err = io.ReadAll(io.LimitReader(content, int64(wanted)))
 	if err != nil {
 		return Preview{}, err
 	}
-	if len(out.Body) < min(declaredSize, n) {
+	if len(out.Body) < wanted {
 		return Preview{}, errShortBody
 	}
 	if kind == TextMessage {
@@ -61,10 +62,11 @@ func previewCompressed(m *record.Message, kind Kind, n int) (Preview, error) {
 	} else {
 		out.Headers = markBinary(out.Headers)
 	}
+	bodySize := declaredSize
 	if declaredSize <= n { // the body is complete, so its converted size is known
-		declaredSize = len(out.Body)
+		bodySize = len(out.Body)
 	}
-	return Preview{Message: &out, Form: Exact, BodySize: declaredSize}, nil
+	return Preview{Message: &out, Form: Exact, BodySize: bodySize}, nil
 }
 
 // openCompressed returns the content and the declared size of a compressed TextMessage or BytesMessage. The

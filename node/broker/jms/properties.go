@@ -68,7 +68,8 @@ func (p *Properties) Property(name string) selector.Value {
 			return selectorValue(v)
 		}
 	case HeaderDedupID:
-		if id, _, _ := record.SplitDedupID(m.DedupID); id != "" && p.typedProperties().Get(name) == nil {
+		id, _, _ := record.SplitDedupID(m.DedupID)
+		if id != "" && p.typedProperties().Get(name) == nil { // a property with this name takes precedence
 			return selector.String(id)
 		}
 	}
@@ -174,9 +175,11 @@ func (p *Properties) headerValue(name, text string) selector.Value {
 	case HeaderGroupSequence:
 		return selector.Int(int64(ParseGroupSequence(text)))
 	case HeaderOriginalExpiration:
-		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err == nil {
 			return selector.Int(n)
 		}
+		// A value that is not a number stays a string.
 	}
 	if p.envelope.isPresent() {
 		return selector.Typed(selector.String(text))

@@ -185,16 +185,17 @@ func (r Redelivery) Exhausted(n uint32) bool { return r.Max >= 0 && int64(n) > i
 // Deadline returns a message's expiry time, given its send time and the expiry that the producer
 // requested. All values are Unix milliseconds, and 0 means no expiry.
 func (e Expiry) Deadline(now, requested int64) int64 {
+	deadline := requested
 	if requested == 0 && e.Default > 0 {
-		requested = now + e.Default.Milliseconds()
+		deadline = now + e.Default.Milliseconds()
 	}
 	if e.Max > 0 {
 		latest := now + e.Max.Milliseconds()
-		if requested == 0 || requested > latest {
-			requested = latest
+		if deadline == 0 || deadline > latest {
+			return latest
 		}
 	}
-	return requested
+	return deadline
 }
 
 // Bounded reports whether the queue has a message or byte limit.

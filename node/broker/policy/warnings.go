@@ -16,7 +16,9 @@ var placeholderPattern = regexp.MustCompile(`\{[^{}]*\}`)
 // rule's line number.
 func (t Table) Warnings() (list []string) {
 	for i, r := range t {
-		if lines := t[:i].findCover(r.Match); len(lines) > 0 {
+		earlierRules := t[:i]
+		lines := earlierRules.findCover(r.Match)
+		if len(lines) > 0 {
 			list = append(list, describeUnreachable(r, lines))
 		}
 		list = append(list, r.deadLetterQueueWarnings()...)

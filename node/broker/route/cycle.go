@@ -51,19 +51,19 @@ func checkCycles(rules []*rule) error {
 // visitSource visits the names that the source of a route matches. A final ">" stands for zero or more segments, so
 // visitSource visits each length up to s.width.
 func (s *cycleSearch) visitSource(kind destination.Kind, name []string) error {
-	hasTail := false
-	if last := len(name) - 1; name[last] == ">" {
-		name = slices.Clone(name[:last])
-		hasTail = true
+	last := len(name) - 1
+	if name[last] != ">" {
+		return s.visit(kind, name)
 	}
+	expanded := slices.Clone(name[:last])
 	for {
-		if err := s.visit(kind, name); err != nil {
+		if err := s.visit(kind, expanded); err != nil {
 			return err
 		}
-		if !hasTail || len(name) == s.width {
+		if len(expanded) == s.width {
 			return nil
 		}
-		name = append(name, "*")
+		expanded = append(expanded, "*")
 	}
 }
 
@@ -102,8 +102,9 @@ func (s *cycleSearch) visit(kind destination.Kind, name []string) error {
 	return nil
 }
 
-// intersect returns the subset of the set name that matches a pattern, or false if it is empty. Both are lists
-// of segments, in which "*" is any segment. It does not modify name.
+// intersect returns a copy of name in which each "*" is replaced by the pattern's segment at that position. It
+// returns false if no expansion of name matches the pattern. Both are lists of segments, in which "*" is any
+// segment.
 func intersect(name, pattern []string) ([]string, bool) {
 	last := len(pattern) - 1
 	hasTail := pattern[last] == ">" // matches zero or more further segments
@@ -148,7 +149,7 @@ func cycleError(path []*Target) error {
 	for i, t := range cycle {
 		earliest := cycle[first].rule
 		isEarlier := !t.rule.isDefault() && t.rule.line < earliest.line
-		if earliest.isDefault() || isEarlier {
+		if earliest.isDefault() || isEarlier { // the default route is not in the file
 			first = i
 		}
 	}

@@ -33,8 +33,8 @@ func (t *Target) compileGroup() {
 		}
 	}
 	t.group = regexp.MustCompile("^" + strings.Join(segments, `\.`) + "$")
-	t.prefix, _, _ = strings.Cut(t.template.Name, placeholder)
-	t.prefix, _, _ = strings.Cut(t.prefix, "*")
+	beforePlaceholder, _, _ := strings.Cut(t.template.Name, placeholder)
+	t.prefix, _, _ = strings.Cut(beforePlaceholder, "*")
 }
 
 // GroupTargets returns all group targets. The caller must not modify the slice.

@@ -93,15 +93,16 @@ func (r *Resolver) applyRules(t *Table, from destination.Destination, env Enviro
 	for rule := range t.bySource[from.Kind].PatternsMatching(from.Name) {
 		deliver = deliver || !rule.forwardOnly
 		for _, target := range rule.targets {
-			switch {
-			case target.selector != nil && !env.Selects(target.selector, from):
+			selected := target.selector == nil || env.Selects(target.selector, from)
+			if !selected {
 				continue
-			case !target.isGroup():
-				forward(target, target.expandName(destination.ReplaceWildcards(from.Name)))
-			default:
+			}
+			if target.isGroup() {
 				for _, queue := range env.GroupQueues(target, from.Name) {
 					forward(target, queue)
 				}
+			} else {
+				forward(target, target.expandName(destination.ReplaceWildcards(from.Name)))
 			}
 		}
 	}

@@ -46,11 +46,13 @@ func (t *Table) findWarnings(omitLines bool, deadLetterQueues []string) (warning
 		if r.isFromSystemTopic() {
 			warn(r.line, "the route from %s can never match, because the messages of system topics are not routed", r.from)
 		}
-		if i := slices.IndexFunc(deadLetterQueues, r.namesQueue); i >= 0 {
+		i := slices.IndexFunc(deadLetterQueues, r.namesQueue)
+		if i >= 0 {
 			warn(r.line, "the route from %s never matches the dead letters in %s, because dead letters are not routed",
 				r.from, deadLetterQueues[i])
 		}
-		if other := t.findDelivering(r); other != nil && r.forwardOnly {
+		other := t.findDelivering(r)
+		if r.forwardOnly && other != nil {
 			warn(r.line, "forward-only has no effect, because the route from %s%s also matches and is not forward-only",
 				other.from, other.location(omitLines))
 		}
@@ -120,7 +122,11 @@ func (t *Table) findCovering(target *Target) *rule {
 				otherIsEarlier = false
 				continue
 			}
-			if other.covers(target) && (otherIsEarlier || !target.covers(other)) {
+			if !other.covers(target) {
+				continue
+			}
+			isLaterEquivalent := !otherIsEarlier && target.covers(other)
+			if !isLaterEquivalent {
 				return r
 			}
 		}

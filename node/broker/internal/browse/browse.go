@@ -145,28 +145,42 @@ func (w *Browser) selects(name string, m *record.Message, e index.Entry) (select
 const unreservedMax = 8 << 10
 
 // deliverStored reads a message from a priority level of a persistent queue, and delivers it like Deliver. It
-// skips a message that was consumed in the meantime. For a large message, it reserves the output buffer before
-// the read. It returns false if the browser has stopped or the read has failed.
+// skips a message that was consumed in the meantime. It returns false if the browser has stopped or the read
+// has failed.
 func (w *Browser) deliverStored(name, level string, e index.Entry) bool {
-	reserved := e.Size > unreservedMax
-	if reserved && !w.waitForClient(e.Size, w.ahead) {
+	if e.Size > unreservedMax {
+		return w.deliverLarge(name, level, e)
+	}
+	stored, gone, err := w.term.Store().Read(level, e.Sequence, e.Position)
+	if err != nil {
+		w.fail(name, err)
+		return false
+	}
+	if gone {
+		return true
+	}
+	return w.Deliver(name, &stored.Message, e)
+}
+
+// deliverLarge is like deliverStored, but reserves the output buffer before it reads the message. A browser
+// that waits for its client therefore holds no large message in memory. deliverLarge releases the reservation
+// if it does not deliver the message. It returns false if the browser has stopped or the read has failed.
+func (w *Browser) deliverLarge(name, level string, e index.Entry) bool {
+	reserved := w.waitForClient(e.Size, w.ahead)
+	if !reserved {
 		return false
 	}
 	stored, gone, err := w.term.Store().Read(level, e.Sequence, e.Position)
-	if err != nil || gone {
-		if reserved {
-			w.client.Release(e.Size)
-		}
-		if err != nil {
-			w.fail(name, err)
-		}
-		return err == nil
+	if err != nil {
+		w.client.Release(e.Size)
+		w.fail(name, err)
+		return false
 	}
-	if !reserved {
-		return w.Deliver(name, &stored.Message, e)
+	if gone {
+		w.client.Release(e.Size)
+		return true
 	}
 
-	// The output buffer is already reserved, so bypass Deliver.
 	selected, running := w.selects(name, &stored.Message, e)
 	if !selected {
 		w.client.Release(e.Size)
@@ -241,12 +255,15 @@ func (w *Browser) listCandidates(name string, level storage.Level) iter.Seq2[ind
 				return
 			}
 			for _, e := range found {
-				if e.Sequence >= level.Next || !yield(e, nil) {
+				isNewerThanBrowse := e.Sequence >= level.Next
+				if isNewerThanBrowse || !yield(e, nil) {
 					return
 				}
 			}
 			from = next
 		}
+
+		// Yield all entries that the selector index does not cover.
 		remaining := store.Scan(level.Name, from, level.Next, browsePage)
 		remaining(yield)
 	}

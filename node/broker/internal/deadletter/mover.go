@@ -210,7 +210,7 @@ func (mv *Mover) proposeUpkeep(sources []*Source) bool {
 		})
 	}
 
-	awaitMoreCopies := mv.isSplittingCopies(dead)
+	awaitMoreCopies := mv.trackSharedBodies(dead)
 	if !mv.proposeCounts(counts) {
 		return false
 	}
@@ -227,28 +227,33 @@ func (mv *Mover) proposeUpkeep(sources []*Source) bool {
 // messages. Only the copies in one batch can share a body.
 const gatherDelay = 500 * time.Millisecond
 
-// isSplittingCopies reports whether the largest dead message has a shared body, and another queue has such
-// a message now or had one in the previous call. More of its copies are then likely to follow. It updates
-// mv.lastShared for the next call.
-func (mv *Mover) isSplittingCopies(dead []deadMessage) bool {
+// trackSharedBodies sets mv.lastShared to the queue of the largest dead message if that message has a large
+// shared body. It reports whether more copies of the body are likely to follow. They are likely if a second
+// queue is involved, in this call or in the previous one. dead is grouped by queue.
+func (mv *Mover) trackSharedBodies(dead []deadMessage) (expectsMoreCopies bool) {
 	if len(dead) == 0 {
 		return false
 	}
 	largest := slices.MaxFunc(dead, func(a, b deadMessage) int { return cmp.Compare(a.Size, b.Size) })
-	previousSource := cmp.Or(mv.lastShared, largest.source)
-	mv.lastShared = nil
-	if largest.Size < queue.LargeMessage {
+	if !mv.hasLargeSharedBody(&largest) {
+		mv.lastShared = nil
 		return false
 	}
-	level := destination.Level(largest.source.name, largest.Priority)
-	found, _ := mv.term.Store().Index().Scan(level, largest.Sequence, 1) // an error only prevents the delay
-	hasSharedBody := len(found) > 0 && found[0].BodyDistance != 0
-	if !hasSharedBody {
-		return false
-	}
-	mv.lastShared = largest.source
+	followsOtherQueue := mv.lastShared != nil && mv.lastShared != largest.source
 	fromSeveralQueues := dead[0].source != dead[len(dead)-1].source
-	return previousSource != largest.source || fromSeveralQueues
+	mv.lastShared = largest.source
+	return followsOtherQueue || fromSeveralQueues
+}
+
+// hasLargeSharedBody reports whether m is large and refers to a shared body. It ignores an index error,
+// because the result only decides whether to wait for more copies.
+func (mv *Mover) hasLargeSharedBody(m *deadMessage) bool {
+	if m.Size < queue.LargeMessage {
+		return false
+	}
+	level := destination.Level(m.source.name, m.Priority)
+	found, _ := mv.term.Store().Index().Scan(level, m.Sequence, 1)
+	return len(found) > 0 && found[0].BodyDistance != 0
 }
 
 // redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.

@@ -92,6 +92,7 @@ func sortByPosition(dead []deadMessage) []*deadMessage {
 	byQueue := map[*Source][]*deadMessage{}
 	for i := range dead {
 		x := &dead[i]
+		// Compaction can change the position, so read it under the queue's lock.
 		x.source.queue.View(func(*queue.Queue) { slots[i] = slot{x.source, x.Message.Position} })
 		byQueue[x.source] = append(byQueue[x.source], x)
 	}
@@ -156,8 +157,9 @@ func (mv *Mover) resolveDeadLetter(source *Source, m *record.Message) (from stri
 	from = destination.QueueNamed(source.name).String()
 	sourceName := source.name
 	subscription := ""
-	if h := m.Headers; len(h) > 0 && h[0].Name == jms.HeaderDestination {
-		from = h[0].Value // for a durable subscription, the original destination is the topic
+	startsWithDestination := len(m.Headers) > 0 && m.Headers[0].Name == jms.HeaderDestination
+	if startsWithDestination {
+		from = m.Headers[0].Value // for a durable subscription, the original destination is the topic
 	}
 	if client, name, _, ok := destination.SplitDurable(source.name); ok {
 		sourceName = strings.TrimPrefix(from, destination.TopicPrefix)

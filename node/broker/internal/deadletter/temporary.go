@@ -63,12 +63,13 @@ func (mv *Mover) RunTemporary() {
 // reason.
 func (mv *Mover) storeTemporary(letters []*temporaryLetter) (finished int) {
 	p := &proposal.Proposal{}
-	finished, err := mv.addTemporary(p, letters)
-	if finished == 0 && errors.Is(err, brokererr.ErrFull) {
+	// The error matters only if it concerns the first letter. A later letter is retried in the next call.
+	added, err := mv.addTemporary(p, letters)
+	if added == 0 && errors.Is(err, brokererr.ErrFull) {
 		sleep.For(mv.term.Context(), term.RetryInterval)
 		return 0
 	}
-	if finished == 0 {
+	if added == 0 {
 		mv.cfg.DropLog.Add(letters[0].source, "cannot store the dead letter: "+err.Error())
 		mv.cfg.Memory.Release(letters[0].size())
 		return 1
@@ -78,13 +79,13 @@ func (mv *Mover) storeTemporary(letters []*temporaryLetter) (finished int) {
 	if o.End == proposal.Refused && !o.Permanent {
 		return 0
 	}
-	for _, l := range letters[:finished] {
+	for _, l := range letters[:added] {
 		mv.cfg.Memory.Release(l.size())
 		if o.Stored() {
 			mv.log.Add(l.source, l.cause.Text)
 		}
 	}
-	return finished
+	return added
 }
 
 // addTemporary adds letters to p until p is full or a letter cannot be added. It returns the number of added

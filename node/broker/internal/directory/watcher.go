@@ -266,10 +266,11 @@ func (c *cursor) next(current *identity) (advisory.Event, bool) {
 			c.identity = current
 			c.repeated = 0
 		}
-		if e := c.nextNewlyVisible(); e != nil {
-			return advisory.Event{Destination: e.Destination}, true
+		visible := c.nextNewlyVisible()
+		if visible != nil {
+			return advisory.Event{Destination: visible.Destination}, true
 		}
-		c.previous = nil
+		c.previous = nil // the repetition is complete
 	}
 	events := c.h.eventsAfter(c.read.Load())
 	if c.hasOverflowed() { // the events have a gap
@@ -277,8 +278,10 @@ func (c *cursor) next(current *identity) (advisory.Event, bool) {
 	}
 	for _, x := range events {
 		c.read.Store(x.number)
-		if !x.wasRemovedAsOf(c.start) && c.identity.isToldOf(x) {
-			return advisory.Event{Destination: x.Destination, Removed: x.wasRemovedAsOf(x.number)}, true
+		removedBeforeStart := x.wasRemovedAsOf(c.start)
+		if !removedBeforeStart && c.identity.isToldOf(x) {
+			isRemoval := x.wasRemovedAsOf(x.number)
+			return advisory.Event{Destination: x.Destination, Removed: isRemoval}, true
 		}
 	}
 	return advisory.Event{}, false

@@ -130,7 +130,8 @@ func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *s
 	if err != nil {
 		return Hold{}, err
 	}
-	if existing == nil || existing.Subscribe != want {
+	isNewOrChanged := existing == nil || existing.Subscribe != want
+	if isNewOrChanged {
 		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
 	}
 

@@ -117,26 +117,35 @@ func (t *selectorTable) add(
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var entry *consumerSelector
-	if list := t.inherited[key]; len(list) > 0 {
-		entry = list[0]
-		t.inherited[key] = list[1:]
-		hasRecord := entry.id != ""
-		if hasRecord {
-			return entry, nil, nil
-		}
-	} else {
-		const destinations = 1
-		memory, err := t.memory.ReserveToStore(s, destinations)
-		if err != nil {
-			return nil, nil, err
-		}
-		entry = &consumerSelector{selectorKey: key, compiledSelector: compiledSelector{selector: s, memory: memory}}
-		t.byQueue.Add(entry.queue, entry, s)
+	entry, err := t.takeOrCreateLocked(key, s)
+	if err != nil {
+		return nil, nil, err
+	}
+	hasRecord := entry.id != ""
+	if hasRecord {
+		return entry, nil, nil
 	}
 	entry.id = t.term.NextID(nil)
 	entry.written = make(chan proposal.Outcome, 1)
 	return entry, entry.written, nil
+}
+
+// takeOrCreateLocked removes an entry with the key from t.inherited and returns it. If there is none, it adds
+// a new entry for s to the table. The caller holds t.mu. Error: ErrFull.
+func (t *selectorTable) takeOrCreateLocked(key selectorKey, s *selector.Selector) (*consumerSelector, error) {
+	inherited := t.inherited[key]
+	if len(inherited) > 0 {
+		t.inherited[key] = inherited[1:]
+		return inherited[0], nil
+	}
+	const destinations = 1
+	memory, err := t.memory.ReserveToStore(s, destinations)
+	if err != nil {
+		return nil, err
+	}
+	entry := &consumerSelector{selectorKey: key, compiledSelector: compiledSelector{selector: s, memory: memory}}
+	t.byQueue.Add(entry.queue, entry, s)
+	return entry, nil
 }
 
 // release starts the removal of selectors. It returns the channels that receive the outcomes of the

@@ -255,7 +255,8 @@ func (ds *Table) findByQueue(queue string) (sub *subscription, abandoned bool) {
 	if !ok {
 		return nil, false
 	}
-	if sub := ds.findByID(key{client, name}); sub != nil && sub.queue == queue {
+	sub = ds.findByID(key{client, name})
+	if sub != nil && sub.queue == queue {
 		return sub, false
 	}
 	return nil, true
@@ -404,7 +405,8 @@ func (ds *Table) EachQueue(
 			}
 			seen[sub] = true
 		}
-		if verdict := sub.verdictFor(from, selection); verdict != selector.NoMatch {
+		verdict := sub.verdictFor(from, selection)
+		if verdict != selector.NoMatch {
 			f(sub.queue, verdict)
 		}
 	}

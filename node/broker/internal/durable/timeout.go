@@ -68,7 +68,12 @@ func (ds *Table) reportExpiry(sub *subscription) {
 		ds.timers.LogRemoval(sub.Name, "the consumer group had no messages and no consumers for "+sub.idleTimer.Timeout().String())
 		return
 	}
-	expired := Expired{ClientID: sub.ClientID, Name: sub.Name, Topic: destination.Join(sub.topics), Timeout: sub.idleTimer.Timeout()}
+	expired := Expired{
+		ClientID: sub.ClientID,
+		Name:     sub.Name,
+		Topic:    destination.Join(sub.topics),
+		Timeout:  sub.idleTimer.Timeout(),
+	}
 	levels, _ := ds.term.Store().Levels(sub.queue) // the queue does not exist before its first message
 	expired.Messages = storage.CountMessages(levels)
 	ds.cfg.OnExpired(expired)

@@ -41,24 +41,30 @@ type eventCount struct {
 func (l *Summary) Add(key, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := slices.IndexFunc(l.pending, func(e eventCount) bool { return e.key == key })
-	switch {
-	case i >= 0: // the key already has an entry
-	case len(l.pending) < summaryLinesMax:
-		i = len(l.pending)
-		l.pending = append(l.pending, eventCount{key: key})
-	case len(l.pending) == summaryLinesMax: // add the entry for all further keys
-		l.pending = append(l.pending, eventCount{key: "(other " + l.field + "s)"})
-		i = summaryLinesMax
-	default: // all further keys share the last entry
-		i = summaryLinesMax
-	}
-	l.pending[i].reason = reason
-	l.pending[i].count++
+	entry := l.ensureEntry(key)
+	entry.reason = reason
+	entry.count++
 	if l.timer == nil {
 		l.logPending()
 		l.timer = time.AfterFunc(summaryInterval, l.onTimer)
 	}
+}
+
+// ensureEntry returns the pending entry for a key, and adds it if necessary. After summaryLinesMax keys, all
+// further keys share one additional entry. The caller holds l.mu.
+func (l *Summary) ensureEntry(key string) *eventCount {
+	i := slices.IndexFunc(l.pending, func(e eventCount) bool { return e.key == key })
+	if i >= 0 {
+		return &l.pending[i]
+	}
+	if len(l.pending) < summaryLinesMax {
+		l.pending = append(l.pending, eventCount{key: key})
+		return &l.pending[len(l.pending)-1]
+	}
+	if len(l.pending) == summaryLinesMax {
+		l.pending = append(l.pending, eventCount{key: "(other " + l.field + "s)"})
+	}
+	return &l.pending[summaryLinesMax]
 }
 
 // onTimer logs the pending events and starts another interval. If there are none, it ends the rate limit.

@@ -273,7 +273,8 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 	}
 	// Only an existing queue can be paused, but a paused name can always be resumed.
 	_, err := a.indexLevels(stored)
-	if err != nil && paused && a.queues.Find(stored) == nil {
+	pausesMissingQueue := paused && err != nil && a.queues.Find(stored) == nil
+	if pausesMissingQueue {
 		return err
 	}
 	p := &proposal.Proposal{}
@@ -323,8 +324,10 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	if client == "" || !exists(clientID) {
 		return fmt.Errorf("%w: %q of client %q", brokererr.ErrNoSubscription, name, client)
 	}
-	if err := a.checkUndeclared(name); err != nil && isGroup {
-		return err
+	if isGroup {
+		if err := a.checkUndeclared(name); err != nil {
+			return err
+		}
 	}
 	return a.features.Durables.Remove(ctx, clientID, name)
 }

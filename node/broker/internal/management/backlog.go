@@ -15,7 +15,8 @@ import (
 // CountBacklog counts the messages in the queues that selects accepts. With relay it includes the
 // messages that are scheduled for those queues. With relay and the pattern ">" it also includes
 // durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
-// the client has no permission to receive are omitted.
+// the client has no permission to receive are omitted. If the schedule is unreadable, CountBacklog
+// returns the error together with the incomplete counts.
 func (a *Admin) CountBacklog(
 	user *access.Identity, from []destination.Destination, selects func(queue string) bool, relay bool,
 ) ([]adminapi.Backlog, error) {

@@ -325,8 +325,9 @@ func setBodyPreview(out *adminapi.Message, p jms.Preview, limit int) {
 // trimPartialRune removes an incomplete UTF-8 sequence from the end of b, if the rest is valid UTF-8 and
 // not empty. Otherwise it returns b.
 func trimPartialRune(b []byte) []byte {
-	for n := range min(utf8.UTFMax, len(b)) {
-		if text := b[:len(b)-n]; utf8.Valid(text) {
+	for trimmed := range min(utf8.UTFMax, len(b)) { // an incomplete sequence is shorter than utf8.UTFMax
+		text := b[:len(b)-trimmed]
+		if utf8.Valid(text) {
 			return text
 		}
 	}

@@ -56,7 +56,7 @@ func (w *bulkOperation) withdrawMessage(ref messageRef, e index.Entry) (removed 
 		return removed, true
 	}
 	inUse := false
-	m := loaded.Withdraw(func(q *queue.Queue) (m *queue.Message) {
+	withdrawn := loaded.Withdraw(func(q *queue.Queue) (m *queue.Message) {
 		m, inUse = q.Withdraw(ref.priority, e)
 		if m != nil {
 			removed.redelivered, removed.inherited = m.Delivered()
@@ -66,8 +66,10 @@ func (w *bulkOperation) withdrawMessage(ref messageRef, e index.Entry) (removed 
 	if inUse {
 		w.skipMessage("some messages are delivered but unacknowledged")
 	}
-	removed.undo = func() { loaded.Update(func(q *queue.Queue) { q.Return(m) }) }
-	return removed, m != nil
+	removed.undo = func() {
+		loaded.Update(func(q *queue.Queue) { q.Return(withdrawn) })
+	}
+	return removed, withdrawn != nil
 }
 
 // addRemoval adds the removal of a withdrawn message to the batch. The message returns to its queue if the
@@ -116,18 +118,27 @@ func (w *bulkOperation) flushMoves() {
 		from[i] = storage.Key{Level: w.levelName(x.priority), Sequence: x.seq}
 	}
 	err := w.admin.router.AddMoved(w.p, &w.group, from)
+	if err != nil {
+		w.cancelMoves(err)
+		return
+	}
 	for _, x := range w.sources {
-		if err == nil {
-			w.addRemoval(x)
-			continue
-		}
+		w.addRemoval(x)
+	}
+	w.sources = nil
+}
+
+// cancelMoves returns the sources of the collected copies to their queue, and counts them as skipped. cause is
+// the error that prevents storing the copies.
+func (w *bulkOperation) cancelMoves(cause error) {
+	reason := "some messages cannot be stored: " + cause.Error()
+	if errors.Is(cause, brokererr.ErrFull) {
+		reason = "some messages share their body with other copies, and the store has reached --store-limit; " +
+			"consume or purge messages first"
+	}
+	for _, x := range w.sources {
 		x.undo()
-		if errors.Is(err, brokererr.ErrFull) {
-			w.skipMessage("some messages share their body with other copies, and the store has reached --store-limit; " +
-				"consume or purge messages first")
-		} else {
-			w.skipMessage("some messages cannot be stored: " + err.Error())
-		}
+		w.skipMessage(reason)
 	}
 	w.sources = nil
 }
@@ -189,11 +200,11 @@ func (a *Admin) runBulk(ctx context.Context, name string, refTexts []string, pro
 		return err
 	}
 
-	op.Total = storage.CountMessages(levels)
 	if refs != nil {
 		op.Total = uint64(len(refs))
 		err = a.visitRefs(op, refs, visit)
 	} else {
+		op.Total = storage.CountMessages(levels)
 		err = a.visitAll(ctx, levels, visit)
 	}
 

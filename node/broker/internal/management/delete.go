@@ -54,18 +54,25 @@ func (a *Admin) checkUnscheduled(name string) error {
 		}
 		return id == "" // stop at the first match
 	})
-	if err == nil && id != "" {
-		err = fmt.Errorf("%w: the queue has a scheduled message; remove it first with: baton schedule delete %s", brokererr.ErrInUse, id)
+	if err != nil {
+		return err
 	}
-	return err
+	if id != "" {
+		return fmt.Errorf("%w: the queue has a scheduled message; remove it first with: baton schedule delete %s",
+			brokererr.ErrInUse, id)
+	}
+	return nil
 }
 
 // checkNoConsumers returns ErrInUse if the queue has consumers, including wildcard consumers.
 func (a *Admin) checkNoConsumers(name string) error {
-	if d := a.queues.Find(name); d != nil {
-		if consumers := countConsumers(d); consumers > 0 {
-			return fmt.Errorf("%w: the queue has %d consumers", brokererr.ErrInUse, consumers)
-		}
+	loaded := a.queues.Find(name)
+	if loaded == nil {
+		return nil
+	}
+	consumers := countConsumers(loaded)
+	if consumers > 0 {
+		return fmt.Errorf("%w: the queue has %d consumers", brokererr.ErrInUse, consumers)
 	}
 	return nil
 }
@@ -148,16 +155,8 @@ func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64,
 		}
 	}
 	for range deleteAttempts {
-		var allMessages []string // nil selects the whole queue
-		progress, err := a.Remove(ctx, name, allMessages, nil)
-		purged += progress.Done
-		if err == nil && progress.Kept > 0 {
-			err = fmt.Errorf("%w: %s", brokererr.ErrInUse, progress.Reason)
-		}
-		if err == nil && !declared {
-			a.term.Store().CatchUp()
-			err = a.deleteEmptyQueue(ctx, name)
-		}
+		removed, err := a.purgeAndDeleteOnce(ctx, name, declared)
+		purged += removed
 		if errors.Is(err, brokererr.ErrNoQueue) {
 			return purged, nil
 		}
@@ -165,11 +164,30 @@ func (a *Admin) purgeAndDelete(ctx context.Context, name string) (purged uint64,
 		if !wasRefilled {
 			return purged, err
 		}
-		if a.checkNoConsumers(name) != nil {
+		hasConsumers := a.checkNoConsumers(name) != nil
+		if hasConsumers {
 			break
 		}
 	}
 	return purged, nil // the remaining messages belong to a new queue with the same name
+}
+
+// purgeAndDeleteOnce removes all messages of a queue, and then deletes the queue unless it is declared. It
+// returns the number of removed messages, also after an error. The error is ErrInUse if a message was kept.
+func (a *Admin) purgeAndDeleteOnce(ctx context.Context, name string, declared bool) (purged uint64, err error) {
+	var allMessages []string // nil selects the whole queue
+	progress, err := a.Remove(ctx, name, allMessages, nil)
+	if err != nil {
+		return progress.Done, err
+	}
+	if progress.Kept > 0 {
+		return progress.Done, fmt.Errorf("%w: %s", brokererr.ErrInUse, progress.Reason)
+	}
+	if declared {
+		return progress.Done, nil
+	}
+	a.term.Store().CatchUp()
+	return progress.Done, a.deleteEmptyQueue(ctx, name)
 }
 
 // DeleteDestination deletes a topic, or a queue with its messages and its consumer group, at the request

@@ -1,7 +1,6 @@
 package management
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,9 +33,12 @@ func buildQueueRows(ix storage.Index, loaded []Queue, fill func(Queue, *adminapi
 
 		// Merge the sources with the same name into the row.
 		var q Queue
-		for ; len(sources) > 0 && sources[0].name == row.Name; sources = sources[1:] {
+		for len(sources) > 0 && sources[0].name == row.Name {
 			sources[0].addTo(row)
-			q = cmp.Or(q, sources[0].loaded)
+			if q == nil {
+				q = sources[0].loaded
+			}
+			sources = sources[1:]
 		}
 		if q != nil {
 			fill(q, row)
@@ -59,7 +61,8 @@ func listRowSources(ix storage.Index, loaded []Queue) []rowSource {
 	paused := ix.Paused()
 	sources := make([]rowSource, 0, len(levels)+len(paused)+len(loaded))
 	for i := range levels {
-		if name, _ := destination.SplitLevel(levels[i].Name); destination.Consumable(name) {
+		name, _ := destination.SplitLevel(levels[i].Name)
+		if destination.Consumable(name) {
 			sources = append(sources, rowSource{name: destination.Label(name), level: &levels[i]})
 		}
 	}
@@ -144,10 +147,12 @@ func describeFull(limits *policy.Limits, s *QueueStatus, row *adminapi.Queue) st
 	stillAtRefusal := s.RefusedAt > 0 && depth >= s.RefusedAt // RefusedAt is the depth at the last refusal
 	refuses := s.BlockedProducers > 0 || stillAtRefusal
 	refusesByCount := refuses && limits.Bytes == 0 // without a byte limit, only the count can be the cause
+	fullByCount := depth >= limits.Messages || refusesByCount
+	fullByBytes := bytes >= limits.Bytes || refuses
 	switch {
-	case limits.Messages > 0 && (depth >= limits.Messages || refusesByCount):
+	case limits.Messages > 0 && fullByCount:
 		return fmt.Sprintf("%d messages (limit %d)", depth, limits.Messages)
-	case limits.Bytes > 0 && (bytes >= limits.Bytes || refuses):
+	case limits.Bytes > 0 && fullByBytes:
 		return fmt.Sprintf("%d bytes (limit %d)", bytes, limits.Bytes)
 	}
 	return ""

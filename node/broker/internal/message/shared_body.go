@@ -61,8 +61,10 @@ func (g *CopyGroup) Add(queue string, m *record.Message) {
 	}
 	// The shared headers that m lacks move from the body to the earlier copies.
 	own, unshared := splitShared(m.Headers, g.body.Headers)
-	for i := 0; i < len(g.refs) && len(unshared) > 0; i++ {
-		g.refs[i].Headers = append(g.refs[i].Headers, unshared...)
+	if len(unshared) > 0 {
+		for i := range g.refs {
+			g.refs[i].Headers = append(g.refs[i].Headers, unshared...)
+		}
 	}
 	g.body.Headers = g.body.Headers[len(unshared):]
 	g.refs = append(g.refs, record.Reference{

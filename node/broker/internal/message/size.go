@@ -32,8 +32,10 @@ func CheckSize(m *record.Message) error {
 		return limit.Errorf(limit.Fixed, "%w (%d headers, limit %d)", brokererr.ErrMessageSize, len(m.Headers), HeadersMax)
 	}
 	for i := range m.Headers {
-		if n := max(len(m.Headers[i].Name), len(m.Headers[i].Value)); n > record.MaxStringSize {
-			return limit.Errorf(limit.Fixed, "%w (a header has %d bytes, limit %d)", brokererr.ErrMessageSize, n, record.MaxStringSize)
+		longest := max(len(m.Headers[i].Name), len(m.Headers[i].Value))
+		if longest > record.MaxStringSize {
+			return limit.Errorf(limit.Fixed, "%w (a header has %d bytes, limit %d)",
+				brokererr.ErrMessageSize, longest, record.MaxStringSize)
 		}
 	}
 	if len(m.Body) > BodyMax {

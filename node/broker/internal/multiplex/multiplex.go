@@ -256,7 +256,8 @@ func (mux *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 
 	// A delivery beyond the prefetch uses up the open pull request, if there is one.
 	exceedsPrefetch := mux.awaitingAck.Add(1) > mux.prefetch.Load()
-	if exceedsPrefetch && !mux.pulling.Swap(false) {
+	tookPullRequest := exceedsPrefetch && mux.pulling.Swap(false)
+	if exceedsPrefetch && !tookPullRequest {
 		mux.mu.Lock()
 		mux.waiting = append(mux.waiting, p)
 		mux.mu.Unlock()
@@ -272,7 +273,7 @@ func (mux *Mux[S]) Reserve(p Part[S], size int, pulled bool) bool {
 	}
 	mux.mu.Unlock()
 	if !reserved {
-		if exceedsPrefetch {
+		if tookPullRequest {
 			mux.pulling.Store(true) // restore the pull request
 		}
 		mux.ReduceAwaitingAck(1)
@@ -317,7 +318,7 @@ func (mux *Mux[S]) Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error
 	}
 	if mux.cumulative {
 		for p, tag := range mux.tagsBefore(named, how) {
-			sets, _ = p.Settle(sets, queue.Ref{Tag: tag, UpTo: true}, how)
+			sets, _ = p.Settle(sets, queue.Ref{Tag: tag, UpTo: true}, how) // a range without a message ID cannot fail
 		}
 	}
 	mux.pruneDeliveries(named, how)

@@ -21,13 +21,14 @@ func (c *Consumer) reserveCredit(size int) bool {
 // priority, starting with the highest. It considers only consumers without a selector, and reserves the bytes
 // from the chosen consumer's Credit.
 func (q *Queue) nextConsumer(size int) *Consumer {
+	// q.plain is sorted by priority, so consumers with the same priority are adjacent.
 	for from := 0; from < len(q.plain); {
 		to := from + 1
 		for to < len(q.plain) && q.plain[to].Priority == q.plain[from].Priority {
 			to++
 		}
 		samePriority := q.plain[from:to]
-		turn := &samePriority[0].turn // each consumer priority has its own round-robin position
+		turn := &samePriority[0].turn // the first consumer of each priority stores the round-robin position
 		for range samePriority {
 			c := samePriority[*turn%len(samePriority)]
 			*turn++
@@ -118,7 +119,8 @@ func (q *Queue) Unblock(c *Consumer) bool {
 // consumers. Other consumers may still acknowledge the messages that they have received.
 func (q *Queue) chooseExclusive() {
 	var chosen *Consumer
-	if i := slices.IndexFunc(q.consumers, func(c *Consumer) bool { return c.Exclusive }); i >= 0 {
+	i := slices.IndexFunc(q.consumers, func(c *Consumer) bool { return c.Exclusive })
+	if i >= 0 {
 		chosen = q.consumers[i]
 	}
 	if chosen == q.exclusive {

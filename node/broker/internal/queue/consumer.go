@@ -219,7 +219,8 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 	if i < 0 {
 		return 0, 0, ErrUnknown
 	}
-	if m := c.unacked[i].m; !how.appliesTo(m) && !how.isRepeat(m) {
+	m := c.unacked[i].m
+	if !how.appliesTo(m) && !how.isRepeat(m) {
 		return 0, 0, ErrUnknown
 	}
 	switch {
@@ -256,6 +257,8 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 			continue
 		}
 		list = append(list, m)
+
+		// The message leaves its current state, which is awaitingAck or held.
 		if m.state == awaitingAck {
 			wereAwaiting++
 		} else {
@@ -265,6 +268,8 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 			c.unacked[i].m = nil
 			continue
 		}
+
+		// The message keeps its slot until the transaction ends.
 		c.held++
 		m.tx = how.Tx
 		m.state = held

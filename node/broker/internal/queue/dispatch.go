@@ -56,7 +56,7 @@ func (q *Queue) Ready() bool {
 	if q.withCredit > 0 && q.hasWork() {
 		return true
 	}
-	return hasRunnable(&q.cheap) || hasRunnable(&q.costly)
+	return trimToRunnable(&q.cheap) || trimToRunnable(&q.costly)
 }
 
 func (q *Queue) hasWork() bool { return slices.ContainsFunc(q.levels, (*level).hasWork) }
@@ -73,7 +73,8 @@ func (q *Queue) Next(now int64, w *Work) {
 	const plainIdle, plainMayHaveWork = true, false // state of the consumers without selectors
 	q.selectorFirst = !q.selectorFirst
 	if q.selectorFirst { // consumers with and without selectors take turns
-		if c := q.nextSelective(plainMayHaveWork); c != nil {
+		c := q.nextSelective(plainMayHaveWork)
+		if c != nil {
 			w.SelectorScan = q.beginSelectorScan(c)
 			return
 		}
@@ -82,7 +83,8 @@ func (q *Queue) Next(now int64, w *Work) {
 	if !w.Idle() {
 		return
 	}
-	if c := q.nextSelective(plainIdle); c != nil {
+	c := q.nextSelective(plainIdle)
+	if c != nil {
 		w.SelectorScan = q.beginSelectorScan(c)
 	}
 }
@@ -126,7 +128,8 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 		}
 
 		// Take the next message, unless it must be dead-lettered.
-		if q.needsCaller(l, blocked, w) {
+		mustWait := q.requestReadOrFilter(l, blocked, w)
+		if mustWait {
 			return false
 		}
 		m := l.waiting[blocked]
@@ -164,10 +167,10 @@ func (q *Queue) assignLevel(l *level, now int64, w *Work) bool {
 	return true
 }
 
-// needsCaller reports whether the caller of Next must read or filter l.waiting[i] before it can be
-// assigned. It requests that work in w, unless w already has deliveries. It reads the headers of a
-// cached message.
-func (q *Queue) needsCaller(l *level, i int, w *Work) bool {
+// requestReadOrFilter asks the caller of Next to read or filter l.waiting[i], if that is necessary before the
+// message can be assigned. It reports whether the message must wait for that work. w holds one kind of task, so
+// the request is omitted if w already has deliveries. It also reads the headers of a cached message.
+func (q *Queue) requestReadOrFilter(l *level, i int, w *Work) (mustWait bool) {
 	m := l.waiting[i]
 	if m.content == nil {
 		if q.isBlocked(m) {
@@ -193,7 +196,8 @@ func (q *Queue) needsCaller(l *level, i int, w *Work) bool {
 // list. The content argument is used only if the queue has no cached copy.
 func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message, now int64) Delivery {
 	first := q.assignGroup(m, c)
-	if cached := q.takeContent(m); cached != nil {
+	cached := q.takeContent(m)
+	if cached != nil {
 		content = cached
 	}
 	content = withoutUnfilteredMark(content)
@@ -279,7 +283,7 @@ func (q *Queue) pendingReads(l *level, i int) []Read {
 			break
 		}
 		size += m.Size
-		if len(list) > 0 && !q.cacheHasSpace(size) {
+		if len(list) > 0 && !q.cacheHasSpace(size) { // the first message is read even if the cache is full
 			break
 		}
 		list = append(list, newRead(m))

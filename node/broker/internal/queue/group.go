@@ -23,7 +23,7 @@ func groupOf(m *record.Message) (id groupID, closesGroup bool) {
 		h := &m.Headers[i]
 		switch h.Name {
 		case jms.HeaderGroup:
-			if h.Value != "" && id == (groupID{}) {
+			if h.Value != "" && id == (groupID{}) { // the first header with a value applies
 				sum := sha256.Sum256([]byte(h.Value))
 				id = groupID(sum[:])
 			}
@@ -96,13 +96,16 @@ func (s *spans) add(x span) {
 // advance removes the sequence numbers before next from the span of a priority level.
 func (s *spans) advance(priority uint8, next record.Sequence) {
 	for i := range *s {
-		if x := &(*s)[i]; x.priority == priority {
-			x.first = max(x.first, next)
-			if x.first > x.last {
-				*s = slices.Delete(*s, i, i+1)
-			}
-			return
+		x := &(*s)[i]
+		if x.priority != priority {
+			continue
 		}
+		x.first = max(x.first, next)
+		isEmpty := x.first > x.last
+		if isEmpty {
+			*s = slices.Delete(*s, i, i+1)
+		}
+		return
 	}
 }
 
@@ -239,6 +242,7 @@ func (q *Queue) TrimGroups() {
 	budget := q.cfg.GroupBudget
 	idle := &q.groups.idle
 	for budget.Used() > budget.Max {
+		// An equal share is budget.Max divided by the number of queues with idle groups.
 		exceedsShare := int64(idle.Len())*budget.queues.Load() > budget.Max
 		if !exceedsShare {
 			break
@@ -286,7 +290,8 @@ func (q *Queue) rewindTo(skipped spans) {
 		if l == nil {
 			continue
 		}
-		if l.ahead != nil && x.last >= l.next {
+		includesUnread := x.last >= l.next
+		if l.ahead != nil && includesUnread {
 			l.ahead.next = min(l.ahead.next, x.first)
 		}
 		for _, c := range q.selective {

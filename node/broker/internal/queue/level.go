@@ -36,7 +36,9 @@ func bySequence(m *Message, s record.Sequence) int { return cmp.Compare(m.Sequen
 
 // searchWaiting returns the position of a sequence number in l.waiting, and whether it is present.
 func (l *level) searchWaiting(s record.Sequence) (int, bool) {
-	if n := len(l.waiting); n == 0 || l.waiting[n-1].Sequence < s {
+	n := len(l.waiting)
+	followsAll := n == 0 || l.waiting[n-1].Sequence < s
+	if followsAll {
 		return n, false
 	}
 	return slices.BinarySearchFunc(l.waiting, s, bySequence)

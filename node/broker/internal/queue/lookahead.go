@@ -35,7 +35,8 @@ func (l *level) firstMissing() record.Sequence {
 	}
 	first := l.ahead.next
 	for c, skipped := range l.ahead.skipped {
-		if skipped.last < l.next || !c.attached {
+		isOutdated := skipped.last < l.next || !c.attached
+		if isOutdated {
 			delete(l.ahead.skipped, c)
 		} else if c.hasCredit {
 			first = min(first, skipped.first)
@@ -51,8 +52,9 @@ func (l *level) assignableEnd() record.Sequence {
 		l.ahead = nil
 	}
 	first := l.firstMissing()
-	if a := l.ahead; a != nil && a.from <= first && first < a.to {
-		return a.to // that sequence number is in the batch, which is in memory
+	isInBatch := l.ahead != nil && l.ahead.from <= first && first < l.ahead.to
+	if isInBatch {
+		return l.ahead.to // the batch of the lookahead is in memory
 	}
 	return first
 }
@@ -93,7 +95,7 @@ func (q *Queue) nextScan(l *level, now int64) Scan {
 func (a *lookahead) beginBatch(s Scan, found []Entry) []Entry {
 	a.from = s.From
 	a.to = s.last + 1
-	if len(found) == s.Limit {
+	if len(found) == s.Limit { // the limit has ended the scan, so the range ends after the last entry
 		a.to = min(a.to, found[len(found)-1].Sequence+1)
 	}
 	return slices.DeleteFunc(found, func(e Entry) bool { return e.Sequence >= a.to })
@@ -111,6 +113,8 @@ func (q *Queue) endBatch(l *level) {
 		end = min(end, rest[firstUnowned].Sequence)
 	}
 	ahead.advance(l.next, end)
+
+	// Free the messages of the batch. rest shares its array with l.waiting, so DeleteFunc compacts l.waiting.
 	rest = slices.DeleteFunc(rest, func(m *Message) bool {
 		if !m.inBatch {
 			return false
@@ -130,7 +134,8 @@ func (q *Queue) endBatch(l *level) {
 // advance moves the positions that are in the batch to end. A position before windowEnd counts as
 // windowEnd, because the window holds all earlier messages.
 func (a *lookahead) advance(windowEnd, end record.Sequence) {
-	if a.from <= max(a.next, windowEnd) {
+	nextPrecedesBatch := max(a.next, windowEnd) < a.from
+	if !nextPrecedesBatch {
 		a.next = max(a.next, end)
 	}
 	for c, skipped := range a.skipped {

@@ -326,7 +326,8 @@ type MemoryMessage struct {
 func (q *Queue) InMemory() (all []MemoryMessage) {
 	for _, l := range q.levels {
 		levelStart := len(all)
-		for _, m := range slices.Concat(l.waiting, slices.Collect(maps.Values(l.notWaiting))) {
+		notWaiting := slices.Collect(maps.Values(l.notWaiting))
+		for _, m := range slices.Concat(l.waiting, notWaiting) {
 			all = append(all, MemoryMessage{m.Entry, m.payload.Content})
 		}
 		slices.SortFunc(all[levelStart:], func(x, y MemoryMessage) int { return cmp.Compare(x.Sequence, y.Sequence) })

@@ -99,19 +99,21 @@ func (p *postings) remove(b *Budget, s record.Sequence) {
 // find returns the first limit sequence numbers at or after from that have one of the sorted keys
 // and are not in skip. The result is in ascending order.
 func (p *postings) find(keys []shortKey, from record.Sequence, limit int, skip map[record.Sequence]*Message) (found []record.Sequence) {
-	offset := uint64(max(from, p.base) - p.base)
-	if offset > offsetMask {
+	startOffset := uint64(max(from, p.base) - p.base)
+	if startOffset > offsetMask { // no posting can hold such an offset
 		return nil
 	}
 
-	// A long IN list needs many searches. Testing the next few postings is often enough.
+	// searchByKey needs one search for each key, which is slow for a long IN list. Testing the same number of
+	// postings in sequence order is often enough.
 	testsLeft := len(keys)
-	exhausted := true
-	for posting := range p.bySeq.from(offset << keyBits) {
-		offset = posting >> keyBits
-		if testsLeft == 0 || len(found) == limit {
-			exhausted = false
+	for posting := range p.bySeq.from(startOffset << keyBits) {
+		if len(found) == limit {
 			break
+		}
+		offset := posting >> keyBits
+		if testsLeft == 0 {
+			return p.searchByKey(found, keys, offset, limit, skip)
 		}
 		testsLeft--
 		seq := p.base + record.Sequence(offset)
@@ -120,11 +122,7 @@ func (p *postings) find(keys []shortKey, from record.Sequence, limit int, skip m
 			found = append(found, seq)
 		}
 	}
-	if exhausted || len(found) == limit {
-		return found
-	}
-
-	return p.searchByKey(found, keys, offset, limit, skip)
+	return found
 }
 
 // searchByKey completes find with one search for each key, which starts at the given offset from p.base. It adds
@@ -132,10 +130,10 @@ func (p *postings) find(keys []shortKey, from record.Sequence, limit int, skip m
 func (p *postings) searchByKey(
 	found []record.Sequence, keys []shortKey, offset uint64, limit int, skip map[record.Sequence]*Message,
 ) []record.Sequence {
-	end := p.next
+	end := p.next // no further match at or after end can be in the result
 	for _, key := range keys {
 		matches := 0
-		start := uint64(key)<<offsetBits | offset
+		start := uint64(key)<<offsetBits | offset // in p.byKey, the key is in the high bits of a posting
 		for posting := range p.byKey.from(start) {
 			hasKey := shortKey(posting>>offsetBits) == key
 			seq := p.base + record.Sequence(posting&offsetMask)

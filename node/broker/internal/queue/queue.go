@@ -110,11 +110,13 @@ func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
 // ensureLevel returns the level for a priority, creating it with the given initial sequence number
 // if necessary.
 func (q *Queue) ensureLevel(priority uint8, next record.Sequence) *level {
+	// q.levels is sorted by descending priority.
 	i := 0
-	for ; i < len(q.levels) && q.levels[i].priority >= priority; i++ {
-		if q.levels[i].priority == priority {
-			return q.levels[i]
-		}
+	for i < len(q.levels) && q.levels[i].priority > priority {
+		i++
+	}
+	if i < len(q.levels) && q.levels[i].priority == priority {
+		return q.levels[i]
 	}
 	l := &level{priority: priority, next: next, last: next - 1}
 	q.levels = slices.Insert(q.levels, i, l)
@@ -199,7 +201,10 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 				q.Consumed++
 			}
 			q.removeTracked(m)
-		} else if i, found := l.searchWaiting(s); found {
+			continue
+		}
+		i, isWaiting := l.searchWaiting(s)
+		if isWaiting {
 			m := l.waiting[i]
 			q.takeContent(m)
 			l.removeWaiting(i)

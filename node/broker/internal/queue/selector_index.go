@@ -66,7 +66,8 @@ func (q *Queue) findIndex(shape *selector.Shape) *selectorIndex {
 // chooseIndex returns an index for a filter, and the keys to look up in it. It returns nil if
 // the queue already has indexesMax indexes in use, or the budget is exhausted.
 func (q *Queue) chooseIndex(f *selector.Filter) (*selectorIndex, []selector.Key) {
-	if index := q.ensureIndex(f.Shape, compositeIndexesMax); index != nil {
+	index := q.ensureIndex(f.Shape, compositeIndexesMax)
+	if index != nil {
 		return index, f.Keys
 	}
 	// Otherwise use an index on the one property that separates the most consumers.
@@ -103,7 +104,11 @@ func (q *Queue) ensureIndex(shape *selector.Shape, limit int) *selectorIndex {
 			inUse++
 		}
 	}
-	if inUse >= limit || !q.cfg.IndexBudget.reserve(shape.Size()) {
+	if inUse >= limit {
+		return nil
+	}
+	reserved := q.cfg.IndexBudget.reserve(shape.Size())
+	if !reserved {
 		return nil
 	}
 	if len(q.indexes) == indexesMax {
@@ -180,21 +185,21 @@ func (x *selectorIndex) postingsOf(l *level) *postings {
 func (q *Queue) addSelective(c *Consumer) {
 	q.selective = append(q.selective, c)
 	index, keys := q.joinIndex(c)
+	c.cursor.levels = map[*level]*levelCursor{}
 	c.cursor.costly = index == nil
 	if index == nil {
 		q.unindexed.list = append(q.unindexed.list, c)
-	} else {
-		index.consumers.list = append(index.consumers.list, c)
-		c.cursor.index = index
-		c.cursor.keys = shortenAll(keys)
+		return
 	}
+	index.consumers.list = append(index.consumers.list, c)
+	c.cursor.index = index
+	c.cursor.keys = shortenAll(keys)
 	for _, k := range c.cursor.keys {
 		if index.byKey[k] == nil {
 			index.byKey[k] = &rotation{}
 		}
 		index.byKey[k].list = append(index.byKey[k].list, c)
 	}
-	c.cursor.levels = map[*level]*levelCursor{}
 }
 
 // joinIndex returns the selector index for a new consumer and the keys that it selects, and charges the keys
@@ -300,9 +305,13 @@ func (q *Queue) extendIndex(p *postings, s record.Sequence, key selector.Key, ha
 // not cover the message, it calls f for all consumers of that index.
 func (q *Queue) eachIndexedCandidate(l *level, s record.Sequence, f func(*Consumer)) {
 	for _, index := range q.indexes {
-		if p := index.postingsOf(l); s >= p.next {
+		p := index.postingsOf(l)
+		isCovered := s < p.next
+		if !isCovered {
 			index.consumers.each(f)
-		} else if key, ok := p.keyOf(s); ok {
+			continue
+		}
+		if key, ok := p.keyOf(s); ok {
 			index.byKey[key].each(f)
 		}
 	}
@@ -359,7 +368,8 @@ func (q *Queue) IndexStats() (s IndexStats) {
 		s.Bytes += index.shape.Size() + index.keyBytes
 		for l, p := range index.levels {
 			s.Bytes += p.bytes()
-			if p.next <= l.last && !p.canExtend(q.cfg.IndexBudget, l.last) {
+			isIncomplete := p.next <= l.last
+			if isIncomplete && !p.canExtend(q.cfg.IndexBudget, l.last) {
 				isLimited = true
 			}
 		}

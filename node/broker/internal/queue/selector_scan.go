@@ -78,7 +78,8 @@ func (q *Queue) offerRequeued(m *Message) {
 		}
 
 		cursor := c.cursor.forLevel(l)
-		if m.Sequence >= cursor.next && !isScanning { // a running scan may be about to pass the message
+		mayBePassed := m.Sequence < cursor.next || isScanning // a running scan may be about to pass the message
+		if !mayBePassed {
 			return
 		}
 		cursor.trimRequeued(l)
@@ -112,11 +113,12 @@ func (c *Consumer) rewindCursor(l *level, s record.Sequence) {
 	c.wake()
 }
 
-// hasRunnable removes consumers without work from the head of a list, and reports whether a
+// trimToRunnable removes consumers without work from the head of a list, and reports whether a
 // consumer remains.
-func hasRunnable(list *[]*Consumer) bool {
+func trimToRunnable(list *[]*Consumer) bool {
 	for len(*list) > 0 {
-		if c := (*list)[0]; c.hasCredit && c.hasUnexamined() {
+		first := (*list)[0]
+		if first.hasCredit && first.hasUnexamined() {
 			return true
 		}
 		popConsumer(list)
@@ -138,7 +140,7 @@ func popConsumer(list *[]*Consumer) *Consumer {
 // and costly consumers take turns, unless the costly ones must yield. idle is true if the queue has
 // no work for consumers without selectors.
 func (q *Queue) nextSelective(idle bool) *Consumer {
-	hasCheap := hasRunnable(&q.cheap)
+	hasCheap := trimToRunnable(&q.cheap)
 	mustYield := q.yieldTurns != 0
 	var costlyTurn bool
 	if hasCheap {
@@ -147,7 +149,7 @@ func (q *Queue) nextSelective(idle bool) *Consumer {
 		costlyTurn = idle || !mustYield
 	}
 
-	if costlyTurn && hasRunnable(&q.costly) {
+	if costlyTurn && trimToRunnable(&q.costly) {
 		q.costlyFirst = false
 		return popConsumer(&q.costly)
 	}
@@ -167,17 +169,14 @@ func (c *Consumer) hasUnexamined() bool { return c.unexaminedLevel() != nil }
 func (c *Consumer) unexaminedLevel() *level {
 	for _, l := range c.q.levels {
 		cursor := c.cursor.forLevel(l)
-		index := c.cursor.index
 		if len(cursor.requeued) > 0 {
 			return l
 		}
-		if index != nil && c != c.q.examining {
-			if p := index.postingsOf(l); cursor.next < p.next {
-				if found := p.find(c.cursor.keys, cursor.next, 1, l.notWaiting); len(found) > 0 {
-					cursor.next = found[0]
-					return l
-				}
-				cursor.next = p.next
+		isScanning := c == c.q.examining
+		if c.cursor.index != nil && !isScanning {
+			hasMatch := c.seekIndexedMatch(l, cursor)
+			if hasMatch {
+				return l
 			}
 		}
 		if cursor.next <= l.last && l.hasUndeliveredFrom(cursor.next) {
@@ -185,6 +184,23 @@ func (c *Consumer) unexaminedLevel() *level {
 		}
 	}
 	return nil
+}
+
+// seekIndexedMatch advances the cursor to the next message of a level that the consumer's selector index finds.
+// If there is none, it advances the cursor to the end of the indexed range and returns false.
+func (c *Consumer) seekIndexedMatch(l *level, cursor *levelCursor) bool {
+	p := c.cursor.index.postingsOf(l)
+	if cursor.next >= p.next { // the cursor is already past the indexed range
+		return false
+	}
+	const limit = 1
+	found := p.find(c.cursor.keys, cursor.next, limit, l.notWaiting)
+	if len(found) == 0 {
+		cursor.next = p.next
+		return false
+	}
+	cursor.next = found[0]
+	return true
 }
 
 // A SelectorScan lists candidate messages for a consumer with a selector. The caller processes it
@@ -282,7 +298,9 @@ func (scan *SelectorScan) listRequeued(cursor *levelCursor, limit int) {
 	scan.requeued = true
 	n := min(len(cursor.requeued), limit)
 	for _, s := range cursor.requeued[:n] {
-		if i, found := scan.level.searchWaiting(s); found && s < cursor.next { // the cursor reaches the later ones
+		i, isWaiting := scan.level.searchWaiting(s)
+		isPassed := s < cursor.next // a later scan finds the messages that the cursor has not passed
+		if isWaiting && isPassed {
 			scan.List = append(scan.List, newCandidate(scan.level.waiting[i]))
 		}
 	}
@@ -299,7 +317,8 @@ func (scan *SelectorScan) listIndexed(p *postings, from record.Sequence, limit i
 		scan.next = found[limit-1] + 1
 	}
 	for _, s := range found {
-		if i, isWaiting := l.searchWaiting(s); isWaiting {
+		i, isWaiting := l.searchWaiting(s)
+		if isWaiting {
 			scan.List = append(scan.List, newCandidate(l.waiting[i]))
 		} else {
 			scan.Lookup = append(scan.Lookup, s)
@@ -310,41 +329,51 @@ func (scan *SelectorScan) listIndexed(p *postings, from record.Sequence, limit i
 	}
 }
 
-// listRange lists the next messages at or after from. An index build includes the messages that are
-// not ready for delivery, because they may be requeued.
+// listRange lists the next messages at or after from. If none of them is in memory, it requests an index scan.
 func (scan *SelectorScan) listRange(from record.Sequence) {
 	l := scan.level
-	if from < l.next { // the range starts in the part of the level that is in memory
-		first, _ := l.searchWaiting(from)
-		rest := l.waiting[first:l.countDeliverable()]
-		rest = rest[:min(len(rest), selectorScanMax+1)] // the extra message gives scan.next
-		if scan.buildsIndex() {
-			rest = l.mergeNotWaiting(slices.Clone(rest), from)
-		}
-		scan.next = l.next
-		if len(rest) > selectorScanMax {
-			scan.next = rest[selectorScanMax].Sequence
-			rest = rest[:selectorScanMax]
-		}
-		for _, m := range rest {
-			scan.List = append(scan.List, newCandidate(m))
-		}
-		if len(scan.List) > 0 || scan.next > l.last {
-			return
-		}
-		from = l.next
+	startsInMemory := from < l.next
+	if !startsInMemory {
+		scan.Scan = l.beginScan(from, selectorScanMax)
+		return
 	}
-	scan.Scan = l.beginScan(from, selectorScanMax)
+	scan.listInMemory(from)
+	levelHasMore := scan.next <= l.last
+	if len(scan.List) == 0 && levelHasMore {
+		scan.Scan = l.beginScan(l.next, selectorScanMax)
+	}
+}
+
+// listInMemory lists up to selectorScanMax messages at or after from that are in memory, and sets scan.next. An
+// index build includes the messages that are not ready for delivery, because they may be requeued.
+func (scan *SelectorScan) listInMemory(from record.Sequence) {
+	l := scan.level
+	first, _ := l.searchWaiting(from)
+	rest := l.waiting[first:l.countDeliverable()]
+	rest = rest[:min(len(rest), selectorScanMax+1)] // the extra message gives scan.next
+	if scan.buildsIndex() {
+		rest = l.mergeNotWaiting(slices.Clone(rest), from)
+	}
+	scan.next = l.next
+	if len(rest) > selectorScanMax {
+		scan.next = rest[selectorScanMax].Sequence
+		rest = rest[:selectorScanMax]
+	}
+	for _, m := range rest {
+		scan.List = append(scan.List, newCandidate(m))
+	}
 }
 
 // mergeNotWaiting merges the messages of l.notWaiting in [from, l.next) into a sorted list. Only
-// the first selectorScanMax+1 messages of the result are complete.
+// the first selectorScanMax+1 messages of the result are complete: those of one scan, and the message
+// at which the next scan starts.
 func (l *level) mergeNotWaiting(list []*Message, from record.Sequence) []*Message {
 	for seq, m := range l.notWaiting {
 		if seq < from || seq >= l.next {
 			continue
 		}
-		if len(list) > selectorScanMax && seq > list[selectorScanMax].Sequence {
+		isBeyondLimit := len(list) > selectorScanMax && seq > list[selectorScanMax].Sequence
+		if isBeyondLimit {
 			continue
 		}
 		i, _ := slices.BinarySearchFunc(list, seq, bySequence)
@@ -445,7 +474,8 @@ func (q *Queue) addKeys(scan *SelectorScan) {
 		if !candidate.Seen {
 			return
 		}
-		if candidate.Sequence < p.next {
+		isIndexed := candidate.Sequence < p.next
+		if isIndexed {
 			continue
 		}
 		live := l.notWaiting[candidate.Sequence] != nil || l.resolveCandidate(candidate.Message) != nil

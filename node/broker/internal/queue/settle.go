@@ -492,7 +492,7 @@ func (q *Queue) ReturnDead(list []Dead) { q.dead = append(q.dead, list...) }
 // are dead or removed. Call ReturnCounts if the write fails.
 func (q *Queue) TakeCounts(n int) []*Message {
 	var list []*Message
-	for n = min(n, len(q.counts)); n > 0; n-- {
+	for range min(n, len(q.counts)) {
 		m := q.counts[0]
 		q.counts = q.counts[1:]
 		m.countDirty = false
@@ -545,7 +545,8 @@ func (q *Queue) Tick(now time.Time) {
 		q.deferred = removeAt(q.deferred, 0)
 		m.level.removeTracked(m)
 		m.state = waiting
-		if cause, isDead := q.deadLetterCause(m, now.UnixMilli(), notRejected); isDead {
+		cause, isDead := q.deadLetterCause(m, now.UnixMilli(), notRejected)
+		if isDead {
 			q.deadLetter(m, cause)
 		} else {
 			q.makeWaiting([]*Message{m})
@@ -617,16 +618,19 @@ func (q *Queue) Return(m *Message) {
 func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 	if q.isParkingFull() {
 		// Keep the earliest ignored deadline, which Parked reports when there is room again.
-		q.unexpired = min(cmp.Or(q.unexpired, e.Deadline), e.Deadline)
+		if q.unexpired == 0 || e.Deadline < q.unexpired {
+			q.unexpired = e.Deadline
+		}
 		return Dead{}, false
 	}
 	m, _ := q.Withdraw(priority, e)
+	if m == nil {
+		return Dead{}, false // an unacknowledged message is checked again when it is requeued
+	}
 	_, isParked := q.parked[m]
 	if isParked { // the message already waits for its dead letter
 		q.Return(m)
-	}
-	if m == nil || isParked {
-		return Dead{}, false // an unacknowledged message is checked again when it is requeued
+		return Dead{}, false
 	}
 	cause, expired := q.deadLetterCause(m, now, notRejected)
 	if !expired { // the system clock was set back

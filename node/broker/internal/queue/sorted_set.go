@@ -53,11 +53,13 @@ func (s *sortedSet) from(v uint64) iter.Seq[uint64] {
 func (s *sortedSet) insert(v uint64) {
 	chunk, i := s.search(v)
 	if chunk == len(s.chunks) { // v is greater than all values
-		if chunk == 0 || len(s.chunks[chunk-1]) == chunkMax {
+		last := len(s.chunks) - 1
+		lastHasRoom := last >= 0 && len(s.chunks[last]) != chunkMax
+		if !lastHasRoom {
 			s.insertChunk(chunk, []uint64{v})
 			return
 		}
-		chunk--
+		chunk = last
 		i = len(s.chunks[chunk])
 	}
 
@@ -65,7 +67,7 @@ func (s *sortedSet) insert(v uint64) {
 		const half = chunkMax / 2
 		s.insertChunk(chunk+1, values[half:])
 		s.chunks[chunk] = values[:half]
-		if i > half {
+		if i > half { // v belongs to the new chunk
 			chunk++
 			i -= half
 		}
@@ -86,7 +88,8 @@ func (s *sortedSet) remove(v uint64) {
 	case len(values) == 0:
 		s.bytes -= valueBytes*cap(values) + chunkOverhead
 		s.chunks = slices.Delete(s.chunks, chunk, chunk+1)
-		if len(s.chunks) < cap(s.chunks)/2-1 {
+		isMostlyUnused := len(s.chunks) < cap(s.chunks)/2-1
+		if isMostlyUnused {
 			s.chunks = slices.Clone(s.chunks) // frees the unused capacity
 		}
 	case len(values) <= cap(values)/4:

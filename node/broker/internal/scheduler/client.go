@@ -93,18 +93,16 @@ func (c *Client) Manage(topic []destination.Destination, header func(string) (st
 		return c.browseSchedule(replyTo, selected)
 	case "REMOVE":
 		id, _ := header(schedule.HeaderJob)
-		selected = Filter{ID: id}
 		if id == "" {
 			return fmt.Errorf("%w: %s requires the %s header with the ID of the scheduled message",
 				schedule.ErrPlan, action, schedule.HeaderJob)
 		}
+		return c.removeWithTimeout(Filter{ID: id})
 	case "REMOVEALL":
-		// The time range alone selects the messages.
+		return c.removeWithTimeout(selected)
 	default:
 		return fmt.Errorf("%w: %s is %q, but must be BROWSE, REMOVE or REMOVEALL", schedule.ErrPlan, schedulerAction, action)
 	}
-
-	return c.removeWithTimeout(selected)
 }
 
 // removeWithTimeout removes the selected messages. It returns ErrNoQuorum after manageTimeout, and the removal may
@@ -122,7 +120,7 @@ func (c *Client) removeWithTimeout(selected Filter) error {
 // parseTimeRange parses the time range of a management request. Both bounds are required if either
 // is set. ActiveMQ instead ignores a single bound and removes all messages.
 func parseTimeRange(header func(string) (string, bool)) (filter Filter, err error) {
-	for _, bound := range []struct {
+	bounds := []struct {
 		name string
 		to   *int64
 	}{
@@ -131,12 +129,15 @@ func parseTimeRange(header func(string) (string, bool)) (filter Filter, err erro
 		// The names of the Java constants are also accepted.
 		{"AMQ_SCHEDULER_" + schedulerFrom, &filter.From},
 		{"AMQ_SCHEDULER_" + schedulerUntil, &filter.Until},
-	} {
-		if text, ok := header(bound.name); ok {
-			*bound.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-			if err != nil || *bound.to < 1 {
-				return filter, fmt.Errorf("%w: %s must be a positive number", schedule.ErrPlan, bound.name)
-			}
+	}
+	for _, bound := range bounds {
+		text, ok := header(bound.name)
+		if !ok {
+			continue
+		}
+		*bound.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+		if err != nil || *bound.to < 1 {
+			return filter, fmt.Errorf("%w: %s must be a positive number", schedule.ErrPlan, bound.name)
 		}
 	}
 	hasFrom := filter.From != 0
@@ -198,14 +199,15 @@ func advisoryHeaders(s Scheduled) []record.HeaderField {
 		{Name: jms.HeaderType, Value: advisory.Type},
 		{Name: failure.HeaderOrigin, Value: s.Plan.To},
 	}
-	for _, h := range []struct {
+	numericHeaders := []struct {
 		name  string
 		value int64
 	}{
 		{schedule.HeaderDelay, s.Plan.Delay},
 		{schedule.HeaderPeriod, s.Plan.Period},
 		{schedule.HeaderRepeat, s.Plan.Repeat},
-	} {
+	}
+	for _, h := range numericHeaders {
 		if h.value != 0 {
 			out = append(out, record.HeaderField{Name: h.name, Value: strconv.FormatInt(h.value, 10)})
 		}

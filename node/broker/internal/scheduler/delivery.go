@@ -123,7 +123,8 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 		// Add the delivery, or a dead letter if the message is undeliverable.
 		waiter := sc.waiterFor(postponed)
 		err := sc.appendDelivery(batch, due, waiter)
-		if err != nil && !errors.Is(err, brokererr.ErrFull) {
+		isUndeliverable := err != nil && !errors.Is(err, brokererr.ErrFull)
+		if isUndeliverable {
 			if p.HasRecords() {
 				break // retry the message in a batch of its own
 			}
@@ -136,7 +137,9 @@ func (sc *Scheduler) deliverDue(list []index.Due, now time.Time, only *postponem
 			if !isMainScan {
 				break
 			}
-		} else if p.HasRecords() {
+			continue
+		}
+		if p.HasRecords() {
 			last = due.Sequence
 		}
 	}
@@ -183,7 +186,9 @@ func (sc *Scheduler) awaitRemoval(seq record.Sequence) bool {
 		found, err := sc.term.Store().Index().Scan(destination.Schedule, seq, 1)
 		if err != nil {
 			sc.term.Fail(fmt.Errorf("cannot read the scheduled messages: %w", err))
-		} else if len(found) == 0 || found[0].Sequence != seq {
+		}
+		isStored := len(found) > 0 && found[0].Sequence == seq
+		if err == nil && !isStored {
 			return true
 		}
 		if !sleep.For(sc.term.Context(), term.RetryInterval) {
@@ -313,13 +318,14 @@ func (sc *Scheduler) appendDelivery(batch Batch, due *dueMessage, w Waiter) erro
 func (sc *Scheduler) appendDeadLetter(batch Batch, due *dueMessage, w Waiter, cause error) error {
 	letter, target, keepsLetter := sc.buildDeadLetter(due, cause)
 	add := func(occurrences []schedule.Occurrence) error {
-		return due.appendReschedule(batch.Proposal(), occurrences, func() error {
+		storeLetter := func() error {
 			if !keepsLetter {
 				return nil
 			}
 			recurs := len(occurrences) > 0
 			return batch.Store(target, &letter, recurs, w)
-		})
+		}
+		return due.appendReschedule(batch.Proposal(), occurrences, storeLetter)
 	}
 
 	ownerMayReconnect := due.now.Sub(sc.term.Began()) <= term.ReconnectGrace

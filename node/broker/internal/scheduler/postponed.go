@@ -75,7 +75,9 @@ func (ps *postponements) block(due *dueMessage, w Waiter, why error) {
 		if isFirstOverflow {
 			ps.overflowAt = due.now.Add(overflowInterval)
 		}
-		ps.overflow = min(cmp.Or(ps.overflow, due.Deadline), due.Deadline)
+		if isFirstOverflow || due.Deadline < ps.overflow {
+			ps.overflow = due.Deadline
+		}
 		return
 	}
 	if p == nil {

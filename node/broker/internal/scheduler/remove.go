@@ -167,7 +167,7 @@ func (sc *Scheduler) removeSequences(list []record.Sequence) (removed int, inDou
 		if o.End != proposal.Committed {
 			return removed, 0, o.Err()
 		}
-		leading := sc.awaitRemoval(part[0])
+		leading := sc.awaitRemoval(part[0]) // one record removes the whole part, so one check suffices
 		if !leading {
 			return removed, 0, brokererr.ErrClosed
 		}

@@ -146,11 +146,12 @@ func isSchedule(queue string) bool { return queue == destination.Schedule }
 // runExpiries removes messages when they expire, until the leadership ends.
 func (sc *Scheduler) runExpiries() {
 	scan := sc.expiries
-	scan.run(func() (time.Duration, bool) {
+	expireBatch := func() (more, leading bool, err error) { return scan.processBatch(sc.expireMessages) }
+	scan.run(func() (wait time.Duration, leading bool) {
 		if !sc.expireOverdue() {
 			return 0, false
 		}
-		return scan.processAllDue(func() (more, leading bool, err error) { return scan.processBatch(sc.expireMessages) })
+		return scan.processAllDue(expireBatch)
 	})
 }
 
@@ -194,7 +195,8 @@ func (sc *Scheduler) expireOverdue() (leading bool) {
 }
 
 // lookupOverdue returns the messages that are still stored and have a deadline. For a reference, it
-// returns all copies that expire with it, so that their dead letters share a body.
+// returns all copies that expire with it, so that their dead letters share a body. After an index error,
+// it returns the messages found so far.
 func (sc *Scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err error) {
 	ix := sc.term.Store().Index()
 	listed := map[index.Due]bool{}
@@ -214,7 +216,8 @@ func (sc *Scheduler) lookupOverdue(keys []messageKey) (list []index.Due, err err
 		isReference := beforeCopies.Body != 0
 		if isReference && !listed[beforeCopies] {
 			listed[beforeCopies] = true
-			copies, err := ix.DueBefore(e.Deadline, beforeCopies, 1, sc.expiries.match)
+			const limit = 1 // DueBefore exceeds the limit to return all copies with the same body and deadline
+			copies, err := ix.DueBefore(e.Deadline, beforeCopies, limit, sc.expiries.match)
 			list = append(list, copies...)
 			if err != nil {
 				return list, err
@@ -325,17 +328,21 @@ func (sc *Scheduler) deliverNext() (more, leading bool, err error) {
 	if !leading || err != nil {
 		return false, leading, err
 	}
-	return sc.deliveries.processBatch(func(list []index.Due, now time.Time) (stored, leading bool) {
-		var mainScan *postponement // nil selects the messages that are not postponed
-		for len(list) > 0 {
-			n, stored, leading := sc.deliverDue(list, now, mainScan)
-			if !stored || !leading {
-				return stored, leading
-			}
-			list = list[n:]
+	return sc.deliveries.processBatch(sc.deliverAllDue)
+}
+
+// deliverAllDue sends the listed messages that are not postponed, in as many batches as necessary. It stops if
+// a batch is not stored or this node is no longer the leader.
+func (sc *Scheduler) deliverAllDue(list []index.Due, now time.Time) (stored, leading bool) {
+	var mainScan *postponement // nil selects the messages that are not postponed
+	for len(list) > 0 {
+		processed, stored, leading := sc.deliverDue(list, now, mainScan)
+		if !stored || !leading {
+			return stored, leading
 		}
-		return true, true
-	})
+		list = list[processed:]
+	}
+	return true, true
 }
 
 // deliverPostponed sends one batch for the postponement whose turn it is. The postponement gets another turn

@@ -112,13 +112,14 @@ type Level struct {
 func (st *Reader) Read(name string, seq record.Sequence, at record.Position) (e record.Enqueue, gone bool, err error) {
 	for {
 		e, err = st.messages.Enqueued(at)
-		if err == nil && e.Queue != name {
+		if err == nil {
+			if e.Queue == name {
+				return e, false, nil
+			}
 			err = fmt.Errorf("the message belongs to queue %q, not %q", destination.Label(e.Queue), destination.Label(name))
 		}
-		if err == nil {
-			return e, false, nil
-		}
 		err = fmt.Errorf("cannot read message %d at log position %d: %w", seq, at, err)
+
 		// The read has failed. The index tells whether the message was removed or moved.
 		found, errScan := st.index().Scan(name, seq, 1)
 		if errScan != nil {
@@ -183,7 +184,7 @@ func (st *Reader) Scan(name string, from, to record.Sequence, page int) iter.Seq
 			}
 			for _, e := range list {
 				from = e.Sequence + 1
-				if from > to || !yield(e, nil) {
+				if e.Sequence >= to || !yield(e, nil) {
 					return
 				}
 			}

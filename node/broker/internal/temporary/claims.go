@@ -157,26 +157,33 @@ func (t *claimTable) store(ctx context.Context, c *claim) error {
 	return err
 }
 
-// runWrites proposes claims until the term ends. It does not wait for their outcomes. Each batch also
-// evicts up to two claims of the same user, so that a user above the limit returns to it.
+// runWrites proposes claims, one at a time, until the term ends. It does not wait for their outcomes.
 func (t *claimTable) runWrites() {
 	const batchMax = 1
 	t.writes.Run(t.term.Context(), batchMax, func(list []claimWrite) bool {
-		c := list[0].claim
-		p := &proposal.Proposal{}
-		const sizeHint, evictionsMax = 512, 2
-		p.Add(record.TypeClaim, record.Claim{Connection: c.id, Owner: c.owner}.AppendTo, sizeHint)
-		for range evictionsMax {
-			old := t.evictOldest(c.owner)
-			if old != nil {
-				p.Add(record.TypeClaim, record.Claim{Connection: old.id, Owner: old.owner, Released: true}.AppendTo, sizeHint)
-			}
-		}
-		t.release(c) // the reference that store has added
-		p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { list[0].ended <- o }))
-		t.term.Submit(p)
+		t.proposeClaim(list[0])
 		return true
 	})
+}
+
+// proposeClaim proposes one claim, and arranges for write.ended to receive the outcome. The same batch evicts
+// up to two claims of the same user, so that a user above the limit returns to it.
+func (t *claimTable) proposeClaim(write claimWrite) {
+	const sizeHint, evictionsMax = 512, 2
+	c := write.claim
+	p := &proposal.Proposal{}
+	added := record.Claim{Connection: c.id, Owner: c.owner}
+	p.Add(record.TypeClaim, added.AppendTo, sizeHint)
+	for range evictionsMax {
+		old := t.evictOldest(c.owner)
+		if old != nil {
+			released := record.Claim{Connection: old.id, Owner: old.owner, Released: true}
+			p.Add(record.TypeClaim, released.AppendTo, sizeHint)
+		}
+	}
+	t.release(c) // the reference that store has added
+	p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) { write.ended <- o }))
+	t.term.Submit(p)
 }
 
 // evictOldest removes and returns the least recently used claim of a user that is above the limit,

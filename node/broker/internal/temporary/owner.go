@@ -126,7 +126,9 @@ func (o *Owner) MayReplyTo(d destination.Destination) error {
 	if found := o.table.find(d); found != nil {
 		return found.audience.MaySend(o.user.Login, o.user.Permissions)
 	}
-	if owner := o.table.claims.findOwner(d.Name); owner != "" && owner != o.user.Login {
+	owner := o.table.claims.findOwner(d.Name)
+	isClaimedByOther := owner != "" && owner != o.user.Login
+	if isClaimedByOther {
 		return o.user.Permissions.MayReply(d)
 	}
 	return nil
@@ -246,7 +248,8 @@ func (o *Owner) invite(user, replyTo string) {
 		if found == nil || found.audience.Owner() == user {
 			continue
 		}
-		if err := found.audience.MaySend(o.user.Login, o.user.Permissions); err == nil {
+		maySend := found.audience.MaySend(o.user.Login, o.user.Permissions) == nil
+		if maySend {
 			o.table.directory.Invite(d, found.audience, user)
 		}
 	}

@@ -103,7 +103,11 @@ func (t *Table) All() (list []Contents) {
 // destination that is being deleted, it waits for the end of the deletion.
 func (t *Table) add(x *entry) bool {
 	t.mu.Lock()
-	for old := t.byName[x.name.Name]; old != nil; old = t.byName[x.name.Name] {
+	for {
+		old := t.byName[x.name.Name]
+		if old == nil {
+			break
+		}
 		deleted := old.deleted
 		changed := t.changed
 		t.mu.Unlock()

@@ -302,30 +302,38 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 		}
 		var shared record.SharedBody
 		for r := range record.Records(batch) {
-			var body any
-			var err error
-			switch r.Type {
-			case record.TypeEnqueue:
-				body, err = record.ParseEnqueue(r.Body)
-			case record.TypeSharedBody:
-				shared, err = record.DecodeSharedBody(r)
-				if err == nil {
-					continue
-				}
-			case record.TypeReference:
-				var m record.MoveReference
-				m, err = shared.DecodeReference(r)
-				body = shared.View(&m.Reference)
-			case record.TypeAck:
-				body, err = record.ParseAck(r.Body)
-			default:
-				err = fmt.Errorf("unexpected %s record in a transaction", r.Type)
+			body, err := decodeRecord(r, &shared)
+			if err != nil {
+				yield(body, err)
+				return
 			}
-			if !yield(body, err) || err != nil {
+			if r.Type == record.TypeSharedBody {
+				continue // only the references that follow are messages
+			}
+			if !yield(body, nil) {
 				return
 			}
 		}
 	}
+}
+
+// decodeRecord decodes one record of a prepared transaction as a record.Enqueue or a record.Ack. For a shared
+// body, it returns nil and stores the body in shared, where the following references find it. The value is
+// meaningless after an error.
+func decodeRecord(r record.Record, shared *record.SharedBody) (body any, err error) {
+	switch r.Type {
+	case record.TypeEnqueue:
+		return record.ParseEnqueue(r.Body)
+	case record.TypeSharedBody:
+		*shared, err = record.DecodeSharedBody(r)
+		return nil, err
+	case record.TypeReference:
+		m, err := shared.DecodeReference(r)
+		return shared.View(&m.Reference), err
+	case record.TypeAck:
+		return record.ParseAck(r.Body)
+	}
+	return nil, fmt.Errorf("unexpected %s record in a transaction", r.Type)
 }
 
 // addPrepared adds a transaction to the table. It fails for a duplicate ID. It also fails at the limit,
@@ -412,10 +420,13 @@ func (table *Table) checkAndReserve(p *proposal.Proposal, prepared *preparedTx, 
 			return fmt.Errorf("%w: prepared transaction %q is unreadable and can only be rolled back: %w",
 				brokererr.ErrTransaction, prepared.id, err)
 		}
-		if r, ok := r.(record.Enqueue); ok && prepared.recovered {
-			if name, _ := destination.SplitLevel(r.Queue); destination.Consumable(name) {
-				table.queues.Reserve(p, name, &r.Message)
-			}
+		enqueue, isEnqueue := r.(record.Enqueue)
+		if !isEnqueue || !prepared.recovered {
+			continue
+		}
+		name, _ := destination.SplitLevel(enqueue.Queue)
+		if destination.Consumable(name) {
+			table.queues.Reserve(p, name, &enqueue.Message)
 		}
 	}
 	return nil

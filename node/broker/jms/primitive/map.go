@@ -53,10 +53,11 @@ const (
 
 // Get returns the value of the named entry, or nil.
 func (m Map) Get(name string) any {
-	if i := slices.IndexFunc(m, func(e Entry) bool { return e.Name == name }); i >= 0 {
-		return m[i].Value
+	i := slices.IndexFunc(m, func(e Entry) bool { return e.Name == name })
+	if i < 0 {
+		return nil
 	}
-	return nil
+	return m[i].Value
 }
 
 // ParseMap decodes message properties or the body of a MapMessage. Empty input is an empty map.
@@ -182,7 +183,8 @@ func (c *decoder) readValue() any {
 	if c.values > valuesMax {
 		c.Fail("the data contains more than %d values", valuesMax)
 	}
-	switch code := c.readUint(1); code {
+	code := c.readUint(1)
+	switch code {
 	case codeNull:
 		return nil
 	case codeBool:

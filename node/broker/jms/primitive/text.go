@@ -193,11 +193,13 @@ func AppendJSONString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
 	for r := range Runes(s) {
 		isSeparator := r == '\u2028' || r == '\u2029'
-		if i := strings.IndexRune(special, r); i >= 0 {
-			dst = append(dst, '\\', escaped[i])
-		} else if r < ' ' || isSeparator || utf16.IsSurrogate(r) {
+		specialIndex := strings.IndexRune(special, r)
+		switch {
+		case specialIndex >= 0:
+			dst = append(dst, '\\', escaped[specialIndex])
+		case r < ' ' || isSeparator || utf16.IsSurrogate(r):
 			dst = fmt.Appendf(dst, `\u%04x`, r)
-		} else {
+		default:
 			dst = utf8.AppendRune(dst, r)
 		}
 	}

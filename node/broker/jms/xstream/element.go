@@ -149,6 +149,7 @@ func parseScalar(kind, text string) (any, error) {
 		if len(runes) == 1 && runes[0] <= math.MaxUint16 {
 			return primitive.Char(runes[0]), nil
 		}
+		return nil, errors.ErrUnsupported
 	case "byte-array":
 		return base64.StdEncoding.DecodeString(strings.Join(strings.Fields(text), ""))
 	case "byte":

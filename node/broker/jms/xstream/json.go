@@ -71,10 +71,12 @@ func (e element) appendJSONText(b []byte) []byte {
 
 // isLiteral reports whether s is a boolean or a finite number as Java formats it.
 func isLiteral(s string) bool {
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+	n, err := strconv.ParseInt(s, 10, 64)
+	if err == nil {
 		return s == strconv.FormatInt(n, 10)
 	}
-	if f, err := strconv.ParseFloat(s, 64); err == nil {
+	f, err := strconv.ParseFloat(s, 64)
+	if err == nil {
 		isFinite := !math.IsInf(f, 0) && !math.IsNaN(f)
 		return isFinite && s == primitive.FormatFloat(f, 64)
 	}
@@ -115,27 +117,50 @@ const (
 // appendElements reads one value, and appends it as an element with the given name. An array gives
 // one element for each of its values.
 func (p *jsonParser) appendElements(list []element, name string, depth int, inArray bool) (_ []element, err error) {
-	token, _ := p.Token()
+	token, _ := p.Token() // the text is valid JSON
 	if token == json.Delim('[') {
 		if inArray {
 			return nil, errors.New("an array must not contain an array")
 		}
-		for err == nil && p.More() {
-			list, err = p.appendElements(list, name, depth, insideArray)
-		}
-		_, _ = p.Token() // the closing bracket
-		return list, err
+		return p.appendArrayValues(list, name, depth)
+	}
+	if err := p.budget.add(depth); err != nil {
+		return nil, err
 	}
 	e := element{name: name}
-	err = p.add(depth)
 	if token == json.Delim('{') {
-		for err == nil && p.More() {
-			member, _ := p.Token()
-			e.children, err = p.appendElements(e.children, fmt.Sprint(member), depth+1, outsideArray)
+		e.children, err = p.readMembers(depth + 1)
+		if err != nil {
+			return nil, err
 		}
-		_, _ = p.Token() // the closing brace
-	} else if token != nil {
+	} else if token != nil { // a JSON null has no text
 		e.text = fmt.Sprint(token)
 	}
-	return append(list, e), err
+	return append(list, e), nil
+}
+
+// appendArrayValues reads an array after its opening bracket, and appends each value as an element with the
+// given name.
+func (p *jsonParser) appendArrayValues(list []element, name string, depth int) (_ []element, err error) {
+	for p.More() {
+		list, err = p.appendElements(list, name, depth, insideArray)
+		if err != nil {
+			return nil, err
+		}
+	}
+	_, _ = p.Token() // the closing bracket
+	return list, nil
+}
+
+// readMembers reads an object after its opening brace, and returns its members as elements of the given depth.
+func (p *jsonParser) readMembers(depth int) (members []element, err error) {
+	for p.More() {
+		name, _ := p.Token() // the text is valid JSON
+		members, err = p.appendElements(members, fmt.Sprint(name), depth, outsideArray)
+		if err != nil {
+			return nil, err
+		}
+	}
+	_, _ = p.Token() // the closing brace
+	return members, nil
 }

@@ -44,11 +44,14 @@ var entities = map[rune]string{
 // newline become numeric character references.
 func appendEscaped(b []byte, text string) []byte {
 	for r := range primitive.Runes(text) {
-		if entity := entities[r]; entity != "" {
+		entity := entities[r]
+		isTabOrNewline := r == '\t' || r == '\n'
+		switch {
+		case entity != "":
 			b = append(b, entity...)
-		} else if r != '\t' && r != '\n' && unicode.In(r, unicode.Cc, unicode.Cs) {
+		case !isTabOrNewline && unicode.In(r, unicode.Cc, unicode.Cs):
 			b = fmt.Appendf(b, "&#x%x;", r)
-		} else {
+		default:
 			b = append(b, string(r)...)
 		}
 	}
@@ -104,10 +107,12 @@ func startsWithTag(text []byte) bool {
 func containsTagEnd(tag []byte) bool {
 	var quote byte // the open quotation mark; 0 outside of quotes
 	for _, c := range tag {
+		inQuotes := quote != 0
+		isQuote := c == '"' || c == '\''
 		switch {
-		case quote == 0 && c == '>':
+		case !inQuotes && c == '>':
 			return true
-		case quote == 0 && (c == '"' || c == '\''):
+		case !inQuotes && isQuote:
 			quote = c
 		case c == quote:
 			quote = 0
