@@ -96,7 +96,7 @@ func (b *Broker) reserveStored(p *proposal.Proposal, d demand) error {
 func (r *router) addMessage(p *messageBatch, m *record.Message, hint int, d demand) error {
 	d.queues = r.reservations
 	d.published = r.staged.published
-	return r.b.addToQueues(&p.Proposal, d, func() error { return r.addTo(p, *m, hint) })
+	return r.broker.addToQueues(&p.Proposal, d, func() error { return r.addTo(p, *m, hint) })
 }
 
 // storeDemand returns what a producer's send of the routed message needs from the store.

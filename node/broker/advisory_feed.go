@@ -31,7 +31,7 @@ type advisoryFeed struct {
 // overlapping patterns cause no duplicates. It rejects a topic that would never get a message. Errors:
 // ErrDestination, ErrFull.
 func (s *Session) subscribeAdvisories(o *SubscribeOptions) (_ queueBinding, err error) {
-	b := s.b
+	b := s.broker
 	kinds := advisory.Kinds(o.From...)
 	f := &advisoryFeed{session: s, options: o}
 	f.watcher, err = s.viewer.NewWatcher(kinds, f.addPage)
@@ -90,7 +90,7 @@ func (f *advisoryFeed) hasSpace() bool {
 // addPage converts up to advisoryPage events to messages while the queue has space. It disconnects a client
 // that has too many unread events. It runs on the directory's goroutine.
 func (f *advisoryFeed) addPage() {
-	b := f.b
+	b := f.broker
 	if f.watcher.TakeOverflow() {
 		b.slow.evicted.Add(1)
 		b.cfg.Logger.Warn("slow subscriber disconnected",
@@ -125,7 +125,7 @@ func (b *Broker) loadDirectory(kinds []destination.Kind) {
 }
 
 // Advisories gives a session the creation and removal of destinations without a subscription.
-type Advisories struct{ s *Session }
+type Advisories struct{ session *Session }
 
 // Watch calls notify for every existing temporary destination of the given kinds that the client may use. It
 // calls pace after each of them, which may block until the client has read its output. It then calls notify
@@ -146,11 +146,11 @@ func (a Advisories) Watch(kinds []destination.Kind, notify func(advisory.Event),
 			notify(e)
 		}
 		if w.TakeOverflow() {
-			a.s.client.Evict("the client does not read the advisories for temporary destinations")
+			a.session.client.Evict("the client does not read the advisories for temporary destinations")
 		}
 	}
 
-	w, err = a.s.viewer.NewDirectWatcher(kinds, deliverAll)
+	w, err = a.session.viewer.NewDirectWatcher(kinds, deliverAll)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (a Advisories) Watch(kinds []destination.Kind, notify func(advisory.Event),
 // Refresh announces the destinations that the client can use with new permissions, and could not use
 // before. The permissions must not change afterwards, and must include the earlier ones. It may be
 // called from any goroutine.
-func (a Advisories) Refresh(p Permissions) { a.s.viewer.Refresh(p) }
+func (a Advisories) Refresh(p Permissions) { a.session.viewer.Refresh(p) }
 
 // StopAll ends all of the session's advisories.
-func (a Advisories) StopAll() { a.s.viewer.StopWatchers() }
+func (a Advisories) StopAll() { a.session.viewer.StopWatchers() }

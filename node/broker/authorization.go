@@ -10,12 +10,12 @@ import (
 )
 
 // Identity holds the operations of a session that set or check who the client is.
-type Identity struct{ s *Session }
+type Identity struct{ session *Session }
 
 // SetUser sets the client's login, address and permissions. Call it before any other method. If
 // authentication is disabled, pass an empty login and nil permissions, which allow every operation.
 func (id Identity) SetUser(login, address string, permissions Permissions) {
-	s := id.s
+	s := id.session
 	s.user.Login = login
 	s.address = address
 	s.user.Permissions = permissions
@@ -25,13 +25,13 @@ func (id Identity) SetUser(login, address string, permissions Permissions) {
 
 // SetAnonymous records whether the client acts as the anonymous user. Durable subscriptions of that
 // user have no owner, so that an application keeps them when it gets its own login.
-func (id Identity) SetAnonymous(anonymous bool) { id.s.user.Anonymous = anonymous }
+func (id Identity) SetAnonymous(anonymous bool) { id.session.user.Anonymous = anonymous }
 
 // User returns the client's user name, or "" if authentication is disabled.
-func (id Identity) User() string { return id.s.user.Login }
+func (id Identity) User() string { return id.session.user.Login }
 
 // Isolated reports whether the rules that protect users from each other apply to the client.
-func (id Identity) Isolated() bool { return id.s.user.Isolated() }
+func (id Identity) Isolated() bool { return id.session.user.Isolated() }
 
 // auditOutcome records a change, which may have failed part way, in the audit log.
 func (s *Session) auditOutcome(verb, what string, messages *uint64, err error) {
@@ -39,7 +39,7 @@ func (s *Session) auditOutcome(verb, what string, messages *uint64, err error) {
 	if err != nil {
 		outcome = err.Error()
 	}
-	s.b.cfg.OnChange(adminapi.AuditEntry{
+	s.broker.cfg.OnChange(adminapi.AuditEntry{
 		User:     cmp.Or(s.user.Login, adminapi.AnonymousUser),
 		Remote:   s.address,
 		Action:   verb,
@@ -70,7 +70,7 @@ func (s *Session) authorizeBypass(d destination.Destination) error {
 // a forbidden destination. A client with full access may use any value. Errors: destination.ErrInvalid,
 // and errors from [Permissions].
 func (id Identity) MayReplyTo(value string) error {
-	s := id.s
+	s := id.session
 	if s.user.HasFullAccess() {
 		return nil
 	}
@@ -95,8 +95,8 @@ func (id Identity) MayReplyTo(value string) error {
 }
 
 // SetClientID sets the client ID under which the session's durable subscriptions are stored.
-func (id Identity) SetClientID(client string) { id.s.user.ClientID = client }
+func (id Identity) SetClientID(client string) { id.session.user.ClientID = client }
 
 // SetClientName sets the name that identifies a client without a client ID in logs and dead-letter
 // causes. It applies to later subscriptions.
-func (id Identity) SetClientName(name string) { id.s.clientName = name }
+func (id Identity) SetClientName(name string) { id.session.clientName = name }

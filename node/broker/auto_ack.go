@@ -39,7 +39,7 @@ func (b *Broker) proposeAcks(list []*ackSet) bool {
 		return false
 	}
 	for _, set := range sets {
-		set.d.Update(func(q *queue.Queue) { set.list = q.Acking(set.list) })
+		set.dispatcher.Update(func(q *queue.Queue) { set.list = q.Acking(set.list) })
 		if len(set.list) > 0 {
 			b.autoAcks.Add(set)
 		}
@@ -53,7 +53,7 @@ func mergeAdjacentSets(list []*ackSet) []*ackSet {
 	sets := list[:1]
 	for _, set := range list[1:] {
 		last := sets[len(sets)-1]
-		isSameLevel := last.d == set.d && last.priority == set.priority
+		isSameLevel := last.dispatcher == set.dispatcher && last.priority == set.priority
 		if isSameLevel {
 			last.list = append(last.list, set.list...)
 		} else {

@@ -43,9 +43,9 @@ func (d *backlog) forwardEvents() {
 			topic.Name = name
 		}
 		d.dropped++
-		d.b.topicStats.CountDrop(topic, client, drop.Text)
+		d.broker.topicStats.CountDrop(topic, client, drop.Text)
 		if !topic.Temporary() && queue.IsOverflow(drop.Text) {
-			d.b.monitor.NoteOverflow(topic.Name, client)
+			d.broker.monitor.NoteOverflow(topic.Name, client)
 		}
 	}
 	d.wakeWaiter()
@@ -54,7 +54,7 @@ func (d *backlog) forwardEvents() {
 // onDelivery implements role. It counts the delivery in the statistics of its topic.
 func (d *backlog) onDelivery(x *queue.Delivery) (isAdvisory bool) {
 	const nonDurable = true
-	d.b.topicStats.CountDelivery(x, nonDurable)
+	d.broker.topicStats.CountDelivery(x, nonDurable)
 	return false
 }
 
@@ -102,7 +102,7 @@ func (t *topicSubscriber) addToBacklog(p *publication, verdict selector.Verdict)
 	if !overflowed {
 		return
 	}
-	t.session.b.slow.evicted.Add(1)
+	t.session.broker.slow.evicted.Add(1)
 	t.logger().Warn("slow subscriber disconnected")
 	reason := fmt.Sprintf(
 		"slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription",
@@ -112,7 +112,7 @@ func (t *topicSubscriber) addToBacklog(p *publication, verdict selector.Verdict)
 
 func (t *topicSubscriber) logger() *slog.Logger {
 	s := t.session
-	return s.b.cfg.Logger.With("subscription", t.name, "client", s.user.ClientID, "remote", s.address)
+	return s.broker.cfg.Logger.With("subscription", t.name, "client", s.user.ClientID, "remote", s.address)
 }
 
 // mayBlock reports whether a slow subscriber could block any of the topic messages.
@@ -236,11 +236,11 @@ func (c *backlogClaim) addWaiterLocked(w *waiter) {
 	i, found := d.findWaiter(w)
 	if !found {
 		d.waiters = slices.Insert(d.waiters, i, queuedWaiter{waiter: w})
-		d.b.slow.blocked.Add(1)
-		d.b.monitor.NoteBlocking(c.sub)
+		d.broker.slow.blocked.Add(1)
+		d.broker.monitor.NoteBlocking(c.sub)
 	}
 	d.waiters[i].demand = c.Demand
-	now := d.b.cfg.Now()
+	now := d.broker.cfg.Now()
 	if now.Sub(d.warned) >= backlogWarnInterval {
 		d.warned = now
 		c.sub.logger().Warn("slow subscriber blocks producers")
@@ -295,7 +295,7 @@ func (w *waiter) moveTo(next *backlog) {
 	defer previous.mu.Unlock()
 	i, _ := previous.findWaiter(w)
 	previous.waiters = slices.Delete(previous.waiters, i, i+1)
-	previous.b.slow.blocked.Add(-1)
+	previous.broker.slow.blocked.Add(-1)
 	previous.wakeWaiter()
 }
 

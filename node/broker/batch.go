@@ -44,19 +44,19 @@ func (p *messageBatch) takeResources(from *messageBatch) {
 
 // An ackSet holds the acknowledged messages of one priority level of a queue.
 type ackSet struct {
-	d        *dispatcher
-	priority uint8
-	list     []*queue.Message
+	dispatcher *dispatcher
+	priority   uint8
+	list       []*queue.Message
 }
 
 // end removes acknowledged messages from an in-memory queue, or requeues the messages if the ack
 // was refused. The applier handles stored acks for persistent queues.
 func (a *ackSet) end(o Outcome) {
 	switch {
-	case !a.d.isStored() && o.Stored():
-		a.d.Update(func(q *queue.Queue) { q.Done(a.list) })
+	case !a.dispatcher.isStored() && o.Stored():
+		a.dispatcher.Update(func(q *queue.Queue) { q.Done(a.list) })
 	case o.End == Refused:
-		a.d.Update(func(q *queue.Queue) { q.AckRefused(a.list, a.d.b.cfg.Now()) })
+		a.dispatcher.Update(func(q *queue.Queue) { q.AckRefused(a.list, a.dispatcher.broker.cfg.Now()) })
 	}
 }
 
@@ -65,10 +65,10 @@ func groupByLevel(sets []*ackSet, d *dispatcher, list []*queue.Message) []*ackSe
 	var set *ackSet // the set of the previous message, which saves a search if the priority is the same
 	for _, m := range list {
 		if set == nil || set.priority != m.Priority {
-			i := slices.IndexFunc(sets, func(a *ackSet) bool { return a.d == d && a.priority == m.Priority })
+			i := slices.IndexFunc(sets, func(a *ackSet) bool { return a.dispatcher == d && a.priority == m.Priority })
 			if i < 0 {
 				i = len(sets)
-				sets = append(sets, &ackSet{d: d, priority: m.Priority})
+				sets = append(sets, &ackSet{dispatcher: d, priority: m.Priority})
 			}
 			set = sets[i]
 		}
@@ -88,14 +88,14 @@ func (p *messageBatch) appendAcks() {
 // addAckRecords adds one ack record for each set that has messages of a persistent queue.
 func addAckRecords(p *proposal.Proposal, sets []*ackSet) {
 	for _, set := range sets {
-		if len(set.list) == 0 || !set.d.isStored() {
+		if len(set.list) == 0 || !set.dispatcher.isStored() {
 			continue
 		}
 		seqs := make([]record.Sequence, len(set.list))
 		for i, m := range set.list {
 			seqs[i] = m.Sequence
 		}
-		name := destination.Level(set.d.name, set.priority)
+		name := destination.Level(set.dispatcher.name, set.priority)
 		ack := record.Ack{Queue: name, Sequences: seqs}
 		const recordBytes, sequenceBytes = 64, 6 // estimates
 		sizeHint := recordBytes + len(name) + sequenceBytes*len(seqs)

@@ -21,7 +21,7 @@ import (
 // connection keeps reading meanwhile, because it may receive the acks that free space. Later sends
 // to the same destination are also blocked, to preserve order. Sends to other destinations proceed.
 type blockedSends struct {
-	s *Session
+	session *Session
 
 	mu        sync.Mutex
 	items     []*blockedSend
@@ -71,7 +71,7 @@ func (x *blockedSend) cancel() {
 const blockGrace = time.Second
 
 func (p *blockedSends) init(s *Session) {
-	p.s = s
+	p.session = s
 	p.changed = sync.NewCond(&p.mu)
 	p.wake = make(chan struct{}, 1)
 }
@@ -113,7 +113,7 @@ func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
 
 // newSend returns the blocked send of a transaction. The caller must pass it to addSend.
 func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
-	b := p.s.b
+	b := p.session.broker
 	now := b.cfg.Now()
 	furtherDestinations := max(len(t.orderKeys)-1, 0)
 	usesLimitedStore := t.HasRecords() && b.cfg.StoreBytes > 0
@@ -137,13 +137,13 @@ func (p *blockedSends) newSend(t *transaction, op Op) *blockedSend {
 // that wait times out or Config.WaitingBytes is exceeded. For a send with an unlimited wait, see addUnlimited.
 // A rejection is reported to the client, and is not returned. Error: ErrClosed.
 func (p *blockedSends) addSend(send *blockedSend) error {
-	hasAckingConsumer, hasAckingSubscriber := p.s.hasAckingConsumers()
+	hasAckingConsumer, hasAckingSubscriber := p.session.hasAckingConsumers()
 	// A subscriber that fills its own backlog would wait forever. Its send stores nothing, and may fail.
 	mayBlockItself := hasAckingSubscriber && !send.HasRecords()
 	if send.wait == policy.Unlimited && !mayBlockItself {
 		return p.addUnlimited(send)
 	}
-	p.s.endWideSend() // a full queue must not delay the wide sends of other sessions
+	p.session.endWideSend() // a full queue must not delay the wide sends of other sessions
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -151,12 +151,12 @@ func (p *blockedSends) addSend(send *blockedSend) error {
 		p.refuseUnlocked(send, err)
 		return nil
 	}
-	if p.s.ctx.Err() != nil {
+	if p.session.ctx.Err() != nil {
 		p.abandonSend(send)
 		return ErrClosed
 	}
 
-	if err := p.s.b.reserveWaitingBytes(int64(send.bytesHeld)); err != nil {
+	if err := p.session.broker.reserveWaitingBytes(int64(send.bytesHeld)); err != nil {
 		p.refuseUnlocked(send, err)
 		return nil
 	}
@@ -179,7 +179,7 @@ func (b *Broker) reserveWaitingBytes(size int64) error {
 // awaitRoomLocked waits until the buffer has room for the send or the session is aborted. If the connection's own
 // acks could unblock the send, it returns ErrFull after blockGrace. The caller holds p.mu.
 func (p *blockedSends) awaitRoomLocked(send *blockedSend, hasAckingConsumer, hasAckingSubscriber bool) error {
-	for p.s.ctx.Err() == nil && p.isFull(&p.s.b.cfg, send) {
+	for p.session.ctx.Err() == nil && p.isFull(&p.session.broker.cfg, send) {
 		// Only a topic subscriber's acks can free space in a subscriber backlog.
 		ownAcksCanUnblock := hasAckingSubscriber || (hasAckingConsumer && p.anyNeedsStore(send))
 		if !ownAcksCanUnblock {
@@ -211,7 +211,7 @@ func (p *blockedSends) appendSend(x *blockedSend) {
 	p.count.Add(1)
 	sleep.Wake(p.wake) // runRetries must register the new send with its queues
 	if !p.running {
-		p.running = p.s.b.term.Go(p.runRetries)
+		p.running = p.session.broker.term.Go(p.runRetries)
 	}
 }
 
@@ -219,10 +219,10 @@ func (p *blockedSends) appendSend(x *blockedSend) {
 // the budget has room again, so each connection exceeds a budget by at most one send. That send is retried
 // like any other, because the sends that use the budget may wait for a different queue. Error: ErrClosed.
 func (p *blockedSends) addUnlimited(send *blockedSend) error {
-	b := p.s.b
+	b := p.session.broker
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.s.ctx.Err() != nil {
+	if p.session.ctx.Err() != nil {
 		p.abandonSend(send)
 		return ErrClosed
 	}
@@ -238,12 +238,12 @@ func (p *blockedSends) addUnlimited(send *blockedSend) error {
 	isOverBudget := func() bool { return b.waiting.Load() > b.cfg.WaitingBytes }
 	isStillBlocked := func() bool { return slices.Contains(p.items, send) }
 	for !fits && isOverBudget() && isStillBlocked() {
-		if p.s.connected.Err() != nil {
+		if p.session.connected.Err() != nil {
 			return ErrClosed
 		}
 		p.waitAtMost(capacity.BacklogPollInterval) // other sessions do not signal p.changed
 	}
-	p.s.endWideSend()
+	p.session.endWideSend()
 
 	// Wait for the connection's own budget only if it was used up before this send.
 	if !wasUsedUp {
@@ -270,7 +270,7 @@ func (b *Broker) chargeUnlimited(send *blockedSend) (fits bool) {
 // isUsedUp reports whether the buffer is full and holds a send with an unlimited wait. One large send
 // does not fill the buffer. The caller holds p.mu.
 func (p *blockedSends) isUsedUp() bool {
-	cfg := &p.s.b.cfg
+	cfg := &p.session.broker.cfg
 	tooMany := len(p.items) >= cfg.InFlight
 	tooLarge := len(p.items) > 1 && p.bytes >= cfg.InFlightBytes
 	return p.unlimited > 0 && (tooMany || tooLarge)
@@ -279,7 +279,7 @@ func (p *blockedSends) isUsedUp() bool {
 // awaitBudgetLocked waits while isUsedUp is true. The caller holds p.mu. Error: ErrClosed.
 func (p *blockedSends) awaitBudgetLocked() error {
 	for p.isUsedUp() {
-		if p.s.connected.Err() != nil {
+		if p.session.connected.Err() != nil {
 			return ErrClosed
 		}
 		p.changed.Wait()
@@ -339,7 +339,7 @@ func (p *blockedSends) refuseUnlocked(x *blockedSend, why error) {
 // waitWithinGrace waits for a change to the buffer. It returns false without waiting if the buffer
 // has been full for blockGrace. The caller holds p.mu.
 func (p *blockedSends) waitWithinGrace() bool {
-	now := p.s.b.cfg.Now()
+	now := p.session.broker.cfg.Now()
 	if p.fullSince.IsZero() {
 		p.fullSince = now
 	}
@@ -367,7 +367,7 @@ func (p *blockedSends) waitAtMost(timeout time.Duration) {
 func (p *blockedSends) removeSend(send *blockedSend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.s.b.waiting.Add(int64(-send.bytesHeld))
+	p.session.broker.waiting.Add(int64(-send.bytesHeld))
 	i := slices.Index(p.items, send)
 	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runRetries is iterating over the old slice
 	p.countKeys(send, -1)
@@ -393,7 +393,7 @@ func (p *blockedSends) runRetries() {
 		p.mu.Unlock()
 		next := p.retryAll(items)
 		if !next.IsZero() {
-			p.waitForCapacity(next.Sub(p.s.b.cfg.Now()))
+			p.waitForCapacity(next.Sub(p.session.broker.cfg.Now()))
 		}
 	}
 }
@@ -407,7 +407,7 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 		return ok
 	}
 	for _, send := range items {
-		if p.s.ctx.Err() != nil || send.canceled.Load() {
+		if p.session.ctx.Err() != nil || send.canceled.Load() {
 			p.finishSend(send, errCanceled) // finishSend ignores the error if the session is aborted
 			p.removeSend(send)
 			continue
@@ -418,11 +418,11 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 		}
 
 		need := send.demand()
-		need.session = p.s
+		need.session = p.session
 		need.waiter = send.waiter
-		err := p.s.b.reserveCapacity(&send.Proposal, need)
+		err := p.session.broker.reserveCapacity(&send.Proposal, need)
 
-		now := p.s.b.cfg.Now()
+		now := p.session.broker.cfg.Now()
 		retry := send.retryAt(err, now)
 		staysBlocked := err != nil && retry.After(now)
 		if staysBlocked {
@@ -469,7 +469,7 @@ func (p *blockedSends) finishSend(send *blockedSend, err error) {
 	}
 	if send.op.Kind == OpPrepare {
 		// The goroutine that removes the entry decides whether the prepare is canceled.
-		removed := p.s.b.blockedPrepares.CompareAndDelete(send.branch, send)
+		removed := p.session.broker.blockedPrepares.CompareAndDelete(send.branch, send)
 		if !removed {
 			err = errCanceled
 		}
@@ -481,9 +481,9 @@ func (p *blockedSends) finishSend(send *blockedSend, err error) {
 	}
 
 	if send.op.Kind == OpPrepare {
-		err = p.s.proposePrepare(send.transaction, send.op)
+		err = p.session.proposePrepare(send.transaction, send.op)
 	} else {
-		err = p.s.proposeTransaction(send.transaction, send.op)
+		err = p.session.proposeTransaction(send.transaction, send.op)
 	}
 	if errors.Is(err, ErrTransaction) {
 		p.reportRefusal(send.op, err)
@@ -495,9 +495,9 @@ func (p *blockedSends) finishSend(send *blockedSend, err error) {
 func (p *blockedSends) failSend(send *blockedSend, err error) {
 	send.waiter.StopWaiting()
 	for _, reservation := range send.reservations {
-		reservation.d.stopWaiting(p.s)
+		reservation.queue.stopWaiting(p.session)
 	}
-	if p.s.ctx.Err() != nil {
+	if p.session.ctx.Err() != nil {
 		p.abandonSend(send)
 	} else {
 		p.refuseSend(send, err)
@@ -506,13 +506,13 @@ func (p *blockedSends) failSend(send *blockedSend, err error) {
 
 // waitForCapacity blocks until space may be available, the timeout expires, or the session is aborted.
 func (p *blockedSends) waitForCapacity(timeout time.Duration) {
-	if p.s.b.cfg.StoreBytes > 0 {
+	if p.session.broker.cfg.StoreBytes > 0 {
 		timeout = min(timeout, capacity.StoreInterval) // the store does not signal when space is freed, so the sender polls
 	}
 	select {
 	case <-p.wake:
 	case <-time.After(timeout):
-	case <-p.s.ctx.Done():
+	case <-p.session.ctx.Done():
 	}
 }
 
@@ -520,15 +520,15 @@ func (p *blockedSends) waitForCapacity(timeout time.Duration) {
 // Such a producer cannot tell which sends failed. Nothing is counted after the leadership has ended.
 func (p *blockedSends) countDropped(x *blockedSend, why string) {
 	wantsReceipt := x.op.Receipt != ""
-	if wantsReceipt || p.s.b.term.Ended() {
+	if wantsReceipt || p.session.broker.term.Ended() {
 		return
 	}
 	for i := range x.published {
-		p.s.b.dropped.Add(1)
-		p.s.b.dropLog.Add(x.published[i].to.String(), why)
+		p.session.broker.dropped.Add(1)
+		p.session.broker.dropLog.Add(x.published[i].to.String(), why)
 		if to := x.published[i].to; to.IsTopic() {
 			const noSubscriber = ""
-			p.s.b.topicStats.CountDrop(to, noSubscriber, why)
+			p.session.broker.topicStats.CountDrop(to, noSubscriber, why)
 		}
 	}
 }
@@ -536,14 +536,14 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 // abandonSend rolls back a send whose session was aborted. The client gets no answer.
 func (p *blockedSends) abandonSend(x *blockedSend) {
 	p.countDropped(x, "the producer's connection broke while the send was blocked")
-	p.s.b.blockedPrepares.CompareAndDelete(x.branch, x)
+	p.session.broker.blockedPrepares.CompareAndDelete(x.branch, x)
 	x.End(proposal.Abandoned)
 }
 
 // refuseSend rolls back a send and reports the reason to the client.
 func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 	p.countDropped(x, why.Error())
-	p.s.b.blockedPrepares.CompareAndDelete(x.branch, x)
+	p.session.broker.blockedPrepares.CompareAndDelete(x.branch, x)
 	x.End(proposal.Canceled)
 	p.reportRefusal(x.op, why)
 }
@@ -551,10 +551,10 @@ func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 // reportRefusal answers an operation with an error, unless the session was aborted.
 func (p *blockedSends) reportRefusal(op Op, why error) {
 	op.Local = false // Client.Answer would report a local operation as successful
-	p.s.mu.Lock()
-	defer p.s.mu.Unlock()
-	if p.s.ctx.Err() == nil {
-		p.s.client.Answer([]Op{op}, Outcome{End: Refused, Why: why})
+	p.session.mu.Lock()
+	defer p.session.mu.Unlock()
+	if p.session.ctx.Err() == nil {
+		p.session.client.Answer([]Op{op}, Outcome{End: Refused, Why: why})
 	}
 }
 

@@ -23,7 +23,7 @@ type browser struct {
 // its virtual topic, and charges the list of queues to the session's memory. With o.Backlog, the browser
 // delivers only message counts and needs no such list. Errors: those of Subscribe.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
-	w := &browser{sub: sub, Browser: browse.New(s.b.term, browseClient{sub}, sub.newEvaluator(), o.BrowseAhead)}
+	w := &browser{sub: sub, Browser: browse.New(s.broker.term, browseClient{sub}, sub.newEvaluator(), o.BrowseAhead)}
 	if o.Backlog {
 		return w, nil
 	}
@@ -50,7 +50,7 @@ func (w *browser) addSource(s *Session, from destination.Destination, o *Subscri
 	case from.IsTopic() || o.Durable != "" || temporaryInComposite:
 		return fmt.Errorf("%w: a browser requires queue names or patterns, or a single temporary queue", ErrDestination)
 	case from.Pattern:
-		matches := s.b.wildcards.selectQueues(s.newQueuePattern(from))
+		matches := s.broker.wildcards.selectQueues(s.newQueuePattern(from))
 		w.queues = append(w.queues, matches...)
 	case from.Kind == destination.Queue:
 		if err := s.Durables.JoinGroup(from); err != nil {
@@ -68,12 +68,12 @@ func (w *browser) addSource(s *Session, from destination.Destination, o *Subscri
 	return nil
 }
 
-func (w *browser) attachQueues() { w.sub.b.subscriptions.Add(1) }
+func (w *browser) attachQueues() { w.sub.broker.subscriptions.Add(1) }
 
 // detachQueues stops the browser. Only the first call lowers the subscription count.
 func (w *browser) detachQueues(queue.Reason, uint64) {
 	if w.Stop() {
-		w.sub.b.subscriptions.Add(-1)
+		w.sub.broker.subscriptions.Add(-1)
 	}
 }
 
@@ -143,7 +143,7 @@ func (c browseClient) Reserve(size int) bool { return c.sub.client.Reserve(c.sub
 func (c browseClient) Release(size int) { c.sub.client.Release(size) }
 
 func (c browseClient) ViewQueue(name string, f func(*queue.Queue)) {
-	if d := c.sub.b.queues.find(name); d != nil {
+	if d := c.sub.broker.queues.find(name); d != nil {
 		d.View(f)
 	}
 }

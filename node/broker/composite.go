@@ -25,7 +25,7 @@ type composite struct {
 func newComposite(sub *Subscription, from []compositeSource) *composite {
 	n := &composite{sub: sub, from: from}
 	reserveOutput := func(size int) bool { return sub.client.Reserve(sub, size) }
-	n.Mux = multiplex.New[[]*ackSet](sub.b.term, &sub.prefetch, sub.mode == Cumulative, reserveOutput)
+	n.Mux = multiplex.New[[]*ackSet](sub.broker.term, &sub.prefetch, sub.mode == Cumulative, reserveOutput)
 	for _, source := range from {
 		if source.isQueuePattern() {
 			n.patterns = append(n.patterns, sub.session.newQueuePattern(source.Destination))
@@ -42,7 +42,7 @@ type compositeSource struct {
 // attachQueues adds a consumer to each named queue, and registers the patterns so that matching queues get one
 // too. Delivery starts when Resume is called.
 func (n *composite) attachQueues() {
-	b := n.sub.b
+	b := n.sub.broker
 	named := compositeSource{
 		Destination:  destination.Destination{Kind: destination.Queue},
 		queueBinding: queueBinding{filters: true},
@@ -71,7 +71,7 @@ func (n *composite) addPart(d *dispatcher, source compositeSource) bool {
 	n.attaching.Lock()
 	defer n.attaching.Unlock()
 	part := newQueueConsumer(n.sub, n, source.queueBinding)
-	part.d = d
+	part.dispatcher = d
 	part.wildcard = source.isQueuePattern()
 	part.origin = originOf(source.Destination, d)
 
@@ -91,7 +91,7 @@ func (x compositeSource) isQueuePattern() bool {
 // detachQueues stops matching new queues and detaches every part. upTo is a delivery tag of the composite,
 // which Close translates to the tag of each part.
 func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
-	n.sub.b.wildcards.unsubscribe(n)
+	n.sub.broker.wildcards.unsubscribe(n)
 	n.attaching.Lock()
 	parts := n.Close(upTo)
 	n.attaching.Unlock()
@@ -112,7 +112,7 @@ func (n *composite) setPrefetch(prefetch int) {
 
 func (n *composite) currentQueues() (list []*dispatcher) {
 	for _, p := range n.Parts() {
-		list = append(list, p.(*queueConsumer).d)
+		list = append(list, p.(*queueConsumer).dispatcher)
 	}
 	return list
 }

@@ -49,13 +49,13 @@ type unackedMemory struct {
 
 // mayDeliver reports whether the memory allows another delivery. A consumer without unacknowledged messages
 // always gets one. A consumer that is refused is marked as throttled, and retries later. The caller holds
-// p.d.mu.
+// p.dispatcher.mu.
 func (p *queueConsumer) mayDeliver() bool {
 	if p.unacked.count == 0 || p.sub.session.Memory.MayPrefetch() {
 		return true
 	}
 	p.unacked.throttled = true
-	p.sub.b.throttled.add(p)
+	p.sub.broker.throttled.add(p)
 	return false
 }
 
@@ -73,7 +73,7 @@ func chargeDeliveries(deliveries []queue.Delivery) {
 }
 
 // releaseDeliveries releases the average memory of n deliveries, and resumes a throttled consumer. n is
-// negative if a rollback has restored deliveries. The caller holds p.d.mu.
+// negative if a rollback has restored deliveries. The caller holds p.dispatcher.mu.
 func (p *queueConsumer) releaseDeliveries(n int) {
 	unacked := &p.unacked
 	size := n * deliveryBytes // the message IDs of restored deliveries are not charged again
@@ -86,7 +86,7 @@ func (p *queueConsumer) releaseDeliveries(n int) {
 	p.sub.session.Memory.Add(-size)
 	if unacked.throttled {
 		unacked.throttled = false
-		p.sub.b.term.Go(func() { p.Unblock() })
+		p.sub.broker.term.Go(func() { p.Unblock() })
 	}
 }
 
@@ -106,7 +106,7 @@ func (t *throttledConsumers) add(p *queueConsumer) {
 	retryScheduled := t.set != nil
 	if !retryScheduled {
 		t.set = map[*queueConsumer]struct{}{}
-		term := p.sub.b.term
+		term := p.sub.broker.term
 		term.Go(func() {
 			if sleep.For(term.Context(), throttleInterval) {
 				t.retryAll()

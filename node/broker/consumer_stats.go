@@ -27,7 +27,7 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 			Browser:   sub.options.Browse,
 		}
 		if stats.count > 0 {
-			view.UnackedMS = max(sub.b.cfg.Now().UnixMilli()-stats.since, 0)
+			view.UnackedMS = max(sub.broker.cfg.Now().UnixMilli()-stats.since, 0)
 		}
 		if sub.options.Selector != nil {
 			view.Selector = selector.Condition(sub.options.Selector.String())
@@ -58,11 +58,11 @@ func (s *consumerStats) add(other consumerStats) {
 // deliveryStats returns the consumer's counters. ok is false if queue is neither empty nor the consumer's
 // queue.
 func (p *queueConsumer) deliveryStats(queue string) (stats consumerStats, ok bool) {
-	if queue != "" && destination.Label(p.d.name) != queue {
+	if queue != "" && destination.Label(p.dispatcher.name) != queue {
 		return stats, false
 	}
-	stats.count, stats.since = p.c.Unacked()
-	stats.delivered = p.c.Delivered()
+	stats.count, stats.since = p.consumer.Unacked()
+	stats.delivered = p.consumer.Delivered()
 	return stats, true
 }
 

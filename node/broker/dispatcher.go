@@ -15,7 +15,7 @@ import (
 // A dispatcher drives one queue.Queue. It provides the lock, the goroutine and the timer, reads the
 // index and the log, and passes deliveries to clients. What the queue is used for is up to its role.
 type dispatcher struct {
-	b      *Broker
+	broker *Broker
 	name   string
 	policy policy.Policy
 	role   role
@@ -52,7 +52,7 @@ const (
 
 // newDispatcher returns an active dispatcher. memory is nil for a persistent queue.
 func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory, r role) *dispatcher {
-	d := &dispatcher{b: b, name: name, policy: p, role: r}
+	d := &dispatcher{broker: b, name: name, policy: p, role: r}
 	d.queue = queue.New(queue.Config{
 		Name:        name,
 		IndexBudget: b.selectorMemory.Indexes(),
@@ -100,7 +100,7 @@ func (d *dispatcher) afterChange() {
 	d.role.refill()
 	d.reportChanges()
 	if d.needsDispatch() {
-		d.running = d.b.term.Go(d.runDispatch)
+		d.running = d.broker.term.Go(d.runDispatch)
 	}
 }
 
@@ -128,22 +128,22 @@ func (d *dispatcher) setTimer() {
 	case d.due.IsZero():
 		d.timer.Stop()
 	case d.timer == nil:
-		delay := max(d.due.Sub(d.b.cfg.Now()), 0)
+		delay := max(d.due.Sub(d.broker.cfg.Now()), 0)
 		d.timer = time.AfterFunc(delay, d.onTimer)
 	default:
-		delay := max(d.due.Sub(d.b.cfg.Now()), 0)
+		delay := max(d.due.Sub(d.broker.cfg.Now()), 0)
 		d.timer.Reset(delay)
 	}
 }
 
 // onTimer runs the queue's timed work, unless the leadership has ended.
 func (d *dispatcher) onTimer() {
-	if d.b.term.Ended() {
+	if d.broker.term.Ended() {
 		return
 	}
 	d.Update(func(q *queue.Queue) {
 		d.due = time.Time{} // force reportChanges to reset the timer
-		q.Tick(d.b.cfg.Now())
+		q.Tick(d.broker.cfg.Now())
 	})
 }
 
@@ -162,7 +162,7 @@ func (d *dispatcher) runDispatch() {
 	for {
 		d.mu.Lock()
 		d.role.refill()
-		d.queue.Next(d.b.cfg.Now().UnixMilli(), &work)
+		d.queue.Next(d.broker.cfg.Now().UnixMilli(), &work)
 		chargeDeliveries(work.Deliveries)
 		if work.Idle() || d.state != active {
 			d.running = false
@@ -174,10 +174,10 @@ func (d *dispatcher) runDispatch() {
 		}
 		d.mu.Unlock()
 
-		if d.b.term.Ended() {
+		if d.broker.term.Ended() {
 			return
 		}
-		sleep.Wake(d.b.dispatched) // lock-free in the common case, because the channel is already full
+		sleep.Wake(d.broker.dispatched) // lock-free in the common case, because the channel is already full
 		if err := d.doWork(&work); err != nil {
 			d.Stop(err)
 		}
@@ -195,7 +195,7 @@ func (d *dispatcher) doWork(w *queue.Work) error {
 		}
 		return nil
 	case len(w.Reads) > 0:
-		return d.b.store.Load(d.name, w.Reads, d.onLoaded)
+		return d.broker.store.Load(d.name, w.Reads, d.onLoaded)
 	case w.SelectorScan != nil:
 		return d.runSelectorScan(w.SelectorScan)
 	case w.Filtering != nil:
@@ -204,7 +204,7 @@ func (d *dispatcher) doWork(w *queue.Work) error {
 	}
 
 	// The only remaining kind of work is an index scan.
-	found, err := d.b.store.ScanQueue(d.name, w.Scan)
+	found, err := d.broker.store.ScanQueue(d.name, w.Scan)
 	if err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (d *dispatcher) runIdleCallbacks() {
 // other queues can use the remaining prefetch.
 func (d *dispatcher) wakeComposites() {
 	for _, c := range d.queue.SharingConsumers() {
-		c.Data.(*queueConsumer).of.Wake()
+		c.Data.(*queueConsumer).composite.Wake()
 	}
 }
 
@@ -238,7 +238,7 @@ func (d *dispatcher) Stop(err error) {
 	d.mu.Lock()
 	d.state = max(d.state, stopped) // a closed queue stays closed
 	d.mu.Unlock()
-	d.b.term.Fail(fmt.Errorf("cannot deliver from queue %q: %w", destination.Label(d.name), err))
+	d.broker.term.Fail(fmt.Errorf("cannot deliver from queue %q: %w", destination.Label(d.name), err))
 }
 
 // Withdraw excludes a message from delivery by calling take under the queue's lock. It returns the message, or
@@ -254,7 +254,7 @@ func (d *dispatcher) Withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 	if !needsIndexCheck {
 		return m
 	}
-	found, err := d.b.store.ScanQueue(d.name, queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
+	found, err := d.broker.store.ScanQueue(d.name, queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
 	if err != nil {
 		d.Stop(err)
 	}
@@ -284,8 +284,8 @@ func (d *dispatcher) countDrops() []queue.Drop {
 }
 
 func (d *dispatcher) countDrop(drop queue.Drop) {
-	d.b.dropped.Add(1)
-	d.b.dropLog.Add(d.name, drop.Text)
+	d.broker.dropped.Add(1)
+	d.broker.dropLog.Add(d.name, drop.Text)
 }
 
 // putMessage adds a message to an in-memory queue, unless the queue is closed. It reports whether the

@@ -25,9 +25,9 @@ func Dispatching(b *Broker, name string) bool {
 // UnackedSlots returns the length of the delivery list, including settled slots.
 func (c *Subscription) UnackedSlots() int {
 	p := c.from.(*queueConsumer)
-	p.d.mu.Lock()
-	defer p.d.mu.Unlock()
-	return p.c.Slots()
+	p.dispatcher.mu.Lock()
+	defer p.dispatcher.mu.Unlock()
+	return p.consumer.Slots()
 }
 
 // Reservations names the queues in which room is reserved. It checks all persistent queues, and

@@ -96,7 +96,7 @@ func (b *Broker) closeFeatures() {
 
 // attachFeatures gives a new session its part of each feature.
 func (s *Session) attachFeatures() {
-	b := s.b
+	b := s.broker
 	s.Identity = Identity{s}
 	s.XA = XA{s}
 	s.JMS = JMS{s}
@@ -129,28 +129,28 @@ func (s sessionAdapter) Commit(p *proposal.Proposal) error {
 }
 
 // queueAdapter implements the Queues of the packages durable, idle and management.
-type queueAdapter struct{ b *Broker }
+type queueAdapter struct{ broker *Broker }
 
 func (a queueAdapter) FindStored(wanted func(string) bool) []string {
-	return a.b.queues.findStored(wanted)
+	return a.broker.queues.findStored(wanted)
 }
-func (a queueAdapter) Load(wanted func(string) bool) { a.b.queues.loadQueues(wanted) }
-func (a queueAdapter) LoadAll()                      { a.b.queues.loadAll() }
-func (a queueAdapter) IsDeclared(name string) bool   { return a.b.queues.declared[name] }
+func (a queueAdapter) Load(wanted func(string) bool) { a.broker.queues.loadQueues(wanted) }
+func (a queueAdapter) LoadAll()                      { a.broker.queues.loadAll() }
+func (a queueAdapter) IsDeclared(name string) bool   { return a.broker.queues.declared[name] }
 func (a queueAdapter) HasGroup(name string) bool {
-	return a.b.durables.QueueOf(groupClientID, name) != ""
+	return a.broker.durables.QueueOf(groupClientID, name) != ""
 }
 
-func (a queueAdapter) CheckRoom(name string) error { return a.b.queueCount.check(name) }
+func (a queueAdapter) CheckRoom(name string) error { return a.broker.queueCount.check(name) }
 
 func (a queueAdapter) HasWildcardConsumer(name string) bool {
-	return a.b.wildcards.hasConsumer(name)
+	return a.broker.wildcards.hasConsumer(name)
 }
 
 // Find returns the named queue, or nil if it does not exist. It loads the queue and attaches its wildcard
 // consumers if necessary.
 func (a queueAdapter) Find(name string) management.Queue {
-	if d := a.b.queues.find(name); d != nil {
+	if d := a.broker.queues.find(name); d != nil {
 		d.attachWildcards()
 		return d
 	}
@@ -158,7 +158,7 @@ func (a queueAdapter) Find(name string) management.Queue {
 }
 
 func (a queueAdapter) Loaded() []management.Queue {
-	loaded := a.b.queues.loadedQueues()
+	loaded := a.broker.queues.loadedQueues()
 	list := make([]management.Queue, len(loaded))
 	for i, d := range loaded {
 		list[i] = d
@@ -168,14 +168,14 @@ func (a queueAdapter) Loaded() []management.Queue {
 
 // Abandon marks a queue as abandoned, if it exists.
 func (a queueAdapter) Abandon(name string) {
-	if d := a.b.queues.find(name); d != nil {
+	if d := a.broker.queues.find(name); d != nil {
 		d.markDeletion(abandoned)
 	}
 }
 
 // HasUnsettled reports whether the named queue exists and has deliveries that are not settled.
 func (a queueAdapter) HasUnsettled(name string) (unsettled bool) {
-	if d := a.b.queues.find(name); d != nil {
+	if d := a.broker.queues.find(name); d != nil {
 		d.Update(func(q *queue.Queue) { unsettled = q.HasUnsettled() })
 	}
 	return unsettled
@@ -184,10 +184,10 @@ func (a queueAdapter) HasUnsettled(name string) (unsettled bool) {
 // Activity reports whether the named queue exists, and whether it is active or matches a wildcard consumer. A
 // queue that does not exist can be in use by a wildcard consumer.
 func (a queueAdapter) Activity(name string) (exists, inUse bool) {
-	d := a.b.queues.find(name)
+	d := a.broker.queues.find(name)
 	inUse = a.HasWildcardConsumer(name)
 	if d != nil {
-		levels, _ := a.b.store.Levels(name) // the only error is ErrNoQueue
+		levels, _ := a.broker.store.Levels(name) // the only error is ErrNoQueue
 		d.View(func(*queue.Queue) { inUse = inUse || d.isActive(levels) })
 	}
 	return d != nil, inUse
@@ -198,7 +198,7 @@ func (a queueAdapter) Activity(name string) (exists, inUse bool) {
 func (d *storedQueue) ConfirmIdle(keep bool) (levels []storage.Level, isIdle bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	levels, _ = d.b.store.Levels(d.name) // the only error is ErrNoQueue
+	levels, _ = d.broker.store.Levels(d.name) // the only error is ErrNoQueue
 	if keep || d.isActive(levels) {
 		d.idleTimer.Restart()
 	}
@@ -219,7 +219,7 @@ func (d *storedQueue) ConfirmIdle(keep bool) (levels []storage.Level, isIdle boo
 }
 
 // DropIfUnused implements idle.Queue.
-func (d *storedQueue) DropIfUnused() { d.b.queues.dropIfUnused(d) }
+func (d *storedQueue) DropIfUnused() { d.broker.queues.dropIfUnused(d) }
 
 // MarkDeleting implements management.Queue.
 func (d *storedQueue) MarkDeleting() { d.markDeletion(requested) }
@@ -277,22 +277,22 @@ func (p *queueConsumer) StallDetector() *management.StallDetector { return &p.st
 var _ management.Consumer = (*queueConsumer)(nil)
 
 // topicAdapter implements management.Topics.
-type topicAdapter struct{ b *Broker }
+type topicAdapter struct{ broker *Broker }
 
-func (a topicAdapter) MemoryLimit() int64 { return a.b.inMemory.Max }
+func (a topicAdapter) MemoryLimit() int64 { return a.broker.inMemory.Max }
 
 func (a topicAdapter) HasSubscriber(topic string) bool {
-	a.b.topics.RLock()
-	defer a.b.topics.RUnlock()
-	return a.b.topics.subscribers.HasSubscription(topic)
+	a.broker.topics.RLock()
+	defer a.broker.topics.RUnlock()
+	return a.broker.topics.subscribers.HasSubscription(topic)
 }
 
 // Subscribers returns the non-durable subscribers of all topics, including temporary topics.
 func (a topicAdapter) Subscribers() (list []management.Subscriber) {
-	a.b.topics.RLock()
-	all := a.b.topics.subscribers.All()
-	a.b.topics.RUnlock()
-	for _, contents := range a.b.temporaries.All() {
+	a.broker.topics.RLock()
+	all := a.broker.topics.subscribers.All()
+	a.broker.topics.RUnlock()
+	for _, contents := range a.broker.temporaries.All() {
 		if t, ok := contents.(*temporaryTopic); ok {
 			t.RLock()
 			all = append(all, t.subscribers.All()...)
@@ -326,34 +326,34 @@ func (t *topicSubscriber) Status() management.SubscriberStatus {
 
 // routerAdapter lets the features add messages to queues. It implements the Router of the packages
 // scheduler and management, and the Queues of the packages deadletter, scheduler and xa.
-type routerAdapter struct{ b *Broker }
+type routerAdapter struct{ broker *Broker }
 
 func (a routerAdapter) CheckQueue(name string) error {
-	return a.b.checkQueue(name)
+	return a.broker.checkQueue(name)
 }
 func (a routerAdapter) OriginalQueue(m *record.Message) string {
-	return a.b.originalQueue(m)
+	return a.broker.originalQueue(m)
 }
-func (a routerAdapter) Policy(d destination.Destination) *policy.Policy { return a.b.policyFor(d) }
+func (a routerAdapter) Policy(d destination.Destination) *policy.Policy { return a.broker.policyFor(d) }
 func (a routerAdapter) Level(name string, priority uint8) string {
-	return a.b.levelFor(name, priority)
+	return a.broker.levelFor(name, priority)
 }
 func (a routerAdapter) NewTransaction() xa.Transaction {
-	return a.b.newRecovered()
+	return a.broker.newRecovered()
 }
 func (a routerAdapter) NewWaiter(wake chan struct{}) scheduler.Waiter {
-	return a.b.newWaiter(wake)
+	return a.broker.newWaiter(wake)
 }
 
 // Reserve reserves space for a message in a bounded queue, even if the queue is full.
 func (a routerAdapter) Reserve(p *proposal.Proposal, name string, m *record.Message) {
-	for _, x := range a.b.appendReservation(nil, name, m.ID, message.RecordSize(m)) {
+	for _, x := range a.broker.appendReservation(nil, name, m.ID, message.RecordSize(m)) {
 		x.reserveUnchecked(p)
 	}
 }
 
 func (a routerAdapter) AddMoved(p *proposal.Proposal, copies *message.CopyGroup, from []storage.Key) error {
-	return a.b.addMoved(p, copies, from)
+	return a.broker.addMoved(p, copies, from)
 }
 
 // AddNew adds copies of a message that is not in the store yet, without routing them. The store limit applies,
@@ -361,16 +361,16 @@ func (a routerAdapter) AddMoved(p *proposal.Proposal, copies *message.CopyGroup,
 func (a routerAdapter) AddNew(p *proposal.Proposal, copies *message.CopyGroup) error {
 	body := copies.Body()
 	store := capacity.Demand{Grows: true, Bytes: int64(message.RecordSize(&body))}
-	return a.b.addUnrouted(p, copies, demand{store: store})
+	return a.broker.addUnrouted(p, copies, demand{store: store})
 }
 
 func (a routerAdapter) IsStoreFull() bool {
-	return !a.b.storeLimit.Fits(capacity.Demand{Grows: true})
+	return !a.broker.storeLimit.Fits(capacity.Demand{Grows: true})
 }
 
 // ReserveQueue attaches to p a claim that counts the named queue toward Config.Queues. Error: ErrFull.
 func (a routerAdapter) ReserveQueue(p *proposal.Proposal, name string) error {
-	claim, err := a.b.queueCount.reserve(nil, name, capacity.NoPriority)
+	claim, err := a.broker.queueCount.reserve(nil, name, capacity.NoPriority)
 	if err == nil {
 		p.Attach(claim)
 	}
@@ -378,11 +378,11 @@ func (a routerAdapter) ReserveQueue(p *proposal.Proposal, name string) error {
 }
 
 func (a routerAdapter) Deadline(name string, m *record.Message) int64 {
-	return a.b.expiryFor(a.b.policyFor(destination.QueueNamed(name)), m)
+	return a.broker.expiryFor(a.broker.policyFor(destination.QueueNamed(name)), m)
 }
 
 func (a routerAdapter) FindSource(name string) *deadletter.Source {
-	if d := a.b.queues.find(name); d != nil {
+	if d := a.broker.queues.find(name); d != nil {
 		return d.dead
 	}
 	return nil
@@ -390,7 +390,7 @@ func (a routerAdapter) FindSource(name string) *deadletter.Source {
 
 // MarkIfRouted marks m as unrouted if its original destination has a route.
 func (a routerAdapter) MarkIfRouted(m *record.Message) {
-	if origin, routed := a.b.routedOrigin(m); routed {
+	if origin, routed := a.broker.routedOrigin(m); routed {
 		message.MarkUnrouted(m, origin)
 	}
 }
@@ -398,11 +398,11 @@ func (a routerAdapter) MarkIfRouted(m *record.Message) {
 // CheckSend returns an error if the body exceeds the destination's limit, or if the destination is a wildcard
 // that does not accept sends.
 func (a routerAdapter) CheckSend(to destination.Destination, m *record.Message) error {
-	if err := checkBodyLimit(to, a.b.policyFor(to), m); err != nil {
+	if err := checkBodyLimit(to, a.broker.policyFor(to), m); err != nil {
 		return err
 	}
 	const migrating = false
-	return a.b.checkWildcardSend(to, migrating)
+	return a.broker.checkWildcardSend(to, migrating)
 }
 
 // Publish gives a message a new ID, routes it to a queue and waits for the commit. It returns the ID.
@@ -411,11 +411,11 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 	if err := message.CheckSize(&m); err != nil {
 		return "", err
 	}
-	m.ID = a.b.term.NextID(nil)
+	m.ID = a.broker.term.NextID(nil)
 	if m.Timestamp == 0 {
-		m.Timestamp = a.b.cfg.Now().UnixMilli()
+		m.Timestamp = a.broker.cfg.Now().UnixMilli()
 	}
-	r := newRouter(a.b, nil)
+	r := newRouter(a.broker, nil)
 	p := newBatch()
 	defer r.reset()
 	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
@@ -426,21 +426,21 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 		p.End(proposal.Canceled)
 		return "", err
 	}
-	return m.ID, a.b.commitAndPublish(ctx, p) // a route may lead to a topic
+	return m.ID, a.broker.commitAndPublish(ctx, p) // a route may lead to a topic
 }
 
 // Decide commits or rolls back a prepared XA branch without a session, and waits for the log.
 func (a routerAdapter) Decide(ctx context.Context, branch xa.Branch, commit bool) error {
-	p, err := a.b.decide(ctx, nil, branch, commit)
+	p, err := a.broker.decide(ctx, nil, branch, commit)
 	if err != nil {
 		return err
 	}
-	return a.b.commitAndPublish(ctx, p)
+	return a.broker.commitAndPublish(ctx, p)
 }
 
 // NewBatch returns a batch that keeps its in-memory messages after an InDoubt outcome.
 func (a routerAdapter) NewBatch() scheduler.Batch {
 	p := newBatch()
 	p.publishInDoubt = true
-	return scheduledBatch{a.b, p}
+	return scheduledBatch{a.broker, p}
 }

@@ -28,7 +28,7 @@ type flowControl struct {
 
 // A reservation is the capacity that a message or transaction needs in one bounded queue.
 type reservation struct {
-	d               *storedQueue
+	queue           *storedQueue
 	messages, bytes int64
 	each            []reservedMessage
 }
@@ -41,12 +41,12 @@ type reservedMessage struct {
 // mergeReservations adds reservations to t.reservations, keeping one entry per queue.
 func (t *transaction) mergeReservations(more []reservation) {
 	for _, added := range more {
-		i, found := t.reservationIndex[added.d.name]
+		i, found := t.reservationIndex[added.queue.name]
 		if !found {
 			if t.reservationIndex == nil {
 				t.reservationIndex = map[string]int{}
 			}
-			t.reservationIndex[added.d.name] = len(t.reservations)
+			t.reservationIndex[added.queue.name] = len(t.reservations)
 			t.reservations = append(t.reservations, added)
 			continue
 		}
@@ -85,7 +85,7 @@ func (x *reservation) tryReserve(p *proposal.Proposal, s *Session) error {
 
 // fits reports whether tryReserve may succeed. If not, the queue wakes the scheduler when it has more space.
 func (x reservation) fits() bool {
-	d := x.d.b.queues.find(x.d.name)
+	d := x.queue.broker.queues.find(x.queue.name)
 	if d == nil {
 		return true // the queue was dropped, so it is empty
 	}
@@ -119,7 +119,7 @@ func (x *reservation) reserveUnchecked(p *proposal.Proposal) {
 // flow.pending. A caller that reserves nothing must subtract them again.
 func (x *reservation) lockFlow() *storedQueue {
 	for {
-		d := x.d
+		d := x.queue
 		d.flow.Lock()
 		d.flow.pending.Add(x.messages)
 		d.mu.Lock()
@@ -130,7 +130,7 @@ func (x *reservation) lockFlow() *storedQueue {
 		}
 		d.flow.pending.Add(-x.messages)
 		d.flow.Unlock()
-		x.d = d.b.queues.findOrAdd(d.name)
+		x.queue = d.broker.queues.findOrAdd(d.name)
 	}
 }
 
@@ -158,7 +158,7 @@ func (d *storedQueue) indexedUsage() (messages, bytes int64) {
 	levels := d.queue.Levels()
 	d.mu.Unlock()
 	for _, level := range levels {
-		info, ok := d.b.store.Index().Queue(destination.Level(d.name, level.Priority))
+		info, ok := d.broker.store.Index().Queue(destination.Level(d.name, level.Priority))
 		if !ok {
 			continue
 		}
@@ -178,14 +178,14 @@ func (x reservation) End(o Outcome) {
 	if o.Stored() {
 		return
 	}
-	d := x.d
+	d := x.queue
 	d.flow.Lock()
 	for _, m := range x.each {
 		d.releaseMessage(m.id)
 	}
 	d.wakeProducers()
 	d.flow.Unlock()
-	d.b.queues.dropIfUnused(d)
+	d.broker.queues.dropIfUnused(d)
 }
 
 // appendReservation appends the reservation for a message that is not routed, if its queue is bounded.
@@ -202,7 +202,7 @@ func (b *Broker) appendReservation(list []reservation, name, id string, size int
 
 func reservationFor(d *storedQueue, id string, size int) reservation {
 	n := int64(size)
-	return reservation{d: d, messages: 1, bytes: n, each: []reservedMessage{{id, n}}}
+	return reservation{queue: d, messages: 1, bytes: n, each: []reservedMessage{{id, n}}}
 }
 
 // wakeProducers wakes the senders that wait for space in the queue. The caller holds d.flow.
@@ -212,7 +212,7 @@ func (d *storedQueue) wakeProducers() {
 	}
 	if d.flow.blocksSchedule {
 		d.flow.blocksSchedule = false
-		d.b.scheduler.NoteSpace()
+		d.broker.scheduler.NoteSpace()
 	}
 }
 

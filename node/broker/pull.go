@@ -5,7 +5,7 @@ import "time"
 // SetPrefetch sets the maximum number of unacknowledged messages, capped at Config.PrefetchMax.
 // With 0, messages are delivered only in response to Pull.
 func (c *Subscription) SetPrefetch(n int) {
-	n = min(max(n, 0), c.b.cfg.PrefetchMax)
+	n = min(max(n, 0), c.broker.cfg.PrefetchMax)
 	previous := c.prefetch.Swap(int64(n))
 	if previous != int64(n) {
 		c.from.setPrefetch(n)
@@ -51,7 +51,7 @@ func (c *Subscription) CancelPullIfEmpty(number uint64) {
 	defer c.pulls.Unlock()
 	workerRunning := c.pulls.ifEmpty != noPull
 	if !workerRunning {
-		c.b.term.Go(func() { c.cancelEmptyPulls(number) })
+		c.broker.term.Go(func() { c.cancelEmptyPulls(number) })
 	}
 	c.pulls.ifEmpty = number
 }
@@ -60,7 +60,7 @@ func (c *Subscription) CancelPullIfEmpty(number uint64) {
 // request. It repeats this for the latest request that CancelPullIfEmpty has recorded meanwhile.
 func (c *Subscription) cancelEmptyPulls(number uint64) {
 	for number != noPull {
-		c.b.store.CatchUp()
+		c.broker.store.CatchUp()
 		if multi, ok := c.from.(*composite); ok {
 			multi.awaitNewQueues()
 			multi.AwaitWake()
@@ -81,7 +81,7 @@ func (n *composite) awaitNewQueues() {
 	if len(n.patterns) == 0 {
 		return
 	}
-	b := n.sub.b
+	b := n.sub.broker
 	select {
 	case <-b.wildcards.whenAttached():
 	case <-time.After(idleWaitMax):
@@ -99,7 +99,7 @@ func (c *Subscription) awaitIdle() {
 		case <-idle:
 		case <-timeout:
 			return
-		case <-c.b.term.Context().Done():
+		case <-c.broker.term.Context().Done():
 			return
 		}
 	}

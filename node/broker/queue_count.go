@@ -16,7 +16,7 @@ import (
 // subscription or a consumer group is checked only when the subscription is created.
 type queueCount struct {
 	*capacity.Queues
-	b      *Broker
+	broker *Broker
 	stored *worklist.List[*queueClaim] // claims whose messages the applier may not have reported yet
 
 	countStoredOnce sync.Once
@@ -25,7 +25,7 @@ type queueCount struct {
 func newQueueCount(b *Broker) *queueCount {
 	return &queueCount{
 		Queues: capacity.NewQueues(b.cfg.Queues),
-		b:      b,
+		broker: b,
 		stored: worklist.New[*queueClaim](),
 	}
 }
@@ -33,13 +33,13 @@ func newQueueCount(b *Broker) *queueCount {
 // countStored counts the queues of earlier terms. It runs before the first reservation, so that the start
 // of a leader does not wait for it.
 func (l *queueCount) countStored() {
-	snapshot := l.b.store.Index().SnapshotQueues()
+	snapshot := l.broker.store.Index().SnapshotQueues()
 	defer snapshot.Release()
 	for _, level := range snapshot.FindNames(destination.Consumable) {
 		name, priority := destination.SplitLevel(level)
 		l.UpdateStored(name, priority, func() bool {
 			// The level may have been deleted since the snapshot.
-			_, exists := l.b.store.Index().Queue(level)
+			_, exists := l.broker.store.Index().Queue(level)
 			return exists
 		})
 	}
@@ -89,8 +89,8 @@ func (c *queueClaim) End(o Outcome) {
 
 // runReleases releases the claims of stored messages after they are applied, until the term ends.
 func (l *queueCount) runReleases() {
-	l.stored.Run(l.b.term.Context(), math.MaxInt, func(claims []*queueClaim) bool {
-		l.b.store.CatchUp()
+	l.stored.Run(l.broker.term.Context(), math.MaxInt, func(claims []*queueClaim) bool {
+		l.broker.store.CatchUp()
 		for _, claim := range claims {
 			claim.release()
 		}
@@ -103,7 +103,7 @@ const groupClientID = ""
 
 // isSubscribed reports whether a queue belongs to a durable subscription or a consumer group.
 func (l *queueCount) isSubscribed(name string) bool {
-	return destination.Internal(name) || l.b.durables.QueueOf(groupClientID, name) != ""
+	return destination.Internal(name) || l.broker.durables.QueueOf(groupClientID, name) != ""
 }
 
 // reserveTargets reserves the queues and priorities that a message would create, and attaches the reservations
@@ -118,7 +118,7 @@ func (l *queueCount) reserveTargets(p *proposal.Proposal, targets []target, prio
 			continue
 		}
 		// The stored priority differs if the queue's policy ignores priorities.
-		_, storedPriority := destination.SplitLevel(l.b.levelFor(name, priority))
+		_, storedPriority := destination.SplitLevel(l.broker.levelFor(name, priority))
 		if l.IsStored(name, storedPriority) {
 			continue
 		}

@@ -18,7 +18,7 @@ import (
 // not wait for idle queues. The dispatcher starts from the index state at the broker's creation.
 // That state is still valid, because the broker looks up a queue for every change that is applied.
 type queueTable struct {
-	b        *Broker
+	broker   *Broker
 	declared map[string]bool // names of the declared queues; read-only
 
 	sync.RWMutex
@@ -36,7 +36,7 @@ type queueTable struct {
 
 func newQueueTable(b *Broker) *queueTable {
 	t := &queueTable{
-		b:        b,
+		broker:   b,
 		declared: map[string]bool{},
 		byName:   map[string]*storedQueue{},
 		stored:   b.store.Index().SnapshotQueues(),
@@ -223,7 +223,7 @@ func (t *queueTable) detachProducer(d *storedQueue) {
 func (t *queueTable) findOrPlaceholder(name string) *storedQueue {
 	d := t.find(name)
 	if d == nil {
-		d = newStoredQueue(t.b, name)
+		d = newStoredQueue(t.broker, name)
 		d.state = closed
 	}
 	return d
@@ -238,12 +238,12 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 		return d
 	}
 
-	d = newStoredQueue(t.b, name)
+	d = newStoredQueue(t.broker, name)
 	name = d.name // the argument may be part of a larger string
 	isPublic := !destination.Internal(name)
-	hasWildcardConsumers := t.b.wildcards.count.Load() > 0
+	hasWildcardConsumers := t.broker.wildcards.count.Load() > 0
 	d.held = isPublic && hasWildcardConsumers // delivery waits for attachWildcards
-	d.deadLetters = isPublic && t.b.cfg.Policies.IsDeadLetterQueue(name)
+	d.deadLetters = isPublic && t.broker.cfg.Policies.IsDeadLetterQueue(name)
 	for _, l := range t.unloadedLevels(name) {
 		isEmpty := l.Depth == 0
 		d.queue.Load(l.Priority, l.Head, l.Next, isEmpty)
@@ -251,18 +251,18 @@ func (t *queueTable) addLocked(name string) *storedQueue {
 	}
 	if isPublic && !t.declared[name] {
 		d.mu.Lock() // the timer's goroutine reads the field under this lock
-		d.idleTimer = t.b.idle.NewQueueTimer(d, name, &d.policy)
+		d.idleTimer = t.broker.idle.NewQueueTimer(d, name, &d.policy)
 		d.mu.Unlock()
 	}
 
 	t.byName[name] = d
-	t.b.queueCount.Hold(name)
-	if t.b.durables.IsAbandoned(name) {
-		t.b.durables.SchedulePurge(name)
+	t.broker.queueCount.Hold(name)
+	if t.broker.durables.IsAbandoned(name) {
+		t.broker.durables.SchedulePurge(name)
 	}
 	if isPublic {
 		t.noteChange(name, queueAdded)
-		t.b.directory.AddReference(destination.QueueNamed(name), nil)
+		t.broker.directory.AddReference(destination.QueueNamed(name), nil)
 	}
 	return d
 }
@@ -293,7 +293,7 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 	d.idleTimer.Stop()
 	wildcardConsumers := slices.Clone(d.queue.Consumers()) // an unused queue has no other consumers
 	if len(wildcardConsumers) > 0 {
-		t.b.term.Go(func() { // removeIf needs d.mu
+		t.broker.term.Go(func() { // removeIf needs d.mu
 			for _, c := range slices.Backward(wildcardConsumers) {
 				c.Data.(*queueConsumer).removeIf(func() bool { return true })
 			}
@@ -301,10 +301,10 @@ func (t *queueTable) dropQueue(d *storedQueue) {
 	}
 
 	delete(t.byName, d.name)
-	t.b.queueCount.Release(d.name, capacity.NoPriority)
+	t.broker.queueCount.Release(d.name, capacity.NoPriority)
 	if !destination.Internal(d.name) {
 		t.noteChange(d.name, queueRemoved)
-		t.b.directory.RemoveReference(destination.QueueNamed(d.name))
+		t.broker.directory.RemoveReference(destination.QueueNamed(d.name))
 	}
 }
 

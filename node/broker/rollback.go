@@ -302,14 +302,16 @@ func (t *transaction) returnMessages(o Outcome) {
 		action := t.rollbackCauseFor(p).action()
 		requeue = requeue || action == actionRequeue
 		p.sub.guard.record(action, p.upTo)
-		endedByClient := t.ending.ended
-		if o.Requeues() && !endedByClient {
+		requeuedByBroker := o.Requeues() && !t.ending.ended
+		if requeuedByBroker {
 			p.sub.guard.requeuedByBroker.Store(true)
 		}
 	}
 	keepWithConsumer := !requeue
 	for _, set := range slices.Concat(t.heldAcks, t.nacks) {
-		set.d.Update(func(q *queue.Queue) { q.Restore(t.number, set.list, keepWithConsumer, t.b.cfg.Now()) })
+		set.dispatcher.Update(func(q *queue.Queue) {
+			q.Restore(t.number, set.list, keepWithConsumer, t.broker.cfg.Now())
+		})
 	}
 }
 

@@ -52,8 +52,8 @@ type publication struct {
 // A router resolves the recipients of one message at a time and adds the message to a proposal. It
 // is not safe for concurrent use.
 type router struct {
-	b    *Broker
-	from *Session // the sending session; nil if the broker itself sends
+	broker *Broker
+	from   *Session // the sending session; nil if the broker itself sends
 
 	migrating bool // see Shovel.EnableMigration
 	resolver  route.Resolver
@@ -75,8 +75,8 @@ type router struct {
 }
 
 func newRouter(b *Broker, from *Session) *router {
-	r := &router{b: b, from: from, staged: newBatch()}
-	r.env.b = b
+	r := &router{broker: b, from: from, staged: newBatch()}
+	r.env.broker = b
 	r.encode = func(dst []byte) []byte { return r.message.AppendTo(dst) }
 	return r
 }
@@ -140,10 +140,10 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 	}
 	routed := false
 	for _, d := range to {
-		if err := r.b.checkWildcardSend(d, r.migrating); err != nil {
+		if err := r.broker.checkWildcardSend(d, r.migrating); err != nil {
 			return err
 		}
-		routed = routed || r.b.cfg.Routes.Matches(d)
+		routed = routed || r.broker.cfg.Routes.Matches(d)
 	}
 
 	if routed && !r.migrating {
@@ -156,7 +156,7 @@ func (r *router) resolveTargets(to []destination.Destination, m *record.Message)
 	}
 
 	r.applyQueuePolicies(m)
-	return r.b.queueCount.reserveTargets(&r.staged.Proposal, r.targets, m.Priority)
+	return r.broker.queueCount.reserveTargets(&r.staged.Proposal, r.targets, m.Priority)
 }
 
 // addDestinations adds each destination without following routes. It stops at the first error.
@@ -173,7 +173,7 @@ func (r *router) addDestinations(to []destination.Destination, m *record.Message
 // r.wait to the destination's flow control timeout. original is the value of the original destination header,
 // or "". Errors: ErrMessageSize, and those of routeToTemporary.
 func (r *router) addDestination(d destination.Destination, m *record.Message, original string) error {
-	destPolicy := r.b.policyFor(d)
+	destPolicy := r.broker.policyFor(d)
 	if err := checkBodyLimit(d, destPolicy, m); err != nil {
 		return err
 	}
@@ -197,13 +197,13 @@ func (r *router) addDestination(d destination.Destination, m *record.Message, or
 // timeout is the longest wait of the bounded queues, or else of all queues. A message without a queue keeps
 // the wait of its destinations.
 func (r *router) applyQueuePolicies(m *record.Message) {
-	if r.b.cfg.Policies == nil || len(r.targets) == 0 {
+	if r.broker.cfg.Policies == nil || len(r.targets) == 0 {
 		return
 	}
 	var boundedWait, storeWait time.Duration
 	size := 0
 	for i := range r.targets {
-		q := r.b.queues.findOrPlaceholder(r.targets[i].queue)
+		q := r.broker.queues.findOrPlaceholder(r.targets[i].queue)
 		storeWait = max(storeWait, q.policy.Limits.Wait)
 		if q.policy.Limits.Bounded() {
 			if size == 0 { // computed only once, and only for a bounded queue
@@ -237,7 +237,7 @@ func (r *router) expiryFor(p *policy.Policy, m *record.Message) int64 {
 		return m.Deadline
 	}
 	if r.now.IsZero() {
-		r.now = r.b.cfg.Now()
+		r.now = r.broker.cfg.Now()
 	}
 	return p.Expiry.Deadline(r.now.UnixMilli(), m.Deadline)
 }
@@ -370,7 +370,7 @@ func (r *router) fillCopy(t *target, m *record.Message, headers []record.HeaderF
 	e.Message.Headers = headers
 	e.Message.Deadline = t.deadline
 	if t.queue != destination.Schedule { // the schedule has no priority levels
-		e.Queue = r.b.levelFor(t.queue, m.Priority)
+		e.Queue = r.broker.levelFor(t.queue, m.Priority)
 	}
 }
 
@@ -378,7 +378,7 @@ func (r *router) fillCopy(t *target, m *record.Message, headers []record.HeaderF
 // value of the original destination header, or "".
 func (r *router) addPublication(p publication, m *record.Message, original string) {
 	p.from = r.from
-	content := r.b.copyMessage(m, p.to, original)
+	content := r.broker.copyMessage(m, p.to, original)
 	if len(r.staged.published) > 0 {
 		content.Body = r.staged.published[0].Content.Body // reuse the copy made for an earlier destination
 	} else {

@@ -20,8 +20,8 @@ const noSource = ""
 // followRoutes adds each destination that a message reaches through routes. original is the
 // original destination header for the destinations that the producer named.
 func (r *router) followRoutes(to []destination.Destination, m *record.Message, original string) error {
-	r.env.Selection = topicindex.Select(m, noSource, &r.b.evaluations)
-	hops, err := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env)
+	r.env.Selection = topicindex.Select(m, noSource, &r.broker.evaluations)
+	hops, err := r.resolver.Resolve(r.broker.cfg.Routes, to, &r.env)
 	r.env.Selection = topicindex.Selection{} // the router must not retain the message
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrDestination, err)
@@ -38,7 +38,7 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 		usesRoute := hop.Forwarded || !hop.Deliver
 		if hop.To.Kind == destination.Topic && usesRoute {
 			// A route counts as a subscriber, so the larger limit on topic counters applies.
-			counters := r.b.topicStats.CountersFor(hop.To.Name, topicstats.SubscribedMax)
+			counters := r.broker.topicStats.CountersFor(hop.To.Name, topicstats.SubscribedMax)
 			if !hop.Deliver { // otherwise routeToTopic counts the message
 				r.staged.Attach(counters)
 			}
@@ -55,7 +55,7 @@ func (r *router) followRoutes(to []destination.Destination, m *record.Message, o
 func (r *router) addHop(hop route.Hop, m *record.Message, original string) error {
 	switch {
 	case hop.Dropped():
-		r.staged.Attach(proposal.ResourceFunc(func(o Outcome) { r.b.countUnrouted(hop.To, o) }))
+		r.staged.Attach(proposal.ResourceFunc(func(o Outcome) { r.broker.countUnrouted(hop.To, o) }))
 	case hop.Deliver:
 		return r.addDestination(hop.To, m, original)
 	}
@@ -74,7 +74,7 @@ func (b *Broker) countUnrouted(from destination.Destination, o Outcome) {
 // routeEnvironment implements route.Environment for one message.
 type routeEnvironment struct {
 	topicindex.Selection
-	b      *Broker
+	broker *Broker
 	queues []string // result of GroupQueues; reused
 }
 
@@ -84,7 +84,7 @@ func (e *routeEnvironment) Selects(s *selector.Selector, source destination.Dest
 }
 
 func (e *routeEnvironment) GroupQueues(t *route.Target, topic string) []string {
-	e.queues = e.b.durables.GroupQueues(e.queues, t, topic, &e.Selection)
+	e.queues = e.broker.durables.GroupQueues(e.queues, t, topic, &e.Selection)
 	return e.queues
 }
 
@@ -97,7 +97,7 @@ func (s *Session) joinsGroup(d destination.Destination) bool {
 	if d.Pattern && s.router.migrating {
 		return false
 	}
-	return len(s.b.cfg.Routes.Groups(d.Name)) > 0
+	return len(s.broker.cfg.Routes.Groups(d.Name)) > 0
 }
 
 // routedOrigin returns the queue to which a retry would move m, and whether that queue has a route.

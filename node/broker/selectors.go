@@ -27,7 +27,7 @@ type subscriptionSelector struct {
 // openSelector prepares the evaluation of the subscription's selector. The caller must call closeSelector.
 func (c *Subscription) openSelector() {
 	if c.options.Selector != nil {
-		c.selector.ctx, c.selector.cancel = context.WithCancel(c.b.term.Context())
+		c.selector.ctx, c.selector.cancel = context.WithCancel(c.broker.term.Context())
 	}
 }
 
@@ -51,18 +51,18 @@ func (c *Subscription) newEvaluator() *selector.Evaluator {
 // runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
 func (d *dispatcher) runSelectorScan(scan *queue.SelectorScan) error {
 	consumer := scan.Consumer.Data.(*queueConsumer)
-	if err := d.b.store.Evaluate(d.name, scan, consumer.sub.newEvaluator(), &d.b.evaluations); err != nil {
+	if err := d.broker.store.Evaluate(d.name, scan, consumer.sub.newEvaluator(), &d.broker.evaluations); err != nil {
 		return err
 	}
 	var work queue.Work
 	d.Update(func(q *queue.Queue) {
-		q.DeliverMatches(scan, d.b.cfg.Now().UnixMilli(), &work)
+		q.DeliverMatches(scan, d.broker.cfg.Now().UnixMilli(), &work)
 		chargeDeliveries(work.Deliveries)
 	})
 	for i := range work.Deliveries {
 		consumer.deliverMessage(&work.Deliveries[i])
 	}
-	sleep.Wake(d.b.dispatched) // starts the periodic checks for stalled consumers
+	sleep.Wake(d.broker.dispatched) // starts the periodic checks for stalled consumers
 	return nil
 }
 
@@ -80,7 +80,7 @@ func (d *dispatcher) runFiltering(filtering *queue.Filtering) {
 		}
 	})
 	// A persistent queue removes its messages through ack records in the log.
-	d.b.autoAcks.Add(groupByLevel(nil, d, unwanted)...)
+	d.broker.autoAcks.Add(groupByLevel(nil, d, unwanted)...)
 }
 
 // evaluateCandidates records the verdict of the subscription's selector for each candidate. If the subscription
@@ -99,7 +99,7 @@ func (d *dispatcher) evaluateCandidates(filtering *queue.Filtering) {
 			candidate.Wanted = true
 			continue
 		}
-		d.b.evaluations.Add(1)
+		d.broker.evaluations.Add(1)
 		matches, err := evaluator.Matches(&jms.Properties{Message: candidate.Content, Source: source})
 		if err != nil {
 			break // the subscription has ended

@@ -19,8 +19,8 @@ import (
 // Errors: ErrDestination, ErrMessageSize, ErrTransaction, ErrClosed, and errors from [Permissions].
 // A failed send rolls back tx, unless the error is ErrNoTemporary.
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
-	s.b.sendWaits.Begin(&s.routing, s.b.cfg.Now())
-	defer s.b.sendWaits.End(&s.routing)
+	s.broker.sendWaits.Begin(&s.routing, s.broker.cfg.Now())
+	defer s.broker.sendWaits.End(&s.routing)
 
 	if err := s.admitSend(to); err != nil {
 		return s.FailTransaction(tx, err)
@@ -97,7 +97,7 @@ func (s *Session) resolveTargets(to []destination.Destination, m *record.Message
 	if !isWide {
 		return nil
 	}
-	s.wide = s.b.wideSends.TryAcquire(1)
+	s.wide = s.broker.wideSends.TryAcquire(1)
 	if s.wide {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (s *Session) resolveTargets(to []destination.Destination, m *record.Message
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	if err := s.b.wideSends.Acquire(s.ctx, 1); err != nil {
+	if err := s.broker.wideSends.Acquire(s.ctx, 1); err != nil {
 		return ErrClosed
 	}
 	s.wide = true
@@ -117,7 +117,7 @@ func (s *Session) resolveTargets(to []destination.Destination, m *record.Message
 func (s *Session) endWideSend() {
 	if s.wide {
 		s.wide = false
-		s.b.wideSends.Release(1)
+		s.broker.wideSends.Release(1)
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Me
 	m.DedupID = record.ScopeDedupID(m.DedupID, s.user.Login, destination.Join(to))
 	if s.tracked < resends.TrackedSends {
 		s.tracked++
-		s.b.resends.Track(m.ID, s.deduplicated)
+		s.broker.resends.Track(m.ID, s.deduplicated)
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (s *Session) validateAndAssignID(to []destination.Destination, m *record.Me
 // UseOwnIDPrefix makes the message IDs that the session generates start with a prefix that no other
 // message ID has. It returns the prefix.
 func (s *Session) UseOwnIDPrefix() string {
-	s.idPrefix = s.b.term.NextID(nil) + "-"
+	s.idPrefix = s.broker.term.NextID(nil) + "-"
 	return s.idPrefix
 }
 
@@ -152,7 +152,7 @@ func (s *Session) UseOwnIDPrefix() string {
 // broker's.
 func (s *Session) nextID() string {
 	if s.idPrefix == "" {
-		return s.b.term.NextID(s.scratch[:])
+		return s.broker.term.NextID(s.scratch[:])
 	}
 	s.lastID++
 	id := append(s.scratch[:0], s.idPrefix...)
@@ -208,7 +208,7 @@ func (s *Session) tryReserve(t *transaction) bool {
 	if s.blocked.hasItems() && s.blocked.blocksAny(t.orderKeys) {
 		return false
 	}
-	err := s.b.reserveCapacity(&t.Proposal, t.demand())
+	err := s.broker.reserveCapacity(&t.Proposal, t.demand())
 	return err == nil
 }
 
@@ -219,7 +219,7 @@ func (s *Session) blockRouted(m record.Message, op Op) error {
 		return err
 	}
 	t := &transaction{
-		b:            s.b,
+		broker:       s.broker,
 		messageBatch: newBatch(),
 		reservations: slices.Clone(r.reservations),
 		orderKeys:    slices.Clone(r.listOrderKeys()),

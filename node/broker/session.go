@@ -65,7 +65,7 @@ type Session struct {
 	// Memory is the account for what the connection keeps between frames. Any goroutine may use it.
 	Memory *quota.Account
 
-	b      *Broker
+	broker *Broker
 	client Client
 	// deduplicated is allocated separately, so that Broker.resends does not retain closed sessions.
 	deduplicated *atomic.Uint64
@@ -122,7 +122,7 @@ type Session struct {
 // A pendingAnswer reports the outcome of one proposal to the client. A session reports outcomes in
 // the order of its proposals. The pendingAnswer is the last resource attached to the proposal.
 type pendingAnswer struct {
-	s       *Session
+	session *Session
 	ops     []Op
 	batch   *messageBatch
 	bytes   int
@@ -134,12 +134,12 @@ type pendingAnswer struct {
 
 // NewSession returns a session for a client connection. The caller must close it.
 func (b *Broker) NewSession(c Client) *Session {
-	s := &Session{b: b, client: c, deduplicated: new(atomic.Uint64), current: newBatch()}
+	s := &Session{broker: b, client: c, deduplicated: new(atomic.Uint64), current: newBatch()}
 	s.ctx, s.cancel = context.WithCancel(b.term.Context())
 	s.connected, s.disconnect = context.WithCancel(s.ctx)
 	s.Memory = b.connections.NewAccount()
 	s.blocked.init(s)
-	s.open.s = s
+	s.open.session = s
 	s.open.memory = new(atomic.Int64)
 	s.attachFeatures()
 	s.router = newRouter(b, s)
@@ -188,7 +188,7 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 // addOp adds an operation to the current batch, and flushes the batch if it is full. Error: ErrClosed.
 func (s *Session) addOp(op Op) error {
 	s.ops = append(s.ops, op)
-	if len(s.ops) >= s.b.cfg.BatchRecords || s.current.IsFull(s.b.cfg.BatchBytes) {
+	if len(s.ops) >= s.broker.cfg.BatchRecords || s.current.IsFull(s.broker.cfg.BatchBytes) {
 		return s.Flush()
 	}
 	return nil
@@ -197,19 +197,19 @@ func (s *Session) addOp(op Op) error {
 // Flush proposes the collected operations. It applies backpressure by blocking while too many of
 // the session's proposals are uncommitted. Error: ErrClosed.
 func (s *Session) Flush() error {
-	s.b.sendWaits.End(&s.routing) // every wait for flow control starts with a flush
+	s.broker.sendWaits.End(&s.routing) // every wait for flow control starts with a flush
 	if len(s.ops) == 0 {
 		return nil
 	}
 	p := s.current
 	ops := s.ops
 	s.current = newBatch()
-	expectedOps := min(2*len(ops), s.b.cfg.BatchRecords)
+	expectedOps := min(2*len(ops), s.broker.cfg.BatchRecords)
 	s.ops = make([]Op, 0, expectedOps)
 	p.appendAcks()
 	if p.HasRecords() {
 		batchBytes := p.EnsureBatch(noSizeHint).Len()
-		s.hint = min(batchBytes, s.b.cfg.BatchBytes) // the next batch probably has a similar size
+		s.hint = min(batchBytes, s.broker.cfg.BatchBytes) // the next batch probably has a similar size
 	}
 	return s.submitProposal(p, ops)
 }
@@ -218,7 +218,7 @@ func (s *Session) Flush() error {
 // of ops is reported to the client. Error: ErrClosed.
 func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 	p.appendAcks()
-	answer := &pendingAnswer{s: s, ops: ops, batch: p, bytes: p.Size()}
+	answer := &pendingAnswer{session: s, ops: ops, batch: p, bytes: p.Size()}
 	for i := range ops {
 		answer.bytes += ops[i].extraBytes()
 	}
@@ -227,10 +227,10 @@ func (s *Session) submitProposal(p *messageBatch, ops []Op) error {
 		return ErrClosed
 	}
 	if p.HasRecords() {
-		s.b.sendWaits.Begin(&answer.wait, s.b.cfg.Now())
+		s.broker.sendWaits.Begin(&answer.wait, s.broker.cfg.Now())
 	}
 	p.Attach(answer)
-	p.Submit(s.b.cfg.Proposer)
+	p.Submit(s.broker.cfg.Proposer)
 	return nil
 }
 
@@ -244,7 +244,7 @@ func (s *Session) acquireWindow(answer *pendingAnswer) bool {
 	s.mu.Unlock()
 
 	var err error
-	answer.held, err = s.b.proposals.Acquire(s.ctx, answer.bytes)
+	answer.held, err = s.broker.proposals.Acquire(s.ctx, answer.bytes)
 	if err != nil {
 		return false
 	}
@@ -252,7 +252,7 @@ func (s *Session) acquireWindow(answer *pendingAnswer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
-		s.b.proposals.Release(answer.held)
+		s.broker.proposals.Release(answer.held)
 		return false
 	}
 	s.mu.reports = append(s.mu.reports, answer)
@@ -267,16 +267,16 @@ func (s *Session) isWindowFull(answer *pendingAnswer) bool {
 	if len(s.mu.reports) == 0 {
 		return false
 	}
-	tooLarge := s.mu.bytes+answer.bytes > s.b.cfg.InFlightBytes
-	tooMany := s.mu.count+len(answer.ops) > s.b.cfg.InFlight
-	return tooLarge || tooMany || s.b.proposals.MustWait(s.mu.bytes, answer.bytes)
+	tooLarge := s.mu.bytes+answer.bytes > s.broker.cfg.InFlightBytes
+	tooMany := s.mu.count+len(answer.ops) > s.broker.cfg.InFlight
+	return tooLarge || tooMany || s.broker.proposals.MustWait(s.mu.bytes, answer.bytes)
 }
 
 // End records the outcome and reports all completed proposals to the client in submission order. It runs on
 // the proposer's goroutine. It also releases the proposal's memory, and ends its entry in Broker.sendWaits.
 func (r *pendingAnswer) End(o Outcome) {
-	s := r.s
-	s.b.proposals.Release(r.held)
+	s := r.session
+	s.broker.proposals.Release(r.held)
 	s.mu.Lock()
 	r.done = true
 	r.outcome = o
@@ -286,9 +286,9 @@ func (r *pendingAnswer) End(o Outcome) {
 	}
 	s.mu.Unlock()
 	if o.End == Committed {
-		s.b.sendWaits.Confirm(&r.wait, s.b.cfg.Now())
+		s.broker.sendWaits.Confirm(&r.wait, s.broker.cfg.Now())
 	} else {
-		s.b.sendWaits.End(&r.wait)
+		s.broker.sendWaits.End(&r.wait)
 	}
 }
 
@@ -313,16 +313,16 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 		switch {
 		case ownGoroutine:
 			s.mu.Unlock()
-			s.b.publishInMemory(published)
+			s.broker.publishInMemory(published)
 			s.mu.Lock()
-		case s.b.needsOwnGoroutine(published):
+		case s.broker.needsOwnGoroutine(published):
 			started := s.startReporting()
 			if started {
 				return // the new goroutine continues with this report
 			}
-			s.b.publishInMemory(published)
+			s.broker.publishInMemory(published)
 		default:
-			s.b.publishInMemory(published)
+			s.broker.publishInMemory(published)
 		}
 
 		s.mu.reports[0] = nil
@@ -339,7 +339,7 @@ func (s *Session) reportOutcomes(ownGoroutine bool) {
 // startReporting continues reportOutcomes in a new goroutine. It returns false if the broker is closed.
 // The caller holds s.mu.
 func (s *Session) startReporting() bool {
-	s.mu.reporting = s.b.term.Go(func() {
+	s.mu.reporting = s.broker.term.Go(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		const ownGoroutine = true
@@ -384,7 +384,7 @@ func (s *Session) Unsubscribe(sub *Subscription) { s.unsubscribe(sub, queue.Left
 func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) {
 	sub.from.detachQueues(why, last)
 	sub.closeSelector()
-	s.b.durables.RemoveMember(&sub.member)
+	s.broker.durables.RemoveMember(&sub.member)
 	s.Durables.ReleaseSelectors(&sub.member)
 	sub.releaseMemory()
 	s.subs.remove(sub)
@@ -434,7 +434,7 @@ func (s *Session) Leave(broken bool) error {
 		members = append(members, &sub.member)
 		sub.from.detachQueues(why, queue.All)
 		sub.closeSelector()
-		s.b.durables.RemoveMember(&sub.member)
+		s.broker.durables.RemoveMember(&sub.member)
 		sub.releaseMemory()
 	}
 	s.Durables.ReleaseSelectors(members...)

@@ -7,15 +7,15 @@ import (
 )
 
 // JMS holds the operations of a session that only the JMS semantics of OpenWire clients need.
-type JMS struct{ s *Session }
+type JMS struct{ session *Session }
 
 // MaySend returns an error unless the client may send to all of the destinations.
-func (j JMS) MaySend(to []destination.Destination) error { return j.s.user.MaySend(to) }
+func (j JMS) MaySend(to []destination.Destination) error { return j.session.user.MaySend(to) }
 
 // AckCounted is like a transactional Ack without a receipt. It returns the number of messages added
 // to the transaction, which the caller can compare with the client's count.
 func (j JMS) AckCounted(sub *Subscription, ref Ref, tx string) (int, error) {
-	return j.s.settleInTransaction(tx, sub, ref, asAck)
+	return j.session.settleInTransaction(tx, sub, ref, asAck)
 }
 
 // Release requeues messages at their original positions and marks them as redelivered. Unlike Nack,
@@ -26,7 +26,7 @@ func (j JMS) Release(sub *Subscription, ref Ref, failures uint32, receipt string
 	if _, err := sub.from.Settle(nil, ref, how); err != nil {
 		return err
 	}
-	return j.s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
+	return j.session.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
 }
 
 // Expired is the cause to pass to Reject for a message whose time to live has elapsed.
@@ -40,22 +40,22 @@ func (j JMS) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
 	if err != nil {
 		return err
 	}
-	return j.s.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
+	return j.session.addOp(Op{Kind: OpNack, Receipt: receipt, Local: true})
 }
 
 // UnsubscribeAt is like Unsubscribe, but takes the tag of the last delivery that the application
 // saw. Messages up to that tag count as redelivered. Later ones are treated as never delivered.
 func (j JMS) UnsubscribeAt(sub *Subscription, last uint64) {
-	j.s.unsubscribe(sub, queue.Seen, last)
+	j.session.unsubscribe(sub, queue.Seen, last)
 }
 
 // SetProcess identifies the client's process. Its connections notice each other's rollbacks of XA
 // transactions. The ID 0 means that the process is unknown.
-func (j JMS) SetProcess(id uint64) { j.s.process.Store(id) }
+func (j JMS) SetProcess(id uint64) { j.session.process.Store(id) }
 
 // IsOpen reports whether the named transaction is open and available to the session.
 func (j JMS) IsOpen(name string) bool {
-	table, t := j.s.open.lockOwner(name)
+	table, t := j.session.open.lockOwner(name)
 	table.Unlock()
 	return t != nil
 }
@@ -65,7 +65,7 @@ func (j JMS) IsOpen(name string) bool {
 // Otherwise it calls f after expiryGrace, if the session has consumers and has not ended the
 // transaction. f receives the error for the client and must not block. Call OnExpiry before using
 // the session.
-func (j JMS) OnExpiry(f func(why error)) { j.s.onExpiry = f }
+func (j JMS) OnExpiry(f func(why error)) { j.session.onExpiry = f }
 
 // AckLate acknowledges a message that a consumer received on an earlier connection, and waits for
 // the commit. It searches the head of each subscribed queue with the match function. It does
@@ -75,7 +75,7 @@ func (j JMS) OnExpiry(f func(why error)) { j.s.onExpiry = f }
 // AckLate also does nothing if the broker has logins. The acknowledged message may be gone, and
 // the only match may be another user's message with the same ID.
 func (j JMS) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
-	if j.s.user.Isolated() {
+	if j.session.user.Isolated() {
 		return nil
 	}
 	var queues []string
@@ -84,7 +84,7 @@ func (j JMS) AckLate(sub *Subscription, match func(queue string, m *record.Messa
 			queues = append(queues, d.name)
 		}
 	}
-	return j.s.b.admin.RemoveUnique(queues, match)
+	return j.session.broker.admin.RemoveUnique(queues, match)
 }
 
 // CreateDestination creates the consumer groups that the queues name, so that they collect the messages
@@ -92,14 +92,14 @@ func (j JMS) AckLate(sub *Subscription, match func(queue string, m *record.Messa
 // first use. Errors: ErrDestination, ErrClosed, and errors from [Permissions] and the Proposer.
 func (j JMS) CreateDestination(to []destination.Destination) error {
 	for i, d := range to {
-		namesGroup := d.Kind == destination.Queue && len(j.s.b.cfg.Routes.Groups(d.Name)) > 0
+		namesGroup := d.Kind == destination.Queue && len(j.session.broker.cfg.Routes.Groups(d.Name)) > 0
 		if !namesGroup {
 			continue
 		}
-		if err := j.s.user.MayReceive(to[i : i+1]); err != nil {
+		if err := j.session.user.MayReceive(to[i : i+1]); err != nil {
 			return err
 		}
-		if err := j.s.Durables.JoinGroup(d); err != nil {
+		if err := j.session.Durables.JoinGroup(d); err != nil {
 			return err
 		}
 	}
@@ -117,7 +117,7 @@ func (j JMS) CreateDestination(to []destination.Destination) error {
 //
 // Errors: ErrInUse, ErrClosed, and errors from [Permissions] and the Proposer.
 func (j JMS) DeleteDestination(to []destination.Destination) error {
-	s := j.s
+	s := j.session
 	if err := s.user.MayDelete(to); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (j JMS) DeleteDestination(to []destination.Destination) error {
 	if err := s.Drain(); err != nil {
 		return err
 	}
-	return s.b.admin.DeleteDestination(to[0], func(purged uint64, err error) {
+	return s.broker.admin.DeleteDestination(to[0], func(purged uint64, err error) {
 		s.auditOutcome("delete queue", to[0].Name, &purged, err)
 	})
 }

@@ -17,13 +17,13 @@ import (
 // Schedules holds the operations of a session for scheduled messages.
 type Schedules struct {
 	*scheduler.Client
-	s *Session
+	session *Session
 }
 
 // Send is like [Session.Send], but stores the message for delivery according to the plan p. It sets p.To.
 // It returns the errors of Send, or schedule.ErrPlan.
 func (sc Schedules) Send(to []destination.Destination, m record.Message, p schedule.Plan, tx, receipt string) error {
-	s := sc.s
+	s := sc.session
 	if err := s.user.MaySend(to); err != nil {
 		return s.FailTransaction(tx, err)
 	}
@@ -31,7 +31,7 @@ func (sc Schedules) Send(to []destination.Destination, m record.Message, p sched
 	if err != nil {
 		return s.FailTransaction(tx, err)
 	}
-	if err := s.b.scheduler.Prepare(to, &m, p); err != nil {
+	if err := s.broker.scheduler.Prepare(to, &m, p); err != nil {
 		return s.FailTransaction(tx, err)
 	}
 	if err := s.validateAndAssignID(to, &m); err != nil {
@@ -41,7 +41,7 @@ func (sc Schedules) Send(to []destination.Destination, m record.Message, p sched
 	defer s.router.reset()
 	s.router.targets = append(s.router.targets, target{queue: destination.Schedule, deadline: m.Deadline})
 	for _, d := range to {
-		s.router.wait = max(s.router.wait, s.b.policyFor(d).Limits.Wait)
+		s.router.wait = max(s.router.wait, s.broker.policyFor(d).Limits.Wait)
 	}
 	return s.addRouted(m, tx, receipt)
 }
@@ -62,32 +62,32 @@ func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.
 	}
 	d, err := s.Temporaries.Resolve(to[0])
 	if err == nil {
-		_, err = s.b.temporaries.Find(d)
+		_, err = s.broker.temporaries.Find(d)
 	}
 	return []destination.Destination{d}, err
 }
 
 // scheduledBatch implements scheduler.Batch.
 type scheduledBatch struct {
-	b *Broker
-	p *messageBatch
+	broker *Broker
+	batch  *messageBatch
 }
 
-func (x scheduledBatch) Proposal() *proposal.Proposal { return &x.p.Proposal }
-func (x scheduledBatch) Publish()                     { x.b.publishInMemory(x.p.published) }
+func (x scheduledBatch) Proposal() *proposal.Proposal { return &x.batch.Proposal }
+func (x scheduledBatch) Publish()                     { x.broker.publishInMemory(x.batch.published) }
 
 // Send routes a due message and adds it to the batch. recurs is true if the message also stays in the
 // schedule. After a routing error or ErrFull, w reports when to retry.
 func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, recurs bool, w scheduler.Waiter) error {
 	need := demand{waiter: w.(*waiter)}
-	r := newRouter(x.b, nil)
+	r := newRouter(x.broker, nil)
 	defer r.reset()
 	err := r.resolveTargets(to, m)
 	if err != nil {
 		// Nothing signals when routing would succeed, so the waiter retries after a delay.
-		retryAt := x.b.cfg.Now().Add(term.RetryInterval)
+		retryAt := x.broker.cfg.Now().Add(term.RetryInterval)
 		need.waiter.StopWaiting()
-		need.waiter.awaitRoom(func() bool { return !x.b.cfg.Now().Before(retryAt) })
+		need.waiter.awaitRoom(func() bool { return !x.broker.cfg.Now().Before(retryAt) })
 		return err
 	}
 	// The message replaces its scheduled copy, so only a recurrence or further copies enlarge the store.
@@ -97,7 +97,7 @@ func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, re
 	case len(r.targets) > 1:
 		need.store = capacity.Demand{Grows: true, Bytes: int64(r.copyBytes), FromSchedule: true}
 	}
-	return r.addMessage(x.p, m, noSizeHint, need)
+	return r.addMessage(x.batch, m, noSizeHint, need)
 }
 
 // Store adds a message to one queue without routing it, even if the queue is full. The store limit applies
@@ -105,7 +105,7 @@ func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, re
 // ErrMessageSize.
 func (x scheduledBatch) Store(queue string, m *record.Message, recurs bool, w scheduler.Waiter) error {
 	if queue != destination.Schedule { // the schedule has no priority levels
-		queue = x.b.levelFor(queue, m.Priority)
+		queue = x.broker.levelFor(queue, m.Priority)
 	}
 	var copies message.CopyGroup
 	copies.Add(queue, m)
@@ -113,5 +113,5 @@ func (x scheduledBatch) Store(queue string, m *record.Message, recurs bool, w sc
 		store:  capacity.Demand{Grows: recurs, Bytes: int64(message.RecordSize(m))},
 		waiter: w.(*waiter),
 	}
-	return x.b.addUnrouted(x.Proposal(), &copies, need)
+	return x.broker.addUnrouted(x.Proposal(), &copies, need)
 }

@@ -17,17 +17,17 @@ import (
 )
 
 // XA holds the operations of a session for two-phase commit.
-type XA struct{ s *Session }
+type XA struct{ session *Session }
 
 // IsPrepared reports whether the session's user has a prepared transaction with this ID. Servers
 // should ignore further operations in such a transaction, because the client is replaying them.
-func (x XA) IsPrepared(id string) bool { return x.s.b.xa.IsPrepared(x.s.branch(id)) }
+func (x XA) IsPrepared(id string) bool { return x.session.broker.xa.IsPrepared(x.session.branch(id)) }
 
 // Prepared returns the IDs of the session user's prepared transactions that await a commit or
 // rollback.
 func (x XA) Prepared() (ids []string) {
-	for _, t := range x.s.b.xa.List() {
-		if t.Login == x.s.user.Login {
+	for _, t := range x.session.broker.xa.List() {
+		if t.Login == x.session.user.Login {
 			ids = append(ids, strings.TrimSuffix(t.ID, "@"+t.Login))
 		}
 	}
@@ -39,8 +39,8 @@ func (x XA) Prepared() (ids []string) {
 // the transaction is empty, Prepare closes it, sends no receipt and returns false. Flow control
 // blocks it like a commit. It returns ErrTransaction after rolling the transaction back, or ErrClosed.
 func (x XA) Prepare(id, receipt string) (hasWork bool, err error) {
-	s := x.s
-	alreadyPrepared, err := s.b.xa.AwaitPrepare(s.ctx, s.branch(id))
+	s := x.session
+	alreadyPrepared, err := s.broker.xa.AwaitPrepare(s.ctx, s.branch(id))
 	if err != nil {
 		return false, err
 	}
@@ -66,13 +66,13 @@ func (x XA) Prepare(id, receipt string) (hasWork bool, err error) {
 // proposeOrBlock proposes the prepare of t, or adds it to the blocked sends if a destination lacks capacity. Its
 // results are those of Prepare.
 func (x XA) proposeOrBlock(t *transaction, op Op) (hasWork bool, err error) {
-	s := x.s
+	s := x.session
 	needsCapacity := t.HasRecords() || mayBlock(t.published)
 	if needsCapacity {
 		reserved := s.tryReserve(t)
 		if !reserved {
 			blocked := s.blocked.newSend(t, op)
-			s.b.blockedPrepares.Store(t.branch, blocked)
+			s.broker.blockedPrepares.Store(t.branch, blocked)
 			return true, s.blocked.addSend(blocked)
 		}
 	}
@@ -84,7 +84,7 @@ func (x XA) proposeOrBlock(t *transaction, op Op) (hasWork bool, err error) {
 // rolling the transaction back, or ErrClosed.
 func (s *Session) proposePrepare(t *transaction, op Op) error {
 	p := newBatch()
-	err := s.b.xa.Prepare(&p.Proposal, t.branch, t)
+	err := s.broker.xa.Prepare(&p.Proposal, t.branch, t)
 	if err != nil {
 		t.End(proposal.Canceled)
 		return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
@@ -95,7 +95,7 @@ func (s *Session) proposePrepare(t *transaction, op Op) error {
 // CancelPrepare rolls back a transaction of the session's user if flow control blocks its prepare on any
 // connection. It reports whether there was such a transaction. The prepare then fails with ErrTransaction.
 func (x XA) CancelPrepare(id string) bool {
-	blocked, found := x.s.b.blockedPrepares.LoadAndDelete(x.s.branch(id))
+	blocked, found := x.session.broker.blockedPrepares.LoadAndDelete(x.session.branch(id))
 	if found {
 		blocked.(*blockedSend).cancel()
 	}
@@ -106,11 +106,11 @@ func (x XA) CancelPrepare(id string) bool {
 // ErrTransaction if the ID is unknown or already decided. It returns ErrClosed if the session has
 // ended, and context.Canceled if the session ends while Decide waits for the branch.
 func (x XA) Decide(id string, commit bool, receipt string) error {
-	s := x.s
+	s := x.session
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	p, err := s.b.decide(s.ctx, s, s.branch(id), commit)
+	p, err := s.broker.decide(s.ctx, s, s.branch(id), commit)
 	if err != nil {
 		return cmp.Or(s.ctx.Err(), err) // the error of an aborted session takes precedence
 	}
@@ -121,7 +121,7 @@ func (x XA) Decide(id string, commit bool, receipt string) error {
 // belongs to the session that began it, counts toward its limits, and ends with it. Join does nothing
 // if the transaction is already open. Errors: ErrTransaction, ErrClosed.
 func (x XA) Join(name, receipt string) error {
-	s := x.s
+	s := x.session
 	s.joins.Add(1) // see rollbackCause.joinedSince
 	if !s.JMS.IsOpen(name) {
 		const isXA = true
@@ -137,7 +137,7 @@ func (x XA) Join(name, receipt string) error {
 // already complete. It has no effect if the transaction already has a timeout. A transaction with
 // acknowledgements is not rolled back, because clients do not replay acknowledgements.
 func (x XA) LimitReplayedBranch(name string, timeout time.Duration) {
-	table, t := x.s.open.lockOwner(name)
+	table, t := x.session.open.lockOwner(name)
 	defer table.Unlock()
 	needsTimeout := t != nil && t.timer == nil
 	if !needsTimeout {
@@ -151,7 +151,7 @@ func (x XA) LimitReplayedBranch(name string, timeout time.Duration) {
 			return
 		}
 		err := limit.Errorf(limit.Fixed, "the XA branch ended around a failover and was not prepared within %s", timeout)
-		x.s.b.LogLimit(name, err)
+		x.session.broker.LogLimit(name, err)
 		t.markFailed(err, proposal.Canceled)
 	})
 }
@@ -189,7 +189,7 @@ func (t *transaction) Seal() ([]byte, error) {
 	batch := t.TakeBatch()
 	// The batch becomes a message body, so it has no epoch and no log positions.
 	const noEpoch, noPosition = 0, 0
-	return batch.Seal(noEpoch, noPosition, noPosition, t.b.cfg.Now(), batch.BodyChecksum()), nil
+	return batch.Seal(noEpoch, noPosition, noPosition, t.broker.cfg.Now(), batch.BodyChecksum()), nil
 }
 
 // ReleaseBatch implements xa.Transaction. It drops the state that only flow control needs, and recomputes the
@@ -235,12 +235,12 @@ func (b *Broker) readForGroup(name string, priority uint8, e Entry) *record.Mess
 // acknowledged, and charges their memory. It ignores an unknown queue. It runs before the broker serves
 // clients, and therefore takes no lock.
 func (t *transaction) HoldAcks(name string, priority uint8, entries []Entry) {
-	d := t.b.queues.find(name)
+	d := t.broker.queues.find(name)
 	if d == nil {
 		return
 	}
 	for _, e := range entries {
-		content := t.b.readForGroup(name, priority, e)
+		content := t.broker.readForGroup(name, priority, e)
 		m := d.queue.LoadPrepared(t.number, priority, e, content)
 		t.heldAcks = groupByLevel(t.heldAcks, d.dispatcher, []*queue.Message{m})
 	}

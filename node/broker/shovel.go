@@ -18,7 +18,7 @@ import (
 // This file implements the broker's part of the shovel extension. See package shovel.
 
 // Shovel holds the operations of a session that copies messages from another broker.
-type Shovel struct{ s *Session }
+type Shovel struct{ session *Session }
 
 // CopyID returns an ID for the stored copy of the delivered message. The ID is unique, even across
 // clusters and among copies with the same message ID. It survives a failover, but changes when
@@ -27,23 +27,23 @@ func (d *Delivery) CopyID() string {
 	if d.Position == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s-%d", d.Subscription.b.cfg.ClusterID, d.Position)
+	return fmt.Sprintf("%s-%d", d.Subscription.broker.cfg.ClusterID, d.Position)
 }
 
 // RequireReceiver makes [Session.Send] return ErrDestination if no queue, durable subscription or
 // connected subscriber would receive the message.
-func (sh Shovel) RequireReceiver() { sh.s.mandatory = true }
+func (sh Shovel) RequireReceiver() { sh.session.mandatory = true }
 
 // EnableMigration makes the session's sends bypass routes and the expiry policies of queues, because
 // the source broker of a migration has already applied them. See Session.mayMigrate. The session may
 // send to any wildcard queue, and its wildcard consumers create no consumer groups.
-func (sh Shovel) EnableMigration() { sh.s.router.migrating = true }
+func (sh Shovel) EnableMigration() { sh.session.router.migrating = true }
 
 // mayMigrate returns an error if a send would bypass a route or an expiry policy without permission.
 // Any client can request a migration, and a destination with neither needs no further permission.
 func (s *Session) mayMigrate(to []destination.Destination) error {
 	for _, d := range to {
-		bypasses := s.b.cfg.Routes.Matches(d) || s.b.policyFor(d).Expiry != (policy.Expiry{})
+		bypasses := s.broker.cfg.Routes.Matches(d) || s.broker.policyFor(d).Expiry != (policy.Expiry{})
 		if !bypasses {
 			continue
 		}
@@ -61,7 +61,7 @@ func (r *router) hasReceiver() bool {
 	}
 	for i := range r.staged.published {
 		p := &r.staged.published[i]
-		if p.tempQueue != nil || r.b.countReceivingSubscribers(p) > 0 {
+		if p.tempQueue != nil || r.broker.countReceivingSubscribers(p) > 0 {
 			return true
 		}
 	}
@@ -89,7 +89,7 @@ type History struct {
 // that the client may not bypass, the message is marked as unrouted. Error: ErrDestination, which
 // wraps the error from [Permissions].
 func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message, history History) error {
-	s := sh.s
+	s := sh.session
 	if history.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: failure.HeaderOrigin, Value: history.OriginalDestination})
 	}
@@ -112,8 +112,8 @@ func (sh Shovel) RestoreHistory(to []destination.Destination, m *record.Message,
 // updateUnroutedMark marks the message as unrouted if its original destination has a route that the client may not
 // bypass. It removes the mark if the message is sent to that destination.
 func (sh Shovel) updateUnroutedMark(to []destination.Destination, m *record.Message) {
-	s := sh.s
-	origin, routed := s.b.routedOrigin(m)
+	s := sh.session
+	origin, routed := s.broker.routedOrigin(m)
 	if slices.Contains(to, origin) {
 		message.UnmarkUnrouted(m, origin) // this send applies the routes, or needs the permission
 	} else if routed {
@@ -127,7 +127,7 @@ func (sh Shovel) updateUnroutedMark(to []destination.Destination, m *record.Mess
 // capRedeliveries lowers m.Redeliveries to the redelivery limit of each queue that the message reaches. It clears the
 // count if the message reaches another kind of destination.
 func (sh Shovel) capRedeliveries(to []destination.Destination, m *record.Message) {
-	s := sh.s
+	s := sh.session
 	if m.Redeliveries > 0 && !s.router.migrating {
 		to = s.router.withRouteTargets(to, m)
 	}
@@ -136,7 +136,7 @@ func (sh Shovel) capRedeliveries(to []destination.Destination, m *record.Message
 			m.Redeliveries = 0
 			continue
 		}
-		redelivery := s.b.policyFor(d).Redelivery
+		redelivery := s.broker.policyFor(d).Redelivery
 		if redelivery.Exhausted(m.Redeliveries) {
 			m.Redeliveries = uint32(redelivery.Max)
 		}
@@ -145,9 +145,9 @@ func (sh Shovel) capRedeliveries(to []destination.Destination, m *record.Message
 
 // withRouteTargets returns the destinations, followed by those that m reaches through routes.
 func (r *router) withRouteTargets(to []destination.Destination, m *record.Message) []destination.Destination {
-	r.env.Selection = topicindex.Select(m, noSource, &r.b.evaluations)
-	hops, _ := r.resolver.Resolve(r.b.cfg.Routes, to, &r.env) // the send reports the error
-	r.env.Selection = topicindex.Selection{}                  // the router must not retain the message
+	r.env.Selection = topicindex.Select(m, noSource, &r.broker.evaluations)
+	hops, _ := r.resolver.Resolve(r.broker.cfg.Routes, to, &r.env) // the send reports the error
+	r.env.Selection = topicindex.Selection{}                       // the router must not retain the message
 	all := slices.Clone(to)
 	for _, hop := range hops {
 		reachedByRoute := hop.From.Name != ""
@@ -172,15 +172,15 @@ func (w *browser) deliverBacklog() bool {
 	selects := func(queue string) bool {
 		return slices.ContainsFunc(patterns, func(p queuePattern) bool { return p.selects(queue) })
 	}
-	backlog, err := s.b.admin.CountBacklog(&s.user, o.From, selects, o.Relay)
+	backlog, err := s.broker.admin.CountBacklog(&s.user, o.From, selects, o.Relay)
 	if err != nil {
-		w.sub.b.term.Fail(fmt.Errorf("cannot count the backlog: %w", err))
+		w.sub.broker.term.Fail(fmt.Errorf("cannot count the backlog: %w", err))
 		return false
 	}
 
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
 	m := &record.Message{
-		ID:      w.sub.b.term.NextID(nil),
+		ID:      w.sub.broker.term.NextID(nil),
 		Body:    body,
 		Headers: []record.HeaderField{{Name: jms.HeaderLength}},
 	}

@@ -56,10 +56,10 @@ func (d *storedQueue) refill() {}
 // scheduler the expiry time of requeued messages.
 func (d *storedQueue) forwardEvents() {
 	if d.queue.NeedsMaintenance() {
-		d.b.deadLetters.Notify(d.dead)
+		d.broker.deadLetters.Notify(d.dead)
 	}
 	if deadline := d.queue.TakeDeadline(); deadline != 0 {
-		d.b.scheduler.NoteRequeued(deadline)
+		d.broker.scheduler.NoteRequeued(deadline)
 	}
 }
 
@@ -67,7 +67,7 @@ func (d *storedQueue) forwardEvents() {
 // advisory.
 func (d *storedQueue) onDelivery(x *queue.Delivery) (isAdvisory bool) {
 	const nonDurable = false // true only for the backlog of a topic subscriber
-	d.b.topicStats.CountDelivery(x, nonDurable)
+	d.broker.topicStats.CountDelivery(x, nonDurable)
 	return false
 }
 
@@ -106,15 +106,15 @@ func (d *storedQueue) onEnqueued(priority uint8, seq record.Sequence, at record.
 
 	// Schedule the work that the new message causes.
 	if d.deletion == abandoned {
-		d.b.durables.SchedulePurge(d.name)
+		d.broker.durables.SchedulePurge(d.name)
 	}
 	if d.held && !d.attachRequested {
 		d.attachRequested = true
-		d.b.wildcards.tasks.Add(d.attachWildcards)
+		d.broker.wildcards.tasks.Add(d.attachWildcards)
 	}
 	if d.needsDispatch() {
 		d.running = true // Broker.Applied starts the dispatch
-		d.b.awakened = append(d.b.awakened, d.dispatcher)
+		d.broker.awakened = append(d.broker.awakened, d.dispatcher)
 	}
 	d.afterChange()
 	return true
@@ -126,7 +126,7 @@ func (d *storedQueue) countLevel(priority uint8) {
 	if d.counted&levelBit == 0 {
 		d.counted |= levelBit
 		const isStored = true
-		d.b.queueCount.SetStored(d.name, priority, isStored)
+		d.broker.queueCount.SetStored(d.name, priority, isStored)
 	}
 }
 
@@ -158,8 +158,8 @@ func (d *storedQueue) onAcked(priority uint8, seqs []record.Sequence) {
 		consumed = q.Consumed - before
 	})
 	if consumed > 0 {
-		d.b.consumed.Add(consumed)
-		d.b.monitor.NoteConsumed(d.name, consumed)
+		d.broker.consumed.Add(consumed)
+		d.broker.monitor.NoteConsumed(d.name, consumed)
 	}
 	if d.policy.Limits.Bounded() {
 		d.flow.Lock()
@@ -179,7 +179,7 @@ func (d *storedQueue) isUnused() bool {
 	if hasReservations || d.running {
 		return false
 	}
-	if !d.queue.Empty() || d.b.queues.declared[d.name] {
+	if !d.queue.Empty() || d.broker.queues.declared[d.name] {
 		return false
 	}
 	for _, c := range d.queue.Consumers() {
@@ -193,7 +193,7 @@ func (d *storedQueue) isUnused() bool {
 // isActive reports whether the queue is paused or declared, or has messages, consumers or producers.
 // The caller holds d.mu.
 func (d *storedQueue) isActive(levels []storage.Level) bool {
-	if d.b.store.IsPaused(d.name) || d.b.queues.declared[d.name] {
+	if d.broker.store.IsPaused(d.name) || d.broker.queues.declared[d.name] {
 		return true
 	}
 	hasClients := d.producers > 0 || len(d.queue.Consumers()) > 0
@@ -210,7 +210,7 @@ func (d *storedQueue) loadOldest() {
 		}
 		d.running = true // prevents a dispatch during the scan
 		d.mu.Unlock()
-		found, err := d.b.store.ScanQueue(d.name, scan)
+		found, err := d.broker.store.ScanQueue(d.name, scan)
 		if err != nil {
 			d.Stop(err)
 		}

@@ -88,13 +88,13 @@ func (s *Session) newSubscription(o SubscribeOptions) (*Subscription, error) {
 	if o.Prefetch < 0 {
 		return nil, fmt.Errorf("the prefetch is %d, but must not be negative", o.Prefetch)
 	}
-	s.b.queues.loadMatching(o.From)
+	s.broker.queues.loadMatching(o.From)
 	if err := s.checkConsumerLimit(&o); err != nil {
 		return nil, err
 	}
 	sub := &Subscription{
 		Data:          o.Data,
-		b:             s.b,
+		broker:        s.broker,
 		client:        s.client,
 		session:       s,
 		mode:          o.Mode,
@@ -102,9 +102,9 @@ func (s *Session) newSubscription(o SubscribeOptions) (*Subscription, error) {
 		clientName:    fmt.Sprintf("%.64s", cmp.Or(s.user.ClientID, s.clientName)),
 		clientAddress: s.address,
 		user:          s.user.Login,
-		number:        s.b.lastSubscription.Add(1),
+		number:        s.broker.lastSubscription.Add(1),
 	}
-	sub.prefetch.Store(int64(min(o.Prefetch, s.b.cfg.PrefetchMax)))
+	sub.prefetch.Store(int64(min(o.Prefetch, s.broker.cfg.PrefetchMax)))
 	if err := s.openSource(sub); err != nil {
 		sub.closeSelector()
 		return nil, err
@@ -121,7 +121,7 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 	if o.Durable != "" && !o.Browse {
 		return s.openDurableSource(sub)
 	}
-	sub.selector.memory, err = s.b.selectorMemory.Reserve(o.Selector, len(o.From))
+	sub.selector.memory, err = s.broker.selectorMemory.Reserve(o.Selector, len(o.From))
 	if err != nil {
 		return err
 	}
@@ -136,14 +136,14 @@ func (s *Session) openSource(sub *Subscription) (err error) {
 // joins consumer groups. It undoes both after an error. Errors: those of Subscribe.
 func (s *Session) openQueueSource(sub *Subscription) error {
 	o := sub.options
-	claim, err := s.b.queueCount.reserveSources(o.From)
+	claim, err := s.broker.queueCount.reserveSources(o.From)
 	if err != nil {
 		return err
 	}
 	sub.claim = claim
 	for _, d := range o.From {
 		if s.joinsGroup(d) {
-			s.b.durables.AddMember(&sub.member, d.Name)
+			s.broker.durables.AddMember(&sub.member, d.Name)
 		}
 	}
 	parts, err := s.bindSources(o)
@@ -152,7 +152,7 @@ func (s *Session) openQueueSource(sub *Subscription) error {
 	}
 	if err != nil {
 		claim.release()
-		s.b.durables.RemoveMember(&sub.member)
+		s.broker.durables.RemoveMember(&sub.member)
 		return err
 	}
 
@@ -180,7 +180,7 @@ func (s *Session) openDurableSource(sub *Subscription) error {
 		return err
 	}
 	o.Selector = held.Selector // the durable subscription has reserved its memory
-	open := func() *dispatcher { return s.b.queues.open(held.Queue).dispatcher }
+	open := func() *dispatcher { return s.broker.queues.open(held.Queue).dispatcher }
 	sub.from = newQueueConsumer(sub, nil, queueBinding{open: open, close: held.Release})
 	return nil
 }
@@ -211,7 +211,7 @@ func (s *Session) bindSources(o *SubscribeOptions) (parts []compositeSource, err
 func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:
-		open := func() *dispatcher { return s.b.queues.open(d.Name).dispatcher }
+		open := func() *dispatcher { return s.broker.queues.open(d.Name).dispatcher }
 		binding := queueBinding{open: open, filters: true}
 		if !s.joinsGroup(d) {
 			return binding, nil

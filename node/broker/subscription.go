@@ -76,7 +76,7 @@ type Subscription struct {
 	// Data is the value of SubscribeOptions.Data.
 	Data any
 
-	b        *Broker
+	broker   *Broker
 	client   Client
 	session  *Session
 	mode     Mode
@@ -149,17 +149,17 @@ type queueBinding struct {
 
 // A queueConsumer consumes from one queue on behalf of a subscription.
 type queueConsumer struct {
-	sub      *Subscription
-	of       *composite // the enclosing composite; nil if the subscription has a single queue
-	binding  queueBinding
-	wildcard bool   // a pattern has matched the queue, and the subscription does not name it
-	origin   string // value for Delivery.Destination
-	d        *dispatcher
-	c        queue.Consumer
-	stall    management.StallDetector
-	unacked  unackedMemory
+	sub        *Subscription
+	composite  *composite // the enclosing composite; nil if the subscription has a single queue
+	binding    queueBinding
+	wildcard   bool   // a pattern has matched the queue, and the subscription does not name it
+	origin     string // value for Delivery.Destination
+	dispatcher *dispatcher
+	consumer   queue.Consumer
+	stall      management.StallDetector
+	unacked    unackedMemory
 	// pullRequested is true from a pull request until the next delivery attempt.
-	// It is guarded by d.mu.
+	// It is guarded by dispatcher.mu.
 	pullRequested bool
 }
 
@@ -167,16 +167,16 @@ type queueConsumer struct {
 // consumer is a part of, or nil.
 func newQueueConsumer(sub *Subscription, of *composite, binding queueBinding) *queueConsumer {
 	o := sub.options
-	p := &queueConsumer{sub: sub, of: of, binding: binding}
+	p := &queueConsumer{sub: sub, composite: of, binding: binding}
 	isPart := of != nil
-	p.c = queue.Consumer{
+	p.consumer = queue.Consumer{
 		Data: p,
 		Options: queue.Options{
 			Name:           cmp.Or(sub.clientName, sub.clientAddress),
 			Credit:         p,
 			SharedPrefetch: isPart,
 			Prefetch:       int(sub.prefetch.Load()),
-			AckWindow:      sub.b.cfg.AckWindow,
+			AckWindow:      sub.broker.cfg.AckWindow,
 			IgnoreGroups:   !binding.filters,
 			Cumulative:     sub.mode == Cumulative,
 			Priority:       o.Priority,
@@ -193,22 +193,22 @@ func newQueueConsumer(sub *Subscription, of *composite, binding queueBinding) *q
 // the queue is dropped in between.
 func (p *queueConsumer) attachQueues() {
 	for {
-		p.d = p.binding.open()
+		p.dispatcher = p.binding.open()
 		if p.tryAttach() {
 			return
 		}
 	}
 }
 
-// tryAttach adds the consumer to p.d. It returns false if that queue was dropped.
+// tryAttach adds the consumer to p.dispatcher. It returns false if that queue was dropped.
 func (p *queueConsumer) tryAttach() bool {
-	p.d.mu.Lock()
-	defer p.d.mu.Unlock()
-	if p.d.state == closed {
+	p.dispatcher.mu.Lock()
+	defer p.dispatcher.mu.Unlock()
+	if p.dispatcher.state == closed {
 		return false
 	}
-	p.d.queue.Add(&p.c)
-	p.d.afterChange()
+	p.dispatcher.queue.Add(&p.consumer)
+	p.dispatcher.afterChange()
 	p.countConsumer(1)
 	return true
 }
@@ -217,24 +217,24 @@ func (p *queueConsumer) tryAttach() bool {
 // SubscribeOptions.Relay, the messages count as never delivered, because no application has received them. It
 // then drops the queue if it is unused, and closes the binding. See source for why and upTo.
 func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
-	if p.d == nil { // the consumer was never attached
+	if p.dispatcher == nil { // the consumer was never attached
 		return
 	}
 	if p.sub.mode == Auto || p.sub.options.Relay {
 		why = queue.Undelivered
 	}
-	stored, _ := p.d.role.(*storedQueue) // nil for an in-memory queue
+	stored, _ := p.dispatcher.role.(*storedQueue) // nil for an in-memory queue
 	if stored != nil {
 		stored.idleTimer.Restart()
 	}
 	removed := false
-	p.d.Update(func(q *queue.Queue) { removed = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
+	p.dispatcher.Update(func(q *queue.Queue) { removed = q.Remove(&p.consumer, why, upTo, p.sub.broker.cfg.Now()) })
 	if !removed {
 		return
 	}
 	p.countConsumer(-1)
 	if stored != nil {
-		p.sub.b.queues.dropIfUnused(stored)
+		p.sub.broker.queues.dropIfUnused(stored)
 	}
 	if p.binding.close != nil {
 		p.binding.close()
@@ -244,26 +244,26 @@ func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 func (p *queueConsumer) Resume() { p.Unblock() }
 
 func (p *queueConsumer) setPrefetch(n int) {
-	p.d.Update(func(q *queue.Queue) { q.SetPrefetch(&p.c, n) })
+	p.dispatcher.Update(func(q *queue.Queue) { q.SetPrefetch(&p.consumer, n) })
 }
 
 func (p *queueConsumer) RequestPull() {
-	p.d.Update(func(q *queue.Queue) {
+	p.dispatcher.Update(func(q *queue.Queue) {
 		p.pullRequested = true
-		q.Pull(&p.c)
+		q.Pull(&p.consumer)
 	})
 }
 
 func (p *queueConsumer) CancelPull() (wasOpen bool) {
-	p.d.Update(func(q *queue.Queue) { wasOpen = q.CancelPull(&p.c) })
+	p.dispatcher.Update(func(q *queue.Queue) { wasOpen = q.CancelPull(&p.consumer) })
 	return wasOpen
 }
 
-func (p *queueConsumer) currentQueues() []*dispatcher { return []*dispatcher{p.d} }
+func (p *queueConsumer) currentQueues() []*dispatcher { return []*dispatcher{p.dispatcher} }
 
 // Unblock resumes delivery and reports whether a message may be available.
 func (p *queueConsumer) Unblock() (mayHaveMessage bool) {
-	p.d.Update(func(q *queue.Queue) { mayHaveMessage = q.Unblock(&p.c) })
+	p.dispatcher.Update(func(q *queue.Queue) { mayHaveMessage = q.Unblock(&p.consumer) })
 	return mayHaveMessage
 }
 
@@ -271,14 +271,14 @@ func (p *queueConsumer) Unblock() (mayHaveMessage bool) {
 // at once. The acks for a persistent queue are proposed in the background.
 func (p *queueConsumer) AckWritten(tag uint64) {
 	var list []*queue.Message
-	p.d.Update(func(q *queue.Queue) {
-		list, _ = q.Settle(&p.c, queue.Ref{Tag: tag, UpTo: true}, queue.Settlement{}, p.sub.b.cfg.Now())
-		if !p.d.isStored() {
+	p.dispatcher.Update(func(q *queue.Queue) {
+		list, _ = q.Settle(&p.consumer, queue.Ref{Tag: tag, UpTo: true}, queue.Settlement{}, p.sub.broker.cfg.Now())
+		if !p.dispatcher.isStored() {
 			q.Done(list)
 			list = nil
 		}
 	})
-	p.sub.b.autoAcks.Add(groupByLevel(nil, p.d, list)...)
+	p.sub.broker.autoAcks.Add(groupByLevel(nil, p.dispatcher, list)...)
 }
 
 // Settle implements source. It returns ErrUnknownMessage in Auto mode.
@@ -288,28 +288,28 @@ func (p *queueConsumer) Settle(sets []*ackSet, ref Ref, how queue.Settlement) ([
 	}
 	var list []*queue.Message
 	var err error
-	p.d.Update(func(q *queue.Queue) { list, err = q.Settle(&p.c, ref, how, p.sub.b.cfg.Now()) })
-	return groupByLevel(sets, p.d, list), err
+	p.dispatcher.Update(func(q *queue.Queue) { list, err = q.Settle(&p.consumer, ref, how, p.sub.broker.cfg.Now()) })
+	return groupByLevel(sets, p.dispatcher, list), err
 }
 
 // DeliveryState reports whether a delivery is unacknowledged. awaitingAck is false if an
 // open transaction has already acked or nacked it.
 func (p *queueConsumer) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
-	p.d.mu.Lock()
-	defer p.d.mu.Unlock()
-	return p.c.Has(tag), p.c.AwaitsAck(tag)
+	p.dispatcher.mu.Lock()
+	defer p.dispatcher.mu.Unlock()
+	return p.consumer.Has(tag), p.consumer.AwaitsAck(tag)
 }
 
 // Reserve implements queue.Credit. It reports whether the connection has the memory and the output buffer for
-// a delivery of size bytes. A part asks its composite, and uses up its pull request. The caller holds p.d.mu.
+// a delivery of size bytes. A part asks its composite, and uses up its pull request. The caller holds p.dispatcher.mu.
 func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 	if !p.mayDeliver() {
 		return false
 	}
-	if p.of != nil {
+	if p.composite != nil {
 		pulled := p.pullRequested
 		p.pullRequested = false
-		return p.of.Reserve(p, size, pulled)
+		return p.composite.Reserve(p, size, pulled)
 	}
 	return p.sub.client.Reserve(p.sub, size)
 }
@@ -318,15 +318,15 @@ func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 // prefetch.
 func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 	p.releaseDeliveries(n)
-	if p.of != nil {
-		p.of.ReduceAwaitingAck(n)
+	if p.composite != nil {
+		p.composite.ReduceAwaitingAck(n)
 	}
 }
 
 // deliverMessage counts a delivery and passes it to the client. For a part, the composite replaces the queue's
-// delivery tag with its own. The caller does not hold p.d.mu.
+// delivery tag with its own. The caller does not hold p.dispatcher.mu.
 func (p *queueConsumer) deliverMessage(assigned *queue.Delivery) {
-	p.sub.b.delivered.Add(1)
+	p.sub.broker.delivered.Add(1)
 	redelivered, inherited := message.RedeliveryFlags(assigned.Content)
 	delivery := Delivery{
 		Subscription: p.sub,
@@ -334,16 +334,16 @@ func (p *queueConsumer) deliverMessage(assigned *queue.Delivery) {
 		Position:     assigned.Position,
 		Destination:  p.origin,
 		Tag:          assigned.Tag,
-		Advisory:     p.d.role.onDelivery(assigned),
+		Advisory:     p.dispatcher.role.onDelivery(assigned),
 		First:        assigned.First,
 		Redelivered:  assigned.Redelivered || redelivered,
 		Inherited:    assigned.Inherited || inherited,
 		Redeliveries: int(assigned.Redeliveries),
 		Reserved:     assigned.Size,
-		Redelivery:   &p.d.policy.Redelivery,
+		Redelivery:   &p.dispatcher.policy.Redelivery,
 	}
-	if p.of != nil {
-		p.of.Deliver(p, delivery.Tag, delivery.Message.ID, func(tag uint64) {
+	if p.composite != nil {
+		p.composite.Deliver(p, delivery.Tag, delivery.Message.ID, func(tag uint64) {
 			delivery.Tag = tag
 			p.sub.client.Deliver(delivery)
 		})

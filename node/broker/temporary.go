@@ -56,7 +56,7 @@ func (q *temporaryQueue) refill() {}
 func (q *temporaryQueue) forwardEvents() {
 	for _, drop := range q.queue.TakeDrops() {
 		source := destination.Destination{Kind: destination.TempQueue, Name: q.name}
-		kept := q.b.deadLetters.AddTemporary(source.String(), &q.policy, drop)
+		kept := q.broker.deadLetters.AddTemporary(source.String(), &q.policy, drop)
 		if !kept {
 			q.countDrop(drop)
 		}
@@ -67,7 +67,7 @@ func (q *temporaryQueue) forwardEvents() {
 // is never an advisory.
 func (q *temporaryQueue) onDelivery(x *queue.Delivery) (isAdvisory bool) {
 	const nonDurable = false // true only for the backlog of a topic subscriber
-	q.b.topicStats.CountDelivery(x, nonDurable)
+	q.broker.topicStats.CountDelivery(x, nonDurable)
 	return false
 }
 
@@ -80,7 +80,7 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 	if sentByClient {
 		contents, err = r.from.Temporaries.OpenToSend(d, m)
 	} else {
-		contents, err = r.b.temporaries.Find(d)
+		contents, err = r.broker.temporaries.Find(d)
 	}
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (r *router) routeToTemporary(d destination.Destination, m *record.Message) 
 	case *temporaryTopic:
 		p.tempTopic = t
 		p.slow = t.slow
-		r.staged.Attach(r.b.topicStats.Temporary())
+		r.staged.Attach(r.broker.topicStats.Temporary())
 	case *temporaryQueue:
 		if err := t.reserveFor(m, sentByClient); err != nil {
 			return err
@@ -131,7 +131,7 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 	if q, ok := contents.(*temporaryQueue); ok {
 		open := func() *dispatcher {
 			if q.isDiscarded() { // another connection owned the queue, so the consumer gets an empty one
-				return s.b.newTemporaryQueue(d.Name).dispatcher
+				return s.broker.newTemporaryQueue(d.Name).dispatcher
 			}
 			return q.dispatcher
 		}

@@ -63,14 +63,14 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 		countersMax = topicstats.SubscribedMax
 	}
 
-	topics := &r.b.topics
+	topics := &r.broker.topics
 	topics.RLock()
 	defer topics.RUnlock()
 	if topics.subscribers.HasSubscription(d.Name) {
-		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
+		r.addPublication(publication{to: d, slow: r.broker.policyFor(d).SlowSubscriber}, m, original)
 		countersMax = topicstats.SubscribedMax
 	}
-	r.staged.Attach(r.b.topicStats.CountersFor(d.Name, countersMax))
+	r.staged.Attach(r.broker.topicStats.CountersFor(d.Name, countersMax))
 }
 
 // addDurableTargets adds a target for each durable subscription of the topic d whose selector may match the message.
@@ -79,16 +79,16 @@ func (r *router) addDurableTargets(d destination.Destination, m *record.Message,
 	if r.from != nil {
 		sender = &r.from.user
 	}
-	copyTarget := target{topic: d.String(), original: original, deadline: r.expiryFor(r.b.policyFor(d), m)}
+	copyTarget := target{topic: d.String(), original: original, deadline: r.expiryFor(r.broker.policyFor(d), m)}
 	stored := m
 	copyDiffers := copyTarget.deadline != m.Deadline || original != ""
 	if copyDiffers { // selectors must see the copy that is delivered
-		stored = r.b.copyMessage(m, d, original)
+		stored = r.broker.copyMessage(m, d, original)
 		stored.Deadline = copyTarget.deadline
 	}
 
-	r.selection = topicindex.Select(stored, cmp.Or(original, copyTarget.topic), &r.b.evaluations)
-	r.b.durables.EachQueue(sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
+	r.selection = topicindex.Select(stored, cmp.Or(original, copyTarget.topic), &r.broker.evaluations)
+	r.broker.durables.EachQueue(sender, d.Name, &r.selection, func(queue string, verdict selector.Verdict) {
 		copyTarget.queue = queue
 		copyTarget.unfiltered = verdict == selector.Undecided
 		r.targets = append(r.targets, copyTarget)
@@ -177,7 +177,7 @@ func isRegularTopic(d destination.Destination) bool {
 // subscribeTopics returns one binding for all regular topics of a subscription. Its queue has the
 // policy of the first topic.
 func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
-	t := &s.b.topics
+	t := &s.broker.topics
 	from := slices.DeleteFunc(slices.Clone(o.From), func(d destination.Destination) bool { return !isRegularTopic(d) })
 	var subscribers []*topicSubscriber
 	join := func(first *topicSubscriber) {
@@ -194,13 +194,13 @@ func (s *Session) subscribeTopics(o *SubscribeOptions) queueBinding {
 		}
 		for _, sub := range subscribers {
 			t.subscribers.Add(sub.topic.Name, sub, o.Selector)
-			s.b.directory.AddReference(sub.topic, nil)
+			s.broker.directory.AddReference(sub.topic, nil)
 		}
 	}
 	leave := func(*topicSubscriber) {
 		for _, sub := range subscribers {
 			t.subscribers.Remove(sub.topic.Name, sub, o.Selector)
-			s.b.directory.RemoveReference(sub.topic)
+			s.broker.directory.RemoveReference(sub.topic)
 		}
 	}
 	return s.newTopicBinding(destination.Join(from), from[0], o, topicMembership{lock: t, join: join, leave: leave})
@@ -218,9 +218,9 @@ type topicMembership struct {
 func (s *Session) newTopicBinding(
 	queueName string, topic destination.Destination, o *SubscribeOptions, membership topicMembership,
 ) queueBinding {
-	topicPolicy := s.b.cfg.Policies.Lookup(destination.Topic, topic.Name)
+	topicPolicy := s.broker.cfg.Policies.Lookup(destination.Topic, topic.Name)
 	q := &backlog{}
-	q.dispatcher = s.b.newMemoryQueue(queueName, topicPolicy, o.ClientRedelivers, q)
+	q.dispatcher = s.broker.newMemoryQueue(queueName, topicPolicy, o.ClientRedelivers, q)
 	client := cmp.Or(s.user.ClientID, s.clientName, s.address, "a subscriber")
 	subscriber := &topicSubscriber{
 		backlog: q,

@@ -47,7 +47,7 @@ const CopyBytes = 320
 // openTransactions holds the open transactions of one session by name. The session's reader,
 // sessions that joined an XA branch, and timeout timers all use it under its lock.
 type openTransactions struct {
-	s *Session
+	session *Session
 	// memory is the number of bytes charged to the transactions that the session has begun. It is
 	// allocated separately, so that a prepared transaction does not retain a closed session.
 	memory *atomic.Int64
@@ -62,7 +62,7 @@ type openTransactions struct {
 // only in memory, is invisible to other clients, and ends with its session.
 type transaction struct {
 	*messageBatch
-	b                *Broker
+	broker           *Broker
 	number           uint64    // transaction number, unique within the broker and starting at 1
 	branch           xa.Branch // the owner's login and the transaction's name
 	heldAcks         []*ackSet // acknowledged messages; a commit moves them to messageBatch.acks
@@ -87,7 +87,12 @@ type transaction struct {
 // newTransaction returns an empty transaction. Its resources are released when its proposal
 // completes.
 func newTransaction(b *Broker, sessionMemory *atomic.Int64) *transaction {
-	t := &transaction{messageBatch: newBatch(), b: b, number: b.lastTransaction.Add(1), sessionMemory: sessionMemory}
+	t := &transaction{
+		messageBatch:  newBatch(),
+		broker:        b,
+		number:        b.lastTransaction.Add(1),
+		sessionMemory: sessionMemory,
+	}
 	t.Attach(proposal.ResourceFunc(t.releaseHeld))
 	return t
 }
@@ -103,8 +108,8 @@ func (t *transaction) releaseHeld(o Outcome) {
 	}
 	t.countRangeAcks()
 	for _, set := range t.heldAcks {
-		if !set.d.isStored() {
-			set.d.Update(func(q *queue.Queue) {
+		if !set.dispatcher.isStored() {
+			set.dispatcher.Update(func(q *queue.Queue) {
 				list, _ := q.AckHeld(t.number, set.list)
 				q.Done(list)
 			})
@@ -116,7 +121,7 @@ func (t *transaction) releaseHeld(o Outcome) {
 // requeueNacks returns the messages that the transaction has nacked to their queues.
 func (t *transaction) requeueNacks() {
 	for _, set := range t.nacks {
-		set.d.Update(func(q *queue.Queue) { q.RequeueHeld(t.number, set.list, t.b.cfg.Now()) })
+		set.dispatcher.Update(func(q *queue.Queue) { q.RequeueHeld(t.number, set.list, t.broker.cfg.Now()) })
 	}
 	t.nacks = nil
 }
@@ -126,7 +131,7 @@ func (t *transaction) requeueNacks() {
 func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Message) ([]*queue.Message, int)) error {
 	lost := 0
 	for _, set := range t.heldAcks {
-		set.d.Update(func(q *queue.Queue) {
+		set.dispatcher.Update(func(q *queue.Queue) {
 			confirmed, missing := confirm(q, t.number, set.list)
 			set.list = confirmed
 			lost += missing
@@ -157,7 +162,7 @@ func (o *openTransactions) beginTransaction(name string, isXA bool) error {
 		return err
 	}
 
-	t := newTransaction(o.s.b, o.memory)
+	t := newTransaction(o.session.broker, o.memory)
 	t.overhead = transactionBytes + len(name)
 	if err := t.charge(t.overhead, consumerAllowance); err != nil {
 		o.beginRefused = true
@@ -165,16 +170,16 @@ func (o *openTransactions) beginTransaction(name string, isXA bool) error {
 	}
 	t.isXA = isXA
 	name = strings.Clone(name) // the name may be part of a larger string
-	t.branch = xa.Branch{Login: o.s.user.Login, Name: name}
+	t.branch = xa.Branch{Login: o.session.user.Login, Name: name}
 	if isXA {
-		_, alreadyOpen := o.s.b.branches.LoadOrStore(t.branch, o)
+		_, alreadyOpen := o.session.broker.branches.LoadOrStore(t.branch, o)
 		if alreadyOpen { // another session has just opened this branch
 			t.End(proposal.Canceled)
 			return nil
 		}
 	}
 
-	if timeout := o.s.b.cfg.TransactionTimeout; timeout != NoTimeout {
+	if timeout := o.session.broker.cfg.TransactionTimeout; timeout != NoTimeout {
 		t.timer = time.AfterFunc(timeout, func() { o.expireTransaction(t) })
 	}
 	if o.byName == nil {
@@ -192,7 +197,7 @@ func (o *openTransactions) admitLocked(name string) error {
 		return fmt.Errorf("%w: the transaction ID is empty", ErrTransaction)
 	case o.byName[name] != nil:
 		return fmt.Errorf("%w: %q is already open", ErrTransaction, name)
-	case len(o.byName) >= o.s.b.cfg.Transactions:
+	case len(o.byName) >= o.session.broker.cfg.Transactions:
 		o.beginRefused = true
 		return limit.Errorf("--max-transactions", "%w: this connection already has the maximum of %d open transactions",
 			ErrTransaction, len(o.byName))
@@ -269,7 +274,7 @@ func (o *openTransactions) takeTransaction(name string) (*transaction, error) {
 		return nil, fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
 	table.removeLocked(t)
-	t.ending = ending{ended: true, by: o.s}
+	t.ending = ending{ended: true, by: o.session}
 	return t, nil
 }
 
@@ -289,7 +294,7 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 		t.End(proposal.Canceled)
 		return nil, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, err)
 	}
-	if err := o.s.Flush(); err != nil {
+	if err := o.session.Flush(); err != nil {
 		t.End(proposal.Abandoned)
 		return nil, err
 	}
@@ -301,18 +306,18 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 // message covers its first copy.
 func (t *transaction) checkSubscriberCopies() error {
 	size := int64(t.memory)
-	maxSize := t.b.cfg.TransactionBytes
-	possibleCopies := int64(len(t.published)) * t.b.subscriptions.Load()
+	maxSize := t.broker.cfg.TransactionBytes
+	possibleCopies := int64(len(t.published)) * t.broker.subscriptions.Load()
 	worstCaseSize := size + possibleCopies*CopyBytes
 	if worstCaseSize <= maxSize { // the exact count is not needed
 		return nil
 	}
 	for i := range t.published {
-		copies := t.b.countReceivingSubscribers(&t.published[i])
+		copies := t.broker.countReceivingSubscribers(&t.published[i])
 		furtherCopies := max(copies-1, 0)
 		size += furtherCopies * CopyBytes
 		if size > maxSize {
-			return t.b.transactionTooLarge(size)
+			return t.broker.transactionTooLarge(size)
 		}
 	}
 	return nil
@@ -378,7 +383,8 @@ func (s *Session) sendInTransaction(name string, m record.Message) error {
 
 		err := r.addTo(t.messageBatch, m, noSizeHint)
 		if sizeBefore > 0 && errors.Is(err, record.ErrTooLarge) { // the log batch is full
-			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)", s.b.cfg.TransactionBytes)
+			return limit.Errorf("--max-transaction-size", "the transaction is too large (limit %d bytes)",
+				s.broker.cfg.TransactionBytes)
 		}
 		if err != nil {
 			return err
@@ -439,8 +445,8 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 // reserveMemory charges n more bytes to the transaction. It fails if that exceeds a limit. See charge
 // for the allowance.
 func (t *transaction) reserveMemory(n int, allowance int64) error {
-	if int64(t.memory+n) > t.b.cfg.TransactionBytes {
-		return t.b.transactionTooLarge(int64(t.memory + n))
+	if int64(t.memory+n) > t.broker.cfg.TransactionBytes {
+		return t.broker.transactionTooLarge(int64(t.memory + n))
 	}
 	err := t.charge(n, allowance)
 	if err == nil {
@@ -453,7 +459,7 @@ func (t *transaction) reserveMemory(n int, allowance int64) error {
 // transactions of the session stay within the allowance.
 func (t *transaction) charge(n int, allowance int64) error {
 	total, inSession := t.addUsage(n)
-	budget := t.b.cfg.TransactionMemory
+	budget := t.broker.cfg.TransactionMemory
 	if total <= budget || inSession <= allowance {
 		return nil
 	}
@@ -465,7 +471,7 @@ func (t *transaction) charge(n int, allowance int64) error {
 // addUsage adds n bytes, which may be negative, without a check. It returns the memory of all
 // transactions, and of those of the session.
 func (t *transaction) addUsage(n int) (total, inSession int64) {
-	return t.b.inTransaction.Add(int64(n)), t.sessionMemory.Add(int64(n))
+	return t.broker.inTransaction.Add(int64(n)), t.sessionMemory.Add(int64(n))
 }
 
 // hasFailed reports whether the broker has rolled t back; see markFailed.
@@ -510,7 +516,7 @@ const expiryGrace = time.Minute
 // expireTransaction rolls back a transaction that has timed out and requeues its messages. It runs again
 // after expiryGrace. See JMS.OnExpiry for when it notifies the client.
 func (o *openTransactions) expireTransaction(t *transaction) {
-	hasConsumers, _ := o.s.hasAckingConsumers()
+	hasConsumers, _ := o.session.hasAckingConsumers()
 	o.Lock()
 	defer o.Unlock()
 	if o.byName[t.branch.Name] != t { // the transaction has ended
@@ -520,11 +526,11 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 	notify := hasConsumers // applies to a transaction that was rolled back earlier
 	if !t.hasFailed() {
 		notify = t.hasSettlements()
-		t.failWithTimeout(&o.s.b.cfg)
+		t.failWithTimeout(&o.session.broker.cfg)
 		t.timer.Reset(expiryGrace)
 	}
-	if notify && o.s.onExpiry != nil {
-		o.s.onExpiry(t.refused)
+	if notify && o.session.onExpiry != nil {
+		o.session.onExpiry(t.refused)
 	}
 }
 
@@ -564,8 +570,8 @@ func (o *openTransactions) lockOwner(name string) (*openTransactions, *transacti
 	table := o
 	table.Lock()
 	if table.byName[name] == nil {
-		branch := xa.Branch{Login: o.s.user.Login, Name: name}
-		if other, ok := o.s.b.branches.Load(branch); ok {
+		branch := xa.Branch{Login: o.session.user.Login, Name: name}
+		if other, ok := o.session.broker.branches.Load(branch); ok {
 			table.Unlock()
 			table = other.(*openTransactions)
 			table.Lock()
@@ -577,7 +583,7 @@ func (o *openTransactions) lockOwner(name string) (*openTransactions, *transacti
 // removeLocked removes t from the table. The caller holds the table's lock.
 func (o *openTransactions) removeLocked(t *transaction) {
 	delete(o.byName, t.branch.Name)
-	o.s.b.branches.CompareAndDelete(t.branch, o)
+	o.session.broker.branches.CompareAndDelete(t.branch, o)
 	if t.timer != nil {
 		t.timer.Stop()
 	}

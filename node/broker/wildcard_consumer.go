@@ -16,9 +16,9 @@ import (
 // wildcards matches queues with wildcard subscriptions. That work grows with the number of queues and
 // subscriptions. It therefore never runs on the applier's goroutine, or under the lock of the queue table.
 type wildcards struct {
-	b     *Broker
-	tasks *worklist.List[func()] // work that the applier has passed to runTasks
-	count atomic.Int64           // number of subscriptions in patterns
+	broker *Broker
+	tasks  *worklist.List[func()] // work that the applier has passed to runTasks
+	count  atomic.Int64           // number of subscriptions in patterns
 	// surcharge is what the wildcard consumers count against Config.Consumers beyond one each.
 	surcharge atomic.Int64
 
@@ -34,7 +34,7 @@ type wildcards struct {
 
 func newWildcards(b *Broker) *wildcards {
 	return &wildcards{
-		b:         b,
+		broker:    b,
 		tasks:     worklist.New[func()](),
 		bySession: map[*Session]map[*composite]struct{}{},
 	}
@@ -42,11 +42,11 @@ func newWildcards(b *Broker) *wildcards {
 
 // runTasks attaches wildcard consumers to the queues that messages have created, until the term ends.
 func (w *wildcards) runTasks() {
-	w.tasks.Run(w.b.term.Context(), proposal.BackgroundRecords, func(tasks []func()) bool {
+	w.tasks.Run(w.broker.term.Context(), proposal.BackgroundRecords, func(tasks []func()) bool {
 		for _, task := range tasks {
 			task()
 		}
-		return !w.b.term.Ended()
+		return !w.broker.term.Ended()
 	})
 }
 
@@ -62,7 +62,7 @@ func (w *wildcards) whenAttached() <-chan struct{} {
 func (w *wildcards) selectQueues(p queuePattern) (names []string) {
 	w.searching.Lock()
 	defer w.searching.Unlock()
-	for name, exists := range w.b.queues.takeChanges() {
+	for name, exists := range w.broker.queues.takeChanges() {
 		if exists {
 			w.names.Add(name, name)
 		} else {
@@ -96,7 +96,7 @@ func (w *wildcards) subscribe(consumer *composite) {
 
 	for _, p := range consumer.patterns {
 		for _, name := range w.selectQueues(p) {
-			if d := w.b.queues.find(name); d != nil {
+			if d := w.broker.queues.find(name); d != nil {
 				d.attachWildcards() // the older subscriptions come first
 				w.attach(consumer, d)
 			}
@@ -140,7 +140,7 @@ func (w *wildcards) hasConsumer(name string) bool {
 // consumers apply to its first message. The caller holds no lock.
 func (d *storedQueue) attachWildcards() {
 	d.wildcardsOnce.Do(func() {
-		w := d.b.wildcards
+		w := d.broker.wildcards
 		held := false
 		d.View(func(*queue.Queue) { held = d.held })
 		if !held {
@@ -185,7 +185,7 @@ func wildcardWeight(o *SubscribeOptions) int64 {
 
 // countConsumer counts a consumer that was added to a queue (delta is 1) or removed from it (delta is -1).
 func (p *queueConsumer) countConsumer(delta int64) {
-	b := p.sub.b
+	b := p.sub.broker
 	b.subscriptions.Add(delta)
 	if p.wildcard {
 		weight := wildcardWeight(p.sub.options)
@@ -196,12 +196,12 @@ func (p *queueConsumer) countConsumer(delta int64) {
 }
 
 // usage returns what all consumers count against Config.Consumers.
-func (w *wildcards) usage() int64 { return w.b.subscriptions.Load() + w.surcharge.Load() }
+func (w *wildcards) usage() int64 { return w.broker.subscriptions.Load() + w.surcharge.Load() }
 
 // usageMax returns the usage up to which wildcards get consumers. The last tenth of Config.Consumers is
 // reserved for consumers that name their destination.
 func (w *wildcards) usageMax() int64 {
-	all := int64(w.b.cfg.Consumers)
+	all := int64(w.broker.cfg.Consumers)
 	reservedForNamed := all / 10
 	return all - reservedForNamed
 }
@@ -210,9 +210,9 @@ func (w *wildcards) usageMax() int64 {
 // pattern counts wildcardWeight for each queue that it matches, and every other destination counts once. A
 // subscription with a queue pattern has the lower limit usageMax.
 func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
-	w := s.b.wildcards
+	w := s.broker.wildcards
 	usage := w.usage()
-	maximum := int64(s.b.cfg.Consumers)
+	maximum := int64(s.broker.cfg.Consumers)
 	scope := "" // explains the lower limit in the error
 	for _, d := range o.From {
 		isQueuePattern := d.Kind == destination.Queue && d.Pattern
@@ -222,7 +222,7 @@ func (s *Session) checkConsumerLimit(o *SubscribeOptions) error {
 		}
 		maximum = w.usageMax()
 		scope = " for wildcard consumers, which count once per queue"
-		if s.joinsGroup(d) && s.b.queues.find(d.Name) == nil {
+		if s.joinsGroup(d) && s.broker.queues.find(d.Name) == nil {
 			usage++ // the subscription creates a wildcard queue
 		}
 		if usage <= maximum { // skip the search if the limit is already exceeded
@@ -276,7 +276,7 @@ func (w *wildcards) evict(s *Session) {
 		"too many consumers (limit %d for wildcard consumers, which count once per queue); "+
 			"this connection has the most (%d); use fewer or narrower wildcards",
 		w.usageMax(), s.wildcardUsage.Load())
-	w.b.LogLimit(fmt.Sprintf("%.64s", s.address), err)
+	w.broker.LogLimit(fmt.Sprintf("%.64s", s.address), err)
 	s.client.Evict(err.Error())
 
 	var subscriptions []*composite
@@ -290,7 +290,7 @@ func (w *wildcards) evict(s *Session) {
 		for _, part := range consumer.Parts() {
 			p := part.(*queueConsumer)
 			if p.wildcard {
-				p.removeIf(func() bool { return p.c.Delivered() == 0 })
+				p.removeIf(func() bool { return p.consumer.Delivered() == 0 })
 			}
 		}
 	}
@@ -300,11 +300,11 @@ func (w *wildcards) evict(s *Session) {
 // the queue's lock.
 func (p *queueConsumer) removeIf(condition func() bool) {
 	removed := false
-	p.d.Update(func(q *queue.Queue) {
-		removed = condition() && q.Remove(&p.c, queue.Left, queue.All, p.sub.b.cfg.Now())
+	p.dispatcher.Update(func(q *queue.Queue) {
+		removed = condition() && q.Remove(&p.consumer, queue.Left, queue.All, p.sub.broker.cfg.Now())
 	})
 	if removed {
 		p.countConsumer(-1)
-		p.of.Remove(p.d.queue)
+		p.composite.Remove(p.dispatcher.queue)
 	}
 }

@@ -92,7 +92,7 @@ type Watcher struct {
 
 // A cursor is the position of a watcher in one history.
 type cursor struct {
-	h       *history
+	history *history
 	watcher atomic.Pointer[Watcher] // nil after the watcher has stopped
 	start   uint64                  // number of the last event before the watcher started
 	read    atomic.Uint64           // number of the last event that the watcher has read
@@ -141,7 +141,7 @@ func (w *Watcher) Start() {
 	defer w.mu.Unlock()
 	for _, kind := range w.kinds {
 		h := &v.dir.byKind[kind]
-		c := &cursor{h: h, identity: v.identity.Load()}
+		c := &cursor{history: h, identity: v.identity.Load()}
 		c.watcher.Store(w)
 		w.cursors = append(w.cursors, c)
 		h.mu.Lock()
@@ -174,7 +174,7 @@ func (w *Watcher) closeCursors() {
 	isClosed := func(c *cursor) bool { return c.watcher.Load() == nil }
 	for _, c := range w.cursors {
 		c.watcher.Store(nil)
-		h := c.h
+		h := c.history
 		h.mu.Lock()
 		h.stopped++
 		// Copy the lists only when more than half of their cursors are closed.
@@ -208,7 +208,7 @@ func (w *Watcher) HasUnread() bool {
 		if c.needsRepeat(current) {
 			return true
 		}
-		unread := c.h.eventsAfter(c.read.Load())
+		unread := c.history.eventsAfter(c.read.Load())
 		return len(unread) > 0
 	})
 }
@@ -248,7 +248,7 @@ func (h *history) eventsAfter(number uint64) []event {
 func (c *cursor) passed() uint64 { return max(c.start, c.read.Load()) }
 
 // hasOverflowed reports whether the history has discarded a removal that the watcher has not read.
-func (c *cursor) hasOverflowed() bool { return c.h.lost.Load() > c.passed() }
+func (c *cursor) hasOverflowed() bool { return c.history.lost.Load() > c.passed() }
 
 // needsRepeat reports whether the permissions have changed, and the cursor has not yet repeated its events
 // for the current identity.
@@ -272,7 +272,7 @@ func (c *cursor) next(current *identity) (advisory.Event, bool) {
 		}
 		c.previous = nil // the repetition is complete
 	}
-	events := c.h.eventsAfter(c.read.Load())
+	events := c.history.eventsAfter(c.read.Load())
 	if c.hasOverflowed() { // the events have a gap
 		return advisory.Event{}, false
 	}
@@ -299,7 +299,7 @@ func (id *identity) isToldOf(x event) bool {
 // c.identity may see. It returns nil if there is none.
 func (c *cursor) nextNewlyVisible() *entry {
 	read := c.read.Load()
-	for _, x := range c.h.eventsAfter(c.repeated) {
+	for _, x := range c.history.eventsAfter(c.repeated) {
 		if x.number > read {
 			break
 		}

@@ -192,15 +192,15 @@ func (a *Admin) moveOne(op *bulkOperation, to string, ref messageRef, e index.En
 		}
 	}
 
-	resourcesBefore := op.p.Resources()
-	err = a.router.ReserveQueue(op.p, to)
+	resourcesBefore := op.batch.Resources()
+	err = a.router.ReserveQueue(op.batch, to)
 	if err != nil {
 		op.skipMessage(err.Error())
 		return nil
 	}
 	removed, ok := op.withdrawMessage(ref, e)
 	if !ok {
-		op.p.ReleaseSince(resourcesBefore) // cancels ReserveQueue
+		op.batch.ReleaseSince(resourcesBefore) // cancels ReserveQueue
 		return nil
 	}
 

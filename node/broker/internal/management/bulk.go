@@ -23,7 +23,7 @@ import (
 type bulkOperation struct {
 	admin   *Admin
 	name    string
-	p       *proposal.Proposal
+	batch   *proposal.Proposal
 	acks    map[uint8][]record.Sequence
 	count   int
 	group   message.CopyGroup // moved copies of one message that are not in p yet
@@ -32,7 +32,7 @@ type bulkOperation struct {
 }
 
 func (a *Admin) newBulkOperation(queue string) *bulkOperation {
-	return &bulkOperation{admin: a, name: queue, p: &proposal.Proposal{}, acks: map[uint8][]record.Sequence{}}
+	return &bulkOperation{admin: a, name: queue, batch: &proposal.Proposal{}, acks: map[uint8][]record.Sequence{}}
 }
 
 func (w *bulkOperation) levelName(priority uint8) string {
@@ -75,7 +75,7 @@ func (w *bulkOperation) withdrawMessage(ref messageRef, e index.Entry) (removed 
 // addRemoval adds the removal of a withdrawn message to the batch. The message returns to its queue if the
 // batch is refused.
 func (w *bulkOperation) addRemoval(x removal) {
-	w.p.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
+	w.batch.Attach(proposal.ResourceFunc(func(o proposal.Outcome) {
 		if o.End == proposal.Refused {
 			x.undo()
 		}
@@ -117,7 +117,7 @@ func (w *bulkOperation) flushMoves() {
 	for i, x := range w.sources {
 		from[i] = storage.Key{Level: w.levelName(x.priority), Sequence: x.seq}
 	}
-	err := w.admin.router.AddMoved(w.p, &w.group, from)
+	err := w.admin.router.AddMoved(w.batch, &w.group, from)
 	if err != nil {
 		w.cancelMoves(err)
 		return
@@ -144,7 +144,7 @@ func (w *bulkOperation) cancelMoves(cause error) {
 }
 
 func (w *bulkOperation) isFull() bool {
-	return w.count+len(w.sources) >= bulkRecords || w.p.Size() >= bulkBytes
+	return w.count+len(w.sources) >= bulkRecords || w.batch.Size() >= bulkBytes
 }
 
 // commitBatch commits the collected moves and removals, updates the progress and starts a new batch.
@@ -157,13 +157,13 @@ func (w *bulkOperation) commitBatch(ctx context.Context) error {
 		ack := record.Ack{Queue: w.levelName(priority), Sequences: seqs}
 		const recordBytes, sequenceBytes = 64, 6 // estimates
 		sizeHint := recordBytes + sequenceBytes*w.count
-		w.p.Add(record.TypeAck, ack.AppendTo, sizeHint)
+		w.batch.Add(record.TypeAck, ack.AppendTo, sizeHint)
 	}
-	o := w.admin.term.Commit(ctx, w.p)
+	o := w.admin.term.Commit(ctx, w.batch)
 	if o.End == proposal.Committed {
 		w.Done += uint64(w.count)
 	}
-	w.p = &proposal.Proposal{}
+	w.batch = &proposal.Proposal{}
 	w.count = 0
 	clear(w.acks)
 	return o.Err()

@@ -43,7 +43,7 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 
 // Add attaches a consumer to the queue. It receives nothing until Unblock.
 func (q *Queue) Add(c *Consumer) {
-	c.q = q
+	c.queue = q
 	c.attached = true
 	q.consumers = insertByPriority(q.consumers, c)
 	if c.Selective {

@@ -49,7 +49,7 @@ type Consumer struct {
 	Options
 	Data any // arbitrary value for the caller
 
-	q        *Queue
+	queue    *Queue
 	attached bool // the consumer is attached to the queue
 
 	// unacked lists deliveries in tag order. A slot without a message was already acked or
@@ -80,8 +80,8 @@ type consumerStats struct {
 }
 
 type slot struct {
-	tag uint64
-	m   *Message
+	tag     uint64
+	message *Message
 }
 
 // Ref identifies a delivery by its tag.
@@ -134,7 +134,7 @@ func (how Settlement) isRepeat(m *Message) bool {
 // Has reports whether a delivery is unacknowledged. That includes a delivery that a transaction holds.
 func (c *Consumer) Has(tag uint64) bool {
 	i, found := c.searchTag(tag)
-	return found && c.unacked[i].m != nil
+	return found && c.unacked[i].message != nil
 }
 
 // AwaitsAck reports whether a delivery is unacknowledged and not held by a transaction.
@@ -145,7 +145,7 @@ func (c *Consumer) AwaitsAck(tag uint64) bool {
 
 // awaitsAck reports whether the slot has a message that no transaction holds.
 func (s slot) awaitsAck() bool {
-	return s.m != nil && s.m.state == awaitingAck
+	return s.message != nil && s.message.state == awaitingAck
 }
 
 // Unacked returns the number of unacknowledged messages, including those that transactions hold.
@@ -165,8 +165,8 @@ func (c *Consumer) Delivered() uint64 { return c.stats.delivered.Load() }
 
 // publishUnacked updates the results of Unacked. The first slot, if there is one, must have a message.
 func (c *Consumer) publishUnacked() {
-	if len(c.unacked) > 0 && c.unacked[0].m.since != c.stats.since.Load() {
-		c.stats.since.Store(c.unacked[0].m.since)
+	if len(c.unacked) > 0 && c.unacked[0].message.since != c.stats.since.Load() {
+		c.stats.since.Store(c.unacked[0].message.since)
 	}
 	c.stats.unacked.Store(int64(c.awaitingAck + c.held))
 }
@@ -199,7 +199,7 @@ func (c *Consumer) findSlot(ref Ref) int {
 	if !found {
 		return -1
 	}
-	m := c.unacked[i].m
+	m := c.unacked[i].message
 	if m == nil {
 		return -1
 	}
@@ -219,7 +219,7 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 	if i < 0 {
 		return 0, 0, ErrUnknown
 	}
-	m := c.unacked[i].m
+	m := c.unacked[i].message
 	if !how.appliesTo(m) && !how.isRepeat(m) {
 		return 0, 0, ErrUnknown
 	}
@@ -252,7 +252,7 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 	list := make([]*Message, 0, min(to-from, c.awaitingAck+c.held))
 	wereAwaiting := 0
 	for i := from; i < to; i++ {
-		m := c.unacked[i].m
+		m := c.unacked[i].message
 		if m == nil || !how.appliesTo(m) {
 			continue
 		}
@@ -265,7 +265,7 @@ func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 			c.held--
 		}
 		if !how.isTransactional() {
-			c.unacked[i].m = nil
+			c.unacked[i].message = nil
 			continue
 		}
 
@@ -296,7 +296,7 @@ func (c *Consumer) reduceAwaitingAck(n int) {
 // only when they are the majority.
 func (c *Consumer) dropEmptySlots() {
 	first := 0
-	for first < len(c.unacked) && c.unacked[first].m == nil {
+	for first < len(c.unacked) && c.unacked[first].message == nil {
 		first++
 	}
 	c.unacked = c.unacked[first:]
@@ -307,17 +307,17 @@ func (c *Consumer) dropEmptySlots() {
 	const spareSlots = 64
 	isMostlyEmpty := len(c.unacked) > 2*live+spareSlots
 	if isMostlyEmpty {
-		c.unacked = slices.DeleteFunc(c.unacked, func(s slot) bool { return s.m == nil })
+		c.unacked = slices.DeleteFunc(c.unacked, func(s slot) bool { return s.message == nil })
 	}
 }
 
 // removeDelivery removes m from the unacknowledged deliveries, if it is there. It does not change m.
 func (c *Consumer) removeDelivery(m *Message) {
 	i, found := c.searchTag(m.tag)
-	if !found || c.unacked[i].m != m {
+	if !found || c.unacked[i].message != m {
 		return
 	}
-	c.unacked[i].m = nil
+	c.unacked[i].message = nil
 	if m.state == awaitingAck {
 		c.reduceAwaitingAck(1)
 	} else {
@@ -356,18 +356,18 @@ func (c *Consumer) updateCredit() {
 	case c.Selective:
 		c.wake()
 	case hasCredit:
-		c.q.withCredit++
+		c.queue.withCredit++
 	default:
-		c.q.withCredit--
+		c.queue.withCredit--
 	}
 }
 
 // canTakeMessage reports whether the state of the consumer and of its queue allows a delivery.
 func (c *Consumer) canTakeMessage() bool {
-	if !c.attached || !c.ready || c.q.paused {
+	if !c.attached || !c.ready || c.queue.paused {
 		return false
 	}
-	if c.q.exclusive != nil && c.q.exclusive != c {
+	if c.queue.exclusive != nil && c.queue.exclusive != c {
 		return false
 	}
 	return c.freePrefetch() > 0 && c.acking < c.AckWindow

@@ -172,7 +172,7 @@ func (q *Queue) addGroup(id groupID, owner *Consumer) *group {
 // transactions. It never has credit.
 func (q *Queue) ensurePlaceholder() *Consumer {
 	if q.placeholder == nil {
-		q.placeholder = &Consumer{q: q}
+		q.placeholder = &Consumer{queue: q}
 	}
 	return q.placeholder
 }

@@ -50,9 +50,9 @@ func (c *Consumer) wake() {
 	if c.cursor.listed || !c.hasCredit || !c.attached {
 		return
 	}
-	list := &c.q.cheap
+	list := &c.queue.cheap
 	if c.cursor.costly {
-		list = &c.q.costly
+		list = &c.queue.costly
 	}
 	*list = append(*list, c)
 	c.cursor.listed = true
@@ -167,12 +167,12 @@ func (c *Consumer) hasUnexamined() bool { return c.unexaminedLevel() != nil }
 // unexaminedLevel returns the highest priority level that may have a message for c, or nil. It
 // moves the cursor past the messages that the consumer's index excludes.
 func (c *Consumer) unexaminedLevel() *level {
-	for _, l := range c.q.levels {
+	for _, l := range c.queue.levels {
 		cursor := c.cursor.forLevel(l)
 		if len(cursor.requeued) > 0 {
 			return l
 		}
-		isScanning := c == c.q.examining
+		isScanning := c == c.queue.examining
 		if c.cursor.index != nil && !isScanning {
 			hasMatch := c.seekIndexedMatch(l, cursor)
 			if hasMatch {

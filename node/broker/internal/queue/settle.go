@@ -231,8 +231,8 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 	c.publishUnacked()
 	q.detachConsumer(c, now)
 	for _, s := range inTransactions {
-		if s.m != nil && s.m.counted {
-			q.blockGroup(s.m)
+		if s.message != nil && s.message.counted {
+			q.blockGroup(s.message)
 		}
 	}
 
