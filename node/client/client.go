@@ -133,14 +133,15 @@ func (c *Client) runSessions() {
 				return
 			}
 		}
-		s = c.runSession(s)
+		successor := c.runSession(s) // nil unless a probe has already connected to another node
 		if c.ctx.Err() != nil {
-			if s != nil {
-				s.discardUnstarted()
+			if successor != nil {
+				successor.discardUnstarted()
 			}
 			c.markStopped(ErrClosed)
 			return
 		}
+		s = successor
 	}
 }
 

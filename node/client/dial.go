@@ -164,11 +164,13 @@ func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Dura
 	ctx, cancel = context.WithDeadline(ctx, began.Add(timeout))
 	defer cancel()
 	defer func() {
-		if err != nil {
-			raw.Close()
-			if ctx.Err() == context.DeadlineExceeded && !errors.Is(err, ErrRefused) {
-				err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
-			}
+		if err == nil {
+			return
+		}
+		raw.Close()
+		timedOut := ctx.Err() == context.DeadlineExceeded
+		if timedOut && !errors.Is(err, ErrRefused) {
+			err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
 		}
 	}()
 	stopCloseOnCancel := context.AfterFunc(ctx, func() { raw.Close() })
@@ -219,13 +221,15 @@ func (c *Client) checkConnectResponse(f *stomp.Frame, err error) error {
 func (c *Client) handshakeTLS(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
 	tlsConn := resolver.TLSClient(raw, address, c.cfg.TLS)
 	err := tlsConn.HandshakeContext(ctx)
+	if err == nil {
+		return tlsConn, nil
+	}
 	if _, isPlaintext := errors.AsType[tls.RecordHeaderError](err); isPlaintext {
 		err = errors.New("the broker does not use TLS on this port; use a stomp:// address")
 	}
-	if err == nil || ctx.Err() != nil || errors.Is(err, io.EOF) {
-		return tlsConn, err
-	}
-	if opErr, ok := errors.AsType[*net.OpError](err); ok && opErr.Op != remoteError {
+	opErr, isOpError := errors.AsType[*net.OpError](err)
+	socketFailed := isOpError && opErr.Op != remoteError // remoteError marks a TLS alert from the broker
+	if socketFailed || ctx.Err() != nil || errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUntrusted, err) // a certificate error is permanent

@@ -49,7 +49,8 @@ func (c *Client) findLeader() (*session, error) {
 func (c *Client) awaitNewAddress(ctx context.Context, known []string) {
 	for wait := discoverFirst; sleep.For(ctx, wait); wait = min(2*wait, discoverMax) {
 		found := c.cfg.Discover(ctx)
-		if slices.ContainsFunc(found, func(a string) bool { return !slices.Contains(known, a) }) {
+		hasNewAddress := slices.ContainsFunc(found, func(a string) bool { return !slices.Contains(known, a) })
+		if hasNewAddress {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.discovered = slices.DeleteFunc(found, func(a string) bool { return slices.Contains(c.cfg.Addresses, a) })

@@ -83,9 +83,10 @@ func splitURI(s string) (list, options string, err error) {
 		if after != "" && after[0] != '?' {
 			return "", "", fmt.Errorf("%w: unexpected text %q after failover:(...)", ErrURI, after)
 		}
-		list = inner
-		options = strings.TrimPrefix(after, "?")
-	} else if failover || strings.Contains(list, "://") {
+		return inner, strings.TrimPrefix(after, "?"), nil
+	}
+	mayHaveOptions := failover || strings.Contains(list, "://")
+	if mayHaveOptions {
 		list, options, _ = strings.Cut(list, "?")
 	}
 	return list, options, nil
@@ -94,25 +95,18 @@ func splitURI(s string) (list, options string, err error) {
 // addAddress parses one element of an address list and adds it to c.Addresses. It also sets c.Secure
 // from the scheme, and the credentials if the element has any.
 func (c *Config) addAddress(s string) error {
-	// An address without a scheme uses the scheme of the previous address.
-	address := s
-	secure := !strings.Contains(s, "://") && c.Secure
-	if rest, ok := cutScheme(s, "tcp://"); ok {
-		s = "stomp://" + rest
-	}
-	for _, scheme := range []string{"stomp+ssl://", "ssl://"} {
-		if rest, ok := cutScheme(s, scheme); ok {
-			s = "stomp://" + rest
-			secure = true
-		}
+	address, secure := normalizeScheme(s)
+	hasScheme := strings.Contains(address, "://")
+	if !hasScheme {
+		secure = c.Secure // use the scheme of the previous address
 	}
 	if secure != c.Secure && len(c.Addresses) > 0 {
 		return fmt.Errorf("%w: the list mixes TLS and plain addresses; use the same scheme for all of them", ErrURI)
 	}
 	c.Secure = secure
 
-	if strings.Contains(s, "://") {
-		u, err := parseAddressURL(s)
+	if hasScheme {
+		u, err := parseAddressURL(address)
 		if err != nil {
 			return err
 		}
@@ -134,12 +128,14 @@ func (c *Config) addAddress(s string) error {
 // parseAddressURL parses stomp://HOST:PORT with optional credentials. Errors wrap [ErrURI].
 func parseAddressURL(s string) (*url.URL, error) {
 	u, err := url.Parse(s)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrURI, err)
-	case u.Scheme != "stomp":
+	}
+	if u.Scheme != "stomp" {
 		return nil, fmt.Errorf("%w: unsupported scheme %q; use stomp:// or stomp+ssl://", ErrURI, u.Scheme)
-	case u.Path != "" && u.Path != "/", u.RawQuery != "", u.Fragment != "":
+	}
+	hasPath := u.Path != "" && u.Path != "/"
+	if hasPath || u.RawQuery != "" || u.Fragment != "" {
 		return nil, fmt.Errorf("%w: %q must contain only a host and a port; put options after the closing parenthesis", ErrURI, s)
 	}
 	return u, nil
@@ -154,6 +150,20 @@ func checkAddress(address string) error {
 		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, address)
 	}
 	return nil
+}
+
+// normalizeScheme replaces the scheme tcp, ssl or stomp+ssl with stomp, and reports whether the original
+// scheme uses TLS. It returns any other address unchanged.
+func normalizeScheme(address string) (normalized string, secure bool) {
+	if rest, ok := cutScheme(address, "tcp://"); ok {
+		return "stomp://" + rest, false
+	}
+	for _, scheme := range []string{"stomp+ssl://", "ssl://"} {
+		if rest, ok := cutScheme(address, scheme); ok {
+			return "stomp://" + rest, true
+		}
+	}
+	return address, false
 }
 
 // cutScheme is like [strings.CutPrefix], but ignores case.
@@ -202,9 +212,9 @@ func (c *Config) parseOption(name, value string) error {
 		if err != nil || n == 0 || n < -1 {
 			return fmt.Errorf("%w: maxReconnectAttempts is %s, but must be -1 (no limit) or at least 1", ErrURI, value)
 		}
-		c.MaxReconnectAttempts = max(0, n)
+		c.MaxReconnectAttempts = max(0, n) // in a Config, 0 means no limit
 		return nil
-	case "randomize":
+	case "randomize": // has no effect, because all addresses are dialed concurrently
 		if _, err := strconv.ParseBool(value); err != nil {
 			return fmt.Errorf("%w: randomize is %s, but must be true or false", ErrURI, value)
 		}

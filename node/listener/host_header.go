@@ -13,7 +13,8 @@ import (
 func CanRebind(hostHeader string, trusted ...string) bool {
 	name := hostName(hostHeader)
 	_, err := netip.ParseAddr(name)
-	if err == nil || hostHeader == "" || name == "localhost" {
+	isIP := err == nil
+	if isIP || hostHeader == "" || name == "localhost" {
 		return false
 	}
 	for _, address := range trusted {

@@ -181,13 +181,15 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 // change has skipped and excludes those that it repeats.
 func (c Cron) earliestWallClock(from, zoneStart time.Time) time.Time {
 	earliest := wallClock(from)
-	if c.fixedTime && !zoneStart.IsZero() {
-		// resumed is the wall-clock time just before the UTC offset changed. Occurrences before
-		// it have already fired.
-		resumed := zoneStart.UTC().Add(utcOffset(zoneStart.Add(-time.Second)))
-		if from.Equal(zoneStart) || resumed.After(earliest) {
-			earliest = resumed
-		}
+	if !c.fixedTime || zoneStart.IsZero() {
+		return earliest
+	}
+	// changeTime is the wall-clock time of the change in the old offset. Earlier occurrences have already fired.
+	oldOffset := utcOffset(zoneStart.Add(-time.Second))
+	changeTime := zoneStart.UTC().Add(oldOffset)
+	inRepeatedPeriod := changeTime.After(earliest)
+	if from.Equal(zoneStart) || inRepeatedPeriod {
+		return changeTime
 	}
 	return earliest
 }

@@ -119,27 +119,35 @@ const missedCronMax = 10_000
 
 // Missed returns the number of further occurrences that have become due since the given due time. For a
 // cron expression the result is at most 10,000.
-func (p *Plan) Missed(due, now time.Time) (n int64) {
+func (p *Plan) Missed(due, now time.Time) int64 {
 	// The last occurrence of a series has Repeat 0, but has been sent before.
 	isPeriodic := p.Period > 0 && (p.Repeat != 0 || p.Sent)
 	switch {
 	case now.Before(due):
 		return 0
 	case p.Cron != "":
-		c, err := ParseCron(p.Cron)
-		if err != nil {
-			return 0
-		}
-		for at := due.In(p.timeZone()); n < missedCronMax; n++ {
-			at, err = c.Next(at)
-			if err != nil || at.After(now) {
-				break
-			}
-		}
+		return p.countCronMatches(due, now)
 	case isPeriodic:
-		n = now.Sub(due).Milliseconds() / p.Period
+		return now.Sub(due).Milliseconds() / p.Period
 	}
-	return n
+	return 0
+}
+
+// countCronMatches counts the times after due and up to now that match p.Cron. It stops at missedCronMax.
+func (p *Plan) countCronMatches(due, now time.Time) (count int64) {
+	cron, err := ParseCron(p.Cron)
+	if err != nil {
+		return 0
+	}
+	at := due.In(p.timeZone())
+	for count < missedCronMax {
+		at, err = cron.Next(at)
+		if err != nil || at.After(now) {
+			break
+		}
+		count++
+	}
+	return count
 }
 
 // Fire advances a plan past its current due time. Missed occurrences are skipped and counted, and do not

@@ -175,7 +175,8 @@ func (p *parser) parseIn(left typedExpr) (expression, []term) {
 // mismatch for an operand of any other type.
 func stringCondition(operand expression, mismatch Value, test func(*evaluation, string) bool) expression {
 	return func(m *evaluation) Value {
-		switch v := operand(m); v.kind {
+		v := operand(m)
+		switch v.kind {
 		case null:
 			return Null
 		case text:
@@ -204,8 +205,9 @@ func (p *parser) parseLikeTest(left typedExpr) expression {
 	escape := rune(-1) // equals no character
 	if p.acceptKeyword("ESCAPE") {
 		at := p.next.at
-		if r := []rune(p.parseString()); len(r) == 1 {
-			escape = r[0]
+		characters := []rune(p.parseString())
+		if len(characters) == 1 {
+			escape = characters[0]
 		} else {
 			p.failAt(at, "expected one character after ESCAPE")
 		}

@@ -129,10 +129,12 @@ func conditionTerms(e typedExpr) []term {
 func unionTerms(a, b []term) []term {
 	both := a[:0]
 	for _, x := range a {
-		if i := slices.IndexFunc(b, func(y term) bool { return y.field == x.field }); i >= 0 {
-			both = append(both, term{x.field, append(x.keys, b[i].keys...)})
-			b = slices.Delete(b, i, i+1) // each term is used once, which bounds the number of keys
+		i := slices.IndexFunc(b, func(y term) bool { return y.field == x.field })
+		if i < 0 {
+			continue
 		}
+		both = append(both, term{field: x.field, keys: append(x.keys, b[i].keys...)})
+		b = slices.Delete(b, i, i+1) // each term is used once, which bounds the number of keys
 	}
 	return both
 }

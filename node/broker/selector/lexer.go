@@ -71,7 +71,11 @@ func (p *parser) failLimit(at int, format string, args ...any) {
 func ignoredPrefix(s string) int {
 	switch {
 	case strings.HasPrefix(s, "--"):
-		return strings.IndexAny(s, "\r\n") + 1 // without a line break, these are two signs
+		lineBreak := strings.IndexAny(s, "\r\n")
+		if lineBreak < 0 {
+			return 0 // without a line break, "--" is two minus signs
+		}
+		return lineBreak + 1
 	case strings.HasPrefix(s, "/*"):
 		if end := strings.Index(s[2:], "*/"); end >= 0 {
 			return end + len("/**/")
@@ -139,7 +143,8 @@ func (p *parser) scanWord() {
 	}
 
 	word := rest[:length]
-	if upper := strings.ToUpper(word); keywords[upper] {
+	upper := strings.ToUpper(word)
+	if keywords[upper] {
 		p.next.class = classKeyword
 		p.next.word = upper
 	} else {

@@ -31,7 +31,8 @@ func parseLike(s string, escape rune) likePattern {
 		case r == '_':
 			pattern = append(pattern, anyOne)
 		case r == '%':
-			if n := len(pattern); n == 0 || pattern[n-1] != anyMany {
+			repeated := len(pattern) > 0 && pattern[len(pattern)-1] == anyMany
+			if !repeated {
 				pattern = append(pattern, anyMany)
 			}
 		default:
@@ -45,11 +46,12 @@ func parseLike(s string, escape rune) likePattern {
 // O(len(l) * len(s)) time and does not allocate. It returns false if the evaluation stops.
 func (l likePattern) matchString(m *evaluation, s string) bool {
 	var patternPos, textPos int
-	// The positions after the last anyMany. A mismatch backtracks to them.
+	// The positions after the last anyMany, or -1 before the first one. A mismatch backtracks to them.
 	retryPatternPos := -1
 	retryTextPos := -1
 	for step := 0; textPos < len(s); step++ {
-		if step%likeChunk == 0 && !m.spend(likeChunk*likeSteps) {
+		startsChunk := step%likeChunk == 0 // the cost of likeChunk iterations is spent in advance
+		if startsChunk && !m.spend(likeChunk*likeSteps) {
 			return false
 		}
 		r, size := utf8.DecodeRuneInString(s[textPos:])

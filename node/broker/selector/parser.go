@@ -205,7 +205,8 @@ func joinConditions(decisive bool, conditions ...expression) expression {
 			if !m.spend(operatorSteps) {
 				return Null
 			}
-			if v := condition(m); v.kind == null {
+			v := condition(m)
+			if v.kind == null {
 				result = Null
 			} else if v.isTrue() == decisive {
 				return v
@@ -307,13 +308,12 @@ func (p *parser) parsePrimary() typedExpr {
 	t := p.next
 	p.nextToken()
 	p.size += 2*tokenBytes + 2*len(t.word) // an operand, and the operator that uses it
-	if t.class == classIdentifier {
-		if e, ok := p.parseExtension(t); ok {
-			return e
-		}
-	}
 	switch {
 	case t.class == classIdentifier:
+		extension, isExtension := p.parseExtension(t)
+		if isExtension {
+			return extension
+		}
 		name := t.word
 		convert := p.convert
 		return typedExpr{

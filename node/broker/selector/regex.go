@@ -75,7 +75,8 @@ func (re *regex) matchString(m *evaluation, s string) bool {
 	}
 	// MatchString is faster than MatchReader, but it cannot be interrupted.
 	steps := int64(len(s)+1) * int64(re.byteSteps)
-	canAfford := steps <= m.left || m.wait != nil
+	canWaitForSteps := m.wait != nil
+	canAfford := steps <= m.left || canWaitForSteps
 	if steps <= quantumSteps && canAfford {
 		return m.spend(int(steps)) && re.compiled.MatchString(s)
 	}
@@ -221,7 +222,7 @@ func countRanges(program *syntax.Prog) (ranges, distinctRanges, withoutRanges in
 	distinct := map[[2]rune]bool{}
 	visited := map[*rune]bool{} // repeated instructions share their ranges
 	for _, inst := range program.Inst {
-		switch len(inst.Rune) {
+		switch len(inst.Rune) { // inst.Rune holds one character, or the low and high bound of each range
 		case 0:
 			withoutRanges++
 		case 1:
@@ -231,7 +232,8 @@ func countRanges(program *syntax.Prog) (ranges, distinctRanges, withoutRanges in
 			}
 			ranges += cases
 			for i := range cases {
-				distinct[[2]rune{inst.Rune[0], rune(-i)}] = true // one key for each variant
+				variantKey := [2]rune{inst.Rune[0], rune(-i)} // negated, so that i is not mistaken for a high bound
+				distinct[variantKey] = true
 			}
 		default:
 			ranges += len(inst.Rune) / 2

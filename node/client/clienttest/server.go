@@ -297,7 +297,8 @@ func (s *Server) removeConn(c *conn) {
 func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if refusal := s.executeFrame(c, f); refusal != "" {
+	refusal := s.executeFrame(c, f)
+	if refusal != "" {
 		c.sendFrame(s.errorFrame(f, refusal))
 		return
 	}
@@ -321,10 +322,10 @@ func (s *Server) executeFrame(c *conn, f *stomp.Frame) (refusal string) {
 		c.sendFrame(newFrame(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0",
 			stomp.HeaderEpoch, strconv.Itoa(s.cfg.Epoch), stomp.HeaderShovel, strconv.FormatBool(!s.cfg.Plain)))
 	case stomp.CmdSend:
-		if s.inDoubt {
-			s.storeMessage(f)
-		}
 		if s.refusalText != "" {
+			if s.inDoubt { // the message is stored although the client receives an error
+				s.storeMessage(f)
+			}
 			return s.refusalText
 		}
 		s.storeMessage(f)
@@ -335,7 +336,7 @@ func (s *Server) executeFrame(c *conn, f *stomp.Frame) (refusal string) {
 		}
 		if f.Get("browser") == "true" {
 			c.sendFrame(s.backlogFrame(f.Get("id"), dest))
-			break
+			return ""
 		}
 		prefetch, _ := strconv.Atoi(f.Get("activemq.prefetchSize"))
 		c.subs[f.Get("id")] = &subscription{
@@ -459,8 +460,9 @@ func (s *Server) dispatchQueue(queue string) {
 		f := s.messageFrame(e, queue, sub)
 		s.stats.Delivered++
 		if sub.auto {
-			s.writeJournal(&entry{Seq: e.Seq})
-			s.applyEntry(&entry{Seq: e.Seq})
+			ack := &entry{Seq: e.Seq}
+			s.writeJournal(ack)
+			s.applyEntry(ack)
 		} else {
 			e.holder = sub
 			sub.pending++

@@ -53,7 +53,8 @@ type catalog struct {
 }
 
 // listDestinations returns the catalog of the source broker. It returns errNoQueueList if the
-// broker cannot list its queues.
+// broker cannot list its queues. Only a selection with a pattern needs a list. The statistics plugin is
+// tried first, and then advisories and probe messages.
 func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error) {
 	selected := in.source.Queues
 	if slices.ContainsFunc(selected, destination.IsPattern) {
@@ -81,7 +82,7 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 func (in *inspector) selectQueues(queues []string) []string {
 	for _, name := range in.source.Queues {
 		firstLevel, _, _ := strings.Cut(name, ".")
-		if !destination.IsPattern(firstLevel) { // such a pattern can be the name of a wildcard queue
+		if !destination.IsPattern(firstLevel) { // a pattern with only later wildcards can name a wildcard queue
 			queues = append(queues, name)
 		}
 	}
@@ -131,9 +132,9 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 // listByAdvisories lists destinations by subscribing to ActiveMQ's advisory topics. A new
 // subscriber receives one advisory for each existing destination.
 func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
-	advisoriesEnabled := false // an advisory for this connection shows that advisories are enabled
-	namesByTopic := map[string]*[]string{
-		connectionAdvisories: nil,
+	advisoriesEnabled := false            // an advisory for this connection shows that advisories are enabled
+	namesByTopic := map[string]*[]string{ // the list that receives the names from each topic
+		connectionAdvisories: nil, // these advisories name no destinations
 		queueAdvisories:      &c.queues,
 		topicAdvisories:      &c.topics,
 	}

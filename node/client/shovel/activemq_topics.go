@@ -44,12 +44,14 @@ func (in *inspector) probeTopics(ctx context.Context, c *catalog) error {
 	}
 	c.probes = in.source.probes
 	for _, topic := range c.topics {
-		if _, done := c.probes[topic]; !done && !destination.IsPattern(topic) {
+		_, probed := c.probes[topic]
+		if !probed && !destination.IsPattern(topic) {
 			queues, err := in.sendProbe(ctx, topic)
-			if err != nil && !errors.Is(err, openwireclient.ErrRefused) {
+			refused := errors.Is(err, openwireclient.ErrRefused)
+			if err != nil && !refused {
 				return err
 			}
-			c.probes[topic] = probeResult{queues: queues, refused: err != nil}
+			c.probes[topic] = probeResult{queues: queues, refused: refused}
 		}
 		c.queues = append(c.queues, c.probes[topic].queues...)
 	}
@@ -88,12 +90,16 @@ func (in *inspector) sendProbe(ctx context.Context, topic string) (queues []stri
 
 // findUnsubscribedTopics returns the topics that are known to have no subscriber.
 func (in *inspector) findUnsubscribedTopics(ctx context.Context, topics []string) (unsubscribed []string, err error) {
-	for _, topic := range slices.DeleteFunc(slices.Clone(topics), destination.IsPattern) {
+	withoutPatterns := slices.DeleteFunc(slices.Clone(topics), destination.IsPattern)
+	for _, topic := range withoutPatterns {
 		subscribers, err := in.countSubscribers(ctx, topic)
-		if err != nil && !errors.Is(err, openwireclient.ErrRefused) {
+		if errors.Is(err, openwireclient.ErrRefused) {
+			continue // the topic may have subscribers
+		}
+		if err != nil {
 			return nil, err
 		}
-		if err == nil && subscribers == 1 { // the only subscriber was countSubscribers itself
+		if subscribers == 1 { // the only subscriber was countSubscribers itself
 			unsubscribed = append(unsubscribed, topic)
 		}
 	}

@@ -68,8 +68,11 @@ func (in *inspector) runQuery(ctx context.Context, q query) error {
 	done := make(chan struct{})
 	finished := false
 	in.setHandler(id, func(d *openwire.MessageDispatch) {
-		if !finished && q.visit(d) {
-			finished = true
+		if finished {
+			return
+		}
+		finished = q.visit(d)
+		if finished {
 			close(done)
 		}
 	})

@@ -30,7 +30,8 @@ func Reaches(to, from string) bool {
 // canReach reports whether a message sent to target can arrive at source, directly or through a
 // default virtual topic.
 func canReach(target, source destination.Destination) bool {
-	if target.Kind != destination.Topic || source.Kind != destination.Queue {
+	topicToQueue := target.Kind == destination.Topic && source.Kind == destination.Queue
+	if !topicToQueue {
 		return target.Kind == source.Kind && destination.Matches(source.Name, target.Name)
 	}
 	// A consumer queue is named Consumer.GROUP.TOPIC. If the source does not name a group, any name matches.

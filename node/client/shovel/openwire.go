@@ -68,9 +68,9 @@ func (e *Endpoint) withDeadline(ctx context.Context, c *openwireclient.Client, f
 	return err
 }
 
-// retryAfter pauses and returns nil if the caller should reconnect after an error. Otherwise it
+// awaitRetry pauses and returns nil if the caller should reconnect after an error. Otherwise it
 // returns the error to report. The failure count includes the current failure.
-func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) error {
+func (e *Endpoint) awaitRetry(ctx context.Context, err error, failures int) error {
 	switch {
 	case errors.Is(err, openwireclient.ErrRefused) || errors.Is(err, ErrUnreachable) || ctx.Err() != nil:
 		return err

@@ -18,7 +18,7 @@ func (s *OpenWireSource) Backlog(ctx context.Context) (Backlog, error) {
 		if err == nil || errors.Is(err, errNoQueueList) {
 			return backlog, err
 		}
-		if err := s.retryAfter(ctx, err, failures); err != nil {
+		if err := s.awaitRetry(ctx, err, failures); err != nil {
 			return Backlog{}, err
 		}
 	}

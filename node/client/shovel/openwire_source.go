@@ -100,21 +100,26 @@ func (s *OpenWireSource) Close() {
 
 // Receive implements [Source]. It connects if necessary, and reconnects after a failure until
 // handleFailure returns an error.
-func (s *OpenWireSource) Receive(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
+func (s *OpenWireSource) Receive(ctx context.Context, wait time.Duration) ([]OpenWireCopy, error) {
 	for {
-		if s.conn == nil {
-			err = s.connect(ctx)
-		}
-		if err == nil {
-			batch, err = s.awaitBatch(ctx, wait)
-		}
+		batch, err := s.receiveOnce(ctx, wait)
 		if err == nil || errors.Is(err, context.Canceled) {
 			return batch, err
 		}
-		if err = s.handleFailure(ctx, err); err != nil {
+		if err := s.handleFailure(ctx, err); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// receiveOnce is like Receive, but does not retry after a failure.
+func (s *OpenWireSource) receiveOnce(ctx context.Context, wait time.Duration) ([]OpenWireCopy, error) {
+	if s.conn == nil {
+		if err := s.connect(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return s.awaitBatch(ctx, wait)
 }
 
 // handleFailure closes the connection after err. It returns nil if the source should reconnect.
@@ -125,7 +130,7 @@ func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
 		s.failures = 1
 	}
 	s.Close()
-	return s.retryAfter(ctx, err, s.failures)
+	return s.awaitRetry(ctx, err, s.failures)
 }
 
 // awaitBatch returns the next deliveries, or none after the given wait. It acknowledges probes and omits
@@ -136,8 +141,8 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 	idle := afterOrNever(wait)
 	for len(batch) == 0 {
 		select {
-		case d := <-c.deliveries:
-			for _, d := range collectBatch(d, c.deliveries, openwireBatch, size) {
+		case first := <-c.deliveries:
+			for _, d := range collectBatch(first, c.deliveries, openwireBatch, size) {
 				if isProbe(d.Message) {
 					_ = c.SendAsync(openwireclient.AckOf(d), nil) // after a failure, the probe is redelivered
 				} else {
@@ -207,8 +212,9 @@ func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
 	if err == nil {
 		return nil
 	}
-	if err := s.handleFailure(ctx, err); err != nil && ctx.Err() == nil {
-		return err
+	permanentErr := s.handleFailure(ctx, err) // nil if the source can reconnect
+	if permanentErr != nil && ctx.Err() == nil {
+		return permanentErr
 	}
 	return ErrAckInDoubt
 }

@@ -65,7 +65,7 @@ func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int,
 			return len(copies), nil
 		}
 		t.Close()
-		if err := t.retryAfter(ctx, err, failures); err != nil {
+		if err := t.awaitRetry(ctx, err, failures); err != nil {
 			return 0, fmt.Errorf("cannot store messages at %s, so they stay at the source: %w", t, err)
 		}
 	}

@@ -156,13 +156,17 @@ func (s *shovel[M]) nextBatch(ctx context.Context) ([]Copy[M], error) {
 		return batch, err
 	}
 	backlog, err := s.checkBacklog(ctx)
-	if err == nil && len(backlog.Left) > 0 { // the remaining messages may have just arrived or been requeued
+	if err != nil {
+		return nil, err
+	}
+	if len(backlog.Left) > 0 { // the remaining messages may have just arrived or been requeued
 		batch, err = s.source.Receive(ctx, finalWait)
+		if err != nil || len(batch) > 0 {
+			return batch, err
+		}
 	}
-	if err == nil && len(batch) == 0 {
-		s.result.Backlog = backlog
-	}
-	return batch, err
+	s.result.Backlog = backlog
+	return nil, nil
 }
 
 func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {

@@ -150,10 +150,11 @@ func (s *STOMPSource) openSubscription(ctx context.Context) (err error) {
 		prefetch = min(prefetch, s.MaxPrefetch)
 	}
 	s.sub, err = s.subscribe(ctx, s.Destination, client.AckIndividual, prefetch)
-	if err == nil {
-		s.topicConnection = peer.Connection
+	if err != nil {
+		return err
 	}
-	return err
+	s.topicConnection = peer.Connection // 0 unless the destination includes a topic
+	return nil
 }
 
 // Receive implements [Source]. It subscribes if necessary. The wait starts again after a reconnect.
@@ -167,17 +168,20 @@ func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPC
 	connection := s.Client.Connections()
 	for {
 		select {
-		case m := <-s.sub.messages:
+		case first := <-s.sub.messages:
 			s.checkReconnect()
 			var batch []STOMPCopy
-			for _, m := range collectBatch(m, s.sub.messages, stompBatch, bodySize) {
+			for _, m := range collectBatch(first, s.sub.messages, stompBatch, bodySize) {
 				batch = append(batch, stompCopy(m))
 			}
 			return batch, nil
 		case <-afterOrNever(wait):
 			peer, err := s.Client.Peer(ctx)
-			if err != nil || peer.Connection == connection {
+			if err != nil {
 				return nil, err
+			}
+			if peer.Connection == connection {
+				return nil, nil // the source is idle
 			}
 			connection = peer.Connection // time spent in a failover does not count as idle
 		case <-s.sub.Done():
@@ -212,10 +216,11 @@ func missingBody(m *client.Message) string {
 		}
 		return ""
 	}
-	// ActiveMQ delivers these messages like an empty text. Its STOMP producers, whose message IDs
-	// have the session number -1, can send them only with a transformation.
+	// ActiveMQ delivers a JMS map, stream, object or blob message like an empty text. A STOMP producer
+	// can send such a message only with a transformation.
+	fromSTOMPProducer := strings.Contains(m.ID, ":-1:") // its message IDs have the session number -1
+	textOnly := fromSTOMPProducer && m.Get("transformation") == ""
 	_, hasLength := m.Lookup("content-length")
-	textOnly := strings.Contains(m.ID, ":-1:") && m.Get("transformation") == ""
 	looksLikeEmptyText := len(m.Body) == 0 && !hasLength
 	if looksLikeEmptyText && !textOnly && isActiveMQ(m.Peer()) {
 		return "its body is empty, and ActiveMQ omits the body of a JMS map, stream, object or blob message over STOMP"

@@ -80,7 +80,8 @@ func (t *STOMPTarget) warnOnce(ctx context.Context, peer client.Peer) {
 // topicWarning returns a warning that messages forwarded to a topic can be lost.
 func (t *STOMPTarget) topicWarning(ctx context.Context) string {
 	for _, c := range t.Clients {
-		if peer, err := c.Peer(ctx); err == nil && !peer.Shovel {
+		peer, err := c.Peer(ctx)
+		if err == nil && !peer.Shovel {
 			return fmt.Sprintf(
 				"%s confirms messages to %s even if the topic has no subscriber. Messages are lost unless a subscriber receives them.",
 				peer.Address, t.Destination)
@@ -131,7 +132,8 @@ func sendHeaders(c STOMPCopy, targetHasExtension bool) map[string]string {
 	if strings.TrimSpace(headers["expires"]) == "0" {
 		delete(headers, "expires")
 	}
-	if !m.Peer().Shovel || headers[stomp.HeaderInherited] != "true" {
+	inherited := m.Peer().Shovel && headers[stomp.HeaderInherited] == "true"
+	if !inherited {
 		delete(headers, stomp.HeaderInherited)
 	}
 	if !targetHasExtension {

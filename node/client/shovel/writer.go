@@ -61,7 +61,8 @@ func syncRegularFile(w io.Writer) error {
 	if !ok {
 		return nil
 	}
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
 	return f.Sync()

@@ -96,11 +96,12 @@ func (l *lane) enter(work record.Work) (admitted bool) {
 	l.mu.Lock()
 	if !l.busy {
 		defer l.mu.Unlock()
-		l.busy = l.isFull()
-		if !l.busy {
-			l.appending += work
+		if l.isFull() {
+			l.busy = true // no other batch waits, so this one has the turn at once
+			return false
 		}
-		return !l.busy
+		l.appending += work
+		return true
 	}
 	t := &turn{finish: l.clock + work, ready: make(chan struct{})}
 	// Searching for finish+1 inserts the batch after those with the same finish time.
@@ -178,8 +179,8 @@ func (a *Admission) awaitApplied(ctx context.Context, l *lane, position record.P
 	waitCtx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
 	err := a.applier.Wait(waitCtx, position)
-	if waitCtx.Err() == nil {
-		return err
+	if waitCtx.Err() != nil {
+		return ctx.Err() // nil if only this wait has timed out, so the caller checks again
 	}
-	return ctx.Err()
+	return err
 }

@@ -24,11 +24,13 @@ const rangeWork = 256
 // work is at most rangeWork.
 func (b *backlog) add(end record.Position, work record.Work) {
 	b.total += work
-	if n := len(b.ranges); n > 0 && b.ranges[n-1].work+work <= rangeWork {
-		last := &b.ranges[n-1]
-		last.end = max(last.end, end)
-		last.work += work
-		return
+	if len(b.ranges) > 0 {
+		last := &b.ranges[len(b.ranges)-1]
+		if last.work+work <= rangeWork {
+			last.end = max(last.end, end)
+			last.work += work
+			return
+		}
 	}
 	b.ranges = append(b.ranges, workRange{end: end, work: work})
 }
@@ -54,6 +56,7 @@ func (a *Applier) Received(end record.Position, work record.Work) {
 // Backlogged reports whether a follower must stop appending until it has applied more records. Only
 // committed records count, because the follower must receive more frames to learn of a commit. A halted
 // or failed applier is never backlogged, because it needs a skip record or a new log.
+// If much work is pending, Backlogged also ends the applier's batching delay.
 func (a *Applier) Backlogged() bool {
 	applied, _ := a.store.Applied()
 	a.mu.Lock()

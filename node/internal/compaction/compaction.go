@@ -43,8 +43,11 @@ func (c Compactor) Compact(ctx context.Context) error {
 			return err
 		}
 		moved, err := c.compactSegment(ctx, seg)
-		if err != nil || moved == 0 { // the messages were acknowledged in the meantime
+		if err != nil {
 			return err
+		}
+		if moved == 0 {
+			return nil // the messages were acknowledged in the meantime
 		}
 		if err := c.AwaitApplied(); err != nil {
 			return err

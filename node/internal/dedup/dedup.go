@@ -60,9 +60,12 @@ func (e *Expirer) Expire(ctx context.Context) error {
 			step, err = ix.NextDedupStep(window, batchIDs)
 			return err
 		})
-		allWithinWindow := step.Below == 0
-		if err != nil || allWithinWindow {
+		if err != nil {
 			return err
+		}
+		allWithinWindow := step.Below == 0
+		if allWithinWindow {
+			return nil
 		}
 		if err := e.proposeStep(step); err != nil {
 			return err
@@ -72,7 +75,8 @@ func (e *Expirer) Expire(ctx context.Context) error {
 }
 
 // proposeStep commits a step. If the disk is too full for its moves, their IDs expire too, because
-// they would prevent the removal of old segments. It records an expiry before Config.Required.
+// they would prevent the removal of old segments. If IDs expire sooner than Config.Required, it records that
+// in e.earlyExpiry.
 func (e *Expirer) proposeStep(step index.DedupStep) error {
 	const initialBytes = 16
 	b := record.NewBatch(initialBytes)
@@ -81,20 +85,26 @@ func (e *Expirer) proposeStep(step index.DedupStep) error {
 		b.Add(record.TypeMoveID, m.AppendTo)
 	}
 	err := e.cfg.Propose(b)
-	if n := len(step.Moves); n > 0 && errors.Is(err, repl.ErrFull) {
-		return e.proposeStep(index.DedupStep{
+	if errors.Is(err, repl.ErrFull) && len(step.Moves) > 0 {
+		lastMove := step.Moves[len(step.Moves)-1]
+		withoutMoves := index.DedupStep{
 			Below: step.Below,
 			Early: index.ByBytes,
-			Sent:  time.UnixMilli(step.Moves[n-1].Time),
-		})
+			Sent:  time.UnixMilli(lastMove.Time),
+		}
+		return e.proposeStep(withoutMoves)
 	}
+	if err != nil {
+		return err
+	}
+
 	now := time.Now()
 	kept := now.Sub(step.Sent)
 	expiredTooSoon := step.Early != 0 && kept < e.cfg.Required
-	if err == nil && expiredTooSoon {
+	if expiredTooSoon {
 		e.earlyExpiry.Store(&earlyExpiry{limit: step.Early, at: now, kept: kept})
 	}
-	return err
+	return nil
 }
 
 // An earlyExpiry describes the latest deduplication ID that expired before Config.Required.

@@ -9,7 +9,8 @@ import "syscall"
 func Current() Limit {
 	const maxLimit = 1 << 30 // a higher value, such as RLIM_INFINITY, counts as unknown
 	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil || uint64(l.Cur) > maxLimit {
+	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l)
+	if err != nil || uint64(l.Cur) > maxLimit {
 		return 0
 	}
 	return Limit(l.Cur)

@@ -113,6 +113,7 @@ func (m *Monitor) observeNode(leader Leader, call vfs.Call) health.Observation {
 	log := m.cfg.Store.Log()
 	positions := log.Positions()
 	m.lost = log.Lost()
+	// An earlier loss remains the cause of Verdict.Full until the disk is really full.
 	m.refusedForLoss = m.lost != nil || (m.refusedForLoss && !log.Full())
 	full := log.Full() || m.lost != nil
 	obs := health.Observation{Call: call.Number, Full: full, Unflushed: positions.Append - positions.Flush}
@@ -237,7 +238,7 @@ func (m *Monitor) enforceVerdict(ctx context.Context, leader Leader, verdict hea
 	if verdict.ProbeZooKeeper && m.probing.CompareAndSwap(false, true) {
 		go m.probeZooKeeper(ctx)
 	}
-	hasQuorum := !verdict.ProbeZooKeeper
+	hasQuorum := !verdict.ProbeZooKeeper // the probe is requested for as long as the quorum is lost
 	switch {
 	case verdict.Suspend:
 		leader.Suspend(fmt.Sprintf("%s is isolated from the other members and from ZooKeeper; another node may be the leader", m.cfg.Node))

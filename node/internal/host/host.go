@@ -65,12 +65,14 @@ func routeTo(to string) (localIP net.IP, isLocal bool) {
 // one. A session with that server is not affected when another machine is partitioned.
 func LocalServer(zk []string) (server string) {
 	for _, address := range zk {
-		switch _, isLocal := routeTo(address); {
-		case isLocal && server != "":
-			return ""
-		case isLocal:
-			server = address
+		_, isLocal := routeTo(address)
+		if !isLocal {
+			continue
 		}
+		if server != "" {
+			return "" // several servers are local
+		}
+		server = address
 	}
 	return server
 }
@@ -81,7 +83,8 @@ func outboundIP(zk []string) string {
 	// The two fallback addresses are in ranges reserved for documentation, so only the default
 	// route matches them.
 	for _, to := range append(slices.Clip(zk), "192.0.2.1:9", "[2001:db8::1]:9") {
-		if ip, _ := routeTo(to); ip != nil && !ip.IsLoopback() {
+		ip, _ := routeTo(to)
+		if ip != nil && !ip.IsLoopback() {
 			return ip.String()
 		}
 	}
@@ -145,12 +148,14 @@ func PinLocalhost(dial DialFunc) DialFunc {
 		if host != "localhost" {
 			return dial(ctx, network, address)
 		}
-		conn, err := dial(ctx, network, net.JoinHostPort("127.0.0.1", port))
-		if err != nil {
-			if conn, err := dial(ctx, network, net.JoinHostPort("::1", port)); err == nil {
-				return conn, nil
-			}
+		conn, ipv4Err := dial(ctx, network, net.JoinHostPort("127.0.0.1", port))
+		if ipv4Err == nil {
+			return conn, nil
 		}
-		return conn, err
+		conn, ipv6Err := dial(ctx, network, net.JoinHostPort("::1", port))
+		if ipv6Err == nil {
+			return conn, nil
+		}
+		return nil, ipv4Err
 	}
 }

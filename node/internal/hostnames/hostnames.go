@@ -48,7 +48,9 @@ func Wait(ctx context.Context, listen, zk []string, needsZK bool, log *slog.Logg
 // countResolved returns the number of addresses that can be used without waiting for DNS.
 func countResolved(addresses []string) (n int) {
 	for _, a := range addresses {
-		if name := resolver.HostName(a); name == "" || len(resolver.Cached(name).Addrs) > 0 {
+		name := resolver.HostName(a)
+		needsLookup := name != ""
+		if !needsLookup || len(resolver.Cached(name).Addrs) > 0 {
 			n++
 		}
 	}
@@ -75,10 +77,12 @@ func Run(ctx context.Context, cfg Config) {
 		}
 		names.check(addresses)
 		for listen, local := range cfg.Bound {
-			if name := resolver.HostName(listen); name != "" {
-				if err := checkListenAddress(name, local, resolver.Cached(name).Addrs); err != nil {
-					cfg.Fail(err)
-				}
+			name := resolver.HostName(listen)
+			if name == "" {
+				continue
+			}
+			if err := checkListenAddress(name, local, resolver.Cached(name).Addrs); err != nil {
+				cfg.Fail(err)
 			}
 		}
 		if !sleep.UntilTick(ctx, nameCheckInterval) {

@@ -98,7 +98,8 @@ func (s *Inspector) refreshLogs(ctx context.Context) {
 func inspectLogs(ctx context.Context, cfg store.Config, names []string, known []adminapi.LogCopy) (logs []adminapi.LogCopy) {
 	for _, name := range names {
 		reusable := func(c adminapi.LogCopy) bool { return c.Name == name && c.Error == "" }
-		if i := slices.IndexFunc(known, reusable); i >= 0 {
+		i := slices.IndexFunc(known, reusable)
+		if i >= 0 {
 			logs = append(logs, known[i])
 			continue
 		}

@@ -62,8 +62,15 @@ func (p Placer) Run(ctx context.Context) {
 		switch fourletter.QueryMode(ctx, localServer) {
 		case fourletter.ModeLeader:
 			to := p.followerOnOtherMachine(snap)
-			transferred := !keepLeadership && to != "" && p.transferAway(ctx, to)
-			if keepLeadership || transferred {
+			if keepLeadership {
+				checkedAt = snap.Reads
+				continue
+			}
+			if to == "" {
+				continue
+			}
+			transferred := p.transferAway(ctx, to)
+			if transferred {
 				checkedAt = snap.Reads
 			}
 		case fourletter.ModeFollower, fourletter.ModeStandalone:

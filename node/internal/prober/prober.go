@@ -137,7 +137,7 @@ func (p *Prober) Run(ctx context.Context) {
 			}
 		}
 
-		// Start a probe loop for each sealed target that has none.
+		// Start the missing probe loops. A node that has not sealed an epoch may lack the cluster ID.
 		for _, t := range targets {
 			if running[t] == nil && t.sealed && joined {
 				ctx, cancel := context.WithCancel(ctx)

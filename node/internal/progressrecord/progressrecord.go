@@ -110,16 +110,18 @@ func (r *Record) Merge(p election.Progress) (merged election.Progress, changed b
 }
 
 // Sync merges the records in ZooKeeper and in memory, updates both, and returns the result. It
-// fails only if ZooKeeper cannot be read.
+// fails only if ZooKeeper cannot be read. If ZooKeeper denies access, Sync logs a warning instead, and
+// does not write to ZooKeeper.
 func (r *Record) Sync(ctx context.Context) (election.Progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
 	for {
 		stored, version, err := r.cfg.Group.ReadProgress(ctx)
-		if err != nil && !errors.Is(err, zkclient.ErrAuth) {
+		denied := errors.Is(err, zkclient.ErrAuth)
+		if err != nil && !denied {
 			return nil, err
 		}
-		if err != nil && r.warnings.Allow(err.Error()) {
+		if denied && r.warnings.Allow(err.Error()) {
 			r.cfg.Logger.Warn("cannot read the progress record: a rollback of the data directory may go undetected", "error", err)
 		}
 
@@ -135,8 +137,8 @@ func (r *Record) Sync(ctx context.Context) (election.Progress, error) {
 		merged, _ := r.Merge(znode.ProgressOf(stored))
 
 		// Write the result back if it has changed. After a conflict, start again.
-		foreign := snap.Cluster != nil && snap.Cluster.ClusterID != id
-		writable := err == nil && !foreign && snap.Connected
+		otherCluster := snap.Cluster != nil && snap.Cluster.ClusterID != id
+		writable := !denied && !otherCluster && snap.Connected
 		if !writable || maps.Equal(merged, znode.ProgressOf(stored)) {
 			return merged, nil
 		}
@@ -154,12 +156,15 @@ func (r *Record) Save(ctx context.Context) {
 	if r.cfg.Group.Snapshot().Connected {
 		_, _ = r.Sync(ctx)
 	}
-	known, _ := r.Merge(nil) // only reads the record
+	r.mu.Lock()
+	known := r.known
+	r.mu.Unlock()
 	if maps.Equal(known, r.saved) {
 		return
 	}
 	data := znode.ProgressData(r.cfg.ClusterID(), known)
-	if err := r.cfg.File.write(data); err == nil {
-		r.saved = known
+	if err := r.cfg.File.write(data); err != nil {
+		return
 	}
+	r.saved = known
 }

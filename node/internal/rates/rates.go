@@ -55,6 +55,7 @@ func (t *Tracker) Record(s Sample) {
 	if len(t.samples) == 1 {
 		t.applyQueueChanges(s)
 	}
+	// Discard the first sample while the second one is old enough to start the window.
 	for len(t.samples) > 1 && s.At.Sub(t.samples[1].At) >= Window {
 		t.samples[0] = Sample{} // release the maps
 		t.samples = t.samples[1:]

@@ -50,22 +50,32 @@ func (t *PathTracker) Observe(s *adminapi.Status, probes map[string]Probes) (bro
 		return nil, ""
 	}
 	broken = t.findBroken(s, probes)
-	isFollower := s.Link != nil
-	inbound := slices.IndexFunc(broken, func(p adminapi.BrokenPath) bool { return p.To == s.Node })
-	switch {
-	case !isFollower: // no member has to reach a leader after it has stopped
-	case len(s.Link.Followers) == 0:
-		reason = "the follower is waiting for a heartbeat from the leader"
-	case inbound >= 0:
-		reason = broken[inbound].String()
-	case !t.verified && len(broken) > 0:
-		reason = broken[0].String()
-	}
+	reason = t.notReadyReason(s, broken)
 	t.verified = reason == ""
 	if !listed {
 		return nil, reason
 	}
 	return broken, reason
+}
+
+// notReadyReason returns why the broken paths make the node not ready, or "". A follower needs all paths
+// to become ready, but only its inbound paths to stay ready.
+func (t *PathTracker) notReadyReason(s *adminapi.Status, broken []adminapi.BrokenPath) string {
+	isFollower := s.Link != nil
+	if !isFollower {
+		return "" // no member has to reach a leader after it has stopped
+	}
+	if len(s.Link.Followers) == 0 {
+		return "the follower is waiting for a heartbeat from the leader"
+	}
+	inbound := slices.IndexFunc(broken, func(p adminapi.BrokenPath) bool { return p.To == s.Node })
+	if inbound >= 0 {
+		return broken[inbound].String()
+	}
+	if !t.verified && len(broken) > 0 {
+		return broken[0].String()
+	}
+	return ""
 }
 
 // findBroken returns the paths without a valid probe, and updates t.since.

@@ -69,13 +69,14 @@ func (s Scrubber) verifyLog(ctx context.Context, log *wal.Log) error {
 	for at < end {
 		began := time.Now()
 		b, err := log.Read(at, scrubChunk)
+		endedEarly := err == nil && len(b) == 0
 		switch {
 		case s.Store.Log() != log:
 			return nil // the log was replaced in the meantime
 		case errors.Is(err, wal.ErrBelowStart):
 			at = log.Positions().Start // retention deleted the segment
 			continue
-		case errors.Is(err, wal.ErrPosition), err == nil && len(b) == 0:
+		case errors.Is(err, wal.ErrPosition) || endedEarly:
 			return nil // the log was truncated in the meantime
 		case err != nil:
 			return err

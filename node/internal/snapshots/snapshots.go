@@ -105,11 +105,15 @@ func (g outgoing) Describe() (start, end record.Position, manifest []byte) {
 func (g outgoing) Next(want wire.Want, limit int) (wire.Chunk, wire.Want, error) {
 	manifest := g.Manifest()
 	data, sum, err := g.Chunk(snapshot.Part(want.Part), want.At, limit)
+	if err != nil {
+		return wire.Chunk{}, wire.Want{}, err
+	}
 	next := wire.Want{Part: want.Part, At: want.At + record.Position(len(data))}
-	if snapshot.Part(want.Part) == snapshot.PartTrim && int64(next.At) == manifest.TrimSize {
+	endsTrimPart := snapshot.Part(want.Part) == snapshot.PartTrim && int64(next.At) == manifest.TrimSize
+	if endsTrimPart {
 		next = wire.Want{Part: wire.Part(snapshot.PartLog), At: manifest.Start}
 	}
-	return wire.Chunk{Part: want.Part, At: want.At, Sum: sum, Data: data}, next, err
+	return wire.Chunk{Part: want.Part, At: want.At, Sum: sum, Data: data}, next, nil
 }
 
 type incoming struct{ *snapshot.Receiver }

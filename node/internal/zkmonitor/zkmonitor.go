@@ -187,7 +187,7 @@ func (m *Monitor) setTargets(ctx context.Context, targets []target) {
 		}
 		probing := s.stop != nil
 		resolved := t.address != ""
-		// The node's own session probes a single server.
+		// If there is only one server, the node's own session already probes it.
 		if !probing && resolved && len(targets) > 1 {
 			probeCtx, stop := context.WithCancel(ctx)
 			s.stop = stop

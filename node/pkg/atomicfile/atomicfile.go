@@ -33,10 +33,11 @@ func (privateFS) Mkdir(name string) error {
 // SyncDir ignores the error of a file system that cannot sync directories, such as
 // some network shares. PostgreSQL does the same.
 func (p privateFS) SyncDir(dir string) error {
-	if err := p.OS.SyncDir(dir); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
-		return err
+	err := p.OS.SyncDir(dir)
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // MkdirAll creates a directory and its missing parents.

@@ -27,8 +27,11 @@ var (
 // because 1,5GB could mean 1.5GB or 15GB.
 func Parse(text string) (int64, error) {
 	s := strings.ToLower(strings.TrimPrefix(strings.TrimSpace(text), "+"))
-	if n, err := strconv.ParseInt(s, 0, 64); err == nil && goInteger.MatchString(s) {
-		return n, nil
+	if goInteger.MatchString(s) { // such as 1_000_000 or 0x100000
+		n, err := strconv.ParseInt(s, 0, 64)
+		if err == nil {
+			return n, nil
+		}
 	}
 	// Rewrite scientific notation as a plain decimal number.
 	number := scientific.FindString(s)

@@ -142,7 +142,8 @@ func ParseName(s string) string {
 // decodeSequence decodes the \x, \u or \U sequence at the start of s and returns its length. The
 // length is 0 if there is no sequence, or if the character never needs to be escaped.
 func decodeSequence(s string) (text string, length int) {
-	if len(s) < len(`\x00`) || s[0] != '\\' || !strings.Contains("xuU", s[1:2]) {
+	hasPrefix := strings.HasPrefix(s, `\x`) || strings.HasPrefix(s, `\u`) || strings.HasPrefix(s, `\U`)
+	if !hasPrefix {
 		return "", 0
 	}
 	r, isRune, rest, err := strconv.UnquoteChar(s, 0)
@@ -157,6 +158,7 @@ func decodeSequence(s string) (text string, length int) {
 		}
 		return "", 0
 	}
+	// \x stands for one byte. A byte outside ASCII is escaped if it is invalid UTF-8.
 	if r >= utf8.RuneSelf || r == '\\' || IsUnsafe(r) {
 		return string([]byte{byte(r)}), length
 	}

@@ -22,7 +22,8 @@ import (
 // Unmarshal decodes a file into the struct that v points to. An empty file, or a top-level key
 // with nothing after its colon, leaves the fields at their zero values.
 func Unmarshal(text []byte, v any) error {
-	if doc, err := Parse(text); doc == nil { // the file is invalid or empty
+	doc, err := Parse(text)
+	if doc == nil { // the file is invalid or empty
 		return err
 	}
 	d := yaml.NewDecoder(bytes.NewReader(text))
@@ -46,13 +47,15 @@ var placeholder = regexp.MustCompile(`\{(name|subscription)\}`)
 // invalid file. It returns nil if the file is also invalid without its placeholders.
 func checkPlaceholderQuotes(text []byte) error {
 	matches := placeholder.FindAllIndex(text, -1)
-	failsWithPrefix := func(end int) bool { // keeps the placeholders before the offset end
+	// failsUpTo reports whether the file is invalid if it keeps only the placeholders before the offset end.
+	failsUpTo := func(end int) bool {
 		rest := placeholder.ReplaceAll(text[end:], []byte("$1"))
 		_, err := parseDocument(slices.Concat(text[:end], rest))
 		return err != nil
 	}
-	i := sort.Search(len(matches), func(i int) bool { return failsWithPrefix(matches[i][1]) })
-	if i == len(matches) || failsWithPrefix(0) {
+	// Find the first placeholder that makes the file invalid.
+	i := sort.Search(len(matches), func(i int) bool { return failsUpTo(matches[i][1]) })
+	if i == len(matches) || failsUpTo(0) {
 		return nil
 	}
 	start, end := matches[i][0], matches[i][1]
@@ -96,7 +99,8 @@ const (
 // checkNode rejects null values, custom tags, complex keys and invalid merges in a YAML subtree.
 // Errors refer to the subtree by the given name. Top-level values may be empty.
 func checkNode(n *yaml.Node, name string, top bool) error {
-	switch tag := n.ShortTag(); {
+	tag := n.ShortTag()
+	switch {
 	case tag == "!!null":
 		return Errorf(n.Line, "%s has no value", name)
 	case !strings.HasPrefix(tag, "!!"), tag == "!!binary":
@@ -112,16 +116,26 @@ func checkNode(n *yaml.Node, name string, top bool) error {
 			err = Errorf(child.Line, "a key must be plain text")
 		case isKey:
 			err = checkNode(child, "a key", nested)
-		case n.Content[i-1].ShortTag() == "!!merge" && !isMergeable(child):
-			err = Errorf(child.Line, "the merge key << needs a mapping or a list of mappings")
-		case !top || !isEmpty(child):
-			err = checkNode(child, fmt.Sprintf("%q", n.Content[i-1].Value), nested)
+		default:
+			key := n.Content[i-1]
+			err = checkMappingValue(key, child, top)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkMappingValue is like checkNode for the value of a key. A top-level value may be empty.
+func checkMappingValue(key, value *yaml.Node, top bool) error {
+	if key.ShortTag() == "!!merge" && !isMergeable(value) {
+		return Errorf(value.Line, "the merge key << needs a mapping or a list of mappings")
+	}
+	if top && isEmpty(value) {
+		return nil
+	}
+	return checkNode(value, fmt.Sprintf("%q", key.Value), nested)
 }
 
 // isMergeable reports whether n is a mapping or a list of mappings.
@@ -161,7 +175,9 @@ func translateError(err error, text []byte) error {
 	}
 	message := strings.TrimPrefix(err.Error(), "yaml: ")
 	if m := anchorError.FindStringSubmatch(message); m != nil { // yaml/v3 reports these errors without a line number
-		if before, _, found := bytes.Cut(text, []byte("*"+m[1])); found {
+		alias := "*" + m[1]
+		before, _, found := bytes.Cut(text, []byte(alias))
+		if found {
 			line := 1 + bytes.Count(before, []byte("\n"))
 			return Errorf(line, "%s", message)
 		}

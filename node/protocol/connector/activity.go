@@ -105,8 +105,12 @@ func (c *Conn) RecordSubscription(o *broker.SubscribeOptions, optimizedAck bool)
 	})
 	if stored && !o.Browse {
 		// Each flag stays set once any such subscription has set it.
-		a.autoAck.CompareAndSwap(false, o.Mode == broker.Auto)
-		a.optimizedAck.CompareAndSwap(false, optimizedAck)
+		if o.Mode == broker.Auto {
+			a.autoAck.Store(true)
+		}
+		if optimizedAck {
+			a.optimizedAck.Store(true)
+		}
 	}
 	a.changes.Add(1)
 }
@@ -168,7 +172,8 @@ func (c *Conn) describeChange(info *clientInfo) adminapi.Connection {
 	}
 	for _, identifier := range []*string{&described.ClientID, &described.Login, &described.Name, &described.Activity.ConnectionID} {
 		if len(*identifier) > identifierMax {
-			*identifier = strings.Clone(strings.ToValidUTF8((*identifier)[:identifierMax], ""))
+			truncated := strings.ToValidUTF8((*identifier)[:identifierMax], "")
+			*identifier = strings.Clone(truncated) // a substring would retain the long string
 		}
 	}
 	return described
@@ -248,8 +253,9 @@ func (s *Server) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, er
 	return out, nil
 }
 
-// collectChanges returns the changes after a revision with only the closed connections. It returns the
-// changed open connections separately, so that the caller can describe them without holding a lock.
+// collectChanges returns the connections that have changed after a revision, or all connections if that
+// revision is not retained. out describes the closed connections. The open ones are returned separately,
+// so that the caller can describe them without holding a lock. stopped is true if the server is closed.
 func (s *Server) collectChanges(after uint64) (out adminapi.ConnectionChanges, open []*Conn, stopped bool) {
 	changes := &s.changes
 	changes.mu.Lock()

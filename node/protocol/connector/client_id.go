@@ -77,6 +77,8 @@ func (c *Conn) acquireClientID(id, connectionID string) error {
 			state = c.probeHolder(holder)
 		}
 		switch state {
+		case holderReleased:
+			continue
 		case holderAlive:
 			return &ClientIDInUseError{id, holder.nc.RemoteAddr().String()}
 		case holderUnreachable:
@@ -113,7 +115,8 @@ func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 			return holderAlive
 		case <-ticker.C:
 		}
-		if state, decided := c.classifyHolder(holder, time.Since(began)); decided {
+		state, decided := c.classifyHolder(holder, time.Since(began))
+		if decided {
 			return state
 		}
 	}

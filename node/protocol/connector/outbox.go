@@ -351,18 +351,22 @@ func (o *outbox) nextPart() (part []byte, caughtUp, exit bool) {
 		}
 	}
 	isEmpty := o.partEnd == 0
-	flushed := o.draining && isEmpty
-	return o.writing.bytes[o.writeOffset:o.partEnd], caughtUp, flushed
+	exit = o.draining && isEmpty
+	return o.writing.bytes[o.writeOffset:o.partEnd], caughtUp, exit
 }
 
 // nextDetachedBody returns the first detached body that is not completely written, or nil.
 func (o *outbox) nextDetachedBody() *DetachedBody {
-	for i := o.writtenMessages; o.writing.detached > 0; i++ {
-		if body := &o.writing.messages[i].body; len(body.Bytes) > 0 {
+	if o.writing.detached <= 0 {
+		return nil
+	}
+	// The loop ends, because o.writing.detached counts the unwritten body bytes of these messages.
+	for i := o.writtenMessages; ; i++ {
+		body := &o.writing.messages[i].body
+		if len(body.Bytes) > 0 {
 			return body
 		}
 	}
-	return nil
 }
 
 // swapBuffers passes the queued output to the writer, and reuses the written buffer for new output. If

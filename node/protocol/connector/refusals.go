@@ -61,7 +61,7 @@ func (s *Server) describeLargestClient() string {
 	counts := map[problem.Client]int{}
 	for c := range s.mu.conns {
 		client := problem.Client{Host: c.Host}
-		if info := c.info.Load(); info != nil { // each connection has its own client ID
+		if info := c.info.Load(); info != nil { // the client ID is left out, because it differs for each connection
 			client.Name = info.name
 			client.User = info.login
 		}

@@ -205,7 +205,10 @@ func (s *Server) makeRoomFor(host string) error {
 		}
 		return limit.Errorf("--max-connections-per-address", "too many connections from this address (limit %d)", perAddress)
 	}
-	if len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated(anyHost) {
+	if len(s.mu.conns) >= s.cfg.MaxConnections {
+		if s.evictUnauthenticated(anyHost) {
+			return nil
+		}
 		return limit.Errorf("--max-connections", "too many connections (limit %d)", s.cfg.MaxConnections)
 	}
 	return nil

@@ -20,22 +20,25 @@ func readTCPState(nc net.Conn) (state TCPState, known bool) {
 	if err != nil {
 		return state, false
 	}
+	var info *unix.TCPInfo
+	var infoErr error
 	err = raw.Control(func(fd uintptr) {
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		known = err == nil
-		if known {
-			state.Idle = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
-			state.Closed = info.State == tcpCloseWait
-			state.Pending = info.Unacked > 0 || info.Notsent_bytes > 0
-			state.Unanswered = int(info.Probes)
-			// Retransmits also counts the segments that a host has answered but had no memory for.
-			ackedSinceLastSend := info.Last_data_sent >= info.Last_ack_recv // both fields are ages
-			if !ackedSinceLastSend {
-				state.Unanswered = max(state.Unanswered, int(info.Retransmits))
-			}
-		}
+		info, infoErr = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 	})
-	return state, known && err == nil
+	if err != nil || infoErr != nil {
+		return state, false
+	}
+
+	state.Idle = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
+	state.Closed = info.State == tcpCloseWait
+	state.Pending = info.Unacked > 0 || info.Notsent_bytes > 0
+	state.Unanswered = int(info.Probes)
+	// Retransmits also counts the segments that a host has answered but had no memory for.
+	ackedSinceLastSend := info.Last_data_sent >= info.Last_ack_recv // both fields are ages
+	if !ackedSinceLastSend {
+		state.Unanswered = max(state.Unanswered, int(info.Retransmits))
+	}
+	return state, true
 }
 
 // limitProbeInterval makes the kernel retransmit, and probe a full receive window, at least once per

@@ -20,9 +20,11 @@ func setTCPOption(nc net.Conn, option, value int) {
 	if !ok {
 		return
 	}
-	if raw, err := sc.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, option, value)
-		})
+	raw, err := sc.SyscallConn()
+	if err != nil {
+		return
 	}
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, option, value)
+	})
 }

@@ -53,26 +53,35 @@ func readFirstBytes(r io.Reader, p []byte) (n int, err error) {
 // upgradeToWebSocket performs the WebSocket handshake that starts with the given bytes. If it
 // rejects the request, it queues an HTTP error and returns ErrDisconnected.
 func (c *Conn) upgradeToWebSocket(first []byte) error {
-	var ws *stompws.Conn
-	var err error = &stompws.Refusal{Status: http.StatusBadRequest, Reason: NoWebSocketReason}
-	if origins := c.listener.WebSocket; origins != nil {
-		request := io.MultiReader(bytes.NewReader(slices.Clone(first)), rawStream{c})
-		ws, err = stompws.Accept(request, rawStream{c}, *origins)
+	origins := c.listener.WebSocket
+	if origins == nil {
+		c.rejectHTTPRequest(first, &stompws.Refusal{Status: http.StatusBadRequest, Reason: NoWebSocketReason})
+		return ErrDisconnected
 	}
+	request := io.MultiReader(bytes.NewReader(slices.Clone(first)), rawStream{c})
+	ws, err := stompws.Accept(request, rawStream{c}, *origins)
 	if refusal, ok := errors.AsType[*stompws.Refusal](err); ok {
-		if attrs, ok := c.s.httpRejectionLog.Allow(time.Now()); ok {
-			c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", append(attrs, "remote", c.Host, "reason", refusal.Reason)...)
-		}
-		if clientGreeting.Match(first) {
-			c.RecordFailedHandshake(problem.SettingOrigins, refusal.Reason)
-		}
-		c.writeRaw(refusal.Response())
+		c.rejectHTTPRequest(first, refusal)
 		return ErrDisconnected
 	}
 	c.outbox.mu.Lock()
 	defer c.outbox.mu.Unlock()
 	c.webSocket = ws
 	return err
+}
+
+// rejectHTTPRequest reports the refusal of the request that starts with the given bytes, and queues the
+// HTTP error.
+func (c *Conn) rejectHTTPRequest(first []byte, refusal *stompws.Refusal) {
+	attrs, mayLog := c.s.httpRejectionLog.Allow(time.Now())
+	if mayLog {
+		attrs = append(attrs, "remote", c.Host, "reason", refusal.Reason)
+		c.s.cfg.Logger.Warn("HTTP or WebSocket request rejected", attrs...)
+	}
+	if clientGreeting.Match(first) {
+		c.RecordFailedHandshake(problem.SettingOrigins, refusal.Reason)
+	}
+	c.writeRaw(refusal.Response())
 }
 
 // readWebSocket reads the payload of WebSocket messages. As in ActiveMQ, a close frame ends the

@@ -112,29 +112,41 @@ func (c *codec) visitMagic() {
 	const magic = "ActiveMQ"
 	if c.writing {
 		c.Buf = append(c.Buf, magic...)
-	} else if b := c.Next(len(magic)); string(b) != magic {
+		return
+	}
+	b := c.Next(len(magic))
+	if string(b) != magic {
 		c.Fail("expected WireFormatInfo")
 	}
 }
 
+// visitBool reads or writes a boolean as one byte, which must be 0 or 1.
 func (c *codec) visitBool(v *bool) {
 	if c.writing {
-		c.Buf = append(c.Buf, 0)
+		var encoded byte
 		if *v {
-			c.Buf[len(c.Buf)-1] = 1
+			encoded = 1
 		}
-	} else if b := c.Next(1); b != nil {
-		if b[0] > 1 {
-			c.Fail("invalid boolean value %d", b[0])
-		}
-		*v = b[0] == 1
+		c.Buf = append(c.Buf, encoded)
+		return
 	}
+	b := c.Next(1)
+	if b == nil {
+		return
+	}
+	if b[0] > 1 {
+		c.Fail("invalid boolean value %d", b[0])
+	}
+	*v = b[0] == 1
 }
 
 func (c *codec) visitInt8(v *int8) {
 	if c.writing {
 		c.Buf = append(c.Buf, byte(*v))
-	} else if b := c.Next(1); b != nil {
+		return
+	}
+	b := c.Next(1)
+	if b != nil {
 		*v = int8(b[0])
 	}
 }
@@ -142,7 +154,10 @@ func (c *codec) visitInt8(v *int8) {
 func (c *codec) visitInt32(v *int32) {
 	if c.writing {
 		c.Buf = binary.BigEndian.AppendUint32(c.Buf, uint32(*v))
-	} else if b := c.Next(4); b != nil {
+		return
+	}
+	b := c.Next(4)
+	if b != nil {
 		*v = int32(binary.BigEndian.Uint32(b))
 	}
 }
@@ -150,46 +165,59 @@ func (c *codec) visitInt32(v *int32) {
 func (c *codec) visitInt64(v *int64) {
 	if c.writing {
 		c.Buf = binary.BigEndian.AppendUint64(c.Buf, uint64(*v))
-	} else if b := c.Next(8); b != nil {
+		return
+	}
+	b := c.Next(8)
+	if b != nil {
 		*v = int64(binary.BigEndian.Uint64(b))
 	}
 }
 
-// presenceFlag reads or writes the byte that marks a value as non-null, and returns that flag.
-func (c *codec) presenceFlag(present bool) bool {
+// visitPresence reads or writes the byte that marks a value as non-null, and returns that flag.
+func (c *codec) visitPresence(present bool) bool {
 	c.visitBool(&present)
 	return present
 }
 
 // visitString reads null as the empty string, and writes the empty string as null.
 func (c *codec) visitString(v *string) {
-	if !c.presenceFlag(*v != "") {
+	if !c.visitPresence(*v != "") {
 		return
 	}
 	if c.writing {
 		c.Buf = primitive.AppendString(c.Buf, *v)
-	} else if n := c.Next(2); n != nil {
-		*v = primitive.ParseText(c.Next(int(binary.BigEndian.Uint16(n))))
+		return
 	}
+	prefix := c.Next(2)
+	if prefix == nil {
+		return
+	}
+	length := int(binary.BigEndian.Uint16(prefix))
+	*v = primitive.ParseText(c.Next(length))
 }
 
 // visitText reads or writes a nullable string. Unlike visitString, it distinguishes null from "".
 func (c *codec) visitText(v **string) {
-	if !c.presenceFlag(*v != nil) {
+	if !c.visitPresence(*v != nil) {
 		return
 	}
 	if c.writing {
 		c.Buf = primitive.AppendString(c.Buf, **v)
-	} else if n := c.Next(2); n != nil {
-		s := primitive.ParseText(c.Next(int(binary.BigEndian.Uint16(n))))
-		*v = &s
+		return
 	}
+	prefix := c.Next(2)
+	if prefix == nil {
+		return
+	}
+	length := int(binary.BigEndian.Uint16(prefix))
+	s := primitive.ParseText(c.Next(length))
+	*v = &s
 }
 
 // visitBytes reads or writes a nullable byte array. An array that is read aliases the input. When
 // writing, it leaves out the suffix c.omit once; see [AppendExcept].
 func (c *codec) visitBytes(v *[]byte) {
-	if !c.presenceFlag(*v != nil) {
+	if !c.visitPresence(*v != nil) {
 		return
 	}
 	n := int32(len(*v))
@@ -215,7 +243,7 @@ func (c *codec) visitKey(v *string) {
 }
 
 func (c *codec) visitThrowable(v *Throwable) {
-	if c.presenceFlag(*v != Throwable{}) {
+	if c.visitPresence(*v != Throwable{}) {
 		c.visitString(&v.Class)
 		c.visitString(&v.Message)
 	}
@@ -234,15 +262,15 @@ func (c *codec) visitObject(v Structure, present bool) {
 // visitVariant reads or writes a field that holds a structure whose type is in the range
 // [first, last].
 func (c *codec) visitVariant(v Structure, kind *Type, first, last Type) {
-	if c.variantHeader(kind, first, last) {
+	if c.visitVariantHeader(kind, first, last) {
 		v.visitFields(c)
 	}
 }
 
-// variantHeader reads or writes the presence flag and type number of a structure. Type 0 means
+// visitVariantHeader reads or writes the presence flag and type number of a structure. Type 0 means
 // null. It reports whether the structure's fields follow.
-func (c *codec) variantHeader(t *Type, first, last Type) bool {
-	if !c.presenceFlag(*t != 0) {
+func (c *codec) visitVariantHeader(t *Type, first, last Type) bool {
+	if !c.visitPresence(*t != 0) {
 		return false
 	}
 	if c.writing {
@@ -268,7 +296,7 @@ func (c *codec) visitAny(v *Structure) {
 		t = (*v).Type()
 	}
 	const firstType, lastType = 1, math.MaxUint8
-	if !c.variantHeader(&t, firstType, lastType) {
+	if !c.visitVariantHeader(&t, firstType, lastType) {
 		return
 	}
 	if !c.writing {
@@ -300,7 +328,7 @@ func (c *codec) visitMessage(v **Message) {
 
 // visitArray reads or writes an array of structures. It writes at most math.MaxInt16 elements.
 func (c *codec) visitArray(v *[]Structure) {
-	if !c.presenceFlag(*v != nil) {
+	if !c.visitPresence(*v != nil) {
 		return
 	}
 	if !c.writing {

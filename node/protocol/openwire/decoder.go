@@ -165,9 +165,10 @@ func (d *Decoder) readFrame(n int) ([]byte, error) {
 	if err := d.fillBuffer(sizeLength + n); err != nil {
 		return nil, err
 	}
-	b := d.buf[d.begin+sizeLength:][:n:n]
-	d.begin += sizeLength + n
-	return b, nil
+	start := d.begin + sizeLength
+	end := start + n
+	d.begin = end
+	return d.buf[start:end:end], nil
 }
 
 // rejectOversized reads the start of a frame of n bytes and returns a [*TooLargeError] that describes
@@ -191,7 +192,8 @@ func (d *Decoder) rejectOversized(n int, noMemory error) error {
 	}
 
 	m, isMessage := newStructure(tooLarge.Type).(*Message)
-	if isMessage && d.limit > bufferMax {
+	mayPeek := d.limit > bufferMax // peekMessage buffers up to bufferMax bytes
+	if isMessage && mayPeek {
 		if err := d.peekMessage(m, n, noMemory); err != nil {
 			return err
 		}

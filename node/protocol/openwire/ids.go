@@ -68,7 +68,8 @@ func ParseMessageID(text string) (MessageID, bool) {
 			return MessageID{TextView: text}, false
 		}
 		n, err := strconv.ParseInt(rest[colon+1:], 10, 64)
-		if err != nil || formatID("", n) != rest[colon:] { // reject non-canonical numbers, which would not round-trip
+		roundTrips := err == nil && formatID("", n) == rest[colon:] // false for a number such as 01 or +1
+		if !roundTrips {
 			return MessageID{TextView: text}, false
 		}
 		numbers[i] = n

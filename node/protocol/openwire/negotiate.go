@@ -80,6 +80,7 @@ func Negotiate(client *WireFormatInfo) (WireFormat, error) {
 	if ms, _ := properties.Get("MaxInactivityDuration").(int64); ms > 0 {
 		format.Inactivity = time.Duration(min(ms, inactivity.Milliseconds())) * time.Millisecond
 	}
+	// ActiveMQ misspells the name of this property, so both spellings are accepted.
 	for _, name := range []string{"MaxInactivityDurationInitalDelay", "MaxInactivityDurationInitialDelay"} {
 		if ms, _ := properties.Get(name).(int64); ms > 0 {
 			format.InitialDelay = time.Duration(min(ms, inactivityDelay.Milliseconds())) * time.Millisecond

@@ -119,7 +119,8 @@ func (c *conn) settleAckRange(co *consumer, ack *openwire.MessageAck) error {
 	if !ok {
 		return broker.ErrUnknownMessage
 	}
-	if tx := transactionName(ack.TransactionID); tx != "" && isConsumedAck(ack) {
+	tx := transactionName(ack.TransactionID)
+	if tx != "" && isConsumedAck(ack) {
 		covered, err := c.Session.JMS.AckCounted(co.sub, ref, tx)
 		if err != nil {
 			return err
@@ -136,7 +137,8 @@ func (c *conn) settleAckRange(co *consumer, ack *openwire.MessageAck) error {
 		const noFailures = 0 // the application has not received the message
 		return c.Session.JMS.Release(co.sub, ref, noFailures, receipt)
 	case ack.AckType == ackPoison:
-		if failures, early := co.redelivery.rejectedEarly(ack, ref.Tag); early {
+		failures, early := co.redelivery.recordRejection(ack, ref.Tag)
+		if early { // the message has one attempt left
 			return c.Session.JMS.Release(co.sub, ref, failures, receipt)
 		}
 		return c.Session.JMS.Reject(co.sub, ref, causeOf(ack.PoisonCause), receipt)

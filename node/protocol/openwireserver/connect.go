@@ -78,8 +78,9 @@ func (c *conn) handleWireFormat(info *openwire.WireFormatInfo) error {
 
 // handleConnectionInfo logs the client in and configures the connection for it.
 func (c *conn) handleConnectionInfo(info *openwire.ConnectionInfo) error {
-	// After a logout, the frame can be larger than the first login.
-	if size := len(info.ConnectionID.Value) + len(info.ClientID) + len(info.UserName); size > openwire.LoginMax {
+	// The decoder limits the size of the first login, but a login after a logout can be larger.
+	size := len(info.ConnectionID.Value) + len(info.ClientID) + len(info.UserName)
+	if size > openwire.LoginMax {
 		return limit.Errorf(limit.Fixed, "the names in the login are too long (%d bytes, limit %d)", size, openwire.LoginMax)
 	}
 	err := c.Login(connector.LoginRequest{

@@ -242,7 +242,8 @@ func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery)
 	// An alias bypasses the client's duplicate check, so it needs the redelivered flag unless the
 	// consumer is transacted. Until its first commit, a consumer counts as transacted if its
 	// connection has used a transaction.
-	transacted := r.transacted || (co.conn.transactional.Load() && !r.suppressed)
+	presumedTransacted := co.conn.transactional.Load() && !r.suppressed
+	transacted := r.transacted || presumedTransacted
 	redelivered := d.Redelivered || (alias && !transacted)
 
 	// OpenWire has no redelivered flag, only a counter.
@@ -331,18 +332,21 @@ func sameMessage(acked, id openwire.MessageID) bool {
 // acknowledgement.
 var policyLimit = regexp.MustCompile(`redelivery policy limit:.*?\bmaximumRedeliveries = (\d{1,9})\b`)
 
-// rejectedEarly reports whether the client gave up on a message one attempt too early, because the
-// broker raised the redelivery counter from 0 to 1. It also returns the number of attempts made. The tag
-// must identify the last delivery in the range, whose counter the client has checked. It sets
-// r.noRetries if the client rejects redelivered messages before it dispatches them.
-func (r *redelivery) rejectedEarly(ack *openwire.MessageAck, tag uint64) (failures uint32, early bool) {
+// recordRejection handles a poison acknowledgement. It sets r.noRetries if the client rejects redelivered
+// messages before it dispatches them. The tag must identify the last delivery in the range, whose counter
+// the client has checked.
+//
+// early is true if the client gave up one attempt too early, because the broker raised the redelivery
+// counter from 0 to 1. failures is then the number of attempts made.
+func (r *redelivery) recordRejection(ack *openwire.MessageAck, tag uint64) (failures uint32, early bool) {
 	match := policyLimit.FindStringSubmatch(ack.PoisonCause.Message)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if match == nil || !r.padded.contains(tag) {
 		return 0, false
 	}
-	if redeliveriesMax, _ := strconv.Atoi(match[1]); redeliveriesMax > 0 {
+	redeliveriesMax, _ := strconv.Atoi(match[1]) // the pattern matches only valid numbers
+	if redeliveriesMax > 0 {
 		return uint32(redeliveriesMax), true
 	}
 	// With maximumRedeliveries=0, a transacted consumer rejects the message before the application

@@ -111,7 +111,8 @@ func (c *conn) trackReplayedTransaction(info *openwire.TransactionInfo) {
 		// A client begins a local transaction with its first send or receive.
 		beganWithReceive := !xa && !tx.sends
 		mayHaveAcks := tx.consumes || beganWithReceive
-		commandsMissing := tx.received < info.CommandID-tx.begin
+		sentSinceBegin := info.CommandID - tx.begin // command IDs are consecutive
+		commandsMissing := tx.received < sentSinceBegin
 		if mayHaveAcks && commandsMissing {
 			_ = c.Session.FailTransaction(name, errAckLost)
 		}

@@ -109,10 +109,12 @@ func (c *conn) confirmOps(ops []broker.Op) {
 // also sends the ProducerAck of a refused message, which frees its space in the producer window.
 func (c *conn) refuseOps(ops []broker.Op, why error) {
 	for _, op := range ops {
-		if !op.Local {
-			c.sendError(connector.OperationOf(op.Kind), commandOf(op.Receipt), operationError(&op, why))
+		if op.Local {
+			c.writeReceipt(op.Receipt)
+			continue
 		}
-		if op.Local || isProducerAck(op.Receipt) {
+		c.sendError(connector.OperationOf(op.Kind), commandOf(op.Receipt), operationError(&op, why))
+		if isProducerAck(op.Receipt) {
 			c.writeReceipt(op.Receipt)
 		}
 	}

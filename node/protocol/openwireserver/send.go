@@ -291,16 +291,17 @@ func (c *conn) parseMessage(msg *openwire.Message) (m record.Message, plan sched
 func (c *conn) manageSchedule(msg *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
 	headers := jms.PlainHeaders(&record.Message{Headers: stored})
 	lookupHeader := func(name string) (string, bool) {
-		if i := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name }); i >= 0 {
-			return headers[i].Value, true
+		i := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name })
+		if i < 0 {
+			return "", false
 		}
-		return "", false
+		return headers[i].Value, true
 	}
-	err := c.Session.Schedules.Manage(topic, lookupHeader, transactionName(msg.TransactionID))
-	if err == nil {
-		c.writeReceipt(c.messageReceipt(msg))
+	if err := c.Session.Schedules.Manage(topic, lookupHeader, transactionName(msg.TransactionID)); err != nil {
+		return err
 	}
-	return err
+	c.writeReceipt(c.messageReceipt(msg))
+	return nil
 }
 
 // messageOverhead is the number of bytes charged to a producer window for each message, in addition

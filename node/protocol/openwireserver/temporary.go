@@ -35,7 +35,9 @@ func (c *conn) handleDestinationInfo(info *openwire.DestinationInfo) error {
 
 	if info.OperationType == convert.DestinationRemove {
 		c.Session.Temporaries.Delete(to[0])
-	} else if err := c.Session.Temporaries.Create(to[0]); err != nil {
+		return c.sendResponse(&info.BaseCommand)
+	}
+	if err := c.Session.Temporaries.Create(to[0]); err != nil {
 		return err
 	}
 	return c.sendResponse(&info.BaseCommand)
@@ -77,9 +79,11 @@ func isTemporaryTracker(info *openwire.ConsumerInfo, from []destination.Destinat
 // the client reads a large message or the list of existing destinations.
 const unreadAdvisoriesMax = 10_000
 
-// addTemporaryTracker writes advisories directly to the connection. The Java client refuses to send
-// to a temporary destination that was not announced, so the owner's request must not overtake the
-// advisory for its reply address.
+// addTemporaryTracker subscribes a consumer to the advisories for temporary destinations. It evicts a client
+// that does not read them.
+//
+// The Java client refuses to send to a temporary destination that was not announced. The advisories are
+// therefore written directly to the connection, so that no request overtakes the advisory for its reply address.
 func (c *conn) addTemporaryTracker(info *openwire.ConsumerInfo, from []destination.Destination) error {
 	id := info.ConsumerID
 	sequence := c.tagOffset

@@ -75,18 +75,23 @@ func (c *conn) handleTransaction(info *openwire.TransactionInfo) error {
 		}
 		return c.recordBegin(c.Session.Begin(name, responseTo(&info.BaseCommand)))
 	case txCommitOnePhase, txCommit, txRollback, txForget:
-		c.replay.endTransaction(id)
-		if !c.Session.JMS.IsOpen(name) {
-			return c.withBeginError(fmt.Errorf("transaction %s has not been started", name))
-		}
-		if info.Operation == txRollback || info.Operation == txForget {
-			return c.Session.Rollback(name, responseTo(&info.BaseCommand))
-		}
-		return c.Session.Commit(name, responseTo(&info.BaseCommand))
+		return c.completeLocalTransaction(info, name)
 	case txEnd:
 		return c.sendResponse(&info.BaseCommand)
 	}
 	return fmt.Errorf("unknown local transaction operation %d", info.Operation)
+}
+
+// completeLocalTransaction commits or rolls back a local transaction. It fails unless the transaction is open.
+func (c *conn) completeLocalTransaction(info *openwire.TransactionInfo, name string) error {
+	c.replay.endTransaction(info.TransactionID)
+	if !c.Session.JMS.IsOpen(name) {
+		return c.withBeginError(fmt.Errorf("transaction %s has not been started", name))
+	}
+	if info.Operation == txRollback || info.Operation == txForget {
+		return c.Session.Rollback(name, responseTo(&info.BaseCommand))
+	}
+	return c.Session.Commit(name, responseTo(&info.BaseCommand))
 }
 
 // forgetTransactions discards what the connection has recorded about its client's transactions.

@@ -83,12 +83,14 @@ func (c *conn) handleXA(info *openwire.TransactionInfo, name string) error {
 	case txRecover:
 		c.sendPreparedList(info.CommandID)
 		return nil
-	case txBegin, txEnd:
+	case txBegin:
 		if tx.prepared {
 			return c.sendResponse(&info.BaseCommand)
 		}
-		if info.Operation == txBegin {
-			return c.startBranch(info, name)
+		return c.startBranch(info, name)
+	case txEnd:
+		if tx.prepared {
+			return c.sendResponse(&info.BaseCommand)
 		}
 		return c.endBranch(info, name)
 	case txPrepare:
@@ -136,7 +138,7 @@ func (c *conn) completeXA(info *openwire.TransactionInfo, tx xaStatus, receipt s
 		return &xaException{xaUnknown, errors.New("unknown XA transaction")}
 	case info.Operation == txCommit:
 		return &xaException{xaProtocol, errors.New("the transaction is not prepared")}
-	case commit:
+	case info.Operation == txCommitOnePhase:
 		return c.Session.Commit(tx.name, receipt)
 	default:
 		return c.Session.Rollback(tx.name, receipt)
@@ -281,7 +283,7 @@ func (c *conn) endBranch(info *openwire.TransactionInfo, name string) error {
 		return c.Session.FailTransaction(name, &xaException{xaRolledBack, c.withBeginError(err)})
 	}
 
-	// The list also shrinks when memory is short, because most of its transactions have ended.
+	// Remove the ended transactions from the list if it is full or memory is short.
 	if len(branches.done) >= c.branchesMax() || !c.Session.Memory.MayPrefetch() {
 		branches.done = slices.DeleteFunc(branches.done, func(n string) bool { return !c.Session.JMS.IsOpen(n) })
 	}

@@ -42,7 +42,7 @@ func AppendBody(dst, body []byte) []byte {
 // lacks that header.
 func AppendFrame(dst []byte, v Version, f *Frame) []byte {
 	if isConnectCommand(f.Command) {
-		v = V10
+		v = V10 // the headers of these frames are not escaped, as in STOMP 1.0
 	}
 	dst = AppendCommand(dst, f.Command)
 	for i := range f.Headers {

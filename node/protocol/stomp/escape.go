@@ -34,7 +34,9 @@ func appendSpecial(dst []byte, v Version, c byte) []byte {
 		return append(dst, replacement...)
 	case v == V10 && (c == '\n' || c == '\r'):
 		return append(dst, ' ')
-	case v == V10, v == V11 && c == '\r':
+	case v == V10: // STOMP 1.0 has no escapes
+		return append(dst, c)
+	case v == V11 && c == '\r': // only STOMP 1.2 escapes a carriage return
 		return append(dst, c)
 	case c == '\n':
 		return append(dst, `\n`...)
@@ -89,7 +91,7 @@ func appendUnescaped(dst []byte, v Version, s []byte, keepUndefined bool) ([]byt
 		}
 		dst = append(dst, s[:i]...)
 		s = s[i+1:]
-		var c byte
+		var c byte // the byte after the backslash, or 0 at the end of s
 		if len(s) > 0 {
 			c = s[0]
 		}
@@ -104,7 +106,7 @@ func appendUnescaped(dst []byte, v Version, s []byte, keepUndefined bool) ([]byt
 			dst = append(dst, '\r')
 		case keepUndefined:
 			dst = append(dst, '\\')
-			continue
+			continue // c stays in s, and is copied as ordinary text
 		case len(s) == 0:
 			return dst, malformedError("a header ends with an incomplete escape sequence")
 		default:

@@ -114,7 +114,7 @@ func (t *deliveryTable) find(key deliveryKey, co *consumer) (found delivery, ok 
 		if inFlight {
 			return d, true
 		}
-		if unsettled && !ok {
+		if unsettled && !ok { // the oldest delivery that a transaction holds
 			found = d
 			ok = true
 		}

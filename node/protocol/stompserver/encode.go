@@ -84,8 +84,9 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) ([]byte, connecto
 		b = stomp.AppendNumber(b, contentLength, int64(len(m.Body)))
 	}
 
-	if len(m.Body) >= connector.DetachMin { // the body follows the newline that ends the headers
-		return stomp.AppendBody(b, nil), connector.DetachedBody{At: len(b) + 1, Bytes: m.Body}
+	if len(m.Body) >= connector.DetachMin {
+		bodyOffset := len(b) + 1 // the body follows the newline that ends the headers
+		return stomp.AppendBody(b, nil), connector.DetachedBody{At: bodyOffset, Bytes: m.Body}
 	}
 	return stomp.AppendBody(b, m.Body), connector.DetachedBody{}
 }

@@ -90,7 +90,8 @@ func clientError(err error) error {
 	if panics.InParser(err) {
 		return err
 	}
-	if _, exceeded := errors.AsType[*limit.Error](err); exceeded || broker.Retryable(err) {
+	_, exceedsLimit := errors.AsType[*limit.Error](err)
+	if exceedsLimit || broker.Retryable(err) {
 		return refusalFor(err)
 	}
 	for _, known := range clientErrors {
@@ -196,8 +197,9 @@ func (c *conn) negotiateHeartBeat(f *stomp.Frame) (stomp.HeartBeat, error) {
 // returns connector.ErrDisconnected or a fatal refusal.
 func (c *conn) logIn(f *stomp.Frame, heartBeat stomp.HeartBeat) (clientID string, err error) {
 	clientID = f.Get("client-id")
-	if id := stomp.Unescape(clientID); c.likeActiveMQ && !strings.ContainsAny(id, "\r\n") {
-		clientID = id // ActiveMQ stores durable subscriptions under the unescaped ID
+	unescapedID := stomp.Unescape(clientID)
+	if c.likeActiveMQ && !strings.ContainsAny(unescapedID, "\r\n") {
+		clientID = unescapedID // ActiveMQ stores durable subscriptions under the unescaped ID
 	}
 	passcode := f.Get("passcode") // some clients escape it, although the specification does not
 	err = c.Login(connector.LoginRequest{

@@ -40,14 +40,16 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 	c.Session.Temporaries.Await(to)
 
 	m, err := c.parseMessage(f)
-	if err == nil {
-		err = transformSent(f, &m)
-	}
-	if err == nil && c.shovel {
-		err = c.restoreHistory(f, to, &m)
-	}
 	if err != nil {
 		return err
+	}
+	if err := transformSent(f, &m); err != nil {
+		return err
+	}
+	if c.shovel {
+		if err := c.restoreHistory(f, to, &m); err != nil {
+			return err
+		}
 	}
 	tx, err := transactionOf(f)
 	if err != nil {
@@ -174,13 +176,14 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 	}
 
 	// A stored content-length header marks a bytes message. Its value is computed for each delivery.
+	isBytesMessage := hasLength
 	if kind, ok := f.Lookup("amq-msg-type"); ok {
-		hasLength = strings.EqualFold(kind, "bytes")
-		if !hasLength && !strings.EqualFold(kind, "text") {
+		isBytesMessage = strings.EqualFold(kind, "bytes")
+		if !isBytesMessage && !strings.EqualFold(kind, "text") {
 			return m, newRefusal("amq-msg-type must be text or bytes")
 		}
 	}
-	if hasLength {
+	if isBytesMessage {
 		c.headers = append(c.headers, headerField{Name: contentLength})
 	}
 
@@ -206,10 +209,12 @@ func (c *conn) parseSendHeader(m *record.Message, h *stomp.Header) error {
 		}
 	case "persistent":
 		// Like ActiveMQ, deliver persistent:true only if the producer sent it.
-		if value := strings.TrimSpace(h.Value); strings.EqualFold(value, "true") {
+		value := strings.TrimSpace(h.Value)
+		switch {
+		case strings.EqualFold(value, "true"):
 			c.headers = append(c.headers, headerField{Name: h.Name, Value: "true"})
 			m.Transient = false
-		} else if strings.EqualFold(value, "false") {
+		case strings.EqualFold(value, "false"):
 			m.Transient = true
 		}
 	case "timestamp":
@@ -223,7 +228,8 @@ func (c *conn) parseSendHeader(m *record.Message, h *stomp.Header) error {
 		}
 		c.headers = append(c.headers, headerField{Name: h.Name, Value: to})
 	default:
-		if strings.HasPrefix(h.Name, "AMQ_SCHEDULE") && !c.likeActiveMQ { // ignoring the header would deliver the message early
+		isUnknownScheduleHeader := strings.HasPrefix(h.Name, "AMQ_SCHEDULE")
+		if isUnknownScheduleHeader && !c.likeActiveMQ { // ignoring the header would deliver the message early
 			return newRefusal("the %s header is not supported", h.Name)
 		}
 		c.headers = append(c.headers, headerField{Name: h.Name, Value: h.Value})

@@ -36,20 +36,37 @@ type weakBody struct {
 // collected.
 func (s *sharedBodies) convert(key string, convertBody func() ([]byte, jms.Form, error)) ([]byte, jms.Form, error) {
 	result, err, _ := s.converting.Do(key, func() (any, error) {
-		if found, ok := s.inUse.Load(key); ok {
-			entry := found.(weakBody)
-			if first := entry.first.Value(); first != nil {
-				return convertedBody{unsafe.Slice(first, entry.size), entry.form}, nil
-			}
+		if shared, ok := s.lookup(key); ok {
+			return shared, nil
 		}
 		body, form, err := convertBody()
 		if err == nil && len(body) >= connector.DetachMin {
-			entry := weakBody{first: weak.Make(&body[0]), size: len(body), form: form}
-			s.inUse.Store(key, entry)
-			runtime.AddCleanup(&body[0], func(entry weakBody) { s.inUse.CompareAndDelete(key, entry) }, entry)
+			s.add(key, body, form)
 		}
 		return convertedBody{body, form}, err
 	})
 	body := result.(convertedBody)
 	return body.bytes, body.form, err
+}
+
+// lookup returns the body with the given key, unless it is unknown or has been garbage collected.
+func (s *sharedBodies) lookup(key string) (convertedBody, bool) {
+	found, ok := s.inUse.Load(key)
+	if !ok {
+		return convertedBody{}, false
+	}
+	entry := found.(weakBody)
+	firstByte := entry.first.Value()
+	if firstByte == nil {
+		return convertedBody{}, false
+	}
+	return convertedBody{unsafe.Slice(firstByte, entry.size), entry.form}, true
+}
+
+// add stores a weak reference to a non-empty body. The entry is removed when the body is garbage collected.
+func (s *sharedBodies) add(key string, body []byte, form jms.Form) {
+	entry := weakBody{first: weak.Make(&body[0]), size: len(body), form: form}
+	s.inUse.Store(key, entry)
+	remove := func(entry weakBody) { s.inUse.CompareAndDelete(key, entry) }
+	runtime.AddCleanup(&body[0], remove, entry)
 }

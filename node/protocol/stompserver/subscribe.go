@@ -219,8 +219,9 @@ func (c *conn) settleByMessageID(f *stomp.Frame, tx string) error {
 	if key.messageID == "" {
 		return newRefusal("%s requires a message-id header", f.Command)
 	}
-	var co *consumer
-	if id := f.Get("subscription"); id != "" || c.stompVersion() == stomp.V11 {
+	var co *consumer // nil if the frame names no subscription
+	id := f.Get("subscription")
+	if id != "" || c.stompVersion() == stomp.V11 {
 		co = c.byID[id]
 		if co == nil {
 			return newRefusal("this connection has no subscription with this ID")
@@ -276,7 +277,10 @@ func (c *conn) handleOrphanedAck(f *stomp.Frame) error {
 // nack is like [broker.Session.Nack]. In ActiveMQ, a NACK is not cumulative in any ack mode.
 func (c *conn) nack(sub *broker.Subscription, ref broker.Ref, tx, receipt string) error {
 	if c.likeActiveMQ && sub.Mode() == broker.Cumulative {
-		if unsettled, _ := sub.DeliveryState(ref.Tag); unsettled { // a range cannot report an unknown message
+		// Restrict the NACK to a range of one delivery. An unknown delivery gets no range, because Nack would
+		// then not report it.
+		unsettled, _ := sub.DeliveryState(ref.Tag)
+		if unsettled {
 			ref.UpTo = true
 			ref.From = ref.Tag
 		}

@@ -55,7 +55,9 @@ func main() {
 	}
 	if len(os.Args) > 1 {
 		os.Stdout.Write(src)
-	} else if err := os.WriteFile("commands_gen.go", src, 0o644); err != nil {
+		return
+	}
+	if err := os.WriteFile("commands_gen.go", src, 0o644); err != nil {
 		panic(err)
 	}
 }

@@ -88,24 +88,23 @@ func (s *State) Handle(e Event, now time.Time) (delay time.Duration, setTimer bo
 	case Probing:
 		switch {
 		case e == CreditGranted && s.deadline.IsZero(): // an idle consumer must also leave probing mode
-			delay = probePeriod
-			setTimer = true
+			s.deadline = now.Add(probePeriod)
+			return probePeriod, true
 		case e == SentInherited:
-			delay = probeTimeout
-			setTimer = true
-		case e == SentNew:
-			delay = 0
-			setTimer = true
+			s.deadline = now.Add(probeTimeout)
+			return probeTimeout, true
+		case e == SentNew: // all inherited messages are sent
+			s.deadline = now
+			return 0, true
 		case e == Suppressed:
 			s.periodEnd = now.Add(probePeriod)
-		case e == Acknowledged && !inPeriod,
-			e == Retained,
-			e == TimerFired && !now.Before(s.deadline):
+		case e == Acknowledged && !inPeriod:
+			s.mode = Aliasing
+		case e == Retained:
+			s.mode = Aliasing
+		case e == TimerFired && !now.Before(s.deadline):
 			s.mode = Aliasing
 		}
 	}
-	if setTimer {
-		s.deadline = now.Add(delay)
-	}
-	return delay, setTimer
+	return 0, false
 }

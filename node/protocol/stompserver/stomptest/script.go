@@ -84,11 +84,12 @@ var controlChars = strings.NewReplacer("␀", "\x00", "␊", "\n", "␍", "\r")
 // use, and a step.
 func (s *script) runLines(lines []string) {
 	for _, line := range lines {
-		if prefix, step, _ := strings.Cut(line, ": "); linePrefixes[prefix] != nil { // the line applies only to some brokers
-			if !slices.Contains(linePrefixes[prefix], s.broker) {
+		prefix, afterPrefix, _ := strings.Cut(line, ": ")
+		if brokers := linePrefixes[prefix]; brokers != nil { // the line applies only to these brokers
+			if !slices.Contains(brokers, s.broker) {
 				continue
 			}
-			line = step
+			line = afterPrefix
 		}
 		if line == "" || line[0] == '#' {
 			continue
@@ -168,19 +169,24 @@ func (s *script) matchUnordered(until string) {
 	for name, c := range s.conns {
 		for len(c.expected) > 0 {
 			f := s.nextFrame(c, until)
-			var mismatches []string
-			for i, want := range c.expected {
-				err := s.matchFrame(f, want)
-				if err == nil {
-					c.expected = slices.Delete(c.expected, i, i+1)
-					mismatches = nil
-					break
-				}
-				mismatches = append(mismatches, err.Error())
-			}
+			mismatches := s.removeExpectation(c, f)
 			require.Empty(s.t, mismatches, "before %s\n%s got %q", until, name, f)
 		}
 	}
+}
+
+// removeExpectation removes the first entry of c.expected that f matches, and returns nil. If there is none,
+// it returns why each entry does not match.
+func (s *script) removeExpectation(c *scriptConn, f *stomp.Frame) (mismatches []string) {
+	for i, want := range c.expected {
+		err := s.matchFrame(f, want)
+		if err == nil {
+			c.expected = slices.Delete(c.expected, i, i+1)
+			return nil
+		}
+		mismatches = append(mismatches, err.Error())
+	}
+	return mismatches
 }
 
 func (s *script) nextFrame(c *scriptConn, line string) *stomp.Frame {
