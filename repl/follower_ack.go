@@ -142,8 +142,9 @@ func (l *link) closeWithRefusal() {
 	if refusal.Code == wire.CodeFenced {
 		epoch = refusal.Epoch // the higher epoch in the frame header fences the leader
 	}
-	// The reader discards frames until the leader closes the connection.
-	if l.conn.Send(epoch, *refusal) == nil {
-		l.conn.HalfClose(l.stop, closeTimeout)
+	if err := l.conn.Send(epoch, *refusal); err != nil {
+		return
 	}
+	// The reader discards frames until the leader closes the connection.
+	l.conn.HalfClose(l.stop, closeTimeout)
 }

@@ -90,7 +90,8 @@ func (f *Follower) reportFailure(detector *failureDetector, err error, uptime ti
 	if refused && outcome == suspicion.NotLeader {
 		text = refusal.Text
 	}
-	if reason := detector.Ended(outcome, text, uptime, lastHeard, time.Now()); reason != "" {
+	reason := detector.Ended(outcome, text, uptime, lastHeard, time.Now())
+	if reason != "" {
 		f.cfg.Logger.Debug("failure detector fired", "reason", reason)
 		if cb := f.cfg.Listener.LeaderDead; cb != nil {
 			cb(reason)

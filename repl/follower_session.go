@@ -262,6 +262,7 @@ func (l *link) readFrames() error {
 func (l *link) checkFrame(epoch record.Epoch, body wire.Body) error {
 	followed := l.f.cfg.Epoch
 	verdict, newer := accept.CheckEpoch(epoch, followed, l.f.cfg.Sealed())
+	// With the verdict Fenced, newer is either this node's sealed epoch or the frame's epoch.
 	sealedOtherEpoch := verdict == accept.Fenced && newer != epoch
 	switch {
 	case sealedOtherEpoch:
@@ -366,7 +367,8 @@ func (l *link) checkBatches(b []byte) (end record.Position, epoch record.Epoch, 
 		if int(header.Length) > len(b) {
 			return 0, 0, l.invalidBatch(end, record.ErrShort)
 		}
-		if verdict, why := accept.CheckBatch(header.Position, header.Epoch, end, epoch, l.f.cfg.Epoch); verdict != accept.OK {
+		verdict, why := accept.CheckBatch(header.Position, header.Epoch, end, epoch, l.f.cfg.Epoch)
+		if verdict != accept.OK {
 			return 0, 0, newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "%s", why)
 		}
 

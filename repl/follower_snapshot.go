@@ -60,8 +60,9 @@ func (l *link) receiveSnapshot(offer wire.Snapshot) error {
 		stop:     make(chan struct{}),
 		wake:     make(chan struct{}, 1),
 	}
-	receiver.mu.want, event.Resumed, _ = snapshot.Want()
-	event.Resumed = max(event.Resumed, offer.Start)
+	want, receivedEnd, _ := snapshot.Want()
+	receiver.mu.want = want
+	event.Resumed = max(receivedEnd, offer.Start)
 	f.setSnapshot(&snapshotTransfer{SnapshotEvent: event, at: event.Resumed})
 	defer f.setSnapshot(nil)
 	f.recordContact(offer.LeaderEnd, unknownEnd)
@@ -88,7 +89,8 @@ func (f *Follower) checkSnapshotOffer(offer wire.Snapshot) error {
 			f.cfg.Identity.Node, f.cfg.Leader)
 	}
 	local := accept.Log{Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()}
-	if verdict, why := accept.CheckSnapshot(offer.End, local); verdict != accept.OK {
+	verdict, why := accept.CheckSnapshot(offer.End, local)
+	if verdict != accept.OK {
 		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d requested %s (sync mode %s)",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}

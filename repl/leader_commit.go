@@ -221,7 +221,8 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 
 	followers := q.have - 1
 	ok := followers >= l.cfg.Policy.Followers(l.mu.membership.Replicas)
-	if event := l.setQuorumState(ok, now); event != nil {
+	event := l.setQuorumState(ok, now)
+	if event != nil {
 		events = append(events, event)
 	}
 	return events

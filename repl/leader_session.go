@@ -88,7 +88,8 @@ func (l *Leader) serveFollower(conn *transport.Conn, remote transport.Peer, requ
 	}
 	defer l.wg.Done() // registerSession has called Add
 	defer l.unregisterSession(s)
-	defer context.AfterFunc(l.ctx, conn.Close)()
+	cancelClose := context.AfterFunc(l.ctx, conn.Close)
+	defer cancelClose()
 	if old != nil { // end the previous session of the same node first
 		old.conn.Close()
 		<-old.done
@@ -293,9 +294,10 @@ func (s *session) run(answer wire.Position) error {
 	err := s.readFrames()
 	close(s.stop)
 	s.conn.Close()
-	if sendErr := <-sendResult; errors.Is(sendErr, ErrLog) {
-		err = sendErr
+	sendErr := <-sendResult
+	if errors.Is(sendErr, ErrLog) {
 		s.l.logFailed(sendErr)
+		return sendErr
 	}
 	return err
 }

@@ -107,7 +107,8 @@ func (s *session) streamSnapshot(sender *snapshotSender) error {
 	err := s.readFrames()
 	close(s.stop)
 	s.conn.Close()
-	if sendErr := <-sendResult; sendErr != nil {
+	sendErr := <-sendResult
+	if sendErr != nil {
 		err = sendErr
 	}
 
@@ -153,7 +154,8 @@ func (s *session) handleWant(want wire.Want) error {
 			want.Part, want.At, sender.next.Part, sender.next.At)
 	}
 	sender.inFlight.acknowledge(want)
-	if want.At > sender.at && want.At <= sender.End {
+	advanced := want.At > sender.at && want.At <= sender.End
+	if advanced {
 		sender.at = want.At
 	}
 	s.l.mu.Unlock()

@@ -201,5 +201,8 @@ func (l *Leader) findSuccessor(node string) (successor, obstacle string, err err
 			successor = id
 		}
 	}
-	return successor, fmt.Sprintf("the most up-to-date follower has flushed up to position %d of %d", maxFlushed, end), nil
+	if successor != "" {
+		return successor, "", nil
+	}
+	return "", fmt.Sprintf("the most up-to-date follower has flushed up to position %d of %d", maxFlushed, end), nil
 }

@@ -18,7 +18,8 @@ import (
 // affects failure detection or elections.
 func Probe(ctx context.Context, nc net.Conn, self Identity, node string, timeout time.Duration) error {
 	defer nc.Close()
-	defer context.AfterFunc(ctx, func() { nc.Close() })()
+	cancelClose := context.AfterFunc(ctx, func() { nc.Close() })
+	defer cancelClose()
 	const epoch = 0 // a probe must never fence a leader
 	conn, _, err := transport.Connect(nc, transport.Options{Identity: self, Epoch: epoch, Handshake: timeout}, node)
 	if err != nil {
