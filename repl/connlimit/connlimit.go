@@ -230,7 +230,8 @@ func (e *Entry) reserve(n int64) (victims []*Entry, err error) {
 	for t.bytes+n > t.cfg.Bytes {
 		victim := t.findMemoryVictim(min(e.rank, User))
 		holdsAllMemory := e.bytes == t.bytes
-		if victim == nil && e.rank == Operator && holdsAllMemory {
+		mayExceedLimit := e.rank == Operator && holdsAllMemory
+		if victim == nil && mayExceedLimit {
 			break
 		}
 		canMakeRoom := victim != nil && victim != e

@@ -107,7 +107,9 @@ func (s Self) bootstrapMembers(size clusterSize, nodes []Member) (counted []Memb
 	if size.awaited == fromLog {
 		return nodes, s.LoggedMembership.Replicas
 	}
-	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != s.Replicas }), s.Replicas
+	hasOtherFlag := func(m Member) bool { return m.Replicas != s.Replicas }
+	counted = slices.DeleteFunc(slices.Clone(nodes), hasOtherFlag)
+	return counted, s.Replicas
 }
 
 // checkBootstrapLog reports whether this node's log suffices to create the cluster znode. If not, it

@@ -44,6 +44,7 @@ func (l *Loop) tryBecomeDonor() bool {
 	if intactEnd == l.donation.tried {
 		return false
 	}
+	// The other nodes need only the records after intactEnd, so the corruption must start before it.
 	tailReadable := intactEnd.Position >= s.DamagedAt
 	hasNewerLog := intactEnd.Before(s.logEnd())
 	if !tailReadable || !hasNewerLog {
@@ -61,7 +62,7 @@ func (l *Loop) tryBecomeDonor() bool {
 func (v View) blockedElection(self string) (intactEnd record.LogEnd, blocked bool) {
 	voters := v.voters()
 	sealed := sealedFor(voters, v.Cluster)
-	best, _, electable := v.pickWinner(sealed)
+	best, _, electable := v.pickWinner(sealed) // also returns a best candidate that is not safe to elect
 	hasIntactLog := best.Node != ""
 	if electable || !hasIntactLog {
 		return record.LogEnd{}, false

@@ -97,8 +97,9 @@ func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 func (e *Elector) nextStep(v View, s Self) Step {
 	c := v.Cluster
 	if !v.Connected {
-		if v.Exists && !s.isLeading() && s.LinkDead == c.Epoch {
-			e.suspect = s.LinkDead // the connection to the last known leader has failed
+		lostLastKnownLeader := v.Exists && !s.isLeading() && s.LinkDead == c.Epoch
+		if lostLastKnownLeader {
+			e.suspect = s.LinkDead
 		}
 		return wait("ZooKeeper is unreachable")
 	}
@@ -203,10 +204,11 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 	}
 
 	sealed := sealedFor(voters, c)
-	if winner, rule, ok := v.pickWinner(sealed); ok {
-		return e.decideElection(v, s, winner, rule)
+	winner, rule, ok := v.pickWinner(sealed)
+	if !ok {
+		return e.stepWithoutWinner(v, s, voters, sealed)
 	}
-	return e.stepWithoutWinner(v, s, voters, sealed)
+	return e.decideElection(v, s, winner, rule)
 }
 
 // stepWithoutWinner returns the next step of an election whose seals do not yet allow a safe winner.
@@ -219,6 +221,7 @@ func (e *Elector) stepWithoutWinner(v View, s Self, voters, sealed []Member) Ste
 		return waitForOperator("%s", Diagnose(v)) // another election would not change the outcome
 	}
 
+	// heldFor starts a timer, so call it only where its result is needed.
 	timedOut := func() bool { return e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) }
 	lacksOutgoingQuorum := quorumOf(c.configuration(), sealed) && !hasQuorum
 	if lacksOutgoingQuorum && !timedOut() {
@@ -275,8 +278,9 @@ func (e *Elector) decideElection(v View, s Self, winner Member, rule Rule) Step 
 	if awaitsTransferTarget(voters, sealed, c.Prefer) && !timedOut("prefer") {
 		return wait("waiting for %s, the target of the leadership transfer", c.Prefer)
 	}
-	if m, ok := findNewerLog(voters, sealed, c.Epoch); ok && !timedOut("newer") {
-		return wait("waiting for %s, whose log has records of epoch %d", m.Node, m.LastEpoch)
+	newer, found := findNewerLog(voters, sealed, c.Epoch)
+	if found && !timedOut("newer") {
+		return wait("waiting for %s, whose log has records of epoch %d", newer.Node, newer.LastEpoch)
 	}
 	chosen, decided := e.pickWithoutStalled(v, s, winner)
 	if !decided {
@@ -412,26 +416,36 @@ func (e *Elector) stepFollower(v View, s Self, suspicion string) Step {
 }
 
 // suspicionReason returns why this node considers the leader failed, or "" if it does not.
+// This node must not be leading. The call starts a timer if the leader has not published its address.
 func (e *Elector) suspicionReason(v View, s Self) string {
 	c := v.Cluster
-	if c.Leader == s.Node {
-		if why := s.ineligibleReason(); why != "" {
+	if c.Leader == s.Node { // ZooKeeper names this node as the leader, although it does not lead
+		why := s.ineligibleReason()
+		if why != "" {
 			return why
 		}
 		return s.Node + " stepped down or was restarted, and must be elected again"
 	}
-	if s.Following == c.Epoch && s.LinkUp {
+
+	linkWorks := s.Following == c.Epoch && s.LinkUp
+	if linkWorks {
 		return ""
 	}
-	leader, registered := v.findMember(c.Leader)
-	switch {
-	case s.LinkDead == c.Epoch:
+	linkFailed := s.LinkDead == c.Epoch
+	if linkFailed {
 		return "the replication connection failed"
-	case !registered:
+	}
+
+	leader, registered := v.findMember(c.Leader)
+	if !registered {
 		return c.Leader + " has no ZooKeeper session"
-	case leader.Suspect == c.Epoch:
+	}
+	leaderSuspectsItself := leader.Suspect == c.Epoch
+	if leaderSuspectsItself {
 		return c.Leader + " has resigned"
-	case leader.Address == "" && e.heldFor("address", timerKey(v), e.cfg.ElectionTimeout):
+	}
+	startedLeading := leader.Address != ""
+	if !startedLeading && e.heldFor("address", timerKey(v), e.cfg.ElectionTimeout) {
 		return c.Leader + " did not start leading in time"
 	}
 	return ""

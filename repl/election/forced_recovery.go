@@ -62,8 +62,10 @@ func Diagnose(v View) Outage {
 	case !c.hasQuorum(voters):
 		cause = v.describeNewDisks()
 	case c.Phase == PhaseSealing && len(sealed) == len(voters):
-		if _, _, ok := v.pickWinner(sealed); !ok {
-			cause = strings.TrimSuffix(v.describeDataLoss(sealed)+"; "+v.describeNewDisks(), "; ")
+		_, _, hasWinner := v.pickWinner(sealed)
+		if !hasWinner {
+			cause = v.describeDataLoss(sealed) + "; " + v.describeNewDisks()
+			cause = strings.TrimSuffix(cause, "; ") // there may be no new disks
 		}
 	}
 	if cause == "" {
@@ -88,7 +90,7 @@ func DiagnoseResponding(v View, responds func(Member) bool) Outage {
 		return outage
 	}
 
-	conf, down := v.shortConfiguration()
+	conf, down := v.configurationWithoutQuorum()
 	var silent, stopped []string
 	for _, id := range down {
 		if slices.ContainsFunc(registered, func(m Member) bool { return m.Node == id }) {
@@ -148,23 +150,25 @@ func filterMembers(conf Configuration, nodes []Member) []Member {
 	})
 }
 
-// shortConfiguration returns the configuration that lacks a quorum of running members, and the IDs of
+// configurationWithoutQuorum returns the configuration that lacks a quorum of running members, and the IDs of
 // its members that are not running.
-func (v View) shortConfiguration() (conf Configuration, down []string) {
+func (v View) configurationWithoutQuorum() (conf Configuration, down []string) {
 	conf = v.Cluster.configuration()
 	currentHasQuorum := len(filterMembers(conf, v.nodes())) >= quorum.Size(conf.Replicas)
 	if currentHasQuorum {
 		conf = v.Cluster.Outgoing
 	}
-	return conf, slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool {
-		_, runs := v.findMember(id)
-		return runs
-	})
+	isRunning := func(id string) bool {
+		_, found := v.findMember(id)
+		return found
+	}
+	ids := slices.Sorted(maps.Keys(conf.Members))
+	return conf, slices.DeleteFunc(ids, isRunning)
 }
 
 // tooFewNodes describes the outage in which less than a quorum of the members is running.
 func (v View) tooFewNodes() Outage {
-	conf, down := v.shortConfiguration()
+	conf, down := v.configurationWithoutQuorum()
 	running := len(filterMembers(conf, v.nodes()))
 	missing := cmp.Or(strings.Join(down, " or "), "the other nodes")
 	return Outage{
@@ -232,41 +236,59 @@ var ErrTooFewNodes = errors.New("a quorum of the members must be running; start 
 // Force registers exactly one quorum of disks, including the chosen disk, so the election requires
 // that disk. The other members become learners until they have caught up.
 func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster, chosen string, err error) {
-	c = v.Cluster.clone()
-	nodes := v.nodes()
-	if !v.Exists {
-		c.ID = clusterID
-		for _, m := range nodes {
-			c.Members[m.Node] = ""
-			c.Replicas = max(c.Replicas, m.Replicas, len(nodes))
-		}
-	}
-	if len(nodes) == 0 || !c.quorumOfIDs(nodes) {
-		return c, "", ErrTooFewNodes
+	current := v.clusterToRecover(clusterID)
+	running := v.nodes()
+	if len(running) == 0 || !current.quorumOfIDs(running) {
+		return current, "", ErrTooFewNodes
 	}
 
-	highest, mayBeStale := highestPossibleEpoch(v, c, offers)
+	// Choose the members. The quorum with the best offers will vote.
+	bestOfferFirst := func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) }
+	slices.SortStableFunc(running, bestOfferFirst)
+	conf, target := current.forcedConfiguration(running, offers)
+	voters := filterMembers(conf, running)[:quorum.Size(conf.Replicas)]
 
-	// Start an election in which only the quorum of disks with the best offers may vote.
-	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
-	conf, target := c.forcedConfiguration(nodes, offers)
-	nodes = filterMembers(conf, nodes)
-	membership := Membership{Replicas: conf.Replicas, Version: c.MembershipVersion, Target: target}
-	next := NextElection(c.WithMembership(membership), highest, noPreference, ballot)
+	// Start an election among these voters.
+	highestEpoch, membershipMayBeStale := highestPossibleEpoch(v, current, offers)
+	membership := Membership{Replicas: conf.Replicas, Version: current.MembershipVersion, Target: target}
+	next := NextElection(current.WithMembership(membership), highestEpoch, noPreference, ballot)
 	for id := range conf.Members {
 		next.Members[id] = "" // a member without a registered disk is a learner
 	}
-	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
+	for _, m := range voters {
 		next.Members[m.Node] = m.Incarnation
 	}
-	next.Restored = v.Exists || highest > 0
-	if next.MembershipVersion > 0 || target != nil || mayBeStale {
-		next.MembershipVersion = next.nextMembershipVersion() // outrank all logged memberships
+
+	// Members may now lack earlier registrations, unless the cluster is new.
+	isNewCluster := !v.Exists && highestEpoch == 0
+	next.Restored = !isNewCluster
+
+	// The new membership must supersede any other membership that a log may contain.
+	hadMembershipChange := next.MembershipVersion > 0 || target != nil
+	if hadMembershipChange || membershipMayBeStale {
+		next.MembershipVersion = next.nextMembershipVersion()
 	}
 
-	best := nodes[0]
+	best := voters[0]
 	next.Forced = v.forcedChoice(next.Epoch, best, offers[best.Node])
 	return next, best.Node, nil
+}
+
+// clusterToRecover returns a copy of the cluster znode. If the znode does not exist, it returns a cluster with
+// the given ID in which all running nodes are learners. Its size is the number of these nodes or their highest
+// --replicas, whichever is greater.
+func (v View) clusterToRecover(clusterID string) Cluster {
+	c := v.Cluster.clone()
+	if v.Exists {
+		return c
+	}
+	c.ID = clusterID
+	running := v.nodes()
+	for _, m := range running {
+		c.Members[m.Node] = ""
+		c.Replicas = max(c.Replicas, m.Replicas, len(running))
+	}
+	return c
 }
 
 // highestPossibleEpoch returns the epoch that a forced recovery of cluster c must exceed. After a ZooKeeper
@@ -307,9 +329,12 @@ func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok 
 	if _, isMember := v.Cluster.Members[m.Node]; !isMember {
 		v.Cluster.Members[m.Node] = "" // Force registers the disk
 	}
-	if len(v.Cluster.Members) > v.Cluster.Replicas || m.Replicas != v.Cluster.Replicas {
-		return c, false
+	tooManyMembers := len(v.Cluster.Members) > v.Cluster.Replicas
+	if tooManyMembers || m.Replicas != v.Cluster.Replicas {
+		return Cluster{}, false
 	}
+
+	// Force a recovery in which m is running and is the only node that offers a log.
 	others := slices.DeleteFunc(slices.Clone(v.Members), func(other Member) bool { return other.Node == m.Node })
 	v.Members = append(others, m)
 	c, _, err := Force(v, map[string]Offer{m.Node: {End: end}}, "", ballot)

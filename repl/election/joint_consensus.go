@@ -37,7 +37,8 @@ func (l *Loop) ChangeMembership(join, leave []string, then func(wanted []string,
 	} else if c.contradictsTarget(join, leave) {
 		c.Target = nil // the opposite request cancels the pending change
 	}
-	if slices.Equal(c.Target, l.View.Cluster.Target) {
+	alreadyStored := slices.Equal(c.Target, l.View.Cluster.Target)
+	if alreadyStored {
 		then(wanted, nil)
 		return
 	}

@@ -35,7 +35,8 @@ func (l *Loop) PromoteLearner(node, incarnation string) {
 		if err != nil {
 			return
 		}
-		if l.Self.Leading == epoch && l.Self.MembershipVersion == c.MembershipVersion {
+		unchangedDuringWrite := l.Self.Leading == epoch && l.Self.MembershipVersion == c.MembershipVersion
+		if unchangedDuringWrite {
 			l.Self.Voters[node] = incarnation
 			l.applyMembership(map[string]string{node: incarnation})
 		}

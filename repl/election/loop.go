@@ -111,11 +111,11 @@ type Loop struct {
 	timeout time.Duration
 	newID   func() string
 
-	forced   record.Epoch // epoch of the last forced recovery that this process applied
-	inSync   bool         // the follower has caught up since it connected
-	donation donation
-	baseline baseline
-	clearAt  time.Time // earliest time to retry a failed ClearLoss
+	appliedRecovery  record.Epoch // epoch of the last forced recovery that this process applied
+	inSync           bool         // the follower has caught up since it connected
+	donation         donation
+	baseline         baseline
+	retryClearLossAt time.Time // earliest time to retry a failed ClearLoss
 
 	unlogged        bool      // the leader's current membership is not in its log yet
 	waitingForDisk  bool      // a Disk callback is pending
@@ -169,7 +169,8 @@ func (l *Loop) Advance() (wake time.Duration, idle bool) {
 
 		var d Decision
 		l.changed = false
-		if !l.repairStorage() {
+		repaired := l.repairStorage()
+		if !repaired {
 			d = l.elector.Decide(l.host.Now(), l.View, l.Self)
 			l.host.Publish(d)
 			l.executeStep(d.Step)
@@ -217,7 +218,7 @@ func (l *Loop) nextWake(now time.Time, electorWake time.Duration) time.Duration 
 	if l.Self.Donor {
 		delay = min(delay, l.timeout/20) // poll: no event signals that a donor's followers have caught up
 	}
-	return delay + time.Millisecond
+	return delay + time.Millisecond // wake just after the timer has expired
 }
 
 // executeStep performs a step. It sets l.changed if another decision must follow at once.

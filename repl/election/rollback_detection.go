@@ -62,6 +62,7 @@ func rollbackEvidence(v View, s Self, sealed, baselineEpoch record.Epoch) string
 		return fmt.Sprintf("%s had flushed its log up to %v, but the log now ends at %v", s.Node, flushed.End, s.logEnd())
 	}
 
+	// Find the highest epoch that this disk has sealed according to ZooKeeper. A leader has sealed its epoch.
 	knownSealed := sealed
 	if c.Leader == s.Node && s.isVoter(c) {
 		knownSealed = max(knownSealed, c.Epoch)

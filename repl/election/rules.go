@@ -187,24 +187,32 @@ func findNewerLog(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 
 // bestCandidate picks the leader among the sealed voters, and returns the rule that decided. It
 // compares the logs first, then the transfer target, the weight and the join order.
+// sealed must not be empty.
 func bestCandidate(sealed []Member, prefer string) (Member, Rule) {
 	winner := sealed[0]
-	rule := RuleOnlyCandidate
 	for _, m := range sealed[1:] {
-		if better, _ := compareCandidates(m, winner, prefer); better {
+		better, _ := compareCandidates(m, winner, prefer)
+		if better {
 			winner = m
 		}
 	}
-	// Report the rule that separates the winner from its closest rival.
+	return winner, decidingRule(winner, sealed, prefer)
+}
+
+// decidingRule returns the rule that separates the winner from the runner-up, or RuleOnlyCandidate if there is
+// no other candidate. The runner-up ties with the winner on the most rules, so its rule has the lowest rank.
+func decidingRule(winner Member, sealed []Member, prefer string) Rule {
+	var wonBy []Rule
 	for _, m := range sealed {
-		if m.Node == winner.Node {
-			continue
-		}
-		if _, decidedBy := compareCandidates(winner, m, prefer); ruleRank(decidedBy) < ruleRank(rule) {
-			rule = decidedBy
+		if m.Node != winner.Node {
+			_, rule := compareCandidates(winner, m, prefer)
+			wonBy = append(wonBy, rule)
 		}
 	}
-	return winner, rule
+	if len(wonBy) == 0 {
+		return RuleOnlyCandidate
+	}
+	return slices.MinFunc(wonBy, func(a, b Rule) int { return ruleRank(a) - ruleRank(b) })
 }
 
 // Rule is the criterion that decided an election. The values appear in logs, events and reports.

@@ -212,7 +212,7 @@ func (v View) electorate(confirmed record.Epoch) []Member {
 	var stalled []Member
 	for i, m := range eligible {
 		if m.Stall.isCurrent(confirmed) && m.Node != c.Prefer {
-			eligible[i].Weight = math.MinInt32
+			eligible[i].Weight = math.MinInt32 // the lowest weight loses every tie
 			stalled = append(stalled, m)
 		}
 	}

@@ -39,12 +39,13 @@ func (l *Loop) repairStorage() bool {
 	otherCluster := l.View.Exists && s.ClusterID != "" && s.ClusterID != c.ID
 	if l.View.Connected && !otherCluster {
 		sealed := l.host.SealedEpoch()
-		if why := rollbackEvidence(l.View, *s, sealed, l.baseline.sealed); why != "" {
+		why := rollbackEvidence(l.View, *s, sealed, l.baseline.sealed)
+		if why != "" {
 			const newDisk = true
 			l.changed = l.quarantineLog("the data directory was rolled back: "+why, newDisk)
 			return true
 		}
-		recoveryPending := sealed < c.Forced.Epoch && l.forced != c.Forced.Epoch
+		recoveryPending := sealed < c.Forced.Epoch && l.appliedRecovery != c.Forced.Epoch
 		if recoveryPending {
 			l.applyForced(c.Forced)
 			return true
@@ -54,7 +55,7 @@ func (l *Loop) repairStorage() bool {
 	// Clear a recorded loss once the log is intact and the node is in sync or is a ready leader.
 	hasLoss := s.Loss != record.Loss{}
 	repaired := s.Damaged == "" && (l.inSync || s.Ready)
-	if hasLoss && repaired && !l.host.Now().Before(l.clearAt) {
+	if hasLoss && repaired && !l.host.Now().Before(l.retryClearLossAt) {
 		l.clearLoss(func() {})
 		return true
 	}
@@ -90,11 +91,11 @@ func (l *Loop) applyForced(f Forced) {
 	if chosen && s.logEnd().Before(f.End) {
 		// The operator agreed to lose only records after f.End. The log has shrunk since then, so
 		// keep the recorded loss, which prevents the election of this node.
-		l.forced = f.Epoch
+		l.appliedRecovery = f.Epoch
 		l.changed = true
 		return
 	}
-	l.clearLoss(func() { l.forced = f.Epoch })
+	l.clearLoss(func() { l.appliedRecovery = f.Epoch })
 }
 
 // quarantineLog stops leading and following, withdraws the candidacy, and replaces the log with an
@@ -121,7 +122,7 @@ func (l *Loop) clearLoss(done func()) {
 		if ok {
 			done()
 		} else {
-			l.clearAt = l.host.Now().Add(l.timeout)
+			l.retryClearLossAt = l.host.Now().Add(l.timeout)
 		}
 		l.reloadLogState()
 	})

@@ -178,7 +178,8 @@ func (v View) CountVoters(except string) int {
 func (v View) nodes() []Member {
 	var out []Member
 	for _, m := range v.Members {
-		if newest, _ := v.findMember(m.Node); newest.Sequence == m.Sequence {
+		newest, _ := v.findMember(m.Node)
+		if newest.Sequence == m.Sequence {
 			out = append(out, m)
 		}
 	}

@@ -222,8 +222,9 @@ func (f *Follower) hasFallenBehind(lag uint64, lagTime time.Duration, now time.T
 	return !inGrace && (tooFar || tooLate)
 }
 
-// updateCaughtUp advances the last time at which the leader's log held nothing that the follower now
-// lacks. The mark is an earlier end of the leader's log, and moves when the follower reaches it.
+// updateCaughtUp advances f.caughtUp. The follower has all records that the leader had at that time.
+// Under load, a follower may never reach the current end of the leader's log. f.mark therefore holds the end
+// at the earlier time f.markAt. When the follower reaches the mark, the mark moves to the current end.
 func (f *Follower) updateCaughtUp(leaderEnd record.Position, now time.Time) {
 	reachedMark := f.Match() >= f.mark
 	if f.Match() >= leaderEnd {

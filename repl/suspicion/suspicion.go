@@ -76,9 +76,6 @@ func (s *Suspicion) Ended(outcome Outcome, text string, uptime time.Duration, he
 	switch outcome {
 	case NotLeader:
 		s.backoff = min(s.backoff, backoffMin) // retry soon: the peer may be about to become the leader
-		if s.attached {
-			reason = text
-		}
 	case Refused: // a refusal shows that the leader is alive
 		s.failures = 0
 		s.heard = now
@@ -86,21 +83,31 @@ func (s *Suspicion) Ended(outcome Outcome, text string, uptime time.Duration, he
 		s.failures++
 	}
 
-	silence := now.Sub(s.heard)
-	linkTimedOut := uptime > 0 && outcome == Silent
-	switch {
-	case linkTimedOut:
-		reason = fmt.Sprintf("no heartbeat for %s", min(silence.Round(time.Millisecond), s.deadAfter))
-	case s.failures >= 2: // the immediate retry has failed too
-		reason = "the connection was lost and reconnecting failed: " + text
-	case reason == "" && silence >= s.deadAfter:
-		reason = fmt.Sprintf("no heartbeat for %s: %s", silence.Round(time.Millisecond), text)
-	}
 	if s.declared {
 		return ""
 	}
+	reason = s.reasonToSuspect(outcome, text, uptime, now)
 	s.declared = reason != ""
 	return reason
+}
+
+// reasonToSuspect returns why the leader counts as failed after a connection or an attempt has ended, or "".
+// The arguments are those of Ended.
+func (s *Suspicion) reasonToSuspect(outcome Outcome, text string, uptime time.Duration, now time.Time) string {
+	silence := now.Sub(s.heard)
+	linkTimedOut := uptime > 0 && outcome == Silent
+	stoppedLeading := outcome == NotLeader && s.attached
+	switch {
+	case linkTimedOut:
+		return fmt.Sprintf("no heartbeat for %s", min(silence.Round(time.Millisecond), s.deadAfter))
+	case s.failures >= 2: // the immediate retry has failed too
+		return "the connection was lost and reconnecting failed: " + text
+	case stoppedLeading && text != "":
+		return text
+	case silence >= s.deadAfter:
+		return fmt.Sprintf("no heartbeat for %s: %s", silence.Round(time.Millisecond), text)
+	}
+	return ""
 }
 
 // Wait returns the delay before the next attempt. It is zero after the first failure and then grows

@@ -241,7 +241,9 @@ func readBody(r io.Reader, b []byte, n int) ([]byte, error) {
 		if size <= cap(b) {
 			b = b[:size]
 		} else {
-			b = append(make([]byte, 0, size), b...)[:size]
+			grown := make([]byte, size)
+			copy(grown, b)
+			b = grown
 		}
 		if _, err := io.ReadFull(r, b[filled:]); err != nil {
 			if err == io.EOF {

@@ -171,15 +171,12 @@ func RecoveryPlans(s Situation) (plans [][]Remedy) {
 // possibleRemedies returns a remedy for stopped ZooKeeper, and for each stopped or partitioned node.
 func possibleRemedies(s Situation) (remedies []Remedy) {
 	if !s.ZooKeeper {
-		remedies = append(remedies, Remedy{})
+		startZooKeeper := Remedy{}
+		remedies = append(remedies, startZooKeeper)
 	}
 	for _, n := range s.Nodes {
-		partitioned := n.ZooKeeperUnreachable && s.ZooKeeper
-		for route, isCut := range s.Cut {
-			if isCut && (route.From == n.ID || route.To == n.ID) {
-				partitioned = true
-			}
-		}
+		cutFromZooKeeper := n.ZooKeeperUnreachable && s.ZooKeeper
+		partitioned := cutFromZooKeeper || s.hasCutRoute(n.ID)
 		if n.Down {
 			remedies = append(remedies, Remedy{Node: n.ID})
 		}
@@ -188,6 +185,16 @@ func possibleRemedies(s Situation) (remedies []Remedy) {
 		}
 	}
 	return remedies
+}
+
+// hasCutRoute reports whether a route from or to the node is cut.
+func (s Situation) hasCutRoute(id string) bool {
+	for route, isCut := range s.Cut {
+		if isCut && (route.From == id || route.To == id) {
+			return true
+		}
+	}
+	return false
 }
 
 // withRemedies returns a copy of the situation in which the remedies were applied.

@@ -33,7 +33,7 @@ type world struct {
 // node is a simulated node. It implements election.Host.
 type node struct {
 	Node
-	w            *world
+	world        *world
 	loop         *election.Loop
 	view         election.View // last view, kept while the node is disconnected from ZooKeeper
 	lastDecision election.Decision
@@ -109,7 +109,7 @@ func newWorld(s Situation) *world {
 	w.now = w.start
 	w.changedAt = w.start
 	for _, n := range s.Nodes {
-		w.nodes = append(w.nodes, &node{Node: n, w: w})
+		w.nodes = append(w.nodes, &node{Node: n, world: w})
 		w.nextSequence = max(w.nextSequence, n.Sequence+1)
 	}
 	joinOrder := func(n *node) uint64 { return cmp.Or(n.Sequence, math.MaxUint64) } // nodes without a znode join last
@@ -123,7 +123,7 @@ func newWorld(s Situation) *world {
 // startLoop creates the node's election loop, and restores the role, the health and the member znode
 // that the situation describes.
 func (n *node) startLoop() {
-	c := n.w.Cluster
+	c := n.world.Cluster
 	self := election.Self{
 		Node:        n.ID,
 		Incarnation: n.Incarnation,
@@ -142,7 +142,7 @@ func (n *node) startLoop() {
 		self.MembershipVersion = c.MembershipVersion
 		n.leads = &leadership{epoch: n.Leading, start: n.End, voters: maps.Clone(voters), commit: n.End}
 	}
-	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.w.newBallot}, n, self)
+	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.world.newBallot}, n, self)
 
 	n.restoreLink()
 	if n.Damaged {
@@ -156,13 +156,13 @@ func (n *node) startLoop() {
 	if hasZnode {
 		m := n.memberData(election.Decision{})
 		m.Sequence = n.Sequence
-		n.w.members[n.ID] = m
+		n.world.members[n.ID] = m
 	}
 }
 
 // restoreLink connects a follower to the leader of the epoch that it follows, if there is such a leader.
 func (n *node) restoreLink() {
-	leader := n.w.findNode(func(m *node) bool { return m.Leading == n.Following })
+	leader := n.world.findNode(func(m *node) bool { return m.Leading == n.Following })
 	if n.Following != 0 && leader != nil {
 		n.link = &link{to: leader.ID, epoch: n.Following, up: true}
 		n.loop.Self.Following = n.Following
@@ -190,7 +190,7 @@ func (w *world) newBallot() string {
 func (w *world) markChanged() { w.changedAt = w.now }
 
 func (n *node) reachesZooKeeper() bool {
-	return n.w.ZooKeeper && !n.ZooKeeperUnreachable && !n.Down
+	return n.world.ZooKeeper && !n.ZooKeeperUnreachable && !n.Down
 }
 
 // expireSessions ends the ZooKeeper sessions of disconnected nodes after the session timeout.
@@ -260,21 +260,21 @@ func (n *node) advanceRoles() {
 // advanceFollower copies the leader's log, or detects that the link has failed.
 func (n *node) advanceFollower() {
 	l := n.link
-	leader := n.w.byID(l.to)
-	works := n.w.canReach(n, leader) && leader.leadsEpoch(l.epoch)
+	leader := n.world.byID(l.to)
+	works := n.world.canReach(n, leader) && leader.leadsEpoch(l.epoch)
 	switch {
 	case works && n.Sealed > l.epoch: // the follower's seal fences the leader
 		leader.loop.StepDown("a follower has sealed a later epoch")
-		n.w.markChanged()
+		n.world.markChanged()
 	case works:
 		n.copyLogFrom(leader)
 	case l.brokenAt.IsZero():
-		l.brokenAt = n.w.now
-		n.w.markChanged()
-	case !l.reported && !n.w.now.Before(l.brokenAt.Add(electionTimeout)):
+		l.brokenAt = n.world.now
+		n.world.markChanged()
+	case !l.reported && !n.world.now.Before(l.brokenAt.Add(electionTimeout)):
 		l.reported = true
 		n.loop.LinkIsDead()
-		n.w.markChanged()
+		n.world.markChanged()
 	}
 }
 
@@ -284,7 +284,7 @@ func (n *node) copyLogFrom(leader *node) {
 	if n.LastEpoch != leader.LastEpoch || n.End != leader.End {
 		n.LastEpoch = leader.LastEpoch
 		n.End = leader.End
-		n.w.markChanged()
+		n.world.markChanged()
 	}
 	l.brokenAt = time.Time{}
 	l.reported = false
@@ -292,7 +292,7 @@ func (n *node) copyLogFrom(leader *node) {
 		l.up = true
 		n.Sealed = max(n.Sealed, l.epoch)
 		n.loop.LinkIsUp()
-		n.w.markChanged()
+		n.world.markChanged()
 	}
 }
 
@@ -305,12 +305,12 @@ func (n *node) advanceLeader() {
 	}
 	for _, f := range n.followers() {
 		isVoter := n.leads.voters[f.ID] == f.Incarnation
-		registered := n.w.Cluster.Members[f.ID] == f.Incarnation
+		registered := n.world.Cluster.Members[f.ID] == f.Incarnation
 		if f.Incarnation != "" && !isVoter && !registered {
 			n.loop.PromoteLearner(f.ID, f.Incarnation)
 		}
 		if n.Halted && n.canTransferTo(f) {
-			n.w.writeCluster(election.NextElection(n.w.Cluster, n.leads.epoch, f.ID, n.w.newBallot()))
+			n.world.writeCluster(election.NextElection(n.world.Cluster, n.leads.epoch, f.ID, n.world.newBallot()))
 			return
 		}
 	}
@@ -322,19 +322,19 @@ func (n *node) canTransferTo(f *node) bool {
 		return false
 	}
 	isVoter := n.leads.voters[f.ID] == f.Incarnation
-	epochIsCurrent := n.loop.View.Cluster.Epoch == n.leads.epoch && n.w.Cluster.Phase == election.PhaseElected
+	epochIsCurrent := n.loop.View.Cluster.Epoch == n.leads.epoch && n.world.Cluster.Phase == election.PhaseElected
 	return isVoter && epochIsCurrent
 }
 
 // followers returns the nodes that have a working link to this leader.
 func (n *node) followers() (out []*node) {
-	for _, f := range n.w.nodes {
+	for _, f := range n.world.nodes {
 		l := f.link
 		linkWorks := l != nil && l.up && l.brokenAt.IsZero()
 		if !linkWorks {
 			continue
 		}
-		if l.to == n.ID && n.leadsEpoch(l.epoch) && n.w.canReach(f, n) {
+		if l.to == n.ID && n.leadsEpoch(l.epoch) && n.world.canReach(f, n) {
 			out = append(out, f)
 		}
 	}
@@ -355,11 +355,11 @@ func (n *node) advanceCommit() {
 	for _, f := range n.votingFollowers() {
 		acks = append(acks, quorum.Ack{Received: f.End, Flushed: f.End})
 	}
-	rule := tally.Rule{Policy: n.w.Policy, Membership: quorum.Membership{Replicas: n.Replicas}, EpochEnd: n.leads.start}
+	rule := tally.Rule{Policy: n.world.Policy, Membership: quorum.Membership{Replicas: n.Replicas}, EpochEnd: n.leads.start}
 	previous := n.leads.commit
 	n.leads.commit = rule.Advance(quorum.Self{Written: n.End, Flush: n.End}, acks, previous)
 	if n.leads.commit != previous {
-		n.w.markChanged()
+		n.world.markChanged()
 	}
 }
 
@@ -377,7 +377,7 @@ func (n *node) canCommit() bool {
 	self := quorum.Self{Written: end, Flush: end}
 	acks := slices.Repeat([]quorum.Ack{{Received: end, Flushed: end}}, len(n.votingFollowers()))
 	const previousCommit = 0
-	return quorum.Commit(n.w.Policy, n.Replicas, self, acks, n.leads.start, previousCommit) == end
+	return quorum.Commit(n.world.Policy, n.Replicas, self, acks, n.leads.start, previousCommit) == end
 }
 
 // isDecided reports whether an election was held and its winner can commit.
@@ -416,7 +416,7 @@ func (w *world) writeCluster(c election.Cluster) {
 }
 
 // Now and the following exported methods implement election.Host.
-func (n *node) Now() time.Time { return n.w.now }
+func (n *node) Now() time.Time { return n.world.now }
 
 func (n *node) ReportResignation(string) {}
 
@@ -425,12 +425,12 @@ func (n *node) Seal(epoch record.Epoch, then func(ok bool)) {
 	seal := func() {
 		ok := epoch >= n.Sealed
 		n.Sealed = max(n.Sealed, epoch)
-		n.w.markChanged()
+		n.world.markChanged()
 		then(ok)
 	}
 	if n.slowSeal {
 		n.pendingSeal = seal
-		n.sealAt = n.w.now.Add(slowSealDelay)
+		n.sealAt = n.world.now.Add(slowSealDelay)
 		return
 	}
 	seal()
@@ -441,7 +441,7 @@ func (n *node) pollSeal() bool {
 	if n.pendingSeal == nil {
 		return false
 	}
-	if n.w.now.Before(n.sealAt) {
+	if n.world.now.Before(n.sealAt) {
 		return true
 	}
 	complete := n.pendingSeal
@@ -458,7 +458,7 @@ func (n *node) Log() (record.Epoch, record.Position) { return n.LastEpoch, n.End
 
 // LoggedMembership assumes that every log that is not empty has the membership of the cluster znode.
 func (n *node) LoggedMembership() (election.Membership, bool) {
-	c := n.w.Cluster
+	c := n.world.Cluster
 	epochStart := c.Membership().Record(c.ID, c.Leader)
 	logged := n.LastEpoch > 0 && len(c.Members) > 0
 	return quorum.MembershipOf(epochStart), logged
@@ -494,13 +494,13 @@ func (n *node) Lead(epoch record.Epoch, membership election.Membership) error {
 	n.LastEpoch = epoch
 	n.End = n.End + 1
 	n.leads = &leadership{epoch: epoch, start: n.End, voters: membership.AllNodes(), commit: commit}
-	n.w.markChanged()
+	n.world.markChanged()
 	return nil
 }
 
 func (n *node) StopLeading(string) {
 	n.leads = nil
-	n.w.markChanged()
+	n.world.markChanged()
 }
 
 // Followers advances the commit position, and reports every connected voter as in sync.
@@ -511,7 +511,7 @@ func (n *node) Followers() election.Followers {
 		Commit:   n.leads.commit,
 		Flush:    n.End,
 		Append:   max(n.leads.start, n.leads.commit),
-		Required: n.w.Policy.Followers(n.Replicas),
+		Required: n.world.Policy.Followers(n.Replicas),
 	}
 	for _, m := range n.votingFollowers() {
 		f.Progress.Followers = append(f.Progress.Followers, stall.Follower{Node: m.ID})
@@ -527,7 +527,7 @@ func (n *node) SetMembership(changed map[string]string, _ election.Membership) b
 
 func (n *node) Follow(s election.Step) bool {
 	n.link = &link{to: s.Leader, epoch: s.Epoch}
-	n.w.markChanged()
+	n.world.markChanged()
 	return true
 }
 
@@ -563,44 +563,44 @@ func (n *node) Publish(d election.Decision) {
 	}
 	m := n.memberData(d)
 	if d.Kind == election.Refuse { // a refused node must not hide a member with the same ID
-		if _, ok := n.w.members[n.ID]; ok {
-			delete(n.w.members, n.ID)
-			n.w.markChanged()
+		if _, ok := n.world.members[n.ID]; ok {
+			delete(n.world.members, n.ID)
+			n.world.markChanged()
 		}
 		return
 	}
-	if old, ok := n.w.members[n.ID]; ok {
+	old, hasZnode := n.world.members[n.ID]
+	if hasZnode {
 		m.Sequence = old.Sequence
 		if m == old {
 			return
 		}
 	} else {
-		m.Sequence = n.w.nextSequence
-		n.w.nextSequence++
+		m.Sequence = n.world.nextSequence
+		n.world.nextSequence++
 	}
-	n.w.members[n.ID] = m
-	n.w.markChanged()
+	n.world.members[n.ID] = m
+	n.world.markChanged()
 }
 
 // Write stores the cluster znode. A version conflict and an unreachable ZooKeeper both fail with
 // election.ErrVersionConflict.
 func (n *node) Write(s election.Step, then func(error)) {
 	creates := s.Kind == election.CreateCluster
-	conflict := n.w.Exists
-	if !creates {
-		conflict = !n.w.Exists || n.w.version != n.loop.View.Version
-	}
+	mayCreate := creates && !n.world.Exists
+	mayUpdate := !creates && n.world.Exists && n.world.version == n.loop.View.Version
+	conflict := !mayCreate && !mayUpdate
 	if !n.reachesZooKeeper() || conflict {
 		then(election.ErrVersionConflict)
 		return
 	}
 
 	if s.Kind == election.Elect {
-		n.w.rule = s.Rule
+		n.world.rule = s.Rule
 	}
 	if creates {
-		n.w.version = -1 // the next write increments the version to 0
+		n.world.version = -1 // the next write increments the version to 0
 	}
-	n.w.writeCluster(s.Cluster)
+	n.world.writeCluster(s.Cluster)
 	then(nil)
 }

@@ -77,6 +77,7 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 	if g.count <= target/2 {
 		g.halfFullAt = now
 	}
+	awaitsFullGroup := strategy == &g.fullBackoff
 	switch {
 	case size >= maxBytes: // a large proposal gains little from a delay
 		g.halfBackoff.skip = max(g.halfBackoff.skip, minSiblings)
@@ -84,10 +85,10 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 		g.halfBackoff.skip--
 	case g.count < target && g.bytes < maxBytes:
 		return true
-	case strategy == &g.fullBackoff && now.Sub(g.halfFullAt) > g.lastLatency:
+	case awaitsFullGroup && now.Sub(g.halfFullAt) > g.lastLatency:
 		// The wait took longer than committing half the group.
 		strategy.recordFailure()
-	case g.count > 1:
+	case g.count > 1: // the delay has combined several proposals
 		strategy.recordSuccess()
 		g.fullBackoff.skip = max(g.fullBackoff.skip-1, 0)
 	}

@@ -33,7 +33,7 @@ const (
 	minShare        = 0.6
 	guaranteedShare = 0.5
 	maxShare        = 0.85 // fraction that producers keep if the follower catches up quickly anyway
-	ratio           = 1.5  // bytes to copy for each byte appended
+	copyRatio       = 1.5  // bytes to copy for each byte appended
 
 	roundBytes = 16 << 20
 	minPause   = 20 * time.Millisecond  // shortest pause in which a rate can be measured
@@ -113,7 +113,7 @@ func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 		p.startRound(now)
 	}
 	if p.isPaused() {
-		if !p.endPause(now) {
+		if !p.tryEndPause(now) {
 			return Pause
 		}
 		p.startRound(now)
@@ -128,7 +128,7 @@ func (p *Pacer) Next(s *Stream, inFlight int, busy bool, now time.Time) Action {
 		return Send
 	case p.appended == 0 && !busy: // no producer is active
 		p.Reset()
-		return p.Next(s, inFlight, busy, now)
+		return p.Next(s, inFlight, busy, now) // starts a new round without a pause
 	case inFlight > 0:
 		return Drain
 	}
@@ -156,9 +156,9 @@ func (p *Pacer) startRound(now time.Time) {
 	}
 }
 
-// endPause reports whether producers have had their share of the round, or the pause has reached
+// tryEndPause reports whether producers have had their share of the round, or the pause has reached
 // maxPause. If so, it adds the pause to the baseline.
-func (p *Pacer) endPause(now time.Time) bool {
+func (p *Pacer) tryEndPause(now time.Time) bool {
 	pause := now.Sub(p.paused)
 	if pause < minPause {
 		return false
@@ -174,7 +174,7 @@ func (p *Pacer) endPause(now time.Time) bool {
 		seconds: decay*p.pauses.seconds + pause.Seconds(),
 	}
 	share := maxShare
-	followerNeedsMore := ratio*p.appended >= p.acked
+	followerNeedsMore := copyRatio*p.appended >= p.acked
 	if followerNeedsMore {
 		share = minShare
 	}
@@ -204,7 +204,7 @@ func (p *Pacer) Admit(size int, now time.Time) bool {
 	if measuring || size <= exemptBytes {
 		return true
 	}
-	followerHasShare := ratio*p.appended <= p.acked
+	followerHasShare := copyRatio*p.appended <= p.acked
 	belowFloor := p.appended <= p.Floor()*now.Sub(p.began).Seconds()
 	if followerHasShare || belowFloor {
 		return true

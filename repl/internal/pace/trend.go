@@ -107,7 +107,8 @@ func (t *Trend) Estimate() (e Estimate) {
 	e.Rate, e.Growth = t.latest.ratesSince(t.points[0])
 	if e.Rate <= e.Growth {
 		hasFullHistory := len(t.points) > history
-		e.Stalled = hasFullHistory && (!t.throttle || t.throttled >= history)
+		throttleMayStillHelp := t.throttle && t.throttled < history
+		e.Stalled = hasFullHistory && !throttleMayStillHelp
 		return e
 	}
 

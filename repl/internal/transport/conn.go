@@ -160,18 +160,24 @@ func (c *Conn) write(head, tail []byte) error {
 // writeVectored writes a frame header and a payload. On plain TCP it uses writev. On TLS it copies
 // the header and the start of the payload into one buffer, because each write becomes a TLS record.
 func (c *Conn) writeVectored(head, payload []byte) error {
-	if _, plain := c.nc.(*net.TCPConn); !plain {
-		inFirstRecord := min(len(payload), max(0, tlsRecord-len(head)))
-		c.joined = append(append(c.joined[:0], head...), payload[:inFirstRecord]...)
-		_, err := c.nc.Write(c.joined)
-		if err == nil && inFirstRecord < len(payload) {
-			_, err = c.nc.Write(payload[inFirstRecord:])
-		}
+	if _, plain := c.nc.(*net.TCPConn); plain {
+		c.bufs = [2][]byte{head, payload}
+		bufs := net.Buffers(c.bufs[:])
+		_, err := bufs.WriteTo(c.nc)
 		return err
 	}
-	c.bufs = [2][]byte{head, payload}
-	bufs := net.Buffers(c.bufs[:])
-	_, err := bufs.WriteTo(c.nc)
+
+	roomAfterHead := max(0, tlsRecord-len(head))
+	inFirstRecord := min(len(payload), roomAfterHead)
+	c.joined = append(c.joined[:0], head...)
+	c.joined = append(c.joined, payload[:inFirstRecord]...)
+	if _, err := c.nc.Write(c.joined); err != nil {
+		return err
+	}
+	if inFirstRecord == len(payload) {
+		return nil
+	}
+	_, err := c.nc.Write(payload[inFirstRecord:])
 	return err
 }
 

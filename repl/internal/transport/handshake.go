@@ -103,7 +103,8 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 	if err != nil {
 		return peer, err
 	}
-	if mac := t.mac(o.Identity.Token, "follower"); !hmac.Equal(proof.MAC[:], mac[:]) {
+	wantMAC := t.mac(o.Identity.Token, "follower")
+	if !hmac.Equal(proof.MAC[:], wantMAC[:]) {
 		return peer, refuseToken(hello.Node, o.Identity.Node)
 	}
 	if err := c.Send(o.Epoch, wire.Welcome{MAC: t.mac(o.Identity.Token, "leader")}); err != nil {
@@ -188,7 +189,8 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 	if err != nil {
 		return peer, err
 	}
-	if mac := t.mac(id.Token, "leader"); !hmac.Equal(welcome.MAC[:], mac[:]) {
+	wantMAC := t.mac(id.Token, "leader")
+	if !hmac.Equal(welcome.MAC[:], wantMAC[:]) {
 		return peer, refuseToken(challenge.Node, id.Node)
 	}
 	return peer, nil

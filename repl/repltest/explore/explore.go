@@ -49,11 +49,11 @@ type Result struct {
 }
 
 type explorer struct {
-	cfg   Config
-	rules *rules
-	seen  hashSet
-	from  []uint32 // predecessor of each state, by state number
-	by    []step   // step that led to each state, by state number
+	cfg         Config
+	rules       *rules
+	seen        hashSet
+	predecessor []uint32 // predecessor of each state, by state number
+	reachedBy   []step   // step that led to each state, by state number
 }
 
 // Run explores all states within the bounds of cfg. It uses about 18 bytes for each visited state
@@ -79,8 +79,8 @@ func (x *explorer) search() Result {
 	for i := range level {
 		x.seen.add(level[i].canonicalHash())
 	}
-	x.from = append(x.from, 0)
-	x.by = append(x.by, step{})
+	x.predecessor = append(x.predecessor, 0)
+	x.reachedBy = append(x.reachedBy, step{})
 
 	var res Result
 	for len(level) > 0 {
@@ -91,9 +91,9 @@ func (x *explorer) search() Result {
 				if res.Violation != "" || !x.seen.add(next.canonicalHash()) {
 					return
 				}
-				x.from = append(x.from, numbers[i])
-				x.by = append(x.by, action)
-				number := uint32(len(x.from) - 1)
+				x.predecessor = append(x.predecessor, numbers[i])
+				x.reachedBy = append(x.reachedBy, action)
+				number := uint32(len(x.predecessor) - 1)
 				nextLevel = append(nextLevel, *next)
 				nextNumbers = append(nextNumbers, number)
 				if violation != "" {
@@ -101,9 +101,9 @@ func (x *explorer) search() Result {
 					res.Trace = x.traceTo(number)
 				}
 			})
-			limitReached := x.cfg.States > 0 && len(x.from) >= x.cfg.States
+			limitReached := x.cfg.States > 0 && len(x.predecessor) >= x.cfg.States
 			if res.Violation != "" || limitReached {
-				res.States = len(x.from)
+				res.States = len(x.predecessor)
 				return res
 			}
 		}
@@ -111,7 +111,7 @@ func (x *explorer) search() Result {
 		numbers = nextNumbers
 		res.Depth++
 	}
-	res.States = len(x.from)
+	res.States = len(x.predecessor)
 	res.Complete = true
 	return res
 }
@@ -133,8 +133,8 @@ func initialStates(cfg Config) []state {
 // traceTo returns the steps from an initial state to the state with the given number.
 func (x *explorer) traceTo(number uint32) []string {
 	var list []string
-	for ; number != 0; number = x.from[number] {
-		list = append(list, x.by[number].String())
+	for ; number != 0; number = x.predecessor[number] {
+		list = append(list, x.reachedBy[number].String())
 	}
 	slices.Reverse(list)
 	return list
@@ -142,13 +142,13 @@ func (x *explorer) traceTo(number uint32) []string {
 
 // hashSet is an open-addressing set of non-zero hashes.
 type hashSet struct {
-	slot []uint64
-	n    int
+	slot  []uint64
+	count int
 }
 
 // add inserts h and reports whether it was new.
 func (t *hashSet) add(h uint64) bool {
-	if t.n*4 >= len(t.slot)*3 { // the maximum load factor is 3/4
+	if t.count*4 >= len(t.slot)*3 { // the maximum load factor is 3/4
 		t.grow()
 	}
 	// Probe linearly. A slot that holds 0 is empty.
@@ -160,7 +160,7 @@ func (t *hashSet) add(h uint64) bool {
 		}
 	}
 	t.slot[i] = h
-	t.n++
+	t.count++
 	return true
 }
 
@@ -168,7 +168,7 @@ func (t *hashSet) add(h uint64) bool {
 func (t *hashSet) grow() {
 	old := t.slot
 	t.slot = make([]uint64, max(1<<16, 2*len(old)))
-	t.n = 0
+	t.count = 0
 	for _, h := range old {
 		if h != 0 {
 			t.add(h)

@@ -223,8 +223,9 @@ func (x *explorer) membershipSteps(s *state, n int8, emit func(step, *state, str
 		x.membershipWriteStep(s, input, stepLeaveJoint, emit)
 	case s.changes < x.cfg.Changes && replica.commit > 0:
 		// Try every non-empty set of nodes as the new members.
-		for input.wanted = 1; input.wanted < 1<<nodes; input.wanted++ {
-			if input.wanted != replica.membership.now {
+		for wanted := nodeSet(1); wanted < 1<<nodes; wanted++ {
+			if wanted != replica.membership.now {
+				input.wanted = wanted
 				x.membershipWriteStep(s, input, stepEnterJoint, emit)
 			}
 		}

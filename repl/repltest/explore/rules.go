@@ -307,7 +307,7 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	var epochStart record.Position
 	if r.bug != BugCommitOld {
 		firstOfEpoch := slices.Index(leader.log[:leader.entries], leader.lead)
-		epochStart = record.Position(firstOfEpoch + 1)
+		epochStart = record.Position(firstOfEpoch + 1) // entry i ends at position i+1
 	}
 	self := quorum.Self{Written: record.Position(leader.entries), Flush: record.Position(flushed)}
 	current := record.Position(leader.commit)

@@ -201,7 +201,8 @@ func (x *explorer) failureSteps(s *state, n int8, emit func(step, *state, string
 		x.forEachLogEnd(s, n, func(extended *state, end int8) {
 			// The crash keeps any prefix of the unflushed entries.
 			for kept := replica.flushed; kept <= end; kept++ {
-				if end > replica.entries && kept < end {
+				losesNewProposal := end > replica.entries && kept < end
+				if losesNewProposal {
 					continue // a run with fewer proposals reaches the same state
 				}
 				next := *extended
@@ -436,9 +437,10 @@ func (s *state) recordCommit(n int8) (violation string) {
 		}
 	}
 	for other := range int8(nodes) {
-		if later := &s.node[other]; later.lead > replica.lead && !s.hasCommitted(other) {
+		otherEpoch := s.node[other].lead
+		if otherEpoch > replica.lead && !s.hasCommitted(other) {
 			violation = fmt.Sprintf("node %d commits up to %d in epoch %d, node %d leads epoch %d without it",
-				n, commit, replica.lead, other, later.lead)
+				n, commit, replica.lead, other, otherEpoch)
 		}
 	}
 	return violation

@@ -11,7 +11,7 @@ import (
 
 // checker tracks the global state of the cluster and reports violated invariants.
 type checker struct {
-	s            *Sim
+	sim          *Sim
 	log          []uint64                  // chain hashes of the committed entries
 	ends         []record.Position         // end position of each committed entry
 	commitEpochs []record.Epoch            // epoch in which each entry was first committed
@@ -35,10 +35,10 @@ type checker struct {
 
 // forcedRecovery is the expected result of a forced recovery.
 type forcedRecovery struct {
-	epoch record.Epoch
-	log   []entry // intact entries of the chosen log
-	node  *node   // node that has the chosen log
-	hits  int     // number of storage faults on that node when its log was chosen
+	epoch          record.Epoch
+	log            []entry // intact entries of the chosen log
+	node           *node   // node that has the chosen log
+	faultsAtChoice int     // number of storage faults on that node when its log was chosen
 }
 
 type entryKey struct {
@@ -48,7 +48,7 @@ type entryKey struct {
 
 func newChecker(s *Sim) *checker {
 	return &checker{
-		s:       s,
+		sim:     s,
 		content: map[entryKey]uint64{},
 		leaders: map[record.Epoch]*process{},
 		commits: map[record.Epoch]*process{},
@@ -70,7 +70,7 @@ func (s *Sim) failf(format string, args ...any) {
 func (c *checker) onAppend(n *node, e entry) {
 	key := entryKey{epoch: e.epoch, end: e.end}
 	if old, ok := c.content[key]; ok && old != e.chain {
-		c.s.failf("%s: (%d, %d) differs from the same entry on another node", n.id, e.epoch, e.end)
+		c.sim.failf("%s: (%d, %d) differs from the same entry on another node", n.id, e.epoch, e.end)
 	}
 	c.content[key] = e.chain
 }
@@ -78,15 +78,15 @@ func (c *checker) onAppend(n *node, e entry) {
 // onAccept checks that a follower accepts no frame from an epoch below its seal.
 func (c *checker) onAccept(n *node, epoch record.Epoch) {
 	if epoch < n.disk.sealed {
-		c.s.failf("%s accepts a frame of epoch %d after it sealed %d", n.id, epoch, n.disk.sealed)
+		c.sim.failf("%s accepts a frame of epoch %d after it sealed %d", n.id, epoch, n.disk.sealed)
 	}
 }
 
 // onSeal checks that a disk's sealed epoch never decreases.
 func (c *checker) onSeal(n *node, epoch record.Epoch) {
 	old := c.seals[n.disk.incarnation]
-	if epoch < old && c.s.cfg.Bug != BugWipedVotes {
-		c.s.failf("%s sealed %d after %d", n.id, epoch, old)
+	if epoch < old && c.sim.cfg.Bug != BugWipedVotes {
+		c.sim.failf("%s sealed %d after %d", n.id, epoch, old)
 	}
 	c.seals[n.disk.incarnation] = max(epoch, c.seals[n.disk.incarnation])
 }
@@ -94,31 +94,33 @@ func (c *checker) onSeal(n *node, epoch record.Epoch) {
 // onStart checks that a disk's seal has survived the restart.
 func (c *checker) onStart(n *node) {
 	old := c.seals[n.disk.incarnation]
-	if n.disk.sealed < old && c.s.cfg.Bug != BugWipedVotes {
-		c.s.failf("%s restarts with epoch %d sealed, but it had sealed epoch %d", n.id, n.disk.sealed, old)
+	if n.disk.sealed < old && c.sim.cfg.Bug != BugWipedVotes {
+		c.sim.failf("%s restarts with epoch %d sealed, but it had sealed epoch %d", n.id, n.disk.sealed, old)
 	}
 }
 
 // onQuarantine checks that a running node quarantines its log only after a rollback or a forced
 // recovery. A corrupt batch header above the flush mark can look like a rollback by one batch.
 func (c *checker) onQuarantine(n *node, why string, newDisk bool) {
-	justified := n.disk.isRolledBack() || n.disk.headerLost || c.s.cfg.Bug == BugWipedVotes
-	if !newDisk {
+	var justified bool
+	if newDisk { // the node has detected a rollback
+		justified = n.disk.isRolledBack() || n.disk.headerLost || c.sim.cfg.Bug == BugWipedVotes
+	} else { // the node applies a forced recovery
 		justified = n.disk.sealed < c.forced.epoch
 	}
 	if !justified {
-		c.s.failf("%s quarantines its log without cause: %s", n.id, why)
+		c.sim.failf("%s quarantines its log without cause: %s", n.id, why)
 	}
 }
 
 // onPublish checks that a rolled-back disk never joins under its old incarnation, unless a forced
 // recovery has invalidated the evidence.
 func (c *checker) onPublish(n *node) {
-	if !n.disk.isRolledBack() || c.s.cfg.Bug == BugRollbackIgnored {
+	if !n.disk.isRolledBack() || c.sim.cfg.Bug == BugRollbackIgnored {
 		return
 	}
 	if n.disk.rolledBack >= c.forced.epoch {
-		c.s.failf("%s joins with a data directory that was rolled back", n.id)
+		c.sim.failf("%s joins with a data directory that was rolled back", n.id)
 	}
 }
 
@@ -127,11 +129,11 @@ func (c *checker) onLead(p *process, epoch record.Epoch) {
 	c.leaderships++
 	c.epoch = max(c.epoch, epoch)
 	if old := c.leaders[epoch]; old != nil {
-		c.s.failf("epoch %d is led by %s and again by %s", epoch, old.n.id, p.n.id)
+		c.sim.failf("epoch %d is led by %s and again by %s", epoch, old.node.id, p.node.id)
 	}
 	c.leaders[epoch] = p
 	c.checkForcedLog(p, epoch)
-	if c.s.strict {
+	if c.sim.strict {
 		c.checkLeaderCompleteness(p, "the leader of epoch %d, %s, lacks committed position %d", epoch)
 	}
 }
@@ -144,14 +146,15 @@ func (c *checker) checkForcedLog(p *process, e record.Epoch) {
 	if !pending || len(f.log) == 0 {
 		return
 	}
-	hadAnotherFault := f.hits != f.node.storageFaults
+	hadAnotherFault := f.faultsAtChoice != f.node.storageFaults
 	if hadAnotherFault {
 		return
 	}
 	last := len(f.log) - 1
-	log := p.n.disk.log
+	log := p.node.disk.log
 	if last >= len(log) || log[last].chain != f.log[last].chain {
-		c.s.failf("the leader of epoch %d, %s, lacks position %d of the log that the operator chose", e, p.n.id, f.log[last].end)
+		c.sim.failf("the leader of epoch %d, %s, lacks position %d of the log that the operator chose",
+			e, p.node.id, f.log[last].end)
 	}
 }
 
@@ -182,12 +185,13 @@ func (c *checker) onCorruption(d *disk, entries []entry, known record.LogEnd) {
 		}
 		d.unproven = append(d.unproven, e.chain)
 		disks := 0
-		for _, n := range c.s.nodes {
+		for _, n := range c.sim.nodes {
 			if slices.Contains(n.disk.unproven, e.chain) {
 				disks++
 			}
 		}
-		if copies, committed := c.copies[e.chain]; committed && disks >= smallestQuorum(c.s.zk.tree.cluster.Membership(), copies) {
+		copies, committed := c.copies[e.chain]
+		if committed && disks >= smallestQuorum(c.sim.zk.tree.cluster.Membership(), copies) {
 			c.mayLose[e.chain] = true
 		}
 	}
@@ -211,18 +215,18 @@ func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Ep
 	if c.historyOf(e) != c.history {
 		return // a forced recovery may have discarded the committed entries
 	}
-	log := p.n.disk.log
+	log := p.node.disk.log
 	for i := range c.log {
 		hasEntry := i < len(log) && log[i].chain == c.log[i]
 		if c.commitEpochs[i] >= e || hasEntry {
 			continue
 		}
 		if c.mayLose[c.log[i]] {
-			c.s.tracef("position %d is lost undetectably", c.ends[i])
+			c.sim.tracef("position %d is lost undetectably", c.ends[i])
 			c.undetectable++
 			c.discardCommitsFrom(i)
 		} else {
-			c.s.failf(format, e, p.n.id, c.ends[i])
+			c.sim.failf(format, e, p.node.id, c.ends[i])
 		}
 		return
 	}
@@ -231,10 +235,10 @@ func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Ep
 // onCommit records the newly committed entries. It checks that all leaders agree on the committed
 // prefix and that it only grows.
 func (c *checker) onCommit(l *leadership, commit record.Position) {
-	p := l.p
+	p := l.proc
 	epoch := l.epoch
 	if old := c.commits[epoch]; old != nil && old != p {
-		c.s.failf("%s and %s both commit in epoch %d", old.n.id, p.n.id, epoch)
+		c.sim.failf("%s and %s both commit in epoch %d", old.node.id, p.node.id, epoch)
 	}
 	c.commits[epoch] = p
 	c.checkReplication(p, epoch, max(l.membership.Replicas, l.membership.Outgoing.Replicas), commit)
@@ -243,14 +247,18 @@ func (c *checker) onCommit(l *leadership, commit record.Position) {
 		c.history = history
 		c.discardCommitsFrom(0) // the history continues from the chosen log
 	}
-	log := p.n.disk.log
 	// Record the quorum size of each entry that is committed for the first time.
-	for i := p.n.disk.entriesUpTo(commit) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
-		c.copies[log[i].chain] = smallestQuorum(l.membership, l.membership.Replicas)
+	d := p.node.disk
+	for _, e := range slices.Backward(d.log[:d.entriesUpTo(commit)]) {
+		committedBefore := c.copies[e.chain] != 0
+		if committedBefore {
+			break
+		}
+		c.copies[e.chain] = smallestQuorum(l.membership, l.membership.Replicas)
 	}
 
 	supersededByRecovery := epoch < c.history
-	if !c.s.strict || supersededByRecovery {
+	if !c.sim.strict || supersededByRecovery {
 		return
 	}
 	if !c.extendCommittedLog(p, epoch, commit) {
@@ -258,7 +266,7 @@ func (c *checker) onCommit(l *leadership, commit record.Position) {
 	}
 
 	// A leader of a later epoch may already exist. It must also have the newly committed entries.
-	for _, n := range c.s.nodes {
+	for _, n := range c.sim.nodes {
 		later := n.leadership()
 		if later != nil && !later.ended && later.epoch > epoch {
 			c.checkLeaderCompleteness(n.proc, "the leader of epoch %d, %s, lacks position %d, which a stale leader committed", later.epoch)
@@ -269,13 +277,13 @@ func (c *checker) onCommit(l *leadership, commit record.Position) {
 // extendCommittedLog adds the entries of p up to commit to the committed log. If an entry differs from the one
 // that was committed at its position, it reports a violation and returns false.
 func (c *checker) extendCommittedLog(p *process, epoch record.Epoch, commit record.Position) bool {
-	for i, entry := range p.n.disk.log {
+	for i, entry := range p.node.disk.log {
 		if entry.end > commit {
 			break
 		}
 		switch {
 		case i < len(c.log) && c.log[i] != entry.chain:
-			c.s.failf("%s commits (%d, %d), but a different entry was committed there", p.n.id, entry.epoch, entry.end)
+			c.sim.failf("%s commits (%d, %d), but a different entry was committed there", p.node.id, entry.epoch, entry.end)
 			return false
 		case i >= len(c.log):
 			c.log = append(c.log, entry.chain)
@@ -290,16 +298,16 @@ func (c *checker) extendCommittedLog(p *process, epoch record.Epoch, commit reco
 // requires. It skips runs in which disks can lose data, and leaders whose entries a later epoch may
 // have truncated.
 func (c *checker) checkReplication(p *process, epoch record.Epoch, replicas int, commit record.Position) {
-	faults := c.s.swarm
-	disksLoseData := faults.wipe || faults.power || faults.blackout || c.s.cfg.Storage
-	if disksLoseData || c.epoch > epoch || c.s.cfg.Bug != BugNone {
+	faults := c.sim.swarm
+	disksLoseData := faults.wipe || faults.power || faults.blackout || c.sim.cfg.Storage
+	if disksLoseData || c.epoch > epoch || c.sim.cfg.Bug != BugNone {
 		return
 	}
 
-	last := p.n.disk.log[p.n.disk.entriesUpTo(commit)-1]
-	written, flushed := c.countFollowerCopies(p.n, last)
+	last := p.node.disk.log[p.node.disk.entriesUpTo(commit)-1]
+	written, flushed := c.countFollowerCopies(p.node, last)
 	leaderFlushed := 0
-	if p.n.disk.flushEnd() >= commit {
+	if p.node.disk.flushEnd() >= commit {
 		leaderFlushed = 1
 	}
 
@@ -314,10 +322,11 @@ func (c *checker) checkReplication(p *process, epoch record.Epoch, replicas int,
 		{bit: quorum.QuorumMem, have: 1 + written, need: quorum.Size(replicas)},
 		{bit: quorum.QuorumDisk, have: leaderFlushed + flushed, need: quorum.Size(replicas)},
 	}
-	policy := c.s.cfg.Policy
+	policy := c.sim.cfg.Policy
 	for _, rule := range rules {
 		if policy&rule.bit != 0 && rule.have < rule.need {
-			c.s.failf("%s commits %d under %s: %d replicas satisfy %s, %d required", p.n.id, commit, policy, rule.have, rule.bit, rule.need)
+			c.sim.failf("%s commits %d under %s: %d replicas satisfy %s, %d required",
+				p.node.id, commit, policy, rule.have, rule.bit, rule.need)
 		}
 	}
 }
@@ -325,10 +334,11 @@ func (c *checker) checkReplication(p *process, epoch record.Epoch, replicas int,
 // countFollowerCopies returns how many nodes other than the leader have written the entry, and how many have
 // flushed it.
 func (c *checker) countFollowerCopies(leader *node, e entry) (written, flushed int) {
-	for _, n := range c.s.nodes {
+	for _, n := range c.sim.nodes {
 		d := n.disk
-		i := d.entriesUpTo(e.end) - 1
-		if n == leader || i < 0 || d.log[i].chain != e.chain {
+		i := d.entriesUpTo(e.end) - 1 // index of the entry, if the log has it
+		hasEntry := i >= 0 && d.log[i].chain == e.chain
+		if n == leader || !hasEntry {
 			continue
 		}
 		written++
@@ -342,8 +352,8 @@ func (c *checker) countFollowerCopies(leader *node, e entry) (written, flushed i
 // onApply checks that only committed entries are applied.
 func (c *checker) onApply(n *node, e entry) {
 	committed := c.copies[e.chain] != 0
-	if c.s.strict && !committed {
-		c.s.failf("%s applies (%d, %d), which is not committed", n.id, e.epoch, e.end)
+	if c.sim.strict && !committed {
+		c.sim.failf("%s applies (%d, %d), which is not committed", n.id, e.epoch, e.end)
 	}
 }
 
@@ -357,13 +367,13 @@ func (c *checker) onZooKeeperChange(t tree) {
 	}
 	disks := 0
 	for id, incarnation := range t.cluster.Members {
-		c.s.counted[id] = incarnation
+		c.sim.counted[id] = incarnation
 		if incarnation != "" {
 			disks++
 		}
 	}
 	if t.exists && disks > t.cluster.Replicas {
-		c.s.failf("%d disks are registered for %d replicas", disks, t.cluster.Replicas)
+		c.sim.failf("%d disks are registered for %d replicas", disks, t.cluster.Replicas)
 	}
 }
 
@@ -396,7 +406,7 @@ func (s *Sim) unhealthyReason() string {
 			continue
 		}
 		if !newest.isConnectedVoter(id) || newest.peers[id].Prog.Flushed() < newest.epochEnd {
-			return fmt.Sprintf("%s is not in sync with %s", id, newest.p.n.id)
+			return fmt.Sprintf("%s is not in sync with %s", id, newest.proc.node.id)
 		}
 	}
 	return ""
@@ -417,9 +427,9 @@ func (s *Sim) newestServingLeadership() *leadership {
 	return newest
 }
 
-// foreignDisk describes a disk that belongs to another cluster, or returns "". The liveness check
+// describeForeignDisk describes a disk that belongs to another cluster, or returns "". The liveness check
 // is skipped if there is such a disk.
-func (s *Sim) foreignDisk() string {
+func (s *Sim) describeForeignDisk() string {
 	for _, n := range s.nodes {
 		t := s.zk.tree
 		if t.exists && n.disk.cluster != "" && n.disk.cluster != t.cluster.ID {

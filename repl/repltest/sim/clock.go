@@ -40,22 +40,30 @@ func (q *events) pop() event {
 	heap[0] = heap[last]
 	heap[last] = event{}
 	heap = heap[:last]
-	for i := 0; ; {
-		child := 2*i + 1
-		if child >= last {
-			break
-		}
-		if child+1 < last && heap.less(child+1, child) {
-			child++
-		}
-		if !heap.less(child, i) {
-			break
-		}
-		heap[i], heap[child] = heap[child], heap[i]
-		i = child
-	}
+	heap.siftDown()
 	*q = heap
 	return first
+}
+
+// siftDown restores the heap order after the root was replaced.
+func (q events) siftDown() {
+	parent := 0
+	for {
+		left := 2*parent + 1
+		right := left + 1
+		if left >= len(q) {
+			return
+		}
+		earlier := left
+		if right < len(q) && q.less(right, left) {
+			earlier = right
+		}
+		if !q.less(earlier, parent) {
+			return
+		}
+		q[parent], q[earlier] = q[earlier], q[parent]
+		parent = earlier
+	}
 }
 
 // epochZero is the wall clock at virtual time 0.
@@ -66,7 +74,7 @@ func (n *node) clockAt(t time.Duration) time.Time {
 	return epochZero.Add(n.offset + time.Duration(float64(t)*n.speed))
 }
 
-func (n *node) clock() time.Time { return n.clockAt(n.s.now) }
+func (n *node) clock() time.Time { return n.clockAt(n.sim.now) }
 
 // after schedules f to run after d, independently of any process.
 func (s *Sim) after(d time.Duration, f func()) {

@@ -91,7 +91,9 @@ func (d *disk) entriesUpTo(p record.Position) int {
 func (d *disk) divergeLog() diverge.Log {
 	l := diverge.Log{Start: d.start, End: d.end()}
 	for _, e := range d.log[d.entriesUpTo(d.start):] {
-		if n := len(l.Boundaries); n == 0 || l.Boundaries[n-1].Epoch != e.epoch {
+		n := len(l.Boundaries)
+		startsEpoch := n == 0 || l.Boundaries[n-1].Epoch != e.epoch
+		if startsEpoch {
 			l.Boundaries = append(l.Boundaries, record.EpochBoundary{Epoch: e.epoch, Start: e.at})
 		}
 	}
@@ -151,7 +153,7 @@ func (n *node) startFlush() {
 	entries := len(n.disk.log)
 	boot := n.boot
 	rewrites := n.logRewrites
-	n.s.after(n.flushTime(), func() {
+	n.sim.after(n.flushTime(), func() {
 		if n.boot != boot { // the machine has lost power or its disk
 			return
 		}
@@ -159,7 +161,7 @@ func (n *node) startFlush() {
 		if n.logRewrites == rewrites { // ignore a flush that started before the log was truncated or replaced
 			n.disk.flushed = max(n.disk.flushed, entries)
 			if n.isRunning() {
-				n.disk.mark.advance(n.disk.flushed, n.s.now)
+				n.disk.mark.advance(n.disk.flushed, n.sim.now)
 			}
 		}
 		n.startFlush()
@@ -169,8 +171,8 @@ func (n *node) startFlush() {
 
 // flushTime returns a random duration for one flush, which is longer while the disk is slow.
 func (n *node) flushTime() time.Duration {
-	if n.s.now < n.slowUntil {
-		return n.s.randomDelay(300 * time.Millisecond)
+	if n.sim.now < n.slowUntil {
+		return n.sim.randomDelay(300 * time.Millisecond)
 	}
-	return n.s.randomDelay(n.s.swarm.flush)
+	return n.sim.randomDelay(n.sim.swarm.flush)
 }

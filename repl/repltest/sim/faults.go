@@ -123,15 +123,14 @@ func (s *Sim) resumeProcess(p *process) {
 	if !p.paused || p.dead {
 		return
 	}
-	s.tracef("%s resumes", p.n.id)
+	s.tracef("%s resumes", p.node.id)
 	sess := p.zk.session
 	if sess != nil && s.zk.isAlive(sess) {
 		sess.cut = false
+	} else if s.chance(1, 2) { // the process may run for a while before it notices the disconnect
+		p.held = append(p.held, p.zk.onDisconnect)
 	} else {
 		p.held = append([]func(){p.zk.onDisconnect}, p.held...)
-		if s.chance(1, 2) { // the process may run for a while before it notices the disconnect
-			p.held = append(p.held[1:], p.zk.onDisconnect)
-		}
 	}
 	p.unpause()
 	if !p.dead && !p.paused {
@@ -165,7 +164,7 @@ func (s *Sim) trimLog(n *node) {
 // partitionNetwork isolates node n and a random group of nodes from the others.
 func (s *Sim) partitionNetwork(n *node) {
 	until := s.now + s.faultDuration()
-	isolated := map[int]bool{n.i: true}
+	isolated := map[int]bool{n.index: true}
 	for i := range s.nodes {
 		if s.chance(1, 3) {
 			isolated[i] = true
@@ -184,11 +183,11 @@ func (s *Sim) partitionNetwork(n *node) {
 // partitionOneWay blocks one direction between n and a random other node.
 func (s *Sim) partitionOneWay(n *node) {
 	other := s.randomNodeIndex()
-	if other == n.i {
+	if other == n.index {
 		return
 	}
 	duration := s.faultDuration()
-	from, to := n.i, other
+	from, to := n.index, other
 	if s.chance(1, 2) {
 		from, to = to, from
 	}
@@ -206,7 +205,7 @@ func (s *Sim) loseLargeFrames(n *node) {
 
 func (s *Sim) breakLinks(n *node) {
 	s.tracef("FAULT connections of %s break", n.id)
-	s.breakConns(n.i)
+	s.breakConns(n.index)
 }
 
 // partitionFromZooKeeper isolates the node from ZooKeeper. One in three partitions is extended by the
@@ -266,6 +265,7 @@ func (s *Sim) rollBackZooKeeper(*node) {
 	if len(past) == 0 || !s.zk.tree.exists {
 		return
 	}
+	// Two draws make newer versions more likely than older ones.
 	recent := min(len(past), 1+s.rng.IntN(pastKept))
 	i := len(past) - 1 - s.rng.IntN(recent)
 	if s.chance(1, 2) { // prefer a copy with an undecided election, which exposes the most bugs
@@ -352,10 +352,10 @@ func (s *Sim) memberNodes() []*node {
 // isNonMember reports whether the node is neither a member nor joining. Before the first membership
 // change, the members are the first Config.Replicas nodes.
 func (n *node) isNonMember() bool {
-	if !n.s.cfg.Changes || !n.s.changing {
-		return n.i >= n.s.cfg.Replicas
+	if !n.sim.cfg.Changes || !n.sim.changing {
+		return n.index >= n.sim.cfg.Replicas
 	}
-	_, listed := n.s.zk.tree.cluster.Membership().AllNodes()[n.id]
+	_, listed := n.sim.zk.tree.cluster.Membership().AllNodes()[n.id]
 	return !listed
 }
 

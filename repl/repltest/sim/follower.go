@@ -13,8 +13,8 @@ import (
 
 // link simulates a repl.Follower for one leader and epoch.
 type link struct {
-	r             *role
-	p             *process
+	role          *role
+	proc          *process
 	gen           int
 	leader        string
 	epoch         record.Epoch
@@ -33,17 +33,17 @@ type link struct {
 
 // newLink returns a link to the step's leader and starts to connect.
 func newLink(r *role, step election.Step, gen int) *link {
-	p := r.p
+	p := r.proc
 	f := &link{
-		r:             r,
-		p:             p,
+		role:          r,
+		proc:          p,
 		gen:           gen,
 		forceSnapshot: r.Self.Damaged != "",
 		leader:        step.Leader,
 		epoch:         step.Epoch,
-		suspicion:     suspicion.New(electionTimeout, p.n.clock()),
-		heard:         p.n.s.now,
-		commit:        min(p.target, p.n.disk.end()),
+		suspicion:     suspicion.New(electionTimeout, p.node.clock()),
+		heard:         p.node.sim.now,
+		commit:        min(p.target, p.node.disk.end()),
 	}
 	f.dialLeader()
 	return f
@@ -51,7 +51,7 @@ func newLink(r *role, step election.Step, gen int) *link {
 
 // post runs the callback in the election loop, unless the link has been replaced.
 func (f *link) post(callback func(*role)) {
-	f.r.post(func(r *role) {
+	f.role.post(func(r *role) {
 		if r.gen == f.gen {
 			callback(r)
 		}
@@ -66,8 +66,8 @@ func (f *link) stop() {
 	f.ended = true
 	f.attempt++
 	if f.conn != nil {
-		if e := f.p.n.disk.sealed; e > f.epoch {
-			f.conn.send(message{kind: kindRefuse, epoch: e, node: f.p.n.id, refusal: refusedFenced})
+		if e := f.proc.node.disk.sealed; e > f.epoch {
+			f.conn.send(message{kind: kindRefuse, epoch: e, node: f.proc.node.id, refusal: refusedFenced})
 		}
 		f.conn.close()
 	}
@@ -77,8 +77,8 @@ func (f *link) stop() {
 func (f *link) dialLeader() {
 	f.attempt++
 	attempt := f.attempt
-	p := f.p
-	p.dial(f.leader, func(c *conn) {
+	p := f.proc
+	onConnected := func(c *conn) {
 		if !f.isCurrent(attempt) {
 			c.close()
 			return
@@ -87,26 +87,28 @@ func (f *link) dialLeader() {
 		f.up = false
 		c.recv = f.handleMessage
 		c.gone = func() { f.onConnectionLost(attempt, suspicion.Closed, "closed") }
-		d := p.n.disk
+		d := p.node.disk
 		c.send(message{
 			kind:        kindHello,
 			epoch:       max(d.sealed, f.epoch),
-			node:        p.n.id,
+			node:        p.node.id,
 			incarnation: d.incarnation,
 			cluster:     d.cluster,
 		})
 		f.watchSilence(attempt, c)
-	}, func() { f.onConnectionLost(attempt, suspicion.Closed, "no connection") })
+	}
+	onFailed := func() { f.onConnectionLost(attempt, suspicion.Closed, "no connection") }
+	p.dial(f.leader, onConnected, onFailed)
 }
 
 // watchSilence drops the connection if no message arrives within the election timeout.
 func (f *link) watchSilence(attempt int, c *conn) {
-	left := c.heard + electionTimeout - f.p.n.s.now
-	f.p.after(max(left, time.Millisecond), func() {
+	left := c.heard + electionTimeout - f.proc.node.sim.now
+	f.proc.after(max(left, time.Millisecond), func() {
 		if !f.isCurrent(attempt) {
 			return
 		}
-		if f.p.n.s.now-c.heard >= electionTimeout {
+		if f.proc.node.sim.now-c.heard >= electionTimeout {
 			f.onConnectionLost(attempt, suspicion.Silent, "silent")
 			return
 		}
@@ -120,7 +122,7 @@ func (f *link) onConnectionLost(attempt int, outcome suspicion.Outcome, why stri
 	if !f.isCurrent(attempt) {
 		return
 	}
-	s := f.p.n.s
+	s := f.proc.node.sim
 	f.attempt++
 	uptime := time.Duration(0)
 	if f.up {
@@ -133,7 +135,7 @@ func (f *link) onConnectionLost(attempt int, outcome suspicion.Outcome, why stri
 		f.conn = nil
 	}
 	f.up = false
-	suspectReason := f.suspicion.Ended(outcome, why, uptime, f.p.n.clockAt(f.heard), f.p.n.clock())
+	suspectReason := f.suspicion.Ended(outcome, why, uptime, f.proc.node.clockAt(f.heard), f.proc.node.clock())
 	if suspectReason != "" {
 		f.post(func(r *role) { r.LinkIsDead() })
 	}
@@ -144,8 +146,8 @@ func (f *link) onConnectionLost(attempt int, outcome suspicion.Outcome, why stri
 // has been superseded by then.
 func (f *link) scheduleReconnect() {
 	attempt := f.attempt
-	delay := f.suspicion.Wait(f.p.n.clock(), f.p.n.s.upTo)
-	f.p.after(max(time.Nanosecond, delay), func() {
+	delay := f.suspicion.Wait(f.proc.node.clock(), f.proc.node.sim.upTo)
+	f.proc.after(max(time.Nanosecond, delay), func() {
 		if f.isCurrent(attempt) {
 			f.dialLeader()
 		}
@@ -154,7 +156,7 @@ func (f *link) scheduleReconnect() {
 
 // onFenced ends the link permanently, because a higher epoch exists.
 func (f *link) onFenced(by record.Epoch) {
-	f.p.n.s.tracef("%s: epoch %d of %s is fenced by %d", f.p.n.id, f.epoch, f.leader, by)
+	f.proc.node.sim.tracef("%s: epoch %d of %s is fenced by %d", f.proc.node.id, f.epoch, f.leader, by)
 	f.stop()
 	f.post(func(r *role) { r.LinkIsDead() })
 }
@@ -162,8 +164,8 @@ func (f *link) onFenced(by record.Epoch) {
 // checkEpoch reports whether a message's epoch is valid. If the epoch is too low, it drops the
 // connection with the outcome ifStale. If a higher epoch exists, it ends the link.
 func (f *link) checkEpoch(epoch record.Epoch, ifStale suspicion.Outcome) bool {
-	sealed := f.p.n.disk.sealed
-	if f.p.n.s.cfg.Bug == BugNoRefusal {
+	sealed := f.proc.node.disk.sealed
+	if f.proc.node.sim.cfg.Bug == BugNoRefusal {
 		sealed = 0
 	}
 	switch verdict, newer := accept.CheckEpoch(epoch, f.epoch, sealed); verdict {
@@ -220,7 +222,7 @@ func (f *link) handleRefuse(m message) {
 	case m.refusal == refusedNotLeader:
 		f.onConnectionLost(f.attempt, suspicion.NotLeader, "not the leader")
 	default:
-		f.p.n.s.tracef("%s: refused by %s: %d", f.p.n.id, f.leader, m.refusal)
+		f.proc.node.sim.tracef("%s: refused by %s: %d", f.proc.node.id, f.leader, m.refusal)
 		f.onConnectionLost(f.attempt, suspicion.Refused, "refused")
 	}
 }
@@ -228,13 +230,13 @@ func (f *link) handleRefuse(m message) {
 // handleWelcome seals the leader's epoch and then sends the state of the log.
 func (f *link) handleWelcome() {
 	attempt := f.attempt
-	d := f.p.n.disk
+	d := f.proc.node.disk
 	attach := func() {
 		if f.isCurrent(attempt) && f.conn != nil {
 			f.conn.send(message{
 				kind:          kindAttach,
 				epoch:         f.epoch,
-				node:          f.p.n.id,
+				node:          f.proc.node.id,
 				incarnation:   d.incarnation,
 				log:           d.divergeLog(),
 				forceSnapshot: f.forceSnapshot,
@@ -245,7 +247,7 @@ func (f *link) handleWelcome() {
 		attach()
 		return
 	}
-	f.p.writeSeal(f.epoch, func(ok bool) {
+	f.proc.writeSeal(f.epoch, func(ok bool) {
 		if !f.isCurrent(attempt) {
 			return
 		}
@@ -260,29 +262,30 @@ func (f *link) handleWelcome() {
 // handlePosition truncates the log to the leader's position and marks the link as up.
 // An invalid position drops the connection. A truncation of committed entries is a fatal error.
 func (f *link) handlePosition(m message) {
-	d := f.p.n.disk
+	d := f.proc.node.disk
 	verdict, why := accept.CheckPosition(m.at, m.truncate, accept.Log{
 		Start:   d.start,
 		End:     d.end(),
 		Commit:  min(f.commit, d.end()),
-		Durable: f.p.n.s.cfg.Policy.Durable(),
+		Durable: f.proc.node.sim.cfg.Policy.Durable(),
 	})
 	switch verdict {
 	case accept.ProtocolError:
 		f.onConnectionLost(f.attempt, suspicion.Refused, why)
 		return
 	case accept.BelowCommit:
-		f.p.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
+		f.proc.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
 		return
 	}
 	if m.at < d.end() {
-		f.p.n.s.tracef("%s: truncates its log from %d to %d for %s of epoch %d", f.p.n.id, d.end(), m.at, f.leader, f.epoch)
-		f.p.truncateTo(m.at)
+		f.proc.node.sim.tracef("%s: truncates its log from %d to %d for %s of epoch %d",
+			f.proc.node.id, d.end(), m.at, f.leader, f.epoch)
+		f.proc.truncateTo(m.at)
 	}
 	f.up = true
-	f.began = f.p.n.s.now
-	f.heard = f.p.n.s.now
-	f.suspicion.LinkUp(f.p.n.clock())
+	f.began = f.proc.node.sim.now
+	f.heard = f.proc.node.sim.now
+	f.suspicion.LinkUp(f.proc.node.clock())
 	f.post(func(r *role) { r.LinkIsUp() })
 	f.syncAt = m.leaderEnd
 	f.checkSync()
@@ -293,17 +296,17 @@ func (f *link) handlePosition(m message) {
 // handleSnapshot validates a snapshot. After a flush delay it ends the link and asks the role loop
 // to install the snapshot.
 func (f *link) handleSnapshot(m message) {
-	d := f.p.n.disk
+	d := f.proc.node.disk
 	verdict, why := accept.CheckSnapshot(m.at, accept.Log{
 		Commit:  min(f.commit, d.end()),
-		Durable: f.p.n.s.cfg.Policy.Durable(),
+		Durable: f.proc.node.sim.cfg.Policy.Durable(),
 	})
 	if verdict != accept.OK {
-		f.p.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
+		f.proc.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
 		return
 	}
 	attempt := f.attempt
-	f.p.after(f.p.n.flushTime(), func() {
+	f.proc.after(f.proc.node.flushTime(), func() {
 		if f.isCurrent(attempt) {
 			f.stop()
 			f.post(func(r *role) { r.installSnapshot(f.epoch, m) })
@@ -314,33 +317,34 @@ func (f *link) handleSnapshot(m message) {
 // setCommit records the leader's commit position and applies the committed entries.
 func (f *link) setCommit(commit record.Position) {
 	f.commit = max(f.commit, commit)
-	f.p.applyUpTo(commit)
+	f.proc.applyUpTo(commit)
 }
 
 // handleAppend appends the entries if all of them continue the log.
 // It then starts a flush and sends an ack. An invalid entry drops the connection.
 func (f *link) handleAppend(m message) {
-	d := f.p.n.disk
+	d := f.proc.node.disk
 	end := d.end()
 	epoch := d.lastEpoch()
 	for _, e := range m.entries {
-		if verdict, why := accept.CheckBatch(e.at, e.epoch, end, epoch, f.epoch); verdict != accept.OK {
+		verdict, why := accept.CheckBatch(e.at, e.epoch, end, epoch, f.epoch)
+		if verdict != accept.OK {
 			f.onConnectionLost(f.attempt, suspicion.Refused, why)
 			return
 		}
 		end = e.end
 		epoch = e.epoch
 	}
-	f.p.n.s.check.onAccept(f.p.n, f.epoch)
+	f.proc.node.sim.check.onAccept(f.proc.node, f.epoch)
 	previousEpoch := d.lastEpoch()
 	for _, e := range m.entries {
-		f.p.appendEntry(e)
+		f.proc.appendEntry(e)
 	}
 	if d.lastEpoch() != previousEpoch {
 		f.post(func(*role) {}) // wake the election loop, which publishes the new epoch
 	}
 	f.setCommit(m.commit)
-	f.p.n.startFlush()
+	f.proc.node.startFlush()
 	f.sendAck()
 	f.checkSync()
 }
@@ -348,7 +352,7 @@ func (f *link) handleAppend(m message) {
 // checkSync reports, once per connection, that the log has caught up.
 func (f *link) checkSync() {
 	catchingUp := f.syncAt != 0
-	if catchingUp && f.p.n.disk.end() >= f.syncAt {
+	if catchingUp && f.proc.node.disk.end() >= f.syncAt {
 		f.syncAt = 0
 		f.post(func(r *role) { r.LinkIsInSync() })
 	}
@@ -359,15 +363,15 @@ func (f *link) sendAck() {
 	if !f.up || f.ended {
 		return
 	}
-	d := f.p.n.disk
+	d := f.proc.node.disk
 	m := message{
 		kind:     kindAck,
 		epoch:    f.epoch,
-		node:     f.p.n.id,
+		node:     f.proc.node.id,
 		received: d.end(),
 		flush:    d.flushEnd(),
 	}
-	if f.p.n.s.cfg.Bug == BugAckEarly {
+	if f.proc.node.sim.cfg.Bug == BugAckEarly {
 		m.flush = m.received
 	}
 	f.conn.send(m)
@@ -381,9 +385,9 @@ func (f *link) onFlush() {
 }
 
 func (p *process) appendEntry(e entry) {
-	e = p.n.disk.appendEntry(e)
+	e = p.node.disk.appendEntry(e)
 	p.highest = max(p.highest, e.end)
-	p.n.s.check.onAppend(p.n, e)
+	p.node.sim.check.onAppend(p.node, e)
 }
 
 // readEntries returns consecutive intact entries and their end position, within a byte limit and a

@@ -19,7 +19,7 @@ import (
 
 // leadership simulates a repl.Leader and the node's leader role for one epoch.
 type leadership struct {
-	p             *process
+	proc          *process
 	epoch         record.Epoch
 	epochEnd      record.Position
 	membership    election.Membership
@@ -52,18 +52,18 @@ type proposal struct {
 
 func (l *leadership) progressConfig() progress.Config {
 	return progress.Config{
-		Window:      l.p.n.s.swarm.window,
+		Window:      l.proc.node.sim.swarm.window,
 		InSyncBytes: 100,
 		LagBytes:    2000,
 		LagTime:     2 * time.Second,
-		Disk:        l.p.n.s.cfg.Policy.Disk(),
+		Disk:        l.proc.node.sim.cfg.Policy.Disk(),
 	}
 }
 
 // startLeadership appends the epoch-start record and starts leading.
 func startLeadership(p *process, epoch record.Epoch, membership election.Membership) (*leadership, error) {
-	n := p.n
-	s := n.s
+	n := p.node
+	s := n.sim
 	if n.disk.lastEpoch() >= epoch && s.cfg.Bug != BugResume {
 		return nil, fmt.Errorf("epoch %d: the log is at epoch %d already", epoch, n.disk.lastEpoch())
 	}
@@ -72,7 +72,7 @@ func startLeadership(p *process, epoch record.Epoch, membership election.Members
 		return nil, errors.New("not among the voters")
 	}
 	l := &leadership{
-		p:      p,
+		proc:   p,
 		epoch:  epoch,
 		peers:  map[string]*peer{},
 		commit: min(p.target, n.disk.end()),
@@ -94,8 +94,8 @@ func startLeadership(p *process, epoch record.Epoch, membership election.Members
 func (l *leadership) addPeer(id string) *peer {
 	follower := l.peers[id]
 	if follower == nil {
-		follower = &peer{Peer: tally.New(l.progressConfig(), l.p.n.clock())}
-		if id != l.p.n.id {
+		follower = &peer{Peer: tally.New(l.progressConfig(), l.proc.node.clock())}
+		if id != l.proc.node.id {
 			l.peers[id] = follower
 			l.order = append(l.order, id)
 		}
@@ -112,18 +112,18 @@ func asLogged(membership election.Membership) election.Membership {
 // appendEntry appends an entry of this epoch with a random size, and returns its end. The membership
 // is zero except in an epoch-start record.
 func (l *leadership) appendEntry(membership election.Membership) record.Position {
-	s := l.p.n.s
+	s := l.proc.node.sim
 	s.ids++
-	start := l.p.n.disk.end()
+	start := l.proc.node.disk.end()
 	end := start + record.Position(10+s.rng.IntN(30))
-	l.p.appendEntry(entry{
+	l.proc.appendEntry(entry{
 		epoch:   l.epoch,
 		at:      start,
 		end:     end,
 		id:      s.ids,
 		commit:  l.commit,
 		start:   membership,
-		cluster: l.p.n.disk.cluster,
+		cluster: l.proc.node.disk.cluster,
 	})
 	return end
 }
@@ -135,8 +135,8 @@ func (l *leadership) propose(done func(bool)) {
 		return
 	}
 	end := l.appendEntry(election.Membership{})
-	l.waiting = append(l.waiting, proposal{end: end, at: l.p.n.s.now, done: done})
-	l.p.n.startFlush()
+	l.waiting = append(l.waiting, proposal{end: end, at: l.proc.node.sim.now, done: done})
+	l.proc.node.startFlush()
 	l.sendEntries()
 	l.advanceCommit()
 }
@@ -169,14 +169,14 @@ func (l *leadership) onFenced(by record.Epoch) {
 	if l.ended {
 		return
 	}
-	l.p.n.s.tracef("%s: epoch %d is fenced by %d", l.p.n.id, l.epoch, by)
+	l.proc.node.sim.tracef("%s: epoch %d is fenced by %d", l.proc.node.id, l.epoch, by)
 	l.closeSessions()
 	l.post(func(r *role) { r.StepDown(fmt.Sprintf("a follower sealed epoch %d", by)) })
 }
 
 // post runs f in the election loop, unless this leadership has been replaced.
 func (l *leadership) post(f func(*role)) {
-	l.p.role.post(func(r *role) {
+	l.proc.role.post(func(r *role) {
 		if r.lead == l {
 			f(r)
 		}
@@ -186,21 +186,21 @@ func (l *leadership) post(f func(*role)) {
 // setMembership switches the commit rule, disconnects non-members and logs the new membership.
 func (l *leadership) setMembership(membership election.Membership) {
 	all := membership.AllNodes()
-	l.order = slices.DeleteFunc(l.order, func(id string) bool {
+	for _, id := range l.order {
 		if _, listed := all[id]; listed {
-			return false
+			continue
 		}
 		if c := l.peers[id].session; c != nil {
 			c.close()
 		}
 		delete(l.peers, id)
-		return true
-	})
+	}
+	l.order = slices.DeleteFunc(l.order, func(id string) bool { return l.peers[id] == nil })
 	l.membership = membership
 	l.membershipEnd = math.MaxInt64 // the membership counts as uncommitted until it is appended
 	if !l.ended {
 		l.membershipEnd = l.appendEntry(asLogged(membership))
-		l.p.n.startFlush()
+		l.proc.node.startFlush()
 		l.sendEntries()
 		l.advanceCommit()
 	}
@@ -209,7 +209,7 @@ func (l *leadership) setMembership(membership election.Membership) {
 // isVoter reports whether the follower's acks count. With BugCurrentVoters, it consults ZooKeeper instead
 // of the leader's own voters.
 func (l *leadership) isVoter(id string, follower *peer) bool {
-	if s := l.p.n.s; s.cfg.Bug == BugCurrentVoters {
+	if s := l.proc.node.sim; s.cfg.Bug == BugCurrentVoters {
 		return follower.Incarnation == s.zk.tree.cluster.Members[id]
 	}
 	return follower.IsVoter()
@@ -217,8 +217,8 @@ func (l *leadership) isVoter(id string, follower *peer) bool {
 
 // followers summarizes the replication state for the election loop. It overwrites l.acks.
 func (l *leadership) followers() election.Followers {
-	d := l.p.n.disk
-	cfg := &l.p.n.s.cfg
+	d := l.proc.node.disk
+	cfg := &l.proc.node.sim.cfg
 	summary := election.Followers{
 		Ready:     l.commit >= l.epochEnd,
 		Learners:  map[string]string{},
@@ -264,18 +264,19 @@ func (l *leadership) followers() election.Followers {
 // collectAcks stores the voters' acks in l.acks. It returns the commit rule and the leader's own
 // positions.
 func (l *leadership) collectAcks() (tally.Rule, quorum.Self) {
-	s := l.p.n.s
-	d := l.p.n.disk
+	s := l.proc.node.sim
+	d := l.proc.node.disk
 	l.acks = l.acks[:0]
 	for _, id := range l.order {
-		if follower := l.peers[id]; l.isVoter(id, follower) {
+		follower := l.peers[id]
+		if l.isVoter(id, follower) {
 			l.acks = append(l.acks, quorum.Ack{Node: id, Received: follower.Prog.Received(), Flushed: follower.Prog.Flushed()})
 			if s.cfg.Bug == BugAckTwice {
 				l.acks = append(l.acks, follower.earlier)
 			}
 		}
 	}
-	rule := tally.Rule{Policy: s.cfg.Policy, Membership: l.membership, Leader: l.p.n.id, EpochEnd: l.epochEnd}
+	rule := tally.Rule{Policy: s.cfg.Policy, Membership: l.membership, Leader: l.proc.node.id, EpochEnd: l.epochEnd}
 	if s.cfg.Bug == BugCommitOld {
 		rule.EpochEnd = 0
 	}
@@ -291,7 +292,7 @@ func (l *leadership) advanceCommit() {
 	if l.ended {
 		return
 	}
-	s := l.p.n.s
+	s := l.proc.node.sim
 	rule, self := l.collectAcks()
 	commit := rule.Advance(self, l.acks, l.commit)
 	if commit == l.commit {
@@ -300,14 +301,14 @@ func (l *leadership) advanceCommit() {
 	epochCommitted := l.commit < l.epochEnd && commit >= l.epochEnd
 	l.commit = commit
 	s.check.onCommit(l, commit)
-	l.p.applyUpTo(commit)
+	l.proc.applyUpTo(commit)
 	for len(l.waiting) > 0 && l.waiting[0].end <= commit {
 		l.confirmed = true
 		l.waiting[0].done(true)
 		l.waiting = l.waiting[1:]
 	}
 	if epochCommitted {
-		l.p.after(s.upTo(5*time.Millisecond), l.startServing)
+		l.proc.after(s.upTo(5*time.Millisecond), l.startServing)
 	}
 	l.tryFinishTransfer()
 }
@@ -315,14 +316,14 @@ func (l *leadership) advanceCommit() {
 // startServing starts accepting proposals, or resigns if the client port is in use.
 // A donor never serves.
 func (l *leadership) startServing() {
-	s := l.p.n.s
+	s := l.proc.node.sim
 	switch {
 	case l.ended, l.donor:
-	case s.now < l.p.n.portInUseUntil:
+	case s.now < l.proc.node.portInUseUntil:
 		l.post(func(r *role) { r.Resign("cannot serve clients: the port is in use") })
 	default:
 		l.serving = true
-		s.tracef("%s: serves in epoch %d", l.p.n.id, l.epoch)
+		s.tracef("%s: serves in epoch %d", l.proc.node.id, l.epoch)
 	}
 }
 
@@ -332,7 +333,7 @@ func (l *leadership) onTick() {
 	if l.ended {
 		return
 	}
-	s := l.p.n.s
+	s := l.proc.node.sim
 	for _, id := range l.order {
 		follower := l.peers[id]
 		if c := follower.session; c != nil {
@@ -350,12 +351,12 @@ func (l *leadership) onTick() {
 	l.advanceCommit()
 	l.tryFinishTransfer()
 	l.recordProgress()
-	l.p.after(heartbeat, l.onTick)
+	l.proc.after(heartbeat, l.onTick)
 }
 
 // expireProposals fails the proposals that have waited longer than proposalTimeout.
 func (l *leadership) expireProposals() {
-	for len(l.waiting) > 0 && l.p.n.s.now-l.waiting[0].at > proposalTimeout {
+	for len(l.waiting) > 0 && l.proc.node.sim.now-l.waiting[0].at > proposalTimeout {
 		l.waiting[0].done(false)
 		l.waiting = l.waiting[1:]
 	}
@@ -364,7 +365,7 @@ func (l *leadership) expireProposals() {
 // sendHeartbeat sends a heartbeat to a connected follower. Only an attached follower gets the commit position,
 // because a follower that needs a snapshot may diverge before that position.
 func (l *leadership) sendHeartbeat(follower *peer) {
-	beat := message{kind: kindHeartbeat, epoch: l.epoch, leaderEnd: l.p.n.disk.end()}
+	beat := message{kind: kindHeartbeat, epoch: l.epoch, leaderEnd: l.proc.node.disk.end()}
 	if follower.Prog.IsAttached() {
 		beat.commit = l.commit
 	}
@@ -373,14 +374,14 @@ func (l *leadership) sendHeartbeat(follower *peer) {
 
 // updatePeer updates a follower's state and requests its promotion if it is a caught-up learner.
 func (l *leadership) updatePeer(id string, follower *peer) {
-	s := l.p.n.s
-	follower.Prog.Tick(l.p.n.disk.end(), l.p.n.clock())
+	s := l.proc.node.sim
+	follower.Prog.Tick(l.proc.node.disk.end(), l.proc.node.clock())
 	leader := tally.LeaderState{
 		Commit:         l.commit,
 		EpochEnd:       l.epochEnd,
 		RequiresQuorum: s.cfg.Policy.RequiresQuorum(),
 	}
-	if !follower.LearnerCaughtUp(leader, l.p.n.clock()) {
+	if !follower.LearnerCaughtUp(leader, l.proc.node.clock()) {
 		return
 	}
 	incarnation := follower.Incarnation
@@ -394,7 +395,7 @@ func (p *process) acceptConn(c *conn) {
 	p.startHandshakeTimeout(c)
 	c.recv = func(m message) {
 		l := p.role.lead
-		d := p.n.disk
+		d := p.node.disk
 		epoch := d.sealed
 		if l != nil {
 			epoch = l.epoch
@@ -429,7 +430,7 @@ func (p *process) acceptConn(c *conn) {
 func (p *process) startHandshakeTimeout(c *conn) {
 	const handshakeTimeout = 2 * time.Second
 	p.after(handshakeTimeout, func() {
-		silent := p.n.s.now-c.heard >= handshakeTimeout
+		silent := p.node.sim.now-c.heard >= handshakeTimeout
 		if !c.closed && silent && !p.hasSession(c) {
 			c.close()
 		}
@@ -457,7 +458,7 @@ func (l *leadership) checkPeerEpoch(m message) {
 // serveFollower answers an attach message with a refusal, a snapshot or the position from which
 // replication continues. It closes the node's previous session.
 func (l *leadership) serveFollower(c *conn, node, incarnation string, m message) {
-	d := l.p.n.disk
+	d := l.proc.node.disk
 	refuse := func(code refusal) {
 		c.send(message{kind: kindRefuse, epoch: l.epoch, refusal: code})
 		c.close()
@@ -485,8 +486,8 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 		l.sendSnapshot(follower, c, incarnation)
 		return
 	}
-	if verdict.Kind == diverge.Refuse || verdict.Kind == diverge.Snapshot {
-		l.p.n.s.tracef("%s: refuses the log of %s: %s", l.p.n.id, node, verdict.Reason)
+	if verdict.Kind == diverge.Refuse || verdict.Kind == diverge.Snapshot { // a donor sends no snapshot
+		l.proc.node.sim.tracef("%s: refuses the log of %s: %s", l.proc.node.id, node, verdict.Reason)
 		follower.session = nil
 		refuse(refusedDiverged)
 		return
@@ -497,9 +498,9 @@ func (l *leadership) serveFollower(c *conn, node, incarnation string, m message)
 
 // attach tells the follower the position from which replication continues, and starts sending entries.
 func (l *leadership) attach(follower *peer, c *conn, incarnation string, verdict diverge.Verdict) {
-	d := l.p.n.disk
+	d := l.proc.node.disk
 	follower.earlier = quorum.Ack{Received: follower.Prog.Received(), Flushed: follower.Prog.Flushed()}
-	follower.Attached(incarnation, verdict.At, d.end(), l.p.n.clock())
+	follower.Attached(incarnation, verdict.At, d.end(), l.proc.node.clock())
 	c.recv = func(m message) { l.handleMessage(follower, c, m) }
 	c.gone = func() { l.unregisterSession(follower, c) }
 	c.send(message{
@@ -516,12 +517,12 @@ func (l *leadership) attach(follower *peer, c *conn, incarnation string, verdict
 // sendSnapshot discards the follower's acks and then sends the whole log.
 // If the log is corrupt, it closes the session and reports the corruption instead.
 func (l *leadership) sendSnapshot(follower *peer, c *conn, incarnation string) {
-	d := l.p.n.disk
-	follower.ResetForSnapshot(incarnation, l.p.n.clock())
+	d := l.proc.node.disk
+	follower.ResetForSnapshot(incarnation, l.proc.node.clock())
 	if !d.isIntact() {
 		c.close()
 		l.unregisterSession(follower, c)
-		l.p.onCorruptEntry()
+		l.proc.onCorruptEntry()
 		return
 	}
 	c.recv = func(m message) { l.handleMessage(follower, c, m) }
@@ -553,8 +554,8 @@ func (l *leadership) handleMessage(follower *peer, c *conn, m message) {
 	case m.epoch > l.epoch:
 		l.onFenced(m.epoch)
 	case m.kind == kindAck && m.epoch == l.epoch:
-		if _, err := follower.Prog.Acked(m.received, m.flush, l.p.n.disk.end(), l.p.n.clock()); err != nil {
-			l.p.n.s.failf("%s: ack of %s: %v", l.p.n.id, m.node, err)
+		if _, err := follower.Prog.Acked(m.received, m.flush, l.proc.node.disk.end(), l.proc.node.clock()); err != nil {
+			l.proc.node.sim.failf("%s: ack of %s: %v", l.proc.node.id, m.node, err)
 			return
 		}
 		l.sendEntries()
@@ -567,7 +568,7 @@ func (l *leadership) handleMessage(follower *peer, c *conn, m message) {
 
 // sendEntries sends each follower its missing entries, as far as its window allows.
 func (l *leadership) sendEntries() {
-	d := l.p.n.disk
+	d := l.proc.node.disk
 	for _, id := range l.order {
 		follower := l.peers[id]
 		for l.canSendTo(follower) {
@@ -577,7 +578,7 @@ func (l *leadership) sendEntries() {
 				l.onUnreadableEntry(follower)
 				break
 			}
-			maxEntries := 1 + l.p.n.s.rng.IntN(4)
+			maxEntries := 1 + l.proc.node.sim.rng.IntN(4)
 			entries, end := d.readEntries(next, follower.Prog.FreeWindow(), maxEntries)
 			follower.Prog.Sent(end)
 			follower.session.send(message{kind: kindAppend, epoch: l.epoch, commit: l.commit, entries: entries})
@@ -590,15 +591,15 @@ func (l *leadership) canSendTo(follower *peer) bool {
 	if l.ended || follower.session == nil || !follower.Prog.IsAttached() {
 		return false
 	}
-	return follower.Prog.FreeWindow() > 0 && follower.Prog.Next() < l.p.n.disk.end()
+	return follower.Prog.FreeWindow() > 0 && follower.Prog.Next() < l.proc.node.disk.end()
 }
 
 // onUnreadableEntry ends a session whose next entry was deleted or is corrupt.
 func (l *leadership) onUnreadableEntry(follower *peer) {
 	c := follower.session
-	retained := follower.Prog.Next() >= l.p.n.disk.start
+	retained := follower.Prog.Next() >= l.proc.node.disk.start
 	if retained { // the entry is corrupt
-		l.p.onCorruptEntry()
+		l.proc.onCorruptEntry()
 		l.post(func(r *role) { r.LeaderFailed() })
 	}
 	l.unregisterSession(follower, c)
@@ -616,9 +617,9 @@ func (l *leadership) startTransfer(to string) {
 	if !l.isConnectedVoter(to) {
 		return
 	}
-	l.p.n.s.tracef("%s: transfers leadership to %s", l.p.n.id, to)
+	l.proc.node.sim.tracef("%s: transfers leadership to %s", l.proc.node.id, to)
 	l.transferTo = to
-	l.p.after(5*time.Second, func() {
+	l.proc.after(5*time.Second, func() {
 		if !l.writing {
 			l.transferTo = ""
 		}
@@ -633,7 +634,7 @@ func (l *leadership) tryFinishTransfer() {
 	if !l.isTransferring() || l.writing || l.ended {
 		return
 	}
-	end := l.p.n.disk.end()
+	end := l.proc.node.disk.end()
 	if len(l.waiting) > 0 || l.commit < end {
 		return
 	}
@@ -641,17 +642,17 @@ func (l *leadership) tryFinishTransfer() {
 		return
 	}
 
-	v := l.p.zk.view
+	v := l.proc.zk.view
 	c := v.Cluster
-	namedAsLeader := c.Epoch == l.epoch && c.Phase == election.PhaseElected && c.Leader == l.p.n.id
+	namedAsLeader := c.Epoch == l.epoch && c.Phase == election.PhaseElected && c.Leader == l.proc.node.id
 	if !v.Connected || !namedAsLeader {
 		l.transferTo = ""
 		return
 	}
 
 	l.writing = true
-	next := election.NextElection(c, c.Epoch, l.transferTo, l.p.n.s.newID())
-	l.p.zk.writeCluster(next, v.Version, v.Reads, func(ok bool) {
+	next := election.NextElection(c, c.Epoch, l.transferTo, l.proc.node.sim.newID())
+	l.proc.zk.writeCluster(next, v.Version, v.Reads, func(ok bool) {
 		l.writing = false
 		if !ok {
 			l.transferTo = ""

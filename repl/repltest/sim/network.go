@@ -53,7 +53,7 @@ const (
 // conn is one end of a connection. Messages arrive in order after a network delay, and are held
 // back during a partition.
 type conn struct {
-	s        *Sim
+	sim      *Sim
 	owner    *process
 	from     int // index of the owner's node
 	peer     *conn
@@ -78,7 +78,7 @@ func (c *conn) send(m message) {
 	if c.closed {
 		return
 	}
-	if m.isLarge() && c.s.now < c.owner.n.losesLargeUntil {
+	if m.isLarge() && c.sim.now < c.owner.node.losesLargeUntil {
 		c.blocked = true
 	}
 	if c.blocked {
@@ -88,7 +88,7 @@ func (c *conn) send(m message) {
 	c.enqueueDelivery(func() {
 		peer.owner.dispatch(func() {
 			if !peer.closed {
-				peer.heard = c.s.now
+				peer.heard = c.sim.now
 				peer.recv(m)
 			}
 		})
@@ -119,7 +119,7 @@ func (c *conn) disconnect() {
 
 // enqueueDelivery schedules f after the network delay and after all earlier deliveries.
 func (c *conn) enqueueDelivery(f func()) {
-	s := c.s
+	s := c.sim
 	c.inFlight = append(c.inFlight, f)
 	at := max(s.now+s.randomDelay(s.swarm.delay), c.last)
 	c.last = at
@@ -128,7 +128,7 @@ func (c *conn) enqueueDelivery(f func()) {
 
 // deliverNext delivers the oldest message in flight, or postpones it during a partition.
 func (c *conn) deliverNext() {
-	s := c.s
+	s := c.sim
 	if healsAt := s.cuts[c.from][c.peer.from]; healsAt > s.now {
 		at := max(healsAt+s.randomDelay(s.swarm.delay), c.last)
 		c.last = at
@@ -143,8 +143,8 @@ func (c *conn) deliverNext() {
 // dial connects to the node with the given ID. It calls exactly one of the two callbacks, unless
 // the process dies first.
 func (p *process) dial(to string, connected func(*conn), failed func()) {
-	s := p.n.s
-	n := p.n
+	s := p.node.sim
+	n := p.node
 	target := s.byID[to]
 	deadline := s.now + electionTimeout
 	if target == nil {
@@ -154,7 +154,7 @@ func (p *process) dial(to string, connected func(*conn), failed func()) {
 	delay := s.randomDelay(s.swarm.delay)
 	s.after(delay, func() {
 		listener := target.proc
-		partitioned := s.cuts[n.i][target.i] > s.now || s.cuts[target.i][n.i] > s.now
+		partitioned := s.cuts[n.index][target.index] > s.now || s.cuts[target.index][n.index] > s.now
 		switch {
 		case partitioned || target.poweredOff:
 			s.after(deadline-s.now, func() { p.dispatch(failed) }) // the connection attempt times out
@@ -162,15 +162,14 @@ func (p *process) dial(to string, connected func(*conn), failed func()) {
 			s.after(s.randomDelay(s.swarm.delay), func() { p.dispatch(failed) }) // the connection is refused
 		default:
 			dialed, accepted := s.newConnPair(p, listener)
-			s.after(s.randomDelay(s.swarm.delay), func() {
-				p.dispatch(func() {
-					if !dialed.closed {
-						connected(dialed)
-					} else {
-						failed()
-					}
-				})
-			})
+			finishDial := func() {
+				if dialed.closed {
+					failed()
+					return
+				}
+				connected(dialed)
+			}
+			s.after(s.randomDelay(s.swarm.delay), func() { p.dispatch(finishDial) })
 			listener.acceptConn(accepted)
 		}
 	})
@@ -178,8 +177,8 @@ func (p *process) dial(to string, connected func(*conn), failed func()) {
 
 // newConnPair creates and registers the two ends of a connection from p to listener.
 func (s *Sim) newConnPair(p, listener *process) (dialed, accepted *conn) {
-	dialed = &conn{s: s, owner: p, from: p.n.i, heard: s.now}
-	accepted = &conn{s: s, owner: listener, from: listener.n.i, heard: s.now}
+	dialed = &conn{sim: s, owner: p, from: p.node.index, heard: s.now}
+	accepted = &conn{sim: s, owner: listener, from: listener.node.index, heard: s.now}
 	dialed.peer, accepted.peer = accepted, dialed
 	// Both ends ignore events until their owners set the callbacks.
 	dialed.recv = func(message) {}
@@ -203,7 +202,7 @@ func (s *Sim) breakConns(i int) {
 // disconnectAll closes the connections of a dead process. A silent close, as after a power loss, does
 // not notify the peers.
 func (p *process) disconnectAll(silent bool) {
-	for _, c := range p.n.s.conns {
+	for _, c := range p.node.sim.conns {
 		if c.owner == p && !c.closed {
 			c.closed = true
 			if !silent {
@@ -211,5 +210,5 @@ func (p *process) disconnectAll(silent bool) {
 			}
 		}
 	}
-	p.n.s.conns = slices.DeleteFunc(p.n.s.conns, func(c *conn) bool { return c.closed })
+	p.node.sim.conns = slices.DeleteFunc(p.node.sim.conns, func(c *conn) bool { return c.closed })
 }

@@ -10,8 +10,8 @@ import (
 
 // node is a simulated machine with a disk and at most one running process.
 type node struct {
-	s               *Sim
-	i               int
+	sim             *Sim
+	index           int
 	id              string
 	replicas        int
 	weight          int
@@ -35,7 +35,7 @@ type node struct {
 // newDisk gives the node an empty disk with a new incarnation, and cancels pending I/O.
 func (n *node) newDisk() {
 	n.disk = &disk{incarnation: n.nextIncarnation()}
-	if n.s.cfg.Bug == BugWipedVotes {
+	if n.sim.cfg.Bug == BugWipedVotes {
 		n.disk.incarnation = n.id + "-disk1"
 	}
 	n.logRewrites++
@@ -50,18 +50,18 @@ func (n *node) nextIncarnation() string {
 
 // process is one execution of the broker on a node.
 type process struct {
-	n      *node
+	node   *node
 	dead   bool
 	paused bool
 	held   []func() // events deferred while the process is paused
 
-	role     *role
-	zk       *client
-	target   record.Position // known commit position
-	applied  int             // number of applied entries
-	highest  record.Position // highest position ever appended by this process
-	logs     int             // number of times that the log was replaced
-	progress election.Progress
+	role          *role
+	zk            *client
+	target        record.Position // known commit position
+	applied       int             // number of applied entries
+	highest       record.Position // highest position ever appended by this process
+	logGeneration int             // number of times that the log was replaced
+	progress      election.Progress
 }
 
 // isRunning reports whether the node has a process, which may be paused.
@@ -74,14 +74,14 @@ func (n *node) start() {
 		return
 	}
 	n.poweredOff = false
-	p := &process{n: n}
+	p := &process{node: n}
 	n.proc = p
 	d := n.disk
 	n.openStore()
-	n.s.check.onStart(n)
+	n.sim.check.onStart(n)
 	n.logRewrites++
 	n.flushing = false
-	n.s.tracef("%s starts: sealed %d, log (%d, %d), %s", n.id, d.sealed, d.lastEpoch(), d.end(), d.incarnation)
+	n.sim.tracef("%s starts: sealed %d, log (%d, %d), %s", n.id, d.sealed, d.lastEpoch(), d.end(), d.incarnation)
 	p.replayLog()
 	p.copyProgress()
 	p.role = newRole(p)
@@ -92,14 +92,14 @@ func (n *node) start() {
 // replayLog loads the progress record from the disk, and applies the entries that the log records as
 // committed.
 func (p *process) replayLog() {
-	n := p.n
+	n := p.node
 	d := n.disk
 	var commit record.Position // highest commit position that the log records
 	for _, e := range d.log {
 		commit = max(commit, e.commit)
 	}
-	if n.s.cfg.Storage { // simulate an index checkpoint, which skips earlier entries
-		p.applied = n.s.rng.IntN(d.entriesUpTo(commit) + 1)
+	if n.sim.cfg.Storage { // simulate an index checkpoint, which skips earlier entries
+		p.applied = n.sim.rng.IntN(d.entriesUpTo(commit) + 1)
 	}
 	p.progress = d.progress.forCluster(d.cluster)
 	p.applyUpTo(min(commit, d.end()))
@@ -130,9 +130,9 @@ func (n *node) stop(losePower bool) {
 // exitWithError simulates a fatal error. It fails the run unless the fault model has allowed a loss
 // of committed entries.
 func (p *process) exitWithError(why string) {
-	p.n.s.tracef("%s exits with a fatal error: %s", p.n.id, why)
-	n := p.n
-	s := p.n.s
+	p.node.sim.tracef("%s exits with a fatal error: %s", p.node.id, why)
+	n := p.node
+	s := p.node.sim
 	lossAllowed := s.check.undetectable != 0
 	if !lossAllowed {
 		s.failf("%s exited with a fatal error: %s", n.id, why)
@@ -163,7 +163,7 @@ func (p *process) dispatch(f func()) {
 
 // after runs f in the process after d has passed on the node's clock.
 func (p *process) after(d time.Duration, f func()) {
-	p.n.s.after(time.Duration(float64(d)/p.n.speed), func() { p.dispatch(f) })
+	p.node.sim.after(time.Duration(float64(d)/p.node.speed), func() { p.dispatch(f) })
 }
 
 func (n *node) notifyProcess(f func(*process)) {
@@ -185,7 +185,7 @@ func (p *process) unpause() {
 // writeSeal writes a seal to META. It waits for any write in progress, and fails if a higher epoch
 // is sealed.
 func (p *process) writeSeal(epoch record.Epoch, done func(ok bool)) {
-	d := p.n.disk
+	d := p.node.disk
 	if d.sealing != 0 { // META allows one write at a time
 		p.after(time.Millisecond, func() { p.writeSeal(epoch, done) })
 		return
@@ -199,13 +199,13 @@ func (p *process) writeSeal(epoch record.Epoch, done func(ok bool)) {
 		return
 	}
 	d.sealing = epoch
-	boot := p.n.boot
-	p.after(p.n.flushTime(), func() {
-		if p.n.boot != boot { // the machine has lost power or its disk
+	boot := p.node.boot
+	p.after(p.node.flushTime(), func() {
+		if p.node.boot != boot { // the machine has lost power or its disk
 			return
 		}
 		d.sealing = 0
-		p.n.s.check.onSeal(p.n, epoch)
+		p.node.sim.check.onSeal(p.node, epoch)
 		d.sealed = epoch
 		done(true)
 	})
@@ -214,14 +214,14 @@ func (p *process) writeSeal(epoch record.Epoch, done func(ok bool)) {
 // applyUpTo raises the known commit position and applies the committed entries in the log.
 func (p *process) applyUpTo(to record.Position) {
 	p.target = max(p.target, to)
-	d := p.n.disk
+	d := p.node.disk
 	for p.applied < len(d.log) && d.log[p.applied].end <= p.target {
 		e := d.log[p.applied]
 		if d.isCorrupt(e) {
 			p.onCorruptEntry()
 			return
 		}
-		p.n.s.check.onApply(p.n, e)
+		p.node.sim.check.onApply(p.node, e)
 		p.applied++
 	}
 }
@@ -237,14 +237,14 @@ func (n *node) leadership() *leadership {
 // truncateTo truncates the log. Under policies without a quorum, this can undo applied entries.
 func (p *process) truncateTo(to record.Position) {
 	p.target = min(p.target, to)
-	p.n.disk.truncateTo(to)
-	p.n.logRewrites++
-	p.applied = min(p.applied, len(p.n.disk.log))
+	p.node.disk.truncateTo(to)
+	p.node.logRewrites++
+	p.applied = min(p.applied, len(p.node.disk.log))
 }
 
 // loggedMembership returns the membership in the newest epoch-start record.
 func (p *process) loggedMembership() election.Membership {
-	log := p.n.disk.log
+	log := p.node.disk.log
 	for i := len(log) - 1; i >= 0; i-- {
 		if log[i].isEpochStart() {
 			return log[i].start

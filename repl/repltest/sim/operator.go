@@ -84,16 +84,16 @@ func (s *Sim) forceRecovery() {
 	s.checkChosenOffer(v, offers, chosen)
 
 	n := s.byID[chosen]
-	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, hits: n.storageFaults}
+	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, faultsAtChoice: n.storageFaults}
 	s.writeForcedCluster(v, c, plan)
 }
 
 // writeForcedCluster writes the cluster znode c after a delay, provided that the znode is still as in v. After
 // a successful write, it passes the plan to the checker.
 func (s *Sim) writeForcedCluster(v election.View, c election.Cluster, plan forcedRecovery) {
-	life := s.zk.life
+	generation := s.zk.generation
 	s.after(s.randomDelay(s.swarm.zkDelay), func() {
-		if life != s.zk.life { // ZooKeeper was wiped or rolled back meanwhile
+		if generation != s.zk.generation { // ZooKeeper was wiped or rolled back meanwhile
 			return
 		}
 		var written bool

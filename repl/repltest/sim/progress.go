@@ -31,14 +31,14 @@ func (r progressRecord) forCluster(cluster string) election.Progress {
 // callback receives false if ZooKeeper could not be read.
 func (p *process) syncProgress(done func(ok bool)) {
 	c := p.zk
-	z := p.n.s.zk
+	z := p.node.sim.zk
 	p.after(c.delay(), func() {
-		connected := c.up && c.isReachable() && c.life == z.life
+		connected := c.up && c.isReachable() && c.generation == z.generation
 		if !connected {
 			done(false)
 			return
 		}
-		clusterID := p.n.disk.cluster
+		clusterID := p.node.disk.cluster
 		p.progress = p.progress.Merge(z.tree.progress.forCluster(clusterID))
 		hasJoined := clusterID != ""
 		otherCluster := c.view.Exists && c.view.Cluster.ID != clusterID
@@ -51,29 +51,30 @@ func (p *process) syncProgress(done func(ok bool)) {
 
 // copyProgress periodically copies the flushed positions from ZooKeeper to the disk.
 func (p *process) copyProgress() {
-	if !p.n.s.swarm.progress {
+	if !p.node.sim.swarm.progress {
 		return
 	}
 	p.after(progressCopyInterval, func() {
-		p.syncProgress(func(bool) { p.n.disk.progress = progressRecord{cluster: p.n.disk.cluster, members: p.progress} })
+		p.syncProgress(func(bool) { p.node.disk.progress = progressRecord{cluster: p.node.disk.cluster, members: p.progress} })
 		p.copyProgress()
 	})
 }
 
 // recordProgress stores the flushed positions of the leader and its followers in ZooKeeper.
 func (l *leadership) recordProgress() {
-	p := l.p
-	d := l.p.n.disk
-	if !p.n.s.swarm.progress {
+	p := l.proc
+	d := l.proc.node.disk
+	if !p.node.sim.swarm.progress {
 		return
 	}
-	seen := election.Progress{p.n.id: {Incarnation: d.incarnation, End: d.endOf(d.flushed)}}
+	seen := election.Progress{p.node.id: {Incarnation: d.incarnation, End: d.endOf(d.flushed)}}
 	for id, follower := range l.peers {
 		flushed := follower.Prog.Flushed()
 		end := record.LogEnd{Epoch: d.endOf(d.entriesUpTo(flushed)).Epoch, Position: flushed}
 		seen[id] = election.Flushed{Incarnation: follower.Incarnation, End: end}
 	}
-	if merged := p.progress.Merge(seen); !maps.Equal(merged, p.progress) {
+	merged := p.progress.Merge(seen)
+	if !maps.Equal(merged, p.progress) {
 		p.progress = merged
 		p.syncProgress(func(bool) {})
 	}
@@ -95,7 +96,7 @@ func (r *role) checkedView() election.View {
 	v := r.snapshot
 	check := &r.progress
 	v.Progress = check.evidence
-	if !r.p.n.s.swarm.progress || !v.Connected {
+	if !r.proc.node.sim.swarm.progress || !v.Connected {
 		return v
 	}
 	upToDate := check.done && check.reads == v.Reads && check.exists == v.Exists
@@ -113,16 +114,16 @@ func (r *role) checkedView() election.View {
 // readProgress reads the progress record for the given view, and then passes a new view to the loop.
 func (r *role) readProgress(v election.View) {
 	r.progress.reading = true
-	r.p.syncProgress(func(ok bool) {
-		next := progressCheck{done: ok, reads: v.Reads, exists: v.Exists, evidence: r.p.progress}
-		if r.p.n.s.cfg.Bug == BugRollbackIgnored {
+	r.proc.syncProgress(func(ok bool) {
+		next := progressCheck{done: ok, reads: v.Reads, exists: v.Exists, evidence: r.proc.progress}
+		if r.proc.node.sim.cfg.Bug == BugRollbackIgnored {
 			next.evidence = nil
 		}
 		pause := heartbeat // delays the retry of a failed read
 		if ok {
 			pause = 0
 		}
-		r.p.after(pause, func() {
+		r.proc.after(pause, func() {
 			r.post(func(r *role) {
 				r.progress = next
 				r.SetView(r.checkedView())

@@ -36,7 +36,7 @@ func (m *flushMark) reset(entries int) {
 
 // losePower drops or tears unflushed entries, and makes the flush mark stale.
 func (n *node) losePower() {
-	s := n.s
+	s := n.sim
 	d := n.disk
 	unflushed := len(d.log) - d.flushed
 	keep := d.flushed + s.rng.IntN(unflushed+1)
@@ -60,7 +60,7 @@ func (n *node) losePower() {
 // openStore models store.Open. It verifies only the last segment, so corruption
 // in earlier segments remains latent.
 func (n *node) openStore() {
-	s := n.s
+	s := n.sim
 	d := n.disk
 	if d.sealing != 0 && s.chance(1, 2) { // an interrupted seal may have reached the disk
 		d.sealed = max(d.sealed, d.sealing)
@@ -99,7 +99,7 @@ func (n *node) verifyLastSegment() int {
 	d := n.disk
 	lastSegment := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
 	if !d.isIntact() {
-		lastSegment += n.s.rng.IntN(d.mark.written - lastSegment + 1)
+		lastSegment += n.sim.rng.IntN(d.mark.written - lastSegment + 1)
 	}
 	invalid := func(e entry) bool { return d.isCorrupt(e) || e.torn }
 	if i := slices.IndexFunc(d.log[lastSegment:], invalid); i >= 0 {
@@ -127,7 +127,7 @@ func (n *node) recreateMeta(unusable bool) {
 // invalid, it marks that entry's header as lost.
 func (n *node) maxLostLogEnd(firstInvalid int) record.LogEnd {
 	d := n.disk
-	if firstInvalid == len(d.log)-1 && n.s.chance(1, 4) { // the batch header is corrupt
+	if firstInvalid == len(d.log)-1 && n.sim.chance(1, 4) { // the batch header is corrupt
 		d.headerLost = true
 		return record.LogEnd{Epoch: record.UnknownEpoch, Position: d.log[firstInvalid].at + 1}
 	}
@@ -138,7 +138,7 @@ func (n *node) maxLostLogEnd(firstInvalid int) record.LogEnd {
 // records a loss, like store.recordSuspectTail. If a committed entry looks corrupt, it returns
 // false and removes nothing.
 func (n *node) truncateInvalidTail(firstInvalid int) bool {
-	s := n.s
+	s := n.sim
 	d := n.disk
 	validEnd := d.endOf(firstInvalid)
 	commit := record.Position(0)
@@ -148,7 +148,8 @@ func (n *node) truncateInvalidTail(firstInvalid int) bool {
 	corrupt := !d.log[firstInvalid].torn
 	complete := corrupt || s.chance(1, 2) // a torn batch can look complete
 	commitInTail := commit > validEnd.Position
-	if complete || commitInTail {
+	mayBeAcknowledged := complete || commitInTail
+	if mayBeAcknowledged {
 		loss := record.Loss{Possible: n.maxLostLogEnd(firstInvalid)}
 		committed := s.cfg.Policy.Durable() && commitInTail
 		if committed {
@@ -185,12 +186,12 @@ func (n *node) quarantineAtStart(firstInvalid int) {
 	}
 	d.addLoss(loss)
 	if d.gap != nil || !d.isIntact() {
-		n.s.check.onCorruption(d, d.log, d.loss.Known)
+		n.sim.check.onCorruption(d, d.log, d.loss.Known)
 	}
 	if d.gap != nil {
 		d.log = d.log[:d.gap.from]
 	}
-	n.s.tracef("%s quarantines its log at start, loss %+v", n.id, d.loss)
+	n.sim.tracef("%s quarantines its log at start, loss %+v", n.id, d.loss)
 	d.moveLogAside()
 }
 
@@ -224,14 +225,17 @@ func (c intactLogPrefix) end() record.LogEnd { return (&disk{log: c.log}).endOf(
 // entry is usable.
 func (d *disk) intactPrefix() intactLogPrefix {
 	first := d.entriesUpTo(d.start)
-	intact := slices.IndexFunc(d.log[first:], func(e entry) bool { return e.damaged || e.torn })
-	if intact < 0 {
-		intact = len(d.log) - first
+	end := first
+	for _, e := range d.log[first:] {
+		if e.damaged || e.torn {
+			break
+		}
+		end++
 	}
-	if intact == 0 {
+	if end == first {
 		return intactLogPrefix{}
 	}
-	return intactLogPrefix{slices.Clone(d.log[:first+intact]), d.start}
+	return intactLogPrefix{slices.Clone(d.log[:end]), d.start}
 }
 
 // moveLogAside quarantines the log and begins an empty one. Only the newest

@@ -9,16 +9,18 @@ import (
 )
 
 // Identity implements election.Repairer, as do the next four methods.
-func (r *role) Identity() (string, record.Loss) { return r.p.n.disk.incarnation, r.p.n.disk.loss }
+func (r *role) Identity() (string, record.Loss) {
+	return r.proc.node.disk.incarnation, r.proc.node.disk.loss
+}
 
-func (r *role) Commit() record.Position { return min(r.p.target, r.p.n.disk.end()) }
+func (r *role) Commit() record.Position { return min(r.proc.target, r.proc.node.disk.end()) }
 
 // ClearLoss waits for a flush of the log and a write of META, and then resets the recorded loss.
 func (r *role) ClearLoss(then func(ok bool)) {
-	n := r.p.n
+	n := r.proc.node
 	r.awaitFlush(n.disk.end(), func() {
-		r.p.after(n.flushTime(), func() {
-			n.s.tracef("%s: clears its loss at %v", n.id, n.disk.endOf(len(n.disk.log)))
+		r.proc.after(n.flushTime(), func() {
+			n.sim.tracef("%s: clears its loss at %v", n.id, n.disk.endOf(len(n.disk.log)))
 			n.disk.clearLoss()
 			then(true)
 			r.runLoop()
@@ -29,31 +31,31 @@ func (r *role) ClearLoss(then func(ok bool)) {
 // Quarantine records the end of the log as a loss and begins an empty log. If newDisk is true, the disk
 // gets a new incarnation without that loss. It always succeeds.
 func (r *role) Quarantine(why string, newDisk bool) bool {
-	n := r.p.n
-	d := r.p.n.disk
-	n.s.tracef("%s: quarantines its log: %s", n.id, why)
-	n.s.check.onQuarantine(n, why, newDisk)
+	n := r.proc.node
+	d := r.proc.node.disk
+	n.sim.tracef("%s: quarantines its log: %s", n.id, why)
+	n.sim.check.onQuarantine(n, why, newDisk)
 	end := d.endOf(len(d.log))
 	d.addLoss(record.Loss{Known: end, Possible: end})
 	if newDisk {
 		n.newIncarnation()
 	}
 	d.moveLogAside()
-	r.p.logReplaced(noCommit)
+	r.proc.logReplaced(noCommit)
 	return true
 }
 
 // Salvage restores the newest quarantined log. It is a fatal error if the current log is not empty.
 func (r *role) Salvage() bool {
-	n := r.p.n
-	d := r.p.n.disk
+	n := r.proc.node
+	d := r.proc.node.disk
 	if len(d.log) > 0 {
-		r.p.exitWithError("salvage: the current log is not empty")
+		r.proc.exitWithError("salvage: the current log is not empty")
 		return false
 	}
-	n.s.tracef("%s: salvages its log up to %v", n.id, d.quarantined.end())
+	n.sim.tracef("%s: salvages its log up to %v", n.id, d.quarantined.end())
 	d.replaceLog(d.quarantined.log, d.quarantined.start)
-	r.p.logReplaced(noCommit)
+	r.proc.logReplaced(noCommit)
 	return true
 }
 
@@ -62,8 +64,8 @@ const noCommit record.Position = 0
 
 // logReplaced resets the applied position for a new log, and caps the known commit position.
 func (p *process) logReplaced(commit record.Position) {
-	p.n.logRewrites++
-	p.logs++
+	p.node.logRewrites++
+	p.logGeneration++
 	p.applied = 0
 	p.target = min(p.target, commit)
 }
@@ -71,25 +73,28 @@ func (p *process) logReplaced(commit record.Position) {
 // onCorruptEntry handles a read of a corrupt entry. Like a real node, a leader first lets its
 // followers catch up.
 func (p *process) onCorruptEntry() {
-	logs := p.logs
-	d := p.n.disk
+	generation := p.logGeneration
+	d := p.node.disk
 	var damagedAt record.Position // just past the start of the corruption; 0 if unknown
 	if i := slices.IndexFunc(d.log, d.isCorrupt); i >= 0 {
 		damagedAt = d.log[i].at + 1
 	}
 	markCorrupt := func() {
 		p.role.post(func(r *role) {
-			if p.logs == logs { // the log was not replaced meanwhile
+			if p.logGeneration == generation { // the log was not replaced meanwhile
 				r.MarkCorrupt("an entry is corrupt", damagedAt)
 			}
 		})
 	}
 	p.after(time.Microsecond, func() {
-		if l := p.role.lead; l == nil || l.donor {
+		l := p.role.lead
+		if l == nil || l.donor {
 			markCorrupt()
-		} else if !l.draining {
+			return
+		}
+		if !l.draining {
 			l.draining = true
-			l.awaitFollowers(l.followers().InSync, p.n.s.now+electionTimeout, markCorrupt)
+			l.awaitFollowers(l.followers().InSync, p.node.sim.now+electionTimeout, markCorrupt)
 		}
 	})
 }
@@ -98,13 +103,13 @@ func (p *process) onCorruptEntry() {
 func (l *leadership) awaitFollowers(followers []string, deadline time.Duration, done func()) {
 	behind := func(id string) bool {
 		follower := l.peers[id]
-		return follower != nil && follower.Prog.Flushed() < l.p.n.disk.end()
+		return follower != nil && follower.Prog.Flushed() < l.proc.node.disk.end()
 	}
-	if l.ended || l.p.n.s.now >= deadline || !slices.ContainsFunc(followers, behind) {
+	if l.ended || l.proc.node.sim.now >= deadline || !slices.ContainsFunc(followers, behind) {
 		done()
 		return
 	}
-	l.p.after(20*time.Millisecond, func() { l.awaitFollowers(followers, deadline, done) })
+	l.proc.after(20*time.Millisecond, func() { l.awaitFollowers(followers, deadline, done) })
 }
 
 // scrubLog checks the whole log of a running node for corruption.

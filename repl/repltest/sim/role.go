@@ -12,7 +12,7 @@ import (
 // role runs the production election loop for a simulated process, and implements election.Host.
 type role struct {
 	*election.Loop
-	p    *process
+	proc *process
 	want election.Member // member data to publish
 	last election.Decision
 
@@ -33,10 +33,10 @@ type role struct {
 // newRole creates the election loop of a process from the state of its disk. With BugResume, the node is a
 // candidate for its sealed epoch from the start.
 func newRole(p *process) *role {
-	n := p.n
-	d := p.n.disk
-	r := &role{p: p}
-	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.s.newID}, r,
+	n := p.node
+	d := p.node.disk
+	r := &role{proc: p}
+	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.sim.newID}, r,
 		election.Self{
 			Node:        n.id,
 			Incarnation: d.incarnation,
@@ -44,7 +44,7 @@ func newRole(p *process) *role {
 			Replicas:    n.replicas,
 			Sealed:      d.sealed,
 		})
-	if n.s.cfg.Bug == BugResume {
+	if n.sim.cfg.Bug == BugResume {
 		r.Self.SealedHere = d.sealed
 		r.Self.SealedEnd = d.end()
 	}
@@ -59,7 +59,7 @@ func (r *role) post(f func(*role)) {
 
 // onView records a new view from the ZooKeeper client and passes it to the loop.
 func (r *role) onView(v election.View) {
-	if r.p.n.s.cfg.Bug == BugResume && r.Self.SealedFor == "" {
+	if r.proc.node.sim.cfg.Bug == BugResume && r.Self.SealedFor == "" {
 		r.Self.SealedFor = v.Cluster.Ballot
 	}
 	r.snapshot = v
@@ -68,8 +68,8 @@ func (r *role) onView(v election.View) {
 
 // runLoop processes the queued events and advances the loop until it is idle.
 func (r *role) runLoop() {
-	s := r.p.n.s
-	if r.running || r.p.dead || r.p.paused || s.violation != "" {
+	s := r.proc.node.sim
+	if r.running || r.proc.dead || r.proc.paused || s.violation != "" {
 		return
 	}
 	r.running = true
@@ -82,7 +82,7 @@ func (r *role) runLoop() {
 		}
 		wake, idle := r.Advance()
 		if !idle {
-			s.failf("%s: the role loop exceeds its step limit: %s, %s", r.p.n.id, r.last.Kind, r.last.Reason)
+			s.failf("%s: the role loop exceeds its step limit: %s, %s", r.proc.node.id, r.last.Kind, r.last.Reason)
 			return
 		}
 		if len(r.queued) == 0 {
@@ -96,7 +96,7 @@ func (r *role) runLoop() {
 func (r *role) scheduleWake(wake time.Duration) {
 	r.timer++
 	timer := r.timer
-	r.p.after(wake, func() {
+	r.proc.after(wake, func() {
 		if r.timer == timer {
 			r.runLoop()
 		}
@@ -104,44 +104,46 @@ func (r *role) scheduleWake(wake time.Duration) {
 }
 
 // Now and the following exported methods implement election.Host.
-func (r *role) Now() time.Time { return r.p.n.clock() }
+func (r *role) Now() time.Time { return r.proc.node.clock() }
 
-func (r *role) ReportResignation(why string) { r.p.n.s.tracef("%s: resigns: %s", r.p.n.id, why) }
+func (r *role) ReportResignation(why string) {
+	r.proc.node.sim.tracef("%s: resigns: %s", r.proc.node.id, why)
+}
 
 // Seal writes the seal to the disk, calls then with the result, and resumes the election loop.
 func (r *role) Seal(epoch record.Epoch, then func(ok bool)) {
-	r.p.writeSeal(epoch, func(ok bool) {
+	r.proc.writeSeal(epoch, func(ok bool) {
 		delay := time.Duration(0)
 		if ok && r.last.Kind == election.Seal { // the old role keeps running briefly after the seal
-			delay = r.p.n.s.upTo(2 * time.Millisecond)
+			delay = r.proc.node.sim.upTo(2 * time.Millisecond)
 		}
-		r.p.after(delay, func() {
+		r.proc.after(delay, func() {
 			then(ok)
 			r.runLoop()
 		})
 	})
 }
 
-func (r *role) SealedEpoch() record.Epoch { return r.p.n.disk.sealed }
+func (r *role) SealedEpoch() record.Epoch { return r.proc.node.disk.sealed }
 
 // Flush calls then once the log is on disk up to end. It does not block, and a simulated flush never
 // fails.
 func (r *role) Flush(end record.Position, then func(ok bool)) {
 	r.awaitFlush(end, func() {
 		then(true)
-		if r.p.n.s.cfg.Bug == BugMemoryPosition {
-			r.Self.SealedEnd = max(end, r.p.highest)
+		if r.proc.node.sim.cfg.Bug == BugMemoryPosition {
+			r.Self.SealedEnd = max(end, r.proc.highest)
 		}
-		r.p.n.s.tracef("%s: sealed %d at (%d, %d)", r.p.n.id, r.Self.Sealed, r.Self.LastEpoch, end)
+		r.proc.node.sim.tracef("%s: sealed %d at (%d, %d)", r.proc.node.id, r.Self.Sealed, r.Self.LastEpoch, end)
 	})
 }
 
 // awaitFlush starts a flush and calls done when the log is on disk up to end. It does not block. It
 // replaces an earlier callback that has not run yet.
 func (r *role) awaitFlush(end record.Position, done func()) {
-	r.p.n.startFlush()
+	r.proc.node.startFlush()
 	r.flush = func() {
-		if r.p.n.disk.flushEnd() >= end {
+		if r.proc.node.disk.flushEnd() >= end {
 			r.flush = nil
 			done()
 		}
@@ -157,26 +159,26 @@ func (r *role) onFlush() {
 }
 
 func (r *role) Log() (record.Epoch, record.Position) {
-	return r.p.n.disk.lastEpoch(), r.p.n.disk.end()
+	return r.proc.node.disk.lastEpoch(), r.proc.node.disk.end()
 }
 
 // LoggedMembership returns the newest membership in the log, or false if there is none.
 func (r *role) LoggedMembership() (election.Membership, bool) {
-	membership := r.p.loggedMembership()
-	if r.p.n.s.cfg.Bug == BugIgnoreLoggedMembership {
+	membership := r.proc.loggedMembership()
+	if r.proc.node.sim.cfg.Bug == BugIgnoreLoggedMembership {
 		membership.Version = 0
 	}
 	return membership, membership.Members != nil
 }
 
 func (r *role) SetClusterID(cluster string) bool {
-	r.p.n.disk.cluster = cluster
+	r.proc.node.disk.cluster = cluster
 	return true
 }
 
 func (r *role) Lead(e record.Epoch, membership election.Membership) (err error) {
 	r.closeLink()
-	r.lead, err = startLeadership(r.p, e, membership)
+	r.lead, err = startLeadership(r.proc, e, membership)
 	if err == nil {
 		r.lead.donor = r.Self.Donor
 	}
@@ -187,14 +189,14 @@ func (r *role) StopLeading(why string) {
 	l := r.lead
 	r.lead = nil
 	l.stop()
-	r.p.n.s.tracef("%s: no longer leads epoch %d: %s", r.p.n.id, l.epoch, why)
+	r.proc.node.sim.tracef("%s: no longer leads epoch %d: %s", r.proc.node.id, l.epoch, why)
 }
 
 func (r *role) Followers() election.Followers { return r.lead.followers() }
 
 func (r *role) SetMembership(changed map[string]string, membership election.Membership) bool {
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
-		r.p.n.s.tracef("%s: sets the voting incarnation of %s to %q", r.p.n.id, id, changed[id])
+		r.proc.node.sim.tracef("%s: sets the voting incarnation of %s to %q", r.proc.node.id, id, changed[id])
 		r.lead.addPeer(id).SetVoter(changed[id])
 	}
 	r.lead.setMembership(membership)
@@ -209,7 +211,7 @@ func (r *role) Follow(step election.Step) bool {
 }
 
 func (r *role) StopFollowing() {
-	keepsOldLink := r.p.n.s.cfg.Bug == BugNoRefusal && r.last.Kind == election.Seal
+	keepsOldLink := r.proc.node.sim.cfg.Bug == BugNoRefusal && r.last.Kind == election.Seal
 	if !keepsOldLink {
 		r.closeLink()
 	}
@@ -220,32 +222,35 @@ func (r *role) closeLink() {
 	if r.link != nil {
 		r.link.stop()
 		r.link = nil
-		r.p.target = r.Commit() // a forced recovery may discard commits beyond this log
+		r.proc.target = r.Commit() // a forced recovery may discard commits beyond this log
 		r.gen++
 	}
 }
 
 // Publish records the decision, and updates the member znode once the node may join the cluster.
 func (r *role) Publish(d election.Decision) {
-	n := r.p.n
+	n := r.proc.node
 	if d.Kind != r.last.Kind || d.Reason != r.last.Reason || d.Suspect != r.last.Suspect {
-		n.s.tracef("%s: %s epoch %d suspect %d: %s", n.id, d.Kind, max(d.Epoch, d.Cluster.Epoch), d.Suspect, d.Reason)
+		n.sim.tracef("%s: %s epoch %d suspect %d: %s", n.id, d.Kind, max(d.Epoch, d.Cluster.Epoch), d.Suspect, d.Reason)
 	}
 	r.last = d
 	// With rollback detection, the view is connected only after the progress record was read.
-	r.joined = r.joined || r.View.Connected || !n.s.swarm.progress
+	detectsRollbacks := n.sim.swarm.progress
+	if r.View.Connected || !detectsRollbacks {
+		r.joined = true
+	}
 	if !r.joined {
 		return
 	}
 
-	n.s.check.onPublish(n)
+	n.sim.check.onPublish(n)
 	r.want = r.memberData(d)
-	r.p.zk.syncMember()
+	r.proc.zk.syncMember()
 }
 
 // memberData returns the content of the member znode after the decision, as the injected bug distorts it.
 func (r *role) memberData(d election.Decision) election.Member {
-	n := r.p.n
+	n := r.proc.node
 	m := election.Member{
 		Node:        n.id,
 		Incarnation: r.Self.Incarnation,
@@ -263,7 +268,7 @@ func (r *role) memberData(d election.Decision) election.Member {
 	if r.lead != nil {
 		m.Address = n.id
 	}
-	if n.s.cfg.Bug == BugNoEpoch {
+	if n.sim.cfg.Bug == BugNoEpoch {
 		m.LastEpoch = min(m.LastEpoch, 1)
 	}
 	return m
@@ -280,15 +285,15 @@ func (r *role) Write(step election.Step, then func(error)) {
 	if step.Kind.AtMostOnce() {
 		connection = r.View.Reads
 	}
-	r.p.zk.writeCluster(step.Cluster, version, connection, func(ok bool) {
+	r.proc.zk.writeCluster(step.Cluster, version, connection, func(ok bool) {
 		r.post(func(r *role) {
 			if !ok {
 				then(election.ErrVersionConflict)
 				return
 			}
 			written := step.Cluster
-			r.p.n.s.tracef("%s: wrote %s epoch %d %s leader %q members %v, version %d",
-				r.p.n.id, step.Kind, written.Epoch, written.Phase, written.Leader, written.Members, version+1)
+			r.proc.node.sim.tracef("%s: wrote %s epoch %d %s leader %q members %v, version %d",
+				r.proc.node.id, step.Kind, written.Epoch, written.Phase, written.Leader, written.Members, version+1)
 			then(nil)
 		})
 	})
@@ -297,13 +302,13 @@ func (r *role) Write(step election.Step, then func(error)) {
 // installSnapshot replaces the log with the snapshot in m and applies its committed entries. It has no
 // effect if a higher epoch was sealed meanwhile.
 func (r *role) installSnapshot(epoch record.Epoch, m message) {
-	p := r.p
-	d := r.p.n.disk
+	p := r.proc
+	d := r.proc.node.disk
 	r.InstallSnapshot(epoch, func() bool {
-		p.n.s.tracef("%s: installs a snapshot (%d to %d)", p.n.id, m.start, m.at)
+		p.node.sim.tracef("%s: installs a snapshot (%d to %d)", p.node.id, m.start, m.at)
 		d.replaceLog(m.entries, m.start)
 		for _, e := range d.log {
-			p.n.s.check.onAppend(p.n, e)
+			p.node.sim.check.onAppend(p.node, e)
 		}
 		p.logReplaced(d.end())
 		p.applyUpTo(m.commit)

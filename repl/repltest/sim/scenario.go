@@ -10,7 +10,7 @@ import (
 
 // Scenario is a deterministic simulated cluster without random faults. A test scripts its events
 // with [Scenario.Do] and inspects its nodes.
-type Scenario struct{ s *Sim }
+type Scenario struct{ sim *Sim }
 
 // NodeState is the state of one node in a [Scenario].
 type NodeState struct {
@@ -59,7 +59,7 @@ const forever = 1000 * time.Hour
 //	zookeeper-down, zookeeper-up
 //	busy                  start producing messages
 func (c *Scenario) Do(command string) {
-	s := c.s
+	s := c.sim
 	s.tracef("SCENE %s", command)
 	words := append(strings.Fields(command), "", "") // missing arguments select no node
 	n := s.byID[words[1]]
@@ -90,7 +90,7 @@ func (c *Scenario) Do(command string) {
 			n.proc.zk.partition()
 		}
 	case "deaf":
-		s.cuts[other.i][n.i] = forever
+		s.cuts[other.index][n.index] = forever
 	case "lose-large":
 		n.losesLargeUntil = forever
 	case "heal":
@@ -110,26 +110,26 @@ func (c *Scenario) Do(command string) {
 
 // partitionUntil partitions node n from node m, or from all nodes if m is nil.
 func (c *Scenario) partitionUntil(n, m *node, until time.Duration) {
-	for _, other := range c.s.nodes {
+	for _, other := range c.sim.nodes {
 		if other != n && (m == nil || other == m) {
-			c.s.cuts[n.i][other.i] = until
-			c.s.cuts[other.i][n.i] = until
+			c.sim.cuts[n.index][other.index] = until
+			c.sim.cuts[other.index][n.index] = until
 		}
 	}
 }
 
 // Run advances virtual time by d. It panics if an invariant is violated.
 func (c *Scenario) Run(d time.Duration) {
-	c.s.runUntil(c.s.now + d)
-	if c.s.violation != "" {
-		panic("sim: " + c.s.violation)
+	c.sim.runUntil(c.sim.now + d)
+	if c.sim.violation != "" {
+		panic("sim: " + c.sim.violation)
 	}
 }
 
 // ZooKeeper returns the current state and availability of ZooKeeper.
 func (c *Scenario) ZooKeeper() election.View {
-	t := c.s.zk.tree
-	v := election.View{Connected: c.s.now >= c.s.zk.downUntil, Exists: t.exists, Version: t.version, Cluster: t.cluster}
+	t := c.sim.zk.tree
+	v := election.View{Connected: c.sim.now >= c.sim.zk.downUntil, Exists: t.exists, Version: t.version, Cluster: t.cluster}
 	for _, sequence := range t.order {
 		v.Members = append(v.Members, t.members[sequence].data)
 	}
@@ -138,7 +138,7 @@ func (c *Scenario) ZooKeeper() election.View {
 
 // Partitions returns the blocked (source, destination) pairs. A destination may be "zookeeper".
 func (c *Scenario) Partitions() (out [][2]string) {
-	s := c.s
+	s := c.sim
 	for i, from := range s.nodes {
 		for j, to := range s.nodes {
 			if s.cuts[i][j] > s.now {
@@ -154,9 +154,14 @@ func (c *Scenario) Partitions() (out [][2]string) {
 
 // Nodes returns the nodes that are running or have joined the cluster before, in node order.
 func (c *Scenario) Nodes() (states []NodeState) {
-	for _, n := range c.s.nodes {
+	for _, n := range c.sim.nodes {
+		p := n.proc
+		neverJoined := n.disk.sealed == 0
+		if p == nil && neverJoined {
+			continue
+		}
 		state := NodeState{ID: n.id, End: n.disk.end()}
-		if p := n.proc; p != nil {
+		if p != nil {
 			state.Up = true
 			state.Paused = p.paused
 			state.Self = p.role.Self
@@ -165,8 +170,6 @@ func (c *Scenario) Nodes() (states []NodeState) {
 			if p.role.lead != nil {
 				state.InSync = p.role.lead.followers().InSync
 			}
-		} else if n.disk.sealed == 0 { // the node has never joined
-			continue
 		} else {
 			state.Self = election.Self{
 				Node:        n.id,
@@ -184,7 +187,7 @@ func (c *Scenario) Nodes() (states []NodeState) {
 // ServingLeader proposes an entry to every serving leader and runs for one second. It returns the newest
 // leader that committed the entry and its epoch, or "" if none did.
 func (c *Scenario) ServingLeader() (leader string, epoch record.Epoch) {
-	for _, n := range c.s.nodes {
+	for _, n := range c.sim.nodes {
 		l := n.leadership()
 		if l == nil || !l.serving || n.proc.paused {
 			continue

@@ -301,7 +301,7 @@ func (s *Sim) createNodes() {
 // addNodes creates count stopped machines with empty disks.
 func (s *Sim) addNodes(count int) {
 	for i := range count {
-		n := &node{s: s, i: i, id: fmt.Sprintf("n%d", i+1), replicas: s.cfg.Replicas, speed: 1}
+		n := &node{sim: s, index: i, id: fmt.Sprintf("n%d", i+1), replicas: s.cfg.Replicas, speed: 1}
 		n.newDisk()
 		s.nodes = append(s.nodes, n)
 		s.byID[n.id] = n
@@ -348,7 +348,7 @@ func (s *Sim) awaitRecovery() string {
 		// Force a recovery if the cluster has needed one for operatorDelay.
 		if !s.needsForcedRecovery() {
 			outageFrom = s.now
-		} else if s.now-outageFrom > operatorDelay && s.foreignDisk() == "" {
+		} else if s.now-outageFrom > operatorDelay && s.describeForeignDisk() == "" {
 			recoveries++
 			s.checkOutage(recoveries)
 			s.forceRecovery()
@@ -367,7 +367,7 @@ func (s *Sim) awaitRecovery() string {
 			return "" // proposals are confirmed again
 		}
 		if s.now-began > livenessTimeout {
-			if why := s.foreignDisk(); why != "" {
+			if why := s.describeForeignDisk(); why != "" {
 				return why
 			}
 			problem = cmp.Or(problem, "no proposal is confirmed")

@@ -93,7 +93,7 @@ func (s *Sim) powerOffAll(*node) {
 // loseSegment deletes a segment file other than the first, and crashes the node.
 func (s *Sim) loseSegment(n *node) {
 	d := n.disk
-	first := d.entriesUpTo(d.start) + 1
+	first := d.entriesUpTo(d.start) + 1 // first entry that may be lost; the first segment keeps at least one
 	if !n.isRunning() || d.flushed <= first || !s.mayCorrupt(n) {
 		return
 	}
@@ -163,7 +163,8 @@ func (s *Sim) mayReplaceDisk(n *node) bool {
 	if !hadElection {
 		return false
 	}
-	if s.cfg.Changes && !s.changing {
+	awaitsFirstChange := s.cfg.Changes && !s.changing
+	if awaitsFirstChange {
 		return false
 	}
 	zkLosesData := s.swarm.zkWipe || s.swarm.zkRollback

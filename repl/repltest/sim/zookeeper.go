@@ -32,13 +32,13 @@ type znode struct {
 
 // zookeeper simulates the ZooKeeper service, with its data history and its sessions.
 type zookeeper struct {
-	s         *Sim
-	tree      tree
-	past      []tree // earlier versions of the tree, newest last
-	downUntil time.Duration
-	sessions  map[int64]*session
-	lastID    int64
-	life      int // incremented by each wipe or rollback, which breaks all connections
+	sim        *Sim
+	tree       tree
+	past       []tree // earlier versions of the tree, newest last
+	downUntil  time.Duration
+	sessions   map[int64]*session
+	lastID     int64
+	generation int // incremented by each wipe or rollback, which breaks all connections
 }
 
 type session struct {
@@ -51,7 +51,7 @@ type session struct {
 const pastKept = 64
 
 func newZooKeeper(s *Sim) *zookeeper {
-	return &zookeeper{s: s, tree: tree{members: map[uint64]znode{}}, sessions: map[int64]*session{}}
+	return &zookeeper{sim: s, tree: tree{members: map[uint64]znode{}}, sessions: map[int64]*session{}}
 }
 
 // updateTree publishes a new version of the tree and triggers all watches.
@@ -63,12 +63,12 @@ func (z *zookeeper) updateTree(f func(t *tree)) {
 	t := z.tree
 	t.members = maps.Clone(t.members)
 	t.zxid++
-	t.at = z.s.now
+	t.at = z.sim.now
 	f(&t)
 	t.order = slices.Sorted(maps.Keys(t.members))
 	z.tree = t
-	z.s.check.onZooKeeperChange(t)
-	for _, n := range z.s.nodes {
+	z.sim.check.onZooKeeperChange(t)
+	for _, n := range z.sim.nodes {
 		if p := n.proc; p != nil {
 			p.zk.deliverWatches()
 		}
@@ -125,7 +125,7 @@ func (z *zookeeper) setMember(sequence uint64, sessionID int64, m election.Membe
 
 func (z *zookeeper) removeMember(sequence uint64) {
 	if m, ok := z.tree.members[sequence]; ok {
-		z.s.tracef("ZooKeeper: member %d of %s in session %d is removed", sequence, m.data.Node, m.session)
+		z.sim.tracef("ZooKeeper: member %d of %s in session %d is removed", sequence, m.data.Node, m.session)
 		z.updateTree(func(t *tree) { delete(t.members, sequence) })
 	}
 }
@@ -146,7 +146,7 @@ func (z *zookeeper) startSessionTimeout(sess *session) {
 		return
 	}
 	sess.cut = true
-	sess.cutAt = z.s.now
+	sess.cutAt = z.sim.now
 	cutAt := sess.cutAt
 	var checkExpiry func()
 	checkExpiry = func() {
@@ -154,13 +154,13 @@ func (z *zookeeper) startSessionTimeout(sess *session) {
 		if reconnected || !z.isAlive(sess) {
 			return
 		}
-		if z.s.now < z.downUntil { // sessions do not expire while ZooKeeper is down
-			z.s.after(z.downUntil+sessionTimeout-z.s.now, checkExpiry)
+		if z.sim.now < z.downUntil { // sessions do not expire while ZooKeeper is down
+			z.sim.after(z.downUntil+sessionTimeout-z.sim.now, checkExpiry)
 			return
 		}
 		z.expireSession(sess)
 	}
-	z.s.after(sessionTimeout, checkExpiry)
+	z.sim.after(sessionTimeout, checkExpiry)
 }
 
 // expireSession ends a session and removes its znodes.
@@ -169,8 +169,10 @@ func (z *zookeeper) expireSession(sess *session) {
 		return
 	}
 	delete(z.sessions, sess.id)
-	z.s.tracef("ZooKeeper: session %d expires", sess.id)
-	if c := sess.client; c != nil && !c.p.dead && c.session == sess {
+	z.sim.tracef("ZooKeeper: session %d expires", sess.id)
+	c := sess.client
+	inUse := c != nil && !c.proc.dead && c.session == sess
+	if inUse {
 		c.onSessionLost()
 	}
 	z.removeOrphans()
@@ -188,20 +190,20 @@ func (z *zookeeper) removeOrphans() {
 // wipeData deletes all data and sessions, and disconnects every client.
 func (z *zookeeper) wipeData() {
 	z.past = nil
-	z.life++
+	z.generation++
 	z.sessions = map[int64]*session{}
-	z.tree = tree{zxid: z.tree.zxid + 1, members: map[uint64]znode{}, at: z.s.now}
+	z.tree = tree{zxid: z.tree.zxid + 1, members: map[uint64]znode{}, at: z.sim.now}
 	z.disconnectClients()
 }
 
 // rollBackTo restores an older version of the tree. The sessions of that version stay alive until
 // they time out.
 func (z *zookeeper) rollBackTo(backup tree) {
-	z.s.tracef("ZooKeeper: rolled back to epoch %d (%s, leader %q), version %d, %d members, of %s",
+	z.sim.tracef("ZooKeeper: rolled back to epoch %d (%s, leader %q), version %d, %d members, of %s",
 		backup.cluster.Epoch, backup.cluster.Phase, backup.cluster.Leader, backup.version, len(backup.members), backup.at)
 	old := z.tree
 	z.past = nil
-	z.life++
+	z.generation++
 	z.sessions = map[int64]*session{}
 	z.tree = backup
 	z.tree.members = map[uint64]znode{}
@@ -220,7 +222,7 @@ func (z *zookeeper) rollBackTo(backup tree) {
 }
 
 func (z *zookeeper) disconnectClients() {
-	for _, n := range z.s.nodes {
+	for _, n := range z.sim.nodes {
 		if n.isRunning() {
 			n.proc.zk.onSessionLost()
 		}
@@ -230,7 +232,7 @@ func (z *zookeeper) disconnectClients() {
 // stopUntil makes ZooKeeper unavailable until at least the given virtual time.
 func (z *zookeeper) stopUntil(until time.Duration) {
 	z.downUntil = max(z.downUntil, until)
-	for _, n := range z.s.nodes {
+	for _, n := range z.sim.nodes {
 		if n.isRunning() {
 			n.proc.zk.partition()
 		}

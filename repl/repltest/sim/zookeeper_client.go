@@ -13,12 +13,12 @@ import (
 // client simulates a process's ZooKeeper client. It maintains a delayed view of the tree and the
 // process's member znode.
 type client struct {
-	p        *process
-	z        *zookeeper
-	session  *session
-	up       bool // the client is connected
-	attempts int  // connection counter, used to ignore replies from earlier connections
-	life     int  // value of zookeeper.life when the connection was made
+	proc       *process
+	server     *zookeeper
+	session    *session
+	up         bool // the client is connected
+	attempts   int  // connection counter, used to ignore replies from earlier connections
+	generation int  // value of zookeeper.generation when the connection was made
 
 	view    election.View
 	zxid    int64 // zxid at which view.Cluster was read
@@ -37,31 +37,33 @@ const (
 )
 
 func newClient(p *process) *client {
-	c := &client{p: p, z: p.n.s.zk, members: map[uint64]znode{}, gone: map[uint64]int64{}}
+	c := &client{proc: p, server: p.node.sim.zk, members: map[uint64]znode{}, gone: map[uint64]int64{}}
 	c.view.Version = noZnode
 	c.connect()
 	return c
 }
 
 func (c *client) isReachable() bool {
-	s := c.p.n.s
-	return s.now >= c.z.downUntil && s.now >= c.p.n.zkCut
+	s := c.proc.node.sim
+	return s.now >= c.server.downUntil && s.now >= c.proc.node.zkCut
 }
 
-func (c *client) delay() time.Duration { return c.p.n.s.randomDelay(c.p.n.s.swarm.zkDelay) }
+func (c *client) delay() time.Duration {
+	return c.proc.node.sim.randomDelay(c.proc.node.sim.swarm.zkDelay)
+}
 
 // connect retries until it has a connection, and then reads the whole tree.
 // It opens a new session if the old one has ended.
 func (c *client) connect() {
-	s := c.p.n.s
+	s := c.proc.node.sim
 	c.attempts++
 	attempt := c.attempts
-	c.p.after(c.delay(), func() {
-		switch {
-		case c.attempts != attempt:
+	c.proc.after(c.delay(), func() {
+		if c.attempts != attempt { // a later attempt has replaced this one
 			return
-		case !c.isReachable():
-			c.p.after(50*time.Millisecond+s.randomDelay(50*time.Millisecond), func() {
+		}
+		if !c.isReachable() {
+			c.proc.after(50*time.Millisecond+s.randomDelay(50*time.Millisecond), func() {
 				if c.attempts == attempt {
 					c.connect()
 				}
@@ -71,7 +73,7 @@ func (c *client) connect() {
 
 		c.attachSession()
 		t := c.serverTree()
-		c.p.after(c.delay(), func() {
+		c.proc.after(c.delay(), func() {
 			if c.attempts != attempt {
 				return
 			}
@@ -87,12 +89,12 @@ func (c *client) connect() {
 // attachSession resumes the client's session. If there is none or it has expired, it opens a new session and
 // resets the state that belongs to the old one.
 func (c *client) attachSession() {
-	s := c.p.n.s
-	if c.session == nil || !c.z.isAlive(c.session) {
+	s := c.proc.node.sim
+	if c.session == nil || !c.server.isAlive(c.session) {
 		if c.session != nil {
-			s.tracef("%s: session %d has expired", c.p.n.id, c.session.id)
+			s.tracef("%s: session %d has expired", c.proc.node.id, c.session.id)
 		}
-		c.session = c.z.openSession(c)
+		c.session = c.server.openSession(c)
 		c.joined = false
 		c.written = election.Member{}
 		c.zxid = -1 // any tree counts as newer
@@ -100,17 +102,18 @@ func (c *client) attachSession() {
 		c.gone = map[uint64]int64{}
 	}
 	c.session.cut = false
-	c.life = c.z.life
+	c.generation = c.server.generation
 }
 
 // serverTree returns the tree that a new connection reads. In runs with stale reads, it is sometimes one of the
 // last eight versions before the current one.
 func (c *client) serverTree() tree {
-	s := c.p.n.s
-	t := c.z.tree
-	versions := len(c.z.past)
+	s := c.proc.node.sim
+	t := c.server.tree
+	versions := len(c.server.past)
 	if s.swarm.staleReads && versions > 0 && s.chance(1, 3) {
-		t = c.z.past[versions-1-s.rng.IntN(min(versions, 8))] // simulate a lagging server
+		lag := 1 + s.rng.IntN(min(versions, 8))
+		t = c.server.past[versions-lag] // simulate a lagging server
 	}
 	return t
 }
@@ -128,13 +131,13 @@ func (c *client) onDisconnect() {
 // reachable again and the session is alive.
 func (c *client) partition() {
 	if c.session != nil {
-		c.z.startSessionTimeout(c.session)
+		c.server.startSessionTimeout(c.session)
 	}
 	attempt := c.attempts
-	c.p.after(c.p.n.s.randomDelay(200*time.Millisecond), func() {
+	c.proc.after(c.proc.node.sim.randomDelay(200*time.Millisecond), func() {
 		switch {
 		case c.attempts != attempt || !c.up: // the client has already disconnected
-		case !c.isReachable() || !c.z.isAlive(c.session):
+		case !c.isReachable() || !c.server.isAlive(c.session):
 			c.onDisconnect()
 		default:
 			c.session.cut = false // the partition healed before the client noticed
@@ -145,7 +148,7 @@ func (c *client) partition() {
 // onSessionLost disconnects the client after a delay, unless it has reconnected.
 func (c *client) onSessionLost() {
 	attempt := c.attempts
-	c.p.after(c.p.n.s.randomDelay(50*time.Millisecond), func() {
+	c.proc.after(c.proc.node.sim.randomDelay(50*time.Millisecond), func() {
 		if c.attempts == attempt {
 			c.onDisconnect()
 		}
@@ -156,16 +159,16 @@ func (c *client) onSessionLost() {
 func (c *client) abandonSession() {
 	if c.session != nil {
 		c.session.client = nil
-		c.z.startSessionTimeout(c.session)
+		c.server.startSessionTimeout(c.session)
 	}
 }
 
 // deliverWatches delivers the current tree to the client, with a separate delay for each znode.
 func (c *client) deliverWatches() {
-	if c.life != c.z.life {
+	if c.generation != c.server.generation {
 		return // the connection is broken, and the client will notice
 	}
-	t := c.z.tree
+	t := c.server.tree
 	if t.zxid > c.zxid {
 		c.deliverWatch(func() bool { return c.readCluster(t) })
 	}
@@ -186,7 +189,7 @@ func (c *client) deliverWatches() {
 // returns true.
 func (c *client) deliverWatch(read func() bool) {
 	attempt := c.attempts
-	c.p.after(c.delay(), func() {
+	c.proc.after(c.delay(), func() {
 		if c.attempts != attempt || !c.up {
 			return
 		}
@@ -203,7 +206,7 @@ func (c *client) deliverWatch(read func() bool) {
 // readTree updates the view from a whole tree, as after a reconnect.
 func (c *client) readTree(t tree) {
 	c.view.Connected = true
-	hidesReconnect := c.p.n.s.cfg.Bug == BugStaleSeals && c.view.Reads != 0
+	hidesReconnect := c.proc.node.sim.cfg.Bug == BugStaleSeals && c.view.Reads != 0
 	if !hidesReconnect {
 		c.view.Reads++
 	}
@@ -212,7 +215,9 @@ func (c *client) readTree(t tree) {
 		c.readMember(sequence, m)
 	}
 	for sequence, m := range c.members {
-		if _, ok := t.members[sequence]; !ok && m.zxid < t.zxid {
+		_, inTree := t.members[sequence]
+		treeIsNewer := m.zxid < t.zxid
+		if !inTree && treeIsNewer {
 			c.readRemovedMember(sequence, t.zxid)
 		}
 	}
@@ -265,14 +270,14 @@ func (c *client) postView() {
 		v.Members = append(v.Members, m.data)
 	}
 	slices.SortFunc(v.Members, func(a, b election.Member) int { return cmp.Compare(a.Sequence, b.Sequence) })
-	c.p.role.post(func(r *role) { r.onView(v) })
+	c.proc.role.post(func(r *role) { r.onView(v) })
 	c.syncMember() // the client's own znode may have been removed
 }
 
 // syncMember creates or updates the member znode with the data that the role loop has published.
 // Only one write is in flight at a time, and its reply triggers the next one.
 func (c *client) syncMember() {
-	want := c.p.role.want
+	want := c.proc.role.want
 	upToDate := c.joined && want == c.written
 	hasPublished := want.Node != ""
 	if !hasPublished || upToDate {
@@ -282,19 +287,19 @@ func (c *client) syncMember() {
 		return
 	}
 
-	s := c.p.n.s
+	s := c.proc.node.sim
 	c.busy = true
 	attempt := c.attempts
 	sessionID := c.session.id
-	life := c.life
+	generation := c.generation
 	s.after(c.delay(), func() { // the request stays in flight even if the process is paused
-		if c.p.dead && s.chance(1, 2) { // the request of a dead process may be lost
+		if c.proc.dead && s.chance(1, 2) { // the request of a dead process may be lost
 			return
 		}
-		connectionLost := !c.isReachable() || c.z.life != life || c.attempts != attempt
-		sessionLost := c.z.sessions[sessionID] == nil
+		connectionLost := !c.isReachable() || c.server.generation != generation || c.attempts != attempt
+		sessionLost := c.server.sessions[sessionID] == nil
 		if connectionLost || sessionLost {
-			c.p.after(c.delay(), func() {
+			c.proc.after(c.delay(), func() {
 				if c.attempts == attempt {
 					c.onDisconnect()
 				}
@@ -303,7 +308,7 @@ func (c *client) syncMember() {
 		}
 
 		onReply := c.executeMemberWrite(sessionID, want)
-		c.p.after(c.delay(), func() {
+		c.proc.after(c.delay(), func() {
 			if c.attempts != attempt {
 				return
 			}
@@ -319,7 +324,7 @@ func (c *client) syncMember() {
 // updates the client when the reply arrives.
 func (c *client) executeMemberWrite(sessionID int64, want election.Member) (onReply func()) {
 	if c.joined {
-		if c.z.setMember(c.own, sessionID, want) {
+		if c.server.setMember(c.own, sessionID, want) {
 			return func() {}
 		}
 		return func() { c.joined = false }
@@ -328,16 +333,16 @@ func (c *client) executeMemberWrite(sessionID int64, want election.Member) (onRe
 		return func() { c.joined = true }
 	}
 
-	s := c.p.n.s
-	sequence := c.z.createMember(sessionID, want)
-	s.tracef("%s: joins as %d", c.p.n.id, sequence)
+	s := c.proc.node.sim
+	sequence := c.server.createMember(sessionID, want)
+	s.tracef("%s: joins as %d", c.proc.node.id, sequence)
 	if s.swarm.duplicate && s.chance(1, 2) {
 		c.duplicateMember(sessionID, want)
 	}
 	return func() {
 		c.own = sequence
 		c.joined = true
-		c.removeStaleZnodes(sequence)
+		c.removeStaleZnodes()
 	}
 }
 
@@ -345,62 +350,59 @@ func (c *client) executeMemberWrite(sessionID int64, want election.Member) (onRe
 // it keeps the first and removes the others. It writes want to that znode, and reports whether it
 // found one.
 func (c *client) adoptOwnZnode(sessionID int64, want election.Member) bool {
-	var own uint64
-	found := false
-	for _, sequence := range slices.Sorted(maps.Keys(c.z.tree.members)) {
-		m := c.z.tree.members[sequence]
-		if m.session != sessionID || m.data.Node != want.Node {
-			continue
-		}
-		if found {
-			c.z.removeMember(sequence)
-		} else {
-			own = sequence
-			found = true
+	var own []uint64
+	for _, sequence := range slices.Sorted(maps.Keys(c.server.tree.members)) {
+		m := c.server.tree.members[sequence]
+		if m.session == sessionID && m.data.Node == want.Node {
+			own = append(own, sequence)
 		}
 	}
-	if found {
-		c.own = own
-		c.z.setMember(own, sessionID, want)
+	if len(own) == 0 {
+		return false
 	}
-	return found
+	for _, duplicate := range own[1:] {
+		c.server.removeMember(duplicate)
+	}
+	c.own = own[0]
+	c.server.setMember(c.own, sessionID, want)
+	return true
 }
 
 // duplicateMember creates a second member znode, as happens when a retried request is also executed
 // late. The client removes the duplicate afterwards.
 func (c *client) duplicateMember(sessionID int64, m election.Member) {
-	s := c.p.n.s
+	s := c.proc.node.sim
 	s.after(c.delay(), func() {
-		if c.z.sessions[sessionID] == nil {
+		if c.server.sessions[sessionID] == nil {
 			return
 		}
-		sequence := c.z.createMember(sessionID, m)
-		s.tracef("%s: duplicate member znode %d", c.p.n.id, sequence)
+		sequence := c.server.createMember(sessionID, m)
+		s.tracef("%s: duplicate member znode %d", c.proc.node.id, sequence)
 		var remove func()
 		remove = func() {
 			switch {
-			case c.z.tree.members[sequence].session != sessionID: // ZooKeeper was wiped in the meantime
+			case c.server.tree.members[sequence].session != sessionID: // ZooKeeper was wiped in the meantime
 			case c.isReachable():
-				c.z.removeMember(sequence)
+				c.server.removeMember(sequence)
 			default:
-				c.p.after(sessionTimeout, remove)
+				c.proc.after(sessionTimeout, remove)
 			}
 		}
-		c.p.after(s.randomDelay(100*time.Millisecond), remove)
+		c.proc.after(s.randomDelay(100*time.Millisecond), remove)
 	})
 }
 
 // removeStaleZnodes removes the znodes that this disk created in earlier sessions.
-func (c *client) removeStaleZnodes(own uint64) {
-	c.p.after(c.delay(), func() {
+func (c *client) removeStaleZnodes() {
+	c.proc.after(c.delay(), func() {
 		if !c.isReachable() {
 			return
 		}
-		for _, sequence := range slices.Sorted(maps.Keys(c.z.tree.members)) {
-			m := c.z.tree.members[sequence]
-			sameDisk := m.data.Node == c.p.n.id && m.data.Incarnation == c.p.n.disk.incarnation
+		for _, sequence := range slices.Sorted(maps.Keys(c.server.tree.members)) {
+			m := c.server.tree.members[sequence]
+			sameDisk := m.data.Node == c.proc.node.id && m.data.Incarnation == c.proc.node.disk.incarnation
 			if sameDisk && m.session != c.session.id {
-				c.z.removeMember(sequence)
+				c.server.removeMember(sequence)
 			}
 		}
 	})
@@ -411,7 +413,7 @@ func (c *client) removeStaleZnodes(own uint64) {
 // most once, on the connection with that View.Reads value. The callback receives true only for a confirmed
 // write.
 func (c *client) writeCluster(content election.Cluster, version int32, connection uint64, done func(ok bool)) {
-	s := c.p.n.s
+	s := c.proc.node.sim
 	if s.cfg.Bug == BugStaleSeals {
 		content.Ballot = fmt.Sprint(content.Epoch) // two elections for one epoch share a ballot
 	}
@@ -446,7 +448,7 @@ func (w *clusterWrite) isAtMostOnce() bool { return w.connection != anyConnectio
 // unusable.
 func (w *clusterWrite) send() {
 	c := w.client
-	s := c.p.n.s
+	s := c.proc.node.sim
 	if w.finished {
 		return
 	}
@@ -459,37 +461,37 @@ func (w *clusterWrite) send() {
 		w.retry()
 		return
 	}
-	life := c.life
-	s.after(c.delay(), func() { w.execute(life) }) // the request stays in flight even if the process dies
+	generation := c.generation
+	s.after(c.delay(), func() { w.execute(generation) }) // the request stays in flight even if the process dies
 }
 
-// execute runs an attempt on the server. life is the value of zookeeper.life when the request was sent. If
+// execute runs an attempt on the server. generation is the value of zookeeper.generation when the request was sent. If
 // it differs, ZooKeeper was wiped or rolled back, which breaks the connection.
-func (w *clusterWrite) execute(life int) {
+func (w *clusterWrite) execute(generation int) {
 	c := w.client
-	s := c.p.n.s
-	if !c.isReachable() || c.z.life != life {
+	s := c.proc.node.sim
+	if !c.isReachable() || c.server.generation != generation {
 		w.replyLost = w.replyLost || s.chance(1, 2)
-		c.p.dispatch(w.retry)
+		c.proc.dispatch(w.retry)
 		return
 	}
 
 	var ok bool
 	if w.version == noZnode {
-		ok = c.z.createCluster(w.content)
+		ok = c.server.createCluster(w.content)
 	} else {
-		ok = c.z.setCluster(w.content, w.version)
+		ok = c.server.setCluster(w.content, w.version)
 	}
 	if !ok && w.replyLost {
-		ok = c.z.tree.exists && sameCluster(c.z.tree.cluster, w.content) // an earlier attempt succeeded
+		ok = c.server.tree.exists && sameCluster(c.server.tree.cluster, w.content) // an earlier attempt succeeded
 	}
 
 	if s.swarm.zkCut && s.chance(1, 8) { // the reply is lost
 		w.replyLost = true
-		c.p.dispatch(w.retry)
+		c.proc.dispatch(w.retry)
 		return
 	}
-	c.p.after(c.delay(), func() { w.finish(ok) })
+	c.proc.after(c.delay(), func() { w.finish(ok) })
 }
 
 // retry schedules another attempt. A write that must be sent at most once fails instead.
@@ -498,8 +500,8 @@ func (w *clusterWrite) retry() {
 		w.finish(false)
 		return
 	}
-	p := w.client.p
-	p.after(20*time.Millisecond+p.n.s.randomDelay(30*time.Millisecond), w.send)
+	p := w.client.proc
+	p.after(20*time.Millisecond+p.node.sim.randomDelay(30*time.Millisecond), w.send)
 }
 
 func (w *clusterWrite) finish(ok bool) {
