@@ -191,12 +191,14 @@ func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sin
 		if applied >= to {
 			return nil
 		}
-		if halt := s.halt.err; halt != nil && halt.Header.Position == applied {
+		halt := s.halt.err
+		atFailedBatch := halt != nil && halt.Header.Position == applied
+		if atFailedBatch {
 			if err := s.findSkipRecord(ix, halt, to); err != nil {
 				return err
 			}
 		}
-		s.writeBase(ix, applied) // reads stop at segment boundaries, so this sees every segment start
+		s.writeBaseAtSegmentStart(ix, applied) // reads stop at segment boundaries, so this sees every segment start
 		raw, err := s.log.ReadInto(&s.applyBuf, applied, int(min(to-applied, applyChunk)))
 		if err != nil {
 			return fmt.Errorf("apply log from position %d: %w", applied, err)
@@ -205,8 +207,8 @@ func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sin
 		if len(raw) == 0 {
 			return nil
 		}
-		if err := ix.Apply(raw, sink); err != nil {
-			ix, err = s.handleApplyError(ix, to, sink, err)
+		if applyErr := ix.Apply(raw, sink); applyErr != nil {
+			ix, err = s.handleApplyError(ix, to, sink, applyErr) // may return a rebuilt index
 			if err != nil {
 				return fmt.Errorf("apply log from position %d: %w", applied, err)
 			}

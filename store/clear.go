@@ -24,7 +24,8 @@ func (s *Store) Abandon() {
 // it has caught up with a leader. The sealed epoch is kept. Preconditions and error handling are as
 // for [Store.Install].
 func (s *Store) Clear() error {
-	err := s.beginEmptyLog((*Meta).resetIncarnation, func() error { return snapshot.RemoveLog(s.cfg.FS, s.cfg.Dir) })
+	removeLog := func() error { return snapshot.RemoveLog(s.cfg.FS, s.cfg.Dir) }
+	err := s.beginEmptyLog((*Meta).resetIncarnation, removeLog)
 	if err != nil {
 		return fmt.Errorf("remove log: %w", err)
 	}

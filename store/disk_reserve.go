@@ -239,7 +239,8 @@ func (s *Store) tryRefill(lastLogged *string) bool {
 	missingMeta := s.reserves.meta.target - s.reserves.meta.size
 	missingIndex := s.reserves.index.target - s.reserves.index.size
 	missing := missingMeta + missingIndex
-	if free, known := vfs.Free(s.cfg.FS, s.cfg.Dir); known && free < 2*missing {
+	free, known := vfs.Free(s.cfg.FS, s.cfg.Dir)
+	if known && free < 2*missing {
 		return false
 	}
 	if err := s.fillReserves(); err != nil {

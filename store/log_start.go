@@ -89,16 +89,19 @@ func readStartCopy(fsys vfs.FS, dir string) (start LogStart, ok bool) {
 	if err != nil {
 		return LogStart{}, false
 	}
-	if _, intact := record.CorrectChecksummed(data); !intact {
+	_, intact := record.CorrectChecksummed(data)
+	if !intact {
 		return LogStart{}, false
 	}
 	start.files, err = snapshot.DecodeTrimFiles(data[:len(data)-record.ChecksumSize])
-	if err == nil {
-		start.Trim, err = index.DecodeTrim(start.files.Start)
+	if err != nil {
+		return start, false
 	}
-	if err == nil {
-		start.Base, err = index.DecodeBase(start.files.Base)
+	start.Trim, err = index.DecodeTrim(start.files.Start)
+	if err != nil {
+		return start, false
 	}
+	start.Base, err = index.DecodeBase(start.files.Base)
 	return start, err == nil
 }
 
@@ -116,7 +119,8 @@ func (s *Store) repairStart() (LogStart, error) {
 	} else {
 		path := filepath.Join(s.logPath(), wal.StartCopyFile)
 		want := record.AppendChecksum(start.files.Encode())
-		if got, _ := vfs.ReadFile(s.cfg.FS, path, startLimit+baseLimit); !bytes.Equal(got, want) {
+		got, _ := vfs.ReadFile(s.cfg.FS, path, startLimit+baseLimit) // an unreadable copy is written again
+		if !bytes.Equal(got, want) {
 			err = vfs.WriteFile(s.cfg.FS, path, want)
 		}
 	}

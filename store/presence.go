@@ -22,30 +22,51 @@ func (s *Store) VerifyPresence() error {
 	s.trimming.Lock() // excludes Trim and the replacement of the log
 	defer s.trimming.Unlock()
 	log := s.Log()
-	cause := log.Lost()
-	if errors.Is(cause, ErrDirLost) {
-		return cause
+	logLoss := log.Lost()
+	if errors.Is(logLoss, ErrDirLost) {
+		return logLoss
 	}
-	if cause == nil {
-		cause = s.verifyLogPresence(log)
+	if logLoss == nil {
+		logLoss = s.verifyLogPresence(log)
 	}
 
-	// Determine whether the loss affects the whole directory, only the log or only META.
-	dir, err := s.cfg.FS.Stat(s.cfg.Dir)
-	replaced := vfs.IsGone(err) || dir.ID.Differs(s.dirID)
+	dirReplaced := s.isDirGoneOrReplaced()
 	metaGone := s.isGone(metaFile)
-	switch {
-	case replaced, cause != nil && (metaGone || s.isGone(lockFile)): // more than the log is missing
-		cause = fmt.Errorf("the data directory %s %w", s.cfg.Dir, ErrDirLost)
-		log.MarkLost(cause)
-		s.meta.saving.Lock()
-		defer s.meta.saving.Unlock()
-		s.meta.err = cause
-	case cause != nil:
-		log.MarkLost(cause)
-	case metaGone:
+	if dirReplaced {
+		return s.markDirLost(log)
+	}
+	if logLoss != nil {
+		otherFilesGone := metaGone || s.isGone(lockFile)
+		if otherFilesGone {
+			return s.markDirLost(log)
+		}
+		log.MarkLost(logLoss)
+		return logLoss
+	}
+	if metaGone {
 		s.rewriteMeta()
 	}
+	return nil
+}
+
+// isDirGoneOrReplaced reports whether the path of the data directory is known to no longer name the directory
+// that the store opened.
+func (s *Store) isDirGoneOrReplaced() bool {
+	dir, err := s.cfg.FS.Stat(s.cfg.Dir)
+	if vfs.IsGone(err) {
+		return true
+	}
+	return dir.ID.Differs(s.dirID) // false after any other error, because the ID is then unknown
+}
+
+// markDirLost marks the log as lost and makes all later writes of META fail. It returns the cause, which wraps
+// ErrDirLost.
+func (s *Store) markDirLost(log *wal.Log) error {
+	cause := fmt.Errorf("the data directory %s %w", s.cfg.Dir, ErrDirLost)
+	log.MarkLost(cause)
+	s.meta.saving.Lock()
+	defer s.meta.saving.Unlock()
+	s.meta.err = cause
 	return cause
 }
 

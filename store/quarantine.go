@@ -37,9 +37,10 @@ func (s *Store) ClearLoss() error {
 }
 
 // recordSuspectTail records a possible data loss before Open removes an invalid tail from the log.
-// It returns an error to prevent the removal in two cases: committed data would be lost and no peer
-// has a copy, or a committed batch was fully written and is now corrupt.
-// It also prevents the removal if s.cfg.repairing is set.
+// It returns an error to prevent the removal in three cases:
+//   - Committed data would be lost, and no peer has a copy (s.cfg.Quarantine is false).
+//   - A committed batch was fully written and is now corrupt.
+//   - s.cfg.repairing is set, so Open must quarantine the whole log.
 func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 	corrupt := &wal.CorruptionError{
 		File:     segment,
@@ -147,7 +148,7 @@ func (s *Store) moveToQuarantine() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	highest := slices.Max(append(numbers, 0))
+	highest := slices.Max(append(numbers, 0)) // 0 if no log is quarantined yet
 	moved := filepath.Join(s.cfg.Dir, fmt.Sprintf(quarantineDir, highest+1))
 	if err := index.Wipe(s.cfg.FS, s.indexPath()); err != nil {
 		return "", err

@@ -57,7 +57,11 @@ func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Me
 			return m, errors.Join(err, removeErr)
 		}
 	}
-	return m, errors.Join(err, fsys.Remove(marker), fsys.SyncDir(dir))
+
+	// The directory now has either the whole backup or no data.
+	removeErr := fsys.Remove(marker)
+	syncErr := fsys.SyncDir(dir)
+	return m, errors.Join(err, removeErr, syncErr)
 }
 
 // restoredPrefix is the prefix of cluster IDs that Restore generates.

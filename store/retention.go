@@ -122,10 +122,11 @@ func (s *Store) Trim(ctx context.Context, limit record.Position) (TrimResult, er
 	// Remove the index's information about the trimmed range.
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if ix := s.Index(); ix != nil {
-		return result, ix.Read(func() error { return ix.ForgetBelow(result.To) })
+	ix := s.Index()
+	if ix == nil {
+		return result, ErrClosed
 	}
-	return result, ErrClosed
+	return result, ix.Read(func() error { return ix.ForgetBelow(result.To) })
 }
 
 // advanceStart durably records the highest possible log start in START. It removes no segments.
@@ -231,10 +232,12 @@ func (s *Store) OldestLiveSegment() (Segment, bool, error) {
 		return Segment{}, false, err
 	}
 	bases := s.Log().Bases()
-	for i, base := range bases[1:] {
-		if oldest < base {
-			retainedByID := hasID && oldestID < base
-			return Segment{From: bases[i], To: base}, !retainedByID, nil
+	sealedSegments := len(bases) - 1
+	for i := range sealedSegments {
+		segment := Segment{From: bases[i], To: bases[i+1]}
+		if oldest < segment.To {
+			retainedByID := hasID && oldestID < segment.To
+			return segment, !retainedByID, nil
 		}
 	}
 	return Segment{}, false, nil
@@ -315,10 +318,13 @@ func (s *Store) baseFor(log *wal.Log, at record.Position) (index.Base, error) {
 		if bases[i] > at {
 			continue
 		}
-		if b, err := s.readBase(bases[i]); err == nil {
+		b, err := s.readBase(bases[i])
+		if err == nil {
 			return b, nil
 		}
 	}
+
+	// The first segment is the last choice, so an error in its base file is returned.
 	if bases[0] == 0 {
 		return index.Base{}, nil
 	}

@@ -18,10 +18,10 @@ const (
 	baseLimit  = 1 << 30  // maximum size of a base file in bytes
 )
 
-// writeBase does nothing unless a new segment starts at the applied position. It then starts that
+// writeBaseAtSegmentStart does nothing unless a new segment starts at the applied position. It then starts that
 // segment in the index, grows the disk reserve and writes a base file. A write error is only logged,
 // because the log can be trimmed to a later segment instead.
-func (s *Store) writeBase(ix *index.Index, at record.Position) {
+func (s *Store) writeBaseAtSegmentStart(ix *index.Index, at record.Position) {
 	startsNewSegment := at != 0 && at != s.lastBase && s.log.IsBase(at)
 	if !startsNewSegment {
 		return
@@ -49,10 +49,12 @@ func (s *Store) writeBase(ix *index.Index, at record.Position) {
 // readBase reads the base file for a position. It uses START.copy if the first base file is damaged.
 func (s *Store) readBase(at record.Position) (index.Base, error) {
 	b, _, err := readBaseFile(s.cfg.FS, s.logPath(), at)
-	if err != nil {
-		if start, ok := readStartCopy(s.cfg.FS, s.logPath()); ok && start.Trim.Base == at {
-			return start.Base, nil
-		}
+	if err == nil {
+		return b, nil
+	}
+	start, ok := readStartCopy(s.cfg.FS, s.logPath())
+	if ok && start.Trim.Base == at {
+		return start.Base, nil
 	}
 	return b, err
 }
@@ -60,26 +62,29 @@ func (s *Store) readBase(at record.Position) (index.Base, error) {
 // readBaseFile reads a base file in a log directory. It returns the decoded and the encoded content.
 func readBaseFile(fsys vfs.FS, dir string, at record.Position) (index.Base, []byte, error) {
 	path := filepath.Join(dir, wal.BaseName(at))
-	data, err := vfs.ReadFile(fsys, path, baseLimit)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return index.Base{}, nil, fmt.Errorf("read %s: %w", path, err)
-	}
-	var b index.Base
-	if err == nil {
-		b, err = index.DecodeBase(data)
-	}
-	if err == nil && b.Position != at {
-		err = fmt.Errorf("%w: it belongs to position %d", index.ErrBase, b.Position)
-	}
-	if err != nil {
-		return b, nil, &wal.CorruptionError{
+	corrupt := func(cause error) error {
+		return &wal.CorruptionError{
 			File:     path,
 			Position: at,
 			Expected: "a valid base file for the start of the log",
-			Found:    err.Error(),
+			Found:    cause.Error(),
 			Hint:     wal.HintRepair,
-			Err:      err,
+			Err:      cause,
 		}
+	}
+	data, err := vfs.ReadFile(fsys, path, baseLimit)
+	if errors.Is(err, fs.ErrNotExist) {
+		return index.Base{}, nil, corrupt(err)
+	}
+	if err != nil {
+		return index.Base{}, nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	b, err := index.DecodeBase(data)
+	if err != nil {
+		return b, nil, corrupt(err)
+	}
+	if b.Position != at {
+		return b, nil, corrupt(fmt.Errorf("%w: it belongs to position %d", index.ErrBase, b.Position))
 	}
 	return b, data, nil
 }
@@ -122,18 +127,25 @@ func (s *Store) dropFiles(obsolete func(name string) bool) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	dropped := false
-	for _, info := range infos {
-		if err == nil && obsolete(info.Name) {
-			dropped = true
-			err = s.cfg.FS.Remove(filepath.Join(dir, info.Name))
-		}
-	}
-	if err == nil && dropped {
-		err = s.cfg.FS.SyncDir(dir)
-	}
+	wrap := func(err error) error { return fmt.Errorf("remove the START and base files of the log: %w", err) }
 	if err != nil {
-		return fmt.Errorf("remove the START and base files of the log: %w", err)
+		return wrap(err)
+	}
+	removed := 0
+	for _, info := range infos {
+		if !obsolete(info.Name) {
+			continue
+		}
+		if err := s.cfg.FS.Remove(filepath.Join(dir, info.Name)); err != nil {
+			return wrap(err)
+		}
+		removed++
+	}
+	if removed == 0 {
+		return nil
+	}
+	if err := s.cfg.FS.SyncDir(dir); err != nil {
+		return wrap(err)
 	}
 	return nil
 }

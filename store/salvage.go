@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"baton/store/index"
 	"baton/store/record"
 	"baton/store/snapshot"
 	"baton/store/wal"
@@ -41,7 +42,7 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 	if err != nil {
 		return c, err
 	}
-	loss, err := src.log.Loss()
+	loss, err := src.log.Loss() // c.End is set even after an error
 	c.End = loss.Known
 	if loss.Possible.Epoch != record.UnknownEpoch {
 		c.End = loss.Possible
@@ -93,9 +94,12 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 		return LogCopy{}, errors.New("cannot salvage a quarantined log because the current log is not empty")
 	}
 	best, err := s.BestQuarantined(ctx)
-	noneUsable := best.Name == ""
-	if err != nil || noneUsable {
+	if err != nil {
 		return LogCopy{}, err
+	}
+	noneUsable := best.Name == ""
+	if noneUsable {
+		return LogCopy{}, nil
 	}
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
@@ -110,14 +114,7 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 		receiver.Close() // the partly received snapshot is discarded next
 	}
 
-	err = s.copyIntact(ctx, best.Name)
-	if err == nil {
-		err = s.updateMeta(func(m *Meta) { m.Sealed = max(m.Sealed, best.Usable.Epoch) })
-	}
-	if err == nil {
-		err = s.replaceLog(ix, s.installIncoming)
-	}
-	if err != nil {
+	if err := s.installQuarantined(ctx, ix, best); err != nil {
 		return LogCopy{}, fmt.Errorf("salvage %s: %w", filepath.Join(s.cfg.Dir, best.Name), err)
 	}
 	s.cfg.Logger.Warn("quarantined log salvaged", "log", best.Name, "epoch", best.Usable.Epoch, "position", best.Usable.Position)
@@ -138,6 +135,19 @@ func (s *Store) BestQuarantined(ctx context.Context) (best LogCopy, err error) {
 		}
 	}
 	return best, err
+}
+
+// installQuarantined replaces the log with the intact prefix of a quarantined log. It seals the last epoch of
+// that prefix before the replacement. The caller holds s.trimming and s.applying.
+func (s *Store) installQuarantined(ctx context.Context, ix *index.Index, source LogCopy) error {
+	if err := s.copyIntact(ctx, source.Name); err != nil {
+		return err
+	}
+	sealEpoch := func(m *Meta) { m.Sealed = max(m.Sealed, source.Usable.Epoch) }
+	if err := s.updateMeta(sealEpoch); err != nil {
+		return err
+	}
+	return s.replaceLog(ix, s.installIncoming)
 }
 
 // copyIntact writes the intact prefix of a log to the directory for incoming logs.
@@ -164,7 +174,8 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 		_, err := out.AppendRaw(batch)
 		return errors.Join(err, ctx.Err())
 	})
-	if err := errors.Join(err, out.Close()); err != nil {
+	err = errors.Join(err, out.Close())
+	if err != nil {
 		return err
 	}
 	if walCfg.Start == 0 {

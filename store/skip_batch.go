@@ -90,7 +90,8 @@ func containsSkip(batch []byte, skip record.Skip) bool {
 		if r.Type != record.TypeSkip {
 			continue
 		}
-		if got, err := record.ParseSkip(r.Body); err == nil && got == skip {
+		got, err := record.ParseSkip(r.Body)
+		if err == nil && got == skip {
 			return true
 		}
 	}

@@ -23,8 +23,15 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	start, err := ReadLogStart(s.cfg.FS, s.logPath())
 	s.trimming.Unlock()
 	p := log.Positions()
-	if err == nil && start.Trim.Base != p.Start {
-		err = fmt.Errorf("START names position %d", start.Trim.Base)
+	fail := func(err error) (*snapshot.Snapshot, error) {
+		pin.Release()
+		return nil, fmt.Errorf("create snapshot from position %d: %w", p.Start, err)
+	}
+	if err != nil {
+		return fail(err)
+	}
+	if start.Trim.Base != p.Start {
+		return fail(fmt.Errorf("START names position %d", start.Trim.Base))
 	}
 
 	// Describe the pinned range.
@@ -44,16 +51,12 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	}
 
 	// Create the snapshot when the whole range is on disk.
-	if err == nil {
-		err = log.WaitFlushed(ctx, p.Append)
+	if err := log.WaitFlushed(ctx, p.Append); err != nil {
+		return fail(err)
 	}
-	var snap *snapshot.Snapshot
-	if err == nil {
-		snap, err = snapshot.New(m, log, start.files, pin)
-	}
+	snap, err := snapshot.New(m, log, start.files, pin)
 	if err != nil {
-		pin.Release()
-		return nil, fmt.Errorf("create snapshot from position %d: %w", p.Start, err)
+		return fail(err)
 	}
 	return snap, nil
 }

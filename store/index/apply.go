@@ -64,16 +64,16 @@ func (ix *Index) Apply(raw []byte, sink Sink) error {
 		}
 		rest, err := ix.applyChangeSet(raw, sink)
 		if err != nil {
-			return ix.applyBefore(err, raw, sink)
+			return ix.applyBeforeFailedBatch(err, raw, sink)
 		}
 		raw = rest
 	}
 	return nil
 }
 
-// applyBefore handles a BatchError by applying the batches that precede the failed batch. It
+// applyBeforeFailedBatch handles a BatchError by applying the batches that precede the failed batch. It
 // returns the original error, unless applying those batches fails too.
-func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
+func (ix *Index) applyBeforeFailedBatch(err error, raw []byte, sink Sink) error {
 	var batchErr *BatchError
 	if !errors.As(err, &batchErr) {
 		return err

@@ -360,7 +360,8 @@ func parseFrame(data []byte, magic string, version uint32) (body []byte, err err
 // restore the live messages of the trimmed part.
 // It panics if the index is not empty or if b does not belong to t.
 func (ix *Index) InitFromBase(b Base, t Trim) error {
-	if at, _ := ix.Applied(); at != 0 || b.Position != t.Base {
+	at, _ := ix.Applied()
+	if at != 0 || b.Position != t.Base {
 		panic(fmt.Sprintf("cannot initialize the index at position %d (log start %d, applied position %d)", b.Position, t.Base, at))
 	}
 	initial := state{

@@ -141,7 +141,9 @@ func (s *slotSet) appendTo(b []byte) []byte {
 // that is the log position after its record.
 func (p slot) end() record.Position { return p.at + record.Position(p.size) }
 
-// decode parses an encoded block into s, reusing its memory.
+// decode parses an encoded block into s, reusing its memory. The block starts with two bitmaps: the slots that
+// are present, and those of them that have the optional fields. The position, size and timestamp of a slot are
+// stored as differences from the previous slot.
 func (s *slotSet) decode(value []byte) error {
 	d := fieldReader{b: value}
 	present := d.nextWord()

@@ -111,20 +111,27 @@ func (c *changeSet) loadBlock(id blockID) (*block, error) {
 	b := c.ix.blocks.get(id)
 	if b == nil {
 		b = &block{blockID: id}
-		value, err := c.ix.mu.db.Get(appendBlockKey(c.key[:0], id), nil)
-		if err == nil {
-			err = b.decode(value)
-			b.stored = true
-		} else if errors.Is(err, leveldb.ErrNotFound) {
-			err = nil
-		}
-		if err != nil {
+		if err := c.readStoredBlock(b); err != nil {
 			return nil, classifyError(err)
 		}
 		c.ix.blocks.put(b)
 	}
 	c.last = b
 	return b, nil
+}
+
+// readStoredBlock fills b from the database. It leaves b unchanged if the database has no block with its ID.
+func (c *changeSet) readStoredBlock(b *block) error {
+	key := appendBlockKey(c.key[:0], b.blockID)
+	value, err := c.ix.mu.db.Get(key, nil)
+	if errors.Is(err, leveldb.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	b.stored = true
+	return b.decode(value)
 }
 
 // tailBlock returns the block for the next sequence of a queue, and remembers it in q.tail and c.last.
@@ -221,24 +228,24 @@ func (ix *Index) lookupEntry(m messageID) (e Entry, ok bool, err error) {
 	ix.mu.RLock()
 	db := ix.mu.db
 	i, isUnwritten := ix.findUnwritten(m.blockID())
-	var entrySlot slot
 	if isUnwritten {
-		entrySlot = ix.mu.unwritten[m.queue][i].get(m.offset())
+		unwritten := ix.mu.unwritten[m.queue][i].get(m.offset())
+		ix.mu.RUnlock()
+		return unwritten.toEntry(m.seq), !unwritten.isEmpty(), nil
 	}
 	ix.mu.RUnlock()
-	if !isUnwritten {
-		value, err := db.Get(blockKey(m.blockID()), nil)
-		if errors.Is(err, leveldb.ErrNotFound) {
-			return e, false, nil
-		}
-		var slots slotSet
-		if err == nil {
-			err = slots.decode(value)
-		}
-		if err != nil {
-			return e, false, classifyError(err)
-		}
-		entrySlot = slots.get(m.offset())
+
+	value, err := db.Get(blockKey(m.blockID()), nil)
+	if errors.Is(err, leveldb.ErrNotFound) {
+		return Entry{}, false, nil
 	}
-	return entrySlot.toEntry(m.seq), !entrySlot.isEmpty(), nil
+	if err != nil {
+		return Entry{}, false, classifyError(err)
+	}
+	var slots slotSet
+	if err := slots.decode(value); err != nil {
+		return Entry{}, false, classifyError(err)
+	}
+	stored := slots.get(m.offset())
+	return stored.toEntry(m.seq), !stored.isEmpty(), nil
 }

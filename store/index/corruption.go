@@ -82,11 +82,13 @@ func (ix *Index) Verify(pause func(bytes int) bool) error {
 func (ix *Index) verifyFrom(from []byte) (next []byte, size int, err error) {
 	it := ix.mu.db.NewIterator(&util.Range{Start: from}, &opt.ReadOptions{DontFillCache: true})
 	defer it.Release()
-	for next == nil && it.Next() {
-		if size >= verifyChunk {
-			next = bytes.Clone(it.Key())
-		}
+	for it.Next() {
+		chunkFull := size >= verifyChunk
 		size += len(it.Key()) + len(it.Value())
+		if chunkFull {
+			next = bytes.Clone(it.Key())
+			break
+		}
 	}
 	return next, size, classifyError(it.Error())
 }
@@ -96,7 +98,8 @@ func (ix *Index) verifyFrom(from []byte) (next []byte, size int, err error) {
 // the directory during the call.
 func VerifyDir(fsys vfs.FS, dir string) error {
 	storage := &fileStorage{fs: fsys, dir: dir, readOnly: true}
-	if files, _ := storage.List(allFiles); len(files) == 0 {
+	files, _ := storage.List(allFiles) // a directory that cannot be listed counts as empty
+	if len(files) == 0 {
 		return nil
 	}
 	ix, err := openStorage(storage)

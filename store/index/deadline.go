@@ -29,8 +29,9 @@ func deadlineKeyOf(queue uint64, e Entry) deadlineKey {
 	return deadlineKey{deadline: e.Deadline, body: e.BodyPosition(), messageID: messageID{queue, e.Sequence}}
 }
 
-// appendTo appends the database key. It stores the body's position minus one, so that plain records come
-// last. Compaction then never moves a message to an earlier key.
+// appendTo appends the database key. It stores the shared body's position minus one. For a plain record,
+// k.body is 0 and wraps around to the highest value, so plain records sort last among equal deadlines.
+// Compaction then never moves a message to an earlier key.
 func (k deadlineKey) appendTo(b []byte) []byte {
 	b = append(b, prefixDeadline)
 	for _, n := range [...]uint64{uint64(k.deadline), uint64(k.body - 1), k.queue, uint64(k.seq)} {
@@ -91,8 +92,8 @@ func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue s
 		body:      after.Body,
 		messageID: messageID{queue: after.QueueID, seq: after.Sequence},
 	}
-	start := append(last.appendTo(nil), 0) // the lowest key above last
-	end := binary.BigEndian.AppendUint64([]byte{prefixDeadline}, uint64(t)+1)
+	start := append(last.appendTo(nil), 0)                                    // the lowest key above last
+	end := binary.BigEndian.AppendUint64([]byte{prefixDeadline}, uint64(t)+1) // the range includes deadline t
 	it := ix.newCursor(start, end)
 	defer it.Release()
 
@@ -100,7 +101,10 @@ func (ix *Index) scanDeadlines(t int64, after Due, limit int, match func(queue s
 	for {
 		full := len(due) >= limit
 		lastIsReference := last.body != 0
-		if (full && !lastIsReference) || !it.Next() {
+		if full && !lastIsReference {
+			break
+		}
+		if !it.Next() {
 			break
 		}
 		key, err := decodeDeadlineKey(it.Key())

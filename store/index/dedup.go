@@ -254,9 +254,12 @@ func (ix *Index) idsFrom(from record.Position, yield func(dedupEntry) bool) erro
 	if err != nil {
 		return err
 	}
-	for i := 0; more && i < len(unwritten); i++ {
-		if unwritten[i].at >= from {
-			more = yield(unwritten[i])
+	if !more {
+		return nil
+	}
+	for _, entry := range unwritten {
+		if entry.at >= from && !yield(entry) {
+			break
 		}
 	}
 	return nil

@@ -71,10 +71,10 @@ func (ix *Index) NextDedupStep(w DedupWindow, limit int) (step DedupStep, err er
 			step.Sent = time.UnixMilli(entry.time)
 		case beyondBytes:
 			step.Moves = append(step.Moves, record.MoveID{ID: entry.id, Time: entry.time, IDs: newer.ids, Bytes: newer.bytes})
-		default:
+		default: // the ID is within the window
 			return false
 		}
-		step.Below = entry.at + 1
+		step.Below = entry.at + 1 // Below is exclusive
 		limit--
 		stepBytes += len(entry.id)
 		return limit > 0 && stepBytes < dedupStepBytes

@@ -230,16 +230,22 @@ func (ix *Index) Reopen() error {
 	return nil
 }
 
+// readStoredState returns the state in the database, or the zero state if the database has none.
+func (ix *Index) readStoredState() (state, error) {
+	value, err := ix.mu.db.Get(stateKey, nil)
+	if errors.Is(err, leveldb.ErrNotFound) {
+		return state{}, nil
+	}
+	if err != nil {
+		return state{}, err
+	}
+	return decodeState(value)
+}
+
 // checkWritten verifies that the reopened database contains all successful writes. It may also
 // contain the failed write.
 func (ix *Index) checkWritten() error {
-	var stored state
-	value, err := ix.mu.db.Get(stateKey, nil)
-	if err == nil {
-		stored, err = decodeState(value)
-	} else if errors.Is(err, leveldb.ErrNotFound) {
-		err = nil
-	}
+	stored, err := ix.readStoredState()
 	if err != nil {
 		return classifyError(err)
 	}

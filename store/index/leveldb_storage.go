@@ -54,24 +54,30 @@ func (s *fileStorage) path(fd storage.FileDesc) string { return filepath.Join(s.
 // parseFileName reverses storage.FileDesc.String. It returns false if name is not the name of a
 // goleveldb file.
 func parseFileName(name string) (storage.FileDesc, bool) {
-	fd := storage.FileDesc{}
-	digits := ""
-	if n, ok := strings.CutPrefix(name, "MANIFEST-"); ok {
-		fd.Type = storage.TypeManifest
-		digits = n
-	} else if n, ok := strings.CutSuffix(name, ".log"); ok {
-		fd.Type = storage.TypeJournal
-		digits = n
-	} else if n, ok := strings.CutSuffix(name, ".ldb"); ok {
-		fd.Type = storage.TypeTable
-		digits = n
-	} else if n, ok := strings.CutSuffix(name, vfs.TempSuffix); ok {
-		fd.Type = storage.TypeTemp
-		digits = n
+	var fileType storage.FileType
+	var digits string
+	switch {
+	case strings.HasPrefix(name, "MANIFEST-"):
+		fileType = storage.TypeManifest
+		digits = strings.TrimPrefix(name, "MANIFEST-")
+	case strings.HasSuffix(name, ".log"):
+		fileType = storage.TypeJournal
+		digits = strings.TrimSuffix(name, ".log")
+	case strings.HasSuffix(name, ".ldb"):
+		fileType = storage.TypeTable
+		digits = strings.TrimSuffix(name, ".ldb")
+	case strings.HasSuffix(name, vfs.TempSuffix):
+		fileType = storage.TypeTemp
+		digits = strings.TrimSuffix(name, vfs.TempSuffix)
+	default:
+		return storage.FileDesc{}, false
 	}
-	n, err := strconv.ParseInt(digits, 10, 64)
-	fd.Num = n
-	return fd, err == nil && fd.String() == name
+	number, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil {
+		return storage.FileDesc{}, false
+	}
+	fd := storage.FileDesc{Type: fileType, Num: number}
+	return fd, fd.String() == name // rejects other spellings of the number
 }
 
 // SetMeta points CURRENT to a manifest.

@@ -26,10 +26,12 @@ func spanKey(start record.Position) []byte {
 
 // spanOf returns the index of the span that contains a position, or -1. spans must be sorted.
 func spanOf(spans []span, at record.Position) int {
-	if last := len(spans) - 1; last >= 0 && at >= spans[last].start {
+	last := len(spans) - 1
+	if last >= 0 && at >= spans[last].start { // fast path for recent records
 		return last
 	}
-	return sort.Search(len(spans), func(i int) bool { return spans[i].start > at }) - 1
+	firstAfter := sort.Search(len(spans), func(i int) bool { return spans[i].start > at })
+	return firstAfter - 1
 }
 
 // StartSegment records that a segment starts at the applied position, so that its live records are
@@ -37,7 +39,9 @@ func spanOf(spans []span, at record.Position) int {
 func (ix *Index) StartSegment() {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	if n := len(ix.mu.spans); n == 0 || ix.mu.spans[n-1].start < ix.mu.applied {
+	n := len(ix.mu.spans)
+	alreadyStarted := n > 0 && ix.mu.spans[n-1].start >= ix.mu.applied
+	if !alreadyStarted {
 		ix.mu.spans = append(ix.mu.spans, span{start: ix.mu.applied})
 		ix.changed.spans[ix.mu.applied] = struct{}{}
 	}
@@ -72,6 +76,7 @@ func (c *changeSet) countLive(delta int, entry slot) (err error) {
 			"%w: the live record count would become negative (%d records, %d bytes in the segment at position %d; removing %d bytes)",
 			ErrCorrupt, s.records, s.bytes, s.start, size)
 	}
+	// The unsigned additions wrap around to subtractions if delta is -1.
 	s.records += uint64(delta)
 	s.bytes += uint64(delta * int(size))
 	return nil

@@ -59,7 +59,8 @@ func (c *changeSet) moveMessage(queue string, from record.Position, entry Entry)
 	if err := c.putEntry(b, entry); err != nil {
 		return err
 	}
-	q.Bytes += uint64(entry.Size) - uint64(old.size)
+	q.Bytes -= uint64(old.size) // 0 for a restored message
+	q.Bytes += uint64(entry.Size)
 	if c.sink != nil {
 		c.events = append(c.events, func(s Sink) { s.Moved(queue, entry.Sequence, entry.Position, entry.Size) })
 	}

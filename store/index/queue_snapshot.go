@@ -48,7 +48,9 @@ func (s *QueueSnapshot) Queue(name string) (QueueInfo, bool) {
 	if q, ok := s.saved[name]; ok {
 		return q, true
 	}
-	if q := s.ix.mu.queues[name]; q != nil && q.ID <= s.lastID {
+	q := s.ix.mu.queues[name]
+	createdBeforeSnapshot := q != nil && q.ID <= s.lastID
+	if createdBeforeSnapshot {
 		return q.QueueInfo, true
 	}
 	return QueueInfo{}, false

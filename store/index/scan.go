@@ -31,9 +31,12 @@ func (ix *Index) snapshotQueue(queue string, from record.Sequence, limit int) (Q
 	}
 	from = max(from, q.Head)
 	var blocks []blockEntries
-	i, _ := ix.findUnwritten(messageID{q.ID, from}.blockID())
-	for entryCount := 0; entryCount < limit && i < len(ix.mu.unwritten[q.ID]); i++ {
-		b := ix.mu.unwritten[q.ID][i]
+	first, _ := ix.findUnwritten(messageID{q.ID, from}.blockID())
+	entryCount := 0
+	for _, b := range ix.mu.unwritten[q.ID][first:] {
+		if entryCount >= limit {
+			break
+		}
 		copied := blockEntries{number: b.number, entries: b.appendEntries(nil, b.number, from)}
 		blocks = append(blocks, copied)
 		entryCount += len(copied.entries)
@@ -55,8 +58,11 @@ func (ix *Index) Scan(queue string, from record.Sequence, limit int) (list []Ent
 // scanQueue implements Scan. It must run in Read.
 func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Entry, error) {
 	q, unwritten, snap, err := ix.snapshotQueue(queue, from, limit)
-	if snap == nil {
+	if err != nil {
 		return nil, err
+	}
+	if snap == nil { // the queue does not exist
+		return nil, nil
 	}
 	defer snap.Release()
 	from = max(from, q.Head)
@@ -76,7 +82,7 @@ func (ix *Index) scanQueue(queue string, from record.Sequence, limit int) ([]Ent
 	limit = max(limit, 0)
 	const maxPreallocated = 1000
 	expected := min(uint64(limit), q.Depth, maxPreallocated)
-	out := make([]Entry, 0, expected+blockSize)
+	out := make([]Entry, 0, expected+blockSize) // mergeBlocks appends whole blocks before it applies the limit
 	out, err = mergeBlocks(out, it, unwritten, from, limit)
 	if err != nil {
 		return nil, fmt.Errorf("scan queue %q: %w", queue, err)
@@ -91,10 +97,10 @@ func mergeBlocks(out []Entry, it iterator.Iterator, unwritten []blockEntries, fr
 	var stored slotSet
 	for len(out) < limit && it.Next() {
 		id, err := decodeBlockKey(it.Key())
-		if err == nil {
-			err = stored.decode(it.Value())
-		}
 		if err != nil {
+			return nil, err
+		}
+		if err := stored.decode(it.Value()); err != nil {
 			return nil, err
 		}
 		for len(unwritten) > 0 && unwritten[0].number < id.number {
@@ -163,7 +169,7 @@ func (ix *Index) dumpQueues(b *strings.Builder) error {
 		}
 	}
 
-	if err := recounted.compare(ix); err != nil {
+	if err := recounted.checkAgainst(ix); err != nil {
 		return err
 	}
 	deadlines, err := ix.countDeadlines()
@@ -276,7 +282,8 @@ func (ix *Index) countNamedIDs() (n uint64, err error) {
 	defer it.Release()
 	for it.Next() {
 		d := fieldReader{b: it.Value()}
-		if at := record.Position(d.nextUvarint()); at >= forgotten {
+		at := record.Position(d.nextUvarint())
+		if at >= forgotten {
 			n++
 		}
 	}
@@ -312,9 +319,9 @@ func (totals spanTotals) add(e Entry) {
 	}
 }
 
-// compare returns ErrCorrupt if the recounted totals differ from the index's counters. It modifies the
+// checkAgainst returns ErrCorrupt if the recounted totals differ from the index's counters. It modifies the
 // totals, so call it only once.
-func (totals spanTotals) compare(ix *Index) error {
+func (totals spanTotals) checkAgainst(ix *Index) error {
 	bodies, err := ix.liveBodies()
 	if err != nil {
 		return err

@@ -106,7 +106,7 @@ func (c *changeSet) countReference(delta int, ref slot) (uint32, error) {
 	}
 
 	before := body.references
-	body.references += uint32(delta)
+	body.references += uint32(delta) // wraps around to a subtraction if delta is -1
 	if c.bodies == nil {
 		c.bodies = map[record.Position]bodyUsage{}
 	}
@@ -173,14 +173,15 @@ func (ix *Index) putBodies(kv *leveldb.Batch) {
 	defer ix.mu.Unlock()
 	var value []byte
 	for _, at := range slices.Sorted(maps.Keys(ix.mu.bodies)) {
-		if u := ix.mu.bodies[at]; u.references == 0 {
+		usage := ix.mu.bodies[at]
+		if usage.references == 0 {
 			kv.Delete(bodyKey(at))
-		} else {
-			u.stored = true // even a failed write may store the key
-			ix.mu.bodies[at] = u
-			value = appendUvarints(value[:0], uint64(u.references), uint64(u.size))
-			kv.Put(bodyKey(at), value)
+			continue
 		}
+		usage.stored = true // even a failed write may store the key
+		ix.mu.bodies[at] = usage
+		value = appendUvarints(value[:0], uint64(usage.references), uint64(usage.size))
+		kv.Put(bodyKey(at), value)
 	}
 }
 

@@ -129,9 +129,11 @@ func (c *changeSet) applyRecords(h record.Header, b []byte) (err error) {
 	for r := range record.Records(b) {
 		at = r.Position
 		err := c.applyRecord(h, r)
+		if err == nil {
+			continue
+		}
 		var skipErr *SkipError
 		switch {
-		case err == nil:
 		case errors.As(err, &skipErr):
 			return skipErr
 		case errors.Is(err, ErrCorrupt) || !record.IsDecodeError(err): // an index or I/O error, not an invalid record

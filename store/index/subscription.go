@@ -59,6 +59,17 @@ func (c *changeSet) applySubscribe(r record.Record) error {
 	return nil
 }
 
+// hasSubscription reports whether a durable subscription exists after the changes made so far.
+func (c *changeSet) hasSubscription(id subscriptionID) bool {
+	if sub, changed := c.subs[id]; changed {
+		return sub != nil // nil marks a deletion
+	}
+	c.ix.mu.RLock()
+	defer c.ix.mu.RUnlock()
+	_, exists := c.ix.mu.subs[id]
+	return exists
+}
+
 // applyUnsubscribe deletes a durable subscription. It does nothing if the subscription does not exist.
 func (c *changeSet) applyUnsubscribe(r record.Record) error {
 	u, err := record.ParseUnsubscribe(r.Body)
@@ -66,15 +77,7 @@ func (c *changeSet) applyUnsubscribe(r record.Record) error {
 		return err
 	}
 	id := subscriptionID{u.ClientID, u.Name}
-	current, changed := c.subs[id]
-	if !changed {
-		c.ix.mu.RLock()
-		if s, ok := c.ix.mu.subs[id]; ok {
-			current = &s
-		}
-		c.ix.mu.RUnlock()
-	}
-	if current == nil {
+	if !c.hasSubscription(id) {
 		return nil
 	}
 	c.kv.Delete(id.key())

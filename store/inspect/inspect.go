@@ -153,6 +153,7 @@ func (w *Walker) scanSegments() error {
 		}
 
 		if sealed && last {
+			// A sealed segment has a successor. i becomes the index of the sealed segment in the new list.
 			bases, i, err = w.listSuccessors(bases[i])
 			if err != nil {
 				return err
@@ -297,13 +298,13 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 	}
 
 	s := segmentScan{
-		w:    w,
-		f:    f,
-		path: path,
-		base: base,
-		size: info.Size(),
-		at:   base,
-		last: last,
+		walker: w,
+		file:   f,
+		path:   path,
+		base:   base,
+		size:   info.Size(),
+		at:     base,
+		last:   last,
 	}
 	s.loadHeader()
 	if !last {
@@ -323,7 +324,9 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 	w.End = s.at
 
 	// A segment that was trimmed during the scan may have been recycled, so discard its findings.
-	if _, err := os.Stat(path); !last && errors.Is(err, fs.ErrNotExist) {
+	_, statErr := os.Stat(path)
+	trimmed := !last && errors.Is(statErr, fs.ErrNotExist)
+	if trimmed {
 		w.End = bases[i+1]
 		return false, nil
 	}
@@ -337,7 +340,7 @@ func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err e
 // loadHeader sets s.head and s.flushed from the segment header. It adds a finding if the header is
 // invalid or does not match the file name. The base position from the file name always applies.
 func (s *segmentScan) loadHeader() {
-	head, err := wal.ReadSegmentInfo(s.f)
+	head, err := wal.ReadSegmentInfo(s.file)
 	if err == nil && head.Base != s.base {
 		err = fmt.Errorf("base position %d", head.Base)
 	}
@@ -370,8 +373,8 @@ func (w *Walker) checkSegmentStart(path string, base record.Position) {
 }
 
 type segmentScan struct {
-	w         *Walker
-	f         *os.File
+	walker    *Walker
+	file      *os.File
 	path      string
 	base      record.Position
 	size      int64
@@ -402,7 +405,7 @@ func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 		wanted := max(n, readSize)
 		s.buf = make([]byte, min(wanted, s.size-off))
 		s.bufOffset = off
-		read, err := s.f.ReadAt(s.buf, off)
+		read, err := s.file.ReadAt(s.buf, off)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("read %s: %w", s.path, err)
 		}
@@ -534,40 +537,40 @@ func (s *segmentScan) checkFlushedEnd() {
 // visitBatch tracks the epoch boundaries, adds a finding if the epoch decreases, and passes a batch
 // within the range to the walker's Batch callback.
 func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
-	n := len(s.w.Boundaries)
+	n := len(s.walker.Boundaries)
 	switch {
-	case n == 0 || s.w.Boundaries[n-1].Epoch < h.Epoch:
-		s.w.Boundaries = append(s.w.Boundaries, record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
-	case s.w.Boundaries[n-1].Epoch > h.Epoch:
+	case n == 0 || s.walker.Boundaries[n-1].Epoch < h.Epoch:
+		s.walker.Boundaries = append(s.walker.Boundaries, record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
+	case s.walker.Boundaries[n-1].Epoch > h.Epoch:
 		s.addFinding(Finding{
 			File:     s.path,
 			Position: h.Position,
-			Expected: fmt.Sprintf("epoch %d or later", s.w.Boundaries[n-1].Epoch),
+			Expected: fmt.Sprintf("epoch %d or later", s.walker.Boundaries[n-1].Epoch),
 			Found:    fmt.Sprintf("epoch %d", h.Epoch),
 			Hint:     hintRepair,
 		})
 	}
-	if s.w.Batch == nil || !s.w.Range.overlapsBatch(h) {
+	if s.walker.Batch == nil || !s.walker.Range.overlapsBatch(h) {
 		return nil
 	}
-	return s.w.Batch(h, b)
+	return s.walker.Batch(h, b)
 }
 
-func (s *segmentScan) logEnd() record.LogEnd { return record.FlushedEnd(s.at, s.w.Boundaries) }
+func (s *segmentScan) logEnd() record.LogEnd { return record.FlushedEnd(s.at, s.walker.Boundaries) }
 
 // examineTail reports whether the bytes after the last valid batch are corrupt. Zeros, a torn write
 // and a write in progress do not count as corruption. For a torn write, it sets the walker's
 // TornBytes.
 func (s *segmentScan) examineTail() (corrupt bool, err error) {
-	tail, err := wal.ReadTail(s.f, s.size, s.head, s.logEnd())
+	tail, err := wal.ReadTail(s.file, s.size, s.head, s.logEnd())
 	if errors.Is(err, io.EOF) { // a running node has shortened the file
 		return false, nil
 	}
-	belowFlushMark := tail.Bytes > 0 && s.logEnd().Before(s.w.marked)
+	belowFlushMark := tail.Bytes > 0 && s.logEnd().Before(s.walker.marked)
 	if tail.Corrupt() || belowFlushMark {
 		return true, err
 	}
-	s.w.TornBytes = tail.Bytes
+	s.walker.TornBytes = tail.Bytes
 	return false, err
 }
 
@@ -587,8 +590,11 @@ func (s *segmentScan) findNextBatch() (record.Position, error) {
 		off += int64(i)
 		candidate := s.base + record.Position(off-wal.SegmentHeaderSize)
 		_, _, invalid, err := s.readBatch(candidate)
-		if err != nil || invalid == nil {
+		if err != nil {
 			return candidate, err
+		}
+		if invalid == nil {
+			return candidate, nil
 		}
 		off++
 	}

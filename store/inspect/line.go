@@ -109,10 +109,12 @@ func findSkips(dir string) (map[record.Skip]record.Position, error) {
 		}
 		return nil
 	}
-	return skips, w.Walk()
+	err := w.Walk()
+	return skips, err
 }
 
-// describeBody decodes a record. It reads and updates the latest shared body of the record's batch.
+// describeBody decodes a record into l. It reads and updates the latest shared body of the record's batch.
+// After a decoding error, l still shows the fields that the parser returned.
 func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err error) {
 	switch r.Type {
 	case record.TypeSharedBody:

@@ -28,7 +28,8 @@ func (w *Walker) CheckRepairable() {
 			Hint:     hintAutomatic,
 		})
 	}
-	if start, _ := readStart(w.Dir); start.Damage != nil {
+	start, _ := readStart(w.Dir) // Walk reports an invalid START
+	if start.Damage != nil {
 		// Read the files again, because a running node may have trimmed its log meanwhile.
 		again, _ := readStart(w.Dir)
 		if again.Damage != nil && again.Trim.Base == start.Trim.Base {
@@ -52,7 +53,8 @@ func (w *Walker) checkIndex() {
 		if err == nil {
 			return
 		}
-		if after, _ := fsys.List(dir); slices.Equal(before, after) {
+		after, _ := fsys.List(dir)
+		if slices.Equal(before, after) {
 			w.reportFinding(Finding{
 				File:     dir,
 				Position: 0,

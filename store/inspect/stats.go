@@ -65,10 +65,11 @@ func Summarize(dir string, finding func(Finding)) (Stats, error) {
 	}
 	// The replay stopped at a bad batch. Repeat it with the log's Skip records, if there are any.
 	skips, err := findSkips(dir)
-	if err == nil && len(skips) > 0 {
-		var ignoreFindings func(Finding) // the first pass has reported them
-		s, _, err = summarizeWithSkips(dir, ignoreFindings, skips)
+	if err != nil || len(skips) == 0 {
+		return s, err
 	}
+	var ignoreFindings func(Finding) // the first pass has reported them
+	s, _, err = summarizeWithSkips(dir, ignoreFindings, skips)
 	return s, err
 }
 

@@ -68,13 +68,18 @@ func CorrectBody(b []byte) bool {
 // A CRC is linear. The syndrome of the last bit is the generator polynomial, and each step toward
 // the first bit multiplies it by x. The syndromes are distinct for data shorter than 256 MiB.
 func correctBit(data []byte, syndrome uint32) int {
+	if syndrome == 0 { // the checksum matches
+		return -1
+	}
 	bitSyndrome := uint32(crc32.Castagnoli)
-	for bit := 8*len(data) - 1; bit >= 0 && syndrome != 0; bit-- {
+	for bit := 8*len(data) - 1; bit >= 0; bit-- {
 		if bitSyndrome == syndrome {
 			data[bit/8] ^= 1 << (bit % 8)
 			return bit / 8
 		}
-		bitSyndrome = bitSyndrome>>1 ^ crc32.Castagnoli*(bitSyndrome&1) // multiplies by x modulo the polynomial
+		// Multiply by x modulo the polynomial. CRC-32C stores the highest power in the lowest bit.
+		carry := bitSyndrome & 1
+		bitSyndrome = (bitSyndrome >> 1) ^ (carry * crc32.Castagnoli)
 	}
 	return -1
 }

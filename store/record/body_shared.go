@@ -241,7 +241,8 @@ func ResolveMessage(r Record, readBody func(Position) (SharedBody, error)) (Enqu
 	if !r.Type.IsReference() {
 		return Enqueue{}, fmt.Errorf("read message at position %d: unexpected record type %s", r.Position, r.Type)
 	}
-	m, err := (&decoder{b: r.Body}).readReference(r.Type)
+	d := decoder{b: r.Body}
+	m, err := d.readReference(r.Type)
 	if err != nil {
 		return Enqueue{}, err
 	}

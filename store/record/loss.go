@@ -3,6 +3,7 @@ package record
 import (
 	"fmt"
 	"math"
+	"slices"
 )
 
 // LogEnd identifies the end of a log: the epoch of its last batch and the
@@ -63,11 +64,10 @@ func (l Loss) Merge(o Loss) Loss {
 // FlushedEnd returns the end of the part of the log that is on stable storage.
 // boundaries are the log's epoch boundaries in ascending order.
 func FlushedEnd(flush Position, boundaries []EpochBoundary) LogEnd {
-	end := LogEnd{Position: flush}
-	for i := len(boundaries) - 1; i >= 0 && end.Epoch == 0; i-- {
-		if boundaries[i].Start < flush {
-			end.Epoch = boundaries[i].Epoch
+	for _, b := range slices.Backward(boundaries) {
+		if b.Start < flush {
+			return LogEnd{Epoch: b.Epoch, Position: flush}
 		}
 	}
-	return end
+	return LogEnd{Position: flush}
 }
