@@ -70,7 +70,7 @@ type danglingReference struct {
 
 // NewVerifier returns a Verifier for the snapshot that m describes.
 func NewVerifier(m Manifest) *Verifier {
-	return &Verifier{progress: progress{m: m, end: m.Start, chain: m.StartChain}}
+	return &Verifier{progress: progress{manifest: m, end: m.Start, chain: m.StartChain}}
 }
 
 // Write verifies the chunk that Next requested. Errors: ErrChunk, ErrDiffers. The last chunk
@@ -106,15 +106,17 @@ func (c *Verifier) checkReferences(h record.Header, batch []byte) {
 		case r.Type.IsReference():
 			if _, err := shared.DecodeReference(r); err != nil {
 				c.dangling = append(c.dangling, danglingReference{
-					record.SkipOf(h),
-					fmt.Errorf("%w at position %d: %w", ErrReference, r.Position, err),
+					batch: record.SkipOf(h),
+					err:   fmt.Errorf("%w at position %d: %w", ErrReference, r.Position, err),
 				})
 				return
 			}
 		case r.Type == record.TypeSkip:
-			if s, err := record.ParseSkip(r.Body); err == nil {
-				c.dangling = slices.DeleteFunc(c.dangling, func(d danglingReference) bool { return d.batch == s })
+			skipped, err := record.ParseSkip(r.Body)
+			if err != nil {
+				continue // an invalid Skip record names no batch
 			}
+			c.dangling = slices.DeleteFunc(c.dangling, func(d danglingReference) bool { return d.batch == skipped })
 		}
 	}
 }
@@ -150,7 +152,8 @@ func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 		}
 	}
 
-	if n, _ := io.ReadFull(r, make([]byte, 1)); n > 0 {
+	trailingBytes, _ := io.ReadFull(r, make([]byte, 1)) // the backup is complete, so a read error is harmless
+	if trailingBytes > 0 {
 		return fmt.Errorf("%w: unexpected data after the end of the backup", ErrChunk)
 	}
 	return nil
@@ -184,7 +187,8 @@ func readLogChunk(r io.Reader, buf []byte, at, end record.Position) ([]byte, err
 // magic number is missing or cannot be read.
 func readManifest(r io.Reader) (Manifest, error) {
 	b := make([]byte, prefixSize)
-	if _, err := io.ReadFull(r, b); err != nil || string(b[:len(magic)]) != magic {
+	_, err := io.ReadFull(r, b)
+	if err != nil || string(b[:len(magic)]) != magic {
 		return Manifest{}, ErrNoBackup
 	}
 	size := binary.LittleEndian.Uint32(b[offsetSize:])
@@ -209,8 +213,10 @@ func readBatch(r io.Reader, b []byte) ([]byte, error) {
 	if err != nil {
 		return b, fmt.Errorf("%w: %w", ErrChunk, err)
 	}
-	b = slices.Grow(b, int(h.Length)-record.HeaderSize)[:start+int(h.Length)]
-	_, err = io.ReadFull(r, b[start+record.HeaderSize:])
+	bodyStart := len(b)
+	bodySize := int(h.Length) - record.HeaderSize
+	b = slices.Grow(b, bodySize)[:bodyStart+bodySize]
+	_, err = io.ReadFull(r, b[bodyStart:])
 	return b, unexpectedEOF(err)
 }
 

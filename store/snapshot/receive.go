@@ -43,7 +43,7 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 	cfg.Name = IncomingDir
 	cfg.Start = m.Start
 	cfg.Boundaries = m.boundariesBefore(m.Start)
-	r := &Receiver{cfg: cfg, dir: filepath.Join(cfg.Dir, IncomingDir), progress: progress{m: m}}
+	r := &Receiver{cfg: cfg, dir: filepath.Join(cfg.Dir, IncomingDir), progress: progress{manifest: m}}
 	err := r.openIncoming()
 	if err == nil && r.isPrefix() {
 		return r, nil
@@ -54,7 +54,7 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 	if err := removeAll(cfg.FS, r.dir); err != nil {
 		return nil, fmt.Errorf("remove the previous partial snapshot: %w", err)
 	}
-	*r = Receiver{cfg: cfg, dir: r.dir, progress: progress{m: m}}
+	*r = Receiver{cfg: cfg, dir: r.dir, progress: progress{manifest: m}}
 	if err := r.openIncoming(); err != nil {
 		r.Close()
 		return nil, fmt.Errorf("receive snapshot: %w", err)
@@ -72,7 +72,7 @@ func (r *Receiver) openIncoming() (err error) {
 		return err
 	}
 	r.end = r.log.Positions().Start
-	r.chain = r.m.StartChain
+	r.chain = r.manifest.StartChain
 	received := r.log.Positions().Append
 	for r.end < received {
 		b, err := r.log.Read(r.end, scanChunk)
@@ -90,23 +90,23 @@ func (r *Receiver) openIncoming() (err error) {
 // same epoch at the same position are identical up to that position.
 func (r *Receiver) isPrefix() bool {
 	p := r.log.Positions()
-	if p.Start != r.m.Start || p.Append > r.m.End {
+	if p.Start != r.manifest.Start || p.Append > r.manifest.End {
 		return false
 	}
 	if p.Append == p.Start {
 		return true // the log is empty
 	}
-	snapshotEpoch := record.FlushedEnd(p.Append, r.m.Boundaries).Epoch
+	snapshotEpoch := record.FlushedEnd(p.Append, r.manifest.Boundaries).Epoch
 	epochKnown := p.Epoch != 0
 	return epochKnown && p.Epoch == snapshotEpoch
 }
 
 // reuseTrimFiles keeps the START and base files of an earlier attempt if they match the manifest.
 func (r *Receiver) reuseTrimFiles() error {
-	if r.m.TrimSize == 0 { // the log was never trimmed
+	if r.manifest.TrimSize == 0 { // the log was never trimmed
 		return nil
 	}
-	trimFiles, err := ReadTrimFiles(r.cfg.FS, r.dir, r.m.Start)
+	trimFiles, err := ReadTrimFiles(r.cfg.FS, r.dir, r.manifest.Start)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -114,11 +114,11 @@ func (r *Receiver) reuseTrimFiles() error {
 		return err
 	}
 	b := trimFiles.Encode()
-	matches := int64(len(b)) == r.m.TrimSize && sha256.Sum256(b) == r.m.TrimSum
+	matches := int64(len(b)) == r.manifest.TrimSize && sha256.Sum256(b) == r.manifest.TrimSum
 	if !matches {
 		return nil // stale files are overwritten later
 	}
-	r.trimReceived = r.m.TrimSize
+	r.trimReceived = r.manifest.TrimSize
 	return nil
 }
 
@@ -131,7 +131,7 @@ func (r *Receiver) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 	if part == PartTrim {
 		trimFiles, err := r.addTrimChunk(b)
 		if err == nil && trimFiles != nil {
-			err = trimFiles.Write(r.cfg.FS, r.dir, r.m.Start)
+			err = trimFiles.Write(r.cfg.FS, r.dir, r.manifest.Start)
 		}
 		if err != nil {
 			r.trimReceived = 0 // Next requests the trim metadata again
@@ -151,7 +151,7 @@ func (r *Receiver) Err() error { return r.log.Err() }
 // ErrIncomplete or an I/O error.
 func (r *Receiver) Finish(ctx context.Context) error {
 	if !r.Complete() {
-		return fmt.Errorf("%w: received up to position %d of %d", ErrIncomplete, r.end, r.m.End)
+		return fmt.Errorf("%w: received up to position %d of %d", ErrIncomplete, r.end, r.manifest.End)
 	}
 	if err := r.log.WaitFlushed(ctx, r.end); err != nil {
 		return fmt.Errorf("flush received log: %w", err)

@@ -16,8 +16,8 @@ func quickSync(f *os.File) error { return datasync(f) }
 // fallocate, and it does not report partial allocation on a full disk.
 func (f *osFile) Allocate(off, n int64) (int64, error) {
 	const defaultMode = 0 // allocates the range and extends the file
-	if err := syscall.Fallocate(int(f.f.Fd()), defaultMode, off, n); err == nil {
-		return n, nil
+	if err := syscall.Fallocate(int(f.f.Fd()), defaultMode, off, n); err != nil {
+		return writeZeros(f, off, n)
 	}
-	return writeZeros(f, off, n)
+	return n, nil
 }

@@ -42,7 +42,7 @@ func (d *Damaged) scanSegment(i int, visit func(*scanner) error) error {
 		return fmt.Errorf("open segment: %w", err)
 	}
 	defer file.Close()
-	err = visit(&scanner{f: file, size: d.sizes[i], base: s.base})
+	err = visit(&scanner{file: file, size: d.sizes[i], base: s.base})
 	if err != nil && !errors.Is(err, errNoBatch) {
 		return fmt.Errorf("scan %s: %w", s.path, err)
 	}
@@ -66,7 +66,7 @@ func (d *Damaged) Loss() (record.Loss, error) {
 	if err != nil {
 		return loss, err
 	}
-	tail, err := d.readTail(last)
+	tail, tailErr := d.readTail(last) // after an error, the estimate uses the part of the tail that was read
 
 	// The lower bound is the highest position that any source confirms.
 	loss.Known = marked.Max(record.LogEnd{
@@ -88,7 +88,7 @@ func (d *Damaged) Loss() (record.Loss, error) {
 	if noMarkFile && loss.Possible.Position == record.UnknownPosition {
 		loss.Known = loss.Possible
 	}
-	return loss, err
+	return loss, tailErr
 }
 
 // readTail examines the bytes that follow the valid batches of the i-th segment.

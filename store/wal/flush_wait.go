@@ -31,10 +31,11 @@ func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
 	l.mu.waiters = slices.DeleteFunc(l.mu.waiters, func(other *flushWaiter) bool { return other == w })
 	l.mu.Unlock()
 	select {
-	case w.done <- ctx.Err():
-	default: // a result arrived concurrently
+	case err := <-w.done: // the result arrived before w was removed
+		return err
+	default:
+		return ctx.Err()
 	}
-	return <-w.done
 }
 
 // notTruncated is the argument of completeWaiters if no truncation has occurred.

@@ -75,9 +75,12 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	l := newUnopenedLog(cfg)
 
 	recovered, err := recoverLog(cfg, l.files)
-	if err == nil {
-		l.mark, err = openMarkFile(cfg, record.LogEnd{Epoch: recovered.report.Epoch, Position: recovered.report.Append})
+	if err != nil {
+		l.files.close()
+		return nil, Recovery{}, err
 	}
+	end := record.LogEnd{Epoch: recovered.report.Epoch, Position: recovered.report.Append}
+	l.mark, err = openMarkFile(cfg, end)
 	if err != nil {
 		l.files.close()
 		return nil, Recovery{}, err

@@ -158,6 +158,7 @@ func (l *Log) runMarkSync() {
 		case <-tick.C:
 		}
 		if !l.mark.dirty.Load() {
+			// The log is idle. Wait for the next change, and sync it one interval later.
 			select {
 			case <-l.closing:
 				return

@@ -11,14 +11,15 @@ import (
 
 // allocJob is a byte range to preallocate, in an existing segment or in a new spare segment.
 type allocJob struct {
-	s      *segment
-	f      vfs.File // open file of segment s
-	off, n int64
-	create string // path of the spare file to create, or ""
+	segment   *segment
+	file      vfs.File // open file of the segment
+	offset    int64
+	length    int64
+	sparePath string // path of the spare file to create, or ""
 }
 
 // createsSpare reports whether the job creates a new spare file.
-func (j *allocJob) createsSpare() bool { return j.create != "" }
+func (j *allocJob) createsSpare() bool { return j.sparePath != "" }
 
 // runPreallocator allocates disk space ahead of the append position, and creates spare segments
 // when needed. It is the only goroutine of the log that allocates space.
@@ -54,8 +55,9 @@ func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 		}
 		mayAllocate := !space.blocked && !space.held && space.lost == nil
 		if mayAllocate {
-			if job, ok := l.findAllocJob(chunk); ok {
-				space.allocating = job.s
+			job, ok := l.findAllocJob(chunk)
+			if ok {
+				space.allocating = job.segment
 				space.busy = true
 				return job, true
 			}
@@ -95,7 +97,7 @@ func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
 	}
 
 	// Extend the last file, or start a new spare if that file has its full size.
-	last := len(space.spares)
+	last := len(space.spares) // file 0 is the active segment, so the spares count from 1
 	if l.preparedFile(last).allocated < fullSize {
 		return l.allocJobFor(last, chunk, fullSize)
 	}
@@ -109,38 +111,43 @@ func (l *Log) allocAhead() int64 {
 	return min(wanted, aheadMax, l.cfg.SegmentSize/2)
 }
 
-// allocJobFor returns a job that extends file i (see fileOffset) by at most chunk bytes, up to
-// targetSize. The job creates the file if it does not exist. The result is false while a roll or
-// truncation has claimed that file. The caller holds l.mu.
-func (l *Log) allocJobFor(i int, chunk, targetSize int64) (allocJob, bool) {
-	if i > len(l.mu.space.spares) {
-		return allocJob{create: l.newSparePath(), n: chunk}, true
-	}
-	isActive := i == 0
+// allocJobFor returns a job that extends a file by at most chunk bytes, up to targetSize. fileIndex is 0 for the
+// active segment, 1 for the first spare, and so on. If that spare does not exist, the job creates it with chunk bytes.
+// The result is false if the file is the active segment and a roll or truncation is using it. The caller holds l.mu.
+func (l *Log) allocJobFor(fileIndex int, chunk, targetSize int64) (allocJob, bool) {
+	isActive := fileIndex == 0
 	if isActive && l.mu.state.Exclusive() {
 		return allocJob{}, false // the end of the roll or truncation wakes the preallocator
 	}
-	s := l.preparedFile(i)
-	return allocJob{s: s, f: s.file.File, off: s.allocated, n: min(chunk, targetSize-s.allocated)}, true
+	s := l.preparedFile(fileIndex)
+	if s == nil {
+		return allocJob{sparePath: l.newSparePath(), length: chunk}, true
+	}
+	return allocJob{
+		segment: s,
+		file:    s.file.File,
+		offset:  s.allocated,
+		length:  min(chunk, targetSize-s.allocated),
+	}, true
 }
 
-// runAllocJob preallocates the job's range. It sets job.s and job.n to the file and size actually
+// runAllocJob preallocates the job's range. It sets job.segment and job.length to the file and size actually
 // allocated, even after an error.
 func (l *Log) runAllocJob(job *allocJob) error {
 	if job.createsSpare() {
-		f, err := l.cfg.FS.Create(job.create)
+		f, err := l.cfg.FS.Create(job.sparePath)
 		if err != nil {
-			job.n = 0
+			job.length = 0
 			return fmt.Errorf("preallocate the next segment: %w", err)
 		}
-		job.s = &segment{path: job.create, file: &fileHandle{File: f, path: job.create}}
-		job.f = f
+		job.segment = &segment{path: job.sparePath, file: &fileHandle{File: f, path: job.sparePath}}
+		job.file = f
 	}
-	n, err := vfs.Allocate(job.f, job.off, job.n)
-	job.n = n
+	n, err := vfs.Allocate(job.file, job.offset, job.length)
+	job.length = n
 	if job.createsSpare() && n < headerBlock { // the new file is too small to be a segment
-		err = errors.Join(err, l.discardSpare(job.s))
-		job.s = nil
+		err = errors.Join(err, l.discardSpare(job.segment))
+		job.segment = nil
 	}
 	if err != nil {
 		return fmt.Errorf("allocate space: %w", err)
@@ -155,10 +162,10 @@ func (l *Log) finishAllocJob(job allocJob, err error) {
 	defer l.mu.Unlock()
 	l.mu.space.allocating = nil
 	l.mu.space.busy = false
-	if job.s != nil { // nil if no spare could be created
-		job.s.allocated = job.off + job.n
+	if job.segment != nil { // nil if no spare could be created
+		job.segment.allocated = job.offset + job.length
 		if job.createsSpare() {
-			l.mu.space.spares = append(l.mu.space.spares, job.s)
+			l.mu.space.spares = append(l.mu.space.spares, job.segment)
 		}
 	}
 	if err != nil {

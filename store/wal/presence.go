@@ -25,14 +25,15 @@ func (l *Log) VerifyPresence() error {
 	}
 
 	for i, s := range segments {
-		end := flushed
-		var openID vfs.ID // known only for the active segment
-		if i+1 < len(segments) {
-			end = segments[i+1].base
+		var found string
+		isActive := i == len(segments)-1
+		if isActive {
+			found = l.describeLostFile(s, flushed, l.files.identify(s.path))
 		} else {
-			openID = l.files.identify(s.path)
+			var unknownID vfs.ID
+			found = l.describeLostFile(s, segments[i+1].base, unknownID)
 		}
-		found := l.describeLostFile(s, end, openID)
+		// A concurrent trim or truncation also removes and shortens files, which is not corruption.
 		if found != "" && !l.changedSince(view) {
 			return &CorruptionError{
 				File:     s.path,

@@ -30,9 +30,12 @@ func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte
 func (l *Log) readFile(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
 	for {
 		v, err := l.viewAt(from)
-		atEnd := v.end == from
-		if err != nil || atEnd {
+		if err != nil {
 			return nil, err
+		}
+		atEnd := v.end == from
+		if atEnd {
+			return nil, nil
 		}
 		b, err := l.readBatches(buf, v, from, max)
 		if !l.changedSince(v) {
@@ -90,7 +93,8 @@ func (l *Log) segmentEnd(i int) record.Position {
 func segmentOf(segments []*segment, p record.Position) int {
 	lo, hi := 0, len(segments)
 	for hi-lo > 1 {
-		if mid := (lo + hi) / 2; segments[mid].base <= p {
+		mid := (lo + hi) / 2
+		if segments[mid].base <= p {
 			lo = mid
 		} else {
 			hi = mid
@@ -132,25 +136,36 @@ func (l *Log) readBatches(buf *reuse.Buffer, v segmentView, from record.Position
 
 	verified := 0 // bytes of whole, valid batches
 	for verified < len(b) {
-		h, err := record.VerifyAgain(b[verified:])
+		rest := b[verified:]
 		at := from + record.Position(verified)
-		inPlace := h.Position == at && h.End() <= v.end
-		switch {
-		case err == nil && inPlace:
+		h, err := record.VerifyAgain(rest)
+		if err == nil && v.containsBatchAt(h, at) {
 			verified += int(h.Length)
-		case verified > 0 && isPartialRead(err, h, len(b)-verified): // the limit ends inside a later batch
-			return b[:verified], nil
-		case isPartialRead(err, h, len(b)) && h.Length > 0 && inPlace:
-			// The first batch is larger than the limit, so read it again in full.
-			b = buf.Sized(int(h.Length))
-			if err := readFull(f, v, b, from); err != nil {
-				return nil, err
-			}
-		default:
+			continue
+		}
+		if !isPartialRead(err, h, len(rest)) {
 			return nil, corruptBatchError(v, at, h, err)
+		}
+		if verified > 0 { // the limit ends inside a later batch
+			break
+		}
+
+		// The first batch is larger than the limit. Read it in full, so that the next iteration can verify it.
+		hasHeader := h.Length > 0 // VerifyAgain returns the header even if the body is incomplete
+		if !hasHeader || !v.containsBatchAt(h, at) {
+			return nil, corruptBatchError(v, at, h, err)
+		}
+		b = buf.Sized(int(h.Length))
+		if err := readFull(f, v, b, from); err != nil {
+			return nil, err
 		}
 	}
 	return b[:verified], nil
+}
+
+// containsBatchAt reports whether the batch with header h starts at the given position and ends within the view.
+func (v segmentView) containsBatchAt(h record.Header, at record.Position) bool {
+	return h.Position == at && h.End() <= v.end
 }
 
 // isPartialRead reports whether a batch failed verification only because it was not read

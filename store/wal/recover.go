@@ -151,7 +151,10 @@ func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, o
 			obsolete = append(obsolete, path)
 		}
 	}
-	first := max(0, slices.IndexFunc(segments, func(s *segment) bool { return s.base == cfg.Start }))
+	first := slices.IndexFunc(segments, func(s *segment) bool { return s.base == cfg.Start })
+	if first < 0 {
+		return segments, sizes, obsolete, nil
+	}
 	for _, s := range segments[:first] {
 		obsolete = append(obsolete, s.path)
 	}
@@ -173,14 +176,16 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 
 	var lastMark flushMark
 	for i, s := range segments {
-		var err error
-		lastMark, err = readHeader(cfg, s)
-		if err == nil && i > 0 {
-			err = checkContiguous(segments[i-1], sizes[i-1], s)
-		}
+		mark, err := readHeader(cfg, s)
 		if err != nil {
 			return flushMark{}, err
 		}
+		if i > 0 {
+			if err := checkContiguous(segments[i-1], sizes[i-1], s); err != nil {
+				return flushMark{}, err
+			}
+		}
+		lastMark = mark
 	}
 
 	if lastMark.Sealed { // a segment is sealed only after its successor exists
@@ -253,7 +258,7 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 		return err
 	}
 
-	scan := &scanner{f: s.file, size: size, base: s.base}
+	scan := &scanner{file: s.file, size: size, base: s.base}
 	start := record.LogEnd{Epoch: lastEpoch(r.boundaries), Position: s.base}
 	end, scanErr := scan.walkBatches(start, func(h record.Header, _ []byte) error {
 		r.addBoundary(record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
@@ -263,8 +268,9 @@ func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed
 	r.report.Append = end.Position
 	s.allocated = size
 
-	marked = marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)})
-	if err := checkScanEnd(s, end, marked, scanErr); err != nil {
+	// The valid batches must reach every position that was recorded as flushed.
+	requiredEnd := marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)})
+	if err := checkScanEnd(s, end, requiredEnd, scanErr); err != nil {
 		return err
 	}
 	return r.removeTornTail(cfg, s, scan, end)

@@ -112,7 +112,8 @@ func (l *Log) waitForSpace(level urgency, total int64, sizes ...int64) (fileOffs
 		end, fits := l.placeBatches(level, sizes)
 
 		// After the loss of a file, the log accepts only urgent batches in allocated space.
-		if l.mu.space.lost != nil && (level != urgent || !fits) {
+		allowedAfterLoss := level == urgent && fits
+		if l.mu.space.lost != nil && !allowedAfterLoss {
 			return fileOffset{}, fmt.Errorf("%w: %w", ErrFull, ErrLost)
 		}
 		if fits {

@@ -45,7 +45,7 @@ func (t Tail) Corrupt() bool { return t.Complete || t.Commit > t.From.Position }
 // ReadTail examines a segment file of the given size, from the end of its valid batches onwards. It
 // returns only errors from r.
 func ReadTail(r io.ReaderAt, size int64, info SegmentInfo, from record.LogEnd) (Tail, error) {
-	s := scanner{f: r, size: size, base: info.Base}
+	s := scanner{file: r, size: size, base: info.Base}
 	return s.examineTail(from, info.Recycled)
 }
 
@@ -54,7 +54,7 @@ var errNoBatch = errors.New("no valid batch")
 
 // scanner reads a segment file sequentially through a large buffer.
 type scanner struct {
-	f    io.ReaderAt
+	file io.ReaderAt
 	size int64
 	base record.Position
 	// If correct is set, readBatch repairs single flipped bits in memory.
@@ -78,7 +78,8 @@ func (s *scanner) readBytes(off, n int64) ([]byte, error) {
 		wanted := max(n, readChunk)
 		s.buf = make([]byte, min(wanted, s.size-off))
 		s.bufOffset = off
-		if read, err := s.f.ReadAt(s.buf, off); read < len(s.buf) {
+		read, err := s.file.ReadAt(s.buf, off)
+		if read < len(s.buf) { // a short read always has an error, but a full read may also return io.EOF
 			s.buf = nil
 			return nil, err
 		}
@@ -151,22 +152,30 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 	t := Tail{From: from, Reach: from}
 	off := s.offset(from.Position)
 	firstEnd, err := s.followValidHeaders(&t)
-	if err == nil && firstEnd == 0 {
-		firstEnd, err = s.includeCorruptHeader(&t)
-	}
 	if err != nil {
 		return t, err
 	}
+	if firstEnd == 0 { // the tail has no valid header
+		firstEnd, err = s.includeCorruptHeader(&t)
+		if err != nil {
+			return t, err
+		}
+	}
 
-	if firstEnd != 0 {
+	hasBatch := firstEnd != 0
+	if hasBatch {
 		t.Complete, err = s.fullyWritten(off, s.offset(firstEnd))
+		if err != nil {
+			return t, err
+		}
 	}
-	if err == nil && !recycled {
+	if !recycled {
 		t.Bytes, err = s.nonZeroLength(off)
+		if err != nil {
+			return t, err
+		}
 	}
-	if err == nil {
-		t.Truncated, err = s.endsInsideBatch(s.offset(t.Reach.Position))
-	}
+	t.Truncated, err = s.endsInsideBatch(s.offset(t.Reach.Position))
 	if t.Truncated { // the missing part of the file may have held any number of batches
 		t.Bytes = s.size - off
 		t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
@@ -177,23 +186,25 @@ func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 // followValidHeaders extends t over all valid batch headers after t.From. It returns the end of the
 // tail's first batch, or 0 if there is no valid header.
 func (s *scanner) followValidHeaders(t *Tail) (firstEnd record.Position, err error) {
-	off := s.offset(t.From.Position)
-	next := off
+	tailStart := s.offset(t.From.Position)
+	next := tailStart
 	for {
 		h, found, err := s.findHeader(next)
 		if err != nil || !found {
 			return firstEnd, err
 		}
-		if firstEnd == 0 {
-			firstEnd = h.Position // if the first header is invalid, its batch ends where this one starts
+		isFirstValidHeader := firstEnd == 0
+		if isFirstValidHeader {
 			if h.Position == t.From.Position {
 				firstEnd = h.End()
+			} else {
+				firstEnd = h.Position // the tail starts with an invalid header, whose batch ends where this one starts
 			}
 		}
 		t.Reach = t.Reach.Max(record.LogEnd{Epoch: h.Epoch, Position: h.End()})
 		t.Commit = max(t.Commit, min(h.Commit, h.Position))
 		next = s.offset(h.End())
-		t.Bytes = min(next, s.size) - off
+		t.Bytes = min(next, s.size) - tailStart
 	}
 }
 
@@ -237,7 +248,8 @@ func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 		if err != nil {
 			return record.Header{}, false, err
 		}
-		if h, invalid := record.ParseHeader(b); invalid == nil && s.offset(h.Position) == off {
+		h, invalid := record.ParseHeader(b)
+		if invalid == nil && s.offset(h.Position) == off {
 			return h, true, nil
 		}
 		off++
@@ -269,7 +281,10 @@ func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 		at += restOfSector
 	}
 	suffix, err := s.readBytes(end-zeroSuffix, zeroSuffix)
-	return !isZero(suffix), err
+	if err != nil {
+		return false, err
+	}
+	return !isZero(suffix), nil
 }
 
 // isCorrectable reports whether single-bit correction repairs the header of a batch, or its body if
@@ -308,7 +323,7 @@ func saveTail(cfg Config, s *scanner, t Tail) (string, error) {
 	err := vfs.MkdirAll(cfg.FS, dir)
 	if err == nil {
 		err = vfs.WriteFileFunc(cfg.FS, path, func(out vfs.File) error {
-			_, err := io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(s.f, s.offset(from), t.Bytes))
+			_, err := io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(s.file, s.offset(from), t.Bytes))
 			return err
 		})
 	}

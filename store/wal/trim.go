@@ -86,6 +86,7 @@ func (l *Log) recycleOrRemoveSegment(s *segment) error {
 		return l.cfg.FS.SyncDir(dir)
 	}
 
+	// Take the file out of the log before it is reused or shortened, so that a crash leaves no partial segment.
 	err := l.cfg.FS.Rename(s.path, sparePath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the log directory was renamed

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"baton/store/record"
 	"baton/store/vfs"
@@ -125,8 +126,11 @@ func (l *Log) truncatePositions(to record.Position) {
 	pos.Written = to
 	pos.Flush = min(pos.Flush, to)
 	// Drop the epochs that began in the removed part.
-	for n := len(l.mu.boundaries); n > 0 && l.mu.boundaries[n-1].Start >= to; n-- {
-		l.mu.boundaries = l.mu.boundaries[: n-1 : n-1]
+	for i, boundary := range slices.Backward(l.mu.boundaries) {
+		if boundary.Start < to {
+			break
+		}
+		l.mu.boundaries = slices.Clip(l.mu.boundaries[:i])
 	}
 	pos.Epoch = lastEpoch(l.mu.boundaries)
 	l.mu.commit = min(l.mu.commit, to)

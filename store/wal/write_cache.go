@@ -78,7 +78,8 @@ func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []b
 		return nil
 	}
 	b := buf.Joined(skip)
-	if h, err := record.ParseHeader(b); err != nil || h.Position != from {
+	h, err := record.ParseHeader(b)
+	if err != nil || h.Position != from {
 		return nil // let the file read report the error
 	}
 	const forceFirst = true // a read returns at least one batch
@@ -101,17 +102,20 @@ func (l *Log) holdCached(buf *reuse.Buffer, from record.Position, limit int) (sk
 	}
 
 	buf.Hold(first.Shared)
-	restIsSmall := first.end()-from < largeWrite
-	if restIsSmall {
-		segmentEnd := l.segmentEnd(segmentOf(l.mu.segments, from))
-		for _, w := range writes[i+1:] {
-			total := int(w.end() - from)
-			large := len(w.Bytes) >= largeWrite
-			if large || total > limit || w.end() > segmentEnd {
-				break
-			}
-			buf.Hold(w.Shared)
-		}
+	skip = int(from - first.at)
+	restIsLarge := first.end()-from >= largeWrite
+	if restIsLarge {
+		return skip, true
 	}
-	return int(from - first.at), true
+
+	segmentEnd := l.segmentEnd(segmentOf(l.mu.segments, from))
+	for _, w := range writes[i+1:] {
+		total := int(w.end() - from)
+		large := len(w.Bytes) >= largeWrite
+		if large || total > limit || w.end() > segmentEnd {
+			break
+		}
+		buf.Hold(w.Shared)
+	}
+	return skip, true
 }

@@ -129,15 +129,19 @@ func (l *Log) activeSegment() *segment {
 }
 
 // nextWriteSize returns the size in bytes of the next write. A write holds one large append or
-// several small ones, and is limited as described for wholeBatchBytes.
+// several small ones. It consists of whole batches that fit in room bytes. If forceFirst is true, it includes
+// the first batch even if that does not fit.
 func nextWriteSize(group [][]byte, room int64, forceFirst bool) (n int) {
 	for _, buf := range group {
-		if n > 0 && len(buf) >= largeWrite {
+		isFirst := n == 0
+		isLarge := len(buf) >= largeWrite
+		if isLarge && !isFirst {
 			break
 		}
-		fitting := wholeBatchBytes(buf, room-int64(n), forceFirst && n == 0)
+		fitting := wholeBatchBytes(buf, room-int64(n), forceFirst && isFirst)
 		n += fitting
-		if fitting < len(buf) || fitting >= largeWrite {
+		outOfRoom := fitting < len(buf)
+		if outOfRoom || isLarge {
 			break
 		}
 	}
@@ -168,14 +172,17 @@ func coalesceBuffers(group [][]byte, n int) (b []byte, rest [][]byte) {
 	if len(group[0]) == n {
 		return group[0], group[1:]
 	}
-	for b = reuse.Get(n); len(b) < n; group = group[1:] {
+	b = reuse.Get(n)
+	for len(b) < n {
 		buf := group[0]
-		if missing := n - len(b); missing < len(buf) {
+		missing := n - len(b)
+		if missing < len(buf) {
 			group[0] = buf[missing:]
 			return append(b, buf[:missing]...), group
 		}
 		b = append(b, buf...)
 		reuse.Put(buf)
+		group = group[1:]
 	}
 	return b, group
 }

@@ -66,7 +66,7 @@ func (d *Disk) Create(name string) (vfs.File, error) {
 	}
 	e := d.trackFile(name, 0)
 	d.resizeFile(e, 0) // Create has truncated an existing file
-	return &diskFile{File: f, d: d, e: e}, nil
+	return &diskFile{File: f, disk: d, entry: e}, nil
 }
 
 func (d *Disk) Open(name string) (vfs.File, error) {
@@ -81,7 +81,7 @@ func (d *Disk) Open(name string) (vfs.File, error) {
 		f.Close()
 		return nil, err
 	}
-	return &diskFile{File: f, d: d, e: d.trackFile(name, size)}, nil
+	return &diskFile{File: f, disk: d, entry: d.trackFile(name, size)}, nil
 }
 
 // trackFile returns the size record of a file, and creates it with the given size if necessary. The
@@ -144,21 +144,23 @@ func (d *Disk) Remove(name string) error {
 
 type diskFile struct {
 	vfs.File
-	d *Disk
-	e *diskEntry
+	disk  *Disk
+	entry *diskEntry
 }
 
 // WriteAt writes the bytes that fit on the disk, and returns vfs.ErrFull if some do not.
 func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
-	f.d.mu.Lock()
-	defer f.d.mu.Unlock()
-	limit := f.e.size + max(0, f.d.mu.capacity-f.d.mu.used) // largest possible file size
-	writable := min(int64(len(p)), limit-off)
-	if writable <= 0 && off+int64(len(p)) > limit {
+	f.disk.mu.Lock()
+	defer f.disk.mu.Unlock()
+	free := max(0, f.disk.mu.capacity-f.disk.mu.used)
+	maxFileSize := f.entry.size + free
+	fits := off+int64(len(p)) <= maxFileSize
+	writable := min(int64(len(p)), maxFileSize-off)
+	if !fits && writable <= 0 {
 		return 0, vfs.ErrFull
 	}
 	n, err := f.File.WriteAt(p[:writable], off)
-	f.d.resizeFile(f.e, max(f.e.size, off+int64(n)))
+	f.disk.resizeFile(f.entry, max(f.entry.size, off+int64(n)))
 	if err == nil && n < len(p) {
 		err = vfs.ErrFull
 	}
@@ -166,16 +168,16 @@ func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f *diskFile) Truncate(size int64) error {
-	f.d.mu.Lock()
-	defer f.d.mu.Unlock()
-	growth := size - f.e.size
-	free := f.d.mu.capacity - f.d.mu.used
+	f.disk.mu.Lock()
+	defer f.disk.mu.Unlock()
+	growth := size - f.entry.size
+	free := f.disk.mu.capacity - f.disk.mu.used
 	if growth > 0 && growth > free {
 		return vfs.ErrFull
 	}
 	if err := f.File.Truncate(size); err != nil {
 		return err
 	}
-	f.d.resizeFile(f.e, size)
+	f.disk.resizeFile(f.entry, size)
 	return nil
 }

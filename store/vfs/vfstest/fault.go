@@ -75,9 +75,13 @@ func (f *Faults) matchRule(op vfs.Op) Rule {
 			continue
 		}
 		f.mu.seen[i]++
-		fired := f.mu.seen[i] - max(r.Nth, 1) // negative before the Nth matching call
-		exhausted := r.Times >= 0 && fired >= max(r.Times, 1)
-		if fired < 0 || exhausted {
+		firstCall := max(r.Nth, 1)
+		if f.mu.seen[i] < firstCall {
+			continue
+		}
+		timesFired := f.mu.seen[i] - firstCall
+		isLimited := r.Times >= 0
+		if isLimited && timesFired >= max(r.Times, 1) {
 			continue
 		}
 		f.mu.hits++

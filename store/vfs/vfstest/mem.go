@@ -137,12 +137,14 @@ func (n *node) crashedData(model crashModel) []byte {
 	}
 	lo := min(len(n.synced), len(n.data))
 	hi := max(len(n.synced), len(n.data))
-	size := lo
+	var size int
 	switch model.rng.IntN(3) {
 	case 0:
 		size = hi
 	case 1:
 		size = lo + model.rng.IntN(hi-lo+1)
+	default:
+		size = lo
 	}
 	out := make([]byte, size)
 	copy(out, n.synced)
@@ -170,19 +172,22 @@ func (n *node) garbleSector(rng *rand.Rand, sector []byte, at int64) {
 	if at < int64(len(n.synced)) {
 		copy(old, n.synced[at:])
 	}
-	first, last := -1, -1 // offsets of the first and last modified byte; -1 if there is none
-	for i := range sector {
-		if sector[i] != old[i] {
-			if first < 0 {
-				first = i
-			}
-			last = i
-		}
-	}
-	if first < 0 {
+	if slices.Equal(sector, old) {
 		return
 	}
-	for i := first + rng.IntN(last-first+1); i <= last; i++ {
+
+	// Find the first and the last modified byte.
+	first := 0
+	for sector[first] == old[first] {
+		first++
+	}
+	last := len(sector) - 1
+	for sector[last] == old[last] {
+		last--
+	}
+
+	garbageStart := first + rng.IntN(last-first+1)
+	for i := garbageStart; i <= last; i++ {
 		sector[i] = byte(rng.Uint32())
 	}
 }
@@ -279,7 +284,7 @@ func (m *Mem) Create(name string) (vfs.File, error) {
 	} else {
 		n.resize(0)
 	}
-	return &memFile{m: m, n: n, name: name}, nil
+	return &memFile{mem: m, node: n, name: name}, nil
 }
 
 func (m *Mem) Open(name string) (vfs.File, error) {
@@ -292,7 +297,7 @@ func (m *Mem) Open(name string) (vfs.File, error) {
 	if n.dir {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
 	}
-	return &memFile{m: m, n: n, name: name}, nil
+	return &memFile{mem: m, node: n, name: name}, nil
 }
 
 func (m *Mem) Rename(from, to string) error {
@@ -387,17 +392,17 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 		return nil, fmt.Errorf("lock %s: %w, pid of this process", name, vfs.ErrLocked)
 	}
 	m.locks[name] = true
-	return &memLock{m: m, name: name}, nil
+	return &memLock{mem: m, name: name}, nil
 }
 
 type memLock struct {
-	m    *Mem
+	mem  *Mem
 	name string
 }
 
 func (l *memLock) Close() error {
-	l.m.mu.Lock()
-	defer l.m.mu.Unlock()
-	delete(l.m.locks, l.name)
+	l.mem.mu.Lock()
+	defer l.mem.mu.Unlock()
+	delete(l.mem.locks, l.name)
 	return nil
 }

@@ -7,25 +7,25 @@ import (
 )
 
 type memFile struct {
-	m      *Mem
-	n      *node
+	mem    *Mem
+	node   *node
 	name   string
 	closed bool
 }
 
-// lockIfUsable acquires f.m.mu. If the file is closed or the file system has crashed, it returns an
+// lockIfUsable acquires f.mem.mu. If the file is closed or the file system has crashed, it returns an
 // error and does not hold the lock.
 func (f *memFile) lockIfUsable(op string) error {
-	f.m.mu.Lock()
+	f.mem.mu.Lock()
 	var err error
 	switch {
-	case f.m.dead:
+	case f.mem.dead:
 		err = ErrCrashed
 	case f.closed:
 		err = &fs.PathError{Op: op, Path: f.name, Err: fs.ErrClosed}
 	}
 	if err != nil {
-		f.m.mu.Unlock()
+		f.mem.mu.Unlock()
 	}
 	return err
 }
@@ -34,11 +34,11 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	if err := f.lockIfUsable("read"); err != nil {
 		return 0, err
 	}
-	defer f.m.mu.Unlock()
-	if off >= int64(len(f.n.data)) {
+	defer f.mem.mu.Unlock()
+	if off >= int64(len(f.node.data)) {
 		return 0, io.EOF
 	}
-	n := copy(p, f.n.data[off:])
+	n := copy(p, f.node.data[off:])
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -49,12 +49,12 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := f.lockIfUsable("write"); err != nil {
 		return 0, err
 	}
-	defer f.m.mu.Unlock()
-	if end := int(off) + len(p); end > len(f.n.data) {
-		f.n.resize(end)
+	defer f.mem.mu.Unlock()
+	if end := int(off) + len(p); end > len(f.node.data) {
+		f.node.resize(end)
 	}
-	copy(f.n.data[off:], p)
-	f.n.markDirty(off, off+int64(len(p)))
+	copy(f.node.data[off:], p)
+	f.node.markDirty(off, off+int64(len(p)))
 	return len(p), nil
 }
 
@@ -62,8 +62,8 @@ func (f *memFile) Truncate(size int64) error {
 	if err := f.lockIfUsable("truncate"); err != nil {
 		return err
 	}
-	defer f.m.mu.Unlock()
-	f.n.resize(int(size))
+	defer f.mem.mu.Unlock()
+	f.node.resize(int(size))
 	return nil
 }
 
@@ -72,8 +72,8 @@ func (f *memFile) Sync() error {
 	if err := f.lockIfUsable("sync"); err != nil {
 		return err
 	}
-	defer f.m.mu.Unlock()
-	n := f.n
+	defer f.mem.mu.Unlock()
+	n := f.node
 	kept := min(len(n.synced), len(n.data))
 	n.synced = append(n.synced[:kept], make([]byte, len(n.data)-kept)...)
 	size := int64(len(n.data))
@@ -92,13 +92,13 @@ func (f *memFile) Size() (int64, error) {
 	if err := f.lockIfUsable("size"); err != nil {
 		return 0, err
 	}
-	defer f.m.mu.Unlock()
-	return int64(len(f.n.data)), nil
+	defer f.mem.mu.Unlock()
+	return int64(len(f.node.data)), nil
 }
 
 func (f *memFile) Close() error {
-	f.m.mu.Lock()
-	defer f.m.mu.Unlock()
+	f.mem.mu.Lock()
+	defer f.mem.mu.Unlock()
 	f.closed = true
 	return nil
 }
