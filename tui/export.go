@@ -32,8 +32,10 @@ func (m *Model) saveReport() tea.Cmd {
 
 // saveScreenshot saves the screen as SVG and as text.
 func (m *Model) saveScreenshot() tea.Cmd {
-	return m.ctx.Save("screen-"+m.ctx.Snap.At.Format("20060102-150405.000"),
-		page.File{Ext: "svg", Content: m.renderSVG()}, page.File{Ext: "txt", Content: []byte(m.View() + "\n")})
+	name := "screen-" + m.ctx.Snap.At.Format("20060102-150405.000")
+	svg := page.File{Ext: "svg", Content: m.renderSVG()}
+	text := page.File{Ext: "txt", Content: []byte(m.View() + "\n")}
+	return m.ctx.Save(name, svg, text)
 }
 
 // renderSVG draws the screen in color, without dialogs and the status message.

@@ -94,17 +94,18 @@ func clickButton(ctx *page.Context, buttons []button, x int) tea.Cmd {
 // keys of the current screen.
 func (m *Model) footerButtons() (hints []button) {
 	local := m.router.localKeys()
-	global := m.activeKeys(nil)                   // without the bindings of the screen
+	global := m.activeKeys(nil) // without the bindings of the screen
+	for i, b := range global {
+		if b.InFooter && len(b.Keys) > 0 {
+			_, overridden := local.Find(b.Keys[0])
+			global[i].InFooter = !overridden
+		}
+	}
 	helpAndQuit, others := global[:2], global[2:] // activeKeys returns help and quit first
 
 	widthLeft := m.w
-	for i, b := range slices.Concat(helpAndQuit, local, others) {
+	for _, b := range slices.Concat(helpAndQuit, local, others) {
 		if !b.InFooter || m.ctx.DisabledReason(b) != "" {
-			continue
-		}
-		isLocal := i >= len(helpAndQuit) && i < len(helpAndQuit)+len(local)
-		_, overridden := local.Find(b.Keys[0])
-		if overridden && !isLocal {
 			continue
 		}
 		label := m.ctx.Theme.Paint(style.Dim, cmp.Or(b.FooterLabel, b.Label))

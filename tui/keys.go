@@ -105,13 +105,11 @@ func (m *Model) navigationKeys(state page.State) keymap.Map {
 func (m *Model) searchKeys(state page.State) keymap.Map {
 	noSort := keymap.Unless(state.Sortable, "this screen cannot be sorted; press 6 for the queue list")
 	noFilter := keymap.Unless(state.Filterable, "this screen has no search; press 4 for logs or 6 for queues")
-	find := func(step page.FindMsg) func() tea.Cmd {
+	find := func(step page.FindMsg) tea.Cmd {
 		if state.Filter == "" {
-			return func() tea.Cmd {
-				return m.ctx.Status.Info("press / to search first; n and N then move between matches")
-			}
+			return m.ctx.Status.Info("press / to search first; n and N then move between matches")
 		}
-		return m.sendAction(step)
+		return m.router.sendToCurrent(step)
 	}
 	const next, previous = 1, -1
 	return keymap.Map{
@@ -131,14 +129,14 @@ func (m *Model) searchKeys(state page.State) keymap.Map {
 			Label:    "next match",
 			Help:     "go to the next match",
 			Disabled: noFilter,
-			Run:      find(next),
+			Run:      func() tea.Cmd { return find(next) },
 		},
 		{
 			Keys:     []string{"N"},
 			Label:    "previous match",
 			Help:     "go to the previous match",
 			Disabled: noFilter,
-			Run:      find(previous),
+			Run:      func() tea.Cmd { return find(previous) },
 		},
 		{
 			Keys:     []string{sortKey},

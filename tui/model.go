@@ -149,7 +149,7 @@ func (m *Model) refreshDerivedState() {
 	}
 }
 
-// fitBody gives the current screen the rows that the open dialog or the next action of a problem leaves.
+// fitBody sets the height of the current screen, so that neither the remedy pane nor an open dialog covers it.
 func (m *Model) fitBody() {
 	fullHeight := bodyHeight(m.h) - len(m.router.renderRemedy(m.h))
 	m.ctx.H = fullHeight
@@ -267,7 +267,7 @@ func (m *Model) handleClick(x, y int) tea.Cmd {
 		}
 		return clickButton(m.ctx, m.footerButtons(), x)
 	}
-	if y == tabBarRow && m.h >= tabBarHeight {
+	if y == tabBarRow && m.h >= minHeightForTabBar {
 		return clickButton(m.ctx, tabButtons(m.router), x)
 	}
 	click := page.ClickMsg{X: x, Y: y - 1, Repeat: m.clicked} // the screen starts below the header
@@ -315,12 +315,12 @@ const (
 	minHeight = 6
 )
 
-// tabBarHeight is the minimum terminal height for showing the tab bar above the footer.
-const tabBarHeight = 13
+// minHeightForTabBar is the minimum terminal height for showing the tab bar above the footer.
+const minHeightForTabBar = 13
 
 // bodyHeight returns the rows between the header and the tab bar in a terminal of h rows.
 func bodyHeight(h int) int {
-	if h >= tabBarHeight {
+	if h >= minHeightForTabBar {
 		return h - 3
 	}
 	return max(0, h-2)
@@ -351,20 +351,25 @@ func (m *Model) renderLines() []string {
 		return []string{summaryLine(m.ctx.Frame)}
 	}
 
+	const bodyRow = 1
+	footerRow := m.h - 1
 	lines := make([]string, m.h)
 	lines[0] = m.renderHeader()
 	if dialogLines == nil || m.ctx.H >= minRowsAboveDialog {
-		copy(lines[1:m.h-1], strings.Split(m.router.currentPage().View(), "\n"))
+		body := strings.Split(m.router.currentPage().View(), "\n")
+		copy(lines[bodyRow:footerRow], body)
 	}
 	if dialogLines != nil {
-		lines[m.h-1] = m.footerNotice()
-		copy(lines[max(0, m.h-1-len(dialogLines)):], dialogLines)
+		lines[footerRow] = m.footerNotice()
+		dialogRow := max(0, footerRow-len(dialogLines))
+		copy(lines[dialogRow:], dialogLines)
 		return lines
 	}
-	lines[m.h-1] = m.renderFooter()
-	if m.h >= tabBarHeight {
-		copy(lines[1+m.ctx.H:], m.router.renderRemedy(m.h))
-		lines[m.h-2] = joinButtons(tabButtons(m.router))
+	lines[footerRow] = m.renderFooter()
+	if m.h >= minHeightForTabBar {
+		remedyRow := bodyRow + m.ctx.H
+		copy(lines[remedyRow:], m.router.renderRemedy(m.h))
+		lines[footerRow-1] = joinButtons(tabButtons(m.router))
 	}
 	return lines
 }

@@ -53,26 +53,34 @@ func viewEntries(r *router, query string) []dialog.Entry {
 	var screens, nouns []dialog.Entry
 	for i, b := range r.screenKeys() {
 		s := r.screens[i]
-		for _, view := range append([]string{""}, s.Nouns...) {
-			noun := cmp.Or(view, s.Name)
-			link := page.Link{Screen: s.Name, View: view}
-			e := linkEntry(r.ctx, dialog.ViewEntry, noun, "open this view on the "+s.Name+" screen", link)
-			isDefaultView := view == ""
-			if isDefaultView {
-				e.Keys = b.Keys
-				e.Help = s.Help
-				screens = append(screens, e)
-			} else if query != "" {
+		screen := linkEntry(r.ctx, dialog.ViewEntry, s.Name, s.Help, page.Link{Screen: s.Name})
+		screen.Keys = b.Keys
+		screens = append(screens, screen)
+		nouns = append(nouns, namedObjectEntries(r.ctx, s, "", query)...)
+
+		for _, noun := range s.Nouns {
+			if query != "" {
+				link := page.Link{Screen: s.Name, View: noun}
+				e := linkEntry(r.ctx, dialog.ViewEntry, noun, "open this view on the "+s.Name+" screen", link)
 				e.Aliases = []string{strings.ReplaceAll(noun, "-", " "), strings.ReplaceAll(noun, "-", "")}
 				nouns = append(nouns, e)
 			}
-			if name, ok := parseObjectQuery(query, noun, s.Nouns); ok {
-				link.Item = name
-				nouns = append(nouns, linkEntry(r.ctx, dialog.ObjectEntry, query, s.Name+" screen", link))
-			}
+			nouns = append(nouns, namedObjectEntries(r.ctx, s, noun, query)...)
 		}
 	}
 	return append(screens, nouns...)
+}
+
+// namedObjectEntries returns one entry if the query has the form "NOUN NAME" and NOUN is the given view of s.
+// Otherwise, it returns nil. The default view is "", and its noun is the name of the screen.
+func namedObjectEntries(ctx *page.Context, s page.Screen, view, query string) []dialog.Entry {
+	noun := cmp.Or(view, s.Name)
+	name, ok := parseObjectQuery(query, noun, s.Nouns)
+	if !ok {
+		return nil
+	}
+	link := page.Link{Screen: s.Name, View: view, Item: name}
+	return []dialog.Entry{linkEntry(ctx, dialog.ObjectEntry, query, s.Name+" screen", link)}
 }
 
 // parseObjectQuery returns NAME if the query has the form "NOUN NAME" for the given noun. A query such as
@@ -81,9 +89,13 @@ func parseObjectQuery(query, noun string, screenNouns []string) (name string, ok
 	firstWord, name, _ := strings.Cut(query, " ")
 	firstWord = strings.ToLower(firstWord)
 	name = strings.TrimSpace(name)
-	phrase := firstWord + "-" + strings.ToLower(name)
-	isOneNoun := slices.ContainsFunc(screenNouns, func(n string) bool { return strings.HasPrefix(n+"s", phrase) })
-	return name, name != "" && !isOneNoun && dialog.IsNoun(firstWord, noun)
+	hyphenated := firstWord + "-" + strings.ToLower(name) // the spelling of a two-word noun, such as "dead-letter"
+	startsTwoWordNoun := slices.ContainsFunc(screenNouns, func(screenNoun string) bool {
+		plural := screenNoun + "s"
+		return strings.HasPrefix(plural, hyphenated)
+	})
+	ok = name != "" && !startsTwoWordNoun && dialog.IsNoun(firstWord, noun)
+	return name, ok
 }
 
 // objectEntries returns an entry for each node and queue. A query that starts with /queue/ or /topic/
@@ -93,11 +105,13 @@ func objectEntries(ctx *page.Context, query string) (entries []dialog.Entry) {
 	if s == nil || query == "" {
 		return nil
 	}
-	for prefix, screen := range map[string]string{"/queue/": page.QueueScreen, "/topic/": page.TopicsScreen} {
-		if name, ok := strings.CutPrefix(query, prefix); ok {
-			link := page.Link{Screen: screen, Item: name}
-			return []dialog.Entry{linkEntry(ctx, dialog.ObjectEntry, query, strings.Trim(prefix, "/"), link)}
-		}
+	if name, ok := strings.CutPrefix(query, "/queue/"); ok {
+		link := page.Link{Screen: page.QueueScreen, Item: name}
+		return []dialog.Entry{linkEntry(ctx, dialog.ObjectEntry, query, "queue", link)}
+	}
+	if name, ok := strings.CutPrefix(query, "/topic/"); ok {
+		link := page.Link{Screen: page.TopicsScreen, Item: name}
+		return []dialog.Entry{linkEntry(ctx, dialog.ObjectEntry, query, "topic", link)}
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

@@ -40,7 +40,7 @@ func (r *router) openProblem() *problem.Problem {
 // returns nil if no problem is open or the terminal is too small.
 func (r *router) renderRemedy(h int) []string {
 	ctx := r.ctx
-	if r.problem == nil || h < tabBarHeight || ctx.W < minWidth {
+	if r.problem == nil || h < minHeightForTabBar || ctx.W < minWidth {
 		return nil
 	}
 	t := ctx.Theme
@@ -60,11 +60,13 @@ func (r *router) renderRemedy(h int) []string {
 
 	// Show the cause in the title if it fits, and otherwise above the next action.
 	var lines []string
-	if title := box.Title + " " + p.Cause; component.Width(title) <= w-2 {
-		box.Title = title
+	titleWithCause := box.Title + " " + p.Cause
+	if component.Width(titleWithCause) <= w-2 {
+		box.Title = titleWithCause
 	} else {
+		const maxCauseLines = 3
 		lines = textfmt.Wrap(p.Cause, w)
-		lines = lines[:min(len(lines), 3)]
+		lines = lines[:min(len(lines), maxCauseLines)]
 	}
 	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Next: "), p.Action, w)...)
 
@@ -78,7 +80,9 @@ func (r *router) renderRemedy(h int) []string {
 		box.Footer = t.Paint(style.Focus, hint) + "  "
 	}
 	box.Footer += t.Paint(style.Dim, keys)
-	return box.Render(t, lines, ctx.W, min(len(lines)+2, bodyHeight(h)/2))
+	const borderRows = 2
+	height := min(len(lines)+borderRows, bodyHeight(h)/2)
+	return box.Render(t, lines, ctx.W, height)
 }
 
 // renderResolved draws the pane, w cells wide, for a problem that is no longer reported.
@@ -101,7 +105,8 @@ func commandLines(t style.Theme, command string, w int) []string {
 // remedyKeyHint names the key that helps with a problem on the current screen, or returns "".
 func (r *router) remedyKeyHint(p *problem.Problem) string {
 	remedy := remedyKeys[p.Kind]
-	if b, ok := r.localKeys().Find(remedy.key); ok && r.ctx.DisabledReason(b) == "" {
+	binding, ok := r.localKeys().Find(remedy.key)
+	if ok && r.ctx.DisabledReason(binding) == "" {
 		return remedy.key + " " + remedy.effect
 	}
 	if r.ctx.Launched && r.ctx.Hints.ActionMenu != "" {

@@ -76,11 +76,13 @@ func (r *router) broadcast(msg tea.Msg) tea.Cmd {
 
 // showScreen switches to the named screen and clears the history. It ignores unknown names.
 func (r *router) showScreen(name string) {
-	if i := slices.IndexFunc(r.screens, func(s page.Screen) bool { return s.Name == name }); i >= 0 {
-		r.setCurrent(i)
-		r.selected = true
-		r.history = nil
+	i := slices.IndexFunc(r.screens, func(s page.Screen) bool { return s.Name == name })
+	if i < 0 {
+		return
 	}
+	r.setCurrent(i)
+	r.selected = true
+	r.history = nil
 }
 
 // showFirstScreen chooses the initial screen for a snapshot, unless a screen is already selected.
@@ -117,20 +119,28 @@ func (r *router) goBack() (cmd tea.Cmd, ok bool) {
 	}
 	if state.InDetail {
 		cmd = r.sendToCurrent(page.CloseMsg{})
-	}
-	if n := len(r.history); n > 0 {
-		r.setCurrent(r.history[n-1])
-		r.history = r.history[:n-1]
+		r.popHistory()
 		return cmd, true
 	}
-	if state.InDetail {
-		return cmd, true
+	if len(r.history) > 0 {
+		r.popHistory()
+		return nil, true
 	}
 	if r.current == homeScreen {
 		return nil, false
 	}
 	r.setCurrent(homeScreen)
 	return nil, true
+}
+
+// popHistory returns to the previous screen, if there is one.
+func (r *router) popHistory() {
+	if len(r.history) == 0 {
+		return
+	}
+	last := len(r.history) - 1
+	r.setCurrent(r.history[last])
+	r.history = r.history[:last]
 }
 
 // BeginReplay implements [playback.Navigator].

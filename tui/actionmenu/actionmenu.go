@@ -51,12 +51,12 @@ type Menu struct {
 	cli        data.CLI
 	screenRows func() keymap.Map
 
-	target     string        // selected node or process
-	second     bool          // the menu shows its second level
-	selected   string        // key of the selected row; an index would move when rows appear or disappear
-	killDelay  time.Duration // time for which a killed node of an attached cluster stays down
-	restarting request       // restart that is waiting for an attached cluster; zero if there is none
-	progressAt time.Time     // time of the last progress event that the status line has shown
+	target        string        // selected node or process
+	onSecondLevel bool          // the menu shows its second level
+	selected      string        // key of the selected row; an index would move when rows appear or disappear
+	killDelay     time.Duration // time for which a killed node of an attached cluster stays down
+	restarting    request       // restart that is waiting for an attached cluster; zero if there is none
+	progressAt    time.Time     // time of the last progress event that the status line has shown
 
 	undo     []undoStep // requests that reverse earlier actions, oldest first
 	lastSeen time.Time  // time of the newest action event in a snapshot
@@ -98,7 +98,7 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(hasTargets, "no nodes discovered yet")),
 		Run: func() tea.Cmd {
 			m.target = cmp.Or(node, m.target)
-			m.second = false
+			m.onSecondLevel = false
 			m.selected = ""
 			if targets := live.Targets(); !slices.Contains(targets, m.target) {
 				m.target = targets[0]
@@ -221,7 +221,9 @@ func (m *Menu) disabledReason(v data.Verb, target string) string {
 	case m.Restarting():
 		return m.restarting.String() + " is in progress"
 	}
-	return cmp.Or(keymap.Unless(m.cluster.Can(v.Name)), keymap.Unless(v.Applicable(m.ctx.Live, target)))
+	whyUnsupported := keymap.Unless(m.cluster.Can(v.Name))
+	whyInapplicable := keymap.Unless(v.Applicable(m.ctx.Live, target))
+	return cmp.Or(whyUnsupported, whyInapplicable)
 }
 
 // Offers reports whether the menu can run the named action on at least one node now.

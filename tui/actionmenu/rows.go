@@ -65,7 +65,7 @@ func (m *Menu) listRows() []row {
 			second = append(second, r)
 		}
 	}
-	if m.second {
+	if m.onSecondLevel {
 		return second
 	}
 	if len(second) > 0 {
@@ -85,7 +85,7 @@ func (m *Menu) moreRow() row {
 		Label: "more actions",
 		Help:  help,
 		Run: func() tea.Cmd {
-			m.second = !m.second
+			m.onSecondLevel = !m.onSecondLevel
 			m.selected = ""
 			return nil
 		},
@@ -100,20 +100,22 @@ func (m *Menu) cursorIn(rows []row) int {
 // HandleKey implements [dialog.Dialog].
 func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 	k := key.String()
-	switch {
-	case k == "esc" && m.second, k == moreKey:
-		return m.moreRow().Run()
-	case k == "esc", k == OpenKey, k == "q":
+	leavesSecondLevel := k == "esc" && m.onSecondLevel
+	if k == moreKey || leavesSecondLevel {
+		return m.moreRow().Run() // switches to the other level
+	}
+	switch k {
+	case "esc", OpenKey, "q":
 		s.Pop()
-	case k == "left", k == "shift+tab":
+	case "left", "shift+tab":
 		m.cycleTarget(-1)
-	case k == "right", k == "tab":
+	case "right", "tab":
 		m.cycleTarget(1)
-	case k == "+", k == "=":
+	case "+", "=":
 		m.killDelay = min(m.killDelay+killDelayStep, adminapi.MaxKillDelay)
-	case k == "-":
+	case "-":
 		m.killDelay = max(m.killDelay-killDelayStep, 0)
-	case slices.Contains([]string{"up", "down", "pgup", "pgdown", "enter", "y"}, k):
+	case "up", "down", "pgup", "pgdown", "enter", "y":
 		return m.handleCursorKey(s, k)
 	default:
 		return m.handleActionKey(s, k)
@@ -190,8 +192,12 @@ func startOfGroup(rows []row, cursor, step int) int {
 
 func startsGroup(rows []row, i int) bool { return i == 0 || rows[i].Topic != rows[i-1].Topic }
 
+// cycleTarget selects the next (1) or previous (-1) target, and wraps around at both ends.
 func (m *Menu) cycleTarget(step int) {
-	if targets := m.ctx.Live.Targets(); len(targets) > 0 {
-		m.target = targets[page.Cycle(slices.Index(targets, m.target), step, len(targets))]
+	targets := m.ctx.Live.Targets()
+	if len(targets) == 0 {
+		return
 	}
+	current := slices.Index(targets, m.target)
+	m.target = targets[page.Cycle(current, step, len(targets))]
 }

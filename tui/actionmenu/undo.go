@@ -59,7 +59,8 @@ func (m *Menu) recordAction(v data.Verb, target string) {
 	done := request{action: v.Name, target: target}
 	undo := request{action: v.Undo, target: target}
 	m.undo = slices.DeleteFunc(m.undo, func(s undoStep) bool { return s.request == done || s.request == undo })
-	if ok, _ := m.cluster.Can(v.Undo); ok && v.Undo != "" {
+	supported, _ := m.cluster.Can(v.Undo)
+	if supported && v.Undo != "" {
 		m.undo = append(m.undo, undoStep{request: undo, at: m.ctx.Live.At})
 	}
 }

@@ -36,7 +36,7 @@ func (m *Menu) View(a dialog.Area) []string {
 	if len(rows) == 0 {
 		return box.Render(t, lines, a.W, height)
 	}
-	if m.second { // the second level starts with the names of its groups
+	if m.onSecondLevel { // the second level starts with the names of its groups
 		height = min(secondLevelHeight, a.LowerRows())
 		lines = []string{groupsLine(t, rows, cursor)}
 	}
@@ -52,7 +52,9 @@ func (m *Menu) View(a dialog.Area) []string {
 // It scrolls the selected group to the top, or further if the cursor would be hidden.
 func renderRows(t style.Theme, rows []row, cursor, visible, w int) []string {
 	groupStart := slices.IndexFunc(rows, func(r row) bool { return r.Topic == rows[cursor].Topic })
-	first := max(component.Scroll(cursor, visible, len(rows)), min(groupStart, len(rows)-visible))
+	firstForGroup := min(groupStart, len(rows)-visible) // do not scroll beyond the last row
+	firstForCursor := component.Scroll(cursor, visible, len(rows))
+	first := max(firstForGroup, firstForCursor)
 	end := min(first+visible, len(rows))
 
 	lines := make([]string, visible+1)
@@ -72,7 +74,7 @@ func renderRows(t style.Theme, rows []row, cursor, visible, w int) []string {
 // footer lists the keys of the current level.
 func (m *Menu) footer(rows []row) string {
 	switch {
-	case m.second:
+	case m.onSecondLevel:
 		return "↑↓ select  pgdn next group  ←→ target  y copy  esc back"
 	case !m.ctx.Launched && startsWithKill(rows):
 		return "↑↓ select  ←→ target  +/- kill delay  y copy  esc close"
@@ -83,7 +85,7 @@ func (m *Menu) footer(rows []row) string {
 // unavailableLines says why the first level of an attached cluster lacks the actions that take the
 // target out of service. It returns nil if they are listed.
 func (m *Menu) unavailableLines(t style.Theme, rows []row, w int) []string {
-	if m.second || m.ctx.Launched || startsWithKill(rows) {
+	if m.onSecondLevel || m.ctx.Launched || startsWithKill(rows) {
 		return nil
 	}
 	killRow := m.allRows()[0]

@@ -39,29 +39,32 @@ func keepTextAndColors(s string) string {
 	}
 	var b strings.Builder
 	b.Grow(len(s))
-	lastStyle, styles := "", 0 // styles counts the SGR sequences since the last reset
-	for i := 0; i < len(s); {
-		if n := sgrLength(s[i:]); n > 0 {
-			isReset := s[i:i+n] == reset
-			switch {
-			case !isReset:
-				lastStyle = s[i : i+n]
-				styles++
-				b.WriteString(lastStyle)
-			case styles == 1 && strings.HasPrefix(s[i+n:], lastStyle):
-				n += len(lastStyle) // the same style continues, so skip the reset and the repeated sequence
-			default:
-				styles = 0
-				b.WriteString("\x1b[m") // one byte shorter than ESC[0m
+	lastStyle := ""
+	activeStyles := 0 // SGR sequences since the last reset
+	for s != "" {
+		n := sgrLength(s)
+		if n == 0 {
+			r, size := utf8.DecodeRuneInString(s)
+			if !isUnprintable(r) {
+				b.WriteString(s[:size])
 			}
-			i += n
+			s = s[size:]
 			continue
 		}
-		r, n := utf8.DecodeRuneInString(s[i:])
-		if !isUnprintable(r) {
-			b.WriteString(s[i : i+n])
+
+		sequence := s[:n]
+		s = s[n:]
+		switch {
+		case sequence != reset:
+			lastStyle = sequence
+			activeStyles++
+			b.WriteString(sequence)
+		case activeStyles == 1 && strings.HasPrefix(s, lastStyle):
+			s = s[len(lastStyle):] // the same style continues, so skip the reset and the repeated sequence
+		default:
+			activeStyles = 0
+			b.WriteString("\x1b[m") // a reset that is one byte shorter than ESC[0m
 		}
-		i += n
 	}
 	return b.String()
 }

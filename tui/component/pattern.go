@@ -31,19 +31,27 @@ func NewPattern(text string) Pattern {
 	}
 	quoted := regexp.QuoteMeta(text)
 	p := Pattern{text: text, lower: strings.ToLower(text), re: regexp.MustCompile("(?i)" + quoted), literal: true}
-	parsed, err := syntax.Parse(text, syntax.Perl)
 	hasOperators := quoted != text
-	if err != nil || !hasOperators {
+	if !hasOperators || !isSmallRegexp(text) {
 		return p
 	}
-	if program, err := syntax.Compile(parsed.Simplify()); err != nil || len(program.Inst) > maxPatternSize {
+	literalOrRegexp, err := regexp.Compile("(?i)" + quoted + "|" + text)
+	if err != nil {
 		return p
 	}
-	if re, err := regexp.Compile("(?i)" + quoted + "|" + text); err == nil {
-		p.re = re
-		p.literal = false
-	}
+	p.re = literalOrRegexp
+	p.literal = false
 	return p
+}
+
+// isSmallRegexp reports whether text is a valid regular expression of at most maxPatternSize instructions.
+func isSmallRegexp(text string) bool {
+	parsed, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return false
+	}
+	program, err := syntax.Compile(parsed.Simplify())
+	return err == nil && len(program.Inst) <= maxPatternSize
 }
 
 // String returns the text of the pattern.

@@ -50,7 +50,10 @@ func (t Table) Render(th style.Theme, w, h int) []string {
 		head[i] = c.Title
 	}
 	out := []string{th.Paint(style.Dim, "  "+t.joinCells(head, widths))}
-	for i := Scroll(t.Cursor, h-1, len(t.Rows)); i < len(t.Rows) && len(out) < h; i++ {
+	visibleRows := h - 1
+	first := Scroll(t.Cursor, visibleRows, len(t.Rows))
+	end := min(first+visibleRows, len(t.Rows))
+	for i := first; i < end; i++ {
 		out = append(out, t.renderRow(th, i, widths))
 	}
 	return out

@@ -115,7 +115,8 @@ func (s *Source) doRemote(ctx context.Context, v Verb, node string) error {
 		cluster.Nodes[snap.Nodes[i].ID] = snap.Nodes[i].Admin
 	}
 	err := v.remote.do(ctx, cluster, snap.Leader, node)
-	if _, refused := errors.AsType[adminapi.QuorumRiskError](err); refused && v.Scope != ScopeCluster {
+	_, refused := errors.AsType[adminapi.QuorumRiskError](err)
+	if refused && v.Scope != ScopeCluster {
 		return fmt.Errorf("%w; to proceed anyway, run: %s --force", err, command)
 	}
 	return err

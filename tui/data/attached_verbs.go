@@ -35,23 +35,43 @@ func AttachedVerbs(killDelay time.Duration) []Verb {
 		v.Undo = ""
 		return Verb{Verb: v, remote: &r}
 	}
+
+	killHelp := fmt.Sprintf("drill: crash, then start again after %v", killDelay)
+	killNote := fmt.Sprintf("The node ends without any clean-up, and starts again after %v.", killDelay)
+	kill := fromDemoVerb(ActionKill, killHelp, killNote, remote{
+		role:    "admin",
+		command: fmt.Sprintf("baton node kill TARGET --delay %v", killDelay),
+		do: func(ctx context.Context, c adminapi.Cluster, _, target string) error {
+			return c.Kill(ctx, target, killDelay)
+		},
+	})
+	stop := fromDemoVerb("stop", "shut down cleanly; the node stays down", adminapi.StopNotice, remote{
+		role:    "admin",
+		command: "baton node stop TARGET",
+		do: func(ctx context.Context, c adminapi.Cluster, _, target string) error {
+			return c.Stop(ctx, target)
+		},
+	})
 	const restartNote = "The node checks its configuration first, and keeps running if it would not start."
-	return []Verb{
-		fromDemoVerb(ActionKill, fmt.Sprintf("drill: crash, then start again after %v", killDelay),
-			fmt.Sprintf("The node ends without any clean-up, and starts again after %v.", killDelay),
-			remote{"admin", fmt.Sprintf("baton node kill TARGET --delay %v", killDelay),
-				func(ctx context.Context, c adminapi.Cluster, _, target string) error {
-					return c.Kill(ctx, target, killDelay)
-				}}),
-		fromDemoVerb("stop", "shut down cleanly; the node stays down", adminapi.StopNotice,
-			remote{"admin", "baton node stop TARGET",
-				func(ctx context.Context, c adminapi.Cluster, _, target string) error { return c.Stop(ctx, target) }}),
-		fromDemoVerb("restart", "shut down cleanly, then start again", restartNote,
-			remote{"admin", "baton node restart TARGET",
-				func(ctx context.Context, c adminapi.Cluster, _, target string) error {
-					return c.Restart(ctx, target)
-				}}),
-		{Verb: fault.Verb{
+	restart := fromDemoVerb("restart", "shut down cleanly, then start again", restartNote, remote{
+		role:    "admin",
+		command: "baton node restart TARGET",
+		do: func(ctx context.Context, c adminapi.Cluster, _, target string) error {
+			return c.Restart(ctx, target)
+		},
+	})
+	transferLeader := fromDemoVerb("transfer", "transfer leadership without losing messages", "", remote{
+		role:    "operate",
+		command: "baton cluster transfer-leader --to TARGET",
+		do:      transfer,
+	})
+	return []Verb{kill, stop, restart, rollingRestartVerb(), transferLeader}
+}
+
+// rollingRestartVerb returns the action that restarts all nodes of an attached cluster.
+func rollingRestartVerb() Verb {
+	return Verb{
+		Verb: fault.Verb{
 			Name:    ActionRollingRestart,
 			Key:     "A",
 			Help:    "restart all nodes, one at a time",
@@ -59,16 +79,14 @@ func AttachedVerbs(killDelay time.Duration) []Verb {
 			Confirm: true,
 			Note:    "The rolling restart waits for each node, and stops if a node does not return or catch up.",
 		},
-			remote: &remote{"admin", "baton cluster restart",
-				func(ctx context.Context, c adminapi.Cluster, _, _ string) error {
-					_, err := c.RestartAll(ctx)
-					return err
-				}}},
-		fromDemoVerb("transfer", "transfer leadership without losing messages", "", remote{
-			"operate",
-			"baton cluster transfer-leader --to TARGET",
-			transfer,
-		}),
+		remote: &remote{
+			role:    "admin",
+			command: "baton cluster restart",
+			do: func(ctx context.Context, c adminapi.Cluster, _, _ string) error {
+				_, err := c.RestartAll(ctx)
+				return err
+			},
+		},
 	}
 }
 
@@ -99,9 +117,10 @@ func findAttachedVerb(action string) (Verb, bool) {
 	if err != nil {
 		delay = adminapi.DefaultKillDelay
 	}
-	all := AttachedVerbs(delay)
-	if i := slices.IndexFunc(all, func(v Verb) bool { return v.Name == name }); i >= 0 {
-		return all[i], true
+	for _, v := range AttachedVerbs(delay) {
+		if v.Name == name {
+			return v, true
+		}
 	}
 	return Verb{}, false
 }

@@ -322,17 +322,20 @@ func (s *Snapshot) labelHealth(h problem.Health, leader *Node) Health {
 		}
 	}
 
+	if h.Condition == problem.Undetermined {
+		return HealthUndetermined
+	}
+
 	outdated := s.isOutdated(h, leader)
 	leaderUnknown := outdated || h.LeaderID == ""
+	inquorate := h.Condition == problem.Inquorate
 	switch {
-	case h.Condition == problem.Undetermined:
-		return HealthUndetermined
-	case h.Condition == problem.Inquorate && !outdated:
-		return HealthNoQuorum
-	case h.Condition != problem.Inquorate && leaderUnknown && s.ActiveFailover() != nil:
+	case leaderUnknown && !inquorate && s.ActiveFailover() != nil:
 		return HealthFailover
 	case outdated: // the cluster may be running but unreachable
 		return HealthUnreachable
+	case inquorate:
+		return HealthNoQuorum
 	case h.Condition == problem.Healthy:
 		return HealthHealthy
 	case h.Condition == problem.Degraded && slices.ContainsFunc(h.Problems, isZooKeeperOutage):

@@ -106,9 +106,10 @@ func (s *Snapshot) NextLeader() (text string, unelectable bool) {
 	}
 
 	var f Forecast
-	if l := s.LeaderNode(); l != nil && l.State == StateLeader {
-		f = s.Forecast(ActionKill, l.ID)
-		text = "If " + l.ID + " fails, " + f.Outcome
+	leader := s.LeaderNode()
+	if leader != nil && leader.State == StateLeader {
+		f = s.Forecast(ActionKill, leader.ID)
+		text = "If " + leader.ID + " fails, " + f.Outcome
 	} else {
 		f = s.CurrentForecast()
 		text = f.Outcome

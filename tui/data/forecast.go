@@ -295,16 +295,17 @@ func (s *Snapshot) describeRecovery(plans [][]forecast.Remedy, action, target st
 	}
 
 	// List the first few plans, unless "any N of" covers all of them.
+	firstTexts := texts[:min(maxRecoveryOptions, len(texts))]
 	stepsPerPlan := len(plans[0])
 	if stepsPerPlan <= 1 {
-		return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], " or ")
+		return strings.Join(firstTexts, " or ")
 	}
 	anySubsetWorks := len(plans) > 1 && len(plans) == binomial(len(nodes), stepsPerPlan)
 	if anySubsetWorks && len(verbs) == 1 {
 		verb := sortedKeys(verbs)[0]
 		return fmt.Sprintf("%s any %d of %s", verb, stepsPerPlan, strings.Join(sortedKeys(nodes), ", "))
 	}
-	return strings.Join(texts[:min(maxRecoveryOptions, len(texts))], ", or ")
+	return strings.Join(firstTexts, ", or ")
 }
 
 // binomial returns the binomial coefficient "n choose k".

@@ -244,8 +244,9 @@ func (s *Snapshot) situationAfter(action, target string) forecast.Situation {
 	case action == ActionCutZooKeeper, action == ActionCut:
 		for i := range sit.Nodes {
 			n := &sit.Nodes[i]
-			n.ZooKeeperUnreachable = n.ZooKeeperUnreachable || n.ID == target
-			if n.ID != target && action == ActionCut {
+			if n.ID == target {
+				n.ZooKeeperUnreachable = true
+			} else if action == ActionCut { // a full partition also separates the target from its peers
 				sit.Cut[forecast.Route{From: target, To: n.ID}] = true
 			}
 		}

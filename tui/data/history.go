@@ -51,8 +51,11 @@ func (l *logSpan) observe(rate float64) {
 	if rate <= 0 {
 		return
 	}
-	l.rate = sampleWeight*rate + (1-sampleWeight)*cmp.Or(l.rate, rate)
-	if want := spanSeconds * l.rate; want > 2*l.bytes || want < l.bytes/2 {
+	// l.rate is an exponential moving average that starts at the first sample.
+	previous := cmp.Or(l.rate, rate)
+	l.rate = sampleWeight*rate + (1-sampleWeight)*previous
+	want := spanSeconds * l.rate
+	if want > 2*l.bytes || want < l.bytes/2 {
 		l.bytes = want
 	}
 }
@@ -192,7 +195,7 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 	}
 
 	for name, history := range l.history {
-		if history.seen != now && now.Sub(history.seen) > time.Minute {
+		if now.Sub(history.seen) > time.Minute {
 			delete(l.history, name)
 		}
 	}

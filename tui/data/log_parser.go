@@ -21,7 +21,8 @@ func parseLog(l *LogLine) {
 	switch {
 	case strings.HasPrefix(text, "{"):
 		var fields map[string]any
-		if json.Unmarshal([]byte(l.Text), &fields) == nil {
+		err := json.Unmarshal([]byte(l.Text), &fields)
+		if err == nil {
 			setLogFields(l, fields)
 		}
 	case strings.HasPrefix(text, "time="):
@@ -93,15 +94,22 @@ func parseTextFields(s string) map[string]any {
 		if !ok {
 			return nil
 		}
-		value, after, _ := strings.Cut(rest, " ")
-		if quoted, err := strconv.QuotedPrefix(rest); err == nil {
-			value, _ = strconv.Unquote(quoted)
-			after = rest[len(quoted):]
-		}
+		value, after := cutTextValue(rest)
 		out[key] = value
 		s = after
 	}
 	return out
+}
+
+// cutTextValue splits s after its first value, which is either quoted or ends at a space.
+func cutTextValue(s string) (value, rest string) {
+	quoted, err := strconv.QuotedPrefix(s)
+	if err != nil {
+		value, rest, _ = strings.Cut(s, " ")
+		return value, rest
+	}
+	value, _ = strconv.Unquote(quoted) // QuotedPrefix has checked the syntax
+	return value, s[len(quoted):]
 }
 
 // zookeeperLine matches a log line of Apache ZooKeeper and captures the level and the message.

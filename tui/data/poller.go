@@ -218,7 +218,8 @@ func (p *poller) recordCommit(st *adminapi.Status, now time.Time) {
 // nodeRates holds the rates of a node per second, as the console shows them.
 type nodeRates struct{ in, out, bytes Steady }
 
-// updateRates measures the rates from the recent samples. The caller must hold Source.mu.
+// updateRates measures the rates from the recent samples and records them in p.rates. It ignores the results of
+// [Steady.Rate], because nodeState reads them from p.rates later. The caller must hold Source.mu.
 func (p *poller) updateRates(now time.Time) {
 	p.rates.in.Rate(now, p.counterRate(func(s sample) float64 { return float64(s.enqueued) }))
 	p.rates.out.Rate(now, p.counterRate(func(s sample) float64 { return float64(s.consumed) }))

@@ -75,8 +75,11 @@ func FetchMessage(ctx context.Context, browser deadletter.Browser, queue, ref st
 		Limit: 1,
 		Body:  adminapi.BrowseWholeBody,
 	})
-	if err != nil || len(page.Messages) == 0 || page.Messages[0].Ref != ref {
+	if err != nil {
 		return m, false, err
+	}
+	if len(page.Messages) == 0 || page.Messages[0].Ref != ref {
+		return m, false, nil
 	}
 	return page.Messages[0], true, nil
 }

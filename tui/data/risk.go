@@ -109,10 +109,11 @@ func (s *Snapshot) powerLossRisk(nodes int) string {
 	requires := func(flag quorum.Policy) bool { return policy&flag != 0 }
 	// If only a minority loses power, every quorum includes a node that keeps running.
 	minority := nodes < s.Quorum.Size
+	safeOnDisk := requires(quorum.QuorumDisk) || (requires(quorum.RemoteDisk) && minority)
 
 	var risk string
 	switch {
-	case requires(quorum.QuorumDisk), requires(quorum.RemoteDisk) && minority:
+	case safeOnDisk:
 		risk = "no confirmed message is lost, because messages are written to disk before they are confirmed."
 	case requires(quorum.QuorumMem) && minority:
 		risk = "no confirmed message is lost, because another node has a copy."

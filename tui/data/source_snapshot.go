@@ -105,7 +105,8 @@ func (p *poller) nodeState(now time.Time) Node {
 	if n.Fresh != Fresh {
 		return n
 	}
-	if cpu := p.counterRate(func(s sample) float64 { return s.cpu }); cpu >= 0 {
+	cpu := p.counterRate(func(s sample) float64 { return s.cpu })
+	if cpu >= 0 {
 		n.CPU = 100 * cpu
 	}
 	n.InRate = p.rates.in.shown
@@ -157,7 +158,8 @@ func (s *Snapshot) applyCatchUpLimits() {
 			continue
 		}
 		leader.Status.Followers = slices.Clone(leader.Status.Followers) // earlier snapshots share the slice
-		if follower := leader.Status.FollowerByID(link.From); follower != nil && follower.CatchUp != nil {
+		follower := leader.Status.FollowerByID(link.From)
+		if follower != nil && follower.CatchUp != nil {
 			catchUp := *follower.CatchUp
 			catchUp.ETASecs = max(0, link.CatchUpEnd.Sub(s.At).Seconds())
 			catchUp.Stalled = false
@@ -274,10 +276,11 @@ type Chains = adminapi.Chains
 func (s *Snapshot) CompareChains() {
 	var chains []adminapi.Chain
 	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.Fresh == Fresh && n.Status.Chain.Hash != "" {
+		n := &s.Nodes[i]
+		if n.Fresh == Fresh && n.Status.Chain.Hash != "" {
 			chains = append(chains, n.Status.Chain)
 		}
-		s.Nodes[i].Status.Chain.Recent = nil
+		n.Status.Chain.Recent = nil
 	}
 	s.Chains = adminapi.CompareChains(chains)
 }

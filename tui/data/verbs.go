@@ -120,6 +120,7 @@ func (v Verb) applicableToState(s *Snapshot, target string) (bool, string) {
 			return false, target + " is paused; resume it first"
 		}
 	}
+	// NeedsRunning and all remaining requirements exclude a process that has exited.
 	return state != ProcessExited, target + " is down"
 }
 

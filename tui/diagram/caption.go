@@ -22,7 +22,7 @@ import (
 // come first, and statements that do not fit are omitted.
 func Caption(f page.Frame, h int) []string {
 	s := f.Snap
-	c := &caption{Frame: f, t: f.Theme, s: s, h: h}
+	c := &caption{Frame: f, theme: f.Theme, snap: s, maxLines: h}
 	anyResponded := slices.ContainsFunc(s.Nodes, func(n data.Node) bool { return !n.SeenAt.IsZero() })
 	switch {
 	case s.Tree.Foreign:
@@ -42,8 +42,8 @@ func Caption(f page.Frame, h int) []string {
 // addClusterState adds the statements about a cluster whose state is known, most important first.
 func (c *caption) addClusterState() {
 	c.addObstacle()
-	for i := range c.s.Nodes {
-		c.addCatchUp(&c.s.Nodes[i])
+	for i := range c.snap.Nodes {
+		c.addCatchUp(&c.snap.Nodes[i])
 	}
 	c.addTakeover()
 	c.addDivergence()
@@ -53,16 +53,16 @@ func (c *caption) addClusterState() {
 
 // addPausedConsumer explains that the demo pauses a consumer, unless the caption already has two rows.
 func (c *caption) addPausedConsumer() {
-	paused := c.s.Ledger.PausedQueue
+	paused := c.snap.Ledger.PausedQueue
 	captionIsShort := len(c.lines) < 2
-	if paused != "" && c.s.Leader != "" && captionIsShort {
+	if paused != "" && c.snap.Leader != "" && captionIsShort {
 		c.add(style.Dim, "The demo pauses the consumer of "+component.Clean(paused)+" at times, to show queue depth.")
 	}
 }
 
 // CatchUpRows returns only the rows of the [Caption] that describe nodes which rejoin the cluster.
 func CatchUpRows(f page.Frame, h int) []string {
-	c := &caption{Frame: f, t: f.Theme, s: f.Snap, h: h}
+	c := &caption{Frame: f, theme: f.Theme, snap: f.Snap, maxLines: h}
 	for i := range f.Snap.Nodes {
 		c.addCatchUp(&f.Snap.Nodes[i])
 	}
@@ -72,35 +72,36 @@ func CatchUpRows(f page.Frame, h int) []string {
 // captionDuration is how long the caption describes an event that has ended.
 const captionDuration = 15 * time.Second
 
-// caption collects up to h rows.
+// caption collects up to maxLines lines.
 type caption struct {
 	page.Frame
-	t     style.Theme
-	s     *data.Snapshot
-	h     int
-	lines []string
+	theme    style.Theme
+	snap     *data.Snapshot
+	maxLines int
+	lines    []string
 }
 
-// add appends a wrapped text if it fits. The first text is truncated instead.
+// add wraps a text and appends it to the caption, which has at most c.maxLines lines. A text that does not fit is
+// truncated if the caption is empty, and omitted otherwise.
 func (c *caption) add(role style.Role, text string) {
 	if text == "" {
 		return
 	}
-	lines := component.Paragraph(c.t, role, " ", text, c.W-2)
+	lines := component.Paragraph(c.theme, role, " ", text, c.W-2)
 	isFirst := len(c.lines) == 0
-	if isFirst && c.h > 0 && len(lines) > c.h {
-		lines = lines[:c.h]
-		last := c.h - 1
-		lines[last] = component.Cut(lines[last], c.W-2, "") + c.t.Glyphs.Ellipsis
+	if isFirst && c.maxLines > 0 && len(lines) > c.maxLines {
+		lines = lines[:c.maxLines]
+		last := c.maxLines - 1
+		lines[last] = component.Cut(lines[last], c.W-2, "") + c.theme.Glyphs.Ellipsis
 	}
-	if len(c.lines)+len(lines) <= c.h {
+	if len(c.lines)+len(lines) <= c.maxLines {
 		c.lines = append(c.lines, lines...)
 	}
 }
 
 // addObstacle explains why sends are not confirmed.
 func (c *caption) addObstacle() {
-	s := c.s
+	s := c.snap
 	leader := s.LeaderNode()
 	run := s.ActiveFailover()
 	switch {
@@ -156,7 +157,7 @@ func (c *caption) addCatchUp(n *data.Node) {
 
 // recentEvent returns the newest recent event of a kind about a follower's current process, or nil.
 func (c *caption) recentEvent(n *data.Node, kind string) *adminapi.Event {
-	return newestEvent(c.s, captionDuration, func(e *adminapi.Event) bool {
+	return newestEvent(c.snap, captionDuration, func(e *adminapi.Event) bool {
 		if e.Kind != kind || e.At.Before(n.Status.StartedAt) {
 			return false
 		}
@@ -178,11 +179,11 @@ func (c *caption) addTruncation(n *data.Node) {
 
 // addRejoin describes a follower that has recently caught up with the current leader.
 func (c *caption) addRejoin(n *data.Node) {
-	if n.State != data.StateInSync || c.s.Leader == "" {
+	if n.State != data.StateInSync || c.snap.Leader == "" {
 		return
 	}
 	e := c.recentEvent(n, adminapi.KindCatchUp)
-	if e == nil || e.Epoch != c.s.Epoch {
+	if e == nil || e.Epoch != c.snap.Epoch {
 		return
 	}
 	if c.recentEvent(n, adminapi.KindSnapshotFinished) != nil {
@@ -190,7 +191,7 @@ func (c *caption) addRejoin(n *data.Node) {
 	}
 
 	// A few missed records are worth a statement only after a restart.
-	r := c.s.LastFailover()
+	r := c.snap.LastFailover()
 	restarted := r != nil && n.Status.StartedAt.After(r.Fault)
 	from, to := data.EventRange(e)
 	if restarted || to-from > page.LagFloor {
@@ -201,7 +202,7 @@ func (c *caption) addRejoin(n *data.Node) {
 
 // addProgress appends the progress bar of a catch-up.
 func (c *caption) addProgress(n *data.Node, catchUp *adminapi.CatchUp) {
-	if len(c.lines) >= c.h {
+	if len(c.lines) >= c.maxLines {
 		return
 	}
 	const figuresWidth, maxBarWidth = 13, 30
@@ -211,16 +212,16 @@ func (c *caption) addProgress(n *data.Node, catchUp *adminapi.CatchUp) {
 	figures := fmt.Sprintf(" %2.0f%% %s", math.Floor(share*100), page.TimeLeft(n))
 	figures = component.Fill(figures, figuresWidth)
 
-	long := n.ID + " copies the records that it missed from " + c.s.Leader
+	long := n.ID + " copies the records that it missed from " + c.snap.Leader
 	text := " " + component.Fit(c.W-reservedWidth, long, n.ID+" catches up") + " "
 	barWidth := min(maxBarWidth, c.W-component.Width(text+figures))
-	bar := component.Bar(c.t, style.Accent, share, max(0, barWidth))
+	bar := component.Bar(c.theme, style.Accent, share, max(0, barWidth))
 	c.lines = append(c.lines, text+bar+strings.TrimRight(figures, " "))
 }
 
 // addLimit states the limit that the demo has put on the link of a node.
 func (c *caption) addLimit(n *data.Node) {
-	for _, link := range c.s.Links {
+	for _, link := range c.snap.Links {
 		if link.CatchUp && link.From == n.ID {
 			text := "The demo limits the link of " + n.ID + " to " + component.Bytes(link.Rate) + "/s."
 			if menuKey := c.Hints.ActionMenu; menuKey != "" {
@@ -233,19 +234,19 @@ func (c *caption) addLimit(n *data.Node) {
 
 // addTakeover explains the result of the last failover while it is recent, or its old leader is missing.
 func (c *caption) addTakeover() {
-	r := c.s.LastFailover()
+	r := c.snap.LastFailover()
 	if r == nil || !r.Served() {
 		return
 	}
-	if r.LeaderAfter != c.s.Leader || r.Epoch != c.s.Epoch {
+	if r.LeaderAfter != c.snap.Leader || r.Epoch != c.snap.Epoch {
 		return
 	}
 	endedAt := r.Fault.Add(r.Outage())
-	recent := c.s.At.Sub(endedAt) <= captionDuration
-	old := c.s.NodeByID(r.LeaderBefore)
+	recent := c.snap.At.Sub(endedAt) <= captionDuration
+	old := c.snap.NodeByID(r.LeaderBefore)
 	oldIsMissing := old != nil && old.State != data.StateInSync && old.ID != r.LeaderAfter
 	if recent || oldIsMissing {
-		_, rule := data.Ballots(c.s.Events, r.Epoch)
+		_, rule := data.Ballots(c.snap.Events, r.Epoch)
 		c.add(style.Text, describeTakeover(r, rule))
 	}
 }
@@ -271,22 +272,24 @@ func describeTakeover(r *failover.Run, rule rules.Rule) string {
 
 // addDivergence explains each divergent tail that a node has not cut off yet.
 func (c *caption) addDivergence() {
-	all := logsOf(c.s)
-	for i := range c.s.Nodes {
+	all := logsOf(c.snap)
+	for i := range c.snap.Nodes {
 		if all.diverges(i) {
-			c.add(style.Warn, "The records x of "+c.s.Nodes[i].ID+" were never committed. It cuts them off when it rejoins.")
+			id := c.snap.Nodes[i].ID
+			c.add(style.Warn, "The records x of "+id+" were never committed. It cuts them off when it rejoins.")
 		}
 	}
 }
 
 // addNormalOperation states when the leader confirms a send, unless there is another statement.
 func (c *caption) addNormalOperation() {
-	leader := c.s.LeaderNode()
-	q := c.s.Quorum
+	leader := c.snap.LeaderNode()
+	q := c.snap.Quorum
 	if len(c.lines) > 0 || leader == nil {
 		return
 	}
-	if r := c.s.LastFailover(); r != nil && r.Served() && r.Epoch > c.s.Epoch {
+	run := c.snap.LastFailover()
+	if run != nil && run.Served() && run.Epoch > c.snap.Epoch {
 		return // the statuses are older than the failover, and the leader has been replaced
 	}
 	switch {

@@ -25,11 +25,11 @@ func (d *drawing) logColumn() []string {
 		for row := range d.pitch {
 			switch {
 			case row == d.noteRow() && note != "":
-				out = append(out, component.Cut(note, d.log-1, d.t.Glyphs.Ellipsis))
+				out = append(out, component.Cut(note, d.log-1, d.theme.Glyphs.Ellipsis))
 			case !d.hasLogs():
 				out = append(out, "")
 			case row == d.mainRow() && !d.logs.nodes[i].known:
-				out = append(out, d.t.Paint(style.Dim, component.Cut("position unknown", d.log, "")))
+				out = append(out, d.theme.Paint(style.Dim, component.Cut("position unknown", d.log, "")))
 			case row < height && d.logs.nodes[i].known:
 				out = append(out, d.logRow(i, row))
 			default:
@@ -51,23 +51,26 @@ func (d *drawing) logRow(i, row int) string {
 	history := ""
 	if row == d.mainRow() {
 		for _, s := range d.historySegments() {
-			history += d.t.Paint(d.epochColor(s.epoch), strings.Repeat(d.g.history, s.width))
+			history += d.theme.Paint(d.epochColor(s.epoch), strings.Repeat(d.glyphs.history, s.width))
 		}
 	}
-	return d.joinCells(history, func(cell int) string {
-		kind, epoch := d.logs.cellAt(i, d.scale.starts[cell], d.scale.end(cell))
-		role := d.epochColor(epoch)
-		switch kind {
-		case cellEmpty:
-			return ""
-		case cellDivergent:
-			role = style.Bad
-		}
-		if d.cards {
-			return d.t.Paint(role, d.g.large[kind][row])
-		}
-		return d.t.Paint(role, d.g.small[kind])
-	})
+	return d.joinCells(history, func(cell int) string { return d.logCell(i, row, cell) })
+}
+
+// logCell draws one row of a cell in the log of node i. It returns "" for an empty cell.
+func (d *drawing) logCell(i, row, cell int) string {
+	kind, epoch := d.logs.cellAt(i, d.scale.starts[cell], d.scale.end(cell))
+	if kind == cellEmpty {
+		return ""
+	}
+	role := d.epochColor(epoch)
+	if kind == cellDivergent {
+		role = style.Bad
+	}
+	if d.cards {
+		return d.theme.Paint(role, d.glyphs.large[kind][row])
+	}
+	return d.theme.Paint(role, d.glyphs.small[kind])
 }
 
 // joinCells returns one row of the log column: the history, the cells and the commit line. The function
@@ -75,7 +78,8 @@ func (d *drawing) logRow(i, row int) string {
 func (d *drawing) joinCells(history string, draw func(cell int) string) string {
 	var b strings.Builder
 	b.WriteString(component.Pad(history, d.history-d.gap))
-	line := d.t.Paint(style.Dim, d.g.brokenUpright)
+	line := d.theme.Paint(style.Dim, d.glyphs.brokenUpright)
+	// A gap precedes each cell. One more gap follows the last cell, because the commit line may be there.
 	for cell := range d.cells + 1 {
 		if cell == d.scale.commit {
 			b.WriteString(component.Center(line, d.gap+d.lineWidth()))
@@ -117,7 +121,8 @@ type segment struct {
 	width int
 }
 
-// historySegments divides the history equally among its newest epochs. The history has no scale.
+// historySegments divides the width of the history equally among its newest epochs. The history is the part of
+// the log before the first cell, and is not drawn to scale.
 func (d *drawing) historySegments() []segment {
 	const minWidth = 4
 	historyEnd := d.scale.starts[0]
@@ -164,8 +169,9 @@ func (d *drawing) epochSegments() []segment {
 	previous := epochAt(d.logs.epochs, lastHistoryByte)
 	for cell, position := range d.scale.starts {
 		extendTo(previous, d.cellLeft(cell)) // the gap before a cell belongs to the previous epoch
-		previous = epochAt(d.logs.epochs, position)
-		extendTo(previous, d.cellLeft(cell)+d.cellWidth)
+		epoch := epochAt(d.logs.epochs, position)
+		extendTo(epoch, d.cellLeft(cell)+d.cellWidth)
+		previous = epoch
 	}
 	return segments
 }
@@ -191,16 +197,14 @@ func (d *drawing) epochRow() (row string) {
 func (d *drawing) epochLabel(epoch uint64, w int) string {
 	number := strconv.FormatUint(epoch, 10)
 	label := ""
-	for _, text := range []string{number, "epoch " + number} {
-		if len(text) <= w && epoch > 0 {
-			label = text
-		}
+	if epoch > 0 {
+		label = component.Fit(w, "epoch "+number, number, "")
 	}
 	rule := ""
 	if label != "" && w > len(label)+1 {
-		rule = " " + strings.Repeat(d.g.line, w-len(label)-1)
+		rule = " " + strings.Repeat(d.glyphs.line, w-len(label)-1)
 	}
-	return d.t.Paint(d.epochColor(epoch), label) + d.t.Paint(style.Dim, rule)
+	return d.theme.Paint(d.epochColor(epoch), label) + d.theme.Paint(style.Dim, rule)
 }
 
 // logTitles names the two parts of the logs.
@@ -209,21 +213,22 @@ func (d *drawing) logTitles() string {
 		return ""
 	}
 	history := component.Fill(component.Fit(d.history-2, "history", ""), d.history)
-	return d.t.Paint(style.Dim, component.Cut(history+"latest writes", d.log, ""))
+	return d.theme.Paint(style.Dim, component.Cut(history+"latest writes", d.log, ""))
 }
 
-// confirmationRow marks the confirmed cells, and names the others.
+// confirmationRow draws a check mark for each confirmed cell, followed by the label "waiting" for the other cells.
+// The check marks are dim unless a responding leader has a quorum.
 func (d *drawing) confirmationRow() string {
 	if !d.hasLogs() {
 		return ""
 	}
-	mark := d.t.Paint(style.Dim, d.t.Glyphs.OK)
+	mark := d.theme.Paint(style.Dim, d.theme.Glyphs.OK)
 	_, role := d.describeCommit()
 	switch {
 	case role == style.Good && d.cards:
-		mark = d.t.Paint(style.GoodBadge, " "+d.t.Glyphs.OK+" ")
+		mark = d.theme.Paint(style.GoodBadge, " "+d.theme.Glyphs.OK+" ")
 	case role == style.Good:
-		mark = d.t.Paint(style.Good, d.t.Glyphs.OK)
+		mark = d.theme.Paint(style.Good, d.theme.Glyphs.OK)
 	}
 	marks := d.joinCells("", func(cell int) string {
 		if cell < d.scale.commit {
@@ -233,7 +238,8 @@ func (d *drawing) confirmationRow() string {
 	})
 	waitingLeft := min(d.cellLeft(d.scale.commit), d.log)
 	label := component.Fit(d.log-waitingLeft-1, "waiting", "wait", "")
-	return component.Fill(component.Cut(marks, waitingLeft, ""), waitingLeft) + d.t.Paint(style.Dim, label)
+	confirmed := component.Fill(component.Cut(marks, waitingLeft, ""), waitingLeft)
+	return confirmed + d.theme.Paint(style.Dim, label)
 }
 
 // ruleRow draws the legend, and says below the check marks what they mean.
@@ -243,22 +249,24 @@ func (d *drawing) ruleRow() string {
 	}
 	text, role := d.describeCommit()
 	right := d.zooKeeperLeft() - 1
-	textLeft := max(0, min(d.logLeft()+d.history, right-len(text)))
+	// The text starts below the first cell, or further left if it would not fit.
+	firstCellLeft := d.logLeft() + d.history
+	textLeft := max(0, min(firstCellLeft, right-len(text)))
 	legend := " " + d.legend(textLeft-3)
-	return component.Pad(legend, textLeft) + d.t.Paint(role, component.Cut(text, right-textLeft, ""))
+	return component.Pad(legend, textLeft) + d.theme.Paint(role, component.Cut(text, right-textLeft, ""))
 }
 
 // describeCommit returns the meaning of the commit position, and its color.
 func (d *drawing) describeCommit() (string, style.Role) {
-	l := d.s.LeaderNode()
+	l := d.snap.LeaderNode()
 	switch {
 	case l == nil || l.Fresh != data.Fresh || l.State == data.StatePromoting:
 		return "known to be confirmed", style.Dim
 	case l.State == data.StateNoQuorum:
 		return "blocked: no quorum", style.Bad
 	}
-	replicas := cmp.Or(d.s.Quorum.Replicas, len(d.s.Nodes))
-	size := cmp.Or(d.s.Quorum.Size, quorum.Size(replicas))
+	replicas := cmp.Or(d.snap.Quorum.Replicas, len(d.snap.Nodes))
+	size := cmp.Or(d.snap.Quorum.Size, quorum.Size(replicas))
 	switch {
 	case l.Status.Sync == quorum.QuorumDisk.String() && replicas == 1:
 		return "confirmed: on disk", style.Good
@@ -270,11 +278,12 @@ func (d *drawing) describeCommit() (string, style.Role) {
 	return "confirmed: " + l.Status.Sync, style.Good
 }
 
-// legend explains the cells in at most w cells.
+// legend explains the symbols of the logs, in a text of width w or less.
 func (d *drawing) legend(w int) string {
 	item := func(kind cellKind, role style.Role, text string) string {
-		return d.t.Paint(role, d.g.small[kind]) + " " + d.t.Paint(style.Dim, text)
+		return d.theme.Paint(role, d.glyphs.small[kind]) + " " + d.theme.Paint(style.Dim, text)
 	}
+	// The third item is "missing", unless a log has a divergent tail.
 	thirdItem := item(cellMissing, style.Dim, "missing")
 	for i, l := range d.logs.nodes {
 		if d.logs.diverges(i) || l.justTruncated() {

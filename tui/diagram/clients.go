@@ -23,13 +23,14 @@ func (d *drawing) clientColumn() []string {
 	place := func(node int, leader *data.Node) {
 		producers, consumers := clientNames(leader)
 		producerLine, consumerLine := d.clientLines(leader, d.clients-clientNameWidth)
-		y := min(node*d.pitch+d.mainRow(), len(out)-2)
+		nodeRow := node*d.pitch + d.mainRow()
+		y := min(nodeRow, len(out)-2) // leave a row for the consumers
 		out[y] = component.PadLeft(producers+" ", clientNameWidth) + producerLine
 		out[y+1] = component.PadLeft(consumers+" ", clientNameWidth) + consumerLine
 	}
 	hasLeader := false
 	for i := range d.shown {
-		n := &d.s.Nodes[i]
+		n := &d.snap.Nodes[i]
 		if n.State.Leads() && n.State != data.StatePromoting {
 			place(i, n)
 			hasLeader = true
@@ -61,31 +62,31 @@ func clientNames(leader *data.Node) (producers, consumers string) {
 // each in w cells. For nil, it draws broken lines.
 func (d *drawing) clientLines(leader *data.Node, w int) (producerLine, consumerLine string) {
 	if leader == nil {
-		role, symbol := style.Bad, d.t.Glyphs.Down
-		if d.s.Health == data.HealthUndetermined {
-			role, symbol = style.Dim, d.t.Glyphs.Unknown
+		role, symbol := style.Bad, d.theme.Glyphs.Down
+		if d.snap.Health == data.HealthUndetermined {
+			role, symbol = style.Dim, d.theme.Glyphs.Unknown
 		}
-		cells := slices.Repeat([]string{d.g.brokenLine}, w)
+		cells := slices.Repeat([]string{d.glyphs.brokenLine}, w)
 		cells[w/2] = symbol
-		broken := d.t.Paint(role, strings.Join(cells, ""))
+		broken := d.theme.Paint(role, strings.Join(cells, ""))
 		return broken, broken
 	}
 	role := style.Good
 	if leader.State != data.StateLeader {
 		role = style.Warn
 	}
-	line := strings.Repeat(d.g.line, w-1)
-	return d.t.Paint(role, line+d.g.right), d.t.Paint(role, d.g.left+line)
+	line := strings.Repeat(d.glyphs.line, w-1)
+	return d.theme.Paint(role, line+d.glyphs.right), d.theme.Paint(role, d.glyphs.left+line)
 }
 
 // clientRow draws the producers, the leader and the consumers in one row.
 func (d *drawing) clientRow() string {
-	leader := d.s.LeaderNode()
+	leader := d.snap.LeaderNode()
 	name := "no leader"
 	switch {
 	case leader != nil && leader.State != data.StatePromoting:
-		name = d.t.Paint(style.Strong, d.shortID(leader.ID))
-	case d.s.Health == data.HealthUndetermined:
+		name = d.theme.Paint(style.Strong, d.shortID(leader.ID))
+	case d.snap.Health == data.HealthUndetermined:
 		leader = nil
 		name = "leader unknown"
 	default:

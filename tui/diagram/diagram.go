@@ -67,10 +67,10 @@ func FocusAt(f page.Frame, h, x, y int) Focus {
 type drawing struct {
 	page.Frame
 	geometry
-	t     style.Theme
-	s     *data.Snapshot
-	g     glyphs
-	focus Focus
+	theme  style.Theme
+	snap   *data.Snapshot
+	glyphs glyphs
+	focus  Focus
 
 	logs     logs
 	scale    scale
@@ -82,9 +82,9 @@ func newDrawing(f page.Frame, h int) *drawing {
 	d := &drawing{
 		Frame:    f,
 		geometry: newGeometry(f, h),
-		t:        f.Theme,
-		s:        f.Snap,
-		g:        glyphsOf(f.Theme),
+		theme:    f.Theme,
+		snap:     f.Snap,
+		glyphs:   glyphsOf(f.Theme),
 		logs:     logsOf(f.Snap),
 		election: latestElection(f.Snap),
 	}
@@ -94,7 +94,7 @@ func newDrawing(f page.Frame, h int) *drawing {
 }
 
 func (d *drawing) shortID(id string) string {
-	return component.CutMiddle(id, maxIDWidth, d.t.Glyphs.Ellipsis)
+	return component.CutMiddle(id, maxIDWidth, d.theme.Glyphs.Ellipsis)
 }
 
 // topRows draws the rows above the nodes: the titles of the logs, and their epochs. If there is no column
@@ -102,15 +102,16 @@ func (d *drawing) shortID(id string) string {
 func (d *drawing) topRows() []string {
 	w := d.zooKeeperLeft() - 1
 	first := component.Fill("", d.logLeft()) + d.logTitles()
-	hidden := len(d.s.Nodes) - d.shown
+	hidden := len(d.snap.Nodes) - d.shown
 	switch {
 	case hidden > 0:
-		first = component.Spread(" "+d.clientRow(), d.t.Paint(style.Dim, "+"+textfmt.Count(hidden, "node")), w)
+		first = component.Spread(" "+d.clientRow(), d.theme.Paint(style.Dim, "+"+textfmt.Count(hidden, "node")), w)
 	case d.clients == 0:
-		first = component.Cut(" "+d.clientRow(), w, d.t.Glyphs.Ellipsis)
+		first = component.Cut(" "+d.clientRow(), w, d.theme.Glyphs.Ellipsis)
 	}
 	second := component.Fill("", d.logLeft()) + d.epochRow()
-	return []string{first, second}[:d.margin]
+	rows := []string{first, second}
+	return rows[:d.margin] // a margin of one row omits the epochs
 }
 
 // bottomRows draws the rows below the nodes: the confirmed writes, the rule for a confirmation, and the

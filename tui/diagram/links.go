@@ -13,11 +13,12 @@ import (
 // hub returns the index of the node at which the replication links start: the leader, else the
 // elected node, else the previous leader. It returns -1 if there is none.
 func (d *drawing) hub() int {
-	id := cmp.Or(d.s.Leader, d.s.Tree.Leader)
-	if r := d.s.LastFailover(); id == "" && r != nil {
-		id = r.LeaderBefore
+	id := cmp.Or(d.snap.Leader, d.snap.Tree.Leader)
+	run := d.snap.LastFailover()
+	if id == "" && run != nil {
+		id = run.LeaderBefore
 	}
-	return slices.IndexFunc(d.s.Nodes[:d.shown], func(n data.Node) bool { return n.ID == id })
+	return slices.IndexFunc(d.snap.Nodes[:d.shown], func(n data.Node) bool { return n.ID == id })
 }
 
 // linkState is the state of the replication link between the hub and another node.
@@ -44,7 +45,7 @@ func (d *drawing) linkTo(hub, n *data.Node) linkState {
 	proxy := d.proxyBetween(hub.ID, n.ID)
 	isStopped := func(n *data.Node) bool { return n.Process.Stopped() || n.State == data.StateDown }
 	switch {
-	case d.s.Health == data.HealthUndetermined && !connected && n.State != data.StateDown:
+	case d.snap.Health == data.HealthUndetermined && !connected && n.State != data.StateDown:
 		return linkUnknown
 	case !connected || proxy.Cut:
 		return linkBroken
@@ -75,7 +76,7 @@ func isConnected(hub, n *data.Node) bool {
 
 // proxyBetween returns the demo's replication proxy from a follower to its leader, or the zero Link.
 func (d *drawing) proxyBetween(leader, follower string) data.Link {
-	for _, l := range d.s.Links {
+	for _, l := range d.snap.Links {
 		if l.Kind == data.LinkReplication && l.From == follower && l.To == leader {
 			return l
 		}
@@ -93,7 +94,7 @@ func (d *drawing) linkColumn() []string {
 	states := make([]linkState, d.shown)
 	for i := range states {
 		if i != hub {
-			states[i] = d.linkTo(&d.s.Nodes[hub], &d.s.Nodes[i])
+			states[i] = d.linkTo(&d.snap.Nodes[hub], &d.snap.Nodes[i])
 		}
 	}
 
@@ -116,11 +117,11 @@ func (d *drawing) linkRow(states []linkState, hub, y int) string {
 	armWidth := (d.links + 1) / 2
 	arm := component.Fill("", armWidth)
 	if offset == 0 && node == hub {
-		arm = d.t.Paint(linkRoles[bestState], strings.Repeat(d.lineGlyph(bestState), armWidth))
+		arm = d.theme.Paint(linkRoles[bestState], strings.Repeat(d.lineGlyph(bestState), armWidth))
 	} else if offset == 0 {
 		arm = d.followerArm(states[node], armWidth)
 	}
-	return arm + d.t.Paint(linkRoles[bestState], d.uprightGlyph(node, offset, bestState))
+	return arm + d.theme.Paint(linkRoles[bestState], d.uprightGlyph(node, offset, bestState))
 }
 
 // linksThroughRow returns the states of the links that pass through row y of the vertical line.
@@ -141,23 +142,23 @@ func (d *drawing) linksThroughRow(states []linkState, hub, y int) []linkState {
 func (d *drawing) uprightGlyph(i, offset int, state linkState) string {
 	switch {
 	case offset > 0 && state <= linkUnknown: // the link is broken or unknown
-		return d.g.brokenUpright
+		return d.glyphs.brokenUpright
 	case offset > 0:
-		return d.g.upright
+		return d.glyphs.upright
 	case i == 0:
-		return d.g.top
+		return d.glyphs.top
 	case i == d.shown-1:
-		return d.g.bottom
+		return d.glyphs.bottom
 	}
-	return d.g.tee
+	return d.glyphs.tee
 }
 
 func (d *drawing) lineGlyph(state linkState) string {
 	return [...]string{
-		linkBroken:  d.g.brokenLine,
-		linkUnknown: d.g.brokenLine,
-		linkSlow:    d.g.slowLine,
-		linkUp:      d.g.line,
+		linkBroken:  d.glyphs.brokenLine,
+		linkUnknown: d.glyphs.brokenLine,
+		linkSlow:    d.glyphs.slowLine,
+		linkUp:      d.glyphs.line,
 	}[state]
 }
 
@@ -166,11 +167,11 @@ func (d *drawing) followerArm(state linkState, w int) string {
 	cells := slices.Repeat([]string{d.lineGlyph(state)}, w)
 	switch state {
 	case linkBroken:
-		cells[(w-1)/2] = d.t.Glyphs.Down
+		cells[(w-1)/2] = d.theme.Glyphs.Down
 	case linkUnknown:
-		cells[(w-1)/2] = d.t.Glyphs.Unknown
+		cells[(w-1)/2] = d.theme.Glyphs.Unknown
 	default:
-		cells[0] = d.g.left
+		cells[0] = d.glyphs.left
 	}
-	return d.t.Paint(linkRoles[state], strings.Join(cells, ""))
+	return d.theme.Paint(linkRoles[state], strings.Join(cells, ""))
 }

@@ -227,9 +227,13 @@ func (all *logs) divergence(i int) uint64 {
 
 // newestEvent returns the newest matching event that is at most maxAge old, or nil.
 func newestEvent(s *data.Snapshot, maxAge time.Duration, match func(*adminapi.Event) bool) *adminapi.Event {
-	for i := len(s.Events) - 1; i >= 0 && s.At.Sub(s.Events[i].At) <= maxAge; i-- {
-		if match(&s.Events[i]) {
-			return &s.Events[i]
+	for i := len(s.Events) - 1; i >= 0; i-- {
+		e := &s.Events[i]
+		if s.At.Sub(e.At) > maxAge {
+			break // the events are in time order
+		}
+		if match(e) {
+			return e
 		}
 	}
 	return nil

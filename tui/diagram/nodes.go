@@ -19,13 +19,13 @@ import (
 func (d *drawing) nodeColumn() []string {
 	out := make([]string, d.shown*d.pitch)
 	for i := range d.shown {
-		n := &d.s.Nodes[i]
+		n := &d.snap.Nodes[i]
 		rows := d.nodeRows(n)
 		if d.cards {
 			rows = d.nodeCard(n)
 		}
 		for row, text := range rows {
-			out[i*d.pitch+row] = component.Cut(text, d.nodes, d.t.Glyphs.Ellipsis)
+			out[i*d.pitch+row] = component.Cut(text, d.nodes, d.theme.Glyphs.Ellipsis)
 		}
 	}
 	return out
@@ -63,24 +63,26 @@ func (d *drawing) nodeCard(n *data.Node) []string {
 		Title: strings.TrimPrefix(d.name(n), " ") + " " + d.role(n),
 		Pad:   true,
 	}
-	_, box.Alarm = page.StateStyle(d.t, n.State)
+	_, box.Alarm = page.StateStyle(d.theme, n.State)
 	state := d.state(n)
 	figure := d.figure(n)
-	text := component.FitSpread(box.Inner(d.nodes), [2]string{state, figure}, [2]string{cmp.Or(state, figure), ""})
+	var text string
 	if state == "" {
-		text = cmp.Or(figure, d.t.Paint(style.Dim, stateTexts[n.State]))
+		text = cmp.Or(figure, d.theme.Paint(style.Dim, stateTexts[n.State]))
+	} else {
+		text = component.FitSpread(box.Inner(d.nodes), [2]string{state, figure}, [2]string{state, ""})
 	}
-	return box.Render(d.t, []string{text}, d.nodes, cardHeight)
+	return box.Render(d.theme, []string{text}, d.nodes, cardHeight)
 }
 
 // name returns the cursor, the state symbol and the ID of a node.
 func (d *drawing) name(n *data.Node) string {
 	cursor := " "
 	if d.focus.Node == n.ID {
-		cursor = d.t.Paint(style.Focus, d.t.Glyphs.Cursor)
+		cursor = d.theme.Paint(style.Focus, d.theme.Glyphs.Cursor)
 	}
-	glyph, role := page.StateStyle(d.t, n.State)
-	return cursor + d.t.Paint(role, glyph) + " " + d.t.Paint(style.Strong, d.shortID(n.ID))
+	glyph, role := page.StateStyle(d.theme, n.State)
+	return cursor + d.theme.Paint(role, glyph) + " " + d.theme.Paint(style.Strong, d.shortID(n.ID))
 }
 
 // role returns the role of a node, such as "LEADER", or its state if it has no role.
@@ -88,28 +90,30 @@ func (d *drawing) role(n *data.Node) string {
 	label := n.State.Label()
 	switch {
 	case n.State == data.StateLeader:
-		return d.t.Paint(style.GoodBadge, " "+label+" ")
+		return d.theme.Paint(style.GoodBadge, " "+label+" ")
 	case n.State == data.StateDown:
-		return d.t.Paint(style.BadBadge, " "+label+" ")
+		return d.theme.Paint(style.BadBadge, " "+label+" ")
 	case n.State.Follows():
 		label = strings.ToLower(label)
 	}
-	_, role := page.StateStyle(d.t, n.State)
-	return d.t.Paint(role, label)
+	_, role := page.StateStyle(d.theme, n.State)
+	return d.theme.Paint(role, label)
 }
 
 // state returns the qualifier of a node's role, such as "in sync", or "".
 func (d *drawing) state(n *data.Node) string {
-	_, role := page.StateStyle(d.t, n.State)
+	_, role := page.StateStyle(d.theme, n.State)
+	aliveWithoutStatus := n.Fresh != data.Fresh && n.State.Alive()
 	switch {
 	case n.Fresh == data.Stale && n.State.Alive():
-		return d.t.Paint(style.Warn, "silent "+textfmt.Seconds(d.s.At.Sub(n.SeenAt).Seconds()))
-	case n.NoSession, n.Fresh != data.Fresh && n.State.Alive():
+		silence := d.snap.At.Sub(n.SeenAt)
+		return d.theme.Paint(style.Warn, "silent "+textfmt.Seconds(silence.Seconds()))
+	case n.NoSession || aliveWithoutStatus:
 		role = style.Warn
 	case role == style.Text:
 		role = style.Dim
 	}
-	return d.t.Paint(role, n.Detail())
+	return d.theme.Paint(role, n.Detail())
 }
 
 // figure returns the lag of a follower, or the confirmation time of the leader. If the console has only an
@@ -125,9 +129,9 @@ func (d *drawing) figure(n *data.Node) string {
 	case math.IsNaN(n.LagBytes):
 		return ""
 	case isHealthyFollower(n): // the exact figure changes with every write
-		return d.t.Paint(style.Dim, "lag <1s")
+		return d.theme.Paint(style.Dim, "lag <1s")
 	}
-	return d.t.Paint(page.LagRole(n), "lag "+component.Bytes(n.LagBytes))
+	return d.theme.Paint(page.LagRole(n), "lag "+component.Bytes(n.LagBytes))
 }
 
 // isHealthyFollower reports whether a node is a follower about which there is nothing to report.
@@ -140,20 +144,21 @@ func isHealthyFollower(n *data.Node) bool {
 func (d *drawing) confirmTime(n *data.Node) string {
 	sends := n.Status.Sends
 	wait := time.Duration(sends.LongestWaitMS) * time.Millisecond
+	acceptsSends := n.State == data.StateLeader || n.State == data.StateStalled
 	switch {
-	case n.State != data.StateLeader && n.State != data.StateStalled, n.Fresh != data.Fresh:
+	case !acceptsSends || n.Fresh != data.Fresh:
 		return ""
 	case wait >= time.Second:
-		return d.t.Paint(style.Warn, "waiting "+textfmt.CoarseDuration(wait))
+		return d.theme.Paint(style.Warn, "waiting "+textfmt.CoarseDuration(wait))
 	case sends.ConfirmMS == 0: // no send has been confirmed yet
 		return ""
 	}
-	return d.t.Paint(style.Dim, fmt.Sprintf("confirm %.0f ms", math.Ceil(sends.ConfirmMS)))
+	return d.theme.Paint(style.Dim, fmt.Sprintf("confirm %.0f ms", math.Ceil(sends.ConfirmMS)))
 }
 
 // note returns one sentence about node i, or "" if its role and state say everything.
 func (d *drawing) note(i int) string {
-	n := &d.s.Nodes[i]
+	n := &d.snap.Nodes[i]
 	p := n.Process
 	text := ""
 	switch {
@@ -174,7 +179,7 @@ func (d *drawing) note(i int) string {
 	case n.Status.Role == adminapi.RoleLearner:
 		text = "copies the log; not yet part of the quorum"
 	}
-	return d.t.Paint(style.Dim, text)
+	return d.theme.Paint(style.Dim, text)
 }
 
 // stateTexts explains the states that have no figure, in at most 23 cells.

@@ -55,7 +55,7 @@ func newScale(all logs, cells int) scale {
 		marks[i].cell = int(math.Round(min(float64(cells), cell)))
 	}
 	commitMark := slices.IndexFunc(marks, func(m mark) bool { return m.position == all.commit })
-	spread(marks, commitMark, cells)
+	separateMarks(marks, commitMark, cells)
 
 	return scale{commit: marks[commitMark].cell, starts: cellStarts(marks, cells)}
 }
@@ -95,10 +95,15 @@ func marksOf(all logs, from uint64, cells, waiting int) []mark {
 	var marks []mark
 	beyondCommit := 0
 	for i, position := range candidates {
+		if len(marks) > cells { // n cells have n+1 boundaries
+			break
+		}
+		if position < from || slices.Contains(marks, mark{position: position}) {
+			continue
+		}
 		isOptional := i >= len(required)
 		isBeyond := position > all.commit
-		noRoom := len(marks) > cells || (isOptional && isBeyond && beyondCommit >= waiting)
-		if noRoom || position < from || slices.Contains(marks, mark{position: position}) {
+		if isOptional && isBeyond && beyondCommit >= waiting {
 			continue
 		}
 		marks = append(marks, mark{position: position})
@@ -140,9 +145,9 @@ func optionalBoundaries(all logs) []uint64 {
 
 func middle(from, to uint64) uint64 { return from + (to-from)/2 }
 
-// spread gives each mark its own cell, within the range from 0 to cells. It moves marks[fixed] only if
+// separateMarks gives each mark its own cell, within the range from 0 to cells. It moves marks[fixed] only if
 // the other marks do not fit otherwise. The first mark ends at cell 0.
-func spread(marks []mark, fixed, cells int) {
+func separateMarks(marks []mark, fixed, cells int) {
 	last := len(marks) - 1
 	// Mark i needs i cells for the marks before it, and must leave one cell for each mark after it.
 	highest := func(i int) int { return cells - (last - i) }

@@ -47,10 +47,11 @@ func latestElection(s *data.Snapshot) election {
 
 // ballotOf returns the ballot of a node, or nil if the node has not voted.
 func (e election) ballotOf(node string) *runreport.Ballot {
-	if i := slices.IndexFunc(e.ballots, func(b runreport.Ballot) bool { return b.Node == node }); i >= 0 {
-		return &e.ballots[i]
+	i := slices.IndexFunc(e.ballots, func(b runreport.Ballot) bool { return b.Node == node })
+	if i < 0 {
+		return nil
 	}
-	return nil
+	return &e.ballots[i]
 }
 
 // logEnd returns the end of the log that a ballot reports.
@@ -93,11 +94,13 @@ func (e election) compare(b runreport.Ballot, w int) string {
 	}
 	own := logEnd(b)
 	ahead := own.compare(other) > 0
+	wouldChangeWinner := ahead && decided
+	wouldChangeRule := own == other && e.rule == rules.RuleLongestLog
 	switch {
 	case ahead && e.rule == rules.RuleSitOut:
 		return "sat out"
-	case ahead && decided, own == other && e.rule == rules.RuleLongestLog:
-		return "voted too late" // this ballot would have changed the winner or the rule
+	case wouldChangeWinner || wouldChangeRule:
+		return "voted too late"
 	case own == other:
 		return "had equal log"
 	case ahead:
@@ -135,7 +138,7 @@ func (d *drawing) zooKeeperBox(h int) []string {
 
 	oneRowPerNode := d.pitch == 1
 	for i := range d.shown {
-		vote, detail := d.describeMember(&d.s.Nodes[i])
+		vote, detail := d.describeMember(&d.snap.Nodes[i])
 		nodeTop := rowsAboveNodes + i*d.pitch
 		y := nodeTop + d.mainRow()
 		if oneRowPerNode {
@@ -145,23 +148,23 @@ func (d *drawing) zooKeeperBox(h int) []string {
 			lines[y+1] = " " + detail
 		}
 	}
-	return box.Render(d.t, lines, d.zooKeeper, h)
+	return box.Render(d.theme, lines, d.zooKeeper, h)
 }
 
 // zooKeeperBorder returns a box whose border shows whether ZooKeeper is unobserved, down, or sealing an epoch.
 func (d *drawing) zooKeeperBorder() component.Box {
-	tree := &d.s.Tree
+	tree := &d.snap.Tree
 	box := component.Box{
-		Title: d.t.Paint(style.Strong, "zookeeper"),
+		Title: d.theme.Paint(style.Strong, "zookeeper"),
 		Focus: d.focus.ZooKeeper,
 	}
 	neverRead := tree.At.IsZero() && tree.Error == ""
 	switch {
-	case neverRead, d.s.ZooKeeperUnobserved():
-		box.Title += " " + d.t.Paint(style.Warn, d.t.Glyphs.Unknown)
-	case !d.s.ZooKeeperUp():
-		box.Title += " " + d.t.Paint(style.Bad, d.t.Glyphs.Down)
-		box.Footer = d.t.Paint(style.Bad, "down")
+	case neverRead, d.snap.ZooKeeperUnobserved():
+		box.Title += " " + d.theme.Paint(style.Warn, d.theme.Glyphs.Unknown)
+	case !d.snap.ZooKeeperUp():
+		box.Title += " " + d.theme.Paint(style.Bad, d.theme.Glyphs.Down)
+		box.Footer = d.theme.Paint(style.Bad, "down")
 		box.Alarm = style.Bad
 	case tree.Phase == string(rules.PhaseSealing):
 		box.Alarm = style.Accent
@@ -172,8 +175,8 @@ func (d *drawing) zooKeeperBorder() component.Box {
 
 // describeElection returns the heading of the votes, or "" if ZooKeeper shows no election.
 func (d *drawing) describeElection() string {
-	tree := &d.s.Tree
-	if tree.Epoch == 0 || !d.s.ZooKeeperUp() {
+	tree := &d.snap.Tree
+	if tree.Epoch == 0 || !d.snap.ZooKeeperUp() {
 		return ""
 	}
 	role := style.Dim
@@ -181,26 +184,26 @@ func (d *drawing) describeElection() string {
 		role = style.Accent
 	}
 	long := fmt.Sprintf("election, epoch %d", tree.Epoch)
-	return d.t.Paint(role, component.Fit(d.zooKeeper-4, long, fmt.Sprintf("vote, epoch %d", tree.Epoch), "election"))
+	return d.theme.Paint(role, component.Fit(d.zooKeeper-4, long, fmt.Sprintf("vote, epoch %d", tree.Epoch), "election"))
 }
 
 // describeMember returns two rows about a node's session and its vote in the newest election.
 func (d *drawing) describeMember(n *data.Node) (vote, detail string) {
-	session := sessionOf(d.s, n)
+	session := sessionOf(d.snap, n)
 	switch {
-	case !d.s.ZooKeeperUp():
-		return d.t.Paint(style.Dim, "unknown"), ""
+	case !d.snap.ZooKeeperUp():
+		return d.theme.Paint(style.Dim, "unknown"), ""
 	case session == sessionLost && n.Member != nil:
-		return d.t.Paint(style.Warn, "disconnected"), d.t.Paint(style.Warn, "not yet expired")
+		return d.theme.Paint(style.Warn, "disconnected"), d.theme.Paint(style.Warn, "not yet expired")
 	case session != sessionActive:
-		return d.t.Paint(style.Warn, "no session"), ""
+		return d.theme.Paint(style.Warn, "no session"), ""
 	}
 	return d.describeVote(n)
 }
 
 // describeVote returns two rows about the part that a node with an active session has in the newest election.
 func (d *drawing) describeVote(n *data.Node) (vote, detail string) {
-	tree := &d.s.Tree
+	tree := &d.snap.Tree
 	m := n.Member
 	ballot := d.election.ballotOf(n.ID)
 	if ballot != nil {
@@ -214,17 +217,17 @@ func (d *drawing) describeVote(n *data.Node) (vote, detail string) {
 	oneRowPerNode := d.pitch == 1
 	switch {
 	case elected && oneRowPerNode:
-		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" "+cmp.Or(detail, "elected")), ""
+		return d.theme.Paint(style.Good, d.theme.Glyphs.Vote+" "+cmp.Or(detail, "elected")), ""
 	case elected:
-		return d.t.Paint(style.Good, d.t.Glyphs.Vote+" elected"), d.t.Paint(style.Good, detail)
+		return d.theme.Paint(style.Good, d.theme.Glyphs.Vote+" elected"), d.theme.Paint(style.Good, detail)
 	case suspectsLeader:
-		return d.t.Paint(style.Warn, "suspects leader"), ""
+		return d.theme.Paint(style.Warn, "suspects leader"), ""
 	case sealing && voted:
-		return d.t.Paint(style.Accent, "voted"), detail
+		return d.theme.Paint(style.Accent, "voted"), detail
 	case ballot != nil:
-		return d.t.Paint(style.Dim, cmp.Or(detail, "voted")), ""
+		return d.theme.Paint(style.Dim, cmp.Or(detail, "voted")), ""
 	}
-	return d.t.Paint(style.Dim, "has a session"), ""
+	return d.theme.Paint(style.Dim, "has a session"), ""
 }
 
 // describeBallot compares a ballot with the others. If its node won by a tie-break and there is room,
@@ -235,7 +238,7 @@ func (d *drawing) describeBallot(b runreport.Ballot) string {
 	text := d.election.compare(b, width)
 
 	tie := d.election.rule == rules.RuleJoinOrder || d.election.rule == rules.RuleWeight
-	wonTie := tie && d.s.Tree.Leader == b.Node
+	wonTie := tie && d.snap.Tree.Leader == b.Node
 	hasOwnRow := d.pitch > 1
 	if wonTie && text != "" && hasOwnRow {
 		return component.Fit(width, "tie: "+text, text)
@@ -246,7 +249,7 @@ func (d *drawing) describeBallot(b runreport.Ballot) string {
 // serverCount returns the serving and the known ZooKeeper servers, as in "2/3 servers". It returns "" for a
 // single server.
 func (d *drawing) serverCount() string {
-	ensemble := d.s.Ensemble
+	ensemble := d.snap.Ensemble
 	if ensemble.Servers < 2 {
 		return ""
 	}
@@ -254,5 +257,5 @@ func (d *drawing) serverCount() string {
 	if ensemble.Serving < ensemble.Servers {
 		role = style.Warn
 	}
-	return d.t.Paint(role, fmt.Sprintf("%d/%d servers", ensemble.Serving, ensemble.Servers))
+	return d.theme.Paint(role, fmt.Sprintf("%d/%d servers", ensemble.Serving, ensemble.Servers))
 }

@@ -61,21 +61,27 @@ func (c *Confirm) isConfirmedBy(input string) bool {
 // Otherwise any key closes the dialog, and only y confirms.
 func (c *Confirm) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 	k := key.String()
-	needsWord := c.Word != ""
-	if needsWord && k != "esc" && k != "enter" {
+	if c.Word == "" {
+		s.Pop()
+		if k == "y" || k == "Y" {
+			return c.OnAccept()
+		}
+		return nil
+	}
+
+	switch k {
+	case "enter":
+		s.Pop()
+		if !c.isConfirmedBy(c.wordInput().Text()) {
+			return c.OnMismatch()
+		}
+		return c.OnAccept()
+	case "esc":
+		s.Pop()
+	default:
 		c.wordInput().HandleKey(key)
-		return nil
 	}
-	s.Pop()
-	switch {
-	case !needsWord && (k == "y" || k == "Y"):
-		return c.OnAccept()
-	case !needsWord || k == "esc":
-		return nil
-	case c.isConfirmedBy(c.wordInput().Text()):
-		return c.OnAccept()
-	}
-	return c.OnMismatch()
+	return nil
 }
 
 // View implements [Dialog].
@@ -112,7 +118,10 @@ func (c *Confirm) View(a Area) []string {
 	}
 	textRows := max(0, a.H-2-len(input)) // without the borders and the input
 	lines = lines[:min(len(lines), textRows)]
-	box := a.Box(component.CutMiddle(q.Title, max(8, a.W-10), t.Glyphs.Ellipsis)+"?", "")
+
+	const minTitleWidth, titleMargin = 8, 10
+	title := component.CutMiddle(q.Title, max(minTitleWidth, a.W-titleMargin), t.Glyphs.Ellipsis)
+	box := a.Box(title+"?", "")
 	box.Footer = t.Paint(style.Strong, keys)
 	return a.Render(box, append(lines, input...))
 }

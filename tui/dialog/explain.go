@@ -69,7 +69,9 @@ func (e *Explain) View(a Area) []string {
 		lines = append(lines, "")
 	}
 	for _, term := range e.Terms {
-		lines = append(lines, component.WrapHanging(t.Paint(style.Strong, component.Pad(term, 13)), glossary[term], w)...)
+		const termWidth = 13
+		label := t.Paint(style.Strong, component.Pad(term, termWidth))
+		lines = append(lines, component.WrapHanging(label, glossary[term], w)...)
 	}
 	return a.Render(a.Box(e.Title, "tab next pane  esc close"), lines)
 }

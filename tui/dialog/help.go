@@ -53,7 +53,8 @@ func (h *Help) renderColumns(a Area) []string {
 	blocks = append(blocks, legendLines(a.Theme))
 	// Find the smallest height at which all sections fit.
 	for height := 1; ; height++ {
-		if columns := packColumns(blocks, height, columnCount); columns != nil {
+		columns := packColumns(blocks, height, columnCount)
+		if columns != nil {
 			return component.JoinHorizontal(widths, columns...)
 		}
 	}
@@ -83,7 +84,8 @@ func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
 		keysWidth = max(keysWidth, component.Width(l.Keys)+2)
 	}
 	for _, l := range topic.Lines {
-		out = append(out, component.WrapHanging(" "+t.Paint(style.Accent, component.Pad(l.Keys, keysWidth)), l.Help, w)...)
+		keys := " " + t.Paint(style.Accent, component.Pad(l.Keys, keysWidth))
+		out = append(out, component.WrapHanging(keys, l.Help, w)...)
 	}
 	return append(out, "")
 }

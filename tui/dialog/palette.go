@@ -49,13 +49,14 @@ const (
 func (e *Entry) rankMatch(query string, words []string) int {
 	name := strings.ToLower(e.Name)
 	phrase := strings.Join(words, " ")
-	anyName := func(f func(string) bool) bool { return f(name) || slices.ContainsFunc(e.Aliases, f) }
 	switch e.Kind {
 	case ViewEntry:
-		if anyName(func(n string) bool { return IsNoun(phrase, n) }) {
+		matchesFully := func(noun string) bool { return IsNoun(phrase, noun) }
+		if matchesFully(name) || slices.ContainsFunc(e.Aliases, matchesFully) {
 			return exactView
 		}
-		if anyName(func(n string) bool { return strings.HasPrefix(n+"s", phrase) }) {
+		matchesStartOfPlural := func(noun string) bool { return strings.HasPrefix(noun+"s", phrase) }
+		if matchesStartOfPlural(name) || slices.ContainsFunc(e.Aliases, matchesStartOfPlural) {
 			return partialView
 		}
 	case ObjectEntry:
@@ -70,6 +71,7 @@ func (e *Entry) rankMatch(query string, words []string) int {
 		return noMatch
 	}
 
+	// The entry is an action, or a view whose names do not match.
 	return e.rankWords(name, phrase, words)
 }
 
@@ -129,7 +131,7 @@ func NewPalette(entries func(query string) []Entry, run func(keymap.Binding) tea
 func (p *Palette) updateMatches() {
 	query := strings.TrimSpace(p.input.Text())
 	words := strings.Fields(strings.ToLower(query))
-	var enabled, disabled [noMatch][]Entry
+	var enabled, disabled [noMatch][]Entry // indexed by rank; 0 is the best rank and noMatch the worst
 	for _, e := range p.entries(query) {
 		rank := e.rankMatch(query, words)
 		if rank == noMatch {
@@ -240,7 +242,9 @@ func renderEntry(t style.Theme, e Entry, selected bool, w int) string {
 	const nameWidth, keyWidth = 19, 6
 	name := component.Pad(e.Name, nameWidth) + " " + component.PadLeft(e.Key(), keyWidth)
 	if e.Kind == ObjectEntry { // an object has no key, so its name takes both columns
-		name = component.Fill(component.CutMiddle(e.Name, w-5-len(e.Help), t.Glyphs.Ellipsis), nameWidth+1+keyWidth)
+		const spacing = 5 // the cursor column, the gap before the help and the right margin
+		shortened := component.CutMiddle(e.Name, w-spacing-len(e.Help), t.Glyphs.Ellipsis)
+		name = component.Fill(shortened, nameWidth+1+keyWidth)
 	}
 	if selected {
 		return t.Paint(style.Focus, t.Glyphs.Cursor+" ") + t.Paint(style.Strong, name) + "  " + e.Help

@@ -18,7 +18,7 @@ import (
 
 // Cluster adapts a [cluster.Cluster] to the [data.Local] interface of the console.
 type Cluster struct {
-	c         *cluster.Cluster
+	cluster   *cluster.Cluster
 	startedAt time.Time // start time to which the times of recorded faults are relative
 	cli       data.CLI
 }
@@ -26,13 +26,13 @@ type Cluster struct {
 // NewCluster returns an adapter for a demo cluster. Fault times are recorded relative to this call.
 // The cli argument is used to display the equivalent command line of each fault.
 func NewCluster(c *cluster.Cluster, cli data.CLI) *Cluster {
-	return &Cluster{c: c, startedAt: time.Now(), cli: cli}
+	return &Cluster{cluster: c, startedAt: time.Now(), cli: cli}
 }
 
 // Processes implements data.Local.
 func (l *Cluster) Processes() []data.Process {
 	var out []data.Process
-	for _, p := range l.c.Processes() {
+	for _, p := range l.cluster.Processes() {
 		process := data.Process{
 			Name:  p.Name,
 			Kind:  p.Kind,
@@ -55,7 +55,7 @@ func (l *Cluster) Processes() []data.Process {
 
 // Supports implements data.Local.
 func (l *Cluster) Supports(action string) (bool, string) {
-	if fault.NeedsClientProxy(action) && !l.c.ProxiesClients() {
+	if fault.NeedsClientProxy(action) && !l.cluster.ProxiesClients() {
 		return false, cluster.ErrNoClientProxy.Error()
 	}
 	return true, ""
@@ -66,14 +66,14 @@ func (l *Cluster) Supports(action string) (bool, string) {
 func (l *Cluster) Do(ctx context.Context, action, node string) error {
 	scripted := ctx.Value(scriptedKey{}) != nil
 	if scripted {
-		return l.c.Do(ctx, action, node)
+		return l.cluster.Do(ctx, action, node)
 	}
-	return l.c.DoWatched(ctx, action, node)
+	return l.cluster.DoWatched(ctx, action, node)
 }
 
 // Ledger implements data.Local.
 func (l *Cluster) Ledger() data.Ledger {
-	generator := l.c.Load()
+	generator := l.cluster.Load()
 	if generator == nil {
 		return data.Ledger{}
 	}
@@ -95,23 +95,23 @@ func (l *Cluster) Ledger() data.Ledger {
 }
 
 // Failovers implements data.Local.
-func (l *Cluster) Failovers() []failover.Run { return l.c.Tracker().Runs() }
+func (l *Cluster) Failovers() []failover.Run { return l.cluster.Tracker().Runs() }
 
 // ProcessLogs implements data.Watcher.
 func (l *Cluster) ProcessLogs(name string, after uint64) ([]data.LogLine, uint64) {
-	lines, dropped, _ := l.c.Logs(name, after) // an unknown process has no output
+	lines, dropped, _ := l.cluster.Logs(name, after) // an unknown process has no output
 	return lines, dropped
 }
 
 // Status implements data.Watcher.
 func (l *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, error) {
-	return l.c.Status(ctx, admin)
+	return l.cluster.Status(ctx, admin)
 }
 
 // Events implements data.Watcher. Each fault event includes the equivalent baton chaos command and
 // --fault flag.
 func (l *Cluster) Events(after uint64) ([]adminapi.Event, uint64) {
-	events, last := l.c.Events(after)
+	events, last := l.cluster.Events(after)
 	events = slices.DeleteFunc(events, func(e adminapi.Event) bool { return e.Kind == cluster.KindProcess })
 	for i, e := range events {
 		if e.Kind == cluster.KindFault {
@@ -122,7 +122,7 @@ func (l *Cluster) Events(after uint64) ([]adminapi.Event, uint64) {
 }
 
 // EventAdded implements data.Watcher.
-func (l *Cluster) EventAdded() <-chan struct{} { return l.c.EventAdded() }
+func (l *Cluster) EventAdded() <-chan struct{} { return l.cluster.EventAdded() }
 
 // consoleEvent converts a fault event to the form that the console displays and records.
 func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
@@ -147,7 +147,7 @@ func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 // Links implements data.Local. An open link without a fault reports its catch-up rate limit, if it has one.
 func (l *Cluster) Links() []data.Link {
 	var out []data.Link
-	for _, proxy := range l.c.Links() {
+	for _, proxy := range l.cluster.Links() {
 		from, to, _ := strings.Cut(proxy.Name, "->")
 		link := data.Link{
 			Kind:        linkKind(from, to),
@@ -163,7 +163,7 @@ func (l *Cluster) Links() []data.Link {
 		if limitsCatchUp {
 			link.Rate = proxy.ReplyRate
 			link.CatchUp = true
-			link.CatchUpEnd = l.c.CatchUpEnd(from)
+			link.CatchUpEnd = l.cluster.CatchUpEnd(from)
 		}
 		out = append(out, link)
 	}

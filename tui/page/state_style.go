@@ -70,14 +70,16 @@ const (
 
 // LagRole returns the color role for the node's replication lag.
 func LagRole(n *data.Node) style.Role {
+	badDelay := n.LagBytes > LagFloor && n.LagSeconds >= lagBadSeconds
+	warnDelay := n.LagBytes > 0 && n.LagSeconds >= lagWarnSeconds
 	switch {
 	case math.IsNaN(n.LagBytes):
 		return style.Dim
 	case n.State == data.StateInSync && n.LagSeconds < lagWarnSeconds: // heavy traffic causes many bytes of lag
 		return style.Text
-	case n.LagBytes >= lagBadBytes, n.LagBytes > LagFloor && n.LagSeconds >= lagBadSeconds:
+	case n.LagBytes >= lagBadBytes || badDelay:
 		return style.Bad
-	case n.LagBytes > LagFloor, n.LagBytes > 0 && n.LagSeconds >= lagWarnSeconds:
+	case n.LagBytes > LagFloor || warnDelay:
 		return style.Warn
 	}
 	return style.Text

@@ -310,11 +310,13 @@ func (m *model) updateRows() {
 	}
 
 	if m.linked {
+		// Select the client that a link named, or no row (-1) if that client is not listed.
 		m.cursor.At = slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.Address == m.linkedAddress })
 		return
 	}
-	if i := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == selectedID }); i >= 0 {
-		m.cursor.At = i
+	selectedRow := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == selectedID })
+	if selectedRow >= 0 {
+		m.cursor.At = selectedRow
 	}
 	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
 }

@@ -28,8 +28,10 @@ func (m *model) View() string {
 
 	details := m.renderDetails(t, w-4)
 	// The details shorten the table, but it keeps at least a quarter of the screen.
-	maxTableRows := max(2, h/4, h-2-len(details))
-	table := m.renderTable(t, w-2, min(len(m.rows)+1, maxTableRows))
+	const borderRows, headerRows = 2, 1
+	maxTableRows := max(headerRows+1, h/4, h-borderRows-len(details))
+	tableRows := min(headerRows+len(m.rows), maxTableRows)
+	table := m.renderTable(t, box.Inner(w), tableRows)
 	return page.JoinLines(box.Render(t, append(table, details...), w, h))
 }
 
@@ -80,7 +82,9 @@ func (m *model) placeholder() string {
 // renderTable draws the header and the visible rows in w by h cells.
 func (m *model) renderTable(t style.Theme, w, h int) []string {
 	const subscriptionsMinWidth, addressMinWidth = 110, 130 // table widths that add these columns
-	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
+	visibleRows := h - 1                                    // without the header
+	first := component.Scroll(m.cursor.At, visibleRows, len(m.rows))
+	end := min(first+visibleRows, len(m.rows))
 	table := component.Table{
 		Columns: []component.Column{
 			{Title: "CLIENT"},
@@ -100,7 +104,7 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 	if w >= addressMinWidth {
 		table.Columns = append(table.Columns, component.Column{Title: "ADDRESS", Width: 21})
 	}
-	for _, c := range m.rows[first:min(len(m.rows), first+h-1)] {
+	for _, c := range m.rows[first:end] {
 		table.Rows = append(table.Rows, tableRow(t, c))
 	}
 	return table.Render(t, w, h)

@@ -89,7 +89,8 @@ func (p *Page) KeyMap() keymap.Map {
 // State implements [page.Page].
 func (p *Page) State() page.State {
 	node := ""
-	if rows := memberRows(p.ctx.Snap); len(rows) > 0 && p.cursor.At != page.NoRow {
+	rows := memberRows(p.ctx.Snap)
+	if len(rows) > 0 && p.cursor.At != page.NoRow {
 		node = rows[min(p.cursor.At, len(rows)-1)].node
 	}
 	return page.State{Title: "election", Node: node, Link: page.NodeLink(node), Explanation: explanation}

@@ -42,7 +42,7 @@ func memberRows(s *data.Snapshot) []row {
 // render draws the members, four panes in two columns and, if there is room, the events. A small frame
 // shows only the members and the checklist.
 func (p *Page) render(f page.Frame) []string {
-	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
+	v := view{Page: p, Frame: f, theme: f.Theme, snap: f.Snap}
 	memberList := memberRows(f.Snap)
 	const borderAndHeader = 3
 	membersHeight := min(max(len(memberList), 2)+borderAndHeader, f.H)
@@ -65,7 +65,7 @@ func (p *Page) render(f page.Frame) []string {
 // decisionHeight returns the preferred height of the decision pane.
 func (v view) decisionHeight() int {
 	const tallFrame = 30 // height from which the pane is larger
-	if v.H >= tallFrame || v.s.Tree.Foreign {
+	if v.H >= tallFrame || v.snap.Tree.Foreign {
 		return 13
 	}
 	return 9
@@ -111,25 +111,25 @@ func upperPaneHeight(want, total int) int {
 type view struct {
 	*Page
 	page.Frame
-	t style.Theme
-	s *data.Snapshot
+	theme style.Theme
+	snap  *data.Snapshot
 }
 
-func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
+func (v view) paintTitle(s string) string { return v.theme.Paint(style.Strong, s) }
 
 // minStateWidth is the width of the longest common state, "FOLLOWER catching up", with its symbol.
 const minStateWidth = 22
 
 // renderMembers draws the pane with the members of the election group.
 func (v view) renderMembers(members []row, w, h int) []string {
-	tree := &v.s.Tree
+	tree := &v.snap.Tree
 	box := component.Box{Title: v.membersTitle(), Focus: true}
 	switch {
 	case tree.Error != "":
-		cause := component.Cut(tree.Error, 50, v.t.Glyphs.Ellipsis)
-		box.Right = v.t.Paint(style.Bad, "as of "+tree.At.Format("15:04:05")+": "+cause)
+		cause := component.Cut(tree.Error, 50, v.theme.Glyphs.Ellipsis)
+		box.Right = v.theme.Paint(style.Bad, "as of "+tree.At.Format("15:04:05")+": "+cause)
 	case tree.Derived:
-		box.Right = v.t.Paint(style.Dim, "reported by the nodes")
+		box.Right = v.theme.Paint(style.Dim, "reported by the nodes")
 	}
 
 	if len(members) == 0 {
@@ -137,32 +137,32 @@ func (v view) renderMembers(members []row, w, h int) []string {
 		if tree.Derived || tree.Error != "" {
 			text = "the members are unknown without a connection to ZooKeeper"
 		}
-		return box.Render(v.t, []string{"", component.Center(v.t.Paint(style.Dim, text), w-2)}, w, h)
+		return box.Render(v.theme, []string{"", component.Center(v.theme.Paint(style.Dim, text), w-2)}, w, h)
 	}
 
 	if !tree.Foreign {
-		box.Footer = v.t.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s",
-			v.s.Quorum.Size, v.s.Quorum.Replicas, float64(tree.SessionMS)/1000))
+		box.Footer = v.theme.Paint(style.Dim, fmt.Sprintf("%d of %d nodes required   session timeout %.1f s",
+			v.snap.Quorum.Size, v.snap.Quorum.Replicas, float64(tree.SessionMS)/1000))
 	}
 	table := v.memberTable(members, w)
-	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
+	return box.Render(v.theme, table.Render(v.theme, w-2, h-2), w, h)
 }
 
 // membersTitle names the ZooKeeper path, the epoch, the phase and the leader.
 func (v view) membersTitle() string {
-	tree := &v.s.Tree
+	tree := &v.snap.Tree
 	phase := cmp.Or(tree.Phase, "no election yet")
 	if tree.Derived || tree.Error != "" {
 		phase = cmp.Or(tree.Phase, "phase unknown")
 	}
 	title := v.paintTitle(cmp.Or(tree.Path, "–"))
 	if tree.Foreign {
-		title += v.t.Paint(style.AccentBadge, " ActiveMQ cluster, read-only ")
+		title += v.theme.Paint(style.AccentBadge, " ActiveMQ cluster, read-only ")
 	} else {
-		title += v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tree.Epoch, phase))
+		title += v.theme.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tree.Epoch, phase))
 	}
 	if tree.Leader != "" {
-		title += " " + v.t.Paint(style.Dim, tree.Leader)
+		title += " " + v.theme.Paint(style.Dim, tree.Leader)
 	}
 	return title
 }
@@ -171,7 +171,7 @@ func (v view) membersTitle() string {
 func (v view) memberTable(members []row, w int) component.Table {
 	table := component.Table{
 		Columns: []component.Column{
-			page.NodeColumn(v.s),
+			page.NodeColumn(v.snap),
 			{Title: "STATE"},
 			{Title: "LOG POSITION", Width: 13, Right: true},
 			{Title: "EPOCH", Width: 5, Right: true},
@@ -183,12 +183,12 @@ func (v view) memberTable(members []row, w int) component.Table {
 		},
 		Cursor: min(v.cursor.At, len(members)-1),
 		Focus:  true,
-		Dim:    v.s.Tree.Error != "",
+		Dim:    v.snap.Tree.Error != "",
 	}
 	for _, r := range members {
 		table.Rows = append(table.Rows, v.memberRow(r))
 	}
-	if v.s.Tree.Foreign {
+	if v.snap.Tree.Foreign {
 		adaptToActiveMQ(&table)
 	} else {
 		fitMemberColumns(&table, w)
@@ -251,8 +251,8 @@ func (v view) memberRow(r row) []string {
 	if m.Suspect > 0 {
 		suspect = "epoch " + strconv.FormatUint(m.Suspect, 10)
 	}
-	if m.Suspect >= v.s.Epoch {
-		suspect = v.t.Paint(style.Warn, suspect)
+	if m.Suspect >= v.snap.Epoch {
+		suspect = v.theme.Paint(style.Warn, suspect)
 	}
 	return []string{
 		m.Node,
@@ -269,36 +269,37 @@ func (v view) memberRow(r row) []string {
 
 // memberState returns the STATE cell. It prefers the node's own status to its znode.
 func (v view) memberState(r row) string {
-	n := v.s.NodeByID(r.node)
+	n := v.snap.NodeByID(r.node)
 	hasSession := r.member != nil
 	hasRole := n != nil && (n.State.Leads() || n.State.Follows())
 	switch {
 	case !hasSession && !hasRole:
-		return v.t.Paint(style.Bad, v.t.Glyphs.Down+" no session")
-	case n == nil && v.s.Tree.Foreign:
+		return v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" no session")
+	case n == nil && v.snap.Tree.Foreign:
 		return v.activeMQRole(r.member)
 	case n == nil:
-		return v.t.Paint(style.Warn, v.t.Glyphs.Unknown+" "+cmp.Or(r.member.State, "–"))
+		return v.theme.Paint(style.Warn, v.theme.Glyphs.Unknown+" "+cmp.Or(r.member.State, "–"))
 	}
 
-	glyph, role := page.StateStyle(v.t, n.State)
+	glyph, role := page.StateStyle(v.theme, n.State)
 	text := n.StateText()
+	stateShowsElection := n.State.Leads() || n.State == data.StateElected
 	switch {
 	case !hasSession && n.State != data.StateStaleLeader:
 		text = n.State.Label() + " no session"
 		role = style.Warn
-	case n.ID == v.s.Tree.Leader && !n.State.Leads() && n.State != data.StateElected:
-		text += " " + v.t.Glyphs.Vote + " elected"
+	case n.ID == v.snap.Tree.Leader && !stateShowsElection:
+		text += " " + v.theme.Glyphs.Vote + " elected"
 	}
-	return v.t.Paint(role, glyph+" "+text)
+	return v.theme.Paint(role, glyph+" "+text)
 }
 
 // formatLogEnd formats the node's last log position. It appends "?" if the value is stale.
 func (v view) formatLogEnd(id string) string {
-	n := v.s.NodeByID(id)
+	n := v.snap.NodeByID(id)
 	switch {
 	case n == nil || n.SeenAt.IsZero():
-		return v.t.Glyphs.Missing
+		return v.theme.Glyphs.Missing
 	case n.Fresh != data.Fresh:
 		return component.Grouped(n.Status.Positions.Flush) + "?"
 	}
@@ -308,14 +309,15 @@ func (v view) formatLogEnd(id string) string {
 // activeMQRole returns the role of a member of an ActiveMQ store. The master publishes an address,
 // and the member with the lowest sequence number is the elector.
 func (v view) activeMQRole(m *data.Member) string {
-	text := v.t.Paint(style.Text, v.t.Glyphs.Follower+" slave")
+	text := v.theme.Paint(style.Text, v.theme.Glyphs.Follower+" slave")
 	if m.Address != "" {
-		text = v.t.Paint(style.Good, v.t.Glyphs.Leader+" master "+m.Address)
+		text = v.theme.Paint(style.Good, v.theme.Glyphs.Leader+" master "+m.Address)
 	}
-	if m.Eid == v.s.Tree.Members[0].Eid {
-		text += v.t.Paint(style.Accent, " "+v.t.Glyphs.Vote+" elector")
+	if m.Eid == v.snap.Tree.Members[0].Eid {
+		text += v.theme.Paint(style.Accent, " "+v.theme.Glyphs.Vote+" elector")
 		if m.Elected != "" {
-			text += v.t.Paint(style.Dim, ", chose "+cmp.Or(strings.TrimLeft(m.Elected, "0"), "0"))
+			sequenceNumber := cmp.Or(strings.TrimLeft(m.Elected, "0"), "0") // without leading zeros
+			text += v.theme.Paint(style.Dim, ", chose "+sequenceNumber)
 		}
 	}
 	return text
@@ -330,13 +332,13 @@ func formatEpoch(n uint64) string {
 
 // renderChecklist draws the pane that explains why the leader was elected or why none exists.
 func (v view) renderChecklist(lines []string, w, h int) []string {
-	leader := v.s.LeaderNode()
+	leader := v.snap.LeaderNode()
 	blockedStates := []data.State{data.StateNoQuorum, data.StateStalled, data.StateHalted}
 	title, role := "why is there no leader?", style.Bad
 	switch {
-	case v.s.Tree.Foreign:
+	case v.snap.Tree.Foreign:
 		title, role = "is there a master?", style.Text
-	case v.s.Health == data.HealthUndetermined:
+	case v.snap.Health == data.HealthUndetermined:
 		title, role = "is there a leader?", style.Warn
 	case isServing(leader):
 		title, role = "why is "+leader.ID+" the leader?", style.Text
@@ -344,7 +346,7 @@ func (v view) renderChecklist(lines []string, w, h int) []string {
 		title = "why is " + leader.ID + " not serving?"
 	}
 	box := component.Box{Title: v.paintTitle(title), Alarm: role, Pad: true}
-	return box.Render(v.t, lines, w, h)
+	return box.Render(v.theme, lines, w, h)
 }
 
 // znodeContent is the part of a member's znode that the screen shows.
@@ -367,29 +369,30 @@ func isServing(leader *data.Node) bool {
 	return leader != nil && leader.State == data.StateLeader && leader.Fresh != data.Stale
 }
 
-// checklistLines returns the answer to the pane's title, the predicted next leader and the election
-// checklist, wrapped to w cells.
-func (v view) checklistLines(w int) (out []string) {
-	w = component.Box{Pad: true}.Inner(w)
-	prediction, unelectable := v.s.NextLeader()
-	leader := v.s.LeaderNode()
+// checklistLines explains why the leader was elected, or why there is no leader. It adds the predicted next leader
+// and the election checklist.
+func (v view) checklistLines(paneWidth int) (out []string) {
+	w := component.Box{Pad: true}.Inner(paneWidth)
+	prediction, unelectable := v.snap.NextLeader()
+	leader := v.snap.LeaderNode()
 	switch {
 	case isServing(leader):
-		out = component.Paragraph(v.t, style.Text, "", v.s.WhyLeader(leader), w)
-	case prediction != "" && !unelectable: // otherwise, the prediction is the answer
-		out = component.Paragraph(v.t, style.Text, "", v.s.BlockingCondition(), w)
+		out = component.Paragraph(v.theme, style.Text, "", v.snap.WhyLeader(leader), w)
+	case prediction != "" && !unelectable: // if no leader can be elected, the prediction itself says why
+		out = component.Paragraph(v.theme, style.Text, "", v.snap.BlockingCondition(), w)
 	}
 	role := style.Dim
-	if unelectable && v.s.Health != data.HealthHealthy { // a healthy cluster of one node has no next leader either
+	if unelectable && v.snap.Health != data.HealthHealthy { // a healthy cluster of one node has no next leader either
 		role = style.Warn
 	}
 	if prediction != "" {
-		out = append(out, component.Paragraph(v.t, role, "", prediction+".", w)...)
+		out = append(out, component.Paragraph(v.theme, role, "", prediction+".", w)...)
 	}
-	if len(out) > 0 && v.H >= 30 {
+	const minHeightForBlankLine = 30
+	if len(out) > 0 && v.H >= minHeightForBlankLine {
 		out = append(out, "")
 	}
-	return append(out, page.CheckLines(v.t, v.s.Checklist(), w)...)
+	return append(out, page.CheckLines(v.theme, v.snap.Checklist(), w)...)
 }
 
 // renderDecision draws the result of the last election, or the selected member's znode in raw mode.
@@ -398,32 +401,32 @@ func (v view) renderDecision(members []row, w, h int) []string {
 	if v.showZnode {
 		return v.renderZnode(members, w, h)
 	}
-	if v.s.Tree.Foreign {
+	if v.snap.Tree.Foreign {
 		return v.renderActiveMQRules(w, h)
 	}
 
-	epoch := v.s.Tree.Epoch
-	ballots, rule := data.Ballots(v.s.Events, epoch)
+	epoch := v.snap.Tree.Epoch
+	ballots, rule := data.Ballots(v.snap.Events, epoch)
 	title := v.paintTitle(fmt.Sprintf("election for epoch %d", epoch))
-	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
+	box := component.Box{Title: title, Footer: v.theme.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
 		box.Pad = true
-		return box.Render(v.t, v.noBallotsLines(box.Inner(w)), w, h)
+		return box.Render(v.theme, v.noBallotsLines(box.Inner(w)), w, h)
 	}
 
-	lines := v.ballotTable(ballots, w).Render(v.t, w-2, len(ballots)+1)
+	lines := v.ballotTable(ballots, w).Render(v.theme, w-2, len(ballots)+1)
 	if rule != "" {
-		lines = append(lines, "", "  "+v.t.Paint(style.Accent, page.RuleLabel(rule)))
+		lines = append(lines, "", "  "+v.theme.Paint(style.Accent, page.RuleLabel(rule)))
 	}
-	lines = append(lines, component.Paragraph(v.t, style.Dim, "  ", v.explainRule(rule), w-5)...)
-	return box.Render(v.t, lines, w, h)
+	lines = append(lines, component.Paragraph(v.theme, style.Dim, "  ", v.explainRule(rule), w-5)...)
+	return box.Render(v.theme, lines, w, h)
 }
 
 // noBallotsLines states that no ballots were recorded and summarizes the election rules, in lines of w cells.
 func (v view) noBallotsLines(w int) []string {
 	const summary = "A quorum seals the epoch. Among those nodes, the newest log wins. " +
 		"Tie-breaks: weight, then join order."
-	lines := component.Paragraph(v.t, style.Dim, "", "No details were recorded.", w)
+	lines := component.Paragraph(v.theme, style.Dim, "", "No details were recorded.", w)
 	return append(lines, textfmt.Wrap(summary, w)...)
 }
 
@@ -442,7 +445,7 @@ func (v view) ballotTable(ballots []runreport.Ballot, w int) component.Table {
 	for _, b := range ballots {
 		name := b.Node
 		if b.Won {
-			name = v.t.Paint(style.Good, name+" "+v.t.Glyphs.Vote)
+			name = v.theme.Paint(style.Good, name+" "+v.theme.Glyphs.Vote)
 		}
 		nodeColumn.Width = max(nodeColumn.Width, min(component.Width(name), w/4))
 		table.Rows = append(table.Rows, []string{name, fmt.Sprint(b.LastEpoch), component.Grouped(b.Position)})
@@ -465,15 +468,15 @@ func (v view) renderActiveMQRules(w, h int) []string {
 	box := component.Box{
 		Title:  v.paintTitle("ActiveMQ's election"),
 		Pad:    true,
-		Footer: v.t.Paint(style.Dim, "v raw znode"),
+		Footer: v.theme.Paint(style.Dim, "v raw znode"),
 	}
-	return box.Render(v.t, lines, w, h)
+	return box.Render(v.theme, lines, w, h)
 }
 
 // explainRule says why the winner of the last election was chosen.
 func (v view) explainRule(rule rules.Rule) string {
 	lostData := func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }
-	if slices.ContainsFunc(v.s.Tree.View.Members, lostData) {
+	if slices.ContainsFunc(v.snap.Tree.View.Members, lostData) {
 		return "A node lost data. It rejects candidates behind its former log position."
 	}
 	switch rule {
@@ -489,19 +492,19 @@ func (v view) explainRule(rule rules.Rule) string {
 
 // renderZnode draws the znode of the selected member as JSON.
 func (v view) renderZnode(members []row, w, h int) []string {
-	box := component.Box{Title: v.paintTitle("znode"), Pad: true, Footer: v.t.Paint(style.Dim, "v election result")}
+	box := component.Box{Title: v.paintTitle("znode"), Pad: true, Footer: v.theme.Paint(style.Dim, "v election result")}
 	if v.cursor.At == page.NoRow {
-		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no member is selected")}, w, h)
+		return box.Render(v.theme, []string{v.theme.Paint(style.Dim, "no member is selected")}, w, h)
 	}
 	var m *data.Member
 	if len(members) > 0 {
 		m = members[min(v.cursor.At, len(members)-1)].member
 	}
 	if m == nil {
-		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no znode: the node has no session")}, w, h)
+		return box.Render(v.theme, []string{v.theme.Paint(style.Dim, "no znode: the node has no session")}, w, h)
 	}
 	box.Title = v.paintTitle("znode " + m.Eid)
-	return box.Render(v.t, znodeLines(m), w, h)
+	return box.Render(v.theme, znodeLines(m), w, h)
 }
 
 // znodeLines returns the content of a member's znode as indented JSON, or the text of the encoding error.
@@ -530,13 +533,13 @@ func znodeLines(m *data.Member) []string {
 func (v view) renderEpochs(w, h int) []string {
 	box := component.Box{
 		Title:  v.paintTitle("epochs"),
-		Footer: v.t.Paint(style.Dim, "[ ] step through history"),
+		Footer: v.theme.Paint(style.Dim, "[ ] step through history"),
 	}
 	table := v.epochTable()
 	if len(table.Rows) == 0 {
-		return box.Render(v.t, []string{v.t.Paint(style.Dim, "  no elections yet")}, w, h)
+		return box.Render(v.theme, []string{v.theme.Paint(style.Dim, "  no elections yet")}, w, h)
 	}
-	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
+	return box.Render(v.theme, table.Render(v.theme, w-2, h-2), w, h)
 }
 
 // epochTable returns a table with one row per epoch.
@@ -552,7 +555,7 @@ func (v view) epochTable() component.Table {
 		},
 		Cursor: -1,
 	}
-	for _, e := range v.s.Epochs() {
+	for _, e := range v.snap.Epochs() {
 		to, outage := "now", ""
 		if !e.To.IsZero() {
 			to = e.To.Format("15:04:05")
@@ -574,34 +577,36 @@ func (v view) renderEvents(w, h int) []string {
 		return nil
 	}
 	var lines []string
-	for _, e := range v.s.Events {
+	for _, e := range v.snap.Events {
 		if strings.HasPrefix(e.Kind, "zk.") || strings.HasPrefix(e.Kind, "election.") || e.Kind == data.KindConsole {
-			prefix := v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, 9) + " "
+			prefix := v.theme.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, 9) + " "
 			lines = append(lines, component.WrapHanging(prefix, e.Text, w-4)...)
 		}
 	}
 	box := component.Box{
-		Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  ZooKeeper, elections and your actions"),
+		Title: v.paintTitle("events") + v.theme.Paint(style.Dim, "  ZooKeeper, elections and your actions"),
 		Pad:   true,
 	}
-	return box.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
+	visibleRows := h - 2 // without the borders
+	first := max(0, len(lines)-visibleRows)
+	return box.Render(v.theme, lines[first:], w, h)
 }
 
 // renderServers draws the pane with the ZooKeeper servers.
 func (v view) renderServers(w, h int) []string {
 	host := ""
 	if w < 60 { // omit the common host name, so that the ports stay visible
-		host = sharedHost(v.s.Servers)
+		host = sharedHost(v.snap.Servers)
 	}
 	box := component.Box{Title: v.paintTitle("zookeeper servers")}
 	if host != "" {
-		box.Title += v.t.Paint(style.Dim, "  at "+host)
+		box.Title += v.theme.Paint(style.Dim, "  at "+host)
 	}
-	if len(v.s.Servers) == 0 {
-		return box.Render(v.t, []string{v.t.Paint(style.Dim, "  server addresses unknown")}, w, h)
+	if len(v.snap.Servers) == 0 {
+		return box.Render(v.theme, []string{v.theme.Paint(style.Dim, "  server addresses unknown")}, w, h)
 	}
 	table := v.serverTable(host, w-2)
-	return box.Render(v.t, table.Render(v.t, w-2, h-2), w, h)
+	return box.Render(v.theme, table.Render(v.theme, w-2, h-2), w, h)
 }
 
 // serverTable returns the table of ZooKeeper servers, with host removed from their addresses.
@@ -618,7 +623,7 @@ func (v view) serverTable(host string, w int) component.Table {
 		Cursor: -1,
 	}
 	const addressColumn, minColumns = 0, 2
-	for _, server := range v.s.Servers {
+	for _, server := range v.snap.Servers {
 		address := strings.TrimPrefix(server.Address, host)
 		for len(table.Columns) > minColumns && table.Widths(w)[addressColumn] < component.Width(address) {
 			table.Columns = table.Columns[:len(table.Columns)-1]
@@ -633,11 +638,11 @@ func (v view) serverRow(server data.ZKServer, address string) []string {
 	var mode, connections, znodes, latency string
 	switch {
 	case server.Error != "":
-		mode = v.t.Paint(style.Bad, v.t.Glyphs.Down+" down")
+		mode = v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" down")
 	case server.At.IsZero():
-		mode = v.t.Paint(style.Dim, v.t.Glyphs.Starting+" checking")
+		mode = v.theme.Paint(style.Dim, v.theme.Glyphs.Starting+" checking")
 	default:
-		mode = v.t.Paint(style.Text, server.Mode)
+		mode = v.theme.Paint(style.Text, server.Mode)
 		connections = strconv.Itoa(server.Connections)
 		znodes = strconv.Itoa(server.NodeCount)
 		latency = latencyText(server.Took)
@@ -663,7 +668,8 @@ func sharedHost(servers []data.ZKServer) string {
 		return ""
 	}
 	for _, z := range servers[1:] {
-		if host, _, err := net.SplitHostPort(z.Address); err != nil || host != shared {
+		host, _, err := net.SplitHostPort(z.Address)
+		if err != nil || host != shared {
 			return ""
 		}
 	}

@@ -20,14 +20,14 @@ func hasApplicationClients(impact *failover.Impact) bool {
 
 // clientSummary returns the totals of the displayed failover, or "" while it is in progress.
 func (v view) clientSummary() string {
-	impact := v.r.Clients
+	impact := v.run.Clients
 	switch {
-	case !v.r.Served():
+	case !v.run.Served():
 		return ""
 	case impact == nil:
-		return v.t.Paint(style.Dim, "unknown; the console has no client list for this failover")
+		return v.theme.Paint(style.Dim, "unknown; the console has no client list for this failover")
 	case impact.Returned < impact.Connected:
-		return v.t.Paint(style.Warn, impact.Summary())
+		return v.theme.Paint(style.Warn, impact.Summary())
 	default:
 		return impact.Summary()
 	}
@@ -37,19 +37,19 @@ func (v view) clientSummary() string {
 func (v view) renderClientPane(w, h int) []string {
 	footer := "enter details"
 	const borderAndHeader = 3
-	shown := min(len(v.r.Clients.Clients), h-borderAndHeader)
-	hidden := v.r.Clients.Connected - shown
+	shown := min(len(v.run.Clients.Clients), h-borderAndHeader)
+	hidden := v.run.Clients.Connected - shown
 	if hidden > 0 {
 		footer = fmt.Sprintf("%d more  %s", hidden, footer)
 	}
-	if slices.ContainsFunc(v.r.Clients.Clients, func(c failover.ClientImpact) bool { return c.Uncertain }) {
+	if slices.ContainsFunc(v.run.Clients.Clients, func(c failover.ClientImpact) bool { return c.Uncertain }) {
 		footer = "? uncertain match  " + footer
 	}
 	box := component.Box{
-		Title:  v.t.Paint(style.Strong, "clients") + "  " + v.clientSummary(),
-		Footer: v.t.Paint(style.Dim, footer),
+		Title:  v.theme.Paint(style.Strong, "clients") + "  " + v.clientSummary(),
+		Footer: v.theme.Paint(style.Dim, footer),
 	}
-	return box.Render(v.t, v.clientTable(page.NoRow, w-2, h-2), w, h)
+	return box.Render(v.theme, v.clientTable(page.NoRow, w-2, h-2), w, h)
 }
 
 // clientTable draws the header and the visible clients. A cursor of -1 selects no row.
@@ -70,17 +70,17 @@ func (v view) clientTable(cursor, w, h int) []string {
 	if w >= risksMinWidth {
 		table.Columns = append(table.Columns, component.Column{Title: "RISKS", Width: w / 4})
 	}
-	for _, c := range v.r.Clients.Clients {
+	for _, c := range v.run.Clients.Clients {
 		table.Rows = append(table.Rows, v.clientRow(c, labelWidth))
 	}
-	return table.Render(v.t, w, h)
+	return table.Render(v.theme, w, h)
 }
 
 // clientRow returns the cells of a client, including the optional risks. The label of a load client is dimmed.
 func (v view) clientRow(c failover.ClientImpact, labelWidth int) []string {
-	label := component.CutMiddle(c.Label(), labelWidth, v.t.Glyphs.Ellipsis)
+	label := component.CutMiddle(c.Label(), labelWidth, v.theme.Glyphs.Ellipsis)
 	if c.Load {
-		label = v.t.Paint(style.Dim, label)
+		label = v.theme.Paint(style.Dim, label)
 	}
 	reconnectRole := style.Text
 	if !c.Returned {
@@ -89,44 +89,55 @@ func (v view) clientRow(c failover.ClientImpact, labelWidth int) []string {
 	return []string{
 		label,
 		c.Destinations(),
-		v.t.Paint(reconnectRole, c.Reconnect()),
+		v.theme.Paint(reconnectRole, c.Reconnect()),
 		c.Resent.String(),
 		c.Redelivered.String(),
-		v.t.Paint(style.Warn, strings.Join(c.Risks, " ")),
+		v.theme.Paint(style.Warn, strings.Join(c.Risks, " ")),
 	}
 }
 
 // renderClientDetails draws all listed clients, and explains the results of the selected one.
 func (v view) renderClientDetails(cursor int) []string {
-	title := v.t.Paint(style.Strong, fmt.Sprintf("clients in failover #%d", v.r.ID)) + "  " + v.clientSummary()
-	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "←→ other failovers  esc back")}
-	impact := v.r.Clients
+	title := v.theme.Paint(style.Strong, fmt.Sprintf("clients in failover #%d", v.run.ID)) + "  " + v.clientSummary()
+	box := component.Box{Title: title, Focus: true, Footer: v.theme.Paint(style.Dim, "←→ other failovers  esc back")}
+	impact := v.run.Clients
 	if impact == nil {
-		return box.Render(v.t, nil, v.W, v.H)
+		return box.Render(v.theme, nil, v.W, v.H)
 	}
 	details := []string{""}
 	for _, note := range impact.Caveats() {
-		details = append(details, component.Paragraph(v.t, style.Dim, "  ", note, v.W-6)...)
+		details = append(details, component.Paragraph(v.theme, style.Dim, "  ", note, v.W-6)...)
 	}
 	if len(impact.Clients) == 0 {
-		return box.Render(v.t, details, v.W, v.H)
+		return box.Render(v.theme, details, v.W, v.H)
 	}
 
 	cursor = min(cursor, len(impact.Clients)-1)
-	for _, fact := range explainClient(impact.Clients[cursor], v.r) {
-		label := "  " + v.t.Paint(style.Dim, component.Pad(fact[0], 13))
-		text := component.Cut(fact[1], 2*v.W, v.t.Glyphs.Ellipsis)
+	for _, fact := range explainClient(impact.Clients[cursor], v.run) {
+		const labelWidth = 13
+		label := "  " + v.theme.Paint(style.Dim, component.Pad(fact.label, labelWidth))
+		text := component.Cut(fact.text, 2*v.W, v.theme.Glyphs.Ellipsis)
 		details = append(details, component.WrapHanging(label, text, v.W-4)...)
 	}
-	maxTableRows := max(v.H/3, v.H-2-len(details))
-	table := v.clientTable(cursor, v.W-2, min(len(impact.Clients)+1, maxTableRows))
-	return box.Render(v.t, append(table, details...), v.W, v.H)
+
+	// The details shorten the table, but it may always use a third of the screen.
+	const borderRows, headerRows = 2, 1
+	maxTableRows := max(v.H/3, v.H-borderRows-len(details))
+	tableRows := min(headerRows+len(impact.Clients), maxTableRows)
+	table := v.clientTable(cursor, box.Inner(v.W), tableRows)
+	return box.Render(v.theme, append(table, details...), v.W, v.H)
+}
+
+// clientFact is one labeled statement about a client.
+type clientFact struct {
+	label string
+	text  string
 }
 
 // explainClient returns the labels and texts that describe one client's results.
-func explainClient(c failover.ClientImpact, r failover.Run) (facts [][2]string) {
+func explainClient(c failover.ClientImpact, r failover.Run) (facts []clientFact) {
 	add := func(label, text string) {
-		facts = append(facts, [2]string{label, text})
+		facts = append(facts, clientFact{label: label, text: text})
 	}
 	add("connection", strings.TrimSpace(c.Name+" "+c.Protocol)+" from "+c.Address)
 	switch {

@@ -28,17 +28,17 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	v := view{
 		Frame:  f,
-		t:      f.Theme,
-		s:      f.Snap,
+		theme:  f.Theme,
+		snap:   f.Snap,
 		scroll: &p.scroll,
-		r:      run,
-		rep:    report.NewFailover(run, f.Snap.Events),
+		run:    run,
+		report: report.NewFailover(run, f.Snap.Events),
 		total:  len(actualFailovers(f.Snap)),
 	}
 	if p.showClients {
 		return v.renderClientDetails(p.client.At)
 	}
-	if hasApplicationClients(run.Clients) && f.H >= clientPaneHeight {
+	if hasApplicationClients(run.Clients) && f.H >= minHeightForClientPane {
 		return v.renderWithClients()
 	}
 	out := v.renderPhases(f.W, min(phasesHeight, f.H))
@@ -63,8 +63,8 @@ func (p *Page) renderNoFailovers(f page.Frame) []string {
 // phasesHeight is the height of the pane with the waterfall chart.
 const phasesHeight = 9
 
-// clientPaneHeight is the minimum height of the screen for a pane of clients below the phases.
-const clientPaneHeight = 14
+// minHeightForClientPane is the minimum height of the screen for a pane of clients below the phases.
+const minHeightForClientPane = 14
 
 // tallHeight is the minimum height of the screen for the full set of panes.
 const tallHeight = 30
@@ -75,7 +75,7 @@ func (v view) renderWithClients() []string {
 	const borderAndHeader = 3
 	phases := v.renderPhases(v.W, phasesHeight)
 	rowsLeft := v.H - len(phases)
-	clients := v.r.Clients.Clients
+	clients := v.run.Clients.Clients
 	if v.H < tallHeight {
 		paneHeight := countBeforeLoadClients(clients) + borderAndHeader
 		return append(phases, v.renderClientsAndReasons(paneHeight, rowsLeft)...)
@@ -88,8 +88,10 @@ func (v view) renderWithClients() []string {
 
 // countBeforeLoadClients returns the number of clients that precede the first load client.
 func countBeforeLoadClients(clients []failover.ClientImpact) int {
-	if i := slices.IndexFunc(clients, func(c failover.ClientImpact) bool { return c.Load }); i >= 0 {
-		return i
+	for i := range clients {
+		if clients[i].Load {
+			return i
+		}
 	}
 	return len(clients)
 }
@@ -98,7 +100,7 @@ func countBeforeLoadClients(clients []failover.ClientImpact) int {
 // explanation in h rows. If the explanation does not fit, the client pane takes its rows.
 func (v view) renderClientsAndReasons(paneHeight, h int) []string {
 	var counts []string
-	if v.s.Ledger.OK && !v.Small() {
+	if v.snap.Ledger.OK && !v.Small() {
 		counts = v.renderBriefCounts()
 	}
 	rowsLeft := h - len(counts)
@@ -112,12 +114,12 @@ func (v view) renderClientsAndReasons(paneHeight, h int) []string {
 
 // renderBriefCounts draws a pane with the message counts in one line.
 func (v view) renderBriefCounts() []string {
-	l := v.s.Ledger
+	l := v.snap.Ledger
 	line := fmt.Sprintf("confirmed %s  received %s  in doubt %s  lost %s",
 		component.Grouped(l.Confirmed), component.Grouped(l.Received), component.Grouped(l.InDoubt), v.lostText())
 	line = component.Fit(v.W-4, line+"  duplicates "+component.Grouped(l.Duplicates), line)
-	box := component.Box{Title: v.t.Paint(style.Strong, "message counts"), Pad: true}
-	return box.Render(v.t, []string{line}, v.W, 3)
+	box := component.Box{Title: v.theme.Paint(style.Strong, "message counts"), Pad: true}
+	return box.Render(v.theme, []string{line}, v.W, 3)
 }
 
 // renderBelowPhases draws the facts, the explanation and the timeline in h rows. A small frame shows only
@@ -168,10 +170,10 @@ func (v view) renderReasonsAndTimeline(h int) []string {
 func Chart(f page.Frame, r failover.Run, w, h int) []string {
 	return view{
 		Frame:    f,
-		t:        f.Theme,
-		s:        f.Snap,
-		r:        r,
-		rep:      report.NewFailover(r, f.Snap.Events),
+		theme:    f.Theme,
+		snap:     f.Snap,
+		run:      r,
+		report:   report.NewFailover(r, f.Snap.Events),
 		total:    len(actualFailovers(f.Snap)),
 		embedded: true,
 	}.renderPhases(w, h)
@@ -181,10 +183,10 @@ func Chart(f page.Frame, r failover.Run, w, h int) []string {
 type view struct {
 	page.Frame
 	embedded bool // the chart is embedded in another screen and is never focused
-	t        style.Theme
-	s        *data.Snapshot
-	r        failover.Run
-	rep      runreport.Failover
+	theme    style.Theme
+	snap     *data.Snapshot
+	run      failover.Run
+	report   runreport.Failover
 	total    int             // number of failovers, without false alarms
 	scroll   *viewport.Model // nil in an embedded chart
 }
@@ -192,13 +194,13 @@ type view struct {
 // renderPhases draws the pane with the waterfall chart and the outcome of the failover. The outcome is in
 // the top border if it fits. If the clients have no pane of their own, the footer summarizes them.
 func (v view) renderPhases(w, h int) []string {
-	name := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.total))
-	at := v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
-	box := component.Box{Title: name + "  " + v.r.Cause + at, Focus: !v.embedded}
+	name := v.theme.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.run.ID, v.total))
+	at := v.theme.Paint(style.Dim, " at "+v.run.Fault.Format("15:04:05.000"))
+	box := component.Box{Title: name + "  " + v.run.Cause + at, Focus: !v.embedded}
 
-	outcome := v.t.Paint(style.Strong, v.rep.Outcome)
-	if !v.r.Served() {
-		outcome = v.t.Paint(style.Accent, v.rep.Outcome)
+	outcome := v.theme.Paint(style.Strong, v.report.Outcome)
+	if !v.run.Served() {
+		outcome = v.theme.Paint(style.Accent, v.report.Outcome)
 	}
 	lines := v.waterfallRows(w - 2)
 	const borderCells = 11 // cells of the top border that are not available for the two texts
@@ -211,30 +213,30 @@ func (v view) renderPhases(w, h int) []string {
 	}
 	lines = append(lines, v.leaderChangeLine(w-2))
 
-	hasClientPane := hasApplicationClients(v.r.Clients) && v.H >= clientPaneHeight
+	hasClientPane := hasApplicationClients(v.run.Clients) && v.H >= minHeightForClientPane
 	summary := v.clientSummary()
 	if summary != "" && !v.embedded && !hasClientPane {
-		box.Footer = v.t.Paint(style.Dim, "clients: ") + summary
+		box.Footer = v.theme.Paint(style.Dim, "clients: ") + summary
 	}
-	return box.Render(v.t, lines, w, h)
+	return box.Render(v.theme, lines, w, h)
 }
 
 // leaderChangeLine names the old and the new leader and epoch. If w cells suffice, it also says when a
 // follower was in sync again.
 func (v view) leaderChangeLine(w int) string {
-	arrow := v.t.Glyphs.Arrow
-	from := cmp.Or(v.r.LeaderBefore, "–")
-	to := v.t.Paint(style.Good, cmp.Or(v.r.LeaderAfter, v.t.Glyphs.Ellipsis))
-	change := fmt.Sprintf(" %s %s %s   epoch %d", from, arrow, to, v.r.EpochBefore)
-	newEpochKnown := v.r.Epoch != 0
+	arrow := v.theme.Glyphs.Arrow
+	from := cmp.Or(v.run.LeaderBefore, "–")
+	to := v.theme.Paint(style.Good, cmp.Or(v.run.LeaderAfter, v.theme.Glyphs.Ellipsis))
+	change := fmt.Sprintf(" %s %s %s   epoch %d", from, arrow, to, v.run.EpochBefore)
+	newEpochKnown := v.run.Epoch != 0
 	if newEpochKnown {
-		change += fmt.Sprintf(" %s %d", arrow, v.r.Epoch)
+		change += fmt.Sprintf(" %s %d", arrow, v.run.Epoch)
 	}
 	redundant := ""
-	if v.rep.RedundantMS != nil {
-		redundant = fmt.Sprintf("follower in sync after %.0f ms ", *v.rep.RedundantMS)
+	if v.report.RedundantMS != nil {
+		redundant = fmt.Sprintf("follower in sync after %.0f ms ", *v.report.RedundantMS)
 	}
-	return component.FitSpread(w, [2]string{change, v.t.Paint(style.Dim, redundant)}, [2]string{change, ""})
+	return component.FitSpread(w, [2]string{change, v.theme.Paint(style.Dim, redundant)}, [2]string{change, ""})
 }
 
 // Widths of the text columns of the waterfall chart, in cells.
@@ -247,24 +249,24 @@ const (
 // waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.
 func (v view) waterfallRows(w int) []string {
 	totalMS := v.chartMillis()
-	runningPhase := v.r.Running()
+	runningPhase := v.run.Running()
 
 	var lines []string
 	startMS := 0.0
-	for i, phase := range v.rep.Phases {
+	for i, phase := range v.report.Phases {
 		row := waterfallRow{name: phase.Name, startMS: startMS}
 		switch {
 		case phase.AtMS != nil: // the phase has ended
 			row.endMS = *phase.AtMS
-			row.mark = v.t.Glyphs.OK
-			row.fill = v.t.Glyphs.Block
+			row.mark = v.theme.Glyphs.OK
+			row.fill = v.theme.Glyphs.Block
 			row.took = "+" + textfmt.DurationMillis(*phase.TookMS)
 			row.since = textfmt.DurationMillis(row.endMS)
 		case i == runningPhase:
 			row.endMS = totalMS
-			row.mark = v.t.Glyphs.Timer
-			row.fill = runningFill(v.t)
-			row.took = textfmt.DurationMillis(totalMS-startMS) + v.t.Glyphs.Ellipsis
+			row.mark = v.theme.Glyphs.Timer
+			row.fill = runningFill(v.theme)
+			row.took = textfmt.DurationMillis(totalMS-startMS) + v.theme.Glyphs.Ellipsis
 		default:
 			lines = append(lines, v.missingPhaseLine(i))
 			continue
@@ -300,9 +302,9 @@ func (v view) waterfallLine(row waterfallRow, totalMS float64, w int) string {
 	const minBarWidth = 4
 	barWidth := max(minBarWidth, w-phaseNameWidth-phaseTookWidth-phaseSinceWidth-spacing)
 
-	label := v.t.Paint(style.Accent, row.mark) + " " + component.Pad(row.name, phaseNameWidth)
+	label := v.theme.Paint(style.Accent, row.mark) + " " + component.Pad(row.name, phaseNameWidth)
 	took := component.PadLeft(row.took, phaseTookWidth)
-	since := v.t.Paint(style.Dim, component.PadLeft(row.since, phaseSinceWidth))
+	since := v.theme.Paint(style.Dim, component.PadLeft(row.since, phaseSinceWidth))
 	line := " " + label + took + since + "  "
 	if row.endMS <= totalMS {
 		line += v.waterfallBar(row.fill, row.startMS/totalMS, row.endMS/totalMS, barWidth)
@@ -312,9 +314,9 @@ func (v view) waterfallLine(row waterfallRow, totalMS float64, w int) string {
 
 // missingPhaseLine draws phase i, which has no end time and is not running.
 func (v view) missingPhaseLine(i int) string {
-	name := component.Pad(v.rep.Phases[i].Name, phaseNameWidth)
+	name := component.Pad(v.report.Phases[i].Name, phaseNameWidth)
 	missing := component.PadLeft(v.missingPhaseText(i), phaseTookWidth)
-	return v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+name+missing)
+	return v.theme.Paint(style.Dim, " "+v.theme.Glyphs.Pending+" "+name+missing)
 }
 
 // waterfallBar draws a bar of at least one cell in a chart of w cells. Its start and end are fractions
@@ -323,23 +325,23 @@ func (v view) waterfallBar(fill string, start, end float64, w int) string {
 	from := min(int(start*float64(w)), w-1)
 	to := int(end * float64(w))
 	length := min(max(to-from, 1), w-from)
-	return component.Fill("", from) + v.t.Paint(style.Accent, strings.Repeat(fill, length))
+	return component.Fill("", from) + v.theme.Paint(style.Accent, strings.Repeat(fill, length))
 }
 
 // chartMillis returns the duration that the waterfall chart covers, in milliseconds.
 // For an unfinished failover, it is the time since the fault. The result is at least 1.
 func (v view) chartMillis() float64 {
-	if v.rep.TotalMS != nil {
-		return max(1, *v.rep.TotalMS)
+	if v.report.TotalMS != nil {
+		return max(1, *v.report.TotalMS)
 	}
-	return max(1, float64(v.s.At.Sub(v.r.Fault).Milliseconds()))
+	return max(1, float64(v.snap.At.Sub(v.run.Fault).Milliseconds()))
 }
 
 // missingPhaseText returns the text for a phase that has no recorded time.
 func (v view) missingPhaseText(phase int) string {
 	const phaseDetected, phaseFirstReceipt = 0, 4 // indexes in failover.Run.Phases
 	switch {
-	case !v.r.Served() && phase > v.r.Running():
+	case !v.run.Served() && phase > v.run.Running():
 		return "–"
 	case phase == phaseFirstReceipt:
 		return "no sends"
@@ -351,102 +353,110 @@ func (v view) missingPhaseText(phase int) string {
 
 // isNewest reports whether the displayed failover is the most recent one.
 func (v view) isNewest() bool {
-	r := v.s.LastFailover()
-	return r != nil && r.ID == v.r.ID
+	r := v.snap.LastFailover()
+	return r != nil && r.ID == v.run.ID
 }
 
 // lostText returns the number of lost messages with a symbol for success or failure.
 func (v view) lostText() string {
-	if lost := v.s.Ledger.Lost; lost > 0 {
-		return v.t.Paint(style.Bad, v.t.Glyphs.Down+" "+component.Grouped(lost))
+	if lost := v.snap.Ledger.Lost; lost > 0 {
+		return v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" "+component.Grouped(lost))
 	}
-	return v.t.Paint(style.Good, v.t.Glyphs.OK+" 0")
+	return v.theme.Paint(style.Good, v.theme.Glyphs.OK+" 0")
 }
 
 // renderMessageCounts draws the pane with the counts of the demo's load generator, or a notice without one.
 func (v view) renderMessageCounts(w, h int) []string {
-	ledger := v.s.Ledger
-	lines := []string{v.t.Paint(style.Dim, "Message counts require the"), v.t.Paint(style.Dim, "demo's load generator.")}
-	if ledger.OK {
-		lines = []string{
-			component.Spread("confirmed", component.Grouped(ledger.Confirmed), w-4),
-			component.Spread("received", component.Grouped(ledger.Received), w-4),
-			component.Spread("in doubt", component.Grouped(ledger.InDoubt), w-4),
-			component.Spread("duplicates", component.Grouped(ledger.Duplicates), w-4),
-			component.Spread("out of order", component.Grouped(ledger.OutOfOrder), w-4),
-			component.Spread("confirmed but lost", v.lostText(), w-4),
+	box := component.Box{Title: v.theme.Paint(style.Strong, "message counts"), Pad: true}
+	ledger := v.snap.Ledger
+	if !ledger.OK {
+		notice := []string{
+			v.theme.Paint(style.Dim, "Message counts require the"),
+			v.theme.Paint(style.Dim, "demo's load generator."),
 		}
-		if h < 9 { // a low pane omits one line
-			const outOfOrderLine = 4
-			lines = slices.Delete(lines, outOfOrderLine, outOfOrderLine+1)
-		}
+		return box.Render(v.theme, notice, w, h)
 	}
-	return component.Box{Title: v.t.Paint(style.Strong, "message counts"), Pad: true}.Render(v.t, lines, w, h)
+
+	inner := box.Inner(w)
+	lines := []string{
+		component.Spread("confirmed", component.Grouped(ledger.Confirmed), inner),
+		component.Spread("received", component.Grouped(ledger.Received), inner),
+		component.Spread("in doubt", component.Grouped(ledger.InDoubt), inner),
+		component.Spread("duplicates", component.Grouped(ledger.Duplicates), inner),
+	}
+	const minHeightForAllCounts = 9
+	if h >= minHeightForAllCounts {
+		lines = append(lines, component.Spread("out of order", component.Grouped(ledger.OutOfOrder), inner))
+	}
+	lines = append(lines, component.Spread("confirmed but lost", v.lostText(), inner))
+	return box.Render(v.theme, lines, w, h)
 }
 
 // renderCandidates draws the ballots of the election and the rule that decided it.
 func (v view) renderCandidates(w, h int) []string {
 	var lines []string
-	for _, b := range v.rep.Candidates {
+	for _, b := range v.report.Candidates {
 		mark := "  "
 		if b.Won {
-			mark = v.t.Paint(style.Good, v.t.Glyphs.Vote+" ")
+			mark = v.theme.Paint(style.Good, v.theme.Glyphs.Vote+" ")
 		}
-		candidate := mark + b.Node + v.t.Paint(style.Dim, fmt.Sprintf(" epoch %d", b.LastEpoch))
+		candidate := mark + b.Node + v.theme.Paint(style.Dim, fmt.Sprintf(" epoch %d", b.LastEpoch))
 		lines = append(lines, component.Spread(candidate, component.Grouped(b.Position), w-4))
 	}
 	if len(lines) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "no candidates recorded")}
+		lines = []string{v.theme.Paint(style.Dim, "no candidates recorded")}
 	}
-	if v.rep.Rule != "" {
-		lines = append(lines, "", v.t.Paint(style.Accent, page.RuleLabel(v.rep.Rule)))
+	if v.report.Rule != "" {
+		lines = append(lines, "", v.theme.Paint(style.Accent, page.RuleLabel(v.report.Rule)))
 	}
 	box := component.Box{
-		Title: v.t.Paint(style.Strong, "candidates and log positions"),
+		Title: v.theme.Paint(style.Strong, "candidates and log positions"),
 		Pad:   true,
 	}
-	return box.Render(v.t, lines, w, h)
+	return box.Render(v.theme, lines, w, h)
 }
 
 // renderComparison draws the best, median and worst outage for each cause of a failover.
 func (v view) renderComparison(w, h int) []string {
 	var lines []string
-	for _, c := range report.Compare(v.s.Failovers) {
+	for _, c := range report.Compare(v.snap.Failovers) {
 		figures := fmt.Sprintf("%.0f / %.0f / %.0f ms", c.BestMS, c.MedianMS, c.WorstMS)
 		if c.Runs == 1 {
 			figures = textfmt.DurationMillis(c.MedianMS)
 		}
-		action := component.Pad(c.Action, 9) + " " + v.t.Paint(style.Dim, fmt.Sprintf("n=%d", c.Runs))
+		action := component.Pad(c.Action, 9) + " " + v.theme.Paint(style.Dim, fmt.Sprintf("n=%d", c.Runs))
 		lines = append(lines, component.Spread(action, figures, w-4))
 	}
 	if len(lines) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "no completed failovers")}
+		lines = []string{v.theme.Paint(style.Dim, "no completed failovers")}
 	}
 	box := component.Box{
-		Title: v.t.Paint(style.Strong, "by cause") + v.t.Paint(style.Dim, "  best / median / worst"),
+		Title: v.theme.Paint(style.Strong, "by cause") + v.theme.Paint(style.Dim, "  best / median / worst"),
 		Pad:   true,
 	}
-	return box.Render(v.t, lines, w, h)
+	return box.Render(v.theme, lines, w, h)
 }
 
 // reasonLines returns an explanation of each phase's duration.
 func (v view) reasonLines(w int) []string {
 	var lines []string
 	explain := func(phase int, text string) {
-		label := v.t.Paint(style.Dim, component.Pad(v.rep.Phases[phase].Name, 14)) + " "
+		label := v.theme.Paint(style.Dim, component.Pad(v.report.Phases[phase].Name, 14)) + " "
 		lines = append(lines, component.WrapHanging(label, text, w-4)...)
 	}
 
 	// List the phase in progress first, with the condition that it waits for.
-	blocked := -1 // index of that phase, or -1
-	if running := v.r.Running(); running >= 0 && v.isNewest() {
-		if condition := v.s.BlockingCondition(); condition != "" {
-			blocked = running
-			explain(blocked, condition)
-		}
+	running := v.run.Running()
+	condition := ""
+	if running >= 0 && v.isNewest() {
+		condition = v.snap.BlockingCondition()
 	}
-	for i, p := range v.rep.Phases {
-		if i != blocked {
+	if condition != "" {
+		explain(running, condition)
+	}
+	for i, p := range v.report.Phases {
+		listedFirst := i == running && condition != ""
+		if !listedFirst {
 			explain(i, p.Why)
 		}
 	}
@@ -459,11 +469,11 @@ func (v view) renderReasons(lines []string, w, h int) []string {
 		footer = "↑↓ scroll  " + footer
 	}
 	box := component.Box{
-		Title:  v.t.Paint(style.Strong, "explanation"),
+		Title:  v.theme.Paint(style.Strong, "explanation"),
 		Pad:    true,
-		Footer: v.t.Paint(style.Dim, footer),
+		Footer: v.theme.Paint(style.Dim, footer),
 	}
-	return box.Render(v.t, component.Scrolled(v.scroll, lines, h-2), w, h)
+	return box.Render(v.theme, component.Scrolled(v.scroll, lines, h-2), w, h)
 }
 
 // renderTimeline draws the events around the fault, with their times relative to it.
@@ -473,8 +483,8 @@ func (v view) renderTimeline(w, h int) []string {
 	}
 	const maxBefore, maxAfter = 100 * time.Millisecond, 15 * time.Second
 	var lines []string
-	for _, e := range v.s.Events {
-		sinceFault := e.At.Sub(v.r.Fault)
+	for _, e := range v.snap.Events {
+		sinceFault := e.At.Sub(v.run.Fault)
 		if sinceFault < -maxBefore || sinceFault > maxAfter {
 			continue
 		}
@@ -483,9 +493,9 @@ func (v view) renderTimeline(w, h int) []string {
 			sign = "-"
 		}
 		offset := fmt.Sprintf("%s%.1f ms", sign, textfmt.Millis(sinceFault.Abs()))
-		head := v.t.Paint(style.Dim, component.PadLeft(offset, 12)) + "  " + component.Pad(e.Node, 9) + " "
+		head := v.theme.Paint(style.Dim, component.PadLeft(offset, 12)) + "  " + component.Pad(e.Node, 9) + " "
 		lines = append(lines, component.WrapHanging(head, e.Text, w-3)...)
 	}
-	box := component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}
-	return box.Render(v.t, lines, w, h)
+	box := component.Box{Title: v.theme.Paint(style.Strong, "timeline since the fault")}
+	return box.Render(v.theme, lines, w, h)
 }
