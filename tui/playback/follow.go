@@ -33,13 +33,17 @@ func (c *Controller) ReplayFrame() *data.Snapshot {
 // viewer who leaves the replay is not shown its remaining frames.
 func (c *Controller) Follow(frame *data.Snapshot) (cmd tea.Cmd) {
 	state := &c.following
-	switch {
-	case c.ctx.Live == nil:
-		state.early = frame
+	if c.ctx.Live == nil {
+		state.early = frame // Receive displays it after the first live snapshot
 		return nil
-	case frame == nil && state.active:
+	}
+
+	replayEnds := frame == nil && state.active
+	replayBegins := frame != nil && !state.started
+	switch {
+	case replayEnds:
 		cmd = c.GoLive()
-	case frame != nil && !state.started:
+	case replayBegins:
 		cmd = c.GoLive() // ends the viewer's own replay
 		const rememberScreen = true
 		c.nav.BeginReplay(rememberScreen)

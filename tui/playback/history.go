@@ -39,7 +39,7 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 	if s.Playback != nil {
 		return
 	}
-	// The extra row stands for the snapshot itself.
+	// The size of an entry is measured in rows: one per queue, one for the snapshot, and one per unshared event.
 	e := entry{Snapshot: s, rows: len(s.Queues) + 1 + len(s.Events)}
 	if n := len(h.recent); n > 0 {
 		last := h.recent[n-1]
@@ -49,7 +49,7 @@ func (h *history) addSnapshot(s *data.Snapshot) {
 		replacesLast := s.At.Sub(last.At) < minInterval && s.EventsTotal == last.EventsTotal
 		if replacesLast {
 			h.rows -= last.rows
-			e.rows = max(e.rows, last.rows)
+			e.rows = max(e.rows, last.rows) // last.rows may include the events that s shares with it
 			h.recent = h.recent[:n-1]
 		}
 	}

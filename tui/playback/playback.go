@@ -89,11 +89,13 @@ func (c *Controller) Update(msg tea.Msg) tea.Cmd {
 	switch msg := msg.(type) {
 	case TickMsg:
 		c.ticking = false
-		c.now = c.ctx.Live.At.Add(max(0, msg.At.Sub(c.receivedAt)))
+		snapshotAge := max(0, msg.At.Sub(c.receivedAt))
+		c.now = c.ctx.Live.At.Add(snapshotAge)
 		return c.showSnapshot(c.frozen)
 	case FrameMsg:
-		if c.replay == nil || msg.Generation != c.generation {
-			break
+		outdated := c.replay == nil || msg.Generation != c.generation
+		if outdated {
+			return nil
 		}
 		if !c.advancedAt.IsZero() {
 			c.replay.Advance(msg.At.Sub(c.advancedAt))
@@ -153,12 +155,6 @@ func (c *Controller) KeyMap() keymap.Map {
 	if c.following.active {
 		noPlayback = "the presenter controls this replay; press esc to leave it"
 	}
-	skip := func(d time.Duration) func() tea.Cmd {
-		return func() tea.Cmd { return c.adjustPlayback(func(f *recording.Playback) { f.Skip(d) }) }
-	}
-	speedUp := func(steps int) func() tea.Cmd {
-		return func() tea.Cmd { return c.adjustPlayback(func(f *recording.Playback) { f.StepSpeed(steps) }) }
-	}
 	return keymap.Map{
 		{
 			Keys:     []string{replayKey},
@@ -215,28 +211,28 @@ func (c *Controller) KeyMap() keymap.Map {
 			Label:    "10 s back",
 			Help:     "skip back 10 seconds",
 			Disabled: noPlayback,
-			Run:      skip(-10 * time.Second),
+			Run:      func() tea.Cmd { return c.skip(-10 * time.Second) },
 		},
 		{
 			Keys:     []string{")"},
 			Label:    "10 s forward",
 			Help:     "skip forward 10 seconds",
 			Disabled: noPlayback,
-			Run:      skip(10 * time.Second),
+			Run:      func() tea.Cmd { return c.skip(10 * time.Second) },
 		},
 		{
 			Keys:     []string{"-"},
 			Label:    "slower",
 			Help:     "play slower, down to 1/1000 speed",
 			Disabled: noPlayback,
-			Run:      speedUp(-1),
+			Run:      func() tea.Cmd { return c.stepSpeed(-1) },
 		},
 		{
 			Keys:     []string{"+"},
 			Label:    "faster",
 			Help:     "play faster",
 			Disabled: noPlayback,
-			Run:      speedUp(1),
+			Run:      func() tea.Cmd { return c.stepSpeed(1) },
 		},
 	}
 }
@@ -271,6 +267,16 @@ func (c *Controller) stepSnapshot(step int) tea.Cmd {
 	return c.showSnapshot(recent[i].Snapshot)
 }
 
+// skip moves the playback by d, which is negative for a move back.
+func (c *Controller) skip(d time.Duration) tea.Cmd {
+	return c.adjustPlayback(func(f *recording.Playback) { f.Skip(d) })
+}
+
+// stepSpeed selects the next faster (step 1) or slower (step -1) playback speed.
+func (c *Controller) stepSpeed(step int) tea.Cmd {
+	return c.adjustPlayback(func(f *recording.Playback) { f.StepSpeed(step) })
+}
+
 // stepEvent moves the display to the next (step 1) or previous (step -1) snapshot that has a new event.
 func (c *Controller) stepEvent(step int) tea.Cmd {
 	c.following.active = false
@@ -278,7 +284,9 @@ func (c *Controller) stepEvent(step int) tea.Cmd {
 		return c.adjustPlayback(func(f *recording.Playback) { f.StepEvent(step) })
 	}
 	recent := c.history.recent
-	for i := c.history.indexOf(c.frozen) + step; i > 0 && i < len(recent); i += step {
+	current := c.history.indexOf(c.frozen)
+	// The loop excludes index 0, which has no predecessor to compare with.
+	for i := current + step; i > 0 && i < len(recent); i += step {
 		if recent[i].EventsTotal > recent[i-1].EventsTotal {
 			return c.showSnapshot(recent[i].Snapshot)
 		}

@@ -124,7 +124,8 @@ func (c *Controller) extendReplay(s *data.Snapshot) {
 
 // showReplayFrame displays the replay's current frame, and schedules the next one unless it is paused.
 func (c *Controller) showReplayFrame() tea.Cmd {
-	if s, err := c.replay.Current(); err == nil {
+	s, err := c.replay.Current()
+	if err == nil { // after an error, the previous frame stays in c.frozen
 		c.showSnapshot(s)
 	}
 	if !c.frozen.Playback.Playing {

@@ -17,8 +17,7 @@ import (
 // Badge returns the playback indicator for the header. It is "" while the display is live.
 func (c *Controller) Badge() string {
 	t := c.ctx.Theme
-	if s := c.ctx.Snap; s.Playback != nil {
-		p := s.Playback
+	if p := c.ctx.Snap.Playback; p != nil {
 		speed := "paused"
 		if p.Playing {
 			speed = formatSpeed(p.Speed)

@@ -32,7 +32,8 @@ func Interpolate(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 		s.Links = after.Links
 	}
 
-	if r := failoverAround(after, at); r != nil {
+	r := failoverAround(after, at)
+	if r != nil {
 		newTimeline(&s, after, *r).apply()
 	} else {
 		s.Derive()
@@ -130,10 +131,11 @@ func runsAt(runs []failover.Run, at time.Time) []failover.Run {
 // runAt returns a failover without the phases that end after the given time. Different nodes report
 // the phases, so their times can be out of order. A phase then ends together with the next one.
 func runAt(r failover.Run, at time.Time) failover.Run {
-	var nextPhaseEnd time.Time
+	var nextPhaseEnd time.Time // zero if no later phase has ended
 	lastToFirst := []*time.Time{&r.FirstReceipt, &r.Promoted, &r.Elected, &r.Sealed, &r.Detected}
 	for _, phaseEnd := range lastToFirst {
-		if at.Before(r.Fault) || phaseEnd.After(at.Add(clockSlack)) {
+		endsLater := at.Before(r.Fault) || phaseEnd.After(at.Add(clockSlack))
+		if endsLater {
 			*phaseEnd = nextPhaseEnd
 		}
 		if !phaseEnd.IsZero() {

@@ -19,7 +19,7 @@ const (
 	expansionBase = 64 << 20
 	expansionMax  = 200
 
-	// trendBytesMax limits the decoding of earlier frames for the time series; see affordsTrend.
+	// trendBytesMax limits the decoding of earlier frames for the time series; see fitsTrendBudget.
 	trendBytesMax = 64 << 20
 )
 
@@ -41,28 +41,31 @@ func measureJSON(text []byte) jsonSize {
 	const depthMax = 10_000 // package json rejects deeper nesting before it allocates
 	var open []container
 	size := jsonSize{decoded: len(text)}
+	countValue := func() {
+		if len(open) == 0 {
+			return
+		}
+		innermost := &open[len(open)-1]
+		innermost.length++
+		size.decoded += innermost.valueBytes
+		size.longest = max(size.longest, innermost.length)
+	}
+
+	// An opening bracket counts as the first value of its container, and each comma as another value.
 	for i := 0; i < len(text) && len(open) <= depthMax; i++ {
 		switch text[i] {
 		case '"':
 			i = endOfString(text, i)
-			continue
-		case ']', '}':
-			open = open[:max(0, len(open)-1)]
-			continue
 		case '[':
 			open = append(open, container{valueBytes: elementBytes})
+			countValue()
 		case '{':
 			open = append(open, container{valueBytes: memberBytes})
+			countValue()
 		case ',':
-			// The open container gets another value.
-		default:
-			continue
-		}
-		if len(open) > 0 { // a value starts
-			top := &open[len(open)-1]
-			top.length++
-			size.decoded += top.valueBytes
-			size.longest = max(size.longest, top.length)
+			countValue()
+		case ']', '}':
+			open = open[:max(0, len(open)-1)]
 		}
 	}
 	return size

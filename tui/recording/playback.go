@@ -113,7 +113,8 @@ func (f *Playback) Advance(by time.Duration) {
 	to := f.now() + time.Duration(float64(by)*speed)
 	replaying := f.segments != nil
 	if !replaying && f.frame < f.lastFrame() {
-		entersGap := f.offset <= maxGap && to-f.frames.Time(f.frame) > maxGap
+		newOffset := to - f.frames.Time(f.frame) // like f.offset, relative to the current frame
+		entersGap := f.offset <= maxGap && newOffset > maxGap
 		if entersGap {
 			to = max(to, f.frames.Time(f.frame+1)) // skip to the next frame
 		}
@@ -136,7 +137,9 @@ func (f *Playback) NextUpdate() time.Duration {
 		return minFrameInterval
 	default:
 		untilNextFrame := min(f.frames.Time(f.frame+1)-f.now(), maxGap)
-		return max(minFrameInterval, time.Duration(float64(untilNextFrame)/speed)+time.Millisecond)
+		wallTime := time.Duration(float64(untilNextFrame) / speed)
+		const margin = time.Millisecond // places the update after the start of the next frame
+		return max(minFrameInterval, wallTime+margin)
 	}
 }
 
@@ -183,6 +186,7 @@ func (f *Playback) Step(frames int) { f.pauseAt(f.frame + frames) }
 // pauses.
 func (f *Playback) StepEvent(step int) {
 	f.playing = false
+	// The loop excludes frame 0, which has no predecessor to compare with.
 	for i := f.frame + step; i > 0 && i <= f.lastFrame(); i += step {
 		if f.frames.EventCount(i) > f.frames.EventCount(i-1) {
 			f.pauseAt(i)
@@ -356,6 +360,7 @@ func withFailover(s *data.Snapshot, r *failover.Run) *data.Snapshot {
 		return s
 	}
 	out := *s
+	// EpochBefore identifies a failover and is the sort key of the list.
 	out.Failovers = slices.DeleteFunc(slices.Clone(s.Failovers), func(other failover.Run) bool {
 		return other.EpochBefore == r.EpochBefore
 	})

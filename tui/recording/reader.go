@@ -148,7 +148,8 @@ func (l *loader) loadFrames(lines *bufio.Scanner, file *countingReader, memoryLi
 // parseHeader decodes the first line of a recording into r.Header. It returns [ErrFormat] if the line is not a
 // header, and an error that wraps [ErrVersion] for another format version.
 func (r *Recording) parseHeader(b []byte) error {
-	if err := json.Unmarshal(b, &r.Header); err != nil || r.Header.Magic != magic {
+	err := json.Unmarshal(b, &r.Header)
+	if err != nil || r.Header.Magic != magic {
 		return ErrFormat
 	}
 	if r.Header.Version != Version {
@@ -264,6 +265,7 @@ func (l *loader) skipOldest() bool {
 			l.used -= f.block.cost
 		}
 	}
+	// The event and log counts of a frame are totals, which include the entries that were skipped earlier.
 	lastSkipped := l.frames[firstKept-1]
 	l.frames = dropFirst(l.frames, firstKept)
 	l.events = dropFirst(l.events, lastSkipped.events-l.skipped.events)
@@ -311,23 +313,30 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 		r.rewindFor(i)
 	}
 
-	// Apply the frames up to i. The snapshots before i are built only to extend the time series.
-	var s *data.Snapshot
-	for s == nil || r.at < i {
-		var err error
-		if r.at < i {
-			err = r.advanceFrame()
-		}
-		if err == nil && r.affordsTrend(i-r.at) {
-			s, err = r.buildSnapshot(i - r.at)
-		}
-		if err != nil {
-			err = fmt.Errorf("%w: frame %d: %w", ErrFormat, r.at, err)
-			r.at = -1 // the next call must not use the rejected parts
-			return nil, err
-		}
+	s, err := r.decodeUpTo(i)
+	if err != nil {
+		err = fmt.Errorf("%w: frame %d: %w", ErrFormat, r.at, err)
+		r.at = -1 // the next call must not use the rejected parts
+		return nil, err
 	}
 	return s, nil
+}
+
+// decodeUpTo advances from frame r.at to the target frame, which must not precede it, and returns the
+// target's snapshot. It builds the snapshots in between only to extend the time series.
+func (r *Recording) decodeUpTo(target int) (*data.Snapshot, error) {
+	for r.at < target {
+		if err := r.advanceFrame(); err != nil {
+			return nil, err
+		}
+		framesLeft := target - r.at
+		if framesLeft > 0 && r.fitsTrendBudget(framesLeft) {
+			if _, err := r.buildSnapshot(framesLeft); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return r.buildSnapshot(0)
 }
 
 // advanceFrame applies the frame after r.at. It drops the decoded queues if the frame changes them.
@@ -353,9 +362,10 @@ func (r *Recording) rewindFor(i int) {
 	r.sampledAt = time.Time{}
 }
 
-// affordsTrend reports whether frame r.at is decoded on the way to the frame that is `ahead` frames later.
-// The larger its parts are, the closer it must be. Very large frames therefore have shorter time series.
-func (r *Recording) affordsTrend(ahead int) bool {
+// fitsTrendBudget reports whether frame r.at should be decoded for the time series of frame r.at+ahead.
+// The estimated cost is the size of this frame times the number of frames that remain. Recordings with very
+// large frames therefore have shorter time series.
+func (r *Recording) fitsTrendBudget(ahead int) bool {
 	if ahead > seriesMax {
 		return false
 	}
@@ -394,7 +404,8 @@ func (r *Recording) applyFrame(i int, parts map[string]part) (queuesChanged bool
 			return false, err
 		}
 	}
-	return f.key || line.Parts["queues"] != nil, checkParts(parts)
+	queuesChanged = f.key || line.Parts["queues"] != nil
+	return queuesChanged, checkParts(parts)
 }
 
 // unpackBlock decompresses the lines of b into r.unpacked, unless they are already there.
@@ -543,8 +554,9 @@ func (r *Recording) updateTrends(s *data.Snapshot) {
 	extend := func(name string, v float64, maxSamples int) []float64 {
 		values := previous[name]
 		if sampleDue {
-			kept := values[max(0, len(values)-maxSamples+1):]
-			values = append(slices.Clip(kept), v)
+			excess := max(0, len(values)+1-maxSamples) // samples to drop so that v fits
+			kept := slices.Clip(values[excess:])       // makes append copy, because earlier snapshots share the array
+			values = append(kept, v)
 		}
 		r.series[name] = values
 		return values

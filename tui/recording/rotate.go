@@ -105,7 +105,8 @@ func (f *rotatingFile) checkPath() error {
 	if err != nil {
 		return err
 	}
-	if atPath, err := os.Lstat(f.path); err == nil && !os.SameFile(opened, atPath) {
+	atPath, err := os.Lstat(f.path)
+	if err == nil && !os.SameFile(opened, atPath) {
 		return errors.New("another file has replaced the recording")
 	}
 	return nil
@@ -117,29 +118,34 @@ func (f *rotatingFile) rotate() error {
 	if err := f.checkPath(); err != nil {
 		return err
 	}
-	first, _ := slices.BinarySearch(f.segments, f.size-f.share(keepShare))
-	kept := f.segments[min(first, len(f.segments)-1):]
+	minOffset := f.size - f.share(keepShare)
+	first, _ := slices.BinarySearch(f.segments, minOffset)
+	first = min(first, len(f.segments)-1) // always keep the last segment
+	kept := f.segments[first:]            // start offsets
 
 	// Write a header and the kept segments to a temporary file, and rename it over the recording.
 	file, err := os.CreateTemp(filepath.Dir(f.path), "."+filepath.Base(f.path)+".*.tmp")
 	if err != nil {
 		return err
 	}
+	discard := func(cause error) error {
+		return errors.Join(cause, file.Close(), os.Remove(file.Name()))
+	}
 	next := rotatingFile{header: f.header, file: file, zip: gzip.NewWriter(nil)}
 	next.header.Rotated = true
-	err = next.writeHeader()
+	if err := next.writeHeader(); err != nil {
+		return discard(err)
+	}
 	shift := next.size - kept[0] // the kept segments move to directly after the header
-	if err == nil {
-		_, err = io.Copy(&next, io.NewSectionReader(f.file, kept[0], f.size-kept[0]))
+	keptBytes := io.NewSectionReader(f.file, kept[0], f.size-kept[0])
+	if _, err := io.Copy(&next, keptBytes); err != nil {
+		return discard(err)
 	}
-	if err == nil {
-		err = file.Sync()
+	if err := file.Sync(); err != nil {
+		return discard(err)
 	}
-	if err == nil {
-		err = os.Rename(file.Name(), f.path)
-	}
-	if err != nil {
-		return errors.Join(err, file.Close(), os.Remove(file.Name()))
+	if err := os.Rename(file.Name(), f.path); err != nil {
+		return discard(err)
 	}
 
 	// Continue in the new file.

@@ -27,13 +27,13 @@ const (
 // participant is a node with its progress through a failover.
 type participant struct {
 	*data.Node
-	stage    stage
-	sealed   uint64          // highest epoch that the node has sealed
-	position uint64          // end of the node's log when it sealed; 0 if unknown
-	eventAt  time.Time       // time of the node's last event
-	eventual stage           // stage that the node reaches in the later snapshot
-	polled   adminapi.Status // the status before the timeline changed it
-	final    uint64          // end of the node's log in the old epoch, according to the later snapshot; 0 if unknown
+	stage       stage
+	sealed      uint64          // highest epoch that the node has sealed
+	position    uint64          // end of the node's log when it sealed; 0 if unknown
+	eventAt     time.Time       // time of the node's last event
+	laterStage  stage           // stage that the node reaches in the later snapshot
+	polled      adminapi.Status // the status before the timeline changed it
+	oldEpochEnd uint64          // end of the node's log in the old epoch, according to the later snapshot; 0 if unknown
 }
 
 // timeline sets the nodes of a snapshot to the state that a failover had at the snapshot's time.
@@ -60,8 +60,8 @@ func newTimeline(s, after *data.Snapshot, r failover.Run) *timeline {
 		if !s.ProcessByName(n.ID).Stopped() {
 			current := t.trackNode(n, s.Events)
 			later := t.trackNode(n, after.Events)
-			current.eventual = later.stage
-			current.final = later.position
+			current.laterStage = later.stage
+			current.oldEpochEnd = later.position
 			t.nodes = append(t.nodes, current)
 		}
 	}
@@ -120,14 +120,17 @@ func (p *participant) applyEvent(e *adminapi.Event, r *failover.Run) {
 			p.sealed = e.Epoch
 			p.position, _ = strconv.ParseUint(e.Fields["position"], 10, 63) // setTree converts it to int64
 		}
-	case adminapi.KindFollowing, adminapi.KindLinkUp, adminapi.KindInSync:
-		switch {
-		case inOldEpoch:
+	case adminapi.KindFollowing, adminapi.KindLinkUp:
+		if inOldEpoch {
 			p.stage = stageOldEpoch
-		case e.Kind == adminapi.KindInSync:
-			p.stage = stageInSync
-		default:
+		} else {
 			p.stage = max(p.stage, stageFollowing)
+		}
+	case adminapi.KindInSync:
+		if inOldEpoch {
+			p.stage = stageOldEpoch
+		} else {
+			p.stage = stageInSync
 		}
 	}
 }
@@ -189,7 +192,7 @@ func (t *timeline) boundStages() {
 		}
 		inSealingQuorum := i < nodesAtStage && minStage == stageSealed
 		if p.stage > stageSealed || inSealingQuorum {
-			p.sealed = max(r.Epoch, r.EpochBefore+1)
+			p.sealed = max(r.Epoch, r.EpochBefore+1) // r.Epoch is 0 until the new epoch is known
 		}
 	}
 }
@@ -222,7 +225,7 @@ func (t *timeline) impliedStage() (nodes int, reached stage) {
 // rank orders the nodes by their progress in the failover. The new leader has the highest rank, and the
 // old leader has the lowest rank of its stage.
 func (t *timeline) rank(p *participant) int {
-	// The current stage decides first. The eventual stage, which is below stageWeight, breaks ties.
+	// The current stage decides first. The later stage, which is below stageWeight, breaks ties.
 	const stageWeight, newLeaderRank = 10, 100
 	switch p.ID {
 	case t.run.LeaderAfter:
@@ -230,7 +233,7 @@ func (t *timeline) rank(p *participant) int {
 	case t.run.LeaderBefore:
 		return stageWeight * int(p.stage)
 	}
-	return stageWeight*int(p.stage) + int(p.eventual) + 1
+	return stageWeight*int(p.stage) + int(p.laterStage) + 1
 }
 
 // setTree sets the election state in ZooKeeper.
@@ -292,8 +295,9 @@ func (t *timeline) setReachability(p *participant) {
 	hasRecentEvent := p.stage > stageOldEpoch && t.s.At.Sub(p.eventAt) < recentEvent
 	oldLeader := p.ID == t.run.LeaderBefore
 	failed := oldLeader && !t.run.Planned && !respondsAfterFault
+	leadsBeforeFault := oldLeader && !t.begun
 	switch {
-	case oldLeader && !t.begun, hasRecentEvent:
+	case leadsBeforeFault || hasRecentEvent:
 		p.Fresh = data.Fresh
 	case failed && t.s.ProcessByName(p.ID) == nil: // no process state shows the failure
 		p.Fresh = data.Unknown
@@ -382,14 +386,16 @@ func (t *timeline) trimLog(p *participant) {
 	st := &p.Status
 	oldEpoch := t.run.EpochBefore
 	inNewEpoch := p.stage > stageSealed && t.run.Served() && hasEpochAfter(st, oldEpoch)
-	finalKnown := p.final > 0
-	if t.begun && finalKnown && !inNewEpoch {
-		endLogAt(st, p.final, oldEpoch) // the log did not grow after the fault
+	endKnown := p.oldEpochEnd > 0
+	if t.begun && endKnown && !inNewEpoch {
+		endLogAt(st, p.oldEpochEnd, oldEpoch) // the log did not grow after the fault
 		return
 	}
 	firstNewerEpoch := slices.IndexFunc(st.Epochs, func(e adminapi.EpochStart) bool { return e.Epoch > oldEpoch })
 	if firstNewerEpoch >= 0 && !t.run.Served() {
-		endLogAt(st, cmp.Or(p.final, st.Epochs[firstNewerEpoch].Start), oldEpoch)
+		// The polled status shows an epoch that has not started yet at this point of the timeline.
+		end := cmp.Or(p.oldEpochEnd, st.Epochs[firstNewerEpoch].Start)
+		endLogAt(st, end, oldEpoch)
 	}
 }
 

@@ -43,7 +43,7 @@ type Writer struct {
 	events      map[eventKey]struct{}
 	eventsTotal uint64          // Snapshot.EventsTotal of the last frame
 	logs        uint64          // sequence number of the last written log line
-	queues      time.Time       // time at which the queues were last written
+	queuesAt    time.Time       // time at which the queues were last written
 	rows        []data.QueueRow // queue rows that were last written
 	failovers   []failover.Run  // failovers that were last written
 
@@ -220,8 +220,8 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 	if err := w.addChangedParts(&f, w.collectParts(s, f.Key)); err != nil {
 		return err
 	}
-	f.Events = w.newEvents(s)
-	f.Logs = w.newLogs(s)
+	f.Events = w.takeNewEvents(s)
+	f.Logs = w.takeNewLogs(s)
 	return w.writeFrameLine(f)
 }
 
@@ -270,9 +270,9 @@ func (w *Writer) collectParts(s *data.Snapshot, keyFrame bool) map[string]any {
 	}
 
 	queuesInterval := max(time.Second, time.Duration(len(s.Queues))*time.Second/queuesPerSecond)
-	queuesDue := s.At.Sub(w.queues) >= queuesInterval && !sameRows(s.Queues, w.rows)
+	queuesDue := s.At.Sub(w.queuesAt) >= queuesInterval && !sameRows(s.Queues, w.rows)
 	if keyFrame || queuesDue {
-		w.queues = s.At
+		w.queuesAt = s.At
 		w.rows = s.Queues
 		parts["queues"] = storedQueues(s.Queues)
 	}
@@ -329,16 +329,18 @@ const (
 // storedQueues returns the rows to record. If they exceed queueBytesMax, it omits the queues with the
 // fewest messages.
 func storedQueues(all []data.QueueRow) []data.QueueRow {
-	rows := append([]data.QueueRow{}, all...)
-	slices.SortStableFunc(rows, func(a, b data.QueueRow) int { return cmp.Compare(b.Depth, a.Depth) })
+	byDepth := append([]data.QueueRow{}, all...)
+	slices.SortStableFunc(byDepth, func(a, b data.QueueRow) int { return cmp.Compare(b.Depth, a.Depth) })
 	kept := map[string]bool{}
-	size := 0
-	for _, q := range rows {
-		size += queueRowBytes + 2*(len(q.Name)+len(q.ClientID)+len(q.Subscription))
-		kept[q.Name] = size <= queueBytesMax
+	estimatedBytes := 0
+	for _, q := range byDepth {
+		stringBytes := len(q.Name) + len(q.ClientID) + len(q.Subscription)
+		estimatedBytes += queueRowBytes + 2*stringBytes
+		kept[q.Name] = estimatedBytes <= queueBytesMax
 	}
-	// Restore the order by name.
-	rows = rows[:0]
+
+	// Collect the kept rows in their original order.
+	rows := byDepth[:0] // reuses the memory
 	for _, q := range all {
 		q.Trend = nil
 		if kept[q.Name] {
@@ -348,10 +350,10 @@ func storedQueues(all []data.QueueRow) []data.QueueRow {
 	return rows
 }
 
-// newEvents returns the events that have not been recorded yet. It checks the whole list, because a
+// takeNewEvents returns the events that have not been recorded yet. It checks the whole list, because a
 // late event can be sorted before recorded ones.
 // It marks them as recorded.
-func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
+func (w *Writer) takeNewEvents(s *data.Snapshot) []adminapi.Event {
 	if s.EventsTotal == w.eventsTotal {
 		return nil
 	}
@@ -369,8 +371,8 @@ func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
 	return unrecorded
 }
 
-// newLogs returns the log lines of s that are not yet recorded, and marks them as recorded.
-func (w *Writer) newLogs(s *data.Snapshot) []data.LogLine {
+// takeNewLogs returns the log lines of s that are not yet recorded, and marks them as recorded.
+func (w *Writer) takeNewLogs(s *data.Snapshot) []data.LogLine {
 	from := len(s.Logs)
 	for from > 0 && s.Logs[from-1].Seq > w.logs {
 		from--

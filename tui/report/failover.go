@@ -72,15 +72,14 @@ const (
 // explainPhase returns the explanation of a failover phase, given its index in run.Phases.
 func explainPhase(run failover.Run, phase int, events []adminapi.Event, f runreport.Failover) string {
 	missing := run.Phases()[phase].At < 0
-	if phase == phaseDetected { // a pending or planned failover is explained even without a detection
-		missing = missing && run.Served() && !run.Planned
-	}
-	if missing {
+	pendingOrPlanned := !run.Served() || run.Planned
+	optional := phase == phaseDetected && pendingOrPlanned // such a failover is explained even without a detection
+	if missing && !optional {
 		return explainMissingPhase(run, phase)
 	}
 
 	leader := cmp.Or(run.LeaderAfter, "the elected node")
-	epoch := max(run.Epoch, run.EpochBefore+1)
+	epoch := max(run.Epoch, run.EpochBefore+1) // run.Epoch is 0 until the new epoch is known
 	switch phase {
 	case phaseDetected:
 		return explainDetection(run, events)
@@ -134,7 +133,7 @@ func explainMissingPhase(run failover.Run, phase int) string {
 		return "The console did not observe this phase."
 	}
 
-	newEpoch := max(run.Epoch, run.EpochBefore+1)
+	newEpoch := max(run.Epoch, run.EpochBefore+1) // run.Epoch is 0 until the new epoch is known
 	switch phase {
 	case phaseSealed:
 		return fmt.Sprintf("A quorum must seal epoch %d on disk before a leader can be elected.", newEpoch)

@@ -209,7 +209,7 @@ func (s *Server) runSession(ctx context.Context, sess *session) error {
 	case !sess.hasTerminal || sess.command != "":
 		return errNoConsole
 	}
-	err := ErrRejoin
+	err := s.runConsole(ctx, sess)
 	for errors.Is(err, ErrRejoin) {
 		err = s.runConsole(ctx, sess)
 	}

@@ -94,11 +94,11 @@ func (s *session) receive(to io.Writer, from io.Reader) {
 func (s *session) apply(req *ssh.Request) bool {
 	if req.Type == "window-change" {
 		var size windowSize
-		err := ssh.Unmarshal(req.Payload, &size)
-		if err == nil {
-			s.resize(size)
+		if err := ssh.Unmarshal(req.Payload, &size); err != nil {
+			return false
 		}
-		return err == nil
+		s.resize(size)
+		return true
 	}
 	if s.started {
 		return false

@@ -18,14 +18,14 @@ func (s *sgr) applySequence(params string) {
 	for i := 0; i < len(codes); i++ {
 		code := codes[i]
 		switch {
-		case code == 38 || code == 48: // extended foreground or background colour
+		case code == 38: // extended foreground
 			colour, used := parseExtendedColour(codes[i+1:])
+			s.fore = colour
 			i += used
-			if code == 38 {
-				s.fore = colour
-			} else {
-				s.back = colour
-			}
+		case code == 48: // extended background
+			colour, used := parseExtendedColour(codes[i+1:])
+			s.back = colour
+			i += used
 		case code >= 30 && code <= 37: // foreground
 			s.fore = base16[code-30]
 		case code >= 90 && code <= 97: // bright foreground

@@ -82,6 +82,7 @@ type drawing struct {
 	out                   bytes.Buffer
 }
 
+// drawTitleBar draws a red, a yellow and a green button, and the centered title of a window of width w pixels.
 func (d *drawing) drawTitleBar(w float64) {
 	for i, c := range []string{"#ff5f57", "#febc2e", "#28c840"} {
 		fmt.Fprintf(&d.out, `<circle cx="%d" cy="19" r="6" fill="%s"/>`, 20+i*20, c)

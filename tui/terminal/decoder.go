@@ -209,14 +209,14 @@ func (d *decoder) stepEscape(b byte) {
 	switch {
 	case b == '[' || b == 'O':
 		d.enter(stateCSI)
-	case strings.IndexByte("]PX^_", b) >= 0:
+	case strings.IndexByte("]PX^_", b) >= 0: // the control strings OSC, DCS, SOS, PM and APC
 		d.enter(stateString)
 	case b == '\\' || b >= utf8.RuneSelf: // ESC \ ends a control string
 		d.enter(stateGround)
 	case '0' <= b && b <= '9': // tmux and SSH can deliver esc and a screen's number in one read
 		d.emitEscape()
 		d.stepGround(b)
-	case b == '\t': // the Linux console
+	case b == '\t': // the Linux console sends ESC TAB for shift+tab
 		d.emit(tea.KeyMsg{Type: tea.KeyShiftTab})
 	case b < ' ' || b == 0x7f:
 		d.emit(tea.KeyMsg{Type: tea.KeyType(b), Alt: true})
@@ -227,7 +227,7 @@ func (d *decoder) stepEscape(b byte) {
 
 // stepSequence adds a byte to a control sequence, and handles the sequence after its final byte.
 func (d *decoder) stepSequence(b byte) {
-	if len(d.pending) <= maxSequence {
+	if len(d.pending) <= maxSequence { // one extra byte lets handleSequence detect an overlong sequence
 		d.pending = append(d.pending, b)
 	}
 	final := '@' <= b && b <= '~'
@@ -257,10 +257,11 @@ func (d *decoder) handleSequence(sequence string, final byte) {
 		d.enter(stateLinuxFn)
 	case len(sequence) <= maxSequence && (final == 'M' || final == 'm'): // mouse report in the SGR encoding
 		var button, x, y int
-		if _, err := fmt.Sscanf(sequence, "<%d;%d;%d", &button, &x, &y); err == nil {
-			released := final == 'm'
-			d.emitMouse(button, x, y, released)
+		if _, err := fmt.Sscanf(sequence, "<%d;%d;%d", &button, &x, &y); err != nil {
+			return
 		}
+		released := final == 'm'
+		d.emitMouse(button, x, y, released)
 	}
 }
 
@@ -326,6 +327,7 @@ func (d *decoder) stepPaste(b byte) {
 	if len(d.pending) < maxPaste {
 		d.pending = append(d.pending, b)
 	}
+	// d.tail holds the last bytes of the input, so that the end sequence is found even if d.pending is full.
 	if len(d.tail) == len(pasteEnd) {
 		d.tail = slices.Delete(d.tail, 0, 1)
 	}

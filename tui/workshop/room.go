@@ -227,7 +227,8 @@ func (o *occupant) startCluster(ctx context.Context, warn func(error)) {
 	o.hub = tui.NewHub(c.Source)
 	o.wg.Go(func() { _ = o.hub.Run(ctx, func(*data.Snapshot) {}) }) // returns when ctx is canceled
 	o.wg.Go(func() {
-		if err := c.Start(); err != nil && ctx.Err() == nil {
+		err := c.Start()
+		if err != nil && ctx.Err() == nil {
 			warn(err)
 		}
 	})

@@ -185,21 +185,10 @@ type answer struct {
 // answersOf returns the answers up to the current step of a lesson.
 func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 	for i, s := range l.Steps[:min(l.Step+1, len(l.Steps))] {
-		a := answer{"?", s.Ask}
-		wrongActions := len(l.WrongActions)
-		switch {
-		case s.Repair && wrongActions > 0:
-			a = answer{
-				fmt.Sprintf("fix+%d", wrongActions),
-				textfmt.Count(wrongActions, "wrong action") + ": " + component.Clean(strings.Join(l.WrongActions, ", ")),
-			}
-		case s.Repair:
-			a = answer{"fix", "no wrong action"}
-		case s.Ask == "":
+		if !s.Repair && s.Ask == "" {
 			continue
-		case s.Guess >= 0: // the participant has answered
-			a = answer{string(rune('a' + s.Guess)), s.Ask + " " + s.Choices[s.Guess]}
 		}
+		a := ungradedAnswer(s, l.WrongActions)
 		graded, right := l.Grade(i)
 		switch {
 		case right:
@@ -212,6 +201,24 @@ func answersOf(t style.Theme, l *data.Lesson) (out []answer) {
 	return out
 }
 
+// ungradedAnswer returns the participant's answer in a step that has a question or a repair.
+func ungradedAnswer(s data.LessonStep, wrongActions []string) answer {
+	switch {
+	case s.Repair && len(wrongActions) > 0:
+		list := component.Clean(strings.Join(wrongActions, ", "))
+		return answer{
+			mark: fmt.Sprintf("fix+%d", len(wrongActions)),
+			text: textfmt.Count(len(wrongActions), "wrong action") + ": " + list,
+		}
+	case s.Repair:
+		return answer{mark: "fix", text: "no wrong action"}
+	case s.Guess >= 0: // the participant has answered
+		letter := string(rune('a' + s.Guess))
+		return answer{mark: letter, text: s.Ask + " " + s.Choices[s.Guess]}
+	}
+	return answer{mark: "?", text: s.Ask}
+}
+
 // detailLines returns the failure and the answers of the selected seat, after a blank line.
 func (m *Model) detailLines(s Seat) (lines []string) {
 	t := m.cfg.Theme
@@ -221,10 +228,11 @@ func (m *Model) detailLines(s Seat) (lines []string) {
 		lines = component.Paragraph(t, style.Bad, "  ", text, m.w-4)
 	}
 	if s.Snapshot != nil && s.Snapshot.Lesson != nil {
-		for i, a := range answersOf(t, s.Snapshot.Lesson) {
-			if i == 0 {
-				lines = append(lines, "  "+t.Paint(style.Strong, "answers of "+s.Title()))
-			}
+		answers := answersOf(t, s.Snapshot.Lesson)
+		if len(answers) > 0 {
+			lines = append(lines, "  "+t.Paint(style.Strong, "answers of "+s.Title()))
+		}
+		for _, a := range answers {
 			lines = append(lines, component.WrapHanging("  "+a.mark+" ", a.text, m.w-4)...)
 		}
 	}

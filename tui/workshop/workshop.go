@@ -332,19 +332,25 @@ func (m *Model) openFaultMenu() tea.Cmd {
 		d.items = append(d.items, menuItem{name: v.Name, help: v.Help})
 	}
 	d.onSelect = func(item int, target string) tea.Cmd {
-		fault := control.Request{Action: verbs[item].Name, Target: target}
-		if verbs[item].Scope == data.ScopeCluster || fault.Action == data.ActionHeal { // heal without a target applies to all nodes
-			fault.Target = ""
-		}
-		question := func() dialog.Question {
-			text := m.fitForecast(m.cfg.Room.Forecast(m.ctx, fault))
-			return dialog.Question{Title: faultName(fault) + " on all seats", Text: text}
-		}
-		return m.confirm(question, func(ctx context.Context) (string, error) {
-			return m.cfg.Room.InjectFault(ctx, fault)
-		})
+		return m.confirmFault(verbs[item], target)
 	}
 	return m.openDialog(d)
+}
+
+// confirmFault shows each seat's forecast for a fault, and injects the fault after a confirmation.
+func (m *Model) confirmFault(verb data.Verb, target string) tea.Cmd {
+	fault := control.Request{Action: verb.Name, Target: target}
+	appliesToAllNodes := verb.Scope == data.ScopeCluster || verb.Name == data.ActionHeal
+	if appliesToAllNodes {
+		fault.Target = ""
+	}
+	question := func() dialog.Question {
+		text := m.fitForecast(m.cfg.Room.Forecast(m.ctx, fault))
+		return dialog.Question{Title: faultName(fault) + " on all seats", Text: text}
+	}
+	return m.confirm(question, func(ctx context.Context) (string, error) {
+		return m.cfg.Room.InjectFault(ctx, fault)
+	})
 }
 
 // fitForecast omits the last paragraphs of a forecast if the confirmation dialog would be taller than

@@ -205,8 +205,9 @@ func (v view) audienceLines(w int) []string {
 	for _, s := range v.l.Scores[:min(len(v.l.Scores), maxScores)] {
 		scores = append(scores, fmt.Sprintf("%s %d/%d", s.Name, s.Right, s.Asked))
 	}
-	if line := strings.Join(scores, "   "); line != "" {
-		out = append(out, component.Cut(v.t.Paint(style.Dim, "score")+"  "+line, w, v.t.Glyphs.Ellipsis))
+	if len(scores) > 0 {
+		line := v.t.Paint(style.Dim, "score") + "  " + strings.Join(scores, "   ")
+		out = append(out, component.Cut(line, w, v.t.Glyphs.Ellipsis))
 	}
 	return out
 }

@@ -67,8 +67,10 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			p.cursor.Move(msg, len(catalog), max(1, p.ctx.H-4))
 		}
 	case page.ClickMsg:
-		if l := p.ctx.Snap.Lesson; p.showsContents(l) && msg.Y > 0 {
-			p.selectVisibleRow(catalogOf(l), msg.Y-1)
+		l := p.ctx.Snap.Lesson
+		row := msg.Y - 1 // the list starts below the border
+		if p.showsContents(l) && row >= 0 {
+			p.selectVisibleRow(catalogOf(l), row)
 		}
 	case page.SnapshotMsg:
 		return p, p.reportExercise()

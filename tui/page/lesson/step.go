@@ -68,7 +68,8 @@ func (p *textBuilder) addEnterHint(what string) {
 	p.addItem(rankRequired, p.t.Paint(style.Focus, p.t.Glyphs.Cursor)+" "+p.t.Paint(style.Strong, "enter"), style.Text, what)
 }
 
-// fit omits one rank after the other until the lines fit into the given number of rows.
+// fit deletes lines by rank, lowest rank first, until they fit into the given number of rows. It returns the
+// remaining text. Required lines are never deleted.
 func (p *textBuilder) fit(rows int) (out []string) {
 	for r := rankBlank; r < rankRequired && len(p.lines) > rows; r++ {
 		p.lines = slices.DeleteFunc(p.lines, func(l rankedLine) bool { return l.rank == r })
@@ -116,7 +117,8 @@ func (p *textBuilder) addStep(s data.LessonStep) {
 	p.addStory(s, showHint)
 	p.addQuestion(s)
 	p.addAction(s)
-	if !hasQuestion || s.Acted || s.Ready { // the checks would give away the answer
+	checksRevealAnswer := hasQuestion && !s.Acted && !s.Ready
+	if !checksRevealAnswer {
 		p.addChecks(s)
 	}
 	if s.Repair && len(p.l.WrongActions) > 0 {
@@ -231,7 +233,8 @@ func (p *textBuilder) addQuestion(s data.LessonStep) {
 			mark, role = p.t.Glyphs.Cursor+" ", style.Focus
 		}
 		label := p.t.Paint(role, fmt.Sprintf("%s%c ", mark, 'a'+i))
-		p.addItem(rankIf(s.Acted && i != s.Guess, rankRead), label, role, choice)
+		optional := s.Acted && i != s.Guess // after the action, only the user's choice must stay visible
+		p.addItem(rankIf(optional, rankRead), label, role, choice)
 	}
 	p.addTally(s)
 	if !s.Ready {

@@ -42,8 +42,9 @@ func (v view) renderDiagram(w int) []string {
 	inner := component.Box{Pad: true}.Inner(w)
 	const noRoom = 0 // a pane of this height keeps only the required lines
 	text := slices.DeleteFunc(v.stepLines(inner, noRoom), func(line string) bool { return line == "" })
-	fullHeight := v.H + v.DialogRows
-	freeRows := min(v.H, fullHeight-len(text)-2)
+	stepRows := len(text) + 2        // including the border
+	fullHeight := v.H + v.DialogRows // including the rows of an open dialog
+	freeRows := min(v.H, fullHeight-stepRows)
 	h := diagram.Height(len(v.s.Nodes), min(freeRows, fullHeight/2))
 	if h > freeRows {
 		return nil
@@ -54,18 +55,27 @@ func (v view) renderDiagram(w int) []string {
 
 // renderSide draws the panes beside the step in h rows, as far as they fit.
 func (v view) renderSide(w, h int) []string {
-	side := v.renderMessageCounts(w, min(h, 4))
-	if rows := len(v.audienceLines(w - 4)); rows > 0 {
-		side = append(side, v.renderAudience(w, min(rows+2, h-len(side)))...)
+	const (
+		countsRows = 4
+		borderRows = 2
+		frameWidth = 4 // border and padding on both sides
+	)
+	side := v.renderMessageCounts(w, min(h, countsRows))
+	freeRows := func() int { return h - len(side) }
+
+	audienceRows := len(v.audienceLines(w - frameWidth))
+	if audienceRows > 0 {
+		side = append(side, v.renderAudience(w, min(audienceRows+borderRows, freeRows()))...)
 	}
-	if run, inLesson := v.lessonFailover(); inLesson && h-len(side) >= chartRows {
+	run, inLesson := v.lessonFailover()
+	if inLesson && freeRows() >= chartRows {
 		side = append(side, failovers.Chart(v.Frame, run, w, chartRows)...)
 	}
-	if rest := h - len(side); rest > 2 {
-		side = append(side, v.renderStepList(w, min(rest, len(v.l.Steps)+2))...)
+	if freeRows() > borderRows {
+		side = append(side, v.renderStepList(w, min(len(v.l.Steps)+borderRows, freeRows()))...)
 	}
-	if rest := h - len(side); rest > 2 {
-		side = append(side, v.renderEvents(w, rest)...)
+	if freeRows() > borderRows {
+		side = append(side, v.renderEvents(w, freeRows())...)
 	}
 	return side
 }

@@ -41,6 +41,7 @@ func (p *Page) allLines(s *data.Snapshot) []line {
 	if len(s.Logs) > 0 {
 		key.first = &s.Logs[0]
 	}
+	// key.runs sums the 1-based positions of the finished failovers, so it changes when another one finishes.
 	for i := range s.Failovers {
 		if s.Failovers[i].Served() {
 			key.runs += i + 1

@@ -218,7 +218,8 @@ func (p *Page) scrollBy(step int, f page.Frame) {
 	if wasPaused {
 		bottom = len(visible) - 1
 	}
-	bottom = max(bottom+step, f.H-3) // keep the pane full
+	paneRows := f.H - 2                   // without the border
+	bottom = max(bottom+step, paneRows-1) // keep the pane full
 	bottom = min(bottom, last)
 	if bottom == last && step > 0 {
 		return // resume automatic scrolling at the end of the log

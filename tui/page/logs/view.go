@@ -30,7 +30,7 @@ func (p *Page) render(f page.Frame) []string {
 func (p *Page) renderLogPane(f page.Frame) []string {
 	lines, hidden := p.visibleLines(f.Snap)
 	if p.showContext && p.paused { // center the matching line vertically
-		laterLines := p.filteredLines(f.Snap)[len(lines):]
+		laterLines := p.filteredLines(f.Snap)[len(lines):] // the visible lines are a prefix of the filtered lines
 		lines = slices.Concat(lines, laterLines[:min(len(laterLines), f.H/2)])
 	}
 

@@ -29,13 +29,17 @@ func (v view) eventsPane(w, h int) []string {
 func (v view) eventLines(w, h, skipped int) []string {
 	end := len(v.s.Events) - skipped
 	begin := max(0, end-max(0, h))
-	lines := make([]string, 0, max(0, h))
-	const maxNodeWidth = 10
-	nodeWidth := 2
-	for _, e := range v.s.Events[begin:max(begin, end)] {
-		nodeWidth = min(maxNodeWidth, max(nodeWidth, component.Width(e.Node)))
+	candidates := v.s.Events[begin:max(begin, end)] // at most h events, because each takes at least one row
+
+	const minNodeWidth, maxNodeWidth = 2, 10
+	nodeWidth := minNodeWidth
+	for _, e := range candidates {
+		nodeWidth = max(nodeWidth, component.Width(e.Node))
 	}
-	for _, e := range slices.Backward(v.s.Events[begin:max(begin, end)]) {
+	nodeWidth = min(nodeWidth, maxNodeWidth)
+
+	lines := make([]string, 0, max(0, h))
+	for _, e := range slices.Backward(candidates) {
 		eventRows := v.renderEvent(e, nodeWidth, w, h)
 		if len(lines)+len(eventRows) > h { // omit older events that do not fit completely
 			break

@@ -166,8 +166,11 @@ func (p *Page) focusedPaneHeight(f page.Frame, h int) int {
 // If the events have the focus and the rows are few, the problems are hidden.
 func (p *Page) layoutPanes(l *layout, f page.Frame, h int) {
 	pane := p.currentPane(f)
-	if pane != paneEvents || h >= 3*minPaneHeight {
-		l.problemRows = p.problems.layoutRows(f, f.W-paneBorders, min(h-paneBorders, maxProblemRows), pane == paneProblems)
+	hideProblems := pane == paneEvents && h < 3*minPaneHeight
+	if !hideProblems {
+		maxRows := min(h-paneBorders, maxProblemRows)
+		focused := pane == paneProblems
+		l.problemRows = p.problems.layoutRows(f, f.W-paneBorders, maxRows, focused)
 	}
 	if len(l.problemRows) > 0 {
 		l.problems.h = len(l.problemRows) + paneBorders

@@ -79,8 +79,8 @@ type Page struct {
 	focusedPane int // kind of the focused pane
 	node        int // index of the selected node
 	eventScroll int // number of events scrolled back from the newest
-	// focusSet is true after the user has selected a node or the first leader has been focused.
-	focusSet bool
+	// nodeChosen is true after the user has selected a node or the first leader has been focused.
+	nodeChosen bool
 	// userFocused is true after the user has moved the focus.
 	userFocused bool
 	problems    problemList
@@ -119,7 +119,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // handleClick focuses the clicked item. A repeated click on the focused item opens it.
 func (p *Page) handleClick(msg page.ClickMsg) tea.Cmd {
-	p.focusSet = true
+	p.nodeChosen = true
 	p.userFocused = true
 	linkBefore := p.State().Link
 	hit := p.focusAt(msg.X, msg.Y, p.ctx.Frame)
@@ -134,9 +134,9 @@ func (p *Page) handleClick(msg page.ClickMsg) tea.Cmd {
 func (p *Page) setDefaultFocus(s *data.Snapshot) {
 	// Focus the first leader, because it is the usual target of actions.
 	leader := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader })
-	if leader >= 0 && !p.focusSet {
+	if leader >= 0 && !p.nodeChosen {
 		p.node = leader
-		p.focusSet = true
+		p.nodeChosen = true
 	}
 	// On an attached cluster, the problem list has the focus by default.
 	if !p.userFocused && !s.Launched && len(s.Problems) > 0 {
@@ -144,7 +144,8 @@ func (p *Page) setDefaultFocus(s *data.Snapshot) {
 	}
 }
 
-// openLink focuses the pane that a noun names.
+// openLink focuses the problem list if the link's view is one of its names. Otherwise it focuses the node
+// that the link names, or the selected node.
 func (p *Page) openLink(l page.Link) tea.Cmd {
 	p.userFocused = true
 	switch l.View {
@@ -155,9 +156,10 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 		p.focusedPane = paneProblems
 	default:
 		p.focusedPane = paneNode
-		if i := slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == l.Item }); i >= 0 {
+		i := slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == l.Item })
+		if i >= 0 {
 			p.node = i
-			p.focusSet = true
+			p.nodeChosen = true
 		} else if l.Item != "" {
 			return p.ctx.Status.Info("there is no node " + l.Item)
 		}
@@ -233,13 +235,13 @@ func tabStops(f page.Frame) (out []tabStop) {
 // moveFocus handles a movement key. After that, setDefaultFocus no longer changes the focus.
 func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 	p.focusedPane = p.currentPane(f)
-	p.focusSet = true
+	p.nodeChosen = true
 	p.userFocused = true
 	switch move {
 	case page.NextPane:
-		p.nextPane(f, 1)
+		p.cycleFocus(f, 1)
 	case page.PrevPane:
-		p.nextPane(f, -1)
+		p.cycleFocus(f, -1)
 	case page.Left:
 		p.cycleNode(f.Snap, -1)
 	case page.Right:
@@ -266,8 +268,8 @@ func (p *Page) moveInPane(move page.MoveMsg, f page.Frame) {
 	}
 }
 
-// nextPane moves the focus to the next (step 1) or previous (step -1) tab stop.
-func (p *Page) nextPane(f page.Frame, step int) {
+// cycleFocus moves the focus to the next (step 1) or previous (step -1) tab stop.
+func (p *Page) cycleFocus(f page.Frame, step int) {
 	stops := tabStops(f)
 	current := slices.IndexFunc(stops, func(stop tabStop) bool {
 		return stop.kind == p.focusedPane && (stop.kind != paneNode || stop.node == p.node)
@@ -283,7 +285,8 @@ func (p *Page) nextPane(f page.Frame, step int) {
 func (p *Page) moveInQueues(move page.MoveMsg, f page.Frame) {
 	before := p.queues.Selected(f.Snap)
 	p.focusedPane = paneQueues
-	p.queues.Move(move, f.Snap, max(1, p.layoutOf(f).queues.h-3))
+	pageRows := p.layoutOf(f).queues.h - 3 // without the border and the column titles
+	p.queues.Move(move, f.Snap, max(1, pageRows))
 	if move == page.Up && p.queues.Selected(f.Snap) == before {
 		p.focusedPane = paneNode
 	}
@@ -326,7 +329,8 @@ func (p *Page) focusAt(x, y int, f page.Frame) bool {
 	switch {
 	case l.diagram.contains(y):
 		hit := diagram.FocusAt(f, l.diagram.h, x, y)
-		if i := slices.IndexFunc(f.Snap.Nodes, func(n data.Node) bool { return n.ID == hit.Node }); i >= 0 {
+		i := slices.IndexFunc(f.Snap.Nodes, func(n data.Node) bool { return n.ID == hit.Node })
+		if i >= 0 {
 			p.focusedPane = paneNode
 			p.node = i
 		} else if hit.ZooKeeper {
@@ -335,7 +339,7 @@ func (p *Page) focusAt(x, y int, f page.Frame) bool {
 		return hit != diagram.Focus{}
 	case l.problems.contains(y):
 		p.focusedPane = paneProblems
-		row := y - l.problems.y - 1
+		row := y - l.problems.y - 1 // the list starts below the border
 		if row < 0 || row >= len(l.problemRows) {
 			return false
 		}

@@ -140,7 +140,9 @@ func (v view) replayRows(h int) []string {
 	if !hasRoomForChart || run == nil || beforeFault {
 		return lines
 	}
-	return component.JoinHorizontal([]int{textWidth, v.W - textWidth}, lines, failovers.Chart(v.Frame, *run, v.W-textWidth, chartHeight))
+	chartWidth := v.W - textWidth
+	chart := failovers.Chart(v.Frame, *run, chartWidth, chartHeight)
+	return component.JoinHorizontal([]int{textWidth, chartWidth}, lines, chart)
 }
 
 // messageCounts returns the load generator's message counts for the border of the queue pane, least

@@ -30,10 +30,16 @@ const maxExportBytes = 256 << 20
 // resultMsg is a callback that applies a request's result. It runs on the Bubble Tea goroutine.
 type resultMsg func() tea.Cmd
 
-// startRequest returns a command that calls f with the request timeout.
-func (p *Page) startRequest(f func(context.Context, page.Queues) resultMsg) tea.Cmd {
+// startRequest returns a command that calls fetch in the background, with the request timeout. The page
+// then passes the results to apply on the Bubble Tea goroutine.
+func startRequest[T any](
+	p *Page, fetch func(context.Context, page.Queues) (T, error), apply func(T, error) tea.Cmd,
+) tea.Cmd {
 	queues := p.ctx.Queues
-	return p.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg { return f(ctx, queues) })
+	return p.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
+		result, err := fetch(ctx, queues)
+		return resultMsg(func() tea.Cmd { return apply(result, err) })
+	})
 }
 
 // startChange closes all dialogs and runs a queue operation in the background. It then shows the
@@ -185,15 +191,15 @@ func (p *Page) togglePause() tea.Cmd {
 	name := p.name
 	row := p.ctx.Live.QueueByName(name)
 	wasPaused := row != nil && row.Paused
-	toggle := func() tea.Cmd {
-		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-			text := "queue " + name + " paused; press Z to resume delivery"
-			if wasPaused {
-				text = "queue " + name + " resumed"
-			}
-			return text, q.Pause(ctx, name, !wasPaused)
-		})
+	done := "queue " + name + " paused; press Z to resume delivery"
+	if wasPaused {
+		done = "queue " + name + " resumed"
 	}
+	change := func(ctx context.Context, q page.Queues) (string, error) {
+		err := q.Pause(ctx, name, !wasPaused)
+		return done, err
+	}
+	toggle := func() tea.Cmd { return p.startChange(change) }
 	if wasPaused || p.ctx.Launched {
 		return toggle()
 	}
@@ -211,45 +217,56 @@ func (p *Page) saveMessages() tea.Cmd {
 	}
 	name := p.name
 	refs := p.selectedRefs()
-	return p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
-		content, count, err := exportMessages(ctx, q, name, refs)
-		return func() tea.Cmd {
-			if err != nil {
-				return p.ctx.Status.Error("not saved: " + err.Error())
-			}
-			if count == 0 {
-				return p.ctx.Status.Info("not saved: the messages are no longer in the queue")
-			}
-			file := "messages-" + p.ctx.Live.At.Format("20060102-150405")
-			if count < len(refs) { // the other messages have left the queue
-				file += fmt.Sprintf("-%d-of-%d", count, len(refs))
-			}
-			return p.ctx.Save(file, page.File{Ext: "json", Content: content})
-		}
-	})
+	fetch := func(ctx context.Context, q page.Queues) (messageExport, error) {
+		return exportMessages(ctx, q, name, refs)
+	}
+	return startRequest(p, fetch, p.saveExport)
+}
+
+// messageExport holds fetched messages for saving to a file.
+type messageExport struct {
+	content   []byte // one line of JSON per message
+	count     int    // number of messages in content
+	requested int    // number of requested messages
+}
+
+// saveExport saves the result of exportMessages to a file, or shows why there is nothing to save.
+func (p *Page) saveExport(export messageExport, err error) tea.Cmd {
+	if err != nil {
+		return p.ctx.Status.Error("not saved: " + err.Error())
+	}
+	if export.count == 0 {
+		return p.ctx.Status.Info("not saved: the messages are no longer in the queue")
+	}
+	file := "messages-" + p.ctx.Live.At.Format("20060102-150405")
+	if export.count < export.requested { // the other messages have left the queue
+		file += fmt.Sprintf("-%d-of-%d", export.count, export.requested)
+	}
+	return p.ctx.Save(file, page.File{Ext: "json", Content: export.content})
 }
 
 // exportMessages fetches messages and encodes each as one line of JSON. It skips the messages that have
-// left the queue, and returns the number of the others.
-func exportMessages(ctx context.Context, q page.Queues, queue string, refs []string) (content []byte, count int, err error) {
+// left the queue.
+func exportMessages(ctx context.Context, q page.Queues, queue string, refs []string) (messageExport, error) {
 	var lines bytes.Buffer
+	count := 0
 	for _, ref := range refs {
 		m, found, err := data.FetchMessage(ctx, q, queue, ref)
 		if err != nil {
-			return nil, 0, err
+			return messageExport{}, err
 		}
 		if !found {
 			continue
 		}
 		if lines.Len() > maxExportBytes {
-			return nil, 0, fmt.Errorf("the marked messages exceed %s; mark fewer messages", component.Bytes(maxExportBytes))
+			return messageExport{}, fmt.Errorf("the marked messages exceed %s; mark fewer messages", component.Bytes(maxExportBytes))
 		}
 		if err := json.NewEncoder(&lines).Encode(m); err != nil {
-			return nil, 0, err
+			return messageExport{}, err
 		}
 		count++
 	}
-	return lines.Bytes(), count, nil
+	return messageExport{content: lines.Bytes(), count: count, requested: len(refs)}, nil
 }
 
 func formatProgress(verb string, p adminapi.Progress) string {

@@ -231,7 +231,7 @@ func (p *Page) applyGroups(groups []*deadletter.Group, err error) {
 	}
 	isLinked := func(g *deadletter.Group) bool { return g.Origin == p.linkedOrigin }
 	if !isLinked(groups[p.groupCursor.At]) {
-		p.groupCursor.At = slices.IndexFunc(groups, isLinked)
+		p.groupCursor.At = slices.IndexFunc(groups, isLinked) // -1 is page.NoRow
 	}
 }
 
@@ -288,9 +288,11 @@ func (v view) renderGroups(w, h int) []string {
 
 	// The details shorten the table, but it keeps at least half of the pane.
 	details := v.groupDetailLines(w - 2)
-	maxTableRows := max(2, (h-2)/2, h-2-len(details))
-	rows := min(len(v.groups)+1, maxTableRows)
-	table := v.groupTable(w, rows-1).Render(t, w-2, rows)
+	const headerRows = 1
+	innerHeight := h - 2
+	maxTableRows := max(headerRows+1, innerHeight/2, innerHeight-len(details))
+	rows := min(headerRows+len(v.groups), maxTableRows)
+	table := v.groupTable(w, rows-headerRows).Render(t, w-2, rows)
 	return box.Render(t, append(table, details...), w, h)
 }
 
@@ -371,7 +373,7 @@ func (v view) failureLines(l deadletter.Letter, cause string, w int) (lines []st
 		for _, wrapped := range textfmt.Wrap(text, textWidth) {
 			for _, line := range component.Break(wrapped, textWidth) {
 				lines = append(lines, label+line)
-				label = "        "
+				label = "        " // indents the continuation lines
 			}
 		}
 	}

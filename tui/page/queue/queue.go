@@ -155,10 +155,11 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 			return p.ctx.Status.Info("no dead-letter queue found: open it from the list if it has a custom name")
 		}
 	}
+	canBrowse := p.ctx.Queues != nil
 	switch {
-	case p.ctx.Queues == nil && l.Problem != nil:
-		p.list.SelectOnly(l.Item)
-	case p.ctx.Queues == nil:
+	case !canBrowse && l.Problem != nil:
+		p.list.SelectOnly(l.Item) // selects no row if the queue is missing
+	case !canBrowse:
 		p.list.Select(l.Item)
 	case l.View == "schedule" || l.View == "scheduled-message":
 		return p.openSchedules()
@@ -459,7 +460,8 @@ func (q messageQuery) run(ctx context.Context, queues page.Queues) browseMsg {
 // nothing while the display is frozen, or if the reload would scan more than autoCountMax messages.
 func (p *Page) reloadIfStale() tea.Cmd {
 	live := p.ctx.Live
-	if p.visibleQueue() == "" || p.ctx.Snap != live {
+	frozen := p.ctx.Snap != live
+	if p.visibleQueue() == "" || frozen {
 		return nil
 	}
 	q := live.QueueByName(p.name)
@@ -511,8 +513,9 @@ func (p *Page) setMessages(result adminapi.Page) {
 		p.letters = append(p.letters, deadletter.Describe(m))
 		escapeMessage(m)
 	}
-	if i := slices.IndexFunc(p.result.Messages, func(m adminapi.Message) bool { return m.Ref == selected.Ref }); i >= 0 {
-		p.cursor.At = i
+	row := slices.IndexFunc(p.result.Messages, func(m adminapi.Message) bool { return m.Ref == selected.Ref })
+	if row >= 0 {
+		p.cursor.At = row
 	}
 	p.cursor.At = max(0, min(p.cursor.At, len(p.result.Messages)-1))
 }

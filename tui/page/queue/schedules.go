@@ -41,21 +41,23 @@ func (d *schedulesDialog) loadSchedules() tea.Cmd {
 	if d.bodiesDenied {
 		request.Body = 0
 	}
-	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+	fetch := func(ctx context.Context, q page.Queues) (adminapi.SchedulePage, error) {
 		result, err := q.Schedules(ctx, request)
-		if request.Body > 0 && errors.Is(err, adminapi.ErrDenied) { // the view role may list schedules without their bodies
-			request.Body = 0
-			result, err = q.Schedules(ctx, request)
+		if request.Body > 0 && errors.Is(err, adminapi.ErrDenied) {
+			request.Body = 0 // the view role may list schedules without their bodies
+			return q.Schedules(ctx, request)
 		}
-		return func() tea.Cmd {
-			d.bodiesDenied = request.Body == 0 && err == nil
-			d.loading = false
-			d.page = result
-			d.err = err
-			d.cursor.At = max(0, min(d.cursor.At, len(result.Schedules)-1))
-			return nil
-		}
-	})
+		return result, err
+	}
+	apply := func(result adminapi.SchedulePage, err error) tea.Cmd {
+		d.bodiesDenied = request.Body == 0 && err == nil // fetch has returned and may have changed request.Body
+		d.loading = false
+		d.page = result
+		d.err = err
+		d.cursor.At = max(0, min(d.cursor.At, len(result.Schedules)-1))
+		return nil
+	}
+	return startRequest(d.owner, fetch, apply)
 }
 
 // HandleKey implements [dialog.Dialog].
@@ -69,21 +71,27 @@ func (d *schedulesDialog) HandleKey(s *dialog.Stack, msg tea.KeyMsg) tea.Cmd {
 	switch key {
 	case "r":
 		return d.loadSchedules()
-	case "d", "D":
-		if len(d.page.Schedules) == 0 {
-			return nil
-		}
-		if ctx := d.owner.ctx; ctx.ReadOnly != "" {
-			s.Pop()
-			return ctx.Status.Error(ctx.ReadOnly)
-		}
-		if key == "d" {
-			return d.confirmRemoveSelected()
-		}
-		return d.confirmRemoveAll()
+	case "d":
+		return d.confirmIfRemovable(s, d.confirmRemoveSelected)
+	case "D":
+		return d.confirmIfRemovable(s, d.confirmRemoveAll)
 	}
 	s.Pop()
 	return nil
+}
+
+// confirmIfRemovable calls confirm, unless the list is empty. In a read-only console, it closes the dialog
+// and shows the reason instead.
+func (d *schedulesDialog) confirmIfRemovable(s *dialog.Stack, confirm func() tea.Cmd) tea.Cmd {
+	if len(d.page.Schedules) == 0 {
+		return nil
+	}
+	ctx := d.owner.ctx
+	if ctx.ReadOnly != "" {
+		s.Pop()
+		return ctx.Status.Error(ctx.ReadOnly)
+	}
+	return confirm()
 }
 
 // confirmRemoveSelected asks before it deletes the selected scheduled message.
@@ -109,12 +117,12 @@ func (d *schedulesDialog) confirmRemoveAll() tea.Cmd {
 // confirmRemove asks before it deletes scheduled messages. On an attached cluster, the user must
 // type the word.
 func (d *schedulesDialog) confirmRemove(filter adminapi.ScheduleFilter, word, title string, text ...string) tea.Cmd {
-	return d.owner.ctx.Confirm(title, append(text, "Deletion is permanent."), word, func() tea.Cmd {
-		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-			n, err := q.RemoveSchedules(ctx, filter)
-			return fmt.Sprintf("scheduled messages deleted: %d", n), err
-		})
-	})
+	remove := func(ctx context.Context, q page.Queues) (string, error) {
+		n, err := q.RemoveSchedules(ctx, filter)
+		return fmt.Sprintf("scheduled messages deleted: %d", n), err
+	}
+	onAccept := func() tea.Cmd { return d.owner.startChange(remove) }
+	return d.owner.ctx.Confirm(title, append(text, "Deletion is permanent."), word, onAccept)
 }
 
 // View implements [dialog.Dialog].

@@ -15,17 +15,18 @@ import (
 // traceMessage sends a probe message and then shows its path through the cluster.
 func (p *Page) traceMessage() tea.Cmd {
 	waiting := p.ctx.Status.Info("tracing a test message" + p.ctx.Theme.Glyphs.Ellipsis)
-	request := p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
-		t, err := q.Trace(ctx)
-		return func() tea.Cmd {
-			if err != nil {
-				return p.ctx.Status.Error(err.Error())
-			}
-			p.ctx.Status.Clear()
-			return p.ctx.OpenDialog(&traceDialog{t})
-		}
-	})
+	sendProbe := func(ctx context.Context, q page.Queues) (trace.Trace, error) { return q.Trace(ctx) }
+	request := startRequest(p, sendProbe, p.showTrace)
 	return tea.Batch(waiting, request)
+}
+
+// showTrace opens the dialog with the steps of a traced message, or shows err in the status line.
+func (p *Page) showTrace(t trace.Trace, err error) tea.Cmd {
+	if err != nil {
+		return p.ctx.Status.Error(err.Error())
+	}
+	p.ctx.Status.Clear()
+	return p.ctx.OpenDialog(&traceDialog{t})
 }
 
 // traceDialog shows the steps of a traced message. Any key closes it.

@@ -46,18 +46,20 @@ func (d *transactionsDialog) selectedID() string {
 // loadTransactions requests the list. If `selected` is not empty, it selects that transaction or no row.
 func (d *transactionsDialog) loadTransactions(selected string) tea.Cmd {
 	d.loading = true
-	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
-		list, err := q.Transactions(ctx)
-		return func() tea.Cmd {
-			d.loading = false
-			d.list = list
-			d.err = err
-			if selected != "" {
-				d.cursor.At = slices.IndexFunc(list, func(x adminapi.Transaction) bool { return x.ID == selected })
-			}
-			return nil
+	fetch := func(ctx context.Context, q page.Queues) ([]adminapi.Transaction, error) {
+		return q.Transactions(ctx)
+	}
+	apply := func(list []adminapi.Transaction, err error) tea.Cmd {
+		d.loading = false
+		d.list = list
+		d.err = err
+		if selected != "" {
+			isSelected := func(tx adminapi.Transaction) bool { return tx.ID == selected }
+			d.cursor.At = slices.IndexFunc(list, isSelected) // -1 is page.NoRow
 		}
-	})
+		return nil
+	}
+	return startRequest(d.owner, fetch, apply)
 }
 
 // HandleKey implements [dialog.Dialog].
@@ -117,11 +119,12 @@ func (d *transactionsDialog) confirmResolve(tx adminapi.Transaction, commit bool
 		fmt.Sprintf(effect, textfmt.Count(tx.Sends, "sent message"), textfmt.Count(tx.Acks, "acknowledged message")),
 		"The decision is permanent. It must match the decision of the transaction manager.",
 	}
-	return d.owner.ctx.Confirm(verb+" transaction "+tx.ID, text, tx.ID, func() tea.Cmd {
-		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-			return "transaction " + done, q.ResolveTransaction(ctx, tx.ID, commit)
-		})
-	})
+	resolve := func(ctx context.Context, q page.Queues) (string, error) {
+		err := q.ResolveTransaction(ctx, tx.ID, commit)
+		return "transaction " + done, err
+	}
+	onAccept := func() tea.Cmd { return d.owner.startChange(resolve) }
+	return d.owner.ctx.Confirm(verb+" transaction "+tx.ID, text, tx.ID, onAccept)
 }
 
 // View implements [dialog.Dialog].

@@ -387,7 +387,8 @@ func formatBody(m adminapi.Message, format int) ([]byte, int) {
 	}
 	if nestingDepth(raw) <= maxIndentDepth && json.Valid(raw) {
 		var indented bytes.Buffer
-		if err := json.Indent(&indented, raw, "", "  "); err == nil {
+		err := json.Indent(&indented, raw, "", "  ")
+		if err == nil {
 			return indented.Bytes(), formatText
 		}
 	}

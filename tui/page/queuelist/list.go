@@ -74,10 +74,10 @@ func (l *List) Order() string {
 // Selected returns the name of the queue under the cursor, or "" if there is none.
 func (l *List) Selected(s *data.Snapshot) string {
 	l.refreshRows(s)
-	if len(l.rows.shown) == 0 || l.cursorRow(s) == page.NoRow {
+	if len(l.rows.shown) == 0 || l.syncCursor(s) == page.NoRow {
 		return ""
 	}
-	return l.queueAt(s, l.cursorRow(s))
+	return l.queueAt(s, l.syncCursor(s))
 }
 
 // Select moves the cursor to the named queue.
@@ -100,7 +100,7 @@ func (l *List) Selection(s *data.Snapshot) func() (description, text string) {
 // Move moves the cursor. The visible argument is the number of rows per page.
 func (l *List) Move(move page.MoveMsg, s *data.Snapshot, visible int) {
 	l.refreshRows(s)
-	l.cursor.At = l.cursorRow(s)
+	l.cursor.At = l.syncCursor(s)
 	l.cursor.Move(move, len(l.rows.shown), visible)
 	l.selectRow(s, l.cursor.At)
 }
@@ -117,7 +117,9 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 		if len(l.rows.shown) == 0 {
 			return ctx.Status.Info("no matching queues")
 		}
-		l.selectRow(ctx.Snap, page.Cycle(l.cursorRow(ctx.Snap), int(msg), len(l.rows.shown)))
+		current := l.syncCursor(ctx.Snap)
+		step := int(msg)
+		l.selectRow(ctx.Snap, page.Cycle(current, step, len(l.rows.shown)))
 	case page.SortMsg:
 		if msg.Reverse {
 			l.reversed = !l.reversed
@@ -155,21 +157,20 @@ func (l *List) queueAt(s *data.Snapshot, rowIndex int) string {
 	return s.Queues[l.rows.shown[rowIndex].index].Name
 }
 
-// cursorRow returns the current row of the selected queue, or [page.NoRow].
-// If the queue has moved, it also updates l.cursor.
-func (l *List) cursorRow(s *data.Snapshot) int {
-	fallback := max(0, min(l.cursor.At, len(l.rows.shown)-1))
+// syncCursor moves the cursor to the selected queue and returns its row. If that queue is not shown, it
+// returns the row nearest to the cursor, or [page.NoRow] after [List.SelectOnly].
+func (l *List) syncCursor(s *data.Snapshot) int {
+	if l.queue != "" {
+		i := slices.IndexFunc(l.rows.shown, func(r row) bool { return s.Queues[r.index].Name == l.queue })
+		if i >= 0 {
+			l.cursor.At = i
+			return i
+		}
+	}
 	if l.only {
-		fallback = page.NoRow
+		return page.NoRow
 	}
-	if l.queue == "" {
-		return fallback
-	}
-	if i := slices.IndexFunc(l.rows.shown, func(r row) bool { return s.Queues[r.index].Name == l.queue }); i >= 0 {
-		l.cursor.At = i
-		return i
-	}
-	return fallback
+	return max(0, min(l.cursor.At, len(l.rows.shown)-1))
 }
 
 // refreshRows filters and sorts the queues of s, unless the cached rows are still valid.

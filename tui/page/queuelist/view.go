@@ -34,7 +34,9 @@ func (l *List) visibleColumns(w int) []*column {
 		candidates = candidates[:briefColumns]
 	}
 	shown := []*column{nameColumn}
-	widths := []int{max(minNameWidth, min(l.rows.longestName, w*2/5))}
+	maxNameWidth := w * 2 / 5
+	nameWidth := max(minNameWidth, min(l.rows.longestName, maxNameWidth))
+	widths := []int{nameWidth}
 	for _, c := range candidates {
 		wider := append(widths, l.columnWidth(c))
 		if component.ColumnsWidth(wider...) <= w {
@@ -42,7 +44,9 @@ func (l *List) visibleColumns(w int) []*column {
 			shown = append(shown, c)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(columns), func(c *column) bool { return !slices.Contains(shown, c) })
+	// shown is in order of priority, and columns is in display order.
+	isHidden := func(c *column) bool { return !slices.Contains(shown, c) }
+	return slices.DeleteFunc(slices.Clone(columns), isHidden)
 }
 
 // columnsByPriority returns all columns except the name, most important first. The sort column comes first.
@@ -98,7 +102,7 @@ type Options struct {
 func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	t, s := f.Theme, f.Snap
 	l.refreshRows(s)
-	cursor := l.cursorRow(s)
+	cursor := l.syncCursor(s)
 	count := len(l.rows.shown)
 
 	box := component.Box{Title: l.titleText(f, opts.Title, count), Focus: opts.Focus}
@@ -209,7 +213,7 @@ func (l *List) Click(x, y int, f page.Frame, w, h int) bool {
 	if y < firstRowY || y >= h-1 {
 		return false
 	}
-	first := component.Scroll(l.cursorRow(f.Snap), h-3, len(l.rows.shown))
+	first := component.Scroll(l.syncCursor(f.Snap), h-3, len(l.rows.shown))
 	clickedRow := first + y - firstRowY
 	l.selectRow(f.Snap, clickedRow)
 	return clickedRow < len(l.rows.shown)

@@ -17,14 +17,19 @@ import (
 	"baton/tui/style"
 )
 
+// render draws the table of positions above the lag charts. Unless the frame is small, the quorum and
+// throughput panes follow side by side.
 func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
-	tableHeight := min(len(f.Snap.Nodes)+3, max(4, f.H/2))
-	if f.Small() {
-		return append(v.renderPositions(f.W, tableHeight), v.renderLagCharts(f.W, max(0, f.H-tableHeight))...)
-	}
+	const frameRows = 3 // the border and the column titles
+	maxTableHeight := max(frameRows+1, f.H/2)
+	tableHeight := min(frameRows+len(f.Snap.Nodes), maxTableHeight)
 	out := v.renderPositions(f.W, tableHeight)
 	rowsLeft := f.H - tableHeight
+	if f.Small() {
+		return append(out, v.renderLagCharts(f.W, max(0, rowsLeft))...)
+	}
+
 	factsHeight := min(9, rowsLeft/2)
 	out = append(out, v.renderLagCharts(f.W, rowsLeft-factsHeight)...)
 	leftWidth := f.W / 2

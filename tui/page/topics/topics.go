@@ -166,7 +166,8 @@ func (m *model) smoothRates() {
 	m.rates = next
 }
 
-// updateRows applies the filter and keeps the cursor on the same topic.
+// updateRows applies the filter and keeps the cursor on the same topic. After a link was opened, the
+// cursor is on the linked topic, or on no row if that topic is missing.
 func (m *model) updateRows() {
 	name := m.selectedTopic().Name
 	filter := component.NewPattern(m.filter)
@@ -177,12 +178,14 @@ func (m *model) updateRows() {
 		name = escape.ParseName(m.wanted)
 	}
 	i := slices.IndexFunc(m.rows, func(t adminapi.Topic) bool { return t.Name == name })
-	found := i >= 0
-	if found || m.linked {
-		m.cursor.At = i // -1 is page.NoRow
-		return
+	switch {
+	case i >= 0:
+		m.cursor.At = i
+	case m.linked:
+		m.cursor.At = page.NoRow
+	default:
+		m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
 	}
-	m.cursor.At = max(0, min(m.cursor.At, len(m.rows)-1))
 }
 
 // selectedTopic returns the zero value if no topic is selected.

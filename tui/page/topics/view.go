@@ -72,7 +72,8 @@ func (m *model) placeholder() string {
 
 // renderTable draws the header and the visible rows in w by h cells.
 func (m *model) renderTable(w, h int) []string {
-	first := component.Scroll(m.cursor.At, h-1, len(m.rows))
+	visibleRows := h - 1 // without the header
+	first := component.Scroll(m.cursor.At, visibleRows, len(m.rows))
 	numberColumn := func(title string) component.Column {
 		return component.Column{Title: title, Width: max(5, len(title)), Right: true}
 	}
@@ -92,7 +93,7 @@ func (m *model) renderTable(w, h int) []string {
 		},
 	}
 	nameWidth := table.Widths(w)[0]
-	end := max(first, min(len(m.rows), first+h-1))
+	end := max(first, min(len(m.rows), first+visibleRows))
 	for _, topic := range m.rows[first:end] {
 		table.Rows = append(table.Rows, m.topicRow(topic, nameWidth))
 	}
@@ -199,6 +200,7 @@ func subscriptionTable(list []subscription, w int) component.Table {
 
 // subscriptionRow returns the cells of a subscription for a pane of w cells.
 func subscriptionRow(s subscription, w int) []string {
+	const maxRuneBytes = 4
 	state := "offline"
 	if s.Connected {
 		state = "connected"
@@ -215,7 +217,7 @@ func subscriptionRow(s subscription, w int) []string {
 		state,
 		component.Short(float64(s.Backlog)),
 		component.Short(float64(s.Dropped)),
-		component.Clean(component.Prefix(text, 4*w)),
+		component.Clean(component.Prefix(text, maxRuneBytes*w)),
 	}
 }
 
@@ -225,12 +227,14 @@ type subscription struct {
 	topic string
 }
 
-// subscriptionsOf returns the subscriptions that receive a topic's messages.
+// subscriptionsOf returns the subscriptions that receive a topic's messages, directly or through a wildcard.
+// Those with the most dropped messages and the largest backlog come first.
 func (m *model) subscriptionsOf(topic adminapi.Topic) (list []subscription) {
-	_, err := destination.CheckName(topic.Name) // wildcards do not match the combined entries
-	matchable := err == nil && !topic.Wildcard
+	// An entry that combines several topics, such as adminapi.OtherTopics, has an invalid name.
+	_, err := destination.CheckName(topic.Name)
+	isSingleTopic := err == nil && !topic.Wildcard
 	for _, other := range m.all {
-		viaWildcard := matchable && other.Wildcard && destination.Matches(other.Name, topic.Name)
+		viaWildcard := isSingleTopic && other.Wildcard && destination.Matches(other.Name, topic.Name)
 		if other.Name != topic.Name && !viaWildcard {
 			continue
 		}
