@@ -111,7 +111,8 @@ func (c *Client) Verify(ctx context.Context) {
 	if !state.Connected || conn == nil {
 		return
 	}
-	if _, _, err := c.Exists(ctx, "/"); errors.Is(err, context.DeadlineExceeded) {
+	_, _, err := c.Exists(ctx, "/")
+	if errors.Is(err, context.DeadlineExceeded) {
 		c.log.Debug("ZooKeeper probe timed out; switching servers", "server", state.Server)
 		conn.Close()
 	}

@@ -147,8 +147,11 @@ func (l *link) SetReadDeadline(t time.Time) error {
 // block forever if the connection breaks during the call.
 // Write also records the watches that a request sets.
 func (l *link) Write(p []byte) (int, error) {
+	if !l.handshakeDone {
+		return l.writeHandshake(p)
+	}
 	for _, password := range l.s.client.Passwords() {
-		if !l.handshakeDone || slices.Contains(l.authSent, password) {
+		if slices.Contains(l.authSent, password) {
 			continue
 		}
 		if _, err := l.Conn.Write(authFrame("digest", password)); err != nil {
@@ -156,10 +159,14 @@ func (l *link) Write(p []byte) (int, error) {
 		}
 		l.authSent = append(l.authSent, password)
 	}
-	if l.handshakeDone {
-		l.watches.observeRequest(p)
-	} else if len(p) >= zxidAt+zxidSize {
-		// Put the latest zxid into the handshake, because readFrame hides it from the library.
+	l.watches.observeRequest(p)
+	return l.Conn.Write(p)
+}
+
+// writeHandshake sends the library's handshake p with the session's latest zxid. The library cannot set
+// that value itself, because readFrame hides it.
+func (l *link) writeHandshake(p []byte) (int, error) {
+	if len(p) >= zxidAt+zxidSize {
 		p = slices.Clone(p)
 		binary.BigEndian.PutUint64(p[zxidAt:], uint64(l.s.zxid.Load()))
 	}

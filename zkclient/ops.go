@@ -126,7 +126,9 @@ func (o Ops) newNodeACL(ctx context.Context, path string) (ACL, error) {
 	if err != nil && !errors.Is(err, ErrAuth) { // a parent can allow creation and deny reads
 		return nil, err
 	}
-	if acl := passwords.NamedIn(parentACL).ACLLike(parentACL); acl != nil {
+	inherited := passwords.NamedIn(parentACL)
+	acl := inherited.ACLLike(parentACL)
+	if acl != nil {
 		return acl, nil
 	}
 	return CallerACL(), nil
@@ -228,10 +230,11 @@ func (r result) statValue() Stat {
 // verb and path describe the call in error messages.
 func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (result, error)) (result, error) {
 	s, err := o.pick(ctx)
-	if err == nil {
-		err = s.acquireSlot(ctx)
-	}
 	if err != nil {
+		return result{}, fmt.Errorf("%s %s: %w", verb, path, err)
+	}
+	// acquireSlot takes a slot in s.slots and adds to s.calls. The goroutine below releases both.
+	if err := s.acquireSlot(ctx); err != nil {
 		return result{}, fmt.Errorf("%s %s: %w", verb, path, err)
 	}
 

@@ -32,7 +32,8 @@ func ParsePasswords(text string) (list Passwords, err error) {
 		if !strings.Contains(line, ":") {
 			line = userDefault + ":" + line
 		}
-		if user, password, _ := strings.Cut(line, ":"); user == "" || password == "" {
+		user, password, _ := strings.Cut(line, ":")
+		if user == "" || password == "" {
 			return nil, errors.New("the ZooKeeper password must have the form user:password")
 		}
 		if !slices.Contains(list, line) {
@@ -81,13 +82,15 @@ func (p Passwords) ACLLike(acl ACL) ACL {
 	return entries
 }
 
-// match finds the digest algorithm with which acl names one of the passwords. It returns the named
-// passwords, and an entry in that algorithm for every password. Both are nil if there is no match.
+// match tries each digest algorithm until acl contains the digest of at least one password.
+// named lists the passwords whose digests acl contains. entries holds one ACL entry for every password in p,
+// hashed with the same algorithm. Both are nil if there is no match.
 func (p Passwords) match(acl ACL) (named Passwords, entries ACL) {
 	for _, hash := range digestAlgorithms {
 		entries = nil
 		for i, user := range p.Users() {
-			id := user + ":" + base64.StdEncoding.EncodeToString(hash([]byte(p[i])))
+			digest := hash([]byte(p[i])) // p[i] has the form user:password
+			id := user + ":" + base64.StdEncoding.EncodeToString(digest)
 			entries = append(entries, zk.ACL{Perms: zk.PermAll, Scheme: "digest", ID: id})
 			if slices.ContainsFunc(acl, func(a zk.ACL) bool { return a.Scheme == "digest" && a.ID == id }) {
 				named = append(named, p[i])

@@ -85,7 +85,8 @@ var digits = regexp.MustCompile(`[0-9]+`)
 // attempt, although the cause is the same.
 func causeOf(err error) string { return digits.ReplaceAllString(fmt.Sprint(err), "") }
 
-// logOutage logs the start of an outage, or a new error during the outage.
+// logOutage logs the start of an outage, or a new error during the outage. l.pause is the minimum time
+// between two messages about one outage, and doubles with each message.
 func (l *stateLogger) logOutage(now time.Time, s State) {
 	pauseOver := now.Sub(l.loggedAt) >= l.pause
 	failed := l.last.Connected || s.Err != nil // false while the first attempt is in progress
@@ -111,11 +112,12 @@ func (l *stateLogger) logChange(now time.Time, s State) {
 	if s.Expiries != l.last.Expiries {
 		l.log.Warn("ZooKeeper session expired", "expiries", s.Expiries)
 	}
+	connectionChanged := s.SessionID != l.last.SessionID || s.Server != l.last.Server
 	switch {
 	case s.Connected && l.outage:
 		l.outage = false
 		l.log.Info("ZooKeeper connection restored", "server", s.Server, "session", formatSessionID(s.SessionID))
-	case s.Connected && (s.SessionID != l.last.SessionID || s.Server != l.last.Server):
+	case s.Connected && connectionChanged:
 		l.log.Debug("connected to ZooKeeper",
 			"server", s.Server,
 			"session", formatSessionID(s.SessionID),

@@ -48,7 +48,7 @@ func (w *watches) observeRequest(frame []byte) {
 		return
 	}
 	path, rest, ok := cutString(frame[requestBodyAt:])
-	setsWatch := ok && len(rest) == 1 && rest[0] != 0
+	setsWatch := ok && len(rest) == 1 && rest[0] != 0 // a one-byte watch flag follows the path
 	if !setsWatch {
 		return
 	}

@@ -16,7 +16,8 @@ const Version = "3.8.0-baton-devserver"
 // handleFourLetter answers a four-letter command and closes the connection.
 func (p *processor) handleFourLetter(c *conn, t task) {
 	word := string(t.packet)
-	if text, known := p.fourLetterReply(word); known {
+	text, known := p.fourLetterReply(word)
+	if known {
 		// The reply is plain text without a length prefix, but it uses the same queue as frames.
 		p.outbox = append(p.outbox, outgoing{conn: c, frame: []byte(text), at: t.at})
 	}
@@ -59,13 +60,17 @@ func (p *processor) formatSrvr() string {
 
 // buildTime returns the modification time of the executable, in ZooKeeper's format.
 func buildTime() string {
-	built := time.Unix(0, 0)
-	if path, err := os.Executable(); err == nil {
-		if info, err := os.Stat(path); err == nil {
-			built = info.ModTime()
-		}
+	const layout = "2006-01-02 15:04 MST"
+	unknown := time.Unix(0, 0).UTC().Format(layout)
+	path, err := os.Executable()
+	if err != nil {
+		return unknown
 	}
-	return built.UTC().Format("2006-01-02 15:04 MST")
+	info, err := os.Stat(path)
+	if err != nil {
+		return unknown
+	}
+	return info.ModTime().UTC().Format(layout)
 }
 
 // formatMillis formats d in milliseconds like a Java double, rounded to four decimal places.

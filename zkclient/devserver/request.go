@@ -47,7 +47,8 @@ func (p *processor) handleRequest(c *conn, t task) {
 	}
 }
 
-// dispatchOp executes one operation and encodes the body of its reply.
+// dispatchOp executes one operation and encodes the body of its reply. The handlers for writes and
+// authentication report decoding errors themselves. The check after the switch covers the other handlers.
 func (p *processor) dispatchOp(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) (code wire.Code) {
 	switch op {
 	case wire.OpCreate, wire.OpCreate2, wire.OpDelete, wire.OpSetData, wire.OpSetACL, wire.OpCheck:

@@ -31,11 +31,13 @@ func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
 
 	// A data watch fires if the znode was deleted or its data has changed.
 	for _, path := range dataWatches {
-		if n := p.db.tree.Get(path); n == nil {
+		n := p.db.tree.Get(path)
+		switch {
+		case n == nil:
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
-		} else if n.Mzxid > lastZxid {
+		case n.Mzxid > lastZxid:
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeDataChanged, Path: path})
-		} else {
+		default:
 			p.watches.AddData(path, c)
 		}
 	}
@@ -51,11 +53,13 @@ func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
 
 	// A child watch fires if the znode was deleted or its list of children has changed.
 	for _, path := range childWatches {
-		if n := p.db.tree.Get(path); n == nil {
+		n := p.db.tree.Get(path)
+		switch {
+		case n == nil:
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
-		} else if n.Pzxid > lastZxid {
+		case n.Pzxid > lastZxid:
 			p.queueEvent(c, watch.Event{Type: wire.EventNodeChildrenChanged, Path: path})
-		} else {
+		default:
 			p.watches.AddChild(path, c)
 		}
 	}

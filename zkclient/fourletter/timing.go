@@ -30,15 +30,21 @@ const (
 // timeout, which is two ticks by default.
 func QueryTiming(ctx context.Context, servers []string) (Timing, bool) {
 	for _, address := range servers {
-		if mode := QueryMode(ctx, address); mode != ModeLeader && mode != ModeFollower {
+		mode := QueryMode(ctx, address)
+		if mode != ModeLeader && mode != ModeFollower {
 			continue
 		}
-		if conf, err := Send(ctx, address, "conf", timingTimeout); err == nil {
-			if timing := parseConf(conf); timing.Tick > 0 {
-				return timing, true
-			}
+
+		// The first member of the ensemble that answers determines the result.
+		conf, err := Send(ctx, address, "conf", timingTimeout)
+		if err != nil {
+			return probeMinSessionTimeout(ctx, address)
 		}
-		return probeMinSessionTimeout(ctx, address)
+		timing := parseConf(conf)
+		if timing.Tick <= 0 {
+			return probeMinSessionTimeout(ctx, address)
+		}
+		return timing, true
 	}
 	return Timing{}, false
 }

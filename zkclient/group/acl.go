@@ -141,17 +141,21 @@ func (r restriction) updateParents(root string, rootACL zkclient.ACL) error {
 // other sessions. An error for one child does not stop the others.
 func (r restriction) restrictChildren(root string, evict bool) error {
 	names, _, err := r.s.Children(r.ctx, root)
+	if err != nil {
+		return err
+	}
 	slices.Sort(names)
+	var firstErr error
 	for _, name := range names {
 		if name == clusterName {
 			continue
 		}
-		childErr := r.restrictChild(root+"/"+name, evict)
-		if err == nil && !errors.Is(childErr, zkclient.ErrNoNode) {
-			err = childErr
+		err := r.restrictChild(root+"/"+name, evict)
+		if firstErr == nil {
+			firstErr = ignoreNoNode(err)
 		}
 	}
-	return err
+	return firstErr
 }
 
 // restrictChild sets the ACL of one child of the root znode and of its descendants. The endpoints znode
@@ -175,13 +179,23 @@ func (r restriction) restrictChild(child string, evict bool) error {
 	if errors.Is(err, zkclient.ErrAuth) {
 		return r.deleteChild(child)
 	}
-	if err != nil || !isMember || !evict {
+	if err != nil {
 		return err
 	}
+	if isMember && evict {
+		return r.deleteUnlessOwned(child)
+	}
+	return nil
+}
 
+// deleteUnlessOwned deletes a member znode, unless it belongs to this session.
+func (r restriction) deleteUnlessOwned(child string) error {
 	_, stat, err := r.s.Exists(r.ctx, child)
-	if err != nil || stat.EphemeralOwner == r.s.ID() {
+	if err != nil {
 		return err
+	}
+	if stat.EphemeralOwner == r.s.ID() {
+		return nil
 	}
 	return r.deleteChild(child)
 }
@@ -198,20 +212,35 @@ func (r restriction) deleteChild(child string) error {
 // restrictTree sets the ACL of a znode and then of its descendants. A missing znode is not an error.
 func (r restriction) restrictTree(znode string) error {
 	acl, stat, err := r.s.GetACL(r.ctx, znode)
-	changed := err == nil && !sameACL(acl, r.acl)
-	if changed {
-		err = r.s.SetACL(r.ctx, znode, r.acl)
+	if err != nil {
+		return ignoreNoNode(err)
 	}
-	var names []string
+	needsChange := !sameACL(acl, r.acl)
+	if needsChange {
+		if err := r.s.SetACL(r.ctx, znode, r.acl); err != nil {
+			return ignoreNoNode(err)
+		}
+	}
+
 	// After a change, stat may be outdated: a child could have been created under the old ACL.
-	if err == nil && (changed || stat.NumChildren > 0) {
-		names, _, err = r.s.Children(r.ctx, znode)
+	mayHaveChildren := needsChange || stat.NumChildren > 0
+	if !mayHaveChildren {
+		return nil
+	}
+	names, _, err := r.s.Children(r.ctx, znode)
+	if err != nil {
+		return ignoreNoNode(err)
 	}
 	for _, name := range names {
 		if err := r.restrictTree(znode + "/" + name); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// ignoreNoNode returns nil if err reports a missing znode, and otherwise err.
+func ignoreNoNode(err error) error {
 	if errors.Is(err, zkclient.ErrNoNode) {
 		return nil
 	}

@@ -132,7 +132,8 @@ func (g *Group) retryConditionalWrite(ctx context.Context, data []byte, conflict
 			if readErr == nil && bytes.Equal(stored, data) {
 				return nil
 			}
-			if readErr == nil || errors.Is(readErr, zkclient.ErrNoNode) || ctx.Err() != nil {
+			conflictConfirmed := readErr == nil || errors.Is(readErr, zkclient.ErrNoNode)
+			if conflictConfirmed || ctx.Err() != nil {
 				return err
 			}
 			// The read has failed, so the outcome is still unknown.

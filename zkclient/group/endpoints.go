@@ -52,8 +52,11 @@ func (g *Group) writeEndpoints(ctx context.Context, data []byte) error {
 		}
 		return c.SetACL(ctx, path, zkclient.WithWorldRead(acl))
 	}
-	if err != nil || bytes.Equal(old, data) {
+	if err != nil {
 		return err
+	}
+	if bytes.Equal(old, data) {
+		return nil
 	}
 	_, err = c.Set(ctx, path, data, zkclient.AnyVersion)
 	return err

@@ -183,7 +183,7 @@ func (k *keeper) verifyZnode(member MemberData) error {
 		}
 		isOwn := m.Eid == k.eid()
 		if isOwn && m.Version <= k.version {
-			return nil
+			return nil // the observer has seen no write that the keeper does not know
 		}
 		if !isOwn && sameIdentity(m.Data, member) {
 			k.createUncertain = true // a create request with a lost reply was executed after all
@@ -330,7 +330,7 @@ func (k *keeper) createZnode(data []byte) error {
 	if !k.g.beginCreate() {
 		return nil // Leave was called in the meantime
 	}
-	k.createUncertain = true
+	k.createUncertain = true // stays true after a disconnect, because the server may have created the znode
 	path, err := k.s.Create(k.g.ctx, k.g.cfg.childPath(memberPrefix), data, zkclient.Ephemeral|zkclient.Sequential)
 	if errors.Is(err, zkclient.ErrNoNode) {
 		k.createUncertain = false
@@ -357,7 +357,8 @@ func (k *keeper) warnIfWorldWritable() {
 		return
 	}
 	k.warned = true
-	if writable, err := k.s.WorldWritable(k.g.ctx, k.g.cfg.Path); err == nil && writable {
+	writable, err := k.s.WorldWritable(k.g.ctx, k.g.cfg.Path)
+	if err == nil && writable {
 		k.g.log.Warn("ZooKeeper path is writable without the password; restrict its ACL", "path", k.g.cfg.Path)
 	}
 }

@@ -236,7 +236,8 @@ func (t *tracker) awaitEvent(ctx context.Context, events <-chan zkclient.Event, 
 		case <-events:
 			return false
 		case <-time.After(resyncEvery + rand.N(resyncEvery/2)):
-			if _, err := read(withoutWatch); errors.Is(err, errZnodeDeleted) {
+			_, err := read(withoutWatch) // after other errors, the next interval repeats the read
+			if errors.Is(err, errZnodeDeleted) {
 				return true
 			}
 		}
@@ -248,58 +249,86 @@ func (t *tracker) awaitEvent(ctx context.Context, events <-chan zkclient.Event, 
 func (t *tracker) runList() {
 	path := t.o.cfg.Path
 	t.watchZnode(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
-		var names []string
-		var events <-chan zkclient.Event
-		var err error
 		if watch {
-			names, _, events, err = t.s.ChildrenW(t.ctx, path)
-		} else {
-			names, _, err = t.s.Children(t.ctx, path)
+			return t.readAndWatchList(path)
 		}
-		if errors.Is(err, zkclient.ErrNoNode) && watch {
-			events, err = t.watchCreation(path)
-			createdMeanwhile := events == nil
-			if err != nil || createdMeanwhile {
-				return closedEvents(), err
-			}
-			names = nil
-		}
+		names, _, err := t.s.Children(t.ctx, path)
 		if err != nil {
 			return nil, err
 		}
 		t.submitUpdate(t.ctx, func() { t.setChildren(names) })
-		return events, nil
+		return nil, nil
 	})
+}
+
+// readAndWatchList submits the children of the group path to the view, or no children if the path is missing.
+// The returned channel signals when the list must be read again.
+func (t *tracker) readAndWatchList(path string) (<-chan zkclient.Event, error) {
+	names, _, events, err := t.s.ChildrenW(t.ctx, path)
+	if err == nil {
+		t.submitUpdate(t.ctx, func() { t.setChildren(names) })
+		return events, nil
+	}
+	if !errors.Is(err, zkclient.ErrNoNode) {
+		return nil, err
+	}
+
+	events, err = t.watchCreation(path)
+	if err != nil {
+		return closedEvents(), err
+	}
+	createdMeanwhile := events == nil
+	if createdMeanwhile {
+		return closedEvents(), nil // makes watchZnode read again at once
+	}
+	t.submitUpdate(t.ctx, func() { t.setChildren(nil) })
+	return events, nil
 }
 
 // runCluster watches the cluster znode, which may not exist yet.
 func (t *tracker) runCluster() {
 	path := t.o.cfg.childPath(clusterName)
 	t.watchZnode(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
-		data, stat, events, err := t.readZnode(t.ctx, path, watch)
-		switch {
-		case errors.Is(err, zkclient.ErrNoNode) && watch:
-			events, err = t.watchCreation(path)
-			createdMeanwhile := events == nil
-			if err != nil || createdMeanwhile {
-				return closedEvents(), err
-			}
-			t.submitUpdate(t.ctx, t.setClusterMissing)
-			return events, nil
-		case errors.Is(err, zkclient.ErrNoNode):
-			t.submitUpdate(t.ctx, t.setClusterMissing)
-			return nil, nil
-		case err != nil:
-			return nil, err
-		}
-		c, err := DecodeCluster(data)
-		if err != nil {
-			t.submitUpdate(t.ctx, func() { t.setCluster(nil, stat.Version, fmt.Errorf("read %s: %w", path, err)) })
-			return events, nil
-		}
-		t.submitUpdate(t.ctx, func() { t.setCluster(&c, stat.Version, nil) })
-		return events, nil
+		return t.readCluster(path, watch)
 	})
+}
+
+// readCluster reads the cluster znode and submits its content, its absence or a decoding error to the view.
+// If watch is true, the returned channel signals when the znode must be read again.
+func (t *tracker) readCluster(path string, watch bool) (<-chan zkclient.Event, error) {
+	data, stat, events, err := t.readZnode(t.ctx, path, watch)
+	if errors.Is(err, zkclient.ErrNoNode) {
+		return t.handleMissingCluster(path, watch)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c, err := DecodeCluster(data)
+	if err != nil {
+		t.submitUpdate(t.ctx, func() { t.setCluster(nil, stat.Version, fmt.Errorf("read %s: %w", path, err)) })
+		return events, nil
+	}
+	t.submitUpdate(t.ctx, func() { t.setCluster(&c, stat.Version, nil) })
+	return events, nil
+}
+
+// handleMissingCluster submits the absence of the cluster znode to the view. If watch is true, it first sets a
+// watch for the creation of the znode, and returns the channel of that watch.
+func (t *tracker) handleMissingCluster(path string, watch bool) (<-chan zkclient.Event, error) {
+	if !watch {
+		t.submitUpdate(t.ctx, t.setClusterMissing)
+		return nil, nil
+	}
+	events, err := t.watchCreation(path)
+	if err != nil {
+		return closedEvents(), err
+	}
+	createdMeanwhile := events == nil
+	if createdMeanwhile {
+		return closedEvents(), nil // makes watchZnode read again at once
+	}
+	t.submitUpdate(t.ctx, t.setClusterMissing)
+	return events, nil
 }
 
 // runMember watches one member znode until it is deleted.

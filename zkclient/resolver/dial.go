@@ -146,6 +146,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 
 	tried := map[netip.Addr]bool{}
 	var nextAttempt <-chan time.Time
+	var firstErr error
 	pending := 0 // running attempts
 	due := true  // the next attempt may start
 	for {
@@ -160,7 +161,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 		}
 		if pending == 0 {
 			c.get(host, minInterval) // the name may have a new address
-			return nil, cmp.Or(err, ctx.Err())
+			return nil, cmp.Or(firstErr, ctx.Err())
 		}
 
 		// Wait for a result, for the time of the next attempt, or for refreshed addresses.
@@ -171,7 +172,7 @@ func (c *cache) dial(ctx context.Context, address string, connect func(context.C
 				return r.conn, nil
 			}
 			pending--
-			err = cmp.Or(err, r.err)
+			firstErr = cmp.Or(firstErr, r.err)
 		case <-nextAttempt:
 		case <-refreshed:
 			latest, _ := c.get(host, refreshInterval)

@@ -93,13 +93,13 @@ type cache struct {
 
 type entry struct {
 	Result
-	preferred netip.Addr    // set by Prefer
-	used      time.Time     // last use by a caller
-	checked   time.Time     // end of the latest lookup
-	resolved  time.Time     // end of the latest successful lookup
-	complete  time.Time     // end of the latest lookup that returned every cached address family
-	running   chan struct{} // closed when the running lookup ends; nil if none is running
-	timer     *time.Timer   // starts the next background lookup
+	preferred  netip.Addr    // set by Prefer
+	usedAt     time.Time     // last use by a caller
+	checkedAt  time.Time     // end of the latest lookup
+	resolvedAt time.Time     // end of the latest successful lookup
+	completeAt time.Time     // end of the latest lookup that returned every cached address family
+	running    chan struct{} // closed when the running lookup ends; nil if none is running
+	timer      *time.Timer   // starts the next background lookup
 }
 
 func newCache(resolve lookupFunc) *cache {
@@ -123,8 +123,8 @@ func (c *cache) get(host string, maxAge time.Duration) (Result, <-chan struct{})
 		e = &entry{}
 		c.names[host] = e
 	}
-	e.used = time.Now()
-	if time.Since(e.checked) >= maxAge {
+	e.usedAt = time.Now()
+	if time.Since(e.checkedAt) >= maxAge {
 		c.startLookupLocked(host, e)
 	}
 	return e.Result, e.running
@@ -179,7 +179,7 @@ func (c *cache) evictLocked() {
 	}
 	oldest := ""
 	for host, e := range c.names {
-		if oldest == "" || e.used.Before(c.names[oldest].used) {
+		if oldest == "" || e.usedAt.Before(c.names[oldest].usedAt) {
 			oldest = host
 		}
 	}
@@ -209,10 +209,10 @@ func (c *cache) storeResult(host string, e *entry, addrs []netip.Addr, err error
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e.Err = err
-	e.checked = time.Now()
+	e.checkedAt = time.Now()
 	if err == nil {
 		e.updateAddrs(addrs)
-	} else if isNotFound(err) && time.Since(e.resolved) > notFoundRetention {
+	} else if isNotFound(err) && time.Since(e.resolvedAt) > notFoundRetention {
 		e.Addrs = nil
 	}
 	close(e.running)
@@ -230,13 +230,14 @@ func (c *cache) storeResult(host string, e *entry, addrs []netip.Addr, err error
 // success if one of the A and AAAA queries has failed. The cached addresses of a missing family
 // therefore remain, with the lowest preference, for notFoundRetention.
 func (e *entry) updateAddrs(addrs []netip.Addr) {
-	otherFamily := slices.DeleteFunc(slices.Clone(e.Addrs), func(old netip.Addr) bool {
-		return slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == old.Is4() })
-	})
-	if len(otherFamily) == 0 || time.Since(e.complete) > notFoundRetention {
+	familyResolved := func(cached netip.Addr) bool {
+		return slices.ContainsFunc(addrs, func(a netip.Addr) bool { return a.Is4() == cached.Is4() })
+	}
+	otherFamily := slices.DeleteFunc(slices.Clone(e.Addrs), familyResolved)
+	if len(otherFamily) == 0 || time.Since(e.completeAt) > notFoundRetention {
 		otherFamily = nil
-		e.complete = e.checked
+		e.completeAt = e.checkedAt
 	}
 	e.Addrs = slices.Concat(addrs, otherFamily)
-	e.resolved = e.checked
+	e.resolvedAt = e.checkedAt
 }

@@ -32,21 +32,22 @@ func lookupSystem(ctx context.Context, host string) ([]netip.Addr, error) {
 // resolver. The IPv4 lookup succeeds behind a firewall that drops AAAA queries (RFC 4074).
 func newHedges(system *net.Resolver, servers []string) (hedges []lookupFunc) {
 	for _, server := range servers {
-		hedges = append(hedges, lookupWith(&net.Resolver{
-			PreferGo: true,
-			Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-				return new(net.Dialer).DialContext(ctx, network, server)
-			},
-		}, "ip"))
+		dialServer := func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, server)
+		}
+		direct := &net.Resolver{PreferGo: true, Dial: dialServer}
+		hedges = append(hedges, lookupWith(direct, "ip"))
 	}
-	return append(hedges, func(ctx context.Context, host string) ([]netip.Addr, error) {
+	delayedIPv4 := func(ctx context.Context, host string) ([]netip.Addr, error) {
 		select {
 		case <-time.After(ipv4Delay):
-			return lookupWith(system, "ip4")(ctx, host)
+			lookup := lookupWith(system, "ip4")
+			return lookup(ctx, host)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-	})
+	}
+	return append(hedges, delayedIPv4)
 }
 
 // lookupHedged runs primary, and after hedgeDelay also the hedges. The first success wins. Errors
