@@ -119,7 +119,7 @@ func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup t
 	ctx = context.WithoutCancel(ctx)
 	cfg.Progress("draining the queues and comparing the logs")
 	drainLoad(ctx, l, cfg.DrainTimeout, &report)
-	report.ElapsedMS = time.Since(began).Milliseconds()
+	report.DurationMS = time.Since(began).Milliseconds()
 	awaitHealthy(ctx, cfg, c, &report)
 	addMessageCounts(&report, l)
 	addClusterResults(&report, c)
@@ -216,7 +216,7 @@ func injectFault(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fa
 		result.Error = err.Error()
 		text += ": " + result.Error
 	}
-	result.TookMS = (time.Since(began) - at).Milliseconds()
+	result.DurationMS = (time.Since(began) - at).Milliseconds()
 	cfg.Progress(text)
 	return result
 }

@@ -87,7 +87,7 @@ func TestHeadlessReportsFailovers(t *testing.T) {
 	var fields map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal(b, &fields))
 	for _, name := range []string{
-		"sent", "confirmed", "received", "lost", "duplicates", "out_of_order", "elapsed_ms",
+		"sent", "confirmed", "received", "lost", "duplicates", "out_of_order", "duration_ms",
 		"failovers", "nodes",
 	} {
 		require.Contains(t, fields, name)

@@ -133,10 +133,10 @@ type Config struct {
 	// Flags holds the command-line settings by flag name, for GET /v1/config. It must not contain secrets.
 	Flags   map[string]string
 	Version string // program version, reported in the status
-	// Logger must drop lines instead of blocking when its output is slow. LogDropped, if not nil,
+	// Logger must drop lines instead of blocking when its output is slow. LogLinesDropped, if not nil,
 	// returns the number of dropped lines.
-	Logger     *slog.Logger
-	LogDropped func() uint64
+	Logger          *slog.Logger
+	LogLinesDropped func() uint64
 	// Log, if not nil, holds the most recent log lines for GET /v1/log.
 	Log *events.Lines
 	// OnEvent, if not nil, receives every event of the node. It must not block.

@@ -137,7 +137,7 @@ func (r *role) reportSessionChanges(snap group.Snapshot) {
 	listed := snap.Self != ""
 	if snap.Connected != r.snap.Connected { // package zkclient logs connection changes
 		if snap.Connected {
-			r.n.events.Add(adminapi.KindZKConnected, epoch, "connected to ZooKeeper", "path", r.n.cfg.ZKPath)
+			r.n.events.Add(adminapi.KindZKConnected, epoch, "connected to ZooKeeper", "zk_path", r.n.cfg.ZKPath)
 		} else {
 			r.n.events.Add(adminapi.KindZKLost, epoch, "lost the connection to ZooKeeper")
 		}

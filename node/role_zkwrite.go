@@ -77,7 +77,7 @@ func (r *role) reportWrite(step election.Step) {
 	events := r.n.events
 	switch step.Kind {
 	case election.CreateCluster:
-		log := events.Add(adminapi.KindFormed, epoch, step.Reason, "cluster", step.Cluster.ID)
+		log := events.Add(adminapi.KindFormed, epoch, step.Reason, "cluster_id", step.Cluster.ID)
 		log.Info("cluster state created in ZooKeeper", "reason", step.Reason)
 	case election.Register:
 		log := events.Add(adminapi.KindRegistered, epoch, step.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation)

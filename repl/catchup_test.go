@@ -40,7 +40,7 @@ func TestStalledCatchUpIsReportedAndResumes(t *testing.T) {
 	c.log.HoldWrites(false)
 	eventually(t, func() bool {
 		a.mustCommit("m")
-		return a.leader.Status().Quorum.Have == 3
+		return a.leader.Status().Quorum.InSync == 3
 	}, "the follower is in sync under load")
 	require.Nil(t, a.leader.Status().Followers[1].CatchUp)
 	sameLogs(t, a, b, c)

@@ -241,7 +241,7 @@ func startThreeNodes(t testing.TB, change ...func(*repl.LeaderConfig)) (a, b, c 
 	c.follow(a, 1)
 	b.journal.wait(t, "in sync")
 	c.journal.wait(t, "in sync")
-	eventually(t, func() bool { return a.leader.Status().Quorum.Have == 3 }, "in sync as the leader sees it")
+	eventually(t, func() bool { return a.leader.Status().Quorum.InSync == 3 }, "in sync as the leader sees it")
 	return a, b, c
 }
 

@@ -49,7 +49,7 @@ func TestFollowerCatchesUpAfterReconnect(t *testing.T) {
 	}
 	sameLogs(t, a, b, c)
 	require.Equal(t, before+1, a.journal.count("catch up n3"))
-	eventually(t, func() bool { return a.leader.Status().Quorum.Have == 3 }, "in sync again")
+	eventually(t, func() bool { return a.leader.Status().Quorum.InSync == 3 }, "in sync again")
 	require.Empty(t, c.log.Truncations())
 }
 

@@ -28,7 +28,7 @@ type LeaderStatus struct {
 // QuorumStatus reports how many replicas are in sync.
 type QuorumStatus struct {
 	Replicas, Size int
-	Have           int // replicas in sync, including the leader
+	InSync         int // replicas in sync, including the leader
 	OK             bool
 	Missing        []string  // sorted IDs of the members that are not in sync
 	LostSince      time.Time // time at which the quorum was lost; zero while OK is true
@@ -65,7 +65,7 @@ func (l *Leader) Status() LeaderStatus {
 		Quorum: QuorumStatus{
 			Replicas: l.mu.membership.Replicas,
 			Size:     quorum.Size(l.mu.membership.Replicas),
-			Have:     q.have,
+			InSync:   q.have,
 			OK:       q.ok,
 			Missing:  slices.Clone(q.missing),
 		},

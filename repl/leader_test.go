@@ -36,7 +36,7 @@ func TestThreeNodesReplicate(t *testing.T) {
 		require.True(t, s.InSync)
 		require.EqualValues(t, 1, f.Sealed(), "sealed before the first frame")
 	}
-	eventually(t, func() bool { return a.leader.Status().Quorum.Have == 3 }, "all in sync")
+	eventually(t, func() bool { return a.leader.Status().Quorum.InSync == 3 }, "all in sync")
 	s := a.leader.Status()
 	require.True(t, s.Ready && s.Quorum.OK)
 	require.Empty(t, s.Quorum.Missing)
@@ -192,7 +192,7 @@ func TestNoQuorum(t *testing.T) {
 	checkGoroutines(t)
 	a, b, c := startThreeNodes(t, func(cfg *repl.LeaderConfig) { cfg.QuorumTimeout = 2 * time.Second })
 	<-a.leader.Ready()
-	eventually(t, func() bool { return a.leader.Status().Quorum.Have == 3 }, "all in sync")
+	eventually(t, func() bool { return a.leader.Status().Quorum.InSync == 3 }, "all in sync")
 	b.follower.Stop()
 	a.journal.wait(t, "lost n2")
 	require.Zero(t, a.journal.count("quorum lost"), "one of three may be away")
@@ -205,7 +205,7 @@ func TestNoQuorum(t *testing.T) {
 	require.Contains(t, err.Error(), "not in sync: n2, n3")
 	s := a.leader.Status()
 	require.False(t, s.Quorum.OK)
-	require.Equal(t, 1, s.Quorum.Have)
+	require.Equal(t, 1, s.Quorum.InSync)
 	require.Less(t, s.Commit, a.log.Positions().Append)
 	eventually(t, func() bool { return a.leader.Status().Outstanding == 0 }, "what was answered is not outstanding")
 

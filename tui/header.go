@@ -100,12 +100,12 @@ func formatQuorum(s *data.Snapshot) string {
 	}
 	sizeKnown := q.Replicas != 0
 	if !sizeKnown {
-		return textfmt.Count(q.Have, "member")
+		return textfmt.Count(q.InSync, "member")
 	}
 	if !s.QuorumKnown {
 		state = "available"
 	}
-	return fmt.Sprintf("%s %d/%d (%d required)", state, q.Have, q.Replicas, q.Size)
+	return fmt.Sprintf("%s %d/%d (%d required)", state, q.InSync, q.Replicas, q.Size)
 }
 
 // formatRates returns the leader's message rates, or the elapsed time during a failover.
@@ -151,6 +151,6 @@ func summaryLine(f page.Frame) string {
 		return component.Fit(f.W, health, short)
 	}
 	leader := cmp.Or(s.Leader, "no leader")
-	full := fmt.Sprintf("%s %s %d/%d", health, leader, s.Quorum.Have, s.Quorum.Replicas)
+	full := fmt.Sprintf("%s %s %d/%d", health, leader, s.Quorum.InSync, s.Quorum.Replicas)
 	return component.Fit(f.W, full, health, short)
 }

@@ -44,7 +44,7 @@ var (
 		Kind:     string(problem.DeadLettering),
 		Name:     "DLQ",
 		Origin:   "payments",
-		Detail:   "NACK by pay-1",
+		Details:  "NACK by pay-1",
 		Messages: 276,
 		Rate:     2.3,
 	}

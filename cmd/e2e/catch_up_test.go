@@ -77,7 +77,7 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 	}).LeaderNode()
 	d.do("kill", old.ID)
 	s := d.until("the new leader has a longer log", func(s *data.Snapshot) bool {
-		return s.Epoch > old.Status.Epoch && s.NodeByID(old.ID).LagBytes > 64<<10 && s.Quorum.Have == 2
+		return s.Epoch > old.Status.Epoch && s.NodeByID(old.ID).LagBytes > 64<<10 && s.Quorum.InSync == 2
 	})
 	missed := s.LeaderNode().Status.Positions.Append - old.Status.Positions.Commit
 	require.LessOrEqual(t, s.NodeByID(old.ID).LagBytes, float64(missed))
@@ -117,7 +117,7 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 		clients := s.LeaderNode().Status.Clients
 		return q.Depth == sum.Outstanding && q.Enqueued == sum.Confirmed && q.Acked == sum.Received && q.InRate == 0 && q.OutRate == 0 &&
 			q.Consumers == 1 && q.Unacked == 100 && q.OldestMS > 0 && clients.Connections == 3 && clients.Subscriptions == 1 &&
-			s.Ledger.Lost == 0 && s.Quorum.Have == 3
+			s.Ledger.Lost == 0 && s.Quorum.InSync == 3
 	})
 }
 

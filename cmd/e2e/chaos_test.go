@@ -87,12 +87,12 @@ func TestChaosRunsEveryVerb(t *testing.T) {
 	require.Zero(t, o.code, o.stderr)
 	var got struct {
 		Sent, Lost, Duplicates uint64
-		Actions                []struct{ Text, CLI, Fault string }
+		Actions                []struct{ Text, Command, Fault string }
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
 	require.NotZero(t, got.Sent)
 	require.Zero(t, got.Lost+got.Duplicates)
-	require.Equal(t, "baton chaos kill n2 --base-port "+base, got.Actions[0].CLI)
+	require.Equal(t, "baton chaos kill n2 --base-port "+base, got.Actions[0].Command)
 	require.Contains(t, got.Actions[0].Fault, "--fault kill:n2@")
 }
 

@@ -320,9 +320,9 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.Contains(t, o.stdout, `two \x1b[2J`, "control characters are escaped")
 		require.Equal(t, "to see more messages, continue with --after 4-2\n", o.stderr)
 		o = run(t, "", "queue", "browse", "a/b", "--count", "0", "-o", "json", "--after", "4-2")
-		messages := decodeJSON[[]struct{ Ref, Text string }](t, o)
+		messages := decodeJSON[[]struct{ Ref, Body string }](t, o)
 		require.Len(t, messages, 701, "all pages are printed")
-		require.Equal(t, []string{"4-3", "three"}, []string{messages[0].Ref, messages[0].Text})
+		require.Equal(t, []string{"4-3", "three"}, []string{messages[0].Ref, messages[0].Body})
 
 		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 remaining: some messages are no longer in the queue\n"},
 			run(t, "", "queue", "move", "--yes", "a/b", "--to", "/queue/c", "--message", "4-1,4-3", "--message", "4-9999"))

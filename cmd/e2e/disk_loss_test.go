@@ -62,13 +62,13 @@ func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 
 func TestBenchCatchUp(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
-	o := batonWithin(t, 3*patience, nil, "", "bench", "catchup", "--bytes", "32MiB", "--measure", "1s", "-o", "json",
+	o := batonWithin(t, 3*patience, nil, "", "bench", "catchup", "--bytes", "32MiB", "--for", "1s", "-o", "json",
 		"--data-dir", memoryDir(t), "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
 	var r bench.CatchUpReport
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &r))
-	require.GreaterOrEqual(t, r.Behind, uint64(32<<20))
-	require.GreaterOrEqual(t, r.Bytes, r.Behind)
+	require.GreaterOrEqual(t, r.LagBytes, uint64(32<<20))
+	require.GreaterOrEqual(t, r.Bytes, r.LagBytes)
 	require.Positive(t, r.Rate)
 	require.Positive(t, r.Before)
 	require.Positive(t, r.During)

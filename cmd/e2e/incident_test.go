@@ -114,7 +114,7 @@ func TestSupportBundleHasNoSecrets(t *testing.T) {
 	require.NotZero(t, run("send", "orders", "--body", "x", "--header", "AMQ_SCHEDULED_CRON=PLANTED").code)
 	require.NotZero(t, run("queue", "browse", "orders", "--selector", "card = 'PLANTED'", "--token-file",
 		secretFile("wrong", "PLANTED-wrong")).code)
-	_, stomp, _ := strings.Cut(run("member", "list", "-o", "json").stdout, `"stomp_address": "`)
+	_, stomp, _ := strings.Cut(run("member", "list", "-o", "json").stdout, `"stomp": "`)
 	stomp, _, _ = strings.Cut(stomp, `"`)
 	consumer := dialRaw(t, stomp)
 	consumer.write(t, "SUBSCRIBE\nid:1\ndestination:/queue/orders\nack:client\nselector:card = 'PLANTED'\n\n\x00")

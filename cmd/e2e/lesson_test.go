@@ -278,7 +278,7 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 			}
 			Candidates []any
 		}
-		Actions []struct{ Text, CLI, Fault string }
+		Actions []struct{ Text, Command, Fault string }
 	}
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &recorded))
@@ -297,7 +297,7 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 		require.NotEmpty(t, p.Reason)
 	}
 	require.NotEmpty(t, got.Actions)
-	require.Contains(t, got.Actions[0].CLI, "baton chaos kill n")
+	require.Contains(t, got.Actions[0].Command, "baton chaos kill n")
 	require.Contains(t, got.Actions[0].Fault, "--fault kill:n")
 	require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| phase | duration ms |")
 	require.Contains(t, baton(t, "", "recording", "report", file).stdout, "Failover 1: kill n")

@@ -358,7 +358,7 @@ func (s *site) members() map[string]int {
 	s.t.Helper()
 	var list []struct {
 		Node    string
-		Address string `json:"admin_address"`
+		Address string `json:"admin"`
 	}
 	out := s.run(s.login(0, "baton", "member", "list", "-o", "json"))
 	require.NoError(s.t, json.Unmarshal([]byte(out), &list))

@@ -25,7 +25,7 @@ type CatchUpConfig struct {
 	Cluster cluster.Config
 	Load    load.Config   // load settings; the benchmark overrides Addresses and Rate
 	Bytes   int64         // bytes written to the log while the follower is down; default 1 GiB
-	Measure time.Duration // duration of each baseline measurement; default 5 s
+	For     time.Duration // duration of each baseline measurement; default 5 s
 	Settle  time.Duration // timeout for filling the log, and for the catch-up; default 2 min
 
 	// Consume runs the consumer during the measurements. Otherwise it runs only afterwards, to verify
@@ -48,8 +48,8 @@ const (
 // withDefaults fills in the unset fields. It also forces an unlimited rate, direct links and real syncs.
 func (c CatchUpConfig) withDefaults() CatchUpConfig {
 	c.Bytes = cmp.Or(c.Bytes, 1<<30)
-	if c.Measure <= 0 {
-		c.Measure = 5 * time.Second
+	if c.For <= 0 {
+		c.For = 5 * time.Second
 	}
 	if c.Settle <= 0 {
 		c.Settle = 2 * time.Minute
@@ -88,7 +88,7 @@ func (c CatchUpConfig) Validate() error {
 type CatchUpReport struct {
 	Follower string  `json:"follower"`
 	Bytes    uint64  `json:"bytes"`            // log bytes that the follower received until it was in sync
-	Behind   uint64  `json:"behind"`           // replication lag in bytes at the restart
+	LagBytes uint64  `json:"lag_bytes"`        // replication lag in bytes at the restart
 	StartMS  float64 `json:"start_ms"`         // time from the restart until the follower connected
 	Seconds  float64 `json:"duration_seconds"` // time from connecting until the follower was in sync
 	Rate     float64 `json:"bytes_per_second"`
@@ -126,7 +126,7 @@ func (r CatchUpReport) Err() error {
 func (r CatchUpReport) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s was %.0f MB behind and received %.0f MB in %.1f s (%.0f MB/s)\n",
-		r.Follower, toMB(float64(r.Behind)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
+		r.Follower, toMB(float64(r.LagBytes)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
 	fmt.Fprintf(&b, "confirmed sends per second: %.0f before, %.0f with the follower down, %.0f during catch-up, %.0f after\n",
 		r.Before, r.Away, r.During, r.After)
 	fmt.Fprintf(&b, "send rate during catch-up: %.0f %% of the initial rate, %.0f %% of the rate with the follower down\n",
@@ -178,10 +178,10 @@ func (b *catchUpBench) run(ctx context.Context) error {
 	return nil
 }
 
-// measureRate measures the producer rate for cfg.Measure.
+// measureRate measures the producer rate for cfg.For.
 func (b *catchUpBench) measureRate(ctx context.Context, what string) (float64, error) {
 	checkpoint := b.newRateCheckpoint()
-	if !sleep.For(ctx, b.cfg.Measure) {
+	if !sleep.For(ctx, b.cfg.For) {
 		return 0, ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
@@ -312,8 +312,8 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 		return err
 	}
 	from := disconnected.Flushed
-	b.report.Behind = end - min(from, end) // 0 if the follower is ahead
-	checkpoint := b.newRateCheckpoint()    // start time to use if the catch-up ends before the first poll
+	b.report.LagBytes = end - min(from, end) // 0 if the follower is ahead
+	checkpoint := b.newRateCheckpoint()      // start time to use if the catch-up ends before the first poll
 	if err := b.cluster.Start(b.report.Follower); err != nil {
 		return err
 	}
@@ -322,7 +322,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	for {
 		follower, end := followerStatus(b.cluster.Poll(ctx), b.report.Follower)
 		// Also check the position, because the reported state may be stale.
-		target := from + b.report.Behind
+		target := from + b.report.LagBytes
 		caughtUp := follower.State == adminapi.StateInSync && follower.Flushed >= target
 		switch {
 		case caughtUp:
@@ -332,7 +332,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 			b.report.StartMS = textfmt.Millis(time.Since(checkpoint.at))
 			checkpoint = b.newRateCheckpoint()
 			from = follower.CatchUp.From
-			b.report.Behind = end - from
+			b.report.LagBytes = end - from
 		case follower.CatchUp != nil:
 			b.reportProgress(follower.CatchUp)
 		}

@@ -155,7 +155,7 @@ func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 		Node:   target,
 		Kind:   KindFault,
 		Text:   text,
-		Fields: map[string]string{FieldVerb: v.Name},
+		Fields: map[string]string{FieldAction: v.Name},
 	})
 }
 

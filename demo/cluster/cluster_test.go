@@ -267,7 +267,7 @@ func TestClusterRecoversFromFaults(t *testing.T) {
 		require.Len(t, all, int(last))
 		kills := 0
 		for _, e := range all {
-			if e.Kind == cluster.KindFault && e.Fields[cluster.FieldVerb] == "kill" {
+			if e.Kind == cluster.KindFault && e.Fields[cluster.FieldAction] == "kill" {
 				require.Equal(t, "kill "+e.Node, e.Text)
 				kills++
 			}

@@ -16,8 +16,8 @@ const (
 	KindNoLimit = "demo.no_limit" // the catch-up limit of a node does not apply, or ended early
 )
 
-// FieldVerb is the field of a KindFault event that holds the name of the action, such as kill.
-const FieldVerb = "verb"
+// FieldAction is the field of a KindFault event that holds the name of the action, such as kill.
+const FieldAction = "action"
 
 // entriesMax is the number of recent events that a reader can retrieve.
 const entriesMax = 5000

@@ -42,12 +42,12 @@ type Request struct {
 
 // Response holds the predicted effects and the result of a [Request].
 type Response struct {
-	Action   string   `json:"action"`
-	Target   string   `json:"target"`
-	Forecast []string `json:"forecast"` // predicted effects; empty for a harmless action
-	Done     bool     `json:"done"`     // the action was applied; false after a dry run
-	TookMS   int64    `json:"took_ms"`
-	Undo     string   `json:"undo,omitempty"` // name of the action that undoes the requested action
+	Action     string   `json:"action"`
+	Target     string   `json:"target"`
+	Forecast   []string `json:"forecast"` // predicted effects; empty for a harmless action
+	Done       bool     `json:"done"`     // the action was applied; false after a dry run
+	DurationMS int64    `json:"duration_ms"`
+	Undo       string   `json:"undo,omitempty"` // name of the action that undoes the requested action
 }
 
 // State describes the health of a demo cluster and the processes that actions can target.

@@ -206,7 +206,7 @@ func provisionStep() Step {
 			Holds: func(s *Observation) bool {
 				n := s.Now.Node(s.Notes["new"])
 				joined := n.Responding && n.Status.ZooKeeper.Connected && n.Status.Role != adminapi.RoleStarting
-				inSync := s.Now.Node(s.Now.Leader).Status.Quorum.Have
+				inSync := s.Now.Node(s.Now.Leader).Status.Quorum.InSync
 				return joined && inSync == 2
 			},
 		}},
@@ -232,7 +232,7 @@ func replaceMemberStep() Step {
 				Text: "the new node is a member, and the lost node is not",
 				Holds: func(s *Observation) bool {
 					quorum := s.Now.Node(s.Now.Leader).Status.Quorum
-					complete := quorum.Replicas == 3 && quorum.Have == 3
+					complete := quorum.Replicas == 3 && quorum.InSync == 3
 					return s.Acted && complete && !slices.Contains(quorum.Missing, s.Notes["lost"])
 				},
 			},

@@ -353,7 +353,7 @@ func (s *Session) beginAction(step Step) string {
 	m.observation.AtAction.At = time.Now()
 	v := &m.view.Steps[m.view.Step]
 	v.Acted = true
-	v.Did = cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
+	v.Action = cmp.Or(step.Label, strings.TrimSpace(describeVerb(step.Verb)+" "+target))
 	return target
 }
 

@@ -74,7 +74,7 @@ type StepView struct {
 	Right   int    // index of the correct choice; -1 until the step has passed
 	Guess   int    // index of the predicted choice; -1 if there is no prediction
 	Do      string // description of the pending action; empty if there is none
-	Did     string // description of the performed action
+	Action  string // description of the performed action
 	Acted   bool
 	Repair  bool // the learner must repair a hidden fault
 	Hint    string

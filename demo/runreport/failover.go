@@ -39,7 +39,7 @@ func convertPhases(run failover.Run) []Phase {
 		reached := p.At >= 0
 		if reached {
 			phase.AtMS = new(textfmt.Millis(p.At))
-			phase.TookMS = new(textfmt.Millis(max(0, p.At-previousEnd)))
+			phase.DurationMS = new(textfmt.Millis(max(0, p.At-previousEnd)))
 			previousEnd = max(previousEnd, p.At)
 		}
 		phases = append(phases, phase)

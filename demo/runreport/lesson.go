@@ -24,7 +24,7 @@ type LessonStep struct {
 	Guess       string   `json:"guess,omitempty"`    // answer that the learner or trainer predicted
 	Answer      string   `json:"answer,omitempty"`   // text of the correct choice
 	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
-	Did         string   `json:"action,omitempty"`
+	Action      string   `json:"action,omitempty"`
 	Wrong       []string `json:"wrong_actions,omitempty"` // actions that did not repair the hidden fault
 	Observed    []string `json:"observed"`
 	Explanation string   `json:"explanation,omitempty"`
@@ -92,8 +92,8 @@ func (s LessonStep) writeText(b *strings.Builder) {
 	for _, c := range s.choiceLines() {
 		fmt.Fprintf(b, "       %s\n", c)
 	}
-	if s.Did != "" {
-		fmt.Fprintf(b, "     > %s\n", s.Did)
+	if s.Action != "" {
+		fmt.Fprintf(b, "     > %s\n", s.Action)
 	}
 	for _, c := range s.Observed {
 		writeWrapped(b, "     + ", c)
@@ -131,8 +131,8 @@ func (s LessonStep) writeMarkdown(b *strings.Builder) {
 	for _, c := range s.choiceLines() {
 		fmt.Fprintf(b, "- %s\n", escapeMarkdown(c))
 	}
-	if s.Did != "" {
-		fmt.Fprintf(b, "\nAction: %s. Observed:\n", escapeMarkdown(s.Did))
+	if s.Action != "" {
+		fmt.Fprintf(b, "\nAction: %s. Observed:\n", escapeMarkdown(s.Action))
 	} else if len(s.Observed) > 0 {
 		b.WriteString("\nObserved:\n")
 	}

@@ -50,7 +50,7 @@ func (r Report) writeOutages(b *strings.Builder) {
 	t := textfmt.NewTable(b)
 	fmt.Fprintln(t, "  action\truns\tbest\tmedian\tworst")
 	for _, c := range r.Compared {
-		fmt.Fprintf(t, "  %s\t%d\t%.1f\t%.1f\t%.1f\n", c.Action, c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
+		fmt.Fprintf(t, "  %s\t%d\t%.1f\t%.1f\t%.1f\n", c.Action, c.Runs, c.MinMS, c.MedianMS, c.MaxMS)
 	}
 	t.Flush()
 }
@@ -140,7 +140,7 @@ func (f Failover) Text() string {
 	const row = "  %-14s %12s %15s\n"
 	fmt.Fprintf(&b, row, "phase", "duration ms", "since fault ms")
 	for _, p := range f.Phases {
-		fmt.Fprintf(&b, row, p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS))
+		fmt.Fprintf(&b, row, p.Name, msText("%+.1f", p.DurationMS), msText("%.1f", p.AtMS))
 		writeWrapped(&b, "      ", p.Why)
 	}
 	if f.RedundantMS != nil {
@@ -194,7 +194,7 @@ func (r Report) writeOutagesMarkdown(b *strings.Builder) {
 	}
 	b.WriteString("\n## Outage by action\n\n| action | runs | best ms | median ms | worst ms |\n|---|--:|--:|--:|--:|\n")
 	for _, c := range r.Compared {
-		fmt.Fprintf(b, "| %s | %d | %.1f | %.1f | %.1f |\n", escapeMarkdown(c.Action), c.Runs, c.BestMS, c.MedianMS, c.WorstMS)
+		fmt.Fprintf(b, "| %s | %d | %.1f | %.1f | %.1f |\n", escapeMarkdown(c.Action), c.Runs, c.MinMS, c.MedianMS, c.MaxMS)
 	}
 }
 
@@ -226,7 +226,7 @@ func (f Failover) Markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "## %s\n\n| phase | duration ms | since fault ms | explanation |\n|---|--:|--:|---|\n", escapeMarkdown(f.Title()))
 	for _, p := range f.Phases {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.Name, msText("%+.1f", p.TookMS), msText("%.1f", p.AtMS), escapeMarkdown(p.Why))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", p.Name, msText("%+.1f", p.DurationMS), msText("%.1f", p.AtMS), escapeMarkdown(p.Why))
 	}
 	if len(f.Candidates) > 0 {
 		b.WriteString("\n| candidate | last epoch | log position | |\n|---|--:|--:|---|\n")

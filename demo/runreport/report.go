@@ -73,9 +73,9 @@ type CatchUp struct {
 	From   uint64    `json:"from"` // end of the node's log, after any truncation; 0 with a snapshot
 	To     uint64    `json:"to"`   // end of the leader's log; equal to From if the node missed no messages
 
-	Truncated uint64   `json:"truncated,omitempty"` // uncommitted bytes that the node removed from its log
-	Snapshot  bool     `json:"snapshot,omitempty"`  // the node received a snapshot
-	TookMS    *float64 `json:"took_ms,omitempty"`   // time until the node was in sync; nil if not observed
+	Truncated  uint64   `json:"truncated,omitempty"`   // uncommitted bytes that the node removed from its log
+	Snapshot   bool     `json:"snapshot,omitempty"`    // the node received a snapshot
+	DurationMS *float64 `json:"duration_ms,omitempty"` // time until the node was in sync; nil if not observed
 }
 
 // Ballot is the log position that a member published for an election.
@@ -88,27 +88,27 @@ type Ballot struct {
 
 // Phase is one step of a failover.
 type Phase struct {
-	Name   string   `json:"name"`
-	AtMS   *float64 `json:"at_ms,omitempty"`   // time since the fault
-	TookMS *float64 `json:"took_ms,omitempty"` // time since the previous phase
-	Why    string   `json:"reason,omitempty"`
+	Name       string   `json:"name"`
+	AtMS       *float64 `json:"at_ms,omitempty"`       // time since the fault
+	DurationMS *float64 `json:"duration_ms,omitempty"` // time since the previous phase
+	Why        string   `json:"reason,omitempty"`
 }
 
 // ActionStats summarizes the outage durations of all failovers that one action caused.
 type ActionStats struct {
 	Action   string  `json:"action"`
 	Runs     int     `json:"runs"`
-	BestMS   float64 `json:"best_ms"`
+	MinMS    float64 `json:"min_ms"`
 	MedianMS float64 `json:"median_ms"`
-	WorstMS  float64 `json:"worst_ms"`
+	MaxMS    float64 `json:"max_ms"`
 }
 
 // Action is a fault or an operation that was applied to the cluster.
 type Action struct {
 	At      time.Time `json:"at"`
 	Text    string    `json:"text"`
-	Command string    `json:"cli,omitempty"`   // equivalent command line
-	Plan    string    `json:"fault,omitempty"` // --fault flag that repeats the action in a headless demo
+	Command string    `json:"command,omitempty"` // equivalent command line
+	Plan    string    `json:"fault,omitempty"`   // --fault flag that repeats the action in a headless demo
 }
 
 // Node is the state of a node at the end of a run.

@@ -154,8 +154,8 @@ func (c CatchUp) summary() string {
 		writeWrapped(&b, entryIndent, c.Node+" removed "+size+" that the cluster had never committed.")
 	}
 	result := ""
-	if c.TookMS != nil {
-		result = ", and was in sync after " + textfmt.DurationMillis(*c.TookMS)
+	if c.DurationMS != nil {
+		result = ", and was in sync after " + textfmt.DurationMillis(*c.DurationMS)
 	}
 	writeWrapped(&b, entryIndent, c.Node+" "+work+result+".")
 	return b.String()

@@ -36,13 +36,13 @@ func TestSummaryShowsElectionAndCatchUp(t *testing.T) {
 			},
 		}},
 		CatchUps: []CatchUp{{
-			Node:      "n1",
-			Leader:    "n3",
-			At:        start.Add(6200 * time.Millisecond),
-			From:      4000,
-			To:        8096,
-			Truncated: 100,
-			TookMS:    new(40.0),
+			Node:       "n1",
+			Leader:     "n3",
+			At:         start.Add(6200 * time.Millisecond),
+			From:       4000,
+			To:         8096,
+			Truncated:  100,
+			DurationMS: new(40.0),
 		}},
 	}
 	assert.Contains(t, r.Summary(), `PASSED: no confirmed message was lost, and the cluster is healthy

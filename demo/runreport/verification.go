@@ -18,7 +18,7 @@ type Verification struct {
 	Missing     []string `json:"missing,omitempty"` // keys of the first lost messages
 
 	StartupMS    int64   `json:"startup_ms"`
-	ElapsedMS    int64   `json:"elapsed_ms"`     // duration of the load, including the drain
+	DurationMS   int64   `json:"duration_ms"`    // duration of the load, including the drain
 	LongestGapMS float64 `json:"longest_gap_ms"` // longest period in which no send was confirmed
 	SendP50MS    float64 `json:"send_p50_ms"`
 	SendP99MS    float64 `json:"send_p99_ms"`
@@ -32,12 +32,12 @@ type Verification struct {
 
 // Fault describes one planned fault. Times are relative to the start of the load.
 type Fault struct {
-	Name      string `json:"name"`
-	Node      string `json:"node,omitempty"`
-	PlannedMS int64  `json:"planned_ms"`
-	AtMS      int64  `json:"at_ms"`
-	TookMS    int64  `json:"took_ms"`
-	Error     string `json:"error,omitempty"`
+	Name       string `json:"name"`
+	Node       string `json:"node,omitempty"`
+	PlannedMS  int64  `json:"planned_ms"`
+	AtMS       int64  `json:"at_ms"`
+	DurationMS int64  `json:"duration_ms"`
+	Error      string `json:"error,omitempty"`
 }
 
 // ErrFailed is wrapped by [Report.Err] if a run violated a guarantee or could not be checked.

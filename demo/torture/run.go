@@ -78,7 +78,7 @@ func (c Config) Validate() error {
 type Report struct {
 	Seed        uint64               `json:"seed"`
 	Rounds      int                  `json:"rounds"`
-	ElapsedMS   int64                `json:"elapsed_ms"`
+	DurationMS  int64                `json:"duration_ms"`
 	Faults      map[string]int       `json:"faults"`
 	Skipped     map[string]int       `json:"skipped,omitempty"`      // counts of faults that the cluster need not tolerate
 	NotInjected map[string]int       `json:"not_injected,omitempty"` // counts of faults that failed, or were pending at a cancellation
@@ -153,7 +153,7 @@ func runRounds(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report) {
 			break
 		}
 	}
-	r.ElapsedMS = time.Since(began).Milliseconds()
+	r.DurationMS = time.Since(began).Milliseconds()
 }
 
 // launchCluster writes the configuration of the nodes and starts them.

@@ -176,8 +176,8 @@ func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 	if !decodeBody(w, r, adminapi.PublishMax, &m) {
 		return
 	}
-	if m.Text != "" && len(m.Body) > 0 {
-		badRequest(w, "set either text or body, not both")
+	if m.Text != "" && len(m.Binary) > 0 {
+		badRequest(w, "set either body or body_base64, not both")
 		return
 	}
 	user := ""

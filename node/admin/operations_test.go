@@ -227,7 +227,7 @@ func TestMessages(t *testing.T) {
 	require.Equal(t, "ID-1", id)
 	want.DedupID = record.ScopeDedupID("d", "", "/queue/q")
 	require.Equal(t, want, f.published)
-	_, err = c.Publish(ctx, "q", adminapi.Publish{Text: "a", Body: []byte("b")})
+	_, err = c.Publish(ctx, "q", adminapi.Publish{Text: "a", Binary: []byte("b")})
 	require.ErrorContains(t, err, "both")
 	_, err = c.Publish(ctx, "q", adminapi.Publish{Text: strings.Repeat("x", adminapi.PublishMax)})
 	require.ErrorContains(t, err, "exceeds the limit")

@@ -55,7 +55,7 @@ func (s *Server) handleRemoveSchedules(w http.ResponseWriter, r *http.Request) {
 	}
 	removed, err := s.cfg.Operator.RemoveSchedules(r.Context(), filter)
 	auditCount(w, uint64(removed))
-	writeResult(w, adminapi.Removed{Removed: removed}, err)
+	writeResult(w, adminapi.Deleted{Deleted: removed}, err)
 }
 
 // queryMillis parses a query parameter in Unix milliseconds. It returns 0 if the parameter is

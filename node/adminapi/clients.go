@@ -13,7 +13,7 @@ import (
 // Connection describes a client connection to the leader.
 type Connection struct {
 	ID       uint64    `json:"id"` // connection ID; unique since the node started serving
-	Address  string    `json:"address"`
+	Remote   string    `json:"remote"`
 	ClientID string    `json:"client_id,omitempty"` // client ID supplied by the client
 	Login    string    `json:"login,omitempty"`     // user name supplied by the client
 	Name     string    `json:"name,omitempty"`      // value of the client-name header
@@ -59,9 +59,9 @@ type Activity struct {
 
 	Unconfirmed    uint64 `json:"unconfirmed"`      // sends for which the client requested no confirmation
 	WithoutDedupID uint64 `json:"without_dedup_id"` // sends without a deduplication ID
-	// Deduplicated counts the sends that a queue dropped as duplicates. It is a lower bound for the
+	// Duplicates counts the sends that a queue dropped as duplicates. It is a lower bound for the
 	// client's resends, because the broker recognizes a resend only if it stored the first attempt.
-	Deduplicated uint64 `json:"deduplicated"`
+	Duplicates uint64 `json:"duplicates"`
 	// PossiblyRedelivered counts the deliveries of messages that an earlier leader had stored. It is an
 	// upper bound for redeliveries after a failover, because deliveries are not replicated.
 	PossiblyRedelivered uint64 `json:"possibly_redelivered"`
@@ -71,7 +71,7 @@ type Activity struct {
 const DestinationsMax = 16
 
 // ConnectionChanges lists the connections that changed after a revision. A connection changes when
-// it logs in, closes, uses a new destination or shows a new [Risk], and when Activity.Deduplicated or
+// it logs in, closes, uses a new destination or shows a new [Risk], and when Activity.Duplicates or
 // Activity.PossiblyRedelivered increases. The entries omit consumers, delivery statistics and rates.
 // If a connection appears twice, either entry may be used.
 type ConnectionChanges struct {

@@ -77,11 +77,11 @@ type Recovery struct {
 
 // RecoveryLog describes one log of a member. The fields are text for an operator.
 type RecoveryLog struct {
-	Node       string `json:"node"`
-	Log        string `json:"log"`
-	State      string `json:"state"`
-	IntactUpTo string `json:"intact_up_to"`
-	HadReached string `json:"had_reached"`
+	Node         string `json:"node"`
+	Log          string `json:"log"`
+	State        string `json:"state"`
+	IntactUpTo   string `json:"intact_up_to"`
+	LastKnownEnd string `json:"last_known_end"`
 }
 
 // PreviewRecovery describes a forced recovery without changing the cluster.

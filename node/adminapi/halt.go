@@ -25,12 +25,12 @@ type Halt struct {
 // HaltRecord describes one record of a batch that cannot be applied. Fields that cannot be decoded
 // are empty.
 type HaltRecord struct {
-	Type   string `json:"type"`
-	Queue  string `json:"queue,omitempty"`
-	ID     string `json:"id,omitempty"` // message ID
-	Bytes  int    `json:"bytes"`
-	Detail string `json:"detail,omitempty"`
-	Error  string `json:"error,omitempty"`
+	Type    string `json:"type"`
+	Queue   string `json:"queue,omitempty"`
+	ID      string `json:"id,omitempty"` // message ID
+	Size    int    `json:"size"`         // record size in bytes
+	Details string `json:"details,omitempty"`
+	Error   string `json:"error,omitempty"`
 }
 
 func (r HaltRecord) String() string {

@@ -46,7 +46,7 @@ type Symptom struct {
 	Rate     float64 `json:"rate,omitempty"`     // recent increase of Messages per second
 	Origin   string  `json:"origin,omitempty"`   // queue from which most dead letters come
 	Others   int     `json:"others,omitempty"`   // number of further origins or stalled consumers, or of a backlog's consumers
-	Detail   string  `json:"detail,omitempty"`   // reason, as a phrase
+	Details  string  `json:"details,omitempty"`  // reason, as a phrase
 }
 
 // Election is a leader change.

@@ -66,14 +66,14 @@ type Message struct {
 	Unacked      bool      `json:"unacknowledged"` // the message is delivered but unacknowledged
 	Headers      []Header  `json:"headers,omitempty"`
 	BodySize     int       `json:"body_size"` // size of the whole body in bytes
-	// Text holds the start of the body if the body is valid UTF-8. Other bodies are in Body, and so is a
+	// Text holds the start of the body if the body is valid UTF-8. Other bodies are in Binary, and so is a
 	// text with millions of characters that JSON would escape.
-	Text string `json:"text,omitempty"`
-	Body []byte `json:"body,omitempty"` // binary body; base64 in JSON
-	// Truncated is set if Text or Body holds only part of the body.
+	Text   string `json:"body,omitempty"`
+	Binary []byte `json:"body_base64,omitempty"` // binary body; base64 in JSON
+	// Truncated is set if Text or Binary holds only part of the body.
 	Truncated bool `json:"truncated,omitempty"`
 	// Opaque is set for a JMS body that has no plain form, such as that of an ObjectMessage. Text or
-	// Body then holds the body in its OpenWire encoding.
+	// Binary then holds the body in its OpenWire encoding.
 	Opaque bool `json:"opaque,omitempty"`
 }
 
@@ -124,8 +124,8 @@ type Purge struct {
 // Publish is a message to add to a queue.
 type Publish struct {
 	Headers       []Header  `json:"headers,omitempty"`
-	Text          string    `json:"text,omitempty"` // text body; cannot be combined with Body
-	Body          []byte    `json:"body,omitempty"` // binary body, base64 in JSON; cannot be combined with Text
+	Text          string    `json:"body,omitempty"`        // text body; cannot be combined with Binary
+	Binary        []byte    `json:"body_base64,omitempty"` // binary body, base64 in JSON; cannot be combined with Text
 	Priority      *uint8    `json:"priority,omitempty"`
 	Expires       UnixMilli `json:"expires,omitempty"` // 0 means never
 	NonPersistent bool      `json:"non_persistent,omitempty"`

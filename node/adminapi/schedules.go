@@ -28,9 +28,9 @@ type Schedule struct {
 	// count toward Repeat.
 	Skipped  int64 `json:"skipped,omitempty"`
 	BodySize int   `json:"body_size"`
-	// Text, Body and Truncated have the same meaning as in [Message].
-	Text      string `json:"text,omitempty"`
-	Body      []byte `json:"body,omitempty"`
+	// Text, Binary and Truncated have the same meaning as in [Message].
+	Text      string `json:"body,omitempty"`
+	Binary    []byte `json:"body_base64,omitempty"`
 	Truncated bool   `json:"truncated,omitempty"`
 }
 
@@ -103,14 +103,14 @@ func (c *Client) RemoveSchedules(ctx context.Context, filter ScheduleFilter) (re
 	if filter.All {
 		q.Set("all", "true")
 	}
-	var out Removed
+	var out Deleted
 	err = c.callJSON(ctx, http.MethodDelete, "/v1/schedules", q, &out)
-	return out.Removed, err
+	return out.Deleted, err
 }
 
-// Removed is the response to DELETE /v1/schedules.
-type Removed struct {
-	Removed int `json:"removed"`
+// Deleted is the response to DELETE /v1/schedules.
+type Deleted struct {
+	Deleted int `json:"deleted"`
 }
 
 // setString sets a query parameter, unless the value is empty.

@@ -290,7 +290,7 @@ type ChainPoint struct {
 type Quorum struct {
 	Replicas int      `json:"replicas"` // number of members
 	Size     int      `json:"size"`     // majority of Replicas
-	Have     int      `json:"have"`     // in-sync voters, including the leader
+	InSync   int      `json:"in_sync"`  // in-sync voters, including the leader
 	OK       bool     `json:"ok"`
 	Missing  []string `json:"missing,omitempty"` // members that are not in sync
 }
@@ -411,8 +411,8 @@ type Clients struct {
 	// Unrouted counts the messages that matched no target of a forward-only route since this node
 	// became leader. These messages were dropped.
 	Unrouted uint64 `json:"unrouted,omitempty"`
-	// BlockedBySubscribers is the number of senders that wait for a slow topic subscriber.
-	BlockedBySubscribers int `json:"blocked_by_subscribers,omitempty"`
+	// TopicBlockedProducers is the number of senders that wait for a slow topic subscriber.
+	TopicBlockedProducers int `json:"topic_blocked_producers,omitempty"`
 	// DisconnectedSubscribers is the number of slow topic subscribers that were disconnected since this
 	// node became leader.
 	DisconnectedSubscribers uint64 `json:"disconnected_subscribers,omitempty"`

@@ -29,10 +29,10 @@ type Storage struct {
 type LogCopy struct {
 	// Name is the log's subdirectory in the data directory: "log" or "damaged-N".
 	Name string `json:"name"`
-	// Usable is the end of the intact prefix, zero if no prefix is usable.
-	Usable LogEnd `json:"usable"`
-	// End is the last known end of the log, including its corrupt part.
-	End LogEnd `json:"end"`
+	// IntactUpTo is the end of the intact prefix, zero if no prefix is usable.
+	IntactUpTo LogEnd `json:"intact_up_to"`
+	// LastKnownEnd is the last known end of the log, including its corrupt part.
+	LastKnownEnd LogEnd `json:"last_known_end"`
 	// Error is the I/O error that stopped the reading, if any.
 	Error string `json:"error,omitempty"`
 }

@@ -101,7 +101,7 @@ func (r *router) addMessage(p *messageBatch, m *record.Message, hint int, d dema
 
 // storeDemand returns what a producer's send of the routed message needs from the store.
 func (r *router) storeDemand(m *record.Message) capacity.Demand {
-	return capacity.Demand{Grows: len(r.targets) > 0, NonPersistent: m.Transient}
+	return capacity.Demand{Grows: len(r.targets) > 0, NonPersistent: m.NonPersistent}
 }
 
 // demand returns the capacity that a transaction needs for its commit.

@@ -125,5 +125,5 @@ func TestLargeTextOfControlCharactersIsReturnedAsBinary(t *testing.T) {
 	put(t, b, "q", 4, strings.Repeat("\x01", size))
 	page, err := b.Admin().Browse("q", adminapi.Browse{Limit: 1, Body: adminapi.BrowseWholeBody})
 	require.NoError(t, err)
-	require.Equal(t, size, len(page.Messages[0].Body))
+	require.Equal(t, size, len(page.Messages[0].Binary))
 }

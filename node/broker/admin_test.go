@@ -98,8 +98,8 @@ func TestBrowseTruncatesBodies(t *testing.T) {
 		require.NoError(t, err)
 		for i, m := range page.Messages {
 			got := m.Text
-			if m.Body != nil {
-				got = fmt.Sprintf("=%x", m.Body)
+			if m.Binary != nil {
+				got = fmt.Sprintf("=%x", m.Binary)
 			}
 			require.Equal(t, c.want[i], got, "%d bytes of message %d", c.bodyMax, i)
 			require.Equal(t, m.BodySize > c.bodyMax, m.Truncated, "%d bytes of message %d", c.bodyMax, i)
@@ -431,7 +431,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 			require.Equal(t, adminapi.UnixMilli(now+int64(i+1)*100_000), all[i].Next)
 		}
 		require.Equal(t, []any{int64(2), int64(1000), "/queue/q"}, []any{all[0].Repeat, all[0].Period, all[0].Destination})
-		require.Equal(t, []any{"0 0 1 1 *", "/queue/q,/topic/t", []byte{0xff}}, []any{all[3].Cron, all[3].Destination, all[3].Body})
+		require.Equal(t, []any{"0 0 1 1 *", "/queue/q,/topic/t", []byte{0xff}}, []any{all[3].Cron, all[3].Destination, all[3].Binary})
 		require.Len(t, list(adminapi.ListSchedules{Queue: "q"}), 3)
 		for _, bad := range []string{"x", "1-2", "1-2-3-4", "-1-2-3", "1-2-x"} {
 			_, err := b.Admin().Schedules(adminapi.ListSchedules{After: bad, Limit: 1})

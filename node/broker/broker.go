@@ -192,7 +192,7 @@ type Stats struct {
 	SelectorBytes       int64  // memory held by compiled selectors and selector indexes
 	SelectorEvaluations uint64 // evaluations of a subscription's selector on a message
 
-	BlockedBySubscribers    int    // senders that wait for a slow topic subscriber
+	TopicBlockedProducers   int    // senders that wait for a slow topic subscriber
 	DisconnectedSubscribers uint64 // slow topic subscribers that were disconnected
 
 	ProposalBytes    int64  // size of uncommitted proposals
@@ -225,7 +225,7 @@ func (b *Broker) Stats() Stats {
 
 		ConnectionBytes: b.connections.Used(),
 
-		BlockedBySubscribers:    int(b.slow.blocked.Load()),
+		TopicBlockedProducers:   int(b.slow.blocked.Load()),
 		DisconnectedSubscribers: b.slow.evicted.Load(),
 	}
 }

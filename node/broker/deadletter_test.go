@@ -176,13 +176,13 @@ func TestDeadLettersArePersistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, withRules(t, `{match: /queue/q, dead-letter: {non-persistent: true}}`))
 		c := attach(t, b)
-		require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4, Transient: true}, "", ""))
+		require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4, NonPersistent: true}, "", ""))
 		require.NoError(t, c.sess.Drain())
 		c.subscribe(t, "q", broker.Individual, 1)
 		c.rejectNext(t)
 		c.subscribe(t, "ActiveMQ.DLQ", broker.Individual, 1)
 		m := c.next(t, 1)[0].Message
-		require.False(t, m.Transient)
+		require.False(t, m.NonPersistent)
 		require.Equal(t, "true", header(m, "persistent"))
 		require.Equal(t, "NON_PERSISTENT", header(m, "originalDeliveryMode"))
 	})

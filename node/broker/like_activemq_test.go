@@ -32,7 +32,7 @@ func TestTemporaryQueueDeadLettersInActiveMQMode(t *testing.T) {
 			c.subscribeTo(t, replies, 1)
 			send(t, c, record.Message{Body: []byte("rejected")})
 			send(t, c, record.Message{Body: []byte("expired"), Deadline: time.Now().Add(time.Second).UnixMilli()})
-			send(t, c, record.Message{Body: []byte("non-persistent"), Transient: true})
+			send(t, c, record.Message{Body: []byte("non-persistent"), NonPersistent: true})
 			batontest.AdvanceClock(time.Minute)
 			c.rejectNext(t)
 			c.rejectNext(t)
@@ -151,7 +151,7 @@ func TestNonPersistentReplyPassesAFullStore(t *testing.T) {
 		worker.send(t, "requests", "request")
 		worker.fillStore(t, 100_000)
 		sub := worker.subscribe(t, "requests", broker.Individual, 1)
-		reply := record.Message{Transient: true, Body: make([]byte, 1000)}
+		reply := record.Message{NonPersistent: true, Body: make([]byte, 1000)}
 		require.NoError(t, worker.sess.Begin("t", ""))
 		require.NoError(t, worker.sess.Ack(sub, broker.Ref{Tag: worker.next(t, 1)[0].Tag}, "t", ""))
 		require.NoError(t, worker.sess.Send(queueNamed("replies"), reply, "t", ""))

@@ -146,7 +146,7 @@ func TestNackDeadLettersInActiveMQMode(t *testing.T) {
 	c := attach(t, b)
 	sub := c.subscribe(t, "q", broker.Individual, 2)
 	send := func(transient bool, body string) {
-		require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Transient: transient, Body: []byte(body)}, "", ""))
+		require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{NonPersistent: transient, Body: []byte(body)}, "", ""))
 		require.NoError(t, c.sess.Flush())
 	}
 	send(false, "kept")

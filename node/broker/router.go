@@ -305,7 +305,7 @@ func (r *router) addTo(p *messageBatch, m record.Message, hint int) error {
 	if err := p.Check(before); err != nil {
 		return err
 	}
-	if len(r.targets) > 0 && !m.Transient {
+	if len(r.targets) > 0 && !m.NonPersistent {
 		p.hasPersistent = true
 	}
 	p.takeResources(r.staged)

@@ -79,7 +79,7 @@ func TestEveryWayToSendIsRouted(t *testing.T) {
 		"send": func(t *testing.T, _ *broker.Broker, s *broker.Session) { require.NoError(t, s.Send(in, m, "", "")) },
 		"non-persistent": func(t *testing.T, _ *broker.Broker, s *broker.Session) {
 			m := m
-			m.Transient = true
+			m.NonPersistent = true
 			require.NoError(t, s.Send(in, m, "", ""))
 		},
 		"admin": func(t *testing.T, b *broker.Broker, _ *broker.Session) {

@@ -22,7 +22,7 @@ import (
 
 func (c *consumer) publishFor(t testing.TB, queue, body string, life time.Duration, transient bool) {
 	t.Helper()
-	m := record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), Transient: transient, Body: []byte(body)}
+	m := record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), NonPersistent: transient, Body: []byte(body)}
 	if life != 0 {
 		m.Deadline = time.Now().Add(life).UnixMilli()
 	}

@@ -68,7 +68,7 @@ func requireNoBacklog(t testing.TB, b *broker.Broker) {
 	s := b.Stats()
 	require.Zero(t, s.MemoryBytes)
 	require.Zero(t, s.WaitingBytes)
-	require.Zero(t, s.BlockedBySubscribers)
+	require.Zero(t, s.TopicBlockedProducers)
 }
 
 func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
@@ -88,7 +88,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 				c.post(t, "/queue/free", "unrelated", "")
 				batontest.AdvanceClock(time.Hour)
 				require.Len(t, c.outcomes(), 1+5+1, "prefetch, backlog and the unrelated send")
-				require.Equal(t, 1, b.Stats().BlockedBySubscribers)
+				require.Equal(t, 1, b.Stats().TopicBlockedProducers)
 				require.LessOrEqual(t, log.Depth("copy"), 6, "a composite send is atomic")
 
 				start := time.Now()

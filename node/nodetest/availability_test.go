@@ -33,7 +33,7 @@ func TestSendFailsWithoutQuorum(t *testing.T) {
 	var s adminapi.Status
 	c.Until("the leader says that it lacks a quorum", func() string {
 		s = c.Status(leader)
-		if s.State != adminapi.StateNoQuorum || s.Quorum.OK || s.Quorum.Have != 1 {
+		if s.State != adminapi.StateNoQuorum || s.Quorum.OK || s.Quorum.InSync != 1 {
 			return s.State
 		}
 		return ""
@@ -140,7 +140,7 @@ func TestSingleNodeCluster(t *testing.T) {
 	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{Nodes: 1})
 	s := c.Status("n1")
-	require.Equal(t, []int{1, 1, 1}, []int{s.Quorum.Replicas, s.Quorum.Size, s.Quorum.Have})
+	require.Equal(t, []int{1, 1, 1}, []int{s.Quorum.Replicas, s.Quorum.Size, s.Quorum.InSync})
 	orders := c.Traffic("orders")
 	orders.Send(50)
 	c.Stop("n1")

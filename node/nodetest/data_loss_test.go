@@ -45,7 +45,7 @@ func TestNodeWithoutDataDirectoryDoesNotCount(t *testing.T) {
 			require.NoError(t, os.Rename(dir, dir+".moved"))
 			c.Until("an intact leader does not count the node", func() string {
 				l := c.Status(c.Leader())
-				if l.Node == victim || l.Quorum.Have != 2 {
+				if l.Node == victim || l.Quorum.InSync != 2 {
 					return fmt.Sprint(l.Node, l.Quorum)
 				}
 				return ""

@@ -129,8 +129,8 @@ func (c *Cluster) Healthy() string {
 			return "no leader: " + c.describeNodes()
 		}
 		leader = l.Node
-		if want := len(c.Running()); l.Quorum.Have != want {
-			return fmt.Sprintf("%d of %d replicas are in sync: %s", l.Quorum.Have, want, c.describeNodes())
+		if want := len(c.Running()); l.Quorum.InSync != want {
+			return fmt.Sprintf("%d of %d replicas are in sync: %s", l.Quorum.InSync, want, c.describeNodes())
 		}
 		for _, id := range c.Running() {
 			if s := c.nodes[id].node.Status(); id != l.Node &&

@@ -62,7 +62,7 @@ func TestThirdNodeJoinsLater(t *testing.T) {
 	c := nodetest.New(t, nodetest.Config{})
 	c.StartNodes("n1", "n2")
 	leader := c.Healthy()
-	require.Equal(t, 2, c.Status(leader).Quorum.Have)
+	require.Equal(t, 2, c.Status(leader).Quorum.InSync)
 	orders := c.Traffic("orders")
 	orders.Send(100)
 
@@ -70,7 +70,7 @@ func TestThirdNodeJoinsLater(t *testing.T) {
 	require.Equal(t, leader, c.Healthy(), "who comes does not move leadership")
 	c.Converged()
 	require.EqualValues(t, 100, c.Queue("n3", "orders").Depth)
-	require.Equal(t, 3, c.Status(leader).Quorum.Have)
+	require.Equal(t, 3, c.Status(leader).Quorum.InSync)
 
 	c.Stop(c.Followers(leader)[0]) // the quorum needs n3 now
 	orders.Send(20)

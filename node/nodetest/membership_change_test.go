@@ -64,7 +64,7 @@ func awaitMembers(c *nodetest.Cluster, ids ...string) {
 			all = append(all, f.Node)
 		}
 		slices.Sort(all)
-		if !slices.Equal(all, slices.Sorted(slices.Values(ids))) || s.Quorum.Have != len(ids) || s.Quorum.Replicas != len(ids) {
+		if !slices.Equal(all, slices.Sorted(slices.Values(ids))) || s.Quorum.InSync != len(ids) || s.Quorum.Replicas != len(ids) {
 			return fmt.Sprintf("%v, %+v", all, s.Quorum)
 		}
 		return ""

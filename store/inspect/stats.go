@@ -126,7 +126,7 @@ type DumpOptions struct {
 type Line struct {
 	Position  record.Position   `json:"position"`
 	Epoch     record.Epoch      `json:"epoch"`
-	Time      time.Time         `json:"time"`
+	Time      time.Time         `json:"at"`
 	Type      string            `json:"type"`
 	Size      int               `json:"size"`
 	Queue     string            `json:"queue,omitempty"`
@@ -137,7 +137,7 @@ type Line struct {
 	// SharedBody is the position of the shared body that a reference refers to.
 	SharedBody record.Position `json:"shared_body,omitempty"`
 	// Detail holds type-specific fields as name=value pairs.
-	Detail string `json:"detail,omitempty"`
+	Detail string `json:"details,omitempty"`
 	Error  string `json:"error,omitempty"`
 
 	dangling bool // the record is a reference that cannot be resolved

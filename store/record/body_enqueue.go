@@ -18,12 +18,12 @@ type HeaderField struct{ Name, Value string }
 
 // Message is a stored message with its delivery metadata.
 type Message struct {
-	ID        string        // assigned by the producer or, failing that, by the leader
-	Timestamp int64         // Unix milliseconds, set by the producer or the leader
-	Priority  uint8         // 0 to 9; the normal priority is 4
-	Transient bool          // the producer sent the message as non-persistent
-	Headers   []HeaderField // producer headers in order, without those the broker sets
-	Body      []byte
+	ID            string        // assigned by the producer or, failing that, by the leader
+	Timestamp     int64         // Unix milliseconds, set by the producer or the leader
+	Priority      uint8         // 0 to 9; the normal priority is 4
+	NonPersistent bool          // the producer sent the message as non-persistent
+	Headers       []HeaderField // producer headers in order, without those the broker sets
+	Body          []byte
 
 	// Deadline is the time at which the message expires or, if scheduled, is due. It is in Unix
 	// milliseconds and never negative. Zero means no deadline. The index only sorts by it; the
@@ -37,16 +37,16 @@ type Message struct {
 }
 
 const (
-	flagTransient    = 1
-	flagDeadline     = 2
-	flagDedupID      = 4
-	flagRedeliveries = 8
-	flagsKnown       = flagTransient | flagDeadline | flagDedupID | flagRedeliveries
+	flagNonPersistent = 1
+	flagDeadline      = 2
+	flagDedupID       = 4
+	flagRedeliveries  = 8
+	flagsKnown        = flagNonPersistent | flagDeadline | flagDedupID | flagRedeliveries
 )
 
 func (m *Message) flags() (f byte) {
-	if m.Transient {
-		f |= flagTransient
+	if m.NonPersistent {
+		f |= flagNonPersistent
 	}
 	if m.Deadline != 0 {
 		f |= flagDeadline
@@ -110,7 +110,7 @@ func (d *decoder) readEnqueueFields() (e Enqueue) {
 	if flags&^flagsKnown != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: unknown message flags %#x", ErrVersion, flags))
 	}
-	m.Transient = flags&flagTransient != 0
+	m.NonPersistent = flags&flagNonPersistent != 0
 	m.Priority = d.readByte()
 	m.Timestamp = int64(d.readUvarint(math.MaxInt64))
 	if flags&flagDeadline != 0 {

@@ -16,12 +16,12 @@ func sampleMove() record.Move {
 		Enqueue: record.Enqueue{
 			Queue: "orders",
 			Message: record.Message{
-				ID:        "ID-n1-1-9",
-				Timestamp: 1700000000000,
-				Priority:  4,
-				Transient: true,
-				Headers:   []record.HeaderField{{Name: "a", Value: "b"}},
-				Body:      []byte("body"),
+				ID:            "ID-n1-1-9",
+				Timestamp:     1700000000000,
+				Priority:      4,
+				NonPersistent: true,
+				Headers:       []record.HeaderField{{Name: "a", Value: "b"}},
+				Body:          []byte("body"),
 			},
 		},
 	}

@@ -157,7 +157,7 @@ func hasSharedFields(m *Message) bool {
 		m.DedupID != "" ||
 		m.Timestamp != 0 ||
 		m.Priority != 0 ||
-		m.Transient ||
+		m.NonPersistent ||
 		len(m.Body) > 0
 }
 

@@ -22,14 +22,14 @@ func sampleReference() record.Reference {
 
 func TestReferenceResolvesAfterCopy(t *testing.T) {
 	m := record.Message{
-		ID:        "i",
-		Timestamp: 5,
-		Priority:  9,
-		Transient: true,
-		DedupID:   "shared",
-		Deadline:  1,
-		Headers:   []record.HeaderField{{Name: "c", Value: "d"}},
-		Body:      []byte("x"),
+		ID:            "i",
+		Timestamp:     5,
+		Priority:      9,
+		NonPersistent: true,
+		DedupID:       "shared",
+		Deadline:      1,
+		Headers:       []record.HeaderField{{Name: "c", Value: "d"}},
+		Body:          []byte("x"),
 	}
 	first := sealed(func(b *record.Batch) {
 		b.AddSharedBody(m)

@@ -121,12 +121,12 @@ func TestEncodings(t *testing.T) {
 	plain := record.Enqueue{
 		Queue: "q",
 		Message: record.Message{
-			ID:        "i",
-			Timestamp: 5,
-			Priority:  4,
-			Transient: true,
-			Headers:   []record.HeaderField{{Name: "a", Value: "b"}},
-			Body:      []byte("x"),
+			ID:            "i",
+			Timestamp:     5,
+			Priority:      4,
+			NonPersistent: true,
+			Headers:       []record.HeaderField{{Name: "a", Value: "b"}},
+			Body:          []byte("x"),
 		},
 	}
 	full := plain
@@ -169,7 +169,7 @@ func TestMessageFields(t *testing.T) {
 		"deadline":            {ID: "i", Deadline: 1},
 		"deduplication ID":    {ID: "i", DedupID: "d"},
 		"redeliveries":        {ID: "i", Redeliveries: 1},
-		"all optional fields": {ID: "i", Deadline: 1<<63 - 1, DedupID: "d", Redeliveries: 1<<32 - 1, Transient: true},
+		"all optional fields": {ID: "i", Deadline: 1<<63 - 1, DedupID: "d", Redeliveries: 1<<32 - 1, NonPersistent: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want := record.Enqueue{Queue: "q", Message: m}

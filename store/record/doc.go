@@ -43,7 +43,7 @@
 //	1 epoch-start   cluster ID, leader, replicas, member count, then the node ID
 //	                and incarnation of each member; after a membership change, also
 //	                its version and the outgoing replicas and members
-//	2 enqueue       queue, message ID, flags (1 byte; 1 = transient), priority
+//	2 enqueue       queue, message ID, flags (1 byte; 1 = non-persistent), priority
 //	                (1 byte), timestamp, optional non-zero fields (flag 2: deadline,
 //	                4: deduplication ID, 8: redeliveries), header count, the name
 //	                and value of each header, then the message body

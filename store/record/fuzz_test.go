@@ -21,12 +21,12 @@ func samples() map[string][]byte {
 	e := record.Enqueue{
 		Queue: "orders",
 		Message: record.Message{
-			ID:        "ID-n1-3-1",
-			Timestamp: 1700000000000,
-			Priority:  4,
-			Transient: true,
-			Headers:   []record.HeaderField{{Name: "content-type", Value: "text/plain"}},
-			Body:      []byte("hello"),
+			ID:            "ID-n1-3-1",
+			Timestamp:     1700000000000,
+			Priority:      4,
+			NonPersistent: true,
+			Headers:       []record.HeaderField{{Name: "content-type", Value: "text/plain"}},
+			Body:          []byte("hello"),
 		},
 	}
 	a := record.Ack{Queue: "orders", Sequences: []record.Sequence{1, 2, 300}}

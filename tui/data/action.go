@@ -66,12 +66,12 @@ func NewActionEvent(at time.Time, node, description string) adminapi.Event {
 		Node:   component.Clean(node),
 		Kind:   KindConsole,
 		Text:   "you: " + description,
-		Fields: map[string]string{FieldAction: description},
+		Fields: map[string]string{FieldDescription: description},
 	}
 }
 
 // ShortText returns the text of an event. For an action of the user, it returns only the description.
-func ShortText(e adminapi.Event) string { return cmp.Or(e.Fields[FieldAction], e.Text) }
+func ShortText(e adminapi.Event) string { return cmp.Or(e.Fields[FieldDescription], e.Text) }
 
 func (s *Source) appendEvent(e adminapi.Event) {
 	s.mu.Lock()
@@ -85,10 +85,10 @@ const KindConsole = "console.action"
 
 // Field names of [KindConsole] events.
 const (
-	FieldAction  = "action" // description of the action
-	FieldVerb    = "verb"   // name of the fault; set only in a demo
-	FieldCommand = "cli"    // equivalent command line
-	FieldPlan    = "fault"  // --fault flag that repeats the action in a headless demo
+	FieldDescription = "description" // description of the action
+	FieldAction      = "action"      // name of the fault; set only in a demo
+	FieldCommand     = "command"     // equivalent command line
+	FieldPlan        = "fault"       // --fault flag that repeats the action in a headless demo
 )
 
 // KindProgress is the kind of the events that report the steps of a restart on an attached cluster.

@@ -16,7 +16,7 @@ func (s *Snapshot) deriveActiveMQ() {
 	s.Leader = ""
 	s.Epoch = 0
 	s.QueuesStale = true
-	s.Quorum = adminapi.Quorum{Have: len(s.Tree.Members), OK: true}
+	s.Quorum = adminapi.Quorum{InSync: len(s.Tree.Members), OK: true}
 	s.QuorumKnown = false
 	for i := range s.Tree.Members {
 		if m := &s.Tree.Members[i]; m.Address != "" {

@@ -297,14 +297,14 @@ func (s *Snapshot) deriveQuorum() {
 		n := &s.Nodes[i]
 		q.Replicas = max(q.Replicas, n.Status.Quorum.Replicas)
 		if s.canVote(n) {
-			q.Have++
+			q.InSync++
 		} else {
 			q.Missing = append(q.Missing, n.ID)
 		}
 	}
 	q.Replicas = cmp.Or(q.Replicas, len(s.Nodes))
 	q.Size = quorum.Size(q.Replicas)
-	q.OK = q.Have >= q.Size
+	q.OK = q.InSync >= q.Size
 	s.Quorum = q
 	s.QuorumKnown = false
 }

@@ -141,7 +141,7 @@ func (s *Snapshot) BlockingCondition() string {
 func (s *Snapshot) checklistServing(l *Node) []Check {
 	q := s.Quorum
 	members := fmt.Sprintf("%s, quorum size %d", textfmt.Count(q.Replicas, "replica"), q.Size)
-	inSync := fmt.Sprintf("%d of %d nodes in sync; %s", q.Have, q.Replicas, describeTolerance(q.Have-q.Size))
+	inSync := fmt.Sprintf("%d of %d nodes in sync; %s", q.InSync, q.Replicas, describeTolerance(q.InSync-q.Size))
 	checks := []Check{
 		s.checkZooKeeper(),
 		{Name: "members", State: CheckDone, Text: members},
@@ -170,7 +170,7 @@ func (s *Snapshot) checklistNoQuorum(l *Node) []Check {
 			"quorum",
 			CheckWaiting,
 			fmt.Sprintf("%d of %d nodes in sync, %d required; waiting for %s",
-				s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size, joinNames(s.Quorum.Missing)),
+				s.Quorum.InSync, s.Quorum.Replicas, s.Quorum.Size, joinNames(s.Quorum.Missing)),
 		},
 		{"sends", CheckLater, "producers block, then get an error after the quorum timeout"},
 	}

@@ -283,8 +283,8 @@ func statusOf(a sim.NodeState, registered string, epoch uint64) adminapi.Status 
 		st.State = adminapi.StateServing
 		st.Epoch = uint64(self.Leading)
 		st.Leader = a.ID
-		st.Quorum.Have = 1 + len(a.InSync)
-		st.Quorum.OK = st.Quorum.Have >= st.Quorum.Size
+		st.Quorum.InSync = 1 + len(a.InSync)
+		st.Quorum.OK = st.Quorum.InSync >= st.Quorum.Size
 		if !st.Quorum.OK {
 			st.State = adminapi.StateNoQuorum
 		}

@@ -45,7 +45,7 @@ func newNode(t *testing.T, id, role string, epoch uint64) *fakeNode {
 		Epoch:     epoch,
 		PID:       1,
 		StartedAt: time.Unix(1, 0),
-		Quorum:    adminapi.Quorum{Replicas: 3, Size: 2, Have: 3, OK: true},
+		Quorum:    adminapi.Quorum{Replicas: 3, Size: 2, InSync: 3, OK: true},
 		ZooKeeper: adminapi.ZooKeeper{Path: "/b", Connected: true, Eid: "0000000001"},
 	}}
 	if role == adminapi.RoleFollower {

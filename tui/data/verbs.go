@@ -73,7 +73,7 @@ func (v Verb) Command(c CLI, target, leader string) string {
 
 // ParseActionEvent returns the action and the target of a fault event, or false for other events.
 func ParseActionEvent(e adminapi.Event) (v Verb, target string, ok bool) {
-	v, ok = VerbByName(e.Fields[FieldVerb])
+	v, ok = VerbByName(e.Fields[FieldAction])
 	if !ok || e.Kind != KindConsole {
 		return v, "", false
 	}
@@ -166,7 +166,7 @@ func canTransfer(s *Snapshot, n *Node, target string) (bool, string) {
 	switch {
 	case s.Leader == "":
 		return false, "the cluster has no leader"
-	case n.ID == s.Leader && s.Quorum.Have < 2: // the count includes the leader
+	case n.ID == s.Leader && s.Quorum.InSync < 2: // the count includes the leader
 		return false, "no follower is in sync"
 	case n.ID == s.Leader || n.State == StateInSync:
 		return true, ""

@@ -117,7 +117,7 @@ func (c *caption) addObstacle() {
 		c.add(style.Warn, "The leader "+leader.ID+" does not respond to this console.")
 	case leader.State == data.StateNoQuorum:
 		c.add(style.Bad, fmt.Sprintf("%s cannot confirm sends: %d of %d nodes are in sync, and a quorum is %d.",
-			leader.ID, s.Quorum.Have, s.Quorum.Replicas, s.Quorum.Size))
+			leader.ID, s.Quorum.InSync, s.Quorum.Replicas, s.Quorum.Size))
 	case leader.State == data.StateStalled, leader.State == data.StateHalted:
 		c.add(style.Bad, leader.ID+": "+leader.Status.Reason)
 	case s.ZooKeeperUnobserved():

@@ -127,13 +127,13 @@ func (l *Cluster) EventAdded() <-chan struct{} { return l.cluster.EventAdded() }
 // consoleEvent converts a fault event to the form that the console displays and records.
 func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 	f := fault.Fault{
-		Name: e.Fields[cluster.FieldVerb],
+		Name: e.Fields[cluster.FieldAction],
 		Node: e.Node,
 		At:   max(0, e.At.Sub(l.startedAt)).Round(100 * time.Millisecond),
 	}
 	out := data.NewActionEvent(e.At, e.Node, e.Text)
 	out.Seq = e.Seq
-	out.Fields[data.FieldVerb] = f.Name
+	out.Fields[data.FieldAction] = f.Name
 	out.Fields[data.FieldPlan] = "--fault " + f.String()
 
 	verb, known := data.VerbByName(f.Name)

@@ -52,7 +52,7 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Respon
 		return response, err
 	}
 	response.Done = true
-	response.TookMS = time.Since(begun).Milliseconds()
+	response.DurationMS = time.Since(begun).Milliseconds()
 	return response, nil
 }
 

@@ -464,14 +464,14 @@ func isBehind(st *adminapi.Status, epoch uint64) bool {
 func (t *timeline) setFollowers(leader *participant) {
 	st := &leader.Status
 	q := t.quorum
-	q.Have = 1 // the leader itself
+	q.InSync = 1 // the leader itself
 	for i := range t.s.Nodes {
 		n := &t.s.Nodes[i]
 		follows := t.follows(n, st.Epoch)
 		inSync := follows && n.Status.State == adminapi.StateInSync
 		if inSync {
 			alignWithLeader(&n.Status, leader)
-			q.Have++
+			q.InSync++
 		} else if n != leader.Node {
 			q.Missing = append(q.Missing, n.ID)
 		}
@@ -479,7 +479,7 @@ func (t *timeline) setFollowers(leader *participant) {
 			st.Followers = append(st.Followers, t.followerRecord(leader, n))
 		}
 	}
-	q.OK = q.Have >= q.Size
+	q.OK = q.InSync >= q.Size
 	if !q.OK {
 		st.State = adminapi.StateNoQuorum
 	}

@@ -79,7 +79,7 @@ func findContradiction(s *data.Snapshot, final failover.Run) string {
 		return "the old leader does not lead before the fault"
 	case active && s.Health != data.HealthFailover && (s.Health != data.HealthNoQuorum || !final.WaitedForOperator()):
 		return "the header does not show the running failover"
-	case s.Leader != "" && s.Quorum.Have != 1+count[data.StateInSync]:
+	case s.Leader != "" && s.Quorum.InSync != 1+count[data.StateInSync]:
 		return "the header and the cards count different in-sync nodes"
 	case r.Served() && (s.Leader != final.LeaderAfter || s.LeaderNode().State != data.StateLeader || !s.Quorum.OK):
 		return "the chart shows a promotion, but no leader serves with a quorum"
@@ -167,7 +167,7 @@ func (m *simulation) poll(i int, at time.Time) data.Node {
 		}
 	case i == 0:
 		st.State = adminapi.StateNoQuorum
-		st.Quorum.Have = 1
+		st.Quorum.InSync = 1
 		st.Quorum.OK = false
 	case at.Before(r.Detected):
 		st.Link.Connected = false
@@ -179,7 +179,7 @@ func (m *simulation) poll(i int, at time.Time) data.Node {
 		st.Role = adminapi.RoleLeader
 		st.State = adminapi.StatePromoting
 		st.Epoch = 8
-		st.Quorum.Have = 1
+		st.Quorum.InSync = 1
 	default:
 		n = tuitest.FailedOver().Nodes[i]
 	}

@@ -46,7 +46,7 @@ func (j *rejoin) notable() bool {
 
 // catchUps returns the catch-ups that began after the given time, sorted by their start. The events
 // must be sorted by time.
-// A catch-up that has not finished has no TookMS.
+// A catch-up that has not finished has no DurationMS.
 func catchUps(events []adminapi.Event, after time.Time) []runreport.CatchUp {
 	list := []runreport.CatchUp{}
 	pending := map[string]rejoin{}
@@ -61,7 +61,7 @@ func catchUps(events []adminapi.Event, after time.Time) []runreport.CatchUp {
 		progress.Node = node
 		if follower != "" && e.Kind == adminapi.KindInSync {
 			if progress.notable() {
-				progress.TookMS = new(textfmt.Millis(e.At.Sub(progress.At)))
+				progress.DurationMS = new(textfmt.Millis(e.At.Sub(progress.At)))
 				list = append(list, progress.CatchUp)
 			}
 			delete(pending, node)

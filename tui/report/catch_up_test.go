@@ -38,23 +38,23 @@ func TestReportListsCatchUps(t *testing.T) {
 	}{
 		"restart": {
 			[]adminapi.Event{restart, attach, small, inSync},
-			&runreport.CatchUp{From: 500, To: 900, TookMS: new(2.0)},
+			&runreport.CatchUp{From: 500, To: 900, DurationMS: new(2.0)},
 		},
 		"restart of an idle cluster": {
 			[]adminapi.Event{restart, attach, inSync},
-			&runreport.CatchUp{From: 500, To: 500, TookMS: new(1.0)},
+			&runreport.CatchUp{From: 500, To: 500, DurationMS: new(1.0)},
 		},
 		"healed partition": {
 			[]adminapi.Event{attach, large, inSync},
-			&runreport.CatchUp{From: 500, To: 900000, TookMS: new(2.0)},
+			&runreport.CatchUp{From: 500, To: 900000, DurationMS: new(2.0)},
 		},
 		"divergent tail": {
 			[]adminapi.Event{attach, truncate, small, inSync},
-			&runreport.CatchUp{From: 500, To: 900, Truncated: 100, TookMS: new(3.0)},
+			&runreport.CatchUp{From: 500, To: 900, Truncated: 100, DurationMS: new(3.0)},
 		},
 		"snapshot": {
 			[]adminapi.Event{snapshot, attach, inSync},
-			&runreport.CatchUp{Snapshot: true, TookMS: new(2.0)},
+			&runreport.CatchUp{Snapshot: true, DurationMS: new(2.0)},
 		},
 		"unfinished": {
 			[]adminapi.Event{restart, attach, small},

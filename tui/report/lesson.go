@@ -61,7 +61,7 @@ func stepOf(s data.LessonStep) runreport.LessonStep {
 		Guess:       choice(s.Guess),
 		Answer:      choice(s.Right),
 		Audience:    s.Tally,
-		Did:         s.Did,
+		Action:      s.Action,
 		Observed:    []string{},
 		Explanation: s.Explain,
 	}

@@ -17,7 +17,7 @@ func TestLessonHandout(t *testing.T) {
 	step := &s.Lesson.Steps[1]
 	step.Guess = 0
 	step.Right = 1
-	step.Did = "kill n1"
+	step.Action = "kill n1"
 	step.Explain = "Nobody waits for the session."
 	step.Tally = []int{3, 11, 6}
 	s.Lesson.Earlier = []data.Lesson{{

@@ -139,9 +139,9 @@ func Compare(runs []failover.Run) []runreport.ActionStats {
 		out = append(out, runreport.ActionStats{
 			Action:   action,
 			Runs:     len(outages),
-			BestMS:   textfmt.Millis(outages[0]),
+			MinMS:    textfmt.Millis(outages[0]),
 			MedianMS: textfmt.Millis(failover.Median(outages)),
-			WorstMS:  textfmt.Millis(outages[len(outages)-1]),
+			MaxMS:    textfmt.Millis(outages[len(outages)-1]),
 		})
 	}
 	slices.SortFunc(out, func(a, b runreport.ActionStats) int {

@@ -28,7 +28,7 @@ func TestReportDescribesFailover(t *testing.T) {
 	sum := 0.0
 	for _, p := range f.Phases {
 		require.NotEmpty(t, p.Why)
-		sum += *p.TookMS
+		sum += *p.DurationMS
 	}
 	require.InDelta(t, *f.TotalMS, sum, 0.5, "the phases are the whole")
 	require.Equal(t, []runreport.Ballot{
@@ -46,9 +46,9 @@ func TestReportDescribesFailover(t *testing.T) {
 	require.Equal(t, runreport.ActionStats{
 		Action:   "kill",
 		Runs:     2,
-		BestMS:   93,
+		MinMS:    93,
 		MedianMS: 94.5,
-		WorstMS:  96,
+		MaxMS:    96,
 	}, r.Compared[0])
 	require.Empty(t, r.Problems)
 
@@ -105,8 +105,8 @@ func TestOutagesAreListedSeparately(t *testing.T) {
 	runs := tuitest.TwoFailovers().Failovers
 	runs[0].Repaired = runs[0].Detected
 	require.Equal(t, []runreport.ActionStats{
-		{Action: "kill", Runs: 1, BestMS: 93, MedianMS: 93, WorstMS: 93},
-		{Action: "outage", Runs: 1, BestMS: 96, MedianMS: 96, WorstMS: 96},
+		{Action: "kill", Runs: 1, MinMS: 93, MedianMS: 93, MaxMS: 93},
+		{Action: "outage", Runs: 1, MinMS: 96, MedianMS: 96, MaxMS: 96},
 	}, report.Compare(runs))
 	require.Equal(t, "96 ms outage; waited for an operator", runreport.Outcome(runs[0]))
 }

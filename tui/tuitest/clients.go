@@ -21,7 +21,7 @@ func ClientImpact() *data.Snapshot {
 		Clients: []failover.ClientImpact{
 			{
 				Protocol:    "STOMP",
-				Address:     "127.0.0.1:40112",
+				Remote:      "127.0.0.1:40112",
 				SendsTo:     tasks,
 				Risks:       []string{"unconfirmed-sends", "no-heartbeats"},
 				Uncertain:   true,
@@ -30,7 +30,7 @@ func ClientImpact() *data.Snapshot {
 			},
 			{
 				Protocol:    "STOMP",
-				Address:     "127.0.0.1:40110",
+				Remote:      "127.0.0.1:40110",
 				SendsTo:     tasks,
 				Risks:       []string{"no-dedup-id"},
 				Uncertain:   true,
@@ -42,7 +42,7 @@ func ClientImpact() *data.Snapshot {
 			{
 				Name:         "billing-7",
 				Protocol:     "OpenWire",
-				Address:      "127.0.0.1:40114",
+				Remote:       "127.0.0.1:40114",
 				ReceivesFrom: tasks,
 				Returned:     true,
 				ReconnectMS:  new(160.0),
@@ -52,7 +52,7 @@ func ClientImpact() *data.Snapshot {
 			{
 				Name:        "demo producer 1",
 				Protocol:    "STOMP",
-				Address:     "127.0.0.1:40002",
+				Remote:      "127.0.0.1:40002",
 				SendsTo:     orders,
 				Load:        true,
 				Uncertain:   true,
@@ -64,7 +64,7 @@ func ClientImpact() *data.Snapshot {
 			{
 				Name:         "demo consumer 1",
 				Protocol:     "STOMP",
-				Address:      "127.0.0.1:40004",
+				Remote:       "127.0.0.1:40004",
 				ReceivesFrom: orders,
 				Load:         true,
 				Uncertain:    true,

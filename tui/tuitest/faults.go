@@ -48,7 +48,7 @@ func CatchingUp() *data.Snapshot {
 		Rate:    41 << 20,
 		ETASecs: 3,
 	}
-	s.Nodes[0].Status.Quorum.Have = 2
+	s.Nodes[0].Status.Quorum.InSync = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
 	s.Nodes[0].Status.History = adminapi.History{Symptoms: []adminapi.Symptom{{
 		Kind:  string(problem.RedundancyLost),
@@ -267,7 +267,7 @@ func Paused() *data.Snapshot {
 		n.Lag = append(n.Lag, 50e3+80e3*float64(i))
 	}
 	n.Lag = append(n.Lag, 1120e3)
-	s.Nodes[0].Status.Quorum.Have = 2
+	s.Nodes[0].Status.Quorum.InSync = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
 	addEvents(s, "-3.6s n3 console.action pause n3", "-2.6s n1 repl.follower_lost follower n3 disconnected")
 	return s

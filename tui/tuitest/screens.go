@@ -109,10 +109,10 @@ func TwoFailovers() *data.Snapshot {
 			Kind: data.KindConsole,
 			Text: "you: kill n1",
 			Fields: map[string]string{
-				data.FieldAction:  "kill n1",
-				data.FieldVerb:    "kill",
-				data.FieldCommand: "baton chaos kill n1",
-				data.FieldPlan:    "--fault kill:n1@14m0s",
+				data.FieldDescription: "kill n1",
+				data.FieldAction:      "kill",
+				data.FieldCommand:     "baton chaos kill n1",
+				data.FieldPlan:        "--fault kill:n1@14m0s",
 			},
 		},
 		adminapi.Event{

@@ -197,16 +197,16 @@ func makeLeader(s *data.Snapshot, leaderIndex int, epoch uint64) {
 	// The leader and its responding followers count toward the quorum.
 	leader.Status.Followers = nil
 	q := &leader.Status.Quorum
-	q.Have = 1
+	q.InSync = 1
 	q.OK = false
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if i != leaderIndex && n.Fresh == data.Fresh && n.Status.Role == adminapi.RoleFollower {
 			leader.Status.Followers = append(leader.Status.Followers, inSyncFollower(n.ID))
-			q.Have++
+			q.InSync++
 		}
 	}
-	q.OK = q.Have >= q.Size
+	q.OK = q.InSync >= q.Size
 	s.QueuesFrom = leader.ID
 }
 

@@ -106,7 +106,7 @@ before, during and after the outage. The default run writes about 5 GB per node.
 	}
 	f := c.Flags()
 	f.Var(bytesize.Flag(&cfg.Bytes, 1<<30), "bytes", "amount of log that the follower misses")
-	f.DurationVar(&cfg.Measure, "measure", 0, "duration of each throughput measurement (default 5s)")
+	f.DurationVar(&cfg.For, "for", 0, "duration of each throughput measurement (default 5s)")
 	f.DurationVar(&cfg.Settle, "timeout", 0, "time limit for growing the log, and for catching up (default 2m)")
 	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers")
 	f.IntVar(&cfg.Load.Window, "window", 256, "maximum number of unconfirmed sends per producer")

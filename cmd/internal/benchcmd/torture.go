@@ -177,7 +177,7 @@ func printTorture(w io.Writer, r torture.Report) {
 // printTortureStatistics writes the counts of messages, deliveries and faults.
 func printTortureStatistics(w io.Writer, r torture.Report) {
 	c := r.Counts
-	elapsed := time.Duration(r.ElapsedMS) * time.Millisecond
+	elapsed := time.Duration(r.DurationMS) * time.Millisecond
 	fmt.Fprintf(w, "seed %d, %d rounds in %v\n", r.Seed, r.Rounds, elapsed.Round(time.Second))
 	fmt.Fprintf(w, "messages: %d (%d confirmed, %d in doubt, %d rejected or aborted); %d scheduled; %d transactions\n",
 		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)

@@ -72,7 +72,7 @@ func (c Cluster) Outage() string {
 		switch {
 		case !quorum.OK:
 			return fmt.Sprintf("no quorum: %d of %d nodes in sync, %d required (missing: %s)",
-				quorum.Have, quorum.Replicas, quorum.Size, missing)
+				quorum.InSync, quorum.Replicas, quorum.Size, missing)
 		case missing != "":
 			return "not in sync: " + missing
 		}

@@ -25,7 +25,7 @@ const (
 const JSONConvention = `With -o json, a command prints one JSON value, and a list is an array.
 Streams (receive, store dump, --follow and --watch) print one value per line.
 Keys are snake_case. Times are RFC 3339 strings. Durations are numbers whose key
-ends in _ms or _seconds. Sizes are bytes. Delivered messages that await an
+ends in _us, _ms or _seconds. Sizes are bytes. Delivered messages that await an
 acknowledgement are called "unacknowledged". A command that fails without a
 result prints {"error": TEXT, "exit_code": N}. The HTTP API uses the same
 keys and value forms.`

@@ -50,7 +50,7 @@ Denied requests appear in the node's logs.`,
 				tooOld := since > 0 && time.Since(e.At) > since
 				return tooOld || !matches
 			})
-			return cli.PrintTable(cmd, list, "TIME\tNODE\tUSER\tADDRESS\tACTION\tDETAILS\tMESSAGES\tOUTCOME", auditRow)
+			return cli.PrintTable(cmd, list, "TIME\tNODE\tUSER\tREMOTE\tACTION\tDETAILS\tMESSAGES\tOUTCOME", auditRow)
 		},
 	}
 	operator.AddFlags(c)

@@ -346,8 +346,8 @@ type member struct {
 	Role         string `json:"role,omitempty"`
 	State        string `json:"state,omitempty"`
 	Version      string `json:"version,omitempty"`
-	StompAddress string `json:"stomp_address,omitempty"`
-	AdminAddress string `json:"admin_address,omitempty"`
+	StompAddress string `json:"stomp,omitempty"`
+	AdminAddress string `json:"admin,omitempty"`
 }
 
 func memberListCommand() *cobra.Command {

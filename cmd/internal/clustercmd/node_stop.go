@@ -92,10 +92,10 @@ func describeQuorumWithout(cluster cli.Cluster, id string) string {
 	_, isMember := cluster.Snapshot.Cluster.Members[id]
 	countsTowardQuorum := isMember && !slices.Contains(q.Missing, id)
 	if countsTowardQuorum {
-		q.Have--
+		q.InSync--
 	}
-	text := fmt.Sprintf(" %d of %d members remain in sync, and a quorum needs %d.", q.Have, q.Replicas, q.Size)
-	if q.Have < q.Size {
+	text := fmt.Sprintf(" %d of %d members remain in sync, and a quorum needs %d.", q.InSync, q.Replicas, q.Size)
+	if q.InSync < q.Size {
 		text += " The cluster will not accept messages."
 	}
 	return text

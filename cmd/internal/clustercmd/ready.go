@@ -36,7 +36,7 @@ contact ZooKeeper. Use this form as the health check of a container.`,
 			if !ready {
 				return fmt.Errorf("%s: %s", id, detail)
 			}
-			return cli.Printf(cmd, map[string]any{"node": id, "ready": true, "detail": detail}, "%s is ready: %s\n", id, detail)
+			return cli.Printf(cmd, map[string]any{"node": id, "ready": true, "details": detail}, "%s is ready: %s\n", id, detail)
 		},
 	}
 	operator.AddFlags(c)

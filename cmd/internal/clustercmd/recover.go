@@ -249,7 +249,7 @@ func printRecovery(w io.Writer, r adminapi.Recovery) error {
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tLAST KNOWN END")
 	for _, entry := range r.Logs {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", entry.Node, entry.Log, entry.State, entry.IntactUpTo, entry.HadReached)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", entry.Node, entry.Log, entry.State, entry.IntactUpTo, entry.LastKnownEnd)
 	}
 	if err := t.Flush(); err != nil {
 		return err

@@ -58,13 +58,13 @@ func redactStatus(s *adminapi.Status) {
 	for i, symptom := range s.History.Symptoms {
 		kind := problem.Kind(symptom.Kind)
 		sensitive := kind == problem.DeadLettering || kind == problem.TopicDropping
-		if sensitive && symptom.Detail != "" {
-			s.History.Symptoms[i].Detail = redacted
+		if sensitive && symptom.Details != "" {
+			s.History.Symptoms[i].Details = redacted
 		}
 	}
 	if h := s.Halt; h != nil {
 		for i := range h.Contents {
-			h.Contents[i].Detail = ""
+			h.Contents[i].Details = ""
 		}
 	}
 	if u := s.Users; u != nil && u.Problem != "" {

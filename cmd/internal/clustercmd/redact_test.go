@@ -40,10 +40,10 @@ func TestRedactLogLine(t *testing.T) {
 func TestRedactStatusAndEvents(t *testing.T) {
 	status := adminapi.Status{
 		History: adminapi.History{Symptoms: []adminapi.Symptom{
-			{Kind: string(problem.DeadLettering), Detail: "SECRET"},
-			{Kind: string(problem.DiskSlow), Detail: "KEPT"},
+			{Kind: string(problem.DeadLettering), Details: "SECRET"},
+			{Kind: string(problem.DiskSlow), Details: "KEPT"},
 		}},
-		Halt:  &adminapi.Halt{Contents: []adminapi.HaltRecord{{Detail: "selector=SECRET"}}},
+		Halt:  &adminapi.Halt{Contents: []adminapi.HaltRecord{{Details: "selector=SECRET"}}},
 		Users: &adminapi.Users{Problem: "line 3: SECRET"},
 	}
 	redactStatus(&status)

@@ -112,7 +112,7 @@ func printHalt(w io.Writer, status adminapi.Status) error {
 	t := textfmt.NewTable(w)
 	fmt.Fprintln(t, "RECORD\tQUEUE\tMESSAGE\tBYTES\tDETAILS")
 	for _, r := range halt.Contents {
-		fmt.Fprintf(t, "%s\t%q\t%s\t%d\t%s\n", r.Type, r.Queue, r.ID, r.Bytes, cmp.Or(r.Error, r.Detail))
+		fmt.Fprintf(t, "%s\t%q\t%s\t%d\t%s\n", r.Type, r.Queue, r.ID, r.Size, cmp.Or(r.Error, r.Details))
 	}
 	if more := halt.Records - len(halt.Contents); more > 0 {
 		fmt.Fprintf(t, "and %d more\n", more)

@@ -94,7 +94,7 @@ func TestStatusIgnoresRevokedCertificateOfRemovedNode(t *testing.T) {
 				Node:   "n1",
 				Role:   adminapi.RoleLeader,
 				State:  adminapi.StateServing,
-				Quorum: adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true},
+				Quorum: adminapi.Quorum{Replicas: 1, Size: 1, InSync: 1, OK: true},
 			}),
 			node(adminapi.Status{
 				Node:     "n2",

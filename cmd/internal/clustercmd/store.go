@@ -249,7 +249,7 @@ func repairStore(cmd *cobra.Command, dir string) error {
 			cfg.Dir)
 	}
 
-	result := map[string]any{"intact_up_to": apiLogEnd(survey.Usable), "had_reached": apiLogEnd(survey.End)}
+	result := map[string]any{"intact_up_to": apiLogEnd(survey.Usable), "last_known_end": apiLogEnd(survey.End)}
 	if !cli.WantsJSON(cmd) {
 		fmt.Fprintf(cmd.OutOrStdout(), "Intact up to:   %s.\nLast known end: %s.\n",
 			describeEnd(survey.Usable), describeEnd(survey.End))

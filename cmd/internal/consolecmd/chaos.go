@@ -134,7 +134,7 @@ func printChaosResponse(w io.Writer, response control.Response, flags string) {
 		fmt.Fprintf(w, "%s: not executed (dry run)\n", action)
 		return
 	}
-	fmt.Fprintf(w, "%s: done in %d ms", action, response.TookMS)
+	fmt.Fprintf(w, "%s: done in %d ms", action, response.DurationMS)
 	if undo, ok := data.VerbByName(response.Undo); ok {
 		fmt.Fprintf(w, "; undo it with %s", undo.Command(data.CLI{Flags: flags}, response.Target, ""))
 	}

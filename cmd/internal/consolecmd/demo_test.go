@@ -27,7 +27,7 @@ func TestDemoRemovesOnlyQueuesOfBrowserExample(t *testing.T) {
 // An action without a forecast, such as start-all or poison, still affects the cluster.
 func TestChaosPrintsOnlyTheResultWithoutAForecast(t *testing.T) {
 	var out strings.Builder
-	printChaosResponse(&out, control.Response{Action: "start-all", Target: "all", Done: true, TookMS: 9}, "")
+	printChaosResponse(&out, control.Response{Action: "start-all", Target: "all", Done: true, DurationMS: 9}, "")
 	require.Equal(t, "start-all: done in 9 ms\n", out.String())
 }
 

@@ -129,9 +129,9 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 // printMessageBody writes the indented body of a message. A binary body is written in hexadecimal.
 func printMessageBody(w io.Writer, m adminapi.Message) {
 	body := m.Text
-	isBinary := m.Body != nil
+	isBinary := m.Binary != nil
 	if isBinary {
-		body = fmt.Sprintf("% x", m.Body)
+		body = fmt.Sprintf("% x", m.Binary)
 	}
 	if m.Truncated {
 		body += " ..."

@@ -67,7 +67,7 @@ type clientRow struct {
 // printClients prints a table of connections and explains their risks. It quotes client-supplied text.
 func printClients(out io.Writer, list []adminapi.Connection) error {
 	w := textfmt.NewTable(out)
-	fmt.Fprintln(w, "ID\tADDRESS\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES\tRISKS")
+	fmt.Fprintln(w, "ID\tREMOTE\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES\tRISKS")
 	for _, c := range list {
 		fmt.Fprintln(w, formatClientRow(c))
 	}
@@ -99,7 +99,7 @@ func formatClientRow(c adminapi.Connection) string {
 	}
 	risks := cmp.Or(strings.Join(c.RiskCodes(), ","), "-")
 	return fmt.Sprintf("%d\t%s\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s",
-		c.ID, c.Address, name, c.Protocol, c.Unacked, oldest, c.OutRate, c.InRate, connected, consumes, risks)
+		c.ID, c.Remote, name, c.Protocol, c.Unacked, oldest, c.OutRate, c.InRate, connected, consumes, risks)
 }
 
 // quoteOrDash quotes a name from a client, or returns "-" if it is empty.
@@ -170,7 +170,7 @@ func disconnectClient(cmd *cobra.Command, admin *adminapi.Client, nameOrID strin
 		return err
 	}
 
-	name := fmt.Sprintf("connection %d from %s", conn.ID, conn.Address)
+	name := fmt.Sprintf("connection %d from %s", conn.ID, conn.Remote)
 	if conn.DisplayName() != "" {
 		name = fmt.Sprintf("client %q (%s)", conn.DisplayName(), name)
 	}
@@ -189,7 +189,7 @@ func disconnectClient(cmd *cobra.Command, admin *adminapi.Client, nameOrID strin
 	result := map[string]any{
 		"id":           conn.ID,
 		"client_id":    conn.ClientID,
-		"address":      conn.Address,
+		"address":      conn.Remote,
 		"disconnected": true,
 	}
 	return cli.Printf(cmd, result, "%s disconnected\n", name)

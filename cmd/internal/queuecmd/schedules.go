@@ -135,9 +135,9 @@ func fetchSchedules(
 // scheduleRow formats one schedule as a table row. It quotes the message bodies.
 func scheduleRow(s adminapi.Schedule) string {
 	body := fmt.Sprintf("%q", s.Text)
-	isBinary := s.Body != nil
+	isBinary := s.Binary != nil
 	if isBinary {
-		body = fmt.Sprintf("% x", s.Body)
+		body = fmt.Sprintf("% x", s.Binary)
 	}
 	if s.Truncated {
 		body += " ..."
@@ -206,7 +206,7 @@ func deleteSchedules(cmd *cobra.Command, admin *adminapi.Client, filter adminapi
 	if n == 0 && filter.ID != "" {
 		return notFound
 	}
-	return cli.Printf(cmd, adminapi.Removed{Removed: n}, "%s deleted\n", textfmt.Count(n, "scheduled message"))
+	return cli.Printf(cmd, adminapi.Deleted{Deleted: n}, "%s deleted\n", textfmt.Count(n, "scheduled message"))
 }
 
 // countSchedules returns the number of schedules that match a deletion filter.

@@ -288,7 +288,7 @@ func SendCommand() *cobra.Command {
 	var body, contentType string
 	var headers map[string]string
 	var count, window int
-	var transient bool
+	var nonPersistent bool
 	c := &cobra.Command{
 		Use:   "send QUEUE",
 		Short: "Send messages to a queue or topic",
@@ -311,7 +311,7 @@ func SendCommand() *cobra.Command {
 				stream:      conn.NewStream(window),
 				to:          parseDestination(args[0]),
 				contentType: contentType,
-				headers:     withPersistence(headers, transient),
+				headers:     withPersistence(headers, nonPersistent),
 				timeout:     f.timeout,
 			}
 			if fromStdin {
@@ -328,7 +328,7 @@ func SendCommand() *cobra.Command {
 	c.Flags().StringVar(&contentType, "content-type", "text/plain", "content `type` of the messages")
 	c.Flags().StringToStringVar(&headers, "header", nil, "message header as `name=value`; can be repeated")
 	c.Flags().IntVar(&window, "window", 1, "maximum number of unconfirmed messages")
-	c.Flags().BoolVar(&transient, "non-persistent", false, "send non-persistent messages")
+	c.Flags().BoolVar(&nonPersistent, "non-persistent", false, "send non-persistent messages")
 	return c
 }
 
@@ -351,13 +351,13 @@ func checkSendFlags(cmd *cobra.Command, window, count int, fromStdin bool) error
 }
 
 // withPersistence sets the header "persistent" and returns the map, which it creates if necessary. It
-// keeps a value from --header unless transient is true.
-func withPersistence(headers map[string]string, transient bool) map[string]string {
+// keeps a value from --header unless nonPersistent is true.
+func withPersistence(headers map[string]string, nonPersistent bool) map[string]string {
 	if headers == nil {
 		headers = map[string]string{}
 	}
-	if transient || headers["persistent"] == "" { // the default depends on the broker
-		headers["persistent"] = strconv.FormatBool(!transient)
+	if nonPersistent || headers["persistent"] == "" { // the default depends on the broker
+		headers["persistent"] = strconv.FormatBool(!nonPersistent)
 	}
 	return headers
 }

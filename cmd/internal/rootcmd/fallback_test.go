@@ -42,7 +42,7 @@ func startFakeLeader(t *testing.T, clusterID string) *fakeLeader {
 				Role:      adminapi.RoleLeader,
 				State:     adminapi.StateServing,
 				Leader:    "n1",
-				Quorum:    adminapi.Quorum{Replicas: 1, Size: 1, Have: 1, OK: true},
+				Quorum:    adminapi.Quorum{Replicas: 1, Size: 1, InSync: 1, OK: true},
 				ZooKeeper: adminapi.ZooKeeper{Path: "/baton"},
 				Storage:   adminapi.Storage{Surveyed: true},
 			}

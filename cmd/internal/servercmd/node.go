@@ -106,7 +106,7 @@ func RunCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			cfg.LogDropped = logOutput.Dropped
+			cfg.LogLinesDropped = logOutput.Dropped
 			cfg.Logger = logger.With("node", cfg.ID)
 			cfg.Flags = flagValues(cmd.Flags())
 			ctx, err := withParent(cmd.Context(), s.parentFD)

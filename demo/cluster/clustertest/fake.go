@@ -428,7 +428,7 @@ func (n *node) status() adminapi.Status {
 		Leader:    leader,
 		Epoch:     epoch,
 		Addresses: adminapi.Addresses(n.addresses),
-		Quorum:    adminapi.Quorum{Replicas: n.replicas, Size: quorum.Size(n.replicas), Have: n.replicas, OK: true},
+		Quorum:    adminapi.Quorum{Replicas: n.replicas, Size: quorum.Size(n.replicas), InSync: n.replicas, OK: true},
 		ZooKeeper: adminapi.ZooKeeper{Connected: n.zkUp.Load()},
 	}
 	n.setLogStatus(&s)

@@ -25,18 +25,18 @@ type Config struct {
 
 // Outcome is the result of a headless lesson.
 type Outcome struct {
-	Name   string        `json:"lesson"`
-	Title  string        `json:"title"`
-	Passed bool          `json:"passed"`
-	Failed string        `json:"failed,omitempty"`
-	Steps  []StepOutcome `json:"steps"`
-	TookMS int64         `json:"took_ms"`
+	Name       string        `json:"lesson"`
+	Title      string        `json:"title"`
+	Passed     bool          `json:"passed"`
+	Failed     string        `json:"failed,omitempty"`
+	Steps      []StepOutcome `json:"steps"`
+	DurationMS int64         `json:"duration_ms"`
 }
 
 // StepOutcome is the result of one step.
 type StepOutcome struct {
 	Title   string         `json:"title"`
-	Did     string         `json:"action,omitempty"`
+	Action  string         `json:"action,omitempty"`
 	Checks  []CheckOutcome `json:"checks"`
 	Answer  string         `json:"answer,omitempty"` // text of the correct choice
 	Explain string         `json:"explanation,omitempty"`
@@ -74,8 +74,8 @@ func (o Outcome) Text() string {
 // writeResults ends the title line of a step with its action, and writes its checks, its correct answer
 // and its explanation.
 func (s StepOutcome) writeResults(b *strings.Builder) {
-	if s.Did != "" {
-		fmt.Fprintf(b, "  (%s)", s.Did)
+	if s.Action != "" {
+		fmt.Fprintf(b, "  (%s)", s.Action)
 	}
 	b.WriteString("\n")
 	for _, c := range s.Checks {
@@ -128,7 +128,7 @@ func Play(ctx context.Context, l lesson.Lesson, cfg Config) (Outcome, error) {
 		return Outcome{}, err
 	}
 	o, err := playOnCluster(ctx, l, cfg, c)
-	o.TookMS = time.Since(begun).Milliseconds()
+	o.DurationMS = time.Since(begun).Milliseconds()
 	return o, errors.Join(err, c.Close())
 }
 
@@ -171,7 +171,7 @@ func outcomeOf(l lesson.Lesson, s *lesson.Session) Outcome {
 		outcome.Failed = "interrupted"
 	}
 	for _, step := range view.Steps {
-		stepOutcome := StepOutcome{Title: step.Title, Did: step.Did, Explain: step.Explain, Checks: []CheckOutcome{}}
+		stepOutcome := StepOutcome{Title: step.Title, Action: step.Action, Explain: step.Explain, Checks: []CheckOutcome{}}
 		for _, c := range step.Checks {
 			stepOutcome.Checks = append(stepOutcome.Checks, CheckOutcome{c.Text, c.OK})
 		}

@@ -219,8 +219,8 @@ func newestUsableLog(s *adminapi.Storage) (o election.Offer) {
 		o.End = parseLogEnd(s.End)
 	}
 	for _, c := range s.Logs {
-		if o.End.Before(parseLogEnd(c.Usable)) {
-			o = election.Offer{End: parseLogEnd(c.Usable), Salvage: true}
+		if o.End.Before(parseLogEnd(c.IntactUpTo)) {
+			o = election.Offer{End: parseLogEnd(c.IntactUpTo), Salvage: true}
 		}
 	}
 	return o
@@ -260,11 +260,11 @@ func (r *recovery) report() adminapi.Recovery {
 // record is known.
 func (r *recovery) describeDownMember(id string) adminapi.RecoveryLog {
 	return adminapi.RecoveryLog{
-		Node:       id,
-		Log:        "?",
-		State:      "down",
-		IntactUpTo: "?",
-		HadReached: describeRecorded(r.progress[id].End),
+		Node:         id,
+		Log:          "?",
+		State:        "down",
+		IntactUpTo:   "?",
+		LastKnownEnd: describeRecorded(r.progress[id].End),
 	}
 }
 
@@ -277,11 +277,11 @@ func (r *recovery) describeRunningMember(id string) (logs []adminapi.RecoveryLog
 		end := parseLogEnd(storage.End)
 		newest = end.Max(parseLogEnd(storage.LostEnd)).Max(r.progress[id].End)
 		logs = append(logs, adminapi.RecoveryLog{
-			Node:       id,
-			Log:        store.CurrentLog,
-			State:      r.diskState(status),
-			IntactUpTo: describeRecoveryEnd(end),
-			HadReached: describeRecoveryEnd(newest),
+			Node:         id,
+			Log:          store.CurrentLog,
+			State:        r.diskState(status),
+			IntactUpTo:   describeRecoveryEnd(end),
+			LastKnownEnd: describeRecoveryEnd(newest),
 		})
 	}
 	for _, stored := range storage.Logs {
@@ -289,13 +289,13 @@ func (r *recovery) describeRunningMember(id string) (logs []adminapi.RecoveryLog
 		if stored.Name == store.CurrentLog {
 			state = "corrupt"
 		}
-		reached := parseLogEnd(stored.End)
+		reached := parseLogEnd(stored.LastKnownEnd)
 		logs = append(logs, adminapi.RecoveryLog{
-			Node:       id,
-			Log:        stored.Name,
-			State:      state,
-			IntactUpTo: cmp.Or(stored.Error, describeRecoveryEnd(parseLogEnd(stored.Usable))),
-			HadReached: describeRecoveryEnd(reached),
+			Node:         id,
+			Log:          stored.Name,
+			State:        state,
+			IntactUpTo:   cmp.Or(stored.Error, describeRecoveryEnd(parseLogEnd(stored.IntactUpTo))),
+			LastKnownEnd: describeRecoveryEnd(reached),
 		})
 		newest = newest.Max(reached)
 	}

@@ -16,7 +16,7 @@ func TestReservationCountsUntilTheNodeReturns(t *testing.T) {
 		State:     adminapi.StateServing,
 		Leader:    "n1",
 		Epoch:     1,
-		Quorum:    adminapi.Quorum{Replicas: 3, Size: 2, Have: 3, OK: true},
+		Quorum:    adminapi.Quorum{Replicas: 3, Size: 2, InSync: 3, OK: true},
 		ZooKeeper: adminapi.ZooKeeper{Connected: true},
 	}
 	cluster := &group.ClusterData{Replicas: 3, Members: map[string]group.Registration{"n1": {}, "n2": {}, "n3": {}}}

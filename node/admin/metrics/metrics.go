@@ -199,7 +199,7 @@ func collectReplication(out output, s *adminapi.Status) {
 	out.gauge(quorumOK, boolToFloat(s.Quorum.OK))
 	out.gauge(noQuorum, float64(s.Counters.NoQuorumMS)/1000)
 	out.gauge(replicas, float64(s.Quorum.Replicas))
-	out.gauge(replicasInSync, float64(s.Quorum.Have))
+	out.gauge(replicasInSync, float64(s.Quorum.InSync))
 	out.gauge(epoch, float64(s.Epoch))
 	out.gauge(sealed, float64(s.Sealed))
 
@@ -237,7 +237,7 @@ func collectClients(out output, s *adminapi.Status) {
 	out.gauge(connections, float64(s.Clients.Connections))
 	out.gauge(subs, float64(s.Clients.Subscriptions))
 	out.counter(rejectedConnections, s.Clients.Refused)
-	out.gauge(slowBlocked, float64(s.Clients.BlockedBySubscribers))
+	out.gauge(slowBlocked, float64(s.Clients.TopicBlockedProducers))
 	out.counter(slowEvicted, s.Clients.DisconnectedSubscribers)
 	out.counter(evaluations, s.Clients.SelectorEvaluations)
 	out.gauge(sendWait, float64(s.Sends.LongestWaitMS)/1000)

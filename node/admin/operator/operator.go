@@ -113,11 +113,11 @@ func (o Operator) Browse(_ context.Context, queue string, p adminapi.Browse) (ad
 func (o Operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
 	const maxPriority = 9
 	m := record.Message{
-		Priority:  destination.PriorityNormal,
-		Transient: p.NonPersistent,
-		Deadline:  max(int64(p.Expires), 0),
-		DedupID:   p.DedupID,
-		Body:      p.Body,
+		Priority:      destination.PriorityNormal,
+		NonPersistent: p.NonPersistent,
+		Deadline:      max(int64(p.Expires), 0),
+		DedupID:       p.DedupID,
+		Body:          p.Binary,
 	}
 	if p.Priority != nil {
 		m.Priority = min(*p.Priority, maxPriority)

@@ -92,18 +92,18 @@ func (t Totals) Plus(other Totals) Totals {
 
 // Parts returns the fields of the status that other components own. No function may wait for the disk.
 type Parts struct {
-	Security    func() adminapi.Security
-	Users       func() *adminapi.Users // nil without a users file
-	ZKAuth      func() *adminapi.ZooKeeperAuth
-	ZKEnsemble  func() []adminapi.ZooKeeperServer
-	Faults      func() (crashes, linkBreaks []adminapi.Fault)
-	Storage     func() adminapi.Storage
-	Halt        func() *adminapi.Halt
-	DiskProblem func() (fault adminapi.DiskFault, reason string)
-	Probes      func() map[string]readiness.Probes
-	ClusterSize func() int
-	Stopping    func() bool
-	LogDropped  func() uint64 // may be nil
+	Security        func() adminapi.Security
+	Users           func() *adminapi.Users // nil without a users file
+	ZKAuth          func() *adminapi.ZooKeeperAuth
+	ZKEnsemble      func() []adminapi.ZooKeeperServer
+	Faults          func() (crashes, linkBreaks []adminapi.Fault)
+	Storage         func() adminapi.Storage
+	Halt            func() *adminapi.Halt
+	DiskProblem     func() (fault adminapi.DiskFault, reason string)
+	Probes          func() map[string]readiness.Probes
+	ClusterSize     func() int
+	Stopping        func() bool
+	LogLinesDropped func() uint64 // may be nil
 }
 
 // Collector implements admin.Reporter.

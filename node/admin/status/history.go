@@ -120,7 +120,7 @@ func (c *queueCache) readQueues(cfg *Config, b *broker.Broker) []adminapi.Queue 
 func identifyClients(symptoms []adminapi.Symptom, conns []adminapi.Connection) {
 	for i := range symptoms {
 		symptom := &symptoms[i]
-		index := slices.IndexFunc(conns, func(c adminapi.Connection) bool { return c.Address == symptom.Remote })
+		index := slices.IndexFunc(conns, func(c adminapi.Connection) bool { return c.Remote == symptom.Remote })
 		if index < 0 { // the client has left, or the symptom concerns no single connection
 			symptom.Client = cmp.Or(symptom.Client, symptom.Remote)
 			continue

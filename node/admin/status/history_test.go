@@ -10,10 +10,10 @@ import (
 
 func TestIdentifyClientsUsesConnectionIDUnlessNameIsUnique(t *testing.T) {
 	conns := []adminapi.Connection{
-		{ID: 1, Address: "a", ClientID: "billing"},
-		{ID: 2, Address: "b", Login: "app"},
-		{ID: 3, Address: "c", Login: "app"},
-		{ID: 4, Address: "d"},
+		{ID: 1, Remote: "a", ClientID: "billing"},
+		{ID: 2, Remote: "b", Login: "app"},
+		{ID: 3, Remote: "c", Login: "app"},
+		{ID: 4, Remote: "d"},
 	}
 	list := []adminapi.Symptom{{Remote: "a"}, {Remote: "b"}, {Remote: "d"}, {Remote: "closed"}}
 	identifyClients(list, conns)

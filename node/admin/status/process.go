@@ -46,8 +46,8 @@ func (s *sampler) latestSample() adminapi.Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.process
-	if s.cfg.Parts.LogDropped != nil {
-		p.LogLinesDropped = s.cfg.Parts.LogDropped()
+	if s.cfg.Parts.LogLinesDropped != nil {
+		p.LogLinesDropped = s.cfg.Parts.LogLinesDropped()
 	}
 	return p
 }

@@ -21,7 +21,7 @@ func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
 	s.Quorum = adminapi.Quorum{
 		Replicas: replication.Quorum.Replicas,
 		Size:     replication.Quorum.Size,
-		Have:     replication.Quorum.Have,
+		InSync:   replication.Quorum.InSync,
 		OK:       replication.Quorum.OK,
 		Missing:  replication.Quorum.Missing,
 	}
@@ -76,7 +76,7 @@ func discountLostData(s *adminapi.Status, snap group.Snapshot) {
 		s.Followers[i].State = adminapi.StateDataLost
 		countsForQuorum := f.Voter && !slices.Contains(s.Quorum.Missing, f.Node)
 		if countsForQuorum {
-			s.Quorum.Have--
+			s.Quorum.InSync--
 			s.Quorum.Missing = append(slices.Clip(s.Quorum.Missing), f.Node)
 		}
 	}
@@ -90,7 +90,7 @@ func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 		Refused:                 s.Refused,
 		Dropped:                 b.Dropped,
 		Unrouted:                b.Unrouted,
-		BlockedBySubscribers:    b.BlockedBySubscribers,
+		TopicBlockedProducers:   b.TopicBlockedProducers,
 		DisconnectedSubscribers: b.DisconnectedSubscribers,
 		SelectorEvaluations:     b.SelectorEvaluations,
 		Memory: adminapi.ClientMemory{

@@ -284,7 +284,7 @@ func (c *Collector) AnnotateConnections(list []adminapi.Connection) {
 	c.rates.FillConnections(list, time.Now())
 	found := c.currentWorkload()
 	for i, conn := range list {
-		list[i].Symptom = found.SymptomOf(problem.OnClient, conn.Address, conn.DisplayName())
+		list[i].Symptom = found.SymptomOf(problem.OnClient, conn.Remote, conn.DisplayName())
 	}
 }
 

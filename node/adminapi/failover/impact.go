@@ -29,7 +29,7 @@ type Impact struct {
 type ClientImpact struct {
 	Name         string   `json:"name,omitempty"` // client ID, client name or login; empty for an anonymous client
 	Protocol     string   `json:"protocol"`       // "STOMP" or "OpenWire"
-	Address      string   `json:"address"`        // address of the connection to the old leader
+	Remote       string   `json:"remote"`         // address of the connection to the old leader
 	SendsTo      []string `json:"sends_to,omitempty"`
 	ReceivesFrom []string `json:"receives_from,omitempty"`
 	Risks        []string `json:"risks,omitempty"` // codes of the risky settings before the failover
@@ -85,7 +85,7 @@ func (c Count) String() string {
 }
 
 // Label returns the client's name. For an anonymous client it returns the protocol and the host.
-func (c ClientImpact) Label() string { return cmp.Or(c.Name, c.Protocol+" "+hostOf(c.Address)) }
+func (c ClientImpact) Label() string { return cmp.Or(c.Name, c.Protocol+" "+hostOf(c.Remote)) }
 
 // Destinations summarizes the client's destinations, such as "to orders, from /topic/news +2".
 func (c ClientImpact) Destinations() string {

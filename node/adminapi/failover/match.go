@@ -32,7 +32,7 @@ func newClient(c adminapi.Connection) *client {
 	activity := c.Activity
 	c.Consumers = nil // not needed for matching
 	result := &client{Connection: c}
-	result.origin = fmt.Sprintf("%t%q%q%s", c.IsOpenWire(), c.Login, c.Name, hostOf(c.Address))
+	result.origin = fmt.Sprintf("%t%q%q%s", c.IsOpenWire(), c.Login, c.Name, hostOf(c.Remote))
 	result.settings = fmt.Sprint(c.Protocol, activity.BrokerHeartbeatMS, activity.ClientHeartbeats, activity.FailoverTransport)
 	// The failover transport keeps the generated client ID, which is as unique as the connection ID.
 	// Without that transport, the application gets new IDs when it connects again.
@@ -99,7 +99,7 @@ func (c client) continuedBy(next *client) *client {
 	c.Closed = next.Closed
 	c.Sent += next.Sent
 	c.Activity.WithoutDedupID += next.Activity.WithoutDedupID
-	c.Activity.Deduplicated += next.Activity.Deduplicated
+	c.Activity.Duplicates += next.Activity.Duplicates
 	c.Activity.PossiblyRedelivered += next.Activity.PossiblyRedelivered
 	return &c
 }
@@ -315,7 +315,7 @@ func describeClient(c *client) ClientImpact {
 	out := ClientImpact{
 		Name:         c.DisplayName(),
 		Protocol:     protocol,
-		Address:      c.Address,
+		Remote:       c.Remote,
 		SendsTo:      c.Activity.SendsTo,
 		ReceivesFrom: c.Activity.ReceivesFrom,
 		Risks:        c.RiskCodes(),
@@ -336,10 +336,10 @@ func (m match) countResent() Count {
 	switch {
 	case m.before.Sent+m.after.Sent == 0:
 		return Count{Accuracy: NotApplicable}
-	case after.Deduplicated == 0 && before.WithoutDedupID+after.WithoutDedupID > 0:
+	case after.Duplicates == 0 && before.WithoutDedupID+after.WithoutDedupID > 0:
 		return Count{Accuracy: Unknown}
 	}
-	return Count{AtLeast, &after.Deduplicated}
+	return Count{AtLeast, &after.Duplicates}
 }
 
 // countRedelivered returns an upper bound for the messages that the client received again.

@@ -25,7 +25,7 @@ func connection(since float64, words string) adminapi.Connection {
 	lastConnection++
 	c := adminapi.Connection{
 		ID:       lastConnection,
-		Address:  fmt.Sprint("host:", lastConnection),
+		Remote:   fmt.Sprint("host:", lastConnection),
 		Protocol: "STOMP 1.2",
 		Since:    second(since),
 	}
@@ -39,7 +39,7 @@ func connection(since float64, words string) adminapi.Connection {
 			"id":     func() { c.ClientID = value },
 			"name":   func() { c.Name = value },
 			"login":  func() { c.Login = value },
-			"host":   func() { c.Address = value + ":1" },
+			"host":   func() { c.Remote = value + ":1" },
 			"closed": func() { c.Closed = second(number) },
 			"to": func() {
 				a.SendsTo = append(a.SendsTo, "/queue/"+value)
@@ -54,7 +54,7 @@ func connection(since float64, words string) adminapi.Connection {
 			"failover":    func() { a.FailoverTransport = true },
 			"noheartbeat": func() { a.BrokerHeartbeatMS = 0 },
 			"nodedup":     func() { a.WithoutDedupID = 1 },
-			"duplicates":  func() { a.Deduplicated = uint64(number) },
+			"duplicates":  func() { a.Duplicates = uint64(number) },
 			"inherited":   func() { a.PossiblyRedelivered = uint64(number) },
 		}[key]()
 	}

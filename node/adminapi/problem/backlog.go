@@ -55,7 +55,7 @@ func (b *backlog) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Sy
 		Messages: q.Depth,
 		Rate:     inRate - removeRate,
 		Others:   q.Consumers,
-		Detail:   fmt.Sprintf("%s in, %s out", formatRate(inRate), formatRate(consumeRate)),
+		Details:  fmt.Sprintf("%s in, %s out", formatRate(inRate), formatRate(consumeRate)),
 	}, true
 }
 

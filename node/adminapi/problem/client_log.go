@@ -145,7 +145,7 @@ func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
 		Since:    g.first,
 		Messages: g.count,
 		Rate:     rate,
-		Detail:   g.clients[0].reason,
+		Details:  g.clients[0].reason,
 	}
 	if len(names) > 0 {
 		x.Client = joinList(names)

@@ -33,7 +33,7 @@ var refusalActions = map[string]string{
 // addRefusals reports refused operations. They degrade the cluster, because a client is not served.
 func (f *finder) addRefusals(symptom adminapi.Symptom, age time.Duration) {
 	state := symptom.Operation + " refused"
-	why := symptom.Detail + prefixed("; see ", symptom.Setting)
+	why := symptom.Details + prefixed("; see ", symptom.Setting)
 	p := Problem{
 		Kind:     ClientsRefused,
 		Object:   OnClient,

@@ -104,7 +104,7 @@ func (f *finder) checkAvailability() {
 func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	f.unavailable = Inquorate
 	q := leader.Quorum
-	cause := fmt.Sprintf("%d of %d replicas in sync, %d required", q.Have, q.Replicas, q.Size)
+	cause := fmt.Sprintf("%d of %d replicas in sync, %d required", q.InSync, q.Replicas, q.Size)
 	if q.OK { // the leader has suspended its service for another reason
 		cause = cmp.Or(leader.Reason, leader.State)
 	}

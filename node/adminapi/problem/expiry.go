@@ -79,7 +79,7 @@ func (e *expiry) observe(now time.Time, q *adminapi.Queue) (symptom adminapi.Sym
 		Since:    e.since,
 		Messages: expired,
 		Rate:     float64(expired) / now.Sub(e.older.at).Seconds(),
-		Detail:   fmt.Sprintf("%d%% expire before they are consumed", 100*expired/(expired+consumed)),
+		Details:  fmt.Sprintf("%d%% expire before they are consumed", 100*expired/(expired+consumed)),
 	}, true
 }
 

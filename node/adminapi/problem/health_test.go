@@ -33,12 +33,12 @@ func TestClusterHealthAssessment(t *testing.T) {
 			}
 		}, problem.Degraded, "ZooKeeper is unreachable; failover is unavailable"},
 		"one node is down and another has lost ZooKeeper": {func(n []adminapi.NodeReport) {
-			n[0].Status.Quorum.Have = 2
+			n[0].Status.Quorum.InSync = 2
 			n[1].Status.ZooKeeper.Connected = false
 			n[2].Status, n[2].Unreachable = nil, "down"
 		}, problem.Degraded, "2 of 3 replicas are in sync: n3 is down; n2 cannot vote: no ZooKeeper session"},
 		"node is down on purpose": {
-			func(n []adminapi.NodeReport) { n[0].Status.Quorum.Have, n[2].ExpectedDown = 2, true },
+			func(n []adminapi.NodeReport) { n[0].Status.Quorum.InSync, n[2].ExpectedDown = 2, true },
 			problem.Healthy,
 			"",
 		},
@@ -58,7 +58,7 @@ func TestClusterHealthAssessment(t *testing.T) {
 			"n1 was elected and is waiting for a quorum of followers",
 		},
 		"leader has no quorum": {
-			func(n []adminapi.NodeReport) { n[0].Status.Quorum = adminapi.Quorum{Replicas: 3, Size: 2, Have: 1} },
+			func(n []adminapi.NodeReport) { n[0].Status.Quorum = adminapi.Quorum{Replicas: 3, Size: 2, InSync: 1} },
 			problem.Inquorate,
 			"leader n1 has no quorum (1 of 3 replicas in sync, 2 required); sends are blocked",
 		},
@@ -122,7 +122,7 @@ func TestClusterHealthAssessment(t *testing.T) {
 					State:     adminapi.StateInSync,
 					Leader:    "n1",
 					Epoch:     3,
-					Quorum:    adminapi.Quorum{Replicas: 3, Size: 2, Have: 3, OK: true},
+					Quorum:    adminapi.Quorum{Replicas: 3, Size: 2, InSync: 3, OK: true},
 					ZooKeeper: adminapi.ZooKeeper{Connected: true},
 				}
 				if id == "n1" {

@@ -118,10 +118,10 @@ func (f *finder) checkUnableToLead(n adminapi.NodeReport) {
 func (f *finder) checkSlowDisk(n adminapi.NodeReport) {
 	s := n.Status
 	for _, symptom := range s.History.Symptoms {
-		if Kind(symptom.Kind) == DiskSlow && symptom.Detail != "" {
+		if Kind(symptom.Kind) == DiskSlow && symptom.Details != "" {
 			p := slowDiskProblem(n.Node)
 			p.explains = []Kind{FollowerLagging}
-			f.addNode(p, s.Node, "disk slow", ": "+symptom.Detail)
+			f.addNode(p, s.Node, "disk slow", ": "+symptom.Details)
 		}
 	}
 }

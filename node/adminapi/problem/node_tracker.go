@@ -61,10 +61,10 @@ func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom
 	t.onsets = onsets
 	if t.observeSyncs(s.Now, syncs) {
 		return append(slices.Clip(onsets), adminapi.Symptom{
-			Kind:   string(DiskSlow),
-			Name:   s.Node,
-			Since:  t.slow.first,
-			Detail: fmt.Sprintf("fsync takes %d ms", t.slow.mean.Milliseconds()),
+			Kind:    string(DiskSlow),
+			Name:    s.Node,
+			Since:   t.slow.first,
+			Details: fmt.Sprintf("fsync takes %d ms", t.slow.mean.Milliseconds()),
 		})
 	}
 	return onsets

@@ -82,7 +82,7 @@ func (f *finder) isOnlyUnobserved(n adminapi.NodeReport) bool {
 	case f.leader != nil:
 		link := f.leader.FollowerByID(n.Node)
 		if link == nil { // the caller knows only the address of the node
-			return f.leader.Quorum.Have >= f.leader.Quorum.Replicas
+			return f.leader.Quorum.InSync >= f.leader.Quorum.Replicas
 		}
 		return link.Connected && link.State == adminapi.StateInSync
 	case f.witness != nil && len(f.witness.Link.Followers) > 0: // the witness knows which nodes are connected

@@ -56,7 +56,7 @@ func newCluster() *cluster {
 	c.n1.Role = adminapi.RoleLeader
 	c.n1.State = adminapi.StateServing
 	c.n1.Link = nil
-	c.n1.Quorum.Have = 3
+	c.n1.Quorum.InSync = 3
 	c.n1.Quorum.OK = true
 	c.n1.Followers = []adminapi.Follower{
 		{Node: "n2", Connected: true, State: adminapi.StateInSync},
@@ -71,8 +71,8 @@ func (c *cluster) loseSync(i int, f adminapi.Follower) {
 	f.Node = c.n1.Followers[i].Node
 	c.n1.Followers[i] = f
 	q.Missing = append(q.Missing, f.Node)
-	q.Have--
-	q.OK = q.Have >= q.Size
+	q.InSync--
+	q.OK = q.InSync >= q.Size
 }
 
 // run calls step and takes a sample once per simulated second, from second 0 to the given second.
@@ -385,8 +385,8 @@ func TestIncidents(t *testing.T) {
 		}), "WARN topic-blocked prices | producers blocked for 40s: the backlog of subscriber ui is full | baton client disconnect 17"},
 		"waiting schedules": {once(func(c *cluster) {
 			c.workload.Waiting = []adminapi.Symptom{
-				{Kind: "schedules-waiting", Name: "/queue/b", Since: c.now, Detail: "the store is full"},
-				{Kind: "schedules-waiting", Name: "/queue/a", Since: c.now, Detail: "the store is full"},
+				{Kind: "schedules-waiting", Name: "/queue/b", Since: c.now, Details: "the store is full"},
+				{Kind: "schedules-waiting", Name: "/queue/a", Since: c.now, Details: "the store is full"},
 			}
 		}), "WARN schedules-waiting schedules | scheduled messages waiting for 40s: /queue/a and 1 other destination; " +
 			"the store is full | baton schedule list"},

@@ -73,9 +73,9 @@ func (f *finder) explainRedundancy(unsynced []string, expectedDown int) {
 		return
 	}
 	q := f.leader.Quorum
-	unexpectedlyMissing := q.Replicas - q.Have - expectedDown
+	unexpectedlyMissing := q.Replicas - q.InSync - expectedDown
 	if unexpectedlyMissing > 0 {
-		reason = fmt.Sprintf("%d of %d replicas are in sync", q.Have, q.Replicas) + prefixed(": ", reason)
+		reason = fmt.Sprintf("%d of %d replicas are in sync", q.InSync, q.Replicas) + prefixed(": ", reason)
 		if len(unsynced) == 0 && !f.anyLostData() {
 			p := Problem{
 				Kind:     RedundancyLost,
@@ -84,7 +84,7 @@ func (f *finder) explainRedundancy(unsynced []string, expectedDown int) {
 				Action:   "Start the remaining nodes.",
 				Command:  command("member list"),
 			}
-			state := fmt.Sprintf("only %d of %d replicas in sync", q.Have, q.Replicas)
+			state := fmt.Sprintf("only %d of %d replicas in sync", q.InSync, q.Replicas)
 			f.add(p, f.age(RedundancyLost, wholeCluster), state, f.describeMargin())
 		}
 	}
@@ -381,10 +381,10 @@ func (f *finder) addBrokenPaths(id string, paths []adminapi.BrokenPath) {
 func (f *finder) describeMargin() string {
 	leader := f.leader
 	switch {
-	case leader == nil || !leader.Quorum.OK || leader.Quorum.Have >= leader.Quorum.Replicas:
+	case leader == nil || !leader.Quorum.OK || leader.Quorum.InSync >= leader.Quorum.Replicas:
 		return ""
-	case leader.Quorum.Have <= leader.Quorum.Size:
+	case leader.Quorum.InSync <= leader.Quorum.Size:
 		return "; one more failure loses quorum"
 	}
-	return "; the quorum tolerates " + textfmt.Count(leader.Quorum.Have-leader.Quorum.Size, "more failure")
+	return "; the quorum tolerates " + textfmt.Count(leader.Quorum.InSync-leader.Quorum.Size, "more failure")
 }

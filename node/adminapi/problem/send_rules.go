@@ -63,7 +63,7 @@ func hasKnownDelay(l *adminapi.Status) bool {
 // them receives the leader's log. The probable cause is then the leader's host.
 func (f *finder) leaderReachesNoFollower() bool {
 	l := f.leader
-	isAlone := l != nil && !l.Quorum.OK && l.Quorum.Have <= 1 // Have includes the leader
+	isAlone := l != nil && !l.Quorum.OK && l.Quorum.InSync <= 1 // InSync includes the leader
 	if !isAlone {
 		return false
 	}

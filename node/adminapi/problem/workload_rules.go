@@ -144,7 +144,7 @@ func symptomProblem(symptom adminapi.Symptom) Problem {
 	switch p.Kind {
 	case QueueAlarm:
 		p.Degrades = true
-		p.reason = "queue " + escape.Name(symptom.Name) + " " + symptom.Detail
+		p.reason = "queue " + escape.Name(symptom.Name) + " " + symptom.Details
 	case SchedulesWaiting:
 		p.Name = ""
 		p.Label = "schedules"
@@ -161,7 +161,7 @@ func symptomProblem(symptom adminapi.Symptom) Problem {
 // describeSymptom returns the state and the detail of a symptom, as arguments for finder.add.
 func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 	state = workloadKinds[Kind(symptom.Kind)].state
-	detail = ": " + symptom.Detail
+	detail = ": " + symptom.Details
 	messages := textfmt.Count(symptom.Messages, "message")
 	switch Kind(symptom.Kind) {
 	case ConsumerStalled:
@@ -171,7 +171,7 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 			detail += "; " + textfmt.Count(symptom.Others, "more stalled consumer")
 		}
 	case DeadLettering:
-		state = describeDeadLettering(symptom) + " (" + symptom.Detail + ")"
+		state = describeDeadLettering(symptom) + " (" + symptom.Details + ")"
 		detail = ": " + describeFlow(symptom)
 	case MessagesExpiring:
 		detail += ", " + formatRate(symptom.Rate)
@@ -179,13 +179,13 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 		detail = ": " + messages + " waiting"
 	case NoConsumers:
 		detail = fmt.Sprintf(": %s, growing by %s", messages, formatRate(symptom.Rate))
-		if symptom.Detail != "" { // the queue has consumers, but they receive nothing
+		if symptom.Details != "" { // the queue has consumers, but they receive nothing
 			state = "not consumed"
-			detail += "; " + symptom.Detail
+			detail += "; " + symptom.Details
 		}
 	case BacklogGrowing:
 		consumers := textfmt.Count(symptom.Others, "consumer")
-		detail = fmt.Sprintf(": %s, growing by %s (%s, %s)", messages, formatRate(symptom.Rate), symptom.Detail, consumers)
+		detail = fmt.Sprintf(": %s, growing by %s (%s, %s)", messages, formatRate(symptom.Rate), symptom.Details, consumers)
 	case DeadLettersWaiting:
 		detail = ": " + messages
 		if symptom.Others > 0 {
@@ -197,11 +197,11 @@ func describeSymptom(symptom adminapi.Symptom) (state, detail string) {
 		if symptom.Others > 0 {
 			detail += " and " + textfmt.Count(symptom.Others, "other destination")
 		}
-		detail += "; " + symptom.Detail
+		detail += "; " + symptom.Details
 	case TopicBlocked:
 		detail = ": the backlog of subscriber " + symptom.Client + " is full"
 	case TopicDropping:
-		detail = " (" + symptom.Detail + "): " + describeFlow(symptom)
+		detail = " (" + symptom.Details + "): " + describeFlow(symptom)
 	case OldTransaction:
 		state = "transaction prepared"
 		detail = ": " + messages + " waiting for commit or rollback"
@@ -244,7 +244,7 @@ func adviseSymptom(p *Problem, symptom adminapi.Symptom) {
 		p.Command = command("queue resume", symptom.Name)
 	case NoConsumers:
 		p.Action = "Start a consumer, or stop the producers."
-		if symptom.Detail != "" { // the queue has consumers, but they receive nothing
+		if symptom.Details != "" { // the queue has consumers, but they receive nothing
 			p.Action = "Check the consumers and their selectors."
 		}
 	case BacklogGrowing:

@@ -257,7 +257,7 @@ func (t *WorkloadTracker) appendQueueSymptoms(list []adminapi.Symptom, q *admina
 			Since:    c.since,
 			Messages: q.Depth,
 			Rate:     rate,
-			Detail:   detail,
+			Details:  detail,
 		})
 	}
 
@@ -415,7 +415,7 @@ func summarizeLosses(losses []Loss) (list []adminapi.Symptom) {
 			Since:    loss.Since,
 			Messages: loss.Messages,
 			Rate:     loss.Rate,
-			Detail:   loss.Reason,
+			Details:  loss.Reason,
 		}
 		if loss.Target != "" {
 			symptom.Name = loss.Target

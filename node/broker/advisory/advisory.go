@@ -99,9 +99,9 @@ func (e Event) Message(id string, from Origin) *record.Message {
 	}
 	text, _ := json.Marshal(b) // strings and numbers always marshal
 	return &record.Message{
-		ID:        id,
-		Transient: true,
-		Body:      text,
+		ID:            id,
+		NonPersistent: true,
+		Body:          text,
 		Headers: append([]record.HeaderField{
 			{
 				Name:  jms.HeaderDestination,

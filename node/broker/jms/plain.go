@@ -75,7 +75,7 @@ func PlainHeaders(m *record.Message) []record.HeaderField {
 		}
 	}
 	storedCount := len(headers)
-	if !m.Transient { // ActiveMQ also adds the persistent header
+	if !m.NonPersistent { // ActiveMQ also adds the persistent header
 		headers = setHeader(headers, HeaderPersistent, "true")
 	}
 	properties, _ := primitive.ParseMap(EnvelopeOf(m.Headers).Properties)

@@ -45,7 +45,7 @@ func (p *Properties) Property(name string) selector.Value {
 		}
 		return selector.Int(int64(p.Redeliveries) + 1)
 	case "JMSDeliveryMode":
-		if m.Transient {
+		if m.NonPersistent {
 			return selector.String("NON_PERSISTENT")
 		}
 		return selector.String("PERSISTENT")

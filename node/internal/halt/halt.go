@@ -101,12 +101,12 @@ func (t *Tracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 	}
 	for _, l := range inspect.Lines(e.Header, raw, maxHaltRecords) {
 		h.Contents = append(h.Contents, adminapi.HaltRecord{
-			Type:   l.Type,
-			Queue:  destination.Label(l.Queue),
-			ID:     l.ID,
-			Bytes:  l.Size,
-			Detail: l.Detail,
-			Error:  l.Error,
+			Type:    l.Type,
+			Queue:   destination.Label(l.Queue),
+			ID:      l.ID,
+			Size:    l.Size,
+			Details: l.Detail,
+			Error:   l.Error,
 		})
 	}
 	return h

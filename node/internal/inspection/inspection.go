@@ -104,7 +104,7 @@ func inspectLogs(ctx context.Context, cfg store.Config, names []string, known []
 			continue
 		}
 		survey, err := store.SurveyLog(ctx, cfg, name)
-		described := adminapi.LogCopy{Name: name, Usable: apiLogEnd(survey.Usable), End: apiLogEnd(survey.End)}
+		described := adminapi.LogCopy{Name: name, IntactUpTo: apiLogEnd(survey.Usable), LastKnownEnd: apiLogEnd(survey.End)}
 		if err != nil {
 			described.Error = err.Error()
 		}

@@ -137,7 +137,7 @@ func (c *Conn) describeActivity(info *clientInfo) adminapi.Connection {
 	a := &c.activity
 	return adminapi.Connection{
 		ID:       c.number,
-		Address:  c.nc.RemoteAddr().String(),
+		Remote:   c.nc.RemoteAddr().String(),
 		ClientID: info.clientID,
 		Login:    info.login,
 		Name:     info.name,
@@ -155,7 +155,7 @@ func (c *Conn) describeActivity(info *clientInfo) adminapi.Connection {
 			OptimizedAck:        a.optimizedAck.Load(),
 			Unconfirmed:         a.unconfirmed.Load(),
 			WithoutDedupID:      a.withoutDedupID.Load(),
-			Deduplicated:        c.Session.Deduplicated(),
+			Duplicates:          c.Session.Deduplicated(),
 			PossiblyRedelivered: c.inherited.Load(),
 		},
 	}

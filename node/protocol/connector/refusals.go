@@ -46,7 +46,7 @@ func (s *Server) Symptoms() []adminapi.Symptom {
 	s.clientLog.mu.Unlock()
 	for i, symptom := range list {
 		if problem.Operation(symptom.Operation) == problem.Connections { // the refused client is rarely the cause
-			list[i].Detail += s.describeLargestClient()
+			list[i].Details += s.describeLargestClient()
 		}
 	}
 	return list

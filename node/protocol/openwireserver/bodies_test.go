@@ -182,14 +182,14 @@ func TestOperatorsSeeBodies(t *testing.T) {
 		page, err := s.admin.Browse("q", adminapi.Browse{Limit: 1, Body: 1 << 20})
 		require.NoError(t, err)
 		m := page.Messages[0]
-		require.Equal(t, []any{want, len(want)}, []any{m.Text + string(m.Body), m.BodySize})
+		require.Equal(t, []any{want, len(want)}, []any{m.Text + string(m.Binary), m.BodySize})
 		require.Equal(t, b.kind == openwire.ActiveMQObjectMessage || b.kind == openwire.ActiveMQBlobMessage, m.Opaque)
 
 		b.sendTo(c, "q", primitive.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1 << 30)})
 		list, err := s.admin.Schedules(adminapi.ListSchedules{Limit: 1, Body: 1 << 20})
 		require.NoError(t, err)
 		x := list.Schedules[0]
-		require.Equal(t, []any{want, len(want)}, []any{x.Text + string(x.Body), x.BodySize})
+		require.Equal(t, []any{want, len(want)}, []any{x.Text + string(x.Binary), x.BodySize})
 	})
 }
 

@@ -92,7 +92,7 @@ func TestRefusedSendsAreRecorded(t *testing.T) {
 			batontest.AdvanceClock(2 * time.Second)
 		}
 		x := s.Symptoms()[0]
-		require.Equal(t, []string{"sends", "cannot use the destination"}, []string{x.Operation, x.Detail})
+		require.Equal(t, []string{"sends", "cannot use the destination"}, []string{x.Operation, x.Details})
 	})
 }
 

@@ -209,6 +209,6 @@ func TestConnectionsReportRisks(t *testing.T) {
 	require.Equal(t, safe.id.Value, list[0].Activity.ConnectionID)
 	require.Equal(t, []string{"unconfirmed-sends", "no-failover", "optimized-ack"}, list[1].RiskCodes())
 	require.Eventually(t, func() bool {
-		return s.Connections("")[0].Activity.Deduplicated == 1
+		return s.Connections("")[0].Activity.Duplicates == 1
 	}, time.Minute, time.Millisecond)
 }

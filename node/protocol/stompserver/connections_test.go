@@ -165,7 +165,7 @@ func TestConnectionChanges(t *testing.T) {
 	require.False(t, delta.Complete)
 	require.Len(t, delta.Connections, 1, "a connection that opened and closed between two requests is reported")
 	got := delta.Connections[0]
-	require.Equal(t, []any{"second", false, uint64(1)}, []any{got.Name, got.Closed.IsZero(), got.Activity.Deduplicated})
+	require.Equal(t, []any{"second", false, uint64(1)}, []any{got.Name, got.Closed.IsZero(), got.Activity.Duplicates})
 
 	s.Abort("test")
 	_, err := s.ConnectionChanges(revision)

@@ -140,7 +140,7 @@ func (c *consumer) appendDeliveryHeaders(b []byte, d *broker.Delivery, m *record
 	}
 	b = c.appendField(b, m.Headers, "priority", int64(m.Priority))
 	b = c.appendField(b, m.Headers, "timestamp", m.Timestamp)
-	if m.Transient && c.markTransient {
+	if m.NonPersistent && c.markTransient {
 		b = append(b, "persistent:false\n"...)
 	}
 	return b

@@ -92,7 +92,7 @@ func TestConnectionLimitIsRecordedAtOnce(t *testing.T) {
 		l.dial(t).connect("1.2", "client-name:leaker")
 		l.dial(t).wantError("too many connections")
 		require.Equal(t, "--max-connections", s.Symptoms()[0].Setting)
-		require.Equal(t, "too many connections (limit 2); leaker at pipe holds 2 connections", s.Symptoms()[0].Detail)
+		require.Equal(t, "too many connections (limit 2); leaker at pipe holds 2 connections", s.Symptoms()[0].Details)
 	})
 }
 

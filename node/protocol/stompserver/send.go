@@ -157,7 +157,7 @@ func transactionOf(f *stomp.Frame) (string, error) {
 // parseMessage converts a SEND frame to a message and stores its schedule in c.plan. The message's
 // headers are valid until the next call.
 func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
-	m := record.Message{Priority: priorityDefault, Transient: c.cfg.LikeActiveMQ, Body: f.Body}
+	m := record.Message{Priority: priorityDefault, NonPersistent: c.cfg.LikeActiveMQ, Body: f.Body}
 	c.headers = c.headers[:0]
 	c.plan = schedule.Plan{}
 
@@ -213,9 +213,9 @@ func (c *conn) parseSendHeader(m *record.Message, h *stomp.Header) error {
 		switch {
 		case strings.EqualFold(value, "true"):
 			c.headers = append(c.headers, headerField{Name: h.Name, Value: "true"})
-			m.Transient = false
+			m.NonPersistent = false
 		case strings.EqualFold(value, "false"):
-			m.Transient = true
+			m.NonPersistent = true
 		}
 	case "timestamp":
 		return parseBounded(h, &m.Timestamp, 0, math.MaxInt64)

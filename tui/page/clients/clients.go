@@ -269,8 +269,8 @@ func (m *model) selectWanted() tea.Cmd {
 	m.wanted = ""
 	var addresses []string
 	for _, c := range m.all {
-		if clientName(c) == name || c.Address == name || strconv.FormatUint(c.ID, 10) == name {
-			addresses = append(addresses, c.Address)
+		if clientName(c) == name || c.Remote == name || strconv.FormatUint(c.ID, 10) == name {
+			addresses = append(addresses, c.Remote)
 		}
 	}
 	switch len(addresses) {
@@ -311,7 +311,7 @@ func (m *model) updateRows() {
 
 	if m.linked {
 		// Select the client that a link named, or no row (-1) if that client is not listed.
-		m.cursor.At = slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.Address == m.linkedAddress })
+		m.cursor.At = slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.Remote == m.linkedAddress })
 		return
 	}
 	selectedRow := slices.IndexFunc(m.rows, func(c adminapi.Connection) bool { return c.ID == selectedID })
@@ -334,7 +334,7 @@ func (m *model) isInView(c adminapi.Connection) bool {
 
 // searchFields returns the texts that the filter searches.
 func searchFields(c adminapi.Connection) []string {
-	fields := slices.Concat([]string{c.ClientID, c.Name, c.Login, c.Address, c.Protocol}, c.RiskCodes(), c.Activity.SendsTo)
+	fields := slices.Concat([]string{c.ClientID, c.Name, c.Login, c.Remote, c.Protocol}, c.RiskCodes(), c.Activity.SendsTo)
 	for _, consumer := range c.Consumers {
 		fields = append(fields, consumer.Destination)
 	}
@@ -376,5 +376,5 @@ func (m *model) promptDisconnect() tea.Cmd {
 }
 
 func clientName(c adminapi.Connection) string {
-	return component.Clean(cmp.Or(c.DisplayName(), c.Address))
+	return component.Clean(cmp.Or(c.DisplayName(), c.Remote))
 }

@@ -70,7 +70,7 @@ func TestOldListShowsItsAge(t *testing.T) {
 func TestCursorDoesNotPassFromTheLinkedClientToAnother(t *testing.T) {
 	d, queues := start(t, 80, 24)
 	d.Send(page.OpenMsg{Item: "billing-2"})
-	d.Send(listMsg{list: []adminapi.Connection{{ID: 7, Address: "10.0.0.1:1", Name: "bystander"}}})
+	d.Send(listMsg{list: []adminapi.Connection{{ID: 7, Remote: "10.0.0.1:1", Name: "bystander"}}})
 	require.Contains(t, d.View(), "no client is selected")
 	d.Send(page.Down, "d", "enter")
 	require.Contains(t, queues.Calls, "disconnect 7 for 0s")

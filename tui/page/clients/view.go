@@ -102,7 +102,7 @@ func (m *model) renderTable(t style.Theme, w, h int) []string {
 		table.Columns = append(table.Columns, component.Column{Title: "SUBSCRIPTIONS", Width: w / 5})
 	}
 	if w >= addressMinWidth {
-		table.Columns = append(table.Columns, component.Column{Title: "ADDRESS", Width: 21})
+		table.Columns = append(table.Columns, component.Column{Title: "REMOTE", Width: 21})
 	}
 	for _, c := range m.rows[first:end] {
 		table.Rows = append(table.Rows, tableRow(t, c))
@@ -124,7 +124,7 @@ func tableRow(t style.Theme, c adminapi.Connection) []string {
 		component.Short(c.InRate),
 		risksCell(t, c),
 		subscriptionsCell(c),
-		c.Address,
+		c.Remote,
 	}
 }
 
@@ -170,7 +170,7 @@ func (m *model) renderDetails(t style.Theme, w int) []string {
 
 // factLines describes the connection, the traffic and the problem of a client, below a blank line.
 func factLines(t style.Theme, c adminapi.Connection, w int) []string {
-	connection := fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Address, c.Since.Format("15:04:05"))
+	connection := fmt.Sprintf("  %s from %s since %s", c.Protocol, c.Remote, c.Since.Format("15:04:05"))
 	if c.Unread > 0 {
 		connection += "   unread " + component.Bytes(float64(c.Unread))
 	}

@@ -139,7 +139,7 @@ func explainClient(c failover.ClientImpact, r failover.Run) (facts []clientFact)
 	add := func(label, text string) {
 		facts = append(facts, clientFact{label: label, text: text})
 	}
-	add("connection", strings.TrimSpace(c.Name+" "+c.Protocol)+" from "+c.Address)
+	add("connection", strings.TrimSpace(c.Name+" "+c.Protocol)+" from "+c.Remote)
 	switch {
 	case !c.Returned:
 		add("reconnect", "Not returned. Check that the client reconnects, and that it has the addresses of all nodes.")

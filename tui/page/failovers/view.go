@@ -260,7 +260,7 @@ func (v view) waterfallRows(w int) []string {
 			row.endMS = *phase.AtMS
 			row.mark = v.theme.Glyphs.OK
 			row.fill = v.theme.Glyphs.Block
-			row.took = "+" + textfmt.DurationMillis(*phase.TookMS)
+			row.took = "+" + textfmt.DurationMillis(*phase.DurationMS)
 			row.since = textfmt.DurationMillis(row.endMS)
 		case i == runningPhase:
 			row.endMS = totalMS
@@ -420,7 +420,7 @@ func (v view) renderCandidates(w, h int) []string {
 func (v view) renderComparison(w, h int) []string {
 	var lines []string
 	for _, c := range report.Compare(v.snap.Failovers) {
-		figures := fmt.Sprintf("%.0f / %.0f / %.0f ms", c.BestMS, c.MedianMS, c.WorstMS)
+		figures := fmt.Sprintf("%.0f / %.0f / %.0f ms", c.MinMS, c.MedianMS, c.MaxMS)
 		if c.Runs == 1 {
 			figures = textfmt.DurationMillis(c.MedianMS)
 		}

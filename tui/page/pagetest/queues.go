@@ -59,7 +59,7 @@ func sampleMessages() []adminapi.Message {
 			Headers:      []adminapi.Header{{Name: "content-type", Value: "application/json"}},
 		}
 		if body == "" {
-			m.Body = []byte{0, 1, 2, 0xff, 0x1b}
+			m.Binary = []byte{0, 1, 2, 0xff, 0x1b}
 			m.BodySize = 401
 			m.Truncated = true
 		}
@@ -113,7 +113,7 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 	return []adminapi.Connection{
 		{
 			ID:       3,
-			Address:  "10.0.0.7:40100",
+			Remote:   "10.0.0.7:40100",
 			Name:     "shop",
 			Protocol: "STOMP 1.2",
 			Since:    since,
@@ -127,7 +127,7 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 		},
 		{
 			ID:            7,
-			Address:       "10.0.0.9:51002",
+			Remote:        "10.0.0.9:51002",
 			ClientID:      "billing-2",
 			Protocol:      "STOMP 1.1",
 			Since:         since,
@@ -156,7 +156,7 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 		},
 		{
 			ID:            8,
-			Address:       "10.0.0.9:51004",
+			Remote:        "10.0.0.9:51004",
 			Protocol:      "STOMP 1.2",
 			Since:         since,
 			Subscriptions: 1,
@@ -202,7 +202,7 @@ func (s *Queues) Schedules(_ context.Context, l adminapi.ListSchedules) (adminap
 			Next:        adminapi.UnixMilli(at.Add(15 * time.Hour).UnixMilli()),
 			Cron:        "50 3 * * *",
 			BodySize:    3,
-			Body:        []byte{0, 1, 2},
+			Binary:      []byte{0, 1, 2},
 		},
 	}}
 	if l.Queue == "" {

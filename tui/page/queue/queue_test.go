@@ -45,7 +45,7 @@ func (v viewRole) Schedules(ctx context.Context, l adminapi.ListSchedules) (admi
 	}
 	p, err := v.Queues.Schedules(ctx, l)
 	for i := range p.Schedules {
-		p.Schedules[i].Text, p.Schedules[i].Body = "", nil
+		p.Schedules[i].Text, p.Schedules[i].Binary = "", nil
 	}
 	return p, err
 }

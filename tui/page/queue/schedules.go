@@ -170,7 +170,7 @@ func (d *schedulesDialog) scheduleRow(schedule *adminapi.Schedule) []string {
 	body := component.Clean(schedule.Text)
 	if d.bodiesDenied {
 		body = "<needs operate role>"
-	} else if schedule.Body != nil {
+	} else if schedule.Binary != nil {
 		body = "<binary, " + textfmt.Count(schedule.BodySize, "byte") + ">"
 	}
 	return []string{next, schedule.Recurrence(), schedule.Destination, body}

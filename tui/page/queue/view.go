@@ -273,7 +273,7 @@ const previewBytes = 1024
 
 // previewBody returns the message body on one line, or a placeholder for a binary body.
 func previewBody(m *adminapi.Message) string {
-	if m.Text == "" && len(m.Body) > 0 {
+	if m.Text == "" && len(m.Binary) > 0 {
 		return "<binary, " + textfmt.Count(m.BodySize, "byte") + ">"
 	}
 	return component.Clean(component.Prefix(m.Text, previewBytes))
@@ -378,7 +378,7 @@ func (v view) replicationLines(m adminapi.Message) []string {
 // formatBody returns the body to display and its format. It resolves formatAuto to text or
 // hexadecimal, and indents JSON.
 func formatBody(m adminapi.Message, format int) ([]byte, int) {
-	raw := m.Body
+	raw := m.Binary
 	if m.Text != "" {
 		raw = []byte(m.Text)
 	}
@@ -392,7 +392,7 @@ func formatBody(m adminapi.Message, format int) ([]byte, int) {
 			return indented.Bytes(), formatText
 		}
 	}
-	if m.Text == "" && len(m.Body) > 0 {
+	if m.Text == "" && len(m.Binary) > 0 {
 		return raw, formatHex
 	}
 	return raw, formatText

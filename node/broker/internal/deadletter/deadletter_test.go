@@ -75,7 +75,7 @@ func TestExpiredMessageMovesInOneBatch(t *testing.T) {
 }
 
 func TestLetterIsPersistentAndNamesItsOrigin(t *testing.T) {
-	m := record.Message{ID: "m", Transient: true, Deadline: 7, DedupID: "d"}
+	m := record.Message{ID: "m", NonPersistent: true, Deadline: 7, DedupID: "d"}
 	letter := deadletter.Build(&policy.DeadLetter{TTL: time.Second}, "/queue/q", &m, 3, queue.Cause{Kind: failure.Nack},
 		time.UnixMilli(1000))
 	require.Equal(t, record.HeaderField{Name: failure.HeaderOrigin, Value: "/queue/q"}, letter.Headers[0])

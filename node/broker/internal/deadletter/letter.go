@@ -21,7 +21,7 @@ func Build(p *policy.DeadLetter, from string, m *record.Message, redeliveries ui
 	dead.Deadline = 0
 	dead.Redeliveries = 0
 	dead.DedupID = ""
-	dead.Transient = false
+	dead.NonPersistent = false
 	if p.TTL > 0 {
 		dead.Deadline = now.Add(p.TTL).UnixMilli()
 	}
@@ -58,10 +58,10 @@ func failureHeaders(from string, m *record.Message, redeliveries uint32, cause q
 	if cause.Client != "" {
 		add(failure.HeaderClient, cause.Client)
 	}
-	if m.Transient && message.HeaderIndex(m.Headers, headerOriginalMode) < 0 {
+	if m.NonPersistent && message.HeaderIndex(m.Headers, headerOriginalMode) < 0 {
 		add(headerOriginalMode, "NON_PERSISTENT")
 	}
-	if m.Transient && message.HeaderIndex(m.Headers, jms.Header) < 0 { // jms.Plain adds this header to a JMS message
+	if m.NonPersistent && message.HeaderIndex(m.Headers, jms.Header) < 0 { // jms.Plain adds this header to a JMS message
 		add(jms.HeaderPersistent, "true")
 	}
 	return headers

@@ -141,7 +141,7 @@ func (mv *Mover) readDead(x *deadMessage, now time.Time) (letter record.Enqueue,
 
 // discards reports whether the dead message x, whose content is m, is deleted without a dead letter.
 func (mv *Mover) discards(x *deadMessage, m *record.Message, p *policy.DeadLetter) bool {
-	if !p.Accepts(x.Expired(), !m.Transient) {
+	if !p.Accepts(x.Expired(), !m.NonPersistent) {
 		return true
 	}
 	if x.source.name == p.Queue { // the message is already in its dead-letter queue

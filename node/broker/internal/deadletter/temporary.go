@@ -32,7 +32,7 @@ func (mv *Mover) AddTemporary(source string, p *policy.Policy, drop queue.Drop) 
 	if !p.DeadLetterTemporary || drop.Content == nil || !hasCause {
 		return false
 	}
-	if !p.DeadLetter.Accepts(drop.Cause.Expired(), !drop.Content.Transient) {
+	if !p.DeadLetter.Accepts(drop.Cause.Expired(), !drop.Content.NonPersistent) {
 		return false
 	}
 	shared := p.DeadLetter.UseShared() // each temporary queue would leave an individual queue behind

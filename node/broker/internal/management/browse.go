@@ -167,7 +167,7 @@ func (r *pageReader) examineMessage(level storage.Level, e index.Entry) error {
 // shownBytes returns the approximate size of a message in a page.
 func shownBytes(m *adminapi.Message) int {
 	const headerOverhead = 32
-	n := len(m.ID) + len(m.Text) + len(m.Body)
+	n := len(m.ID) + len(m.Text) + len(m.Binary)
 	for _, h := range m.Headers {
 		n += len(h.Name) + len(h.Value) + headerOverhead
 	}
@@ -293,7 +293,7 @@ func describeMessage(priority uint8, e index.Entry, preview jms.Preview) adminap
 		Timestamp:    adminapi.UnixMilli(m.Timestamp),
 		Expires:      adminapi.UnixMilli(m.Deadline),
 		Redeliveries: e.Redeliveries,
-		Persistent:   !m.Transient,
+		Persistent:   !m.NonPersistent,
 		BodySize:     preview.BodySize,
 		Opaque:       opaque,
 	}
@@ -319,7 +319,7 @@ func setBodyPreview(out *adminapi.Message, p jms.Preview, limit int) {
 		out.Text = string(part)
 		return
 	}
-	out.Body = append([]byte(nil), part...)
+	out.Binary = append([]byte(nil), part...)
 }
 
 // trimPartialRune removes an incomplete UTF-8 sequence from the end of b, if the rest is valid UTF-8 and

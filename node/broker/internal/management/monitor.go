@@ -92,10 +92,10 @@ func (a *Admin) Workload() problem.Workload {
 
 	for _, blocked := range a.features.Scheduler.Blocked() {
 		workload.Waiting = append(workload.Waiting, adminapi.Symptom{
-			Kind:   string(problem.SchedulesWaiting),
-			Name:   blocked.To,
-			Since:  blocked.Since,
-			Detail: blocked.Why,
+			Kind:    string(problem.SchedulesWaiting),
+			Name:    blocked.To,
+			Since:   blocked.Since,
+			Details: blocked.Why,
 		})
 	}
 	monitor.mu.Lock()

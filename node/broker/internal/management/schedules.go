@@ -54,7 +54,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		row := a.describeSchedule(&s, preview, o.Body)
 		page.Schedules = append(page.Schedules, row)
 		last = due
-		pageBytes += len(s.Plan.To) + len(row.Text) + len(row.Body)
+		pageBytes += len(s.Plan.To) + len(row.Text) + len(row.Binary)
 		return true
 	})
 	return page, errors.Join(err, decodeErr)
@@ -77,7 +77,7 @@ func (a *Admin) describeSchedule(s *scheduler.Scheduled, preview jms.Preview, bo
 		Skipped:     s.Skipped(a.term.Now()),
 		BodySize:    preview.BodySize,
 		Text:        body.Text,
-		Body:        body.Body,
+		Binary:      body.Binary,
 		Truncated:   body.Truncated,
 	}
 }

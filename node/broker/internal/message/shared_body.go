@@ -38,7 +38,7 @@ func isSameMessage(a, b *record.Message) bool {
 	return a.ID == b.ID &&
 		a.Timestamp == b.Timestamp &&
 		a.Priority == b.Priority &&
-		a.Transient == b.Transient &&
+		a.NonPersistent == b.NonPersistent &&
 		a.DedupID == b.DedupID &&
 		bytes.Equal(a.Body, b.Body)
 }

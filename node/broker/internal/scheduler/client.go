@@ -178,7 +178,7 @@ func (c *Client) browseSchedule(replyTo string, selected Filter) error {
 // advisory without an ID or an expiry.
 func browseCopy(scheduled Scheduled) record.Message {
 	m := *scheduled.Message
-	m.Transient = true
+	m.NonPersistent = true
 	m.Deadline = 0
 	m.DedupID = ""
 	m.ID = ""

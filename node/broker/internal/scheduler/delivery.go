@@ -364,7 +364,7 @@ func (sc *Scheduler) buildDeadLetter(due *dueMessage, cause error) (letter recor
 		policy = sc.queues.Policy(to[0]).DeadLetter.Resolve(to[0].Name, noSubscription)
 	}
 	dead.Deadline = 0
-	keepsLetter = policy.Accepts(expired, !dead.Transient)
+	keepsLetter = policy.Accepts(expired, !dead.NonPersistent)
 	why := queue.Cause{Kind: failure.Schedule, Text: "the scheduled message could not be sent: " + cause.Error()}
 	letter = deadletter.Build(&policy, due.plan.To, &dead, redeliveries, why, due.now)
 	sc.queues.MarkIfRouted(&letter)

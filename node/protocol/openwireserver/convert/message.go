@@ -26,7 +26,7 @@ func OpenWire(m *record.Message, modifiedUTF8 bool) *openwire.Message {
 	out := &openwire.Message{
 		Kind:       openwire.Type(envelope.Kind),
 		MessageID:  messageID(m.ID, envelope.Extra),
-		Persistent: !m.Transient,
+		Persistent: !m.NonPersistent,
 		Expiration: m.Deadline,
 		Priority:   int8(m.Priority),
 		Timestamp:  m.Timestamp,

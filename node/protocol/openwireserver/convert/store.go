@@ -48,13 +48,13 @@ func Store(m *openwire.Message, dst []record.HeaderField) (record.Message, error
 		add(jms.HeaderGroupSequence, strconv.Itoa(int(m.GroupSequence)))
 	}
 	return record.Message{
-		ID:        storedID(m.MessageID),
-		Timestamp: max(m.Timestamp, 0),
-		Priority:  uint8(min(max(m.Priority, 0), priorityMax)),
-		Transient: !m.Persistent,
-		Deadline:  max(m.Expiration, 0),
-		Headers:   envelopeOf(m).AppendHeaders(dst),
-		Body:      m.Content,
+		ID:            storedID(m.MessageID),
+		Timestamp:     max(m.Timestamp, 0),
+		Priority:      uint8(min(max(m.Priority, 0), priorityMax)),
+		NonPersistent: !m.Persistent,
+		Deadline:      max(m.Expiration, 0),
+		Headers:       envelopeOf(m).AppendHeaders(dst),
+		Body:          m.Content,
 	}, nil
 }
 
