@@ -12,7 +12,8 @@ func AdvanceClock(d time.Duration) {
 	// The first line of a stack trace names the goroutine's bubble.
 	const allGoroutines = false
 	var buf [128]byte
-	header, _, _ := bytes.Cut(buf[:runtime.Stack(buf[:], allGoroutines)], []byte("\n"))
+	n := runtime.Stack(buf[:], allGoroutines)
+	header, _, _ := bytes.Cut(buf[:n], []byte("\n"))
 	if !bytes.Contains(header, []byte("synctest bubble")) {
 		panic("batontest.AdvanceClock outside a synctest bubble: wait on a condition instead")
 	}

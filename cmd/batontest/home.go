@@ -29,13 +29,15 @@ var selectors = []string{
 //
 //	func TestMain(m *testing.M) { os.Exit(batontest.RunInTempHome(m)) }
 func RunInTempHome(m interface{ Run() int }) int {
+	const failure = "cannot prepare a home directory for the tests:"
 	home, err := os.MkdirTemp("", "baton-") // the name is short, because socket paths start with it
-	if err == nil {
-		defer os.RemoveAll(home)
-		err = setHome(home)
-	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "cannot prepare a home directory for the tests:", err)
+		fmt.Fprintln(os.Stderr, failure, err)
+		return 1
+	}
+	defer os.RemoveAll(home)
+	if err := setHome(home); err != nil {
+		fmt.Fprintln(os.Stderr, failure, err)
 		return 1
 	}
 	return m.Run()

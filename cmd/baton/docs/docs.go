@@ -31,7 +31,8 @@ func Pages() []Page {
 	var pages []Page
 	for _, name := range append(top, nested...) {
 		text, _ := files.ReadFile(name) // the file is embedded
-		topic := path.Base(strings.TrimSuffix(strings.TrimSuffix(name, ".md"), "/README"))
+		withoutExtension := strings.TrimSuffix(name, ".md")
+		topic := path.Base(strings.TrimSuffix(withoutExtension, "/README")) // a README is named after its directory
 		if topic == "README" {
 			topic = "manual"
 		}

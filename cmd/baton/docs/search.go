@@ -143,8 +143,9 @@ func (q *query) weightIn(stems []string) float64 {
 	return sum
 }
 
-// phraseWeightIn returns the weight of the query, multiplied by the share of its pairs of adjacent
-// words that occur in the stems. It returns 0 for a query of one word.
+// phraseWeightIn rates how much of the query's word order the stems have. Each pair of adjacent query
+// words is worth an equal share of the query's weight. A pair counts if it has a keyword and occurs in
+// the stems. The result is 0 for a query of one word.
 func (q *query) phraseWeightIn(stems []string) float64 {
 	pairs := len(q.phrase) - 1
 	sum := 0.0

@@ -220,6 +220,7 @@ func (l *sizeList) String() string {
 	return strings.Join(items, ",")
 }
 
+// Set appends a comma-separated list of sizes. The first call discards the default list.
 func (l *sizeList) Set(text string) error {
 	if !l.changed {
 		*l.sizes = nil

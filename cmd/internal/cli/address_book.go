@@ -119,7 +119,8 @@ func (t *Target) knownAddresses() AddressBook {
 // addresses returns the book's addresses and the given ones, sorted and without duplicates.
 func (b AddressBook) addresses(others []string) []string {
 	all := slices.AppendSeq(slices.Clone(others), maps.Values(b.Admin))
-	return slices.Compact(slices.Sorted(slices.Values(all)))
+	sorted := slices.Sorted(slices.Values(all))
+	return slices.Compact(sorted)
 }
 
 // checkNode returns [ErrWrongNode] if a status does not come from the expected node of this cluster.

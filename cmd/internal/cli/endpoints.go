@@ -81,7 +81,8 @@ func resolveEndpoints(cmd *cobra.Command) error {
 			continue
 		}
 		if !OnCommandLine(fs, "endpoints") {
-			*cmd.Flag("endpoints").Value.(*endpointList) = nil
+			endpoints := cmd.Flag("endpoints").Value.(*endpointList)
+			*endpoints = nil
 			return nil
 		}
 		if name != ClusterFlag && !combines { // --cluster is allowed, because a context also supplies credentials

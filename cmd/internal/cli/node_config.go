@@ -144,12 +144,15 @@ func (c *nodeConfigFlag) readSettings() (map[string]string, error) {
 		return nil, errors.Unwrap(err) // the caller adds the path
 	}
 	settings, err := strictyaml.Settings(text)
+	if err != nil {
+		return nil, err
+	}
 	values := map[string]string{}
 	for _, s := range settings {
 		value, _ := s.Text() // nested sections have no text, and no command needs them
 		values[s.Key] = resolvePathSetting(c.path, s.Key, value)
 	}
-	return values, err
+	return values, nil
 }
 
 // dialAddress returns the address at which a listener can be reached from its own host.

@@ -99,7 +99,9 @@ func (o *OperatorFlags) Discover(ctx context.Context) (Cluster, error) {
 		return Cluster{}, err
 	}
 	cluster, err := Discover(ctx, o.Target)
-	o.discovered = o.discovered || err == nil
+	if err == nil {
+		o.discovered = true
+	}
 	return cluster, err
 }
 
@@ -119,8 +121,11 @@ func (o *OperatorFlags) LeaderOf(cluster Cluster) (*adminapi.Client, error) {
 	leader, hasLeader := cluster.Leader()
 	withheldErr := cluster.withheldCredentialsError()
 	if !hasLeader {
+		if withheldErr != nil {
+			return nil, Exit(ExitUnreachable, withheldErr)
+		}
 		outage := DiagnosedError{fmt.Errorf("%s: see baton status", cluster.Outage())}
-		return nil, Exit(ExitUnreachable, cmp.Or[error](withheldErr, outage))
+		return nil, Exit(ExitUnreachable, outage)
 	}
 	if withheldErr != nil {
 		fmt.Fprintln(os.Stderr, "baton:", withheldErr)

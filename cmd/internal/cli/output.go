@@ -67,17 +67,18 @@ func WantsJSON(cmd *cobra.Command) bool { return outputOf(cmd).format == formatJ
 // Print writes a command's result to standard output. It encodes the value if JSON is selected, and
 // calls the text function otherwise. It escapes the text with [escape.Lines].
 func Print(cmd *cobra.Command, v any, writeText func(io.Writer) error) error {
-	if !WantsJSON(cmd) {
-		buffer := &frame{screen: cmd.OutOrStdout()}
-		err := writeText(buffer)
-		_, writeErr := io.WriteString(buffer.screen, escape.Lines(buffer.String()))
-		if err == nil {
-			err = writeErr
-		}
-		return err
+	if WantsJSON(cmd) {
+		indent := watchInterval(cmd) == 0 // --watch prints one value per line
+		return writeJSON(cmd, v, indent)
 	}
-	indent := watchInterval(cmd) == 0 // --watch prints one value per line
-	return writeJSON(cmd, v, indent)
+
+	buffer := &frame{screen: cmd.OutOrStdout()}
+	textErr := writeText(buffer) // the text before an error is still printed
+	_, writeErr := io.WriteString(buffer.screen, escape.Lines(buffer.String()))
+	if textErr != nil {
+		return textErr
+	}
+	return writeErr
 }
 
 // Printf is like [Print] for a result whose text is a format string.

@@ -67,11 +67,12 @@ func configure(cmd *cobra.Command) (contextName string, err error) {
 		return "", nodeConfig.apply(cmd.Flags())
 	}
 	contextName, err = selectContext(cmd)
-	if contextName == "" {
-		if err == nil {
-			isolateDemo(cmd)
-		}
+	if err != nil {
 		return "", err
+	}
+	if contextName == "" {
+		isolateDemo(cmd)
+		return "", nil
 	}
 	return contextName, applyContext(cmd.Flags(), contextName)
 }

@@ -99,7 +99,7 @@ func measureColumns(rows [][]string) (widths []int, total int) {
 	for _, w := range widths {
 		total += w + textfmt.ColumnGap
 	}
-	return widths, total - textfmt.ColumnGap
+	return widths, total - textfmt.ColumnGap // no gap follows the last column
 }
 
 // isZeroColumn reports whether every cell below the heading of column i is "0".

@@ -40,7 +40,8 @@ func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Clien
 	if err := zkclient.Resolve(ctx, servers); err != nil {
 		return nil, Exit(ExitUnreachable, fmt.Errorf("%w: --zk: %w", ErrZooKeeperUnreachable, err))
 	}
-	if cause, allRefused := probeServers(ctx, servers, untilFirstSuccess); allRefused {
+	cause, allRefused := probeServers(ctx, servers, untilFirstSuccess)
+	if allRefused {
 		return nil, zkUnreachableError(cause)
 	}
 	zk, err := zkclient.Connect(cfg)

@@ -106,13 +106,14 @@ func readAuditLogs(ctx context.Context, target cli.Target, nodes []cli.Node) ([]
 	errs := make([]error, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {
-		errs[i] = n.Err
-		if n.Err == nil {
-			wg.Go(func() {
-				client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes}
-				lists[i], errs[i] = client.Audit(ctx)
-			})
+		if n.Err != nil {
+			errs[i] = n.Err
+			continue
 		}
+		wg.Go(func() {
+			client := &adminapi.Client{Address: n.Member.Data.Admin, HTTP: target.Nodes}
+			lists[i], errs[i] = client.Audit(ctx)
+		})
 	}
 	wg.Wait()
 	return lists, errs

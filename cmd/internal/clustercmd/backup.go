@@ -187,11 +187,15 @@ Nodes of the old cluster cannot join the new one.`,
 
 // previewRestore implements --dry-run. It verifies the backup and prints the effect of restoring it.
 func previewRestore(cmd *cobra.Command, file, dir, id string) error {
-	_, err := cli.Confirm(cmd, func() (cli.Effect, error) {
+	describe := func() (cli.Effect, error) {
 		m, err := verifyFile(cmd, file)
+		if err != nil {
+			return cli.Effect{}, err
+		}
 		return cli.Effectf("This restores %d bytes of log to %s as node %s. The directory must be empty.",
-			m.End-m.Start, dir, id), err
-	})
+			m.End-m.Start, dir, id), nil
+	}
+	_, err := cli.Confirm(cmd, describe) // with --dry-run, Confirm prints the effect and does not prompt
 	return err
 }
 

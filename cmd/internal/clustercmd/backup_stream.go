@@ -49,7 +49,8 @@ func interruptible[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	case r := <-done:
 		return r.value, r.err
 	case <-ctx.Done():
-		return *new(T), context.Cause(ctx)
+		var zero T
+		return zero, context.Cause(ctx)
 	}
 }
 

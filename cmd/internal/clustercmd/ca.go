@@ -172,17 +172,18 @@ func (r *caRotation) members(match func(id string, s adminapi.Security) bool) []
 	})
 }
 
-// waitingFor returns "" if the previous step has reached everything that it must reach. Otherwise it
-// describes what is missing.
+// waitingFor describes what the members, ZooKeeper or the contexts still lack before r.step can run. It
+// returns "" if all are ready.
 func (r *caRotation) waitingFor(ctx context.Context) string {
 	waiting := r.waitingForMembers()
-	if waiting == "" {
-		waiting = r.waitingForZooKeeper(ctx)
+	if waiting != "" {
+		return waiting
 	}
-	if waiting == "" {
-		waiting = r.waitingForContexts()
+	waiting = r.waitingForZooKeeper(ctx)
+	if waiting != "" {
+		return waiting
 	}
-	return waiting
+	return r.waitingForContexts()
 }
 
 // waitingForMembers returns what the members must do before r.step can run, as a phrase that follows

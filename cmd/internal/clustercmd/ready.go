@@ -50,8 +50,10 @@ func selectReadyTarget(ctx context.Context, operator *cli.OperatorFlags, args []
 		if id == "" {
 			return "", nil, cli.UsageError("no node is selected: pass a node ID, or the node's configuration file with --config")
 		}
-		err := operator.Authenticate()
-		return id, &adminapi.Client{Address: address, HTTP: operator.Nodes}, err
+		if err := operator.Authenticate(); err != nil {
+			return id, nil, err
+		}
+		return id, &adminapi.Client{Address: address, HTTP: operator.Nodes}, nil
 	}
 	cluster, err := operator.Discover(ctx)
 	if err != nil {

@@ -28,8 +28,10 @@ func redactLogLine(line string) string {
 	return logField.ReplaceAllStringFunc(line, func(field string) string {
 		m := logField.FindStringSubmatch(field)
 		// Only one of the two alternatives of logField matches, so the groups of the other are empty.
-		key := m[1] + m[3]
-		value := m[2] + m[4]
+		textKey, textValue := m[1], m[2]
+		jsonKey, jsonValue := m[3], m[4]
+		key := textKey + jsonKey
+		value := textValue + jsonValue
 		if isSensitiveField(key, strings.Trim(value, `"`)) {
 			return strings.TrimSuffix(field, value) + `"` + redacted + `"`
 		}

@@ -93,10 +93,13 @@ func runSkipBatch(cmd *cobra.Command, admin *adminapi.Client, position uint64) e
 // checkNotHalted returns an error if the node is halted at a batch that it cannot apply.
 func checkNotHalted(ctx context.Context, admin *adminapi.Client) error {
 	status, err := admin.Status(ctx)
-	if err == nil && status.Halt != nil {
+	if err != nil {
+		return err
+	}
+	if status.Halt != nil {
 		return errors.New(status.Node + " " + status.Halt.String())
 	}
-	return err
+	return nil
 }
 
 // printHalt prints the batch at which a node has halted, its records and the cause. status.Halt must not

@@ -51,7 +51,10 @@ func (f *consoleFlags) theme() (style.Theme, error) {
 // checkTerminal returns the theme, or a usage error if the console cannot open on this terminal.
 func (f *consoleFlags) checkTerminal() (style.Theme, error) {
 	t, err := f.theme()
-	return t, cmp.Or(err, consoleError(tui.CheckTerminal(os.Stdin, os.Stdout)))
+	if err != nil {
+		return t, err
+	}
+	return t, consoleError(tui.CheckTerminal(os.Stdin, os.Stdout))
 }
 
 // consoleError attaches an exit code to a console error. It returns nil if err is nil.
@@ -65,16 +68,16 @@ func consoleError(err error) error {
 	return cli.Exit(tui.ExitCode(err), err)
 }
 
-// consoleWarning returns a function that shows a warning in the console's footer and event list.
-func consoleWarning(src *data.Source, notices tui.Notices) func(error) {
+// newWarningNotifier returns a function that shows a warning in the console's footer and event list.
+func newWarningNotifier(src *data.Source, notices tui.Notices) func(error) {
 	return func(err error) {
 		src.AddEvent("", "warning: "+err.Error())
 		notices.Post(tui.Notice{Text: err.Error(), IsError: true})
 	}
 }
 
-// printWarning returns a function that prints a warning on standard error.
-func printWarning(cmd *cobra.Command) func(error) {
+// newWarningPrinter returns a function that prints a warning on standard error.
+func newWarningPrinter(cmd *cobra.Command) func(error) {
 	return func(err error) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err) }
 }
 
@@ -311,7 +314,7 @@ func (f *attachFlags) openConsole(cmd *cobra.Command, nodes []data.Endpoint, pas
 
 	// Record the session, and run the console.
 	notices := tui.NewNotices()
-	rec, err := f.record.openRecording(recording.Header{Cluster: name}, consoleWarning(src, notices))
+	rec, err := f.record.openRecording(recording.Header{Cluster: name}, newWarningNotifier(src, notices))
 	if err != nil {
 		return err
 	}

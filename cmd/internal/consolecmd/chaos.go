@@ -67,7 +67,8 @@ the actions and the current targets.
 func injectFault(cmd *cobra.Command, client control.Client, req control.Request, basePort int) error {
 	response, err := client.Do(cmd.Context(), req)
 	if err != nil {
-		return cmp.Or(checkTarget(cmd.Context(), client, req), controlError(err))
+		unknownNodeErr := checkTarget(cmd.Context(), client, req) // the more specific error, if it applies
+		return cmp.Or(unknownNodeErr, controlError(err))
 	}
 	if cli.WantsJSON(cmd) {
 		return cli.PrintJSONLine(cmd, response)
@@ -145,18 +146,19 @@ func printChaosResponse(w io.Writer, response control.Response, flags string) {
 // demo does not respond.
 func printChaosState(cmd *cobra.Command, client control.Client) error {
 	state, err := client.State(cmd.Context())
-	if cli.WantsJSON(cmd) && err == nil {
-		return cli.PrintJSONLine(cmd, state)
-	}
-	if cli.WantsJSON(cmd) {
+	if err != nil {
+		if !cli.WantsJSON(cmd) {
+			fmt.Fprint(cmd.OutOrStdout(), verbTable())
+		}
 		return controlError(err)
 	}
-	if err == nil {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s is %s; targets: leader, follower, %s\n\n",
-			state.Cluster, state.Health, strings.Join(state.Targets, ", "))
+	if cli.WantsJSON(cmd) {
+		return cli.PrintJSONLine(cmd, state)
 	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s is %s; targets: leader, follower, %s\n\n",
+		state.Cluster, state.Health, strings.Join(state.Targets, ", "))
 	fmt.Fprint(cmd.OutOrStdout(), verbTable())
-	return controlError(err)
+	return nil
 }
 
 // checkTarget returns [cli.UnknownNode] if the request targets a node that the demo does not have.

@@ -276,7 +276,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 	}
 
 	cfg.Progress = timedProgress(cmd)
-	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
+	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, newWarningPrinter(cmd))
 	if err != nil {
 		return err
 	}
@@ -289,7 +289,7 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 		f.warnPortChange(cmd.ErrOrStderr(), c)
 		cfg.Progress(browserExampleHint(c))
 		var noLesson func() *data.Lesson
-		return watchHeadless(c, rec, noLesson, printWarning(cmd), &observed)
+		return watchHeadless(c, rec, noLesson, newWarningPrinter(cmd), &observed)
 	}
 	result, err := demo.Headless(cmd.Context(), cfg)
 	if err != nil {
@@ -452,7 +452,7 @@ func (f *demoFlags) showConsole(ctx context.Context, cmd *cobra.Command, console
 	defer closeTree()
 
 	notices := tui.NewNotices()
-	warn := consoleWarning(src, notices)
+	warn := newWarningNotifier(src, notices)
 	f.postStartupHints(c, src, notices)
 
 	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, warn)

@@ -81,7 +81,7 @@ if the cluster does not behave as the lesson describes.`,
 // runLesson runs a lesson without a terminal. It fails if the cluster does not behave as the lesson
 // describes.
 func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
-	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, printWarning(cmd))
+	rec, err := f.record.openRecording(recording.Header{Cluster: "demo", Launched: true}, newWarningPrinter(cmd))
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	cfg.Watch = func(c *cluster.Cluster, session *lesson.Session) (func(), error) {
 		launched = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
-		return watchHeadless(c, rec, session.View, printWarning(cmd), &observed)
+		return watchHeadless(c, rec, session.View, newWarningPrinter(cmd), &observed)
 	}
 	outcome, err := runner.Play(cmd.Context(), l, cfg)
 	if err != nil {
@@ -123,10 +123,12 @@ func (f *demoFlags) newCourse(ctx context.Context, c *cluster.Cluster) *runner.C
 		Passed:  passedLessons(),
 		OnPass:  savePassedLesson,
 	})
-	if l, err := lesson.Find(f.lesson); err == nil { // Find fails if no lesson was named
-		l.Seed = f.seed
-		course.Begin(l)
+	l, err := lesson.Find(f.lesson)
+	if err != nil { // no lesson was named
+		return course
 	}
+	l.Seed = f.seed
+	course.Begin(l)
 	return course
 }
 
@@ -136,7 +138,8 @@ const lessonsFile = "lessons.json"
 func passedLessons() []string { return loadState[[]string](lessonsFile) }
 
 func savePassedLesson(name string) {
-	if names := passedLessons(); !slices.Contains(names, name) {
+	names := passedLessons()
+	if !slices.Contains(names, name) {
 		saveState(lessonsFile, append(names, name))
 	}
 }

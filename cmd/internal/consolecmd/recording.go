@@ -72,18 +72,18 @@ func (f *recordFlags) openRecording(header recording.Header, warn func(error)) (
 // deletes old ones. After a failure it calls warn and returns nil. It does not warn if an attached
 // console has no state directory, as in a container.
 func createAutomaticRecording(cfg recording.Config, warn func(error)) *recording.Writer {
-	var w *recording.Writer
+	const notRecorded = "this session is not recorded: %w"
 	dir, err := cli.StateDir()
-	attached := !cfg.Header.Launched
-	if err != nil && attached {
+	if err != nil {
+		if cfg.Header.Launched { // false for an attached console
+			warn(fmt.Errorf(notRecorded, err))
+		}
 		return nil
 	}
-	if err == nil {
-		cfg.Path = filepath.Join(dir, "runs", cfg.Header.At.Format("20060102-150405.000")+recordSuffix)
-		w, err = recording.Create(cfg)
-	}
+	cfg.Path = filepath.Join(dir, "runs", cfg.Header.At.Format("20060102-150405.000")+recordSuffix)
+	w, err := recording.Create(cfg)
 	if err != nil {
-		warn(fmt.Errorf("this session is not recorded: %w", err))
+		warn(fmt.Errorf(notRecorded, err))
 		return nil
 	}
 	pruneRecordings(filepath.Dir(cfg.Path))

@@ -54,11 +54,11 @@ func (f *serveFlags) runConsole(ctx context.Context, cmd *cobra.Command, cfg tui
 	}
 	hub.SSHInfo = server.SSHInfo
 	cfg.Source = hub
-	err = tui.Run(ctx, cfg)
+	runErr := tui.Run(ctx, cfg)
 	if err := server.Close(); err != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "baton:", err)
 	}
-	return consoleError(err)
+	return consoleError(runErr)
 }
 
 // startServer completes cfg with the address and the keys, and starts the SSH server.

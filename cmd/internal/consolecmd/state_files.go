@@ -35,8 +35,13 @@ func loadState[T any](name string) T {
 // saveState writes v to a JSON file in the state directory. It ignores errors, because the commands
 // work without these files.
 func saveState(name string, v any) {
-	b, err := json.Marshal(v)
-	if path := statePath(name); err == nil && path != "" {
-		_ = atomicfile.WriteFile(path, b)
+	path := statePath(name)
+	if path == "" {
+		return
 	}
+	b, err := json.Marshal(v)
+	if err != nil {
+		return
+	}
+	_ = atomicfile.WriteFile(path, b)
 }

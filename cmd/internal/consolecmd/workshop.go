@@ -226,8 +226,11 @@ func (f *workshopFlags) prepareRecordDir() error {
 		return nil
 	}
 	dir, err := cli.StateDir()
+	if err != nil {
+		return err
+	}
 	f.recordDir = filepath.Join(dir, "workshops", time.Now().Format("20060102-150405"))
-	return err
+	return nil
 }
 
 // unsafeInFileName matches the characters of a login that are not used in a file name.
@@ -237,8 +240,9 @@ var unsafeInFileName = regexp.MustCompile(`[^\pL\pN_-]+`)
 // seat's cluster.
 func (f *workshopFlags) seatFileBase(seat workshop.Seat) string {
 	name := fmt.Sprintf("seat-%d-%s", seat.Number, unsafeInFileName.ReplaceAllString(seat.Login, "_"))
+	isUsed := func(base string) bool { return len(cli.MatchFiles(f.recordDir, base+".*")) > 0 }
 	unique := name
-	for n := 2; len(cli.MatchFiles(f.recordDir, unique+".*")) > 0; n++ {
+	for n := 2; isUsed(unique); n++ {
 		unique = name + "-" + strconv.Itoa(n)
 	}
 	return filepath.Join(f.recordDir, unique)

@@ -55,7 +55,8 @@ func countSelected(ctx context.Context, admin *adminapi.Client, queue string, re
 	if len(refs) > 0 {
 		return min(uint64(len(refs)), q.Depth), nil
 	}
-	return q.Depth - min(uint64(q.Unacked), q.Depth), nil
+	unacked := min(uint64(q.Unacked), q.Depth) // the limit prevents an underflow
+	return q.Depth - unacked, nil
 }
 
 // addMessageFlag adds --message. Call it after c.RunE is set.

@@ -149,7 +149,7 @@ func selectGroups(ctx context.Context, admin *adminapi.Client, queue, to string,
 	return groups, nil
 }
 
-// describeGroups returns the effect of moving the groups to the given target.
+// describeGroups returns the effect of moving the groups to the given target. groups must not be empty.
 func describeGroups(queue, target string, groups []*deadletter.Group) cli.Effect {
 	total := 0
 	for _, g := range groups {

@@ -109,14 +109,15 @@ func runMigration(cmd *cobra.Command, from, to shovel.Endpoint, queues []string,
 	defer source.Close()
 	target := &shovel.OpenWireTarget{Endpoint: to}
 	defer target.Close()
-	var result shovel.Result
 	sameBroker, err := shovel.SameOpenWireBroker(cmd.Context(), source, target)
 	if sameBroker {
 		return errSameBroker
 	}
-	if err == nil {
-		result, err = runShovel(cmd, source, target, opts, "moved")
+	if err != nil {
+		return reportMigration(cmd, queues, shovel.Result{}, err)
 	}
+
+	result, err := runShovel(cmd, source, target, opts, "moved") // the report includes a partial result
 	if allowUncounted {
 		result.Backlog = excludeUncounted(result.Backlog)
 	}
@@ -126,11 +127,14 @@ func runMigration(cmd *cobra.Command, from, to shovel.Endpoint, queues []string,
 // reportMigration prints the result of a migration that ended with err, and returns the command's
 // error.
 func reportMigration(cmd *cobra.Command, queues []string, result shovel.Result, err error) error {
-	if err == nil && len(result.Backlog.Left) == 0 {
+	if err != nil {
+		return printMigration(cmd, result, shovelOutcome(cmd, result.Backlog, err))
+	}
+	if len(result.Backlog.Left) == 0 {
 		warnOfEmptyQueues(newWarningPrinter(cmd), queues, result)
 	}
-	outcome := shovelOutcome(cmd, result.Backlog, err)
-	if err == nil && slices.ContainsFunc(result.Backlog.Left, isUncounted) {
+	outcome := shovelOutcome(cmd, result.Backlog, nil) // an error if any backlog is left
+	if slices.ContainsFunc(result.Backlog.Left, isUncounted) {
 		outcome = fmt.Errorf("%w\nAfter you have verified that each backlog of unknown size is empty, pass --allow-uncounted", outcome)
 	}
 	return printMigration(cmd, result, outcome)
@@ -246,14 +250,15 @@ func printMigration(cmd *cobra.Command, result shovel.Result, err error) error {
 	if !cli.WantsJSON(cmd) {
 		return errors.Join(err, printMoved(cmd.OutOrStdout(), result))
 	}
-	queues := map[string]int{}
+	queues := map[string]int{} // never nil, so that JSON shows an object
 	maps.Copy(queues, result.ByQueue)
-	const noText = ""
-	return printSummary(cmd, map[string]any{
+	summary := map[string]any{
 		"moved":  result.Stored,
 		"queues": queues,
 		"left":   remainingBacklog(result),
-	}, err, noText)
+	}
+	const noText = ""
+	return printSummary(cmd, summary, err, noText)
 }
 
 // printMoved prints the number of moved messages for each queue, and the total.

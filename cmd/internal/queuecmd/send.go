@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -356,8 +355,11 @@ func withPersistence(headers map[string]string, nonPersistent bool) map[string]s
 	if headers == nil {
 		headers = map[string]string{}
 	}
-	if nonPersistent || headers["persistent"] == "" { // the default depends on the broker
-		headers["persistent"] = strconv.FormatBool(!nonPersistent)
+	switch {
+	case nonPersistent:
+		headers["persistent"] = "false"
+	case headers["persistent"] == "": // the default depends on the broker
+		headers["persistent"] = "true"
 	}
 	return headers
 }

@@ -73,8 +73,9 @@ func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error 
 	if err != nil {
 		return clientError(err)
 	}
+	warn := newWarningPrinter(cmd)
 	for _, text := range backlog.Unchecked {
-		newWarningPrinter(cmd)(text)
+		warn(text)
 	}
 	if len(backlog.Left) == 0 {
 		return nil

@@ -35,7 +35,9 @@ func checkArgs(cmd *cobra.Command, args []string) error {
 
 // firstExample returns the first command line of the examples, on one line.
 func firstExample(cmd *cobra.Command) string {
-	line, _, _ := strings.Cut(strings.ReplaceAll(cmd.Example, "\\\n", ""), "\n")
+	const lineContinuation = "\\\n"
+	examples := strings.ReplaceAll(cmd.Example, lineContinuation, "")
+	line, _, _ := strings.Cut(examples, "\n")
 	return strings.Join(strings.Fields(line), " ")
 }
 

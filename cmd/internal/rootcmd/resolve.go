@@ -11,8 +11,9 @@ import (
 // resolve finds the command named in the arguments. It also returns the arguments, rewritten to
 // start with the command's name. Cobra reports any errors later.
 func resolve(root *cobra.Command, args []string) (*cobra.Command, []string) {
-	cmd, args := findTarget(root, args)
-	return cmd, append(strings.Fields(pathOf(cmd)), rewriteArgs(cmd, args)...)
+	cmd, rest := findTarget(root, args)
+	nameWords := strings.Fields(pathOf(cmd))
+	return cmd, append(nameWords, rewriteArgs(cmd, rest)...)
 }
 
 // rewriteArgs removes the flags that would make cobra report a misleading error for cmd.
@@ -129,7 +130,8 @@ func parseFlag(scope *cobra.Command, args []string) (f *pflag.Flag, consumed int
 }
 
 // parseShortFlags returns the last of the combined short flags in letters, such as the "wo" of
-// "-wo json". It returns nil if a flag is unknown. The remaining letters are the flag's inline value.
+// "-wo json". It returns nil if a flag is unknown. A flag that takes a value is always the last one.
+// inlineValue reports whether text follows the last flag, as in "-ojson" or "-o=json".
 func parseShortFlags(scope *cobra.Command, letters string) (f *pflag.Flag, inlineValue bool) {
 	for letters != "" && letters[0] != '=' {
 		f = findNearestFlag(scope, (*pflag.FlagSet).ShorthandLookup, letters[:1])
@@ -155,13 +157,15 @@ func findNearestFlag(scope *cobra.Command, lookup func(*pflag.FlagSet, string) *
 // findFlag searches a command and its subcommands with the lookup function, and returns the first
 // match.
 func findFlag(c *cobra.Command, lookup func(*pflag.FlagSet, string) *pflag.Flag, name string) *pflag.Flag {
-	f := lookup(c.LocalFlags(), name)
+	if f := lookup(c.LocalFlags(), name); f != nil {
+		return f
+	}
 	for _, sub := range c.Commands() {
-		if f == nil {
-			f = findFlag(sub, lookup, name)
+		if f := findFlag(sub, lookup, name); f != nil {
+			return f
 		}
 	}
-	return f
+	return nil
 }
 
 // findCommand returns the subcommand at a path such as "queue list". The path must exist.

@@ -23,7 +23,8 @@ func Run(args []string) int {
 	} else {
 		runtime.UnlockOSThread()
 	}
-	ctx, stop := cli.SignalContext(!isNode) // a node reloads its files on SIGHUP
+	endOnHangup := !isNode // a node reloads its files on SIGHUP
+	ctx, stop := cli.SignalContext(endOnHangup)
 	defer stop()
 	if isNode {
 		nodeFlags := args[2:] // resolve has moved "node run" to the front

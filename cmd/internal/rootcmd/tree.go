@@ -195,12 +195,13 @@ func addCompletion(root *cobra.Command) {
 	c.Short = "Print a shell completion script"
 	c.Long = ""
 	c.Args = nil
-	for shell, redirection := range map[string]string{
+	redirections := map[string]string{
 		"bash":       " >/etc/bash_completion.d/baton",
 		"zsh":        ` >"${fpath[1]}/_baton"`,
 		"fish":       " >~/.config/fish/completions/baton.fish",
 		"powershell": " | Out-String | Invoke-Expression",
-	} {
+	}
+	for shell, redirection := range redirections {
 		sub := findCommand(c, shell)
 		sub.Short = "Print the completion script for " + shell
 		sub.Long = ""

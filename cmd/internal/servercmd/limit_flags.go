@@ -155,10 +155,12 @@ func (t *timeoutFlag) String() string {
 	return time.Duration(*t).String()
 }
 
+// Set parses a duration. It stores 0 as [broker.NoTimeout].
 func (t *timeoutFlag) Set(text string) error {
 	d, err := time.ParseDuration(text)
-	if err == nil {
-		*t = timeoutFlag(cmp.Or(d, broker.NoTimeout))
+	if err != nil {
+		return err
 	}
-	return err
+	*t = timeoutFlag(cmp.Or(d, broker.NoTimeout))
+	return nil
 }

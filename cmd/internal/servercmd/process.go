@@ -188,7 +188,10 @@ func checkNewAddresses(ctx context.Context, current, next []string) error {
 // replace executes the program again. The new process waits for the delay before it starts the node.
 // The function returns only if the exec fails, or if ctx has ended because of a stop signal.
 func (p *process) replace(ctx context.Context, delay time.Duration) error {
-	p.checking <- struct{}{} // the new process could not wait for the child process of a check
+	// Wait for a running configuration check, and block new ones. After the exec, nothing would wait
+	// for the child process of a check.
+	p.checking <- struct{}{}
+
 	// From here on, a stop signal ends the process directly. SIGHUP stays ignored until the new process
 	// handles it.
 	signal.Reset(os.Interrupt, syscall.SIGTERM)

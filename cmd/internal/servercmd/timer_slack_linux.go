@@ -26,7 +26,8 @@ const (
 // performance.
 func RelaxTimers() {
 	// Only an exec from the main thread preserves the parent-death signal.
-	if unix.Gettid() != os.Getpid() || currentTimerSlack() != defaultTimerSlack {
+	onMainThread := unix.Gettid() == os.Getpid()
+	if !onMainThread || currentTimerSlack() != defaultTimerSlack {
 		return
 	}
 	path, err := supervisor.RunningExecutable()
@@ -34,7 +35,8 @@ func RelaxTimers() {
 		return
 	}
 	err = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0)
-	if err == nil && currentTimerSlack() == timerSlack {
+	slackRaised := err == nil && currentTimerSlack() == timerSlack
+	if slackRaised { // with the default slack, the new process would repeat the exec forever
 		_ = syscall.Exec(path, os.Args, os.Environ())
 	}
 }

@@ -172,13 +172,13 @@ func (r *CARotation) begin(newCA *certs.Authority) error {
 	}
 
 	_, key, err := newCA.PEM()
-	if err == nil {
-		err = writePrivateFile(r.dir, oldCAName, old.PEM())
-	}
-	if err == nil {
-		err = writePrivateFile(r.dir, newCAKeyName, key)
-	}
 	if err != nil {
+		return err
+	}
+	if err := writePrivateFile(r.dir, oldCAName, old.PEM()); err != nil {
+		return err
+	}
+	if err := writePrivateFile(r.dir, newCAKeyName, key); err != nil {
 		return err
 	}
 	r.Old = old
@@ -203,7 +203,8 @@ func (r *CARotation) checkNewCA(old certs.CASet, newCA *certs.Authority) error {
 
 // hosts returns the host names and IP addresses of the certificate, with a node's own address first.
 func (h certified) hosts() []string {
-	configured, _ := readHolder(filepath.Dir(h.dir), filepath.Base(h.dir)) // the certificate's names suffice
+	// If the configuration is unreadable, the certificate's names suffice.
+	configured, _ := readHolder(filepath.Dir(h.dir), filepath.Base(h.dir))
 	return mergeNames(configured.addresses, certs.HostsOf(h.chain[0]))
 }
 
@@ -321,8 +322,10 @@ func (h certified) renewal(life time.Duration) certRequest {
 
 // endsWithCA reports whether the expiry of the old CA has limited the validity of a certificate.
 func (r *CARotation) endsWithCA(h certified) bool {
+	leaf := h.chain[0]
 	return slices.ContainsFunc(r.Old, func(ca *x509.Certificate) bool {
-		return !ca.NotAfter.After(h.chain[0].NotAfter)
+		caExpiresLater := ca.NotAfter.After(leaf.NotAfter)
+		return !caExpiresLater
 	})
 }
 

@@ -218,11 +218,13 @@ func (d *deployment) prepareGrafana(cmd *cobra.Command, _ cli.Target) error {
 
 // loadWithZooKeeper is like loadAddresses, but fails if the ZooKeeper servers are unknown.
 func (d *deployment) loadWithZooKeeper(cmd *cobra.Command, target cli.Target) error {
-	err := d.loadAddresses(cmd, target)
-	if err == nil && len(d.ZooKeeper) == 0 {
+	if err := d.loadAddresses(cmd, target); err != nil {
+		return err
+	}
+	if len(d.ZooKeeper) == 0 {
 		return cli.UsageError("the ZooKeeper servers are unknown: use --cluster or --zk instead of --endpoints")
 	}
-	return err
+	return nil
 }
 
 // checkZooKeeperPorts fails unless one configuration fits all ZooKeeper servers.
@@ -412,13 +414,18 @@ func readSettings(path string) (map[string]string, error) {
 		return nil, err
 	}
 	settings, err := strictyaml.Settings(text)
+	if err != nil {
+		return nil, err
+	}
 	values := map[string]string{}
 	for _, s := range settings {
-		if value, err := s.Text(); err == nil { // nested sections such as destinations are not flags
-			values[s.Key] = value
+		value, err := s.Text()
+		if err != nil {
+			continue // nested sections such as destinations are not flags
 		}
+		values[s.Key] = value
 	}
-	return values, err
+	return values, nil
 }
 
 // readClusterDir loads the node settings from the directory that is named after the cluster. If

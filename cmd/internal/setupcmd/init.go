@@ -398,7 +398,7 @@ func (p *clusterPlan) writeNodeFile(dir string, m member) error {
 	if p.sharesMachine() {
 		dataDir = filepath.Join(dataDir, m.id)
 	}
-	for _, setting := range [][2]string{
+	settings := []struct{ key, value string }{
 		{"id", m.id},
 		{"replicas", strconv.Itoa(len(p.members))},
 		{"data-dir", dataDir},
@@ -407,9 +407,9 @@ func (p *clusterPlan) writeNodeFile(dir string, m member) error {
 		{"zk-password-file", zkSecretName},
 		{"tls", "."},
 		{"users", usersName},
-	} {
-		key, value := setting[0], setting[1]
-		config.set(key, value, defaultStyle)
+	}
+	for _, setting := range settings {
+		config.set(setting.key, setting.value, defaultStyle)
 	}
 	for key := range p.base.secrets {
 		config.set(key, secretFiles[key], defaultStyle)

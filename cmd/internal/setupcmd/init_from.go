@@ -82,7 +82,8 @@ func readBaseConfig(dir string) (base baseConfig, err error) {
 func readBaseUsers(dir, configured string) ([]byte, error) {
 	usersFile := cmp.Or(configured, filepath.Join(dir, usersName))
 	usersOptional := configured == ""
-	if _, err := os.Stat(usersFile); os.IsNotExist(err) && usersOptional {
+	_, statErr := os.Stat(usersFile)
+	if usersOptional && os.IsNotExist(statErr) {
 		return nil, nil
 	}
 	if _, err := auth.Load(usersFile); err != nil {

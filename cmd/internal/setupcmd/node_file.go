@@ -44,16 +44,19 @@ func parseNodeFile(text []byte) (*nodeFile, error) {
 
 // readNodeFile returns the configuration file in a node's directory, and its top-level values.
 func readNodeFile(dir string) (f *nodeFile, settings map[string]string, err error) {
+	const unreadable = "cannot read the node's configuration %s: %w"
 	path := filepath.Join(dir, cli.SettingsName)
 	text, err := os.ReadFile(path)
-	if err == nil {
-		settings, err = readSettings(path)
-	}
-	if err == nil {
-		f, err = parseNodeFile(text)
-	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot read the node's configuration %s: %w", path, err)
+		return nil, nil, fmt.Errorf(unreadable, path, err)
+	}
+	settings, err = readSettings(path)
+	if err != nil {
+		return nil, nil, fmt.Errorf(unreadable, path, err)
+	}
+	f, err = parseNodeFile(text)
+	if err != nil {
+		return nil, nil, fmt.Errorf(unreadable, path, err)
 	}
 	return f, settings, nil
 }
@@ -137,7 +140,9 @@ func (f *nodeFile) write(dir string) error {
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	clearMergeTags(f.doc)
-	if err := errors.Join(encoder.Encode(f.doc), encoder.Close()); err != nil {
+	encodeErr := encoder.Encode(f.doc)
+	closeErr := encoder.Close()
+	if err := errors.Join(encodeErr, closeErr); err != nil {
 		return fmt.Errorf("cannot write %s: %w", cli.SettingsName, err)
 	}
 	return writePrivateFile(dir, cli.SettingsName, out.Bytes())
@@ -167,9 +172,12 @@ func readPorts(settings map[string]string) ports {
 	return p
 }
 
-// defaultOf returns the port that a listener has without its listen key.
+// defaultOf returns the port that a listener has without its listen key. A listener without a fixed
+// default derives its port from the STOMP port in p.
 func (p ports) defaultOf(id listener.ID) string {
-	return portOf(cmp.Or(id.Default(), id.Derive(":"+p[listener.STOMP])))
+	stompAddress := ":" + p[listener.STOMP]
+	address := cmp.Or(id.Default(), id.Derive(stompAddress))
+	return portOf(address)
 }
 
 // isDisabled reports whether the value of a listen key disables the listener.
