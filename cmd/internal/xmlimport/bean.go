@@ -62,7 +62,7 @@ func (n *node) findRole() role {
 	case Element:
 		return n.findElementRole()
 	case Text:
-		hasSiblingElements := n.parent.root() != nil
+		hasSiblingElements := n.parent.firstElement() != nil
 		if n.parent.valueNode() == n && !hasSiblingElements {
 			return roleSyntax
 		}
@@ -330,15 +330,17 @@ func (n *node) hasValue(values ...string) bool {
 // boolOr returns the value of a boolean property, in any of Spring's spellings. It returns the
 // default if the property is missing or invalid. An invalid property is reported as unsupported.
 func (n *node) boolOr(otherwise bool) bool {
-	if value, ok := n.text(); ok {
-		switch strings.ToLower(value) {
-		case "true", "on", "yes", "1":
-			return true
-		case "false", "off", "no", "0":
-			return false
-		}
-		n.unsupported("The value is not a boolean. Use true or false.")
+	value, ok := n.text()
+	if !ok {
+		return otherwise
 	}
+	switch strings.ToLower(value) {
+	case "true", "on", "yes", "1":
+		return true
+	case "false", "off", "no", "0":
+		return false
+	}
+	n.unsupported("The value is not a boolean. Use true or false.")
 	return otherwise
 }
 

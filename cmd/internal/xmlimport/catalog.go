@@ -71,11 +71,11 @@ func (e Entry) with(properties ...Entry) Entry {
 // findEntry returns the first entry that matches a name, or nil.
 func findEntry(entries []Entry, name string) *Entry {
 	for i, e := range entries {
-		if slices.ContainsFunc(e.Names, func(pattern string) bool {
-			ok, _ := path.Match(pattern, name) // the patterns are valid
-			return ok
-		}) {
-			return &entries[i]
+		for _, pattern := range e.Names {
+			matches, _ := path.Match(pattern, name) // the patterns are valid
+			if matches {
+				return &entries[i]
+			}
 		}
 	}
 	return nil

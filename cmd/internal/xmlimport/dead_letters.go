@@ -54,10 +54,12 @@ func convertDeadLetterOptions(strategy *node, section *mapping) {
 	expiration := strategy.property("expiration")
 	setRuleKey(expired, section, "dead-letter.", "expired", expired.boolOr(true))
 	setRuleKey(nonPersistent, section, "dead-letter.", "non-persistent", nonPersistent.boolOr(false))
-	if expiry := expiration.millisOr(0); expiry > 0 {
+	expiry := expiration.millisOr(0)
+	if expiry > 0 {
 		setRuleKey(expiration, section, "dead-letter.", "expiry", formatDuration(expiry))
+	} else {
+		ignore("Dead letters do not expire, which is Baton's default.", expiration)
 	}
-	ignore("Dead letters do not expire, which is Baton's default.", expiration)
 }
 
 // parseIndividualQueue returns the template for the names of individual dead-letter queues.

@@ -107,11 +107,11 @@ func (n *node) destinationsOfBean() []destination.Destination {
 func (c *converter) selectedDestinations(b *node) ([]destination.Destination, *node) {
 	queue := b.property("queue")
 	topic := b.property("topic")
-	switch {
-	case topic != nil && queue != nil: // Spring sets attributes in alphabetical order
+	if topic != nil && queue != nil { // Spring sets attributes in alphabetical order, so topic replaces queue
 		queue.notNeeded("ActiveMQ ignores queue if the element also has topic.")
 		c.warn(queue, "ActiveMQ ignores queue if the element also has topic, so the settings were not applied to queues.")
-		fallthrough
+	}
+	switch {
 	case topic != nil:
 		return topic.destinations(destination.Topic), topic
 	case queue != nil:

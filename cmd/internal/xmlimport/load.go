@@ -52,6 +52,7 @@ func (c *converter) addBeans(parent *node) (err error) {
 	for _, b := range parent.children {
 		switch {
 		case b.role != roleBean:
+			continue
 		case b.attribute("profile") != nil:
 			b.unsupported("Spring profiles are not evaluated. Remove the profile attribute if the profile is active.")
 		case b.isBeanList():

@@ -85,9 +85,10 @@ func (m mapping) get(key string) any {
 // numbers, because the operator never sees this text.
 func checkSection(section mapping, parse func(text []byte) error) error {
 	text, err := yaml.Marshal(section)
-	if err == nil {
-		err = parse(text)
+	if err != nil {
+		return err
 	}
+	err = parse(text)
 	if cycle, ok := errors.AsType[route.CycleError](err); ok {
 		cycle.OmitLines = true
 		return cycle

@@ -218,8 +218,9 @@ func (c *converter) loadLocations(p *node, encoding properties.Encoding, values 
 			read = append(read, path)
 		}
 	}
-	p.notNeeded("No file could be read, and no imported value has a placeholder.")
-	if len(read) > 0 {
+	if len(read) == 0 {
+		p.notNeeded("No file could be read, and no imported value has a placeholder.")
+	} else {
 		p.convert("Placeholders were read from %s.", strings.Join(read, ", "))
 	}
 	return nil
@@ -269,10 +270,10 @@ func (c *converter) resolvePlaceholders() {
 
 // expandNode replaces the placeholders in the value of a node, and records the outcome in the node.
 func (p *placeholders) expandNode(n *node) {
-	p.fromEnvironment = nil
+	p.fromEnvironment = nil // expand lists the environment variables that it uses
 	value, err := p.expand(n.value)
 	if err != nil && p.embedded && n.isSecret() {
-		err = errPlaceholderInSecret
+		err = errPlaceholderInSecret // the original error could quote a part of the secret
 	}
 	if value != n.value || err != nil {
 		n.value = value

@@ -286,7 +286,8 @@ func setRuleKey(p *node, settings *mapping, section, key string, value any) {
 	}
 }
 
-// ignore reports properties as not needed, unless they were converted for another destination.
+// ignore reports properties as not needed. It skips a property that already has a status, for example
+// because it was converted for another destination.
 func ignore(explanation string, properties ...*node) {
 	for _, p := range properties {
 		if p != nil && p.status == "" {

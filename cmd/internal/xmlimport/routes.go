@@ -102,11 +102,12 @@ func (c *converter) convertRoutes() []importedRoute {
 // if it does not.
 func (c *converter) convertDefaultVirtualTopic(interceptors, useVirtualTopics *node, routes []importedRoute) bool {
 	// ActiveMQ has the default virtual topic only without interceptors, or if an interceptor defines it.
-	hasDefaultRoute := slices.ContainsFunc(routes, importedRoute.isDefault)
+	var hasDefaultRoute bool
 	if interceptors == nil {
 		hasDefaultRoute = useVirtualTopics.boolOr(true)
 		useVirtualTopics.convert("default-virtual-topics: %t", hasDefaultRoute)
 	} else {
+		hasDefaultRoute = slices.ContainsFunc(routes, importedRoute.isDefault)
 		useVirtualTopics.notNeeded("ActiveMQ ignores it, because the broker has its own destinationInterceptors.")
 	}
 	if !hasDefaultRoute {

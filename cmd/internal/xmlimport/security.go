@@ -38,8 +38,8 @@ func (a *account) isInOneOf(groups []string) bool {
 	return slices.ContainsFunc(groups, func(group string) bool { return slices.Contains(a.groups, group) })
 }
 
-// resetDetails makes the properties of a discarded account inherit the status of its definition.
-func (a *account) resetDetails() {
+// clearPropertyStatuses makes the properties of a discarded account inherit the status of its definition.
+func (a *account) clearPropertyStatuses() {
 	for _, child := range a.source.children {
 		child.status = ""
 	}
@@ -180,7 +180,7 @@ func validateUserName(a *account) bool {
 	if auth.CheckName(a.name) == nil {
 		return true
 	}
-	a.resetDetails()
+	a.clearPropertyStatuses()
 	a.source.unsupported(
 		"The user was not imported. " +
 			"A Baton user name has 1 to 63 letters, digits, dots, dashes, underscores or @, and starts with a letter or digit. " +

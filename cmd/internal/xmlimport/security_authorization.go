@@ -66,7 +66,7 @@ func (c *converter) convertAuthorization(plugins []*node, accounts []*account) (
 func (c *converter) convertAuthorizationEntries(authorizationMap *node, accounts []*account) (rules []accessRule) {
 	for _, entry := range authorizationMap.argument("authorizationEntries", 0).beans() {
 		if entry.beanType() == "authorizationEntry" {
-			rules = append(rules, convertAccessRule(entry, c.entryPatterns(entry)))
+			rules = append(rules, convertAccessRule(entry, c.parseEntryPatterns(entry)))
 		}
 	}
 	if entry := authorizationMap.property("defaultEntry").bean("authorizationEntry"); entry != nil {
@@ -133,9 +133,9 @@ func convertAccessRule(entry *node, patterns []destination.Destination) accessRu
 // takes a prefix such as topic:// literally outside a list, and a.>.> does not match a.
 var misleadingName = regexp.MustCompile(`^[^,]*://[^,]*$|>\.>`)
 
-// entryPatterns returns the destinations of an authorization entry. If there are none, it sets the
+// parseEntryPatterns returns the destinations of an authorization entry. If there are none, it sets the
 // status of the entry.
-func (c *converter) entryPatterns(entry *node) []destination.Destination {
+func (c *converter) parseEntryPatterns(entry *node) []destination.Destination {
 	if entry.property("tempQueue", "tempTopic") != nil {
 		entry.notNeeded("ActiveMQ checks temporary destinations only against tempDestinationAuthorizationEntry.")
 		return nil

@@ -188,11 +188,7 @@ func (c *converter) readModuleOption(n *node, name, otherwise string) string {
 // loadLoginFile returns the effective entries of a properties file that a login module names. If the
 // file is unusable, it reports the module as unsupported.
 func (c *converter) loadLoginFile(module *node, location string) []*node {
-	path, data, err := c.readResource(location, module.file)
-	var document *node
-	if err == nil {
-		document, err = parsePropertyEntries(path, data)
-	}
+	document, err := c.readPropertyEntries(location, module.file)
 	if err != nil {
 		module.unsupported("The module is incomplete: %v. Put a valid file next to %s.", err, filepath.Base(module.file))
 		return nil
@@ -200,7 +196,9 @@ func (c *converter) loadLoginFile(module *node, location string) []*node {
 	c.documents = append(c.documents, document)
 	last := map[string]*node{}
 	for _, entry := range document.children {
-		last[entry.name].notNeeded("A later entry has the same name.")
+		if earlier := last[entry.name]; earlier != nil {
+			earlier.notNeeded("A later entry has the same name.")
+		}
 		last[entry.name] = entry
 	}
 	return slices.DeleteFunc(slices.Clone(document.children), func(entry *node) bool {
@@ -210,6 +208,15 @@ func (c *converter) loadLoginFile(module *node, location string) []*node {
 
 // propertyLine matches a comment or a logical line of a properties file.
 var propertyLine = regexp.MustCompile(`(?s)[ \t\f]*(?:[#!][^\r\n]*|(?:\\\r\n|\\.|[^\\\r\n])+)`)
+
+// readPropertyEntries reads and parses the properties file at a location that referringFile names.
+func (c *converter) readPropertyEntries(location, referringFile string) (*node, error) {
+	path, data, err := c.readResource(location, referringFile)
+	if err != nil {
+		return nil, err
+	}
+	return parsePropertyEntries(path, data)
+}
 
 // parsePropertyEntries is like parseProperties, but returns a document with a node for each entry.
 func parsePropertyEntries(path string, data []byte) (*node, error) {

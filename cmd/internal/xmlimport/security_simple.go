@@ -55,7 +55,7 @@ func keepLastOfEachName(defined []*account) (accounts []*account) {
 	names := map[string]bool{}
 	for _, a := range slices.Backward(defined) {
 		if names[a.name] {
-			a.resetDetails()
+			a.clearPropertyStatuses()
 			a.source.notNeeded("A later user has the same name.")
 			continue
 		}
@@ -87,7 +87,8 @@ func readPassword(owner, value *node) string {
 	if password == "" {
 		return ""
 	}
-	if _, ok := value.text(); !ok {
+	_, isLiteral := value.text() // reports a value that only ActiveMQ can compute
+	if !isLiteral {
 		return ""
 	}
 	return password

@@ -147,8 +147,11 @@ func (c *converter) convertCount(p *node, key string, highest int64) bool {
 
 // convertSecret writes prefix and the value of p to a file, and sets key to the name of that file.
 func (c *converter) convertSecret(p *node, key, file, prefix string) {
-	switch secret, ok := p.text(); {
-	case !ok:
+	secret, ok := p.text()
+	if !ok {
+		return
+	}
+	switch {
 	case secret == "":
 		p.notNeeded("The value is empty.")
 	case strings.ContainsFunc(secret, unicode.IsControl):
@@ -275,9 +278,15 @@ func parseSize(text string) (int64, bool) {
 	}
 	digits, unit := m[1], m[2]
 	n, err := strconv.ParseInt(digits, 10, 64)
-	shift := map[string]int{"k": 10, "m": 20, "g": 30}[unit]
-	fits := err == nil && n <= math.MaxInt64>>shift
-	return n << shift, fits
+	if err != nil {
+		return 0, false
+	}
+	unitSizes := map[string]int64{"k": 1 << 10, "m": 1 << 20, "g": 1 << 30}
+	unitSize := cmp.Or(unitSizes[unit], 1)
+	if n > math.MaxInt64/unitSize {
+		return 0, false
+	}
+	return n * unitSize, true
 }
 
 // formatDuration is like [time.Duration.String], but omits trailing zero units.

@@ -2,7 +2,6 @@ package xmlimport
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -138,7 +137,7 @@ func (p *xmlParser) readDocument() error {
 			return err
 		}
 	}
-	if p.document.root() == nil {
+	if p.document.firstElement() == nil {
 		return errors.New("the file has no root element")
 	}
 	return nil
@@ -177,7 +176,7 @@ func (p *xmlParser) readToken() error {
 
 // openElement adds an element and its attributes. source is the start tag, which begins on line.
 func (p *xmlParser) openElement(t xml.StartElement, source string, line int) error {
-	if p.depth == 0 && p.document.root() != nil {
+	if p.depth == 0 && p.document.firstElement() != nil {
 		return errors.New("the file has a second root element")
 	}
 	p.depth++
@@ -246,13 +245,12 @@ func (p *xmlParser) addText(text string, line int) error {
 	return nil
 }
 
-// root returns the root element of a document, or nil.
-// For an element, it returns the first child element.
-func (n *node) root() (root *node) {
+// firstElement returns the first child element, or nil. For a document, that is the root element.
+func (n *node) firstElement() *node {
 	for _, child := range n.children {
 		if child.kind == Element {
-			root = cmp.Or(root, child)
+			return child
 		}
 	}
-	return root
+	return nil
 }
