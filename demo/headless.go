@@ -85,10 +85,14 @@ func Headless(ctx context.Context, cfg Config) (runreport.Report, error) {
 		return runreport.Report{}, err
 	}
 	r, err := runOnCluster(ctx, cfg, c, time.Since(began))
-	if closeErr := c.Close(); err == nil && closeErr != nil {
-		err = fmt.Errorf("stop the cluster: %w", closeErr)
+	closeErr := c.Close()
+	if err != nil {
+		return r, err
 	}
-	return r, err
+	if closeErr != nil {
+		return r, fmt.Errorf("stop the cluster: %w", closeErr)
+	}
+	return r, nil
 }
 
 // runOnCluster starts the load, injects the planned faults, drains the queues and checks the cluster. It

@@ -125,8 +125,10 @@ func Failover(ctx context.Context, cfg FailoverConfig) (FailoverReport, error) {
 		return FailoverReport{}, err
 	}
 	cfg = cfg.withDefaults()
-	cfg.Cluster.Direct = cfg.Fault != "cut-leader"    // proxies would add latency, so use them only for partitions
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // reduce GC work, because the clients share CPUs with the nodes
+	cfg.Cluster.Direct = cfg.Fault != "cut-leader" // proxies would add latency, so use them only for partitions
+
+	previousGCPercent := debug.SetGCPercent(400) // reduce GC work, because the clients share CPUs with the nodes
+	defer debug.SetGCPercent(previousGCPercent)
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {
 		return FailoverReport{}, err
@@ -154,7 +156,7 @@ func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluste
 		HeartBeat:  10 * time.Second,
 		ProbeAfter: 2 * time.Second,
 	}, cfg.Clients)
-	defer idle.closeAll()
+	defer idle.closeAll() // some clients may be open even after an error
 	if err != nil {
 		return report, err
 	}

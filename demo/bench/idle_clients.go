@@ -60,6 +60,6 @@ func (c idleClients) closeAll() {
 		go idle.Close() // close in parallel, because Close waits for a DISCONNECT receipt
 	}
 	for _, idle := range c {
-		idle.Close()
+		idle.Close() // the second call waits until the client has stopped
 	}
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"baton/demo/fault"
 	"baton/demo/supervisor"
-	"baton/demo/tcpproxy"
 	"baton/node/adminapi"
 	"baton/node/pkg/sleep"
 	"baton/repl/quorum"
@@ -178,9 +176,10 @@ func (c *Cluster) announceLimit(m *member) {
 // bytes. The growth of the log and the result are in bytes per second.
 func catchUpRate(lag, growth float64, left time.Duration) float64 {
 	const minSpeedup = 1.05 // the lag must always shrink
-	excess := lag - growth*finalLag.Seconds()
-	seconds := max(left, time.Second/2).Seconds()
-	return max(growth+excess/seconds, minSpeedup*growth, minRate)
+	excessBytes := lag - growth*finalLag.Seconds()
+	secondsLeft := max(left, time.Second/2).Seconds() // bounds the rate when the time runs out
+	required := growth + excessBytes/secondsLeft
+	return max(required, minSpeedup*growth, minRate)
 }
 
 // reportFullSpeed records why the limit of a node does not apply, or has ended early.
@@ -268,7 +267,12 @@ func (c *Cluster) supportsQuorum(m *member, leader *adminapi.Status) bool {
 // another node affects only the links to that node.
 func (c *Cluster) hasLinkFault(m *member) bool {
 	links, _ := peerProxies(c, m)
-	return !slices.ContainsFunc(links, func(p *tcpproxy.Proxy) bool { return !isImpaired(p) })
+	for _, p := range links {
+		if !isImpaired(p) {
+			return false
+		}
+	}
+	return true
 }
 
 // reportingLeader returns the current status of the promoted leader of the highest epoch, or nil.

@@ -117,7 +117,8 @@ func (c Config) defaultZKPath() string {
 // basePortMax is the highest base port that leaves ten ports for every node.
 const basePortMax = 65535 - portsPerNode*nodesMax
 
-// Validate returns an error if the configuration is invalid.
+// Validate returns an error if the configuration is invalid. Nodes and BasePort may be 0, which selects
+// their defaults.
 func (c Config) Validate() error {
 	if c.Nodes < 0 || c.Nodes > nodesMax {
 		return fmt.Errorf("invalid number of nodes %d: must be between 1 and %d", c.Nodes, nodesMax)
@@ -216,7 +217,8 @@ func (c Config) tryReservePorts(base int) (net.Listener, *ensemble.Port) {
 	if err != nil {
 		return nil, &ensemble.Port{Number: base + reservationOffset, Use: "reserved by another cluster"}
 	}
-	if taken, _ := ensemble.FirstPortInUse(c.requiredPorts(base)); taken != nil {
+	taken, _ := ensemble.FirstPortInUse(c.requiredPorts(base))
+	if taken != nil {
 		reservation.Close()
 		return nil, taken
 	}

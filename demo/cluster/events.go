@@ -42,7 +42,7 @@ func (l *eventLog) add(e adminapi.Event) {
 		e.Seq = l.seq
 	}
 	if len(l.entries) >= 2*entriesMax { // trim in large batches, because trimming copies the slice
-		l.entries = slices.Clone(l.entries[entriesMax+1:])
+		l.entries = slices.Clone(l.entries[entriesMax+1:]) // with e, entriesMax events remain
 	}
 	l.entries = append(l.entries, e)
 	if l.added != nil {

@@ -20,7 +20,8 @@ func (c *Cluster) InjectHidden(ctx context.Context, verb, target string) error {
 	}
 	v.Hidden = true
 	c.updateExercise(func(e *fault.Exercise) { *e = fault.NewExercise(v, target) })
-	return actions()[v.Name](ctx, c, v, target)
+	perform := actions()[v.Name]
+	return perform(ctx, c, v, target)
 }
 
 // Exercise returns the state of the latest exercise.

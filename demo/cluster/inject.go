@@ -139,11 +139,10 @@ func transferLeadership(ctx context.Context, c *Cluster, v fault.Verb, to string
 		return err
 	}
 	cause := "transfer from " + leader
-	switch to {
-	case leader:
+	if to == leader {
 		to = ""
-	case "": // the leader chooses its successor
-	default:
+	}
+	if to != "" {
 		if _, err := c.findMember(to); err != nil {
 			return err
 		}

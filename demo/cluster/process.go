@@ -123,13 +123,15 @@ func (c *Cluster) StartAll() error { return c.Do(c.ctx, "start-all", "") }
 // startProcess starts a process that is down. For a ZooKeeper server, it also waits until ZooKeeper is ready.
 func startProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	start := onProcess(func(*supervisor.Process) error { return c.startNamed(ctx, v, name) })
-	err := start(ctx, c, v, name)
-	if err == nil && strings.HasPrefix(name, ZooKeeperName) {
-		ctx, cancel := context.WithTimeout(c.ctx, c.cfg.StartTimeout)
-		defer cancel()
-		return c.zk.waitReady(ctx)
+	if err := start(ctx, c, v, name); err != nil {
+		return err
 	}
-	return err
+	if !strings.HasPrefix(name, ZooKeeperName) {
+		return nil
+	}
+	readyCtx, cancel := context.WithTimeout(c.ctx, c.cfg.StartTimeout)
+	defer cancel()
+	return c.zk.waitReady(readyCtx)
 }
 
 // killAll kills all nodes concurrently. A node that is already down is not an error.

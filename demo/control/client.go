@@ -83,7 +83,8 @@ func (c Client) roundTrip(ctx context.Context, method, path string, body io.Read
 // decodeError converts an HTTP error response back to the sentinel error that the server returned.
 func decodeError(code int, body []byte) error {
 	var response errorResponse
-	if json.Unmarshal(body, &response) != nil || response.Error == "" {
+	err := json.Unmarshal(body, &response)
+	if err != nil || response.Error == "" {
 		response.Error = http.StatusText(code)
 	}
 	switch code {

@@ -88,7 +88,8 @@ func IsListening(path string) bool {
 }
 
 func (s *Server) runServe(ln net.Listener, logger *slog.Logger) {
-	if err := s.http.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+	err := s.http.Serve(ln)
+	if !errors.Is(err, http.ErrServerClosed) {
 		logger.Warn("control socket failed; baton chaos is unavailable", "error", err)
 	}
 }

@@ -47,10 +47,13 @@ func copyUnchanged(dir, target string) error {
 		return err
 	}
 	after, err := listVersions(dir)
-	if err == nil && !slices.Equal(before, after) {
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(before, after) {
 		return errors.New("files changed during the copy")
 	}
-	return err
+	return nil
 }
 
 // listVersions returns the name, size and modification time of every file below dir.

@@ -111,7 +111,8 @@ func PortsOf(base, servers int) []Port {
 // checkPorts returns an error if a required port is in use. Without this check, ZooKeeper would
 // exit or silently fail to form a quorum.
 func (c Config) checkPorts() error {
-	if p, err := FirstPortInUse(PortsOf(c.BasePort, c.Servers)); p != nil {
+	p, err := FirstPortInUse(PortsOf(c.BasePort, c.Servers))
+	if p != nil {
 		return fmt.Errorf("%w: %d (%s); stop the process that listens on it or choose another base port: %w",
 			ErrPortTaken, p.Number, p.Use, err)
 	}

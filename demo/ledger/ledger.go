@@ -168,7 +168,8 @@ func (p *producer) lookup(seq uint64) (e *entry, sent bool) {
 	case seq == 0 || seq > p.base+uint64(len(p.entries)):
 		return nil, false
 	case seq > p.base:
-		return &p.entries[seq-p.base-1], true
+		firstSeq := p.seqAt(0)
+		return &p.entries[seq-firstSeq], true
 	}
 	return p.incomplete[seq], true
 }

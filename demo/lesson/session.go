@@ -157,14 +157,15 @@ func (s *Session) recordState(state State) {
 // updateActionText describes the action of a step in its view, or clears the text if the action is not
 // available. The caller must hold s.mu.
 func (s *Session) updateActionText(step *Step, stepView *StepView) {
-	stepView.Do = ""
-	if s.canAct(step) {
-		stepView.Do = describeVerb(step.Verb)
-		if step.Target != nil {
-			stepView.Do += " " + step.Target(&s.mu.observation)
-		}
-		stepView.Do = cmp.Or(step.Label, stepView.Do)
+	if !s.canAct(step) {
+		stepView.Do = ""
+		return
 	}
+	text := describeVerb(step.Verb)
+	if step.Target != nil {
+		text += " " + step.Target(&s.mu.observation)
+	}
+	stepView.Do = cmp.Or(step.Label, text)
 }
 
 // runChecks marks the checks that hold, and reports whether all checks have passed. A check that has
@@ -300,9 +301,10 @@ func (s *Session) Guess(choice int) {
 		return
 	}
 	v := &s.mu.view.Steps[s.mu.view.Step]
-	open := v.Guess < 0 && v.Right < 0
+	hasPrediction := v.Guess >= 0
+	answerIsKnown := v.Right >= 0
 	valid := choice >= 0 && choice < len(v.Choices)
-	if open && valid {
+	if valid && !hasPrediction && !answerIsKnown {
 		v.Guess = choice
 	}
 }

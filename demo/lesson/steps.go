@@ -166,7 +166,7 @@ func introStep(story string) Step {
 // verifyStep returns the last step of a lesson, which stops the producers and checks that no
 // message was lost.
 func verifyStep() Step {
-	var counts ledger.Summary
+	var counts ledger.Summary // the check nothingLost stores the counts for Explain
 	return Step{
 		Title: "Check for lost messages",
 		Story: "The producers stop and the consumers drain the queues. " +

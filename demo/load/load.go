@@ -282,7 +282,7 @@ const maxJitter = 20 * time.Millisecond
 func jitter(slot, interval time.Duration) time.Duration {
 	random := mathrand.NewPCG(uint64(slot), 0).Uint64()
 	limit := min(interval/2, maxJitter)
-	return time.Duration(random % uint64(limit+1))
+	return time.Duration(random % uint64(limit+1)) // from 0 to limit, which may itself be 0
 }
 
 // sendMessage sends the next message of a producer, waits for the result, and records it in the ledger.

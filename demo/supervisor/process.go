@@ -251,17 +251,21 @@ func (p *Process) recordExit(e Exit, lastOldLine uint64) {
 var errorPrefixes = []string{"baton: ", "panic: ", "fatal error: "}
 
 // errorMessage returns the last fatal error in the output of a process. A stack trace or a hint can follow
-// that line. Without a fatal error, it returns the last line.
-func errorMessage(lines []adminapi.LogLine) (last string) {
+// that line. Without a fatal error, it returns the last line that is not empty.
+func errorMessage(lines []adminapi.LogLine) string {
 	for _, line := range slices.Backward(lines) {
-		last = cmp.Or(last, line.Text)
 		for _, prefix := range errorPrefixes {
 			if strings.HasPrefix(line.Text, prefix) {
 				return strings.TrimPrefix(line.Text, errorPrefixes[0]) // keep the prefixes of the Go runtime
 			}
 		}
 	}
-	return last
+	for _, line := range slices.Backward(lines) {
+		if line.Text != "" {
+			return line.Text
+		}
+	}
+	return ""
 }
 
 // exitOf describes the exit of a command, given the result of its Wait method.

@@ -147,7 +147,7 @@ func (b *faultBudget) update(now time.Time, replicas map[string]replica) (repair
 			d.cleanAt = time.Time{}
 		case d.cleanAt.IsZero(): // the files are intact for the first time
 			d.cleanAt = now
-		case replicas[node].at.After(d.cleanAt.Add(statusLag)):
+		case replicas[node].at.After(d.cleanAt.Add(statusLag)): // the node has been seen healthy since then
 			delete(b.damaged, node)
 			repaired = append(repaired, node)
 		}
@@ -158,14 +158,16 @@ func (b *faultBudget) update(now time.Time, replicas map[string]replica) (repair
 // update marks a rollback as detectable once the node has flushed new data, and has then stayed in sync for
 // rollbackDetectionTime. It starts again whenever the leader cannot record the node's position.
 func (c *dirCopy) update(r replica) {
+	if c.detectable {
+		return
+	}
 	switch {
-	case c.detectable:
 	case !r.recorded:
 		*c = dirCopy{}
 	case c.since.IsZero(): // the observation period starts
 		c.since = r.at
 		c.flushed = r.flushed
-	case !c.advanced && r.flushed > c.flushed:
+	case !c.advanced && r.flushed > c.flushed: // rollbackDetectionTime counts from the first new data
 		c.since = r.at
 		c.advanced = true
 	case c.advanced:

@@ -102,7 +102,7 @@ func (c *consumer) runConnection(dialCtx, consumeCtx context.Context, draining b
 	})
 
 	mode := c.chooseAckMode(draining)
-	if !c.subscribe(cn, mode, draining) {
+	if !c.subscribe(cn, mode) {
 		cn.Close()
 		c.w.rec.addConnectionLoss(place)
 		sleep.For(dialCtx, dialEvery)
@@ -164,7 +164,7 @@ func confirmAutoAcks(autoAcks []*history.Settlement, disconnectOp history.Operat
 }
 
 // subscribe sends SUBSCRIBE with a random prefetch, records the attempt, and reports whether it was confirmed.
-func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
+func (c *consumer) subscribe(cn *conn, mode string) bool {
 	prefetch := 1 + c.rng.IntN(prefetchMax)
 	headers := []header{
 		{Name: "id", Value: "s"},

@@ -34,7 +34,7 @@ func (r *round) injectPlan(ctx context.Context, plan []fault.Fault) {
 		}
 		r.injectFault(ctx, f)
 		if f.Name == "copy-dir" {
-			origin = time.Now().Add(-f.At)
+			origin = time.Now().Add(-f.At) // as if the copy had ended at its planned time
 		}
 	}
 }

@@ -90,10 +90,10 @@ func (p *planner) addOfflineFault() {
 	node := p.randomNode()
 	fault := p.pickOne(offlineFaults...)
 	p.addPrerequisites(fault, node)
-	switch crash := p.pickOne("kill", "power-loss", "stop", "blackout"); crash {
-	case "blackout":
+	crash := p.pickOne("kill", "power-loss", "stop", "blackout")
+	if crash == "blackout" { // affects all nodes
 		p.addFault(crash, noTarget)
-	default:
+	} else {
 		p.addFault(crash, node)
 	}
 	p.addFault(fault, node)

@@ -222,7 +222,7 @@ func (p *producer) send(retryCtx context.Context, d draft) {
 	hasDedupID := d.dedup && p.w.dedup.reserve(d.m)
 	if hasDedupID {
 		defer p.w.dedup.release(d.m)
-		headers = append(headers, p.dedupID())
+		headers = append(headers, p.nextDedupHeader())
 	}
 	for {
 		op := p.w.rec.beginOperation(p.conn)
@@ -236,8 +236,8 @@ func (p *producer) send(retryCtx context.Context, d draft) {
 	}
 }
 
-// dedupID returns the header with the producer's next deduplication ID.
-func (p *producer) dedupID() header {
+// nextDedupHeader returns the header with the producer's next deduplication ID.
+func (p *producer) nextDedupHeader() header {
 	p.nextID++
 	return header{Name: "baton-dedup-id", Value: fmt.Sprintf("%s-%d", p.name, p.nextID)}
 }
@@ -248,11 +248,12 @@ func (p *producer) sendTransaction() {
 	t := p.w.beginTransaction(p.conn)
 	for range 1 + p.rng.IntN(5) {
 		d := p.randomDraft()
-		d.dedup = d.dedup && p.rng.IntN(2) == 0 // the ID is optional here, because transactional sends are never retried
+		// A transactional send is never retried, so its ID is optional and can be released at once.
+		wantsDedupID := d.dedup && p.rng.IntN(2) == 0
 		var extraHeaders []header
-		if d.dedup && p.w.dedup.reserve(d.m) {
+		if wantsDedupID && p.w.dedup.reserve(d.m) {
 			p.w.dedup.release(d.m)
-			extraHeaders = append(extraHeaders, p.dedupID())
+			extraHeaders = append(extraHeaders, p.nextDedupHeader())
 		}
 		p.w.sendInTransaction(t, d, extraHeaders...)
 	}

@@ -175,7 +175,7 @@ func (r *round) fillLog(ctx context.Context) error {
 	}
 	p := producer{name: fmt.Sprintf("%d-filler", time.Now().UnixNano())}
 	for range r.w.dedup.window {
-		cn.sendAsync(stomp.CmdSend, nil, to, p.dedupID())
+		cn.sendAsync(stomp.CmdSend, nil, to, p.nextDedupHeader())
 	}
 	_, err = cn.request(stomp.CmdSend, nil, to) // also reports a failure of the earlier sends
 	return errors.Join(err, r.deleteQueue(ctx, fillerQueue))

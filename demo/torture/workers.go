@@ -109,11 +109,12 @@ func (w *workers) start(loadCtx, retryCtx context.Context, rate float64, subscri
 // startQueueConsumers starts one or two consumers with random behavior for each entry of queues, and one
 // consumer each for orderedQueue, deadLetters and autoQueue.
 func (w *workers) startQueueConsumers(loadCtx context.Context) {
+	nackPercents := []int{0, 20, 70}
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
 			w.startConsumer(loadCtx, &consumer{
 				from:           q,
-				nackPercent:    []int{0, 20, 70}[w.rng.IntN(3)],
+				nackPercent:    nackPercents[w.rng.IntN(len(nackPercents))],
 				forwardPercent: w.rng.IntN(10),
 			})
 		}

@@ -155,10 +155,12 @@ func clientConfig(cfg Config) (client.Config, error) {
 		Passcode:  cfg.Passcode,
 		LoginHint: "to log in, pass --login and --passcode-file",
 	}
-	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
-		return client.Config{}, fmt.Errorf(
-			"refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca",
-			cfg.Stomp[i])
+	for _, address := range cfg.Stomp {
+		if broker.Exposes(address) {
+			return client.Config{}, fmt.Errorf(
+				"refusing to send the password to the unverified address %q without TLS; pass the cluster's CA certificate with --ca",
+				address)
+		}
 	}
 	return broker, nil
 }
@@ -314,7 +316,8 @@ func clockOffset(requestedAt, nodeTime, respondedAt time.Time) (offset, margin t
 		return 0, 0
 	}
 	margin = respondedAt.Sub(requestedAt) / 2
-	return nodeTime.Sub(requestedAt.Add(margin)), margin
+	midpoint := requestedAt.Add(margin)
+	return nodeTime.Sub(midpoint), margin
 }
 
 // addNodeSteps adds the steps recorded by the nodes and sorts all steps. The commit time is taken

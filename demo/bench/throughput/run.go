@@ -106,9 +106,7 @@ func (m measurement) measureFlow(ctx context.Context, sendTo []string, consumeFr
 	}
 	onAckReceipt := func(took time.Duration) {
 		left.Add(-1)
-		if w.Consumers > 0 {
-			result.recordLatency(took)
-		}
+		result.recordLatency(took)
 	}
 
 	for range w.Consumers {
@@ -155,7 +153,7 @@ func (m measurement) measurePublish(ctx context.Context, result *recorder, produ
 	return sampleFor(ctx, m.cfg.For, m.target, result)
 }
 
-// sampleFor measures for the given duration and returns the result.
+// sampleFor measures for the given duration. The sample is valid only if the error is nil.
 func sampleFor(ctx context.Context, d time.Duration, t Target, result *recorder) (Sample, error) {
 	cpuBefore, err := cpuTime(t.PIDs)
 	if err != nil {

@@ -177,13 +177,15 @@ func (c *Course) Start(ctx context.Context, name string) error {
 // already starting. After a true result, the caller must clear c.mu.starting.
 func (c *Course) reserveStart() bool {
 	c.mu.Lock()
-	busy := c.mu.starting
+	defer c.mu.Unlock()
+	if c.mu.starting {
+		return false
+	}
 	c.mu.starting = true
-	if run := c.mu.current; run != nil && !busy {
+	if run := c.mu.current; run != nil {
 		run.stop() // stop the previous lesson first, or the cluster reset would fail its checks
 	}
-	c.mu.Unlock()
-	return !busy
+	return true
 }
 
 func (c *Course) currentRun() *lessonRun {

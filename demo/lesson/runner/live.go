@@ -41,7 +41,8 @@ func (lc *liveCluster) recentEvents() []adminapi.Event {
 	defer lc.mu.Unlock()
 	fresh, last := lc.cluster.Events(lc.last)
 	for i := range fresh { // renumber the events, because each node has its own sequence numbers
-		fresh[i].Seq = last - uint64(len(fresh)-1-i)
+		laterEvents := len(fresh) - 1 - i
+		fresh[i].Seq = last - uint64(laterEvents)
 	}
 	lc.last = last
 	if len(lc.events) >= 2*eventsMax { // trim in large batches, because trimming copies the slice
@@ -134,8 +135,9 @@ func (lc *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
 	}
 	ctx, cancel := context.WithTimeout(ctx, freshFor)
 	defer cancel()
-	if q, err := lc.cluster.Queues(ctx); err == nil {
-		lc.queues = q
+	queues, err := lc.cluster.Queues(ctx)
+	if err == nil {
+		lc.queues = queues
 	}
 	lc.queuesAt = time.Now()
 	return lc.queues
