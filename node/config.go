@@ -157,22 +157,31 @@ func (c Config) withDefaults() Config {
 	}
 	c.Replicas = cmp.Or(c.Replicas, 3)
 	c.Weight = cmp.Or(c.Weight, 1)
-	c.SessionTimeout = cmp.Or(max(c.SessionTimeout, 0), DefaultSessionTimeout)
-	c.minElectionTimeout = cmp.Or(max(c.ElectionTimeout, 0), defaultMinElectionTimeout)
-	c.ElectionTimeout = cmp.Or(max(c.ElectionTimeout, 0), DefaultElectionTimeout)
-	c.QuorumTimeout = cmp.Or(max(c.QuorumTimeout, 0), DefaultQuorumTimeout)
+	c.SessionTimeout = positiveOr(c.SessionTimeout, DefaultSessionTimeout)
+	configuredElectionTimeout := c.ElectionTimeout
+	c.minElectionTimeout = positiveOr(configuredElectionTimeout, defaultMinElectionTimeout)
+	c.ElectionTimeout = positiveOr(configuredElectionTimeout, DefaultElectionTimeout)
+	c.QuorumTimeout = positiveOr(c.QuorumTimeout, DefaultQuorumTimeout)
 	c.SegmentSize = cmp.Or(c.SegmentSize, DefaultSegmentSize)
 	c.RetainBytes = cmp.Or(c.RetainBytes, DefaultRetainBytes)
 	c.CompactBytes = cmp.Or(c.CompactBytes, compactSegments*c.SegmentSize)
 	c.DedupWindow = cmp.Or(c.DedupWindow, DefaultDedupWindow)
 	c.DedupCount = cmp.Or(c.DedupCount, DefaultDedupCount)
 	c.DedupBytes = cmp.Or(c.DedupBytes, c.CompactBytes)
-	c.RetentionInterval = cmp.Or(max(c.RetentionInterval, 0), time.Second)
+	c.RetentionInterval = positiveOr(c.RetentionInterval, time.Second)
 	c.ScrubRate = cmp.Or(c.ScrubRate, DefaultScrubRate)
-	c.ScrubInterval = cmp.Or(max(c.ScrubInterval, 0), time.Minute)
+	c.ScrubInterval = positiveOr(c.ScrubInterval, time.Minute)
 	c.Limits = c.Limits.Like(c.Like)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
+}
+
+// positiveOr returns d if it is positive, and fallback otherwise.
+func positiveOr(d, fallback time.Duration) time.Duration {
+	if d > 0 {
+		return d
+	}
+	return fallback
 }
 
 // heartbeatInterval returns the time between two heartbeats on a replication link.

@@ -82,10 +82,12 @@ func (c Config) validateListeners() (errs []error) {
 
 // checkHost returns an error if the host in a flag's address can never resolve.
 func checkHost(flag, address string) error {
-	if name := resolver.HostName(address); name != "" {
-		if err := resolver.CheckHost(name); err != nil {
-			return fmt.Errorf("invalid --%s: %w", flag, err)
-		}
+	name := resolver.HostName(address)
+	if name == "" {
+		return nil
+	}
+	if err := resolver.CheckHost(name); err != nil {
+		return fmt.Errorf("invalid --%s: %w", flag, err)
 	}
 	return nil
 }

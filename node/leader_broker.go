@@ -27,7 +27,7 @@ func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {
 		}
 		done(outcomeOf(err))
 	})
-	if err != nil {
+	if err != nil { // the batch was not proposed, so the callback above never runs
 		done(outcomeOf(err))
 	}
 }
@@ -46,7 +46,7 @@ func (l *leadership) checkRecordFormat(b *record.Batch) error {
 func (l *leadership) admitAndPropose(b *record.Batch, done func(error)) error {
 	return l.admission.Admit(l.ctx, b.Work(), func() record.Position {
 		l.leader.Propose(b, done)
-		return l.n.store.Log().Positions().Append
+		return l.n.store.Log().Positions().Append // Admit needs a position at or after the end of the batch
 	})
 }
 

@@ -97,8 +97,8 @@ func (l *leadership) commitSkip(request adminapi.Skip) error {
 	return err
 }
 
-// handleHalt publishes that the node has halted for the given reason or, if that is empty, has
-// resumed. A halted leader that serves clients resigns.
+// handleHalt wakes the role loop, which then publishes that the node has halted or resumed. why is the
+// reason for a halt, or "" if the node has resumed. A halted leader that serves clients resigns.
 func (n *Node) handleHalt(why string) {
 	n.mail.post(func(r *role) {
 		halted := why != ""

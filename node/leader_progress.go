@@ -67,7 +67,7 @@ func (n *Node) minFollowerPosition() (need record.Position, leading bool) {
 	if knownMembers < n.clusterSize() {
 		return 0, true // a member that has never connected needs the whole log
 	}
-	need = math.MaxUint64
+	need = math.MaxUint64 // without followers, no part of the log is needed
 	for _, f := range followers {
 		need = min(need, f.Flushed)
 	}

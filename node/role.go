@@ -238,9 +238,12 @@ func (r *role) ReportResignation(why string) {
 // directory or has already sealed a later epoch.
 func (r *role) Seal(epoch record.Epoch, done func(ok bool)) {
 	err := r.n.store.Seal(epoch)
-	if errors.Is(err, store.ErrDirLost) { // see runPresenceCheck
+	switch {
+	case err == nil:
+	case errors.Is(err, store.ErrDirLost): // the node keeps running, because its open files may hold the only copy
 		r.LeaveRoles(err.Error())
-	} else if err != nil && r.n.sealedEpoch() <= epoch {
+	case r.n.sealedEpoch() > epoch: // the request is obsolete
+	default:
 		r.n.fail(fmt.Errorf("cannot seal epoch %d: %w", epoch, err))
 	}
 	done(err == nil)

@@ -189,7 +189,8 @@ func (t *unappliedTail) wasTruncated(log *wal.Log) bool {
 // position have the same content.
 func (t *unappliedTail) stillInLog(log *wal.Log) bool {
 	for _, b := range slices.Backward(log.EpochBoundaries()) {
-		if b.Start < t.end {
+		isLastEpochBeforeEnd := b.Start < t.end
+		if isLastEpochBeforeEnd {
 			return b.Epoch == t.epoch && t.end <= log.Positions().Append
 		}
 	}

@@ -70,7 +70,7 @@ func (r *role) startProgressRead(key progressKey) {
 	n.wg.Go(func() {
 		evidence, err := n.progress.Sync(ctx)
 		if err != nil {
-			sleep.For(ctx, progressInterval)
+			sleep.For(ctx, progressInterval) // delays the retry
 		}
 		n.mail.post(func(r *role) {
 			r.progress = progressCheck{done: err == nil, key: key, evidence: evidence}

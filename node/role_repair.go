@@ -159,7 +159,7 @@ func (l *leadership) drainToFollowers() {
 // can replace the local one, and stops the node otherwise.
 func (n *Node) handleLogError(err error) {
 	if errors.Is(err, store.ErrDirLost) {
-		return // see runPresenceCheck
+		return // runPresenceCheck reports the loss; the node's open files may hold the only copy
 	}
 	if n.isRepairable(err) {
 		n.mail.post(func(r *role) { r.handleCorruption(err) })

@@ -172,15 +172,17 @@ func (s *roleState) Service() (*broker.Broker, *connector.Server, error) {
 // [admin.NotLeader] if this node has no open broker.
 func (s *roleState) leaderService() (operator.Service, error) {
 	l, leader := s.currentLeadership()
-	if l != nil {
-		if b, server := l.currentService(); b != nil {
-			return operator.Service{
-				Epoch:        uint64(l.epoch),
-				Broker:       b,
-				Clients:      server,
-				AwaitApplied: l.awaitApplied,
-			}, nil
-		}
+	if l == nil {
+		return operator.Service{}, admin.NotLeader(leader)
 	}
-	return operator.Service{}, admin.NotLeader(leader)
+	b, server := l.currentService()
+	if b == nil {
+		return operator.Service{}, admin.NotLeader(leader)
+	}
+	return operator.Service{
+		Epoch:        uint64(l.epoch),
+		Broker:       b,
+		Clients:      server,
+		AwaitApplied: l.awaitApplied,
+	}, nil
 }

@@ -97,7 +97,8 @@ func (r *role) waitingStatus(why string) roleStatus {
 // unreachable.
 const connectGrace = 2 * time.Second
 
-// isStarting reports whether a node without a role is on its way to its first member znode.
+// isStarting reports whether a node without a role still waits for ZooKeeper to list its first member
+// znode. Without a ZooKeeper connection, a node counts as starting for at most connectGrace.
 func (r *role) isStarting(s roleStatus) bool {
 	if s.role != adminapi.RoleElecting || r.listed {
 		return false

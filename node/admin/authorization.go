@@ -242,7 +242,8 @@ func (s *Server) auditRequest(verb string, r *http.Request, o *auditWriter) {
 func (s *Server) auditDenial(rt route, r *http.Request, o *auditWriter, more ...any) {
 	who := callerOf(r)
 	entry := newAuditEntry(rt.verb, r, o)
-	if who.role < rt.role {
+	lacksRole := who.role < rt.role
+	if lacksRole {
 		entry.Details = truncateText(entry.Details, refusedTextMax)
 	}
 	unauthenticated := who.role == auth.NoRole && who.user == nil

@@ -124,12 +124,12 @@ func trackConn(next http.Handler) http.HandlerFunc {
 		c := connOf(r)
 		c.rank = connlimit.Stranger
 		c.isBackup.Store(false)
-		// A running request has an owner of its own, so that idle connections from the same host are
-		// evicted first if there are more of them.
+		// The running requests and the idle connections of a host count as two owners. If the host has
+		// more idle connections than requests, an idle connection is then evicted first.
 		c.entry.SetOwner(c.rank, "request from "+c.entry.Host)
 		next.ServeHTTP(w, r)
 		c.releaseMemory()
-		if c.rank == connlimit.Stranger {
+		if c.rank == connlimit.Stranger { // the handler has not assigned the connection to a user
 			c.entry.SetOwner(c.rank, c.entry.Host)
 		}
 	}

@@ -90,7 +90,8 @@ func readRecoveryRequest(w http.ResponseWriter, r *http.Request) (request admina
 		writeBodyError(w, err)
 		return request, false
 	}
-	if bytes.Count(body, []byte(",")) > maxRecoveryValues {
+	estimatedValues := bytes.Count(body, []byte(",")) // counts the JSON values without decoding them
+	if estimatedValues > maxRecoveryValues {
 		text := fmt.Sprintf("the request body exceeds the limit of %d values", maxRecoveryValues)
 		writeError(w, http.StatusRequestEntityTooLarge, "too_large", text)
 		return request, false

@@ -39,7 +39,10 @@ func writeBusy(w http.ResponseWriter, err error) {
 func (c *conn) reserve(n int) error {
 	c.buffered += int64(n)
 	charged := min(int64(n), c.buffered-bufferAllowance) // the part of n that exceeds the allowance
-	if charged > 0 && c.entry.Reserve(charged) != nil {
+	if charged <= 0 {
+		return nil
+	}
+	if err := c.entry.Reserve(charged); err != nil {
 		return errBufferMemory
 	}
 	return nil
@@ -66,6 +69,7 @@ func limitBody(w http.ResponseWriter, r *http.Request, maximum int64) io.Reader 
 	return http.MaxBytesReader(w, meteredBody{r.Body, connOf(r)}, maximum)
 }
 
+// Read reserves memory for the bytes that it has read, even if the read also returned an error.
 func (b meteredBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	refusal := b.conn.reserve(bodyCopies * n)
@@ -91,7 +95,8 @@ func newLane() *lane {
 // inOwnLane wraps a handler that shares its lane with no other.
 func inOwnLane(next http.HandlerFunc) http.HandlerFunc { return newLane().wrap(next) }
 
-// wrap returns a handler that runs next in the lane.
+// wrap returns a handler that runs next for one request of each rank at a time. The handler buffers the
+// request body and the response, so that a slow client does not delay the waiting requests.
 func (l *lane) wrap(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(limitBody(w, r, queryBodyMax))
@@ -141,6 +146,8 @@ func (b *bufferedResponse) Header() http.Header { return b.header }
 
 func (b *bufferedResponse) WriteHeader(status int) { b.status = cmp.Or(b.status, status) }
 
+// Write appends p to the buffer. If it cannot reserve the memory, it discards the buffer, and all later
+// writes fail too.
 func (b *bufferedResponse) Write(p []byte) (int, error) {
 	if b.err == nil {
 		b.err = b.conn.reserve(len(p))

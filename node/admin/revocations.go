@@ -61,7 +61,8 @@ func (s *Server) handleRevoke(w http.ResponseWriter, r *http.Request) {
 // rejected client receives the reason.
 func (s *Server) trackRequest(rt route, r *http.Request) (done func()) {
 	c, ok := tlsConnOf(r)
-	if !ok || rt.pattern == revokeRoute {
+	isExempt := rt.pattern == revokeRoute // operators who revoke their own certificate must receive the result
+	if !ok || isExempt {
 		return func() {}
 	}
 	s.running.Store(c, nil)
@@ -72,7 +73,8 @@ func (s *Server) trackRequest(rt route, r *http.Request) (done func()) {
 // certificate is no longer accepted. Idle connections stay open, because each request is checked.
 func (s *Server) CloseRevoked() {
 	for key := range s.running.Range {
-		if c := key.(*certs.Conn); c.CheckCertificate() != nil {
+		c := key.(*certs.Conn)
+		if c.CheckCertificate() != nil {
 			c.Close()
 		}
 	}

@@ -169,7 +169,8 @@ func (s *Server) handlePanics(rt route, next http.HandlerFunc) http.HandlerFunc 
 }
 
 func (s *Server) runServe(ln net.Listener) {
-	if err := s.http.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+	err := s.http.Serve(ln)
+	if !errors.Is(err, http.ErrServerClosed) {
 		s.cfg.Logger.Error("admin listener failed", "error", err)
 	}
 }

@@ -34,12 +34,13 @@ func AbsenceOf(err error) Absence {
 	isAlert := isNetwork && network.Op == "remote error" // package tls exports no type for a received alert
 	_, isUntrusted := errors.AsType[untrustedError](err)
 	_, isUnverified := errors.AsType[*tls.CertificateVerificationError](err)
+	isNetworkTimeout := isNetwork && network.Timeout()
 	switch {
-	case errors.Is(err, ErrDenied), isAlert:
+	case errors.Is(err, ErrDenied) || isAlert:
 		return NodeRejecting
-	case isUntrusted, isUnverified:
+	case isUntrusted || isUnverified:
 		return NodeUntrusted
-	case errors.Is(err, context.DeadlineExceeded), isNetwork && network.Timeout():
+	case errors.Is(err, context.DeadlineExceeded) || isNetworkTimeout:
 		return NodeSlow
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return NodePortClosed

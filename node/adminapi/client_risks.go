@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -74,12 +73,14 @@ func (c Connection) Risks() []Risk { return DescribeRisks(c.Protocol, c.RiskCode
 // unknown codes.
 func DescribeRisks(protocol string, codes []string) (risks []Risk) {
 	for _, rule := range riskRules {
-		if slices.Contains(codes, rule.Code) {
-			if isOpenWire(protocol) {
-				rule.Remedy = cmp.Or(rule.jmsRemedy, rule.Remedy)
-			}
-			risks = append(risks, rule.Risk)
+		if !slices.Contains(codes, rule.Code) {
+			continue
 		}
+		risk := rule.Risk
+		if isOpenWire(protocol) && rule.jmsRemedy != "" {
+			risk.Remedy = rule.jmsRemedy
+		}
+		risks = append(risks, risk)
 	}
 	return risks
 }

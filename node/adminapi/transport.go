@@ -116,21 +116,28 @@ func (t *authTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // roundTripAnonymously handles a request to an address that must not receive the credentials. It sends
 // only a GET request. It returns [ErrCredentialsWithheld] for other methods, and if the node denies access.
 func (t *authTransport) roundTripAnonymously(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodGet {
-		resp, err := t.base.RoundTrip(r)
-		if err != nil {
-			return resp, err
+	if r.Method != http.MethodGet {
+		if r.Body != nil {
+			r.Body.Close() // a RoundTripper must close the body, even after an error
 		}
-		if resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden {
-			return resp, nil
-		}
-		resp.Body.Close()
-	} else if r.Body != nil {
-		r.Body.Close() // a RoundTripper must close the body, even after an error
+		return nil, credentialsWithheldError(r.URL.Host)
 	}
-	return nil, fmt.Errorf(
+	resp, err := t.base.RoundTrip(r)
+	if err != nil {
+		return resp, err
+	}
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
+		resp.Body.Close()
+		return nil, credentialsWithheldError(r.URL.Host)
+	}
+	return resp, nil
+}
+
+// credentialsWithheldError returns an error that wraps [ErrDenied] and [ErrCredentialsWithheld].
+func credentialsWithheldError(address string) error {
+	return fmt.Errorf(
 		"%w: credentials were not sent to %s because %w; use TLS (--ca), or pass --endpoints %[2]s if you trust that address",
-		ErrDenied, r.URL.Host, ErrCredentialsWithheld)
+		ErrDenied, address, ErrCredentialsWithheld)
 }
 
 // CloseIdleConnections supports [http.Client.CloseIdleConnections].

@@ -27,8 +27,11 @@ func (m UnixMilli) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON implements [json.Unmarshaler]. It accepts any time zone, and ignores null.
 func (m *UnixMilli) UnmarshalJSON(text []byte) error {
 	var t *time.Time
-	if err := json.Unmarshal(text, &t); err != nil || t == nil {
+	if err := json.Unmarshal(text, &t); err != nil {
 		return err
+	}
+	if t == nil { // JSON null
+		return nil
 	}
 	*m = UnixMilli(t.UnixMilli())
 	return nil

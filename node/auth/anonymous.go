@@ -91,8 +91,9 @@ func (u *Users) hasLogins() bool {
 	if u.anonymous == nil {
 		return true
 	}
-	open := u.anonymous.AcceptAnyLogin && u.anonymous.HasFullAccess()
-	return !open && len(u.List) > 1
+	anyLoginHasFullAccess := u.anonymous.AcceptAnyLogin && u.anonymous.HasFullAccess()
+	hasOtherUsers := len(u.List) > 1
+	return hasOtherUsers && !anyLoginHasFullAccess
 }
 
 // AnonymousAccess describes the anonymous user. It returns nil if anonymous access is off.

@@ -51,7 +51,10 @@ type Credentials struct {
 
 // passcodes returns the distinct interpretations of the passcode.
 func (c Credentials) passcodes() []string {
-	return slices.Compact([]string{c.Passcode, cmp.Or(c.UnescapedPasscode, c.Passcode)})
+	if c.UnescapedPasscode == "" || c.UnescapedPasscode == c.Passcode {
+		return []string{c.Passcode}
+	}
+	return []string{c.Passcode, c.UnescapedPasscode}
 }
 
 // maxTrackedAddresses bounds Authenticator.knownAddresses.
@@ -113,8 +116,11 @@ func (g *Authenticator) Users() *Users { return g.users.Load() }
 func (g *Authenticator) Reload() (changed bool, err error) {
 	before := g.Users()
 	u, err := loadIfChanged(g.path, before)
-	if err != nil || u == before {
+	if err != nil {
 		return false, err
+	}
+	if u == before {
+		return false, nil
 	}
 	g.users.Store(u)
 	g.cache.Lock()
@@ -261,7 +267,9 @@ var dummyUser = &User{passcode: passcodeHash{salt: "0123456789abcdef"}}
 // verifyCached is the fast path of a login. It verifies generated passcodes, and user-chosen
 // passcodes that are in the cache.
 func (g *Authenticator) verifyCached(u *User, c Credentials) bool {
-	u = cmp.Or(u, dummyUser)
+	if u == nil {
+		u = dummyUser // the check must take as long as for a known user
+	}
 	if u.passcode.rounds == 0 { // a generated passcode
 		return slices.ContainsFunc(c.passcodes(), u.passcode.verify)
 	}
@@ -280,13 +288,15 @@ func (g *Authenticator) recordLogin(user, address string) {
 	g.knownAddresses.Lock()
 	defer g.knownAddresses.Unlock()
 	key := user + " " + address
-	if !g.knownAddresses.from[key] {
-		if len(g.knownAddresses.from) >= maxTrackedAddresses || g.knownAddresses.from == nil {
-			g.knownAddresses.from = map[string]bool{}
-		}
-		g.knownAddresses.from[key] = true
-		g.log.Info("first login from this address", "user", user, "remote", address)
+	if g.knownAddresses.from[key] {
+		return
 	}
+	isFull := len(g.knownAddresses.from) >= maxTrackedAddresses
+	if isFull || g.knownAddresses.from == nil {
+		g.knownAddresses.from = map[string]bool{}
+	}
+	g.knownAddresses.from[key] = true
+	g.log.Info("first login from this address", "user", user, "remote", address)
 }
 
 func (g *Authenticator) hasLoggedInFrom(user, address string) bool {
@@ -314,7 +324,8 @@ const maxLoggedName = 64
 // the reason.
 func (g *Authenticator) refuseLogin(c Credentials, why string) error {
 	g.failed.Add(1)
-	if attrs, ok := g.refusedLog.Allow(time.Now()); ok {
+	attrs, withinRateLimit := g.refusedLog.Allow(time.Now())
+	if withinRateLimit {
 		name := cmp.Or(c.Certified, c.Login)
 		name = name[:min(len(name), maxLoggedName)]
 		attrs = append(attrs, "login", name, "remote", c.Address, "reason", why)

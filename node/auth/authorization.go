@@ -85,7 +85,7 @@ func (u *User) checkPermission(verb string, d destination.Destination) error {
 	if d.Temporary() || isCovered(u.rulesFor(verb), d) {
 		return nil
 	}
-	return &Denial{u.Name, verb, d, u.closestRule(verb, d)}
+	return &Denial{User: u.Name, Verb: verb, Destination: d, Closest: u.closestRule(verb, d)}
 }
 
 func (u *User) rulesFor(verb string) []destination.Destination {

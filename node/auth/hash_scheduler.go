@@ -36,7 +36,8 @@ func newHashScheduler() *hashScheduler {
 // slot. The caller holds the name's mutex, and calls release unless the error is ErrBusy.
 func (h *hashScheduler) acquireSlot(ctx context.Context, name throttleKey) (release func(), err error) {
 	if h.failures.recent(name) == 0 {
-		return h.slots.release, h.slots.acquire(ctx)
+		err = h.slots.acquire(ctx)
+		return h.slots.release, err
 	}
 	if err := h.retrySlots.acquire(ctx); err != nil {
 		return nil, err

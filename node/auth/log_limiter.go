@@ -11,9 +11,10 @@ const logLinesPerMinute = 30
 // LogLimiter limits the rate of log lines that remote clients can trigger. The zero value is ready
 // to use, and it is safe for concurrent use.
 type LogLimiter struct {
-	mu            sync.Mutex
-	since         time.Time
-	n, suppressed int
+	mu         sync.Mutex
+	since      time.Time // start of the current one-minute window
+	logged     int       // lines allowed in the window
+	suppressed int       // lines suppressed since the last allowed line
 }
 
 // Allow reports whether another line may be logged. If lines were suppressed since the last allowed
@@ -23,13 +24,13 @@ func (l *LogLimiter) Allow(now time.Time) (more []any, ok bool) {
 	defer l.mu.Unlock()
 	if now.Sub(l.since) >= time.Minute {
 		l.since = now
-		l.n = 0
+		l.logged = 0
 	}
-	if l.n >= logLinesPerMinute {
+	if l.logged >= logLinesPerMinute {
 		l.suppressed++
 		return nil, false
 	}
-	l.n++
+	l.logged++
 	if l.suppressed > 0 {
 		more = []any{"not_logged", l.suppressed}
 	}

@@ -51,10 +51,11 @@ type windowCounter struct {
 
 type windowCount struct {
 	start, last time.Time // times of the first and the latest event of the window
-	n           int
+	events      int
 }
 
-// add counts an event and returns the number of events in the key's current window.
+// add counts an event and returns the number of events in the key's current window. If a new key would
+// exceed maxCounters, add first discards all counts.
 func (w *windowCounter) add(key throttleKey) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -66,11 +67,11 @@ func (w *windowCounter) add(key throttleKey) int {
 	c.last = time.Now()
 	if c.last.Sub(c.start) >= throttleWindow {
 		c.start = c.last
-		c.n = 0
+		c.events = 0
 	}
-	c.n++
+	c.events++
 	w.counts[key] = c
-	return c.n
+	return c.events
 }
 
 // recent returns the number of events in the key's latest window. It returns 0 if the key had no
@@ -79,7 +80,7 @@ func (w *windowCounter) recent(key throttleKey) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if c := w.counts[key]; time.Since(c.last) < throttleWindow {
-		return c.n
+		return c.events
 	}
 	return 0
 }

@@ -154,9 +154,10 @@ func Parse(text []byte) (*Users, error) {
 // addParsed parses one item of a users file, checks it against the earlier users, and adds it.
 func (u *Users) addParsed(item strictyaml.Mapping[userYAML]) error {
 	user, err := parseUser(item.Fields)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	switch {
 	case user.Name == "":
 		return strictyaml.Errorf(item.Line, "the user has no name")
 	case u.byName[user.Name] != nil:
@@ -164,7 +165,8 @@ func (u *Users) addParsed(item strictyaml.Mapping[userYAML]) error {
 	case user.Anonymous && u.anonymous != nil:
 		return strictyaml.Errorf(item.Line, "users %s and %s are both anonymous; only one user can be anonymous",
 			u.anonymous.Name, user.Name)
-	case user.Anonymous:
+	}
+	if user.Anonymous {
 		u.anonymous = user
 	}
 	if err := user.checkAnonymous(); err != nil {
@@ -196,9 +198,10 @@ func CheckName(name string) error {
 	return nil
 }
 
+// parseUser parses all fields of a user. It returns the error of the first invalid field.
 func parseUser(fields userYAML) (*User, error) {
 	user := &User{}
-	return user, cmp.Or(
+	err := cmp.Or(
 		strictyaml.Set(&user.Name, fields.Name, func(name string) (string, error) { return name, CheckName(name) }),
 		strictyaml.Set(&user.passcode, fields.Passcode, parsePasscodeHash),
 		strictyaml.Set(&user.Role, fields.Role, ParseRole),
@@ -210,6 +213,7 @@ func parseUser(fields userYAML) (*User, error) {
 		strictyaml.Set(&user.AcceptAnyLogin, fields.AcceptAnyLogin, strictyaml.ParseBool),
 		parseList(&user.Addresses, fields.Addresses, ParseAddressRange),
 	)
+	return user, err
 }
 
 // parseList parses each item into dst. It leaves dst nil if the key is absent.
@@ -231,8 +235,9 @@ func (u *Users) Find(name string) *User { return u.byName[name] }
 // findLogin returns the user that may log in with the given name, or nil. The name of the anonymous
 // user is not a login.
 func (u *Users) findLogin(name string) *User {
-	if user := u.Find(name); user != u.anonymous {
-		return user
+	user := u.Find(name)
+	if user == u.anonymous {
+		return nil
 	}
-	return nil
+	return user
 }

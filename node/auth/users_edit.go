@@ -94,9 +94,12 @@ func Remove(text []byte, name string) ([]byte, error) {
 // detachComments removes and returns the free-standing comments in a YAML subtree. A comment is
 // free-standing if a blank line follows it. yaml/v3 attaches such comments to a nearby node.
 func detachComments(n *yaml.Node) string {
-	head := n.HeadComment + "\n"
-	lastBlankLine := max(strings.LastIndex(head, "\n\n"), 0)
-	comments := []string{head[:lastBlankLine]}
+	var comments []string
+	head := n.HeadComment + "\n" // terminates the last line, which may be blank
+	lastBlankLine := strings.LastIndex(head, "\n\n")
+	if lastBlankLine >= 0 {
+		comments = append(comments, head[:lastBlankLine])
+	}
 	for _, child := range n.Content {
 		comments = append(comments, detachComments(child))
 	}
@@ -135,14 +138,15 @@ func SetPasscode(text []byte, name, hash string) ([]byte, error) {
 
 // replaceValue sets key to value in the mapping item. The line comment of an old value moves to the new one.
 func replaceValue(item, key, value *yaml.Node) {
-	if k := keyIndex(item, key.Value); k >= 0 {
-		old := item.Content[k+1]
-		value.LineComment = old.LineComment
-		old.LineComment = ""
-		item.Content[k+1] = value
-	} else {
+	k := keyIndex(item, key.Value)
+	if k < 0 {
 		item.Content = append(item.Content, key, value)
+		return
 	}
+	old := item.Content[k+1] // keys and values alternate
+	value.LineComment = old.LineComment
+	old.LineComment = ""
+	item.Content[k+1] = value
 }
 
 // overrideKey returns a mapping that merges item and sets key to value. The comment above item moves to
@@ -159,7 +163,7 @@ func overrideKey(item, key, value *yaml.Node) *yaml.Node {
 	return wrapper
 }
 
-// keyIndex returns the index of a key in mapping.Content, or -1.
+// keyIndex returns the index of a key in mapping.Content, or -1. Keys and values alternate in that slice.
 func keyIndex(mapping *yaml.Node, key string) int {
 	for i := 0; i < len(mapping.Content); i += 2 {
 		if mapping.Content[i].Value == key {

@@ -266,10 +266,13 @@ func readPostedRequests(body io.Reader) (posted []postedRequest, isList bool, er
 func checkRequestCount(b []byte) error {
 	var requests []json.RawMessage
 	err := json.Unmarshal(b, &requests)
-	if err == nil && len(requests) > requestsMax {
+	if err != nil {
+		return err
+	}
+	if len(requests) > requestsMax {
 		return fmt.Errorf("the request is too large; the limit is %d requests in one list", requestsMax)
 	}
-	return err
+	return nil
 }
 
 // attributeOf parses the attribute field of a request. It returns a string, a []string or nil.
@@ -303,7 +306,9 @@ func (v *view) respondTo(req request, parseErr error, config map[string]json.Raw
 
 	// Recovery from a panic is safe, because the request changes no shared state.
 	value, err := panics.Parse(v.executeRequest, &req)
-	if names, ok := req.Attribute.([]string); ok && len(names) == 1 { // Jolokia echoes a single name without the list
+	// Both a result and an error echo the request. Jolokia echoes a single name without the list.
+	names, isList := req.Attribute.([]string)
+	if isList && len(names) == 1 {
 		req.Attribute = names[0]
 	}
 	if err != nil {

@@ -137,12 +137,15 @@ func (b *mbeanBuilder) addMBean(class string, attributes func() map[string]any, 
 
 // addDestination adds the MBean of a destination, whose kind is "Queue" or "Topic".
 func (b *mbeanBuilder) addDestination(kind string, d *destinationRow) {
-	bean := b.addMBean(kind+"View", func() map[string]any {
+	getAttributes := func() map[string]any {
 		attributes := destinationAttributes(d)
-		attributes["Subscriptions"] = references(slices.Collect(b.subscriptions[kind].PatternsMatching(d.Name)))
+		subscriptions := slices.Collect(b.subscriptions[kind].PatternsMatching(d.Name))
+		attributes["Subscriptions"] = references(subscriptions)
 		return attributes
-	}, "destinationType", kind, "destinationName", d.Name)
-	b.lists[kind+"s"] = append(b.lists[kind+"s"], bean)
+	}
+	bean := b.addMBean(kind+"View", getAttributes, "destinationType", kind, "destinationName", d.Name)
+	list := kind + "s" // "Queues" or "Topics"
+	b.lists[list] = append(b.lists[list], bean)
 }
 
 func (b *mbeanBuilder) addDurable(d *durableRow) {

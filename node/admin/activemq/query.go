@@ -330,8 +330,11 @@ func (v *view) listMBeans(q *request) (any, error) {
 		return nil, err
 	}
 	value, err := selectPath(byDomain, normalizeListPath(q.Path))
-	if err != nil || q.options.maxDepth <= 0 {
-		return value, err
+	if err != nil {
+		return nil, err
+	}
+	if q.options.maxDepth <= 0 { // no limit
+		return value, nil
 	}
 	return limitDepth(value, q.options.maxDepth), nil
 }

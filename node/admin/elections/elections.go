@@ -214,16 +214,18 @@ func checkRecoveryNeeded(nodes []adminapi.RecoveryNode, v election.View) error {
 
 // newestUsableLog returns the end of the most recent usable log of a node. Salvage is set in the result if
 // that log is corrupt or quarantined.
-func newestUsableLog(s *adminapi.Storage) (o election.Offer) {
+func newestUsableLog(s *adminapi.Storage) election.Offer {
+	var newest election.Offer
 	if s.Corruption == "" {
-		o.End = parseLogEnd(s.End)
+		newest.End = parseLogEnd(s.End)
 	}
-	for _, c := range s.Logs {
-		if o.End.Before(parseLogEnd(c.IntactUpTo)) {
-			o = election.Offer{End: parseLogEnd(c.IntactUpTo), Salvage: true}
+	for _, log := range s.Logs {
+		intactEnd := parseLogEnd(log.IntactUpTo)
+		if newest.End.Before(intactEnd) {
+			newest = election.Offer{End: intactEnd, Salvage: true}
 		}
 	}
-	return o
+	return newest
 }
 
 func parseLogEnd(e adminapi.LogEnd) record.LogEnd {

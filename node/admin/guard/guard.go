@@ -87,12 +87,12 @@ func (g *Guard) CheckChange(join, leave []string) error {
 	if !leads {
 		return nil // the operation itself fails
 	}
-	err := availability.CheckChange(join, leave)
-	if err == nil {
-		g.target = availability.MembersAfter(join, leave)
-		g.targetAt = time.Now()
+	if err := availability.CheckChange(join, leave); err != nil {
+		return err
 	}
-	return err
+	g.target = availability.MembersAfter(join, leave)
+	g.targetAt = time.Now()
+	return nil
 }
 
 // CheckTransfer checks that the cluster can serve clients after a leadership transfer.
@@ -100,10 +100,11 @@ func (g *Guard) CheckTransfer() error {
 	status := g.status()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if a, leads := g.availability(status); leads {
-		return a.CheckTransfer()
+	availability, leads := g.availability(status)
+	if !leads {
+		return nil // the transfer itself fails on a node that is not the leader
 	}
-	return nil // the operation itself fails
+	return availability.CheckTransfer()
 }
 
 // availability combines the node's status, its view of ZooKeeper and the reservations. It deletes expired

@@ -57,9 +57,10 @@ const (
 // the index is up to date, so that later reads see the change.
 func callBroker[T any](o Operator, awaitIndex bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
 	s, err := o.cfg.Service()
-	if err == nil {
-		answer, err = do(s.Broker.Admin())
+	if err != nil {
+		return answer, toAPIError(err)
 	}
+	answer, err = do(s.Broker.Admin())
 	if err == nil && awaitIndex {
 		err = s.AwaitApplied()
 	}
@@ -75,7 +76,7 @@ func (o Operator) changeBroker(do func(*broker.Admin) error) error {
 // toAPIError attaches an HTTP status and an API error code to known errors. It returns other errors
 // unchanged.
 func toAPIError(err error) error {
-	for _, known := range []struct {
+	knownErrors := []struct {
 		err    error
 		status int
 		code   string
@@ -97,7 +98,8 @@ func toAPIError(err error) error {
 		{broker.ErrNoQuorum, http.StatusServiceUnavailable, "no_quorum"},
 		{broker.ErrClosed, http.StatusServiceUnavailable, "in_doubt"},
 		{context.Canceled, http.StatusServiceUnavailable, "in_doubt"},
-	} {
+	}
+	for _, known := range knownErrors {
 		if errors.Is(err, known.err) {
 			return &admin.StatusError{Status: known.status, Code: known.code, Err: err}
 		}
@@ -208,9 +210,10 @@ func (o Operator) ConnectionChanges(after uint64) (adminapi.ConnectionChanges, e
 
 func (o Operator) Disconnect(id uint64, keepOut time.Duration) error {
 	s, err := o.cfg.Service()
-	if err == nil {
-		err = s.Clients.Disconnect(id, keepOut)
+	if err != nil {
+		return toAPIError(err)
 	}
+	err = s.Clients.Disconnect(id, keepOut)
 	return toAPIError(err)
 }
 

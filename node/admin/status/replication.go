@@ -136,9 +136,9 @@ func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 	return out
 }
 
-// describeLink adds the state of a follower's replication link to the status, and updates the commit
+// addLinkStatus adds the state of a follower's replication link to the status, and updates the commit
 // positions. It sets Status.State only if that is empty.
-func describeLink(s *adminapi.Status, f *repl.Follower) {
+func addLinkStatus(s *adminapi.Status, f *repl.Follower) {
 	link := f.Status()
 	s.Link = &adminapi.Link{
 		Leader:      link.Leader,

@@ -107,7 +107,7 @@ func (c *Collector) addReplication(s *adminapi.Status, r Role) {
 		s.Positions.Flush = uint64(log.Flush)
 		s.Positions.Append = uint64(log.Append)
 	case r.Follower != nil:
-		describeLink(s, r.Follower)
+		addLinkStatus(s, r.Follower)
 		s.Link.Stomp = r.LeaderAt[listener.STOMP]
 		s.Link.Admin = r.LeaderAt[listener.Admin]
 	}

@@ -140,13 +140,17 @@ func (s *groupSet) groupFor(l Letter, m *adminapi.Message) *Group {
 // scanPage reads one page. It fails if the cursor does not advance, because the scan would not end.
 func scanPage(ctx context.Context, from Browser, queue string, b adminapi.Browse) (adminapi.Page, error) {
 	page, err := from.Browse(ctx, queue, b)
-	if err == nil && page.Next != "" && page.Next == b.After {
-		err = fmt.Errorf("cannot read queue %q: the leader repeated the page after message %s", queue, b.After)
+	if err != nil {
+		return page, err
 	}
-	return page, err
+	if page.Next != "" && page.Next == b.After {
+		return page, fmt.Errorf("cannot read queue %q: the leader repeated the page after message %s", queue, b.After)
+	}
+	return page, nil
 }
 
-// maskDifferences replaces the values in the group's reason that differ in another reason.
+// maskDifferences compares the group's reason with another reason, and replaces each value that differs
+// with "#". parts is the result of splitReason, in which constant text and values alternate.
 func (g *Group) maskDifferences(parts []string) {
 	for i := 1; i < min(len(parts), len(g.parts)); i += 2 { // the values have odd indexes
 		if g.parts[i] != parts[i] {

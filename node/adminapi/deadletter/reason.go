@@ -139,8 +139,9 @@ func isValue(word string) bool {
 	if strings.HasSuffix(word, "Exception") || strings.HasSuffix(word, "Error") {
 		return false
 	}
-	isHex := len(word) >= 6 && strings.Trim(word, "abcdefABCDEF") == ""
-	return isHex || strings.ContainsAny(word, "0123456789@:-")
+	const minHexLength = 6 // excludes ordinary words such as "bad" and "added"
+	isHexWithoutDigits := len(word) >= minHexLength && strings.Trim(word, "abcdefABCDEF") == ""
+	return isHexWithoutDigits || strings.ContainsAny(word, "0123456789@:-")
 }
 
 // GroupID returns the ID of the letter's group: eight hexadecimal digits. Letters have the same ID
@@ -153,7 +154,8 @@ func (l Letter) GroupID() string { return groupID(groupKey(l.Origin, splitReason
 func groupKey(origin string, parts []string) string {
 	var pattern []byte
 	for i := 0; i < len(parts); i += 2 { // the constant text has even indexes
-		pattern = append(append(pattern, parts[i]...), 0)
+		pattern = append(pattern, parts[i]...)
+		pattern = append(pattern, 0)
 	}
 	return origin + "\x00" + string(pattern[:min(len(pattern), patternMax)])
 }

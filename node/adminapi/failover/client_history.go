@@ -221,9 +221,11 @@ func (h *ClientHistory) computeImpacts(tracked []Run) {
 	}
 	for i, matches := range matchClients(tracked, h.terms) {
 		r := tracked[i]
-		oldTerm, _ := h.findTerm(r.EpochBefore)
+		oldTerm, _ := h.findTerm(r.EpochBefore) // a run is tracked only while this term exists
 		impact := summarizeMatches(r, matches, h.LoadPrefix)
-		impact.ListAgeMS = textfmt.Millis(max(0, r.Fault.Sub(h.terms[oldTerm].until)))
+		lastObserved := h.terms[oldTerm].until
+		listAge := max(0, r.Fault.Sub(lastObserved))
+		impact.ListAgeMS = textfmt.Millis(listAge)
 		h.impacts[r.EpochBefore] = impact
 	}
 }

@@ -65,8 +65,10 @@ func (r Run) Served() bool { return r.Done() || !r.Promoted.IsZero() }
 // a receipt, it returns the time until the new leader accepted clients. It returns -1 while the
 // outage lasts.
 func (r Run) Outage() time.Duration {
+	// A receipt that only the leader has reported can be late, so it counts only if the promotion time is unknown.
+	endsAtReceipt := r.Heard || r.Promoted.IsZero()
 	switch {
-	case r.Done() && (r.Heard || r.Promoted.IsZero()):
+	case r.Done() && endsAtReceipt:
 		return max(0, r.FirstReceipt.Sub(r.Fault))
 	case r.Served():
 		return max(0, r.Promoted.Sub(r.Fault))
@@ -310,7 +312,8 @@ func (t *Tracker) lastRun() *Run {
 // beginRun appends a failover of the current leader. It drops the oldest one beyond runsMax.
 func (t *Tracker) beginRun(at time.Time, action, cause string) *Run {
 	if len(t.runs) >= runsMax {
-		t.runs = slices.Clone(t.runs[len(t.runs)-runsMax+1:])
+		const kept = runsMax - 1 // leaves room for the new run
+		t.runs = slices.Clone(t.runs[len(t.runs)-kept:])
 	}
 	t.begun++
 	t.runs = append(t.runs, Run{

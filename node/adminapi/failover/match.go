@@ -333,10 +333,12 @@ func describeClient(c *client) ClientImpact {
 // a resend only by its deduplication ID.
 func (m match) countResent() Count {
 	before, after := m.before.Activity, m.after.Activity
+	sent := m.before.Sent + m.after.Sent
+	sentWithoutID := before.WithoutDedupID + after.WithoutDedupID
 	switch {
-	case m.before.Sent+m.after.Sent == 0:
+	case sent == 0:
 		return Count{Accuracy: NotApplicable}
-	case after.Duplicates == 0 && before.WithoutDedupID+after.WithoutDedupID > 0:
+	case after.Duplicates == 0 && sentWithoutID > 0:
 		return Count{Accuracy: Unknown}
 	}
 	return Count{AtLeast, &after.Duplicates}

@@ -135,22 +135,23 @@ func (g *clientGroup) addEvent(now time.Time, c Client, reason string) {
 // describe returns the group's symptom, which names the clients with the most events. It first removes
 // the clients without recent events from the group.
 func (g *clientGroup) describe(kind Kind, rate float64) adminapi.Symptom {
-	g.clients = slices.DeleteFunc(g.clients, func(x clientCount) bool {
-		return g.last.Sub(x.last) > max(minQuietPeriod, 2*g.longestGap)
-	})
+	maxIdle := max(minQuietPeriod, 2*g.longestGap)
+	isIdle := func(c clientCount) bool { return g.last.Sub(c.last) > maxIdle }
+	g.clients = slices.DeleteFunc(g.clients, isIdle) // the client of the last event always remains
 	names := g.clientNames()
-	x := adminapi.Symptom{
+	mostActive := g.clients[0]
+	symptom := adminapi.Symptom{
 		Kind:     string(kind),
-		Name:     g.clients[0].label(),
+		Name:     mostActive.label(),
 		Since:    g.first,
 		Messages: g.count,
 		Rate:     rate,
-		Details:  g.clients[0].reason,
+		Details:  mostActive.reason,
 	}
 	if len(names) > 0 {
-		x.Client = joinList(names)
+		symptom.Client = joinList(names)
 	}
-	return x
+	return symptom
 }
 
 // clientNames returns the non-blank names of up to maxNamedClients clients, followed by "other clients"

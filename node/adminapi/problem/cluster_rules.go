@@ -258,7 +258,7 @@ func (f *finder) addOutage(p Problem, age time.Duration, state, cause string) {
 		p.Command = command("cluster recover --dry-run")
 	}
 	f.add(p, age, state, ": "+cause)
-	f.explain(f.Outage.String())
+	f.addReason(f.Outage.String())
 }
 
 // hasLostZooKeeper reports whether a node should have a ZooKeeper connection, but has none.

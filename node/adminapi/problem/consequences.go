@@ -23,7 +23,7 @@ var (
 //
 // An outage stays in the list. It gets the advice of a known fault.
 func (f *finder) removeConsequences() {
-	all := f.sorted()
+	all := f.sortProblems()
 	// The causes point into all, so every merge must precede the copy to the new list.
 	causes := make([][]*Problem, len(all))
 	for i, p := range all {

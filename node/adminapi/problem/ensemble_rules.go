@@ -100,11 +100,14 @@ func (f *finder) checkZooKeeperServers() {
 // those that serve other nodes. It omits a server that began to serve less than probeSkew ago.
 func (f *finder) splitMissingServers(s *adminapi.Status) (failed, unreachable []adminapi.ZooKeeperServer) {
 	for _, server := range s.ZooKeeper.Ensemble {
-		served := f.servingFor(server.Address)
+		if !server.Missing {
+			continue
+		}
+		servedFor := f.servingFor(server.Address)
 		switch {
-		case server.Missing && served == unknownAge:
+		case servedFor == unknownAge: // the server serves no node
 			failed = append(failed, server)
-		case server.Missing && served >= probeSkew: // this node has had time to notice that the server is up
+		case servedFor >= probeSkew: // this node has had time to notice that the server is up
 			unreachable = append(unreachable, server)
 		}
 	}

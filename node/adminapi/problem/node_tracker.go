@@ -55,11 +55,13 @@ type NodeTracker struct {
 func (t *NodeTracker) Observe(s adminapi.Status, syncs Syncs) []adminapi.Symptom {
 	s.History = adminapi.History{}
 	var onsets []adminapi.Symptom
-	for _, p := range checkLocal(&s).sorted() {
+	for _, p := range checkLocal(&s).sortProblems() {
 		onsets = append(onsets, t.onsetOf(p, &s))
 	}
 	t.onsets = onsets
-	if t.observeSyncs(s.Now, syncs) {
+	diskIsSlow := t.observeSyncs(s.Now, syncs)
+	if diskIsSlow {
+		// Clip makes append copy the slice, which t.onsets shares.
 		return append(slices.Clip(onsets), adminapi.Symptom{
 			Kind:    string(DiskSlow),
 			Name:    s.Node,
@@ -161,6 +163,7 @@ func (l *ElectionLog) dropRequested() {
 	if last < 0 || l.Recent[last].Epoch != l.Epoch {
 		return
 	}
+	// The change led from the epoch l.previous to l.Epoch, and may have skipped epochs.
 	endedRequested := l.previous <= l.Requested && l.Requested < l.Epoch
 	if endedRequested {
 		l.Recent = l.Recent[:last]

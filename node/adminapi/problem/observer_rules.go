@@ -107,7 +107,7 @@ func (f *finder) checkUnobservedLeader() {
 	witness := f.witness
 	wasQueried := slices.ContainsFunc(f.Nodes, func(n adminapi.NodeReport) bool { return n.Node == witness.Leader })
 	if !wasQueried {
-		f.explain("the status of the leader " + witness.Leader + " is missing")
+		f.addReason("the status of the leader " + witness.Leader + " is missing")
 	}
 	if !wasQueried || witness.State != adminapi.StateInSync {
 		f.unavailable = Undetermined

@@ -9,7 +9,7 @@ func (f *finder) checkClientPartition() {
 		return
 	}
 	f.unavailable = Stalled
-	f.add(Problem{
+	p := Problem{
 		Kind:     SendsStalled,
 		Severity: Critical,
 		Object:   OnCluster,
@@ -17,7 +17,8 @@ func (f *finder) checkClientPartition() {
 		Action:   "Reconnect the clients to " + leader + ", or transfer leadership.",
 		Command:  command("cluster transfer-leader"),
 		reason:   "the clients cannot reach leader " + leader,
-	}, unknownAge, "no send confirmed", ": the clients cannot reach leader "+leader)
+	}
+	f.add(p, unknownAge, "no send confirmed", ": the clients cannot reach leader "+leader)
 }
 
 // explainPartitions finds the nodes that have lost both ZooKeeper and their replication links. A

@@ -330,19 +330,19 @@ func (f *finder) result() Health {
 		}
 	}
 	h.ZooKeeper = f.countZooKeeperServers()
-	h.Problems = slices.DeleteFunc(f.sorted(), func(p Problem) bool { return p.recent })
+	h.Problems = slices.DeleteFunc(f.sortProblems(), func(p Problem) bool { return p.recent })
 	return h
 }
 
-// explain adds a clause to Health.Reason, unless the clause is empty.
-func (f *finder) explain(reason string) {
+// addReason adds a clause to Health.Reason, unless the clause is empty.
+func (f *finder) addReason(reason string) {
 	if reason != "" {
 		f.reasons = append(f.reasons, reason)
 	}
 }
 
-// sorted sorts f.list in place by severity and then in the order of Kinds, and returns it.
-func (f *finder) sorted() []Problem {
+// sortProblems sorts f.list in place by severity and then in the order of Kinds, and returns it.
+func (f *finder) sortProblems() []Problem {
 	slices.SortStableFunc(f.list, func(a, b Problem) int {
 		bySeverity := cmp.Compare(a.Severity, b.Severity) // "critical" sorts before "warning"
 		byKind := slices.Index(Kinds, a.Kind) - slices.Index(Kinds, b.Kind)
@@ -370,7 +370,7 @@ func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	p.Action = escape.Text(p.Action)
 	f.list = append(f.list, p)
 	if p.Degrades {
-		f.explain(p.reason)
+		f.addReason(p.reason)
 	}
 }
 

@@ -69,7 +69,7 @@ func (f *finder) reportsByNode() map[string]*adminapi.NodeReport {
 func (f *finder) explainRedundancy(unsynced []string, expectedDown int) {
 	reason := strings.Join(unsynced, "; ")
 	if f.leader == nil {
-		f.explain(reason)
+		f.addReason(reason)
 		return
 	}
 	q := f.leader.Quorum
@@ -88,7 +88,7 @@ func (f *finder) explainRedundancy(unsynced []string, expectedDown int) {
 			f.add(p, f.age(RedundancyLost, wholeCluster), state, f.describeMargin())
 		}
 	}
-	f.explain(reason)
+	f.addReason(reason)
 }
 
 // anyLostData reports whether a node has the problem DataLost, which explains a missing replica.

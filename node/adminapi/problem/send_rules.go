@@ -16,10 +16,10 @@ const maxSendWait = 5 * time.Second
 func (f *finder) addStall(leader *adminapi.Status) {
 	f.unavailable = Stalled
 	if hasKnownDelay(leader) {
-		return
+		return // another rule reports the cause
 	}
 	wait := time.Duration(leader.Sends.StalledMS) * time.Millisecond
-	f.add(Problem{
+	p := Problem{
 		Kind:     SendsStalled,
 		Severity: Critical,
 		Object:   OnNode,
@@ -29,7 +29,8 @@ func (f *finder) addStall(leader *adminapi.Status) {
 			leader.Node + ", and restart it.",
 		Command: logsCommand(leader.Node),
 		reason:  "leader " + leader.Node + " has confirmed no send for " + textfmt.CoarseDuration(wait),
-	}, wait, "no send confirmed", "; producers wait for their receipts")
+	}
+	f.add(p, wait, "no send confirmed", "; producers wait for their receipts")
 }
 
 // checkSendWait reports a leader that confirms sends, but leaves one waiting for a long time. It also

@@ -78,12 +78,13 @@ func (f *finder) checkWorkload(leader *adminapi.Status) {
 	for _, symptom := range leader.History.Symptoms {
 		kind := Kind(symptom.Kind)
 		age := max(leader.Now.Sub(symptom.Since), 0)
+		isWorkloadKind := workloadKinds[kind].object != ""
 		switch {
 		case kind == ClientsRefused:
 			f.addRefusals(symptom, age)
 		case kind == ConnectionChurn:
 			f.addChurn(symptom, age)
-		case workloadKinds[kind].object != "":
+		case isWorkloadKind:
 			f.addSymptom(symptom, age)
 		}
 	}

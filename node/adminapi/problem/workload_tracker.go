@@ -69,7 +69,8 @@ func (f *Findings) SymptomOf(object Object, names ...string) string {
 	return ""
 }
 
-// mark records that an object has a symptom, unless it already has a more important one.
+// mark records that an object has a symptom, unless it already has a more important one. A kind is more
+// important if it comes earlier in Kinds.
 func (f *Findings) mark(object Object, name string, kind Kind) {
 	if name == "" {
 		return
@@ -188,7 +189,9 @@ func (t *WorkloadTracker) appendAllQueueSymptoms(symptoms []adminapi.Symptom, w 
 // pair of a topic and a subscriber separately.
 func (t *WorkloadTracker) appendBlockedTopics(symptoms []adminapi.Symptom, w Workload) []adminapi.Symptom {
 	for _, symptom := range w.Blocking {
-		symptom.Since = t.trackCondition(TopicBlocked, symptom.Name+"\x00"+symptom.Remote, noCounter).since
+		topicAndSubscriber := symptom.Name + "\x00" + symptom.Remote
+		blocked := t.trackCondition(TopicBlocked, topicAndSubscriber, noCounter)
+		symptom.Since = blocked.since
 		if t.now.Sub(symptom.Since) >= gracePeriod {
 			symptoms = append(symptoms, symptom)
 		}

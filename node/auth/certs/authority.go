@@ -13,7 +13,6 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"baton/node/pkg/escape"
@@ -149,9 +148,15 @@ func (a *Authority) selectChain(list []*x509.Certificate, now time.Time) {
 // rootsFirst returns a copy of list in which the roots precede the intermediates, because keytool imports
 // only the first certificate of a file.
 func rootsFirst(list []*x509.Certificate) []*x509.Certificate {
-	return slices.SortedStableFunc(slices.Values(list), func(a, b *x509.Certificate) int {
-		return strings.Compare(caPosition(b), caPosition(a)) // "root" > "intermediate"
-	})
+	var roots, intermediates []*x509.Certificate
+	for _, c := range list {
+		if isRoot(c) {
+			roots = append(roots, c)
+		} else {
+			intermediates = append(intermediates, c)
+		}
+	}
+	return append(roots, intermediates...)
 }
 
 // Chain returns the CA's certificate, followed by its known issuers.

@@ -71,9 +71,9 @@ func subjectOf(c *x509.Certificate) string { return strings.ToValidUTF8(c.Subjec
 // firstToExpire returns the certificate of a chain that expires first. It prefers the issuer if two
 // certificates expire together, because renewing the other one would not help.
 func firstToExpire(chain []*x509.Certificate) *x509.Certificate {
-	chain = slices.Clone(chain)
-	slices.Reverse(chain)
-	return slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	issuersFirst := slices.Clone(chain)
+	slices.Reverse(issuersFirst) // MinFunc returns the first of equal elements
+	return slices.MinFunc(issuersFirst, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
 // findChain returns the certification path in use, from own[0] to its root or to the last issuer
@@ -254,17 +254,18 @@ func (s trustStore) explainInvalidChain(chain []*x509.Certificate, now time.Time
 
 // findIssuer returns the candidate that c names as its issuer, or nil. It prefers a candidate that
 // is valid at now.
-func findIssuer(c *x509.Certificate, candidates []*x509.Certificate, now time.Time) (issuer *x509.Certificate) {
+func findIssuer(c *x509.Certificate, candidates []*x509.Certificate, now time.Time) *x509.Certificate {
+	var lastInvalid *x509.Certificate
 	for _, candidate := range candidates {
 		if !namesIssuer(c, candidate) {
 			continue
 		}
-		issuer = candidate
-		if checkValidity(issuer, caPosition(issuer), now) == nil {
-			break
+		if checkValidity(candidate, caPosition(candidate), now) == nil {
+			return candidate
 		}
+		lastInvalid = candidate
 	}
-	return issuer
+	return lastInvalid
 }
 
 // namesIssuer reports whether the issuer name of c matches the candidate. The key IDs must match

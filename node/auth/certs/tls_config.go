@@ -104,18 +104,24 @@ func (k *Keys) baseConfig() *tls.Config {
 	}
 }
 
-// ServerConfig returns the TLS configuration for a listening port of a node.
+// ServerConfig returns the TLS configuration for a listening port of a node. Each handshake uses the
+// certificates that were loaded last.
 func (k *Keys) ServerConfig(requirement ClientAuth) *tls.Config {
 	c := k.baseConfig()
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		b := k.current.Load()
-		c := k.baseConfig()
-		c.Certificates = []tls.Certificate{*b.certificate}
-		c.ClientAuth = tls.RequestClientCert // VerifyConnection checks the certificate
-		c.ClientCAs = b.roots
-		c.VerifyConnection = func(s tls.ConnectionState) error { return k.verifyClient(b, s, requirement) }
-		return c, nil
+		return k.handshakeConfig(requirement), nil
 	}
+	return c
+}
+
+// handshakeConfig returns the server configuration for one handshake, with the current certificates.
+func (k *Keys) handshakeConfig(requirement ClientAuth) *tls.Config {
+	b := k.current.Load()
+	c := k.baseConfig()
+	c.Certificates = []tls.Certificate{*b.certificate}
+	c.ClientAuth = tls.RequestClientCert // VerifyConnection checks the certificate
+	c.ClientCAs = b.roots
+	c.VerifyConnection = func(s tls.ConnectionState) error { return k.verifyClient(b, s, requirement) }
 	return c
 }
 

@@ -274,6 +274,8 @@ type peekedConn struct {
 	tail  []byte         // last bytes that the handshake has read; at most alertRecordSize
 }
 
+// Write first releases the handshake slot, because the server's reply ends the CPU-intensive phase of
+// the handshake.
 func (c *peekedConn) Write(p []byte) (int, error) {
 	if c.slot != nil {
 		c.slot.release()

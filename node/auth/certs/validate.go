@@ -203,16 +203,17 @@ func checkNodeName(path string, leaf *x509.Certificate, node string) error {
 // checks only the validity period. node is empty for a client.
 func (b *bundle) checkCertificate(chain []*x509.Certificate, node string, now time.Time) error {
 	leaf := chain[0]
-	err := checkValidity(leaf, Leaf, now)
 	hasCAFile := b.roots != nil
+	var err error
 	if hasCAFile {
 		err = b.verifyChain(chain, now, x509.ExtKeyUsageAny)
+	} else {
+		err = checkValidity(leaf, Leaf, now)
 	}
-	if err == nil {
-		return b.checkKeyUsage(chain, node, now)
+	if err != nil {
+		return addChainAdvice(err, b.contents.cert.path, leaf, now)
 	}
-
-	return addChainAdvice(err, b.contents.cert.path, leaf, now)
+	return b.checkKeyUsage(chain, node, now)
 }
 
 // addChainAdvice adds the path of the certificate and a remedy to an error from the verification of leaf.

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net"
-	"slices"
 )
 
 // DialZooKeeper returns a TLS dial function that uses the certificates in dir. servers are the
@@ -41,11 +40,14 @@ type ServerHello struct {
 
 // Accepts reports whether the server names a CA of s as an issuer of client certificates.
 func (h ServerHello) Accepts(s CASet) bool {
-	return slices.ContainsFunc(s, func(c *x509.Certificate) bool {
-		return slices.ContainsFunc(h.acceptableCAs, func(subject []byte) bool {
-			return bytes.Equal(subject, c.RawSubject)
-		})
-	})
+	for _, ca := range s {
+		for _, subject := range h.acceptableCAs {
+			if bytes.Equal(subject, ca.RawSubject) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // ProbeServer starts a TLS handshake with host:port, and sends neither a certificate nor data.

@@ -219,7 +219,8 @@ func VerifyPeer(nc net.Conn, node string) error {
 	if !ok || conn.State() == nil {
 		return nil // the port accepted a plaintext connection
 	}
-	if name, _ := conn.Peer(); name.ID != node {
+	name, _ := conn.Peer()
+	if name.ID != node {
 		return fmt.Errorf("node %s presented the certificate of node %s; give each node its own certificate", node, name.ID)
 	}
 	return conn.CheckCertificate()
@@ -266,7 +267,8 @@ func (c *Certificates) PeerHTTP() *http.Client {
 	const anyNode = ""
 	client := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig(anyNode)})
 	if c.cfg.allowsPlaintext(listener.Admin) {
-		client.Transport = plaintextFallback{client.Transport, adminapi.NewHTTPClient(adminapi.HTTPConfig{}).Transport}
+		plainClient := adminapi.NewHTTPClient(adminapi.HTTPConfig{})
+		client.Transport = plaintextFallback{secure: client.Transport, plain: plainClient.Transport}
 	}
 	return client
 }
@@ -274,9 +276,11 @@ func (c *Certificates) PeerHTTP() *http.Client {
 // plaintextFallback repeats a request in plaintext if the server does not support TLS.
 type plaintextFallback struct{ secure, plain http.RoundTripper }
 
+// RoundTrip sends the request over TLS. It repeats the request in plaintext if the server does not use TLS.
 func (t plaintextFallback) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.secure.RoundTrip(r)
-	if _, noTLS := errors.AsType[tls.RecordHeaderError](err); !noTLS {
+	_, serverUsesPlaintext := errors.AsType[tls.RecordHeaderError](err)
+	if !serverUsesPlaintext {
 		return resp, err
 	}
 	if r.GetBody != nil { // the first attempt closed the body
