@@ -26,7 +26,7 @@ type bulkOperation struct {
 	batch   *proposal.Proposal
 	acks    map[uint8][]record.Sequence
 	count   int
-	group   message.CopyGroup // moved copies of one message that are not in p yet
+	group   message.CopyGroup // moved copies of one message that are not in batch yet
 	sources []removal         // the messages that those copies replace
 	adminapi.Progress
 }
