@@ -55,16 +55,20 @@ func (b *Broker) addToQueues(p *proposal.Proposal, d demand, write func() error)
 // nothing and returns ErrFull. The publications hold their own reservations.
 func (b *Broker) reserveCapacity(p *proposal.Proposal, d demand) error {
 	before := p.Resources()
-	err := b.reserveStored(p, d)
-	if err == nil && mayBlock(d.published) {
-		err = b.reserveBacklogs(d.published, d.waiter)
-	} else {
+	if err := b.reserveStored(p, d); err != nil {
 		d.waiter.StopWaiting() // a sender blocked by a full queue must not delay other topic senders
-	}
-	if err != nil {
 		p.ReleaseSince(before)
+		return err
 	}
-	return err
+	if !mayBlock(d.published) {
+		d.waiter.StopWaiting()
+		return nil
+	}
+	if err := b.reserveBacklogs(d.published, d.waiter); err != nil {
+		p.ReleaseSince(before)
+		return err
+	}
+	return nil
 }
 
 // reserveStored reserves capacity in the store and in the bounded queues. On failure, it tells the waiter
@@ -73,7 +77,7 @@ func (b *Broker) reserveStored(p *proposal.Proposal, d demand) error {
 	err := b.storeLimit.Reserve(p, d.store)
 	if err != nil {
 		store := d.store
-		d.waiter.awaitRoom(func() bool { return b.storeLimit.Fits(store) })
+		d.waiter.setRetryCondition(func() bool { return b.storeLimit.Fits(store) })
 		return err
 	}
 	for i := range d.queues {
@@ -84,7 +88,7 @@ func (b *Broker) reserveStored(p *proposal.Proposal, d demand) error {
 		}
 		err = inQueue.tryReserve(p, d.session)
 		if err != nil {
-			d.waiter.awaitRoom(inQueue.fits)
+			d.waiter.setRetryCondition(inQueue.fits)
 			return err
 		}
 	}

@@ -112,7 +112,7 @@ func (f *advisoryFeed) addPage() {
 	})
 }
 
-func (f *advisoryFeed) forwardEvents() { f.countDrops() }
+func (f *advisoryFeed) forwardEvents() { f.reportDrops() }
 
 // onDelivery implements role. Every message of a feed is an advisory, and none is counted.
 func (f *advisoryFeed) onDelivery(*queue.Delivery) (isAdvisory bool) { return true }

@@ -36,7 +36,7 @@ func (d *backlog) refill() {}
 
 // forwardEvents counts the dropped messages, and wakes a sender if there is space.
 func (d *backlog) forwardEvents() {
-	for _, drop := range d.countDrops() {
+	for _, drop := range d.reportDrops() {
 		topic := d.subscriber.topic
 		client := d.subscriber.client
 		if name, ok := message.TopicOf(drop.Content); ok {
@@ -218,15 +218,11 @@ func (c *backlogClaim) tryReserve(w *waiter) bool {
 	if d.state == closed {
 		return true
 	}
-	if d.isFirstWaiter(w) && d.queue.Reserve(c.Demand) {
-		return true
+	reserved := d.isFirstWaiter(w) && d.queue.Reserve(c.Demand)
+	if !reserved && w != nil {
+		c.addWaiterLocked(w)
 	}
-	if w == nil {
-		return false
-	}
-
-	c.addWaiterLocked(w)
-	return false
+	return reserved
 }
 
 // addWaiterLocked adds w to the backlog's wait list, or updates its demand there. It logs at most one warning
@@ -270,8 +266,9 @@ func (b *Broker) newWaiter(wake chan struct{}) *waiter {
 	return &waiter{ticket: b.slow.tickets.Add(1), wake: wake}
 }
 
-// awaitRoom records the test for the queue or the store that has refused the sender.
-func (w *waiter) awaitRoom(hasRoom func() bool) {
+// setRetryCondition records how ShouldRetry tests the queue or the store that has refused the sender. It does
+// nothing if w is nil.
+func (w *waiter) setRetryCondition(hasRoom func() bool) {
 	if w != nil {
 		w.hasRoom = hasRoom
 	}
@@ -322,7 +319,8 @@ func (d *backlog) findWaiter(w *waiter) (int, bool) {
 	})
 }
 
-// isFirstWaiter reports whether no waiter is ahead of w. The caller holds d.mu.
+// isFirstWaiter reports whether no waiter is ahead of w, which need not be in the wait list. Waiters are ordered
+// by ticket, and a nil waiter comes last. The caller holds d.mu.
 func (d *backlog) isFirstWaiter(w *waiter) bool {
 	if len(d.waiters) == 0 {
 		return true

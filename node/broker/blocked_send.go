@@ -258,7 +258,8 @@ func (b *Broker) chargeUnlimited(send *blockedSend) (fits bool) {
 	contentBytes := max(send.bytesHeld, send.memory)
 	overheadBytes := max(send.overhead, transactionBytes)
 	send.bytesHeld = contentBytes + overheadBytes
-	fits = b.waiting.Add(int64(send.bytesHeld)) <= b.cfg.WaitingBytes
+	total := b.waiting.Add(int64(send.bytesHeld))
+	fits = total <= b.cfg.WaitingBytes
 	usesTransactionMemory := send.overhead > 0
 	if fits && usesTransactionMemory {
 		send.movedBytes = send.memory + send.overhead

@@ -75,7 +75,7 @@ func (n *composite) addPart(d *dispatcher, source compositeSource) bool {
 	part.wildcard = source.isQueuePattern()
 	part.origin = originOf(source.Destination, d)
 
-	attached := true
+	attached := true // stays true if Add skips the callback, because the part exists or the composite is closed
 	n.Add(d.queue, part, func() { attached = part.tryAttach() })
 	if !attached {
 		n.Remove(d.queue)

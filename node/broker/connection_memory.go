@@ -47,10 +47,10 @@ type unackedMemory struct {
 	throttled bool // the consumer waits for an acknowledgement or for memory
 }
 
-// mayDeliver reports whether the memory allows another delivery. A consumer without unacknowledged messages
+// admitOrThrottle reports whether the memory allows another delivery. A consumer without unacknowledged messages
 // always gets one. A consumer that is refused is marked as throttled, and retries later. The caller holds
 // p.dispatcher.mu.
-func (p *queueConsumer) mayDeliver() bool {
+func (p *queueConsumer) admitOrThrottle() bool {
 	if p.unacked.count == 0 || p.sub.session.Memory.MayPrefetch() {
 		return true
 	}

@@ -47,13 +47,15 @@ func (b *Broker) SubscribeDeclared(ctx context.Context) {
 func (b *Broker) joinDeclared(ctx context.Context) (errs error) {
 	s := b.NewSession(internalClient{})
 	defer s.Abort()
-	defer context.AfterFunc(ctx, s.Abort)()
+	stopWatching := context.AfterFunc(ctx, s.Abort)
+	defer stopWatching()
 	for _, d := range b.cfg.Declared {
 		err := s.Durables.JoinGroup(d)
-		if err != nil {
-			errs = errors.Join(errs, fmt.Errorf("%s: %w", d, err))
+		if err == nil {
+			continue
 		}
-		if err != nil && !errors.Is(err, ErrDestination) {
+		errs = errors.Join(errs, fmt.Errorf("%s: %w", d, err))
+		if !errors.Is(err, ErrDestination) {
 			break // the other proposals would fail too
 		}
 	}

@@ -273,9 +273,9 @@ func (b *Broker) newMemoryQueue(name string, p policy.Policy, releaseDelivered b
 	return newDispatcher(b, name, p, memory, r)
 }
 
-// countDrops counts, logs and returns the messages that an in-memory queue has dropped. The caller
-// holds d.mu.
-func (d *dispatcher) countDrops() []queue.Drop {
+// reportDrops counts, logs and returns the messages that an in-memory queue has dropped since the last call.
+// The caller holds d.mu.
+func (d *dispatcher) reportDrops() []queue.Drop {
 	drops := d.queue.TakeDrops()
 	for _, drop := range drops {
 		d.countDrop(drop)

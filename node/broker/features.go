@@ -186,11 +186,12 @@ func (a queueAdapter) HasUnsettled(name string) (unsettled bool) {
 func (a queueAdapter) Activity(name string) (exists, inUse bool) {
 	d := a.broker.queues.find(name)
 	inUse = a.HasWildcardConsumer(name)
-	if d != nil {
-		levels, _ := a.broker.store.Levels(name) // the only error is ErrNoQueue
-		d.View(func(*queue.Queue) { inUse = inUse || d.isActive(levels) })
+	if d == nil {
+		return false, inUse
 	}
-	return d != nil, inUse
+	levels, _ := a.broker.store.Levels(name) // the only error is ErrNoQueue
+	d.View(func(*queue.Queue) { inUse = inUse || d.isActive(levels) })
+	return true, inUse
 }
 
 // ConfirmIdle implements idle.Queue. It restarts the idle timer if keep is set or the queue is active. For
@@ -347,7 +348,8 @@ func (a routerAdapter) NewWaiter(wake chan struct{}) scheduler.Waiter {
 
 // Reserve reserves space for a message in a bounded queue, even if the queue is full.
 func (a routerAdapter) Reserve(p *proposal.Proposal, name string, m *record.Message) {
-	for _, x := range a.broker.appendReservation(nil, name, m.ID, message.RecordSize(m)) {
+	reservations := a.broker.appendReservation(nil, name, m.ID, message.RecordSize(m)) // empty for an unbounded queue
+	for _, x := range reservations {
 		x.reserveUnchecked(p)
 	}
 }
@@ -388,7 +390,8 @@ func (a routerAdapter) FindSource(name string) *deadletter.Source {
 	return nil
 }
 
-// MarkIfRouted marks m as unrouted if its original destination has a route.
+// MarkIfRouted records that m may not have passed the routes of its original destination. It does nothing if
+// that destination has no route.
 func (a routerAdapter) MarkIfRouted(m *record.Message) {
 	if origin, routed := a.broker.routedOrigin(m); routed {
 		message.MarkUnrouted(m, origin)

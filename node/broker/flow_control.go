@@ -92,8 +92,11 @@ func (x reservation) fits() bool {
 	d.flow.Lock()
 	defer d.flow.Unlock()
 	_, err := capacity.Check(d.name, &d.policy.Limits, d.usage(), x.usage())
-	d.flow.blocksSchedule = d.flow.blocksSchedule || err != nil
-	return err == nil
+	if err != nil {
+		d.flow.blocksSchedule = true
+		return false
+	}
+	return true
 }
 
 func (x reservation) usage() capacity.Usage {
@@ -114,9 +117,9 @@ func (x *reservation) reserveUnchecked(p *proposal.Proposal) {
 	d.addReservation(p, x)
 }
 
-// lockFlow locks the queue's flow control state and returns the queue's dispatcher. It creates the queue
-// if necessary, and prevents the queue from being dropped. For that purpose it adds x.messages to
-// flow.pending. A caller that reserves nothing must subtract them again.
+// lockFlow returns the reservation's queue with its flow control state locked. If x.queue was dropped, lockFlow
+// replaces it with the current queue of that name, which it creates if necessary. It adds x.messages to
+// flow.pending, which prevents the queue from being dropped. A caller that reserves nothing must subtract them.
 func (x *reservation) lockFlow() *storedQueue {
 	for {
 		d := x.queue

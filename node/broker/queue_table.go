@@ -200,7 +200,7 @@ func (t *queueTable) attachProducer(name string) *storedQueue {
 	for {
 		d := t.open(name)
 		d.mu.Lock()
-		d.producers++
+		d.producers++ // harmless for a dropped queue, which never returns to the table
 		dropped := d.state == closed
 		d.mu.Unlock()
 		if !dropped {

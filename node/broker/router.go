@@ -278,7 +278,8 @@ func (b *Broker) Prefetch(from []destination.Destination) (stomp, jms int) {
 // levelFor returns the name under which the log stores a queue's messages of one priority. It
 // returns the plain queue name if the queue's policy ignores priorities.
 func (b *Broker) levelFor(name string, priority uint8) string {
-	if b.cfg.Policies != nil && priority != destination.PriorityNormal && b.ignoresPriority(name) {
+	dependsOnPolicy := b.cfg.Policies != nil && priority != destination.PriorityNormal
+	if dependsOnPolicy && b.ignoresPriority(name) {
 		return name
 	}
 	return destination.Level(name, priority)

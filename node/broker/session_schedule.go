@@ -87,7 +87,7 @@ func (x scheduledBatch) Send(to []destination.Destination, m *record.Message, re
 		// Nothing signals when routing would succeed, so the waiter retries after a delay.
 		retryAt := x.broker.cfg.Now().Add(term.RetryInterval)
 		need.waiter.StopWaiting()
-		need.waiter.awaitRoom(func() bool { return !x.broker.cfg.Now().Before(retryAt) })
+		need.waiter.setRetryCondition(func() bool { return !x.broker.cfg.Now().Before(retryAt) })
 		return err
 	}
 	// The message replaces its scheduled copy, so only a recurrence or further copies enlarge the store.

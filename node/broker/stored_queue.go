@@ -58,7 +58,8 @@ func (d *storedQueue) forwardEvents() {
 	if d.queue.NeedsMaintenance() {
 		d.broker.deadLetters.Notify(d.dead)
 	}
-	if deadline := d.queue.TakeDeadline(); deadline != 0 {
+	deadline := d.queue.TakeDeadline()
+	if deadline != 0 {
 		d.broker.scheduler.NoteRequeued(deadline)
 	}
 }

@@ -163,12 +163,12 @@ type queueConsumer struct {
 	pullRequested bool
 }
 
-// newQueueConsumer returns a consumer that is not attached to its queue yet. of is the composite that the
+// newQueueConsumer returns a consumer that is not attached to its queue yet. parent is the composite that the
 // consumer is a part of, or nil.
-func newQueueConsumer(sub *Subscription, of *composite, binding queueBinding) *queueConsumer {
+func newQueueConsumer(sub *Subscription, parent *composite, binding queueBinding) *queueConsumer {
 	o := sub.options
-	p := &queueConsumer{sub: sub, composite: of, binding: binding}
-	isPart := of != nil
+	p := &queueConsumer{sub: sub, composite: parent, binding: binding}
+	isPart := parent != nil
 	p.consumer = queue.Consumer{
 		Data: p,
 		Options: queue.Options{
@@ -303,7 +303,8 @@ func (p *queueConsumer) DeliveryState(tag uint64) (unacked, awaitingAck bool) {
 // Reserve implements queue.Credit. It reports whether the connection has the memory and the output buffer for
 // a delivery of size bytes. A part asks its composite, and uses up its pull request. The caller holds p.dispatcher.mu.
 func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
-	if !p.mayDeliver() {
+	admitted := p.admitOrThrottle()
+	if !admitted {
 		return false
 	}
 	if p.composite != nil {

@@ -57,7 +57,7 @@ func (r *router) routeToTopic(d destination.Destination, m *record.Message, orig
 	r.addDurableTargets(d, m, original)
 	hasDurableCopies := len(r.targets) > targetsBefore
 
-	// A topic with subscribers has a higher limit on the number of topics with counters.
+	// Only a limited number of topics get counters. A higher limit applies if the topic has subscribers.
 	countersMax := topicstats.UnsubscribedMax
 	if hasDurableCopies {
 		countersMax = topicstats.SubscribedMax

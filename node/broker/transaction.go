@@ -445,14 +445,15 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, n
 // reserveMemory charges n more bytes to the transaction. It fails if that exceeds a limit. See charge
 // for the allowance.
 func (t *transaction) reserveMemory(n int, allowance int64) error {
-	if int64(t.memory+n) > t.broker.cfg.TransactionBytes {
-		return t.broker.transactionTooLarge(int64(t.memory + n))
+	newSize := int64(t.memory + n)
+	if newSize > t.broker.cfg.TransactionBytes {
+		return t.broker.transactionTooLarge(newSize)
 	}
-	err := t.charge(n, allowance)
-	if err == nil {
-		t.memory += n
+	if err := t.charge(n, allowance); err != nil {
+		return err
 	}
-	return err
+	t.memory += n
+	return nil
 }
 
 // charge counts n bytes against Config.TransactionMemory. It fails if that exceeds the limit, unless the
@@ -492,7 +493,8 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	t.reservations = nil
 	t.reservationIndex = nil
 	t.orderKeys = nil
-	t.participants = slices.Clone(t.participants[:min(len(t.participants), failedParticipantsMax)])
+	kept := min(len(t.participants), failedParticipantsMax)
+	t.participants = slices.Clone(t.participants[:kept]) // the copy frees the memory of the others
 	// The new, empty proposal releases the overhead when the client ends the transaction.
 	t.messageBatch = newBatch()
 	t.Attach(proposal.ResourceFunc(t.releaseHeld))
@@ -523,9 +525,11 @@ func (o *openTransactions) expireTransaction(t *transaction) {
 		return
 	}
 
-	notify := hasConsumers // applies to a transaction that was rolled back earlier
-	if !t.hasFailed() {
-		notify = t.hasSettlements()
+	var notify bool
+	if t.hasFailed() { // the transaction was rolled back earlier, and the client has not ended it
+		notify = hasConsumers
+	} else {
+		notify = t.hasSettlements() // the rollback clears the settlements
 		t.failWithTimeout(&o.session.broker.cfg)
 		t.timer.Reset(expiryGrace)
 	}
@@ -567,17 +571,20 @@ func countAckedMessages(sets []*ackSet) (n int) {
 // lockOwner locks and returns the table that holds the named transaction, which may belong to
 // another session. The transaction is nil if it is not open. The caller must unlock the table.
 func (o *openTransactions) lockOwner(name string) (*openTransactions, *transaction) {
-	table := o
-	table.Lock()
-	if table.byName[name] == nil {
-		branch := xa.Branch{Login: o.session.user.Login, Name: name}
-		if other, ok := o.session.broker.branches.Load(branch); ok {
-			table.Unlock()
-			table = other.(*openTransactions)
-			table.Lock()
-		}
+	o.Lock()
+	if t := o.byName[name]; t != nil {
+		return o, t
 	}
-	return table, table.byName[name]
+	branch := xa.Branch{Login: o.session.user.Login, Name: name}
+	value, isOpenBranch := o.session.broker.branches.Load(branch)
+	if !isOpenBranch {
+		return o, nil
+	}
+	o.Unlock()
+
+	owner := value.(*openTransactions)
+	owner.Lock()
+	return owner, owner.byName[name]
 }
 
 // removeLocked removes t from the table. The caller holds the table's lock.

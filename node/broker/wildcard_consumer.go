@@ -53,7 +53,7 @@ func (w *wildcards) runTasks() {
 // whenAttached returns a channel that is closed when the existing queues have their wildcard consumers.
 func (w *wildcards) whenAttached() <-chan struct{} {
 	done := make(chan struct{})
-	w.tasks.Add(func() { close(done) })
+	w.tasks.Add(func() { close(done) }) // tasks run in order, so this one follows the pending attachments
 	return done
 }
 

@@ -38,7 +38,7 @@ func Level(queue string, priority uint8) string {
 // SplitLevel reverses Level. A name without a level marker has PriorityNormal.
 func SplitLevel(name string) (queue string, priority uint8) {
 	rest, isMarked := strings.CutPrefix(name, markLevel)
-	if !isMarked || len(rest) < 2 {
+	if !isMarked || len(rest) < 2 { // a digit and a queue name must follow the marker
 		return name, PriorityNormal
 	}
 	digit := rest[0]
@@ -91,7 +91,9 @@ func ParseLabel(label string) (client, name string, ok bool) {
 		return "", "", false
 	}
 	colon := strings.LastIndexByte(rest, ':')
-	if colon <= 0 || colon == len(rest)-1 {
+	hasClient := colon > 0
+	hasName := colon < len(rest)-1
+	if !hasClient || !hasName {
 		return "", "", false
 	}
 	return rest[:colon], labelDecoder.Replace(rest[colon+1:]), true

@@ -142,16 +142,19 @@ func (t *Tree[V]) newSearch(pattern string, yield func(V) bool) *search[V] {
 // false if the iteration was stopped.
 func (s *search[V]) visit(n *node[V]) bool {
 	s.visited++
-	switch {
-	case n.depth == len(s.levels) && s.subtree:
-		return n.yieldSubtree(s.yield)
-	case n.depth == len(s.levels):
+	matchedAllLevels := n.depth == len(s.levels)
+	if matchedAllLevels {
+		if s.subtree {
+			return n.yieldSubtree(s.yield)
+		}
 		return n.yieldValues(s.yield)
-	case s.levels[n.depth] != "*":
-		next := n.children[s.levels[n.depth]]
-		return next == nil || s.visit(next)
 	}
-	return s.visitAnyChild(n)
+	nextLevel := s.levels[n.depth]
+	if nextLevel == "*" {
+		return s.visitAnyChild(n)
+	}
+	child := n.children[nextLevel]
+	return child == nil || s.visit(child)
 }
 
 // visitAnyChild continues visit at a node where the next level of the pattern is "*". It visits the result of
@@ -174,8 +177,9 @@ func (s *search[V]) visitAnyChild(n *node[V]) bool {
 	return true
 }
 
-// fewerCandidates finds the remaining literal level of the pattern that the fewest nodes have as their label,
-// and returns those nodes. ok is false if visiting the children of n is no more work.
+// fewerCandidates looks for fewer nodes to visit than the children of n. Each remaining literal level of the
+// pattern has a list of the nodes with that label. fewerCandidates returns the shortest list. ok is false if no
+// list is shorter than the number of children.
 func (s *search[V]) fewerCandidates(n *node[V]) (candidates []*node[V], ok bool) {
 	fewest := len(n.children)
 	for i := n.depth; i < len(s.levels); i++ {

@@ -47,7 +47,8 @@ func decodeBody(body []byte, e Envelope, bodyMax int) (_ []byte, err error) {
 }
 
 // cutLength returns the length at the start of b and the bytes that follow. The length of a null
-// text is 0. If b is too short for a length, the result exceeds the size of the rest.
+// text is 0. If b is too short to hold a length, cutLength returns a positive size and no bytes, so that the
+// body appears truncated.
 func cutLength(b []byte) (size int, rest []byte) {
 	if len(b) < lengthSize {
 		return lengthSize, nil

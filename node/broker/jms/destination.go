@@ -92,15 +92,16 @@ func ParseDestination(text string) (d Destination) {
 	var b strings.Builder
 	for i, part := range strings.Split(text, ",") {
 		kind, known := kindOf(part)
-		switch {
-		case !known:
+		if !known {
 			return Destination{}
-		case i == 0:
+		}
+		if i == 0 {
 			d.Kind = kind
-		case kind != d.Kind:
-			b.WriteString("," + notations[kind].scheme)
-		default:
+		} else {
 			b.WriteByte(',')
+		}
+		if kind != d.Kind { // a part needs a scheme only if its kind differs from that of the first part
+			b.WriteString(notations[kind].scheme)
 		}
 		b.WriteString(part[len(notations[kind].prefix):])
 	}

@@ -56,7 +56,7 @@ func Plain(m *record.Message, o PlainOptions) (*record.Message, Form) {
 	if hasEnvelope {
 		return convertJMS(m, o)
 	}
-	if o.Transformation == "" || hasHeader(m.Headers, HeaderLength) {
+	if o.Transformation == "" || hasHeader(m.Headers, HeaderLength) { // HeaderLength marks a binary body
 		return m, Exact
 	}
 	out := *m

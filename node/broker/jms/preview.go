@@ -73,14 +73,18 @@ func previewCompressed(m *record.Message, kind Kind, n int) (Preview, error) {
 // size of a BytesMessage precedes the zlib stream. The size of a text is the start of that stream.
 func openCompressed(body []byte, kind Kind) (content io.Reader, size int, err error) {
 	if kind == BytesMessage {
-		size, body = cutLength(body)
+		declaredSize, stream := cutLength(body)
+		content, err = zlib.NewReader(bytes.NewReader(stream))
+		return content, declaredSize, err
 	}
 	content, err = zlib.NewReader(bytes.NewReader(body))
-	if err != nil || kind == BytesMessage {
-		return content, size, err
+	if err != nil {
+		return nil, 0, err
 	}
 	length := make([]byte, lengthSize)
-	_, err = io.ReadFull(content, length)
+	if _, err := io.ReadFull(content, length); err != nil {
+		return nil, 0, err
+	}
 	size, _ = cutLength(length)
-	return content, size, err
+	return content, size, nil
 }

@@ -39,21 +39,10 @@ func CheckTransformation(name string) error {
 // gets the header [HeaderTransformationError]. It modifies m.Headers. Error: see
 // [CheckTransformation].
 func ApplyTransformation(m *record.Message, name string) error {
-	parse := xstream.ParseJSON
-	switch name {
-	case mapJSON:
-	case mapXML:
-		parse = xstream.ParseXML
-	default:
+	if name != mapJSON && name != mapXML {
 		return CheckTransformation(name)
 	}
-	var body []byte
-	entries, err := parse(m.Body)
-	if err == nil {
-		const modifiedUTF8 = true
-		body = primitive.AppendMap(nil, entries, modifiedUTF8)
-		err = primitive.CheckMap(body)
-	}
+	body, err := encodeMapBody(m.Body, name)
 	if err != nil {
 		m.Headers = setHeader(m.Headers, HeaderTransformationError, fmt.Sprintf("%.200s", err))
 		return nil
@@ -61,6 +50,25 @@ func ApplyTransformation(m *record.Message, name string) error {
 	m.Body = body
 	m.Headers = Envelope{Kind: MapMessage}.AppendHeaders(m.Headers)
 	return nil
+}
+
+// encodeMapBody converts text to the body of a MapMessage. The transformation is mapJSON or mapXML. It fails if
+// the text is malformed, or if the broker could not decode the resulting body.
+func encodeMapBody(text []byte, transformation string) ([]byte, error) {
+	parse := xstream.ParseJSON
+	if transformation == mapXML {
+		parse = xstream.ParseXML
+	}
+	entries, err := parse(text)
+	if err != nil {
+		return nil, err
+	}
+	const modifiedUTF8 = true
+	body := primitive.AppendMap(nil, entries, modifiedUTF8)
+	if err := primitive.CheckMap(body); err != nil {
+		return nil, err
+	}
+	return body, nil
 }
 
 // mapTransformation returns the name that a MapMessage has under a requested transformation.

@@ -114,9 +114,9 @@ func (t Table) IsDeadLetterQueue(name string) bool {
 	return slices.ContainsFunc(t, func(r Rule) bool { return r.Policy.DeadLetter.Queue == name })
 }
 
-// DeletesExpiredDeadLetters reports whether a queue is an individual dead-letter queue whose own rule
-// has a template and an expiry, as with one rule for all queues. Expired dead letters are deleted
-// there instead of getting a second time to live in the shared queue. ActiveMQ also deletes them.
+// DeletesExpiredDeadLetters reports whether a queue deletes its expired dead letters, as ActiveMQ does. An
+// individual dead-letter queue does so if its own rule has a template and an expiry. That happens when one rule
+// covers all queues. The dead letters would otherwise get a second time to live in the shared queue.
 func (t Table) DeletesExpiredDeadLetters(queue string) bool {
 	i := t.findRule(destination.Queue, queue)
 	if i < 0 {

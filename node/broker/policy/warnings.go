@@ -84,7 +84,10 @@ func expandTail(pattern string, n int) []string {
 	}
 	head, hasTail := strings.CutSuffix(pattern, ".>")
 	list := []string{head}
-	for i := 1; hasTail && i <= n; i++ {
+	if !hasTail {
+		return list
+	}
+	for i := 1; i <= n; i++ {
 		list = append(list, head+strings.Repeat(".*", i))
 	}
 	return list

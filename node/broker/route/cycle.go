@@ -129,10 +129,11 @@ func intersect(name, pattern []string) ([]string, bool) {
 	return name, true
 }
 
-// expandSet is expandName for a set of names. An unknown segment remains unknown if the target adds
-// text to it.
+// expandSet returns the target's names for a set of source names. A set is a list of segments, in which "*" is
+// any segment. If the target adds text to a "*", the whole segment becomes "*".
 func (t *Target) expandSet(source []string) []string {
-	name := strings.Split(t.expandName(strings.Join(source, ".")), ".")
+	expanded := t.expandName(strings.Join(source, "."))
+	name := strings.Split(expanded, ".")
 	for i := range name {
 		if strings.Contains(name[i], "*") {
 			name[i] = "*"

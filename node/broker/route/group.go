@@ -111,7 +111,8 @@ func (t *Table) UsesSelectorOf(d destination.Destination) bool {
 func (t *Target) queuePattern() string {
 	segments := strings.Split(t.template.Name, ".")
 	hasPlaceholder := func(segment string) bool { return strings.Contains(segment, placeholder) }
-	if i := slices.IndexFunc(segments, hasPlaceholder); i >= 0 {
+	i := slices.IndexFunc(segments, hasPlaceholder)
+	if i >= 0 {
 		// The placeholder can stand for any number of segments.
 		segments = append(segments[:i], ">")
 	}

@@ -30,11 +30,13 @@ type targetFields struct{ Destination, Selector strictyaml.Scalar }
 
 // UnmarshalYAML accepts a plain destination, or a mapping with a destination and a selector.
 func (y *targetYAML) UnmarshalYAML(decode func(any) error) error {
-	if err := decode(&y.Fields.Destination); err == nil {
-		y.Line = y.Fields.Destination.Line
-		return nil
+	err := decode(&y.Fields.Destination)
+	if err != nil { // the value is not a plain destination
+		mapping := (*strictyaml.Mapping[targetFields])(y)
+		return mapping.UnmarshalYAML(decode)
 	}
-	return (*strictyaml.Mapping[targetFields])(y).UnmarshalYAML(decode)
+	y.Line = y.Fields.Destination.Line
+	return nil
 }
 
 // Parse returns the table for the keys "routes" and "default-virtual-topics" of a node configuration

@@ -71,7 +71,8 @@ func New(t *term.Term, c Client, s *selector.Evaluator, ahead int) *Browser {
 // produce in a goroutine. produce calls Deliver or DeliverQueues, and returns their result. If that is
 // true, the end marker follows.
 func (w *Browser) Resume(produce func() bool) {
-	if w.started.Swap(true) {
+	wasStarted := w.started.Swap(true)
+	if wasStarted {
 		sleep.Wake(w.ready)
 		return
 	}

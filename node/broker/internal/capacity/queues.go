@@ -114,9 +114,10 @@ func (q *Queues) SetStored(name string, priority uint8, stored bool) {
 // that of a later call.
 func (q *Queues) UpdateStored(name string, priority uint8, isStored func() bool) {
 	_ = q.update(name, ignoreLimit, func(u *queueUsage) {
-		u.stored &^= 1 << priority
-		if isStored() {
+		if isStored() { // u.stored has one bit for each priority
 			u.stored |= 1 << priority
+		} else {
+			u.stored &^= 1 << priority
 		}
 	})
 }

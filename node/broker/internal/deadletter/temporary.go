@@ -91,14 +91,16 @@ func (mv *Mover) storeTemporary(letters []*temporaryLetter) (finished int) {
 // addTemporary adds letters to p until p is full or a letter cannot be added. It returns the number of added
 // letters, and the error of the letter that follows them.
 func (mv *Mover) addTemporary(p *proposal.Proposal, letters []*temporaryLetter) (added int, err error) {
-	for ; added < len(letters) && !p.IsFull(proposal.BackgroundBytes); added++ {
-		l := letters[added]
-		var group message.CopyGroup
-		group.Add(mv.queues.Level(l.target, l.message.Priority), &l.message)
-		err = mv.queues.AddNew(p, &group)
-		if err != nil {
+	for _, letter := range letters {
+		if p.IsFull(proposal.BackgroundBytes) {
 			break
 		}
+		var group message.CopyGroup
+		group.Add(mv.queues.Level(letter.target, letter.message.Priority), &letter.message)
+		if err := mv.queues.AddNew(p, &group); err != nil {
+			return added, err
+		}
+		added++
 	}
-	return added, err
+	return added, nil
 }

@@ -84,7 +84,8 @@ func New(watchersMax int) *Directory {
 // Run wakes the watchers one at a time until ctx ends. All watchers together therefore start no more
 // work than one goroutine can produce.
 func (dir *Directory) Run(ctx context.Context) {
-	dir.tasks.Run(ctx, 1, func(tasks []func()) bool {
+	const batchMax = 1
+	dir.tasks.Run(ctx, batchMax, func(tasks []func()) bool {
 		tasks[0]()
 		runtime.Gosched() // the goroutines that the task has started run before the next task
 		return ctx.Err() == nil
@@ -245,7 +246,7 @@ func latestExcessRemoval(events []event, readUpTo uint64) (number uint64, found 
 	return 0, false
 }
 
-// wasRemovedAsOf reports whether the removal of the destination has at most this event number.
+// wasRemovedAsOf reports whether the event with this number, or an earlier one, has removed the destination.
 func (e *entry) wasRemovedAsOf(number uint64) bool {
 	removed := e.removed.Load()
 	return removed != 0 && removed <= number

@@ -190,7 +190,8 @@ func (w *Watcher) closeCursors() {
 
 // Wake makes [Directory.Run] call the watcher's wake function. It does not block.
 func (w *Watcher) Wake() {
-	if w.waking.Swap(true) {
+	alreadyScheduled := w.waking.Swap(true)
+	if alreadyScheduled {
 		return
 	}
 	w.viewer.dir.tasks.Add(func() {
@@ -253,7 +254,8 @@ func (c *cursor) hasOverflowed() bool { return c.history.lost.Load() > c.passed(
 // needsRepeat reports whether the permissions have changed, and the cursor has not yet repeated its events
 // for the current identity.
 func (c *cursor) needsRepeat(current *identity) bool {
-	return c.previous != nil || c.identity != current
+	isRepeating := c.previous != nil
+	return isRepeating || c.identity != current
 }
 
 // next returns the next event for a viewer with the current identity. It returns false if there is none, or if
@@ -279,7 +281,7 @@ func (c *cursor) next(current *identity) (advisory.Event, bool) {
 	for _, x := range events {
 		c.read.Store(x.number)
 		removedBeforeStart := x.wasRemovedAsOf(c.start)
-		if !removedBeforeStart && c.identity.isToldOf(x) {
+		if !removedBeforeStart && c.identity.isAffectedBy(x) {
 			isRemoval := x.wasRemovedAsOf(x.number)
 			return advisory.Event{Destination: x.Destination, Removed: isRemoval}, true
 		}
@@ -287,8 +289,8 @@ func (c *cursor) next(current *identity) (advisory.Event, bool) {
 	return advisory.Event{}, false
 }
 
-// isToldOf reports whether an event changes the destinations that the user can see.
-func (id *identity) isToldOf(x event) bool {
+// isAffectedBy reports whether an event changes the destinations that the user can see.
+func (id *identity) isAffectedBy(x event) bool {
 	if x.guest != nil { // an invitation matters only to a guest who cannot see the destination otherwise
 		return *x.guest == id.user && !id.maySee(x.entry)
 	}

@@ -51,7 +51,7 @@ func (ds *Table) beginChange(p *proposal.Proposal, id key, s compiledSelector) <
 		ds.beginChangeLocked(p, id, onRequest)
 	}
 	change := ds.changes[id]
-	change.compiled.memory.Release()
+	change.compiled.memory.Release() // s replaces any selector of a shared change
 	change.compiled = s
 	return change.done
 }

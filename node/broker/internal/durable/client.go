@@ -325,13 +325,15 @@ func (c *Client) Delete(name string) error {
 // JoinGroup subscribes the queue of a consumer group to its topics, and ignores other destinations.
 // As in ActiveMQ, the subscription starts when a client first consumes from, browses or sends to the queue.
 // Errors: ErrDestination, ErrClosed, and errors from the Proposer.
-func (c *Client) JoinGroup(d destination.Destination) (err error) {
+func (c *Client) JoinGroup(d destination.Destination) error {
 	if d.Kind != destination.Queue {
 		return nil
 	}
-	if want, ok := c.table.groupRecord(d.Name); ok {
-		_, err = c.ensureSubscription(want, nil)
+	want, isGroup := c.table.groupRecord(d.Name)
+	if !isGroup {
+		return nil
 	}
+	_, err := c.ensureSubscription(want, nil)
 	return err
 }
 

@@ -149,7 +149,8 @@ func (c *Client) ReleaseSelectors(members ...*Member) {
 	if len(list) == 0 || c.keepSelectors {
 		return
 	}
-	for _, written := range c.table.selectors.release(list) {
+	firstAttempts := c.table.selectors.release(list)
+	for _, written := range firstAttempts {
 		c.table.term.Await(c.ctx, written)
 	}
 }

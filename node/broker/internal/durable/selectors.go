@@ -225,7 +225,11 @@ func (t *selectorTable) expireInherited() {
 	t.mu.RLock()
 	none := len(t.inherited) == 0
 	t.mu.RUnlock()
-	if none || !sleep.For(t.term.Context(), selectorGrace) {
+	if none {
+		return
+	}
+	leading := sleep.For(t.term.Context(), selectorGrace)
+	if !leading {
 		return
 	}
 	t.mu.Lock()

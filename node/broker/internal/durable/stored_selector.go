@@ -31,13 +31,15 @@ func (l *selectorLoader) compile(text string, destinations int) compiledSelector
 		l.skipped++
 		return compiledSelector{}
 	}
-	s, err := selector.Parse(text) // an error is unexpected, because the text was validated
-	var memory selectormemory.Reservation
-	if err == nil {
-		memory, err = l.budget.ReserveStored(s, destinations)
-		l.full = err != nil
+	s, err := selector.Parse(text)
+	if err != nil { // unexpected, because the text was validated
+		l.skipped++
+		l.cause = err
+		return compiledSelector{}
 	}
+	memory, err := l.budget.ReserveStored(s, destinations)
 	if err != nil {
+		l.full = true
 		l.skipped++
 		l.cause = err
 		return compiledSelector{}

@@ -20,8 +20,8 @@ type Expired struct {
 
 // A durableRemover removes one durable subscription after its offline timeout.
 type durableRemover struct {
-	ds  *Table
-	sub *subscription
+	table *Table
+	sub   *subscription
 }
 
 // newOfflineTimer returns the timer of a durable subscription, or nil if it has no offline timeout.
@@ -38,7 +38,7 @@ func (ds *Table) newOfflineTimer(sub *subscription) *idle.Timer {
 // expired and no message of the queue is being settled. It restarts the timer of a subscription that is in
 // use.
 func (r durableRemover) AddRemovalIfIdle(p *proposal.Proposal) {
-	ds := r.ds
+	ds := r.table
 	id := key{client: r.sub.ClientID, name: r.sub.Name}
 	unsettled := ds.queues.HasUnsettled(r.sub.queue)
 	ds.mu.Lock()
@@ -82,8 +82,8 @@ func (ds *Table) reportExpiry(sub *subscription) {
 // A groupRemover removes an inactive consumer group. The group needs its own timer, because its queue
 // does not exist before the first message.
 type groupRemover struct {
-	ds  *Table
-	sub *subscription
+	table *Table
+	sub   *subscription
 }
 
 // newGroupTimer returns the timer of a consumer group, or nil if the policy keeps the group.
@@ -99,7 +99,7 @@ func (ds *Table) newGroupTimer(d *subscription) *idle.Timer {
 // been removed. It restarts the timer of a group that is in use. A message that arrives during the removal of
 // the group stays in the queue.
 func (r groupRemover) AddRemovalIfIdle(p *proposal.Proposal) {
-	ds := r.ds
+	ds := r.table
 	id := key{name: r.sub.Name}
 	exists, active := ds.queues.Activity(id.name)
 	ds.mu.Lock()

@@ -215,14 +215,14 @@ func (s browseFilter) matchesSelector(p *jms.Properties) (bool, error) {
 		return true, nil
 	}
 	matches, err := s.selector.Matches(p)
-	switch {
-	case err != nil && errors.Is(s.ctx.Err(), context.DeadlineExceeded):
+	if err == nil {
+		return matches, nil
+	}
+	if errors.Is(s.ctx.Err(), context.DeadlineExceeded) {
 		return false, limit.Errorf(limit.Fixed, "%w (its evaluation takes more than %v for one page; simplify it)",
 			selector.ErrInvalid, searchTimeMax)
-	case err != nil:
-		return false, brokererr.ErrClosed
 	}
-	return matches, nil
+	return false, brokererr.ErrClosed
 }
 
 // matchesText reports whether a converted message contains the search text.

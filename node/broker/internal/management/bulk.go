@@ -102,7 +102,7 @@ func (w *bulkOperation) addMove(from removal, to string, m record.Message) {
 	}
 	w.group.Add(w.admin.router.Level(to, m.Priority), &m)
 	w.sources = append(w.sources, from)
-	if message.RecordSize(&m) > movedSharedMax {
+	if message.RecordSize(&m) > movedSharedMax { // m and the next message might not fit into one batch
 		w.flushMoves()
 	}
 }

@@ -117,7 +117,8 @@ func (a *Admin) deletionProposal(name string, levels []storage.Level) *proposal.
 // checkDeleted returns errMessageArrived if a queue exists after the commit of its deletion.
 func (a *Admin) checkDeleted(name string) error {
 	a.term.Store().CatchUp()
-	if levels, _ := a.term.Store().Levels(name); len(levels) > 0 {
+	levels, _ := a.term.Store().Levels(name) // the only error is ErrNoQueue
+	if len(levels) > 0 {
 		return errMessageArrived
 	}
 	return nil

@@ -113,8 +113,9 @@ func unroutedHeader(origin destination.Destination) record.HeaderField {
 
 // MarkUnrouted records that m may not have passed the routes of its original queue.
 func MarkUnrouted(m *record.Message, origin destination.Destination) {
-	if h := unroutedHeader(origin); !slices.Contains(m.Headers, h) {
-		m.Headers = append(m.Headers, h)
+	mark := unroutedHeader(origin)
+	if !slices.Contains(m.Headers, mark) {
+		m.Headers = append(m.Headers, mark)
 	}
 }
 

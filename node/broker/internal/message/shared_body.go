@@ -121,7 +121,7 @@ type BodyCloner struct{ last []byte }
 // Clone returns a copy of body. It returns the previous copy again if that is equal, so the caller must not
 // modify the result.
 func (c *BodyCloner) Clone(body []byte) []byte {
-	if len(body) == 0 || !bytes.Equal(c.last, body) {
+	if len(body) == 0 || !bytes.Equal(c.last, body) { // bytes.Equal does not distinguish nil from empty
 		c.last = bytes.Clone(body)
 	}
 	return c.last

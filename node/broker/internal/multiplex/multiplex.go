@@ -286,13 +286,13 @@ func (mux *Mux[S]) AckWritten(tag uint64) {
 	mux.acking.Lock()
 	defer mux.acking.Unlock()
 	mux.mu.Lock()
-	to, _ := mux.searchTag(tag + 1)
+	to, _ := mux.searchTag(tag + 1) // the first delivery after tag
 	last := lastTags(mux.order[:to])
 	clear(mux.order[:to])
 	mux.order = mux.order[to:]
 	mux.mu.Unlock()
-	for p, tag := range last {
-		p.AckWritten(tag)
+	for p, partTag := range last {
+		p.AckWritten(partTag)
 	}
 }
 
@@ -328,7 +328,7 @@ func (mux *Mux[S]) Settle(sets S, ref queue.Ref, how queue.Settlement) (S, error
 // settleRange settles the deliveries with tags from ref.From to ref.Tag, with one call for each part.
 func (mux *Mux[S]) settleRange(sets S, ref queue.Ref, how queue.Settlement) S {
 	mux.mu.Lock()
-	to, _ := mux.searchTag(ref.Tag + 1)
+	to, _ := mux.searchTag(ref.Tag + 1) // the range includes ref.Tag
 	from, _ := mux.searchTag(ref.From)
 	if from >= to {
 		mux.mu.Unlock()
@@ -350,11 +350,10 @@ func rangesByPart[S any](list []delivery[S]) map[Part[S]]queue.Ref {
 	refs := map[Part[S]]queue.Ref{}
 	for _, d := range list {
 		partRef, seen := refs[d.part]
-		partRef.Tag = d.tag
-		partRef.UpTo = true
 		if !seen {
-			partRef.From = d.tag
+			partRef = queue.Ref{UpTo: true, From: d.tag}
 		}
+		partRef.Tag = d.tag // the part's last delivery ends the range
 		refs[d.part] = partRef
 	}
 	return refs
@@ -475,8 +474,9 @@ func (mux *Mux[S]) Add(q *queue.Queue, p Part[S], attach func()) {
 	}
 }
 
-// Close stops all deliveries and removes the parts. For each part it returns the last of its tags among
-// the deliveries up to the given tag, which may be queue.All. Later calls return nothing.
+// Close stops all deliveries and removes the parts. upTo is a delivery tag of the Mux, or queue.All. The result
+// translates it for each part: it holds the part's own tag for its last delivery up to upTo. Later calls
+// return nil.
 func (mux *Mux[S]) Close(upTo uint64) map[Part[S]]uint64 {
 	mux.mu.Lock()
 	defer mux.mu.Unlock()

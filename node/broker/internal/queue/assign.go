@@ -1,8 +1,8 @@
 package queue
 
 import (
-	"cmp"
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -62,10 +62,8 @@ func (q *Queue) Add(c *Consumer) {
 
 // insertByPriority inserts c after all consumers with the same or a higher priority.
 func insertByPriority(list []*Consumer, c *Consumer) []*Consumer {
-	i, _ := slices.BinarySearchFunc(list, c, func(x, c *Consumer) int {
-		return cmp.Or(cmp.Compare(c.Priority, x.Priority), -1) // an equal priority sorts before c
-	})
-	return slices.Insert(list, i, c)
+	firstLower := sort.Search(len(list), func(i int) bool { return list[i].Priority < c.Priority })
+	return slices.Insert(list, firstLower, c)
 }
 
 // withoutConsumer removes c from a list. Removing the last consumer takes constant time.

@@ -182,15 +182,15 @@ func (c *Consumer) searchTag(tag uint64) (int, bool) {
 // firstAwaitingAck returns the index of the first slot that awaits an ack, or the length of the list if
 // there is none. It advances c.minAwaitingTag, where the next call starts.
 func (c *Consumer) firstAwaitingAck() int {
-	i, _ := c.searchTag(c.minAwaitingTag)
-	for ; i < len(c.unacked); i++ {
-		if s := c.unacked[i]; s.awaitsAck() {
-			c.minAwaitingTag = s.tag
+	start, _ := c.searchTag(c.minAwaitingTag)
+	for i := start; i < len(c.unacked); i++ {
+		if c.unacked[i].awaitsAck() {
+			c.minAwaitingTag = c.unacked[i].tag
 			return i
 		}
 	}
-	c.minAwaitingTag = c.lastTag + 1
-	return i
+	c.minAwaitingTag = c.lastTag + 1 // the tag of the next delivery
+	return len(c.unacked)
 }
 
 // findSlot returns the index of the unacknowledged delivery that ref identifies, or -1.
@@ -232,7 +232,8 @@ func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) 
 	return 0, i + 1, nil
 }
 
-// explicitSlotRange is like slotRange, for a reference that has UpTo set.
+// explicitSlotRange returns the slots [from, to) whose tags are between ref.From and ref.Tag, inclusive. It is
+// for a reference that has UpTo set. It returns ErrUnknown if ref.ID is set and does not match the delivery.
 func (c *Consumer) explicitSlotRange(ref Ref) (from, to int, err error) {
 	if ref.ID != "" && c.findSlot(ref) < 0 {
 		return 0, 0, ErrUnknown
@@ -242,7 +243,7 @@ func (c *Consumer) explicitSlotRange(ref Ref) (from, to int, err error) {
 	if found {
 		to++
 	}
-	return min(from, to), to, nil
+	return min(from, to), to, nil // the range is empty if ref.From is above ref.Tag
 }
 
 // settleSlots applies an ack or nack to the eligible messages in [from, to) and returns them.
@@ -328,15 +329,16 @@ func (c *Consumer) removeDelivery(m *Message) {
 
 // addDelivery records a delivery at the time now, in Unix milliseconds.
 func (c *Consumer) addDelivery(m *Message, now int64) {
-	// A delivery beyond the prefetch uses up the pull request.
-	c.pulling = c.pulling && c.awaitingAck < c.Prefetch
+	if c.awaitingAck >= c.Prefetch { // a delivery beyond the prefetch uses up the pull request
+		c.pulling = false
+	}
 	c.lastTag++
 	m.state = awaitingAck
 	m.consumer = c
 	m.tag = c.lastTag
 	m.since = now
 	m.inBatch = false
-	m.level.addTracked(m)
+	m.level.addNotWaiting(m)
 	c.unacked = append(c.unacked, slot{c.lastTag, m})
 	c.awaitingAck++
 	c.stats.delivered.Store(c.lastTag)

@@ -257,9 +257,11 @@ func (r *rateCounter) add(now int64) {
 // period and the previous one.
 func (r *rateCounter) count(now int64) int {
 	period := now / ratePeriod
-	if period == r.period+1 {
+	switch period {
+	case r.period: // both counts are still valid
+	case r.period + 1:
 		*r = rateCounter{period: period, previous: r.current}
-	} else if period != r.period {
+	default: // both counts are outdated
 		*r = rateCounter{period: period}
 	}
 	return r.current + r.previous

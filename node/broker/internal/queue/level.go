@@ -121,10 +121,13 @@ func (l *level) findMessage(s record.Sequence) *Message {
 // because l.waiting is long after consumers have returned their prefetched messages.
 func (l *level) insertWaiting(list []*Message) {
 	order := func(x, y *Message) int { return cmp.Compare(x.Sequence, y.Sequence) }
-	from, _ := l.searchWaiting(slices.MinFunc(list, order).Sequence)
-	to, _ := l.searchWaiting(slices.MaxFunc(list, order).Sequence)
+	lowest := slices.MinFunc(list, order).Sequence
+	highest := slices.MaxFunc(list, order).Sequence
+	from, _ := l.searchWaiting(lowest)
+	to, _ := l.searchWaiting(highest)
 	l.waiting = slices.Insert(l.waiting, to, list...)
-	slices.SortFunc(l.waiting[from:to+len(list)], order)
+	unsorted := l.waiting[from : to+len(list)] // the overlapped messages, followed by the new ones
+	slices.SortFunc(unsorted, order)
 }
 
 // A Scan requests up to Limit live index entries of one priority level, in ascending order starting
@@ -191,17 +194,17 @@ func (l *level) insertScanned(found []Entry, removed map[record.Sequence]struct{
 	}
 }
 
-// addTracked adds m to l.notWaiting.
-func (l *level) addTracked(m *Message) {
+// addNotWaiting adds m to l.notWaiting.
+func (l *level) addNotWaiting(m *Message) {
 	if l.notWaiting == nil {
 		l.notWaiting = map[record.Sequence]*Message{}
 	}
 	l.notWaiting[m.Sequence] = m
 }
 
-// removeTracked removes m from l.notWaiting. It frees the map when it is empty, because maps never
+// removeNotWaiting removes m from l.notWaiting. It frees the map when it is empty, because maps never
 // shrink.
-func (l *level) removeTracked(m *Message) {
+func (l *level) removeNotWaiting(m *Message) {
 	delete(l.notWaiting, m.Sequence)
 	if len(l.notWaiting) == 0 {
 		l.notWaiting = nil

@@ -75,8 +75,9 @@ func (q *Queue) needsScan(l *level) bool {
 func (q *Queue) nextScan(l *level, now int64) Scan {
 	deliverable := l.countDeliverable()
 	if deliverable < q.cfg.Window {
-		wanted := max(q.recent.count(now), deliverable, scanMin)
-		return l.beginScan(l.next, min(wanted, q.cfg.Window-deliverable))
+		wanted := max(q.recent.count(now), deliverable, scanMin) // a busier queue reads more entries at once
+		roomInWindow := q.cfg.Window - deliverable
+		return l.beginScan(l.next, min(wanted, roomInWindow))
 	}
 
 	if l.ahead == nil {
@@ -157,17 +158,19 @@ func (a *lookahead) advance(windowEnd, end record.Sequence) {
 // have an owner.
 func (a *lookahead) skip(m *Message) {
 	m.group.skipped.add(spanOf(m))
-	if c := m.group.owner; !c.Selective {
-		skipped, ok := a.skipped[c]
-		if !ok {
-			skipped = spanOf(m)
-		}
-		a.skipped[c] = skipped.union(spanOf(m))
+	owner := m.group.owner
+	if owner.Selective {
+		return
 	}
+	skipped := spanOf(m)
+	if earlier, ok := a.skipped[owner]; ok {
+		skipped = earlier.union(skipped)
+	}
+	a.skipped[owner] = skipped
 }
 
-// rewind makes the lookahead read a message again that is ready but not in level.waiting. a may be
-// nil.
+// rewind moves the lookahead back, so that it reads the message s again. Call it for a message that is ready
+// for delivery but not in level.waiting. It does nothing if a is nil.
 func (a *lookahead) rewind(s record.Sequence) {
 	if a != nil {
 		a.next = min(a.next, s)

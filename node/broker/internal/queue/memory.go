@@ -217,7 +217,8 @@ func (q *Queue) overLimit(limit int) bool {
 	if n <= 1 {
 		return false
 	}
-	tooMany := n-q.freePrefetch() > limit
+	backlog := n - q.freePrefetch() // the messages that consumers can take now do not count
+	tooMany := backlog > limit
 	return tooMany || q.cfg.Memory.Budget.exceedsShare(q.used)
 }
 
@@ -244,7 +245,8 @@ func (q *Queue) trimBacklog(newest *Message, limit int) {
 		}
 	}
 	if q.overLimit(limit) || q.exceedsEmptyQueueLimit(newest, limit) {
-		newest.level.removeWaiting(len(newest.level.waiting) - 1)
+		newestIndex := len(newest.level.waiting) - 1
+		newest.level.removeWaiting(newestIndex)
 		q.dropMessage(newest, Cause{Text: backlogFull})
 	}
 }

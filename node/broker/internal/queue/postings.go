@@ -53,7 +53,8 @@ func (p *postings) canExtend(b *Budget, last record.Sequence) bool {
 		return false
 	}
 	isEmpty := p.bytes() == 0 // the next posting then sets a new base
-	return isEmpty || last-p.base <= offsetMask/2
+	halfOfOffsetsFree := last-p.base <= offsetMask/2
+	return isEmpty || halfOfOffsetsFree
 }
 
 // add stores the key of a message after all stored ones. It returns false if there is no room.
@@ -63,14 +64,25 @@ func (p *postings) add(b *Budget, s record.Sequence, key shortKey) bool {
 		p.base = s
 	}
 	offset := uint64(s - p.base)
-	if offset > offsetMask || !b.reserve(postingBytesMax) {
+	if offset > offsetMask {
 		return false
 	}
-	p.byKey.insert(uint64(key)<<offsetBits | offset)
-	p.bySeq.insert(offset<<keyBits | uint64(key))
-	b.used.Add(p.bytes() - before - postingBytesMax) // replace the reservation with the actual growth
+	reserved := b.reserve(postingBytesMax)
+	if !reserved {
+		return false
+	}
+	p.byKey.insert(packKeyFirst(key, offset))
+	p.bySeq.insert(packOffsetFirst(offset, key))
+	growth := p.bytes() - before
+	b.used.Add(growth - postingBytesMax) // replace the reservation with the actual growth
 	return true
 }
+
+// packKeyFirst encodes a posting for postings.byKey, which is sorted by key and then by offset.
+func packKeyFirst(key shortKey, offset uint64) uint64 { return uint64(key)<<offsetBits | offset }
+
+// packOffsetFirst encodes a posting for postings.bySeq, which is sorted by offset.
+func packOffsetFirst(offset uint64, key shortKey) uint64 { return offset<<keyBits | uint64(key) }
 
 // keyOf returns the stored key of a message, or false if there is none.
 func (p *postings) keyOf(s record.Sequence) (shortKey, bool) {
@@ -80,20 +92,24 @@ func (p *postings) keyOf(s record.Sequence) (shortKey, bool) {
 	offset := uint64(s - p.base)
 	// Only the first posting at or after the offset can belong to the message.
 	for posting := range p.bySeq.from(offset << keyBits) {
-		return shortKey(posting & keyMask), posting>>keyBits == offset
+		postingKey := shortKey(posting & keyMask)
+		postingOffset := posting >> keyBits
+		return postingKey, postingOffset == offset
 	}
 	return 0, false
 }
 
 // remove deletes the posting of a message, if there is one, and returns the freed memory to the budget.
 func (p *postings) remove(b *Budget, s record.Sequence) {
-	if key, ok := p.keyOf(s); ok {
-		before := p.bytes()
-		offset := uint64(s - p.base)
-		p.byKey.remove(uint64(key)<<offsetBits | offset)
-		p.bySeq.remove(offset<<keyBits | uint64(key))
-		b.used.Add(p.bytes() - before)
+	key, ok := p.keyOf(s)
+	if !ok {
+		return
 	}
+	before := p.bytes()
+	offset := uint64(s - p.base)
+	p.byKey.remove(packKeyFirst(key, offset))
+	p.bySeq.remove(packOffsetFirst(offset, key))
+	b.used.Add(p.bytes() - before)
 }
 
 // find returns the first limit sequence numbers at or after from that have one of the sorted keys
@@ -133,7 +149,7 @@ func (p *postings) searchByKey(
 	end := p.next // no further match at or after end can be in the result
 	for _, key := range keys {
 		matches := 0
-		start := uint64(key)<<offsetBits | offset // in p.byKey, the key is in the high bits of a posting
+		start := packKeyFirst(key, offset)
 		for posting := range p.byKey.from(start) {
 			hasKey := shortKey(posting>>offsetBits) == key
 			seq := p.base + record.Sequence(posting&offsetMask)

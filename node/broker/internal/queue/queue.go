@@ -171,7 +171,10 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 
 // isWindowFull reports whether a level has at least Config.Window deliverable messages in memory.
 func (q *Queue) isWindowFull(l *level) bool {
-	return len(l.waiting) >= q.cfg.Window && l.countDeliverable() >= q.cfg.Window
+	if len(l.waiting) < q.cfg.Window { // avoids the search in countDeliverable
+		return false
+	}
+	return l.countDeliverable() >= q.cfg.Window
 }
 
 // mayCacheNew reports whether the queue may cache a new message of size bytes. Queues without consumers
@@ -238,7 +241,7 @@ func (q *Queue) removeTracked(m *Message) {
 	} else {
 		m.state = gone
 	}
-	m.level.removeTracked(m)
+	m.level.removeNotWaiting(m)
 	q.settleGroup(m)
 }
 

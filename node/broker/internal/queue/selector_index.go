@@ -294,8 +294,11 @@ func (q *Queue) indexMessage(l *level, s record.Sequence, content *record.Messag
 
 // extendIndex makes p cover the next live message. It returns false if the budget is exhausted.
 func (q *Queue) extendIndex(p *postings, s record.Sequence, key selector.Key, hasKey bool) bool {
-	if hasKey && !p.add(q.cfg.IndexBudget, s, shorten(key)) {
-		return false
+	if hasKey { // a message without a key needs no posting
+		added := p.add(q.cfg.IndexBudget, s, shorten(key))
+		if !added {
+			return false
+		}
 	}
 	p.next = s + 1
 	return true
@@ -339,7 +342,7 @@ func (q *Queue) FindIndexed(
 	}
 	p := index.postingsOf(l)
 	found = p.find(shortenAll(f.Keys), from, limit, nil)
-	if len(found) == limit {
+	if len(found) == limit { // more matches may follow the last one
 		return found, found[limit-1] + 1
 	}
 	return found, max(from, p.next)

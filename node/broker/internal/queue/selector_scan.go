@@ -99,8 +99,10 @@ func (cursor *levelCursor) trimRequeued(l *level) {
 	}
 }
 
+// addRequeued inserts s into the sorted list cursor.requeued, unless it is already there.
 func (cursor *levelCursor) addRequeued(s record.Sequence) {
-	if i, found := slices.BinarySearch(cursor.requeued, s); !found {
+	i, found := slices.BinarySearch(cursor.requeued, s)
+	if !found {
 		cursor.requeued = slices.Insert(cursor.requeued, i, s)
 	}
 }
@@ -451,7 +453,7 @@ func (scan *SelectorScan) countMisses() int {
 // advanceCursor moves the cursor past the candidates of a scan, except for the remaining ones.
 func (scan *SelectorScan) advanceCursor(cursor *levelCursor, remaining []Candidate) {
 	switch {
-	case scan.requeued:
+	case scan.requeued: // the candidates were taken from cursor.requeued, so return the remaining ones
 		for i := range remaining {
 			cursor.addRequeued(remaining[i].Sequence)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 	"time"
 
 	"baton/node/broker/failure"
@@ -163,12 +164,13 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 // LoadPrepared withholds a message that a recovered XA transaction has acknowledged. Call it after
 // Load and before adding consumers. If content is not nil, the message also blocks its group.
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry, content *record.Message) *Message {
-	m := newMessage(q.ensureLevel(priority, e.Sequence+1), e)
+	nextSequence := e.Sequence + 1 // used only if the level is new
+	m := newMessage(q.ensureLevel(priority, nextSequence), e)
 	m.state = prepared
 	m.tx = tx
 	m.delivered = true
 	m.consumer = q.ensurePlaceholder()
-	m.level.addTracked(m)
+	m.level.addNotWaiting(m)
 	if content != nil {
 		m.groupID, _ = groupOf(content)
 	}
@@ -244,13 +246,7 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 
 // countUpToTag returns the number of messages whose tag is at most upTo. The list must be in delivery order.
 func countUpToTag(list []*Message, upTo uint64) int {
-	n, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
-		if m.tag <= tag {
-			return -1
-		}
-		return 1
-	})
-	return n
+	return sort.Search(len(list), func(i int) bool { return list[i].tag > upTo })
 }
 
 // requeueMessages returns messages to their original queue positions. They must be in delivery
@@ -307,7 +303,7 @@ func (q *Queue) requeueMessages(list []*Message, why Reason, poison string, now 
 // undoDelivery returns a delivered message to the waiting state, and returns its former consumer. It does not add
 // the message to a waiting list.
 func (q *Queue) undoDelivery(m *Message, why Reason) *Consumer {
-	m.level.removeTracked(m)
+	m.level.removeNotWaiting(m)
 	q.settleGroup(m)
 	consumer := m.consumer
 	m.state = waiting
@@ -441,7 +437,7 @@ func (q *Queue) removeUndeliverable(m *Message, cause Cause) bool {
 		q.removeIfWaiting(m)
 		q.takeContent(m)
 		m.state = skipped
-		m.level.addTracked(m)
+		m.level.addNotWaiting(m)
 		return true
 	}
 	if q.deadCount >= deadMax {
@@ -456,7 +452,7 @@ func (q *Queue) removeUndeliverable(m *Message, cause Cause) bool {
 func (q *Queue) markDead(m *Message) {
 	q.takeContent(m)
 	m.state = dead
-	m.level.addTracked(m)
+	m.level.addNotWaiting(m)
 	q.deadCount++
 }
 
@@ -520,7 +516,7 @@ func (q *Queue) NeedsMaintenance() bool { return len(q.dead) > 0 || len(q.counts
 func (q *Queue) deferUntil(m *Message, until time.Time) {
 	m.state = deferred
 	m.until = until
-	m.level.addTracked(m)
+	m.level.addNotWaiting(m)
 	i, _ := slices.BinarySearchFunc(q.deferred, m, byDueTime)
 	q.deferred = slices.Insert(q.deferred, i, m)
 }
@@ -531,7 +527,8 @@ func byDueTime(x, y *Message) int {
 }
 
 func (q *Queue) removeDeferred(m *Message) {
-	if i, found := slices.BinarySearchFunc(q.deferred, m, byDueTime); found {
+	i, found := slices.BinarySearchFunc(q.deferred, m, byDueTime)
+	if found {
 		q.deferred = removeAt(q.deferred, i)
 	}
 }
@@ -543,7 +540,7 @@ func (q *Queue) Tick(now time.Time) {
 	for len(q.deferred) > 0 && !q.deferred[0].until.After(now) {
 		m := q.deferred[0]
 		q.deferred = removeAt(q.deferred, 0)
-		m.level.removeTracked(m)
+		m.level.removeNotWaiting(m)
 		m.state = waiting
 		cause, isDead := q.deadLetterCause(m, now.UnixMilli(), notRejected)
 		if isDead {
@@ -572,12 +569,12 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 		q.removeIfWaiting(m)
 	case m.state == deferred:
 		q.removeDeferred(m)
-		l.removeTracked(m)
+		l.removeNotWaiting(m)
 	case m.state == skipped:
 		q.cfg.SkipBudget.used.Add(-entryBytes)
-		l.removeTracked(m)
+		l.removeNotWaiting(m)
 	case m.state == parked:
-		l.removeTracked(m)
+		l.removeNotWaiting(m)
 	default:
 		return nil, m.state == awaitingAck || m.inTransaction()
 	}
@@ -601,7 +598,7 @@ func (q *Queue) Return(m *Message) {
 		m.state = parked
 		return
 	}
-	m.level.removeTracked(m)
+	m.level.removeNotWaiting(m)
 	q.noteDeadline(m)
 	m.state = waiting
 	if m.Sequence < m.level.next {

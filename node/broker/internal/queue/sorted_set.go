@@ -99,7 +99,9 @@ func (s *sortedSet) remove(v uint64) {
 
 // insertChunk inserts a copy of values as chunk j.
 func (s *sortedSet) insertChunk(j int, values []uint64) {
-	s.chunks = slices.Insert(s.chunks, j, append(make([]uint64, 0, len(values)), values...))
+	chunk := make([]uint64, len(values)) // s.bytes counts the capacity, which slices.Clone could round up
+	copy(chunk, values)
+	s.chunks = slices.Insert(s.chunks, j, chunk)
 	s.bytes += valueBytes*len(values) + chunkOverhead
 }
 

@@ -35,7 +35,8 @@ func withoutUnfilteredMark(m *record.Message) *record.Message {
 		return m
 	}
 	unmarked := *m
-	unmarked.Headers = slices.Concat(m.Headers[:1], m.Headers[2:])
+	const markIndex = 1 // the mark follows the topic header
+	unmarked.Headers = slices.Concat(m.Headers[:markIndex], m.Headers[markIndex+1:])
 	return &unmarked
 }
 
@@ -82,7 +83,7 @@ func (q *Queue) Filtered(f *Filtering) (unwanted []*Message) {
 			q.removeIfWaiting(m)
 			q.takeContent(m)
 			m.consumer = c
-			m.level.addTracked(m)
+			m.level.addNotWaiting(m)
 			unwanted = append(unwanted, m)
 		}
 	}

@@ -214,8 +214,9 @@ func (sc *Scheduler) readDue(entry index.Due, now time.Time) *dueMessage {
 	e, gone, err := sc.term.Store().Read(destination.Schedule, entry.Sequence, entry.Position)
 	if err != nil {
 		sc.term.Fail(fmt.Errorf("cannot send the scheduled messages: %w", err))
+		return nil
 	}
-	if gone || err != nil {
+	if gone {
 		return nil
 	}
 	due := &dueMessage{Due: entry, now: now, job: &e.Message}
@@ -260,16 +261,12 @@ func (due *dueMessage) storedMessage(next schedule.Occurrence) record.Message {
 func (due *dueMessage) appendReschedule(p *proposal.Proposal, occurrences []schedule.Occurrence, add func() error) error {
 	before := p.Savepoint()
 	const overheadBytes = 1024 // estimate for the headers and the record
-	size := len(due.job.Body) + overheadBytes
-	p.Add(record.TypeAck, record.Ack{
-		Queue:     destination.Schedule,
-		Sequences: []record.Sequence{due.Sequence},
-	}.AppendTo, size)
+	sizeHint := len(due.job.Body) + overheadBytes
+	removal := record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{due.Sequence}}
+	p.Add(record.TypeAck, removal.AppendTo, sizeHint)
 	for _, next := range occurrences {
-		p.Add(record.TypeEnqueue, record.Enqueue{
-			Queue:   destination.Schedule,
-			Message: due.storedMessage(next),
-		}.AppendTo, size)
+		enqueue := record.Enqueue{Queue: destination.Schedule, Message: due.storedMessage(next)}
+		p.Add(record.TypeEnqueue, enqueue.AppendTo, sizeHint)
 	}
 	err := p.Check(before)
 	if err == nil {

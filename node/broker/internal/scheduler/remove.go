@@ -144,11 +144,12 @@ func (sc *Scheduler) removeMatches(
 	if err != nil {
 		return 0, 0, err
 	}
-	found = found[:0]
+	toRemove := found[:0] // reuses the memory of found
 	for _, e := range stillStored {
-		found = append(found, e.Sequence)
+		toRemove = append(toRemove, e.Sequence)
 	}
-	return sc.removeSequences(append(found, added...))
+	toRemove = append(toRemove, added...)
+	return sc.removeSequences(toRemove)
 }
 
 // removeSequences removes scheduled messages in batches, and waits until each batch is applied. It stops at the

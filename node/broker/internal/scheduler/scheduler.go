@@ -162,20 +162,26 @@ const OverdueMax = 4096
 // has already expired bypasses the scan, which would have to skip the keys of all messages that
 // have expired since its deadline.
 func (sc *Scheduler) NoteExpiry(level string, seq record.Sequence, deadline int64) {
-	listed := false
-	if deadline <= sc.term.Now().UnixMilli() {
-		sc.overdue.Lock()
-		listed = len(sc.overdue.list) < OverdueMax
-		if listed {
-			sc.overdue.list = append(sc.overdue.list, messageKey{level, seq})
+	hasExpired := deadline <= sc.term.Now().UnixMilli()
+	if hasExpired {
+		added := sc.addOverdue(messageKey{level, seq})
+		if added {
+			sleep.Wake(sc.expiries.wake)
+			return
 		}
-		sc.overdue.Unlock()
 	}
-	if listed {
-		sleep.Wake(sc.expiries.wake)
-	} else {
-		sc.expiries.noteDeadline(deadline)
+	sc.expiries.noteDeadline(deadline)
+}
+
+// addOverdue appends an expired message to sc.overdue. It returns false if that list is full.
+func (sc *Scheduler) addOverdue(key messageKey) bool {
+	sc.overdue.Lock()
+	defer sc.overdue.Unlock()
+	if len(sc.overdue.list) >= OverdueMax {
+		return false
 	}
+	sc.overdue.list = append(sc.overdue.list, key)
+	return true
 }
 
 // expireOverdue removes the messages in Scheduler.overdue. It looks them up again, because they may

@@ -105,7 +105,8 @@ func (m *Meter) Stats(now time.Time) Stats {
 	if m.oldest != nil {
 		s.Waiting = true
 		s.Longest = max(now.Sub(m.oldest.began), 0)
-		s.Stalled = min(s.Longest, max(now.Sub(m.confirmedAt), 0))
+		sinceLastConfirm := max(now.Sub(m.confirmedAt), 0)
+		s.Stalled = min(s.Longest, sinceLastConfirm)
 		s.Progress += m.oldest.id // the sum changes when either part does
 	}
 	recent := slices.Clone(m.recent[:min(m.confirmed, recentSends)])

@@ -229,7 +229,9 @@ func lastNearby(seqs []record.Sequence) record.Sequence {
 	first := seqs[0]
 	last := first
 	for _, seq := range seqs[1:] {
-		if seq-last > lookupGapMax || seq-first >= PageSize {
+		gapTooLarge := seq-last > lookupGapMax
+		exceedsPage := seq-first >= PageSize
+		if gapTooLarge || exceedsPage {
 			break
 		}
 		last = seq

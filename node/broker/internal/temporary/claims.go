@@ -82,10 +82,11 @@ func (t *claimTable) findOwner(name string) string {
 	id, ok := connectionOf(name)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c := t.byID[id]; ok && c != nil {
-		return c.owner
+	c := t.byID[id]
+	if !ok || c == nil {
+		return ""
 	}
-	return ""
+	return c.owner
 }
 
 // acquire claims the name of a temporary destination for a user, and waits until the claim is
@@ -153,7 +154,9 @@ func (t *claimTable) store(ctx context.Context, c *claim) error {
 	err := t.term.Await(ctx, ended).Err()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.stored = c.stored || err == nil
+	if err == nil {
+		c.stored = true
+	}
 	return err
 }
 

@@ -179,12 +179,13 @@ func (o *Owner) add(alias destination.Destination, name string, nameClaim *claim
 // returns false if the connection has no such destination.
 func (o *Owner) Delete(d destination.Destination) bool {
 	found := o.aliases[d]
-	if found != nil {
-		delete(o.aliases, d)
-		o.table.remove(found)
-		o.memory.Add(-memorySize(d))
+	if found == nil {
+		return false
 	}
-	return found != nil
+	delete(o.aliases, d)
+	o.table.remove(found)
+	o.memory.Add(-memorySize(d))
+	return true
 }
 
 // DeleteAll deletes the temporary destinations of the connection.

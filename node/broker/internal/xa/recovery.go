@@ -57,7 +57,8 @@ func (table *Table) recoverPrepared(entry index.Entry, m *record.Message) error 
 	return table.holdAcked(t, m.Body)
 }
 
-// holdAcked makes t hold the messages that the acks in its stored batch name, so that they are not redelivered.
+// holdAcked finds the messages that a stored batch acknowledges. It makes t hold them, so that they are not
+// redelivered. The caller has checked that the batch is readable.
 func (table *Table) holdAcked(t Transaction, batch []byte) error {
 	for r := range recordsOf(batch) {
 		ack, ok := r.(record.Ack)

@@ -97,8 +97,10 @@ func (table *Table) AwaitPrepare(ctx context.Context, b Branch) (found bool, err
 	if prepared == nil {
 		return false, nil
 	}
-	if !prepared.acquireToken(ctx) {
-		return true, cmp.Or(ctx.Err(), fmt.Errorf("%w: %q could not be prepared", brokererr.ErrTransaction, b.Name))
+	acquired := prepared.acquireToken(ctx) // the prepare holds the token until its outcome is known
+	if !acquired {
+		failed := fmt.Errorf("%w: %q could not be prepared", brokererr.ErrTransaction, b.Name)
+		return true, cmp.Or(ctx.Err(), failed)
 	}
 	prepared.releaseToken()
 	return true, nil
@@ -254,8 +256,9 @@ func (x *preparedTx) acquireToken(ctx context.Context) bool {
 	}
 	if x.finished {
 		x.releaseToken()
+		return false
 	}
-	return !x.finished
+	return true
 }
 
 // releaseToken ends the exclusive access to the transaction.

@@ -32,13 +32,14 @@ func (e element) appendJSON(b []byte) []byte {
 		}
 		groups[child.name] = append(groups[child.name], child)
 	}
-	separator := byte('{')
-	for _, name := range names {
-		b = append(b, separator)
+	b = append(b, '{')
+	for i, name := range names {
+		if i > 0 {
+			b = append(b, ',')
+		}
 		b = primitive.AppendJSONString(b, name)
 		b = append(b, ':')
 		b = appendGroup(b, groups[name])
-		separator = ','
 	}
 	return append(b, '}')
 }
@@ -48,10 +49,12 @@ func appendGroup(b []byte, group []element) []byte {
 	if len(group) == 1 {
 		return group[0].appendJSON(b)
 	}
-	separator := byte('[')
-	for _, e := range group {
-		b = e.appendJSON(append(b, separator))
-		separator = ','
+	b = append(b, '[')
+	for i, e := range group {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = e.appendJSON(b)
 	}
 	return append(b, ']')
 }

@@ -88,7 +88,7 @@ type xmlParser struct {
 // returns, which takes about 40 times their size.
 const tagMax = 1 << 10
 
-// nextToken returns the next token, unless it is a tag above tagMax.
+// nextToken returns the next token. It fails for a tag of more than tagMax bytes.
 func (p *xmlParser) nextToken() (xml.Token, error) {
 	rest := p.text[p.decoder.InputOffset():]
 	if len(rest) > tagMax && startsWithTag(rest) && !containsTagEnd(rest[:tagMax]) {
@@ -125,7 +125,7 @@ func containsTagEnd(tag []byte) bool {
 // attributes, and fails if the document exceeds its limits.
 func (p *xmlParser) readElement(start xml.StartElement, depth int) (element, error) {
 	e := element{name: start.Name.Local}
-	if err := p.add(depth); err != nil {
+	if err := p.budget.add(depth); err != nil {
 		return e, err
 	}
 	var text strings.Builder
