@@ -50,7 +50,8 @@ func (s *session) runMonitor() {
 }
 
 func (s *session) sinceLastRead(now time.Time) time.Duration {
-	return now.Sub(time.Unix(0, max(s.conn.last.Load(), s.connectedAt.UnixNano())))
+	lastReadNanos := max(s.conn.last.Load(), s.connectedAt.UnixNano())
+	return now.Sub(time.Unix(0, lastReadNanos))
 }
 
 // isOverdue reports whether a receipt has taken longer than ProbeAfter, or whether no data has arrived for

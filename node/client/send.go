@@ -124,7 +124,8 @@ func (c *Client) withSession(ctx context.Context, send func(*session) error) err
 		if err != nil {
 			return err
 		}
-		if err := send(s); !errors.Is(err, ErrStale) {
+		err = send(s)
+		if !errors.Is(err, ErrStale) {
 			return err
 		}
 	}

@@ -78,6 +78,7 @@ func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address st
 	s.shovel = connected.Get(stomp.HeaderShovel) == "true"
 	s.brokerID = connected.Get(stomp.HeaderBrokerID)
 	s.epoch, _ = strconv.ParseUint(connected.Get(stomp.HeaderEpoch), 10, 64) // other brokers send no epoch
+	// With TLS, a proxy may route one address to several servers.
 	if !c.cfg.Secure {
 		s.remote = conn.RemoteAddr().String()
 	}
@@ -178,7 +179,8 @@ func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func
 	s.pending[id] = pendingReceipt{sentAt: time.Now(), done: done}
 	s.mu.Unlock()
 	if err := s.enqueueFrame(ctx, f); err != nil {
-		if _, ok := s.takePending(id); ok {
+		_, wasPending := s.takePending(id)
+		if wasPending {
 			return id, err
 		}
 		// The session has ended concurrently, so closeWithError will run the callback.
@@ -221,7 +223,8 @@ func (s *session) handleResponse(f *stomp.Frame) {
 		err = frameError(f)
 	}
 	if id, ok := f.Lookup("receipt-id"); ok {
-		if receipt, ok := s.takePending(id); ok {
+		receipt, wasPending := s.takePending(id)
+		if wasPending {
 			receipt.done(err)
 		}
 		return

@@ -10,9 +10,9 @@ import (
 // resends in-doubt messages with the same [DedupHeader] before any later message. A Baton queue
 // thus stores each message once and in order. A Stream is not safe for concurrent use.
 type Stream struct {
-	c        *Client
+	client   *Client
 	window   int
-	s        *session         // connection on which the unconfirmed messages were sent
+	session  *session         // connection on which the unconfirmed messages were sent
 	inFlight []*streamMessage // unconfirmed messages, oldest first
 	bytes    int              // total body size of the unconfirmed messages
 	sent     int
@@ -28,7 +28,7 @@ type streamMessage struct {
 
 // NewStream returns a stream. The window is the maximum number of unconfirmed messages and is at
 // least 1. Their bodies are also limited to 64 MiB in total. The stream need not be closed.
-func (c *Client) NewStream(window int) *Stream { return &Stream{c: c, window: max(window, 1)} }
+func (c *Client) NewStream(window int) *Stream { return &Stream{client: c, window: max(window, 1)} }
 
 // Sent returns the number of confirmed messages.
 func (t *Stream) Sent() int { return t.sent }
@@ -45,7 +45,7 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 			destination: destination,
 			contentType: contentType,
 			body:        body,
-			headers:     t.c.withDedupID(headers),
+			headers:     t.client.withDedupID(headers),
 		},
 		receipt: make(chan error, 1),
 	}
@@ -63,21 +63,21 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 		if err := t.Flush(ctx); err != nil {
 			return err
 		}
-		t.s = nil
+		t.session = nil
 	}
 }
 
 // startSend queues m on the stream's connection, and first waits for one if there is none. The outcome
 // arrives on m.receipt.
 func (t *Stream) startSend(ctx context.Context, m *streamMessage) (err error) {
-	if t.s == nil {
-		t.s, err = t.c.awaitSession(ctx)
+	if t.session == nil {
+		t.session, err = t.client.awaitSession(ctx)
 		if err != nil {
 			return err
 		}
 	}
 	f := newSendFrame(m.destination, m.contentType, m.body, m.headers)
-	_, err = t.s.sendWithReceipt(ctx, f, func(err error) { m.receipt <- err })
+	_, err = t.session.sendWithReceipt(ctx, f, func(err error) { m.receipt <- err })
 	return err
 }
 
@@ -91,9 +91,9 @@ func (t *Stream) awaitReceipts(ctx context.Context, inFlightMax int) error {
 		m := t.inFlight[0]
 		err := m.awaitReceipt(ctx)
 		if errors.Is(err, ErrInDoubt) && ctx.Err() == nil {
-			inFlightMax = 0
-			t.s = nil
-			_, err = t.c.resendInDoubt(ctx, err, m.outgoingMessage)
+			inFlightMax = 0 // no new message may overtake those that must be resent
+			t.session = nil // the next send looks up the connection again
+			_, err = t.client.resendInDoubt(ctx, err, m.outgoingMessage)
 		}
 		t.inFlight = t.inFlight[1:]
 		t.bytes -= len(m.body)
@@ -130,7 +130,7 @@ func (t *Stream) drainAfterFailure(ctx context.Context, failed *streamMessage, e
 	}
 	t.inFlight = nil
 	t.bytes = 0
-	t.s = nil
+	t.session = nil
 	err = fmt.Errorf("sending message %d to %s failed: %w", t.sent+1, failed.destination, err)
 	if stored+inDoubt > 0 {
 		err = fmt.Errorf("%w (later messages: %d stored, %d in doubt)", err, stored, inDoubt)

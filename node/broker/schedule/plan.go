@@ -96,8 +96,12 @@ func (p *Plan) First(now time.Time) (time.Time, error) {
 		return now.Add(ms(p.initialDelay())), nil
 	}
 	at, err := p.nextCron(now)
-	if err != nil || p.Repeat != 0 { // with a repeat, the delay applies within each series
+	if err != nil {
 		return at, err
+	}
+	startsSeries := p.Repeat != 0
+	if startsSeries {
+		return at, nil // fireCron adds the delay when it starts the series
 	}
 	return at.Add(ms(p.initialDelay())), nil
 }

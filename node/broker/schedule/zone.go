@@ -43,8 +43,9 @@ func parseZone(name string) (*time.Location, bool) {
 // timeZone returns the plan's zone. It falls back to UTC for a name that only a newer zone database
 // knows, so that the schedule keeps running.
 func (p *Plan) timeZone() *time.Location {
-	if loc, err := LoadZone(p.Zone); err == nil {
-		return loc
+	loc, err := LoadZone(p.Zone)
+	if err != nil {
+		return time.UTC
 	}
-	return time.UTC
+	return loc
 }

@@ -46,10 +46,10 @@ type Evaluator struct {
 	client   *ThrottleClient
 	selector *Selector
 
-	evaluation evaluation
-	busy       bool  // the evaluator has an element in client.busy
-	running    bool  // the evaluator has an element in client.throttle.running
-	unyielded  int64 // steps since the goroutine last yielded the processor
+	evaluation      evaluation
+	hasClientSlot   bool  // the evaluator has an element in client.busy
+	hasThrottleSlot bool  // the evaluator has an element in client.throttle.running
+	unyielded       int64 // steps since the goroutine last yielded the processor
 }
 
 // NewEvaluator returns an evaluator for s. Expensive evaluations fail once done is closed.
@@ -93,17 +93,18 @@ func (v *Evaluator) KeyOf(s *Shape, p Properties) (key Key, ok bool, err error) 
 // waitForTurn ends the current turn, if any, and waits for the next. It returns false if it is canceled. A
 // turn needs the client's only slot, which is kept until finish, and a slot of the throttle.
 func (v *Evaluator) waitForTurn() bool {
-	if v.running {
+	if v.hasThrottleSlot {
 		v.endTurn()
 		runtime.Gosched()
 	}
-	if !v.busy {
-		v.busy = v.acquire(v.client.busy)
+	if !v.hasClientSlot {
+		v.hasClientSlot = v.acquire(v.client.busy)
+		if !v.hasClientSlot {
+			return false
+		}
 	}
-	if v.busy {
-		v.running = v.acquire(v.client.throttle.running)
-	}
-	return v.running
+	v.hasThrottleSlot = v.acquire(v.client.throttle.running)
+	return v.hasThrottleSlot
 }
 
 // acquire waits for a slot of a semaphore. It returns false once v.done is closed, even if a slot is
@@ -124,8 +125,8 @@ func (v *Evaluator) acquire(slots chan<- struct{}) bool {
 
 // endTurn releases the evaluator's slot of the throttle, if it holds one.
 func (v *Evaluator) endTurn() {
-	if v.running {
-		v.running = false
+	if v.hasThrottleSlot {
+		v.hasThrottleSlot = false
 		<-v.client.throttle.running
 	}
 }
@@ -134,10 +135,10 @@ func (v *Evaluator) endTurn() {
 // would let each of many scanning goroutines run for 10 ms.
 func (v *Evaluator) finish() {
 	granted := int64(unthrottledSteps)
-	if v.busy {
+	if v.hasClientSlot {
 		granted = quantumSteps
 		v.endTurn()
-		v.busy = false
+		v.hasClientSlot = false
 		<-v.client.busy
 	}
 	spent := granted - v.evaluation.left // of a throttled evaluation, only the last turn counts

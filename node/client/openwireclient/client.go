@@ -332,17 +332,23 @@ func (c *Client) Close() error {
 	return err
 }
 
+// readCommands reads and handles commands, and returns the first error.
+func (c *Client) readCommands() error {
+	for {
+		cmd, err := c.dec.Next()
+		if err != nil {
+			return err
+		}
+		if err := c.handleCommand(cmd); err != nil {
+			return err
+		}
+	}
+}
+
 // runRead handles commands until an error occurs. It then closes the connection and fails all pending
 // requests.
 func (c *Client) runRead() {
-	var err error
-	for err == nil {
-		var cmd openwire.Command
-		cmd, err = c.dec.Next()
-		if err == nil {
-			err = c.handleCommand(cmd)
-		}
-	}
+	err := c.readCommands()
 	c.nc.Close()
 	c.mu.Lock()
 	c.err = fmt.Errorf("connection to %s ended: %w", c.cfg.Address, err)

@@ -96,7 +96,8 @@ func (in *inspector) selectQueues(queues []string) []string {
 func (c catalog) topicsWithoutQueues() []string {
 	return slices.DeleteFunc(slices.Clone(c.topics), func(topic string) bool {
 		probe, sent := c.probes[topic]
-		return !sent || probe.refused || len(probe.queues) > 0
+		reachedNoQueue := sent && !probe.refused && len(probe.queues) == 0
+		return !reachedNoQueue
 	})
 }
 

@@ -37,6 +37,7 @@ const recentKeysMin = 1 << 15
 // many. The zero value is empty.
 type recentKeys struct{ current, previous map[string]bool }
 
+// add records a key. If the current map is full, it first replaces the previous map, which discards the oldest keys.
 func (r *recentKeys) add(key string) {
 	if r.current == nil || len(r.current) == recentKeysMin {
 		r.previous = r.current

@@ -2,7 +2,6 @@ package shovel
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,13 +17,19 @@ const brokerIDWait = 5 * time.Second
 // second on the same broker. It considers composites, patterns and the default virtual topics.
 // The broker's other routes are unknown, so [Run] detects their loops with [Copy.SentWith].
 func Reaches(to, from string) bool {
+	if to == from {
+		return true
+	}
 	targets, _ := destination.Append(nil, to) // ignore the error; the broker will reject an invalid destination
 	sources, _ := destination.Append(nil, from)
-	return to == from || slices.ContainsFunc(targets, func(target destination.Destination) bool {
-		return slices.ContainsFunc(sources, func(source destination.Destination) bool {
-			return canReach(target, source)
-		})
-	})
+	for _, target := range targets {
+		for _, source := range sources {
+			if canReach(target, source) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // canReach reports whether a message sent to target can arrive at source, directly or through a

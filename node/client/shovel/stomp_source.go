@@ -121,7 +121,8 @@ func (s *STOMPSource) checkReconnect() {
 	connection := s.Client.Connections()
 	subscribesToTopic := s.topicConnection != 0
 	if subscribesToTopic && connection != s.topicConnection {
-		s.warn(s.Loss().Error())
+		loss := s.Loss() // records the interruption, so the result is not nil
+		s.warn(loss.Error())
 		s.topicConnection = connection
 	}
 }
@@ -271,16 +272,16 @@ func (s *STOMPSource) recordAckResult(result error) (inDoubt bool, err error) {
 	case result == nil:
 		s.ackFailures = 0
 		s.ackError = nil
+		return false, nil
 	case errors.Is(result, client.ErrInDoubt):
-		inDoubt = true
 		s.ackError = result
-	case errors.Is(result, client.ErrStale): // ErrStale does not include the reason why the connection ended
-		inDoubt = true
+		return true, nil
+	case errors.Is(result, client.ErrStale):
+		// Prefer an earlier error, because ErrStale does not include the reason why the connection ended.
 		s.ackError = cmp.Or(s.ackError, result)
-	default:
-		return false, fmt.Errorf("the message was transferred, but also remains in the source queue: %w", result)
+		return true, nil
 	}
-	return inDoubt, nil
+	return false, fmt.Errorf("the message was transferred, but also remains in the source queue: %w", result)
 }
 
 // countAckFailure records that a connection lost an acknowledgement. It returns ErrAckInDoubt, or a

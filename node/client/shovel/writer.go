@@ -45,10 +45,10 @@ func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, erro
 func (t WriterTarget[M]) writeCopies(copies []Copy[M]) (int, error) {
 	for i, c := range copies {
 		b, err := t.Format(c.Message)
-		if err == nil {
-			_, err = t.Out.Write(b)
-		}
 		if err != nil {
+			return i, err
+		}
+		if _, err := t.Out.Write(b); err != nil {
 			return i, err
 		}
 	}

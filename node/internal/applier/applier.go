@@ -71,8 +71,8 @@ func (a *Applier) Commit(p record.Position) {
 	advanced := p > a.mu.commit
 	if advanced {
 		a.committed.Advance(p, time.Now())
+		a.mu.commit = p
 	}
-	a.mu.commit = max(a.mu.commit, p)
 	a.mu.Unlock()
 	if advanced {
 		a.Wake()

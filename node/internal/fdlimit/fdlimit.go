@@ -109,6 +109,7 @@ type adminListener struct {
 	limit Limit
 }
 
+// Accept returns the next connection that leaves adminReserve descriptors free. It closes the others.
 func (a adminListener) Accept() (net.Conn, error) {
 	for {
 		nc, err := a.Listener.Accept()

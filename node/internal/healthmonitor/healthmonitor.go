@@ -204,13 +204,15 @@ func (m *Monitor) diskProblem() diskProblem {
 // checkFiles checks the file descriptors once a second. Without descriptors, the node cannot serve
 // its status, so the role loop publishes the problem in ZooKeeper.
 func (m *Monitor) checkFiles() {
-	if now := time.Now(); now.After(m.nextFileCheck) {
-		m.nextFileCheck = now.Add(time.Second)
-		exhausted := m.cfg.Files.Exhausted()
-		wasExhausted := m.outOfFiles.Swap(exhausted)
-		if wasExhausted != exhausted {
-			m.cfg.OnChange()
-		}
+	now := time.Now()
+	if !now.After(m.nextFileCheck) {
+		return
+	}
+	m.nextFileCheck = now.Add(time.Second)
+	exhausted := m.cfg.Files.Exhausted()
+	wasExhausted := m.outOfFiles.Swap(exhausted)
+	if wasExhausted != exhausted {
+		m.cfg.OnChange()
 	}
 }
 
@@ -264,8 +266,9 @@ func (m *Monitor) probeZooKeeper(ctx context.Context) {
 	began := time.Now()
 	probeCtx, cancel := context.WithTimeout(ctx, m.cfg.ElectionTimeout)
 	defer cancel()
-	if m.cfg.Group.Confirm(probeCtx) == nil {
+	err := m.cfg.Group.Confirm(probeCtx)
+	if err == nil {
 		m.zkConfirmedAt.Store(began.UnixNano())
 	}
-	sleep.For(ctx, m.cfg.ElectionTimeout/2-time.Since(began))
+	sleep.For(ctx, m.cfg.ElectionTimeout/2-time.Since(began)) // m.probing stays set, so no other probe starts
 }

@@ -85,8 +85,9 @@ type Record struct {
 // Load returns a Record with the content of the local file, unless that belongs to another cluster.
 func Load(cfg Config) *Record {
 	r := &Record{cfg: cfg}
-	if d := r.cfg.File.Read(); d.ClusterID == r.cfg.ClusterID() {
-		r.saved, _ = r.Merge(znode.ProgressOf(d))
+	stored := r.cfg.File.Read()
+	if stored.ClusterID == r.cfg.ClusterID() {
+		r.saved, _ = r.Merge(znode.ProgressOf(stored))
 	}
 	return r
 }

@@ -164,13 +164,14 @@ func (t *Trimmer) reportTrim(result store.TrimResult, err error) {
 
 // reportTrimError logs err unless the previous round had the same error.
 func (t *Trimmer) reportTrimError(err error) {
-	if err != nil && err.Error() != t.pending.err {
+	if err == nil {
+		t.pending.err = ""
+		return
+	}
+	if err.Error() != t.pending.err {
 		t.cfg.Logger.Warn("log retention failed; retrying", "error", err)
 	}
-	t.pending.err = ""
-	if err != nil {
-		t.pending.err = err.Error()
-	}
+	t.pending.err = err.Error()
 }
 
 // cancelSlowSnapshots limits the obsolete log that snapshots keep on disk. Otherwise a slow transfer
@@ -182,8 +183,9 @@ func (t *Trimmer) cancelSlowSnapshots(trimLimit record.Position) {
 	if start >= limit {
 		return
 	}
-	if released := t.cfg.Snapshots.UnpinBefore(limit); released > 0 {
+	canceled := t.cfg.Snapshots.UnpinBefore(limit)
+	if canceled > 0 {
 		t.cfg.Logger.Warn("slow snapshot transfers canceled to free disk space; increase --retain-bytes or the follower's bandwidth",
-			"snapshots", released, "bytes", trimLimit-start)
+			"snapshots", canceled, "bytes", trimLimit-start)
 	}
 }

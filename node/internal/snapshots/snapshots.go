@@ -47,7 +47,8 @@ func (s *Service) UnpinBefore(limit record.Position) (canceled int) {
 	s.pins.mu.Lock()
 	defer s.pins.mu.Unlock()
 	for snap, grace := range s.pins.timers {
-		if snap.UnpinRead() >= limit {
+		pinnedFrom := snap.UnpinRead()
+		if pinnedFrom >= limit {
 			continue
 		}
 		snap.Release()
@@ -124,7 +125,7 @@ func (t incoming) Want() (wire.Want, record.Position, bool) {
 	part, at := t.Next()
 	end := at
 	if part == snapshot.PartTrim {
-		end = 0
+		end = 0 // the log follows the trim part, so none of it has arrived
 	}
 	return wire.Want{Part: wire.Part(part), At: at}, end, t.Complete()
 }

@@ -96,7 +96,7 @@ func (m *Monitor) Servers() []adminapi.ZooKeeperServer {
 	for _, s := range m.servers {
 		list = append(list, s.status)
 	}
-	if len(list) == 1 { // the node's own session probes a single server
+	if len(list) == 1 { // a single server is not probed, so report the state of the node's own session
 		list[0] = adminapi.ZooKeeperServer{Address: list[0].Address, Serving: connected}
 	}
 	return list

@@ -24,10 +24,11 @@ type privateFS struct{ vfs.OS }
 
 // Mkdir creates a directory with mode 0700. It succeeds if the name already exists.
 func (privateFS) Mkdir(name string) error {
-	if err := os.Mkdir(name, 0o700); !errors.Is(err, fs.ErrExist) {
-		return err
+	err := os.Mkdir(name, 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // SyncDir ignores the error of a file system that cannot sync directories, such as

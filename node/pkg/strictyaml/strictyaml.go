@@ -77,6 +77,7 @@ func parseDocument(text []byte) (*yaml.Node, error) {
 		case err != nil:
 			return nil, translateError(err, text)
 		case isEmpty(doc.Content[0]): // for example after a trailing "---"
+			continue
 		case count > 0:
 			return nil, Errorf(doc.Line, "the file must contain only one YAML document")
 		default:

@@ -38,10 +38,11 @@ func DurationMillis(ms float64) string {
 
 // Age formats the time from t to now like [Duration], but without fractions of a second.
 func Age(now, t time.Time) string {
-	if d := max(now.Sub(t), 0); d < time.Minute {
-		return fmt.Sprintf("%ds", int(d.Seconds()))
+	age := max(now.Sub(t), 0)
+	if age < time.Minute {
+		return fmt.Sprintf("%ds", int(age.Seconds()))
 	}
-	return Duration(now.Sub(t))
+	return Duration(age)
 }
 
 // Seconds formats a number of seconds, such as "6.2s" or "3m07". Negative and unknown values become

@@ -428,7 +428,8 @@ func (o *outbox) markWritten(n int) {
 func (o *outbox) takeStalled() []*broker.Subscription {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.totalBytes() > o.highWater/2 && o.unwrittenBytes() > 0 {
+	overHalfFull := o.totalBytes() > o.highWater/2
+	if overHalfFull && o.unwrittenBytes() > 0 {
 		return nil
 	}
 	subs := o.stalled

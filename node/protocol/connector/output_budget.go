@@ -38,7 +38,8 @@ type bodyKey struct {
 }
 
 // retainBody registers a pending delivery of a detached body. A body uses the budget once, for any
-// number of deliveries. pending is the outbox's size including the body, for unchargedOutput.
+// number of deliveries. pending is the size of the outbox in bytes, including the body. The charge
+// never exceeds the charge for an outbox of that size.
 func (b *outputBudget) retainBody(body []byte, pending int) bodyKey {
 	if len(body) == 0 {
 		return bodyKey{}
@@ -166,8 +167,8 @@ func (b *outputBudget) removeWaiter(o *outbox) {
 	}
 }
 
-// recycleBuffer returns a small buffer for reuse. It releases a large buffer and returns nil, so
-// that idle connections use little memory.
+// recycleBuffer returns buf if it is small enough for an idle connection to keep. Otherwise it returns
+// nil, and adds buf to the shared pool unless it exceeds spareMax.
 func (b *outputBudget) recycleBuffer(buf []byte) []byte {
 	if cap(buf) <= unchargedOutput {
 		return buf

@@ -90,7 +90,8 @@ func (d *Decoder) Limit(n int) { d.limit = n }
 // call [Decoder.Release] when it has finished decoding.
 func (d *Decoder) SetLimiter(r MemoryLimiter) { d.limiter = r }
 
-// isLarge reports whether n bytes exceed the size of the buffer that the decoder may keep.
+// isLarge reports whether n bytes exceed the size of the buffer that the decoder may keep. That size is
+// bufferMax, or bufferSmall if the limiter refuses to reserve memory for buffers.
 func (d *Decoder) isLarge(n int) bool {
 	if n > bufferMax {
 		return true

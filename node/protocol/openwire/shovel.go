@@ -26,7 +26,8 @@ type ShovelInfo struct {
 	Padded    bool   // the redelivery counter was raised from 0 to 1 to express the redelivered flag
 }
 
-// SetShovelInfo adds info to m. The zero value removes it.
+// SetShovelInfo adds info to m. The zero value removes it. OpenWire has no fields for this information,
+// so it overwrites BrokerPath, ReceivedByBridge and Droppable.
 func (m *Message) SetShovelInfo(info ShovelInfo) {
 	m.BrokerPath = nil
 	m.ReceivedByBridge = info.Inherited

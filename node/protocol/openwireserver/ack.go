@@ -177,7 +177,7 @@ const causeMax = 8 << 10
 // causeOf formats an exception as a dead-letter cause. Like ActiveMQ, it uses Java's "class:
 // message" form.
 func causeOf(exception openwire.Throwable) string {
-	cause := cmp.Or(exception.Class+exception.Message, "rejected by the consumer")
+	cause := cmp.Or(exception.Class, exception.Message, "rejected by the consumer")
 	if exception.Class != "" && exception.Message != "" {
 		cause = exception.Class + ": " + exception.Message
 	}

@@ -65,7 +65,8 @@ type redelivery struct {
 // handle passes an event to the state machine, and sets the timer if the transition requires it.
 // The caller holds mu.
 func (r *redelivery) handle(e deliverymode.Event) {
-	if delay, setTimer := r.state.Handle(e, time.Now()); setTimer {
+	delay, setTimer := r.state.Handle(e, time.Now())
+	if setTimer {
 		r.timer.Reset(delay)
 	}
 }

@@ -32,15 +32,16 @@ const replayedTxBytes = 192 + idMax
 // recordCommandID records a command ID and reports whether this is certainly its first use on this socket.
 // Once the set of IDs is full, only an ID above all earlier ones counts as new.
 func (r *replayTracker) recordCommandID(id int32) bool {
-	isNew := id > r.highest
+	aboveAll := id > r.highest
 	r.highest = max(r.highest, id)
-	if len(r.commandIDs) < commandIDsMax {
-		// Each entry is a bit set for 64 consecutive IDs.
-		entry := id >> 6
-		bit := uint64(1) << (id & 63)
-		isNew = r.commandIDs[entry]&bit == 0
-		r.commandIDs[entry] |= bit
+	if len(r.commandIDs) >= commandIDsMax {
+		return aboveAll
 	}
+	// Each entry is a bit set for 64 consecutive IDs.
+	entry := id >> 6
+	bit := uint64(1) << (id & 63)
+	isNew := r.commandIDs[entry]&bit == 0
+	r.commandIDs[entry] |= bit
 	return isNew
 }
 

@@ -54,7 +54,8 @@ func (co *consumer) coveredRange(ack *openwire.MessageAck) (ref broker.Ref, ok b
 	// Outside a transaction, apply the part of the range that was delivered on this socket.
 	// Messages from an earlier socket are redelivered.
 	transacted := !ack.TransactionID.IsNull()
-	return ref, !transacted && isConsumedAck(ack) && !co.isStale(last)
+	appliesInPart := !transacted && isConsumedAck(ack) && !co.isStale(last)
+	return ref, appliesInPart
 }
 
 // recordUnmatchedAck records a transacted acknowledgement that matches no delivery. It reports whether an

@@ -71,7 +71,8 @@ func isTemporaryTracker(info *openwire.ConsumerInfo, from []destination.Destinat
 	}
 	kinds := advisory.Kinds(from...)
 	onlyAdvisories := len(kinds) == len(from)
-	return onlyAdvisories && kinds[0] >= destination.RemoteTempQueue // kinds is sorted, so all are temporary
+	// kinds is sorted, and the temporary kinds come last. If the first one is temporary, all are.
+	return onlyAdvisories && kinds[0] >= destination.RemoteTempQueue
 }
 
 // unreadAdvisoriesMax is the number of advisories that a tracker adds to a backlogged connection

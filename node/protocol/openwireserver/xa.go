@@ -1,7 +1,6 @@
 package openwireserver
 
 import (
-	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -245,12 +244,15 @@ func (c *conn) branchesMax() int { return 2 * max(c.Config().Broker.Limits().Tra
 // It returns errUnexpected, which ends the connection, if too many such failures are recorded.
 func (c *conn) startBranch(info *openwire.TransactionInfo, name string) error {
 	err := c.recordBegin(c.joinTransaction(name, responseTo(&info.BaseCommand)))
-	if err != nil && !info.ResponseRequired {
-		if len(c.branches.refused) >= c.branchesMax() {
-			return errUnexpected
-		}
-		c.branches.refused = append(c.branches.refused, name)
-		return cmp.Or(c.chargeBranches(), err)
+	if err == nil || info.ResponseRequired {
+		return err
+	}
+	if len(c.branches.refused) >= c.branchesMax() {
+		return errUnexpected
+	}
+	c.branches.refused = append(c.branches.refused, name)
+	if chargeErr := c.chargeBranches(); chargeErr != nil {
+		return chargeErr
 	}
 	return err
 }
@@ -261,7 +263,8 @@ func (c *conn) joinTransaction(name, receipt string) error {
 	branches := &c.branches
 	for {
 		err := c.Session.XA.Join(name, receipt)
-		if !errors.Is(err, broker.ErrTransaction) || len(branches.done) == 0 {
+		canRetry := errors.Is(err, broker.ErrTransaction) && len(branches.done) > 0
+		if !canRetry {
 			return err
 		}
 		_ = c.Session.Rollback(branches.done[0], noReceipt) // the transaction may already have ended

@@ -92,7 +92,8 @@ func (d *Decoder) SetLenient(lenient bool) { d.lenient = lenient }
 // call [Decoder.Release] when it has finished decoding.
 func (d *Decoder) SetLimiter(r MemoryLimiter) { d.limiter = r }
 
-// isLarge reports whether n bytes exceed the size of the buffers that the decoder may keep.
+// isLarge reports whether n bytes exceed the size of the buffers that the decoder may keep. That size is
+// bufferMax, or bufferSmall if the limiter refuses to reserve memory for buffers.
 func (d *Decoder) isLarge(n int) bool {
 	if n > bufferMax {
 		return true
@@ -292,7 +293,7 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 	if len(name) == 0 {
 		return malformedError("a header has no name")
 	}
-	// The handshake uses v == V10 in every version, so the connection's version is tested too.
+	// Only STOMP 1.0 trims headers. v is also V10 for the handshake frames of later versions.
 	if d.version == V10 && v == V10 {
 		name = bytes.TrimSpace(name)
 		value = bytes.TrimSpace(value)
@@ -444,7 +445,8 @@ func growBody(body []byte, n int) []byte {
 	if len(body) < cap(body) {
 		return body
 	}
-	bigger := make([]byte, len(body), min(n, max(bodyStep, 2*cap(body))))
+	doubled := max(bodyStep, 2*cap(body))
+	bigger := make([]byte, len(body), min(n, doubled))
 	copy(bigger, body)
 	return bigger
 }

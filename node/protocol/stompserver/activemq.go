@@ -109,5 +109,5 @@ func hasNoEffect(h stomp.Header) bool {
 	case "activemq.priority":
 		_, err = strconv.ParseInt(value, 10, 8)
 	}
-	return err != nil
+	return err != nil // an invalid value leaves the default unchanged
 }

@@ -52,7 +52,7 @@ func newDeliveryKey(messageID string) deliveryKey {
 // deliveryKey returns the key under which this consumer's deliveries of a message ID are recorded.
 func (c *consumer) deliveryKey(messageID string) deliveryKey {
 	key := newDeliveryKey(messageID)
-	if c.version != stomp.V10 {
+	if c.version != stomp.V10 { // in STOMP 1.0, an ACK need not name its subscription
 		key.consumer = c
 	}
 	return key

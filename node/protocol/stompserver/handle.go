@@ -112,19 +112,20 @@ func (c *conn) handleTransaction(f *stomp.Frame) error {
 	if name == "" {
 		return newRefusal("%s requires a transaction header", f.Command)
 	}
-	execute := c.Session.Begin
+	receipt := f.Get("receipt")
 	switch f.Command {
 	case stomp.CmdCommit:
-		if f.Get("receipt") == "" {
+		if receipt == "" {
 			c.RecordUnconfirmed(c.transactedSends)
 		}
-		execute = c.Session.Commit
 		c.transactedSends = 0
+		return c.Session.Commit(name, receipt)
 	case stomp.CmdAbort:
-		execute = c.Session.Rollback
 		c.transactedSends = 0
+		return c.Session.Rollback(name, receipt)
+	default:
+		return c.Session.Begin(name, receipt)
 	}
-	return execute(name, f.Get("receipt"))
 }
 
 // heartbeatFloor is the shortest heartbeat interval that the server agrees to.

@@ -156,8 +156,9 @@ func messageID(id string, extra primitive.Map) openwire.MessageID {
 		out.ProducerSequenceID, _ = extra.Get(extraSequence).(int64)
 		return out
 	}
-	if out, ok := openwire.ParseMessageID(id); ok {
-		return out
+	parsed, isOpenWireID := openwire.ParseMessageID(id)
+	if isOpenWireID {
+		return parsed
 	}
 	digitsStart := len(strings.TrimRight(id, "0123456789"))
 	sequence, err := strconv.ParseInt(id[digitsStart:], 10, 64)

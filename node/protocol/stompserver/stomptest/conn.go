@@ -34,22 +34,31 @@ func Dial(addresses []string, headers ...string) (*Conn, error) {
 	headers = append([]string{"accept-version:1.2", "host:test"}, headers...)
 	err := errors.New("no addresses")
 	for _, address := range addresses {
-		var nc net.Conn
-		nc, err = net.DialTimeout("tcp", address, 10*time.Second)
-		if err != nil {
-			continue
-		}
-		c := NewConn(nc)
-		err = c.Write(stomp.CmdConnect, "", headers...)
-		if err == nil {
-			_, err = c.Await(stomp.CmdConnected)
-		}
+		var c *Conn
+		c, err = dialAddress(address, headers)
 		if err == nil {
 			return c, nil
 		}
-		c.Close()
 	}
 	return nil, fmt.Errorf("dial %s: %w", strings.Join(addresses, ", "), err)
+}
+
+// dialAddress connects to one address, sends CONNECT with the given headers, and waits for CONNECTED.
+func dialAddress(address string, headers []string) (*Conn, error) {
+	nc, err := net.DialTimeout("tcp", address, 10*time.Second)
+	if err != nil {
+		return nil, err
+	}
+	c := NewConn(nc)
+	if err := c.Write(stomp.CmdConnect, "", headers...); err != nil {
+		c.Close()
+		return nil, err
+	}
+	if _, err := c.Await(stomp.CmdConnected); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
 }
 
 // Close closes the socket without sending DISCONNECT.
