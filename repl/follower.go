@@ -276,9 +276,9 @@ const (
 func (f *Follower) setLink(up bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if s := &f.mu.status; s.Connected != up {
-		s.Connected = up
-		s.Since = time.Now()
+	if f.mu.status.Connected != up {
+		f.mu.status.Connected = up
+		f.mu.status.Since = time.Now()
 	}
 	f.mu.status.InSync = false
 	f.mu.status.HeartbeatSent = time.Time{}

@@ -106,8 +106,9 @@ func (s *session) nextPacedAction(inFlight int) pace.Action {
 // awaitPacer sleeps briefly for pace.Pause and returns true, so that the sender retries. For
 // pace.Drain it returns false, so that the sender waits for an ack.
 func (s *session) awaitPacer(action pace.Action) (retry bool) {
-	if action == pace.Pause {
-		time.Sleep(paceRetry)
+	if action != pace.Pause {
+		return false
 	}
-	return action == pace.Pause
+	time.Sleep(paceRetry)
+	return true
 }

@@ -201,7 +201,8 @@ func (l *Leader) serveSnapshot(s *session, remote transport.Peer, why string, lo
 		log.Warn("cannot start snapshot transfer", keyError, err)
 	}
 	l.detach(s)
-	if notify := l.cfg.Listener.SnapshotFinished; notify != nil && started {
+	notify := l.cfg.Listener.SnapshotFinished
+	if notify != nil && started {
 		l.mu.Lock()
 		event := s.outgoing.SnapshotEvent
 		l.mu.Unlock()

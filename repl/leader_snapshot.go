@@ -126,7 +126,8 @@ func (s *session) streamSnapshot(sender *snapshotSender) error {
 func (l *Leader) endSnapshot(s *session) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if sender := s.outgoing; s.peer.outgoing == sender {
+	sender := s.outgoing
+	if s.peer.outgoing == sender {
 		s.peer.outgoing = nil
 		s.peer.base = new(sender.at)
 		s.peer.snapshotFrom = new(sender.from)

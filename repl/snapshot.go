@@ -84,8 +84,12 @@ func (f *inFlightChunks) addChunk(end wire.Want, size int) {
 
 // acknowledge removes the chunks that the follower has received.
 func (f *inFlightChunks) acknowledge(w wire.Want) {
-	for len(f.chunks) > 0 && !wantLess(w, f.chunks[0].end) {
-		f.bytes -= f.chunks[0].size
+	for len(f.chunks) > 0 {
+		oldest := f.chunks[0]
+		if wantLess(w, oldest.end) {
+			return // the follower still needs data of this chunk
+		}
+		f.bytes -= oldest.size
 		f.chunks = f.chunks[1:]
 	}
 }
