@@ -308,7 +308,7 @@ func (ix *Index) emptySpanTotals() spanTotals {
 	return spanTotals{spans, map[record.Position]uint32{}}
 }
 
-// add counts a queued message. It counts a shared body once per reference; compare corrects that.
+// add counts a queued message. It counts a shared body once per reference; checkAgainst corrects that.
 func (totals spanTotals) add(e Entry) {
 	if i := spanOf(totals.spans, e.Position); i >= 0 {
 		totals.spans[i].records++
