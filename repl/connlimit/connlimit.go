@@ -283,7 +283,7 @@ func (e *Entry) Remove() {
 		t.evicted--
 	}
 	select {
-	case t.removed <- struct{}{}:
+	case t.removed <- struct{}{}: // wakes a caller that waits for a connection to end
 	default:
 	}
 }

@@ -175,7 +175,8 @@ func (e *Elector) awaitBootstrap(running, replicas int, anySealed bool) (Step, b
 	case anySealed:
 		return offerRecovery(waitForOperator("%s, or recover without them by running", step.Reason)), false
 	}
-	return step, e.heldFor("bootstrap", fixedTimerKey, bootstrapGrace)
+	graceExpired := e.heldFor("bootstrap", fixedTimerKey, bootstrapGrace)
+	return step, graceExpired
 }
 
 // standaloneEpochGap is added to the epoch when nodes continue without the other members. The gap

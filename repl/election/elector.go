@@ -81,13 +81,15 @@ func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 	e.suspect = 0
 	e.suspectReason = ""
 	step := e.nextStep(v, s)
-	for name, c := range e.since { // reset the timers that this decision did not use
-		if !c.touched {
+
+	// Reset the timers that this decision did not use. heldFor marks a timer as touched.
+	for name, timer := range e.since {
+		if !timer.touched {
 			delete(e.since, name)
 			continue
 		}
-		c.touched = false
-		e.since[name] = c
+		timer.touched = false
+		e.since[name] = timer
 	}
 	return Decision{Step: step, Suspect: e.suspect, SuspectReason: e.suspectReason, Wake: e.wake}
 }

@@ -115,8 +115,9 @@ func DiagnoseResponding(v View, responds func(Member) bool) Outage {
 
 // recoveryAdvice returns recovery instructions to append to a Wait reason if data was lost.
 func recoveryAdvice(v View) string {
-	if o := Diagnose(v); o.Forcible {
-		return "; " + o.String()
+	outage := Diagnose(v)
+	if outage.Forcible {
+		return "; " + outage.String()
 	}
 	return ""
 }
@@ -346,15 +347,18 @@ func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok 
 // be sorted by offered log, newest first.
 func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (conf Configuration, target []string) {
 	conf = c.configuration()
-	bestMemberOffer := offers[filterMembers(conf, nodes)[0].Node]
+	bestMember := filterMembers(conf, nodes)[0]
+
+	// The members change only if a node that is leaving or joining has a better offer than every member.
 	for _, m := range nodes {
-		_, leaves := c.Outgoing.Members[m.Node]
-		switch {
-		case compareOffers(offers[m.Node], bestMemberOffer) <= 0:
-			return conf, nil
-		case leaves:
+		hasBetterOffer := compareOffers(offers[m.Node], offers[bestMember.Node]) > 0
+		if !hasBetterOffer {
+			break
+		}
+		if _, leaving := c.Outgoing.Members[m.Node]; leaving {
 			return c.Outgoing, nil
-		case c.isTarget(m.Node): // a learner that was about to join
+		}
+		if c.isTarget(m.Node) { // a learner that was about to join
 			conf = Configuration{Replicas: c.Replicas + 1, Members: maps.Clone(c.Members)}
 			conf.Members[m.Node] = ""
 			return conf, c.Target

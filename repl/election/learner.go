@@ -55,7 +55,8 @@ func (l *Loop) syncMembership() {
 
 	before := s.leaderMembership().AllNodes()
 	updated := s.adoptMembership(c)
-	if !updated && !l.unlogged {
+	logIsCurrent := !updated && !l.unlogged
+	if logIsCurrent {
 		return
 	}
 	after := s.leaderMembership().AllNodes()

@@ -353,15 +353,16 @@ func (l *Loop) startLeading(epoch record.Epoch) {
 // It does not connect if the cluster ID cannot be stored.
 func (l *Loop) startFollowing(s Step) {
 	l.LeaveRoles("another node is the leader")
-	if l.ensureClusterID() {
-		l.clearCandidacy()
-		l.Self.Donor = false
-		l.Self.Following = s.Epoch
-		l.Self.FollowingAt = s.Address
-		l.Self.LinkUp = false
-		l.Self.LinkDead = 0
-		l.changed = l.host.Follow(s)
+	if !l.ensureClusterID() {
+		return
 	}
+	l.clearCandidacy()
+	l.Self.Donor = false
+	l.Self.Following = s.Epoch
+	l.Self.FollowingAt = s.Address
+	l.Self.LinkUp = false
+	l.Self.LinkDead = 0
+	l.changed = l.host.Follow(s)
 }
 
 // ensureClusterID stores the cluster ID on disk before the node first leads or follows.
@@ -445,15 +446,16 @@ func (l *Loop) ReplaceLog(replace func() (ok bool)) {
 // InstallSnapshot is like ReplaceLog for a snapshot received in the given epoch. If a higher epoch
 // was sealed, it returns false and keeps the log, because an election may rely on the log's end.
 func (l *Loop) InstallSnapshot(epoch record.Epoch, replace func() (ok bool)) (allowed bool) {
-	l.ReplaceLog(func() bool {
-		allowed = l.host.SealedEpoch() == epoch
-		if !allowed || !replace() {
-			return false
-		}
+	l.stopFollowing()
+	if l.host.SealedEpoch() != epoch {
+		return false
+	}
+	replaced := replace()
+	if replaced {
 		l.clearDamage()
-		return true
-	})
-	return allowed
+		l.reloadLogState()
+	}
+	return true
 }
 
 // reloadLogState copies the log's end, identity and membership into Self.

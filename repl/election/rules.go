@@ -257,13 +257,15 @@ func ruleRank(rule Rule) int { return len(rules) - slices.Index(rules, rule) }
 // compareCandidates reports whether a is a better leader than b, and returns the first rule that
 // distinguishes them.
 func compareCandidates(a, b Member, prefer string) (bool, Rule) {
+	aPreferred := prefer != "" && a.Node == prefer
+	bPreferred := prefer != "" && b.Node == prefer
 	switch {
 	case a.LastEpoch != b.LastEpoch:
 		return a.LastEpoch > b.LastEpoch, RuleNewestEpoch
 	case a.Position != b.Position:
 		return a.Position > b.Position, RuleLongestLog
-	case prefer != "" && (a.Node == prefer) != (b.Node == prefer):
-		return a.Node == prefer, RuleTransfer
+	case aPreferred != bPreferred:
+		return aPreferred, RuleTransfer
 	case a.Weight != b.Weight:
 		return a.Weight > b.Weight, RuleWeight
 	}

@@ -38,6 +38,7 @@ func newestConfirmed(v View, s Self) record.Epoch {
 }
 
 // countStalls returns the number of leaders that have stalled since a send was last confirmed.
+// Each Stall.Count includes the earlier stalls, so the highest count is the total.
 func countStalls(v View, s Self) int {
 	confirmed := newestConfirmed(v, s)
 	count := 0

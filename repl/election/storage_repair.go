@@ -152,7 +152,8 @@ const damagedLog = "its log is corrupt"
 // records its commit position in Self.LastCommit.
 func (l *Loop) resignDamaged() {
 	s := &l.Self
-	if epoch := s.Leading; epoch != 0 {
+	if s.isLeading() {
+		epoch := s.Leading // Resign resets s.Leading
 		ready := s.Ready
 		l.Resign(damagedLog)
 		if ready {
@@ -165,7 +166,8 @@ func (l *Loop) resignDamaged() {
 
 // clearDamage makes the node eligible again after its log was replaced.
 func (l *Loop) clearDamage() {
-	if s := &l.Self; s.Damaged != "" {
+	s := &l.Self
+	if s.Damaged != "" {
 		s.Damaged = ""
 		s.DamagedAt = 0
 		s.Donor = false

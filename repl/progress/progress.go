@@ -204,13 +204,18 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 
 // hasCaughtUp reports whether a follower with the given lag may become InSync.
 func (f *Follower) hasCaughtUp(lag uint64, lagTime time.Duration) bool {
-	// Check the lag time too, or a follower that has just reconnected would be marked as
-	// lagging at the next tick. The lag time alone is too low if the leader is new or the
-	// follower has lost its log.
-	wellWithinLimits := lag <= f.cfg.LagBytes && lagTime <= f.cfg.LagTime/2
-	near := lag <= f.cfg.InSyncBytes || wellWithinLimits
-	reachedTarget := f.Match() >= f.target
-	return near && lagTime <= f.cfg.LagTime && reachedTarget
+	if f.Match() < f.target {
+		return false
+	}
+	if lagTime > f.cfg.LagTime { // the next tick would mark the follower as lagging again
+		return false
+	}
+	if lag <= f.cfg.InSyncBytes {
+		return true
+	}
+	// A short lag time allows a larger lag. The byte limit still applies, because the lag time is too low
+	// if the leader is new or the follower has lost its log.
+	return lagTime <= f.cfg.LagTime/2 && lag <= f.cfg.LagBytes
 }
 
 // hasFallenBehind reports whether an InSync follower exceeds a lag limit. Until graceUntil, the lag may exceed

@@ -16,6 +16,8 @@ type QueueDelay struct {
 // Observe returns the queueing delay of a heartbeat. `sent` is its time by the sender's monotonic
 // clock, and `now` is its arrival by the receiver's clock.
 func (q *QueueDelay) Observe(sent time.Duration, now time.Time) time.Duration {
+	// origin is the local time at which the sender's clock started, plus the heartbeat's transit time.
+	// The earliest origin, q.fastest, therefore belongs to the heartbeat with the least delay.
 	origin := now.Add(-sent)
 	isFirst := q.last.IsZero()
 	if !isFirst {

@@ -121,10 +121,10 @@ func (d *Detector) Observe(now time.Time, o Observation, replaceable bool) time.
 // committed.
 // It also raises the time allowed for the largest pending write.
 func (d *Detector) observeLog(o Observation, elapsed time.Duration) {
-	replicated := d.observeFollowers(o)
-	committed := o.Commit != d.commit
+	followersAdvanced := d.observeFollowers(o)
+	commitAdvanced := o.Commit != d.commit
 	d.commit = o.Commit
-	if committed || replicated || !o.Uncommitted() {
+	if commitAdvanced || followersAdvanced || !o.Uncommitted() {
 		d.logStall = 0
 		d.logAllowance = 0
 	} else {
@@ -174,11 +174,13 @@ func largestPendingWrite(o Observation) record.Position {
 // observeClients adds elapsed to the stall time of the clients, or resets it after progress or when no
 // client waits. It counts only the time in which the log is committed, because observeLog covers the rest.
 func (d *Detector) observeClients(o Observation, elapsed time.Duration) {
+	clientsAdvanced := o.ClientProgress != d.clientProgress
+	logCommitted := !o.Uncommitted()
 	switch {
-	case !o.ClientWaits || o.ClientProgress != d.clientProgress:
+	case !o.ClientWaits || clientsAdvanced:
 		d.clientStall = 0
 		d.clientAllowance = 0
-	case !o.Uncommitted():
+	case logCommitted:
 		d.clientStall += elapsed
 		d.clientAllowance = max(d.clientAllowance, WriteTime(o.Proposed))
 	}

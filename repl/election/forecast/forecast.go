@@ -225,7 +225,8 @@ func (s Situation) withHealedNode(id string) Situation {
 
 // withStartedNode returns a copy of the situation in which the node has just started and has no role yet.
 func (s Situation) withStartedNode(id string) Situation {
-	return s.updateNodes(func(n *Node) bool { return n.ID == id }, func(n *Node) {
+	hasID := func(n *Node) bool { return n.ID == id }
+	return s.updateNodes(hasID, func(n *Node) {
 		n.Down = false
 		n.Leading = 0
 		n.Following = 0

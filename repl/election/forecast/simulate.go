@@ -91,7 +91,8 @@ func (w *world) advanceLoops() time.Duration {
 		if n.Down {
 			continue
 		}
-		if n.pollSeal() {
+		sealPending := n.pollSeal()
+		if sealPending {
 			wake = min(wake, n.sealAt.Sub(w.now))
 			continue
 		}

@@ -57,6 +57,7 @@ func (t *Trend) Observe(done, end record.Position, floor float64, now time.Time)
 		return
 	}
 
+	// Keep at most history+1 points, which delimit history intervals.
 	oldest := max(0, len(t.points)-history)
 	t.points = append(t.points[oldest:], t.latest)
 	if t.throttle {

@@ -217,7 +217,10 @@ func (c *Conn) Remote() string { return c.nc.RemoteAddr().String() }
 // the channel is closed or the timeout expires. It may run concurrently with a read.
 func (c *Conn) HalfClose(done <-chan struct{}, timeout time.Duration) {
 	halfCloser, ok := c.nc.(interface{ CloseWrite() error })
-	if !ok || halfCloser.CloseWrite() != nil {
+	if !ok {
+		return
+	}
+	if err := halfCloser.CloseWrite(); err != nil {
 		return
 	}
 	select {

@@ -259,7 +259,7 @@ func (s *state) permuteNodes(order [nodes]int8) state {
 
 // canonicalHash returns a non-zero hash that is equal for all permutations of the nodes.
 func (s *state) canonicalHash() uint64 {
-	lowest := ^uint64(0)
+	lowest := ^uint64(0) // the maximum value
 	for _, order := range permutations {
 		permuted := s.permuteNodes(order)
 		lowest = min(lowest, permuted.rawHash())
@@ -270,17 +270,23 @@ func (s *state) canonicalHash() uint64 {
 // rawHash hashes the bytes of the state. It is a variant of FNV-1a that mixes eight bytes at a time,
 // and ends with a round of xor-shifts and a multiplication.
 func (s *state) rawHash() uint64 {
+	const (
+		fnvOffsetBasis  = 14695981039346656037
+		fnvPrime        = 1099511628211
+		wordMultiplier  = 0xd6e8feb86659fd93
+		finalMultiplier = 0xbf58476d1ce4e5b9 // from SplitMix64
+	)
 	const size = unsafe.Sizeof(*s)
 	b := unsafe.Slice((*byte)(unsafe.Pointer(s)), size)
-	h := uint64(14695981039346656037)
+	h := uint64(fnvOffsetBasis)
 	for ; len(b) >= 8; b = b[8:] {
-		h = (h ^ binary.LittleEndian.Uint64(b)) * 0xd6e8feb86659fd93
+		h = (h ^ binary.LittleEndian.Uint64(b)) * wordMultiplier
 		h ^= h >> 32
 	}
 	for _, c := range b {
-		h = (h ^ uint64(c)) * 1099511628211
+		h = (h ^ uint64(c)) * fnvPrime
 	}
 	h ^= h >> 29
-	h *= 0xbf58476d1ce4e5b9
-	return h ^ h>>32
+	h *= finalMultiplier
+	return h ^ (h >> 32)
 }

@@ -119,7 +119,8 @@ func (c *checker) onPublish(n *node) {
 	if !n.disk.isRolledBack() || c.sim.cfg.Bug == BugRollbackIgnored {
 		return
 	}
-	if n.disk.rolledBack >= c.forced.epoch {
+	evidenceValid := n.disk.rolledBack >= c.forced.epoch
+	if evidenceValid {
 		c.sim.failf("%s joins with a data directory that was rolled back", n.id)
 	}
 }
@@ -199,12 +200,13 @@ func (c *checker) onCorruption(d *disk, entries []entry, known record.LogEnd) {
 
 // smallestQuorum returns the smaller quorum size of the old and new members, capped at the limit.
 func smallestQuorum(membership election.Membership, limit int) int {
+	smallest := limit
 	for _, replicas := range []int{membership.Replicas, membership.Outgoing.Replicas} {
 		if replicas > 0 {
-			limit = min(limit, quorum.Size(replicas))
+			smallest = min(smallest, quorum.Size(replicas))
 		}
 	}
-	return limit
+	return smallest
 }
 
 // checkLeaderCompleteness checks that the leader of epoch e has all entries committed in earlier

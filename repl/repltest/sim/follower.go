@@ -168,15 +168,16 @@ func (f *link) checkEpoch(epoch record.Epoch, ifStale suspicion.Outcome) bool {
 	if f.proc.node.sim.cfg.Bug == BugNoRefusal {
 		sealed = 0
 	}
-	switch verdict, newer := accept.CheckEpoch(epoch, f.epoch, sealed); verdict {
+	verdict, newer := accept.CheckEpoch(epoch, f.epoch, sealed)
+	switch verdict {
 	case accept.Fenced:
 		f.onFenced(newer)
+		return false
 	case accept.StaleEpoch:
 		f.onConnectionLost(f.attempt, ifStale, "stale epoch")
-	default:
-		return true
+		return false
 	}
-	return false
+	return true
 }
 
 // handleMessage checks the epoch of a leader's message and passes the message to its handler. A refusal or
@@ -379,7 +380,11 @@ func (f *link) sendAck() {
 
 // onFlush acknowledges the flush, or ends the link if this node has sealed a higher epoch.
 func (f *link) onFlush() {
-	if f.up && f.checkEpoch(f.epoch, suspicion.Refused) {
+	if !f.up {
+		return
+	}
+	valid := f.checkEpoch(f.epoch, suspicion.Refused) // only a higher seal invalidates the link's own epoch
+	if valid {
 		f.sendAck()
 	}
 }

@@ -209,7 +209,8 @@ func (l *leadership) setMembership(membership election.Membership) {
 // isVoter reports whether the follower's acks count. With BugCurrentVoters, it consults ZooKeeper instead
 // of the leader's own voters.
 func (l *leadership) isVoter(id string, follower *peer) bool {
-	if s := l.proc.node.sim; s.cfg.Bug == BugCurrentVoters {
+	s := l.proc.node.sim
+	if s.cfg.Bug == BugCurrentVoters {
 		return follower.Incarnation == s.zk.tree.cluster.Members[id]
 	}
 	return follower.IsVoter()
@@ -316,15 +317,16 @@ func (l *leadership) advanceCommit() {
 // startServing starts accepting proposals, or resigns if the client port is in use.
 // A donor never serves.
 func (l *leadership) startServing() {
-	s := l.proc.node.sim
-	switch {
-	case l.ended, l.donor:
-	case s.now < l.proc.node.portInUseUntil:
-		l.post(func(r *role) { r.Resign("cannot serve clients: the port is in use") })
-	default:
-		l.serving = true
-		s.tracef("%s: serves in epoch %d", l.proc.node.id, l.epoch)
+	if l.ended || l.donor {
+		return
 	}
+	s := l.proc.node.sim
+	if s.now < l.proc.node.portInUseUntil {
+		l.post(func(r *role) { r.Resign("cannot serve clients: the port is in use") })
+		return
+	}
+	l.serving = true
+	s.tracef("%s: serves in epoch %d", l.proc.node.id, l.epoch)
 }
 
 // onTick sends heartbeats, drops silent followers, expires proposals and reports caught-up

@@ -37,13 +37,14 @@ func (s *Sim) operatorView() (v election.View, ok bool) {
 // is missing, it checks the status of each node.
 func (s *Sim) needsForcedRecovery() bool {
 	v, ok := s.operatorView()
-	if !v.Exists {
-		offersRecovery := func(n *node) bool {
-			return n.isRunning() && n.proc.role.last.Forcible
-		}
-		return ok && slices.ContainsFunc(s.nodes, offersRecovery)
+	if !ok {
+		return false
 	}
-	return ok && election.Diagnose(v).Forcible
+	if v.Exists {
+		return election.Diagnose(v).Forcible
+	}
+	offersRecovery := func(n *node) bool { return n.isRunning() && n.proc.role.last.Forcible }
+	return slices.ContainsFunc(s.nodes, offersRecovery)
 }
 
 // forceEarly forces a recovery while faults are still active.

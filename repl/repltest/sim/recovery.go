@@ -127,7 +127,9 @@ func (n *node) recreateMeta(unusable bool) {
 // invalid, it marks that entry's header as lost.
 func (n *node) maxLostLogEnd(firstInvalid int) record.LogEnd {
 	d := n.disk
-	if firstInvalid == len(d.log)-1 && n.sim.chance(1, 4) { // the batch header is corrupt
+	onlyLastInvalid := firstInvalid == len(d.log)-1
+	if onlyLastInvalid && n.sim.chance(1, 4) {
+		// Without its header, the entry is only known to end after its start.
 		d.headerLost = true
 		return record.LogEnd{Epoch: record.UnknownEpoch, Position: d.log[firstInvalid].at + 1}
 	}
@@ -241,7 +243,8 @@ func (d *disk) intactPrefix() intactLogPrefix {
 // moveLogAside quarantines the log and begins an empty one. Only the newest
 // quarantined log is kept, because Salvage uses no other.
 func (d *disk) moveLogAside() {
-	if prefix := d.intactPrefix(); d.quarantined.end().Before(prefix.end()) {
+	prefix := d.intactPrefix()
+	if d.quarantined.end().Before(prefix.end()) {
 		d.quarantined = prefix
 	}
 	d.gap = nil

@@ -142,7 +142,7 @@ func (r *role) Flush(end record.Position, then func(ok bool)) {
 // replaces an earlier callback that has not run yet.
 func (r *role) awaitFlush(end record.Position, done func()) {
 	r.proc.node.startFlush()
-	r.flush = func() {
+	r.flush = func() { // onFlush calls this function after each flush
 		if r.proc.node.disk.flushEnd() >= end {
 			r.flush = nil
 			done()
@@ -179,10 +179,11 @@ func (r *role) SetClusterID(cluster string) bool {
 func (r *role) Lead(e record.Epoch, membership election.Membership) (err error) {
 	r.closeLink()
 	r.lead, err = startLeadership(r.proc, e, membership)
-	if err == nil {
-		r.lead.donor = r.Self.Donor
+	if err != nil {
+		return err
 	}
-	return err
+	r.lead.donor = r.Self.Donor
+	return nil
 }
 
 func (r *role) StopLeading(why string) {

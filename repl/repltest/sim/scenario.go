@@ -111,7 +111,8 @@ func (c *Scenario) Do(command string) {
 // partitionUntil partitions node n from node m, or from all nodes if m is nil.
 func (c *Scenario) partitionUntil(n, m *node, until time.Duration) {
 	for _, other := range c.sim.nodes {
-		if other != n && (m == nil || other == m) {
+		selected := m == nil || other == m
+		if selected && other != n {
 			c.sim.cuts[n.index][other.index] = until
 			c.sim.cuts[other.index][n.index] = until
 		}

@@ -380,7 +380,8 @@ func (s *Sim) awaitRecovery() string {
 // checkOutage reports a violation if the cluster should have recovered without an operator, or if it needs too
 // many forced recoveries. recoveries includes the one that is about to start.
 func (s *Sim) checkOutage(recoveries int) {
-	if why := s.avoidableOutageReason(); why != "" {
+	why := s.avoidableOutageReason()
+	if why != "" {
 		s.failf("the cluster waits for an operator, although %s", why)
 	} else if recoveries > len(s.nodes) { // undetected corruption can make one recovery per node fail
 		s.failf("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))

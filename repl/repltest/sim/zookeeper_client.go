@@ -243,7 +243,9 @@ func (c *client) readCluster(t tree) bool {
 // readMember stores a member znode and returns true, unless a newer version or a later removal is
 // known.
 func (c *client) readMember(sequence uint64, m znode) bool {
-	if c.gone[sequence] > m.zxid || c.members[sequence].zxid >= m.zxid {
+	removedLater := c.gone[sequence] > m.zxid
+	upToDate := c.members[sequence].zxid >= m.zxid
+	if removedLater || upToDate {
 		return false
 	}
 	c.members[sequence] = m
@@ -471,7 +473,9 @@ func (w *clusterWrite) execute(generation int) {
 	c := w.client
 	s := c.proc.node.sim
 	if !c.isReachable() || c.server.generation != generation {
-		w.replyLost = w.replyLost || s.chance(1, 2)
+		if !w.replyLost {
+			w.replyLost = s.chance(1, 2) // the client cannot always tell a lost request from a lost reply
+		}
 		c.proc.dispatch(w.retry)
 		return
 	}
