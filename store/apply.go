@@ -93,13 +93,17 @@ func (s *Store) indexMismatch(ix *index.Index) string {
 // the disk is full.
 func (s *Store) openIndexFiles() (*index.Index, error) {
 	ix, err := index.Open(s.cfg.FS, s.indexPath())
-	if vfs.IsFull(err) && s.useReserve(s.reserves.index, keepNothing) {
-		ix, err = index.Open(s.cfg.FS, s.indexPath())
+	if vfs.IsFull(err) {
+		freed := s.useReserve(s.reserves.index, keepNothing)
+		if freed {
+			ix, err = index.Open(s.cfg.FS, s.indexPath())
+		}
 	}
-	if err == nil {
-		ix.OnCorruption = s.cfg.OnIndexCorruption
+	if err != nil {
+		return ix, err
 	}
-	return ix, err
+	ix.OnCorruption = s.cfg.OnIndexCorruption
+	return ix, nil
 }
 
 func (s *Store) indexPath() string { return filepath.Join(s.cfg.Dir, indexDir) }

@@ -44,6 +44,7 @@ func (b *cachedBody) get() (record.SharedBody, bool) {
 	if data == nil {
 		return record.SharedBody{}, false
 	}
+	// The weak pointer refers only to the first byte of the record's body, so rebuild the slice.
 	recordBody := unsafe.Slice(data, b.to)
 	shared := b.shared
 	shared.Message.Body = recordBody[b.from:]

@@ -27,13 +27,13 @@ func (s *Store) BuildMoves(seg Segment, commit func(*record.Batch) error) error 
 	if errors.Is(err, wal.ErrBelowStart) {
 		return nil // all messages were acknowledged or moved, and the segment was deleted
 	}
-	if err == nil {
-		err = m.addPending()
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = m.commitBatch()
+	if err := m.addPending(); err != nil {
+		return err
 	}
-	return err
+	return m.commitBatch()
 }
 
 // moveBuilder groups moves into batches.
@@ -89,7 +89,8 @@ func (m *moveBuilder) addPending() error {
 	}
 
 	for len(refs) > 0 {
-		if err := m.makeRoom(1+len(refs), m.size); err != nil {
+		records := 1 + len(refs) // the body and its references
+		if err := m.makeRoom(records, m.size); err != nil {
 			return err
 		}
 		m.batch.AddSharedBody(m.body.Message)

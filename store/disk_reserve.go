@@ -124,7 +124,8 @@ func (s *Store) segmentSize() int64 { return cmp.Or(s.cfg.SegmentSize, wal.Defau
 func (s *Store) growReserve() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
-	if target := min(indexReserveBytes, s.segmentSize()/2); s.reserves.index.target < target {
+	target := min(indexReserveBytes, s.segmentSize()/2)
+	if s.reserves.index.target < target {
 		s.reserves.index.target = target
 		s.startRefill()
 	}

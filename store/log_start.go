@@ -38,12 +38,15 @@ func ReadLogStart(fsys vfs.FS, dir string) (LogStart, error) {
 	// Read the copy first. A concurrent trim writes it last, so it is never newer than an intact START.
 	copied, hasCopy := readStartCopy(fsys, dir)
 	original, err := readStartFiles(fsys, dir)
-	if !hasCopy || original.Trim.Base > copied.Trim.Base {
+	copyIsOutdated := original.Trim.Base > copied.Trim.Base // original.Trim is valid or zero after an error
+	if !hasCopy || copyIsOutdated {
 		return original, err
 	}
 	if err == nil && original.Trim.Base == copied.Trim.Base {
 		return original, nil
 	}
+
+	// The original is damaged, missing or older than the copy.
 	copied.Damage = cmp.Or[error](err, staleStartError(dir, copied.Trim.Base))
 	return copied, nil
 }

@@ -161,10 +161,10 @@ func (s *Store) moveToQuarantine() (string, error) {
 
 // quarantineNumbers lists the numbers of the quarantined logs in ascending order.
 func quarantineNumbers(cfg Config) (numbers []int, err error) {
-	infos, err := cfg.FS.List(cfg.Dir)
+	infos, err := cfg.FS.List(cfg.Dir) // err is returned with the numbers of any listed entries
 	for _, info := range infos {
 		var n int
-		if _, err := fmt.Sscanf(info.Name, quarantineDir, &n); err != nil {
+		if _, scanErr := fmt.Sscanf(info.Name, quarantineDir, &n); scanErr != nil {
 			continue
 		}
 		exactName := info.Name == fmt.Sprintf(quarantineDir, n) // Sscanf ignores a suffix

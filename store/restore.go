@@ -141,7 +141,8 @@ func (s *Store) appendRestoredEpoch(ctx context.Context, epoch record.Epoch) err
 		b := &record.Batch{}
 		b.Add(record.TypeEpochStart, start.AppendTo)
 		var err error
-		end, err = s.log.Append(epoch, end, b)
+		commit := end // all earlier batches are committed
+		end, err = s.log.Append(epoch, commit, b)
 		if err != nil {
 			return err
 		}

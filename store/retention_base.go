@@ -113,10 +113,14 @@ func (s *Store) seedIndex(ix *index.Index) error {
 func (s *Store) removeBaseFiles(obsolete func(record.Position) bool) error {
 	return s.dropFiles(func(name string) bool {
 		base, ok := wal.ParseBaseName(name)
-		if ok && !obsolete(base) {
-			s.checkpoint.Store(max(s.checkpoint.Load(), uint64(base)))
+		if !ok {
+			return false
 		}
-		return ok && obsolete(base)
+		if obsolete(base) {
+			return true
+		}
+		s.checkpoint.Store(max(s.checkpoint.Load(), uint64(base)))
+		return false
 	})
 }
 

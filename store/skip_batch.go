@@ -102,7 +102,8 @@ func containsSkip(batch []byte, skip record.Skip) bool {
 // has decided to skip. It returns the new index, at the same applied position. If the log has no such
 // batch, it only registers the skip and returns ix.
 func (s *Store) rebuildWithoutBatch(ix *index.Index, skipped index.Skipped) (*index.Index, error) {
-	if start := s.log.Positions().Start; skipped.Position < start {
+	start := s.log.Positions().Start
+	if skipped.Position < start {
 		return ix, &wal.CorruptionError{
 			File:     filepath.Join(s.cfg.Dir, logDir),
 			Position: skipped.Position,

@@ -81,7 +81,7 @@ func (s *Store) Receive(m snapshot.Manifest) (*snapshot.Receiver, error) {
 	r, err := snapshot.Receive(s.cfg.walConfig(), m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.receiver = r
+	s.mu.receiver = r // nil after an error, so that Install cannot use an earlier receiver
 	return r, err
 }
 

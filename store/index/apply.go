@@ -82,7 +82,8 @@ func (ix *Index) applyBeforeFailedBatch(err error, raw []byte, sink Sink) error 
 	if parseErr != nil {
 		return parseErr
 	}
-	if goodBytes := batchErr.Header.Position - first.Position; goodBytes > 0 {
+	goodBytes := batchErr.Header.Position - first.Position
+	if goodBytes > 0 {
 		if applyErr := ix.Apply(raw[:goodBytes], sink); applyErr != nil {
 			return applyErr
 		}
@@ -203,7 +204,7 @@ const notEnqueued record.Sequence = 0
 // shared body.
 func (c *changeSet) addMessageEvent(r record.Record, seq record.Sequence) {
 	if c.sink != nil {
-		c.events = append(c.events, nil)
+		c.events = append(c.events, nil) // nil stands for the next element of c.messages
 		c.messages = append(c.messages, messageEvent{r, seq})
 	}
 }
@@ -329,15 +330,15 @@ func (c *changeSet) applyEnqueue(r record.Record) error {
 	if err != nil {
 		return err
 	}
-	duplicate, err := c.checkSend(r.Position, r.Size(), &e.Message)
+	duplicate, err := c.deduplicateSend(r.Position, r.Size(), &e.Message)
 	if err != nil {
 		return err
 	}
 	return c.enqueueCopy(r, e.Queue, entryOf(r, &e.Message), duplicate)
 }
 
-// enqueueCopy assigns the next sequence number to the entry of a record and adds it to a queue. It only
-// counts the copy if its send is a duplicate.
+// enqueueCopy assigns the next sequence number to the entry of a record and adds it to a queue.
+// If the send is a duplicate, it increments the queue's duplicate counter instead.
 func (c *changeSet) enqueueCopy(r record.Record, queue string, entry Entry, duplicate bool) error {
 	q := c.editQueue(queue)
 	if duplicate {

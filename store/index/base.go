@@ -204,13 +204,18 @@ func DecodeBase(data []byte) (Base, error) {
 func (b *Base) decodeStart(d *fieldReader) (err error) {
 	b.StartEpoch = record.Epoch(d.nextUvarint())
 	start := d.nextBytes(d.nextUvarint())
-	if b.hasEpochStart() && d.err == nil {
-		b.Start, err = record.ParseEpochStart(start)
-		if err != nil {
-			return fmt.Errorf("%w: %w", ErrBase, err)
+	if d.err != nil {
+		return nil // DecodeBase reports d.err
+	}
+	if !b.hasEpochStart() {
+		if len(start) > 0 {
+			return fmt.Errorf("%w: an epoch-start record has no epoch", ErrBase)
 		}
-	} else if len(start) > 0 {
-		return fmt.Errorf("%w: an epoch-start record has no epoch", ErrBase)
+		return nil
+	}
+	b.Start, err = record.ParseEpochStart(start)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrBase, err)
 	}
 	return nil
 }

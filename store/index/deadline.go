@@ -165,7 +165,9 @@ func (ix *Index) checkDeadline(queue uint64, e Entry) error {
 	if e.Deadline == 0 {
 		return nil
 	}
-	if _, ok, err := ix.getValue(deadlineKeyOf(queue, e).appendTo(nil)); !ok {
+	key := deadlineKeyOf(queue, e).appendTo(nil)
+	_, found, err := ix.getValue(key)
+	if !found { // also after a read error
 		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d: %w",
 			ErrCorrupt, e.Sequence, queue, e.Deadline, err)
 	}

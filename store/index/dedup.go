@@ -72,9 +72,9 @@ type unwrittenIDs struct {
 	at   map[string]record.Position // position of each ID
 }
 
-// checkSend reports whether the send in the given enqueue record or shared body is a duplicate. If
+// deduplicateSend reports whether the send in the given enqueue record or shared body is a duplicate. If
 // not, it retains the deduplication ID of the send. It also advances c.sends.
-func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (duplicate bool, err error) {
+func (c *changeSet) deduplicateSend(at record.Position, size int, m *record.Message) (duplicate bool, err error) {
 	c.sends.bytes += uint64(size)
 	if !m.Deduplicates() {
 		return false, nil
@@ -95,14 +95,16 @@ func (c *changeSet) checkSend(at record.Position, size int, m *record.Message) (
 // applyMoveID retains an ID at its new position and with its old age.
 func (c *changeSet) applyMoveID(r record.Record) error {
 	m, err := record.ParseMoveID(r.Body)
-	if err == nil {
-		_, err = c.retainID(dedupEntry{
-			at:    r.Position,
-			time:  m.Time,
-			sends: c.sends.minus(sendCounters{m.IDs, m.Bytes}),
-			id:    m.ID,
-		})
+	if err != nil {
+		return err
 	}
+	age := sendCounters{ids: m.IDs, bytes: m.Bytes}
+	_, err = c.retainID(dedupEntry{
+		at:    r.Position,
+		time:  m.Time,
+		sends: c.sends.minus(age),
+		id:    m.ID,
+	})
 	return err
 }
 
@@ -135,10 +137,13 @@ func (c *changeSet) idPosition(id string) (record.Position, error) {
 		return 0, nil
 	}
 	at, err := writtenID(ix.mu.db, idKey(id))
-	if at < c.forgotten { // the database may still hold an expired ID
+	if err != nil {
 		return 0, err
 	}
-	return at, err
+	if at < c.forgotten { // the database may still hold an expired ID
+		return 0, nil
+	}
+	return at, nil
 }
 
 // writtenID returns the position that the database stores for a deduplication ID, or 0.

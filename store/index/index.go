@@ -223,7 +223,9 @@ func (ix *Index) Reopen() error {
 		return fmt.Errorf("reopen index: %w", err)
 	}
 	ix.mu.db = db
-	if err := cmp.Or(ix.loadWriteMarkers(), ix.checkWritten()); err != nil {
+	markersErr := ix.loadWriteMarkers()
+	writtenErr := ix.checkWritten()
+	if err := cmp.Or(markersErr, writtenErr); err != nil {
 		return fmt.Errorf("reopen index: %w", err)
 	}
 	ix.failed = nil
@@ -356,13 +358,14 @@ func (ix *Index) loadState() error {
 // loadEpochStart loads the last epoch-start record, if the database has one.
 func (ix *Index) loadEpochStart() error {
 	value, err := ix.mu.db.Get(epochStartKey, nil)
-	if err == nil {
-		ix.mu.start, err = decodeEpochStart(value)
+	if errors.Is(err, leveldb.ErrNotFound) {
+		return nil
 	}
-	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
+	if err != nil {
 		return classifyError(err)
 	}
-	return nil
+	ix.mu.start, err = decodeEpochStart(value)
+	return classifyError(err)
 }
 
 // loadEach calls load for each database key with a prefix. It ignores unwritten changes.

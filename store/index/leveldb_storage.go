@@ -144,7 +144,7 @@ func (s *fileStorage) Open(fd storage.FileDesc) (storage.Reader, error) {
 		f.Close()
 		return nil, readError(fd, err)
 	}
-	return &fileReader{SectionReader: io.NewSectionReader(f, 0, size), f: f, fd: fd}, nil
+	return &fileReader{SectionReader: io.NewSectionReader(f, 0, size), file: f, fd: fd}, nil
 }
 
 // Create creates a file. It syncs the previous journal before creating a new one, so that a power
@@ -162,7 +162,7 @@ func (s *fileStorage) Create(fd storage.FileDesc) (storage.Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &fileWriter{s: s, f: f, kind: fd.Type}
+	w := &fileWriter{storage: s, file: f, kind: fd.Type}
 	if fd.Type == storage.TypeJournal {
 		s.mu.Lock()
 		s.journal = w
@@ -194,8 +194,8 @@ func (s *fileStorage) Rename(from, to storage.FileDesc) error {
 
 type fileReader struct {
 	*io.SectionReader
-	f  vfs.File
-	fd storage.FileDesc
+	file vfs.File
+	fd   storage.FileDesc
 }
 
 // Read reads a journal or a manifest.
@@ -217,13 +217,13 @@ func (r *fileReader) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-func (r *fileReader) Close() error { return r.f.Close() }
+func (r *fileReader) Close() error { return r.file.Close() }
 
 // fileWriter appends to a file through a buffer. Each journal record becomes a single write, which
 // a process crash cannot split. Index.writeChanges calls Flush, because goleveldb never does.
 type fileWriter struct {
-	s *fileStorage
-	f vfs.File
+	storage *fileStorage
+	file    vfs.File
 
 	mu        sync.Mutex // another goroutine syncs this journal when it creates the next one
 	buf       []byte
@@ -254,12 +254,12 @@ func (w *fileWriter) flushLocked() error {
 	if len(w.buf) == 0 || w.err != nil {
 		return w.err
 	}
-	n, err := w.f.WriteAt(w.buf, w.off)
+	n, err := w.file.WriteAt(w.buf, w.off)
 	w.off += int64(n)
 	w.buf = w.buf[:0]
 	w.err = err
 	if w.kind == storage.TypeManifest && vfs.IsFull(err) {
-		w.s.manifestFull.Store(true)
+		w.storage.manifestFull.Store(true)
 	}
 	return err
 }
@@ -285,14 +285,14 @@ func (w *fileWriter) Sync() error {
 	if err := w.flushLocked(); err != nil {
 		return err
 	}
-	if err := w.f.Sync(); err != nil {
+	if err := w.file.Sync(); err != nil {
 		return err
 	}
 	if w.dirSynced {
 		return nil
 	}
 	w.dirSynced = true
-	return w.s.fs.SyncDir(w.s.dir)
+	return w.storage.fs.SyncDir(w.storage.dir)
 }
 
 // Close flushes the buffer, except for a table, and closes the file. It does not sync, and is idempotent.
@@ -306,12 +306,12 @@ func (w *fileWriter) Close() error {
 	if w.kind == storage.TypeTable {
 		// Do not flush a table file. It is already synced or abandoned, and a disk-full error here
 		// would make goleveldb panic later.
-		return w.f.Close()
+		return w.file.Close()
 	}
 	err := w.flushLocked()
 	if err != nil && w.kind == storage.TypeJournal {
 		// Remove the partial record, which would look like corruption and force a rebuild.
-		err = errors.Join(err, w.f.Truncate(w.recordEnd))
+		err = errors.Join(err, w.file.Truncate(w.recordEnd))
 	}
-	return errors.Join(err, w.f.Close())
+	return errors.Join(err, w.file.Close())
 }

@@ -204,13 +204,13 @@ func (f *LiveFinder) Skip(r record.Record) error {
 // header list of a reference is valid only until the next call.
 func (f *LiveFinder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err error) {
 	l, e, hasMessage, err := f.identifyMessage(r)
-	if err == nil && hasMessage {
-		var entry Entry
-		entry, live, err = f.lookupEntry(l)
-		e.Message.Redeliveries = entry.Redeliveries
-		if l.Body != nil {
-			l.Reference.Redeliveries = entry.Redeliveries
-		}
+	if err != nil || !hasMessage {
+		return l, e, false, err
+	}
+	entry, live, err := f.lookupEntry(l) // the entry is zero after an error
+	e.Message.Redeliveries = entry.Redeliveries
+	if l.Body != nil {
+		l.Reference.Redeliveries = entry.Redeliveries
 	}
 	return l, e, live, err
 }
@@ -222,8 +222,12 @@ func (f *LiveFinder) lookupEntry(l Live) (e Entry, live bool, err error) {
 	if !ok || !q.mayHold(l.Sequence) {
 		return e, false, nil
 	}
-	e, live, err = f.ix.lookupEntry(messageID{q.ID, l.Sequence})
-	return e, live && e.Position == l.Position, err
+	e, queued, err := f.ix.lookupEntry(messageID{q.ID, l.Sequence})
+	if err != nil {
+		return e, false, err
+	}
+	moved := e.Position != l.Position
+	return e, queued && !moved, nil
 }
 
 // identifyMessage returns the queue and sequence number of the message in a record. hasMessage is

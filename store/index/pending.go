@@ -30,7 +30,8 @@ func newPendingWrites() *pendingWrites {
 
 // Put buffers a write. Put and Delete implement leveldb.BatchReplay.
 func (p *pendingWrites) Put(key, value []byte) {
-	p.value = append(append(p.value[:0], keyPut), value...)
+	p.value = append(p.value[:0], keyPut) // the first byte distinguishes a write from a deletion
+	p.value = append(p.value, value...)
 	p.set(key)
 }
 
@@ -65,11 +66,14 @@ func (ix *Index) getValue(key []byte) (value []byte, ok bool, err error) {
 	ix.mu.RLock()
 	pending, db := ix.mu.pending, ix.mu.db
 	ix.mu.RUnlock()
-	// If the key has no pending write, the database has its current value. This holds even if the
-	// pending writes were flushed concurrently.
-	if v, err := pending.Get(key); err == nil {
-		return v[1:], v[0] == keyPut, nil
+	write, err := pending.Get(key)
+	if err == nil {
+		isPut := write[0] == keyPut // the first byte distinguishes a write from a deletion
+		return write[1:], isPut, nil
 	}
+
+	// The key has no pending write, so the database has its current value. This holds even if the
+	// pending writes were flushed concurrently.
 	value, err = db.Get(key, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
 		return nil, false, nil
@@ -157,7 +161,7 @@ func (c *cursor) Key() []byte {
 
 func (c *cursor) Value() []byte {
 	if c.useMem {
-		return c.mem.Value()[1:]
+		return c.mem.Value()[1:] // omits the keyPut byte
 	}
 	return c.db.Value()
 }

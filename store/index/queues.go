@@ -37,17 +37,18 @@ func (c *changeSet) draftOf(name string) *queueDraft {
 
 // editQueue returns the modifiable copy of a queue, or nil if the queue does not exist.
 func (c *changeSet) editQueue(name string) *queueDraft {
-	if q := c.draftOf(name); q != nil && q.exists() {
-		return q
+	q := c.draftOf(name)
+	if q == nil || !q.exists() {
+		return nil
 	}
-	return nil
+	return q
 }
 
 // newQueue creates a queue. Its sequences start above those of all deleted queues, so that a late
 // acknowledgement for a deleted queue cannot remove a new message.
 func (c *changeSet) newQueue(name string) *queueDraft {
 	if c.draftOf(name) == nil {
-		c.created[name] = new(queue)
+		c.created[name] = new(queue) // the next call of draftOf finds this queue
 	}
 	c.state.queues++
 	first := max(1, c.floor)

@@ -81,7 +81,7 @@ func (c *changeSet) applyReference(r record.Record) error {
 	}
 	if !body.checked { // all references to one body are one send
 		body.checked = true
-		body.duplicate, err = c.checkSend(body.Position, body.Size, &body.Message)
+		body.duplicate, err = c.deduplicateSend(body.Position, body.Size, &body.Message)
 		if err != nil {
 			return err
 		}

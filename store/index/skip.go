@@ -110,7 +110,8 @@ func (c *changeSet) applySkip(h record.Header, r record.Record) error {
 	if err != nil {
 		return err
 	}
-	if s.Position >= h.Position || containsBatch(c.skips, s) {
+	namesEarlierBatch := s.Position < h.Position
+	if !namesEarlierBatch || containsBatch(c.skips, s) {
 		return nil
 	}
 	skipped := Skipped{Skip: s, Decided: h.End()}

@@ -172,7 +172,8 @@ func (w *Walker) listSuccessors(sealed record.Position) (bases []record.Position
 		return nil, 0, err
 	}
 	i = slices.Index(bases, sealed)
-	if i >= 0 && i < len(bases)-1 {
+	hasSuccessor := i >= 0 && i < len(bases)-1
+	if hasSuccessor {
 		return bases, i, nil
 	}
 	w.reportFinding(Finding{
@@ -427,13 +428,14 @@ func (s *segmentScan) readBatch(p record.Position) (h record.Header, b []byte, i
 		return h, nil, nil, err
 	}
 	h, invalid = record.ParseHeader(b)
-	if invalid == nil {
-		b, err = s.readBytes(s.offset(p), int64(h.Length))
-		if err != nil {
-			return h, nil, nil, err
-		}
-		h, invalid = record.Verify(b)
+	if invalid != nil {
+		return h, b, invalid, nil
 	}
+	b, err = s.readBytes(s.offset(p), int64(h.Length))
+	if err != nil {
+		return h, nil, nil, err
+	}
+	h, invalid = record.Verify(b)
 	if invalid == nil && h.Position != p {
 		invalid = fmt.Errorf("a batch for position %d", h.Position)
 	}

@@ -19,19 +19,23 @@ type SharedBodies struct {
 func (s *SharedBodies) AddBatch(batch []byte) (found bool) {
 	var previous record.Type
 	for r := range record.Records(batch) {
-		var bodies uint64
-		if previous == record.TypeSharedBody { // the first reference shows whether a body is new
-			bodies = 1
+		// The first reference after a body shows whether the body is new or moved.
+		followsBody := previous == record.TypeSharedBody
+		previous = r.Type
+		if followsBody {
 			found = true
 		}
-		previous = r.Type
 		switch r.Type {
 		case record.TypeReference:
-			s.Written += bodies
 			s.References++
+			if followsBody {
+				s.Written++
+			}
 		case record.TypeMoveReference:
-			s.Moved += bodies
 			s.MovedReferences++
+			if followsBody {
+				s.Moved++
+			}
 		}
 	}
 	return found

@@ -83,7 +83,8 @@ func NewBatch(size int) *Batch { return NewBatchIn(nil, size) }
 // NewBatchIn is like [NewBatch], but takes ownership of the given buffer and reuses it if it is
 // large enough.
 func NewBatchIn(memory []byte, size int) *Batch {
-	if need := HeaderSize + RecordHeaderSize + size; cap(memory) < need {
+	need := HeaderSize + RecordHeaderSize + size
+	if cap(memory) < need {
 		memory = make([]byte, 0, need)
 	}
 	return &Batch{buf: memory[:HeaderSize]}

@@ -28,12 +28,15 @@ func CorrectChecksummed(b []byte) (corrected int, ok bool) {
 	}
 	got := crc32.Checksum(b[:n], castagnoli)
 	syndrome := got ^ binary.LittleEndian.Uint32(b[n:])
+	if syndrome == 0 { // the checksum matches
+		return -1, true
+	}
 	if bits.OnesCount32(syndrome) == 1 { // the flipped bit is in the stored checksum
 		binary.LittleEndian.PutUint32(b[n:], got)
 		return n + bits.TrailingZeros32(syndrome)/8, true
 	}
 	corrected = correctBit(b[:n], syndrome)
-	return corrected, syndrome == 0 || corrected >= 0
+	return corrected, corrected >= 0
 }
 
 // CorrectHeader reverts a single flipped bit in the batch header at the start of

@@ -193,6 +193,8 @@ func (s *SharedBody) View(r *Reference) Enqueue {
 	if len(r.Headers) == 0 {
 		return e
 	}
+
+	// s.merged ends with the shared headers. Each call writes the reference's headers just before them.
 	n := len(r.Headers) + len(shared)
 	if len(s.merged) < n {
 		// Leave room for twice the reference's headers before the shared ones.

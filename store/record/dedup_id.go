@@ -46,10 +46,11 @@ func SplitDedupID(stored string) (id, user, destination string) {
 // CheckedDedupID returns the value of [Message.DedupID] for a message whose send has already passed
 // deduplication. Consumers still receive the producer's ID, but the index ignores the result.
 func CheckedDedupID(stored string) string {
-	if id, _, _ := SplitDedupID(stored); id != "" {
-		return id + idSeparator
+	id, _, _ := SplitDedupID(stored)
+	if id == "" {
+		return ""
 	}
-	return ""
+	return id + idSeparator // Message.Deduplicates recognizes this suffix
 }
 
 // Deduplicates reports whether the index checks and retains the message's DedupID.
