@@ -39,10 +39,10 @@ func (s *Snapshot) WriteTo(w io.Writer) (written int64, err error) {
 	}
 	for at := s.manifest.Start; at < s.manifest.End; {
 		b, err := s.readPart(PartLog, at, backupChunk)
-		if err == nil {
-			err = write(b)
-		}
 		if err != nil {
+			return written, err
+		}
+		if err := write(b); err != nil {
 			return written, err
 		}
 		at += record.Position(len(b))

@@ -51,7 +51,7 @@ func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 }
 
 // swapLogs wipes the index and moves the received log into place. It can be repeated after a crash
-// at any step.
+// at any step. The function path joins a name to the data directory.
 func swapLogs(fsys vfs.FS, path func(string) string) error {
 	if err := index.Wipe(fsys, path(indexDir)); err != nil {
 		return err
@@ -114,10 +114,10 @@ func removeAll(fsys vfs.FS, dir string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil {
-		err = fsys.Remove(dir)
-	}
 	if err != nil {
+		return err
+	}
+	if err := fsys.Remove(dir); err != nil {
 		return err
 	}
 	return fsys.SyncDir(filepath.Dir(dir))

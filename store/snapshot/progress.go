@@ -60,8 +60,7 @@ func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha2
 }
 
 // addTrimChunk buffers a chunk of the trim metadata. After the last chunk, it returns the decoded
-// files. Errors: ErrDiffers, ErrChunk.
-// For an earlier chunk, it returns nil and no error.
+// files, or an error that wraps ErrDiffers or ErrChunk. For an earlier chunk, it returns nil and no error.
 func (p *progress) addTrimChunk(b []byte) (*TrimFiles, error) {
 	p.trimData = append(p.trimData, b...)
 	p.trimReceived += int64(len(b))

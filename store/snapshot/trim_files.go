@@ -25,9 +25,10 @@ func baseFile(start record.Position) string { return fmt.Sprintf("%016x.base", u
 func ReadTrimFiles(fsys vfs.FS, dir string, start record.Position) (s TrimFiles, err error) {
 	const fileLimit = MaxTrimSize / 2 // the two files share the limit
 	s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), fileLimit)
-	if err == nil {
-		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), fileLimit)
+	if err != nil {
+		return s, err
 	}
+	s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), fileLimit)
 	return s, err
 }
 

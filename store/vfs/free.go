@@ -10,9 +10,11 @@ func (OS) Free(dir string) (int64, bool) {
 	var st syscall.Statfs_t
 	for {
 		err := syscall.Statfs(dir, &st)
-		if !errors.Is(err, syscall.EINTR) {
-			return int64(st.Bavail) * int64(st.Bsize), err == nil
+		if errors.Is(err, syscall.EINTR) {
+			continue
 		}
+		freeBytes := int64(st.Bavail) * int64(st.Bsize)
+		return freeBytes, err == nil
 	}
 }
 

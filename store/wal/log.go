@@ -319,6 +319,8 @@ type Metrics struct {
 	FlushBuckets [20]uint64
 }
 
+// recordFlush counts a sync that took d. Each bucket of the histogram has twice the limit of the previous one,
+// and the last bucket has no limit.
 func (m *Metrics) recordFlush(d time.Duration) {
 	m.Flushes++
 	m.FlushTotal += d

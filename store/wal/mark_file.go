@@ -110,10 +110,11 @@ func (m *markFile) advance(end record.LogEnd) error {
 	if m == nil {
 		return nil
 	}
-	if err := m.write(end); !vfs.IsFull(err) {
-		return err
+	err := m.write(end)
+	if vfs.IsFull(err) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // reset durably records a flush position, which may be lower than the previous one.

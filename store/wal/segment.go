@@ -87,7 +87,8 @@ func parseName(name, ext string) (record.Position, bool) {
 		return 0, false
 	}
 	base, err := strconv.ParseUint(digits, 16, 64)
-	return record.Position(base), err == nil && fmt.Sprintf("%016x", base) == digits
+	isLowerCaseHex := err == nil && fmt.Sprintf("%016x", base) == digits // ParseUint also accepts upper case
+	return record.Position(base), isLowerCaseHex
 }
 
 // createSegment durably creates an empty segment. The file appears atomically, so every segment has

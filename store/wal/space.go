@@ -79,8 +79,9 @@ func (l *Log) allocatedAfter(at fileOffset) (int64, bool) {
 		return 0, false
 	}
 	sum := s.allocated - at.off
-	for _, s := range l.mu.space.spares[at.file:] {
-		sum += s.allocated - headerBlock
+	laterSpares := l.mu.space.spares[at.file:] // file 0 is the active segment, so spares[i] is file i+1
+	for _, spare := range laterSpares {
+		sum += spare.allocated - headerBlock
 	}
 	return sum, true
 }
@@ -145,7 +146,9 @@ func (l *Log) placeBatches(level urgency, sizes []int64) (end fileOffset, fits b
 	return end, allocated && keepsReserve
 }
 
-// requestSpace asks the preallocator to allocate space for blocked batches. The caller holds l.mu.
+// requestSpace asks the preallocator to allocate space for blocked batches of the given sizes. It raises
+// space.demand to end, which is the location after the last batch. It raises space.needs[i] to the size that
+// file i must have. The caller holds l.mu.
 func (l *Log) requestSpace(end fileOffset, sizes []int64) {
 	space := &l.mu.space
 	if space.demand.before(end) {

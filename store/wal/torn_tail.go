@@ -136,10 +136,10 @@ func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 func (s *scanner) walkBatches(end record.LogEnd, visit func(record.Header, []byte) error) (record.LogEnd, error) {
 	for {
 		h, b, err := s.readBatch(end)
-		if err == nil {
-			err = visit(h, b)
-		}
 		if err != nil {
+			return end, err
+		}
+		if err := visit(h, b); err != nil {
 			return end, err
 		}
 		end = record.LogEnd{Epoch: h.Epoch, Position: h.End()}
@@ -224,9 +224,15 @@ func (s *scanner) includeCorruptHeader(t *Tail) (record.Position, error) {
 // endsInsideBatch reports whether the file is shorter than the expected end of its last batch, or
 // ends inside the next header. Ending exactly at a batch boundary is normal.
 func (s *scanner) endsInsideBatch(end int64) (bool, error) {
+	if end > s.size {
+		return true, nil
+	}
 	next, err := s.readBytes(end, record.HeaderSize)
+	if err != nil {
+		return false, err
+	}
 	partialHeader := len(next) < record.HeaderSize && !isZero(next)
-	return end > s.size || partialHeader, err
+	return partialHeader, nil
 }
 
 // findHeader returns the first valid batch header at or after a file offset. It skips stale headers

@@ -285,5 +285,7 @@ func (l *Log) unsealSegment(s *segment) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(resetMarks(f, flushMark{Position: s.base}), l.files.release(f))
+	resetErr := resetMarks(f, flushMark{Position: s.base})
+	releaseErr := l.files.release(f)
+	return cmp.Or(resetErr, releaseErr)
 }

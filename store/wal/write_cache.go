@@ -39,7 +39,8 @@ func (c *writeCache) add(at record.Position, b []byte) {
 	}
 }
 
-// dropOldest evicts the oldest write. If any writes are applied, the oldest is one of them.
+// dropOldest evicts the oldest write. The first c.applied writes are those that [Log.ReleaseApplied] has
+// marked as applied.
 func (c *writeCache) dropOldest() {
 	w := c.writes[0]
 	c.memory -= cap(w.Bytes)

@@ -338,8 +338,11 @@ func (m *Mem) Mkdir(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	dir, n, base, err := m.lookupPath("mkdir", name)
-	if err != nil || n != nil {
+	if err != nil {
 		return err
+	}
+	if n != nil {
+		return nil // an existing name is not an error
 	}
 	dir.changeEntries(map[string]*node{base: newDir()})
 	return nil

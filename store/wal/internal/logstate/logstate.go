@@ -141,10 +141,10 @@ func (s State) Next(e Event) (next State, allowed bool) {
 
 	case Cork:
 		allowed = true
-		next.cork = s.corkAs(corked)
+		next.cork = s.nextCork(corked)
 	case CorkAfterWrite:
 		allowed = true
-		next.cork = s.corkAs(corking)
+		next.cork = s.nextCork(corking)
 	case Uncork:
 		allowed = true
 		next.cork = uncorked
@@ -155,12 +155,13 @@ func (s State) Next(e Event) (next State, allowed bool) {
 	return next, true
 }
 
-// corkAs returns c, or the current value if the log is closed or already has a cork.
-func (s State) corkAs(c cork) cork {
+// nextCork returns the cork state after a request to delay writes (see wal.Log.Cork). The request has no
+// effect if the log is closed or an earlier request still applies.
+func (s State) nextCork(requested cork) cork {
 	if s.lifecycle == closed || s.cork != uncorked {
 		return s.cork
 	}
-	return c
+	return requested
 }
 
 // Closed reports whether the log is closing or closed.
