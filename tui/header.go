@@ -94,7 +94,7 @@ func describeHealth(t style.Theme, s *data.Snapshot) (glyph, label string, role 
 // formatQuorum returns the number of replicas that are in sync. Without a leader, it returns the
 // number of nodes that can take part in an election.
 func formatQuorum(s *data.Snapshot) string {
-	q, state := s.Quorum, "in sync"
+	q := s.Quorum
 	if s.Health == data.HealthUndetermined {
 		return "quorum unknown"
 	}
@@ -102,6 +102,7 @@ func formatQuorum(s *data.Snapshot) string {
 	if !sizeKnown {
 		return textfmt.Count(q.InSync, "member")
 	}
+	state := "in sync"
 	if !s.QuorumKnown {
 		state = "available"
 	}

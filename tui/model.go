@@ -173,7 +173,8 @@ func (m *Model) setSize(w, h int) {
 	m.ctx.W = w
 	m.ctx.H = bodyHeight(h)
 	m.ctx.Dialogs.Area = dialog.Area{Theme: m.ctx.Theme, W: w, H: h}
-	if h > 12 { // leave the header and footer visible
+	const maxFullScreenDialogHeight = 12
+	if h > maxFullScreenDialogHeight { // leave the header and footer visible
 		m.ctx.Dialogs.H = h - 2
 	}
 }
@@ -320,10 +321,11 @@ const minHeightForTabBar = 13
 
 // bodyHeight returns the rows between the header and the tab bar in a terminal of h rows.
 func bodyHeight(h int) int {
+	const headerAndFooterRows, tabBarRows = 2, 1
 	if h >= minHeightForTabBar {
-		return h - 3
+		return h - headerAndFooterRows - tabBarRows
 	}
-	return max(0, h-2)
+	return max(0, h-headerAndFooterRows)
 }
 
 // View implements [tea.Model]. The result always fits the terminal.

@@ -99,8 +99,9 @@ func (r *router) openLink(l page.Link) tea.Cmd {
 	if l.Disabled != "" {
 		return r.ctx.Status.Info(l.Disabled)
 	}
-	kept := r.history[max(0, len(r.history)-maxHistory+1):]
-	history := append(kept, r.current) // showScreen clears r.history
+	// showScreen clears r.history, so build the new history before the call and store it afterwards.
+	excess := max(0, len(r.history)+1-maxHistory) // oldest entries that make room for the current screen
+	history := append(r.history[excess:], r.current)
 	r.showScreen(l.Screen)
 	if r.ctx.Screen != l.Screen { // no screen has that name
 		return nil

@@ -94,11 +94,12 @@ func (s *suspension) execCommand() tea.Cmd {
 
 // suspendToShell handles ctrl+z. If the console cannot be suspended, it shows the reason instead.
 func (m *Model) suspendToShell() tea.Cmd {
-	switch {
-	case m.cfg.Remote:
+	if m.cfg.Remote {
 		return m.ctx.Status.Info("cannot suspend: this console was not started from a shell")
-	case m.suspension.requestStop():
-		return m.suspension.execCommand()
 	}
-	return m.ctx.Status.Info("cannot suspend: the console needs a shell with job control")
+	accepted := m.suspension.requestStop()
+	if !accepted {
+		return m.ctx.Status.Info("cannot suspend: the console needs a shell with job control")
+	}
+	return m.suspension.execCommand()
 }

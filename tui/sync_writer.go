@@ -19,7 +19,8 @@ func (o syncWriter) Fd() uintptr { return o.fd }
 // minFrameBytes is the minimum size of a frame. Shorter writes are treated as control sequences.
 const minFrameBytes = 64
 
-// Write implements [io.Writer]. It passes short writes through unchanged, and wraps the others as frames.
+// Write implements [io.Writer]. It passes short writes through unchanged. It wraps the others in the escape
+// sequences for synchronized output, so that the terminal draws each one at once.
 func (o syncWriter) Write(b []byte) (int, error) {
 	if len(b) < minFrameBytes {
 		return o.File.Write(b)

@@ -41,7 +41,7 @@ func (m *Menu) verbs() []data.Verb {
 // cluster, the screens provide the second level.
 func (m *Menu) allRows() (rows []row) {
 	for _, v := range m.verbs() {
-		rows = append(rows, row{m.faultBinding(v, m.target), &v})
+		rows = append(rows, row{Binding: m.faultBinding(v, m.target), verb: &v})
 	}
 	if !m.ctx.Launched {
 		for _, b := range m.screenRows() {
@@ -172,7 +172,8 @@ func (m *Menu) handleCursorKey(s *dialog.Stack, key string) tea.Cmd {
 
 // runRow runs the binding of a row. It first closes the menu if the row belongs to a screen.
 func (m *Menu) runRow(s *dialog.Stack, r row) tea.Cmd {
-	if r.Scope == keymap.Menu {
+	belongsToScreen := r.Scope == keymap.Menu // screens use this scope to add rows to the menu
+	if belongsToScreen {
 		s.Pop()
 	}
 	return m.ctx.Run(r.Binding)

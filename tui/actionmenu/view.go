@@ -82,8 +82,8 @@ func (m *Menu) footer(rows []row) string {
 	return "↑↓ select  ←→ target  y copy  esc close"
 }
 
-// unavailableLines says why the first level of an attached cluster lacks the actions that take the
-// target out of service. It returns nil if they are listed.
+// unavailableLines explains why the menu does not offer to kill the target. It returns nil if the menu offers
+// that action, shows its second level, or controls a launched cluster.
 func (m *Menu) unavailableLines(t style.Theme, rows []row, w int) []string {
 	if m.onSecondLevel || m.ctx.Launched || startsWithKill(rows) {
 		return nil

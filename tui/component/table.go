@@ -23,7 +23,7 @@ const (
 
 // ColumnsWidth returns the cells that a table with columns of the given widths needs.
 func ColumnsWidth(widths ...int) int {
-	total := cursorWidth + rightMargin - columnGap
+	total := cursorWidth + rightMargin - columnGap // no gap follows the last column
 	for _, w := range widths {
 		total += w + columnGap
 	}

@@ -92,13 +92,14 @@ func rollingRestartVerb() Verb {
 
 // transfer asks the leader to transfer its leadership to the target.
 func transfer(ctx context.Context, c adminapi.Cluster, leader, target string) error {
-	switch leader {
-	case "":
+	if leader == "" {
 		return fault.ErrNoLeader
-	case target:
+	}
+	if target == leader {
 		target = "" // let the leader choose its successor
 	}
-	return (&adminapi.Client{Address: c.Nodes[leader], HTTP: c.HTTP}).Transfer(ctx, target)
+	client := &adminapi.Client{Address: c.Nodes[leader], HTTP: c.HTTP}
+	return client.Transfer(ctx, target)
 }
 
 // Request returns the action argument of [Source.Do]. For a kill on an attached cluster, it includes

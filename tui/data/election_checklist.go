@@ -74,13 +74,13 @@ func (s *Snapshot) checklistElection() []Check {
 		s.checkElected(),
 		s.checkPromoted(),
 	}
-	waiting := false
-	for i := range checks {
-		switch {
-		case waiting && checks[i].State != CheckDone:
+	firstWaiting := slices.IndexFunc(checks, func(c Check) bool { return c.State == CheckWaiting })
+	if firstWaiting < 0 {
+		return checks
+	}
+	for i := firstWaiting + 1; i < len(checks); i++ {
+		if checks[i].State != CheckDone {
 			checks[i].State = CheckLater
-		case checks[i].State == CheckWaiting:
-			waiting = true
 		}
 	}
 	return checks

@@ -32,7 +32,8 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 // forecastStall predicts how long producers will wait after an action. It uses the median of the
 // measured failovers, or a fixed estimate if there are none.
 func (s *Snapshot) forecastStall(f *Forecast, action string) {
-	if stalls := s.measuredStalls(action); len(stalls) > 0 {
+	stalls := s.measuredStalls(action)
+	if len(stalls) > 0 {
 		f.Stall = failover.Median(stalls)
 		f.Runs = len(stalls)
 		runs := textfmt.Count(f.Runs, "run")

@@ -24,7 +24,8 @@ type series struct {
 func (s *series) push(v float64) {
 	limit := s.maxLen()
 	if len(s.values) >= 2*limit { // trim rarely, because trimming copies the slice
-		newest := s.values[len(s.values)-limit+1:]
+		kept := limit - 1 // leave room for v
+		newest := s.values[len(s.values)-kept:]
 		s.values = append(make([]float64, 0, 2*limit), newest...)
 	}
 	s.values = append(s.values, v)
@@ -233,9 +234,11 @@ func (h *queueHistory) addSample(q adminapi.Queue, at time.Time, trendDue bool) 
 	row.InRate = h.in.Rate(at, in)
 	row.OutRate = h.out.Rate(at, out)
 
-	depth := h.depth.Backlog(at, q.Depth, row.OutRate, q.OldestMS)
-	// Update the three values together, so that the row shows a consistent state.
-	if depth != h.shown.depth || !row.InTransit() {
+	// While messages are in transit, Backlog returns the previous depth after a small change. The row then
+	// keeps all three previous values, so that it shows a consistent state.
+	steadyDepth := h.depth.Backlog(at, q.Depth, row.OutRate, q.OldestMS)
+	keepPrevious := steadyDepth == h.shown.depth && row.InTransit()
+	if !keepPrevious {
 		h.shown = queueContent{depth: q.Depth, bytes: q.Bytes, unacked: q.Unacked}
 	}
 	row.Depth = h.shown.depth

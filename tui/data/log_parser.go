@@ -73,13 +73,13 @@ func formatAttributes(fields map[string]any) string {
 
 // formatValue formats a decoded JSON value for display. Strings are not quoted.
 func formatValue(v any) string {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
 	if s, ok := v.(string); ok {
 		return s
 	}
-	if enc.Encode(v) != nil {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(v); err != nil {
 		return "?"
 	}
 	return strings.TrimSpace(b.String())

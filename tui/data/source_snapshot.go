@@ -121,12 +121,14 @@ func (p *poller) freshness(now time.Time) Freshness {
 	cfg := p.source.cfg
 	portClosed := p.failure == adminapi.NodePortClosed
 	age := p.overdue(now)
+	stale := age > cfg.StaleAfter
+	expired := age > cfg.UnknownAfter || (stale && portClosed)
 	switch {
 	case p.seenAt.IsZero():
 		return Never
-	case age > cfg.UnknownAfter, portClosed && age > cfg.StaleAfter, p.failure.IsRejection():
+	case expired || p.failure.IsRejection():
 		return Unknown
-	case age > cfg.StaleAfter, portClosed:
+	case stale || portClosed:
 		return Stale
 	}
 	return Fresh

@@ -23,6 +23,7 @@ type Steady struct {
 }
 
 // observe adds a measurement and returns the value to show. A change beyond tolerance is shown at once.
+// A smaller change is shown only if the value on display has not been measured for holdTime.
 func (s *Steady) observe(now time.Time, value, tolerance float64) float64 {
 	largeChange := math.Abs(value-s.shown) > tolerance
 	heldLongEnough := now.Sub(s.measuredAt) >= holdTime

@@ -60,8 +60,10 @@ type CLI struct {
 // Command returns the command line that runs the action on a target. The leader argument is the ID
 // of the current leader, or "".
 func (v Verb) Command(c CLI, target, leader string) string {
-	command := "baton chaos " + DescribeAction(v.Name, v.EffectiveTarget(target))
-	if v.remote != nil {
+	var command string
+	if v.remote == nil {
+		command = "baton chaos " + DescribeAction(v.Name, v.EffectiveTarget(target))
+	} else {
 		command = v.remote.command
 		if v.Effect == fault.EffectTransfer && target == leader {
 			command = strings.TrimSuffix(command, " --to TARGET") // the leader picks its successor
@@ -127,14 +129,13 @@ func (v Verb) applicableToState(s *Snapshot, target string) (bool, string) {
 // processStateOf returns the state of a target's process. If p is nil, it infers the state from n, which may
 // also be nil.
 func processStateOf(p *Process, n *Node) string {
-	state := ProcessRunning
 	switch {
 	case p != nil:
-		state = p.State
+		return p.State
 	case n != nil && n.State == StateDown:
-		state = ProcessExited
+		return ProcessExited
 	}
-	return state
+	return ProcessRunning
 }
 
 // applicableToCluster checks the states of all nodes against [fault.Verb.Needs]. The reason is meaningful

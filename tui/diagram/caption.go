@@ -155,13 +155,15 @@ func (c *caption) addCatchUp(n *data.Node) {
 	c.addRejoin(n)
 }
 
-// recentEvent returns the newest recent event of a kind about a follower's current process, or nil.
+// recentEvent returns the newest event of a kind about node n, or nil. It ignores events that are older than
+// captionDuration or that precede the node's last start.
 func (c *caption) recentEvent(n *data.Node, kind string) *adminapi.Event {
 	return newestEvent(c.snap, captionDuration, func(e *adminapi.Event) bool {
 		if e.Kind != kind || e.At.Before(n.Status.StartedAt) {
 			return false
 		}
-		return cmp.Or(e.Fields["follower"], e.Node) == n.ID
+		subject := cmp.Or(e.Fields["follower"], e.Node) // the reporting node, unless the event names a follower
+		return subject == n.ID
 	})
 }
 
@@ -171,7 +173,8 @@ func (c *caption) addTruncation(n *data.Node) {
 	if e == nil {
 		return
 	}
-	if from, to := data.EventRange(e); to > from {
+	from, to := data.EventRange(e)
+	if to > from {
 		size := component.Bytes(float64(to - from))
 		c.add(style.Text, fmt.Sprintf("%s cut off a divergent tail of %s that was never committed.", n.ID, size))
 	}

@@ -82,15 +82,15 @@ func (d *drawing) clientLines(leader *data.Node, w int) (producerLine, consumerL
 // clientRow draws the producers, the leader and the consumers in one row.
 func (d *drawing) clientRow() string {
 	leader := d.snap.LeaderNode()
+	if leader != nil && leader.State == data.StatePromoting {
+		leader = nil // it does not accept clients yet
+	}
 	name := "no leader"
 	switch {
-	case leader != nil && leader.State != data.StatePromoting:
+	case leader != nil:
 		name = d.theme.Paint(style.Strong, d.shortID(leader.ID))
 	case d.snap.Health == data.HealthUndetermined:
-		leader = nil
 		name = "leader unknown"
-	default:
-		leader = nil
 	}
 	producers, consumers := clientNames(leader)
 	const lineWidth = 3

@@ -35,7 +35,8 @@ func newRows(nodes, h int) rows {
 		r.margin = 1
 	}
 	room := h - 2*r.margin
-	r.pitch = max(1, min(maxPitch, room/max(1, nodes)))
+	rowsPerNode := room / max(1, nodes)
+	r.pitch = max(1, min(maxPitch, rowsPerNode))
 	r.shown = max(0, min(nodes, room/r.pitch))
 	return r
 }
@@ -122,7 +123,8 @@ func (g *geometry) divideLog() {
 // lineWidth returns the width that the commit line adds. Between small cells, the line fills a gap.
 func (g geometry) lineWidth() int {
 	if g.cards {
-		return 3 - g.gap
+		const lineWithBlanks = 3 // replaces one gap
+		return lineWithBlanks - g.gap
 	}
 	return 0
 }

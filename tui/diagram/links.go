@@ -138,7 +138,8 @@ func (d *drawing) linksThroughRow(states []linkState, hub, y int) []linkState {
 	return states
 }
 
-// uprightGlyph returns the vertical line of the links at an offset below the bar row of node i.
+// uprightGlyph returns one symbol of the vertical line that connects the nodes. At offset 0, the symbol is the
+// junction with the link of node i. A positive offset counts the rows below that junction.
 func (d *drawing) uprightGlyph(i, offset int, state linkState) string {
 	switch {
 	case offset > 0 && state <= linkUnknown: // the link is broken or unknown

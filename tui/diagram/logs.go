@@ -216,9 +216,13 @@ func (all *logs) diverges(i int) bool { return all.divergence(i) < all.nodes[i].
 func (all *logs) divergence(i int) uint64 {
 	l := &all.nodes[i]
 	lastByte := max(1, l.end) - 1
-	tailEpoch := epochAt(l.epochs, lastByte) // 0 if unknown
+	tailEpoch := epochAt(l.epochs, lastByte)
+	if tailEpoch == 0 { // unknown
+		return l.end
+	}
+	// The node's records diverge if they extend past the start of a newer epoch.
 	for _, e := range all.epochs {
-		if tailEpoch != 0 && e.Epoch > tailEpoch {
+		if e.Epoch > tailEpoch {
 			return min(e.Start, l.end)
 		}
 	}

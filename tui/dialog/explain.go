@@ -50,11 +50,12 @@ type Explain struct {
 	Forward func(tea.KeyMsg) tea.Cmd // receives keys such as tab, after the dialog has closed
 }
 
-// HandleKey implements [Dialog]. Every key closes the dialog. A key that does not only mean "close" is then
-// passed to e.Forward.
+// HandleKey implements [Dialog]. Every key closes the dialog. Keys other than the close keys are then passed
+// to e.Forward.
 func (e *Explain) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
 	s.Pop()
-	if slices.Contains([]string{"i", "q", "esc", "enter", " ", "?"}, key.String()) {
+	closeKeys := []string{"i", "q", "esc", "enter", " ", "?"}
+	if slices.Contains(closeKeys, key.String()) {
 		return nil
 	}
 	return e.Forward(key)

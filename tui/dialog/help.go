@@ -18,7 +18,7 @@ type Help struct {
 
 // HandleKey implements [Dialog].
 func (h *Help) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
-	h.View(s.Area) // a key can arrive before the first frame
+	h.View(s.Area) // initializes h.scroll, because a key can arrive before the first frame
 	switch key.String() {
 	case "down", "j":
 		h.scroll.ScrollDown(1)

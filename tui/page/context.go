@@ -89,8 +89,11 @@ func (c *Context) DisabledReason(b keymap.Binding) string {
 func (c *Context) Offered(keys keymap.Map) keymap.Map {
 	return slices.DeleteFunc(keys, func(b keymap.Binding) bool {
 		why := c.DisabledReason(b)
-		needsWriteAccess := b.Mutates || why == c.ReadOnly
-		return why != "" && needsWriteAccess
+		if why == "" {
+			return false
+		}
+		disabledByReadOnly := why == c.ReadOnly // c.ReadOnly holds the reason for read-only mode
+		return b.Mutates || disabledByReadOnly
 	})
 }
 

@@ -225,7 +225,7 @@ func compareClients(x, y adminapi.Connection) int {
 const slowAck = 15 * time.Second
 
 // backlog returns the number of unacknowledged messages of a client that is slow or has a problem, and 0 for
-// any other client. Busy clients would otherwise swap their rows.
+// any other client. The list is sorted by this value, so the 0 keeps busy but healthy clients in a stable order.
 func backlog(c adminapi.Connection) int {
 	if c.Symptom == "" && c.UnackedMS < slowAck.Milliseconds() {
 		return 0

@@ -65,10 +65,11 @@ func (p *Page) render(f page.Frame) []string {
 // decisionHeight returns the preferred height of the decision pane.
 func (v view) decisionHeight() int {
 	const tallFrame = 30 // height from which the pane is larger
+	const smallPane, largePane = 9, 13
 	if v.H >= tallFrame || v.snap.Tree.Foreign {
-		return 13
+		return largePane
 	}
-	return 9
+	return smallPane
 }
 
 // eventsHeight returns how many of the h rows below the members show events: half of the rows below

@@ -90,7 +90,7 @@ func (p *Page) State() page.State {
 		state.Title = "client impact"
 		state.Explanation = impactExplanation
 		state.InDetail = true
-	case r.Clients != nil:
+	case ok && r.Clients != nil:
 		state.Link = page.Link{Screen: screenName, View: impactView, Label: "clients"}
 	}
 	return state
