@@ -86,7 +86,7 @@ var digits = regexp.MustCompile(`[0-9]+`)
 func causeOf(err error) string { return digits.ReplaceAllString(fmt.Sprint(err), "") }
 
 // logOutage logs the start of an outage, or a new error during the outage. l.pause is the minimum time
-// between two messages about one outage, and doubles with each message.
+// between two messages about one outage. It doubles with each message, up to relogMax.
 func (l *stateLogger) logOutage(now time.Time, s State) {
 	pauseOver := now.Sub(l.loggedAt) >= l.pause
 	failed := l.last.Connected || s.Err != nil // false while the first attempt is in progress
