@@ -36,8 +36,8 @@ func lastFinishedFailover(s *data.Snapshot) *failover.Run {
 // maxReplayWait is how long a replay that was requested during a failover waits for its end.
 const maxReplayWait = 5 * time.Second
 
-// hasNewerFailover reports whether a failover is in progress that is newer than the finished one, which may
-// be nil.
+// hasNewerFailover reports whether a failover other than finished is in progress. finished must point to the
+// last finished failover in s, or be nil.
 func hasNewerFailover(s *data.Snapshot, finished *failover.Run) bool {
 	active := s.ActiveFailover()
 	return active != nil && active != finished

@@ -77,7 +77,7 @@ func endOfString(text []byte, start int) int {
 	i := start + 1
 	for i < len(text) && text[i] != '"' {
 		if text[i] == '\\' {
-			i++
+			i++ // skip the escaped character
 		}
 		i++
 	}
@@ -89,10 +89,10 @@ func checkLine(line []byte) error {
 	if len(line) > lineMax {
 		return fmt.Errorf("%w: one frame has %d bytes (limit %d)", ErrTooBig, len(line), lineMax)
 	}
-	return checkDecoded(measureJSON(line).decoded)
+	return checkDecodedSize(measureJSON(line).decoded)
 }
 
-func checkDecoded(bytes int) error {
+func checkDecodedSize(bytes int) error {
 	if bytes > decodedMax {
 		return fmt.Errorf("%w: one frame needs more than %d MiB of memory", ErrTooBig, decodedMax>>20)
 	}
@@ -128,7 +128,7 @@ func checkParts(parts map[string]part) error {
 	for _, p := range parts {
 		total += p.decoded
 	}
-	return checkDecoded(total)
+	return checkDecodedSize(total)
 }
 
 // checkExpansion returns an error that wraps [ErrTooBig] if too many bytes were processed for the bytes

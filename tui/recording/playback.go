@@ -69,7 +69,8 @@ func (f *Playback) shouldInterpolate() bool {
 		return true
 	}
 	speed, _ := f.currentSpeed()
-	return speed < 1 && f.frames.EventCount(f.lookaheadFrame()) > f.frames.EventCount(f.frame)
+	slowMotion := speed < 1
+	return slowMotion && f.frames.EventCount(f.lookaheadFrame()) > f.frames.EventCount(f.frame)
 }
 
 // maxEventDelay is the longest expected time for an event to reach the console.
@@ -91,14 +92,19 @@ func (f *Playback) lookaheadFrame() int {
 	return n
 }
 
-// currentSpeed returns the current speed and the playback position at which the speed changes.
+// currentSpeed returns the current speed and the playback position at which the speed changes. Only a failover
+// replay has segments. Its last segment also applies after its end.
 func (f *Playback) currentSpeed() (speed float64, until time.Duration) {
-	for i, s := range f.segments {
-		if f.now() < s.end || i == len(f.segments)-1 {
+	if len(f.segments) == 0 {
+		return f.speed, f.frames.Time(f.lastFrame())
+	}
+	for _, s := range f.segments {
+		if f.now() < s.end {
 			return s.speed, s.end
 		}
 	}
-	return f.speed, f.frames.Time(f.lastFrame())
+	last := f.segments[len(f.segments)-1]
+	return last.speed, last.end
 }
 
 // Advance moves the playback forward by an amount of wall-clock time, scaled by the speed. It does
@@ -208,6 +214,7 @@ func (f *Playback) SetSpeed(speed float64) {
 // StepSpeed selects the next faster preset speed, or the next slower preset if step is negative.
 func (f *Playback) StepSpeed(step int) {
 	speed, _ := f.currentSpeed()
+	// If speed is not a preset, index already refers to the next faster preset.
 	index, isPreset := slices.BinarySearch(speeds, speed)
 	if step < 0 {
 		index--

@@ -353,10 +353,10 @@ func (r *Recording) advanceFrame() error {
 // the time series of frame i.
 func (r *Recording) rewindFor(i int) {
 	keyFrame := max(0, i-seriesMax)
-	for !r.frames[keyFrame].key {
+	for !r.frames[keyFrame].key { // frame 0 is always a key frame
 		keyFrame--
 	}
-	r.at = keyFrame - 1
+	r.at = keyFrame - 1 // advanceFrame applies the frame after r.at
 	r.parts = map[string]part{}
 	r.series = nil
 	r.sampledAt = time.Time{}

@@ -80,7 +80,9 @@ func (f *rotatingFile) close() error { return errors.Join(f.zip.Close(), f.file.
 func (f *rotatingFile) share(n int64) int64 { return f.bytesMax / 64 * n }
 
 func (f *rotatingFile) segmentFull() bool {
-	return f.size-f.segments[len(f.segments)-1] > f.share(segmentShare)
+	segmentStart := f.segments[len(f.segments)-1]
+	maxSegmentBytes := f.share(segmentShare)
+	return f.size-segmentStart > maxSegmentBytes
 }
 
 // startSegment ends the current segment, and rotates the file if necessary. The next line must be a

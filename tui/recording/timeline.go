@@ -201,10 +201,15 @@ func (t *timeline) boundStages() {
 // been elected yet.
 func (t *timeline) capStagesBeforeElection() {
 	for _, p := range t.nodes {
-		if p.stage > stageSealed && p.sealed == t.run.EpochBefore {
-			p.stage = stageOldEpoch // the status is newer than the events
+		if p.stage <= stageSealed {
+			continue
 		}
-		p.stage = min(p.stage, stageSealed)
+		sealedNewEpoch := p.sealed != t.run.EpochBefore
+		if sealedNewEpoch {
+			p.stage = stageSealed
+		} else {
+			p.stage = stageOldEpoch // the stage came from a status that is newer than the events
+		}
 	}
 }
 
@@ -233,7 +238,8 @@ func (t *timeline) rank(p *participant) int {
 	case t.run.LeaderBefore:
 		return stageWeight * int(p.stage)
 	}
-	return stageWeight*int(p.stage) + int(p.laterStage) + 1
+	tieBreaker := int(p.laterStage) + 1 // at least 1, to rank above the old leader
+	return stageWeight*int(p.stage) + tieBreaker
 }
 
 // setTree sets the election state in ZooKeeper.

@@ -115,7 +115,7 @@ func (w *Writer) Close() error {
 	}
 	w.mu.Unlock()
 	<-w.done
-	return w.mu.err
+	return w.mu.err // needs no lock, because the goroutine that sets it has ended
 }
 
 // runWrite writes the queued snapshots until Close, and flushes the file once per second. After a write
@@ -350,9 +350,8 @@ func storedQueues(all []data.QueueRow) []data.QueueRow {
 	return rows
 }
 
-// takeNewEvents returns the events that have not been recorded yet. It checks the whole list, because a
-// late event can be sorted before recorded ones.
-// It marks them as recorded.
+// takeNewEvents returns the events of s that are not yet recorded, and marks them as recorded. It checks the
+// whole list, because a late event can be sorted before recorded ones.
 func (w *Writer) takeNewEvents(s *data.Snapshot) []adminapi.Event {
 	if s.EventsTotal == w.eventsTotal {
 		return nil

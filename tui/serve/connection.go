@@ -42,7 +42,7 @@ func (s *Server) runAccept() {
 			continue
 		}
 		entry, err := table.Admit(s.connsCtx, nc)
-		if err != nil {
+		if err != nil { // Admit fails only when the server closes
 			nc.Close()
 			return
 		}

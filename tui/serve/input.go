@@ -31,7 +31,7 @@ func (in *inputBuffer) Write(b []byte) (int, error) {
 	if in.unread.Len()+len(b) > inputMax {
 		return 0, errInputFull
 	}
-	sleep.Wake(in.written)
+	sleep.Wake(in.written) // the reader needs in.mu, so it sees the following write
 	return in.unread.Write(b)
 }
 

@@ -171,10 +171,11 @@ func (s *Server) Close() error {
 func (s *Server) trackSession() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closed {
-		s.sessions.Add(1)
+	if s.closed {
+		return false
 	}
-	return !s.closed
+	s.sessions.Add(1)
+	return true
 }
 
 // Causes for refusing a session. The client prints the text.
@@ -243,7 +244,8 @@ func (s *Server) runConsole(ctx context.Context, sess *session) error {
 	}
 	defer leave()
 	cfg.Theme = detectTheme(sess.env)
-	err = tui.RunRemote(ctx, cfg, consoleInput{ctx, &sess.input}, sess, sess.windowSizes(ctx))
+	input := consoleInput{ctx: ctx, buffer: &sess.input}
+	err = tui.RunRemote(ctx, cfg, input, sess, sess.windowSizes(ctx))
 	if err != nil {
 		s.cfg.Logger.Warn("SSH session failed", "remote", sess.conn.RemoteAddr().String(), "error", err)
 	}

@@ -125,7 +125,7 @@ type colours struct{ fore, back string }
 
 func defaultColours(light bool) colours {
 	if light {
-		return colours{"#24283b", "#fafafa"}
+		return colours{fore: "#24283b", back: "#fafafa"}
 	}
-	return colours{"#c8cee8", "#15161e"}
+	return colours{fore: "#c8cee8", back: "#15161e"}
 }

@@ -94,12 +94,17 @@ func (d *decoder) timeout() time.Duration {
 	switch {
 	case d.state == stateGround:
 		return 0
-	case d.state == stateEscape && d.now.Sub(d.mouseAt) < escapeTimeout:
+	case d.state == stateEscape && d.followsMouseReport():
 		return abandonTimeout // more likely the next mouse report than the escape key
-	case d.state == stateEscape, d.pasteInterrupted():
+	case d.state == stateEscape || d.pasteInterrupted():
 		return escapeTimeout
 	}
 	return abandonTimeout
+}
+
+// followsMouseReport reports whether the latest input arrived within escapeTimeout of a mouse report.
+func (d *decoder) followsMouseReport() bool {
+	return d.now.Sub(d.mouseAt) < escapeTimeout
 }
 
 // pasteInterrupted reports whether the last byte of an unterminated paste is ctrl+c. If a pause
@@ -114,7 +119,7 @@ func (d *decoder) expire() []tea.Msg {
 	switch {
 	case d.pasteInterrupted():
 		d.out = append(d.out, tea.KeyMsg{Type: tea.KeyCtrlC})
-	case d.state == stateEscape && d.timeout() == escapeTimeout:
+	case d.state == stateEscape && !d.followsMouseReport():
 		d.emitEscape()
 		d.escapeAt = d.now
 	}

@@ -35,7 +35,7 @@ func NewProgram(model tea.Model, in io.Reader, options ...tea.ProgramOption) *te
 	r := &reader{in: in, buffer: make([]byte, 32<<10)}
 	var input io.Reader = r
 	if f, ok := in.(*os.File); ok {
-		input = fileReader{f, r}
+		input = fileReader{File: f, reader: r} // Bubble Tea needs the file to set the terminal's mode
 	}
 	p := tea.NewProgram(batchModel{model}, append(options, tea.WithInput(input))...)
 	r.send = p.Send

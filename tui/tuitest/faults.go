@@ -201,7 +201,7 @@ func Partitioned() *data.Snapshot {
 func OneNode() *data.Snapshot {
 	s := Healthy()
 	s.Nodes = s.Nodes[:1]
-	s.Processes = []data.Process{s.Processes[0], s.Processes[3]}
+	s.Processes = []data.Process{s.Processes[0], s.Processes[3]} // n1 and ZooKeeper
 	s.Links = nil
 	s.Tree = newTree(7, "elected", "n1", 1)
 	s.Nodes[0].Status.Quorum = adminapi.Quorum{Replicas: 1, Size: 1}

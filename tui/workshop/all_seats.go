@@ -83,7 +83,7 @@ func forecastSeat(ctx context.Context, c *Cluster, fault control.Request) seatFo
 	response, err := local.Controller{Source: c.Source}.Do(ctx, fault)
 	switch {
 	case err != nil:
-		return seatForecast{outcome{skipped: err.Error()}, "Skipped: " + err.Error()}
+		return seatForecast{outcome: outcome{skipped: err.Error()}, text: "Skipped: " + err.Error()}
 	case len(response.Forecast) == 0:
 		return seatForecast{text: "No effect on availability is expected."}
 	}
@@ -95,7 +95,7 @@ func forecastSeat(ctx context.Context, c *Cluster, fault control.Request) seatFo
 		o.remaining = f.Remaining
 		o.unavailable = f.Unavailable
 	}
-	return seatForecast{o, strings.Join(response.Forecast, " ")}
+	return seatForecast{outcome: o, text: strings.Join(response.Forecast, " ")}
 }
 
 // Forecast predicts the effect of a fault on every cluster. It returns one paragraph per group of

@@ -167,17 +167,18 @@ func (r *Room) occupants() []*occupant {
 // findOccupant returns the user's occupant, or nil. If the user has no seat, it returns an error if
 // another participant uses the login.
 func (r *Room) findOccupant(user serve.User) (*occupant, error) {
-	var err error
-	for _, o := range r.occupants() {
+	occupants := r.occupants()
+	for _, o := range occupants {
 		if o.user.ID() == user.ID() {
 			return o, nil
 		}
-		if o.user.Login == user.Login {
-			err = fmt.Errorf("a participant with another SSH key uses the name %s; "+
-				"log in with a different name, or ask the trainer to free that seat", user.Name)
-		}
 	}
-	return nil, err
+	loginTaken := slices.ContainsFunc(occupants, func(o *occupant) bool { return o.user.Login == user.Login })
+	if loginTaken {
+		return nil, fmt.Errorf("a participant with another SSH key uses the name %s; "+
+			"log in with a different name, or ask the trainer to free that seat", user.Name)
+	}
+	return nil, nil
 }
 
 // occupyFreeSeat gives the user the first free seat. The caller must hold r.assignMu.
@@ -189,7 +190,7 @@ func (r *Room) occupyFreeSeat(user serve.User) (*occupant, error) {
 	if free < 0 {
 		return nil, fmt.Errorf("all %d seats are taken; ask the trainer to add or free a seat, and log in again", total)
 	}
-	return r.occupySeat(free+1, user)
+	return r.occupySeat(free+1, user) // seats are numbered from 1
 }
 
 // occupySeat starts a cluster for the user. The caller must hold r.assignMu.
@@ -276,8 +277,9 @@ func (r *Room) Seats() []Seat {
 	defer r.mu.Unlock()
 	out := make([]Seat, len(r.seats))
 	for i, o := range r.seats {
-		out[i].Number = i + 1
-		if o != nil {
+		if o == nil {
+			out[i] = Seat{Number: i + 1} // a free seat
+		} else {
 			out[i] = o.stateLocked()
 		}
 	}

@@ -228,18 +228,17 @@ func (m *Model) openDialog(d dialog.Dialog) tea.Cmd {
 
 // confirm asks for confirmation. It then runs the action in the background and shows its result.
 func (m *Model) confirm(question func() dialog.Question, action func(context.Context) (string, error)) tea.Cmd {
-	return m.openDialog(&dialog.Confirm{
-		Question: question,
-		OnAccept: func() tea.Cmd {
-			status := m.status.Info(question().Title + m.cfg.Theme.Glyphs.Ellipsis)
-			return tea.Batch(status, func() tea.Msg {
-				ctx, cancel := context.WithTimeout(m.ctx, actionTimeout)
-				defer cancel()
-				text, err := action(ctx)
-				return resultMsg{text, err}
-			})
-		},
-	})
+	runAction := func() tea.Msg {
+		ctx, cancel := context.WithTimeout(m.ctx, actionTimeout)
+		defer cancel()
+		text, err := action(ctx)
+		return resultMsg{text: text, err: err}
+	}
+	onAccept := func() tea.Cmd {
+		status := m.status.Info(question().Title + m.cfg.Theme.Glyphs.Ellipsis)
+		return tea.Batch(status, runAction)
+	}
+	return m.openDialog(&dialog.Confirm{Question: question, OnAccept: onAccept})
 }
 
 func (m *Model) addSeat() tea.Cmd {

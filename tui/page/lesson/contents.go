@@ -63,7 +63,9 @@ func (p *Page) visibleRows(f page.Frame, lessons int) int {
 	if f.Snap.SSH != nil {
 		descriptionRows += 3 // a blank line, the SSH command and the host key
 	}
-	return max(1, min(lessons, f.H-2-descriptionRows))
+	const borderRows = 2
+	freeRows := f.H - borderRows - descriptionRows
+	return max(1, min(lessons, freeRows))
 }
 
 // renderContents draws the table of contents and the description of the selected lesson.

@@ -201,6 +201,7 @@ func (p *Page) State() page.State {
 	return page.State{Title: "lessons", Explanation: explanation}
 }
 
+// toggleContents closes the table of contents, or opens it over a lesson in progress.
 func (p *Page) toggleContents() tea.Cmd {
 	p.cursorMoved = false
 	p.contentsOpen = !p.contentsOpen && inProgress(p.ctx.Snap)

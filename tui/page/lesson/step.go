@@ -140,7 +140,13 @@ func (p *textBuilder) addStory(s data.LessonStep, showHint bool) {
 	if showsAnswer {
 		return
 	}
-	storyRank := min(rankIf(s.Acted, rankRead), rankIf(showHint, rankContext))
+	storyRank := rankRequired
+	switch {
+	case s.Acted:
+		storyRank = rankRead
+	case showHint:
+		storyRank = rankContext
+	}
 	p.addParagraph(storyRank, style.Text, s.Story)
 	p.addBlankLine()
 }
@@ -160,6 +166,7 @@ func (p *textBuilder) addAction(s data.LessonStep) {
 	}
 }
 
+// addChecks appends the checks of a step. After the step has passed, they may be omitted for lack of room.
 func (p *textBuilder) addChecks(s data.LessonStep) {
 	for _, c := range s.Checks {
 		mark := p.t.Paint(style.Dim, p.t.Glyphs.Pending)

@@ -162,9 +162,10 @@ func (p *Page) findMatch(step int, f page.Frame) bool {
 	p.showContext = true
 	visible, _ := p.visibleLines(f.Snap)
 	all := p.filteredLines(f.Snap)
-	index := len(visible) - 1
 	n := len(all)
-	if !p.paused { // start the search at the newest line
+	index := len(visible) - 1 // the line at which the view is paused; visible is a prefix of all
+	if !p.paused {
+		// Search backward. The first step moves from n to the newest line.
 		index = n
 		step = -1
 	}

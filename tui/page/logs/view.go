@@ -52,7 +52,7 @@ func (p *Page) followStatus(f page.Frame) string {
 		return f.Theme.Paint(style.Dim, "following")
 	}
 	total := f.Snap.LogsTotal + f.Snap.EventsTotal
-	added := total - min(p.totalAtPause, total)
+	added := total - min(p.totalAtPause, total) // min prevents an unsigned underflow
 	return f.Theme.Paint(style.AccentBadge, fmt.Sprintf(" PAUSED +%d new ", added))
 }
 

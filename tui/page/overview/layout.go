@@ -72,7 +72,10 @@ func (p *Page) layoutOf(f page.Frame) layout {
 func diagramHeight(f page.Frame) int {
 	nodes := len(f.Snap.Nodes)
 	fullRows := f.H + f.DialogRows // the diagram keeps its height while a dialog is open
-	maxRows := min(fullRows/2+1, fullRows/4+3*nodes, fullRows-minRestHeight)
+	const rowsPerNode = 3
+	halfScreen := fullRows/2 + 1
+	limitForNodes := fullRows/4 + rowsPerNode*nodes
+	maxRows := min(halfScreen, limitForNodes, fullRows-minRestHeight)
 	return min(f.H, diagram.Height(nodes, maxRows))
 }
 
@@ -94,7 +97,8 @@ func queuesHeight(f page.Frame, middleFocused bool, rows int) int {
 	case f.H >= fullHeight:
 		return min(rows, minQueuesHeight)
 	case rows > minPaneHeight && !middleFocused:
-		return max(minPaneHeight+1, rows-2)
+		const headerRows, middleRows = 1, 2 // the column titles, and the rows between the diagram and the queues
+		return max(minPaneHeight+headerRows, rows-middleRows)
 	}
 	return 0
 }
@@ -103,12 +107,16 @@ func queuesHeight(f page.Frame, middleFocused bool, rows int) int {
 // beyond maxEventsHeight. A large terminal keeps a few events beside any number of queues.
 func (l *layout) growQueues(queues int) {
 	const borderAndHeader = 3 // the borders and the column titles
-	spare := l.events.h
-	if spare > maxEventsHeight {
-		spare -= maxEventsHeight / 2
+	missingQueueRows := queues + borderAndHeader - l.queues.h
+	excessEventRows := l.events.h - maxEventsHeight
+	wanted := max(missingQueueRows, excessEventRows)
+
+	available := l.events.h
+	if excessEventRows > 0 {
+		const reservedEventRows = maxEventsHeight / 2
+		available -= reservedEventRows
 	}
-	wanted := max(queues+borderAndHeader-l.queues.h, l.events.h-maxEventsHeight)
-	moved := max(0, min(spare, wanted))
+	moved := max(0, min(available, wanted))
 	l.events.h -= moved
 	l.queues.h += moved
 }
@@ -137,12 +145,15 @@ func (p *Page) layoutMiddle(l *layout, f page.Frame, h int) {
 // the events. Blank rows below a short caption keep the hint in its place, unless the problems need them.
 func (p *Page) layoutCaption(l *layout, f page.Frame, h int) {
 	const unfocused = false
-	textRows := max(0, min(h-p.focusedPaneHeight(f, h), captionRows))
-	paddedRows := textRows
+	available := max(0, min(h-p.focusedPaneHeight(f, h), captionRows))
+	textRows := available   // limit for the text
+	paddedRows := available // height to which a shorter text is padded
 	problems := p.problems.layoutRows(f, f.W-paneBorders, maxProblemRows, unfocused)
 	if len(problems) > 0 {
-		paddedRows = max(0, min(textRows, h-len(problems)-paneBorders))
-		textRows = min(textRows, max(paddedRows, captionRows-1)) // the problems take at most one row of text
+		const minTextRows = captionRows - 1 // the problems take at most one row of text
+		rowsAboveProblems := max(0, h-len(problems)-paneBorders)
+		paddedRows = min(available, rowsAboveProblems)
+		textRows = min(available, max(paddedRows, minTextRows))
 	}
 	l.captionLines = caption(f, textRows)
 	l.caption.h = max(paddedRows, len(l.captionLines))

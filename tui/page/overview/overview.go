@@ -271,10 +271,12 @@ func (p *Page) moveInPane(move page.MoveMsg, f page.Frame) {
 // cycleFocus moves the focus to the next (step 1) or previous (step -1) tab stop.
 func (p *Page) cycleFocus(f page.Frame, step int) {
 	stops := tabStops(f)
-	current := slices.IndexFunc(stops, func(stop tabStop) bool {
-		return stop.kind == p.focusedPane && (stop.kind != paneNode || stop.node == p.node)
-	})
-	next := stops[page.Cycle(max(0, current), step, len(stops))]
+	focused := tabStop{kind: p.focusedPane}
+	if p.focusedPane == paneNode {
+		focused.node = p.node
+	}
+	current := max(0, slices.Index(stops, focused)) // the first stop if the focused one no longer exists
+	next := stops[page.Cycle(current, step, len(stops))]
 	p.focusedPane = next.kind
 	if next.kind == paneNode {
 		p.node = next.node
@@ -307,19 +309,23 @@ func (p *Page) moveNode(move page.MoveMsg, s *data.Snapshot) {
 // cycleNode selects the next (step 1) or previous (step -1) node. If another pane has the focus, it only
 // returns the focus to the selected node.
 func (p *Page) cycleNode(s *data.Snapshot, step int) {
-	if n := len(s.Nodes); n > 0 {
-		if p.focusedPane == paneNode {
-			p.node = page.Cycle(p.node, step, n)
-		}
-		p.focusedPane = paneNode
+	if len(s.Nodes) == 0 {
+		return
 	}
+	if p.focusedPane != paneNode {
+		p.focusedPane = paneNode
+		return
+	}
+	p.node = page.Cycle(p.node, step, len(s.Nodes))
 }
 
-// moveEvents scrolls the event pane.
+// moveEvents scrolls the event pane. p.eventScroll counts back from the newest event, whereas a cursor counts
+// from the oldest.
 func (p *Page) moveEvents(move page.MoveMsg, f page.Frame) {
 	newest := max(0, len(f.Snap.Events)-1)
 	cursor := page.Cursor{At: newest - p.eventScroll}
-	cursor.Move(move, len(f.Snap.Events), max(1, p.layoutOf(f).events.h-2))
+	pageRows := max(1, p.layoutOf(f).events.h-paneBorders)
+	cursor.Move(move, len(f.Snap.Events), pageRows)
 	p.eventScroll = newest - cursor.At
 }
 

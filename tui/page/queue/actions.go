@@ -176,12 +176,13 @@ func (p *Page) confirmPurge() tea.Cmd {
 // it removes all messages.
 func (p *Page) purgeAction(verb string, refs []string) func() tea.Cmd {
 	name := p.name
+	purge := func(ctx context.Context, q page.Queues) (string, error) {
+		progress, err := q.Purge(ctx, name, refs)
+		return formatProgress(verb, progress), err
+	}
 	return func() tea.Cmd {
 		p.marked = nil
-		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
-			progress, err := q.Purge(ctx, name, refs)
-			return formatProgress(verb, progress), err
-		})
+		return p.startChange(purge)
 	}
 }
 

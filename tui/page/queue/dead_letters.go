@@ -135,11 +135,11 @@ func (p *Page) openGroups() tea.Cmd {
 		selected := max(0, min(p.cursor.At, len(p.letters)-1))
 		p.wanted = deadletter.Filter{Group: p.letters[selected].GroupID()}
 	}
-	if p.group == nil { // the user has selected a message of any origin
-		p.linkedOrigin = ""
-	}
 	fromAllMessages := p.group == nil
-	p.fromList = p.fromList || fromAllMessages
+	if fromAllMessages {
+		p.linkedOrigin = "" // the selected message can have any origin
+		p.fromList = true   // esc returns to the message list
+	}
 	p.showGroups = true
 	p.group = nil
 	p.marked = nil
@@ -157,7 +157,7 @@ func (p *Page) browseGroup(g *deadletter.Group) tea.Cmd {
 	p.search = ""
 	p.result = adminapi.Page{}
 	p.letters = nil
-	return p.loadPage([]string{""})
+	return p.loadPage([]string{""}) // the empty cursor selects the first page
 }
 
 // selectedGroup returns the open group, or else the group under the cursor, or nil.

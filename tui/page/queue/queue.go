@@ -89,7 +89,13 @@ type counters struct {
 }
 
 func countersOf(q *data.QueueRow) counters {
-	return counters{q.Enqueued, q.Acked, q.Depth, q.Unacked, q.WaitsForSelector()}
+	return counters{
+		enqueued:         q.Enqueued,
+		acked:            q.Acked,
+		depth:            q.Depth,
+		pending:          q.Unacked,
+		waitsForSelector: q.WaitsForSelector(),
+	}
 }
 
 // browseMsg is the result of a browse request.
@@ -435,16 +441,18 @@ type messageQuery struct {
 }
 
 // run loads the messages, the scheduled messages and, if requested, the selectors of the consumers.
+// It loads the scheduled messages even if browsing fails, and returns partial results together with the error.
 func (q messageQuery) run(ctx context.Context, queues page.Queues) browseMsg {
 	var filter deadletter.Filter
 	if q.group != nil {
 		filter.Group = q.group.ID
 	}
-	result, err := deadletter.Browse(ctx, queues, q.queue, q.request, filter)
+	result, browseErr := deadletter.Browse(ctx, queues, q.queue, q.request, filter)
 	schedules, schedulesErr := queues.Schedules(ctx, adminapi.ListSchedules{Queue: q.queue})
 	var consumers []adminapi.Connection
-	if q.wantSelectors && err == nil {
-		consumers, err = queues.Connections(ctx, q.queue)
+	var consumersErr error
+	if q.wantSelectors && browseErr == nil {
+		consumers, consumersErr = queues.Connections(ctx, q.queue)
 	}
 	return browseMsg{
 		queue:     q.queue,
@@ -452,7 +460,7 @@ func (q messageQuery) run(ctx context.Context, queues page.Queues) browseMsg {
 		result:    result,
 		schedules: schedules,
 		selectors: adminapi.ConsumerSelectors(consumers),
-		err:       cmp.Or(err, schedulesErr),
+		err:       cmp.Or(browseErr, consumersErr, schedulesErr),
 	}
 }
 

@@ -99,7 +99,9 @@ func (d *schedulesDialog) confirmRemoveSelected() tea.Cmd {
 	selected := d.page.Schedules[d.cursor.At]
 	title := "delete the scheduled message for " + selected.Destination
 	text := "This cancels all remaining deliveries (" + selected.Recurrence() + ")."
-	return d.confirmRemove(adminapi.ScheduleFilter{ID: selected.ID}, selected.ID, title, text, selected.ID)
+	wordToType := selected.ID
+	paragraphs := []string{text, selected.ID}
+	return d.confirmRemove(adminapi.ScheduleFilter{ID: selected.ID}, wordToType, title, paragraphs...)
 }
 
 // confirmRemoveAll asks before it deletes the scheduled messages of the dialog's queue, or of all

@@ -29,7 +29,7 @@ type transactionsDialog struct {
 func (p *Page) openTransactions(l page.Link) tea.Cmd {
 	d := &transactionsDialog{owner: p}
 	if l.Item != "" || l.Problem != nil {
-		d.cursor.At = page.NoRow
+		d.cursor.At = page.NoRow // the first row may not be the transaction that the link refers to
 	}
 	p.ctx.Dialogs.Push(d)
 	return d.loadTransactions(l.Item)

@@ -23,7 +23,7 @@ type column struct {
 	text  func(t style.Theme, q *data.QueueRow, w int) string
 	stale staleCell
 
-	word       string                       // name of the sort order; "" if the column cannot be sorted
+	sortName   string                       // name of the sort order; "" if the column cannot be sorted
 	orderWords [2]string                    // labels of the default and the reversed order
 	key        func(*data.QueueRow) float64 // sort key, highest first; nil sorts by name
 }
@@ -49,7 +49,7 @@ var columns = []*column{
 		briefPriority: 1,
 		text:          plain(func(q *data.QueueRow) string { return formatDepth(q.Depth) }),
 		stale:         staleMarked,
-		word:          "depth",
+		sortName:      "depth",
 		orderWords:    highestAndLowest,
 		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.Depth) }),
 	},
@@ -59,7 +59,7 @@ var columns = []*column{
 		priority:      4,
 		briefPriority: 4,
 		text:          plain(func(q *data.QueueRow) string { return component.Short(q.InRate) }),
-		word:          "in",
+		sortName:      "in",
 		orderWords:    highestAndLowest,
 		key:           func(q *data.QueueRow) float64 { return q.InRate },
 	},
@@ -69,7 +69,7 @@ var columns = []*column{
 		priority:      5,
 		briefPriority: 5,
 		text:          plain(func(q *data.QueueRow) string { return component.Short(q.OutRate) }),
-		word:          "out",
+		sortName:      "out",
 		orderWords:    highestAndLowest,
 		key:           func(q *data.QueueRow) float64 { return q.OutRate },
 	},
@@ -79,7 +79,7 @@ var columns = []*column{
 		priority:      6,
 		briefPriority: 6,
 		text:          plain(func(q *data.QueueRow) string { return strconv.Itoa(q.Consumers) }),
-		word:          "consumers",
+		sortName:      "consumers",
 		orderWords:    highestAndLowest,
 		key:           func(q *data.QueueRow) float64 { return float64(q.Consumers) },
 	},
@@ -89,7 +89,7 @@ var columns = []*column{
 		priority:      3,
 		briefPriority: 7,
 		text:          plain(func(q *data.QueueRow) string { return strconv.Itoa(q.Unacked) }),
-		word:          "unacked",
+		sortName:      "unacked",
 		orderWords:    highestAndLowest,
 		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.Unacked) }),
 	},
@@ -99,7 +99,7 @@ var columns = []*column{
 		priority:      7,
 		briefPriority: 8,
 		text:          plain(func(q *data.QueueRow) string { return page.OldestText(q.Depth, q.OutRate, q.OldestMS) }),
-		word:          "oldest message",
+		sortName:      "oldest message",
 		orderWords:    [2]string{"oldest", "newest"},
 		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.OldestMS) }),
 	},
@@ -110,7 +110,7 @@ var columns = []*column{
 		briefPriority: 9,
 		text:          plain(func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }),
 		stale:         staleMarked,
-		word:          "bytes",
+		sortName:      "bytes",
 		orderWords:    highestAndLowest,
 		key:           backlogKey(func(q *data.QueueRow) float64 { return float64(q.Bytes) }),
 	},
@@ -130,7 +130,7 @@ var columns = []*column{
 var nameColumn = &column{
 	title:      "QUEUE",
 	left:       true,
-	word:       "name",
+	sortName:   "name",
 	orderWords: [2]string{"a", "z"},
 }
 
@@ -142,7 +142,7 @@ var statusColumn = &column{
 	priority:      2,
 	briefPriority: 2,
 	text:          paintStatus,
-	word:          "status",
+	sortName:      "status",
 	orderWords:    [2]string{"problems", "healthy"},
 	key:           statusRank,
 }
@@ -151,7 +151,7 @@ var statusColumn = &column{
 func nextSortColumn(c *column) *column {
 	for {
 		c = columns[page.Cycle(slices.Index(columns, c), 1, len(columns))]
-		sortable := c.word != ""
+		sortable := c.sortName != ""
 		if sortable {
 			return c
 		}
@@ -187,12 +187,14 @@ var statusOrder = []string{
 	problem.StatusFull,
 }
 
-// hasProblem reports whether the status of a queue needs attention. A queue without consumers does only while
-// the leader reports it, because dead-letter queues usually have none.
+// hasProblem reports whether the status of a queue needs attention.
 func hasProblem(q *data.QueueRow) bool {
 	status := problem.QueueStatus(q.Queue)
-	reportedByLeader := q.Symptom != ""
-	return status != problem.StatusOK && (status != problem.StatusNoConsumers || reportedByLeader)
+	if status == problem.StatusNoConsumers {
+		// This status is normal for a dead-letter queue, so it counts only if the leader reports a symptom.
+		return q.Symptom != ""
+	}
+	return status != problem.StatusOK
 }
 
 // statusRank returns the sort key of a queue's status. A more urgent status has a higher key, and a healthy

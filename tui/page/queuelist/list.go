@@ -66,18 +66,22 @@ func (l *List) Filter() string { return l.filter.String() }
 func (l *List) Order() string {
 	c := l.order
 	if l.reversed {
-		return c.word + ", " + c.orderWords[1] + " first"
+		return c.sortName + ", " + c.orderWords[1] + " first"
 	}
-	return c.word + ", " + c.orderWords[0] + " first"
+	return c.sortName + ", " + c.orderWords[0] + " first"
 }
 
 // Selected returns the name of the queue under the cursor, or "" if there is none.
 func (l *List) Selected(s *data.Snapshot) string {
 	l.refreshRows(s)
-	if len(l.rows.shown) == 0 || l.syncCursor(s) == page.NoRow {
+	if len(l.rows.shown) == 0 {
 		return ""
 	}
-	return l.queueAt(s, l.syncCursor(s))
+	rowIndex := l.syncCursor(s)
+	if rowIndex == page.NoRow {
+		return ""
+	}
+	return l.queueAt(s, rowIndex)
 }
 
 // Select moves the cursor to the named queue.
@@ -231,7 +235,7 @@ func (l *List) rebuildRows(s *data.Snapshot, previous []row) {
 func (l *List) sortKey(q *data.QueueRow, index int) float64 {
 	key := float64(index) // Snapshot.Queues is sorted by name, so sorting by index sorts by name
 	if l.order.key != nil {
-		key = -l.order.key(q)
+		key = -l.order.key(q) // the highest value comes first
 	}
 	if l.reversed {
 		return -key

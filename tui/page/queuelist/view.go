@@ -225,7 +225,8 @@ func (l *List) clickHeading(x int, t style.Theme, w int) {
 	border := (w - inner) / 2
 	table, shown := l.newTable(t, inner)
 	clicked := table.ColumnAt(inner, x-border)
-	if clicked < 0 || shown[clicked].word == "" {
+	sortable := clicked >= 0 && shown[clicked].sortName != ""
+	if !sortable {
 		return
 	}
 	if shown[clicked] == l.order {

@@ -88,7 +88,7 @@ func (v view) positionsTitle() string {
 	return title
 }
 
-// narrowRow drops the less important columns on terminals narrower than 120 cells.
+// narrowRow drops the columns COMMIT, APPLIED and MSGS on terminals narrower than 120 cells.
 func narrowRow[T any](cells []T, w int) []T {
 	if w >= 120 {
 		return cells

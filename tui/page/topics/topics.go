@@ -102,11 +102,12 @@ func (m *model) applyList(msg listMsg) {
 	m.reload.End(m.ctx.Live.At, refreshInterval, msg.err)
 	m.loaded = true
 	m.err = msg.err
-	if msg.err == nil {
-		m.all = msg.list
-		m.smoothRates()
-		m.updateRows()
+	if msg.err != nil {
+		return
 	}
+	m.all = msg.list
+	m.smoothRates()
+	m.updateRows()
 }
 
 // KeyMap implements [page.Page].
