@@ -106,7 +106,8 @@ func isTLSAlert(err error) bool {
 func markTLSError(err error) error {
 	_, isNetError := errors.AsType[net.Error](err)
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	if closed || (isNetError && !isTLSAlert(err)) {
+	networkFailure := isNetError && !isTLSAlert(err) // a TLS alert is also a net.Error
+	if closed || networkFailure {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrTLS, err)

@@ -128,8 +128,8 @@ type link struct {
 	// reader goroutine afterwards.
 	handshakeDone bool
 	frame         []byte // buffer that holds the latest frame
-	rest          []byte // bytes that go-zookeeper has not read yet
-	ended         error  // error that ended the stream of frames
+	unread        []byte // bytes that go-zookeeper has not read yet
+	readErr       error  // error that ended the stream of frames
 
 	authSent Passwords // passwords sent on this connection; only go-zookeeper's writer goroutine uses this field
 }
@@ -176,24 +176,24 @@ func (l *link) writeHandshake(p []byte) (int, error) {
 // Read returns complete frames. After the connection breaks, it returns one event for each active
 // watch, and then the error.
 func (l *link) Read(p []byte) (int, error) {
-	if len(l.rest) == 0 {
-		if l.ended != nil {
-			return 0, l.ended
+	if len(l.unread) == 0 {
+		if l.readErr != nil {
+			return 0, l.readErr
 		}
 		if err := l.fillBuffer(); err != nil {
-			l.ended = err
-			l.rest = l.watches.fireAll()
-			if len(l.rest) == 0 {
+			l.readErr = err
+			l.unread = l.watches.fireAll()
+			if len(l.unread) == 0 {
 				return 0, err
 			}
 		}
 	}
-	n := copy(p, l.rest)
-	l.rest = l.rest[n:]
+	n := copy(p, l.unread)
+	l.unread = l.unread[n:]
 	return n, nil
 }
 
-// fillBuffer reads the handshake reply or the next frame into l.rest. It records an error in the
+// fillBuffer reads the handshake reply or the next frame into l.unread. It records an error in the
 // session.
 func (l *link) fillBuffer() error {
 	if !l.handshakeDone {
@@ -212,7 +212,7 @@ func (l *link) fillBuffer() error {
 }
 
 // readFrame reads and validates one frame. It fails if the server requires or rejects authentication.
-// It leaves the frame in l.rest, and updates the latest zxid and the watch table.
+// It leaves the frame in l.unread, and updates the latest zxid and the watch table.
 func (l *link) readFrame() error {
 	if err := l.receiveFrame(); err != nil {
 		return err
@@ -237,7 +237,7 @@ func (l *link) readFrame() error {
 		clear(l.frame[zxidAt:][:zxidSize])
 	}
 	l.watches.observeReply(xid, code, l.frame[replyBodyAt:])
-	l.rest = l.frame
+	l.unread = l.frame
 	if cap(l.frame) > frameKeep {
 		l.frame = nil // release the oversized buffer
 	}
@@ -265,13 +265,13 @@ func (l *link) receiveFrame() error {
 // readHandshake reads the complete handshake reply and buffers it for the library.
 func (l *link) readHandshake() error {
 	frame, err := l.readHandshakeFrame()
-	if err == nil {
-		err = l.applyHandshake(frame[lengthSize:])
-	}
 	if err != nil {
 		return fmt.Errorf("handshake with %s: %w", l.address, err)
 	}
-	l.rest = frame
+	if err := l.applyHandshake(frame[lengthSize:]); err != nil {
+		return fmt.Errorf("handshake with %s: %w", l.address, err)
+	}
+	l.unread = frame
 	return nil
 }
 
@@ -323,8 +323,9 @@ func (l *link) applyHandshake(reply []byte) error {
 	return l.Conn.SetReadDeadline(time.Time{})
 }
 
-// recheckAccess tests a new connection after an [ErrAuthRequired]. Such a server grants a session and
-// rejects the first request, so the client would otherwise report a connection at every attempt.
+// recheckAccess tests a new connection if an earlier one has failed with [ErrAuthRequired]. A server that
+// requires authentication grants a session and then rejects the first request. Without this test, the client
+// would report every attempt as a successful connection.
 func (l *link) recheckAccess() error {
 	client := l.s.client
 	if !client.authRequired.Load() {
@@ -335,7 +336,7 @@ func (l *link) recheckAccess() error {
 		return err
 	}
 	client.authRequired.Store(false)
-	return l.Conn.SetWriteDeadline(time.Time{})
+	return l.Conn.SetWriteDeadline(time.Time{}) // checkAccess has set a deadline
 }
 
 // handshake is the server's reply to a connect request. A session ID of 0 means that the session

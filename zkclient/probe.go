@@ -101,7 +101,8 @@ func (c *Client) checkAccess(conn net.Conn) error {
 	if len(reply) < replyLenMin {
 		return fmt.Errorf("%w: invalid frame length of %d bytes", ErrProtocol, len(reply))
 	}
-	code := int32(binary.BigEndian.Uint32(reply[codeAt-lengthSize:]))
+	const codeOffset = codeAt - lengthSize // reply has no length prefix
+	code := int32(binary.BigEndian.Uint32(reply[codeOffset:]))
 	if code == codeAuthRequired {
 		return ErrAuthRequired
 	}

@@ -255,8 +255,8 @@ func (s *Session) shutdown(cause error) {
 	s.calls.Wait()
 }
 
-// refusedFor returns how long the servers have been refusing this session. It returns 0 if the
-// session is connected, was never established, or was not refused.
+// refusedFor returns the time since the last disconnect, if a server has refused the session during that time.
+// It returns 0 if the session is connected, was never established, or was not refused.
 func (s *Session) refusedFor() time.Duration {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()

@@ -44,7 +44,7 @@ func (c *Client) changeLocked(s State) {
 // go-zookeeper. It may skip intermediate states, but always logs the latest one.
 func (c *Client) runStateLogger() {
 	l := stateLogger{log: c.log, servers: c.cfg.serverList()}
-	tick := time.NewTicker(relogMin) // a changed error may have to wait for its turn
+	tick := time.NewTicker(relogMin) // retries a message that the rate limit has suppressed
 	defer tick.Stop()
 	for c.ctx.Err() == nil {
 		c.mu.Lock()

@@ -44,8 +44,8 @@ type conn struct {
 
 // outFrame is a packet queued for a client.
 type outFrame struct {
-	bytes  []byte
-	answer bool // the packet is a reply, so writing it frees a request slot
+	bytes   []byte
+	isReply bool // writing a reply frees a request slot
 }
 
 // newConn wraps an accepted connection. Its first identity for ACL checks is the client's IP address.
@@ -144,7 +144,7 @@ func (c *conn) enqueueFrame(frame []byte, isReply bool) {
 		c.out.Unlock()
 		return
 	}
-	c.out.frames = append(c.out.frames, outFrame{bytes: frame, answer: isReply})
+	c.out.frames = append(c.out.frames, outFrame{bytes: frame, isReply: isReply})
 	if !isReply {
 		c.out.events += len(frame)
 	}
@@ -209,7 +209,7 @@ func (c *conn) writeFrames(frames []outFrame) error {
 		if err := c.writeFrame(frame.bytes); err != nil {
 			return err
 		}
-		if frame.answer {
+		if frame.isReply {
 			<-c.slots
 			continue
 		}

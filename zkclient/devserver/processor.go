@@ -213,7 +213,8 @@ func (p *processor) nextExpiryCheck() time.Time {
 	}
 	// Count from the last check instead of the current time. Otherwise a busy server would postpone
 	// the check forever.
-	if earliest := p.lastCheck.Add(expiryGranularity); next.Before(earliest) {
+	earliest := p.lastCheck.Add(expiryGranularity)
+	if next.Before(earliest) {
 		return earliest
 	}
 	return next

@@ -42,9 +42,11 @@ func (p *processor) handleRequest(c *conn, t task) {
 
 	authFailed := op == wire.OpAuth && code != wire.OK
 	unknownOperation := code == wire.Unimplemented
-	if op == wire.OpCloseSession || authFailed || unknownOperation || p.tooManyWatches(c) {
+	if op == wire.OpCloseSession || authFailed || unknownOperation {
 		p.queueClose(c)
+		return
 	}
+	p.enforceWatchLimit(c)
 }
 
 // dispatchOp executes one operation and encodes the body of its reply. The handlers for writes and

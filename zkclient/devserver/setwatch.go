@@ -8,14 +8,13 @@ import (
 // watchesMax limits the number of watches per connection.
 const watchesMax = 1 << 17
 
-// tooManyWatches reports whether the connection exceeds watchesMax. If so, it logs a warning, and the
-// caller must close the connection.
-func (p *processor) tooManyWatches(c *conn) bool {
+// enforceWatchLimit closes a connection that has more than watchesMax watches, after its queued replies.
+func (p *processor) enforceWatchLimit(c *conn) {
 	if p.watches.LenOf(c) <= watchesMax {
-		return false
+		return
 	}
 	p.cfg.Logger.Warn("connection closed: too many watches", "client", c.remote, "limit", watchesMax)
-	return true
+	p.queueClose(c)
 }
 
 // setWatches restores the watches of a client that has reconnected. It immediately sends events for

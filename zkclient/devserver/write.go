@@ -52,7 +52,9 @@ func (tx *transaction) rollback() {
 
 // commitTx completes a transaction and fires its watches.
 func (p *processor) commitTx(tx *transaction) {
-	p.sync = p.sync || tx.sync
+	if tx.sync {
+		p.sync = true // the current batch must be synced to disk
+	}
 	for _, e := range tx.events {
 		p.fireWatches(e)
 	}
@@ -211,7 +213,7 @@ func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
 // handleWrite executes a single write request.
 func (p *processor) handleWrite(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	tx := p.beginTx()
-	r, _ := wire.DecodeChange(op, d)
+	r, _ := wire.DecodeChange(op, d) // ok is always true for a write operation
 	if d.Err() != nil {
 		return wire.MarshallingError
 	}
@@ -240,7 +242,7 @@ func (p *processor) handleMulti(c *conn, d *wire.Decoder, body *wire.Encoder) wi
 		result, code := p.applyChange(c, tx, r)
 		if code != wire.OK {
 			tx.rollback()
-			failMulti(body, len(requests), i, code)
+			encodeMultiFailure(body, len(requests), i, code)
 			return wire.OK
 		}
 		results.MultiHeader(wire.MultiHeader{Op: r.Op})
@@ -271,8 +273,8 @@ func decodeMulti(d *wire.Decoder) ([]wire.Change, wire.Code) {
 	}
 }
 
-// failMulti encodes the results of a multi request in which the operation at failedIndex has failed.
-func failMulti(body *wire.Encoder, count, failedIndex int, code wire.Code) {
+// encodeMultiFailure encodes the results of a multi request in which the operation at failedIndex has failed.
+func encodeMultiFailure(body *wire.Encoder, count, failedIndex int, code wire.Code) {
 	for i := range count {
 		result := wire.OK
 		switch {

@@ -55,11 +55,13 @@ func parseConf(conf string) (timing Timing) {
 	for line := range strings.Lines(conf) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		n, err := strconv.Atoi(value)
-		switch {
-		case err != nil || n <= 0:
-		case key == "tickTime":
+		if err != nil || n <= 0 {
+			continue
+		}
+		switch key {
+		case "tickTime":
 			timing.Tick = time.Duration(n) * time.Millisecond
-		case key == "syncLimit":
+		case "syncLimit":
 			timing.SyncLimit = n
 		}
 	}

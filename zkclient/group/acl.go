@@ -65,8 +65,9 @@ func (g *Group) RestrictACLs(ctx context.Context) (zkclient.Passwords, error) {
 	return granted, nil
 }
 
-// adoptRoot gives the root znode the caller's ACL if its ACL names none of the passwords and the client has
-// several. It takes the root's ACL before the call and returns its ACL after the call.
+// adoptRoot restricts the root znode to this client's identities, and returns the root's resulting ACL.
+// acl is the root's current ACL. It stays unchanged if it already names one of the passwords, or if there are
+// fewer than two passwords.
 func (g *Group) adoptRoot(ctx context.Context, s *zkclient.Session, passwords zkclient.Passwords, acl zkclient.ACL) (zkclient.ACL, error) {
 	namesPassword := passwords.NamedIn(acl) != nil
 	if namesPassword || len(passwords) <= 1 {

@@ -77,8 +77,8 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	return err
 }
 
-// checkCurrent returns an error that wraps zkclient.ErrDisconnected unless l is the connection that reads
-// identifies and is still connected.
+// checkCurrent verifies that a snapshot was read on the connection l, and that l is still connected.
+// reads is the snapshot's Reads field, which increases with each connection. Errors wrap zkclient.ErrDisconnected.
 func (l link) checkCurrent(reads uint64) error {
 	if l.reads != reads {
 		return fmt.Errorf("%w: the client reconnected after the cluster state was read", zkclient.ErrDisconnected)

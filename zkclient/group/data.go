@@ -230,10 +230,11 @@ type clusterEnvelope struct {
 // encodeCluster returns the data of the cluster znode. It returns [zkclient.ErrTooLarge] if the
 // data exceeds 256 KiB.
 func encodeCluster(c ClusterData) ([]byte, error) {
-	data, err := json.Marshal(c)
-	if err == nil {
-		data, err = json.Marshal(clusterEnvelope{Version: formatVersion, ClusterID: c.ClusterID, State: data})
+	state, err := json.Marshal(c)
+	if err != nil {
+		return nil, fmt.Errorf("encode cluster data: %w", err)
 	}
+	data, err := json.Marshal(clusterEnvelope{Version: formatVersion, ClusterID: c.ClusterID, State: state})
 	if err != nil {
 		return nil, fmt.Errorf("encode cluster data: %w", err)
 	}

@@ -66,8 +66,9 @@ func (g *Group) writeEndpoints(ctx context.Context, data []byte) error {
 // can be outdated.
 func ReadEndpoints(ctx context.Context, cfg Config) (addresses map[string]string, err error) {
 	data, _, err := cfg.Client.Get(ctx, cfg.withDefaults().childPath(endpointsName))
-	if err == nil {
-		err = decodeObject(data, clusterBytesMax, &addresses)
+	if err != nil {
+		return nil, err
 	}
+	err = decodeObject(data, clusterBytesMax, &addresses)
 	return addresses, err
 }

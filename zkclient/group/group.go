@@ -114,10 +114,11 @@ func (g *Group) setPresent(present bool) {
 func (g *Group) beginCreate() bool {
 	g.want.Lock()
 	defer g.want.Unlock()
-	if g.want.joined {
-		g.want.present = true
+	if !g.want.joined {
+		return false
 	}
-	return g.want.joined
+	g.want.present = true
+	return true
 }
 
 func (g *Group) desiredState() (data []byte, member MemberData, joined bool) {

@@ -278,7 +278,9 @@ func (k *keeper) mayDeleteZnodeOf(session int64) bool {
 	if session == 0 { // the znode is not ephemeral
 		return false
 	}
-	return !k.created || k.past[session]
+	firstJoin := !k.created
+	ownEarlierSession := k.past[session]
+	return firstJoin || ownEarlierSession
 }
 
 // sameIdentity reports whether two members have the same node ID and incarnation.

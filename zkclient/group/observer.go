@@ -115,7 +115,7 @@ func (o *Observer) Snapshot() Snapshot {
 // runObserve tracks the tree across successive connections. It reads the whole tree on each
 // connection, so a lost watch cannot leave the view stale.
 func (o *Observer) runObserve() {
-	reads := uint64(0)
+	reads := uint64(0) // number of full reads of the tree, which identifies the connection
 	for {
 		s, err := o.cfg.Client.Session(o.ctx)
 		if err != nil { // the group or its client was closed

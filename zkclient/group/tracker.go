@@ -374,8 +374,11 @@ func (t *tracker) readZnode(ctx context.Context, path string, watch bool) ([]byt
 // already exists.
 func (t *tracker) watchCreation(path string) (events <-chan zkclient.Event, err error) {
 	exists, _, events, err := t.s.ExistsW(t.ctx, path)
-	if exists || err != nil {
+	if err != nil {
 		return nil, err
+	}
+	if exists {
+		return nil, nil
 	}
 	return events, nil
 }

@@ -103,9 +103,10 @@ func HostName(address string) string {
 
 // splitName splits a host:port address, and reports whether its host is a name.
 func splitName(address string) (host, port string, ok bool) {
-	host, port, _ = net.SplitHostPort(address)
+	host, port, _ = net.SplitHostPort(address) // host is empty if the address is malformed
 	_, parseErr := netip.ParseAddr(host)
-	return host, port, host != "" && parseErr != nil
+	isIP := parseErr == nil
+	return host, port, host != "" && !isIP
 }
 
 type dialResult struct {

@@ -22,10 +22,14 @@ const (
 // lookupSystem resolves host with the system's configuration. If there is no prompt response, it
 // also runs the lookups from newHedges.
 func lookupSystem(ctx context.Context, host string) ([]netip.Addr, error) {
-	return lookupHedged(ctx, host, lookupWith(net.DefaultResolver, "ip"), func() []lookupFunc {
-		conf, _ := os.ReadFile("/etc/resolv.conf") // without this file, only the system resolver is used
-		return newHedges(net.DefaultResolver, parseNameServers(string(conf)))
-	})
+	primary := lookupWith(net.DefaultResolver, "ip")
+	return lookupHedged(ctx, host, primary, loadSystemHedges)
+}
+
+// loadSystemHedges returns the fallback lookups for the name servers in /etc/resolv.conf.
+func loadSystemHedges() []lookupFunc {
+	conf, _ := os.ReadFile("/etc/resolv.conf") // without this file, only the system resolver is used
+	return newHedges(net.DefaultResolver, parseNameServers(string(conf)))
 }
 
 // newHedges returns a lookup for each name server, and a delayed IPv4 lookup with the system
