@@ -21,8 +21,9 @@ import (
 func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	c := launch(t, func(cfg *cluster.Config) { cfg.DataDir = t.TempDir() })
+	connection := []string{"--zk", strings.Join(c.ZooKeeper(), ","), "--zk-path", c.ZKPath()}
 	run := func(args ...string) outcome {
-		return baton(t, "", append(args, "--zk", strings.Join(c.ZooKeeper(), ","), "--zk-path", c.ZKPath())...)
+		return baton(t, "", append(args, connection...)...)
 	}
 	o := baton(t, "before", "send", "orders", "--uri", uri(c))
 	require.Zero(t, o.code, o.stderr)
@@ -48,8 +49,9 @@ func TestLossOfAllDisksRequiresForcedRecovery(t *testing.T) {
 	require.Equal(t, exitUsage, o.code)
 	require.Contains(t, o.stderr, "Use --yes to confirm")
 	require.Contains(t, o.stdout, "are LOST")
-	o = run("cluster", "recover", "--yes")
+	o = batonOnTerminal(t, "y", append([]string{"cluster", "recover"}, connection...)...)
 	require.Zero(t, o.code, o.stderr)
+	require.Contains(t, o.stderr, "Continue?")
 	require.Contains(t, o.stdout, "Recovered: ")
 	require.NoError(t, c.WaitHealthy(within(t)))
 	after := healthy()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
@@ -91,11 +93,29 @@ func batonWith(t *testing.T, env []string, in string, args ...string) outcome {
 // batonWithin is like baton with a custom time limit and environment.
 func batonWithin(t *testing.T, limit time.Duration, env []string, in string, args ...string) outcome {
 	t.Helper()
+	return batonReading(t, limit, env, strings.NewReader(in), args...)
+}
+
+// batonOnTerminal is like baton, but standard input is a terminal on which the user has typed a line.
+func batonOnTerminal(t *testing.T, line string, args ...string) outcome {
+	t.Helper()
+	keyboard, tty, err := pty.Open()
+	require.NoError(t, err)
+	defer keyboard.Close()
+	defer tty.Close()
+	_, err = keyboard.WriteString(line + "\n")
+	require.NoError(t, err)
+	return batonReading(t, patience, nil, tty, args...)
+}
+
+// batonReading is like batonWithin, but takes standard input from a reader.
+func batonReading(t *testing.T, limit time.Duration, env []string, in io.Reader, args ...string) outcome {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Getenv(builtAs), args...)
 	cmd.Env = append(cleanEnv(), env...)
-	cmd.Stdin = strings.NewReader(in)
+	cmd.Stdin = in
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()

@@ -51,16 +51,15 @@ the view role.`,
 
 // runRecovery prints the plan of a forced recovery, asks for confirmation, and applies the plan.
 func runRecovery(cmd *cobra.Command, operator *cli.OperatorFlags) error {
-	ctx := cmd.Context()
 	if err := operator.Authenticate(); err != nil {
 		return err
 	}
 	if cli.OnCommandLine(cmd.Flags(), "zk") {
-		if err := switchToZooKeeper(ctx, &operator.Target); err != nil {
+		if err := switchToZooKeeper(cmd.Context(), &operator.Target); err != nil {
 			return err
 		}
 	}
-	preview, err := previewRecovery(ctx, operator.Target)
+	preview, err := previewRecovery(cmd.Context(), operator.Target)
 	if err != nil {
 		return err
 	}
@@ -71,12 +70,12 @@ func runRecovery(cmd *cobra.Command, operator *cli.OperatorFlags) error {
 		}
 	}
 
-	plan, confirmed, err := confirmRecovery(ctx, cmd, operator.Target, preview)
+	plan, confirmed, err := confirmRecovery(cmd, operator.Target, preview)
 	if !confirmed {
 		return err // nil after --dry-run
 	}
 
-	leader, err := plan.apply(ctx, operator.Target)
+	leader, err := plan.apply(cmd.Context(), operator.Target)
 	if err != nil {
 		return err
 	}
@@ -87,7 +86,7 @@ func runRecovery(cmd *cobra.Command, operator *cli.OperatorFlags) error {
 
 // confirmRecovery asks for confirmation, and returns the plan to apply. Nodes may start or stop during a
 // prompt, so it then plans the recovery again, and fails if the logs have changed.
-func confirmRecovery(ctx context.Context, cmd *cobra.Command, target cli.Target, shown recoveryPreview) (recoveryPreview, bool, error) {
+func confirmRecovery(cmd *cobra.Command, target cli.Target, shown recoveryPreview) (recoveryPreview, bool, error) {
 	prompted := false
 	describe := func() (cli.Effect, error) {
 		prompted = true
@@ -103,7 +102,7 @@ func confirmRecovery(ctx context.Context, cmd *cobra.Command, target cli.Target,
 	if !prompted { // with --yes, Confirm does not call describe
 		return shown, true, nil
 	}
-	current, err := previewRecovery(ctx, target)
+	current, err := previewRecovery(cmd.Context(), target)
 	if err != nil {
 		return current, false, err
 	}
