@@ -390,6 +390,13 @@ func TestIncidents(t *testing.T) {
 			}
 		}), "WARN schedules-waiting schedules | scheduled messages waiting for 40s: /queue/a and 1 other destination; " +
 			"the store is full | baton schedule list"},
+		"waiting schedules of one destination": {once(func(c *cluster) {
+			c.workload.Waiting = []adminapi.Symptom{
+				{Kind: "schedules-waiting", Name: "/queue/a", Since: c.now.Add(-10 * time.Second), Details: "the store is full"},
+				{Kind: "schedules-waiting", Name: "/queue/a", Since: c.now, Details: "the store is full"},
+			}
+		}), "WARN schedules-waiting schedules | scheduled messages waiting for 50s: /queue/a; " +
+			"the store is full | baton schedule list"},
 		"waiting dead letters": {once(func(c *cluster) {
 			c.setQueue(adminapi.Queue{Name: "q", Depth: 2, Consumers: 1, WaitingDeadLetters: 2})
 		}), "WARN dead-letters-waiting q | dead letters waiting for 40s: 2 messages; the store has reached --store-limit | " +

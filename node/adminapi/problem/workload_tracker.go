@@ -346,10 +346,10 @@ func (t *WorkloadTracker) appendWaitingSchedules(list, waiting []adminapi.Sympto
 		if t.now.Sub(x.Since) < waitingGracePeriod {
 			continue
 		}
+		isFirst := len(destinations) == 0
 		destinations[x.Name] = true
 		order := cmp.Or(x.Since.Compare(oldest.Since), cmp.Compare(x.Name, oldest.Name))
-		isFirstDestination := len(destinations) == 1
-		if isFirstDestination || order < 0 {
+		if isFirst || order < 0 {
 			oldest = x
 		}
 	}
