@@ -87,7 +87,8 @@ func Negotiate(client *WireFormatInfo) (WireFormat, error) {
 		}
 	}
 
-	major, _, _ := strings.Cut(fmt.Sprint(properties.Get("ProviderVersion")), ".")
+	version, _ := properties.Get("ProviderVersion").(string)
+	major, _, _ := strings.Cut(version, ".")
 	name, _ := properties.Get("ProviderName").(string)
 	format.Baton = name == "Baton"
 	atLeastVersion6 := len(major) > 1 || major >= "6"

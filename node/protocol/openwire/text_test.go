@@ -72,6 +72,7 @@ func TestNegotiate(t *testing.T) {
 			openwire.WireFormat{Version: 12, Jakarta: true},
 		},
 		{client(10, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(-1)}}), openwire.WireFormat{Version: 10}},
+		{client(12, primitive.Map{{Name: "ProviderName", Value: "ActiveMQ"}}), openwire.WireFormat{Version: 12}},
 		{&openwire.WireFormatInfo{Version: 11}, openwire.WireFormat{Version: 11}},
 	} {
 		got, err := openwire.Negotiate(c.info)
