@@ -96,9 +96,6 @@ func (l *leadership) proposeAndWait(b *record.Batch) error {
 	}
 	select {
 	case err := <-done:
-		if errors.Is(err, repl.ErrStopped) {
-			return l.ctx.Err()
-		}
 		return err
 	case <-l.ctx.Done():
 		return l.ctx.Err()

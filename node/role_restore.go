@@ -86,9 +86,12 @@ func (n *Node) logIsUnused() bool {
 	const readBytes = 4 << 10
 	log := n.store.Log()
 	p := log.Positions()
+	if p.Start > 0 { // deleted records count as use
+		return false
+	}
 	for at := p.Start; at < p.Append; {
 		raw, err := log.Read(at, readBytes)
-		if p.Start > 0 || err != nil || len(raw) == 0 { // deleted or unreadable records count as use
+		if err != nil || len(raw) == 0 { // unreadable records count as use
 			return false
 		}
 		for _, batch := range record.Batches(raw) {
