@@ -100,7 +100,10 @@ func findDemoPort(ctx context.Context, target cli.Target, byPath bool) (basePort
 	if !byServer && !byPath && slices.Contains(ports, cluster.DefaultBasePort) {
 		return cluster.DefaultBasePort, nil
 	}
-	if len(ports) != 1 {
+	if len(ports) == 0 {
+		return 0, cli.UsageError("no running demo matches --zk and --zk-path; specify which demo with %s", strings.Join(flags, ", or "))
+	}
+	if len(ports) > 1 {
 		return 0, cli.UsageError("several demos are running; specify which demo with %s", strings.Join(flags, ", or "))
 	}
 	return ports[0], nil
