@@ -28,6 +28,8 @@ func TestOnlyAMemberReportsAProbeFromAnotherCluster(t *testing.T) {
 		require.NoError(t, err)
 		err = repl.Probe(t.Context(), conn, repl.Identity{ClusterID: "c", Node: "n1"}, "n2", time.Minute)
 		require.ErrorContains(t, err, "belongs to cluster")
+		// The peer reads the refusal before the server reports it, and Close cancels that report.
+		eventually(t, func() bool { return refusals.Load() >= want }, "the refusal is reported")
 		require.NoError(t, server.Close())
 		require.Equal(t, want, refusals.Load(), "cluster ID %q", clusterID)
 	}
