@@ -94,7 +94,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 func (p *Page) selectVisibleRow(catalog []lesson.CatalogEntry, row int) {
 	visible := p.visibleRows(p.ctx.Frame, len(catalog))
 	first := component.Scroll(p.selectedRow(catalog), visible, len(catalog))
-	if first+row < len(catalog) {
+	if row < visible && first+row < len(catalog) {
 		p.cursor.At = first + row
 		p.cursorMoved = true
 	}

@@ -155,3 +155,15 @@ func TestOnlyTroubleIsYellowOrRed(t *testing.T) {
 	s.Right = 1
 	assert.Regexp(t, yellowOrRed, step(), "a wrong answer")
 }
+
+func TestClickBelowTheListSelectsNoHiddenLesson(t *testing.T) {
+	const visibleRows = 12
+	d := pagetest.New(t, Screen, "lesson", 80, 24)
+	d.Send("t", page.Top)
+	before := d.View()
+	require.Contains(t, strings.Split(before, "\n")[visibleRows+1], "more below")
+	d.Send(page.ClickMsg{X: 5, Y: visibleRows + 1})
+	require.Equal(t, before, d.View())
+	d.Send(page.ClickMsg{X: 5, Y: visibleRows})
+	require.NotEqual(t, before, d.View(), "a click on the last visible lesson selects it")
+}
