@@ -291,8 +291,11 @@ func (w *fileWriter) Sync() error {
 	if w.dirSynced {
 		return nil
 	}
+	if err := w.storage.fs.SyncDir(w.storage.dir); err != nil {
+		return err
+	}
 	w.dirSynced = true
-	return w.storage.fs.SyncDir(w.storage.dir)
+	return nil
 }
 
 // Close flushes the buffer, except for a table, and closes the file. It does not sync, and is idempotent.
