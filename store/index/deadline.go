@@ -167,9 +167,12 @@ func (ix *Index) checkDeadline(queue uint64, e Entry) error {
 	}
 	key := deadlineKeyOf(queue, e).appendTo(nil)
 	_, found, err := ix.getValue(key)
-	if !found { // also after a read error
-		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d: %w",
-			ErrCorrupt, e.Sequence, queue, e.Deadline, err)
+	if err != nil {
+		return fmt.Errorf("%w: read the deadline of message %d of queue ID %d: %w", ErrCorrupt, e.Sequence, queue, err)
+	}
+	if !found {
+		return fmt.Errorf("%w: message %d of queue ID %d is not indexed by its deadline %d",
+			ErrCorrupt, e.Sequence, queue, e.Deadline)
 	}
 	return nil
 }
