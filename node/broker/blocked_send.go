@@ -203,7 +203,8 @@ func (p *blockedSends) anyNeedsStore(x *blockedSend) bool {
 	return x.needsStore || slices.ContainsFunc(p.items, needsStore)
 }
 
-// appendSend adds a send that Broker.waiting already counts to the buffer. The caller holds p.mu.
+// appendSend adds a send to the buffer, and starts runRetries unless it is running. The caller holds p.mu,
+// and has already added the size of the send to Broker.waiting.
 func (p *blockedSends) appendSend(x *blockedSend) {
 	p.items = append(p.items, x)
 	p.countKeys(x, +1)
@@ -211,7 +212,8 @@ func (p *blockedSends) appendSend(x *blockedSend) {
 	p.count.Add(1)
 	sleep.Wake(p.wake) // runRetries must register the new send with its queues
 	if !p.running {
-		p.running = p.session.broker.term.Go(p.runRetries)
+		started := p.session.broker.term.Go(p.runRetries) // false if the term has ended
+		p.running = started
 	}
 }
 

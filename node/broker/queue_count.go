@@ -89,7 +89,9 @@ func (c *queueClaim) End(o Outcome) {
 
 // runReleases releases the claims of stored messages after they are applied, until the term ends.
 func (l *queueCount) runReleases() {
-	l.stored.Run(l.broker.term.Context(), math.MaxInt, func(claims []*queueClaim) bool {
+	const batchMax = math.MaxInt // no limit, so that one wait covers all pending claims
+	l.stored.Run(l.broker.term.Context(), batchMax, func(claims []*queueClaim) (keepRunning bool) {
+		// Wait until the messages are applied. Before that, only its claim makes a new queue count toward the limit.
 		l.broker.store.CatchUp()
 		for _, claim := range claims {
 			claim.release()

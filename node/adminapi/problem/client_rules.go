@@ -67,7 +67,9 @@ func (f *finder) addChurn(symptom adminapi.Symptom, age time.Duration) {
 		Command: command("client list") + " --watch",
 		Action:  "Make the client keep its connection, for example with a connection pool. If it reconnects after errors, read its log.",
 	}
-	detail := fmt.Sprintf(": reconnects at %s from %s; %s lasted less than %s",
-		formatRate(symptom.Rate), symptom.Client, textfmt.Count(symptom.Messages, "connection"), textfmt.CoarseDuration(shortConnection))
+	rate := formatRate(symptom.Rate)
+	connections := textfmt.Count(symptom.Messages, "connection") // in a churn symptom, Messages counts connections
+	threshold := textfmt.CoarseDuration(shortConnection)
+	detail := fmt.Sprintf(": reconnects at %s from %s; %s lasted less than %s", rate, symptom.Client, connections, threshold)
 	f.add(p, age, "connection churn", detail)
 }

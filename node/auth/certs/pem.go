@@ -202,70 +202,111 @@ const (
 func (f file) explainContents(wantKey bool) error {
 	want := "certificate"
 	ext := ".pem"
-	extract := "-nokeys"
 	if wantKey {
 		want = "private key"
 		ext = ".key"
-		extract = "-nocerts -nodes"
+	}
+	if strings.TrimSpace(f.text) == "" {
+		return fmt.Errorf("%s is empty; copy the %s again", f.path, want)
+	}
+	if format, command := f.detectContainer(wantKey); format != "" {
+		return f.formatError(format, ext, command)
 	}
 
-	head := f.text[:min(len(f.text), headSize)]
-	isDER := strings.HasPrefix(head, derSequence)
-	_, certErr := x509.ParseCertificate([]byte(f.text))
-	_, requestErr := x509.ParseCertificateRequest([]byte(f.text))
-	_, keyErr := parseDERKey([]byte(f.text))
-	decoded, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(f.text))
+	wrongContents := func(found string) error {
+		return fmt.Errorf("%s contains %s, but no %s; replace it with the %[3]s file", f.path, found, want)
+	}
+	if der := f.detectDER(); der != nil {
+		if der.isKey != wantKey {
+			return wrongContents(der.description)
+		}
+		return f.formatError(der.description+" in DER format", ext, der.command)
+	}
+	if f.isSigningRequest() {
+		return wrongContents("a certificate signing request (CSR)")
+	}
+	if f.isSSHPublicKey() {
+		return wrongContents("an OpenSSH public key")
+	}
+	if err := f.checkSyntax(); err != nil {
+		return err
+	}
+	if blocks := f.blocks(); len(blocks) > 0 {
+		return wrongContents(fmt.Sprintf("a PEM block of type %q", blocks[0].Type))
+	}
+	return fmt.Errorf("%s: no PEM %s found; the file must contain a line that starts with %s",
+		f.path, want, strings.TrimSpace(pemBegin))
+}
 
-	var found string
+// head returns the first bytes of the file, which identify its format.
+func (f file) head() string { return f.text[:min(len(f.text), headSize)] }
+
+// detectContainer recognizes the keystores and text encodings that can hold both certificates and keys.
+// It returns a description of the format and a conversion command for formatError, or two empty strings.
+// From a keystore, the command extracts the private key if wantKey is true, and otherwise the certificates.
+func (f file) detectContainer(wantKey bool) (format, command string) {
+	extract := "-nokeys"
+	if wantKey {
+		extract = "-nocerts -nodes"
+	}
+	head := f.head()
+	isDER := strings.HasPrefix(head, derSequence)
+	decoded, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(f.text)) // the part before an error is enough
+
 	switch {
-	case strings.TrimSpace(f.text) == "":
-		return fmt.Errorf("%s is empty; copy the %s again", f.path, want)
 	case strings.HasPrefix(head, jksMagic), strings.HasPrefix(head, jceksMagic):
-		command := "keytool -importkeystore -srckeystore IN -destkeystore OUT.p12 -deststoretype PKCS12" +
+		command = "keytool -importkeystore -srckeystore IN -destkeystore OUT.p12 -deststoretype PKCS12" +
 			" && openssl pkcs12 " + extract + " -in OUT.p12 -out OUT && rm OUT.p12"
-		return f.formatError("a Java keystore (JKS)", ext, command)
+		return "a Java keystore (JKS)", command
 	case isDER && strings.Contains(head, pkcs12Version) && strings.Contains(head, oidPKCS7):
 		if strings.Contains(f.text, oidPKCS12RC2) {
 			extract += " -legacy"
 		}
-		return f.formatError("a PKCS#12 keystore", ext, "openssl pkcs12 "+extract+" -in IN -out OUT")
+		return "a PKCS#12 keystore", "openssl pkcs12 " + extract + " -in IN -out OUT"
 	case strings.HasPrefix(head, utf16LEBOM), strings.HasPrefix(head, utf16BEBOM):
-		return f.formatError("UTF-16 text with a byte order mark (BOM)", ext, "(umask 077 && iconv -f UTF-16 -t UTF-8 IN > OUT)")
+		return "UTF-16 text with a byte order mark (BOM)", "(umask 077 && iconv -f UTF-16 -t UTF-8 IN > OUT)"
 	case bytes.Contains(decoded, []byte(pemBegin)):
-		return f.formatError("base64-encoded, like a value in a Kubernetes Secret", ext, "(umask 077 && base64 -d < IN > OUT)")
-	case isDER && strings.Contains(head, oidPKCS7):
-		found = "a PKCS#7 bundle"
-		if !wantKey {
-			return f.formatError(found+" in DER format", ext, "openssl pkcs7 -inform DER -print_certs -in IN -out OUT")
-		}
-	case certErr == nil:
-		found = "a certificate"
-		if !wantKey {
-			return f.formatError(found+" in DER format", ext, "openssl x509 -inform DER -in IN -out OUT")
-		}
-	case keyErr == nil:
-		found = "a private key"
-		if wantKey {
-			return f.formatError(found+" in DER format", ext, "openssl pkey -inform DER -in IN -out OUT")
-		}
-	case isDER && (strings.Contains(head, oidPKCS5) || strings.Contains(head, oidPKCS12PBE)):
-		found = "an encrypted private key"
-		if wantKey {
-			return f.formatError(found+" in DER format", ext, "openssl pkcs8 -inform DER -in IN -out OUT")
-		}
-	case requestErr == nil, f.findBlock("CERTIFICATE REQUEST") != nil:
-		found = "a certificate signing request (CSR)"
-	case strings.HasPrefix(head, "ssh-"), strings.HasPrefix(head, "ecdsa-sha2-"):
-		found = "an OpenSSH public key"
-	case f.checkSyntax() != nil:
-		return f.checkSyntax()
-	case len(f.blocks()) > 0:
-		found = fmt.Sprintf("a PEM block of type %q", f.blocks()[0].Type)
-	default:
-		return fmt.Errorf("%s: no PEM %s found; the file must contain a line that starts with %s",
-			f.path, want, strings.TrimSpace(pemBegin))
+		return "base64-encoded, like a value in a Kubernetes Secret", "(umask 077 && base64 -d < IN > OUT)"
 	}
-	return fmt.Errorf("%s contains %s, but no %s; replace it with the %[3]s file", f.path, found, want)
+	return "", ""
+}
+
+// derContents describes a DER file that holds certificates or a private key.
+type derContents struct {
+	description string
+	command     string // converts the file to PEM; see formatError
+	isKey       bool
+}
+
+// detectDER recognizes certificates and private keys in DER format. It returns nil for other contents.
+func (f file) detectDER() *derContents {
+	head := f.head()
+	isDER := strings.HasPrefix(head, derSequence)
+	hasEncryptionOID := strings.Contains(head, oidPKCS5) || strings.Contains(head, oidPKCS12PBE)
+	_, certErr := x509.ParseCertificate([]byte(f.text))
+	_, keyErr := parseDERKey([]byte(f.text))
+
+	switch {
+	case isDER && strings.Contains(head, oidPKCS7):
+		return &derContents{description: "a PKCS#7 bundle", command: "openssl pkcs7 -inform DER -print_certs -in IN -out OUT"}
+	case certErr == nil:
+		return &derContents{description: "a certificate", command: "openssl x509 -inform DER -in IN -out OUT"}
+	case keyErr == nil:
+		return &derContents{description: "a private key", command: "openssl pkey -inform DER -in IN -out OUT", isKey: true}
+	case isDER && hasEncryptionOID:
+		return &derContents{description: "an encrypted private key", command: "openssl pkcs8 -inform DER -in IN -out OUT", isKey: true}
+	}
+	return nil
+}
+
+// isSigningRequest reports whether the file holds a certificate signing request in DER or PEM format.
+func (f file) isSigningRequest() bool {
+	_, err := x509.ParseCertificateRequest([]byte(f.text))
+	return err == nil || f.findBlock("CERTIFICATE REQUEST") != nil
+}
+
+func (f file) isSSHPublicKey() bool {
+	return strings.HasPrefix(f.head(), "ssh-") || strings.HasPrefix(f.head(), "ecdsa-sha2-")
 }
 
 // checkSyntax returns an error if the file contains a malformed PEM block. The PEM decoder skips

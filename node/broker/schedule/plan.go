@@ -40,8 +40,8 @@ type Plan struct {
 	Sent bool `json:"sent,omitempty"`
 	// Skipped is the number of occurrences that were missed before the last delivery; see [Plan.Missed].
 	Skipped int64 `json:"skipped,omitempty"`
-	// Timed is true if the producer set a delay or a period, which may be 0. It is not stored.
-	Timed bool `json:"-"`
+	// DelayOrPeriodSet is true if the producer set a delay or a period, which may be 0. It is not stored.
+	DelayOrPeriodSet bool `json:"-"`
 }
 
 // Check validates the plan. Error: ErrPlan.
@@ -62,11 +62,12 @@ func (p *Plan) Check() error {
 	return nil
 }
 
-// IsScheduled reports whether the plan has a delay, a period, a cron expression or repetitions. As
-// in ActiveMQ, a repeat count alone does not schedule a message.
+// IsScheduled reports whether the plan schedules its message. A positive delay, a positive period or a
+// cron expression always does. As in ActiveMQ, a repeat count does only if the producer also set a delay
+// or a period, even one of 0.
 func (p *Plan) IsScheduled() bool {
 	hasTime := p.Delay > 0 || p.Period > 0 || p.Cron != ""
-	repeats := p.Timed && p.Repeat != 0
+	repeats := p.DelayOrPeriodSet && p.Repeat != 0
 	return hasTime || repeats
 }
 

@@ -406,6 +406,7 @@ func (s *Server) storeMessage(f *stomp.Frame) {
 
 // ackMessage removes a message. It returns false if the message is not in flight on c.
 func (s *Server) ackMessage(c *conn, id string) bool {
+	// An ID is "m-" and a sequence number. A malformed ID yields a number that no message has.
 	seq, _ := strconv.ParseUint(strings.TrimPrefix(id, "m-"), 10, 64)
 	e := s.bySeq[seq]
 	if e == nil || e.holder == nil || e.holder.c != c {
@@ -413,8 +414,9 @@ func (s *Server) ackMessage(c *conn, id string) bool {
 	}
 	e.holder.pending--
 	s.stats.Acked++
-	s.writeJournal(&entry{Seq: seq})
-	s.applyEntry(&entry{Seq: seq})
+	ack := &entry{Seq: seq} // an entry without a queue is an acknowledgement
+	s.writeJournal(ack)
+	s.applyEntry(ack)
 	return true
 }
 

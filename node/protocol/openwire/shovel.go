@@ -21,9 +21,9 @@ func ShovelMessageID(key, originalID string) MessageID {
 // ShovelInfo is the data that the shovel extension adds to a message. It is carried in OpenWire's
 // network-of-brokers fields, which Baton does not otherwise use.
 type ShovelInfo struct {
-	CopyID    string // identifies the stored copy; "" if the message is not stored
-	Inherited bool   // an earlier leader may have delivered the message
-	Padded    bool   // the redelivery counter was raised from 0 to 1 to express the redelivered flag
+	CopyID        string // identifies the stored copy; "" if the message is not stored
+	Inherited     bool   // an earlier leader may have delivered the message
+	CounterRaised bool   // the redelivery counter was raised from 0 to 1 to express the redelivered flag
 }
 
 // SetShovelInfo adds info to m. The zero value removes it. OpenWire has no fields for this information,
@@ -31,7 +31,7 @@ type ShovelInfo struct {
 func (m *Message) SetShovelInfo(info ShovelInfo) {
 	m.BrokerPath = nil
 	m.ReceivedByBridge = info.Inherited
-	m.Droppable = info.Padded
+	m.Droppable = info.CounterRaised
 	if info.CopyID != "" {
 		m.BrokerPath = []Structure{&BrokerID{Value: info.CopyID}}
 	}
@@ -40,7 +40,7 @@ func (m *Message) SetShovelInfo(info ShovelInfo) {
 // ShovelInfo returns the values set by [Message.SetShovelInfo]. The result is meaningful only on a
 // connection that uses the extension.
 func (m *Message) ShovelInfo() ShovelInfo {
-	info := ShovelInfo{Inherited: m.ReceivedByBridge, Padded: m.Droppable}
+	info := ShovelInfo{Inherited: m.ReceivedByBridge, CounterRaised: m.Droppable}
 	if len(m.BrokerPath) == 1 {
 		if id, ok := m.BrokerPath[0].(*BrokerID); ok {
 			info.CopyID = id.Value

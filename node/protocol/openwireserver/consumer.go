@@ -259,9 +259,9 @@ func (co *consumer) addDeliveryProperties(m *openwire.Message, d *broker.Deliver
 	redeliversPoison := d.Redelivery != nil && d.Redelivery.RedeliverPoison
 	if co.conn.format.Shovel {
 		m.SetShovelInfo(openwire.ShovelInfo{
-			CopyID:    d.CopyID(),
-			Inherited: d.Inherited,
-			Padded:    int(m.RedeliveryCounter) > d.Redeliveries,
+			CopyID:        d.CopyID(),
+			Inherited:     d.Inherited,
+			CounterRaised: int(m.RedeliveryCounter) > d.Redeliveries,
 		})
 	} else if d.Redeliveries > 0 && redeliversPoison {
 		delay := d.Redelivery.DelayOf(uint32(d.Redeliveries))

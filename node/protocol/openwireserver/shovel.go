@@ -12,8 +12,11 @@ import (
 // These fields are ignored for other clients.
 func (c *conn) restoreHistory(msg *openwire.Message, to []destination.Destination, m *record.Message) error {
 	info := msg.ShovelInfo()
-	history := broker.History{Redelivered: info.Padded, Inherited: info.Inherited}
-	if !info.Padded {
+	history := broker.History{Inherited: info.Inherited}
+	if info.CounterRaised {
+		// OpenWire has no redelivered flag, so the source broker raised the counter from 0 to 1 to express it.
+		history.Redelivered = true
+	} else {
 		history.Redeliveries = uint32(max(msg.RedeliveryCounter, 0))
 	}
 	if !msg.OriginalDestination.IsNull() {

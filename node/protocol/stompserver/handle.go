@@ -179,6 +179,7 @@ func (c *conn) negotiateVersion(f *stomp.Frame) (stomp.Version, error) {
 
 // negotiateHeartBeat sets the heartbeat interval and the read timeout for a CONNECT frame, and returns the
 // broker's heart-beat values. It returns a fatal refusal for an invalid heart-beat header.
+// A panic in the header's parser is a bug in the broker, so it is returned as a [*panics.ParserError] instead.
 func (c *conn) negotiateHeartBeat(f *stomp.Frame) (stomp.HeartBeat, error) {
 	requested, err := panics.Parse(stomp.ParseHeartBeat, f.Get("heart-beat"))
 	if panics.InParser(err) {
@@ -190,7 +191,8 @@ func (c *conn) negotiateHeartBeat(f *stomp.Frame) (stomp.HeartBeat, error) {
 	}
 	heartBeat := stomp.NegotiateHeartBeat(requested, heartbeatFloor)
 	c.HeartbeatInterval.Store(int64(heartBeat.Offer))
-	c.ReadTimeout = heartBeat.Want * time.Duration(c.cfg.HeartBeatGrace)
+	silentIntervalsMax := c.cfg.HeartBeatGrace // a count, not a duration
+	c.ReadTimeout = heartBeat.Want * time.Duration(silentIntervalsMax)
 	return heartBeat, nil
 }
 

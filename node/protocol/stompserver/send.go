@@ -260,10 +260,10 @@ func (c *conn) parseDeliveryHeader(m *record.Message, h *stomp.Header) error {
 			return newRefusal("%s is %d bytes long, but must be 1 to %d bytes", h.Name, len(h.Value), dedupMax)
 		}
 	case schedule.HeaderDelay:
-		c.plan.Timed = true
+		c.plan.DelayOrPeriodSet = true
 		return parseBounded(h, &c.plan.Delay, 0, math.MaxInt64)
 	case schedule.HeaderPeriod:
-		c.plan.Timed = true
+		c.plan.DelayOrPeriodSet = true
 		return parseBounded(h, &c.plan.Period, 0, math.MaxInt64)
 	case schedule.HeaderRepeat:
 		return parseBounded(h, &c.plan.Repeat, schedule.Forever, math.MaxInt32)

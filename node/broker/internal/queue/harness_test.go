@@ -145,23 +145,23 @@ func (w *harness) deliverAll(list, out []queue.Delivery) []queue.Delivery {
 }
 
 func (w *harness) look(k *queue.SelectorScan, between func()) {
-	if k.Scan.Limit > 0 {
-		found := w.scan(k.Scan)
+	if k.IndexRange.Limit > 0 {
+		found := w.scan(k.IndexRange)
 		between()
 		k.AddCandidates(found)
 	}
 	if len(k.Lookup) > 0 {
 		var found []queue.Entry
 		for _, s := range k.Lookup {
-			if at := (key{k.Scan.Priority, s}); w.live[at] != nil {
+			if at := (key{k.IndexRange.Priority, s}); w.live[at] != nil {
 				found = append(found, w.entry(at))
 			}
 		}
 		between()
 		k.AddCandidates(found)
 	}
-	for i := range k.List {
-		x := &k.List[i]
+	for i := range k.Candidates {
+		x := &k.Candidates[i]
 		between()
 		if x.Content == nil {
 			x.Content = w.live[key{x.Priority, x.Sequence}]

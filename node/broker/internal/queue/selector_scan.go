@@ -207,17 +207,17 @@ func (c *Consumer) seekIndexedMatch(l *level, cursor *levelCursor) bool {
 
 // A SelectorScan lists candidate messages for a consumer with a selector. The caller processes it
 // in three steps:
-//   - If Scan or Lookup is set, read those index entries and pass them to AddCandidates.
-//   - Examine the candidates in List, in order. Stop early if ShouldStop returns true.
+//   - If IndexRange or Lookup is set, read those index entries and pass them to AddCandidates.
+//   - Examine Candidates in order. Stop early if ShouldStop returns true.
 //   - Call [Queue.DeliverMatches].
 type SelectorScan struct {
-	Consumer *Consumer
-	Scan     Scan              // Limit is 0 if no index scan is needed
-	Lookup   []record.Sequence // sorted messages of Scan.Priority whose index entries are needed
+	Consumer   *Consumer
+	IndexRange Scan              // Limit is 0 if no index scan is needed
+	Lookup     []record.Sequence // sorted messages of IndexRange.Priority whose index entries are needed
 	// Shape is set if the scan builds a selector index. The caller then computes the key of each
 	// candidate instead of evaluating the selector.
-	Shape *selector.Shape
-	List  []Candidate
+	Shape      *selector.Shape
+	Candidates []Candidate
 
 	queue    *Queue
 	level    *level
@@ -229,6 +229,12 @@ type SelectorScan struct {
 
 // buildsIndex reports whether the scan computes keys for a selector index instead of evaluating the selector.
 func (scan *SelectorScan) buildsIndex() bool { return scan.Shape != nil }
+
+// NeedsIndexScan reports whether the caller must read the index entries in IndexRange.
+func (scan *SelectorScan) NeedsIndexScan() bool { return scan.IndexRange.Limit > 0 }
+
+// NeedsLookup reports whether the caller must read the index entries of the messages in Lookup.
+func (scan *SelectorScan) NeedsLookup() bool { return len(scan.Lookup) > 0 }
 
 // isStale reports whether the consumer's cursor was reset after the scan began.
 func (scan *SelectorScan) isStale() bool { return scan.resets != scan.Consumer.cursor.resets }
@@ -271,12 +277,12 @@ func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
 	cursor := c.cursor.forLevel(l)
 	index := c.cursor.index
 	scan := &SelectorScan{
-		Consumer: c,
-		Scan:     Scan{Priority: l.priority},
-		queue:    q,
-		level:    l,
-		credit:   c.freePrefetch(),
-		resets:   c.cursor.resets,
+		Consumer:   c,
+		IndexRange: Scan{Priority: l.priority},
+		queue:      q,
+		level:      l,
+		credit:     c.freePrefetch(),
+		resets:     c.cursor.resets,
 	}
 	q.examining = c
 
@@ -303,7 +309,7 @@ func (scan *SelectorScan) listRequeued(cursor *levelCursor, limit int) {
 		i, isWaiting := scan.level.searchWaiting(s)
 		isPassed := s < cursor.next // a later scan finds the messages that the cursor has not passed
 		if isWaiting && isPassed {
-			scan.List = append(scan.List, newCandidate(scan.level.waiting[i]))
+			scan.Candidates = append(scan.Candidates, newCandidate(scan.level.waiting[i]))
 		}
 	}
 	cursor.requeued = cursor.requeued[n:]
@@ -321,7 +327,7 @@ func (scan *SelectorScan) listIndexed(p *postings, from record.Sequence, limit i
 	for _, s := range found {
 		i, isWaiting := l.searchWaiting(s)
 		if isWaiting {
-			scan.List = append(scan.List, newCandidate(l.waiting[i]))
+			scan.Candidates = append(scan.Candidates, newCandidate(l.waiting[i]))
 		} else {
 			scan.Lookup = append(scan.Lookup, s)
 		}
@@ -336,13 +342,13 @@ func (scan *SelectorScan) listRange(from record.Sequence) {
 	l := scan.level
 	startsInMemory := from < l.next
 	if !startsInMemory {
-		scan.Scan = l.beginScan(from, selectorScanMax)
+		scan.IndexRange = l.beginScan(from, selectorScanMax)
 		return
 	}
 	scan.listInMemory(from)
 	levelHasMore := scan.next <= l.last
-	if len(scan.List) == 0 && levelHasMore {
-		scan.Scan = l.beginScan(l.next, selectorScanMax)
+	if len(scan.Candidates) == 0 && levelHasMore {
+		scan.IndexRange = l.beginScan(l.next, selectorScanMax)
 	}
 }
 
@@ -362,7 +368,7 @@ func (scan *SelectorScan) listInMemory(from record.Sequence) {
 		rest = rest[:selectorScanMax]
 	}
 	for _, m := range rest {
-		scan.List = append(scan.List, newCandidate(m))
+		scan.Candidates = append(scan.Candidates, newCandidate(m))
 	}
 }
 
@@ -385,21 +391,21 @@ func (l *level) mergeNotWaiting(list []*Message, from record.Sequence) []*Messag
 	return list
 }
 
-// AddCandidates adds the result of scan.Scan or scan.Lookup to the candidates. After an index scan, it also
+// AddCandidates adds the result of scan.IndexRange or scan.Lookup to the candidates. After an index scan, it also
 // sets the sequence number at which the next scan starts.
 func (scan *SelectorScan) AddCandidates(found []Entry) {
 	for _, e := range found {
-		scan.List = append(scan.List, newCandidate(newMessage(scan.level, e)))
+		scan.Candidates = append(scan.Candidates, newCandidate(newMessage(scan.level, e)))
 	}
 	switch {
 	case len(scan.Lookup) > 0:
-		slices.SortFunc(scan.List, func(x, y Candidate) int { return cmp.Compare(x.Sequence, y.Sequence) })
-	case len(found) == scan.Scan.Limit: // the level may have further entries
+		slices.SortFunc(scan.Candidates, func(x, y Candidate) int { return cmp.Compare(x.Sequence, y.Sequence) })
+	case len(found) == scan.IndexRange.Limit: // the level may have further entries
 		scan.next = found[len(found)-1].Sequence + 1
 	case len(found) > 0: // the scan may return messages that Enqueued has not reported yet
-		scan.next = max(scan.Scan.last, found[len(found)-1].Sequence) + 1
+		scan.next = max(scan.IndexRange.last, found[len(found)-1].Sequence) + 1
 	default:
-		scan.next = scan.Scan.last + 1
+		scan.next = scan.IndexRange.last + 1
 	}
 }
 
@@ -419,15 +425,21 @@ func (q *Queue) DeliverMatches(scan *SelectorScan, now int64, w *Work) {
 		switch {
 		case scan.buildsIndex():
 			q.addKeys(scan)
-		case !scan.isStale():
+		case scan.isStale(): // an earlier message is available again, so no candidate is delivered
+			scan.advanceCursor(cursor, scan.Candidates)
+		default:
 			remaining := q.deliverCandidates(scan, now, w)
 			scan.advanceCursor(cursor, remaining)
-		default: // an earlier message is available again
-			scan.advanceCursor(cursor, scan.List)
 		}
 	}
-	hasReadIndex := scan.Scan.Limit > 0 || len(scan.Lookup) > 0
-	if hasReadIndex {
+	q.endSelectorScan(scan)
+}
+
+// endSelectorScan clears the state that the queue keeps during a scan, records the cost of the scan,
+// and wakes its consumer.
+func (q *Queue) endSelectorScan(scan *SelectorScan) {
+	c := scan.Consumer
+	if scan.NeedsIndexScan() || scan.NeedsLookup() {
 		scan.level.removed = nil // stop recording the removed messages
 	}
 
@@ -442,8 +454,8 @@ func (q *Queue) DeliverMatches(scan *SelectorScan, now int64, w *Work) {
 // countMisses returns the number of candidates that were examined and did not match.
 func (scan *SelectorScan) countMisses() int {
 	misses := 0
-	for i := range scan.List {
-		if scan.List[i].Seen && !scan.List[i].Wanted {
+	for i := range scan.Candidates {
+		if scan.Candidates[i].Seen && !scan.Candidates[i].Wanted {
 			misses++
 		}
 	}
@@ -471,8 +483,8 @@ func (scan *SelectorScan) advanceCursor(cursor *levelCursor, remaining []Candida
 func (q *Queue) addKeys(scan *SelectorScan) {
 	l := scan.level
 	p := scan.Consumer.cursor.index.postingsOf(l)
-	for i := range scan.List {
-		candidate := &scan.List[i]
+	for i := range scan.Candidates {
+		candidate := &scan.Candidates[i]
 		if !candidate.Seen {
 			return
 		}
@@ -494,10 +506,10 @@ func (q *Queue) addKeys(scan *SelectorScan) {
 // unexamined candidate, or when the consumer has no credit.
 func (q *Queue) deliverCandidates(scan *SelectorScan, now int64, w *Work) []Candidate {
 	c := scan.Consumer
-	for i := range scan.List {
-		candidate := &scan.List[i]
+	for i := range scan.Candidates {
+		candidate := &scan.Candidates[i]
 		if !candidate.Seen {
-			return scan.List[i:]
+			return scan.Candidates[i:]
 		}
 		m := scan.level.resolveCandidate(candidate.Message)
 		if m == nil || !candidate.Wanted {
@@ -514,7 +526,7 @@ func (q *Queue) deliverCandidates(scan *SelectorScan, now int64, w *Work) []Cand
 			continue
 		}
 		if !c.hasCredit || !c.reserveCredit(m.Size) {
-			return scan.List[i:]
+			return scan.Candidates[i:]
 		}
 		q.removeIfWaiting(m)
 		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, candidate.Content, now))

@@ -265,9 +265,9 @@ type Scheduled struct {
 // newScheduled decodes a stored scheduled message and strips the plan from m's headers. An
 // unreadable plan yields the zero Plan.
 func (sc *Scheduler) newScheduled(m *record.Message) Scheduled {
-	s := Scheduled{Message: m, Next: m.Deadline}
-	s.Plan, m.Headers, _ = splitPlan(m)
-	return s
+	plan, otherHeaders, _ := splitPlan(m) // after an error, plan is zero and otherHeaders is still valid
+	m.Headers = otherHeaders
+	return Scheduled{Message: m, Plan: plan, Next: m.Deadline}
 }
 
 // Skipped returns the number of occurrences that the message has missed so far.

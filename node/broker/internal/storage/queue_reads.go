@@ -53,13 +53,14 @@ func (st *Reader) Load(name string, reads []queue.Read, loaded func(queue.Read, 
 }
 
 // readCandidates reads the index entries that a selector scan needs, and adds them to its candidates.
+// After an error, the candidates may be incomplete, and the caller must not evaluate them.
 func (st *Reader) readCandidates(name string, scan *queue.SelectorScan) (err error) {
 	var found []queue.Entry
 	switch {
-	case scan.Scan.Limit > 0:
-		found, err = st.ScanQueue(name, scan.Scan)
-	case len(scan.Lookup) > 0:
-		found, err = st.Lookup(destination.Level(name, scan.Scan.Priority), scan.Lookup)
+	case scan.NeedsIndexScan():
+		found, err = st.ScanQueue(name, scan.IndexRange)
+	case scan.NeedsLookup():
+		found, err = st.Lookup(destination.Level(name, scan.IndexRange.Priority), scan.Lookup)
 	default:
 		return nil
 	}
@@ -89,8 +90,8 @@ func (st *Reader) Evaluate(name string, scan *queue.SelectorScan, evaluator *sel
 	var matches, bytes int
 	var properties jms.Properties
 	var canceled error
-	for i := 0; i < len(scan.List) && !scan.ShouldStop(matches, bytes); i++ {
-		candidate := &scan.List[i]
+	for i := 0; i < len(scan.Candidates) && !scan.ShouldStop(matches, bytes); i++ {
+		candidate := &scan.Candidates[i]
 		candidate.Seen = true
 		bytes += candidate.Size
 

@@ -357,7 +357,7 @@ func TestExtractSchedule(t *testing.T) {
 	}, true)}
 	plan, err := convert.ExtractSchedule(&m, true)
 	require.NoError(t, err)
-	require.Equal(t, schedule.Plan{Delay: 5, Repeat: 2, Period: 7, Cron: "* * * * *", Timed: true}, plan)
+	require.Equal(t, schedule.Plan{Delay: 5, Repeat: 2, Period: 7, Cron: "* * * * *", DelayOrPeriodSet: true}, plan)
 	require.Equal(t, primitive.AppendMap(nil, primitive.Map{{Name: "a", Value: "b"}}, true), m.Properties)
 	m.Properties = primitive.AppendMap(nil, primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: "soon"}}, true)
 	_, err = convert.ExtractSchedule(&m, true)

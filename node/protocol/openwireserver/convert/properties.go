@@ -61,7 +61,7 @@ func ExtractSchedule(m *openwire.Message, modifiedUTF8 bool) (plan schedule.Plan
 			plan.Cron = strings.TrimSpace(jms.FormatValue(e.Value))
 		case field != nil:
 			isDelayOrPeriod := e.Name != schedule.HeaderRepeat
-			plan.Timed = plan.Timed || isDelayOrPeriod
+			plan.DelayOrPeriodSet = plan.DelayOrPeriodSet || isDelayOrPeriod
 			*field, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64)
 			if err != nil {
 				return plan, fmt.Errorf("%w: %s must be a number", schedule.ErrPlan, e.Name)

@@ -258,20 +258,30 @@ func (s *script) matchHeader(f *stomp.Frame, want string, newValues map[string]s
 		return nil
 	}
 
-	name, value, _ := strings.Cut(want, ":")
+	name, pattern, _ := strings.Cut(want, ":")
 	got, present := f.Lookup(name)
-	isVariable := value != "" && variable.FindString(value) == value
-	_, bound := s.values[value]
-	if isVariable && !bound {
-		newValues[value] = got
-	} else {
-		value = s.expandVariables(controlChars.Replace(value))
-		if value != "*" && value != got {
-			return fmt.Errorf("want %s:%s", name, value)
-		}
+	// Compare the value first, so that the error for a missing header includes the expected value.
+	if err := s.matchHeaderValue(name, pattern, got, newValues); err != nil {
+		return err
 	}
 	if !present {
 		return fmt.Errorf("want a header %s", name)
+	}
+	return nil
+}
+
+// matchHeaderValue returns an error unless got, the value of the named header, matches pattern. If pattern
+// is an unbound variable, it stores got in newValues as the value of that variable.
+func (s *script) matchHeaderValue(name, pattern, got string, newValues map[string]string) error {
+	isVariable := pattern != "" && variable.FindString(pattern) == pattern
+	_, bound := s.values[pattern]
+	if isVariable && !bound {
+		newValues[pattern] = got
+		return nil
+	}
+	want := s.expandVariables(controlChars.Replace(pattern))
+	if want != "*" && want != got {
+		return fmt.Errorf("want %s:%s", name, want)
 	}
 	return nil
 }
