@@ -149,21 +149,26 @@ func applyContext(fs *pflag.FlagSet, name string) error {
 // markContextFlags annotates the flags that a context may set. It returns a map that is true for the
 // flags that the context must not change.
 func markContextFlags(fs *pflag.FlagSet) map[string]bool {
-	alreadySet := map[string]bool{}
+	protected := map[string]bool{}
 	fs.VisitAll(func(f *pflag.Flag) {
-		alreadySet[f.Name] = OnCommandLine(fs, f.Name)
-		if !alreadySet[f.Name] {
+		protected[f.Name] = OnCommandLine(fs, f.Name)
+		if !protected[f.Name] {
+			// This annotation keeps OnCommandLine false after the context sets the flag.
 			_ = fs.SetAnnotation(f.Name, inherited, nil) // fails only for an unknown flag
 		}
 	})
-	if fs.Lookup("endpoints") != nil {
-		// The context's endpoints apply only if the user has named neither endpoints nor ZooKeeper servers.
-		alreadySet["endpoints"] = alreadySet["endpoints"] || usesEndpoints(fs) || alreadySet["zk"]
-		if !alreadySet["endpoints"] {
-			_ = fs.SetAnnotation("endpoints", fromContext, nil) // fails only for an unknown flag
-		}
+	if fs.Lookup("endpoints") == nil {
+		return protected
 	}
-	return alreadySet
+
+	// The context's endpoints apply only if the user has named neither endpoints nor ZooKeeper servers.
+	userNamedServers := protected["endpoints"] || usesEndpoints(fs) || protected["zk"]
+	protected["endpoints"] = userNamedServers
+	if !userNamedServers {
+		// This annotation distinguishes the context's endpoints from those of the environment.
+		_ = fs.SetAnnotation("endpoints", fromContext, nil) // fails only for an unknown flag
+	}
+	return protected
 }
 
 // fromContext is the annotation for a flag that only a context can have set.
