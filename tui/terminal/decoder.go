@@ -85,6 +85,7 @@ func isSequenceTail(input []byte) bool {
 	if len(input) < 2 || input[0] != '[' {
 		return false
 	}
+	// The brackets are also key bindings, so "[[" and "[]" are more likely two key presses.
 	return input[1] != '[' && input[1] != ']'
 }
 
