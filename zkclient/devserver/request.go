@@ -49,16 +49,27 @@ func (p *processor) handleRequest(c *conn, t task) {
 	p.enforceWatchLimit(c)
 }
 
-// dispatchOp executes one operation and encodes the body of its reply. The handlers for writes and
-// authentication report decoding errors themselves. The check after the switch covers the other handlers.
-func (p *processor) dispatchOp(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) (code wire.Code) {
+// dispatchOp executes one operation and encodes the body of its reply.
+func (p *processor) dispatchOp(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	switch op {
 	case wire.OpCreate, wire.OpCreate2, wire.OpDelete, wire.OpSetData, wire.OpSetACL, wire.OpCheck:
 		return p.handleWrite(c, op, d, body)
 	case wire.OpMulti:
 		return p.handleMulti(c, d, body)
+	case wire.OpAuth:
+		return p.handleAuth(c, d)
 	case wire.OpPing:
 		return wire.OK
+	default:
+		return p.dispatchReadOrSessionOp(c, op, d, body)
+	}
+}
+
+// dispatchReadOrSessionOp executes a read, sets watches or closes the session. It returns MarshallingError
+// for a request that cannot be decoded, and Unimplemented for any other operation.
+func (p *processor) dispatchReadOrSessionOp(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
+	code := wire.OK
+	switch op {
 	case wire.OpExists:
 		code = p.handleExists(c, d, body)
 	case wire.OpGetData:
@@ -67,12 +78,11 @@ func (p *processor) dispatchOp(c *conn, op wire.Op, d *wire.Decoder, body *wire.
 		code = p.getChildren(c, op, d, body)
 	case wire.OpGetACL:
 		code = p.getACL(c, d, body)
-	case wire.OpSync:
-		body.String(d.String()) // the reply repeats the path
 	case wire.OpSetWatches:
 		code = p.setWatches(c, d)
-	case wire.OpAuth:
-		return p.handleAuth(c, d)
+	case wire.OpSync:
+		requestedPath := d.String()
+		body.String(requestedPath) // the reply repeats the path
 	case wire.OpCloseSession:
 		p.endSession(c.session.Load())
 	default:
