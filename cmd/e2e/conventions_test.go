@@ -87,6 +87,12 @@ func TestCommandConventions(t *testing.T) {
 		require.Regexp(t, `^client "billing-7" .* disconnected\n$`, run("client disconnect billing-7").stdout)
 		await(t, "the client is gone", func() bool { return !strings.Contains(run("client list").stdout, "billing-7") })
 	})
+	t.Run("disconnect and list use the same key for the address", func(t *testing.T) {
+		connect(t, c, "client-id:billing-8")
+		const remote = `"remote": ?"127\.0\.0\.1:\d+"`
+		require.Regexp(t, remote, run("client list -o json").stdout)
+		require.Regexp(t, remote, run("client disconnect billing-8 -o json").stdout)
+	})
 	t.Run("a frozen follower does not use up the timeout", func(t *testing.T) {
 		follower := map[bool]string{true: "n2", false: "n1"}[leaderOf(t, c) == "n1"]
 		require.NoError(t, c.Do(t.Context(), "pause", follower))

@@ -361,7 +361,7 @@ func (k *keeper) warnIfWorldWritable() {
 	k.warned = true
 	writable, err := k.s.WorldWritable(k.g.ctx, k.g.cfg.Path)
 	if err == nil && writable {
-		k.g.log.Warn("ZooKeeper path is writable without the password; restrict its ACL", "path", k.g.cfg.Path)
+		k.g.log.Warn("ZooKeeper path is writable without the password; restrict its ACL", "zk_path", k.g.cfg.Path)
 	}
 }
 

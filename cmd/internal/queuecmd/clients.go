@@ -189,7 +189,7 @@ func disconnectClient(cmd *cobra.Command, admin *adminapi.Client, nameOrID strin
 	result := map[string]any{
 		"id":           conn.ID,
 		"client_id":    conn.ClientID,
-		"address":      conn.Remote,
+		"remote":       conn.Remote,
 		"disconnected": true,
 	}
 	return cli.Printf(cmd, result, "%s disconnected\n", name)
