@@ -89,7 +89,7 @@ func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 			return errors.New("ZooKeeper is unreachable or does not list this node as the leader")
 		}
 		next := election.NextElection(cluster, cluster.Epoch, chosen, rand.Text())
-		err := n.group.WriteClusterNow(ctx, znode.ClusterData(next), view.Version, view.Reads)
+		err := n.group.WriteClusterOnce(ctx, znode.ClusterData(next), view.Version, view.Reads)
 		if !errors.Is(err, zkclient.ErrVersion) {
 			return err
 		}

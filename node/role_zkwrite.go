@@ -64,7 +64,7 @@ func (n *Node) writeStep(ctx context.Context, step election.Step, view election.
 	case step.Kind == election.CreateCluster:
 		return n.group.CreateCluster(ctx, data)
 	case step.Kind.AtMostOnce():
-		return n.group.WriteClusterNow(ctx, data, view.Version, view.Reads)
+		return n.group.WriteClusterOnce(ctx, data, view.Version, view.Reads)
 	default:
 		return n.group.WriteCluster(ctx, data, view.Version)
 	}

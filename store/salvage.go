@@ -123,8 +123,12 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 
 // BestQuarantined returns the quarantined log with the newest usable prefix, or
 // the zero LogCopy if none is usable. Errors are those of SurveyLog.
-func (s *Store) BestQuarantined(ctx context.Context) (best LogCopy, err error) {
+func (s *Store) BestQuarantined(ctx context.Context) (LogCopy, error) {
 	names, err := QuarantinedLogs(s.cfg)
+	if err != nil {
+		return LogCopy{}, err
+	}
+	var best LogCopy
 	for _, name := range names {
 		candidate, err := SurveyLog(ctx, s.cfg, name)
 		if err != nil {
@@ -134,7 +138,7 @@ func (s *Store) BestQuarantined(ctx context.Context) (best LogCopy, err error) {
 			best = candidate
 		}
 	}
-	return best, err
+	return best, nil
 }
 
 // installQuarantined replaces the log with the intact prefix of a quarantined log. It seals the last epoch of

@@ -369,12 +369,12 @@ func (l *Ledger) missingLocked(limit int) []Key {
 	return missing[:min(limit, len(missing))]
 }
 
-// overdueAfter is the number of later messages that must overtake an outstanding message before it
+// maxOvertakingMessages is the number of later messages that must overtake an outstanding message before it
 // counts as lost. Queues are FIFO and prefetch is bounded, so normal reordering stays far below it.
-const overdueAfter = 2000
+const maxOvertakingMessages = 2000
 
-// overdueMax limits the number of outstanding messages that Overdue tracks.
-const overdueMax = 1000
+// maxTrackedMessages limits the number of outstanding messages that Overdue tracks.
+const maxTrackedMessages = 1000
 
 // Overdue estimates the number of lost messages while the load is running. A confirmed message
 // counts as lost once 2000 later messages have overtaken it, including one from the same producer.
@@ -401,9 +401,9 @@ func (l *Ledger) Overdue(now time.Time) (lost uint64) {
 // counts as lost. An overtaken message keeps its limit from l.lostAfter. The caller must hold l.mu.
 func (l *Ledger) overdueLimitsLocked() map[Key]uint64 {
 	// A message may wait behind the whole backlog, so only deliveries beyond that overtake it.
-	newLimit := l.sum.Received + l.sum.Outstanding + overdueAfter
+	newLimit := l.sum.Received + l.sum.Outstanding + maxOvertakingMessages
 	limits := map[Key]uint64{}
-	for _, k := range l.missingLocked(overdueMax) {
+	for _, k := range l.missingLocked(maxTrackedMessages) {
 		if l.isOvertaken(k) {
 			limits[k] = cmp.Or(l.lostAfter[k], newLimit)
 		} else {

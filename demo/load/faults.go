@@ -120,9 +120,9 @@ func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 	if err != nil {
 		return err
 	}
-	l.clientsMu.Lock()
+	l.clientsMu.Lock() // waits for a running Drain
 	l.mu.Lock()
-	l.producers = append(l.producers, c)
+	l.producers = append(l.producers, c) // after an error below, Load.Close closes c
 	l.mu.Unlock()
 	l.clientsMu.Unlock()
 	if err := c.Wait(ctx); err != nil {

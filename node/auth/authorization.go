@@ -59,8 +59,8 @@ func (u *User) MayBypass(to destination.Destination) error {
 }
 
 // MayReply returns a [*Denial] unless the user may send to a temporary destination of another user.
-// Any receive permission is enough. A request can reach any destination, because services forward
-// it, the broker dead-letters it, and operators move it.
+// A request can reach any destination, because services forward it, the broker dead-letters it, and
+// operators move it. Every user with a receive permission may therefore need to reply, and is allowed to.
 func (u *User) MayReply(to destination.Destination) error {
 	if len(u.Receive) > 0 {
 		return nil

@@ -23,7 +23,11 @@ type browser struct {
 // its virtual topic, and charges the list of queues to the session's memory. With o.Backlog, the browser
 // delivers only message counts and needs no such list. Errors: those of Subscribe.
 func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
-	w := &browser{sub: sub, Browser: browse.New(s.broker.term, browseClient{sub}, sub.newEvaluator(), o.BrowseAhead)}
+	evaluator := sub.newEvaluator()
+	w := &browser{
+		sub:     sub,
+		Browser: browse.New(s.broker.term, browseClient{sub}, evaluator, o.BrowseAhead),
+	}
 	if o.Backlog {
 		return w, nil
 	}
@@ -35,8 +39,8 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 		w.queues = slices.Compact(w.queues) // overlapping patterns must not cause duplicates
 	}
 
-	const nameBytes = 16 // the names themselves belong to the queues
-	if err := s.Memory.Resize(&sub.memory, cap(w.queues)*nameBytes); err != nil {
+	const stringHeaderBytes = 16 // the bytes of the names belong to the queues
+	if err := s.Memory.Resize(&sub.memory, cap(w.queues)*stringHeaderBytes); err != nil {
 		return nil, err
 	}
 	return w, nil

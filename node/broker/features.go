@@ -418,14 +418,17 @@ func (a routerAdapter) Publish(ctx context.Context, queue string, m record.Messa
 	if m.Timestamp == 0 {
 		m.Timestamp = a.broker.cfg.Now().UnixMilli()
 	}
-	r := newRouter(a.broker, nil)
-	p := newBatch()
+
+	r := newRouter(a.broker, nil) // the message comes from no session
 	defer r.reset()
-	err := r.resolveTargets([]destination.Destination{destination.QueueNamed(queue)}, &m)
-	if err == nil {
-		err = r.addMessage(p, &m, noSizeHint, demand{store: r.storeDemand(&m)})
+	p := newBatch()
+	targets := []destination.Destination{destination.QueueNamed(queue)}
+	if err := r.resolveTargets(targets, &m); err != nil {
+		p.End(proposal.Canceled)
+		return "", err
 	}
-	if err != nil {
+	needed := demand{store: r.storeDemand(&m)}
+	if err := r.addMessage(p, &m, noSizeHint, needed); err != nil {
 		p.End(proposal.Canceled)
 		return "", err
 	}

@@ -46,9 +46,9 @@ func (sc Schedules) Send(to []destination.Destination, m record.Message, p sched
 	return s.addRouted(m, tx, receipt)
 }
 
-// resolveScheduled replaces the alias of a temporary destination with its broker-wide name. No
-// permission limits the use of temporary destinations, so this requires full access. Otherwise every
-// user could fill the store. Error: ErrDestination.
+// resolveScheduled replaces the alias of a temporary destination with its broker-wide name.
+// Temporary destinations have no permissions of their own. Scheduling a message for one requires full
+// access, because otherwise every user could fill the store. Error: ErrDestination.
 func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.Destination, error) {
 	switch {
 	case !slices.ContainsFunc(to, destination.Destination.Temporary):
@@ -62,7 +62,7 @@ func (s *Session) resolveScheduled(to []destination.Destination) ([]destination.
 	}
 	d, err := s.Temporaries.Resolve(to[0])
 	if err == nil {
-		_, err = s.broker.temporaries.Find(d)
+		_, err = s.broker.temporaries.Find(d) // checks that the destination exists
 	}
 	return []destination.Destination{d}, err
 }

@@ -142,10 +142,10 @@ func parseAddressURL(s string) (*url.URL, error) {
 }
 
 func checkAddress(address string) error {
-	host, port, err := net.SplitHostPort(address)
-	validHost := err == nil && host != "" && !strings.ContainsAny(host, " \t\r\n\x00/?#@")
-	number, err := strconv.ParseUint(port, 10, 16)
-	validPort := err == nil && number != 0
+	host, port, splitErr := net.SplitHostPort(address)
+	validHost := splitErr == nil && host != "" && !strings.ContainsAny(host, " \t\r\n\x00/?#@")
+	number, portErr := strconv.ParseUint(port, 10, 16)
+	validPort := portErr == nil && number != 0
 	if !validHost || !validPort {
 		return fmt.Errorf("%w: %q is not in the form host:port", ErrURI, address)
 	}

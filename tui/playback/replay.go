@@ -20,8 +20,8 @@ func (f frames) Time(i int) time.Duration               { return f[i].At.Sub(f[0
 func (f frames) EventCount(i int) uint64                { return f[i].EventsTotal }
 func (f frames) Snapshot(i int) (*data.Snapshot, error) { return f[i].Snapshot, nil }
 
-// lastFinishedFailover returns the newest finished failover, or nil. If there are no producers, a
-// failover ends one second after the new leader is promoted.
+// lastFinishedFailover returns the newest finished failover, or nil. A failover also counts as finished
+// one second after the promotion of the new leader, because a cluster may have no producers.
 func lastFinishedFailover(s *data.Snapshot) *failover.Run {
 	for i := len(s.Failovers) - 1; i >= 0; i-- {
 		r := &s.Failovers[i]

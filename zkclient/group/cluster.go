@@ -47,11 +47,11 @@ func (g *Group) WriteCluster(ctx context.Context, c ClusterData, version int32) 
 	})
 }
 
-// WriteClusterNow is like WriteCluster, but does not retry. It writes only on the connection on
+// WriteClusterOnce is like WriteCluster, but does not retry. It writes only on the connection on
 // which the snapshot was read; pass [Snapshot].Reads to identify it. After a reconnect, ZooKeeper
 // could have been restored from an older copy with the same znode version. After
 // [zkclient.ErrDisconnected] the outcome is unknown.
-func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int32, reads uint64) error {
+func (g *Group) WriteClusterOnce(ctx context.Context, c ClusterData, version int32, reads uint64) error {
 	data, err := g.encodeUpdate(c, version)
 	if err != nil {
 		return err

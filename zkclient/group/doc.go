@@ -19,7 +19,7 @@
 // session expiries, lost replies and deletions.
 //
 // ZooKeeper can be restored from an older copy between two connections. [Snapshot].Reads identifies
-// the connection of a view, and [Group.WriteClusterNow] writes only on that connection.
+// the connection of a view, and [Group.WriteClusterOnce] writes only on that connection.
 //
 // This package makes no election decisions. Callers must tolerate stale views, such as the view of
 // a member that is partitioned from ZooKeeper.

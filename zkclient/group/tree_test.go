@@ -134,19 +134,19 @@ func testLostCluster(t *testing.T, addr string) {
 	require.ErrorIs(t, a.WriteCluster(ctx, clusterOf(50, ""), 3), zkclient.ErrVersion)
 	<-lost
 
-	// WriteClusterNow neither retries nor writes on another connection.
+	// WriteClusterOnce neither retries nor writes on another connection.
 	s := e.until(a, "all of it, on the connection of now", hasCluster(clusterOf(6, "")))
-	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(60, ""), 5, s.Reads+1), zkclient.ErrDisconnected)
+	require.ErrorIs(t, a.WriteClusterOnce(ctx, clusterOf(60, ""), 5, s.Reads+1), zkclient.ErrDisconnected)
 	lost = e.filter.DropReply(faultproxy.OpSet)
-	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(60, ""), 5, s.Reads), zkclient.ErrDisconnected)
+	require.ErrorIs(t, a.WriteClusterOnce(ctx, clusterOf(60, ""), 5, s.Reads), zkclient.ErrDisconnected)
 	<-lost
 	e.until(b, "executed all the same", hasCluster(clusterOf(60, "")))
-	require.ErrorIs(t, a.WriteClusterNow(ctx, clusterOf(61, ""), 6, s.Reads), zkclient.ErrDisconnected,
+	require.ErrorIs(t, a.WriteClusterOnce(ctx, clusterOf(61, ""), 6, s.Reads), zkclient.ErrDisconnected,
 		"the view was of an earlier connection")
 	s = e.until(a, "connected again", func(now group.Snapshot) bool {
 		return now.Connected && now.Reads > s.Reads && now.ClusterVersion == 6
 	})
-	require.NoError(t, a.WriteClusterNow(ctx, clusterOf(62, ""), 6, s.Reads))
+	require.NoError(t, a.WriteClusterOnce(ctx, clusterOf(62, ""), 6, s.Reads))
 }
 
 func testWiped(t *testing.T, addr, wiped string) {

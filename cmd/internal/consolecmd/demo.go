@@ -281,11 +281,11 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command, notice string) error {
 		return err
 	}
 
-	launched := false
-	defer func() { finishRecording(rec, launched, cmd.ErrOrStderr()) }()
+	clusterStarted := false
+	defer func() { finishRecording(rec, clusterStarted, cmd.ErrOrStderr()) }()
 	var observed runreport.Report
 	cfg.Watch = func(c *cluster.Cluster) (func(), error) {
-		launched = true
+		clusterStarted = true
 		f.warnPortChange(cmd.ErrOrStderr(), c)
 		cfg.Progress(browserExampleHint(c))
 		var noLesson func() *data.Lesson

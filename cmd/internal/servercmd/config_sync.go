@@ -198,7 +198,8 @@ func installVersion(dir string, files map[string]string) error {
 	}
 
 	newLink := versionDir + ".link"
-	err = errors.Join(err, os.Symlink(filepath.Base(versionDir), newLink))
+	linkErr := os.Symlink(filepath.Base(versionDir), newLink)
+	err = errors.Join(err, linkErr)
 	if err == nil {
 		err = os.Rename(newLink, filepath.Join(dir, dataLink))
 	}

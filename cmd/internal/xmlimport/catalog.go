@@ -212,7 +212,7 @@ func (n *node) applyCatalog() {
 		if entry.Status == Unsupported && entry.Harmless != nil {
 			n.valueNode().markUsed() // the exit code depends on the value
 		}
-		coversAll := entry.Status == Unsupported || len(entry.Properties) == 0
-		n.setStatus(entry.Status, coversAll, "%s", entry.Explanation)
+		coversChildren := entry.Status == Unsupported || len(entry.Properties) == 0
+		n.setStatus(entry.Status, coversChildren, "%s", entry.Explanation)
 	}
 }

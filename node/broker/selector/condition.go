@@ -77,13 +77,18 @@ func (p *parser) parseComparison(left typedExpr) typedExpr {
 	}
 }
 
+// constantValue evaluates an expression that reads no property.
+func (e typedExpr) constantValue() Value {
+	return e.expression(unlimitedEvaluation(nil))
+}
+
 // rejectConcatenation fails if a sum is compared with a string that is no number. The
 // comparison could never match here, but it can in ActiveMQ, where + concatenates strings.
 func (p *parser) rejectConcatenation(sum, other typedExpr) {
 	if p.err != nil || !sum.isSum || other.kind != text {
 		return
 	}
-	value := other.expression(unlimitedEvaluation(nil))
+	value := other.constantValue()
 	if value.toNumber().kind == null {
 		p.failAt(other.at, "expected a number, because + does not concatenate strings")
 	}

@@ -90,7 +90,7 @@ func equalityTerms(left, right typedExpr) []term {
 	if !right.constant {
 		return nil
 	}
-	v := right.expression(unlimitedEvaluation(nil))
+	v := right.constantValue()
 	f := field{name: left.name, asText: v.kind == text}
 	key, ok := f.keyOf(v)
 	if !ok {

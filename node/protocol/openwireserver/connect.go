@@ -41,11 +41,11 @@ func (c *conn) handleBeforeLogin(cmd openwire.Command) error {
 	return errUnexpected
 }
 
-// frameOverhead is the minimum number of bytes that a message frame may have in addition to its body.
-const frameOverhead = 1 << 20
+// minFrameOverhead is the minimum number of bytes that a message frame may have in addition to its body.
+const minFrameOverhead = 1 << 20
 
-// fieldsMax is the number of bytes that a message frame may have in addition to its body and properties.
-const fieldsMax = 64 << 10
+// maxFieldBytes is the number of bytes that a message frame may have in addition to its body and properties.
+const maxFieldBytes = 64 << 10
 
 // keepAlives is the number of keep-alives sent per inactivity timeout.
 const keepAlives = 3
@@ -127,7 +127,7 @@ func (c *conn) setClient(info *openwire.ConnectionInfo) {
 // setReadLimits sets the read timeout and the frame size limit for a client that has logged in.
 func (c *conn) setReadLimits() {
 	c.ReadTimeout = 2 * c.format.Inactivity
-	overhead := max(c.Config().MaxPropertiesSize+fieldsMax, frameOverhead)
+	overhead := max(c.Config().MaxPropertiesSize+maxFieldBytes, minFrameOverhead)
 	c.dec.Limit(int(c.Config().BodyMax + overhead))
 }
 

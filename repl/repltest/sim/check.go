@@ -101,9 +101,10 @@ func (c *checker) onStart(n *node) {
 
 // onQuarantine checks that a running node quarantines its log only after a rollback or a forced
 // recovery. A corrupt batch header above the flush mark can look like a rollback by one batch.
-func (c *checker) onQuarantine(n *node, why string, newDisk bool) {
+func (c *checker) onQuarantine(n *node, why string, rollbackDetected bool) {
 	var justified bool
-	if newDisk { // the node has detected a rollback
+	if rollbackDetected {
+		// With BugWipedVotes, a replaced disk keeps its incarnation and so looks like a rollback.
 		justified = n.disk.isRolledBack() || n.disk.headerLost || c.sim.cfg.Bug == BugWipedVotes
 	} else { // the node applies a forced recovery
 		justified = n.disk.sealed < c.forced.epoch

@@ -42,11 +42,14 @@ func (n *node) losePower() {
 	keep := d.flushed + s.rng.IntN(unflushed+1)
 	d.log = slices.Clip(d.log[:keep])
 	if keep > d.flushed && s.chance(1, 2) {
-		d.log[d.flushed+s.rng.IntN(keep-d.flushed)].torn = true
+		tornIndex := d.flushed + s.rng.IntN(keep-d.flushed)
+		d.log[tornIndex].torn = true
 	}
-	d.mark.syncIfDue(s.now)
+
+	d.mark.syncIfDue(s.now) // applies a periodic sync that was due before the power loss
 	unsynced := d.mark.written - d.mark.synced
-	d.mark.reset(d.mark.synced + s.rng.IntN(unsynced+1))
+	survivingMark := d.mark.synced + s.rng.IntN(unsynced+1)
+	d.mark.reset(survivingMark)
 	if s.chance(1, 16) { // the mark file itself is torn
 		d.mark.reset(0)
 	}

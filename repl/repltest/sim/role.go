@@ -195,7 +195,9 @@ func (r *role) StopLeading(why string) {
 
 func (r *role) Followers() election.Followers { return r.lead.followers() }
 
-func (r *role) SetMembership(changed map[string]string, membership election.Membership) bool {
+// SetMembership switches the leader to a new membership. changed maps node IDs to their new voting
+// incarnations. The simulated operation cannot fail.
+func (r *role) SetMembership(changed map[string]string, membership election.Membership) (logged bool) {
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
 		r.proc.node.sim.tracef("%s: sets the voting incarnation of %s to %q", r.proc.node.id, id, changed[id])
 		r.lead.addPeer(id).SetVoter(changed[id])
