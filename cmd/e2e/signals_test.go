@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"io"
@@ -159,4 +160,25 @@ func (c *console) awaitModes(on bool) {
 		}
 		return true
 	})
+}
+
+// Messages that are still queued when the benchmark is interrupted are not lost.
+func TestInterruptedBenchCatchUpReportsNoLoss(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	cmd := command("bench", "catchup", "--bytes", "16MiB", "--for", "1s",
+		"--data-dir", memoryDir(t), "--base-port", fmt.Sprint(clustertest.FreeBase(t)))
+	stderr, err := cmd.StderrPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+
+	var output strings.Builder
+	lines := bufio.NewScanner(io.TeeReader(stderr, &output))
+	for lines.Scan() {
+		if strings.HasPrefix(lines.Text(), "consuming all messages") {
+			require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
+		}
+	}
+	require.Error(t, cmd.Wait())
+	require.Contains(t, output.String(), "consuming all messages")
+	require.NotContains(t, output.String(), "were lost")
 }

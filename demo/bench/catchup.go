@@ -48,12 +48,8 @@ const (
 // withDefaults fills in the unset fields. It also forces an unlimited rate, direct links and real syncs.
 func (c CatchUpConfig) withDefaults() CatchUpConfig {
 	c.Bytes = cmp.Or(c.Bytes, 1<<30)
-	if c.For <= 0 {
-		c.For = 5 * time.Second
-	}
-	if c.Settle <= 0 {
-		c.Settle = 2 * time.Minute
-	}
+	c.For = cmp.Or(c.For, 5*time.Second)
+	c.Settle = cmp.Or(c.Settle, 2*time.Minute)
 	if c.Progress == nil {
 		c.Progress = func(string) {}
 	}
@@ -76,6 +72,12 @@ func (c CatchUpConfig) Validate() error {
 	}
 	if c.Load.Window < 1 || c.Load.Window > windowMax {
 		return fmt.Errorf("invalid window %d: must be between 1 and %d", c.Load.Window, windowMax)
+	}
+	if c.For < 0 {
+		return fmt.Errorf("invalid duration %v: must be positive", c.For)
+	}
+	if c.Settle < 0 {
+		return fmt.Errorf("invalid timeout %v: must be positive", c.Settle)
 	}
 	usesDefaultSize := c.Cluster.Nodes == 0
 	if !usesDefaultSize && c.Cluster.Nodes < 3 {
@@ -112,10 +114,10 @@ type CatchUpReport struct {
 // Err returns an error if a message was lost, a step failed, or the logs of the nodes differ.
 func (r CatchUpReport) Err() error {
 	switch {
+	case len(r.Problems) > 0: // a drain that has timed out explains r.Lost
+		return errors.New(strings.Join(r.Problems, "; "))
 	case r.Lost > 0:
 		return fmt.Errorf("%d confirmed messages were lost", r.Lost)
-	case len(r.Problems) > 0:
-		return errors.New(strings.Join(r.Problems, "; "))
 	case !r.ChainsEqual:
 		return errors.New("the logs of the nodes differ")
 	}
@@ -379,7 +381,11 @@ func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
 	b.cfg.Progress("consuming all messages to verify that none was lost")
-	if err := b.load.Drain(ctx); err != nil {
+	err = b.load.Drain(ctx)
+	if errors.Is(err, context.Canceled) { // the outstanding messages may still be in the queue
+		return context.Canceled
+	}
+	if err != nil {
 		b.report.Problems = append(b.report.Problems, err.Error())
 	}
 	s := b.load.Summary()
