@@ -12,6 +12,9 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/transform"
+
 	"baton/node/adminapi"
 	"baton/node/broker/destination"
 	"baton/store/record"
@@ -146,13 +149,30 @@ func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
 // decodeBody parses a JSON request body up to the given size in bytes. On failure, it writes the
 // error response and returns false.
 func decodeBody(w http.ResponseWriter, r *http.Request, maximum int64, into any) bool {
-	d := json.NewDecoder(limitBody(w, r, maximum))
-	d.DisallowUnknownFields()
-	err := d.Decode(into)
+	err := decodeStrictJSON(limitBody(w, r, maximum), into)
 	if err != nil {
 		writeBodyError(w, err)
 	}
 	return err == nil
+}
+
+// decodeStrictJSON decodes one JSON value. It refuses the input that a [json.Decoder] would drop or
+// replace: unknown fields, invalid UTF-8, and data after the value.
+func decodeStrictJSON(r io.Reader, into any) error {
+	d := json.NewDecoder(transform.NewReader(r, encoding.UTF8Validator))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		return err
+	}
+	_, err := d.Token()
+	switch err {
+	case io.EOF:
+		return nil
+	case nil:
+		return errors.New("expected only one JSON value")
+	default:
+		return err
+	}
 }
 
 // writeBodyError writes the response for an error from reading or decoding the result of limitBody.
@@ -164,6 +184,8 @@ func writeBodyError(w http.ResponseWriter, err error) {
 		writeError(w, http.StatusRequestEntityTooLarge, "too_large", text)
 	case errors.Is(err, errBufferMemory):
 		writeBusy(w, err)
+	case errors.Is(err, encoding.ErrInvalidUTF8):
+		badRequest(w, "the request body is not valid UTF-8; to publish binary data, use the field body_base64")
 	default:
 		badRequest(w, "invalid request body: %v", err)
 	}

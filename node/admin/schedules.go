@@ -36,6 +36,12 @@ func (s *Server) handleSchedules(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) handleRemoveSchedules(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
+	for name := range q {
+		if q.Get(name) == "" { // an empty filter would match every message
+			badRequest(w, "the parameter %s is empty: set a value, or omit the parameter", name)
+			return
+		}
+	}
 	from, fromErr := queryMillis(r, "from")
 	until, untilErr := queryMillis(r, "until")
 	if err := errors.Join(fromErr, untilErr); err != nil {

@@ -197,6 +197,6 @@ func TestUnauthenticatedClaimChangesNothing(t *testing.T) {
 	resp, err := c.HTTP.Get("http://" + c.Address + "/v1/identity?claimed-by=x:1")
 	require.NoError(t, err)
 	resp.Body.Close()
-	require.Equal(t, http.StatusOK, resp.StatusCode)
+	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
 	require.ErrorIs(t, c.Claim(t.Context(), "x:1"), adminapi.ErrDenied)
 }

@@ -275,6 +275,7 @@ func TestCredentialsAndRoles(t *testing.T) {
 		})
 		for _, route := range routes {
 			need, _ := auth.ParseRole(route[3])
+			// The invalid query makes each request fail after the check of the role, so that it changes nothing.
 			req, err := http.NewRequest(route[1],
 				"http://"+address+regexp.MustCompile(`\{.*?\}`).ReplaceAllString(route[2], "7")+"?after=x", nil)
 			require.NoError(t, err)
@@ -284,9 +285,6 @@ func TestCredentialsAndRoles(t *testing.T) {
 			resp.Body.Close()
 			denied := resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
 			assert.Equal(t, c.role < need, denied, "%s %s with %s: %s", route[1], route[2], c.name, resp.Status)
-			if route[2] == "/v1/shutdown" && resp.StatusCode == http.StatusOK {
-				restart()
-			}
 		}
 		client.CloseIdleConnections()
 	}

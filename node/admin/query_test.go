@@ -1,0 +1,81 @@
+package admin_test
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// sendRaw sends a request such as "GET /path" to a new server. It returns the response, and the
+// operator that has recorded the server's calls.
+func sendRaw(t *testing.T, request, body string) (status int, response string, operator *fakeOperator) {
+	operator = &fakeOperator{}
+	c, _ := startWith(t, &fakeNode{}, operator, "")
+	method, path, _ := strings.Cut(request, " ")
+	req, err := http.NewRequest(method, "http://"+c.Address+path, strings.NewReader(body))
+	require.NoError(t, err)
+	resp, err := c.HTTP.Do(req)
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	return resp.StatusCode, string(text), operator
+}
+
+func TestInvalidQueryChangesNothing(t *testing.T) {
+	for request, want := range map[string]string{
+		"POST /v1/queues/q/purge?refs=4-1":     "takes no parameters",
+		"POST /v1/queues/q/purge?dry_run=true": "takes no parameters",
+		"DELETE /v1/schedules?queue=q&ids=1":   "use all, id, queue, from, until",
+		"DELETE /v1/schedules?queue=q&id=%zz":  "invalid query",
+		"DELETE /v1/schedules?queue=q&id=1;2":  "invalid query",
+		"DELETE /v1/schedules?queue=q&id=":     "id is empty",
+		"DELETE /v1/schedules?id=1&id=2":       "id cannot be repeated",
+		"GET /v1/queues/q/messages?txt=a":      "unknown parameter",
+		"POST /v1/restart?dry_run=1":           "dry_run must be true or false",
+		"POST /v1/restart?dry_run":             "dry_run must be true or false",
+		"POST /v1/transfer?force=yes":          "force must be true or false",
+	} {
+		t.Run(request, func(t *testing.T) {
+			status, response, operator := sendRaw(t, request, "")
+			require.Equal(t, http.StatusBadRequest, status)
+			require.Contains(t, response, want)
+			require.Zero(t, *operator)
+		})
+	}
+}
+
+func TestValidQueryIsAccepted(t *testing.T) {
+	for _, request := range []string{
+		"GET /healthz?verbose",
+		"GET /api/jolokia/version?maxDepth=3",
+		"POST /v1/members?join=n4&join=n5&force=false",
+	} {
+		status, response, _ := sendRaw(t, request, "")
+		require.Equal(t, http.StatusOK, status, "%s: %s", request, response)
+	}
+}
+
+func TestPublishRefusesBodyThatItCannotStoreCompletely(t *testing.T) {
+	const publish = "POST /v1/queues/q/messages"
+	for body, want := range map[string]string{
+		`{"body":"one"}{"body":"two"}`: "only one JSON value",
+		`{"body":"one"} junk`:          "invalid character",
+		"{\"body\":\"\xff\xfe\"}":      "body_base64",
+	} {
+		t.Run(want, func(t *testing.T) {
+			status, response, operator := sendRaw(t, publish, body)
+			require.Equal(t, http.StatusBadRequest, status)
+			require.Contains(t, response, want)
+			require.Zero(t, *operator)
+		})
+	}
+
+	text := strings.Repeat("€", 10_000) // some characters span two reads
+	status, _, operator := sendRaw(t, publish, `{"body":"`+text+"\"}\n")
+	require.Equal(t, http.StatusOK, status)
+	require.Equal(t, text, operator.published.Text)
+}
