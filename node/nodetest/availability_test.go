@@ -163,7 +163,7 @@ func TestUnreachableNodeIsNotReelected(t *testing.T) {
 		}
 	}})
 	c.StartNodes("n3", "n1")
-	c.AwaitEvent("n3", adminapi.KindElected, nil)
+	c.AwaitEvent("n1", adminapi.KindFollowing, nil) // n3 has won; either node may report the election
 	c.StartNodes("n2")
 	require.NotEqual(t, "n3", c.Leader())
 	orders := c.Traffic("orders")
