@@ -381,12 +381,12 @@ func (s *site) makeLeader(node string) {
 	}
 }
 
-// verify checks the result of a procedure, and ends the load. The status must have no problem. Then each
-// member in turn becomes the leader, and its host loses power; the other members must serve the load.
-// Finally, the client must receive each confirmed message exactly once.
-func (s *site) verify(load *producer) {
+// verify checks the result of a procedure, and ends the load. The status must have no problem except the
+// accepted kinds. Then each member in turn becomes the leader, and its host loses power; the other members
+// must serve the load. Finally, the client must receive each confirmed message exactly once.
+func (s *site) verify(load *producer, accepted ...problem.Kind) {
 	s.t.Helper()
-	s.awaitHealthy()
+	s.awaitHealthy(accepted...)
 	hostOf := s.members()
 	for _, node := range slices.Sorted(maps.Keys(hostOf)) {
 		s.makeLeader(node)

@@ -106,7 +106,7 @@ func TestManualDataLoss(t *testing.T) {
 		s.pasteOn(host, "systemctl stop baton; "+eraseDisk)
 	}
 	s.follow(recoveryPage, "Quorum loss (two disks lost)")
-	s.verify(load)
+	s.verify(load, problem.RepeatedElections) // each of the faults above can change the leader
 }
 
 // corruptLog overwrites a part of the first log segment of a host's node.
