@@ -7,7 +7,7 @@ have their receipts. Then takes all there is: "got N" for each, and "done". A me
 without a receipt is sent again with the same baton-dedup-id. The consumer reconnects if its
 connection ends, and does not report the redelivery of a message whose ACK was unconfirmed.
 """
-import itertools, logging, sys, threading, time
+import itertools, logging, socket, sys, threading, time
 import stomp
 
 logging.disable(logging.CRITICAL)
@@ -58,6 +58,7 @@ def connect(on_message=None):
     while True:
         # On a busy machine, every TLS handshake can take longer than SILENCE. The limit therefore grows.
         limit = max(SILENCE, (time.monotonic() - began) / 10)
+        socket.setdefaulttimeout(limit)  # stomp.py fetches the certificate on a connection without a timeout
         link = Link(next(around), limit, on_message)
         try:
             link.conn.connect(sys.argv[3], sys.argv[4], wait=False)

@@ -3,12 +3,16 @@
 import itertools
 import os
 import queue
+import socket
 import sys
 import time
 
 import stomp
 
 BROKERS = os.getenv("BROKERS", "127.0.0.1:61613,127.0.0.1:61623,127.0.0.1:61633")
+
+# With TLS, stomp.py fetches the certificate on a second connection that has no timeout of its own.
+socket.setdefaulttimeout(5)
 
 
 class Inbox(stomp.ConnectionListener):
