@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -38,20 +39,48 @@ var (
 	repeatableParameters = []string{"join", "leave"}
 )
 
-// requireValidQuery wraps a route's handler to refuse a query of which the handler would ignore a part.
-// Otherwise a misspelled filter would delete more than the caller intended. Routes outside /v1 accept
-// any query, because monitoring tools add their own parameters.
-func requireValidQuery(rt route) http.HandlerFunc {
+// routesWithBody lists the routes under /v1 that read a request body, by pattern.
+var routesWithBody = []string{
+	"POST /v1/queues/{queue}/messages",
+	"POST /v1/queues/{queue}/move",
+	"POST /v1/queues/{queue}/purge",
+	"POST /v1/recovery",
+	"POST /v1/recovery/preview",
+	"POST /v1/skip",
+	revokeRoute,
+}
+
+// requireValidParameters wraps a route's handler to refuse the parameters that the handler would ignore,
+// in the query or in an unexpected body. Otherwise a misspelled filter would delete more than the caller
+// intended. Routes outside /v1 accept any parameters, because monitoring tools add their own.
+func requireValidParameters(rt route) http.HandlerFunc {
 	if !strings.Contains(rt.pattern, " /v1/") {
 		return rt.handler
 	}
+	takesBody := slices.Contains(routesWithBody, rt.pattern)
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := checkQuery(r.URL.RawQuery, queryParameters[rt.pattern]); err != nil {
 			badRequest(w, "%v", err)
 			return
 		}
+		if !takesBody && !isEmptyBody(r.Body) {
+			badRequest(w, "this endpoint takes no request body: pass its parameters in the URL")
+			return
+		}
 		rt.handler(w, r)
 	}
+}
+
+// isEmptyBody reads the start of a request body, and reports whether the body is blank or "{}". Some HTTP
+// clients send the latter with every POST request.
+func isEmptyBody(body io.Reader) bool {
+	const limit = 16 // bytes
+	start, err := io.ReadAll(io.LimitReader(body, limit))
+	if err != nil || len(start) == limit {
+		return false
+	}
+	text := strings.TrimSpace(string(start))
+	return text == "" || text == "{}"
 }
 
 // checkQuery returns an error for a malformed query, an unknown or repeated parameter, or an invalid boolean.

@@ -79,3 +79,25 @@ func TestPublishRefusesBodyThatItCannotStoreCompletely(t *testing.T) {
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, text, operator.published.Text)
 }
+
+func TestUnexpectedBodyChangesNothing(t *testing.T) {
+	for request, body := range map[string]string{
+		"POST /v1/restart":             `{"dry_run":true}`,
+		"POST /v1/transfer":            "to=n2", // as curl -d sends it
+		"DELETE /v1/schedules?queue=q": `{"id":"1"}`,
+		"DELETE /v1/queues/q":          `{"refs":["4-1"]}`,
+		"GET /v1/queues/q/messages":    `{"selector":"a = 1"}`,
+	} {
+		t.Run(request, func(t *testing.T) {
+			status, response, operator := sendRaw(t, request, body)
+			require.Equal(t, http.StatusBadRequest, status)
+			require.Contains(t, response, "takes no request body")
+			require.Zero(t, *operator)
+		})
+	}
+}
+
+func TestEmptyObjectIsAcceptedAsNoBody(t *testing.T) {
+	status, response, _ := sendRaw(t, "POST /v1/members?join=n4", "{}\n")
+	require.Equal(t, http.StatusOK, status, response)
+}

@@ -120,7 +120,7 @@ func Start(cfg Config) *Server {
 	s := &Server{cfg: cfg, cancel: cancel}
 	mux := http.NewServeMux()
 	for _, rt := range s.routes() {
-		rt.handler = requireValidQuery(rt)
+		rt.handler = requireValidParameters(rt)
 		mux.HandleFunc(rt.pattern, s.handlePanics(rt, s.requireRole(rt)))
 	}
 	s.http = &http.Server{
