@@ -156,6 +156,9 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 	}
 
 	text := explainFault(action)
+	if shutdown {
+		return text
+	}
 	for _, e := range events {
 		suspectsOldLeader := e.Kind == adminapi.KindSuspected && e.Epoch == run.EpochBefore
 		if suspectsOldLeader && !e.At.Before(run.Fault) {

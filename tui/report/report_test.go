@@ -65,6 +65,18 @@ func TestReportDescribesFailover(t *testing.T) {
 	require.Contains(t, string(b), `"first receipt"`)
 }
 
+func TestCleanShutdownIsNotAFailure(t *testing.T) {
+	for _, action := range []string{"stop", "restart"} {
+		s := tuitest.TwoFailovers()
+		s.Derive()
+		s.Failovers[1].Action = action
+		r := report.New(s, s.Events, s.Events[0].At)
+		explanation := r.Failovers[1].Phases[0].Why
+		require.Contains(t, explanation, "clean shutdown")
+		require.NotContains(t, explanation, "failure")
+	}
+}
+
 func TestReportListsLossAndUnfinishedFailover(t *testing.T) {
 	s := tuitest.TwoFailovers()
 	s.Ledger.Lost, s.Ledger.Duplicates = 2, 1
