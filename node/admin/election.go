@@ -101,5 +101,19 @@ func readRecoveryRequest(w http.ResponseWriter, r *http.Request) (request admina
 		badRequest(w, "the body must be a JSON object whose key nodes lists the status of every running node")
 		return request, false
 	}
+	if err := checkRecoveryKeys(body); err != nil {
+		writeBodyError(w, err)
+		return request, false
+	}
 	return request, true
+}
+
+// checkRecoveryKeys returns an error if a recovery request has an unknown key. It does not check the keys
+// of the nodes, because callers may send complete statuses.
+func checkRecoveryKeys(body []byte) error {
+	var request struct {
+		adminapi.RecoveryRequest
+		Nodes json.RawMessage `json:"nodes"` // shadows the embedded field
+	}
+	return decodeStrictJSON(bytes.NewReader(body), &request)
 }

@@ -101,3 +101,15 @@ func TestEmptyObjectIsAcceptedAsNoBody(t *testing.T) {
 	status, response, _ := sendRaw(t, "POST /v1/members?join=n4", "{}\n")
 	require.Equal(t, http.StatusOK, status, response)
 }
+
+func TestRecoveryRefusesUnknownKeysOutsideStatuses(t *testing.T) {
+	const nodes = `"nodes":[{"node":"n1","key_of_a_newer_version":1}]`
+	for _, request := range []string{"POST /v1/recovery", "POST /v1/recovery/preview"} {
+		status, response, _ := sendRaw(t, request, `{`+nodes+`,"source":"n1","version":3}`)
+		require.Equal(t, http.StatusOK, status, response)
+
+		status, response, _ = sendRaw(t, request, `{`+nodes+`,"dry_run":true}`)
+		require.Equal(t, http.StatusBadRequest, status)
+		require.Contains(t, response, "dry_run")
+	}
+}
