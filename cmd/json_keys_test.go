@@ -28,6 +28,7 @@ var jsonKeySynonyms = map[string]string{
 	"had_reached":            "last_known_end",
 	"have":                   "in_sync",
 	"held":                   "passed",
+	"hint":                   "remedy",
 	"in_flight":              "unacknowledged",
 	"log_dropped":            "log_lines_dropped",
 	"pending":                "unacknowledged",

@@ -118,10 +118,10 @@ func (n *Node) reportStart() {
 	log.Info("node started", "zk", strings.Join(cfg.ZK, ","), "zk_path", cfg.ZKPath)
 	for _, id := range listener.All() {
 		if cfg.keepsPortClosed(id) {
-			advice := fmt.Sprintf("use --tls, add %s to --plain, or set --%s none", id, id.ListenKey())
+			remedy := fmt.Sprintf("use --tls, add %s to --plain, or set --%s none", id, id.ListenKey())
 			title := id.Spec().Title
-			log := n.events.Add(adminapi.KindCertificates, events.NoEpoch, title+" is disabled because it would be unencrypted; "+advice)
-			log.Warn("protocol disabled because it would be unencrypted", "protocol", title, "advice", advice)
+			log := n.events.Add(adminapi.KindCertificates, events.NoEpoch, title+" is disabled because it would be unencrypted; "+remedy)
+			log.Warn("protocol disabled because it would be unencrypted", "protocol", title, "remedy", remedy)
 		}
 	}
 }

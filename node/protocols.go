@@ -50,7 +50,7 @@ func (l *leadership) openClientPorts() (ports []*connector.Listener, err error) 
 		if err != nil {
 			cfg.Logger.Warn("protocol disabled because its default port is unavailable",
 				"protocol", id.Spec().Title,
-				"advice", "set --"+id.ListenKey(),
+				"remedy", "set --"+id.ListenKey(),
 				"error", err)
 			continue
 		}

@@ -57,7 +57,7 @@ func staleStartError(dir string, start record.Position) error {
 		Position: start,
 		Expected: "a START file for this position",
 		Found:    "an older file or none",
-		Hint:     wal.HintRepair,
+		Remedy:   wal.RemedyRepair,
 	}
 }
 
@@ -78,7 +78,7 @@ func readStartFiles(fsys vfs.FS, dir string) (start LogStart, err error) {
 			File:     path,
 			Expected: "a valid START file",
 			Found:    err.Error(),
-			Hint:     wal.HintRepair,
+			Remedy:   wal.RemedyRepair,
 			Err:      err,
 		}
 	}

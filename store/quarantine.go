@@ -46,7 +46,7 @@ func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 		File:     segment,
 		Position: t.From.Position,
 		Found:    "no valid batch",
-		Hint:     wal.HintRepair,
+		Remedy:   wal.RemedyRepair,
 		Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit),
 	}
 	loss := record.Loss{Possible: t.Reach}

@@ -68,7 +68,7 @@ func readBaseFile(fsys vfs.FS, dir string, at record.Position) (index.Base, []by
 			Position: at,
 			Expected: "a valid base file for the start of the log",
 			Found:    cause.Error(),
-			Hint:     wal.HintRepair,
+			Remedy:   wal.RemedyRepair,
 			Err:      cause,
 		}
 	}

@@ -300,7 +300,7 @@ func TestTrimRetainsNeededSegments(t *testing.T) {
 			_, err := store.Open(crashConfig(mem))
 			var damage *wal.CorruptionError
 			require.ErrorAs(t, err, &damage)
-			require.NotEmpty(t, damage.Hint)
+			require.NotEmpty(t, damage.Remedy)
 		})
 	}
 	t.Run("missing log directory", func(t *testing.T) {

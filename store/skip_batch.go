@@ -109,7 +109,7 @@ func (s *Store) rebuildWithoutBatch(ix *index.Index, skipped index.Skipped) (*in
 			Position: skipped.Position,
 			Expected: "the skipped batch, which is required to rebuild the index",
 			Found:    fmt.Sprintf("a log that starts after that batch, at position %d", start),
-			Hint:     wal.HintRepair,
+			Remedy:   wal.RemedyRepair,
 		}
 	}
 	found, err := s.hasBatch(skipped.Skip)

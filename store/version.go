@@ -21,11 +21,11 @@ func CheckVersion(fsys vfs.FS, dir string) error {
 	if err := checkSegmentVersions(fsys, dir); err != nil {
 		return fmt.Errorf(
 			"%w: %w; nothing was changed; %s, or start with an empty data directory and move the messages with baton queue migrate",
-			ErrVersion, err, wal.HintVersion)
+			ErrVersion, err, wal.RemedyVersion)
 	}
 	if errors.Is(metaErr, ErrVersion) {
 		return fmt.Errorf("%w; nothing was changed; %s. If no other version has run here, the file is corrupt: delete it. "+
-			"The node then keeps its log and rejoins as a new disk", metaErr, wal.HintVersion)
+			"The node then keeps its log and rejoins as a new disk", metaErr, wal.RemedyVersion)
 	}
 	return nil
 }

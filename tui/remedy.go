@@ -36,7 +36,7 @@ func (r *router) openProblem() *problem.Problem {
 	return nil
 }
 
-// renderRemedy draws the pane with the open problem's next action, for a terminal of h rows. It
+// renderRemedy draws the pane with the open problem's remedy, for a terminal of h rows. It
 // returns nil if no problem is open or the terminal is too small.
 func (r *router) renderRemedy(h int) []string {
 	ctx := r.ctx
@@ -58,7 +58,7 @@ func (r *router) renderRemedy(h int) []string {
 		Pad:   true,
 	}
 
-	// Show the cause in the title if it fits, and otherwise above the next action.
+	// Show the cause in the title if it fits, and otherwise above the remedy.
 	var lines []string
 	titleWithCause := box.Title + " " + p.Cause
 	if component.Width(titleWithCause) <= w-2 {
@@ -68,7 +68,7 @@ func (r *router) renderRemedy(h int) []string {
 		lines = textfmt.Wrap(p.Cause, w)
 		lines = lines[:min(len(lines), maxCauseLines)]
 	}
-	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Next: "), p.Action, w)...)
+	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Next: "), p.Remedy, w)...)
 
 	// Add the command, if the problem has one, and the key hints.
 	keys := "esc back"

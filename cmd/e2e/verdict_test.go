@@ -92,7 +92,7 @@ type verdict struct {
 func (v verdict) String() string {
 	text := v.headline
 	for _, p := range v.problems {
-		text += fmt.Sprintf("\n    %s %s %s: %s | %s", p.Severity.Label(), p.Kind, p.Label, p.Cause, p.Action)
+		text += fmt.Sprintf("\n    %s %s %s: %s | %s", p.Severity.Label(), p.Kind, p.Label, p.Cause, p.Remedy)
 	}
 	return text
 }

@@ -108,7 +108,7 @@ func TestSingleNodeWithoutDataDirectoryCanBeDrained(t *testing.T) {
 	orders.Send(10)
 	require.NoError(t, os.RemoveAll(c.NodeConfig(id).DataDir))
 	p := awaitOnlyProblem(c, problem.DataLost, id)
-	require.Contains(t, p.Action, "Do not restart")
+	require.Contains(t, p.Remedy, "Do not restart")
 	refused := c.Traffic("other")
 	stop := refused.Produce(1)
 	refused.AwaitRefusal("lost its data files")

@@ -115,7 +115,7 @@ func TestFanOutKeepsDeduplicationWindow(t *testing.T) {
 		}
 		s := c.Status(leader)
 		if slices.ContainsFunc(problem.FindLocal(&s), func(p problem.Problem) bool {
-			return p.Kind == problem.DedupWindowShort && strings.Contains(p.Action, "--dedup-count")
+			return p.Kind == problem.DedupWindowShort && strings.Contains(p.Remedy, "--dedup-count")
 		}) {
 			return ""
 		}

@@ -24,25 +24,25 @@ type Finding struct {
 	Position record.Position `json:"position"`
 	Expected string          `json:"expected"`
 	Found    string          `json:"found"`
-	Hint     string          `json:"hint"`
+	Remedy   string          `json:"remedy"`
 }
 
 func (f Finding) String() string {
-	return fmt.Sprintf("%s: position %d: expected %s, found %s; %s", f.File, f.Position, f.Expected, f.Found, f.Hint)
+	return fmt.Sprintf("%s: position %d: expected %s, found %s; %s", f.File, f.Position, f.Expected, f.Found, f.Remedy)
 }
 
 const (
-	hintRepair  = wal.HintRepair
-	hintVersion = wal.HintVersion
-	hintSkip    = "no node can apply this batch; baton status shows how to skip it"
-	readSize    = 1 << 20
+	remedyRepair  = wal.RemedyRepair
+	remedyVersion = wal.RemedyVersion
+	remedySkip    = "no node can apply this batch; baton status shows how to skip it"
+	readSize      = 1 << 20
 )
 
-func hintFor(err error) string {
+func remedyFor(err error) string {
 	if errors.Is(err, wal.ErrVersion) || errors.Is(err, record.ErrVersion) {
-		return hintVersion
+		return remedyVersion
 	}
-	return hintRepair
+	return remedyRepair
 }
 
 // Range selects the log positions in [From, To). A To of 0 means the end of the log.
@@ -181,7 +181,7 @@ func (w *Walker) listSuccessors(sealed record.Position) (bases []record.Position
 		Position: w.End,
 		Expected: "the next segment",
 		Found:    "no such file",
-		Hint:     hintRepair,
+		Remedy:   remedyRepair,
 	})
 	return nil, 0, nil
 }
@@ -197,7 +197,7 @@ func (w *Walker) checkLoss() {
 		Position: w.End,
 		Expected: "a log that reaches " + w.meta.Loss.Known.String(),
 		Found:    "a log that was shortened by a storage fault",
-		Hint:     hintRepair,
+		Remedy:   remedyRepair,
 	})
 }
 
@@ -214,7 +214,7 @@ func (w *Walker) checkMark() {
 			Position: w.End,
 			Expected: "a log that reaches the flushed " + w.marked.String(),
 			Found:    "the end of the log",
-			Hint:     hintRepair,
+			Remedy:   remedyRepair,
 		})
 	}
 }
@@ -232,7 +232,7 @@ func (w *Walker) checkMeta() {
 			Position: 0,
 			Expected: "a valid META file",
 			Found:    err.Error(),
-			Hint:     "start the node, which keeps its log and rejoins as a new disk",
+			Remedy:   "start the node, which keeps its log and rejoins as a new disk",
 		})
 	}
 }
@@ -249,7 +249,7 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 			Position: 0,
 			Expected: "the log directory",
 			Found:    "no such directory",
-			Hint:     hintRepair,
+			Remedy:   remedyRepair,
 		})
 		return nil, nil
 	}
@@ -276,7 +276,7 @@ func (w *Walker) listSegments() (bases []record.Position, err error) {
 			Position: 0,
 			Expected: "segments",
 			Found:    "none",
-			Hint:     hintRepair,
+			Remedy:   remedyRepair,
 		})
 	}
 	return bases, nil
@@ -351,7 +351,7 @@ func (s *segmentScan) loadHeader() {
 			Position: s.base,
 			Expected: fmt.Sprintf("a segment header with base position %d", s.base),
 			Found:    err.Error(),
-			Hint:     hintFor(err),
+			Remedy:   remedyFor(err),
 		})
 	}
 	s.head = head
@@ -369,7 +369,7 @@ func (w *Walker) checkSegmentStart(path string, base record.Position) {
 		Position: w.End,
 		Expected: fmt.Sprintf("a segment that starts at position %d", w.End),
 		Found:    fmt.Sprintf("one that starts at %d", base),
-		Hint:     hintRepair,
+		Remedy:   remedyRepair,
 	})
 }
 
@@ -510,7 +510,7 @@ func (s *segmentScan) skipCorruptData(invalid error) error {
 		Position: s.at,
 		Expected: "a valid batch",
 		Found:    found,
-		Hint:     hintFor(invalid),
+		Remedy:   remedyFor(invalid),
 	})
 	s.at = next
 	return nil
@@ -523,7 +523,7 @@ func (s *segmentScan) checkFlushedEnd() {
 		File:     s.path,
 		Position: s.at,
 		Found:    "the end of the file",
-		Hint:     hintRepair,
+		Remedy:   remedyRepair,
 	}
 	switch {
 	case s.last && s.at < s.flushed:
@@ -549,7 +549,7 @@ func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
 			Position: h.Position,
 			Expected: fmt.Sprintf("epoch %d or later", s.walker.Boundaries[n-1].Epoch),
 			Found:    fmt.Sprintf("epoch %d", h.Epoch),
-			Hint:     hintRepair,
+			Remedy:   remedyRepair,
 		})
 	}
 	if s.walker.Batch == nil || !s.walker.Range.overlapsBatch(h) {

@@ -355,7 +355,7 @@ func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	require.Len(t, found, 1, "of the type that is not known")
 	require.Contains(t, partly.Uncounted, "unknown record type")
 	require.Empty(t, partly.Queues)
-	require.Equal(t, wal.HintVersion, found[0].Hint)
+	require.Equal(t, wal.RemedyVersion, found[0].Remedy)
 	w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { found = append(found, f) }}
 	w.Batch = w.CheckBodies
 	require.NoError(t, w.Walk())

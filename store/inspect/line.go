@@ -64,11 +64,11 @@ func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
 			Position: l.Position,
 			Expected: "a valid record",
 			Found:    l.Type + ": " + l.Error,
-			Hint:     hintVersion,
+			Remedy:   remedyVersion,
 		}
 		if l.dangling {
 			f.Expected = "a reference to a shared body in the same batch"
-			f.Hint = hintSkip
+			f.Remedy = remedySkip
 		}
 		w.reportFinding(f)
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	hintAutomatic = "no message is lost; start or restart the node, which repairs the file, and check the disk"
-	hintIndex     = "no message is lost; start or restart the node, which rebuilds the index from the log, and check the disk"
+	remedyAutomatic = "no message is lost; start or restart the node, which repairs the file, and check the disk"
+	remedyIndex     = "no message is lost; start or restart the node, which rebuilds the index from the log, and check the disk"
 )
 
 // CheckRepairable reports the damage that a node repairs without help, and that Walk therefore
@@ -25,7 +25,7 @@ func (w *Walker) CheckRepairable() {
 			Position: 0,
 			Expected: "a valid checksum",
 			Found:    fmt.Sprintf("a flipped bit in byte %d", bit.Offset),
-			Hint:     hintAutomatic,
+			Remedy:   remedyAutomatic,
 		})
 	}
 	start, _ := readStart(w.Dir) // Walk reports an invalid START
@@ -33,7 +33,7 @@ func (w *Walker) CheckRepairable() {
 		// Read the files again, because a running node may have trimmed its log meanwhile.
 		again, _ := readStart(w.Dir)
 		if again.Damage != nil && again.Trim.Base == start.Trim.Base {
-			w.reportFinding(*startFinding(w.Dir, start.Damage, hintAutomatic))
+			w.reportFinding(*startFinding(w.Dir, start.Damage, remedyAutomatic))
 		}
 	}
 	w.checkIndex()
@@ -60,7 +60,7 @@ func (w *Walker) checkIndex() {
 				Position: 0,
 				Expected: "a valid index",
 				Found:    err.Error(),
-				Hint:     hintIndex,
+				Remedy:   remedyIndex,
 			})
 			return
 		}

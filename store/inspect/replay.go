@@ -17,20 +17,20 @@ import (
 func readStart(dir string) (store.LogStart, *Finding) {
 	start, err := store.ReadLogStart(vfs.ReadOnlyOS{}, filepath.Join(dir, store.CurrentLog))
 	if err != nil {
-		return start, startFinding(dir, err, hintRepair)
+		return start, startFinding(dir, err, remedyRepair)
 	}
 	return start, nil
 }
 
 // startFinding converts an error about START or its base file.
-func startFinding(dir string, err error, hint string) *Finding {
+func startFinding(dir string, err error, remedy string) *Finding {
 	if c, ok := errors.AsType[*wal.CorruptionError](err); ok {
 		return &Finding{
 			File:     c.File,
 			Position: c.Position,
 			Expected: c.Expected,
 			Found:    c.Found,
-			Hint:     hint,
+			Remedy:   remedy,
 		}
 	}
 	return &Finding{
@@ -38,7 +38,7 @@ func startFinding(dir string, err error, hint string) *Finding {
 		Position: 0,
 		Expected: "a readable START file and base file",
 		Found:    err.Error(),
-		Hint:     hint,
+		Remedy:   remedy,
 	}
 }
 
@@ -56,7 +56,7 @@ func (w *Walker) checkStart() {
 			Position: trim.Base,
 			Expected: "a segment that contains this position",
 			Found:    fmt.Sprintf("a log that starts at position %d", w.Start),
-			Hint:     hintRepair,
+			Remedy:   remedyRepair,
 		})
 	case w.Segments > 0 && w.End < trim.Applied:
 		w.reportFinding(Finding{
@@ -64,7 +64,7 @@ func (w *Walker) checkStart() {
 			Position: w.End,
 			Expected: fmt.Sprintf("a log that reaches position %d, as recorded in START", trim.Applied),
 			Found:    "the end of the log",
-			Hint:     hintRepair,
+			Remedy:   remedyRepair,
 		})
 	}
 }

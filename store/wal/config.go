@@ -66,24 +66,24 @@ type CorruptionError struct {
 	Position record.Position
 	Expected string
 	Found    string
-	Hint     string // recovery advice for the operator
+	Remedy   string // recovery advice for the operator
 	Err      error  // underlying error; may be nil
 }
 
 func (e *CorruptionError) Error() string {
 	return fmt.Sprintf("%s is corrupt at position %d: expected %s, found %s; %s",
-		e.File, e.Position, e.Expected, e.Found, e.Hint)
+		e.File, e.Position, e.Expected, e.Found, e.Remedy)
 }
 
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// HintRepair is the recovery advice for a corrupt log. It never suggests restoring a copy of the
+// RemedyRepair is the recovery advice for a corrupt log. It never suggests restoring a copy of the
 // files, because an older copy lacks messages that the node has acknowledged.
-const HintRepair = "a running cluster member repairs its log from the leader automatically; " +
+const RemedyRepair = "a running cluster member repairs its log from the leader automatically; " +
 	"for a single node, restore a backup into a new directory (baton backup restore) or keep the intact part (baton store repair DIR)"
 
-// HintVersion is the recovery advice for a file with an unsupported format version.
-const HintVersion = "use the version of Baton that wrote the file"
+// RemedyVersion is the recovery advice for a file with an unsupported format version.
+const RemedyVersion = "use the version of Baton that wrote the file"
 
 // Config configures a Log. Dir is required.
 type Config struct {

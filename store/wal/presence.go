@@ -40,7 +40,7 @@ func (l *Log) VerifyPresence() error {
 				Position: s.base,
 				Expected: "a segment",
 				Found:    found,
-				Hint:     HintRepair,
+				Remedy:   RemedyRepair,
 			}
 		}
 	}

@@ -189,7 +189,7 @@ func readFull(f io.ReaderAt, v segmentView, b []byte, at record.Position) error 
 			Position: at + record.Position(n),
 			Expected: fmt.Sprintf("%d more bytes", len(b)-n),
 			Found:    "the end of the file",
-			Hint:     HintRepair,
+			Remedy:   RemedyRepair,
 		}
 	}
 	return fmt.Errorf("read %s at offset %d: %w", v.path, v.offset(at), err)
@@ -203,7 +203,7 @@ func openError(path string, base record.Position, err error) error {
 			Position: base,
 			Expected: "a segment",
 			Found:    "no such file",
-			Hint:     HintRepair,
+			Remedy:   RemedyRepair,
 			Err:      err,
 		}
 	}
@@ -216,16 +216,16 @@ func corruptBatchError(v segmentView, at record.Position, h record.Header, cause
 	if cause == nil {
 		cause = fmt.Errorf("%w: unexpected batch header (position %d, %d bytes)", record.ErrCorrupt, h.Position, h.Length)
 	}
-	hint := HintRepair
+	remedy := RemedyRepair
 	if errors.Is(cause, record.ErrVersion) {
-		hint = HintVersion
+		remedy = RemedyVersion
 	}
 	return &CorruptionError{
 		File:     v.path,
 		Position: at,
 		Expected: "a valid batch",
 		Found:    cause.Error(),
-		Hint:     hint,
+		Remedy:   remedy,
 		Err:      cause,
 	}
 }

@@ -170,7 +170,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 			Position: cfg.Start,
 			Expected: "a segment that contains this position",
 			Found:    fmt.Sprintf("%s as the oldest segment", filepath.Base(first.path)),
-			Hint:     HintRepair,
+			Remedy:   RemedyRepair,
 		}
 	}
 
@@ -194,7 +194,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, er
 			Position: lastMark.Position,
 			Expected: "the next segment",
 			Found:    "no such file",
-			Hint:     HintRepair,
+			Remedy:   RemedyRepair,
 		}
 	}
 	return lastMark, nil
@@ -212,7 +212,7 @@ func checkContiguous(s *segment, size int64, next *segment) error {
 		Position: min(end, next.base),
 		Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(next.base-s.base)+headerBlock, filepath.Base(next.path)),
 		Found:    fmt.Sprintf("%d bytes (the file is corrupt or a segment is missing)", size),
-		Hint:     HintRepair,
+		Remedy:   RemedyRepair,
 	}
 }
 
@@ -234,7 +234,7 @@ func readHeader(cfg Config, s *segment) (flushMark, error) {
 		err = fmt.Errorf("base position %d", h.Base)
 	}
 	if errors.Is(err, ErrVersion) {
-		return flushMark{}, fmt.Errorf("open segment %s: %w; %s", s.path, err, HintVersion)
+		return flushMark{}, fmt.Errorf("open segment %s: %w; %s", s.path, err, RemedyVersion)
 	}
 	if err != nil {
 		return flushMark{}, &CorruptionError{
@@ -242,7 +242,7 @@ func readHeader(cfg Config, s *segment) (flushMark, error) {
 			Position: s.base,
 			Expected: fmt.Sprintf("a segment header with base position %d", s.base),
 			Found:    err.Error(),
-			Hint:     HintRepair,
+			Remedy:   RemedyRepair,
 			Err:      err,
 		}
 	}
@@ -291,7 +291,7 @@ func checkScanEnd(s *segment, end, marked record.LogEnd, scanErr error) error {
 			Position: end.Position,
 			Expected: fmt.Sprintf("valid batches up to the flushed position %d", marked.Position),
 			Found:    scanErr.Error(),
-			Hint:     HintRepair,
+			Remedy:   RemedyRepair,
 			Err:      scanErr,
 		}
 	}

@@ -184,7 +184,7 @@ func TestRecoveryRejectsCorruption(t *testing.T) {
 				var damaged *wal.CorruptionError
 				require.ErrorAs(t, err, &damaged)
 				require.NotEmpty(t, damaged.File)
-				require.NotEmpty(t, damaged.Hint)
+				require.NotEmpty(t, damaged.Remedy)
 			}
 			require.Equal(t, before, segmentContents(t, mem), "recovery changed files that it refuses")
 		})

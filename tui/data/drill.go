@@ -69,7 +69,7 @@ func (s *Snapshot) explainDrills() {
 		n := s.NodeByID(p.Name)
 		if p.Object == problem.OnNode && n != nil && n.Drill != nil {
 			p.Cause = n.Drill.String()
-			p.Action = "Wait. The node starts again by itself."
+			p.Remedy = "Wait. The node starts again by itself."
 			p.Command = ""
 		}
 	}

@@ -80,7 +80,7 @@ func symptomOf(h problem.Health) []problem.Problem {
 		Object:   problem.OnCluster,
 		Label:    "cluster",
 		Count:    1,
-		Action:   "The exercise hides the cause. Find it on the other screens, and repair it with one action.",
+		Remedy:   "The exercise hides the cause. Find it on the other screens, and repair it with one action.",
 	}
 	switch {
 	case !h.Condition.Serves():

@@ -3,7 +3,7 @@
 // receives the messages declared here. Each subpackage implements one screen. See tui/DESIGN.md.
 //
 // A [Link] names a screen, a view and an item. If the item is missing, or the link's problem names no
-// item, the screen selects [NoRow]. If a link carries a problem, the root model draws the next action
+// item, the screen selects [NoRow]. If a link carries a problem, the root model draws the remedy
 // below the screen and reduces the screen's height.
 //
 // Screens show lags and ages below one second as "<1s", so that a healthy cluster looks still.

@@ -50,7 +50,7 @@ func (c *Context) ProblemLink(p *problem.Problem) Link {
 	return l
 }
 
-// ProblemCommand returns the shell command for a problem's next action, with the flags that select
+// ProblemCommand returns the shell command for a problem's remedy, with the flags that select
 // this cluster. It returns "" if the problem has no command.
 func (c *Context) ProblemCommand(p *problem.Problem) string {
 	offline := p.Kind == problem.CertificateExpiry // baton cert issue needs no cluster

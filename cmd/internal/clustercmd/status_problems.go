@@ -34,8 +34,8 @@ func printProblems(w io.Writer, list []problem.Problem) error {
 		}
 		label := component.Fill(p.Label, max(labelWidth, component.Width(p.Label)))
 		writeWrapped(&out, width, p.Severity.Label()+"  "+label+"  ", p.Cause)
-		if i == 0 || p.Action != list[i-1].Action {
-			writeWrapped(&out, width, indent, p.Action)
+		if i == 0 || p.Remedy != list[i-1].Remedy {
+			writeWrapped(&out, width, indent, p.Remedy)
 		}
 		fmt.Fprintf(&out, "%s$ %s\n", indent, p.Command)
 	}

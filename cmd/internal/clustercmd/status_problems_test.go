@@ -26,7 +26,7 @@ func TestStatusPrintsProblemsWithConnectionFlags(t *testing.T) {
 				Label:    "n1",
 				Count:    1,
 				Cause:    "late",
-				Action:   "Check NTP.",
+				Remedy:   "Check NTP.",
 				Command:  "timedatectl status",
 			},
 			{
@@ -34,7 +34,7 @@ func TestStatusPrintsProblemsWithConnectionFlags(t *testing.T) {
 				Label:    "orders",
 				Count:    1,
 				Cause:    "stalled",
-				Action:   "Disconnect.",
+				Remedy:   "Disconnect.",
 				Command:  "baton disconnect c",
 			},
 			{
@@ -42,7 +42,7 @@ func TestStatusPrintsProblemsWithConnectionFlags(t *testing.T) {
 				Label:    "q",
 				Count:    1,
 				Cause:    "stalled",
-				Action:   "Disconnect.",
+				Remedy:   "Disconnect.",
 				Command:  "baton disconnect -- -c",
 			},
 		},

@@ -104,5 +104,5 @@ func TestStatusIgnoresRevokedCertificateOfRemovedNode(t *testing.T) {
 		},
 	})
 	require.Equal(t, "healthy", s.Health, s.Reason)
-	require.Contains(t, s.Problems[0].Action, "n2 is not a member")
+	require.Contains(t, s.Problems[0].Remedy, "n2 is not a member")
 }

@@ -33,7 +33,7 @@ func (f *finder) checkCertificate(n adminapi.NodeReport) {
 		Kind:     CertificateExpiry,
 		Severity: Critical,
 		Degrades: true,
-		Action:   "Renew the certificate, and copy it to " + n.Node + ". DIR is the directory that baton cluster init created.",
+		Remedy:   "Renew the certificate, and copy it to " + n.Node + ". DIR is the directory that baton cluster init created.",
 		Command:  command("cert issue", "DIR", n.Node),
 		reason:   n.Node + ": " + sec.Problem,
 		explains: certificateEffects,
@@ -46,7 +46,7 @@ func (f *finder) checkCertificate(n adminapi.NodeReport) {
 		f.addNode(p, n.Node, "certificate not trusted", prefixed(": ", n.Error))
 	case sec.Problem != "" && f.isNonMember(n): // removing a member revokes its certificate
 		p.Severity = Warning
-		p.Action = n.Node + " is not a member. Stop it, or install a valid certificate before you add it."
+		p.Remedy = n.Node + " is not a member. Stop it, or install a valid certificate before you add it."
 		f.addNode(p, n.Node, "certificate unusable", ": "+sec.Problem)
 	case sec.Revoked:
 		f.addNode(p, n.Node, "certificate unusable", ": "+sec.Problem)
@@ -54,7 +54,7 @@ func (f *finder) checkCertificate(n adminapi.NodeReport) {
 		if left >= certificateCritical {
 			p.Severity = Warning
 		}
-		p.Action = "Correct the file. The node uses its previous certificate, so do not restart it before then."
+		p.Remedy = "Correct the file. The node uses its previous certificate, so do not restart it before then."
 		p.Command = logsCommand(n.Node)
 		p.explains = nil
 		f.addNode(p, n.Node, "certificate unusable", ": "+sec.Problem)
@@ -72,7 +72,7 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	if sec.ExpiringCA() != "" {
 		certificate = sec.ExpiringCA()
 		holders = f.nodesWithCA(sec)
-		p.Action = renewCA
+		p.Remedy = renewCA
 		p.Command = command("help security")
 	}
 	if holders[0] != n.Node { // only the first holder adds the entry
@@ -98,7 +98,7 @@ func (f *finder) addExpiry(p Problem, n adminapi.NodeReport, sec adminapi.Securi
 	if len(holders) == 1 {
 		blocksClients := left <= 0 && n.Node == f.leaderID()
 		if blocksClients && f.replicas() > 1 {
-			p.Action += " Until then, stop " + n.Node + ", so that another node accepts the clients."
+			p.Remedy += " Until then, stop " + n.Node + ", so that another node accepts the clients."
 		}
 		f.addNode(p, n.Node, noState, text)
 		return
@@ -120,7 +120,7 @@ func (f *finder) addExpiredCA() {
 		Severity: Critical,
 		Object:   OnCluster,
 		Degrades: true,
-		Action:   renewCA,
+		Remedy:   renewCA,
 		Command:  command("help security"),
 		reason:   text,
 	}

@@ -20,8 +20,8 @@ const (
 	SettingClientTrust = "the client's trusted CAs"
 )
 
-// refusalActions holds the next step for the settings that are not limits, and for no setting.
-var refusalActions = map[string]string{
+// refusalRemedies holds the next step for the settings that are not limits, and for no setting.
+var refusalRemedies = map[string]string{
 	SettingUsers:       "Correct the client's credentials or destination, or its entry in the users file.",
 	SettingTLS:         "Correct the client's TLS settings or certificate.",
 	SettingClientTrust: "Make the client trust the cluster's ca.crt, and connect to an address in the node's certificate.",
@@ -43,7 +43,7 @@ func (f *finder) addRefusals(symptom adminapi.Symptom, age time.Duration) {
 		Degrades: true,
 		Command:  logsCommand(f.leader.Node),
 		id:       symptom.Operation + " " + symptom.Setting,
-		Action:   cmp.Or(refusalActions[symptom.Setting], "Change the client, or raise "+symptom.Setting+"."),
+		Remedy:   cmp.Or(refusalRemedies[symptom.Setting], "Change the client, or raise "+symptom.Setting+"."),
 		reason:   symptom.Operation + prefixed(" from ", symptom.Client) + " are refused" + prefixed(" because of ", symptom.Setting),
 	}
 	if symptom.Setting == SettingClientTrust { // the leader's certificate may be unusable
@@ -52,7 +52,7 @@ func (f *finder) addRefusals(symptom adminapi.Symptom, age time.Duration) {
 	if Operation(symptom.Operation) == Connections {
 		p.Severity = Critical
 		p.Command = command("client list")
-		p.Action = "Look for a client that leaks connections, or raise " + symptom.Setting + "."
+		p.Remedy = "Look for a client that leaks connections, or raise " + symptom.Setting + "."
 	}
 	f.add(p, age, state, fmt.Sprintf(": %s%s; %s", formatRate(symptom.Rate), prefixed(" from ", symptom.Client), why))
 }
@@ -65,7 +65,7 @@ func (f *finder) addChurn(symptom adminapi.Symptom, age time.Duration) {
 		Name:    symptom.Name,
 		id:      symptom.Host,
 		Command: command("client list") + " --watch",
-		Action:  "Make the client keep its connection, for example with a connection pool. If it reconnects after errors, read its log.",
+		Remedy:  "Make the client keep its connection, for example with a connection pool. If it reconnects after errors, read its log.",
 	}
 	rate := formatRate(symptom.Rate)
 	connections := textfmt.Count(symptom.Messages, "connection") // in a churn symptom, Messages counts connections

@@ -68,7 +68,7 @@ func (f *finder) addUnknownNodes() {
 		Degrades: true,
 		Command:  command("status"),
 		reason:   "ZooKeeper is unreachable",
-		Action: "Restore ZooKeeper, or correct its address. " +
+		Remedy: "Restore ZooKeeper, or correct its address. " +
 			"To reach the nodes without it, use --endpoints HOST:PORT instead of --zk, or --config FILE on a node's host.",
 	}
 	detail := "; the node addresses are unknown, but the cluster may still serve clients" + prefixed("; ", f.ZooKeeperError)
@@ -110,7 +110,7 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	}
 	p := Problem{
 		Kind:   QuorumLost,
-		Action: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
+		Remedy: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
 		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", leader.Node, cause),
 	}
 	f.adviseNoQuorum(&p, leader)
@@ -126,21 +126,21 @@ func (f *finder) adviseNoQuorum(p *Problem, leader *adminapi.Status) {
 	unreached, absent := f.splitMissingFollowers()
 	switch {
 	case f.leaderReachesNoFollower():
-		p.Action = "Check the network of " + leader.Node + networkFaults + " Its followers are running, but do not receive its log."
+		p.Remedy = "Check the network of " + leader.Node + networkFaults + " Its followers are running, but do not receive its log."
 		p.Command = logsCommand(leader.Node)
 	case len(unreached) > 0 && len(absent) > 0:
-		p.Action = "Start or reconnect " + strings.Join(absent, " or ") +
+		p.Remedy = "Start or reconnect " + strings.Join(absent, " or ") +
 			", or check the network between " + leader.Node + " and " + joinList(unreached) + networkFaults
 	}
 	if f.lostDataOnQuorum(leader) {
-		p.Action = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."
+		p.Remedy = "Too many nodes have lost their data. Create a backup, and then recover from the quorum loss."
 		p.Command = command("help disaster-recovery")
 	}
 }
 
 // addNoLeader reports that no node leads yet, as a lost quorum if too few nodes can vote.
 func (f *finder) addNoLeader() {
-	p := Problem{Kind: NoLeader, Action: "Check that the nodes can reach each other and ZooKeeper."}
+	p := Problem{Kind: NoLeader, Remedy: "Check that the nodes can reach each other and ZooKeeper."}
 
 	voters := f.classifyVoters()
 	if voters.responding != nil {
@@ -158,7 +158,7 @@ func (f *finder) addNoLeader() {
 	case len(voters.down) > tolerated:
 		p.Kind = QuorumLost
 		p.Command = ""
-		p.Action = "Start or reconnect " + cmp.Or(strings.Join(voters.down, " or "), "the nodes") + "."
+		p.Remedy = "Start or reconnect " + cmp.Or(strings.Join(voters.down, " or "), "the nodes") + "."
 		cause = fmt.Sprintf("%d of %d nodes reachable, %d required", voters.reachable, replicas, required)
 	case f.Outage.Cause != "":
 		p.Kind = QuorumLost
@@ -166,7 +166,7 @@ func (f *finder) addNoLeader() {
 	case f.leader != nil: // a node was elected, but does not serve yet
 		f.unavailable = Promoting
 	case voters.reachable > 0 && voters.disconnected == voters.reachable:
-		p.Action = "Restore ZooKeeper."
+		p.Remedy = "Restore ZooKeeper."
 		cause = "an election requires ZooKeeper"
 	case len(voters.down)+voters.disconnected > tolerated:
 		p.Kind = QuorumLost
@@ -245,14 +245,14 @@ func (f *finder) reportedNoLeaderReason() string {
 	return why
 }
 
-// addOutage adds a critical problem of the cluster. If f.Outage has a remedy, it replaces the action.
+// addOutage adds a critical problem of the cluster. If f.Outage has a remedy, it replaces p.Remedy.
 func (f *finder) addOutage(p Problem, age time.Duration, state, cause string) {
 	p.Severity = Critical
 	p.Object = OnCluster
 	p.Degrades = true
 	p.Command = cmp.Or(p.Command, command("member list"))
 	if remedy := f.Outage.Remedy; remedy != "" {
-		p.Action = strings.ToUpper(remedy[:1]) + remedy[1:] + "."
+		p.Remedy = strings.ToUpper(remedy[:1]) + remedy[1:] + "."
 	}
 	if f.Outage.Forcible {
 		p.Command = command("cluster recover --dry-run")
@@ -289,7 +289,7 @@ func (f *finder) checkZooKeeper() {
 		return
 	}
 	if f.ZooKeeperUnreachable {
-		p.Action = "Check the ZooKeeper address and this host's connection to it."
+		p.Remedy = "Check the ZooKeeper address and this host's connection to it."
 		p.reason = "ZooKeeper is unreachable from this host; failover is unavailable if the nodes lose it too"
 		detail := "; the nodes are still connected to it" + prefixed("; ", f.ZooKeeperError)
 		f.add(p, unknownAge, "unreachable from this host", detail)
@@ -309,7 +309,7 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 		p.Command = logsCommand(last.Node)
 	}
 	p.Severity = Critical
-	p.Action = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
+	p.Remedy = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
 	p.reason = "ZooKeeper is unreachable; failover is unavailable"
 
 	// Prefer the error and the advice of the first node that ZooKeeper has rejected.
@@ -317,7 +317,7 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 	for _, s := range lost {
 		why = cmp.Or(s.ZooKeeper.Error, why)
 		if advice := adviseZooKeeperRejection(s); advice != "" {
-			p.Action = advice + " Do not restart the leader until then."
+			p.Remedy = advice + " Do not restart the leader until then."
 			break
 		}
 	}
@@ -354,17 +354,17 @@ func (f *finder) addLostSession(s *adminapi.Status) {
 		effect = "; it serves clients but cannot transfer leadership"
 		reason = "leader " + s.Node + " has no ZooKeeper session" + effect
 	}
-	action := "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + "."
-	action = cmp.Or(adviseZooKeeperRejection(s), action)
-	p := Problem{Kind: ZooKeeperLost, Degrades: true, Action: action, reason: reason}
+	remedy := "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + "."
+	remedy = cmp.Or(adviseZooKeeperRejection(s), remedy)
+	p := Problem{Kind: ZooKeeperLost, Degrades: true, Remedy: remedy, reason: reason}
 	f.addNode(p, s.Node, "disconnected from ZooKeeper", effect+prefixed("; ", s.ZooKeeper.Error))
 }
 
-// ZooKeeperAuthAdvice is the action for an ensemble that enforces another form of authentication.
+// ZooKeeperAuthAdvice is the remedy for an ensemble that enforces another form of authentication.
 const ZooKeeperAuthAdvice = "Set --zk-password-file or --zk-tls if the ensemble expects them. Otherwise remove " +
 	"sessionRequireClientSASLAuth and enforce.auth.enabled from zoo.cfg, or use another ensemble."
 
-// adviseZooKeeperRejection returns the action for a node that reaches ZooKeeper but cannot authenticate,
+// adviseZooKeeperRejection returns the remedy for a node that reaches ZooKeeper but cannot authenticate,
 // or "" for any other node.
 func adviseZooKeeperRejection(s *adminapi.Status) string {
 	switch {
@@ -403,7 +403,7 @@ func (f *finder) checkElections() {
 		Kind:    RepeatedElections,
 		Object:  OnCluster,
 		Command: logsCommand(reporter),
-		Action:  "Look for crashes, a stalled disk, an overloaded host or packet loss.",
+		Remedy:  "Look for crashes, a stalled disk, an overloaded host or packet loss.",
 	}
 	detail := fmt.Sprintf(": %d leader changes, the last %s ago", len(recent), textfmt.CoarseDuration(newest))
 	f.add(p, oldest, "repeated elections", detail)
@@ -441,7 +441,7 @@ func (f *finder) checkPasswordRotation() {
 			Kind:    Configuration,
 			Object:  OnZooKeeper,
 			Command: command("cluster rotate-zk-password", "DIR") + " --finish",
-			Action:  "Finish the rotation. DIR is the directory that baton cluster init created.",
+			Remedy:  "Finish the rotation. DIR is the directory that baton cluster init created.",
 		}
 		f.add(p, unknownAge, "password rotation in progress", ": the old password is still loaded on "+strings.Join(nodes, ", "))
 	}

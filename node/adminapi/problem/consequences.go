@@ -122,10 +122,10 @@ func (f *finder) adviseOutage() {
 		}
 	}
 	if len(missing) > 0 {
-		outage.Action = "Start or reconnect " + strings.Join(missing, " or ") +
+		outage.Remedy = "Start or reconnect " + strings.Join(missing, " or ") +
 			", or correct the fault of " + cause.Label + "."
 		return
 	}
-	outage.Action = cause.Label + ": " + cause.Action
+	outage.Remedy = cause.Label + ": " + cause.Remedy
 	outage.Command = cause.Command
 }

@@ -39,7 +39,7 @@ func TestOneEntryPerCause(t *testing.T) {
 		change  func(c *cluster, n reports)
 		entries []string // severity, kind and label
 		cause   string   // part of the first entry's cause
-		action  string   // part of the first entry's action and command
+		remedy  string   // part of the first entry's remedy and command
 	}{
 		"expired certificate of a follower": {
 			change: func(c *cluster, n reports) {
@@ -48,7 +48,7 @@ func TestOneEntryPerCause(t *testing.T) {
 			},
 			entries: []string{"CRIT certificate-expiry n2"},
 			cause:   "the certificate of n2 expired",
-			action:  "baton cert issue DIR n2",
+			remedy:  "baton cert issue DIR n2",
 		},
 		"expired certificate of a disconnected follower": {
 			change: func(c *cluster, n reports) {
@@ -57,7 +57,7 @@ func TestOneEntryPerCause(t *testing.T) {
 			},
 			entries: []string{"CRIT certificate-expiry n2"},
 			cause:   "one more failure loses quorum",
-			action:  "Renew",
+			remedy:  "Renew",
 		},
 		"expired certificate of the leader": {
 			change: func(c *cluster, n reports) {
@@ -65,7 +65,7 @@ func TestOneEntryPerCause(t *testing.T) {
 				expire(&n[0], "leaf")
 			},
 			entries: []string{"CRIT certificate-expiry n1"},
-			action:  "baton cert issue DIR n1",
+			remedy:  "baton cert issue DIR n1",
 		},
 		"expired certificates of all nodes": {
 			change: func(_ *cluster, n reports) {
@@ -74,7 +74,7 @@ func TestOneEntryPerCause(t *testing.T) {
 				}
 			},
 			entries: []string{"CRIT certificate-expiry n1", "CRIT certificate-expiry n2", "CRIT certificate-expiry n3"},
-			action:  "Renew",
+			remedy:  "Renew",
 		},
 		"expired CA": {
 			change: func(_ *cluster, n reports) {
@@ -84,7 +84,7 @@ func TestOneEntryPerCause(t *testing.T) {
 			},
 			entries: []string{"CRIT certificate-expiry cluster"},
 			cause:   `the root CA certificate "CN=CA" of n1, n2 and n3 expired`,
-			action:  "Renew the CA certificate",
+			remedy:  "Renew the CA certificate",
 		},
 		"expired CA of the caller": {
 			change: func(c *cluster, _ reports) {
@@ -92,7 +92,7 @@ func TestOneEntryPerCause(t *testing.T) {
 				c.input.ExpiredCA = &adminapi.Security{Position: "root", Subject: "CN=CA", Expires: start}
 			},
 			entries: []string{"CRIT certificate-expiry cluster"},
-			action:  "Renew the CA certificate",
+			remedy:  "Renew the CA certificate",
 		},
 		"certificate of another CA": {
 			change: func(c *cluster, n reports) {
@@ -100,7 +100,7 @@ func TestOneEntryPerCause(t *testing.T) {
 				n[1].Status, n[1].Unreachable = nil, adminapi.NodeUntrusted
 			},
 			entries: []string{"CRIT certificate-expiry n2"},
-			action:  "baton cert issue DIR n2",
+			remedy:  "baton cert issue DIR n2",
 		},
 		"revoked certificate": {
 			change: func(c *cluster, _ reports) {
@@ -113,7 +113,7 @@ func TestOneEntryPerCause(t *testing.T) {
 				}
 			},
 			entries: []string{"CRIT certificate-expiry n2"},
-			action:  "baton cert issue DIR n2",
+			remedy:  "baton cert issue DIR n2",
 		},
 		"a failed reload does not explain a broken path": {
 			change: func(c *cluster, _ reports) {
@@ -132,7 +132,7 @@ func TestOneEntryPerCause(t *testing.T) {
 				c.n2.Link.WrongToken = true
 			},
 			entries: []string{"WARN configuration n2"},
-			action:  "--repl-token-file",
+			remedy:  "--repl-token-file",
 		},
 		"wrong ZooKeeper password": {
 			change: func(c *cluster, _ reports) {
@@ -141,7 +141,7 @@ func TestOneEntryPerCause(t *testing.T) {
 				c.n2.ZooKeeper.Auth = &adminapi.ZooKeeperAuth{Denied: true}
 			},
 			entries: []string{"WARN configuration n2"},
-			action:  "password file",
+			remedy:  "password file",
 		},
 		"full disk": {
 			change: func(c *cluster, _ reports) {
@@ -174,7 +174,7 @@ func TestOneEntryPerCause(t *testing.T) {
 				c.n2.DiskFault, c.n3.DiskFault = adminapi.DiskFull, adminapi.DiskFull
 			},
 			entries: []string{"CRIT quorum-lost cluster", "CRIT disk-full n2", "CRIT disk-full n3"},
-			action:  "Enlarge the volume",
+			remedy:  "Enlarge the volume",
 		},
 		"unresponsive disk": {
 			change: func(c *cluster, n reports) {
@@ -214,7 +214,7 @@ func TestOneEntryPerCause(t *testing.T) {
 			require.Equal(t, test.entries, entries, describe(h.Problems))
 			first := h.Problems[0]
 			require.Contains(t, first.Cause, test.cause)
-			require.Contains(t, first.Action+first.Command, test.action)
+			require.Contains(t, first.Remedy+first.Command, test.remedy)
 			require.NotEqual(t, problem.Healthy, h.Condition)
 			require.NotEmpty(t, h.Reason)
 		})

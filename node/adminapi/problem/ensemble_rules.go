@@ -121,7 +121,7 @@ func (f *finder) addDownServer(server adminapi.ZooKeeperServer, age time.Duratio
 		Kind:     ZooKeeperServer,
 		Object:   OnZooKeeper,
 		Degrades: true,
-		Action: "Start or reconnect the ZooKeeper server " + server.Address +
+		Remedy: "Start or reconnect the ZooKeeper server " + server.Address +
 			". If it is running, find the reason in its log. Do not stop another server until then.",
 		Command: command("status --watch"),
 		id:      server.Address,
@@ -144,7 +144,7 @@ func (f *finder) addUnreachableServers(s *adminapi.Status, servers []adminapi.Zo
 		Kind:    ZooKeeperServer,
 		Object:  OnNode,
 		Name:    s.Node,
-		Action:  "Check the firewall and the route from " + s.Node + " to " + list + ".",
+		Remedy:  "Check the firewall and the route from " + s.Node + " to " + list + ".",
 		Command: command("status --watch"),
 	}
 	age := max(s.Now.Sub(servers[0].Since), 0)

@@ -48,7 +48,7 @@ func (f *finder) checkCrashes() {
 		p := Problem{
 			Kind:   RepeatedCrashes,
 			Name:   s.Node,
-			Action: "Find the cause in the service manager's log on the host of " + s.Node + ", such as a lack of memory.",
+			Remedy: "Find the cause in the service manager's log on the host of " + s.Node + ", such as a lack of memory.",
 			reason: s.Node + " crashes repeatedly",
 		}
 		f.addRepeated(p, s, crashes, "repeated crashes")
@@ -136,7 +136,7 @@ func (f *finder) addUnstableLink(node, peer string, witness *adminapi.Status, br
 	p := Problem{
 		Kind:     UnstableLink,
 		Name:     node,
-		Action:   "Check the network between " + node + " and " + peer + ", and whether " + node + " is overloaded.",
+		Remedy:   "Check the network between " + node + " and " + peer + ", and whether " + node + " is overloaded.",
 		reason:   "replication between " + node + " and " + peer + " breaks repeatedly",
 		explains: []Kind{FollowerLagging},
 	}

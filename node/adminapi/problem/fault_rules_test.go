@@ -72,7 +72,7 @@ func TestLostQuorumSeparatesStoppedFromUnreachedFollowers(t *testing.T) {
 	c.n3 = nil
 	c.loseSync(0, adminapi.Follower{Connected: true, State: adminapi.StateLagging})
 	c.loseSync(1, adminapi.Follower{})
-	require.Contains(t, c.run(10, nil)[0].Action, "Start or reconnect n3, or check the network between n1 and n2")
+	require.Contains(t, c.run(10, nil)[0].Remedy, "Start or reconnect n3, or check the network between n1 and n2")
 }
 
 func TestQuorumWithoutDataNeedsRecovery(t *testing.T) {

@@ -20,7 +20,7 @@ func TestOutdatedNodeIsToldToUpgradeInsteadOfSkipping(t *testing.T) {
 		require.Len(t, found, 1)
 		require.Equal(t, problem.Halted, found[0].Kind)
 		if newer {
-			require.Contains(t, found[0].Action, "Upgrade n2")
+			require.Contains(t, found[0].Remedy, "Upgrade n2")
 			require.NotContains(t, found[0].Command+c.n2.Halt.String(), skip)
 		} else {
 			require.Equal(t, skip, found[0].Command)

@@ -53,13 +53,13 @@ func (f *finder) addHalt(s *adminapi.Status) {
 	p := Problem{
 		Kind:     Halted,
 		Degrades: true,
-		Action:   "Inspect the batch, and skip it if necessary.",
+		Remedy:   "Inspect the batch, and skip it if necessary.",
 		Command:  halt.Command,
 	}
 	p.explains = replicationEffects
 	why := halt.Error
 	if halt.Newer {
-		p.Action = "Upgrade " + s.Node + ". Do not skip the batch, because it may hold confirmed messages."
+		p.Remedy = "Upgrade " + s.Node + ". Do not skip the batch, because it may hold confirmed messages."
 		p.Command = ""
 		why = "a newer version wrote it"
 	}
@@ -107,7 +107,7 @@ func (f *finder) checkUnableToLead(n adminapi.NodeReport) {
 		p := Problem{
 			Kind:     Configuration,
 			Degrades: true,
-			Action:   "Find the reason in the logs of " + n.Node + ".",
+			Remedy:   "Find the reason in the logs of " + n.Node + ".",
 			reason:   n.Node + ": " + n.UnhealthyReason,
 		}
 		f.addNode(p, n.Node, "unable to lead", ": "+n.UnhealthyReason)
@@ -131,7 +131,7 @@ func diskSpaceProblem() Problem {
 	return Problem{
 		Kind:    DiskFilling,
 		Command: command("queue list --sort bytes --top 10"),
-		Action:  "Enlarge the volume, or drain the largest queues.",
+		Remedy:  "Enlarge the volume, or drain the largest queues.",
 	}
 }
 
@@ -140,7 +140,7 @@ func slowDiskProblem(node string) Problem {
 	return Problem{
 		Kind:    DiskSlow,
 		Command: command("trace"),
-		Action:  "Check the disk of " + node + " and other processes that use it.",
+		Remedy:  "Check the disk of " + node + " and other processes that use it.",
 	}
 }
 
@@ -198,7 +198,7 @@ func (f *finder) checkDiskSpace(s *adminapi.Status) {
 func (f *finder) addStoreLimit(s *adminapi.Status) {
 	store := s.Usage.Store
 	p := diskSpaceProblem()
-	p.Action = "Drain the largest queues, or raise --store-limit."
+	p.Remedy = "Drain the largest queues, or raise --store-limit."
 	state := "store nearly full"
 	detail := fmt.Sprintf(": %d%% of the %s limit used", store.Percent(), formatBytes(uint64(store.Limit)))
 	if store.Used >= store.Limit {
@@ -233,10 +233,10 @@ func (f *finder) addDataLost(n adminapi.NodeReport) {
 	leaderLostData := f.leader != nil && f.leader.DiskFault == adminapi.DiskDataLost
 	intactLeader := f.leaderID() != "" && !leaderLostData
 	if intactLeader {
-		p.Action = "Find out what removed the files. Then restart " + n.Node + ", which copies the log from the leader."
+		p.Remedy = "Find out what removed the files. Then restart " + n.Node + ", which copies the log from the leader."
 		p.Command = command("node restart", n.Node)
 	} else {
-		p.Action = "Do not restart " + n.Node + ", because its open files may hold the only copy. " +
+		p.Remedy = "Do not restart " + n.Node + ", because its open files may hold the only copy. " +
 			"Create a backup, or let the consumers drain the queues."
 		p.Command = command("backup create", "FILE")
 	}
@@ -257,7 +257,7 @@ func (f *finder) checkApplyLag(s *adminapi.Status) {
 		Name:     s.Node,
 		Degrades: true,
 		Command:  logsCommand(s.Node),
-		Action:   "Check the CPU and the disk of " + s.Node + ". Producers wait until the index has caught up.",
+		Remedy:   "Check the CPU and the disk of " + s.Node + ". Producers wait until the index has caught up.",
 		reason:   reason,
 	}
 	f.add(p, lag, "index behind the log", "; confirmed messages are not delivered yet")
@@ -274,7 +274,7 @@ func (f *finder) checkDedupWindow(s *adminapi.Status) {
 	p := Problem{
 		Kind:    DedupWindowShort,
 		Object:  OnCluster,
-		Action:  "Raise --" + window.Limit + " on all nodes, or lower the send rate. A later resend is stored twice.",
+		Remedy:  "Raise --" + window.Limit + " on all nodes, or lower the send rate. A later resend is stored twice.",
 		Command: command("help guarantees"),
 	}
 	detail := fmt.Sprintf(" to %s by --%s; a failover and the resend can take %s", kept, window.Limit, required)
@@ -297,11 +297,11 @@ func (f *finder) addCorruptLog(s *adminapi.Status, why string) {
 	p := Problem{
 		Kind:     CorruptLog,
 		Degrades: s.Role == adminapi.RoleLeader,
-		Action:   "Check the disk. The node copies the log from a leader.",
+		Remedy:   "Check the disk. The node copies the log from a leader.",
 	}
 	if s.Role == adminapi.RoleLeader {
 		p.Severity = Critical
-		p.Action = "Transfer leadership, so that the node can copy an intact log."
+		p.Remedy = "Transfer leadership, so that the node can copy an intact log."
 		p.Command = command("cluster transfer-leader")
 		p.reason = s.Node + " is the leader and has a corrupt log: " + why
 	}
@@ -314,7 +314,7 @@ func (f *finder) addCorruptIndex(s *adminapi.Status, why string) {
 	p := Problem{
 		Kind:     CorruptIndex,
 		Degrades: true,
-		Action:   "Wait for the rebuild, which loses no message. Check the disk.",
+		Remedy:   "Wait for the rebuild, which loses no message. Check the disk.",
 		reason:   s.Node + " is rebuilding its corrupt index",
 	}
 	if s == f.leader {
@@ -340,7 +340,7 @@ func (f *finder) checkQuarantine(s *adminapi.Status) {
 	if f.condition() == Healthy {
 		advice = "Delete the quarantined log when you no longer need its messages."
 	}
-	f.addNode(Problem{Kind: QuarantinedLog, Action: advice + " Check the disk for errors."}, s.Node,
+	f.addNode(Problem{Kind: QuarantinedLog, Remedy: advice + " Check the disk for errors."}, s.Node,
 		noState, "quarantined log: "+strings.Join(names, ", ")+" in the data directory")
 }
 
@@ -354,11 +354,11 @@ func (f *finder) checkZooKeeperPassword(s *adminapi.Status) {
 	switch {
 	case auth.Denied:
 		p.explains = passwordEffects
-		p.Action = "Copy the ZooKeeper password file from a healthy node. No restart is needed."
+		p.Remedy = "Copy the ZooKeeper password file from a healthy node. No restart is needed."
 		p.reason = s.Node + " " + auth.Problem
 		f.addNode(p, s.Node, noState, s.Node+" is denied access to ZooKeeper and cannot vote: its password is wrong or was rotated")
 	case auth.Problem != "":
-		p.Action = "Correct the error. Do not restart the node before then."
+		p.Remedy = "Correct the error. Do not restart the node before then."
 		p.reason = s.Node + " " + auth.Problem
 		f.addNode(p, s.Node, noState, p.reason)
 	}
@@ -375,7 +375,7 @@ func (f *finder) checkConfiguration(n adminapi.NodeReport) {
 	}
 
 	if diffs := adminapi.DiffSettings(s.Settings, leader.Settings); len(diffs) > 0 {
-		p := Problem{Degrades: true, Action: "Give all nodes the same configuration and users file."}
+		p := Problem{Degrades: true, Remedy: "Give all nodes the same configuration and users file."}
 		f.addConfigurationError(p, s.Node, describeDiffs(s.Node, leader.Node, diffs))
 	}
 	f.checkClockSkew(n)
@@ -387,19 +387,19 @@ func (f *finder) checkOwnSettings(n adminapi.NodeReport) {
 	if mismatch := s.SizeMismatch; mismatch != nil {
 		p := Problem{
 			Degrades: mismatch.Degraded,
-			Action:   "Add members, or correct --replicas.",
+			Remedy:   "Add members, or correct --replicas.",
 			Command:  command("member list"),
 		}
 		f.addConfigurationError(p, s.Node, mismatch.Advice)
 	}
 	if u := s.Users; u != nil && u.Problem != "" {
-		p := Problem{Degrades: true, Action: "Correct the users file. Do not restart the node before then."}
+		p := Problem{Degrades: true, Remedy: "Correct the users file. Do not restart the node before then."}
 		f.addConfigurationError(p, s.Node, s.Node+" cannot reload the users file and keeps the previous users: "+u.Problem)
 	}
 	if s.Link != nil && s.Link.WrongToken {
 		p := Problem{
 			Degrades: true,
-			Action:   "Give all nodes the same --repl-token-file, and restart the node whose file was wrong.",
+			Remedy:   "Give all nodes the same --repl-token-file, and restart the node whose file was wrong.",
 			explains: tokenEffects,
 		}
 		f.addConfigurationError(p, s.Node, s.Node+" and the leader "+s.Leader+" have different replication tokens")
@@ -409,7 +409,7 @@ func (f *finder) checkOwnSettings(n adminapi.NodeReport) {
 	}
 	isReplicaOfLeader := f.leader != nil && !f.isNonMember(n) // checkReplicas handles such a node
 	if !isReplicaOfLeader {
-		p := Problem{Action: "Correct the node's configuration, or stop the node."}
+		p := Problem{Remedy: "Correct the node's configuration, or stop the node."}
 		f.addConfigurationError(p, s.Node, s.Reason)
 	}
 }
@@ -437,7 +437,7 @@ func (f *finder) checkClockSkew(n adminapi.NodeReport) {
 				Kind:     ClockSkew,
 				Degrades: true,
 				Command:  "timedatectl status",
-				Action:   "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock.",
+				Remedy:   "Synchronize the clocks with NTP. Expiry and schedules use the leader's clock.",
 			}
 			p.reason = fmt.Sprintf("the clocks of %s and %s differ by %s", s.Node, leader.Node, skew.Round(time.Second))
 			f.addNode(p, s.Node, noState, p.reason)

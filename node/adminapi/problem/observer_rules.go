@@ -124,7 +124,7 @@ func (f *finder) checkUnobservedLeader() {
 	cause := fmt.Sprintf("%d of %d nodes connected, %d required", connected, replicas, required)
 	p := Problem{
 		Kind:   QuorumLost,
-		Action: "Start or reconnect the followers.",
+		Remedy: "Start or reconnect the followers.",
 		reason: fmt.Sprintf("leader %s has no quorum (%s)", witness.Leader, cause),
 	}
 	f.addOutage(p, unknownAge, "no quorum", cause)
@@ -171,7 +171,7 @@ func (f *finder) mayHaveUnobservedQuorum() bool {
 // accessFailure describes one cause of failed status requests.
 type accessFailure struct {
 	state  string // phrase that follows the names of the nodes
-	action string
+	remedy string
 }
 
 // accessFailureOf returns the description of a failed request.
@@ -180,22 +180,22 @@ func accessFailureOf(a adminapi.Absence) accessFailure {
 	case adminapi.NodeRejecting:
 		return accessFailure{
 			state:  "credentials rejected",
-			action: "Run the command again with a valid password, token or certificate, or correct the users file.",
+			remedy: "Run the command again with a valid password, token or certificate, or correct the users file.",
 		}
 	case adminapi.NodeUntrusted:
 		return accessFailure{
 			state:  "certificate not trusted by this host",
-			action: "Pass the cluster's CA with --ca.",
+			remedy: "Pass the cluster's CA with --ca.",
 		}
 	case adminapi.NodeSlow:
 		return accessFailure{
 			state:  "slow or not reachable from this host",
-			action: "Check this host's network link to the admin port, and the load on the node.",
+			remedy: "Check this host's network link to the admin port, and the load on the node.",
 		}
 	}
 	return accessFailure{
 		state:  "not reachable from this host",
-		action: "Check this host's network, the firewall of the admin port, and --advertise-admin.",
+		remedy: "Check this host's network, the firewall of the admin port, and --advertise-admin.",
 	}
 }
 
@@ -235,7 +235,7 @@ func (f *finder) addAccessFailure(cause string, nodes []adminapi.NodeReport) {
 	p := Problem{
 		Kind:    StatusUnavailable,
 		Object:  OnCluster,
-		Action:  failure.action,
+		Remedy:  failure.remedy,
 		Command: command("member list"),
 		id:      cause,
 		nodes:   ids,
@@ -271,7 +271,7 @@ func (f *finder) assessAccessFailure(p *Problem, rejected bool) string {
 		p.Degrades = true
 		evidence = "; the cluster may still serve clients"
 		if !rejected {
-			p.Action = "Check that the nodes are running. " + p.Action
+			p.Remedy = "Check that the nodes are running. " + p.Remedy
 		}
 	case f.leader != nil:
 		evidence = "; in sync according to the leader"

@@ -14,7 +14,7 @@ func (f *finder) checkClientPartition() {
 		Severity: Critical,
 		Object:   OnCluster,
 		Degrades: true,
-		Action:   "Reconnect the clients to " + leader + ", or transfer leadership.",
+		Remedy:   "Reconnect the clients to " + leader + ", or transfer leadership.",
 		Command:  command("cluster transfer-leader"),
 		reason:   "the clients cannot reach leader " + leader,
 	}
@@ -39,7 +39,7 @@ func (f *finder) explainPartitions() {
 			continue
 		}
 		p.explains = []Kind{RedundancyLost}
-		p.Action += " " + s.Node + " may be partitioned from the other nodes too."
+		p.Remedy += " " + s.Node + " may be partitioned from the other nodes too."
 	}
 }
 

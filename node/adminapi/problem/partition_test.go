@@ -18,7 +18,7 @@ func TestPartitionedFollowerHasOneEntry(t *testing.T) {
 	list := c.run(10, nil)
 	require.Len(t, list, 1, describe(list))
 	require.Contains(t, list[0].Cause, "does not replicate; one more failure loses quorum")
-	require.Contains(t, list[0].Action, "n2 may be partitioned from the other nodes too")
+	require.Contains(t, list[0].Remedy, "n2 may be partitioned from the other nodes too")
 }
 
 func TestPartitionedFormerLeaderHasOneEntry(t *testing.T) {
@@ -30,7 +30,7 @@ func TestPartitionedFormerLeaderHasOneEntry(t *testing.T) {
 	c.loseSync(0, adminapi.Follower{})
 	list := c.run(10, nil)
 	require.Len(t, list, 1, describe(list))
-	require.Contains(t, list[0].Action, "n2 may be partitioned from the other nodes too")
+	require.Contains(t, list[0].Remedy, "n2 may be partitioned from the other nodes too")
 }
 
 // The loss of ZooKeeper does not slow down a follower that is connected to the leader.
@@ -64,7 +64,7 @@ func TestOutageFromAStoppedNodeAndADiskFaultNamesBothRemedies(t *testing.T) {
 	c.n2.Role = adminapi.RoleElecting
 	c.n2.Link = nil
 	c.n3 = nil
-	require.Equal(t, "Start or reconnect n3, or correct the fault of n1.", c.run(10, nil)[0].Action)
+	require.Equal(t, "Start or reconnect n3, or correct the fault of n1.", c.run(10, nil)[0].Remedy)
 }
 
 func TestReasonNamesADiskFaultOnce(t *testing.T) {

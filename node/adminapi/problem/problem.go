@@ -130,7 +130,7 @@ const (
 	OnClient      Object = "client"
 )
 
-// Problem is a condition that needs an operator's attention. Label, Cause, Action and Command
+// Problem is a condition that needs an operator's attention. Label, Cause, Remedy and Command
 // contain no control characters. Name, Client and Origin are unescaped identifiers.
 type Problem struct {
 	Kind     Kind     `json:"kind"`
@@ -149,7 +149,7 @@ type Problem struct {
 	// Cause is a phrase that follows the label, such as "down for 18s; one more failure loses
 	// quorum". It includes the duration if that is known.
 	Cause   string `json:"cause"`
-	Action  string `json:"action"`  // the next step, as a sentence
+	Remedy  string `json:"remedy"`  // the next step, as a sentence
 	Command string `json:"command"` // shell command for that step, without connection flags
 
 	Client  string `json:"client,omitempty"`  // responsible client, as accepted by baton client disconnect
@@ -367,7 +367,7 @@ func (f *finder) add(p Problem, age time.Duration, state, detail string) {
 	p.Count = max(p.Count, 1)
 	p.Label = cmp.Or(p.Label, escape.Name(p.Name), string(p.Object))
 	p.Cause = escape.Text(state + detail)
-	p.Action = escape.Text(p.Action)
+	p.Remedy = escape.Text(p.Remedy)
 	f.list = append(f.list, p)
 	if p.Degrades {
 		f.addReason(p.reason)

@@ -444,8 +444,8 @@ func TestIncidents(t *testing.T) {
 			c := newCluster()
 			list := c.run(40, func(second int) { test.step(c, second) })
 			require.Equal(t, test.want, describe(list))
-			require.NotEmpty(t, list[0].Action)
-			require.Equal(t, strings.HasPrefix(name, "abandoned"), strings.Contains(list[0].Action, "baton subscription delete app s"))
+			require.NotEmpty(t, list[0].Remedy)
+			require.Equal(t, strings.HasPrefix(name, "abandoned"), strings.Contains(list[0].Remedy, "baton subscription delete app s"))
 			if p := list[0]; p.Object == problem.OnQueue {
 				q := adminapi.Queue{Name: p.Name, Consumers: 1}
 				if len(c.workload.Queues) > 0 {
@@ -553,7 +553,7 @@ func TestOutageGivesRecoveryAdvice(t *testing.T) {
 	}
 	list := c.run(5, nil)
 	require.Equal(t, "CRIT quorum-lost cluster | no quorum for 5s: n1 and n2 cannot vote | baton cluster recover --dry-run", describe(list))
-	require.Equal(t, "Force a recovery; see the manual.", list[0].Action)
+	require.Equal(t, "Force a recovery; see the manual.", list[0].Remedy)
 }
 
 func TestUnknownNodesAreNotReportedAsLostQuorum(t *testing.T) {

@@ -81,7 +81,7 @@ func (f *finder) explainRedundancy(unsynced []string, expectedDown int) {
 				Kind:     RedundancyLost,
 				Object:   OnCluster,
 				Degrades: true,
-				Action:   "Start the remaining nodes.",
+				Remedy:   "Start the remaining nodes.",
 				Command:  command("member list"),
 			}
 			state := fmt.Sprintf("only %d of %d replicas in sync", q.InSync, q.Replicas)
@@ -144,7 +144,7 @@ func (f *finder) addUnsyncedReplica(id string, n *adminapi.NodeReport, link admi
 	isAbsent := (n != nil && n.Status == nil) || (n == nil && !link.Connected)
 	switch {
 	case publishedProblem(n) != "":
-		p.Action = "Correct the problem on the host of " + id + ", and check that the node is running."
+		p.Remedy = "Correct the problem on the host of " + id + ", and check that the node is running."
 		p.Command = command("member list")
 		f.add(p, unknownAge, "not responding", "; its last report in ZooKeeper: "+n.UnhealthyReason)
 	case knownConnected && link.Connected && link.State != adminapi.StateInSync:
@@ -152,13 +152,13 @@ func (f *finder) addUnsyncedReplica(id string, n *adminapi.NodeReport, link admi
 		return "is " + link.State
 	case knownConnected: // ZooKeeper does not list the node
 		p.Kind = ZooKeeperLost
-		p.Action = "Check the connection from " + id + " to ZooKeeper."
+		p.Remedy = "Check the connection from " + id + " to ZooKeeper."
 		f.add(p, unknownAge, "disconnected from ZooKeeper", "; it cannot vote")
 		return "has no ZooKeeper session"
 	case isAbsent:
 		f.addAbsentReplica(p, age, n)
 	case n != nil && n.Status.State == adminapi.StateStalled:
-		p.Action = "Wait until " + id + " rejoins. If it does not, check its CPU and its disk, and restart it."
+		p.Remedy = "Wait until " + id + " rejoins. If it does not, check its CPU and its disk, and restart it."
 		f.add(p, age, "stuck after it resigned as leader", f.describeMargin())
 	case link.Connected:
 		f.addLag(p, age, link)
@@ -197,11 +197,11 @@ func (f *finder) addAbsentReplica(p Problem, age time.Duration, n *adminapi.Node
 		age = max(age, f.Now.Sub(seen))
 	}
 
-	p.Action = "Start or reconnect " + id + ". If its host is lost, replace the member."
+	p.Remedy = "Start or reconnect " + id + ". If its host is lost, replace the member."
 	p.Command = command("member list")
 	detail := f.describeMargin()
 	if n != nil && n.Unreachable == adminapi.NodeDown && n.Error != "" {
-		p.Action = "Correct the error, and start " + id + " again."
+		p.Remedy = "Correct the error, and start " + id + " again."
 		detail = ": " + n.Error + detail
 	}
 	f.add(p, age, state, detail)
@@ -216,16 +216,16 @@ func (f *finder) addUnlinkedReplica(p Problem, age time.Duration, s *adminapi.St
 	detail := f.describeMargin()
 	switch {
 	case s.Role == adminapi.RoleStarting:
-		p.Action = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
+		p.Remedy = "Wait until " + id + " is in sync. If it does not join, find the reason in its logs."
 		f.add(p, age, "starting", detail)
 	case linkIsDown || seeksLeader:
-		p.Action = "Check that " + id + " can reach the leader at " + f.leader.Addresses[listener.Repl] + "."
+		p.Remedy = "Check that " + id + " can reach the leader at " + f.leader.Addresses[listener.Repl] + "."
 		if s.ZooKeeper.Connected { // otherwise the reason is the lost session, which is a separate problem
 			detail += prefixed("; ", s.Reason)
 		}
 		f.add(p, age, "disconnected from leader "+f.leader.Node, detail)
 	default:
-		p.Action = "Find the reason in the logs of " + id + "."
+		p.Remedy = "Find the reason in the logs of " + id + "."
 		f.add(p, age, "not replicating", detail+"; it "+why)
 	}
 }
@@ -293,7 +293,7 @@ func publishedProblem(n *adminapi.NodeReport) string {
 func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	p.recent = age < lagGrace
 	p.Kind = FollowerLagging
-	p.Action = "Check the disk of " + p.Name + " and its network link to the leader."
+	p.Remedy = "Check the disk of " + p.Name + " and its network link to the leader."
 	detail := ": its position is unknown"
 	if link.LagBytes != nil {
 		detail = ": " + formatBytes(*link.LagBytes) + " behind"
@@ -303,11 +303,11 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	case catchUp != nil && catchUp.Stalled:
 		cause, remedy := diagnoseCatchUp(link)
 		detail += " and cannot catch up: " + cause
-		p.Action = remedy
+		p.Remedy = remedy
 	case catchUp != nil && catchUp.ETASecs > 0: // without an estimate, the lag may be growing
 		left := time.Duration(catchUp.ETASecs+1) * time.Second // round up to the next second
 		detail += ", catching up, about " + textfmt.CoarseDuration(left) + " left"
-		p.Action = "Wait until " + p.Name + " is in sync. Do not restart another node until then."
+		p.Remedy = "Wait until " + p.Name + " is in sync. Do not restart another node until then."
 		p.Command = command("status --watch")
 	}
 	f.add(p, age, "lagging", detail+f.describeMargin())
@@ -370,7 +370,7 @@ func (f *finder) addBrokenPaths(id string, paths []adminapi.BrokenPath) {
 		reason:   path.String(),
 		recent:   allRecent,
 		nodes:    from,
-		Action: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. " +
+		Remedy: "Do not stop the leader. If the IP address of " + id + " has changed, wait for DNS. " +
 			"Otherwise check its advertised address and the network.",
 	}
 	f.addNode(p, id, noState, path.String()+prefixed(": ", path.Error))

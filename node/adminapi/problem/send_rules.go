@@ -25,7 +25,7 @@ func (f *finder) addStall(leader *adminapi.Status) {
 		Object:   OnNode,
 		Name:     leader.Node,
 		Degrades: true,
-		Action: "Another node takes over if it can. If the stall lasts, check the CPU, the disk and the network of " +
+		Remedy: "Another node takes over if it can. If the stall lasts, check the CPU, the disk and the network of " +
 			leader.Node + ", and restart it.",
 		Command: logsCommand(leader.Node),
 		reason:  "leader " + leader.Node + " has confirmed no send for " + textfmt.CoarseDuration(wait),
@@ -48,7 +48,7 @@ func (f *finder) checkSendWait(leader *adminapi.Status) {
 		Object:   OnNode,
 		Name:     leader.Node,
 		Degrades: true,
-		Action:   "Reduce the producers' load, or check the CPU, the disk and the network of " + leader.Node + ".",
+		Remedy:   "Reduce the producers' load, or check the CPU, the disk and the network of " + leader.Node + ".",
 		Command:  command("trace"),
 		reason:   detail,
 	}

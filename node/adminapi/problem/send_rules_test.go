@@ -18,7 +18,7 @@ func TestLateReceiptsGiveOneProblem(t *testing.T) {
 		change    func(*cluster)
 		condition problem.Condition
 		kind      problem.Kind
-		action    string
+		remedy    string
 	}{
 		"no cause is known": {stall, problem.Stalled, problem.SendsStalled, "network of n1"},
 		"the disk hangs": {func(c *cluster) {
@@ -48,7 +48,7 @@ func TestLateReceiptsGiveOneProblem(t *testing.T) {
 			list := c.run(10, nil)
 			require.Len(t, list, 1)
 			require.Equal(t, x.kind, list[0].Kind)
-			require.Contains(t, list[0].Action, x.action)
+			require.Contains(t, list[0].Remedy, x.remedy)
 			require.Equal(t, x.condition, problem.Find(c.input).Condition)
 		})
 	}

@@ -107,7 +107,7 @@ func (f *finder) addOmittedSymptoms(leader *adminapi.Status) {
 			Count:    omitted,
 			Degrades: kind == QueueAlarm,
 			reason:   fmt.Sprintf("%d more queues have alarms; see baton queue list", omitted),
-			Action:   "List all of them.",
+			Remedy:   "List all of them.",
 			Command:  command(string(info.object) + " list"),
 		}
 		f.add(p, unknownAge, fmt.Sprintf("%d more: %s", omitted, info.state), "")
@@ -121,7 +121,7 @@ func (f *finder) addSymptom(symptom adminapi.Symptom, age time.Duration) {
 	client, name, isSubscription := destination.ParseLabel(symptom.Name)
 	mayBeAbandoned := p.Kind == NoConsumers || p.Kind == QueueFull || p.Kind == QueueAlarm
 	if isSubscription && mayBeAbandoned {
-		p.Action += " If the subscription is abandoned, delete it: " + command("subscription delete", client, name)
+		p.Remedy += " If the subscription is abandoned, delete it: " + command("subscription delete", client, name)
 	}
 	state, detail := describeSymptom(symptom)
 	f.add(p, age, state, detail)
@@ -222,49 +222,49 @@ func describeDeadLettering(symptom adminapi.Symptom) string {
 	return state
 }
 
-// adviseSymptom sets p.Action for a symptom. It replaces p.Command if a more specific one exists.
+// adviseSymptom sets p.Remedy for a symptom. It replaces p.Command if a more specific one exists.
 func adviseSymptom(p *Problem, symptom adminapi.Symptom) {
 	switch p.Kind {
 	case QueueFull:
-		p.Action = "Drain the queue, or raise its limit."
+		p.Remedy = "Drain the queue, or raise its limit."
 	case ConsumerStalled:
-		p.Action = "Check whether the client is still working. If it hangs, restart or disconnect it; its messages are then redelivered."
+		p.Remedy = "Check whether the client is still working. If it hangs, restart or disconnect it; its messages are then redelivered."
 		p.Command = command("client disconnect", p.Client)
 	case DeadLettering:
 		if symptom.Origin == "" { // the queue has no dead-letter queue
-			p.Action = "Fix the consumer. The queue's policy keeps no dead letters."
+			p.Remedy = "Fix the consumer. The queue's policy keeps no dead letters."
 			p.Command = command("client list")
 		} else {
-			p.Action = "Inspect the dead letters. Fix the cause, then retry them."
+			p.Remedy = "Inspect the dead letters. Fix the cause, then retry them."
 			p.Command = command("queue dead-letters", symptom.Name)
 		}
 	case MessagesExpiring:
-		p.Action = "Add consumers, speed them up, or check their selectors. Or give the messages a longer time to live."
+		p.Remedy = "Add consumers, speed them up, or check their selectors. Or give the messages a longer time to live."
 	case QueuePaused:
-		p.Action = "Resume delivery if the pause is no longer needed."
+		p.Remedy = "Resume delivery if the pause is no longer needed."
 		p.Command = command("queue resume", symptom.Name)
 	case NoConsumers:
-		p.Action = "Start a consumer, or stop the producers."
+		p.Remedy = "Start a consumer, or stop the producers."
 		if symptom.Details != "" { // the queue has consumers, but they receive nothing
-			p.Action = "Check the consumers and their selectors."
+			p.Remedy = "Check the consumers and their selectors."
 		}
 	case BacklogGrowing:
-		p.Action = "Add consumers, speed them up, or slow down the producers. The policy limits.messages bounds the backlog."
+		p.Remedy = "Add consumers, speed them up, or slow down the producers. The policy limits.messages bounds the backlog."
 	case QueueAlarm:
-		p.Action = "Check the queue's consumers."
+		p.Remedy = "Check the queue's consumers."
 	case DeadLettersWaiting:
-		p.Action = "Consume or purge messages, or raise --store-limit. The dead letters then move by themselves."
+		p.Remedy = "Consume or purge messages, or raise --store-limit. The dead letters then move by themselves."
 	case SchedulesWaiting:
-		p.Action = "Consume messages, raise the limit, or delete the schedule. Recurring messages skip the occurrences that they miss."
+		p.Remedy = "Consume messages, raise the limit, or delete the schedule. Recurring messages skip the occurrences that they miss."
 		p.Command = command("schedule list")
 	case TopicBlocked:
-		p.Action = "Speed up or disconnect the subscriber."
+		p.Remedy = "Speed up or disconnect the subscriber."
 		p.Command = command("client disconnect", p.Client)
 	case TopicDropping:
-		p.Action = "Speed up the subscriber, or use a durable subscription."
+		p.Remedy = "Speed up the subscriber, or use a durable subscription."
 		p.Command = command("client list")
 	case OldTransaction:
-		p.Action = "Restart the transaction manager. If its log is lost, commit or roll back the transaction manually."
+		p.Remedy = "Restart the transaction manager. If its log is lost, commit or roll back the transaction manually."
 		p.Command = command("transaction list")
 	}
 }

@@ -32,7 +32,7 @@ func TestZooKeeperOutageShowsTheCurrentError(t *testing.T) {
 	list := c.run(0, nil)
 	require.Len(t, list, 1)
 	require.Contains(t, list[0].Cause, "unknown authority")
-	require.Contains(t, list[0].Action, "--zk-tls directory of n2")
+	require.Contains(t, list[0].Remedy, "--zk-tls directory of n2")
 }
 
 // setEnsemble makes a node see the servers zk1, zk2 and so on. Their state has held for one minute.

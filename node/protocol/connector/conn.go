@@ -338,7 +338,7 @@ func (c *Conn) detectTransport(p []byte) (int, error) {
 	c.receivedData = n > 0
 	clientUsesTLS := n > 0 && p[0] == certs.FirstByte
 	if clientUsesTLS && c.listener.Port == nil {
-		c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "hint", "start the node with --tls")
+		c.s.cfg.Logger.Warn("TLS client rejected because TLS is not enabled", "remote", c.Host, "remedy", "start the node with --tls")
 		c.RecordFailedHandshake(problem.SettingTLS, "the client uses TLS, but the node does not")
 		return 0, ErrDisconnected
 	}

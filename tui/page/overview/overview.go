@@ -60,7 +60,7 @@ var explanations = []dialog.Explanation{
 		Title: "problems",
 		Text: "This pane lists the conditions that need attention, most important first. " +
 			"It needs no configuration, and baton status shows the same list. " +
-			"Press enter to open the cause of a problem and to see the next action. " +
+			"Press enter to open the cause of a problem and to see the remedy. " +
 			"Press y to copy the command for that action.",
 		Terms: []string{"quorum", "in sync", "unacked", "dead letter"},
 	},
