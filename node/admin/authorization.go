@@ -154,7 +154,7 @@ func (s *Server) recordDenial(rt route, r *http.Request, out *auditWriter) {
 	sentToken := strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ")
 	polled := rt.role == auth.View || (rt.pattern == logRoute && !sentToken)
 	if polled {
-		s.cfg.Logger.Debug("admin request denied", "operation", rt.verb, "user", who.name, "remote", r.RemoteAddr, "cause", out.failure)
+		s.cfg.Logger.Debug("admin request denied", "action", rt.verb, "user", who.name, "remote", r.RemoteAddr, "cause", out.failure)
 		return
 	}
 	logFields, withinRateLimit := s.denialLimiter(who).Allow(time.Now())

@@ -233,18 +233,18 @@ func TestAudit(t *testing.T) {
 		{
 			"POST /v1/queues/orders/purge",
 			"operate",
-			`msg=audit operation=purge user=operate remote=127.0.0.1:\d+ target=orders messages=\d+ outcome=done`,
+			`msg=audit action=purge user=operate remote=127.0.0.1:\d+ details=orders messages=\d+ outcome=done`,
 		},
 		{
 			"POST /v1/queues/orders/purge",
 			"view",
-			`msg=audit operation=purge user=view .* outcome="user view has the role view, but this operation requires the role operate"`,
+			`msg=audit action=purge user=view .* outcome="user view has the role view, but this operation requires the role operate"`,
 		},
-		{"POST /v1/transfer?to=n2", "operate", `msg=audit operation=transfer user=operate .* target="to=n2" outcome=done`},
+		{"POST /v1/transfer?to=n2", "operate", `msg=audit action=transfer user=operate .* details="to=n2" outcome=done`},
 		{
 			"POST /v1/shutdown",
 			"nobody",
-			`msg=audit operation=shutdown user=anonymous .* outcome="authentication failed \(wrong user name or password\)"`,
+			`msg=audit action=shutdown user=anonymous .* outcome="authentication failed \(wrong user name or password\)"`,
 		},
 		{"GET /v1/status", "view", ""},
 	} {
@@ -289,7 +289,7 @@ func TestDeniedLogPollsAreNotAudited(t *testing.T) {
 		r.SetBasicAuth("view", p.passcode)
 	}))
 	p.requestStatus(t, "GET /v1/log", func(r *http.Request) { r.Header.Set("Authorization", "Bearer wrong") })
-	audited := func() int { return strings.Count(strings.Join(p.log.lines(), ""), "operation=log") }
+	audited := func() int { return strings.Count(strings.Join(p.log.lines(), ""), "action=log") }
 	require.Eventually(t, func() bool { return audited() > 0 }, time.Minute, time.Millisecond)
 	require.Equal(t, 1, audited(), "only the wrong token is logged")
 	require.Empty(t, p.audit.List())

@@ -47,7 +47,7 @@ func isSensitiveField(key, value string) bool {
 		return true
 	case "outcome":
 		return value != adminapi.OutcomeDone
-	case "target": // an audited request, including its query
+	case "details": // an audited request, including its query
 		withoutSafeParameters := safeParameter.ReplaceAllString(value, "")
 		return strings.Contains(withoutSafeParameters, "=")
 	}

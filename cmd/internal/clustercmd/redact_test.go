@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"baton/node/admin/audit"
 	"baton/node/adminapi"
 	"baton/node/adminapi/problem"
 )
@@ -21,10 +22,12 @@ func TestRedactLogLine(t *testing.T) {
 		log.Warn("client rejected", "remote", "KEPT", "cause", "SECRET")
 		log.Warn("authentication failed", "login", secret, "reason", "KEPT")
 		log.Warn("users file reload failed; keeping the previous users", "node", "KEPT", "cause", secret)
-		log.Info("audit", "user", "KEPT", "target", "orders selector="+secret, "outcome", secret)
-		log.Info("audit", "user", "KEPT", "target", "orders limit=100&text="+secret)
-		log.Info("audit", "user", "KEPT", "target", "access_token="+secret)
-		log.Info("audit", "target", "join=KEPT&leave=n3&force=true")
+		auditLog := audit.Open(t.TempDir(), "n1", log)
+		auditLog.LogOnly(adminapi.AuditEntry{User: "KEPT", Details: "orders selector=" + secret, Outcome: secret})
+		auditLog.LogOnly(adminapi.AuditEntry{User: "KEPT", Details: "orders limit=100&text=" + secret})
+		auditLog.LogOnly(adminapi.AuditEntry{User: "KEPT", Details: "access_token=" + secret})
+		auditLog.LogOnly(adminapi.AuditEntry{Details: "join=KEPT&leave=n3&force=true"})
+		auditLog.Close()
 		log.Warn("any wording", "destination", "KEPT", "cause", secret)
 		log.Warn("cannot accept client connection", "error", "KEPT")
 		log.Warn("follower disconnected", "error", "KEPT")

@@ -71,7 +71,7 @@ func (l *Log) LogOnly(entry adminapi.AuditEntry, more ...any) {
 	if l == nil {
 		return
 	}
-	args := []any{"operation", entry.Action, "user", entry.User, "remote", entry.Remote, "target", entry.Details}
+	args := []any{"action", entry.Action, "user", entry.User, "remote", entry.Remote, "details", entry.Details}
 	if entry.Messages != nil {
 		args = append(args, "messages", *entry.Messages)
 	}

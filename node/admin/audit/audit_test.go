@@ -30,8 +30,8 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 		Outcome:  adminapi.OutcomeDone,
 	})
 	l.LogOnly(adminapi.AuditEntry{User: "anonymous", Action: "purge", Outcome: "no"}, "more", 1)
-	require.Contains(t, log.String(), `msg=audit operation=purge user=ann remote=10.0.0.9:5 target=orders messages=7 outcome=done`)
-	require.Contains(t, log.String(), `user=anonymous remote="" target="" outcome=no more=1`)
+	require.Contains(t, log.String(), `msg=audit action=purge user=ann remote=10.0.0.9:5 details=orders messages=7 outcome=done`)
+	require.Contains(t, log.String(), `user=anonymous remote="" details="" outcome=no more=1`)
 	l.Close()
 
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
