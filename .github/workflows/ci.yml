@@ -42,4 +42,4 @@ jobs:
             fi
           done
       - run: go run ./cmd/baton demo --headless --fault kill-leader@5s
-      - run: go run ./cmd/baton bench messages --for 200ms --rounds 1
+      - run: go run ./cmd/baton bench messages --for 200ms --runs 1

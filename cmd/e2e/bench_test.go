@@ -18,12 +18,12 @@ func TestBenchWithTLS(t *testing.T) {
 	o := batonWithin(t, 3*patience, nil, "", "bench", "failover", "--clients", "500", "--tls", "--runs", "1", "--base-port", base)
 	require.Zero(t, o.code, o.stderr)
 	require.Regexp(t, `all clients +\d`, o.stdout)
-	o = batonWithin(t, 3*patience, nil, "", "bench", "messages", "--tls", "--workload", "publish-sync-16", "--rounds", "1",
+	o = batonWithin(t, 3*patience, nil, "", "bench", "messages", "--tls", "--workload", "publish-sync-16", "--runs", "1",
 		"--for", "200ms", "--base-port", base)
 	require.Zero(t, o.code, o.stderr)
 	require.Regexp(t, `baton, TLS .* x \d`, o.stdout)
 	o = batonWithin(t, 3*patience, nil, "", "bench", "messages", "--openwire", "--tls", "--workload", "consume-4",
-		"--rounds", "1", "--backlog", "500", "--base-port", base)
+		"--runs", "1", "--backlog", "500", "--base-port", base)
 	require.Zero(t, o.code, o.stderr)
 	require.Regexp(t, `baton, TLS .* x \d`, o.stdout)
 }

@@ -72,8 +72,8 @@ func TestBenchCatchUp(t *testing.T) {
 	require.GreaterOrEqual(t, r.LagBytes, uint64(32<<20))
 	require.GreaterOrEqual(t, r.Bytes, r.LagBytes)
 	require.Positive(t, r.Rate)
-	require.Positive(t, r.Before)
-	require.Positive(t, r.During)
+	require.Positive(t, r.SendRateBefore)
+	require.Positive(t, r.SendRateDuring)
 	require.True(t, r.ChainsEqual)
 	require.Zero(t, r.Lost)
 	for _, bad := range []string{"12", "two", "-1", "3TB"} {

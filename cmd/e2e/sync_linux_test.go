@@ -111,7 +111,7 @@ func TestOnlyATemporaryDemoAvoidsFullSyncs(t *testing.T) {
 	for line, full := range map[string]bool{
 		demo:                      false,
 		demo + " --data-dir kept": true,
-		"bench messages --nodes 1 --for 100ms --rounds 1 --workload publish-sync-1": true,
+		"bench messages --nodes 1 --for 100ms --runs 1 --workload publish-sync-1": true,
 	} {
 		t.Run(line, func(t *testing.T) {
 			dir := t.TempDir()

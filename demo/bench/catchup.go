@@ -86,23 +86,23 @@ func (c CatchUpConfig) Validate() error {
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
 }
 
-// CatchUpReport holds the results of [CatchUp]. Producer rates are in receipts per second.
+// CatchUpReport holds the results of [CatchUp]. Send rates are in confirmed sends per second.
 type CatchUpReport struct {
-	Follower string  `json:"follower"`
-	Bytes    uint64  `json:"bytes"`            // log bytes that the follower received until it was in sync
-	LagBytes uint64  `json:"lag_bytes"`        // replication lag in bytes at the restart
-	StartMS  float64 `json:"start_ms"`         // time from the restart until the follower connected
-	Seconds  float64 `json:"duration_seconds"` // time from connecting until the follower was in sync
-	Rate     float64 `json:"bytes_per_second"`
-	Samples  int     `json:"progress_samples"` // number of status polls that showed catch-up progress
+	Follower   string  `json:"follower"`
+	Bytes      uint64  `json:"bytes"`       // log bytes that the follower received until it was in sync
+	LagBytes   uint64  `json:"lag_bytes"`   // replication lag in bytes at the restart
+	StartMS    float64 `json:"start_ms"`    // time from the restart until the follower connected
+	DurationMS float64 `json:"duration_ms"` // time from connecting until the follower was in sync
+	Rate       float64 `json:"bytes_per_second"`
+	Samples    int     `json:"progress_samples"` // number of status polls that showed catch-up progress
 
-	Before float64 `json:"producers_before"` // producer rate before the follower was killed
-	Away   float64 `json:"producers_away"`   // producer rate while the follower was down
-	During float64 `json:"producers_during"` // producer rate during the catch-up
-	After  float64 `json:"producers_after"`  // producer rate after the catch-up
+	SendRateBefore float64 `json:"send_rate_before"` // send rate before the follower was killed
+	SendRateDown   float64 `json:"send_rate_down"`   // send rate while the follower was down
+	SendRateDuring float64 `json:"send_rate_during"` // send rate during the catch-up
+	SendRateAfter  float64 `json:"send_rate_after"`  // send rate after the catch-up
 
-	ToBefore float64 `json:"ratio_to_before"` // ratio of the producer rate during the catch-up to the initial rate
-	ToAway   float64 `json:"ratio_to_away"`   // ratio of the producer rate during the catch-up to the rate with the follower down
+	RatioToBefore float64 `json:"ratio_to_before"` // SendRateDuring / SendRateBefore
+	RatioToDown   float64 `json:"ratio_to_down"`   // SendRateDuring / SendRateDown
 
 	Sent        uint64   `json:"sent"`
 	Confirmed   uint64   `json:"confirmed"`
@@ -128,11 +128,11 @@ func (r CatchUpReport) Err() error {
 func (r CatchUpReport) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s was %.0f MB behind and received %.0f MB in %.1f s (%.0f MB/s)\n",
-		r.Follower, toMB(float64(r.LagBytes)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
+		r.Follower, toMB(float64(r.LagBytes)), toMB(float64(r.Bytes)), r.DurationMS/1000, toMB(r.Rate))
 	fmt.Fprintf(&b, "confirmed sends per second: %.0f before, %.0f with the follower down, %.0f during catch-up, %.0f after\n",
-		r.Before, r.Away, r.During, r.After)
+		r.SendRateBefore, r.SendRateDown, r.SendRateDuring, r.SendRateAfter)
 	fmt.Fprintf(&b, "send rate during catch-up: %.0f %% of the initial rate, %.0f %% of the rate with the follower down\n",
-		100*r.ToBefore, 100*r.ToAway)
+		100*r.RatioToBefore, 100*r.RatioToDown)
 	fmt.Fprintf(&b, "sent %d, confirmed %d, lost %d\n", r.Sent, r.Confirmed, r.Lost)
 	return b.String()
 }
@@ -180,7 +180,7 @@ func (b *catchUpBench) run(ctx context.Context) error {
 	return nil
 }
 
-// measureRate measures the producer rate for cfg.For.
+// measureRate measures the send rate for cfg.For.
 func (b *catchUpBench) measureRate(ctx context.Context, what string) (float64, error) {
 	checkpoint := b.newRateCheckpoint()
 	if !sleep.For(ctx, b.cfg.For) {
@@ -224,17 +224,17 @@ func (b *catchUpBench) measureBefore(ctx context.Context) (err error) {
 	if !sleep.For(ctx, time.Second) { // warm up connections and caches
 		return ctx.Err()
 	}
-	b.report.Before, err = b.measureRate(ctx, "with all nodes in sync")
+	b.report.SendRateBefore, err = b.measureRate(ctx, "with all nodes in sync")
 	return err
 }
 
-// buildBacklog kills a follower, measures the producer rate without it, and grows the log.
+// buildBacklog kills a follower, measures the send rate without it, and grows the log.
 func (b *catchUpBench) buildBacklog(ctx context.Context) (err error) {
 	b.report.Follower, err = b.cluster.Inject(ctx, fault.Fault{Name: "kill-follower"})
 	if err != nil {
 		return err
 	}
-	b.report.Away, err = b.measureRate(ctx, "with "+b.report.Follower+" down")
+	b.report.SendRateDown, err = b.measureRate(ctx, "with "+b.report.Follower+" down")
 	if err != nil {
 		return err
 	}
@@ -347,17 +347,18 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 // recordCatchUp records the duration and the rates of a catch-up that began at the checkpoint and copied
 // the given number of bytes.
 func (b *catchUpBench) recordCatchUp(ctx context.Context, checkpoint rateCheckpoint, copied uint64) (err error) {
-	b.report.Seconds = time.Since(checkpoint.at).Seconds()
-	b.report.During, err = checkpoint.waitRate(ctx, b.receipts)
+	duration := time.Since(checkpoint.at)
+	b.report.DurationMS = textfmt.Millis(duration)
+	b.report.SendRateDuring, err = checkpoint.waitRate(ctx, b.receipts)
 	if err != nil {
 		return err
 	}
 	b.report.Bytes = copied
-	b.report.Rate = float64(b.report.Bytes) / b.report.Seconds
-	b.report.ToBefore = b.report.During / b.report.Before
-	b.report.ToAway = b.report.During / b.report.Away
+	b.report.Rate = float64(b.report.Bytes) / duration.Seconds()
+	b.report.RatioToBefore = b.report.SendRateDuring / b.report.SendRateBefore
+	b.report.RatioToDown = b.report.SendRateDuring / b.report.SendRateDown
 	b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s; send rate during catch-up: %.0f messages/s",
-		toMB(b.report.Rate), b.report.During))
+		toMB(b.report.Rate), b.report.SendRateDuring))
 	return nil
 }
 
@@ -371,10 +372,10 @@ func (b *catchUpBench) reportProgress(catchUp *adminapi.CatchUp) {
 	}
 }
 
-// measureAfter measures the producer rate, drains the queue, and checks that no message was lost and that
+// measureAfter measures the send rate, drains the queue, and checks that no message was lost and that
 // the logs are equal. A failed check is recorded in the report and is not an error.
 func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
-	b.report.After, err = b.measureRate(ctx, "with all nodes in sync again")
+	b.report.SendRateAfter, err = b.measureRate(ctx, "with all nodes in sync again")
 	if err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	b.plan.Sizes = []int{1024}
 	f.Var(&sizeList{sizes: &b.plan.Sizes}, "body-size", "one or more `sizes` of a message body")
 	f.DurationVar(&b.plan.For, "for", 3*time.Second, "duration of one measurement")
-	f.IntVar(&b.plan.Rounds, "rounds", 3, "measurements per workload; the median is reported")
+	f.IntVar(&b.plan.Runs, "runs", 3, "measurements per workload; the median is reported")
 	f.IntVar(&b.plan.Backlog, "backlog", 20000, "number of messages in the queue when consumers start")
 	f.IntVar(&b.plan.Prefetch, "prefetch", 1000, "maximum number of unacknowledged messages per consumer")
 	f.StringVar(&b.uri, "uri", "", "`address` of the broker to measure (default: a new local cluster)")

@@ -11,11 +11,11 @@ import (
 	"baton/node/pkg/textfmt"
 )
 
-// Report holds the results of a benchmark run.
+// Report holds the results of a benchmark.
 type Report struct {
-	For    time.Duration
-	Rounds int
-	Rows   []Row
+	For  time.Duration
+	Runs int
+	Rows []Row
 }
 
 // Row holds the results of one workload at one message size.
@@ -25,7 +25,7 @@ type Row struct {
 	Targets  []Series
 }
 
-// Series holds the measurements of one broker, one per round.
+// Series holds the measurements of one broker, one per run.
 type Series struct {
 	Name    string
 	Samples []Sample
@@ -46,7 +46,7 @@ func (s Series) sortedSamples() []Sample {
 }
 
 // medianSample returns the sample with the median rate, or the mean of the two middle samples if the
-// number of rounds is even. It leaves Max unset; see maxLatency.
+// number of runs is even. It leaves Max unset; see maxLatency.
 func (s Series) medianSample() Sample {
 	n := len(s.Samples)
 	if n == 0 {
@@ -63,7 +63,7 @@ func (s Series) medianSample() Sample {
 	}
 }
 
-// maxLatency returns the highest latency of all rounds.
+// maxLatency returns the highest latency of all runs.
 func (s Series) maxLatency() (d time.Duration) {
 	for _, x := range s.Samples {
 		d = max(d, x.Max)
@@ -96,7 +96,7 @@ func (r Row) progressLine() string {
 // first broker.
 func (r Report) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "messages per second (%d rounds of %v, alternating between brokers)\n\n", r.Rounds, r.For)
+	fmt.Fprintf(&b, "messages per second (%d runs of %v, alternating between brokers)\n\n", r.Runs, r.For)
 	w := textfmt.NewTable(&b)
 	fmt.Fprintln(w, "workload\tbytes\tbroker\tlow\tmedian\thigh\tp50\tp99\tp99.9\tmax\tcpu/message\tvs first")
 	for _, row := range r.Rows {
@@ -122,7 +122,7 @@ func valueOrDash(s string, isKnown bool) string {
 	return s
 }
 
-// MarshalJSON encodes the medians and the individual rounds. Each key includes its unit.
+// MarshalJSON encodes the medians and the individual runs. Each key includes its unit.
 func (r Report) MarshalJSON() ([]byte, error) {
 	rows := make([]rowJSON, 0, len(r.Rows))
 	for _, row := range r.Rows {
@@ -132,7 +132,7 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		}
 		rows = append(rows, out)
 	}
-	return json.Marshal(map[string]any{"for_ms": r.For.Milliseconds(), "rounds": r.Rounds, "workloads": rows})
+	return json.Marshal(map[string]any{"for_ms": r.For.Milliseconds(), "runs": r.Runs, "workloads": rows})
 }
 
 // newSeriesJSON converts a series to its JSON form, in which durations are in microseconds.
@@ -140,7 +140,7 @@ func newSeriesJSON(s Series) seriesJSON {
 	_, median, _ := s.Rate()
 	out := seriesJSON{Name: s.Name, Median: median}
 	for _, sample := range s.Samples {
-		out.Rounds = append(out.Rounds, sampleJSON{
+		out.Runs = append(out.Runs, sampleJSON{
 			Rate:   sample.Rate,
 			P50us:  sample.P50.Microseconds(),
 			P99us:  sample.P99.Microseconds(),
@@ -163,7 +163,7 @@ type rowJSON struct {
 type seriesJSON struct {
 	Name   string       `json:"name"`
 	Median float64      `json:"median_per_second"`
-	Rounds []sampleJSON `json:"rounds"`
+	Runs   []sampleJSON `json:"runs"`
 }
 
 // sampleJSON is the JSON form of a [Sample].

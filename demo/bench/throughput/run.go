@@ -34,13 +34,13 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		return Report{}, err
 	}
 	cfg = cfg.withDefaults()
-	r := Report{For: cfg.For, Rounds: cfg.Rounds}
+	r := Report{For: cfg.For, Runs: cfg.Runs}
 	for _, size := range cfg.Sizes {
 		for _, name := range cfg.Workloads {
 			w, _ := findWorkload(name) // Validate has checked the name
 			row := Row{Workload: name, Size: size}
-			for round := range cfg.Rounds {
-				if err := measureRound(ctx, cfg, w, round, &row); err != nil {
+			for run := range cfg.Runs {
+				if err := measureRun(ctx, cfg, w, run, &row); err != nil {
 					return r, err
 				}
 			}
@@ -51,16 +51,16 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	return r, nil
 }
 
-// measureRound measures each broker once, and adds the samples to the row.
-func measureRound(ctx context.Context, cfg Config, w Workload, round int, row *Row) error {
+// measureRun measures each broker once, and adds the samples to the row.
+func measureRun(ctx context.Context, cfg Config, w Workload, run int, row *Row) error {
 	for i, t := range cfg.Targets {
-		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, row.Size, os.Getpid(), round)
+		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, row.Size, os.Getpid(), run)
 		m := measurement{cfg: cfg, target: t, workload: w}
 		s, err := m.run(ctx, row.Size, queue)
 		if err != nil {
 			return fmt.Errorf("measure %s on %s: %w", w.Name, t.Name, err)
 		}
-		if round == 0 {
+		if run == 0 {
 			row.Targets = append(row.Targets, Series{Name: t.Name})
 		}
 		row.Targets[i].Samples = append(row.Targets[i].Samples, s)

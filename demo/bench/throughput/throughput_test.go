@@ -32,7 +32,7 @@ func TestRunAcceptsProcessIDs(t *testing.T) {
 		Targets:   []throughput.Target{{Name: "a", URI: startBroker(t), PIDs: []int{os.Getpid()}}},
 		Workloads: []string{"publish-sync-1", "consume-1"},
 		For:       100 * time.Millisecond,
-		Rounds:    1,
+		Runs:      1,
 		Backlog:   10,
 	})
 	require.NoError(t, err)
@@ -45,7 +45,7 @@ func TestRunMeasuresWorkloads(t *testing.T) {
 	cfg := throughput.Config{
 		Targets: []throughput.Target{{Name: "a", URI: uri, PIDs: []int{os.Getpid()}}, {Name: "b", URI: uri}},
 		For:     100 * time.Millisecond,
-		Rounds:  1,
+		Runs:    1,
 		Backlog: 50,
 	}
 	cfg.Workloads = []string{"publish-sync-1", "publish-4x64", "consume-4", "both-sync-16-4"}
@@ -85,7 +85,7 @@ func TestRunFailsOnUnreachableBroker(t *testing.T) {
 	_, err := throughput.Run(ctx, throughput.Config{
 		Targets:   []throughput.Target{{Name: "gone", URI: addr}},
 		Workloads: []string{"consume-1"},
-		Rounds:    1,
+		Runs:      1,
 	})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
@@ -97,7 +97,7 @@ func TestConfigValidation(t *testing.T) {
 		"unknown workload":           {Targets: a, Workloads: []string{"publish-sideways"}},
 		"zero message size":          {Targets: a, Sizes: []int{0}},
 		"duration below the minimum": {Targets: a, For: time.Microsecond},
-		"negative number of rounds":  {Targets: a, Rounds: -1},
+		"negative number of runs":    {Targets: a, Runs: -1},
 	} {
 		t.Run(name, func(t *testing.T) { require.Error(t, cfg.Validate()) })
 	}
@@ -105,9 +105,9 @@ func TestConfigValidation(t *testing.T) {
 
 func TestMedianRate(t *testing.T) {
 	var s throughput.Series
-	for _, round := range []struct{ rate, median float64 }{{400, 400}, {100, 250}, {200, 200}, {900, 300}} {
-		s.Samples = append(s.Samples, throughput.Sample{Rate: round.rate})
+	for _, run := range []struct{ rate, median float64 }{{400, 400}, {100, 250}, {200, 200}, {900, 300}} {
+		s.Samples = append(s.Samples, throughput.Sample{Rate: run.rate})
 		_, median, _ := s.Rate()
-		require.Equal(t, round.median, median, "%d rounds", len(s.Samples))
+		require.Equal(t, run.median, median, "%d runs", len(s.Samples))
 	}
 }

@@ -30,7 +30,7 @@ func (w Workload) queueNames(name string) (sendTo []string, consumeFrom string) 
 		return []string{name}, name
 	}
 	for i := range w.Queues {
-		sendTo = append(sendTo, fmt.Sprintf("bench.many.%d", i)) // all rounds reuse the same queues
+		sendTo = append(sendTo, fmt.Sprintf("bench.many.%d", i)) // all runs reuse the same queues
 	}
 	return sendTo, "bench.many.>"
 }
@@ -75,21 +75,21 @@ type Target struct {
 	OpenWire bool // use OpenWire instead of STOMP
 }
 
-// Config configures a benchmark run. Targets is required.
+// Config configures a benchmark. Targets is required.
 type Config struct {
 	Targets   []Target
 	Workloads []string      // workload names; default all single-queue workloads
 	Sizes     []int         // body sizes in bytes; default 1024
 	For       time.Duration // duration of one measurement; default 3 s
-	Rounds    int           // measurements per workload and target; default 3
+	Runs      int           // measurements per workload and target; default 3
 	Backlog   int           // messages queued before a consume workload; default 20,000
 	Prefetch  int           // prefetch limit of each consumer; default 1000
 	Progress  func(string)
 }
 
 const (
-	sizeMax   = 16 << 20
-	roundsMax = 1000
+	sizeMax = 16 << 20
+	runsMax = 1000
 )
 
 func (c Config) withDefaults() Config {
@@ -104,7 +104,7 @@ func (c Config) withDefaults() Config {
 		c.Sizes = []int{1024}
 	}
 	c.For = cmp.Or(c.For, 3*time.Second)
-	c.Rounds = cmp.Or(c.Rounds, 3)
+	c.Runs = cmp.Or(c.Runs, 3)
 	c.Backlog = cmp.Or(c.Backlog, 20000)
 	c.Prefetch = cmp.Or(c.Prefetch, 1000)
 	if c.Progress == nil {
@@ -129,12 +129,12 @@ func (c Config) Validate() error {
 			return fmt.Errorf("invalid message size %d: must be between 1 and %d bytes", s, sizeMax)
 		}
 	}
-	validTimes := c.For >= 100*time.Millisecond && c.Rounds >= 1 && c.Rounds <= roundsMax
+	validTimes := c.For >= 100*time.Millisecond && c.Runs >= 1 && c.Runs <= runsMax
 	validCounts := c.Backlog >= 1 && c.Prefetch >= 1
 	if !validTimes || !validCounts {
 		return fmt.Errorf(
-			"the duration must be at least 100ms, the number of rounds between 1 and %d, and the backlog and prefetch greater than 0",
-			roundsMax)
+			"the duration must be at least 100ms, the number of runs between 1 and %d, and the backlog and prefetch greater than 0",
+			runsMax)
 	}
 	return nil
 }
