@@ -21,10 +21,10 @@ type Connection struct {
 	Since    time.Time `json:"since"`
 	Closed   time.Time `json:"closed,omitzero"` // end of the connection; set only in ConnectionChanges
 
-	Sent      uint64  `json:"sent"`      // messages sent by the client
-	Delivered uint64  `json:"delivered"` // messages delivered to the client
-	InRate    float64 `json:"in_rate"`   // increase of Sent per second, over the last 5 seconds
-	OutRate   float64 `json:"out_rate"`  // increase of Delivered per second, over the last 5 seconds
+	Sent        uint64  `json:"sent"`         // messages sent by the client
+	Delivered   uint64  `json:"delivered"`    // messages delivered to the client
+	SendRate    float64 `json:"send_rate"`    // increase of Sent per second, over the last 5 seconds
+	ReceiveRate float64 `json:"receive_rate"` // increase of Delivered per second, over the last 5 seconds
 
 	Unacked   int   `json:"unacknowledged"`    // delivered but unacknowledged messages
 	UnackedMS int64 `json:"unacknowledged_ms"` // age of the oldest unacknowledged delivery

@@ -67,7 +67,7 @@ type clientRow struct {
 // printClients prints a table of connections and explains their risks. It quotes client-supplied text.
 func printClients(out io.Writer, list []adminapi.Connection) error {
 	w := textfmt.NewTable(out)
-	fmt.Fprintln(w, "ID\tREMOTE\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECEIVES/S\tSENDS/S\tCONNECTED\tCONSUMES\tRISKS")
+	fmt.Fprintln(w, "ID\tREMOTE\tCLIENT\tPROTOCOL\tUNACKED\tOLDEST\tRECV/S\tSEND/S\tCONNECTED\tSUBSCRIPTIONS\tRISKS")
 	for _, c := range list {
 		fmt.Fprintln(w, formatClientRow(c))
 	}
@@ -90,16 +90,16 @@ func formatClientRow(c adminapi.Connection) string {
 		oldest = formatSeconds(c.UnackedMS)
 	}
 	connected := time.Since(c.Since).Round(time.Second)
-	consumes := "-"
+	subscriptions := "-"
 	if len(c.Consumers) > 0 {
-		consumes = quoteOrDash(c.Consumers[0].Destination)
+		subscriptions = quoteOrDash(c.Consumers[0].Destination)
 	}
 	if c.Subscriptions > 1 {
-		consumes += fmt.Sprintf(" and %d more", c.Subscriptions-1)
+		subscriptions += fmt.Sprintf(" and %d more", c.Subscriptions-1)
 	}
 	risks := cmp.Or(strings.Join(c.RiskCodes(), ","), "-")
 	return fmt.Sprintf("%d\t%s\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\t%s",
-		c.ID, c.Remote, name, c.Protocol, c.Unacked, oldest, c.OutRate, c.InRate, connected, consumes, risks)
+		c.ID, c.Remote, name, c.Protocol, c.Unacked, oldest, c.ReceiveRate, c.SendRate, connected, subscriptions, risks)
 }
 
 // quoteOrDash quotes a name from a client, or returns "-" if it is empty.

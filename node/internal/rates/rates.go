@@ -150,6 +150,6 @@ func (t *Tracker) FillConnections(list []adminapi.Connection, now time.Time) {
 			earlier = Counts{}
 		}
 		current := Counts{In: c.Sent, Out: c.Delivered}
-		c.InRate, c.OutRate = current.ratesSince(earlier, now.Sub(base.At))
+		c.SendRate, c.ReceiveRate = current.ratesSince(earlier, now.Sub(base.At))
 	}
 }

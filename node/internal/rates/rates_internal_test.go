@@ -68,5 +68,5 @@ func TestConnectionRatesIgnoreAReusedID(t *testing.T) {
 		{ID: 2, Since: second(11), Sent: 100},
 	}
 	r.FillConnections(list, second(15))
-	require.Equal(t, []float64{10, 0, 20}, []float64{list[0].InRate, list[0].OutRate, list[1].InRate})
+	require.Equal(t, []float64{10, 0, 20}, []float64{list[0].SendRate, list[0].ReceiveRate, list[1].SendRate})
 }

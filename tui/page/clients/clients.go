@@ -243,9 +243,9 @@ func (m *model) smoothFigures() {
 	for i := range m.all {
 		c := &m.all[i]
 		f := m.figures[c.ID]
-		c.InRate = f.in.Rate(now, c.InRate)
-		c.OutRate = f.out.Rate(now, c.OutRate)
-		c.Unacked = int(f.unacked.Backlog(now, uint64(c.Unacked), c.OutRate, c.UnackedMS))
+		c.SendRate = f.in.Rate(now, c.SendRate)
+		c.ReceiveRate = f.out.Rate(now, c.ReceiveRate)
+		c.Unacked = int(f.unacked.Backlog(now, uint64(c.Unacked), c.ReceiveRate, c.UnackedMS))
 		next[c.ID] = f
 	}
 	m.figures = next

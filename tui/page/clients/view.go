@@ -119,9 +119,9 @@ func tableRow(t style.Theme, c adminapi.Connection) []string {
 	return []string{
 		name,
 		component.Grouped(uint64(c.Unacked)),
-		page.OldestText(uint64(c.Unacked), c.OutRate, c.UnackedMS),
-		component.Short(c.OutRate),
-		component.Short(c.InRate),
+		page.OldestText(uint64(c.Unacked), c.ReceiveRate, c.UnackedMS),
+		component.Short(c.ReceiveRate),
+		component.Short(c.SendRate),
 		risksCell(t, c),
 		subscriptionsCell(c),
 		c.Remote,

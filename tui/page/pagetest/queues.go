@@ -118,7 +118,7 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 			Protocol: "STOMP 1.2",
 			Since:    since,
 			Sent:     91_003,
-			InRate:   50,
+			SendRate: 50,
 			Activity: adminapi.Activity{
 				SendsTo:        []string{"/queue/orders"},
 				Unconfirmed:    91_003,
@@ -132,7 +132,7 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 			Protocol:      "STOMP 1.1",
 			Since:         since,
 			Delivered:     4711,
-			OutRate:       12.5,
+			ReceiveRate:   12.5,
 			Unacked:       25,
 			UnackedMS:     3_725_000,
 			Unread:        70_000,
