@@ -102,8 +102,9 @@ func TestStuckLeaderStaysWithoutZooKeeper(t *testing.T) {
 
 // The allocation and the write of one large message each take longer than the election timeout and than the limit for a stall.
 //
-// With the race detector on a busy machine, the copies of this message can pause the whole process for seconds.
-// The test is not parallel, because such a pause would cause timeouts in the clusters of other tests.
+// CI runs this test without the race detector. On a busy machine, the detector slows the copies of this message
+// so much that the leader exceeds the limit and resigns. The test is not parallel, because these copies
+// would cause timeouts in the clusters of other tests.
 func TestLeaderStaysDuringASlowLargeWrite(t *testing.T) {
 	skipUnlessLong(t)
 	const electionTimeout = 2 * time.Second
