@@ -155,16 +155,21 @@ func (t *Traffic) Gap() time.Duration {
 	return t.longestGap
 }
 
-// AwaitReceipts waits until n more messages are confirmed.
+// AwaitReceipts waits until n more messages are confirmed. It fails the test if no message is confirmed for
+// WaitTimeout. The total time has no limit, because the send rate depends on the load of the machine.
 func (t *Traffic) AwaitReceipts(n int) {
 	t.c.t.Helper()
-	want := t.Receipts() + n
-	t.c.Until("producers get receipts", func() string {
-		if got := t.Receipts(); got < want {
-			return fmt.Sprintf("%d of %d", got, want)
-		}
-		return ""
-	})
+	got := t.Receipts()
+	want := got + n
+	for got < want {
+		t.c.Until("producers get another receipt", func() string {
+			if t.Receipts() == got {
+				return fmt.Sprintf("%d of %d", got, want)
+			}
+			return ""
+		})
+		got = t.Receipts()
+	}
 }
 
 // Drain receives and acknowledges messages until the queue is empty and every confirmed message has
