@@ -174,9 +174,8 @@ func TestLoadCountsRefusedSends(t *testing.T) {
 
 func TestDrainTimesOutWithoutBroker(t *testing.T) {
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
+	s.PauseDelivery(true) // before the first send, so that no outstanding message can still arrive
 	l := start(t, load.Config{Addresses: []string{s.Addr()}, Rate: 500})
-	waitReceived(t, l, 20)
-	s.PauseDelivery(true)
 	require.Eventually(t, func() bool { return l.Summary().Outstanding > 0 }, waitTimeout, time.Millisecond)
 	s.Close()
 	require.ErrorIs(t, l.Drain(timeoutContext(t, 400*time.Millisecond)), context.DeadlineExceeded, "nobody serves")
