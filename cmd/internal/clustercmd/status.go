@@ -59,7 +59,7 @@ func StatusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Show the health of a cluster",
 		Long: `Show the health of a cluster, the role and log position of each node, and the
-problem list. Each problem has a severity, a cause, a duration and a next step.
+problem list. Each problem has a severity, a cause, a duration and a remedy.
 
 The exit code is 0 if the cluster is healthy, 1 if it is degraded, 2 if it has no
 leader or no quorum, and 3 if its health is unknown, because the nodes cannot be
