@@ -66,7 +66,7 @@ type CorruptionError struct {
 	Position record.Position
 	Expected string
 	Found    string
-	Remedy   string // recovery advice for the operator
+	Remedy   string // what the operator should do
 	Err      error  // underlying error; may be nil
 }
 
@@ -77,12 +77,12 @@ func (e *CorruptionError) Error() string {
 
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// RemedyRepair is the recovery advice for a corrupt log. It never suggests restoring a copy of the
+// RemedyRepair is the remedy for a corrupt log. It never suggests restoring a copy of the
 // files, because an older copy lacks messages that the node has acknowledged.
 const RemedyRepair = "a running cluster member repairs its log from the leader automatically; " +
 	"for a single node, restore a backup into a new directory (baton backup restore) or keep the intact part (baton store repair DIR)"
 
-// RemedyVersion is the recovery advice for a file with an unsupported format version.
+// RemedyVersion is the remedy for a file with an unsupported format version.
 const RemedyVersion = "use the version of Baton that wrote the file"
 
 // Config configures a Log. Dir is required.

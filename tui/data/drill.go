@@ -62,7 +62,7 @@ func (d *Drill) String() string {
 	return "killed for a drill; starts again in " + d.seconds()
 }
 
-// explainDrills replaces the cause and the advice in the problems of nodes that are down for a drill.
+// explainDrills replaces the cause and the remedy in the problems of nodes that are down for a drill.
 func (s *Snapshot) explainDrills() {
 	for i := range s.Problems {
 		p := &s.Problems[i]

@@ -178,7 +178,7 @@ func readZooKeeper(ctx context.Context, target Target) (snap group.Snapshot, pub
 // observerErr are the last errors of the ZooKeeper client and of the observer. Both may be nil.
 func explainReadTimeout(path string, clientErr, observerErr error) error {
 	if errors.Is(clientErr, zkclient.ErrAuthRequired) {
-		return UsageError("cannot use ZooKeeper: %w. %s", clientErr, problem.ZooKeeperAuthAdvice)
+		return UsageError("cannot use ZooKeeper: %w. %s", clientErr, problem.ZooKeeperAuthRemedy)
 	}
 	cause := cmp.Or(observerErr, errors.New("no response"))
 	return zkUnreachableError(fmt.Sprintf("cannot read %s: %v", path, cause))

@@ -10,7 +10,7 @@ import (
 // certificateCritical is the remaining validity at which an expiring certificate is critical.
 const certificateCritical = 3 * 24 * time.Hour
 
-// renewCA is the next step for a CA certificate that expires.
+// renewCA is the remedy for a CA certificate that expires.
 const renewCA = "Renew the CA certificate wherever it is installed, or rotate the CA. " +
 	"A new node certificate from the same chain does not help."
 

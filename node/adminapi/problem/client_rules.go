@@ -20,7 +20,7 @@ const (
 	SettingClientTrust = "the client's trusted CAs"
 )
 
-// refusalRemedies holds the next step for the settings that are not limits, and for no setting.
+// refusalRemedies holds the remedy for the settings that are not limits, and for no setting.
 var refusalRemedies = map[string]string{
 	SettingUsers:       "Correct the client's credentials or destination, or its entry in the users file.",
 	SettingTLS:         "Correct the client's TLS settings or certificate.",

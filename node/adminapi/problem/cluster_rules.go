@@ -54,7 +54,7 @@ func (f *finder) checkCluster() {
 		f.checkWorkload(f.leader)
 	}
 	for s := range f.statuses {
-		f.checkQuarantine(s) // last, because its advice depends on the condition
+		f.checkQuarantine(s) // last, because its remedy depends on the condition
 	}
 }
 
@@ -113,15 +113,15 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 		Remedy: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
 		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", leader.Node, cause),
 	}
-	f.adviseNoQuorum(&p, leader)
+	f.setNoQuorumRemedy(&p, leader)
 
 	withoutQuorum := time.Duration(leader.Counters.NoQuorumMS) * time.Millisecond
 	age := max(withoutQuorum, f.age(NoLeader, wholeCluster))
 	f.addOutage(p, age, "no quorum", cause+"; sends are blocked")
 }
 
-// adviseNoQuorum replaces the advice in p if a network fault or lost data explains the lost quorum.
-func (f *finder) adviseNoQuorum(p *Problem, leader *adminapi.Status) {
+// setNoQuorumRemedy replaces the remedy in p if a network fault or lost data explains the lost quorum.
+func (f *finder) setNoQuorumRemedy(p *Problem, leader *adminapi.Status) {
 	const networkFaults = " for a firewall, packet loss or a wrong MTU."
 	unreached, absent := f.splitMissingFollowers()
 	switch {
@@ -312,12 +312,12 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 	p.Remedy = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
 	p.reason = "ZooKeeper is unreachable; failover is unavailable"
 
-	// Prefer the error and the advice of the first node that ZooKeeper has rejected.
+	// Prefer the error and the remedy of the first node that ZooKeeper has rejected.
 	why := f.ZooKeeperError
 	for _, s := range lost {
 		why = cmp.Or(s.ZooKeeper.Error, why)
-		if advice := adviseZooKeeperRejection(s); advice != "" {
-			p.Remedy = advice + " Do not restart the leader until then."
+		if remedy := zooKeeperRejectionRemedy(s); remedy != "" {
+			p.Remedy = remedy + " Do not restart the leader until then."
 			break
 		}
 	}
@@ -355,21 +355,21 @@ func (f *finder) addLostSession(s *adminapi.Status) {
 		reason = "leader " + s.Node + " has no ZooKeeper session" + effect
 	}
 	remedy := "Check the connection from " + s.Node + " to " + strings.Join(s.ZooKeeper.Servers, ",") + "."
-	remedy = cmp.Or(adviseZooKeeperRejection(s), remedy)
+	remedy = cmp.Or(zooKeeperRejectionRemedy(s), remedy)
 	p := Problem{Kind: ZooKeeperLost, Degrades: true, Remedy: remedy, reason: reason}
 	f.addNode(p, s.Node, "disconnected from ZooKeeper", effect+prefixed("; ", s.ZooKeeper.Error))
 }
 
-// ZooKeeperAuthAdvice is the remedy for an ensemble that enforces another form of authentication.
-const ZooKeeperAuthAdvice = "Set --zk-password-file or --zk-tls if the ensemble expects them. Otherwise remove " +
+// ZooKeeperAuthRemedy is the remedy for an ensemble that enforces another form of authentication.
+const ZooKeeperAuthRemedy = "Set --zk-password-file or --zk-tls if the ensemble expects them. Otherwise remove " +
 	"sessionRequireClientSASLAuth and enforce.auth.enabled from zoo.cfg, or use another ensemble."
 
-// adviseZooKeeperRejection returns the remedy for a node that reaches ZooKeeper but cannot authenticate,
+// zooKeeperRejectionRemedy returns the remedy for a node that reaches ZooKeeper but cannot authenticate,
 // or "" for any other node.
-func adviseZooKeeperRejection(s *adminapi.Status) string {
+func zooKeeperRejectionRemedy(s *adminapi.Status) string {
 	switch {
 	case s.ZooKeeper.AuthRequired:
-		return ZooKeeperAuthAdvice
+		return ZooKeeperAuthRemedy
 	case s.ZooKeeper.TLSFailed:
 		return "Correct or renew ZooKeeper's certificates, or those in the --zk-tls directory of " + s.Node + "."
 	}

@@ -21,7 +21,7 @@ var (
 // nodes explain. The entries of these faults then degrade the cluster in its place, and state the
 // remaining redundancy.
 //
-// An outage stays in the list. It gets the advice of a known fault.
+// An outage stays in the list. It gets the remedy of a known fault.
 func (f *finder) removeConsequences() {
 	all := f.sortProblems()
 	// The causes point into all, so every merge must precede the copy to the new list.
@@ -40,7 +40,7 @@ func (f *finder) removeConsequences() {
 			f.list = append(f.list, p)
 		}
 	}
-	f.adviseOutage()
+	f.setOutageRemedy()
 }
 
 // findCauses returns the entries of f.list that explain p, or nil. If p is the problem of one node, a
@@ -101,10 +101,10 @@ func (f *finder) mergeIntoCause(fault *Problem, consequence Problem) {
 	f.reasons = slices.DeleteFunc(f.reasons, func(reason string) bool { return reason == consequence.reason })
 }
 
-// adviseOutage gives an outage the advice of the first known fault. If other nodes are missing without a
-// known fault, the advice names both remedies. An outage keeps its advice if it has a remedy of its own,
+// setOutageRemedy gives an outage the remedy of the first known fault. If other nodes are missing without a
+// known fault, the remedy names both options. An outage is unchanged if it has a remedy of its own,
 // or if ZooKeeper is lost.
-func (f *finder) adviseOutage() {
+func (f *finder) setOutageRemedy() {
 	isOutage := func(p Problem) bool { return p.Kind == NoLeader || p.Kind == QuorumLost }
 	isKnownFault := func(p Problem) bool { return len(p.explains) > 0 && p.Degrades }
 	outageIndex := slices.IndexFunc(f.list, isOutage)

@@ -336,11 +336,11 @@ func (f *finder) checkQuarantine(s *adminapi.Status) {
 	if len(names) == 0 {
 		return
 	}
-	advice := "Keep the quarantined log until the cluster is healthy."
+	remedy := "Keep the quarantined log until the cluster is healthy."
 	if f.condition() == Healthy {
-		advice = "Delete the quarantined log when you no longer need its messages."
+		remedy = "Delete the quarantined log when you no longer need its messages."
 	}
-	f.addNode(Problem{Kind: QuarantinedLog, Remedy: advice + " Check the disk for errors."}, s.Node,
+	f.addNode(Problem{Kind: QuarantinedLog, Remedy: remedy + " Check the disk for errors."}, s.Node,
 		noState, "quarantined log: "+strings.Join(names, ", ")+" in the data directory")
 }
 

@@ -149,7 +149,7 @@ type Problem struct {
 	// Cause is a phrase that follows the label, such as "down for 18s; one more failure loses
 	// quorum". It includes the duration if that is known.
 	Cause   string `json:"cause"`
-	Remedy  string `json:"remedy"`  // the next step, as a sentence
+	Remedy  string `json:"remedy"`  // what the operator should do, as a sentence
 	Command string `json:"command"` // shell command for that step, without connection flags
 
 	Client  string `json:"client,omitempty"`  // responsible client, as accepted by baton client disconnect

@@ -117,7 +117,7 @@ func (f *finder) addOmittedSymptoms(leader *adminapi.Status) {
 // addSymptom adds the problem for a symptom of a destination or a transaction.
 func (f *finder) addSymptom(symptom adminapi.Symptom, age time.Duration) {
 	p := symptomProblem(symptom)
-	adviseSymptom(&p, symptom)
+	setSymptomRemedy(&p, symptom)
 	client, name, isSubscription := destination.ParseLabel(symptom.Name)
 	mayBeAbandoned := p.Kind == NoConsumers || p.Kind == QueueFull || p.Kind == QueueAlarm
 	if isSubscription && mayBeAbandoned {
@@ -222,8 +222,8 @@ func describeDeadLettering(symptom adminapi.Symptom) string {
 	return state
 }
 
-// adviseSymptom sets p.Remedy for a symptom. It replaces p.Command if a more specific one exists.
-func adviseSymptom(p *Problem, symptom adminapi.Symptom) {
+// setSymptomRemedy sets p.Remedy for a symptom. It replaces p.Command if a more specific one exists.
+func setSymptomRemedy(p *Problem, symptom adminapi.Symptom) {
 	switch p.Kind {
 	case QueueFull:
 		p.Remedy = "Drain the queue, or raise its limit."

@@ -169,7 +169,7 @@ func (m *Monitor) describeVerdict(v health.Verdict, call vfs.Call) diskProblem {
 	return diskProblem{}
 }
 
-// describeLoss returns the cause of a data loss, without the advice of a corruption error.
+// describeLoss returns the cause of a data loss, without the remedy of a corruption error.
 func describeLoss(cause error) string {
 	c, ok := errors.AsType[*wal.CorruptionError](cause)
 	if ok {
