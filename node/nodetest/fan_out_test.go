@@ -79,6 +79,8 @@ func TestFanOutKeepsDeduplicationWindow(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
 		fastRetention(cfg)
 		cfg.DedupCount, cfg.DedupBytes = 200, 4*segment
+		// This raises Config.ResendTime, so that an expiry by count is too early at any send rate.
+		cfg.QuorumTimeout = node.DefaultDedupWindow
 	}})
 	leader := c.Healthy()
 	addSubscriptions(t, c, 100)
