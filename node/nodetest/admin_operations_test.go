@@ -33,8 +33,6 @@ func TestAdminOperationsSurviveFailover(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
-	defer cancel()
 	leader := c.Leader()
 	cl := adminOf(c, leader)
 	nine := uint8(9)
@@ -43,11 +41,11 @@ func TestAdminOperationsSurviveFailover(t *testing.T) {
 		if i >= 590 {
 			m.Priority, m.DedupID = &nine, ""
 		}
-		_, err := cl.Publish(ctx, "in/all", m)
+		_, err := cl.Publish(c.RequestContext(), "in/all", m)
 		require.NoError(t, err)
 	}
 	require.Equal(t, map[string]uint64{"in/all": 305}, depths(t, cl), "each second one was a duplicate")
-	page, err := cl.Browse(ctx, "in/all", adminapi.Browse{Limit: 12})
+	page, err := cl.Browse(c.RequestContext(), "in/all", adminapi.Browse{Limit: 12})
 	require.NoError(t, err)
 	require.Equal(t, []string{"590", "599", "0", "2"}, []string{
 		page.Messages[0].Text,
@@ -55,34 +53,34 @@ func TestAdminOperationsSurviveFailover(t *testing.T) {
 		page.Messages[10].Text,
 		page.Messages[11].Text,
 	})
-	p, err := cl.MoveMessages(ctx, "in/all", adminapi.Move{
+	p, err := cl.MoveMessages(c.RequestContext(), "in/all", adminapi.Move{
 		To:   "out",
 		Refs: []string{page.Messages[0].Ref, page.Messages[11].Ref},
 	}, nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 2, p.Done)
-	require.ErrorContains(t, cl.DeleteQueue(ctx, "in/all"), "purge it first")
-	p, err = cl.Purge(ctx, "in/all", nil)
+	require.ErrorContains(t, cl.DeleteQueue(c.RequestContext(), "in/all"), "purge it first")
+	p, err = cl.Purge(c.RequestContext(), "in/all", nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 303, p.Done)
-	require.NoError(t, cl.DeleteQueue(ctx, "in/all"))
+	require.NoError(t, cl.DeleteQueue(c.RequestContext(), "in/all"))
 	require.Equal(t, map[string]uint64{"out": 2}, depths(t, cl))
 
 	follower := c.Followers(leader)[0]
-	_, err = adminOf(c, follower).Browse(ctx, "out", adminapi.Browse{})
+	_, err = adminOf(c, follower).Browse(c.RequestContext(), "out", adminapi.Browse{})
 	require.ErrorContains(t, err, "send the request to the leader, "+leader)
-	require.NoError(t, cl.PauseQueue(ctx, "out", true))
+	require.NoError(t, cl.PauseQueue(c.RequestContext(), "out", true))
 	c.Converged()
 	c.Stop(leader)
 	next := c.Leader()
-	list, err := adminOf(c, next).Queues(ctx)
+	list, err := adminOf(c, next).Queues(c.RequestContext())
 	require.NoError(t, err)
 	require.True(t, list[len(list)-1].Paused, "what is paused stays so")
 	require.Equal(t, map[string]uint64{"out": 2}, depths(t, adminOf(c, next)))
-	_, err = adminOf(c, next).Publish(ctx, "in/all", adminapi.Publish{Text: "again", DedupID: "7"})
+	_, err = adminOf(c, next).Publish(c.RequestContext(), "in/all", adminapi.Publish{Text: "again", DedupID: "7"})
 	require.NoError(t, err)
 	require.Zero(t, depths(t, adminOf(c, next))["in/all"], "the id is remembered by the next leader, too")
-	page, err = adminOf(c, next).Browse(ctx, "out", adminapi.Browse{})
+	page, err = adminOf(c, next).Browse(c.RequestContext(), "out", adminapi.Browse{})
 	require.NoError(t, err)
 	require.Equal(t, []string{"590", "2"}, []string{page.Messages[0].Text, page.Messages[1].Text})
 }
@@ -91,11 +89,9 @@ func TestAdminOperationsSurviveFailover(t *testing.T) {
 func TestDeduplicationIDsExpire(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
-	defer cancel()
 	cl := adminOf(c, c.Leader())
 	put := func(id string) uint64 {
-		_, err := cl.Publish(ctx, "q", adminapi.Publish{Text: strings.Repeat("x", 1000), DedupID: id})
+		_, err := cl.Publish(c.RequestContext(), "q", adminapi.Publish{Text: strings.Repeat("x", 1000), DedupID: id})
 		require.NoError(t, err)
 		return depths(t, cl)["q"]
 	}
@@ -104,7 +100,7 @@ func TestDeduplicationIDsExpire(t *testing.T) {
 	for i := range 10 * segment / 1000 {
 		put(fmt.Sprint(i))
 	}
-	_, err := cl.Purge(ctx, "q", nil)
+	_, err := cl.Purge(c.RequestContext(), "q", nil)
 	require.NoError(t, err)
 	awaitLogBelow(c, 6*segment) // segments: 1 for IDs, 2 for followers, 2 partial, and concurrent sends
 	require.EqualValues(t, 1, put("first"), "it is forgotten")

@@ -128,8 +128,6 @@ func TestSkipUnappliableBatch(t *testing.T) {
 	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
-	defer cancel()
 	orders := c.Traffic("orders")
 	orders.Send(50)
 	first, at := restartWithBatch(t, c, malformedBatch())
@@ -145,17 +143,17 @@ func TestSkipUnappliableBatch(t *testing.T) {
 	require.Contains(t, leader.Reason, "baton cluster skip-batch --zk "+c.NodeConfig(first).ZK[0]+" --position ")
 
 	other := c.Followers(leader.Node)[0]
-	require.ErrorContains(t, adminOf(c, other).Skip(ctx, h.Skip()), "send the request to the leader")
+	require.ErrorContains(t, adminOf(c, other).Skip(c.RequestContext(), h.Skip()), "send the request to the leader")
 	wrong := h.Skip()
 	wrong.Checksum++
-	require.ErrorContains(t, adminOf(c, leader.Node).Skip(ctx, wrong), "no batch to skip at position")
-	require.NoError(t, adminOf(c, leader.Node).Skip(ctx, h.Skip()))
+	require.ErrorContains(t, adminOf(c, leader.Node).Skip(c.RequestContext(), wrong), "no batch to skip at position")
+	require.NoError(t, adminOf(c, leader.Node).Skip(c.RequestContext(), h.Skip()))
 
 	c.Healthy()
 	require.Eventually(t, func() bool {
 		return c.Status(leader.Node).Halt == nil
 	}, nodetest.WaitTimeout, time.Millisecond, "another may be past it first")
-	require.ErrorContains(t, adminOf(c, c.Leader()).Skip(ctx, h.Skip()), "is not halted")
+	require.ErrorContains(t, adminOf(c, c.Leader()).Skip(c.RequestContext(), h.Skip()), "is not halted")
 	orders.Send(10)
 	same := func() {
 		t.Helper()

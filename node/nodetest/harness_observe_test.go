@@ -49,11 +49,17 @@ func (c *Cluster) Queue(id, name string) adminapi.Queue {
 	return adminapi.Queue{}
 }
 
+// RequestContext returns a context for one request. It expires after [WaitTimeout]. A series of requests must
+// not share it, because their total time depends on the load of the machine.
+func (c *Cluster) RequestContext() context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
+	c.t.Cleanup(cancel)
+	return ctx
+}
+
 // Transfer asks the leader from to transfer leadership to the node to.
 func (c *Cluster) Transfer(from, to string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
-	defer cancel()
-	return c.lookupMember(from).node.Transfer(ctx, to)
+	return c.lookupMember(from).node.Transfer(c.RequestContext(), to)
 }
 
 // ChangeMembers requests a membership change, and retries until a leader accepts it.

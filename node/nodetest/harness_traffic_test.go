@@ -86,10 +86,8 @@ func (t *Traffic) Send(n int) {
 	t.c.t.Helper()
 	cl := t.c.Client(nil)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
-	defer cancel()
 	for range n {
-		if err := t.sendNext(ctx, cl); err != nil {
+		if err := t.sendNext(t.c.RequestContext(), cl); err != nil {
 			t.c.t.Fatalf("send to %s: %v", t.queue, err)
 		}
 	}

@@ -35,13 +35,11 @@ func fillLog(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	t.Helper()
 	cl := c.Client(nil)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
-	defer cancel()
 	leader := c.Leader()
 	until := int64(c.Status(leader).Positions.Append) + bytes
 	body := []byte(strings.Repeat("x", 2000))
 	for int64(c.Status(leader).Positions.Append) < until {
-		_, err := cl.Send(ctx, "/queue/"+queue, "text/plain", body, nil)
+		_, err := cl.Send(c.RequestContext(), "/queue/"+queue, "text/plain", body, nil)
 		require.NoError(t, err)
 	}
 }
