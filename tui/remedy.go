@@ -68,7 +68,7 @@ func (r *router) renderRemedy(h int) []string {
 		lines = textfmt.Wrap(p.Cause, w)
 		lines = lines[:min(len(lines), maxCauseLines)]
 	}
-	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Next: "), p.Remedy, w)...)
+	lines = append(lines, component.WrapHanging(t.Paint(style.Accent, "Remedy: "), p.Remedy, w)...)
 
 	// Add the command, if the problem has one, and the key hints.
 	keys := "esc back"
