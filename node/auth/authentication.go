@@ -346,6 +346,6 @@ func (g *Authenticator) LogDenial(d *Denial, address string) {
 	if d.Closest != "" {
 		attrs = append(attrs, "closest_rule", d.Closest)
 	}
-	attrs = append(attrs, "user", d.User, "operation", d.Verb, "destination", d.Destination.String(), "remote", address)
+	attrs = append(attrs, "user", d.User, "action", d.Verb, "destination", d.Destination.String(), "remote", address)
 	g.log.Warn("permission denied", attrs...)
 }

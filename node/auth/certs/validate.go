@@ -165,7 +165,7 @@ func parseKeyPair(cert, key file) ([]*x509.Certificate, *tls.Certificate, error)
 	if match < 0 {
 		return chain, nil, fmt.Errorf(
 			"the private key %s does not match the certificate %s (%q); copy both files from the same directory, or %s",
-			key.path, cert.path, subjectOf(chain[0]), renewalAdvice(chain[0]))
+			key.path, cert.path, subjectOf(chain[0]), renewalRemedy(chain[0]))
 	}
 
 	pair := &tls.Certificate{PrivateKey: signer, Leaf: chain[0]}
@@ -175,7 +175,7 @@ func parseKeyPair(cert, key file) ([]*x509.Certificate, *tls.Certificate, error)
 	return chain, pair, nil
 }
 
-func renewalAdvice(leaf *x509.Certificate) string {
+func renewalRemedy(leaf *x509.Certificate) string {
 	if name, ok := NameOf(leaf); ok {
 		return "issue a new certificate with: baton cert issue " + name.Cluster + " " + name.ID
 	}
@@ -211,13 +211,13 @@ func (b *bundle) checkCertificate(chain []*x509.Certificate, node string, now ti
 		err = checkValidity(leaf, Leaf, now)
 	}
 	if err != nil {
-		return addChainAdvice(err, b.contents.cert.path, leaf, now)
+		return addChainRemedy(err, b.contents.cert.path, leaf, now)
 	}
 	return b.checkKeyUsage(chain, node, now)
 }
 
-// addChainAdvice adds the path of the certificate and a remedy to an error from the verification of leaf.
-func addChainAdvice(err error, path string, leaf *x509.Certificate, now time.Time) error {
+// addChainRemedy adds the path of the certificate and a remedy to an error from the verification of leaf.
+func addChainRemedy(err error, path string, leaf *x509.Certificate, now time.Time) error {
 	_, isMissingIssuer := errors.AsType[missingIssuerError](err)
 	expired, isExpired := errors.AsType[expiredError](err)
 	switch {
@@ -227,7 +227,7 @@ func addChainAdvice(err error, path string, leaf *x509.Certificate, now time.Tim
 				"or append the intermediate with: cat intermediate.crt >> %s",
 			path, err, escape.ShellQuote(path))
 	case isExpired && expired.Position == Leaf:
-		return fmt.Errorf("%s %w; %s", path, err, renewalAdvice(leaf))
+		return fmt.Errorf("%s %w; %s", path, err, renewalRemedy(leaf))
 	case now.Before(leaf.NotBefore):
 		return fmt.Errorf("%s %w", path, err)
 	}
@@ -260,7 +260,7 @@ func (b *bundle) checkKeyUsage(chain []*x509.Certificate, node string, now time.
 			cause = "the extended key usage (EKU) of its CA"
 		}
 		return fmt.Errorf("%s must allow %s, but %s lacks %v; add that usage, or %s",
-			b.contents.cert.path, rule, cause, usage, renewalAdvice(leaf))
+			b.contents.cert.path, rule, cause, usage, renewalRemedy(leaf))
 	}
 	return nil
 }
