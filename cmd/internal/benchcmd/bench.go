@@ -85,7 +85,7 @@ func benchCatchUpCommand() *cobra.Command {
 		Use:   "catchup",
 		Short: "Measure how fast a follower catches up under load",
 		Long: `Start a local cluster under full load, kill a follower, let the log grow, and
-restart the follower. Report its catch-up speed, and the producers' throughput
+restart the follower. Report its catch-up speed, and the producers' send rate
 before, during and after the outage. The default run writes about 5 GB per node.`,
 		Example: "  baton bench catchup --bytes 500MiB\n" +
 			"  baton bench catchup --producers 16 --window 1 --consume",
@@ -105,7 +105,7 @@ before, during and after the outage. The default run writes about 5 GB per node.
 		},
 	}
 	f := c.Flags()
-	f.Var(bytesize.Flag(&cfg.Bytes, 1<<30), "bytes", "amount of log that the follower misses")
+	f.Var(bytesize.Flag(&cfg.Bytes, 1<<30), "bytes", "amount of log that the follower misses, at least 16MiB")
 	f.DurationVar(&cfg.For, "for", 0, "duration of each throughput measurement (default 5s)")
 	f.DurationVar(&cfg.Settle, "timeout", 0, "time limit for growing the log, and for catching up (default 2m)")
 	f.IntVar(&cfg.Load.Producers, "producers", 4, "number of producers")

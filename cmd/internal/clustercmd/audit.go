@@ -30,7 +30,8 @@ func AuditListCommand() *cobra.Command {
 moves, deletions, leadership transfers and durable subscriptions. Each node
 returns the newest 1,000 entries of operators and the newest 1,000 of clients.
 It keeps more in audit.jsonl and audit-clients.jsonl in its data directory.
-Denied requests appear in the node's logs.`,
+The entries of clients include the denied admin requests of known users. Other
+denials appear only in the node's logs.`,
 		Example: "  baton audit list --since 24h\n" +
 			"  baton audit list --match purge -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {

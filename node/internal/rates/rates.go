@@ -137,7 +137,7 @@ func (t *Tracker) FillTopics(topics []adminapi.Topic, now time.Time) {
 	}
 }
 
-// FillConnections sets InRate and OutRate of each connection.
+// FillConnections sets SendRate and ReceiveRate of each connection.
 func (t *Tracker) FillConnections(list []adminapi.Connection, now time.Time) {
 	base, ok := t.baseline()
 	if !ok {
