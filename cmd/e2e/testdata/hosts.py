@@ -28,6 +28,7 @@ class Link(stomp.ConnectionListener):
         self.conn = stomp.Connection12([address], heartbeats=(beat, beat), timeout=timeout, reconnect_attempts_max=1, reconnect_sleep_initial=0.01, reconnect_sleep_increase=0, try_loopback_connect=False)
         self.conn.set_ssl([address], ca_certs=sys.argv[5])
         self.conn.set_listener("", self)
+        self.conn.transport.disconnect_socket = self.close  # the heart-beat thread calls it
 
     def note(self, change):
         with self.heard:
@@ -47,8 +48,15 @@ class Link(stomp.ConnectionListener):
             return what() and not self.down
 
     def close(self):
+        """Shuts down TCP, after which the receiver thread closes the socket.
+
+        The method of stomp.py shuts down TLS. That reads from the connection while the receiver thread does so too,
+        which OpenSSL does not allow. The process can then crash.
+        """
+        transport = self.conn.transport
+        transport.running = False
         try:
-            self.conn.transport.disconnect_socket()
+            socket.socket.shutdown(transport.socket, socket.SHUT_RDWR)
         except Exception:
             pass
 
