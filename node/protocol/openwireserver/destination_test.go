@@ -127,8 +127,13 @@ func TestMultipleAdvisoryConsumers(t *testing.T) {
 	queues := c.consume(topic("ActiveMQ.Advisory.TempQueue"), nil)
 	c.consume(topic("ActiveMQ.Advisory.TempTopic"), nil)
 	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 1)})
-	own.wantAdvisory(temporary(c, 1), 0)
-	queues.wantAdvisory(temporary(c, 1), 0)
+	var receivers []openwire.ConsumerID
+	for range 2 { // two consumers receive in any order
+		d := c.next().(*openwire.MessageDispatch)
+		require.Equal(t, temporary(c, 1), d.Message.DataStructure.(*openwire.DestinationInfo).Destination)
+		receivers = append(receivers, d.ConsumerID)
+	}
+	require.ElementsMatch(t, []openwire.ConsumerID{own.info.ConsumerID, queues.info.ConsumerID}, receivers)
 	queues.closeConsumer(0)
 	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 2)})
 	own.wantAdvisory(temporary(c, 2), 0)
