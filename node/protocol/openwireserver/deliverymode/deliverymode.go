@@ -29,7 +29,8 @@ const (
 	// Original mode uses original message IDs and the full prefetch.
 	Original Mode = iota
 	// Probing mode uses original message IDs and a prefetch of one. The client acknowledges each
-	// message, or suppresses it as a duplicate, before the next one is sent.
+	// message, or suppresses it as a duplicate, before the next one is sent. The caller uses
+	// substitute IDs while it presumes that the consumer is transacted.
 	Probing
 	// Aliasing mode uses substitute message IDs and the full prefetch, so the client suppresses
 	// nothing. It follows probing mode, which avoids setting JMSRedelivered unnecessarily.
