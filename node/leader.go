@@ -271,6 +271,8 @@ func (l *leadership) brokerConfig(name string) broker.Config {
 		Proposer:              l,
 		Index:                 func() broker.Index { return n.store.Index() },
 		Messages:              n.store,
+		SpoolFS:               n.disk,
+		SpoolDir:              n.cfg.DataDir,
 		IDPrefix:              name + "-",
 		Policies:              limits.policies,
 		StoreBytes:            limits.storeLimit,

@@ -450,6 +450,8 @@ type Clients struct {
 	SelectorEvaluations uint64 `json:"selector_evaluations,omitempty"`
 
 	Memory ClientMemory `json:"memory"`
+	// SpoolBytes is the size of the messages of transactions that are on the disk, because memory is short.
+	SpoolBytes int64 `json:"spool_bytes,omitempty"`
 }
 
 // Sends shows how long accepted sends wait for their receipts. Acknowledgements count as sends. A send
@@ -465,10 +467,6 @@ type Sends struct {
 	Waiting int `json:"waiting"`
 	// StoreFull is true if the store limit makes some of those messages wait.
 	StoreFull bool `json:"store_full,omitempty"`
-	// OverflowOwner is the address of the client that holds the memory for which other transactions wait.
-	// OverflowHeldMS is how long it has held that memory; 0 if no transaction waits for it.
-	OverflowOwner  string `json:"overflow_owner,omitempty"`
-	OverflowHeldMS int64  `json:"overflow_held_ms,omitzero"`
 }
 
 // ClientMemory is the memory currently used for clients, in bytes. Each field is a share of --memory.

@@ -22,6 +22,7 @@ import (
 	"baton/node/broker/internal/resends"
 	"baton/node/broker/internal/scheduler"
 	"baton/node/broker/internal/sendwait"
+	"baton/node/broker/internal/spool"
 	"baton/node/broker/internal/storage"
 	"baton/node/broker/internal/temporary"
 	"baton/node/broker/internal/term"
@@ -86,10 +87,11 @@ type Broker struct {
 
 	evaluations   atomic.Uint64  // selector evaluations
 	inTransaction *budget.Budget // bytes held by open transactions
-	overflow      transactionOverflow
-	waitingSends  atomic.Int64  // messages that wait for space
-	dropped       atomic.Uint64 // messages dropped from in-memory queues
-	unrouted      atomic.Uint64 // messages dropped by forward-only routes
+	spool         *spool.Spool   // messages of transactions that inTransaction has no room for
+	readFromSpool *budget.Budget // bytes that are read from the spool and not committed yet
+	waitingSends  atomic.Int64   // messages that wait for space
+	dropped       atomic.Uint64  // messages dropped from in-memory queues
+	unrouted      atomic.Uint64  // messages dropped by forward-only routes
 	slow          slowSubscribers
 	delivered     atomic.Uint64
 	consumed      atomic.Uint64
@@ -160,7 +162,8 @@ func (b *Broker) createBudgets() {
 	b.connections = budget.New("connections", b.cfg.ConnectionBytes)
 	b.throttled = newThrottledConsumers(b.term, b.cfg.BatchReserve)
 	b.inTransaction = budget.New("transactions", b.cfg.TransactionMemory)
-	b.overflow.memory = budget.New("transactions", min(b.cfg.TransactionBytes, b.cfg.TransactionMemory))
+	b.spool = spool.New(b.cfg.SpoolFS, b.cfg.SpoolDir, spoolTransactions*b.cfg.TransactionBytes)
+	b.readFromSpool = budget.New("transactions", b.cfg.TransactionBytes)
 	b.selectorMemory = budget.New("selectors", b.cfg.SelectorBytes)
 	b.skipped = budget.New("expiry", skippedBytes)
 	b.cached = budget.New("cache", b.cfg.CacheBytes)
@@ -205,6 +208,7 @@ type Stats struct {
 	ProposalBytes    int64  // size of uncommitted proposals
 	BlockedProposals int    // sessions that wait for proposal memory
 	TransactionBytes int64  // memory held by open transactions
+	SpoolBytes       int64  // disk space held by open and prepared transactions
 	WaitingSends     int    // messages that wait for space, including those of commits and of closed connections
 	WaitingBytes     int64  // memory held by waiting operations
 	ConnectionBytes  int64  // memory that connections keep between frames
@@ -217,7 +221,8 @@ func (b *Broker) Stats() Stats {
 	return Stats{
 		ProposalBytes:    b.proposals.Used(),
 		BlockedProposals: b.proposals.Waiting(),
-		TransactionBytes: b.inTransaction.Used() + b.overflow.memory.Used(),
+		TransactionBytes: b.inTransaction.Used() + b.readFromSpool.Used(),
+		SpoolBytes:       b.spool.Used(),
 		StoreFull:        b.admission.BlockedByStore(),
 		WaitingSends:     int(b.waitingSends.Load()),
 		WaitingBytes:     b.waiting.Used(),

@@ -17,6 +17,7 @@ import (
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
 	"baton/store/record"
+	"baton/store/vfs/vfstest"
 )
 
 // waitTimeout bounds every wait. It is long because the machine may be busy.
@@ -387,6 +388,7 @@ func TestConfig(t *testing.T) {
 			Proposer: &emptyStore{},
 			Index:    noIndex,
 			Messages: &emptyStore{},
+			SpoolFS:  vfstest.NewMem(),
 			IDPrefix: prefix,
 		})
 		require.Error(t, err, prefix)
@@ -395,6 +397,7 @@ func TestConfig(t *testing.T) {
 		Proposer: &emptyStore{},
 		Index:    noIndex,
 		Messages: &emptyStore{},
+		SpoolFS:  vfstest.NewMem(),
 		IDPrefix: "x",
 		Window:   -1,
 	})

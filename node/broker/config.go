@@ -15,6 +15,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/broker/route"
 	"baton/store/record"
+	"baton/store/vfs"
 )
 
 // TransactionMax is the maximum size of a transaction in bytes. A transaction must fit into one log
@@ -57,12 +58,16 @@ type Limits struct {
 	SelectorBytes int64 // total size of compiled selectors and selector indexes; default 64 MiB
 }
 
-// Config configures a broker. Proposer, Index, Messages and IDPrefix are required.
+// Config configures a broker. Proposer, Index, Messages, SpoolFS and IDPrefix are required.
 type Config struct {
 	Proposer Proposer
 	// Index returns the current index. It is a function, because the store replaces a corrupt index.
 	Index    func() Index
 	Messages Messages
+	// SpoolDir is an existing directory of SpoolFS, for a temporary file with the messages of large transactions.
+	// No other running broker may use it.
+	SpoolFS  vfs.FS
+	SpoolDir string
 	// IDPrefix follows "ID:" in every message ID that this broker generates. It must be unique to the
 	// leadership term, so it should contain the node ID and the epoch. Only letters, digits and
 	// dashes are allowed, because it is also part of the names of temporary destinations.
@@ -171,9 +176,9 @@ func (c Config) WithDefaults() Config {
 
 // Validate returns an error for the first invalid field.
 func (c Config) Validate() error {
-	hasDependencies := c.Proposer != nil && c.Index != nil && c.Messages != nil
+	hasDependencies := c.Proposer != nil && c.Index != nil && c.Messages != nil && c.SpoolFS != nil
 	if !hasDependencies || c.IDPrefix == "" {
-		return errors.New("invalid broker configuration: Proposer, Index, Messages and IDPrefix are required")
+		return errors.New("invalid broker configuration: Proposer, Index, Messages, SpoolFS and IDPrefix are required")
 	}
 	const batchBytesMax = record.MaxBatchSize / 8
 	if c.BatchBytes > batchBytesMax {

@@ -102,6 +102,7 @@ func (l *modelLeader) startBroker() {
 		Proposer: l,
 		Index:    func() broker.Index { return l.store.Index() },
 		Messages: l.store,
+		SpoolFS:  l.config.FS,
 		IDPrefix: fmt.Sprintf("%d-", l.epoch),
 		Policies: brokertest.Policies(func(p *policy.Policy) {
 			p.Redelivery.Max, p.Redelivery.Delay = modelRedeliveries, 0

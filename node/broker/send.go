@@ -18,13 +18,6 @@ import (
 // Errors: ErrDestination, ErrMessageSize, ErrTransaction, ErrClosed, and errors from [Permissions].
 // A failed send rolls back tx, unless the error is ErrNoTemporary. That error implies a single destination.
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
-	if tx != "" {
-		defer s.endUpload()
-		err := s.awaitWorkerMemory(to, &m, tx)
-		if err != nil {
-			return err
-		}
-	}
 	s.broker.sendWaits.Begin(&s.routing, s.broker.cfg.Now())
 	defer s.broker.sendWaits.End(&s.routing)
 

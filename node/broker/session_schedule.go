@@ -24,13 +24,6 @@ type Schedules struct {
 // It returns the errors of Send, or schedule.ErrPlan.
 func (sc Schedules) Send(to []destination.Destination, m record.Message, p schedule.Plan, tx, receipt string) error {
 	s := sc.session
-	if tx != "" {
-		defer s.endUpload()
-		err := s.awaitWorkerMemory(to, &m, tx)
-		if err != nil {
-			return err
-		}
-	}
 	if err := s.user.MaySend(to); err != nil {
 		return s.FailTransaction(tx, err)
 	}

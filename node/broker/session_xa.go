@@ -3,7 +3,6 @@ package broker
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -53,7 +52,7 @@ func (x XA) Prepare(id, receipt string) (hasWork bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	hasOutput := t.HasRecords() || len(t.published) > 0
+	hasOutput := t.HasRecords() || t.spooled.size() > 0 || len(t.published) > 0
 	settled := countAckedMessages(t.heldAcks) + countAckedMessages(t.nacks)
 	if !hasOutput && settled == 0 {
 		t.End(proposal.Canceled)
@@ -79,11 +78,13 @@ func (s *Session) proposePrepare(t *transaction, op Op, claim *capacity.Claim) e
 		p.Attach(claim.SplitStore())
 		t.Attach(claim)
 	}
-	err := s.broker.xa.Prepare(&p.Proposal, t.branch, t)
+	err := t.loadForPrepare(s.ctx, &p.Proposal)
+	if err == nil {
+		err = s.broker.xa.Prepare(&p.Proposal, t.branch, t)
+	}
 	if err != nil {
 		p.End(proposal.Canceled)
-		t.End(proposal.Canceled)
-		return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
+		return t.cancelUnproposed(err)
 	}
 	return s.submitProposal(p, []Op{op})
 }
@@ -158,14 +159,24 @@ func (s *Session) branch(id string) xa.Branch { return xa.Branch{Login: s.user.L
 // the batch's in-memory messages after its outcome. by is nil for an operator.
 func (b *Broker) decide(ctx context.Context, by *Session, branch xa.Branch, commit bool) (*messageBatch, error) {
 	p := newBatch()
-	t, err := b.xa.Decide(ctx, &p.Proposal, branch, commit)
+	prepared, err := b.xa.Decide(ctx, &p.Proposal, branch, commit)
 	if err != nil {
 		return nil, err
 	}
-	t.(*transaction).ending = ending{ended: true, by: by, requested: !commit, prepared: true}
+	t := prepared.(*transaction)
+	var bodies [][]byte
+	if commit {
+		bodies, err = t.readForDecision(ctx, &p.Proposal)
+		if err != nil {
+			p.End(proposal.Canceled)
+			return nil, err
+		}
+	}
+	t.ending = ending{ended: true, by: by, requested: !commit, prepared: true}
 	p.Attach(proposal.ResourceFunc(func(o Outcome) {
 		if o.Stored() {
-			p.published = t.(*transaction).published
+			t.restoreBodies(bodies)
+			p.published = t.published
 		}
 	}))
 	return p, nil
@@ -190,20 +201,16 @@ func (t *transaction) Seal() ([]byte, error) {
 // ReleaseBatch implements xa.Transaction. It drops the state that only flow control needs, and recomputes the
 // memory charge for what the prepared transaction keeps until the decision.
 func (t *transaction) ReleaseBatch() {
-	kept := t.Size() + t.Resources()*resourceBytes
-	settled := countAckedMessages(t.heldAcks) + countAckedMessages(t.nacks)
-	kept += settled * settledBytes
-	kept += len(t.need.Targets) * CopyBytes
+	kept := t.residentBytes()
 	t.need = demandSum{}
-	if t.otherBytes == 0 {
+	if t.waitingBytes == 0 {
 		t.addUsage(kept - t.memory)
 	} else {
-		err := t.charge(kept-t.memory+t.otherBytes, consumerAllowance)
-		if err != nil { // the other share covers the transaction until the decision
-			t.broker.overflow.holdUntilEnd(t)
+		err := t.charge(kept-t.memory+t.waitingBytes, consumerAllowance)
+		if err != nil { // Broker.waiting covers the transaction until the decision
 			return
 		}
-		t.releaseOtherShare()
+		t.releaseWaitingMemory()
 	}
 	t.memory = kept
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/broker/budget"
 	"baton/node/broker/internal/capacity"
 	"baton/node/broker/internal/logsummary"
 	"baton/node/broker/internal/proposal"
@@ -61,7 +60,7 @@ type openTransactions struct {
 }
 
 // A transaction collects sends and acknowledgements that commit atomically. Until then it exists
-// only in memory, is invisible to other clients, and ends with its session.
+// only on the leader, is invisible to other clients, and ends with its session.
 type transaction struct {
 	*messageBatch
 	broker        *Broker
@@ -74,15 +73,15 @@ type transaction struct {
 	hasLateAck    bool // see Session.IgnoreLateAck
 	ending        ending
 	need          demandSum     // space that the commit needs
-	waiter        *waiter       // keeps space for the commit, or nil; see prepareTransactedUpload
 	sends         int           // number of messages
-	memory        int           // bytes charged for the contents, which Config.TransactionBytes limits
+	size          int           // bytes of the contents, which Config.TransactionBytes limits
+	memory        int           // bytes charged for the contents that are not spooled
 	overhead      int           // bytes charged for the transaction itself
 	sessionMemory *atomic.Int64 // see openTransactions.memory
-	// otherBytes is the part of memory and overhead that otherShare covers instead of Broker.inTransaction. That
-	// share is the overflow, or Broker.waiting after the commit has waited.
-	otherBytes int
-	otherShare *budget.Budget
+	spooled       spooledContent
+	// waitingBytes is the part of memory and overhead that Broker.waiting covers instead of Broker.inTransaction,
+	// after the commit has waited.
+	waitingBytes int
 	// refused is the error that rolled the transaction back. The empty transaction stays in its
 	// table until the client ends it.
 	refused  error
@@ -98,6 +97,7 @@ func newTransaction(b *Broker, sessionMemory *atomic.Int64) *transaction {
 		broker:        b,
 		number:        b.lastTransaction.Add(1),
 		sessionMemory: sessionMemory,
+		spooled:       newSpooledContent(b.spool),
 	}
 	t.Attach(proposal.ResourceFunc(t.releaseHeld))
 	return t
@@ -108,7 +108,7 @@ func newTransaction(b *Broker, sessionMemory *atomic.Int64) *transaction {
 // ones in persistent queues.
 func (t *transaction) releaseHeld(o Outcome) {
 	defer t.releaseMemory()
-	t.freeSpace()
+	t.spooled.free()
 	if !o.Stored() {
 		t.returnMessages(o)
 		return
@@ -127,21 +127,19 @@ func (t *transaction) releaseHeld(o Outcome) {
 
 // releaseMemory returns the transaction's memory to its budgets. It does not change t.memory or t.overhead.
 func (t *transaction) releaseMemory() {
-	t.addUsage(t.otherBytes - t.memory - t.overhead)
-	t.releaseOtherShare()
+	t.addUsage(t.waitingBytes - t.memory - t.overhead)
+	t.releaseWaitingMemory()
 }
 
-func (t *transaction) releaseOtherShare() {
-	if t.otherBytes > 0 {
-		t.otherShare.Release(int64(t.otherBytes))
-		t.otherBytes = 0
-	}
+func (t *transaction) releaseWaitingMemory() {
+	t.broker.waiting.Release(int64(t.waitingBytes))
+	t.waitingBytes = 0
 }
 
-// freeSpace frees the space that is kept for the commit, if there is any.
-func (t *transaction) freeSpace() {
-	t.waiter.StopWaiting()
-	t.waiter = nil
+// residentBytes returns the memory of the contents that are not spooled, without that for applying them.
+func (t *transaction) residentBytes() int {
+	settled := countAckedMessages(t.heldAcks) + countAckedMessages(t.nacks)
+	return t.Size() + t.Resources()*resourceBytes + settled*settledBytes + len(t.need.Targets)*CopyBytes
 }
 
 // requeueNacks returns the messages that the transaction has nacked to their queues.
@@ -268,16 +266,14 @@ func (s *Session) endTransaction(t *transaction, op Op) error {
 		for i := range need.Targets {
 			need.Targets[i].Limit = s.broker.maximumOf(need.Targets[i].Queue) // the limits may have changed
 		}
-		claim, err := s.broker.admit(t.waiter, t.published, need)
+		claim, err := s.broker.admit(nil, t.published, need)
 		if err == nil {
-			t.freeSpace()
 			return s.proposeAdmitted(t, op, claim)
 		}
 	}
 
-	t.freeSpace()
 	need := t.need
-	x := &waitingOp{op: op, batch: t.messageBatch, tx: t, need: &need, sends: t.sends}
+	x := &waitingOp{op: op, batch: t.messageBatch, tx: t, need: &need, sends: t.sends, spooled: t.spooled.size()}
 	for _, p := range t.participants {
 		x.paused = append(x.paused, p.sub)
 	}
@@ -302,15 +298,28 @@ func (s *Session) proposeAdmitted(t *transaction, op Op, claim *capacity.Claim) 
 // message was requeued or removed in the meantime, it rolls the transaction back and returns
 // ErrTransaction. It may also return ErrClosed.
 func (s *Session) proposeTransaction(t *transaction, op Op) error {
-	err := t.confirmAcks((*queue.Queue).AckHeld)
+	err := t.loadForCommit(s.ctx)
+	if err != nil {
+		return t.cancelUnproposed(err)
+	}
+	err = t.confirmAcks((*queue.Queue).AckHeld)
 	t.acks = t.heldAcks
 	t.heldAcks = nil
 	if err != nil {
-		t.End(proposal.Canceled)
-		return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, err)
+		return t.cancelUnproposed(err)
 	}
 	t.requeueNacks()
 	return s.submitProposal(t.messageBatch, []Op{op})
+}
+
+// cancelUnproposed rolls back a transaction that could not be proposed, and returns the error for its client.
+func (t *transaction) cancelUnproposed(why error) error {
+	if errors.Is(why, ErrClosed) {
+		t.End(proposal.Abandoned)
+		return ErrClosed
+	}
+	t.End(proposal.Canceled)
+	return fmt.Errorf("%w: the transaction was rolled back: %w", ErrTransaction, why)
 }
 
 // Rollback discards a transaction. Messages that it acked or nacked return to their consumers as
@@ -384,7 +393,7 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 // too large. They are counted at the commit, because subscribers may arrive until then. The size of a
 // message covers its first copy.
 func (t *transaction) checkSubscriberCopies() error {
-	size := int64(t.memory)
+	size := int64(t.size)
 	maxSize := t.broker.cfg.TransactionBytes
 	possibleCopies := int64(len(t.published)) * t.broker.subscriptions.Load()
 	worstCaseSize := size + possibleCopies*CopyBytes
@@ -469,13 +478,8 @@ func (s *Session) sendInTransaction(name string, m record.Message) error {
 
 		added := t.Size() - sizeBefore + resources*resourceBytes
 		minimum := len(r.targets) * CopyBytes
-		size := max(added, minimum)
-		size -= s.upload.transferTo(t, size)
-		var allowance int64
-		if s.consumes.Load() { // only consumers may exceed Config.TransactionMemory
-			allowance = consumerAllowance
-		}
-		if err := t.reserveMemory(size, allowance); err != nil {
+		err = s.reserveForSend(t, max(added, minimum))
+		if err != nil {
 			return err
 		}
 		t.sends++
@@ -517,7 +521,7 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, k
 		}
 		added = countAckedMessages(all) - before
 		neededBytes := settlementBytes + settledBytes*added
-		return t.reserveMemory(neededBytes, consumerAllowance)
+		return t.resize(t.size+neededBytes, t.memory+neededBytes, consumerAllowance)
 	})
 	if errors.Is(err, ErrTransaction) {
 		s.open.guardRefused(name, sub, ref)
@@ -525,17 +529,17 @@ func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, k
 	return added, err
 }
 
-// reserveMemory charges n more bytes to the transaction. It fails if that exceeds a limit. See charge
-// for the allowance.
-func (t *transaction) reserveMemory(n int, allowance int64) error {
-	newSize := int64(t.memory + n)
-	if newSize > t.broker.cfg.TransactionBytes {
-		return t.broker.transactionTooLarge(newSize)
+// resize sets t.size and t.memory. It fails if that exceeds a limit. See charge for the allowance.
+func (t *transaction) resize(size, memory int, allowance int64) error {
+	if int64(size) > t.broker.cfg.TransactionBytes {
+		return t.broker.transactionTooLarge(int64(size))
 	}
-	if err := t.charge(n, allowance); err != nil {
+	err := t.charge(memory-t.memory, allowance)
+	if err != nil {
 		return err
 	}
-	t.memory += n
+	t.size = size
+	t.memory = memory
 	return nil
 }
 
@@ -569,6 +573,7 @@ func (t *transaction) markFailed(why error, o Outcome) {
 	t.addUsage(t.overhead) // End releases the overhead, which must stay charged
 	t.End(o)
 	t.refused = shortenReason(why)
+	t.size = 0
 	t.memory = 0
 	t.heldAcks = nil
 	t.nacks = nil

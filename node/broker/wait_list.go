@@ -39,7 +39,7 @@ type waitList struct {
 	mu          sync.Mutex
 	ops         []*waitingOp
 	sends       int        // number of the sends and commits
-	queuedBytes int64      // memory of all operations that arrived behind another
+	queuedBytes int64      // size of all operations that arrived behind another
 	uncharged   *waitingOp // the operation that Broker.waiting has no room for, or nil
 	transport   Transport  // nil after the session is closed
 	closed      bool       // the session ends when the list is empty
@@ -65,6 +65,7 @@ type waitingOp struct {
 
 	since    time.Time   // start of the wait for limits.wait
 	memory   int64       // bytes that the operation counts against Broker.waiting
+	spooled  int64       // bytes of the transaction that are in the spool
 	queued   bool        // the operation arrived behind another
 	moved    int         // bytes of the transaction that count against Broker.waiting instead of the transactions
 	waiter   *waiter     // nil until no earlier operation holds this one up
@@ -141,7 +142,6 @@ func (l *waitList) add(x *waitingOp) {
 		x.since = s.upload.since
 	}
 
-	s.open.freeKeptSpace()
 	err := l.tryAppend(x)
 	s.endUpload()
 	if err == nil {
@@ -266,7 +266,7 @@ func (l *waitList) count(x *waitingOp, sign int) {
 	l.session.broker.waitingSends.Add(int64(sign * x.sends))
 	l.sends += sign * min(x.sends, 1)
 	if x.queued {
-		l.queuedBytes += int64(sign) * x.memory
+		l.queuedBytes += int64(sign) * (x.memory + x.spooled)
 	}
 	l.length.Add(int32(sign))
 }
@@ -332,9 +332,8 @@ func (l *waitList) takeMemory(x *waitingOp) {
 		l.session.broker.waiting.ForceAcquire(x.memory) // remove releases it
 	}
 	if x.moved > 0 {
-		x.tx.otherShare = l.session.broker.waiting
-		x.tx.otherBytes = x.moved
-		x.tx.otherShare.ForceAcquire(int64(x.moved)) // the end of the transaction releases them
+		x.tx.waitingBytes = x.moved
+		l.session.broker.waiting.ForceAcquire(int64(x.moved)) // the end of the transaction releases them
 		x.moved = 0
 	}
 }

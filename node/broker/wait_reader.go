@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/broker/budget"
 	"baton/node/broker/destination"
 	"baton/node/broker/internal/capacity"
 	"baton/node/pkg/sleep"
@@ -146,9 +145,8 @@ func (s *Session) Finish() error {
 // An upload is a large send whose body is being read. It has memory to wait in, or space in its queues.
 type upload struct {
 	since  time.Time
-	share  *budget.Budget // Broker.waiting; in a transaction, Broker.inTransaction or the overflow
-	memory int64          // bytes acquired from share
-	waiter *waiter        // keeps the space; nil if there is none
+	memory int64   // bytes acquired from Broker.waiting
+	waiter *waiter // keeps the space; nil if there is none
 }
 
 // uploadHeadroom is the memory in bytes for the headers of a large send, and for its place in the list.
@@ -162,33 +160,23 @@ const uploadTargetsMax = 64
 // its result. size is the largest possible size of the message in bytes. If limits.wait ends first, AwaitSpace
 // returns nil, and Send refuses the message.
 //
-// If tx is not empty, only the send of a worker waits; see worker_memory.go. Error: ErrClosed.
+// tx names the transaction of the send, or is empty. A send in a transaction does not wait. Error: ErrClosed.
 func (s *Session) AwaitSpace(to []destination.Destination, size int, tx string) error {
 	err := s.Flush()
-	if err != nil {
+	if err != nil || tx != "" {
 		return err
 	}
-	if tx != "" && !s.consumes.Load() {
-		return nil
-	}
-	need, published, copies := s.predictDemand(to, size)
+	need, published := s.predictDemand(to, size)
 	l := &s.waiting
-	memory := int64(size + uploadHeadroom)
-	var isReady func() bool
-	switch {
-	case tx != "":
-		s.upload = &upload{since: s.broker.cfg.Now(), share: s.broker.inTransaction}
-		isReady = func() bool { return s.prepareTransactedUpload(tx, need, size+copies*CopyBytes) }
-	case len(need.Targets) > 0 || mayBlock(published) || l.blocks(s.source):
-		s.upload = &upload{since: s.broker.cfg.Now(), share: s.broker.waiting}
-		isReady = func() bool { return s.prepareUpload(need, published, memory) }
-	default:
+	mayWait := len(need.Targets) > 0 || mayBlock(published) || l.blocks(s.source)
+	if !mayWait {
 		return nil
 	}
+	s.upload = &upload{since: s.broker.cfg.Now()}
+	isReady := func() bool { return s.prepareUpload(need, published, int64(size+uploadHeadroom)) }
 	if isReady() {
 		return nil
 	}
-	s.open.freeKeptSpace()
 	l.mu.Lock()
 	err = l.beginWaitLocked()
 	l.mu.Unlock()
@@ -204,27 +192,25 @@ func (s *Session) AwaitSpace(to []destination.Destination, size int, tx string) 
 	return err
 }
 
-// predictDemand routes a message without headers. copies is the number of its queues. It returns nothing for a
-// send that will fail.
-func (s *Session) predictDemand(to []destination.Destination, size int) (need *demandSum, published []publication, copies int) {
+// predictDemand routes a message without headers. It returns nothing for a send that will fail.
+func (s *Session) predictDemand(to []destination.Destination, size int) (need *demandSum, published []publication) {
 	need = &demandSum{}
 	if s.user.MaySend(to) != nil || slices.ContainsFunc(to, destination.Destination.Temporary) {
-		return need, nil, 0
+		return need, nil
 	}
 	defer s.endSend()
 	err := s.resolveTargets(to, &record.Message{Priority: destination.PriorityNormal})
 	if err != nil {
-		return need, nil, 0
+		return need, nil
 	}
 	r := s.router
-	copies = len(r.targets)
 	r.targets = r.targets[:min(len(r.targets), uploadTargetsMax)]
 	need.add(r.demand(size))
 	published = slices.Clone(r.staged.published[:min(len(r.staged.published), uploadTargetsMax)])
 	for i := range published {
 		published[i].Size = size
 	}
-	return need, published, copies
+	return need, published
 }
 
 // prepareUpload tries to get memory or space for s.upload. It reports whether the body may be read.
@@ -292,7 +278,7 @@ func (s *Session) uploadWaiter() *waiter {
 // endUpload releases what AwaitSpace has acquired. It is idempotent.
 func (s *Session) endUpload() {
 	if u := s.upload; u != nil {
-		u.share.Release(u.memory)
+		s.broker.waiting.Release(u.memory)
 		u.waiter.StopWaiting()
 		s.upload = nil
 	}

@@ -118,6 +118,8 @@ var (
 		"Memory used for clients in bytes, by share of --memory: "+
 			"connections, batches, bodies, transactions, outputs, topics, proposals, waiting or selectors.",
 		"use")
+	spoolBytes = newDesc("transaction_spool_bytes",
+		"Disk space in bytes for the messages of transactions that do not fit in memory.")
 	evaluations = newDesc("selector_evaluations_total",
 		"Total number of times that a subscription's selector was evaluated on a message since this node became leader.")
 	messageEvents = newDesc("messages_total",
@@ -261,6 +263,7 @@ func collectClients(out output, s *adminapi.Status) {
 	out.counter(evaluations, s.Clients.SelectorEvaluations)
 	out.gauge(sendWait, float64(s.Sends.LongestWaitMS)/1000)
 	out.gauge(waitingSends, float64(s.Sends.Waiting))
+	out.gauge(spoolBytes, float64(s.Clients.SpoolBytes))
 	for use, size := range memoryByUse(s.Clients.Memory) {
 		out.gauge(clientBytes, float64(size), use)
 	}

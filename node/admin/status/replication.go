@@ -47,9 +47,6 @@ func (l *Leadership) addLeaderStatus(s *adminapi.Status) {
 		addSendWaits(s, l.Broker.SendWaits(), l.Report)
 		s.Sends.Waiting = stats.WaitingSends
 		s.Sends.StoreFull = stats.WaitingSends > 0 && stats.StoreFull != ""
-		owner, held := l.Broker.OverflowOwner()
-		s.Sends.OverflowOwner = owner
-		s.Sends.OverflowHeldMS = held.Milliseconds()
 	}
 }
 
@@ -107,6 +104,7 @@ func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 		TopicBlockedProducers:   b.TopicBlockedProducers,
 		DisconnectedSubscribers: b.DisconnectedSubscribers,
 		SelectorEvaluations:     b.SelectorEvaluations,
+		SpoolBytes:              b.SpoolBytes,
 		Memory: adminapi.ClientMemory{
 			Connections:  b.ConnectionBytes,
 			Batches:      b.BatchReserve,

@@ -101,7 +101,6 @@ func (f *finder) checkAvailability() {
 		f.addOutage(Problem{Kind: QuorumLost}, unknownAge, "recovery required", f.Outage.Cause)
 	default:
 		f.checkSendWait(leader)
-		f.checkOverflowOwner(leader)
 	}
 }
 

@@ -60,27 +60,6 @@ func (f *finder) checkSendWait(leader *adminapi.Status) {
 	f.add(p, unknownAge, "sends are slow", ": "+detail)
 }
 
-// maxOverflowHold is the time after which a client degrades the cluster if other transactions wait for its memory.
-const maxOverflowHold = 30 * time.Second
-
-// checkOverflowOwner reports a client whose transaction delays those of other clients for a long time.
-func (f *finder) checkOverflowOwner(leader *adminapi.Status) {
-	held := time.Duration(leader.Sends.OverflowHeldMS) * time.Millisecond
-	if held < maxOverflowHold {
-		return
-	}
-	p := Problem{
-		Kind:     SendsStalled,
-		Object:   OnCluster,
-		Degrades: true,
-		Remedy:   "Let that client end its transaction, or disconnect it. Then use smaller transactions, or raise --memory.",
-		Command:  command("client list"),
-		reason:   "transactions wait for memory",
-	}
-	detail := ": the client at " + leader.Sends.OverflowOwner + " has held it for " + textfmt.CoarseDuration(held)
-	f.add(p, unknownAge, p.reason, detail)
-}
-
 // hasKnownDelay reports whether another rule explains why the leader's receipts are late.
 func (f *finder) hasKnownDelay() bool {
 	applyLag := time.Duration(f.leader.ApplyLagMS) * time.Millisecond

@@ -33,9 +33,6 @@ func TestLateReceiptsGiveOneProblem(t *testing.T) {
 		"other sends are confirmed": {func(c *cluster) {
 			c.n1.Sends.LongestWaitMS = 6000
 		}, problem.Degraded, problem.SendsStalled, "producers' load"},
-		"a transaction keeps the overflow": {func(c *cluster) {
-			c.n1.Sends.OverflowHeldMS = 31_000
-		}, problem.Degraded, problem.SendsStalled, "end its transaction"},
 		"the old leader is still stuck": {func(c *cluster) {
 			c.n2.Role = adminapi.RoleElecting
 			c.n2.State = adminapi.StateStalled

@@ -90,6 +90,7 @@ func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broke
 		Proposer:  l,
 		Index:     func() broker.Index { return l },
 		Messages:  l,
+		SpoolFS:   vfstest.NewMem(),
 		IDPrefix:  fmt.Sprintf("test-%019d-", epochs.Add(1)),
 		ClusterID: l.clusterID,
 	}

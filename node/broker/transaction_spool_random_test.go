@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,7 +17,6 @@ import (
 	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
-	"baton/node/broker/destination"
 	"baton/node/broker/policy"
 	"baton/store/record"
 )
@@ -26,17 +26,15 @@ type workerPool struct {
 	Connections int
 	Sessions    int   // for each connection; their transactions are open at the same time
 	Parts       int   // results of one job
-	Notifies    bool  // a transaction first sends a small message to a topic
-	Streams     bool  // the server calls AwaitSpace, as it does for a large body
+	EventBytes  int   // size of a message that a transaction first sends to a topic with a subscriber; 0 for none
+	JobBytes    int   // size of the results of one job
+	Holder      bool  // another worker keeps a large transaction open all the time
 	XA          bool  // a session prepares its transaction before the next session sends
 	OneStage    bool  // the consumer of the results sends nothing
 	QueueLimit  int64 // messages
 }
 
-const (
-	poolMemory          = 1 << 20 // the memory for transactions, and that for waiting sends
-	poolConnectionBytes = 400_000 // the results of all sessions of one connection
-)
+const poolMemory = 1 << 20 // the memory for transactions, and that for waiting sends
 
 // No transaction of a worker fails or waits for ever, although a second stage needs the same memory.
 func TestRandomWorkersShareTheTransactionMemory(t *testing.T) {
@@ -48,14 +46,12 @@ func TestRandomWorkersShareTheTransactionMemory(t *testing.T) {
 				Connections: pick(rng, 3, 10),
 				Sessions:    pick(rng, 1, 1, 4),
 				Parts:       pick(rng, 1, 4),
-				Notifies:    pick(rng, false, true),
-				Streams:     pick(rng, false, true),
+				EventBytes:  pick(rng, 0, 1000, 100_000),
+				JobBytes:    pick(rng, 100_000, 400_000),
+				Holder:      pick(rng, false, true),
 				QueueLimit:  pick[int64](rng, 0, 1, 5),
 				XA:          pick(rng, false, true),
 				OneStage:    pick(rng, false, true),
-			}
-			if pool.Sessions > 1 && pool.QueueLimit > 0 && !pool.OneStage {
-				pool.Connections = 3 // more can fill both kinds of memory; see "Unsafe habits" in the manual
 			}
 			t.Logf("%+v", pool)
 			synctest.Test(t, func(t *testing.T) { pool.run(t, rng) })
@@ -74,7 +70,16 @@ func (p workerPool) run(t *testing.T, rng *rand.Rand) {
 	defer workers.Wait()
 	defer b.Close()
 
-	size := poolConnectionBytes / p.Sessions / p.Parts
+	holder := attach(t, b)
+	holder.subscribe(t, "idle", broker.Individual, 1)
+	if p.Holder {
+		require.NoError(t, holder.sess.Begin("t", ""))
+		require.NoError(t, holder.sess.Send(queueNamed("held"), resultOf(400_000), "t", ""))
+	}
+	subscriber := attach(t, b)
+	subscriber.subscribeTo(t, "/topic/events", p.Connections*p.Sessions)
+
+	size := p.JobBytes / p.Parts
 	for range p.Connections {
 		w := attach(t, b)
 		var inputs []*broker.Subscription
@@ -92,11 +97,12 @@ func (p workerPool) run(t *testing.T, rng *rand.Rand) {
 
 	watchdog := time.AfterFunc(5*time.Minute, b.Close)
 	defer watchdog.Stop()
-	second := workerPool{Parts: 1, Streams: p.Streams}
+	second := workerPool{Parts: 1}
 	w := attach(t, b)
 	inputs := []*broker.Subscription{w.subscribe(t, "results", broker.Individual, 1)}
 	for i := range p.Connections * p.Sessions * p.Parts {
 		result := w.next(t, 1)
+		require.True(t, bytes.Equal(resultOf(size).Body, result[0].Message.Body))
 		if p.OneStage {
 			require.NoError(t, errors.Join(w.sess.Ack(inputs[0], broker.Ref{Tag: result[0].Tag}, "", ""), w.sess.Flush()))
 			continue
@@ -108,9 +114,22 @@ func (p workerPool) run(t *testing.T, rng *rand.Rand) {
 		require.LessOrEqual(t, b.Stats().TransactionBytes, int64(poolMemory*3/2))
 	}
 	batontest.AdvanceClock(time.Second)
+	if p.EventBytes > 0 {
+		for _, event := range subscriber.next(t, p.Connections*p.Sessions) {
+			require.True(t, bytes.Equal(resultOf(p.EventBytes).Body, event.Message.Body))
+		}
+	}
+	require.NoError(t, errors.Join(holder.sess.Close(false), subscriber.sess.Close(false)))
 	require.Zero(t, b.Stats().TransactionBytes)
+	require.Zero(t, b.Stats().SpoolBytes)
 	require.Zero(t, b.Stats().WaitingBytes)
 	require.Empty(t, broker.Reservations(b))
+}
+
+// resultOf returns a message whose body depends only on its size.
+func resultOf(size int) record.Message {
+	const pattern = "0123456"
+	return record.Message{Priority: 4, Body: bytes.Repeat([]byte(pattern), size/len(pattern))}
 }
 
 // work processes one job in each session. All sends precede the commits. Local commits arrive in the reverse order.
@@ -118,7 +137,6 @@ func (p workerPool) work(
 	w *consumer, inputs []*broker.Subscription, jobs []broker.Delivery, output string, size int, pause time.Duration,
 ) error {
 	var errs []error
-	events := []destination.Destination{{Kind: destination.Topic, Name: "events"}}
 	for i := range jobs {
 		tx := strconv.Itoa(i)
 		w.sess.JMS.SetSource(int64(i+1), false)
@@ -128,15 +146,11 @@ func (p workerPool) work(
 		} else {
 			errs = append(errs, w.sess.Begin(tx, ""))
 		}
-		if p.Notifies {
-			errs = append(errs, w.sess.Send(events, kilobyteMessage, tx, ""))
+		if p.EventBytes > 0 {
+			errs = append(errs, w.sess.Send(eventsTopic, resultOf(p.EventBytes), tx, ""))
 		}
 		for range p.Parts {
-			if p.Streams {
-				errs = append(errs, w.sess.AwaitSpace(queueNamed(output), size, tx))
-			}
-			result := record.Message{Priority: 4, Body: make([]byte, size)}
-			errs = append(errs, w.sess.Send(queueNamed(output), result, tx, ""), w.awaitRoom())
+			errs = append(errs, w.sess.Send(queueNamed(output), resultOf(size), tx, ""), w.awaitRoom())
 			batontest.AdvanceClock(pause)
 		}
 		if p.XA {
