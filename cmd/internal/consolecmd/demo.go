@@ -49,8 +49,7 @@ type demoFlags struct {
 	lesson   string
 	seed     uint64 // seed of a lesson with random choices; 0 selects a random seed
 
-	lessonLoad load.Config // workload of a lesson that is started in the console
-	storeLimit int64       // value of --store-limit, in bytes
+	storeLimit int64 // value of --store-limit, in bytes
 }
 
 // DemoCommand returns the command "demo".
@@ -103,8 +102,18 @@ A higher --rate or --body-size needs more, and large bodies raise the default --
 	cli.FlagSection(c, "Cluster flags", func() {
 		flags.IntVar(&f.cluster.Nodes, "nodes", defaultNodes, "number of nodes")
 		flags.StringVar(&f.cluster.Sync, "sync", defaultSync, "sync `mode` of the nodes")
+		flags.Var(bytesize.Flag(&f.storeLimit, defaultStoreLimit), "store-limit",
+			"total size of all queues at which producers wait, to limit disk usage; 0 means no limit")
 	})
-	f.addFlags(c, demoRate, demoBodySize)
+	f.addFlags(c)
+	f.load = lessonWorkload() // defaults of --producers, --consumers and --queues
+	cli.FlagSection(c, "Workload flags", func() {
+		flags.Float64Var(&f.load.Rate, "rate", demoRate, "total messages per second; 0 means no workload")
+		flags.IntVar(&f.load.Producers, "producers", f.load.Producers, "number of producers; each waits for its confirmations")
+		flags.IntVar(&f.load.Consumers, "consumers", f.load.Consumers, "number of consumers; each acknowledges every message")
+		flags.Var(bytesize.Flag(&f.load.BodySize, demoBodySize), "body-size", "size of a message body")
+		flags.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
+	})
 	return c
 }
 
@@ -113,16 +122,15 @@ const (
 	defaultSync  = "quorum_disk"
 )
 
-// Default workloads, in messages per second and bytes. The CPU time depends on the rate, so a demo that
+// Default workload, in messages per second and bytes. The CPU time depends on the rate, so a demo that
 // runs for hours sends few messages. Its log must still grow faster than [fault.ThrottleAmount].
 const (
-	demoRate       = 100
-	demoBodySize   = 1 << 10
-	lessonBodySize = 256
+	demoRate     = 100
+	demoBodySize = 1 << 10
 )
 
-// addFlags adds the flags that the demo and the lessons share, with the given default workload.
-func (f *demoFlags) addFlags(c *cobra.Command, rate float64, bodySize int) {
+// addFlags adds the flags that the demo and the lessons share.
+func (f *demoFlags) addFlags(c *cobra.Command) {
 	flags := c.Flags()
 	flags.BoolVar(&f.headless, "headless", false, "run without the console, and print a report")
 	f.record.addFlags(c)
@@ -133,20 +141,10 @@ func (f *demoFlags) addFlags(c *cobra.Command, rate float64, bodySize int) {
 		flags.IntVar(&f.cluster.BasePort, "base-port", cluster.DefaultBasePort, "first `port` of the cluster")
 		cli.AddLaunchZKFlag(flags, &f.cluster)
 		flags.StringVar(&f.cluster.ZKPath, "zk-path", "", "ZooKeeper `path` (default: /baton/demo, or a unique path with --zk)")
-		flags.Var(bytesize.Flag(&f.storeLimit, defaultStoreLimit), "store-limit",
-			"total size of all queues at which producers wait, to limit disk usage; 0 means no limit")
 		flags.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0,
 			"election timeout of the nodes (default: 400ms to 1s)")
 		flags.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0,
 			"ZooKeeper session timeout of the nodes (default 4s)")
-	})
-	cli.FlagSection(c, "Workload flags", func() {
-		flags.Float64Var(&f.load.Rate, "rate", rate, "total messages per second; 0 means no workload")
-		flags.IntVar(&f.load.Producers, "producers", 4, "number of producers; each waits for its confirmations")
-		flags.IntVar(&f.load.Consumers, "consumers", 2, "number of consumers; each acknowledges every message")
-		flags.Var(bytesize.Flag(&f.load.BodySize, bodySize), "body-size", "size of a message body")
-		f.load.Queues = []string{"orders", "payments"}
-		flags.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
 	})
 	f.console.addFlags(c)
 	cli.IgnoreClusterEnv(cli.AddOutputFlag(c))
@@ -194,8 +192,7 @@ func rejectDemoArgs(_ *cobra.Command, args []string) error {
 	return cli.UsageError("unexpected argument %q: baton demo accepts only flags (see: baton demo --help, baton lesson list)", args[0])
 }
 
-// completeConfig completes the cluster configuration and the workload of the lessons. It rejects an
-// invalid sync mode or SSH address.
+// completeConfig completes the cluster configuration. It rejects an invalid sync mode or SSH address.
 func (f *demoFlags) completeConfig(fs *pflag.FlagSet) error {
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {
 		return cli.UsageError("--sync: %w", err)
@@ -205,13 +202,6 @@ func (f *demoFlags) completeConfig(fs *pflag.FlagSet) error {
 	f.cluster.LogFileMax = demoLogFileMax
 	if !fs.Changed("store-limit") {
 		f.storeLimit = storeLimitFor(f.load)
-	}
-	f.lessonLoad = f.load
-	if !fs.Changed("rate") {
-		f.lessonLoad.Rate = runner.DefaultRate
-	}
-	if !fs.Changed("body-size") {
-		f.lessonLoad.BodySize = lessonBodySize
 	}
 	f.cluster.NextPorts = !fs.Changed("base-port")
 	if f.headless {
@@ -444,13 +434,7 @@ type demoConsole struct {
 // recording, even after an error. The recording may be nil.
 func (f *demoFlags) showConsole(ctx context.Context, cmd *cobra.Command, console demoConsole) (rec *recording.Writer, err error) {
 	c := console.cluster
-	course, err := openCourse(ctx, "demo", runner.CourseConfig{
-		Running: c,
-		Cluster: f.cluster,
-		Load:    f.lessonLoad,
-		Passed:  passedLessons(),
-		OnPass:  savePassedLesson,
-	}, console.logger)
+	course, err := openCourse(ctx, "demo", f.courseConfig(c), console.logger)
 	if err != nil {
 		return nil, err
 	}
@@ -502,9 +486,12 @@ func (f *demoFlags) postStartupHints(c *cluster.Cluster, src *data.Source, notic
 // unless a lesson depends on the workload or the backlog could fill a small store.
 func (f *demoFlags) consoleLoad() load.Config {
 	workload := f.load
-	smallStore := f.storeLimit != 0 && f.storeLimit < defaultStoreLimit
-	workload.PauseLastQueue = f.lesson == "" && !smallStore
+	workload.PauseLastQueue = f.lesson == "" && !f.hasSmallStore()
 	return workload
+}
+
+func (f *demoFlags) hasSmallStore() bool {
+	return f.storeLimit != 0 && f.storeLimit < defaultStoreLimit
 }
 
 // startCluster starts the processes and the workload of an opened cluster, and waits until the start

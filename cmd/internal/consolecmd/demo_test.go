@@ -12,6 +12,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/control"
 	"baton/demo/fault"
+	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
@@ -57,5 +58,35 @@ func TestStorageSettingsFitTheWorkload(t *testing.T) {
 			require.Greater(t, value("--dedup-bytes"), 2*w.Rate*float64(w.BodySize)*test.seconds)
 			require.Greater(t, value("--store-limit"), float64(2*w.Producers*w.BodySize))
 		})
+	}
+}
+
+// With large bodies, a high rate or a small store, the backlog of a lesson would fill the store.
+func TestLessonStartHasNoWorkloadFlags(t *testing.T) {
+	for _, name := range []string{"store-limit", "body-size", "rate", "producers", "consumers", "queues"} {
+		require.Nil(t, lessonStartCommand().Flags().Lookup(name), name)
+	}
+}
+
+func TestDemoFlagsDoNotChangeTheLessons(t *testing.T) {
+	for args, ownCluster := range map[string]bool{
+		"": false,
+		"--body-size 1MiB --rate 5000 --consumers 50": false,
+		"--store-limit 0":     false,
+		"--store-limit 64KiB": true,
+		"--queues a,b":        true,
+	} {
+		var f demoFlags
+		flags := f.demoCommand().Flags()
+		require.NoError(t, flags.Parse(strings.Fields(args)))
+		require.NoError(t, f.completeConfig(flags))
+		cfg := f.courseConfig(nil)
+		require.Equal(t, lessonWorkload(), cfg.Load, args)
+		require.Equal(t, storageArgs(f.cluster, cfg.Load, defaultStoreLimit), cfg.Cluster.NodeArgs, args)
+		for _, entry := range runner.NewCourse(t.Context(), cfg).View().Book {
+			if entry.Name == "transfer" {
+				require.Equal(t, ownCluster, entry.OwnCluster, args)
+			}
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/lesson/runner"
+	"baton/demo/load"
 	"baton/demo/runreport"
 	"baton/node/pkg/textfmt"
 	"baton/tui/data"
@@ -61,7 +62,7 @@ func lessonListCommand() *cobra.Command {
 }
 
 func lessonStartCommand() *cobra.Command {
-	f := demoFlags{cluster: cluster.Config{Nodes: defaultNodes, Sync: defaultSync}}
+	f := demoFlags{cluster: cluster.Config{Nodes: defaultNodes, Sync: defaultSync}, load: lessonWorkload()}
 	c := &cobra.Command{
 		Use:   "start NAME",
 		Short: "Start a guided lesson on a local cluster",
@@ -77,8 +78,35 @@ if the cluster does not behave as the lesson describes.`,
 		},
 	}
 	c.Flags().Uint64Var(&f.seed, "seed", 0, "repeat the on-call exercise that printed this `number` (default: random)")
-	f.addFlags(c, runner.DefaultRate, lessonBodySize)
+	f.addFlags(c)
 	return c
+}
+
+// lessonWorkload returns the workload of the lessons. It has no flags, because the checks of the lessons
+// depend on it, and their backlog must fit in defaultStoreLimit.
+func lessonWorkload() load.Config {
+	return load.Config{
+		Rate:      runner.DefaultRate,
+		Producers: 4,
+		Consumers: 2,
+		Queues:    []string{"orders", "payments"},
+		BodySize:  256,
+	}
+}
+
+// courseConfig returns the configuration of the lessons in the console of the demo c.
+func (f *demoFlags) courseConfig(c *cluster.Cluster) runner.CourseConfig {
+	cfg := runner.CourseConfig{
+		Running: c,
+		Cluster: f.cluster,
+		Load:    lessonWorkload(),
+		Passed:  passedLessons(),
+		OnPass:  savePassedLesson,
+	}
+	cfg.Cluster.NodeArgs = storageArgs(f.cluster, cfg.Load, defaultStoreLimit)
+	otherQueues := !slices.Equal(f.load.Queues, cfg.Load.Queues) // a lesson would not drain them
+	cfg.OwnClusters = f.hasSmallStore() || otherQueues
+	return cfg
 }
 
 // runLesson runs a lesson without a terminal. It fails if the cluster does not behave as the lesson

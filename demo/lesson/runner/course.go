@@ -14,13 +14,15 @@ import (
 )
 
 // CourseConfig configures a [Course]. The Running field is the demo's cluster, and the Cluster field must
-// be the configuration with which it was started.
+// be the configuration with which it was started. Its NodeArgs may differ, and apply to a lesson's own cluster.
 type CourseConfig struct {
 	Running *cluster.Cluster
 	Cluster cluster.Config
 	Load    load.Config
 	Passed  []string          // names of the lessons passed in earlier runs
 	OnPass  func(name string) // called with the lesson name when a lesson passes; may be nil
+	// OwnClusters gives every lesson its own cluster, because the demo's store or queues do not suit Load.
+	OwnClusters bool
 	// Watch is called after a lesson has begun on its own cluster. The returned function is called before
 	// that cluster stops.
 	Watch func(*cluster.Cluster) (stop func(), err error)
@@ -74,7 +76,7 @@ func (c *Course) catalogLocked() []lesson.CatalogEntry {
 			Title:      l.Title,
 			About:      l.About,
 			Passed:     slices.Contains(c.mu.passed, l.Name),
-			OwnCluster: needsOwnCluster(l, c.cfg.Cluster),
+			OwnCluster: c.needsOwnCluster(l),
 		})
 	}
 	return out
@@ -85,7 +87,7 @@ func (c *Course) catalogLocked() []lesson.CatalogEntry {
 func (c *Course) Begin(ctx context.Context, l lesson.Lesson) error {
 	c.switching.Lock()
 	defer c.switching.Unlock()
-	if needsOwnCluster(l, c.cfg.Cluster) {
+	if c.needsOwnCluster(l) {
 		return c.startOnOwnCluster(ctx, l)
 	}
 	c.beginOn(c.cfg.Running, l)
@@ -188,7 +190,7 @@ func (c *Course) replaceLesson(ctx context.Context, l lesson.Lesson) error {
 	if err := c.stopLesson(); err != nil {
 		return err
 	}
-	if needsOwnCluster(l, c.cfg.Cluster) {
+	if c.needsOwnCluster(l) {
 		return c.startOnOwnCluster(ctx, l)
 	}
 	clusterConfig := c.cfg.Cluster

@@ -14,14 +14,15 @@ const (
 	defaultNodes = 3
 )
 
-// needsOwnCluster reports whether a lesson cannot run on a demo with the given configuration.
-func needsOwnCluster(l lesson.Lesson, demo cluster.Config) bool {
+// needsOwnCluster reports whether a lesson cannot run on the demo's cluster.
+func (c *Course) needsOwnCluster(l lesson.Lesson) bool {
+	demo := c.cfg.Cluster
 	nodes := cmp.Or(demo.Nodes, defaultNodes)
 	sizeIsSupported := nodes == defaultNodes || (nodes > defaultNodes && l.MoreNodes)
 	otherSync := cmp.Or(l.Sync, defaultSync) != cmp.Or(demo.Sync, defaultSync)
 	otherPolicies := l.Policies != "" && l.Policies != demo.Policies
 	externalZooKeeper := l.OwnZooKeeper && len(demo.ZooKeeper) > 0
-	return l.OwnCluster || !sizeIsSupported || otherSync || otherPolicies || externalZooKeeper
+	return c.cfg.OwnClusters || l.OwnCluster || !sizeIsSupported || otherSync || otherPolicies || externalZooKeeper
 }
 
 // ownClusterConfig derives the configuration of a lesson's own cluster from that of the demo. The cluster has
