@@ -156,3 +156,16 @@ func TestViewerFollowsThePresentersReplay(t *testing.T) {
 	trainerPresses("]")
 	require.Nil(t, viewer.ctx.Snap.Playback, "the viewer has left the replay")
 }
+
+// A loss is known only after the queues have drained, which is later than the end of the replay.
+func TestReplayDoesNotClaimThatNothingWasLost(t *testing.T) {
+	noLoss := regexp.MustCompile(`(?i)lost +(✓ )?0`)
+	m := modelAfterFailover(t, plain())
+	require.Regexp(t, noLoss, m.View())
+	press(m, "A")
+	require.True(t, m.playback.Replaying())
+	require.NotRegexp(t, noLoss, m.View())
+	press(m, "5")
+	require.True(t, m.playback.Replaying())
+	require.NotRegexp(t, noLoss, m.View())
+}

@@ -44,3 +44,7 @@ func (s *Snapshot) hasEmptyQueues() bool {
 	}
 	return !slices.ContainsFunc(s.Queues, func(q QueueRow) bool { return q.Depth > 0 })
 }
+
+// LossUnknown reports whether s is part of the replay of a failover. Ledger.Lost then omits the messages that the
+// failover has lost, because a loss is found only later.
+func (s *Snapshot) LossUnknown() bool { return s.Playback != nil && s.Playback.Failover }

@@ -359,6 +359,9 @@ func (v view) isNewest() bool {
 
 // lostText returns the number of lost messages with a symbol for success or failure.
 func (v view) lostText() string {
+	if v.snap.LossUnknown() {
+		return v.theme.Paint(style.Dim, "–")
+	}
 	if lost := v.snap.Ledger.Lost; lost > 0 {
 		return v.theme.Paint(style.Bad, v.theme.Glyphs.Down+" "+component.Grouped(lost))
 	}

@@ -109,7 +109,10 @@ type view struct {
 func (v view) renderMessageCounts(w, h int) []string {
 	l := v.s.Ledger
 	lost := "0"
-	if l.Lost > 0 {
+	switch {
+	case v.s.LossUnknown():
+		lost = "–"
+	case l.Lost > 0:
 		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
 	}
 	sent := component.Grouped(l.Sent)

@@ -203,5 +203,8 @@ func (v view) messageCounts() []string {
 			parts = append(parts, t.Paint(style.Dim, c.name+" "+component.Grouped(c.n)))
 		}
 	}
+	if v.s.LossUnknown() {
+		return parts
+	}
 	return append(parts, lost)
 }
