@@ -12,6 +12,7 @@ import (
 	"baton/node/adminapi/failover"
 	"baton/node/pkg/textfmt"
 	rules "baton/repl/election"
+	"baton/repl/quorum"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -197,6 +198,8 @@ func (c *caption) noteOf(n *data.Node) string {
 		return ""
 	case n.Fresh != data.Fresh:
 		return n.Error
+	case n.State == data.StateStaleLeader && n.Status.Sync == quorum.LocalDisk.String():
+		return "replaced by a newer leader; the sends that it still confirms are lost"
 	case n.State == data.StateStaleLeader:
 		return "replaced by a newer leader; cannot confirm sends"
 	case n.State.Leads(): // addObstacle states the reason

@@ -286,8 +286,8 @@ func formatMessages(n uint64) string {
 	return fmt.Sprintf("%.0fM", min(99, float64(n)/1e6))
 }
 
-// confirmationRow draws a check mark for each confirmed cell, and the label "waiting" below the other cells.
-// The check marks are dim unless a responding leader has a quorum.
+// confirmationRow draws a check mark for each confirmed cell, and the label "waiting" below the other cells,
+// unless they are only a divergent tail. The check marks are dim unless a responding leader has a quorum.
 func (d *drawing) confirmationRow() string {
 	mark := d.theme.Paint(style.Dim, d.theme.Glyphs.OK)
 	_, role := d.describeCommit()
@@ -300,10 +300,19 @@ func (d *drawing) confirmationRow() string {
 	marks := d.joinCells("", func(cell) string { return mark })
 	waitingLeft := d.cellLeft(d.scale.confirmed)
 	label := ""
-	if d.scale.confirmed < len(d.scale.cells) {
+	if d.hasWaitingCell() {
 		label = component.Fit(d.log-waitingLeft-1, "waiting", "wait", "")
 	}
 	return component.Cut(marks, waitingLeft, "") + d.theme.Paint(style.Dim, label)
+}
+
+// hasWaitingCell reports whether the first unconfirmed cell can still be confirmed. A divergent tail cannot.
+func (d *drawing) hasWaitingCell() bool {
+	if d.scale.confirmed == len(d.scale.cells) {
+		return false
+	}
+	first := d.scale.cells[d.scale.confirmed]
+	return slices.ContainsFunc(d.logs.nodes, func(l nodeLog) bool { return l.ValidEnd >= first.to })
 }
 
 // withTitle replaces the blanks before the first cell of a row of the log column. The result starts at the left

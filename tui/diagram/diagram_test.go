@@ -318,6 +318,20 @@ func TestDivergentTailIsMarkedAndCutOff(t *testing.T) {
 	require.Contains(t, captionOf(s), "n1 cut off a divergent tail of 900 B")
 }
 
+// Under local_disk, the old leader has confirmed its divergent tail. In no sync mode does the tail wait for a quorum.
+func TestDivergentTailIsNotWaiting(t *testing.T) {
+	s := tuitest.Partitioned()
+	old := &s.Nodes[0].Status
+	old.Sync = "local_disk"
+	old.Positions.Append += 1 << 20
+	old.Positions.Flush = old.Positions.Append
+	old.Positions.Commit = old.Positions.Append
+	rows := Render(frameOf(s, 140), 10, Focus{})
+	require.Regexp(t, "╎ +x", rowOf(rows, 0))
+	require.NotContains(t, strings.Join(rows, "\n"), "wait")
+	require.NotContains(t, captionOf(s), "cannot confirm")
+}
+
 func TestLogGrowsBackDuringCatchUp(t *testing.T) {
 	var lengths []int
 	for percent := uint64(0); percent <= 100; percent += 50 {
