@@ -126,12 +126,16 @@ func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
 	case faultPrecedesDetection:
 		addIfReached(r.Fault, r.Cause+". No follower has detected the fault yet.")
 	}
-	addIfReached(r.Detected, fmt.Sprintf("A follower suspects that %s failed, and reports it in ZooKeeper.", oldLeader))
-
+	const repair = "An operator repairs a fault, so that a quorum can form."
 	repaired := r.Repaired.After(r.Fault) && !r.Repaired.After(s.At)
 	beforeSeal := r.Sealed.IsZero() || r.Repaired.Before(r.Sealed)
-	if repaired && beforeSeal {
-		addIfReached(r.Repaired, "An operator repairs a fault, so that a quorum can form.")
+	beforeDetection := r.Repaired.Before(r.Detected)
+	if repaired && beforeDetection {
+		addIfReached(r.Repaired, repair)
+	}
+	addIfReached(r.Detected, fmt.Sprintf("A follower suspects that %s failed, and reports it in ZooKeeper.", oldLeader))
+	if repaired && beforeSeal && !beforeDetection {
+		addIfReached(r.Repaired, repair)
 	}
 	addIfReached(r.Sealed, fmt.Sprintf("A quorum voted for epoch %d (sealed it), so %s can no longer commit.", epoch, oldLeader))
 

@@ -2,8 +2,11 @@ package playback
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/tui/tuitest"
 )
 
 func TestSpeedIsARoundFigure(t *testing.T) {
@@ -18,4 +21,15 @@ func TestSpeedIsARoundFigure(t *testing.T) {
 	} {
 		require.Equal(t, want, formatSpeed(speed), speed)
 	}
+}
+
+// After a blackout, no node can suspect the leader until an operator has started it.
+func TestRepairIsExplainedInTimeOrder(t *testing.T) {
+	s := tuitest.TwoFailovers()
+	r := s.LastFailover()
+	r.Fault = r.Detected.Add(-2 * time.Second)
+	r.Repaired = r.Fault.Add(time.Second)
+	steps := explainPhases(s, r)
+	require.Contains(t, steps[2].Text, "repairs")
+	require.Contains(t, steps[3].Text, "suspects")
 }

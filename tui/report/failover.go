@@ -161,9 +161,13 @@ func explainDetection(run failover.Run, events []adminapi.Event) string {
 	}
 	for _, e := range events {
 		suspectsOldLeader := e.Kind == adminapi.KindSuspected && e.Epoch == run.EpochBefore
-		if suspectsOldLeader && !e.At.Before(run.Fault) {
-			return text + " " + e.Node + " detected the failure first."
+		if !suspectsOldLeader || e.At.Before(run.Fault) {
+			continue
 		}
+		if e.Node == run.LeaderBefore {
+			return text + " " + e.Node + " started the election itself."
+		}
+		return text + " " + e.Node + " detected the failure first."
 	}
 	return text
 }
@@ -179,6 +183,8 @@ func explainFault(action string) string {
 		return "On a clean shutdown, the leader transfers leadership before it closes its connections."
 	case "wipe":
 		return "The leader was killed and its disk was erased. Its connections closed immediately."
+	case "blackout", "kill-all":
+		return "All nodes stopped, so the election could begin only after a restart."
 	default:
 		return "A follower lost its connection to the leader and could not reconnect."
 	}

@@ -153,3 +153,14 @@ func TestReportOfCraftedSnapshotIsBounded(t *testing.T) {
 	}
 	require.Less(t, len(report.New(s, events, s.At).Text()), 200_000)
 }
+
+// After a blackout, the old leader can be the first node that asks for an election.
+func TestOldLeaderDoesNotDetectItsOwnFailure(t *testing.T) {
+	s := tuitest.TwoFailovers()
+	run := *s.LastFailover()
+	run.Action = "blackout"
+	events := []adminapi.Event{{At: run.Detected, Node: run.LeaderBefore, Kind: adminapi.KindSuspected, Epoch: run.EpochBefore}}
+	why := report.NewFailover(run, events).Phases[0].Why
+	require.NotContains(t, why, "detected the failure")
+	require.NotContains(t, why, "follower")
+}
