@@ -62,14 +62,15 @@ func (c *Cluster) links() map[link]*tcpproxy.Proxy { return c.topology.Load().li
 
 // Cluster is a local cluster of child processes. The caller must close it.
 type Cluster struct {
-	cfg         Config
-	dir         dataDir
-	reservation net.Listener // reserves the port range; see Config.reservePorts
-	zk          zooKeeper
-	topology    atomic.Pointer[topology]
-	log         eventLog
-	tracker     failover.Tracker
-	load        atomic.Pointer[load.Load]
+	cfg           Config
+	dir           dataDir
+	reservation   net.Listener // reserves the port range; see Config.reservePorts
+	zk            zooKeeper
+	topology      atomic.Pointer[topology]
+	log           eventLog
+	tracker       failover.Tracker
+	load          atomic.Pointer[load.Load]
+	loadRestarted atomic.Bool
 
 	faultInjected atomic.Bool // at least one fault has been injected
 	// faultedEpoch is the epoch that an injected fault may end, until reportInjectedElection has reported it.
@@ -462,9 +463,13 @@ func (c *Cluster) RestartLoad(cfg load.Config) error {
 			return err
 		}
 	}
+	c.loadRestarted.Store(true)
 	_, err := c.StartLoad(cfg)
 	return err
 }
+
+// LoadRestarted reports whether [Cluster.RestartLoad] has reset the counters of the load.
+func (c *Cluster) LoadRestarted() bool { return c.loadRestarted.Load() }
 
 // Load returns the most recently started load, or nil.
 func (c *Cluster) Load() *load.Load { return c.load.Load() }

@@ -522,6 +522,9 @@ func (f *demoFlags) shutDown(w io.Writer, c *cluster.Cluster, rec *recording.Wri
 		err := workload.Drain(ctx)
 		summary := workload.Summary()
 		recordTotals(rec, c)
+		if c.LoadRestarted() { // the failovers below are those of the whole run
+			fmt.Fprint(w, "since the start of the last lesson on this cluster: ")
+		}
 		fmt.Fprintf(w, "sent %d, confirmed %d, received %d", summary.Sent, summary.Confirmed, summary.Received)
 		if err == nil {
 			fmt.Fprintf(w, ", lost %d\n", summary.Outstanding)
