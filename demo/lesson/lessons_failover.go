@@ -32,7 +32,7 @@ func transferLesson() Lesson {
 	return Lesson{
 		Name:  "transfer",
 		Title: "Leadership transfer",
-		About: "Transfer leadership on request and compare the outage with a crash",
+		About: "Transfer leadership on request and measure the outage",
 		Rule: "Transfer leadership before you stop the leader. A transfer waits for no timeout and loses no message, but " +
 			"clients must reconnect.",
 		Steps: func() []Step {
