@@ -41,6 +41,7 @@ type Lesson struct {
 	OwnCluster bool
 	// SendWindow is the number of unconfirmed sends per producer; 0 keeps the window of the workload.
 	SendWindow int
+	MinRate    float64 // lowest total rate of the producers, in messages per second; may be 0
 	Steps      func() []Step
 	// RandomSteps replaces Steps in a lesson that makes random choices. Equal seeds give equal steps.
 	// The second argument is true if the lesson runs without a learner.

@@ -148,6 +148,7 @@ func slowConsumerLesson() Lesson {
 		// A backlog needs producers that are faster than the slow consumers. With one unconfirmed
 		// send each, they are not faster if a disk sync takes 100 ms.
 		SendWindow: 8,
+		MinRate:    100,
 		Steps: func() []Step {
 			return []Step{
 				introStep("A queue decouples producers from consumers. " +

@@ -109,6 +109,7 @@ func Prepare(l lesson.Lesson, clusterCfg *cluster.Config, loadCfg *load.Config) 
 		clusterCfg.Sync = l.Sync
 		loadCfg.Prefetch = 1
 	}
+	loadCfg.Rate = max(loadCfg.Rate, l.MinRate)
 	loadCfg.Window = max(loadCfg.Window, l.SendWindow)
 	if l.Policies != "" {
 		clusterCfg.Policies = l.Policies

@@ -45,3 +45,12 @@ func TestPlayOnAFakeCluster(t *testing.T) {
 	}
 	require.NoError(t, play("").Err())
 }
+
+// A seat of a workshop sends 10 messages per second by default. Its two slow consumers process 40.
+func TestSlowConsumerLessonOutpacesTheConsumers(t *testing.T) {
+	l, err := lesson.Find("slow-consumer")
+	require.NoError(t, err)
+	workload := load.Config{Rate: 10}
+	runner.Prepare(l, &cluster.Config{}, &workload)
+	require.Greater(t, workload.Rate, 40.0)
+}
