@@ -160,8 +160,8 @@ func (p *pipeline) run() {
 	p.connect(p.sink)
 	p.runUntilIdle()
 	if p.hasUnsafeRetry() {
-		p.b.Close()
-		p.t.Skip(`a retry outside a transaction waits at a full store; see "Unsafe habits" in the manual`)
+		p.retryInTransactions()
+		p.runUntilIdle()
 	}
 	require.Len(p.t, p.finished, pipelineJobs)
 	require.Zero(p.t, p.log.TotalLiveBytes())
@@ -184,6 +184,22 @@ func (p *pipeline) hasUnsafeRetry() bool {
 		}
 	}
 	return false
+}
+
+// retryInTransactions applies the remedy of "Unsafe habits" in the manual. The workers that retry restart with
+// transactions. The other stages and the broker keep running, so a stall with another cause remains.
+func (p *pipeline) retryInTransactions() {
+	p.t.Log("a retry outside a transaction waits at a full store")
+	for _, s := range p.stages {
+		if len(s.retryReceipts) == 0 {
+			continue
+		}
+		s.conn.sess.Abort()          // discards the waiting sends
+		_ = s.conn.sess.Close(false) // fails because of the abort
+		s.Habit = transacted
+		s.Replies = false
+		p.connect(s)
+	}
 }
 
 // failOver starts a new broker, and connects all stages to it.
