@@ -54,12 +54,13 @@ var appPatterns = [...]appPattern{"none", appShrinkingTransaction, appLateAck, a
 // The header "job" holds the path of a message. The path starts with the job's number, and each stage
 // appends the number of the part. For example, stage 2 receives "17.0" and sends "17.0.0" and "17.0.1".
 type appPlan struct {
-	pattern      appPattern
-	likeActiveMQ bool
-	wait         string // value of the policy limits.wait; "" selects the default
-	jmsClient    string // Maven profile of the JMS client
-	stages       []appStage
-	faults       []fault.Fault
+	pattern       appPattern
+	likeActiveMQ  bool
+	shortOfMemory bool   // a producer holds half of the memory for transactions, so those of the workers are spooled
+	wait          string // value of the policy limits.wait; "" selects the default
+	jmsClient     string // Maven profile of the JMS client
+	stages        []appStage
+	faults        []fault.Fault
 }
 
 // An appStage is one step of the pipeline. All its workers treat a job in the same way.
@@ -122,11 +123,12 @@ func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(
 func newAppPlan(seed uint64) *appPlan {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	p := &appPlan{
-		pattern:      appPatterns[seed%uint64(len(appPatterns))],
-		likeActiveMQ: seed%2 == 0,
-		wait:         oneOf(rng, "", "", "500ms", "unlimited"),
-		jmsClient:    oneOf(rng, "javax", "jakarta"),
-		faults:       planAppFaults(rng),
+		pattern:       appPatterns[seed%uint64(len(appPatterns))],
+		likeActiveMQ:  seed%2 == 0,
+		shortOfMemory: seed%4 == 1 || seed%4 == 2,
+		wait:          oneOf(rng, "", "", "500ms", "unlimited"),
+		jmsClient:     oneOf(rng, "javax", "jakarta"),
+		faults:        planAppFaults(rng),
 	}
 	p.addProducers(rng)
 	for range 1 + rng.IntN(3) {
@@ -439,6 +441,9 @@ func (p *appPlan) policies() string {
 	var b strings.Builder
 	if p.likeActiveMQ {
 		b.WriteString("like: activemq\n")
+	}
+	if p.shortOfMemory {
+		b.WriteString("memory: 256MiB\n") // 8 MiB for transactions
 	}
 	fmt.Fprintf(&b, "store-limit: %d\ndestinations:\n", appStoreLimit)
 	var declared []string // consumer groups that must collect messages before their workers start

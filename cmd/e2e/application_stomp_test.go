@@ -212,6 +212,26 @@ func (w *stompWorker) stayConnected(ctx context.Context) {
 	}
 }
 
+// holdTransactionMemory keeps transactions of more than 4 MiB open on the leader until ctx ends.
+func (w *stompWorker) holdTransactionMemory(ctx context.Context) {
+	defer w.readers.Wait()
+	for {
+		c := w.dial(ctx)
+		if c == nil {
+			return
+		}
+		for _, transaction := range []string{"a", "b"} {
+			send := appFrame("SEND", "destination", "/queue/uncommitted", "transaction", transaction)
+			send.Body = bytes.Repeat([]byte("x"), 2<<20)
+			err := errors.Join(c.write(appFrame("BEGIN", "transaction", transaction), "none"), c.write(send, "wait"))
+			if err != nil {
+				c.close()
+			}
+		}
+		<-c.closed
+	}
+}
+
 // awaitConn returns the open connection. It returns nil if ctx ends first.
 func (w *stompWorker) awaitConn(ctx context.Context) *appConn {
 	for {

@@ -90,6 +90,7 @@ type appRun struct {
 
 	// Only the sampler uses these fields until it has exited.
 	storePeak  int64
+	spoolPeak  int64
 	queuePeaks map[string]appQueueSize
 }
 
@@ -115,6 +116,10 @@ func runApplication(t *testing.T, plan *appPlan, java *exec.Cmd) {
 	defer cancel()
 	r.began = time.Now()
 	r.tasks.Go(func() { r.sampleSizes(ctx) })
+	if plan.shortOfMemory {
+		holder := &stompWorker{name: "memory", addresses: r.cluster.StompAddresses(), ledger: r.ledger}
+		r.tasks.Go(func() { holder.holdTransactionMemory(ctx) })
+	}
 	r.startStages(ctx)
 	r.injectFaults(ctx)
 	r.checkDrain(ctx)
@@ -131,7 +136,8 @@ func runApplication(t *testing.T, plan *appPlan, java *exec.Cmd) {
 			t.Error(exit)
 		}
 	}
-	r.logf("%s; the store reached %d%% of its limit", r.ledger.summary(), 100*r.storePeak/appStoreLimit)
+	r.logf("%s; the store reached %d%% of its limit, and the spool %d bytes",
+		r.ledger.summary(), 100*r.storePeak/appStoreLimit, r.spoolPeak)
 	if t.Failed() {
 		t.Logf("errors and events of the workers:\n%s", r.ledger.describeNotes())
 	}
@@ -347,6 +353,7 @@ func (r *appRun) sampleSizes(ctx context.Context) {
 		}
 		for _, s := range r.cluster.Statuses() {
 			r.storePeak = max(r.storePeak, s.Status.Usage.Store.Used)
+			r.spoolPeak = max(r.spoolPeak, s.Status.Clients.SpoolBytes)
 		}
 	}
 }
