@@ -45,6 +45,8 @@ type clusterStatus struct {
 	Anonymous *adminapi.AnonymousAccess `json:"anonymous,omitempty"`
 	// Incompatible counts the nodes that cannot join, because they have another format version.
 	Incompatible int `json:"incompatible_nodes,omitempty"`
+
+	silentQuorum bool // see [problem.Health.SilentQuorum]
 }
 
 type nodeStatus struct {
@@ -68,9 +70,9 @@ Notes below the list count the sends that wait for space, and name the changed
 settings that need a restart.
 
 The exit code is 0 if the cluster is healthy, 1 if it is degraded, 2 if it has no
-leader or no quorum, and 3 if its health is unknown, because the nodes cannot be
-reached or reject the credentials. Refused clients degrade the cluster, but most
-problems of queues and topics do not.
+leader or no reachable quorum, and 3 if its health is unknown, because the nodes
+cannot be reached or reject the credentials. Refused clients degrade the cluster,
+but most problems of queues and topics do not.
 
 If ZooKeeper is unreachable, the command uses the last known node addresses, and
 reports the cluster as degraded.`,
@@ -177,6 +179,7 @@ func assessCluster(cluster cli.Cluster) clusterStatus {
 	s.ZooKeeper = health.ZooKeeper
 	s.Leader = health.LeaderID
 	s.Reason = health.Reason
+	s.silentQuorum = health.SilentQuorum
 	s.Problems = append([]problem.Problem{}, health.Problems...)
 	s.Anonymous = s.findAnonymousAccess()
 
@@ -363,7 +366,10 @@ func (s clusterStatus) printNodeRow(w io.Writer, n nodeStatus) {
 // headline returns the health, followed by its reason or by the number of problems.
 func (s clusterStatus) headline() string {
 	headline := s.Health
-	if headline == "no leader" && s.Leader != "" { // the leader exists, but cannot serve clients
+	switch {
+	case headline == "no leader" && s.silentQuorum:
+		headline = "no quorum reachable"
+	case headline == "no leader" && s.Leader != "": // the leader exists, but cannot serve clients
 		headline = "unavailable"
 	}
 	if s.Reason != "" {

@@ -1,8 +1,10 @@
 package clustercmd
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -138,4 +140,37 @@ func TestStatusOmitsUnknownValues(t *testing.T) {
 	for _, key := range []string{"epoch", "waiting_sends", "duration_seconds"} {
 		require.NotContains(t, string(encoded), `"`+key+`"`)
 	}
+}
+
+// An isolated node cannot tell lost hosts from a partition, behind which the other nodes may serve clients.
+func TestStatusClaimsNoOutageOfASilentQuorum(t *testing.T) {
+	node := func(id string, err error) cli.Node {
+		return cli.Node{Member: group.Member{Data: group.MemberData{Node: id}}, Err: err}
+	}
+	oldLeader := node("n1", nil)
+	oldLeader.Status = adminapi.Status{
+		Node:   "n1",
+		Role:   adminapi.RoleLeader,
+		State:  adminapi.StateNoQuorum,
+		Quorum: adminapi.Quorum{Replicas: 3, Size: 2, InSync: 1},
+	}
+	assess := func(err error) clusterStatus {
+		return assessCluster(cli.Cluster{
+			Nodes:            []cli.Node{oldLeader, node("n2", err), node("n3", err)},
+			WithoutZooKeeper: true,
+			ZooKeeperErr:     cli.ErrZooKeeperUnreachable,
+		})
+	}
+
+	s := assess(context.DeadlineExceeded)
+	require.Equal(t, "no leader", s.Health)
+	require.Regexp(t, "^no quorum reachable: n2 and n3 do not respond", s.headline())
+	require.Contains(t, s.Problems[0].Cause, "behind a network partition")
+	require.Contains(t, s.Problems[0].Remedy, "n2 and n3 may still serve clients")
+	for _, text := range []string{s.Reason, s.Problems[0].Cause, s.Problems[1].Cause} {
+		require.NotRegexp(t, "sends are blocked|failover", text)
+	}
+
+	s = assess(syscall.ECONNREFUSED)
+	require.Regexp(t, "^unavailable: .*sends are blocked.*failover is unavailable", s.headline())
 }

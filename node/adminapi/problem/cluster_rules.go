@@ -111,16 +111,20 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	if q.OK { // the leader has suspended its service for another reason
 		cause = cmp.Or(leader.Reason, leader.State)
 	}
+	effect := "; sends are blocked"
+	if f.silentQuorum() != nil { // another leader may confirm sends
+		effect = ""
+	}
 	p := Problem{
 		Kind:   QuorumLost,
 		Remedy: "Start or reconnect " + cmp.Or(strings.Join(q.Missing, " or "), "the followers") + ".",
-		reason: fmt.Sprintf("leader %s has no quorum (%s); sends are blocked", leader.Node, cause),
+		reason: fmt.Sprintf("leader %s has no quorum (%s)%s", leader.Node, cause, effect),
 	}
 	f.setNoQuorumRemedy(&p, leader)
 
 	withoutQuorum := time.Duration(leader.Counters.NoQuorumMS) * time.Millisecond
 	age := max(withoutQuorum, f.age(NoLeader, wholeCluster))
-	f.addOutage(p, age, "no quorum", cause+"; sends are blocked")
+	f.addOutage(p, age, "no quorum", cause+effect)
 }
 
 // setNoQuorumRemedy replaces the remedy in p if a disk, the network or lost data explains the lost quorum.
@@ -256,8 +260,12 @@ func (f *finder) addOutage(p Problem, age time.Duration, state, cause string) {
 	if remedy := f.Outage.Remedy; remedy != "" {
 		p.Remedy = strings.ToUpper(remedy[:1]) + remedy[1:] + "."
 	}
-	silent := f.silentMembers()
-	if len(silent) >= quorum.Size(f.replicas()) {
+	silent := f.silentQuorum()
+	if silent != nil {
+		uncertainty := joinList(silent) + " do not respond, and can serve clients only behind a network partition"
+		f.addReason(uncertainty)
+		state += " reachable"
+		cause += "; " + uncertainty
 		p.Remedy += " After a network partition, " + joinList(silent) + " may still serve clients, so check them before a restart."
 	}
 	if f.Outage.Forcible {
@@ -267,14 +275,21 @@ func (f *finder) addOutage(p Problem, age time.Duration, state, cause string) {
 	f.addReason(f.Outage.String())
 }
 
-// silentMembers returns the members without a ZooKeeper session whose hosts do not respond. The caller cannot tell
-// whether those hosts are lost, or partitioned from the caller and from ZooKeeper.
-func (f *finder) silentMembers() (ids []string) {
+// silentQuorum returns the members that neither respond nor replicate with a node that responds, if they form a
+// quorum. Otherwise it returns nil. The caller cannot tell whether their hosts are lost or partitioned from it.
+func (f *finder) silentQuorum() (ids []string) {
 	for _, n := range f.Nodes {
-		isSilent := n.RequestFailure == adminapi.NodeSlow || n.RequestFailure == adminapi.NodeUnreachable
-		if n.Unreachable == adminapi.NodeNoSession && isSilent {
+		failure := n.Unreachable
+		if failure == adminapi.NodeNoSession {
+			failure = n.RequestFailure
+		}
+		isSilent := failure == adminapi.NodeSlow || failure == adminapi.NodeUnreachable
+		if isSilent && mayBeRunning(n) && !f.isConnected(n) {
 			ids = append(ids, n.Node)
 		}
+	}
+	if f.serves() || len(ids) < quorum.Size(f.replicas()) {
+		return nil
 	}
 	return ids
 }
@@ -333,7 +348,12 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 	}
 	p.Severity = Critical
 	p.Remedy = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
-	p.reason = "ZooKeeper is unreachable; failover is unavailable"
+	p.reason = "ZooKeeper is unreachable"
+	var effect string
+	if f.silentQuorum() == nil { // a silent quorum may reach ZooKeeper
+		p.reason += "; failover is unavailable"
+		effect = "; failover unavailable"
+	}
 
 	// Prefer the error and the remedy of the first node that ZooKeeper has rejected.
 	why := f.ZooKeeperError
@@ -344,7 +364,7 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 			break
 		}
 	}
-	f.add(p, f.zooKeeperOutageAge(lost), "unreachable", "; failover unavailable"+prefixed("; ", why))
+	f.add(p, f.zooKeeperOutageAge(lost), "unreachable", effect+prefixed("; ", why))
 }
 
 // zooKeeperOutageAge returns the time since the last of the nodes lost its connection, or unknownAge.

@@ -200,12 +200,14 @@ func TestOutageNamesAQuorumThatMayServe(t *testing.T) {
 	for failure, mayServe := range map[adminapi.Absence]bool{adminapi.NodeSlow: true, adminapi.NodePortClosed: false} {
 		nodes := healthyNodes(3)
 		nodes[0].Status.Quorum.OK = false
+		nodes[0].Status.Followers = nil
 		for i := 1; i < 3; i++ {
 			nodes[i] = adminapi.NodeReport{Node: nodes[i].Node, Unreachable: adminapi.NodeNoSession, RequestFailure: failure}
 		}
 		h := problem.Find(problem.Cluster{Nodes: nodes})
 		require.Equal(t, problem.Inquorate, h.Condition)
 		require.Equal(t, mayServe, strings.Contains(h.Problems[0].Remedy, "n2 and n3 may still serve"), h.Problems[0].Remedy)
+		require.Equal(t, mayServe, strings.HasPrefix(h.Reason, "n2 and n3 do not respond"), h.Reason)
 	}
 }
 

@@ -244,6 +244,9 @@ type Health struct {
 	// Connected lists the nodes without a status that have a working replication link according to
 	// the other end of that link. It can include the leader.
 	Connected []string
+	// SilentQuorum is true if no responding node serves clients, and a quorum of the members does not respond.
+	// Those members may serve clients behind a network partition, whatever the condition is.
+	SilentQuorum bool
 	// ZooKeeper counts the ZooKeeper servers, as the nodes see them.
 	ZooKeeper Ensemble
 	// Problems is sorted by importance. It omits a connected follower that has been out of sync for
@@ -329,6 +332,7 @@ func (f *finder) result() Health {
 	f.removeConsequences()
 	h := Health{Condition: f.condition(), Reason: escape.Text(strings.Join(f.reasons, "; ")), Leader: f.leader}
 	h.LeaderID = f.leaderID()
+	h.SilentQuorum = f.silentQuorum() != nil
 	for _, n := range f.Nodes {
 		if f.isConnected(n) {
 			h.Connected = append(h.Connected, n.Node)
