@@ -89,7 +89,7 @@ func Diagnose(v View) Outage {
 
 // DiagnoseResponding is like [Diagnose], but counts only the registered nodes that respond to the
 // caller. A killed node stays registered until its session expires. A registered node may also be
-// running at an address that the caller cannot reach, so the remedy then suggests no new disk.
+// running at an address that the caller cannot reach, so the remedy then suggests a check of the network.
 func DiagnoseResponding(v View, responds func(Member) bool) Outage {
 	registered := v.Members
 	v.Members = slices.DeleteFunc(slices.Clone(registered), func(m Member) bool { return !responds(m) })
@@ -183,7 +183,7 @@ func (v View) tooFewNodes() Outage {
 	missing := cmp.Or(strings.Join(down, " or "), "the other nodes")
 	return Outage{
 		Cause:       fmt.Sprintf("%d of %d members have a ZooKeeper session, %d required", running, conf.Replicas, required),
-		Remedy:      "start or reconnect " + missing + ", with an empty data directory if the disk is lost",
+		Remedy:      "start or reconnect " + missing,
 		TooFewNodes: true,
 	}
 }

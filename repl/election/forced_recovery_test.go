@@ -49,7 +49,7 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
-func TestRegisteredNodeIsNotAdvisedToReplaceItsDisk(t *testing.T) {
+func TestMissingNodeIsNotAdvisedToReplaceItsDisk(t *testing.T) {
 	onlyN3 := func(m election.Member) bool { return m.Node == "n3" }
 	for _, tt := range []struct {
 		view election.View
@@ -65,7 +65,7 @@ func TestRegisteredNodeIsNotAdvisedToReplaceItsDisk(t *testing.T) {
 		},
 		{
 			view: threeMemberView(withoutFirst, withoutFirst),
-			want: "start or reconnect n1 or n2, with an empty data directory if the disk is lost",
+			want: "start or reconnect n1 or n2",
 		},
 	} {
 		require.Equal(t, tt.want, election.DiagnoseResponding(tt.view, onlyN3).Remedy)
