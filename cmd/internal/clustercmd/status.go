@@ -34,7 +34,8 @@ type clusterStatus struct {
 	// WaitingSends is the number of unconfirmed messages that wait for space in the leader's memory. It is nil
 	// if no leader responds.
 	WaitingSends *int `json:"waiting_sends,omitempty"`
-	// ZooKeeper counts the ZooKeeper servers. It is omitted if no node responds.
+	// ZooKeeper counts the ZooKeeper servers. It is omitted if no node responds, or if the responding nodes
+	// reach no server but are too few to show an outage.
 	ZooKeeper problem.Ensemble `json:"zookeeper,omitzero"`
 	// Problems is sorted by importance. A problem affects Health only if it has "degrades" set.
 	Problems []problem.Problem `json:"problems"`
@@ -176,7 +177,12 @@ func assessCluster(cluster cli.Cluster) clusterStatus {
 	if health.Condition == problem.Undetermined {
 		s.Error = health.Reason
 	}
-	s.ZooKeeper = health.ZooKeeper
+	isZooKeeperOutage := func(p problem.Problem) bool {
+		return p.Kind == problem.ZooKeeperLost && p.Object == problem.OnZooKeeper
+	}
+	if health.ZooKeeper.Serving > 0 || slices.ContainsFunc(health.Problems, isZooKeeperOutage) {
+		s.ZooKeeper = health.ZooKeeper
+	}
 	s.Leader = health.LeaderID
 	s.Reason = health.Reason
 	s.silentQuorum = health.SilentQuorum

@@ -174,3 +174,17 @@ func TestStatusClaimsNoOutageOfASilentQuorum(t *testing.T) {
 	s = assess(syscall.ECONNREFUSED)
 	require.Regexp(t, "^unavailable: .*sends are blocked.*failover is unavailable", s.headline())
 }
+
+// One node without a connection does not show that the ZooKeeper servers are down.
+func TestStatusCountsAllServersAsDownOnlyInAnOutage(t *testing.T) {
+	n1 := cli.Node{Member: group.Member{Data: group.MemberData{Node: "n1"}}}
+	n1.Status.Quorum.Replicas = 3
+	n1.Status.ZooKeeper.Ensemble = []adminapi.ZooKeeperServer{{Address: "z1:2181"}, {Address: "z2:2181"}}
+	cluster := cli.Cluster{Nodes: []cli.Node{n1}, WithoutZooKeeper: true}
+	require.Zero(t, assessCluster(cluster).ZooKeeper)
+
+	cluster.ZooKeeperErr = cli.ErrZooKeeperUnreachable
+	var out strings.Builder
+	require.NoError(t, assessCluster(cluster).print(&out))
+	require.Contains(t, out.String(), "0 of 2 servers are serving; not serving: z1:2181, z2:2181")
+}
