@@ -123,7 +123,8 @@ func (f *finder) addNoQuorum(leader *adminapi.Status) {
 	f.setNoQuorumRemedy(&p, leader)
 
 	withoutQuorum := time.Duration(leader.Counters.NoQuorumMS) * time.Millisecond
-	age := max(withoutQuorum, f.age(NoLeader, wholeCluster))
+	// A follower may have been without a leader while the quorum still existed, so its symptom does not count.
+	age := max(withoutQuorum, symptomAge(leader, NoLeader, wholeCluster), f.observedAge(NoLeader, wholeCluster))
 	f.addOutage(p, age, "no quorum", cause+effect)
 }
 

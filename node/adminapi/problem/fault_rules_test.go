@@ -121,3 +121,15 @@ func TestAbsentNodePointsToItsLog(t *testing.T) {
 	c.input.Nodes[1].Unreachable = adminapi.NodeNoSession
 	require.Contains(t, problem.Find(c.input).Problems[0].Remedy, "its log on its host")
 }
+
+func TestLostQuorumIsNotAsOldAsTheFaultOfOneFollower(t *testing.T) {
+	c := newCluster()
+	c.n2.Role = adminapi.RoleElecting
+	c.n2.Link = nil
+	c.loseSync(0, adminapi.Follower{})
+	c.run(40, nil)
+
+	c.n3 = nil
+	c.loseSync(1, adminapi.Follower{})
+	require.Contains(t, c.run(25, nil)[0].Cause, "no quorum for 25s")
+}

@@ -411,10 +411,17 @@ func (f *finder) observedAge(kind Kind, name string) time.Duration {
 func (f *finder) age(kind Kind, name string) time.Duration {
 	age := f.observedAge(kind, name)
 	for s := range f.statuses {
-		for _, symptom := range s.History.Symptoms {
-			if Kind(symptom.Kind) == kind && symptom.Name == name {
-				age = max(age, ageAt(s.Now, symptom.Since))
-			}
+		age = max(age, symptomAge(s, kind, name))
+	}
+	return age
+}
+
+// symptomAge returns the longest time for which one node has seen a symptom, or unknownAge.
+func symptomAge(s *adminapi.Status, kind Kind, name string) time.Duration {
+	age := unknownAge
+	for _, symptom := range s.History.Symptoms {
+		if Kind(symptom.Kind) == kind && symptom.Name == name {
+			age = max(age, ageAt(s.Now, symptom.Since))
 		}
 	}
 	return age
