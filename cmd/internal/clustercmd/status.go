@@ -357,8 +357,11 @@ func (s clusterStatus) printNodeRow(w io.Writer, n nodeStatus) {
 			role = adminapi.RoleLeader
 		}
 		state := n.Unreachable
-		if state == adminapi.NodePortClosed {
+		switch state {
+		case adminapi.NodePortClosed:
 			state = adminapi.NodeUnreachable
+		case adminapi.NodeSlow: // the host may also be down or partitioned
+			state = "timed out"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", n.Node, role, state)
 		return

@@ -188,3 +188,9 @@ func TestStatusCountsAllServersAsDownOnlyInAnOutage(t *testing.T) {
 	require.NoError(t, assessCluster(cluster).print(&out))
 	require.Contains(t, out.String(), "0 of 2 servers are serving; not serving: z1:2181, z2:2181")
 }
+
+func TestStatusDoesNotCallASilentHostSlow(t *testing.T) {
+	var out strings.Builder
+	clusterStatus{}.printNodeRow(&out, nodeStatus{Node: "n1", Unreachable: adminapi.NodeSlow})
+	require.Equal(t, "n1\t?\ttimed out\n", out.String())
+}
