@@ -75,19 +75,18 @@ func (f *finder) followsRepeatedCrash(epoch uint64) bool {
 func (f *finder) checkLinkBreaks() {
 	reportedLeaders := f.checkLeaderLinks()
 
-	// Report each follower for the breaks that no reported leader explains.
+	// Report each follower at most once, for the last of its unstable links that no reported leader explains.
 	for s := range f.members {
-		isReported := func(fault adminapi.Fault) bool { return reportedLeaders[fault.Leader] }
-		breaks := slices.DeleteFunc(slices.Clone(s.History.LinkBreaks), isReported)
-		breaks = repeatedFaults(s, breaks)
-		if breaks == nil || reportedLeaders[s.Node] {
+		if reportedLeaders[s.Node] {
 			continue
 		}
-		peer := breaks[0].Leader
-		if slices.ContainsFunc(breaks, func(fault adminapi.Fault) bool { return fault.Leader != peer }) {
-			peer = "its leaders"
+		for _, fault := range slices.Backward(s.History.LinkBreaks) {
+			breaks := breaksWith(s, fault.Leader)
+			if !reportedLeaders[fault.Leader] && repeatedFaults(s, breaks) != nil {
+				f.addUnstableLink(s.Node, fault.Leader, s, breaks)
+				break
+			}
 		}
-		f.addUnstableLink(s.Node, peer, s, breaks)
 	}
 }
 

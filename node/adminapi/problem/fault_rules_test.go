@@ -66,6 +66,14 @@ func TestUnstableLink(t *testing.T) {
 	require.Contains(t, describe(list), "unstable-link n1 | replication with its followers interrupted")
 }
 
+func TestBreaksWithDifferentLeadersAreNoUnstableLink(t *testing.T) {
+	c := newCluster()
+	c.run(0, nil)
+	c.n2.History.LinkBreaks = faults(c.n2, 3, "n1")
+	c.n2.History.LinkBreaks[0].Leader = "n3"
+	require.Empty(t, problem.Find(c.input).Problems)
+}
+
 func TestUnstableLinksOfSomeFollowersNameTheirLeader(t *testing.T) {
 	c := newCluster()
 	c.run(0, nil)
