@@ -141,3 +141,15 @@ func TestLostQuorumIsNotAsOldAsTheFaultOfOneFollower(t *testing.T) {
 	c.loseSync(1, adminapi.Follower{})
 	require.Contains(t, c.run(25, nil)[0].Cause, "no quorum for 25s")
 }
+
+func TestFollowerWaitsForTheSessionOfItsLeader(t *testing.T) {
+	c := newCluster()
+	c.n1.ZooKeeper.Connected = false
+	c.n2.Role = adminapi.RoleElecting
+	c.n2.Link = nil
+	c.loseSync(0, adminapi.Follower{})
+	require.Contains(t, c.run(10, nil)[1].Remedy, "Reconnect n1 to ZooKeeper")
+
+	c.n2.Link = &adminapi.Link{Leader: "n1"}
+	require.Contains(t, c.run(0, nil)[1].Remedy, "Check that n2 can reach the leader", "n2 has the address")
+}

@@ -242,6 +242,9 @@ func (f *finder) addUnlinkedReplica(p Problem, age time.Duration, s *adminapi.St
 		f.add(p, age, "starting", detail)
 	case linkIsDown || seeksLeader:
 		p.Remedy = "Check that " + id + " can reach the leader at " + f.leader.Addresses[listener.Repl] + "."
+		if s.Link == nil && !f.leader.ZooKeeper.Connected {
+			p.Remedy = "Reconnect " + f.leader.Node + " to ZooKeeper, where " + id + " looks up the leader's address."
+		}
 		if s.ZooKeeper.Connected { // otherwise the reason is the lost session, which is a separate problem
 			detail += prefixed("; ", s.Reason)
 		}
