@@ -153,3 +153,14 @@ func TestFollowerWaitsForTheSessionOfItsLeader(t *testing.T) {
 	c.n2.Link = &adminapi.Link{Leader: "n1"}
 	require.Contains(t, c.run(0, nil)[1].Remedy, "Check that n2 can reach the leader", "n2 has the address")
 }
+
+func TestLearnerInSyncIsNotCalledLagging(t *testing.T) {
+	c := newCluster()
+	for i, s := range []*adminapi.Status{c.n2, c.n3} {
+		s.Role = adminapi.RoleLearner
+		c.loseSync(i, adminapi.Follower{Connected: true, State: adminapi.StateInSync, LagBytes: new(uint64(0))})
+	}
+	learner := c.run(10, nil)[1]
+	require.Equal(t, "waiting to become a voter for 10s; it is a learner, and is in sync", learner.Cause)
+	require.NotContains(t, learner.Remedy, "disk")
+}

@@ -313,8 +313,8 @@ func publishedProblem(n *adminapi.NodeReport) string {
 	return n.UnhealthyReason
 }
 
-// addLag completes and adds the problem of a connected follower that is not in sync. A lag that is younger
-// than lagGrace degrades the cluster, but is not listed. A lag that the leader's disk causes is not added.
+// addLag completes and adds the problem of a connected follower that is not in sync or does not vote yet. A lag that
+// is younger than lagGrace degrades the cluster, but is not listed. A lag that the leader's disk causes is not added.
 func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	leaderDiskStopsLog := f.leader != nil && f.leader.DiskFault != "" && !f.leader.Quorum.OK
 	if leaderDiskStopsLog {
@@ -322,6 +322,12 @@ func (f *finder) addLag(p Problem, age time.Duration, link adminapi.Follower) {
 	}
 	p.recent = age < lagGrace
 	p.Kind = FollowerLagging
+	if !link.Voter && link.State == adminapi.StateInSync {
+		p.Remedy = "Correct the other problems. The leader needs a quorum and ZooKeeper to make " + p.Name + " a voter."
+		p.Command = command("member list")
+		f.add(p, age, "waiting to become a voter", "; it is a learner, and is in sync"+f.describeMargin())
+		return
+	}
 	p.Remedy = "Check the disk of " + p.Name + " and its network link to the leader."
 	detail := ": its position is unknown"
 	if link.LagBytes != nil {
