@@ -181,6 +181,7 @@ func (b *Broker) Close() {
 		d.idleTimer.Stop()
 	}
 	b.closeFeatures()
+	b.spool.Close()
 	b.dropLog.Flush()
 	b.limitLog.Flush()
 }

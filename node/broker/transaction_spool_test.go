@@ -3,6 +3,7 @@ package broker_test
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -215,4 +216,51 @@ func TestSpooledCommitsPauseTheReader(t *testing.T) {
 		f.worker.sess.Abort()
 		synctest.Wait()
 	}, withRules(t, `{match: /queue/out, limits: {messages: 1}}`))
+}
+
+// A closeCounter counts the files that are open.
+type closeCounter struct {
+	vfs.FS
+	open atomic.Int32
+}
+
+type countedFile struct {
+	vfs.File
+	counter *closeCounter
+}
+
+func (c *closeCounter) Create(name string) (vfs.File, error) {
+	f, err := c.FS.Create(name)
+	c.open.Add(1)
+	return countedFile{f, c}, err
+}
+
+func (f countedFile) Close() error {
+	f.counter.open.Add(-1)
+	return f.File.Close()
+}
+
+// Nothing ends a prepared transaction or a waiting commit when the leader steps down.
+func TestClosedBrokerFreesTheSpool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files := &closeCounter{FS: vfstest.NewMem()}
+		b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
+			c.TransactionMemory = poolMemory
+			c.SpoolFS = files
+		})
+		w := attach(t, b)
+		w.start(t, broker.SubscribeOptions{From: eventsTopic, Mode: broker.Individual, Prefetch: 1})
+		for _, tx := range []string{"prepared", "open"} {
+			require.NoError(t, w.sess.XA.Join(tx, ""))
+			require.NoError(t, w.sess.Send(eventsTopic, resultOf(poolMemory), tx, ""))
+		}
+		_, err := w.sess.XA.Prepare("prepared", "")
+		require.NoError(t, err)
+		require.EqualValues(t, 1, files.open.Load())
+
+		b.Close()
+		require.NoError(t, w.sess.Close(false))
+		synctest.Wait()
+		require.Zero(t, files.open.Load())
+	})
 }

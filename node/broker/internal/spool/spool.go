@@ -1,7 +1,7 @@
 // Package spool keeps byte streams in a temporary file, so that they need no memory.
 //
 // All streams share one file, in blocks of 64 KiB, so the spool needs one file descriptor. The file has no name
-// and is never synced. The system frees it when its last stream is freed, or when the process ends.
+// and is never synced. It does not shrink. The system frees it after its last stream, or when the process ends.
 package spool
 
 import (
@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"sync"
 
@@ -33,6 +34,7 @@ type Spool struct {
 
 	mu      sync.Mutex // not held during I/O
 	current *file      // nil while no stream has blocks
+	closed  bool
 }
 
 // A file is the state of one temporary file. Spool.mu guards size and unused.
@@ -45,7 +47,7 @@ type file struct {
 func (f *file) usedBytes() int64 { return f.size - int64(len(f.unused))*blockSize }
 
 // New returns a spool in an existing directory, which no other spool may use. The file grows up to limit bytes,
-// and only while it is smaller than the free space of the disk. New does no I/O.
+// and only while it is smaller than the free space of the disk. New does no I/O. The caller must close the spool.
 func New(fsys vfs.FS, dir string, limit int64) *Spool {
 	return &Spool{fs: fsys, dir: dir, limit: limit}
 }
@@ -58,6 +60,22 @@ func (s *Spool) Used() int64 {
 		return 0
 	}
 	return s.current.usedBytes()
+}
+
+// Close frees the file, although streams may still use it. Their reads and writes then fail. Close does not block.
+func (s *Spool) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.dropFile()
+}
+
+// dropFile closes the current file in the background, if there is one. The caller holds s.mu.
+func (s *Spool) dropFile() {
+	if s.current != nil {
+		go s.current.close()
+		s.current = nil
+	}
 }
 
 func (s *Spool) createFile() (vfs.File, error) {
@@ -109,7 +127,7 @@ func (st *Stream) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// grow provides the blocks for a stream of size bytes. Error: ErrFull.
+// grow provides the blocks for a stream of size bytes. Errors: ErrFull, fs.ErrClosed.
 func (st *Stream) grow(size int64) error {
 	missing := int((size+blockSize-1)/blockSize) - len(st.blocks)
 	if missing <= 0 {
@@ -120,6 +138,9 @@ func (st *Stream) grow(size int64) error {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.closed {
+		return fs.ErrClosed
+	}
 	f := s.current
 	if f == nil {
 		f = &file{open: sync.OnceValues(s.createFile)}
@@ -184,8 +205,7 @@ func (st *Stream) Free() {
 	f.unused = append(f.unused, st.blocks...)
 	*st = s.NewStream()
 	if f.usedBytes() == 0 {
-		s.current = nil
-		go f.close()
+		s.dropFile()
 	}
 }
 
