@@ -166,8 +166,10 @@ func (r *role) runIteration() time.Duration {
 		return joinRetryDelay
 	}
 
-	_, diskReason := r.n.diskProblem()
-	r.UnhealthyReason = cmp.Or(diskReason, r.n.revocations.OwnProblem(), r.n.watchdog.FilesProblem())
+	diskFault, diskReason := r.n.diskProblem()
+	otherReason := cmp.Or(r.n.revocations.OwnProblem(), r.n.watchdog.FilesProblem())
+	r.UnhealthyReason = cmp.Or(diskReason, otherReason)
+	r.DiskFull = diskFault == adminapi.DiskFull && otherReason == ""
 	r.Busy = r.n.isBusy()
 	r.transferToRestored()
 	r.adoptCluster()

@@ -62,12 +62,8 @@ func fillUp(t *testing.T, dir string) (free func()) {
 	return func() { require.NoError(t, os.Remove(path)) }
 }
 
-// Three nodes run on full file systems. Producers get errors, consumers can drain the queue, and
-// the cluster recovers when space is freed. No message is lost.
-func TestFullDisk(t *testing.T) {
-	if !runInMountNamespace(t) {
-		return
-	}
+// startOnSmallDisks starts three nodes, each on its own file system of 32 MiB.
+func startOnSmallDisks(t *testing.T) *nodetest.Cluster {
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.SegmentSize = fullDiskSegmentSize }})
 	for _, id := range c.IDs() {
 		dir := c.NodeConfig(id).DataDir
@@ -77,9 +73,19 @@ func TestFullDisk(t *testing.T) {
 			t.Skip("mounting is not allowed here")
 		}
 		require.NoError(t, err)
-		defer syscall.Unmount(dir, syscall.MNT_DETACH)
+		t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	}
 	c.StartNodes(c.IDs()...)
+	return c
+}
+
+// Three nodes run on full file systems. Producers get errors, consumers can drain the queue, and
+// the cluster recovers when space is freed. No message is lost.
+func TestFullDisk(t *testing.T) {
+	if !runInMountNamespace(t) {
+		return
+	}
+	c := startOnSmallDisks(t)
 	c.Healthy()
 	orders := c.Traffic("orders").Padded(8 << 10)
 	stop := orders.Produce(4)
@@ -101,6 +107,28 @@ func TestFullDisk(t *testing.T) {
 	for _, f := range free {
 		f()
 	}
+	stop = orders.Produce(2)
+	orders.AwaitReceipts(200)
+	stop()
+	orders.ExactlyOnce()
+	c.Converged()
+}
+
+// The leader has appended messages for which its followers have no space. No later acknowledgement can be committed
+// in that log, so a follower must take over.
+func TestFollowersFillTheirDisksFirst(t *testing.T) {
+	if !runInMountNamespace(t) {
+		return
+	}
+	c := startOnSmallDisks(t)
+	first := c.Healthy()
+	require.NoError(t, syscall.Mount("tmpfs", c.NodeConfig(first).DataDir, "tmpfs", syscall.MS_REMOUNT, "size=64m"))
+	orders := c.Traffic("orders").Padded(8 << 10)
+	stop := orders.Produce(4)
+	orders.AwaitRefusal("disk full")
+	stop()
+
+	orders.Drain()
 	stop = orders.Produce(2)
 	orders.AwaitReceipts(200)
 	stop()

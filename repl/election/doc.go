@@ -47,6 +47,8 @@
 //     quorum of suspicions starts the election, and proves that the other members can take over.
 //   - A follower with a fault of its own ignores the report. So does a follower that has not been
 //     following, running, connected to ZooKeeper and free of a backlog for one stall limit.
+//   - A full disk is no such fault while the leader has none. The leader's log then ends in messages that
+//     the followers cannot store. A leader without them can commit acknowledgements, which free the space.
 //   - A leader that is replaced while it cannot serve, or while it waits for acks, publishes a [Stall].
 //     Its log is often the longest, so it sits out: the election counts neither its log nor its seal, and
 //     the safety argument is unchanged. If the other voters cannot elect a leader, its log and its seal count.

@@ -114,6 +114,8 @@ type Loop struct {
 	View View // newest ZooKeeper state, including this node's own successful writes
 	// UnhealthyReason explains why this node should not lead. It is "" if the node is healthy.
 	UnhealthyReason string
+	// DiskFull is true if a full disk is the only cause of UnhealthyReason.
+	DiskFull bool
 	// Busy is true while this node's own disk or index delays replication.
 	Busy bool
 

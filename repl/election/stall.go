@@ -107,10 +107,19 @@ func (l *Loop) checkLeader(now time.Time) {
 	if !heartbeat.Missing {
 		l.heartbeatSent = now.Add(-heartbeat.Age)
 	}
-	healthy := l.UnhealthyReason == "" && s.ineligibleReason() == ""
-	if healthy && now.Sub(l.readySince) >= limit {
+	if l.couldTakeOver() && now.Sub(l.readySince) >= limit {
 		s.LeaderFault = l.leaderFault(heartbeat.CannotServe, now, limit)
 	}
+}
+
+// couldTakeOver reports whether this follower could serve better than a leader that cannot serve. With a full disk,
+// it can store acknowledgements, but not in a log that has messages for which it lacks the space. It does not
+// replace a leader with a fault, because that may be a full disk too.
+func (l *Loop) couldTakeOver() bool {
+	leader, listed := l.View.findMember(l.View.Cluster.Leader)
+	leaderHasSpace := listed && !leader.Unhealthy
+	isFit := l.UnhealthyReason == "" || (l.DiskFull && leaderHasSpace)
+	return isFit && l.Self.ineligibleReason() == ""
 }
 
 // leaderFault returns why the leader cannot serve, or "". The leader's report arrives in its member znode

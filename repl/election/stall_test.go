@@ -96,7 +96,12 @@ func TestFollowersReplaceALeaderThatCannotServe(t *testing.T) {
 	twoStalls := func(p *fakeHost) { p.loop.View.Members[2].Stall = election.Stall{Epoch: 4, Count: 2} }
 	stable := func(p *fakeHost) { p.loop.View.Members[0].Stable = 5 }
 	alone := func(p *fakeHost) { p.loop.View.Members[2].Suspect = 0 }
-	unhealthy := func(p *fakeHost) { p.loop.UnhealthyReason = "the disk of n2 is full" }
+	unhealthy := func(p *fakeHost) { p.loop.UnhealthyReason = "the disk of n2 hangs" }
+	diskFull := func(p *fakeHost) {
+		p.loop.UnhealthyReason = "the disk of n2 is full"
+		p.loop.DiskFull = true
+	}
+	unhealthyLeader := func(p *fakeHost) { p.loop.View.Members[0].Unhealthy = true }
 	firstSeconds := func(p *fakeHost) bool { return p.now.Sub(t0) <= 3*time.Second }
 	busy := func(p *fakeHost) { p.loop.Busy = firstSeconds(p) }
 	disconnected := func(p *fakeHost) { p.loop.View.Connected = !firstSeconds(p) }
@@ -119,6 +124,9 @@ func TestFollowersReplaceALeaderThatCannotServe(t *testing.T) {
 		"no heartbeats without ZooKeeper":          {changes{noSession, noHeartbeat}, 4 * time.Second},
 		"the other follower does not suspect":      {changes{inZnode, alone}, never},
 		"this follower has a fault":                {changes{inZnode, unhealthy}, never},
+		"only the followers' disks are full":       {changes{inZnode, diskFull}, 4 * time.Second},
+		"the leader's disk is full too":            {changes{inZnode, diskFull, unhealthyLeader}, never},
+		"the leader's disk is unknown":             {changes{noSession, inHeartbeat, diskFull}, never},
 		"this follower was busy":                   {changes{inZnode, busy}, 7 * time.Second},
 		"this follower was without ZooKeeper":      {changes{inZnode, disconnected}, 7 * time.Second},
 		"this follower was paused":                 {changes{inZnode, paused}, 24 * time.Second},

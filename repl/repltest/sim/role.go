@@ -83,6 +83,7 @@ func (r *role) runLoop() {
 		}
 		found := r.proc.monitor.health
 		r.UnhealthyReason = cmp.Or(found.diskFault, found.filesFault)
+		r.DiskFull = found.diskFull && found.filesFault == ""
 		r.Busy = found.busy
 		wake, idle := r.Advance()
 		if !idle {

@@ -23,6 +23,7 @@ type monitor struct {
 // health is the result of the monitor's checks on any node.
 type health struct {
 	diskFault  string
+	diskFull   bool // the disk is full, and does not hang
 	filesFault string
 	busy       bool // a disk call has been pending for half an election timeout
 }
@@ -63,6 +64,7 @@ func (p *process) checkHealth(elapsed time.Duration) {
 	found := health{busy: m.hung >= electionTimeout/2}
 	if n.sim.now < m.faultyUntil {
 		found.diskFault = "the disk is full or unresponsive"
+		found.diskFull = m.noSpace > 0 && m.hung < electionTimeout
 	}
 	if n.sim.now < n.noFilesUntil {
 		found.filesFault = "the node is out of file descriptors"
