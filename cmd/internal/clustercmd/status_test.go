@@ -171,8 +171,13 @@ func TestStatusClaimsNoOutageOfASilentQuorum(t *testing.T) {
 		require.NotRegexp(t, "sends are blocked|failover", text)
 	}
 
+	// A firewall that rejects the connections to ZooKeeper can also reject those to the other nodes.
 	s = assess(syscall.ECONNREFUSED)
-	require.Regexp(t, "^unavailable: .*sends are blocked.*failover is unavailable", s.headline())
+	require.Regexp(t, "^no quorum reachable: n2 and n3 do not respond", s.headline())
+
+	oldLeader.Status.ZooKeeper.Connected = true
+	s = assess(syscall.ECONNREFUSED)
+	require.Regexp(t, "^unavailable: .*sends are blocked", s.headline())
 }
 
 // One node without a connection does not show that the ZooKeeper servers are down.

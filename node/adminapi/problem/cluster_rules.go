@@ -278,13 +278,21 @@ func (f *finder) addOutage(p Problem, age time.Duration, state, cause string) {
 
 // silentQuorum returns the members that neither respond nor replicate with a node that responds, if they form a
 // quorum. Otherwise it returns nil. The caller cannot tell whether their hosts are lost or partitioned from it.
+//
+// A closed port shows that a node is down, unless no node that responds reaches ZooKeeper. A firewall may then reject
+// all connections.
 func (f *finder) silentQuorum() (ids []string) {
+	reachesZooKeeper := false
+	for s := range f.statuses {
+		reachesZooKeeper = reachesZooKeeper || !hasLostZooKeeper(s)
+	}
 	for _, n := range f.Nodes {
 		failure := n.Unreachable
 		if failure == adminapi.NodeNoSession {
 			failure = n.RequestFailure
 		}
-		isSilent := failure == adminapi.NodeSlow || failure == adminapi.NodeUnreachable
+		mayBeRejected := failure == adminapi.NodePortClosed && !reachesZooKeeper
+		isSilent := failure == adminapi.NodeSlow || failure == adminapi.NodeUnreachable || mayBeRejected
 		if isSilent && mayBeRunning(n) && !f.isConnected(n) {
 			ids = append(ids, n.Node)
 		}
