@@ -555,6 +555,12 @@ func (t *transaction) charge(n int, allowance int64) error {
 	return shared.Errorf("the open transactions of all clients reached the memory limit of %d bytes; try again later", shared.Limit())
 }
 
+// LacksTransactionMemory reports whether an operation has failed with err because Config.TransactionMemory is exhausted.
+func (b *Broker) LacksTransactionMemory(err error) bool {
+	exceeded, isLimit := errors.AsType[*limit.Error](err)
+	return isLimit && exceeded.Setting == b.inTransaction.Setting()
+}
+
 // addUsage adds n bytes, which may be negative, without a check. It returns the memory of all
 // transactions, and of those of the session.
 func (t *transaction) addUsage(n int) (total, inSession int64) {

@@ -104,6 +104,10 @@ func (c *conn) ServeClient() error {
 			return err
 		}
 		c.sendError(operationOf(cmd), cmd.Base(), err)
+		if c.Session.Consumes() && c.Config().Broker.LacksTransactionMemory(err) {
+			// The client would count the failed commit as a failed delivery, and soon dead-letter its messages.
+			return nil
+		}
 		if msg, ok := cmd.(*openwire.Message); ok && msg.TransactionID.IsNull() { // a commit reports its own failure
 			c.Session.SendFailed(err)
 		}

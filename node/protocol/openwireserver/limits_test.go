@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -168,6 +169,31 @@ func TestReplayedBranchReleasesItsMemory(t *testing.T) {
 		c.sendInXA(queue("q"), body) // a branch that ends long after the reconnection has no timeout
 		c.stayIdle(11 * time.Minute)
 		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, onePhase))
+	})
+}
+
+// A failed commit would count as a failed delivery in the client, which dead-letters a message after a few of them.
+func TestConsumerIsDisconnectedIfItsTransactionLacksMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const jobs = 100 // their acknowledgements need more than the 16 KiB that every connection may use
+		c, logs := dialWithLimits(t, connector.Limits{}, broker.Limits{TransactionMemory: 7000})
+		bodies := slices.Repeat([]string{"job"}, jobs)
+		c.send(queue("q"), bodies...)
+		co := c.consume(queue("q"), nil)
+		got := co.want(bodies...)
+		c.write(&openwire.MessageAck{
+			AckType:        standard,
+			ConsumerID:     co.info.ConsumerID,
+			TransactionID:  begin(c, 1),
+			FirstMessageID: got[0].Message.MessageID,
+			LastMessageID:  got[jobs-1].Message.MessageID,
+			MessageCount:   jobs,
+		})
+		require.IsType(t, &openwire.ConnectionError{}, c.next())
+		refusedAt := time.Now()
+		c.wantClosed()
+		require.Less(t, time.Since(refusedAt), time.Second, "the connection was closed only because it was idle")
+		require.Contains(t, logs.String(), "share transactions")
 	})
 }
 
