@@ -208,14 +208,32 @@ func healPartitionStep() Step {
 // queuesDrained reports whether the queues have been empty, and the message counts stable, for three seconds
 // since the action. A confirmed message that is still missing is then lost.
 func queuesDrained(s *Observation) bool {
+	// Measure the time between two queue lists, so that neither a failed request nor a paused machine counts.
+	listed := *s
+	listed.Now.At = s.Now.QueuesAt
 	counts := s.Now.Messages
 	mayBeQueued := s.Now.Leader == "" || totalDepth(&s.Now) > 0
 	value := fmt.Sprint(counts.Received, counts.Outstanding)
 	if !s.Acted || mayBeQueued {
-		restartTimer(s, "counts", value)
+		restartTimer(&listed, "counts", value)
 		return false
 	}
-	return unchangedFor(s, "counts", value, 3*time.Second)
+	return unchangedFor(&listed, "counts", value, 3*time.Second)
+}
+
+// messagesMissing detects confirmed messages that can no longer reach the consumers. It is meant for Step.Forbidden
+// in a step that stops the producers. The demo cannot distinguish a loss from a delivery to another client.
+func messagesMissing() Check {
+	return Check{
+		Text: "confirmed messages are missing. They were lost, or they left the queues without reaching " +
+			"the demo's consumers, for example through \"baton receive\"",
+		Holds: func(s *Observation) bool {
+			drained := queuesDrained(s) && smallQueue(&s.Now).Depth == 0
+			leader := s.Now.Node(s.Now.Leader)
+			allApplied := leader.Responding && leader.Status.Positions.Applied >= leader.Status.Positions.Commit
+			return drained && allApplied && s.Now.Messages.Outstanding > 0
+		},
+	}
 }
 
 // noLossByChance explains a run in which a sync mode that can lose messages has lost none.
@@ -226,8 +244,10 @@ const noLossByChance = "No confirmed message was lost this time. Your fault came
 // message must then be missing, unless the learner has chosen the time of the fault. Otherwise, none may be missing.
 func countLossStep(expectsLoss bool) Step {
 	text := "no confirmed message is missing"
+	forbidden := []Check{messagesMissing()}
 	if expectsLoss {
 		text = "the queues are empty, and the lost messages are counted"
+		forbidden = nil
 	}
 	return Step{
 		Title: "Count the lost messages",
@@ -242,6 +262,7 @@ func countLossStep(expectsLoss bool) Step {
 				return drained && (lost == expectsLoss || lossIsUncertain)
 			},
 		}},
+		Forbidden: forbidden,
 		Explain: func(s *Observation) string {
 			counts := s.Now.Messages
 			if expectsLoss && counts.Outstanding == 0 {

@@ -119,6 +119,12 @@ func verifyIncidentStep() Step {
 			return allReceived(s) || (queuesDrained(s) && len(s.Now.Exercise.Wrong) > 0)
 		},
 	}
+	missing := messagesMissing()
+	unexplainedLoss := Check{
+		Text:  missing.Text,
+		Holds: func(s *Observation) bool { return len(s.Now.Exercise.Wrong) == 0 && missing.Holds(s) },
+	}
+	step.Forbidden = []Check{duplicateSeen(), unexplainedLoss}
 	step.Explain = func(s *Observation) string {
 		if s.Now.Messages.Outstanding == 0 || len(s.Now.Exercise.Wrong) == 0 {
 			return explainCounts(s)

@@ -169,7 +169,7 @@ func verifyStep() Step {
 		Verb:        stopProducers,
 		Independent: true,
 		Checks:      []Check{nothingLost(&counts), {Text: "the running nodes are in sync", Holds: isHealthy}},
-		Forbidden:   []Check{duplicateSeen()},
+		Forbidden:   []Check{duplicateSeen(), messagesMissing()},
 		Explain: func(*Observation) string {
 			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.",
 				counts.Sent, counts.Confirmed, counts.Received, describeResends(counts), counts.Outstanding)

@@ -29,7 +29,8 @@ type liveCluster struct {
 	events   []adminapi.Event
 	last     uint64
 	queues   []adminapi.Queue
-	queuesAt time.Time // time of the latest request for queue statistics
+	queuesAt time.Time // when queues was requested
+	triedAt  time.Time // end of the latest request for queue statistics, which may have failed
 }
 
 // NewSession returns a session of a lesson on a launched cluster, whose configuration [Prepare] has adjusted.
@@ -92,10 +93,10 @@ func (lc *liveCluster) State(ctx context.Context) lesson.State {
 	state.Healthy = health.OK
 	state.AllInSync = health.OK && len(health.ExpectedDown) == 0
 
-	lc.addLoadState(&state, nodes)
+	state.Queues, state.QueuesAt = lc.queueStats(ctx)
+	lc.addLoadState(&state, nodes) // after the queues, so that the counts include every message that has left them
 	state.Replaceable, state.Replacement = lc.cluster.Replacement()
 	state.Problems = findProblems(state.At, state.Nodes, statuses)
-	state.Queues = lc.queueStats(ctx)
 	state.Defects = lc.cluster.Defects()
 	state.Actions = lc.cluster.UserActions() // last, so that the state shows no effect of an unlisted action
 	return state
@@ -140,22 +141,24 @@ func findProblems(now time.Time, nodes []lesson.Node, statuses []cluster.NodeSta
 	return problem.Find(c).Problems
 }
 
-// queueStats returns the queue statistics of the leader, cached for freshFor/2. If the request
-// fails, it returns the previous result.
-func (lc *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
+// queueStats returns the queue statistics of the leader, and the time at which they were requested. It caches
+// them for freshFor/2. If the request fails, it returns the previous result.
+func (lc *liveCluster) queueStats(ctx context.Context) ([]adminapi.Queue, time.Time) {
 	lc.mu.Lock()
 	defer lc.mu.Unlock()
-	if time.Since(lc.queuesAt) < freshFor/2 {
-		return lc.queues
+	if time.Since(lc.triedAt) < freshFor/2 {
+		return lc.queues, lc.queuesAt
 	}
 	ctx, cancel := context.WithTimeout(ctx, freshFor)
 	defer cancel()
+	requestedAt := time.Now()
 	queues, err := lc.cluster.Queues(ctx)
 	if err == nil {
 		lc.queues = queues
+		lc.queuesAt = requestedAt
 	}
-	lc.queuesAt = time.Now()
-	return lc.queues
+	lc.triedAt = time.Now()
+	return lc.queues, lc.queuesAt
 }
 
 // sendPoisonAndWait sends a poison message and waits until a consumer has rejected it twice.
