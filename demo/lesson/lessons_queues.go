@@ -143,8 +143,8 @@ func slowConsumerLesson() Lesson {
 		Name:  "slow-consumer",
 		Title: "Slow consumers",
 		About: "Slow down the consumers and watch the queues absorb the backlog",
-		Rule: "A queue stores what its consumers cannot process yet, so producers do not wait. Watch the age of the " +
-			"oldest message.",
+		Rule: "A queue stores what its consumers cannot process yet. Producers wait only when the store or the queue " +
+			"reaches its limit. Watch the age of the oldest message.",
 		// A backlog needs producers that are faster than the slow consumers. With one unconfirmed
 		// send each, they are not faster if a disk sync takes 100 ms.
 		SendWindow: 8,
@@ -191,9 +191,9 @@ func slowConsumersStep() Step {
 		},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("The queues hold %d messages, and the oldest message has waited %.1f s. "+
-				"Queue depth alone does not show the delay that users experience. "+
-				"Set an alarm on the age of the oldest message.",
+			return fmt.Sprintf("The queues hold %d messages, and the oldest has waited %.1f s. "+
+				"Set an alarm on that age, because the depth does not show the delay that users experience. "+
+				"Producers wait only when the store or a queue reaches its limit. In this demo, the store is full after a while.",
 				totalDepth(&s.Now), oldestMessageAge(&s.Now).Seconds())
 		},
 	}
