@@ -92,6 +92,7 @@ func catchUpLesson() Lesson {
 		About: "Stop a follower, restart it, and watch it catch up",
 		Rule: "The cluster confirms sends as long as a majority of its nodes runs. A returning follower copies only the " +
 			"records that it missed.",
+		MinRate: 100, // stopFollowerStep waits for the log to grow
 		Steps: func() []Step {
 			return []Step{
 				introStep("A stopped follower misses new log records. " +

@@ -54,3 +54,12 @@ func TestSlowConsumerLessonOutpacesTheConsumers(t *testing.T) {
 	runner.Prepare(l, &cluster.Config{}, &workload)
 	require.Greater(t, workload.Rate, 40.0)
 }
+
+// The lesson catch-up waits for 256 KiB of log, which takes 45 s at the default rate of a seat.
+func TestCatchUpLessonRaisesLowRate(t *testing.T) {
+	l, err := lesson.Find("catch-up")
+	require.NoError(t, err)
+	workload := load.Config{Rate: 10}
+	runner.Prepare(l, &cluster.Config{}, &workload)
+	require.GreaterOrEqual(t, workload.Rate, 100.0)
+}
