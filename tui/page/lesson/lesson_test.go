@@ -98,6 +98,15 @@ func TestSummaryOmitsTheInitialLeader(t *testing.T) {
 	require.NotContains(t, d.View(), "n1 is the leader")
 }
 
+func TestSummaryNamesTheStepOfEachExplanation(t *testing.T) {
+	d := pagetest.New(t, Screen, "lesson", 80, 24)
+	l := d.Context.Live.Lesson
+	l.Steps[1].Title = "Lose a host"
+	l.Steps[1].Explain = "One more failure would stop the cluster."
+	l.Step = len(l.Steps)
+	require.Contains(t, d.View(), "After step 2 (Lose a host): One more failure would stop the cluster.")
+}
+
 // At 80x24, the diagram leaves ten rows for the text of a step.
 func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
 	const rows, width = 10, 76

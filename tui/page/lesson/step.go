@@ -264,7 +264,8 @@ func (p *textBuilder) addExplanations(rows int) {
 		if i == 0 || isNextStory || s.Explain == "" {                            // the first step names the leader before the lesson
 			continue
 		}
-		text := component.Paragraph(p.t, style.Text, "", s.Explain, p.w)
+		heading := fmt.Sprintf("After step %d (%s): ", i+1, s.Title)
+		text := component.Paragraph(p.t, style.Text, "", heading+s.Explain, p.w)
 		if len(p.lines)+len(text) <= rows {
 			p.addLines(rankRequired, text...)
 			p.addBlankLine()
