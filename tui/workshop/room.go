@@ -30,6 +30,8 @@ type Cluster struct {
 	Start func() error
 	// Handout returns the report of the cluster's lessons and failovers in Markdown.
 	Handout func() string
+	// Snapshot returns the state of the seat's cluster, even while Source shows a lesson's own cluster.
+	Snapshot func() *data.Snapshot
 	// Close saves the handout, stops the cluster and releases its resources.
 	Close func() error
 }
@@ -238,9 +240,12 @@ func (o *occupant) startCluster(ctx context.Context, warn func(error)) {
 // vacateSeat ends the occupant's console with the given cause, and closes the cluster. The seat is
 // free afterwards, even if there is an error. The caller must hold r.assignMu.
 func (r *Room) vacateSeat(o *occupant, cause error) error {
+	snapshot := o.cluster.Snapshot()
 	r.mu.Lock()
 	o.disconnectLocked(cause)
-	r.finished = append(r.finished, o.stateLocked())
+	final := o.stateLocked()
+	final.Snapshot = snapshot
+	r.finished = append(r.finished, final)
 	r.seats[o.seat.Number-1] = nil
 	r.mu.Unlock()
 	o.cancel()

@@ -97,6 +97,7 @@ func (f *fixture) openCluster(_ context.Context, seat workshop.Seat, warn func(e
 		BasePort: 61710,
 		Start:    func() error { return nil },
 		Handout:  func() string { return "handout of " + seat.Login },
+		Snapshot: func() *data.Snapshot { return &data.Snapshot{Cluster: seat.Title()} },
 		Close:    func() error { return c.record("close") },
 	}, c.record("open")
 }
@@ -215,6 +216,15 @@ func TestTrainerAddsResetsAndFreesSeats(t *testing.T) {
 	finished, err := f.room.Close()
 	require.NoError(t, err)
 	require.Len(t, finished, 5)
+}
+
+func TestFinalStateDescribesTheClusterOfTheSeat(t *testing.T) {
+	f := newFixture(t)
+	f.join("ann")
+	finished, err := f.room.Close()
+	require.NoError(t, err)
+	require.NotNil(t, finished[0].Snapshot)
+	require.Equal(t, "seat 1 ann", finished[0].Snapshot.Cluster, "the console shows another cluster")
 }
 
 func TestActionsOnAllSeatsNeedConfirmation(t *testing.T) {

@@ -338,6 +338,7 @@ func (f *workshopFlags) openCluster(
 		BasePort: c.BasePort(),
 		Start:    func() error { return startCluster(ctx, c, workload) },
 		Handout:  handout,
+		Snapshot: course.demo.Snapshot,
 		Close: func() error {
 			stopControl()
 			errs := []error{course.close(rec), atomicfile.WriteFile(fileBase+".md", []byte(handout()))}
