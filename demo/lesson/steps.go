@@ -177,12 +177,12 @@ func verifyStep() Step {
 	}
 }
 
-// describeResends reports the sends whose connection closed before their confirmation arrived.
+// describeResends reports the messages whose first send was not confirmed.
 func describeResends(m ledger.Summary) string {
 	if m.Resent+m.InDoubt == 0 {
 		return "No message had to be resent."
 	}
-	return fmt.Sprintf("Messages resent because their connection closed before the confirmation: %d. Sends still in doubt: %d.",
+	return fmt.Sprintf("Messages resent because their first send was not confirmed: %d. Sends still in doubt: %d.",
 		m.Resent, m.InDoubt)
 }
 
