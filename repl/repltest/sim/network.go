@@ -219,9 +219,8 @@ func (p *process) dial(to string, connected func(*conn), failed func()) {
 	delay := s.randomDelay(s.swarm.delay)
 	s.after(delay, func() {
 		listener := target.proc
-		partitioned := s.cuts[n.index][target.index] > s.now || s.cuts[target.index][n.index] > s.now
 		switch {
-		case partitioned || target.poweredOff || s.now < target.blockedUntil:
+		case !s.canReach(n, target):
 			s.after(deadline-s.now, func() { p.dispatch(failed) }) // the connection attempt times out
 		case listener == nil:
 			s.after(s.randomDelay(s.swarm.delay), func() { p.dispatch(failed) }) // the connection is refused
@@ -276,4 +275,20 @@ func (p *process) disconnectAll(silent bool) {
 		}
 	}
 	p.node.sim.conns = slices.DeleteFunc(p.node.sim.conns, func(c *conn) bool { return c.closed })
+}
+
+// canReach reports whether the packets of a new connection pass between a node and the replication port of target.
+func (s *Sim) canReach(from, target *node) bool {
+	partitioned := s.cuts[from.index][target.index] > s.now || s.cuts[target.index][from.index] > s.now
+	return !partitioned && !target.poweredOff && s.now >= target.blockedUntil
+}
+
+// countUnableToReach returns the number of running nodes whose probes of a node would fail.
+func (s *Sim) countUnableToReach(id string) (count int) {
+	for _, n := range s.nodes {
+		if n.id != id && n.proc != nil && !s.canReach(n, s.byID[id]) {
+			count++
+		}
+	}
+	return count
 }

@@ -172,7 +172,8 @@ func (l *leadership) checkSuperseded() {
 	}
 }
 
-// checkSpace transfers leadership away from a full disk, if a quorum of other voters is in sync and healthy.
+// checkSpace transfers leadership away from a full disk, if a quorum of other voters is in sync and healthy. Like a
+// node, it prefers the voter that the most nodes can reach.
 func (l *leadership) checkSpace() {
 	p := l.proc
 	if p.monitor.noSpace < electionTimeout || !p.zk.view.Connected {
@@ -184,6 +185,7 @@ func (l *leadership) checkSpace() {
 	}
 	successors := slices.DeleteFunc(l.followers().InSync, func(id string) bool { return !healthy[id] })
 	if len(successors) >= quorum.Size(l.membership.Replicas) {
-		l.startTransfer(successors[0])
+		unableToReach := p.node.sim.countUnableToReach
+		l.startTransfer(slices.MinFunc(successors, func(a, b string) int { return unableToReach(a) - unableToReach(b) }))
 	}
 }
