@@ -272,10 +272,15 @@ func (p *queueConsumer) CancelPull() (wasOpen bool) {
 
 func (p *queueConsumer) currentQueues() []*dispatcher { return []*dispatcher{p.dispatcher} }
 
-// Unblock resumes delivery and reports whether a message may be available.
+// Unblock resumes delivery and reports whether a message may be available. After true, the dispatcher calls
+// wakeComposites, so the other queues of a subscription get the prefetch that this one does not use.
 func (p *queueConsumer) Unblock() (mayHaveMessage bool) {
-	p.dispatcher.Update(func(q *queue.Queue) { mayHaveMessage = q.Unblock(&p.consumer) })
-	return mayHaveMessage
+	d := p.dispatcher
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	mayHaveMessage = d.queue.Unblock(&p.consumer)
+	d.afterChange()
+	return mayHaveMessage && d.running
 }
 
 // AckWritten acknowledges all deliveries up to a tag in Auto mode. An in-memory queue removes the messages
