@@ -11,6 +11,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/selector"
+	"baton/store/record"
 )
 
 func TestWildcardConsumersOfLaterQueuesAreLimited(t *testing.T) {
@@ -99,4 +100,41 @@ func TestFirstMessageOfQueueFollowsWildcardPriorities(t *testing.T) {
 	}
 	eventually(t, "all deliveries", func() bool { return low.count()+high.count() == queues })
 	require.Zero(t, low.count())
+}
+
+// Another consumer has taken the messages for which the first queue wanted the prefetch. That queue needs several
+// searches of its selector index to find that out.
+func TestUnusedPrefetchGoesToTheNextQueue(t *testing.T) {
+	red, err := selector.Parse("color = 'red'")
+	require.NoError(t, err)
+	for taken := 1; taken <= 12; taken++ {
+		synctest.Test(t, func(t *testing.T) {
+			b := brokertest.NewLog().Broker(t)
+			p := attach(t, b)
+			send := func(queue, color string, count int) {
+				m := record.Message{Priority: 4, Headers: []record.HeaderField{{Name: "color", Value: color}}}
+				for range count {
+					require.NoError(t, p.sess.Send(queueNamed(queue), m, "", ""))
+				}
+				require.NoError(t, p.sess.Flush())
+				synctest.Wait()
+			}
+			send("q.a", "blue", 1)
+			c := attach(t, b)
+			sub := c.start(t, broker.SubscribeOptions{From: pattern("q.*"), Mode: broker.Individual, Prefetch: 1, Selector: red})
+			send("q.first", "red", 1)
+			first := c.next(t, 1)[0]
+
+			send("q.a", "red", taken)
+			send("q.a", "blue", 1)
+			send("q.b", "red", 1)
+			other := attach(t, b)
+			other.start(t, broker.SubscribeOptions{From: queueNamed("q.a"), Mode: broker.Individual, Prefetch: taken, Selector: red})
+			other.next(t, taken)
+
+			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: first.Tag}, "", ""))
+			synctest.Wait()
+			require.Equal(t, 1, c.count(), "after %d taken messages", taken)
+		})
+	}
 }
