@@ -263,7 +263,10 @@ func FuzzBodies(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, text := body.(wire.Refuse); !text && !bytes.Equal(in, wire.AppendFrame(nil, 1, body)[wire.HeaderSize:]) {
+		_, isRefusal := body.(wire.Refuse)
+		heartbeat, _ := body.(wire.Heartbeat)
+		hasText := isRefusal || heartbeat.CannotServe != "" // the decoder replaces unprintable characters
+		if !hasText && !bytes.Equal(in, wire.AppendFrame(nil, 1, body)[wire.HeaderSize:]) {
 			t.Fatalf("%T %+v does not encode to what it was read from", body, body)
 		}
 	})
