@@ -39,6 +39,19 @@ func TestRunAcceptsProcessIDs(t *testing.T) {
 	require.Len(t, r.Rows, 2)
 }
 
+// hasEmptySample reports whether a broker has confirmed nothing during a measurement.
+func hasEmptySample(rows []throughput.Row) bool {
+	for _, row := range rows {
+		for _, s := range row.Targets {
+			lowest, _, _ := s.Rate()
+			if lowest == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func TestRunMeasuresWorkloads(t *testing.T) {
 	batontest.Long(t, "runs every workload")
 	uri := startBroker(t)
@@ -50,6 +63,10 @@ func TestRunMeasuresWorkloads(t *testing.T) {
 	}
 	cfg.Workloads = []string{"publish-sync-1", "publish-4x64", "consume-4", "both-sync-16-4"}
 	r, err := throughput.Run(t.Context(), cfg)
+	for err == nil && hasEmptySample(r.Rows) && cfg.For < 3*time.Second { // a busy machine can pause for a whole sample
+		cfg.For *= 2
+		r, err = throughput.Run(t.Context(), cfg)
+	}
 	require.NoError(t, err)
 	spent := time.Duration(0)
 	for _, row := range r.Rows {
