@@ -199,8 +199,9 @@ func (h *hosts) checkRejectedNodes() {
 		}
 		require.NoError(h.t, lines.Err())
 		require.NotEmpty(h.t, lines.Text(), "it ended")
-		go func() { _, _ = io.Copy(io.Discard, said) }()
 		require.NoError(h.t, p.cmd.Process.Signal(syscall.SIGTERM))
+		_, err = io.Copy(io.Discard, said) // waits for the exit, because the next process needs the lock of the directory
+		require.NoError(h.t, err)
 	}
 	h.leader()
 }
