@@ -32,8 +32,10 @@ func TestRetentionModel(t *testing.T) {
 	for run := range uint64(3) {
 		k := newRetentionDriver(t, seed, run)
 		disk := vfstest.NewMem()
-		// Continue until at least one duplicate has been dropped.
-		for life := 0; life < lives || life < 4*lives && k.h.now.saved == 0; life++ {
+		// Background writes decide where a life ends, so continue until the run has enough trims and a duplicate.
+		const minTrims = 6
+		showsLittle := func() bool { return k.trims < minTrims || k.h.now.saved == 0 }
+		for life := 0; life < lives || life < 4*lives && showsLittle(); life++ {
 			k.where = fmt.Sprintf("seed %d run %d life %d", seed, run, life)
 			var calls atomic.Int64
 			dieAt := int64(20 + k.rng.IntN(400))
@@ -66,7 +68,7 @@ func TestRetentionModel(t *testing.T) {
 				require.NoError(t, s.Close(), k.where)
 			}
 		}
-		require.Greater(t, k.trims, 5, "%s: the test shows little", k.where)
+		require.GreaterOrEqual(t, k.trims, minTrims, "%s: the test shows little", k.where)
 		require.Positive(t, k.h.now.saved, "%s: no message was put twice", k.where)
 		t.Logf("run %d: %d records, %d trims, %d duplicates, log cut at %d", run, len(k.h.ops), k.trims, k.h.now.saved, k.flushed)
 	}
