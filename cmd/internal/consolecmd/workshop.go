@@ -281,13 +281,10 @@ func seatConfig(n int, zkAddress string, workload load.Config) cluster.Config {
 
 // seatLoad returns the workload of a seat.
 func (f *workshopFlags) seatLoad() load.Config {
-	return load.Config{
-		Rate:      f.rate,
-		Producers: 2,
-		Consumers: 2,
-		Queues:    []string{"orders", "payments"},
-		BodySize:  256,
-	}
+	workload := lessonWorkload()
+	workload.Rate = f.rate
+	workload.Producers = 2
+	return workload
 }
 
 // seatSource is the data source of a seat. It records the snapshots that it publishes.
