@@ -46,20 +46,14 @@ func TestPlayOnAFakeCluster(t *testing.T) {
 	require.NoError(t, play("").Err())
 }
 
-// A seat of a workshop sends 10 messages per second by default. Its two slow consumers process 40.
-func TestSlowConsumerLessonOutpacesTheConsumers(t *testing.T) {
-	l, err := lesson.Find("slow-consumer")
-	require.NoError(t, err)
-	workload := load.Config{Rate: 10}
-	runner.Prepare(l, &cluster.Config{}, &workload)
-	require.Greater(t, workload.Rate, 40.0)
-}
-
-// The lesson catch-up waits for 256 KiB of log, which takes 45 s at the default rate of a seat.
-func TestCatchUpLessonRaisesLowRate(t *testing.T) {
-	l, err := lesson.Find("catch-up")
-	require.NoError(t, err)
-	workload := load.Config{Rate: 10}
-	runner.Prepare(l, &cluster.Config{}, &workload)
-	require.GreaterOrEqual(t, workload.Rate, 100.0)
+// A seat of a workshop sends 10 messages per second by default. The slow consumers would process all of them, and
+// the lesson catch-up would wait 45 s for the log to grow.
+func TestLessonsRaiseALowRate(t *testing.T) {
+	for _, name := range []string{"slow-consumer", "catch-up"} {
+		l, err := lesson.Find(name)
+		require.NoError(t, err)
+		workload := load.Config{Rate: 10}
+		runner.Prepare(l, &cluster.Config{}, &workload)
+		require.GreaterOrEqual(t, workload.Rate, 100.0, name)
+	}
 }
