@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -115,6 +116,32 @@ func TestSpooledTransactionKeepsItsMessages(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each of the messages and copies counts as CopyBytes, so together they exceed the memory for transactions.
+func TestSpoolTakesEmptyMessagesAndManyCopies(t *testing.T) {
+	const messages, copies = 10_000, 1000
+	withSpool(t, func(t *testing.T, f spoolFixture) {
+		subscriber := attach(t, f.b)
+		subscriber.subscribeTo(t, "/topic/events", 2)
+		var queues []destination.Destination
+		for i := range copies {
+			queues = append(queues, queueNamed("copy"+strconv.Itoa(i))...)
+		}
+		for range messages {
+			require.NoError(t, f.send(queueNamed("out"), "", 0))
+		}
+		require.NoError(t, errors.Join(f.send(queues, "", 0), f.send(eventsTopic, "", 0), f.send(eventsTopic, "a", 1)))
+		require.NoError(t, f.worker.sess.Commit("t", ""))
+		synctest.Wait()
+
+		require.Equal(t, messages, f.log.Depth("out"))
+		for _, queue := range queues {
+			require.Equal(t, 1, f.log.Depth(queue.Name))
+		}
+		f.requireBodies(subscriber, "a", 0)
+		f.requireBodies(subscriber, "a", 1)
+	})
 }
 
 // The acknowledgement of a transaction frees the space that its results need.
