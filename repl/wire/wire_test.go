@@ -265,8 +265,11 @@ func FuzzBodies(f *testing.F) {
 		}
 		_, isRefusal := body.(wire.Refuse)
 		heartbeat, _ := body.(wire.Heartbeat)
-		hasText := isRefusal || heartbeat.CannotServe != "" // the decoder replaces unprintable characters
-		if !hasText && !bytes.Equal(in, wire.AppendFrame(nil, 1, body)[wire.HeaderSize:]) {
+		// The decoder replaces unprintable characters. A heartbeat ends with the length of its text and that text.
+		text := binary.LittleEndian.AppendUint16(nil, uint16(len(heartbeat.CannotServe)))
+		text = append(text, heartbeat.CannotServe...)
+		hasReplacedText := heartbeat.CannotServe != "" && !bytes.HasSuffix(in, text)
+		if !isRefusal && !hasReplacedText && !bytes.Equal(in, wire.AppendFrame(nil, 1, body)[wire.HeaderSize:]) {
 			t.Fatalf("%T %+v does not encode to what it was read from", body, body)
 		}
 	})
