@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/batontest"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
@@ -142,6 +143,20 @@ func TestSpoolTakesEmptyMessagesAndManyCopies(t *testing.T) {
 		f.requireBodies(subscriber, "a", 0)
 		f.requireBodies(subscriber, "a", 1)
 	})
+}
+
+func TestLargestTransactionReturnsFromTheSpool(t *testing.T) {
+	batontest.Long(t, "commits a transaction of the largest size")
+	const size = 1 << 20
+	const messages = broker.TransactionMax / (size + 1000) // a record has less than 1,000 further bytes
+	withSpool(t, func(t *testing.T, f spoolFixture) {
+		for range messages {
+			require.NoError(t, f.send(queueNamed("out"), "a", size))
+		}
+		require.NoError(t, f.worker.sess.Commit("t", ""))
+		synctest.Wait()
+		require.Equal(t, messages, f.log.Depth("out"))
+	}, func(c *broker.Config) { c.TransactionBytes = broker.TransactionMax })
 }
 
 // The acknowledgement of a transaction frees the space that its results need.
