@@ -54,6 +54,7 @@ func TestLessonRunsOnItsOwnCluster(t *testing.T) {
 	c.typed("\r")
 	c.until("A is on the leader's disk")
 	c.until("HELD")
+	c.until("let A reach") // no node can be chosen until the previous step has ended
 	c.typed("xky")
 	c.until("You are about to kill")
 	c.until("A is gone, and", "a", "\r", "", "")

@@ -230,7 +230,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 func TestViewerSeesTheLessonsOwnCluster(t *testing.T) {
 	batontest.Long(t, "launches two clusters")
 	c := openConsole(t, append(startLessonArgs(t, "follow"), "--serve", "127.0.0.1:0")...)
-	c.until("kill a node at this step")
+	c.until("let the producer send A") // enter has no effect until the step offers its action
 	c.typed("t")
 	c.until("ssh -p ")
 	var port string
@@ -244,7 +244,7 @@ func TestViewerSeesTheLessonsOwnCluster(t *testing.T) {
 	c.typed("t\r")
 	require.NoError(t, p.until("A is on 1 of 3 disks"))
 	require.Contains(t, p.text(), "lesson's cluster")
-	c.until("A is on the leader's disk")
+	c.until("let A reach")
 	c.typed("k")
 	require.NoError(t, p.until("Vote recorded", "a"))
 	c.until("audience votes:   a 1")
