@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,6 +15,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
+	"baton/node/broker/schedule"
 	"baton/store/record"
 	"baton/store/vfs"
 	"baton/store/vfs/vfstest"
@@ -117,6 +119,26 @@ func TestSpooledTransactionKeepsItsMessages(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestScheduledMessagesReturnFromTheSpool(t *testing.T) {
+	const size = 100_000
+	withSpool(t, func(t *testing.T, f spoolFixture) {
+		for i, letter := range []string{"c", "b", "a"} {
+			m := record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), Body: []byte(strings.Repeat(letter, size))}
+			plan := schedule.Plan{Delay: 3000 - 1000*int64(i)}
+			require.NoError(t, f.worker.sess.Schedules.Send(queueNamed("out"), m, plan, "t", ""))
+		}
+		require.GreaterOrEqual(t, f.b.Stats().SpoolBytes, int64(3*size))
+		require.NoError(t, f.worker.sess.Commit("t", ""))
+		require.NoError(t, f.worker.sess.Drain())
+		require.Zero(t, f.log.Depth("out"))
+
+		batontest.AdvanceClock(4 * time.Second)
+		c := attach(t, f.b)
+		c.subscribe(t, "out", broker.Individual, 20)
+		f.requireBodies(c, "abc", size)
+	})
 }
 
 // Each of the messages and copies counts as CopyBytes, so together they exceed the memory for transactions.
