@@ -2,9 +2,12 @@ package nodetest_test
 
 import (
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -114,15 +117,37 @@ func TestFullDisk(t *testing.T) {
 	c.Converged()
 }
 
-// The leader has appended messages for which its followers have no space. No later acknowledgement can be committed
-// in that log, so a follower must take over.
-func TestFollowersFillTheirDisksFirst(t *testing.T) {
-	if !runInMountNamespace(t) {
-		return
+// Whichever disks fill first, consumers can drain the queue, and producers can then send again.
+func TestConsumersDrainDisksOfAnySize(t *testing.T) {
+	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
+	randomMiB := func() int { return 32 + 16*rng.IntN(3) }
+	for name, mebibytes := range map[string][]int{
+		// The leader appends messages for which its followers have no space. No later acknowledgement can be
+		// committed in that log, so a follower must take over.
+		"followers first": {64, 32, 32},
+		"random":          {randomMiB(), randomMiB(), randomMiB()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if runInMountNamespace(t) {
+				fillAndDrain(t, mebibytes)
+			}
+		})
 	}
+}
+
+// fillAndDrain sends messages until a quorum of disks is full, and then consumes them. mebibytes holds the sizes of
+// the disks, starting with the leader's.
+func fillAndDrain(t *testing.T, mebibytes []int) {
+	t.Logf("the disks have %v MiB", mebibytes)
 	c := startOnSmallDisks(t)
-	first := c.Healthy()
-	require.NoError(t, syscall.Mount("tmpfs", c.NodeConfig(first).DataDir, "tmpfs", syscall.MS_REMOUNT, "size=64m"))
+	leader := c.Healthy()
+	resize := func(id string, mebibytes int) {
+		size := fmt.Sprintf("size=%dm", mebibytes)
+		require.NoError(t, syscall.Mount("tmpfs", c.NodeConfig(id).DataDir, "tmpfs", syscall.MS_REMOUNT, size))
+	}
+	for i, id := range append([]string{leader}, c.Followers(leader)...) {
+		resize(id, mebibytes[i])
+	}
 	orders := c.Traffic("orders").Padded(8 << 10)
 	stop := orders.Produce(4)
 	orders.AwaitRefusal("disk full")
@@ -133,5 +158,13 @@ func TestFollowersFillTheirDisksFirst(t *testing.T) {
 	orders.AwaitReceipts(200)
 	stop()
 	orders.ExactlyOnce()
+
+	// A node with a smaller disk than the quorum's cannot copy the messages that precede the acknowledgements.
+	sorted := slices.Sorted(slices.Values(mebibytes))
+	if sorted[0] < sorted[1] {
+		for _, id := range c.IDs() {
+			resize(id, 128)
+		}
+	}
 	c.Converged()
 }
