@@ -356,7 +356,7 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 		p.Command = logsCommand(last.Node)
 	}
 	p.Severity = Critical
-	p.Remedy = "Start or reconnect ZooKeeper" + servers + ". Do not restart the leader until then."
+	p.Remedy = "Start or reconnect ZooKeeper" + servers + "."
 	p.reason = "ZooKeeper is unreachable"
 	var effect string
 	if f.silentQuorum() == nil { // a silent quorum may reach ZooKeeper
@@ -369,9 +369,12 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 	for _, s := range lost {
 		why = cmp.Or(s.ZooKeeper.Error, why)
 		if remedy := zooKeeperRejectionRemedy(s); remedy != "" {
-			p.Remedy = remedy + " Do not restart the leader until then."
+			p.Remedy = remedy
 			break
 		}
+	}
+	if f.leader != nil {
+		p.Remedy += " Do not restart the leader until then."
 	}
 	f.add(p, f.zooKeeperOutageAge(lost), "unreachable", effect+prefixed("; ", why))
 }

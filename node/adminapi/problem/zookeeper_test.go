@@ -35,6 +35,23 @@ func TestZooKeeperOutageShowsTheCurrentError(t *testing.T) {
 	require.Contains(t, list[0].Remedy, "--zk-tls directory of n2")
 }
 
+func TestZooKeeperOutageMentionsOnlyAnExistingLeader(t *testing.T) {
+	c := newCluster()
+	for _, s := range []*adminapi.Status{c.n1, c.n2, c.n3} {
+		s.ZooKeeper = adminapi.ZooKeeper{Error: "connection refused"}
+	}
+	remedy := func() string {
+		list := c.run(0, nil)
+		i := slices.IndexFunc(list, func(p problem.Problem) bool { return p.Object == problem.OnZooKeeper })
+		require.GreaterOrEqual(t, i, 0, describe(list))
+		return list[i].Remedy
+	}
+	require.Contains(t, remedy(), "Do not restart the leader")
+
+	c.n1.Role = adminapi.RoleFollower
+	require.NotContains(t, remedy(), "leader")
+}
+
 // setEnsemble makes a node see the servers zk1, zk2 and so on. Their state has held for one minute.
 func setEnsemble(s *adminapi.Status, servers int, missing ...int) {
 	s.ZooKeeper.Ensemble = nil
