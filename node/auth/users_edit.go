@@ -55,7 +55,10 @@ func Add(text []byte, e Entry) ([]byte, error) {
 	if isBlank(text) {
 		text = slices.Concat(bytes.TrimSpace(text), []byte("\nusers: []\n"))
 	}
-	return editUser(text, e.Name, func(key, list *yaml.Node, _ int) error {
+	return editUser(text, e.Name, func(key, list *yaml.Node, i int) error {
+		if i >= 0 {
+			return fmt.Errorf("duplicate user %s; remove the existing user first, or choose another name", e.Name)
+		}
 		if len(list.Content) == 0 { // turn "[]" into a block list
 			key.LineComment += list.LineComment
 			*list = yaml.Node{Kind: yaml.SequenceNode}

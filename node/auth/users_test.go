@@ -121,6 +121,7 @@ func TestAddRemoveAndSetPasscode(t *testing.T) {
 	require.NoError(t, err)
 	_, err = auth.Add(text, auth.Entry{Name: "a"})
 	require.ErrorContains(t, err, "duplicate user a")
+	require.NotContains(t, err.Error(), "line", "the file has no line for the new user")
 	_, err = auth.Add(text, auth.Entry{Name: "c", Send: []string{"nonsense"}})
 	require.Error(t, err)
 
