@@ -25,16 +25,20 @@ func startWithUnreachableFollower(t *testing.T) *nodetest.Cluster {
 			cfg.Weight = 9
 		}
 	}})
-	if leader := c.Healthy(); leader != "n1" {
-		require.NoError(t, c.Transfer(leader, "n1"))
+	if leader := c.Healthy(); leader != "n3" {
+		require.NoError(t, c.Transfer(leader, "n3"))
 	}
-	require.Equal(t, "n1", c.Healthy())
-	c.Traffic("orders").Send(1)
-	c.Converged()
+	require.Equal(t, "n3", c.Healthy())
 	c.Link("n1", "n2").Partition(tcpproxy.PartitionSilent)
 	c.Link("n3", "n2").Partition(tcpproxy.PartitionSilent)
 	awaitUnreachable(t, c, "n1", "n2")
 	awaitUnreachable(t, c, "n3", "n2")
+
+	// A node reads a change of ZooKeeper later than the test. n1 has read both reports when it wins a later election.
+	require.NoError(t, c.Transfer("n3", "n1"))
+	require.Equal(t, "n1", c.Healthy())
+	c.Traffic("orders").Send(1)
+	c.Converged()
 	return c
 }
 
