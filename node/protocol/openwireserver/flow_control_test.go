@@ -59,13 +59,18 @@ func TestAckAndWaitingSend(t *testing.T) {
 				LastMessageID: job.Message.MessageID,
 				MessageCount:  1,
 			})
-			worker.consume(queue("marker"), nil) // its response follows the proposals of all earlier commands
-			require.Equal(t, c.overtakes, log.Depth("in") == 0)
+			worker.consume(queue("marker"), nil) // its response shows that the server has read all earlier commands
+			isAcknowledged := func() bool { return log.Depth("in") == 0 }
+			if c.overtakes {
+				require.Eventually(t, isAcknowledged, time.Minute, time.Millisecond)
+			} else {
+				require.False(t, isAcknowledged())
+			}
 
 			out := dial(t, address, nil).consume(queue("out"), nil)
 			out.ack(standard, nil, out.want("fills the queue")[0], nil)
 			out.want("result")
-			require.Eventually(t, func() bool { return log.Depth("in") == 0 }, time.Minute, time.Millisecond)
+			require.Eventually(t, isAcknowledged, time.Minute, time.Millisecond)
 		})
 	}
 }
