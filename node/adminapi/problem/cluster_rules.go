@@ -373,7 +373,8 @@ func (f *finder) addZooKeeperOutage(p Problem, lost []*adminapi.Status) {
 			break
 		}
 	}
-	if f.leader != nil {
+	leaderMayExist := f.leader != nil || slices.ContainsFunc(f.Nodes, mayBeRunning)
+	if leaderMayExist {
 		p.Remedy += " Do not restart the leader until then."
 	}
 	f.add(p, f.zooKeeperOutageAge(lost), "unreachable", effect+prefixed("; ", why))

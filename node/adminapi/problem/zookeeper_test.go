@@ -52,6 +52,23 @@ func TestZooKeeperOutageMentionsOnlyAnExistingLeader(t *testing.T) {
 	require.NotContains(t, remedy(), "leader")
 }
 
+// A leader that does not respond to the caller can still serve clients.
+func TestZooKeeperOutageMentionsALeaderWithoutAStatus(t *testing.T) {
+	for _, silent := range []int{1, 2} {
+		nodes := healthyNodes(3)
+		for i := range nodes {
+			nodes[i].Status.ZooKeeper = adminapi.ZooKeeper{Error: "connection refused"}
+		}
+		for i := range silent {
+			nodes[i] = adminapi.NodeReport{Node: nodes[i].Node, Unreachable: adminapi.NodeSlow}
+		}
+		list := problem.Find(problem.Cluster{Nodes: nodes, ZooKeeperUnreachable: true}).Problems
+		i := slices.IndexFunc(list, func(p problem.Problem) bool { return p.Object == problem.OnZooKeeper })
+		require.GreaterOrEqual(t, i, 0, describe(list))
+		require.Contains(t, list[i].Remedy, "Do not restart the leader", "%d nodes without a status", silent)
+	}
+}
+
 // setEnsemble makes a node see the servers zk1, zk2 and so on. Their state has held for one minute.
 func setEnsemble(s *adminapi.Status, servers int, missing ...int) {
 	s.ZooKeeper.Ensemble = nil
