@@ -106,7 +106,7 @@ func (c *conn) ServeClient() error {
 		c.sendError(operationOf(cmd), cmd.Base(), err)
 		if c.Session.Consumes() && c.Config().Broker.LacksTransactionMemory(err) {
 			// The client would count the failed commit as a failed delivery, and soon dead-letter its messages.
-			// A subscriber of a topic stays connected, because it would lose all messages of its subscription.
+			// A non-durable subscriber stays connected, because it would lose all messages of its subscription.
 			return nil
 		}
 		if msg, ok := cmd.(*openwire.Message); ok && msg.TransactionID.IsNull() { // a commit reports its own failure
