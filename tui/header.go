@@ -35,7 +35,7 @@ func (m *Model) renderHeader() string {
 	title := m.router.currentState().Title
 	bothRates, inRate := formatRates(m.ctx.Frame)
 	clock := t.Paint(style.Dim, s.At.Format(time.TimeOnly))
-	playback := m.playback.Badge()
+	playback, shortPlayback := m.playback.Badge()
 
 	left := func(parts ...string) string { return " " + joinParts(parts) + "  " }
 	right := func(parts ...string) string { return joinParts(append(parts, playback)) + " " }
@@ -51,6 +51,10 @@ func (m *Model) renderHeader() string {
 		{left(health, replicas), right(clock)},
 		{left(health, replicas), playback},
 		{left(health), playback},
+		{left(health), shortPlayback},
+	}
+	if shortPlayback != "" { // the health of an earlier moment must not appear without the badge
+		longestFirst = append(longestFirst, [2]string{shortPlayback, ""})
 	}
 	return component.FitSpread(m.w, longestFirst...)
 }
@@ -165,8 +169,14 @@ func (m *Model) modeBadge() string {
 	return t.Paint(style.AccentBadge, "[attached]")
 }
 
-// summaryLine returns the health, leader and quorum in one line, for very small terminals.
-func summaryLine(f page.Frame) string {
+// summaryLine returns the health, leader and quorum in one line, for very small terminals. A view of the past
+// shows its badge instead.
+func (m *Model) summaryLine() string {
+	_, badge := m.playback.Badge()
+	if m.playback.Frozen() {
+		return component.Cut(badge, m.w, "")
+	}
+	f := m.ctx.Frame
 	s, t := f.Snap, f.Theme
 	glyph, label, role := describeHealth(t, s)
 	short := t.Paint(role, glyph)

@@ -253,10 +253,10 @@ func (m *Model) openExplanation() tea.Cmd {
 	return m.ctx.OpenDialog(&dialog.Explain{Explanation: e, Forward: m.handleKey})
 }
 
-// goBack handles the esc key. In order of priority, it ends a replay, navigates back, or unfreezes
-// the display.
+// goBack handles the esc key. In order of priority, it ends or cancels a replay, navigates back, or
+// unfreezes the display.
 func (m *Model) goBack() tea.Cmd {
-	if m.playback.Replaying() {
+	if m.playback.Replaying() || m.playback.ReplayRequested() {
 		return m.playback.GoLive()
 	}
 	cmd, navigated := m.router.goBack()

@@ -132,8 +132,22 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	default:
 		cmd = m.broadcast(msg)
 	}
+	cmd = tea.Batch(cmd, m.goLiveForDialog())
 	m.refreshDerivedState()
 	return m, cmd
+}
+
+// goLiveForDialog ends a view of the past while a dialog is open that can change the cluster. The other dialogs
+// act only through bindings, which [page.Context.Run] refuses behind such a view.
+func (m *Model) goLiveForDialog() tea.Cmd {
+	switch m.ctx.Dialogs.Top().(type) {
+	case nil, *dialog.Help, *dialog.Explain, *dialog.Palette:
+		return nil
+	}
+	if !m.playback.Frozen() {
+		return nil
+	}
+	return m.playback.GoLive()
 }
 
 // refreshDerivedState updates the state that any message can invalidate: the filter bar, the undo hint, the size
@@ -193,7 +207,7 @@ func (m *Model) handleInput(msg tea.KeyMsg) tea.Cmd {
 	var cmds []tea.Cmd
 	for msg.Type == tea.KeyRunes && len(msg.Runes) > 1 && m.filter == nil {
 		first := tea.KeyMsg{Type: tea.KeyRunes, Runes: msg.Runes[:1], Alt: msg.Alt}
-		cmds = append(cmds, m.handleKey(first))
+		cmds = append(cmds, m.handleKey(first), m.goLiveForDialog())
 		msg.Runes = msg.Runes[1:]
 	}
 	cmds = append(cmds, m.handleKey(msg))
@@ -353,7 +367,7 @@ func (m *Model) renderLines() []string {
 		if dialogLines != nil {
 			return dialogLines
 		}
-		return []string{summaryLine(m.ctx.Frame)}
+		return []string{m.summaryLine()}
 	}
 
 	const bodyRow = 1

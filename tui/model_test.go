@@ -397,12 +397,12 @@ func TestFreezeKeepsDisplayedSnapshot(t *testing.T) {
 	m.Update(snapshotMsg{tuitest.MustState("healthy"), time.Time{}})
 	held := m.View()
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
-	require.Contains(t, m.View(), "FROZEN +6")
+	require.Contains(t, m.View(), "FROZEN")
 	require.Contains(t, m.View(), "HEALTHY")
 	require.Equal(t, strings.Split(held, "\n")[1:], strings.Split(m.View(), "\n")[1:])
-	press(m, "x") // the action menu uses the live snapshot
+	press(m, "x") // the action menu returns to the live view
 	require.Contains(t, m.View(), "n1 DOWN")
-	press(m, "esc", " ")
+	press(m, "esc")
 	require.NotContains(t, m.View(), "FROZEN")
 	require.Contains(t, m.View(), "n2 took over")
 }

@@ -10,6 +10,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 
+	"baton/tui/data"
 	"baton/tui/playback"
 	"baton/tui/style"
 	"baton/tui/tuitest"
@@ -70,16 +71,20 @@ Sends are confirmed again.`, seen)
 	require.Equal(t, "replication", m.ctx.Screen, "back where it was begun")
 }
 
-func TestReplayRequestedDuringFailoverStartsAfterIt(t *testing.T) {
+// duringSecondFailover returns the state "two-failovers" before the promotion of its last leader.
+func duringSecondFailover() *data.Snapshot {
 	running := tuitest.TwoFailovers()
-	done := tuitest.TwoFailovers()
 	r := &running.Failovers[1]
 	running.At = r.Elected
 	r.Promoted = time.Time{}
 	r.FirstReceipt = time.Time{}
 	running.Derive()
-	done.Derive()
-	m := startModel(Config{Launched: true, Theme: plain()}, running, 80, 24, "A")
+	return running
+}
+
+func TestReplayRequestedDuringFailoverStartsAfterIt(t *testing.T) {
+	done := tuitest.MustState("two-failovers")
+	m := startModel(Config{Launched: true, Theme: plain()}, duringSecondFailover(), 80, 24, "A")
 	require.False(t, m.playback.Replaying())
 	m.Update(snapshotMsg{done, time.Time{}})
 	require.True(t, m.playback.Replaying(), m.ctx.Status.Text)

@@ -44,7 +44,7 @@ const actionTimeout = 20 * time.Second
 const restartTimeout = actionTimeout + adminapi.DefaultReturnTimeout
 
 // Menu is the action menu, a [dialog.Dialog]. It remembers the selected target between uses. It
-// always uses the live snapshot, even during playback.
+// always uses the live snapshot.
 type Menu struct {
 	ctx        *page.Context
 	cluster    Cluster

@@ -33,6 +33,7 @@ type Binding struct {
 	InFooter    bool   // list the binding in the footer
 	FooterLabel string // label in the footer; defaults to Label
 	Mutates     bool   // the action changes the cluster, so a read-only console refuses it
+	Votes       bool   // the action changes the votes of a lesson, which a read-only console may do
 	Disabled    string // reason why the action is unavailable; empty if it is available
 	Run         func() tea.Cmd
 }

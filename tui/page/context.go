@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -64,6 +65,7 @@ type Context struct {
 	Lessons      LessonRunner    // lesson control; nil if this console cannot run lessons
 	Launched     bool            // the console started the cluster
 	ReadOnly     string          // reason why changes to the cluster are refused; empty if they are allowed
+	Past         string          // reason why changes are refused behind a view of the past; empty if the view is live
 	ExportDir    string          // directory for saved files; empty disables saving
 	CommandFlags string          // flags that select this cluster on the command line; may be empty
 	Clipboard    io.Writer       // terminal that receives OSC 52 sequences
@@ -81,15 +83,18 @@ func (c *Context) DisabledReason(b keymap.Binding) string {
 	if b.Mutates && c.ReadOnly != "" {
 		return c.ReadOnly
 	}
+	if (b.Mutates || b.Votes) && c.Past != "" {
+		return cmp.Or(b.Disabled, c.Past)
+	}
 	return b.Disabled
 }
 
 // Offered removes the bindings that would change the cluster but are refused now, so that they are not
-// advertised. It modifies keys.
+// advertised. It keeps those that only wait for the live view. It modifies keys.
 func (c *Context) Offered(keys keymap.Map) keymap.Map {
 	return slices.DeleteFunc(keys, func(b keymap.Binding) bool {
 		why := c.DisabledReason(b)
-		if why == "" {
+		if why == "" || why == c.Past {
 			return false
 		}
 		disabledByReadOnly := why == c.ReadOnly // c.ReadOnly holds the reason for read-only mode

@@ -14,8 +14,11 @@ import (
 	"baton/tui/recording"
 )
 
-// replayKey is the key that replays the last failover.
-const replayKey = "A"
+// The keys that replay the last failover, and that return to the live view.
+const (
+	replayKey = "A"
+	liveKey   = "L"
+)
 
 // tickInterval is how often the failover stopwatch advances between snapshots.
 const tickInterval = 100 * time.Millisecond
@@ -83,8 +86,7 @@ func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
 		return c.Follow(frame)
 	}
 	c.extendReplay(s)
-	replayWanted := s.At.Before(c.replayWantedUntil)
-	if replayWanted && !hasNewerFailover(s, lastFinishedFailover(s)) {
+	if c.ReplayRequested() && !hasNewerFailover(s, lastFinishedFailover(s)) {
 		c.replayWantedUntil = time.Time{}
 		return tea.Batch(c.showSnapshot(c.frozen), c.replayLastFailover())
 	}
@@ -101,7 +103,6 @@ func (c *Controller) switchCluster(previous *data.Snapshot) {
 	if !c.ctx.Live.OfLessonCluster() {
 		c.history, c.demoHistory = c.demoHistory, history{}
 	}
-	c.replayWantedUntil = time.Time{}
 	c.endPlayback()
 }
 
@@ -134,7 +135,9 @@ func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
 	c.frozen = frozen
 	c.ctx.Snap = live
 	c.ctx.Now = c.now
+	c.ctx.Past = ""
 	if frozen != nil {
+		c.ctx.Past = "the screen shows the past; press " + c.returnKey() + " to return to the live view"
 		c.ctx.Snap = frozen
 		c.ctx.Now = frozen.At
 	}
@@ -158,7 +161,20 @@ func (c *Controller) Frozen() bool { return c.frozen != nil }
 // Replaying reports whether a failover of the live cluster is being replayed.
 func (c *Controller) Replaying() bool { return c.replay != nil || c.following.active }
 
-// GoLive ends a replay or a freeze, and displays the live snapshot.
+// ReplayRequested reports whether a replay waits for the end of a failover.
+func (c *Controller) ReplayRequested() bool {
+	return c.ctx.Live != nil && c.ctx.Live.At.Before(c.replayWantedUntil)
+}
+
+// returnKey returns the key that the screen names as the way back to the live view.
+func (c *Controller) returnKey() string {
+	if c.Replaying() {
+		return "esc"
+	}
+	return liveKey
+}
+
+// GoLive ends a replay or a freeze, cancels a requested replay, and displays the live snapshot.
 func (c *Controller) GoLive() tea.Cmd {
 	c.endPlayback()
 	return c.showSnapshot(nil)
@@ -170,6 +186,7 @@ func (c *Controller) endPlayback() {
 		c.nav.EndReplay()
 	}
 	c.following.active = false
+	c.replayWantedUntil = time.Time{}
 	c.replay = nil
 	c.replayFrames = nil
 	c.frozen = nil
@@ -227,7 +244,7 @@ func (c *Controller) KeyMap() keymap.Map {
 			Run:      func() tea.Cmd { return c.stepEvent(1) },
 		},
 		{
-			Keys:     []string{"L"},
+			Keys:     []string{liveKey},
 			Label:    "live",
 			Help:     "return to the live view",
 			Disabled: noData,

@@ -14,30 +14,38 @@ import (
 	"baton/tui/style"
 )
 
-// Badge returns the playback indicator for the header. It is "" while the display is live.
-func (c *Controller) Badge() string {
+// Badge returns the playback indicator for the header, in a long and a short form. Both are "" while the display
+// is live. Otherwise both name the key that returns to the live view, unless a recording is playing.
+func (c *Controller) Badge() (long, short string) {
+	p := c.ctx.Snap.Playback
+	wayBack := ": " + c.returnKey() + " live"
+	switch {
+	case c.Replaying() && p != nil:
+		long = "replay " + describeSpeed(p) + wayBack
+		short = "replay" + wayBack
+	case c.frozen != nil:
+		short = "FROZEN" + wayBack
+		long = short
+		age := c.ctx.Live.At.Sub(c.frozen.At)
+		if age > time.Second {
+			long = "FROZEN " + textfmt.CoarseDuration(age) + " ago" + wayBack
+		}
+	case p != nil:
+		long = textfmt.Duration(p.At) + "/" + textfmt.Duration(p.Length) + " " + describeSpeed(p)
+		short = "recording"
+	default:
+		return "", ""
+	}
 	t := c.ctx.Theme
-	if p := c.ctx.Snap.Playback; p != nil {
-		speed := "paused"
-		if p.Playing {
-			speed = formatSpeed(p.Speed)
-		}
-		if c.Replaying() {
-			return t.Paint(style.AccentBadge, " replay "+speed+" ")
-		}
-		position := textfmt.Duration(p.At) + "/" + textfmt.Duration(p.Length)
-		return t.Paint(style.AccentBadge, " "+position+" "+speed+" ")
+	return t.Paint(style.AccentBadge, " "+long+" "), t.Paint(style.AccentBadge, " "+short+" ")
+}
+
+// describeSpeed returns "paused", or the speed of the playback.
+func describeSpeed(p *data.PlaybackStatus) string {
+	if !p.Playing {
+		return "paused"
 	}
-	if c.frozen == nil {
-		return ""
-	}
-	label := "FROZEN"
-	if ago := c.ctx.Live.At.Sub(c.frozen.At); ago > time.Second {
-		label = textfmt.Duration(ago) + " ago"
-	}
-	newEvents := c.ctx.Live.EventsTotal - min(c.ctx.Live.EventsTotal, c.frozen.EventsTotal)
-	text := fmt.Sprintf(" %s +%d ", label, newEvents)
-	return t.Paint(style.AccentBadge, text)
+	return formatSpeed(p.Speed)
 }
 
 // formatSpeed formats a playback speed as a round figure, such as "real time" or "200x slower".

@@ -203,6 +203,7 @@ func (p *Page) KeyMap() keymap.Map {
 			Keys:     []string{"v"},
 			Label:    "reveal",
 			Help:     "reveal the votes to the audience",
+			Votes:    true,
 			Disabled: noRunner,
 			Run: func() tea.Cmd {
 				lessons.Reveal()
@@ -225,6 +226,7 @@ func (p *Page) answerKeys(disabled string) keymap.Map {
 			Keys:     []string{key},
 			Label:    "answer " + key,
 			Help:     "choose answer " + key,
+			Votes:    true,
 			Disabled: disabled,
 			Run: func() tea.Cmd {
 				lessons.Guess(i)
