@@ -81,8 +81,7 @@ type Page struct {
 	focusedPane int // kind of the focused pane
 	node        int // index of the selected node
 	eventScroll int // number of events scrolled back from the newest
-	// nodeChosen is true after the user has selected a node or the first leader has been focused.
-	nodeChosen bool
+	leader      int // index of the latest leader
 	// userFocused is true after the user has moved the focus.
 	userFocused bool
 	problems    problemList
@@ -121,7 +120,6 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // handleClick focuses the clicked item. A repeated click on the focused item opens it.
 func (p *Page) handleClick(msg page.ClickMsg) tea.Cmd {
-	p.nodeChosen = true
 	p.userFocused = true
 	linkBefore := p.State().Link
 	hit := p.focusAt(msg.X, msg.Y, p.ctx.Frame)
@@ -134,11 +132,13 @@ func (p *Page) handleClick(msg page.ClickMsg) tea.Cmd {
 
 // setDefaultFocus chooses the focus until the user has done so.
 func (p *Page) setDefaultFocus(s *data.Snapshot) {
-	// Focus the first leader, because it is the usual target of actions.
+	// The cursor follows the leader, which is the usual target of actions, unless the user has moved it away.
 	leader := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader })
-	if leader >= 0 && !p.nodeChosen {
-		p.node = leader
-		p.nodeChosen = true
+	if leader >= 0 {
+		if p.node == p.leader {
+			p.node = leader
+		}
+		p.leader = leader
 	}
 	// On an attached cluster, the problem list has the focus by default.
 	if !p.userFocused && !s.Launched && len(s.Problems) > 0 {
@@ -161,7 +161,6 @@ func (p *Page) openLink(l page.Link) tea.Cmd {
 		i := slices.IndexFunc(p.ctx.Snap.Nodes, func(n data.Node) bool { return n.ID == l.Item })
 		if i >= 0 {
 			p.node = i
-			p.nodeChosen = true
 		} else if l.Item != "" {
 			return p.ctx.Status.Info("there is no node " + l.Item)
 		}
@@ -190,7 +189,7 @@ func (p *Page) State() page.State {
 		selected := &list[p.problems.cursorIn(list)]
 		s.Link = p.ctx.ProblemLink(selected)
 		s.Selection = func() (string, string) { return "the command", p.ctx.ProblemCommand(selected) }
-		if selected.Object == problem.OnNode {
+		if selected.Object == problem.OnNode && p.userFocused {
 			s.Node = selected.Name
 		}
 	case paneNode:
@@ -237,7 +236,6 @@ func tabStops(f page.Frame) (out []tabStop) {
 // moveFocus handles a movement key. After that, setDefaultFocus no longer changes the focus.
 func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 	p.focusedPane = p.currentPane(f)
-	p.nodeChosen = true
 	p.userFocused = true
 	switch move {
 	case page.NextPane:
