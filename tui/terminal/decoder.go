@@ -218,7 +218,7 @@ func (d *decoder) stepEscape(b byte) {
 		d.enter(stateString)
 	case b == '\\' || b >= utf8.RuneSelf: // ESC \ ends a control string
 		d.enter(stateGround)
-	case '0' <= b && b <= '9': // tmux and SSH can deliver esc and a screen's number in one read
+	case '0' <= b && b <= '9', 'A' <= b && b <= 'Z', b == 'x': // tmux and SSH can deliver esc and the next key in one read
 		d.emitEscape()
 		d.stepGround(b)
 	case b == '\t': // the Linux console sends ESC TAB for shift+tab

@@ -106,6 +106,8 @@ func TestEscapeKey(t *testing.T) {
 	require.Equal(t, []string{"esc", "["}, decodeAll(t, "\x1b", time.Second, "["))
 	require.Equal(t, []string{"esc", "esc", "wheel up"}, decodeAll(t, "\x1b\x1b"+wheel))
 	require.Equal(t, []string{"esc", "2"}, decodeAll(t, "\x1b2"))
+	require.Equal(t, []string{"esc", "U"}, decodeAll(t, "\x1bU"))
+	require.Equal(t, []string{"esc", "x", "k", "y"}, decodeAll(t, "\x1bxky"))
 	require.Equal(t, []string{"alt+b"}, decodeAll(t, "\x1bb"))
 }
 
