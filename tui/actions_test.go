@@ -10,6 +10,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/tui/data"
+	"baton/tui/page"
 	"baton/tui/page/pagetest"
 	"baton/tui/tuitest"
 )
@@ -110,4 +111,28 @@ func TestRollingRestartShowsProgress(t *testing.T) {
 	press(m, "esc")
 	require.False(t, deliver(t, m, pagetest.Key("q")))
 	require.Contains(t, m.View(), "quit during a restart")
+}
+
+func TestKillTargetsTheLeaderUntilTheUserChoosesANode(t *testing.T) {
+	for _, launched := range []bool{true, false} {
+		before, after := tuitest.MustState("healthy"), tuitest.MustState("failed-over")
+		before.Launched, after.Launched = launched, launched
+		for _, screen := range screens {
+			m := startModel(Config{Launched: launched, Theme: plain()}, before, 140, 40)
+			press(m, "enter", "esc", "x", "esc") // the details of the first leader, and its actions
+			m.Update(snapshotMsg{after, time.Time{}})
+			if screen.Name == page.LogsScreen {
+				continue // it still shows the node that the user has opened
+			}
+			m.ctx.Show(screen.Name)
+			press(m, "x")
+			require.Regexp(t, `actions .* n2 LEADER`, m.View(), "%s, launched %v", screen.Name, launched)
+		}
+	}
+	for _, screen := range []string{"1", "2", "3"} {
+		m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 140, 40, screen, "down", "down")
+		m.Update(snapshotMsg{tuitest.MustState("healthy"), time.Time{}})
+		press(m, "x", "k")
+		require.Contains(t, m.View(), "kill n3, a follower?", "screen %s", screen)
+	}
 }

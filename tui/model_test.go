@@ -393,7 +393,7 @@ func TestConfirmRechecksPreconditions(t *testing.T) {
 }
 
 func TestFreezeKeepsDisplayedSnapshot(t *testing.T) {
-	m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, " ")
+	m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "shift+tab", " ")
 	m.Update(snapshotMsg{tuitest.MustState("healthy"), time.Time{}})
 	held := m.View()
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
@@ -401,7 +401,7 @@ func TestFreezeKeepsDisplayedSnapshot(t *testing.T) {
 	require.Contains(t, m.View(), "HEALTHY")
 	require.Equal(t, strings.Split(held, "\n")[1:], strings.Split(m.View(), "\n")[1:])
 	press(m, "x") // the action menu returns to the live view
-	require.Contains(t, m.View(), "n1 DOWN")
+	require.Contains(t, m.View(), "n2 LEADER")
 	press(m, "esc")
 	require.NotContains(t, m.View(), "FROZEN")
 	require.Contains(t, m.View(), "n2 took over")

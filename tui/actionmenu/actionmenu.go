@@ -43,8 +43,7 @@ const actionTimeout = 20 * time.Second
 // restartTimeout is the timeout per node for a restart on an attached cluster, which waits for the node.
 const restartTimeout = actionTimeout + adminapi.DefaultReturnTimeout
 
-// Menu is the action menu, a [dialog.Dialog]. It remembers the selected target between uses. It
-// always uses the live snapshot.
+// Menu is the action menu, a [dialog.Dialog]. It always uses the live snapshot.
 type Menu struct {
 	ctx        *page.Context
 	cluster    Cluster
@@ -85,8 +84,8 @@ func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() key
 	}
 }
 
-// OpenBinding returns the binding that opens the menu. If a node ID is given, it becomes the
-// target.
+// OpenBinding returns the binding that opens the menu. The target is the given node, or the leader if node
+// is empty.
 func (m *Menu) OpenBinding(node string) keymap.Binding {
 	live := m.ctx.Live
 	hasTargets := live != nil && len(live.Targets()) > 0
@@ -101,7 +100,7 @@ func (m *Menu) OpenBinding(node string) keymap.Binding {
 		InFooter: true,
 		Disabled: cmp.Or(m.ctx.ReadOnly, noAction),
 		Run: func() tea.Cmd {
-			m.target = cmp.Or(node, m.target)
+			m.target = cmp.Or(node, live.Leader, m.target)
 			m.onSecondLevel = false
 			m.selected = ""
 			if targets := live.Targets(); !slices.Contains(targets, m.target) {

@@ -1,7 +1,22 @@
 package page
 
 // Cursor is the index of the selected row in a list. The zero value selects the first row.
-type Cursor struct{ At int }
+type Cursor struct {
+	At        int
+	leaderRow int // argument of the last call of FollowLeader
+}
+
+// FollowLeader moves the cursor to the leader's row, unless the user has moved it away from the previous leader.
+// A negative row means that there is no leader. Call it for every snapshot.
+func (c *Cursor) FollowLeader(row int) {
+	if row < 0 {
+		return
+	}
+	if c.At == c.leaderRow {
+		c.At = row
+	}
+	c.leaderRow = row
+}
 
 // NoRow is the value of Cursor.At while no row is selected. A link to a missing item selects no row, so
 // that an action cannot apply to another item. Any movement selects a row again.

@@ -3,6 +3,8 @@
 package election
 
 import (
+	"slices"
+
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/data"
@@ -45,6 +47,9 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	const firstRowY = 2 // the members start below the border and the column titles
 	switch msg := msg.(type) {
+	case page.SnapshotMsg:
+		s := p.ctx.Live
+		p.cursor.FollowLeader(slices.IndexFunc(memberRows(s), func(r row) bool { return r.node == s.Leader }))
 	case page.OpenMsg:
 		if msg.Problem != nil { // the problem concerns the cluster or ZooKeeper, not a member
 			p.cursor.At = page.NoRow
