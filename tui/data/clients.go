@@ -76,3 +76,13 @@ func (p *poller) fetchClients(ctx context.Context, st adminapi.Status) (adminapi
 	}
 	return p.client.ConnectionChanges(ctx, p.clients.revision)
 }
+
+// countProducersLocked returns the number of producers of the node with the given status. The client history is
+// not updated while a leader does not serve, so the connections in the status limit the result. The caller must
+// hold s.mu.
+func (s *Source) countProducersLocked(st *adminapi.Status) int {
+	if st.Role != adminapi.RoleLeader {
+		return 0
+	}
+	return min(s.mu.clients.Producers(st.Epoch), st.Clients.Connections)
+}

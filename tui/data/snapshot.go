@@ -142,7 +142,8 @@ type Node struct {
 	LastCommit Commit `json:",omitzero"`
 	// Acknowledged is the last acknowledgement of this node that a leader has reported.
 	Acknowledged Acknowledgement `json:",omitzero"`
-	// Producers is the number of open connections that have sent a message. It is 0 unless the node leads.
+	// Producers is the number of open connections that have sent a message. It is 0 unless the node leads,
+	// and never exceeds Status.Clients.Connections.
 	Producers int
 
 	// The following fields are computed by [Snapshot.Derive].

@@ -97,9 +97,7 @@ func (s *Source) collectNodesLocked(snap *Snapshot, now time.Time) {
 	}
 	for _, p := range newest {
 		n := p.nodeState(now)
-		if n.Status.Role == adminapi.RoleLeader {
-			n.Producers = s.mu.clients.Producers(n.Status.Epoch)
-		}
+		n.Producers = s.countProducersLocked(&n.Status)
 		snap.Nodes = append(snap.Nodes, n)
 	}
 	slices.SortFunc(snap.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
