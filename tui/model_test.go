@@ -293,10 +293,10 @@ func TestKeyBindings(t *testing.T) {
 			see:   "why is n1 the leader?",
 		},
 		{name: "down selects the next node", state: "healthy", keys: []string{"down"}, see: "▸○ n2"},
-		{name: "down continues in the queues", state: "healthy", keys: []string{"down", "down", "down"}, see: "▸ DLQ"},
+		{name: "down continues in the queues", state: "healthy", keys: []string{"down", "down", "down"}, see: "▸ audit.events"},
 		{name: "up returns to the nodes", state: "healthy", keys: []string{"down", "down", "down", "up"}, see: "▸○ n3"},
 		{name: "key 6 opens the queue list", state: "healthy", keys: []string{"6"}, see: "UNACKED  ", not: "zookeeper"},
-		{name: "n goes to the next match", state: "healthy", keys: []string{"/", "m", "enter", "n"}, see: "▸ payments"},
+		{name: "n goes to the next match", state: "healthy", keys: []string{"/", "m", "enter", "n"}, see: "▸ mail.out"},
 		{
 			name:  "n shows the newest log match in context",
 			state: "two-failovers",
@@ -462,9 +462,9 @@ func TestMouse(t *testing.T) {
 	click(30, 7)
 	require.Contains(t, m.View(), "▸○ n3")
 	click(20, 18)
-	require.Contains(t, m.View(), "▸ audit.events")
+	require.Contains(t, m.View(), "▸ orders")
 	m.Update(tea.MouseMsg{Button: tea.MouseButtonWheelDown, Action: tea.MouseActionPress})
-	require.Contains(t, m.View(), "▸ mail.out")
+	require.Contains(t, m.View(), "▸ payments")
 	click(30, 16)
 	require.Contains(t, m.View(), "DEPTH▼", "a click on a heading sorts by its column")
 	click(30, 16)
@@ -484,7 +484,7 @@ func TestMouse(t *testing.T) {
 }
 
 func TestCursorStaysOnItsQueue(t *testing.T) {
-	m := startModel(Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "shift+tab", "down", "down", "down")
+	m := startModel(Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "6", "down")
 	require.Contains(t, m.View(), "▸ orders")
 	moved := tuitest.Healthy()
 	moved.Queues[4].Paused = true // payments moves to the first row

@@ -19,7 +19,7 @@ func TestQueueScreen(t *testing.T) {
 	open := func(queues *pagetest.Queues, cfg Config) *Model {
 		cfg.Queues, cfg.Theme, cfg.Launched = queues, plain(), true
 		m := startModel(cfg, tuitest.MustState("healthy"), 80, 24)
-		settle(t, m, "shift+tab", "down", "down", "down", "enter")
+		settle(t, m, "6", "down", "enter")
 		return m
 	}
 	t.Run("browsing shows messages and loads the next page", func(t *testing.T) {
@@ -90,7 +90,7 @@ func TestQueueScreen(t *testing.T) {
 		require.Contains(t, m.View(), "needs a token")
 	})
 	t.Run("queue keys are disabled without queue access", func(t *testing.T) {
-		keys := []string{"shift+tab", "down", "down", "down", "enter"}
+		keys := []string{"6", "down", "enter"}
 		m := startModel(Config{Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24, keys...)
 		require.Contains(t, m.View(), "this console cannot browse messages")
 	})
@@ -112,7 +112,7 @@ func TestMarkedMessageActions(t *testing.T) {
 		Launched:  true,
 		ExportDir: dir,
 	}, tuitest.MustState("healthy"), 140, 40)
-	settle(t, m, "shift+tab", "down", "down", "down", "enter", " ", "down", " ")
+	settle(t, m, "6", "down", "enter", " ", "down", " ")
 	require.Contains(t, m.View(), "2 marked")
 	settle(t, m, "w")
 	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
@@ -137,7 +137,7 @@ func TestDisconnectClient(t *testing.T) {
 	require.Contains(t, m.View(), "invalid duration")
 	require.Equal(t, []string{"disconnect 7 for 5m0s"}, mutatingCalls(queues))
 	m = startModel(Config{Queues: queues, Theme: plain(), ReadOnly: true}, tuitest.MustState("healthy"), 80, 24)
-	settle(t, m, "shift+tab", "down", "down", "down", "enter", "C")
+	settle(t, m, "6", "down", "enter", "C")
 	require.Equal(t, "clients orders", queues.Calls[len(queues.Calls)-1])
 	settle(t, m, "d")
 	require.Contains(t, m.View(), "is read-only")

@@ -144,7 +144,7 @@ var statusColumn = &column{
 	text:          paintStatus,
 	sortName:      "status",
 	orderWords:    [2]string{"problems", "healthy"},
-	key:           statusRank,
+	key:           (*data.QueueRow).Urgency,
 }
 
 // nextSortColumn returns the sortable column after c, wrapping around at the end.
@@ -167,43 +167,11 @@ func plain(text func(*data.QueueRow) string) func(style.Theme, *data.QueueRow, i
 // queues do not swap their rows.
 func backlogKey(key func(*data.QueueRow) float64) func(*data.QueueRow) float64 {
 	return func(q *data.QueueRow) float64 {
-		if q.InTransit() && float64(q.Depth) <= data.NormalBacklog(q.OutRate) {
+		if q.HasNormalBacklog() {
 			return 0
 		}
 		return key(q)
 	}
-}
-
-// statusOrder lists the statuses of queues with a problem, least urgent first.
-var statusOrder = []string{
-	problem.StatusNoConsumers,
-	problem.StatusAlarm,
-	problem.StatusGrowing,
-	problem.StatusExpiring,
-	problem.StatusNotConsumed,
-	problem.StatusPaused,
-	problem.StatusDeadLettering,
-	problem.StatusStalled,
-	problem.StatusFull,
-}
-
-// hasProblem reports whether the status of a queue needs attention.
-func hasProblem(q *data.QueueRow) bool {
-	status := problem.QueueStatus(q.Queue)
-	if status == problem.StatusNoConsumers {
-		// This status is normal for a dead-letter queue, so it counts only if the leader reports a symptom.
-		return q.Symptom != ""
-	}
-	return status != problem.StatusOK
-}
-
-// statusRank returns the sort key of a queue's status. A more urgent status has a higher key, and a healthy
-// queue has 0.
-func statusRank(q *data.QueueRow) float64 {
-	if !hasProblem(q) {
-		return 0
-	}
-	return float64(1 + slices.Index(statusOrder, problem.QueueStatus(q.Queue)))
 }
 
 // plannedPause is the status of a queue whose backlog the demo causes on purpose.
@@ -211,7 +179,7 @@ const plannedPause = "demo pause"
 
 // hasPlannedPause reports whether the status of a queue is plannedPause. A problem takes precedence.
 func hasPlannedPause(s *data.Snapshot, q *data.QueueRow) bool {
-	return q.Name == s.Ledger.PausedQueue && !hasProblem(q)
+	return q.Name == s.Ledger.PausedQueue && !q.HasProblem()
 }
 
 func paintStatus(t style.Theme, q *data.QueueRow, _ int) string {
@@ -219,7 +187,7 @@ func paintStatus(t style.Theme, q *data.QueueRow, _ int) string {
 	switch {
 	case status == problem.StatusFull:
 		return t.Paint(style.Bad, status)
-	case hasProblem(q):
+	case q.HasProblem():
 		return t.Paint(style.Warn, status)
 	}
 	return t.Paint(style.Dim, status)

@@ -20,8 +20,8 @@ import (
 // Explanation describes the queue table.
 var Explanation = dialog.Explanation{
 	Title: "queues",
-	Text: "This table lists all queues on the leader, those with problems first. Click a column heading to sort " +
-		"by it. Press enter to browse a queue without consuming its messages.",
+	Text: "This table lists all queues on the leader, by problem and then by depth. Click a column heading " +
+		"to sort by it. Press enter to browse a queue without consuming its messages.",
 	Terms: []string{"depth", "unacked", "oldest", "consumers"},
 }
 
@@ -53,7 +53,7 @@ type row struct {
 	index int32
 }
 
-// New returns a list that has the queues with problems first, and is otherwise sorted by name.
+// New returns a list that has the queues with problems first, and is otherwise sorted by depth.
 func New() List { return List{order: statusColumn} }
 
 // NewBrief is like [New], but the list prefers the depth trend to the details of the consumers.

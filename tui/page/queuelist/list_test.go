@@ -49,7 +49,7 @@ func TestLongNamesStayDistinct(t *testing.T) {
 			seen[name] = true
 		}
 		if w == 320 {
-			require.Contains(t, lines[2], s.Queues[0].Name, "there is room for the whole name")
+			require.Contains(t, lines[2], s.Queues[976].Name, "there is room for the whole name")
 		}
 	}
 }
@@ -76,7 +76,7 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 		seen[l.Order()] = first()
 	}
 	firstRows := map[string]int{
-		"status, problems first":       0,
+		"status, problems first":       976,
 		"name, a first":                0,
 		"name, z first":                4999,
 		"depth, highest first":         976,
@@ -147,4 +147,17 @@ func TestPlannedPauseIsNamedInTheStatus(t *testing.T) {
 	text := strings.Join(l.Render(frame(s, 80, 6), 80, 6, queuelist.Options{Title: "queues"}), "\n")
 	require.Regexp(t, `payments .* demo pause`, text)
 	require.Regexp(t, `orders .* OK`, text)
+}
+
+func TestDefaultOrderIsProblemThenDepth(t *testing.T) {
+	s := &data.Snapshot{Queues: []data.QueueRow{
+		{Queue: adminapi.Queue{Name: "a-empty", Consumers: 1}},
+		{Queue: adminapi.Queue{Name: "b-in-transit", Consumers: 1, Depth: 3}, OutRate: 100},
+		{Queue: adminapi.Queue{Name: "c-backlog", Consumers: 1, Depth: 1546}},
+		{Queue: adminapi.Queue{Name: "d-paused", Consumers: 1, Depth: 2, Paused: true}},
+		{Queue: adminapi.Queue{Name: "e-paused", Consumers: 1, Depth: 20, Paused: true}},
+	}}
+	l := queuelist.New()
+	view := strings.Join(l.Render(frame(s, 80, 10), 80, 10, queuelist.Options{}), "")
+	require.Regexp(t, "e-paused.*d-paused.*c-backlog.*a-empty.*b-in-transit", view)
 }

@@ -186,7 +186,7 @@ func (l *List) titleText(f page.Frame, title string, shown int) string {
 // footerText returns the reason why a queue is not draining, or "".
 func footerText(t style.Theme, q *data.QueueRow) string {
 	role := style.Dim
-	if hasProblem(q) {
+	if q.HasProblem() {
 		role = style.Warn
 	}
 	return t.Paint(role, cmp.Or(q.Blocked, q.AlarmText(), q.Waiting))
