@@ -2,13 +2,13 @@ package tui
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/tui/component"
-	"baton/tui/diagram"
 	"baton/tui/tuitest"
 )
 
@@ -17,20 +17,22 @@ func requireWholeBoxes(t *testing.T, view string) {
 	t.Helper()
 	open := false
 	for _, line := range strings.Split(view, "\n") {
-		inside := strings.HasPrefix(line, "│") || strings.HasPrefix(line, "╰")
+		inside := strings.HasPrefix(line, "│") || strings.HasPrefix(line, "├") || strings.HasPrefix(line, "╰")
 		require.Equal(t, open, inside, "a box is incomplete at %q:\n%s", line, view)
-		open = strings.HasPrefix(line, "╭") || strings.HasPrefix(line, "│")
+		open = strings.HasPrefix(line, "╭") || strings.HasPrefix(line, "│") || strings.HasPrefix(line, "├")
 	}
 }
 
-func TestDialogsLeaveTheDiagramVisible(t *testing.T) {
+func TestDialogsLeaveTheNodesVisible(t *testing.T) {
 	dialogs := [][]string{{"x"}, {"x", "."}, {"x", "k"}, {"x", "t"}, {"x", "A"}, {"x", "P"}, {"x", "B"}, {":"}, {"q"}}
 	for _, state := range []string{"healthy", "five-nodes", "failed-over", "attached"} {
 		for _, size := range [][2]int{{80, 24}, {100, 30}, {140, 40}, {200, 55}} {
 			for _, keys := range dialogs {
 				snap := tuitest.MustState(state)
 				m := startModel(Config{Launched: snap.Launched, Theme: plain()}, snap, size[0], size[1])
-				rows := 1 + diagram.Height(len(snap.Nodes), m.ctx.H*2/5) // the diagram has at least this height
+				lastNode := " " + snap.Nodes[len(snap.Nodes)-1].ID + " "
+				rows := 1 + slices.IndexFunc(strings.Split(m.View(), "\n"), func(row string) bool { return strings.Contains(row, "○"+lastNode) })
+				require.Positive(t, rows)
 				before := strings.Split(m.View(), "\n")[:rows]
 				press(m, keys...)
 				view := m.View()

@@ -28,6 +28,8 @@ var invariants = []invariant{
 	{"the header counts the nodes that are shown in sync", checkInSyncCount},
 	{"the lag is the distance to the leader", checkLagBytes},
 	{"the diagram agrees with the rules and with its caption", checkDiagram},
+	{"no column of the timeline has two serving leaders", checkOneLeaderPerColumn},
+	{"the newest failover shows its duration", checkNewestFailoverIsLabeled},
 }
 
 // Numbers of the screens.
@@ -59,15 +61,11 @@ var lastOutagePatterns = map[int][]*regexp.Regexp{
 	},
 }
 
-// numberedOutagePatterns find the number of a failover and the duration of its outage, by screen.
-var numberedOutagePatterns = map[int]*regexp.Regexp{
-	overviewScreen: regexp.MustCompile(`last failover #(\d+) ` + durationPattern),
-	logsScreen:     regexp.MustCompile(`failover #(\d+) .* complete, ` + durationPattern),
-}
-
 var (
-	epochRow = regexp.MustCompile(`(?m)^│ +(\d+) +n\d +\d\d:\d\d:\d\d +\S+ +([^│]*?) *` + durationPattern + `? │`)
-	causeRow = regexp.MustCompile(`│ (\S+) +n=1 +` + durationPattern + ` │`)
+	// loggedOutage finds the number of a failover and the duration of its outage on the log screen.
+	loggedOutage = regexp.MustCompile(`failover #(\d+) .* complete, ` + durationPattern)
+	epochRow     = regexp.MustCompile(`(?m)^│ +(\d+) +n\d +\d\d:\d\d:\d\d +\S+ +([^│]*?) *` + durationPattern + `? │`)
+	causeRow     = regexp.MustCompile(`│ (\S+) +n=1 +` + durationPattern + ` │`)
 )
 
 func checkDiagram(f *frame) (compared int, err error) { return 1, diagramtest.Check(f.snap) }
@@ -102,11 +100,9 @@ func checkOutageDurations(f *frame) (compared int, err error) {
 	}
 
 	runs := slices.DeleteFunc(slices.Clone(f.snap.Failovers), failover.Run.FalseAlarm)
-	for screen, pattern := range numberedOutagePatterns {
-		for _, m := range pattern.FindAllStringSubmatch(f.screen(screen), -1) {
-			i := slices.IndexFunc(runs, func(r failover.Run) bool { return strconv.Itoa(r.ID) == m[1] })
-			compare(screen, m[2], runs[i].EpochBefore)
-		}
+	for _, m := range loggedOutage.FindAllStringSubmatch(f.screen(logsScreen), -1) {
+		i := slices.IndexFunc(runs, func(r failover.Run) bool { return strconv.Itoa(r.ID) == m[1] })
+		compare(logsScreen, m[2], runs[i].EpochBefore)
 	}
 	if len(runs) == 0 {
 		return compared, err

@@ -212,8 +212,8 @@ func (m *Model) movementKeys() keymap.Map {
 		move(page.Down, "down", "one row down", "down", "j"),
 		move(page.PageUp, "page up", "one page up", "pgup", "ctrl+u"),
 		move(page.PageDown, "page down", "one page down", "pgdown", "ctrl+d"),
-		move(page.Top, "top", "go to the first row or oldest event", "home", "g"),
-		move(page.Bottom, "bottom", "go to the last row or newest event", "end", "G"),
+		move(page.Top, "top", "go to the first row", "home", "g"),
+		move(page.Bottom, "bottom", "go to the last row", "end", "G"),
 		{Keys: []string{"m"}, Label: "mouse", Help: "toggle the mouse (turn off to select text)", Run: m.toggleMouse},
 	}
 }
@@ -280,7 +280,6 @@ var actionKeyHints = map[string]struct{ action, hint string }{
 	"K":      {"kill", "press x, then k to kill the selected node"},
 	"R":      {"restart", "press x, then R to restart the selected node"},
 	"p":      {"pause", "press x, then p to pause the selected node"},
-	"z":      {"heal", "press U to undo the last action"}, // only a demo has heal and undo
 }
 
 // alternativeKeyHints maps keys that are common in other programs to the equivalent in this console.

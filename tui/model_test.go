@@ -106,7 +106,7 @@ func TestKeyBindings(t *testing.T) {
 			did:   []string{"pause n3"},
 		},
 		{name: "a number key switches screens", state: "healthy", keys: []string{"2"}, see: "why is n1 the leader?"},
-		{name: "esc goes back to the overview", state: "healthy", keys: []string{"3", "esc"}, see: "One cell is one second"},
+		{name: "esc goes back to the overview", state: "healthy", keys: []string{"3", "esc"}, see: "queue depth"},
 		{name: "heal needs no confirmation", state: "healthy", keys: []string{"x", "u"}, did: []string{"heal n1"}},
 		{
 			name:  "the focused node is the action target",
@@ -231,42 +231,42 @@ func TestKeyBindings(t *testing.T) {
 			keys:  []string{"x", "ctrl+c"},
 			see:   "Quitting stops the 4 processes",
 		},
-		{name: "ctrl+c twice always quits", state: "healthy", keys: []string{"/", "ctrl+c", "ctrl+c"}, quit: true},
+		{name: "ctrl+c twice always quits", state: "healthy", keys: []string{"6", "/", "ctrl+c", "ctrl+c"}, quit: true},
 		{
 			name:  "the filter hides other queues",
 			state: "healthy",
-			keys:  []string{"/", "p", "a", "y"},
+			keys:  []string{"6", "/", "p", "a", "y"},
 			see:   `filter "pay"`,
 			not:   "orders",
 		},
 		{
 			name:  "the filter is a regular expression",
 			state: "healthy",
-			keys:  []string{"/", "^(pay|mail)"},
+			keys:  []string{"6", "/", "^(pay|mail)"},
 			see:   "queues 2/6",
 			not:   "orders",
 		},
 		{
 			name:  "filter input does not run bindings",
 			state: "healthy",
-			keys:  []string{"/", "q", "x"},
+			keys:  []string{"6", "/", "q", "x"},
 			see:   "no matching queues",
 			not:   "Quitting stops",
 		},
 		{
 			name:  "esc restores the previous filter",
 			state: "healthy",
-			keys:  []string{"/", "p", "a", "y", "esc"},
+			keys:  []string{"6", "/", "p", "a", "y", "esc"},
 			see:   "orders",
 		},
 		{
 			name:  "esc clears an applied filter",
 			state: "healthy",
-			keys:  []string{"/", "p", "a", "y", "enter", "esc"},
+			keys:  []string{"6", "/", "p", "a", "y", "enter", "esc"},
 			see:   "orders",
 		},
-		{name: "sort by the next column", state: "healthy", keys: []string{"s"}, see: "sorted by name, a first"},
-		{name: "reverse the sort order", state: "healthy", keys: []string{"S"}, see: "sorted by status, healthy first"},
+		{name: "sort by the next column", state: "healthy", keys: []string{"6", "s"}, see: "sorted by name, a first"},
+		{name: "reverse the sort order", state: "healthy", keys: []string{"6", "S"}, see: "sorted by status, healthy first"},
 		{
 			name:  "enter opens the node details",
 			state: "healthy",
@@ -277,7 +277,7 @@ func TestKeyBindings(t *testing.T) {
 			name:  "esc returns from the node details",
 			state: "healthy",
 			keys:  []string{"right", "enter", "esc"},
-			see:   "One cell is one second",
+			see:   "queue depth",
 		},
 		{
 			name:  "l opens the logs",
@@ -293,10 +293,10 @@ func TestKeyBindings(t *testing.T) {
 			see:   "why is n1 the leader?",
 		},
 		{name: "down selects the next node", state: "healthy", keys: []string{"down"}, see: "▸○ n2"},
-		{name: "down continues in the queues", state: "healthy", keys: []string{"down", "down", "down"}, see: "▸ audit.events"},
+		{name: "down continues in the queues", state: "healthy", keys: []string{"down", "down", "down", "down"}, see: "▸audit.events"},
 		{name: "up returns to the nodes", state: "healthy", keys: []string{"down", "down", "down", "up"}, see: "▸○ n3"},
 		{name: "key 6 opens the queue list", state: "healthy", keys: []string{"6"}, see: "UNACKED  ", not: "zookeeper"},
-		{name: "n goes to the next match", state: "healthy", keys: []string{"/", "m", "enter", "n"}, see: "▸ mail.out"},
+		{name: "n goes to the next match", state: "healthy", keys: []string{"6", "/", "m", "enter", "n"}, see: "▸ mail.out"},
 		{
 			name:  "n shows the newest log match in context",
 			state: "two-failovers",
@@ -306,7 +306,7 @@ func TestKeyBindings(t *testing.T) {
 		{
 			name:  "n without a search shows a hint",
 			state: "healthy",
-			keys:  []string{"n"},
+			keys:  []string{"6", "n"},
 			see:   "press / to search first",
 		},
 		{
@@ -448,7 +448,7 @@ func TestMultipleKeysInOneMessage(t *testing.T) {
 	bundle("xky", true)
 	require.Equal(t, []string{"stop n3"}, src.did, "a paste presses no keys")
 	require.NotContains(t, m.View(), "←→ target")
-	bundle("/pay", false)
+	bundle("6/pay", false)
 	require.Contains(t, m.View(), `filter "pay"`)
 	bundle("ments", true)
 	require.Contains(t, m.View(), `filter "payments"`)
@@ -459,19 +459,15 @@ func TestMouse(t *testing.T) {
 	click := func(x, y int) {
 		m.Update(tea.MouseMsg{X: x, Y: y, Button: tea.MouseButtonLeft, Action: tea.MouseActionPress})
 	}
-	click(30, 7)
+	click(30, 9)
 	require.Contains(t, m.View(), "▸○ n3")
-	click(20, 18)
-	require.Contains(t, m.View(), "▸ orders")
 	m.Update(tea.MouseMsg{Button: tea.MouseButtonWheelDown, Action: tea.MouseActionPress})
-	require.Contains(t, m.View(), "▸ payments")
-	click(30, 16)
-	require.Contains(t, m.View(), "DEPTH▼", "a click on a heading sorts by its column")
-	click(30, 16)
-	require.Contains(t, m.View(), "DEPTH▲", "a click on a heading turns the order round")
-	click(30, 7)
+	require.Contains(t, m.View(), "▸election")
+	click(20, 14)
+	require.Contains(t, m.View(), "▸orders")
+	click(30, 9)
 	require.NotContains(t, m.View(), "source n3")
-	click(30, 7)
+	click(30, 9)
 	require.Contains(t, m.View(), "source n3", "a second one opens")
 	last := strings.Split(m.View(), "\n")[22]
 	click(ansi.StringWidth(last[:strings.Index(last, " 3 ")+1]), 22)

@@ -65,7 +65,6 @@ Sends are confirmed again.`, seen)
 			require.Contains(t, m.View(), text, "the explanations accumulate")
 		}
 	}
-	require.Contains(t, m.View(), "DEPTH", "the queues stay visible on a large terminal")
 	press(m, "esc")
 	require.Nil(t, m.ctx.Snap.Playback)
 	require.Equal(t, "replication", m.ctx.Screen, "back where it was begun")
@@ -164,7 +163,7 @@ func TestViewerFollowsThePresentersReplay(t *testing.T) {
 
 // A loss is known only after the queues have drained, which is later than the end of the replay.
 func TestReplayDoesNotClaimThatNothingWasLost(t *testing.T) {
-	noLoss := regexp.MustCompile(`(?i)lost +(✓ )?0`)
+	noLoss := regexp.MustCompile(`(?i)lost +(✓ )?0|0 lost`)
 	m := modelAfterFailover(t, plain())
 	require.Regexp(t, noLoss, m.View())
 	press(m, "A")

@@ -102,7 +102,7 @@ func TestRemedyPaneFollowsTheProblem(t *testing.T) {
 	queues, clip := &pagetest.Queues{}, &clipboard{}
 	m := startModelWith(screens, Config{Theme: plain(), Queues: queues, Clipboard: clip},
 		withSymptoms(stalledConsumer, pausedQueue), 80, 24)
-	require.Regexp(t, `DEPTH.* STATUS[^$]*orders .* STALLED`, m.View())
+	require.Regexp(t, `orders .* stalled`, m.View())
 	settle(t, m, "down")
 	m.Update(snapshotMsg{snap: withSymptoms(stalledConsumer, deadLetters, pausedQueue)})
 	settle(t, m, "enter")
@@ -125,8 +125,8 @@ func TestProblemListScrolls(t *testing.T) {
 		symptoms = append(symptoms, adminapi.Symptom{Kind: string(problem.QueuePaused), Name: name})
 	}
 	m := startModel(Config{Theme: plain()}, withSymptoms(symptoms...), 80, 24)
-	require.Contains(t, m.View(), "5 more")
-	press(m, "end")
+	require.Contains(t, m.View(), "! 6 more")
+	press(m, "!", "end")
 	require.Contains(t, m.View(), "▸ WARN last")
 }
 
@@ -141,7 +141,8 @@ func TestStaleLeaderIsNotDrawnAsTheLeader(t *testing.T) {
 	old.Role, old.Epoch = adminapi.RoleLeader, old.Epoch-1
 	snap.Derive()
 	view := startModel(Config{Theme: plain()}, snap, 140, 40).View()
-	require.Equal(t, 1, strings.Count(view, "confirm 2 ms"))
+	require.Equal(t, 1, strings.Count(view, "LEADER  12 clients"))
+	require.Contains(t, view, "STALE LEADER")
 	require.Contains(t, view, "replaced by a newer leader")
 }
 

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"testing"
 
@@ -95,12 +94,10 @@ func TestConsoleFiguresThroughFailoverAndCatchUp(t *testing.T) {
 		require.GreaterOrEqual(t, len(percentages), 8)
 	}
 	require.False(t, slices.ContainsFunc(s.Links, data.Link.Faulty))
-	for _, lag := range s.NodeByID(old.ID).Lag {
-		if math.IsNaN(lag) {
-			continue
-		}
+	for _, sample := range s.History {
+		behind := sample.Node(old.ID).Behind
 		limit := s.LeaderNode().Status.Positions.Append - old.Status.Positions.Commit + 64<<10
-		require.LessOrEqual(t, lag, float64(limit), "the chart has a spike of %v bytes", lag)
+		require.LessOrEqual(t, behind, limit, "the chart has a spike of %v bytes", behind)
 	}
 
 	d.do("hold-consumers", "")

@@ -40,52 +40,6 @@ func sparkCell(t style.Theme, v, top float64) string {
 	return steps[min(max(i, 0), len(steps)-1)]
 }
 
-// Chart draws values as a bar chart of h rows and w cells, top row first. The floor argument is the
-// minimum range of the y-axis.
-func Chart(t style.Theme, values []float64, w, h int, floor float64) []string {
-	if w <= 0 || h <= 0 {
-		return nil
-	}
-	cells := Resample(values, w)
-	top := math.Max(Peak(cells), floor)
-	if h > 1 {
-		const levelsPerRow, gapLevels = 8, 3 // leave a gap above the highest bar
-		top *= float64(levelsPerRow*h) / float64(levelsPerRow*h-gapLevels)
-	}
-	steps := t.Glyphs.Spark
-	out := make([]string, h)
-	for row := range h {
-		var b strings.Builder
-		rowFromBottom := h - 1 - row
-		for _, v := range cells {
-			b.WriteString(chartCell(steps, v, top, rowFromBottom, h))
-		}
-		out[row] = b.String()
-	}
-	return out
-}
-
-// chartCell returns the glyph of a value in one row of a chart with h rows. Row 0 is the bottom row, and
-// top is the value that fills all rows.
-func chartCell(steps []string, v, top float64, row, h int) string {
-	if math.IsNaN(v) {
-		return " "
-	}
-	level := 0 // height of the bar; each row has len(steps) levels
-	if top > 0 && v > 0 {
-		levels := float64(h * len(steps))
-		level = max(1, int(math.Round(v/top*levels)))
-	}
-	levelInRow := level - row*len(steps)
-	switch {
-	case levelInRow <= 0 && row == 0:
-		return steps[0] // the baseline is always drawn
-	case levelInRow <= 0:
-		return " "
-	}
-	return steps[min(levelInRow, len(steps))-1]
-}
-
 // Resample returns exactly w values, with the newest on the right. It pads short input with NaN on
 // the left, and merges long input by taking maximums.
 func Resample(values []float64, w int) []float64 {

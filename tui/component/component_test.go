@@ -121,20 +121,8 @@ func TestSpark(t *testing.T) {
 	require.Equal(t, "▁▁▁", component.Spark(theme, []float64{1000, 0, 0, 0}, 3)[3:]+"▁", "a spike that has left does not set the scale")
 	require.Equal(t, "▆▁", component.Spark(theme, []float64{0, 90, 0, 0}, 2), "merging keeps the spike")
 	for _, w := range []int{-1, 0, 1} {
-		require.NotPanics(t, func() {
-			component.Spark(theme, nil, w)
-			component.Chart(theme, nil, w, 3, 0)
-		})
+		require.NotPanics(t, func() { component.Spark(theme, nil, w) })
 	}
-	require.Equal(t, []string{" █", "▁█"}, trimTop(component.Chart(theme, []float64{0, 10}, 2, 2, 0)))
-	require.Len(t, component.Chart(theme, []float64{1, 2, 3}, 10, 4, 0), 4)
-	require.Equal(t, []string{"  ", "▁▁"}, component.Chart(theme, []float64{0, 10}, 2, 2, 1000), "what is far below the floor is no tower")
-}
-
-// trimTop fills the gap that Chart leaves above the highest bar.
-func trimTop(rows []string) []string {
-	rows[0] = strings.NewReplacer("▅", "█", "▆", "█", "▇", "█").Replace(rows[0])
-	return rows
 }
 
 func TestBar(t *testing.T) {

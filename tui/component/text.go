@@ -44,7 +44,7 @@ func Width(s string) int {
 }
 
 // narrowSymbols lists the non-ASCII symbols of the console that are one cell wide.
-const narrowSymbols = "–…·●○◐◆✗✓‖◌▸→←↗↘↑↓▼▲"
+const narrowSymbols = "–…·●○◐◆✗✓‖◌▸→←↗↘↑↓▼▲◀"
 
 // simpleWidth is the fast path of [Width] for ASCII, box drawing characters, narrowSymbols and
 // color sequences. It avoids grapheme segmentation, which would dominate the drawing time. It

@@ -1,7 +1,6 @@
 package data
 
 import (
-	"cmp"
 	"slices"
 	"sort"
 	"time"
@@ -11,33 +10,19 @@ import (
 	"baton/node/pkg/escape"
 )
 
-// seriesMax is the default length of a series: two minutes at four values per second.
-const seriesMax = 480
-
-// series is a bounded time series. It is append-only, because snapshots share its backing array.
-type series struct {
-	values []float64
-	limit  int // maximum length; 0 means seriesMax
-}
+// trend holds the last TrendLength depths of a queue. It is append-only, because snapshots share its backing array.
+type trend []float64
 
 // push appends a value. At twice the maximum length, it first copies the newest values to a new array.
-func (s *series) push(v float64) {
-	limit := s.maxLen()
-	if len(s.values) >= 2*limit { // trim rarely, because trimming copies the slice
-		kept := limit - 1 // leave room for v
-		newest := s.values[len(s.values)-kept:]
-		s.values = append(make([]float64, 0, 2*limit), newest...)
+func (t *trend) push(v float64) {
+	if len(*t) >= 2*TrendLength { // trim rarely, because trimming copies the slice
+		*t = append(make(trend, 0, 2*TrendLength), t.list()...)
 	}
-	s.values = append(s.values, v)
+	*t = append(*t, v)
 }
-
-func (s *series) maxLen() int { return cmp.Or(s.limit, seriesMax) }
 
 // list returns the newest values. The result has no spare capacity, so appending to it is safe.
-func (s *series) list() []float64 {
-	from := max(0, len(s.values)-s.maxLen())
-	return slices.Clip(s.values[from:])
-}
+func (t *trend) list() []float64 { return slices.Clip((*t)[max(0, len(*t)-TrendLength):]) }
 
 // eventLog keeps the newest events of all nodes, sorted by time.
 type eventLog struct {
@@ -111,7 +96,7 @@ type queueLog struct {
 
 type queueHistory struct {
 	samples []queueSample
-	trend   series
+	trend   trend
 	seen    time.Time
 
 	in, out, depth Steady
@@ -128,8 +113,8 @@ type queueSample struct {
 	enqueued, consumed uint64
 }
 
-// trendMax is the length of a queue's depth trend, in seconds.
-const trendMax = 60
+// TrendLength is the length of a queue's depth trend, in seconds.
+const TrendLength = 60
 
 // recordQueues stores the queue list reported by a leader. It ignores the list if any node has
 // recently reported a newer epoch.
@@ -166,7 +151,7 @@ func (l *queueLog) observe(st *adminapi.Status, now time.Time, queues []adminapi
 	for i, q := range queues {
 		history := l.history[q.Name]
 		if history == nil {
-			history = &queueHistory{trend: series{limit: trendMax}}
+			history = &queueHistory{}
 			l.history[q.Name] = history
 		}
 		rows[i] = history.addSample(q, now, trendDue)

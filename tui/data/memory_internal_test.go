@@ -123,8 +123,8 @@ func TestSourceMemoryIsBounded(t *testing.T) {
 	last := d.held[len(d.held)-1]
 	require.Equal(t, 2*(d.step/20), len(last.Events), "all of them")
 	require.Equal(t, 3, last.Chains.Replicas, "compared before the points were dropped")
-	require.Len(t, last.Nodes[0].Lag, seriesMax)
-	require.Len(t, last.Queues[0].Trend, trendMax)
+	require.LessOrEqual(t, len(last.History), historyLength)
+	require.Len(t, last.Queues[0].Trend, TrendLength)
 	runtime.KeepAlive(d)
 }
 
@@ -132,10 +132,10 @@ func TestSourceMemoryIsBounded(t *testing.T) {
 func TestSnapshotIsImmutable(t *testing.T) {
 	d := newSimulatedRun(t)
 	type copied struct {
-		snap   *Snapshot
-		lag    []float64
-		trend  []float64
-		events []adminapi.Event
+		snap    *Snapshot
+		history History
+		trend   []float64
+		events  []adminapi.Event
 	}
 	var all []copied
 	for range 1500 {
@@ -143,7 +143,7 @@ func TestSnapshotIsImmutable(t *testing.T) {
 		s := d.held[len(d.held)-1]
 		all = append(all, copied{
 			s,
-			append([]float64(nil), s.Nodes[1].Lag...),
+			Sanitized(s.History.After(s.History.End() - 1000)),
 			append([]float64(nil), s.Queues[0].Trend...),
 			append([]adminapi.Event(nil), s.Events...),
 		})
@@ -152,7 +152,7 @@ func TestSnapshotIsImmutable(t *testing.T) {
 		}
 		if d.step%500 == 0 {
 			for _, c := range all {
-				require.Equal(t, len(c.lag), len(c.snap.Nodes[1].Lag))
+				require.Equal(t, c.history, c.snap.History.After(c.snap.History.End()-1000))
 				require.Equal(t, c.trend, c.snap.Queues[0].Trend)
 				require.Equal(t, c.events, c.snap.Events)
 			}

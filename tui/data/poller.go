@@ -38,7 +38,6 @@ type poller struct {
 	samples []sample           // recent samples for computing rates
 	rates   nodeRates
 	confirm Steady // replaces Sends.ConfirmMS of the status
-	lag     series
 	commit  Commit
 
 	acknowledged Acknowledgement

@@ -35,16 +35,33 @@ func (q *QueueRow) HasNormalBacklog() bool {
 }
 
 // Urgency returns the key that sorts queues by problem, and then by depth. The queue with the highest key comes
-// first. A normal backlog counts as 0, so that busy queues do not swap their places.
+// first. A normal backlog counts as 0, so that busy queues do not swap their places. An empty queue follows every
+// queue with a backlog, even if it has a problem.
 func (q *QueueRow) Urgency() float64 {
 	const problemWeight = 1 << 48 // exceeds every depth
-	key := 0.0
+	rank := 0.0
 	if q.HasProblem() {
-		rank := 1 + slices.Index(statusOrder, problem.QueueStatus(q.Queue))
-		key = float64(rank) * problemWeight
+		rank = float64(1 + slices.Index(statusOrder, problem.QueueStatus(q.Queue)))
 	}
-	if !q.HasNormalBacklog() {
-		key += float64(q.Depth)
+	if q.Depth == 0 || q.HasNormalBacklog() {
+		return rank / float64(1+len(statusOrder))
 	}
-	return key
+	return rank*problemWeight + float64(q.Depth)
+}
+
+// UrgentQueues returns the first [HistoryQueues] queues in the order of [QueueRow.Urgency], and then of their
+// names. The result is not nil, and points into s.Queues.
+func (s *Snapshot) UrgentQueues() []*QueueRow {
+	first := make([]*QueueRow, 0, HistoryQueues+1)
+	for i := range s.Queues {
+		q := &s.Queues[i]
+		urgency := q.Urgency()
+		place := len(first)
+		for place > 0 && urgency > first[place-1].Urgency() {
+			place--
+		}
+		first = slices.Insert(first, place, q)
+		first = first[:min(HistoryQueues, len(first))]
+	}
+	return first
 }

@@ -81,8 +81,7 @@ type Snapshot struct {
 	WritesEnd    uint64
 	LeaderCommit uint64
 
-	InRate  []float64 // enqueued messages per second, newest last; NaN if unknown
-	OutRate []float64
+	History History // what the console has observed up to this snapshot
 
 	forecasts *forecastCache // cached election simulations; may be nil
 
@@ -136,8 +135,7 @@ type Node struct {
 	CPU      float64 // CPU usage in percent of one core; -1 if unknown
 	InRate   float64 // enqueued messages per second; -1 if unknown
 	OutRate  float64
-	ByteRate float64   // log growth in bytes per second; -1 if unknown
-	Lag      []float64 // replication lag in bytes, newest last; NaN if unknown
+	ByteRate float64 // log growth in bytes per second; -1 if unknown
 	// LastCommit is the highest commit position that the console has seen in the node's data directory.
 	LastCommit Commit `json:",omitzero"`
 	// Acknowledged is the last acknowledgement of this node that a leader has reported.

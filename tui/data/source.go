@@ -133,6 +133,12 @@ type Source struct {
 	wake      chan struct{} // triggers the next snapshot immediately
 	forecasts forecastCache
 
+	// building orders the calls of Snapshot, because each one extends the history of the previous one.
+	building struct {
+		sync.Mutex
+		previous *Snapshot // nil before the first snapshot
+	}
+
 	mu struct {
 		sync.Mutex
 		pollers map[string]*poller // node pollers by admin address
@@ -144,10 +150,8 @@ type Source struct {
 		servers []ZKServer
 		queues  queueLog
 		seq     uint64
-		rates   struct{ in, out series }
 		writes  writeLog
 		losses  lossCounter
-		sampled time.Time
 
 		sharedRuns []failover.Run // see shareRuns
 	}

@@ -2,7 +2,6 @@ package data
 
 import (
 	"cmp"
-	"math"
 	"reflect"
 	"slices"
 	"time"
@@ -14,6 +13,8 @@ import (
 
 // Snapshot returns the current state of the cluster. It is safe to call at any time.
 func (s *Source) Snapshot() *Snapshot {
+	s.building.Lock()
+	defer s.building.Unlock()
 	snap := &Snapshot{Cluster: component.Clean(s.cfg.Cluster), Launched: s.cfg.Local != nil}
 	if local := s.cfg.Local; local != nil { // call Local without holding s.mu
 		snap.Processes = Sanitized(local.Processes())
@@ -33,7 +34,7 @@ func (s *Source) Snapshot() *Snapshot {
 	snap.forecasts = &s.forecasts
 	snap.Derive()
 	s.countLosses(snap)
-	s.sampleSeries(snap)
+	s.extendHistory(snap)
 	return snap
 }
 
@@ -119,7 +120,6 @@ func (p *poller) nodeState(now time.Time) Node {
 		InRate:       -1,
 		OutRate:      -1,
 		ByteRate:     -1,
-		Lag:          p.lag.list(),
 		LastCommit:   p.commit,
 		Acknowledged: p.acknowledged,
 	}
@@ -194,37 +194,19 @@ func (s *Snapshot) addUnseenNodes() {
 	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// sampleSeries appends one sample per refresh interval to the rate and lag series. It then stores
-// the rate series in the snapshot.
-func (s *Source) sampleSeries(snap *Snapshot) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	minInterval := s.cfg.Refresh * 9 / 10 // allow for a snapshot that is slightly early
-	if snap.At.Sub(s.mu.sampled) >= minInterval {
-		s.mu.sampled = snap.At
-		s.sampleRates(snap.LeaderNode())
-		for _, p := range s.mu.pollers {
-			if n := snap.NodeByID(p.id); n != nil {
-				p.lag.push(n.LagBytes)
-			}
-		}
+// extendHistory gives a derived snapshot the history of the previous one, with a sample of its own. The caller
+// must hold s.building.
+func (s *Source) extendHistory(snap *Snapshot) {
+	previous := s.building.previous
+	if previous != nil {
+		snap.History = previous.History
 	}
-	snap.InRate = s.mu.rates.in.list()
-	snap.OutRate = s.mu.rates.out.list()
-}
-
-// sampleRates appends the leader's rates to the series, or NaN if they are unknown. Without a leader,
-// the rates are zero. The caller must hold s.mu.
-func (s *Source) sampleRates(leader *Node) {
-	in, out := math.NaN(), math.NaN()
-	switch {
-	case leader == nil:
-		in, out = 0, 0
-	case leader.Fresh == Fresh && leader.InRate >= 0 && leader.OutRate >= 0:
-		in, out = leader.InRate, leader.OutRate
+	// The wall clock also advances while the machine is suspended.
+	if snap.At.UnixMilli()-snap.History.End() > s.cfg.UnknownAfter.Milliseconds() {
+		previous = nil
 	}
-	s.mu.rates.in.push(in)
-	s.mu.rates.out.push(out)
+	snap.History = snap.History.Append(NewSample(previous, snap))
+	s.building.previous = snap
 }
 
 // treeFromStatuses builds a Tree from the ZooKeeper session details that the nodes report. It is

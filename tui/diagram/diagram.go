@@ -1,6 +1,6 @@
 // Package diagram draws a cluster as one picture: the clients at the leader, the replication links, the
-// end of each node's log, and each node's ZooKeeper session and vote. The overview, the failover replay
-// and the lessons all use it.
+// end of each node's log, and each node's ZooKeeper session and vote. The replication screen, the failover replay
+// and the lesson that follows one message use it.
 //
 // The picture is a pure function of a snapshot and a size. Its columns, from left to right, are the
 // clients, the nodes, the links, the logs and ZooKeeper. Each node keeps its rows, whatever its role is.
@@ -19,11 +19,8 @@ import (
 	"baton/tui/style"
 )
 
-// Focus names the part of the diagram that has the keyboard focus. The zero value means none.
-type Focus struct {
-	Node      string // ID of the selected node
-	ZooKeeper bool
-}
+// Focus names the node that has the keyboard focus. The zero value means none.
+type Focus struct{ Node string }
 
 // Height returns the number of rows that the diagram uses for a number of nodes, given at most limit
 // rows. If the limit is too small, it returns the minimum, which is one row per node plus two.
@@ -51,20 +48,6 @@ func Render(f page.Frame, h int, focus Focus) []string {
 	widths = []int{d.zooKeeperLeft(), d.zooKeeper}
 	copy(out, component.JoinHorizontal(widths, left, d.zooKeeperBox(len(left))))
 	return out
-}
-
-// FocusAt returns the part of the diagram at cell (x, y). The arguments f and h must match those
-// passed to [Render].
-func FocusAt(f page.Frame, h, x, y int) Focus {
-	g := newGeometry(f, h)
-	node := (y - g.margin) / g.pitch
-	switch {
-	case g.zooKeeper > 0 && x >= g.zooKeeperLeft():
-		return Focus{ZooKeeper: true}
-	case y >= g.margin && node < g.shown:
-		return Focus{Node: f.Snap.Nodes[node].ID}
-	}
-	return Focus{}
 }
 
 // drawing holds the input for one picture.

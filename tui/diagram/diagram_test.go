@@ -439,11 +439,3 @@ func TestLongerLogHasMoreCells(t *testing.T) {
 		require.Equal(t, want, cmp.Compare(filled(logOfNode(rows, 1)), filled(logOfNode(rows, 2))), strings.Join(rows, "\n"))
 	}
 }
-
-func TestFocusAt(t *testing.T) {
-	f := frameOf(tuitest.Healthy(), 80)
-	require.Equal(t, Focus{}, FocusAt(f, 10, 20, 1))
-	require.Equal(t, Focus{Node: "n2"}, FocusAt(f, 10, 20, 5))
-	require.Equal(t, Focus{ZooKeeper: true}, FocusAt(f, 10, 70, 4))
-	require.Equal(t, Focus{}, FocusAt(f, 10, 20, 8))
-}

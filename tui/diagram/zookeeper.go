@@ -129,7 +129,6 @@ func (d *drawing) zooKeeperBorder() component.Box {
 	tree := &d.snap.Tree
 	box := component.Box{
 		Title: d.theme.Paint(style.Strong, "zookeeper"),
-		Focus: d.focus.ZooKeeper,
 	}
 	neverRead := tree.At.IsZero() && tree.Error == ""
 	switch {

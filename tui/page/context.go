@@ -23,7 +23,7 @@ type Frame struct {
 	Theme style.Theme
 	W, H  int // size of the screen's body in cells
 	// DialogRows is the number of rows that an open dialog has taken from H. A screen adds it to H when it
-	// computes the height of the diagram, so that a dialog does not change the diagram.
+	// computes the layout of the timeline or the diagram, so that a dialog does not move their rows.
 	DialogRows int
 	Now        time.Time // current time for the failover stopwatch; never earlier than Snap.At
 	Hints      Hints

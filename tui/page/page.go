@@ -10,6 +10,7 @@
 package page
 
 import (
+	"cmp"
 	"strings"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -92,6 +93,19 @@ func NodeLink(id string) Link {
 		return Link{}
 	}
 	return Link{Screen: LogsScreen, Item: id, Details: true, Label: id + ": details"}
+}
+
+// QueueLink returns a link to the messages of a queue. It is disabled if the name is empty.
+func (c *Context) QueueLink(name string) Link {
+	return Link{
+		Screen: QueueScreen,
+		Item:   name,
+		Label:  "messages",
+		Disabled: cmp.Or(
+			keymap.Unless(c.Queues != nil, "this console cannot browse messages"),
+			keymap.Unless(name != "", "select a queue first"),
+		),
+	}
 }
 
 // SnapshotMsg notifies all screens, including hidden ones, that Context.Live has changed.

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"baton/node/pkg/textfmt"
-	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
 )
@@ -59,8 +58,7 @@ func HealthStyle(t style.Theme, h data.Health) (glyph string, role style.Role) {
 	return g.Unknown, style.Warn
 }
 
-// LagFloor is the smallest y-axis range of a lag chart, in bytes. Smaller lags are normal under
-// load.
+// LagFloor is the lag in bytes that is normal under load.
 const LagFloor = 64 << 10
 
 // Thresholds at which a lag is shown as a warning or as an error.
@@ -99,20 +97,6 @@ func NormalLagText(n *data.Node) string {
 		return "<0.1s"
 	}
 	return textfmt.Seconds(n.LagSeconds)
-}
-
-// LagTrend returns an arrow that shows whether the lag is rising or falling. A lag below the
-// warning threshold is always shown as flat.
-func LagTrend(t style.Theme, n *data.Node, recent []float64) string {
-	if role := LagRole(n); role == style.Warn || role == style.Bad {
-		switch component.Trend(recent) {
-		case 1:
-			return t.Paint(role, t.Glyphs.Up)
-		case -1:
-			return t.Paint(style.Good, t.Glyphs.DownArrow)
-		}
-	}
-	return t.Paint(style.Dim, t.Glyphs.Flat)
 }
 
 // TimeLeft returns the estimated time until a follower is in sync, such as "~12s". It returns

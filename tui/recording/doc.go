@@ -16,10 +16,12 @@
 //     cluster has started or ended. Its events and log lines replace all earlier ones.
 //   - parts: the parts that changed since the previous frame. A null part was removed.
 //   - events, logs: the events and log lines that are new in this frame.
+//   - samples: the samples of [data.History] that are new in this frame. The first frame of a gzip member and a
+//     frame with switch have the whole history.
 //
 // The parts are "node/ID", "tree", "queues", "ledger", "processes", "failovers", "servers",
 // "links", "faults", "writes", "lesson", "chains" and "counts". Derived values, such as the leader,
-// health, lag and trends, are not stored.
+// health and lag, are not stored.
 //
 // The stream is flushed every second, so a killed console loses at most one second. A line is
 // limited to 16 MiB. limits.go bounds the memory and the time for decoding a file.

@@ -8,7 +8,7 @@ import (
 )
 
 // Version is the version of the recording format.
-const Version = 7
+const Version = 8
 
 // magic identifies a JSON stream as a recording.
 const magic = "baton recording"
@@ -43,7 +43,6 @@ type Header struct {
 // them, because JSON cannot encode their NaN values.
 type nodePart struct {
 	data.Node
-	Lag         *omitted `json:",omitempty"`
 	State       *omitted `json:",omitempty"`
 	Log         *omitted `json:",omitempty"`
 	Follower    *omitted `json:",omitempty"`

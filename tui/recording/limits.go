@@ -18,9 +18,6 @@ const (
 	// recordings expand by a factor of about 20.
 	expansionBase = 64 << 20
 	expansionMax  = 200
-
-	// trendBytesMax limits the decoding of earlier frames for the time series; see fitsTrendBudget.
-	trendBytesMax = 64 << 20
 )
 
 // Estimated memory for a decoded JSON value without its text, in bytes.

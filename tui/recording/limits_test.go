@@ -24,7 +24,7 @@ const keyFrame = `{"key":true}` + "\n"
 func craft(t *testing.T, lines string) string {
 	var file bytes.Buffer
 	zip := gzip.NewWriter(&file)
-	fmt.Fprintln(zip, `{"format":"baton recording","version":7}`)
+	fmt.Fprintln(zip, `{"format":"baton recording","version":8}`)
 	fmt.Fprint(zip, lines)
 	require.NoError(t, zip.Close())
 	path := filepath.Join(t.TempDir(), "crafted.recording")

@@ -37,11 +37,9 @@ type Recording struct {
 		block *block
 		lines [][]byte
 	}
-	at        int // index of the most recently decoded frame; -1 if none
-	parts     map[string]part
-	queues    []data.QueueRow // decoded form of the part "queues"; nil if it is not decoded yet
-	series    map[string][]float64
-	sampledAt time.Time // time of the newest sample in the time series
+	at     int // index of the most recently decoded frame; -1 if none
+	parts  map[string]part
+	queues []data.QueueRow // decoded form of the part "queues"; nil if it is not decoded yet
 }
 
 type frame struct {
@@ -50,10 +48,9 @@ type frame struct {
 	block        *block
 	line         int // index of the frame in its block
 	events, logs int // total numbers of events and log lines up to this frame
-	// switched is true if the frame shows another cluster than its predecessor. The first foreignEvents events and
-	// foreignLogs log lines precede the latest such frame, so this frame does not show them.
-	switched                   bool
+	// The first foreignEvents events and foreignLogs log lines belong to other clusters than this frame shows.
 	foreignEvents, foreignLogs int
+	history                    data.History
 }
 
 // block holds the lines of consecutive frames in compressed form.
@@ -174,15 +171,16 @@ type loader struct {
 	zip       *flate.Writer
 }
 
-// addFrame indexes one line of the file and adds it to the incomplete block. It decodes only the events and
-// log lines. It ends the block if the block is full.
+// addFrame indexes one line of the file and adds it to the incomplete block. It decodes only the events,
+// log lines and samples. It ends the block if the block is full.
 func (l *loader) addFrame(line []byte) error {
 	var f struct { // a frameLine without its parts, which are decoded on demand
-		T      time.Duration
-		Key    bool
-		Switch bool
-		Events []adminapi.Event
-		Logs   []data.LogLine
+		T       time.Duration
+		Key     bool
+		Switch  bool
+		Events  []adminapi.Event
+		Logs    []data.LogLine
+		Samples []data.Sample
 	}
 	if err := json.Unmarshal(line, &f); err != nil {
 		return err
@@ -196,10 +194,16 @@ func (l *loader) addFrame(line []byte) error {
 		f.T = max(f.T, previous.t) // the clock may have moved backward
 	}
 	foreignEvents, foreignLogs := previous.foreignEvents, previous.foreignLogs
+	history := previous.history
 	if f.Switch {
 		foreignEvents, foreignLogs = previous.events, previous.logs
+		history = nil
 	}
 	cost := itemCost + l.addEventsAndLogs(f.Events, f.Logs)
+	for _, sample := range data.Sanitized(f.Samples) {
+		history = history.Append(sample)
+		cost += sampleCost(sample)
+	}
 	l.block.cost += cost
 	l.processed += int64(len(line) + cost)
 	l.frames = append(l.frames, frame{
@@ -209,7 +213,7 @@ func (l *loader) addFrame(line []byte) error {
 		line:          l.count,
 		events:        l.skipped.events + len(l.events),
 		logs:          l.skipped.logs + len(l.logs),
-		switched:      f.Switch,
+		history:       history,
 		foreignEvents: foreignEvents,
 		foreignLogs:   foreignLogs,
 	})
@@ -246,6 +250,18 @@ func eventCost(e adminapi.Event) int {
 	cost := 2*itemCost + len(e.Node) + len(e.Kind) + len(e.Text)
 	for name, value := range e.Fields {
 		cost += 2*memberBytes + len(name) + len(value)
+	}
+	return cost
+}
+
+// sampleCost returns the estimated memory for a sample and for its copies in compacted histories, in bytes.
+func sampleCost(s data.Sample) int {
+	cost := 2*itemCost + len(s.Winner)
+	for _, n := range s.Nodes {
+		cost += 3*memberBytes + len(n.ID) + len(n.Leader)
+	}
+	for _, q := range s.Queues {
+		cost += 2*memberBytes + len(q.Name)
 	}
 	return cost
 }
@@ -316,16 +332,17 @@ func (r *Recording) Events() []adminapi.Event {
 	return out
 }
 
-// seriesMax is the length of a time series: two minutes at four values per second.
-const seriesMax = 480
-
 // Snapshot returns the snapshot of frame i. The index is clamped to the valid range.
 func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	i = max(0, min(i, len(r.frames)-1))
-	// Frames store only changes. Continue from the decoded frame only if frame i follows it closely.
-	followsClosely := r.at >= 0 && i >= r.at && i-r.at <= seriesMax
-	if !followsClosely {
-		r.rewindFor(i)
+	keyFrame := i
+	for !r.frames[keyFrame].key { // frame 0 is always a key frame
+		keyFrame--
+	}
+	// Frames store only changes. Continue from the decoded frame if it lies between the key frame and frame i.
+	if r.at < keyFrame || r.at > i {
+		r.at = keyFrame - 1
+		r.parts = map[string]part{}
 	}
 
 	s, err := r.decodeUpTo(i)
@@ -338,63 +355,19 @@ func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 }
 
 // decodeUpTo advances from frame r.at to the target frame, which must not precede it, and returns the
-// target's snapshot. It builds the snapshots in between only to extend the time series.
+// target's snapshot.
 func (r *Recording) decodeUpTo(target int) (*data.Snapshot, error) {
 	for r.at < target {
-		if err := r.advanceFrame(); err != nil {
+		r.at++
+		queuesChanged, err := r.applyFrame(r.at, r.parts)
+		if err != nil {
 			return nil, err
 		}
-		framesLeft := target - r.at
-		if framesLeft > 0 && r.fitsTrendBudget(framesLeft) {
-			if _, err := r.buildSnapshot(framesLeft); err != nil {
-				return nil, err
-			}
+		if queuesChanged {
+			r.queues = nil
 		}
 	}
-	return r.buildSnapshot(0)
-}
-
-// advanceFrame applies the frame after r.at. It drops the decoded queues if the frame changes them.
-func (r *Recording) advanceFrame() error {
-	r.at++
-	if r.frames[r.at].switched {
-		r.series = nil
-	}
-	queuesChanged, err := r.applyFrame(r.at, r.parts)
-	if queuesChanged {
-		r.queues = nil
-	}
-	return err
-}
-
-// rewindFor discards the decoded state. Decoding then resumes at a key frame that is early enough to rebuild
-// the time series of frame i.
-func (r *Recording) rewindFor(i int) {
-	keyFrame := max(0, i-seriesMax)
-	for !r.frames[keyFrame].key { // frame 0 is always a key frame
-		keyFrame--
-	}
-	r.at = keyFrame - 1 // advanceFrame applies the frame after r.at
-	r.parts = map[string]part{}
-	r.series = nil
-	r.sampledAt = time.Time{}
-}
-
-// fitsTrendBudget reports whether frame r.at should be decoded for the time series of frame r.at+ahead.
-// The estimated cost is the size of this frame times the number of frames that remain. Recordings with very
-// large frames therefore have shorter time series.
-func (r *Recording) fitsTrendBudget(ahead int) bool {
-	if ahead > seriesMax {
-		return false
-	}
-	size := 0
-	for name, p := range r.parts {
-		skipped := name == "failovers" || (name == "queues" && ahead > trendMax)
-		if !skipped {
-			size += p.decoded
-		}
-	}
-	return size*ahead <= trendBytesMax
+	return r.buildSnapshot()
 }
 
 // applyFrame merges the changes of frame i into the parts of the previous frame. A key frame replaces
@@ -443,16 +416,11 @@ func (r *Recording) unpackBlock(b *block) error {
 // eventsMax is the maximum number of events in a snapshot.
 const eventsMax = 2000
 
-// trendMax is the length of a queue's depth trend.
-const trendMax = 60
-
-// buildSnapshot returns the snapshot of frame r.at. If `ahead` is positive, the caller is seeking to
-// frame r.at+ahead, and the snapshot contains only the inputs for the time series of that frame.
-func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
+// buildSnapshot returns the snapshot of frame r.at.
+func (r *Recording) buildSnapshot() (*data.Snapshot, error) {
 	f := r.frames[r.at]
 	s := &data.Snapshot{At: r.Header.At.Add(f.t), Cluster: r.Header.Cluster}
-	isTarget := ahead == 0
-	if err := r.decodeClusterParts(s, isTarget); err != nil {
+	if err := r.decodeClusterParts(s); err != nil {
 		return nil, err
 	}
 	if err := r.decodeNodeParts(s); err != nil {
@@ -460,17 +428,14 @@ func (r *Recording) buildSnapshot(ahead int) (*data.Snapshot, error) {
 	}
 	*s = data.Sanitized(*s)
 
-	if ahead <= trendMax {
-		if err := r.decodeQueues(); err != nil {
-			return nil, err
-		}
-		s.Queues = slices.Clone(r.queues)
+	if err := r.decodeQueues(); err != nil {
+		return nil, err
 	}
-	if isTarget {
-		r.setEventsAndLogs(s, f)
-	}
+	s.Queues = slices.Clone(r.queues)
+	s.History = f.history
+	setTrends(s)
+	r.setEventsAndLogs(s, f)
 	s.Derive()
-	r.updateTrends(s)
 	return s, nil
 }
 
@@ -499,7 +464,7 @@ func (r *Recording) decodeQueues() error {
 }
 
 // decodeClusterParts decodes the current parts into s, except for the nodes and the queues.
-func (r *Recording) decodeClusterParts(s *data.Snapshot, withFailovers bool) error {
+func (r *Recording) decodeClusterParts(s *data.Snapshot) error {
 	var c counts
 	targets := map[string]any{
 		"counts":    &c,
@@ -513,9 +478,6 @@ func (r *Recording) decodeClusterParts(s *data.Snapshot, withFailovers bool) err
 		"writes":    &s.Writes,
 		"lesson":    &s.Lesson,
 		"chains":    &s.Chains,
-	}
-	if !withFailovers {
-		delete(targets, "failovers")
 	}
 	for name, target := range targets {
 		p, ok := r.parts[name]
@@ -563,47 +525,20 @@ func (r *Recording) decodeNodeParts(s *data.Snapshot) error {
 	return nil
 }
 
-// updateTrends rebuilds the time series for sparklines, which recordings do not store.
-func (r *Recording) updateTrends(s *data.Snapshot) {
-	const minSampleInterval = 200 * time.Millisecond
-	sampleDue := r.sampledAt.IsZero() || s.At.Sub(r.sampledAt) >= minSampleInterval
-	if sampleDue {
-		r.sampledAt = s.At
-	}
-	previous := r.series
-	r.series = make(map[string][]float64, len(previous)) // omit the series of deleted queues
-	extend := func(name string, v float64, maxSamples int) []float64 {
-		values := previous[name]
-		if sampleDue {
-			excess := max(0, len(values)+1-maxSamples) // samples to drop so that v fits
-			kept := slices.Clip(values[excess:])       // makes append copy, because earlier snapshots share the array
-			values = append(kept, v)
+// setTrends gives the queues that the history includes their depth trends, which recordings do not store.
+func setTrends(s *data.Snapshot) {
+	trends := map[string][]float64{}
+	for i, second := range s.History.Columns(data.TrendLength, time.Second.Milliseconds()) {
+		for _, q := range second.Queues {
+			if trends[q.Name] == nil {
+				trends[q.Name] = slices.Repeat([]float64{math.NaN()}, data.TrendLength)
+			}
+			trends[q.Name][i] = float64(q.Depth)
 		}
-		r.series[name] = values
-		return values
-	}
-
-	in, out := leaderRates(s)
-	s.InRate = extend("in", in, seriesMax)
-	s.OutRate = extend("out", out, seriesMax)
-	for i := range s.Nodes {
-		s.Nodes[i].Lag = extend("lag/"+s.Nodes[i].ID, s.Nodes[i].LagBytes, seriesMax)
 	}
 	for i := range s.Queues {
-		s.Queues[i].Trend = extend("queue/"+s.Queues[i].Name, float64(s.Queues[i].Depth), trendMax)
+		s.Queues[i].Trend = trends[s.Queues[i].Name]
 	}
-}
-
-// leaderRates returns the message rates of the leader. Both are 0 without a leader, and NaN if they are unknown.
-func leaderRates(s *data.Snapshot) (in, out float64) {
-	l := s.LeaderNode()
-	switch {
-	case l == nil:
-		return 0, 0
-	case l.InRate < 0 || l.OutRate < 0:
-		return math.NaN(), math.NaN()
-	}
-	return l.InRate, l.OutRate
 }
 
 // Last returns the snapshot of the last frame.

@@ -95,7 +95,6 @@ func TestRecordingRoundTrip(t *testing.T) {
 			require.Equal(t, want.Nodes[n].Status.Positions, got.Nodes[n].Status.Positions)
 		}
 		require.Len(t, got.Logs, i+1, "every line up to then, once")
-		require.NotEmpty(t, got.Nodes[1].Lag)
 	}
 	require.Equal(t, 6+6, len(r.Events()), "the six of each state, once")
 }
@@ -123,7 +122,7 @@ func TestReadRejectsInvalidFiles(t *testing.T) {
 		require.NoError(t, z.Close())
 		return b.Bytes()
 	}
-	header := `{"format":"baton recording","version":7,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
+	header := `{"format":"baton recording","version":8,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
 	for name, c := range map[string]struct {
 		content []byte
 		want    error
@@ -286,7 +285,7 @@ func TestPlayer(t *testing.T) {
 
 // Any input must yield either an error or a recording whose frames can be displayed.
 func FuzzRead(f *testing.F) {
-	header := `{"format":"baton recording","version":7,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
+	header := `{"format":"baton recording","version":8,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
 	f.Add(header +
 		`{"t":0,"key":true,"parts":{"node/n1":{"ID":"n1"},"tree":{},"counts":{}}}` + "\n" +
 		`{"t":5,"parts":{"node/n1":null}}` + "\n")

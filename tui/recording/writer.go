@@ -44,6 +44,7 @@ type Writer struct {
 	events      map[eventKey]struct{}
 	eventsTotal uint64          // Snapshot.EventsTotal of the last frame
 	logs        uint64          // sequence number of the last written log line
+	historyEnd  int64           // end of the last written sample, in Unix milliseconds
 	queuesAt    time.Time       // time at which the queues were last written
 	rows        []data.QueueRow // queue rows that were last written
 	failovers   []failover.Run  // failovers that were last written
@@ -177,12 +178,13 @@ func (w *Writer) closeFile(err error) {
 }
 
 type frameLine struct {
-	T      int64                      `json:"t"`
-	Key    bool                       `json:"key,omitempty"`
-	Switch bool                       `json:"switch,omitempty"`
-	Parts  map[string]json.RawMessage `json:"parts,omitempty"`
-	Events []adminapi.Event           `json:"events,omitempty"`
-	Logs   logLines                   `json:"logs,omitempty"`
+	T       int64                      `json:"t"`
+	Key     bool                       `json:"key,omitempty"`
+	Switch  bool                       `json:"switch,omitempty"`
+	Parts   map[string]json.RawMessage `json:"parts,omitempty"`
+	Events  []adminapi.Event           `json:"events,omitempty"`
+	Logs    logLines                   `json:"logs,omitempty"`
+	Samples data.History               `json:"samples,omitempty"`
 }
 
 // logLines encodes log lines with capitalized JSON keys, as the recording format requires. Decoding
@@ -236,13 +238,18 @@ func (w *Writer) writeFrame(s *data.Snapshot) error {
 		w.eventsTotal = 0
 		w.logs = 0
 	}
+	if w.frames == 0 || s.History.End() < w.historyEnd { // a new segment, another cluster, or a step of the clock
+		w.historyEnd = 0
+	}
 	f := frameLine{
-		Switch: switched,
-		T:      s.At.Sub(w.cfg.Header.At).Nanoseconds(),
-		Key:    w.frames%keyFrameInterval == 0,
-		Parts:  map[string]json.RawMessage{},
+		Samples: s.History.After(w.historyEnd),
+		Switch:  switched,
+		T:       s.At.Sub(w.cfg.Header.At).Nanoseconds(),
+		Key:     w.frames%keyFrameInterval == 0,
+		Parts:   map[string]json.RawMessage{},
 	}
 	w.frames++
+	w.historyEnd = s.History.End()
 
 	if err := w.addChangedParts(&f, w.collectParts(s, f.Key)); err != nil {
 		return err
@@ -298,7 +305,7 @@ func (w *Writer) collectParts(s *data.Snapshot, keyFrame bool) map[string]any {
 		parts["node/"+s.Nodes[i].ID] = nodePart{Node: s.Nodes[i]}
 	}
 
-	queuesInterval := max(time.Second, time.Duration(len(s.Queues))*time.Second/queuesPerSecond)
+	queuesInterval := time.Duration(len(s.Queues)) * time.Second / queuesPerSecond
 	queuesDue := s.At.Sub(w.queuesAt) >= queuesInterval && !sameRows(s.Queues, w.rows)
 	if keyFrame || queuesDue {
 		w.queuesAt = s.At
@@ -329,7 +336,7 @@ func countsOf(s *data.Snapshot) counts {
 }
 
 // writeFrameLine encodes and writes a frame. While the line exceeds the limits of the format, it drops
-// the older half of the frame's events and log lines.
+// the older half of the frame's events, log lines and samples.
 func (w *Writer) writeFrameLine(f frameLine) error {
 	for {
 		line, err := json.Marshal(f)
@@ -340,12 +347,13 @@ func (w *Writer) writeFrameLine(f frameLine) error {
 		if err == nil {
 			return w.file.writeLine(line)
 		}
-		if len(f.Events)+len(f.Logs) == 0 {
+		if len(f.Events)+len(f.Logs)+len(f.Samples) == 0 {
 			return err
 		}
 		// Round the dropped half up, so that a single item is also dropped.
 		f.Events = f.Events[(len(f.Events)+1)/2:]
 		f.Logs = f.Logs[(len(f.Logs)+1)/2:]
+		f.Samples = f.Samples[(len(f.Samples)+1)/2:]
 	}
 }
 

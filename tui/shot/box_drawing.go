@@ -15,6 +15,9 @@ func strokeCode(s string) string {
 		"╯": "clu",
 		"├": "udr",
 		"┤": "udl",
+		"┬": "lrd",
+		"┴": "lru",
+		"┼": "lrud",
 		"═": "LR",
 	}[s]
 }

@@ -10,8 +10,8 @@ import "strings"
 // Role is the meaning of a piece of text. The theme determines its appearance.
 type Role uint8
 
-// Text roles. Screens must also show each state with a glyph or a word, never by colour alone. Only Warn,
-// Bad and BadBadge are yellow or red, and screens use them only for trouble.
+// Text roles. Screens must also show each state with a glyph or a word, never by colour alone. Only the roles
+// with Warn or Bad in their names are yellow or red, and screens use them only for trouble.
 const (
 	Text        Role = iota // default foreground colour
 	Dim                     // outdated, secondary or unavailable items
@@ -22,6 +22,10 @@ const (
 	Focus                   // the selection and the focused pane
 	Accent                  // the current epoch, elections and progress
 	Faded                   // a second shade beside Dim
+	FadedGood               // Good for a large area
+	FadedWarn               // Warn for a large area
+	GoodBar                 // text within a bar of full blocks in Good
+	WarnBadge               // Warn in reverse video
 	Badge                   // a key, or another label in reverse video
 	GoodBadge               // Good in reverse video
 	BadBadge                // Bad in reverse video
@@ -103,6 +107,10 @@ var (
 		Focus:       "1",
 		Accent:      "1",
 		Faded:       "2",
+		FadedGood:   "2",
+		FadedWarn:   "2",
+		GoodBar:     "7",
+		WarnBadge:   "7",
 		Badge:       "7",
 		GoodBadge:   "1;7",
 		BadBadge:    "1;7",
@@ -133,6 +141,10 @@ func colourCodes(accent string) [numRoles]string {
 		Focus:       "1;" + accent,
 		Accent:      accent,
 		Faded:       "2;" + accent,
+		FadedGood:   "2;" + green,
+		FadedWarn:   "2;" + yellow,
+		GoodBar:     "7;" + green,
+		WarnBadge:   "7;" + yellow,
 		Badge:       "7",
 		GoodBadge:   "1;7;" + green,
 		BadBadge:    "1;7;" + red,

@@ -28,10 +28,6 @@ func CatchingUp() *data.Snapshot {
 	n.Status.State = adminapi.StateCatchingUp
 	n.Status.Positions.Append = position - 146_233
 	s.Processes[2].PID = 4790
-	n.Lag = constantSeries(150, math.NaN())
-	for i := range 90 {
-		n.Lag = append(n.Lag, 1_048_210*math.Exp(-float64(i)/45))
-	}
 
 	// Set the state that the leader reports.
 	f := followerStatus(s, 0, "n3")
@@ -72,7 +68,6 @@ func killLeader(s *data.Snapshot, ago time.Duration) {
 	n.Fresh = data.Stale
 	n.InRate = -1
 	n.OutRate = -1
-	n.Lag = nil
 	s.Tree.Members = s.Tree.Members[1:]
 }
 
@@ -116,8 +111,6 @@ func Failover() *data.Snapshot {
 	s.Tree.Epoch = 8
 	s.Tree.Phase = "elected"
 	s.Tree.Leader = "n2"
-	s.InRate = append(s.InRate, 0, 0)
-	s.OutRate = append(s.OutRate, 0, 0)
 	s.Ledger.InDoubt = 3
 	s.QueuesAt = at.Add(-171 * ms)
 	s.Failovers = []failover.Run{
@@ -220,7 +213,6 @@ func NoQuorum() *data.Snapshot {
 	s := Healthy()
 	for i := 1; i < 3; i++ {
 		killNode(s, i, 4200*ms)
-		s.Nodes[i].Lag = append(constantSeries(220, 0), constantSeries(4, math.NaN())...)
 	}
 	s.Tree.Members = s.Tree.Members[:1]
 	makeLeader(s, 0, 7)
@@ -230,7 +222,6 @@ func NoQuorum() *data.Snapshot {
 	l.OutRate = 0
 	l.Status.Counters.NoQuorumMS = 4200
 	l.Status.Quorum.Missing = []string{"n2", "n3"}
-	s.InRate = append(waveSeries(220, 1250, 90), constantSeries(17, 0)...)
 	s.Ledger.InDoubt = 12
 	s.Ledger.Rate = 0
 	addEvents(s, "-4.2s n2 console.action kill n2", "-4.1s n3 console.action kill n3",
@@ -266,11 +257,6 @@ func Paused() *data.Snapshot {
 	f.State = adminapi.StateLagging
 	f.LagBytes = new(uint64(1_120_000))
 	f.LagSeconds = new(3.6)
-	n.Lag = constantSeries(226, 0)
-	for i := range 13 {
-		n.Lag = append(n.Lag, 50e3+80e3*float64(i))
-	}
-	n.Lag = append(n.Lag, 1120e3)
 	s.Nodes[0].Status.Quorum.InSync = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
 	addEvents(s, "-3.6s n3 console.action pause n3", "-2.6s n1 repl.follower_lost follower n3 disconnected")

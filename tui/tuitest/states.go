@@ -63,6 +63,7 @@ func States() []State {
 	} {
 		snap := s.make()
 		snap.Derive()
+		addHistory(snap)
 		out = append(out, State{s.name, snap})
 	}
 	return out
@@ -80,8 +81,6 @@ func Healthy() *data.Snapshot {
 		QueuesFrom: "n1",
 		QueuesAt:   at.Add(-100 * time.Millisecond),
 		Queues:     sampleQueues(),
-		InRate:     waveSeries(240, 1250, 90),
-		OutRate:    waveSeries(240, 1180, 60),
 		Ledger: data.Ledger{
 			OK:        true,
 			Sent:      418_204,
@@ -153,7 +152,6 @@ func newFollower(i, replicas int) data.Node {
 		InRate:   -1,
 		OutRate:  -1,
 		ByteRate: 310_000,
-		Lag:      constantSeries(240, 0),
 		Status: adminapi.Status{
 			Node:      nodeID(i),
 			ClusterID: "c0ffee",
@@ -333,16 +331,54 @@ func addEvents(s *data.Snapshot, lines ...string) {
 	}
 }
 
-func constantSeries(n int, v float64) []float64 { return slices.Repeat([]float64{v}, n) }
-
-func waveSeries(n int, mean, swing float64) []float64 {
-	out := make([]float64, n)
-	for i := range out {
-		slow := swing * math.Sin(float64(i)/9)
-		fast := swing * 0.4 * math.Sin(float64(i)/2.3)
-		out[i] = mean + slow + fast
+// addHistory gives a derived snapshot one sample for each of the last 50 seconds. Until the last action or failover,
+// n1 leads a healthy cluster. From then on, the nodes have their present states, and their lag grows.
+func addHistory(s *data.Snapshot) {
+	const seconds = 50
+	present := data.NewSample(nil, s)
+	changed := s.At.Add(-seconds * time.Second)
+	for _, e := range s.Events {
+		if e.Kind == data.KindConsole {
+			changed = e.At
+		}
 	}
-	return out
+	for age := seconds - 1; age >= 0 && s.Epoch > 0; age-- {
+		when := s.At.Add(-time.Duration(age) * time.Second)
+		sample := present
+		sample.From = when.UnixMilli()
+		sample.To = sample.From
+		sample.AfterGap = false
+		sample.Nodes = slices.Clone(present.Nodes)
+		for i := range sample.Nodes {
+			sample.Nodes[i].Behind /= uint64(1 + age)
+		}
+		if when.Before(changed) {
+			makeHealthy(&sample)
+		}
+		if when.Before(changed) || s.Condition.Serves() {
+			sample.Sends = uint64(1250 + 90*math.Sin(float64(age)))
+			sample.SendsMS = 1000
+		}
+		sample.Queues = nil
+		for _, q := range s.UrgentQueues() {
+			if age < len(q.Trend) {
+				sample.Queues = append(sample.Queues, data.QueueSample{Name: q.Name, Depth: uint64(q.Trend[len(q.Trend)-1-age])})
+			}
+		}
+		s.History = s.History.Append(sample)
+	}
+}
+
+// makeHealthy makes n1 the leader of epoch 7 in a sample, and the other nodes its followers.
+func makeHealthy(sample *data.Sample) {
+	sample.Outage = false
+	sample.Epoch = 7
+	sample.Winner = "n1"
+	sample.ZooKeeper = data.Serving
+	for i, n := range sample.Nodes {
+		sample.Nodes[i] = data.NodeSample{ID: n.ID, Activity: data.Following, Leader: "n1"}
+	}
+	sample.Nodes[0].Activity = data.Serving
 }
 
 // newFailover returns a failover from n1 to n2. The ago argument is the age of the fault, and each

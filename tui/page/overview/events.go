@@ -1,76 +1,29 @@
 package overview
 
 import (
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"baton/node/adminapi"
-	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/page"
 	"baton/tui/style"
 )
 
-// eventsPane draws the event timeline, with the newest event at the bottom.
-func (v view) eventsPane(w, h int) []string {
-	title := v.paintTitle("events")
-	skipped := min(v.eventScroll, max(0, len(v.s.Events)-1))
-	if skipped > 0 {
-		title += v.t.Paint(style.Accent, "  "+strconv.Itoa(skipped)+" newer events")
-	}
-	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText(), Pad: true}
-	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, skipped), w, h)
-}
-
-// eventLines returns the newest events that fit into h rows, oldest first. It omits the given number of
-// newest events, past which the user has scrolled.
-func (v view) eventLines(w, h, skipped int) []string {
-	end := len(v.s.Events) - skipped
-	begin := max(0, end-max(0, h))
-	candidates := v.s.Events[begin:max(begin, end)] // at most h events, because each takes at least one row
-
-	const minNodeWidth, maxNodeWidth = 2, 10
-	nodeWidth := minNodeWidth
-	for _, e := range candidates {
-		nodeWidth = max(nodeWidth, component.Width(e.Node))
-	}
-	nodeWidth = min(nodeWidth, maxNodeWidth)
-
-	lines := make([]string, 0, max(0, h))
-	for _, e := range slices.Backward(candidates) {
-		eventRows := v.renderEvent(e, nodeWidth, w, h)
-		if len(lines)+len(eventRows) > h { // omit older events that do not fit completely
-			break
+// eventRows returns one row for each of the newest h events, oldest first. The logs screen has all events.
+func eventRows(f page.Frame, h int) (rows []string) {
+	events := f.Snap.Events[max(0, len(f.Snap.Events)-h):]
+	nodeWidth := page.NodeColumn(f.Snap).Width
+	for _, e := range events {
+		text := briefText(e)
+		if e.Kind == data.KindConsole {
+			text = "you: " + text
 		}
-		lines = append(eventRows, lines...)
+		row := " " + e.At.Format(time.TimeOnly) + "  " + component.Pad(e.Node, nodeWidth) + " " + text
+		rows = append(rows, f.Theme.Paint(style.Dim, component.Cut(row, f.W, f.Theme.Glyphs.Ellipsis)))
 	}
-	if len(lines) == 0 {
-		lines = append(lines, v.t.Paint(style.Dim, "no events yet"))
-	}
-	return lines
-}
-
-// renderEvent draws one event in at most h lines.
-func (v view) renderEvent(e adminapi.Event, nodeWidth, w, h int) []string {
-	text := briefText(e)
-	if e.Kind == data.KindConsole {
-		text = "you: " + text
-	}
-	role := eventRole(e.Kind)
-	if v.s.Health == data.HealthHealthy { // the trouble is over
-		role = style.Dim
-	}
-	head := v.t.Paint(style.Dim, e.At.Format(time.TimeOnly)+"  "+component.Pad(e.Node, nodeWidth)) + "  "
-	lines := component.WrapHangingStyled(v.t, role, head, text, w)
-	if len(lines) <= h {
-		return lines
-	}
-	// Join the last line with the next one, so that Cut marks the truncation.
-	overlong := lines[h-1] + " " + strings.TrimSpace(lines[h])
-	lines[h-1] = component.Cut(overlong, w, v.t.Glyphs.Ellipsis)
-	return lines[:h]
+	return rows
 }
 
 // briefText returns the text of an event without log positions. The logs screen has
@@ -88,25 +41,4 @@ func briefText(e adminapi.Event) string {
 		return "cut off a divergent tail of " + component.Bytes(float64(to-from))
 	}
 	return data.ShortText(e)
-}
-
-func eventRole(kind string) style.Role {
-	switch kind {
-	case adminapi.KindFailed, adminapi.KindRefused, adminapi.KindNoQuorum, adminapi.KindZKExpired, adminapi.KindFenced:
-		return style.Bad
-	case adminapi.KindSuspected, adminapi.KindLinkLost, adminapi.KindDetached, adminapi.KindZKLost, adminapi.KindTruncated,
-		adminapi.KindResigned, adminapi.KindSteppedDown, adminapi.KindStopping:
-		return style.Warn
-	}
-	return style.Dim
-}
-
-// lastFailoverText returns the number and duration of the newest finished failover.
-func (v view) lastFailoverText() string {
-	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
-		if r := &v.s.Failovers[i]; v.s.Outage(*r) >= 0 {
-			return v.t.Paint(style.Dim, "last failover #"+strconv.Itoa(r.ID)+" "+textfmt.Duration(r.Outage()))
-		}
-	}
-	return ""
 }

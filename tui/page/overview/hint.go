@@ -127,7 +127,7 @@ func repairStep(f page.Frame, key func(string) string) string {
 	case s.Leader == "" && s.LastFailover() == nil:
 		return "wait for the first election"
 	case returning != nil:
-		return "watch the log of " + returning.ID + " grow until the node is in sync"
+		return "watch the lag of " + returning.ID + " fall until the node is in sync"
 	case !healthy && hasRecentAction(s):
 		return "wait for the action to take effect"
 	case !healthy:

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	tea "github.com/charmbracelet/bubbletea"
+
 	"baton/node/adminapi"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -24,30 +26,27 @@ func TestGolden(t *testing.T) {
 		pagetest.GoldenSizes(t, Screen, state, state)
 	}
 	pagetest.GoldenSizes(t, Screen, "activemq", "activemq")
-	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.FilterMsg("or")).Golden("filter")
-	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.PrevPane, page.Down, page.SortMsg{}).Golden("queues")
+	pagetest.New(t, Screen, "no-quorum", 80, 24).Send(page.OpenMsg{View: problemsView}).Golden("problems")
 }
 
 func TestGoldenSizes(t *testing.T) {
 	pagetest.New(t, Screen, "catching-up", 46, 12).Golden("small")
 	pagetest.New(t, Screen, "failover", 46, 12).Golden("small-failover")
-	pagetest.New(t, Screen, "healthy", 60, 16).Send(page.PrevPane).Golden("small-queues")
+	pagetest.New(t, Screen, "healthy", 60, 16).Golden("narrow")
 	pagetest.New(t, Screen, "catching-up", 100, 30).Golden("middle")
 	pagetest.New(t, Screen, "catching-up", 200, 60).Golden("wide")
 }
 
-func TestPartsStayWithinHeight(t *testing.T) {
+func TestScreenFillsItsHeight(t *testing.T) {
 	for _, nodes := range []int{1, 2, 5, 9, 99} {
 		d := pagetest.New(t, Screen, "no-quorum", 80, 24)
 		f := d.Context.Frame
 		f.Snap.Nodes = slices.Repeat(f.Snap.Nodes[:1], nodes)
 		for _, f.DialogRows = range []int{0, 5, 30} {
-			for f.H = 4; f.H <= 60; f.H++ {
-				for pane := range explanations {
-					p := Screen.New(d.Context).(*Page)
-					p.focusedPane = pane
-					l := p.layoutOf(f)
-					require.LessOrEqual(t, l.queues.end(), f.H, "%d nodes, %d rows of a dialog, pane %d", nodes, f.DialogRows, pane)
+			for f.H = 0; f.H <= 60; f.H++ {
+				for _, listOpen := range []bool{false, true} {
+					p := &Page{ctx: d.Context, listOpen: listOpen}
+					require.Len(t, p.render(f).lines, f.H, "%d nodes, %d rows of a dialog", nodes, f.DialogRows)
 				}
 			}
 		}
@@ -65,17 +64,6 @@ func TestGoldenThemes(t *testing.T) {
 	check("mono", "failed-over", 80, 24, style.Mono, false)
 	check("colour", "failover", 80, 24, style.Colour, false)
 	check("colour", "catching-up", 140, 40, style.Colour, false)
-}
-
-func TestOlderEventIsShownWholeOrNotAtAll(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 100, 44)
-	events := d.Context.Snap.Events
-	events[len(events)-2].Text = strings.Repeat("long ", 400)
-	require.NotContains(t, d.View(), "long long")
-	require.Contains(t, d.View(), events[len(events)-1].Text)
-
-	events[len(events)-1].Text = strings.Repeat("newest ", 400)
-	require.Contains(t, d.View(), "newest newest", "the newest event is truncated instead")
 }
 
 func TestStalledCatchUpHasNoEstimate(t *testing.T) {
@@ -101,41 +89,59 @@ func rowOf(view, pattern string) int {
 	return slices.IndexFunc(strings.Split(view, "\n"), regexp.MustCompile(pattern).MatchString)
 }
 
-func TestPartsKeepTheirPlacesDuringFailover(t *testing.T) {
+func TestLanesKeepTheirPlaces(t *testing.T) {
 	for _, size := range [][2]int{{80, 24}, {100, 30}, {140, 40}} {
-		places := func(state string, replay []page.ReplayStep) (rows []int) {
-			d := pagetest.New(t, Screen, state, size[0], size[1])
-			d.Context.Replay = replay
-			for _, part := range []string{"─ zookeeper", `\S n1 .*(LEADER|DOWN)`, `[○◐◌✗] n3 `, "One cell is one second"} {
-				rows = append(rows, rowOf(d.View(), part))
+		places := func(state string, msgs ...tea.Msg) (rows []int) {
+			view := pagetest.New(t, Screen, state, size[0], size[1]).Send(msgs...).View()
+			for _, part := range []string{"^│.. n1 ", "^│.. n3 ", "^│.election"} {
+				rows = append(rows, rowOf(view, part))
 			}
 			return rows
 		}
-		want := places("healthy", nil)
+		want := places("healthy")
 		require.NotContains(t, want, -1)
-		for _, state := range []string{"failover", "failed-over", "no-quorum", "catching-up", "zk-down"} {
-			require.Equal(t, want, places(state, nil), "%s at %v", state, size)
-			require.Equal(t, want, places(state, slices.Repeat([]page.ReplayStep{{Text: "step"}}, 7)), "replay of %s at %v", state, size)
+		for _, state := range []string{"failover", "failed-over", "no-quorum", "catching-up", "zk-down", "attached", "starting"} {
+			require.Equal(t, want, places(state), "%s at %v", state, size)
+		}
+		require.Equal(t, want, places("no-quorum", page.OpenMsg{View: problemsView}), "the problem list at %v", size)
+	}
+}
+
+func TestWorstProblemIsAlwaysVisible(t *testing.T) {
+	for _, state := range []string{"no-quorum", "failed-over", "partitioned", "catching-up", "zk-down", "stale"} {
+		for h := 8; h <= 50; h++ {
+			d := pagetest.New(t, Screen, state, 80, h)
+			d.Context.Snap.Faults = slices.Repeat([]data.Fault{{Action: "delay", Target: "n3"}}, 40)
+			worst := d.Context.Snap.Problems[0]
+			require.Contains(t, d.View(), worst.Severity.Label()+" "+worst.Label+" "+worst.Cause[:10], "%s in %d rows", state, h)
 		}
 	}
 }
 
-func TestQueuesGetRowsBeforeEvents(t *testing.T) {
-	for _, size := range [][2]int{{100, 32}, {140, 40}, {200, 55}} {
-		d := pagetest.New(t, Screen, "healthy", size[0], size[1])
-		for _, q := range d.Context.Snap.Queues {
-			require.Contains(t, d.View(), q.Name, size)
-		}
-		const borderAndHeader = 3
-		queueRows := d.Context.H - rowOf(d.View(), "─ queues") - borderAndHeader
-		require.Equal(t, len(d.Context.Snap.Queues), queueRows, size)
-	}
+func TestFailoverIsNamedAfterItHasLeftTheAxis(t *testing.T) {
+	require.Contains(t, pagetest.New(t, Screen, "catching-up", 80, 24).View(), "n1 → n2 14m00s ago: 96 ms outage")
 }
 
-func TestLargeDiagramAppearsAtProjectorSize(t *testing.T) {
-	view := pagetest.New(t, Screen, "healthy", 100, 30).View()
-	require.Contains(t, view, "███")
-	require.Contains(t, view, "5 producers")
+func TestCursorFollowsTheLeaderUntilTheUserMovesIt(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	show := func(state string) string {
+		d.Context.Snap = tuitest.MustState(state)
+		d.Context.Live = d.Context.Snap
+		return d.Send(page.SnapshotMsg{}).View()
+	}
+	require.Contains(t, show("failed-over"), "▸● n2")
+	d.Send(page.Down)
+	require.Contains(t, show("healthy"), "▸○ n3")
+	d.Send(page.Up, page.Up)
+	require.Contains(t, show("failed-over"), "▸● n2")
+}
+
+func TestClickSelectsTheLaneOrProblemUnderIt(t *testing.T) {
+	d := pagetest.New(t, Screen, "no-quorum", 80, 24)
+	click := func(pattern string) string { return d.Send(page.ClickMsg{X: 30, Y: rowOf(d.View(), pattern)}).View() }
+	require.Contains(t, click("^│.. n3"), "▸✗ n3")
+	require.Contains(t, click("^│ orders"), "▸orders")
+	require.Contains(t, click("CRIT"), "─ problems")
 }
 
 func TestInjectedFaultsAreListed(t *testing.T) {
@@ -183,10 +189,10 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 	require.Contains(t, d.Send(page.SnapshotMsg{}).View(), "esc  to return")
 	d.Context.Replay = nil
 	require.Contains(t, d.View(), "U  to restart n1")
-	require.Contains(t, show(tuitest.CatchingUp(), ""), "watch the log of n3")
+	require.Contains(t, show(tuitest.CatchingUp(), ""), "watch the lag of n3")
 	wiped := tuitest.CatchingUp()
 	wiped.Nodes[2].Status.Role = adminapi.RoleLearner
-	require.Contains(t, show(wiped, ""), "watch the log of n3")
+	require.Contains(t, show(wiped, ""), "watch the lag of n3")
 	recovered := tuitest.Healthy()
 	recovered.Failovers = tuitest.CatchingUp().Failovers
 	require.Contains(t, show(recovered, ""), "7  to start the first lesson")
@@ -195,6 +201,6 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 
 func TestOverviewHasNoPositionsOrZnodeNumbers(t *testing.T) {
 	d := pagetest.New(t, Screen, "catching-up", 200, 60)
-	require.Contains(t, d.View(), "joined the election group")
+	require.Contains(t, d.View(), "follower n3 connected")
 	require.NotRegexp(t, `\d{10}|1 048 210|pid|rss|cpu`, d.View())
 }

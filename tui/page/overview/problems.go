@@ -10,59 +10,65 @@ import (
 	"baton/tui/style"
 )
 
-// problemList is the state of the problem pane. The cursor stays on its problem when the list changes.
+// problemList is the state of the problem list. The cursor stays on its problem when the list changes.
 type problemList struct{ selected problem.Problem }
-
-// visibleProblems returns the problems that the overview lists. A replay needs the room for its
-// explanations.
-func visibleProblems(f page.Frame) []problem.Problem {
-	if len(f.Replay) > 0 {
-		return nil
-	}
-	return f.Snap.Problems
-}
 
 // cursorIn returns the index of the selected problem. It defaults to the most important problem.
 func (l *problemList) cursorIn(list []problem.Problem) int {
 	return max(0, slices.IndexFunc(list, l.selected.Same))
 }
 
-// moveCursor moves the cursor and reports whether it has moved. The list must not be empty.
-func (l *problemList) moveCursor(move page.MoveMsg, list []problem.Problem) bool {
-	from := l.cursorIn(list)
-	cursor := page.Cursor{At: from}
+// moveCursor moves the cursor. The list must not be empty.
+func (l *problemList) moveCursor(move page.MoveMsg, list []problem.Problem) {
+	cursor := page.Cursor{At: l.cursorIn(list)}
 	cursor.Move(move, len(list), maxProblemRows)
 	l.selected = list[cursor.At]
-	return cursor.At != from
 }
 
-// Maximum heights of the problem pane's content, and of one problem, in rows.
+// Maximum heights of the problem list's content, and of one problem, in rows.
 const (
 	maxProblemRows = 8
 	maxCauseRows   = 3
 )
 
-// problemRow is one row of the problem pane, and the index of its problem.
+// problemRow is one row of the problem list, and the index of its problem.
 type problemRow struct {
 	text  string
 	index int
 }
 
-// cursorMode says whether the list marks the selected problem.
-type cursorMode uint8
-
-const (
-	hideCursor cursorMode = iota
-	showCursor
-)
-
-// layoutRows returns at most h rows of w cells, including the selected problem. Causes are wrapped,
-// so a problem can take several rows.
-func (l *problemList) layoutRows(f page.Frame, w, h int, mode cursorMode) []problemRow {
-	list := visibleProblems(f)
-	if len(list) == 0 || h < 1 {
-		return nil
+// summaryRows returns at most h rows with the most important problems. The last row names the key that opens the
+// list. If the worst problem is selected, it has the cursor.
+func (l *problemList) summaryRows(f page.Frame, h int, selected bool) (rows []problemRow) {
+	t := f.Theme
+	list := f.Snap.Problems
+	shown := min(len(list), h)
+	for i := range list[:shown] {
+		head := " "
+		if selected && i == 0 {
+			head = t.Paint(style.Focus, t.Glyphs.Cursor)
+		}
+		head += problemHeading(t, &list[i], min(component.Width(list[i].Label), f.W/4))
+		key := "! remedy"
+		if shown < len(list) {
+			key = fmt.Sprintf("! %d more", len(list)-shown)
+		}
+		spareRows := h - len(rows) - (shown - i)
+		for _, line := range wrapCause(t, head, list[i].Cause, f.W-len(key)-3, min(1+spareRows, maxCauseRows)) {
+			rows = append(rows, problemRow{text: line, index: i})
+		}
+		if i == shown-1 {
+			last := &rows[len(rows)-1]
+			last.text = component.Spread(last.text, t.Paint(style.Dim, key), f.W-1)
+		}
 	}
+	return rows
+}
+
+// listRows returns at most h rows of w cells, including the selected problem. Causes are wrapped,
+// so a problem can take several rows.
+func (l *problemList) listRows(f page.Frame, w, h int) []problemRow {
+	list := f.Snap.Problems
 	cursor := l.cursorIn(list)
 	labelWidth := 0
 	for i := range list {
@@ -71,7 +77,7 @@ func (l *problemList) layoutRows(f page.Frame, w, h int, mode cursorMode) []prob
 	labelWidth = max(0, min(labelWidth, w/4))
 
 	rowsOf := func(i int) (rows []problemRow) {
-		head := component.CursorMark(f.Theme, mode == showCursor && i == cursor) + problemHeading(f.Theme, &list[i], labelWidth)
+		head := component.CursorMark(f.Theme, i == cursor) + problemHeading(f.Theme, &list[i], labelWidth)
 		for _, line := range wrapCause(f.Theme, head, list[i].Cause, w, min(maxCauseRows, h)) {
 			rows = append(rows, problemRow{text: line, index: i})
 		}
@@ -118,28 +124,28 @@ func rowsAround(cursor, count, h int, rowsOf func(i int) []problemRow) (rows []p
 	return rows
 }
 
-// problemsPane draws the given rows of the problem list.
-func (v view) problemsPane(rows []problemRow, w, h int) []string {
-	if len(rows) == 0 {
-		return nil
-	}
-	list := v.s.Problems
+// renderList draws all problems in a box of at least minHeight rows, and returns the index of the problem in each row.
+// The list must not be empty.
+func (l *problemList) renderList(f page.Frame, minHeight int) (lines []string, indexes map[int]int) {
+	const borders = 2
+	t := f.Theme
+	list := f.Snap.Problems
+	rows := l.listRows(f, f.W-borders, max(1, min(maxProblemRows, f.H/2-borders)))
 	box := component.Box{
-		Title:  v.paintTitle("problems") + fmt.Sprintf(" %d", problem.Total(list)),
-		Focus:  v.hasFocus(paneProblems),
+		Title:  t.Paint(style.Strong, "problems") + fmt.Sprintf(" %d", problem.Total(list)),
+		Focus:  true,
 		Alarm:  page.SeverityRole(list[0].Severity),
-		Footer: v.t.Paint(style.Dim, "! select"),
-	}
-	if box.Focus {
-		box.Footer = v.t.Paint(style.Dim, "enter cause and remedy")
+		Footer: t.Paint(style.Dim, "enter cause and remedy  esc close"),
 	}
 	shown := rows[len(rows)-1].index - rows[0].index + 1
 	if shown < len(list) {
-		box.Right = v.t.Paint(style.Dim, fmt.Sprintf("%d more  ↑↓ scroll", len(list)-shown))
+		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d more  ↑↓ scroll", len(list)-shown))
 	}
-	lines := make([]string, len(rows))
+	indexes = map[int]int{}
 	for i, r := range rows {
-		lines[i] = r.text
+		lines = append(lines, r.text)
+		indexes[1+i] = r.index // the list starts below the border
 	}
-	return box.Render(v.t, lines, w, h)
+	h := min(f.H+f.DialogRows, max(minHeight, len(rows)+borders))
+	return box.Render(t, lines, f.W, h), indexes
 }

@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,45 +15,124 @@ import (
 	"baton/tui/diagram"
 	"baton/tui/page"
 	"baton/tui/page/failovers"
-	"baton/tui/page/queuelist"
 	"baton/tui/style"
+	"baton/tui/timeline"
 )
 
-// view holds the input for drawing one frame.
-type view struct {
-	*Page
-	page.Frame
-	t style.Theme
-	s *data.Snapshot
+// screen is one drawn frame, with the item that a click on each row selects.
+type screen struct {
+	lines    []string
+	lanes    []timeline.Lane // the lanes of the first rows
+	problems map[int]int     // index of the problem in each row that shows one
 }
 
-func (p *Page) render(f page.Frame) []string {
-	l := p.layoutOf(f)
-	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
-	out := make([]string, f.H)
-	place := func(a area, lines []string) { copy(out[a.y:a.end()], lines) }
-	place(l.diagram, diagram.Render(f, l.diagram.h, p.diagramFocus(f)))
-	if len(f.Replay) > 0 {
-		l.captionLines = v.replayRows(l.caption.h)
+// render draws the timeline above a few rows of text. A dialog or the problem list covers the last rows of the
+// timeline, so the lanes keep their places.
+func (p *Page) render(f page.Frame) screen {
+	if showsDiagram(f) {
+		return screen{lines: p.renderDiagram(f)}
 	}
-	place(l.caption, l.captionLines)
-	place(l.hint, []string{l.hintLine})
-	place(l.problems, v.problemsPane(l.problemRows, f.W, l.problems.h))
-	if l.events.h >= minPaneHeight {
-		place(l.events, v.eventsPane(f.W, l.events.h))
+	fullHeight := f.H + f.DialogRows
+	picture := p.renderTimeline(f)
+	text, problems := p.renderText(f, fullHeight-len(picture.Lines))
+	picture = picture.Cut(min(f.H, fullHeight-len(text)))
+	out := screen{
+		lines:    slices.Concat(picture.Lines, text, make([]string, f.H))[:f.H],
+		lanes:    picture.Lanes,
+		problems: map[int]int{},
 	}
-	options := queuelist.Options{
-		Title: "queues",
-		Right: v.messageCounts(),
-		Focus: v.hasFocus(paneQueues),
+	for row, index := range problems {
+		out.problems[len(picture.Lines)+row] = index
 	}
-	place(l.queues, p.queues.Render(f, f.W, l.queues.h, options))
 	return out
 }
 
-func (v view) paintTitle(name string) string { return v.t.Paint(style.Strong, name) }
+// showsDiagram reports whether the diagram replaces the timeline: in a replay, and in the lesson that follows one message.
+func showsDiagram(f page.Frame) bool { return len(f.Replay) > 0 || f.Snap.Message() != nil }
 
-func (v view) hasFocus(kind int) bool { return v.currentPane(v.Frame) == kind }
+// renderTimeline draws the timeline in the rows above the text.
+func (p *Page) renderTimeline(f page.Frame) timeline.Picture {
+	options := timeline.Options{
+		Queues: f.Snap.UrgentQueues(),
+		Focus:  p.focusedLane(),
+		Past:   p.ctx.Past != "" || f.Snap.Playback != nil,
+	}
+	if p.zoomedOut {
+		options.Since = time.UnixMilli(0)
+	}
+	fullHeight := f.H + f.DialogRows
+	return timeline.Render(f, fullHeight-textHeight(fullHeight), options)
+}
+
+// textHeight returns the rows below the timeline, on a screen of h rows.
+func textHeight(h int) int {
+	switch {
+	case h >= 34:
+		return 6
+	case h >= 26:
+		return 5
+	case h >= 16:
+		return 4
+	}
+	return min(h, 2)
+}
+
+// renderText draws at least h rows below the timeline, and returns the index of the problem in each row that has one.
+// Only the open problem list takes more rows.
+//
+// The rows go first to the worst problem, the hint, the start of the caption and the injected faults. Then follow the
+// rest of the caption, the other problems and, on a tall screen, the newest events.
+func (p *Page) renderText(f page.Frame, h int) (lines []string, problems map[int]int) {
+	if p.showsProblemList() && h > 1 {
+		return p.problems.renderList(f, h)
+	}
+	free := h - min(1, len(f.Snap.Problems))
+	var last []string // the faults and the hint
+	hint := p.hint(f)
+	if hint != "" && free > 0 {
+		last = []string{hint}
+	}
+	faults := faultRows(f, free-len(last)-1)
+	shareRow := len(last) == 1 && len(faults) == 1 && component.Width(hint+faults[0]) < f.W-1
+	if shareRow {
+		last = []string{component.Spread(hint, faults[0], f.W-1)}
+	} else {
+		last = append(faults, last...)
+	}
+	free -= len(last)
+
+	lines = caption(f, free)
+	summary := p.problems.summaryRows(f, h-len(last)-len(lines), p.focusedPane() == paneProblems)
+	problems = map[int]int{}
+	for _, row := range summary {
+		problems[len(lines)] = row.index
+		lines = append(lines, row.text)
+	}
+	const maxEvents, minRowsForEvents = 3, 5
+	if h >= minRowsForEvents {
+		lines = append(lines, eventRows(f, min(maxEvents, h-len(last)-len(lines)))...)
+	}
+	blank := make([]string, h-len(last)-len(lines))
+	return slices.Concat(lines, blank, last), problems
+}
+
+// renderDiagram draws the diagram above its explanation and the hint.
+func (p *Page) renderDiagram(f page.Frame) []string {
+	fullHeight := f.H + f.DialogRows
+	lines := diagram.Render(f, diagram.Height(len(f.Snap.Nodes), fullHeight/2+1), diagram.Focus{Node: p.focusedLane().Node})
+	const airyHeight = 26 // a screen of this height has a blank row below the diagram
+	if fullHeight >= airyHeight {
+		lines = append(lines, "")
+	}
+	rows := max(0, f.H-len(lines)-1)
+	text := make([]string, rows)
+	if len(f.Replay) > 0 {
+		copy(text, replayRows(f, rows))
+	} else {
+		copy(text, caption(f, rows))
+	}
+	return slices.Concat(lines, text, []string{p.hint(f)})[:f.H]
+}
 
 // resultDuration is how long the overview shows the phases of a completed failover.
 const resultDuration = 8 * time.Second
@@ -76,16 +156,13 @@ func displayedFailover(s *data.Snapshot) *failover.Run {
 	return r
 }
 
-// caption returns at most h rows that explain the diagram. If h is at least 2, the last rows list the injected
-// faults. During a failover, a spare row lists its phases.
+// caption returns at most h rows that explain the state of the cluster. During a failover, a spare row lists its phases.
 func caption(f page.Frame, h int) []string {
-	faults := faultRows(f, h-1)
-	h -= len(faults)
 	lines := diagram.Caption(f, h)
 	if r := displayedFailover(f.Snap); r != nil && len(lines) < h {
 		lines = append(lines, phaseRow(f, r))
 	}
-	return append(lines, faults...)
+	return lines
 }
 
 // faultRows lists the injected faults in at most h rows. If their descriptions need more than one row, it names
@@ -146,65 +223,36 @@ func phaseLabels(t style.Theme, r *failover.Run) (timed, plain []string) {
 	return timed, plain
 }
 
-// chartHeight is the height of the phase chart of a failover.
-const chartHeight = 9
+// Sizes for the phase chart beside the explanations of a replay, in cells.
+const (
+	chartHeight = 9
+	wideWidth   = 132 // minimum width of the screen
+)
 
 // replayRows draws the explanations of the phases so far in h rows, with the current phase last. A
 // large terminal also shows the phase chart.
-func (v view) replayRows(h int) []string {
-	run := v.s.LastFailover()
-	textWidth := v.W
+func replayRows(f page.Frame, h int) []string {
+	run := f.Snap.LastFailover()
+	textWidth := f.W
 	if textWidth >= wideWidth && h >= chartHeight {
-		textWidth = max(80, v.W/2)
+		textWidth = max(80, f.W/2)
 	}
 	var lines []string
-	for i, step := range v.Replay {
+	for i, step := range f.Replay {
 		role := style.Text
-		if i == len(v.Replay)-1 {
+		if i == len(f.Replay)-1 {
 			role = style.Strong
 		}
-		since := v.t.Paint(style.Accent, component.PadLeft(step.Since, 9)) + "  "
-		lines = append(lines, component.WrapHangingStyled(v.t, role, since, step.Text, textWidth-1)...)
+		since := f.Theme.Paint(style.Accent, component.PadLeft(step.Since, 9)) + "  "
+		lines = append(lines, component.WrapHangingStyled(f.Theme, role, since, step.Text, textWidth-1)...)
 	}
 	lines = lines[max(0, len(lines)-h):]
-	hasRoomForChart := textWidth != v.W
-	beforeFault := len(v.Replay) < 2 // the first step describes the state before the fault
+	hasRoomForChart := textWidth != f.W
+	beforeFault := len(f.Replay) < 2 // the first step describes the state before the fault
 	if !hasRoomForChart || run == nil || beforeFault {
 		return lines
 	}
-	chartWidth := v.W - textWidth
-	chart := failovers.Chart(v.Frame, *run, chartWidth, chartHeight)
+	chartWidth := f.W - textWidth
+	chart := failovers.Chart(f, *run, chartWidth, chartHeight)
 	return component.JoinHorizontal([]int{textWidth, chartWidth}, lines, chart)
-}
-
-// messageCounts returns the load generator's message counts for the border of the queue pane, least
-// important first.
-func (v view) messageCounts() []string {
-	ledger := v.s.Ledger
-	t := v.t
-	if !ledger.OK {
-		return nil
-	}
-	lost := t.Paint(style.Good, t.Glyphs.OK+" LOST 0")
-	if ledger.Lost > 0 {
-		lost = t.Paint(style.Bad, t.Glyphs.Down+" LOST "+component.Grouped(ledger.Lost))
-	}
-	parts := []string{t.Paint(style.Dim, "confirmed "+component.Short(float64(ledger.Confirmed)))}
-	anomalies := []struct {
-		name string
-		n    uint64
-	}{
-		{"in doubt", ledger.InDoubt},
-		{"out of order", ledger.OutOfOrder},
-		{"duplicates", ledger.Duplicates},
-	}
-	for _, c := range anomalies {
-		if c.n > 0 {
-			parts = append(parts, t.Paint(style.Dim, c.name+" "+component.Grouped(c.n)))
-		}
-	}
-	if v.s.LossUnknown() {
-		return parts
-	}
-	return append(parts, lost)
 }

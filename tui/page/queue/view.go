@@ -16,7 +16,6 @@ import (
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
-	"baton/tui/page/queuelist"
 	"baton/tui/style"
 )
 
@@ -30,13 +29,11 @@ const (
 
 var formatNames = [numFormats]string{"auto", "text", "hex"}
 
-var listOptions = queuelist.Options{Title: "queues", Focus: true}
-
 // render draws the list of queues, or the statistics of the open queue above its messages or dead-letter
 // groups.
 func (p *Page) render(f page.Frame) []string {
 	if p.name == "" {
-		return p.list.Render(f, f.W, f.H, listOptions)
+		return p.list.Render(f, f.W, f.H)
 	}
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
 	stats := v.renderStats(f.W, f.H)

@@ -1,4 +1,4 @@
-// Package queuelist implements the table of queues that several screens share. It supports sorting
+// Package queuelist implements the table of all queues. It supports sorting
 // and filtering, and keeps the cursor on the same queue when rows move. It sorts once per snapshot
 // and draws only the visible rows.
 package queuelist
@@ -13,7 +13,6 @@ import (
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/dialog"
-	"baton/tui/keymap"
 	"baton/tui/page"
 )
 
@@ -29,7 +28,6 @@ var Explanation = dialog.Explanation{
 type List struct {
 	order    *column // sort column
 	reversed bool    // sort opposite to the column's default direction
-	brief    bool
 	filter   component.Pattern
 	cursor   page.Cursor
 	queue    string // name of the selected queue
@@ -55,9 +53,6 @@ type row struct {
 
 // New returns a list that has the queues with problems first, and is otherwise sorted by depth.
 func New() List { return List{order: statusColumn} }
-
-// NewBrief is like [New], but the list prefers the depth trend to the details of the consumers.
-func NewBrief() List { return List{order: statusColumn, brief: true} }
 
 // Filter returns the pattern that queue names must match.
 func (l *List) Filter() string { return l.filter.String() }
@@ -137,18 +132,7 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 }
 
 // Link returns the link to the messages of the selected queue.
-func (l *List) Link(ctx *page.Context) page.Link {
-	name := l.Selected(ctx.Snap)
-	return page.Link{
-		Screen: page.QueueScreen,
-		Item:   name,
-		Label:  "messages",
-		Disabled: cmp.Or(
-			keymap.Unless(ctx.Queues != nil, "this console cannot browse messages"),
-			keymap.Unless(name != "", "select a queue first"),
-		),
-	}
-}
+func (l *List) Link(ctx *page.Context) page.Link { return ctx.QueueLink(l.Selected(ctx.Snap)) }
 
 func (l *List) selectRow(s *data.Snapshot, rowIndex int) {
 	if rowIndex >= 0 && rowIndex < len(l.rows.shown) {

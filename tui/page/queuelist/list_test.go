@@ -39,7 +39,7 @@ func TestLongNamesStayDistinct(t *testing.T) {
 	l := queuelist.New()
 	s := longNamedQueues()
 	for _, w := range []int{80, 140, 320} {
-		lines := l.Render(frame(s, w, 30), w, 30, queuelist.Options{Title: "queues", Focus: true})
+		lines := l.Render(frame(s, w, 30), w, 30)
 		require.Len(t, lines, 30)
 		seen := map[string]bool{}
 		for _, line := range lines[2:29] {
@@ -70,7 +70,7 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 	for range 8 {
 		l.Update(ctx, page.SortMsg{})
 		seen[l.Order()] = first()
-		require.Regexp(t, "[▼▲]", strings.Join(l.Render(f, 80, 20, queuelist.Options{Title: "queues"}), "\n"),
+		require.Regexp(t, "[▼▲]", strings.Join(l.Render(f, 80, 20), "\n"),
 			"the column that orders is always shown")
 		l.Update(ctx, page.SortMsg{Reverse: true})
 		seen[l.Order()] = first()
@@ -98,7 +98,7 @@ func TestFindHighlightsAndWraps(t *testing.T) {
 	ctx := &page.Context{Frame: f}
 	l.Update(ctx, page.FilterMsg("TENANT-000000123"))
 	f.Theme = style.New(style.Colour, false, false)
-	view := strings.Join(l.Render(f, 80, 20, queuelist.Options{Title: "queues", Focus: true}), "\n")
+	view := strings.Join(l.Render(f, 80, 20), "\n")
 	require.Contains(t, view, "10/5000")
 	require.Contains(t, view, f.Theme.Paint(style.Match, "tenant-000000123"))
 	begin := l.Selected(s)
@@ -128,7 +128,7 @@ func TestRowsKeepTheirPlacesUnderTraffic(t *testing.T) {
 	}
 	l := queuelist.New()
 	names := func(s *data.Snapshot) []string {
-		view := strings.Join(l.Render(frame(s, 140, 8), 140, 8, queuelist.Options{}), "\n")
+		view := strings.Join(l.Render(frame(s, 140, 8), 140, 8), "\n")
 		return regexp.MustCompile("orders|payments|reports").FindAllString(view, -1)
 	}
 	require.Equal(t, []string{"reports", "orders", "payments"}, names(snapshot(0, 2)), "problems come first")
@@ -143,8 +143,8 @@ func TestPlannedPauseIsNamedInTheStatus(t *testing.T) {
 	for _, name := range []string{"orders", "payments"} {
 		s.Queues = append(s.Queues, data.QueueRow{Queue: adminapi.Queue{Name: name, Depth: 200, Consumers: 1}})
 	}
-	l := queuelist.NewBrief()
-	text := strings.Join(l.Render(frame(s, 80, 6), 80, 6, queuelist.Options{Title: "queues"}), "\n")
+	l := queuelist.New()
+	text := strings.Join(l.Render(frame(s, 80, 6), 80, 6), "\n")
 	require.Regexp(t, `payments .* demo pause`, text)
 	require.Regexp(t, `orders .* OK`, text)
 }
@@ -158,6 +158,6 @@ func TestDefaultOrderIsProblemThenDepth(t *testing.T) {
 		{Queue: adminapi.Queue{Name: "e-paused", Consumers: 1, Depth: 20, Paused: true}},
 	}}
 	l := queuelist.New()
-	view := strings.Join(l.Render(frame(s, 80, 10), 80, 10, queuelist.Options{}), "")
+	view := strings.Join(l.Render(frame(s, 80, 10), 80, 10), "")
 	require.Regexp(t, "e-paused.*d-paused.*c-backlog.*a-empty.*b-in-transit", view)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"baton/tui/component"
 	"baton/tui/data"
@@ -12,12 +11,7 @@ import (
 	"baton/tui/style"
 )
 
-const (
-	minNameWidth = 12
-	// A brief list has at most briefColumns columns beside the name, unless it is wider than briefWidth.
-	briefColumns = 5
-	briefWidth   = 100
-)
+const minNameWidth = 12
 
 func (l *List) columnWidth(c *column) int {
 	if c == statusColumn {
@@ -30,9 +24,6 @@ func (l *List) columnWidth(c *column) int {
 // the highest priority.
 func (l *List) visibleColumns(w int) []*column {
 	candidates := l.columnsByPriority()
-	if l.brief && w <= briefWidth {
-		candidates = candidates[:briefColumns]
-	}
 	shown := []*column{nameColumn}
 	maxNameWidth := w * 2 / 5
 	nameWidth := max(minNameWidth, min(l.rows.longestName, maxNameWidth))
@@ -52,11 +43,8 @@ func (l *List) visibleColumns(w int) []*column {
 // columnsByPriority returns all columns except the name, most important first. The sort column comes first.
 func (l *List) columnsByPriority() []*column {
 	priority := func(c *column) int {
-		switch {
-		case c == l.order:
+		if c == l.order {
 			return 0
-		case l.brief:
-			return c.briefPriority
 		}
 		return c.priority
 	}
@@ -91,47 +79,25 @@ func (l *List) sortGlyph(t style.Theme) string {
 	return t.Glyphs.Falling
 }
 
-// Options controls how a list is drawn.
-type Options struct {
-	Title string
-	Right []string // texts at the right end of the top border; the first ones are omitted if they do not fit
-	Focus bool
-}
-
 // Render draws the list in a box of w by h cells.
-func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
+func (l *List) Render(f page.Frame, w, h int) []string {
 	t, s := f.Theme, f.Snap
 	l.refreshRows(s)
 	cursor := l.syncCursor(s)
 	count := len(l.rows.shown)
 
-	box := component.Box{Title: l.titleText(f, opts.Title, count), Focus: opts.Focus}
-	box.Right = fitBesideTitle(box.Title, opts.Right, w)
+	box := component.Box{Title: l.titleText(f, count), Focus: true}
 
 	table := l.visibleTable(f, cursor, box.Inner(w), max(0, h-3))
-	table.Focus = opts.Focus
+	table.Focus = true
 	lines := table.Render(t, box.Inner(w), h-2)
 	if count == 0 {
 		lines = append(lines, t.Paint(style.Dim, "  "+l.emptyText(s)))
-	} else if cursor != page.NoRow && opts.Focus {
+	} else if cursor != page.NoRow {
 		selected := l.rows.shown[cursor]
 		box.Footer = footerText(t, &s.Queues[selected.index])
 	}
 	return box.Render(t, lines, w, h)
-}
-
-// fitBesideTitle joins as many of the last texts as fit beside the title in a top border of w cells.
-func fitBesideTitle(title string, texts []string, w int) string {
-	const borders = 11 // cells of the top border around the title and the texts, including the focus marker
-	fitting := ""
-	for i := range slices.Backward(texts) {
-		joined := strings.Join(texts[i:], "  ")
-		if component.Width(title+joined)+borders > w {
-			break
-		}
-		fitting = joined
-	}
-	return fitting
 }
 
 // visibleTable returns a table of w cells that holds at most visible queues, including the one at the cursor.
@@ -170,7 +136,8 @@ func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown
 	return cells
 }
 
-func (l *List) titleText(f page.Frame, title string, shown int) string {
+func (l *List) titleText(f page.Frame, shown int) string {
+	const title = "queues"
 	t, s := f.Theme, f.Snap
 	out := t.Paint(style.Strong, title) + fmt.Sprintf(" %d", len(s.Queues))
 	if l.Filter() != "" {

@@ -1,5 +1,5 @@
 // Package replication implements the replication screen. It shows the log positions of every node,
-// follower lag, catch-up progress, and whether the replicas' logs match.
+// the diagram of the cluster, catch-up progress, and whether the replicas' logs match.
 package replication
 
 import (
@@ -17,23 +17,24 @@ import (
 var Screen = page.Screen{
 	Name:  "replication",
 	Short: "repl",
-	Help:  "log positions, lag and catch-up",
-	Nouns: []string{"replica", "lag", "partition", "link", "network"},
+	Help:  "log positions, links and catch-up",
+	Nouns: []string{"replica", "lag", "partition", "link", "network", "diagram"},
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
 var explanation = dialog.Explanation{
 	Title: "replication",
-	Text: "This screen shows each node's position in the replicated log. " +
-		"By default, the leader confirms a send when a quorum has written the message to disk.",
+	Text: "The table shows each node's position in the replicated log. " +
+		"In the diagram, the clients use the leader, which replicates its log to the followers. " +
+		"A log has one cell for each second with writes. A filled cell is on disk, and a hollow one only in memory. " +
+		"A dot is missing, and x is divergent. A check mark means that the writes above it are confirmed.",
 	Terms: []string{"position", "flushed", "commit", "applied", "lag", "catching up"},
 }
 
 // Page is the model of the screen.
 type Page struct {
-	ctx            *page.Context
-	cursor         page.Cursor
-	separateScales bool // scale each follower's chart separately
+	ctx    *page.Context
+	cursor page.Cursor
 }
 
 // Init implements [tea.Model].
@@ -71,15 +72,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 }
 
 // KeyMap implements [page.Page].
-func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{
-		Keys:     []string{"v"},
-		Label:    "scale",
-		Help:     "use shared or separate chart scales",
-		InFooter: true,
-		Run:      keymap.Toggle(&p.separateScales),
-	}}
-}
+func (p *Page) KeyMap() keymap.Map { return nil }
 
 // State implements [page.Page].
 func (p *Page) State() page.State {

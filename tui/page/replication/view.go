@@ -13,29 +13,33 @@ import (
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/diagram"
 	"baton/tui/page"
 	"baton/tui/style"
 )
 
-// render draws the table of positions above the lag charts. Unless the frame is small, the quorum and
-// throughput panes follow side by side.
+// render draws the table of positions, the diagram and the notes on the followers. The quorum and throughput panes
+// follow side by side if they fit.
 func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
 	const frameRows = 3 // the border and the column titles
-	maxTableHeight := max(frameRows+1, f.H/2)
-	tableHeight := min(frameRows+len(f.Snap.Nodes), maxTableHeight)
-	out := v.renderPositions(f.W, tableHeight)
-	rowsLeft := f.H - tableHeight
-	if f.Small() {
-		return append(out, v.renderLagCharts(f.W, max(0, rowsLeft))...)
+	out := v.renderPositions(f.W, min(frameRows+len(f.Snap.Nodes), max(frameRows+1, f.H/2)))
+	diagramHeight := diagram.Height(len(f.Snap.Nodes), f.H/2)
+	if len(out)+diagramHeight <= f.H {
+		out = append(out, diagram.Render(f, diagramHeight, diagram.Focus{Node: p.State().Node})...)
 	}
+	out = append(out, v.followerNotes()...)
 
-	factsHeight := min(9, rowsLeft/2)
-	out = append(out, v.renderLagCharts(f.W, rowsLeft-factsHeight)...)
-	leftWidth := f.W / 2
-	left := v.renderQuorum(leftWidth, factsHeight)
-	right := v.renderThroughput(f.W-leftWidth, factsHeight)
-	return append(out, component.JoinHorizontal([]int{leftWidth, f.W - leftWidth}, left, right)...)
+	const minPaneHeight, maxPaneHeight = 3, 9
+	paneHeight := min(maxPaneHeight, f.H-len(out))
+	if paneHeight >= minPaneHeight && !f.Small() {
+		leftWidth := f.W / 2
+		left := v.renderQuorum(leftWidth, paneHeight)
+		right := v.renderThroughput(f.W-leftWidth, paneHeight)
+		out = append(out, make([]string, f.H-len(out)-paneHeight)...)
+		out = append(out, component.JoinHorizontal([]int{leftWidth, f.W - leftWidth}, left, right)...)
+	}
+	return out[:min(len(out), f.H)]
 }
 
 type view struct {
@@ -143,13 +147,32 @@ func (v view) lagCells(n *data.Node) []string {
 		return []string{v.t.Paint(style.Dim, page.NormalLagText(n)), "", ""}
 	}
 	role := page.LagRole(n)
-	seconds := page.LagTrend(v.t, n, n.Lag) + " " + v.t.Paint(role, textfmt.Seconds(n.LagSeconds))
+	seconds := v.lagTrend(n) + " " + v.t.Paint(role, textfmt.Seconds(n.LagSeconds))
 	size := v.t.Paint(role, component.Bytes(n.LagBytes))
 	messages := ""
 	if behind := v.s.MessagesBehind(n.LagBytes); behind >= 0 {
 		messages = component.Short(math.Ceil(behind))
 	}
 	return []string{seconds, size, messages}
+}
+
+// lagTrend returns an arrow that shows whether the lag has risen or fallen in the last seconds. A lag below the
+// warning threshold is always shown as flat.
+func (v view) lagTrend(n *data.Node) string {
+	const samples, stepMS = 24, 250
+	role := page.LagRole(n)
+	var lags []float64
+	for _, sample := range v.s.History.Columns(samples, stepMS) {
+		lags = append(lags, float64(sample.Node(n.ID).Behind))
+	}
+	trend := component.Trend(lags)
+	switch {
+	case trend == 0 || role != style.Warn && role != style.Bad:
+		return v.t.Paint(style.Dim, v.t.Glyphs.Flat)
+	case trend > 0:
+		return v.t.Paint(role, v.t.Glyphs.Up)
+	}
+	return v.t.Paint(style.Good, v.t.Glyphs.DownArrow)
 }
 
 // consistencyText returns the result of comparing the replicas' logs.
@@ -166,106 +189,24 @@ func (v view) consistencyText() string {
 	}
 }
 
-// renderLagCharts draws each follower's lag over the last two minutes, and its catch-up progress.
-func (v view) renderLagCharts(w, h int) []string {
-	var followers []*data.Node
+// followerNotes returns a row for each follower that catches up or has a faulty link, and states the rate to which
+// the demo limits a catch-up.
+func (v view) followerNotes() (rows []string) {
 	for i := range v.s.Nodes {
-		if n := &v.s.Nodes[i]; !n.State.Leads() {
-			followers = append(followers, n)
+		n := &v.s.Nodes[i]
+		head := " " + v.t.Paint(style.Strong, component.Cut(n.ID, v.W/4, v.t.Glyphs.Ellipsis)) + " "
+		note := v.catchUpLine(n, v.W-component.Width(head)-1)
+		if note != "" && !n.State.Leads() {
+			rows = append(rows, component.Cut(head+note, v.W, v.t.Glyphs.Ellipsis))
 		}
 	}
-	sharedPeak, scaleText := v.lagScale(followers)
-	box := component.Box{
-		Title: v.paintTitle("replication lag") + v.t.Paint(style.Dim, "  last 2 minutes, "+scaleText),
-		Pad:   true,
-	}
-	if len(followers) == 0 || h < 4 {
-		return box.Render(v.t, []string{v.t.Paint(style.Dim, "no followers")}, w, h)
-	}
-
-	box.Footer = v.catchUpLimitText()
-	var lines []string
-	for i, rows := range component.Split(h-2, len(followers)) {
-		lines = append(lines, v.renderLagChart(followers[i], w-4, rows, sharedPeak)...)
-	}
-	return box.Render(v.t, lines, w, h)
-}
-
-// lagScale returns the highest lag of the followers in bytes, and a description of the scale.
-// If each chart scales to its own peak, the lag is 0.
-func (v view) lagScale(followers []*data.Node) (sharedPeak float64, text string) {
-	if v.separateScales {
-		return 0, "separate scales"
-	}
-	for _, n := range followers {
-		sharedPeak = max(sharedPeak, component.Peak(n.Lag))
-	}
-	return sharedPeak, "shared scale: " + component.Bytes(max(sharedPeak, page.LagFloor))
-}
-
-// catchUpLimitText states the rate to which the demo limits a catch-up, or returns "" if there is no limit.
-func (v view) catchUpLimitText() string {
-	i := slices.IndexFunc(v.s.Links, func(l data.Link) bool { return l.CatchUp })
-	if i < 0 {
-		return ""
-	}
-	l := v.s.Links[i]
-	const format = "the demo limits %s to %s/s; :%s turns this off"
-	return v.t.Paint(style.Accent, fmt.Sprintf(format, l.From, component.Bytes(l.Rate), fault.CatchUpLimit))
-}
-
-// renderLagChart draws one follower's lag in h rows. If h is more than 1, the last row shows the catch-up
-// progress. The shared argument is the minimum y-axis range in bytes.
-func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
-	if h <= 0 {
-		return nil
-	}
-	glyph, role := page.StateStyle(v.t, n.State)
-	head := v.t.Paint(role, glyph) + " " + component.Pad(n.ID, 4)
-	current, lagRole := currentLag(n)
-	const labelWidth, figureWidth = 8, 20 // cells to the left and to the right of the chart
-	chartWidth := max(1, w-labelWidth-figureWidth)
-	chart := component.Chart(v.t, n.Lag, chartWidth, max(1, h-1), max(shared, page.LagFloor))
-	if h == 1 {
-		figure := cmp.Or(page.TimeLeft(n), current) // the table shows the lag
-		return []string{head + " " + v.t.Paint(lagRole, strings.Join(chart, "")) + " " + component.PadLeft(figure, 9)}
-	}
-
-	// The first row names the node and its peak lag. The last row of the chart gives the current lag.
-	var out []string
-	for i, row := range chart {
-		var label, figure string
-		switch i {
-		case 0:
-			label = head + " "
-			figure = v.t.Paint(style.Dim, peakLagText(n))
-		case len(chart) - 1:
-			figure = v.t.Paint(style.Strong, current)
+	for _, l := range v.s.Links {
+		if l.CatchUp {
+			text := fmt.Sprintf(" the demo limits %s to %s/s; :%s turns this off", l.From, component.Bytes(l.Rate), fault.CatchUpLimit)
+			rows = append(rows, v.t.Paint(style.Accent, component.Cut(text, v.W, v.t.Glyphs.Ellipsis)))
 		}
-		out = append(out, component.Pad(label, 7)+v.t.Paint(lagRole, component.Pad(row, chartWidth))+" "+figure)
 	}
-	return append(out, "       "+v.catchUpLine(n, max(0, w-labelWidth)))
-}
-
-// currentLag returns the lag of a follower as text, and the color role of its chart. A normal lag has no text.
-func currentLag(n *data.Node) (text string, role style.Role) {
-	if page.HasNormalLag(n) {
-		return "", style.Dim
-	}
-	text = component.Bytes(n.LagBytes)
-	if n.LagBytes > 0 && n.LagSeconds > 0 {
-		text += ", " + textfmt.Seconds(n.LagSeconds)
-	}
-	return text, page.LagRole(n)
-}
-
-// peakLagText returns the highest lag in a follower's chart, or "" if it does not exceed [page.LagFloor].
-func peakLagText(n *data.Node) string {
-	peak := component.Peak(n.Lag)
-	if peak <= page.LagFloor {
-		return ""
-	}
-	return "max " + component.Bytes(peak)
+	return rows
 }
 
 // catchUpLine returns a progress bar with rate and remaining time, or the link status if the
@@ -371,7 +312,7 @@ func (v view) followerLines(leader *data.Node) (lines []string) {
 func (v view) renderThroughput(w, h int) []string {
 	lines := v.faultyLinkLines()
 	if leader := v.s.LeaderNode(); leader != nil {
-		lines = append(lines, v.throughputLines(leader, w)...)
+		lines = append(lines, v.throughputLines(leader)...)
 	} else {
 		lines = append(lines, v.t.Paint(style.Dim, "no leader"))
 	}
@@ -397,21 +338,17 @@ func (v view) faultyLinkLines() []string {
 	return lines
 }
 
-// throughputLines lists the rates and the counters of the leader, for a pane of w cells.
-func (v view) throughputLines(leader *data.Node, w int) []string {
+// throughputLines lists the rates and the counters of the leader.
+func (v view) throughputLines(leader *data.Node) []string {
 	field := func(label, value string) string {
 		return v.t.Paint(style.Dim, component.Pad(label, 14)) + value
-	}
-	rate := func(current float64, history []float64) string {
-		chart := component.Spark(v.t, history, max(0, w-26))
-		return component.Pad(component.Short(current)+"/s", 8) + v.t.Paint(style.Dim, chart)
 	}
 	positions := leader.Status.Positions
 	logSize := positions.Append - min(positions.Append, positions.Start)
 	counters := leader.Status.Counters
 	return []string{
-		field("messages in", rate(leader.InRate, v.s.InRate)),
-		field("messages out", rate(leader.OutRate, v.s.OutRate)),
+		field("messages in", component.Short(leader.InRate)+"/s"),
+		field("messages out", component.Short(leader.OutRate)+"/s"),
 		field("log growth", component.Bytes(leader.ByteRate)+"/s"),
 		field("log size", component.Bytes(float64(logSize))),
 		field("batches", component.Short(float64(counters.Batches))),

@@ -1,0 +1,104 @@
+package data_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/batontest"
+	"baton/node/adminapi"
+	"baton/tui/data"
+	"baton/tui/tuitest"
+)
+
+// randomSample returns a sample of some of five nodes, of which at most one serves clients.
+func randomSample(rng *rand.Rand, ms int64) data.Sample {
+	s := data.Sample{From: ms, To: ms, Sends: rng.Uint64N(100), SendsMS: 250}
+	leader := rng.IntN(5)
+	for i := range 5 {
+		n := data.NodeSample{ID: fmt.Sprint("n", i), Activity: data.Activity(rng.IntN(int(data.Down) + 1)), Behind: rng.Uint64N(1 << 30)}
+		if i == leader {
+			n.Activity = data.Serving
+		} else if n.Activity == data.Serving {
+			continue
+		}
+		s.Nodes = append(s.Nodes, n)
+	}
+	return s
+}
+
+// A history of any age is bounded, keeps its start and its totals, and has at most one serving leader in any column.
+// Its last 100 seconds are the same as without merging.
+func TestHistoryOfRandomSamples(t *testing.T) {
+	rng := rand.New(rand.NewPCG(batontest.Seed(t), 0))
+	start := tuitest.At().UnixMilli()
+	var h, unmerged data.History
+	var sends uint64
+	now := start
+	for i := range 30_000 {
+		s := randomSample(rng, now)
+		s.Nodes = append(s.Nodes, data.NodeSample{ID: "always", Activity: data.Following, Behind: rng.Uint64N(1 << 30)})
+		h = h.Append(s)
+		unmerged = append(unmerged, s)
+		sends += s.Sends
+		require.LessOrEqual(t, len(h), 1024)
+		now += 1 + rng.Int64N(400)
+		if rng.IntN(5000) == 0 {
+			now += rng.Int64N(30 * 24 * 3600 * 1000)
+		}
+		if i%1000 != 0 {
+			continue
+		}
+
+		want := unmerged.Columns(99, 1000)
+		for x, c := range h.Columns(99, 1000) {
+			if c.From > h.End()-100_000 { // an older sample may be merged
+				require.Equal(t, want[x].Sends, c.Sends)
+				require.Equal(t, want[x].Node("always"), c.Node("always"))
+			}
+		}
+		for _, c := range h.Columns(100, 1+rng.Int64N(1<<rng.IntN(30))) {
+			serving := slices.DeleteFunc(slices.Clone(c.Nodes), func(n data.NodeSample) bool { return n.Activity != data.Serving })
+			require.LessOrEqual(t, len(serving), 1)
+		}
+	}
+	require.Equal(t, start, h[0].From)
+	for _, s := range h {
+		sends -= s.Sends
+	}
+	require.Zero(t, sends)
+}
+
+func TestColumnsLeaveUnobservedTimeBlank(t *testing.T) {
+	var h data.History
+	h = h.Append(data.Sample{From: 11_000, To: 11_000})
+	h = h.Append(data.Sample{From: 13_000, To: 13_000})
+	h = h.Append(data.Sample{From: 16_000, To: 16_000, AfterGap: true})
+	var observed []bool
+	for _, c := range h.Columns(7, 1000) {
+		observed = append(observed, c.Observed())
+	}
+	require.Equal(t, []bool{false, true, true, true, false, false, true}, observed)
+}
+
+func TestHistoryStartsAgainAfterTheClockIsSetBack(t *testing.T) {
+	h := data.History{{From: 60_000, To: 60_000}}
+	require.Equal(t, h, h.Append(data.Sample{From: 59_500, To: 59_500}))
+	require.Equal(t, data.History{{From: 5000, To: 5000}}, h.Append(data.Sample{From: 5000, To: 5000}))
+}
+
+func TestSampleHasTheBacklogsOfManyQueues(t *testing.T) {
+	s := tuitest.Healthy()
+	s.Queues = nil
+	for i := range 5000 {
+		s.Queues = append(s.Queues, data.QueueRow{Queue: adminapi.Queue{Name: fmt.Sprint(i), Consumers: 1, Paused: i < 100}})
+	}
+	s.Queues[4000].Depth = 40
+	s.Derive()
+	queues := data.NewSample(nil, s).Queues
+	require.Len(t, queues, data.HistoryQueues)
+	require.Equal(t, []data.QueueSample{{Name: "4000", Depth: 40}, {Name: "0"}}, queues[:2])
+}
