@@ -70,8 +70,9 @@ const (
 	Following
 	Electing
 	CatchingUp
-	Blocked  // leads, but confirms no send
-	Replaced // claims to lead an outdated epoch
+	Stalled   // leads a quorum, but confirms no send
+	Inquorate // leads without a quorum
+	Replaced  // claims to lead an outdated epoch
 	Starting
 	Silent // does not respond to the console
 	Paused
@@ -92,8 +93,10 @@ func activityOf(n *Node) Activity {
 		return Electing
 	case StateCatchingUp, StateLagging, StateLearner:
 		return CatchingUp
-	case StateNoQuorum, StateStalled, StateHalted:
-		return Blocked
+	case StateStalled, StateHalted:
+		return Stalled
+	case StateNoQuorum:
+		return Inquorate
 	case StateStaleLeader:
 		return Replaced
 	case StateStarting:
@@ -141,13 +144,8 @@ func NewSample(previous, s *Snapshot) Sample {
 
 // hasOutage reports whether clients are known not to be served. The first election is no outage.
 func (s *Snapshot) hasOutage() bool {
-	switch s.Health {
-	case HealthNoQuorum, HealthStalled, HealthNoLeader:
-		return s.Epoch > 0
-	case HealthFailover:
-		return s.LastFailover() != nil
-	}
-	return false
+	firstElection := s.Epoch <= 1 && s.LastFailover() == nil && s.LeaderCommit == 0
+	return !firstElection && slices.Contains([]Health{HealthFailover, HealthNoQuorum, HealthStalled, HealthNoLeader}, s.Health)
 }
 
 func (s *Snapshot) zooKeeperActivity() Activity {

@@ -19,10 +19,10 @@ type Area struct {
 	W, H  int
 }
 
-// compactRows is the number of rows below the diagram in a terminal of 24 rows.
+// compactRows is the number of rows below the nodes of the timeline in a terminal of 24 rows.
 const compactRows = 12
 
-// LowerRows returns the height up to which a dialog leaves the diagram visible. It is at most a.H.
+// LowerRows returns the height up to which a dialog leaves the nodes of the timeline visible. It is at most a.H.
 func (a Area) LowerRows() int { return min(a.H, max(compactRows, a.H/2)) }
 
 // Box returns the border of a dialog. The keys argument lists the dialog's keys.

@@ -113,6 +113,9 @@ func labelPeak(rows []*row, x int, role style.Role, texts ...string) {
 // span is a range of columns. It excludes the column to.
 type span struct{ from, to int }
 
+// indented returns the span without its first column, in which a line begins before its label.
+func (s span) indented() span { return span{s.from + 1, s.to} }
+
 // spans divides the observed columns into the longest ranges in which key is constant. The column of a failover
 // belongs to no range.
 func spans[K comparable](d *drawing, key func(x int) K) (out []span) {
@@ -129,12 +132,12 @@ func spans[K comparable](d *drawing, key func(x int) K) (out []span) {
 	return out
 }
 
-// labelSpan writes the first text that fits into a span, with a space on each side. It keeps the first indent columns.
-func (c cells) labelSpan(s span, indent int, role style.Role, texts ...string) {
+// labelSpan writes the first text that fits into a span, with a space on each side.
+func (c cells) labelSpan(s span, role style.Role, texts ...string) {
 	for _, text := range texts {
 		text = " " + text + " "
-		if indent+len([]rune(text)) <= s.to-s.from {
-			c.write(s.from+indent, text, role)
+		if len([]rune(text)) <= s.to-s.from {
+			c.write(s.from, text, role)
 			return
 		}
 	}

@@ -59,7 +59,7 @@ func (d *drawing) drawNodes() {
 type look struct {
 	cell
 	labelRole style.Role
-	indent    int // columns before the label
+	isBar     bool
 }
 
 // lookOf returns the appearance of an activity. The three kinds of leaders have bars, which differ in their glyphs
@@ -67,30 +67,30 @@ type look struct {
 func (d *drawing) lookOf(a data.Activity) look {
 	bar := func(monochrome rune, role style.Role) look {
 		if d.Theme.Level == style.Colour {
-			return look{cell: cell{' ', role}, labelRole: role}
+			return look{cell{' ', role}, role, true}
 		}
-		return look{cell: cell{monochrome, style.Text}, labelRole: role}
+		return look{cell{monochrome, style.Text}, role, true}
 	}
 	g := d.glyphs
 	switch a {
 	case data.Unobserved:
 		return look{}
 	case data.Serving:
-		return look{cell{g.bar, style.Good}, style.GoodBar, 0}
-	case data.Blocked:
+		return look{cell{g.bar, style.Good}, style.GoodBar, true}
+	case data.Stalled, data.Inquorate:
 		return bar('!', style.WarnBadge)
 	case data.Replaced:
 		return bar('x', style.BadBadge)
 	case data.Following:
-		return look{cell{g.line, style.Faded}, style.Dim, 2}
+		return look{cell{g.line, style.Faded}, style.Dim, false}
 	case data.Electing, data.Starting:
-		return look{cell{g.dash, style.Accent}, style.Accent, 1}
+		return look{cell{g.dash, style.Accent}, style.Accent, false}
 	case data.CatchingUp:
-		return look{cell{g.thick, style.Warn}, style.Warn, 1}
+		return look{cell{g.thick, style.Warn}, style.Warn, false}
 	case data.Down:
-		return look{cell{g.dots, style.Bad}, style.Bad, 1}
+		return look{cell{g.dots, style.Bad}, style.Bad, false}
 	}
-	return look{cell{g.dots, style.Warn}, style.Warn, 1}
+	return look{cell{g.dots, style.Warn}, style.Warn, false}
 }
 
 // drawActivities draws the line or the bar of a node. It marks the column in which the node went down.
@@ -135,7 +135,10 @@ func (d *drawing) labelActivities(lane *row, id string) {
 			texts = append([]string{"follows " + st.leader}, texts...)
 		}
 		look := d.lookOf(st.activity)
-		lane.plot.labelSpan(s, look.indent, look.labelRole, texts...)
+		if !look.isBar {
+			s = s.indented()
+		}
+		lane.plot.labelSpan(s, look.labelRole, texts...)
 	}
 }
 
@@ -145,7 +148,8 @@ var activityNames = map[data.Activity][]string{
 	data.Following:  {"follower"},
 	data.Electing:   {"election"},
 	data.CatchingUp: {"catching up", "catch-up"},
-	data.Blocked:    {"leader, confirms nothing", "blocked"},
+	data.Stalled:    {"stalled"},
+	data.Inquorate:  {"leads without a quorum", "no quorum"},
 	data.Replaced:   {"stale: claims to lead", "stale"},
 	data.Starting:   {"starting"},
 	data.Silent:     {"no answer"},
@@ -161,7 +165,7 @@ func (d *drawing) drawLag(rows []*row, id string, scale uint64) {
 	peakColumn := 0
 	for x := range d.axis.columns {
 		n := d.axis.columns[x].Node(id)
-		hasBar := n.Activity == data.Serving || n.Activity == data.Blocked || n.Activity == data.Replaced
+		hasBar := d.lookOf(n.Activity).isBar
 		if n.Behind < minVisibleLag || hasBar && len(rows) == 1 {
 			continue
 		}

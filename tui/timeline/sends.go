@@ -44,9 +44,9 @@ func (d *drawing) drawSends() {
 	for _, s := range spans(d, stateAt) {
 		switch stateAt(s.from) {
 		case state{idle: true, outage: true}:
-			last.plot.labelSpan(s, 1, style.Bad, "sends wait", "wait")
+			last.plot.labelSpan(s.indented(), style.Bad, "sends wait", "wait")
 		case state{idle: true}:
-			last.plot.labelSpan(s, 1, style.Dim, "no sends")
+			last.plot.labelSpan(s.indented(), style.Dim, "no sends")
 		}
 	}
 }

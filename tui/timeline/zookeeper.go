@@ -44,8 +44,7 @@ func (d *drawing) drawZooKeeper() {
 		if st.epoch > 0 {
 			d.labelEpoch(rows, s)
 		} else if st.activity != data.Serving {
-			look := d.lookOf(st.activity)
-			lane.plot.labelSpan(s, look.indent, look.labelRole, activityNames[st.activity]...)
+			lane.plot.labelSpan(s.indented(), d.lookOf(st.activity).labelRole, activityNames[st.activity]...)
 		}
 	}
 }
@@ -84,9 +83,9 @@ func (d *drawing) labelEpoch(rows []*row, s span) {
 		if len(voters) > 1 {
 			reasons = append([]string{strings.Join(voters, ", ") + " voted; " + because}, reasons...)
 		}
-		rows[1].plot.labelSpan(s, 1, style.Dim, reasons...)
+		rows[1].plot.labelSpan(s.indented(), style.Dim, reasons...)
 	}
-	rows[0].plot.labelSpan(s, 1, d.epochRole(c.Epoch), texts...)
+	rows[0].plot.labelSpan(s.indented(), d.epochRole(c.Epoch), texts...)
 }
 
 // reasons completes the words "n1 won" for each rule of the election.

@@ -50,7 +50,10 @@ var aliases = map[string][]string{
 		"keyboard shortcuts", "key bindings",
 	},
 	"console/overview": {
-		"squares", "cells", "diagram", "picture",
+		"timeline", "green bar", "red line", "zoom", "picture",
+	},
+	"console/replication": {
+		"squares", "cells", "diagram",
 	},
 	"disaster-recovery/backup": {
 		"back up",

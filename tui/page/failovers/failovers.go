@@ -32,7 +32,7 @@ var Screen = page.Screen{
 	New:   func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
 }
 
-// Explanation describes this screen and the failover pane of the overview.
+// Explanation describes this screen.
 var Explanation = dialog.Explanation{
 	Title: "failovers",
 	Text: "This view shows each phase of a failover, from the fault to the first confirmed send. " +

@@ -124,18 +124,19 @@ func rowsAround(cursor, count, h int, rowsOf func(i int) []problemRow) (rows []p
 	return rows
 }
 
-// renderList draws all problems in a box of at least minHeight rows, and returns the index of the problem in each row.
-// The list must not be empty.
+// renderList draws all problems and the remedy of the selected one, in a box of at least minHeight rows. It returns
+// the index of the problem in each row. The list must not be empty.
 func (l *problemList) renderList(f page.Frame, minHeight int) (lines []string, indexes map[int]int) {
 	const borders = 2
 	t := f.Theme
 	list := f.Snap.Problems
-	rows := l.listRows(f, f.W-borders, max(1, min(maxProblemRows, f.H/2-borders)))
+	remedy := wrapCause(t, "  "+t.Paint(style.Accent, "Remedy: "), list[l.cursorIn(list)].Remedy, f.W-2*borders, maxCauseRows)
+	rows := l.listRows(f, f.W-borders, max(1, min(maxProblemRows, f.H*3/5-borders-maxCauseRows)))
 	box := component.Box{
 		Title:  t.Paint(style.Strong, "problems") + fmt.Sprintf(" %d", problem.Total(list)),
 		Focus:  true,
 		Alarm:  page.SeverityRole(list[0].Severity),
-		Footer: t.Paint(style.Dim, "enter cause and remedy  esc close"),
+		Footer: t.Paint(style.Dim, "enter open the cause  esc close"),
 	}
 	shown := rows[len(rows)-1].index - rows[0].index + 1
 	if shown < len(list) {
@@ -146,6 +147,7 @@ func (l *problemList) renderList(f page.Frame, minHeight int) (lines []string, i
 		lines = append(lines, r.text)
 		indexes[1+i] = r.index // the list starts below the border
 	}
-	h := min(f.H+f.DialogRows, max(minHeight, len(rows)+borders))
+	lines = append(lines, remedy...)
+	h := min(f.H+f.DialogRows, max(minHeight, len(rows)+maxCauseRows+borders))
 	return box.Render(t, lines, f.W, h), indexes
 }
