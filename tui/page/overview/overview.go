@@ -79,7 +79,7 @@ type Page struct {
 	ctx *page.Context
 	// lane is the lane that the user has selected. The zero Lane selects the leader, whichever node that is.
 	lane     timeline.Lane
-	leader   string // the last leader that the console has seen
+	leader   string // the last leader of the live cluster, also during playback
 	problems problemList
 	listOpen bool // the user has opened the problem list
 	// userFocused is true after the user has moved the focus. Until then, an attached console selects the worst problem.
@@ -151,7 +151,7 @@ func (p *Page) focusedLane() timeline.Lane {
 	case paneZooKeeper, paneQueues:
 		return p.lane
 	}
-	for _, id := range []string{p.lane.Node, s.Leader, p.leader} {
+	for _, id := range []string{p.lane.Node, p.leader} {
 		if id != "" && s.NodeByID(id) != nil {
 			return timeline.Lane{Node: id}
 		}
