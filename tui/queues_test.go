@@ -27,7 +27,7 @@ func TestQueueScreen(t *testing.T) {
 		m := open(queues, Config{})
 		settle(t, m, "down", "down")
 		settle(t, m, "n", "b")
-		require.Equal(t, []string{"browse orders after ", "browse orders after 4-1047009", "browse orders after "}, queues.Calls)
+		require.Equal(t, []string{"browse orders after ", "browse orders after 4-1047009", "browse orders after "}, withoutClientLists(queues))
 	})
 	t.Run("changes need confirmation", func(t *testing.T) {
 		queues := &pagetest.Queues{}
@@ -36,10 +36,10 @@ func TestQueueScreen(t *testing.T) {
 		require.Contains(t, m.View(), "deleted permanently")
 		settle(t, m, "n")
 		settle(t, m, "p", "h", "i", "esc", "M", "esc")
-		require.Equal(t, []string{"browse orders after "}, queues.Calls)
+		require.Equal(t, []string{"browse orders after "}, withoutClientLists(queues))
 		settle(t, m, "p", "h", "i", "enter", "M", "enter", "M", "*", "x", "enter", "P", "y")
 		var changes []string
-		for _, d := range queues.Calls {
+		for _, d := range withoutClientLists(queues) {
 			if d != "browse orders after " {
 				changes = append(changes, d)
 			}
@@ -56,7 +56,7 @@ func TestQueueScreen(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{ReadOnly: true})
 		settle(t, m, "p", "x", "enter", "P", "y", "M", "enter", "t", "T", "d", "y", "T", "D", "y")
-		for _, d := range queues.Calls {
+		for _, d := range withoutClientLists(queues) {
 			require.Contains(t, d, "browse orders")
 		}
 	})
@@ -101,6 +101,11 @@ func mutatingCalls(queues *pagetest.Queues) []string {
 	return slices.DeleteFunc(slices.Clone(queues.Calls), func(s string) bool {
 		return strings.HasPrefix(s, "browse ") || strings.HasPrefix(s, "clients ")
 	})
+}
+
+// withoutClientLists returns the calls except those that list clients.
+func withoutClientLists(queues *pagetest.Queues) []string {
+	return slices.DeleteFunc(slices.Clone(queues.Calls), func(s string) bool { return strings.HasPrefix(s, "clients ") })
 }
 
 func TestMarkedMessageActions(t *testing.T) {

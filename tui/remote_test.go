@@ -76,6 +76,10 @@ func (q *hungQueues) Schedules(context.Context, adminapi.ListSchedules) (adminap
 	return adminapi.SchedulePage{}, nil
 }
 
+func (q *hungQueues) Connections(context.Context, string) ([]adminapi.Connection, error) {
+	return nil, nil
+}
+
 func TestRemoteConsoleLimitsPendingRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub := NewHub(&fakeSource{})

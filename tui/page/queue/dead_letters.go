@@ -194,7 +194,7 @@ func (p *Page) countGroups() tea.Cmd {
 	queues := p.ctx.Queues
 	name := p.name
 	if q := p.ctx.Live.QueueByName(name); q != nil {
-		p.counters = countersOf(q)
+		p.counters = countersOf(p.ctx.Live, q)
 	}
 	p.counting = token
 	return p.ctx.Async(scanTimeout, func(ctx context.Context) tea.Msg {

@@ -42,6 +42,11 @@ func (s *storedQueue) Browse(_ context.Context, _ string, b adminapi.Browse) (p 
 	return p, nil
 }
 
+// Connections returns no clients, so that Calls holds only changes.
+func (s *storedQueue) Connections(context.Context, string) ([]adminapi.Connection, error) {
+	return nil, nil
+}
+
 func deadLetters(t *testing.T, w, h int) (*pagetest.Driver, *storedQueue) {
 	s := &storedQueue{}
 	for _, x := range [][4]string{

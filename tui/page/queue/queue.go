@@ -18,6 +18,7 @@ import (
 
 	"baton/node/adminapi"
 	"baton/node/adminapi/deadletter"
+	"baton/node/broker/destination"
 	"baton/node/pkg/escape"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -70,7 +71,7 @@ type browser struct {
 	result    adminapi.Page         // the IDs and headers are escaped
 	letters   []deadletter.Letter   // origin and reason of each message in result
 	schedules adminapi.SchedulePage // scheduled messages for this queue
-	selectors []string              // selectors of the consumers, if they may prevent delivery
+	clients   clients
 	err       string
 	loadedAt  time.Time // snapshot time at which the last result arrived
 
@@ -81,21 +82,36 @@ type browser struct {
 	triage
 }
 
-// counters holds the queue statistics that reveal whether the queue's contents have changed.
+// clients describes the clients of a queue. All texts are escaped.
+type clients struct {
+	known     bool     // the leader has listed its connections
+	producers []string // names of the open connections that have sent to the queue
+	consumers []string // names of the connections that consume from the queue
+	selectors []string // selectors of the consumers
+}
+
+// counters holds the statistics that reveal whether the queue's contents or its clients have changed.
 type counters struct {
 	enqueued, acked, depth uint64
 	pending                int
 	waitsForSelector       bool
+	consumers              int
+	clientsRevision        uint64
 }
 
-func countersOf(q *data.QueueRow) counters {
-	return counters{
+func countersOf(s *data.Snapshot, q *data.QueueRow) counters {
+	c := counters{
 		enqueued:         q.Enqueued,
 		acked:            q.Acked,
 		depth:            q.Depth,
 		pending:          q.Unacked,
 		waitsForSelector: q.WaitsForSelector(),
+		consumers:        q.Consumers,
 	}
+	if leader := s.LeaderNode(); leader != nil {
+		c.clientsRevision = leader.Status.Clients.Revision
+	}
+	return c
 }
 
 // browseMsg is the result of a browse request.
@@ -104,7 +120,7 @@ type browseMsg struct {
 	group     *deadletter.Group
 	result    adminapi.Page
 	schedules adminapi.SchedulePage
-	selectors []string
+	clients   clients
 	err       error
 }
 
@@ -393,19 +409,17 @@ const (
 	requestedByUser           // the title shows that the request is pending
 )
 
-// loadMessages requests the current page of the open queue and its scheduled messages. If messages wait for
-// a selector, it also requests the consumers.
+// loadMessages requests the current page of the open queue, its scheduled messages and its clients.
 func (p *Page) loadMessages(cause loadCause) tea.Cmd {
 	p.loading = true
 	p.waiting = cause == requestedByUser
 	if q := p.ctx.Live.QueueByName(p.name); q != nil {
-		p.counters = countersOf(q)
+		p.counters = countersOf(p.ctx.Live, q)
 	}
 	query := messageQuery{
-		queue:         p.name,
-		group:         p.group,
-		request:       p.browseRequest(),
-		wantSelectors: p.counters.waitsForSelector,
+		queue:   p.name,
+		group:   p.group,
+		request: p.browseRequest(),
 	}
 	timeout := requestTimeout
 	if p.group != nil {
@@ -436,14 +450,13 @@ func (p *Page) browseRequest() adminapi.Browse {
 
 // messageQuery holds the arguments for loading one page of messages in the background.
 type messageQuery struct {
-	queue         string
-	group         *deadletter.Group // nil selects all messages
-	request       adminapi.Browse
-	wantSelectors bool // also load the selectors of the consumers
+	queue   string
+	group   *deadletter.Group // nil selects all messages
+	request adminapi.Browse
 }
 
-// run loads the messages, the scheduled messages and, if requested, the selectors of the consumers.
-// It loads the scheduled messages even if browsing fails, and returns partial results together with the error.
+// run loads the messages, the scheduled messages and the clients.
+// It loads the others even if browsing fails, and returns partial results together with the error.
 func (q messageQuery) run(ctx context.Context, queues page.Queues) browseMsg {
 	var filter deadletter.Filter
 	if q.group != nil {
@@ -451,19 +464,35 @@ func (q messageQuery) run(ctx context.Context, queues page.Queues) browseMsg {
 	}
 	result, browseErr := deadletter.Browse(ctx, queues, q.queue, q.request, filter)
 	schedules, schedulesErr := queues.Schedules(ctx, adminapi.ListSchedules{Queue: q.queue})
-	var consumers []adminapi.Connection
-	var consumersErr error
-	if q.wantSelectors && browseErr == nil {
-		consumers, consumersErr = queues.Connections(ctx, q.queue)
-	}
+	clients, clientsErr := loadClients(ctx, queues, q.queue)
 	return browseMsg{
 		queue:     q.queue,
 		group:     q.group,
 		result:    result,
 		schedules: schedules,
-		selectors: adminapi.ConsumerSelectors(consumers),
-		err:       cmp.Or(browseErr, consumersErr, schedulesErr),
+		clients:   clients,
+		err:       cmp.Or(browseErr, clientsErr, schedulesErr),
 	}
+}
+
+// loadClients returns the clients of a queue. It misses a producer that has used more than
+// [adminapi.DestinationsMax] destinations before this queue.
+func loadClients(ctx context.Context, queues page.Queues, queue string) (clients, error) {
+	consumers, consumersErr := queues.Connections(ctx, queue)
+	all, allErr := queues.Connections(ctx, "")
+	found := clients{known: allErr == nil, selectors: adminapi.ConsumerSelectors(consumers)}
+	for _, c := range consumers {
+		if c.Subscriptions > 0 {
+			found.consumers = append(found.consumers, cmp.Or(c.DisplayName(), c.Remote))
+		}
+	}
+	name := destination.QueueNamed(queue).String()
+	for _, c := range all {
+		if slices.Contains(c.Activity.SendsTo, name) {
+			found.producers = append(found.producers, cmp.Or(c.DisplayName(), c.Remote))
+		}
+	}
+	return found, cmp.Or(consumersErr, allErr)
 }
 
 // reloadIfStale reloads the open queue if its counters have changed, at most once per refreshInterval. It does
@@ -475,7 +504,7 @@ func (p *Page) reloadIfStale() tea.Cmd {
 		return nil
 	}
 	q := live.QueueByName(p.name)
-	if q == nil || p.counters == countersOf(q) {
+	if q == nil || p.counters == countersOf(live, q) {
 		return nil
 	}
 	scansQueue := p.showGroups || p.group != nil
@@ -505,7 +534,7 @@ func (p *Page) applyResult(msg browseMsg) {
 	p.loadedAt = p.ctx.Live.At
 	p.err = ""
 	p.schedules = msg.schedules
-	p.selectors = msg.selectors
+	p.clients = msg.clients
 	if msg.err != nil {
 		p.err = component.Clean(msg.err.Error())
 		return

@@ -76,8 +76,10 @@ func TestVisibleQueueReloadsWhenStale(t *testing.T) {
 		return queues.Calls
 	}
 	require.Empty(t, advance(time.Second, 1), "too early")
-	require.Equal(t, []string{"browse orders after "}, advance(time.Second, 0))
+	require.Equal(t, []string{"browse orders after ", "clients orders", "clients "}, advance(time.Second, 0))
 	require.Empty(t, advance(time.Minute, 0), "the queue is unchanged")
+	ctx.Live.LeaderNode().Status.Clients.Revision++
+	require.NotEmpty(t, advance(time.Minute, 0), "a producer may have disconnected")
 	ctx.Screen = "overview"
 	require.Empty(t, advance(time.Minute, 1), "a hidden queue is not reloaded")
 }
@@ -90,4 +92,13 @@ func TestSelectorIsShownAboveFirstMessage(t *testing.T) {
 	q.Selectors = &adminapi.QueueSelectors{}
 	require.Regexp(t, `selector +region = 'eu' .*\n.*first message content-type: application/json`,
 		d.Send(page.OpenMsg{Item: "orders"}).View())
+}
+
+func TestQueueListsItsProducersAndConsumers(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	d.Context.Queues = &pagetest.Queues{}
+	view := d.Send(page.OpenMsg{Item: "orders"}).View()
+	require.Regexp(t, `producers 1 +shop `, view)
+	require.Regexp(t, `consumers 4 +billing-2, 10.0.0.9:51004 `, view)
+	require.Contains(t, d.Send(page.OpenMsg{Item: "payments"}).View(), "producers 0")
 }

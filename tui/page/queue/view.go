@@ -89,7 +89,7 @@ func (v view) renderStats(w, h int) []string {
 	return box.Render(v.t, lines, w, min(len(lines)+2, h))
 }
 
-// statsLines describes the backlog, the consumers and the totals of a queue, for a pane of w cells.
+// statsLines describes the backlog, the clients and the totals of a queue, for a pane of w cells.
 // If there are selectors to show, they replace the totals.
 func (v view) statsLines(q *data.QueueRow, w int) []string {
 	const maxTrendWidth, figuresWidth = 30, 70
@@ -101,13 +101,25 @@ func (v view) statsLines(q *data.QueueRow, w int) []string {
 		component.Short(q.OutRate),
 		page.OldestText(q.Depth, q.OutRate, q.OldestMS),
 		component.Bytes(float64(q.Bytes)))
-	consumers := fmt.Sprintf("consumers %d   unacknowledged %d", q.Consumers, q.Unacked)
-	lines := []string{backlog, consumers + v.pausedText(q) + v.scheduledText()}
+	lines := []string{backlog}
+	if v.clients.known {
+		lines = append(lines, v.clientsLine("producers", len(v.clients.producers), v.clients.producers, w-4))
+	}
+	lines = append(lines,
+		v.clientsLine("consumers", q.Consumers, v.clients.consumers, w-4),
+		fmt.Sprintf("unacknowledged %d", q.Unacked)+v.pausedText(q)+v.scheduledText())
 	if selectors := v.selectorLines(w - 4); selectors != nil {
 		return append(lines, selectors...)
 	}
 	totals := fmt.Sprintf("total enqueued %s   total acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked))
 	return append(lines, totals)
+}
+
+// clientsLine draws a number of clients, and as many of their names as fit in w cells.
+func (v view) clientsLine(noun string, count int, names []string, w int) string {
+	label := fmt.Sprintf("%s %-3d ", noun, count)
+	list := component.Clean(component.Prefix(strings.Join(names, ", "), previewBytes))
+	return component.Cut(label+v.t.Paint(style.Dim, list), w, v.t.Glyphs.Ellipsis)
 }
 
 // maxSelectorRows limits the rows for the selectors, and the rows for the headers below them.
@@ -116,7 +128,7 @@ const maxSelectorRows = 3
 // selectorLines shows the consumers' selectors above the headers of the first listed message. It
 // returns nil unless the selectors may prevent delivery.
 func (v view) selectorLines(w int) []string {
-	if len(v.selectors) == 0 || len(v.result.Messages) == 0 {
+	if !v.counters.waitsForSelector || len(v.clients.selectors) == 0 || len(v.result.Messages) == 0 {
 		return nil
 	}
 	wrap := func(label, text string) []string {
@@ -124,8 +136,8 @@ func (v view) selectorLines(w int) []string {
 		lines := component.WrapHanging(v.t.Paint(style.Warn, label), text, w)
 		return lines[:min(len(lines), maxSelectorRows)]
 	}
-	selectors := wrap("selector      ", strings.Join(v.selectors, "; "))
-	headers := wrap("first message ", v.result.Messages[0].DescribeHeaders(v.selectors))
+	selectors := wrap("selector      ", strings.Join(v.clients.selectors, "; "))
+	headers := wrap("first message ", v.result.Messages[0].DescribeHeaders(v.clients.selectors))
 	return slices.Concat(selectors, headers)
 }
 
