@@ -123,6 +123,9 @@ func (l *learner) finish() *lesson.MessageView {
 		l.pressEnter()
 	}
 	require.True(l.t, l.View().Passed())
+	for _, n := range last.Nodes {
+		require.True(l.t, n.HasAcknowledgement, n.ID)
+	}
 	require.Equal(l.t, l.cluster.NodeNames(), l.nodesWithMessage())
 	queues, err := l.cluster.Queues(l.t.Context())
 	require.NoError(l.t, err)
@@ -221,6 +224,7 @@ func playKill(t *testing.T, nodes, stage int, role string) {
 	want := expectedResult(stage, role)
 	answer := l.step().Choices[l.step().Right]
 	require.True(t, strings.HasSuffix(answer, want.answer), answer)
+	require.True(t, strings.HasPrefix(l.step().Explain, want.answer), l.step().Explain)
 	require.Equal(t, copies, l.nodesWithMessage(), "no follower catches up before the learner has seen the result")
 
 	leader := l.View().Message.Leader

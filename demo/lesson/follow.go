@@ -10,7 +10,7 @@ import (
 
 func followLesson() Lesson {
 	return Lesson{
-		Name:       "follow",
+		Name:       FollowName,
 		Title:      "Follow one message",
 		About:      "Move one message step by step, and kill a node at any step",
 		Rule:       followRules,
@@ -31,6 +31,8 @@ type round struct {
 	story   string   // text of the current stage
 	stages  []Stage  // stages that were reached
 	planned []string // titles of the stages that remain
+
+	acknowledgement Append // where the leader appends the consumer's acknowledgement; zero before that step
 
 	chosen    string // node that the current step is about to kill
 	killed    string
@@ -91,6 +93,10 @@ func (r *round) nextStep(s *State) Step {
 func (r *round) moveStep(m move, s *State) Step {
 	action := r.actionOf(m, s)
 	before := *s
+	if m == moveAcknowledge {
+		leader := s.Elected().Status
+		r.acknowledgement = Append{Epoch: leader.Epoch, Position: leader.Positions.Append}
+	}
 	return Step{
 		Title:      r.title,
 		Story:      r.story,
@@ -185,7 +191,13 @@ func (r *round) killStep(s *State) Step {
 	expected := s.forecastKill(node)
 	step := r.killedStep(node)
 	step.Title = describeVictim(s, node)
-	step.Question, step.Choices = expected.question(node, node == r.first.ID)
+	isLeader := node == r.first.ID
+	step.Question, step.Choices, step.WhyWrong = expected.question(node, isLeader)
+	if !r.auto { // the answer begins with what happens to A
+		right := expected.predictFates(node, isLeader)[0]
+		explainLeader := step.Explain
+		step.Explain = func(s *Observation) string { return right.text + ". " + right.reason + " " + explainLeader(s) }
+	}
 	step.Hint = "A majority of the nodes elects the one with the longest log. A follower's failure needs no election."
 	step.Verb = "kill"
 	step.Target = func(*Observation) string { return node }
@@ -386,10 +398,9 @@ func (s *Session) ChooseKill(node string) error {
 // addRound adds the state of the round to a view. A finished lesson no longer observes the cluster, so its
 // view has no picture of the message. The caller must hold s.mu.
 func (s *Session) addRound(v *View) {
+	v.Kill = s.round.classifyKill()
 	if !s.mu.finished {
 		v.Message = s.messageView()
-	} else if !s.auto {
-		v.Rule += " " + s.round.suggestNextRound()
 	}
 }
 
@@ -410,7 +421,14 @@ func (s *Session) messageView() *MessageView {
 		Killed:       r.killed,
 	}
 	for _, n := range now.Nodes {
-		v.Nodes = append(v.Nodes, MessageNode{ID: n.ID, Down: !n.Up, HasMessage: now.HasMessage(n.ID), Note: describeNode(now, n)})
+		v.Nodes = append(v.Nodes, MessageNode{
+			ID:                 n.ID,
+			Down:               !n.Up,
+			AwaitsFollowers:    n.ID == leader && now.awaitsFollowers(),
+			HasMessage:         now.HasMessage(n.ID),
+			HasAcknowledgement: v.Acknowledged && r.acknowledgement.isOnDisk(&n.Status),
+			Note:               describeNode(now, n),
+		})
 	}
 	for _, l := range now.Message.Held {
 		if l.From == leader || l.To == leader { // the other links carry no log

@@ -60,8 +60,11 @@ func TestRightAnswerDependsOnStageAndNode(t *testing.T) {
 		{stateWithCopies(5, acknowledged, 1, 4, 5), "n1", "n4 or n5 leads, and A is not delivered again"},
 		{stateWithCopies(3, acknowledged, 1, 2, 3), "n1", "A is not delivered again"},
 	} {
-		_, choices := c.state.forecastKill(c.node).question(c.node, c.node == "n1")
+		_, choices, whyWrong := c.state.forecastKill(c.node).question(c.node, c.node == "n1")
 		assert.Equal(t, c.answer, choices[0])
+		for i := 1; i < len(choices); i++ {
+			assert.NotContains(t, whyWrong[:i], whyWrong[i], "%q has its own reason", choices[i])
+		}
 	}
 }
 

@@ -228,30 +228,76 @@ func describeVictim(s *State, node string) string {
 	return title + ". A is on " + joinNames(holders, "and")
 }
 
-// question returns the question about a kill, and its choices. The first choice is the right one.
-func (f forecast) question(node string, isLeader bool) (question string, choices []string) {
-	fates := map[fate][]string{
-		fateSendable:       {"A can be sent to a new leader", "A cannot be sent until " + node + " returns"},
-		fateGone:           {"A is gone, unless it is resent", "the new leader delivers A", "A is delivered when " + node + " returns"},
-		fateConfirmable:    {"A can be confirmed", "A cannot be confirmed"},
-		fateSurvives:       {"A survives", "A is gone"},
-		fateRedelivered:    {"A is delivered again", "A is not delivered again"},
-		fateNotRedelivered: {"A is not delivered again", "A is delivered again"},
-	}[f.fate]
-	if len(f.losers) == 0 { // the logs are equal
-		return "What happens to A?", fates
-	}
+// A prediction is a possible answer to the question about a kill. Its reason says why it is right or wrong.
+type prediction struct{ text, reason string }
 
-	losers := joinNames(f.losers, "or")
-	if !isLeader {
-		losers = "a follower"
-	}
-	for _, leader := range []string{joinNames(f.leaders, "or"), losers} {
-		for _, fate := range fates {
-			choices = append(choices, leader+" leads, and "+fate)
+// predictFates returns the answers to the question of what happens to A. The first one is right.
+func (f forecast) predictFates(node string, isLeader bool) []prediction {
+	switch f.fate {
+	case fateSendable:
+		return []prediction{
+			{"A can be sent to a new leader", "The other nodes are a majority."},
+			{"A cannot be sent until " + node + " returns", "The other nodes are a majority, so they do not need " + node + "."},
+		}
+	case fateGone:
+		return []prediction{
+			{"A is gone, unless it is resent", "Only " + node + " had it."},
+			{"the new leader delivers A", "No follower had received A, so the new leader does not have it."},
+			{"A is delivered when " + node + " returns", node + " returns as a follower, and removes the records that the leader lacks."},
+		}
+	case fateConfirmable:
+		return []prediction{
+			{"A can be confirmed", "The running nodes are a majority."},
+			{"A cannot be confirmed", "A receipt needs a majority, and not every node."},
+		}
+	case fateSurvives:
+		return []prediction{
+			{"A survives", "It was on a majority of the disks."},
+			{"A is gone", "One failure cannot remove A from a majority of the disks."},
+		}
+	case fateRedelivered:
+		return []prediction{
+			{"A is delivered again", "No log has an acknowledgement."},
+			{"A is not delivered again", "A delivery is not in the log, so the new leader cannot know of it."},
 		}
 	}
-	return "Who leads afterwards, and what happens to A?", choices
+	if isLeader {
+		return []prediction{
+			{"A is not delivered again", "A majority has the acknowledgement."},
+			{"A is delivered again", "The acknowledgement is in the log, so the new leader knows of it."},
+		}
+	}
+	return []prediction{
+		{"A is not delivered again", "The consumer stays connected."},
+		{"A is delivered again", "The same leader serves the consumer, and remembers the delivery."},
+	}
+}
+
+// question returns the question about a kill, its choices, and why each wrong choice is wrong. The first choice
+// is the right one.
+func (f forecast) question(node string, isLeader bool) (question string, choices, whyWrong []string) {
+	fates := f.predictFates(node, isLeader)
+	fates[0].reason = "" // only the wrong part of a choice needs a reason
+	question = "Who leads afterwards, and what happens to A?"
+	rightLeader := prediction{text: joinNames(f.leaders, "or") + " leads, and "}
+	var leaders []prediction
+	switch {
+	case len(f.losers) == 0: // the logs are equal
+		question = "What happens to A?"
+		leaders = []prediction{{}}
+	case isLeader:
+		reason := withVerb(f.losers, "lacks", "lack") + " A, and a shorter log cannot win."
+		leaders = []prediction{rightLeader, {joinNames(f.losers, "or") + " leads, and ", reason}}
+	default:
+		leaders = []prediction{rightLeader, {"a follower leads, and ", "Only the leader's failure causes an election."}}
+	}
+	for _, leader := range leaders {
+		for _, fate := range fates {
+			choices = append(choices, leader.text+fate.text)
+			whyWrong = append(whyWrong, strings.TrimSpace(leader.reason+" "+fate.reason))
+		}
+	}
+	return question, choices, whyWrong
 }
 
 // describeNewLeader says which node won the election after the first leader, and why.
@@ -277,7 +323,7 @@ func (r *round) describeElection(s *State) (title, story string) {
 				"A was not sent yet, so the producer only has to connect to " + winner + "."
 	case !s.HasMessage(winner):
 		return "A is gone, and " + winner + " is the new leader",
-			story + "A is gone, because only " + r.killed + " had it. " +
+			"A is gone, because only " + r.killed + " had it. " +
 				"No promise was broken: the producer has no receipt, so it still has A and will send it again."
 	}
 
@@ -314,18 +360,15 @@ func (r *round) describeFollowerKill(s *State) (title, story string) {
 	return r.killed + " is down, and there is no election", story
 }
 
-// suggestNextRound returns a sentence that names a kill with another result than this round had.
-func (r *round) suggestNextRound() string {
-	stage := stageMajority
-	if r.killed == r.first.ID {
-		switch r.killStage {
-		case stageMajority:
-			stage = stageDelivered
-		case stageDelivered:
-			stage = stageLeaderDisk
-		}
+// classifyKill returns the element of [KillsToTry] that describes the kill of this round, or "" if none does.
+func (r *round) classifyKill() string {
+	switch {
+	case r.killed == "":
+		return ""
+	case r.killed != r.first.ID:
+		return killFollower
 	}
-	return fmt.Sprintf("Press r, and try a kill of the leader at %q.", stage)
+	return map[string]string{stageLeaderDisk: killOnOneDisk, stageMajority: killOnMajority, stageDelivered: killDelivered}[r.killStage]
 }
 
 // describeNode returns the note of a node in the diagram.
@@ -343,7 +386,7 @@ func describeNode(s *State, n Node) string {
 	case n.ID == leader && s.Message.SendEpoch == n.Status.Epoch && !s.Message.Receipt:
 		return "waits for a reply"
 	case s.isHeld(leader, n.ID) && s.HasMessage(leader) && !s.HasMessage(n.ID):
-		return "A is held"
+		return "waits for A"
 	case s.isHeld(leader, n.ID):
 		return "its link is held"
 	case s.isHeld(n.ID, leader):

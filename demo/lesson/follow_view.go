@@ -1,5 +1,21 @@
 package lesson
 
+// FollowName is the name of the lesson that follows one message.
+const FollowName = "follow"
+
+// The kills that have different outcomes.
+const (
+	killOnOneDisk  = `kill the leader at "` + stageLeaderDisk + `"`
+	killOnMajority = `kill the leader at "` + stageMajority + `"`
+	killDelivered  = `kill the leader at "` + stageDelivered + `"`
+	killFollower   = "kill a follower at any step"
+)
+
+// KillsToTry describes the kills that have different outcomes in the lesson that follows one message.
+func KillsToTry() []string {
+	return []string{killOnOneDisk, killOnMajority, killDelivered, killFollower}
+}
+
 // MessageView is the display state of the lesson that follows one message, which is called A. It holds
 // what the diagram and the list of stages need. The texts, the question and the pending action are in
 // the current [StepView], as in every lesson. Recordings store it as JSON. It is immutable.
@@ -28,10 +44,14 @@ type MessageView struct {
 type MessageNode struct {
 	ID   string
 	Down bool
+	// AwaitsFollowers is true for a new leader that accepts no clients yet.
+	AwaitsFollowers bool
 	// HasMessage is true if the log on the node's disk has A. It comes from the node's own status. For a
 	// node that is down, it is the last known value.
 	HasMessage bool
-	Note       string // what the node does or waits for, in at most 20 columns; may be empty
+	// HasAcknowledgement is like HasMessage for the consumer's acknowledgement. It is false until that is confirmed.
+	HasAcknowledgement bool
+	Note               string // what the node does or waits for, in at most 19 columns; may be empty
 }
 
 // Link is one direction of the replication link between two nodes.

@@ -62,6 +62,8 @@ type Step struct {
 	// Answer is the index of the correct choice. It must not depend on a measurement, because a busy
 	// machine changes every duration and rate. The checks verify the behaviour that the answer describes.
 	Answer int
+	// WhyWrong says why each wrong choice is wrong, by index in Choices. The element at Answer is ignored.
+	WhyWrong []string
 
 	Repair bool // the learner must repair the fault that an earlier step has hidden
 

@@ -21,6 +21,7 @@ type View struct {
 	WrongActions []string // the learner's actions that did not repair the hidden fault, oldest first
 
 	Message *MessageView `json:",omitempty"` // nil unless a lesson that follows one message is in progress
+	Kill    string       `json:",omitempty"` // element of KillsToTry that the learner has tried in this run, if any
 
 	Begun   time.Time
 	Watched bool // the user is an audience member, who can vote but cannot inject faults

@@ -39,7 +39,7 @@ func Render(f page.Frame, h int, focus Focus) []string {
 	d := newDrawing(f, h)
 	d.focus = focus
 	if m := f.Snap.Message(); m != nil {
-		copy(out, messageDrawing{d, m}.render())
+		copy(out, messageDrawing{d, m}.render(h))
 		return out
 	}
 	widths := []int{d.clients, d.nodes, d.links, d.log}

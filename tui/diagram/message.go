@@ -15,22 +15,24 @@ import (
 )
 
 // This file draws the cluster of the lesson that follows one message, which is called A. The picture has the
-// same columns as the usual one, but each log shows only whether it has A.
+// same columns as the usual one. It shows A wherever A is: at the producer, on a held link, in a log, and at the
+// consumer.
 
 // Sizes of the picture of one message, in cells.
 const (
-	messageTopRows    = 2 // the producer's and the consumer's state
+	messageTopRows    = 2 // the title of the logs
 	messageBottomRows = 1 // the legend
 	messageMaxPitch   = 4
 	messageCardsWidth = 100 // in a terminal of this width, nodes have a border
-	messageNoteWidth  = 20  // see lesson.MessageNode.Note
+	messageNoteWidth  = 19  // see lesson.MessageNode.Note
 	messageNameWidth  = 15  // the cursor, the symbol, the ID and the role of a node
+	clientBoxHeight   = 4
 )
 
 // MessageHeight is like [Height] for a cluster that runs the lesson about one message.
 func MessageHeight(nodes, limit int) int {
 	r := newMessageRows(nodes, limit)
-	return messageTopRows + max(1, nodes)*r.pitch + messageBottomRows
+	return max(2*clientBoxHeight, messageTopRows+max(1, nodes)*r.pitch) + messageBottomRows
 }
 
 func newMessageRows(nodes, h int) rows {
@@ -42,16 +44,16 @@ func newMessageRows(nodes, h int) rows {
 // newMessageGeometry divides the picture of one message. If the width is too small, it omits ZooKeeper first, and
 // then the clients.
 func newMessageGeometry(f page.Frame, h int) geometry {
-	const minLog = 7
-	g := geometry{rows: newMessageRows(len(f.Snap.Nodes), h), clients: 14, links: 6, zooKeeper: 18}
+	minLog := 14
+	g := geometry{rows: newMessageRows(len(f.Snap.Nodes), h), clients: 19, nodes: messageNoteWidth + 3, links: 7, zooKeeper: 18}
 	g.cards = f.W >= messageCardsWidth && g.pitch >= cardHeight
 	switch {
+	case g.cards && f.W >= wideWidth:
+		g.clients, g.nodes, g.links, minLog = 29, 26, 15, 24
 	case g.cards:
-		g.clients, g.nodes, g.links, g.zooKeeper = 18, 27, 9, 20
+		g.clients, g.nodes, g.links, minLog = 23, 24, 10, 24
 	case g.pitch == 1:
-		g.nodes, g.links = messageNameWidth+messageNoteWidth+1, 5
-	default:
-		g.nodes = messageNoteWidth + 4
+		g.nodes += messageNameWidth - 2
 	}
 	logWidth := func() int { return f.W - g.logLeft() - g.zooKeeper }
 	if logWidth() < minLog {
@@ -72,13 +74,15 @@ type messageDrawing struct {
 	message *lesson.MessageView
 }
 
-// render draws the picture in rows of at most d.W cells.
-func (d messageDrawing) render() []string {
-	widths := []int{d.clients, d.nodes, d.links, d.log}
-	body := component.JoinHorizontal(widths, d.clientColumn(), d.nodeColumn(), d.linkColumn(), d.logColumn())
-	left := slices.Concat(d.topRows(), body, []string{d.legendRow()})
-	widths = []int{d.zooKeeperLeft(), d.zooKeeper}
-	return component.JoinHorizontal(widths, left, d.zooKeeperBox(len(left)))
+// render draws the picture in rows of at most d.W cells. It uses at most h rows, unless the nodes need more.
+func (d messageDrawing) render(h int) []string {
+	body := component.JoinHorizontal([]int{d.nodes, d.links, d.log}, d.nodeColumn(), d.linkColumn(), d.logColumn())
+	title := component.Fill("", d.nodes+d.links) + d.theme.Paint(style.Dim, component.Fit(d.log, "log on disk", ""))
+	cluster := append([]string{"", title}, body...)
+	height := max(len(cluster), min(2*clientBoxHeight, h-messageBottomRows))
+	left := component.JoinHorizontal([]int{d.clients, d.zooKeeperLeft() - d.clients}, d.clientColumn(height), cluster)
+	left = append(left, d.legendRow())
+	return component.JoinHorizontal([]int{d.zooKeeperLeft(), d.zooKeeper}, left, d.zooKeeperBox(len(left)))
 }
 
 // nodeAt returns the lesson's view of node i. It is the zero value if the lesson has not observed that node yet.
@@ -97,83 +101,110 @@ func (d messageDrawing) hub() int {
 	return slices.IndexFunc(d.snap.Nodes[:d.shown], func(n data.Node) bool { return n.ID == id })
 }
 
-// topRows draws what the producer and the consumer know, and the title of the logs.
-func (d messageDrawing) topRows() []string {
-	client := func(name, state string) string { return " " + d.theme.Paint(style.Dim, name) + " " + state }
-	producer := client("producer:", d.describeProducer())
-	consumer := client("consumer:", d.describeConsumer())
-	if component.Width(consumer) < d.logLeft() {
-		title := component.Fit(d.log-1, "log on disk", "disk", "")
-		consumer = component.Fill(consumer, d.logLeft()) + d.theme.Paint(style.Dim, title)
-	}
-	return []string{producer, consumer}
+// token draws A, or another record, in a row of text.
+func (d messageDrawing) token(role style.Role, name string) string {
+	return d.theme.Paint(role, "["+name+"]")
 }
 
-// describeTimes returns "" for one occurrence, and else a suffix such as " twice".
-func describeTimes(n int) string {
-	switch n {
-	case 1:
-		return ""
-	case 2:
-		return " twice"
-	}
-	return fmt.Sprintf(" %d times", n)
-}
-
-func (d messageDrawing) describeProducer() string {
+// describeProducer returns two rows of at most 12 cells. The producer keeps A until it has a receipt.
+func (d messageDrawing) describeProducer() []string {
 	m := d.message
-	if m.Sends == 0 {
-		return "has not sent A yet"
+	sent := "sent"
+	if m.Sends > 1 {
+		sent = "resent"
 	}
-	receipt := d.theme.Paint(style.Accent, "no receipt")
-	if m.Receipt {
-		receipt = d.theme.Paint(style.Good, d.theme.Glyphs.OK+" has a receipt")
+	switch {
+	case m.Sends == 0:
+		return []string{d.token(style.GoodBadge, "A"), d.theme.Paint(style.Dim, "not sent yet")}
+	case !m.Receipt:
+		return []string{d.token(style.GoodBadge, "A") + " " + sent, d.theme.Paint(style.Accent, "no receipt")}
 	}
-	return "sent A" + describeTimes(m.Sends) + ", " + receipt
+	return []string{sent + " A", d.theme.Paint(style.Good, d.theme.Glyphs.OK+" receipt")}
 }
 
-func (d messageDrawing) describeConsumer() string {
+// describeConsumer returns two rows of at most 12 cells. The consumer has one A per delivery.
+func (d messageDrawing) describeConsumer() []string {
 	m := d.message
 	if m.Deliveries == 0 {
-		return "has nothing"
+		return []string{d.theme.Paint(style.Dim, "has nothing")}
 	}
-	acknowledged := d.theme.Paint(style.Accent, "not acknowledged")
+	const maxCopies = 3
+	copies := strings.Repeat(d.token(style.GoodBadge, "A")+" ", min(maxCopies, m.Deliveries))
 	if m.Acknowledged {
-		acknowledged = d.theme.Paint(style.Good, d.theme.Glyphs.OK+" acknowledged")
+		return []string{copies, d.theme.Paint(style.Good, "acknowledged")}
 	}
-	return "got A" + describeTimes(m.Deliveries) + ", " + acknowledged
+	return []string{copies, d.theme.Paint(style.Accent, "no ack yet")}
 }
 
-// clientColumn draws the lines between the clients and the hub. The line of a client that is not connected is
-// broken.
-func (d messageDrawing) clientColumn() []string {
-	hub := d.hub()
-	if d.clients == 0 || hub < 0 {
+// clientColumn draws the producer at the top and the consumer at the bottom of h rows, with their lines to the hub.
+func (d messageDrawing) clientColumn(h int) []string {
+	if d.clients == 0 || h < 2*clientBoxHeight {
 		return nil
 	}
-	leader := &d.snap.Nodes[hub]
-	serves := !d.nodeAt(hub).Down
-	producerConnected := serves && leader.Producers > 0
-	consumerConnected := serves && leader.Status.Clients.Subscriptions > 0
+	boxWidth := min(20, d.clients-3)
+	box := func(title string, lines []string) []string {
+		return component.Box{Title: d.theme.Paint(style.Strong, title), Pad: true}.Render(d.theme, lines, boxWidth, clientBoxHeight)
+	}
+	// Beside cards, the boxes align with the first and the last node.
+	top, bottom := 0, h-clientBoxHeight
+	if d.cards && d.shown > 2 {
+		top = messageTopRows - 1
+		bottom = min(bottom, messageTopRows+(d.shown-1)*d.pitch)
+	}
+	boxes := make([]string, h)
+	copy(boxes[top:], box("producer", d.describeProducer()))
+	copy(boxes[bottom:], box("consumer", d.describeConsumer()))
+	lineWidth := d.clients - boxWidth
+	return component.JoinHorizontal([]int{boxWidth, lineWidth}, boxes, d.clientLines(top+2, bottom+1, lineWidth))
+}
 
-	const nameWidth = len(" producer ")
-	draw := func(name string, connected bool, start, end string) string {
-		role, glyph := style.Good, d.glyphs.line
-		if !connected {
-			role, glyph, start, end = style.Dim, d.glyphs.brokenLine, "", ""
+// clientLines draws the lines from the producer's row to the hub, and from the hub to the consumer's row, in w
+// cells. It draws nothing while no leader accepts clients.
+func (d messageDrawing) clientLines(producerRow, consumerRow, w int) []string {
+	hub := d.hub()
+	if hub < 0 || d.nodeAt(hub).Down || d.nodeAt(hub).AwaitsFollowers {
+		return nil
+	}
+	hubRow := messageTopRows + hub*d.pitch + d.mainRow()
+	first, last := min(producerRow, hubRow), max(consumerRow, hubRow)
+	leftWidth := (w - 1) / 2
+	out := make([]string, last+1)
+	for y := first; y <= last; y++ {
+		left, right := "", ""
+		switch y {
+		case producerRow:
+			left = strings.Repeat(d.glyphs.line, leftWidth)
+		case consumerRow:
+			left = d.glyphs.left + strings.Repeat(d.glyphs.line, leftWidth-1)
 		}
-		line := start + strings.Repeat(glyph, d.clients-nameWidth-component.Width(start+end)) + end
-		return component.PadLeft(name+" ", nameWidth) + d.theme.Paint(role, line)
+		if y == hubRow {
+			right = strings.Repeat(d.glyphs.line, w-leftWidth-2) + d.glyphs.right
+		}
+		junction := d.junction(y > first, y < last, left != "", right != "")
+		out[y] = d.theme.Paint(style.Good, component.Fill(left, leftWidth)+junction+right)
 	}
-	out := make([]string, d.shown*d.pitch)
-	y := hub*d.pitch + d.mainRow()
-	if d.pitch == 1 {
-		out[y] = draw("clients", producerConnected || consumerConnected, d.glyphs.left, d.glyphs.right)
-		return out
-	}
-	out[y] = draw("producer", producerConnected, "", d.glyphs.right)
-	out[y+1] = draw("consumer", consumerConnected, d.glyphs.left, "")
 	return out
+}
+
+// junction returns the symbol that joins lines in the given directions. At least one direction must be vertical.
+func (d messageDrawing) junction(up, down, left, right bool) string {
+	byArms := []rune("│┤├┼")
+	switch {
+	case d.theme.ASCII:
+		byArms = []rune("|+++")
+	case !up:
+		byArms = []rune("│╮╭┬")
+	case !down:
+		byArms = []rune("│╯╰┴")
+	}
+	i := 0
+	if left {
+		i++
+	}
+	if right {
+		i += 2
+	}
+	return string(byArms[i])
 }
 
 // nodeColumn draws every node with its role and the lesson's note.
@@ -222,7 +253,7 @@ func (d messageDrawing) displayedNode(i int) *data.Node {
 // linkColumn draws the links from the hub to the other nodes.
 func (d messageDrawing) linkColumn() []string {
 	hub := d.hub()
-	const minArm = 3
+	const minArm = 5
 	armWidth := d.links - 2
 	if hub < 0 || d.shown < 2 || armWidth < minArm {
 		return nil
@@ -242,68 +273,83 @@ func (d messageDrawing) linkColumn() []string {
 		if offset == 0 && node == hub {
 			arm = d.theme.Paint(style.Dim, strings.Repeat(d.lineGlyph(best), armWidth))
 		} else if offset == 0 {
-			arm = d.heldArm(d.snap.Nodes[hub].ID, d.snap.Nodes[node].ID, states[node], armWidth)
+			arm = d.heldArm(d.nodeAt(hub), d.nodeAt(node), states[node], armWidth)
 		}
 		out = append(out, arm+d.theme.Paint(style.Dim, d.uprightGlyph(node, offset, best)))
 	}
 	return out
 }
 
-// heldArm draws the end of a link at a follower in w cells. A mark near the sender shows that the lesson holds
-// its data.
-func (d messageDrawing) heldArm(leader, follower string, state linkState, w int) string {
-	cells := slices.Repeat([]string{d.theme.Paint(style.Dim, d.lineGlyph(state))}, w)
+// heldArm draws the end of a link at a follower in w cells, which must be at least 5. A mark shows that the lesson
+// holds the link. A or the follower's reply waits before the mark.
+func (d messageDrawing) heldArm(leader, follower lesson.MessageNode, state linkState, w int) string {
+	line := func(n int) string { return d.theme.Paint(style.Dim, strings.Repeat(d.lineGlyph(state), n)) }
 	if state != linkUp {
-		return strings.Join(cells, "")
+		return line(w)
 	}
-	cells[0] = d.theme.Paint(style.Dim, d.glyphs.left)
 	mark := d.theme.Paint(style.Accent, d.theme.Glyphs.Paused)
-	if slices.Contains(d.message.Held, lesson.Link{From: leader, To: follower}) {
-		cells[w-1] = mark
+	recordsHeld := slices.Contains(d.message.Held, lesson.Link{From: leader.ID, To: follower.ID})
+	repliesHeld := slices.Contains(d.message.Held, lesson.Link{From: follower.ID, To: leader.ID})
+	held := ""
+	switch {
+	case recordsHeld && leader.HasMessage && !follower.HasMessage:
+		held = mark + d.token(style.GoodBadge, "A")
+	case recordsHeld:
+		held = mark
+	case repliesHeld && follower.HasMessage:
+		held = d.theme.Paint(style.Good, d.theme.Glyphs.OK) + mark
+	case repliesHeld:
+		held = mark
 	}
-	if slices.Contains(d.message.Held, lesson.Link{From: follower, To: leader}) {
-		cells[1] = mark
-	}
-	return strings.Join(cells, "")
+	free := w - 1 - component.Width(held)
+	return d.theme.Paint(style.Dim, d.glyphs.left) + line(free/2) + held + line(free-free/2)
 }
 
-// logColumn draws each log: the records before A as a line, and then A if the node's disk has it.
+// logColumn draws each log as a bar that ends with its last record: the older records, A, and the acknowledgement.
 func (d messageDrawing) logColumn() []string {
 	out := make([]string, d.shown*d.pitch)
-	historyWidth := max(0, min(d.log-6, d.log/4))
 	for i := range d.shown {
-		for row, cell := range d.messageCell(d.nodeAt(i)) {
-			history := component.Fill("", historyWidth)
-			if row == d.mainRow() {
-				history = d.theme.Paint(style.Dim, strings.Repeat(d.glyphs.history, historyWidth))
-			}
-			out[i*d.pitch+row] = history + " " + cell
+		n := d.nodeAt(i)
+		var names []string
+		if n.HasMessage {
+			names = append(names, "A")
 		}
+		if n.HasAcknowledgement {
+			names = append(names, "ack")
+		}
+		copy(out[i*d.pitch:], d.logBar(names, n.Down))
 	}
 	return out
 }
 
-// messageCell returns the rows of the cell that shows whether a node has A. It is blank until A is sent.
-func (d messageDrawing) messageCell(n lesson.MessageNode) []string {
-	role := style.GoodBadge
-	if n.Down {
-		role = style.Dim
+// logBar returns the rows of a log that has the named records after its older ones.
+func (d messageDrawing) logBar(names []string, down bool) []string {
+	role, badge := style.Good, style.GoodBadge
+	if down {
+		role, badge = style.Dim, style.Dim
 	}
-	text := ""
-	switch {
-	case n.HasMessage:
-		text = d.theme.Paint(role, "[A]")
-	case d.message.Sends > 0:
-		text = d.theme.Paint(style.Dim, " "+d.glyphs.small[cellMissing]+" ")
+	if !d.cards {
+		const olderRecords = 2
+		bar := d.theme.Paint(style.Dim, strings.Repeat(d.glyphs.small[cellOnDisk]+" ", olderRecords))
+		for _, name := range names {
+			bar += d.token(badge, name)
+		}
+		return []string{bar}
 	}
-	switch {
-	case !d.cards:
-		return []string{text}
-	case !n.HasMessage:
-		return []string{"", "  " + text, ""}
+
+	const boxWidth, maxOlderRecords = 7, 5
+	olderRecords := min(maxOlderRecords, max(0, d.log-2*boxWidth-1)/(cellWidth+1))
+	rows := make([]string, cardHeight)
+	for y := range rows {
+		rows[y] = d.theme.Paint(style.Dim, strings.Repeat(d.glyphs.large[cellOnDisk][y]+" ", olderRecords))
 	}
-	const width = 7
-	return component.Box{Pad: true}.Render(d.theme, []string{d.theme.Paint(role, " A ")}, width, cardHeight)
+	for _, name := range names {
+		label := d.theme.Paint(badge, component.Pad(component.PadLeft(name, (boxWidth-1+len(name))/2), boxWidth-2))
+		for y, row := range (component.Box{Alarm: role}).Render(d.theme, []string{label}, boxWidth, cardHeight) {
+			rows[y] += row
+		}
+	}
+	return rows
 }
 
 // legendRow explains the symbols, and counts the disks that have A.
@@ -323,8 +369,13 @@ func (d messageDrawing) legendRow() string {
 	}
 	count = d.theme.Paint(style.Strong, count) + " "
 	held := " " + d.theme.Paint(style.Accent, d.theme.Glyphs.Paused) + d.theme.Paint(style.Dim, " held by the lesson")
-	missing := d.theme.Paint(style.Dim, "  "+d.glyphs.small[cellMissing]+" lacks A")
-	return component.FitSpread(d.zooKeeperLeft(), [2]string{held + missing, count}, [2]string{held, count}, [2]string{"", count})
+	reply := "  " + d.theme.Paint(style.Good, d.theme.Glyphs.OK) + d.theme.Paint(style.Dim, " reply")
+	older := d.theme.Paint(style.Dim, "  "+d.glyphs.small[cellOnDisk]+" older records")
+	return component.FitSpread(d.zooKeeperLeft(),
+		[2]string{held + reply + older, count},
+		[2]string{held + reply, count},
+		[2]string{held, count},
+		[2]string{"", count})
 }
 
 // addMessageStep names the step at which the lesson about one message waits.

@@ -34,7 +34,7 @@ func followMessage(s *data.Snapshot, holders ...string) *data.Snapshot {
 			m.Held = append(m.Held, lesson.Link{From: n.ID, To: m.Leader})
 		default:
 			view.HasMessage = false
-			view.Note = "A is held"
+			view.Note = "waits for A"
 			m.Held = append(m.Held, lesson.Link{From: m.Leader, To: n.ID})
 		}
 		m.Nodes = append(m.Nodes, view)
@@ -98,6 +98,7 @@ func MessageElected() *data.Snapshot {
 	m.Held = []lesson.Link{{From: "n2", To: "n3"}, {From: "n3", To: "n2"}}
 	m.Nodes[0].Down = true
 	m.Nodes[0].Note = "killed"
+	m.Nodes[1].AwaitsFollowers = true
 	m.Nodes[1].Note = "waits for followers"
 	m.Stages[1].State = lesson.StageDone
 	m.Stages = slices.Insert(m.Stages, 2,

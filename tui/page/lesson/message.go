@@ -26,7 +26,7 @@ const (
 )
 
 // renderMessage draws the picture, the list of stages and the current step below each other. A tall screen also
-// shows the audience and the events.
+// shows the audience and the kills to try.
 func (v view) renderMessage() []string {
 	indent := max(0, v.W-messageMaxWidth) / 2
 	v.W = min(v.W, messageMaxWidth)
@@ -43,18 +43,21 @@ func (v view) renderMessage() []string {
 	}
 	lines = append(lines, stages...)
 
-	const borderRows, minEventRows = 2, 6
+	const borderRows = 2
 	freeRows := func() int { return max(0, v.H-len(lines)) }
+	kills := v.killChecklist()
+	killRows := len(kills) + borderRows
 	stepRows := freeRows()
-	if stepRows >= maxStepRows+minEventRows {
-		stepRows = maxStepRows
+	if stepRows >= minStepRows+killRows {
+		stepRows = min(maxStepRows, stepRows-killRows)
 	}
 	lines = append(lines, v.renderStep(v.W, stepRows)...)
 	if audienceRows := len(v.audienceLines(v.W - 4)); audienceRows > 0 && freeRows() > 0 {
 		lines = append(lines, v.renderAudience(v.W, audienceRows+borderRows)...)
 	}
-	if freeRows() > borderRows {
-		lines = append(lines, v.renderEvents(v.W, freeRows())...)
+	if freeRows() >= killRows {
+		box := component.Box{Title: v.t.Paint(style.Strong, "kills to try"), Pad: true}
+		lines = append(lines, box.Render(v.t, kills, v.W, killRows)...)
 	}
 
 	lines = lines[:min(len(lines), v.H)]
@@ -62,6 +65,31 @@ func (v view) renderMessage() []string {
 		lines[i] = strings.Repeat(" ", indent) + lines[i]
 	}
 	return lines
+}
+
+// killChecklist lists the kills that have different outcomes, and marks those that the learner has tried.
+func (v view) killChecklist() (lines []string) {
+	for _, kill := range lesson.KillsToTry() {
+		line := v.t.Paint(style.Dim, v.t.Glyphs.Pending) + " " + kill
+		triedEarlier := slices.ContainsFunc(v.l.Earlier, func(earlier lesson.View) bool { return earlier.Kill == kill })
+		if triedEarlier || v.l.Kill == kill {
+			line = v.t.Paint(style.Good, v.t.Glyphs.OK) + " " + v.t.Paint(style.Dim, kill)
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// addKillChecklist invites another round after the lesson that follows one message.
+func (p *textBuilder) addKillChecklist() {
+	if p.l.Name != lesson.FollowName || p.l.Watched {
+		return
+	}
+	for _, line := range p.killChecklist() {
+		p.addLines(rankRequired, component.Cut(line, p.w, p.t.Glyphs.Ellipsis))
+	}
+	p.addKeyHint("r", "start again, and try another kill")
+	p.addBlankLine()
 }
 
 // stagesRow lists the stages of the message. If they do not fit, it omits those that are farthest from the

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/lesson"
 	"baton/tui/page/pagetest"
 	"baton/tui/style"
 )
@@ -14,6 +15,7 @@ func TestMessageGolden(t *testing.T) {
 		pagetest.New(t, Screen, state, 80, 24).Golden(state)
 		pagetest.New(t, Screen, state, 100, 30).Golden(state)
 	}
+	pagetest.New(t, Screen, "message-held", 140, 40).Golden("message-held")
 	pagetest.New(t, Screen, "message-elected", 200, 55).Golden("message-elected")
 	d := pagetest.New(t, Screen, "message-held", 80, 24)
 	d.Context.Theme = style.New(style.Plain, false, true)
@@ -37,4 +39,17 @@ func TestKillKeyChoosesTheLeaderAndThenEachNode(t *testing.T) {
 	d.Send("k")
 	require.Contains(t, d.Context.Status.Text, "allows one kill")
 	require.Len(t, fake.calls, 4)
+}
+
+func TestChecklistMarksTheKillsOfAllRounds(t *testing.T) {
+	d := pagetest.New(t, Screen, "message-held", 80, 24)
+	kills := lesson.KillsToTry()
+	l := d.Context.Live.Lesson
+	l.Message = nil
+	l.Step = len(l.Steps)
+	l.Kill = kills[1]
+	l.Earlier = []lesson.View{{Kill: kills[3]}}
+	for i, mark := range []string{"· ", "✓ ", "· ", "✓ "} {
+		require.Contains(t, d.View(), mark+kills[i])
+	}
 }

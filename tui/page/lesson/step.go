@@ -230,6 +230,7 @@ func (p *textBuilder) addSummary(rows int) {
 		p.addParagraph(rankRequired, style.Accent, "The rule: "+p.l.Rule)
 		p.addBlankLine()
 	}
+	p.addKillChecklist()
 	if e, ok := nextLesson(p.l); ok && !p.l.Watched {
 		p.addParagraph(rankRequired, style.Strong, "Next lesson: "+e.Title)
 		p.addEnterHint("start the next lesson")

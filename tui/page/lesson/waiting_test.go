@@ -59,6 +59,7 @@ func TestClosingTextShowsTheWholeRule(t *testing.T) {
 		*l = *lesson.NewSession(book, nil, false).View()
 		l.Book = catalog
 		l.Step = len(l.Steps)
+		l.Message = nil // a finished lesson no longer observes the message
 		l.WrongActions = []string{"restart n2"}
 		for i := range l.Steps {
 			l.Steps[i].Ready = true
