@@ -45,6 +45,7 @@ func TestReplayDescribesEachFailoverPhase(t *testing.T) {
 	for range 400 {
 		at = at.Add(40 * time.Millisecond)
 		m.Update(playback.FrameMsg{At: at, Generation: 1})
+		require.Regexp(t, "replay (in slow motion|paused)", m.renderHeader())
 		if text := sentence.FindStringSubmatch(m.playback.Caption())[1]; !strings.HasSuffix(seen, text) {
 			seen += "\n" + text
 			require.Contains(t, m.View(), text)
@@ -131,7 +132,7 @@ func TestReplayOfFailoverBeforeStartup(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"n1", "", "n2"}, leaders)
-	for _, state := range []string{"n1 LEADER", "n1 NO ANSWER", "n2 FOLLOWER", "n2 SEALED", "n2 ELECTED", "n2 LEADER", "n3 SEALED"} {
+	for _, state := range []string{"n1 LEADER", "n1 NO ANSWER", "n2 FOLLOWER", "n2 VOTED", "n2 ELECTED", "n2 LEADER", "n3 VOTED"} {
 		require.Contains(t, states, state)
 	}
 }

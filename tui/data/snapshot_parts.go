@@ -74,6 +74,7 @@ type PlaybackStatus struct {
 	Playing  bool
 	Speed    float64
 	Failover bool // the position is within the slow replay of a failover
+	PerPhase bool // each phase of the failover has its own speed, because the user has not chosen one
 }
 
 // Aliases for the state of a running lesson, its steps and their checks.

@@ -54,7 +54,7 @@ var stateLabels = map[State]string{
 	StateLagging:     "FOLLOWER",
 	StateLearner:     "LEARNER",
 	StateStalled:     "LEADER",
-	StateSealed:      "SEALED",
+	StateSealed:      "VOTED",
 	StateElecting:    "ELECTING",
 	StateWaiting:     "WAITING",
 	StateElected:     "ELECTED",
@@ -69,7 +69,7 @@ var stateDetails = map[State]string{
 	StateHalted:     "halted",
 	StateInSync:     "in sync",
 	StateCatchingUp: "catching up",
-	StateProbing:    "probing",
+	StateProbing:    "checking log",
 	StateLagging:    "lagging",
 	StateStalled:    "stalled",
 }

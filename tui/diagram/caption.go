@@ -32,7 +32,7 @@ func Caption(f page.Frame, h int) []string {
 		c.add(style.Dim, "No node has responded yet.")
 		c.addNotes()
 	case s.Health == data.HealthUndetermined:
-		c.add(style.Warn, "This console cannot tell whether clients are served. The diagram shows the last known logs.")
+		c.add(style.Warn, "This console cannot tell whether clients are served. It shows the last known state.")
 		c.addNotes()
 	case s.Message() != nil:
 		c.addMessageStep()
@@ -339,7 +339,7 @@ func describeTakeover(r *failover.Run, rule rules.Rule) string {
 	case rule == rules.RuleLongestLog:
 		text += " It won because it had the longest log."
 	case rule == rules.RuleJoinOrder:
-		text += " The logs were equal, and it had joined first."
+		text += " The newest log wins. The logs were equally new, and " + r.LeaderAfter + " had joined first."
 	case rule != "":
 		text += " It won because " + rule.Explain() + "."
 	}
@@ -351,7 +351,7 @@ func (c *caption) addDivergence() {
 	for i := range c.snap.Nodes {
 		if c.snap.Nodes[i].Log.Diverges() {
 			id := c.snap.Nodes[i].ID
-			c.add(style.Warn, "The leader lacks the records x of "+id+". "+id+" cuts them off when it rejoins.")
+			c.add(style.Warn, id+" has records that the leader lacks. It cuts them off when it rejoins.")
 		}
 	}
 }

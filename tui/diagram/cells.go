@@ -318,9 +318,11 @@ func (d *drawing) hasWaitingCell() bool {
 // withTitle replaces the blanks before the first cell of a row of the log column. The result starts at the left
 // edge of the diagram, and has a note at that edge and a title before the first cell.
 func (d *drawing) withTitle(note, title, row string) string {
-	w := d.logLeft() + d.history - d.gap - 1
-	return component.Spread(note, title, w) + ansi.TruncateLeft(row, d.history-d.gap-1, "")
+	return component.Spread(note, title, d.titleWidth()) + ansi.TruncateLeft(row, d.history-d.gap-1, "")
 }
+
+// titleWidth returns the width to the left of the first cell.
+func (d *drawing) titleWidth() int { return d.logLeft() + d.history - d.gap - 1 }
 
 // describeCommit returns the meaning of the commit position, and its color.
 func (d *drawing) describeCommit() (string, style.Role) {
@@ -334,9 +336,9 @@ func (d *drawing) describeCommit() (string, style.Role) {
 	case l.Status.Sync == quorum.QuorumDisk.String() && replicas == 1:
 		return "confirmed: on disk", style.Good
 	case l.Status.Sync == quorum.QuorumDisk.String():
-		return fmt.Sprintf("confirmed: on %d of %d disks", size, replicas), style.Good
+		return fmt.Sprintf("confirmed: on at least %d of %d disks", size, replicas), style.Good
 	case l.Status.Sync == quorum.QuorumMem.String():
-		return fmt.Sprintf("confirmed: in %d of %d memories", size, replicas), style.Good
+		return fmt.Sprintf("confirmed: in at least %d of %d memories", size, replicas), style.Good
 	}
 	return "confirmed: " + l.Status.Sync, style.Good
 }

@@ -113,6 +113,7 @@ func (d *drawing) bottomRows() []string {
 		return make([]string, d.margin)
 	}
 	rule, role := d.describeCommit()
+	rule = component.Fit(d.titleWidth()-1, rule, "confirmed")
 	marks := d.withTitle("", d.theme.Paint(role, rule), d.confirmationRow())
 
 	const title = "messages"

@@ -82,7 +82,7 @@ func TestQuorumConfirmsWrite(t *testing.T) {
 	follower.Flushed += 100
 	leader.Positions.Commit += 100
 	require.Equal(t, []string{"■╎", "■╎", "·╎"}, ends(), "the record is on two disks")
-	require.Regexp(t, "confirmed: on 2 of 3 disks( +✓){5} ╎ +│", picture(s)[8])
+	require.Regexp(t, "confirmed: on at least 2 of 3 disks( +✓){5} ╎ +│", picture(s)[8])
 }
 
 func TestCellsMoveOncePerSecond(t *testing.T) {
@@ -192,7 +192,7 @@ func TestWinnerHasTheRecordsOfItsEpoch(t *testing.T) {
 		require.Regexp(t, "■╎x$", logOfNode(rows, 0), "a divergent tail does not count toward the quorum")
 		require.Regexp(t, "━■+╎$", logOfNode(rows, 1))
 		require.Equal(t, logOfNode(rows, 1), logOfNode(rows, 2))
-		require.NotContains(t, captionOf(s), "records x of n2")
+		require.NotContains(t, captionOf(s), "n2 has records that the leader lacks")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/adminapi/failover"
 	"baton/node/pkg/textfmt"
+	"baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -42,8 +43,11 @@ func (c *Controller) Badge() (long, short string) {
 
 // describeSpeed returns "paused", or the speed of the playback.
 func describeSpeed(p *data.PlaybackStatus) string {
-	if !p.Playing {
+	switch {
+	case !p.Playing:
 		return "paused"
+	case p.PerPhase: // a figure would change with every phase
+		return "in slow motion"
 	}
 	return formatSpeed(p.Speed)
 }
@@ -114,6 +118,17 @@ func leaderStep(leader string, epoch uint64) page.ReplayStep {
 	return page.ReplayStep{Text: fmt.Sprintf("%s is the leader of epoch %d.", leader, epoch)}
 }
 
+// explainElection says why a node was elected. The rule is empty if it is unknown.
+func explainElection(winner string, rule election.Rule) string {
+	switch rule {
+	case "":
+		return winner + " is elected because no candidate has a newer log."
+	case election.RuleJoinOrder:
+		return "The newest log wins. The logs are equally new, and " + winner + " joined first."
+	}
+	return winner + " is elected because " + rule.Explain() + "."
+}
+
 // explainPhases explains the state before a failover, and each phase that it has reached in s.
 func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
 	oldLeader := r.LeaderBefore
@@ -147,11 +162,8 @@ func explainPhases(s *data.Snapshot, r *failover.Run) []page.ReplayStep {
 	}
 	addIfReached(r.Sealed, fmt.Sprintf("A quorum voted for epoch %d (sealed it), so %s can no longer commit.", epoch, oldLeader))
 
-	why := "no candidate has a newer log"
-	if _, rule := data.Ballots(s.Events, epoch); rule != "" {
-		why = rule.Explain()
-	}
-	addIfReached(r.Elected, newLeader+" is elected because "+why+".")
+	_, rule := data.Ballots(s.Events, epoch)
+	addIfReached(r.Elected, explainElection(newLeader, rule))
 	addIfReached(r.Promoted, newLeader+" committed a record and accepts clients. Producers reconnect.")
 
 	addIfReached(r.FirstReceipt, "Sends are confirmed again.")

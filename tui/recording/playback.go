@@ -303,6 +303,7 @@ func (f *Playback) currentPosition() position {
 			Playing:  f.playing,
 			Speed:    speed,
 			Failover: f.inReplay(),
+			PerPhase: f.segments != nil,
 		},
 	}
 }

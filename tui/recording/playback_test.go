@@ -83,8 +83,8 @@ func TestReplayFailoverShowsEveryPhase(t *testing.T) {
 		f.Advance(20 * time.Millisecond)
 	}
 	require.InDelta(t, 10, took.Seconds(), 0.3)
-	require.Equal(t, []string{"LEADER FOLLOWER FOLLOWER", "DOWN FOLLOWER FOLLOWER", "DOWN ELECTING ELECTING", "DOWN SEALED SEALED",
-		"DOWN ELECTED SEALED", "DOWN LEADER FOLLOWER"}, order)
+	require.Equal(t, []string{"LEADER FOLLOWER FOLLOWER", "DOWN FOLLOWER FOLLOWER", "DOWN ELECTING ELECTING", "DOWN VOTED VOTED",
+		"DOWN ELECTED VOTED", "DOWN LEADER FOLLOWER"}, order)
 	for _, s := range order {
 		require.Greater(t, states[s], time.Second, s)
 	}
