@@ -339,7 +339,7 @@ func describeTakeover(r *failover.Run, rule rules.Rule) string {
 	case rule == rules.RuleLongestLog:
 		text += " It won because it had the longest log."
 	case rule == rules.RuleJoinOrder:
-		text += " The newest log wins. The logs were equally new, and " + r.LeaderAfter + " had joined first."
+		text += " The newest log wins, but the logs were equal. " + r.LeaderAfter + " had joined first."
 	case rule != "":
 		text += " It won because " + rule.Explain() + "."
 	}

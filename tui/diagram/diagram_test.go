@@ -39,6 +39,16 @@ func logOfNode(rows []string, i int) string {
 // filled returns the number of cells in a log that show records.
 func filled(log string) int { return strings.Count(log, "■") + strings.Count(log, "□") }
 
+func TestCaptionOfATieStatesTheRuleFirst(t *testing.T) {
+	s := tuitest.MustState("two-failovers")
+	for _, e := range s.Events {
+		if e.Kind == adminapi.KindElected {
+			e.Fields["rule"] = "join_order"
+		}
+	}
+	require.Regexp(t, `(?s)took over.*The newest log wins.*joined\s+first`, captionOf(s))
+}
+
 func captionOf(s *data.Snapshot) string { return strings.Join(Caption(frameOf(s, 140), 3), "\n") }
 
 // addSecond lets one second of the given size end. Only the leader has written it.

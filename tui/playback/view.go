@@ -124,7 +124,7 @@ func explainElection(winner string, rule election.Rule) string {
 	case "":
 		return winner + " is elected because no candidate has a newer log."
 	case election.RuleJoinOrder:
-		return "The newest log wins. The logs are equally new, and " + winner + " joined first."
+		return "The newest log wins, but the logs are equal. " + winner + " joined first."
 	}
 	return winner + " is elected because " + rule.Explain() + "."
 }
