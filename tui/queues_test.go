@@ -27,7 +27,8 @@ func TestQueueScreen(t *testing.T) {
 		m := open(queues, Config{})
 		settle(t, m, "down", "down")
 		settle(t, m, "n", "b")
-		require.Equal(t, []string{"browse orders after ", "browse orders after 4-1047009", "browse orders after "}, withoutClientLists(queues))
+		want := []string{"browse orders after ", "browse orders after 4-1047009", "browse orders after "}
+		require.Equal(t, want, withoutClientLists(queues))
 	})
 	t.Run("changes need confirmation", func(t *testing.T) {
 		queues := &pagetest.Queues{}
