@@ -56,6 +56,7 @@ type Step struct {
 	Title string
 	Story string
 	Hint  string
+	Queue string // queue that this step and the later steps are about; empty keeps that of the previous step
 
 	Question string   // question that asks the learner to predict the result; may be empty
 	Choices  []string // each session shows them in a new random order

@@ -11,6 +11,9 @@ import (
 // deadLetters is the name of the default dead-letter queue.
 const deadLetters = "DLQ"
 
+// OrdersQueue is the name of a queue that the load of every lesson must use.
+const OrdersQueue = "orders"
+
 func deadLetterLesson() Lesson {
 	return Lesson{
 		Name:  "dead-letter",
@@ -35,6 +38,7 @@ func deadLetterLesson() Lesson {
 func poisonStep() Step {
 	return Step{
 		Title: "Send a poison message",
+		Queue: deadLetters,
 		Story: "A producer sends a poison message, which the consumer rejects on every delivery. " +
 			"The consumer processes all other messages normally.",
 		Question: "What happens to the poison message?",
@@ -164,6 +168,7 @@ func slowConsumerLesson() Lesson {
 func slowConsumersStep() Step {
 	return Step{
 		Title: "Slow down the consumers",
+		Queue: OrdersQueue,
 		Story: "Each consumer now needs 50 ms per message, so it can process only 20 messages per second. " +
 			"The producers send much faster than that.",
 		Question: "What will producers notice?",
@@ -244,6 +249,7 @@ func fullQueueLesson() Lesson {
 func fillQueueStep() Step {
 	return Step{
 		Title:    "Fill the queue",
+		Queue:    fault.SmallQueue,
 		Story:    "An additional producer sends to the limited queue, which has no consumer.",
 		Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1),
 		Choices: []string{

@@ -219,6 +219,7 @@ func (s *Session) recordState(state State) {
 func (s *Session) beginStep(state State) {
 	m := &s.mu
 	m.stepBegun = true
+	m.view.Queue = cmp.Or(m.steps[m.view.Step].Queue, m.view.Queue)
 	m.observation.AtStart = state
 	m.observation.AtAction = state
 	m.observation.Acted = false

@@ -301,3 +301,13 @@ func TestCheckShowsThePresentWhileTheActionIsPending(t *testing.T) {
 	s.Poll(t.Context())
 	require.False(t, s.View().Steps[0].Checks[0].OK)
 }
+
+func TestViewNamesTheQueueOfTheLesson(t *testing.T) {
+	steps := []lesson.Step{{}, {Queue: "orders"}, {}, {Queue: "small"}}
+	s := lesson.NewSession(lesson.Lesson{Steps: func() []lesson.Step { return steps }}, &fakeEnvironment{}, false)
+	for _, want := range []string{"", "orders", "orders", "small", "small"} {
+		s.Poll(t.Context())
+		require.Equal(t, want, s.View().Queue)
+		s.Next()
+	}
+}

@@ -23,8 +23,9 @@ type View struct {
 	Message *MessageView `json:",omitempty"` // nil unless a lesson that follows one message is in progress
 	Kill    string       `json:",omitempty"` // element of KillsToTry that the learner has tried in this run, if any
 
-	Begun   time.Time
-	Watched bool // the user is an audience member, who can vote but cannot inject faults
+	Begun   time.Time // when the lesson started
+	Queue   string    `json:",omitempty"` // queue that the current step is about; it may be empty, or not exist yet
+	Watched bool      // the user is an audience member, who can vote but cannot inject faults
 
 	// The following fields are set only for lessons that run in a runner.Course.
 	Book    []CatalogEntry // list of all lessons

@@ -89,7 +89,7 @@ func lessonWorkload() load.Config {
 		Rate:      runner.DefaultRate,
 		Producers: 4,
 		Consumers: 2,
-		Queues:    []string{"orders", "payments"},
+		Queues:    []string{lesson.OrdersQueue, "payments"},
 		BodySize:  256,
 	}
 }
