@@ -111,3 +111,19 @@ func TestIntroductionSurvivesLateStatus(t *testing.T) {
 	s.Poll(t.Context())
 	assert.Contains(t, s.View().Steps[0].Explain, "n1 is the leader")
 }
+
+// The outage ends at the promotion until a producer reports its first receipt. The console and the report show
+// only the final duration.
+func TestExplanationWaitsForTheFinalOutage(t *testing.T) {
+	for name, title := range map[string]string{"transfer": "Transfer leadership", "fencing": "Pause the leader"} {
+		step := stepsOf(t, name)[title]
+		s := observe(lesson.State{Leader: "n2", Epoch: 2})
+		at := s.AtAction.At
+		s.Now.Runs = []failover.Run{{Epoch: 2, Fault: at, Promoted: at.Add(time.Second), FirstReceipt: at.Add(2 * time.Second)}}
+		confirmed := step.Checks[1]
+		require.False(t, confirmed.Holds(s), "only the leader has reported the receipt")
+		s.Now.Runs[0].Heard = true
+		require.True(t, confirmed.Holds(s))
+		assert.Contains(t, step.Explain(s), "2.00 s")
+	}
+}

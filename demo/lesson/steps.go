@@ -225,13 +225,14 @@ func describeUnrelatedElection(s *Observation) string {
 	return " An unrelated election also took place, as can happen on a busy machine."
 }
 
-// outageDuration returns the time from the fault to the first receipt, or -1 if the failover is
-// incomplete.
+// outageDuration returns the time from the fault to the first receipt that a producer has reported, or -1 until
+// then. Only that duration is final, and equal to the one in the console and in the report.
 func outageDuration(s *Observation) time.Duration {
-	if r, ok := s.LastFailover(); ok && r.Done() {
-		return r.Outage()
+	run, found := s.LastFailover()
+	if !found || !run.Heard {
+		return -1
 	}
-	return -1
+	return run.Outage()
 }
 
 // failoverComplete checks that a producer has received a receipt from the new leader.
