@@ -103,7 +103,6 @@ var ownActions = map[string]string{
 	"Fill the queue":           "fill-queue",
 	"Start a consumer":         "drain-queue",
 	"Corrupt a follower's log": "flip-tail follower",
-	"Check for lost messages":  "stop-producers",
 	"Count the lost messages":  "stop-producers",
 }
 

@@ -127,7 +127,7 @@ func (c *console) waitExit() int {
 func TestLessonFollowsTheConsolesActions(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	c := openConsole(t, startLessonArgs(t, "catch-up")...)
-	c.until("is the leader in epoch")
+	c.until("enter continue")
 	c.typed(":hold-consumers\r")
 	c.until("Waiting until the producers and consumers", "\r")
 	c.typed(":poison\r")

@@ -186,7 +186,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 	batontest.Long(t, "launches a cluster")
 	c := openConsole(t, append(startLessonArgs(t, "transfer"), "--serve", "127.0.0.1:0")...)
 	c.until("ssh -p ")
-	c.until("step 2 of 3", "\r", "", "") // this step asks a question
+	c.until("step 2 of 2", "\r", "", "") // this step asks a question
 	var port string
 	_, after, _ := strings.Cut(c.text(), "ssh -p ")
 	_, err := fmt.Sscanf(after, "%s NAME@127.0.0.1", &port)
@@ -199,7 +199,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 		p, client, err := logIn("127.0.0.1:"+port, name)
 		require.NoError(t, err)
 		t.Cleanup(func() { client.Close() })
-		require.NoError(t, p.until("step 2 of 3", "7"))
+		require.NoError(t, p.until("step 2 of 2", "7"))
 		people[name] = p
 	}
 	c.until("3 viewers")
@@ -211,7 +211,7 @@ func TestViewersVoteOverSSH(t *testing.T) {
 	again, client, err := logIn("127.0.0.1:"+port, "bob") // a second session changes bob's vote
 	require.NoError(t, err)
 	t.Cleanup(func() { client.Close() })
-	require.NoError(t, again.until("step 2 of 3", "7"))
+	require.NoError(t, again.until("step 2 of 2", "7"))
 	_, err = io.WriteString(again.in, "c")
 	require.NoError(t, err)
 	const changed = "audience votes:   a 0   b 2   c 1"

@@ -64,14 +64,6 @@ func TestStartingNodeIsNotReportedAsStopped(t *testing.T) {
 	assert.False(t, stepsOf(t, "power-mem")["Restore the power"].Checks[0].Holds(s))
 }
 
-func TestMessagesInTransitAreNotReportedAsLost(t *testing.T) {
-	verify := stepsOf(t, "transfer")["Check for lost messages"]
-	drained := observe(lesson.State{Messages: ledger.Summary{Sent: 9, Confirmed: 9, Received: 9}})
-	require.True(t, verify.Checks[0].Holds(drained))
-	late := observe(lesson.State{Messages: ledger.Summary{Sent: 10, Confirmed: 10, Received: 9, Outstanding: 1}})
-	assert.Contains(t, verify.Explain(late), "lost: 0")
-}
-
 func TestPowerOnExplainsWhatDecided(t *testing.T) {
 	powerOn := stepsOf(t, "power-disk")["Restore the power"]
 	explain := func(rule string) string {
@@ -95,21 +87,6 @@ func TestOutageIsMeasuredFromTheAction(t *testing.T) {
 	run, found := s.LastFailover()
 	require.True(t, found)
 	assert.Equal(t, 2*time.Second, run.Outage())
-}
-
-func TestIntroductionSurvivesLateStatus(t *testing.T) {
-	l, err := lesson.Find("transfer")
-	require.NoError(t, err)
-	env := &fakeEnvironment{facts: lesson.State{
-		Leader:    "n1",
-		AllInSync: true,
-		Messages:  ledger.Summary{Confirmed: 100},
-	}}
-	s := lesson.NewSession(l, env, false)
-	s.Poll(t.Context())
-	env.facts.Leader = ""
-	s.Poll(t.Context())
-	assert.Contains(t, s.View().Steps[0].Explain, "n1 is the leader")
 }
 
 // The outage ends at the promotion until a producer reports its first receipt. The console and the report show

@@ -161,7 +161,7 @@ func TestOtherActionsInterruptTheLesson(t *testing.T) {
 		c.press("heal", "")
 		c.press(fault.CatchUpLimit, "")
 		c.env.facts.At = c.env.facts.At.Add(2 * lesson.StepTimeout)
-		require.Equal(t, "the log has grown by 256 KiB", c.poll().Waiting)
+		require.Equal(t, "the follower is 256 KiB behind", c.poll().Waiting)
 		require.NoError(t, c.Err(), "neither actions without an effect nor a long wait end the lesson")
 
 		c.press(action.Verb, action.Target)

@@ -18,10 +18,10 @@ func wipedDiskLesson() Lesson {
 			"leader that lacks confirmed messages.",
 		Steps: func() []Step {
 			return []Step{
-				introStep("After a disk replacement, a node has its old name but an empty log. " +
-					"The messages that the node had acknowledged to the leader are gone from its disk."),
+				introStep("A new disk is empty",
+					"After a disk replacement, a node has its old name but an empty log. "+
+						"The messages that the node had acknowledged to the leader are gone from its disk."),
 				wipeFollowerStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -110,9 +110,7 @@ func backlogStep() Step {
 // policyIntroStep returns the first step of a lesson about a sync mode. promise is the sentence that says
 // when the mode confirms a send.
 func policyIntroStep(mode, promise string) Step {
-	step := introStep("This cluster uses the sync mode " + mode + ". " + promise)
-	step.Explain = func(s *Observation) string { return s.Now.Leader + " is the leader." }
-	return step
+	return introStep("The sync mode", "This cluster uses the sync mode "+mode+". "+promise)
 }
 
 func syncLocalLesson() Lesson {

@@ -37,10 +37,10 @@ func transferLesson() Lesson {
 			"clients must reconnect.",
 		Steps: func() []Step {
 			return []Step{
-				introStep("Before you stop the leader for maintenance, you can transfer leadership to a follower. " +
-					"The leader starts an election as soon as that follower has the whole log."),
+				introStep("Planned maintenance",
+					"Before you stop the leader for maintenance, you can transfer leadership to a follower. "+
+						"The leader starts an election as soon as that follower has the whole log."),
 				transferStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -78,9 +78,9 @@ func transferStep() Step {
 		},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("Producers waited %s while they reconnected to the new leader. "+
-				"No time was spent on failure detection.",
-				textfmt.Duration(outageDuration(s)))
+			return fmt.Sprintf("Producers waited %s while they reconnected. The red line marks that outage, and the green bar has moved to %s. "+
+				"Every election starts a new epoch, so %s leads epoch %d.",
+				textfmt.Duration(outageDuration(s)), s.Now.Leader, s.Now.Leader, s.Now.Epoch)
 		},
 	}
 }
@@ -95,11 +95,11 @@ func catchUpLesson() Lesson {
 		MinRate: 100, // stopFollowerStep waits for the log to grow
 		Steps: func() []Step {
 			return []Step{
-				introStep("A stopped follower misses new log records. " +
-					"The cluster stays available, because the leader and the other follower still form a quorum."),
+				introStep("A follower can fall behind",
+					"A stopped follower misses new log records. "+
+						"The timeline shows how far it is behind as an area above its lane."),
 				stopFollowerStep(),
 				restartFollowerStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -108,7 +108,7 @@ func catchUpLesson() Lesson {
 func stopFollowerStep() Step {
 	return Step{
 		Title:    "Stop a follower",
-		Story:    "One follower shuts down cleanly. Producers keep sending, so the leader's log grows.",
+		Story:    "One follower shuts down cleanly, while the producers keep sending.",
 		Question: "What will producers notice?",
 		Choices: []string{
 			"nothing, because two nodes remain",
@@ -127,7 +127,7 @@ func stopFollowerStep() Step {
 			},
 			sendsConfirmed("sends are still confirmed"),
 			{
-				Text: "the log has grown by 256 KiB",
+				Text: "the follower is 256 KiB behind",
 				Holds: func(s *Observation) bool {
 					const growth = 256 << 10
 					return s.Acted && leaderCommit(&s.Now) > leaderCommit(&s.AtAction)+growth
@@ -135,8 +135,8 @@ func stopFollowerStep() Step {
 			},
 		},
 		Explain: func(s *Observation) string {
-			return "Two nodes still form a quorum, so every confirmed message is on two disks. If " +
-				"another node fails now, the cluster stops confirming sends." +
+			return "The leader confirms a send when a majority of the nodes has stored it. That majority is called the quorum, " +
+				"and the two running nodes still form one." +
 				describeUnrelatedElection(s)
 		},
 	}
@@ -147,7 +147,7 @@ func restartFollowerStep() Step {
 		Title: "Restart the follower",
 		Story: "The follower restarts and reports where its log ends. " +
 			"The leader sends it the missing records while producers keep sending. " +
-			"The console's demo limits that link for about 6 s, so that you can watch.",
+			"The console's demo limits that link for about 6 s, so that you can watch the area shrink.",
 		Verb:   "start",
 		Target: rememberedFollower,
 		Checks: []Check{

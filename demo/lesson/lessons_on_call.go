@@ -95,8 +95,9 @@ func onCallSteps(seed uint64, auto bool) []Step {
 	inc := incidents[rng.IntN(len(incidents))]
 	const followers = 2
 	steps := []Step{
-		introStep("You are on call for this cluster. " +
-			"Press 1 to see the overview of a healthy cluster, and 7 to return to this lesson."),
+		introStep("Your shift begins",
+			"You are on call for this cluster. "+
+				"Press 1 to see the overview of a healthy cluster, and 7 to return to this lesson."),
 		inc.injectStep(rng.IntN(followers)),
 	}
 	repair := inc.repairStep()
@@ -105,33 +106,7 @@ func onCallSteps(seed uint64, auto bool) []Step {
 		steps = append(steps, inc.remedyStep())
 		repair.Verb = "start-all" // a node with a full disk exits if it restarts or votes
 	}
-	return append(steps, repair, inc.diagnosisStep(rng, seed), verifyIncidentStep())
-}
-
-// verifyIncidentStep is like verifyStep, but also passes if a wrong action, such as a purge, has removed messages.
-func verifyIncidentStep() Step {
-	step := verifyStep()
-	allReceived := step.Checks[0].Holds
-	explainCounts := step.Explain
-	step.Checks[0] = Check{
-		Text: "the consumers have drained the queues",
-		Holds: func(s *Observation) bool {
-			return allReceived(s) || (queuesDrained(s) && len(s.Now.Exercise.Wrong) > 0)
-		},
-	}
-	missing := messagesMissing()
-	unexplainedLoss := Check{
-		Text:  missing.Text,
-		Holds: func(s *Observation) bool { return len(s.Now.Exercise.Wrong) == 0 && missing.Holds(s) },
-	}
-	step.Forbidden = []Check{duplicateSeen(), unexplainedLoss}
-	step.Explain = func(s *Observation) string {
-		if s.Now.Messages.Outstanding == 0 || len(s.Now.Exercise.Wrong) == 0 {
-			return explainCounts(s)
-		}
-		return explainCounts(s) + " The fault itself loses no message, but a wrong action can remove messages."
-	}
-	return step
+	return append(steps, repair, inc.diagnosisStep(rng, seed))
 }
 
 // incidentTarget returns the node that has the hidden fault, or "" for a fault of the load.

@@ -80,10 +80,8 @@ func (c *onCall) finish(answer string) *lesson.View {
 	require.Equal(c.t, 3, c.next())
 	require.False(c.t, c.View().Incident)
 	c.Guess(max(0, slices.Index(c.View().Steps[3].Choices, answer)))
-	for range 2 {
-		require.NoError(c.t, c.Act(c.t.Context()))
-		c.next()
-	}
+	require.NoError(c.t, c.Act(c.t.Context()))
+	c.next()
 	require.True(c.t, c.Finished())
 	return c.View()
 }

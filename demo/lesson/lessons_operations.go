@@ -18,12 +18,12 @@ func corruptionLesson() Lesson {
 			"corrupt message.",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A disk can return wrong data without reporting an error. " +
-					"Every batch of log records therefore has a checksum, which a node verifies whenever it reads the batch."),
+				introStep("Checksums",
+					"A disk can return wrong data without reporting an error. "+
+						"Every batch of log records therefore has a checksum, which a node verifies whenever it reads the batch."),
 				corruptLogStep(),
 				repairLogStep(),
 				deleteQuarantineStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -164,12 +164,12 @@ func replaceNodeLesson() Lesson {
 			"copied the log.",
 		Steps: func() []Step {
 			return []Step{
-				introStep("The members of a cluster are the nodes that count toward its quorum. " +
-					"The member list changes only when an operator changes it. \"baton member list\" shows the list."),
+				introStep("The member list",
+					"The members of a cluster are the nodes that count toward its quorum. "+
+						"The member list changes only when an operator changes it. \"baton member list\" shows the list."),
 				loseHostStep(),
 				provisionStep(),
 				replaceMemberStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -178,7 +178,7 @@ func replaceNodeLesson() Lesson {
 func loseHostStep() Step {
 	return Step{
 		Title:    "Lose a host",
-		Story:    "One host fails permanently, together with its disk. The other two nodes still form a quorum.",
+		Story:    "One host fails permanently, together with its disk.",
 		Question: "What does the cluster do with the lost member?",
 		Choices: []string{
 			"it removes the member when its session expires",

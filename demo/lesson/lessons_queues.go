@@ -23,13 +23,13 @@ func deadLetterLesson() Lesson {
 			"failover does not reset the count.",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A consumer acknowledges each message that it has processed (ACK) " +
-					"and rejects each message that it cannot process (NACK). " +
-					"If a consumer disconnects, its unacknowledged messages are redelivered."),
+				introStep("ACK and NACK",
+					"A consumer acknowledges each message that it has processed (ACK) "+
+						"and rejects each message that it cannot process (NACK). "+
+						"If a consumer disconnects, its unacknowledged messages are redelivered."),
 				poisonStep(),
 				killDuringRedeliveryStep(),
 				rejoinStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -155,11 +155,11 @@ func slowConsumerLesson() Lesson {
 		MinRate:    100,
 		Steps: func() []Step {
 			return []Step{
-				introStep("A queue decouples producers from consumers. " +
-					"A send is confirmed when a quorum has stored the message, even if no consumer has received it yet."),
+				introStep("A queue is a buffer",
+					"A queue decouples producers from consumers. "+
+						"A send is confirmed when a quorum has stored the message, even if no consumer has received it yet."),
 				slowConsumersStep(),
 				drainBacklogStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -170,7 +170,7 @@ func slowConsumersStep() Step {
 		Title: "Slow down the consumers",
 		Queue: OrdersQueue,
 		Story: "Each consumer now needs 50 ms per message, so it can process only 20 messages per second. " +
-			"The producers send much faster than that.",
+			"The producers send much faster than that. The timeline shows the depth of a queue as an area.",
 		Question: "What will producers notice?",
 		Choices: []string{
 			"nothing, because the queues store the backlog",
@@ -235,12 +235,11 @@ func fullQueueLesson() Lesson {
 		Policies: fault.DemoPolicies,
 		Steps: func() []Step {
 			return []Step{
-				introStep(fmt.Sprintf("A queue without consumers could fill the disk of every node. A queue limit prevents this. "+
+				introStep("Queue limits", fmt.Sprintf("A queue without consumers could fill the disk of every node. A queue limit prevents this. "+
 					"In this lesson, the queue %q is limited to %d messages.",
 					fault.SmallQueue, fault.SmallQueueMax)),
 				fillQueueStep(),
 				startConsumerStep(),
-				verifyStep(),
 			}
 		},
 	}

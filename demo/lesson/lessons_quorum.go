@@ -18,14 +18,14 @@ func fencingLesson() Lesson {
 			"client notice a frozen leader.",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A leader can freeze without crashing, for example when its virtual machine is paused. " +
-					"When it resumes, it still acts as the leader. " +
-					"Fencing stops this stale leader from causing a split brain."),
+				introStep("A leader can freeze",
+					"A leader can freeze without crashing, for example when its virtual machine is paused. "+
+						"When it resumes, it still acts as the leader. "+
+						"Fencing stops this stale leader from causing a split brain."),
 				connectIdleClientsStep(),
 				pauseLeaderStep(),
 				compareIdleClientsStep(),
 				resumeLeaderStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -174,12 +174,12 @@ func noQuorumLesson() Lesson {
 			"waits and confirms nothing.",
 		Steps: func() []Step {
 			return []Step{
-				introStep("A cluster of three nodes tolerates the failure of one node. " +
-					"This lesson shows what the leader does when both followers fail."),
+				introStep("Two of three nodes",
+					"A cluster of three nodes tolerates the failure of one node. "+
+						"This lesson shows what the leader does when both followers fail."),
 				killFirstFollowerStep(),
 				killSecondFollowerStep(),
 				restartFollowersStep(),
-				verifyStep(),
 			}
 		},
 	}
@@ -188,7 +188,7 @@ func noQuorumLesson() Lesson {
 func killFirstFollowerStep() Step {
 	return Step{
 		Title:  "Kill the first follower",
-		Story:  "One follower is killed. The remaining two nodes still form a quorum.",
+		Story:  "One follower is killed. This is the failure that the cluster tolerates.",
 		Verb:   "kill",
 		Target: rememberFollower,
 		Checks: []Check{
@@ -265,11 +265,11 @@ func zooKeeperOutageLesson() Lesson {
 		OwnZooKeeper: true,
 		Steps: func() []Step {
 			return []Step{
-				introStep("The nodes use ZooKeeper to elect a leader. " +
-					"Messages are replicated directly between the nodes and never pass through ZooKeeper."),
+				introStep("The role of ZooKeeper",
+					"The nodes use ZooKeeper to elect a leader. "+
+						"Messages are replicated directly between the nodes and never pass through ZooKeeper."),
 				stopZooKeeperStep(),
 				restartZooKeeperStep(),
-				verifyStep(),
 			}
 		},
 	}

@@ -42,7 +42,7 @@ func runWithMissingMessages(t *testing.T, step Step, change func(*State)) *Sessi
 }
 
 func TestLastStepStopsIfMessagesAreMissing(t *testing.T) {
-	for _, step := range []Step{verifyStep(), verifyIncidentStep(), countLossStep(false), countPowerLossStep(false)} {
+	for _, step := range []Step{verifyStep(), countLossStep(false), countPowerLossStep(false)} {
 		s := runWithMissingMessages(t, step, func(*State) {})
 		assert.ErrorContains(t, s.Err(), "baton receive", step.Checks[0].Text)
 	}
@@ -65,11 +65,15 @@ func TestLastStepWaitsIfMessagesMayStillArrive(t *testing.T) {
 	}
 }
 
-func TestLastStepPassesIfLossIsExplained(t *testing.T) {
-	purge := func(s *State) { s.Exercise.Wrong = []string{"purge orders"} }
-	for _, step := range []Step{verifyIncidentStep(), countLossStep(true)} {
-		s := runWithMissingMessages(t, step, purge)
-		assert.NoError(t, s.Err())
-		assert.True(t, s.View().Steps[0].Ready)
+func TestLastStepPassesIfLossIsExpected(t *testing.T) {
+	s := runWithMissingMessages(t, countLossStep(true), func(*State) {})
+	assert.NoError(t, s.Err())
+	assert.True(t, s.View().Steps[0].Ready)
+}
+
+func TestOnlyAutomaticSessionEndsWithTheCheckForLostMessages(t *testing.T) {
+	for _, auto := range []bool{false, true} {
+		steps := NewSession(transferLesson(), nil, auto).View().Steps
+		assert.Equal(t, auto, steps[len(steps)-1].Title == verifyStep().Title)
 	}
 }

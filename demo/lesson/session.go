@@ -41,7 +41,7 @@ type Session struct {
 }
 
 // NewSession returns a session at the first step of a lesson. The caller must call Run or Poll. In
-// automatic mode, the session skips the questions and advances without user input.
+// automatic mode, the session skips the questions, advances without user input, and ends with a check for lost messages.
 func NewSession(l Lesson, env Environment, auto bool) *Session {
 	s := &Session{lesson: l, env: env, auto: auto}
 	var steps []Step
@@ -54,6 +54,10 @@ func NewSession(l Lesson, env Environment, auto bool) *Session {
 		steps = l.RandomSteps(s.lesson.Seed, auto)
 	default:
 		steps = l.Steps()
+	}
+	countsItself := l.followsMessage || l.Sync != ""
+	if auto && !countsItself {
+		steps = append(steps, verifyStep())
 	}
 	s.mu.view = View{Name: l.Name, Title: l.Title, Rule: l.Rule, Begun: time.Now()}
 	s.mu.observation.Notes = map[string]string{}
@@ -284,15 +288,6 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 		s.mu.expected = s.mu.observation.Now.Defects
 	}
 	if s.mu.explained {
-		return
-	}
-
-	// A step without an action explains the current state. One late status report can hide the leader,
-	// so the step keeps its explanation until the leader is known again.
-	hasAction := step.Verb != ""
-	hasExplanation := v.Explain != ""
-	leaderUnknown := s.mu.observation.Now.Leader == ""
-	if !hasAction && hasExplanation && leaderUnknown {
 		return
 	}
 

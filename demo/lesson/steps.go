@@ -2,14 +2,11 @@ package lesson
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	"baton/demo/fault"
-	"baton/demo/ledger"
 	"baton/node/adminapi"
-	"baton/repl/quorum"
 )
 
 func isHealthy(s *Observation) bool { return s.Now.Healthy }
@@ -34,23 +31,6 @@ func sendsConfirmed(text string) Check {
 // confirmedMoreThan reports whether producers have received more than n receipts since the action.
 func confirmedMoreThan(s *Observation, n uint64) bool {
 	return s.Now.Messages.Confirmed > s.AtAction.Messages.Confirmed+n
-}
-
-// nothingLost checks that the consumers have received every confirmed message. It stores the counts
-// with which it passed, because later counts can include a message in transit.
-func nothingLost(counts *ledger.Summary) Check {
-	return Check{
-		Text: "every confirmed message was received",
-		Holds: func(s *Observation) bool {
-			m := s.Now.Messages
-			*counts = m
-			// Wait for the last sends, so that the counts add up.
-			countsAddUp := m.Sent == m.Confirmed+m.InDoubt+m.Refused
-			settled := countsAddUp || s.Elapsed() > 2*time.Second
-			allReceived := m.Outstanding == 0 && m.Confirmed > 0
-			return s.Acted && settled && allReceived
-		},
-	}
 }
 
 // duplicateSeen detects a duplicate delivery. It is meant for Step.Forbidden.
@@ -129,61 +109,37 @@ func describeVerb(verb string) string {
 }
 
 // introStep returns the first step of a lesson, which waits for a healthy cluster under load.
-func introStep(story string) Step {
+func introStep(title, story string) Step {
 	return Step{
-		Title: "The cluster and its quorum",
+		Title: title,
 		Story: story,
-		Checks: []Check{
-			{
-				Text: "the cluster has a leader, and all followers are in sync",
-				Holds: func(s *Observation) bool {
-					return s.Now.AllInSync && s.Now.Leader != ""
-				},
+		Checks: []Check{{
+			Text: "all nodes are in sync, and sends are confirmed",
+			Holds: func(s *Observation) bool {
+				const minReceipts = 50
+				return s.Now.AllInSync && s.Now.Leader != "" && s.Now.Messages.Confirmed > minReceipts
 			},
-			{
-				Text: "sends are confirmed",
-				Holds: func(s *Observation) bool {
-					const minReceipts = 50
-					return s.Now.Leader != "" && s.Now.Messages.Confirmed > minReceipts
-				},
-			},
-		},
-		Explain: func(s *Observation) string {
-			size := quorum.Size(len(s.Now.Nodes))
-			return fmt.Sprintf("%s is the leader in epoch %d. The epoch is a number that increases "+
-				"with every election. The quorum is %d of %d nodes, "+
-				"so every confirmed message is on at least %d disks.",
-				s.Now.Leader, s.Now.Epoch, size, len(s.Now.Nodes), size)
-		},
+		}},
 	}
 }
 
-// verifyStep returns the last step of a lesson, which stops the producers and checks that no
-// message was lost.
+// verifyStep returns the step that ends a lesson without a learner. It stops the producers, and checks that no
+// message was lost. A learner sees the number of lost messages in the console instead.
 func verifyStep() Step {
-	var counts ledger.Summary // the check nothingLost stores the counts for Explain
-	return Step{
-		Title: "Check for lost messages",
-		Story: "The producers stop and the consumers drain the queues. " +
-			"Every message is numbered, so the demo can compare the confirmed messages with the received messages.",
-		Verb:        stopProducers,
-		Independent: true,
-		Checks:      []Check{nothingLost(&counts), {Text: "the running nodes are in sync", Holds: isHealthy}},
-		Forbidden:   []Check{duplicateSeen(), messagesMissing()},
-		Explain: func(*Observation) string {
-			return fmt.Sprintf("%d messages were sent, %d confirmed and %d received. %s Confirmed messages lost: %d.",
-				counts.Sent, counts.Confirmed, counts.Received, describeResends(counts), counts.Outstanding)
+	allReceived := Check{
+		Text: "every confirmed message was received",
+		Holds: func(s *Observation) bool {
+			m := s.Now.Messages
+			lastSendsEnded := m.Sent == m.Confirmed+m.InDoubt+m.Refused || s.Elapsed() > 2*time.Second
+			return s.Acted && lastSendsEnded && m.Outstanding == 0 && m.Confirmed > 0
 		},
 	}
-}
-
-// describeResends reports the messages whose first send was not confirmed.
-func describeResends(m ledger.Summary) string {
-	if m.Resent+m.InDoubt == 0 {
-		return "No message had to be resent."
+	return Step{
+		Title:     "Check for lost messages",
+		Verb:      stopProducers,
+		Checks:    []Check{allReceived, {Text: "the running nodes are in sync", Holds: isHealthy}},
+		Forbidden: []Check{duplicateSeen(), messagesMissing()},
 	}
-	return fmt.Sprintf("Messages resent because their first send was not confirmed: %d. Sends still in doubt: %d.",
-		m.Resent, m.InDoubt)
 }
 
 // rememberLeader returns the current leader, and saves its ID for the checks and for later steps.

@@ -167,11 +167,7 @@ func Lesson() *data.Snapshot {
 		Title: "Leader failure",
 		Step:  1,
 		Steps: []data.LessonStep{
-			{
-				Title:   "The cluster and its quorum",
-				Explain: "n1 is the leader in epoch 7. The quorum is 2 of 3 nodes.",
-				Guess:   -1,
-			},
+			{Title: "The cluster and its quorum", Guess: -1},
 			{
 				Title: "Kill the leader",
 				Story: "The leader is killed with SIGKILL, so it cannot shut down cleanly. " +

@@ -89,15 +89,6 @@ func TestWrongActionIsReportedAndFailsTheExercise(t *testing.T) {
 	require.NotContains(t, d.View(), "All checks passed")
 }
 
-func TestSummaryOmitsTheInitialLeader(t *testing.T) {
-	d := pagetest.New(t, Screen, "lesson", 80, 24)
-	l := d.Context.Live.Lesson
-	l.Steps[1].Explain = "n2 became the leader."
-	l.Step = len(l.Steps)
-	require.Contains(t, d.View(), "n2 became the leader.")
-	require.NotContains(t, d.View(), "n1 is the leader")
-}
-
 func TestSummaryNamesTheStepOfEachExplanation(t *testing.T) {
 	d := pagetest.New(t, Screen, "lesson", 80, 24)
 	l := d.Context.Live.Lesson

@@ -262,7 +262,7 @@ func (p *textBuilder) addOutcome() {
 func (p *textBuilder) addExplanations(rows int) {
 	for i, s := range p.l.Steps {
 		isNextStory := i+1 < len(p.l.Steps) && p.l.Steps[i+1].Story == s.Explain // it describes a past state
-		if i == 0 || isNextStory || s.Explain == "" {                            // the first step names the leader before the lesson
+		if isNextStory || s.Explain == "" {
 			continue
 		}
 		heading := fmt.Sprintf("After step %d (%s): ", i+1, s.Title)
