@@ -11,7 +11,7 @@ func Catalog() []Lesson {
 		followLesson(), transferLesson(), catchUpLesson(), fencingLesson(), noQuorumLesson(),
 		zooKeeperOutageLesson(), wipedDiskLesson(), syncLocalLesson(),
 		syncQuorumLesson(), powerMemLesson(), powerDiskLesson(),
-		deadLetterLesson(), slowConsumerLesson(), fullQueueLesson(), corruptionLesson(),
+		deadLetterLesson(), backpressureLesson(), corruptionLesson(),
 		replaceNodeLesson(), onCallLesson(),
 	}
 }

@@ -142,13 +142,14 @@ func oldestMessageAge(state *State) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-func slowConsumerLesson() Lesson {
+func backpressureLesson() Lesson {
 	return Lesson{
-		Name:  "slow-consumer",
-		Title: "Slow consumers",
-		About: "Slow down the consumers and watch the queues absorb the backlog",
-		Rule: "A queue stores what its consumers cannot process yet. Producers wait only when the store or the queue " +
-			"reaches its limit. Watch the age of the oldest message.",
+		Name:  "backpressure",
+		Title: "Slow consumers and backpressure",
+		About: "Let a backlog grow, and see when its producers must wait",
+		Rule: "A queue stores what its consumers cannot process yet. At its limit, it blocks only its own producers, and " +
+			"drops no message.",
+		Policies: fault.DemoPolicies,
 		// A backlog needs producers that are faster than the slow consumers. With one unconfirmed
 		// send each, they are not faster if a disk sync takes 100 ms.
 		SendWindow: 8,
@@ -160,6 +161,8 @@ func slowConsumerLesson() Lesson {
 						"A send is confirmed when a quorum has stored the message, even if no consumer has received it yet."),
 				slowConsumersStep(),
 				drainBacklogStep(),
+				fillQueueStep(),
+				startConsumerStep(),
 			}
 		},
 	}
@@ -197,8 +200,7 @@ func slowConsumersStep() Step {
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
 			return fmt.Sprintf("The queues hold %d messages, and the oldest has waited %.1f s. "+
-				"Set an alarm on that age, because the depth does not show the delay that users experience. "+
-				"Producers wait only when the store or a queue reaches its limit. In this demo, the store is full after a while.",
+				"Set an alarm on that age, because the depth does not show the delay that users experience.",
 				totalDepth(&s.Now), oldestMessageAge(&s.Now).Seconds())
 		},
 	}
@@ -226,38 +228,22 @@ func drainBacklogStep() Step {
 // smallQueue returns the statistics of the queue that has a limit.
 func smallQueue(state *State) adminapi.Queue { return state.Queue(fault.SmallQueue) }
 
-func fullQueueLesson() Lesson {
-	return Lesson{
-		Name:     "full-queue",
-		Title:    "Backpressure",
-		About:    "Fill a queue to its limit and see that only its own producer is blocked",
-		Rule:     "A full queue blocks its own producers and drops no message. Other queues are not affected.",
-		Policies: fault.DemoPolicies,
-		Steps: func() []Step {
-			return []Step{
-				introStep("Queue limits", fmt.Sprintf("A queue without consumers could fill the disk of every node. A queue limit prevents this. "+
-					"In this lesson, the queue %q is limited to %d messages.",
-					fault.SmallQueue, fault.SmallQueueMax)),
-				fillQueueStep(),
-				startConsumerStep(),
-			}
-		},
-	}
-}
-
 func fillQueueStep() Step {
 	return Step{
-		Title:    "Fill the queue",
-		Queue:    fault.SmallQueue,
-		Story:    "An additional producer sends to the limited queue, which has no consumer.",
+		Title: "Fill the queue",
+		Queue: fault.SmallQueue,
+		Story: fmt.Sprintf("A backlog could fill the disk of every node, so a queue can have a limit. "+
+			"A new producer sends to the queue %q, which is limited to %d messages and has no consumer.",
+			fault.SmallQueue, fault.SmallQueueMax),
 		Question: fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1),
 		Choices: []string{
 			"it replaces the oldest message",
 			"its producer blocks until the queue has space",
 			"it is stored, and the broker logs a warning",
 		},
-		Answer: 1,
-		Verb:   fillQueue,
+		Answer:      1,
+		Verb:        fillQueue,
+		Independent: true,
 		Checks: []Check{
 			{
 				Text:  fmt.Sprintf("the queue contains %d messages", fault.SmallQueueMax),

@@ -49,7 +49,7 @@ func TestPlayOnAFakeCluster(t *testing.T) {
 // A seat of a workshop sends 10 messages per second by default. The slow consumers would process all of them, and
 // the lesson catch-up would wait 45 s for the log to grow.
 func TestLessonsRaiseALowRate(t *testing.T) {
-	for _, name := range []string{"slow-consumer", "catch-up"} {
+	for _, name := range []string{"backpressure", "catch-up"} {
 		l, err := lesson.Find(name)
 		require.NoError(t, err)
 		workload := load.Config{Rate: 10}
