@@ -24,6 +24,9 @@ func (l *Load) Reset() {
 // SpeedChanged reports whether the send rate or the consumer delay differs from the configuration.
 func (l *Load) SpeedChanged() bool { return l.Rate() != l.cfg.Rate || l.consumerDelay.Load() != 0 }
 
+// Config returns the configuration of the load, with its defaults.
+func (l *Load) Config() Config { return l.cfg }
+
 // Queues returns the names of the configured queues. The caller must not modify the result.
 func (l *Load) Queues() []string { return l.cfg.Queues }
 

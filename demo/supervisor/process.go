@@ -124,6 +124,13 @@ func (p *Process) LogTail() string {
 	return "; last output:\n  " + strings.Join(lines, "\n  ")
 }
 
+// AppendArgs adds command-line arguments, which apply from the next start.
+func (p *Process) AppendArgs(args ...string) {
+	p.op <- struct{}{}
+	defer func() { <-p.op }()
+	p.cfg.Args = slices.Concat(p.cfg.Args, args)
+}
+
 // Start starts the process. It does not wait for the program to become ready.
 func (p *Process) Start() error {
 	p.op <- struct{}{}
