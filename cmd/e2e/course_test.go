@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -78,7 +79,8 @@ func openOldDemo(t *testing.T) (*runner.Course, *cluster.Cluster) {
 	return course, demo
 }
 
-// ownActions holds the console action for each step title that has one. The target is a role, as in student.perform.
+// ownActions holds the console action for each step title that has one, without the title's sync mode. The target is
+// a role, as in student.perform.
 var ownActions = map[string]string{
 	"Transfer leadership":      "transfer follower",
 	"Stop a follower":          "stop follower",
@@ -198,7 +200,8 @@ func (s *student) act(i int, step lesson.StepView) {
 // actAlone sometimes performs the action of step i without the lesson, and reports whether it did. The lesson must
 // accept that action.
 func (s *student) actAlone(i int, title string) bool {
-	action, known := ownActions[title]
+	_, withoutMode, _ := strings.Cut(title, ": ")
+	action, known := ownActions[cmp.Or(withoutMode, title)]
 	if s.rng.IntN(3) != 0 || !known || s.strayed {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -284,4 +285,26 @@ func TestDemoRecordingReportAndReplay(t *testing.T) {
 
 	baton(t, "", "recording", "play", filepath.Join(t.TempDir(), "none")).refused(t, exitUsage, "no such file")
 	baton(t, "", "recording", "report", os.Getenv(builtAs)).refused(t, exitUsage, "not a valid Baton recording")
+}
+
+// A lesson about sync modes loses messages under the weak mode and none under the default mode. Its output and
+// its handout show the same two results.
+func TestLessonsCompareSyncModes(t *testing.T) {
+	batontest.Long(t, "launches a cluster per lesson")
+	for name, weakMode := range map[string]string{"partition": "local_disk", "power-loss": "quorum_mem"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			file := filepath.Join(t.TempDir(), "lesson.recording")
+			o := batonWithin(t, 3*patience, nil, "", append(startLessonArgs(t, name), "--headless", "--record", file)...)
+			require.Zero(t, o.code, "%s\n%s", o.stdout, o.stderr)
+			banner := regexp.MustCompile(`!  (\d+) CONFIRMED MESSAGES? LOST  !`).FindStringSubmatch(o.stdout)
+			require.NotNil(t, banner, o.stdout)
+			handout := baton(t, "", "recording", "report", file).stdout
+			for _, text := range []string{o.stdout, handout} {
+				require.Regexp(t, `sync mode +`+weakMode+` +quorum_disk\n`, text)
+				require.Regexp(t, `never received +!!! `+banner[1]+` LOST !!! +none\n`, text)
+			}
+			require.Contains(t, baton(t, "", "recording", "report", file, "--markdown").stdout, "| !!! "+banner[1]+" LOST !!! | none |")
+		})
+	}
 }

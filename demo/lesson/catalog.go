@@ -9,10 +9,8 @@ import (
 func Catalog() []Lesson {
 	return []Lesson{
 		followLesson(), transferLesson(), catchUpLesson(), fencingLesson(), noQuorumLesson(),
-		zooKeeperOutageLesson(), wipedDiskLesson(), syncLocalLesson(),
-		syncQuorumLesson(), powerMemLesson(), powerDiskLesson(),
-		deadLetterLesson(), backpressureLesson(), corruptionLesson(),
-		replaceNodeLesson(), onCallLesson(),
+		zooKeeperOutageLesson(), wipedDiskLesson(), partitionLesson(), powerLossLesson(),
+		deadLetterLesson(), backpressureLesson(), corruptionLesson(), replaceNodeLesson(), onCallLesson(),
 	}
 }
 

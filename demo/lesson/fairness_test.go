@@ -55,17 +55,17 @@ func TestUnrelatedElectionFailsNoStep(t *testing.T) {
 
 // A power loss under quorum_mem can also discard acknowledgements.
 func TestPowerLossMayRedeliverOnlyWithQuorumMem(t *testing.T) {
-	assert.Empty(t, stepsOf(t, "power-mem")["Restore the power"].Forbidden)
-	assert.NotEmpty(t, stepsOf(t, "power-disk")["Restore the power"].Forbidden)
+	assert.Empty(t, stepsOf(t, "power-loss")["quorum_mem: Restore the power"].Forbidden)
+	assert.NotEmpty(t, stepsOf(t, "power-loss")["quorum_disk: Restore the power"].Forbidden)
 }
 
 func TestStartingNodeIsNotReportedAsStopped(t *testing.T) {
 	s := observe(lesson.State{Leader: "n1", Nodes: []lesson.Node{{ID: "n1", Up: true}, {ID: "n2"}}})
-	assert.False(t, stepsOf(t, "power-mem")["Restore the power"].Checks[0].Holds(s))
+	assert.False(t, stepsOf(t, "power-loss")["quorum_mem: Restore the power"].Checks[0].Holds(s))
 }
 
 func TestPowerOnExplainsWhatDecided(t *testing.T) {
-	powerOn := stepsOf(t, "power-disk")["Restore the power"]
+	powerOn := stepsOf(t, "power-loss")["quorum_disk: Restore the power"]
 	explain := func(rule string) string {
 		s := observe(lesson.State{Leader: "n3", Epoch: 2})
 		fields := map[string]string{"leader": "n3", "rule": rule}

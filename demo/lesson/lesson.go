@@ -8,6 +8,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/ledger"
+	"baton/demo/runreport"
 	"baton/node/adminapi"
 	"baton/node/adminapi/failover"
 	"baton/node/adminapi/problem"
@@ -22,6 +23,9 @@ var (
 	ErrNoKill = errors.New("cannot kill a node now")
 )
 
+// DefaultSync is the sync mode that every lesson requires, unless it sets Lesson.Sync.
+const DefaultSync = "quorum_disk"
+
 // Lesson is a named sequence of steps. Each session calls Steps once, so the steps may keep state
 // in closures.
 type Lesson struct {
@@ -29,12 +33,12 @@ type Lesson struct {
 	Title string
 	About string // one-sentence summary for the table of contents
 	Rule  string // what the learner should remember; the closing text begins with it
-	// Sync is the sync mode that the lesson requires; empty means quorum_disk. Policies holds the
-	// required destination policies in YAML, and may be empty.
+	// Sync is the weak sync mode that the lesson compares with [DefaultSync]; it is empty for other lessons. Such a
+	// lesson needs a newly launched cluster in the weak mode, and restarts it with [VerbRestartWithDefaultSync].
 	Sync         string
-	Policies     string
-	OwnZooKeeper bool // the lesson stops ZooKeeper, so it cannot use an external ensemble
-	MoreNodes    bool // the lesson also runs on more than three nodes
+	Policies     string // required destination policies in YAML; may be empty
+	OwnZooKeeper bool   // the lesson stops ZooKeeper, so it cannot use an external ensemble
+	MoreNodes    bool   // the lesson also runs on more than three nodes
 	// OwnCluster is true if the lesson needs a newly launched cluster without load, whose timeouts are so
 	// long that a link can be held for hours. No other lesson can use that cluster, and every run of the
 	// lesson needs a new one. runner.Prepare applies the settings, and the caller must start no load.
@@ -85,6 +89,8 @@ type Step struct {
 	// Forbidden lists conditions that fail the lesson if they become true after the action.
 	Forbidden []Check
 	Explain   func(*Observation) string // returns the explanation shown after all checks have passed
+	// Results returns the results of the sync modes that have run so far. It is called together with Explain, and may be nil.
+	Results func(*Observation) runreport.SyncResults
 
 	continues bool // the next step begins as soon as the checks have passed, and shows the explanation itself
 }

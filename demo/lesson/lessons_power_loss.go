@@ -2,92 +2,56 @@ package lesson
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 )
 
-func powerMemLesson() Lesson {
-	return powerLesson(Lesson{
-		Name:  "power-mem",
-		Title: "Power loss with quorum_mem",
-		About: "Power off all nodes under quorum_mem and count the lost messages",
-		Rule: "With quorum_mem, a confirmed message may be only in memory. It survives the loss of one node, but not a " +
-			"power loss on all nodes.",
-		Sync: "quorum_mem",
-	}, losesMessages)
+func powerLossLesson() Lesson {
+	const weakMode = "quorum_mem"
+	return Lesson{
+		Name:  "power-loss",
+		Title: "Power loss and sync modes",
+		About: "Power off all nodes under quorum_mem and quorum_disk, and compare the loss",
+		Rule: "With quorum_mem, a confirmed message survives the loss of one node, but not a power loss on all nodes. " +
+			"With quorum_disk, it survives both, but every send waits for the disks.",
+		Sync:  weakMode,
+		Steps: func() []Step { return compareSyncModes(weakMode, powerLossSteps) },
+	}
 }
 
-func powerDiskLesson() Lesson {
-	return powerLesson(Lesson{
-		Name:  "power-disk",
-		Title: "Power loss with quorum_disk",
-		About: "Power off all nodes under quorum_disk and verify that no message is lost",
-		Rule: "With quorum_disk, a confirmed message is synced to a majority of the disks. It survives a power loss on " +
-			"all nodes.",
-		Sync: "quorum_disk",
-	}, keepsMessages)
-}
-
-// powerLesson adds the steps that power off all nodes to l.
-func powerLesson(l Lesson, mode durability) Lesson {
-	expectsLoss := mode == losesMessages
-	promise := "A send is confirmed after a quorum (2 of 3 nodes) has synced the message to disk with fsync."
-	if expectsLoss {
-		promise = "A send is confirmed after a quorum (2 of 3 nodes) has the message in memory. " +
-			"The nodes sync it to disk a fraction of a second later."
-	}
-	l.Steps = func() []Step {
-		return []Step{
-			policyIntroStep(l.Sync, promise),
-			backlogStep(),
-			slowDisksStep(expectsLoss),
-			powerOffStep(expectsLoss),
-			powerOnStep(expectsLoss),
-			countPowerLossStep(expectsLoss),
-		}
-	}
-	return l
-}
-
-// powerOffStep powers off all nodes. If the sync mode loses messages, the power fails while a confirmed
-// send is not synced, so that the loss is certain.
-func powerOffStep(expectsLoss bool) Step {
-	powerOff := blackout
-	if expectsLoss {
-		powerOff = VerbBlackoutDuringSync
-	}
-	return Step{
-		Title: "Power off all nodes",
-		Story: "All three hosts lose power at the same time. " +
-			"Unlike a process crash, a power loss also discards writes that the operating system has not yet synced to disk.",
-		Question: "Will confirmed messages be lost?",
+func powerLossSteps(r *syncRun) []Step {
+	start := r.startStep(pick(r,
+		"This lesson powers off all nodes under two sync modes. With quorum_mem, a send is confirmed when 2 of the 3 "+
+			"nodes have the message in memory. They sync it to disk (fsync) a moment later.",
+		"With quorum_disk, a send is confirmed only after 2 of the 3 nodes have synced the message."))
+	question := Step{
+		Question: pick(r, "Can this power loss lose confirmed messages?", "Can the same power loss lose confirmed messages now?"),
 		Choices: []string{
-			"no, each of them is already on two disks",
-			"yes, some of them are not yet on any disk",
+			"yes, those that no node had synced yet",
+			"no, each of them was on two disks",
+			"no, a node syncs when its power fails",
 		},
-		Answer: choiceIndex(expectsLoss),
-		Hint:   "Replication protects against the loss of one host. Where is each copy stored when the send is confirmed?",
-		Verb:   powerOff,
-		Checks: []Check{{
-			Text: "all three nodes are down",
-			Holds: func(s *Observation) bool {
-				return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return n.Up })
-			},
-		}},
-		Explain: func(*Observation) string {
-			return "The demo simulated the power loss by removing all unsynced writes from the files of each node."
-		},
+		Answer: pick(r, 0, 1),
+		Hint:   "Where is each copy of a message when its send is confirmed?",
 	}
+	count := r.countStep(question, pick(r,
+		"Copies in memory do not help if all hosts fail together. With quorum_mem, give each node an independent power supply.",
+		"The power loss discarded only unconfirmed sends, and their producers resent them."))
+	return []Step{start, slowDisksStep(r), powerOffStep(r), powerOnStep(r), count}
 }
 
-// slowDisksStep delays every sync, so that enough writes are unsynced when the power fails.
-func slowDisksStep(expectsLoss bool) Step {
+// slowDisksStep delays every sync, so that enough writes are unsynced when the power fails. It measures the
+// rate of confirmed sends.
+func slowDisksStep(r *syncRun) Step {
 	return Step{
-		Title:    "Slow down the disks",
-		Story:    "Every disk sync (fsync) now takes 200 ms longer, as it can on a busy disk.",
+		Title: "Slow down the disks",
+		Story: pick(r,
+			"Every sync now takes 200 ms longer, as it can on a busy disk.",
+			"The disks become as slow as in the first run."),
 		Question: "Will producers notice?",
 		Choices:  []string{"no, confirmations do not wait for the disks", "yes, every confirmation waits for the disks"},
-		Answer:   choiceIndex(!expectsLoss),
+		Answer:   pick(r, 0, 1),
 		Verb:     slowAll,
 		Checks: []Check{
 			{
@@ -98,26 +62,38 @@ func slowDisksStep(expectsLoss bool) Step {
 		},
 		Explain: func(s *Observation) string {
 			confirmed := s.Now.Messages.Confirmed - s.AtAction.Messages.Confirmed
-			const minSeconds = 0.1 // avoids a division by zero
-			rate := float64(confirmed) / max(minSeconds, s.Elapsed().Seconds())
-			if expectsLoss {
-				return fmt.Sprintf("The cluster still confirms %.0f sends per second, because it does not wait for the disks. "+
-					"This is the benefit of quorum_mem.",
-					rate)
-			}
-			return fmt.Sprintf("The cluster now confirms %.0f sends per second, because each send waits for two disks to sync. "+
-				"This is the cost of quorum_disk.",
-				rate)
+			r.result.SlowDiskRate = uint64(math.Ceil(float64(confirmed) / s.Elapsed().Seconds()))
+			return fmt.Sprintf("The cluster confirms %d sends per second. %s", r.result.SlowDiskRate,
+				pick(r, "This is the benefit of quorum_mem.", "This is the cost of quorum_disk."))
 		},
+	}
+}
+
+// powerOffStep powers off all nodes. Under the weak mode, the power fails while a confirmed send is not synced,
+// so that the loss is certain. The default mode has no such moment.
+func powerOffStep(r *syncRun) Step {
+	return Step{
+		Title: "Power off all nodes",
+		Story: pick(r,
+			"All three hosts lose power at the same time. Unlike a process crash, a power loss discards the writes "+
+				"that are not synced yet. The demo removes them from the files of each node.",
+			"The power fails again while the nodes are writing."),
+		Verb: pick(r, VerbBlackoutDuringSync, blackout),
+		Checks: []Check{{
+			Text: "all three nodes are down",
+			Holds: func(s *Observation) bool {
+				return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return n.Up })
+			},
+		}},
 	}
 }
 
 // powerOnStep restarts the nodes. The first two elect a leader. With quorum_mem, the third node may
 // have committed records that the leader lacks. That node then stops instead of discarding them.
-func powerOnStep(expectsLoss bool) Step {
+func powerOnStep(r *syncRun) Step {
 	recovered := allInSync()
 	forbidden := []Check{duplicateSeen()}
-	if expectsLoss {
+	if r.isWeak() {
 		forbidden = nil // the power loss can also discard acknowledgements, so a message may arrive twice
 		recovered = Check{
 			Text: "all nodes are in sync, or one stopped to keep records the leader lacks",
@@ -128,19 +104,17 @@ func powerOnStep(expectsLoss bool) Step {
 	}
 	return Step{
 		Title: "Restore the power",
-		Story: "The nodes restart, and their disks run at normal speed again. Each node recovers its " +
-			"log, and the first quorum elects a leader.",
+		Story: pick(r,
+			"The nodes restart, and their disks run at normal speed again. Each node recovers its log, and the first quorum elects a leader.",
+			"The nodes recover their logs once more."),
 		Verb:       VerbPowerOn,
 		Leaderless: true,
 		Checks:     []Check{recovered, sendsConfirmed("sends are confirmed again")},
 		Forbidden:  forbidden,
 		Explain: func(s *Observation) string {
 			if stopped := stoppedNode(s); stopped != "" {
-				return fmt.Sprintf("%s is the leader. "+
-					"%s started after the election and has committed records that the leader lacks. "+
-					"That node stopped to avoid discarding the records. "+
-					"An operator can recover the messages from its log and then wipe the node.",
-					s.Now.Leader, stopped)
+				return stopped + " started after the election, and has committed records that the leader lacks. It stopped " +
+					"to avoid discarding them. An operator could recover them. The lesson will wipe the node before the second run."
 			}
 			return describeWinner(s)
 		},
@@ -156,24 +130,4 @@ func stoppedNode(s *Observation) string {
 		}
 	}
 	return ""
-}
-
-// countPowerLossStep is like countLossStep, with the explanation for a power loss.
-func countPowerLossStep(expectsLoss bool) Step {
-	step := countLossStep(expectsLoss)
-	step.Explain = func(s *Observation) string {
-		counts := s.Now.Messages
-		if expectsLoss && counts.Outstanding == 0 {
-			return noLossByChance
-		}
-		if expectsLoss {
-			return fmt.Sprintf("%d confirmed messages were lost, because they were only in memory. "+
-				"With quorum_mem, give each node an independent power supply, or make sure that producers can send their messages again.",
-				counts.Outstanding)
-		}
-		return fmt.Sprintf("%d messages were confirmed and none was lost. The power loss affected only unconfirmed sends. "+
-			"The producers received no confirmation for %d sends, so they knew which messages to resend.",
-			counts.Confirmed, counts.Resent+counts.InDoubt)
-	}
-	return step
 }

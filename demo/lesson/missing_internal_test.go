@@ -10,6 +10,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/ledger"
+	"baton/demo/runreport"
 	"baton/node/adminapi"
 )
 
@@ -41,8 +42,13 @@ func runWithMissingMessages(t *testing.T, step Step, change func(*State)) *Sessi
 	return s
 }
 
+func lastStep(l Lesson) Step {
+	steps := l.Steps()
+	return steps[len(steps)-1]
+}
+
 func TestLastStepStopsIfMessagesAreMissing(t *testing.T) {
-	for _, step := range []Step{verifyStep(), countLossStep(false), countPowerLossStep(false)} {
+	for _, step := range []Step{verifyStep(), lastStep(partitionLesson()), lastStep(powerLossLesson())} {
 		s := runWithMissingMessages(t, step, func(*State) {})
 		assert.ErrorContains(t, s.Err(), "baton receive", step.Checks[0].Text)
 	}
@@ -66,9 +72,9 @@ func TestLastStepWaitsIfMessagesMayStillArrive(t *testing.T) {
 }
 
 func TestLastStepPassesIfLossIsExpected(t *testing.T) {
-	s := runWithMissingMessages(t, countLossStep(true), func(*State) {})
+	s := runWithMissingMessages(t, new(syncRun).countStep(Step{}, ""), func(*State) {})
 	assert.NoError(t, s.Err())
-	assert.True(t, s.View().Steps[0].Ready)
+	assert.Equal(t, runreport.SyncResults{{Confirmed: 100, Lost: 10}}, s.View().Steps[0].Results)
 }
 
 func TestOnlyAutomaticSessionEndsWithTheCheckForLostMessages(t *testing.T) {

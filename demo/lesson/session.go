@@ -296,6 +296,9 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 	if step.Explain != nil {
 		v.Explain = step.Explain(&s.mu.observation)
 	}
+	if step.Results != nil {
+		v.Results = step.Results(&s.mu.observation)
+	}
 	if step.Question != "" {
 		v.Right = step.Answer
 	}

@@ -2,6 +2,7 @@ package lesson
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -59,6 +60,8 @@ const (
 
 	// VerbBlackoutDuringSync powers off all nodes after a send was confirmed and before it is synced.
 	VerbBlackoutDuringSync = "blackout-during-sync"
+	// VerbRestartWithDefaultSync restarts all nodes with [DefaultSync], resets the message counts, and pauses the consumers.
+	VerbRestartWithDefaultSync = "restart-with-default-sync"
 
 	VerbObserve          = "observe"           // do nothing; the step only waits for the learner's answer
 	VerbLimitBacklog     = "limit-backlog"     // pause the producers for a few polls, if the consumers are paused
@@ -202,14 +205,6 @@ func failoverComplete() Check {
 // rememberedLeader returns the node that rememberLeader stored in an earlier step.
 func rememberedLeader(s *Observation) string { return s.Notes["leader"] }
 
-// choiceIndex converts a bool to the index of an answer: 0 for false and 1 for true.
-func choiceIndex(second bool) int {
-	if second {
-		return 1
-	}
-	return 0
-}
-
 // everyNode reports whether all nodes meet the condition.
 func everyNode(nodes []Node, condition func(Node) bool) bool {
 	for _, n := range nodes {
@@ -244,6 +239,37 @@ func isFollower(text, key string) Check {
 		Text: text,
 		Holds: func(s *Observation) bool {
 			return s.Acted && s.Now.Node(s.Notes[key]).Status.Role == adminapi.RoleFollower
+		},
+	}
+}
+
+// queuesDrained reports whether the queues have been empty, and the message counts stable, for three seconds
+// since the action. A confirmed message that is still missing is then lost.
+func queuesDrained(s *Observation) bool {
+	// Measure the time between two queue lists, so that neither a failed request nor a paused machine counts.
+	listed := *s
+	listed.Now.At = s.Now.QueuesAt
+	counts := s.Now.Messages
+	mayBeQueued := s.Now.Leader == "" || totalDepth(&s.Now) > 0
+	value := fmt.Sprint(counts.Received, counts.Outstanding)
+	if !s.Acted || mayBeQueued {
+		restartTimer(&listed, "counts", value)
+		return false
+	}
+	return unchangedFor(&listed, "counts", value, 3*time.Second)
+}
+
+// messagesMissing detects confirmed messages that can no longer reach the consumers. It is meant for Step.Forbidden
+// in a step that stops the producers. The demo cannot distinguish a loss from a delivery to another client.
+func messagesMissing() Check {
+	return Check{
+		Text: "confirmed messages are missing. They were lost, or they left the queues without reaching " +
+			"the demo's consumers, for example through \"baton receive\"",
+		Holds: func(s *Observation) bool {
+			drained := queuesDrained(s) && smallQueue(&s.Now).Depth == 0
+			leader := s.Now.Node(s.Now.Leader)
+			allApplied := leader.Responding && leader.Status.Positions.Applied >= leader.Status.Positions.Commit
+			return drained && allApplied && s.Now.Messages.Outstanding > 0
 		},
 	}
 }

@@ -3,6 +3,8 @@ package lesson
 import (
 	"slices"
 	"time"
+
+	"baton/demo/runreport"
 )
 
 // View is a snapshot of a running lesson for display. Recordings store it as JSON, so its field
@@ -90,6 +92,8 @@ type StepView struct {
 	Checks  []CheckView
 	Explain string // explanation; set after all checks have passed
 	Ready   bool   // all checks have passed, so the learner may continue
+
+	Results runreport.SyncResults `json:",omitempty"` // see Step.Results; set after all checks have passed
 
 	// Waiting is the condition for which the step waits, such as "the follower is down". It is empty while
 	// the step waits for the learner's answer, key or repair.

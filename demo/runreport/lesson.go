@@ -29,6 +29,8 @@ type LessonStep struct {
 	Wrong       []string `json:"wrong_actions,omitempty"` // actions that did not repair the hidden fault
 	Observed    []string `json:"observed"`
 	Explanation string   `json:"explanation,omitempty"`
+
+	Results SyncResults `json:"results,omitempty"` // results of the sync modes that have run so far
 }
 
 // Score counts the correct predictions of one audience member.
@@ -103,6 +105,7 @@ func (s LessonStep) writeText(b *strings.Builder) {
 	for _, c := range s.Observed {
 		writeWrapped(b, "     + ", c)
 	}
+	b.WriteString(s.Results.Text("     "))
 	for _, t := range []string{s.resultText(), s.Explanation} {
 		writeWrapped(b, "     ", t)
 	}
@@ -148,6 +151,7 @@ func (s LessonStep) writeMarkdown(b *strings.Builder) {
 	for _, c := range s.Observed {
 		fmt.Fprintf(b, "- %s\n", escapeMarkdown(c))
 	}
+	s.Results.writeMarkdown(b)
 	for _, t := range []string{s.resultText(), s.Explanation} {
 		if t != "" {
 			fmt.Fprintf(b, "\n%s\n", escapeMarkdown(t))

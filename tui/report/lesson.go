@@ -67,6 +67,7 @@ func stepOf(s data.LessonStep) runreport.LessonStep {
 		Action:      s.Action,
 		Observed:    []string{},
 		Explanation: s.Explain,
+		Results:     s.Results,
 	}
 	for _, c := range s.Checks {
 		if c.OK {

@@ -243,7 +243,7 @@ func (f *demoFlags) prepareLesson() (l lesson.Lesson, err error) {
 	if l.OwnCluster && f.headless && f.cluster.ElectionTimeout != 0 {
 		return l, cli.UsageError("the lesson %s sets its own timeouts: omit --election-timeout", l.Name)
 	}
-	if !l.OwnCluster { // the settings of such a lesson suit neither the demo nor another lesson
+	if !l.OwnCluster && l.Sync == "" { // the settings of such a lesson suit neither the demo nor another lesson
 		runner.Prepare(l, &f.cluster, &f.load)
 	}
 	return l, nil

@@ -93,7 +93,8 @@ func TestCatalogMarksLessonsThatNeedTheirOwnCluster(t *testing.T) {
 		return own
 	}
 	own := ownClusters(cluster.Config{})
-	require.True(t, own["sync-local"])
+	require.True(t, own["partition"])
+	require.True(t, ownClusters(cluster.Config{Sync: "local_disk"})["partition"], "the lesson changes the sync mode")
 	require.False(t, own["transfer"])
 	require.False(t, own["zookeeper"])
 	require.True(t, ownClusters(cluster.Config{ZooKeeper: []string{"zk:2181"}})["zookeeper"])

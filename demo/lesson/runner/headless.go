@@ -10,6 +10,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/load"
+	"baton/demo/runreport"
 	"baton/node/pkg/sleep"
 )
 
@@ -41,6 +42,8 @@ type StepOutcome struct {
 	Checks  []CheckOutcome `json:"checks"`
 	Answer  string         `json:"answer,omitempty"` // text of the correct choice
 	Explain string         `json:"explanation,omitempty"`
+
+	Results runreport.SyncResults `json:"results,omitempty"` // results of the sync modes that have run so far
 }
 
 // CheckOutcome is the result of one check.
@@ -92,6 +95,7 @@ func (s StepOutcome) writeResults(b *strings.Builder) {
 	if s.Answer != "" {
 		fmt.Fprintf(b, "   Correct answer: %s\n", s.Answer)
 	}
+	b.WriteString(s.Results.Text("   "))
 	if s.Explain != "" {
 		fmt.Fprintf(b, "   %s\n", s.Explain)
 	}
@@ -115,7 +119,7 @@ func Prepare(l lesson.Lesson, clusterCfg *cluster.Config, loadCfg *load.Config) 
 		clusterCfg.Policies = l.Policies
 	}
 	if l.OwnCluster {
-		clusterCfg.Sync = "quorum_disk"
+		clusterCfg.Sync = lesson.DefaultSync
 		clusterCfg.Stepped = true
 	}
 }
@@ -181,7 +185,7 @@ func outcomeOf(l lesson.Lesson, s *lesson.Session) Outcome {
 		outcome.Failed = "interrupted"
 	}
 	for _, step := range view.Steps {
-		stepOutcome := StepOutcome{Title: step.Title, Action: step.Action, Explain: step.Explain, Checks: []CheckOutcome{}}
+		stepOutcome := StepOutcome{Title: step.Title, Action: step.Action, Explain: step.Explain, Results: step.Results, Checks: []CheckOutcome{}}
 		for _, c := range step.Checks {
 			stepOutcome.Checks = append(stepOutcome.Checks, CheckOutcome{c.Text, c.OK})
 		}

@@ -210,6 +210,11 @@ func (lc *liveCluster) Do(ctx context.Context, verb, target string) error {
 		return errors.Join(lc.cluster.Heal(""), lc.cluster.StartAll())
 	case lesson.VerbBlackoutDuringSync:
 		return lc.cluster.BlackoutDuringSync(ctx)
+	case lesson.VerbRestartWithDefaultSync:
+		if err := lc.cluster.RestartWithSync(ctx, lesson.DefaultSync); err != nil {
+			return err
+		}
+		return lc.cluster.Do(ctx, "hold-consumers", "")
 	case lesson.VerbPoisonAndKill:
 		if err := lc.sendPoisonAndWait(ctx); err != nil {
 			return err

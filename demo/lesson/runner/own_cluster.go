@@ -9,17 +9,14 @@ import (
 	"baton/demo/lesson"
 )
 
-const (
-	defaultSync  = "quorum_disk"
-	defaultNodes = 3
-)
+const defaultNodes = 3
 
 // needsOwnCluster reports whether a lesson cannot run on the demo's cluster.
 func (c *Course) needsOwnCluster(l lesson.Lesson) bool {
 	demo := c.cfg.Cluster
 	nodes := cmp.Or(demo.Nodes, defaultNodes)
 	sizeIsSupported := nodes == defaultNodes || (nodes > defaultNodes && l.MoreNodes)
-	otherSync := cmp.Or(l.Sync, defaultSync) != cmp.Or(demo.Sync, defaultSync)
+	otherSync := l.Sync != "" || cmp.Or(demo.Sync, lesson.DefaultSync) != lesson.DefaultSync
 	otherPolicies := l.Policies != "" && l.Policies != demo.Policies
 	externalZooKeeper := l.OwnZooKeeper && len(demo.ZooKeeper) > 0
 	return c.cfg.OwnClusters || l.OwnCluster || !sizeIsSupported || otherSync || otherPolicies || externalZooKeeper
@@ -35,7 +32,7 @@ func ownClusterConfig(l lesson.Lesson, demo cluster.Config, firstPort int) clust
 	if l.MoreNodes && demo.Nodes >= moreNodes {
 		cfg.Nodes = moreNodes
 	}
-	cfg.Sync = defaultSync
+	cfg.Sync = lesson.DefaultSync
 	cfg.BasePort = firstPort
 	cfg.NextPorts = true
 	cfg.DataDir = ""

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/demo/lesson"
+	"baton/demo/runreport"
 	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/page/pagetest"
@@ -134,7 +135,7 @@ func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
 }
 
 func TestContentsMarkHiddenLessons(t *testing.T) {
-	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	d := pagetest.New(t, Screen, "healthy", 80, 20)
 	require.Contains(t, d.View(), "more below")
 	require.NotContains(t, d.View(), "above")
 	d.Send(page.Bottom)
@@ -173,4 +174,24 @@ func TestClickBelowTheListSelectsNoHiddenLesson(t *testing.T) {
 	require.Equal(t, before, d.View())
 	d.Send(page.ClickMsg{X: 5, Y: visibleRows})
 	require.NotEqual(t, before, d.View(), "a click on the last visible lesson selects it")
+}
+
+func TestLossStandsOutWithoutColour(t *testing.T) {
+	d := pagetest.New(t, Screen, "lesson", 80, 24)
+	require.NotContains(t, d.View(), "LOST  !")
+	d.Context.Live.Ledger.Lost = 1
+	require.Contains(t, d.View(), "!!!  1 CONFIRMED MESSAGE LOST  !!!", "in any lesson, and at any step")
+
+	d.Context.Live.Ledger.Lost = 0
+	l := d.Context.Live.Lesson
+	l.Step = len(l.Steps) - 1
+	step := &l.Steps[l.Step]
+	step.Ready = true
+	step.Results = runreport.SyncResults{{Sync: "local_disk", Confirmed: 900, Lost: 485}}
+	require.Contains(t, d.View(), "!!!  485 CONFIRMED MESSAGES LOST  !!!")
+
+	step.Results = append(step.Results, runreport.SyncResult{Sync: "quorum_disk", Confirmed: 700})
+	for _, l.Step = range []int{len(l.Steps) - 1, len(l.Steps)} {
+		require.Regexp(t, `local_disk +quorum_disk .*\n.* 900 +700 .*\n.* !!! 485 LOST !!! +none `, d.View())
+	}
 }

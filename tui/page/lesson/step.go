@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"baton/demo/runreport"
 	"baton/node/pkg/textfmt"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -121,6 +122,7 @@ func rankIf(condition bool, r rank) rank {
 // optional parts that do not fit into a pane of h rows.
 func (v view) stepLines(w, h int) []string {
 	p := &textBuilder{view: v, w: w}
+	p.addLossBanner()
 	switch {
 	case v.l.Interrupted:
 		p.addParagraph(rankRequired, style.Warn, "The lesson has stopped, because "+v.l.Failed+".")
@@ -141,6 +143,41 @@ func (v view) stepLines(w, h int) []string {
 		p.addStep(step)
 	}
 	return p.fit(h - 2)
+}
+
+// addLossBanner appends a banner if the console or the current step has counted lost messages.
+func (p *textBuilder) addLossBanner() {
+	lost := p.Snap.Ledger.Lost
+	if p.l.Step >= 0 && p.l.Step < len(p.l.Steps) {
+		lost = max(lost, p.l.Steps[p.l.Step].Results.Lost())
+	}
+	if lost > 0 {
+		p.addLines(rankRequired, p.t.Paint(style.BadBadge, runreport.LossBanner(lost, p.w)))
+	}
+}
+
+// addComparison appends the results of the sync modes side by side, once two modes have run.
+func (p *textBuilder) addComparison(results runreport.SyncResults) {
+	table := results.Table()
+	widths := textfmt.ColumnWidths(table)
+	for i, row := range table {
+		line := p.t.Paint(style.Dim, component.Pad(row[0], widths[0]))
+		for j, result := range results {
+			role := style.Strong
+			isLossRow := i == len(table)-1
+			switch {
+			case isLossRow && result.Lost > 0:
+				role = style.BadBadge
+			case isLossRow:
+				role = style.GoodBadge
+			}
+			line += "  " + p.t.Paint(role, fmt.Sprintf(" %*s ", widths[j+1], row[j+1]))
+		}
+		p.addLines(rankRequired, component.Cut(line, p.w, p.t.Glyphs.Ellipsis))
+	}
+	if table != nil {
+		p.addBlankLine()
+	}
 }
 
 // addStep appends the current step, with its question, action, checks and result.
@@ -226,6 +263,9 @@ func describeWrongActions(l *data.Lesson) string {
 func (p *textBuilder) addSummary(rows int) {
 	p.addOutcome()
 	p.addBlankLine()
+	if len(p.l.Steps) > 0 {
+		p.addComparison(p.l.Steps[len(p.l.Steps)-1].Results)
+	}
 	if p.l.Rule != "" {
 		p.addParagraph(rankRequired, style.Accent, "The rule: "+p.l.Rule)
 		p.addBlankLine()
@@ -345,6 +385,7 @@ func (p *textBuilder) addResult(s data.LessonStep) {
 			p.addParagraph(rankRequired, style.Text, answer)
 		}
 	}
+	p.addComparison(s.Results)
 	p.addParagraph(rankRequired, style.Text, s.Explain)
 	if !p.l.Watched {
 		p.addBlankLine()
