@@ -1,7 +1,9 @@
 package lesson_test
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -52,4 +54,57 @@ func TestLengthDoesNotRevealAnswer(t *testing.T) {
 	}
 	assert.LessOrEqual(t, float64(len(longest)), chance+1, "%q", longest)
 	assert.LessOrEqual(t, float64(len(shortest)), chance+1, "%q", shortest)
+}
+
+// allSteps returns the steps of a lesson. For a random lesson, it returns those of many seeds.
+func allSteps(l lesson.Lesson) (steps []lesson.Step) {
+	if l.Steps != nil {
+		return l.Steps()
+	}
+	for seed := uint64(1); l.RandomSteps != nil && seed <= 50; seed++ {
+		steps = append(steps, l.RandomSteps(seed, false)...)
+	}
+	return steps
+}
+
+func TestEveryWrongChoiceHasItsOwnReason(t *testing.T) {
+	choiceOf := map[string]string{} // by reason
+	for _, l := range lesson.Catalog() {
+		for _, step := range allSteps(l) {
+			step.Verb = ""
+			step.Checks = nil
+			step.Explain = nil
+			step.Results = nil
+			s := lesson.NewSession(lesson.Lesson{Steps: func() []lesson.Step { return []lesson.Step{step} }}, &fakeEnvironment{}, false)
+			require.Empty(t, s.View().Steps[0].WhyWrong, "the reasons would reveal the answer")
+			s.Poll(t.Context())
+			shown := s.View().Steps[0]
+			for i, choice := range shown.Choices {
+				reason := shown.ReasonAgainst(i)
+				if i == shown.Right {
+					assert.Empty(t, reason)
+					continue
+				}
+				require.NotEmpty(t, reason, "%s: %s", l.Name, choice)
+				assert.Equal(t, step.WhyWrong[slices.Index(step.Choices, choice)], reason)
+				assert.Equal(t, cmp.Or(choiceOf[reason], choice), choice, reason)
+				choiceOf[reason] = choice
+			}
+		}
+	}
+}
+
+func TestNoTwoStepsShareASentence(t *testing.T) {
+	stepOf := map[string]string{} // by sentence
+	for _, l := range lesson.Catalog() {
+		if l.Steps == nil {
+			continue
+		}
+		for _, step := range l.Steps() {
+			for sentence := range strings.SplitSeq(strings.TrimSuffix(step.Story, "."), ". ") {
+				assert.Empty(t, stepOf[sentence], "%s repeats %q", l.Name, sentence)
+				stepOf[sentence] = l.Name + ": " + step.Title
+			}
+		}
+	}
 }

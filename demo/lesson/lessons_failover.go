@@ -57,7 +57,11 @@ func transferStep() Step {
 			"a loss, because the logs can differ",
 		},
 		Answer: 1,
-		Verb:   "transfer",
+		WhyWrong: []string{
+			0: "Only the leader serves clients, so the old leader closes their connections.",
+			2: "The leader hands over only after the follower has its whole log.",
+		},
+		Verb: "transfer",
 		Target: func(s *Observation) string {
 			rememberLeader(s)
 			return rememberFollower(s)
@@ -116,6 +120,10 @@ func stopFollowerStep() Step {
 			"sends block during a failover",
 		},
 		Answer: 0,
+		WhyWrong: []string{
+			1: "The leader waits for a majority of the nodes, not for all of them.",
+			2: "Only the loss of the leader causes a failover.",
+		},
 		Verb:   "stop",
 		Target: rememberFollower,
 		Checks: []Check{

@@ -12,61 +12,61 @@ import (
 
 // incident is a fault that the on-call exercise can inject.
 type incident struct {
-	verb     string
-	remedy   string       // action that undoes verb
-	onNode   bool         // the fault targets a follower instead of the load
-	symptom  problem.Kind // problem that the fault must cause
-	cause    string       // answer to the question
-	evidence string       // how to distinguish this fault from the others
+	verb    string
+	remedy  string       // action that undoes verb
+	onNode  bool         // the fault targets a follower instead of the load
+	symptom problem.Kind // problem that the fault must cause
+	cause   string       // answer to the question
+	sign    string       // clause that distinguishes this fault from the others
 }
 
 var incidents = []incident{
 	{
-		verb:     "kill",
-		remedy:   "start",
-		onNode:   true,
-		symptom:  problem.RedundancyLost,
-		cause:    "a node's process crashed",
-		evidence: "The node was DOWN. An isolated node would still have answered status requests.",
+		verb:    "kill",
+		remedy:  "start",
+		onNode:  true,
+		symptom: problem.RedundancyLost,
+		cause:   "a node's process crashed",
+		sign:    "a node is DOWN and answers no status request",
 	},
 	{
-		verb:     "cut",
-		remedy:   "heal",
-		onNode:   true,
-		symptom:  problem.ZooKeeperLost,
-		cause:    "a node was isolated from the whole cluster",
-		evidence: "The node was running, but it had lost both its replication link and its ZooKeeper session.",
+		verb:    "cut",
+		remedy:  "heal",
+		onNode:  true,
+		symptom: problem.ZooKeeperLost,
+		cause:   "a node was isolated from the whole cluster",
+		sign:    "a node runs, but has lost both its replication link and its ZooKeeper session",
 	},
 	{
-		verb:     "cut-zookeeper",
-		remedy:   "heal",
-		onNode:   true,
-		symptom:  problem.ZooKeeperLost,
-		cause:    "a node was isolated from ZooKeeper only",
-		evidence: "The node had lost its ZooKeeper session, but it stayed in sync. Replication does not use ZooKeeper.",
+		verb:    "cut-zookeeper",
+		remedy:  "heal",
+		onNode:  true,
+		symptom: problem.ZooKeeperLost,
+		cause:   "a node was isolated from ZooKeeper only",
+		sign:    "a node has lost its ZooKeeper session, but stays in sync",
 	},
 	{
-		verb:     "fill-disk",
-		remedy:   "heal",
-		onNode:   true,
-		symptom:  problem.DiskFull,
-		cause:    "a node's disk was full",
-		evidence: "The node was reachable, but fell behind, and its details reported the full disk.",
+		verb:    "fill-disk",
+		remedy:  "heal",
+		onNode:  true,
+		symptom: problem.DiskFull,
+		cause:   "a node's disk was full",
+		sign:    "a node falls behind, and its details report the full disk",
 	},
 	{
-		verb:     "hang-disk",
-		remedy:   "heal",
-		onNode:   true,
-		symptom:  problem.DiskSlow,
-		cause:    "a node's disk stopped responding",
-		evidence: "The node was reachable, but fell behind, and its details reported a disk call that did not return.",
+		verb:    "hang-disk",
+		remedy:  "heal",
+		onNode:  true,
+		symptom: problem.DiskSlow,
+		cause:   "a node's disk stopped responding",
+		sign:    "a node falls behind, and its details report a disk call that does not return",
 	},
 	{
-		verb:     holdConsumers,
-		remedy:   normalLoad,
-		symptom:  problem.ConsumerStalled,
-		cause:    "the consumers stopped acknowledging",
-		evidence: "All nodes were in sync, but the queues grew while their consumers stayed connected.",
+		verb:    holdConsumers,
+		remedy:  normalLoad,
+		symptom: problem.ConsumerStalled,
+		cause:   "the consumers stopped acknowledging",
+		sign:    "all nodes are in sync, but the queues grow while their consumers stay connected",
 	},
 }
 
@@ -255,13 +255,18 @@ func (inc incident) wrongRemedyStep(action string, i int) Step {
 // diagnosisStep asks for the cause. The choices include all incidents with the same remedy, so a lucky
 // repair does not reveal the answer.
 func (inc incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
-	causes := inc.chooseCauses(rng)
+	var causes, whyWrong []string
+	for _, candidate := range inc.chooseCandidates(rng) {
+		causes = append(causes, candidate.cause)
+		whyWrong = append(whyWrong, "With that fault, "+candidate.sign+".")
+	}
 	return Step{
 		Title:       "Report the cause",
 		Story:       "The incident report needs the root cause.",
 		Question:    "What was wrong?",
 		Choices:     causes,
 		Answer:      slices.Index(causes, inc.cause),
+		WhyWrong:    whyWrong,
 		Verb:        VerbObserve,
 		Independent: true,
 		Label:       "submit the report",
@@ -270,21 +275,21 @@ func (inc incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 			Holds: func(s *Observation) bool { return s.Acted },
 		}},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("The hidden fault was %q. %s To repeat this incident, run \"baton lesson start on-call --seed %d\".",
-				strings.TrimSpace(inc.verb+" "+incidentTarget(s)), inc.evidence, seed)
+			return fmt.Sprintf("The hidden fault was %q. Its sign is that %s. To repeat this incident, run \"baton lesson start on-call --seed %d\".",
+				strings.TrimSpace(inc.verb+" "+incidentTarget(s)), inc.sign, seed)
 		},
 	}
 }
 
-// chooseCauses returns onCallChoices random causes. It prefers the incidents with the same remedy.
-func (inc incident) chooseCauses(rng *rand.Rand) []string {
-	var similar, others []string
+// chooseCandidates returns onCallChoices random incidents. It prefers those with the same remedy.
+func (inc incident) chooseCandidates(rng *rand.Rand) []incident {
+	var similar, others []incident
 	for _, i := range rng.Perm(len(incidents)) {
 		candidate := incidents[i]
 		if candidate.remedy == inc.remedy {
-			similar = append(similar, candidate.cause)
+			similar = append(similar, candidate)
 		} else {
-			others = append(others, candidate.cause)
+			others = append(others, candidate)
 		}
 	}
 	return append(similar, others...)[:onCallChoices]

@@ -40,8 +40,12 @@ func corruptLogStep() Step {
 			"sends block until the log is repaired",
 		},
 		Answer: 0,
-		Hint:   "Which node delivers messages to consumers? How many intact copies remain?",
-		Verb:   "flip-tail", // retention could delete an older segment before the node reads it
+		WhyWrong: []string{
+			1: "A follower delivers no messages, and its checksums would reveal the bit.",
+			2: "The other two nodes have intact logs, and they form a quorum.",
+		},
+		Hint: "Which node delivers messages to consumers? How many intact copies remain?",
+		Verb: "flip-tail", // retention could delete an older segment before the node reads it
 		Target: func(s *Observation) string {
 			s.Notes["corrupted at"] = s.Now.At.Format(time.RFC3339Nano)
 			return rememberFollower(s)
@@ -113,7 +117,11 @@ func repairLogStep() Step {
 			"it stops until an operator restores a backup",
 			"it replaces its log with a copy from the leader",
 		},
-		Answer:      2,
+		Answer: 2,
+		WhyWrong: []string{
+			0: "A log with a gap would lack confirmed messages if the node became leader.",
+			1: "The leader has an intact copy, which is newer than any backup.",
+		},
 		Verb:        "restart",
 		Target:      rememberedFollower,
 		Independent: true,
@@ -186,8 +194,12 @@ func loseHostStep() Step {
 			"it stops until it is replaced",
 		},
 		Answer: 1,
-		Hint:   "Can the other nodes distinguish a destroyed host from a network partition?",
-		Verb:   "kill",
+		WhyWrong: []string{
+			0: "A session also expires in a partition, after which the node returns.",
+			2: "The two remaining members are a majority, so they keep confirming sends.",
+		},
+		Hint: "Can the other nodes distinguish a destroyed host from a network partition?",
+		Verb: "kill",
 		Target: func(s *Observation) string {
 			s.Notes["lost"] = s.Now.Replaceable
 			s.Notes["new"] = s.Now.Replacement
@@ -222,8 +234,11 @@ func provisionStep() Step {
 		Question: "Does the new node restore the redundancy?",
 		Choices:  []string{"yes, as soon as it has connected", "no, it is not a member yet"},
 		Answer:   1,
-		Verb:     VerbProvision,
-		Target:   func(s *Observation) string { return s.Notes["new"] },
+		WhyWrong: []string{
+			0: "The quorum counts only members, and a connection does not make one.",
+		},
+		Verb:   VerbProvision,
+		Target: func(s *Observation) string { return s.Notes["new"] },
 		Checks: []Check{{
 			Text: "the new node is running and has connected to ZooKeeper",
 			Holds: func(s *Observation) bool {
@@ -257,7 +272,11 @@ func replaceMemberStep() Step {
 			"after it has copied the log",
 			"after its next restart",
 		},
-		Answer:    1,
+		Answer: 1,
+		WhyWrong: []string{
+			0: "Its log is still empty then, so it could not protect any message.",
+			2: "The member list is replicated while the nodes run, and needs no restart.",
+		},
 		Verb:      VerbReplaceMember,
 		Performed: memberReplaced,
 		Target:    func(s *Observation) string { return s.Notes["lost"] + " --with " + s.Notes["new"] },

@@ -23,9 +23,13 @@ func powerLossLesson() Lesson {
 func powerLossSteps(r *syncRun) []Step {
 	start := r.startStep(pick(r,
 		"This lesson powers off all nodes under two sync modes. With quorum_mem, a send is confirmed when 2 of the 3 "+
-			"nodes have the message in memory. They sync it to disk (fsync) a moment later.",
-		"With quorum_disk, a send is confirmed only after 2 of the 3 nodes have synced the message."))
+			"nodes have the message in memory. They sync it to disk (fsync) a moment later. The consumers pause, so that messages stay queued.",
+		"With quorum_disk, a send is confirmed only after 2 of the 3 nodes have synced the message. "+
+			"The second run has its own message counts."))
 	question := Step{
+		Story: pick(r,
+			"The cluster is back. The consumers now receive every message that has survived.",
+			"The consumers show what has survived this time."),
 		Question: pick(r, "Can this power loss lose confirmed messages?", "Can the same power loss lose confirmed messages now?"),
 		Choices: []string{
 			"yes, those that no node had synced yet",
@@ -33,11 +37,16 @@ func powerLossSteps(r *syncRun) []Step {
 			"no, a node syncs when its power fails",
 		},
 		Answer: pick(r, 0, 1),
-		Hint:   "Where is each copy of a message when its send is confirmed?",
+		WhyWrong: []string{
+			0: "A send that no node had synced was not confirmed under quorum_disk.",
+			1: "With quorum_mem, two nodes had each message, but only in memory.",
+			2: "A power loss gives a node no time to write anything.",
+		},
+		Hint: "Where is each copy of a message when its send is confirmed?",
 	}
 	count := r.countStep(question, pick(r,
 		"Copies in memory do not help if all hosts fail together. With quorum_mem, give each node an independent power supply.",
-		"The power loss discarded only unconfirmed sends, and their producers resent them."))
+		"The power loss discarded only unconfirmed sends, which the producers resent."))
 	return []Step{start, slowDisksStep(r), powerOffStep(r), powerOnStep(r), count}
 }
 
@@ -52,7 +61,11 @@ func slowDisksStep(r *syncRun) Step {
 		Question: "Will producers notice?",
 		Choices:  []string{"no, confirmations do not wait for the disks", "yes, every confirmation waits for the disks"},
 		Answer:   pick(r, 0, 1),
-		Verb:     slowAll,
+		WhyWrong: []string{
+			0: "With quorum_disk, a receipt needs a completed sync on two disks.",
+			1: "With quorum_mem, the nodes reply before they sync.",
+		},
+		Verb: slowAll,
 		Checks: []Check{
 			{
 				Text:  "the disks have been slow for 2 s",

@@ -48,8 +48,12 @@ func poisonStep() Step {
 			"it is dropped after the first rejection",
 		},
 		Answer: 1,
-		Hint:   "A consumer can fail for a temporary reason (a database outage) or a permanent one (a bug).",
-		Verb:   poison,
+		WhyWrong: []string{
+			0: "The consumer receives other messages while this one waits for a retry.",
+			2: "The consumer's failure could be temporary, so the broker tries again.",
+		},
+		Hint: "A consumer can fail for a temporary reason (a database outage) or a permanent one (a bug).",
+		Verb: poison,
 		Checks: []Check{
 			{
 				Text:  "the consumer rejected the message",
@@ -70,7 +74,7 @@ func poisonStep() Step {
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
 			return fmt.Sprintf("The message was delivered %d times in %.0f s. "+
-				"It then moved to the queue %s with its headers and the name of its original queue. "+
+				"It then moved to the queue %s. "+
 				"After you fix the consumer, run \"baton queue retry %s %s\" to return the message to its original queue.",
 				s.Now.Nacks-s.AtAction.Nacks, s.Elapsed().Seconds(), deadLetters, deadLetters, s.Now.CLIFlags)
 		},
@@ -87,7 +91,10 @@ func killDuringRedeliveryStep() Step {
 			"it starts again from zero, as for a new message",
 			"it continues from the old leader's count",
 		},
-		Answer:      1,
+		Answer: 1,
+		WhyWrong: []string{
+			0: "The count would restart only if the old leader had kept it in memory alone.",
+		},
 		Verb:        VerbPoisonAndKill,
 		Independent: true,
 		Target:      rememberLeader,
@@ -181,7 +188,11 @@ func slowConsumersStep() Step {
 			"their oldest messages are dropped",
 		},
 		Answer: 0,
-		Verb:   slowConsumers,
+		WhyWrong: []string{
+			1: "A send is confirmed when it is stored, and does not wait for a consumer.",
+			2: "A queue keeps a confirmed message, however slow its consumers are.",
+		},
+		Verb: slowConsumers,
 		Checks: []Check{
 			{
 				Text: "the backlog exceeds 500 messages",
@@ -241,7 +252,11 @@ func fillQueueStep() Step {
 			"its producer blocks until the queue has space",
 			"it is stored, and the broker logs a warning",
 		},
-		Answer:      1,
+		Answer: 1,
+		WhyWrong: []string{
+			0: "The oldest message is confirmed, so replacing it would lose it.",
+			2: "A warning would not keep the queue from filling the disks.",
+		},
 		Verb:        fillQueue,
 		Independent: true,
 		Checks: []Check{

@@ -42,7 +42,11 @@ func pauseLeaderStep() Step {
 			"after the election timeout",
 			"never, because the connections are still open",
 		},
-		Answer:      1,
+		Answer: 1,
+		WhyWrong: []string{
+			0: "A crash closes the connections, but a freeze gives the followers no signal.",
+			2: "An open connection proves nothing. The followers expect heartbeats.",
+		},
 		Verb:        "pause",
 		Independent: true,
 		Target:      rememberLeader,
@@ -68,6 +72,10 @@ func resumeLeaderStep() Step {
 			"take leadership back, because it was elected first",
 		},
 		Answer: 1,
+		WhyWrong: []string{
+			0: "A send needs a follower's copy, and both followers reject the old epoch.",
+			2: "The newest epoch counts, and not the earliest election.",
+		},
 		Hint: "Every replicated record carries the leader's epoch. During the election, the " +
 			"followers promised to reject records from older epochs. This promise is called a seal.",
 		Verb:   "resume",
@@ -90,9 +98,8 @@ func resumeLeaderStep() Step {
 		},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
-			return "The old leader saw the newer epoch and stepped down. It could not confirm any " +
-				"sends, because the other nodes reject writes from older epochs. This protection " +
-				"is called fencing." +
+			return "The other nodes reject writes from older epochs, so the old leader confirmed nothing and stepped down. " +
+				"This protection is called fencing." +
 				describeUnrelatedElection(s)
 		},
 	}
@@ -141,9 +148,13 @@ func compareIdleClientsStep() Step {
 			"neither, because no connection was closed",
 		},
 		Answer: 1,
-		Hint:   "How can a client distinguish a frozen broker from a broker that has no messages to deliver?",
-		Verb:   VerbObserve,
-		Label:  "check where the clients are connected",
+		WhyWrong: []string{
+			0: "A client tries another address only after it has noticed a failure.",
+			2: "A client that misses heartbeats closes the connection itself.",
+		},
+		Hint:  "How can a client distinguish a frozen broker from a broker that has no messages to deliver?",
+		Verb:  VerbObserve,
+		Label: "check where the clients are connected",
 		Checks: []Check{
 			{
 				Text: "both clients have had at least 3 s to react",
@@ -214,6 +225,10 @@ func killSecondFollowerStep() Step {
 			"they are redirected to another node at once",
 		},
 		Answer: 1,
+		WhyWrong: []string{
+			0: "One node is not a majority, so the leader cannot confirm a send alone.",
+			2: "No other node is running, and a new leader would need a majority too.",
+		},
 		Verb:   "kill",
 		Target: rememberFollower,
 		Checks: []Check{
@@ -286,7 +301,11 @@ func stopZooKeeperStep() Step {
 			"sends block until ZooKeeper restarts",
 		},
 		Answer: 0,
-		Verb:   "stop-zookeeper",
+		WhyWrong: []string{
+			1: "A failover needs an election, and an election needs ZooKeeper.",
+			2: "A send needs the disks of the nodes, and never waits for ZooKeeper.",
+		},
+		Verb: "stop-zookeeper",
 		Checks: []Check{
 			{
 				Text:  "ZooKeeper is down",
@@ -324,7 +343,11 @@ func restartZooKeeperStep() Step {
 			"the node with the longest log, in a new epoch",
 		},
 		Answer: 1,
-		Verb:   "start-zookeeper",
+		WhyWrong: []string{
+			0: "A connection to ZooKeeper does not make a node the leader.",
+			2: "The logs are compared only in an election, and no node has failed.",
+		},
+		Verb: "start-zookeeper",
 		Checks: []Check{
 			{
 				Text: "every node is connected to ZooKeeper again",

@@ -43,10 +43,7 @@ func (r *syncRun) startStep(story string) Step {
 	hasMode := func(n Node) bool { return n.Status.Sync == r.result.Sync }
 	return Step{
 		Title: pick(r, "Build a backlog", "Start the second run"),
-		Story: story + pick(r,
-			" A fault can lose only queued messages, so the consumers pause first. Above "+
-				textfmt.Count(backlogMax, "message")+", the producers pause between the steps.",
-			" The message counts start again at zero."),
+		Story: story,
 		Verb:  pick(r, holdConsumers, VerbRestartWithDefaultSync),
 		Label: pick(r, "", "restart all nodes with "+DefaultSync+", and pause the consumers"),
 		Checks: []Check{{
@@ -63,14 +60,11 @@ func (r *syncRun) startStep(story string) Step {
 const noLossByChance = "No confirmed message was lost this time. Your fault came at a moment when every confirmed " +
 	"message was safe, which this sync mode does not guarantee. To see a loss, start again and let the lesson inject the fault."
 
-// countStep completes a step that has a question. The step waits until the queues are drained. Under the weak
+// countStep completes a step that has a story and a question. The step waits until the queues are drained. Under the weak
 // mode, a confirmed message must then be missing, unless the learner has chosen the time of the fault. Otherwise,
 // none may be missing.
 func (r *syncRun) countStep(step Step, explanation string) Step {
 	step.Title = "Count the lost messages"
-	step.Story = pick(r,
-		"The producers stop, and the consumers drain the queues. Any confirmed message that does not arrive is lost.",
-		"The consumers drain the queues again.")
 	step.Verb = stopProducers
 	step.Checks = []Check{{
 		Text: "the queues are empty, and the messages are counted",
@@ -114,9 +108,15 @@ func partitionLesson() Lesson {
 func partitionSteps(r *syncRun) []Step {
 	start := r.startStep(pick(r,
 		"The sync mode says when a send is confirmed. This lesson isolates the leader under two modes. "+
-			"With local_disk, the leader confirms a send as soon as its own disk has the message.",
-		"With quorum_disk, the default, the leader waits until 2 of the 3 disks have the message."))
+			"With local_disk, the leader confirms a send as soon as its own disk has the message. "+
+			"A fault can lose only queued messages, so the consumers pause first. "+
+			"Above "+textfmt.Count(backlogMax, "message")+", the producers pause between the steps.",
+		"With quorum_disk, the default, the leader waits until 2 of the 3 disks have the message. "+
+			"The message counts start again at zero."))
 	question := Step{
+		Story: pick(r,
+			"The producers stop, and the consumers drain the queues. Any confirmed message that does not arrive is lost.",
+			"The consumers drain the queues again."),
 		Question: pick(r, "Can this partition lose confirmed messages?", "Can the same partition lose confirmed messages now?"),
 		Choices: []string{
 			"yes, those that only the isolated leader had",
@@ -124,11 +124,16 @@ func partitionSteps(r *syncRun) []Step {
 			"no, the old leader hands them over when it rejoins",
 		},
 		Answer: pick(r, 0, 1),
+		WhyWrong: []string{
+			0: "Without a quorum, the isolated leader could not confirm those sends.",
+			1: "With local_disk, the old leader confirmed sends that no follower had.",
+			2: "Logs are never merged. The old leader discards what the new one lacks.",
+		},
 	}
 	count := r.countStep(question, pick(r,
 		"The isolated leader kept confirming sends, and had to discard them when it rejoined. "+
 			"Their producers have receipts, so they will never resend them.",
-		"The producers got no receipts from the isolated leader, so they resent those messages to the new leader."))
+		"The producers got no receipts from the isolated leader, so they resent those messages to the new one."))
 	return []Step{start, isolateLeaderStep(r), healPartitionStep(r), count}
 }
 

@@ -36,8 +36,12 @@ func wipeFollowerStep() Step {
 			"no, it is excluded forever",
 		},
 		Answer: 1,
-		Hint:   "Could an empty node help to elect a leader with an incomplete log?",
-		Verb:   "wipe",
+		WhyWrong: []string{
+			0: "The name is the same, but the log that it would vote with is gone.",
+			2: "The node is still a member, and the leader can send it the whole log.",
+		},
+		Hint: "Could an empty node help to elect a leader with an incomplete log?",
+		Verb: "wipe",
 		Target: func(s *Observation) string {
 			id := rememberFollower(s)
 			s.Notes["incarnation"] = s.Now.Node(id).Status.Incarnation

@@ -69,20 +69,26 @@ func NewSession(l Lesson, env Environment, auto bool) *Session {
 
 // appendStep adds a step to the session, with its choices in random order. The caller must hold s.mu.
 func (s *Session) appendStep(step Step) {
-	step.Choices, step.Answer = shuffleChoices(step.Choices, step.Answer)
+	step = shuffleChoices(step)
 	s.mu.steps = append(s.mu.steps, step)
 	s.mu.view.Steps = append(s.mu.view.Steps, newStepView(step))
 }
 
-// shuffleChoices returns a copy of choices in random order, and the new index of choices[answer].
-func shuffleChoices(choices []string, answer int) (shuffled []string, index int) {
-	for i, from := range rand.Perm(len(choices)) {
-		shuffled = append(shuffled, choices[from])
-		if from == answer {
-			index = i
+// shuffleChoices returns a copy of step with its choices in random order. The copy has one element of WhyWrong
+// per choice, which is empty for the answer.
+func shuffleChoices(step Step) Step {
+	shuffled := step
+	shuffled.Choices = nil
+	shuffled.WhyWrong = make([]string, len(step.Choices))
+	for i, from := range rand.Perm(len(step.Choices)) {
+		shuffled.Choices = append(shuffled.Choices, step.Choices[from])
+		if from == step.Answer {
+			shuffled.Answer = i
+		} else if from < len(step.WhyWrong) {
+			shuffled.WhyWrong[i] = step.WhyWrong[from]
 		}
 	}
-	return shuffled, index
+	return shuffled
 }
 
 // newStepView returns the view of a step that has not begun.
@@ -301,6 +307,7 @@ func (s *Session) completeStep(step *Step, v *StepView) {
 	}
 	if step.Question != "" {
 		v.Right = step.Answer
+		v.WhyWrong = step.WhyWrong
 	}
 	if s.auto || step.continues {
 		s.advanceStep()

@@ -93,7 +93,8 @@ type StepView struct {
 	Explain string // explanation; set after all checks have passed
 	Ready   bool   // all checks have passed, so the learner may continue
 
-	Results runreport.SyncResults `json:",omitempty"` // see Step.Results; set after all checks have passed
+	WhyWrong []string              `json:",omitempty"` // see Step.WhyWrong; set together with Right, and empty at that index
+	Results  runreport.SyncResults `json:",omitempty"` // see Step.Results; set after all checks have passed
 
 	// Waiting is the condition for which the step waits, such as "the follower is down". It is empty while
 	// the step waits for the learner's answer, key or repair.
@@ -104,6 +105,15 @@ type StepView struct {
 	Open    bool   // voting is open, so the audience cannot see the vote counts
 	Tally   []int  // votes per choice; nil if there are none
 	Trainer string // letter of the trainer's answer; set when the trainer closes the poll
+}
+
+// ReasonAgainst returns why a choice is wrong. It returns "" for the correct choice, for an invalid index, and
+// until the step has passed.
+func (s StepView) ReasonAgainst(choice int) string {
+	if choice < 0 || choice >= len(s.WhyWrong) {
+		return ""
+	}
+	return s.WhyWrong[choice]
 }
 
 // CheckView is the display state of one check.

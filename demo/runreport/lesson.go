@@ -22,9 +22,10 @@ type LessonStep struct {
 	Story       string   `json:"story"`
 	Question    string   `json:"question,omitempty"`
 	Choices     []string `json:"choices,omitempty"`
-	Guess       string   `json:"guess,omitempty"`    // answer that the learner or trainer predicted
-	Answer      string   `json:"answer,omitempty"`   // text of the correct choice
-	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
+	WhyWrong    []string `json:"why_wrong,omitempty"` // reason against each choice; empty for the correct one
+	Guess       string   `json:"guess,omitempty"`     // answer that the learner or trainer predicted
+	Answer      string   `json:"answer,omitempty"`    // text of the correct choice
+	Audience    []int    `json:"audience,omitempty"`  // number of audience votes for each choice
 	Action      string   `json:"action,omitempty"`
 	Wrong       []string `json:"wrong_actions,omitempty"` // actions that did not repair the hidden fault
 	Observed    []string `json:"observed"`
@@ -51,6 +52,17 @@ func (s LessonStep) choiceLines() []string {
 		out = append(out, line)
 	}
 	return out
+}
+
+// closingParagraphs returns the result, the reasons against the wrong choices, and the explanation. Some may be empty.
+func (s LessonStep) closingParagraphs() []string {
+	paragraphs := []string{s.resultText()}
+	for i, reason := range s.WhyWrong {
+		if reason != "" {
+			paragraphs = append(paragraphs, fmt.Sprintf("Why not %c: %s", 'a'+i, reason))
+		}
+	}
+	return append(paragraphs, s.Explanation)
 }
 
 // resultText returns a sentence that compares the prediction with the correct answer. For a repair, it
@@ -106,7 +118,7 @@ func (s LessonStep) writeText(b *strings.Builder) {
 		writeWrapped(b, "     + ", c)
 	}
 	b.WriteString(s.Results.Text("     "))
-	for _, t := range []string{s.resultText(), s.Explanation} {
+	for _, t := range s.closingParagraphs() {
 		writeWrapped(b, "     ", t)
 	}
 }
@@ -152,7 +164,7 @@ func (s LessonStep) writeMarkdown(b *strings.Builder) {
 		fmt.Fprintf(b, "- %s\n", escapeMarkdown(c))
 	}
 	s.Results.writeMarkdown(b)
-	for _, t := range []string{s.resultText(), s.Explanation} {
+	for _, t := range s.closingParagraphs() {
 		if t != "" {
 			fmt.Fprintf(b, "\n%s\n", escapeMarkdown(t))
 		}

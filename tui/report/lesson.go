@@ -61,6 +61,7 @@ func stepOf(s data.LessonStep) runreport.LessonStep {
 		Story:       s.Story,
 		Question:    s.Ask,
 		Choices:     s.Choices,
+		WhyWrong:    slices.Clone(s.WhyWrong),
 		Guess:       choice(s.Guess),
 		Answer:      choice(s.Right),
 		Audience:    s.Tally,

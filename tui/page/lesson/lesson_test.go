@@ -117,6 +117,11 @@ func TestEveryStepFitsBelowTheDiagram(t *testing.T) {
 					s.Ready = true
 					s.Right = len(s.Choices) - 1
 					s.Explain = strings.Repeat("four rows ", 30)
+					s.WhyWrong = []string{strings.Repeat("a reason ", 8)}
+					if book.Sync != "" && l.Step == len(l.Steps)-1 {
+						s.Explain = strings.Repeat("two rows ", 15)
+						s.Results = runreport.SyncResults{{SlowDiskRate: 300, Lost: 485}, {SlowDiskRate: 10}}
+					}
 				},
 			} {
 				advance()
@@ -194,4 +199,16 @@ func TestLossStandsOutWithoutColour(t *testing.T) {
 	for _, l.Step = range []int{len(l.Steps) - 1, len(l.Steps)} {
 		require.Regexp(t, `local_disk +quorum_disk .*\n.* 900 +700 .*\n.* !!! 485 LOST !!! +none `, d.View())
 	}
+}
+
+func TestWrongAnswerIsExplained(t *testing.T) {
+	d := pagetest.New(t, Screen, "lesson", 80, 24)
+	l := d.Context.Live.Lesson
+	step := &l.Steps[l.Step]
+	step.Ready = true
+	step.Right = 1
+	step.WhyWrong = []string{"Clients must reconnect.", "", "The connections close at once."}
+	step.Guess = 2
+	require.Contains(t, d.View(), "Incorrect. The connections close at once. The answer is b")
+	require.NotContains(t, d.View(), "Clients must reconnect.")
 }

@@ -35,6 +35,7 @@ const (
 	rankFinished      // a confirmation that the marked choice implies
 	rankRead          // text that the learner has read before the current stage of the step
 	rankContext       // the story and the wait while the hint is shown, and the checks of a passed step
+	rankAnswered      // the question and the chosen answer of a passed step
 	rankRequired
 )
 
@@ -319,15 +320,19 @@ func (p *textBuilder) addQuestion(s data.LessonStep) {
 	if s.Ask == "" {
 		return
 	}
-	p.addParagraph(rankRequired, style.Strong, s.Ask)
+	questionRank := rankIf(s.Ready, rankAnswered)
+	p.addParagraph(questionRank, style.Strong, s.Ask)
 	for i, choice := range s.Choices {
 		mark, role := "  ", style.Text
 		if i == s.Guess {
 			mark, role = p.t.Glyphs.Cursor+" ", style.Focus
 		}
 		label := p.t.Paint(role, fmt.Sprintf("%s%c ", mark, 'a'+i))
-		optional := s.Acted && i != s.Guess // after the action, only the user's choice must stay visible
-		p.addItem(rankIf(optional, rankRead), label, role, choice)
+		choiceRank := questionRank
+		if s.Acted && i != s.Guess { // after the action, only the user's choice matters
+			choiceRank = rankRead
+		}
+		p.addItem(choiceRank, label, role, choice)
 	}
 	p.addTally(s)
 	if !s.Ready {
@@ -380,7 +385,7 @@ func (p *textBuilder) addResult(s data.LessonStep) {
 		case s.Guess == s.Right:
 			p.addItem(rankRequired, p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "Your answer is correct.")
 		case s.Guess >= 0: // the user has answered
-			p.addParagraph(rankRequired, style.Warn, "Incorrect. "+answer)
+			p.addParagraph(rankRequired, style.Warn, strings.TrimSpace("Incorrect. "+s.ReasonAgainst(s.Guess))+" "+answer)
 		default:
 			p.addParagraph(rankRequired, style.Text, answer)
 		}
