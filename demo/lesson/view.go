@@ -2,6 +2,7 @@ package lesson
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"baton/demo/runreport"
@@ -49,6 +50,15 @@ func (v *View) Grade(i int) (graded, right bool) {
 	answerIsKnown := s.Right >= 0
 	graded = hasPrediction && answerIsKnown
 	return graded, graded && s.Guess == s.Right
+}
+
+// OwnExplanation returns the explanation of step i, or "" if the story of the next step repeats it.
+func (v *View) OwnExplanation(i int) string {
+	explanation := v.Steps[i].Explain
+	if i+1 < len(v.Steps) && strings.Contains(v.Steps[i+1].Story, explanation) {
+		return ""
+	}
+	return explanation
 }
 
 // Score returns the learner's score in this lesson. Its Name is empty.

@@ -128,7 +128,7 @@ func (l Lesson) Markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "## Lesson: %s\n", escapeMarkdown(l.Title))
 	for i, s := range l.Steps {
-		fmt.Fprintf(&b, "\n### %d. %s\n\n%s\n", i+1, escapeMarkdown(s.Title), escapeMarkdown(s.Story))
+		fmt.Fprintf(&b, "\n### %d. %s\n", i+1, escapeMarkdown(s.Title))
 		s.writeMarkdown(&b)
 	}
 	if l.Failed != "" {
@@ -146,8 +146,11 @@ func (l Lesson) Markdown() string {
 	return b.String()
 }
 
-// writeMarkdown writes the question, the action and the results of a step as Markdown.
+// writeMarkdown writes the body of a step as Markdown.
 func (s LessonStep) writeMarkdown(b *strings.Builder) {
+	if s.Story != "" {
+		fmt.Fprintf(b, "\n%s\n", escapeMarkdown(s.Story))
+	}
 	if s.Question != "" {
 		fmt.Fprintf(b, "\n**%s**\n\n", escapeMarkdown(s.Question))
 	}

@@ -24,11 +24,34 @@ func lessonsOf(l *data.Lesson) []runreport.Lesson {
 		return nil
 	}
 
+	omitRepetitions(handouts)
 	last := &handouts[len(handouts)-1]
 	for _, s := range l.Scores {
 		last.Scores = append(last.Scores, runreport.Score{Name: s.Name, Right: s.Right, Asked: s.Asked})
 	}
 	return handouts
+}
+
+// omitRepetitions clears each paragraph that has appeared before, in the same or in an earlier handout.
+func omitRepetitions(handouts []runreport.Lesson) {
+	seen := map[string]bool{}
+	keepFirst := func(paragraph *string) {
+		if seen[*paragraph] {
+			*paragraph = ""
+		}
+		seen[*paragraph] = true
+	}
+	for i := range handouts {
+		for j := range handouts[i].Steps {
+			step := &handouts[i].Steps[j]
+			keepFirst(&step.Story)
+			for k := range step.WhyWrong {
+				keepFirst(&step.WhyWrong[k])
+			}
+			keepFirst(&step.Explanation)
+		}
+		keepFirst(&handouts[i].Rule)
+	}
 }
 
 // handoutOf returns the handout for one lesson, with the steps that were reached.
@@ -38,8 +61,9 @@ func handoutOf(l *data.Lesson) runreport.Lesson {
 		handout.Rule = l.Rule
 	}
 	reached := max(0, min(l.Step+1, len(l.Steps)))
-	for _, s := range l.Steps[:reached] {
+	for i, s := range l.Steps[:reached] {
 		step := stepOf(s)
+		step.Explanation = l.OwnExplanation(i)
 		if s.Repair {
 			step.Wrong = l.WrongActions
 		}
@@ -48,7 +72,7 @@ func handoutOf(l *data.Lesson) runreport.Lesson {
 	return handout
 }
 
-// stepOf converts a lesson step for the handout. It lists only the checks that passed.
+// stepOf converts a lesson step for the handout, without its explanation. It lists only the checks that passed.
 func stepOf(s data.LessonStep) runreport.LessonStep {
 	choice := func(i int) string {
 		if s.Ask == "" || i < 0 || i >= len(s.Choices) {
@@ -57,18 +81,17 @@ func stepOf(s data.LessonStep) runreport.LessonStep {
 		return s.Choices[i]
 	}
 	out := runreport.LessonStep{
-		Title:       s.Title,
-		Story:       s.Story,
-		Question:    s.Ask,
-		Choices:     s.Choices,
-		WhyWrong:    slices.Clone(s.WhyWrong),
-		Guess:       choice(s.Guess),
-		Answer:      choice(s.Right),
-		Audience:    s.Tally,
-		Action:      s.Action,
-		Observed:    []string{},
-		Explanation: s.Explain,
-		Results:     s.Results,
+		Title:    s.Title,
+		Story:    s.Story,
+		Question: s.Ask,
+		Choices:  s.Choices,
+		WhyWrong: slices.Clone(s.WhyWrong),
+		Guess:    choice(s.Guess),
+		Answer:   choice(s.Right),
+		Audience: s.Tally,
+		Action:   s.Action,
+		Observed: []string{},
+		Results:  s.Results,
 	}
 	for _, c := range s.Checks {
 		if c.OK {

@@ -1,6 +1,7 @@
 package report_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -43,5 +44,33 @@ func TestLessonHandout(t *testing.T) {
 			require.Contains(t, text, want)
 		}
 		require.NotContains(t, text, "the new leader has confirmed a send", "that check has not passed")
+	}
+}
+
+// The lesson about one message shows the explanation of a step as the story of the next step. A learner can also
+// return to a step, or take a lesson several times.
+func TestHandoutPrintsEachParagraphOnce(t *testing.T) {
+	round := data.Lesson{
+		Name: "follow",
+		Rule: "A majority is safe.",
+		Step: 4,
+		Steps: []data.LessonStep{
+			{Story: "The cluster starts.", Explain: "A is on one disk."},
+			{Story: "A is on one disk."},
+			{Story: "A is on one disk.", Explain: "The longest log won.", WhyWrong: []string{"n3 lacks A.", ""}},
+			{Story: "The longest log won. A survives.", Explain: "All logs are equal."},
+		},
+	}
+	s := tuitest.Lesson()
+	*s.Lesson = round
+	s.Lesson.Earlier = []data.Lesson{round}
+	r := report.New(s, s.Events, s.At)
+	for _, text := range []string{r.Text(), r.Markdown()} {
+		for _, paragraph := range []string{
+			"A majority is safe.", "The cluster starts.", "A is on one disk.", "The longest log won.", "A survives.",
+			"Why not a: n3 lacks A.", "All logs are equal.",
+		} {
+			require.Equal(t, 1, strings.Count(text, paragraph), "%s\n%s", paragraph, text)
+		}
 	}
 }

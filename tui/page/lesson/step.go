@@ -302,12 +302,12 @@ func (p *textBuilder) addOutcome() {
 // addExplanations appends the explanation of each step, unless the text would then exceed the given rows.
 func (p *textBuilder) addExplanations(rows int) {
 	for i, s := range p.l.Steps {
-		isNextStory := i+1 < len(p.l.Steps) && p.l.Steps[i+1].Story == s.Explain // it describes a past state
-		if isNextStory || s.Explain == "" {
+		explanation := p.l.OwnExplanation(i)
+		if explanation == "" {
 			continue
 		}
 		heading := fmt.Sprintf("After step %d (%s): ", i+1, s.Title)
-		text := component.Paragraph(p.t, style.Text, "", heading+s.Explain, p.w)
+		text := component.Paragraph(p.t, style.Text, "", heading+explanation, p.w)
 		if len(p.lines)+len(text) <= rows {
 			p.addLines(rankRequired, text...)
 			p.addBlankLine()
