@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/demo/lesson"
 	"baton/node/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
@@ -166,12 +167,27 @@ func firstNodeIn(s *data.Snapshot, states ...data.State) *data.Node {
 func (p *Page) healthyStep(f page.Frame, key func(string) string) string {
 	s := f.Snap
 	if s.LastFailover() != nil {
-		return "press " + key("7") + " to start the first lesson"
+		return lessonStep(f, key)
 	}
 	if selected := p.State().Node; selected != "" && selected != s.Leader {
 		return fmt.Sprintf("select the leader %s with %s or %s to kill it", s.Leader, key("up"), key("down"))
 	}
 	return fmt.Sprintf("press %s then %s then %s to kill the leader", key(f.Hints.ActionMenu), key("k"), key("y"))
+}
+
+// lessonStep returns the instruction that leads to the next lesson, or to the action menu after the last one.
+func lessonStep(f page.Frame, key func(string) string) string {
+	var catalog []lesson.CatalogEntry
+	if f.Snap.Lesson != nil {
+		catalog = f.Snap.Lesson.Book
+	}
+	switch {
+	case !slices.ContainsFunc(catalog, func(e lesson.CatalogEntry) bool { return e.Passed }):
+		return "press " + key("7") + " to start the first lesson"
+	case slices.ContainsFunc(catalog, func(e lesson.CatalogEntry) bool { return !e.Passed }):
+		return "press " + key("7") + " to start the next lesson"
+	}
+	return "press " + key(f.Hints.ActionMenu) + " to try another fault; you have passed all lessons"
 }
 
 // actionDelay is the time within which an action, such as the start of a node, shows its effect.

@@ -8,6 +8,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/demo/lesson"
 	"baton/node/adminapi"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -196,6 +197,11 @@ func TestHintLeadsThroughTheTour(t *testing.T) {
 	recovered := tuitest.Healthy()
 	recovered.Failovers = tuitest.CatchingUp().Failovers
 	require.Contains(t, show(recovered, ""), "7  to start the first lesson")
+	recovered.Lesson = &data.Lesson{Book: []lesson.CatalogEntry{{Passed: true}, {}}}
+	require.Contains(t, show(recovered, ""), "7  to start the next lesson")
+	recovered.Lesson.Book[1].Passed = true
+	require.Contains(t, show(recovered, ""), "you have passed all lessons")
+	recovered.Lesson = nil
 	require.NotContains(t, pagetest.New(t, Screen, "attached", 80, 24).View(), "Next:")
 }
 
