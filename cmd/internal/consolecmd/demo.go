@@ -76,13 +76,6 @@ If standard input or output is not a terminal, the demo is headless without that
 Unless you set --fault, it then runs for 10 s, kills the leader after 3 s, and restarts it
 after 6 s. A shorter --for moves both faults forward.
 
-A fault is written as NAME@TIME. The names are: ` + strings.Join(fault.FaultNames(), ", ") + `.
-
-These faults need a node ID, as in kill:n2@5s: ` + strings.Join(fault.NodeFaultNames(), ", ") + `.
-
-With --zk ensemble, a ZooKeeper fault can name one server, as in
-kill-zookeeper:2@5s or pause-zookeeper:leader@5s.
-
 Each node has a block of 10 ports, and the first block starts at --base-port. The
 offsets in a block are 1 for admin, 3 for STOMP, 6 for OpenWire and 9 for replication.
 ZooKeeper servers use the offsets 0 for clients, 7 for peers and 8 for elections.
@@ -98,7 +91,6 @@ A higher --rate or --body-size needs more, and large bodies raise the default --
 	}
 	flags := c.Flags()
 	flags.DurationVar(&f.duration, "for", 20*time.Second, "with --headless: how long the producers send")
-	flags.StringVar(&f.faults, "fault", "", "with --headless: `faults` to inject, as NAME@TIME,...")
 	cli.FlagSection(c, "Cluster flags", func() {
 		flags.IntVar(&f.cluster.Nodes, "nodes", defaultNodes, "number of nodes")
 		flags.StringVar(&f.cluster.Sync, "sync", defaultSync, "sync `mode` of the nodes")
@@ -113,6 +105,12 @@ A higher --rate or --body-size needs more, and large bodies raise the default --
 		flags.IntVar(&f.load.Consumers, "consumers", f.load.Consumers, "number of consumers; each acknowledges every message")
 		flags.Var(bytesize.Flag(&f.load.BodySize, demoBodySize), "body-size", "size of a message body")
 		flags.Var((*cli.CommaList)(&f.load.Queues), "queues", "`names` of the queues")
+	})
+	cli.FlagSection(c, "Fault flags", func() {
+		flags.StringVar(&f.faults, "fault", "", "with --headless: `faults` to inject, as NAME@TIME,...\n"+
+			"The names are: "+strings.Join(fault.FaultNames(), ", ")+".\n"+
+			"These faults need a node ID, as in kill:n2@5s: "+strings.Join(fault.NodeFaultNames(), ", ")+".\n"+
+			"With --zk ensemble, a ZooKeeper fault can name one server, as in kill-zookeeper:2@5s or pause-zookeeper:leader@5s.")
 	})
 	return c
 }
