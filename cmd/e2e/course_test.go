@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -251,4 +252,24 @@ func repairOf(c *cluster.Cluster, d fault.Defect) string {
 		return "resume " + d.Node
 	}
 	return "start " + d.Node
+}
+
+// After a power loss under a weak sync mode, a node may have stopped itself. The second run needs all nodes.
+func TestRestartWithSyncReplacesAStoppedNode(t *testing.T) {
+	batontest.Long(t, "launches a cluster")
+	t.Parallel()
+	c := launch(t, func(cfg *cluster.Config) { cfg.Sync = "quorum_mem" })
+	firstLoad, err := c.StartLoad(load.Config{Rate: 100})
+	require.NoError(t, err)
+	leader := c.Health(within(t)).Leader
+	i := slices.IndexFunc(c.Nodes(), func(p cluster.Process) bool { return p.Name != leader })
+	require.NoError(t, syscall.Kill(c.Nodes()[i].PID, syscall.SIGKILL))
+	require.Eventually(t, func() bool { return !c.Nodes()[i].State.Alive() }, patience, lesson.PollInterval)
+
+	require.NoError(t, c.RestartWithSync(within(t), lesson.DefaultSync))
+	require.NotSame(t, firstLoad, c.Load())
+	require.Eventually(t, func() bool {
+		hasOldMode := slices.ContainsFunc(c.Statuses(), func(s cluster.NodeStatus) bool { return s.Status.Sync != lesson.DefaultSync })
+		return !hasOldMode && c.Health(t.Context()).OK && c.Load().Summary().Confirmed > 0
+	}, patience, lesson.PollInterval)
 }
