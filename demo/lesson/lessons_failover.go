@@ -82,7 +82,8 @@ func transferStep() Step {
 		},
 		Forbidden: []Check{duplicateSeen()},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("Producers waited %s while they reconnected. The red line marks that outage, and the green bar has moved to %s. "+
+			return fmt.Sprintf("Producers waited %s while they reconnected. "+
+				"The red line marks that outage, and the green bar has moved to %s. "+
 				"Every election starts a new epoch, so %s leads epoch %d.",
 				textfmt.Duration(outageDuration(s)), s.Now.Leader, s.Now.Leader, s.Now.Epoch)
 		},

@@ -275,7 +275,8 @@ func (inc incident) diagnosisStep(rng *rand.Rand, seed uint64) Step {
 			Holds: func(s *Observation) bool { return s.Acted },
 		}},
 		Explain: func(s *Observation) string {
-			return fmt.Sprintf("The hidden fault was %q. Its sign is that %s. To repeat this incident, run \"baton lesson start on-call --seed %d\".",
+			return fmt.Sprintf("The hidden fault was %q. Its sign is that %s. "+
+				"To repeat this incident, run \"baton lesson start on-call --seed %d\".",
 				strings.TrimSpace(inc.verb+" "+incidentTarget(s)), inc.sign, seed)
 		},
 	}

@@ -185,7 +185,13 @@ func outcomeOf(l lesson.Lesson, s *lesson.Session) Outcome {
 		outcome.Failed = "interrupted"
 	}
 	for _, step := range view.Steps {
-		stepOutcome := StepOutcome{Title: step.Title, Action: step.Action, Explain: step.Explain, Results: step.Results, Checks: []CheckOutcome{}}
+		stepOutcome := StepOutcome{
+			Title:   step.Title,
+			Action:  step.Action,
+			Explain: step.Explain,
+			Results: step.Results,
+			Checks:  []CheckOutcome{},
+		}
 		for _, c := range step.Checks {
 			stepOutcome.Checks = append(stepOutcome.Checks, CheckOutcome{c.Text, c.OK})
 		}
