@@ -66,15 +66,6 @@ func (c *caption) addPausedConsumer() {
 	}
 }
 
-// CatchUpRows returns only the rows of the [Caption] that describe nodes which rejoin the cluster.
-func CatchUpRows(f page.Frame, h int) []string {
-	c := &caption{Frame: f, theme: f.Theme, snap: f.Snap, maxLines: h}
-	for i := range f.Snap.Nodes {
-		c.addCatchUp(&f.Snap.Nodes[i])
-	}
-	return c.lines
-}
-
 // captionDuration is how long the caption describes an event that has ended.
 const captionDuration = 15 * time.Second
 

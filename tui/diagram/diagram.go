@@ -19,9 +19,6 @@ import (
 	"baton/tui/style"
 )
 
-// Focus names the node that has the keyboard focus. The zero value means none.
-type Focus struct{ Node string }
-
 // Height returns the number of rows that the diagram uses for a number of nodes, given at most limit
 // rows. If the limit is too small, it returns the minimum, which is one row per node plus two.
 func Height(nodes, limit int) int {
@@ -29,8 +26,9 @@ func Height(nodes, limit int) int {
 	return 2*r.margin + max(1, nodes)*r.pitch
 }
 
-// Render draws the diagram in exactly h rows of at most f.W cells. It omits the nodes that do not fit.
-func Render(f page.Frame, h int, focus Focus) []string {
+// Render draws the diagram in exactly h rows of at most f.W cells. It omits the nodes that do not fit. The node
+// with the ID focus has the cursor.
+func Render(f page.Frame, h int, focus string) []string {
 	out := make([]string, max(0, h))
 	minHeight := Height(1, 0) // one node, without any spare rows
 	if h < minHeight || len(f.Snap.Nodes) == 0 {
@@ -57,7 +55,7 @@ type drawing struct {
 	theme  style.Theme
 	snap   *data.Snapshot
 	glyphs glyphs
-	focus  Focus
+	focus  string // ID of the selected node; may be empty
 
 	logs   logs
 	scale  scale

@@ -25,7 +25,7 @@ func frameOf(s *data.Snapshot, w int) page.Frame {
 }
 
 // picture returns the compact diagram: two rows of titles, two rows per node, and two rows about the commit.
-func picture(s *data.Snapshot) []string { return Render(frameOf(s, 80), 10, Focus{}) }
+func picture(s *data.Snapshot) []string { return Render(frameOf(s, 80), 10, "") }
 
 // rowOf returns the first row of node i in a picture.
 func rowOf(rows []string, i int) string { return rows[2+2*i] }
@@ -270,7 +270,7 @@ func TestWritesInFlightChangeNoCell(t *testing.T) {
 }
 
 func TestEachEpochIsLabeledOnce(t *testing.T) {
-	rows := Render(frameOf(tuitest.FailedOver(), 140), 16, Focus{})
+	rows := Render(frameOf(tuitest.FailedOver(), 140), 16, "")
 	require.Regexp(t, `epoch 6[ ─]+epoch 7[ ─]+epoch 8[ ─]+╭`, rows[0])
 }
 
@@ -336,7 +336,7 @@ func TestDivergentTailIsNotWaiting(t *testing.T) {
 	old.Positions.Append += 1 << 20
 	old.Positions.Flush = old.Positions.Append
 	old.Positions.Commit = old.Positions.Append
-	rows := Render(frameOf(s, 140), 10, Focus{})
+	rows := Render(frameOf(s, 140), 10, "")
 	require.Regexp(t, "╎ +x", rowOf(rows, 0))
 	require.NotContains(t, strings.Join(rows, "\n"), "wait")
 	require.NotContains(t, captionOf(s), "cannot confirm")
@@ -423,7 +423,7 @@ func TestEveryStateFitsAtEverySize(t *testing.T) {
 			f := frameOf(state.Snap, 40+rng.IntN(200))
 			h := rng.IntN(45)
 			f.Theme = style.New(style.Level(rng.IntN(3)), false, rng.IntN(2) == 0)
-			rows := Render(f, h, Focus{})
+			rows := Render(f, h, "")
 			require.Len(t, rows, h)
 			for _, row := range append(rows, Caption(f, 3)...) {
 				require.LessOrEqual(t, component.Width(row), f.W, "%s at %dx%d: %s", state.Name, f.W, h, row)

@@ -80,7 +80,7 @@ func (d *drawing) nodeCard(n *data.Node) []string {
 // name returns the cursor, the state symbol and the ID of a node.
 func (d *drawing) name(n *data.Node) string {
 	cursor := " "
-	if d.focus.Node == n.ID {
+	if d.focus == n.ID {
 		cursor = d.theme.Paint(style.Focus, d.theme.Glyphs.Cursor)
 	}
 	glyph, role := page.StateStyle(d.theme, n.State)

@@ -78,6 +78,9 @@ type Context struct {
 	OffersAction func(name string) bool
 }
 
+// ShowsPast reports whether the screen is frozen, or shows a replay or a recording.
+func (c *Context) ShowsPast() bool { return c.Past != "" || c.Snap.Playback != nil }
+
 // DisabledReason returns the reason why the binding cannot run now, or "" if it can run.
 func (c *Context) DisabledReason(b keymap.Binding) string {
 	if b.Mutates && c.ReadOnly != "" {

@@ -40,7 +40,7 @@ func (d *drawing) drawQueues() {
 	}
 	pitch := d.heights.queues / max(1, len(d.Queues))
 	spare := d.addLane(Lane{}, d.heights.queues-pitch*len(d.Queues))
-	if len(d.Queues) == 0 && !s.QueuesAt.IsZero() {
+	if len(s.Queues) == 0 && !s.QueuesAt.IsZero() {
 		spare[0].plot.writeAt(0, style.Dim, "no queues; the first send creates one", "no queues")
 	}
 	for _, q := range d.Queues {

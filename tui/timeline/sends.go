@@ -81,16 +81,13 @@ func (d *drawing) drawCounts(top, chart *row) {
 		rate = t.Paint(style.Strong, component.Short(leader.InRate)+"/s")
 	}
 	chart.figure = rate
-	if !s.Ledger.OK {
+	if !s.Ledger.OK || s.LossUnknown() {
 		return
 	}
 	confirmed := t.Paint(style.Dim, " confirmed")
 	top.figure = component.Fit(d.figureWidth-2,
 		t.Paint(style.Strong, component.Grouped(s.Ledger.Confirmed))+confirmed,
 		t.Paint(style.Strong, component.Short(float64(s.Ledger.Confirmed)))+confirmed)
-	if s.LossUnknown() {
-		return
-	}
 	lost := t.Paint(style.Good, t.Glyphs.OK+" 0 LOST")
 	if s.Ledger.Lost > 0 {
 		lost = t.Paint(style.BadBadge, " "+component.Grouped(s.Ledger.Lost)+" LOST ")

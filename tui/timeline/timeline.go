@@ -54,7 +54,7 @@ func (p Picture) Cut(h int) Picture {
 	return Picture{Lines: append(p.Lines[:h-1:h-1], axis), Lanes: p.Lanes[:h-1]}
 }
 
-// Render draws a timeline in h rows of f.W cells. If the rows are too few, it omits the queues, then ZooKeeper,
+// Render draws a timeline in h rows of f.W cells. If the rows are too few, it omits ZooKeeper, then the queues,
 // then the sends, and then the last nodes. It draws nothing in fewer than three rows.
 func Render(f page.Frame, h int, opts Options) Picture {
 	if h < minHeight {
@@ -73,15 +73,6 @@ func Render(f page.Frame, h int, opts Options) Picture {
 	d.drawQueues()
 	d.drawAxis()
 	return d.picture()
-}
-
-// Height returns the number of rows in which a timeline gives each node and each queue two rows.
-func Height(nodes, queues int) int {
-	h := minHeight - 1 + 2*sectionHeight + 2*nodes
-	if queues > 0 {
-		h += 1 + 2*queues
-	}
-	return h
 }
 
 // drawing holds the input for one picture, and the rows that are drawn so far.
@@ -126,10 +117,10 @@ func divideHeight(h int, s *data.Snapshot, queues []*data.QueueRow) heights {
 	}
 	var out heights
 	out.sends = takeSection()
-	out.zooKeeper = takeSection()
 	if queues != nil {
 		out.queues = takeSection()
 	}
+	out.zooKeeper = takeSection()
 	if h >= tallHeight && free >= 2 {
 		out.sends++
 		out.zooKeeper++

@@ -22,7 +22,7 @@ import (
 func Check(s *data.Snapshot) error {
 	for _, width := range []int{80, 200} {
 		f := page.Frame{Snap: s, Now: s.At, Theme: style.New(style.Plain, false, false), W: width}
-		p := picture{snap: s, rows: diagram.Render(f, 2*margin+rowsPerNode*len(s.Nodes), diagram.Focus{})}
+		p := picture{snap: s, rows: diagram.Render(f, 2*margin+rowsPerNode*len(s.Nodes), "")}
 		p.caption = strings.Join(diagram.Caption(f, 5), "\n")
 		contradiction := cmp.Or(p.checkQuorum(), p.checkLogs(), p.checkVotes(), p.checkLeader())
 		if contradiction != "" {

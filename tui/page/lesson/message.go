@@ -36,7 +36,7 @@ func (v view) renderMessage() []string {
 	h := diagram.MessageHeight(len(v.s.Nodes), fullHeight-len(stages)-minStepRows)
 	var lines []string
 	if h+len(stages)+minStepRows <= fullHeight {
-		lines = diagram.Render(v.Frame, h, diagram.Focus{})
+		lines = diagram.Render(v.Frame, h, "")
 	}
 	if len(lines)+len(stages)+minStepRows < fullHeight {
 		lines = append(lines, "")

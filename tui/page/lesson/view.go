@@ -7,13 +7,13 @@ import (
 	"baton/node/adminapi/failover"
 	"baton/tui/component"
 	"baton/tui/data"
-	"baton/tui/diagram"
 	"baton/tui/page"
 	"baton/tui/page/failovers"
 	"baton/tui/style"
+	"baton/tui/timeline"
 )
 
-// render draws the table of contents, or the diagram above the current step. A wide screen also has panes
+// render draws the table of contents, or the timeline above the current step. A wide screen also has panes
 // beside the step.
 func (p *Page) render(f page.Frame) []string {
 	l := f.Snap.Lesson
@@ -29,42 +29,44 @@ func (p *Page) render(f page.Frame) []string {
 	if wide {
 		stepWidth = max(50, f.W*55/100)
 	}
-	diagramLines := v.renderDiagram(stepWidth)
-	h := f.H - len(diagramLines)
+	picture := v.renderTimeline(stepWidth)
+	h := f.H - len(picture)
 	if !wide {
-		return append(diagramLines, v.renderStep(f.W, h)...)
+		return append(picture, v.renderStep(f.W, h)...)
 	}
 	sideWidth := f.W - stepWidth
 	panes := component.JoinHorizontal([]int{stepWidth, sideWidth}, v.renderStep(stepWidth, h), v.renderSide(sideWidth, h))
-	return append(diagramLines, panes...)
+	return append(picture, panes...)
 }
 
-// renderDiagram draws the cluster in the rows that the step's text leaves free. The text is w cells
-// wide. The diagram takes at most half of the screen, and is omitted if not even its smallest form fits.
-func (v view) renderDiagram(w int) []string {
+// renderTimeline draws the cluster since the start of the lesson, in the rows that the step's text leaves free. The text
+// is w cells wide. The timeline takes at most three fifths of the screen, and is omitted if the nodes do not fit.
+func (v view) renderTimeline(w int) []string {
 	inner := component.Box{Pad: true}.Inner(w)
-	// A height of 0 keeps only the required lines.
 	required := v.stepLines(inner, 0) // a pane without rows keeps only the required lines
 	text := slices.DeleteFunc(required, func(line string) bool { return line == "" })
 	stepRows := len(text) + 2        // including the border
 	fullHeight := v.H + v.DialogRows // including the rows of an open dialog
-	freeRows := min(v.H, fullHeight-stepRows)
-	h := diagram.Height(len(v.s.Nodes), min(freeRows, fullHeight/2))
-	if h > freeRows {
+	freeRows := fullHeight - stepRows
+
+	options := timeline.Options{Since: v.l.Begun, Past: v.ctx.ShowsPast()}
+	if q := v.s.QueueByName(v.l.Queue); q != nil {
+		options.Queues = []*data.QueueRow{q}
+	}
+	h := min(freeRows, fullHeight*3/5)
+	const borderRows = 2
+	if h < len(v.s.Nodes)+borderRows {
 		return nil
 	}
-	lines := diagram.Render(v.Frame, h, diagram.Focus{})
-	return append(lines, diagram.CatchUpRows(v.Frame, min(2, freeRows-h))...)
+	return timeline.Render(v.Frame, h, options).Cut(v.H).Lines
 }
 
 // renderSide draws the panes beside the step in h rows, as far as they fit.
-func (v view) renderSide(w, h int) []string {
+func (v view) renderSide(w, h int) (side []string) {
 	const (
-		countsRows = 4
 		borderRows = 2
 		frameWidth = 4 // border and padding on both sides
 	)
-	side := v.renderMessageCounts(w, min(h, countsRows))
 	freeRows := func() int { return h - len(side) }
 
 	audienceRows := len(v.audienceLines(w - frameWidth))
@@ -104,25 +106,6 @@ type view struct {
 	t style.Theme
 	s *data.Snapshot
 	l *data.Lesson
-}
-
-func (v view) renderMessageCounts(w, h int) []string {
-	l := v.s.Ledger
-	lost := "0"
-	switch {
-	case v.s.LossUnknown():
-		lost = "–"
-	case l.Lost > 0:
-		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
-	}
-	sent := component.Grouped(l.Sent)
-	confirmed := component.Grouped(l.Confirmed)
-	received := component.Grouped(l.Received)
-	lines := []string{
-		fmt.Sprintf(" sent %s   confirmed %s   received %s", sent, confirmed, received),
-		fmt.Sprintf(" lost %s   duplicates %d   in doubt %d", lost, l.Duplicates, l.InDoubt),
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "message counts")}.Render(v.t, lines, w, h)
 }
 
 func (v view) renderStepList(w, h int) []string {

@@ -55,7 +55,7 @@ func (p *Page) renderTimeline(f page.Frame) timeline.Picture {
 	options := timeline.Options{
 		Queues: f.Snap.UrgentQueues(),
 		Focus:  p.focusedLane(),
-		Past:   p.ctx.Past != "" || f.Snap.Playback != nil,
+		Past:   p.ctx.ShowsPast(),
 	}
 	if p.zoomedOut {
 		options.Since = time.UnixMilli(0)
@@ -119,7 +119,7 @@ func (p *Page) renderText(f page.Frame, h int) (lines []string, problems map[int
 // renderDiagram draws the diagram above its explanation and the hint.
 func (p *Page) renderDiagram(f page.Frame) []string {
 	fullHeight := f.H + f.DialogRows
-	lines := diagram.Render(f, diagram.Height(len(f.Snap.Nodes), fullHeight/2+1), diagram.Focus{Node: p.focusedLane().Node})
+	lines := diagram.Render(f, diagram.Height(len(f.Snap.Nodes), fullHeight/2+1), p.focusedLane().Node)
 	const airyHeight = 26 // a screen of this height has a blank row below the diagram
 	if fullHeight >= airyHeight {
 		lines = append(lines, "")

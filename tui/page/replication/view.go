@@ -26,7 +26,7 @@ func (p *Page) render(f page.Frame) []string {
 	out := v.renderPositions(f.W, min(frameRows+len(f.Snap.Nodes), max(frameRows+1, f.H/2)))
 	diagramHeight := diagram.Height(len(f.Snap.Nodes), f.H/2)
 	if len(out)+diagramHeight <= f.H {
-		out = append(out, diagram.Render(f, diagramHeight, diagram.Focus{Node: p.State().Node})...)
+		out = append(out, diagram.Render(f, diagramHeight, p.State().Node)...)
 	}
 	out = append(out, v.followerNotes()...)
 
