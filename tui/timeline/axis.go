@@ -20,7 +20,7 @@ type axis struct {
 // Durations in milliseconds.
 const (
 	finestStep = 125
-	minWindow  = 44_000 // the shortest time that the axis covers, unless the history is shorter
+	minWindow  = 40_000 // the shortest time that the axis covers, unless the history is shorter
 )
 
 // newAxis returns an axis of w columns that ends with the history. It has the finest step with which it covers the

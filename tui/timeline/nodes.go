@@ -184,7 +184,7 @@ func (d *drawing) drawLag(rows []*row, id string, scale uint64) {
 	if peak > page.LagFloor && len(rows) > 1 {
 		d.reserveMarks(chart)
 		size := component.Bytes(float64(peak))
-		labelPeak(chart, peakColumn, style.Warn, "up to "+size+" behind", "max "+size, size)
+		labelPeak(chart, peakColumn, style.Warn, "up to "+size+" behind", "max "+size)
 	}
 }
 

@@ -27,7 +27,7 @@ func (d *drawing) drawSends() {
 
 	columns := d.axis.columns
 	rates := sendRates(columns)
-	scale := max(minSendScale, slices.Max(rates))
+	scale := sendScale(rates)
 	for x, rate := range rates {
 		switch {
 		case rate > 0:
@@ -49,6 +49,15 @@ func (d *drawing) drawSends() {
 			last.plot.labelSpan(s.indented(), style.Dim, "no sends")
 		}
 	}
+}
+
+// sendScale returns the rate of a full bar. It is at most twice the median, so that one burst does not flatten the chart.
+func sendScale(rates []float64) float64 {
+	sorted := slices.DeleteFunc(slices.Sorted(slices.Values(rates)), func(rate float64) bool { return rate <= 0 })
+	if len(sorted) == 0 {
+		return minSendScale
+	}
+	return max(minSendScale, min(slices.Max(sorted), 2*sorted[len(sorted)/2]))
 }
 
 // sendRates returns the messages per second of each column, or -1 if they are unknown. A column that is too short

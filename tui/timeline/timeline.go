@@ -22,7 +22,7 @@ import (
 // Options selects what a timeline shows.
 type Options struct {
 	// Since, if not zero, makes the axis cover the time from Since to the present. Otherwise the axis covers at most
-	// the last 45 to 90 seconds, depending on the width.
+	// the last 40 to 80 seconds, depending on the width.
 	Since time.Time
 	// Queues lists the queues that may get a lane, most important first. If it is nil, the section is omitted.
 	Queues []*data.QueueRow

@@ -40,7 +40,7 @@ func (p *Page) render(f page.Frame) []string {
 }
 
 // renderTimeline draws the cluster since the start of the lesson, in the rows that the step's text leaves free. The text
-// is w cells wide. The timeline takes at most three fifths of the screen, and is omitted if the nodes do not fit.
+// is w cells wide. The timeline takes about half of the screen, and is omitted if the nodes do not fit.
 func (v view) renderTimeline(w int) []string {
 	inner := component.Box{Pad: true}.Inner(w)
 	required := v.stepLines(inner, 0) // a pane without rows keeps only the required lines
@@ -53,8 +53,8 @@ func (v view) renderTimeline(w int) []string {
 	if q := v.s.QueueByName(v.l.Queue); q != nil {
 		options.Queues = []*data.QueueRow{q}
 	}
-	h := min(freeRows, fullHeight*3/5)
-	const borderRows = 2
+	const borderRows, usualRows = 2, 12
+	h := min(freeRows, max(usualRows, fullHeight/2))
 	if h < len(v.s.Nodes)+borderRows {
 		return nil
 	}

@@ -159,7 +159,7 @@ func (v view) lagCells(n *data.Node) []string {
 // lagTrend returns an arrow that shows whether the lag has risen or fallen in the last seconds. A lag below the
 // warning threshold is always shown as flat.
 func (v view) lagTrend(n *data.Node) string {
-	const samples, stepMS = 24, 250
+	const samples, stepMS = 12, 250
 	role := page.LagRole(n)
 	var lags []float64
 	for _, sample := range v.s.History.Columns(samples, stepMS) {
