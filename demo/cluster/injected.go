@@ -46,8 +46,7 @@ func (c *Cluster) isInEffect(f fault.Fault) bool {
 	case "resume":
 		return c.hasProcessIn(f.Node, supervisor.StatePaused)
 	case "normal-load":
-		l := c.Load()
-		return l != nil && (l.ConsumersPaused() || l.SpeedChanged())
+		return c.hasLoadFault(f.Name)
 	}
 	return slices.ContainsFunc(c.members(), func(m *member) bool {
 		peers, _ := peerProxies(c, m) // a cluster without proxies has no link faults
@@ -55,6 +54,22 @@ func (c *Cluster) isInEffect(f fault.Fault) bool {
 		isTarget := f.Node == "" || f.Node == m.name
 		return isTarget && (linkImpaired || m.hasDiskFault() || m.proc.OutputBlocked())
 	})
+}
+
+// hasLoadFault reports whether the setting of the load that the named fault has changed is still changed.
+func (c *Cluster) hasLoadFault(name string) bool {
+	l := c.Load()
+	switch {
+	case l == nil:
+		return false
+	case name == "hold-consumers":
+		return l.ConsumersPaused()
+	case name == "slow-consumers":
+		return l.ConsumerDelay() > 0
+	case name == "stop-producers":
+		return l.Rate() == 0 && l.Config().Rate > 0
+	}
+	return l.Rate() > l.Config().Rate
 }
 
 // hasProcessIn reports whether the named process is in a state. An empty name selects any process.

@@ -27,6 +27,7 @@ func TestInjectedFaultsAreListedUntilTheyAreRepaired(t *testing.T) {
 		{"kill n2", "kill n2"},
 		{"hold-consumers", "kill n2, hold-consumers"},
 		{"start-all", "hold-consumers"},
+		{"stop-producers", "stop-producers"},
 		{"normal-load", ""},
 	} {
 		verb, target, _ := strings.Cut(step.action, " ")

@@ -22,7 +22,10 @@ func (l *Load) Reset() {
 }
 
 // SpeedChanged reports whether the send rate or the consumer delay differs from the configuration.
-func (l *Load) SpeedChanged() bool { return l.Rate() != l.cfg.Rate || l.consumerDelay.Load() != 0 }
+func (l *Load) SpeedChanged() bool { return l.Rate() != l.cfg.Rate || l.ConsumerDelay() != 0 }
+
+// ConsumerDelay returns the time that a consumer takes for each message.
+func (l *Load) ConsumerDelay() time.Duration { return time.Duration(l.consumerDelay.Load()) }
 
 // Config returns the configuration of the load, with its defaults.
 func (l *Load) Config() Config { return l.cfg }
