@@ -3,6 +3,7 @@ package lesson
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"baton/node/adminapi"
@@ -196,7 +197,11 @@ func (r *round) killStep(s *State) Step {
 	if !r.auto { // the answer begins with what happens to A
 		right := expected.predictFates(node, isLeader)[0]
 		explainLeader := step.Explain
-		step.Explain = func(s *Observation) string { return right.text + ". " + right.reason + " " + explainLeader(s) }
+		step.Explain = func(s *Observation) string {
+			whyLeader := explainLeader(s)
+			r.story = strings.TrimPrefix(r.story, whyLeader+" ") // the next step does not repeat it
+			return right.text + ". " + right.reason + " " + whyLeader
+		}
 	}
 	step.Hint = "A majority of the nodes elects the one with the longest log. A follower's failure needs no election."
 	step.Verb = "kill"

@@ -76,7 +76,7 @@ func slowDisksStep(r *syncRun) Step {
 		Explain: func(s *Observation) string {
 			confirmed := s.Now.Messages.Confirmed - s.AtAction.Messages.Confirmed
 			r.result.SlowDiskRate = uint64(math.Ceil(float64(confirmed) / s.Elapsed().Seconds()))
-			return fmt.Sprintf("The cluster confirms %d sends per second. %s", r.result.SlowDiskRate,
+			return fmt.Sprintf("With slow disks, the cluster confirmed %d sends per second. %s", r.result.SlowDiskRate,
 				pick(r, "This is the benefit of quorum_mem.", "This is the cost of quorum_disk."))
 		},
 	}
