@@ -102,7 +102,7 @@ func TestRemedyPaneFollowsTheProblem(t *testing.T) {
 	queues, clip := &pagetest.Queues{}, &clipboard{}
 	m := startModelWith(screens, Config{Theme: plain(), Queues: queues, Clipboard: clip},
 		withSymptoms(stalledConsumer, pausedQueue), 80, 24)
-	require.Regexp(t, `orders .* stalled`, m.View())
+	require.Regexp(t, `orders .* STALLED`, m.View())
 	settle(t, m, "down")
 	m.Update(snapshotMsg{snap: withSymptoms(stalledConsumer, deadLetters, pausedQueue)})
 	settle(t, m, "enter")

@@ -74,7 +74,8 @@ const (
 	Inquorate // leads without a quorum
 	Replaced  // claims to lead an outdated epoch
 	Starting
-	Silent // does not respond to the console
+	Excluded // runs, but cannot join the cluster
+	Silent   // does not respond to the console
 	Paused
 	Down
 )
@@ -103,7 +104,9 @@ func activityOf(n *Node) Activity {
 		return Starting
 	case StatePaused:
 		return Paused
-	case StateDown, StateFailed, StateRefused, StateStopping:
+	case StateFailed, StateRefused:
+		return Excluded
+	case StateDown, StateStopping:
 		return Down
 	}
 	if n.awaitsFirstResponse() {
@@ -131,7 +134,11 @@ func NewSample(previous, s *Snapshot) Sample {
 		sample.Sends, sample.SendsMS = sendsBetween(previous.servingStatus(), s.servingStatus())
 	}
 	for i := range s.Nodes {
-		sample.Nodes = append(sample.Nodes, s.sampleNode(&s.Nodes[i]))
+		n := s.sampleNode(&s.Nodes[i])
+		if previous == nil && n.Activity == Silent { // the console has not asked the node yet
+			n.Activity = Unobserved
+		}
+		sample.Nodes = append(sample.Nodes, n)
 	}
 	if s.QueuesStale {
 		return sample
@@ -149,8 +156,9 @@ func (s *Snapshot) hasOutage() bool {
 }
 
 func (s *Snapshot) zooKeeperActivity() Activity {
+	neverRead := s.Tree.At.IsZero() && s.Tree.Error == ""
 	switch {
-	case s.Health == HealthStarting || s.Health == HealthUnknown:
+	case s.Health == HealthStarting || s.Health == HealthUnknown || neverRead:
 		return Unobserved
 	case s.ZooKeeperUnobserved():
 		return Silent

@@ -45,6 +45,15 @@ func (s *Snapshot) hasEmptyQueues() bool {
 	return !slices.ContainsFunc(s.Queues, func(q QueueRow) bool { return q.Depth > 0 })
 }
 
+// Lost returns the number of lost messages. The current step of a lesson can count them before the console does.
+func (s *Snapshot) Lost() uint64 {
+	l := s.Lesson
+	if l == nil || l.Step < 0 || l.Step >= len(l.Steps) {
+		return s.Ledger.Lost
+	}
+	return max(s.Ledger.Lost, l.Steps[l.Step].Results.Lost())
+}
+
 // LossUnknown reports whether s is part of the replay of a failover. Ledger.Lost then omits the messages that the
 // failover has lost, because a loss is found only later.
 func (s *Snapshot) LossUnknown() bool { return s.Playback != nil && s.Playback.Failover }

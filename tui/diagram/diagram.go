@@ -77,7 +77,7 @@ func newDrawing(f page.Frame, h int) *drawing {
 }
 
 func (d *drawing) shortID(id string) string {
-	return component.CutMiddle(id, maxIDWidth, d.theme.Glyphs.Ellipsis)
+	return d.ShortID(id, maxIDWidth)
 }
 
 // topRows draws the rows above the nodes: the legend and the epochs, and then the time of each cell. If there is no

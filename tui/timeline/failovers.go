@@ -55,7 +55,10 @@ func (d *drawing) drawFailovers() {
 		outage, short := d.describeOutage(m.run)
 		top.writeBeside(m.x-1, m.x+1, style.Bad, describeCause(m.run)+": "+outage, outage, short)
 		for _, r := range d.rows[1:] {
-			r.plot.write(m.x, d.glyphs.upright, style.Bad)
+			wentDown := string(r.plot[m.x].glyph) == d.Theme.Glyphs.Down && r.plot[m.x].role == style.Bad
+			if !wentDown {
+				r.plot.write(m.x, d.glyphs.upright, style.Bad)
+			}
 		}
 	}
 	for _, m := range slices.Backward(d.marks) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -42,7 +43,7 @@ func (d *drawing) drawNodes() {
 		rows := d.addLane(Lane{Node: n.ID}, pitch)
 		lane := rows[pitch-1]
 		glyph, role := page.StateStyle(d.Theme, n.State)
-		name := component.CutMiddle(n.ID, d.labelWidth-nodePrefixWidth-1, d.Theme.Glyphs.Ellipsis)
+		name := d.ShortID(n.ID, d.labelWidth-nodePrefixWidth-1)
 		lane.label = d.cursor(lane.lane) + d.Theme.Paint(role, glyph) + " " + d.Theme.Paint(style.Strong, name)
 		lane.figure = d.describeState(n)
 		d.drawActivities(lane, n.ID)
@@ -100,7 +101,8 @@ func (d *drawing) drawActivities(lane *row, id string) {
 		activity := d.axis.columns[x].Node(id).Activity
 		lane.plot[x] = d.lookOf(activity).cell
 		wentDown := activity == data.Down && previous != data.Unobserved && previous < data.Silent
-		if wentDown && !d.isMarked(x-1) {
+		hasFailoverMark := slices.ContainsFunc(d.marks, func(m mark) bool { return m.x == x-1 && m.run.LeaderBefore == id })
+		if wentDown && !hasFailoverMark {
 			lane.plot.write(x, d.Theme.Glyphs.Down, style.Bad)
 		}
 		previous = activity
@@ -152,6 +154,7 @@ var activityNames = map[data.Activity][]string{
 	data.Inquorate:  {"leads without a quorum", "no quorum"},
 	data.Replaced:   {"stale: claims to lead", "stale"},
 	data.Starting:   {"starting"},
+	data.Excluded:   {"cannot join"},
 	data.Silent:     {"no answer"},
 	data.Paused:     {"paused"},
 	data.Down:       {"down"},
@@ -184,7 +187,7 @@ func (d *drawing) drawLag(rows []*row, id string, scale uint64) {
 	if peak > page.LagFloor && len(rows) > 1 {
 		d.reserveMarks(chart)
 		size := component.Bytes(float64(peak))
-		labelPeak(chart, peakColumn, style.Warn, "up to "+size+" behind", "max "+size)
+		labelPeak(chart, peakColumn, style.FadedWarn, "was "+size+" behind", "was "+size)
 	}
 }
 
@@ -228,7 +231,7 @@ func (d *drawing) describeState(n *data.Node) string {
 		return detail + " " + describeProgress(n)
 	case n.State.Follows() && n.State != data.StateLearner:
 		return detail
-	case n.Fresh == data.Unknown:
+	case n.Fresh == data.Unknown && n.State != data.StateStarting:
 		return t.Paint(role, strings.ToLower(label)) + " " + age(n.SeenAt)
 	}
 	return t.Paint(role, strings.ToLower(label))

@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"fmt"
-	"strings"
 
 	"baton/node/adminapi/problem"
 	"baton/tui/component"
@@ -105,12 +104,12 @@ func (d *drawing) describeQueue(q *data.QueueRow) string {
 	}
 
 	status := problem.QueueStatus(q.Queue)
-	rest := t.Paint(style.Dim, strings.ToLower(status))
+	rest := t.Paint(style.Dim, status)
 	switch {
 	case status == problem.StatusFull:
-		rest = t.Paint(style.Bad, strings.ToLower(status))
+		rest = t.Paint(style.Bad, status)
 	case q.HasProblem():
-		rest = t.Paint(style.Warn, strings.ToLower(status))
+		rest = t.Paint(style.Warn, status)
 	case q.Name == d.Snap.Ledger.PausedQueue:
 		rest = t.Paint(style.Dim, "demo pause")
 	case status == problem.StatusOK:

@@ -98,8 +98,8 @@ func (d *drawing) drawCounts(top, chart *row) {
 		t.Paint(style.Strong, component.Grouped(s.Ledger.Confirmed))+confirmed,
 		t.Paint(style.Strong, component.Short(float64(s.Ledger.Confirmed)))+confirmed)
 	lost := t.Paint(style.Good, t.Glyphs.OK+" 0 LOST")
-	if s.Ledger.Lost > 0 {
-		lost = t.Paint(style.BadBadge, " "+component.Grouped(s.Ledger.Lost)+" LOST ")
+	if s.Lost() > 0 {
+		lost = t.Paint(style.BadBadge, " "+component.Grouped(s.Lost())+" LOST ")
 	}
 	const rateWidth = 8
 	chart.figure = component.Fit(d.figureWidth-1, component.Fill(rate, rateWidth)+lost, lost)

@@ -60,9 +60,8 @@ func (d *drawing) epochRole(epoch uint64) style.Role {
 // labelEpoch names the epoch of a span, its winner, and the reason if the events of the election are known.
 func (d *drawing) labelEpoch(rows []*row, s span) {
 	c := &d.axis.columns[s.to-1]
-	number := fmt.Sprint(c.Epoch)
-	epoch := "epoch " + number
-	texts := []string{epoch, number}
+	epoch := fmt.Sprint("epoch ", c.Epoch)
+	texts := []string{epoch}
 	if c.Winner != "" {
 		texts = append([]string{epoch + ": " + c.Winner}, texts...)
 	}

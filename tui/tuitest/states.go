@@ -335,7 +335,7 @@ func addEvents(s *data.Snapshot, lines ...string) {
 // n1 leads a healthy cluster. From then on, the nodes have their present states, and their lag grows.
 func addHistory(s *data.Snapshot) {
 	const seconds = 50
-	present := data.NewSample(nil, s)
+	present := data.NewSample(s, s)
 	changed := s.At.Add(-seconds * time.Second)
 	for _, e := range s.Events {
 		if e.Kind == data.KindConsole {

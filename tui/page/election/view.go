@@ -241,9 +241,10 @@ func znodeColumn(members []row) component.Column {
 func (v view) memberRow(r row) []string {
 	state := v.memberState(r)
 	position := v.formatLogEnd(r.node)
+	name := v.ShortID(r.node, page.NodeColumnWidth)
 	m := r.member
 	if m == nil {
-		return []string{r.node, state, position}
+		return []string{name, state, position}
 	}
 	n := v.snap.NodeByID(r.node)
 	hasStatus := n != nil && !n.SeenAt.IsZero()
@@ -258,7 +259,7 @@ func (v view) memberRow(r row) []string {
 		suspect = v.theme.Paint(style.Warn, suspect)
 	}
 	return []string{
-		m.Node,
+		name,
 		state,
 		position,
 		formatEpoch(m.Epoch),

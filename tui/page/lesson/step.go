@@ -148,10 +148,7 @@ func (v view) stepLines(w, h int) []string {
 
 // addLossBanner appends a banner if the console or the current step has counted lost messages.
 func (p *textBuilder) addLossBanner() {
-	lost := p.Snap.Ledger.Lost
-	if p.l.Step >= 0 && p.l.Step < len(p.l.Steps) {
-		lost = max(lost, p.l.Steps[p.l.Step].Results.Lost())
-	}
+	lost := p.Snap.Lost()
 	if lost > 0 {
 		p.addLines(rankRequired, p.t.Paint(style.BadBadge, runreport.LossBanner(lost, p.w)))
 	}

@@ -20,7 +20,7 @@ func eventRows(f page.Frame, h int) (rows []string) {
 		if e.Kind == data.KindConsole {
 			text = "you: " + text
 		}
-		row := " " + e.At.Format(time.TimeOnly) + "  " + component.Pad(e.Node, nodeWidth) + " " + text
+		row := " " + e.At.Format(time.TimeOnly) + "  " + component.Pad(f.ShortID(e.Node, page.NodeColumnWidth), nodeWidth) + " " + text
 		rows = append(rows, f.Theme.Paint(style.Dim, component.Cut(row, f.W, f.Theme.Glyphs.Ellipsis)))
 	}
 	return rows

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -121,6 +122,14 @@ func TestWorstProblemIsAlwaysVisible(t *testing.T) {
 
 func TestFailoverIsNamedAfterItHasLeftTheAxis(t *testing.T) {
 	require.Contains(t, pagetest.New(t, Screen, "catching-up", 80, 24).View(), "n1 → n2 14m00s ago: 96 ms outage")
+}
+
+func TestLongNodeIDsStayDistinct(t *testing.T) {
+	d := pagetest.New(t, Screen, "healthy", 80, 24)
+	for i := range d.Context.Snap.Nodes {
+		d.Context.Snap.Nodes[i].ID = fmt.Sprintf("broker-prod-%d-eu-west-1.example", i+1)
+	}
+	require.Regexp(t, "(?s)prod-1-.*prod-2-.*prod-3-", d.View())
 }
 
 func TestCursorFollowsTheLeaderUntilTheUserMovesIt(t *testing.T) {

@@ -48,7 +48,7 @@ func (l *problemList) summaryRows(f page.Frame, h int, selected bool) (rows []pr
 		if selected && i == 0 {
 			head = t.Paint(style.Focus, t.Glyphs.Cursor)
 		}
-		head += problemHeading(t, &list[i], min(component.Width(list[i].Label), f.W/4))
+		head += problemHeading(f, &list[i], min(component.Width(list[i].Label), f.W/4))
 		key := "! remedy"
 		if shown < len(list) {
 			key = fmt.Sprintf("! %d more", len(list)-shown)
@@ -77,7 +77,7 @@ func (l *problemList) listRows(f page.Frame, w, h int) []problemRow {
 	labelWidth = max(0, min(labelWidth, w/4))
 
 	rowsOf := func(i int) (rows []problemRow) {
-		head := component.CursorMark(f.Theme, i == cursor) + problemHeading(f.Theme, &list[i], labelWidth)
+		head := component.CursorMark(f.Theme, i == cursor) + problemHeading(f, &list[i], labelWidth)
 		for _, line := range wrapCause(f.Theme, head, list[i].Cause, w, min(maxCauseRows, h)) {
 			rows = append(rows, problemRow{text: line, index: i})
 		}
@@ -87,9 +87,10 @@ func (l *problemList) listRows(f page.Frame, w, h int) []problemRow {
 }
 
 // problemHeading returns the severity of a problem, and its label in labelWidth cells.
-func problemHeading(t style.Theme, p *problem.Problem, labelWidth int) string {
+func problemHeading(f page.Frame, p *problem.Problem, labelWidth int) string {
+	t := f.Theme
 	severity := t.Paint(page.SeverityRole(p.Severity), p.Severity.Label())
-	label := component.Fill(component.CutMiddle(p.Label, labelWidth, t.Glyphs.Ellipsis), labelWidth)
+	label := component.Fill(f.ShortID(p.Label, labelWidth), labelWidth)
 	return severity + " " + t.Paint(style.Strong, label) + " "
 }
 

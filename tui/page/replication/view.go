@@ -103,7 +103,7 @@ func narrowRow[T any](cells []T, w int) []T {
 
 // nodeRow returns the cells of a node: its name, its state, four positions and three lag figures.
 func (v view) nodeRow(n *data.Node) []string {
-	cells := []string{n.ID, v.stateCell(n)}
+	cells := []string{v.ShortID(n.ID, page.NodeColumnWidth), v.stateCell(n)}
 	if n.SeenAt.IsZero() {
 		return append(cells, "–", "–", "–", "–", "", "", "")
 	}
@@ -194,7 +194,7 @@ func (v view) consistencyText() string {
 func (v view) followerNotes() (rows []string) {
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
-		head := " " + v.t.Paint(style.Strong, component.Cut(n.ID, v.W/4, v.t.Glyphs.Ellipsis)) + " "
+		head := " " + v.t.Paint(style.Strong, v.ShortID(n.ID, v.W/4)) + " "
 		note := v.catchUpLine(n, v.W-component.Width(head)-1)
 		if note != "" && !n.State.Leads() {
 			rows = append(rows, component.Cut(head+note, v.W, v.t.Glyphs.Ellipsis))
