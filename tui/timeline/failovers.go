@@ -79,7 +79,7 @@ func (d *drawing) drawHandover(m mark) {
 		if x > m.x && d.axis.columns[x].Node(m.run.LeaderAfter).Activity == data.Serving {
 			x-- // keep the start of the bar and its label
 		}
-		successor.plot.write(x, d.Theme.Glyphs.Rising, style.Good)
+		successor.plot.write(x, d.Theme.Glyphs.Vote, style.Good)
 	}
 }
 
@@ -127,7 +127,7 @@ func (d *drawing) describeOutage(run *failover.Run) (long, short string) {
 // is unknown.
 func describeCause(run *failover.Run) string {
 	if run.Action == failover.ActionSuspected || run.Action == failover.ActionElection {
-		return cmp.Or(run.LeaderBefore, "leader") + " lost"
+		return cmp.Or(run.LeaderBefore, "leader") + " failed"
 	}
 	return run.Cause
 }

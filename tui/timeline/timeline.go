@@ -131,7 +131,7 @@ func divideHeight(h int, s *data.Snapshot, queues []*data.QueueRow) heights {
 	if out.queues > 0 {
 		const nodeShare, allShares = 3, 5
 		shared := out.nodes + out.queues
-		pitch := min(shared*nodeShare/allShares/nodes, maxNodePitch)
+		pitch := min((shared*nodeShare/allShares+nodes/2)/nodes, maxNodePitch)
 		if nodes == 1 { // a single node has no lag
 			pitch = min(pitch, 2)
 		}
