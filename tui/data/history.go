@@ -156,9 +156,9 @@ func (s *Snapshot) hasOutage() bool {
 }
 
 func (s *Snapshot) zooKeeperActivity() Activity {
-	neverRead := s.Tree.At.IsZero() && s.Tree.Error == ""
+	stillConnecting := s.Tree.At.IsZero() && (s.Launched || s.ZooKeeperUnobserved())
 	switch {
-	case s.Health == HealthStarting || s.Health == HealthUnknown || neverRead:
+	case s.Health == HealthStarting || s.Health == HealthUnknown || stillConnecting:
 		return Unobserved
 	case s.ZooKeeperUnobserved():
 		return Silent
