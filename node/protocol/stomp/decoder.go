@@ -60,6 +60,7 @@ type Decoder struct {
 
 	frame        Frame
 	used         int          // number of bytes read so far in the current frame
+	bodyMax      int          // largest possible size of the current body; 0 before the headers are complete
 	bodyReserved int          // bytes reserved for the current body
 	headReserved int          // bytes reserved for the current headers
 	head         []byte       // unescaped names and values of the current headers
@@ -163,6 +164,7 @@ func (d *Decoder) reserveBody(n int) error {
 func (d *Decoder) Next() (*Frame, error) {
 	d.Release()
 	d.used = 0
+	d.bodyMax = 0
 	d.frame.Headers = d.frame.Headers[:0]
 	if err := d.skipHeartbeats(); err != nil {
 		return nil, err
@@ -179,6 +181,12 @@ func (d *Decoder) Next() (*Frame, error) {
 // Header returns a header of the frame whose body is being read, or for whose body [Decoder.Next] has failed.
 // It returns "" before the headers are complete.
 func (d *Decoder) Header(name string) string { return d.frame.Get(name) }
+
+// PeekSend reports whether the body of a SEND frame is being read. bodyMax is the largest possible size of that
+// body in bytes: its validated content-length, or else [Limits.Body].
+func (d *Decoder) PeekSend() (bodyMax int, ok bool) {
+	return d.bodyMax, d.frame.Command == CmdSend && d.bodyMax > 0
+}
 
 // skipHeartbeats skips line ends between frames. It also skips NUL bytes, because some clients send
 // more than one after a frame.
@@ -382,6 +390,7 @@ func (d *Decoder) readSizedBody(length string) error {
 		return tooLargeError("--max-body", "body size in bytes", d.limits.Body)
 	}
 	n := int(declared)
+	d.bodyMax = n
 	if err := d.countBytes(n + 1); err != nil { // includes the NUL
 		return err
 	}
@@ -453,6 +462,7 @@ func growBody(body []byte, n int) []byte {
 
 // readUnsizedBody reads a body that ends at the first NUL.
 func (d *Decoder) readUnsizedBody() error {
+	d.bodyMax = d.limits.Body
 	for {
 		chunk := d.buf[d.begin:d.end]
 		nul := bytes.IndexByte(chunk, 0)
