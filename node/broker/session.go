@@ -520,7 +520,7 @@ func (s *Session) Leave(broken bool) error {
 func (s *Session) Close(broken bool) error {
 	s.Depart()
 	err := s.Leave(broken)
-	s.endUpload()
+	s.EndUpload()
 	s.endWideSend()
 	s.waiting.close()
 	s.Advisories.StopAll()

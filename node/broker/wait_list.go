@@ -143,7 +143,7 @@ func (l *waitList) add(x *waitingOp) {
 	}
 
 	err := l.tryAppend(x)
-	s.endUpload()
+	s.EndUpload()
 	if err == nil {
 		l.wake()
 		return

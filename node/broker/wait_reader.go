@@ -67,7 +67,7 @@ func (s *Session) pauseUntil(done func() bool) error {
 // Error: ErrClosed.
 func (s *Session) AwaitRoom(releaseFrame func()) error {
 	l := &s.waiting
-	s.endUpload()
+	s.EndUpload()
 	if l.length.Load() == 0 {
 		s.endWideSend()
 		return nil
@@ -157,8 +157,8 @@ const uploadTargetsMax = 64
 
 // AwaitSpace blocks until the body of a large send may be read: until the send could be stored, or could wait in
 // the memory for waiting sends. Waiting producers therefore hold none of the memory that a worker needs to send
-// its result. size is the largest possible size of the message in bytes. If limits.wait ends first, AwaitSpace
-// returns nil, and Send refuses the message.
+// its result. size is the largest possible size of the message in bytes, which the caller must have checked against
+// the size limit. If limits.wait ends first, AwaitSpace returns nil, and Send refuses the message.
 //
 // tx names the transaction of the send, or is empty. A send in a transaction does not wait. Error: ErrClosed.
 func (s *Session) AwaitSpace(to []destination.Destination, size int, tx string) error {
@@ -275,8 +275,9 @@ func (s *Session) uploadWaiter() *waiter {
 	return s.upload.waiter
 }
 
-// endUpload releases what AwaitSpace has acquired. It is idempotent.
-func (s *Session) endUpload() {
+// EndUpload releases what AwaitSpace has acquired. A server calls it if the body does not arrive in time. The send
+// remains valid, and competes for space when it is complete. EndUpload is idempotent.
+func (s *Session) EndUpload() {
 	if u := s.upload; u != nil {
 		s.broker.waiting.Release(u.memory)
 		u.waiter.StopWaiting()

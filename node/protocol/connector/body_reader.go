@@ -110,6 +110,7 @@ func (in *bodyReader) acquire(n int64, isExtension bool) bool {
 // It frees the whole reservation and clears the read deadline that readPart has set.
 func (in *bodyReader) Release(int) {
 	defer in.exitOnPanic()
+	in.Session.EndUpload() // after an invalid body, the connection can take long to close
 	in.s.bodies.Release(in.reservedBytes)
 	in.reservedBytes = 0
 	if in.hasOverdraft {
@@ -120,7 +121,8 @@ func (in *bodyReader) Release(int) {
 }
 
 // readPart reads part of a large body. It fails if the client sends too slowly while other
-// connections wait for body memory, or if nothing arrives within a timeout other than 0.
+// connections wait for body memory, or if nothing arrives within a timeout other than 0. A slow
+// client always loses the space that the broker keeps for the announced size.
 func (in *bodyReader) readPart(p []byte, timeout time.Duration) (int, error) {
 	timeout = cmp.Or(timeout, math.MaxInt64)
 	began := time.Now()
@@ -128,6 +130,9 @@ func (in *bodyReader) readPart(p []byte, timeout time.Duration) (int, error) {
 		wait := min(slowInterval, timeout-time.Since(began))
 		in.nc.SetReadDeadline(time.Now().Add(wait))
 		n, err := in.nc.Read(p)
+		if in.isSlow(n) {
+			in.endUpload()
+		}
 		if in.isTooSlow(n) {
 			return 0, in.s.bodies.Errorf(
 				"message rejected: its body arrived at less than %d bytes per second while other clients waited for memory; "+
@@ -141,15 +146,20 @@ func (in *bodyReader) readPart(p []byte, timeout time.Duration) (int, error) {
 	}
 }
 
-// isTooSlow reports whether the body arrives below slowRate while other connections wait for body
-// memory. n is the size of the current read from the socket.
-func (in *bodyReader) isTooSlow(n int) bool {
+// endUpload releases the space that [Conn.AwaitSpace] has reserved.
+func (in *bodyReader) endUpload() {
+	defer in.exitOnPanic()
+	in.Session.EndUpload()
+}
+
+// isTooSlow reports whether the body is slow while other connections wait for body memory.
+func (in *bodyReader) isTooSlow(n int) bool { return in.isSlow(n) && in.s.bodies.waiterCount() > 0 }
+
+// isSlow reports whether the body arrives below slowRate. n is the size of the current read from the socket.
+func (in *bodyReader) isSlow(n int) bool {
 	afterGrace := time.Since(in.reservedAt) - slowGrace
 	required := afterGrace.Seconds() * slowRate
-	if afterGrace <= 0 || float64(in.received+n) >= required {
-		return false
-	}
-	return in.s.bodies.waiterCount() > 0
+	return afterGrace > 0 && float64(in.received+n) < required
 }
 
 // Buffer implements the STOMP decoder's MemoryLimiter.

@@ -382,6 +382,9 @@ func (c *Conn) prepareRead() error {
 	if err := c.Session.Flush(); err != nil {
 		return err
 	}
+	if c.body.reservedBytes > 0 && c.hasTooManyResponses() { // the client can delay the body for any time
+		c.Session.EndUpload()
+	}
 	c.AwaitResponses()
 	return nil
 }

@@ -455,6 +455,13 @@ func (o *outbox) waitForDrain(giveUp func() bool) {
 	}
 }
 
+// hasTooManyResponses reports whether waitForDrain would block.
+func (o *outbox) hasTooManyResponses() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.exceedsResponseLimit()
+}
+
 // exceedsResponseLimit reports whether the unwritten responses reach twice the high-water mark, or
 // unchargedOutput while the shared budget is exhausted. The caller holds o.mu.
 func (o *outbox) exceedsResponseLimit() bool {
