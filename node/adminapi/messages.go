@@ -151,6 +151,7 @@ type Progress struct {
 type Subscription struct {
 	ClientID    string `json:"client_id"`
 	Name        string `json:"name"`
+	Owner       string `json:"owner,omitempty"` // user name; empty if the subscription has no owner
 	Destination string `json:"destination"`
 	Selector    string `json:"selector,omitempty"`
 	NoLocal     bool   `json:"no_local,omitempty"`

@@ -93,6 +93,9 @@ func ensureValue(mapping *yaml.Node, key string) *yaml.Node {
 // Knows reports whether the file contains the user or records the user's removal.
 func (u *Users) Knows(name string) bool { return u.Find(name) != nil || !u.removed[name].IsZero() }
 
+// IsRemoved reports whether the file records the user's removal, and does not contain the user.
+func (u *Users) IsRemoved(name string) bool { return u.Find(name) == nil && !u.removed[name].IsZero() }
+
 // CheckCertificate returns an error if a user certificate belongs to an earlier user with the same
 // name. The error text is safe to send to the client.
 func (u *Users) CheckCertificate(c revocation.Certificate) error {

@@ -27,6 +27,12 @@ func (id Identity) SetUser(login, address string, permissions Permissions) {
 // user have no owner, so that an application keeps them when it gets its own login.
 func (id Identity) SetAnonymous(anonymous bool) { id.session.user.Anonymous = anonymous }
 
+// SetRemovedUsers lets the client take over the durable subscriptions of the users for whom isRemoved returns true.
+// isRemoved must not block or call the broker.
+func (id Identity) SetRemovedUsers(isRemoved func(name string) bool) {
+	id.session.user.IsRemovedUser = isRemoved
+}
+
 // User returns the client's user name, or "" if authentication is disabled.
 func (id Identity) User() string { return id.session.user.Login }
 

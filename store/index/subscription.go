@@ -11,7 +11,7 @@ import (
 )
 
 // Subscription is a durable subscription. Position is the log position of its latest Subscribe
-// record, and serves as a unique version number.
+// record.
 type Subscription struct {
 	record.Subscribe
 	Position record.Position

@@ -155,6 +155,9 @@ func (l *Line) describeBody(r record.Record, shared *record.SharedBody) (err err
 		s, err = record.ParseSubscribe(r.Body)
 		l.Detail = fmt.Sprintf("client=%q name=%q destination=%q selector=%q no-local=%v owner=%q selector-aware=%v",
 			s.ClientID, s.Name, s.Destination, s.Selector, s.NoLocal, s.Owner, s.SelectorAware)
+		if s.Created != 0 {
+			l.Detail += fmt.Sprintf(" created=%d", s.Created)
+		}
 	case record.TypeUnsubscribe:
 		var u record.Unsubscribe
 		u, err = record.ParseUnsubscribe(r.Body)

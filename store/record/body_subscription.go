@@ -1,6 +1,10 @@
 package record
 
-import "fmt"
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+)
 
 // Subscribe creates a durable subscription, or replaces the one with the same client ID and name.
 // Matching messages are queued for the subscription even while the client is disconnected.
@@ -10,20 +14,24 @@ type Subscribe struct {
 	Destination string // comma-separated topic names or wildcard patterns
 	Selector    string // message selector; "" matches all messages
 	NoLocal     bool   // exclude messages published by the subscriber's own connection
-	Owner       string // user that created the subscription; "" without authentication
+	Owner       string // user that may use the subscription; "" without authentication
 	// SelectorAware is true for a consumer group whose consumers have [GroupSelector] records.
 	SelectorAware bool
+	// Created is the position of the earlier record whose subscription this record continues, with its
+	// messages. It is 0 if the subscription starts empty.
+	Created Position
 }
 
-// Subscription flags. The owner is encoded last and only if flagOwner is set.
+// Subscription flags. Owner and Created are encoded last, and only if their flags are set.
 const (
 	flagNoLocal       = 1
 	flagOwner         = 2
 	flagSelectorAware = 4
+	flagCreated       = 8
 )
 
-// AppendTo appends the encoded body: client ID, name, flags, destination, selector, and the owner if
-// there is one.
+// AppendTo appends the encoded body: client ID, name, flags, destination, selector, and Owner and
+// Created if they are set.
 func (s Subscribe) AppendTo(b []byte) []byte {
 	b = appendString(b, s.ClientID)
 	b = appendString(b, s.Name)
@@ -37,10 +45,16 @@ func (s Subscribe) AppendTo(b []byte) []byte {
 	if s.SelectorAware {
 		flags |= flagSelectorAware
 	}
+	if s.Created != 0 {
+		flags |= flagCreated
+	}
 	b = append(b, flags)
 	b = appendString(appendString(b, s.Destination), s.Selector)
 	if s.Owner != "" {
 		b = appendString(b, s.Owner)
+	}
+	if s.Created != 0 {
+		b = binary.AppendUvarint(b, uint64(s.Created))
 	}
 	return b
 }
@@ -51,7 +65,7 @@ func ParseSubscribe(b []byte) (Subscribe, error) { return (&decoder{b: b}).readS
 func (d *decoder) readSubscribe() (Subscribe, error) {
 	s := Subscribe{ClientID: d.readString(), Name: d.readString()}
 	flags := d.readByte()
-	const knownFlags = flagNoLocal | flagOwner | flagSelectorAware
+	const knownFlags = flagNoLocal | flagOwner | flagSelectorAware | flagCreated
 	if flags&^knownFlags != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: unknown subscription flags %#x", ErrVersion, flags))
 	}
@@ -63,6 +77,12 @@ func (d *decoder) readSubscribe() (Subscribe, error) {
 		s.Owner = d.readString()
 		if s.Owner == "" && d.err == nil {
 			d.fail(fmt.Errorf("%w: subscription with an empty owner", ErrCorrupt))
+		}
+	}
+	if flags&flagCreated != 0 {
+		s.Created = Position(d.readUvarint(math.MaxUint64))
+		if s.Created == 0 && d.err == nil {
+			d.fail(fmt.Errorf("%w: subscription that continues position 0", ErrCorrupt))
 		}
 	}
 	return s, d.finishRecord("subscribe")

@@ -201,11 +201,11 @@ func TestFlags(t *testing.T) {
 			require.ErrorIs(t, err, c.want)
 		})
 	}
-	_, err := record.ParseSubscribe([]byte{1, 'c', 1, 'n', 8, 0, 0})
+	_, err := record.ParseSubscribe([]byte{1, 'c', 1, 'n', 16, 0, 0})
 	require.ErrorIs(t, err, record.ErrVersion)
 	_, err = record.ParseSubscribe([]byte{1, 'c', 1, 'n', 2, 0, 0, 0})
 	require.ErrorIs(t, err, record.ErrCorrupt)
-	owned := record.Subscribe{ClientID: "c1", Name: "prices", Destination: "stocks.>", Owner: "ann"}
+	owned := record.Subscribe{ClientID: "c1", Name: "prices", Destination: "stocks.>", Owner: "ann", Created: 300}
 	got, err := record.ParseSubscribe(owned.AppendTo(nil))
 	require.NoError(t, err)
 	require.Equal(t, owned, got)

@@ -1,6 +1,7 @@
 package queuecmd
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -20,14 +21,14 @@ func subscriptionListCommand() *cobra.Command {
 	var operator cli.OperatorFlags
 	c := &cobra.Command{
 		Use:     "list",
-		Short:   "List durable subscriptions with their topic, depth and consumers",
+		Short:   "List durable subscriptions with their topic, depth and owner",
 		Example: "  baton subscription list",
 		RunE: operator.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, _ []string) error {
 			list, err := admin.Subscriptions(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return cli.PrintTable(cmd, list, "CLIENT\tNAME\tTOPIC\tDEPTH\tCONSUMERS\tSELECTOR", subscriptionRow)
+			return cli.PrintTable(cmd, list, "CLIENT\tNAME\tTOPIC\tDEPTH\tCONSUMERS\tOWNER\tSELECTOR", subscriptionRow)
 		}),
 	}
 	cli.AddWatchFlag(c)
@@ -45,7 +46,9 @@ func subscriptionRow(s adminapi.Subscription) string {
 	if s.Selector != "" {
 		selector = cli.Quote(s.Selector)
 	}
-	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s", clientID, cli.Quote(s.Name), escape.Name(s.Destination), s.Depth, s.Consumers, selector)
+	owner := cmp.Or(escape.Name(s.Owner), "-")
+	return cli.Row("%s\t%s\t%s\t%d\t%d\t%s\t%s",
+		clientID, cli.Quote(s.Name), escape.Name(s.Destination), s.Depth, s.Consumers, owner, selector)
 }
 
 func subscriptionDeleteCommand() *cobra.Command {

@@ -114,6 +114,7 @@ func (c *Conn) authenticate(credentials auth.Credentials) error {
 	c.Session.Identity.SetUser(u.Name, remote, permissions{c})
 	c.Session.Advisories.Refresh(u) // sets the baseline for the next change of permissions
 	c.Session.Identity.SetAnonymous(u.Anonymous)
+	c.Session.Identity.SetRemovedUsers(func(name string) bool { return users.Users().IsRemoved(name) })
 	return nil
 }
 

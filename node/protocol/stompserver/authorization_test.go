@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -351,6 +352,96 @@ func TestDurableSubscriptionBelongsToUser(t *testing.T) {
 		b := dial(t, address, "1.2", u.login("b", "client-id:c")...)
 		ask(b, "SUBSCRIBE", "")
 	})
+}
+
+// recordRemoval adds the removal of a user to the file, and reloads the file.
+func (u *users) recordRemoval(name string) {
+	text, err := os.ReadFile(u.path)
+	require.NoError(u.t, err)
+	text, err = auth.RecordRemoval(text, name, time.Now())
+	require.NoError(u.t, err)
+	require.NoError(u.t, os.WriteFile(u.path, text, 0o600))
+	_, err = u.gate.Reload()
+	require.NoError(u.t, err)
+}
+
+func TestDurableSubscriptionOfRemovedUserIsTakenOver(t *testing.T) {
+	topics := []string{"/topic/>"}
+	app := auth.Entry{Name: "app", Receive: topics}
+	others := []auth.Entry{
+		{Name: "billing", Receive: topics, Send: topics},
+		{Name: "rival", Receive: topics},
+		{Name: "narrow", Receive: []string{"/topic/other"}},
+	}
+	u := newUsers(t, append(others, app)...)
+	log := brokertest.NewLog()
+	audited := make(chan string, 10)
+	var address string
+	startLeader := func() {
+		_, address = startServer(t, log, u.serve, func(c *config) {
+			c.Broker = log.Broker(t, func(c *broker.Config) {
+				c.OnChange = func(x adminapi.AuditEntry) { audited <- x.User + " " + x.Action + " " + x.Details }
+			})
+		})
+	}
+	as := func(login string) *client {
+		if login == "" {
+			return dial(t, address, "1.2", "client-id:c")
+		}
+		return dial(t, address, "1.2", u.login(login, "client-id:c")...)
+	}
+	wantRefusal := func(login, command, topic, want string) {
+		t.Helper()
+		c := as(login)
+		c.frame(command, "id:1", "destination:"+topic, "activemq.subscriptionName:sub", "receipt:r")
+		c.wantError(want)
+		c.leave()
+	}
+	wantOrder := func() {
+		t.Helper()
+		c := as("billing")
+		c.frame("SUBSCRIBE", "id:1", "destination:/topic/t", "activemq.subscriptionName:sub", "ack:client")
+		c.wantBodies("order")
+		c.leave()
+	}
+
+	startLeader()
+	c := as("app")
+	c.subscribeDurable("/topic/t")
+	c.leave()
+	require.Equal(t, "app subscribe c sub to /topic/t", <-audited)
+	c = as("billing")
+	c.post("/topic/t", "order")
+	c.leave()
+
+	u.recordRemoval("app") // the user was removed and added again
+	wantRefusal("billing", "SUBSCRIBE", "/topic/t", "belongs to another user")
+	u.write(others...)
+	u.recordRemoval("unrelated") // the user is only absent
+	wantRefusal("billing", "SUBSCRIBE", "/topic/t", "belongs to another user")
+
+	text, err := os.ReadFile(u.path)
+	require.NoError(t, err)
+	text, err = auth.Add(text, auth.Entry{Name: "guest", Anonymous: true, Receive: topics})
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(u.path, text, 0o600))
+	u.recordRemoval("app")
+	wantRefusal("", "SUBSCRIBE", "/topic/t", "belongs to another user")
+	wantRefusal("narrow", "SUBSCRIBE", "/topic/other", "may not receive from /topic/t")
+	wantRefusal("rival", "SUBSCRIBE", "/topic/other", "belongs to a removed user")
+	wantRefusal("rival", "UNSUBSCRIBE", "/topic/t", "belongs to a removed user")
+	wantOrder()
+	require.Equal(t, "billing take-over c sub from removed user app", <-audited)
+
+	startLeader()
+	wantRefusal("rival", "SUBSCRIBE", "/topic/t", "belongs to another user")
+	wantOrder()
+	require.Empty(t, audited)
+
+	c = as("billing")
+	c.subscribeDurable("/topic/other") // a change by the owner still replaces the subscription
+	c.post("/topic/other", "new")
+	c.wantBodies("new")
 }
 
 func TestUsersFileReload(t *testing.T) {

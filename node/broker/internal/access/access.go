@@ -61,6 +61,8 @@ type Identity struct {
 	ClientID    string      // empty if the client did not set one
 	// GeneratedID owns the durable subscriptions of a client without a ClientID. It may be empty.
 	GeneratedID string
+	// IsRemovedUser reports whether an operator has removed the named user, and has not added it again. It may be nil.
+	IsRemovedUser func(name string) bool
 }
 
 // HasFullAccess reports whether the client may send to and receive from every queue and topic.
@@ -75,6 +77,11 @@ func (u *Identity) Isolated() bool {
 		return false
 	}
 	return u.Permissions == nil || u.Permissions.Isolated()
+}
+
+// MayTakeOverFrom reports whether the client may take over what belongs to the named user.
+func (u *Identity) MayTakeOverFrom(owner string) bool {
+	return !u.Anonymous && u.IsRemovedUser != nil && u.IsRemovedUser(owner)
 }
 
 // MaySend returns an error unless the client may send to all of the destinations. No client

@@ -78,7 +78,7 @@ func (c *Client) Subscribe(o Options) (Hold, error) {
 	if err != nil {
 		return Hold{}, err
 	}
-	hold, err := c.subscribeAcquired(o, c.subscribeRecord(o, topics, existing), existing)
+	hold, err := c.subscribeAcquired(o, topics, existing)
 	if err != nil {
 		c.table.release(id)
 	}
@@ -86,8 +86,8 @@ func (c *Client) Subscribe(o Options) (Hold, error) {
 }
 
 // subscribeRecord returns the record for a subscription. It keeps the equivalent fields of the existing
-// subscription, which may be nil. topics is the result of joinTopics.
-func (c *Client) subscribeRecord(o Options, topics string, existing *subscription) record.Subscribe {
+// subscription, which may be nil. topics is the result of joinTopics. Error: ErrDestination.
+func (c *Client) subscribeRecord(o Options, topics string, existing *subscription) (record.Subscribe, error) {
 	want := record.Subscribe{ClientID: c.user.DurableID(), Name: o.Name, Destination: topics, NoLocal: o.NoLocal}
 	if o.Selector != nil {
 		want.Selector = o.Selector.String()
@@ -96,10 +96,11 @@ func (c *Client) subscribeRecord(o Options, topics string, existing *subscriptio
 		if !c.user.Anonymous {
 			want.Owner = c.user.Login
 		}
-		return want
+		return want, nil
 	}
 
 	want.Owner = existing.Owner
+	want.Created = existing.Created
 	// A changed record replaces the subscription and deletes its messages. Keep the stored selector if only
 	// its prefix differs, which depends on the protocol and the configuration.
 	if selector.Condition(existing.Selector) == selector.Condition(want.Selector) {
@@ -108,12 +109,36 @@ func (c *Client) subscribeRecord(o Options, topics string, existing *subscriptio
 	if slices.Equal(topicSet(existing.Destination), topicSet(want.Destination)) {
 		want.Destination = existing.Destination // another order of the topics must not delete messages either
 	}
-	return want
+
+	isChanged := want != existing.Subscribe
+	takesOver := c.isOwnedByOther(existing)
+	switch {
+	case takesOver && isChanged:
+		return want, takeOverFirstError(existing)
+	case takesOver:
+		want.Owner = c.user.Login
+		want.Created = existing.created
+	case isChanged:
+		want.Created = 0
+	}
+	return want, nil
+}
+
+// takeOverFirstError refuses to delete the messages of a removed user's subscription for a client that does not
+// own it yet.
+func takeOverFirstError(sub *subscription) error {
+	return fmt.Errorf("%w: the durable subscription %q of client %q belongs to a removed user; "+
+		"before you change or delete it, resume it with the same topics, selector and no-local setting",
+		brokererr.ErrDestination, sub.Name, sub.ClientID)
 }
 
 // subscribeAcquired stores a subscription that the client has acquired, and returns its hold. After an
 // error, the caller must release the subscription.
-func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *subscription) (_ Hold, err error) {
+func (c *Client) subscribeAcquired(o Options, topics string, existing *subscription) (Hold, error) {
+	want, err := c.subscribeRecord(o, topics, existing)
+	if err != nil {
+		return Hold{}, err
+	}
 	id := key{client: want.ClientID, name: want.Name}
 
 	// Compile the selector again if its stored text differs from the text that the client sent.
@@ -134,8 +159,10 @@ func (c *Client) subscribeAcquired(o Options, want record.Subscribe, existing *s
 	if err != nil {
 		return Hold{}, err
 	}
-	isNewOrChanged := existing == nil || existing.Subscribe != want
-	if isNewOrChanged {
+	switch {
+	case existing != nil && existing.Owner != want.Owner:
+		c.session.Audit("take-over", fmt.Sprintf("%s %s from removed user %s", id.client, id.name, existing.Owner), nil)
+	case existing == nil || existing.Subscribe != want:
 		c.session.Audit("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, destination.Join(o.Topics)), nil)
 	}
 
@@ -212,18 +239,23 @@ func (c *Client) acquire(id key) (*subscription, error) {
 	}
 }
 
-// mayUseDurable returns an error unless the client may resume, replace or delete a durable
-// subscription, which may be nil. A subscription that was created anonymously or without
-// authentication has no owner. It requires permission to receive from its topics.
+// mayUseDurable returns an error unless the client may acquire a durable subscription, which may
+// be nil. A subscription that was created anonymously or without authentication has no owner. It
+// requires permission to receive from its topics. The subscription of a removed user also requires a login.
 func (c *Client) mayUseDurable(sub *subscription) error {
 	switch {
 	case sub == nil || c.user.Permissions == nil || sub.Owner == c.user.Login:
 		return nil
-	case sub.Owner == "":
+	case sub.Owner == "", c.user.MayTakeOverFrom(sub.Owner):
 		return c.user.MayReceive(sub.topics)
 	}
 	return fmt.Errorf("%w: the durable subscription %q of client %q belongs to another user",
 		brokererr.ErrDestination, sub.Name, sub.ClientID)
+}
+
+// isOwnedByOther reports whether a subscription belongs to another user. Without authentication, none does.
+func (c *Client) isOwnedByOther(sub *subscription) bool {
+	return c.user.Permissions != nil && sub.Owner != "" && sub.Owner != c.user.Login
 }
 
 // ensureSubscription creates or replaces a subscription unless an identical one exists. It returns
@@ -305,6 +337,9 @@ func (c *Client) Delete(name string) error {
 	defer c.table.release(id)
 	if existing == nil {
 		return fmt.Errorf("%w: client %q has no durable subscription %q", brokererr.ErrDestination, id.client, id.name)
+	}
+	if c.isOwnedByOther(existing) {
+		return takeOverFirstError(existing)
 	}
 	removal := record.Unsubscribe{ClientID: id.client, Name: id.name}
 	err = c.proposeRecord(id, record.TypeUnsubscribe, removal.AppendTo, compiledSelector{})

@@ -2,7 +2,8 @@
 //
 // A durable subscription is a log record. Its queue name includes the position of that record, so a
 // recreated subscription starts empty. The old queue is purged in the background. A removal is
-// unconditional, so a returning client waits until the record is applied or refused.
+// unconditional, so a returning client waits until the record is applied or refused. A record that
+// only changes the owner names the position of the first record, and so keeps the queue.
 //
 // A consumer group is a Subscribe record without a client ID. It has exactly one queue. Each consumer
 // of a selector-aware group also has a GroupSelector record. A [Filter] decides on the copies that a
@@ -14,6 +15,7 @@
 package durable
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 
@@ -140,6 +142,7 @@ type key struct{ client, name string }
 // virtual topic. It is named after the group's queue.
 type subscription struct {
 	record.Subscribe
+	created   record.Position // position of the record that created the queue
 	queue     string
 	topics    []destination.Destination // the parts of Destination
 	groups    []route.Group             // the topics and route targets of a consumer group
@@ -155,7 +158,7 @@ func isGroupRecord(s *record.Subscribe) bool { return s.ClientID == "" }
 // isGroup reports whether d is a consumer group of a virtual topic.
 func (d *subscription) isGroup() bool { return isGroupRecord(&d.Subscribe) }
 
-// queueName returns the name of the queue for a subscription whose record has this position. A consumer
+// queueName returns the name of the queue for a subscription that was created at this position. A consumer
 // group is named after its queue.
 func queueName(s *record.Subscribe, at record.Position) string {
 	if isGroupRecord(s) {
@@ -175,7 +178,8 @@ func weightOf(topics string) int {
 // newSubscription returns the in-memory form of a stored subscription, without its compiled selector and idle
 // timer.
 func (ds *Table) newSubscription(stored index.Subscription) *subscription {
-	sub := &subscription{Subscribe: stored.Subscribe, queue: queueName(&stored.Subscribe, stored.Position)}
+	created := cmp.Or(stored.Created, stored.Position)
+	sub := &subscription{Subscribe: stored.Subscribe, created: created, queue: queueName(&stored.Subscribe, created)}
 	for name := range strings.SplitSeq(stored.Destination, ",") {
 		sub.topics = append(sub.topics, destination.TopicNamed(name))
 	}

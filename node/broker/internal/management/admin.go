@@ -168,6 +168,7 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 		rows[i] = adminapi.Subscription{
 			ClientID:    sub.ClientID,
 			Name:        sub.Name,
+			Owner:       sub.Owner,
 			Selector:    selector.Condition(sub.Selector),
 			NoLocal:     sub.NoLocal,
 			Queue:       destination.Label(queue),
