@@ -143,13 +143,23 @@ func (c *Conn) recordFailedLogin(req LoginRequest, err error) {
 	default:
 		return
 	}
-	client := problem.Client{Name: cmp.Or(req.ID, req.Name), User: cmp.Or(req.Login, c.certificateUser()), Host: c.Host}
+	client := problem.Client{Name: cmp.Or(req.ID, req.Name), User: cmp.Or(c.knownLogin(req.Login), c.certificateUser()), Host: c.Host}
 	c.s.clientLog.addRefusal(problem.Refusal{
 		Operation: problem.Logins,
 		Setting:   setting,
 		Reason:    err.Error(),
 		Client:    client,
 	})
+}
+
+// knownLogin returns login if the users file knows that name, and otherwise "". Any other text in a failed login
+// can be a password, which the view role must not see.
+func (c *Conn) knownLogin(login string) string {
+	users := c.s.cfg.Users
+	if users == nil || !users.Users().Knows(login) {
+		return ""
+	}
+	return login
 }
 
 // RecordFailedHandshake records that the server and a client cannot agree on how to communicate. The

@@ -44,6 +44,7 @@ func TestRefusalsAreRecorded(t *testing.T) {
 		want    string
 	}{
 		"wrong password":      {u.serve, raw("CONNECT\nlogin:app\npasscode:old\n\n\x00"), "logins app --users"},
+		"password as login":   {u.serve, raw("CONNECT\nlogin:" + u.passcode + "\npasscode:app\n\n\x00"), "logins pipe --users"},
 		"large body":          {func(c *config) { c.Limits.Body = 100 }, request("SEND", "destination:/queue/q"), "sends shop --max-body"},
 		"send denied":         {u.serve, request("SEND", "destination:/queue/other"), "sends shop --users"},
 		"invalid destination": {unchanged, request("SEND", "destination:/queue/a.*"), "sends shop "},
